@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the end-to-end tests, which are unittest modules.
 
-    run.py                      every test_*.py beside this file, except those of the web UI
-    run.py NAME...              these files, classes or tests, one after the other in this process
+    run.py                      every test_*.py here and in the folders, except those of the web UI
+    run.py NAME...              these folders, files, classes or tests, one after the other in this process
     run.py --parallel NAME...   the same, with the classes in parallel (schedule.py)
 
-A NAME can also be a group: @main, @text, @e2e, @web or @faults.
+A NAME can also be a group: @main, @text, @e2e, @web or @faults. The prefix test_ is optional, unless a folder has
+the same name: `lease` is the folder, and `test_lease` the file.
 """
 import argparse
 import os
@@ -16,7 +17,9 @@ import time
 import unittest
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path += [str(HERE.parent / "lib"), str(HERE.parent / "faults")]
+# The folders are not packages, so the ID of a test does not depend on its folder.
+FOLDERS = sorted({path.parent for path in HERE.glob("*/test_*.py")})
+sys.path += [*map(str, FOLDERS), str(HERE.parent / "lib"), str(HERE.parent / "faults")]
 sys.dont_write_bytecode = False  # otherwise hundreds of processes may compile the same modules
 
 import junit
@@ -25,17 +28,18 @@ from lib.abilities import probe_once
 from p2pos import build_fault_library
 
 
-def list_modules(directory, pattern="test_*.py"):
-    return [path.stem for path in sorted(directory.glob(pattern))]
+def list_modules(*directories):
+    return sorted(path.stem for directory in directories for path in directory.glob("test_*.py"))
 
 
 GROUPS = {
     "@main": ["test_lease", "test_cluster", "test_membership", "test_cli", "test_invite", "test_control",
               "test_service_run.Failover.test_a_dead_application_moves_to_the_highest_priority"],
     "@text": ["test_docs", "test_advice.HintCoverage"],
-    "@web": list_modules(HERE, "test_web*.py"),
-    "@e2e": [name for name in list_modules(HERE) if not name.startswith("test_web")],
+    "@web": list_modules(HERE / "web"),
+    "@e2e": list_modules(HERE, *(folder for folder in FOLDERS if folder.name != "web")),
     "@faults": list_modules(HERE.parent / "faults"),
+    **{folder.name: list_modules(folder) for folder in FOLDERS},
 }
 # These files have the longest classes. They start first, so that the short ones fill the gaps.
 FIRST = ("test_chaos", "test_faults", "test_wire", "test_tiebreaker", "test_advice_explain", "test_service_postgres",

@@ -43,8 +43,8 @@ def program(test: str) -> str:
 
 def source(name: str) -> pathlib.Path:
     if name.startswith("test_"):
-        here = HERE / f"{name}.py"
-        return here if here.exists() else TESTS / "e2e" / f"{name}.py"
+        found = [*TESTS.glob(f"e2e/{name}.py"), *TESTS.glob(f"e2e/*/{name}.py")]
+        return found[0] if found else HERE / f"{name}.py"
     return TESTS / (name.replace(".", "/") + (".bats" if name.startswith("bats.") else ".c"))
 
 

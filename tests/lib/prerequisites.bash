@@ -130,7 +130,8 @@ stage_download() {
     install_node && (cd tests/e2e/openrpc && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error) || return 1
   fi
   if wants slow-e2e long-e2e; then
-    PYTHONPATH=tests/e2e:tests/lib python3 -c 'import test_service_managers as t; t.download_managers()' || return 1
+    PYTHONPATH=tests/e2e:tests/e2e/service \
+      python3 -c 'import test_service_managers as t; t.download_managers()' || return 1
   fi
   if wants e2e timed long-e2e; then
     tests/lib/promtool build/promtool || return 1

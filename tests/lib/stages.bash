@@ -161,7 +161,7 @@ list_unrelated_files() { # stage
     large-model) echo "*.md *.[ch] $end_to_end tests/bench tests/sim tests/fuzz install.sh packaging" ;;
     fuzz) echo "*.md $end_to_end tests/bench tests/sim tests/model install.sh" ;;
     full-deb) echo "$texts $end_to_end tests/bench tests/sim" ;;
-    debian-1? | release-files | guides) echo "$texts $in_process tests/bench tests/e2e/test_*.py" ;;
+    debian-1? | release-files | guides) echo "$texts $in_process tests/bench tests/e2e/*test_*.py" ;;
     older-releases | slow-e2e | postgres-versions | chaos) echo "$texts $in_process tests/platforms" ;;
   esac
 }

@@ -18,18 +18,18 @@ SYSTEM_KEY = "system-key.md"  # with a virtual IP: test_system_key.py
 # Commands that other tests cover, and the file that runs each.
 ELSEWHERE = {
     "./install.sh --init": "tests/fresh-machine",
-    "./install.sh --demo": "tests/e2e/test_demo.py",
+    "./install.sh --demo": "tests/e2e/operations/test_demo.py",
     "./install.sh --join": "tests/bats/install.bats",
     "./tests/run": "tests/fresh-machine",
     "packaging/offline.sh": "tests/e2e/fleet",
     "docker compose": "tests/platforms/image",
     "/srv/p2pos/install.sh --offline": "tests/bats/install.bats",
     "tests/run": "tests/README.md",
-    "p2posctl web": "tests/e2e/test_web.py",
-    "systemctl enable --now p2pos-web": "tests/e2e/test_web.py",
+    "p2posctl web": "tests/e2e/web/test_web.py",
+    "systemctl enable --now p2pos-web": "tests/e2e/web/test_web.py",
     "make": "tests/run",
-    "p2posctl update": "tests/e2e/test_update.py",
-    "systemctl enable --now p2pos-update.timer": "tests/e2e/test_update.py",
+    "p2posctl update": "tests/e2e/operations/test_update.py",
+    "systemctl enable --now p2pos-update.timer": "tests/e2e/operations/test_update.py",
 }
 PROMPT = re.compile(r"(web\d|all|client|laptop)?\$ (.+)")
 FENCE = re.compile(r"```(\w*)")

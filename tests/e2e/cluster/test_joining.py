@@ -1,0 +1,168 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Join requests by name, their rejection, the replacement of a server, and the restore of the first server at another address."""
+import shutil
+import unittest
+
+from lib.abilities import needs
+from lib.advice import Console, find_hint, mark_followed, runs
+from lib.leases import wait_voter_set
+from lib.members import approve, ask_to_join, list_join_requests
+from p2pos import Cluster, Line, Net, Node, join_string, strangers, wait_until
+
+KEY_PATH = "give its full path, on a server that has it; init wrote it to /root/p2pos-CLUSTER on the first one"
+REPLACE = "to replace the offline member: p2posctl member replace %s --admin-key @admin.key"
+
+
+def rename(c: Cluster, node: Node, name: str) -> None:
+    node.ctl("config", "set", "node.name", name)
+    wait_until(f"the request has the new name {name}", lambda: list_join_requests(c[0]).get(node.peer_id) == name)
+
+
+class Requests(unittest.TestCase):
+    def setUp(self) -> None:
+        self.c = self.enterContext(Cluster(1))
+        self.c.form()
+
+    def test_a_request_is_approved_by_a_name_only_if_the_name_is_unique(self) -> None:
+        c = self.c
+        self.assertIn("no server has asked to join as web2", approve(c, "web2").err)
+        real, other = ask_to_join(c, "web2"), ask_to_join(c, "WEB2")
+        self.assertRegex(c[0].ctl("member", "pending").out, rf"{real.peer_id} +/ip4/127.0.0.1/.* web2\n")
+        refused = approve(c, "web2")
+        self.assertEqual(refused.code, 64)
+        self.assertIn(real.peer_id, refused.err)
+        self.assertIn(other.peer_id, refused.err)
+        other.stop()
+        self.assertIn(other.peer_id, c[0].ctl("member", "reject", other.peer_id[:20]).out)
+        self.assertIn(f"web2 is {real.peer_id}", approve(c, "web2").err)
+        real.wait_state("healthy")
+        wait_until("its name is known", lambda: c[0].json("member", "show", real.peer_id)["member"]["name"] == "web2")
+        ask_to_join(c, "web2")
+        self.assertEqual(approve(c, "web2").code, 64, "a member already has this name")
+        self.assertEqual(set(c[0].members()), {c[0].peer_id, real.peer_id})
+
+    @runs(KEY_PATH)
+    def test_the_printed_approval_works_in_a_directory_without_the_key(self) -> None:
+        first, node = self.c[0], ask_to_join(self.c, "web2")
+        printed = first.ctl("member", "pending").out.splitlines()[-1]
+        here, there = (Console(n, admin=self.c.dir / "none") for n in (first, node))
+        self.assertIn(f"Using the admin key {first.admin_key}", here.follow(printed)[0].err)
+        node.wait_state("healthy")
+        mark_followed(find_hint(KEY_PATH, there.type("p2posctl member rollback 0 --admin-key @admin.key", check=False)))
+        there.type(f"p2posctl member rollback 0 --admin-key {self.c.admin_key}")
+
+    def test_a_name_that_looks_like_a_peer_id_is_not_taken_for_that_peer(self) -> None:
+        name = f"12D3Koo..{strangers(1)[0][-7:]}"
+        node = ask_to_join(self.c, name)
+        plan = approve(self.c, name, "--dry-run")
+        self.assertNotEqual(plan.code, 0)
+        self.assertNotIn(node.peer_id, plan.out + plan.err)
+
+    def test_a_rejected_request_stays_hidden_but_the_peer_can_be_added_by_id(self) -> None:
+        c = self.c
+        node = ask_to_join(c, "web9")
+        self.assertEqual(c[0].json("member", "reject", "web9")["peer_id"], node.peer_id)
+        node.stop()
+        node.start()
+        wait_until("it has connected again", lambda: c[0].ctl("peer", "identify", node.peer_id, check=False).code == 0)
+        self.assertEqual(list_join_requests(c[0]), {})
+        self.assertEqual(c[0].status()["pending"], 0)
+        unknown = c[0].ctl("--json", "member", "reject", strangers(1)[0], check=False)
+        self.assertEqual(unknown.json["error"]["reason"], "not_found")
+        self.assertEqual(approve(c, node.peer_id).code, 0)
+        node.wait_state("healthy")
+
+    def test_a_rejected_request_is_not_approved_with_its_invitation(self) -> None:
+        c = self.c
+        made = c[0].json("invite")
+        node = c.add()
+        node.join(made["join"])
+        node.start()
+        wait_until("the invitation is used", lambda: c[0].json("invite", "list")["invites"][0]["pending"])
+        rename(c, node, "web2")
+        c[0].ctl("member", "reject", node.peer_id)
+        self.assertEqual(approve(c, "--invite", made["invite"]["id"]).code, 75)
+
+
+class OtherMembers(unittest.TestCase):
+    def test_a_request_is_listed_and_approved_on_a_member_that_it_did_not_reach(self) -> None:
+        with Cluster(2) as c:
+            first, second = c.form()
+            c.join_string = join_string(c.cluster_id, second.config["system_pubkey"], second.addr)
+            gone, node = ask_to_join(c, "web3"), ask_to_join(c, "web4")
+            self.assertEqual([p["peer_id"] for p in first.ask("peer.list")["peers"]], [second.peer_id])
+
+            def count_online(new: Node) -> int:
+                return first.rpc("member.plan", add=[new.peer_id])["online"]["after"]
+            gone.stop()
+            wait_until("only the running one counts", lambda: (count_online(gone), count_online(node)) == (2, 3))
+            first.stop()
+            first.start().wait_state("healthy")
+            wait_until("a restarted member is told", lambda: node.peer_id in list_join_requests(first))
+            self.assertEqual(approve(c, "web4").code, 0)
+            c.wait_full([first, second, node])
+            self.assertEqual([node.peer_id in list_join_requests(n) for n in (first, second)], [False, False])
+
+
+class Replacement(unittest.TestCase):
+    @runs(REPLACE)
+    def test_one_command_replaces_a_dead_server_and_passes_its_name_on(self) -> None:
+        with Cluster(3) as c:
+            first, holder, old = c.form()
+            console = Console(first)
+
+            def wait_name(owner: Node, *nodes: Node) -> None:
+                for n in nodes:
+                    wait_until("the name is known", lambda n=n: n.json("member", "show", "web3")["member"]["peer_id"] == owner.peer_id)
+
+            def refuse(words: str) -> str:
+                answer = console.type(f"p2posctl member {words} --admin-key @admin.key --yes", check=False)
+                self.assertEqual(answer.code, 1, answer.err)
+                return answer.err
+            old.ctl("config", "set", "node.name", "web3")
+            wait_name(old, first, holder)
+            self.enterContext(Line(holder)).ask("lease.take", lease="db", term_ms=60000, margin_ms=500)
+            held = wait_until("it is held", lambda: (x := holder.rpc("lease.get", lease="db"))["here"] == "held" and x)
+            self.assertIn("web3 is online", refuse("replace web3"))
+            old.kill()
+            wait_until("it is offline", lambda: all(n.members()[old.peer_id] == "offline" for n in (holder, first)))
+            self.assertIn("no server has asked to join as web3", refuse("replace web3"))
+            self.assertIn("is already a member", refuse(f"replace web3 {holder.peer_id}"))
+            self.assertIn("would cause a lockout", refuse(f"add {strangers(1)[0]}"), "--yes never prompts")
+            self.assertIn("no new server has asked", approve(c, "web3").err)
+
+            c.join_string = holder.json("node", "join-string")["join"]
+            new = ask_to_join(c, "spare")
+            rename(c, new, "web3")
+            advice = find_hint(REPLACE, approve(c, "web3"))
+            self.assertIn(advice, first.ctl("member", "pending").out)
+            self.assertIn("Members 3 -> 3, quorum 2 -> 2", console.follow(advice)[0].err)
+            wait_name(new, first, holder, new)
+            wait_voter_set(first, holder, new)
+            c.wait_full([first, holder, new])
+            for again in (["web3"], ["web3", new.peer_id], [old.peer_id, new.peer_id]):
+                self.assertFalse(first.json("member", "replace", *again, "--admin-key", c.admin_key)["changed"], again)
+            self.assertIn("wbe3", refuse(f"replace wbe3 {new.peer_id}"))
+            lease = holder.rpc("lease.get", lease="db")
+            self.assertEqual((lease["here"], lease["token"]), ("held", held["token"]))
+            first.stop()
+            wait_name(new, first.start())
+
+
+@needs("netns")
+class Restore(unittest.TestCase):
+    def test_the_first_server_is_restored_at_another_address(self) -> None:
+        with Net(3) as net, Cluster(1, hosts=net.hosts[:1], netns=net.names[:1]) as c:
+            c.form()
+            first = c[0]
+            second = ask_to_join(c, "web2", host=net.hosts[1], netns=net.names[1])
+            self.assertIn("init_connections", approve(c, "web2").err)
+            second.wait_state("healthy")
+            self.assertEqual(first.json("config", "diff")["changes"], [])
+            first.kill()
+            restored = c.add(host=net.hosts[2], netns=net.names[2])
+            restored.dir.mkdir(mode=0o700, exist_ok=True)
+            for name in ("config.json", "node.key"):
+                shutil.copy(first.dir / name, restored.dir)
+            restored.configure(listen=[restored.listen])
+            restored.start().wait_state("healthy")

@@ -1,0 +1,193 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Revoking a stolen admin key with the system key voids its snapshots on every node (P-078, R-16)."""
+import json
+import pathlib
+import re
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+from lib.advice import Console, find_hint, runs
+from lib.older import restart_as_older
+from p2pos import Answer, Cluster, Formed, Node, ctl, needs_older, strangers, wait_until
+from signing import Admin, hash_of
+from test_membership import held, publish, stamp
+
+OTHER_ADMIN = ("sign with another admin key; to create one: p2posctl admin new --cluster NAME --system-key @system.key "
+               "--out DIR")
+SIGN_FIRST = "have another admin sign the membership first: p2posctl member rollback 0 --admin-key @admin.key"
+SIGNED_OVER = "Another admin built on earlier snapshots of this admin, so those changes remain. Review them: p2posctl member log\n"
+WHO_SIGNED = "give the full peer ID, or list the known admins: p2posctl admin list"
+
+
+class StolenKey(unittest.TestCase):
+    """An attacker has the key of the only admin, and adds nodes with it."""
+
+    def steal(self, c: Cluster, *members: str) -> None:
+        self.thief = Admin(c[0].dir / "admin")
+        self.before = stamp()
+        self.evil = self.thief.snapshot([*members, *strangers(3)], stamp())
+        self.assertEqual(publish(c[1], self.evil, "--force").code, 0)
+
+    def revoke(self, node: Node, *more: str, check: bool = True) -> Answer:
+        return Console(node).type(" ".join((
+            f"p2posctl admin revoke {self.thief.peer_id} --system-key @system.key --since {self.before}", *more)), check=check)
+
+    def refused(self, node: Node) -> None:
+        """Asserts that snapshots signed with the stolen key are rejected on every path."""
+        later = self.thief.snapshot([node.peer_id, *strangers(5)], stamp())
+        for answer in publish(node, later, "--force"), publish(node, self.evil, "--force"):
+            error = answer.json["error"]
+            self.assertEqual((answer.code, error["reason"], error["data"]["detail"]), (65, "snapshot_rejected", "issuer_revoked"))
+        judged = node.ctl("--json", "member", "verify", "-", stdin=json.dumps(later), check=False).json
+        self.assertEqual((judged["valid"], judged["detail"]), (False, "issuer_revoked"))
+        pushed = publish(node, later, "--to", node.addr)
+        self.assertIn("the issuer has been revoked", pushed.out + pushed.err)
+
+    @runs(OTHER_ADMIN)
+    def test_revocation_voids_the_snapshots_of_the_key_and_rejects_new_ones(self) -> None:
+        with Cluster(4) as c:
+            c.form()
+            good = {n.peer_id for n in c}
+            offline, out = c[1], c[3]
+            self.steal(c, c[0].peer_id, c[1].peer_id)
+            wait_until("all follow him", lambda: all(len(n.members()) == 5 for n in c))
+            offline.stop()
+            plan = self.revoke(c[0], "--dry-run").out
+            self.assertRegex(plan, r"void +\S+ +\w{12}  5 members\n +returns")
+            self.assertIn("Members 5 -> 4, quorum 3 -> 3, online now", plan)
+            self.assertIn(f"+ {out.peer_id}", plan)
+            self.assertEqual(len(c[0].members()), 5)
+            self.revoke(c[0])
+            wait_until("they are back", lambda: all(set(n.members()) == good for n in c if n is not offline))
+            offline.start()  # it has the attacker's snapshot, and learns of the revocation from the first member it reaches
+            wait_until("it learns of it", lambda: set(offline.members()) == good)
+            c.wait_full()
+            self.assertIn("nothing to change", self.revoke(c[2]).out)
+            for n in c:
+                self.refused(n)
+                n.stop()
+                n.start()
+            c.wait_full()
+            for n in c:
+                self.refused(n)
+                self.assertEqual([(a["peer_id"], a["revoked"]) for a in n.json("admin", "list")["admins"]],
+                                 [(self.thief.peer_id, True)])
+            self.assertIn("admin_revoked", str(c[2].status()["alerts"]) + c[2].log())
+            # Signing with the revoked key prints a hint.
+            console = Console(c[2], NAME="demo", DIR="next")
+            add = f"p2posctl member add {strangers(1)[0]} --yes --force --admin-key"
+            console.follow(find_hint(OTHER_ADMIN, console.type(f"{add} @admin.key", check=False)))
+            console.type(f"{add} @next/admin.key")
+            wait_until("all have it", lambda: all(len(n.members()) == 5 for n in c))
+            self.refused(c[3])
+            log = c[3].ctl("member", "log", "--verify")
+            self.assertIn("proven:", log.out)
+
+    def test_a_cluster_whose_members_were_all_replaced_recovers(self) -> None:
+        with Cluster(3) as c:
+            c.form()
+            self.steal(c)
+            c.wait_all("unconfigured")
+            self.revoke(c[2])
+            c.wait_full()
+            c.wait_all("healthy")
+
+    @needs_older
+    def test_an_older_version_also_rolls_back_and_accepts_the_next_admin(self) -> None:
+        with Cluster(3) as c:
+            c.form()
+            restart_as_older(c[2])
+            c.wait_full()
+            good = held(c[0])
+            self.steal(c, *(n.peer_id for n in c))
+            wait_until("all follow him", lambda: {held(n) for n in c} == {hash_of(self.evil)})
+            self.revoke(c[0])
+            wait_until("all are back", lambda: {held(n) for n in c} == {good})
+            # The attacker continues on the older node, which may not know revocations.
+            publish(c[2], self.thief.snapshot([c[2].peer_id, *strangers(3)], stamp()), "--force")
+            self.assertEqual({held(n) for n in c.nodes[:2]}, {good})
+            Console(c[0]).type("p2posctl admin new --cluster demo --system-key @system.key --out next && "
+                               "p2posctl member rollback 0 --admin-key @next/admin.key")
+            wait_until("all have the new one", lambda: len({held(n) for n in c} - {good}) == 1 and len({held(n) for n in c}) == 1)
+            c.wait_full()
+
+    @runs(SIGN_FIRST, WHO_SIGNED, SIGNED_OVER)
+    def test_another_admin_must_sign_first_if_the_key_signed_every_snapshot(self) -> None:
+        with Cluster(2) as c:
+            c.form()
+            thief = Admin(c[0].dir / "admin").peer_id
+            console = Console(c[0])
+            revoke = f"p2posctl admin revoke {thief[:16]} --system-key @system.key --since 1h"
+            printed = find_hint(SIGN_FIRST, console.type(revoke, check=False))
+            console.type("p2posctl admin new --cluster demo --system-key @system.key --out next && mv next/admin.* .")
+            console.follow(printed)
+            answer = console.type(revoke)
+            self.assertRegex(answer.err, r"stays +\S+ +by 12D3")
+            self.assertIn(thief, console.follow(find_hint(SIGNED_OVER, answer))[0].out)
+            c.wait_full()
+            console.follow(find_hint(WHO_SIGNED, console.type("p2posctl admin revoke nobody --system-key @system.key", check=False)))
+            states = dict(re.findall(r"^(\S+) .*(revoked|can sign)", c[1].ctl("admin", "list").out, re.MULTILINE))
+            self.assertEqual(states, {thief: "revoked", Admin(console.dir).peer_id: "can sign"})
+
+
+def list_revoked(node: Node) -> set[str]:
+    return {a["peer_id"] for a in node.json("admin", "list")["admins"] if a["revoked"]}
+
+
+class Concurrent(unittest.TestCase):
+    def revoke(self, c: Cluster, node: Node, who: str, *more: str) -> None:
+        node.ctl("admin", "revoke", who, "--system-key", f"@{c[0].dir}/admin/system.key", "--yes", *more)
+
+    @needs_older
+    def test_parallel_revocations_all_hold_also_on_an_older_version(self) -> None:
+        with Cluster(2) as c, ThreadPoolExecutor(4) as pool:
+            c.form()
+            restart_as_older(c[1])
+            c.wait_full()
+            admins = set(strangers(4))
+            list(pool.map(lambda who: self.revoke(c, c[0], who), admins))
+            self.assertEqual(list_revoked(c[0]), admins)
+            wait_until("the older node knows them all", lambda: list_revoked(c[1]) == admins)
+
+    def test_revocations_of_separated_members_are_merged(self) -> None:
+        with Cluster(2) as c:
+            c.form()
+            good, thief, others = held(c[0]), Admin(c[0].dir / "admin"), strangers(9)
+            c[0].stop()
+            self.assertEqual(publish(c[1], thief.snapshot([*c[1].members(), *strangers(1)], stamp()), "--force").code, 0)
+            for who in others:
+                self.revoke(c, c[1], who)
+            c[1].stop()
+            c[0].start()
+            self.revoke(c, c[0], thief.peer_id)
+            c[1].start()
+            wait_until("both know all", lambda: all(list_revoked(n) == {thief.peer_id, *others} for n in c))
+            self.assertEqual(held(c[0]), good)
+            self.revoke(c, c[1], thief.peer_id)  # the remedy for the member that still has the attacker's snapshot
+            self.assertEqual({held(n) for n in c}, {good})
+
+
+class Limits(Formed):
+    def revoke(self, who: str, key: pathlib.Path, *more: str) -> Answer:
+        return self.node.ctl("--json", "admin", "revoke", who, "--system-key", f"@{key}", "--yes", *more, check=False)
+
+    def test_a_key_stays_revoked_when_the_reset_has_no_room_for_it(self) -> None:
+        key, first = self.node.dir / "admin" / "system.key", Admin(self.node.dir / "admin")
+        admins = [first.peer_id, *strangers(9)]
+        for who in admins:
+            self.assertTrue(self.revoke(who, key).json["changed"])
+        self.node.kill()
+        self.node.start()
+        for who in admins[0], admins[-1]:
+            self.assertFalse(self.revoke(who, key).json["changed"])
+        self.assertEqual(list_revoked(self.node), set(admins))
+        refused = publish(self.node, first.snapshot([self.node.peer_id], stamp()), "--force")
+        self.assertEqual(refused.json["error"]["data"]["detail"], "issuer_revoked")
+        self.assertEqual(len(self.node.json("member", "history")["snapshots"]), 1)
+
+    def test_the_system_key_must_belong_to_the_cluster(self) -> None:
+        key = self.node.dir / "other.key"
+        ctl("key", "generate", "--out", key)
+        refused = self.revoke(strangers(1)[0], key)
+        self.assertEqual(refused.code, 65)
+        self.assertIn("system key belongs to a different cluster", refused.out)

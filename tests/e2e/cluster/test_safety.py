@@ -1,0 +1,235 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Each operation meets each hazard with the same answer, through p2posctl, raw RPC and `--to`."""
+import subprocess
+import unittest
+from typing import Any
+
+from lib.candidate import Candidate, wait_service
+from lib.leases import wait_voter_set
+from p2pos import BUILD, OLDER, PATIENCE, Cluster, Line, Node, ctl, needs_older, wait_until
+
+TERM_MS = 30000  # longer than the stalls of a busy test host
+
+
+def types(warnings: list[dict[str, str]]) -> list[str]:
+    return [w["type"] for w in warnings]
+
+
+def is_drained(node: Node) -> bool:
+    return node.rpc("node.status")["node"]["drained_at"] is not None
+
+
+class Trio(unittest.TestCase):
+    """`a` runs the service web, `b` is its standby, and `c` only votes."""
+
+    a_runner: list[str] | None = None
+
+    def setUp(self) -> None:
+        self.cluster = self.enterContext(Cluster(3))
+        self.a, self.b, self.c = self.cluster.nodes
+        self.cluster.form()
+        if self.a_runner:
+            self.a.stop()
+            self.a.runner = self.a_runner
+            self.a.start()
+            self.cluster.wait_full()
+            if self.a.ctl("rpc", "call", "service.list", check=False).code != 0:
+                self.skipTest("that release has no services")
+        self.holder = self.enterContext(Candidate(self.a, term_ms=TERM_MS))
+        self.wait(state="running", holder=self.a.peer_id)
+        wait_voter_set(*self.cluster)
+        self.standby = self.enterContext(Candidate(self.b, term_ms=TERM_MS))
+        self.wait(standbys=1)
+
+    def wait(self, **fields: Any) -> None:
+        wait_service([node for node in self.cluster if node.running], **fields)
+
+    def lose_standby(self) -> None:
+        self.standby.report("not_ready", reason="replication lags")
+        self.standby.ask("lease.leave", lease="web")
+        self.wait(standbys=0)
+
+    def lose_voter(self) -> None:
+        self.c.stop()
+        wait_until("a misses c", lambda: self.a.rpc("node.health")["online"] == 2)
+
+    def assert_safe_drain_times_out(self, cause: str) -> None:
+        refused = self.a.ctl("can", "restart", check=False)
+        late = self.a.ctl("--timeout", "200ms", "node", "drain", "--wait", check=False)
+        self.assertEqual((refused.code, late.code, is_drained(self.a)), (1, 75, False))
+        self.assertIn(cause, refused.out)
+        self.assertIn(cause, late.err)
+
+    def assert_plain_drain_warns(self, text: str) -> None:
+        self.assertIn(f"Warning: {text}", self.a.ctl("node", "drain").err)
+        self.assertTrue(is_drained(self.a))
+
+    def assert_a_failing_successor_undoes_the_drain(self) -> None:
+        self.standby.on_take = "failing"
+        failed = self.a.ctl("node", "drain", "--wait", check=False)
+        self.assertEqual((failed.code, is_drained(self.a)), (75, False), failed.err)
+        self.assertIn("no other node could start service 'web'", failed.err)
+
+
+class Matrix(Trio):
+    def assert_raw_calls_see(self, hazard: str, cause: str) -> None:
+        check = self.a.rpc("node.check", operation="drain")
+        self.assertEqual((check["safe"], check["consequences"][0]["type"]), (False, hazard))
+        with Line(self.a) as line:
+            line.send({"jsonrpc": "2.0", "id": 1, "method": "node.drain", "params": {"safe": True, "timeout_ms": 1}})
+            while "id" not in (message := line.read()):
+                self.assertIn(cause, message["params"]["message"])
+            self.assertIn(cause, message["error"]["message"])
+        self.assertFalse(is_drained(self.a))
+
+    def test_no_standby(self) -> None:
+        self.lose_standby()
+        cause = "service 'web' runs on this node and has no ready standby"
+        self.assert_safe_drain_times_out(cause)
+        self.assert_raw_calls_see("no_standby", cause)
+        self.assertTrue(self.a.json("can", "upgrade")["can"])
+        self.assertIn("no standby is ready", self.c.ctl("service", "move", "web", check=False).err)
+        for operation, name in ("move", "service"), ("release", "lease"):
+            check = self.c.rpc("node.check", operation=operation, **{name: "web"})
+            self.assertEqual(types(check["consequences"]), ["no_standby"])
+        for release in (lambda: self.assertEqual(types(self.c.rpc("lease.move", lease="web")["warnings"]), ["no_standby"]),
+                        lambda: self.assertIn("no standby is ready", self.c.ctl("lease", "release", "web").err)):
+            token = self.holder.token
+            release()
+            wait_until("a takes it again", lambda token=token: self.holder.token not in (None, token))
+            self.wait(state="running", token=self.holder.token)
+        self.assert_plain_drain_warns(cause)
+
+    def test_a_pause(self) -> None:
+        self.c.rpc("service.pause", service="web")
+        self.wait(paused=True)
+        stop = self.c.rpc("node.check", operation="stop", service="web")  # these candidates take no orders
+        self.assertEqual(types(stop["consequences"]), ["ignores_stop", "ignores_stop", "paused", "service_stops"])
+        self.assertIn(stop["reason"], self.c.ctl("service", "stop", "web", check=False).err)
+        self.assertIn("it is paused", self.c.ctl("service", "move", "web", check=False).err)
+        self.assertIn("Warning: a release bypasses the checks of service 'web': it is paused",
+                      self.c.ctl("lease", "release", "web").err)
+        self.wait(state="running", holder=self.b.peer_id, standbys=1)
+        self.assertEqual(types(self.c.rpc("lease.move", lease="web")["warnings"]), ["paused"])
+        self.wait(state="running", holder=self.a.peer_id, standbys=1)
+        self.assertEqual(types(self.a.json("can", "restart")["warnings"]), ["paused"])
+        self.assertEqual(types(self.a.json("node", "drain", "--wait")["warnings"]), ["paused"])
+        self.a.rpc("node.undrain")
+        self.wait(state="running", holder=self.b.peer_id, standbys=1)
+        self.assertEqual(types(self.b.rpc("node.drain")["warnings"]), ["paused"])
+
+    def test_quorum(self) -> None:
+        key = ("--admin-key", self.cluster.admin_key)
+        draft = self.a.ctl("member", "plan", "--remove", self.b.peer_id).out
+        signed = ctl("member", "sign", "-", *key, "--yes", stdin=draft).out
+        self.assertIn("holds service 'web'", self.b.ctl("can", "remove", self.a.peer_id).err)
+        self.lose_voter()
+        cause = "1 of 3 members would stay online; quorum is 2"
+        self.assert_safe_drain_times_out(cause)
+        self.assert_raw_calls_see("loses_quorum", cause)
+        self.assertFalse(self.a.rpc("node.check", operation="publish", members=[self.a.peer_id, self.c.peer_id])["safe"])
+        # The refusal of the first node is final.
+        for to in (), ("--to", self.a.addr, "--to", self.b.addr, *key):
+            refused = self.a.ctl("--json", "member", "publish", "-", *to, stdin=signed, check=False)
+            self.assertEqual((refused.code, refused.json["error"]["data"]["detail"]), (1, "quorum"), refused.out)
+        self.assertEqual([len(node.members()) for node in (self.a, self.b)], [3, 3])
+        self.assert_plain_drain_warns(f"stopping this node loses quorum: {cause}")
+        unchecked = ctl("member", "publish", "-", "--to", self.a.addr, stdin=signed)
+        self.assertIn("was not checked, because that needs --admin-key", unchecked.err)
+        self.assertIn("Warning: stopping this node loses quorum", self.a.ctl("node", "stop").err)
+        self.a.proc.wait(PATIENCE)
+
+    def test_a_safe_change_is_confirmed_with_to_and_force_skips_the_checks(self) -> None:
+        key = ("--admin-key", self.cluster.admin_key)
+
+        def publish(removed: Node, *options: str) -> Any:
+            draft = self.a.ctl("member", "plan", "--remove", removed.peer_id).out
+            signed = ctl("member", "sign", "-", *key, "--yes", stdin=draft).out
+            return ctl("--json", "member", "publish", "-", "--to", self.a.addr, *key, *options, stdin=signed,
+                       check=False).json
+        result = publish(self.c)
+        self.assertEqual((result["changed"], result["confirmed"], types(result["warnings"])), (True, True, ["no_spare"]))
+        self.assertEqual(publish(self.a)["error"]["data"]["detail"], "self")
+        self.assertTrue(publish(self.a, "--force")["changed"])
+
+
+class SafeDrain(Trio):
+    def start_drain(self) -> subprocess.Popen[str]:
+        """Returns once the drain waits for the successor."""
+        drain = self.enterContext(subprocess.Popen([BUILD / "p2posctl", "--socket", self.a.socket, "node", "drain", "--wait"],
+                                                   text=True, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE))
+        self.addCleanup(drain.kill)
+        self.assertTrue(any("'web' is not running on another node yet" in line for line in drain.stderr))
+        return drain
+
+    def wait_state(self, state: str) -> Any:
+        def probe() -> Any:
+            drain = self.a.rpc("node.check", operation="drain")["drain"]
+            return drain["state"] == state and drain
+        return wait_until(f"the drain is {state}", probe)
+
+    def wait_restart_lease_is_free(self) -> None:
+        wait_until("the restart lease is free", lambda: self.c.rpc("lease.get", lease="restart")["holder"] is None)
+
+    def test_a_failing_successor_undoes_the_drain(self) -> None:
+        self.assert_a_failing_successor_undoes_the_drain()
+        self.wait_restart_lease_is_free()
+
+    def test_callers_share_one_drain_which_an_undrain_cancels(self) -> None:
+        self.standby.on_take = "starting"
+        first, second = self.start_drain(), self.start_drain()
+        late = self.a.ctl("--timeout", "1ms", "node", "drain", "--wait", check=False)
+        self.assertEqual((late.code, is_drained(self.a)), (75, True))
+        self.assertIn("another caller continues the drain", late.err)
+        self.a.rpc("node.undrain")
+        for drain in first, second:
+            self.assertIn("cancelled", drain.stderr.read())
+            self.assertEqual(drain.wait(PATIENCE), 75)
+        self.wait_restart_lease_is_free()
+
+    def test_a_killed_caller_leaves_the_node_drained_and_a_second_drain_still_waits(self) -> None:
+        self.standby.on_take = "starting"
+        self.start_drain().kill()
+        self.assertIn("disconnected", self.wait_state("failed")["reason"])
+        self.wait_restart_lease_is_free()
+        self.assertTrue(is_drained(self.a))
+        again = self.start_drain()
+        self.standby.report("running")
+        self.assertEqual(again.wait(PATIENCE), 0)
+
+    def test_a_drain_in_the_background_outlives_its_caller(self) -> None:
+        self.lose_standby()
+        self.a.rpc("node.drain", safe=True, background=True, timeout_ms=1)
+        self.assertIn("timed out", self.wait_state("failed")["reason"])
+        with Line(self.a) as line:
+            self.assertEqual(line.ask("node.drain", background=True)["error"]["data"]["param"], "background")
+        self.assertFalse(self.a.rpc("node.drain", safe=True, background=True)["safe_to_stop"])
+        self.standby.report("standby")
+        self.standby.take()
+        self.wait_state("done")
+        self.assertEqual(self.a.rpc("service.get", service="web")["holder"], self.b.peer_id)
+        self.a.rpc("node.undrain")
+        self.assertIsNone(self.a.rpc("node.check", operation="drain")["drain"])
+
+
+class OlderDaemon(Trio):
+    a_runner = ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "-"]
+
+    @needs_older
+    def test_the_hazards_are_found_without_the_daemon(self) -> None:
+        self.lose_standby()
+        self.assert_safe_drain_times_out("has no ready standby")
+        self.lose_voter()
+        self.assert_safe_drain_times_out("1 of 3 members would stay online")
+        self.assert_plain_drain_warns("service 'web' runs on this node and has no ready standby")
+
+    @needs_older
+    def test_the_drain_waits_for_a_running_successor(self) -> None:
+        self.assert_a_failing_successor_undoes_the_drain()
+        self.standby.report("running")
+        self.wait(state="running", holder=self.b.peer_id)
+        self.c.rpc("service.move", service="web")
+        self.standby.on_take = "running"
+        self.wait(state="running", holder=self.a.peer_id, standbys=1)
+        self.assertTrue(self.a.json("node", "drain", "--wait")["safe_to_stop"])
+        self.assertEqual(self.a.rpc("service.get", service="web")["holder"], self.b.peer_id)

@@ -1,0 +1,206 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Draining a node: its leases move, quorum is preserved, and its absence raises no alert."""
+import signal
+import threading
+import time
+import unittest
+
+from lib.abilities import needs
+from lib.advice import Console, runs
+from lib.leases import LONG_TERM, LeaseRunner, read_leases, wait_settled, wait_shown
+from lib.nat import SYMMETRIC, World
+from p2pos import Cluster, Line, Node, timed, wait_until
+
+SIZE = 5
+REBOOT_S = 0.5
+
+
+def rows(node: Node) -> dict[str, str]:
+    """Returns the state that `member list` shows for each member."""
+    return {line.split()[0]: line.split()[1] for line in node.ctl("member", "list").out.splitlines()
+            if line.startswith("12D3")}
+
+
+class Drain(unittest.TestCase):
+    cluster: Cluster
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.cluster = Cluster(SIZE)
+        cls.cluster.form()
+
+    @classmethod
+    def tearDownClass(cls) -> None:
+        cls.cluster.__exit__(None, None, None)
+
+    def setUp(self) -> None:
+        wait_settled(self.cluster)  # an earlier test may have restarted nodes
+
+    def run_lease(self, node: Node, lease: str, *options: str) -> LeaseRunner:
+        run = LeaseRunner(node, lease, *options)
+        self.addCleanup(lambda: run.proc.poll() is None and run.end())
+        return run
+
+    @timed
+    def test_five_concurrent_restarts_never_lose_quorum(self) -> None:
+        lock, down, most = threading.Lock(), 0, 0
+        ended: list[str] = []
+
+        def restart(node: Node) -> None:
+            nonlocal down, most
+            node.ctl("node", "drain", "--wait")
+            with lock:
+                down += 1
+                most = max(most, down)
+            node.stop()
+            time.sleep(REBOOT_S)
+            node.start()
+            with lock:
+                down -= 1
+            node.ctl("node", "undrain")
+            ended.append(node.name)
+
+        holder = self.run_lease(self.cluster[0], "moves")
+        holder.wait_held()
+        scripts = [threading.Thread(target=restart, args=(n,)) for n in self.cluster]
+        for s in scripts:
+            s.start()
+        for s in scripts:
+            s.join()
+        self.assertEqual(len(ended), SIZE)
+        self.assertIn(most, (1, 2))  # out of five
+        for node in self.cluster:
+            self.assertNotIn("prev=healthy next=degraded", node.log())
+        self.assertEqual(holder.end(0), 143)  # the drain released the lease
+        self.cluster.wait_full()
+
+    @timed
+    def test_the_shutdown_of_a_drained_node_raises_no_alert(self) -> None:
+        a, b, c = self.cluster[:3]
+        first = self.run_lease(a, "db")
+        first.wait_held()
+        second = self.run_lease(b, "db")
+        wait_until("b waits", lambda: read_leases(a)["db"]["waiting"] == [b.peer_id])
+        answer = a.json("node", "drain")
+        self.assertEqual((answer["changed"], answer["told"]), (True, SIZE - 1))
+        second.wait_held()
+        self.assertEqual(first.end(0), 143)
+        wait_until("all know it", lambda: all(rows(n)[a.peer_id] == "drained" for n in self.cluster[1:]))
+        wait_until("b may restart", lambda: b.ctl("can", "restart", check=False).code == 0)  # quorum holds even if both a and b stop
+        a.stop()
+        wait_until("c sees it go", lambda: rows(c)[a.peer_id] == "away")
+        since = answer["drained_at"].rstrip("Z").split(".")[0]
+        self.assertIn(f"{a.peer_id})  drained by an operator since {since}", c.ctl("explain").out)
+        self.assertIsNone(c.json("explain")["finding"])
+        self.assertEqual(c.json("status")["alerts"], [])
+        self.assertEqual((c.json("health")["online"], c.json("health")["members"]), (SIZE - 1, SIZE))
+        gone = [e["reason"] for e in c.json("timeline")["events"]
+                if e["kind"] == "presence" and e["what"] == "down" and e["peer_id"] == a.peer_id]
+        self.assertEqual(gone[-1], "drained")
+        # The drain survives a restart and lasts until the operator ends it.
+        a.start()
+        self.cluster.wait_full()
+        self.assertIn("Drained   by an operator since", a.ctl("status").out)
+        waits = self.run_lease(a, "db")
+        wait_until("it takes nothing", lambda: read_leases(a).get("db", {}).get("reason") == "this node is drained")
+        second.end()
+        self.assertTrue(a.json("node", "undrain")["changed"])
+        waits.wait_held()
+        waits.end()
+        wait_until("all know it", lambda: all(rows(n)[a.peer_id] == "online" for n in self.cluster[1:]))
+
+    @runs("to return it to service: p2posctl node undrain\n",
+          "Drained   by an operator since %s; to undo: p2posctl node undrain\n")
+    def test_the_printed_undrain_command_works(self) -> None:
+        node = self.cluster[-1]
+        for print_it in (lambda: node.ctl("node", "drain"), lambda: node.ctl("status")):
+            node.ctl("node", "drain")
+            line = next(text for text in print_it().out.splitlines(True) if "node undrain" in text)
+            Console(node).follow(line)
+            self.assertIsNone(node.json("status")["node"]["drained_at"])
+
+    @runs("To hand over first, run on the holder: p2posctl node drain --wait")
+    def test_a_plan_warns_of_a_holder_and_drain_waits_for_its_successor(self) -> None:
+        a, b, c = self.cluster[:3]
+        self.run_lease(a, "planned", *LONG_TERM).wait_held()
+        self.run_lease(b, "planned", *LONG_TERM)
+        for node in a, c:
+            wait_shown(node, "planned", a, b)
+
+        def warnings(removed: Node) -> list[str]:
+            plan = c.rpc("member.plan", remove=[removed.peer_id])
+            return [w["text"] for w in plan["warnings"] if w["type"] == "removes_lease_holder"]
+        self.assertEqual(warnings(b), [])
+        [text] = warnings(a)
+        self.assertIn("holds lease 'planned'", text)
+        self.addCleanup(a.ctl, "node", "undrain")
+        Console(a).follow(text)
+        self.assertEqual(read_leases(b)["planned"]["here"], "held")
+        self.assertEqual(warnings(a), [])
+
+    @timed
+    def test_drain_does_not_return_while_the_only_candidate_cannot_take_over(self) -> None:
+        a, b = self.cluster[:2]
+        self.run_lease(a, "stuck").wait_held()
+        second = self.run_lease(b, "stuck")
+        wait_until("b waits", lambda: read_leases(a)["stuck"]["waiting"] == [b.peer_id])
+        # The drain accepts a restart lease that its node already holds, so its timeout covers only the handover.
+        client = self.enterContext(Line(a))
+        client.ask("lease.take", lease="restart")
+        self.addCleanup(client.ask, "lease.leave", lease="restart")
+        wait_until("a holds the restart lease", lambda: read_leases(a)["restart"]["here"] == "held")
+        self.addCleanup(self.cluster.wait_full)
+        self.addCleanup(b.proc.send_signal, signal.SIGCONT)
+        b.proc.send_signal(signal.SIGSTOP)
+        late = a.ctl("--timeout", "2s", "node", "drain", "--wait", check=False)
+        self.assertEqual(late.code, 75, late.out)
+        self.assertIn("no other node has taken over lease 'stuck'", late.err)
+        self.assertEqual(second.began, [])
+
+    def test_the_drain_state_survives_a_kill(self) -> None:
+        a = self.cluster[0]
+        for word, since in (("drain", self.assertIsNotNone), ("undrain", self.assertIsNone)):
+            a.ctl("node", word)
+            a.kill()
+            a.start()
+            since(a.json("status")["node"]["drained_at"], word)
+        self.cluster.wait_full()
+
+    @timed
+    def test_the_drain_waits_while_too_few_others_are_online(self) -> None:
+        a, b, c = self.cluster[:3]
+        b.kill()
+        c.kill()
+        self.addCleanup(self.cluster.wait_full)
+        self.addCleanup(b.start)
+        self.addCleanup(c.start)
+        wait_until("a sees it", lambda: a.json("health")["online"] == SIZE - 2)
+        late = a.ctl("--json", "--timeout", "1s", "node", "drain", "--wait", check=False)
+        self.assertEqual((late.code, late.json["error"]["reason"]), (75, "timeout"))
+        self.assertIn("2 of 5 members would stay online; quorum is 3", late.json["error"]["message"])
+        self.assertIsNone(a.json("status")["node"]["drained_at"])
+
+
+@timed
+@needs("netns")
+class Relays(unittest.TestCase):
+    def test_the_last_relay_between_members_cannot_be_drained(self) -> None:
+        world = self.enterContext(World(1, [SYMMETRIC] * 2))
+        cluster = self.enterContext(Cluster())
+        relay = cluster.add(host=world.hosts[0], netns=world.public[0])
+        a, b = (cluster.add(host="0.0.0.0", netns=name) for name in world.private)
+        cluster.form()
+        wait_until("a reaches b through the relay",
+                   lambda: [m for m in a.status()["members"] if m["relay_peer_id"] == relay.peer_id])
+        refused = relay.ctl("can", "restart", check=False)
+        self.assertEqual(refused.code, 1)
+        self.assertIn("no relay would remain, so only 1 of 3 members would stay connected", refused.out)
+        late = relay.ctl("--timeout", "300ms", "node", "drain", "--wait", check=False)
+        self.assertEqual(late.code, 75)
+        self.assertIn("no relay would remain", late.err)
+        self.assertEqual(a.ctl("can", "restart").code, 0)
+
+        self.assertEqual(a.ctl("can", "remove", relay.peer_id, check=False).code, 1)
+        self.assertEqual(a.ctl("can", "remove", b.peer_id).code, 0)
+        warnings = a.rpc("member.plan", remove=[relay.peer_id])["warnings"]
+        self.assertLessEqual({"removes_only_relay", "would_lock_out_quorum"}, {w["type"] for w in warnings})

@@ -1,0 +1,269 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A lease has at most one holder, also when processes are killed or frozen."""
+import contextlib
+import json
+import os
+import pathlib
+import re
+import select
+import signal
+import socket
+import threading
+import time
+import unittest
+
+from lib.advice import Console, Row, runs
+from lib.leases import LONG_TERM, LeaseRunner, read_leases, wait_settled, wait_shown
+from p2pos import Cluster, Line, Node, timed, wait_until
+
+TERM_S = 10.0
+SHORT_TERM = ("--term", "5s", "--stop-margin", "1s")  # for timed tests that wait for it to expire
+
+
+def coalesce_event_with_response(listener: socket.socket, node: Node, order: str) -> None:
+    """Proxies one control client, and delivers the `wanted` event in the same write as the next response."""
+    client, _ = listener.accept()
+    event = b""
+    with client, Line(node) as daemon, contextlib.suppress(ConnectionError):
+        while True:
+            if not daemon.waiting and client in select.select([client, daemon.s], [], [])[0]:
+                asked = client.recv(65536)
+                if not asked:
+                    return
+                daemon.send(asked)
+                continue
+            document = daemon.read()
+            line = json.dumps(document).encode() + b"\n"
+            if document.get("params", {}).get("action") == "wanted":
+                event = line
+            elif "id" in document:
+                client.sendall(event + line if order == "before" else line + event)
+                event = b""
+            else:
+                client.sendall(line)
+
+
+class Leases(unittest.TestCase):
+    cluster: Cluster
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.cluster = Cluster(3)
+        wait_settled(cls.cluster.form())
+
+    @classmethod
+    def tearDownClass(cls) -> None:
+        cls.cluster.__exit__(None, None, None)
+
+    def test_a_command_runs_on_one_node_and_then_on_the_next(self) -> None:
+        a, b, c = self.cluster
+        first = LeaseRunner(a, "hop", *LONG_TERM)
+        first.wait_held()
+        second = LeaseRunner(b, "hop", *LONG_TERM)
+        wait_shown(c, "hop", a, b)
+        self.assertEqual([n.ctl("health", "--lease", "hop", check=False).code for n in (a, b, c)], [0, 1, 1])
+        self.assertEqual(first.end(), 128 + signal.SIGTERM)
+        second.wait_held()
+        self.assertGreater(int(second.began[0][1]), int(first.began[0][1]))
+        wait_shown(c, "hop", b)
+        c.ctl("lease", "release", "hop")
+        self.assertEqual(second.end(0), 128 + signal.SIGTERM)
+
+    def test_explain_and_timeline_name_the_holder_and_the_reason(self) -> None:
+        a, b, _ = self.cluster
+        first = LeaseRunner(a, "tell", *LONG_TERM)
+        first.wait_held()
+        wait_shown(b, "tell", a)
+        line = Line(b)
+        line.ask("events.subscribe", types=["lease"])
+        second = LeaseRunner(b, "tell", *LONG_TERM)
+        event = line.read()["params"]
+        line.s.close()
+        self.assertEqual((event["action"], event["lease"], event["peer_id"], event["reason"]), ("refused", "tell", a.peer_id, "another node holds it"))
+        self.assertIn("lease tell: held here since 2", a.ctl("explain").out)
+        self.assertIn(f"({a.peer_id}) since 2", b.ctl("explain").out)
+        self.assertIn("this node is waiting: another node holds it", b.ctl("lease", "show", "tell").out)
+        first.end()
+        second.wait_held()
+        second.end()
+        told = [(e["what"], e["reason"]) for e in b.json("timeline")["events"]
+                if e["kind"] == "presence" and e["what"].startswith("lease_") and "tell" in e["reason"]
+                and e["what"] != "lease_moved"]  # not recorded for a holder that lasts less than 100 ms
+        self.assertEqual(told, [("lease_refused", f"tell: {a.peer_id} holds it"), ("lease_taken", "tell"),
+                                ("lease_given", "tell")])
+
+    def test_a_lease_is_transferred_only_to_a_waiting_node(self) -> None:
+        a, b, c = self.cluster
+        first = LeaseRunner(a, "move", *LONG_TERM)
+        first.wait_held()
+        refused = c.ctl("--json", "lease", "transfer", "move", b.peer_id, check=False)
+        self.assertEqual((refused.code, refused.json["error"]["reason"]), (1, "not_found"))
+        second = LeaseRunner(b, "move", *LONG_TERM)
+        wait_shown(c, "move", a, b)
+        c.ctl("lease", "transfer", "move", b.peer_id)
+        second.wait_held()
+        first.end(0)
+        second.end()
+
+    @timed
+    def test_a_holder_handles_a_release_request_that_arrives_with_a_response(self) -> None:
+        a = self.cluster[0]
+        for order in ("before", "behind"):
+            with self.subTest(order), socket.socket(socket.AF_UNIX) as listener:
+                listener.bind(str(a.dir / order))
+                listener.listen()
+                threading.Thread(target=coalesce_event_with_response, args=(listener, a, order), daemon=True).start()
+                holds = LeaseRunner(a, order, "--term", "5s", "--stop-margin", "1s", by=a.dir / order)
+                self.addCleanup(holds.end)
+                holds.wait_held()
+                a.ctl("lease", "release", order)
+                self.assertEqual(holds.end(0), 128 + signal.SIGTERM)
+
+    @timed
+    def test_the_exit_code_is_that_of_the_command(self) -> None:
+        a = self.cluster[0]
+        self.assertEqual(a.ctl("lease", "run", "code", "--", "sh", "-c", "exit 7", check=False).code, 7)
+        self.assertEqual(a.ctl("lease", "run", "code", "--", "/no/such/program", check=False).code, 127)
+        self.assertEqual(a.ctl("lease", "run", "code", "--", "/etc/passwd", check=False).code, 126)
+        holds = LeaseRunner(a, "code")
+        holds.wait_held()
+        late = self.cluster[1].ctl("--json", "--timeout", "3s", "lease", "run", "code", "--", "true", check=False)
+        self.assertEqual((late.code, late.json["error"]["reason"]), (75, "timeout"))
+        holds.end()
+        self.assertIn("timed out waiting for lease 'code': it is held by", late.json["error"]["message"])
+        for term in ("299ms", "6m"):
+            odd = a.ctl("--json", "lease", "run", "code", "--term", term, "--", "true", check=False)
+            self.assertEqual((odd.code, odd.json["error"]["reason"]), (64, "invalid_params"))
+            self.assertIn("--term must be between 300ms and 5m", odd.json["error"]["message"])
+        odd = a.ctl("--json", "lease", "run", "a b", "--", "true", check=False)
+        self.assertEqual((odd.code, odd.json["error"]["reason"]), (64, "invalid_params"))
+
+    def test_nothing_outlives_a_killed_lease_run(self) -> None:
+        a, b, _ = self.cluster
+        # The command starts a child that leaves the process group, as daemons do.
+        record = a.dir / "orphan.pid"
+        first = LeaseRunner(a, "orphan", "--stop-margin", "500ms",
+                            command=f"setsid sh -c 'echo $$ >{record}; exec sleep 1000' & exec sleep 1000")
+        daemon = int(wait_until("the daemon runs", lambda: record.exists() and record.read_text()))
+        second = LeaseRunner(b, "orphan", *LONG_TERM)
+        first.end(signal.SIGKILL)
+        wait_until("the command is gone", lambda: not first.runs)
+        wait_until("so is its daemon", lambda: not os.path.exists(f"/proc/{daemon}"))
+        second.wait_held()
+        second.end()
+
+    @timed
+    def test_a_lease_survives_daemon_restarts(self) -> None:
+        a, b, c = self.cluster
+        holder = LeaseRunner(a, "keep")
+        holder.wait_held()
+        token = wait_shown(b, "keep", a)["token"]
+        for node in (b, c, a, b, c):  # restart the holder both after and before its voters
+            node.ctl("rpc", "call", "node.restarting")  # as the systemd unit does
+            node.stop()
+            node.start()
+            self.cluster.wait_full()
+            self.cluster.wait_mesh()
+            self.assertTrue(holder.runs)
+        time.sleep(TERM_S)  # every promise made before the restarts has then expired
+        # A voter that restarted without a record of its promise waits one term, and then votes at the next request.
+        wait_until("b votes for it", lambda: read_leases(b).get("keep", {}).get("token") == token)
+        self.assertEqual((holder.runs, len(holder.began)), (True, 1))
+        holder.end()
+
+    @timed
+    def test_a_stopping_holder_hands_the_lease_over_immediately(self) -> None:
+        a, b, _ = self.cluster
+        first = LeaseRunner(a, "stop")
+        first.wait_held()
+        second = LeaseRunner(b, "stop")
+        wait_until("b waits", lambda: read_leases(a)["stop"]["waiting"] == [b.peer_id])
+        a.stop()
+        self.assertIn("action=lease_given lease=stop", a.log())
+        self.assertEqual(first.end(0), 128 + signal.SIGTERM)
+        second.wait_held()
+        second.end()
+        a.start()
+        self.cluster.wait_full()
+
+    @runs("list the leases: p2posctl lease list", "see the options: p2posctl lease run --help",
+          "see the options: p2posctl %s --help", "see the options: p2posctl lease value --help", "raise the limit on open files: ulimit -n 1024")
+    def test_hints_of_the_lease_commands_work(self) -> None:
+        console = Console(self.cluster[0])
+        for row in (Row("list the leases: p2posctl lease list", "p2posctl lease release nobody-has-it"),
+                    Row("see the options: p2posctl lease value --help", "p2posctl lease value a --set x --delete",
+                        "p2posctl lease value a"),
+                    Row("see the options: p2posctl lease run --help", "p2posctl lease run a --term soon -- true",
+                        "p2posctl lease run a --term 10s -- true"),
+                    Row("raise the limit on open files: ulimit -n 1024", "prlimit --nofile=6 $BUILD/p2posctl lease run a -- true",
+                        "ulimit -n 1024; p2posctl lease run a -- true")):
+            console.follow_row(row)
+
+
+    @runs("restart, upgrade or remove ID", "write it like 2m, from 5s to 5m")
+    def test_the_restart_check_refuses_an_unsafe_restart(self) -> None:
+        # Other tests restart the voters of the shared cluster, which then refuse a new holder for its term (L-03).
+        a, b, c = cluster = self.enterContext(Cluster(3)).form()
+        self.assertEqual(a.ctl("can", "restart").code, 0)
+        self.assertEqual(a.ctl("can", "remove", c.peer_id).code, 0)
+        # Only one of two concurrent requests is granted.
+        self.assertTrue(a.json("can", "restart", "--hold", "1m")["can"])
+        wait_shown(b, "restart", a)
+        refused = b.ctl("--json", "can", "upgrade", "--hold", "5s", check=False)
+        self.assertEqual((refused.code, refused.json["can"]), (1, False))
+        a.ctl("lease", "release", "restart")
+        c.kill()
+        wait_until("one less", lambda: a.json("member", "list")["online"] == 2)
+        refused = a.ctl("--json", "can", "restart", check=False)
+        self.assertEqual((refused.code, refused.json["can"]), (1, False))
+        c.start()
+        cluster.wait_full()
+        wait_settled(cluster)
+        console = Console(a, ID=c.peer_id)
+        for row in (Row("restart, upgrade or remove ID", "p2posctl can fly", "p2posctl can remove ID"),
+                    Row("write it like 2m, from 5s to 5m", "p2posctl can restart --hold 1s", "p2posctl can restart")):
+            console.follow_row(row)
+
+
+@timed
+class Faults(unittest.TestCase):
+    def test_a_lease_fails_over_and_is_lost_without_quorum(self) -> None:
+        with Cluster(3) as cluster:
+            wait_settled(cluster.form())
+            a, b, c = cluster
+            first, second = LeaseRunner(a, "db", *SHORT_TERM), None
+            first.wait_held()
+            second = LeaseRunner(b, "db", *SHORT_TERM)
+            wait_shown(c, "db", a, b)
+            a.kill()
+            second.wait_held()
+            self.assertFalse(first.runs)  # its own timer stopped it before the next holder started
+            c.kill()
+            wait_until("b stops without a majority", lambda: not second.runs)
+            self.assertEqual(first.end(), 128 + signal.SIGTERM)
+            self.assertIn("the lease 'db' was lost", second.read_stderr())
+            self.assertEqual(second.end(), 128 + signal.SIGTERM)
+            alone = b.ctl("--json", "--timeout", "3s", "lease", "run", "other", "--", "true", check=False)
+            self.assertEqual(alone.code, 75)
+            self.assertIn("a majority of the voters does not answer", alone.json["error"]["message"])
+
+    def test_a_suspended_holder_stops_its_command_on_resume(self) -> None:
+        with Cluster(3) as cluster:
+            wait_settled(cluster.form())
+            a, b, _ = cluster
+            first = LeaseRunner(a, "db", *SHORT_TERM)
+            first.wait_held()
+            second = LeaseRunner(b, "db", *SHORT_TERM)
+            command = int(first.began[0][2])
+            helper = int(re.findall(r"PPid:\t(\d+)", pathlib.Path(f"/proc/{command}/status").read_text())[0])
+            machine = [helper, first.proc.pid, a.proc.pid]  # not the command, which may be killed before its SIGCONT
+            for pid in (command, *reversed(machine)):
+                os.kill(pid, signal.SIGSTOP)
+            second.wait_held()
+            for pid in machine:
+                os.kill(pid, signal.SIGCONT)
+            self.assertIn("the lease 'db' was lost", first.read_stderr())
+            self.assertFalse(first.runs)
+            self.assertTrue(second.runs)
+            self.assertIn(first.end(), (128 + signal.SIGTERM, 128 + signal.SIGKILL))
+            second.end()

@@ -1,0 +1,148 @@
+# SPDX-License-Identifier: Apache-2.0
+"""When leases do not work, status, explain, doctor, events and metrics say so, and the printed fix works."""
+import contextlib
+import unittest
+from collections.abc import Iterator
+from typing import Any
+
+from lib.advice import Console, find_hint, runs
+from lib.events import read_events
+from lib.leases import wait_voter_set
+from p2pos import Cluster, Line, Node, wait_until
+
+REMOVE = ("bring the offline voters back; only if they are shut down for good, remove them all at once: "
+          "p2posctl member remove ID --force --admin-key @admin.key")
+RESET = ("bring the offline voters back; only if they are shut down for good, reset the voters from this "
+         "node: p2posctl member rollback 0 --force --admin-key @admin.key")
+
+
+def lease_status(node: Node) -> dict[str, Any]:
+    return node.ask("lease.list")["lease_status"]
+
+
+def outage(node: Node) -> str | None:
+    return (lease_status(node)["problem"] or {}).get("reason_code")
+
+
+def gauges(node: Node) -> list[str]:
+    values = dict(line.rsplit(" ", 1) for line in node.rpc("metrics.get")["text"].splitlines() if " " in line)
+    return [values["p2pos_leases_available"], values["p2pos_leases_without_holder"]]
+
+
+def doctor(node: Node) -> list[dict[str, Any]]:
+    return [x for x in node.ctl("--json", "doctor", check=False).json["checks"] if x["name"] == "leases"]
+
+
+@contextlib.contextmanager
+def wanting(node: Node) -> Iterator[None]:
+    with Line(node) as client:
+        client.ask("lease.take", lease="db", term_ms=10000, margin_ms=500)
+        yield
+
+
+def wait_held(node: Node) -> None:
+    wait_until("the lease is held", lambda: node.rpc("lease.get", lease="db")["here"] == "held")
+
+
+class Problems(unittest.TestCase):
+    @runs(REMOVE)
+    def test_a_lost_quorum_is_shown_everywhere(self) -> None:
+        with Cluster(4) as c:
+            c.form()
+            candidate, witness, *lost = c.nodes
+            wait_voter_set(*c.nodes)
+            self.assertEqual((lease_status(witness)["used"], doctor(witness), gauges(witness)), (False, [], ["1", "0"]))
+            line = self.enterContext(Line(witness))
+            line.ask("events.subscribe", types=["lease"])
+            for node in lost:
+                node.kill()
+            with wanting(candidate):
+                events = read_events(line, "vacant", "unavailable")
+                self.assertEqual((events["vacant"]["lease"], events["unavailable"]["reason_code"]), ("db", "no_quorum"))
+                for node in candidate, witness:
+                    wait_until("the outage is reported", lambda node=node: outage(node) == "no_quorum")
+                    for command in ["status"], ["explain"], ["lease", "list"], ["doctor"]:
+                        answer = node.ctl(*command, check=False)
+                        self.assertIn("leases are unavailable on this node: no quorum", answer.out + answer.err)
+                        self.assertIn("lease 'db' has no known holder: no quorum", answer.out + answer.err)
+                    self.assertEqual([x["result"] for x in doctor(node)], ["fail", "warn"])
+                    self.assertEqual(gauges(node), ["0", "1"])
+                    node.wait_log("action=leases_unavailable reason=no_quorum")
+                    node.wait_log("action=lease_vacant lease=db")
+                status = witness.status()["lease_status"]
+                self.assertEqual((status["phase"], status["quorum"]), ("agreed", 3))
+                self.assertEqual({v["peer_id"] for v in status["voters"] if v["online"]},
+                                 {candidate.peer_id, witness.peer_id})
+                self.assertEqual(doctor(witness)[0]["fix"], REMOVE)
+
+                console = Console(witness)
+                printed = find_hint(REMOVE, console.type("p2posctl explain"))
+                console.follow(printed, words={"ID": " ".join(n.peer_id for n in lost)})
+                read_events(line, "available", "vacancy_ended")
+                wait_held(candidate)
+                self.assertEqual(gauges(witness), ["1", "0"])
+                self.assertEqual([(x["result"], x["text"]) for x in doctor(witness)],
+                                 [("ok", "2 of 2 voters online, need 2")])
+                self.assertEqual([a for a in witness.status()["alerts"] if a["type"].startswith("lease")], [])
+                for action in "leases_available", "lease_vacancy_ended":
+                    witness.wait_log(f"action={action} after_ms=")
+                self.assertRegex(witness.log(), r"action=lease_voters_changed epoch=\d+ voters=2")
+
+    def test_repeated_losses_raise_one_alert_whose_term_ends_it(self) -> None:
+        def alerts() -> list[str]:
+            return [a["text"] for a in holder.status()["alerts"] if a["type"] == "lease_lost_repeatedly"]
+
+        def take(**params: int) -> None:
+            client.ask("lease.leave", lease="db")
+            client.ask("lease.take", lease="db", margin_ms=10, **params)
+
+        def wait_here(*states: str) -> None:
+            wait_until(f"the lease is {states[0]}", lambda: holder.rpc("lease.get", lease="db")["here"] in states)
+
+        with Cluster(2) as c:
+            c.form()
+            holder, other = c
+            wait_voter_set(*c)
+            client, events = self.enterContext(Line(holder)), self.enterContext(Line(holder))
+            events.ask("events.subscribe", types=["alert"])
+            for _ in range(4):
+                take(term_ms=500)
+                other.thaw()
+                wait_here("held", "ending")
+                other.freeze()
+                wait_here("ending")
+            other.thaw()
+            self.assertEqual(events.read()["params"]["alert"], "lease_lost_repeatedly")
+            [text] = alerts()
+            self.assertRegex(text, r"^lease 'db' was lost 4 times, because .*; --term \d+s would hold$")
+            for command in "status", "explain":
+                answer = holder.ctl(command, check=False)
+                self.assertIn("lease 'db' was lost 4 times", answer.out + answer.err)
+            holder.wait_log("action=lease_term_too_short lease=db reason=lease_lost_repeatedly")
+            self.assertEqual(holder.log().count("reason=lease_lost_repeatedly"), 1)
+            term_ms = 1000 * int(text.split()[-3].removesuffix("s"))
+            take(term_ms=term_ms)
+            wait_here("held", "ending")
+            self.assertEqual((alerts(), holder.json("lease", "list")["leases"][0]["term_ms"]), ([], term_ms))
+
+    @runs(RESET)
+    def test_a_healthy_node_that_cannot_recover_its_voter_state_says_so(self) -> None:
+        with Cluster(3) as c:
+            c.form()
+            intact, wiped, lost = c.nodes
+            wait_voter_set(*c.nodes)
+            lost.kill()
+            wiped.stop()
+            for file in wiped.dir.glob("p2pos.db*"):
+                file.unlink()
+            wiped.start()
+            with wanting(intact):
+                wait_until("both nodes report it",
+                           lambda: (outage(intact), outage(wiped)) == ("voters_recovering", "recovering"))
+                self.assertEqual([n.ctl("health", check=False).code for n in (intact, wiped)], [0, 0])
+                console = Console(wiped)
+                self.assertRegex(console.type("p2posctl status").out,
+                                 r"Leases +2 of 3 voters online, need 2; this node has no voter state")
+                console.follow(find_hint(RESET, console.type("p2posctl lease list")))
+                wait_held(intact)
+                wait_until("the outage has ended", lambda: not outage(intact) and not outage(wiped))

@@ -1,0 +1,275 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`node reboot` with simulated reboots: the reboot command only creates a file. fleet-reboot uses booted machines."""
+import json
+import os
+import random
+import signal
+import subprocess
+import time
+import unittest
+import uuid
+from typing import Any
+
+from lib.abilities import needs
+from lib.candidate import read_service
+from lib.services import Supervisor
+from p2pos import (OLDER, P2POSCTL, PATIENCE, Cluster, Line, Node, find_sanitizer_report, long_test, needs_older,
+                   wait_until)
+
+Run = subprocess.Popen[str]
+WITH_BOOT_ID = 'mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"'
+
+
+class Server:
+    """A node with its reboot handler, a boot ID, and a candidate for the service `web`."""
+
+    def __init__(self, node: Node) -> None:
+        self.node, self.id, self.boots = node, node.peer_id, 0
+        self.asked, self.broken, self.inhibited = (node.dir / name for name in ("asked", "broken", "inhibited"))
+        self.log = node.dir / "reboot.log"
+        self.start_programs()
+
+    def start_programs(self) -> None:
+        (self.node.dir / "boot_id").write_text(f"{uuid.uuid4()}\n")
+        self.supervisor = Supervisor(self.node, "web", ["--require", f"test ! -e {self.broken}", "--", "sleep", "1000"])
+        self.start_watcher()
+
+    def start_watcher(self) -> None:
+        handler = f"exec {P2POSCTL} node reboot --handler 'test ! -e {self.inhibited} && touch {self.asked}'"
+        with self.log.open("ab") as log:
+            self.watcher = subprocess.Popen(
+                ["unshare", "--mount", "sh", "-c", WITH_BOOT_ID, self.node.dir / "boot_id", P2POSCTL, "--wait", "msg", "watch",
+                 "--topic", "p2pos-reboot", "--from", "admins", "--exec", handler],
+                stdout=log, stderr=log, env={**os.environ, "P2POS_SOCKET": str(self.node.socket)})
+
+    def stop_watcher(self) -> None:
+        """The kernel then ends the handler."""
+        self.watcher.kill()
+        self.watcher.wait()
+
+    def stop_programs(self) -> None:
+        self.stop_watcher()
+        self.supervisor.end()
+
+    def shut_down(self, sig: int = signal.SIGTERM) -> None:
+        wait_until(f"{self.node.name} runs its reboot command", self.asked.exists)
+        assert self.is_drained()
+        self.stop_programs()
+        self.node.stop(sig)
+        self.asked.unlink()
+
+    def boot(self) -> None:
+        self.boots += 1
+        self.node.start()
+        self.start_programs()
+
+    def is_drained(self) -> bool:
+        return self.node.ask("node.status")["node"]["drained_at"] is not None
+
+    def wait_log(self, text: str) -> None:
+        wait_until(f"the handler logs {text!r}", lambda: text in self.log.read_text())
+
+
+@needs("mounts")
+class WithServers(unittest.TestCase):
+    SIZE = 3
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.cluster = cls.enterClassContext(Cluster(cls.SIZE)).form()
+        cls.servers = [Server(node) for node in cls.cluster]
+        for server in cls.servers:
+            cls.addClassCleanup(server.stop_programs)
+
+    def setUp(self) -> None:
+        self.wait_ready()
+        for server in self.servers:
+            server.log.write_text("")
+
+    def tearDown(self) -> None:
+        for server in self.servers:
+            self.assertIsNone(find_sanitizer_report(server.log.read_text()))
+            self.assertFalse(server.asked.exists())
+
+    def wait_ready(self) -> None:
+        wait_until("all candidates are ready", lambda: all(
+            (view["state"], view["standbys"]) == ("running", self.SIZE - 1) for view in (read_service(n, "web") for n in self.cluster)))
+
+    def start(self, *args: str, sender: int = 0) -> Run:
+        run = self.enterContext(subprocess.Popen(
+            [P2POSCTL, "--socket", self.cluster[sender].socket, "--json", "node", "reboot", *args, "--yes", "--admin-key",
+             self.cluster.admin_key], stdout=subprocess.PIPE, text=True))
+        self.addCleanup(run.kill)
+        return run
+
+    def finish(self, run: Run, *outcomes: str, reason: str = "") -> list[dict[str, Any]]:
+        out = run.communicate(timeout=2 * PATIENCE)[0]
+        rows = json.loads(out)["servers"]
+        self.assertEqual((run.returncode, [r["outcome"] for r in rows]), (int("failed" in outcomes), list(outcomes)), out)
+        self.assertIn(reason, out)
+        return rows
+
+    def wait_next(self) -> Server:
+        return wait_until("a server runs its reboot command", lambda: [s for s in self.servers if s.asked.exists()])[0]
+
+    def list_drained(self) -> list[Server]:
+        return [s for s in self.servers if s.is_drained()]
+
+
+class Rolling(WithServers):
+    def test_the_next_server_waits_until_the_service_is_ready_and_the_sender_goes_last(self):
+        a, b, c = self.servers
+        run = self.start(a.id, b.id)
+        b.shut_down()
+        b.broken.touch()
+        b.boot()
+        b.wait_log("service 'web' is not ready")
+        self.finish(self.start(c.id), "failed", reason=f"another run is rebooting {b.id}")
+        self.assertEqual(self.list_drained(), [])
+        b.broken.unlink()
+        a.shut_down(signal.SIGKILL)
+        self.assertEqual(read_service(c.node, "web")["state"], "running")
+        self.assertIsNone(run.poll())
+        a.boot()
+        self.finish(run, "rebooted", "rebooted")
+        self.assertEqual(self.list_drained(), [])
+
+    def test_a_failed_reboot_command_undrains_and_ends_the_run(self):
+        a, b, _ = self.servers
+        b.inhibited.touch()
+        self.addCleanup(b.inhibited.unlink)
+        self.finish(self.start(a.id, b.id), "failed", "skipped", reason="not rebooted: the reboot command exited with code 1")
+        self.assertEqual(self.list_drained(), [])
+        self.assertIsNone(a.node.rpc("lease.value", lease="restart")["value"])
+
+    def test_a_late_outdated_or_unsigned_request_reboots_nothing(self):
+        a, b, _ = self.servers
+        now = int(time.time() * 1000)
+        valid = {"action": "reboot", "boot_id": (b.node.dir / "boot_id").read_text().strip(), "drained": False,
+                 "start_by_ms": now + 600_000, "ready_by_ms": now + 600_000}
+        key = ("--admin-key", self.cluster.admin_key)
+        for change, signing, text in (({"start_by_ms": now}, key, "too late"), ({"boot_id": "earlier"}, key, '"ok": true'),
+                                      ({"drained": True}, key, "undrained during this run"), ({}, (), "not signed")):
+            self.assertIn(text, a.node.ctl("msg", "send", b.id, json.dumps(valid | change), "--topic", "p2pos-reboot",
+                                           "--wait", "reply", *signing, check=False).out)
+
+
+@long_test
+class Faults(WithServers):
+    def test_nothing_reboots_without_consent(self):
+        a = self.servers[0]
+        rows = self.finish(self.start("@all", "--dry-run"), "planned", "planned", "planned")
+        self.assertNotEqual(rows[0]["peer_id"], read_service(a.node, "web")["holder"])
+        self.assertEqual(a.node.ctl("node", "reboot", "@all", "--admin-key", self.cluster.admin_key, check=False).code, 64)
+
+    def test_a_server_returns_to_service_without_the_sender(self):
+        a, b, _ = self.servers
+        run = self.start(a.id, b.id)
+        b.shut_down()
+        run.kill()
+        b.boot()
+        b.wait_log("rebooted and ready")
+        self.assertEqual(self.list_drained(), [])
+
+    def test_a_drained_server_stays_drained_and_counts_as_absent(self):
+        a, b, _ = self.servers
+        b.node.ctl("node", "drain", "--wait")
+        self.addCleanup(b.node.ctl, "node", "undrain")
+        self.finish(self.start(a.id), "failed", reason="loses quorum")
+        run = self.start(b.id)
+        b.shut_down()
+        b.boot()
+        self.finish(run, "rebooted", reason="stays drained")
+        self.assertEqual(self.list_drained(), [b])
+
+    def test_the_run_stops_at_a_service_that_is_not_ready(self):
+        a, b, _ = self.servers
+        run = self.start(a.id, b.id, "--timeout", "25s")
+        b.shut_down()
+        b.broken.touch()
+        self.addCleanup(b.broken.unlink)
+        b.boot()
+        self.finish(run, "failed", "skipped", reason="rebooted, but service 'web' is not ready")
+
+    def test_the_run_stops_at_a_server_that_does_not_return(self):
+        a, b, _ = self.servers
+        run = self.start(a.id, b.id, "--timeout", "15s")
+        b.shut_down()
+        self.finish(run, "failed", "skipped", reason="has not come back")
+        self.finish(self.start(a.id, b.id), "skipped", "failed", reason="offline")
+        b.boot()
+        wait_until("it undrains", lambda: not b.is_drained())
+
+    def test_a_stopped_request_ends_the_run_and_can_be_repeated(self):
+        a, b, _ = self.servers
+        run = self.start(a.id, b.id)
+        self.wait_next().asked.unlink()
+        request = next(m for m in a.node.json("msg", "list", "--with", b.id, "--topic", "p2pos-reboot")["messages"] if m["direction"] == "out")
+        a.node.ctl("msg", "cancel", request["id"], "--stop")
+        self.finish(run, "failed", "skipped", reason="has ended as")
+        self.assertTrue(b.node.json("node", "undrain")["changed"])
+        self.finish(self.start(a.id), "failed", reason="another run")
+        run = self.start(b.id)
+        b.shut_down()
+        b.boot()
+        self.finish(run, "rebooted")
+
+    def test_a_restart_of_the_daemon_is_no_reboot(self):
+        b = self.servers[1]
+        run = self.start(b.id, "--timeout", "15s")
+        self.wait_next().asked.unlink()
+        self.addCleanup(b.node.ctl, "node", "undrain")
+        b.node.stop()
+        b.node.start()
+        self.finish(run, "failed", reason="has had no effect")
+
+
+@long_test
+@needs_older
+class Older(WithServers):
+    def test_a_server_without_the_handler_prevents_the_whole_run(self):
+        _, b, c = self.servers
+        c.stop_programs()
+        c.node.stop()
+        c.node.runner = ["sh", "-c", f'exec {OLDER}/p2posd "$@"']
+        c.node.start()
+        self.cluster.wait_full()
+        self.finish(self.start(b.id, c.id, "--timeout", "10s"), "skipped", "failed", reason="p2pos-reboot.service")
+        self.assertIn("withdrawn", c.node.ctl("msg", "list").out)
+
+
+@long_test
+class Concurrent(WithServers):
+    SIZE = 6
+
+    def test_two_runs_take_down_one_server_at_a_time(self):
+        """The quorum of the five voters would permit two, and the non-voting member in addition."""
+        seed = int(os.environ.get("SEED") or random.randrange(1000000))
+        print(f"SEED={seed}")
+        rng = random.Random(seed)
+        self.cluster[0].ctl("member", "role", "non-voting", self.servers[-1].id, "--admin-key", self.cluster.admin_key, "--yes")
+        self.cluster.wait_voters()
+        for round_ in (1, 2):
+            self.wait_ready()
+            ids = [s.id for s in rng.sample(self.servers, self.SIZE)]
+            with Line(self.cluster[0]) as gate:  # no server gets its turn until both runs have passed their checks
+                gate.ask("lease.take", lease="restart")
+                wait_until("the lease is held", lambda gate=gate: gate.ask("lease.get", lease="restart")["result"]["here"] == "held")
+                for server in self.servers:
+                    server.log.write_text("")
+                runs = [self.start(*part, sender=rng.randrange(self.SIZE)) for part in (ids[:3], ids[3:])]
+                wait_until("two servers wait", lambda: sum("waiting" in s.log.read_text() for s in self.servers) == 2)
+                gate.ask("lease.leave", lease="restart")
+            for _ in self.servers:
+                server = self.wait_next()
+                if rng.random() < 0.4:  # the request is delivered again before the reboot
+                    server.stop_watcher()
+                    server.asked.unlink()
+                    server.start_watcher()
+                self.assertEqual(self.list_drained(), [server])
+                server.shut_down(rng.choice((signal.SIGTERM, signal.SIGKILL)))
+                self.assertFalse(any(s.is_drained() for s in self.servers if s is not server))
+                server.boot()
+            for run in runs:
+                self.finish(run, "rebooted", "rebooted", "rebooted")
+            self.assertEqual({s.boots for s in self.servers}, {round_})

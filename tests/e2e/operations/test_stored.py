@@ -1,0 +1,197 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The data directories of released versions open whole (../stored/README.md)."""
+import base64
+import json
+import pathlib
+import subprocess
+import time
+import unittest
+from typing import Any
+
+from lib.leases import read_voter_record
+from lib.services import Supervisor
+from p2pos import PATIENCE, ROOT, Cluster, Node, ctl, fault_library, wait_until
+
+STORED = ROOT / "tests/e2e/stored"
+INVITATION_SCHEME = "p2pos-contact://"
+
+
+def unpack(name: str, directory: pathlib.Path) -> dict[str, Any]:
+    """Returns what the release that wrote the archive reported."""
+    subprocess.run(["tar", "--no-same-owner", "-C", directory, "-xf", STORED / f"{name}.tar.xz"], check=True)
+    return json.loads((directory / "expected.json").read_text())
+
+
+def replace_port(invitation: str, port: int) -> str:
+    """A stored invitation names 127.0.0.1:4100, which may belong to a real node on this machine."""
+    loopback_tcp = bytes([4, 127, 0, 0, 1, 6])
+    encoded = base64.urlsafe_b64decode(invitation.removeprefix(INVITATION_SCHEME) + "==")
+    before, after = encoded.split(loopback_tcp + (4100).to_bytes(2))
+    encoded = before + loopback_tcp + port.to_bytes(2) + after
+    return INVITATION_SCHEME + base64.urlsafe_b64encode(encoded).decode().rstrip("=")
+
+
+class Stored(unittest.TestCase):
+    def start(self, node: Node, expected: dict[str, Any]) -> None:
+        """Starts the node, and checks its identity, its membership and its database."""
+        node.configure(listen=[node.listen])
+        # Its clock shows the day on which the directory was written, so nothing in it has expired.
+        node.extra_env = {**fault_library(), "P2POS_CLOCK_OFFSET_S": str(expected["made_at"] + 60 - int(time.time()))}
+        node.start()
+        node.wait_state("healthy")
+        self.assertEqual(node.json("node", "id")["peer_id"], expected["peer_id"])
+        self.assertEqual([s["hash"] for s in node.json("member", "history")["snapshots"]], expected["snapshots"])
+        node.ctl("db", "check")
+
+    def open(self, c: Cluster, name: str) -> tuple[Node, dict[str, Any]]:
+        """Starts a node on the directory, and checks what every format has."""
+        node = c.add()
+        expected = unpack(name, node.dir)
+        self.start(node, expected)
+        ctl("admin", "import", f"@{node.dir}/admin/admin.bundle", "--out", c.dir / "imported", env=node.extra_env)
+        self.assertEqual((c.dir / "imported/admin.key").read_text(), (node.dir / "admin/admin.key").read_text())
+        joiner = c.add()
+        joiner.join(expected["join"])
+        self.assertEqual(joiner.config["system_pubkey"], node.config["system_pubkey"])
+        return node, expected
+
+    def test_format_1(self) -> None:
+        with Cluster() as c:
+            _, expected = self.open(c, "format1")
+            self.assertEqual(len(expected["snapshots"]), 3)
+
+    def test_format_2(self) -> None:
+        with Cluster() as c:
+            node, expected = self.open(c, "format2")
+            self.assertEqual([i["state"] for i in node.json("invite", "list")["invites"]], ["open"])
+            self.assertEqual([(t["name"], t["state"]) for t in node.json("http", "token", "list")["tokens"]],
+                             [("monitor", "valid")])
+            self.assertIn("stored by format 2", [m["preview"] for m in node.json("msg", "list")["messages"]])
+            self.assertEqual(sorted(a["revoked"] for a in node.json("admin", "list")["admins"]), [False, True])
+            self.assertEqual(node.rpc("lease.get", lease="db")["token"], expected["lease_token"])
+            # Since the revocation, the version that wrote the directory could not grant any lease.
+            token = node.ctl("lease", "run", "db", "--", "sh", "-c", "echo $P2POS_LEASE_TOKEN").out
+            self.assertGreater(int(token), expected["lease_token"])
+
+    def assert_contains(self, got: Any, expected: Any) -> None:
+        """Compares two JSON values. A later version may add fields."""
+        if isinstance(expected, dict):
+            for key, value in expected.items():
+                self.assertIn(key, got)
+                self.assert_contains(got[key], value)
+        elif isinstance(expected, list):
+            self.assertEqual(len(got), len(expected), got)
+            for pair in zip(got, expected, strict=True):
+                self.assert_contains(*pair)
+        else:
+            self.assertEqual(got, expected)
+
+    def test_format_3(self) -> None:
+        with Cluster() as c:
+            node, expected = self.open(c, "format3")
+            self.check_leases(node, expected)
+            self.check_jobs(node, expected)
+            self.check_service_records(node, expected["service"])
+            self.check_service_files(node, expected)
+
+    def check_leases(self, node: Node, expected: dict[str, Any]) -> None:
+        wait_until("the voters are agreed", lambda: node.status()["lease_status"]["phase"] == "agreed")
+        self.assertEqual(node.rpc("lease.get", lease="db")["token"], expected["lease_token"])
+        for value in expected["values"]:
+            self.assert_contains(node.rpc("lease.value", lease=value["lease"]), value)
+        token = node.ctl("lease", "run", "db", "--", "sh", "-c", "echo $P2POS_LEASE_TOKEN").out
+        self.assertGreater(int(token), expected["voters"]["highest_token"])
+        # A daemon that could not read the voter set would have started a new epoch.
+        self.assert_contains(read_voter_record(node),
+                             {k: v for k, v in expected["voters"].items() if k != "highest_token"})
+
+    def check_jobs(self, node: Node, expected: dict[str, Any]) -> None:
+        listed = {job["job"]: job for job in node.json("once", "--list")["jobs"]}
+        self.assert_contains(listed, {job["job"]: {k: v for k, v in job.items() if k != "node_name"}
+                                      for job in expected["jobs"]})
+        for code, *args in ((0, "backup", "--within", "3650d"), (0, "invoices", "--key", "month-2"),
+                            (0, "invoices", "--key", "month-9"), (7, "report", "--key", "a", "--retries", "1"),
+                            (1, "deploy", "--key", "a", "--at-most-once")):
+            answer = node.ctl("once", *args, "--", "echo", "ran again", check=False, env=node.extra_env)
+            self.assertEqual((answer.code, answer.out), (code, ""), (args, answer.err))
+        self.assertEqual(node.ctl("once", "invoices", "--key", "month-10", "--", "echo", "ran").out, "ran\n")
+
+    def check_service_records(self, node: Node, expected: dict[str, Any]) -> None:
+        def pick(fields: dict[str, Any], keys: str) -> dict[str, Any]:
+            return {key: fields[key] for key in keys.split()}
+
+        self.assert_contains(node.rpc("service.get", service="app"), {
+            "paused": True, "summary": expected["summary"],
+            "failovers": [pick(f, "time token from to cause gap_ms") for f in expected["failovers"]],
+            "candidates": [pick(c, "peer_id state priority term_ms definition summary") for c in expected["candidates"]]})
+
+    def check_service_files(self, node: Node, expected: dict[str, Any]) -> None:
+        files = node.dir / "services"
+        self.assertFalse(node.json("service", "add", "app", "--dir", files, *expected["service_options"])["changed"])
+        node.ctl("service", "resume", "app")
+        supervisor = Supervisor(node, "app", ["--dir", files])
+        try:
+            supervisor.wait_log("running (fencing token")
+            [candidate], [stored] = node.rpc("service.get", service="app")["candidates"], expected["service"]["candidates"]
+            self.assertEqual(candidate["definition"], stored["definition"])
+        finally:
+            supervisor.end()
+        # These resources exist on no test machine. An error that names one shows that the whole file was accepted,
+        # because the parser refuses a field or a value that it does not know.
+        for name, resource in (("vip", "stored0"), ("agent", "stored/Dummy"), ("pg", "/srv/stored/main")):
+            answer = node.ctl("service", "run", name, "--dir", files, check=False)
+            self.assertIn(resource, answer.err)
+            self.assertNotIn(f"{name}.json", answer.err)
+
+    def test_release_20261228(self) -> None:
+        with Cluster() as c:
+            node, expected = self.open(c, "format3-20261228")
+            self.check_stopped_service(node, expected)
+            self.check_invitation(node, c.add(), expected["invitation"])
+
+    def test_a_backup_of_release_20261228_is_restored(self) -> None:
+        with Cluster() as c:
+            expected, node = unpack("format3-20261228", c.dir), c.add()
+            ctl("node", "restore", c.dir / "backup.tar.gz", "--data-dir", node.dir)
+            self.start(node, expected)
+            self.check_stopped_service(node, expected)
+
+    def test_release_20261231_keeps_the_states_of_commands(self) -> None:
+        with Cluster() as c:
+            node, expected = self.open(c, "format3-20261231")
+            self.assert_contains({message: node.json("msg", "show", message)["message"]["command"]
+                                  for message in expected["commands"]}, expected["commands"])
+            node.ctl("msg", "watch", "--once", "--topic", "waiting", "--exec", f"cat >{c.dir}/ran", env=node.extra_env)
+            self.assertEqual((c.dir / "ran").read_text(), "waiting")
+
+    def test_a_backup_and_a_generated_archive_of_release_20261231_are_restored(self) -> None:
+        with Cluster() as c:
+            expected = unpack("format3-20261231", c.dir)
+            for archive, reported in (("backup.tar.gz", expected), ("generated.tar.gz", expected["generated"])):
+                node = c.add()
+                clock = {**fault_library(), "P2POS_CLOCK_OFFSET_S": str(reported["made_at"] - int(time.time()))}
+                ctl("node", "restore", c.dir / archive, "--data-dir", node.dir, env=clock)
+                self.start(node, reported)
+
+    def check_stopped_service(self, node: Node, expected: dict[str, Any]) -> None:
+        self.assert_contains(node.rpc("service.get", service="app"),
+                             {"state": "stopped", "stopped": True, "order": expected["service"]["order"]})
+        supervisor = Supervisor(node, "app", ["--dir", node.dir / "services"], node.extra_env)
+        try:
+            supervisor.wait_log("an operator stopped the service")
+            self.assertNotIn("starting", supervisor.log())
+            node.ctl("--timeout", f"{PATIENCE:.0f}s", "service", "start", "app", env=node.extra_env)
+            supervisor.wait_log("running (fencing token")
+            service = node.rpc("service.get", service="app")
+            self.assertGreater(service["token"], expected["lease_token"])
+            self.assertEqual(service["candidates"][0]["definition"], expected["service"]["candidates"][0]["definition"])
+        finally:
+            supervisor.end()
+
+    def check_invitation(self, node: Node, invited: Node, invitation: str) -> None:
+        ctl("init", "--no-cluster", "--data-dir", invited.dir, "--listen", invited.listen, env=node.extra_env)
+        invited.extra_env = node.extra_env
+        invited.start()
+        invited.ctl("contact", "accept", "--as", "bob", replace_port(invitation, node.port), env=node.extra_env)
+        self.assertEqual([contact["name"] for contact in node.json("contact", "list")["contacts"]], ["bob"])
+        invited.ctl("msg", "send", "alice", "hello", "--wait", "delivered", env=node.extra_env)

@@ -1,0 +1,240 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The nftables tables that the virtual IPs of all services on a server share. Needs root."""
+import contextlib
+import re
+import signal
+import socket
+import struct
+from collections.abc import Iterator
+
+from lib.abilities import needs
+from lib.addresses import BOTH, FENCE_BLOCK, LONG_TERM, SHORT_TERM, V4, V6, V6_IN_SET, AddressCase
+from lib.namespaces import open_socket
+from lib.sites import Process
+from p2pos import OLDER, P2POSCTL, needs_older, run, skip_unless_older_has, timed, wait_until
+
+OTHERS = ("10.77.0.101", "10.77.0.102")
+TICKET, RELEASE, LONG_RENEWAL = FENCE_BLOCK - 2, FENCE_BLOCK - 1, FENCE_BLOCK + 22
+ETH_P_ARP, IP_FREEBIND = 0x0806, 15
+
+
+class Case(AddressCase):
+    def setUp(self):
+        super().setUp()
+        self.addCleanup(self.remove_leftovers, 0)
+        for address in OTHERS:
+            self.addCleanup(self.ip, 0, f"address flush to {address}")
+
+    def start_other(self, address: str, *options: str, program: object = P2POSCTL) -> Process:
+        name = f"{self.service}-{address.rpartition('.')[2]}"
+        command = self.command(0, "--address", address, *(options or LONG_TERM), service=name)
+        process = self.servers[0].start_program([program, *command[1:]], self.cluster[0].dir / f"{name}.log")
+        self.addCleanup(self.end, process)
+        self.wait_served(0, [address])
+        return process
+
+    def start(self, *options: str) -> Process:
+        process = self.supervise(0, *BOTH, *options)
+        self.wait_served(0)
+        return process
+
+    def load(self, text: str):
+        run(["nft", "-f", "-"], netns=self.net.names[0], stdin=text)
+
+    def read_set(self, table: str, name: str) -> str:
+        """nft cannot name a table whose name ends with a space."""
+        found = re.search(rf"^table {table}  {{(?:(?!^}}).)*?set {name} {{(.*?)^\t}}", self.nft(0, "list ruleset"),
+                          re.M | re.S)
+        return found[1] if found else ""
+
+    def wait_silent(self):
+        self.prolong_addresses(0)
+        for address in (V4, V6):
+            wait_until(f"{address} is silent", lambda a=address: not self.answerers(a) and not self.accepts_traffic(a))
+        self.assertEqual(self.configured(0), [V4, V6])
+
+    @contextlib.contextmanager
+    def frozen(self, process: Process) -> Iterator[None]:
+        self.freeze(process)
+        try:
+            yield
+        finally:
+            process.send_signal(signal.SIGCONT)
+
+
+class Fence(Case):
+    @needs("sysctl")
+    def test_more_services_add_no_rules_and_each_leaves_no_trace(self):
+        def count_rules() -> int:
+            return len(re.findall(r"hook|accept|drop|goto", self.nft(0, "list ruleset")))
+        supervisors = [self.start_other(address) for address in OTHERS]
+        rules = count_rules()
+        run(["sysctl", "-qw", "net.ipv6.conf.lo.disable_ipv6=1"], netns=self.net.names[0])  # the fence does not need it
+        self.addCleanup(run, ["sysctl", "-qw", "net.ipv6.conf.lo.disable_ipv6=0"], netns=self.net.names[0])
+        supervisor = self.start(*LONG_TERM)
+        self.assertEqual(count_rules(), rules)
+        self.end(supervisor)
+        self.assertNotRegex(self.nft(0, "list ruleset"), f"{V4}|{V6}|{V6_IN_SET}")
+        self.ip(0, f"address add {V4}/32 dev eth0")
+        self.wait_served(0, [V4])
+        self.ip(0, f"address del {V4}/32 dev eth0")
+        for supervisor in supervisors:
+            supervisor.terminate()
+        for supervisor in supervisors:
+            self.end(supervisor)
+        self.assert_nothing_is_left(0)
+
+    @timed
+    def test_a_frozen_service_is_fenced_after_a_flush_and_the_death_of_the_first_supervisor(self):
+        first, second = (self.start_other(address) for address in OTHERS)
+        with self.frozen(self.start(*SHORT_TERM)), self.frozen(second):
+            self.kill(first)
+            self.nft(0, "flush ruleset")
+            self.wait_silent()
+            self.wait_served(0, OTHERS[1:])
+
+    @timed
+    def test_a_holder_replaces_the_owned_copies_of_supervisors_that_have_ended(self):
+        owners = [self.start_other(address) for address in OTHERS]
+        supervisor = self.start(*SHORT_TERM)
+        for owner in owners:
+            self.kill(owner)
+        wait_until("it has its own copy", lambda: V4 in self.read_set("arp p2pos_fence2_a", "guarded4"))
+        self.assertEqual(self.log(0).count("cannot"), 0)
+        with self.frozen(supervisor):
+            self.nft(0, "flush ruleset")
+            self.wait_silent()
+
+    @timed
+    def test_a_service_runs_on_while_the_owners_of_the_tables_are_frozen(self):
+        first, second = (self.start_other(address, *SHORT_TERM) for address in OTHERS)
+        with self.frozen(first), self.frozen(second):
+            self.start(*SHORT_TERM)
+            for address in OTHERS:
+                self.ip(0, f"address replace {address}/32 dev eth0 valid_lft 600 preferred_lft 0")
+                wait_until(f"{address} is silent", lambda a=address: not self.answerers(a))
+            self.wait_served(0)
+
+    def test_commands_that_arrive_after_their_ticket_has_expired_are_ignored(self):
+        self.kill(self.start(*SHORT_TERM))
+        self.wait_silent()
+        loopback = self.enterContext(open_socket(self.net.names[0], socket.AF_PACKET, socket.SOCK_DGRAM))
+
+        def answers_after(*commands: int) -> list[int]:
+            for command in commands:
+                loopback.sendto(struct.pack("!HHBBH6x4s10x8sB19x", 1, 0x0800, 6, 4, command, socket.inet_aton(V4),
+                                            b"a ticket", 4), ("lo", ETH_P_ARP, 0, 0, bytes(6)))
+            return self.answerers(V4)
+        for command in (LONG_RENEWAL, RELEASE):
+            answers_after(FENCE_BLOCK, TICKET)
+            wait_until("the ticket has expired", lambda: "elements" not in self.read_set("arp p2pos_fence2", "tickets"))
+            self.assertEqual(answers_after(command), [])
+            wait_until("a command in time is accepted", lambda c=command: answers_after(TICKET, c))
+
+    def test_a_standby_cannot_send_from_the_ipv6_address(self):
+        """A connection that was opened on the holder would try that."""
+        sender = self.enterContext(open_socket(self.net.names[0], socket.AF_INET6, socket.SOCK_DGRAM))
+        sender.setsockopt(socket.IPPROTO_IP, IP_FREEBIND, 1)
+        sender.bind((V6, 0))
+        self.supervise(0, *BOTH, *LONG_TERM, "--ready", "false")
+        wait_until("the address is guarded", lambda: V6_IN_SET in self.read_set("inet p2pos_fence2", "guarded6"))
+        self.assertRaises(PermissionError, sender.sendto, b"", ("fd00:77::2", 9))
+
+    def test_a_standby_restores_its_fence_after_a_flush(self):
+        self.supervise(0, *BOTH, *LONG_TERM, "--ready", "false")
+        self.wait_candidate(0, "not_ready")
+        for _ in range(2):
+            self.nft(0, "flush ruleset")
+            wait_until("the address is guarded", lambda: V4 in self.read_set("inet p2pos_fence2", "guarded4"))
+
+    @timed
+    def test_one_timeout_covers_a_renewal_of_the_default_term(self):
+        """A shorter one would have to be repeated, which costs CPU time."""
+        self.start("--term", "1s")
+        wait_until("more than 700 ms are left",
+                   lambda: re.search(r"expires [789]\d\dms", self.read_set("inet p2pos_fence2", "held4")))
+
+    def test_the_rules_are_short_and_do_not_turn_on_connection_tracking(self):
+        self.start(*LONG_TERM)
+        rules = self.nft(0, "list ruleset")
+        self.assertLess(len(rules.splitlines()), 600)
+        self.assertNotRegex(rules, r"\bct\b")
+
+    def test_a_saved_ruleset_loads_and_blocks_nothing(self):
+        standby = self.supervise(0, *BOTH, *LONG_TERM, "--ready", "false")
+        wait_until("the address is guarded", lambda: V4 in self.read_set("arp p2pos_fence2", "guarded4"))
+        saved = self.nft(0, "list ruleset")
+        self.end(standby)
+        self.load(saved)  # as at boot
+        self.ip(0, f"address add {V4}/32 dev eth0")
+        self.wait_served(0, [V4])
+        self.ip(0, f"address del {V4}/32 dev eth0")
+        supervisor = self.start(*LONG_TERM)
+        with self.frozen(supervisor):  # no renewal repairs anything
+            for text in (saved, "flush ruleset\n" + saved):
+                self.load(text)
+                self.load(self.nft(0, "list ruleset"))
+                self.wait_served(0)
+        self.end(supervisor)
+        self.assert_nothing_is_left(0)
+
+    @timed
+    def test_a_saved_ruleset_does_not_open_the_fence(self):
+        supervisor = self.start("--term", "5m")
+        saved = self.nft(0, "list ruleset")
+        self.end(supervisor)
+        supervisor = self.start(*SHORT_TERM)
+        self.freeze(supervisor)
+        self.wait_silent()
+        for text, is_killed in (("flush ruleset\n" + saved, False), (saved, True)):
+            if is_killed:
+                self.end(supervisor)
+                self.kill(self.start(*SHORT_TERM))
+                self.wait_silent()
+            self.load(text)
+            self.assertEqual([self.answerers(V4), self.answerers(V6)], [[], []])
+
+
+@needs_older
+class TwoReleases(Case):
+    def test_supervisors_of_two_releases_share_a_server(self):
+        skip_unless_older_has("--tiebreaker")
+        older = f"{OLDER}/p2posctl"
+        old = self.start_other(OTHERS[0], program=older)
+        new = self.start(*LONG_TERM)
+        self.end(self.start_other(OTHERS[1], program=older))
+        for program, address in ((older, V4), (P2POSCTL, OTHERS[0])):
+            command = self.command(0, "--address", address, service="other")
+            self.assertEqual(run([program, *command[1:]], netns=self.net.names[0], check=False).code, 75)
+        self.wait_served(0, [V4, V6, OTHERS[0]])
+        self.kill(old)
+        self.service += "-next"
+        successor = self.start_other(OTHERS[0])
+        wait_until("the old tables are gone", lambda: "p2pos_10_77_0_101\n" not in self.nft(0, "list tables"))
+        self.end(successor)
+        self.end(new)
+        self.assert_nothing_is_left(0)
+
+    @timed
+    def test_neither_release_opens_the_fence_of_the_other(self):
+        skip_unless_older_has("--tiebreaker")
+        programs = (f"{OLDER}/p2posctl", P2POSCTL)
+        for fenced, other in (programs, programs[::-1]):
+            self.service += "-next"
+            supervisor = self.start_other(V4, *SHORT_TERM, program=fenced)
+            with self.frozen(supervisor):
+                self.ip(0, f"address replace {V4}/32 dev eth0 valid_lft 600 preferred_lft 0")
+                wait_until("it is silent", lambda: not self.answerers(V4) and not self.accepts_traffic(V4))
+                self.end(self.start_other(OTHERS[0], program=other))
+                self.assertEqual((self.configured(0), self.answerers(V4), self.accepts_traffic(V4)), ([V4], [], False))
+            self.end(supervisor)
+
+    def test_an_address_leaves_the_tables_that_an_older_supervisor_owns(self):
+        skip_unless_older_has("--tiebreaker")
+        _, killed = (self.start_other(address, program=f"{OLDER}/p2posctl") for address in OTHERS)
+        self.kill(killed)
+        self.service += "-next"
+        self.start_other(OTHERS[1])
+        wait_until("the older fence has released it",
+                   lambda: OTHERS[1] not in self.read_set("inet p2pos_fence1_a", "guarded4"))
+        self.wait_served(0, OTHERS)
