@@ -130,5 +130,17 @@ while IFS= read -r hit; do
 done < <(grep -nE '(^|[^_[:alnum:]>."])(clock_gettime|gettimeofday|time|getrandom)\(' -r daemon cli config --include='*.c' |
   grep -vE ':[0-9]+:[[:space:]]*(\*|/\*|//)')
 
+# Shared fixtures belong in tests/e2e/lib. Only the test files in exempt.txt may be imported.
+while IFS=: read -r file line statement; do
+  module=${statement##*[ .,(]}
+  grep -qxF "tests/e2e/$module.py" tests/lint/exempt.txt ||
+    offence "$file:$line: imports the test file $module; move the fixture to tests/e2e/lib"
+done < <(grep -rnoE '^ *(from|import) [[:alnum:]_., (]*\btest_\w+' tests --include='*.py' --exclude-dir=node_modules)
+
+# tests/e2e/run.py finds a file by its name alone, so it would never run a second one.
+while IFS= read -r name; do
+  offence "$name: two test files have this name; rename one"
+done < <(find tests -name node_modules -prune -o -name 'test_*.py' -printf '%f\n' | sort | uniq -d)
+
 [ "$bad" -eq 0 ] && echo "arrows: every include and library is in its room"
 exit "$bad"

@@ -39,6 +39,15 @@ expect 1 '*no file matches*' tests/lint/newer.sh '*.none'
 expect 0 'cites: *' python3 build/lint/cites.py
 for lint in words headers arrows; do expect 0 "$lint: *" "tests/lint/$lint.sh"; done
 
+echo tests/e2e/test_old.py >>tests/lint/exempt.txt
+write_file tests/e2e/test_old.py
+write_file tests/e2e/lease/test_a.py 'from test_old import Server' 'from p2pos import long_test  # unlike test_b'
+expect 0 'arrows: *' tests/lint/arrows.sh
+write_file tests/e2e/web/test_a.py 'import test_b as b' '    from test_c import Case' 'from lease import test_d'
+expect 1 '*:1: imports * test_b;*:2: imports * test_c;*:3: imports * test_d;*test_a.py: two test files *' tests/lint/arrows.sh
+rm -r tests/e2e
+write_file tests/lint/exempt.txt proto/base/old.c
+
 rm proto/base/old.c
 expect 1 '*old.c does not exist*' tests/lint/newer.sh '*.c'
 write_file proto/base/new.h "$LICENCE" 'size_t count(void);'
