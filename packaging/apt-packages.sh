@@ -11,6 +11,7 @@
 set -eu
 
 NGTCP2_MIN=1.11
+LOCK_SECONDS=600
 DRY_RUN=no
 
 say() { printf '%s\n' "packages: $*"; }
@@ -20,19 +21,27 @@ die() { # exit code, message
   printf '%s\n' "packages: $*" >&2
   exit "$code"
 }
-run() {
+
+# APT's DPkg::Lock::Timeout does not cover the locks of its lists and downloads, which automatic updates also take.
+run_apt() { # arguments of apt-get
   if [ "$DRY_RUN" = yes ]; then
-    printf '  %s\n' "$*"
-  else
-    "$@"
+    printf '  apt-get %s\n' "$*"
+    return
   fi
-}
-run_quietly() {
-  if [ "$DRY_RUN" = yes ]; then
-    run "$@"
-  else
-    "$@" >/dev/null
-  fi
+  waited=0
+  while :; do
+    status=0
+    errors=$(DEBIAN_FRONTEND=noninteractive LANGUAGE=C apt-get "$@" 2>&1 >/dev/null) || status=$?
+    [ "$status" -ne 0 ] || break
+    lock=$(printf '%s\n' "$errors" | sed -n 's/^E: Could not get lock //p')
+    [ -n "$lock" ] || break
+    [ "$waited" -lt "$LOCK_SECONDS" ] || die 1 "timed out after $LOCK_SECONDS s waiting for $lock"
+    [ "$waited" -gt 0 ] || say "waiting up to $LOCK_SECONDS s for $lock"
+    sleep 1
+    waited=$((waited + 1))
+  done
+  [ -z "$errors" ] || printf '%s\n' "$errors" >&2
+  return "$status"
 }
 
 is_new_enough() { [ -n "$1" ] && dpkg --compare-versions "$1" ge "$NGTCP2_MIN~"; }
@@ -66,11 +75,12 @@ main() {
   missing=$(missing_of "$@")
   [ -n "$missing" ] || return 0
   [ "$DRY_RUN" = yes ] || [ "$(id -u)" -eq 0 ] || die 77 "packages are missing; run as root to install them:$missing"
-  run apt-get update -qq
+  run_apt update -qq || say "a package source has failed (see above); continuing with the others"
   missing=$(missing_of "$@") # a new machine had no package lists, and so no candidate for ngtcp2
+  [ -n "$missing" ] || return 0
   say "installing$missing"
   # shellcheck disable=SC2086 # a list of words
-  run_quietly env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $missing
+  run_apt install -y -qq --no-install-recommends $missing
 }
 
 main "$@"
