@@ -68,11 +68,11 @@ stage_asan_sim() { SAMPLE=1 build check-asan-sim-small; }
 stage_shell() {
   shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,compat}/*.sh tests/{run,fresh-machine,packages,restricted} \
     tests/lint/*.sh tests/lib/{*.sh,*.bash,abilities,install-packages,promtool,restrict,run-programs} \
-    tests/fuzz/smoke tests/sim/fresh-seeds tests/platforms/{image,release} tests/shell/{*-packages,ngtcp2,run} \
+    tests/fuzz/smoke tests/sim/fresh-seeds tests/platforms/{image,release} tests/shell/{*-packages,run} \
     tests/with-postgres \
     tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site,fleet-postgres,fleet-provision,fleet-reboot,fleet-ansible} &&
     (cd packaging/ansible && LC_ALL=C.UTF-8 ansible-lint --offline --nocolor --profile production site.yml) &&
-    tests/shell/apt-packages && tests/shell/install-packages && tests/shell/ngtcp2 &&
+    tests/shell/apt-packages && tests/shell/install-packages && python3 tests/shell/downloads.py &&
     record run tests/shell/run && tests/lint/selftest.sh &&
     echo "shell: clean"
 }
