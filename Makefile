@@ -13,7 +13,7 @@
 # make format         the C lines that are changed, not committed
 #
 # BUILD=dir keeps the output of differently configured builds apart. ONLY="proto/base proto/yamux"
-# restricts library and unit tests to those folders, to work on one of them.
+# selects the unit tests of those folders.
 
 # Searching the built-in rules for every source and header takes a second per call.
 MAKEFLAGS += --no-builtin-rules
@@ -94,11 +94,7 @@ DAEMON_LIBS := $(NGTCP2_LIBS) $(shell $(PKG_CONFIG) --libs $(PKGS)) -lunistring 
 CLI_LIBS    := $(NGTCP2_LIBS) $(shell $(PKG_CONFIG) --libs $(CLI_PKGS)) -lunistring $(LIBC_LIBS)
 SUPERVISOR_LIBS := $(shell $(PKG_CONFIG) --libs $(SUPERVISOR_PKGS)) $(LIBC_LIBS)
 
-ifdef ONLY
-LIB_DIRS := $(ONLY)
-else
 LIB_DIRS := $(shell find proto config daemon cli -type d 2>/dev/null)
-endif
 dir_src = $(foreach d,$(1),$(wildcard $(d)/*.c))
 
 PROTO_DIRS  := $(filter proto/%,$(LIB_DIRS))
