@@ -72,7 +72,8 @@ $(error the build needs the development files of $(MINIMUMS); see docs/start/ins
 endif
 endif
 
-WARN     := -Wall -Wextra -Wshadow -Werror -Wstrict-prototypes -Wmissing-prototypes -Wvla
+# CI sets WERROR=1. Elsewhere, a new warning of another compiler or C library must not stop the build.
+WARN     := -Wall -Wextra -Wshadow $(if $(WERROR),-Werror) -Wstrict-prototypes -Wmissing-prototypes -Wvla
 # Ubuntu's compiler and package flags set a level of their own, and a second definition is an error.
 FORTIFY  := $(if $(findstring _FORTIFY_SOURCE,$(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
 HARDEN   := -fstack-protector-strong $(FORTIFY) -fPIE

@@ -515,8 +515,7 @@ build_sources() { # directory
   say "building"
   build=build
   is_writable "$1" || build=$TMP/build
-  # A compiler that we have not tried may have new warnings.
-  run make -s -C "$1" BUILD="$build" CFLAGS="-Wno-error${CFLAGS:+ $CFLAGS}" -j "$(nproc)" all || die 1 "the build failed (see above)"
+  run make -s -C "$1" BUILD="$build" -j "$(nproc)" all || die 1 "the build failed (see above)"
 }
 
 # Builds, and lays out in a directory of its own what belongs on the machine.

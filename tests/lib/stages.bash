@@ -6,8 +6,8 @@
 # shellcheck source=tests/lib/prerequisites.bash
 . tests/lib/prerequisites.bash
 
-QUICK="build quick-lint text unit corpus smoke"
-SYSTEM="build quick-lint text shell tidy web-lint asan-unit count sim asan-sim model peers previous-build debian-tree
+QUICK="build text unit corpus smoke"
+SYSTEM="build size quick-lint text shell tidy web-lint asan-unit count sim asan-sim model peers previous-build debian-tree
   deb installer packages e2e web faults interop timed restricted"
 RELEASE="build large-model planted seeds fuzz full-deb debian-11 debian-12 debian-13 release-files
   guides slow-e2e fresh-booted fresh-container older-releases postgres-versions chaos"
@@ -20,7 +20,7 @@ BY_NAME="lint" # a group of stages
 # on a real deadline have the machine to themselves.
 PHASES=(
   "build download"
-  "quick-lint,shell,tidy text,web-lint debian-tree"
+  "size,quick-lint,shell,tidy text,web-lint debian-tree"
   "unit,corpus,asan-unit,asan-sim count,sim,peers,previous-build deb,model"
   "smoke,e2e web,faults packages installer,interop"
   "timed"
@@ -40,16 +40,7 @@ run_e2e() { python3 tests/e2e/run.py --parallel "$@"; }
 # ---- the quick tier
 
 # This also builds what later stages share, because they run make in parallel.
-stage_build() {
-  local size
-  build all build/libtest.a build/libfault.so build/libnomem.so || return 1
-  strip -o build/p2posd.stripped build/p2posd
-  size=$(stat -c %s build/p2posd.stripped)
-  echo "stripped p2posd: $size bytes"
-  # This finds a library that is linked in by accident. It leaves room for ngtcp2.
-  [ "$size" -lt 2900000 ]
-}
-stage_quick_lint() { make -s lint-quick && python3 tests/faults/run.py --check; }
+stage_build() { build all build/libtest.a build/libfault.so build/libnomem.so; }
 stage_unit() { build check; }
 stage_corpus() { build check-corpus; }
 stage_text() { build all && run_e2e @text; }
@@ -58,6 +49,15 @@ stage_named() { build all build/libnomem.so && run_e2e "${named_tests[@]}"; }
 
 # ---- the system tier
 
+# This finds a library that is linked in by accident. It leaves room for ngtcp2.
+stage_size() {
+  local size limit=2900000
+  build all && strip -o build/p2posd.stripped build/p2posd || return 1
+  size=$(stat -c %s build/p2posd.stripped)
+  echo "stripped p2posd: $size bytes; the limit is $limit"
+  [ "$size" -lt "$limit" ]
+}
+stage_quick_lint() { make -s lint-quick && python3 tests/faults/run.py --check; }
 stage_lint() { stage_quick_lint && stage_text && stage_shell && stage_tidy && stage_web_lint; }
 stage_tidy() { make -s lint-new; }
 stage_model() { record model python3 tests/model/run.py; }
