@@ -40,6 +40,7 @@ void pg_load_identity(struct pg_node *n)
 	struct pg_server *s = &n->server;
 	struct pg_copy *c = &n->copy;
 	char expected[TEXT_SIZE] = "", *rest;
+	const char *line_end;
 	struct pg_point catch_up;
 	/* Earlier versions wrote no identity, and kept the name in the directory. An upgrade replaces the name by the
 	 * identity, possibly at this moment, so these two are read first. Later, a name shows only an old backup. */
@@ -59,10 +60,10 @@ void pg_load_identity(struct pg_node *n)
 	c->is_replaced = true;
 	if (!describe_directory(n, expected) || !pg_read_file(s, s->datadir, "global/" IDENTITY_FILE, &s->output))
 		return;
-	rest = strchr(buf_cstr(&s->output), '\n');
-	if (!rest)
+	line_end = strchr(buf_cstr(&s->output), '\n');
+	if (!line_end)
 		return;
-	catch_up.timeline = (uint32_t)strtoul(rest, &rest, 10);
+	catch_up.timeline = (uint32_t)strtoul(line_end, &rest, 10);
 	catch_up.position = strtoull(rest, &rest, 10);
 	/* The origin describes the data, so it holds for a file copy too. */
 	c->origin = (uint32_t)strtoul(rest, NULL, 10);
