@@ -10,7 +10,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* The tests keep to the API of cmocka 1. Version 2 deprecates a part of it, and takes the name "stop" for a macro. */
+#define CMOCKA_DISABLE_DEPRECATION_WARNINGS
 #include <cmocka.h>
+#undef stop
 
 #include "proto/base/bytes.h"
 #include "proto/base/clock.h"

@@ -213,7 +213,7 @@ static void the_published_signature_is_made_and_verified(void **state)
 static void any_change_breaks_a_signature(void **state)
 {
 	struct rng_seeded rng;
-	uint8_t sig[KEY_SIGNATURE_BYTES], message[5] = "hello";
+	uint8_t sig[KEY_SIGNATURE_BYTES], message[] = {'h', 'e', 'l', 'l', 'o'};
 	struct key_public public, other;
 	struct key_pair k, k2;
 
