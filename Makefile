@@ -19,6 +19,10 @@
 MAKEFLAGS += --no-builtin-rules
 
 BUILD   ?= build
+# The demo and the quick tests use a directory of this name, which compiles in half the time. It is never installed.
+ifeq ($(notdir $(BUILD)),quick)
+OPT     ?= -Og
+endif
 ifeq ($(origin CC),default)
 CC      := gcc
 endif
@@ -52,7 +56,7 @@ endif
 # packaging/ngtcp2.sh pins is built in NGTCP2_DIR and linked statically.
 NGTCP2_MIN  := 1.11
 NGTCP2_PKGS := libngtcp2 libngtcp2_crypto_gnutls
-NGTCP2_DIR  ?= $(BUILD)/ngtcp2
+NGTCP2_DIR  ?= $(BUILD:%/quick=%)/ngtcp2
 NGTCP2      := $(shell $(PKG_CONFIG) --exists $(foreach p,$(NGTCP2_PKGS),'$(p) >= $(NGTCP2_MIN)') 2>/dev/null || echo static)
 ifeq ($(NGTCP2),static)
 NGTCP2_BUILT  := $(NGTCP2_DIR)/version
@@ -121,7 +125,7 @@ REPLAY_BIN := $(patsubst tests/fuzz/%.c,$(BUILD)/replay/%,$(FUZZ_SRC))
 
 .PHONY: all check check-unit check-sim check-asan check-e2e fuzz-smoke lint format bench measure \
         install clean
-all: $(BUILD)/p2posd $(BUILD)/p2posctl $(BUILD)/p2pos-supervisor $(BUILD)/p2pos-state
+all: $(NGTCP2_BUILT) $(BUILD)/p2posd $(BUILD)/p2posctl $(BUILD)/p2pos-supervisor $(BUILD)/p2pos-state
 
 # The one thing that changes with each commit is compiled where it is shown.
 $(BUILD)/gen/config/revision.h: LINE = P2POS_REVISION "$(REVISION)"
@@ -139,9 +143,18 @@ $(BUILD)/obj/tests/unit/%.o: CFLAGS_ += -O0 -U_FORTIFY_SOURCE
 $(NGTCP2_DIR)/version: packaging/ngtcp2.sh
 	$(Q)CC="$(CC)" PKG_CONFIG="$(PKG_CONFIG)" packaging/ngtcp2.sh $(@D)
 
-$(BUILD)/obj/%.o: %.c $(NGTCP2_BUILT)
-	@mkdir -p $(@D)
-	$(Q)$(CC) $(CFLAGS_) -MMD -MP -c -o $@ $<
+# The other files compile while that library is being downloaded and built.
+$(call obj,$(wildcard proto/quic/*.c tests/*/*.c) $(TEST_SRC)): $(NGTCP2_BUILT)
+
+# Prints a line for every 50th file of the programs, and of the tests.
+SOURCES_programs := $(call dir_src,$(LIB_DIRS))
+SOURCES_tests    := $(TESTLIB_SRC) $(TEST_SRC) $(SIM_SRC) $(FUZZ_SRC)
+show_progress = $(eval COMPILED_$(1) += x)$(if $(filter %00 %50,$(words $(COMPILED_$(1)))), \
+	echo "compiling the $(1): $(words $(COMPILED_$(1))) of $(words $(SOURCES_$(1))) files")
+
+$(BUILD)/obj/%.o: %.c
+	@$(call show_progress,$(if $(filter tests/%,$<),tests,programs))
+	$(Q)[ -d $(@D) ] || mkdir -p $(@D); $(CC) $(CFLAGS_) -MMD -MP -c -o $@ $<
 
 $(BUILD)/libproto.a: $(call obj,$(PROTO_SRC))
 $(BUILD)/libconfig.a: $(call obj,$(CONFIG_SRC))
@@ -311,8 +324,9 @@ measure: all
 	@P2POS_BUILD=$(abspath $(BUILD)) python3 tests/bench/members.py
 
 .PHONY: demo
-demo: all
-	$(Q)packaging/demo.sh $(BUILD)
+demo:
+	@$(MAKE) --no-print-directory BUILD=$(BUILD)/quick all
+	$(Q)packaging/demo.sh $(BUILD)/quick
 
 format:
 	@python3 tests/lint/format.py

@@ -515,6 +515,7 @@ build_sources() { # directory
   say "building"
   build=build
   is_writable "$1" || build=$TMP/build
+  [ "$DEMO" = no ] || build=$build/quick
   run make -s -C "$1" BUILD="$build" -j "$(nproc)" all || die 1 "the build failed (see above)"
 }
 
@@ -795,7 +796,7 @@ show_path() {
   printf '  export PATH="%s/bin:$PATH"\n  echo '\''export PATH="%s/bin:$PATH"'\'' >>~/.profile\n' "$PREFIX" "$PREFIX"
 }
 
-# Builds in the checkout, so that a later installation need not build again.
+# Builds in the checkout, so that the quick tests need not build again.
 run_demo() {
   [ -n "$HERE" ] || die 66 "--demo: run install.sh from a checkout"
   BUILD_PACKAGES=$(echo "$BUILD_PACKAGES" | sed 's/ scdoc//') # the demo builds no manual pages
