@@ -248,7 +248,7 @@ faults: all
 .PHONY: faults
 
 check-e2e: all $(BUILD)/libfault.so
-	P2POS_BUILD=$(abspath $(BUILD)) python3 tests/e2e/run.py
+	P2POS_BUILD=$(abspath $(BUILD)) tests/lib/clean-env python3 tests/e2e/run.py
 
 # libFuzzer comes with clang; objects are built apart because they carry its instrumentation.
 FUZZ_FLAGS := -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer

@@ -925,6 +925,7 @@ report() {
 
 main() {
   exec 3>&1
+  umask 022 # other users run the built and installed files; secrets get their modes explicitly
   trap clean_up EXIT
   trap 'interrupted 130' INT
   trap 'interrupted 143' TERM HUP

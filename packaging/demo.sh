@@ -4,6 +4,15 @@
 # It needs no root, and leaves no process or file behind. `make demo` and `install.sh --demo` run it.
 set -eu
 
+# Variables such as NOTIFY_SOCKET, P2POS_CONFIG or a proxy are not meant for the temporary nodes.
+for name in $(env | sed -n 's/^\([A-Za-z_][A-Za-z0-9_]*\)=.*/\1/p'); do
+  case $name in
+    PATH | LD_LIBRARY_PATH | TMPDIR | TZ | TERM | NO_COLOR | LANG | LC_ALL | LC_CTYPE | P2POS_DEMO_TERM | *SAN_OPTIONS) ;;
+    *) unset "$name" ;;
+  esac
+done
+umask 022
+
 BUILD=$(cd "${1:?usage: demo.sh BUILD_DIR}" && pwd)
 NODES="web1 web2 web3"
 LEASE_TERM=${P2POS_DEMO_TERM:-1s}
@@ -14,7 +23,7 @@ SUPERVISORS=
 
 # The service records when and where it runs, so the failover is measured independently of p2pos.
 # shellcheck disable=SC2016 # for the shell of the service
-WORK='while :; do echo "$DEMO_NODE $P2POS_LEASE_TOKEN $(date +%s%3N)" >>"$DEMO_LOG"; sleep 0.02; done'
+WORK='while :; do echo "$DEMO_NODE $P2POS_LEASE_TOKEN $(date +%s.%N)" >>"$DEMO_LOG"; sleep 0.02; done'
 
 BOLD='' PLAIN=''
 if [ -t 1 ] && [ -z "${NO_COLOR:-}" ] && [ "${TERM:-dumb}" != dumb ]; then
@@ -149,8 +158,8 @@ kill_node() { # node
 
 # The time between the last record of a node and the next record of another.
 measure_gap() { # node
-  awk -v old="$1" '$1 == old { last = $3; first = 0 } $1 != old && !first { first = $3 }
-    END { printf "%.2f", (first - last) / 1000 }' "$DIR/work"
+  LC_ALL=C awk -v old="$1" '$1 == old { last = $3; first = 0 } $1 != old && !first { first = $3 }
+    END { printf "%.2f", first - last }' "$DIR/work"
 }
 
 # A record with an older fencing token than its predecessor would mean two holders at once.

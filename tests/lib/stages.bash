@@ -35,7 +35,7 @@ OLDER_RELEASES="115e4a88 391946e4 96d1df0" # a cluster can also be upgraded from
 
 build() { echo "make $*" && make -rs -j "$(nproc)" ${P2POS_CC:+"CC=$P2POS_CC"} "$@"; }
 record() { python3 tests/lib/record.py "$@"; }
-run_e2e() { python3 tests/e2e/run.py --parallel "$@"; }
+run_e2e() { tests/lib/clean-env python3 tests/e2e/run.py --parallel "$@"; }
 
 # ---- the quick tier
 
@@ -67,7 +67,7 @@ stage_sim() { build check-sim-small && SAMPLE=1 build check-sim-large; }
 stage_asan_sim() { SAMPLE=1 build check-asan-sim-small; }
 stage_shell() {
   shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,compat}/*.sh tests/{run,fresh-machine,packages,restricted} \
-    tests/lint/*.sh tests/lib/{*.sh,*.bash,abilities,install-packages,promtool,restrict,run-programs} \
+    tests/lint/*.sh tests/lib/{*.sh,*.bash,abilities,clean-env,install-packages,promtool,restrict,run-programs} \
     tests/fuzz/smoke tests/sim/fresh-seeds tests/platforms/{image,release} tests/shell/{*-packages,run} \
     tests/with-postgres \
     tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site,fleet-postgres,fleet-provision,fleet-reboot,fleet-ansible} &&
