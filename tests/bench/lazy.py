@@ -14,6 +14,7 @@ import sys
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
+from lib.older import OLDER_RUNNER
 from p2pos import OLDER, Cluster, Line, Node, wait_until
 
 BATCH = 10
@@ -33,7 +34,7 @@ def measure(is_older: bool, limit: int, count: int) -> str:
     with Cluster(2) as cluster:
         sender, recipient = cluster
         if is_older:
-            sender.runner = recipient.runner = ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "-"]
+            sender.runner = recipient.runner = OLDER_RUNNER
         cluster.form(msg={"limits": {"messages": LIMITS["ample"], "receiver": 1024}})
         sender.stop()
         sender.configure(msg={"limits": {"messages": limit, "receiver": 1024}})

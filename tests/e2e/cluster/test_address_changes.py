@@ -3,7 +3,8 @@
 import unittest
 
 from lib.abilities import needs
-from p2pos import Cluster, Failed, Net, Node, long_test, run, timed, wait_until
+from lib.namespaces import change_address
+from p2pos import Cluster, Failed, Net, Node, long_test, timed, wait_until
 from test_dns import Server
 
 RECONNECT_S = 30  # the time to reconnect after several hosts change their addresses at once
@@ -17,16 +18,12 @@ def link(node: Node, to: Node) -> dict:
 @timed
 @needs("netns")
 class Renumbered(unittest.TestCase):
-    def move(self, net: Net, i: int, host: str) -> None:
-        run(["ip", "addr", "flush", "dev", "eth0", "scope", "global"], netns=net.names[i])
-        run(["ip", "addr", "add", f"{host}/16", "dev", "eth0"], netns=net.names[i])
-
     def renumber(self, size: int, moved: int) -> None:
         with Net(size) as net, Cluster(size, hosts=["0.0.0.0"] * size, netns=net.names) as c:
             c.form()
             c.wait_mesh()
             for i in range(size - moved, size):
-                self.move(net, i, f"10.77.1.{i + 1}")
+                change_address(net, i, f"10.77.1.{i + 1}")
 
             def is_reconnected() -> bool:
                 return all(f"10.77.1.{k + 1}/" in link(n, c[k]).get("address", "")
@@ -48,7 +45,7 @@ class Renumbered(unittest.TestCase):
             c.form()
             for i, n in enumerate(c):
                 n.stop()
-                self.move(net, i, f"10.77.1.{i + 1}")
+                change_address(net, i, f"10.77.1.{i + 1}")
             for n in c:
                 n.start()
             for n in c.nodes[1:]:

@@ -8,8 +8,9 @@ import random
 import unittest
 
 from lib.advice import Console, find_hint, runs
-from p2pos import (LONG, OLDER, Answer, Cluster, Formed, Line, Node, ctl, is_older_before, long_test, needs_older,
-                   strangers, timed, wait_until)
+from lib.older import OLDER_RUNNER
+from p2pos import (LONG, Answer, Cluster, Formed, Line, Node, ctl, is_older_before, long_test, needs_older, strangers,
+                   timed, wait_until)
 
 UNCONFIRMED = "run the command again; to see which members are offline: p2posctl explain"
 RETRY = 75
@@ -187,7 +188,7 @@ class Failures(unittest.TestCase):
     def test_voters_of_an_earlier_release_keep_the_record(self) -> None:
         with Cluster(4) as cluster:
             for n in cluster.nodes[2:]:
-                n.runner = ["sh", "-c", 'shift; exec "$0" "$@"', f"{OLDER}/p2posd"]
+                n.runner = OLDER_RUNNER
             cluster.form()
             if "lease_status" not in cluster[3].ask("node.status"):
                 self.skipTest("this release has no agreed voter set")

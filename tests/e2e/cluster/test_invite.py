@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Invitations: every member knows which node used which invitation, and joining still needs an admin's signature."""
-import unittest
 from typing import Any
 
 from lib.advice import Console, commands, find_hint, mark_followed, runs
-from p2pos import Answer, Cluster, Line, Node, ctl, fault_library, timed, wait_until
+from p2pos import Answer, Cluster, Formed, Line, Node, ctl, fault_library, timed, wait_until
 
 MADE = ("\nRun this on the new server (the string contains a one-time secret):\n  p2posctl join '%s'\n\nThen approve "
         "the new server on any member:\n  p2posctl member approve --invite %s --admin-key @admin.key\n")
@@ -33,17 +32,8 @@ def find_request(member: Node, newcomer: Node) -> dict[str, Any]:
                  if p["peer_id"] == newcomer.peer_id and p["invitation"]), {})
 
 
-class Invitations(unittest.TestCase):
-    cluster: Cluster
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.cluster = Cluster(3)
-        cls.cluster.form()
-
-    @classmethod
-    def tearDownClass(cls) -> None:
-        cls.cluster.__exit__(None, None, None)
+class Invitations(Formed):
+    SIZE = 3
 
     def invite(self, *more: str) -> tuple[str, str]:
         """Creates an invitation. Returns its join string and ID."""

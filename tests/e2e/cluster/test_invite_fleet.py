@@ -4,7 +4,7 @@ import concurrent.futures
 import unittest
 from typing import Any
 
-from lib.members import ids, invite, read_pending, start_joining, wait_pending
+from lib.members import change_members, ids, invite, read_pending, start_joining, wait_pending
 from lib.older import restart_as_older
 from p2pos import Cluster, Node, ctl, fault_library, long_test, needs_older, wait_until
 
@@ -13,13 +13,9 @@ def show(member: Node, invitation: str) -> dict[str, Any]:
     return next((i for i in member.ask("invite.list")["invites"] if i["id"] == invitation), {})
 
 
-def change(c: Cluster, *words: str) -> None:
-    c[0].ctl("member", *words, "--admin-key", c.admin_key, "--yes")
-
-
 def admit(c: Cluster, nodes: list[Node], invitation: str) -> None:
     wait_pending([c[0]], nodes, invitation)
-    change(c, "approve", "--invite", invitation)
+    change_members(c, c[0], "approve", "--invite", invitation)
     c.wait_all("healthy", nodes)
 
 
@@ -63,7 +59,7 @@ class ManyServers(unittest.TestCase):
                 for n in permanent + new:
                     wait_until("all uses are known", lambda n=n, d=done: show(n, invitation).get("used") == 6 * d)
                 c.wait_voters(permanent + new)
-                change(c, "remove", *ids(new))
+                change_members(c, c[0], "remove", *ids(new))
                 c.wait_all("unconfigured", new)
                 c.wait_voters(permanent)
                 for n in new:
@@ -107,7 +103,7 @@ class RemovedServers(unittest.TestCase):
             admit(c, [server], invitation)
             other_join, other = invite(first)
             server.join(other_join)  # a changed boot script, which must not undo the removal
-            change(c, "remove", server.peer_id)
+            change_members(c, c[0], "remove", server.peer_id)
             self.wait_removed(first, server, other)
             server.wait_state("unconfigured")
             self.assertIsNone(server.ask("invite.status")["id"])
@@ -135,12 +131,12 @@ class RemovedServers(unittest.TestCase):
     def test_a_removal_is_remembered_and_an_admin_can_revert_it(self) -> None:
         with Cluster(2) as c:
             first, server = c.form()
-            change(c, "remove", server.peer_id)
+            change_members(c, c[0], "remove", server.peer_id)
             server.wait_state("unconfigured")
             for n in c:
                 n.stop()
             self.wait_removed(first.start(), server.start(), "")
-            change(c, "add", server.peer_id)
+            change_members(c, c[0], "add", server.peer_id)
             c.wait_full()
             server.ctl("member", "leave")
             self.assertNotIn("invite_id", wait_until("it asks", lambda: first.ask("member.pending")["leaving"])[0])
@@ -167,7 +163,7 @@ class RepeatedJoin(unittest.TestCase):
             c[0].ctl("invite", "revoke", invitation)
             for env in (None, later):
                 self.assertIs(ctl(*again, env=env).json["changed"], False)
-            change(c, "remove", server.peer_id)
+            change_members(c, c[0], "remove", server.peer_id)
             server.wait_state("unconfigured")
             self.assertEqual(ctl(*again, env=later, check=False).json["error"]["reason"], "expired")
 

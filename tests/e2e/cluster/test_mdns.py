@@ -10,16 +10,12 @@ import unittest
 
 from lib.abilities import needs
 from lib.advice import Console, commands, find_hint, mark_followed, runs
+from lib.namespaces import change_address
 from p2pos import BUILD, Answer, Cluster, Net, Node, ctl, run, timed, wait_until
 
 DISCOVERY_S = 5  # two nodes that start on one segment connect within this time
 
 ON = {"mdns": "on"}
-
-
-def move(net: Net, i: int, host: str) -> None:
-    run(["ip", "addr", "flush", "dev", "eth0", "scope", "global"], netns=net.names[i])
-    run(["ip", "addr", "add", f"{host}/16", "dev", "eth0"], netns=net.names[i])
 
 
 def linked(node: Node, to: Node) -> bool:
@@ -35,7 +31,7 @@ class Segment(unittest.TestCase):
             c.form()
             for i, n in enumerate(c):
                 n.stop()
-                move(net, i, f"10.77.1.{i + 1}")
+                change_address(net, i, f"10.77.1.{i + 1}")
                 n.configure(discover=ON, init_connections=[])
             a.start()
             b.start()

@@ -7,7 +7,8 @@ import unittest
 from collections.abc import Callable
 
 from lib.abilities import needs
-from p2pos import (OLDER, P2POSCTL, Cluster, Net, Node, is_older_before, needs_older, run, skip_unless_older_has, timed,
+from lib.older import OLDER_RUNNER
+from p2pos import (P2POSCTL, Cluster, Net, Node, is_older_before, needs_older, run, skip_unless_older_has, timed,
                    wait_until)
 
 FIRST, SECOND = "10.77.0.0/16", "10.78.0.0/16"
@@ -48,7 +49,7 @@ class Networks(unittest.TestCase):
             node.configure(listen=listen(i))
             node.stop()
         if older:
-            self.c[1].runner = ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "sh"]
+            self.c[1].runner = OLDER_RUNNER
         for node in self.c:
             node.start()
         wait_until("they use QUIC", lambda: all(

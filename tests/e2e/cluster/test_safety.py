@@ -6,7 +6,8 @@ from typing import Any
 
 from lib.candidate import Candidate, wait_service
 from lib.leases import wait_voter_set
-from p2pos import BUILD, OLDER, PATIENCE, Cluster, Line, Node, ctl, needs_older, wait_until
+from lib.older import OLDER_RUNNER
+from p2pos import BUILD, PATIENCE, Cluster, Line, Node, ctl, needs_older, wait_until
 
 TERM_MS = 30000  # longer than the stalls of a busy test host
 
@@ -213,7 +214,7 @@ class SafeDrain(Trio):
 
 
 class OlderDaemon(Trio):
-    a_runner = ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "-"]
+    a_runner = OLDER_RUNNER
 
     @needs_older
     def test_the_hazards_are_found_without_the_daemon(self) -> None:

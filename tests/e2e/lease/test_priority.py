@@ -10,7 +10,8 @@ from lib.abilities import needs
 from lib.files import read_inbox, wait_identified
 from lib.leases import LeaseRunner
 from lib.nat import SYMMETRIC, NatCluster
-from p2pos import OLDER, Cluster, Net, Node, long_test, needs_older, run, skip_unless_older_has, timed, wait_until
+from lib.older import OLDER_RUNNER
+from p2pos import Cluster, Net, Node, long_test, needs_older, run, skip_unless_older_has, timed, wait_until
 from test_transports import links
 
 BYTES_PER_S = 500_000
@@ -98,7 +99,7 @@ class SlowLink(unittest.TestCase):
         skip_unless_older_has("file send")
         a, b = self.form("tcp")
         b.stop()
-        b.runner = ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "sh"]
+        b.runner = OLDER_RUNNER
         b.start()
         self.send_file(a, b, self.net.hub, "v1")
         self.assertNotIn("yamux_churn", b.log_path.read_text())

@@ -15,7 +15,7 @@ from lib.abilities import needs
 from lib.candidate import read_service
 from lib.namespaces import Prober, mac_of, open_socket
 from lib.sites import Process, Server
-from p2pos import P2POSCTL, PATIENCE, Cluster, Net, run, wait_until
+from p2pos import P2POSCTL, PATIENCE, Answer, Cluster, Net, run, wait_until
 
 V4, V6 = "10.77.0.100", "fd00:77::100"
 V6_IN_SET = "0xfd000077000000000000000000000100"  # as nft prints it in the fence
@@ -76,6 +76,11 @@ class AddressCase(unittest.TestCase):
                                                      self.cluster[server].dir / f"{self.service}.log")
         self.addCleanup(self.end, process)
         return process
+
+    def edit(self, verb: str, *options: str, check: bool = True) -> Answer:
+        """Runs `service add`, `set` or `remove` on the first server."""
+        return self.cluster[0].ctl("--yes", "service", verb, self.service, *options, "--dir", self.cluster.dir,
+                                   check=check)
 
     def end(self, process: Process) -> int:
         process.send_signal(signal.SIGCONT)

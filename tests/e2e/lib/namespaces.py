@@ -89,3 +89,8 @@ def require_driver(kind: str, *options: str) -> None:
         raise unittest.SkipTest(f"this kernel has no {kind} driver")
     if added.code:
         raise Failed(f"cannot create a {kind} interface: {added.err}")
+
+
+def change_address(net: Net, slot: int, host: str) -> None:
+    run(["ip", "addr", "flush", "dev", "eth0", "scope", "global"], netns=net.names[slot])
+    run(["ip", "addr", "add", f"{host}/16", "dev", "eth0"], netns=net.names[slot])

@@ -9,7 +9,8 @@ from unittest import mock
 
 from lib import replies
 from lib.abilities import needs
-from p2pos import OLDER, ROOT, Cluster, Formed, Line, find_tool, needs_older, run
+from lib.older import OLDER_RUNNER
+from p2pos import ROOT, Cluster, Formed, Line, find_tool, needs_older, run
 
 TOOLS = ROOT / "tests/e2e/openrpc"
 
@@ -65,7 +66,7 @@ class Discovery(Formed):
     @needs_older
     def test_described_results_keep_the_fields_of_the_earlier_release(self):
         with Cluster(1) as cluster:
-            cluster[0].runner = ["sh", "-c", 'shift; exec "$0" "$@"', f"{OLDER}/p2posd"]
+            cluster[0].runner = OLDER_RUNNER
             cluster[0].init()
             with Line(cluster[0].start()) as old, Line(self.node) as new:
                 for method in old.ask("rpc.list")["result"]["methods"]:

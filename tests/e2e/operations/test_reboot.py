@@ -12,9 +12,9 @@ from typing import Any
 
 from lib.abilities import needs
 from lib.candidate import read_service
+from lib.older import OLDER_RUNNER
 from lib.services import Supervisor
-from p2pos import (OLDER, P2POSCTL, PATIENCE, Cluster, Line, Node, find_sanitizer_report, long_test, needs_older,
-                   wait_until)
+from p2pos import P2POSCTL, PATIENCE, Cluster, Line, Node, find_sanitizer_report, long_test, needs_older, wait_until
 
 Run = subprocess.Popen[str]
 WITH_BOOT_ID = 'mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"'
@@ -231,7 +231,7 @@ class Older(WithServers):
         _, b, c = self.servers
         c.stop_programs()
         c.node.stop()
-        c.node.runner = ["sh", "-c", f'exec {OLDER}/p2posd "$@"']
+        c.node.runner = OLDER_RUNNER
         c.node.start()
         self.cluster.wait_full()
         self.finish(self.start(b.id, c.id, "--timeout", "10s"), "skipped", "failed", reason="p2pos-reboot.service")

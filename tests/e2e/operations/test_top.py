@@ -3,29 +3,19 @@
 import os
 import signal
 import time
-import unittest
 
 from lib.advice import Console, Row, runs
 from lib.leases import LeaseRunner
 from lib.terminal import Terminal
-from p2pos import P2POSCTL, PATIENCE, Cluster, Node, wait_until
+from p2pos import P2POSCTL, PATIENCE, Formed, Node, wait_until
 
 
 def top(node: Node, *words: str, width: int = 80, height: int = 24, env: dict[str, str] | None = None) -> Terminal:
     return Terminal([P2POSCTL, "--socket", node.socket, *(words or ("top",))], width, height, env)
 
 
-class Top(unittest.TestCase):
-    cluster: Cluster
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.cluster = Cluster(3)
-        cls.cluster.form()
-
-    @classmethod
-    def tearDownClass(cls) -> None:
-        cls.cluster.__exit__(None, None, None)
+class Top(Formed):
+    SIZE = 3
 
     def test_the_view_shows_a_failure_and_the_recovery(self) -> None:
         a, _, c = self.cluster

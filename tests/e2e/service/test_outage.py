@@ -4,8 +4,9 @@ import re
 import unittest
 from typing import Any
 
+from lib.older import OLDER_RUNNER
 from lib.services import Service
-from p2pos import OLDER, Cluster, Node, needs_older, wait_until
+from p2pos import Cluster, Node, needs_older, wait_until
 
 
 def list_events(node: Node, what: str) -> list[Any]:
@@ -77,7 +78,7 @@ class Outage(unittest.TestCase):
     def test_a_member_of_an_earlier_release_ignores_the_record(self):
         old = self.cluster[2]
         old.stop()
-        old.runner = ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "-"]
+        old.runner = OLDER_RUNNER
         old.start()
         self.cluster.wait_full()
         if old.ctl("rpc", "call", "service.list", check=False).code != 0:

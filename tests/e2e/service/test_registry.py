@@ -12,7 +12,8 @@ from lib.advice import Console, Row, runs
 from lib.candidate import Candidate, get_service, wait_service
 from lib.events import read_events
 from lib.leases import wait_voter_set
-from p2pos import BUILD, OLDER, PATIENCE, ROOT, Cluster, Line, Node, needs_older, timed, wait_until
+from lib.older import OLDER_RUNNER
+from p2pos import BUILD, PATIENCE, ROOT, Cluster, Line, Node, needs_older, timed, wait_until
 
 
 def timeline(node: Node, what: str) -> list[dict[str, Any]]:
@@ -155,7 +156,7 @@ class Registry(unittest.TestCase):
         with Cluster(3) as c:
             c.form()
             a, b, old = c.nodes
-            current, previous = old.runner, ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "-"]
+            current, previous = old.runner, OLDER_RUNNER
             with Candidate(a, term_ms=30000):
                 wait_service(c, state="running")
                 old.stop()

@@ -176,25 +176,22 @@ class OneServer(AddressCase):
         self.assert_nothing_is_left(0)
 
     def test_a_change_and_a_removal_delete_what_a_killed_supervisor_left(self):
-        def edit(verb: str, *options: str) -> None:
-            self.cluster[0].ctl("--yes", "service", verb, self.service, *options, "--dir", self.cluster.dir)
-
-        edit("add", *BOTH)
+        self.edit("add", *BOTH)
         supervisor = self.supervise(0, *BOTH, *LONG_TERM)
         self.wait_served(0)
-        edit("add", "--address", CIDR[V6])
+        self.edit("add", "--address", CIDR[V6])
         self.wait_served(0)
-        edit("add", *BOTH)
+        self.edit("add", *BOTH)
         self.kill(supervisor)
         self.prolong_addresses(0)
         self.wait_candidate(0, "stopped")
-        edit("add", "--address", CIDR[V6])
+        self.edit("add", "--address", CIDR[V6])
         self.assert_nothing_is_left(0)  # no supervisor claims the other address either
         supervisor = self.supervise(0, "--address", CIDR[V6], *LONG_TERM)
         wait_until("it has installed its fence", lambda: V6_IN_SET in self.nft(0, "list ruleset"))
         self.kill(supervisor)
         self.wait_candidate(0, "stopped")
-        edit("remove")
+        self.edit("remove")
         self.assert_nothing_is_left(0)
 
     @timed

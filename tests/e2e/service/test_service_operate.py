@@ -8,6 +8,7 @@ import unittest
 
 from lib.advice import Console, find_hint, runs
 from lib.leases import wait_voter_set
+from lib.older import OLDER_RUNNER
 from lib.services import APPLICATION, Service, Supervisor, read_lines
 from lib.sites import is_alive
 from p2pos import OLDER, P2POSCTL, PATIENCE, Answer, Cluster, Node, needs_older, run, timed, wait_until
@@ -175,7 +176,7 @@ class MixedVersions(unittest.TestCase):
         if "## service run" not in commands or ("## service stop" in commands) != can_stop:
             self.skipTest(f"needs a release with services and {'with' if can_stop else 'without'} `service stop`")
         self.cluster = self.enterContext(Cluster(3))
-        self.cluster[2].runner = ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "-"]
+        self.cluster[2].runner = OLDER_RUNNER
         wait_voter_set(*self.cluster.form())
         return self.cluster
 

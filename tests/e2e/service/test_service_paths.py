@@ -209,9 +209,6 @@ class Case(AddressCase):
     def add_dummy_copies(self):
         run_ip(self.first, f"address replace {V4}/32 dev {self.DUMMY}", f"address replace {V6}/128 dev {self.DUMMY} nodad")
 
-    def edit(self, verb: str, *options: str):
-        self.cluster[0].ctl("--yes", "service", verb, self.service, *options, "--dir", self.cluster.dir)
-
     def move(self):
         holder = self.cluster[0]
         wait_until("the holder knows the standby", lambda: holder.rpc("service.get", service=self.service)["standbys"])

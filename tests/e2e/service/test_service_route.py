@@ -5,7 +5,7 @@ from collections.abc import Iterable
 
 from lib.addresses import BOTH, CIDR, V4, V6, AddressCase
 from lib.manual import read_example
-from p2pos import Answer, run, wait_until
+from p2pos import run, wait_until
 
 TERM = ("--term", "5m")  # only an event can restore anything in time
 WAN = ("--address", "10.66.0.100/24@wan", "--address", "fd00:66::100/64@wan")  # the server has no address there
@@ -39,9 +39,6 @@ class Routes(AddressCase):
 
     def wait_routes(self, routes: Iterable[str]):
         wait_until(f"the routes are {routes}", lambda: self.list_routes() == sorted(routes))
-
-    def edit(self, verb: str, *options: str, check: bool = True) -> Answer:
-        return self.cluster[0].ctl("--yes", "service", verb, self.service, *options, "--dir", self.cluster.dir, check=check)
 
     def test_routes_are_added_restored_and_removed(self):
         supervisor = self.supervise(0, *WAN, *as_options(ROUTES), *TERM)
