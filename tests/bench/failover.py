@@ -138,7 +138,7 @@ class FailoverSite(Site):
             stack.callback(Server(self, slot, None if contender.advert_s else self.cluster[slot]).kill_processes)
 
     def start_program(self, server: int, *argv: object) -> None:
-        self.servers[server].start_program(argv, self.dir / f"{server}.log", process_group=0)
+        self.servers[server].start_program(argv, self.dir / f"{server}.log", preexec_fn=os.setpgrp)
 
     def start_keepalived(self, server: int) -> None:
         config = self.dir / f"{server}.conf"

@@ -11,6 +11,7 @@ both programs check their links are not payload.
 import argparse
 import concurrent.futures
 import contextlib
+import multiprocessing
 import pathlib
 import random
 import select
@@ -197,7 +198,7 @@ def main() -> None:
     names = ["p2pos", *(["Corosync"] if shutil.which("corosync") else [])]
     shares = [len(range(i, args.rounds, args.clusters)) for i in range(args.clusters)]
     # The names of a Net contain the process id.
-    with concurrent.futures.ProcessPoolExecutor(len(names) * len(shares), max_tasks_per_child=1) as pool:
+    with concurrent.futures.ProcessPoolExecutor(len(names) * len(shares), multiprocessing.get_context("spawn")) as pool:
         jobs = {name: [pool.submit(measure, name, share) for share in shares] for name in names}
         print("| Program | Failures | Losses | Median switch | Slowest switch |\n| --- | --- | --- | --- | --- |")
         for name, futures in jobs.items():

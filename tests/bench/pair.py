@@ -14,6 +14,7 @@ import argparse
 import concurrent.futures
 import contextlib
 import itertools
+import multiprocessing
 import os
 import pathlib
 import random
@@ -65,7 +66,7 @@ class Pair(Site):
             self.stack.callback(server.kill_processes)
             config.write_text(make_keepalived_config(slot))
             server.start_program(["keepalived", "-nlP", "-f", config, "-p", f"{config}.pid", "-r", f"{config}.vrrp"],
-                                 self.dir / f"{slot}.log", process_group=0)
+                                 self.dir / f"{slot}.log", preexec_fn=os.setpgrp)
         wait_until("the first server has the address", lambda: self.list_owners() == [0], pause=0.1)
 
     def start_p2pos(self) -> None:
@@ -75,7 +76,8 @@ class Pair(Site):
             server = Server(self, slot, node)
             self.stack.callback(server.kill_processes)
             server.start_program([P2POSCTL, "--socket", node.socket, "service", "run", "web", "--address", f"{VIP}/16",
-                                  "--tiebreaker", self.net.hosts[GATEWAY]], self.dir / f"{slot}.log", process_group=0)
+                                  "--tiebreaker", self.net.hosts[GATEWAY]],
+                                 self.dir / f"{slot}.log", preexec_fn=os.setpgrp)
         wait_until("the service runs under a lease, with a standby",
                    lambda: any(s["level"] == "ok" for s in cluster[0].rpc("service.list")["services"]), pause=0.1)
 
@@ -116,7 +118,7 @@ def measure_fault(contender: str, fault: str) -> tuple[float, float]:
 def measure_random_faults(contenders: list[str], count: int, pairs: int, seed: int) -> bool:
     """Returns whether p2pos has kept its guarantee."""
     shares = [len(range(i, count, pairs)) for i in range(pairs)]
-    with concurrent.futures.ProcessPoolExecutor(len(contenders) * pairs, max_tasks_per_child=1) as pool:
+    with concurrent.futures.ProcessPoolExecutor(len(contenders) * pairs, multiprocessing.get_context("spawn")) as pool:
         jobs = {name: [pool.submit(run_faults, make_keepalived_config if name == KEEPALIVED else None, seed + i, share)
                        for i, share in enumerate(shares)] for name in contenders}
         results = {name: [job.result() for job in jobs[name]] for name in contenders}

@@ -7,6 +7,7 @@ on its own cable, so a server behind a dead switch port counts as an owner too.
 import contextlib
 import dataclasses
 import math
+import os
 import pathlib
 import random
 import select
@@ -108,7 +109,7 @@ class FaultyPair(Site):
             argv = ["keepalived", "-nlP", "-f", str(config), "-p", f"{config}.pid", "-r", f"{config}.vrrp"]
         else:
             argv = self.make_command(server.slot, "run")
-        server.start_program(argv, self.dir / f"{server.slot}.log", process_group=0)
+        server.start_program(argv, self.dir / f"{server.slot}.log", preexec_fn=os.setpgrp)
 
     def count_owners(self) -> int:
         """The kernels answer before the call that sends the request returns."""

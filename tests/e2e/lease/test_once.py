@@ -8,13 +8,12 @@ import signal
 import subprocess
 import time
 import unittest
-from datetime import datetime
 from typing import Any
 
 from lib.abilities import needs
 from lib.advice import Console, runs
 from lib.leases import LONG_TERM, wait_voter_set
-from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Line, Node, timed, wait_until
+from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Line, Node, parse_time, timed, wait_until
 
 
 class Once(unittest.TestCase):
@@ -66,7 +65,7 @@ class Once(unittest.TestCase):
         job = self.listed()
         self.assertEqual((job["outcome"], job["exit_code"], job["node"]), ("succeeded", 0, runner.peer_id))
         self.assertTrue(job["node_name"].endswith(runner.name))
-        self.assertLess(abs(datetime.fromisoformat(job["started"]).timestamp() - time.time()), 86400, job)
+        self.assertLess(abs(parse_time(job["started"]).timestamp() - time.time()), 86400, job)
 
         self.assertEqual(self.finish(self.start(late, "--key", "another"))[0], [0])
         self.assertEqual(len(self.runners()), 2)

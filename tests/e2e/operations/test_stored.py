@@ -26,8 +26,8 @@ def replace_port(invitation: str, port: int) -> str:
     """A stored invitation names 127.0.0.1:4100, which may belong to a real node on this machine."""
     loopback_tcp = bytes([4, 127, 0, 0, 1, 6])
     encoded = base64.urlsafe_b64decode(invitation.removeprefix(INVITATION_SCHEME) + "==")
-    before, after = encoded.split(loopback_tcp + (4100).to_bytes(2))
-    encoded = before + loopback_tcp + port.to_bytes(2) + after
+    before, after = encoded.split(loopback_tcp + (4100).to_bytes(2, "big"))
+    encoded = before + loopback_tcp + port.to_bytes(2, "big") + after
     return INVITATION_SCHEME + base64.urlsafe_b64encode(encoded).decode().rstrip("=")
 
 

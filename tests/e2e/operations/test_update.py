@@ -189,7 +189,7 @@ class Publisher:
 
     def manifest(self, file: pathlib.Path, version: str, keys: str = "01", age_days: int = 0, system: str = SYSTEM,
                  first: str = "p2pos release 1") -> str:
-        start = datetime.datetime.now(datetime.UTC) - datetime.timedelta(days=age_days, hours=1)
+        start = datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(days=age_days, hours=1)
         stamps = [f"{at:%Y-%m-%dT%H:%M:%SZ}" for at in (start, start + datetime.timedelta(days=30))]
         data = file.read_bytes()
         text = (f"{first}\nversion {version}\nchannels stable develop\nvalid {' '.join(stamps)}\n"
