@@ -30,8 +30,8 @@ PHASES=(
   "older-releases,slow-e2e,chaos,postgres-versions guides fuzz,seeds,planted,large-model"
 )
 
-PREVIOUS_RELEASE=98cdce4c
-OLDER_RELEASES="115e4a88 391946e4 96d1df0" # a cluster can also be upgraded from these, one node at a time
+PREVIOUS_RELEASE=90f2dce1
+OLDER_RELEASES="98cdce4c 115e4a88 391946e4 96d1df0" # a cluster can also be upgraded from these, one node at a time
 
 build() { echo "make $*" && make -rs -j "$(nproc)" ${P2POS_CC:+"CC=$P2POS_CC"} "$@"; }
 record() { python3 tests/lib/record.py "$@"; }
@@ -99,11 +99,11 @@ build_release() { # commit
     echo "skipped release $1: the git history lacks it; in a shallow clone, run git fetch --unshallow"
     return "$EXIT_SKIPPED"
   fi
-  # These releases cannot build ngtcp2 themselves.
+  # All releases use our ngtcp2. Those up to 98cdce4c find it with pkg-config, and later ones would download their own.
   build all || return 1
   if [ -d build/ngtcp2 ]; then
     settings=(NGTCP2=static "PKG_CONFIG=pkg-config --with-path=../ngtcp2/lib/pkgconfig"
-      CFLAGS=-I../ngtcp2/include LDFLAGS=-L../ngtcp2/lib)
+      CFLAGS=-I../ngtcp2/include LDFLAGS=-L../ngtcp2/lib NGTCP2_DIR=../ngtcp2 NGTCP2_BUILT=)
   fi
   rm -rf "$source.new" && mkdir -p "$source.new" && git archive "$1" | tar -x -C "$source.new" &&
     build -C "$source.new" OPT=-O0 WARN=-w "${settings[@]}" all && mv "$source.new" "$source"

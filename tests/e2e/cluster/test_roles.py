@@ -13,7 +13,7 @@ from lib.archives import generate, read_config, restore
 from lib.candidate import read_service
 from lib.members import ids, invite, start_joining, wait_pending
 from lib.namespaces import mac_of
-from lib.older import restart_as_older
+from lib.older import restart_as_older, skip_unless_older_is_before
 from lib.terminal import Terminal
 from p2pos import (LONG, OLDER, P2POSCTL, Answer, Cluster, Line, Net, Node, ctl, long_test, needs_older, run, strangers,
                    timed, wait_until)
@@ -122,6 +122,7 @@ class Joining(Case):
 
     @needs_older
     def test_an_earlier_release_cannot_take_such_an_invitation_for_a_voting_one(self):
+        skip_unless_older_is_before("20270101-0600")
         first = self.form(2)
         join, _ = invite(first, "--non-voting")
         self.assertEqual(run([f"{OLDER}/p2posctl", "join", join, "--data-dir", self.cluster.dir / "x"], check=False).code, 65)
@@ -308,6 +309,7 @@ class Approver(Case):
 
     @needs_older
     def test_an_earlier_release_rejects_the_proof(self):
+        skip_unless_older_is_before("20270101-0600")
         first = self.form(2)
         key = self.create_approver()
         restart_as_older(self.cluster[1])

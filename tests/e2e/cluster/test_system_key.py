@@ -10,10 +10,9 @@ from concurrent.futures import ThreadPoolExecutor
 from lib.advice import Console, find_hint, runs
 from lib.keys import REKEY, add_key, count_trusting, make_key, remove_key
 from lib.manual import SYSTEM_KEY, ManualCase, keys_are_on_a_laptop, read_sections
-from lib.older import restart_as_older
+from lib.older import restart_as_older, skip_unless_older_is_before
 from lib.servers import ManualSite
-from p2pos import (ROOT, Cluster, Formed, Node, ctl, fault_library, is_older_before, long_test, needs_older, strangers,
-                   wait_until)
+from p2pos import ROOT, Cluster, Formed, Node, ctl, fault_library, long_test, needs_older, strangers, wait_until
 from test_membership import held
 
 RENEW = "p2posctl admin proof renew @admin.proof --system-key @next/system.key --out admin.proof"
@@ -174,8 +173,7 @@ class Replacement(unittest.TestCase):
 
     @needs_older
     def test_a_member_of_an_earlier_release_must_be_upgraded_first(self):
-        if not is_older_before("20261231-0800"):
-            self.skipTest("the earlier release has this feature")
+        skip_unless_older_is_before("20270101-0600")
         with Cluster(3) as c:
             c.form()
             restart_as_older(c[2])

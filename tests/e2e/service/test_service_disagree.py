@@ -4,7 +4,7 @@
 from lib.addresses import BOTH, CIDR, LONG_TERM, MANY, V4, V6, AddressCase, name_addresses
 from lib.candidate import wait_service
 from lib.leases import wait_voter_set
-from lib.older import OLDER_RUNNER
+from lib.older import OLDER_RUNNER, skip_unless_older_is_before
 from lib.sites import Process
 from p2pos import OLDER, P2POSCTL, long_test, needs_older, run, skip_unless_older_has, timed, wait_until
 
@@ -76,6 +76,7 @@ class Disagreement(Case):
     @needs_older
     def test_a_holder_gives_way_to_a_supervisor_of_an_earlier_release(self):
         skip_unless_older_has("service run")
+        skip_unless_older_is_before("20270101-0600")
         holder = self.serve(0, self.web, *ONLY[V4], state="running")
         self.serve(2, self.web, *BOTH, state="standby", program=f"{OLDER}/p2posctl")
         self.serve(1, self.api, *ONLY[V6], state="running")

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from lib.abilities import needs
 from lib.addresses import BOTH, FENCE_BLOCK, LONG_TERM, SHORT_TERM, V4, V6, V6_IN_SET, AddressCase
 from lib.namespaces import open_socket
+from lib.older import skip_unless_older_is_before
 from lib.sites import Process
 from p2pos import OLDER, P2POSCTL, needs_older, run, skip_unless_older_has, timed, wait_until
 
@@ -231,6 +232,7 @@ class TwoReleases(Case):
 
     def test_an_address_leaves_the_tables_that_an_older_supervisor_owns(self):
         skip_unless_older_has("--tiebreaker")
+        skip_unless_older_is_before("20270101-0600")  # since then, both releases use the same tables
         _, killed = (self.start_other(address, program=f"{OLDER}/p2posctl") for address in OTHERS)
         self.kill(killed)
         self.service += "-next"
