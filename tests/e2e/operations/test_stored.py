@@ -3,14 +3,17 @@
 import base64
 import json
 import pathlib
+import shutil
 import subprocess
 import time
 import unittest
 from typing import Any
 
 from lib.leases import read_voter_record
+from lib.postgres_case import LONG_TERM, PostgresCase, shut_down, with_stack
+from lib.postgres_site import Copy
 from lib.services import Supervisor
-from p2pos import PATIENCE, ROOT, Cluster, Node, ctl, fault_library, wait_until
+from p2pos import PATIENCE, ROOT, Cluster, Node, ctl, fault_library, run, strangers, wait_until
 
 STORED = ROOT / "tests/e2e/stored"
 INVITATION_SCHEME = "p2pos-contact://"
@@ -20,6 +23,10 @@ def unpack(name: str, directory: pathlib.Path) -> dict[str, Any]:
     """Returns what the release that wrote the archive reported."""
     subprocess.run(["tar", "--no-same-owner", "-C", directory, "-xf", STORED / f"{name}.tar.xz"], check=True)
     return json.loads((directory / "expected.json").read_text())
+
+
+def pick(fields: dict[str, Any], keys: str) -> dict[str, Any]:
+    return {key: fields[key] for key in keys.split()}
 
 
 def replace_port(invitation: str, port: int) -> str:
@@ -52,7 +59,7 @@ class Stored(unittest.TestCase):
         self.assertEqual((c.dir / "imported/admin.key").read_text(), (node.dir / "admin/admin.key").read_text())
         joiner = c.add()
         joiner.join(expected["join"])
-        self.assertEqual(joiner.config["system_pubkey"], node.config["system_pubkey"])
+        self.assertEqual(joiner.config["system_pubkey"], node.config["system_pubkey"].split(",")[0])
         return node, expected
 
     def test_format_1(self) -> None:
@@ -117,9 +124,6 @@ class Stored(unittest.TestCase):
         self.assertEqual(node.ctl("once", "invoices", "--key", "month-10", "--", "echo", "ran").out, "ran\n")
 
     def check_service_records(self, node: Node, expected: dict[str, Any]) -> None:
-        def pick(fields: dict[str, Any], keys: str) -> dict[str, Any]:
-            return {key: fields[key] for key in keys.split()}
-
         self.assert_contains(node.rpc("service.get", service="app"), {
             "paused": True, "summary": expected["summary"],
             "failovers": [pick(f, "time token from to cause gap_ms") for f in expected["failovers"]],
@@ -168,10 +172,49 @@ class Stored(unittest.TestCase):
         with Cluster() as c:
             expected = unpack("format3-20261231", c.dir)
             for archive, reported in (("backup.tar.gz", expected), ("generated.tar.gz", expected["generated"])):
-                node = c.add()
-                clock = {**fault_library(), "P2POS_CLOCK_OFFSET_S": str(reported["made_at"] - int(time.time()))}
-                ctl("node", "restore", c.dir / archive, "--data-dir", node.dir, env=clock)
-                self.start(node, reported)
+                self.restore(c, archive, reported)
+
+    def restore(self, c: Cluster, archive: str, expected: dict[str, Any]) -> Node:
+        node = c.add()
+        clock = {**fault_library(), "P2POS_CLOCK_OFFSET_S": str(expected["made_at"] - int(time.time()))}
+        ctl("node", "restore", c.dir / archive, "--data-dir", node.dir, env=clock)
+        self.start(node, expected)
+        return node
+
+    def test_release_20270101_keeps_roles_keys_and_stopped_commands(self) -> None:
+        with Cluster() as c:
+            node, expected = self.open(c, "format3-20270101")
+            self.check_roles(node, expected)
+            self.check_keys_and_invitations(node, expected)
+            stopped, failed = expected["commands"].values()
+            for message in stopped, failed:
+                self.assert_contains(node.json("msg", "show", message["id"])["message"],
+                                     pick(message, "command body signed_by result_id"))
+            self.assertRegex(node.ctl("msg", "show", failed["id"]).out, r"(?sm)\bout$.*\bbad$")
+            newcomer = strangers(3)[-1]
+            node.ctl("member", "add", "--non-voting", newcomer, "--admin-key", f"@{node.dir}/approver/admin.key",
+                     "--yes", env=node.extra_env)
+            self.assertIn(newcomer, node.members())
+
+    def test_a_backup_and_a_generated_archive_of_release_20270101_are_restored(self) -> None:
+        with Cluster() as c:
+            expected = unpack("format3-20270101", c.dir)
+            node = self.restore(c, "backup.tar.gz", expected)
+            self.check_roles(node, expected)
+            self.check_keys_and_invitations(node, expected)
+            self.check_roles(self.restore(c, "generated.tar.gz", expected["generated"]), expected["generated"])
+
+    def check_roles(self, node: Node, expected: dict[str, Any]) -> None:
+        self.assertEqual({m["peer_id"]: m["voting"] for m in node.json("member", "list")["members"]},
+                         {m["peer_id"]: m["voting"] for m in expected["members"]})
+
+    def check_keys_and_invitations(self, node: Node, expected: dict[str, Any]) -> None:
+        self.assert_contains(node.status()["trust"]["system_keys"],
+                             [pick(key, "public_key state local") for key in expected["system_keys"]])
+        admins = node.json("admin", "list", env=node.extra_env)["admins"]
+        self.assert_contains({a["peer_id"]: a for a in admins}, {a["peer_id"]: a for a in expected["admins"]})
+        self.assert_contains(node.json("invite", "list")["invites"],
+                             [pick(invite, "id state until uses voting") for invite in expected["invites"]])
 
     def check_stopped_service(self, node: Node, expected: dict[str, Any]) -> None:
         self.assert_contains(node.rpc("service.get", service="app"),
@@ -195,3 +238,50 @@ class Stored(unittest.TestCase):
         invited.ctl("contact", "accept", "--as", "bob", replace_port(invitation, node.port), env=node.extra_env)
         self.assertEqual([contact["name"] for contact in node.json("contact", "list")["contacts"]], ["bob"])
         invited.ctl("msg", "send", "alice", "hello", "--wait", "delivered", env=node.extra_env)
+
+
+class PostgresMarkers(PostgresCase):
+    """A PostgreSQL data directory suits only one major version, so a new standby gets the stored marker files."""
+
+    def install_markers(self, state: str) -> tuple[Copy, Copy]:
+        """Returns the primary and the stopped standby."""
+        primary, standby = self.start_site(2)
+        shut_down(standby)
+        unpacked = self.site.cluster.dir / "stored"
+        unpacked.mkdir()
+        expected, stored = unpack("format3-20270101", unpacked), unpacked / "postgres" / state
+        addresses = stored / "main.p2pos/addresses"
+        addresses.write_text(addresses.read_text().replace(expected["postgres_primary"], primary.name))
+        shutil.rmtree(f"{standby.dir}.p2pos")
+        (standby.dir / "global/pgsql_tmp.p2pos-sealed").unlink()
+        run(["chown", "-R", "postgres:", stored])
+        run(["chmod", "-R", "go=", stored])
+        for suffix in "", ".p2pos":
+            run(["cp", "-aT", stored / f"main{suffix}", f"{standby.dir}{suffix}"])
+        return primary, standby
+
+    def assert_quarantined(self, copy: Copy) -> None:
+        copy.start_service(*LONG_TERM)
+        self.site.wait_state(copy, "not_ready", "accepted writes outside the service")
+
+    @with_stack
+    def test_a_standby_keeps_its_service_and_the_address_of_the_primary(self) -> None:
+        primary, standby = self.install_markers("sealed")
+        refused = standby.node.ctl("service", "add", "other", "--postgres", standby.dir, "--dir", standby.node.dir,
+                                   check=False)
+        self.assertIn("belongs to the service 'db'", refused.err)
+        standby.start_service(*LONG_TERM)
+        self.site.wait_settled(primary, [standby])
+        wait_until("it streams from the stored address",
+                   lambda: standby.query("select sender_host from pg_stat_wal_receiver") == ["localhost"], pause=0.2)
+
+    @with_stack
+    def test_the_seal_reveals_a_replaced_signal_file(self) -> None:
+        _, standby = self.install_markers("sealed")
+        standby.write_files({"standby.signal": ""})
+        self.assert_quarantined(standby)
+
+    @with_stack
+    def test_a_standby_that_was_opened_by_hand_stays_quarantined(self) -> None:
+        _, standby = self.install_markers("opened")
+        self.assert_quarantined(standby)
