@@ -59,6 +59,7 @@ struct quic_conn {
 	int tls_code; /* of GnuTLS, when it failed */
 	uint32_t crypto_bytes;
 	bool is_proven, is_confirmed, is_reset;
+	bool is_first_cid_activated; /* ngtcp2 has left its handshake state (wire.c) */
 	struct tls_ticket_skipper tickets;
 	uint32_t ticket_bytes; /* in all */
 

@@ -102,8 +102,15 @@ static int on_peer_cid(ngtcp2_conn *wire, ngtcp2_connection_id_status_type type,
 	struct bytes name = bytes_of(token, NGTCP2_STATELESS_RESET_TOKENLEN);
 
 	(void)wire;
-	(void)number;
 	(void)cid;
+	/* A dialer activates the listener's first id when it has sent its last handshake message. If that id has been
+	 * retired by then, ngtcp2 before 1.22 aborts the process (R-40). */
+	if (q->is_dialer && !q->is_first_cid_activated) {
+		if (type != NGTCP2_CONNECTION_ID_STATUS_TYPE_ACTIVATE || number != 0)
+			return quic_fault(q, "quic_protocol", "connection id retired during the handshake",
+				NGTCP2_PROTOCOL_VIOLATION);
+		q->is_first_cid_activated = true;
+	}
 	if (!token)
 		return 0;
 	if (type == NGTCP2_CONNECTION_ID_STATUS_TYPE_ACTIVATE)

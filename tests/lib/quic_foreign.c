@@ -216,6 +216,7 @@ static void start(struct quic_foreign *f, const ngtcp2_pkt_hd *first)
 	if (first) {
 		params.original_dcid = first->dcid;
 		params.original_dcid_present = 1;
+		params.stateless_reset_token_present = 1;
 		failed = ngtcp2_conn_server_new(&f->wire, &first->scid, &own, &along.path,
 			NGTCP2_PROTO_VER_V1, &callbacks, &settings, &params, NULL, f);
 	} else {

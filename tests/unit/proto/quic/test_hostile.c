@@ -336,6 +336,31 @@ static void a_connection_id_that_was_retired_may_be_named_again(void **state)
 	part();
 }
 
+/* This aborts ngtcp2 before 1.22. The frame replaces the packet that follows the listener's handshake. */
+static void a_connection_id_retired_during_the_handshake_ends_only_that_connection(void **state)
+{
+	(void)state;
+	quic_pair_init(&p, 4);
+	quic_foreign_init(&f, &p, QUIC_L);
+	put_new_cid(1, 1, 1);
+	f.frames = buf_bytes(&frames);
+	quic_pair_dial(&p);
+	quic_pair_run(&p);
+	quic_pair_assert_closed(&p, QUIC_D, P2P_ERR_PROTOCOL, "quic_protocol");
+	part();
+}
+
+static void a_listener_may_retire_its_first_connection_id_after_the_handshake(void **state)
+{
+	(void)state;
+	meet_side(QUIC_L, 4);
+	f.is_deaf = true;
+	put_new_cid(FIRST_NUMBER, FIRST_NUMBER, 1);
+	say();
+	assert_true(quic_is_running(p.side[QUIC_D].conn));
+	part();
+}
+
 static void another_connection_id_of_the_same_number_is_a_fault(void **state)
 {
 	(void)state;
@@ -717,6 +742,8 @@ int main(void)
 		cmocka_unit_test(new_bytes_pay_for_repeated_ones),
 		cmocka_unit_test(new_connection_ids_are_limited_by_the_library),
 		cmocka_unit_test(a_connection_id_that_was_retired_may_be_named_again),
+		cmocka_unit_test(a_connection_id_retired_during_the_handshake_ends_only_that_connection),
+		cmocka_unit_test(a_listener_may_retire_its_first_connection_id_after_the_handshake),
 		cmocka_unit_test(another_connection_id_of_the_same_number_is_a_fault),
 		cmocka_unit_test(repeated_and_altered_packets_have_no_effect),
 		cmocka_unit_test(gaps_in_one_stream_are_limited_by_the_library),
