@@ -103,6 +103,7 @@ struct quic_conn {
 	struct quic_held repeated; /* the last datagram of a silence (send.c); empty otherwise */
 	mono_t repeat_at;
 	enum { QUIC_RTT_TRUE, QUIC_RTT_REPEATED, QUIC_RTT_INFLATED } rtt_state;
+	bool is_pacing_stale; /* ngtcp2 has kept the pacing rate of an inflated round trip (send.c) */
 
 	/* The end. */
 	bool close_owed; /* quic_send() has to hand it out */

@@ -13,6 +13,8 @@
 #define REPEAT_MS     100   /* a silence begins after this time; also the interval of repetitions */
 #define REPEAT_FOR_MS 10000 /* a longer silence is left to the probe timeout */
 
+#define STALE_PACING_VERSION 0x011700 /* ngtcp2 1.23 */
+
 /* One datagram that was written. */
 struct written {
 	ngtcp2_path_storage along;
@@ -187,15 +189,20 @@ void quic_repeat(struct quic_conn *q)
 }
 
 /* ngtcp2 measures a repeated datagram from its first transmission, and would pace the backlog by that round trip.
- * So fill_train() postpones the pacing until the average has recovered. The congestion window still applies. */
+ * So fill_train() postpones the pacing until the average has recovered. The congestion window still applies.
+ *
+ * From 1.23 on, ngtcp2 keeps the low rate until the congestion window changes, which light traffic never causes. The
+ * pacing of this connection then stays off. A shared library can be upgraded, so its version is read at run time. */
 void quic_end_silence(struct quic_conn *q, const ngtcp2_conn_info *info)
 {
 	if (q->repeated.data.len)
 		buf_deinit(&q->repeated.data);
-	if (q->rtt_state == QUIC_RTT_REPEATED)
+	if (q->rtt_state == QUIC_RTT_REPEATED) {
 		q->rtt_state = QUIC_RTT_INFLATED;
-	else if (info->smoothed_rtt <= 2 * info->latest_rtt + NGTCP2_MILLISECONDS)
+		q->is_pacing_stale = ngtcp2_version(STALE_PACING_VERSION) != NULL;
+	} else if (info->smoothed_rtt <= 2 * info->latest_rtt + NGTCP2_MILLISECONDS) {
 		q->rtt_state = QUIC_RTT_TRUE;
+	}
 }
 
 /* ---- Trains ---- */
@@ -284,7 +291,7 @@ static int fill_train(struct quic_conn *q, struct train *t)
 		if (n == 0 || !couple(q, t, &w, (size_t)n))
 			break;
 	}
-	if (q->rtt_state != QUIC_RTT_INFLATED)
+	if (q->rtt_state != QUIC_RTT_INFLATED && !q->is_pacing_stale)
 		ngtcp2_conn_update_pkt_tx_time(q->wire, quic_stamp(q->now));
 	return 0;
 }

@@ -340,6 +340,11 @@ static void set_settings(ngtcp2_settings *s, struct quic_conn *q, const struct q
 	s->max_tx_udp_payload_size = PROBE_BYTES_MAX;
 	s->pmtud_probes = probes;
 	s->pmtud_probeslen = sizeof(probes) / sizeof(probes[0]);
+#if NGTCP2_VERSION_NUM >= 0x010f00
+	/* ngtcp2 1.15 added its own limit for useless frames. It reports an internal error, so the peer would not be
+	 * blocked. The limits of recv.c apply instead, as with earlier versions. */
+	s->glitch_ratelim_burst = s->glitch_ratelim_rate = UINT32_MAX;
+#endif
 	if (first && first->is_retried) {
 		s->token = first->head.token;
 		s->tokenlen = first->head.tokenlen;

@@ -227,10 +227,11 @@ static void put_old_acks(uint64_t packet)
 }
 
 /* Every other byte of 64 streams, which stays below ngtcp2's own limit on the gaps in one stream. */
+/* The gaps are wide, so that our limit comes before that of any ngtcp2 for the number of gaps in a stream. */
 static void put_crumbs(uint64_t packet)
 {
 	for (uint64_t i = 1; i <= 100; i++)
-		put_stream(packet % 64 * 4, 2 * (packet / 64 * 100 + i), BYTES_LIT("x"), false);
+		put_stream(packet % 64 * 4, 32 * (packet / 64 * 100 + i), BYTES_LIT("x"), false);
 }
 
 static void floods_end_within_bounded_memory_and_cpu_time(void **state)
