@@ -19,9 +19,11 @@
 MAKEFLAGS += --no-builtin-rules
 
 BUILD   ?= build
-# The demo and the quick tests use a directory of this name, which compiles in half the time. It is never installed.
+# The demo and the quick tests use a directory of this name, which is neither optimized nor hardened. It compiles in
+# less than half the time.
 ifeq ($(notdir $(BUILD)),quick)
-OPT     ?= -Og
+OPT     ?= -O0
+NGTCP2_OPT := -O0
 endif
 ifeq ($(origin CC),default)
 CC      := gcc
@@ -56,7 +58,7 @@ endif
 # packaging/ngtcp2.sh pins is built in NGTCP2_DIR and linked statically.
 NGTCP2_MIN  := 1.11
 NGTCP2_PKGS := libngtcp2 libngtcp2_crypto_gnutls
-NGTCP2_DIR  ?= $(BUILD:%/quick=%)/ngtcp2
+NGTCP2_DIR  ?= $(BUILD)/ngtcp2
 NGTCP2      := $(shell $(PKG_CONFIG) --exists $(foreach p,$(NGTCP2_PKGS),'$(p) >= $(NGTCP2_MIN)') 2>/dev/null || echo static)
 ifeq ($(NGTCP2),static)
 NGTCP2_BUILT  := $(NGTCP2_DIR)/version
@@ -83,7 +85,7 @@ FORTIFY  := $(if $(findstring _FORTIFY_SOURCE,$(CFLAGS)),,-U_FORTIFY_SOURCE -D_F
 HARDEN   := -fstack-protector-strong $(FORTIFY) -fPIE
 OPT      ?= -O2 -g
 SAN      ?=
-ifneq ($(SAN),)
+ifneq ($(SAN)$(filter quick,$(notdir $(BUILD))),)
 HARDEN   := -fPIE
 endif
 CFLAGS_  := -std=gnu11 $(OPT) $(WARN) $(HARDEN) $(SAN) -I. -I$(BUILD)/gen $(NGTCP2_CFLAGS) \
@@ -141,7 +143,7 @@ $(call obj,$(shell grep -rl --include='*.c' P2POS_VERSION proto config daemon cl
 $(BUILD)/obj/tests/unit/%.o: CFLAGS_ += -O0 -U_FORTIFY_SOURCE
 
 $(NGTCP2_DIR)/version: packaging/ngtcp2.sh
-	$(Q)CC="$(CC)" PKG_CONFIG="$(PKG_CONFIG)" packaging/ngtcp2.sh $(@D)
+	$(Q)NGTCP2_OPT="$(NGTCP2_OPT)" CC="$(CC)" PKG_CONFIG="$(PKG_CONFIG)" packaging/ngtcp2.sh $(@D)
 
 # The other files compile while that library is being downloaded and built.
 $(call obj,$(wildcard proto/quic/*.c tests/*/*.c) $(TEST_SRC)): $(NGTCP2_BUILT)

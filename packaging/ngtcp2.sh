@@ -12,7 +12,8 @@
 #   2. A later source package of Debian 13, verified by Debian's signature.
 #   3. The pinned upstream release alone, verified by its checksum.
 #
-# P2POS_NGTCP2_SOURCE names a directory with the files of 1 or 3. Nothing is downloaded then. CC and PKG_CONFIG apply.
+# P2POS_NGTCP2_SOURCE names a directory with the files of 1 or 3. Nothing is downloaded then.
+# CC and PKG_CONFIG apply, and NGTCP2_OPT replaces the flags for optimization and hardening.
 # Exit: 0, 1 (the build failed), 64 (usage), 65 (wrong checksum), 69 (a file or program is not available).
 set -eu
 
@@ -142,13 +143,13 @@ unpack() {
   done
 }
 
-# The variables of the calling make are not meant for this build.
+# The variables of the calling make are not meant for this build. It needs no C++, and bash would be slower than sh.
 compile() (
   unset MAKEFLAGS MFLAGS MAKELEVEL CPPFLAGS LDFLAGS INSTALL V
   cd "$work" &&
-    sh configure --host="$(${CC:-gcc} -dumpmachine)" --prefix=/ --libdir=/lib --enable-lib-only --disable-shared \
+    CONFIG_SHELL=/bin/sh CXX=no sh configure --host="$(${CC:-gcc} -dumpmachine)" --prefix=/ --libdir=/lib --enable-lib-only --disable-shared \
       --disable-dependency-tracking --with-pic --with-gnutls --without-openssl \
-      CFLAGS="-O2 -fstack-protector-strong -D_FORTIFY_SOURCE=2 -ffunction-sections -fdata-sections" &&
+      CFLAGS="${NGTCP2_OPT:--O2 -fstack-protector-strong -D_FORTIFY_SOURCE=2} -ffunction-sections -fdata-sections" &&
     make -j "$(nproc)" && make install DESTDIR="$work/out"
 )
 
