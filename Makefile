@@ -200,10 +200,12 @@ check-sim: $(SIM_BIN)
 # The simulations of large clusters take most of the time.
 SIM_LARGE := %/crowd %/liveness %/neighbours %/scale %/topology
 check-sim-small: $(filter-out $(SIM_LARGE),$(SIM_BIN))
-check-sim-large: $(filter $(SIM_LARGE),$(SIM_BIN))
-check-sim-small check-sim-large:
+# Each of these takes a few seconds at most, also without optimization.
+SIM_SHORT := bootstrap chains equivocation messages partition postgres restart revoke rolling services
+check-sim-short: $(addprefix $(BUILD)/sim/,$(SIM_SHORT))
+check-sim-small check-sim-short:
 	@tests/lib/run-programs "$(BUILD)/sim" $^
-.PHONY: check-sim-small check-sim-large
+.PHONY: check-sim-small check-sim-short
 # -g1 is enough for stack traces with line numbers. A program without relocations and with one copy of the sanitizer
 # runtime starts and ends faster; Clang links the runtime statically by default.
 ASAN_LINK  := -no-pie $(if $(findstring clang,$(CC)),,$(FAST_LINKER) -static-libasan -static-libubsan)

@@ -6,7 +6,7 @@
 # shellcheck source=tests/lib/prerequisites.bash
 . tests/lib/prerequisites.bash
 
-QUICK="build text unit corpus smoke"
+QUICK="build text unit short-sim corpus smoke"
 SYSTEM="build size quick-lint text shell tidy web-lint asan-unit count sim asan-sim model peers previous-build debian-tree
   deb installer packages e2e web faults interop timed restricted"
 RELEASE="build large-model planted seeds fuzz full-deb debian-11 debian-12 debian-13 release-files
@@ -21,7 +21,7 @@ BY_NAME="lint" # a group of stages
 PHASES=(
   "build download"
   "size,quick-lint,shell,tidy text,web-lint debian-tree"
-  "unit,corpus,asan-unit,asan-sim count,sim,peers,previous-build deb,model"
+  "unit,asan-unit,asan-sim short-sim,corpus,count,sim,peers,previous-build deb,model"
   "smoke,e2e web,faults packages installer,interop"
   "timed"
   "restricted"
@@ -39,9 +39,13 @@ run_e2e() { tests/lib/clean-env python3 tests/e2e/run.py --parallel "$@"; }
 
 # ---- the quick tier
 
+# On its own, the quick tier shares the demo's unoptimized build, and runs a quarter of the seeds.
+use_quick_build() { export BUILD=build/quick P2POS_BUILD=$PWD/build/quick SAMPLE=1; }
+
 # This also builds what later stages share, because they run make in parallel.
-stage_build() { build all build/libtest.a build/libfault.so build/libnomem.so; }
-stage_unit() { build check; }
+stage_build() { build all "${BUILD:-build}"/{libtest.a,libfault.so,libnomem.so}; }
+stage_unit() { build check-unit; }
+stage_short_sim() { build check-sim-short; }
 stage_corpus() { build check-corpus; }
 stage_text() { build all && run_e2e @text; }
 stage_smoke() { build all && run_e2e @main; }
@@ -63,7 +67,7 @@ stage_tidy() { make -s lint-new; }
 stage_model() { record model python3 tests/model/run.py; }
 stage_count() { build build/bench && python3 tests/bench/fixed.py; }
 stage_asan_unit() { build asan-programs && build check-asan-unit && build check-asan-corpus; }
-stage_sim() { build check-sim-small && SAMPLE=1 build check-sim-large; }
+stage_sim() { build check-sim; }
 stage_asan_sim() { SAMPLE=1 build check-asan-sim-small; }
 stage_shell() {
   shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,compat}/*.sh tests/{run,fresh-machine,packages,restricted} \

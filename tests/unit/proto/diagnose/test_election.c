@@ -5,10 +5,11 @@
 #include "proto/base/rfc3339.h"
 #include "proto/base/rng.h"
 #include "tests/lib/p2ptest.h"
+#include "tests/lib/seeds.h"
 
 #define NODES     6
 #define INCIDENTS 8
-#define SEEDS     300
+#define SEEDS     sample_count(300)
 #define TICK_MS   250
 #define EPOCH_MS  INT64_C(1800000000000)
 #define NEVER     INT64_MAX

@@ -4,6 +4,7 @@
 #include "proto/quic/path.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/quic_foreign.h"
+#include "tests/lib/seeds.h"
 
 static struct quic_pair p;
 static struct quic_foreign f;
@@ -20,8 +21,10 @@ static struct quic_info info_of(int side)
 /* Keeps a stream of the dialer full for so long. */
 static void pour(uint32_t stream, int64_t ms)
 {
+	size_t len = sample_only() && ms > 1000 ? 8000 : sizeof(body); /* a minute at full speed is gigabytes */
+
 	for (int64_t done = 0; done < ms; done += 5) {
-		assert_true(quic_write(p.side[QUIC_D].conn, stream, bytes_of(body, sizeof(body))) >= 0);
+		assert_true(quic_write(p.side[QUIC_D].conn, stream, bytes_of(body, len)) >= 0);
 		quic_pair_pass(&p, 5);
 	}
 }

@@ -5,12 +5,13 @@
 #include <stdlib.h>
 
 #include "proto/base/mem.h"
+#include "tests/lib/seeds.h"
 #include "tests/unit/proto/service/registry_fixture.h"
 
 #define STEP_MS  20
 #define TERM_MS  1000
 #define SERVICES 3
-#define SEEDS    150
+#define SEEDS    sample_count(150)
 
 static const char *const names[SERVICES] = {"a", "b", "c"}, *const ips[] = {"10.0.0.1/24", "10.0.0.2/24"};
 
