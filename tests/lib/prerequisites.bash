@@ -7,7 +7,7 @@
 
 NEED_ROOT="web peers interop long-e2e long-interop watchdog kernels arm64" # their tools are downloaded only by root
 BOOT_MACHINES="packages fleet debian-11 debian-12 debian-13 guides postgres-versions release-files fresh-booted
-  fresh-container long-debian image"
+  fresh-container fresh-unstable fresh-ubuntu long-debian image"
 NEED_GIT="debian-tree deb full-deb $BOOT_MACHINES" # they install a clone of HEAD
 
 BUILD_PACKAGES="gcc make pkg-config libc6-dev libuv1-dev libsodium-dev libsqlite3-dev libc-ares-dev libminiupnpc-dev

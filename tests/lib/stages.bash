@@ -10,7 +10,7 @@ QUICK="build text unit short-sim corpus smoke"
 SYSTEM="build size quick-lint text shell tidy web-lint asan-unit count sim asan-sim model peers previous-build debian-tree
   deb installer packages e2e web faults interop timed restricted"
 RELEASE="build large-model planted seeds fuzz full-deb debian-11 debian-12 debian-13 release-files
-  guides slow-e2e fresh-booted fresh-container older-releases postgres-versions chaos"
+  guides slow-e2e fresh-booted fresh-container fresh-unstable fresh-ubuntu older-releases postgres-versions chaos"
 LONG="build long-asan-sim deep-tidy clang-build long-e2e asan-timed long-interop postgres long-chaos watchdog kernels arm64
   image fleet long-debian mutants long-fuzz"
 BY_NAME="lint" # a group of stages
@@ -224,6 +224,8 @@ stage_postgres_versions() {
 stage_release_files() { make -s release && tests/platforms/release; }
 stage_fresh_booted() { run_restricted booted && tests/fresh-machine --suite bookworm --source shallow --tests; }
 stage_fresh_container() { tests/fresh-machine --suite trixie --container; }
+stage_fresh_unstable() { tests/fresh-machine --suite sid --nspawn --user-settings; }
+stage_fresh_ubuntu() { tests/fresh-machine --suite bookworm --nspawn --ubuntu-flags --superseded; }
 
 # Some tests reach the code for older peers only with these releases.
 stage_older_releases() {
