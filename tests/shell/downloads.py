@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """packaging/ngtcp2.sh and packaging/apt-packages.sh with the real APT, which reaches only a proxy on loopback."""
+# ruff: noqa: ANN001, ANN002, ANN003, ANN201, ANN206
 import email.utils
 import fcntl
 import hashlib
@@ -52,7 +53,7 @@ class Proxy(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         body = self.server.files.get(urllib.parse.unquote(urllib.parse.urlsplit(self.path).path).replace("/./", "/"))
         self.send_response(404 if body is None else 200)
-        self.send_header("Content-Length", len(body or b""))
+        self.send_header("Content-Length", str(len(body or b"")))
         self.end_headers()
         self.wfile.write(body or b"")
 
@@ -213,7 +214,7 @@ class Packages(AptCase):
         self.files["/good/Packages"] = ("Package: p2pos-example\nVersion: 1\nArchitecture: all\nFilename: example.deb\n"
                                         f"Size: 3\nSHA256: {sha256(b'deb')}\n").encode()
         (self.dir / "etc/apt/sources.list").write_text("deb [trusted=yes] http://mirror.invalid/good ./\n")
-        self.command = [PACKAGING / "apt-packages.sh", "p2pos-example"]
+        self.command = [str(PACKAGING / "apt-packages.sh"), "p2pos-example"]
 
     def assert_installed(self):
         self.assertRegex(self.calls.read_text(), "--unpack .*p2pos-example")
