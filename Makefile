@@ -92,6 +92,8 @@ CFLAGS_  := -std=gnu11 $(OPT) $(WARN) $(HARDEN) $(SAN) -I. -I$(BUILD)/gen $(NGTC
             -D_GNU_SOURCE -DP2POS_VERSION='"$(VERSION)"' $(shell $(PKG_CONFIG) --cflags $(PKGS) $(CLI_PKGS) $(SUPERVISOR_PKGS) $(LOADED_PKGS)) $(CFLAGS)
 LDFLAGS_ := -pie -Wl,-z,relro,-z,now -Wl,--as-needed -Wl,--gc-sections $(SAN) $(LDFLAGS)
 CFLAGS_  += -ffunction-sections -fdata-sections
+# From GCC 15 on, {0} clears only the first member of a union, unless this option is given.
+CFLAGS_  += $(shell $(CC) -fzero-init-padding-bits=all -E -x c /dev/null >/dev/null 2>&1 && echo -fzero-init-padding-bits=all)
 # Hundreds of test programs are linked, and gold does that in half the time.
 FAST_LINKER := $(if $(shell command -v ld.gold),-fuse-ld=gold)
 
@@ -303,7 +305,7 @@ lint-quick: $(BUILD)/p2posctl $(BUILD)/tables
 lint-new: lint-python lint-c
 lint-python:
 	@files=$$(tests/lint/newer.sh '*.py') && tests/lint/python.sh $$files
-lint-c: export TIDY_FLAGS = $(subst ',,$(CFLAGS_))
+lint-c: export TIDY_FLAGS = $(subst ',,$(filter-out -fzero-init-%,$(CFLAGS_)))
 lint-c: $(BUILD)/gen/config/revision.h $(NGTCP2_BUILT)
 ifeq ($(shell command -v clang-tidy),)
 	@echo "skipped clang-tidy: it is not installed"
