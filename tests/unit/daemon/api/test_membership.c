@@ -274,7 +274,7 @@ static void a_bad_snapshot_is_refused_by_its_rule(void **state)
 
 	rig_assert_error(rig_call(&c, "member.publish", "{\"snapshot\":{}}"), RPC_ERR_SNAPSHOT_REJECTED);
 	/* One bit of the members' signature. */
-	sig = strstr(buf_cstr(&s.raw), "\"sig\":\"");
+	sig = strstr((char *)buf_cstr(&s.raw), "\"sig\":\"");
 	while (strstr(sig + 1, "\"sig\":\""))
 		sig = strstr(sig + 1, "\"sig\":\"");
 	sig[10] = sig[10] == 'A' ? 'B' : 'A';

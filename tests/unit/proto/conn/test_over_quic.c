@@ -188,6 +188,7 @@ static void trains_keep_to_their_budget_and_end(void **state)
 		assert_true(out.len <= DATAGRAM_TRAIN_BYTES && out.len <= 64 * train.segment);
 		sent += out.len;
 		buf_reset(&out);
+		p.now = mono_add_ms(p.now, 5); /* for the pacing, which differs between versions of ngtcp2 */
 		if (!conn_send_train(conn_at(PAIR_D), &out, 20000, p.now, &train))
 			break;
 		assert_true(out.len <= 20000);

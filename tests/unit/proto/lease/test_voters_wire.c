@@ -107,6 +107,10 @@ static void the_largest_message_fits_and_every_field_survives(void **state)
 	assert_memory_equal(read->waiters, m->waiters, m->waiter_count * sizeof(*m->waiters));
 	waiters = read->waiters;
 	read->waiters = m->waiters;
+	/* A timestamp has padding, which an assignment leaves unspecified. */
+	assert_int_equal(read->stamp.issued_at.sec, m->stamp.issued_at.sec);
+	assert_int_equal(read->stamp.issued_at.nsec, m->stamp.issued_at.nsec);
+	memcpy(&read->stamp.issued_at, &m->stamp.issued_at, sizeof(m->stamp.issued_at));
 	assert_memory_equal(read, m, sizeof(*m));
 	read->waiters = waiters;
 	read->exports = exports;

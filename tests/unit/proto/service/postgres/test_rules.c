@@ -1,16 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "proto/base/err.h"
 #include "proto/base/rng.h"
 #include "proto/service/postgres/rules.h"
+#include "tests/lib/p2ptest.h"
 
 #define MAX_LAG 1000
 

@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proto/service/postgres/slots.h"
+#include "tests/lib/p2ptest.h"
 
 static const struct pg_slot_limits limits = {.position = 5000, .keep_bytes = 1000, .free_count = PG_SLOTS_SPARE + 1};
 

@@ -1,13 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
 #include <string.h>
 
 #include "proto/service/postgres/status.h"
+#include "tests/lib/p2ptest.h"
 
 #define LINE "standby t=3 lag=4096 sync=1 p=2 set=100,8,10,0,64"
 
