@@ -130,3 +130,24 @@ const char *reboot_explain_unready(const struct reboot_service *s, bool is_drain
 		return "it is running without quorum";
 	return self->copy.is_known ? explain_copy(s, &self->copy) : NULL;
 }
+
+bool reboot_find_inhibitor(const json_t *reply, struct reboot_inhibitor *ret)
+{
+	const json_t *locks = json_array_get(json_object_get(reply, "data"), 0);
+
+	for (size_t i = 0; i < json_array_size(locks); i++) {
+		const char *what, *who, *why, *mode;
+		json_int_t uid, pid;
+
+		if (json_unpack(json_array_get(locks, i), "[ssssII]", &what, &who, &why, &mode, &uid, &pid))
+			continue;
+		if (!strstr(what, "shutdown"))
+			continue;
+		/* Programs hold a delay lock for as long as they run, and release it when the shutdown begins. */
+		if (bytes_starts(bytes_str(mode), bytes_str("delay")))
+			continue;
+		*ret = (struct reboot_inhibitor){.who = who, .why = why, .uid = uid, .pid = pid};
+		return true;
+	}
+	return false;
+}

@@ -4,7 +4,7 @@
  * The sender asks every server for its boot ID, and then sends one request at a time. A request names the boot that it
  * ends. Its handler is still running when the server goes down, so the message is delivered again after the boot:
  *
- *   same boot:     take the turn -> drain -> reboot
+ *   same boot:     take the turn -> wait for inhibitor locks -> drain -> reboot
  *   another boot:  undrain -> wait until the services are ready -> release the turn -> reply
  *
  * A server therefore reboots at most once for a request, and returns to service without the sender.
@@ -59,5 +59,15 @@ struct reboot_service {
 bool reboot_blocks_commits(const struct reboot_service *s);
 /* Returns why the next server must not go down yet, or NULL. The text may borrow from the view. */
 const char *reboot_explain_unready(const struct reboot_service *s, bool is_drained);
+
+/* An inhibitor lock of systemd-logind. The texts are borrowed, and the lock's owner has chosen them. */
+struct reboot_inhibitor {
+	const char *who, *why;
+	int64_t uid, pid;
+};
+
+/* Finds the first lock that blocks a shutdown. `reply` is that of logind's ListInhibitors(), as `busctl --json` prints
+ * it. It may be NULL. */
+bool reboot_find_inhibitor(const json_t *reply, struct reboot_inhibitor *ret);
 
 #endif

@@ -5,12 +5,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include "cli/cmd/messages/msg.h"
 #include "cli/local/service_file.h"
 #include "cli/rpc.h"
 #include "cli/supervisor/process/child.h"
 #include "cli/ui/out.h"
+#include "proto/base/text.h"
 #include "proto/diagnose/reboot.h"
 #include "proto/lease/wire.h"
 #include "proto/rpc/jsonrpc.h"
@@ -22,6 +26,8 @@
 #define LEASE_WAIT_MS 3000  /* for the restart lease; then the turn is read again */
 #define UNDO_MS       15000 /* for each step that returns the server to service, also after the deadline */
 #define REASON_SIZE   512
+#define LOGIND_MS     15000 /* then logind counts as absent */
+#define LOCK_TEXT_MAX 100   /* bytes of a lock's owner, and of its reason; the rest is cut */
 
 /* STEP_WAITING and STEP_FAILED come with a reason. */
 enum step_result { STEP_DONE, STEP_WAITING, STEP_FAILED };
@@ -222,6 +228,73 @@ static enum step_result check_readiness(struct handler *h)
 	return check_own_services(h, check_service_ready);
 }
 
+/* ---- inhibitor locks ---- */
+
+/* Returns the reply of logind, or NULL. It blocks, and busctl prints its errors. */
+static json_t *list_inhibitors(void)
+{
+	const int output = memfd_create("inhibitors", MFD_CLOEXEC);
+	json_t *reply = NULL;
+	pid_t pid;
+
+	if (output < 0)
+		return NULL;
+	pid = fork();
+	if (pid == 0) {
+		(void)dup2(output, STDOUT_FILENO);
+		execlp("busctl", "busctl", "--json=short", "call", "org.freedesktop.login1", "/org/freedesktop/login1",
+			"org.freedesktop.login1.Manager", "ListInhibitors", (char *)NULL);
+		perror("cannot run busctl");
+		_exit(EXIT_FAILURE);
+	}
+	if (pid > 0 && waitpid(pid, NULL, 0) == pid && lseek(output, 0, SEEK_SET) == 0)
+		reply = json_loadfd(output, 0, NULL);
+	close(output);
+	return reply;
+}
+
+/* Runs in a child process. It prints one lock at most, because the whole list can exceed CHILD_OUTPUT_SIZE. */
+static int print_inhibitor(const void *unused)
+{
+	json_t *reply = list_inhibitors();
+	struct reboot_inhibitor lock;
+	struct buf text = BUF_INIT;
+
+	(void)unused;
+	if (!reply)
+		return EXIT_FAILURE;
+	if (reboot_find_inhibitor(reply, &lock)) {
+		(void)text_escape(&text, bytes_str(lock.who), LOCK_TEXT_MAX);
+		(void)buf_printf(&text, "' (PID %lld, UID %lld): ", (long long)lock.pid, (long long)lock.uid);
+		(void)text_escape(&text, bytes_str(lock.why), LOCK_TEXT_MAX);
+		(void)dprintf(STDOUT_FILENO, "shutdown is inhibited by '%s", buf_cstr(&text));
+	}
+	buf_deinit(&text);
+	json_decref(reply);
+	return EXIT_SUCCESS;
+}
+
+/* Before systemd 257, `systemctl reboot` ignores the locks for root. Its --check-inhibitors needs systemd 248, and also
+ * refuses while another user is logged in. As for systemctl, there are no locks if logind does not respond. */
+static enum step_result check_inhibitors(struct handler *h)
+{
+	struct child child = CHILD_INIT;
+
+	child_start(&child, &(struct child_opts){.function = print_inhibitor, .timeout_ms = LOGIND_MS});
+	child_wait(&child);
+	if (child.result.output_len > 0)
+		return set_reason(h, STEP_WAITING, "%s", child.result.output);
+	if (child.result.code != 0)
+		out_note(h->c, "assuming that there are no inhibitor locks: busctl %s", child.result.reason);
+	return STEP_DONE;
+}
+
+/* A wait after the drain would make the last safety check stale. */
+static enum step_result check_still_uninhibited(struct handler *h)
+{
+	return check_inhibitors(h) == STEP_DONE ? STEP_DONE : STEP_FAILED;
+}
+
 /* ---- the turn ---- */
 
 /* `ret_owner` borrows from `result`. */
@@ -361,6 +434,8 @@ static enum step_result run_reboot_command(struct handler *h)
 	/* If it was killed or has timed out, the shutdown may be in progress. */
 	if (child.result.code <= 0)
 		return STEP_DONE;
+	if (check_inhibitors(h) != STEP_DONE) /* systemd may have refused for a lock that was just taken */
+		return STEP_FAILED;
 	return set_reason(h, STEP_FAILED, "the reboot command %s", child.result.reason);
 }
 
@@ -391,9 +466,10 @@ static json_t *abandon_reboot(struct handler *h)
 /* The shutdown ends this process, so it returns only after a failure. */
 static json_t *begin_reboot(struct handler *h)
 {
-	/* The second check waits until the PostgreSQL standbys follow the new primary. */
-	static enum step_result (*const steps[])(struct handler *h) = {take_turn, check_safety, drain_node,
-		check_safety, check_still_drained, check_start_time, run_reboot_command};
+	/* The second safety check waits until the PostgreSQL standbys follow the new primary. */
+	static enum step_result (*const steps[])(struct handler *h) = {take_turn, check_inhibitors, check_safety,
+		drain_node, check_safety, check_still_uninhibited, check_still_drained, check_start_time,
+		run_reboot_command};
 
 	for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++)
 		if (!repeat_step(h, steps[i], h->request.start_by_ms))
@@ -443,6 +519,9 @@ static json_t *answer_check(struct handler *h)
 	/* This is no refusal, because the reboot may be the repair. */
 	if (check_own_services(h, check_service_ready) != STEP_DONE)
 		json_array_append_new(warnings, msg_output_to_json(bytes_str(h->reason)));
+	/* The lock may be released before this server's turn. */
+	if (check_inhibitors(h) != STEP_DONE)
+		json_array_append_new(warnings, json_string(h->reason));
 	return json_pack("{s:b, s:s, s:b, s:b, s:o}", "ok", 1, "boot_id", h->boot_id, "drained", h->is_drained,
 		"holder", h->is_holder, "warnings", warnings);
 }

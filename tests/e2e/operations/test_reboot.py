@@ -18,6 +18,14 @@ from p2pos import P2POSCTL, PATIENCE, Cluster, Line, Node, find_sanitizer_report
 
 Run = subprocess.Popen[str]
 WITH_BOOT_ID = 'mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"'
+BACKUP_LOCK = ["shutdown:sleep", "backup\a", "nightly", "block", 34, 4242]
+INHIBITED = "(PID 4242, UID 34): nightly"
+
+
+def list_locks(*locks: object) -> str:
+    """Returns a command that prints these inhibitor locks as busctl does, behind many that do not block."""
+    delays = [["shutdown", "Unattended Upgrades Shutdown", "", "delay", 0, 1]] * 50
+    return f"printf %s '{json.dumps({'type': 'a(ssssuu)', 'data': [[*delays, *locks]]})}'"
 
 
 class Server:
@@ -27,7 +35,17 @@ class Server:
         self.node, self.id, self.boots = node, node.peer_id, 0
         self.asked, self.broken, self.inhibited = (node.dir / name for name in ("asked", "broken", "inhibited"))
         self.log = node.dir / "reboot.log"
+        self.busctl = node.dir / "bin/busctl"
+        self.busctl.parent.mkdir()
+        self.replace_busctl()
         self.start_programs()
+
+    def replace_busctl(self, script: str = "echo 'Failed to connect to bus' >&2; exit 1") -> None:
+        """By default, the server has no logind."""
+        new = self.busctl.with_suffix(".new")
+        new.write_text(f"#!/bin/sh\n{script}\n")
+        new.chmod(0o755)
+        new.replace(self.busctl)
 
     def start_programs(self) -> None:
         (self.node.dir / "boot_id").write_text(f"{uuid.uuid4()}\n")
@@ -40,7 +58,8 @@ class Server:
             self.watcher = subprocess.Popen(
                 ["unshare", "--mount", "sh", "-c", WITH_BOOT_ID, self.node.dir / "boot_id", P2POSCTL, "--wait", "msg", "watch",
                  "--topic", "p2pos-reboot", "--from", "admins", "--exec", handler],
-                stdout=log, stderr=log, env={**os.environ, "P2POS_SOCKET": str(self.node.socket)})
+                stdout=log, stderr=log,
+                env={**os.environ, "P2POS_SOCKET": str(self.node.socket), "PATH": f"{self.busctl.parent}:{os.environ['PATH']}"})
 
     def stop_watcher(self) -> None:
         """The kernel then ends the handler."""
@@ -139,6 +158,27 @@ class Rolling(WithServers):
         b.inhibited.touch()
         self.addCleanup(b.inhibited.unlink)
         self.finish(self.start(a.id, b.id), "failed", "skipped", reason="not rebooted: the reboot command exited with code 1")
+        self.assertEqual(self.list_drained(), [])
+        self.assertIsNone(a.node.rpc("lease.value", lease="restart")["value"])
+
+    def test_an_inhibitor_lock_delays_the_drain(self):
+        b = self.servers[1]
+        b.replace_busctl(list_locks(BACKUP_LOCK))
+        self.addCleanup(b.replace_busctl)
+        run = self.start(b.id)
+        b.wait_log("waiting: shutdown is inhibited")
+        self.assertEqual(self.list_drained(), [])
+        b.replace_busctl(list_locks())
+        b.shut_down()
+        b.boot()
+        self.assertIn(f"shutdown is inhibited by 'backup\\x07' {INHIBITED}", self.finish(run, "rebooted")[0]["warnings"])
+
+    def test_an_inhibitor_lock_after_the_drain_undrains_and_ends_the_run(self):
+        a, b, _ = self.servers
+        b.replace_busctl(f"{P2POSCTL} rpc call node.status --field node.drained_at | grep -q Z && {list_locks(BACKUP_LOCK)}")
+        self.addCleanup(b.replace_busctl)
+        rows = self.finish(self.start(a.id, b.id), "failed", "skipped", reason=INHIBITED)
+        self.assertIn("not rebooted: shutdown is inhibited", rows[0]["reason"])
         self.assertEqual(self.list_drained(), [])
         self.assertIsNone(a.node.rpc("lease.value", lease="restart")["value"])
 

@@ -103,6 +103,32 @@ static void a_server_is_ready_only_if_its_service_is(void **state)
 	assert_null(reboot_explain_unready(&s, false));
 }
 
+static void only_a_lock_that_blocks_the_shutdown_inhibits_a_reboot(void **state)
+{
+	static const struct {
+		const char *what, *mode;
+		bool inhibits;
+	} cases[] = {{"shutdown", "block", true}, {"shutdown:sleep:idle", "block", true},
+		{"shutdown", "block-weak", true}, {"shutdown", "delay", false},
+		{"sleep:handle-reboot-key", "block", false}};
+	struct reboot_inhibitor lock;
+
+	(void)state;
+	assert_false(reboot_find_inhibitor(NULL, &lock));
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		json_t *reply = json_pack("{s:[[[ssssii], [], [ssssii]]]}", "data", "shutdown", "other", "", "delay", 0,
+			1, cases[i].what, "APT", "upgrade", cases[i].mode, 7, 42);
+
+		assert_int_equal(reboot_find_inhibitor(reply, &lock), cases[i].inhibits);
+		if (cases[i].inhibits) {
+			assert_string_equal(lock.who, "APT");
+			assert_string_equal(lock.why, "upgrade");
+			assert_true(lock.uid == 7 && lock.pid == 42);
+		}
+		json_decref(reply);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -111,6 +137,7 @@ int main(void)
 		cmocka_unit_test(a_turn_excludes_the_others_until_it_expires),
 		cmocka_unit_test(commits_need_a_primary_and_enough_standbys_on_other_servers),
 		cmocka_unit_test(a_server_is_ready_only_if_its_service_is),
+		cmocka_unit_test(only_a_lock_that_blocks_the_shutdown_inhibits_a_reboot),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
