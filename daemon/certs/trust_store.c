@@ -9,9 +9,10 @@
 
 struct web_cert *trust_store_load(void)
 {
-	/* OpenSSL's variable takes precedence over the paths of the Debian and Fedora families. */
+	/* OpenSSL's variable takes precedence over the paths of Debian, RHEL, Fedora and openSUSE. */
 	const char *const paths[] = {getenv("SSL_CERT_FILE"), "/etc/ssl/certs/ca-certificates.crt",
-		"/etc/pki/tls/certs/ca-bundle.crt"};
+		"/etc/pki/tls/certs/ca-bundle.crt", "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+		"/etc/ssl/ca-bundle.pem"};
 	struct web_cert *authorities = NULL;
 
 	for (size_t i = 0; !authorities && i < sizeof(paths) / sizeof(paths[0]); i++) {

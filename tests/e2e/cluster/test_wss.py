@@ -8,6 +8,7 @@ import ssl
 import unittest
 from typing import Any
 
+from lib.abilities import needs
 from lib.certificates import Authority
 from p2pos import Cluster, Node, free_port, wait_until
 
@@ -148,3 +149,21 @@ class Secure(unittest.TestCase):
             self.assertEqual(t["steps"][-1]["address"], addr)
             c.approve(b.peer_id)
             c.wait_full()
+
+    @needs("mounts")
+    def test_the_ca_bundle_of_each_distribution_is_found(self):
+        with Cluster(2) as c:
+            a, b = c
+            b.join(a.init(c.cluster_id)["join"])
+            self.prepare(c, a)
+            a.authority.sign(a.cert, a.key)
+            a.start()
+            addr = f"/ip4/127.0.0.1/tcp/{a.wss}/tls/sni/localhost/ws"
+            b.configure(init_connections=[{"type": "multiaddr", "address": f"{addr}/p2p/{a.peer_id}"}])
+            for path in ("ssl/certs/ca-certificates.crt", "pki/tls/certs/ca-bundle.crt",
+                         "pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "ssl/ca-bundle.pem"):
+                b.runner = ["unshare", "--mount", "sh", "-ec", "unset SSL_CERT_FILE; mount -t tmpfs tmpfs /etc; "
+                            f'install -D "$0" /etc/{path}; exec "$@"', str(a.authority.path)]
+                b.start()
+                wait_until(f"it trusts /etc/{path}", lambda: any(p["transport"] == "wss" for p in b.json("peer", "list")["peers"]))
+                b.stop()
