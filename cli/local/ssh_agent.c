@@ -81,8 +81,6 @@ static int fail_exchange(struct cli *c, int err)
 	if (err == P2P_ERR_TIMEOUT)
 		return out_fail_error(c, RPC_ERR_TIMEOUT, "allow more time: --timeout 1m", NULL,
 			"timed out waiting for ssh-agent");
-	if (err == P2P_ERR_CLOSED)
-		return out_fail(c, CLI_FAILED, NULL, "ssh-agent closed the connection without a response");
 	if (err == P2P_ERR_REFUSED)
 		return out_fail(c, CLI_NOPERM, NULL,
 			"ssh-agent refused to sign: the use was not confirmed, the key was removed or is restricted to "
@@ -96,6 +94,7 @@ static int fail_exchange(struct cli *c, int err)
 static int call_agent(struct cli *c, struct buf *message)
 {
 	int64_t until_ms = cli_clock_ms() + (c->timeout_ms ? c->timeout_ms : SSH_AGENT_MS);
+	const size_t request_len = message->len;
 	int fd = -1, err, code = connect_agent(c, &fd);
 
 	if (code)
@@ -105,6 +104,10 @@ static int call_agent(struct cli *c, struct buf *message)
 	if (!err)
 		err = receive_response(fd, message, until_ms);
 	close(fd);
+	if (err == P2P_ERR_CLOSED)
+		return out_fail(c, CLI_FAILED,
+			"see the agent's log; if the request is too large, send a shorter message or use a key file",
+			"ssh-agent closed the connection without a response to a request of %zu bytes", request_len);
 	return err ? fail_exchange(c, err) : 0;
 }
 

@@ -4,8 +4,11 @@ import json
 import re
 import shutil
 import signal
+import socket
+import socketserver
 import subprocess
 import sys
+import threading
 import typing
 import unittest
 
@@ -16,6 +19,7 @@ from p2pos import ROOT, Answer, Cluster, Formed, ctl, run, strangers, wait_until
 START = "start ssh-agent and load the key; sudo, by default, removes SSH_AUTH_SOCK"
 LOAD = "load the private key with ssh-add"
 CREATE = "create a key with ssh-keygen -t ed25519"
+SHORTEN = "see the agent's log; if the request is too large, send a shorter message or use a key file"
 USE_PUB = "use the key's .pub file, which has one line that starts with ssh-ed25519"
 
 
@@ -84,6 +88,36 @@ class Agent(Formed):
         self.assertEqual((send(largest + 1).code, send(largest).code), (65, 0))
         [message] = self.other.json("msg", "list")["messages"]
         self.assertEqual(self.other.rpc("msg.get", id=message["id"])["message"]["signed_by"], self.admin)
+
+    @runs(SHORTEN)
+    def test_an_agent_with_a_lower_limit_is_reported_with_the_size(self):
+        real, limited = self.env["SSH_AUTH_SOCK"], str(self.dir / "l")
+
+        class Limited(socketserver.StreamRequestHandler):
+            """Closes the connection after a large request, as gpg-agent does."""
+
+            def handle(self) -> None:
+                prefix = self.rfile.read(4)
+                request = self.rfile.read(int.from_bytes(prefix, "big"))
+                if len(request) < 50000:
+                    with socket.socket(socket.AF_UNIX) as agent:
+                        agent.connect(real)
+                        agent.sendall(prefix + request)
+                        prefix = agent.recv(4, socket.MSG_WAITALL)
+                        self.wfile.write(prefix + agent.recv(int.from_bytes(prefix, "big"), socket.MSG_WAITALL))
+
+        def send(size: int, key: str = "") -> Answer:
+            return self.sign("msg", "send", self.node.peer_id, "-", key=key, stdin="x" * size, check=False,
+                             env={"SSH_AUTH_SOCK": limited})
+
+        server = socketserver.UnixStreamServer(limited, Limited)
+        self.addCleanup(server.server_close)
+        threading.Thread(target=server.serve_forever).start()
+        self.addCleanup(server.shutdown)
+        refused = send(64000)
+        self.assertRegex(refused.err, r"closed the connection .* a request of 6\d{4} bytes")
+        self.assertEqual((refused.code, send(32000).code, send(64000, self.cluster.admin_key).code), (1, 0, 0))
+        mark_followed(find_hint(SHORTEN, refused))
 
     def test_migration_signs_the_first_snapshot(self):
         with Cluster(1) as c:
