@@ -133,7 +133,7 @@ static const struct cli_command operation[] = {
 		{"p2posctl metrics", "p2posctl metrics --textfile >p2pos.prom"}, "p2posctl debug memory",
 		{{"textfile", NULL, "omit process_* metrics, for the node_exporter textfile collector", 0, false}},
 		cmd_metrics},
-	{"version", "", 0, 0, NULL, "Show the versions of p2posctl, the daemon, the protocol and the data format",
+	{"version", "", 0, 0, NULL, "Show the versions of the programs, protocol, data format and libraries",
 		{"p2posctl version", "p2posctl version --daemon"},
 		"p2posctl status",
 		{{"daemon", NULL, "fail if the daemon does not respond", 0, false}}, cmd_version},

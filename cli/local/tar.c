@@ -132,3 +132,8 @@ bool tar_next(struct bytes *archive, char *name, struct bytes *ret_content)
 	}
 	return false;
 }
+
+const char *tar_library_version(void)
+{
+	return zlibVersion();
+}

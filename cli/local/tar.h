@@ -25,4 +25,7 @@ int tar_unzip(struct bytes in, struct buf *out);
  * bytes, `content` is borrowed. */
 bool tar_next(struct bytes *archive, char *name, struct bytes *ret_content);
 
+/* The version that zlib reports at run time. */
+const char *tar_library_version(void);
+
 #endif

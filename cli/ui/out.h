@@ -100,6 +100,8 @@ struct out_table *out_table_new(const struct cli *c, const char *const *headings
 void out_table_row(struct out_table *t, const char *const *cells);
 /* Prints and frees. */
 void out_table_print(struct out_table *t);
+/* The version that libsmartcols reports at run time. */
+const char *out_table_library_version(void);
 
 /* Is colour wanted: --color, NO_COLOR, TERM, a terminal. */
 bool out_has_color(const struct cli *c);

@@ -247,3 +247,11 @@ void out_table_print(struct out_table *t)
 	scols_unref_table(t->table);
 	free(t);
 }
+
+const char *out_table_library_version(void)
+{
+	const char *version;
+
+	(void)scols_get_library_version(&version);
+	return version;
+}

@@ -584,3 +584,8 @@ void servers_free(struct servers *d)
 	buf_deinit(&d->servers);
 	free(d);
 }
+
+const char *dns_library_version(void)
+{
+	return ares_version(NULL);
+}

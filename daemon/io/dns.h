@@ -88,4 +88,7 @@ void dns_cancel(struct dns_query *q);
  * was none, or if the name servers have since resolved a name without DoH. */
 const char *dns_doh_error(const struct dns *d);
 
+/* The version that c-ares reports at run time. */
+const char *dns_library_version(void);
+
 #endif

@@ -420,3 +420,8 @@ int io_error(int uv_status)
 		return P2P_ERR_IO;
 	}
 }
+
+const char *loop_library_version(void)
+{
+	return uv_version_string();
+}

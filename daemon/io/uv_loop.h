@@ -116,4 +116,7 @@ int fd_watch_open(struct loop *l, int fd, void (*on_readable)(void *arg), void *
 	struct fd_watch **ret);
 void fd_watch_close(struct fd_watch *w);
 
+/* The version that libuv reports at run time. */
+const char *loop_library_version(void);
+
 #endif

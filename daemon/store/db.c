@@ -311,3 +311,8 @@ struct peer_id db_column_peer(sqlite3_stmt *st, int i)
 
 	return peer_id_parse(bytes_str(db_column_text(st, i)), &peer) == 0 ? peer : PEER_ID_NONE;
 }
+
+const char *store_library_version(void)
+{
+	return sqlite3_libversion();
+}

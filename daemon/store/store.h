@@ -353,4 +353,7 @@ struct store_figures {
 };
 void store_figures(struct store *s, struct store_figures *ret);
 
+/* The version that SQLite reports at run time. */
+const char *store_library_version(void);
+
 #endif

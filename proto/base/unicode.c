@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unicase.h>
 #include <uninorm.h>
+#include <unistring/version.h>
 
 #include "proto/base/text.h"
 
@@ -32,4 +33,9 @@ bool unicode_equals(struct bytes a, struct bytes b)
 	buf_deinit(&folded_a);
 	buf_deinit(&folded_b);
 	return is_equal;
+}
+
+int unicode_library_version(void)
+{
+	return _libunistring_version;
 }

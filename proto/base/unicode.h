@@ -12,4 +12,7 @@ struct bytes unicode_fold(struct buf *to, struct bytes text);
 /* Returns true if `a` and `b` have the same folded form. */
 bool unicode_equals(struct bytes a, struct bytes b);
 
+/* The version that libunistring reports at run time, with one byte for each of its three numbers. */
+int unicode_library_version(void);
+
 #endif

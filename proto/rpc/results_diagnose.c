@@ -18,6 +18,7 @@ RESULT(rpc.hello,
 	FIELD(protocol, uint, "")
 	FIELD(data_format, uint, "")
 	FIELD(commit, text, "")
+	ADDED(libraries, {text}, "the version that each library reports at run time, by name, such as `gnutls`")
 
 TYPE(MethodSummary, "")
 	FIELD(name, text, "")

@@ -150,3 +150,8 @@ void tls_identity_deinit(struct tls_identity *id)
 	buf_deinit(&id->cert);
 	*id = (struct tls_identity){0};
 }
+
+const char *tls_library_version(void)
+{
+	return gnutls_check_version(NULL);
+}

@@ -59,4 +59,7 @@ int tls_identity_init(struct tls_identity *id, const struct key_pair *identity, 
 	enum tls_order order);
 void tls_identity_deinit(struct tls_identity *id);
 
+/* The version that GnuTLS reports at run time. */
+const char *tls_library_version(void);
+
 #endif

@@ -1736,6 +1736,8 @@ export interface Results {
 		protocol: number;
 		data_format: number;
 		commit: string;
+		/** the version that each library reports at run time, by name, such as `gnutls` */
+		libraries?: Record<string, string>;
 	};
 	'rpc.list': {
 		methods: MethodSummary[];

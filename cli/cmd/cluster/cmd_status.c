@@ -7,6 +7,7 @@
 #include "cli/absent.h"
 #include "cli/cmd.h"
 #include "cli/cmd/cluster/cmd_status_networks.h"
+#include "cli/local/tar.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/hint.h"
@@ -16,6 +17,7 @@
 #include "cli/ui/top.h"
 #include "cli/ui/wrap.h"
 #include "config/revision.h"
+#include "proto/diagnose/libraries.h"
 #include "proto/diagnose/verdict.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
@@ -403,6 +405,25 @@ int cmd_health(struct cli *c)
 
 /* ---- version ---- */
 
+/* These lines avoid the names of the programs, because scripts search the output for those. */
+static void print_libraries(json_t *own, json_t *daemon)
+{
+	const char *name;
+	json_t *version;
+
+	json_object_foreach (own, name, version) {
+		const json_t *other = json_object_get(daemon, name);
+
+		printf("library  %s %s", name, out_text(own, name));
+		if (other && !json_equal(version, other))
+			printf(" (daemon: %s)", out_text(daemon, name));
+		printf("%s\n", other ? "" : " (client)");
+	}
+	json_object_foreach (daemon, name, version)
+		if (!json_object_get(own, name))
+			printf("library  %s %s (daemon)\n", name, out_text(daemon, name));
+}
+
 static void print_version(struct cli *c, json_t *r)
 {
 	const json_t *daemon = json_object_get(r, "daemon");
@@ -418,6 +439,16 @@ static void print_version(struct cli *c, json_t *r)
 		printf("commit   %s\n", out_text(r, "commit"));
 	else
 		printf("commit   %s (daemon: %s)\n", out_text(r, "commit"), out_text(node, "commit"));
+	print_libraries(json_object_get(r, "libraries"), json_object_get(daemon, "libraries"));
+}
+
+static json_t *list_libraries(void)
+{
+	json_t *libraries = libraries_list_versions();
+
+	json_object_set_new(libraries, "zlib", json_string(tar_library_version()));
+	json_object_set_new(libraries, "libsmartcols", json_string(out_table_library_version()));
+	return libraries;
 }
 
 int cmd_version(struct cli *c)
@@ -432,5 +463,6 @@ int cmd_version(struct cli *c)
 		return code;
 	r = json_pack("{s:s,s:o,s:i,s:i,s:s}", "version", P2POS_VERSION, "daemon", hello ? hello : json_null(),
 		"protocol", CLUSTER_PROTOCOL_VERSION, "data_format", DATA_FORMAT_VERSION, "commit", P2POS_REVISION);
+	json_object_set_new(r, "libraries", list_libraries());
 	return out_result(c, r, CLI_OK, print_version);
 }

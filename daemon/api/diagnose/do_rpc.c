@@ -8,11 +8,26 @@
 #include "daemon/control/client.h"
 #include "daemon/control/events.h"
 #include "daemon/control/server.h"
+#include "daemon/io/dns.h"
+#include "daemon/io/uv_loop.h"
+#include "daemon/store/store.h"
 #include "daemon/sys/log.h"
 #include "proto/base/jsontext.h"
+#include "proto/diagnose/libraries.h"
 #include "proto/p2pos/versions.h"
 #include "proto/rpc/openrpc.h"
 #include "proto/rpc/schema.h"
+
+/* miniupnpc does not report its version at run time. */
+static json_t *list_libraries(void)
+{
+	json_t *libraries = libraries_list_versions();
+
+	json_object_set_new(libraries, "sqlite", json_string(store_library_version()));
+	json_object_set_new(libraries, "libuv", json_string(loop_library_version()));
+	json_object_set_new(libraries, "c-ares", json_string(dns_library_version()));
+	return libraries;
+}
 
 struct answer *do_RPC_HELLO(struct call *c)
 {
@@ -21,10 +36,11 @@ struct answer *do_RPC_HELLO(struct call *c)
 	if (call_text(c, "version"))
 		log_debug("CONTROL", "hello", kv_bytes("version", bytes_str(call_text(c, "version"))));
 	return call_ok(c,
-		json_pack("{s:s, s:s, s:i, s:s, s:i, s:b, s:i, s:i, s:s}", "server", "p2posd", "version",
+		json_pack("{s:s, s:s, s:i, s:s, s:i, s:b, s:i, s:i, s:s, s:o}", "server", "p2posd", "version",
 			call_node(c)->version, "api", RPC_API, "role", rpc_role_name(client->role),
 			"pid", (int)getpid(), "ready", client->control->is_ready ? 1 : 0, "protocol",
-			CLUSTER_PROTOCOL_VERSION, "data_format", DATA_FORMAT_VERSION, "commit", P2POS_REVISION));
+			CLUSTER_PROTOCOL_VERSION, "data_format", DATA_FORMAT_VERSION, "commit", P2POS_REVISION,
+			"libraries", list_libraries()));
 }
 
 struct answer *do_RPC_LIST(struct call *c)

@@ -75,7 +75,9 @@ class Timeline(unittest.TestCase):
         heading, *rows = (line.split() for line in node.ctl("status", "--cluster").out.splitlines())
         self.assertEqual(heading, ["MEMBER", "STATE", "UPTIME", "VERSION", "LIST", "NAME", "PROTOCOL", "FORMAT"])
         self.assertEqual([row[-2:] for row in rows[:3]], [["4", "3"]] * 3)
-        self.assertRegex(node.ctl("version").out, r"\Ap2posctl \S+\np2posd   \S+\nprotocol 4\nformat   3\ncommit   \w+\n\Z")
+        self.assertRegex(node.ctl("version").out,
+                         r"\Ap2posctl \S+\np2posd   \S+\nprotocol 4\nformat   3\ncommit   \w+\n"
+                         r"(library  \S+ \d\S+( \(client\)| \(daemon\))?\n){10}\Z")
 
     def test_a_long_history_arrives_complete(self) -> None:
         """The history takes several pages. No event is lost or repeated at a page boundary."""
