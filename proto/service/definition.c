@@ -64,18 +64,6 @@ struct name {
 	char text[NAME_SIZE];
 };
 
-const char *definition_kind_name(enum definition_kind kind)
-{
-	static const char *const names[DEFINITION_KINDS] = {
-#define X(id, flag, argument, repeats, help) flag,
-		DEFINITION_RESOURCE_OPTIONS(X)
-#undef X
-		"command",
-	};
-
-	return names[kind];
-}
-
 static enum definition_kind find_kind(const char *name)
 {
 	enum definition_kind kind = 0;
@@ -311,6 +299,22 @@ size_t definition_count(const struct definition *d, enum definition_kind kind)
 	return count;
 }
 
+bool definition_has_only_addresses(const struct definition *d)
+{
+	for (size_t i = 0; i < d->resource_count; i++)
+		if (!definition_kind_properties(d->resources[i].kind)->is_fenced_by_kernel)
+			return false;
+	return true;
+}
+
+bool definition_may_share_storage(const struct definition *d)
+{
+	for (size_t i = 0; i < d->resource_count; i++)
+		if (!definition_kind_properties(d->resources[i].kind)->shares_no_storage)
+			return true;
+	return false;
+}
+
 bool definition_has_virtual_ip(const struct definition *d, const char *ip)
 {
 	uint64_t key = resource_list_hash_address(ip);
@@ -337,9 +341,32 @@ static int check_replication_address(const struct reader *r)
 	return 0;
 }
 
+static size_t count_commands(const struct definition *d)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < d->resource_count; i++)
+		count += !definition_kind_properties(d->resources[i].kind)->runs_beside_command;
+	return count;
+}
+
+/* Returns a resource that needs fencing and has none, or NULL. */
+static const struct definition_resource *find_unfenced(const struct definition *d)
+{
+	if (d->watchdog)
+		return NULL;
+	if (d->no_fencing)
+		return NULL;
+	for (size_t i = 0; i < d->resource_count; i++)
+		if (!definition_kind_properties(d->resources[i].kind)->stops_without_supervisor)
+			return &d->resources[i];
+	return NULL;
+}
+
 static int check_combinations(const struct reader *r)
 {
 	const struct definition *d = &r->d;
+	const struct definition_resource *unfenced = find_unfenced(d);
 	size_t databases = definition_count(d, DEFINITION_POSTGRES);
 
 	if (d->resource_count == 0)
@@ -351,14 +378,15 @@ static int check_combinations(const struct reader *r)
 			return refuse(r, "%s %s needs an %s before it, because routes follow a virtual IP",
 				name_of(r, "route").text, escape_name(e->argument).text, name_of(r, "address").text);
 	/* A process can supervise one command (cli/supervisor), and a database runs as one. */
-	if (databases + definition_count(d, DEFINITION_COMMAND) > 1)
+	if (count_commands(d) > 1)
 		return refuse(r, "a service can have one command or one %s; run further programs with %s",
 			name_of(r, "postgres").text, name_of(r, "unit").text);
-	if (definition_count(d, DEFINITION_OCF) && !d->watchdog && !d->no_fencing)
+	if (unfenced)
 		return refuse(r,
 			"%s needs %s, because an agent's effects outlast a frozen or killed supervisor; "
 			"%s accepts the risk of two active nodes",
-			name_of(r, "ocf").text, name_of(r, "watchdog").text, name_of(r, "no_fencing").text);
+			name_of(r, definition_kind_name(unfenced->kind)).text, name_of(r, "watchdog").text,
+			name_of(r, "no_fencing").text);
 	if (d->tiebreaker && !definition_has_only_addresses(d))
 		return refuse(r, "%s allows only addresses and routes, because other resources need a fencing token",
 			name_of(r, "tiebreaker").text);
@@ -575,7 +603,7 @@ void definition_put_summary(struct buf *out, const struct definition *d)
 	for (const struct definition_resource *r = d->resources; r < d->resources + d->resource_count; r++) {
 		struct bytes shown = bytes_str(r->argument);
 
-		if (r->kind == DEFINITION_OCF)
+		if (!definition_kind_properties(r->kind)->has_public_argument)
 			shown.len = strcspn(r->argument, ",");
 		(void)buf_printf(out, "%s%s ", r > d->resources ? ", " : "", definition_kind_name(r->kind));
 		(void)text_escape(out, shown, DEFINITION_SUMMARY_SIZE);

@@ -11,6 +11,7 @@
 #include <jansson.h>
 
 #include "proto/base/buf.h"
+#include "proto/service/definition_kinds.h"
 #include "proto/service/definition_options.h"
 #include "proto/service/settings.h"
 
@@ -27,16 +28,6 @@
 #define DEFINITION_KEY_SIZE     33
 #define DEFINITION_SUMMARY_SIZE 160 /* a longer summary is cut */
 #define DEFINITION_ERROR_SIZE   256
-
-enum definition_kind {
-#define X(id, flag, argument, repeats, help) DEFINITION_##id,
-	DEFINITION_RESOURCE_OPTIONS(X)
-#undef X
-	DEFINITION_COMMAND,
-	DEFINITION_KINDS,
-};
-/* The name of the field and of the option. */
-const char *definition_kind_name(enum definition_kind kind);
 
 struct definition_resource {
 	enum definition_kind kind;
@@ -99,11 +90,10 @@ int definition_print(struct buf *out, const struct definition *d);
 
 size_t definition_count(const struct definition *d, enum definition_kind kind);
 bool definition_has_virtual_ip(const struct definition *d, const char *ip);
-/* Routes count as a part of the addresses that they follow. */
-static inline bool definition_has_only_addresses(const struct definition *d)
-{
-	return definition_count(d, DEFINITION_ADDRESS) + definition_count(d, DEFINITION_ROUTE) == d->resource_count;
-}
+/* Does the kernel fence every resource? Routes count as a part of the addresses that they follow. */
+bool definition_has_only_addresses(const struct definition *d);
+/* Could a resource provide a disk that another node uses too? */
+bool definition_may_share_storage(const struct definition *d);
 
 /* Identifies the settings that must be equal on all nodes: the options according to their scope, and the resources
  * without the names of interfaces and the path of the data directory. A default counts as if it had been given. */

@@ -26,14 +26,18 @@ void definition_put_route(struct buf *b, const char *text)
 	}
 }
 
-/* The data directory and the interface of an address may differ between servers. */
-static size_t count_shared_bytes(const struct definition_resource *r)
+static void put_resource(struct buf *b, const struct definition_resource *r)
 {
-	if (r->kind == DEFINITION_POSTGRES)
-		return 0;
-	if (r->kind == DEFINITION_ADDRESS)
-		return strcspn(r->argument, "@");
-	return strlen(r->argument);
+	const char *name = definition_kind_name(r->kind);
+
+	switch (definition_kind_properties(r->kind)->local_part) {
+	case DEFINITION_LOCAL_NOTHING: put_setting(b, name, r->argument, strlen(r->argument)); break;
+	case DEFINITION_LOCAL_INTERFACE: put_setting(b, name, r->argument, strcspn(r->argument, "@")); break;
+	case DEFINITION_LOCAL_DEVICE: definition_put_route(b, r->argument); break;
+	case DEFINITION_LOCAL_ALL: put_setting(b, name, r->argument, 0); break;
+	}
+	if (r->words)
+		(void)jsontext_put(b, r->words);
 }
 
 static void put_field(struct buf *b, const struct definition *d, const struct field *f)
@@ -44,15 +48,8 @@ static void put_field(struct buf *b, const struct definition *d, const struct fi
 
 	switch (f->type) {
 	case FIELD_RESOURCES:
-		for (const struct definition_resource *r = d->resources; r < d->resources + d->resource_count; r++) {
-			if (r->kind == DEFINITION_ROUTE) {
-				definition_put_route(b, r->argument);
-				continue;
-			}
-			put_setting(b, definition_kind_name(r->kind), r->argument, count_shared_bytes(r));
-			if (r->words)
-				(void)jsontext_put(b, r->words);
-		}
+		for (size_t i = 0; i < d->resource_count; i++)
+			put_resource(b, &d->resources[i]);
 		break;
 	case FIELD_CHECKS:
 		for (size_t i = 0; i < checks->count; i++)

@@ -62,18 +62,21 @@ static bool ends_with(const char *text, const char *end)
 
 static uint64_t hash_resource(enum definition_kind kind, const char *argument)
 {
+	const struct definition_properties *properties = definition_kind_properties(kind);
 	struct buf b = BUF_INIT;
 	uint64_t key;
 
 	if (kind == DEFINITION_ADDRESS)
 		return resource_list_hash_address(argument);
 	(void)buf_printf(&b, "%s ", definition_kind_name(kind));
-	if (kind == DEFINITION_ROUTE)
-		definition_put_route(&b, argument);
-	else if (kind != DEFINITION_POSTGRES)
-		(void)buf_put_str(&b, argument);
-	if (kind == DEFINITION_UNIT && !ends_with(argument, ".service"))
-		(void)buf_put_str(&b, ".service");
+	switch (properties->local_part) {
+	case DEFINITION_LOCAL_NOTHING: (void)buf_put_str(&b, argument); break;
+	case DEFINITION_LOCAL_INTERFACE: (void)buf_put(&b, bytes_of(argument, strcspn(argument, "@"))); break;
+	case DEFINITION_LOCAL_DEVICE: definition_put_route(&b, argument); break;
+	case DEFINITION_LOCAL_ALL: break;
+	}
+	if (properties->implied_suffix && !ends_with(argument, properties->implied_suffix))
+		(void)buf_put_str(&b, properties->implied_suffix);
 	key = hash_bytes(buf_bytes(&b)) | NOT_ADDRESS;
 	buf_deinit(&b);
 	return key;

@@ -373,8 +373,7 @@ struct resource *postgres_new(const struct resource_context *context, const stru
 	o.function = custodian_run;
 	o.arg = &p->custodian;
 	o.terminates_command_only = true;
-	/* An agent or a unit could provide a shared disk. */
-	o.trusts_kill = !definition_count(d, DEFINITION_OCF) && !definition_count(d, DEFINITION_UNIT);
+	o.trusts_kill = !definition_may_share_storage(d);
 	p->command = command_new(&o, ret);
 	return &p->r;
 }
