@@ -286,17 +286,13 @@ static void warn_of_difference(struct cli *c, const struct plan *p)
 	view_service_deinit(&view);
 }
 
-/* Returns an address of the definition that the summary lists too, or NULL. */
-static const char *find_shared_address(const struct definition *d, const char *summary)
+/* Returns an address of the definition that is among `others` too, or NULL. */
+static const char *find_shared_address(const struct definition *d, const struct view_resources *others)
 {
-	struct resource_list list = resource_list_parse(summary, NULL);
-	const char *shared = NULL;
-
-	for (const struct definition_resource *r = d->resources; r < d->resources + d->resource_count && !shared; r++)
-		if (r->kind == DEFINITION_ADDRESS && resource_list_has(&list, resource_list_hash_address(r->argument)))
-			shared = r->argument;
-	resource_list_deinit(&list);
-	return shared;
+	for (const struct definition_resource *r = d->resources; r < d->resources + d->resource_count; r++)
+		if (r->kind == DEFINITION_ADDRESS && view_has_address(others, r->argument))
+			return r->argument;
+	return NULL;
 }
 
 static void warn_of_overlaps(struct cli *c, const struct plan *p)
@@ -312,7 +308,7 @@ static void warn_of_overlaps(struct cli *c, const struct plan *p)
 		(void)view_decode_service_list(reply, &services, &error);
 	for (size_t i = 0; i < services.count; i++)
 		view_each_candidate (&services.at[i], other) {
-			const char *shared = find_shared_address(&p->definition, other->summary);
+			const char *shared = find_shared_address(&p->definition, &other->resources);
 
 			if (shared && !view_is_same(services.at[i].name, p->name))
 				out_note(c, "warning: service '%s' on %s also defines %s, so only one of them can run on "

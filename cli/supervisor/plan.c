@@ -218,12 +218,15 @@ bool plan_reload(struct plan *p, size_t ret_origins[POLICY_CHECKS_MAX], struct r
 
 void plan_set_holder(struct plan *p, const struct view_candidate *other)
 {
-	bool differs = other && !view_is_same(other->definition, p->hash);
-
 	p->context.runs_elsewhere = other != NULL;
-	p->context.holder_summary[0] = '\0';
-	if (differs)
-		resource_format(p->context.holder_summary, "%s", other->summary ? other->summary : "-");
+	p->context.holder_differs = false;
+	view_resources_deinit(&p->context.holder_resources);
+	if (!other)
+		return;
+	if (view_is_same(other->definition, p->hash))
+		return;
+	p->context.holder_differs = true;
+	p->context.holder_resources = view_decode_resources(other->summary, NULL); /* it outlives the view */
 }
 
 void plan_deinit(struct plan *p)
@@ -233,6 +236,7 @@ void plan_deinit(struct plan *p)
 		p->resources[i]->ops->free(p->resources[i]);
 	segment_free(p->segment);
 	address_group_free(p->context.addresses);
+	view_resources_deinit(&p->context.holder_resources);
 	definition_deinit(&p->definition);
 	json_decref(p->first_json);
 	free(p->argv);

@@ -20,6 +20,7 @@
 #include "cli/cli.h"
 #include "cli/supervisor/process/process.h"
 #include "proto/service/resource_state.h"
+#include "proto/view/resources.h"
 
 #define RESOURCE_TEXT_SIZE 256
 
@@ -40,8 +41,8 @@ struct resource_context {
 	bool is_installed;   /* it comes from a service file, so its units stay bound to it while no supervisor runs */
 	bool is_from_file;   /* an earlier release may have accepted it, so a newer requirement is only a warning */
 	bool has_fencing;    /* --watchdog is given, or --no-fencing waives it */
-	/* With `runs_elsewhere`: the summary of the holder's definition if that differs from ours, and otherwise "". */
-	char holder_summary[RESOURCE_TEXT_SIZE];
+	bool holder_differs; /* with `runs_elsewhere`: the holder's definition is not ours */
+	struct view_resources holder_resources; /* empty unless `holder_differs` */
 	struct address_group *addresses;
 };
 

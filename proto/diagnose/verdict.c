@@ -354,17 +354,6 @@ static bool begins_with_kind(const char *text, enum definition_kind kind)
 	return strncmp(text, definition_kind_name(kind), strlen(definition_kind_name(kind))) == 0;
 }
 
-/* Other nodes know only the summary of a definition. One that was cut may hide further resources. */
-static bool has_only_addresses(const char *summary)
-{
-	for (const char *at = summary; at; at = strstr(at, ", ")) {
-		at += strspn(at, ", ");
-		if (!begins_with_kind(at, DEFINITION_ADDRESS) && !begins_with_kind(at, DEFINITION_ROUTE))
-			return false;
-	}
-	return !strstr(summary, "...");
-}
-
 const char *verdict_find_witness_problem(const struct view_status *status, const struct view_services *services)
 {
 	const char *problem = NULL;
@@ -376,7 +365,7 @@ const char *verdict_find_witness_problem(const struct view_status *status, const
 
 		if (has_tiebreaker(s))
 			continue;
-		if (s->summary && has_only_addresses(s->summary))
+		if (view_has_only_addresses(&s->resources))
 			return VERDICT_TIEBREAKER_PROBLEM;
 		problem = VERDICT_WITNESS_PROBLEM;
 	}
@@ -415,18 +404,15 @@ static void put_failed_units(struct buf *out, const char *reason)
 }
 
 /* A failed check names no unit, so any unit of the service may be the cause. */
-static void put_defined_units(struct buf *out, const char *summary)
+static void put_defined_units(struct buf *out, const struct view_resources *resources)
 {
-	for (const char *at = summary; at; at = strstr(at, ", ")) {
-		size_t len;
+	view_each_resource (resources, r) {
+		const size_t len = strlen(r->argument);
 
-		at += strspn(at, ", ");
-		if (!bytes_starts(bytes_str(at), bytes_str("unit ")))
+		if (r->kind != DEFINITION_UNIT)
 			continue;
-		at += strlen("unit ");
-		len = strcspn(at, ",");
-		if (len > 0 && strspn(at, UNIT_CHARACTERS) == len && at[len - 1] != '.') /* not cut */
-			(void)buf_printf(out, " -u %.*s", (int)len, at);
+		if (len > 0 && strspn(r->argument, UNIT_CHARACTERS) == len)
+			(void)buf_printf(out, " -u %s", r->argument);
 	}
 }
 
@@ -439,7 +425,7 @@ static json_t *advise_journal(const char *service, const struct view_candidate *
 	if (c->reason && begins_with_kind(c->reason, DEFINITION_UNIT))
 		put_failed_units(&units, c->reason);
 	else
-		put_defined_units(&units, c->summary);
+		put_defined_units(&units, &c->resources);
 	advice = json_sprintf("on %s, find out what is wrong with %s: journalctl -u p2pos-service@%s -n 30",
 		view_name_candidate(c), service, buf_cstr(&units));
 	buf_deinit(&units);

@@ -9,6 +9,7 @@
 #include "proto/base/text.h"
 #include "proto/multi/ip.h"
 #include "proto/service/definition.h"
+#include "proto/service/resource_summary.h"
 
 #define KEY_BYTES   6 /* a multiple of 3, so that keys in base64 can be concatenated */
 #define NOT_ADDRESS (UINT64_C(1) << (8 * KEY_BYTES - 1))
@@ -89,37 +90,24 @@ struct entry {
 	uint64_t key;
 };
 
-/* Returns DEFINITION_KINDS unless the text begins with a kind and a space. */
-static enum definition_kind read_kind(const char *text)
-{
-	for (enum definition_kind kind = 0; kind < DEFINITION_KINDS; kind++) {
-		size_t len = strlen(definition_kind_name(kind));
-
-		if (strncmp(text, definition_kind_name(kind), len) == 0 && text[len] == ' ')
-			return kind;
-	}
-	return DEFINITION_KINDS;
-}
-
-/* Advances `*at` over one entry. Returns false at the end, and before an entry that is cut or unknown. */
+/* Advances `*at` over one entry, and over the unknown ones behind it. Returns false at the end, at a cut entry,
+ * and for a text that does not begin like a summary. */
 static bool read_entry(const char **at, struct entry *ret)
 {
-	enum definition_kind kind = read_kind(*at);
-	const char *end = strstr(*at, ", ");
-	char *copy;
+	struct resource_summary_entry e;
+	char *argument;
 
-	if (kind == DEFINITION_KINDS)
+	if (!resource_summary_read_entry(at, &e))
 		return false;
-	if (!end && ends_with(*at, "..."))
+	if (e.kind == DEFINITION_KINDS)
 		return false;
-	ret->text = bytes_of(*at, end ? (size_t)(end - *at) : strlen(*at));
-	copy = xstrndup(*at, ret->text.len);
-	ret->key = hash_resource(kind, copy + strlen(definition_kind_name(kind)) + 1);
-	free(copy);
-	/* An argument may contain the separator. The rest of it is skipped. */
-	while (end && read_kind(end + 2) == DEFINITION_KINDS)
-		end = strstr(end + 2, ", ");
-	*at = end ? end + 2 : "";
+	if (e.is_cut)
+		return false;
+	argument = xstrndup((const char *)e.argument.at, e.argument.len);
+	*ret = (struct entry){.text = e.text, .key = hash_resource(e.kind, argument)};
+	free(argument);
+	for (const char *next = *at; resource_summary_read_entry(&next, &e) && e.kind == DEFINITION_KINDS;)
+		*at = next;
 	return true;
 }
 
@@ -154,7 +142,7 @@ struct resource_list resource_list_parse(const char *summary, const char *keys)
 	} else if (summary) {
 		for (const char *at = summary; read_entry(&at, &e);)
 			add_key(&l, e.key);
-		l.is_complete = l.count > 0 && !ends_with(summary, "...");
+		l.is_complete = l.count > 0 && !resource_summary_is_cut(summary);
 	}
 	buf_deinit(&bytes);
 	if (l.count > 0)

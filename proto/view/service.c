@@ -62,6 +62,7 @@ static void read_candidate(const struct view_reader *r, struct view_candidate *c
 	c->reason = view_read_text(r, "reason", VIEW_NULLABLE);
 	c->definition = view_read_text(r, "definition", VIEW_NULLABLE);
 	c->summary = view_read_text(r, "summary", VIEW_NULLABLE);
+	c->resources = view_decode_resources(c->summary, NULL);
 	c->is_self = view_read_flag(r, "self", VIEW_REQUIRED);
 	c->is_online = view_read_flag(r, "online", VIEW_REQUIRED);
 	c->has_unknown_state = !report_state_parse(view_read_text(r, "state", VIEW_REQUIRED), &c->state);
@@ -156,6 +157,7 @@ int view_decode_service(const json_t *reply, struct view_service *ret, struct vi
 	s.level = view_parse_level(view_read_text(&r, "level", VIEW_REQUIRED));
 	s.reason = view_read_text(&r, "reason", VIEW_NULLABLE);
 	s.summary = view_read_text(&r, "summary", VIEW_NULLABLE);
+	s.resources = view_decode_resources(s.summary, NULL);
 	s.holder_id = view_read_text(&r, "holder", VIEW_NULLABLE);
 	s.holder_name = view_read_text(&r, "holder_name", VIEW_NULLABLE);
 	s.token = (uint64_t)view_read_number(&r, "token", VIEW_NULLABLE);
@@ -183,6 +185,9 @@ int view_decode_service(const json_t *reply, struct view_service *ret, struct vi
 
 void view_service_deinit(struct view_service *s)
 {
+	for (size_t i = 0; i < s->candidate_count; i++)
+		view_resources_deinit(&s->candidates[i].resources);
+	view_resources_deinit(&s->resources);
 	free(s->candidates);
 	free(s->exclusion.peers);
 	json_decref(s->json);

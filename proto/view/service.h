@@ -7,6 +7,7 @@
 #include "proto/service/exclusion_view.h"
 #include "proto/service/registry.h"
 #include "proto/view/reader.h"
+#include "proto/view/resources.h"
 
 /* What the daemon concludes about the PostgreSQL copy of a candidate. */
 struct view_copy {
@@ -22,6 +23,7 @@ struct view_candidate {
 	const json_t *json; /* for printing */
 	const char *peer_id;
 	const char *name, *address, *reason, *definition, *summary; /* each may be NULL */
+	struct view_resources resources;
 	bool is_self, is_online;
 	bool is_holder;          /* of the service, according to the lease */
 	enum report_state state; /* an unknown one reads as REPORT_NOT_READY ... */
@@ -60,6 +62,7 @@ struct view_service {
 	const char *state_name;    /* as it was sent */
 	const char *reason, *summary, *holder_id, *holder_name; /* each may be NULL */
 	uint64_t token;                                         /* 0: none */
+	struct view_resources resources;
 	bool is_paused, definitions_differ;
 	int64_t standby_count;
 	struct view_candidate *candidates;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sends the probes that proto/service/network/conflict.h and reach.h ask for. */
 #include <arpa/inet.h>
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -9,26 +10,25 @@
 
 /* ---- conflicts ---- */
 
-/* The summary reads "address 192.0.2.10/24, unit nginx.service". An address that is cut short does not parse. */
-static struct conflict_holder read_summary(struct observer *o, const struct resource_context *context)
+/* Also marks the targets that the holder is known to have. */
+static struct conflict_holder describe_holder(struct observer *o, const struct resource_context *context)
 {
-	static const char word[] = "address ";
-	const char *summary = context->runs_elsewhere ? context->holder_summary : "";
-	size_t length = strlen(summary);
-	struct conflict_holder holder = {.has_all = context->runs_elsewhere && length == 0,
-		.is_summary_cut = length >= 3 && strcmp(summary + length - 3, "...") == 0};
+	struct conflict_holder holder = {.is_summary_cut = context->holder_resources.is_cut};
 
 	for (size_t i = 0; i < o->count; i++)
 		o->targets[i]->conflict.is_listed = false;
-	for (const char *at = summary; (at = strstr(at, word));) {
+	if (!context->holder_differs)
+		return (struct conflict_holder){.has_all = context->runs_elsewhere};
+	assert(context->runs_elsewhere);
+	view_each_resource (&context->holder_resources, r) {
 		struct address_argument listed = {0};
-		struct target *t = NULL;
-		char text[INET6_ADDRSTRLEN];
+		struct target *t;
 
-		at += strlen(word);
-		(void)snprintf(text, sizeof(text), "%.*s", (int)strcspn(at, ",/@"), at);
-		if (address_parse(text, &listed, &(struct resource_error){0}))
-			t = observer_find_target(o, &listed.ip);
+		if (r->kind != DEFINITION_ADDRESS)
+			continue;
+		if (!address_parse(r->argument, &listed, &(struct resource_error){0}))
+			continue;
+		t = observer_find_target(o, &listed.ip);
 		if (!t)
 			continue;
 		t->conflict.is_listed = true;
@@ -44,7 +44,7 @@ bool observer_probe_conflicts(struct observer *o, const struct resource_context 
 	bool is_probing = false;
 
 	(void)observer_receive(o);
-	holder = read_summary(o, context);
+	holder = describe_holder(o, context);
 	for (size_t i = OBSERVER_FIRST_ADDRESS; i < o->count; i++) {
 		struct target *t = o->targets[i];
 		mono_t now = {process_now()};

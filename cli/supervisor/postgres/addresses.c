@@ -39,15 +39,10 @@ const char *pg_find_named_address(const struct view_candidate *candidate)
 /* p2posd does not advertise a virtual IP, but an operator may have told it to dial one. */
 static bool is_virtual(const struct view_service *service, const char *ip)
 {
-	bool is_found = false;
-
-	view_each_candidate (service, candidate) {
-		struct resource_list list = resource_list_parse(candidate->summary, NULL);
-
-		is_found |= resource_list_has(&list, resource_list_hash_address(ip));
-		resource_list_deinit(&list);
-	}
-	return is_found;
+	view_each_candidate (service, candidate)
+		if (view_has_address(&candidate->resources, ip))
+			return true;
+	return false;
 }
 
 const char *pg_find_address(const struct pg_node *n, const struct pg_name *name)

@@ -24,17 +24,17 @@ static void read_binding(struct pg_server *s, char ret[LEASE_NAME_SIZE])
 }
 
 /* The service may have been given another directory since. A summary that was cut does not prove that. */
-static bool may_use_directory(const char *summary, const char *datadir)
+static bool may_use_directory(const struct view_resources *resources, const char *datadir)
 {
-	for (const char *at = summary; (at = strstr(at, "postgres /")); at++) {
-		const char *begin = strchr(at, '/'), *end = strstr(begin, ", ");
-		struct pg_path path;
-
-		(void)text_copy(path.text, PATH_MAX, end ? bytes_of(begin, (size_t)(end - begin)) : bytes_str(begin));
-		if (pg_is_same_file(path.text, datadir))
+	view_each_resource (resources, r) {
+		if (r->kind != DEFINITION_POSTGRES)
+			continue;
+		if (r->argument[0] != '/') /* the working directory of its supervisor is unknown */
+			continue;
+		if (pg_is_same_file(r->argument, datadir))
 			return true;
 	}
-	return fnmatch("*...", summary, 0) == 0;
+	return resources->is_cut;
 }
 
 /* A candidate that has stopped counts too, because each one looks so after a restart of p2posd. */
@@ -46,10 +46,13 @@ static bool refuse_other_service(struct pg_node *n, const struct view_services *
 
 	read_binding(s, name);
 	other = strcmp(name, n->service) != 0 ? view_find_service(services, name) : NULL;
-	if (!other || !other->self || !other->self->summary)
+	if (!other)
 		return true;
-	return !may_use_directory(other->self->summary, s->datadir) ||
-	       pg_fail(s, IN_USE, s->datadir, (int)strlen(name), name);
+	if (!other->self)
+		return true;
+	if (!may_use_directory(&other->self->resources, s->datadir))
+		return true;
+	return pg_fail(s, IN_USE, s->datadir, (int)strlen(name), name);
 }
 
 bool pg_bind_directory(struct pg_node *n)

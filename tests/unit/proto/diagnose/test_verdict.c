@@ -223,13 +223,14 @@ static void the_advice_names_the_units_and_nothing_that_a_shell_would_run(void *
 	(void)state;
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct view_candidate c = {.name = "web1", .is_online = true, .state = REPORT_FAILING,
-			.reason = cases[i][0], .summary = cases[i][1]};
+			.reason = cases[i][0], .resources = view_decode_resources(cases[i][1], NULL)};
 		struct view_service service = {
 			.name = "web", .state = REGISTRY_STATE_FAILING, .candidates = &c, .candidate_count = 1};
 		json_t *advice = json_array();
 
 		verdict_advise(&service, advice);
 		assert_string_equal(strchr(json_string_value(json_array_get(advice, 0)), '@'), cases[i][2]);
+		view_resources_deinit(&c.resources);
 		json_decref(advice);
 	}
 }
