@@ -160,6 +160,7 @@ TYPE(Candidate, "A node that can run a service.")
 	FIELD(drained, bool, "")
 	ADDED(postgres, PostgresCopy|null, "null for a stopped candidate")
 	ADDED(lacks, text|null, "the resources of the running service that its definition lacks, in English")
+	OPTIONAL(resources, text, "a hash of each resource, if the summary is cut")
 
 TYPE(Overlap, "A candidate on another node that defines an address of this node's candidate.")
 	FIELD(service, text, "")

@@ -62,7 +62,7 @@ static void read_candidate(const struct view_reader *r, struct view_candidate *c
 	c->reason = view_read_text(r, "reason", VIEW_NULLABLE);
 	c->definition = view_read_text(r, "definition", VIEW_NULLABLE);
 	c->summary = view_read_text(r, "summary", VIEW_NULLABLE);
-	c->resources = view_decode_resources(c->summary, NULL);
+	c->resources = view_decode_resources(c->summary, view_read_text(r, "resources", VIEW_OPTIONAL));
 	c->is_self = view_read_flag(r, "self", VIEW_REQUIRED);
 	c->is_online = view_read_flag(r, "online", VIEW_REQUIRED);
 	c->has_unknown_state = !report_state_parse(view_read_text(r, "state", VIEW_REQUIRED), &c->state);

@@ -1093,6 +1093,8 @@ export interface Candidate {
 	postgres?: PostgresCopy | null;
 	/** the resources of the running service that its definition lacks, in English */
 	lacks?: string | null;
+	/** a hash of each resource, if the summary is cut */
+	resources?: string;
 	peer_name?: string;
 }
 

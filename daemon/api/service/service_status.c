@@ -154,6 +154,8 @@ static json_t *shape_service(const struct control_node *n, const struct registry
 			candidate, "lacks", registry_find_loss(r, name, &c.peer, loss) ? json_string(loss) : json_null());
 		json_object_set_new(candidate, "postgres",
 			registry_read_copy(&v, &c, &copy) ? pg_status_describe(&copy, &v.primary) : json_null());
+		if (c.report->resources)
+			json_object_set_new(candidate, "resources", json_string(c.report->resources));
 		json_array_append_new(candidates, candidate);
 	}
 	failovers = json_array();

@@ -31,10 +31,10 @@ class Case(AddressCase):
         self.wait_candidate(server, state, reason)
         return process
 
-    def add(self, server: int, service: str, *options: str) -> str:
+    def add(self, server: int, service: str, *options: str, check: bool = True) -> str:
         node = self.cluster[server]
         return run([P2POSCTL, "--socket", node.socket, "service", "add", service, "--dir", node.dir, "--dry-run", *options,
-                    *LONG_TERM], netns=self.net.names[server]).err
+                    *LONG_TERM], netns=self.net.names[server], check=check).err
 
 
 class Disagreement(Case):
@@ -57,6 +57,9 @@ class Disagreement(Case):
     @long_test
     def test_the_last_of_256_addresses_conflicts_too(self):
         self.serve(0, self.web, *name_addresses(MANY), state="running")
+        wait_service(self.cluster, self.web, state="running")
+        self.assertIn(f"service '{self.web}' on {self.names[0]} also defines {CIDR[V6]}",
+                      self.add(1, self.api, *ONLY[V6], check=False))  # it then finds the address in use
         self.serve(1, self.api, *ONLY[V6], state="not_ready", reason=f"{V6} is held by service '{self.web}'")
 
     def test_two_networks_may_use_one_address(self):

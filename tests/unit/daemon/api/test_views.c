@@ -4,9 +4,11 @@
  * Each list names the fields that a decoder reads. A field must be in the real reply, and a wrong type must be
  * refused by name, so a name that is misspelt on either side fails. A leading '?' marks a field that an earlier release
  * omits: the decoder must accept its absence, and refuse the absence of any other. */
+#include "cli/supervisor/postgres/node.h"
 #include "daemon/api/service/lease_clients.h"
 #include "daemon/cluster/services.h"
 #include "proto/base/jsontext.h"
+#include "proto/service/definition.h"
 #include "proto/service/outage.h"
 #include "proto/view/lease.h"
 #include "proto/view/node.h"
@@ -300,6 +302,56 @@ static void every_field_of_a_service_is_checked(void **state)
 	json_decref(reply);
 }
 
+/* Reports the virtual IPs 10.0.0.0 to 10.0.0.255. */
+static json_t *report_most_addresses(struct fixture *f)
+{
+	struct buf text = BUF_INIT;
+	struct resource_list list;
+	json_t *reply;
+
+	for (int i = 0; i < DEFINITION_ADDRESSES_MAX; i++)
+		assert_ok(buf_printf(&text, "%saddress 10.0.0.%d/16", i ? ", " : "", i));
+	list = resource_list_parse(buf_cstr(&text), NULL);
+	buf_reset(&text);
+	resource_list_encode(&text, &list);
+	reply = call(f, "service.report",
+		json_pack("{s:s, s:s, s:s, s:s}", "service", "db", "state", "standby", "summary",
+			"address 10.0.0.0/16, addr...", "resources", buf_cstr(&text)));
+	resource_list_deinit(&list);
+	buf_deinit(&text);
+	return reply;
+}
+
+/* Would another PostgreSQL copy connect to the candidate at this IP? */
+static bool replicates_from(const json_t *reply, const char *ip)
+{
+	struct pg_node n = {0};
+	struct view_error error;
+	struct pg_name name;
+	bool is_used;
+
+	assert_ok(view_decode_service(reply, &n.view, &error));
+	n.view.candidates[0].is_self = false;
+	n.view.candidates[0].address = ip;
+	name = pg_name_of_peer(n.view.candidates[0].peer_id);
+	is_used = pg_find_address(&n, &name) != NULL;
+	view_service_deinit(&n.view);
+	return is_used;
+}
+
+static void a_virtual_ip_behind_the_cut_is_no_replication_address(void **state)
+{
+	json_t *reply = report_most_addresses(*state);
+
+	assert_false(replicates_from(reply, "10.0.0.255"));
+	assert_true(replicates_from(reply, "10.0.1.0"));
+	check_fields(reply, decode_service, "?candidates[0].resources");
+	/* An earlier release has only the summary. */
+	json_object_del(json_array_get(json_object_get(reply, "candidates"), 0), "resources");
+	assert_false(replicates_from(reply, "10.0.0.0"));
+	json_decref(reply);
+}
+
 static void an_outage_is_decoded(void **state)
 {
 	struct fixture *f = *state;
@@ -573,6 +625,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(a_service_has_the_reported_values),
 		TEST(every_field_of_a_service_is_checked),
+		TEST(a_virtual_ip_behind_the_cut_is_no_replication_address),
 		TEST(an_outage_is_decoded),
 		TEST(a_ready_candidate_of_a_stopped_service_is_recognized),
 		TEST(values_of_a_later_release_read_as_the_cautious_ones),
