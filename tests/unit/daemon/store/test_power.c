@@ -288,7 +288,7 @@ static int by_value(const void *a, const void *b)
 static void no_acknowledged_write_is_lost_in_a_power_failure(void **state)
 {
 	const char *many = getenv("IMAGES");
-	size_t images = many ? strtoul(many, NULL, 10) : IMAGES_FAST, distinct = 0;
+	size_t images = many ? strtoul(many, NULL, 10) : sample_count(IMAGES_FAST), distinct = 0;
 	uint64_t *sums = calloc(images, sizeof(*sums));
 	struct store_bench b;
 	struct rng_seeded rng;

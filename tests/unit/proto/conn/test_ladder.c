@@ -8,6 +8,7 @@
 #include "tests/lib/heap.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/pair.h"
+#include "tests/lib/seeds.h"
 
 static struct pair p; /* large: not for the stack */
 static enum pair_stack stack;
@@ -557,7 +558,7 @@ static void one_handshake_after_the_other_agrees(void **state)
 	pair_init_over(&p, stack, 3);
 	p.side[PAIR_D].on_event = ask_at_once;
 	p.side[PAIR_L].echoes = true;
-	for (int i = 0; i < (stack == PAIR_NOISE ? 2000 : 200); i++) {
+	for (unsigned i = 0; i < sample_count(stack == PAIR_NOISE ? 2000 : 200); i++) {
 		pair_open(&p);
 		assert_bytes(pair_got(&p, PAIR_D, 1), BYTES_LIT("question"));
 	}

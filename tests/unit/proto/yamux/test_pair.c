@@ -2,6 +2,7 @@
 /* Two sessions back to back: whatever is written on one side arrives on the other, complete and in
  * order, however the bytes between them are cut and however slowly they are consumed. */
 #include "tests/lib/p2ptest.h"
+#include "tests/lib/seeds.h"
 
 #include <string.h>
 
@@ -179,7 +180,7 @@ static void run(uint64_t seed)
 static void everything_arrives_in_order_on_every_stream(void **state)
 {
 	(void)state;
-	for (uint64_t seed = 1; seed <= 6; seed++)
+	for (uint64_t seed = 1; seed <= sample_count(6); seed++)
 		run(seed);
 }
 
