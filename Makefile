@@ -94,8 +94,8 @@ LDFLAGS_ := -pie -Wl,-z,relro,-z,now -Wl,--as-needed -Wl,--gc-sections $(SAN) $(
 CFLAGS_  += -ffunction-sections -fdata-sections
 # From GCC 15 on, {0} clears only the first member of a union, unless this option is given.
 CFLAGS_  += $(shell $(CC) -fzero-init-padding-bits=all -E -x c /dev/null >/dev/null 2>&1 && echo -fzero-init-padding-bits=all)
-# Hundreds of test programs are linked, and gold does that in half the time.
-FAST_LINKER := $(if $(shell command -v ld.gold),-fuse-ld=gold)
+# Hundreds of test programs are linked, and gold does that in half the time. It lacks some newer options.
+FAST_LINKER := $(shell $(CC) $(LDFLAGS) -fuse-ld=gold -Wl,--version >/dev/null 2>&1 && echo -fuse-ld=gold)
 
 # libunistring has no pkg-config file. libdl and libresolv are separate from libc before glibc 2.34.
 LIBC_LIBS   := -lpthread -lm -ldl -lresolv
