@@ -368,6 +368,7 @@ install: all units
 	install -m 0755 packaging/update.sh $(DESTDIR)$(LIBEXECDIR)/p2pos-update
 	install -m 0755 packaging/shell-handler.sh $(DESTDIR)$(LIBEXECDIR)/p2pos-shell-handler
 	install -m 0755 packaging/restart-standbys.sh $(DESTDIR)$(LIBEXECDIR)/p2pos-restart-standbys
+	install -m 0755 packaging/lifecycle.sh $(DESTDIR)$(LIBEXECDIR)/p2pos-lifecycle
 	install -m 0755 install.sh $(DESTDIR)$(LIBEXECDIR)
 	install -m 0644 $(addprefix $(BUILD)/units/,$(UNITS)) $(DESTDIR)$(UNITDIR)
 	install -m 0644 packaging/sysusers.d/p2pos.conf $(DESTDIR)$(PREFIX)/lib/sysusers.d

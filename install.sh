@@ -39,6 +39,7 @@ CACHE=/var/cache/p2pos
 RUN=/run/p2pos
 LOG=/var/log/p2posd.log
 LOCK=/run/p2pos-install.lock
+INSTALLING=/run/p2pos-installing # tells p2pos-lifecycle that this is no upgrade
 GLIBC_MIN=2.31
 SYSTEMD_MIN=247
 NGTCP2_MIN=1.11 # these three as the Makefile says
@@ -49,6 +50,7 @@ BUILD_PACKAGES="gcc make pkg-config libc6-dev libuv1-dev libsodium-dev libsqlite
   libmnl-dev libnftnl-dev libsystemd-dev libunistring-dev uthash-dev scdoc zlib1g-dev"
 
 HERE=
+SELF=install.sh
 SOURCE=    # checkout, archive (of sources), tarball (of programs) or deb
 MATERIAL=  # its file, but for the checkout
 TMP=
@@ -76,7 +78,7 @@ Install p2posd and p2posctl, and optionally create or join a cluster. It is safe
   --version V      Install exactly this version, or fail (default: $P2POS_VERSION)
   --prefix DIR     Install under DIR (default: /usr/local; a deb always installs under /usr)
   --demo           Build, then show a failover among three temporary nodes; install only the build packages
-  --uninstall      Stop the daemon and remove the programs; keep configuration, keys and data
+  --uninstall      Stop all units and remove the programs; keep configuration, keys, data and services
   --purge          With --uninstall: also remove configuration, node key and data
   --yes            Do not ask for confirmation before --purge
   --json           Print the result as JSON on stdout, and progress messages on stderr
@@ -223,6 +225,17 @@ read_join() {
     die 65 "--join: the join string is incomplete or damaged: copy all of it from 'p2posctl node join-string'"
 }
 
+# Sets SELF for commands that are printed. A pipe has no name, and --uninstall deletes the installed copy.
+find_self() {
+  for file in ${OFFLINE:+"$OFFLINE/install.sh"} "$0"; do
+    case $file in
+      */libexec/p2pos/*) ;;
+      *.sh) [ ! -f "$file" ] || SELF=$(realpath "$file" | sed 's|[^A-Za-z0-9._/+-]|\\&|g') ;;
+    esac
+  done
+  [ -x "$SELF" ] || SELF="sh $SELF"
+}
+
 # ---- what is here
 
 has_systemd() { [ -d /run/systemd/system ]; }
@@ -233,6 +246,18 @@ installed_version() {
   # shellcheck disable=SC2016 # dpkg's variables, not the shell's
   found=$(dpkg-query -W -f '${db:Status-Abbrev} ${Version}' "$1" 2>/dev/null) || return 0
   case $found in ii*) printf '%s\n' "${found##* }" ;; esac
+}
+
+# Also finds a package that is held or half installed. Of a removed one, the status is config-files.
+# shellcheck disable=SC2016 # dpkg's variables, not the shell's
+query_deb() { dpkg-query -W -f '${db:Status-Status} ${Version}' p2pos 2>/dev/null | grep -v '^not-installed'; }
+has_rpm() { [ -e /usr/bin/p2posd ] && rpm -q p2pos >/dev/null 2>&1; }
+package_version() {
+  if found=$(query_deb); then
+    [ "${found% *}" = config-files ] || echo "${found#* }"
+  elif has_rpm; then
+    rpm -q --qf '%{VERSION}-%{RELEASE}' p2pos
+  fi
 }
 
 missing_of() { # packages
@@ -311,7 +336,9 @@ installed_bindir() {
   for dir in /etc /usr/local/lib /usr/lib; do
     unit=$dir/systemd/system/p2posd.service
     [ -f "$unit" ] || continue
-    sed -n 's|^ExecStart=\(.*\)/p2posd.*|\1|p' "$unit"
+    found=$(sed -n 's|^ExecStart=\(.*\)/p2posd.*|\1|p' "$unit")
+    [ "$dir" != /etc ] || [ -e "$found/p2posd" ] || continue # an administrator's copy outlasts its installation
+    echo "$found"
     return
   done
 }
@@ -333,17 +360,27 @@ why_not() { # directory
   esac
 }
 
+refuse_switch() { # reason
+  has=$("${bindir:-/usr/bin}/p2posd" --version 2>/dev/null | sed -n '1s/^p2posd //p')
+  ! is_older "$(echo "$VERSION" | sed 's/-dev/~/')" "$(echo "$has" | sed 's/-dev/~/')" ||
+    die 1 "$1; a switch needs version $has or later, because $VERSION may not read the node's data"
+  self=${SUDO_USER:+sudo }$SELF
+  options=${OFFLINE:+ --offline $OFFLINE --method $METHOD --version $VERSION}
+  [ "$PREFIX_GIVEN" = no ] || options="$options --prefix $PREFIX"
+  [ "$START" = yes ] || options="$options --no-start"
+  die 1 "$1; to switch, and keep the node's identity, data and services: $self --uninstall && $self$options"
+}
+
 check_machine() {
   [ "$DRY_RUN" = yes ] || [ "$(id -u)" -eq 0 ] || die 77 "must be run as root: sudo ./install.sh"
   [ "$UNINSTALL" = no ] || return 0
-  package=$(installed_version p2pos)
-  [ -z "$package" ] || [ "$SOURCE" = deb ] ||
-    die 1 "the package p2pos $package is installed: run 'apt-get remove p2pos' first, or install a newer package"
+  package=$(package_version)
   bindir=$(installed_bindir)
-  if [ -z "$package" ] && [ -n "$bindir" ]; then
-    [ "$SOURCE" != deb ] || die 1 "p2pos is installed in $bindir without a package: remove it with --uninstall first"
-    [ "$bindir" = "$PREFIX/bin" ] ||
-      die 1 "p2pos is installed in $bindir: remove it with --uninstall first, or use --prefix ${bindir%/bin}"
+  [ -z "$package" ] || [ "$SOURCE" = deb ] || refuse_switch "the package p2pos $package is installed"
+  if [ -n "$bindir" ] && [ "$SOURCE" = deb ]; then
+    [ "${package:+/usr/bin}" = "$bindir" ] || refuse_switch "p2pos is installed in $bindir without a package"
+  elif [ -n "$bindir" ] && [ "$bindir" != "$PREFIX/bin" ]; then
+    refuse_switch "p2pos is installed in $bindir: remove it with --uninstall first, or use --prefix ${bindir%/bin}"
   fi
   [ "$DRY_RUN" = yes ] || check_writable "$PREFIX" /etc /var/lib /run
 }
@@ -491,6 +528,22 @@ install_packages() { # packages
   CHANGED=yes
 }
 
+apt_quietly() {
+  run env DEBIAN_FRONTEND=noninteractive apt-get -qq -y -o Dpkg::Use-Pty=0 -o DPkg::Lock::Timeout=300 "$@"
+}
+
+# Removes the package without its scripts, by way of an empty one. The scripts of earlier releases delete the guards of
+# a service's units. They also stay after `apt-get remove`, and a later purge would delete the node's key and data.
+drop_deb() {
+  found=$(query_deb) || return 0
+  install -d -m 0755 "$TMP/empty" "$TMP/empty/DEBIAN"
+  printf '%s\n' "Package: p2pos" "Version: ${found#* }+empty" "Architecture: $(architecture)" \
+    "Maintainer: install.sh" "Description: placeholder during the removal of p2pos" >"$TMP/empty/DEBIAN/control"
+  CHANGED=yes
+  dpkg-deb -b "$TMP/empty" "$TMP/empty.deb" >/dev/null &&
+    apt_quietly -o APT::Sandbox::User=root install "$TMP/empty.deb" && apt_quietly purge p2pos
+}
+
 # ---- files
 
 # APT's ngtcp2 is preferred, because it gets the system's updates. Where that is too old, make builds the library.
@@ -621,6 +674,12 @@ remove_listed() { # list of what goes
   sed -n 's|/$||p' "$1" | sort -r | while read -r dir; do rmdir "$dir" 2>/dev/null || true; done
 }
 
+# An older version, as after a rollback, has no such program.
+run_lifecycle() { # step
+  program=$PREFIX/libexec/p2pos/p2pos-lifecycle
+  [ ! -x "$program" ] || [ ! -f "$CONFIG" ] || run "$program" "$1"
+}
+
 install_programs() {
   case $SOURCE in
     deb)
@@ -631,6 +690,7 @@ install_programs() {
       [ -z "$has" ] || dpkg --compare-versions "$has" lt "$brings" ||
         die 1 "p2pos $has is installed, which is newer than $brings: nothing was changed"
       install_from_directory "p2pos=$brings"
+      grep -s '^p2pos: \(warning\|changed\)' "$TMP/apt.log" || true
       RESTART=yes
       return
       ;;
@@ -640,7 +700,10 @@ install_programs() {
   esac
   move_system_files
   stage_needrestart
+  drop_deb || say "warning: dpkg still lists the removed package p2pos; purging it may delete this node"
+  [ -n "$(installed_bindir)" ] || run touch "$INSTALLING"
   copy_files
+  run_lifecycle relink
   [ -z "${SYSCTL:-}" ] || apply_sysctl "$SYSCTL"
 }
 
@@ -772,6 +835,13 @@ start_daemon() {
   fi
 }
 
+start_enabled_units() {
+  STEP="starting the enabled units"
+  [ -e "$INSTALLING" ] || return 0
+  [ "$START" = no ] || run_lifecycle start
+  run rm -f "$INSTALLING"
+}
+
 # The updater relies on this step too. An older version, as after a rollback, has no such program.
 restart_standbys() {
   STEP="restarting the supervisors of standbys"
@@ -824,19 +894,9 @@ confirm_purge() {
 stop_daemon() {
   STEP="stopping p2posd"
   if has_systemd; then
-    # What acts on states or messages goes, too, however an operator has enabled it. systemd lists no instances of templates.
-    for unit in p2posd.service $(systemctl list-unit-files --no-legend --plain --state=enabled 'p2pos*' | cut -d ' ' -f 1) \
-      $(find /etc/systemd/system -path '*.wants/p2pos*@*' -printf '%f\n' 2>/dev/null); do
-      run systemctl disable --quiet --now "$unit"
-    done
-    run systemctl stop 'p2pos*'
-    # These drop-ins would keep the units of a service from ever starting again.
-    for dropin in /etc/systemd/system/*.d/p2pos-*@????????.conf /run/systemd/system/*.d/p2pos-*@????????.conf; do
-      [ ! -f "$dropin" ] || run rm -f "$dropin"
-    done
-    for dropin in /etc/systemd/system/p2pos-service@*.d/50-sandbox.conf; do
-      [ "$PURGE" = no ] || [ ! -f "$dropin" ] || run rm -f "$dropin"
-    done
+    # As in p2pos-lifecycle, which an older installation lacks. Enablement links and guards stay until a purge.
+    run systemctl stop 'p2pos-*' 2>/dev/null || true
+    run systemctl stop 'p2posd.service*' # a pattern, because the unit may not be loaded
   elif [ -x "$PREFIX/bin/p2posctl" ] && is_answering; then
     stop_in_background
   fi
@@ -846,13 +906,14 @@ remove_programs() {
   STEP="removing the programs"
   bindir=$(installed_bindir)
   [ "$PREFIX_GIVEN" = yes ] || [ -z "$bindir" ] || PREFIX=${bindir%/bin}
-  [ -z "$bindir" ] || stop_daemon
-  package=$(installed_version p2pos)
+  package=$(package_version)
+  [ -z "$bindir$package" ] || stop_daemon
   if [ -n "$package" ]; then
     say "removing the package p2pos $package"
-    run env DEBIAN_FRONTEND=noninteractive apt-get -qq -y -o Dpkg::Use-Pty=0 "$([ "$PURGE" = yes ] && echo purge || echo remove)" p2pos
     CHANGED=yes
   fi
+  drop_deb
+  ! has_rpm || run rpm -e --noscripts p2pos
   list=$PREFIX/share/p2pos/installed
   if [ ! -f "$list" ]; then
     # A run that was cut short before the first file came.
@@ -869,13 +930,16 @@ remove_programs() {
   fi
   cp "$list" "$TMP/gone"
   remove_listed "$TMP/gone"
-  ! has_systemd || run systemctl daemon-reload
 }
 
 purge() {
   STEP="removing data"
   id=$(cluster_here)
   for path in "$(dirname "$CONFIG")" "$STATE" "$STATE-update" "$STATE-notify" /var/lib/private/p2pos-web "$STATE-web" \
+    /etc/systemd/system/*.d/p2pos-*@????????.conf /run/systemd/system/*.d/p2pos-*@????????.conf \
+    /etc/systemd/system/p2pos-service@*.d/50-sandbox.conf "$STATE-handlers" "$INSTALLING" \
+    $(find /etc/systemd/system -name 'p2pos[d-]*' -xtype l 2>/dev/null) \
+    $(find /var/lib/systemd/deb-systemd-helper-enabled -name 'p2pos[d-]*' 2>/dev/null) \
     "$CACHE" "$RUN" "$RUN-readers" "$RUN"-postgres-[0-9]* "$LOG" /etc/apt/preferences.d/p2pos-backports \
     /etc/apt/sources.list.d/p2pos-backports.list /etc/apt/sources.list.d/p2pos-backports.sources; do
     [ -e "$path" ] || [ -L "$path" ] || continue
@@ -897,7 +961,12 @@ uninstall() {
   [ "$PURGE" = no ] || confirm_purge
   remove_programs
   [ "$PURGE" = no ] || purge
+  [ "$CHANGED" = no ] || ! has_systemd || run systemctl daemon-reload
   [ "$CHANGED" = yes ] || say "there is nothing to remove"
+  for guard in /etc/systemd/system/*.d/p2pos-*@????????.conf; do
+    [ ! -f "$guard" ] || say "$(basename "${guard%.d/*}") belongs to a service, and cannot start without p2pos;" \
+      "to allow that: rm '$guard' && systemctl daemon-reload"
+  done
 }
 
 # ---- all of it
@@ -939,6 +1008,7 @@ main() {
   if [ -f "$(dirname "$0")/daemon/main.c" ]; then
     HERE=$(cd "$(dirname "$0")" && pwd)
   fi
+  find_self
   cd "${HERE:-/}"
   TMP=$(mktemp -d) || die 73 "cannot create a temporary directory"
   [ "$UNINSTALL" = yes ] || check_system
@@ -959,6 +1029,7 @@ main() {
     prepare_user
     make_identity
     start_daemon
+    start_enabled_units
     restart_standbys
     show_status
     show_path

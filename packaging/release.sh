@@ -66,7 +66,9 @@ rpm_package() { # architecture, tree
     arm64) cpu=aarch64 ;;
     *) cpu=$1 ;;
   esac
+  sed "s/#UPSTREAM#/$upstream/" "$here/debian/p2pos.preinst" >"$tmp/preinst"
   rpmbuild -bb --quiet --target "$cpu-linux" --define "tree $2" --define "upstream $upstream" --define "_topdir $tmp/rpm" \
+    --define "preinst $tmp/preinst" \
     --define "_rpmdir $tmp/rpm" --define "_rpmfilename %{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm" --define "_buildhost localhost" \
     --define "use_source_date_epoch_as_buildtime 1" --define "clamp_mtime_to_source_date_epoch 1" --define "__os_install_post %{nil}" \
     --define "_build_id_links none" --define "debug_package %{nil}" "$here/rpm/p2pos.spec"

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Repackages the Debian build as an RPM (packaging/release.sh). `tree` contains the files, and `upstream` is the
-# version.
+# Repackages the Debian build as an RPM (packaging/release.sh). `tree` contains the files, `upstream` is the
+# version, and `preinst` is the script of the Debian package.
 Name:           p2pos
 Version:        %{upstream}
 Release:        1
@@ -22,26 +22,27 @@ rm -rf %{buildroot}/usr/share/lintian
 # The package owns only its own directories. The others belong to `filesystem`, with other modes.
 (cd %{buildroot} && find usr ! -type d -printf '/%%p\n' -o -path '*/p2pos*' -printf '%%%%dir /%%p\n' | sort) >files
 
-%pre
+%pre -f %{preinst}
 getent group p2pos >/dev/null || groupadd --system p2pos
 getent passwd p2pos >/dev/null || useradd --system --gid p2pos --home-dir /var/lib/p2pos --no-create-home --shell /sbin/nologin p2pos
 getent passwd p2pos-check >/dev/null || useradd --system --user-group --home-dir / --no-create-home --shell /sbin/nologin p2pos-check
 
 %post
+/usr/libexec/p2pos/p2pos-lifecycle replace
+/usr/libexec/p2pos/p2pos-lifecycle relink
 [ ! -d /run/systemd/system ] || { systemd-tmpfiles --create p2pos.conf; systemctl daemon-reload; }
 # The service does not start until `p2posctl init` or `join` has run.
 [ "$1" -gt 1 ] || systemctl enable p2posd.service >/dev/null 2>&1 || :
 
 %preun
-[ "$1" -gt 0 ] || systemctl stop 'p2pos-*' >/dev/null 2>&1 || :
-# These drop-ins would keep the units of a service from ever starting again.
-[ "$1" -gt 0 ] || rm -f /etc/systemd/system/*.d/p2pos-*@????????.conf /run/systemd/system/*.d/p2pos-*@????????.conf
-[ "$1" -gt 0 ] || systemctl disable --now p2posd.service p2pos-state.service p2pos-web.service p2pos-shell.service p2pos-reboot.service >/dev/null 2>&1 || :
+[ "$1" -gt 0 ] || /usr/libexec/p2pos/p2pos-lifecycle stop || :
 
 %postun
+[ ! -d /run/systemd/system ] || systemctl daemon-reload || :
 [ "$1" -eq 0 ] || [ ! -d /run/systemd/system ] || systemctl try-restart p2posd.service || :
 
 %posttrans
+/usr/libexec/p2pos/p2pos-lifecycle start || :
 /usr/libexec/p2pos/p2pos-restart-standbys || :
 
 %files -f files

@@ -285,6 +285,11 @@ TEXT
   run offline --prefix /opt/p2pos
   exits 1
   says "p2pos is installed in /usr/local/bin: remove it with --uninstall first, or use --prefix /usr/local"
+  says "/mnt/install.sh --uninstall && /mnt/install.sh --offline /mnt"
+  inside tee /usr/local/bin/p2posd <<<$'#!/bin/sh\necho p2posd 20990101-0000'
+  run offline --prefix /opt/p2pos
+  exits 1
+  says "a switch needs version 20990101-0000 or later"
 }
 
 @test "what an administrator has set for the whole machine is never lowered" {
