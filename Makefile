@@ -375,13 +375,14 @@ install: all units
 	install -m 0644 packaging/tmpfiles.d/p2pos.conf $(DESTDIR)$(PREFIX)/lib/tmpfiles.d
 	install -m 0644 packaging/sysctl.d/00-p2pos.conf $(DESTDIR)$(PREFIX)/lib/sysctl.d
 	install -D -m 0644 packaging/needrestart/p2pos.conf $(SHAREDIR)/p2pos/needrestart.conf
-	install -m 0644 README.md LICENSE CHANGELOG.md config/config.example.json $(DESTDIR)$(DOCDIR)
+	install -m 0644 README.md SECURITY.md LICENSE CHANGELOG.md config/config.example.json $(DESTDIR)$(DOCDIR)
 	for page in $(MANUAL); do install -D -m 0644 $$page $(DESTDIR)$(DOCDIR)/$$page || exit; done
 	for file in $(EXAMPLES); do install -D -m $$([ -x packaging/$$file ] && echo 0755 || echo 0644) packaging/$$file \
 		$(DESTDIR)$(DOCDIR)/$$file || exit; done
 	install -m 0755 packaging/compat/moving-address.sh packaging/compat/postgres-primary.sh $(DESTDIR)$(DOCDIR)/examples
 	for file in $(ANSIBLE); do install -D -m 0644 packaging/$$file $(SHAREDIR)/p2pos/$$file || exit; done
 	@$(MAKE) --no-print-directory install-reading install-web
+	packaging/link-manual.sh $(DESTDIR)$(DOCDIR)
 
 # What the tables of p2posctl print: completions, the schema, the manual pages where scdoc is; and what
 # a Prometheus and a Grafana take as it is.

@@ -585,11 +585,12 @@ stage_archive() {
   stage_sources "$TMP/source"
 }
 
-# The programs of a tarball were made for /usr/local; only their units name it.
+# The programs of a tarball were made for /usr/local; only their units and alert rules name a prefix.
 stage_tarball() {
   mkdir -p "$TMP/stage$PREFIX"
   tar -xzf "$MATERIAL" -C "$TMP/stage$PREFIX" --no-same-owner || die 65 "$MATERIAL is not a valid binary archive"
   find "$TMP/stage$PREFIX/lib/systemd" -type f -exec sed -i "s|/usr/local/|$PREFIX/|g" {} +
+  find "$TMP/stage$PREFIX" -name alerts.yml -exec sed -i "s|file:///.*/share/doc/|file://$PREFIX/share/doc/|" {} +
   depends=$TMP/stage$PREFIX/share/doc/p2pos/depends
   if [ -f "$depends" ] && has_program apt-get; then
     # shellcheck disable=SC2046 # a list of words

@@ -307,6 +307,7 @@ TEXT
   way=$(grep '^  export PATH=' <<<"$output")
   holds "it says how p2posctl is found" shell "$way; p2posctl health"
   holds "also from now on" shell "$(grep '^  echo .export PATH=' <<<"$output"); . ~/.profile; p2posctl health; rm ~/.profile"
+  holds "the manual has no dead link" inside python3 - /opt/p2pos <"$repo/tests/lib/installed_manual.py"
   holds "the unit" inside grep -qx 'ExecStart=/opt/p2pos/bin/p2posd' /usr/local/lib/systemd/system/p2posd.service
   run install_sh --uninstall --purge --yes
   exits 0
