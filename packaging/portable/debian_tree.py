@@ -12,15 +12,18 @@ import tempfile
 from collections.abc import Sequence
 
 KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
+PUBLIC_MIRROR = "http://deb.debian.org"
+ARCHIVE = "http://archive.debian.org"
 EXTRACT = 'dpkg-deb --fsys-tarfile "$1" | tar -x --keep-directory-symlink -C "$2"'
 
 
 def list_mirrors(suite: str) -> list[str]:
-    """A release moves to Debian's archive some time after its support has ended."""
+    """The host's mirror may have only one release. A release moves to the archive after its support has ended."""
     label = "Debian-Security" if suite.endswith("-security") else "Debian"
     own = subprocess.run(["apt-get", "indextargets", "--format", "$(REPO_URI)", f"Label: {label}"],
                          check=False, capture_output=True, text=True).stdout.split()
-    return [own[0] if own else f"http://deb.debian.org/{label.lower()}", f"http://archive.debian.org/{label.lower()}"]
+    public = f"{PUBLIC_MIRROR}/{label.lower()}"
+    return [own[0].rstrip("/") if own else public, public, f"{ARCHIVE}/{label.lower()}"]
 
 
 def prepare_apt(work: pathlib.Path, suites: Sequence[str], architecture: str) -> list[str]:
@@ -33,12 +36,13 @@ def prepare_apt(work: pathlib.Path, suites: Sequence[str], architecture: str) ->
         "Dir::Etc::SourceList": work / "sources.list", "Dir::Etc::SourceParts": work / "empty",
         "Dir::Etc::Preferences": os.devnull, "Dir::Etc::PreferencesParts": work / "empty",
         "APT::Architecture": architecture, "APT::Architectures": architecture, "APT::Install-Recommends": "false",
+        "APT::Default-Release": "",
     }
     # The host's configuration may name a proxy, so it applies. Its hooks would act on the host's own caches.
     hooks = [f"#clear APT::Update::{hook};\n" for hook in ("Pre-Invoke", "Post-Invoke", "Post-Invoke-Success")]
     (work / "apt.conf").write_text("".join([*hooks, *(f'{key} "{value}";\n' for key, value in settings.items())]))
     apt = ["apt-get", "-qq", "-c", str(work / "apt.conf")]
-    for mirrors in zip(*map(list_mirrors, suites)):
+    for mirrors in dict.fromkeys(zip(*map(list_mirrors, suites))):
         (work / "sources.list").write_text("".join(
             f"deb [arch={architecture} signed-by={KEYRING} target=Packages] {mirror} {suite} main\n"
             for mirror, suite in zip(mirrors, suites)))

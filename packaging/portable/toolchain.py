@@ -79,7 +79,9 @@ def main() -> None:
     try:
         write_toolchain(args.directory.resolve(), args.architecture)
     except (OSError, subprocess.CalledProcessError) as error:
-        sys.exit(f"toolchain.py: {error}")
+        sys.exit(f"toolchain.py: {error}\n"
+                 "The portable build needs a mirror of Debian 11 and 12, and debian-archive-keyring 2023.3 or later.\n"
+                 "To build a package for this system's release instead: make deb LIBRARIES=system")
 
 
 if __name__ == "__main__":

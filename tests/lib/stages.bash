@@ -77,7 +77,7 @@ stage_shell() {
     tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site,fleet-postgres,fleet-provision,fleet-reboot,fleet-ansible} &&
     (cd packaging/ansible && LC_ALL=C.UTF-8 ansible-lint --offline --nocolor --profile production site.yml) &&
     tests/shell/apt-packages && tests/shell/install-packages && python3 tests/shell/downloads.py &&
-    record run tests/shell/run && tests/lint/selftest.sh &&
+    python3 -B tests/shell/portable.py && record run tests/shell/run && tests/lint/selftest.sh &&
     echo "shell: clean"
 }
 
