@@ -408,8 +408,9 @@ newest() { # files
     [ -f "$file" ] || continue
     version=$(version_in "$file")
     [ "${VERSION:-$version}" = "$version" ] || continue
-    printf '%s %s\n' "$(printf '%s' "$version" | sed 's/[0-9]$/&-release/')" "$file"
-  done | LC_ALL=C sort | tail -n 1 | sed 's/^[^ ]* //'
+    case $file in *.deb) revision=$(dpkg-deb -f "$file" Version | sed 's/.*-//') ;; *) revision=0 ;; esac
+    printf '%s %s %s\n' "$(printf '%s' "$version" | sed 's/[0-9]$/&-release/')" "$revision" "$file"
+  done | LC_ALL=C sort -k 1,1 -k 2,2V | tail -n 1 | cut -d ' ' -f 3-
 }
 # A package spells 20261121-0000-dev as 20261121.0000~dev-1.
 version_in() { # file

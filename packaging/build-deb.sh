@@ -8,9 +8,9 @@
 #
 # For another architecture than this machine's, P2POSCTL is a program that runs here, for the pages that p2posctl prints.
 #
-# A version YYYYMMDD-HHMM[-dev] becomes YYYYMMDD.HHMM[~dev]-1: a hyphen begins Debian's own revision,
+# A version YYYYMMDD-HHMM[-dev] becomes YYYYMMDD.HHMM[~dev]-1+LIBRARIES: a hyphen begins Debian's own revision,
 # and what leads to a release sorts before it. The time in the changelog is that of the version, so
-# that the same tarball gives the same packages.
+# that the same tarball and libraries give the same packages. debian/rules appends the state of the bundled libraries.
 set -eu
 
 die() {
@@ -65,7 +65,7 @@ tar -xf "$tarball"
 cd "$name"
 cp -a packaging/debian debian
 cat >debian/changelog <<TEXT
-p2pos ($upstream-1) unstable; urgency=medium
+p2pos ($upstream-1+$libraries) unstable; urgency=medium
 
   * Release $version: see changelog.gz beside this file.
 

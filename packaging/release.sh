@@ -68,7 +68,7 @@ rpm_package() { # architecture, tree
   esac
   sed "s/#UPSTREAM#/$upstream/" "$here/debian/p2pos.preinst" >"$tmp/preinst"
   rpmbuild -bb --quiet --target "$cpu-linux" --define "tree $2" --define "upstream $upstream" --define "_topdir $tmp/rpm" \
-    --define "preinst $tmp/preinst" \
+    --define "preinst $tmp/preinst" --define "revision $revision" \
     --define "_rpmdir $tmp/rpm" --define "_rpmfilename %{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm" --define "_buildhost localhost" \
     --define "use_source_date_epoch_as_buildtime 1" --define "clamp_mtime_to_source_date_epoch 1" --define "__os_install_post %{nil}" \
     --define "_build_id_links none" --define "debug_package %{nil}" "$here/rpm/p2pos.spec"
@@ -92,6 +92,7 @@ for architecture in $architectures; do
   cp "$tmp"/deb/p2pos_*_"$architecture".deb "$out/"
   package=$(ls "$out"/p2pos_*_"$architecture".deb)
   upstream=$(dpkg-deb -f "$package" Version | sed 's/-[^-]*$//')
+  revision=$(dpkg-deb -f "$package" Version | sed 's/.*-//')
   unpack "$package" "$tmp/tree"
   programs "$architecture" "$tmp/tree"
   rpm_package "$architecture" "$tmp/tree"

@@ -10,11 +10,23 @@ import shutil
 import subprocess
 import tempfile
 from collections.abc import Sequence
+from typing import NamedTuple
 
 KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 PUBLIC_MIRROR = "http://deb.debian.org"
 ARCHIVE = "http://archive.debian.org"
 EXTRACT = 'dpkg-deb --fsys-tarfile "$1" | tar -x --keep-directory-symlink -C "$2"'
+
+
+class Package(NamedTuple):
+    source: str  # name and version
+    timestamp: int  # of its latest changelog entry
+
+
+def read_timestamp(package: pathlib.Path) -> int:
+    """Debian's builds put the date of the changelog into the header of each member of the ar archive."""
+    with package.open("rb") as file:
+        return int(file.read(36)[24:])
 
 
 def list_mirrors(suite: str) -> list[str]:
@@ -60,8 +72,8 @@ def make_links_relative(tree: pathlib.Path) -> None:
 
 
 def unpack(tree: pathlib.Path, suites: Sequence[str], architecture: str, packages: Sequence[str],
-           with_dependencies: bool = True) -> dict[str, str]:
-    """Adds the packages to the tree. Returns the name and version of each one's source package."""
+           with_dependencies: bool = True) -> dict[str, Package]:
+    """Adds the packages to the tree, and returns them by name."""
     if not tree.exists():
         (tree / "usr/lib").mkdir(parents=True)
         (tree / "lib").symlink_to("usr/lib")  # Debian 12 still ships files under both names
@@ -79,6 +91,6 @@ def unpack(tree: pathlib.Path, suites: Sequence[str], architecture: str, package
             name, source = subprocess.check_output(
                 ["dpkg-deb", "--show", "--showformat=${Package} ${source:Package} ${source:Version}", package],
                 text=True).split(" ", 1)
-            sources[name] = source
+            sources[name] = Package(source, read_timestamp(package))
     make_links_relative(tree)
     return sources

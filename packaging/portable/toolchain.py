@@ -28,8 +28,8 @@ LINKER_SCRIPTS = {
 LICENCES = ["Apache-2.0", "GPL-2", "GPL-3", "LGPL-2.1", "LGPL-3"]
 
 
-def unpack_libraries(root: pathlib.Path, architecture: str) -> dict[str, str]:
-    """Returns the source of each bundled package."""
+def unpack_libraries(root: pathlib.Path, architecture: str) -> dict[str, debian_tree.Package]:
+    """Returns the bundled packages."""
     libraries = root / "usr/lib" / TRIPLETS[architecture]
     debian_tree.unpack(root, SYSTEM_SUITES, architecture, SYSTEM_PACKAGES)
     shared = set(libraries.glob("*.so"))
@@ -44,8 +44,13 @@ def unpack_libraries(root: pathlib.Path, architecture: str) -> dict[str, str]:
     return sources
 
 
-def format_notice(root: pathlib.Path, sources: dict[str, str]) -> bytes:
-    sections = {source: root / "usr/share/doc" / name / "copyright" for name, source in sources.items()}
+def compute_serial(packages: dict[str, debian_tree.Package]) -> int:
+    """Rises with each update. The latest date alone would miss an update that has waited for a point release."""
+    return sum(package.timestamp // 3600 for package in packages.values())
+
+
+def format_notice(root: pathlib.Path, sources: dict[str, debian_tree.Package]) -> bytes:
+    sections = {package.source: root / "usr/share/doc" / name / "copyright" for name, package in sources.items()}
     sections |= {f"licence {name}": pathlib.Path("/usr/share/common-licenses", name) for name in LICENCES}
     return b"".join(f"==== {title}\n\n".encode() + file.read_bytes() + b"\n" for title, file in sections.items())
 
@@ -68,6 +73,7 @@ def write_toolchain(directory: pathlib.Path, architecture: str) -> None:
     write_wrapper(directory / "pkg-config", [
         "env", "PKG_CONFIG_PATH=", f"PKG_CONFIG_SYSROOT_DIR={root}", f"PKG_CONFIG_LIBDIR={libraries}/pkgconfig",
         "pkg-config"])
+    (directory / "serial").write_text(f"{compute_serial(sources)}\n")
     (directory / "notice").write_bytes(format_notice(root, sources))
 
 

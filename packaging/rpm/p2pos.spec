@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-# Repackages the Debian build as an RPM (packaging/release.sh). `tree` contains the files, `upstream` is the
-# version, and `preinst` is the script of the Debian package.
+# Repackages the Debian build as an RPM (packaging/release.sh). `tree` contains the files, `upstream` and
+# `revision` are the version, and `preinst` is the script of the Debian package.
 Name:           p2pos
 Version:        %{upstream}
-Release:        1
+Release:        %{revision}
 Summary:        Cluster membership, failure detection and failover daemon
 License:        Apache-2.0
 Requires(pre):  shadow-utils

@@ -164,6 +164,17 @@ TEXT
   holds "nothing is left" diff <(grep -v /var/lib/dpkg <<<"$clean") <(names | grep -v /var/lib/dpkg)
 }
 
+@test "of several builds of one version it takes the one with the newest libraries" {
+  newest=1+bundled.61+ngtcp2.1.11.0.1+deb13u10
+  for revision in 1 1+bundled.60+ngtcp2.1.11.0.1+deb13u10 1+bundled.61+ngtcp2.1.11.0.1{,+deb13u9} "$newest"; do
+    make_deb p2pos "20270101.0000-$revision" "" /usr/share/p2pos-test <<<"$revision"
+  done
+  shell 'for file in /mnt/*_all.deb; do mv "$file" "${file%all.deb}$(dpkg --print-architecture).deb"; done'
+  sums
+  run offline --dry-run --version 20270101-0000
+  says "installing p2pos 20270101-0000 from /mnt/p2pos_20270101.0000-${newest}_"
+}
+
 @test "sources are built where no programs are" {
   replace_programs_by_sources
   sums

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests packaging/portable with the real APT and signed mirrors in a temporary directory."""
+import itertools
 import os
 import pathlib
 import subprocess
@@ -67,6 +68,24 @@ class Mirrors(unittest.TestCase):
         with mock.patch("sys.argv", ["toolchain.py", self.shell("dpkg --print-architecture"), f"{self.dir}/out"]), \
                 self.assertRaisesRegex(SystemExit, "(?s)cannot download and verify.*keyring.*LIBRARIES=system"):
             toolchain.main()
+
+    def find_version(self, ngtcp2: str) -> str:
+        """Returns the version that debian/rules gives a package with the mirror's libraries."""
+        packages = debian_tree.unpack(self.dir / "tree", ["trixie"], "amd64", ["liba", "libb"])
+        return self.shell("""mkdir -p build/deb/toolchain build/deb/ngtcp2
+            echo "$1" >build/deb/toolchain/serial && echo "$2" >build/deb/ngtcp2/version
+            make -n -f "$3/packaging/debian/rules" override_dh_gencontrol DEB_VERSION=1-1+bundled | sed -n 's/.* -v//p'""",
+                          str(toolchain.compute_serial(packages)), ngtcp2, str(ROOT))
+
+    def test_the_version_rises_with_each_library_and_only_then(self) -> None:
+        self.publish("own", "trixie", "libb", "20260601")
+        first = self.find_version("1.11.0-1+deb13u9")
+        self.assertEqual(self.find_version("1.11.0-1+deb13u9"), first)
+        self.publish("own", "trixie", "liba", "20250102")  # still older than libb
+        versions = ["1-1", first, *map(self.find_version, ["1.11.0-1+deb13u9", "1.11.0-1+deb13u10", "1.22.1-1"])]
+        for older, newer in itertools.pairwise(versions):
+            self.shell('dpkg --compare-versions "$1" lt "$2"', older, newer)
+            self.assertEqual(newer.count("-"), 1, "install.sh and the RPM split the version at the hyphen")
 
 
 if __name__ == "__main__":
