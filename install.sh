@@ -490,7 +490,7 @@ apt_offline() {
   DEBIAN_FRONTEND=noninteractive apt-get -o Dir::Etc::SourceList="$TMP/apt/sources.list" -o Dir::Etc::SourceParts=/dev/null \
     -o Dir::Etc::Preferences=/dev/null -o Dir::Etc::PreferencesParts=/dev/null \
     -o Dir::State::Lists="$TMP/apt/lists" -o Dir::Cache="$TMP/apt/cache" -o APT::Sandbox::User=root \
-    -o Acquire::Languages=none -o DPkg::Lock::Timeout=300 "$@" </dev/null
+    -o APT::Default-Release= -o Acquire::Languages=none -o DPkg::Lock::Timeout=300 "$@" </dev/null
 }
 
 install_from_directory() { # packages

@@ -46,6 +46,7 @@ has_package() { [ "$(inside dpkg-query -W -f '${db:Status-Status} ${Version}' "$
   make_deb p2pos-test-other 1.0 "" /usr/share/p2pos-test-other <<<other
   depend_on libc6 p2pos-test-outer
   sums
+  inside tee /etc/apt/apt.conf.d/release <<<'APT::Default-Release "stable";'
   lists=$(apt_state)
   run --separate-stderr offline --init demo --json
   exits 0
@@ -162,6 +163,26 @@ TEXT
   inside rm -r /root/p2pos-demo
   shell 'rm -f /var/lib/dpkg/info/p2pos.*'
   holds "nothing is left" diff <(grep -v /var/lib/dpkg <<<"$clean") <(names | grep -v /var/lib/dpkg)
+}
+
+@test "the removal of a package waits for dpkg's lock" {
+  make_deb p2pos 1 "" /usr/share/p2pos-test <<<one
+  inside dpkg -i /mnt/p2pos_1_all.deb
+  stub apt-get <<'TEXT'
+#!/usr/bin/python3
+# Holds the lock until the real program says that it waits, or ends.
+import fcntl, subprocess, sys
+with open("/var/lib/dpkg/lock-frontend", "w") as lock:
+    fcntl.lockf(lock, fcntl.LOCK_EX)
+    apt = subprocess.Popen(["/usr/bin/apt-get", *sys.argv[1:], "-q=0"], stdout=subprocess.PIPE, text=True)
+    print(next((line for line in apt.stdout if "Waiting for cache lock" in line), ""))
+apt.communicate()
+sys.exit(apt.returncode)
+TEXT
+  run install_sh --uninstall
+  exits 0
+  says "Waiting for cache lock"
+  holds "the package is removed" inside test ! -e /usr/share/p2pos-test
 }
 
 @test "of several builds of one version it takes the one with the newest libraries" {

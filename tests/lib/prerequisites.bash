@@ -101,7 +101,7 @@ install_node() { { has node && has npm; } || tests/lib/install-packages nodejs n
 install_go() {
   local version
   ! has go || return 0
-  apt-get update -qq || return 1
+  apt-get update -qq || true # an unrelated repository may be dead
   version=$(LC_ALL=C apt-cache policy golang-go | sed -n 's/^  Candidate: \([0-9].*\)/\1/p')
   ! dpkg --compare-versions "${version#*:}" ge 1.21~ || tests/lib/install-packages golang-go
 }

@@ -68,7 +68,7 @@ def query_repository(module: AnsibleModule) -> str:
         (top / "p2pos.sources").write_text(module.params["source"])
         options = [f"-o{option}" for option in (
             "Dir::Etc::SourceList=/dev/null", f"Dir::Etc::SourceParts={top}", f"Dir::State::Lists={top}/lists",
-            "Dir::State::status=/dev/null", f"Dir::Cache={top}", "APT::Update::Error-Mode=any")]
+            "Dir::State::status=/dev/null", f"Dir::Cache={top}", "APT::Update::Error-Mode=any", "APT::Default-Release=")]
         code, _, error = module.run_command(["apt-get", *options, "-qq", "update"])
         if code != 0:
             module.fail_json(msg=f"cannot use p2pos_repository with p2pos_repository_key: {error.strip()}")
@@ -95,7 +95,8 @@ def find_offered_version(module: AnsibleModule) -> str:
 def is_upgrade(module: AnsibleModule, offered: str) -> bool:
     code, installed, _ = module.run_command(["dpkg-query", "-W", "-f", "${Version}", "p2pos"], expand_user_and_vars=False)
     if code != 0 or not installed:
-        module.fail_json(msg="p2pos_upgrade: p2pos was not installed from a package here; upgrade it with install.sh")
+        module.fail_json(msg="p2pos_upgrade: p2pos was not installed from a package here; upgrade it with install.sh, "
+                         "or install the package once with apt, which keeps the node")
     return module.run_command(["dpkg", "--compare-versions", offered, "gt", installed])[0] == 0
 
 

@@ -24,11 +24,13 @@
       failed_when: false
       when: p2pos_package | length > 0
 
-    # A server that lacks nothing but the package file needs no mirror.
+    # A server that lacks nothing but the package file needs no mirror. An unrelated repository may be dead, so only
+    # the installation shows whether the lists are sufficient.
     - name: Update the package lists
       ansible.builtin.apt:
         update_cache: true
         lock_timeout: "{{ p2pos_timeout }}"
+      failed_when: false
       when: p2pos__simulation.stdout_lines | default([]) | select('match', 'Inst ') | list | length != 1
 
     - name: Install the package on a new server
