@@ -46,7 +46,7 @@ list_packages() { # stage
     arm64) echo gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user ;;
     release-files) echo debootstrap systemd-container e2fsprogs openssh-client qemu-system-arm qemu-user-static ;;
     image) echo debootstrap systemd-container podman runc netavark aardvark-dns iptables docker-compose ;;
-    shell) echo shellcheck ansible-lint git gpg gpg-agent ;;
+    shell) echo shellcheck ansible-lint git apt-utils dpkg-dev gpg gpg-agent ;;
     fresh-container | long-debian) echo "$E2E_PACKAGES" podman runc ;;
     slow-e2e) echo "$E2E_PACKAGES" iptables ;;
     installer) echo "$E2E_PACKAGES" bats ;;

@@ -70,7 +70,7 @@ stage_asan_unit() { build asan-programs && build check-asan-unit && build check-
 stage_sim() { build check-sim; }
 stage_asan_sim() { SAMPLE=1 build check-asan-sim-small; }
 stage_shell() {
-  shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,compat}/*.sh tests/{run,fresh-machine,packages,restricted} \
+  shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,compat}/*.sh tests/{run,fresh-machine,lifecycle,packages,restricted} \
     tests/lint/*.sh tests/lib/{*.sh,*.bash,abilities,clean-env,install-packages,promtool,restrict,run-programs} \
     tests/fuzz/smoke tests/sim/fresh-seeds tests/platforms/{image,release} tests/shell/{*-packages,run} \
     tests/with-postgres \
@@ -92,7 +92,7 @@ stage_restricted() { run_restricted "docker user"; }
 stage_deb() { tests/packages --build trixie; }
 stage_packages() {
   [ -d "$results_dir/$round/deb" ] || stage_deb || return 1
-  tests/packages --install trixie && tests/e2e/fleet-postgres --setup-only trixie
+  tests/packages --install trixie && tests/lifecycle trixie && tests/e2e/fleet-postgres --setup-only trixie
 }
 stage_installer() { build all && record installer bats --tap tests/bats; }
 
@@ -221,7 +221,9 @@ stage_postgres_versions() {
   rm -rf "$prefix"
   return "$code"
 }
-stage_release_files() { make -s release && tests/platforms/release; }
+stage_release_files() {
+  make -s release && tests/platforms/release && use_full_deb bookworm && tests/lifecycle bookworm build/release
+}
 stage_fresh_booted() { run_restricted booted && tests/fresh-machine --suite bookworm --source shallow --tests; }
 stage_fresh_container() { tests/fresh-machine --suite trixie --container; }
 stage_fresh_unstable() { tests/fresh-machine --suite sid --nspawn --user-settings; }
