@@ -529,8 +529,10 @@ install_packages() { # packages
   CHANGED=yes
 }
 
+# APT would not wait for the lock of the machine's download directory.
 apt_quietly() {
-  run env DEBIAN_FRONTEND=noninteractive apt-get -qq -y -o Dpkg::Use-Pty=0 -o DPkg::Lock::Timeout=300 "$@"
+  run env DEBIAN_FRONTEND=noninteractive apt-get -qq -y -o Dpkg::Use-Pty=0 -o DPkg::Lock::Timeout=300 \
+    -o Dir::Cache::Archives="$TMP" "$@"
 }
 
 # Removes the package without its scripts, by way of an empty one. The scripts of earlier releases delete the guards of
