@@ -19,7 +19,8 @@ AT_ONCE = int(os.environ.get("P2POS_AT_ONCE", "0")) or 4 * (os.cpu_count() or 1)
 
 
 def run_one(module: str, name: str) -> tuple[bool, str, float]:
-    code = f"import json, sys; sys.path.insert(0, {str(E2E)!r}); import {module}; print(json.dumps({module}.judge({name!r})))"
+    folders = [str(E2E), *(str(path.parent) for path in E2E.glob(f"*/{module}.py"))]
+    code = f"import json, sys; sys.path[:0] = {folders!r}; import {module}; print(json.dumps({module}.judge({name!r})))"
     done = subprocess.run(isolate([sys.executable, "-c", code]), capture_output=True, text=True, check=False)
     try:
         ok, seen, took = json.loads(done.stdout.splitlines()[-1])
