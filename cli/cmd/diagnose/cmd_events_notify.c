@@ -286,13 +286,16 @@ static void collect_history(const struct notifier *n)
 	json_decref(answer);
 }
 
-static void send_notice(const struct notifier *n)
+/* The result is published before the state file is written. Until the other members have it, they repeat the
+ * notification if this server fails, and a busy disk would extend that time. */
+static void send_notice(struct notifier *n)
 {
 	enum incident_kind kind;
 	json_t *events = election_make_notice(n->election, &kind);
 	bool is_sent = notify_run_command(n->c, describe_notice(n, events, kind));
 
 	election_take_result(n->election, is_sent, read_clock());
+	publish_claims(n);
 	json_decref(events);
 }
 

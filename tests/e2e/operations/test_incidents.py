@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Each incident has a true record and causes one notification."""
+import hashlib
 import json
+import os
 import pathlib
 import re
 import signal
@@ -14,6 +16,7 @@ from lib.candidate import get_service, wait_service
 from lib.containers import Container
 from lib.leases import wait_voter_set
 from p2pos import P2POSCTL, PATIENCE, PROGRAMS, ROOT, Cluster, Net, Node, run, timed, wait_until
+from test_durability import KILL, SYNC, Faults
 
 # Refuses the first request, and appends the others to /root/posted.
 WEBHOOK = """
@@ -43,17 +46,19 @@ class Incidents(unittest.TestCase):
         self.names = {node: node.rpc("node.id")["name"] for node in self.cluster}
         self.log = self.cluster.dir / "sent"
         self.log.touch()
+        self.hook = f"cat >>{self.log}"
+        self.hook_id = hashlib.sha256(self.hook.encode()).hexdigest()
 
     def start(self, node: Node, *args: Any) -> subprocess.Popen[bytes]:
         proc = subprocess.Popen([P2POSCTL, "--quiet", "--socket", node.socket, *args], stdin=subprocess.DEVNULL,
-                                stderr=subprocess.DEVNULL)
+                                stderr=subprocess.DEVNULL, env={**os.environ, **node.extra_env})
         self.addCleanup(proc.wait)
         self.addCleanup(proc.kill)
         return proc
 
     def notify(self, *nodes: Node) -> list[subprocess.Popen[bytes]]:
         nodes = nodes or tuple(self.cluster)
-        procs = [self.start(n, "events", "--notify", f"cat >>{self.log}", "--state", n.dir / "notify") for n in nodes]
+        procs = [self.start(n, "events", "--notify", self.hook, "--state", n.dir / "notify") for n in nodes]
         wait_until("they have started", lambda: all((n.dir / "notify").exists() for n in nodes))
         return procs
 
@@ -62,6 +67,16 @@ class Incidents(unittest.TestCase):
 
     def wait_sent(self, **fields: Any) -> Any:
         return wait_until(f"a notification has {fields}", lambda: self.sent(**fields))[0]
+
+    def wait_known_as_sent(self, node: Node, event: str, count: int) -> None:
+        """The node may repeat a notification if its sender goes down before this returns."""
+        def count_known() -> int:
+            own = node.rpc("notify.claims", hook=self.hook_id)["nodes"][0]
+            claims = {**own["claims"], **own["receipts"]}
+            return sum(key.startswith(f"{event} ") and "sent" in times.values() for key, times in claims.items())
+
+        # A member answers only a few such requests per second.
+        wait_until(f"{count} of {event} are known as sent", lambda: count_known() == count, pause=0.5)
 
     def serve(self, node: Node) -> subprocess.Popen[bytes]:
         return self.start(node, "service", "run", "web", "--term", "10s", "--check", f"test ! -e {node.dir}/sick",
@@ -87,7 +102,7 @@ class Incidents(unittest.TestCase):
         self.assertIn("had a stalled supervisor", self.wait_sent(event="failover", node=self.names[a])["text"])
         second.kill()
         wait_service(self.cluster, state="running", holder=a.peer_id)
-        wait_until("it is remembered", lambda: "failover" in (a.dir / "notify").read_text())
+        self.wait_known_as_sent(witness, "failover", 2)
         for node in self.cluster:  # a query also commits what the node has recorded
             wait_until("it is recorded", lambda node=node: "cause=stalled" in node.ctl("timeline").out)
 
@@ -117,6 +132,17 @@ class Incidents(unittest.TestCase):
             self.assertTrue(all(e["reason"].startswith("web") and a.peer_id in (e["peer_id"], e.get("previous")) for e in events))
             self.assertEqual(b.json("timeline", *scope, "--service", "we")["events"], [])
             self.assertIn("matches no node", b.ctl("timeline", *scope, "--peer", "absent", check=False).err)
+
+    def test_the_members_learn_of_a_notification_before_its_sender_waits_for_the_disk(self):
+        sender, other, _ = self.cluster
+        faults = Faults(sender)
+        [notifier] = self.notify(sender)
+        other.rpc("notify.claim", hook=self.hook_id, claims={})  # as a notifier does when it starts
+        faults.order(KILL, SYNC, 1)
+        sender.ctl("once", "backup", "--key", "1", "--", "false", check=False)
+        self.assertEqual(notifier.wait(PATIENCE), 137)
+        self.assertEqual(len(self.sent(event="job_failed")), 1)
+        self.wait_known_as_sent(other, "job_failed", 1)
 
     def test_members_with_a_hook_report_for_one_without(self):
         def wait_decided(*nodes: Node, event: str) -> None:
