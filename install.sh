@@ -695,6 +695,7 @@ install_programs() {
         die 1 "p2pos $has is installed, which is newer than $brings: nothing was changed"
       install_from_directory "p2pos=$brings"
       grep -s '^p2pos: \(warning\|changed\)' "$TMP/apt.log" || true
+      [ -n "$has" ] || run touch "$INSTALLING" # the package only warns about a unit that does not start
       RESTART=yes
       return
       ;;
@@ -842,7 +843,10 @@ start_daemon() {
 start_enabled_units() {
   STEP="starting the enabled units"
   [ -e "$INSTALLING" ] || return 0
-  [ "$START" = no ] || run_lifecycle start
+  if [ "$START" = yes ] && ! run_lifecycle start; then
+    run touch "$INSTALLING"
+    die 1 "p2pos is installed, but an enabled unit did not start; repair or disable it, and run install.sh again"
+  fi
   run rm -f "$INSTALLING"
 }
 
@@ -899,6 +903,7 @@ stop_daemon() {
   STEP="stopping p2posd"
   if has_systemd; then
     # As in p2pos-lifecycle, which an older installation lacks. Enablement links and guards stay until a purge.
+    run systemctl stop 'p2pos-service@*' || die 1 "a supervisor did not stop (see above); stop it, and try again"
     run systemctl stop 'p2pos-*' 2>/dev/null || true
     run systemctl stop 'p2posd.service*' # a pattern, because the unit may not be loaded
   elif [ -x "$PREFIX/bin/p2posctl" ] && is_answering; then

@@ -9,6 +9,8 @@
 #
 # Enablement links and the drop-ins that guard a service's units are configuration. Only a purge deletes them, so
 # every installation finds the node as the previous one left it. Each step can be repeated.
+#
+# Exit: 0, 64 for usage, or 1 if a step failed, as when a supervisor or p2posd did not stop, or a unit did not start.
 set -eu
 
 PREFIX=$(cd "$(dirname "$0")/../.." && pwd)
@@ -19,6 +21,10 @@ INSTALLING=/run/p2pos-installing
 OWN_PATHS='(bin/p2posd|bin/p2posctl|libexec/p2pos|share/doc/p2pos)'
 
 say() { printf 'p2pos: %s\n' "$*"; }
+die() {
+  say "$*" >&2
+  exit 1
+}
 has_systemd() { [ -d /run/systemd/system ]; }
 
 # A Debian package must obey policy-rc.d.
@@ -29,8 +35,9 @@ invoke() { # start or stop, units
 
 # The daemon stops last, so that the leases are released. A guard refuses the request, and ends with its supervisor.
 stop_units() {
+  invoke stop 'p2pos-service@*' || die "a supervisor did not stop (see above); stop it, and try again"
   invoke stop 'p2pos-*' 2>/dev/null || true
-  invoke stop p2posd.service || true
+  invoke stop p2posd.service || die "p2posd did not stop (see above); stop it, and try again"
 }
 
 # The package has taken over the file in /etc, and most files of the prefix /usr.
@@ -96,9 +103,11 @@ start() {
     for link in "$ETC"/multi-user.target.wants/p2pos[d-]* "$ETC"/timers.target.wants/p2pos-*; do
       [ ! -e "$link" ] || set -- "$@" "${link##*/}"
     done
-    [ $# -eq 0 ] || invoke start "$@" || say "an enabled unit did not start: see 'p2posctl doctor'"
   fi
+  code=0
+  [ $# -eq 0 ] || invoke start "$@" || code=$?
   rm -f "$INSTALLING"
+  [ "$code" -eq 0 ] || die "an enabled unit did not start: see 'p2posctl doctor'"
 }
 
 stop() {

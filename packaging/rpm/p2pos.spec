@@ -28,14 +28,14 @@ getent passwd p2pos >/dev/null || useradd --system --gid p2pos --home-dir /var/l
 getent passwd p2pos-check >/dev/null || useradd --system --user-group --home-dir / --no-create-home --shell /sbin/nologin p2pos-check
 
 %post
-/usr/libexec/p2pos/p2pos-lifecycle replace
+/usr/libexec/p2pos/p2pos-lifecycle replace || exit
 /usr/libexec/p2pos/p2pos-lifecycle relink
 [ ! -d /run/systemd/system ] || { systemd-tmpfiles --create p2pos.conf; systemctl daemon-reload; }
 # The service does not start until `p2posctl init` or `join` has run.
 [ "$1" -gt 1 ] || systemctl enable p2posd.service >/dev/null 2>&1 || :
 
 %preun
-[ "$1" -gt 0 ] || /usr/libexec/p2pos/p2pos-lifecycle stop || :
+[ "$1" -gt 0 ] || [ ! -x /usr/libexec/p2pos/p2pos-lifecycle ] || /usr/libexec/p2pos/p2pos-lifecycle stop
 
 %postun
 [ ! -d /run/systemd/system ] || systemctl daemon-reload || :
