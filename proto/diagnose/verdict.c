@@ -6,6 +6,7 @@
 
 #include "proto/base/buf.h"
 #include "proto/base/quantity.h"
+#include "proto/diagnose/verdict_tolerance.h"
 #include "proto/service/definition.h"
 #include "proto/service/postgres/status.h"
 #include "proto/service/report.h"
@@ -96,11 +97,8 @@ static const char *const nouns[CODE_COUNT] = {[LEASE_VACANT] = "lease",
 static const enum code alert_codes[] = {LEASE_LOSSES, LEASE_SLOW};
 
 struct facts {
-	json_int_t online, quorum; /* of the voters */
 	bool has_roles;
-	json_int_t tolerates; /* failures of any server that leave the quorum and every service intact */
 	size_t services;
-	bool is_outdated;
 	const char *outage;
 	json_int_t down_ms; /* of subject[DOWN] */
 	size_t count[CODE_COUNT];        /* how often each code applies */
@@ -113,22 +111,13 @@ static void note_code(struct facts *f, enum code code, const char *subject)
 		f->subject[code] = subject;
 }
 
-static void limit_tolerance(struct facts *f, json_int_t most)
-{
-	if (most < f->tolerates)
-		f->tolerates = most > 0 ? most : 0;
-}
-
 static void read_leases(struct facts *f, const struct view_lease_status *leases, const struct view_services *services)
 {
 	if (!leases->is_used)
 		return;
-	/* During a membership change the voters are not the members, and may have less to spare. */
-	limit_tolerance(f, leases->online_voter_count - leases->quorum);
 	if (leases->problem) {
 		f->outage = leases->problem;
 		note_code(f, LEASES_UNAVAILABLE, NULL);
-		limit_tolerance(f, 0);
 	}
 	for (size_t i = 0; i < leases->vacant_count; i++)
 		if (!view_find_service(services, leases->vacant[i]))
@@ -169,7 +158,6 @@ static void read_outage(struct facts *f, const char *name, const struct view_out
 	if (!outage->is_down)
 		return;
 	note_code(f, DOWN, name);
-	limit_tolerance(f, 0);
 	if (outage->down_ms > f->down_ms) {
 		f->down_ms = outage->down_ms;
 		f->subject[DOWN] = name;
@@ -236,7 +224,6 @@ static void read_service(struct facts *f, const struct view_service *s)
 		note_code(f, HOOK_PENDING, s->name);
 	read_outage(f, s->name, &s->outage);
 	read_copies(f, s);
-	limit_tolerance(f, s->standby_count);
 }
 
 static void put_running(const struct facts *f, const struct view_services *services, struct buf *out)
@@ -303,37 +290,14 @@ static json_t *write_headline(const struct facts *f, enum code code, const struc
 	return text;
 }
 
-static json_t *write_tolerance(const struct facts *f, enum code code)
-{
-	json_int_t lacking = f->quorum - f->online;
-
-	if (code == UNCONFIGURED)
-		return json_null();
-	if (code == NO_QUORUM && f->is_outdated)
-		return json_string("its membership is outdated");
-	if (code == NO_QUORUM)
-		return json_sprintf("%lld more %s%s must come online", lacking, f->has_roles ? "voter" : "server",
-			lacking == 1 ? "" : "s");
-	if (f->tolerates > 0)
-		return json_sprintf("tolerates %lld more failure%s", f->tolerates, f->tolerates == 1 ? "" : "s");
-	if (lacking < 0 && f->count[DOWN])
-		return json_sprintf("quorum tolerates %lld more failure%s", -lacking, lacking == -1 ? "" : "s");
-	if (lacking < 0 && f->count[NO_STANDBY])
-		return json_sprintf("quorum tolerates %lld more failure%s, service %s none", -lacking,
-			lacking == -1 ? "" : "s", f->subject[NO_STANDBY]);
-	return json_string("tolerates no more failures");
-}
-
 static json_t *decide(const struct view_status *status, const struct view_services *services)
 {
-	struct facts f = {.online = status->online_voter_count,
-		.quorum = status->quorum,
-		.has_roles = status->voter_count < status->member_count,
-		.is_outdated = status->is_outdated};
+	const struct verdict_tolerance tolerance = verdict_tolerance_read(status, services);
+	struct facts f = {.has_roles = status->voter_count < status->member_count};
 	enum code code = UNCONFIGURED;
 
 	switch (status->state) {
-	case VIEW_NODE_HEALTHY: f.tolerates = f.online > f.quorum ? f.online - f.quorum : 0; break;
+	case VIEW_NODE_HEALTHY: break;
 	case VIEW_NODE_DEGRADED: note_code(&f, NO_QUORUM, NULL); break;
 	case VIEW_NODE_UNCONFIGURED: note_code(&f, UNCONFIGURED, NULL); break;
 	}
@@ -345,17 +309,16 @@ static json_t *decide(const struct view_status *status, const struct view_servic
 	f.count[FAILED_JOB] = status->failed_job_count;
 	f.subject[NETWORK_DOWN] = status->first_failed_network;
 	f.count[NETWORK_DOWN] = status->failed_network_count;
-	if (status->quorum_needs_relay)
-		limit_tolerance(&f, 0);
-	if (f.tolerates == 0)
+	if (tolerance.count == 0)
 		note_code(&f, NO_TOLERANCE, NULL);
 	while (code < ALL_WELL && f.count[code] == 0)
 		code++;
 	return json_pack("{s:s, s:s, s:s?, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "level", codes[code].level, "code",
 		codes[code].word, "subject", f.subject[code], "count",
 		(json_int_t)(f.subject[code] ? f.count[code] : 0), "services", (json_int_t)f.services, "without_quorum",
-		(json_int_t)f.count[WITHOUT_QUORUM], "down", (json_int_t)f.count[DOWN], "tolerates", f.tolerates,
-		"text", write_headline(&f, code, services), "tolerance_text", write_tolerance(&f, code));
+		(json_int_t)f.count[WITHOUT_QUORUM], "down", (json_int_t)f.count[DOWN], "tolerates",
+		(json_int_t)tolerance.count, "text", write_headline(&f, code, services), "tolerance_text",
+		tolerance.text);
 }
 
 static json_t *describe_invalid_reply(const struct view_error *error)
