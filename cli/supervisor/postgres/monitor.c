@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cli/supervisor/postgres/slots.h"
+#include "proto/service/postgres/summary.h"
 
 #define BLOCKED_TICKS 3 /* every failover blocks commits for a moment */
 #define PROVOKE_MS    2000
@@ -20,63 +21,17 @@ void pg_monitor_init(struct pg_monitor *m, const struct definition *d)
 
 /* ---- from the facts ---- */
 
-static enum pg_status_role choose_role(const struct pg_machine *machine, const struct pg_facts *f)
-{
-	switch (f->server.runs) {
-	case PG_RUNS_NOTHING: return PG_STATUS_STOPPED;
-	case PG_RUNS_STANDBY: return PG_STATUS_STANDBY;
-	case PG_RUNS_PRIMARY: return PG_STATUS_PRIMARY;
-	case PG_RUNS_FULL: return machine->state == PG_PRIMARY ? PG_STATUS_PRIMARY : PG_STATUS_UNAVAILABLE;
-	case PG_RUNS_STARTUP:
-	case PG_RUNS_SHUTDOWN:
-	case PG_RUNS_SILENT: break;
-	}
-	return PG_STATUS_UNAVAILABLE;
-}
-
-/* The primary makes only a copy with a lag synchronous. The record is read first, so one that keeps up has 0. */
-static void describe_standby(struct pg_status *status, const struct pg_facts *f)
-{
-	const struct pg_recovery *recovery = &f->server.recovery;
-	const struct pg_record *r = f->cluster.record;
-
-	status->has_problem[PG_PROBLEM_REPLAY_STOPPED] = recovery->is_paused && !recovery->is_delayed;
-	status->has_lag = status->is_synchronous = false;
-	if (!r || f->disk.directory != PG_DIRECTORY_USABLE)
-		return;
-	if (r->system != f->copy.system || r->timeline != f->copy.timeline)
-		return;
-	if (pg_has_stray_writes(r, &f->copy) || pg_is_foreign(r, &f->copy))
-		return;
-	status->has_lag = true;
-	status->lag = r->position > recovery->replayed ? r->position - recovery->replayed : 0;
-	status->is_synchronous = recovery->is_streaming && pg_set_has(&r->standbys, f->copy.name.text);
-}
-
 void pg_monitor_note_step(
 	struct pg_monitor *m, const struct pg_machine *machine, const struct pg_facts *f, const struct pg_step *step)
 {
-	struct pg_readiness r =
-		pg_machine_has_lease(machine) ? (struct pg_readiness){0} : pg_machine_assess(machine, f);
-	enum pg_status_role role = choose_role(machine, f);
+	enum pg_status_role old_role = m->status.role;
 	bool is_primary = machine->state == PG_PRIMARY;
-	bool *has_problem = m->status.has_problem;
 
-	if (role != m->status.role) {
-		m->status = (struct pg_status){.role = role};
+	pg_update_status(&m->status, machine, f);
+	if (m->status.role != old_role) {
 		m->blocked_ticks = 0;
 		m->due_ms = 0;
 	}
-	m->status.timeline = f->copy.timeline;
-	m->status.port = f->server.port;
-	has_problem[PG_PROBLEM_NEEDS_REBUILD] = r.defect == PG_DEFECT_HISTORY;
-	has_problem[PG_PROBLEM_WAL_MISSING] = r.defect == PG_DEFECT_WAL_MISSING;
-	has_problem[PG_PROBLEM_NOT_STREAMING] = r.is_stalled && r.defect == PG_DEFECT_NONE;
-	has_problem[PG_PROBLEM_OPENED] = r.is_opened;
-	has_problem[PG_PROBLEM_OUTDATED] = f->server.program != PG_PROGRAM_CURRENT;
-	has_problem[PG_PROBLEM_ALONE] = is_primary && pg_is_alone(&machine->record);
-	if (role == PG_STATUS_STANDBY)
-		describe_standby(&m->status, f);
 	if (!is_primary && machine->state != PG_FOLLOWING) {
 		m->status.unreachable_count = 0;
 		m->access.unmet = 0;

@@ -11,6 +11,7 @@
 
 #define UNREACHABLE_KEY " unreachable="
 #define CHECKS_KEY      " chk="
+#define MODE_KEY        " mode="
 
 const char *const pg_status_settings[PG_STATUS_SETTINGS] = {"max_connections", "max_worker_processes",
 	"max_wal_senders", "max_prepared_transactions", "max_locks_per_transaction"};
@@ -92,6 +93,10 @@ void pg_status_encode(const struct pg_status *s, char to[PG_STATUS_SIZE])
 	if (s->checks.is_known || s->checks.unmet)
 		(void)buf_printf(&line, CHECKS_KEY "%d,%" PRIu64 ",%" PRIu64 ",%" PRIu32 ",%" PRIu32,
 			s->checks.is_known, s->checks.unmet, s->checks.absent, s->checks.rules, s->checks.slots);
+	if (s->mode.is_known)
+		(void)buf_printf(&line, MODE_KEY "%" PRIu32 ",%d,%d,%" PRIu32 ",%" PRIu32 ",%d", s->mode.quorum,
+			s->mode.async_fallback, s->mode.no_sync, s->mode.recorded_quorum, s->mode.recorded_count,
+			s->mode.can_answer);
 	for (size_t i = 0; i < s->unreachable_count; i++)
 		(void)buf_printf(&line, "%s%s", i ? "," : UNREACHABLE_KEY, s->unreachable[i]);
 	(void)snprintf(to, PG_STATUS_SIZE, "%s", buf_cstr(&line));
@@ -156,6 +161,18 @@ static bool read_checks(const char *line, struct pg_checks *ret)
 	return true;
 }
 
+static bool read_mode(const char *line, struct pg_mode *ret)
+{
+	enum { QUORUM, FALLBACK, NO_SYNC, RECORDED_QUORUM, RECORDED_COUNT, CAN_ANSWER, COUNT };
+	uint64_t n[COUNT] = {0};
+
+	if (!read_numbers(line, MODE_KEY, UINT8_MAX, n, COUNT))
+		return false;
+	*ret = (struct pg_mode){strstr(line, MODE_KEY) != NULL, (uint32_t)n[QUORUM], n[FALLBACK] != 0, n[NO_SYNC] != 0,
+		(uint32_t)n[RECORDED_QUORUM], (uint32_t)n[RECORDED_COUNT], n[CAN_ANSWER] != 0};
+	return true;
+}
+
 bool pg_status_decode(const char *text, struct pg_status *ret)
 {
 	uint64_t timeline = 0, sync = 0, bits = 0, port = 0, settings[PG_STATUS_SETTINGS] = {0};
@@ -167,7 +184,7 @@ bool pg_status_decode(const char *text, struct pg_status *ret)
 		!read_numbers(text, " port=", UINT16_MAX, &port, 1) ||
 		!read_numbers(text, " set=", UINT32_MAX, settings, PG_STATUS_SETTINGS))
 		return false;
-	if (!read_checks(text, &s.checks))
+	if (!read_checks(text, &s.checks) || !read_mode(text, &s.mode))
 		return false;
 	s.timeline = (uint32_t)timeline;
 	s.has_lag = strstr(text, " lag=") != NULL;

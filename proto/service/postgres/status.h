@@ -3,7 +3,7 @@
  *
  * The status is one line in the `details` of a report, which daemons of every release store and pass on:
  *
- *     standby t=3 lag=4096 sync=1 p=2 set=100,8,10,0,64 port=5432 chk=1,0,0,1,0 unreachable=x7Kq2M,9fTzAb
+ *     standby t=3 lag=4096 sync=1 p=2 set=100,8,10,0,64 port=5432 chk=1,0,0,1,0 mode=1,0,0,1,2,1 unreachable=x7Kq2M
  *
  * Readers skip words and problem bits that they do not know. Every report is flooded and written to every member's
  * disk, so a change of the lag alone is published at a limited rate. */
@@ -18,7 +18,7 @@
 #include "proto/service/postgres/prerequisites.h"
 
 #define PG_STATUS_KEY    "postgres"
-#define PG_STATUS_SIZE   288   /* of the longest line, with the NUL */
+#define PG_STATUS_SIZE   320   /* of the longest line, with the NUL */
 #define PG_STATUS_LAG_MS 10000 /* a new lag waits this long after the previous report */
 
 #define PG_STATUS_UNREACHABLE_MAX 8 /* further nodes are not reported, and count as reachable */
@@ -55,6 +55,15 @@ enum pg_problem {
 #define PG_STATUS_SETTINGS 5
 extern const char *const pg_status_settings[PG_STATUS_SETTINGS];
 
+/* What commits and a failover need (outlook.h). */
+struct pg_mode {
+	bool is_known;   /* false before the record was read, and for earlier releases */
+	uint32_t quorum; /* this and the next two are the copy's options */
+	bool async_fallback, no_sync;
+	uint32_t recorded_quorum, recorded_count; /* W and N of rules.h */
+	bool can_answer;                          /* the copy is one of those N, and would answer an election */
+};
+
 /* Zero-initialized, it describes a stopped server of which nothing is known. */
 struct pg_status {
 	enum pg_status_role role;
@@ -65,6 +74,7 @@ struct pg_status {
 	bool has_local_slots; /* the primary has logical slots that the next one will lack */
 	bool syncs_slots;     /* the standbys of this primary copy its failover slots */
 	struct pg_checks checks;
+	struct pg_mode mode;
 	bool has_problem[PG_PROBLEM_COUNT];
 	uint32_t settings[PG_STATUS_SETTINGS]; /* of the running server; unknown if the first is 0 */
 	uint32_t port;                         /* 0: unknown */
