@@ -30,6 +30,16 @@ static const struct {
 #undef X
 };
 
+static const char *const fixes[PG_PROBLEM_COUNT] = {
+	[PG_PROBLEM_DISK_LOW] = "enlarge the disk or free up space, but delete nothing in pg_wal",
+	[PG_PROBLEM_ARCHIVE_FAILING] = "repair archive_command or its destination; PostgreSQL's log has the error",
+	[PG_PROBLEM_START_STALLED] =
+		"correct what PostgreSQL's log or the candidate's reason names, and check the disk",
+	[PG_PROBLEM_CATCH_UP_STALLED] = "read PostgreSQL's log, and end any query that holds up the replay",
+	[PG_PROBLEM_REWIND_STALLED] = "check the disk and the connection to the primary",
+	[PG_PROBLEM_REBUILD_STALLED] = "check the disk and the primary; repeat a rebuild that was interrupted",
+};
+
 const char *pg_problem_code(enum pg_problem problem)
 {
 	return problems[problem].code;
@@ -247,7 +257,8 @@ static json_t *describe_problem(const struct pg_status *s, const struct pg_statu
 				s->settings[i], primary->settings[i]);
 			separator = ";";
 		}
-	object = json_pack("{s:s, s:s}", "code", problems[problem].code, "text", buf_cstr(&text));
+	object = json_pack(
+		"{s:s, s:s, s:s*}", "code", problems[problem].code, "text", buf_cstr(&text), "fix", fixes[problem]);
 	buf_deinit(&text);
 	return object;
 }

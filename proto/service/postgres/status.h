@@ -43,7 +43,13 @@ enum pg_status_role {
 	X(SETTINGS_DIFFER, "settings_differ", "has settings that differ from the primary's")                           \
 	X(OPENED, "opened_by_hand", "was made writable outside the service")                                           \
 	X(PREREQUISITE, "prerequisite", "does not meet a prerequisite")                                                \
-	X(OUTDATED, "outdated_program", "runs a program that an upgrade has replaced, and needs a restart")
+	X(OUTDATED, "outdated_program", "runs a program that an upgrade has replaced, and needs a restart")            \
+	X(DISK_LOW, "disk_low", "is nearly out of disk space for PostgreSQL's data or WAL")                            \
+	X(ARCHIVE_FAILING, "archive_failing", "fails to archive its WAL")                                              \
+	X(START_STALLED, "start_stalled", "makes no progress in starting PostgreSQL")                                  \
+	X(CATCH_UP_STALLED, "catch_up_stalled", "makes no progress in catching up with the primary")                   \
+	X(REWIND_STALLED, "rewind_stalled", "makes no progress in rewinding its copy")                                 \
+	X(REBUILD_STALLED, "rebuild_stalled", "makes no progress in rebuilding its copy")
 enum pg_problem {
 #define X(id, code, text) PG_PROBLEM_##id,
 	PG_PROBLEMS(X)

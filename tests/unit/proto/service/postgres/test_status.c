@@ -16,7 +16,7 @@ static struct pg_status decode(const char *line)
 
 static void the_additions_of_a_later_release_are_skipped(void **state)
 {
-	struct pg_status s = decode("standby slot=x t=3 lag=4096 sync=1 p=65538 set=100,8,10,0,64,7 more");
+	struct pg_status s = decode("standby slot=x t=3 lag=4096 sync=1 p=1073741826 set=100,8,10,0,64,7 more");
 	char line[PG_STATUS_SIZE];
 
 	(void)state;
