@@ -171,10 +171,11 @@ download() {
 
 # ---- changing the version
 
-# Nodes restart one at a time, and only if the others keep quorum.
-may_restart() { # options of `can restart`
+# Nodes restart one at a time, and only if the others keep quorum. A service needs no standby for that: its holder's
+# supervisor keeps running, and the daemon extends its leases before the restart.
+may_restart() { # options of `can upgrade`
   [ "$FORCE" = no ] || return 0
-  why=$(ctl can restart "$@" 2>&1) || die 75 "not now: ${why#no: }"
+  why=$(ctl can upgrade "$@" 2>&1) || die 75 "not now: ${why#no: }"
 }
 
 # Unpacks the archive in $STATE/new to $NEXT, and checks that its daemon runs on this machine.

@@ -30,7 +30,7 @@ NEW, NEWER = (f"2099{month}01-0000{CURRENT[13:]}" for month in ("01", "02"))
 CHANNEL = "develop" if CURRENT.endswith("-dev") else "stable"
 SITE = "https://127.0.0.1:4443"
 SYSTEMCTL = """#!/bin/bash
-# Runs the effective unit: its user, its ExecStartPre, and restarts after a failure.
+# Runs the effective unit: its user, its ExecStartPre and ExecStop, and restarts after a failure.
 run=/run/service
 unit=/run/systemd/system/p2posd.service
 [ -e $unit ] || unit=/usr/local/lib/systemd/system/p2posd.service
@@ -55,11 +55,13 @@ mkdir -p $run
 case "$*" in
   *NRestarts*) cat $run/restarts ;; # first, because the next pattern matches this query too
   *restart*p2posd* | *start*p2posd*)
+    [ "$1" != restart ] || eval "$(line ExecStop | sed s/%n/p2posd.service/)" 2>/dev/null
     stop
     echo 0 >$run/restarts
     install -d -o p2pos -g p2pos /run/p2pos
     serve </dev/null >/dev/null 2>&1 9>&- 3>&- &
     echo $! >$run/pid ;;
+  list-jobs*) echo "1 p2posd.service restart running" ;;
   *is-active*) p2posctl --timeout 60s rpc call rpc.hello >/dev/null 2>&1 ;;
   stop*) stop ;;
 esac
@@ -212,6 +214,7 @@ class WithMachine(unittest.TestCase):
         authority.sign(cls.material / "site.pem", cls.material / "site.key", "DNS:localhost,IP:127.0.0.1,DNS:releases.test")
         for file in (authority.path, ROOT / "install.sh", ROOT / "tests/e2e/lib/release_site.py"):
             shutil.copy(file, cls.material)
+        (cls.material / "p2pos-supervisor").write_bytes(stripped(P2POSCTL.with_name("p2pos-supervisor")))
         release(CURRENT, cls.material, cls.publisher.trust)
         cls.new = release(NEW, cls.material, cls.publisher.trust)
         cls.newer = release(NEWER, cls.material, cls.publisher.trust)
@@ -314,9 +317,19 @@ class Updates(WithMachine):
         refused("1 of 3 members would stay online")
         m.do("kill -CONT $(cat /root/n3.pid)")
         wait_until("three are there again", lambda: m.do("p2posctl can restart || true").startswith("yes"))
+
+        # A standby that is not ready forbids a stop of the server, but no update.
+        m.do("install /mnt/p2pos-supervisor /usr/local/libexec/p2pos")
+        m.do("setsid p2posctl service run job --term 1m -- sh -c 'echo $$ >>/root/job; exec sleep 600' >job.log 2>&1 &")
+        wait_until("it runs", lambda: m.do("test -s job && p2posctl service show job --field state") == "running\n")
+        work = m.do("cat job")
+        m.do("setsid p2posctl --socket /root/n2/p2posd.sock service run job --term 1m --require false -- true >job2.log 2>&1 &")
+        wait_until("a stop is refused", lambda: "no ready standby" in m.type("p2posctl can restart").out)
         answer = m.update("apply")
         self.assertEqual(answer.code, 0, answer.err)
         self.assert_version(NEW)
+        wait_until("its supervisor is back", lambda: m.do("p2posctl service show job --field state") == "running\n")
+        self.assertEqual(m.do("test -e /proc/$(head -n 1 job)/exe && cat job"), work)
         self.assertEqual(m.do("p2posctl lease show restart --field holder || true").strip(), "", "others may go now")
 
 
