@@ -24,20 +24,20 @@ def list_unloaded_changes(module: AnsibleModule) -> list[dict[str, Any]]:
 
 
 def wait_for_spare_member(module: AnsibleModule) -> None:
+    members = run_ctl(module, SUBJECT, "member", "list")["members"]
+    voters = [member["state"] for member in members if member.get("voting", True)]
+    if "self" not in voters:
+        return
+    if len(voters) <= 2:  # such a cluster never has one
+        return
     deadline = time.monotonic() + module.params["timeout"]
     while True:
-        cluster = run_ctl(module, SUBJECT, "member", "list")
-        voters = [member["state"] for member in cluster["members"] if member.get("voting", True)]
-        online = len(voters) - voters.count("offline")
-        if "self" not in voters:
-            return
-        if len(voters) <= 2:  # such a cluster never has one
-            return
-        if online > cluster["quorum"]:
+        code, out, error = module.run_command(["p2posctl", "can", "upgrade"])
+        if code == 0:
             return
         if time.monotonic() >= deadline:
-            module.fail_json(msg=f"{SUBJECT} needs a restart of p2posd, which would lose quorum: "
-                                 f"only {online} of {len(voters)} voters are online")
+            reason = (out or error).strip().split(": ", 1)[-1]
+            module.fail_json(msg=f"{SUBJECT} needs a restart of p2posd, which is not safe: {reason}")
         time.sleep(POLL_S)
 
 
