@@ -114,7 +114,7 @@ static void say_offline(struct explain *e, const struct core_member *m, wall_t w
 	say_dial(e, m, wall);
 }
 
-static size_t say_offline_members(const struct core *c, wall_t wall, mono_t now, struct explain *e)
+static void say_offline_members(const struct core *c, wall_t wall, mono_t now, struct explain *e)
 {
 	struct core_member m;
 	size_t offline = 0;
@@ -124,7 +124,6 @@ static size_t say_offline_members(const struct core *c, wall_t wall, mono_t now,
 			say_offline(e, &m, wall);
 	if (offline > EXPLAIN_MEMBERS_MAX)
 		SAY(e, "  … and %zu more are offline\n", offline - EXPLAIN_MEMBERS_MAX);
-	return offline;
 }
 
 /* ---- unconfigured ---- */
@@ -276,7 +275,6 @@ static void explain_configured(
 	const struct core *c, const struct core_view *v, wall_t wall, mono_t now, struct explain *e)
 {
 	char when[40], why[CORE_REASON_SIZE];
-	size_t offline;
 
 	e->cause = v->state == CORE_HEALTHY ? "quorum" : "too_few_online";
 	if (e->lines.len == 0)
@@ -284,7 +282,7 @@ static void explain_configured(
 			core_state_name(v->state), v->voters_online, v->voters, name_voter(v), v->needed,
 			ago(v->state_since, wall, when, sizeof(when)), reason_called(c, v, why, sizeof(why)));
 	say_doubts(v, wall, e);
-	offline = say_offline_members(c, wall, now, e);
+	say_offline_members(c, wall, now, e);
 	if (v->voters < v->members)
 		NOTE(e, "%zu of %zu non-voting members are online; they do not count for the quorum\n",
 			v->online - v->voters_online, v->members - v->voters);
@@ -296,9 +294,6 @@ static void explain_configured(
 	if (v->state == CORE_DEGRADED)
 		ADVISE(e, "the node becomes healthy when %zu more %s%s online\n", v->needed - v->voters_online,
 			name_voter(v), v->needed - v->voters_online == 1 ? " is" : "s are");
-	else if (offline > 0)
-		ADVISE(e, "the cluster tolerates %zu more failure%s\n", v->voters_online - v->needed,
-			v->voters_online - v->needed == 1 ? "" : "s");
 }
 
 /* The most telling finding is the first line. */

@@ -172,16 +172,14 @@ TWO_LISTS = "find out who has that admin key; to replace the key: p2posctl admin
 CLOCK = "enable time synchronisation: timedatectl set-ntp true; check the offset: chronyc tracking"
 OFFSET = "timedatectl set-ntp true; to correct the clock immediately: chronyc makestep"
 GUESTS = "raise limits.guests, or review the join requests: p2posctl member pending"
-STAYS, BECOMES = "the cluster tolerates %zu more failure%s\n", "the node becomes healthy when %zu more %s%s online\n"
+BECOMES = "the node becomes healthy when %zu more %s%s online\n"
 
 
 class Nodes(unittest.TestCase):
-    @runs(START, STAYS, BECOMES)
+    @runs(START, BECOMES)
     def test_the_fix_for_killed_nodes_works(self):
         with inject("node_killed") as (n, of):
             printed = wait_for_hint(n, START)
-            self.assertIn("0 more", wait_for_hint(n, STAYS))
-            mark_followed("the cluster tolerates 0 more failures")
             of["c"][1].kill()
             self.assertIn("1 more", wait_for_hint(n, BECOMES))
             Console(of["c"][1]).type("systemctl start p2posd")
