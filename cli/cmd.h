@@ -12,8 +12,8 @@
 int cmd_status(struct cli *c);
 /* The parts of `status` that a pipe and a terminal have in common. */
 void status_print_node(struct cli *c, const json_t *status);
-/* For a pipe. Prints nothing if `status` is NULL, or from a daemon that gives no verdict. */
-void status_print_verdict_line(const char *lead, const json_t *status);
+/* Asks the daemon for its verdict and prints it, unless that fails. */
+void status_print_verdict(struct cli *c);
 void status_print_members(struct cli *c, const json_t *members);
 void status_print_pending(const json_t *status, const char *before);
 /* cmd_status_terminal.c */

@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/ui/overview.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cli/ui/out.h"
 #include "cli/ui/roles.h"
+#include "cli/ui/screen.h"
+#include "cli/ui/wrap.h"
 #include "proto/base/mem.h"
 #include "proto/diagnose/verdict.h"
 #include "proto/view/lease.h"
@@ -32,6 +35,28 @@ const char *overview_get_label(const json_t *verdict)
 	if (has_text(verdict, "level", "ok"))
 		return "healthy";
 	return has_text(verdict, "level", "warning") ? "at risk" : "critical";
+}
+
+void overview_print_verdict(struct cli *c, const json_t *verdict)
+{
+	const char *label = overview_get_label(verdict), *color = out_has_color(c) ? out_color(label) : NULL;
+	struct buf text = BUF_INIT, lines = BUF_INIT;
+	int width, height;
+
+	if (!json_is_object(verdict))
+		return;
+	if (!c->tty) {
+		/* The level is "ok" and not "healthy", because scripts search for that word to find the state. */
+		printf("Verdict   %s: %s\n", out_text(verdict, "level"), out_text(verdict, "text"));
+		return;
+	}
+	screen_size(&width, &height);
+	(void)buf_printf(&text, "%c%s: %s.", toupper((unsigned char)label[0]), label + 1, out_text(verdict, "text"));
+	wrap_put(&lines, "", buf_cstr(&text), width);
+	printf("%s%.*s%s%s", color ? color : "", (int)strlen(label), buf_cstr(&lines), color ? "\033[0m" : "",
+		buf_cstr(&lines) + strlen(label));
+	buf_deinit(&lines);
+	buf_deinit(&text);
 }
 
 /* ---- services and leases ---- */
@@ -198,24 +223,40 @@ json_t *overview_list_leases(const struct top *t)
 
 /* ---- problems of the servers ---- */
 
+const char *overview_split_reason(const json_t *explain, struct buf *cause)
+{
+	const char *state = out_text(explain, "state"), *text = out_text(explain, "reason");
+	size_t len = strlen(state);
+
+	/* The line reads "degraded: CAUSE; 1 of 3 members are online, ...". */
+	if (strncmp(text, state, len) == 0 && strncmp(text + len, ": ", 2) == 0)
+		text += len + 2;
+	if (strcmp(state, "unconfigured") == 0) {
+		(void)buf_put_str(cause, text);
+		return NULL;
+	}
+	if (!json_is_string(json_object_get(explain, "finding")))
+		return text;
+	for (size_t i = strlen(text); i-- > 2;)
+		if (text[i - 2] == ';' && text[i - 1] == ' ' && text[i] >= '0' && text[i] <= '9') {
+			(void)buf_put(cause, bytes_of(text, i - 2));
+			return text + i;
+		}
+	(void)buf_put_str(cause, text);
+	return NULL;
+}
+
 bool overview_put_cause(const struct top *t, struct buf *out)
 {
-	const char *state = out_text(t->explain, "state"), *reason = out_text(t->explain, "reason");
-	size_t len = strlen(state);
-	char *cause;
+	struct buf cause = BUF_INIT;
+	bool has_cause;
 
-	if (!json_is_string(json_object_get(t->explain, "finding")) && strcmp(state, "unconfigured") != 0)
-		return false;
-	/* The line reads "degraded: CAUSE; 1 of 3 members are online, ...". */
-	cause = xstrdup(strncmp(reason, state, len) == 0 && strncmp(reason + len, ": ", 2) == 0 ? reason + len + 2 : reason);
-	for (size_t i = strlen(cause); i-- > 2;)
-		if (cause[i - 2] == ';' && cause[i - 1] == ' ' && cause[i] >= '0' && cause[i] <= '9') {
-			cause[i - 2] = '\0';
-			break;
-		}
-	top_put_sentence(t, cause, out);
-	free(cause);
-	return true;
+	(void)overview_split_reason(t->explain, &cause);
+	has_cause = cause.len > 0;
+	if (has_cause)
+		top_put_sentence(t, buf_cstr(&cause), out);
+	buf_deinit(&cause);
+	return has_cause;
 }
 
 bool overview_put_offline(const struct top *t, size_t most, struct buf *out)
@@ -247,7 +288,7 @@ bool overview_put_offline(const struct top *t, size_t most, struct buf *out)
 
 bool overview_is_advice(const char *remedy)
 {
-	/* The last one is the wording of earlier releases. */
+	/* The first and the last come from earlier releases. */
 	static const char *const counts[] = {"the cluster tolerates", "the node becomes healthy", "it stays healthy"};
 
 	for (size_t i = 0; remedy && i < sizeof(counts) / sizeof(counts[0]); i++)

@@ -16,6 +16,9 @@ json_t *overview_get_verdict(const struct top *t);
 /* "healthy", "at risk", "critical" or "unconfigured". */
 const char *overview_get_label(const json_t *verdict);
 
+/* Prints the opening line of a view, for a terminal or a pipe. Prints nothing if `verdict` is NULL. */
+void overview_print_verdict(struct cli *c, const json_t *verdict);
+
 /* The result of verdict_find_witness_problem(); NULL if a reply is missing or invalid. */
 const char *overview_find_witness_problem(const struct top *t);
 
@@ -24,6 +27,9 @@ const char *overview_find_witness_problem(const struct top *t);
  * row that names the field. */
 json_t *overview_list_services(const struct top *t);
 json_t *overview_list_leases(const struct top *t);
+
+/* Splits the first line of node.explain. Appends the cause, if it names one, and returns the member counts or NULL. */
+const char *overview_split_reason(const json_t *explain, struct buf *cause);
 
 /* Appends the most likely cause that node.explain names, without the member counts. False if there is none. */
 bool overview_put_cause(const struct top *t, struct buf *out);

@@ -148,13 +148,14 @@ static void print_lease_voters(struct cli *c, const json_t *status)
 		printf("Leases    %s\n", overview_describe_voters(c, status, text));
 }
 
-void status_print_verdict_line(const char *lead, const json_t *status)
+void status_print_verdict(struct cli *c)
 {
-	const json_t *verdict = json_object_get(status, "verdict");
+	json_t *status = NULL;
+	char reason[32];
 
-	/* The level is "ok" and not "healthy", because scripts search for that word to find the state. */
-	if (json_is_object(verdict))
-		printf("%s%s: %s\n", lead, out_text(verdict, "level"), out_text(verdict, "text"));
+	(void)rpc_try(c, "node.status", NULL, 0, &status, reason);
+	overview_print_verdict(c, json_object_get(status, "verdict"));
+	json_decref(status);
 }
 
 void status_print_node(struct cli *c, const json_t *r)
@@ -182,8 +183,6 @@ void status_print_node(struct cli *c, const json_t *r)
 		printf("          not in a cluster yet; %s\n", ABSENT_MAKE_ONE);
 	else if (strcmp(out_text(node, "state"), "healthy") != 0 && !c->tty)
 		hint_printf("          %s; for details: p2posctl explain\n", reason_of(node, "state_reason", why));
-	if (!c->tty)
-		status_print_verdict_line("Verdict   ", r);
 	if (json_is_string(json_object_get(node, "drained_at")))
 		hint_printf("Drained   by an operator since %s; to undo: p2posctl node undrain\n",
 			out_text(node, "drained_at"));
@@ -273,6 +272,7 @@ static void print_status(struct cli *c, json_t *r)
 		status_print_terminal(c, r);
 		return;
 	}
+	overview_print_verdict(c, json_object_get(r, "verdict"));
 	status_print_node(c, r);
 	status_print_members(c, json_object_get(r, "members"));
 	out_contested(json_object_get(r, "members"));

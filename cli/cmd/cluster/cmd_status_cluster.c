@@ -75,6 +75,8 @@ static void print_nodes(struct cli *c, json_t *r)
 		differ = differ || (first && hash_of(n) && strcmp(first, hash_of(n)) != 0);
 		all_healthy = all_healthy && strcmp(out_text(n, "state"), "healthy") == 0;
 	}
+	if (c->tty) /* scripts expect the headings in the first line */
+		status_print_verdict(c);
 	out_table_print(t);
 	if (!all_healthy)
 		putchar('\n');

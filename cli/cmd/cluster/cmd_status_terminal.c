@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The terminal layouts of `status` and `explain`. Both open with the verdict. */
-#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -10,7 +9,6 @@
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
 #include "cli/ui/roles.h"
-#include "cli/ui/screen.h"
 #include "cli/ui/wrap.h"
 #include "proto/diagnose/causes.h"
 #include "proto/diagnose/verdict.h"
@@ -41,18 +39,10 @@ static void print_verdict(struct cli *c, const struct top *t)
 {
 	const json_t *cluster = json_object_get(t->status, "cluster");
 	json_t *verdict = overview_get_verdict(t);
-	const char *label = overview_get_label(verdict), *color = out_has_color(c) ? out_color(label) : NULL;
-	struct buf text = BUF_INIT, lines = BUF_INIT;
+	struct buf text = BUF_INIT;
 	char online[ROLES_TEXT_SIZE];
-	int width, height;
 
-	screen_size(&width, &height);
-	(void)buf_printf(&text, "%c%s: %s.", toupper((unsigned char)label[0]), label + 1, out_text(verdict, "text"));
-	wrap_put(&lines, "", buf_cstr(&text), width);
-	printf("%s%.*s%s%s", color ? color : "", (int)strlen(label), buf_cstr(&lines), color ? "\033[0m" : "",
-		buf_cstr(&lines) + strlen(label));
-	buf_deinit(&lines);
-	buf_deinit(&text);
+	overview_print_verdict(c, verdict);
 	if (json_is_string(json_object_get(verdict, "tolerance_text"))) {
 		(void)buf_printf(&text, "%s, need %lld: %s.", roles_describe_online(cluster, "servers", online),
 			out_number(cluster, "quorum"), out_text(verdict, "tolerance_text"));

@@ -43,6 +43,12 @@ static void print_checks(struct cli *c, json_t *r)
 		json_integer_value(json_object_get(r, "warnings")) == 1 ? "" : "s");
 }
 
+static void print_with_verdict(struct cli *c, json_t *r)
+{
+	status_print_verdict(c);
+	print_checks(c, r);
+}
+
 /* A node of its own has its files beside its socket; else they are the system's. */
 static void locate(struct doctor *d)
 {
@@ -107,5 +113,5 @@ int cmd_doctor(struct cli *c)
 	free(d.config);
 	free(d.config_path);
 	free(d.data_dir);
-	return out_result(c, r, d.failures ? CLI_FAILED : CLI_OK, print_checks);
+	return out_result(c, r, d.failures ? CLI_FAILED : CLI_OK, d.has_daemon ? print_with_verdict : print_checks);
 }

@@ -10,6 +10,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
+#include "cli/ui/overview.h"
 
 #define HASH_SHOWN 12 /* digits of a hash in a sentence */
 
@@ -58,28 +59,35 @@ static void print_reason(struct cli *c, const json_t *r)
 		puts(reason);
 }
 
-static void print_verdict(struct cli *c)
+/* Scripts find the cause in the first line, and the node's state at the start of a line. */
+static void print_verdict(struct cli *c, const json_t *r, const json_t *verdict)
 {
-	json_t *status = NULL;
-	char reason[32];
+	struct buf cause = BUF_INIT;
+	const char *counts = overview_split_reason(r, &cause), *text = out_text(verdict, "text");
 
-	(void)rpc_try(c, "node.status", NULL, 0, &status, reason);
-	status_print_verdict_line("  verdict ", status);
-	json_decref(status);
+	printf("verdict %s: %s", out_text(verdict, "level"), text);
+	if (cause.len && !strstr(text, buf_cstr(&cause)))
+		printf("; %s", buf_cstr(&cause));
+	printf("\n%s: %s\n", out_state(c, out_text(r, "state")), counts ? counts : out_text(r, "cause"));
+	buf_deinit(&cause);
 }
 
 static void print_explain(struct cli *c, json_t *r)
 {
 	const json_t *peer = json_object_get(r, "peer"), *missing = json_object_get(r, "missing"), *m;
-	char age[32];
+	struct top t = {.explain = r};
+	char age[32], reason[32];
 	size_t i;
 
 	if (json_is_object(peer)) {
 		print_lines("", "", json_object_get(peer, "lines"));
 		return;
 	}
-	print_reason(c, r);
-	print_verdict(c);
+	(void)rpc_try(c, "node.status", NULL, 0, &t.status, reason);
+	if (json_object_get(t.status, "verdict"))
+		print_verdict(c, r, json_object_get(t.status, "verdict"));
+	else
+		print_reason(c, r);
 	printf("  since   %s (%s)\n", out_text(r, "since"), out_age(out_text(r, "since"), age));
 	printf("  rule    %s\n", out_text(r, "rule"));
 	print_lines("\nservices:\n", "  ", json_object_get(r, "service_problems"));
@@ -89,6 +97,7 @@ static void print_explain(struct cli *c, json_t *r)
 	json_array_foreach(missing, i, m)
 		print_absence(c, m);
 	print_lines("\nsuggested fixes:\n", "  ", json_object_get(r, "remedies"));
+	json_decref(t.status);
 }
 
 /* ---- a snapshot ---- */

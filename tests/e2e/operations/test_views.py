@@ -66,7 +66,7 @@ class Tables(Formed):
         wait_until("it asks to join", lambda: self.node.json("member", "pending")["pending"])
         for words, piped in (("member list", "MEMBER"), ("peer list", "PEER"), ("status --cluster", "MEMBER"),
                              ("member pending", "PEER")):
-            self.assertRegex(show(self.node, *words.split()), r"\ANODE ")
+            self.assertRegex(show(self.node, *words.split()), r"(?m)^NODE " if "status" in words else r"\ANODE ")
             self.assertEqual(self.node.ctl(*words.split()).out.split()[0], piped)
         self.assertIn(f" {joiner.peer_id}", show(self.node, "member", "pending"))
 
@@ -85,7 +85,7 @@ class Servers(unittest.TestCase):
 
             self.assertRegex(show(a, "status"), r"(?s)\AAt risk: the cluster has quorum, but no server may fail.\n"
                              r".*\nNODE .*\nweb3 +OFFLINE .*\nweb1 +self .*\nRECENT EVENTS\n.*web3 went offline")
-            self.assertRegex(a.ctl("status").out, r"\ANode .*\nCluster +demo +State +healthy")
+            self.assertRegex(a.ctl("status").out, r"\AVerdict +warning: .*\nNode .*\nCluster +demo +State +healthy")
             self.assertEqual(a.ctl("health").code, 0)
 
             explained = show(a, "explain")
@@ -93,7 +93,10 @@ class Servers(unittest.TestCase):
             self.assertIn("What to do:\n- on web3, start p2posd:\n    systemctl start p2posd\n", explained)
             self.assertIn("p2posd does not run on web3: it was stopped or killed, and the host refuses connections",
                           unwrap(explained))
-            self.assertRegex(a.ctl("explain").out, r"\Ahealthy: ")
+            self.assertRegex(a.ctl("explain").out,
+                             r"\Averdict warning: .*; p2posd does not run on web3.*\nhealthy: 2 of 3 members are online")
+            for view in ["doctor"], ["status", "--cluster"]:
+                self.assertRegex(show(a, *view), r"\AAt risk: ")
 
             self.assertRegex(show(a, "timeline"), r"\d\d:\d\d:\d\d\.\d{3}  web1 started for the first time\n")
             merged = show(a, "timeline", "--cluster")

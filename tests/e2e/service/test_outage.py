@@ -54,10 +54,10 @@ class Outage(unittest.TestCase):
             self.assertEqual((verdict["level"], verdict["code"], verdict["tolerates"]), ("critical", "service_down", 0))
             self.assertIn("shop has been down for", node.ctl("status").out)
             for command in "status", "explain":
-                self.assertRegex(node.ctl(command).out, r"\A(.*\n){1,3} *[Vv]erdict +critical: service shop has been down")
+                self.assertRegex(node.ctl(command).out, r"\A[Vv]erdict +critical: service shop has been down")
             doctor = node.ctl("doctor", check=False)
             self.assertNotEqual(doctor.code, 0)
-            self.assertIn("shop: down for", doctor.out)
+            self.assertRegex(doctor.out, r"(?s)\AVerdict +critical: .*shop: down for")
             self.assertGreaterEqual(read_metric(node, "p2pos_service_down_seconds"), 10)
         self.assertEqual(read_metric(first, "p2pos_service_outages_total"), 1)
         self.assertIn("service_down", first.log())
