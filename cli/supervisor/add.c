@@ -172,7 +172,7 @@ static int write_file(struct cli *c, const struct plan *p)
 /* Otherwise systemd would retry a definition that cannot work for ever. The error has been printed. */
 static void undo_add(struct cli *c, const struct plan *p, const char *unit, struct bytes old)
 {
-	json_t *result = NULL;
+	json_t *id = NULL, *result = NULL;
 	char reason[32];
 
 	if (old.len > 0) {
@@ -185,7 +185,12 @@ static void undo_add(struct cli *c, const struct plan *p, const char *unit, stru
 	(void)unlink(p->path);
 	(void)sandbox_update(c, NULL, &(bool){false});
 	unit_unbind(p->name, NULL);
-	(void)rpc_try(c, "service.forget", json_pack("{s:s}", "service", p->name), DAEMON_MS, &result, reason);
+	/* Without `peer`, this would also end a service that has lost its candidates and is still down. */
+	if (rpc_try(c, "node.id", NULL, DAEMON_MS, &id, reason) == 0)
+		(void)rpc_try(c, "service.forget",
+			json_pack("{s:s, s:s}", "service", p->name, "peer", out_text(id, "peer_id")), DAEMON_MS,
+			&result, reason);
+	json_decref(id);
 	json_decref(result);
 }
 

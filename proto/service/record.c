@@ -13,7 +13,7 @@
 
 static const char *const kind_names[] = {
 	[RECORD_CANDIDATE] = "candidate", [RECORD_PAUSE] = "pause", [RECORD_START] = "start",
-		[RECORD_DISMISS] = "dismiss", [RECORD_ORDER] = "order", [RECORD_OUTAGE] = "outage"};
+		[RECORD_DISMISS] = "dismiss", [RECORD_ORDER] = "order", [RECORD_OUTAGE] = "outage", [RECORD_ORPHAN] = "orphan"};
 
 const char *record_kind_name(enum record_kind kind)
 {
@@ -82,6 +82,7 @@ static bool read_body(const json_t *object, struct record *r)
 	case RECORD_ORDER:
 		return message_bool(object, "stopped", false, &r->is_stopped) == 0 &&
 		       read_number(object, "token", LEASE_NUMBER_MAX, &r->token);
+	case RECORD_ORPHAN: return true;
 	case RECORD_DISMISS: return read_number(object, "token", LEASE_NUMBER_MAX, &r->token);
 	}
 	return false;
@@ -164,6 +165,7 @@ static json_t *encode_body(const struct record *r)
 	case RECORD_START: return encode_start(r);
 	case RECORD_OUTAGE: return encode_outage(&r->outage);
 	case RECORD_ORDER: return json_pack("{s:b, s:I}", "stopped", r->is_stopped, "token", (json_int_t)r->token);
+	case RECORD_ORPHAN: return json_object();
 	case RECORD_DISMISS: break;
 	}
 	return json_pack("{s:I}", "token", (json_int_t)r->token);

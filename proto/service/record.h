@@ -20,6 +20,7 @@ enum record_kind {
 	RECORD_DISMISS,   /* an operator dismissed a plain lease that has no holder */
 	RECORD_ORDER,     /* the last stop, start or restart; `peer` is the operator's node */
 	RECORD_OUTAGE,    /* the present or last outage; `peer` has noticed its beginning or end */
+	RECORD_ORPHAN,    /* its last candidate, `peer`, was removed from the cluster */
 };
 
 struct failover {

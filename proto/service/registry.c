@@ -120,7 +120,7 @@ static void free_entry(struct registry_entry *e)
 }
 
 /* A service without entries is freed by registry_next(). */
-static void delete_entry(struct registry *r, struct registry_entry *e)
+void registry_delete_entry(struct registry *r, struct registry_entry *e)
 {
 	struct registry_service *s = e->service;
 	size_t kept = 0;
@@ -129,7 +129,7 @@ static void delete_entry(struct registry *r, struct registry_entry *e)
 		if (s->entries[i] != e)
 			s->entries[kept++] = s->entries[i];
 	s->entry_count = kept;
-	s->has_changed |= registry_is_candidate(e);
+	s->has_changed |= registry_is_candidate(e) || e->record.kind == RECORD_ORPHAN;
 	r->entry_count--;
 	(void)queue_store(r, &e->record, NULL);
 	free_entry(e);
@@ -154,7 +154,7 @@ static bool make_room(struct registry *r)
 		struct registry_entry *e = list_entry(node, struct registry_entry, node);
 
 		if (is_tombstone(&e->record)) {
-			delete_entry(r, e);
+			registry_delete_entry(r, e);
 			return true;
 		}
 	}
@@ -317,27 +317,6 @@ void registry_merge(struct registry *r, struct record *take_record, uint64_t con
 	}
 }
 
-void registry_drop_former_members(struct registry *r)
-{
-	for (size_t i = 0; i < r->service_count; i++) {
-		struct registry_service *s = r->services[i];
-		bool had_candidates = registry_count_candidates(s) > 0;
-
-		for (size_t k = s->entry_count; k-- > 0;) {
-			const struct record *record = &s->entries[k]->record;
-
-			if (record->kind == RECORD_CANDIDATE && !peer_id_eq(&record->peer, &r->self) &&
-				!registry_find_link(r, &record->peer))
-				delete_entry(r, s->entries[k]);
-		}
-		if (!had_candidates || registry_count_candidates(s) > 0)
-			continue;
-		for (size_t k = s->entry_count; k-- > 0;)
-			if (!is_tombstone(&s->entries[k]->record))
-				delete_entry(r, s->entries[k]);
-	}
-}
-
 int registry_load(struct registry *r, struct bytes text, wall_t wall, mono_t now)
 {
 	static const struct json_limits limits = REGISTRY_LIMITS;
@@ -358,7 +337,7 @@ int registry_load(struct registry *r, struct bytes text, wall_t wall, mono_t now
 	if (e->record.report.exclusion.announcement) /* confirmations are not stored */
 		registry_note_candidate(r, e, true, now);
 	if (has_expired(&e->record, wall))
-		delete_entry(r, e);
+		registry_delete_entry(r, e);
 	else if (registry_is_candidate(e) && peer_id_eq(&e->record.peer, &r->self))
 		e->resume_by = mono_add_ms(now, REGISTRY_RESUME_MS); /* a daemon restart does not interrupt the service */
 	return 0;
@@ -372,10 +351,10 @@ static int check_limits(const struct registry *r, const struct registry_service 
 
 	if (registry_find_record(s, RECORD_CANDIDATE, &r->self))
 		return 0;
-	if (candidates > 0)
+	if (registry_is_listed(s))
 		return candidates < REGISTRY_CANDIDATES_MAX ? 0 : P2P_ERR_REFUSED;
 	for (size_t i = 0; i < r->service_count; i++)
-		services += registry_count_candidates(r->services[i]) > 0;
+		services += registry_is_listed(r->services[i]);
 	return services < REGISTRY_SERVICES_MAX ? 0 : P2P_ERR_FULL;
 }
 
@@ -432,6 +411,7 @@ int registry_report(struct registry *r, const char *name, const struct report *r
 {
 	struct registry_service *s = registry_find_service(r, name);
 	const struct record *old = registry_find_record(s, RECORD_CANDIDATE, &r->self);
+	const struct registry_entry *orphan = registry_find_entry(s, RECORD_ORPHAN, NULL);
 	struct record draft = draft_record(r, RECORD_CANDIDATE, name, wall);
 	struct registry_entry *e;
 	int err = check_limits(r, s);
@@ -443,6 +423,8 @@ int registry_report(struct registry *r, const char *name, const struct report *r
 		note_start(r, s, report->token, wall, now);
 		publish_start(r, s, now);
 	}
+	if (orphan && orphan->record.seq >= draft.seq) /* the next orphan record gets its number from this report */
+		draft.seq = orphan->record.seq + 1;
 	draft.report = *report;
 	if (old)
 		registry_complete_cause(r, find_same_key(r, &draft), &draft.report);
@@ -495,7 +477,7 @@ int registry_pause(struct registry *r, const char *name, bool on, wall_t wall, m
 	const struct record *old = registry_find_record(s, RECORD_PAUSE, NULL);
 	struct record draft = draft_record(r, RECORD_PAUSE, name, wall);
 
-	if (registry_count_candidates(s) == 0)
+	if (!registry_is_listed(s))
 		return P2P_ERR_NOT_FOUND;
 	if (on == (old && old->is_paused))
 		return P2P_ERR_EXISTS;
@@ -509,43 +491,9 @@ int registry_order(struct registry *r, const char *name, bool stop, uint64_t res
 
 	draft.is_stopped = stop;
 	draft.token = restart_token;
-	if (registry_count_candidates(registry_find_service(r, name)) == 0)
+	if (!registry_is_listed(registry_find_service(r, name)))
 		return P2P_ERR_NOT_FOUND;
 	return registry_publish(r, draft, now, now);
-}
-
-static void publish_tombstone(struct registry *r, const struct record *old, wall_t wall, mono_t now)
-{
-	struct record draft;
-
-	if (!old)
-		return;
-	draft = draft_record(r, old->kind, old->name, wall);
-	draft.peer = old->peer;
-	draft.is_removed = true;
-	(void)registry_publish(r, draft, now, now); /* it replaces a larger record */
-}
-
-int registry_forget(struct registry *r, const char *name, const struct peer_id *peer, wall_t wall, mono_t now)
-{
-	const struct registry_service *s = registry_find_service(r, name);
-	const struct registry_entry *e = registry_find_entry(s, RECORD_CANDIDATE, peer);
-	struct registry_candidate c;
-
-	if (registry_count_candidates(s) == 0)
-		return P2P_ERR_NOT_FOUND;
-	if (!registry_find_candidate(r, name, peer, now, &c))
-		return P2P_ERR_EXISTS;
-	if (c.is_self ? e->is_attached : c.state != REPORT_STOPPED)
-		return P2P_ERR_BUSY;
-	publish_tombstone(r, &e->record, wall, now);
-	if (registry_count_candidates(s) == 0) {
-		publish_tombstone(r, registry_find_record(s, RECORD_PAUSE, NULL), wall, now);
-		publish_tombstone(r, registry_find_record(s, RECORD_ORDER, NULL), wall, now);
-		publish_tombstone(r, registry_find_record(s, RECORD_START, NULL), wall, now);
-		publish_tombstone(r, registry_find_record(s, RECORD_OUTAGE, NULL), wall, now);
-	}
-	return 0;
 }
 
 int registry_dismiss(struct registry *r, const char *lease, uint64_t token, wall_t wall, mono_t now)
@@ -573,6 +521,7 @@ void registry_tick(struct registry *r, wall_t wall, mono_t now)
 			registry_detach(r, s->name, now);
 		if (s->start.token)
 			publish_start(r, s, now);
+		registry_drop_obsolete_orphan(r, s, now);
 		if (mono_reached(s->vacant_at, now))
 			registry_track(r, s, now);
 		registry_tick_outage(r, s, wall, now);

@@ -103,7 +103,9 @@ int registry_pause(struct registry *r, const char *name, bool on, wall_t wall, m
 /* Publishes a stop, or else a start, which with `restart_token` is a restart of that holder (order.h). It is written
  * even if nothing changes, so that it wins over an earlier order that has not arrived yet. */
 int registry_order(struct registry *r, const char *name, bool stop, uint64_t restart_token, wall_t wall, mono_t now);
-/* Also P2P_ERR_BUSY while the candidate's supervisor runs. The service disappears with its last candidate. */
+/* Also P2P_ERR_BUSY while the candidate's supervisor runs. The service disappears with its last candidate, unless it
+ * has not run since its candidates were removed from the cluster. `peer` NULL means this node, and ends it even then.
+ */
 int registry_forget(struct registry *r, const char *name, const struct peer_id *peer, wall_t wall, mono_t now);
 
 /* Tells all members to stop listing the plain lease that expired with `token`. Returns 0 or P2P_ERR_FULL. */
@@ -204,7 +206,7 @@ struct registry_candidate {
 /* May this node have missed an order? True after a restart or a partition, until enough members have sent their
  * records. */
 bool registry_is_catching_up(const struct registry *r);
-/* Returns false if the service has no candidate. */
+/* Returns false for an unknown service. One whose candidates were all removed from the cluster stays, with none. */
 bool registry_get(const struct registry *r, const char *name, mono_t now, struct registry_view *ret);
 /* The name of the next service after `name` in byte order ("" for the first); NULL after the last. */
 const char *registry_after(const struct registry *r, const char *name);

@@ -87,7 +87,7 @@ static bool is_first_start(const struct registry_service *s, const struct regist
 static enum outage_evidence find_evidence(
 	const struct registry *r, const struct registry_service *s, const struct registry_view *v)
 {
-	if (v->candidate_count == 0 || !has_quorum(r))
+	if (!registry_is_listed(s) || !has_quorum(r))
 		return OUTAGE_UNKNOWN;
 	if (v->is_stopped)
 		return OUTAGE_STOPPED;

@@ -136,8 +136,15 @@ size_t registry_count_candidates(const struct registry_service *s);
 int registry_publish(struct registry *r, struct record draft, mono_t send_at, mono_t now);
 /* Takes a record of another node if it wins. */
 void registry_merge(struct registry *r, struct record *take_record, uint64_t conn, wall_t wall, mono_t now);
-void registry_drop_former_members(struct registry *r);
+void registry_delete_entry(struct registry *r, struct registry_entry *e);
 struct registry_decision *registry_queue(struct registry *r, enum registry_decision_kind kind, const char *name);
+
+/* ---- registry_removal.c ---- */
+
+/* Does it have a candidate, or is it an orphan? `s` may be NULL. */
+bool registry_is_listed(const struct registry_service *s);
+void registry_drop_former_members(struct registry *r, struct registry_service *s, mono_t now);
+void registry_drop_obsolete_orphan(struct registry *r, struct registry_service *s, mono_t now);
 
 /* ---- registry_sync.c ---- */
 

@@ -101,7 +101,8 @@ void registry_set_members(struct registry *r, const struct registry_member *memb
 	}
 	if (was_catching_up != registry_is_catching_up(r))
 		registry_mark_changed(r, &r->self);
-	registry_drop_former_members(r);
+	for (size_t i = 0; i < r->service_count; i++)
+		registry_drop_former_members(r, r->services[i], now);
 	if (r->announcing)
 		registry_count_confirmations(r);
 	for (size_t i = 0; i < r->service_count; i++)
@@ -140,6 +141,14 @@ static bool owes_overlap(const struct registry *r, const struct registry_link *l
 	return false;
 }
 
+/* The tombstones of a service without candidates show that it was ended on purpose (registry_removal.c). */
+static bool must_skip(const struct registry *r, const struct record *record)
+{
+	if (record->kind != RECORD_CANDIDATE || registry_find_link(r, &record->peer))
+		return false;
+	return !record->is_removed || registry_count_candidates(registry_find_service(r, record->name)) > 0;
+}
+
 struct bytes registry_answer(const struct registry *r)
 {
 	if (r->is_sender_behind)
@@ -166,7 +175,7 @@ int registry_receive(
 
 		if (record_parse(object, &record))
 			continue;
-		if (record.kind == RECORD_CANDIDATE && !registry_find_link(r, &record.peer)) {
+		if (must_skip(r, &record)) {
 			link->has_skipped = true;
 			record_deinit(&record);
 			continue;

@@ -240,7 +240,9 @@ static const char *find_unready_reason(const struct registry *r, const struct re
 static void describe_vacancy(const struct registry *r, const struct registry_service *s, mono_t now,
 	struct registry_view *v)
 {
-	if (has_distant_holder(r, s)) {
+	if (v->candidate_count == 0) {
+		set_state(v, REGISTRY_STATE_NO_HOLDER, "all its candidates were removed from the cluster", NULL);
+	} else if (has_distant_holder(r, s)) {
 		set_state(v, REGISTRY_STATE_NO_HOLDER,
 			"a candidate reports that it has the lease, but this node has no connection to it and cannot confirm that", NULL);
 		v->level = REGISTRY_LEVEL_WARNING;
@@ -532,7 +534,7 @@ bool registry_get(const struct registry *r, const char *name, mono_t now, struct
 {
 	const struct registry_service *s = registry_find_service(r, name);
 
-	if (registry_count_candidates(s) == 0)
+	if (!registry_is_listed(s))
 		return false;
 	describe_service(r, s, now, ret);
 	registry_describe_outage(r, s, now, ret);
@@ -542,7 +544,7 @@ bool registry_get(const struct registry *r, const char *name, mono_t now, struct
 const char *registry_after(const struct registry *r, const char *name)
 {
 	for (size_t i = registry_index_after(r, name); i < r->service_count; i++)
-		if (registry_count_candidates(r->services[i]) > 0)
+		if (registry_is_listed(r->services[i]))
 			return r->services[i]->name;
 	return NULL;
 }
@@ -573,7 +575,7 @@ static void track_vacancy(struct registry *r, struct registry_service *s, const 
 	const struct record *start = registry_find_record(s, RECORD_START, NULL);
 	struct registry_decision *d;
 
-	if (v->candidate_count == 0 || v->state != REGISTRY_STATE_NO_HOLDER || has_distant_holder(r, s)) {
+	if (!registry_is_listed(s) || v->state != REGISTRY_STATE_NO_HOLDER || has_distant_holder(r, s)) {
 		s->is_vacant = false;
 		s->vacant_at = MONO_NEVER;
 	} else if (!s->is_vacant) {
@@ -616,7 +618,7 @@ void registry_track(struct registry *r, struct registry_service *s, mono_t now)
 	if (s->is_running && !is_serving(s, &v))
 		s->stopped_at = now;
 	s->is_running = is_serving(s, &v);
-	if (v.candidate_count == 0)
+	if (!registry_is_listed(s))
 		s->lease_until = MONO_NEVER; /* its lease is no longer reported */
 	track_vacancy(r, s, &v, now);
 	registry_track_outage(r, s, &v, now);

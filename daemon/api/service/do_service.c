@@ -135,7 +135,7 @@ struct answer *do_SERVICE_FORGET(struct call *c)
 		refused = call_peer(c, "peer", &peer);
 	if (refused)
 		return refused;
-	err = service_drive_forget(n->services, name, &peer);
+	err = service_drive_forget(n->services, name, call_text(c, "peer") ? &peer : NULL);
 	if (err == P2P_ERR_BUSY)
 		return call_fail_with(c, RPC_ERR_BUSY, NULL, LIST_HINT,
 			"the supervisor of service '%s' still runs on %s", name,
