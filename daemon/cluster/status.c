@@ -11,6 +11,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/cluster/gaps.h"
 #include "proto/p2pos/protocols.h"
 
 #define GATHER_TOTAL_MS    15000 /* P-096 */
@@ -212,7 +213,10 @@ static void on_seen(struct question *q, int err, struct bytes json)
 		log_debug("NETWORK", "status_failed", kv_peer("peer_id", &q->peer), kv_err("reason", err));
 	for (size_t i = 0; i < a.count; i++) {
 		const struct status_record *r = &a.records[i];
+		struct maddr remote;
 
+		if (r->last_remote_addr && maddr_parse(bytes_str(r->last_remote_addr), &remote) == 0)
+			core_note_remote_path(q->d->o.core, q->conn, &r->peer, &remote);
 		hint(q, &r->peer, r->last_remote_addr);
 		for (size_t k = 0; k < r->addr_count; k++)
 			hint(q, &r->peer, r->addrs[k]);

@@ -82,6 +82,7 @@ static void take_record(struct core *c, struct peer *p, const struct peer_record
 	buf_reset(&p->record);
 	(void)buf_put(&p->record, sealed); /* no maximum of its own, bounded by the parser */
 	p->record_seq = r->seq;
+	gaps_note_change(c, p, now); /* it may have other relays */
 	mesh_plan(c, p, now);
 }
 
@@ -265,6 +266,7 @@ int core_peers_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall,
 		if (!can_wait(c, peers_at(&records, i), now))
 			(void)record_learn(c, peers_at(&records, i), true, teller, now); /* each alone */
 	gossip_receive(&c->gossip, &l->gossip, &records, wall, now);
+	survey_note_member(c, l->peer, now);
 	news_from_membership(c);
 	peers_deinit(&records);
 	core_settle(c, wall, now);

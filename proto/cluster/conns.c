@@ -59,13 +59,7 @@ static void promote(struct core *c, struct link *l, mono_t now)
 	targets_set_connected(&c->targets, &p->target, true);
 	gate_arm(c, l);
 	detector_note_connect(&c->detector, &p->liveness, !l->is_unproven, now);
-}
-
-static bool is_relayed(const struct link *l)
-{
-	struct maddr remote = place_get(l->remote);
-
-	return maddr_kind(&remote) == MADDR_CIRCUIT;
+	gaps_note_change(c, p, now);
 }
 
 static bool is_upgrade(const struct link *old, const struct link *fresh)
@@ -80,7 +74,7 @@ static bool is_upgrade(const struct link *old, const struct link *fresh)
  * asked through others (indirect.c). */
 static bool is_path_failure(const struct link *l, enum alive_loss loss, enum close_reason reason)
 {
-	return loss != LOSS_OURS && is_relayed(l) && (reason == CLOSE_REMOTE_EOF || reason == CLOSE_TRANSPORT_FAILED);
+	return loss != LOSS_OURS && l->is_relayed && (reason == CLOSE_REMOTE_EOF || reason == CLOSE_TRANSPORT_FAILED);
 }
 
 /* How long the peer stays online after its last connection has ended. */
@@ -143,7 +137,7 @@ static void part(struct core *c, struct link *l, enum alive_loss loss, wall_t wa
 		promote(c, p->rival, now);
 		detector_request_probe(&c->detector, &p->liveness, now, now); /* it has not been probed so far */
 	}
-	if (p->link && is_relayed(p->link))
+	if (p->link && p->link->is_relayed)
 		mesh_plan(c, p, now); /* a direct connection */
 	if (p->link)
 		return;
@@ -212,7 +206,7 @@ static void came_up(
 		detector_note_proof(&c->detector, &p->liveness, ALIVE_HANDSHAKE, mono_min(since, now), now);
 	if (p->link != l)
 		second_conn_begin(c, l, wall, now);
-	else if (is_relayed(l))
+	else if (l->is_relayed)
 		mesh_plan(c, p, now); /* a direct connection */
 }
 
@@ -251,6 +245,7 @@ enum core_class core_conn_up(struct core *c, uint64_t conn, const struct peer_id
 	assert(conn && !link_find(c, conn)); /* numbers are never used twice */
 	l = link_new(c, conn, p, side, now);
 	l->is_quic = maddr_kind(remote) == MADDR_QUIC;
+	l->is_relayed = maddr_kind(remote) == MADDR_CIRCUIT;
 	place_set(&l->remote, remote);
 	l->up_wall = wall;
 	link_set_class(c, l, klass);

@@ -91,6 +91,7 @@ void core_free(struct core *c)
 	while (c->peers)
 		peer_free(c, c->peers);
 	news_free_all(c);
+	survey_drop_unneeded(c);
 	timers_deinit(&c->timers);
 	detector_deinit(&c->detector);
 	members_deinit(&c->members);
@@ -170,6 +171,7 @@ void core_load(struct core *c, const struct core_memory *m, wall_t wall, mono_t 
 	for (size_t i = 0; i < m->note_count; i++)
 		former_members_load(&c->former, m->notes[i].key, m->notes[i].value);
 	metadata_load(c, m->notes, m->note_count, wall, now);
+	gaps_load(c);
 	mesh_plan_all(c, now);
 	core_settle(c, wall, now);
 }
@@ -232,6 +234,7 @@ void core_protocols(struct core *c, uint64_t conn, unsigned speaks, wall_t wall,
 			indirect_probe_missing(c, now);
 		lookup_note_conn(c, l, now);
 		records_note_conn(c, l, now);
+		survey_note_member(c, l->peer, now);
 	}
 	if (met && l->side == CONN_DIALER)
 		metadata_compare(c, l);
@@ -291,7 +294,9 @@ static void ring(struct core *c, struct timer *t, wall_t wall, mono_t now)
 	case TIMER_PROBE:
 		probe_next(c, wall, now);
 		neighbours_request_fallback(c, now);
+		gaps_review(c, wall, now);
 		break;
+	case TIMER_GAPS: gaps_review(c, wall, now); break;
 	case TIMER_BEAT: beat_timer(c, wall, now); break;
 	case TIMER_REFUTE: beat_to_all(c, wall, now); break;
 	case TIMER_SYNC: snapshots_sync(c, false, now); break;

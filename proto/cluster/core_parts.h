@@ -8,7 +8,9 @@
 #define P2POS_CLUSTER_CORE_PARTS_H
 
 #include "proto/cluster/core_tables.h"
+#include "proto/cluster/gaps.h"
 #include "proto/cluster/trust.h"
+#include "proto/p2pos/indirect_probe.h"
 
 /* ---- peers and links (peers.c) ------------------------------------------------------------ */
 
@@ -172,6 +174,7 @@ void indirect_probe_member(struct core *c, struct peer *p, mono_t now);
 /* Probes the offline members soon, because there is a new forwarder or a new member. */
 void indirect_probe_missing(struct core *c, mono_t now);
 void indirect_forget(struct peer *p);
+void indirect_send_message(struct core *c, const struct link *to, const struct indirect_probe *what);
 
 static inline enum topology core_topology(const struct core *c)
 {
@@ -401,6 +404,30 @@ static inline void core_arm_by(struct core *c, enum core_timer t, mono_t at)
 void peer_note_close(const struct core *c, struct peer *p, const struct link *l, enum alive_loss loss, mono_t now);
 /* A dial has failed, and the peer has no connection. */
 void peer_note_failed_dial(struct peer *p, mono_t now);
+
+/* ---- gaps.c ------------------------------------------------------------------------------- */
+
+void gaps_load(struct core *c);                            /* the gaps of the last run hold until they are disproved */
+void gaps_review(struct core *c, wall_t wall, mono_t now); /* TIMER_PROBE and TIMER_GAPS */
+void gaps_note_change(struct core *c, struct peer *p, mono_t now); /* it may have a new or recovered connection */
+/* These two accept NULL. */
+bool gaps_is_present(const struct peer *p);   /* online and not restarting */
+bool gaps_is_connected(const struct peer *p); /* directly or by a relay */
+bool gaps_has_report(const struct core *c, const struct peer *p);
+/* `in_use` is the relay that connects the two, or NULL. A relay through which `from` could dial `to` is added. */
+struct core_gap gaps_describe(
+	const struct core *c, const struct peer *from, const struct peer *to, const struct peer_id *in_use);
+
+/* ---- survey.c ----------------------------------------------------------------------------- */
+
+void survey_review(struct core *c, mono_t now);
+void survey_note_member(struct core *c, const struct peer *p, mono_t now); /* its connection or record may be new */
+void survey_drop_unneeded(struct core *c);                                 /* outside a review, that is every pair */
+/* Ignores a response that the survey does not wait for. Returns 0 or P2P_ERR_SIGNATURE. */
+int survey_accept_response(struct core *c, const struct link *from, const struct indirect_probe *response, mono_t now);
+/* Whether tests, or the reports of the voters, show all paths of a member that has no report. */
+bool survey_covers(const struct core *c, const struct peer *member, mono_t now);
+void survey_visit_gaps(const struct core *c, mono_t now, core_gap_fn *visit, void *arg);
 
 /* ---- relays (relays.c) -------------------------------------------------------------------- */
 

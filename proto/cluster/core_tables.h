@@ -54,6 +54,19 @@ struct indirect_probing {
 	struct challenges challenges;
 };
 
+/* This node's path to one voter (gaps.c). A direct connection leads back to GAP_NONE from every state. */
+enum own_gap_state {
+	GAP_NONE,
+	GAP_MISSING,  /* there is no connection, and the voter may be down */
+	GAP_SETTLING, /* it seems to run, and may be about to connect */
+	GAP_REPORTED,
+};
+
+struct own_gap {
+	enum own_gap_state state;
+	mono_t missing_at, report_at;
+};
+
 struct peer {
 	struct peer_id id; /* the key of core.peers; padded with zeros, so it is hashed whole */
 	bool is_member, is_self;
@@ -90,6 +103,7 @@ struct peer {
 	mono_t restart_at;                 /* when it last announced a restart; MONO_ZERO = never */
 	struct indirect_probing *indirect; /* owned; NULL while it can be reached directly */
 	mono_t path_lost_at;               /* when its connection last failed (neighbours.c); MONO_ZERO = never */
+	struct own_gap gap;
 
 	/* the state that proto/mesh keeps for it */
 	struct address_book book;
@@ -133,6 +147,7 @@ struct link {
 	bool closing;           /* CORE_CLOSE was issued; it waits for core_conn_down() */
 	bool identified;        /* core_protocols() was called */
 	bool is_quic;           /* no kernel closes a QUIC connection for a killed process */
+	bool is_relayed;
 	struct place *remote;   /* owned */
 	wall_t up_wall;
 	mono_t up, heard;
@@ -194,6 +209,7 @@ enum core_timer {
 	TIMER_SPREAD,       /* push the new snapshot to members that lack it */
 	TIMER_REVIEW,       /* check expiry dates and clocks */
 	TIMER_DUPLICATES,   /* the mark of a duplicate identity may have expired */
+	TIMER_GAPS,         /* review the gap report and the survey before the next TIMER_PROBE */
 	TIMER_GLOBAL_COUNT,
 	TIMER_LINK,      /* of one connection */
 	TIMER_EXCLUSION, /* of one connection: the member has not shown that it lists this node */
@@ -221,6 +237,18 @@ struct flood_state {
 /* indirect.c */
 struct indirect_state {
 	struct bucket probe_rate, forward_rate, non_voting_rate;
+};
+
+/* gaps.c */
+struct gap_state {
+	struct bucket spacing, publish_rate;
+};
+
+/* survey.c */
+struct survey_state {
+	struct survey_pair *pairs;
+	int64_t round_ms;
+	struct bucket probe_rate;
 };
 
 /* clocks.c */
@@ -327,6 +355,8 @@ struct core {
 	struct lookup_backoff lookup;
 	struct sources sources;
 	struct duplicates duplicates;
+	struct gap_state gaps;
+	struct survey_state survey;
 
 	/* liveness */
 	struct detector detector;

@@ -53,7 +53,7 @@ static size_t pick_forwarders(struct core *c, const struct peer *about, struct l
 	return n;
 }
 
-static void send_message(struct core *c, const struct link *to, const struct indirect_probe *what)
+void indirect_send_message(struct core *c, const struct link *to, const struct indirect_probe *what)
 {
 	/* No maximum, cannot fail. */
 	(void)indirect_probe_encode(&news_link(c, CORE_SEND_INDIRECT, to, NULL)->bytes, what);
@@ -88,7 +88,7 @@ void indirect_probe_member(struct core *c, struct peer *p, mono_t now)
 	}
 	challenges_add(&p->indirect->challenges, c->rng, now, probe.nonce);
 	while (n > 0)
-		send_message(c, by[--n], &probe);
+		indirect_send_message(c, by[--n], &probe);
 }
 
 /* A member that has just been added connects to all others by itself. */
@@ -117,7 +117,7 @@ static int forward_message(struct core *c, const struct peer_id *to, const struc
 	const struct peer *p = peer_find(c, to);
 
 	if (p && can_forward(p->link, NULL))
-		send_message(c, p->link, what);
+		indirect_send_message(c, p->link, what);
 	return 0;
 }
 
@@ -128,7 +128,7 @@ static int answer_probe(struct core *c, const struct link *to, struct indirect_p
 	if (!asker || !asker->is_member)
 		return P2P_ERR_DENIED;
 	indirect_probe_sign(probe, c->cluster_id, c->identity);
-	send_message(c, to, probe);
+	indirect_send_message(c, to, probe);
 	if (asker->link) /* the connection has failed for the requester, so it may have failed for this node too */
 		detector_request_probe(&c->detector, &asker->liveness, now, now);
 	return 0;
@@ -141,8 +141,8 @@ static int accept_response(struct core *c, const struct link *from, const struct
 	struct challenge *challenge = a ? challenges_find(&a->challenges, response->nonce) : NULL;
 	int err;
 
-	if (!challenge)
-		return 0; /* it has already arrived through another forwarder, or is too late */
+	if (!challenge) /* it may also have arrived through another forwarder already, or be too late */
+		return survey_accept_response(c, from, response, now);
 	err = indirect_probe_verify(response, c->cluster_id);
 	if (err)
 		return err;

@@ -97,6 +97,7 @@ void liveness_count(struct core *c, struct peer *p, wall_t wall, mono_t now)
 		if (!c->neighbours.is_isolated || p->target.is_wanted)
 			flood_suspect(c, p, now);
 	} else if (is_online) {
+		gaps_note_change(c, p, now);
 		/* It is back, so its addresses are worth trying at once. */
 		scheduler_wake(&p->dialing, now);
 		mesh_plan(c, p, now);
@@ -117,6 +118,7 @@ static void carry_out(struct core *c, enum detector_event_kind kind, struct peer
 	case DETECTOR_PATH_RECOVERED:
 		scheduler_cancel_backup(&p->dialing);
 		indirect_forget(p);
+		gaps_note_change(c, p, now);
 		break;
 	case DETECTOR_TRY_BACKUP: mesh_request_backup(c, p, now); break;
 	case DETECTOR_PING: link_want(c, p->link, WANT_PING); break;

@@ -7,6 +7,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/p2pos/gap_report.h"
 
 #define uthash_malloc(size) xmalloc(size)
 #include <uthash.h>
@@ -23,7 +24,9 @@
 struct gossip_peer {
 	struct peer_id id; /* the key; padded with zeros, so it is hashed whole */
 	bool is_member;
+	bool is_confirmed;              /* its record has arrived during this run */
 	struct held_metadata *metadata; /* owned; may be NULL */
+	struct bytes gaps;              /* borrowed from `metadata`, if there is any */
 	struct bucket change_rate;
 	UT_hash_handle hh;
 };
@@ -68,6 +71,7 @@ void gossip_init(struct gossip *g, const struct key_pair *identity, struct rng *
 	key_pair_peer_id(identity, &self);
 	gossip_add_peer(g, &self);
 	g->self = g->peers;
+	gap_report_encode(&g->own_gaps, &(struct gap_report){0});
 }
 
 void gossip_deinit(struct gossip *g)
@@ -81,6 +85,7 @@ void gossip_deinit(struct gossip *g)
 		free(p);
 	}
 	names_deinit(&g->names);
+	buf_deinit(&g->own_gaps);
 	*g = (struct gossip){0};
 }
 
@@ -258,6 +263,8 @@ static void replace_record(struct gossip *g, struct gossip_peer *p, struct bytes
 	if (old && !renamed)
 		held_metadata_set_name(h, held_metadata_name(old), held_metadata_is_contested(old));
 	p->metadata = h;
+	p->gaps = metadata_read_gaps(held_metadata_sealed(h));
+	p->is_confirmed = is_new;
 	free(old);
 	if (renamed && meta->name.len)
 		claim_name(g, p, meta->name, is_new, wall);
@@ -318,7 +325,8 @@ static void sign_own(struct gossip *g, const struct metadata *own, wall_t wall, 
 {
 	struct buf sealed = BUF_INIT;
 
-	if (metadata_seal(&sealed, g->identity, own) == 0) { /* validated texts fit */
+	if (metadata_seal_with_gaps(&sealed, g->identity, own, buf_bytes(&g->own_gaps)) == 0 ||
+		metadata_seal(&sealed, g->identity, own) == 0) { /* validated texts fit */
 		replace_record(g, g->self, buf_bytes(&sealed), own, true, wall);
 		store_record(g, g->self, buf_bytes(&sealed));
 		schedule_send(g, g->self, now);
@@ -339,7 +347,7 @@ bool gossip_publish(struct gossip *g, const struct metadata *what, wall_t wall, 
 
 	if (g->self->metadata)
 		held_metadata_read(g->self->metadata, &old);
-	if (g->self->metadata && has_same_content(&own, &old))
+	if (g->self->metadata && has_same_content(&own, &old) && bytes_eq(g->self->gaps, buf_bytes(&g->own_gaps)))
 		return false;
 	own.peer = g->self->id;
 	/* The clock keeps the sequence number growing even if the database was lost. */
@@ -350,8 +358,8 @@ bool gossip_publish(struct gossip *g, const struct metadata *what, wall_t wall, 
 	return true;
 }
 
-/* Another node holds a newer record of this node, from a run that this node does not remember. The current content is
- * signed again with a higher sequence number. */
+/* Signs the current content again, with a sequence number above `seq`. That is also needed if another node holds a
+ * newer record of this node, from a run that this node does not remember. */
 static void supersede_own(struct gossip *g, uint64_t seq, wall_t wall, mono_t now)
 {
 	struct held_metadata *h = g->self->metadata;
@@ -367,15 +375,49 @@ static void supersede_own(struct gossip *g, uint64_t seq, wall_t wall, mono_t no
 	buf_deinit(&copy);
 }
 
-static bool is_held(const struct gossip *g, struct bytes sealed)
+static void set_own_gaps(struct gossip *g, struct bytes report)
+{
+	buf_reset(&g->own_gaps);
+	(void)buf_put(&g->own_gaps, report); /* no maximum */
+}
+
+void gossip_publish_gaps(struct gossip *g, struct bytes report, wall_t wall, mono_t now)
+{
+	set_own_gaps(g, report);
+	if (!g->self->metadata || bytes_eq(g->self->gaps, report))
+		return;
+	supersede_own(g, held_metadata_seq(g->self->metadata), wall, now);
+	membership_advance_timer(g->events, MEMBERSHIP_TIMER_METADATA, now);
+}
+
+struct bytes gossip_get_own_gaps(const struct gossip *g)
+{
+	return buf_bytes(&g->own_gaps);
+}
+
+bool gossip_find_gaps(const struct gossip *g, const struct peer_id *id, struct bytes *ret)
+{
+	const struct gossip_peer *p = find_peer(g, id);
+
+	if (!p || !p->metadata || !(p->is_confirmed || g->has_matched))
+		return false;
+	*ret = p->gaps;
+	return true;
+}
+
+/* Returns whether this very record is held. */
+static bool confirm_held(struct gossip *g, struct bytes sealed)
 {
 	struct peer_id author;
-	const struct gossip_peer *p;
+	struct gossip_peer *p;
 
 	if (!peers_envelope_author(sealed, &author))
 		return false;
 	p = find_peer(g, &author);
-	return p && p->metadata && bytes_eq(held_metadata_sealed(p->metadata), sealed);
+	if (!p || !p->metadata || !bytes_eq(held_metadata_sealed(p->metadata), sealed))
+		return false;
+	p->is_confirmed = true;
+	return true;
 }
 
 static int accept_record(struct gossip *g, struct bytes sealed, bool is_new, wall_t wall, mono_t now)
@@ -384,7 +426,7 @@ static int accept_record(struct gossip *g, struct bytes sealed, bool is_new, wal
 	struct gossip_peer *p;
 	int err;
 
-	if (is_held(g, sealed))
+	if (confirm_held(g, sealed))
 		return P2P_ERR_STALE;
 	err = metadata_open(sealed, &meta);
 	if (err)
@@ -401,6 +443,8 @@ static int accept_record(struct gossip *g, struct bytes sealed, bool is_new, wal
 	if (is_new && !bucket_take(&p->change_rate, CHANGE_BURST, CHANGE_EACH_MS, now))
 		return P2P_ERR_FULL;
 	replace_record(g, p, sealed, &meta, is_new, wall);
+	if (p == g->self && p->gaps.len > 0)
+		set_own_gaps(g, p->gaps);
 	if (is_new) {
 		store_record(g, p, sealed);
 		schedule_send(g, p, now);
@@ -414,6 +458,8 @@ void gossip_receive(struct gossip *g, struct gossip_conn *conn, const struct pee
 		(void)accept_record(g, peers_at(m, m->count + i), true, wall, now); /* independently */
 	conn->is_request = m->has_metadata;
 	conn->differs = m->has_metadata && m->held != g->checksum;
+	if (m->has_metadata && !conn->differs)
+		g->has_matched = true;
 }
 
 void gossip_load_name(struct gossip *g, const char *key, struct bytes value, wall_t wall)

@@ -34,6 +34,8 @@ struct gossip {
 	struct gossip_peer *peers; /* in the order in which they were added */
 	struct gossip_peer *self;
 	struct names names;
+	struct buf own_gaps; /* the encoded report for this node's record; may be empty */
+	bool has_matched;    /* a member has had the same checksum during this run */
 	unsigned dependents;
 	uint64_t checksum; /* the sum of the checksums of all records */
 	struct bucket all_rate, broadcast_rate;
@@ -71,6 +73,11 @@ void gossip_load_name(struct gossip *g, const char *key, struct bytes value, wal
 void gossip_load_record(struct gossip *g, const char *key, struct bytes value, wall_t wall, mono_t now);
 
 /* ---- local changes ---- */
+
+/* Replaces the gap report (gap_report.h) in this node's record, and sends it at once. A report that is empty or does
+ * not fit is left out. The first report is the stored one, or else one without gaps. */
+void gossip_publish_gaps(struct gossip *g, struct bytes report, wall_t wall, mono_t now);
+struct bytes gossip_get_own_gaps(const struct gossip *g);
 
 /* Signs this node's record; `peer` and `seq` are filled in. Returns false if the content has not changed. */
 bool gossip_publish(struct gossip *g, const struct metadata *what, wall_t wall, mono_t now);
@@ -114,6 +121,9 @@ bool gossip_is_supported(const struct gossip_conn *conn);
 bool gossip_is_acknowledged(const struct gossip *g, const struct gossip_conn *conn);
 /* The record of a peer, or NULL. It is borrowed until the next call that takes a non-const `g`. */
 const struct held_metadata *gossip_find(const struct gossip *g, const struct peer_id *id);
+/* The gap report in that record, or BYTES_NONE; borrowed likewise. Returns false if there is no record, or only a
+ * stored one that no member has confirmed during this run. */
+bool gossip_find_gaps(const struct gossip *g, const struct peer_id *id, struct bytes *ret);
 /* The name to display (held_metadata_label()), or NULL. It is borrowed likewise. */
 const char *gossip_find_label(const struct gossip *g, const struct peer_id *id);
 /* Writes up to `max` peers that use the name, and returns their number. */

@@ -7,6 +7,7 @@
 #include "proto/base/err.h"
 #include "proto/keys/pb.h"
 #include "proto/keys/signed_record.h"
+#include "proto/p2pos/gap_report.h"
 
 #define DOMAIN       BYTES_LIT("p2pos-card")
 #define PAYLOAD_TYPE BYTES_LIT("/p2pos/card")
@@ -20,6 +21,7 @@ enum {
 	FIELD_SLOW_SYNC,
 	FIELD_SYSTEM_KEYS,
 	FIELD_PROTOCOL,
+	FIELD_GAPS,
 };
 enum { TAG_KEY = 1, TAG_VALUE };
 
@@ -128,6 +130,11 @@ static int put_payload(struct buf *out, const struct metadata *c)
 
 int metadata_seal(struct buf *out, const struct key_pair *k, const struct metadata *c)
 {
+	return metadata_seal_with_gaps(out, k, c, BYTES_NONE);
+}
+
+int metadata_seal_with_gaps(struct buf *out, const struct key_pair *k, const struct metadata *c, struct bytes gaps)
+{
 	struct buf payload = BUF_WITH_MAX(METADATA_BYTES_MAX), sealed = BUF_WITH_MAX(METADATA_BYTES_MAX);
 	struct peer_id self;
 	int err;
@@ -136,6 +143,8 @@ int metadata_seal(struct buf *out, const struct key_pair *k, const struct metada
 	assert(peer_id_eq(&self, &c->peer));
 	assert(c->name.len == 0 || metadata_name_is_valid(c->name));
 	err = put_payload(&payload, c);
+	if (!err && gaps.len)
+		err = pb_put_bytes(&payload, FIELD_GAPS, gaps);
 	if (!err)
 		err = envelope_seal(&sealed, k, DOMAIN, PAYLOAD_TYPE, buf_bytes(&payload));
 	if (!err)
@@ -197,6 +206,20 @@ int metadata_open(struct bytes sealed, struct metadata *ret)
 	if (!err)
 		read_fields(&rec, ret);
 	return err;
+}
+
+struct bytes metadata_read_gaps(struct bytes sealed)
+{
+	struct signed_record rec;
+	struct pb_reader r;
+	struct pb_field f;
+
+	if (signed_record_read(sealed, &rec))
+		return BYTES_NONE;
+	for (r = pb_begin(rec.payload); pb_next(&r, &f);)
+		if (pb_is(&f, FIELD_GAPS, PB_BYTES))
+			return f.data;
+	return BYTES_NONE;
 }
 
 void metadata_read(struct bytes sealed, struct metadata *ret)
