@@ -49,7 +49,7 @@ MODULES = {
     "time": ["cluster/clocks", "liveness/skew"],
     "floor": ["membership/members"],
     "safety": ["lease/change", "lease/drain", "membership/change_check", "membership/publish_check",
-               "membership/recovery", "membership/revocation", "membership/snapshot_log", "membership/stop_check",
+               "membership/recovery", "membership/revocation", "membership/snapshot_log", "diagnose/forecast",
                "diagnose/consequences", "diagnose/safe_drain"],
     "leases": ["lease/candidate", "lease/holder", "lease/import", "lease/leases", "lease/proposer", "lease/rounds",
                "lease/table", "lease/voter", "lease/receipt", "lease/waiters", "lease/voters", "lease/want",

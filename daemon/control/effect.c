@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 
-#include "daemon/control/departure.h"
 #include "daemon/control/facts.h"
 #include "proto/base/mem.h"
 #include "proto/p2pos/draft.h"
@@ -25,6 +24,15 @@ bool effect_is_present(const struct control_node *n, const struct peer_id *peer)
 			break;
 		}
 	return change_is_present(&node);
+}
+
+static bool is_new_member_present(const void *arg, const struct peer_id *peer)
+{
+	const struct control_node *n = arg;
+	struct peer_id self;
+
+	key_pair_peer_id(n->identity, &self);
+	return peer_id_eq(peer, &self) || effect_is_present(n, peer);
 }
 
 static bool has_seeds(const struct control_node *n)
@@ -79,19 +87,17 @@ struct effect effect_of(const struct control_node *n, const struct member_list *
 	struct change_facts facts = {.current = held,
 		.peers = after->peers,
 		.peer_count = after->count,
-		.entry_count = after->count + odd_count,
-		.non_voting_count = after->count - member_list_voter_count(after)};
+		.entry_count = after->count + odd_count};
 	struct peer_id known[EFFECT_NODES_MAX];
-	struct effect e = {.change = {.peers = after->peers, .peer_count = after->count}};
+	struct effect e = {.change.members = {*after, odd_count, is_new_member_present, n}};
+	struct node_facts present = facts_collect_members(n);
 	struct core_view view;
 
 	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
 	facts.skew_ms = view.has_skew ? view.skew_ms : 0;
 	key_pair_peer_id(n->identity, &facts.self);
-	for (size_t i = 0; i < after->count; i++)
-		if (!after->is_non_voting[i])
-			facts.present += peer_id_eq(&after->peers[i], &facts.self) || effect_is_present(n, &after->peers[i]);
-	facts.cut_off = departure_cut_off_by_change(n, after);
+	facts.quorum = consequences_predict_quorum(&e.change.members, &present);
+	node_facts_deinit(&present);
 	if (held) {
 		find_lease_risks(n, held, after, &e);
 		e.change.revoked_invitations = count_revoked_invitations(n, after);

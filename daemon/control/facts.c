@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "daemon/cluster/services.h"
-#include "daemon/control/departure.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/diagnose/tolerance.h"
 
 static const char *name_peer(const struct control_node *n, const struct peer_id *peer, char id[PEER_ID_TEXT_SIZE])
 {
@@ -16,62 +16,65 @@ static const char *name_peer(const struct control_node *n, const struct peer_id 
 	return name ? name : peer_id_text(peer, id);
 }
 
-static void collect_members(const struct control_node *n, struct node_facts *f)
+static struct relay_circuit *list_circuits(const struct control_node *n, size_t *ret_count)
 {
-	struct core_member m;
-	struct core_view view;
+	struct relay_server_stats stats;
+	struct relay_circuit *circuits;
 
-	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++) {
-		if (m.is_non_voting)
-			continue;
-		node_facts_add_member(f, &(struct stop_member){.is_self = m.self,
-						 .is_online = m.online,
-						 .is_restarting = m.is_restarting,
-						 .is_drained = !wall_is_zero(m.drained_at)});
+	*ret_count = 0;
+	if (!n->relay_server)
+		return NULL;
+	relay_server_stats(n->relay_server, &stats);
+	circuits = xcalloc(stats.circuits + 1, sizeof(*circuits));
+	*ret_count = relay_server_list_circuits(n->relay_server, circuits, stats.circuits);
+	return circuits;
+}
+
+static struct node_facts collect_cluster(const struct control_node *n, bool with_services)
+{
+	struct node_sources from = {.core = n->core};
+	struct relay_circuit *circuits = list_circuits(n, &from.circuit_count);
+	struct leases_status leases;
+	struct node_facts f;
+
+	if (with_services && n->services)
+		from.registry = service_drive_read(n->services);
+	if (n->leases && lease_drive_is_used(n->leases)) {
+		lease_drive_status(n->leases, &leases);
+		from.leases = &leases;
 	}
-	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
-	f->has_roles = view.voters < view.members;
-	f->is_non_voting = view.is_non_voting;
-	f->stop.quorum = view.needed;
-	f->stop.cut_off = departure_cut_off_by_restart(n);
+	from.wall = loop_wall(n->loop);
+	from.now = loop_now(n->loop);
+	from.circuits = circuits;
+	f = node_facts_collect(&from);
+	free(circuits);
 	/* The node's own metadata may lag, and a node that is no member has none. */
 	if (n->drained_at)
-		f->is_drained = !wall_is_zero(n->drained_at(n->arg));
+		f.is_drained = !wall_is_zero(n->drained_at(n->arg));
+	return f;
 }
 
-static void collect_service(
-	const struct control_node *n, const struct registry *r, const struct registry_view *v, struct node_facts *f)
+struct node_facts facts_collect_members(const struct control_node *n)
 {
-	char id[PEER_ID_TEXT_SIZE], loss[RESOURCE_LIST_LOSS_SIZE];
-	struct service_facts *s = node_facts_add_service(f, v->name);
-	struct registry_candidate c;
-
-	s->state = v->state;
-	s->is_paused = v->is_paused;
-	s->is_stopped = v->is_stopped;
-	s->is_without_quorum = v->is_without_quorum;
-	s->problem = v->problem;
-	for (size_t i = 0; registry_candidate_at(r, v->name, i, loop_now(n->loop), &c); i++)
-		service_facts_add_candidate(s,
-			&(struct candidate_facts){.is_self = c.is_self,
-				.is_holder = peer_id_eq(&c.peer, &v->holder),
-				.has_tiebreaker = candidate_facts_show_tiebreaker(c.report->details),
-				.has_rank = c.report->has_rank,
-				.is_hook_behind = report_read_hook(c.report->details, c.state) != REPORT_HOOK_CURRENT,
-				.name = name_peer(n, &c.peer, id),
-				.loss = registry_find_loss(r, v->name, &c.peer, loss) ? loss : NULL,
-				.state = c.state,
-				.reported = c.report->state});
+	return collect_cluster(n, false);
 }
 
-static void collect_services(const struct control_node *n, struct node_facts *f)
+json_t *facts_describe_forecast(const struct control_node *n)
 {
-	const struct registry *r = service_drive_read(n->services);
-	struct registry_view v;
+	struct node_facts f = collect_cluster(n, true);
+	json_t *forecast = tolerance_describe(&f);
 
-	for (const char *name = registry_after(r, ""); name; name = registry_after(r, name))
-		if (registry_get(r, name, loop_now(n->loop), &v))
-			collect_service(n, r, &v, f);
+	node_facts_deinit(&f);
+	return forecast;
+}
+
+size_t facts_count_cut_off(const struct control_node *n)
+{
+	struct node_facts f = facts_collect_members(n);
+	const struct quorum_forecast q = consequences_forecast_stop(&f);
+
+	node_facts_deinit(&f);
+	return q.online - q.connected;
 }
 
 static void collect_lease(const struct control_node *n, const struct leases_view *v, struct node_facts *f)
@@ -94,12 +97,9 @@ static void collect_lease(const struct control_node *n, const struct leases_view
 
 struct node_facts facts_collect(const struct control_node *n)
 {
-	struct node_facts f = {0};
+	struct node_facts f = collect_cluster(n, true);
 	struct leases_view v = {0};
 
-	collect_members(n, &f);
-	if (n->services)
-		collect_services(n, &f);
 	for (char name[LEASE_NAME_SIZE] = ""; n->leases && lease_drive_after(n->leases, name, &v);
 		memcpy(name, v.name, sizeof(name)))
 		collect_lease(n, &v, &f);

@@ -93,116 +93,31 @@ json_t *consequences_encode_warnings(const struct consequences *list)
 	return array;
 }
 
-/* ---- quorum without this node ---- */
+/* ---- what several operations share ---- */
 
-const char *consequences_describe_quorum(const struct node_facts *f, char to[CONSEQUENCES_QUORUM_SIZE])
+static enum consequence_type classify_outage(enum forecast_reason reason)
 {
-	const char *noun = f->has_roles ? "voters" : "members";
-
-	if (f->stop.cut_off > 0)
-		(void)snprintf(to, CONSEQUENCES_QUORUM_SIZE,
-			"no relay would remain, so only %lld of %zu %s would stay connected; quorum is %zu",
-			(long long)f->stop.staying - (long long)f->stop.cut_off, f->member_count, noun, f->stop.quorum);
-	else
-		(void)snprintf(to, CONSEQUENCES_QUORUM_SIZE, "%zu of %zu %s would stay online%s; quorum is %zu",
-			f->stop.staying, f->member_count, noun, f->drained_count ? " and not drained" : "",
-			f->stop.quorum);
-	return to;
-}
-
-static bool has_tiebreaker(const struct service_facts *s)
-{
-	return s->live_count > 0 && s->tiebreaker_count == s->live_count;
-}
-
-static bool is_only_candidate(const struct service_facts *s)
-{
-	return s->is_candidate && s->candidate_count == 1;
-}
-
-/* A pair that relies on a tiebreaker has accepted that either server's absence ends the quorum. */
-static bool is_pair_with_tiebreaker(const struct node_facts *f)
-{
-	if (f->member_count != 2)
-		return false;
-	if (f->stop.staying != 1)
-		return false;
-	for (size_t i = 0; i < f->service_count; i++)
-		if (has_tiebreaker(&f->services[i]))
-			return true;
-	return false;
-}
-
-static bool service_needs_quorum(const struct service_facts *s)
-{
-	if (s->is_stopped)
-		return false;
-	if (!has_tiebreaker(s))
-		return true;
-	if (is_only_candidate(s)) /* it ends with this node, with or without quorum */
-		return false;
-	return s->state != REGISTRY_STATE_RUNNING; /* only a running service is known to continue */
-}
-
-/* The leases of services are judged as services, and the restart lease protects no work. */
-static bool is_plain_lease(const struct node_facts *f, const struct lease_facts *l)
-{
-	return strcmp(l->name, LEASE_RESTART) != 0 && !node_facts_find_service(f, l->name);
-}
-
-static bool is_in_use(const struct lease_facts *l)
-{
-	return l->holder_token != 0 || l->waiter_count > 0 || l->here != LEASES_NOT_WANTED;
-}
-
-static void predict_pair(struct consequences *list, const struct node_facts *f, const char *quorum)
-{
-	for (size_t i = 0; i < f->service_count; i++) {
-		const struct service_facts *s = &f->services[i];
-
-		if (!service_needs_quorum(s))
-			continue;
-		consequences_add(list, CONSEQUENCE_LOSES_QUORUM, SEVERITY_BLOCKING, s->name,
-			"stopping this node loses quorum, and service '%s' %s: %s", s->name,
-			has_tiebreaker(s) ? "is not running" : "has no working tiebreaker", quorum);
-		return;
+	switch (reason) {
+	case FORECAST_REASON_CUT_OFF: return CONSEQUENCE_SERVICE_CUT_OFF;
+	case FORECAST_REASON_COMMITS_BLOCKED: return CONSEQUENCE_COMMITS_BLOCKED;
+	case FORECAST_REASON_LOSES_RESOURCES: return CONSEQUENCE_LOSES_RESOURCES;
+	default: return CONSEQUENCE_NO_STANDBY;
 	}
-	for (size_t i = 0; i < f->lease_count; i++) {
-		const struct lease_facts *l = &f->leases[i];
-
-		if (!is_plain_lease(f, l) || !is_in_use(l))
-			continue;
-		consequences_add(list, CONSEQUENCE_LOSES_QUORUM, SEVERITY_BLOCKING, l->name,
-			"stopping this node loses quorum, which lease '%s' needs: %s", l->name, quorum);
-		return;
-	}
-	consequences_add(list, CONSEQUENCE_TIEBREAKER_DECIDES, SEVERITY_WARNING, NULL,
-		"while this node is down, the pair has no quorum, and its services depend on their tiebreaker");
 }
 
-static void predict_quorum(struct consequences *list, const struct node_facts *f)
+void consequences_add_outage(struct consequences *list, enum consequence_severity severity,
+	const struct service_facts *s, const struct service_forecast *outcome)
 {
-	char quorum[CONSEQUENCES_QUORUM_SIZE];
+	enum consequence_type type = classify_outage(outcome->reason);
 
-	if (f->is_non_voting && f->stop.cut_off == 0)
-		return;
-	switch (stop_check_quorum(&f->stop)) {
-	case STOP_KEEPS_QUORUM: return;
-	case STOP_NO_CLUSTER:
-		consequences_add(list, CONSEQUENCE_NOT_MEMBER, SEVERITY_BLOCKING, NULL,
-			"this node is not a member of a cluster yet");
-		return;
-	case STOP_LOSES_QUORUM: break;
+	assert(outcome->answer != FORECAST_YES);
+	if (outcome->answer == FORECAST_UNKNOWN) {
+		type = CONSEQUENCE_OUTCOME_UNKNOWN;
+		severity = SEVERITY_WARNING;
 	}
-	(void)consequences_describe_quorum(f, quorum);
-	if (is_pair_with_tiebreaker(f))
-		predict_pair(list, f, quorum);
-	else
-		consequences_add(list, CONSEQUENCE_LOSES_QUORUM, SEVERITY_BLOCKING, NULL,
-			"stopping this node loses quorum: %s", quorum);
+	consequences_add(
+		list, type, severity, s->name, "service '%s' %s", s->name, forecast_reason_text(outcome->reason));
 }
-
-/* ---- the work of this node ---- */
 
 static void add_loss(struct consequences *list, enum consequence_severity severity, const char *service,
 	const char *node, const char *loss)
@@ -226,8 +141,8 @@ static bool may_choose_hook_behind(const struct service_facts *s)
 	return s->has_ranks || s->hook_behind_count + s->lacking_count == s->standby_count;
 }
 
-/* For a move to the best standby. */
-static void predict_loss(struct consequences *list, enum consequence_severity severity, const struct service_facts *s)
+void consequences_predict_loss(
+	struct consequences *list, enum consequence_severity severity, const struct service_facts *s)
 {
 	if (may_choose_hook_behind(s))
 		add_hook_behind(list, s->name, s->hook_behind_name);
@@ -239,42 +154,13 @@ static void predict_loss(struct consequences *list, enum consequence_severity se
 		add_loss(list, SEVERITY_WARNING, s->name, s->lacking_name, s->loss);
 }
 
-static void predict_held_service(struct consequences *list, const struct service_facts *s)
+/* The leases of services are judged as services, and the restart lease protects no work. */
+bool consequences_is_plain_lease(const struct node_facts *f, const struct lease_facts *l)
 {
-	/* It can never be handed over, so waiting for a standby would be pointless. */
-	if (is_only_candidate(s)) {
-		consequences_add(list, CONSEQUENCE_SERVICE_STOPS, SEVERITY_WARNING, s->name,
-			"service '%s' runs on this node and has no other candidate, so it goes down", s->name);
-		return;
-	}
-	if (s->standby_count == 0) {
-		consequences_add(list, CONSEQUENCE_NO_STANDBY, SEVERITY_BLOCKING, s->name,
-			"service '%s' runs on this node and has no ready standby, so it goes down", s->name);
-		return;
-	}
-	predict_loss(list, SEVERITY_BLOCKING, s);
-	if (s->is_paused) {
-		consequences_add(list, CONSEQUENCE_PAUSED, SEVERITY_WARNING, s->name,
-			"service '%s' is paused, but it moves to a standby all the same", s->name);
-		return;
-	}
-	consequences_add(list, CONSEQUENCE_SERVICE_MOVES, SEVERITY_INFO, s->name, "service '%s' moves to a standby",
-		s->name);
+	return strcmp(l->name, LEASE_RESTART) != 0 && !node_facts_find_service(f, l->name);
 }
 
-static void predict_last_standby(struct consequences *list, const struct service_facts *s)
-{
-	if (s->is_stopped)
-		return;
-	if (s->state == REGISTRY_STATE_RUNNING)
-		consequences_add(list, CONSEQUENCE_LAST_STANDBY, SEVERITY_WARNING, s->name,
-			"service '%s' loses its last ready standby", s->name);
-	else /* it may be on its way to this node */
-		consequences_add(list, CONSEQUENCE_NO_STANDBY, SEVERITY_BLOCKING, s->name,
-			"service '%s' is not running, and this node is its only ready standby", s->name);
-}
-
-static void predict_plain_lease(struct consequences *list, const struct lease_facts *l)
+void consequences_predict_plain_lease(struct consequences *list, const struct lease_facts *l)
 {
 	if (l->waiter_count == 0)
 		consequences_add(list, CONSEQUENCE_LEASE_VACANT, SEVERITY_WARNING, l->name,
@@ -282,25 +168,6 @@ static void predict_plain_lease(struct consequences *list, const struct lease_fa
 	else
 		consequences_add(list, CONSEQUENCE_LEASE_MOVES, SEVERITY_INFO, l->name,
 			"lease '%s' moves to a waiting node", l->name);
-}
-
-static void predict_work(struct consequences *list, const struct node_facts *f)
-{
-	for (size_t i = 0; i < f->service_count; i++) {
-		const struct service_facts *s = &f->services[i];
-
-		assert(s->is_candidate || !s->is_holder);
-		if (s->is_holder)
-			predict_held_service(list, s);
-		else if (s->is_standby && s->standby_count == 1)
-			predict_last_standby(list, s);
-	}
-	for (size_t i = 0; i < f->lease_count; i++) {
-		const struct lease_facts *l = &f->leases[i];
-
-		if (is_plain_lease(f, l) && lease_facts_is_held_here(l))
-			predict_plain_lease(list, l);
-	}
 }
 
 /* ---- moving a service ---- */
@@ -360,7 +227,7 @@ static void predict_move(struct consequences *list, const struct operation *op, 
 			s->name, op->target.role == TARGET_ANY ? "a standby" : op->target.name);
 	/* A move is how an operator completes a rolling change, so it is not refused. */
 	if (op->target.role == TARGET_ANY)
-		predict_loss(list, SEVERITY_WARNING, s);
+		consequences_predict_loss(list, SEVERITY_WARNING, s);
 	else if (op->target.loss[0])
 		add_loss(list, SEVERITY_WARNING, s->name, op->target.name, op->target.loss);
 	if (op->target.is_hook_behind)
@@ -375,8 +242,8 @@ static void predict_release(struct consequences *list, const struct operation *o
 	assert(s || l);
 	if (s)
 		predict_move(list, op, s);
-	else if (is_plain_lease(f, l))
-		predict_plain_lease(list, l);
+	else if (consequences_is_plain_lease(f, l))
+		consequences_predict_plain_lease(list, l);
 }
 
 /* ---- stopping a service ---- */
@@ -417,11 +284,8 @@ struct consequences consequences_predict(const struct operation *op, const struc
 	switch (op->kind) {
 	case OPERATION_DRAIN:
 	case OPERATION_STOP:
-		predict_quorum(&list, f);
-		predict_work(&list, f);
-		break;
-	case OPERATION_UPGRADE: predict_quorum(&list, f); break;
-	case OPERATION_LEAVE: predict_work(&list, f); break;
+	case OPERATION_UPGRADE:
+	case OPERATION_LEAVE: consequences_predict_stop(&list, op->kind, f); break;
 	case OPERATION_STOP_SERVICE: predict_service_stop(&list, op, node_facts_find_service(f, op->name)); break;
 	case OPERATION_MOVE: predict_move(&list, op, node_facts_find_service(f, op->name)); break;
 	case OPERATION_RELEASE: predict_release(&list, op, f); break;

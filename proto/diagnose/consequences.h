@@ -2,13 +2,14 @@
 /* consequences.h: predicts what an operation would interrupt or put at risk.
  *
  * Every entry point uses this one judgement: node.check, the warnings in the results of the operations, the refusals of
- * service.move, service.stop and member.publish, and the safe drain (safe_drain.h). The module is pure. */
+ * service.move, service.stop and member.publish, and the safe drain (safe_drain.h). What the absence of a
+ * server breaks comes from forecast.h; this module decides which of that blocks an operation. It is pure. */
 #ifndef P2POS_DIAGNOSE_CONSEQUENCES_H
 #define P2POS_DIAGNOSE_CONSEQUENCES_H
 
 #include <jansson.h>
 
-#include "proto/diagnose/node_facts.h"
+#include "proto/diagnose/forecast.h"
 #include "proto/lease/change.h"
 #include "proto/membership/change_check.h"
 
@@ -44,14 +45,27 @@ struct operation_candidate {
 	bool takes_orders; /* a supervisor of an earlier release does not */
 };
 
+/* The membership after a change. */
+struct next_members {
+	struct member_list list; /* borrowed */
+	size_t odd_count;        /* further entries count as voters, but can never be online */
+	/* Would a new member be online right after the change? */
+	bool (*is_present)(const void *arg, const struct peer_id *peer);
+	const void *arg;
+};
+
+/* The input of change_predict_effect(). */
+struct change_quorum consequences_predict_quorum(const struct next_members *next, const struct node_facts *facts);
+/* Is the peer a candidate of a service that the online members cannot serve? */
+bool consequences_is_awaited(const struct node_facts *facts, const struct peer_id *peer);
+
 struct operation_change {
+	struct next_members members;
 	struct change_effect effect;
 	struct lease_risks lease_risks;
 	bool uses_leases;
 	bool lacks_quorum;           /* before the change */
 	bool is_plan;                /* there is still time to follow advice */
-	const struct peer_id *peers; /* the next membership */
-	size_t peer_count;
 	size_t revoked_invitations; /* the open ones that the removed members have issued */
 };
 
@@ -75,6 +89,9 @@ struct operation {
 	X(LAST_STANDBY, "last_standby")                                                                                \
 	X(SERVICE_STOPS, "service_stops")                                                                              \
 	X(SERVICE_MOVES, "service_moves")                                                                              \
+	X(SERVICE_CUT_OFF, "service_cut_off")                                                                          \
+	X(COMMITS_BLOCKED, "commits_blocked")                                                                          \
+	X(OUTCOME_UNKNOWN, "outcome_unknown")                                                                          \
 	X(LOSES_RESOURCES, "loses_resources")                                                                          \
 	X(HOOK_BEHIND, "hook_behind")                                                                                  \
 	X(LEASE_VACANT, "lease_vacant")                                                                                \
@@ -122,7 +139,7 @@ struct consequence {
 #define CONSEQUENCES_HOLDERS_NAMED 4 /* in the warning about removed holders; further leases are only counted */
 #define CONSEQUENCES_QUORUM_SIZE   160
 
-/* At most two for each service and lease, one for each candidate, and two of each other type. */
+/* At most four for each service and lease, one for each candidate, and two of each other type. */
 struct consequences {
 	struct consequence *all;
 	size_t count;
@@ -137,6 +154,8 @@ const struct consequence *consequences_find_blocker(const struct consequences *l
 /* Returns the first of that type, or NULL. */
 const struct consequence *consequences_find(const struct consequences *list, enum consequence_type type);
 
+/* The quorum without this node, and without the servers that are not dependable. */
+struct quorum_forecast consequences_forecast_stop(const struct node_facts *facts);
 /* States how many members stay if this node stops. Returns `to`. */
 const char *consequences_describe_quorum(const struct node_facts *facts, char to[CONSEQUENCES_QUORUM_SIZE]);
 
@@ -152,6 +171,15 @@ json_t *consequences_encode_warnings(const struct consequences *list);
 /* `subject` may be NULL. */
 void consequences_add(struct consequences *list, enum consequence_type type, enum consequence_severity severity,
 	const char *subject, const char *fmt, ...) __attribute__((format(printf, 5, 6)));
+/* For an answer other than FORECAST_YES. An unknown one is at most a warning. */
+void consequences_add_outage(struct consequences *list, enum consequence_severity severity,
+	const struct service_facts *s, const struct service_forecast *outcome);
+/* For a move to the best standby. */
+void consequences_predict_loss(
+	struct consequences *list, enum consequence_severity severity, const struct service_facts *s);
+bool consequences_is_plain_lease(const struct node_facts *facts, const struct lease_facts *l);
+void consequences_predict_plain_lease(struct consequences *list, const struct lease_facts *l);
+void consequences_predict_stop(struct consequences *list, enum operation_kind kind, const struct node_facts *facts);
 void consequences_predict_change(struct consequences *list, const struct operation_change *change,
 	const struct node_facts *facts);
 

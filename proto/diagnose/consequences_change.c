@@ -4,7 +4,116 @@
 #include <stdlib.h>
 
 #include "proto/base/buf.h"
+#include "proto/base/mem.h"
 #include "proto/diagnose/consequences.h"
+#include "proto/diagnose/tolerance.h"
+
+static int compare_ids(const void *a, const void *b)
+{
+	return peer_id_cmp(a, b);
+}
+
+/* The caller frees `servers`. New voters connect only after the change, so unknown paths are taken to work. */
+static struct node_facts apply_change(const struct next_members *next, const struct node_facts *f)
+{
+	const struct member_list *list = &next->list;
+	struct node_facts after = node_facts_begin_change(f);
+	bool *is_member = xcalloc(list->count + 1, sizeof(*is_member));
+
+	for (size_t i = 0; i < after.server_count; i++) {
+		struct server_facts *server = &after.servers[i];
+		const struct peer_id *entry = NULL;
+
+		if (list->count > 0)
+			entry = bsearch(&server->peer, list->peers, list->count, sizeof(*entry), compare_ids);
+		server->has_known_paths = true;
+		server->votes[ELECTORATE_MEMBERS] = entry && !list->is_non_voting[entry - list->peers];
+		if (entry)
+			is_member[entry - list->peers] = true;
+		else
+			server->is_online = false;
+	}
+	for (size_t i = 0; i < list->count; i++) {
+		struct server_facts server = {
+			.peer = list->peers[i], .has_known_paths = true, .votes[ELECTORATE_MEMBERS] = true};
+
+		if (is_member[i] || list->is_non_voting[i])
+			continue;
+		server.is_online = next->is_present(next->arg, &server.peer);
+		(void)node_facts_add_server(&after, &server);
+	}
+	after.voter_count[ELECTORATE_MEMBERS] = member_list_voter_count(list) + next->odd_count;
+	free(is_member);
+	return after;
+}
+
+struct change_quorum consequences_predict_quorum(const struct next_members *next, const struct node_facts *f)
+{
+	struct node_facts after = apply_change(next, f);
+	enum presence *presence = forecast_new_presence(&after);
+	const struct quorum_forecast q = forecast_quorum(&after, presence);
+	const struct change_quorum result = {.voters = after.voter_count[ELECTORATE_MEMBERS],
+		.needed = node_facts_quorum(&after, ELECTORATE_MEMBERS),
+		.online = q.connected,
+		.cut_off = q.online - q.connected,
+		.is_kept = q.answer == FORECAST_YES,
+		.has_spare = q.answer == FORECAST_YES && tolerance_has_spare_voter(&after)};
+
+	free(presence);
+	free(after.servers);
+	return result;
+}
+
+static struct service_forecast forecast_present(const struct node_facts *f, const struct service_facts *s)
+{
+	enum presence *presence = forecast_new_presence(f);
+	const struct service_forecast outcome = forecast_service(f, presence, s);
+
+	free(presence);
+	return outcome;
+}
+
+bool consequences_is_awaited(const struct node_facts *f, const struct peer_id *peer)
+{
+	for (size_t i = 0; i < f->service_count; i++) {
+		const struct service_facts *s = &f->services[i];
+
+		for (size_t k = 0; k < s->candidate_count && !s->is_stopped; k++) {
+			if (!peer_id_eq(&f->servers[s->candidates[k].server].peer, peer))
+				continue;
+			if (forecast_present(f, s).answer == FORECAST_NO)
+				return true;
+		}
+	}
+	return false;
+}
+
+static bool removes_all_candidates(
+	const struct operation_change *ch, const struct node_facts *f, const struct service_facts *s)
+{
+	for (size_t i = 0; i < s->candidate_count; i++)
+		if (member_list_has(&ch->members.list, &f->servers[s->candidates[i].server].peer))
+			return false;
+	return s->candidate_count > 0;
+}
+
+/* These only warn, because an admin must be able to remove a compromised server at once. */
+static void predict_services(struct consequences *list, const struct operation_change *ch, const struct node_facts *f)
+{
+	struct node_facts after = apply_change(&ch->members, f);
+
+	for (size_t i = 0; i < f->service_count; i++) {
+		const struct service_facts *s = &f->services[i];
+		const struct service_forecast outcome = forecast_present(&after, s);
+
+		if (removes_all_candidates(ch, f, s))
+			consequences_add(list, CONSEQUENCE_SERVICE_STOPS, SEVERITY_WARNING, s->name,
+				"service '%s' would have no server left to run on", s->name);
+		else if (!s->is_stopped && outcome.answer < forecast_present(f, s).answer)
+			consequences_add_outage(list, SEVERITY_WARNING, s, &outcome);
+	}
+	free(after.servers);
+}
 
 static void predict_lockouts(struct consequences *list, const struct change_effect *e)
 {
@@ -27,8 +136,8 @@ static void predict_lockouts(struct consequences *list, const struct change_effe
 			"the issuer of the current snapshot would no longer be a member");
 	if (e->loses_quorum)
 		consequences_add(list, CONSEQUENCE_LOCKS_OUT_QUORUM, SEVERITY_BLOCKING, NULL,
-			"only %zu of %zu %s would be online, and %zu are needed", e->online, e->voters,
-			e->voters < e->members ? "voters" : "members", e->quorum);
+			"only %zu of %zu %s would be online, and %zu are needed", e->quorum.online, e->quorum.voters,
+			e->quorum.voters < e->members ? "voters" : "members", e->quorum.needed);
 }
 
 static void predict_lease_risks(struct consequences *list, const struct operation_change *ch)
@@ -53,10 +162,7 @@ static bool removes_holder(const struct operation_change *ch, const struct lease
 {
 	if (peer_id_is_none(&l->holder))
 		return false;
-	for (size_t i = 0; i < ch->peer_count; i++)
-		if (peer_id_eq(&ch->peers[i], &l->holder))
-			return false;
-	return true;
+	return !member_list_has(&ch->members.list, &l->holder);
 }
 
 static void predict_removed_holders(struct consequences *list, const struct operation_change *ch,
@@ -93,10 +199,10 @@ void consequences_predict_change(struct consequences *list, const struct operati
 			"this node has no quorum, so the other members could make a conflicting change");
 	if (change_find_lockout(e) != CHANGE_LOCKOUT_NONE)
 		predict_lockouts(list, e);
-	if (e->cut_off)
+	if (e->quorum.cut_off)
 		consequences_add(list, CONSEQUENCE_REMOVES_ONLY_RELAY, SEVERITY_WARNING, NULL,
-			"the change removes the only relay: %zu member%s would be cut off", e->cut_off,
-			e->cut_off == 1 ? "" : "s");
+			"%zu member%s would be cut off from the others, with no relay between them", e->quorum.cut_off,
+			e->quorum.cut_off == 1 ? "" : "s");
 	if (e->skew_ms)
 		consequences_add(list, CONSEQUENCE_CLOCK_SKEW, SEVERITY_WARNING, NULL,
 			"this node's clock is %.1f s %s the other members", (double)llabs(e->skew_ms) / 1000.0,
@@ -105,8 +211,10 @@ void consequences_predict_change(struct consequences *list, const struct operati
 	if (e->tolerates_no_failure)
 		consequences_add(list, CONSEQUENCE_NO_SPARE, SEVERITY_WARNING, NULL,
 			"the cluster would tolerate no failure: losing one more %s would lose quorum",
-			e->voters < e->members ? "voter" : "member");
+			e->quorum.voters < e->members ? "voter" : "member");
 	predict_removed_holders(list, ch, f);
+	if (e->quorum.is_kept && f->service_count > 0)
+		predict_services(list, ch, f);
 	if (ch->revoked_invitations)
 		consequences_add(list, CONSEQUENCE_REVOKES_INVITATIONS, SEVERITY_WARNING, NULL,
 			"removing a member revokes the invitations that it issued: %zu %s still open",

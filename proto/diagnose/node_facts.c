@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/diagnose/node_facts.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,21 +10,104 @@
 
 void node_facts_deinit(struct node_facts *f)
 {
+	for (size_t i = 0; i < f->server_count; i++)
+		free(f->servers[i].gaps);
+	for (size_t i = 0; i < f->service_count; i++)
+		free(f->services[i].candidates);
+	free(f->servers);
 	free(f->services);
 	free(f->leases);
 	*f = (struct node_facts){0};
 }
 
-void node_facts_add_member(struct node_facts *f, const struct stop_member *member)
+size_t node_facts_add_server(struct node_facts *f, const struct server_facts *server)
 {
-	f->member_count++;
-	switch (stop_classify_member(member)) {
-	case STOP_MEMBER_STAYS: f->stop.staying++; break;
-	case STOP_MEMBER_DRAINED: f->drained_count++; break;
-	case STOP_MEMBER_DOWN: break;
+	if (f->server_count == f->server_capacity) {
+		f->server_capacity = 2 * f->server_capacity + 8;
+		f->servers = xrealloc(f->servers, f->server_capacity * sizeof(*server));
 	}
-	if (member->is_self)
-		f->is_drained = member->is_drained;
+	f->servers[f->server_count] = *server;
+	for (enum electorate e = 0; e < ELECTORATE_COUNT; e++)
+		f->voter_count[e] += server->votes[e];
+	f->has_roles |= !server->votes[ELECTORATE_MEMBERS];
+	if (server->is_self) {
+		f->is_drained = server->is_drained;
+		f->is_non_voting = !server->votes[ELECTORATE_MEMBERS];
+	}
+	return f->server_count++;
+}
+
+/* Sources may know different relays. One that knows none has seen the connection fail, and that counts most. */
+static void merge_gap(struct gap_facts *known, const struct gap_facts *gap)
+{
+	if (known->relay_count == 0 || gap->relay_count == 0) {
+		known->relay_count = 0;
+		return;
+	}
+	for (size_t i = 0; i < gap->relay_count && known->relay_count < CORE_GAP_RELAYS_MAX; i++) {
+		bool is_new = true;
+
+		for (size_t k = 0; k < known->relay_count; k++)
+			is_new &= known->relays[k] != gap->relays[i];
+		if (is_new)
+			known->relays[known->relay_count++] = gap->relays[i];
+	}
+}
+
+static void append_gap(struct server_facts *server, size_t other, const struct gap_facts *gap)
+{
+	for (size_t i = 0; i < server->gap_count; i++) {
+		if (server->gaps[i].other != other)
+			continue;
+		merge_gap(&server->gaps[i], gap);
+		return;
+	}
+	server->gaps = xrealloc(server->gaps, (server->gap_count + 1) * sizeof(*gap));
+	server->gaps[server->gap_count] = *gap;
+	server->gaps[server->gap_count++].other = other;
+}
+
+void node_facts_add_gap(struct node_facts *f, size_t server, const struct gap_facts *gap)
+{
+	assert(server < f->server_count && gap->other < f->server_count);
+	assert(server != gap->other);
+	append_gap(&f->servers[server], gap->other, gap);
+	append_gap(&f->servers[gap->other], server, gap);
+	for (size_t i = 0; i < gap->relay_count; i++)
+		if (gap->relays[i] != NO_SERVER)
+			f->servers[gap->relays[i]].is_relay = true;
+}
+
+size_t node_facts_find_self(const struct node_facts *f)
+{
+	for (size_t i = 0; i < f->server_count; i++)
+		if (f->servers[i].is_self)
+			return i;
+	return NO_SERVER;
+}
+
+size_t node_facts_quorum(const struct node_facts *f, enum electorate e)
+{
+	return f->voter_count[e] > 0 ? members_quorum(f->voter_count[e]) : 1;
+}
+
+struct node_facts node_facts_begin_change(const struct node_facts *f)
+{
+	struct node_facts next = *f;
+
+	next.server_capacity = f->server_count + 1;
+	next.servers = xcalloc(next.server_capacity, sizeof(*next.servers));
+	next.voter_count[ELECTORATE_LEASES] = 0;
+	for (size_t i = 0; i < f->server_count; i++) {
+		next.servers[i] = f->servers[i];
+		next.servers[i].votes[ELECTORATE_LEASES] = false;
+	}
+	return next;
+}
+
+bool server_facts_is_dependable(const struct server_facts *server)
+{
+	return server->is_online && !server->is_restarting && !server->is_drained;
 }
 
 struct service_facts *node_facts_add_service(struct node_facts *f, const char *name)
@@ -75,22 +159,48 @@ static bool has_won_lease(enum report_state state)
 	return state == REPORT_ELECTING || state == REPORT_STARTING || state == REPORT_RUNNING;
 }
 
-void service_facts_add_candidate(struct service_facts *s, const struct candidate_facts *c)
+bool candidate_facts_is_standby(const struct candidate_facts *c)
 {
-	bool is_standby = c->state == REPORT_STANDBY && !c->is_holder;
+	return c->state == REPORT_STANDBY && !c->is_holder;
+}
 
-	s->candidate_count++;
+const struct candidate_facts *service_facts_find_running(const struct service_facts *s)
+{
+	for (size_t i = 0; i < s->candidate_count; i++)
+		if (s->candidates[i].is_holder && s->candidates[i].state == REPORT_RUNNING)
+			return &s->candidates[i];
+	return NULL;
+}
+
+static void copy_name(const struct server_facts *server, char to[PEER_ID_TEXT_SIZE])
+{
+	if (server->name)
+		(void)text_copy(to, PEER_ID_TEXT_SIZE, bytes_str(server->name));
+	else
+		(void)peer_id_text(&server->peer, to);
+}
+
+void node_facts_add_candidate(const struct node_facts *f, struct service_facts *s, const struct candidate_facts *c)
+{
+	const bool is_standby = candidate_facts_is_standby(c);
+	const struct server_facts *server;
+
+	assert(c->server < f->server_count);
+	server = &f->servers[c->server];
+	s->candidates = xrealloc(s->candidates, (s->candidate_count + 1) * sizeof(*c));
+	s->candidates[s->candidate_count++] = *c;
+	s->has_copies |= c->has_copy;
 	s->standby_count += is_standby;
 	s->has_ranks |= c->has_rank;
-	if (is_standby && c->loss) {
+	if (is_standby && c->loss[0]) {
 		s->lacking_count++;
-		(void)text_copy(s->lacking_name, sizeof(s->lacking_name), bytes_str(c->name));
+		copy_name(server, s->lacking_name);
 		(void)text_copy(s->loss, sizeof(s->loss), bytes_str(c->loss));
 	} else if (is_standby && c->is_hook_behind) {
 		s->hook_behind_count++;
-		(void)text_copy(s->hook_behind_name, sizeof(s->hook_behind_name), bytes_str(c->name));
+		copy_name(server, s->hook_behind_name);
 	}
-	if (c->is_self) {
+	if (server->is_self) {
 		s->is_candidate = true;
 		s->is_holder = c->is_holder;
 		s->is_standby = is_standby;
@@ -99,7 +209,7 @@ void service_facts_add_candidate(struct service_facts *s, const struct candidate
 		return;
 	s->live_count++;
 	s->tiebreaker_count += c->has_tiebreaker;
-	if (!c->is_self)
+	if (!server->is_self)
 		s->starting_count += has_won_lease(c->reported);
 }
 

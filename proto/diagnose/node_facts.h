@@ -1,24 +1,69 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* node_facts.h: what a node knows about the members, services and leases at one instant, as the input of
- * consequences.h and safe_drain.h. The daemon collects it. For a daemon of an earlier release, p2posctl does. */
+ * forecast.h, consequences.h and safe_drain.h. For a daemon of an earlier release, p2posctl collects it. */
 #ifndef P2POS_DIAGNOSE_NODE_FACTS_H
 #define P2POS_DIAGNOSE_NODE_FACTS_H
 
+#include "proto/cluster/gaps.h"
 #include "proto/lease/leases.h"
-#include "proto/membership/stop_check.h"
-#include "proto/service/registry.h"
+#include "proto/libp2p/relay_table.h"
+#include "proto/view/node.h"
+
+/* A server is identified by its index in `servers`. */
+#define NO_SERVER SIZE_MAX
+
+/* While a membership change is under way, the lease voters are not the voting members. Both need their quorum then. */
+enum electorate { ELECTORATE_MEMBERS, ELECTORATE_LEASES, ELECTORATE_COUNT };
+
+/* A server has no direct connection to `other`. They are connected while one of the relays runs. */
+struct gap_facts {
+	size_t other;
+	size_t relays[CORE_GAP_RELAYS_MAX]; /* NO_SERVER: a relay outside the cluster */
+	size_t relay_count;
+};
+
+struct server_facts {
+	struct peer_id peer;
+	const char *name; /* borrowed; may be NULL */
+	bool is_self, is_online, is_drained;
+	bool is_restarting; /* it is down, and counts as online only during the grace period that it announced */
+	bool votes[ELECTORATE_COUNT];
+	bool has_known_paths; /* it is connected to every voting member to which it has no gap */
+
+	/* Set by node_facts_add_gap(). */
+	bool is_relay;
+	struct gap_facts *gaps;
+	size_t gap_count;
+};
+
+struct candidate_facts {
+	size_t server;
+	bool is_holder, has_tiebreaker;
+	enum report_state state;    /* as corrected by the registry */
+	enum report_state reported; /* by the candidate itself */
+	bool has_rank, is_hook_behind;
+	char loss[RESOURCE_LIST_LOSS_SIZE]; /* the resources of the running service that a standby lacks */
+	bool has_copy;                      /* of a PostgreSQL database */
+	struct pg_status copy;
+	char peer_id[PEER_ID_TEXT_SIZE]; /* only if the service has copies, which name each other by it */
+};
 
 struct service_facts {
 	char name[LEASE_NAME_SIZE];
 	enum registry_state state;
 	bool is_paused, is_stopped, is_without_quorum;
+	bool is_down;        /* it is in an outage */
+	const char *problem; /* static: why it has no holder; may be NULL */
+
+	/* Set by node_facts_add_candidate(). */
+	bool has_copies;
 	bool is_candidate, is_holder, is_standby; /* the roles of this node */
+	struct candidate_facts *candidates;
 	size_t candidate_count;
 	size_t standby_count;    /* those that are ready */
 	size_t starting_count;   /* other nodes that report that they have won the lease, perhaps before its news */
 	size_t live_count;       /* candidates whose supervisor runs */
 	size_t tiebreaker_count; /* live candidates that have a tiebreaker which answers */
-	const char *problem;     /* static: why it has no holder; may be NULL */
 	size_t lacking_count;    /* standbys that lack resources of the running service */
 	bool has_ranks;          /* so such a standby may win over the others */
 	char lacking_name[PEER_ID_TEXT_SIZE], loss[RESOURCE_LIST_LOSS_SIZE]; /* of one of them */
@@ -36,11 +81,12 @@ struct lease_facts {
 	const char *obstacle;                /* static: why this node does not get it; may be NULL */
 };
 
-/* Starts zeroed. The arrays are owned, and grow through node_facts_add_service() and node_facts_add_lease(). */
+/* Starts zeroed. The arrays are owned, and grow through the functions node_facts_add_*(). */
 struct node_facts {
-	size_t member_count;  /* only the voters are added */
-	size_t drained_count; /* other members that are STOP_MEMBER_DRAINED */
-	struct stop_facts stop;
+	struct server_facts *servers; /* the members */
+	size_t server_count, server_capacity;
+	/* Includes voters that are not among the servers. It is 0 for ELECTORATE_LEASES unless that one differs. */
+	size_t voter_count[ELECTORATE_COUNT];
 	bool is_drained, is_non_voting; /* this node */
 	bool has_roles;                 /* some members do not vote */
 	struct service_facts *services;
@@ -49,8 +95,29 @@ struct node_facts {
 	size_t lease_count;
 };
 
+struct node_sources {
+	const struct core *core;
+	const struct registry *registry;      /* NULL: no services */
+	const struct leases_status *leases;   /* NULL if the cluster uses no leases */
+	const struct relay_circuit *circuits; /* that this node relays */
+	size_t circuit_count;
+	wall_t wall;
+	mono_t now;
+};
+
+/* Everything but `leases`. The result borrows from the core, and needs node_facts_deinit(). */
+struct node_facts node_facts_collect(const struct node_sources *from);
 void node_facts_deinit(struct node_facts *f);
-void node_facts_add_member(struct node_facts *f, const struct stop_member *member);
+
+/* From the replies of an earlier daemon, the members first. `cut_off` is the field `cut_off_by_restart`. */
+void node_facts_decode_members(struct node_facts *f, const struct view_members *members, size_t cut_off);
+void node_facts_decode_service(struct node_facts *f, const struct view_service *v);
+
+/* Returns its index. */
+size_t node_facts_add_server(struct node_facts *f, const struct server_facts *server);
+/* Adds it to both ends, or merges it with the one that they have. */
+void node_facts_add_gap(struct node_facts *f, size_t server, const struct gap_facts *gap);
+void node_facts_add_candidate(const struct node_facts *f, struct service_facts *s, const struct candidate_facts *c);
 /* Each returns a zeroed entry with that name, which is valid until the next is added. */
 struct service_facts *node_facts_add_service(struct node_facts *f, const char *name);
 struct lease_facts *node_facts_add_lease(struct node_facts *f, const char *name);
@@ -58,18 +125,23 @@ struct lease_facts *node_facts_add_lease(struct node_facts *f, const char *name)
 const struct service_facts *node_facts_find_service(const struct node_facts *f, const char *name);
 const struct lease_facts *node_facts_find_lease(const struct node_facts *f, const char *name);
 
-struct candidate_facts {
-	bool is_self, is_holder, has_tiebreaker;
-	enum report_state state;    /* as corrected by the registry */
-	enum report_state reported; /* by the candidate itself */
-	bool has_rank, is_hook_behind;
-	const char *name, *loss; /* `loss` names the resources that it lacks; each may be NULL if it is not needed */
-};
+/* Returns NO_SERVER if this node is not a member. */
+size_t node_facts_find_self(const struct node_facts *f);
+/* At least 1. */
+size_t node_facts_quorum(const struct node_facts *f, enum electorate e);
+
+/* The facts once the lease voters have followed a membership change, for the caller to edit. The result borrows
+ * everything from `f` but `servers`, which the caller frees. */
+struct node_facts node_facts_begin_change(const struct node_facts *f);
+
+/* May a planned stop of another server rely on it? A drained server may stop at any time without a further check. */
+bool server_facts_is_dependable(const struct server_facts *server);
 
 /* Returns whether the `details` of a report show a tiebreaker that answers. */
 bool candidate_facts_show_tiebreaker(const json_t *details);
-
-void service_facts_add_candidate(struct service_facts *s, const struct candidate_facts *candidate);
+bool candidate_facts_is_standby(const struct candidate_facts *c);
+/* Returns the holder if it runs the service, or NULL. */
+const struct candidate_facts *service_facts_find_running(const struct service_facts *s);
 
 /* Returns whether the work of the lease may still run on this node. */
 bool lease_facts_is_held_here(const struct lease_facts *l);

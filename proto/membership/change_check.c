@@ -37,18 +37,12 @@ static void check_first_snapshot(const struct change_facts *f, struct change_eff
 
 struct change_effect change_predict_effect(const struct change_facts *f)
 {
-	size_t voters = f->entry_count - f->non_voting_count;
-	struct change_effect e = {
-		.members = f->entry_count, .voters = voters, .quorum = members_quorum(voters), .cut_off = f->cut_off};
-	bool has_self = is_listed(f, &f->self), has_quorum;
+	struct change_effect e = {.members = f->entry_count, .quorum = f->quorum};
+	bool has_self = is_listed(f, &f->self), has_quorum = f->quorum.is_kept;
 
-	assert(f->present <= f->peer_count && f->peer_count <= f->entry_count);
-	assert(!has_self || f->present > 0 || f->non_voting_count > 0);
-	/* `cut_off` counts entries of the current snapshot, which may name one peer twice. */
-	e.online = f->present > f->cut_off ? f->present - f->cut_off : 0;
-	has_quorum = e.online >= e.quorum;
+	assert(f->peer_count <= f->entry_count);
 	e.outcome = !has_self ? CHANGE_NOT_MEMBER : has_quorum ? CHANGE_QUORUM : CHANGE_NO_QUORUM;
-	e.tolerates_no_failure = has_self && e.online == e.quorum;
+	e.tolerates_no_failure = e.outcome == CHANGE_QUORUM && !f->quorum.has_spare;
 	if (f->skew_ms > CHANGE_SKEW_MAX_MS || f->skew_ms < -CHANGE_SKEW_MAX_MS)
 		e.skew_ms = f->skew_ms;
 	if (!f->current) {

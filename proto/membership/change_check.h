@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* change_check.h: predicts the effect of a membership change, and decides whether it would lock out any node.
+/* change_check.h: decides whether a membership change would lock out any node.
  *
  * The daemon runs the check before an admin signs (member.plan) and again before it accepts the snapshot
  * (member.publish). The risks to leases are checked by proto/lease/change.h. */
@@ -30,15 +30,22 @@ struct change_node {
 /* Returns whether the node would count towards quorum right after the change. */
 bool change_is_present(const struct change_node *node);
 
+/* The forecast for the next membership (proto/diagnose/consequences.h). */
+struct change_quorum {
+	size_t voters, needed;
+	size_t online;  /* voters that are present and connected */
+	size_t cut_off; /* present, but not connected to those */
+	bool is_kept;
+	bool has_spare; /* it survives any one further failure */
+};
+
 struct change_facts {
 	struct peer_id self;
 	const struct snapshot *current; /* NULL if this node has none */
 	const struct peer_id *peers;    /* the next membership, in the order of peer_id_cmp() */
 	size_t peer_count;
 	size_t entry_count; /* it also counts entries that are not peer IDs */
-	size_t non_voting_count;
-	size_t present;     /* how many of its voters are this node, or present according to change_is_present() */
-	size_t cut_off;     /* how many of those depend on a relay that the change removes */
+	struct change_quorum quorum;
 	int64_t skew_ms;    /* of this clock against the median of the members; positive if ahead, 0 if unknown */
 
 	/* These are used only without a current snapshot. */
@@ -53,8 +60,7 @@ enum change_outcome { CHANGE_NOT_MEMBER, CHANGE_NO_QUORUM, CHANGE_QUORUM };
 struct change_effect {
 	enum change_outcome outcome;    /* after the change */
 	size_t members;                 /* after the change */
-	size_t voters, quorum, online;  /* likewise; `online` counts voters */
-	size_t cut_off;                 /* present now, but not counted in `online` */
+	struct change_quorum quorum;    /* likewise */
 	bool tolerates_no_failure;      /* the outcome is quorum, but one more failure would lose it */
 	int64_t skew_ms;                /* 0 unless it exceeds CHANGE_SKEW_MAX_MS */
 

@@ -122,7 +122,7 @@ RESULT(member.list, "")
 	FIELD(online, uint, "")
 	FIELD(quorum, uint, "")
 	FIELD(cut_off_by_restart, uint,
-		"online members that would be cut off for lack of a relay if this node and all drained members "
+		"online members that would be cut off from the others if this node and all drained members "
 		"stopped")
 	INCLUDE(VoterCounts)
 

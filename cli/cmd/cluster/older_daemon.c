@@ -56,33 +56,11 @@ static int collect_members(struct cli *c, struct node_facts *f)
 		return code;
 	if (view_decode_members(r, &members, &error))
 		code = refuse_reply(c, "member.list", &error);
-	for (size_t i = 0; i < members.count; i++)
-		node_facts_add_member(f, &(struct stop_member){.is_self = members.at[i].is_self,
-						 .is_online = members.at[i].is_online,
-						 .is_restarting = members.at[i].is_restarting,
-						 .is_drained = members.at[i].is_drained});
-	f->stop.quorum = (size_t)out_number(r, "quorum");
-	f->stop.cut_off = (size_t)out_number(r, "cut_off_by_restart"); /* the earliest releases omit it */
+	/* The earliest releases omit the field. */
+	node_facts_decode_members(f, &members, (size_t)out_number(r, "cut_off_by_restart"));
 	view_members_deinit(&members);
 	json_decref(r);
 	return code;
-}
-
-static void add_service(struct node_facts *f, const struct view_service *v)
-{
-	struct service_facts *s = node_facts_add_service(f, v->name);
-
-	s->state = v->state;
-	s->is_paused = v->is_paused;
-	s->is_stopped = v->is_stopped;
-	s->is_without_quorum = v->is_without_quorum;
-	for (const struct view_candidate *x = v->candidates; x < v->candidates + v->candidate_count; x++)
-		service_facts_add_candidate(s,
-			&(struct candidate_facts){.is_self = x->is_self,
-				.is_holder = x->is_holder,
-				.has_tiebreaker = candidate_facts_show_tiebreaker(x->details),
-				.state = x->state,
-				.reported = x->state});
 }
 
 static int collect_services(struct cli *c, struct node_facts *f)
@@ -97,7 +75,7 @@ static int collect_services(struct cli *c, struct node_facts *f)
 	if (view_decode_service_list(r, &services, &error))
 		code = refuse_reply(c, "service.list", &error);
 	for (size_t i = 0; i < services.count; i++)
-		add_service(f, &services.at[i]);
+		node_facts_decode_service(f, &services.at[i]);
 	view_services_deinit(&services);
 	json_decref(r);
 	return code;

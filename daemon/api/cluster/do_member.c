@@ -7,7 +7,7 @@
 #include "daemon/api/dispatch.h"
 #include "daemon/cluster/admins.h"
 #include "daemon/control/client.h"
-#include "daemon/control/departure.h"
+#include "daemon/control/facts.h"
 #include "daemon/control/history.h"
 #include "daemon/control/known.h"
 #include "daemon/control/rules.h"
@@ -36,7 +36,7 @@ struct answer *do_MEMBER_LIST(struct call *c)
 	return call_ok(c, shape_with_voters(&view,
 		json_pack("{s:o, s:o, s:I, s:I, s:I}", "members", members, "snapshot",
 			shape_snapinfo_now(&view), "online", (json_int_t)view.online, "quorum",
-			(json_int_t)view.needed, "cut_off_by_restart", (json_int_t)departure_cut_off_by_restart(n))));
+			(json_int_t)view.needed, "cut_off_by_restart", (json_int_t)facts_count_cut_off(n))));
 }
 
 static json_t *evidence_of(const struct core_member *m)

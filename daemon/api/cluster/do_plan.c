@@ -84,10 +84,11 @@ static json_t *plan_json(const struct control_node *n, const struct member_list 
 		shape_peers(diff.removed.peers, diff.removed.count), "members",
 		two("before", diff.before, "after", diff.after), "quorum",
 		two("before", diff.quorum_before, "after", diff.quorum_after), "online",
-		two("now", view.online, "after", e.change.effect.online + count_present_non_voters(n, after)),
+		two("now", view.online, "after", e.change.effect.quorum.online + count_present_non_voters(n, after)),
 		"state_after", core_state_name(e.state), "warnings", consequences_encode_warnings(&list));
 	add_roles(result, &diff);
-	json_object_set_new(result, "voters_online", two("now", view.voters_online, "after", e.change.effect.online));
+	json_object_set_new(
+		result, "voters_online", two("now", view.voters_online, "after", e.change.effect.quorum.online));
 	consequences_deinit(&list);
 	member_diff_deinit(&diff);
 	return result;

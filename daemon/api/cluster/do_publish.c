@@ -110,8 +110,7 @@ static struct outlook predict_outlook(const struct control_node *n, const struct
 	struct outlook o = {.effect = find_effect(n, s, &after)};
 
 	o.consequences = effect_predict(n, &o.effect);
-	o.effect.change.peers = NULL;
-	o.effect.change.peer_count = 0;
+	o.effect.change.members = (struct next_members){0};
 	member_list_deinit(&after);
 	return o;
 }
@@ -120,7 +119,7 @@ static struct answer *refuse_lockout(struct call *c, const struct change_effect 
 {
 	return call_fail_with(c, RPC_ERR_WOULD_LOCK_OUT,
 		json_pack("{s:s, s:I, s:I, s:I}", "detail", detail, "members", (json_int_t)e->members, "quorum",
-			(json_int_t)e->quorum, "online", (json_int_t)e->online),
+			(json_int_t)e->quorum.needed, "online", (json_int_t)e->quorum.online),
 		NULL, NULL);
 }
 

@@ -5,39 +5,11 @@
 #include <string.h>
 
 #include "proto/base/rng.h"
+#include "tests/lib/made_facts.h"
 #include "tests/lib/p2ptest.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define RUNS         20000
-
-/* Each letter is another member: o online, d drained, r restarting, x offline. */
-static void add_members(struct node_facts *f, const char *others)
-{
-	node_facts_add_member(f, &(struct stop_member){.is_self = true, .is_online = true});
-	for (const char *m = others; *m; m++)
-		node_facts_add_member(f,
-			&(struct stop_member){
-				.is_online = *m != 'x', .is_drained = *m == 'd', .is_restarting = *m == 'r'});
-	f->stop.quorum = members_quorum(f->member_count);
-}
-
-/* Each letter is a candidate, and the first is this node: H holder, s standby, n not ready, x stopped, - none. */
-static struct service_facts *add_service(struct node_facts *f, const char *name, const char *roles, bool has_tiebreaker)
-{
-	static const enum report_state states[] = {
-		['H'] = REPORT_RUNNING, ['s'] = REPORT_STANDBY, ['n'] = REPORT_NOT_READY, ['x'] = REPORT_STOPPED};
-	struct service_facts *s = node_facts_add_service(f, name);
-
-	s->state = strchr(roles, 'H') ? REGISTRY_STATE_RUNNING : REGISTRY_STATE_NO_HOLDER;
-	for (const char *r = roles; *r; r++)
-		if (*r != '-')
-			service_facts_add_candidate(s, &(struct candidate_facts){.is_self = r == roles,
-							       .is_holder = *r == 'H',
-							       .has_tiebreaker = has_tiebreaker,
-							       .state = states[(int)*r],
-							       .reported = states[(int)*r]});
-	return s;
-}
 
 /* The types, of which the blocking ones are marked with "!". */
 static void check_types(const struct operation *op, const struct node_facts *f, const char *expected)
@@ -75,17 +47,19 @@ static void each_operation_meets_each_hazard(void **state)
 		{"oo", "sHs", false, "", "", "", "service_moves"},
 		{"oo", "-Hn", false, "", "", "", "!no_standby"},
 		{"oo", "nn", false, "", "", "", "!no_holder"},
-		{"ox", "Hs", false, "!loses_quorum service_moves", "!loses_quorum", "service_moves", "service_moves"},
-		{"od", "-H", false, "!loses_quorum", "!loses_quorum", "", "!no_standby"},
-		{"or", "Hn", false, "!loses_quorum !no_standby", "!loses_quorum", "!no_standby", "!no_standby"},
+		{"ox", "Hs", false, "!loses_quorum service_moves", "!loses_quorum", "loses_quorum service_moves",
+			"service_moves"},
+		{"od", "-H", false, "!loses_quorum", "!loses_quorum", "loses_quorum", "!no_standby"},
+		{"or", "Hn", false, "!loses_quorum !no_standby", "!loses_quorum", "!no_standby loses_quorum",
+			"!no_standby"},
 	};
 
 	(void)state;
 	for (size_t i = 0; i < COUNT(cases); i++) {
 		struct node_facts f = {0};
 
-		add_members(&f, cases[i].others);
-		add_service(&f, "web", cases[i].roles, false)->is_paused = cases[i].is_paused;
+		made_add_members(&f, cases[i].others);
+		made_add_service(&f, "web", cases[i].roles, false)->is_paused = cases[i].is_paused;
 		check_types(&(struct operation){.kind = OPERATION_DRAIN}, &f, cases[i].drain);
 		check_types(&(struct operation){.kind = OPERATION_STOP}, &f, cases[i].drain);
 		check_types(&(struct operation){.kind = OPERATION_UPGRADE}, &f, cases[i].upgrade);
@@ -104,8 +78,8 @@ static void a_move_needs_a_ready_target(void **state)
 		[TARGET_NOT_READY] = "!target_not_ready",
 		[TARGET_STANDBY] = "service_moves"};
 	struct operation op = {.kind = OPERATION_MOVE, .name = "web", .target = {.name = "b", .reason = ""}};
-	struct node_facts f = {0};
-	struct service_facts *s = add_service(&f, "web", "Hsn", false);
+	struct node_facts f = made_cluster("oo");
+	struct service_facts *s = made_add_service(&f, "web", "Hsn", false);
 
 	(void)state;
 	for (op.target.role = TARGET_ANY; op.target.role <= TARGET_STANDBY; op.target.role++)
@@ -143,11 +117,11 @@ static void a_pair_may_lose_quorum_only_if_nothing_needs_it(void **state)
 	for (size_t i = 0; i < COUNT(cases); i++) {
 		struct node_facts f = {0};
 
-		add_members(&f, cases[i].others);
+		made_add_members(&f, cases[i].others);
 		if (cases[i].roles)
-			(void)add_service(&f, "web", cases[i].roles, true);
+			(void)made_add_service(&f, "web", cases[i].roles, true);
 		if (cases[i].plain_service)
-			(void)add_service(&f, "db", cases[i].plain_service, false);
+			(void)made_add_service(&f, "db", cases[i].plain_service, false);
 		if (cases[i].lease)
 			node_facts_add_lease(&f, cases[i].lease)->holder_token = 7;
 		check_types(&(struct operation){.kind = OPERATION_STOP}, &f, cases[i].expected);
@@ -167,8 +141,8 @@ static void the_stop_of_a_service_needs_candidates_that_obey(void **state)
 		{{"b", .takes_orders = true}, "candidate_offline service_stops"},
 	};
 	struct operation op = {.kind = OPERATION_STOP_SERVICE, .name = "web", .candidate_count = 1};
-	struct node_facts f = {0};
-	struct service_facts *s = add_service(&f, "web", "-H", false);
+	struct node_facts f = made_cluster("oo");
+	struct service_facts *s = made_add_service(&f, "web", "-H", false);
 
 	(void)state;
 	for (size_t i = 0; i < COUNT(cases); i++) {
@@ -187,7 +161,7 @@ static void a_plain_lease_needs_a_waiter(void **state)
 
 	(void)state;
 	check_types(&(struct operation){.kind = OPERATION_DRAIN}, &f, "!not_member");
-	add_members(&f, "oo");
+	made_add_members(&f, "oo");
 	check_types(&(struct operation){.kind = OPERATION_DRAIN}, &f, "");
 	check_types(&(struct operation){.kind = OPERATION_RELEASE, .name = "cron"}, &f, "lease_vacant");
 	l->here = LEASES_HELD;
@@ -227,15 +201,22 @@ static bool check_random_stop(struct rng *rng)
 	struct consequences list;
 
 	draw_letters(rng, "oooodrx", rng_below(rng, 5), others);
-	add_members(&f, others);
+	made_add_members(&f, others);
 	for (size_t i = 0; i < service_count; i++) {
 		size_t count = 1 + rng_below(rng, strlen(others) + 1);
 
 		draw_letters(rng, "ssn", count, roles[i]);
 		roles[i][rng_below(rng, count)] = 'H';
+		for (size_t k = 1; k < count; k++) {
+			if (others[k - 1] == 'o')
+				continue;
+			if (roles[i][k] == 'H')
+				roles[i][0] = 'H';
+			roles[i][k] = 'n';
+		}
 		(void)snprintf(names[i], sizeof(names[i]), "'s%zu'", i % 10);
 		has_tiebreaker[i] = !draw(rng, 3);
-		add_service(&f, (char[]){'s', names[i][2], '\0'}, roles[i], has_tiebreaker[i])->is_paused =
+		made_add_service(&f, (char[]){'s', names[i][2], '\0'}, roles[i], has_tiebreaker[i])->is_paused =
 			draw(rng, 4);
 	}
 	list = consequences_predict(&(struct operation){.kind = OPERATION_STOP}, &f);
@@ -305,15 +286,15 @@ static void a_loss_of_resources_blocks_a_drain_but_not_a_move(void **state)
 {
 	const struct operation drain = {.kind = OPERATION_DRAIN};
 	struct operation move = {.kind = OPERATION_MOVE, .name = "web"};
-	struct node_facts f = {0};
-	struct service_facts *s = add_service(&f, "web", "H", false);
+	struct node_facts f = made_cluster("oo");
+	struct service_facts *s = made_add_service(&f, "web", "H", false);
 
 	(void)state;
-	add_members(&f, "oo");
-	service_facts_add_candidate(s, &(struct candidate_facts){.state = REPORT_STANDBY, .name = "b", .loss = "unit x"});
+	node_facts_add_candidate(
+		&f, s, &(struct candidate_facts){.server = 1, .state = REPORT_STANDBY, .loss = "unit x"});
 	check_types(&drain, &f, "!loses_resources service_moves");
 	check_types(&move, &f, "loses_resources service_moves");
-	service_facts_add_candidate(s, &(struct candidate_facts){.state = REPORT_STANDBY});
+	node_facts_add_candidate(&f, s, &(struct candidate_facts){.server = 2, .state = REPORT_STANDBY});
 	check_types(&drain, &f, "service_moves");
 	check_types(&move, &f, "service_moves");
 	move.target = (struct operation_target){.role = TARGET_STANDBY, .name = "b", .loss = "unit x"};
@@ -327,19 +308,137 @@ static void a_standby_whose_hook_is_behind_is_a_warning(void **state)
 {
 	const struct operation drain = {.kind = OPERATION_DRAIN};
 	struct operation move = {.kind = OPERATION_MOVE, .name = "web"};
-	struct node_facts f = {0};
-	struct service_facts *s = add_service(&f, "web", "H", false);
+	struct node_facts f = made_cluster("oo");
+	struct service_facts *s = made_add_service(&f, "web", "H", false);
 
 	(void)state;
-	add_members(&f, "oo");
-	service_facts_add_candidate(
-		s, &(struct candidate_facts){.state = REPORT_STANDBY, .name = "b", .is_hook_behind = true});
+	node_facts_add_candidate(
+		&f, s, &(struct candidate_facts){.server = 1, .state = REPORT_STANDBY, .is_hook_behind = true});
 	check_types(&drain, &f, "hook_behind service_moves");
-	service_facts_add_candidate(s, &(struct candidate_facts){.state = REPORT_STANDBY});
+	node_facts_add_candidate(&f, s, &(struct candidate_facts){.server = 2, .state = REPORT_STANDBY});
 	check_types(&move, &f, "service_moves");
 	move.target = (struct operation_target){.role = TARGET_STANDBY, .name = "b", .is_hook_behind = true};
 	check_types(&move, &f, "hook_behind service_moves");
 	node_facts_deinit(&f);
+}
+
+static void a_stop_needs_the_others_to_reach_each_other(void **state)
+{
+	struct node_facts f = made_cluster("oo");
+	char text[CONSEQUENCES_QUORUM_SIZE];
+
+	(void)state;
+	(void)made_add_service(&f, "web", "-Hs", false);
+	f.servers[1].has_known_paths = f.servers[2].has_known_paths = false;
+	check_types(&(struct operation){.kind = OPERATION_STOP}, &f, "outcome_unknown");
+	made_add_gaps(&f, "bc");
+	check_types(&(struct operation){.kind = OPERATION_STOP}, &f, "!loses_quorum");
+	check_types(&(struct operation){.kind = OPERATION_UPGRADE}, &f, "!loses_quorum");
+	check_types(&(struct operation){.kind = OPERATION_LEAVE}, &f, "loses_quorum");
+	assert_string_equal(consequences_describe_quorum(&f, text),
+		"some of the others cannot reach each other, so only 1 of 3 members would stay connected; quorum is 2");
+	node_facts_deinit(&f);
+}
+
+static void a_holder_elsewhere_may_depend_on_this_node(void **state)
+{
+	static const char *const cases[][2] = {{"---H", "!service_cut_off"}, {"--sH", "service_moves"}, {"--Hs", ""}};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(cases); i++) {
+		struct node_facts f = made_cluster("oon");
+
+		made_add_gaps(&f, "db dc");
+		(void)made_add_service(&f, "web", cases[i][0], false);
+		check_types(&(struct operation){.kind = OPERATION_STOP}, &f, cases[i][1]);
+		check_types(&(struct operation){.kind = OPERATION_UPGRADE}, &f, cases[i][1]);
+		node_facts_deinit(&f);
+	}
+}
+
+static bool is_server_d(const void *arg, const struct peer_id *peer)
+{
+	const struct peer_id d = made_id('d');
+
+	(void)arg;
+	return peer_id_eq(peer, &d);
+}
+
+static struct next_members list_members(const char *servers, size_t odd_count)
+{
+	struct next_members next = {.odd_count = odd_count, .is_present = is_server_d};
+
+	for (const char *s = servers; *s; s++) {
+		const struct peer_id peer = made_id(*s);
+
+		assert_ok(member_list_add(&next.list, &peer));
+	}
+	return next;
+}
+
+static void the_next_membership_needs_more_than_half_of_its_entries_connected(void **state)
+{
+	static const struct {
+		const char *others, *gaps, *next;
+		size_t odd_count, online, cut_off;
+		bool is_kept, has_spare;
+	} cases[] = {
+		{"oo", "", "a", 0, 1, 0, true, false},
+		{"oo", "", "abc", 0, 3, 0, true, true},
+		{"ox", "", "abc", 0, 2, 0, true, false},
+		{"ox", "", "abcd", 0, 3, 0, true, false},
+		{"ox", "", "abce", 0, 2, 0, false, false},
+		{"oo", "", "ab", 2, 2, 0, false, false},
+		{"oo", "ac", "abc", 0, 3, 0, true, false},
+		{"oo", "ac", "ac", 0, 1, 1, false, false},
+		{"oo", "acb", "ac", 0, 1, 1, false, false},
+		{"on", "", "abc", 0, 3, 0, true, true},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(cases); i++) {
+		struct next_members next = list_members(cases[i].next, cases[i].odd_count);
+		struct node_facts f = made_cluster(cases[i].others);
+		struct change_quorum q;
+
+		made_add_gaps(&f, cases[i].gaps);
+		q = consequences_predict_quorum(&next, &f);
+		assert_int_equal(q.online, cases[i].online);
+		assert_int_equal(q.cut_off, cases[i].cut_off);
+		assert_int_equal(q.is_kept, cases[i].is_kept);
+		assert_int_equal(q.has_spare, cases[i].has_spare);
+		member_list_deinit(&next.list);
+		node_facts_deinit(&f);
+	}
+}
+
+static void a_removal_names_the_services_that_it_ends(void **state)
+{
+	static const struct {
+		const char *others, *roles, *expected;
+		bool is_awaited;
+	} cases[] = {
+		{"ooo", "--sH", "", false},
+		{"ooo", "--nH", "no_standby", false},
+		{"ooo", "---H", "service_stops", false},
+		{"oox", "---x", "service_stops", true},
+		{"oox", "--nx", "", true},
+		{"oox", "--Hx", "", false},
+		{"oox", "--n-", "", false},
+	};
+	struct operation op = {.kind = OPERATION_PUBLISH, .change.members = list_members("abc", 0)};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(cases); i++) {
+		struct node_facts f = made_cluster(cases[i].others);
+
+		(void)made_add_service(&f, "web", cases[i].roles, false);
+		op.change.effect.quorum = consequences_predict_quorum(&op.change.members, &f);
+		check_types(&op, &f, cases[i].expected);
+		assert_int_equal(consequences_is_awaited(&f, &f.servers[3].peer), cases[i].is_awaited);
+		node_facts_deinit(&f);
+	}
+	member_list_deinit(&op.change.members.list);
 }
 
 int main(void)
@@ -354,6 +453,10 @@ int main(void)
 		cmocka_unit_test(a_stop_is_safe_exactly_if_the_rest_carries_on_and_every_loss_is_named),
 		cmocka_unit_test(a_change_is_blocked_exactly_by_a_lockout_a_lease_risk_or_a_missing_quorum),
 		cmocka_unit_test(a_loss_of_resources_blocks_a_drain_but_not_a_move),
+		cmocka_unit_test(a_stop_needs_the_others_to_reach_each_other),
+		cmocka_unit_test(a_holder_elsewhere_may_depend_on_this_node),
+		cmocka_unit_test(the_next_membership_needs_more_than_half_of_its_entries_connected),
+		cmocka_unit_test(a_removal_names_the_services_that_it_ends),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

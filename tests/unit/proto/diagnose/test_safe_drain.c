@@ -40,7 +40,7 @@ static enum report_state find_state(const struct world *w, int i)
 
 static struct node_facts collect_facts(const struct world *w, int self)
 {
-	struct node_facts f = {.stop.quorum = members_quorum((size_t)w->count)};
+	struct node_facts f = {0};
 	struct service_facts *s = node_facts_add_service(&f, "web");
 	struct lease_facts *restart = node_facts_add_lease(&f, LEASE_RESTART);
 
@@ -51,14 +51,17 @@ static struct node_facts collect_facts(const struct world *w, int self)
 	for (int i = 0; i < w->count; i++) {
 		const struct node *n = &w->nodes[i];
 
-		node_facts_add_member(&f,
-			&(struct stop_member){
-				.is_self = i == self, .is_online = !n->is_down, .is_drained = n->is_drained});
+		(void)node_facts_add_server(&f, &(struct server_facts){.is_self = i == self,
+							.is_online = !n->is_down,
+							.is_drained = n->is_drained,
+							.votes = {true},
+							.has_known_paths = true});
 		if (n->is_candidate)
-			service_facts_add_candidate(s, &(struct candidate_facts){.is_self = i == self,
-							       .is_holder = i == w->holder,
-							       .state = find_state(w, i),
-							       .reported = find_state(w, i)});
+			node_facts_add_candidate(&f, s,
+				&(struct candidate_facts){.server = (size_t)i,
+					.is_holder = i == w->holder,
+					.state = find_state(w, i),
+					.reported = find_state(w, i)});
 	}
 	return f;
 }

@@ -69,38 +69,20 @@ static void a_member_is_present_if_online_and_a_new_node_if_it_is_in_contact(voi
 		assert_that(change_is_present(&cases[i].node) == cases[i].expected, cases[i].name);
 }
 
-static void quorum_needs_more_than_half_of_all_entries_present_and_connected(void **state)
+static void the_outcome_follows_the_forecast(void **state)
 {
-	static const struct {
-		const char *name, *next;
-		size_t entry_count, present, cut_off;
-		size_t online, quorum;
-		bool has_quorum, tolerates_no_failure;
-	} cases[] = {
-		{"one of one", "a", 1, 1, 0, 1, 1, true, true},
-		{"three of three", "abc", 3, 3, 0, 3, 2, true, false},
-		{"two of three", "abc", 3, 2, 0, 2, 2, true, true},
-		{"one of three", "abc", 3, 1, 0, 1, 2, false, false},
-		{"half", "abcd", 4, 2, 0, 2, 3, false, false},
-		{"three of four", "abcd", 4, 3, 0, 3, 3, true, true},
-		{"entries that are not peer IDs", "ab", 4, 2, 0, 2, 3, false, false},
-		{"one is cut off", "abc", 3, 3, 1, 2, 2, true, true},
-		{"two are cut off", "abc", 3, 3, 2, 1, 2, false, false},
-		{"more are cut off than are present", "abc", 3, 1, 2, 0, 2, false, false},
-	};
+	static const struct change_quorum cases[] = {{0}, {.is_kept = true}, {.is_kept = true, .has_spare = true}};
 	struct snapshot current = snapshot_of("2026-03-01T00:00:00Z", 3);
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		const struct change_facts facts = {.current = &current, .entry_count = cases[i].entry_count,
-			.present = cases[i].present, .cut_off = cases[i].cut_off};
-		struct change_effect e = predict(facts, cases[i].next, "");
+		struct change_effect e =
+			predict((struct change_facts){.current = &current, .quorum = cases[i]}, "abc", "");
 
-		assert_that(e.members == cases[i].entry_count && e.cut_off == cases[i].cut_off, cases[i].name);
-		assert_that(e.online == cases[i].online && e.quorum == cases[i].quorum, cases[i].name);
-		assert_that(e.outcome == (cases[i].has_quorum ? CHANGE_QUORUM : CHANGE_NO_QUORUM), cases[i].name);
-		assert_that(e.loses_quorum != cases[i].has_quorum, cases[i].name);
-		assert_that(e.tolerates_no_failure == cases[i].tolerates_no_failure, cases[i].name);
+		assert_int_equal(e.members, 3);
+		assert_int_equal(e.outcome, i > 0 ? CHANGE_QUORUM : CHANGE_NO_QUORUM);
+		assert_int_equal(e.loses_quorum, i == 0);
+		assert_int_equal(e.tolerates_no_failure, i == 1);
 	}
 	snapshot_deinit(&current);
 }
@@ -126,7 +108,8 @@ static void a_change_is_refused_for_this_node_then_the_issuer_then_quorum(void *
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		const struct change_facts facts = {.current = &current, .present = cases[i].present};
+		const struct change_facts facts = {
+			.current = &current, .quorum.is_kept = 2 * cases[i].present > strlen(cases[i].next)};
 		struct change_effect e;
 
 		current.issuer = id_of(cases[i].issuer);
@@ -139,7 +122,8 @@ static void a_change_is_refused_for_this_node_then_the_issuer_then_quorum(void *
 static void a_node_that_was_removed_earlier_is_not_locked_out_again(void **state)
 {
 	const struct snapshot without_self = {.member_count = 0};
-	struct change_effect e = predict((struct change_facts){.current = &without_self, .present = 2}, "bc", "");
+	struct change_effect e =
+		predict((struct change_facts){.current = &without_self, .quorum.is_kept = true}, "bc", "");
 
 	(void)state;
 	assert_int_equal(e.outcome, CHANGE_NOT_MEMBER);
@@ -166,7 +150,8 @@ static void a_first_snapshot_must_not_replace_the_membership_of_other_nodes(void
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		const struct change_facts facts = {.present = cases[i].present, .has_seeds = cases[i].has_seeds};
+		const struct change_facts facts = {.quorum.is_kept = 2 * cases[i].present > strlen(cases[i].next),
+			.has_seeds = cases[i].has_seeds};
 		struct change_effect e = predict(facts, cases[i].next, cases[i].known);
 		struct peer_id first = *cases[i].omitted ? id_of(*cases[i].omitted) : PEER_ID_NONE;
 		bool is_refused = *cases[i].omitted || cases[i].is_isolated;
@@ -188,7 +173,8 @@ static void clock_skew_is_reported_only_beyond_the_limit(void **state)
 	(void)state;
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
 		assert_int_equal(
-			predict((struct change_facts){.present = 1, .skew_ms = cases[i].skew_ms}, "a", "").skew_ms,
+			predict((struct change_facts){.quorum.is_kept = true, .skew_ms = cases[i].skew_ms}, "a", "")
+				.skew_ms,
 			cases[i].reported_ms);
 }
 
@@ -196,7 +182,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_member_is_present_if_online_and_a_new_node_if_it_is_in_contact),
-		cmocka_unit_test(quorum_needs_more_than_half_of_all_entries_present_and_connected),
+		cmocka_unit_test(the_outcome_follows_the_forecast),
 		cmocka_unit_test(a_change_is_refused_for_this_node_then_the_issuer_then_quorum),
 		cmocka_unit_test(a_node_that_was_removed_earlier_is_not_locked_out_again),
 		cmocka_unit_test(a_first_snapshot_must_not_replace_the_membership_of_other_nodes),

@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* node_facts_collect.c: reads the facts from the modules of a running node. */
+#include <stdlib.h>
+
+#include "proto/diagnose/node_facts.h"
+
+static int compare_servers(const void *a, const void *b)
+{
+	return peer_id_cmp(&((const struct server_facts *)a)->peer, &((const struct server_facts *)b)->peer);
+}
+
+static size_t find_server(const struct node_facts *f, const struct peer_id *peer)
+{
+	const struct server_facts key = {.peer = *peer}, *found;
+
+	if (f->server_count == 0)
+		return NO_SERVER;
+	found = bsearch(&key, f->servers, f->server_count, sizeof(key), compare_servers);
+	return found ? (size_t)(found - f->servers) : NO_SERVER;
+}
+
+/* A snapshot may name a peer twice. Both entries raise the quorum, but the peer has one vote. */
+static void sort_servers(struct node_facts *f)
+{
+	size_t kept = 1;
+
+	if (f->server_count == 0)
+		return;
+	qsort(f->servers, f->server_count, sizeof(*f->servers), compare_servers);
+	for (size_t i = 1; i < f->server_count; i++)
+		if (compare_servers(&f->servers[i], &f->servers[kept - 1]) != 0)
+			f->servers[kept++] = f->servers[i];
+	f->server_count = kept;
+}
+
+static void collect_members(const struct node_sources *from, struct node_facts *f)
+{
+	struct core_member m;
+
+	for (size_t i = 0; core_member_at(from->core, i, from->wall, from->now, &m); i++) {
+		struct server_facts server = {.peer = m.peer,
+			.is_self = m.self,
+			.is_online = m.self || m.online,
+			.is_restarting = m.is_restarting,
+			.is_drained = !wall_is_zero(m.drained_at),
+			.votes[ELECTORATE_MEMBERS] = !m.is_non_voting};
+
+		if (!peer_id_is_none(&m.peer)) {
+			server.name = core_name(from->core, &m.peer);
+			server.has_known_paths = core_knows_paths(from->core, &m.peer, from->now);
+		}
+		(void)node_facts_add_server(f, &server);
+	}
+	sort_servers(f);
+}
+
+/* A voter that is no longer a member counts as offline, because it may be shut down at any time. */
+static void collect_lease_voters(const struct voter_set *voters, struct node_facts *f)
+{
+	size_t common = 0;
+
+	for (size_t i = 0; i < voters->count; i++) {
+		const size_t server = find_server(f, &voters->ids[i]);
+
+		if (server == NO_SERVER)
+			continue;
+		f->servers[server].votes[ELECTORATE_LEASES] = true;
+		common += f->servers[server].votes[ELECTORATE_MEMBERS];
+	}
+	if (common != voters->count || common != f->voter_count[ELECTORATE_MEMBERS])
+		f->voter_count[ELECTORATE_LEASES] = voters->count;
+}
+
+static void collect_gap(void *arg, const struct core_gap *gap)
+{
+	struct node_facts *f = arg;
+	struct gap_facts known = {.other = find_server(f, &gap->ends[1]), .relay_count = gap->relay_count};
+	const size_t server = find_server(f, &gap->ends[0]);
+
+	if (server == NO_SERVER || known.other == NO_SERVER || server == known.other)
+		return;
+	for (size_t i = 0; i < gap->relay_count; i++)
+		known.relays[i] = find_server(f, &gap->relays[i]);
+	node_facts_add_gap(f, server, &known);
+}
+
+static void collect_service(const struct node_sources *from, const struct registry_view *v, struct node_facts *f)
+{
+	struct service_facts *s = node_facts_add_service(f, v->name);
+	struct registry_candidate c;
+
+	s->state = v->state;
+	s->is_paused = v->is_paused;
+	s->is_stopped = v->is_stopped;
+	s->is_without_quorum = v->is_without_quorum;
+	s->is_down = v->outage.is_down;
+	s->problem = v->problem;
+	for (size_t i = 0; registry_candidate_at(from->registry, v->name, i, from->now, &c); i++) {
+		struct candidate_facts x = {.server = find_server(f, &c.peer),
+			.is_holder = peer_id_eq(&c.peer, &v->holder),
+			.has_tiebreaker = candidate_facts_show_tiebreaker(c.report->details),
+			.has_rank = c.report->has_rank,
+			.is_hook_behind = report_read_hook(c.report->details, c.state) != REPORT_HOOK_CURRENT,
+			.state = c.state,
+			.reported = c.report->state};
+
+		if (x.server == NO_SERVER) /* it has been removed */
+			continue;
+		if (!candidate_facts_is_standby(&x) || !registry_find_loss(from->registry, v->name, &c.peer, x.loss))
+			x.loss[0] = '\0';
+		x.has_copy = registry_read_copy(v, &c, &x.copy);
+		node_facts_add_candidate(f, s, &x);
+	}
+	for (size_t i = 0; s->has_copies && i < s->candidate_count; i++)
+		(void)peer_id_text(&f->servers[s->candidates[i].server].peer, s->candidates[i].peer_id);
+}
+
+struct node_facts node_facts_collect(const struct node_sources *from)
+{
+	const struct registry *r = from->registry;
+	struct node_facts f = {0};
+	struct registry_view v;
+
+	collect_members(from, &f);
+	if (from->leases)
+		collect_lease_voters(from->leases->voters, &f);
+	core_visit_gaps(from->core, from->now, collect_gap, &f);
+	for (size_t i = 0; i < from->circuit_count; i++)
+		core_visit_circuit(from->core, from->circuits[i].ends, collect_gap, &f);
+	for (const char *name = r ? registry_after(r, "") : NULL; name; name = registry_after(r, name))
+		if (registry_get(r, name, from->now, &v))
+			collect_service(from, &v, &f);
+	return f;
+}

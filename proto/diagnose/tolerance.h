@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* tolerance.h: how many servers may fail, and which must not. It tries sets of failures on the forecast. */
+#ifndef P2POS_DIAGNOSE_TOLERANCE_H
+#define P2POS_DIAGNOSE_TOLERANCE_H
+
+#include "proto/diagnose/forecast.h"
+
+/* Limits the forecasts for two or more failures, times the members. A search that needs more reports the number of
+ * failures that it has proven until then. */
+#define TOLERANCE_STEPS_MAX 1000000
+
+/* Returns a new Forecast object (rpc-methods.md). */
+json_t *tolerance_describe(const struct node_facts *f);
+
+/* Is there evidence that the quorum survives the failure of any one server? */
+bool tolerance_has_spare_voter(const struct node_facts *f);
+
+#endif
