@@ -6,15 +6,17 @@
 
 #include "daemon/control/shape.h"
 #include "proto/base/text.h"
+#include "proto/diagnose/problem.h"
+#include "proto/trust/admin_record.h"
 
 #define DAY_SEC 86400
 
 /* The view says whether clocks are still off, and whether a key is still used twice. */
 static bool is_over(const struct alert *x, const struct core_view *view, wall_t now)
 {
-	if (x->code == ALERT_IDENTITY_CONFLICT)
+	if (problem_parse(x->kind) == PROBLEM_IDENTITY_CONFLICT)
 		return view->duplicates == 0;
-	if (x->code == ALERT_CLOCK_SKEW && !view->clocks_off)
+	if (problem_parse(x->kind) == PROBLEM_CLOCK_SKEW && !view->clocks_off)
 		return true;
 	return now.sec - x->at.sec >= ALERTS_SHOWN_SEC;
 }
@@ -33,7 +35,6 @@ void alerts_note(struct alerts *a, const char *kind, const char *text, wall_t at
 		memmove(&a->kept[drop], &a->kept[drop + 1],
 			(a->count - drop) * sizeof(a->kept[0]));
 	}
-	a->kept[a->count].code = alert_code_parse(kind);
 	(void)text_copy(a->kept[a->count].kind, sizeof(a->kept[0].kind), bytes_str(kind));
 	(void)text_copy(a->kept[a->count].text, sizeof(a->kept[0].text), bytes_str(text));
 	a->kept[a->count++].at = at;
@@ -43,6 +44,28 @@ static void add(json_t *list, const char *kind, const char *text, wall_t since)
 {
 	json_array_append_new(list, json_pack("{s:s, s:o, s:o}", "type", kind, "text",
 					    shape_text(text), "since", shape_time(since)));
+}
+
+/* The last alert needs no action, whatever the level of its problem. */
+static void mark_informational(json_t *list)
+{
+	json_object_set_new(json_array_get(list, json_array_size(list) - 1), "informational", json_true());
+}
+
+/* A recorded alert stays for a day, but must not keep the verdict at a warning once the cause is gone. */
+static bool needs_action(const struct alert *x, const struct core_view *view)
+{
+	const enum problem_id id = problem_parse(x->kind);
+
+	if (id == PROBLEM_IDENTITY_CONFLICT) /* is_over() ends it */
+		return true;
+	if (id == PROBLEM_CLOCK_SKEW) /* of a peer, which has its own warning */
+		return false;
+	if (id == PROBLEM_ADMIN_PROOF_EXPIRED ||
+		id == PROBLEM_MEMBER_INVALID) /* add_standing() has the present state */
+		return false;
+	return wall_cmp(x->at, view->applied_at) >=
+	       0; /* the others are about a snapshot, and the next one settles them */
 }
 
 static void add_proof(json_t *list, const struct core_view *view, wall_t now)
@@ -62,6 +85,8 @@ static void add_proof(json_t *list, const struct core_view *view, wall_t now)
 		(void)snprintf(text, sizeof(text), "the admin proof expires in %lld days",
 			(long long)days);
 		add(list, "admin_proof_ends", text, WALL_ZERO);
+		if (admin_state_at(proof, now) != ADMIN_EXPIRING) /* a short-lived proof that is still fresh */
+			mark_informational(list);
 	}
 }
 
@@ -108,7 +133,7 @@ const char *alerts_text(const struct alerts *a, const struct core_view *view, wa
 		return NULL;
 	one = &a->kept[a->count - 1 - i];
 	/* A clock that is off at this moment is explained with its present numbers. */
-	if (is_over(one, view, now) || (view->has_skew && one->code == ALERT_CLOCK_SKEW))
+	if (is_over(one, view, now) || (view->has_skew && problem_parse(one->kind) == PROBLEM_CLOCK_SKEW))
 		return "";
 	return one->text;
 }
@@ -118,8 +143,12 @@ json_t *alerts_json(const struct alerts *a, const struct core_view *view, wall_t
 	json_t *list = json_array();
 
 	add_standing(list, view, now);
-	for (size_t i = a->count; i-- > 0;)
-		if (!is_over(&a->kept[i], view, now))
-			add(list, a->kept[i].kind, a->kept[i].text, a->kept[i].at);
+	for (size_t i = a->count; i-- > 0;) {
+		if (is_over(&a->kept[i], view, now))
+			continue;
+		add(list, a->kept[i].kind, a->kept[i].text, a->kept[i].at);
+		if (!needs_action(&a->kept[i], view))
+			mark_informational(list);
+	}
 	return list;
 }

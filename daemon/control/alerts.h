@@ -7,7 +7,6 @@
 #include <jansson.h>
 
 #include "proto/cluster/core.h"
-#include "proto/diagnose/alert_code.h"
 
 #define ALERTS_KEPT       16   /* the newest; an older one of the same kind is replaced */
 #define ALERTS_TEXT_SIZE  256  /* a longer sentence is cut */
@@ -17,7 +16,6 @@
 /* Zero is empty. */
 struct alerts {
 	struct alert {
-		enum alert_code code;
 		char kind[48];
 		char text[ALERTS_TEXT_SIZE];
 		wall_t at;

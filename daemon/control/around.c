@@ -29,7 +29,7 @@ static void look_at_alerts(const struct control *c, struct around *a)
 	for (size_t i = 0; i < n; i++) {
 		const struct alert *x = &c->alerts.kept[n - 1 - i];
 
-		a->alerts[i] = (struct core_alert){x->code, x->text, x->at};
+		a->alerts[i] = (struct core_alert){x->kind, x->text, x->at};
 	}
 	a->facts.alerts = a->alerts;
 	a->facts.alert_count = n;
@@ -106,7 +106,7 @@ void around_look(struct control *c, struct around *ret)
 	ret->facts.is_disk_full = store.is_disk_full;
 }
 
-void around_add_alerts(const struct control *c, const struct around *a, json_t *list)
+struct findings *around_add_alerts(const struct control *c, const struct around *a, json_t *list)
 {
 	static const enum cause_id kinds[] = {CAUSE_DISK_FULL, CAUSE_NO_DESCRIPTORS, CAUSE_UDP_BLOCKED};
 	wall_t wall = loop_wall(c->loop);
@@ -121,5 +121,5 @@ void around_add_alerts(const struct control *c, const struct around *a, json_t *
 			if (f->list[i].id == kinds[k])
 				json_array_append_new(list, json_pack("{s:s, s:s, s:n}", "type", f->list[i].cause,
 								    "text", f->list[i].text, "since"));
-	free(f);
+	return f;
 }

@@ -13,6 +13,7 @@
 #include "proto/base/err.h"
 #include "proto/base/text.h"
 #include "proto/lease/leases.h"
+#include "proto/diagnose/problem.h"
 
 /* ---- subscriptions ---- */
 
@@ -180,7 +181,7 @@ static void tell_alert(struct control *c, const struct core_decision *d)
 
 	/* That this clock is off is said for as long as it is (alerts.c), and not a day longer. */
 	key_pair_peer_id(c->node->identity, &self);
-	if (alert_code_parse(kind) != ALERT_CLOCK_SKEW || !peer_id_eq(&d->peer, &self))
+	if (problem_parse(kind) != PROBLEM_CLOCK_SKEW || !peer_id_eq(&d->peer, &self))
 		alerts_note(&c->alerts, kind, text, loop_wall(c->loop));
 	events_send(c, EVENT_ALERT,
 		json_pack("{s:s, s:o, s:o}", "alert", kind, "text", shape_text(text), "peer_id",

@@ -25,6 +25,8 @@
 		"Voting members online")                                                           \
 	X(VOTING_DRAINED, "p2pos_voting_members_drained", GAUGE, NONE, NONE, NONE,                 \
 		"Voting members that are offline after being drained")                             \
+	X(TOLERATED_FAILURES, "p2pos_tolerated_failures", GAUGE, NONE, NONE, NONE,                 \
+		"Servers that may fail without the loss of quorum or of a service")                \
 	X(NODE_VOTING, "p2pos_node_voting", GAUGE, NONE, NONE, NONE,                               \
 		"1 if this node is a voting member")                                               \
 	X(MEMBERS_PENDING, "p2pos_members_pending", GAUGE, NONE, NONE, NONE,                       \

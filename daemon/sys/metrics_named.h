@@ -9,6 +9,8 @@
 /* X(id, name, kind, label, help) */
 #define METRICS_NAMED(X)                                                                           \
 	X(ALERTS, "p2pos_alerts", GAUGE, "type", "Alerts that status shows; absent if there is none") \
+	X(PROBLEMS, "p2pos_problems", GAUGE, "code", "Problems that status lists; absent if there is none") \
+	X(VERDICT, "p2pos_verdict", GAUGE, "level", "1 for the level of the verdict, otherwise 0") \
 	X(LEASE_HELD, "p2pos_lease_held", GAUGE, "lease", "1 if this node holds the lease")        \
 	X(LEASE_HAS_HOLDER, "p2pos_lease_has_holder", GAUGE, "lease",                              \
 		"1 if this node knows of a holder; 0 also after the only holder died")             \
@@ -75,5 +77,7 @@ enum named_metric {
 void metrics_named_begin(void);
 /* Adds one. `name` is copied. */
 void metric_named(enum named_metric m, const char *name, double value);
+/* Adds 1 to a series, which it creates if necessary. `level` is the second label of NAMED_PROBLEMS, otherwise NULL. */
+void metric_named_count(enum named_metric m, const char *name, const char *level);
 
 #endif

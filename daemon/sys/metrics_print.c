@@ -5,10 +5,12 @@
 #include "daemon/sys/metrics_named.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/text.h"
 
 #include <inttypes.h>
 #include <math.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* Members seen, for metrics.per_member: a list made anew for each print. */
 static struct member {
@@ -39,6 +41,7 @@ static struct named_series {
 	enum named_metric metric;
 	char *name;
 	double value;
+	char level[16]; /* a second label, unless it is empty */
 } *named;
 static size_t named_count;
 
@@ -54,7 +57,20 @@ void metrics_named_begin(void)
 void metric_named(enum named_metric m, const char *name, double value)
 {
 	named = xrealloc(named, (named_count + 1) * sizeof(*named));
-	named[named_count++] = (struct named_series){m, xstrdup(name), value};
+	named[named_count++] = (struct named_series){m, xstrdup(name), value, ""};
+}
+
+void metric_named_count(enum named_metric m, const char *name, const char *level)
+{
+	for (size_t i = 0; i < named_count; i++)
+		if (named[i].metric == m && strcmp(named[i].name, name) == 0 &&
+			(!level || strcmp(named[i].level, level) == 0)) {
+			named[i].value++;
+			return;
+		}
+	metric_named(m, name, 1);
+	if (level)
+		(void)text_copy(named[named_count - 1].level, sizeof(named[0].level), bytes_str(level));
 }
 
 /* The printing stops at the first error, which the caller looks at once. */
@@ -227,6 +243,8 @@ static void put_named(struct print *p, enum named_metric m, const char *name, en
 		put_str(p, name);
 		put_str(p, kind == METRIC_COUNTER ? "_total" : "");
 		put_label(p, &any, label, named[i].name);
+		if (named[i].level[0])
+			put_label(p, &any, "level", named[i].level);
 		put_str(p, "} ");
 		put_number(p, named[i].value);
 		put_str(p, "\n");

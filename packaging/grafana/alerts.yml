@@ -202,7 +202,7 @@ groups:
           summary: "job {{ $labels.name }} has not succeeded for longer than usual"
           description: "To see its last run: p2posctl once --list"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posjoboverdue"
-      # Only voters count in these two rules. Their second halves are for earlier releases, in which all members vote.
+      # Only voters count in these two rules. The terms with p2pos_members are for earlier releases, in which all members vote.
       - alert: P2posMemberDown
         expr: p2pos_voting_members_online + p2pos_voting_members_drained < p2pos_voting_members or (p2pos_members_online + p2pos_members_drained < p2pos_members unless p2pos_voting_members)
         for: 10m
@@ -212,14 +212,26 @@ groups:
           summary: "{{ $labels.instance }} has reported a member offline for 10 minutes"
           description: "To find the member: p2posctl member list; to find the cause: p2posctl explain PEER"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posmemberdown"
+      # The last term adds the forecast, unless another rule reports the cause.
       - alert: P2posNoSpareMember
-        expr: (p2pos_voting_members > 2 and p2pos_voting_members_online <= floor(p2pos_voting_members / 2) + 1) or (p2pos_members > 2 and p2pos_members_online <= floor(p2pos_members / 2) + 1 unless p2pos_voting_members)
+        expr: (p2pos_voting_members > 2 and p2pos_voting_members_online <= floor(p2pos_voting_members / 2) + 1) or (p2pos_members > 2 and p2pos_members_online <= floor(p2pos_members / 2) + 1 unless p2pos_voting_members) or (p2pos_tolerated_failures == 0 and p2pos_voting_members > 2 unless ignoring (code, level) (p2pos_problems{level="critical"} or p2pos_problems{code=~"unconfigured|no_standby|tolerance_unknown"}))
         for: 2m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} cannot tolerate another member failure without losing quorum"
+          summary: "{{ $labels.instance }} cannot tolerate another member failure without losing quorum or a service"
+          description: "To find the servers that must not fail, run there: p2posctl status"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posnosparemember"
+      # The excluded problems have their own rules, or are intended. `make generated` writes that list.
+      - alert: P2posProblem
+        expr: p2pos_problems{level!="note",code!~"unconfigured|no_quorum|leases_unavailable|no_holder|service_failing|commits_blocked|service_down|lease_vacant|without_quorum|service_starting|no_standby|service_stopped|service_paused|definitions_differ|hook_failed|job_failed|network_down|lease_lost_repeatedly|lease_network_slow|no_tolerance|hook_pending|membership_outdated|admin_proof_expired|admin_proof_ends|message_queue_full"} > 0
+        for: 5m
+        labels:
+          severity: "{{ $labels.level }}"
+        annotations:
+          summary: "{{ $labels.instance }} has reported the problem {{ $labels.code }} for 5 minutes"
+          description: "To see the problem and its remedy, run there: p2posctl status"
+          runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posproblem"
       - alert: P2posAdminProofEnds
         expr: p2pos_admin_proof_expiry_timestamp_seconds > 0 and p2pos_admin_proof_expiry_timestamp_seconds - time() < 14 * 86400
         labels:

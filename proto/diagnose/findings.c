@@ -5,6 +5,7 @@
 
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
+#include "proto/diagnose/problem.h"
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>
@@ -70,10 +71,10 @@ static void look_at_machine(
 /* ---- what others sent ---- */
 
 static const struct core_alert *newest(
-	const struct core_surroundings *a, enum alert_code code, int64_t within_sec, wall_t wall)
+	const struct core_surroundings *a, enum problem_id id, int64_t within_sec, wall_t wall)
 {
 	for (size_t i = 0; i < a->alert_count; i++)
-		if (a->alerts[i].code == code && wall_diff_ms(wall, a->alerts[i].at) < within_sec * 1000)
+		if (problem_parse(a->alerts[i].code) == id && wall_diff_ms(wall, a->alerts[i].at) < within_sec * 1000)
 			return &a->alerts[i];
 	return NULL;
 }
@@ -87,12 +88,12 @@ static void name_alert(struct findings *f, enum cause_id id, uint32_t signs, con
 static void look_at_alerts(const struct core_view *v, const struct core_surroundings *a, uint32_t signs,
 	wall_t wall, struct findings *f)
 {
-	const struct core_alert *refused = newest(a, ALERT_LIST_REFUSED, REFUSAL_SEC, wall),
-				*lost = newest(a, ALERT_CHANGE_LOST, EVENT_SEC, wall);
+	const struct core_alert *refused = newest(a, PROBLEM_LIST_REFUSED, REFUSAL_SEC, wall),
+				*lost = newest(a, PROBLEM_CHANGE_LOST, EVENT_SEC, wall);
 
 	if (v->duplicates > 0)
-		name_alert(f, CAUSE_IDENTITY_CONFLICT, signs, newest(a, ALERT_IDENTITY_CONFLICT, EVENT_SEC, wall));
-	name_alert(f, CAUSE_EQUIVOCATION, signs, newest(a, ALERT_EQUIVOCATION, EVENT_SEC, wall));
+		name_alert(f, CAUSE_IDENTITY_CONFLICT, signs, newest(a, PROBLEM_IDENTITY_CONFLICT, EVENT_SEC, wall));
+	name_alert(f, CAUSE_EQUIVOCATION, signs, newest(a, PROBLEM_EQUIVOCATION, EVENT_SEC, wall));
 	/* With the next list it was seen, or is history. */
 	if (lost && wall_cmp(lost->at, v->applied_at) >= 0)
 		name_alert(f, CAUSE_CHANGE_LOST, signs, lost);

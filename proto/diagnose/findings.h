@@ -5,12 +5,11 @@
 #define P2POS_DIAGNOSE_FINDINGS_H
 
 #include "proto/cluster/core.h"
-#include "proto/diagnose/alert_code.h"
 #include "proto/diagnose/causes.h"
 
 /* What only the owner can see. All zero: nothing is known of it. */
 struct core_alert {
-	enum alert_code code;
+	const char *code;
 	const char *text; /* of a CORE_ALERT */
 	wall_t at;
 };

@@ -6,340 +6,161 @@
 
 #include "proto/base/buf.h"
 #include "proto/base/quantity.h"
-#include "proto/diagnose/verdict_tolerance.h"
+#include "proto/diagnose/problem_scan.h"
 #include "proto/service/definition.h"
-#include "proto/service/postgres/status.h"
 #include "proto/service/report.h"
-#include "proto/view/alert.h"
 
-/* The most serious comes first and becomes the verdict. `one` follows a name, `many` a name and "and N more". */
-enum code {
-	UNCONFIGURED,
-	NO_QUORUM,
-	LEASES_UNAVAILABLE,
-	NO_HOLDER,
-	FAILING,
-	COMMITS_BLOCKED,
-	DOWN,
-	STUCK,
-	LEASE_VACANT,
-	HOLDER_UNKNOWN,
-	HOLDER_UNREACHABLE,
-	WITHOUT_QUORUM,
-	STARTING,
-	TIEBREAKER_SILENT,
-	UNFENCED,
-	NO_STANDBY,
-	STOPPED,
-	PAUSED,
-	DEFINITIONS_DIFFER,
-	COPY_PROBLEM,
-	HOOK_FAILED,
-	FAILED_JOB,
-	NETWORK_DOWN,
-	LEASE_LOSSES,
-	LEASE_SLOW,
-	NO_TOLERANCE,
-	HOOK_PENDING,
-	ALL_WELL,
-	CODE_COUNT
-};
-
-static const struct {
-	const char *word, *level, *one, *many;
-} codes[CODE_COUNT] = {
-	[UNCONFIGURED] = {"unconfigured", "warning", NULL, NULL},
-	[NO_QUORUM] = {"no_quorum", "critical", NULL, NULL},
-	[LEASES_UNAVAILABLE] = {"leases_unavailable", "critical", NULL, NULL},
-	[NO_HOLDER] = {"no_holder", "critical", "has no holder", "have no holder"},
-	[FAILING] = {"service_failing", "critical", "is failing", "are failing"},
-	[COMMITS_BLOCKED] = {"commits_blocked", "critical", "cannot commit", "cannot commit"},
-	[DOWN] = {"service_down", "critical", "is down", "are down"},
-	[STUCK] = {"service_stuck", "critical", "may still run on a former holder", "may still run on a former holder"},
-	[LEASE_VACANT] = {"lease_vacant", "critical", "has no holder", "have no holder"},
-	[HOLDER_UNKNOWN] = {"holder_unknown", "warning", "has no known holder yet", "have no known holder yet"},
-	[HOLDER_UNREACHABLE] = {"holder_unreachable", "warning", "runs on a server that only other members see online",
-		"run on servers that only other members see online"},
-	[WITHOUT_QUORUM] = {"without_quorum", "warning", "is running without quorum", "are running without quorum"},
-	[STARTING] = {"service_starting", "warning", "is starting", "are starting"},
-	[TIEBREAKER_SILENT] = {"tiebreaker_silent", "warning", "has a tiebreaker that does not answer every server",
-		"have a tiebreaker that does not answer every server"},
-	[UNFENCED] = {"service_unfenced", "warning", "is not fenced, and could run on two servers after a failover",
-		"are not fenced, and could run on two servers after a failover"},
-	[NO_STANDBY] = {"no_standby", "warning", "has no ready standby", "have no ready standby"},
-	[STOPPED] = {"service_stopped", "warning", "was stopped by an operator", "were stopped by an operator"},
-	[PAUSED] = {"service_paused", "warning", "is paused", "are paused"},
-	[DEFINITIONS_DIFFER] = {"definitions_differ", "warning", "is not defined identically on all servers",
-		"are not defined identically on all servers"},
-	[COPY_PROBLEM] = {"copy_problem", "warning", "has a replication problem", "have replication problems"},
-	[HOOK_FAILED] = {"hook_failed", "warning", "has a failing --on-change command",
-		"have failing --on-change commands"},
-	[FAILED_JOB] = {"job_failed", "warning", "has failed", "have failed"},
-	[NETWORK_DOWN] = {"network_down", "warning", "does not reach every server", "do not reach every server"},
-	[LEASE_LOSSES] = {"lease_lost_repeatedly", "warning", "was lost repeatedly on this server",
-		"were lost repeatedly on this server"},
-	[LEASE_SLOW] = {"lease_network_slow", "warning", "has a term that is too short for the network",
-		"have terms that are too short for the network"},
-	[NO_TOLERANCE] = {"no_tolerance", "warning", NULL, NULL},
-	[HOOK_PENDING] = {"hook_pending", "warning", "has an unfinished --on-change command",
-		"have unfinished --on-change commands"},
-	[ALL_WELL] = {"ok", "ok", NULL, NULL},
-};
-
-/* What the subject is, unless it is a service. */
-static const char *const nouns[CODE_COUNT] = {[LEASE_VACANT] = "lease",
-	[FAILED_JOB] = "job",
-	[NETWORK_DOWN] = "network",
-	[LEASE_LOSSES] = "lease",
-	[LEASE_SLOW] = "lease"};
-
-/* These apply while the status has an alert of the same name. */
-static const enum code alert_codes[] = {LEASE_LOSSES, LEASE_SLOW};
-
-struct facts {
-	bool has_roles;
-	size_t services;
-	const char *outage;
-	json_int_t down_ms; /* of subject[DOWN] */
-	size_t count[CODE_COUNT];        /* how often each code applies */
-	const char *subject[CODE_COUNT]; /* the first service or lease that it applies to */
-};
-
-static void note_code(struct facts *f, enum code code, const char *subject)
+/* NULL if no service is down. */
+static const struct view_service *find_longest_outage(const struct problem_scan *scan)
 {
-	if (f->count[code]++ == 0)
-		f->subject[code] = subject;
-}
+	const struct view_service *longest = NULL;
 
-static void read_leases(struct facts *f, const struct view_lease_status *leases, const struct view_services *services)
-{
-	if (!leases->is_used)
-		return;
-	if (leases->problem) {
-		f->outage = leases->problem;
-		note_code(f, LEASES_UNAVAILABLE, NULL);
-	}
-	for (size_t i = 0; i < leases->vacant_count; i++)
-		if (!view_find_service(services, leases->vacant[i]))
-			note_code(f, LEASE_VACANT, leases->vacant[i]);
-}
+	for (size_t i = 0; i < scan->count; i++) {
+		const struct view_service *s;
 
-static void read_alerts(struct facts *f, const struct view_status *status)
-{
-	struct view_error error; /* view_decode_status() has validated the alerts */
-	struct view_reader reader = view_open(status->json, &error);
-
-	for (size_t i = 0; i < sizeof(alert_codes) / sizeof(alert_codes[0]); i++) {
-		enum code code = alert_codes[i];
-		struct view_alerts alerts = view_read_alerts(&reader, codes[code].word);
-
-		if (!alerts.subject) /* there is none, or it comes from an earlier release, which has its own verdict */
+		if (scan->at[i].id != PROBLEM_SERVICE_DOWN)
 			continue;
-		f->count[code] = alerts.count;
-		f->subject[code] = alerts.subject;
+		s = view_find_service(scan->services, scan->at[i].subject);
+		if (s && (!longest || s->outage.down_ms > longest->outage.down_ms))
+			longest = s;
 	}
+	return longest;
 }
 
-static void read_copies(struct facts *f, const struct view_service *service)
+static const char *choose_subject(const struct problem_scan *scan, const struct problem_entry *e)
 {
-	bool is_blocked = false, has_problem = false;
+	const struct view_service *down = e->id == PROBLEM_SERVICE_DOWN ? find_longest_outage(scan) : NULL;
 
-	view_each_candidate (service, c) {
-		is_blocked |= c->state == REPORT_RUNNING && c->copy.has_problem[PG_PROBLEM_COMMITS_BLOCKED];
-		has_problem |= c->copy.problem_count > 0;
-	}
-	if (has_problem)
-		note_code(f, is_blocked ? COMMITS_BLOCKED : COPY_PROBLEM, service->name);
+	return down ? down->name : e->subject;
 }
 
-/* The longest outage is the subject. */
-static void read_outage(struct facts *f, const char *name, const struct view_outage *outage)
+static void put_running(const struct view_services *services, struct buf *out)
 {
-	if (!outage->is_down)
-		return;
-	note_code(f, DOWN, name);
-	if (outage->down_ms > f->down_ms) {
-		f->down_ms = outage->down_ms;
-		f->subject[DOWN] = name;
-	}
-}
-
-static bool has_detail(const struct view_service *service, const char *key)
-{
-	view_each_candidate (service, c)
-		if (c->state != REPORT_STOPPED && view_find_detail(c, key))
-			return true;
-	return false;
-}
-
-static bool has_stuck_candidate(const struct view_service *service)
-{
-	view_each_candidate (service, c)
-		if (c->state == REPORT_STUCK || view_find_detail(c, REPORT_STUCK_KEY))
-			return true;
-	return false;
-}
-
-static bool has_hook(const struct view_service *service, enum report_hook hook)
-{
-	view_each_candidate (service, c)
-		if (report_read_hook(c->details, c->state) == hook)
-			return true;
-	return false;
-}
-
-static void read_service(struct facts *f, const struct view_service *s)
-{
-	f->services++;
-	if (s->is_stopped && s->level == REGISTRY_LEVEL_WARNING) {
-		note_code(f, STOPPED, s->name);
-		return;
-	}
-	/* A missing holder is only a warning on a node that has just started, and has not heard from it yet. */
-	if (s->state == REGISTRY_STATE_NO_HOLDER)
-		note_code(f, s->level == REGISTRY_LEVEL_WARNING ? HOLDER_UNKNOWN : NO_HOLDER, s->name);
-	if (s->state == REGISTRY_STATE_FAILING)
-		note_code(f, FAILING, s->name);
-	if (s->state == REGISTRY_STATE_RUNNING && s->holder && !s->holder->is_online)
-		note_code(f, HOLDER_UNREACHABLE, s->name);
-	if (has_stuck_candidate(s))
-		note_code(f, STUCK, s->name);
-	if (s->is_without_quorum)
-		note_code(f, WITHOUT_QUORUM, s->name);
-	if (s->state == REGISTRY_STATE_STARTING)
-		note_code(f, STARTING, s->name);
-	if (has_detail(s, REPORT_TIEBREAKER_SILENT_KEY))
-		note_code(f, TIEBREAKER_SILENT, s->name);
-	if (has_detail(s, REPORT_UNFENCED_KEY))
-		note_code(f, UNFENCED, s->name);
-	if (s->standby_count == 0)
-		note_code(f, NO_STANDBY, s->name);
-	if (s->is_paused)
-		note_code(f, PAUSED, s->name);
-	if (s->definitions_differ)
-		note_code(f, DEFINITIONS_DIFFER, s->name);
-	if (has_hook(s, REPORT_HOOK_FAILED))
-		note_code(f, HOOK_FAILED, s->name);
-	if (has_hook(s, REPORT_HOOK_PENDING))
-		note_code(f, HOOK_PENDING, s->name);
-	read_outage(f, s->name, &s->outage);
-	read_copies(f, s);
-}
-
-static void put_running(const struct facts *f, const struct view_services *services, struct buf *out)
-{
-	if (f->services == 1)
+	if (services->count == 1)
 		(void)buf_printf(out, "service %s is running", services->at[0].name);
-	else if (f->services > 1)
-		(void)buf_printf(out, "%s %zu services are running", f->services == 2 ? "the" : "all", f->services);
+	else if (services->count > 1)
+		(void)buf_printf(
+			out, "%s %zu services are running", services->count == 2 ? "the" : "all", services->count);
 	else
 		(void)buf_put_str(out, "the cluster has quorum");
 }
 
-static void put_subject(const struct facts *f, enum code code, struct buf *out)
+static void put_subject(const struct problem_scan *scan, const struct problem_entry *e, struct buf *out)
 {
-	(void)buf_printf(out, "%s %s ", nouns[code] ? nouns[code] : "service", f->subject[code]);
-	if (f->count[code] > 1)
-		(void)buf_printf(out, "and %zu more ", f->count[code] - 1);
-	(void)buf_put_str(out, f->count[code] > 1 ? codes[code].many : codes[code].one);
+	const size_t count = problem_scan_count(scan, e->id);
+
+	(void)buf_printf(out, "%s %s ", problem_get_noun(e->id), choose_subject(scan, e));
+	if (count > 1)
+		(void)buf_printf(out, "and %zu more ", count - 1);
+	(void)buf_put_str(out, count > 1 ? problem_get(e->id)->many : problem_get(e->id)->one);
 }
 
-/* The released codes take precedence over DOWN, so their text names the outage too. */
-static void put_outage(const struct facts *f, enum code code, struct buf *out)
+/* Some codes take precedence over service_down, so their text names the outage too. */
+static void put_outage(const struct problem_scan *scan, const struct problem_entry *e, const struct view_service *down,
+	struct buf *out)
 {
+	const bool is_only = problem_scan_count(scan, e->id) == 1 && view_is_same(e->subject, down->name);
 	char span[QUANTITY_SPAN_SIZE];
 
-	if (f->count[DOWN] == 0)
-		return;
-	(void)quantity_format_span(f->down_ms / 1000, span);
-	if (f->count[code] == 1 && strcmp(f->subject[code], f->subject[DOWN]) == 0)
-		(void)buf_printf(out, " and has been down for %s", span);
-	else
-		(void)buf_printf(out, "; %s has been down for %s", f->subject[DOWN], span);
-}
-
-static json_t *write_headline(const struct facts *f, enum code code, const struct view_services *services)
-{
-	struct buf out = BUF_INIT;
-	json_t *text;
-
-	if (code == DOWN && f->count[DOWN] == 1) {
-		char span[QUANTITY_SPAN_SIZE];
-
-		(void)buf_printf(&out, "service %s has been down for %s", f->subject[DOWN],
-			quantity_format_span(f->down_ms / 1000, span));
-	} else if (codes[code].one) {
-		put_subject(f, code, &out);
-		put_outage(f, code, &out);
-	} else if (code == UNCONFIGURED) {
-		(void)buf_put_str(&out, "this server is not a member of a cluster");
-	} else if ((code == NO_QUORUM || code == LEASES_UNAVAILABLE) && f->count[WITHOUT_QUORUM]) {
-		(void)buf_put_str(&out, code == NO_QUORUM ? "this server has no quorum; " : "leases are unavailable; ");
-		put_subject(f, WITHOUT_QUORUM, &out);
-	} else if (code == NO_QUORUM) {
-		(void)buf_printf(&out, "this server has no quorum%s", f->services ? " and can run no service" : "");
-	} else if (code == LEASES_UNAVAILABLE) {
-		(void)buf_printf(&out, "leases are unavailable, because %s", f->outage);
+	if (is_only && e->id == PROBLEM_SERVICE_DOWN) {
+		(void)buf_printf(out, "service %s", down->name);
 	} else {
-		put_running(f, services, &out);
-		if (code == NO_TOLERANCE)
-			(void)buf_printf(&out, ", but no %s may fail", f->has_roles ? "voter" : "server");
+		put_subject(scan, e, out);
+		(void)buf_printf(out, "%s%s", is_only ? " and" : "; ", is_only ? "" : down->name);
 	}
-	text = json_string(buf_cstr(&out));
-	buf_deinit(&out);
-	return text;
+	(void)buf_printf(out, " has been down for %s", quantity_format_span(down->outage.down_ms / 1000, span));
 }
 
-static json_t *decide(const struct view_status *status, const struct view_services *services)
+static void put_headline(const struct problem_scan *scan, const struct problem_entry *e, struct buf *out)
+{
+	const struct problem_entry *tiebreak = problem_scan_find(scan, PROBLEM_WITHOUT_QUORUM);
+	const struct view_service *down = find_longest_outage(scan);
+	const struct problem *row = problem_get(e->id);
+
+	if (row->one && e->subject && down) {
+		put_outage(scan, e, down, out);
+	} else if (row->one && e->subject) {
+		put_subject(scan, e, out);
+	} else if ((e->id == PROBLEM_NO_QUORUM || e->id == PROBLEM_LEASES_UNAVAILABLE) && tiebreak) {
+		(void)buf_printf(out, "%s; ", row->summary);
+		put_subject(scan, tiebreak, out);
+	} else if (e->id == PROBLEM_NO_QUORUM) {
+		(void)buf_printf(out, "%s%s", row->summary, scan->services->count ? " and can run no service" : "");
+	} else if (e->id == PROBLEM_LEASES_UNAVAILABLE) {
+		(void)buf_printf(out, "%s, because %s", row->summary, scan->status->leases.problem);
+	} else if (e->id == PROBLEM_NO_TOLERANCE || e->id == PROBLEM_TOLERANCE_UNKNOWN) {
+		put_running(scan->services, out);
+		(void)buf_printf(out, ", but %s", json_string_value(e->text));
+	} else {
+		(void)buf_put_str(out, row->summary ? row->summary : json_string_value(e->text));
+	}
+}
+
+static json_t *describe_verdict(const struct problem_scan *scan)
+{
+	const struct problem_entry *e = scan->count && scan->at[0].level != PROBLEM_LEVEL_NOTE ? &scan->at[0] : NULL;
+	const char *subject = e ? choose_subject(scan, e) : NULL;
+	struct buf text = BUF_INIT;
+	json_t *verdict;
+
+	if (e)
+		put_headline(scan, e, &text);
+	else
+		put_running(scan->services, &text);
+	verdict = json_pack("{s:s, s:s, s:s?, s:I, s:I, s:I, s:I, s:I, s:s, s:O}", "level",
+		e ? problem_level_name(e->level) : "ok", "code", e ? problem_get(e->id)->code : "ok", "subject",
+		subject, "count", (json_int_t)(subject ? problem_scan_count(scan, e->id) : 0), "services",
+		(json_int_t)scan->services->count, "without_quorum",
+		(json_int_t)problem_scan_count(scan, PROBLEM_WITHOUT_QUORUM), "down",
+		(json_int_t)problem_scan_count(scan, PROBLEM_SERVICE_DOWN), "tolerates",
+		(json_int_t)scan->tolerance->count, "text", buf_cstr(&text), "tolerance_text", scan->tolerance->text);
+	buf_deinit(&text);
+	return verdict;
+}
+
+static json_t *assess(
+	const struct view_status *status, const struct view_services *services, const struct findings *findings)
 {
 	const struct verdict_tolerance tolerance = verdict_tolerance_read(status, services);
-	struct facts f = {.has_roles = status->voter_count < status->member_count};
-	enum code code = UNCONFIGURED;
+	struct problem_scan scan = {
+		.status = status, .services = services, .tolerance = &tolerance, .findings = findings};
+	json_t *fields;
 
-	switch (status->state) {
-	case VIEW_NODE_HEALTHY: break;
-	case VIEW_NODE_DEGRADED: note_code(&f, NO_QUORUM, NULL); break;
-	case VIEW_NODE_UNCONFIGURED: note_code(&f, UNCONFIGURED, NULL); break;
-	}
-	read_alerts(&f, status);
-	read_leases(&f, &status->leases, services);
-	for (size_t i = 0; i < services->count; i++)
-		read_service(&f, &services->at[i]);
-	f.subject[FAILED_JOB] = status->first_failed_job;
-	f.count[FAILED_JOB] = status->failed_job_count;
-	f.subject[NETWORK_DOWN] = status->first_failed_network;
-	f.count[NETWORK_DOWN] = status->failed_network_count;
-	if (tolerance.count == 0)
-		note_code(&f, NO_TOLERANCE, NULL);
-	while (code < ALL_WELL && f.count[code] == 0)
-		code++;
-	return json_pack("{s:s, s:s, s:s?, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "level", codes[code].level, "code",
-		codes[code].word, "subject", f.subject[code], "count",
-		(json_int_t)(f.subject[code] ? f.count[code] : 0), "services", (json_int_t)f.services, "without_quorum",
-		(json_int_t)f.count[WITHOUT_QUORUM], "down", (json_int_t)f.count[DOWN], "tolerates",
-		(json_int_t)tolerance.count, "text", write_headline(&f, code, services), "tolerance_text",
-		tolerance.text);
+	problem_scan_run(&scan);
+	fields = json_pack("{s:o, s:o}", "problems", problem_scan_describe(&scan), "verdict", describe_verdict(&scan));
+	problem_scan_deinit(&scan);
+	json_decref(tolerance.text);
+	return fields;
 }
 
 static json_t *describe_invalid_reply(const struct view_error *error)
 {
-	return json_pack("{s:s, s:s, s:s+}", "level", "critical", "code", "invalid_reply", "text",
+	return json_pack("{s:{s:s, s:s, s:s+}}", "verdict", "level", "critical", "code", "invalid_reply", "text",
 		"invalid reply from p2posd: ", error->text);
 }
 
-json_t *verdict_decide(const json_t *status, const json_t *services)
+json_t *verdict_assess(const json_t *status, const json_t *services, const struct findings *findings)
 {
 	struct view_services list = {0};
 	struct view_status node = {0};
 	struct view_error error;
-	json_t *verdict;
+	json_t *fields;
 	int err = view_decode_status(status, &node, &error);
 
 	if (!err && services)
 		err = view_decode_services(services, &list, &error);
-	verdict = err ? describe_invalid_reply(&error) : decide(&node, &list);
+	fields = err ? describe_invalid_reply(&error) : assess(&node, &list, findings);
 	view_services_deinit(&list);
 	view_status_deinit(&node);
+	return fields;
+}
+
+json_t *verdict_decide(const json_t *status, const json_t *services)
+{
+	json_t *fields = verdict_assess(status, services, NULL);
+	json_t *verdict = json_incref(json_object_get(fields, "verdict"));
+
+	json_decref(fields);
 	return verdict;
 }
 

@@ -12,6 +12,11 @@
  * verdict is critical and has only a code and a text, which names the field. */
 json_t *verdict_decide(const json_t *status, const json_t *services);
 
+/* Returns a new object with the fields `problems` and `verdict` of node.status. The verdict is the first problem that
+ * is no note. `findings` may be NULL, and adds only notes and remedies. */
+struct findings;
+json_t *verdict_assess(const json_t *status, const json_t *services, const struct findings *findings);
+
 /* Appends one piece of advice to `advice` for each candidate that keeps the service from being fully available.
  * Each names its server. Offline candidates are left out, because the diagnosis of the member covers them. */
 void verdict_advise(const struct view_service *service, json_t *advice);

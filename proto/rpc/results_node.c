@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The types of this node, its state and its configuration, in the notation of results.h. */
+#include "proto/diagnose/problem_list.h"
 #include "proto/rpc/results.h"
 
 /* clang-format off */
@@ -116,16 +117,21 @@ TYPE(Alert, "")
 	FIELD(type, text, "a code")
 	FIELD(text, text, "")
 	FIELD(since, Time|null, "")
-	OPTIONAL(subject, text, "the lease, for `lease_lost_repeatedly` and `lease_network_slow`")
+	OPTIONAL(subject, text, "the lease, job or network")
+	OPTIONAL(informational, bool, "this occurrence needs no action, so its problem is a note")
 
-ENUM(VerdictCode,
-	"unconfigured no_quorum leases_unavailable no_holder service_failing commits_blocked service_down service_stuck "
-	"lease_vacant holder_unknown holder_unreachable without_quorum service_starting tiebreaker_silent "
-	"service_unfenced no_standby service_stopped service_paused definitions_differ copy_problem job_failed "
-	"hook_failed hook_pending "
-	"network_down lease_lost_repeatedly lease_network_slow no_tolerance ok",
-	"The first that applies. The codes from `no_quorum` to `lease_vacant` are critical, and all others except "
-	"`ok` are warnings.")
+ENUM(ProblemLevel, "critical warning note", "A note does not change the verdict.")
+
+TYPE(Problem, "")
+	FIELD(code, text, "one of the [problems](problems.md)")
+	FIELD(level, ProblemLevel, "")
+	FIELD(subject, text|null, "the service, lease, job, network or member")
+	FIELD(text, text, "")
+	FIELD(remedy, text|null, "")
+	FIELD(notifies, bool, "if it lasts, this node records it for the notification `problem`")
+
+ENUM(VerdictCode, PROBLEM_VERDICT_CODES "ok",
+	"The first of the [problems](problems.md) that applies. Later releases may add codes.")
 
 TYPE(Verdict, "Whether the services are running, and whether another server may fail.")
 	FIELD(level, Level, "")
@@ -176,6 +182,7 @@ TYPE(Status, "")
 	ADDED(failed_jobs, [text], "jobs whose last run failed or has no result; the first 8 have an alert")
 	ADDED(trust, Trust, "")
 	ADDED(proxy, Proxy|null, "")
+	ADDED(problems, [Problem], "the most serious first; includes the alerts, and the findings of `node.explain`")
 	ADDED(verdict, Verdict, "")
 
 RESULT_IS(node.status, Status, "")

@@ -172,30 +172,25 @@ static struct view_verdict read_verdict(const struct view_reader *status)
 	return v;
 }
 
-#define FAILED_NETWORKS_MAX 16 /* further ones are not counted */
-
 static void read_failed_networks(const struct view_reader *status, struct view_status *s)
 {
-	const char *failed[FAILED_NETWORKS_MAX] = {NULL};
-
 	for (size_t i = 0; i < s->members.count; i++) {
 		struct view_reader member = view_open_item(status, "members", i);
 		size_t count = view_read_count(&member, "paths", VIEW_OPTIONAL);
 
 		if (s->members.at[i].is_non_voting && s->members.at[i].is_offline)
 			continue;
-		for (size_t k = 0; k < count && s->failed_network_count < FAILED_NETWORKS_MAX; k++) {
+		for (size_t k = 0; k < count && s->failed_network_count < VIEW_FAILED_NETWORKS_MAX; k++) {
 			struct view_reader path = view_open_item(&member, "paths", k);
 			const char *network = view_read_text(&path, "network", VIEW_REQUIRED);
 			bool is_new = view_is_same(view_read_text(&path, "state", VIEW_REQUIRED), "down");
 
 			for (size_t known = 0; known < s->failed_network_count; known++)
-				is_new &= !view_is_same(failed[known], network);
+				is_new &= !view_is_same(s->failed_networks[known], network);
 			if (is_new)
-				failed[s->failed_network_count++] = network;
+				s->failed_networks[s->failed_network_count++] = network;
 		}
 	}
-	s->first_failed_network = failed[0];
 }
 
 int view_decode_status(const json_t *reply, struct view_status *ret, struct view_error *ret_error)

@@ -71,6 +71,8 @@ struct view_verdict {
 	enum registry_level level;
 };
 
+#define VIEW_FAILED_NETWORKS_MAX 16 /* further ones are not counted */
+
 /* The reply to node.status. */
 struct view_status {
 	json_t *json; /* a reference to the reply, for printing */
@@ -88,7 +90,7 @@ struct view_status {
 	size_t failed_job_count;
 	const char *first_failed_job; /* NULL if none has failed */
 	size_t failed_network_count;
-	const char *first_failed_network; /* NULL if no path is down */
+	const char *failed_networks[VIEW_FAILED_NETWORKS_MAX];
 	bool quorum_needs_relay;
 	struct view_verdict verdict;
 };

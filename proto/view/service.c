@@ -2,6 +2,7 @@
 #include "proto/view/service.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -75,6 +76,7 @@ static void read_candidate(const struct view_reader *r, struct view_candidate *c
 	c->is_ready_but_stopped = view_is_same(c->reason, POLICY_REASON_STOPPED);
 	c->is_ready_but_drained = view_is_same(c->reason, "this node is drained") || /* from its supervisor */
 				  view_is_same(c->reason, "the node is drained");    /* from the registry */
+	c->is_never_promoted = c->reason && strstr(c->reason, "this server has --no-promote");
 	c->priority = view_read_number(r, "priority", VIEW_REQUIRED);
 	c->ready_ms = view_read_number(r, "ready_ms", VIEW_REQUIRED);
 	c->token = (uint64_t)view_read_number(r, "token", VIEW_NULLABLE);

@@ -31,6 +31,7 @@ struct view_candidate {
 	bool has_unknown_state;  /* ... and sets this */
 	bool is_ready_but_stopped; /* nothing but an operator's stop keeps it from starting */
 	bool is_ready_but_drained; /* the only reason that it reports is the drain of its node */
+	bool is_never_promoted;    /* it is not ready because it has --no-promote */
 	int64_t priority, ready_ms;
 	uint64_t token; /* 0: none */
 	bool has_rank;

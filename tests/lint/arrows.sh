@@ -15,7 +15,7 @@ offence() {
 # Folders of one rank are neighbours and do not include each other.
 set_rank() { # a variable, because a subshell for each include is slow
   case $1 in
-    proto/base*) rank=0 ;;
+    proto/base* | proto/diagnose/problem_list.h) rank=0 ;;
     proto/multi*) rank=1 ;;
     proto/keys*) rank=2 ;;
     proto/yamux* | proto/noise* | proto/select* | proto/http* | proto/tls* | proto/portmap* | proto/proxy*) rank=3 ;;
@@ -60,7 +60,7 @@ while IFS=: read -r file line inc; do
   to=${inc%/*}
   [ "$from" = "$to" ] && continue
   # These rank below the rest of their folders.
-  case $inc in cli/cli.h | cli/supervisor/resource.h | daemon/api/dispatch.h) to=$inc ;; esac
+  case $inc in cli/cli.h | cli/supervisor/resource.h | daemon/api/dispatch.h | proto/diagnose/problem_list.h) to=$inc ;; esac
   set_rank "$from" && rf=$rank
   set_rank "$to" && rt=$rank
   if [ "$rt" -ge "$rf" ]; then

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Writes the files that are derived from the tables of methods and metrics. With --check, fails if one is stale."""
+"""Writes the files that are derived from the tables in the source. With --check, fails if one is stale."""
 import argparse
 import json
 import pathlib
@@ -10,6 +10,8 @@ import sys
 import textwrap
 from collections.abc import Iterator
 from typing import Any
+
+import problem_table
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 GENERATED_PART = re.compile(r"(<!-- `make generated` [^\n]*-->\n).*(<!-- End of the generated part\. -->\n)", re.S)
@@ -123,6 +125,13 @@ def format_prerequisites(prerequisites: list[Json]) -> str:
         for p in prerequisites])
 
 
+def format_problems(problems: list[Json]) -> str:
+    sections = {"critical": "Critical problems", "warning": "Warnings", "note": "Notes", "external": "Detected only by Prometheus"}
+    return "\n\n".join(f"## {title}\n\n" + format_table(
+        ["Code", "Meaning", "Remedy", "Prometheus", "Notification"],
+        [problem_table.format_row(p) for p in problems if p["level"] == level]) for level, title in sections.items())
+
+
 def replace_generated_part(path: pathlib.Path, text: str) -> str:
     page, count = GENERATED_PART.subn(lambda marks: f"{marks[1]}\n{text}\n\n{marks[2]}", path.read_text())
     if count != 1:
@@ -215,7 +224,12 @@ def main() -> int:
     check_references(document)
     methods, metrics = ROOT / "docs/reference/rpc-methods.md", ROOT / "docs/reference/metrics-and-logs.md"
     prerequisites = ROOT / "docs/guides/postgresql-prerequisites.md"
+    problems = ROOT / "docs/reference/problems.md"
+    if errors := list(problem_table.find_errors(tables["problems"])):
+        sys.exit("\n".join(f"proto/diagnose/problem_list.h: {error}" for error in errors))
     files = {
+        problems: replace_generated_part(problems, format_problems(tables["problems"])),
+        problem_table.RULES: problem_table.update_general_rule(tables["problems"]),
         methods: replace_generated_part(methods, format_reference(document)),
         metrics: replace_generated_part(metrics, format_metrics(tables["metrics"])),
         prerequisites: replace_generated_part(prerequisites, format_prerequisites(tables["prerequisites"])),

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Prints the OpenRPC document, the metrics and PostgreSQL's prerequisites as JSON, for generate.py. */
+/* Prints the OpenRPC document, the metrics, the problems and PostgreSQL's prerequisites as JSON, for generate.py. */
 #include <stdio.h>
 
 #include "daemon/sys/metrics_list.h"
 #include "daemon/sys/metrics_named.h"
+#include "proto/diagnose/problem.h"
 #include "proto/rpc/openrpc.h"
 #include "proto/service/postgres/prerequisites.h"
 
@@ -37,6 +38,30 @@ static json_t *list_prerequisites(void)
 	return list;
 }
 
+static json_t *list_named_labels(enum named_metric m, const char *label)
+{
+	return json_pack("[s, s*]", label, m == NAMED_PROBLEMS ? "level" : NULL);
+}
+
+static json_t *list_problems(void)
+{
+	json_t *list = json_array();
+
+	for (enum problem_id id = 0; id < PROBLEM_COUNT; id++) {
+		const struct problem *p = problem_get(id);
+
+		json_array_append_new(
+			list, json_pack("{s:s, s:s, s:o, s:s?, s:s?, s:s, s:s?, s:i, s:b, s:b}", "code", p->code,
+				      "level", problem_level_name(p->level), "summary",
+				      p->summary ? json_string(p->summary)
+						 : json_sprintf("a %s %s", problem_get_noun(id), p->one),
+				      "remedy", p->remedy, "alias", p->alias, "rules", p->rules ? p->rules : "",
+				      "event", p->event, "wait_min", (int)problem_get_wait_min(id), "local",
+				      p->is_local, "intended", p->is_intended));
+	}
+	return list;
+}
+
 int main(void)
 {
 	json_t *metrics = json_array(), *tables;
@@ -46,12 +71,13 @@ int main(void)
 	add_metric(metrics, name, #kind, list_labels(METRIC_LABEL_##l1, METRIC_LABEL_##l2, METRIC_LABEL_##l3), help);
 	METRICS_LIST(X)
 #undef X
-#define X(id, name, kind, label, help) add_metric(metrics, name, #kind, json_pack("[s]", label), help);
+#define X(id, name, kind, label, help) add_metric(metrics, name, #kind, list_named_labels(NAMED_##id, label), help);
 	METRICS_NAMED(X)
 #undef X
 	add_metric(metrics, METRIC_MEMBER_SEEN_NAME, "GAUGE", json_pack("[s]", "peer_id"), METRIC_MEMBER_SEEN_HELP);
 	tables = json_pack("{s:o, s:o, s:o}", "openrpc", openrpc_build(), "metrics", metrics, "prerequisites",
 		list_prerequisites());
+	json_object_set_new(tables, "problems", list_problems());
 	err = json_dumpf(tables, stdout, 0);
 	json_decref(tables);
 	return err ? 1 : 0;

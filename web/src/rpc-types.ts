@@ -170,15 +170,29 @@ export interface Alert {
 	type: string;
 	text: string;
 	since: Time | null;
-	/** the lease, for `lease_lost_repeatedly` and `lease_network_slow` */
+	/** the lease, job or network */
 	subject?: string;
+	/** this occurrence needs no action, so its problem is a note */
+	informational?: boolean;
 }
 
-/**
- * The first that applies. The codes from `no_quorum` to `lease_vacant` are critical, and all others except `ok` are
- * warnings.
- */
-export type VerdictCode = 'unconfigured' | 'no_quorum' | 'leases_unavailable' | 'no_holder' | 'service_failing' | 'commits_blocked' | 'service_down' | 'service_stuck' | 'lease_vacant' | 'holder_unknown' | 'holder_unreachable' | 'without_quorum' | 'service_starting' | 'tiebreaker_silent' | 'service_unfenced' | 'no_standby' | 'service_stopped' | 'service_paused' | 'definitions_differ' | 'copy_problem' | 'job_failed' | 'hook_failed' | 'hook_pending' | 'network_down' | 'lease_lost_repeatedly' | 'lease_network_slow' | 'no_tolerance' | 'ok';
+/** A note does not change the verdict. */
+export type ProblemLevel = 'critical' | 'warning' | 'note';
+
+export interface Problem {
+	/** one of the problems */
+	code: string;
+	level: ProblemLevel;
+	/** the service, lease, job, network or member */
+	subject: string | null;
+	text: string;
+	remedy: string | null;
+	/** if it lasts, this node records it for the notification `problem` */
+	notifies: boolean;
+}
+
+/** The first of the problems that applies. Later releases may add codes. */
+export type VerdictCode = 'unconfigured' | 'no_quorum' | 'leases_unavailable' | 'no_holder' | 'service_failing' | 'commits_blocked' | 'service_down' | 'service_stuck' | 'lease_vacant' | 'holder_unknown' | 'holder_unreachable' | 'without_quorum' | 'service_starting' | 'tiebreaker_silent' | 'service_unfenced' | 'no_standby' | 'service_stopped' | 'service_paused' | 'definitions_differ' | 'copy_problem' | 'hook_failed' | 'job_failed' | 'network_down' | 'lease_lost_repeatedly' | 'lease_network_slow' | 'no_tolerance' | 'hook_pending' | 'identity_conflict' | 'disk_full' | 'storage_failed' | 'no_descriptors' | 'membership_outdated' | 'member_outdated' | 'equivocation' | 'change_lost' | 'member_invalid' | 'insecure_accept_any_issuer' | 'system_key_missing' | 'system_key_old' | 'admin_proof_expired' | 'admin_proof_ends' | 'certificate' | 'clock_skew' | 'message_queue_full' | 'candidate_broken' | 'service_degraded' | 'unknown_alert' | 'service_unconfirmed' | 'tolerance_unknown' | 'ok';
 
 /** Whether the services are running, and whether another server may fail. */
 export interface Verdict {
@@ -257,6 +271,8 @@ export interface Status {
 	failed_jobs?: string[];
 	trust?: Trust;
 	proxy?: Proxy | null;
+	/** the most serious first; includes the alerts, and the findings of `node.explain` */
+	problems?: Problem[];
 	verdict?: Verdict;
 }
 

@@ -2,11 +2,11 @@
 /* node.* and status.*: this node, its state and why. */
 #include <stdlib.h>
 
-#include "daemon/api/cluster/alert_metrics.h"
 #include "daemon/api/cluster/autotls_status.h"
 #include "daemon/api/cluster/drain_run.h"
 #include "daemon/api/cluster/join_string.h"
 #include "daemon/api/cluster/network_status.h"
+#include "daemon/api/cluster/node_status.h"
 #include "daemon/api/cluster/quota_status.h"
 #include "daemon/api/cluster/reachability_status.h"
 #include "daemon/api/cluster/relay_status.h"
@@ -25,7 +25,6 @@
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
 #include "daemon/io/interfaces.h"
-#include "daemon/sys/metrics_named.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
@@ -143,51 +142,22 @@ static void add_admin_alert(const struct control_node *n, json_t *alerts)
 			rfc3339_text(first.valid_to, at), count > 1 ? ", and others expire soon" : ""), "since"));
 }
 
-/* All but those of trust_status_add(). `ret_wss` is the part of the status that is computed with its alerts. */
-static json_t *list_alerts(struct control *c, const struct core_view *view, json_t **ret_wss)
+json_t *node_status_build(struct control *c)
 {
 	const struct control_node *n = c->node;
-	json_t *alerts = alerts_json(&c->alerts, view, loop_wall(n->loop));
+	struct core_view view = view_of(n);
+	wall_t wall = loop_wall(n->loop);
+	json_t *alerts = alerts_json(&c->alerts, &view, wall), *wss = wss_status_json(n, alerts);
+	json_t *status, *services = n->services ? service_status_list(n) : NULL;
+	struct findings *findings;
 	struct around around;
 
-	*ret_wss = wss_status_json(n, alerts);
 	around_look(c, &around);
-	around_add_alerts(c, &around, alerts);
+	findings = around_add_alerts(c, &around, alerts);
 	add_admin_alert(n, alerts);
 	lease_status_add_alerts(n, alerts);
 	network_status_add_alerts(n, alerts);
 	quota_status_add_alerts(n, alerts);
-	return alerts;
-}
-
-void alert_metrics_measure(struct control *c)
-{
-	struct core_view view = view_of(c->node);
-	json_t *wss, *alert, *count, *counts = json_object();
-	json_t *status = json_pack("{s:o}", "alerts", list_alerts(c, &view, &wss));
-	const char *type;
-	size_t i;
-
-	trust_status_add(c->node, &view, status);
-	json_array_foreach (json_object_get(status, "alerts"), i, alert) {
-		type = json_string_value(json_object_get(alert, "type"));
-		json_object_set_new(counts, type, json_integer(json_integer_value(json_object_get(counts, type)) + 1));
-	}
-	json_object_foreach (counts, type, count)
-		metric_named(NAMED_ALERTS, type, json_number_value(count));
-	json_decref(counts);
-	json_decref(status);
-	json_decref(wss);
-}
-
-struct answer *do_NODE_STATUS(struct call *c)
-{
-	const struct control_node *n = call_node(c);
-	struct core_view view = view_of(n);
-	wall_t wall = loop_wall(n->loop);
-	json_t *wss, *alerts = list_alerts(call_client(c)->control, &view, &wss);
-	json_t *status, *services = n->services ? service_status_list(n) : NULL;
-
 	status =
 		json_pack("{s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:n, s:o, s:I, s:o, s:o}", "generated_at",
 			shape_time(wall), "complete", 1, "node", node_part(n, &view), "cluster",
@@ -198,9 +168,15 @@ struct answer *do_NODE_STATUS(struct call *c)
 	json_object_set_new(status, "proxy", serialize_proxy(n));
 	job_status_add(n, status);
 	trust_status_add(n, &view, status);
-	json_object_set_new(status, "verdict", verdict_decide(status, services));
+	json_object_update_new(status, verdict_assess(status, services, findings));
+	free(findings);
 	json_decref(services);
-	return call_ok(c, status);
+	return status;
+}
+
+struct answer *do_NODE_STATUS(struct call *c)
+{
+	return call_ok(c, node_status_build(call_client(c)->control));
 }
 
 struct answer *do_NODE_HEALTH(struct call *c)

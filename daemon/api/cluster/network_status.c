@@ -59,8 +59,10 @@ void network_status_add_alerts(const struct control_node *n, json_t *alerts)
 		add_alert(alerts, "quorum_needs_relay", describe_dependency(n, &dependency), json_null());
 	for (size_t i = 0; i < count; i++)
 		if (all[i].down > 0)
-			add_alert(alerts, "network_down", describe_failure(n, &all[i]),
-				shape_mono(n, all[i].down_since));
+			json_array_append_new(
+				alerts, json_pack("{s:s, s:o, s:o, s:s}", "type", "network_down", "text",
+						describe_failure(n, &all[i]), "since", shape_mono(n, all[i].down_since),
+						"subject", all[i].name));
 }
 
 static void add_explanation(json_t *result, json_t *take_note, json_t *take_remedy)

@@ -26,7 +26,7 @@ void job_status_add(const struct control_node *n, json_t *status)
 			continue;
 		if (json_array_size(names) < JOB_STATUS_ALERTS_MAX)
 			json_array_append_new(json_object_get(status, "alerts"),
-				json_pack("{s:s, s:o, s:o}", "type", "job_failed", "text",
+				json_pack("{s:s, s:s, s:o, s:o}", "type", "job_failed", "subject", job, "text",
 					describe_failure(n, job, run), "since",
 					shape_time(wall_from_ms((uint64_t)run->started_ms))));
 		json_array_append_new(names, json_string(job));

@@ -131,8 +131,8 @@ void lease_status_add_alerts(const struct control_node *n, json_t *alerts)
 					json_array_size(vacancies) - i);
 
 		json_array_append_new(alerts,
-			json_pack("{s:s, s:o, s:O}", "type", "lease_vacant", "text", text, "since",
-			json_object_get(v, "since")));
+			json_pack("{s:s, s:o, s:O, s:O*}", "type", "lease_vacant", "text", text, "since",
+			json_object_get(v, "since"), "subject", i < LEASE_STATUS_VACANCIES_SHOWN ? json_object_get(v, "lease") : NULL));
 		if (i == LEASE_STATUS_VACANCIES_SHOWN)
 			break;
 	}

@@ -82,7 +82,7 @@ static void an_alert_for_a_short_term_is_a_warning(void **state)
 	} cases[] = {
 		{"lease_lost_repeatedly", "warning", "lease db was lost repeatedly on this server"},
 		{"lease_network_slow", "warning", "lease db has a term that is too short for the network"},
-		{"of_a_later_release", "ok", "the cluster has quorum"},
+		{"of_a_later_release", "warning", "p2posd has raised an alert of another release"},
 	};
 
 	(void)state;
@@ -123,7 +123,7 @@ static void a_silent_tiebreaker_is_a_warning_although_a_standby_is_ready(void **
 		"warning tiebreaker_silent 1: service web has a tiebreaker that does not answer every server; "
 		"tolerates 1 more failure");
 	assert_string_equal(decide("healthy", 3, 3, "null", SILENT("stopped")),
-		"ok ok 1: service web is running; tolerates 1 more failure");
+		"warning candidate_broken 1: service web has a server that cannot take over; tolerates 1 more failure");
 }
 
 static void an_outage_is_critical_also_during_the_next_attempt(void **state)

@@ -1,0 +1,231 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* problem_list.h: every problem once. The verdict, the problems of node.status, their metric, the notifications and
+ * docs/reference/problems.md are derived from it. Run `make generated` after a change.
+ *
+ * A row is X(ID, code, level, fields of struct problem in problem.h). The first row that applies is the verdict, so a
+ * new row goes after the released ones of its level. An alert or a finding belongs to the row with its name as code
+ * or alias. `make lint` fails for an alert, a finding or a Prometheus rule that has no row.
+ *
+ * This file includes nothing, so that proto/rpc can list the codes. */
+#ifndef P2POS_DIAGNOSE_PROBLEM_LIST_H
+#define P2POS_DIAGNOSE_PROBLEM_LIST_H
+
+#define REMEDY_EXPLAIN "find out why: p2posctl explain"
+#define REMEDY_SERVICE "find the server and the cause: p2posctl service show %s"
+
+/* clang-format off */
+#define PROBLEM_LIST(X) \
+	X(UNCONFIGURED, "unconfigured", WARNING, .summary = "this server is not a member of a cluster", \
+		.remedy = REMEDY_EXPLAIN, .rules = "P2posNoQuorum", .is_intended = true) \
+	X(NO_QUORUM, "no_quorum", CRITICAL, .summary = "this server has no quorum", .remedy = REMEDY_EXPLAIN, \
+		.rules = "P2posNoQuorum", .event = "quorum_lost") \
+	X(LEASES_UNAVAILABLE, "leases_unavailable", CRITICAL, .summary = "leases are unavailable", \
+		.remedy = REMEDY_EXPLAIN, .rules = "P2posLeasesUnavailable") \
+	X(NO_HOLDER, "no_holder", CRITICAL, .one = "has no holder", .many = "have no holder", \
+		.remedy = REMEDY_SERVICE, .rules = "P2posServiceWithoutHolder", .event = "service_down") \
+	X(SERVICE_FAILING, "service_failing", CRITICAL, .one = "is failing", .many = "are failing", \
+		.remedy = REMEDY_SERVICE, .rules = "P2posServiceDown", .event = "service_down") \
+	X(COMMITS_BLOCKED, "commits_blocked", CRITICAL, .one = "cannot commit", .many = "cannot commit", \
+		.remedy = REMEDY_SERVICE, .rules = "P2posPostgresCommitsBlocked", .event = "service_down") \
+	X(SERVICE_DOWN, "service_down", CRITICAL, .one = "is down", .many = "are down", .remedy = REMEDY_SERVICE, \
+		.rules = "P2posServiceOutage", .event = "service_down") \
+	X(SERVICE_STUCK, "service_stuck", CRITICAL, .one = "may still run on a former holder", \
+		.many = "may still run on a former holder", .remedy = REMEDY_SERVICE, .alias = "lease_stuck") \
+	X(LEASE_VACANT, "lease_vacant", CRITICAL, .noun = "lease", .one = "has no holder", .many = "have no holder", \
+		.remedy = "list the leases: p2posctl lease list", \
+		.rules = "P2posLeaseWithoutHolder P2posLeaseHolderLost") \
+	X(HOLDER_UNKNOWN, "holder_unknown", WARNING, .one = "has no known holder yet", \
+		.many = "have no known holder yet", .remedy = REMEDY_SERVICE, .wait_min = 5) \
+	X(HOLDER_UNREACHABLE, "holder_unreachable", WARNING, \
+		.one = "runs on a server that only other members see online", \
+		.many = "run on servers that only other members see online", .remedy = REMEDY_EXPLAIN) \
+	X(WITHOUT_QUORUM, "without_quorum", WARNING, .one = "is running without quorum", \
+		.many = "are running without quorum", .remedy = REMEDY_EXPLAIN, .rules = "P2posNoQuorum", \
+		.event = "quorum_lost") \
+	X(SERVICE_STARTING, "service_starting", WARNING, .one = "is starting", .many = "are starting", \
+		.remedy = REMEDY_SERVICE, .rules = "P2posServiceDown", .wait_min = 15) \
+	X(TIEBREAKER_SILENT, "tiebreaker_silent", WARNING, \
+		.one = "has a tiebreaker that does not answer every server", \
+		.many = "have a tiebreaker that does not answer every server", .remedy = REMEDY_SERVICE) \
+	X(SERVICE_UNFENCED, "service_unfenced", WARNING, \
+		.one = "is not fenced, and could run on two servers after a failover", \
+		.many = "are not fenced, and could run on two servers after a failover", .remedy = REMEDY_SERVICE) \
+	X(NO_STANDBY, "no_standby", WARNING, .one = "has no ready standby", .many = "have no ready standby", \
+		.remedy = REMEDY_SERVICE, .rules = "P2posServiceWithoutStandby", .event = "standby_lost") \
+	X(SERVICE_STOPPED, "service_stopped", WARNING, .one = "was stopped by an operator", \
+		.many = "were stopped by an operator", .remedy = "start the service when its maintenance is over", \
+		.is_intended = true) \
+	X(SERVICE_PAUSED, "service_paused", WARNING, .one = "is paused", .many = "are paused", \
+		.remedy = "resume the service when its maintenance is over", .is_intended = true) \
+	X(DEFINITIONS_DIFFER, "definitions_differ", WARNING, .one = "is not defined identically on all servers", \
+		.many = "are not defined identically on all servers", .remedy = REMEDY_SERVICE, \
+		.rules = "P2posServiceDefinitionsDiffer", .wait_min = 60) \
+	X(COPY_PROBLEM, "copy_problem", WARNING, .one = "has a replication problem", \
+		.many = "have replication problems", .remedy = REMEDY_SERVICE, \
+		.rules = "P2posPostgresCopyStuck P2posPostgresPrerequisiteUnmet P2posProblem") \
+	X(HOOK_FAILED, "hook_failed", WARNING, .one = "has a failing --on-change command", \
+		.many = "have failing --on-change commands", .remedy = REMEDY_SERVICE, \
+		.rules = "P2posServiceHookBehind") \
+	X(JOB_FAILED, "job_failed", WARNING, .noun = "job", .one = "has failed", .many = "have failed", \
+		.remedy = "list the jobs: p2posctl once --list", .rules = "P2posJobFailed", .event = "job_failed") \
+	X(NETWORK_DOWN, "network_down", WARNING, .noun = "network", .one = "does not reach every server", \
+		.many = "do not reach every server", .remedy = REMEDY_EXPLAIN, .rules = "P2posNetworkDown") \
+	X(LEASE_LOST_REPEATEDLY, "lease_lost_repeatedly", WARNING, .noun = "lease", \
+		.one = "was lost repeatedly on this server", .many = "were lost repeatedly on this server", \
+		.remedy = "remove the cause of the delays, or use a longer term", .rules = "P2posLeaseTermTooShort", \
+		.is_local = true) \
+	X(LEASE_NETWORK_SLOW, "lease_network_slow", WARNING, .noun = "lease", \
+		.one = "has a term that is too short for the network", \
+		.many = "have terms that are too short for the network", \
+		.remedy = "remove the cause of the delays, or use a longer term", .rules = "P2posLeaseTermTooShort", \
+		.is_local = true) \
+	X(NO_TOLERANCE, "no_tolerance", WARNING, .summary = "one more failure can end the quorum or a service", \
+		.remedy = "bring back or add a voter, a standby or a network path", .rules = "P2posNoSpareMember", \
+		.wait_min = 15) \
+	X(HOOK_PENDING, "hook_pending", WARNING, .one = "has an unfinished --on-change command", \
+		.many = "have unfinished --on-change commands", .remedy = REMEDY_SERVICE, \
+		.rules = "P2posServiceHookBehind", .wait_min = 5) \
+	X(IDENTITY_CONFLICT, "identity_conflict", WARNING, .summary = "two machines use the same node key", \
+		.remedy = "stop one of them, and give it a new key") \
+	X(DISK_FULL, "disk_full", WARNING, .summary = "the disk of the data directory is full", \
+		.remedy = "free up space on that file system", .is_local = true) \
+	X(STORAGE_FAILED, "storage_failed", WARNING, .summary = "a membership snapshot could not be stored", \
+		.remedy = "repair the disk of the data directory", .rules = "P2posStorageFails P2posProblem", \
+		.is_local = true) \
+	X(NO_DESCRIPTORS, "no_descriptors", WARNING, \
+		.summary = "p2posd ran out of file descriptors in the last 10 minutes", \
+		.remedy = "raise LimitNOFILE= in its unit", .is_local = true) \
+	X(MEMBERSHIP_OUTDATED, "membership_outdated", WARNING, \
+		.summary = "this server cannot accept the newer membership", .remedy = REMEDY_EXPLAIN, \
+		.alias = "system_key_replaced", .rules = "P2posListsDiffer", .event = "quorum_lost") \
+	X(MEMBER_OUTDATED, "member_outdated", WARNING, .summary = "a member cannot accept the current membership", \
+		.remedy = "renew the proof, and sign the membership with it") \
+	X(EQUIVOCATION, "equivocation", WARNING, .summary = "two snapshots have the same issue time", \
+		.remedy = "find out who has that admin key, then sign the membership again") \
+	X(CHANGE_LOST, "change_lost", WARNING, .summary = "one of two concurrent membership changes was lost", \
+		.remedy = "apply the lost change again") \
+	X(MEMBER_INVALID, "member_invalid", WARNING, .summary = "the membership has entries that can never be online", \
+		.remedy = "remove those entries") \
+	X(INSECURE_ACCEPT_ANY_ISSUER, "insecure_accept_any_issuer", WARNING, \
+		.summary = "snapshots from any issuer are accepted", \
+		.remedy = "remove that setting from the configuration", .is_local = true) \
+	X(SYSTEM_KEY_MISSING, "system_key_missing", WARNING, .summary = "a member does not trust a system key", \
+		.remedy = "list the system keys: p2posctl admin trust list", .wait_min = 60) \
+	X(SYSTEM_KEY_OLD, "system_key_old", WARNING, .summary = "a member still trusts a replaced system key", \
+		.remedy = "list the system keys: p2posctl admin trust list", .wait_min = 60) \
+	X(ADMIN_PROOF_EXPIRED, "admin_proof_expired", WARNING, .summary = "the admin proof has expired", \
+		.remedy = "renew the proof, and sign the membership with it", .alias = "proof_expired", \
+		.rules = "P2posAdminProofEnds") \
+	X(ADMIN_PROOF_ENDS, "admin_proof_ends", WARNING, .summary = "an admin proof expires soon", \
+		.remedy = "renew the proof, or revoke an admin that is no longer needed", \
+		.rules = "P2posAdminProofEnds P2posOtherAdminProofEnds") \
+	X(CERTIFICATE, "certificate", WARNING, .summary = "the certificate is unusable, or expires soon", \
+		.remedy = "replace the certificate, or repair its renewal", \
+		.rules = "P2posCertificateEnds P2posProblem", .is_local = true) \
+	X(CLOCK_SKEW, "clock_skew", WARNING, .summary = "a clock is more than 2 s off", \
+		.remedy = "enable time synchronisation", .wait_min = 5, .is_local = true) \
+	X(MESSAGE_QUEUE_FULL, "message_queue_full", WARNING, .summary = "a message quota is full", \
+		.remedy = "read or delete messages, or raise the quota", .rules = "P2posMessageQueueFull", \
+		.is_local = true) \
+	X(CANDIDATE_BROKEN, "candidate_broken", WARNING, .one = "has a server that cannot take over", \
+		.many = "have servers that cannot take over", .remedy = REMEDY_SERVICE, .wait_min = 5) \
+	/* Add a warning above this line. The next four apply when nothing more specific is known. */ \
+	X(SERVICE_DEGRADED, "service_degraded", WARNING, .one = "needs attention", .many = "need attention", \
+		.remedy = REMEDY_SERVICE, .wait_min = 5) \
+	X(UNKNOWN_ALERT, "unknown_alert", WARNING, .summary = "p2posd has raised an alert of another release", \
+		.remedy = REMEDY_EXPLAIN, .is_local = true) \
+	X(SERVICE_UNCONFIRMED, "service_unconfirmed", WARNING, \
+		.summary = "there is no evidence that the cluster serves its clients", .remedy = REMEDY_EXPLAIN, \
+		.wait_min = 15) \
+	X(TOLERANCE_UNKNOWN, "tolerance_unknown", WARNING, .summary = "it is not known whether a server may fail", \
+		.remedy = "wait until all members have reported, and upgrade those of an earlier release", \
+		.wait_min = 60) \
+	X(MEMBER_OFFLINE, "member_offline", NOTE, .noun = "voter", .one = "is offline", .many = "are offline", \
+		.remedy = REMEDY_EXPLAIN, .rules = "P2posMemberDown", .event = "member_lost") \
+	X(QUORUM_NEEDS_RELAY, "quorum_needs_relay", NOTE, .summary = "the quorum depends on one relay", \
+		.remedy = "make another member directly reachable") \
+	X(SYSTEM_KEY_NEW, "system_key_new", NOTE, .summary = "a new system key is not in use yet", \
+		.remedy = "finish the replacement of the key") \
+	X(ADMIN_PROOF_EXPIRING, "admin_proof_expiring", NOTE, .summary = "the admin proof has passed a reminder date") \
+	X(ADMIN_REVOKED, "admin_revoked", NOTE, .summary = "an admin was revoked") \
+	X(BAD_SIGNATURE, "bad_signature", NOTE, .summary = "a peer sent a snapshot with an invalid signature") \
+	X(LIST_REFUSED, "list_refused", NOTE, .summary = "a snapshot was rejected") \
+	X(STORED_SNAPSHOT_REFUSED, "stored_snapshot_refused", NOTE, \
+		.summary = "the stored snapshot was rejected at the start") \
+	X(SNAPSHOT_FROM_FUTURE, "snapshot_from_future", NOTE, .summary = "a snapshot is dated in the future", \
+		.remedy = "correct the clock of the signing host") \
+	X(PROOF_NOT_YET_VALID, "proof_not_yet_valid", NOTE, .summary = "an admin proof is not valid yet", \
+		.remedy = "check the clocks") \
+	X(SINGLE_SOURCE, "single_source", NOTE, .summary = "no second member has confirmed the first snapshot yet") \
+	X(SELF_DOUBT, "self_doubt", NOTE, .summary = "this server has stalled, or lost many connections at once") \
+	X(REMOVED, "removed", NOTE, .summary = "an admin has removed this server", .remedy = "add it again") \
+	X(WRONG_CLUSTER_ID, "wrong_cluster_id", NOTE, .summary = "the other nodes belong to another cluster", \
+		.remedy = "correct cluster_id") \
+	X(WRONG_SYSTEM_KEY, "wrong_system_key", NOTE, .summary = "the other nodes use another system key", \
+		.remedy = "correct system_pubkey") \
+	X(PROXY_DOWN, "proxy_down", NOTE, .summary = "the outbound proxy does not answer", \
+		.remedy = "restart the proxy, or correct proxy.url") \
+	X(PROXY_AUTH, "proxy_auth", NOTE, .summary = "the proxy rejects the credentials", \
+		.remedy = "correct proxy.credentials_file") \
+	X(PROXY_FORBIDS, "proxy_forbids", NOTE, .summary = "the proxy forbids an address", \
+		.remedy = "allow it in the proxy's rules") \
+	X(PROXY_NO_TUNNEL, "proxy_no_tunnel", NOTE, .summary = "the proxy cannot reach an address", \
+		.remedy = "check that server and the proxy") \
+	X(PROXY_NEEDS_DOH, "proxy_needs_doh", NOTE, .summary = "TXT records cannot be looked up behind the proxy", \
+		.remedy = "enable dns.doh") \
+	X(OTHER_PEER_ID, "other_peer_id", NOTE, .summary = "a bootstrap address has another peer ID", \
+		.remedy = "correct that address") \
+	X(DNS_FAILED, "dns_failed", NOTE, .summary = "the lookup of a bootstrap name failed", \
+		.remedy = "check dns.servers") \
+	X(NO_BOOTSTRAP, "no_bootstrap", NOTE, .summary = "no bootstrap address is configured", \
+		.remedy = "join with a join string") \
+	X(DNS_HOST, "dns_host", NOTE, .summary = "a bootstrap host has no TXT record and does not answer", \
+		.remedy = "specify its port") \
+	X(STALE_DNS, "stale_dns", NOTE, .summary = "a TXT record seems to be stale", .remedy = "correct the record") \
+	X(KEEPS_ENDING, "keeps_ending", NOTE, .summary = "p2posd keeps crashing on a member", \
+		.remedy = "read its log", .rules = "P2posRestarted") \
+	X(PEER_DOWN, "peer_down", NOTE, .summary = "p2posd does not run on a peer", .remedy = "start it") \
+	X(FROZEN, "frozen", NOTE, .summary = "p2posd does not respond on a peer", \
+		.remedy = "check its load and memory") \
+	X(AWAY, "away", NOTE, .summary = "a host is powered off or unreachable") \
+	X(FIREWALLED, "firewalled", NOTE, .summary = "a firewall drops TCP", .remedy = "open the port") \
+	X(NO_REPLY, "no_reply", NOTE, .summary = "a host is down, or a firewall drops TCP", \
+		.remedy = "trace the connection") \
+	X(SILENT, "silent", NOTE, .summary = "a member has stopped responding for an unknown reason") \
+	X(CUT_OFF, "cut_off", NOTE, .summary = "this host reaches no other member", .remedy = "check its network") \
+	X(PATH_CUT, "path_cut", NOTE, .summary = "the path to a running member is broken", \
+		.remedy = "compare the firewall rules and routes") \
+	X(MOVED, "moved", NOTE, .summary = "a running member is unreachable at its known address") \
+	X(RELAY_DOWN, "relay_down", NOTE, .summary = "a member behind NAT has no relay", \
+		.remedy = "bring the relay back") \
+	X(MTU_HOLE, "mtu_hole", NOTE, .summary = "a path drops large packets", \
+		.remedy = "allow ICMP, or lower the MTU") \
+	X(PACKET_LOSS, "packet_loss", NOTE, .summary = "a path loses packets", \
+		.remedy = "look for a faulty or saturated link") \
+	X(UDP_BLOCKED, "udp_blocked", NOTE, .summary = "members are reachable only over TCP", \
+		.remedy = "open the port for UDP") \
+	X(GUESTS_FULL, "guests_full", NOTE, .summary = "the guest limit is reached", .remedy = "raise limits.guests") \
+	X(METRICS_MISSING, "metrics_missing", EXTERNAL, .summary = "Prometheus gets no metrics", \
+		.remedy = "check p2posd and the scrape configuration", \
+		.rules = "P2posAllTargetsDown P2posTargetDown P2posMetricsMissing") \
+	X(SERVICE_FLAPPING, "service_flapping", EXTERNAL, .summary = "a service keeps changing its holder", \
+		.remedy = REMEDY_SERVICE, .rules = "P2posServiceFlapping") \
+	X(JOB_OVERDUE, "job_overdue", EXTERNAL, .summary = "a job has not succeeded for longer than usual", \
+		.remedy = "check its timer", .rules = "P2posJobOverdue") \
+	X(LOOP_LAG, "loop_lag", EXTERNAL, .summary = "the event loop of p2posd lags", \
+		.remedy = "reduce the load of the host", .rules = "P2posLoopLag") \
+	X(UDP_BUFFER_SMALL, "udp_buffer_small", EXTERNAL, .summary = "the UDP receive buffer is small", \
+		.remedy = "raise net.core.rmem_max", .rules = "P2posUdpBufferSmall") \
+	X(UPDATES_STOPPED, "updates_stopped", EXTERNAL, .summary = "no release manifest was fetched for 3 days", \
+		.remedy = "read the log of p2pos-update", .rules = "P2posUpdatesStopped")
+/* clang-format on */
+
+/* The codes that can be the verdict, as one string with a space after each. */
+#define PROBLEM_VERDICT_CODES                      PROBLEM_LIST(PROBLEM_VERDICT_CODE)
+#define PROBLEM_VERDICT_CODE(id, code, level, ...) PROBLEM_VERDICT_IF_##level(code)
+#define PROBLEM_VERDICT_IF_CRITICAL(code)          code " "
+#define PROBLEM_VERDICT_IF_WARNING(code)           code " "
+#define PROBLEM_VERDICT_IF_NOTE(code)
+#define PROBLEM_VERDICT_IF_EXTERNAL(code)
+
+#endif

@@ -1,0 +1,367 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/diagnose/problem_scan.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base/mem.h"
+#include "proto/diagnose/findings.h"
+
+/* ---- the list ---- */
+
+static unsigned rank_entry(const struct problem_entry *e)
+{
+	return e->level == PROBLEM_LEVEL_NOTE ? PROBLEM_COUNT + e->id : e->id;
+}
+
+/* Without a text, the entry gets that of its row. The result is valid until the next entry is added. */
+static struct problem_entry *insert_entry(struct problem_scan *scan, struct problem_entry e)
+{
+	const struct problem *row = problem_get(e.id);
+	size_t i = scan->count++;
+
+	if (!e.text && row->one && e.subject)
+		e.text = json_sprintf("%s %s %s", problem_get_noun(e.id), e.subject, row->one);
+	if (!e.text)
+		e.text = json_string(row->summary ? row->summary : row->code);
+	scan->at = xrealloc(scan->at, scan->count * sizeof(*scan->at));
+	for (; i > 0 && rank_entry(&scan->at[i - 1]) > rank_entry(&e); i--)
+		scan->at[i] = scan->at[i - 1];
+	scan->at[i] = e;
+	return &scan->at[i];
+}
+
+static struct problem_entry *add_with_text(
+	struct problem_scan *scan, enum problem_id id, const char *subject, json_t *take_text)
+{
+	return insert_entry(
+		scan, (struct problem_entry){
+			      .id = id, .level = problem_get(id)->level, .subject = subject, .text = take_text});
+}
+
+static struct problem_entry *add_problem(struct problem_scan *scan, enum problem_id id, const char *subject)
+{
+	return add_with_text(scan, id, subject, NULL);
+}
+
+static struct problem_entry *add_note(
+	struct problem_scan *scan, enum problem_id id, const char *subject, const char *text)
+{
+	return insert_entry(
+		scan, (struct problem_entry){
+			      .id = id, .level = PROBLEM_LEVEL_NOTE, .subject = subject, .text = json_string(text)});
+}
+
+static struct problem_entry *find_entry(const struct problem_scan *scan, enum problem_id id, const char *subject)
+{
+	for (size_t i = 0; i < scan->count; i++)
+		if (scan->at[i].id == id &&
+			(scan->at[i].subject == subject || view_is_same(scan->at[i].subject, subject)))
+			return &scan->at[i];
+	return NULL;
+}
+
+static size_t count_serious(const struct problem_scan *scan)
+{
+	size_t count = scan->count;
+
+	while (count > 0 && scan->at[count - 1].level == PROBLEM_LEVEL_NOTE)
+		count--;
+	return count;
+}
+
+size_t problem_scan_count(const struct problem_scan *scan, enum problem_id id)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < scan->count; i++)
+		count += scan->at[i].id == id && scan->at[i].level != PROBLEM_LEVEL_NOTE;
+	return count;
+}
+
+const struct problem_entry *problem_scan_find(const struct problem_scan *scan, enum problem_id id)
+{
+	for (size_t i = 0; i < scan->count; i++)
+		if (scan->at[i].id == id && scan->at[i].level != PROBLEM_LEVEL_NOTE)
+			return &scan->at[i];
+	return NULL;
+}
+
+/* ---- services ---- */
+
+static bool has_detail(const struct view_service *service, const char *key)
+{
+	view_each_candidate (service, c)
+		if (c->state != REPORT_STOPPED && view_find_detail(c, key))
+			return true;
+	return false;
+}
+
+static bool has_stuck_candidate(const struct view_service *service)
+{
+	view_each_candidate (service, c)
+		if (c->state == REPORT_STUCK || view_find_detail(c, REPORT_STUCK_KEY))
+			return true;
+	return false;
+}
+
+static bool has_hook(const struct view_service *service, enum report_hook hook)
+{
+	view_each_candidate (service, c)
+		if (report_read_hook(c->details, c->state) == hook)
+			return true;
+	return false;
+}
+
+static void read_copies(struct problem_scan *scan, const struct view_service *s)
+{
+	bool is_blocked = false, has_problem = false, is_drained = true;
+
+	view_each_candidate (s, c) {
+		if (c->copy.problem_count == 0)
+			continue;
+		has_problem = true;
+		is_blocked |= c->state == REPORT_RUNNING && c->copy.has_problem[PG_PROBLEM_COMMITS_BLOCKED];
+		is_drained &= c->is_drained;
+	}
+	if (is_blocked)
+		add_problem(scan, PROBLEM_COMMITS_BLOCKED, s->name);
+	else if (has_problem)
+		add_problem(scan, PROBLEM_COPY_PROBLEM, s->name)->is_explained = is_drained;
+}
+
+/* An offline server is a problem of the member, and a backoff ends by itself. */
+static bool is_broken(const struct view_candidate *c)
+{
+	if (!c->is_online || c->is_holder)
+		return false;
+	if (c->is_drained || c->is_ready_but_drained || c->is_ready_but_stopped || c->is_never_promoted)
+		return false;
+	return c->state == REPORT_STOPPED || c->state == REPORT_NOT_READY;
+}
+
+static void read_candidates(struct problem_scan *scan, const struct view_service *s)
+{
+	view_each_candidate (s, c) {
+		const char *reason = c->state == REPORT_STOPPED ? "its supervisor is not running" : c->reason;
+		struct problem_entry *e;
+
+		if (!is_broken(c))
+			continue;
+		e = add_with_text(scan, PROBLEM_CANDIDATE_BROKEN, s->name,
+			json_sprintf("service %s cannot fail over to %s: %s", s->name, view_name_candidate(c),
+				reason ? reason : "it is not ready"));
+		e->is_explained = s->standby_count == 0 || s->is_paused || c->copy.problem_count > 0;
+		return;
+	}
+}
+
+static void read_service(struct problem_scan *scan, const struct view_service *s)
+{
+	const size_t before = count_serious(scan);
+
+	if (s->is_stopped && s->level == REGISTRY_LEVEL_WARNING) {
+		add_problem(scan, PROBLEM_SERVICE_STOPPED, s->name);
+		return;
+	}
+	/* A missing holder is only a warning on a node that has just started, and has not heard from it yet. */
+	if (s->state == REGISTRY_STATE_NO_HOLDER)
+		add_problem(
+			scan, s->level == REGISTRY_LEVEL_WARNING ? PROBLEM_HOLDER_UNKNOWN : PROBLEM_NO_HOLDER, s->name);
+	if (s->state == REGISTRY_STATE_FAILING)
+		add_problem(scan, PROBLEM_SERVICE_FAILING, s->name);
+	if (s->state == REGISTRY_STATE_RUNNING && s->holder && !s->holder->is_online)
+		add_problem(scan, PROBLEM_HOLDER_UNREACHABLE, s->name);
+	if (has_stuck_candidate(s))
+		add_problem(scan, PROBLEM_SERVICE_STUCK, s->name);
+	if (s->is_without_quorum)
+		add_problem(scan, PROBLEM_WITHOUT_QUORUM, s->name);
+	if (s->state == REGISTRY_STATE_STARTING)
+		add_problem(scan, PROBLEM_SERVICE_STARTING, s->name)->is_explained = s->outage.is_down;
+	if (has_detail(s, REPORT_TIEBREAKER_SILENT_KEY))
+		add_problem(scan, PROBLEM_TIEBREAKER_SILENT, s->name);
+	if (has_detail(s, REPORT_UNFENCED_KEY))
+		add_problem(scan, PROBLEM_SERVICE_UNFENCED, s->name);
+	if (s->standby_count == 0)
+		add_problem(scan, PROBLEM_NO_STANDBY, s->name);
+	if (s->is_paused)
+		add_problem(scan, PROBLEM_SERVICE_PAUSED, s->name);
+	if (s->definitions_differ)
+		add_problem(scan, PROBLEM_DEFINITIONS_DIFFER, s->name);
+	if (has_hook(s, REPORT_HOOK_FAILED))
+		add_problem(scan, PROBLEM_HOOK_FAILED, s->name);
+	if (has_hook(s, REPORT_HOOK_PENDING))
+		add_problem(scan, PROBLEM_HOOK_PENDING, s->name);
+	if (s->outage.is_down)
+		add_problem(scan, PROBLEM_SERVICE_DOWN, s->name);
+	read_copies(scan, s);
+	read_candidates(scan, s);
+	if (s->level != REGISTRY_LEVEL_OK && count_serious(scan) == before)
+		add_with_text(scan, PROBLEM_SERVICE_DEGRADED, s->name,
+			s->reason ? json_sprintf("service %s needs attention: %s", s->name, s->reason) : NULL);
+}
+
+/* ---- the node ---- */
+
+static void read_node(struct problem_scan *scan)
+{
+	const struct view_status *s = scan->status;
+
+	switch (s->state) {
+	case VIEW_NODE_HEALTHY: break;
+	case VIEW_NODE_DEGRADED: add_problem(scan, PROBLEM_NO_QUORUM, NULL); break;
+	case VIEW_NODE_UNCONFIGURED: add_problem(scan, PROBLEM_UNCONFIGURED, NULL); return;
+	}
+	for (const struct view_member *m = s->members.at; m < s->members.at + s->members.count; m++)
+		if (m->is_offline && !m->is_non_voting && !m->is_drained)
+			add_problem(scan, PROBLEM_MEMBER_OFFLINE, m->name ? m->name : m->peer_id);
+}
+
+static void read_leases(struct problem_scan *scan)
+{
+	const struct view_lease_status *leases = &scan->status->leases;
+
+	if (!leases->is_used)
+		return;
+	if (leases->problem)
+		add_problem(scan, PROBLEM_LEASES_UNAVAILABLE, NULL);
+	for (size_t i = 0; i < leases->vacant_count; i++)
+		if (!view_find_service(scan->services, leases->vacant[i]))
+			add_problem(scan, PROBLEM_LEASE_VACANT, leases->vacant[i])->is_explained =
+				leases->problem != NULL;
+}
+
+static bool is_maintained(const struct view_members *members)
+{
+	for (const struct view_member *m = members->at; m < members->at + members->count; m++)
+		if (m->is_drained || m->is_restarting)
+			return true;
+	return false;
+}
+
+/* The list is free of problems only if there is evidence that the cluster serves, and will do so after a failure. */
+static void read_tolerance(struct problem_scan *scan)
+{
+	const struct verdict_tolerance *t = scan->tolerance;
+	const struct view_status *s = scan->status;
+	const char *noun = s->voter_count < s->member_count ? "voter" : "server";
+	const bool has_cause = count_serious(scan) > 0;
+	struct problem_entry *e;
+
+	if (s->state != VIEW_NODE_HEALTHY)
+		return;
+	if (t->serves && t->count > 0)
+		return;
+	if (!t->has_quorum_to_spare)
+		e = add_with_text(scan, PROBLEM_NO_TOLERANCE, NULL, json_sprintf("no %s may fail", noun));
+	else if (t->is_unknown)
+		e = add_problem(scan, PROBLEM_TOLERANCE_UNKNOWN, NULL);
+	else if (!t->serves && !has_cause)
+		e = add_problem(scan, PROBLEM_SERVICE_UNCONFIRMED, NULL);
+	else
+		e = add_with_text(scan, PROBLEM_NO_TOLERANCE, NULL, json_string("not every server may fail"));
+	/* A cluster without a spare voter is either built that way, or has reported a lost member. */
+	e->is_explained = has_cause || !t->has_quorum_to_spare || is_maintained(&s->members);
+}
+
+/* ---- alerts and findings ---- */
+
+/* Other fields of the status list these completely. Their alerts are limited in number, and add only the details. */
+static bool has_own_field(enum problem_id id)
+{
+	return id == PROBLEM_LEASES_UNAVAILABLE || id == PROBLEM_LEASE_VACANT || id == PROBLEM_JOB_FAILED ||
+	       id == PROBLEM_NETWORK_DOWN;
+}
+
+static void read_alert(struct problem_scan *scan, const struct view_reader *alert)
+{
+	const enum problem_id id = problem_parse(view_read_text(alert, "type", VIEW_REQUIRED));
+	const char *subject = view_read_text(alert, "subject", VIEW_OPTIONAL);
+	const char *text = view_read_text(alert, "text", VIEW_OPTIONAL);
+	struct problem_entry *known = has_own_field(id) ? find_entry(scan, id, subject) : NULL;
+
+	if (known)
+		json_string_set(known->text, text);
+	else if (has_own_field(id) || view_read_flag(alert, "informational", VIEW_OPTIONAL))
+		add_note(scan, id, subject, text);
+	else
+		add_with_text(scan, id, subject, json_string(text));
+}
+
+/* A finding that needs an operator also has an alert, or has a consequence that is listed. */
+static void read_finding(struct problem_scan *scan, const struct finding *f)
+{
+	const enum problem_id id = problem_parse(f->cause);
+	struct problem_entry *e = find_entry(scan, id, NULL);
+
+	if (!e || e->remedy)
+		e = add_note(scan, id, NULL, f->text);
+	if (f->remedy[0])
+		e->remedy = f->remedy;
+}
+
+void problem_scan_run(struct problem_scan *scan)
+{
+	const struct view_status *s = scan->status;
+	struct view_error error; /* view_decode_status() has validated what is required */
+	const struct view_reader reader = view_open(s->json, &error);
+
+	read_node(scan);
+	read_leases(scan);
+	for (size_t i = 0; i < scan->services->count; i++)
+		read_service(scan, &scan->services->at[i]);
+	for (size_t i = 0; i < s->failed_network_count; i++)
+		add_problem(scan, PROBLEM_NETWORK_DOWN, s->failed_networks[i]);
+	read_tolerance(scan); /* after all that can be its cause */
+	for (size_t i = 0; i < s->failed_job_count; i++)
+		add_problem(scan, PROBLEM_JOB_FAILED, view_read_text_item(&reader, "failed_jobs", i));
+	for (size_t i = 0; i < view_read_count(&reader, "alerts", VIEW_OPTIONAL); i++) {
+		const struct view_reader alert = view_open_item(&reader, "alerts", i);
+
+		if (view_read_text(&alert, "type", VIEW_REQUIRED))
+			read_alert(scan, &alert);
+	}
+	for (size_t i = 0; scan->findings && i < scan->findings->count; i++)
+		read_finding(scan, &scan->findings->list[i]);
+}
+
+void problem_scan_deinit(struct problem_scan *scan)
+{
+	for (size_t i = 0; i < scan->count; i++)
+		json_decref(scan->at[i].text);
+	free(scan->at);
+}
+
+/* ---- the result ---- */
+
+static bool causes_notification(const struct view_status *s, const struct problem_entry *e)
+{
+	const struct view_member *self = view_find_member(&s->members, s->peer_id);
+
+	if (e->level == PROBLEM_LEVEL_NOTE || e->is_explained || problem_get_wait_min(e->id) == 0)
+		return false;
+	if (problem_get(e->id)->is_local)
+		return s->state != VIEW_NODE_UNCONFIGURED && !s->is_drained;
+	/* A non-voting member may sleep, and would repeat the notification when it wakes. */
+	return s->state == VIEW_NODE_HEALTHY && !(self && self->is_non_voting);
+}
+
+json_t *problem_scan_describe(const struct problem_scan *scan)
+{
+	json_t *list = json_array();
+
+	for (size_t i = 0; i < scan->count; i++) {
+		const struct problem_entry *e = &scan->at[i];
+		const struct problem *row = problem_get(e->id);
+		char remedy[FINDING_TEXT_SIZE] = "";
+
+		if (row->remedy && e->level == row->level)
+			cause_format(remedy, sizeof(remedy), row->remedy, &(struct cause_args){.s = e->subject});
+		json_array_append_new(
+			list, json_pack("{s:s, s:s, s:s?, s:O, s:o?, s:b}", "code", row->code, "level",
+				      problem_level_name(e->level), "subject", e->subject, "text", e->text, "remedy",
+				      json_string(e->remedy || !remedy[0] ? e->remedy : remedy), "notifies",
+				      causes_notification(scan->status, e)));
+	}
+	return list;
+}
