@@ -1,31 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/diagnose/verdict_tolerance.h"
 
-struct tally {
-	json_int_t tolerates;
-	bool is_down;
-	const char *without_standby; /* the first such service */
-};
+#include "proto/diagnose/tolerance.h"
 
-static void limit_tolerance(struct tally *t, json_int_t most)
+static json_t *write_tolerance(
+	const struct view_status *status, const struct view_forecast *f, const struct verdict_tolerance *t)
 {
-	if (most < t->tolerates)
-		t->tolerates = most > 0 ? most : 0;
-}
-
-static void read_service(struct tally *t, const struct view_service *s)
-{
-	if (s->is_stopped && s->level == REGISTRY_LEVEL_WARNING)
-		return;
-	t->is_down |= s->outage.is_down;
-	if (s->standby_count == 0 && !t->without_standby)
-		t->without_standby = s->name;
-	limit_tolerance(t, s->outage.is_down ? 0 : s->standby_count);
-}
-
-static json_t *write_tolerance(const struct view_status *status, const struct tally *t)
-{
-	json_int_t lacking = status->quorum - status->online_voter_count;
+	const json_int_t lacking = status->quorum - status->online_voter_count, spare = f->quorum_tolerates;
 
 	if (status->state == VIEW_NODE_UNCONFIGURED)
 		return json_null();
@@ -34,34 +15,64 @@ static json_t *write_tolerance(const struct view_status *status, const struct ta
 	if (status->state == VIEW_NODE_DEGRADED)
 		return json_sprintf("%lld more %s%s must come online", lacking,
 			status->voter_count < status->member_count ? "voter" : "server", lacking == 1 ? "" : "s");
-	if (t->tolerates > 0)
-		return json_sprintf("tolerates %lld more failure%s", t->tolerates, t->tolerates == 1 ? "" : "s");
-	if (lacking < 0 && t->is_down)
-		return json_sprintf("quorum tolerates %lld more failure%s", -lacking, lacking == -1 ? "" : "s");
-	if (lacking < 0 && t->without_standby)
-		return json_sprintf("quorum tolerates %lld more failure%s, service %s none", -lacking,
-			lacking == -1 ? "" : "s", t->without_standby);
+	if (t->count > 0)
+		return json_sprintf("tolerates %lld more failure%s", (json_int_t)t->count, t->count == 1 ? "" : "s");
+	if (t->is_unknown)
+		return json_string("failure tolerance unknown");
+	if (spare > 0 && !f->serves)
+		return json_sprintf("quorum tolerates %lld more failure%s", spare, spare == 1 ? "" : "s");
+	if (spare > 0 && f->service)
+		return json_sprintf("quorum tolerates %lld more failure%s, service %s none", spare,
+			spare == 1 ? "" : "s", f->service);
 	return json_string("tolerates no more failures");
+}
+
+/* The forecast rests on what this node sees, which is no evidence while it has no quorum or gets no leases. */
+static bool is_working(const struct view_status *status)
+{
+	if (status->state != VIEW_NODE_HEALTHY)
+		return false;
+	return !status->leases.is_used || !status->leases.problem;
+}
+
+static struct verdict_tolerance summarize(const struct view_status *status, const struct view_forecast *forecast)
+{
+	const struct view_forecast f = is_working(status) ? *forecast : (struct view_forecast){0};
+	struct verdict_tolerance t = {.count = f.tolerates, .serves = f.serves};
+
+	t.is_unknown = f.unknown_count > 0 && f.certain_count == 0;
+	t.has_quorum_to_spare = f.serves && status->online_voter_count > status->quorum;
+	t.text = write_tolerance(status, &f, &t);
+	return t;
+}
+
+static json_t *forecast_for_earlier_daemon(const struct view_status *status, const struct view_services *services)
+{
+	struct node_facts facts = {0};
+	json_t *forecast;
+
+	node_facts_decode_members(&facts, &status->members, 0);
+	for (size_t i = 0; i < services->count; i++)
+		node_facts_decode_service(&facts, &services->at[i]);
+	forecast = tolerance_describe(&facts);
+	node_facts_deinit(&facts);
+	return forecast;
 }
 
 struct verdict_tolerance verdict_tolerance_read(const struct view_status *status, const struct view_services *services)
 {
-	const struct view_lease_status *leases = &status->leases;
-	const bool has_quorum = status->state == VIEW_NODE_HEALTHY;
-	struct tally t = {.tolerates = has_quorum ? status->online_voter_count : 0};
-	bool has_quorum_to_spare;
+	struct verdict_tolerance tolerance;
+	struct view_forecast forecast;
+	struct view_reader reader;
+	struct view_error error; /* this program has encoded it */
+	json_t *json;
 
-	limit_tolerance(&t, status->online_voter_count - status->quorum);
-	/* During a membership change the voters are not the members, and may have less to spare. */
-	if (leases->is_used)
-		limit_tolerance(&t, leases->problem ? 0 : leases->online_voter_count - leases->quorum);
-	has_quorum_to_spare = t.tolerates > 0;
-	for (size_t i = 0; i < services->count; i++)
-		read_service(&t, &services->at[i]);
-	if (status->quorum_needs_relay)
-		limit_tolerance(&t, 0);
-	return (struct verdict_tolerance){.count = t.tolerates,
-		.text = write_tolerance(status, &t),
-		.serves = has_quorum && !t.is_down,
-		.has_quorum_to_spare = has_quorum_to_spare};
+	if (status->forecast.is_present)
+		return summarize(status, &status->forecast);
+	json = forecast_for_earlier_daemon(status, services);
+	reader = view_open(json, &error);
+	forecast = view_read_forecast(&reader);
+	tolerance = summarize(status, &forecast);
+	json_decref(json);
+	return tolerance;
 }

@@ -146,6 +146,24 @@ TYPE(Verdict, "Whether the services are running, and whether another server may 
 	FIELD(text, text, "the code in English")
 	FIELD(tolerance_text, text|null, "`tolerates` in English")
 
+ENUM(ForecastReason,
+	"loses_quorum splits_quorum no_standby cut_off commits_blocked no_promotion loses_resources unknown_path "
+	"unknown_copies",
+	"With the last two, the evidence for a prediction is missing.")
+
+TYPE(EssentialServer, "An online server whose failure alone would end the quorum or a running service.")
+	FIELD(peer_id, Id, "")
+	FIELD(name, text|null, "")
+	FIELD(reason, ForecastReason, "the first, if there are several")
+	FIELD(service, text|null, "null if it concerns the quorum")
+	FIELD(text, text, "the reason in English")
+
+TYPE(Forecast, "What would still work after further failures, as far as this node can see.")
+	FIELD(serves, bool, "there is evidence of a quorum, and of every service that is not stopped")
+	FIELD(tolerates, uint, "how many servers may fail, whichever they are; 0 unless `serves`")
+	FIELD(quorum_tolerates, uint, "the same for the quorum alone")
+	FIELD(must_not_fail, [EssentialServer], "")
+
 ENUM(SystemKeyState, "old current new", "Only the `current` key is in effect.")
 
 TYPE(SystemKey, "")
@@ -182,6 +200,7 @@ TYPE(Status, "")
 	ADDED(failed_jobs, [text], "jobs whose last run failed or has no result; the first 8 have an alert")
 	ADDED(trust, Trust, "")
 	ADDED(proxy, Proxy|null, "")
+	ADDED(forecast, Forecast, "")
 	ADDED(problems, [Problem], "the most serious first; includes the alerts, and the findings of `node.explain`")
 	ADDED(verdict, Verdict, "")
 

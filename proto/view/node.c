@@ -198,6 +198,7 @@ int view_decode_status(const json_t *reply, struct view_status *ret, struct view
 	struct view_reader r = view_open(reply, ret_error);
 	struct view_reader node = view_open_field(&r, "node", VIEW_REQUIRED);
 	struct view_reader cluster = view_open_field(&r, "cluster", VIEW_REQUIRED);
+	struct view_reader forecast = view_open_field(&r, "forecast", VIEW_OPTIONAL);
 	struct view_status s = {0};
 
 	s.peer_id = view_read_text(&node, "peer_id", VIEW_REQUIRED);
@@ -221,7 +222,8 @@ int view_decode_status(const json_t *reply, struct view_status *ret, struct view
 	if (s.failed_job_count > 0)
 		s.first_failed_job = view_read_text_item(&r, "failed_jobs", 0);
 	read_failed_networks(&r, &s);
-	s.quorum_needs_relay = view_read_alerts(&r, "quorum_needs_relay").count > 0;
+	(void)view_read_alerts(&r, ""); /* validates them */
+	s.forecast = view_read_forecast(&forecast);
 	s.verdict = read_verdict(&r);
 	if (view_check(&r)) {
 		view_status_deinit(&s);

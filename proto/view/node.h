@@ -4,6 +4,7 @@
 #ifndef P2POS_VIEW_NODE_H
 #define P2POS_VIEW_NODE_H
 
+#include "proto/view/forecast.h"
 #include "proto/view/service.h"
 
 struct view_member {
@@ -91,7 +92,7 @@ struct view_status {
 	const char *first_failed_job; /* NULL if none has failed */
 	size_t failed_network_count;
 	const char *failed_networks[VIEW_FAILED_NETWORKS_MAX];
-	bool quorum_needs_relay;
+	struct view_forecast forecast;
 	struct view_verdict verdict;
 };
 

@@ -14,6 +14,16 @@ static void complete(json_t *target, json_t *take_defaults)
 	json_decref(take_defaults);
 }
 
+/* That of a fully connected cluster without services. */
+static json_t *make_forecast(const json_t *cluster)
+{
+	json_int_t spare = json_integer_value(json_object_get(cluster, "online")) -
+			   json_integer_value(json_object_get(cluster, "quorum"));
+
+	return json_pack("{s:{s:b, s:I, s:I, s:[]}}", "forecast", "serves", spare >= 0, "tolerates",
+		spare > 0 ? spare : 0, "quorum_tolerates", spare > 0 ? spare : 0, "must_not_fail");
+}
+
 json_t *replies_complete_status(json_t *status)
 {
 	complete(status, json_pack("{s:{}, s:{}, s:[]}", "node", "cluster", "members"));
@@ -27,6 +37,7 @@ json_t *replies_complete_status(json_t *status)
 		json_pack("{s:b, s:i, s:n, s:[], s:[]}", "used", 0, "quorum", 0, "problem", "voters",
 			"without_holder"));
 	complete(json_object_get(json_object_get(status, "lease_status"), "voters"), json_pack("{s:b}", "online", 0));
+	complete(status, make_forecast(json_object_get(status, "cluster")));
 	return status;
 }
 

@@ -216,6 +216,33 @@ export interface Verdict {
 	tolerance_text: string | null;
 }
 
+/** With the last two, the evidence for a prediction is missing. */
+export type ForecastReason = 'loses_quorum' | 'splits_quorum' | 'no_standby' | 'cut_off' | 'commits_blocked' | 'no_promotion' | 'loses_resources' | 'unknown_path' | 'unknown_copies';
+
+/** An online server whose failure alone would end the quorum or a running service. */
+export interface EssentialServer {
+	peer_id: Id;
+	name: string | null;
+	/** the first, if there are several */
+	reason: ForecastReason;
+	/** null if it concerns the quorum */
+	service: string | null;
+	/** the reason in English */
+	text: string;
+	peer_name?: string;
+}
+
+/** What would still work after further failures, as far as this node can see. */
+export interface Forecast {
+	/** there is evidence of a quorum, and of every service that is not stopped */
+	serves: boolean;
+	/** how many servers may fail, whichever they are; 0 unless `serves` */
+	tolerates: number;
+	/** the same for the quorum alone */
+	quorum_tolerates: number;
+	must_not_fail: EssentialServer[];
+}
+
 /** Only the `current` key is in effect. */
 export type SystemKeyState = 'old' | 'current' | 'new';
 
@@ -271,6 +298,7 @@ export interface Status {
 	failed_jobs?: string[];
 	trust?: Trust;
 	proxy?: Proxy | null;
+	forecast?: Forecast;
 	/** the most serious first; includes the alerts, and the findings of `node.explain` */
 	problems?: Problem[];
 	verdict?: Verdict;
@@ -1875,7 +1903,7 @@ export interface Results {
 		snapshot: SnapshotInfo | null;
 		online: number;
 		quorum: number;
-		/** online members that would be cut off for lack of a relay if this node and all drained members stopped */
+		/** online members that would be cut off from the others if this node and all drained members stopped */
 		cut_off_by_restart: number;
 		/** the voting members */
 		voters?: number;

@@ -168,6 +168,7 @@ json_t *node_status_build(struct control *c)
 	json_object_set_new(status, "proxy", serialize_proxy(n));
 	job_status_add(n, status);
 	trust_status_add(n, &view, status);
+	json_object_set_new(status, "forecast", facts_describe_forecast(n));
 	json_object_update_new(status, verdict_assess(status, services, findings));
 	free(findings);
 	json_decref(services);

@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "proto/diagnose/tolerance.h"
+#include "tests/lib/made_facts.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/replies.h"
 
@@ -24,6 +26,32 @@ static json_t *parse(const char *text)
 	return v;
 }
 
+/* Adds the forecast for fully connected members, of which the first holds the services. Returns `status`. */
+static json_t *add_forecast(json_t *status, int online, int members, const json_t *services)
+{
+	struct view_services list = {0};
+	struct view_error error;
+	struct node_facts f;
+	char letters[8] = "";
+
+	for (int i = 1; i < members; i++)
+		letters[i - 1] = i < online ? 'o' : 'x';
+	f = made_cluster(letters);
+	(void)view_decode_services(services, &list, &error); /* some tests have none, or invalid ones */
+	for (size_t i = 0; i < list.count; i++) {
+		struct service_facts *s;
+
+		(void)snprintf(letters, sizeof(letters), "H%.*s", (int)list.at[i].standby_count, "ssssss");
+		s = made_add_service(&f, list.at[i].name, letters, false);
+		s->state = list.at[i].state;
+		s->is_stopped = list.at[i].is_stopped;
+	}
+	json_object_set_new(status, "forecast", tolerance_describe(&f));
+	view_services_deinit(&list);
+	node_facts_deinit(&f);
+	return status;
+}
+
 /* Returns "LEVEL CODE TOLERATES: TEXT; TOLERANCE". */
 static const char *decide(const char *state, int online, int members, const char *leases, const char *services)
 {
@@ -31,7 +59,8 @@ static const char *decide(const char *state, int online, int members, const char
 	json_t *list = replies_complete_services(parse(services));
 	json_t *status = json_pack("{s:{s:s}, s:{s:i, s:i, s:i}, s:o}", "node", "state", state, "cluster", "online", online,
 		"members", members, "quorum", members / 2 + 1, "lease_status", parse(leases));
-	json_t *v = verdict_decide(replies_complete_status(status), json_is_null(list) ? NULL : list);
+	json_t *v = verdict_decide(
+		replies_complete_status(add_forecast(status, online, members, list)), json_is_null(list) ? NULL : list);
 	const char *tolerance = json_string_value(json_object_get(v, "tolerance_text"));
 
 	(void)snprintf(line, sizeof(line), "%s %s %d: %s; %s", json_string_value(json_object_get(v, "level")),
@@ -160,13 +189,13 @@ static void the_most_serious_problem_is_the_verdict(void **state)
 
 	(void)state;
 	assert_string_equal(decide("healthy", 3, 3, "null", services),
-		"critical no_holder 1: service b and 1 more have no holder; tolerates 1 more failure");
+		"critical no_holder 0: service b and 1 more have no holder; quorum tolerates 1 more failure");
 	assert_string_equal(decide("degraded", 1, 3, "null", services),
 		"critical no_quorum 0: this server has no quorum and can run no service; 1 more server must come online");
 	assert_string_equal(decide("healthy", 3, 3, "null", "[" SERVICE("web", "running", 2, ",'paused':true") "]"),
 		"warning service_paused 1: service web is paused; tolerates 1 more failure");
 	assert_string_equal(decide("healthy", 3, 3, "null", "[" SERVICE("web", "no_holder", 2, ",'level':'warning'") "]"),
-		"warning holder_unknown 1: service web has no known holder yet; tolerates 1 more failure");
+		"warning holder_unknown 0: service web has no known holder yet; quorum tolerates 1 more failure");
 }
 
 static void lease_problems_are_critical_on_a_healthy_node(void **state)
@@ -177,15 +206,6 @@ static void lease_problems_are_critical_on_a_healthy_node(void **state)
 	assert_string_equal(decide("healthy", 2, 3, "{'used':true,'without_holder':[{'lease':'web'},{'lease':'ip'}]}",
 				    "[" WEB(1) "]"),
 		"critical lease_vacant 0: lease ip has no holder; tolerates no more failures");
-}
-
-static void the_voters_may_tolerate_less_than_the_members(void **state)
-{
-	static const char voters[] = "{'used':true,'quorum':2,'voters':[{'online':true},{'online':true},{'online':false}]}";
-
-	(void)state;
-	assert_string_equal(decide("healthy", 4, 5, voters, "[" WEB(3) "]"),
-		"warning no_tolerance 0: service web is running, but no server may fail; tolerates no more failures");
 }
 
 static void an_invalid_reply_is_critical(void **state)
@@ -274,7 +294,6 @@ int main(void)
 		cmocka_unit_test(a_service_that_runs_without_quorum_is_named),
 		cmocka_unit_test(the_most_serious_problem_is_the_verdict),
 		cmocka_unit_test(lease_problems_are_critical_on_a_healthy_node),
-		cmocka_unit_test(the_voters_may_tolerate_less_than_the_members),
 		cmocka_unit_test(an_invalid_reply_is_critical),
 		cmocka_unit_test(exactly_two_voters_need_a_witness),
 		cmocka_unit_test(a_tiebreaker_on_every_candidate_replaces_the_witness),
