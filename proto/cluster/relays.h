@@ -18,12 +18,4 @@ bool core_find_relay_outage(const struct core *c, const struct peer_id *peer, st
 /* Whether this node needs a reservation, and is connected to none of the known relays. */
 bool core_find_own_relay_outage(const struct core *c, struct relay_outage *ret);
 
-struct relay_dependency {
-	struct peer_id relay;
-	struct peer_id voter; /* one of the voters that this node can reach only through it */
-	size_t voter_count;
-};
-/* Whether the failure of one relay would cost this node its quorum, although the remaining voters would suffice. */
-bool core_find_relay_dependency(const struct core *c, struct relay_dependency *ret);
-
 #endif

@@ -30,7 +30,7 @@ static struct node_facts apply_change(const struct next_members *next, const str
 		server->votes[ELECTORATE_MEMBERS] = entry && !list->is_non_voting[entry - list->peers];
 		if (entry)
 			is_member[entry - list->peers] = true;
-		else
+		else if (!server->is_outsider)
 			server->is_online = false;
 	}
 	for (size_t i = 0; i < list->count; i++) {

@@ -55,7 +55,7 @@ static bool can_vote(const struct scenario *x, enum electorate e, size_t server)
 static bool has_relay(const struct scenario *x, const struct gap_facts *gap)
 {
 	for (size_t i = 0; i < gap->relay_count; i++)
-		if (gap->relays[i] == NO_SERVER || is_up(x, gap->relays[i]))
+		if (is_up(x, gap->relays[i]))
 			return true;
 	return false;
 }

@@ -29,7 +29,7 @@ size_t node_facts_add_server(struct node_facts *f, const struct server_facts *se
 	f->servers[f->server_count] = *server;
 	for (enum electorate e = 0; e < ELECTORATE_COUNT; e++)
 		f->voter_count[e] += server->votes[e];
-	f->has_roles |= !server->votes[ELECTORATE_MEMBERS];
+	f->has_roles |= !server->votes[ELECTORATE_MEMBERS] && !server->is_outsider;
 	if (server->is_self) {
 		f->is_drained = server->is_drained;
 		f->is_non_voting = !server->votes[ELECTORATE_MEMBERS];
@@ -74,8 +74,7 @@ void node_facts_add_gap(struct node_facts *f, size_t server, const struct gap_fa
 	append_gap(&f->servers[server], gap->other, gap);
 	append_gap(&f->servers[gap->other], server, gap);
 	for (size_t i = 0; i < gap->relay_count; i++)
-		if (gap->relays[i] != NO_SERVER)
-			f->servers[gap->relays[i]].is_relay = true;
+		f->servers[gap->relays[i]].is_relay = true;
 }
 
 size_t node_facts_find_self(const struct node_facts *f)

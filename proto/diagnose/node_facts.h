@@ -12,13 +12,15 @@
 /* A server is identified by its index in `servers`. */
 #define NO_SERVER SIZE_MAX
 
+#define NODE_FACTS_OUTSIDERS_MAX 32 /* a path through a further one does not count */
+
 /* While a membership change is under way, the lease voters are not the voting members. Both need their quorum then. */
 enum electorate { ELECTORATE_MEMBERS, ELECTORATE_LEASES, ELECTORATE_COUNT };
 
 /* A server has no direct connection to `other`. They are connected while one of the relays runs. */
 struct gap_facts {
 	size_t other;
-	size_t relays[CORE_GAP_RELAYS_MAX]; /* NO_SERVER: a relay outside the cluster */
+	size_t relays[CORE_GAP_RELAYS_MAX];
 	size_t relay_count;
 };
 
@@ -27,6 +29,7 @@ struct server_facts {
 	const char *name; /* borrowed; may be NULL */
 	bool is_self, is_online, is_drained;
 	bool is_restarting; /* it is down, and counts as online only during the grace period that it announced */
+	bool is_outsider;   /* a relay that is not a member */
 	bool votes[ELECTORATE_COUNT];
 	bool has_known_paths; /* it is connected to every voting member to which it has no gap */
 
@@ -83,7 +86,7 @@ struct lease_facts {
 
 /* Starts zeroed. The arrays are owned, and grow through the functions node_facts_add_*(). */
 struct node_facts {
-	struct server_facts *servers; /* the members */
+	struct server_facts *servers; /* the members, and then the outsiders */
 	size_t server_count, server_capacity;
 	/* Includes voters that are not among the servers. It is 0 for ELECTORATE_LEASES unless that one differs. */
 	size_t voter_count[ELECTORATE_COUNT];

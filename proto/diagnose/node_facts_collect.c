@@ -9,14 +9,38 @@ static int compare_servers(const void *a, const void *b)
 	return peer_id_cmp(&((const struct server_facts *)a)->peer, &((const struct server_facts *)b)->peer);
 }
 
-static size_t find_server(const struct node_facts *f, const struct peer_id *peer)
+static size_t count_members(const struct node_facts *f)
+{
+	size_t count = f->server_count;
+
+	while (count > 0 && f->servers[count - 1].is_outsider)
+		count--;
+	return count;
+}
+
+static size_t find_member(const struct node_facts *f, const struct peer_id *peer)
 {
 	const struct server_facts key = {.peer = *peer}, *found;
 
 	if (f->server_count == 0)
 		return NO_SERVER;
-	found = bsearch(&key, f->servers, f->server_count, sizeof(key), compare_servers);
+	found = bsearch(&key, f->servers, count_members(f), sizeof(key), compare_servers);
 	return found ? (size_t)(found - f->servers) : NO_SERVER;
+}
+
+/* A relay outside the cluster can fail like any member. */
+static size_t find_or_add_relay(struct node_facts *f, const struct peer_id *peer)
+{
+	const size_t member = find_member(f, peer), member_count = count_members(f);
+
+	if (member != NO_SERVER)
+		return member;
+	for (size_t i = member_count; i < f->server_count; i++)
+		if (peer_id_eq(&f->servers[i].peer, peer))
+			return i;
+	if (f->server_count - member_count == NODE_FACTS_OUTSIDERS_MAX)
+		return NO_SERVER;
+	return node_facts_add_server(f, &(struct server_facts){.peer = *peer, .is_online = true, .is_outsider = true});
 }
 
 /* A snapshot may name a peer twice. Both entries raise the quorum, but the peer has one vote. */
@@ -60,7 +84,7 @@ static void collect_lease_voters(const struct voter_set *voters, struct node_fac
 	size_t common = 0;
 
 	for (size_t i = 0; i < voters->count; i++) {
-		const size_t server = find_server(f, &voters->ids[i]);
+		const size_t server = find_member(f, &voters->ids[i]);
 
 		if (server == NO_SERVER)
 			continue;
@@ -74,13 +98,17 @@ static void collect_lease_voters(const struct voter_set *voters, struct node_fac
 static void collect_gap(void *arg, const struct core_gap *gap)
 {
 	struct node_facts *f = arg;
-	struct gap_facts known = {.other = find_server(f, &gap->ends[1]), .relay_count = gap->relay_count};
-	const size_t server = find_server(f, &gap->ends[0]);
+	struct gap_facts known = {.other = find_member(f, &gap->ends[1])};
+	const size_t server = find_member(f, &gap->ends[0]);
 
 	if (server == NO_SERVER || known.other == NO_SERVER || server == known.other)
 		return;
-	for (size_t i = 0; i < gap->relay_count; i++)
-		known.relays[i] = find_server(f, &gap->relays[i]);
+	for (size_t i = 0; i < gap->relay_count; i++) {
+		const size_t relay = find_or_add_relay(f, &gap->relays[i]);
+
+		if (relay != NO_SERVER)
+			known.relays[known.relay_count++] = relay;
+	}
 	node_facts_add_gap(f, server, &known);
 }
 
@@ -96,7 +124,7 @@ static void collect_service(const struct node_sources *from, const struct regist
 	s->is_down = v->outage.is_down;
 	s->problem = v->problem;
 	for (size_t i = 0; registry_candidate_at(from->registry, v->name, i, from->now, &c); i++) {
-		struct candidate_facts x = {.server = find_server(f, &c.peer),
+		struct candidate_facts x = {.server = find_member(f, &c.peer),
 			.is_holder = peer_id_eq(&c.peer, &v->holder),
 			.has_tiebreaker = candidate_facts_show_tiebreaker(c.report->details),
 			.has_rank = c.report->has_rank,

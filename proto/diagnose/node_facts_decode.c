@@ -21,6 +21,8 @@ void node_facts_decode_members(struct node_facts *f, const struct view_members *
 	}
 	/* The daemon does not say which members need it as their relay, and for the quorum any will do. */
 	self = node_facts_find_self(f);
+	if (self == NO_SERVER)
+		return;
 	for (size_t i = 0; i < f->server_count && cut_off > 0; i++) {
 		if (i == self || !server_facts_is_dependable(&f->servers[i]))
 			continue;

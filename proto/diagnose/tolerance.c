@@ -170,6 +170,49 @@ bool tolerance_has_spare_voter(const struct node_facts *f)
 	return survives;
 }
 
+static struct relay_dependency describe_dependency(const struct node_facts *f, size_t self, size_t relay)
+{
+	struct relay_dependency d = {.relay = f->servers[relay].peer};
+
+	for (size_t i = 0; i < f->servers[self].gap_count; i++) {
+		const struct gap_facts *gap = &f->servers[self].gaps[i];
+
+		if (gap->relay_count != 1 || gap->relays[0] != relay)
+			continue;
+		if (!f->servers[gap->other].votes[ELECTORATE_MEMBERS])
+			continue;
+		d.voter = f->servers[gap->other].peer;
+		d.voter_count++;
+	}
+	return d;
+}
+
+static bool is_cut_off_without(const struct node_facts *f, size_t self, size_t relay)
+{
+	enum presence *presence = forecast_new_presence(f);
+	bool is_cut_off;
+
+	presence[relay] = PRESENCE_FAILS;
+	is_cut_off = forecast_access(f, presence, self) != FORECAST_YES &&
+		     forecast_quorum(f, presence).reason != FORECAST_REASON_LOSES_QUORUM;
+	free(presence);
+	return is_cut_off;
+}
+
+bool tolerance_find_relay_dependency(const struct node_facts *f, struct relay_dependency *ret)
+{
+	const size_t self = node_facts_find_self(f);
+
+	for (size_t i = 0; self != NO_SERVER && i < f->server_count; i++) {
+		if (!f->servers[i].is_relay)
+			continue;
+		*ret = describe_dependency(f, self, i);
+		if (ret->voter_count > 0 && is_cut_off_without(f, self, i))
+			return true;
+	}
+	return false;
+}
+
 /* ---- several failures ---- */
 
 /* Puts `count` failures into the first groups that have room for them. */

@@ -15,4 +15,12 @@ json_t *tolerance_describe(const struct node_facts *f);
 /* Is there evidence that the quorum survives the failure of any one server? */
 bool tolerance_has_spare_voter(const struct node_facts *f);
 
+struct relay_dependency {
+	struct peer_id relay;
+	struct peer_id voter; /* one of the voters that this node can reach only through it */
+	size_t voter_count;
+};
+/* Whether the failure of one relay would cost this node its quorum, although the remaining voters would suffice. */
+bool tolerance_find_relay_dependency(const struct node_facts *f, struct relay_dependency *ret);
+
 #endif

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "daemon/api/cluster/network_status.h"
 
+#include "daemon/control/facts.h"
 #include "daemon/control/shape.h"
-#include "proto/cluster/relays.h"
+#include "proto/diagnose/tolerance.h"
 
 static void add_alert(json_t *alerts, const char *type, json_t *take_text, json_t *take_since)
 {
@@ -15,6 +16,15 @@ static const char *name_peer(const struct control_node *n, const struct peer_id 
 	const char *name = core_name(n->core, peer);
 
 	return name ? name : peer_id_text(peer, id);
+}
+
+static bool find_dependency(const struct control_node *n, struct relay_dependency *ret)
+{
+	struct node_facts facts = facts_collect_members(n);
+	const bool is_found = tolerance_find_relay_dependency(&facts, ret);
+
+	node_facts_deinit(&facts);
+	return is_found;
 }
 
 static json_t *describe_dependency(const struct control_node *n, const struct relay_dependency *d)
@@ -55,7 +65,7 @@ void network_status_add_alerts(const struct control_node *n, json_t *alerts)
 	size_t count = n->networks ? path_drive_summarize(n->networks, all) : 0;
 	struct relay_dependency dependency;
 
-	if (core_find_relay_dependency(n->core, &dependency))
+	if (find_dependency(n, &dependency))
 		add_alert(alerts, "quorum_needs_relay", describe_dependency(n, &dependency), json_null());
 	for (size_t i = 0; i < count; i++)
 		if (all[i].down > 0)
@@ -78,7 +88,7 @@ void network_status_explain(const struct control_node *n, json_t *result)
 	size_t count = n->networks ? path_drive_summarize(n->networks, all) : 0;
 	struct relay_dependency dependency;
 
-	if (core_find_relay_dependency(n->core, &dependency))
+	if (find_dependency(n, &dependency))
 		add_explanation(result, describe_dependency(n, &dependency),
 			json_string("allow direct connections between the voters, or provide a second relay"));
 	for (size_t i = 0; i < count; i++) {

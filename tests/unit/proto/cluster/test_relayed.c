@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Relayed connections count as evidence like direct ones, and are replaced by direct ones. */
+#include "proto/diagnose/tolerance.h"
+#include "proto/keys/peer_record.h"
 #include "tests/lib/core_rig.h"
 
 #include <stdio.h>
@@ -156,13 +158,49 @@ static const char *name_circuit(unsigned relay, char to[160])
 	return to;
 }
 
+static void announce_address(struct rig *r, uint8_t who, const char *address)
+{
+	struct peer_record record = {.peer = person_id(who), .seq = 1, .addr_count = 1};
+	const struct key_pair key = person(who);
+	struct buf sealed = BUF_INIT;
+
+	assert_ok(maddr_parse(bytes_str(address), &record.addrs[0]));
+	assert_ok(peer_record_seal(&sealed, &key, &record));
+	assert_ok(core_record(r->c, buf_bytes(&sealed), r->wall, r->now));
+	buf_deinit(&sealed);
+}
+
+/* No member reports its paths here, so none counts as a forwarder. */
+static bool depends_on_relay(const struct rig *r)
+{
+	struct node_facts facts =
+		node_facts_collect(&(struct node_sources){.core = r->c, .wall = r->wall, .now = r->now});
+	struct relay_dependency found;
+	bool is_found = tolerance_find_relay_dependency(&facts, &found);
+
+	node_facts_deinit(&facts);
+	return is_found;
+}
+
+static void a_relay_outside_the_cluster_is_a_dependency_too(void **state)
+{
+	char text[160];
+	struct rig r;
+
+	(void)state;
+	rig_begin(&r, 3);
+	(void)rig_up_from(&r, 1, FRIEND, name_circuit(7, text));
+	(void)rig_up_from(&r, 2, THIRD, name_circuit(7, text));
+	assert_true(depends_on_relay(&r));
+	rig_end(&r);
+}
+
 /* Members 1 and 2 are relays. Each of the others is offline, direct, behind one of them, or behind both. */
 static void a_relay_is_reported_exactly_if_quorum_needs_its_circuits(void **state)
 {
 	(void)state;
 	for (uint64_t seed = seeds_first(); seed < seeds_end(200); seed++) {
 		unsigned count = 4 + (unsigned)(seed % 5), quorum = count / 2 + 1, online = 3, behind[3] = {0};
-		struct relay_dependency found;
 		bool is_needed = false;
 		struct rng_seeded random;
 		char text[160];
@@ -182,13 +220,13 @@ static void a_relay_is_reported_exactly_if_quorum_needs_its_circuits(void **stat
 			(void)rig_up_from(&r, i, who, relay ? name_circuit(relay, text) : DIRECT);
 			rig_add_address(&r, who, name_circuit(0, text), CORE_ADDR_RECORD); /* this node is of no use */
 			if (relay && rng_below(&random.rng, 3) == 0)
-				rig_add_address(&r, who, name_circuit(3 - relay, text), CORE_ADDR_RECORD);
+				announce_address(&r, who, name_circuit(3 - relay, text));
 			else
 				behind[relay]++;
 		}
 		for (unsigned relay = 1; relay <= 2; relay++)
 			is_needed |= online - 1 >= quorum && online - 1 - behind[relay] < quorum;
-		if (core_find_relay_dependency(r.c, &found) != is_needed)
+		if (depends_on_relay(&r) != is_needed)
 			fail_msg("a dependency is %s; " SEEDS_AGAIN, is_needed ? "missed" : "invented", SEEDS_AGAIN_OF(seed));
 		rig_end(&r);
 	}
@@ -203,7 +241,6 @@ static void a_relayed_member_that_does_not_vote_is_no_dependency(void **state)
 	(void)state;
 	for (unsigned relayed = 2; relayed <= 3; relayed++) {
 		struct member_list members = {0};
-		struct relay_dependency found;
 		struct snapshot s;
 		char text[160];
 		struct rig r;
@@ -221,7 +258,7 @@ static void a_relayed_member_that_does_not_vote_is_no_dependency(void **state)
 		core_pong(r.c, 1, NS_PER_MS, r.wall, r.now);
 		for (unsigned i = 2; i < 4; i++)
 			(void)rig_up_from(&r, i, (uint8_t)(SELF + i), i == relayed ? name_circuit(1, text) : DIRECT);
-		assert_int_equal(core_find_relay_dependency(r.c, &found), relayed == 2);
+		assert_int_equal(depends_on_relay(&r), relayed == 2);
 		snapshot_deinit(&s);
 		member_list_deinit(&members);
 		rig_end(&r);
@@ -235,6 +272,7 @@ int main(void)
 		cmocka_unit_test(a_relayed_connection_does_not_replace_a_working_direct_one),
 		cmocka_unit_test(a_relay_failure_is_not_a_member_failure),
 		cmocka_unit_test(both_ends_keep_trying_every_direct_address_of_a_relayed_member),
+		cmocka_unit_test(a_relay_outside_the_cluster_is_a_dependency_too),
 		cmocka_unit_test(a_relay_is_reported_exactly_if_quorum_needs_its_circuits),
 		cmocka_unit_test(a_relayed_member_that_does_not_vote_is_no_dependency),
 	};
