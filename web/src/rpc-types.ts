@@ -759,6 +759,8 @@ export interface Plan {
 	changed: boolean;
 	added: Id[];
 	removed: Id[];
+	/** not removed despite `offline_for_ms`, because a service of theirs is down */
+	kept?: Id[];
 	/** those of `added` that will not vote */
 	added_non_voting?: Id[];
 	promoted?: Id[];
@@ -772,6 +774,7 @@ export interface Plan {
 	warnings: Warning[];
 	added_names?: (string | null)[];
 	removed_names?: (string | null)[];
+	kept_names?: (string | null)[];
 	added_non_voting_names?: (string | null)[];
 	promoted_names?: (string | null)[];
 	demoted_names?: (string | null)[];

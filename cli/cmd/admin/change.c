@@ -379,6 +379,15 @@ static int carry_out(struct run *r, json_t *plan, const struct draft *d)
 	return code;
 }
 
+static void note_kept(const struct cli *c, const json_t *plan)
+{
+	char who[OUT_WHO_SIZE];
+
+	for (size_t i = 0; i < json_array_size(json_object_get(plan, "kept")); i++)
+		out_note(c, "%s is not removed, because it is a candidate of a service that is down",
+			out_who_at(c, plan, "kept", i, who));
+}
+
 static int attempt(struct run *r)
 {
 	json_t *plan = NULL;
@@ -387,6 +396,8 @@ static int attempt(struct run *r)
 
 	r->attempts++;
 	code = make_plan(r, &plan);
+	if (!code && r->attempts == 1)
+		note_kept(r->c, plan);
 	if (!code && cli_given(r->c, "dry-run")) {
 		r->result = plan;
 		return CLI_OK;

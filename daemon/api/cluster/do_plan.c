@@ -5,6 +5,7 @@
 #include "daemon/api/cluster/publication.h"
 #include "daemon/api/dispatch.h"
 #include "daemon/control/effect.h"
+#include "daemon/control/facts.h"
 #include "daemon/control/history.h"
 #include "daemon/control/known.h"
 #include "daemon/control/shape.h"
@@ -65,7 +66,7 @@ static size_t count_present_non_voters(const struct control_node *n, const struc
 	return count;
 }
 
-static json_t *plan_json(const struct control_node *n, const struct member_list *after)
+static json_t *plan_json(const struct control_node *n, const struct member_list *after, json_t *kept)
 {
 	struct effect e = effect_of(n, after, 0);
 	struct consequences list;
@@ -87,6 +88,8 @@ static json_t *plan_json(const struct control_node *n, const struct member_list 
 		two("now", view.online, "after", e.change.effect.quorum.online + count_present_non_voters(n, after)),
 		"state_after", core_state_name(e.state), "warnings", consequences_encode_warnings(&list));
 	add_roles(result, &diff);
+	if (json_array_size(kept) > 0)
+		json_object_set(result, "kept", kept);
 	json_object_set_new(
 		result, "voters_online", two("now", view.voters_online, "after", e.change.effect.quorum.online));
 	consequences_deinit(&list);
@@ -298,22 +301,40 @@ static struct answer *filter_removal(struct call *c, struct named *named)
 	return NULL;
 }
 
+/* A timer must not remove the servers whose return would end an outage. They may have the only copy of its data. */
+static void spare_awaited(const struct control_node *n, struct named *named, json_t *kept)
+{
+	struct node_facts facts = facts_collect(n);
+	size_t count = 0;
+
+	for (size_t i = 0; i < named->count; i++) {
+		if (consequences_is_awaited(&facts, &named->peers[i]))
+			json_array_append_new(kept, shape_peer(&named->peers[i]));
+		else
+			named->peers[count++] = named->peers[i];
+	}
+	named->count = count;
+	node_facts_deinit(&facts);
+}
+
 /* Taking out who is not in changes nothing: so the same command can be run again. */
 static struct answer *remove_members(struct call *c, const struct known *known,
-	struct member_list *list)
+	struct member_list *list, json_t *kept)
 {
 	struct named named;
 	struct answer *refused = read_members(c, known, "remove", &named);
 
 	if (!refused)
 		refused = filter_removal(c, &named);
+	if (!refused && call_param(c, "offline_for_ms"))
+		spare_awaited(call_node(c), &named, kept);
 	if (!refused)
 		member_list_remove_all(list, named.peers, named.count);
 	free(named.peers);
 	return refused;
 }
 
-static struct answer *answer_plan(struct call *c, struct member_list *after)
+static struct answer *answer_plan(struct call *c, struct member_list *after, json_t *take_kept)
 {
 	struct answer *answer;
 
@@ -324,7 +345,8 @@ static struct answer *answer_plan(struct call *c, struct member_list *after)
 	else
 		answer = refuse_roles(c, after);
 	if (!answer)
-		answer = call_ok(c, plan_json(call_node(c), after));
+		answer = call_ok(c, plan_json(call_node(c), after, take_kept));
+	json_decref(take_kept);
 	member_list_deinit(after);
 	return answer;
 }
@@ -339,7 +361,7 @@ static void on_rollback(struct ticket *t, const struct store_row *row)
 		return;
 	}
 	member_list_from_snapshot(&after, &s, NULL);
-	ticket_ok(t, plan_json(ticket_node(t), &after));
+	ticket_ok(t, plan_json(ticket_node(t), &after, NULL));
 	member_list_deinit(&after);
 	snapshot_deinit(&s);
 }
@@ -365,6 +387,7 @@ struct answer *do_MEMBER_PLAN(struct call *c)
 	struct member_list after = {0};
 	struct answer *refused;
 	struct known known;
+	json_t *kept;
 
 	if (call_param(c, "rollback"))
 		return edits || call_param(c, "set")
@@ -374,6 +397,7 @@ struct answer *do_MEMBER_PLAN(struct call *c)
 		return call_refuse_param(c, "set", "cannot be combined with add or remove, or with a change of roles");
 	if (!held && !call_param(c, "set") && !call_param(c, "add"))
 		return call_fail(c, RPC_ERR_UNCONFIGURED, "this node has no membership to change yet");
+	kept = json_array();
 	known_init(&known, call_node(c));
 	if (call_param(c, "set")) {
 		refused = set_members(c, &known, &after);
@@ -388,12 +412,13 @@ struct answer *do_MEMBER_PLAN(struct call *c)
 		if (!refused)
 			refused = set_roles(c, &known, false, &after);
 		if (!refused)
-			refused = remove_members(c, &known, &after);
+			refused = remove_members(c, &known, &after, kept);
 	}
 	known_deinit(&known);
 	if (refused) {
 		member_list_deinit(&after);
+		json_decref(kept);
 		return refused;
 	}
-	return answer_plan(c, &after);
+	return answer_plan(c, &after, kept);
 }
