@@ -54,7 +54,7 @@ struct indirect_probing {
 	struct challenges challenges;
 };
 
-/* This node's path to one voter (gaps.c). A direct connection leads back to GAP_NONE from every state. */
+/* This node's path to one member (gaps.c). A direct connection leads back to GAP_NONE from every state. */
 enum own_gap_state {
 	GAP_NONE,
 	GAP_MISSING,  /* there is no connection, and the voter may be down */

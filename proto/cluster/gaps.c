@@ -84,9 +84,11 @@ static struct core_gap describe_own_gap(const struct core *c, const struct peer 
 
 /* ---- this node's report ---- */
 
-/* Whether there is a sign that an unconnected voter is running. */
+/* Whether there is a sign that an unconnected member is running. */
 static bool seems_alive(const struct core *c, const struct peer *p)
 {
+	if (p->is_non_voting)
+		return p->liveness.state == MEMBER_ALIVE;
 	if (!peer_is_meshed(c, p)) { /* its dial may only have been postponed */
 		const struct addr *failed = addrs_last_failure(&p->book.addrs);
 
@@ -102,13 +104,21 @@ static bool seems_alive(const struct core *c, const struct peer *p)
 	return !c->me->is_non_voting && wall_is_zero(p->seen_before) && gossip_find(&c->gossip, &p->id);
 }
 
-static int64_t choose_settle_ms(const struct core *c)
+static int64_t choose_settle_ms(const struct core *c, const struct peer *p)
 {
 	const struct snapshot *s = &c->members.held;
-	size_t reporters = c->me->is_non_voting ? s->member_count : snapshot_voter_count(s);
-	int64_t ms = SETTLE_MS + SETTLE_EACH_MS * (int64_t)reporters;
+	size_t dialers = c->me->is_non_voting || p->is_non_voting ? s->member_count : snapshot_voter_count(s);
+	int64_t ms = SETTLE_MS + SETTLE_EACH_MS * (int64_t)dialers;
 
 	return ms < SETTLE_MS_MAX && core_are_voters_meshed(c) ? ms : SETTLE_MS_MAX;
+}
+
+static bool is_reportable(const struct core *c, const struct peer *p)
+{
+	if (!p->is_non_voting)
+		return p->target.is_wanted && !is_direct(p);
+	/* Other non-voting members can keep it online, but they do not forward its report. */
+	return core_is_hub(c) && gaps_is_present(p) && !gaps_is_connected(p);
 }
 
 /* With `is_blind`, this node would not notice that an offline voter is running. */
@@ -116,7 +126,7 @@ static void advance_gap(struct core *c, struct peer *p, bool is_blind, mono_t no
 {
 	struct own_gap *g = &p->gap;
 
-	if (p->is_non_voting || !p->target.is_wanted || is_direct(p)) {
+	if (!is_reportable(c, p)) {
 		g->state = GAP_NONE;
 		return;
 	}
@@ -130,7 +140,7 @@ static void advance_gap(struct core *c, struct peer *p, bool is_blind, mono_t no
 			g->state = GAP_MISSING;
 		} else if (g->state == GAP_MISSING) {
 			g->state = GAP_SETTLING;
-			g->report_at = mono_add_ms(now, choose_settle_ms(c));
+			g->report_at = mono_add_ms(now, choose_settle_ms(c, p));
 		} else if (mono_reached(g->report_at, now)) {
 			g->state = GAP_REPORTED;
 		}
@@ -153,7 +163,7 @@ static bool is_split(const struct core *c)
 static bool has_indirect_voter(const struct core *c)
 {
 	for (const struct peer *p = core_are_voters_meshed(c) ? c->peers : NULL; p; p = p->hh.next)
-		if (p->gap.state >= GAP_SETTLING && gaps_is_present(p) && !gaps_is_connected(p))
+		if (p->gap.state >= GAP_SETTLING && !p->is_non_voting && gaps_is_present(p) && !gaps_is_connected(p))
 			return true;
 	return false;
 }
@@ -180,7 +190,7 @@ void gaps_review(struct core *c, wall_t wall, mono_t now)
 	int err = 0;
 
 	for (struct peer *p = c->peers; p; p = p->hh.next) {
-		advance_gap(c, p, is_blind, now);
+		advance_gap(c, p, is_blind && !p->is_non_voting, now);
 		if (p->gap.state == GAP_REPORTED && !err) {
 			const struct core_gap gap = describe_own_gap(c, p);
 
@@ -277,7 +287,7 @@ static void visit_report(const struct core *c, const struct peer *author, core_g
 	if (!read_report(c, author, &report) || report.entry_count == 0)
 		return;
 	for (const struct peer *p = c->peers; p; p = p->hh.next) {
-		if (p == author || p->is_non_voting || !gaps_is_present(p))
+		if (p == author || (p->is_non_voting && author->is_non_voting) || !gaps_is_present(p))
 			continue;
 		if (!gap_report_find(&report, &p->id, gap.relays, &gap.relay_count))
 			continue;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* gap_report.h: the voters to which a member has no direct connection (docs/internals/connectivity.md). The report is
- * field 11 of the member's metadata record, which has little room, so voters are abbreviated. */
+ * field 11 of the member's metadata record, which has little room, so peer IDs are abbreviated. In a star, a
+ * voter lists non-voting members in the same way. */
 #ifndef P2POS_P2POS_GAP_REPORT_H
 #define P2POS_P2POS_GAP_REPORT_H
 
