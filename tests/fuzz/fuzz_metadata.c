@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "proto/keys/pb.h"
-#include "proto/p2pos/metadata.h"
+#include "proto/p2pos/gap_report.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -42,6 +42,27 @@ static void check(const struct metadata *c, const struct key_pair *k)
 	buf_deinit(&sealed);
 }
 
+static void check_gaps(struct bytes in)
+{
+	struct peer_id voter = {.len = GAP_ENTRY_ID_BYTES}, relays[GAP_ENTRY_RELAYS_MAX];
+	struct gap_report report, again;
+	struct buf encoded = BUF_INIT;
+	size_t count;
+
+	if (gap_report_decode(in, &report))
+		return;
+	gap_report_encode(&encoded, &report);
+	require(gap_report_decode(buf_bytes(&encoded), &again) == 0);
+	require(again.entry_count == report.entry_count && again.relay_count == report.relay_count);
+	for (size_t i = 0; i < report.entry_count; i++) {
+		memcpy(voter.at, report.entries[i].voter, voter.len);
+		require(gap_report_find(&again, &voter, relays, &count));
+		while (count > 0)
+			require(!peer_id_is_none(&relays[--count]));
+	}
+	buf_deinit(&encoded);
+}
+
 static void as_signed_payload(struct bytes in)
 {
 	static const uint8_t seed[32] = {1};
@@ -57,6 +78,7 @@ static void as_signed_payload(struct bytes in)
 	if (envelope_seal(&sealed, &k, BYTES_LIT("p2pos-card"), BYTES_LIT("/p2pos/card"), buf_bytes(&payload)) == 0 &&
 		metadata_open(buf_bytes(&sealed), &meta) == 0)
 		check(&meta, &k);
+	check_gaps(metadata_read_gaps(buf_bytes(&sealed)));
 	buf_deinit(&payload);
 	buf_deinit(&sealed);
 }
