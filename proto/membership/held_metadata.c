@@ -6,12 +6,14 @@
 #include <string.h>
 
 #include "proto/base/mem.h"
+#include "proto/p2pos/gap_report.h"
 
 struct held_metadata {
 	uint64_t seq, checksum;
 	int64_t drained_sec;
 	bool is_unsent, is_contested;
 	char label[NODE_NAME_SIZE + 1];
+	uint16_t gaps_at, gaps_len; /* within `sealed` */
 	size_t len;
 	uint8_t sealed[];
 };
@@ -19,11 +21,14 @@ struct held_metadata {
 struct held_metadata *held_metadata_new(struct bytes sealed, const struct metadata *parsed)
 {
 	struct held_metadata *m = xcalloc(1, sizeof(*m) + sealed.len);
+	struct bytes gaps = metadata_read_gaps(sealed);
 
 	assert(sealed.len >= sizeof(m->checksum));
 	m->seq = parsed->seq;
 	m->drained_sec = parsed->drained_sec;
 	m->len = sealed.len;
+	m->gaps_at = (uint16_t)(gaps.len ? gaps.at - sealed.at : 0);
+	m->gaps_len = (uint16_t)gaps.len;
 	memcpy(m->sealed, sealed.at, sealed.len);
 	/* The envelope ends with the signature, which serves as a hash. */
 	for (size_t i = 0; i < sizeof(m->checksum); i++)
@@ -34,6 +39,11 @@ struct held_metadata *held_metadata_new(struct bytes sealed, const struct metada
 struct bytes held_metadata_sealed(const struct held_metadata *m)
 {
 	return bytes_of(m->sealed, m->len);
+}
+
+struct bytes held_metadata_gaps(const struct held_metadata *m)
+{
+	return bytes_of(m->sealed + m->gaps_at, m->gaps_len);
 }
 
 void held_metadata_read(const struct held_metadata *m, struct metadata *ret)

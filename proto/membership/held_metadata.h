@@ -16,8 +16,9 @@ struct held_metadata;
  * held_metadata_set_name() is called. It is released with free(). */
 struct held_metadata *held_metadata_new(struct bytes sealed, const struct metadata *parsed);
 
-/* The results of these two are borrowed from `m`. */
+/* The results of these three are borrowed from `m`. */
 struct bytes held_metadata_sealed(const struct held_metadata *m);
+struct bytes held_metadata_gaps(const struct held_metadata *m); /* the encoded gap report; may be empty */
 void held_metadata_read(const struct held_metadata *m, struct metadata *ret);
 
 uint64_t held_metadata_seq(const struct held_metadata *m);

@@ -26,7 +26,6 @@ struct gossip_peer {
 	bool is_member;
 	bool is_confirmed;              /* its record has arrived during this run */
 	struct held_metadata *metadata; /* owned; may be NULL */
-	struct bytes gaps;              /* borrowed from `metadata`, if there is any */
 	struct bucket change_rate;
 	UT_hash_handle hh;
 };
@@ -263,7 +262,6 @@ static void replace_record(struct gossip *g, struct gossip_peer *p, struct bytes
 	if (old && !renamed)
 		held_metadata_set_name(h, held_metadata_name(old), held_metadata_is_contested(old));
 	p->metadata = h;
-	p->gaps = metadata_read_gaps(held_metadata_sealed(h));
 	p->is_confirmed = is_new;
 	free(old);
 	if (renamed && meta->name.len)
@@ -347,7 +345,8 @@ bool gossip_publish(struct gossip *g, const struct metadata *what, wall_t wall, 
 
 	if (g->self->metadata)
 		held_metadata_read(g->self->metadata, &old);
-	if (g->self->metadata && has_same_content(&own, &old) && bytes_eq(g->self->gaps, buf_bytes(&g->own_gaps)))
+	if (g->self->metadata && has_same_content(&own, &old) &&
+		bytes_eq(held_metadata_gaps(g->self->metadata), buf_bytes(&g->own_gaps)))
 		return false;
 	own.peer = g->self->id;
 	/* The clock keeps the sequence number growing even if the database was lost. */
@@ -384,7 +383,7 @@ static void set_own_gaps(struct gossip *g, struct bytes report)
 void gossip_publish_gaps(struct gossip *g, struct bytes report, wall_t wall, mono_t now)
 {
 	set_own_gaps(g, report);
-	if (!g->self->metadata || bytes_eq(g->self->gaps, report))
+	if (!g->self->metadata || bytes_eq(held_metadata_gaps(g->self->metadata), report))
 		return;
 	supersede_own(g, held_metadata_seq(g->self->metadata), wall, now);
 	membership_advance_timer(g->events, MEMBERSHIP_TIMER_METADATA, now);
@@ -401,7 +400,7 @@ bool gossip_find_gaps(const struct gossip *g, const struct peer_id *id, struct b
 
 	if (!p || !p->metadata || !(p->is_confirmed || g->has_matched))
 		return false;
-	*ret = p->gaps;
+	*ret = held_metadata_gaps(p->metadata);
 	return true;
 }
 
@@ -443,8 +442,8 @@ static int accept_record(struct gossip *g, struct bytes sealed, bool is_new, wal
 	if (is_new && !bucket_take(&p->change_rate, CHANGE_BURST, CHANGE_EACH_MS, now))
 		return P2P_ERR_FULL;
 	replace_record(g, p, sealed, &meta, is_new, wall);
-	if (p == g->self && p->gaps.len > 0)
-		set_own_gaps(g, p->gaps);
+	if (p == g->self && held_metadata_gaps(p->metadata).len > 0)
+		set_own_gaps(g, held_metadata_gaps(p->metadata));
 	if (is_new) {
 		store_record(g, p, sealed);
 		schedule_send(g, p, now);

@@ -35,6 +35,8 @@ void scheduler_init(struct scheduler *s, const struct peer_id *self, struct rng 
 
 void scheduler_deinit(struct scheduler *s)
 {
+	for (size_t i = 0; i < CORE_DIALS_MAX; i++)
+		free(s->dials[i].seed);
 	addrs_deinit(&s->seeds);
 	free(s->mismatch.addr);
 	s->mismatch.addr = NULL;
@@ -86,7 +88,9 @@ static struct core_dial *begin_dial(
 		free(take_order);
 		return NULL;
 	}
-	*d = (struct scheduler_dial){.id = ++s->last_id, .peer = p, .seed = take_order->addrs[0]};
+	*d = (struct scheduler_dial){.id = ++s->last_id, .peer = p};
+	if (!p)
+		place_set(&d->seed, &take_order->addrs[0]);
 	s->dial_count++;
 	take_order->id = d->id;
 	if (p) {
@@ -348,7 +352,12 @@ void scheduler_force_resolve(struct scheduler *s)
 /* Returns NULL unless `d` is the dial of a seed that is still listed. */
 static struct addr *find_seed(struct scheduler *s, const struct scheduler_dial *d)
 {
-	return d && !d->peer ? addrs_find(&s->seeds, &d->seed) : NULL;
+	struct maddr seed;
+
+	if (!d || d->peer)
+		return NULL;
+	seed = place_get(d->seed);
+	return addrs_find(&s->seeds, &seed);
 }
 
 struct scheduler_peer *scheduler_find_peer(struct scheduler *s, uint64_t dial)
@@ -430,6 +439,7 @@ enum scheduler_result scheduler_end_dial(struct scheduler *s, uint64_t dial, mon
 		if (has_failed && mono_reached(seed->free_at, now))
 			seed->free_at = mono_add_ms(now, UNTRIED_MS);
 	}
+	free(d->seed);
 	*d = (struct scheduler_dial){0};
 	s->dial_count--;
 	return has_failed ? SCHEDULER_FAILED : SCHEDULER_CONNECTED;

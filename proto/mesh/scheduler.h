@@ -58,7 +58,7 @@ struct scheduler_facts {
 struct scheduler_dial {
 	uint64_t id;                 /* 0 = a free slot */
 	struct scheduler_peer *peer; /* NULL for a seed */
-	struct maddr seed;
+	struct place *seed;          /* owned; NULL for a peer */
 	bool has_connected, is_backup;
 };
 
