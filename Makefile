@@ -96,6 +96,12 @@ CFLAGS_  += -ffunction-sections -fdata-sections
 CFLAGS_  += $(shell $(CC) -fzero-init-padding-bits=all -E -x c /dev/null >/dev/null 2>&1 && echo -fzero-init-padding-bits=all)
 # Hundreds of test programs are linked, and gold does that in half the time. It lacks some newer options.
 FAST_LINKER := $(shell $(CC) $(LDFLAGS) -fuse-ld=gold -Wl,--version >/dev/null 2>&1 && echo -fuse-ld=gold)
+# Packed relocations make p2posd 100 kB smaller. They need glibc 2.36, which the linker does not check, so the portable
+# build has none. A linker without them only warns.
+PACK_FLAG   := -Wl,-z,pack-relative-relocs
+PACK_RELOCS  = $(shell echo '_Static_assert(__GLIBC_PREREQ(2, 36), ""); int main(void) { return 0; }' | \
+	$(CC) $(LDFLAGS_) -fPIE -include features.h $(PACK_FLAG),--fatal-warnings -x c -o /dev/null - 2>/dev/null && \
+	echo $(PACK_FLAG))
 
 # libunistring has no pkg-config file. libdl and libresolv are separate from libc before glibc 2.34.
 LIBC_LIBS   := -lpthread -lm -ldl -lresolv
@@ -173,7 +179,7 @@ $(BUILD)/%.a:
 ARCHIVES := $(BUILD)/libdaemon.a $(BUILD)/libcli.a $(BUILD)/libconfig.a $(BUILD)/libproto.a
 
 $(BUILD)/p2posd: $(BUILD)/obj/daemon/main.o $(BUILD)/libdaemon.a $(BUILD)/libconfig.a $(BUILD)/libproto.a
-	$(Q)$(CC) $(LDFLAGS_) -o $@ $^ $(DAEMON_LIBS)
+	$(Q)$(CC) $(LDFLAGS_) $(PACK_RELOCS) -o $@ $^ $(DAEMON_LIBS)
 $(BUILD)/p2posctl: $(BUILD)/obj/cli/main.o $(BUILD)/libcli.a $(BUILD)/libconfig.a $(BUILD)/libproto.a
 	$(Q)$(CC) $(LDFLAGS_) -o $@ $^ $(CLI_LIBS)
 $(BUILD)/p2pos-supervisor: $(BUILD)/obj/cli/supervisor/main.o $(BUILD)/libcli.a $(BUILD)/libconfig.a $(BUILD)/libproto.a
