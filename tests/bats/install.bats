@@ -56,6 +56,7 @@ join_string() {
 }
 
 @test "a second run changes nothing" {
+  use_complete_material
   offline --init demo
   before=$(traces) pid=$(inside pgrep -x p2posd)
   run --separate-stderr offline --init demo --json
@@ -300,6 +301,7 @@ TEXT
 }
 
 @test "below another prefix the unit is where the system looks, and names the programs" {
+  use_complete_material
   clean=$(names)
   run offline --prefix /opt/p2pos --init demo
   exits 0

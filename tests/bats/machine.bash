@@ -12,10 +12,14 @@ make_material() {
   [ ! -d "$BATS_SUITE_TMPDIR/material" ] || return 0
   "$repo/packaging/offline.sh" --build "${P2POS_BUILD:-build}" --no-packages "$new" >/dev/null
   (cd "$new" && sha256sum -c --quiet SHA256SUMS)
+  cp -a "$new" "$BATS_SUITE_TMPDIR/complete"
   # Every installation hashes, unpacks and copies the programs, and three quarters of them are debug information.
   mkdir "$tree"
   tar -xzf "$new"/p2pos-*.tar.gz -C "$tree"
   strip -g "$tree"/bin/p2pos{d,ctl} "$tree/libexec/p2pos/p2pos-supervisor"
+  # It also starts several processes for each file and each dependency. See use_complete_material.
+  rm -r "$tree"/share/{doc/p2pos/docs,p2pos/ansible}
+  echo libc6 >"$tree/share/doc/p2pos/depends"
   tar -czf "$new"/p2pos-*.tar.gz -C "$tree" .
   (cd "$new" && sha256sum install.sh p2pos-*.tar.gz >SHA256SUMS)
   mv "$new" "$BATS_SUITE_TMPDIR/material"
@@ -53,6 +57,9 @@ inside() {
 }
 # The same for a line of shell, with words for it.
 shell() { inside /bin/bash -euc "$1" bash "${@:2}"; }
+
+# Gives the machine the directory as offline.sh wrote it, with the manual, the Ansible role and all dependencies.
+use_complete_material() { tar -c -C "$BATS_SUITE_TMPDIR/complete" . | inside tar -x -C /mnt; }
 
 # The installer as it came with the directory.
 install_sh() { inside /mnt/install.sh "$@"; }
@@ -105,7 +112,7 @@ says() { holds "says: $1" grep -qF -- "$1" <<<"$output"; }
 says_not() { ! grep -qF -- "$1" <<<"$output" || holds "does not say: $1" false; }
 says_one_line() { holds "one line" test "$(wc -l <<<"$output")" -eq 1; }
 # A value of the last line, which is JSON: `result changed`.
-result() { tail -n 1 <<<"$output" | python3 -c 'import json, sys
+result() { tail -n 1 <<<"$output" | /usr/bin/python3 -S -c 'import json, sys
 value = json.load(sys.stdin)
 for key in sys.argv[1].split("."): value = value[key]
 print(json.dumps(value) if isinstance(value, bool) else value)' "$1"; }
