@@ -52,7 +52,8 @@ list_packages() { # stage
     slow-e2e) echo "$E2E_PACKAGES" "$ROUTER_PACKAGES" python3-botocore iptables ;;
     installer) echo "$E2E_PACKAGES" bats ;;
     long-e2e) echo "$E2E_PACKAGES" "$ROUTER_PACKAGES" python3-botocore chromium podman runc busybox-static ;;
-    web | timed | *interop) echo "$E2E_PACKAGES" chromium ;;
+    web) echo "$E2E_PACKAGES" chromium-headless-shell ;;
+    timed | *interop) echo "$E2E_PACKAGES" chromium ;;
     *) echo "$E2E_PACKAGES" ;;
   esac
 }

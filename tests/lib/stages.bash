@@ -132,7 +132,11 @@ use_page() { use_node build/node 20.19 && build web; }
 
 stage_e2e() { use_sanitizers && use_previous_release && use_checker && run_e2e --only untimed @e2e --without @text; }
 stage_faults() { build all build/libnomem.so && run_e2e --only untimed @faults; }
-stage_web() { build all && use_page && use_previous_release && run_e2e --only untimed @web; }
+# The headless shell is the same engine without the browser's own user interface, which takes 40 % of the CPU time.
+stage_web() {
+  build all && use_page && use_previous_release &&
+    CHROMIUM=${CHROMIUM:-$(command -v chromium-headless-shell || command -v chromium)} run_e2e --only untimed @web
+}
 stage_timed() {
   local groups=(@e2e)
   if is_root; then
