@@ -21,6 +21,7 @@ E2E_PACKAGES="$MANUAL_PACKAGES git iputils-arping cron postgresql miniupnpd dnsm
 ROUTER_PACKAGES="conntrack conntrackd keepalived"
 
 has() { command -v "$1" >/dev/null; }
+hash_input() { b2sum -l 128 | cut -d ' ' -f 1; }
 # A source archive may have been unpacked inside another repository.
 has_commit() { [ -e .git ] && git cat-file -e "$1^{commit}" 2>/dev/null; }
 wants() { # stage...
@@ -143,4 +144,16 @@ stage_download() {
 }
 
 # This is apart from the other downloads, because it takes minutes and the lints do not need it.
-stage_debian_tree() { tests/packages --download trixie; }
+# With P2POS_CACHE, new checkouts share the tree for three days. After that, Debian may have replaced its packages.
+stage_debian_tree() {
+  local kept
+  [ -n "${P2POS_CACHE:-}" ] || { tests/packages --download trixie; return; }
+  kept=$P2POS_CACHE/trees/$(cat tests/lib/machines.bash packaging/apt-packages.sh | hash_input)
+  mkdir -p "$P2POS_CACHE/trees" build/machines &&
+    find "$P2POS_CACHE/trees" -mindepth 1 -maxdepth 1 -mtime +2 -exec rm -rf --one-file-system {} + || return 1
+  if [ -d "$kept" ] && [ ! -d build/machines/trixie ]; then
+    cp -a "$kept"/trixie{,.loaded} build/machines || return 1
+  fi
+  tests/packages --download trixie || return 1
+  [ -d "$kept" ] || { mkdir "$kept.$$" && cp -a build/machines/trixie{,.loaded} "$kept.$$" && mv -T "$kept.$$" "$kept"; }
+}

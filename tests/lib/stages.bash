@@ -64,7 +64,14 @@ stage_size() {
 stage_quick_lint() { make -s lint-quick && python3 tests/faults/run.py --check; }
 stage_lint() { stage_quick_lint && stage_text && stage_shell && stage_tidy && stage_web_lint; }
 stage_tidy() { make -s lint-new; }
-stage_model() { record model python3 tests/model/run.py; }
+# The search is exhaustive, and reads no file outside tests/model.
+stage_model() {
+  local pass
+  [ -n "${P2POS_CACHE:-}" ] || { record model python3 tests/model/run.py; return; }
+  pass=$P2POS_CACHE/model/$({ spin -V && b2sum tests/model/*.{pml,py}; } | hash_input)
+  [ ! -f "$pass" ] || { echo "skipped stage: the same models have passed before" && return "$EXIT_SKIPPED"; }
+  record model python3 tests/model/run.py && install -D -m 0644 /dev/null "$pass"
+}
 stage_count() { build build/bench && python3 tests/bench/fixed.py; }
 stage_asan_unit() { build asan-programs && build check-asan-unit && build check-asan-corpus; }
 stage_sim() { build check-sim; }
