@@ -13,7 +13,7 @@
 # make format         the C lines that are changed, not committed
 #
 # BUILD=dir keeps the output of differently configured builds apart. ONLY="proto/base proto/yamux"
-# selects the unit tests of those folders.
+# selects the unit tests of those folders. SIMS="mixed leases" selects simulations, and WITHOUT_SIMS leaves some out.
 
 # Searching the built-in rules for every source and header takes a second per call.
 MAKEFLAGS += --no-builtin-rules
@@ -124,11 +124,12 @@ TEST_SRC    := $(shell find tests/unit -name 'test_*.c' 2>/dev/null)
 endif
 TESTLIB_SRC := $(wildcard tests/lib/*.c)
 SIM_SRC     := $(wildcard tests/sim/*.c)
+SIMS        := $(filter-out $(WITHOUT_SIMS),$(basename $(notdir $(SIM_SRC))))
 FUZZ_SRC    := $(wildcard tests/fuzz/fuzz_*.c)
 
 obj = $(patsubst %.c,$(BUILD)/obj/%.o,$(1))
 TEST_BIN := $(patsubst tests/unit/%.c,$(BUILD)/tests/%,$(TEST_SRC))
-SIM_BIN  := $(patsubst tests/sim/%.c,$(BUILD)/sim/%,$(SIM_SRC))
+SIM_BIN  := $(addprefix $(BUILD)/sim/,$(SIMS))
 SIM_LONG := %/scale %/liveness # which begin first
 FUZZ_BIN := $(patsubst tests/fuzz/%.c,$(BUILD)/fuzz/%,$(FUZZ_SRC))
 REPLAY_BIN := $(patsubst tests/fuzz/%.c,$(BUILD)/replay/%,$(FUZZ_SRC))

@@ -33,7 +33,7 @@ wants() { # stage...
 # Prints the Debian packages that a stage needs in addition to BUILD_PACKAGES.
 list_packages() { # stage
   case $1 in
-    download | build | size | quick-lint | web-lint | unit | short-sim | sim | corpus | planted | *asan-* | seeds | mutants) ;;
+    download | build | size | quick-lint | web-lint | unit | short-sim | sim | corpus | planted | *asan* | seeds | mutants) ;;
     previous-build) echo git ;;
     smoke) ;;
     text | restricted) ! tests/lib/abilities netns >/dev/null || echo "$MANUAL_PACKAGES" ;;

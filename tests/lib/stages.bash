@@ -9,7 +9,7 @@
 QUICK="build text unit short-sim corpus smoke"
 SYSTEM="build size quick-lint text shell tidy web-lint asan-unit count sim asan-sim model peers previous-build debian-tree
   deb installer packages e2e web faults interop timed restricted"
-RELEASE="build large-model planted seeds fuzz full-deb debian-11 debian-12 debian-13 release-files
+RELEASE="build large-model planted seeds full-asan fuzz full-deb debian-11 debian-12 debian-13 release-files
   guides slow-e2e fresh-booted fresh-container fresh-unstable fresh-ubuntu older-releases postgres-versions chaos"
 LONG="build long-asan-sim deep-tidy clang-build long-e2e asan-timed long-interop postgres long-chaos watchdog kernels arm64
   image fleet long-debian mutants long-fuzz"
@@ -73,9 +73,15 @@ stage_model() {
   record model python3 tests/model/run.py && install -D -m 0644 /dev/null "$pass"
 }
 stage_count() { build build/bench && python3 tests/bench/fixed.py; }
-stage_asan_unit() { build asan-programs && build check-asan-unit && build check-asan-corpus; }
-stage_sim() { build check-sim; }
-stage_asan_sim() { SAMPLE=1 build check-asan-sim-small; }
+# The stages full-asan and seeds of the release gate run what these three leave out.
+stage_asan_unit() { build asan-programs && SAMPLE=1 build check-asan-unit && build check-asan-corpus; }
+stage_sim() {
+  local sampled="crowd liveness"
+  build check-sim WITHOUT_SIMS="$sampled" && SAMPLE=1 build check-sim SIMS="$sampled"
+}
+stage_asan_sim() {
+  SAMPLE=1 LEASE_SEEDS=4 build check-asan-sim-small WITHOUT_SIMS="changes convergence failover flapping names years"
+}
 stage_shell() {
   shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,compat}/*.sh tests/{run,fresh-machine,lifecycle,packages,restricted} \
     tests/lint/*.sh tests/lib/{*.sh,*.bash,abilities,clean-env,install-packages,promtool,restrict,run-programs} \
@@ -175,6 +181,7 @@ list_unrelated_files() { # stage
     seeds | planted) echo "*.md $end_to_end tests/bench tests/fuzz tests/model cli daemon install.sh" ;;
     large-model) echo "*.md *.[ch] $end_to_end tests/bench tests/sim tests/fuzz install.sh packaging" ;;
     fuzz) echo "*.md $end_to_end tests/bench tests/sim tests/model install.sh" ;;
+    full-asan) echo "$texts $end_to_end tests/bench tests/model install.sh" ;;
     full-deb) echo "$texts $end_to_end tests/bench tests/sim" ;;
     debian-1? | release-files | guides) echo "$texts $in_process tests/bench tests/e2e/*test_*.py" ;;
     older-releases | slow-e2e | postgres-versions | chaos) echo "$texts $in_process tests/platforms" ;;
@@ -200,6 +207,7 @@ stage_seeds() {
   for program in $(list_simulators); do echo "$(count_rounds "$program") $program"; done |
     record seeds xargs -L 1 -P "$(nproc)" tests/sim/fresh-seeds "$(choose_seed)"
 }
+stage_full_asan() { build check-asan-unit && SAMPLE=1 build check-asan-sim-small; }
 stage_planted() { lower_priority && build planted; }
 stage_large_model() { lower_priority && record model python3 tests/model/run.py --large; }
 stage_fuzz() {
