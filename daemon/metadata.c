@@ -55,13 +55,21 @@ static void on_republish(void *arg)
 	node_publish_metadata(arg);
 }
 
+void node_publish_metadata_soon(struct node *n)
+{
+	if (n->is_stopping)
+		return;
+	n->describe.run = on_republish;
+	n->describe.arg = n;
+	loop_at_turn_end(n->loop, &n->describe);
+}
+
 void node_note_removed(struct node *n)
 {
 	if (!n->leaves)
 		return;
 	n->leaves = false;
-	n->describe = (struct turn_end){.run = on_republish, .arg = n};
-	loop_at_turn_end(n->loop, &n->describe);
+	node_publish_metadata_soon(n);
 }
 
 void node_publish_metadata(struct node *n)
@@ -76,6 +84,7 @@ void node_publish_metadata(struct node *n)
 	store_figures(n->store, &disk);
 	meta.protocol = CLUSTER_PROTOCOL_VERSION;
 	meta.slow_sync_ms = disk.slow_sync_ms;
+	meta.cannot_vote = disk.is_disk_full || (n->leases && lease_drive_monitor(n->leases)->is_recovering);
 	meta.system_keys = system_keys_encode(&n->config->system_keys);
 	if (*n->config->node.name)
 		(void)text_copy(name, sizeof(name), bytes_str(n->config->node.name)); /* both have the same size */

@@ -269,6 +269,7 @@ static int build(struct node *n)
 static void tear_down(struct node *n)
 {
 	handover_stopping();
+	n->is_stopping = true; /* also after a failed start */
 	if (n->describe.run)
 		loop_turn_end_cancel(&n->describe);
 	if (n->loop)

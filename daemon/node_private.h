@@ -253,6 +253,8 @@ struct web_cert *node_authorities(void *arg);
 /* metadata.c */
 /* The members are told what this node says of itself, if that has changed. */
 void node_publish_metadata(struct node *n);
+/* The same at the end of this turn, for a caller that the core may have called. */
+void node_publish_metadata_soon(struct node *n);
 /* Whether it asks to be put out; false when that is nothing new. */
 bool node_set_leaving(struct node *n, bool on);
 /* It is in no list any more, so it does not ask. Does no more than to note it: may be called anywhere. */

@@ -270,14 +270,13 @@ void wiring_store_news(void *arg, const struct store_news *news)
 	struct node *n = arg;
 
 	log_warn("STORE", "store_news", kv_text("text", news->text));
+	if (n->core) /* the metadata has the state of the disk, but the store outlives the core */
+		node_publish_metadata_soon(n);
 	switch (news->kind) {
 	case STORE_NEWS_DISK_FULL: metric_inc(M_DB_ERRORS, "full"); break;
 	case STORE_NEWS_DROPPED: metric_inc(M_DB_ERRORS, "dropped"); break;
-	case STORE_NEWS_DISK_OK: break;
-	case STORE_NEWS_DISK_SPEED:
-		if (n->core && !n->is_stopping) /* the store outlives the core */
-			node_publish_metadata(n);
-		break;
+	case STORE_NEWS_DISK_OK:
+	case STORE_NEWS_DISK_SPEED: break;
 	case STORE_NEWS_REPLACED:
 		metric_inc(M_DB_ERRORS, "corrupt");
 		drive_store_again(n->drive);

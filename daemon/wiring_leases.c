@@ -57,6 +57,11 @@ static void on_lease_problem(void *arg, const struct lease_problem_event *e)
 		lease_status_send_event(n->control, e);
 }
 
+static void on_lease_recovery(void *arg)
+{
+	node_publish_metadata_soon(arg);
+}
+
 /* A service has events of its own, and stays listed without the help of its lease. */
 static void on_lease_change(void *arg, const struct holder_change *c)
 {
@@ -115,7 +120,7 @@ void wiring_leases(struct node *n, struct lease_opts *ret)
 	*ret = (struct lease_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .store = n->store,
 		.identity = n->key.pair, .arg = n, .on_news = on_lease, .on_other_list = on_other_list,
 		.on_voter = on_voter, .on_renewal = on_lease_renewal, .on_problem = on_lease_problem,
-		.on_change = on_lease_change, .on_value = on_lease_value, .core = n->core};
+		.on_recovery = on_lease_recovery, .on_change = on_lease_change, .on_value = on_lease_value, .core = n->core};
 }
 
 /* ---- services ---- */

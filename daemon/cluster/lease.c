@@ -633,7 +633,8 @@ struct lease_drive *lease_drive_new(const struct lease_opts *o)
 		.on_decision = on_channel_decision, .is_allowed = may_use_channel, .on_request = on_request,
 		.on_voters_request = on_voters_request});
 	lease_monitor_init(&d->monitor, &(struct lease_monitor_opts){.loop = o->loop, .swarm = o->swarm, .core = o->core,
-		.leases = d->leases, .on_problem = o->on_problem, .on_change = o->on_change, .arg = o->arg});
+		.leases = d->leases, .on_problem = o->on_problem, .on_change = o->on_change,
+		.on_recovery = o->on_recovery, .arg = o->arg});
 	return d;
 }
 

@@ -31,6 +31,7 @@ struct lease_opts {
 	void (*on_renewal)(void *arg);
 	/* An outage or a vacancy has begun or ended. */
 	void (*on_problem)(void *arg, const struct lease_problem_event *e);
+	void (*on_recovery)(void *arg); /* see lease_monitor.h */
 	/* A lease has moved to another node, or has expired without a successor. */
 	void (*on_change)(void *arg, const struct holder_change *c);
 	/* This node's copy of a stored value may have changed. */

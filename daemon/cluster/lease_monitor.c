@@ -48,6 +48,27 @@ static void set_metrics(const struct lease_problems *p)
 	metric_set(M_LEASES_WITHOUT_HOLDER, (double)lease_problems_count_vacancies(p));
 }
 
+static bool is_recovering(const struct lease_monitor *m)
+{
+	struct leases_status status;
+	struct core_view view;
+
+	leases_status(m->o.leases, &status);
+	if (status.phase != LEASES_PHASE_RECOVERING)
+		return false;
+	core_view(m->o.core, loop_wall(m->o.loop), loop_now(m->o.loop), &view);
+	return view.state != CORE_UNCONFIGURED && !view.is_non_voting;
+}
+
+static void check_recovery(struct lease_monitor *m)
+{
+	const bool was_recovering = m->is_recovering;
+
+	m->is_recovering = is_recovering(m);
+	if (m->is_recovering != was_recovering && m->o.on_recovery)
+		m->o.on_recovery(m->o.arg);
+}
+
 static void check_problems(void *arg, mono_t now)
 {
 	struct lease_monitor *m = arg;
@@ -69,6 +90,7 @@ static void check_problems(void *arg, mono_t now)
 		m->o.on_problem(m->o.arg, &e);
 	}
 	set_metrics(&m->problems);
+	check_recovery(m);
 	lease_holders_update(&m->holders, m->o.leases, now);
 	while (lease_holders_next(&m->holders, &change))
 		m->o.on_change(m->o.arg, &change);

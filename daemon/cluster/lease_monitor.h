@@ -16,6 +16,7 @@ struct lease_monitor_opts {
 	const struct leases *leases;
 	void (*on_problem)(void *arg, const struct lease_problem_event *e);
 	void (*on_change)(void *arg, const struct holder_change *c);
+	void (*on_recovery)(void *arg); /* `is_recovering` has changed; may be NULL */
 	void *arg;
 };
 
@@ -25,6 +26,7 @@ struct lease_monitor {
 	struct lease_holders holders;
 	struct timer timer;
 	uint64_t epoch; /* of the voter set that was logged last */
+	bool is_recovering; /* this node is a voting member without its state as a voter (L-10) */
 };
 
 void lease_monitor_init(struct lease_monitor *m, const struct lease_monitor_opts *o);

@@ -39,7 +39,7 @@ static struct node_facts collect_cluster(const struct control_node *n, bool with
 
 	if (with_services && n->services)
 		from.registry = service_drive_read(n->services);
-	if (n->leases && lease_drive_is_used(n->leases)) {
+	if (n->leases && leases_were_used(lease_drive_monitor(n->leases)->o.leases)) {
 		lease_drive_status(n->leases, &leases);
 		from.leases = &leases;
 	}

@@ -80,8 +80,9 @@ const char *consequences_describe_quorum(const struct node_facts *f, char to[CON
 			loses_relay(f) ? "no relay would remain" : "some of the others cannot reach each other",
 			q.connected, voters, noun, quorum);
 	else
-		(void)snprintf(to, CONSEQUENCES_QUORUM_SIZE, "%zu of %zu %s would stay online%s; quorum is %zu",
-			q.online, voters, noun, has_other_drained_voter(f, q.electorate) ? " and not drained" : "",
+		(void)snprintf(to, CONSEQUENCES_QUORUM_SIZE, "%zu of %zu %s would stay %s%s; quorum is %zu",
+			q.online, voters, noun, q.electorate == ELECTORATE_LEASES ? "able to vote" : "online",
+			has_other_drained_voter(f, q.electorate) ? " and not drained" : "",
 			quorum);
 	return to;
 }

@@ -14,7 +14,7 @@
 
 #define NODE_FACTS_OUTSIDERS_MAX 32 /* a path through a further one does not count */
 
-/* While a membership change is under way, the lease voters are not the voting members. Both need their quorum then. */
+/* Both need their quorum. They differ while a membership change is under way, or a voter cannot grant leases. */
 enum electorate { ELECTORATE_MEMBERS, ELECTORATE_LEASES, ELECTORATE_COUNT };
 
 /* A server has no direct connection to `other`. They are connected while one of the relays runs. */

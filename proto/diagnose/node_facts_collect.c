@@ -79,14 +79,17 @@ static void collect_members(const struct node_sources *from, struct node_facts *
 }
 
 /* A voter that is no longer a member counts as offline, because it may be shut down at any time. */
-static void collect_lease_voters(const struct voter_set *voters, struct node_facts *f)
+static void collect_lease_voters(const struct core *core, const struct voter_set *voters, struct node_facts *f)
 {
 	size_t common = 0;
 
 	for (size_t i = 0; i < voters->count; i++) {
 		const size_t server = find_member(f, &voters->ids[i]);
+		struct metadata meta;
 
 		if (server == NO_SERVER)
+			continue;
+		if (core_metadata(core, &voters->ids[i], &meta) && meta.cannot_vote)
 			continue;
 		f->servers[server].votes[ELECTORATE_LEASES] = true;
 		common += f->servers[server].votes[ELECTORATE_MEMBERS];
@@ -151,7 +154,7 @@ struct node_facts node_facts_collect(const struct node_sources *from)
 
 	collect_members(from, &f);
 	if (from->leases)
-		collect_lease_voters(from->leases->voters, &f);
+		collect_lease_voters(from->core, from->leases->voters, &f);
 	core_visit_gaps(from->core, from->now, collect_gap, &f);
 	for (size_t i = 0; i < from->circuit_count; i++)
 		core_visit_circuit(from->core, from->circuits[i].ends, collect_gap, &f);

@@ -129,6 +129,9 @@
 		.is_local = true) \
 	X(CANDIDATE_BROKEN, "candidate_broken", WARNING, .one = "has a server that cannot take over", \
 		.many = "have servers that cannot take over", .remedy = REMEDY_SERVICE, .wait_min = 5) \
+	X(VOTER_UNUSABLE, "voter_unusable", WARNING, .noun = "voter", .one = "cannot grant leases", \
+		.many = "cannot grant leases", .remedy = "check the status and the disk of that member", \
+		.wait_min = 5) \
 	/* Add a warning above this line. The next four apply when nothing more specific is known. */ \
 	X(SERVICE_DEGRADED, "service_degraded", WARNING, .one = "needs attention", .many = "need attention", \
 		.remedy = REMEDY_SERVICE, .wait_min = 5) \

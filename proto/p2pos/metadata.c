@@ -22,6 +22,7 @@ enum {
 	FIELD_SYSTEM_KEYS,
 	FIELD_PROTOCOL,
 	FIELD_GAPS,
+	FIELD_CANNOT_VOTE,
 };
 enum { TAG_KEY = 1, TAG_VALUE };
 
@@ -125,6 +126,8 @@ static int put_payload(struct buf *out, const struct metadata *c)
 		err = pb_put_bytes(out, FIELD_SYSTEM_KEYS, c->system_keys);
 	if (!err && c->protocol)
 		err = pb_put_uint(out, FIELD_PROTOCOL, c->protocol);
+	if (!err && c->cannot_vote)
+		err = pb_put_uint(out, FIELD_CANNOT_VOTE, 1);
 	return err;
 }
 
@@ -192,6 +195,8 @@ static void read_fields(const struct signed_record *from, struct metadata *ret)
 			c.system_keys = f.data;
 		} else if (pb_is(&f, FIELD_PROTOCOL, PB_VARINT)) {
 			c.protocol = f.value;
+		} else if (pb_is(&f, FIELD_CANNOT_VOTE, PB_VARINT)) {
+			c.cannot_vote = f.value != 0;
 		}
 	}
 	*ret = c;

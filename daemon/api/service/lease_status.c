@@ -7,6 +7,7 @@
 #include "daemon/cluster/services.h"
 #include "daemon/control/events.h"
 #include "daemon/control/shape.h"
+#include "proto/cluster/inspect.h"
 
 static const struct lease_problems *get_problems(const struct control_node *n)
 {
@@ -101,6 +102,29 @@ static void add_alert(const struct control_node *n, json_t *alerts, const char *
 		json_pack("{s:s, s:o, s:o}", "type", type, "text", take_text, "since", shape_mono(n, since)));
 }
 
+/* This node has more specific problems for itself. */
+static void add_unusable_voters(const struct control_node *n, json_t *alerts)
+{
+	struct peer_id voter;
+
+	for (size_t i = 0; leases_voter_at(lease_drive_monitor(n->leases)->o.leases, i, &voter); i++) {
+		char id[PEER_ID_TEXT_SIZE];
+		struct core_peer peer;
+		struct metadata meta;
+		const char *name;
+
+		if (!core_metadata(n->core, &voter, &meta) || !meta.cannot_vote)
+			continue;
+		if (!core_peer_get(n->core, &voter, loop_now(n->loop), &peer) || peer.is_self || !peer.is_online)
+			continue;
+		name = core_display_name(n->core, &voter, id);
+		json_array_append_new(
+			alerts, json_pack("{s:s, s:s+, s:n, s:s}", "type", "voter_unusable", "text", name,
+					" cannot grant leases: its disk is full, or it has lost its state", "since",
+					"subject", name));
+	}
+}
+
 void lease_status_add_alerts(const struct control_node *n, json_t *alerts)
 {
 	const struct lease_problems *p;
@@ -121,6 +145,7 @@ void lease_status_add_alerts(const struct control_node *n, json_t *alerts)
 			json_array_append_new(alerts, json_pack("{s:s, s:s, s:o, s:s}", "type", w.type, "text", w.text,
 							      "since", shape_mono(n, w.since), "subject", w.name));
 	}
+	add_unusable_voters(n, alerts);
 	vacancies = list_vacancies(n);
 	json_array_foreach(vacancies, i, v) {
 		json_t *text = i < LEASE_STATUS_VACANCIES_SHOWN

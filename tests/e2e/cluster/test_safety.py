@@ -8,6 +8,7 @@ from lib.candidate import Candidate, wait_service
 from lib.leases import wait_voter_set
 from lib.older import OLDER_RUNNER
 from p2pos import BUILD, PATIENCE, Cluster, Line, Node, ctl, needs_older, wait_until
+from test_durability import ENOSPC, Faults
 
 TERM_MS = 30000  # longer than the stalls of a busy test host
 
@@ -152,6 +153,54 @@ class Matrix(Trio):
         self.assertEqual((result["changed"], result["confirmed"], types(result["warnings"])), (True, True, ["no_spare"]))
         self.assertEqual(publish(self.a)["error"]["data"]["detail"], "self")
         self.assertTrue(publish(self.a, "--force")["changed"])
+
+
+class Evidence(unittest.TestCase):
+    def wait_for_unusable_voter(self, node: Node, essential: list[Node]) -> None:
+        wait_until("it is reported", lambda: "voter_unusable" in types(node.rpc("node.status")["alerts"]))
+        self.assertEqual({s["peer_id"] for s in node.rpc("node.status")["forecast"]["must_not_fail"]},
+                         {n.peer_id for n in essential})
+        refused = node.ctl("can", "upgrade", check=False)
+        self.assertEqual(refused.code, 1)
+        self.assertIn("lease voters would stay able to vote", refused.out)
+
+    def test_a_voter_with_a_full_disk_does_not_count(self):
+        cluster = self.enterContext(Cluster(3))
+        disk = Faults(cluster[2])
+        a, b, _ = cluster.form()
+        wait_voter_set(*cluster)
+        self.addCleanup(disk.off)
+        disk.order(ENOSPC, at=1)
+        a.ctl("lease", "run", "job", "--", "true")
+        self.wait_for_unusable_voter(a, [a, b])
+        disk.off()
+        b.ctl("config", "set", "node.tags", '{"causes":"a write"}')
+        wait_until("it counts again", lambda: a.rpc("node.status")["verdict"]["tolerates"] == 1)
+
+    def test_a_voter_that_has_lost_its_state_does_not_count(self):
+        cluster = self.enterContext(Cluster(3))
+        a, b, c = cluster.form()
+        wait_voter_set(*cluster)
+        self.enterContext(Candidate(a, term_ms=3000))
+        b.stop()
+        c.stop()
+        for file in c.dir.glob("p2pos.db*"):
+            file.unlink()
+        c.start()
+        wait_until("it is reported", lambda: "voter_unusable" in types(a.rpc("node.status")["alerts"]))
+        b.start()
+        wait_until("it counts again", lambda: a.rpc("node.status")["forecast"]["quorum_tolerates"] == 1)
+
+    def test_a_timer_keeps_the_candidates_of_a_service_that_is_down(self):
+        cluster = self.enterContext(Cluster(3))
+        a, _, c = cluster.form()
+        with Candidate(c, term_ms=TERM_MS):
+            wait_service([a], state="running")
+        c.stop()
+        remove = ("member", "remove", c.peer_id, "--admin-key", cluster.admin_key, "--yes")
+        wait_until("it is kept", lambda: "is not removed" in a.ctl(*remove, "--offline-for", "1s").err, pause=0.3)
+        self.assertIn(c.peer_id, a.members())
+        self.assertIn("service_stops", types(a.json(*remove, "--dry-run")["warnings"]))
 
 
 class SafeDrain(Trio):
