@@ -247,7 +247,7 @@ static void update_report(struct driver *d, const struct pg_facts *f, const stru
 }
 
 /* A frozen supervisor must not keep the driver from stopping the primary in order. The next report replaces this. */
-static void send_report(struct driver *d, const struct pg_step *step)
+static void send_report(struct driver *d, const struct pg_facts *f, const struct pg_step *step)
 {
 	d->report.status = d->monitor.status;
 	if (may_take_long(step->action) || d->machine.state == PG_JOINING)
@@ -255,6 +255,8 @@ static void send_report(struct driver *d, const struct pg_step *step)
 			0; /* it may be restarted, and the others would find it unreachable (access.h) */
 	if (step->action == PG_REBUILD || (d->is_open && pg_has_file(d->node.server.statedir, PG_REBUILDING_FILE)))
 		d->report.status = (struct pg_status){.role = PG_STATUS_REBUILDING};
+	d->report.task = pg_find_task(&d->machine, f, step->action, &d->report.status);
+	d->report.replayed = f->server.recovery.replayed;
 	(void)send(d->fd, &d->report, sizeof(d->report), MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
@@ -284,14 +286,14 @@ static void take_turn(struct driver *d)
 		step.reason.text);
 	pg_monitor_note_step(&d->monitor, &d->machine, &f, &step);
 	update_report(d, &f, &step);
-	send_report(d, &step);
+	send_report(d, &f, &step);
 	if (step.action == PG_REBUILD)
 		close_file(&lock);
 	if (step.action != PG_WAIT) {
 		carry_out(d, &f, &step);
 	} else if (step.wait_ms > 0) {
 		pg_monitor_tick(&d->monitor, &d->node, &d->postmaster, &d->machine, &f);
-		send_report(d, &step);
+		send_report(d, &f, &step);
 		if (d->is_open && f.cluster.has_view)
 			pg_maintain_addresses(&d->node, d->machine.state, &d->monitor.status);
 	}

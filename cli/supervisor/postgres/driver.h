@@ -12,8 +12,7 @@
 
 #include "cli/cli.h"
 #include "proto/service/definition.h"
-#include "proto/service/postgres/machine.h"
-#include "proto/service/postgres/status.h"
+#include "proto/service/postgres/progress.h"
 
 /* It also wakes the driver. The first order of a run carries the socket of the custodian. */
 struct driver_order {
@@ -28,6 +27,8 @@ struct driver_report {
 	uint64_t zero;   /* unlike the beginning of a line */
 	uint64_t number; /* of the last order */
 	struct pg_status status;
+	enum pg_task task; /* the supervisor times it, because the driver may block */
+	uint64_t replayed;
 
 	int64_t valid_until_ms; /* the driver hangs if it has not reported again by then */
 	bool is_ready, must_finish;

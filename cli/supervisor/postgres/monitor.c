@@ -31,7 +31,9 @@ void pg_monitor_note_step(
 	if (m->status.role != old_role) {
 		m->blocked_ticks = 0;
 		m->due_ms = 0;
+		m->archive = (struct pg_progress){0};
 	}
+	m->status.has_problem[PG_PROBLEM_DISK_LOW] = m->is_disk_low;
 	if (!is_primary && machine->state != PG_FOLLOWING) {
 		m->status.unreachable_count = 0;
 		m->access.unmet = 0;
@@ -83,6 +85,28 @@ static void watch_changes(struct pg_monitor *m, struct pg_node *n, bool is_prima
 	m->checker.slots = n->last && n->last->has_slots ? (uint32_t)row[SLOTS] : 0;
 	if (is_primary && row[RESTARTS])
 		(void)pg_write_setting(s, PG_CRASH_SETTING, "off"); /* the next tick repeats it */
+}
+
+/* pg_stat_archiver counts no failure for a command that hangs, is killed or does not exist, so this watches the queue.
+ */
+static void watch_archive(struct pg_monitor *m, struct pg_server *s, int64_t now_ms)
+{
+	static const char sql[] =
+		"select " PG_HASH("min(f)") ", count(*) from pg_ls_dir('pg_wal/archive_status') f "
+					    "where f like '%.ready' and (current_setting('archive_mode') = 'always' or "
+					    "current_setting('archive_mode') = 'on' and not pg_is_in_recovery())";
+	enum { OLDEST, QUEUED, COLUMNS };
+	uint64_t row[COLUMNS];
+
+	if (now_ms < m->archive_due_ms || now_ms < m->quiet_until_ms)
+		return;
+	m->archive_due_ms = now_ms + PG_SAMPLE_MS;
+	if (!pg_query(s, sql, PG_QUERY_MS) || !pg_parse_numbers(s, buf_cstr(&s->output), row, COLUMNS))
+		return;
+	pg_progress_note(
+		&m->archive, row[QUEUED] ? PG_TASK_ARCHIVE : PG_TASK_NONE, row[OLDEST], PG_ARCHIVE_STALL_MS, now_ms);
+	m->status.has_problem[PG_PROBLEM_ARCHIVE_FAILING] = false;
+	pg_progress_report(&m->archive, &m->status);
 }
 
 static void note_slots(struct pg_monitor *m, const struct pg_server *s, bool ok)
@@ -145,6 +169,8 @@ static void tend_server(struct pg_monitor *m, struct pg_node *n, struct postmast
 	watch_changes(m, n, is_primary);
 	if (f->server.runs == PG_RUNS_PRIMARY)
 		describe_primary(m, n);
+	if (is_primary || is_following)
+		watch_archive(m, s, f->now_ms);
 	if (!f->cluster.has_view)
 		return;
 	if ((is_primary || is_following) && f->now_ms >= m->quiet_until_ms)
@@ -165,6 +191,8 @@ static void tend_server(struct pg_monitor *m, struct pg_node *n, struct postmast
 void pg_monitor_tick(struct pg_monitor *m, struct pg_node *n, struct postmaster *p, const struct pg_machine *machine,
 	const struct pg_facts *f)
 {
+	if (f->disk.directory == PG_DIRECTORY_USABLE)
+		m->is_disk_low = f->disk.is_full || pg_is_disk_low(&n->server, m->is_disk_low);
 	tend_server(m, n, p, machine, f);
 	if (f->now_ms >= m->quiet_until_ms)
 		pg_checker_step(&m->checker, n, machine, f);

@@ -5,6 +5,7 @@
 
 #include "cli/supervisor/postgres/checker.h"
 #include "cli/supervisor/postgres/postmaster.h"
+#include "proto/service/postgres/progress.h"
 
 struct pg_monitor {
 	struct pg_status status;
@@ -15,7 +16,9 @@ struct pg_monitor {
 	int64_t due_ms, quiet_until_ms, provoke_until_ms;
 	uint64_t acknowledged; /* by the standbys, at the last tick */
 	unsigned blocked_ticks;
-	bool has_slot_error;
+	bool has_slot_error, is_disk_low;
+	struct pg_progress archive;
+	int64_t archive_due_ms;
 };
 
 void pg_monitor_init(struct pg_monitor *m, const struct definition *d);

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +12,7 @@
 #include <unistd.h>
 
 #include "cli/supervisor/command/command.h"
+#include "cli/supervisor/postgres/activity.h"
 #include "cli/supervisor/postgres/custodian.h"
 #include "cli/supervisor/postgres/driver.h"
 #include "cli/supervisor/process/child.h"
@@ -26,6 +28,9 @@ struct postgres {
 	const struct resource_context *context;
 	const struct definition *definition;
 	struct pg_status status;
+	struct pg_progress progress;
+	int64_t sample_ms; /* 0: the copy waits for nothing */
+	char real_datadir[PATH_MAX];
 
 	struct driver_opts driver;
 	pid_t driver_pid;
@@ -180,6 +185,28 @@ static void update_running(struct postgres *p)
 	resource_format(p->r.reason, "%s", report->failure.text[0] ? report->failure.text : NO_RESPONSE);
 }
 
+/* Most tasks end before their first measurement, so a failover does not pay for one. */
+static void update_progress(struct postgres *p)
+{
+	enum pg_task task = p->report.task;
+
+	if (task == PG_TASK_NONE) {
+		p->progress = (struct pg_progress){0};
+		p->sample_ms = 0;
+		return;
+	}
+	if (p->sample_ms == 0)
+		p->sample_ms = cli_clock_ms() + PG_SAMPLE_MS;
+	while (is_due(p, p->sample_ms)) {
+		uint64_t measure = task == PG_TASK_CATCH_UP ? p->report.replayed
+							    : pg_measure_activity(p->real_datadir, p->driver_pid);
+
+		pg_progress_note(&p->progress, task, measure, p->definition->start_timeout_ms, cli_clock_ms());
+		p->sample_ms = cli_clock_ms() + PG_SAMPLE_MS;
+	}
+	pg_progress_report(&p->progress, &p->status);
+}
+
 static void update_state(struct postgres *p)
 {
 	const struct driver_report *report = &p->report;
@@ -187,6 +214,7 @@ static void update_state(struct postgres *p)
 	struct resource *r = &p->r;
 
 	p->status = is_silent ? (struct pg_status){.role = PG_STATUS_UNAVAILABLE} : report->status;
+	update_progress(p);
 	r->must_finish = report->must_finish;
 	r->state = p->command->state;
 	r->is_ready = true;
@@ -368,6 +396,8 @@ struct resource *postgres_new(const struct resource_context *context, const stru
 		.driver_fd = -1,
 		.custodian = {context->service, datadir, -1},
 		.unsent_fd = -1};
+	if (!realpath(datadir, p->real_datadir))
+		p->real_datadir[0] = '\0';
 	resource_format(p->r.label, "postgres %s", datadir);
 	o.argv = name;
 	o.function = custodian_run;

@@ -100,6 +100,8 @@ void pg_unmark_own_writes(struct pg_server *s, uint32_t timeline);
 bool pg_is_incomplete_backup(struct pg_server *s);
 /* Is there too little space for a promotion? */
 bool pg_is_disk_full(const struct pg_server *s);
+/* pg_is_space_low() for the data or the WAL. */
+bool pg_is_disk_low(const struct pg_server *s, bool was_low);
 /* Fills the rest of that segment with zeros, if it exists. The server must be stopped. */
 bool pg_erase_wal(struct pg_server *s, struct pg_point from);
 /* Gives back the space that the last change of timeline took. The standby must have replayed beyond `fork`. */

@@ -14,6 +14,7 @@
 #include "cli/supervisor/postgres/server.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/service/postgres/progress.h"
 
 #define SEGMENT_DIGITS  24
 #define TIMELINE_DIGITS 8
@@ -230,6 +231,21 @@ bool pg_is_disk_full(const struct pg_server *s)
 	struct pg_path wal = pg_path_in(s->datadir, "pg_wal");
 
 	return lacks_space(wal.text, measure_segment(wal.text) + SPARE_BYTES) || lacks_space(s->datadir, SPARE_BYTES);
+}
+
+static bool has_little_space(const char *dir, bool was_low)
+{
+	struct statvfs fs;
+
+	if (statvfs(dir, &fs))
+		return false;
+	return pg_is_space_low((uint64_t)fs.f_bavail * fs.f_frsize, (uint64_t)fs.f_blocks * fs.f_frsize, was_low);
+}
+
+bool pg_is_disk_low(const struct pg_server *s, bool was_low)
+{
+	return has_little_space(pg_path_in(s->datadir, "pg_wal").text, was_low) ||
+	       has_little_space(s->datadir, was_low);
 }
 
 static void name_segment(struct pg_point at, uint64_t segment_bytes, char ret[PG_SEGMENT_SIZE])
