@@ -118,7 +118,7 @@ def format_metrics(metrics: list[Json]) -> str:
 
 
 def format_prerequisites(prerequisites: list[Json]) -> str:
-    effects = ["Log", "Warning", "No move", "Last resort"]
+    effects = ["Warning", "No move", "Last resort"]
     names = re.compile(r"\w+[_.][\w.]+|--\w+|^(?:fsync|port|ssl)\b")
     return format_table(["Problem", "Effect"], [
         [names.sub(r"`\g<0>`", p["problem"]), effects[p["effect"]] + ("; tolerated" if p["intended"] else "")]

@@ -191,6 +191,6 @@ void pg_checker_publish(
 		if (unmet & ~c->logged & PG_BIT(need))
 			(void)dprintf(STDERR_FILENO, "warning: %s\n", pg_prerequisite(need)->problem);
 	c->logged = unmet;
-	status->checks.unmet = pg_select_unmet(unmet, PG_EFFECT_WARNING);
+	status->checks.unmet = unmet;
 	status->has_problem[PG_PROBLEM_PREREQUISITE] = status->checks.unmet != 0;
 }

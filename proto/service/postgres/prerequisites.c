@@ -151,7 +151,7 @@ static const struct pg_prerequisite table[PG_NEEDS] = {
 		"synchronous_standby_names is set, but the service renames the standbys",
 		"add --synchronous, or " RELOAD("synchronous_standby_names = ''"), "synchronous_standby_names",
 		names_no_standby},
-	[PG_NEED_FSYNC] = {.effect = PG_EFFECT_LOG,
+	[PG_NEED_FSYNC] = {.effect = PG_EFFECT_WARNING,
 		"fsync is off, so a power cut can corrupt this copy and lose commits",
 		RELOAD("fsync = on"), "fsync", is_on, .may_be_intended = true},
 	[PG_NEED_HINTS] = {.effect = PG_EFFECT_WARNING, "pg_rewind needs wal_log_hints or data checksums",

@@ -52,7 +52,6 @@ enum pg_need {
 
 /* Each includes those before it. */
 enum pg_effect {
-	PG_EFFECT_LOG,
 	PG_EFFECT_WARNING,
 	PG_EFFECT_NO_MOVE,
 	PG_EFFECT_LAST_RESORT, /* in a failover; but only a warning unless the primary is known to meet it */

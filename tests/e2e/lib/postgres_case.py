@@ -16,6 +16,7 @@ from p2pos import P2POSCTL, Answer, Cluster, wait_until
 
 SMALL = "shared_buffers = 4MB\nmax_connections = 20\nfsync = off\nautovacuum = off\nwal_sender_timeout = 0\n"
 SMALL += "wal_receiver_timeout = 0\n"  # a stalled standby must not connect again
+DURABLE = "fsync = on\n"  # slower, but without it every copy has a problem
 # A slow machine must not fail a check.
 CHECKS = ("--check-timeout", "60s", "--rise", "1", "--fall", "1")
 # The holder survives a stall of 10 s.
@@ -47,9 +48,10 @@ def make_debian_layout(copy: Copy) -> tuple[pathlib.Path, tuple[str, ...]]:
 @unittest.skipUnless(BIN, "needs PostgreSQL")
 class PostgresCase(unittest.TestCase):
     OPTIONS: tuple[str, ...] = LONG_TERM
+    SETTINGS = ""
 
     def make_site(self, size: int = 3, settings: str = "") -> list[Copy]:
-        self.site = Site(self.stack, self.stack.enter_context(Cluster(size)).form(), SMALL + settings)
+        self.site = Site(self.stack, self.stack.enter_context(Cluster(size)).form(), SMALL + self.SETTINGS + settings)
         return self.site.copies
 
     def start_site(self, size: int, *options: str, settings: str = "") -> list[Copy]:
@@ -66,6 +68,20 @@ class PostgresCase(unittest.TestCase):
         """The service runs as soon as PostgreSQL accepts writes, which is before the promotion has returned."""
         self.site.wait_state(copy, "running")
         wait_until(f"{copy.node.name} is promoted", lambda: f"is the primary, on timeline {timeline}" in copy.log())
+
+    def list_problems(self, copy: Copy) -> list[str]:
+        return [p["code"] for p in (self.site.read_candidate(copy).get("postgres") or {}).get("problems", [])]
+
+    @contextlib.contextmanager
+    def keep_from_starting(self, standby: Copy) -> Iterator[None]:
+        """The block begins once every node knows that the standby is down."""
+        (standby.dir / "postgresql.conf").write_text(f"{standby.settings}shared_preload_libraries = 'not_installed'\n")
+        os.kill(standby.find_postmaster(), signal.SIGINT)
+        wait_until("the standby is down", lambda: all(
+            c["postgres"]["role"] != "standby" for copy in self.site.copies
+            for c in self.site.read_view(copy)["candidates"] if c["peer_id"] == standby.node.peer_id), pause=0.1)
+        yield
+        (standby.dir / "postgresql.conf").write_text(standby.settings)
 
     def stall(self, primary: Copy, *standbys: Copy) -> None:
         """The standbys stay connected and receive nothing more."""

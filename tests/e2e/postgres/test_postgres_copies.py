@@ -10,7 +10,7 @@ from typing import Any
 
 from lib.abilities import needs
 from lib.advice import Console, mark_followed, runs
-from lib.postgres_case import LONG_TERM, SHORT_TERM, SMALL, make_debian_layout, rebuild, wait_rows, with_stack
+from lib.postgres_case import DURABLE, LONG_TERM, SHORT_TERM, SMALL, make_debian_layout, rebuild, wait_rows, with_stack
 from lib.postgres_site import AS_POSTGRES, BIN, PASSWORD, Copy, PostgresSite, wait_unused
 from p2pos import P2POSCTL, PATIENCE, Answer, Cluster, Failed, long_test, run, timed, wait_until
 
@@ -89,7 +89,7 @@ class Copies(unittest.TestCase):
     @runs("%.100s; replace it: p2posctl service postgres rebuild %s")
     @with_stack
     def test_a_standby_outlasts_its_slot_and_is_rebuilt(self):
-        a, b = self.make_site(LITTLE_WAL)
+        a, b = self.make_site(DURABLE + LITTLE_WAL)
         self.start_services("--synchronous")
         self.wait_status(a, role="primary", timeline=2, synchronous=True)
         self.wait_status(b, role="standby", timeline=2, synchronous=True, lag_bytes=0)
@@ -374,7 +374,7 @@ class Copies(unittest.TestCase):
     @long_test
     @with_stack
     def test_each_problem_of_a_standby_is_named(self):
-        a, b = self.make_site()
+        a, b = self.make_site(DURABLE)
         self.start_services()
         b.query("select pg_wal_replay_pause()")
         write_wal(a, 1)
@@ -399,7 +399,7 @@ class Copies(unittest.TestCase):
     @long_test
     @with_stack
     def test_a_move_warns_of_a_logical_slot_and_leaves_none_behind(self):
-        a, b = self.make_site("wal_level = logical\n")
+        a, b = self.make_site(DURABLE + "wal_level = logical\n")
         self.start_services()
         a.query("select pg_create_logical_replication_slot('feed', 'pgoutput')")
         self.wait_status(a, local_slots=True)

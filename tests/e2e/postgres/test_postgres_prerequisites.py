@@ -7,7 +7,7 @@ import re
 import signal
 
 from lib.advice import mark_followed, runs
-from lib.postgres_case import LONG_TERM, SHORT_TERM, SMALL, PostgresCase, with_stack
+from lib.postgres_case import DURABLE, LONG_TERM, SHORT_TERM, SMALL, PostgresCase, with_stack
 from lib.postgres_site import AS_POSTGRES, BIN, REWIND_GRANT, Copy, PostgresSite
 from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Failed, Net, long_test, run, timed, wait_until
 
@@ -23,6 +23,8 @@ def prepend_rule(copy: Copy, rule: str) -> None:
 
 
 class Changes(PostgresCase):
+    SETTINGS = DURABLE
+
     def wait_unmet(self, copy: Copy, *texts: str) -> list[str]:
         """Until the copy has exactly these. Returns their fixes."""
         found = []
@@ -67,10 +69,10 @@ class Changes(PostgresCase):
     def test_commits_that_wait_for_no_standby_are_reported(self):
         a, b = self.start_site(2, "--synchronous")
         self.wait_level("ok")
-        a.change_settings("synchronous_commit = local")
+        a.change_settings("synchronous_commit = local", "fsync = off")
         self.wait_level("warning")
         self.assertIn("fix: ALTER SYSTEM SET synchronous_commit = on", b.node.ctl("service", "show", "db").out)
-        self.repair(a, "synchronous_commit does not wait")
+        self.repair(a, "synchronous_commit does not wait", "fsync is off")
 
         a.query("alter database template1 set synchronous_commit = 'OFF'; select pg_reload_conf()")
         self.wait_unmet(a, "a role or database lowers")
@@ -96,9 +98,9 @@ class Changes(PostgresCase):
     @long_test
     @with_stack
     def test_settings_count_in_the_server_and_in_its_files(self):
-        a, b = self.start_site(2, "--synchronous", settings="wal_level = logical\narchive_mode = on\n")
+        a, b = self.start_site(2, "--synchronous", settings="wal_level = logical\narchive_mode = on\n"
+                               "archive_command = 'true'\n")
         self.wait_level("ok")
-        wait_until("fsync is logged", lambda: "warning: fsync is off" in a.log())
         b.change_settings("synchronous_commit = remote_write", "wal_receiver_status_interval = 0",
                           "full_page_writes = no", "wal_level = minimal", "max_wal_senders = 1", "hot_standby = false",
                           "listen_addresses = localhost", "archive_mode = off")
@@ -204,7 +206,7 @@ class Changes(PostgresCase):
     def test_a_standby_that_clients_could_not_reach_is_the_last_resort(self):
         net = self.stack.enter_context(Net(3))
         cluster = self.stack.enter_context(Cluster(3, hosts=net.hosts, netns=net.names)).form()
-        self.site = PostgresSite(self.stack, cluster, SMALL, net)
+        self.site = PostgresSite(self.stack, cluster, SMALL + DURABLE, net)
         a, b, c = self.site.copies
         address = f"{net.hosts[0].rpartition('.')[0]}.200/24"
         for copy in a, c:

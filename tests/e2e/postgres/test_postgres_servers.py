@@ -12,7 +12,7 @@ import unittest
 from collections.abc import Iterator
 
 from lib import postgres_servers as servers
-from lib.postgres_case import LONG_TERM, SMALL, PostgresCase, rebuild, wait_rows, with_stack
+from lib.postgres_case import DURABLE, LONG_TERM, SMALL, PostgresCase, rebuild, wait_rows, with_stack
 from lib.postgres_site import AS_POSTGRES, BIN, Copy, PostgresSite, Writer
 from p2pos import OLDER, P2POSCTL, Answer, Cluster, Net, long_test, needs_older, run, skip_unless_older_has, wait_until
 
@@ -63,7 +63,7 @@ def refuse_once(copy: Copy, method: str) -> Iterator[pathlib.Path]:
 
 class Upgrades(PostgresCase):
     def start_with_own_programs(self, size: int) -> list[Copy]:
-        first, *others = self.make_site(size)
+        first, *others = self.make_site(size, DURABLE)
         for copy in self.site.copies:
             servers.install_own_programs(copy)
             copy.stop_postgres()
