@@ -254,6 +254,7 @@ static struct service_forecast predict_resources(const struct scenario *x, const
 			.status = c->has_copy ? &c->copy : NULL,
 			.is_holder = c->is_holder,
 			.is_ready = candidate_facts_is_standby(c),
+			.is_drained = x->facts->servers[c->server].is_drained,
 			.presence = find_copy_presence(x, c->server)};
 	}
 	outlook = pg_predict(copies, s->candidate_count, holder);

@@ -46,11 +46,18 @@ static bool is_recorded(const struct scenario *s, const struct pg_outlook_copy *
 	return status->is_synchronous || status->mode.can_answer;
 }
 
+static bool receives_no_wal(const struct pg_outlook_copy *c)
+{
+	const bool *has_problem = get_status(c)->has_problem;
+
+	return has_problem[PG_PROBLEM_NOT_STREAMING] || has_problem[PG_PROBLEM_WAL_MISSING];
+}
+
 static bool is_synchronous(const struct scenario *s, const struct pg_outlook_copy *c)
 {
 	if (!is_recorded(s, c))
 		return false;
-	return c->status->is_synchronous && !c->status->has_problem[PG_PROBLEM_NOT_STREAMING];
+	return c->status->is_synchronous && !receives_no_wal(c);
 }
 
 /* For a recorded standby: would it answer an election, and then follow the winner? */
@@ -63,6 +70,9 @@ static bool can_take_part(const struct pg_outlook_copy *c)
 
 static bool can_connect(const struct pg_outlook_copy *from, const struct pg_outlook_copy *to)
 {
+	/* The others do not try to reach such a copy. */
+	if (receives_no_wal(to))
+		return false;
 	return !pg_status_is_unreachable(get_status(from), to->peer_id);
 }
 
@@ -78,7 +88,7 @@ static bool may_withhold_wal(const struct scenario *s, const struct pg_outlook_c
 
 static bool is_handover(const struct scenario *s)
 {
-	if (get_status(s->holder)->role != PG_STATUS_PRIMARY)
+	if (!s->holder || get_status(s->holder)->role != PG_STATUS_PRIMARY)
 		return false;
 	return s->holder->presence == PG_COPY_STOPS || s->holder->presence == PG_COPY_STAYS;
 }
@@ -147,11 +157,35 @@ static bool has_enough_standbys(const struct scenario *s, const struct pg_mode *
 	return sync.is_waived || sync.active.count >= r.quorum;
 }
 
+/* A standby that is no target for a move still competes in a failover, and wins if it has the most WAL. */
+static bool is_unready_rival(const struct scenario *s, const struct pg_outlook_copy *c)
+{
+	const struct pg_status *status = get_status(c);
+
+	if (c->is_ready || c->is_drained || c->presence != PG_COPY_STAYS)
+		return false;
+	if (status->role != PG_STATUS_STANDBY || !status->has_lag)
+		return false;
+	/* It would lack the shutdown checkpoint. */
+	if (is_handover(s) && receives_no_wal(c))
+		return false;
+	return status->mode.may_compete || !status->mode.is_known;
+}
+
 static enum pg_outlook predict_in_mode(const struct scenario *s, const struct pg_mode *mode)
 {
-	if (s->primary != s->holder && !wins_election(s, mode))
+	struct scenario rival = *s;
+
+	if (s->primary == s->holder)
+		return has_enough_standbys(s, mode) ? PG_OUTLOOK_COMMITS : PG_OUTLOOK_BLOCKS;
+	if (!wins_election(s, mode))
 		return PG_OUTLOOK_NO_PROMOTION;
-	return has_enough_standbys(s, mode) ? PG_OUTLOOK_COMMITS : PG_OUTLOOK_BLOCKS;
+	if (!has_enough_standbys(s, mode))
+		return PG_OUTLOOK_BLOCKS;
+	for (rival.primary = s->copies; rival.primary < s->end; rival.primary++)
+		if (is_unready_rival(s, rival.primary) && !has_enough_standbys(&rival, mode))
+			return PG_OUTLOOK_BLOCKS;
+	return PG_OUTLOOK_COMMITS;
 }
 
 /* ---- the mode ---- */

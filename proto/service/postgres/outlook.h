@@ -22,6 +22,7 @@ struct pg_outlook_copy {
 	bool is_holder;
 	enum pg_presence presence;
 	bool is_ready; /* a ready standby that is not drained, so it takes over itself if it has the most WAL */
+	bool is_drained;
 };
 
 enum pg_outlook {

@@ -104,9 +104,9 @@ void pg_status_encode(const struct pg_status *s, char to[PG_STATUS_SIZE])
 		(void)buf_printf(&line, CHECKS_KEY "%d,%" PRIu64 ",%" PRIu64 ",%" PRIu32 ",%" PRIu32,
 			s->checks.is_known, s->checks.unmet, s->checks.absent, s->checks.rules, s->checks.slots);
 	if (s->mode.is_known)
-		(void)buf_printf(&line, MODE_KEY "%" PRIu32 ",%d,%d,%" PRIu32 ",%" PRIu32 ",%d", s->mode.quorum,
+		(void)buf_printf(&line, MODE_KEY "%" PRIu32 ",%d,%d,%" PRIu32 ",%" PRIu32 ",%d,%d", s->mode.quorum,
 			s->mode.async_fallback, s->mode.no_sync, s->mode.recorded_quorum, s->mode.recorded_count,
-			s->mode.can_answer);
+			s->mode.can_answer, s->mode.may_compete);
 	for (size_t i = 0; i < s->unreachable_count; i++)
 		(void)buf_printf(&line, "%s%s", i ? "," : UNREACHABLE_KEY, s->unreachable[i]);
 	(void)snprintf(to, PG_STATUS_SIZE, "%s", buf_cstr(&line));
@@ -173,13 +173,13 @@ static bool read_checks(const char *line, struct pg_checks *ret)
 
 static bool read_mode(const char *line, struct pg_mode *ret)
 {
-	enum { QUORUM, FALLBACK, NO_SYNC, RECORDED_QUORUM, RECORDED_COUNT, CAN_ANSWER, COUNT };
+	enum { QUORUM, FALLBACK, NO_SYNC, RECORDED_QUORUM, RECORDED_COUNT, CAN_ANSWER, MAY_COMPETE, COUNT };
 	uint64_t n[COUNT] = {0};
 
 	if (!read_numbers(line, MODE_KEY, UINT8_MAX, n, COUNT))
 		return false;
 	*ret = (struct pg_mode){strstr(line, MODE_KEY) != NULL, (uint32_t)n[QUORUM], n[FALLBACK] != 0, n[NO_SYNC] != 0,
-		(uint32_t)n[RECORDED_QUORUM], (uint32_t)n[RECORDED_COUNT], n[CAN_ANSWER] != 0};
+		(uint32_t)n[RECORDED_QUORUM], (uint32_t)n[RECORDED_COUNT], n[CAN_ANSWER] != 0, n[MAY_COMPETE] != 0};
 	return true;
 }
 

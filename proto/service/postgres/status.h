@@ -3,7 +3,7 @@
  *
  * The status is one line in the `details` of a report, which daemons of every release store and pass on:
  *
- *     standby t=3 lag=4096 sync=1 p=2 set=100,8,10,0,64 port=5432 chk=1,0,0,1,0 mode=1,0,0,1,2,1 unreachable=x7Kq2M
+ *     standby t=3 lag=4096 sync=1 p=2 set=100,8,10,0,64 port=5432 chk=1,0,0,1,0 mode=1,0,0,1,2,1,1 unreachable=x7Kq2M
  *
  * Readers skip words and problem bits that they do not know. Every report is flooded and written to every member's
  * disk, so a change of the lag alone is published at a limited rate. */
@@ -68,6 +68,7 @@ struct pg_mode {
 	bool async_fallback, no_sync;
 	uint32_t recorded_quorum, recorded_count; /* W and N of rules.h */
 	bool can_answer;                          /* the copy is one of those N, and would answer an election */
+	bool may_compete;                         /* once the primary is gone, even if it is no ready standby now */
 };
 
 /* Zero-initialized, it describes a stopped server of which nothing is known. */

@@ -44,6 +44,14 @@ static bool can_answer(const struct pg_machine *machine, const struct pg_facts *
 	return pg_is_ready(f->cluster.record, &f->copy, machine->options.max_lag, &(struct pg_reason){0});
 }
 
+static bool may_compete(const struct pg_machine *machine, const struct pg_facts *f)
+{
+	if (machine->options.no_promote || f->disk.is_full)
+		return false;
+	/* Without a primary, a standby that lags too far reads the archive. */
+	return can_answer(machine, f) || f->server.recovery.has_archive;
+}
+
 static struct pg_mode describe_mode(const struct pg_machine *machine, const struct pg_facts *f)
 {
 	const struct pg_record *r = f->cluster.record;
@@ -56,7 +64,8 @@ static struct pg_mode describe_mode(const struct pg_machine *machine, const stru
 		.no_sync = machine->options.no_sync,
 		.recorded_quorum = r->quorum,
 		.recorded_count = (uint32_t)r->standbys.count,
-		.can_answer = pg_set_has(&r->standbys, f->copy.name.text) && can_answer(machine, f)};
+		.can_answer = pg_set_has(&r->standbys, f->copy.name.text) && can_answer(machine, f),
+		.may_compete = may_compete(machine, f)};
 }
 
 void pg_update_status(struct pg_status *status, const struct pg_machine *machine, const struct pg_facts *f)

@@ -31,7 +31,7 @@ static void the_longest_line_fits(void **state)
 		.has_local_slots = true,
 		.syncs_slots = true,
 		.checks = {true, PG_BIT(PG_NEEDS) - 1, PG_BIT(PG_NEEDS) - 1, UINT32_MAX, UINT32_MAX},
-		.mode = {true, UINT8_MAX, true, true, UINT8_MAX, UINT8_MAX, true},
+		.mode = {true, UINT8_MAX, true, true, UINT8_MAX, UINT8_MAX, true, true},
 		.timeline = UINT32_MAX,
 		.port = UINT16_MAX,
 		.has_lag = true,
