@@ -252,6 +252,9 @@ static const struct service_forecast *find_harm(const struct service_facts *s, c
 	/* Commits that are blocked already may be waiting for this copy to catch up. */
 	if (s->is_candidate && outcomes[ABSENT_BOTH].reason == FORECAST_REASON_COMMITS_BLOCKED)
 		return &outcomes[ABSENT_BOTH];
+	/* A promotion that is under way may need this copy's answer, and then its acknowledgements. */
+	if (s->is_candidate && s->has_copies && s->starting_count > 0 && outcomes[ABSENT_BOTH].answer == FORECAST_NO)
+		return &outcomes[ABSENT_BOTH];
 	return NULL;
 }
 

@@ -2,9 +2,12 @@
 #include "proto/diagnose/reboot.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/mem.h"
 #include "proto/messages/scan.h"
+#include "proto/service/postgres/outlook.h"
 
 #define TURN_PREFIX "reboot "
 
@@ -81,20 +84,53 @@ static const char *explain_copy(const struct reboot_service *s, const struct vie
 	return NULL;
 }
 
-bool reboot_blocks_commits(const struct reboot_service *s)
+static bool commits_with_any_primary(const struct pg_outlook_copy *copies, size_t count)
 {
-	uint32_t remaining = 0;
+	bool has_successor = false;
 
-	if (s->synchronous == 0)
-		return false;
-	if (s->async_fallback)
-		return false;
+	for (size_t i = 0; i < count; i++)
+		if (copies[i].is_holder && copies[i].presence == PG_COPY_STAYS)
+			return pg_predict(copies, count, i) == PG_OUTLOOK_COMMITS;
+	for (size_t i = 0; i < count; i++) {
+		if (!copies[i].is_ready || copies[i].presence != PG_COPY_STAYS)
+			continue;
+		if (pg_predict(copies, count, i) != PG_OUTLOOK_COMMITS)
+			return false;
+		has_successor = true;
+	}
+	return has_successor;
+}
+
+bool reboot_suits_older_release(const struct reboot_service *s, bool daemon_has_forecast)
+{
+	const struct pg_mode mode = {
+		.is_known = true, .quorum = s->synchronous, .recorded_quorum = s->synchronous, .can_answer = true};
+	const size_t count = s->view->candidate_count;
+	bool has_mode = false, suits;
+	struct pg_outlook_copy *copies;
+	struct pg_status *statuses;
+
+	if (s->synchronous == 0 || s->async_fallback)
+		return true;
 	if (s->view->is_stopped)
-		return false;
-	view_each_candidate (s->view, c)
-		if (!c->is_self && !explain_copy(s, &c->copy))
-			remaining++;
-	return remaining < s->synchronous + 1; /* one of them is the primary */
+		return true;
+	copies = xcalloc(count, sizeof(*copies));
+	statuses = xcalloc(count, sizeof(*statuses));
+	for (size_t i = 0; i < count; i++) {
+		const struct view_candidate *c = &s->view->candidates[i];
+
+		if (c->copy.is_known)
+			(void)pg_status_decode(view_find_detail(c, PG_STATUS_KEY), &statuses[i]);
+		has_mode |= statuses[i].mode.is_known;
+		if (!statuses[i].mode.is_known)
+			statuses[i].mode = mode;
+		copies[i] = (struct pg_outlook_copy){c->peer_id, &statuses[i], c->is_holder,
+			c->is_self ? PG_COPY_STOPS : PG_COPY_STAYS, c->state == REPORT_STANDBY, c->is_drained};
+	}
+	suits = (daemon_has_forecast && has_mode) || commits_with_any_primary(copies, count);
+	free(copies);
+	free(statuses);
+	return suits;
 }
 
 /* A drained node and a copy with --no-promote never become a ready standby. */

@@ -39,6 +39,7 @@ struct handler {
 	char boot_id[64], self_id[PEER_ID_TEXT_SIZE];
 	bool is_first_attempt;
 	bool is_drained, is_healthy; /* as of the last read_status() */
+	bool has_forecast;           /* likewise; false for a daemon of an earlier release */
 	bool is_holder;              /* of any service */
 	bool may_have_drained, may_have_turn;
 	bool has_waited_for_turn;
@@ -129,6 +130,7 @@ static enum step_result read_status(struct handler *h)
 	node = json_object_get(h->result, "node");
 	(void)snprintf(h->self_id, sizeof(h->self_id), "%s", out_text(node, "peer_id"));
 	h->is_drained = json_is_string(json_object_get(node, "drained_at"));
+	h->has_forecast = json_is_object(json_object_get(h->result, "forecast"));
 	h->is_healthy = strcmp(out_text(node, "state"), "healthy") == 0;
 	return STEP_DONE;
 }
@@ -181,9 +183,9 @@ static enum step_result check_own_services(
 	return result;
 }
 
-static enum step_result check_commits(struct handler *h, const struct reboot_service *s)
+static enum step_result check_older_release(struct handler *h, const struct reboot_service *s)
 {
-	if (!reboot_blocks_commits(s))
+	if (reboot_suits_older_release(s, h->has_forecast))
 		return STEP_DONE;
 	return set_reason(h, STEP_WAITING, "service '%s' would block commits: too few synchronous standbys remain",
 		s->view->name);
@@ -192,7 +194,7 @@ static enum step_result check_commits(struct handler *h, const struct reboot_ser
 /* After STEP_DONE, `result` is that of node.check. */
 static enum step_result check_safety(struct handler *h)
 {
-	const enum step_result result = check_own_services(h, check_commits);
+	const enum step_result result = check_own_services(h, check_older_release);
 
 	if (result != STEP_DONE)
 		return result;

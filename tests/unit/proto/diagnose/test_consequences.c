@@ -441,9 +441,26 @@ static void a_removal_names_the_services_that_it_ends(void **state)
 	member_list_deinit(&op.change.members.list);
 }
 
+static void no_copy_of_a_database_may_stop_during_a_promotion(void **state)
+{
+	const struct operation stop = {.kind = OPERATION_STOP};
+	struct node_facts f = made_cluster("oo");
+	struct service_facts *s = made_add_service(&f, "db", "nn", false);
+
+	(void)state;
+	s->has_copies = true;
+	check_types(&stop, &f, "");
+	node_facts_add_candidate(&f, s,
+		&(struct candidate_facts){
+			.server = 2, .is_holder = true, .state = REPORT_STARTING, .reported = REPORT_STARTING});
+	check_types(&stop, &f, "!no_standby");
+	node_facts_deinit(&f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(no_copy_of_a_database_may_stop_during_a_promotion),
 		cmocka_unit_test(a_standby_whose_hook_is_behind_is_a_warning),
 		cmocka_unit_test(each_operation_meets_each_hazard),
 		cmocka_unit_test(a_move_needs_a_ready_target),

@@ -49,25 +49,35 @@ static void a_turn_excludes_the_others_until_it_expires(void **state)
 	json_decref(turn);
 }
 
-static void commits_need_a_primary_and_enough_standbys_on_other_servers(void **state)
+static void commits_are_checked_if_the_daemon_or_all_supervisors_are_older(void **state)
 {
-	struct view_candidate c[] = {{.copy = primary}, {.copy = standby}, {.copy = standby}};
+	json_t *lines = json_pack("[{s:s}, {s:s}, {s:s}, {s:s}]", PG_STATUS_KEY, "primary t=2 sync=1", PG_STATUS_KEY,
+		"standby t=2 sync=1", PG_STATUS_KEY, "standby t=2 sync=0", PG_STATUS_KEY, "stopped mode=1,0,0,1,1,0,0");
+	const struct view_candidate ready = {
+		.state = REPORT_STANDBY, .copy = standby, .details = json_array_get(lines, 1)};
+	struct view_candidate c[] = {
+		{.is_holder = true, .copy = primary, .details = json_array_get(lines, 0)}, ready, ready};
 	const struct view_service view = {.candidates = c, .candidate_count = 3};
 
 	(void)state;
 	for (size_t self = 0; self < 3; self++) {
+		struct reboot_service s = {.view = &view};
+
 		c[self].is_self = true;
-		for (uint32_t w = 0; w <= 2; w++)
-			assert_int_equal(
-				reboot_blocks_commits(&(struct reboot_service){.view = &view, .synchronous = w}), w == 2);
-		c[2].copy.is_synchronous = false;
-		assert_int_equal(
-			reboot_blocks_commits(&(struct reboot_service){.view = &view, .synchronous = 1}), self != 2);
-		assert_false(reboot_blocks_commits(
-			&(struct reboot_service){.view = &view, .synchronous = 1, .async_fallback = true}));
-		c[2].copy = standby;
+		for (s.synchronous = 0; s.synchronous <= 2; s.synchronous++)
+			assert_int_equal(reboot_suits_older_release(&s, true), s.synchronous < 2);
+		s.synchronous = 1;
+		c[2].details = json_array_get(lines, 2);
+		assert_int_equal(reboot_suits_older_release(&s, true), self == 2);
+		c[2].details = json_array_get(lines, 3);
+		assert_int_equal(reboot_suits_older_release(&s, false), self == 2);
+		assert_true(reboot_suits_older_release(&s, true));
+		s.async_fallback = true;
+		assert_true(reboot_suits_older_release(&s, false));
+		c[2] = ready;
 		c[self].is_self = false;
 	}
+	json_decref(lines);
 }
 
 static void a_server_is_ready_only_if_its_service_is(void **state)
@@ -135,7 +145,7 @@ int main(void)
 		cmocka_unit_test(a_request_reboots_only_its_own_boot_and_only_in_time),
 		cmocka_unit_test(a_request_with_an_unknown_field_is_refused),
 		cmocka_unit_test(a_turn_excludes_the_others_until_it_expires),
-		cmocka_unit_test(commits_need_a_primary_and_enough_standbys_on_other_servers),
+		cmocka_unit_test(commits_are_checked_if_the_daemon_or_all_supervisors_are_older),
 		cmocka_unit_test(a_server_is_ready_only_if_its_service_is),
 		cmocka_unit_test(only_a_lock_that_blocks_the_shutdown_inhibits_a_reboot),
 	};
