@@ -133,6 +133,19 @@ static void release_lease(struct pgs_node *n, const char *successor)
 	s->expires_ms = s->now_ms + (s->successor ? HANDOVER_MS : 0);
 }
 
+void pgs_drain(struct pgs_node *n)
+{
+	struct candidate_lease_event e = {
+		CANDIDATE_LEASE_WANTED, "drained", .why = LEASES_WHY_DRAINED, .is_drained = true};
+
+	pgs_log(n, "drained");
+	n->is_drained = true;
+	if (n == n->cluster->holder)
+		candidate_handle_lease(n->candidate, &e, to_mono(n->cluster->now_ms));
+	e.kind = CANDIDATE_LEASE_WAITING;
+	candidate_handle_lease(n->candidate, &e, to_mono(n->cluster->now_ms));
+}
+
 static void tick_lease(struct pgs_cluster *s)
 {
 	struct pgs_node *n = s->holder;
@@ -146,7 +159,7 @@ static void tick_lease(struct pgs_cluster *s)
 		kill_custodian(n);
 	s->holder = NULL;
 	n = s->now_ms < s->expires_ms ? s->successor : &s->nodes[pgs_below(s, s->count)];
-	if (!pgs_is_online(n) || !n->status->competes || n->status->token)
+	if (!pgs_is_online(n) || n->is_drained || !n->status->competes || n->status->token)
 		return;
 	s->holder = n;
 	s->token++;
@@ -156,6 +169,13 @@ static void tick_lease(struct pgs_cluster *s)
 }
 
 /* ---- a supervisor ---- */
+
+enum report_state pgs_read_state(const struct pgs_node *n)
+{
+	if (!pgs_is_online(n))
+		return REPORT_STOPPED;
+	return n->is_drained && n->status->state == REPORT_STANDBY ? REPORT_NOT_READY : n->status->state;
+}
 
 static void update_view(struct pgs_node *n)
 {
@@ -173,7 +193,7 @@ static void update_view(struct pgs_node *n)
 		if (other == n || !pgs_is_online(n) || !pgs_is_online(other))
 			continue;
 		*peer = (struct policy_peer){.id = {other->name.text[0]},
-			.state = status->state,
+			.state = pgs_read_state(other),
 			.ready_since = to_mono(other->unready_ms),
 			.is_holder = other == s->holder,
 			.lacks_order = status->order != s->order.number,
@@ -181,7 +201,7 @@ static void update_view(struct pgs_node *n)
 			.rank_token = status->rank_token,
 			.rank = status->rank};
 		*report = (struct pgs_report){true, other->driver.machine.state == PG_BROKEN, other->driver.readiness.is_opened,
-			status->state, other->dir.wal->timeline, status->rank_token, status->rank};
+			peer->state, other->dir.wal->timeline, status->rank_token, status->rank};
 		v->candidate.policy.count++;
 	}
 	if (pgs_is_online(n)) {
@@ -289,6 +309,7 @@ struct pgs_cluster *pgs_new(uint64_t seed, size_t count, const struct pg_options
 	PGS_EACH (n, s) {
 		n->cluster = s;
 		n->name.text[0] = (char)('a' + (n - s->nodes));
+		memset(n->peer_id, n->name.text[0], PG_STATUS_TAG_LEN);
 		n->options = *o;
 		n->dir = (struct pgs_directory){.wal = s->records,
 			.checkpoint = s->records->end,

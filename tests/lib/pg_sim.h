@@ -10,7 +10,7 @@
 #include "proto/base/rng.h"
 #include "proto/service/candidate/candidate.h"
 #include "proto/service/postgres/machine.h"
-#include "proto/service/postgres/prerequisites.h"
+#include "proto/service/postgres/summary.h"
 
 #define PGS_NODES_MAX     5
 #define PGS_RECORDS_MAX   20000
@@ -75,6 +75,7 @@ struct pgs_driver {
 	bool has_record;
 	struct pg_readiness readiness;
 	struct pg_checks checks;
+	struct pg_status status;
 	int64_t held_ms; /* when it last saw a holder */
 };
 
@@ -107,17 +108,20 @@ enum pgs_fault {
 struct pgs_node {
 	struct pgs_cluster *cluster;
 	struct pg_name name;
+	char peer_id[PEER_ID_TEXT_SIZE]; /* only for the statuses */
 	struct pg_options options;
 	int64_t faults[PGS_FAULTS]; /* each lasts until then */
 	struct pgs_directory dir;
 	struct pgs_server server;
 	struct pgs_driver driver;
 	struct pgs_view view;
+	unsigned cuts; /* a bit for each node to which its PostgreSQL cannot connect */
+	bool is_drained;
 	bool was_restored; /* the directory may lack what the record expects of this node */
 	bool may_lose_commits; /* an operator has forced it, and no other copy has been the primary since */
 
 	/* postgresql.conf, which a rewind and a rebuild keep. */
-	bool has_delay, commits_locally;
+	bool has_delay, commits_locally, cannot_start;
 	bool misses_address; /* it does not listen on the virtual IP */
 
 	/* DATADIR.p2pos */
@@ -176,6 +180,9 @@ bool pgs_one_in(struct pgs_cluster *s, unsigned count);
 bool pgs_has(const struct pgs_node *n, enum pgs_fault fault);
 bool pgs_is_online(const struct pgs_node *n);
 void pgs_cut_power(struct pgs_node *n, int64_t for_ms);
+/* As the registry shows it. */
+enum report_state pgs_read_state(const struct pgs_node *n);
+void pgs_drain(struct pgs_node *n);
 void pgs_kill_supervisor(struct pgs_node *n);
 void pgs_kill_driver(struct pgs_node *n);
 /* With WATCH=1. */

@@ -51,6 +51,8 @@ static void observe_cluster(struct pgs_node *n, struct pg_cluster_facts *c, stru
 		c->is_holder_running |= r->is_online && other == n->view.holder && r->state == REPORT_RUNNING;
 		c->reaches_primary |= r->is_online && other == find_primary(n);
 		c->is_primary_opened |= r->is_online && other == find_primary(n) && r->is_opened;
+		if (r->is_online && pg_status_is_unreachable(&other->driver.status, n->peer_id))
+			c->access_error = "another copy cannot replicate from this one";
 		if (r->timeline > c->used_timeline)
 			c->used_timeline = r->timeline;
 		if (d->token && r->rank_token == d->token)
@@ -137,6 +139,8 @@ static void observe_primary(const struct pgs_node *n, struct pg_facts *f, struct
 			continue;
 		if (!other->is_managed) /* it gets its application_name when the service first attaches it */
 			continue;
+		if (other->options.no_sync)
+			continue;
 		senders[f->server.senders.count++] = (struct pg_sender){.name = other->name,
 			.sent = other->server.sent,
 			.flushed = other->server.received,
@@ -171,6 +175,37 @@ static void check_prerequisites(struct pgs_node *n, struct pg_facts *f)
 			f->cluster.has_fit_rival |= n->view.reports[other - n->cluster->nodes].state == REPORT_STANDBY;
 }
 
+/* The model of the queries in monitor.c. */
+static void describe_primary(struct pgs_node *n)
+{
+	const struct pgs_settings *loaded = &n->server.settings;
+	struct pg_status *status = &n->driver.status;
+	uint32_t working = 0;
+
+	PGS_EACH (other, n->cluster)
+		if (other->server.source == n && !pgs_has(other, PGS_HUNG))
+			working += pg_set_has(&loaded->standbys, other->name.text);
+	status->settings[0] = 1;
+	status->is_synchronous = loaded->quorum > 0;
+	status->has_problem[PG_PROBLEM_COMMITS_BLOCKED] = working < loaded->quorum;
+}
+
+/* The model of access.h. */
+static void probe_copies(struct pgs_node *n)
+{
+	struct pgs_driver *d = &n->driver;
+
+	d->status.unreachable_count = 0;
+	if (d->machine.state != PG_PRIMARY && d->machine.state != PG_FOLLOWING)
+		return;
+	PGS_EACH (other, n->cluster) {
+		if (other->server.runs < PG_RUNS_STANDBY || other->driver.machine.state == PG_JOINING)
+			continue;
+		if (n->cuts >> (other - n->cluster->nodes) & 1)
+			pg_status_add_unreachable(&d->status, other->peer_id);
+	}
+}
+
 static void choose_step(struct pgs_node *n)
 {
 	struct pgs_cluster *s = n->cluster;
@@ -200,6 +235,10 @@ static void choose_step(struct pgs_node *n)
 	d->step = pg_machine_step(&d->machine, &f);
 	d->readiness =
 		pg_machine_has_lease(&d->machine) ? (struct pg_readiness){0} : pg_machine_assess(&d->machine, &f);
+	pg_update_status(&d->status, &d->machine, &f);
+	if (f.server.runs == PG_RUNS_PRIMARY)
+		describe_primary(n);
+	probe_copies(n);
 	s->coverage->states[d->machine.state]++;
 	s->coverage->actions[d->step.action]++;
 	if (d->machine.state != before || (d->step.action != PG_WAIT && d->step.reason.text[0]))
@@ -378,7 +417,9 @@ static enum pg_outcome run_action(struct pgs_node *n, const struct pg_step *step
 	case PG_DEMOTE: pgs_stop_server(n); __attribute__((fallthrough));
 	case PG_KEEP_STANDBY: dir->has_signal = true; break;
 	case PG_CLEAR_TARGETS: dir->has_target = false; break;
-	case PG_START_STANDBY: start_server(n, s->has_archive ? step->timeline : 0, false); break;
+	case PG_START_STANDBY:
+		start_server(n, s->has_archive ? step->timeline : 0, false);
+		return n->cannot_start ? PG_ERROR : PG_DONE;
 	case PG_STOP_STANDBY:
 	case PG_STOP_PRIMARY: pgs_stop_server(n); break;
 	case PG_ATTACH: attach_copy(n); break;

@@ -76,6 +76,8 @@ bool pgs_can_connect(const struct pgs_node *from, const struct pgs_node *to)
 {
 	if (!to || to == from || to->server.runs < PG_RUNS_STANDBY)
 		return false;
+	if (from->cuts >> (to - to->cluster->nodes) & 1)
+		return false;
 	return !pgs_has(from, PGS_NO_NETWORK) && !pgs_has(to, PGS_NO_NETWORK) && !pgs_has(to, PGS_HUNG);
 }
 
@@ -120,6 +122,8 @@ static void receive_wal(struct pgs_node *n, uint64_t end)
 void pgs_start_server(struct pgs_node *n)
 {
 	pgs_require(n->cluster, !n->dir.is_torn, "a server was started after half a rewind");
+	if (n->cannot_start)
+		return;
 	n->server = (struct pgs_server){.runs = PG_RUNS_STARTUP,
 		.settings = n->dir.settings,
 		.starts_writable = !n->dir.has_signal,
