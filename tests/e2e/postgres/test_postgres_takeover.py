@@ -250,6 +250,7 @@ class Failures(TakeoverCase):
         wait_until("it drops the duplicate of a segment", lambda: shutil.disk_usage(disk).free >= 1_000_000, pause=0.1)
         run(["cp", "/dev/zero", disk / "dump"], check=False)
         self.site.wait_state(c, "not_ready", "too little free space")
+        wait_until("the standby has the problem", lambda: "disk_low" in self.list_problems(c), pause=0.1)
         self.assertIn("too little free space", c.node.ctl("service", "move", "db", c.node.peer_id, check=False).err)
         self.assertCountEqual(self.site.read_record(b)["standbys"], [b.name, c.name])
         a.stop_service()
@@ -262,6 +263,9 @@ class Failures(TakeoverCase):
 
         self.hand_over(b, c)
         self.assertEqual(c.query("table log"), ["1", "2"])
+        wait_until("the problem has ended", lambda: "disk_low" not in self.list_problems(c), pause=0.1)
+        run(["fallocate", "-l", shutil.disk_usage(disk).free - (6 << 20), disk / "other"])
+        wait_until("the primary has it", lambda: "disk_low" in self.list_problems(c), pause=0.1)
         run(["fallocate", "-l", shutil.disk_usage(disk).free - (3 << 19), disk / "dump"])  # leaves 1.5 segments
         self.site.wait_state(c, "running", "is nearly full")
         self.assertNotEqual(self.site.read_view(c)["level"], "ok")

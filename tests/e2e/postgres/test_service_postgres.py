@@ -370,6 +370,17 @@ class SynchronousFailover(PostgresCase):
         self.site.wait_settled(a, [b, c], is_synchronous=True)
         self.assertCountEqual(self.site.read_record(b)["standbys"], [b.name, c.name])
 
+        def list_essential() -> set[str]:
+            return {x["peer_id"] for x in b.node.rpc("node.status")["forecast"]["must_not_fail"]}
+        wait_until("any server may fail", lambda: not list_essential(), pause=0.1)
+        with self.keep_from_starting(c):
+            self.assertEqual(list_essential(), {a.node.peer_id, b.node.peer_id})
+            for copy in a, b:
+                answer = copy.node.ctl("can", "restart", check=False)
+                self.assertEqual((answer.code, "would block commits" in answer.out + answer.err), (1, True), answer)
+            c.node.ctl("can", "restart")
+        self.site.wait_settled(a, [b, c], is_synchronous=True)
+
         self.fail_after_commit(a, b, c, 2)
         c.start_service(*options)
         self.site.wait_settled(c, [b], is_synchronous=True)  # b cannot fetch the commit, because the ports differ
