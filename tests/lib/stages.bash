@@ -204,6 +204,7 @@ stage_seeds() {
   local program
   # shellcheck disable=SC2046 # a list of words
   lower_priority && build $(list_simulators) || return 1
+  SEEDS=1600 build/sim/postgres_forecast || return 1 # enough cases for its assertion of a rate
   for program in $(list_simulators); do echo "$(count_rounds "$program") $program"; done |
     record seeds xargs -L 1 -P "$(nproc)" tests/sim/fresh-seeds "$(choose_seed)"
 }
@@ -231,7 +232,8 @@ stage_guides() {
 }
 stage_slow_e2e() {
   build all && P2POS_LONG=1 run_e2e floating_ip service_hooks service_managers service_router leader_election \
-    msg_limits command_stop
+    msg_limits command_stop || return 1
+  use_previous_release && P2POS_LONG=1 run_e2e postgres_problems
 }
 stage_postgres_versions() {
   local prefix code=0
