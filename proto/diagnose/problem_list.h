@@ -60,8 +60,8 @@
 	X(DEFINITIONS_DIFFER, "definitions_differ", WARNING, .one = "is not defined identically on all servers", \
 		.many = "are not defined identically on all servers", .remedy = REMEDY_SERVICE, \
 		.rules = "P2posServiceDefinitionsDiffer", .wait_min = 60) \
-	X(COPY_PROBLEM, "copy_problem", WARNING, .one = "has a replication problem", \
-		.many = "have replication problems", .remedy = REMEDY_SERVICE, \
+	X(COPY_PROBLEM, "copy_problem", WARNING, .one = "has a database copy with a problem", \
+		.many = "have database copies with problems", .remedy = REMEDY_SERVICE, \
 		.rules = "P2posPostgresCopyStuck P2posPostgresPrerequisiteUnmet P2posProblem") \
 	X(HOOK_FAILED, "hook_failed", WARNING, .one = "has a failing --on-change command", \
 		.many = "have failing --on-change commands", .remedy = REMEDY_SERVICE, \
