@@ -297,6 +297,17 @@ bool overview_is_advice(const char *remedy)
 	return remedy != NULL;
 }
 
+const char *overview_find_advice(const struct top *t)
+{
+	const json_t *remedy;
+	size_t i;
+
+	json_array_foreach (json_object_get(t->explain, "remedies"), i, remedy)
+		if (overview_is_advice(json_string_value(remedy)))
+			return json_string_value(remedy);
+	return NULL;
+}
+
 const char *overview_describe_voters(const struct cli *c, const json_t *status, char to[OVERVIEW_VOTERS_SIZE])
 {
 	const json_t *voters = json_object_get(status, "voters"), *voter;

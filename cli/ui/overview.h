@@ -39,6 +39,8 @@ bool overview_put_offline(const struct top *t, size_t most, struct buf *out);
 
 /* False for the remedies of node.explain that only count members, which the verdict does already. */
 bool overview_is_advice(const char *remedy);
+/* The first remedy that is advice, or NULL. */
+const char *overview_find_advice(const struct top *t);
 
 /* Describes the voters of a `lease_status` object in one line, and returns `to`. */
 #define OVERVIEW_VOTERS_SIZE 400

@@ -7,6 +7,7 @@
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
+#include "cli/ui/risks.h"
 #include "cli/ui/roles.h"
 #include "cli/ui/top.h"
 #include "proto/base/rfc3339.h"
@@ -20,7 +21,7 @@
 #define CELL_WIDTH_MAX 24 /* in the tables of services and leases */
 #define ROWS_RESERVED   6  /* for the heading, a gap and the first members */
 #define MEMBER_ROWS_MIN 4  /* including the heading; they have priority over events */
-#define ALERTS_SHOWN 2
+#define RISKS_SHOWN     2
 #define LOW_HEIGHT      16 /* up to this height, services and leases are hidden and no rows are reserved for events */
 
 /* The drawing position on a canvas. */
@@ -98,50 +99,61 @@ static void draw_verdict(struct page *p, const json_t *verdict)
 	put_line(p, 2, strcmp(level, "ok") == 0 ? CANVAS_PLAIN : style_of(level), &text);
 }
 
-static void draw_remedy(struct page *p)
+static void draw_forecast(struct page *p)
+{
+	json_t *lines = risks_describe_forecast(p->t->status);
+	struct buf text = BUF_INIT;
+
+	for (size_t i = 0; i < json_array_size(lines); i++)
+		(void)buf_printf(&text, "%s%s", i ? "; " : "", json_string_value(json_array_get(lines, i)));
+	if (text.len)
+		put_line(p, 3, CANVAS_YELLOW, &text);
+	json_decref(lines);
+}
+
+static void draw_remedy(struct page *p, const struct risks *list)
+{
+	const char *remedy = overview_find_advice(p->t);
+	struct buf text = BUF_INIT;
+
+	if (!remedy && list->count && !list->at[0].is_note)
+		remedy = list->at[0].remedy;
+	if (!remedy || (p->c->height <= LOW_HEIGHT && p->t->members))
+		return;
+	(void)hint_put(&text, remedy);
+	put_line(p, 2, CANVAS_PLAIN, &text);
+}
+
+static void draw_risks(struct page *p, const struct risks *list)
 {
 	struct buf text = BUF_INIT;
-	const json_t *remedy;
-	size_t i;
+	size_t count = 0;
 
-	if (p->c->height <= LOW_HEIGHT && p->t->members)
-		return;
-	json_array_foreach(json_object_get(p->t->explain, "remedies"), i, remedy)
-		if (overview_is_advice(json_string_value(remedy))) {
-			(void)hint_put(&text, json_string_value(remedy));
-			put_line(p, 2, CANVAS_PLAIN, &text);
-			return;
-		}
+	for (const struct risk *r = list->at; r < list->at + list->count; r++) {
+		if (r->is_in_verdict || r->is_cause || ++count > RISKS_SHOWN)
+			continue;
+		(void)buf_put_str(&text, r->is_note ? "note: " : "! ");
+		top_put_sentence(p->t, r->text, &text);
+		put_line(p, 1, r->is_note ? CANVAS_PLAIN : CANVAS_YELLOW, &text);
+	}
+	if (count > RISKS_SHOWN) {
+		(void)buf_printf(&text, "! and %zu more", count - RISKS_SHOWN);
+		put_line(p, 1, CANVAS_YELLOW, &text);
+	}
 }
 
 static void draw_problems(struct page *p)
 {
 	struct buf cause = BUF_INIT, offline = BUF_INIT;
+	struct risks list = risks_list(p->t);
 
 	if (overview_put_cause(p->t, &cause))
 		put_line(p, 3, CANVAS_YELLOW, &cause);
 	if (overview_put_offline(p->t, (size_t)p->c->width * (p->c->height <= LOW_HEIGHT ? 1 : 2), &offline))
 		put_line(p, 2, CANVAS_RED, &offline);
-	draw_remedy(p);
-}
-
-static void draw_alerts(struct page *p)
-{
-	const json_t *a;
-	size_t i;
-
-	json_array_foreach(json_object_get(p->t->status, "alerts"), i, a) {
-		struct buf text = BUF_INIT;
-
-		if (i == ALERTS_SHOWN) {
-			(void)buf_printf(&text, "! and %zu more", json_array_size(json_object_get(p->t->status, "alerts")) - i);
-			put_line(p, 1, CANVAS_YELLOW, &text);
-			break;
-		}
-		(void)buf_put_str(&text, "! ");
-		top_put_sentence(p->t, out_text(a, "text"), &text);
-		put_line(p, 1, CANVAS_YELLOW, &text);
-	}
+	draw_remedy(p, &list);
+	draw_risks(p, &list);
+	risks_deinit(&list);
 }
 
 static void draw_pending(struct page *p)
@@ -569,8 +581,8 @@ void top_draw(struct top *t, struct canvas *c)
 		put_line(&p, 3, CANVAS_RED | CANVAS_BOLD, &text);
 	} else if (t->page != TOP_HELP) {
 		draw_verdict(&p, verdict);
+		draw_forecast(&p);
 		draw_problems(&p);
-		draw_alerts(&p);
 		draw_pending(&p);
 	}
 	if (t->page == TOP_CLUSTER)

@@ -13,6 +13,7 @@
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
+#include "cli/ui/risks.h"
 #include "cli/ui/roles.h"
 #include "cli/ui/top.h"
 #include "cli/ui/wrap.h"
@@ -30,18 +31,39 @@ static bool is_in_no_cluster(const json_t *r)
 	return strcmp(out_text(json_object_get(r, "node"), "state_reason"), "no_system_pubkey") == 0;
 }
 
-static void print_alerts(const json_t *r)
+/* The type of the alert with this text, or NULL. */
+static const char *find_alert(const json_t *status, const char *text)
 {
-	const json_t *a, *verdict = json_object_get(r, "verdict");
-	const char *code = out_text(verdict, "code");
+	const json_t *a;
 	size_t i;
 
-	json_array_foreach(json_object_get(r, "alerts"), i, a)
-		hint_printf("%s! %s: %s\n", i ? "" : "\n", out_text(a, "type"), out_text(a, "text"));
-	/* The other critical verdicts have an alert, or show in the state. */
-	if (strcmp(code, "no_holder") == 0 || strcmp(code, "service_failing") == 0 ||
-		strcmp(code, "service_down") == 0 || out_number(verdict, "without_quorum") > 0)
-		printf("%s! %s: %s\n", i ? "" : "\n", code, out_text(verdict, "text"));
+	json_array_foreach (json_object_get(status, "alerts"), i, a)
+		if (strcmp(out_text(a, "text"), text) == 0)
+			return out_text(a, "type");
+	return NULL;
+}
+
+/* Scripts search for "! TYPE:". An alert or an outage therefore has that line, even if it is a note or the verdict. */
+static void print_problems(const struct top *t)
+{
+	const bool is_tiebreak = out_number(json_object_get(t->status, "verdict"), "without_quorum") > 0;
+	const char *gap = "\n", *witness = overview_find_witness_problem(t);
+	struct risks list = risks_list(t);
+
+	for (const struct risk *r = list.at; r < list.at + list.count; r++) {
+		const char *alert = find_alert(t->status, r->text);
+
+		if (r->is_in_verdict && !alert && !r->subject && !is_tiebreak)
+			continue;
+		hint_printf(
+			"%s%s %s: %s\n", gap, r->is_note && !alert ? "note" : "!", alert ? alert : r->code, r->text);
+		if (r->remedy)
+			hint_printf("  fix: %s\n", r->remedy);
+		gap = "";
+	}
+	if (witness)
+		hint_printf("\nWarning: %s\nFix: %s\n", witness, VERDICT_WITNESS_ADVICE);
+	risks_deinit(&list);
 }
 
 /* "silence:12D3…" with the name of whom it is about. */
@@ -253,32 +275,33 @@ void status_print_pending(const json_t *r, const char *before)
 		out_number(r, "pending") == 1 ? " is waiting" : "s are waiting");
 }
 
-static void advise_witness(struct cli *c, json_t *status)
+static void print_forecast(const json_t *status)
 {
-	struct top t = {.status = status};
-	const char *problem;
-	char reason[32];
+	json_t *lines = risks_describe_forecast(status);
 
-	(void)rpc_try(c, "service.list", NULL, 0, &t.services, reason);
-	problem = overview_find_witness_problem(&t);
-	if (problem)
-		hint_printf("\nWarning: %s\nFix: %s\n", problem, VERDICT_WITNESS_ADVICE);
-	json_decref(t.services);
+	for (size_t i = 0; i < json_array_size(lines); i++)
+		printf("%-9s %s\n", i ? "" : "Forecast", json_string_value(json_array_get(lines, i)));
+	json_decref(lines);
 }
 
 static void print_status(struct cli *c, json_t *r)
 {
+	struct top t = {.status = r};
+	char reason[32];
+
 	if (c->tty) {
 		status_print_terminal(c, r);
 		return;
 	}
 	overview_print_verdict(c, json_object_get(r, "verdict"));
 	status_print_node(c, r);
+	print_forecast(r);
 	status_print_members(c, json_object_get(r, "members"));
 	out_contested(json_object_get(r, "members"));
-	print_alerts(r);
 	if (out_number(json_object_get(r, "verdict"), "services") > 0)
-		advise_witness(c, r);
+		(void)rpc_try(c, "service.list", NULL, 0, &t.services, reason);
+	print_problems(&t);
+	json_decref(t.services);
 	status_print_pending(r, "\n");
 }
 

@@ -8,6 +8,7 @@
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
+#include "cli/ui/risks.h"
 #include "cli/ui/roles.h"
 #include "cli/ui/wrap.h"
 #include "proto/diagnose/causes.h"
@@ -16,6 +17,7 @@
 #define SERVERS_SHOWN_MAX 12 /* further ones are counted, so that the verdict stays on the screen */
 #define ROWS_SHOWN_MAX    20 /* of services, and of leases; likewise */
 #define OFFLINE_SHOWN_MAX 8  /* in `explain`; likewise */
+#define RISKS_SHOWN_MAX   8  /* in `status`; likewise */
 #define EVENTS_SHOWN      4
 #define OFFLINE_BYTES     160
 
@@ -38,7 +40,7 @@ static void print_text(const char *lead, struct buf *text)
 static void print_verdict(struct cli *c, const struct top *t)
 {
 	const json_t *cluster = json_object_get(t->status, "cluster");
-	json_t *verdict = overview_get_verdict(t);
+	json_t *verdict = overview_get_verdict(t), *forecast = risks_describe_forecast(t->status);
 	struct buf text = BUF_INIT;
 	char online[ROLES_TEXT_SIZE];
 
@@ -50,6 +52,11 @@ static void print_verdict(struct cli *c, const struct top *t)
 		if (roles_are_used(cluster))
 			printf("%s.\n", roles_describe_non_voting(cluster, online));
 	}
+	for (size_t i = 0; i < json_array_size(forecast); i++) {
+		(void)buf_printf(&text, "%s.", json_string_value(json_array_get(forecast, i)));
+		print_text("", &text);
+	}
+	json_decref(forecast);
 	json_decref(verdict);
 }
 
@@ -70,30 +77,50 @@ static void print_reasons(const json_t *rows)
 
 /* ---- status ---- */
 
+static void print_risks(const struct top *t, const struct risks *list, bool are_notes)
+{
+	struct buf text = BUF_INIT;
+	size_t count = 0;
+
+	for (const struct risk *r = list->at; r < list->at + list->count; r++) {
+		if (r->is_note != are_notes || ++count > RISKS_SHOWN_MAX)
+			continue;
+		if (!r->is_in_verdict) {
+			top_put_sentence(t, r->text, &text);
+			print_text(are_notes ? "Note: " : "! ", &text);
+		}
+		if (r->remedy)
+			wrap_print_advice("Fix: ", r->remedy);
+	}
+	if (count > RISKS_SHOWN_MAX)
+		printf("and %zu more\n", count - RISKS_SHOWN_MAX);
+}
+
 static void print_problems(const struct top *t)
 {
-	const char *problem = overview_find_witness_problem(t);
-	const json_t *a;
+	const char *witness = overview_find_witness_problem(t), *advice = overview_find_advice(t);
+	struct risks list = risks_list(t);
 	struct buf text = BUF_INIT;
-	size_t i;
+	bool lists_cause = false;
 
-	if (overview_put_cause(t, &text))
-		print_text("! ", &text);
-	if (overview_put_offline(t, OFFLINE_BYTES, &text))
-		print_text("! ", &text);
-	json_array_foreach(json_object_get(t->status, "alerts"), i, a) {
-		top_put_sentence(t, out_text(a, "text"), &text);
-		print_text("! ", &text);
+	for (const struct risk *r = list.at; r < list.at + list.count; r++) {
+		lists_cause |= r->is_cause;
+		if (view_is_same(r->remedy, advice))
+			advice = NULL;
 	}
-	json_array_foreach(json_object_get(t->explain, "remedies"), i, a)
-		if (overview_is_advice(json_string_value(a))) {
-			wrap_print_advice("Fix: ", json_string_value(a));
-			break;
-		}
-	if (problem) {
-		wrap_print("! ", problem);
+	print_risks(t, &list, false);
+	if (!lists_cause && overview_put_cause(t, &text))
+		print_text("! ", &text);
+	if (advice)
+		wrap_print_advice("Fix: ", advice);
+	if (witness) {
+		wrap_print("! ", witness);
 		wrap_print_advice("Fix: ", VERDICT_WITNESS_ADVICE);
 	}
+	if (overview_put_offline(t, OFFLINE_BYTES, &text))
+		print_text("! ", &text);
+	print_risks(t, &list, true);
+	risks_deinit(&list);
 }
 
 static void print_rows(struct cli *c, const char *heading, const json_t *rows)
@@ -177,7 +204,7 @@ void status_print_terminal(struct cli *c, json_t *status)
 	leases = overview_list_leases(&t);
 	print_rows(c, "SERVICE", services);
 	print_reasons(services);
-	print_rows(c, "LEASE", leases); /* their reasons are among the alerts */
+	print_rows(c, "LEASE", leases); /* their reasons are among the problems */
 	print_servers(c, &t);
 	print_events(&t);
 	putchar('\n');
@@ -218,18 +245,28 @@ static void print_offline(const struct top *t, const json_t *m)
 	print_text("- ", &text);
 }
 
-static void print_causes(const struct top *t)
+static void print_section(const struct top *t, const char *heading, const char *key)
 {
-	const json_t *missing = json_object_get(t->explain, "missing"), *problem;
-	size_t k, count = json_array_size(missing);
 	struct buf text = BUF_INIT;
+	const json_t *line;
+	size_t i;
 
-	json_array_foreach(json_object_get(t->explain, "service_problems"), k, problem) {
-		if (k == 0)
-			printf("\nServices:\n");
-		top_put_sentence(t, json_string_value(problem), &text);
+	json_array_foreach (json_object_get(t->explain, key), i, line) {
+		if (i == 0)
+			printf("\n%s:\n", heading);
+		top_put_sentence(t, json_string_value(line), &text);
 		print_text("- ", &text);
 	}
+}
+
+static void print_causes(const struct top *t)
+{
+	const json_t *missing = json_object_get(t->explain, "missing");
+	size_t count = json_array_size(missing);
+	struct buf text = BUF_INIT;
+
+	print_section(t, "Services", "service_problems");
+	print_section(t, "Problems", "problems");
 	if (overview_put_cause(t, &text)) {
 		printf("\nMost likely cause:\n");
 		print_text("- ", &text);
@@ -261,6 +298,7 @@ static void print_cluster(struct cli *c, const struct top *t)
 	size_t i, shown = 0;
 	char age[32];
 
+	risks_complete_explanation(t);
 	print_verdict(c, t);
 	print_causes(t);
 	json_array_foreach(json_object_get(t->explain, "remedies"), i, line) {

@@ -11,6 +11,7 @@
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
+#include "cli/ui/risks.h"
 
 #define HASH_SHOWN 12 /* digits of a hash in a sentence */
 
@@ -76,6 +77,7 @@ static void print_explain(struct cli *c, json_t *r)
 {
 	const json_t *peer = json_object_get(r, "peer"), *missing = json_object_get(r, "missing"), *m;
 	struct top t = {.explain = r};
+	json_t *forecast;
 	char age[32], reason[32];
 	size_t i;
 
@@ -90,7 +92,12 @@ static void print_explain(struct cli *c, json_t *r)
 		print_reason(c, r);
 	printf("  since   %s (%s)\n", out_text(r, "since"), out_age(out_text(r, "since"), age));
 	printf("  rule    %s\n", out_text(r, "rule"));
+	forecast = risks_describe_forecast(t.status);
+	print_lines("\nforecast:\n", "  ", forecast);
+	json_decref(forecast);
+	risks_complete_explanation(&t);
 	print_lines("\nservices:\n", "  ", json_object_get(r, "service_problems"));
+	print_lines("\nproblems:\n", "  ", json_object_get(r, "problems"));
 	print_lines("\nnotes:\n", "  ", json_object_get(r, "notes"));
 	if (json_array_size(missing))
 		printf("\noffline members:\n");

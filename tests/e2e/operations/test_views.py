@@ -89,6 +89,9 @@ class Servers(unittest.TestCase):
             self.assertEqual(a.ctl("health").code, 0)
 
             explained = show(a, "explain")
+            for text in show(a, "status"), explained:
+                self.assertIn("\nweb1 and web2 must not fail: the cluster would lose quorum.\n", text)
+                self.assertEqual(text.count("p2posd does not run on"), 1, text)
             self.assertRegex(explained, r"\AAt risk: ")
             self.assertIn("What to do:\n- on web3, start p2posd:\n    systemctl start p2posd\n", explained)
             self.assertIn("p2posd does not run on web3: it was stopped or killed, and the host refuses connections",

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/ui/overview.h"
+#include "cli/ui/risks.h"
 #include "cli/ui/top.h"
 
 #include <stdio.h>
@@ -47,7 +49,8 @@ static json_t *status(double rtt_ms)
 	json_object_set_new(web2, "error", json_string("connect: refused"));
 	json_object_set_new(json_object_get(s, "cluster"), "online", json_integer(2));
 	json_object_set_new(s, "pending", json_integer(1));
-	return s;
+	json_object_del(s, "forecast"); /* it is that of three online members */
+	return replies_complete_status(s);
 }
 
 /* Returns a status with `count` members, of which every tenth is offline. */
@@ -164,11 +167,59 @@ static void the_screenshot_in_the_docs_is_current(void **state)
 	page[fread(page, 1, sizeof(page) - 1, f)] = '\0';
 	(void)fclose(f);
 	lose_web2();
+	json_object_set_new(t.status, "verdict", overview_get_verdict(&t));
+	json_object_set_new(t.status, "problems", json_array());
+	json_object_set_new(t.status, "forecast",
+		json_pack("{s:[{s:s, s:s}, {s:s, s:s}]}", "must_not_fail", "name", "web1", "text",
+			"the cluster would lose quorum", "name", "web3", "text", "the cluster would lose quorum"));
 	screen = render(80, 24);
 	assert_contains(screen, "web2 ");
 	if (!strstr(page, screen))
 		puts(screen);
 	assert_that(strstr(page, screen) != NULL, "docs/guides/monitoring.md has another picture than the one above");
+}
+
+static void add_server(json_t *servers, int number, const char *reason, const char *text)
+{
+	json_array_append_new(servers,
+		json_pack("{s:o, s:s, s:s}", "name", json_sprintf("n%d", number), "reason", reason, "text", text));
+}
+
+static void servers_that_must_not_fail_are_grouped_and_bounded(void **state)
+{
+	json_t *servers = json_array(), *s = status(1);
+
+	(void)state;
+	json_object_set_new(s, "forecast", json_pack("{s:o}", "must_not_fail", servers));
+	top_take_status(&t, s, clock_ms);
+	assert_lacks(render(200, 24), "must not");
+	add_server(servers, 300, "unknown_path", "A");
+	for (int i = 200; i > 0; i--)
+		add_server(servers, i, "no_standby", i % 100 ? "B" : "C");
+	assert_contains(render(200, 24), "\nn1, n2, n3 and 195 more must not fail: B; n100 and n200 must not fail: C; "
+					 "Unknown whether n300 may fail: A\n");
+	add_server(servers, 301, "of_a_later_release", "D");
+	assert_contains(render(200, 24), "C; n301 must not fail: D; 1 more server is not safe to lose\n");
+}
+
+static void each_problem_is_shown_once_and_notes_apart(void **state)
+{
+	json_t *s = status(1), *expected;
+
+	(void)state;
+	json_object_set_new(s, "verdict", json_pack("{s:s, s:s}", "level", "warning", "text", "first"));
+	json_object_set_new(s, "problems",
+		json_pack("[{s:s, s:s}, {s:s, s:s}, {s:s, s:s}, {s:s, s:s}]", "text", "first", "remedy", "repair it",
+			"text", "second", "remedy", "repair it", "text", "no spare", "code", "no_tolerance", "text",
+			"third", "level", "note"));
+	top_take_status(&t, s, clock_ms);
+	assert_contains(render(80, 24), "\nfirst\nrepair it\n! second\nnote: third\n\n");
+
+	top_replace(&t.explain, parse("{\"notes\":[\"first\",\"second\",\"third\"],\"remedies\":[]}"));
+	risks_complete_explanation(&t);
+	expected = parse("{\"notes\":[\"third\"],\"remedies\":[\"repair it\"],\"problems\":[\"second\"]}");
+	assert_true(json_equal(t.explain, expected));
+	json_decref(expected);
 }
 
 static void problems_come_first(void **state)
@@ -489,6 +540,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(the_screenshot_in_the_docs_is_current, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(routine_events_do_not_push_out_a_failure, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(problems_come_first, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(servers_that_must_not_fail_are_grouped_and_bounded, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(each_problem_is_shown_once_and_notes_apart, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_small_screen_shows_problems_and_members, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_large_screen_has_more_of_each_plot, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(an_unnamed_member_is_shown_by_its_short_id, set_up, tear_down),

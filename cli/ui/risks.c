@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/ui/risks.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/ui/out.h"
+#include "cli/ui/overview.h"
+#include "proto/base/mem.h"
+#include "proto/diagnose/problem.h"
+#include "proto/diagnose/verdict.h"
+
+/* ---- servers that must not fail ---- */
+
+static bool is_unknown(const json_t *server)
+{
+	return strncmp(out_text(server, "reason"), "unknown_", strlen("unknown_")) == 0;
+}
+
+/* Known outcomes come first, and equal reasons are adjacent. */
+static int compare_servers(const void *a, const void *b)
+{
+	const json_t *x = *(const json_t *const *)a, *y = *(const json_t *const *)b;
+	int d = is_unknown(x) - is_unknown(y);
+
+	if (d == 0) /* the quorum before a service */
+		d = json_is_string(json_object_get(x, "service")) - json_is_string(json_object_get(y, "service"));
+	if (d == 0)
+		d = strverscmp(out_text(x, "text"), out_text(y, "text"));
+	return d ? d : strverscmp(out_text(x, "name"), out_text(y, "name"));
+}
+
+static json_t *describe_group(const json_t *const *servers, size_t count)
+{
+	struct buf names = BUF_INIT;
+	char id[TOP_ID_SIZE];
+	json_t *line;
+
+	for (size_t i = 0; i < count && i < RISKS_NAMES_MAX; i++)
+		(void)buf_printf(&names, "%s%s",
+			i == 0          ? ""
+			: i + 1 < count ? ", "
+					: " and ",
+			top_name(servers[i], id));
+	if (count > RISKS_NAMES_MAX)
+		(void)buf_printf(&names, " and %zu more", count - RISKS_NAMES_MAX);
+	line = json_sprintf(is_unknown(servers[0]) ? "Unknown whether %s may fail: %s" : "%s must not fail: %s",
+		buf_cstr(&names), out_text(servers[0], "text"));
+	buf_deinit(&names);
+	return line;
+}
+
+json_t *risks_describe_forecast(const json_t *status)
+{
+	const json_t *list = json_object_get(json_object_get(status, "forecast"), "must_not_fail");
+	const size_t count = json_array_size(list);
+	const json_t **servers = (const json_t **)xcalloc(count + 1, sizeof(json_t *));
+	json_t *lines = json_array();
+	size_t end = 0;
+
+	for (size_t i = 0; i < count; i++)
+		servers[i] = json_array_get(list, i);
+	qsort((void *)servers, count, sizeof(json_t *), compare_servers);
+	for (size_t first = 0; first < count && json_array_size(lines) < RISKS_REASONS_MAX; first = end) {
+		while (end < count && strcmp(out_text(servers[end], "text"), out_text(servers[first], "text")) == 0)
+			end++;
+		json_array_append_new(lines, describe_group(servers + first, end - first));
+	}
+	if (end < count)
+		json_array_append_new(lines, json_sprintf("%zu more server%s not safe to lose", count - end,
+						     count - end == 1 ? " is" : "s are"));
+	free((void *)servers);
+	return lines;
+}
+
+/* ---- problems ---- */
+
+static bool is_about_tolerance(enum problem_id id)
+{
+	return id == PROBLEM_NO_TOLERANCE || id == PROBLEM_TOLERANCE_UNKNOWN;
+}
+
+static bool has_remedy(const struct risks *list, const char *remedy)
+{
+	for (size_t i = 0; i < list->count; i++)
+		if (view_is_same(list->at[i].remedy, remedy))
+			return true;
+	return false;
+}
+
+static void add_risk(struct risks *list, const json_t *problem, const json_t *verdict, const json_t *explain)
+{
+	const enum problem_id id = problem_parse(out_text(problem, "code"));
+	struct risk r = {.code = out_text(problem, "code"),
+		.text = out_text(problem, "text"),
+		.subject = json_string_value(json_object_get(problem, "subject")),
+		.remedy = json_string_value(json_object_get(problem, "remedy")),
+		.is_note = strcmp(out_text(problem, "level"), "note") == 0};
+
+	if (id == PROBLEM_MEMBER_OFFLINE)
+		return;
+	if (is_about_tolerance(id) && strcmp(r.code, out_text(verdict, "code")) != 0) /* the forecast says more */
+		return;
+	r.is_in_verdict = is_about_tolerance(id) || strstr(out_text(verdict, "text"), r.text) != NULL;
+	if (id == PROBLEM_SERVICE_DOWN && view_is_same(r.subject, out_text(verdict, "subject")))
+		r.is_in_verdict = out_number(verdict, "down") == 1;
+	r.is_cause = strstr(out_text(explain, "reason"), r.text) != NULL;
+	if (r.remedy && has_remedy(list, r.remedy))
+		r.remedy = NULL;
+	list->at[list->count++] = r;
+}
+
+struct risks risks_list(const struct top *t)
+{
+	struct risks list = {
+		.json = json_object_get(t->status, "problems")
+				? json_incref(t->status)
+				: verdict_assess(t->status, json_object_get(t->services, "services"), NULL)};
+	const json_t *problems = json_object_get(list.json, "problems");
+	json_t *verdict = overview_get_verdict(t);
+
+	list.at = xcalloc(json_array_size(problems) + 1, sizeof(*list.at));
+	for (size_t i = 0; i < json_array_size(problems); i++)
+		add_risk(&list, json_array_get(problems, i), verdict, t->explain);
+	json_decref(verdict);
+	return list;
+}
+
+void risks_deinit(struct risks *list)
+{
+	json_decref(list->json);
+	free(list->at);
+}
+
+/* Returns the index of the line that consists of `text` and then `next`, or SIZE_MAX. */
+static size_t find_line(const json_t *lines, const char *text, char next)
+{
+	for (size_t i = 0; text && i < json_array_size(lines); i++) {
+		const char *line = json_string_value(json_array_get(lines, i));
+
+		if (line && strncmp(line, text, strlen(text)) == 0 && line[strlen(text)] == next)
+			return i;
+	}
+	return SIZE_MAX;
+}
+
+void risks_complete_explanation(const struct top *t)
+{
+	json_t *notes = json_object_get(t->explain, "notes"), *remedies = json_object_get(t->explain, "remedies");
+	const json_t *services = json_object_get(t->explain, "service_problems");
+	const bool has_advice = json_array_size(remedies) > 0;
+	struct risks list = risks_list(t);
+	json_t *texts = json_array();
+
+	for (const struct risk *r = list.at; r < list.at + list.count; r++) {
+		const bool was_note = !r->is_note && json_array_remove(notes, find_line(notes, r->text, '\0')) == 0;
+		const bool has_section = !was_note && find_line(services, r->subject, ':') != SIZE_MAX;
+
+		if (r->is_note)
+			continue;
+		if (!r->is_in_verdict && !r->is_cause && !has_section)
+			json_array_append_new(texts, json_string(r->text));
+		/* Its own advice on these names the server. */
+		if (has_advice && (has_section || is_about_tolerance(problem_parse(r->code))))
+			continue;
+		if (r->remedy && strcmp(r->remedy, REMEDY_EXPLAIN) != 0 &&
+			find_line(remedies, r->remedy, '\0') == SIZE_MAX)
+			json_array_append_new(remedies, json_string(r->remedy));
+	}
+	json_object_set_new(t->explain, "problems", texts);
+	risks_deinit(&list);
+}

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* risks.h: arranges the fields `forecast` and `problems` of node.status for `status`, `explain` and `top`.
+ * The daemon makes every judgement. This module only groups, shortens and removes repetitions. */
+#ifndef P2POS_CLI_UI_RISKS_H
+#define P2POS_CLI_UI_RISKS_H
+
+#include "cli/ui/top.h"
+
+#define RISKS_NAMES_MAX   3 /* servers in one line; further ones are counted */
+#define RISKS_REASONS_MAX 3 /* lines; one more counts the remaining servers */
+
+/* Returns a new array of lines such as "web1 and web2 must not fail: the cluster would lose quorum". */
+json_t *risks_describe_forecast(const json_t *status);
+
+struct risk {
+	const char *code, *text;
+	const char *subject; /* may be NULL */
+	const char *remedy;  /* NULL if there is none, or if an earlier entry has the same */
+	bool is_note;
+	bool is_in_verdict; /* the text adds nothing to it */
+	bool is_cause;      /* the first line of node.explain has the text */
+};
+
+struct risks {
+	json_t *json;
+	struct risk *at; /* the most serious first */
+	size_t count;
+};
+
+/* Lists the problems, also for a daemon that reports none. Offline members are left out, because each view has a place
+ * for them. */
+struct risks risks_list(const struct top *t);
+void risks_deinit(struct risks *list);
+
+/* Adds to `t->explain` what it lacks of the problems that need an operator: their texts as `problems`, and their
+ * remedies. Removes them from its `notes`. */
+void risks_complete_explanation(const struct top *t);
+
+#endif
