@@ -127,6 +127,11 @@ static json_t *encode_resources(const struct definition *d)
 	return keys;
 }
 
+json_t *reporter_make_hello(void)
+{
+	return json_pack("{s:s}", "version", P2POS_VERSION);
+}
+
 int reporter_init(struct reporter *r, struct cli *c, const struct plan *plan)
 {
 	static const struct policy_status first = {.state = REPORT_NOT_READY, .reason = "readiness is not known yet"};
@@ -178,6 +183,7 @@ static int64_t find_postgres_due(const struct reporter *r)
 void reporter_set_connected(struct reporter *r, bool is_connected)
 {
 	r->is_connected = is_connected;
+	r->must_say_hello = true;
 	r->has_orders = r->view.has_orders;
 	r->has_sent = false;
 	r->request_id = 0;
@@ -315,6 +321,11 @@ void reporter_send(struct reporter *r, const struct policy_status *status)
 		r->retry_at = process_now() + RETRY_NS;
 		return;
 	}
+	if (r->must_say_hello && rpc_ask(r->c, "rpc.hello", reporter_make_hello(), &(long long){0})) {
+		rpc_close(r->c);
+		return;
+	}
+	r->must_say_hello = false;
 	if (is_new) {
 		r->sent_postgres = r->postgres;
 		r->sent_at = (mono_t){process_now()};

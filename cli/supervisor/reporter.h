@@ -33,7 +33,11 @@ struct reporter {
 	mono_t sent_at, viewed_at;
 	struct report_exclusion exclusion;
 	json_t *resources; /* NULL unless the summary is cut */
+	bool must_say_hello; /* the present connection has not stated the version yet */
 };
+
+/* The parameters of rpc.hello, from which the daemon learns whether this supervisor is older. */
+json_t *reporter_make_hello(void);
 
 /* Registers this candidate, and blocks for the reply. It fails if the service already has a supervisor on this node.
  * Returns 0, or the exit code of an error that has been printed. */

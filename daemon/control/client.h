@@ -50,6 +50,7 @@ struct client {
 	struct subscription subs[CLIENT_SUBSCRIPTIONS_MAX];
 	unsigned subs_given; /* numbers handed out so far */
 	char queued_for[LEASE_NAME_SIZE]; /* the lease that it waits to take (lease_clients.h); "" = none */
+	int64_t version_rank;             /* of the version in its rpc.hello; 0 = none */
 };
 
 /* Takes a flow that has been let in. */

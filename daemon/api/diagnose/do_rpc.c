@@ -15,6 +15,7 @@
 #include "proto/base/jsontext.h"
 #include "proto/diagnose/libraries.h"
 #include "proto/p2pos/versions.h"
+#include "proto/release/version.h"
 #include "proto/rpc/openrpc.h"
 #include "proto/rpc/schema.h"
 
@@ -31,10 +32,12 @@ static json_t *list_libraries(void)
 
 struct answer *do_RPC_HELLO(struct call *c)
 {
-	const struct client *client = call_client(c);
+	struct client *client = call_client(c);
 
-	if (call_text(c, "version"))
+	if (call_text(c, "version")) {
 		log_debug("CONTROL", "hello", kv_bytes("version", bytes_str(call_text(c, "version"))));
+		client->version_rank = version_rank(bytes_str(call_text(c, "version")));
+	}
 	return call_ok(c,
 		json_pack("{s:s, s:s, s:i, s:s, s:i, s:b, s:i, s:i, s:s, s:o}", "server", "p2posd", "version",
 			call_node(c)->version, "api", RPC_API, "role", rpc_role_name(client->role),

@@ -12,6 +12,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/release/version.h"
 #include "proto/service/move.h"
 
 #define SHOW_HINT "list the services: p2posctl service list"
@@ -22,6 +23,7 @@ struct service_client {
 	struct list node; /* in control.service_clients */
 	struct client *client;
 	char name[LEASE_NAME_SIZE];
+	bool is_supervisor; /* and not another program that uses service.report */
 };
 
 static struct service_client *find_client(struct control *c, const char *name)
@@ -47,9 +49,25 @@ int service_clients_report(struct client *client, const char *name, const struct
 		return err;
 	s = xcalloc(1, sizeof(*s));
 	s->client = client;
+	/* Released supervisors state no version, but all of them send these. */
+	s->is_supervisor = report->definition[0] && report->summary[0] && report->term_ms > 0;
 	(void)text_copy(s->name, sizeof(s->name), bytes_str(name));
 	list_append(&client->control->service_clients, &s->node);
 	return 0;
+}
+
+void service_clients_add_alerts(struct control *c, json_t *alerts)
+{
+	const int64_t own_rank = version_rank(bytes_str(c->node->version));
+
+	list_each (node, &c->service_clients) {
+		const struct service_client *s = list_entry(node, struct service_client, node);
+
+		if (s->is_supervisor && s->client->version_rank < own_rank)
+			json_array_append_new(alerts, json_pack("{s:s, s:s++, s:n, s:s}", "type", "supervisor_outdated",
+							      "text", "the supervisor of service ", s->name,
+							      " is older than p2posd", "since", "subject", s->name));
+	}
 }
 
 void service_clients_disconnect(struct client *client)

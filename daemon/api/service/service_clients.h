@@ -13,6 +13,9 @@
  * registry_report(). */
 int service_clients_report(struct client *client, const char *name, const struct report *report);
 
+/* Appends an alert for each supervisor that is older than this daemon. */
+void service_clients_add_alerts(struct control *c, json_t *alerts);
+
 /* The connection ended. Its services count as stopped on this node. */
 void service_clients_disconnect(struct client *client);
 
