@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "config/file.h"
+#include "daemon/api/cluster/stall_status.h"
 #include "daemon/api/service/lease_clients.h"
 #include "daemon/cluster/admins.h"
 #include "daemon/net/quic_ports.h"
@@ -355,6 +356,7 @@ static void run(struct node *n)
 	note_start(n);
 	drive_start(n->drive);
 	take_first_snapshot(n);
+	stall_status_load(n->control, &n->start);
 	store_start_deinit(&n->start);
 	memset(&n->start, 0, sizeof(n->start));
 	chores_review(n);

@@ -4,6 +4,7 @@
 
 #include "daemon/api/cluster/drain_run.h"
 #include "daemon/api/cluster/publish_queue.h"
+#include "daemon/api/cluster/stall_status.h"
 #include "daemon/api/dispatch.h"
 #include "daemon/api/messages/message_clients.h"
 #include "daemon/api/service/lease_clients.h"
@@ -14,6 +15,7 @@
 static void open_api(struct control *c)
 {
 	c->message_clients = message_clients_new(c);
+	stall_status_open(c);
 }
 
 static void close_api(struct control *c)
@@ -24,6 +26,7 @@ static void close_api(struct control *c)
 	lease_clients_close(c);
 	publish_queue_close(c);
 	service_clients_close(c);
+	stall_status_close(c);
 }
 
 static void on_disconnect(struct client *client)

@@ -382,6 +382,8 @@ static bool is_told(const char *method)
 {
 	const char *verb = strchr(method, '.');
 
+	if (strcmp(method, "invite.watch") == 0) /* the heartbeat of an approver would fill the log */
+		return false;
 	return !bytes_starts(bytes_str(method), BYTES_LIT("msg.")) && verb && strcmp(verb, ".list") != 0;
 }
 

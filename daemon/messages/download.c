@@ -529,6 +529,20 @@ uint64_t download_get_progress(const struct files *f, const struct message_id *i
 	return c ? count_stored_bytes(c) : 0;
 }
 
+bool files_download_at(const struct files *f, size_t i, struct message_id *ret_id, uint64_t *ret_stored)
+{
+	list_each (node, &f->downloads) {
+		const struct download *c = list_entry(node, struct download, node);
+
+		if (i-- > 0)
+			continue;
+		*ret_id = c->id;
+		*ret_stored = count_stored_bytes(c);
+		return true;
+	}
+	return false;
+}
+
 bool download_cancel(struct files *f, const struct message_id *id)
 {
 	struct download *c = find_by_id(f, id);

@@ -122,5 +122,7 @@ enum files_stage {
 	FILES_ACTIVE,
 };
 enum files_stage files_stage(const struct files *f, const struct message *offer, uint64_t *ret_stored);
+/* The active download number `i`, from 0. Returns false beyond the last. */
+bool files_download_at(const struct files *f, size_t i, struct message_id *ret_id, uint64_t *ret_stored);
 
 #endif

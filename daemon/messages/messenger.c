@@ -9,6 +9,7 @@
 #include "daemon/sys/metrics.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/text.h"
 #include "proto/messages/sealed_message.h"
 #include "proto/p2pos/protocols.h"
 
@@ -364,6 +365,26 @@ static void on_retention_done(void *arg, const struct msgdb_result *a)
 		msgdb_run_retention(m->msgdb, messenger_unix_ms(m), on_retention_done, m);
 }
 
+static void on_oldest_commands(void *arg, const struct msgdb_result *a)
+{
+	struct messenger *m = arg;
+	char topic[MESSAGE_TOPIC_MAX + 1];
+
+	if (a->err)
+		return;
+	json_decref(m->oldest_commands);
+	m->oldest_commands = json_object();
+	for (size_t i = 0; i < a->count; i++) {
+		(void)text_copy(topic, sizeof(topic), a->rows[i].raw);
+		json_object_set_new(m->oldest_commands, topic, json_integer(a->rows[i].number));
+	}
+}
+
+json_t *messenger_get_oldest_commands(const struct messenger *m)
+{
+	return m->oldest_commands;
+}
+
 static void on_backlogs(void *arg, const struct msgdb_result *a);
 
 static void on_maintenance(void *arg, mono_t at)
@@ -374,6 +395,8 @@ static void on_maintenance(void *arg, mono_t at)
 	if (!m->has_backlogs)
 		msgdb_get_backlogs(m->msgdb, on_backlogs, m);
 	msgdb_run_retention(m->msgdb, messenger_unix_ms(m), on_retention_done, m);
+	msgdb_find(m->msgdb, &(struct msgdb_query){.what = MSGDB_FIND_OLDEST, .limit = MSGDB_ROWS_MAX},
+		on_oldest_commands, m);
 	forwarder_maintain(m->forwarder);
 	messenger_schedule_maintenance(m);
 }
@@ -489,6 +512,7 @@ void messenger_free(struct messenger *m)
 	forwarder_free(m->forwarder);
 	delivery_free(m->delivery);
 	wake_close(m->wake);
+	json_decref(m->oldest_commands);
 	free(m);
 }
 

@@ -6,6 +6,8 @@
 #ifndef P2POS_MESSAGES_MESSENGER_H
 #define P2POS_MESSAGES_MESSENGER_H
 
+#include <jansson.h>
+
 #include "daemon/net/identify.h"
 #include "daemon/net/streams.h"
 #include "daemon/store/msgdb.h"
@@ -138,6 +140,10 @@ typedef void messenger_withdrawn_fn(void *arg, const struct messenger_withdrawal
  * called once. */
 void messenger_withdraw(
 	struct messenger *m, const struct msgdb_query *q, bool stops, messenger_withdrawn_fn *fn, void *arg);
+
+/* The number of the oldest unfinished command of each topic, as of the last minute. Beyond MSGDB_ROWS_MAX topics, those
+ * with the newest are left out. The object is borrowed, and may be NULL. */
+json_t *messenger_get_oldest_commands(const struct messenger *m);
 
 /* Returns the database, for queries and records. */
 struct msgdb *messenger_db(struct messenger *m);

@@ -214,6 +214,7 @@ enum msgdb_query_kind {
 	MSGDB_FIND_CONVERSATIONS, /* the newest message of each conversation with a peer or a group */
 	MSGDB_FIND_ONE,           /* by `id`, or by `before` as its number */
 	MSGDB_FIND_COPIES,        /* likewise, and the same message to its other recipients; sets only `number` */
+	MSGDB_FIND_OLDEST,        /* the oldest unread command of each topic; sets `number`, and `raw` to the topic */
 };
 struct msgdb_query {
 	enum msgdb_query_kind what;

@@ -307,3 +307,20 @@ int msgdb_store_reported(
 	release_row(&one);
 	return rc;
 }
+
+/* It has the columns of MSGDB_ROW, but reads only the index. */
+int msgdb_find_oldest_commands(struct msgdb_conn *db, struct msgdb_job *j)
+{
+	static const char sql[] =
+		"SELECT min(number),0,2,0,0,0,topic,0,0,NULL,0,0,NULL FROM messages "
+		"INDEXED BY messages_unread WHERE out=0 AND state=2 AND topic>'' AND " MSGDB_UNRESERVED
+		" GROUP BY topic ORDER BY 1";
+	sqlite3_stmt *row;
+	int rc = sqlite3_prepare_v2(db->handle, sql, -1, &row, NULL);
+
+	if (rc != SQLITE_OK)
+		return rc;
+	rc = msgdb_collect_rows(j, row, j->query.limit);
+	sqlite3_finalize(row);
+	return rc;
+}

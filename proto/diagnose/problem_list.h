@@ -27,6 +27,10 @@
 		.remedy = REMEDY_SERVICE, .rules = "P2posServiceDown", .event = "service_down") \
 	X(COMMITS_BLOCKED, "commits_blocked", CRITICAL, .one = "cannot commit", .many = "cannot commit", \
 		.remedy = REMEDY_SERVICE, .rules = "P2posPostgresCommitsBlocked", .event = "service_down") \
+	X(NO_CANDIDATE, "no_candidate", CRITICAL, .one = "has lost its last candidate", \
+		.many = "have lost their last candidates", \
+		.remedy = "add it on another server; or end it for good: p2posctl service remove %s", \
+		.rules = "P2posServiceWithoutHolder", .event = "service_down") \
 	X(SERVICE_DOWN, "service_down", CRITICAL, .one = "is down", .many = "are down", .remedy = REMEDY_SERVICE, \
 		.rules = "P2posServiceOutage", .event = "service_down") \
 	X(SERVICE_STUCK, "service_stuck", CRITICAL, .one = "may still run on a former holder", \
@@ -132,6 +136,23 @@
 	X(VOTER_UNUSABLE, "voter_unusable", WARNING, .noun = "voter", .one = "cannot grant leases", \
 		.many = "cannot grant leases", .remedy = "check the status and the disk of that member", \
 		.wait_min = 5) \
+	X(APPROVER_DOWN, "approver_down", WARNING, .summary = "an approver has exited, or cannot approve", \
+		.remedy = "read its log and restart it; or, if it was stopped on purpose: " \
+			"p2posctl member approve --invite %s --retire", .is_local = true) \
+	X(MEMBER_BEHIND, "member_behind", WARNING, .summary = "a connected member does not accept the membership", \
+		.remedy = "check the disk and the clock of that member, then restart p2posd there") \
+	X(VOTERS_STALLED, "voters_stalled", WARNING, .summary = "a change or recovery of the voters does not finish", \
+		.remedy = "bring the offline voters back, and check their disks", .is_local = true) \
+	X(LEAVE_STALLED, "leave_stalled", WARNING, .summary = "this server has asked to leave, but is not removed", \
+		.remedy = "have an admin remove it; or withdraw the request: p2posctl member leave --cancel", \
+		.is_local = true) \
+	X(COMMAND_STALLED, "command_stalled", WARNING, .summary = "a received command is not handled", \
+		.remedy = "start or repair its handler, or mark it as read; list the commands: " \
+			"p2posctl msg list --topic %s", .is_local = true) \
+	X(FILE_STALLED, "file_stalled", WARNING, .summary = "a download makes no progress", \
+		.remedy = "check the disks of the inbox and of the sender", .is_local = true) \
+	X(CERTIFICATE_STALLED, "certificate_stalled", WARNING, .summary = "AutoTLS does not obtain a certificate", \
+		.remedy = "find the step that fails: p2posctl autotls status", .is_local = true) \
 	/* Add a warning above this line. The next four apply when nothing more specific is known. */ \
 	X(SERVICE_DEGRADED, "service_degraded", WARNING, .one = "needs attention", .many = "need attention", \
 		.remedy = REMEDY_SERVICE, .wait_min = 5) \
@@ -145,6 +166,10 @@
 		.wait_min = 60) \
 	X(MEMBER_OFFLINE, "member_offline", NOTE, .noun = "voter", .one = "is offline", .many = "are offline", \
 		.remedy = REMEDY_EXPLAIN, .rules = "P2posMemberDown", .event = "member_lost") \
+	X(SUPERVISOR_OUTDATED, "supervisor_outdated", NOTE, .summary = "a supervisor is older than p2posd", \
+		.remedy = "restart it there, which interrupts or moves its work: systemctl restart p2pos-service@%s") \
+	X(STILL_DRAINED, "still_drained", NOTE, .summary = "this server has been drained for a day or more", \
+		.remedy = "if its maintenance is over: p2posctl node undrain") \
 	X(QUORUM_NEEDS_RELAY, "quorum_needs_relay", NOTE, .summary = "the quorum depends on one relay", \
 		.remedy = "make another member directly reachable") \
 	X(SYSTEM_KEY_NEW, "system_key_new", NOTE, .summary = "a new system key is not in use yet", \

@@ -164,6 +164,12 @@ static void read_service(struct problem_scan *scan, const struct view_service *s
 		add_problem(scan, PROBLEM_SERVICE_STOPPED, s->name);
 		return;
 	}
+	if (s->outage.is_down)
+		add_problem(scan, PROBLEM_SERVICE_DOWN, s->name);
+	if (s->candidate_count == 0) {
+		add_problem(scan, PROBLEM_NO_CANDIDATE, s->name);
+		return;
+	}
 	/* A missing holder is only a warning on a node that has just started, and has not heard from it yet. */
 	if (s->state == REGISTRY_STATE_NO_HOLDER)
 		add_problem(
@@ -192,8 +198,6 @@ static void read_service(struct problem_scan *scan, const struct view_service *s
 		add_problem(scan, PROBLEM_HOOK_FAILED, s->name);
 	if (has_hook(s, REPORT_HOOK_PENDING))
 		add_problem(scan, PROBLEM_HOOK_PENDING, s->name);
-	if (s->outage.is_down)
-		add_problem(scan, PROBLEM_SERVICE_DOWN, s->name);
 	read_copies(scan, s);
 	read_candidates(scan, s);
 	if (s->level != REGISTRY_LEVEL_OK && count_serious(scan) == before)

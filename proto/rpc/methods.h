@@ -36,7 +36,7 @@
 
 #define RPC_METHOD_LIST(X)                                                                         \
 	X(RPC_HELLO, "rpc.hello", READER, "Show the server's version and this client's role",      \
-		(P(version, TEXT, MAY, "the client's version, for the daemon's log")), ())         \
+		(P(version, TEXT, MAY, "the client's version, to find outdated supervisors")), ())         \
 	X(RPC_LIST, "rpc.list", READER, "List all methods", (), ())                                \
 	X(RPC_DESCRIBE, "rpc.describe", READER, "Describe a method: its role, parameters, result and errors", \
 		(P(method, TEXT, MUST, "the method name")),                                        \
@@ -269,6 +269,10 @@
 	X(INVITE_LIST, "invite.list", READER, "List the invitations that this node knows", (), ()) \
 	X(INVITE_REVOKE, "invite.revoke", ADMIN, "Revoke an invitation",                           \
 		(P(id, TEXT, MUST, "the invitation ID, or a unique prefix of it")), (E(NOT_FOUND))) \
+	X(INVITE_WATCH, "invite.watch", ADMIN, "Tell this node to expect an approver for an invitation", \
+		(P(id, TEXT, MUST, "the invitation ID, or a unique prefix of it")                  \
+		 P(admin, PEER, MAY, "report that the approver works, and signs as this admin")    \
+		 P(retire, BOOL, MAY, "stop expecting the approver")), (E(NOT_FOUND)))             \
 	X(INVITE_STATUS, "invite.status", READER,                                                  \
 		"Show the invitation that this node uses to join, and the members' response", (), ()) \
 	X(AUTOTLS_STATUS, "autotls.status", READER,                                                \

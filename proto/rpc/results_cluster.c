@@ -88,6 +88,13 @@ TYPE(SnapshotStamp, "")
 	FIELD(issued_at, Time, "")
 	FIELD(hash, Hash, "")
 
+TYPE(MemberProblem, "A member's first problem with one code, as in its own node.status.")
+	FIELD(code, text, "")
+	FIELD(level, text, "`critical`, `warning` or `note`")
+	FIELD(text, text, "")
+	FIELD(remedy, text|null, "to be carried out on that member")
+	FIELD(count, uint, "its problems with this code")
+
 TYPE(NodeReport, "A member's own report. If the member did not respond, it has only what this node knows.")
 	FIELD(peer_id, Id, "")
 	FIELD(name, text|null, "")
@@ -105,6 +112,8 @@ TYPE(NodeReport, "A member's own report. If the member did not respond, it has o
 	FIELD(clock_within_ms, real|null, "the uncertainty of that offset")
 	FIELD(protocol, uint|null, "")
 	FIELD(data_format, uint|null, "")
+	OPTIONAL(problems, [MemberProblem],
+		"without `limit` and `links`: at most 16, most serious first; absent if it does not report them")
 	OPTIONAL(links, {real|null}|null,
 		"with `links`: round-trip times in ms to at most 128 members, by peer ID; null if it does not report "
 		"them")
@@ -305,6 +314,9 @@ RESULT(invite.list, "")
 RESULT(invite.revoke, "")
 	FIELD(changed, bool, "")
 	FIELD(invite, Invite, "")
+
+RESULT_IS(invite.watch, Changed,
+	"The node reports `approver_down` after 30 s without a call that names an unrevoked admin, also after a restart.")
 
 RESULT(invite.status, "For an unconfigured node.")
 	FIELD(id, text|null, "its invitation")

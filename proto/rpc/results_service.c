@@ -252,6 +252,7 @@ RESULT_IS(service.start, ServiceChange, "The errors are as for `service.move`.")
 RESULT_IS(service.restart, ServiceChange, "Starts a stopped service. The errors are as for `service.move`.")
 RESULT_IS(service.reload, Service, "Sends the event `service` with the action `reload`, on this node only.")
 RESULT_IS(service.forget, Changed,
-	"Fails with `busy` while the candidate's supervisor runs. The service disappears with its last candidate.")
+	"Fails with `busy` while the candidate's supervisor runs. The service disappears with its last candidate. "
+	"If it has not run since its candidates were removed from the cluster, only a call without `peer` ends it.")
 ;
 /* clang-format on */

@@ -46,7 +46,7 @@ json_t *replies_complete_services(json_t *services)
 	json_t *s;
 	size_t i;
 
-	complete(services, json_pack("{s:s, s:s, s:s, s:n, s:n, s:n, s:n, s:n, s:b, s:b, s:i, s:[]}", "service", "web",
+	complete(services, json_pack("{s:s, s:s, s:s, s:n, s:n, s:n, s:n, s:n, s:b, s:b, s:i, s:[{}]}", "service", "web",
 				   "state", "running", "level", "ok", "reason", "summary", "holder", "holder_name",
 				   "token", "paused", 0, "definitions_differ", 0, "standbys", 0, "candidates"));
 	json_array_foreach (services, i, s) {

@@ -29,7 +29,7 @@ def find_errors(problems: list[Problem]) -> Iterator[str]:
     source = "".join(path.read_text() for folder in ("proto", "daemon") for path in (ROOT / folder).rglob("*.c"))
     raised = {"".join(groups) for groups in RAISED.findall(source)}
     raised |= set(re.findall(r'\badd\(\s*list,\s*"(\w+)"', (ROOT / "daemon/control/alerts.c").read_text()))
-    detected = raised | {name.lower() for name in re.findall(r"[ (\t]PROBLEM_(\w+)", source)}
+    detected = raised | {name.lower() for name in re.findall(r"[ ({\t]PROBLEM_(\w+)", source)}
     events = re.findall(r'\[INCIDENT_\w+] = \{"(\w+)"', source)
     names = [name for p in problems for name in (p["code"], p["alias"]) if name]
     shipped = set(re.findall(r"- alert: (\w+)", RULES.read_text()))

@@ -455,6 +455,8 @@ int cmd_member_approve(struct cli *c)
 		return out_fail(c, CLI_USAGE, NULL, "--watch requires --invite");
 	if (cli_given(c, "count") && !cli_given(c, "watch"))
 		return out_fail(c, CLI_USAGE, NULL, "--count requires --watch");
+	if (cli_given(c, "retire"))
+		return invite_retire_approver(c);
 	if (invite)
 		return cli_given(c, "watch") ? invite_watch(c) : approve_invited(c);
 	code = peer_select_requests(c, &ids);

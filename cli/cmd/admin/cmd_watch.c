@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/cmd/admin/change.h"
 #include "cli/cmd/admin/invite.h"
@@ -19,6 +20,7 @@
 #define PAUSE_MS_MAX 8000 /* after a failure, the pause doubles up to this */
 #define SETTLE_MS    1000 /* between two batches, if leases are in use */
 #define WARN_SEC     86400 /* between two warnings that the proof expires */
+#define HEARTBEAT_MS 2000  /* well below the time after which the node reports approver_down */
 #define COUNT_MAX    1000000
 
 struct watch {
@@ -30,6 +32,7 @@ struct watch {
 	bool is_done, is_futile;
 	char system_fingerprint[64]; /* empty before the first round */
 	int64_t warn_at_sec; /* wall time */
+	int64_t heartbeat_at_ms;
 };
 
 /* ---- choosing a batch ---- */
@@ -263,6 +266,51 @@ static int run_round(struct watch *w)
 	return code;
 }
 
+/* ---- monitoring ---- */
+
+/* A run that ends by itself, or that an operator has started by hand, is not missed when it ends. */
+static bool is_permanent(const struct watch *w)
+{
+	if (w->count > 0 || w->c->has_timeout)
+		return false;
+	return !isatty(STDIN_FILENO) && !isatty(STDOUT_FILENO) && !isatty(STDERR_FILENO);
+}
+
+/* Errors are ignored: an earlier release lacks the method, and the next round reports any other. */
+static void send_heartbeat(struct watch *w, bool is_working)
+{
+	char admin[PEER_ID_TEXT_SIZE], reason[32];
+	json_t *result = NULL;
+
+	if (!is_permanent(w) || cli_clock_ms() < w->heartbeat_at_ms)
+		return;
+	(void)rpc_try(w->c, "invite.watch",
+		json_pack("{s:s, s:s*}", "id", cli_value(w->c, "invite"), "admin",
+			is_working ? peer_id_text(&w->change.admin.proof.peer, admin) : NULL),
+		0, &result, reason);
+	json_decref(result);
+	if (is_working)
+		w->heartbeat_at_ms = cli_clock_ms() + HEARTBEAT_MS;
+}
+
+static void print_retired(struct cli *c, json_t *r)
+{
+	printf("This node %s an approver for invitation %s.\n",
+		json_is_true(json_object_get(r, "changed")) ? "no longer expects" : "did not expect",
+		cli_value(c, "invite"));
+}
+
+int invite_retire_approver(struct cli *c)
+{
+	json_t *r;
+	int code;
+
+	if (!cli_given(c, "invite") || cli_given(c, "watch") || cli_given(c, "dry-run"))
+		return out_fail(c, CLI_USAGE, NULL, "--retire requires --invite, and excludes --watch and --dry-run");
+	code = rpc_call(c, "invite.watch", json_pack("{s:s, s:b}", "id", cli_value(c, "invite"), "retire", 1), 0, &r);
+	return code ? code : out_result(c, r, CLI_OK, print_retired);
+}
+
 /* ---- the command ---- */
 
 static int read_options(struct watch *w)
@@ -380,6 +428,8 @@ static int run_rounds(struct watch *w, int poll_ms)
 			code = check_system_key(w);
 		if (!code)
 			code = run_round(w);
+		if (!code)
+			send_heartbeat(w, !w->has_too_many);
 		left_ms = ends_at - cli_clock_ms();
 		if (!may_continue(w, code))
 			return code;
@@ -403,8 +453,10 @@ int invite_watch(struct cli *c)
 	c->yes = true;
 	if (!code)
 		code = check_daemon(c, &adds_voters);
-	if (!code)
+	if (!code) {
+		send_heartbeat(&w, false); /* before the key is read, so that a bad one is noticed too */
 		code = check_key(&w);
+	}
 	if (!code && adds_voters)
 		code = admin_require_full(c, &w.change.admin);
 	if (!code) {

@@ -32,5 +32,7 @@ int invite_choose_requests(struct cli *c, json_t **ret_params);
 
 /* Runs --watch (cmd_watch.c), and returns the exit code. */
 int invite_watch(struct cli *c);
+/* Likewise for --retire. */
+int invite_retire_approver(struct cli *c);
 
 #endif

@@ -4,7 +4,10 @@
 
 #include "daemon/api/cluster/join_string.h"
 #include "daemon/api/cluster/publication.h"
+#include "daemon/api/cluster/stall_status.h"
 #include "daemon/api/dispatch.h"
+#include "daemon/control/client.h"
+#include "daemon/control/known.h"
 #include "daemon/control/shape.h"
 #include "proto/base/err.h"
 #include "proto/base/text.h"
@@ -83,6 +86,28 @@ struct answer *do_INVITE_REVOKE(struct call *c)
 		return refused;
 	changed = invite_drive_revoke(n->invites, i);
 	return call_ok(c, json_pack("{s:b, s:o}", "changed", changed ? 1 : 0, "invite", shape_invite(n, i)));
+}
+
+struct answer *do_INVITE_WATCH(struct call *c)
+{
+	struct control *control = call_client(c)->control;
+	struct peer_id admin = PEER_ID_NONE;
+	char id[INVITE_ID_SIZE];
+	const struct invite *i;
+	struct answer *refused = find_invite(c, "id", &i);
+	bool can_sign, changed;
+
+	if (!refused && call_text(c, "admin"))
+		refused = call_peer(c, "admin", &admin);
+	if (refused)
+		return refused;
+	/* An idle approver does not notice that its key was revoked. */
+	can_sign = !peer_id_is_none(&admin) && !revoked_keys_has(core_revoked_keys(call_node(c)->core), &admin);
+	if (call_flag(c, "retire"))
+		changed = stall_status_retire_approver(control, invite_id(&i->key, id));
+	else
+		changed = stall_status_expect_approver(control, invite_id(&i->key, id), can_sign);
+	return call_ok(c, json_pack("{s:b}", "changed", changed));
 }
 
 /* ---- creating an invitation ---- */

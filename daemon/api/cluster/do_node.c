@@ -10,12 +10,14 @@
 #include "daemon/api/cluster/quota_status.h"
 #include "daemon/api/cluster/reachability_status.h"
 #include "daemon/api/cluster/relay_status.h"
+#include "daemon/api/cluster/stall_status.h"
 #include "daemon/api/cluster/trust_status.h"
 #include "daemon/api/cluster/wss_status.h"
 #include "daemon/api/dispatch.h"
 #include "daemon/api/service/job_status.h"
 #include "daemon/api/service/lease_clients.h"
 #include "daemon/api/service/lease_status.h"
+#include "daemon/api/service/service_clients.h"
 #include "daemon/api/service/service_status.h"
 #include "daemon/cluster/admins.h"
 #include "daemon/control/around.h"
@@ -158,6 +160,8 @@ json_t *node_status_build(struct control *c)
 	lease_status_add_alerts(n, alerts);
 	network_status_add_alerts(n, alerts);
 	quota_status_add_alerts(n, alerts);
+	stall_status_add_alerts(c, &view, alerts);
+	service_clients_add_alerts(c, alerts);
 	status =
 		json_pack("{s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:n, s:o, s:I, s:o, s:o}", "generated_at",
 			shape_time(wall), "complete", 1, "node", node_part(n, &view), "cluster",

@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "daemon/api/cluster/stall_status.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "daemon/control/server.h"
+#include "daemon/messages/files.h"
+#include "proto/base/mem.h"
+#include "proto/diagnose/stall.h"
+#include "proto/lease/problems.h"
+
+#define NOTE_PREFIX "approver:" /* of the keys in the store */
+
+struct stall_status {
+	struct stalls stalls;
+	json_t *approvers; /* by invitation, so at most INVITES_STORED_MAX: when it last worked, as a mono_t */
+};
+
+void stall_status_open(struct control *c)
+{
+	c->stall_status = xcalloc(1, sizeof(*c->stall_status));
+	c->stall_status->approvers = json_object();
+}
+
+void stall_status_close(struct control *c)
+{
+	if (!c->stall_status)
+		return;
+	stalls_deinit(&c->stall_status->stalls);
+	json_decref(c->stall_status->approvers);
+	free(c->stall_status);
+	c->stall_status = NULL;
+}
+
+static void observe(struct control *c, enum stall_kind kind, const char *subject, int64_t progress)
+{
+	stalls_observe(&c->stall_status->stalls, kind, subject, progress, loop_now(c->loop));
+}
+
+/* ---- approvers ---- */
+
+void stall_status_load(struct control *c, const struct store_start *start)
+{
+	for (size_t i = 0; i < start->note_count; i++) {
+		const char *key = start->notes[i].key;
+
+		if (strncmp(key, NOTE_PREFIX, strlen(NOTE_PREFIX)) == 0)
+			json_object_set_new(c->stall_status->approvers, key + strlen(NOTE_PREFIX),
+				json_integer(loop_now(c->loop).ns));
+	}
+}
+
+static void store_approver(struct control *c, const char *invitation, struct bytes value)
+{
+	char key[sizeof(NOTE_PREFIX) + INVITE_ID_SIZE];
+
+	(void)snprintf(key, sizeof(key), NOTE_PREFIX "%s", invitation);
+	store_put_note(c->node->store, &(struct store_note){.key = key, .value = value, .at_once = true});
+}
+
+bool stall_status_expect_approver(struct control *c, const char *invitation, bool is_working)
+{
+	const bool is_new = !json_object_get(c->stall_status->approvers, invitation);
+
+	if (is_new || is_working)
+		json_object_set_new(c->stall_status->approvers, invitation, json_integer(loop_now(c->loop).ns));
+	if (is_new)
+		store_approver(c, invitation, BYTES_LIT("expected"));
+	return is_new;
+}
+
+bool stall_status_retire_approver(struct control *c, const char *invitation)
+{
+	store_approver(c, invitation, BYTES_NONE);
+	return json_object_del(c->stall_status->approvers, invitation) == 0;
+}
+
+static const struct invite *find_invite(const struct invites *table, const char *wanted)
+{
+	char id[INVITE_ID_SIZE];
+	const struct invite *invite;
+
+	for (size_t i = 0; (invite = invites_at(table, i)); i++)
+		if (strcmp(invite_id(&invite->key, id), wanted) == 0)
+			break;
+	return invite;
+}
+
+/* A closed invitation needs its approver for as long as one of its servers may join or leave. */
+static bool needs_approver(const struct control_node *n, const struct invite *invite)
+{
+	if (invite->revoked)
+		return false;
+	if (invites_state(invite, loop_wall(n->loop)) == INVITES_OPEN)
+		return true;
+	for (size_t i = 0; i < invite->request_count; i++) {
+		if (core_is_member(n->core, &invite->requests[i].peer))
+			return true;
+		if (invites_is_pending(invite_drive_table(n->invites), invite, i))
+			return true;
+	}
+	return false;
+}
+
+static void observe_approvers(struct control *c)
+{
+	json_t *heartbeat;
+	const char *id;
+	void *next;
+
+	json_object_foreach_safe(c->stall_status->approvers, next, id, heartbeat)
+	{
+		const struct invite *invite = find_invite(invite_drive_table(c->node->invites), id);
+		const mono_t worked_at = {json_integer_value(heartbeat)};
+
+		if (!invite)
+			(void)stall_status_retire_approver(c, id);
+		else if (needs_approver(c->node, invite))
+			stalls_observe(&c->stall_status->stalls, STALL_APPROVER, id, worked_at.ns, worked_at);
+	}
+}
+
+/* ---- the other waits ---- */
+
+static void observe_membership(struct control *c, const struct core_view *view)
+{
+	const struct control_node *n = c->node;
+	const wall_t wall = loop_wall(n->loop);
+	char id[PEER_ID_TEXT_SIZE];
+	struct core_member m;
+	struct metadata own;
+
+	if (core_metadata(n->core, &view->self, &own) && own.leaves)
+		observe(c, STALL_LEAVE, "", 0);
+	if (n->drained_at && !wall_is_zero(n->drained_at(n->arg)))
+		observe(c, STALL_DRAIN, "", n->drained_at(n->arg).sec);
+	if (view->outdated != CORE_UP_TO_DATE) /* this node is the one that is behind */
+		return;
+	for (size_t i = 0; core_member_at(n->core, i, wall, loop_now(n->loop), &m); i++) {
+		const char *name;
+
+		if (m.self || !m.conn || m.has_snapshot)
+			continue;
+		name = core_name(n->core, &m.peer);
+		observe(c, STALL_MEMBER, name ? name : peer_id_text(&m.peer, id), 0);
+	}
+}
+
+static void observe_voters(struct control *c)
+{
+	struct leases_status s;
+
+	if (!c->node->leases || !leases_were_used(lease_drive_monitor(c->node->leases)->o.leases))
+		return;
+	lease_drive_status(c->node->leases, &s);
+	if (s.phase != LEASES_PHASE_AGREED && s.phase != LEASES_PHASE_LEGACY)
+		observe(c, STALL_VOTERS, "", (int64_t)s.epoch);
+}
+
+static void observe_messages(struct control *c)
+{
+	json_t *oldest = messenger_get_oldest_commands(c->node->messenger), *number;
+	char text[MESSAGE_ID_TEXT_SIZE];
+	struct message_id id;
+	const char *topic;
+	uint64_t stored;
+
+	json_object_foreach (oldest, topic, number)
+		observe(c, STALL_COMMAND, topic, json_integer_value(number));
+	for (size_t i = 0; files_download_at(c->node->files, i, &id, &stored); i++)
+		observe(c, STALL_FILE, message_id_text(&id, text), (int64_t)stored);
+}
+
+/* In the mode `auto`, a node that cannot be reached from outside needs none. */
+static void observe_certificate(struct control *c)
+{
+	const struct control_node *n = c->node;
+	struct autotls_status a;
+
+	if (!n->autotls || n->config->auto_tls.mode == AUTOTLS_OFF || *n->config->wss.cert)
+		return;
+	n->autotls(n->arg, &a);
+	if (n->config->auto_tls.mode == AUTOTLS_AUTO && a.failures == 0)
+		return;
+	if (wall_cmp(a.not_after, loop_wall(n->loop)) <= 0)
+		observe(c, STALL_CERTIFICATE, "", 0);
+}
+
+void stall_status_add_alerts(struct control *c, const struct core_view *view, json_t *alerts)
+{
+	if (view->is_member) {
+		observe_approvers(c);
+		observe_membership(c, view);
+		observe_voters(c);
+	}
+	if (c->node->messenger)
+		observe_messages(c);
+	observe_certificate(c);
+	stalls_end_round(&c->stall_status->stalls, loop_now(c->loop), alerts);
+}

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* stall_status.h: lists what waits on this node for proto/diagnose/stall.h, including the approvers that it expects. */
+#ifndef P2POS_API_STALL_STATUS_H
+#define P2POS_API_STALL_STATUS_H
+
+#include "daemon/control/control.h"
+#include "daemon/control/face.h"
+
+void stall_status_open(struct control *c);
+void stall_status_close(struct control *c);
+/* Restores the expected approvers. */
+void stall_status_load(struct control *c, const struct store_start *start);
+
+/* From now on, this node expects an approver for the invitation. Returns whether that is new. */
+bool stall_status_expect_approver(struct control *c, const char *invitation, bool is_working);
+/* Returns whether one was expected. */
+bool stall_status_retire_approver(struct control *c, const char *invitation);
+
+/* The time of a wait counts from the first call that sees it, so call this regularly. */
+void stall_status_add_alerts(struct control *c, const struct core_view *view, json_t *alerts);
+
+#endif
