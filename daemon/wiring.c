@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "daemon/api/cluster/assist.h"
+#include "daemon/api/cluster/node_status.h"
 #include "daemon/api/messages/message_clients.h"
 #include "daemon/cluster/admins.h"
 #include "daemon/control/events.h"
@@ -144,13 +145,23 @@ static bool is_voter(void *arg, const struct peer_id *peer)
 	return n->leases && lease_drive_is_voter(n->leases, peer);
 }
 
+static json_t *list_problems(void *arg)
+{
+	const struct node *n = arg;
+	json_t *status = n->control && !n->face.is_stopping ? node_status_build(n->control) : NULL;
+	json_t *problems = json_incref(json_object_get(status, "problems"));
+
+	json_decref(status);
+	return problems;
+}
+
 struct drive_watch wiring_drive(struct node *n)
 {
 	return (struct drive_watch){.arg = n, .on_decision = on_decision, .on_admin = on_admin,
 		.on_rejected = on_rejected,
 		.on_push = on_push, .on_pull = on_pull, .on_resolve = on_resolve, .who_is = who_is,
 		.expects = expects, .refuses_stranger = refuses_stranger, .relays_for_guests = relays_for_guests,
-		.is_voter = is_voter};
+		.is_voter = is_voter, .list_problems = list_problems};
 }
 
 /* ---- invitations ---- */

@@ -68,6 +68,8 @@ struct drive_watch {
 	bool (*relays_for_guests)(void *arg);
 	/* Is the peer a present or previous lease voter? It may then use the lease protocols without being a member. */
 	bool (*is_voter)(void *arg, const struct peer_id *peer);
+	/* Returns a new reference to the problems of node.status, or NULL. */
+	json_t *(*list_problems)(void *arg);
 	/* The core wants all bootstrap entries asked. */
 	void (*on_resolve)(void *arg);
 };

@@ -147,6 +147,15 @@ static json_t *get_claims(struct drive *d, const struct history_request *q)
 	return q->hook[0] ? claims_table_get(&d->histories->claims, q->hook, drive_now(d)) : NULL;
 }
 
+static json_t *list_problems(struct drive *d, const struct history_request *q)
+{
+	json_t *all = q->problems && d->watch.list_problems ? d->watch.list_problems(d->watch.arg) : NULL;
+	json_t *summary = history_summarize_problems(all);
+
+	json_decref(all);
+	return summary;
+}
+
 /* Requests one extra row, which shows whether more are left. */
 static int query_rows(struct drive *d, const struct history_request *q, store_rows_fn *fn, void *arg)
 {
@@ -200,6 +209,7 @@ static void send_response(
 		.self = self_of(d),
 		.links = q->links ? links_of(d) : NULL,
 		.claims = get_claims(d, q),
+		.problems = list_problems(d, q),
 		.events = take_events,
 		.more = more};
 	struct buf out = BUF_WITH_MAX(answer_limits.bytes_max);
@@ -211,6 +221,7 @@ static void send_response(
 	buf_deinit(&out);
 	json_decref(a.links);
 	json_decref(a.claims);
+	json_decref(a.problems);
 	json_decref(take_events);
 }
 
@@ -319,6 +330,7 @@ static void collection_free(struct collection *g)
 	for (size_t i = 0; i < g->count; i++) {
 		json_decref(g->sources[i].report.links);
 		json_decref(g->sources[i].report.claims);
+		json_decref(g->sources[i].report.problems);
 		json_decref(g->sources[i].report.receipts);
 		json_decref(g->sources[i].report.events);
 	}
@@ -428,6 +440,8 @@ static void on_answer(void *arg, int err, struct bytes json)
 	json_decref(a.links);
 	json_decref(t->report.claims);
 	t->report.claims = a.claims;
+	json_decref(t->report.problems);
+	t->report.problems = a.problems;
 	if (!t->report.events)
 		t->report.events = json_array();
 	if (!t->is_clock_known && t->g->q.limit) {
@@ -520,6 +534,7 @@ static void query_self(struct collection *g)
 	own->self = self_of(g->d);
 	own->links = g->q.links ? links_of(g->d) : NULL;
 	own->claims = get_claims(g->d, &g->q);
+	own->problems = list_problems(g->d, &g->q);
 	own->receipts = g->q.hook[0] ? claims_table_get_receipts(&g->d->histories->claims, g->q.hook) : NULL;
 	if (!g->q.limit) {
 		own->events = json_array();

@@ -18,6 +18,7 @@ struct history_report {
 	struct history_self self; /* after an error: only the version, if identify provided it */
 	int64_t ahead_ns, within_ns; /* how far its clock is ahead of ours, and the uncertainty */
 	json_t *links;  /* as in history_response; NULL if not requested, or from an older release */
+	json_t *problems; /* likewise */
 	json_t *claims; /* of the requested hook; NULL if not requested, or from an older release */
 	json_t *receipts; /* for that hook; only in the report of this node */
 	json_t *events; /* oldest first; NULL with an error */

@@ -271,6 +271,8 @@ int history_request_encode(struct buf *out, const struct history_request *q)
 		json_object_set_new(o, "limit", json_integer((json_int_t)q->limit));
 	if (q->links)
 		json_object_set_new(o, "links", json_true());
+	if (q->problems)
+		json_object_set_new(o, "problems", json_true());
 	if (q->limits_routine)
 		json_object_set_new(o, "max_routine", json_integer((json_int_t)q->max_routine));
 	if (q->hook[0])
@@ -295,6 +297,8 @@ int history_request_parse(struct bytes json, struct history_request *ret)
 	if (!err)
 		err = message_bool(o, "links", false, &q.links);
 	if (!err)
+		err = message_bool(o, "problems", false, &q.problems);
+	if (!err)
 		err = read_uint(o, "max_routine", &q.max_routine);
 	if (!err)
 		err = message_text_cut(o, "hook", q.hook, sizeof(q.hook));
@@ -307,6 +311,55 @@ int history_request_parse(struct bytes json, struct history_request *ret)
 	q.limit = limit > HISTORY_PAGE_EVENTS_MAX ? HISTORY_PAGE_EVENTS_MAX : (size_t)limit;
 	*ret = q;
 	return 0;
+}
+
+static json_t *copy_text(const json_t *o, const char *key)
+{
+	return text_value(json_string_value(json_object_get(o, key)));
+}
+
+static json_t *find_same_code(const json_t *list, const json_t *problem)
+{
+	json_t *entry;
+	size_t i;
+
+	json_array_foreach (list, i, entry)
+		if (json_equal(json_object_get(entry, "code"), json_object_get(problem, "code")))
+			return entry;
+	return NULL;
+}
+
+static bool has_text(const json_t *o, const char *key)
+{
+	const char *text = json_string_value(json_object_get(o, key));
+
+	return text && text[0];
+}
+
+json_t *history_summarize_problems(const json_t *problems)
+{
+	json_t *list = json_is_array(problems) ? json_array() : NULL, *p;
+	size_t i;
+
+	json_array_foreach (problems, i, p) {
+		json_t *sum = json_object_get(find_same_code(list, p), "count");
+		json_int_t count = json_integer_value(json_object_get(p, "count"));
+		/* A command that is cut could do something else. */
+		bool has_remedy = json_string_length(json_object_get(p, "remedy")) <= HISTORY_TEXT_MAX;
+
+		if (!has_text(p, "code") || !has_text(p, "level") || !has_text(p, "text"))
+			continue;
+		if (count < 1 || count > INT32_MAX)
+			count = 1;
+		if (sum)
+			json_integer_set(sum, json_integer_value(sum) + count);
+		else if (json_array_size(list) < HISTORY_PROBLEMS_MAX)
+			json_array_append_new(
+				list, json_pack("{s:o, s:o, s:o, s:o?, s:I}", "code", copy_text(p, "code"), "level",
+					      copy_text(p, "level"), "text", copy_text(p, "text"), "remedy",
+					      has_remedy ? copy_text(p, "remedy") : NULL, "count", count));
+	}
+	return list;
 }
 
 int history_response_encode(struct buf *out, const struct history_response *a)
@@ -322,6 +375,8 @@ int history_response_encode(struct buf *out, const struct history_response *a)
 		json_object_set(o, "links", a->links);
 	if (a->events)
 		json_object_set(o, "events", a->events);
+	if (a->problems)
+		json_object_set(o, "problems", a->problems);
 	if (a->claims)
 		json_object_set(o, "claims", a->claims);
 	if (!wall_is_zero(a->more))
@@ -394,6 +449,7 @@ int history_response_parse(struct bytes json, struct history_response *ret)
 		err = P2P_ERR_INVALID;
 	} else {
 		a.links = clean_links(json_object_get(o, "links"));
+		a.problems = history_summarize_problems(json_object_get(o, "problems"));
 		a.events = clean_events(json_object_get(o, "events"));
 		if (json_object_get(o, "claims"))
 			a.claims = claims_copy_valid(json_object_get(o, "claims"), 0);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* history.h: the exchange in which a member reports its state and its timeline (docs/internals/p2pos.md section 3.7).
  *
- *   Request:  {"since","until","limit","max_routine","links","hook"}
- *   Response: {"now","self":{…},"links":{ID:MS},"events":[EVENT…],"more","claims":CLAIMS}
+ *   Request:  {"since","until","limit","max_routine","links","hook","problems"}
+ *   Response: {"now","self":{…},"links":{ID:MS},"events":[EVENT…],"more","claims":CLAIMS,"problems":[…]}
  *
  * A request without a limit asks for no events. Events are paged, newest first. `more` is the `until` for the next
  * request, and is absent on the last page. `now` is the responder's time, from which the client estimates the clock
@@ -23,6 +23,7 @@
 #define HISTORY_PAGE_EVENTS_MAX 200 /* further events are on the next page */
 #define HISTORY_TEXT_MAX        256 /* a longer reason or address is truncated */
 #define HISTORY_LINKS_MAX       128 /* directly connected members; further ones are omitted */
+#define HISTORY_PROBLEMS_MAX    16  /* codes; less serious ones are omitted */
 #define HISTORY_REQUEST_LIMITS  CLAIMS_RECEIPT_LIMITS /* a receipt (claims.h) takes the place of a request */
 #define HISTORY_RESPONSE_LIMITS ((struct json_limits){256 * 1024, HISTORY_PAGE_EVENTS_MAX * 16, 1024})
 
@@ -99,6 +100,7 @@ struct history_request {
 	wall_t since, until; /* WALL_ZERO means unbounded */
 	size_t limit;        /* maximum number of events; may be 0 */
 	bool links;          /* requests the list of connected members */
+	bool problems;       /* requests the problems of node.status */
 	bool limits_routine; /* routine events are wanted only from among the newest `max_routine` presence events */
 	uint64_t max_routine;
 	char hook[CLAIM_HOOK_SIZE]; /* requests the claims of this hook; may be empty */
@@ -117,18 +119,23 @@ struct history_self {
 	char hash[65];    /* of that snapshot, in hex */
 };
 
+/* Returns a new array with the first problem of each code, as {"code", "level", "text", "remedy", "count"}, in
+ * printable ASCII. Invalid entries are left out. NULL unless `problems` is an array. */
+json_t *history_summarize_problems(const json_t *problems);
+
 struct history_response {
 	wall_t now;
 	struct history_self self;
 	json_t *links;  /* owned; {"PEER ID": round-trip time in ms, or null}; NULL if absent */
 	json_t *events; /* owned; newest first */
 	json_t *claims; /* owned; NULL if absent */
+	json_t *problems; /* owned; see history_summarize_problems(); NULL if absent */
 	wall_t more;    /* WALL_ZERO on the last page */
 };
 /* Appends the message and a newline. Returns P2P_ERR_TOO_LARGE if `out` is full. */
 int history_response_encode(struct buf *out, const struct history_response *a);
-/* Skips invalid events, drops unknown fields and makes all text printable. The caller frees `links`, `events` and
- * `claims` with json_decref(). */
+/* Skips invalid events, drops unknown fields and makes all text printable. The caller frees `links`, `events`,
+ * `claims` and `problems` with json_decref(). */
 int history_response_parse(struct bytes json, struct history_response *ret);
 
 #endif

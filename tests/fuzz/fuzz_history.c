@@ -36,6 +36,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *at, size_t len)
 	assert(json_object_size(a.links) <= HISTORY_LINKS_MAX && json_object_size(a.links) == json_object_size(again.links));
 	json_decref(a.links);
 	json_decref(again.links);
+	json_decref(a.problems);
+	json_decref(again.problems);
 	json_decref(a.events);
 	json_decref(a.claims);
 	json_decref(again.claims);

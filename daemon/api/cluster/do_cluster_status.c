@@ -90,6 +90,8 @@ static json_t *shape_node(const struct control_node *n, const struct history_rep
 				     : json_null());
 	json_object_set_new(o, "protocol", shape_version(find_protocol_version(n, x)));
 	json_object_set_new(o, "data_format", shape_version(x->self.data_format));
+	if (x->problems)
+		json_object_set(o, "problems", x->problems);
 	if (a->with_links)
 		json_object_set_new(o, "links", x->links ? json_incref(x->links) : json_null());
 	if (a->with_events) {
@@ -140,6 +142,7 @@ struct answer *do_STATUS_NODES(struct call *c)
 	q.limits_routine = json_is_integer(call_param(c, "max_routine"));
 	q.limit = (size_t)limit;
 	q.links = call_flag(c, "links");
+	q.problems = !q.limit && !q.links; /* the callers of those poll, and do not show problems */
 	a = xcalloc(1, sizeof(*a));
 	a->with_events = limit > 0;
 	a->with_links = q.links;

@@ -73,8 +73,8 @@ class Timeline(unittest.TestCase):
         node = self.cluster[0]
         self.assertEqual([(n["protocol"], n["data_format"]) for n in self.nodes(node).values()], [(4, 3)] * 3)
         heading, *rows = (line.split() for line in node.ctl("status", "--cluster").out.splitlines())
-        self.assertEqual(heading, ["MEMBER", "STATE", "UPTIME", "VERSION", "LIST", "NAME", "PROTOCOL", "FORMAT"])
-        self.assertEqual([row[-2:] for row in rows[:3]], [["4", "3"]] * 3)
+        self.assertEqual(heading, ["MEMBER", "STATE", "UPTIME", "VERSION", "LIST", "NAME", "PROTOCOL", "FORMAT", "VERDICT"])
+        self.assertEqual([row[-3:-1] for row in rows[:3]], [["4", "3"]] * 3)
         self.assertRegex(node.ctl("version").out,
                          r"\Ap2posctl \S+\np2posd   \S+\nprotocol 4\nformat   3\ncommit   \w+\n"
                          r"(library  \S+ \d\S+( \(client\)| \(daemon\))?\n){10}\Z")

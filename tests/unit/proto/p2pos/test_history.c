@@ -179,6 +179,24 @@ static void the_key_of_a_change_is_measured_when_the_event_is_read(void **state)
 	json_decref(o);
 }
 
+static void problems_are_counted_by_code_and_escaped(void **state)
+{
+	static const char text[] = "{" SELF ",\"problems\":[7,{\"code\":\"b\"},"
+				   "{\"code\":\"a\",\"level\":\"note\",\"text\":\"\\u001b\",\"count\":2},"
+				   "{\"code\":\"a\",\"level\":\"note\",\"text\":\"x\",\"count\":-5}]}";
+	struct history_response a;
+	const json_t *first;
+
+	(void)state;
+	assert_ok(history_response_parse(bytes_str(text), &a));
+	first = json_array_get(a.problems, 0);
+	assert_int_equal(json_array_size(a.problems), 1);
+	assert_int_equal(json_integer_value(json_object_get(first, "count")), 3);
+	assert_null(strchr(json_string_value(json_object_get(first, "text")), 0x1b));
+	json_decref(a.problems);
+	json_decref(a.events);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -188,6 +206,7 @@ int main(void)
 		cmocka_unit_test(unknown_data_is_dropped_and_control_characters_are_escaped),
 		cmocka_unit_test(a_response_needs_its_time_and_node_state),
 		cmocka_unit_test(links_are_optional_and_validated),
+		cmocka_unit_test(problems_are_counted_by_code_and_escaped),
 		cmocka_unit_test(a_full_page_of_long_events_fits),
 	};
 
