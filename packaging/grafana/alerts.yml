@@ -224,7 +224,7 @@ groups:
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posnosparemember"
       # The excluded problems have their own rules, or are intended. `make generated` writes that list.
       - alert: P2posProblem
-        expr: p2pos_problems{level!="note",code!~"unconfigured|no_quorum|leases_unavailable|no_holder|service_failing|commits_blocked|service_down|lease_vacant|without_quorum|service_starting|no_standby|service_stopped|service_paused|definitions_differ|hook_failed|job_failed|network_down|lease_lost_repeatedly|lease_network_slow|no_tolerance|hook_pending|membership_outdated|admin_proof_expired|admin_proof_ends|message_queue_full"} > 0
+        expr: p2pos_problems{level!="note",code!~"unconfigured|no_quorum|leases_unavailable|no_holder|service_failing|commits_blocked|no_candidate|service_down|lease_vacant|without_quorum|service_starting|no_standby|service_stopped|service_paused|definitions_differ|hook_failed|job_failed|network_down|lease_lost_repeatedly|lease_network_slow|no_tolerance|hook_pending|membership_outdated|admin_proof_expired|admin_proof_ends|message_queue_full"} > 0
         for: 5m
         labels:
           severity: "{{ $labels.level }}"

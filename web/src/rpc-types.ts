@@ -192,7 +192,7 @@ export interface Problem {
 }
 
 /** The first of the problems that applies. Later releases may add codes. */
-export type VerdictCode = 'unconfigured' | 'no_quorum' | 'leases_unavailable' | 'no_holder' | 'service_failing' | 'commits_blocked' | 'service_down' | 'service_stuck' | 'lease_vacant' | 'holder_unknown' | 'holder_unreachable' | 'without_quorum' | 'service_starting' | 'tiebreaker_silent' | 'service_unfenced' | 'no_standby' | 'service_stopped' | 'service_paused' | 'definitions_differ' | 'copy_problem' | 'hook_failed' | 'job_failed' | 'network_down' | 'lease_lost_repeatedly' | 'lease_network_slow' | 'no_tolerance' | 'hook_pending' | 'identity_conflict' | 'disk_full' | 'storage_failed' | 'no_descriptors' | 'membership_outdated' | 'member_outdated' | 'equivocation' | 'change_lost' | 'member_invalid' | 'insecure_accept_any_issuer' | 'system_key_missing' | 'system_key_old' | 'admin_proof_expired' | 'admin_proof_ends' | 'certificate' | 'clock_skew' | 'message_queue_full' | 'candidate_broken' | 'voter_unusable' | 'service_degraded' | 'unknown_alert' | 'service_unconfirmed' | 'tolerance_unknown' | 'ok';
+export type VerdictCode = 'unconfigured' | 'no_quorum' | 'leases_unavailable' | 'no_holder' | 'service_failing' | 'commits_blocked' | 'no_candidate' | 'service_down' | 'service_stuck' | 'lease_vacant' | 'holder_unknown' | 'holder_unreachable' | 'without_quorum' | 'service_starting' | 'tiebreaker_silent' | 'service_unfenced' | 'no_standby' | 'service_stopped' | 'service_paused' | 'definitions_differ' | 'copy_problem' | 'hook_failed' | 'job_failed' | 'network_down' | 'lease_lost_repeatedly' | 'lease_network_slow' | 'no_tolerance' | 'hook_pending' | 'identity_conflict' | 'disk_full' | 'storage_failed' | 'no_descriptors' | 'membership_outdated' | 'member_outdated' | 'equivocation' | 'change_lost' | 'member_invalid' | 'insecure_accept_any_issuer' | 'system_key_missing' | 'system_key_old' | 'admin_proof_expired' | 'admin_proof_ends' | 'certificate' | 'clock_skew' | 'message_queue_full' | 'candidate_broken' | 'voter_unusable' | 'approver_down' | 'member_behind' | 'voters_stalled' | 'leave_stalled' | 'command_stalled' | 'file_stalled' | 'certificate_stalled' | 'service_degraded' | 'unknown_alert' | 'service_unconfirmed' | 'tolerance_unknown' | 'ok';
 
 /** Whether the services are running, and whether another server may fail. */
 export interface Verdict {
@@ -657,6 +657,18 @@ export interface SnapshotStamp {
 	hash: Hash;
 }
 
+/** A member's first problem with one code, as in its own node.status. */
+export interface MemberProblem {
+	code: string;
+	/** `critical`, `warning` or `note` */
+	level: string;
+	text: string;
+	/** to be carried out on that member */
+	remedy: string | null;
+	/** its problems with this code */
+	count: number;
+}
+
 /** A member's own report. If the member did not respond, it has only what this node knows. */
 export interface NodeReport {
 	peer_id: Id;
@@ -677,6 +689,8 @@ export interface NodeReport {
 	clock_within_ms: number | null;
 	protocol: number | null;
 	data_format: number | null;
+	/** without `limit` and `links`: at most 16, most serious first; absent if it does not report them */
+	problems?: MemberProblem[];
 	/** with `links`: round-trip times in ms to at most 128 members, by peer ID; null if it does not report them */
 	links?: Record<string, number | null> | null;
 	/** with `limit`: oldest first, with exact times */
@@ -2165,6 +2179,7 @@ export interface Results {
 		changed: boolean;
 		invite: Invite;
 	};
+	'invite.watch': Changed;
 	'invite.status': {
 		/** its invitation */
 		id: string | null;
