@@ -172,7 +172,8 @@ static int write_file(struct cli *c, const struct plan *p)
 /* Otherwise systemd would retry a definition that cannot work for ever. The error has been printed. */
 static void undo_add(struct cli *c, const struct plan *p, const char *unit, struct bytes old)
 {
-	json_t *id = NULL, *result = NULL;
+	struct view_service view;
+	json_t *result = NULL;
 	char reason[32];
 
 	if (old.len > 0) {
@@ -186,11 +187,12 @@ static void undo_add(struct cli *c, const struct plan *p, const char *unit, stru
 	(void)sandbox_update(c, NULL, &(bool){false});
 	unit_unbind(p->name, NULL);
 	/* Without `peer`, this would also end a service that has lost its candidates and is still down. */
-	if (rpc_try(c, "node.id", NULL, DAEMON_MS, &id, reason) == 0)
+	(void)update_fetch_view(c, p->name, &view);
+	if (view.self)
 		(void)rpc_try(c, "service.forget",
-			json_pack("{s:s, s:s}", "service", p->name, "peer", out_text(id, "peer_id")), DAEMON_MS,
-			&result, reason);
-	json_decref(id);
+			json_pack("{s:s, s:s}", "service", p->name, "peer", view.self->peer_id), DAEMON_MS, &result,
+			reason);
+	view_service_deinit(&view);
 	json_decref(result);
 }
 
