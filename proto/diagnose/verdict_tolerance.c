@@ -41,7 +41,7 @@ static struct verdict_tolerance summarize(const struct view_status *status, cons
 	struct verdict_tolerance t = {.count = f.tolerates, .serves = f.serves};
 
 	t.is_unknown = f.unknown_count > 0 && f.certain_count == 0;
-	t.has_quorum_to_spare = f.serves && status->online_voter_count > status->quorum;
+	t.has_quorum_to_spare = is_working(status) && status->online_voter_count > status->quorum;
 	t.text = write_tolerance(status, &f, &t);
 	return t;
 }
