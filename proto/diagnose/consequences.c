@@ -148,10 +148,8 @@ void consequences_predict_loss(
 		add_hook_behind(list, s->name, s->hook_behind_name);
 	if (s->lacking_count == 0)
 		return;
-	if (s->lacking_count == s->standby_count)
+	if (s->lacking_count == s->standby_count || s->has_ranks)
 		add_loss(list, severity, s->name, s->lacking_name, s->loss);
-	else if (s->has_ranks)
-		add_loss(list, SEVERITY_WARNING, s->name, s->lacking_name, s->loss);
 }
 
 /* The leases of services are judged as services, and the restart lease protects no work. */

@@ -207,6 +207,14 @@ static void add_outage(struct consequences *list, const struct service_facts *s,
 		consequences_add_outage(list, SEVERITY_BLOCKING, s, outcome);
 }
 
+/* By consequences_predict_loss(), which also says what is lost. */
+static bool has_named_loss(const struct service_facts *s, const struct service_forecast *outcome)
+{
+	if (outcome->reason != FORECAST_REASON_LOSES_RESOURCES)
+		return false;
+	return s->lacking_count == s->standby_count || s->has_ranks;
+}
+
 static void predict_held_service(
 	struct consequences *list, const struct service_facts *s, const struct service_forecast *outcome)
 {
@@ -222,7 +230,7 @@ static void predict_held_service(
 		return;
 	}
 	consequences_predict_loss(list, SEVERITY_BLOCKING, s);
-	if (s->lacking_count < s->standby_count) /* otherwise that has blocked it, and has named the resources */
+	if (!has_named_loss(s, outcome))
 		add_outage(list, s, outcome);
 	if (outcome->reason == FORECAST_REASON_NO_PROMOTION)
 		return;

@@ -302,6 +302,8 @@ static struct service_forecast predict_failover(const struct scenario *x, const 
 
 		if (obstacle == FORECAST_REASON_NO_STANDBY)
 			continue;
+		if (obstacle == FORECAST_REASON_LOSES_RESOURCES && s->has_ranks) /* its rank may beat the others */
+			return conclude(FORECAST_NO, obstacle);
 		if (obstacle != FORECAST_REASON_NONE) {
 			failure = obstacle;
 			continue;
@@ -310,7 +312,7 @@ static struct service_forecast predict_failover(const struct scenario *x, const 
 		takeover = predict_resources(x, s, i);
 		if (takeover.answer < worst.answer)
 			worst = takeover;
-		if (!s->has_copies) /* all have the same outcome */
+		if (!s->has_copies && s->lacking_count == 0) /* all have the same outcome */
 			break;
 	}
 	return has_successor ? worst : conclude(FORECAST_NO, failure);

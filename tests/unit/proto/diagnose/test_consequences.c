@@ -300,7 +300,7 @@ static void a_loss_of_resources_blocks_a_drain_but_not_a_move(void **state)
 	move.target = (struct operation_target){.role = TARGET_STANDBY, .name = "b", .loss = "unit x"};
 	check_types(&move, &f, "loses_resources service_moves");
 	s->has_ranks = true;
-	check_types(&drain, &f, "loses_resources service_moves");
+	check_types(&drain, &f, "!loses_resources service_moves");
 	node_facts_deinit(&f);
 }
 

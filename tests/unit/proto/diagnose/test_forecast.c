@@ -95,6 +95,17 @@ static void a_stopped_service_does_not_count_but_a_crash_loop_does(void **state)
 	check_tolerance(&looping, "down 0/1");
 }
 
+static void a_standby_that_lacks_resources_may_win_by_its_rank(void **state)
+{
+	(void)state;
+	for (int has_ranks = 0; has_ranks <= 1; has_ranks++) {
+		struct node_facts f = made_cluster("oo");
+
+		made_add_service(&f, "web", "Hsl", false)->has_ranks = has_ranks;
+		check_tolerance(&f, has_ranks ? "0/1 a:loses_resources" : "1/1");
+	}
+}
+
 static struct node_facts make_large_cluster(void)
 {
 	char others[200] = "", roles[REGISTRY_CANDIDATES_MAX + 1] = "H";
@@ -196,6 +207,7 @@ int main(void)
 		cmocka_unit_test(the_servers_that_must_not_fail_are_named),
 		cmocka_unit_test(the_lease_voters_may_tolerate_less_than_the_members),
 		cmocka_unit_test(a_stopped_service_does_not_count_but_a_crash_loop_does),
+		cmocka_unit_test(a_standby_that_lacks_resources_may_win_by_its_rank),
 		cmocka_unit_test(a_large_mesh_is_exact_and_a_search_beyond_the_limit_reports_less),
 		cmocka_unit_test(the_search_agrees_with_trying_every_set),
 	};
