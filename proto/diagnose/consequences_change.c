@@ -73,15 +73,24 @@ static struct service_forecast forecast_present(const struct node_facts *f, cons
 	return outcome;
 }
 
+static bool needs_offline_candidates(const struct node_facts *f, const struct service_facts *s)
+{
+	if (s->is_stopped) /* no standby shows that it could start the service again */
+		return s->has_copies || s->live_count == 0;
+	if (s->is_down)
+		return true;
+	return forecast_present(f, s).answer != FORECAST_YES;
+}
+
 bool consequences_is_awaited(const struct node_facts *f, const struct peer_id *peer)
 {
 	for (size_t i = 0; i < f->service_count; i++) {
 		const struct service_facts *s = &f->services[i];
 
-		for (size_t k = 0; k < s->candidate_count && !s->is_stopped; k++) {
+		for (size_t k = 0; k < s->candidate_count; k++) {
 			if (!peer_id_eq(&f->servers[s->candidates[k].server].peer, peer))
 				continue;
-			if (forecast_present(f, s).answer == FORECAST_NO)
+			if (needs_offline_candidates(f, s))
 				return true;
 		}
 	}

@@ -436,6 +436,10 @@ static void a_removal_names_the_services_that_it_ends(void **state)
 		op.change.effect.quorum = consequences_predict_quorum(&op.change.members, &f);
 		check_types(&op, &f, cases[i].expected);
 		assert_int_equal(consequences_is_awaited(&f, &f.servers[3].peer), cases[i].is_awaited);
+		f.services[0].is_down = true;
+		assert_int_equal(consequences_is_awaited(&f, &f.servers[3].peer), cases[i].roles[3] != '-');
+		f.services[0].is_stopped = true;
+		assert_int_equal(consequences_is_awaited(&f, &f.servers[3].peer), strcmp(cases[i].roles, "---x") == 0);
 		node_facts_deinit(&f);
 	}
 	member_list_deinit(&op.change.members.list);
