@@ -64,6 +64,33 @@ struct change_quorum consequences_predict_quorum(const struct next_members *next
 	return result;
 }
 
+static bool has_quorum(const struct node_facts *f)
+{
+	enum presence *presence = forecast_new_presence(f);
+	const bool is_kept = forecast_quorum(f, presence).answer != FORECAST_NO;
+
+	free(presence);
+	return is_kept;
+}
+
+/* Such voters keep the members healthy, so the change is refused only if it would end leases that work now. */
+static void predict_unusable_voters(
+	struct consequences *list, const struct operation_change *ch, const struct node_facts *f)
+{
+	struct node_facts after = apply_change(&ch->members, f);
+
+	after.voter_count[ELECTORATE_LEASES] = after.voter_count[ELECTORATE_MEMBERS];
+	for (size_t i = 0; i < after.server_count; i++) {
+		struct server_facts *server = &after.servers[i];
+
+		server->votes[ELECTORATE_LEASES] = server->votes[ELECTORATE_MEMBERS] && !server->cannot_vote;
+	}
+	if (has_quorum(f) && !has_quorum(&after))
+		consequences_add(list, CONSEQUENCE_LOCKS_OUT_QUORUM, SEVERITY_BLOCKING, NULL,
+			"the quorum would depend on a voter that has a full disk or has lost its state");
+	free(after.servers);
+}
+
 static struct service_forecast forecast_present(const struct node_facts *f, const struct service_facts *s)
 {
 	enum presence *presence = forecast_new_presence(f);
@@ -208,6 +235,8 @@ void consequences_predict_change(struct consequences *list, const struct operati
 			"this node has no quorum, so the other members could make a conflicting change");
 	if (change_find_lockout(e) != CHANGE_LOCKOUT_NONE)
 		predict_lockouts(list, e);
+	if (e->quorum.is_kept && f->voter_count[ELECTORATE_LEASES] > 0)
+		predict_unusable_voters(list, ch, f);
 	if (e->quorum.cut_off)
 		consequences_add(list, CONSEQUENCE_REMOVES_ONLY_RELAY, SEVERITY_WARNING, NULL,
 			"%zu member%s would be cut off from the others, with no relay between them", e->quorum.cut_off,

@@ -30,6 +30,7 @@ struct server_facts {
 	bool is_self, is_online, is_drained;
 	bool is_restarting; /* it is down, and counts as online only during the grace period that it announced */
 	bool is_outsider;   /* a relay that is not a member */
+	bool cannot_vote;   /* for leases, also after a membership change */
 	bool votes[ELECTORATE_COUNT];
 	bool has_known_paths; /* it is connected to every voting member to which it has no gap */
 

@@ -89,7 +89,8 @@ static void collect_lease_voters(const struct core *core, const struct voter_set
 
 		if (server == NO_SERVER)
 			continue;
-		if (core_metadata(core, &voters->ids[i], &meta) && meta.cannot_vote)
+		f->servers[server].cannot_vote = core_metadata(core, &voters->ids[i], &meta) && meta.cannot_vote;
+		if (f->servers[server].cannot_vote)
 			continue;
 		f->servers[server].votes[ELECTORATE_LEASES] = true;
 		common += f->servers[server].votes[ELECTORATE_MEMBERS];
