@@ -57,6 +57,17 @@ static const char *const type_names[] = {
 #undef X
 };
 
+bool consequence_is_outage(const char *type)
+{
+	static const enum consequence_type outages[] = {CONSEQUENCE_LOCKS_OUT_QUORUM, CONSEQUENCE_NO_STANDBY,
+		CONSEQUENCE_SERVICE_CUT_OFF, CONSEQUENCE_COMMITS_BLOCKED, CONSEQUENCE_LOSES_RESOURCES};
+
+	for (size_t i = 0; i < sizeof(outages) / sizeof(outages[0]); i++)
+		if (strcmp(type, type_names[outages[i]]) == 0)
+			return true;
+	return false;
+}
+
 json_t *consequences_encode(const struct consequences *list)
 {
 	static const char *const severity_names[] = {

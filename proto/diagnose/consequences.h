@@ -159,6 +159,9 @@ struct quorum_forecast consequences_forecast_stop(const struct node_facts *facts
 /* States how many members stay if this node stops. Returns `to`. */
 const char *consequences_describe_quorum(const struct node_facts *facts, char to[CONSEQUENCES_QUORUM_SIZE]);
 
+/* Does a warning of a membership plan with this `type` predict the loss of the quorum, or an avoidable outage? */
+bool consequence_is_outage(const char *type);
+
 /* A new array of {type, severity, subject, text}, with the most severe first. */
 json_t *consequences_encode(const struct consequences *list);
 /* A new {type, text}. */

@@ -153,10 +153,23 @@ static int check_restart(struct cli *c)
 	return code ? code : show_check(c, check);
 }
 
+/* Returns the text of the first warning that predicts an outage, or NULL. */
+static const char *find_outage(const json_t *plan)
+{
+	const json_t *warning;
+	size_t i;
+
+	json_array_foreach (json_object_get(plan, "warnings"), i, warning)
+		if (consequence_is_outage(out_text(warning, "type")))
+			return out_text(warning, "text");
+	return NULL;
+}
+
 static int check_removal(struct cli *c)
 {
 	json_t *r, *answer;
 	int code = rpc_call(c, "member.plan", json_pack("{s:[s]}", "remove", c->argv[1]), 0, &r);
+	const char *outage;
 	char reason[160];
 	bool can, has_roles;
 
@@ -169,7 +182,9 @@ static int check_removal(struct cli *c)
 		out_number(json_object_get(r, has_roles ? "voters" : "members"), "after"),
 		has_roles ? "voters" : "members",
 		out_number(json_object_get(r, "quorum"), "after"));
-	answer = json_pack("{s:b, s:s, s:O*}", "can", can, "reason", reason, "warnings",
+	outage = can ? find_outage(r) : NULL;
+	can = can && !outage;
+	answer = json_pack("{s:b, s:s, s:O*}", "can", can, "reason", outage ? outage : reason, "warnings",
 		json_object_get(r, "warnings"));
 	json_decref(r);
 	return out_result(c, answer, can ? CLI_OK : CLI_FAILED, print_answer);

@@ -86,6 +86,7 @@ class Matrix(Trio):
 
     def test_no_standby(self) -> None:
         self.lose_standby()
+        self.assertIn("no: service 'web' would go down", self.b.ctl("can", "remove", self.a.peer_id, check=False).out)
         cause = "service 'web' runs on this node and has no ready standby"
         self.assert_safe_drain_times_out(cause)
         self.assert_raw_calls_see("no_standby", cause)
