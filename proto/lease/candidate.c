@@ -139,7 +139,7 @@ static void start_taking(struct leases *l, struct want *w, wall_t wall, mono_t i
 	uint64_t used = max_u64(max_u64(w->seen_token, l->wants.last_token), n ? n->token : 0);
 
 	/* Tokens follow the wall clock, so that they keep growing when every voter has forgotten the name. */
-	w->token = l->wants.last_token = max_u64(max_u64(used, l->voter.token_floor) + 1, wall_to_unsigned_ms(wall));
+	w->token = l->wants.last_token = max_u64(max_u64(used, voter_get_floor(l)) + 1, wall_to_unsigned_ms(wall));
 	assert(w->token > w->seen_token); /* L-05 */
 	assert(!w->was_granted);          /* L-07: a new token does not carry the holding mark */
 	assert(want_count_promises(l, w, now) == 0); /* promises for another token do not count */

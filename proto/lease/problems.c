@@ -64,7 +64,7 @@ const char *lease_problems_fix(const struct lease_problems *p, const struct leas
 
 bool leases_were_used(const struct leases *l)
 {
-	return l->voter.name_count > 0 || l->voter.token_floor > 0 || l->wants.count > 0 ||
+	return l->voter.name_count > 0 || voter_get_floor(l) > 0 || l->wants.count > 0 ||
 	       l->voters.has_heard_of_leases;
 }
 

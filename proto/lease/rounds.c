@@ -217,7 +217,7 @@ static void record_reply(struct leases *l, struct round_peer *p, const struct vo
 		voter_extend_wait(l, m->longest_ms);
 	/* The floor reaches the disk with the change that ends the recovery or the import. */
 	if (v->standing == VOTER_LOST || r->kind == VOTERS_FETCH)
-		l->voter.token_floor = max_u64(l->voter.token_floor, m->highest_token);
+		(void)voter_raise_floor(l, m->highest_token);
 	if (r->kind == VOTERS_FETCH)
 		merge_fetched(l, p, m, now);
 }

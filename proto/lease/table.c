@@ -82,10 +82,8 @@ static bool evict_name(struct leases *l, mono_t now)
 	if (oldest == v->name_count)
 		return false;
 	n = v->names[oldest];
-	if (n->token > v->token_floor) {
-		v->token_floor = n->token;
+	if (voter_raise_floor(l, n->token))
 		voters_mark_changed(l);
-	}
 	if (n->kept.token > 0) {
 		struct leases_decision *d = queue_event(l, LEASES_STORE);
 

@@ -2,6 +2,21 @@
 /* voter.c: decides how this node votes on a request. */
 #include "proto/lease/internal.h"
 
+/* ---- the token floor ---- */
+
+bool voter_raise_floor(struct leases *l, uint64_t token)
+{
+	if (token <= l->voter.token_floor)
+		return false;
+	l->voter.token_floor = token;
+	return true;
+}
+
+uint64_t voter_get_floor(const struct leases *l)
+{
+	return l->voter.token_floor;
+}
+
 /* ---- waiting periods ---- */
 
 void voter_start_wait(struct leases *l, mono_t from)

@@ -74,7 +74,7 @@ struct voter {
 	mono_t hold_off_from;
 	bool has_hold_off;
 	bool disk_failed;
-	uint64_t token_floor; /* learned from other voters; a new holder of any name needs a larger token */
+	uint64_t token_floor; /* changed only by voter_raise_floor() */
 
 	size_t deferred_count;
 	struct deferred_answer deferred[LEASES_LATER_MAX];
@@ -108,6 +108,11 @@ static inline bool name_shows_holder(const struct lease_name *n, mono_t now)
 bool voter_handle_request(
 	struct leases *l, uint64_t ref, const struct peer_id *from, const struct lease_ask *a, mono_t now);
 void voter_handle_stored(struct leases *l, uint64_t id, bool ok);
+
+/* A new holder of any name needs a larger token than the floor, which never falls (L-05). Returns whether it has risen.
+ * It reaches the disk with the next change of the voter set's record. */
+bool voter_raise_floor(struct leases *l, uint64_t token);
+uint64_t voter_get_floor(const struct leases *l);
 
 /* Admits no new holder for the longest known term, counted from `from`. */
 void voter_start_wait(struct leases *l, mono_t from);

@@ -111,7 +111,7 @@ static void store_record(struct leases *l, mono_t now)
 		return;
 	m = describe_state(l, true);
 	m->is_forced = v->is_forced;
-	m->highest_token = l->voter.token_floor;
+	m->highest_token = voter_get_floor(l);
 	(void)voters_message_print(&text, m); /* the buffer has no maximum */
 	d = queue_event(l, LEASES_STORE_VOTERS);
 	d->id = v->store_id = ++l->last_id;
@@ -136,7 +136,7 @@ static bool load_record(struct leases *l, struct bytes text, mono_t now)
 	v->accepted = m->value;
 	v->is_forced = m->is_forced;
 	v->forced_at = now;
-	l->voter.token_floor = m->highest_token;
+	(void)voter_raise_floor(l, m->highest_token);
 	l->values.epoch = m->values_epoch;
 	l->values.has_amnesia |= m->has_amnesia;
 	voters_message_free(m);
@@ -349,7 +349,7 @@ void voters_learn(struct leases *l, const struct peer_id *from, const struct vot
 	/* After a reset there is no import, and a new member knows nothing of the leases that may still run. */
 	if (is_waiting_after_reset(l)) {
 		voter_extend_wait(l, m->longest_ms);
-		l->voter.token_floor = max_u64(l->voter.token_floor, m->highest_token);
+		(void)voter_raise_floor(l, m->highest_token);
 	}
 }
 
