@@ -98,7 +98,6 @@ static void find_reason(struct leases *l, struct want *w, mono_t now)
 
 static void wait_until(struct want *w, mono_t at)
 {
-	assert(w->until.ns == 0); /* it has given back what it had collected */
 	want_enter(w, WANT_READY);
 	w->at = at;
 }
@@ -141,7 +140,6 @@ static void start_taking(struct leases *l, struct want *w, wall_t wall, mono_t i
 	/* Tokens follow the wall clock, so that they keep growing when every voter has forgotten the name. */
 	w->token = l->wants.last_token = max_u64(max_u64(used, voter_get_floor(l)) + 1, wall_to_unsigned_ms(wall));
 	assert(w->token > w->seen_token); /* L-05 */
-	assert(!w->was_granted);          /* L-07: a new token does not carry the holding mark */
 	assert(want_count_promises(l, w, now) == 0); /* promises for another token do not count */
 	want_enter(w, WANT_TAKING);
 	w->is_spoiled = false;

@@ -65,14 +65,13 @@ static void update_backoff(struct wants *wants, const struct want *w, mono_t now
 
 void holder_start(struct leases *l, struct want *w, mono_t now)
 {
-	assert(!w->is_spoiled);                                            /* L-03, L-08 */
 	assert(mono_before(mono_add_ms(now, w->how.margin_ms), w->until)); /* L-02 */
 	want_report(l, w, LEASES_TAKEN)->token = w->token;
-	want_enter(w, WANT_HELD);
 	w->was_granted = true;
 	w->held_since = now;
 	w->why = w->reported_why = LEASES_WHY_NONE;
 	w->how.token = 0;
+	want_enter(w, WANT_HELD);
 	if (w->lapsed_token) /* what has cost it the lease may happen again */
 		pace_expect_delays(w, now);
 	/* The voters learn at once who has won. */
@@ -86,8 +85,6 @@ void holder_start(struct leases *l, struct want *w, mono_t now)
 
 void holder_lose(struct leases *l, struct want *w)
 {
-	if (!w->was_granted)
-		assert(want_is_resuming(w));
 	want_report(l, w, LEASES_LOST)->token = w->token;
 	want_enter(w, WANT_LOST);
 }

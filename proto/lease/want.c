@@ -19,10 +19,40 @@ static const uint64_t transitions[] = {
 	[WANT_LOST] = TO(LOST),
 };
 
+static void assert_consistent(const struct want *w)
+{
+	if (w->state != WANT_LOST) {
+		assert(!w->is_abandoned);
+		assert(!w->has_lapsed);
+	}
+	switch (w->state) {
+	case WANT_READY:
+	case WANT_LOOKING:
+	case WANT_YIELDING:
+		assert(!w->was_granted);  /* L-07: its requests do not carry the holding mark */
+		assert(w->until.ns == 0); /* L-06: it has given back what it had collected */
+		break;
+	case WANT_TAKING:
+		assert(!w->was_granted); /* L-07 */
+		assert(w->token != 0);
+		break;
+	case WANT_HELD:
+		assert(w->was_granted);
+		assert(!want_is_resuming(w));
+		assert(!w->is_spoiled); /* L-03, L-08 */
+		break;
+	case WANT_LOST:
+		/* The work began under a grant to this daemon, or under one to the previous daemon. */
+		assert(w->was_granted != want_is_resuming(w));
+		break;
+	}
+}
+
 void want_enter(struct want *w, enum want_state state)
 {
 	assert(transitions[w->state] & SM_TO(state));
 	w->state = state;
+	assert_consistent(w);
 }
 
 /* The number of wants whose names do not sort after `name`. */

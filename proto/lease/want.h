@@ -175,6 +175,7 @@ struct want *want_find_after(const struct leases *l, const char *name);
 struct want *want_new(struct leases *l, const char *name, const struct leases_want *how, mono_t now);
 void want_free(struct leases *l, struct want *w);
 bool want_is_drained(const struct leases *l, const struct want *w);
+/* Asserts that the transition is permitted, and that the other fields already fit the new state. */
 void want_enter(struct want *w, enum want_state state);
 bool want_is_held(const struct want *w);    /* HELD or LOST */
 bool want_is_waiting(const struct want *w); /* READY, LOOKING or YIELDING */
