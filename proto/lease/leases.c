@@ -189,9 +189,10 @@ struct leases *leases_new(const struct leases_opts *o, wall_t wall, mono_t now)
 	l->rng = o->rng;
 	l->offset_ns = clock_offset_ns(wall, now);
 	list_init(&l->wants.all);
+	l->values = values_new();
 	for (size_t i = 0; i < o->kept_count; i++)
 		table_load(l, &o->kept[i], now);
-	values_init(l, o);
+	values_load(l, o->values);
 	voters_init(l, o, now);
 	return l;
 }
@@ -203,7 +204,7 @@ void leases_free(struct leases *l)
 	list_each (node, &l->wants.all)
 		want_free(l, list_entry(node, struct want, node));
 	voters_deinit(l);
-	values_deinit(l);
+	values_free(l);
 	table_free(l);
 	free_queue(&l->out);
 	free_queue(&l->to_self);

@@ -25,11 +25,6 @@ static bool must_fetch(const struct leases *l)
 	return voters_must_import(l) && l->voters.config.previous.count > 0;
 }
 
-static bool must_copy(const struct leases *l)
-{
-	return value_copy_is_due(l, l->values.copy_after);
-}
-
 static bool must_propose(const struct leases *l)
 {
 	if (!lease_is_member(l, &l->self))
@@ -44,7 +39,7 @@ static bool must_propose(const struct leases *l)
 
 static bool must_catch_up(const struct leases *l)
 {
-	return is_recovering(&l->voters) || must_fetch(l) || must_copy(l);
+	return is_recovering(&l->voters) || must_fetch(l) || value_copy_is_wanted(l);
 }
 
 static bool must_poll(const struct leases *l)
@@ -484,8 +479,8 @@ static enum fetch_state classify_fetch(const struct leases *l)
 {
 	if (must_fetch(l) && !l->voters.is_importing)
 		return FETCH_NEEDS_PROMISES;
-	if (must_copy(l))
-		return l->values.copy_state == VALUE_COPY_STORING ? FETCH_STORING : FETCH_NEEDS_VALUES;
+	if (value_copy_is_wanted(l))
+		return value_copy_is_storing(l) ? FETCH_STORING : FETCH_NEEDS_VALUES;
 	return must_fetch(l) ? FETCH_STORING : FETCH_DONE;
 }
 
@@ -585,7 +580,7 @@ static bool is_fetch_due(const struct leases *l, mono_t now)
 		return true;
 	if (!value_copy_is_due(l, now))
 		return false;
-	if (l->values.copy_state == VALUE_COPY_STORING)
+	if (value_copy_is_storing(l))
 		return false;
 	/* A copy of the values that cannot complete takes turns with polls, so that it does not hold up a change. */
 	return !must_poll(l) || l->voters.attempts % 2 == 0;
@@ -597,13 +592,13 @@ static void start_due_round(struct leases *l, mono_t now)
 	bool fetches = is_fetch_due(l, now);
 
 	v->round.drops_agreement = false;
-	if (l->values.copy_state == VALUE_COPY_STORING)
+	if (value_copy_is_storing(l))
 		values_store(l);
 	if (v->is_importing) {
 		import_store(l);
 		retry_later(l, now);
 	} else if (fetches) {
-		round_start(l, VOTERS_FETCH, l->values.has_amnesia, now);
+		round_start(l, VOTERS_FETCH, value_copy_has_amnesia(l), now);
 	} else if (!must_poll(l)) {
 		retry_later(l, now);
 	} else if (v->standing == VOTER_KNOWN) {

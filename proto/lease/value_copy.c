@@ -2,30 +2,88 @@
 /* value_copy.c: copies the stored values to a voter of a new epoch, or to one that lost its state (L-14).
  *
  * The values travel in the replies of the FETCH round that also carries the promises. */
-#include "proto/lease/internal.h"
+#include "proto/lease/values_private.h"
+
+/* ---- the state of the copy ---- */
+
+void value_copy_describe(const struct leases *l, struct voters_message *m)
+{
+	m->values_epoch = l->values->epoch;
+	m->has_amnesia = l->values->has_amnesia;
+}
+
+void value_copy_load(struct leases *l, const struct voters_message *record)
+{
+	l->values->epoch = record->values_epoch;
+	l->values->has_amnesia |= record->has_amnesia;
+}
+
+void value_copy_start(struct leases *l, mono_t now)
+{
+	if (!l->values->has_amnesia)
+		return;
+	l->values->epoch = 0;
+	l->values->copy_after = mono_add_ms(now, VALUES_ROUND_MS + VALUES_ROUND_MS / 10);
+}
+
+void value_copy_forget(struct leases *l)
+{
+	l->values->epoch = 0;
+	l->values->copy_state = VALUE_COPY_IDLE;
+	l->values->has_amnesia = true;
+}
+
+void value_copy_enter_epoch(struct leases *l, bool ends_amnesia)
+{
+	l->values->copy_state = VALUE_COPY_IDLE;
+	if (ends_amnesia)
+		l->values->has_amnesia = false;
+}
+
+bool value_copy_has_amnesia(const struct leases *l)
+{
+	return l->values->has_amnesia;
+}
+
+bool value_copy_is_blocked(const struct leases *l)
+{
+	return l->values->copy_state == VALUE_COPY_BLOCKED;
+}
+
+bool value_copy_is_storing(const struct leases *l)
+{
+	return l->values->copy_state == VALUE_COPY_STORING;
+}
 
 bool value_copy_is_missing(const struct leases *l)
 {
-	if (l->values.epoch == l->voters.config.epoch)
+	if (l->values->epoch == l->voters.config.epoch)
 		return false;
 	return voter_set_has(&l->voters.config.voters, &l->self);
 }
 
-bool value_copy_is_due(const struct leases *l, mono_t began)
+bool value_copy_is_wanted(const struct leases *l)
 {
 	if (!value_copy_is_missing(l))
-		return false;
-	if (mono_before(began, l->values.copy_after))
 		return false;
 	if (l->voters.standing == VOTER_KNOWN)
 		return true;
 	return l->voters.is_recovered;
 }
 
+bool value_copy_is_due(const struct leases *l, mono_t began)
+{
+	if (mono_before(began, l->values->copy_after))
+		return false;
+	return value_copy_is_wanted(l);
+}
+
+/* ---- fetching ---- */
+
 void value_copy_export(const struct leases *l, struct voters_message *m)
 {
-	m->values = xcalloc(l->values.slot_count + 1, sizeof(*m->values));
-	list_each (node, &l->values.slots)
+	m->values = xcalloc(l->values->slot_count + 1, sizeof(*m->values));
+	list_each (node, &l->values->slots)
 		m->values[m->value_count++] = list_entry(node, struct value_slot, node)->record;
 }
 
@@ -152,7 +210,7 @@ static bool is_copy_complete(const struct leases *l, mono_t now)
 {
 	if (!has_earlier_values(l, now))
 		return false;
-	if (l->values.has_amnesia)
+	if (l->values->has_amnesia)
 		return has_forgotten_values(l);
 	return true;
 }
@@ -160,7 +218,7 @@ static bool is_copy_complete(const struct leases *l, mono_t now)
 void value_copy_check_round(struct leases *l, mono_t now)
 {
 	const struct round *r = &l->voters.round;
-	struct values *v = &l->values;
+	struct values *v = l->values;
 
 	/* L-14: only the replies to a fetch of this epoch come from voters that have left the previous one. */
 	assert(r->kind == VOTERS_FETCH);
@@ -179,7 +237,7 @@ void value_copy_check_round(struct leases *l, mono_t now)
 
 bool value_copy_finish(struct leases *l)
 {
-	struct values *v = &l->values;
+	struct values *v = l->values;
 
 	if (v->copy_state != VALUE_COPY_STORING)
 		return false;

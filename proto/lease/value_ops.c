@@ -7,7 +7,7 @@
  *
  * A round without a quorum returns to WAITING. */
 #include "proto/base/text.h"
-#include "proto/lease/internal.h"
+#include "proto/lease/values_private.h"
 
 #define PAUSE_MS      10  /* after the first failed attempt; doubles up to the next */
 #define PAUSE_MS_MAX  320
@@ -107,7 +107,7 @@ static void finish(struct leases *l, struct value_op *op, enum leases_value_outc
 		d->outcome = LEASES_VALUE_UNKNOWN;
 	}
 	list_remove(&op->node);
-	l->values.op_count--;
+	l->values->op_count--;
 	free(op);
 }
 
@@ -364,7 +364,7 @@ static void record_reply(struct value_op *op, struct value_peer *p, const struct
 
 void value_ops_handle_reply(struct leases *l, uint64_t id, int err, struct bytes text, mono_t now)
 {
-	list_each (node, &l->values.ops) {
+	list_each (node, &l->values->ops) {
 		struct value_op *op = list_entry(node, struct value_op, node);
 
 		for (size_t i = 0; i < op->peer_count; i++) {
@@ -428,7 +428,7 @@ int value_ops_add(struct leases *l, const struct leases_value_op *how, mono_t no
 		return P2P_ERR_INVALID;
 	if (!is_permitted(how, token))
 		return P2P_ERR_REFUSED;
-	if (l->values.op_count == LEASES_VALUE_OPS_MAX)
+	if (l->values->op_count == LEASES_VALUE_OPS_MAX)
 		return P2P_ERR_FULL;
 	op = xcalloc(1, sizeof(*op));
 	op->id = how->id;
@@ -443,15 +443,15 @@ int value_ops_add(struct leases *l, const struct leases_value_op *how, mono_t no
 		set_value(&op->new_value, SWAP_WRITER, how->text);
 		set_value(&op->expected, SWAP_WRITER, how->expected);
 	}
-	list_append(&l->values.ops, &op->node);
-	l->values.op_count++;
+	list_append(&l->values->ops, &op->node);
+	l->values->op_count++;
 	return 0;
 }
 
 /* Operations on one name run one after the other, so the holder's writes keep their order. */
 static bool must_queue(const struct leases *l, const struct value_op *op)
 {
-	for (const struct list *node = l->values.ops.next; node != &op->node; node = node->next)
+	for (const struct list *node = l->values->ops.next; node != &op->node; node = node->next)
 		if (strcmp(name_of(list_entry(node, struct value_op, node)), name_of(op)) == 0)
 			return true;
 	return false;
@@ -459,7 +459,7 @@ static bool must_queue(const struct leases *l, const struct value_op *op)
 
 void value_ops_tick(struct leases *l, mono_t now)
 {
-	list_each (node, &l->values.ops) {
+	list_each (node, &l->values->ops) {
 		struct value_op *op = list_entry(node, struct value_op, node);
 
 		if (mono_reached(op->gives_up_at, now))
@@ -477,7 +477,7 @@ mono_t value_ops_deadline(const struct leases *l)
 {
 	mono_t at = MONO_NEVER;
 
-	list_each (node, &l->values.ops) {
+	list_each (node, &l->values->ops) {
 		const struct value_op *op = list_entry(node, struct value_op, node);
 
 		at = mono_min(at, must_queue(l, op) ? op->gives_up_at : mono_min(op->at, op->gives_up_at));
@@ -485,8 +485,13 @@ mono_t value_ops_deadline(const struct leases *l)
 	return at;
 }
 
+size_t value_ops_count(const struct leases *l)
+{
+	return l->values->op_count;
+}
+
 void value_ops_free(struct leases *l)
 {
-	list_each (node, &l->values.ops)
+	list_each (node, &l->values->ops)
 		free(list_entry(node, struct value_op, node));
 }

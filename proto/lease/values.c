@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* values.c: a voter's table of stored values, and its answers to reads and writes. */
-#include "proto/lease/internal.h"
+#include "proto/lease/values_private.h"
 
 /* ---- the table ---- */
 
 struct value_slot *values_find(const struct leases *l, const char *name)
 {
-	list_each (node, &l->values.slots) {
+	list_each (node, &l->values->slots) {
 		struct value_slot *s = list_entry(node, struct value_slot, node);
 
 		if (strcmp(s->record.name, name) == 0)
@@ -21,12 +21,12 @@ static struct value_slot *find_or_add(struct leases *l, const char *name, size_t
 
 	if (s)
 		return s;
-	if (l->values.slot_count >= limit)
+	if (l->values->slot_count >= limit)
 		return NULL;
 	s = xcalloc(1, sizeof(*s));
 	memcpy(s->record.name, name, strlen(name) + 1);
-	list_append(&l->values.slots, &s->node);
-	l->values.slot_count++;
+	list_append(&l->values->slots, &s->node);
+	l->values->slot_count++;
 	return s;
 }
 
@@ -57,35 +57,77 @@ static bool load_record(struct leases *l, struct bytes line)
 	return values_merge(l, &m.record);
 }
 
-static void load_records(struct leases *l, struct bytes lines)
+void values_load(struct leases *l, struct bytes lines)
 {
 	while (lines.len > 0) {
 		const uint8_t *end = memchr(lines.at, '\n', lines.len);
 		size_t len = end ? (size_t)(end - lines.at) + 1 : lines.len;
 
 		if (!load_record(l, bytes_of(lines.at, len)))
-			l->values.has_amnesia = true;
+			l->values->has_amnesia = true;
 		lines = bytes_from(lines, len);
 	}
-	list_each (node, &l->values.slots)
+	list_each (node, &l->values->slots)
 		list_entry(node, struct value_slot, node)->is_dirty = false;
 }
 
-void values_init(struct leases *l, const struct leases_opts *o)
+struct values *values_new(void)
 {
-	list_init(&l->values.slots);
-	list_init(&l->values.deferred);
-	list_init(&l->values.ops);
-	load_records(l, o->values);
+	struct values *v = xcalloc(1, sizeof(*v));
+
+	list_init(&v->slots);
+	list_init(&v->deferred);
+	list_init(&v->ops);
+	return v;
 }
 
-void values_deinit(struct leases *l)
+void values_free(struct leases *l)
 {
 	value_ops_free(l);
-	list_each (node, &l->values.slots)
+	list_each (node, &l->values->slots)
 		free(list_entry(node, struct value_slot, node));
-	list_each (node, &l->values.deferred)
+	list_each (node, &l->values->deferred)
 		free(list_entry(node, struct value_reply, node));
+	free(l->values);
+}
+
+/* ---- views ---- */
+
+const struct value_record *leases_value_at(const struct leases *l, size_t i)
+{
+	list_each (node, &l->values->slots)
+		if (i-- == 0)
+			return &list_entry(node, struct value_slot, node)->record;
+	return NULL;
+}
+
+static bool is_shown(const struct value_slot *s)
+{
+	return strcmp(s->record.name, LEASE_VALUE_MEMBERSHIP) != 0;
+}
+
+uint64_t values_find_last_change(const struct leases *l)
+{
+	uint64_t last = 0;
+
+	list_each (node, &l->values->slots) {
+		const struct value_slot *s = list_entry(node, struct value_slot, node);
+
+		if (is_shown(s))
+			last = max_u64(last, s->change);
+	}
+	return last;
+}
+
+void values_export_changes(const struct leases *l, uint64_t cursor, struct voters_message *m)
+{
+	m->values = xcalloc(l->values->slot_count + 1, sizeof(*m->values));
+	list_each (node, &l->values->slots) {
+		const struct value_slot *s = list_entry(node, struct value_slot, node);
+
+		if (is_shown(s) && s->change >= cursor)
+			m->values[m->value_count++] = s->record;
+	}
 }
 
 /* ---- the disk ---- */
@@ -107,7 +149,7 @@ static void store_slot(struct leases *l, struct value_slot *s)
 
 void values_store(struct leases *l)
 {
-	list_each (node, &l->values.slots)
+	list_each (node, &l->values->slots)
 		store_slot(l, list_entry(node, struct value_slot, node));
 }
 
@@ -120,7 +162,7 @@ static bool is_on_disk(const struct value_slot *s)
 
 bool values_are_stored(const struct leases *l)
 {
-	list_each (node, &l->values.slots)
+	list_each (node, &l->values->slots)
 		if (!is_on_disk(list_entry(node, struct value_slot, node)))
 			return false;
 	return true;
@@ -128,7 +170,7 @@ bool values_are_stored(const struct leases *l)
 
 void values_handle_stored(struct leases *l, uint64_t id, bool ok)
 {
-	list_each (node, &l->values.slots) {
+	list_each (node, &l->values->slots) {
 		struct value_slot *s = list_entry(node, struct value_slot, node);
 
 		if (s->store_id == id) {
@@ -136,7 +178,7 @@ void values_handle_stored(struct leases *l, uint64_t id, bool ok)
 			s->is_dirty |= !ok;
 		}
 	}
-	list_each (node, &l->values.deferred) {
+	list_each (node, &l->values->deferred) {
 		struct value_reply *r = list_entry(node, struct value_reply, node);
 
 		if (r->store_id != id)
@@ -145,7 +187,7 @@ void values_handle_stored(struct leases *l, uint64_t id, bool ok)
 			r->message.kind = VALUE_BUSY;
 		decision_set_value_message(queue_answer(l, LEASES_VALUE_ANSWER, r->ref), &r->message);
 		list_remove(node);
-		l->values.deferred_count--;
+		l->values->deferred_count--;
 		free(r);
 	}
 }
@@ -166,7 +208,7 @@ static bool may_answer(const struct leases *l, uint64_t epoch)
 		return false;
 	if (value_copy_is_missing(l)) /* L-14 */
 		return false;
-	return l->values.deferred_count < VALUES_DEFERRED_MAX;
+	return l->values->deferred_count < VALUES_DEFERRED_MAX;
 }
 
 /* This stops a former holder even if its successors have not touched the value. */
@@ -220,7 +262,7 @@ static enum value_kind carry_out(struct leases *l, const struct value_message *m
 	struct value_slot *s;
 
 	assert(l->voters.imported == m->epoch); /* L-09 */
-	assert(l->values.epoch == m->epoch);    /* L-14 */
+	assert(l->values->epoch == m->epoch);   /* L-14 */
 	if (m->kind == VALUE_READ)
 		return VALUE_OK;
 	if (is_fenced(l, m))
@@ -250,11 +292,11 @@ static void reply_when_stored(struct leases *l, struct value_slot *s, uint64_t r
 		return;
 	}
 	assert(s->store_id != 0);
-	assert(l->values.deferred_count < VALUES_DEFERRED_MAX);
+	assert(l->values->deferred_count < VALUES_DEFERRED_MAX);
 	r = xmalloc(sizeof(*r));
 	*r = (struct value_reply){.ref = ref, .store_id = s->store_id, .message = *reply};
-	list_append(&l->values.deferred, &r->node);
-	l->values.deferred_count++;
+	list_append(&l->values->deferred, &r->node);
+	l->values->deferred_count++;
 }
 
 void values_handle_request(struct leases *l, uint64_t ref, const struct value_message *m)

@@ -184,14 +184,6 @@ bool leases_after(const struct leases *l, const char *name, mono_t now, struct l
 	return false;
 }
 
-const struct value_record *leases_value_at(const struct leases *l, size_t i)
-{
-	list_each (node, &l->values.slots)
-		if (i-- == 0)
-			return &list_entry(node, struct value_slot, node)->record;
-	return NULL;
-}
-
 bool leases_are_used(const struct leases *l, mono_t now)
 {
 	struct leases_view v;
@@ -258,7 +250,7 @@ static enum leases_phase find_phase(const struct leases *l)
 		return LEASES_PHASE_CHANGING;
 	if (voters_must_import(l))
 		return LEASES_PHASE_CHANGING;
-	if (l->values.has_amnesia) /* the missing copy is not due to a change */
+	if (value_copy_has_amnesia(l)) /* the missing copy is not due to a change */
 		return LEASES_PHASE_AGREED;
 	return value_copy_is_missing(l) ? LEASES_PHASE_CHANGING : LEASES_PHASE_AGREED;
 }

@@ -87,8 +87,7 @@ static struct voters_message *describe_state(const struct leases *l, bool with_c
 	if (with_config)
 		m->config = v->config;
 	m->imported = v->imported;
-	m->values_epoch = l->values.epoch;
-	m->has_amnesia = l->values.has_amnesia;
+	value_copy_describe(l, m);
 	m->ballot = v->promised_ballot;
 	m->accepted_ballot = v->accepted_ballot;
 	if (v->accepted_ballot)
@@ -137,8 +136,7 @@ static bool load_record(struct leases *l, struct bytes text, mono_t now)
 	v->is_forced = m->is_forced;
 	v->forced_at = now;
 	(void)voter_raise_floor(l, m->highest_token);
-	l->values.epoch = m->values_epoch;
-	l->values.has_amnesia |= m->has_amnesia;
+	value_copy_load(l, m);
 	voters_message_free(m);
 	return true;
 }
@@ -167,13 +165,10 @@ void voters_init(struct leases *l, const struct leases_opts *o, mono_t now)
 	}
 	if (o->origin == LEASES_ORIGIN_LOST || is_damaged) {
 		v->standing = VOTER_LOST;
-		l->values.has_amnesia = true;
+		value_copy_forget(l);
 		voters_mark_changed(l);
 	}
-	if (l->values.has_amnesia) {
-		l->values.epoch = 0;
-		l->values.copy_after = mono_add_ms(now, VALUES_ROUND_MS + VALUES_ROUND_MS / 10);
-	}
+	value_copy_start(l, now);
 	voter_start_hold_off(l, now);
 	if (must_wait_at_start(l))
 		voter_start_wait(l, now);
@@ -280,9 +275,7 @@ void voters_adopt(struct leases *l, const struct voter_config *c, mono_t now)
 	v->contest_ends = MONO_ZERO;
 	v->promised_ballot = v->accepted_ballot = v->highest_ballot = 0;
 	v->is_importing = v->is_blocked = v->is_stranded = v->may_be_behind = v->is_replaced = false;
-	l->values.copy_state = VALUE_COPY_IDLE;
-	if (has_outlived_amnesia(l))
-		l->values.has_amnesia = false;
+	value_copy_enter_epoch(l, has_outlived_amnesia(l));
 	if (must_wait_in_new_epoch(l, was_agreed))
 		voter_start_wait(l, now);
 	if (v->standing == VOTER_NEW)
@@ -300,10 +293,9 @@ void voters_forget_chain(struct leases *l, mono_t now)
 	assert(l->is_non_voting);
 	v->config = (struct voter_config){0};
 	v->standing = VOTER_LOST;
-	v->imported = v->promised_ballot = v->accepted_ballot = v->highest_ballot = l->values.epoch = 0;
+	v->imported = v->promised_ballot = v->accepted_ballot = v->highest_ballot = 0;
 	v->is_recovered = v->is_importing = v->is_blocked = v->is_forced = false;
-	l->values.copy_state = VALUE_COPY_IDLE;
-	l->values.has_amnesia = true;
+	value_copy_forget(l);
 	voter_start_wait(l, now);
 	voters_mark_changed(l);
 	round_stop(l);
@@ -511,7 +503,7 @@ static void print_reply(
 		m->is_settled = voters_are_members(l) && !l->voters.accepted_ballot;
 	m->stamp = l->stamp;
 	voters_describe_leases(l, m, now);
-	m->is_copy_blocked = l->values.copy_state == VALUE_COPY_BLOCKED;
+	m->is_copy_blocked = value_copy_is_blocked(l);
 	if (is_ok && request && request->kind == VOTERS_FETCH) {
 		import_export(l, m, now);
 		value_copy_export(l, m);

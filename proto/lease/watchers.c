@@ -47,11 +47,6 @@ static size_t describe_waiters(const struct lease_name *n, mono_t now, struct wa
 	return count;
 }
 
-static bool is_shown(const struct value_slot *s)
-{
-	return strcmp(s->record.name, LEASE_VALUE_MEMBERSHIP) != 0;
-}
-
 static void export_table(const struct leases *l, uint64_t cursor, struct voters_message *m, mono_t now)
 {
 	m->exports = xcalloc(l->voter.name_count + 1, sizeof(*m->exports));
@@ -66,13 +61,7 @@ static void export_table(const struct leases *l, uint64_t cursor, struct voters_
 			m->waiters[m->waiter_count++].lease = m->export_count;
 		describe_name(n, now, &m->exports[m->export_count++]);
 	}
-	m->values = xcalloc(l->values.slot_count + 1, sizeof(*m->values));
-	list_each (node, &l->values.slots) {
-		const struct value_slot *s = list_entry(node, struct value_slot, node);
-
-		if (is_shown(s) && s->change >= cursor)
-			m->values[m->value_count++] = s->record;
-	}
+	values_export_changes(l, cursor, m);
 }
 
 /* ---- noticing changes ---- */
@@ -114,18 +103,12 @@ static void check_name(struct watchers *ws, const struct lease_name *n, size_t i
 static void check_table(struct leases *l, mono_t now)
 {
 	struct watchers *ws = &l->watchers;
-	uint64_t state[] = {l->voters.config.epoch, voters_can_vote(l), 0};
+	uint64_t state[] = {l->voters.config.epoch, voters_can_vote(l), values_find_last_change(l)};
 	uint8_t before[sizeof(ws->digest)];
 
 	memcpy(before, ws->digest, sizeof(before));
 	memset(ws->digest, 0, sizeof(before));
 	ws->check_at = MONO_NEVER;
-	list_each (node, &l->values.slots) {
-		const struct value_slot *s = list_entry(node, struct value_slot, node);
-
-		if (is_shown(s))
-			state[2] = max_u64(state[2], s->change);
-	}
 	add_to_digest(ws, state, sizeof(state));
 	for (size_t i = 0; i < l->voter.name_count; i++)
 		check_name(ws, l->voter.names[i], i, now);
