@@ -82,7 +82,7 @@ static int64_t refusal_pause_ms(const struct leases *l, const struct want *w, co
 	if (a->disk_failed)
 		return DISK_RETRY_MS;
 	/* An import takes a few milliseconds, and the next change may begin before an ordinary retry. */
-	if (w->state == WANT_HELD && mono_since_ms(now, l->voters.adopted_at) < want_retry_ms(w))
+	if (w->state == WANT_HELD && mono_since_ms(now, voters_get_adoption_time(l)) < want_retry_ms(w))
 		return want_soon_ms(w);
 	if (insists && a->vote == LEASE_HELD) /* a successor can be faster than the release that names it */
 		return want_soon_ms(w);

@@ -67,7 +67,7 @@ struct sources {
 
 static void add_source(const struct leases *l, struct sources *s, const struct round_peer *p)
 {
-	const struct voter_config *c = &l->voters.config;
+	const struct voter_config *c = voters_get_config(l);
 
 	if (p->outcome != PEER_REPLIED)
 		return;
@@ -86,12 +86,12 @@ static bool are_sufficient(const struct leases *l, struct sources s)
 		return true;
 	if (!s.has_earlier_ones)
 		return false;
-	return s.previous_voters >= members_quorum(l->voters.config.previous.count);
+	return s.previous_voters >= members_quorum(voters_get_config(l)->previous.count);
 }
 
 bool import_has_all_promises(const struct leases *l)
 {
-	const struct round *r = &l->voters.round;
+	const struct round *r = voters_get_round(l);
 	struct sources all = {0};
 
 	for (size_t i = 0; i < r->peer_count; i++)
@@ -109,7 +109,7 @@ static int compare_export(const void *name, const void *e)
 /* The replies that have a live promise with a smaller token. Tables are sorted, and a missed entry proves nothing. */
 static struct sources find_opponents(const struct leases *l, const struct lease_name *n, uint64_t token, mono_t now)
 {
-	const struct round *r = &l->voters.round;
+	const struct round *r = voters_get_round(l);
 	struct sources opponents = {0};
 
 	for (size_t i = 0; i < r->peer_count; i++) {
@@ -142,7 +142,7 @@ static enum verdict judge_promise(
 {
 	struct sources opponents;
 
-	if (l->voters.config.previous_epoch == 0) /* its candidate may count a quorum of other voters (L-04) */
+	if (voters_get_config(l)->previous_epoch == 0) /* its candidate may count a quorum of other voters (L-04) */
 		return VERDICT_UNOPPOSED;
 	if (!can_still_hold(n, p, now))
 		return VERDICT_UNOPPOSED;
@@ -159,7 +159,7 @@ static enum verdict judge_promise(
 
 bool import_is_contested(const struct leases *l, mono_t now)
 {
-	const struct round *r = &l->voters.round;
+	const struct round *r = voters_get_round(l);
 
 	for (size_t i = 0; i < r->peer_count; i++) {
 		const struct round_peer *p = &r->peers[i];
@@ -180,7 +180,7 @@ bool import_is_contested(const struct leases *l, mono_t now)
 /* No lease is renewed meanwhile, so the shortest term sets the limit. */
 int64_t import_contest_ms(const struct leases *l)
 {
-	const struct round *r = &l->voters.round;
+	const struct round *r = voters_get_round(l);
 	int64_t ms = CONTEST_MS;
 
 	for (size_t i = 0; i < r->peer_count; i++)
@@ -290,7 +290,7 @@ static void merge_reply(struct leases *l, const struct round_peer *p, mono_t now
 
 void import_merge(struct leases *l, mono_t now)
 {
-	const struct round *r = &l->voters.round;
+	const struct round *r = voters_get_round(l);
 
 	assert(voters_must_import(l)); /* L-09: this node does not vote in this epoch yet */
 	assert(import_has_all_promises(l));

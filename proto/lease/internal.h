@@ -65,7 +65,7 @@ struct leases {
 
 	struct voter voter;
 	struct wants wants;
-	struct voters voters;
+	struct voters *voters;
 	struct values *values;
 	struct watchers watchers;
 	struct mirror mirror;

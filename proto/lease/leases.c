@@ -189,11 +189,12 @@ struct leases *leases_new(const struct leases_opts *o, wall_t wall, mono_t now)
 	l->rng = o->rng;
 	l->offset_ns = clock_offset_ns(wall, now);
 	list_init(&l->wants.all);
+	l->voters = voters_new();
 	l->values = values_new();
 	for (size_t i = 0; i < o->kept_count; i++)
 		table_load(l, &o->kept[i], now);
 	values_load(l, o->values);
-	voters_init(l, o, now);
+	voters_load(l, o, now);
 	return l;
 }
 
@@ -203,7 +204,7 @@ void leases_free(struct leases *l)
 		return;
 	list_each (node, &l->wants.all)
 		want_free(l, list_entry(node, struct want, node));
-	voters_deinit(l);
+	voters_free(l);
 	values_free(l);
 	table_free(l);
 	free_queue(&l->out);
@@ -249,10 +250,7 @@ void leases_list(struct leases *l, const struct snapshot *held, wall_t wall, mon
 void leases_force(struct leases *l, wall_t wall, mono_t now)
 {
 	read_clocks(l, wall, now);
-	l->voters.is_forced = true;
-	l->voters.forced_at = now;
-	voters_mark_changed(l);
-	proposer_wake(l, now);
+	proposer_permit_reset(l, now);
 	advance(l, wall, now);
 }
 
@@ -465,7 +463,7 @@ void leases_value_asked(
 	if (!read_value_request(l, from, text, &m)) {
 		queue_answer(l, LEASES_VALUE_ANSWER, ref);
 	} else if (peer_id_is_none(&m.to)) {
-		if (m.epoch > l->voters.config.epoch)
+		if (m.epoch > voters_get_config(l)->epoch)
 			voters_suspect_lag(l, from, now);
 		values_handle_request(l, ref, &m);
 	} else if ((d = start_forward(l, LEASES_VALUE_ASK, ref, &m.to))) {

@@ -9,7 +9,7 @@
 
 bool mirror_is_needed(const struct leases *l)
 {
-	return l->is_non_voting && !voter_set_has(&l->voters.config.voters, &l->self);
+	return l->is_non_voting && !voter_set_has(&voters_get_config(l)->voters, &l->self);
 }
 
 /* ---- the names ---- */
@@ -155,14 +155,14 @@ bool mirror_handle_reply(struct leases *l, uint64_t id, int err, struct bytes te
 		return true;
 	}
 	voters_learn(l, &m->source, reply, now);
-	if (reply->epoch < l->voters.config.epoch)
+	if (reply->epoch < voters_get_config(l)->epoch)
 		voters_suspect_lag(l, &m->source, now);
 	if (reply->is_ok) {
 		m->failures = 0;
 		m->run = reply->run;
 		m->cursor = reply->cursor;
 		m->is_legacy = !voters_are_agreed(l);
-		l->voters.has_heard_of_leases |= reply->highest_token > 0;
+		voters_note_token(l, reply->highest_token);
 		copy_table(l, reply, now);
 	} else {
 		drop_source(l, now);
@@ -180,7 +180,7 @@ static void send_watch(struct leases *l, mono_t now)
 
 	if (!lease_is_voting(l, &m->source)) /* the secret spreads the members over the voters */
 		m->source = l->members[(l->secret[2] + m->turn++) % l->member_count];
-	request->epoch = l->voters.config.epoch;
+	request->epoch = voters_get_config(l)->epoch;
 	request->run = m->run;
 	request->cursor = m->cursor;
 	request->is_candidate = m->was_candidate = l->wants.count > 0;

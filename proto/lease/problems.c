@@ -36,7 +36,7 @@ const char *lease_problems_fix(const struct lease_problems *p, const struct leas
 	bool needs_reset = p->outage == LEASE_OUTAGE_NO_QUORUM || p->outage == LEASE_OUTAGE_BLOCKED ||
 			   p->outage == LEASE_OUTAGE_RECOVERING;
 
-	if (needs_reset && l->voters.is_forced)
+	if (needs_reset && voters_may_be_reset(l))
 		return "wait: the forced change is resetting the voters";
 	/* The change may have been forced on another node, whose reset takes a few seconds. */
 	if (p->outage == LEASE_OUTAGE_BLOCKED && mono_since_ms(p->updated_at, p->found_at) < LEASE_OUTAGE_AFTER_MS)
@@ -65,7 +65,7 @@ const char *lease_problems_fix(const struct lease_problems *p, const struct leas
 bool leases_were_used(const struct leases *l)
 {
 	return l->voter.name_count > 0 || voter_get_floor(l) > 0 || l->wants.count > 0 ||
-	       l->voters.has_heard_of_leases;
+	       voters_have_heard_of_leases(l);
 }
 
 bool leases_voter_at(const struct leases *l, size_t i, struct peer_id *ret)

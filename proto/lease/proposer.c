@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* proposer.c: decides which round of the voter set protocol to run, and acts on its replies. */
-#include "proto/lease/internal.h"
+#include "proto/lease/voters_private.h"
 
 #define TURN_MS         100   /* between the turns of two proposers, so that they rarely compete */
 #define RETRY_MS        50    /* after the first failed round; doubles up to one of the next three */
@@ -20,9 +20,9 @@ static bool is_recovering(const struct voters *v)
 
 static bool must_fetch(const struct leases *l)
 {
-	if (l->voters.standing != VOTER_KNOWN)
+	if (l->voters->standing != VOTER_KNOWN)
 		return false;
-	return voters_must_import(l) && l->voters.config.previous.count > 0;
+	return voters_must_import(l) && l->voters->config.previous.count > 0;
 }
 
 static bool must_propose(const struct leases *l)
@@ -30,26 +30,26 @@ static bool must_propose(const struct leases *l)
 	if (!lease_is_member(l, &l->self))
 		return false;
 	if (mirror_is_needed(l)) /* it polls only to find out whether it must reset the voters */
-		return l->voters.is_forced;
+		return l->voters->is_forced;
 	/* An accepted value is settled now. Otherwise it would be decided at the next change, however outdated. */
 	if (voters_are_agreed(l))
-		return !voters_are_members(l) || l->voters.accepted_ballot;
+		return !voters_are_members(l) || l->voters->accepted_ballot;
 	return l->member_count <= LEASES_VOTERS_MAX;
 }
 
 static bool must_catch_up(const struct leases *l)
 {
-	return is_recovering(&l->voters) || must_fetch(l) || value_copy_is_wanted(l);
+	return is_recovering(l->voters) || must_fetch(l) || value_copy_is_wanted(l);
 }
 
 static bool must_poll(const struct leases *l)
 {
-	return is_recovering(&l->voters) || l->voters.may_be_behind || must_propose(l);
+	return is_recovering(l->voters) || l->voters->may_be_behind || must_propose(l);
 }
 
 bool proposer_has_work(const struct leases *l)
 {
-	const struct voters *v = &l->voters;
+	const struct voters *v = l->voters;
 
 	if (!lease_is_member(l, &l->self) && !voter_set_has(&v->config.voters, &l->self))
 		return v->may_be_behind; /* it may be a voter without knowing it */
@@ -61,7 +61,7 @@ bool proposer_has_work(const struct leases *l)
 /* The present voters take their turns first, because they are connected to each other. */
 static int64_t turn_ms(const struct leases *l)
 {
-	const struct voter_set *set = &l->voters.config.voters;
+	const struct voter_set *set = &l->voters->config.voters;
 	bool is_voter = voter_set_has(set, &l->self);
 	int64_t turn = 0;
 
@@ -75,7 +75,7 @@ static int64_t turn_ms(const struct leases *l)
 
 void proposer_wake(struct leases *l, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 
 	v->attempts = 0;
 	if (!proposer_has_work(l))
@@ -88,7 +88,7 @@ void proposer_wake(struct leases *l, mono_t now)
 
 static void retry_later(struct leases *l, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 	int64_t limit = voters_are_agreed(l) || is_recovering(v) ? CHANGE_RETRY_MS : LEGACY_RETRY_MS;
 	int64_t pause = (int64_t)RETRY_MS << (v->attempts < 16 ? v->attempts : 16);
 
@@ -152,7 +152,7 @@ static bool agrees_with_same_list(const struct round *r, const struct round_peer
 
 static const struct round_peer *find_outcome(const struct leases *l, enum peer_outcome outcome)
 {
-	const struct round *r = &l->voters.round;
+	const struct round *r = &l->voters->round;
 
 	for (size_t i = 0; i < r->peer_count; i++)
 		if (r->peers[i].outcome == outcome && lease_is_voting(l, &r->peers[i].id))
@@ -164,7 +164,7 @@ static const struct round_peer *find_outcome(const struct leases *l, enum peer_o
 
 static bool all_have_answered(const struct leases *l, mono_t now)
 {
-	const struct round *r = &l->voters.round;
+	const struct round *r = &l->voters->round;
 	/* By then a peer that still refuses the protocol has had time to learn of this member. */
 	bool foreign_counts = mono_since_ms(now, l->members_since) >= LEASE_TERM_MS;
 
@@ -188,7 +188,7 @@ static bool all_have_answered(const struct leases *l, mono_t now)
 /* The first agreed set needs a promised ballot from every member, so one member without it rules that set out. */
 static bool shows_no_agreed_set(const struct leases *l)
 {
-	const struct round *r = &l->voters.round;
+	const struct round *r = &l->voters->round;
 
 	for (size_t i = 0; i < r->peer_count; i++) {
 		const struct round_peer *p = &r->peers[i];
@@ -208,7 +208,7 @@ static bool shows_no_agreed_set(const struct leases *l)
 /* If no member has any state, the voters may be former members that this node cannot know of. */
 static bool may_have_unknown_voters(const struct leases *l)
 {
-	const struct round *r = &l->voters.round;
+	const struct round *r = &l->voters->round;
 
 	if (!l->is_later_list)
 		return false;
@@ -222,7 +222,7 @@ static bool may_have_unknown_voters(const struct leases *l)
 /* Has the poll seen everything that this node may have promised or accepted before it lost its state? */
 static bool has_seen_enough(const struct leases *l, mono_t now)
 {
-	const struct voters *v = &l->voters;
+	const struct voters *v = l->voters;
 	const struct round *r = &v->round;
 	struct electorate e = lease_electorate(l);
 
@@ -244,7 +244,7 @@ static bool has_seen_enough(const struct leases *l, mono_t now)
 
 static void try_to_recover(struct leases *l, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 	const struct round *r = &v->round;
 	bool is_agreed = voters_are_agreed(l);
 
@@ -275,14 +275,14 @@ static uint64_t starting_epoch(const struct leases *l, wall_t wall)
 {
 	uint64_t by_clock = wall_to_unsigned_ms(wall) * 1000;
 
-	return max_u64(l->voters.config.epoch + 1, by_clock < (uint64_t)LEASE_NUMBER_MAX / 2 ? by_clock : 0);
+	return max_u64(l->voters->config.epoch + 1, by_clock < (uint64_t)LEASE_NUMBER_MAX / 2 ? by_clock : 0);
 }
 
 /* Can the change go on to its next phase? */
 static bool has_both_quorums(const struct leases *l)
 {
-	const struct voter_set *voters = &l->voters.config.voters;
-	const struct round *r = &l->voters.round;
+	const struct voter_set *voters = &l->voters->config.voters;
+	const struct round *r = &l->voters->round;
 
 	if (!voters_are_agreed(l)) /* the first agreed set needs every member */
 		return count_replies(r, l->members, l->member_count, agrees_with_same_list) == l->member_count;
@@ -295,14 +295,14 @@ static bool has_both_quorums(const struct leases *l)
 
 static void announce(struct leases *l, mono_t now)
 {
-	voters_adopt(l, &l->voters.round.value, now);
+	voters_adopt(l, &l->voters->round.value, now);
 	round_start(l, VOTERS_FETCH, true, now);
 }
 
 /* L-11. Returns whether the voter set was reset. */
 static bool try_to_reset(struct leases *l, wall_t wall, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 	struct round *r = &v->round;
 
 	if (!v->is_forced)
@@ -324,27 +324,35 @@ static bool try_to_reset(struct leases *l, wall_t wall, mono_t now)
 
 static bool is_change_blocked(const struct leases *l)
 {
-	const struct voter_set *voters = &l->voters.config.voters;
+	const struct voter_set *voters = &l->voters->config.voters;
 
 	if (!voters_are_agreed(l))
 		return false;
 	if (voters_are_members(l))
 		return false;
-	return !has_quorum(&l->voters.round, voters->ids, voters->count, will_be_ready);
+	return !has_quorum(&l->voters->round, voters->ids, voters->count, will_be_ready);
+}
+
+void proposer_permit_reset(struct leases *l, mono_t now)
+{
+	l->voters->is_forced = true;
+	l->voters->forced_at = now;
+	voters_mark_changed(l);
+	proposer_wake(l, now);
 }
 
 /* The permission must not linger until some later outage. */
 static void end_permission_to_reset(struct leases *l)
 {
-	if (!l->voters.is_forced)
+	if (!l->voters->is_forced)
 		return;
-	l->voters.is_forced = false;
+	l->voters->is_forced = false;
 	voters_mark_changed(l);
 }
 
 static bool may_prepare(const struct leases *l)
 {
-	if (!l->voters.round.is_complete)
+	if (!l->voters->round.is_complete)
 		return false;
 	if (!must_propose(l))
 		return false;
@@ -361,11 +369,11 @@ static bool knows_no_link(const struct round *r, const struct round_peer *p)
 
 static bool is_stranded(const struct leases *l)
 {
-	if (l->voters.config.epoch > 0)
+	if (l->voters->config.epoch > 0)
 		return false;
 	if (l->is_first_list) /* it had no other voters before */
 		return false;
-	return has_quorum(&l->voters.round, l->members, l->member_count, knows_no_link);
+	return has_quorum(&l->voters->round, l->members, l->member_count, knows_no_link);
 }
 
 static bool has_settled_before(const struct round *r, const struct round_peer *p)
@@ -379,12 +387,12 @@ static bool has_settled_before(const struct round *r, const struct round_peer *p
  * voters do not take it over from a non-voting member. */
 static bool is_on_rejected_chain(const struct leases *l)
 {
-	return l->is_non_voting && has_quorum(&l->voters.round, l->members, l->member_count, has_settled_before);
+	return l->is_non_voting && has_quorum(&l->voters->round, l->members, l->member_count, has_settled_before);
 }
 
 static void finish_poll(struct leases *l, wall_t wall, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 	struct round *r = &v->round;
 	const struct round_peer *old = find_outcome(l, PEER_OLD);
 
@@ -420,18 +428,18 @@ static void finish_poll(struct leases *l, wall_t wall, mono_t now)
 
 static void check_poll(struct leases *l, wall_t wall, mono_t now)
 {
-	struct round *r = &l->voters.round;
+	struct round *r = &l->voters->round;
 
 	if (round_is_over(r, now))
 		finish_poll(l, wall, now);
-	else if (!is_recovering(&l->voters) && may_prepare(l))
+	else if (!is_recovering(l->voters) && may_prepare(l))
 		r->ends = mono_min(r->ends, mono_add_ms(now, LATE_REPLY_MS));
 }
 
 static void check_prepare(struct leases *l, wall_t wall, mono_t now)
 {
-	const struct voter_config *current = &l->voters.config;
-	struct round *r = &l->voters.round;
+	const struct voter_config *current = &l->voters->config;
+	struct round *r = &l->voters->round;
 
 	if (mono_reached(r->ends, now) || !has_both_quorums(l)) {
 		if (round_is_over(r, now))
@@ -458,7 +466,7 @@ static void check_prepare(struct leases *l, wall_t wall, mono_t now)
 
 static void check_accept(struct leases *l, mono_t now)
 {
-	const struct round *r = &l->voters.round;
+	const struct round *r = &l->voters->round;
 
 	if (has_quorum(r, r->value.previous.ids, r->value.previous.count, agrees))
 		announce(l, now);
@@ -477,7 +485,7 @@ enum fetch_state {
 
 static enum fetch_state classify_fetch(const struct leases *l)
 {
-	if (must_fetch(l) && !l->voters.is_importing)
+	if (must_fetch(l) && !l->voters->is_importing)
 		return FETCH_NEEDS_PROMISES;
 	if (value_copy_is_wanted(l))
 		return value_copy_is_storing(l) ? FETCH_STORING : FETCH_NEEDS_VALUES;
@@ -486,7 +494,7 @@ static enum fetch_state classify_fetch(const struct leases *l)
 
 static void fail_import(struct leases *l, wall_t wall, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 	const struct voter_set *previous = &v->config.previous;
 
 	/* A quorum that has answered without completing the import lacks the earlier promises. */
@@ -501,7 +509,7 @@ static void fail_import(struct leases *l, wall_t wall, mono_t now)
 
 static bool must_wait_for_contest(struct leases *l, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 	const struct voter_set *previous = &v->config.previous;
 
 	if (count_replies(&v->round, previous->ids, previous->count, agrees) == previous->count)
@@ -515,7 +523,7 @@ static bool must_wait_for_contest(struct leases *l, mono_t now)
 
 static void try_to_import(struct leases *l, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 
 	if (!import_has_all_promises(l))
 		return;
@@ -530,7 +538,7 @@ static void try_to_import(struct leases *l, mono_t now)
 
 static void ask_missing_voters(struct leases *l, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 
 	if (!v->round.is_complete) {
 		round_start(l, VOTERS_FETCH, true, now);
@@ -542,7 +550,7 @@ static void ask_missing_voters(struct leases *l, mono_t now)
 
 static void check_fetch(struct leases *l, wall_t wall, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 
 	if (classify_fetch(l) == FETCH_NEEDS_PROMISES)
 		try_to_import(l, now);
@@ -567,7 +575,7 @@ static void check_fetch(struct leases *l, wall_t wall, mono_t now)
  * starts, that would be a cubic number of requests. Spacing them costs no time, because the voter cannot vote yet. */
 static mono_t earliest_round(const struct leases *l)
 {
-	const struct voters *v = &l->voters;
+	const struct voters *v = l->voters;
 
 	if (v->standing != VOTER_LOST)
 		return MONO_ZERO;
@@ -583,12 +591,12 @@ static bool is_fetch_due(const struct leases *l, mono_t now)
 	if (value_copy_is_storing(l))
 		return false;
 	/* A copy of the values that cannot complete takes turns with polls, so that it does not hold up a change. */
-	return !must_poll(l) || l->voters.attempts % 2 == 0;
+	return !must_poll(l) || l->voters->attempts % 2 == 0;
 }
 
 static void start_due_round(struct leases *l, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 	bool fetches = is_fetch_due(l, now);
 
 	v->round.drops_agreement = false;
@@ -610,7 +618,7 @@ static void start_due_round(struct leases *l, mono_t now)
 
 static bool is_change_complete(const struct leases *l)
 {
-	if (is_recovering(&l->voters))
+	if (is_recovering(l->voters))
 		return false;
 	if (voters_must_import(l))
 		return false;
@@ -619,7 +627,7 @@ static bool is_change_complete(const struct leases *l)
 
 void proposer_tick(struct leases *l, wall_t wall, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 
 	switch (v->round.kind) {
 	case VOTERS_STATE:

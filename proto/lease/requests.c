@@ -92,7 +92,7 @@ static struct leases_decision *queue_ask(
 		.longest_ms = longest_ms > LEASE_TERM_MS ? longest_ms : 0,
 		.list = needs_snapshot(l, v) ? l->list : (struct lease_list){0},
 		.version = LEASE_WIRE_VERSION,
-		.epoch = voters_are_agreed(l) ? l->voters.config.epoch : 0,
+		.epoch = voters_are_agreed(l) ? voters_get_config(l)->epoch : 0,
 		.client = w->client,
 		.holding = w->was_granted,
 		.adaptive = w->was_granted ? false : w->how.is_adaptive,

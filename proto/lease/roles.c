@@ -37,7 +37,7 @@ bool lease_is_duplicate(const struct leases *l, const struct peer_id *id)
 
 struct electorate lease_electorate(const struct leases *l)
 {
-	const struct voter_set *set = &l->voters.config.voters;
+	const struct voter_set *set = &voters_get_config(l)->voters;
 
 	if (set->count > 0)
 		return (struct electorate){set->ids, set->count, set->count, members_quorum(set->count)};

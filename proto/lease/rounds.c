@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* rounds.c: sends one request of the voter set protocol to many peers, and collects the replies. */
-#include "proto/lease/internal.h"
+#include "proto/lease/voters_private.h"
 
 #define SAMPLE_PEERS 4 /* asked in the first attempt of a round that needs only one good reply; doubles each time */
 #define PROBE_NAME   ".version"
@@ -23,7 +23,7 @@ static void add_peers(struct round *r, const struct peer_id *ids, size_t count)
 /* Keeps this node, the informer and a random sample, so that a large cluster does not ask everyone at once. */
 static void keep_sample(struct leases *l, struct round *r, size_t fixed)
 {
-	size_t count = fixed + ((size_t)SAMPLE_PEERS << (l->voters.attempts < 8 ? l->voters.attempts : 8));
+	size_t count = fixed + ((size_t)SAMPLE_PEERS << (l->voters->attempts < 8 ? l->voters->attempts : 8));
 
 	r->is_complete = count >= r->peer_count;
 	if (r->is_complete)
@@ -40,7 +40,7 @@ static void keep_sample(struct leases *l, struct round *r, size_t fixed)
 
 static void choose_peers(struct leases *l, struct round *r)
 {
-	const struct voters *v = &l->voters;
+	const struct voters *v = l->voters;
 	size_t fixed;
 
 	r->peers = xcalloc(3 * LEASES_VOTERS_MAX + 2, sizeof(*r->peers));
@@ -63,7 +63,7 @@ static void choose_peers(struct leases *l, struct round *r)
 
 void round_stop(struct leases *l)
 {
-	struct round *r = &l->voters.round;
+	struct round *r = &l->voters->round;
 
 	for (size_t i = 0; i < r->peer_count; i++)
 		free(r->peers[i].exports);
@@ -76,8 +76,8 @@ void round_stop(struct leases *l)
 
 void round_start(struct leases *l, enum voters_kind kind, bool is_complete, mono_t now)
 {
-	const struct voters *v = &l->voters;
-	struct round *r = &l->voters.round;
+	const struct voters *v = l->voters;
+	struct round *r = &l->voters->round;
 	struct voters_message *m = voters_message_new(kind);
 	struct buf text = BUF_INIT;
 
@@ -152,7 +152,7 @@ static void probe_version(struct leases *l, struct round_peer *p)
 
 bool round_handle_probe(struct leases *l, uint64_t id, int err, const struct lease_answer *a)
 {
-	struct round_peer *p = find_request(&l->voters.round, id);
+	struct round_peer *p = find_request(&l->voters->round, id);
 
 	if (!p)
 		return false;
@@ -169,11 +169,11 @@ static void merge_fetched(struct leases *l, struct round_peer *p, const struct v
 {
 	if (m->is_ok && value_copy_is_missing(l))
 		p->gave_values = value_copy_merge(l, m);
-	if (l->voters.standing != VOTER_KNOWN)
+	if (l->voters->standing != VOTER_KNOWN)
 		return;
 	if (!voters_must_import(l))
 		return;
-	if (l->voters.is_importing) /* the table is complete, and is being written */
+	if (l->voters->is_importing) /* the table is complete, and is being written */
 		return;
 	if (!peer_id_eq(&p->id, &l->self))
 		import_note_reply(l, m, now);
@@ -186,7 +186,7 @@ static void merge_fetched(struct leases *l, struct round_peer *p, const struct v
 
 static void record_reply(struct leases *l, struct round_peer *p, const struct voters_message *m, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 	struct round *r = &v->round;
 	int order = snapshot_stamp_cmp(&m->stamp, &l->stamp);
 
@@ -203,7 +203,7 @@ static void record_reply(struct leases *l, struct round_peer *p, const struct vo
 	p->values_epoch = m->values_epoch;
 	p->has_amnesia = m->has_amnesia;
 	p->is_copy_blocked = m->is_copy_blocked;
-	v->has_heard_of_leases |= m->highest_token > 0;
+	voters_note_token(l, m->highest_token);
 	if (order > 0)
 		queue_event(l, LEASES_SYNC)->peer = p->id;
 	if (m->epoch == r->epoch) {
@@ -224,14 +224,14 @@ static void record_reply(struct leases *l, struct round_peer *p, const struct vo
 
 void round_handle_reply(struct leases *l, uint64_t id, int err, struct bytes text, mono_t now)
 {
-	struct round *r = &l->voters.round;
+	struct round *r = &l->voters->round;
 	struct round_peer *p = find_request(r, id);
 	struct voters_message *m;
 	struct peer_id from;
 
 	if (!p)
 		return;
-	assert(r->epoch == l->voters.config.epoch); /* L-08: a new epoch ends the round */
+	assert(r->epoch == l->voters->config.epoch); /* L-08: a new epoch ends the round */
 	if (mono_reached(r->ends, now)) /* L-10 */
 		return;
 	if (err == P2P_ERR_UNSUPPORTED && r->kind == VOTERS_POLL) {

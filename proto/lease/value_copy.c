@@ -57,18 +57,16 @@ bool value_copy_is_storing(const struct leases *l)
 
 bool value_copy_is_missing(const struct leases *l)
 {
-	if (l->values->epoch == l->voters.config.epoch)
+	if (l->values->epoch == voters_get_config(l)->epoch)
 		return false;
-	return voter_set_has(&l->voters.config.voters, &l->self);
+	return voter_set_has(&voters_get_config(l)->voters, &l->self);
 }
 
 bool value_copy_is_wanted(const struct leases *l)
 {
 	if (!value_copy_is_missing(l))
 		return false;
-	if (l->voters.standing == VOTER_KNOWN)
-		return true;
-	return l->voters.is_recovered;
+	return voters_are_known(l);
 }
 
 bool value_copy_is_due(const struct leases *l, mono_t began)
@@ -153,8 +151,8 @@ static bool has_previous_quorum(const struct voter_config *c, const struct round
 /* Could no further reply bring more values? */
 static bool are_sources_exhausted(const struct leases *l, mono_t now)
 {
-	const struct voter_config *c = &l->voters.config;
-	const struct round *r = &l->voters.round;
+	const struct voter_config *c = voters_get_config(l);
+	const struct round *r = voters_get_round(l);
 	struct tally before = count_sources(r, &c->previous, &PEER_ID_NONE);
 	struct tally present = count_sources(r, &c->voters, &PEER_ID_NONE);
 
@@ -183,8 +181,8 @@ static bool has_enough_for_reset(const struct voter_config *c, const struct roun
 /* Do the replies include everything that was confirmed before this epoch? */
 static bool has_earlier_values(const struct leases *l, mono_t now)
 {
-	const struct voter_config *c = &l->voters.config;
-	const struct round *r = &l->voters.round;
+	const struct voter_config *c = voters_get_config(l);
+	const struct round *r = voters_get_round(l);
 
 	if (newest_copy(r) >= c->epoch)
 		return true;
@@ -198,8 +196,8 @@ static bool has_earlier_values(const struct leases *l, mono_t now)
 /* Do they include one other voter of every quorum that this node may have been part of? */
 static bool has_forgotten_values(const struct leases *l)
 {
-	const struct voter_set *voters = &l->voters.config.voters;
-	struct tally others = count_sources(&l->voters.round, voters, &l->self);
+	const struct voter_set *voters = &voters_get_config(l)->voters;
+	struct tally others = count_sources(voters_get_round(l), voters, &l->self);
 
 	if (others.intact > voters->count - members_quorum(voters->count))
 		return true;
@@ -217,12 +215,12 @@ static bool is_copy_complete(const struct leases *l, mono_t now)
 
 void value_copy_check_round(struct leases *l, mono_t now)
 {
-	const struct round *r = &l->voters.round;
+	const struct round *r = voters_get_round(l);
 	struct values *v = l->values;
 
 	/* L-14: only the replies to a fetch of this epoch come from voters that have left the previous one. */
 	assert(r->kind == VOTERS_FETCH);
-	assert(r->epoch == l->voters.config.epoch);
+	assert(r->epoch == voters_get_config(l)->epoch);
 	if (v->copy_state == VALUE_COPY_STORING)
 		return;
 	if (!value_copy_is_due(l, r->began))
@@ -246,7 +244,7 @@ bool value_copy_finish(struct leases *l)
 		return false;
 	v->copy_state = VALUE_COPY_IDLE;
 	v->has_amnesia = false;
-	v->epoch = l->voters.config.epoch;
+	v->epoch = voters_get_config(l)->epoch;
 	voters_mark_changed(l);
 	return true;
 }

@@ -206,7 +206,7 @@ static void note_ballot(struct value_op *op, struct value_ballot promised)
 
 static void start_attempt(struct leases *l, struct value_op *op, mono_t now)
 {
-	const struct voter_config *c = &l->voters.config;
+	const struct voter_config *c = voters_get_config(l);
 	const struct value_slot *own = values_find(l, name_of(op));
 
 	if (has_writer_lost_lease(l, op, now)) {

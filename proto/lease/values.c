@@ -196,13 +196,13 @@ void values_handle_stored(struct leases *l, uint64_t id, bool ok)
 
 static bool may_answer(const struct leases *l, uint64_t epoch)
 {
-	const struct voters *v = &l->voters;
+	const struct voter_config *c = voters_get_config(l);
 
-	if (epoch != v->config.epoch) /* L-08 */
+	if (epoch != c->epoch) /* L-08 */
 		return false;
-	if (v->standing != VOTER_KNOWN) /* L-10 */
+	if (voters_get_standing(l) != VOTER_KNOWN) /* L-10 */
 		return false;
-	if (!voter_set_has(&v->config.voters, &l->self))
+	if (!voter_set_has(&c->voters, &l->self))
 		return false;
 	if (voters_must_import(l)) /* L-09: the promises fence former holders */
 		return false;
@@ -261,7 +261,7 @@ static enum value_kind carry_out(struct leases *l, const struct value_message *m
 {
 	struct value_slot *s;
 
-	assert(l->voters.imported == m->epoch); /* L-09 */
+	assert(voters_get_imported_epoch(l) == m->epoch); /* L-09 */
 	assert(l->values->epoch == m->epoch);   /* L-14 */
 	if (m->kind == VALUE_READ)
 		return VALUE_OK;
@@ -301,7 +301,7 @@ static void reply_when_stored(struct leases *l, struct value_slot *s, uint64_t r
 
 void values_handle_request(struct leases *l, uint64_t ref, const struct value_message *m)
 {
-	struct value_message reply = {.kind = VALUE_BUSY, .epoch = l->voters.config.epoch};
+	struct value_message reply = {.kind = VALUE_BUSY, .epoch = voters_get_config(l)->epoch};
 	struct value_slot *s;
 
 	memcpy(reply.record.name, m->record.name, sizeof(m->record.name));

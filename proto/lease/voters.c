@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* voters.c: this node's copy of the voter set, its record on disk, and the Paxos acceptor. */
-#include "proto/lease/internal.h"
+#include "proto/lease/voters_private.h"
 
 #define STORE_RETRY_MS 10000 /* after a failed write of the record, unless a request needs it earlier */
 #define LAG_POLL_MS    20
 
 bool voters_are_agreed(const struct leases *l)
 {
-	return l->voters.config.voters.count > 0;
+	return l->voters->config.voters.count > 0;
 }
 
 static bool equals_members(const struct leases *l, const struct voter_set *set)
@@ -22,24 +22,24 @@ static bool equals_members(const struct leases *l, const struct voter_set *set)
 
 bool voters_are_members(const struct leases *l)
 {
-	return equals_members(l, &l->voters.config.voters);
+	return equals_members(l, &l->voters->config.voters);
 }
 
 bool voters_must_import(const struct leases *l)
 {
-	const struct voters *v = &l->voters;
+	const struct voters *v = l->voters;
 
 	return v->imported != v->config.epoch && voter_set_has(&v->config.voters, &l->self);
 }
 
 bool leases_is_voter(const struct leases *l, const struct peer_id *peer)
 {
-	return voter_set_has(&l->voters.config.voters, peer) || voter_set_has(&l->voters.config.previous, peer);
+	return voter_set_has(&l->voters->config.voters, peer) || voter_set_has(&l->voters->config.previous, peer);
 }
 
 bool voters_trust(const struct leases *l, const struct peer_id *peer)
 {
-	return lease_is_voting(l, peer) || voter_set_has(&l->voters.config.voters, peer);
+	return lease_is_voting(l, peer) || voter_set_has(&l->voters->config.voters, peer);
 }
 
 /* Links are not signed, so a non-voting member is the last resort. It may be a voter that this node has not heard of. */
@@ -49,12 +49,12 @@ bool voters_may_inform(const struct leases *l, const struct peer_id *peer)
 		return true;
 	if (!lease_is_non_voting(l, peer))
 		return false;
-	return l->voters.is_blocked || l->voters.is_stranded;
+	return l->voters->is_blocked || l->voters->is_stranded;
 }
 
 static bool is_ready(const struct leases *l, mono_t now)
 {
-	if (l->voters.standing != VOTER_KNOWN) /* L-10 */
+	if (l->voters->standing != VOTER_KNOWN) /* L-10 */
 		return false;
 	if (voters_must_import(l)) /* L-09 */
 		return false;
@@ -66,20 +66,20 @@ static bool is_ready(const struct leases *l, mono_t now)
 /* After a reset there are no previous voters to import from, so their promises are waited out (L-11). */
 static bool is_waiting_after_reset(const struct leases *l)
 {
-	return voters_must_import(l) && l->voters.config.previous.count == 0;
+	return voters_must_import(l) && l->voters->config.previous.count == 0;
 }
 
 /* ---- the record ---- */
 
 void voters_mark_changed(struct leases *l)
 {
-	l->voters.revision++;
-	l->voters.store_retry_at = MONO_ZERO;
+	l->voters->revision++;
+	l->voters->store_retry_at = MONO_ZERO;
 }
 
 static struct voters_message *describe_state(const struct leases *l, bool with_config)
 {
-	const struct voters *v = &l->voters;
+	const struct voters *v = l->voters;
 	struct voters_message *m = voters_message_new(VOTERS_STATE);
 
 	m->standing = v->standing;
@@ -97,7 +97,7 @@ static struct voters_message *describe_state(const struct leases *l, bool with_c
 
 static void store_record(struct leases *l, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 	struct buf text = BUF_INIT;
 	struct voters_message *m;
 	struct leases_decision *d;
@@ -122,7 +122,7 @@ static void store_record(struct leases *l, mono_t now)
 
 static bool load_record(struct leases *l, struct bytes text, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 	struct voters_message *m;
 
 	if (voters_message_parse(text, &m) != 0)
@@ -144,7 +144,7 @@ static bool load_record(struct leases *l, struct bytes text, mono_t now)
 /* The wait after a membership change or a reset is not stored, so it may have been running. */
 static bool must_wait_at_start(const struct leases *l)
 {
-	switch (l->voters.standing) {
+	switch (l->voters->standing) {
 	case VOTER_NEW: return false;
 	case VOTER_LOST: return true;
 	case VOTER_KNOWN: break;
@@ -152,9 +152,14 @@ static bool must_wait_at_start(const struct leases *l)
 	return !voters_are_agreed(l) || is_waiting_after_reset(l);
 }
 
-void voters_init(struct leases *l, const struct leases_opts *o, mono_t now)
+struct voters *voters_new(void)
 {
-	struct voters *v = &l->voters;
+	return xcalloc(1, sizeof(struct voters));
+}
+
+void voters_load(struct leases *l, const struct leases_opts *o, mono_t now)
+{
+	struct voters *v = l->voters;
 	bool is_damaged = o->record.len > 0 && !load_record(l, o->record, now);
 
 	if (o->origin == LEASES_ORIGIN_NEW_KEY && o->record.len == 0) {
@@ -174,18 +179,19 @@ void voters_init(struct leases *l, const struct leases_opts *o, mono_t now)
 		voter_start_wait(l, now);
 }
 
-void voters_deinit(struct leases *l)
+void voters_free(struct leases *l)
 {
 	round_stop(l);
-	for (size_t i = 0; i < l->voters.deferred_count; i++)
-		buf_deinit(&l->voters.deferred[i].text);
+	for (size_t i = 0; i < l->voters->deferred_count; i++)
+		buf_deinit(&l->voters->deferred[i].text);
+	free(l->voters);
 }
 
 /* ---- changes of the state ---- */
 
 void voters_assume_legacy(struct leases *l, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 
 	assert(!voters_are_agreed(l));
 	assert(!l->is_non_voting); /* L-19: the first voter set can come about without it */
@@ -206,7 +212,7 @@ static bool rules_out_agreed_set(const struct leases *l)
 	if (l->member_count > LEASES_VOTERS_MAX)
 		return true;
 	/* The first agreed set needs every voting member, and this one has not taken part yet. */
-	if (l->voters.standing != VOTER_NEW)
+	if (l->voters->standing != VOTER_NEW)
 		return false;
 	if (!l->is_first_list)
 		return false;
@@ -215,7 +221,7 @@ static bool rules_out_agreed_set(const struct leases *l)
 
 static void follow_legacy_list(struct leases *l, bool members_changed, mono_t now)
 {
-	if (l->voters.standing != VOTER_KNOWN) {
+	if (l->voters->standing != VOTER_KNOWN) {
 		if (rules_out_agreed_set(l))
 			voters_assume_legacy(l, now);
 	} else if (members_changed) {
@@ -227,7 +233,7 @@ static void follow_legacy_list(struct leases *l, bool members_changed, mono_t no
 
 void voters_handle_list(struct leases *l, bool members_changed, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 
 	if (!voters_are_agreed(l))
 		follow_legacy_list(l, members_changed, now);
@@ -245,28 +251,28 @@ void voters_handle_list(struct leases *l, bool members_changed, mono_t now)
 /* What a node has lost no longer matters if it has voted neither in this epoch nor in the one before. */
 static bool has_outlived_amnesia(const struct leases *l)
 {
-	const struct voters *v = &l->voters;
+	const struct voters *v = l->voters;
 
 	if (v->config.previous.count == 0)
 		return false;
 	if (voter_set_has(&v->config.previous, &l->self))
 		return false;
-	return v->standing == VOTER_KNOWN || v->is_recovered;
+	return voters_are_known(l);
 }
 
 /* Promises that cannot be imported are waited out. */
 static bool must_wait_in_new_epoch(const struct leases *l, bool was_agreed)
 {
 	if (voters_are_agreed(l))
-		return l->voters.config.previous.count == 0; /* L-11 */
+		return l->voters->config.previous.count == 0; /* L-11 */
 	if (was_agreed)
 		return true; /* L-04 */
-	return l->voters.standing != VOTER_KNOWN;
+	return l->voters->standing != VOTER_KNOWN;
 }
 
 void voters_adopt(struct leases *l, const struct voter_config *c, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 	bool was_agreed = voters_are_agreed(l);
 
 	assert(c->epoch > v->config.epoch); /* L-08 */
@@ -288,7 +294,7 @@ void voters_adopt(struct leases *l, const struct voter_config *c, mono_t now)
 
 void voters_forget_chain(struct leases *l, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 
 	assert(l->is_non_voting);
 	v->config = (struct voter_config){0};
@@ -305,7 +311,7 @@ void voters_forget_chain(struct leases *l, mono_t now)
 
 void voters_suspect_lag(struct leases *l, const struct peer_id *peer, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 
 	if (peer_id_eq(peer, &l->self))
 		return;
@@ -321,19 +327,19 @@ void voters_suspect_lag(struct leases *l, const struct peer_id *peer, mono_t now
 /* Voters that have all lost their state start anew, although a non-voting member remembers their last link. */
 static bool is_lost_link(const struct leases *l, const struct peer_id *from, const struct voter_config *c)
 {
-	if (!l->voters.is_stranded)
+	if (!l->voters->is_stranded)
 		return false;
 	return lease_is_non_voting(l, from) && equals_members(l, &c->voters);
 }
 
 void voters_learn(struct leases *l, const struct peer_id *from, const struct voters_message *m, mono_t now)
 {
-	const struct voter_config *config = &l->voters.config;
+	const struct voter_config *config = &l->voters->config;
 
 	if (is_lost_link(l, from, &m->config))
 		return;
 	if (m->config.epoch > config->epoch) {
-		l->voters.informer = *from;
+		l->voters->informer = *from;
 		voters_adopt(l, &m->config, now);
 	} else if (m->epoch > config->epoch) {
 		voters_suspect_lag(l, from, now);
@@ -343,6 +349,11 @@ void voters_learn(struct leases *l, const struct peer_id *from, const struct vot
 		voter_extend_wait(l, m->longest_ms);
 		(void)voter_raise_floor(l, m->highest_token);
 	}
+}
+
+void voters_note_token(struct leases *l, uint64_t highest_token)
+{
+	l->voters->has_heard_of_leases |= highest_token > 0;
 }
 
 void voters_describe_leases(const struct leases *l, struct voters_message *m, mono_t now)
@@ -356,13 +367,13 @@ void voters_describe_leases(const struct leases *l, struct voters_message *m, mo
 static bool is_in_electorate(const struct leases *l)
 {
 	if (voters_are_agreed(l))
-		return voter_set_has(&l->voters.config.voters, &l->self);
+		return voter_set_has(&l->voters->config.voters, &l->self);
 	return lease_is_voting(l, &l->self);
 }
 
 bool voters_can_vote(const struct leases *l)
 {
-	if (l->voters.standing != VOTER_KNOWN)
+	if (l->voters->standing != VOTER_KNOWN)
 		return false;
 	if (voters_must_import(l))
 		return false;
@@ -372,7 +383,7 @@ bool voters_can_vote(const struct leases *l)
 /* The sender must count its quorum in the set in which this node votes. */
 static enum lease_vote check_electorate(const struct leases *l, const struct lease_ask *a)
 {
-	uint64_t epoch = voters_are_agreed(l) ? l->voters.config.epoch : 0;
+	uint64_t epoch = voters_are_agreed(l) ? l->voters->config.epoch : 0;
 	bool knows_epochs = a->version >= LEASE_WIRE_VERSION || a->epoch != 0;
 
 	if (knows_epochs && a->epoch != epoch) /* L-08 */
@@ -390,13 +401,13 @@ static enum lease_vote check_electorate(const struct leases *l, const struct lea
 
 static enum lease_vote check_standing(const struct leases *l, const struct lease_ask *a, mono_t now)
 {
-	switch (l->voters.standing) {
+	switch (l->voters->standing) {
 	case VOTER_KNOWN:
 		if (!voters_must_import(l)) /* L-09 */
 			return LEASE_YES;
 		break;
 	case VOTER_LOST:
-		if (!l->voters.is_recovered) /* L-10 */
+		if (!l->voters->is_recovered) /* L-10 */
 			return a->version >= LEASE_WIRE_VERSION ? LEASE_RECOVERING : LEASE_NO_VOTE;
 		break;
 	case VOTER_NEW: break;
@@ -407,7 +418,7 @@ static enum lease_vote check_standing(const struct leases *l, const struct lease
 /* The rules for a vote, stated without the functions that allowed it. */
 static void assert_may_vote(const struct leases *l, const struct lease_ask *a)
 {
-	const struct voters *v = &l->voters;
+	const struct voters *v = l->voters;
 
 	assert(v->standing == VOTER_KNOWN); /* L-10 */
 	if (a->epoch == 0)
@@ -425,7 +436,7 @@ enum lease_vote voters_check_request(
 {
 	enum lease_vote vote = check_electorate(l, a);
 
-	l->voters.has_heard_of_leases = true;
+	l->voters->has_heard_of_leases = true;
 	if (vote == LEASE_YES)
 		vote = check_standing(l, a, now);
 	if (vote == LEASE_YES)
@@ -449,26 +460,26 @@ static bool has_older_basis(const struct leases *l, const struct voters_message 
 
 static bool may_promise(const struct leases *l, const struct voters_message *m, mono_t now)
 {
-	if (m->epoch != l->voters.config.epoch)
+	if (m->epoch != l->voters->config.epoch)
 		return false;
 	if (!is_ready(l, now))
 		return false;
 	if (m->ballot == 0)
 		return false;
 	if (m->kind == VOTERS_ACCEPT)
-		return m->ballot >= l->voters.promised_ballot;
+		return m->ballot >= l->voters->promised_ballot;
 	if (snapshot_stamp_cmp(&m->stamp, &l->stamp) < 0) /* it would propose outdated voters */
 		return false;
 	if (has_older_basis(l, m))
 		return false;
 	/* Two proposers may choose the same number. Only one of them can get a quorum for it. */
-	return m->ballot > l->voters.promised_ballot;
+	return m->ballot > l->voters->promised_ballot;
 }
 
 /* Returns whether the request was carried out. */
 static bool carry_out(struct leases *l, const struct voters_message *m, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 
 	if (v->deferred_count == VOTERS_DEFERRED_MAX)
 		return false;
@@ -494,13 +505,13 @@ static bool carry_out(struct leases *l, const struct voters_message *m, mono_t n
 static void print_reply(
 	const struct leases *l, const struct voters_message *request, bool is_ok, mono_t now, struct buf *out)
 {
-	struct voters_message *m = describe_state(l, !request || request->epoch < l->voters.config.epoch);
+	struct voters_message *m = describe_state(l, !request || request->epoch < l->voters->config.epoch);
 
 	m->is_ok = is_ok;
 	m->is_ready = is_ready(l, now);
-	m->is_recovered = l->voters.is_recovered;
+	m->is_recovered = l->voters->is_recovered;
 	if (l->non_voting_count > 0)
-		m->is_settled = voters_are_members(l) && !l->voters.accepted_ballot;
+		m->is_settled = voters_are_members(l) && !l->voters->accepted_ballot;
 	m->stamp = l->stamp;
 	voters_describe_leases(l, m, now);
 	m->is_copy_blocked = value_copy_is_blocked(l);
@@ -517,9 +528,9 @@ static void print_table(
 {
 	struct voters_message *m = voters_message_new(VOTERS_STATE);
 
-	m->epoch = l->voters.config.epoch;
+	m->epoch = l->voters->config.epoch;
 	if (request->epoch < m->epoch)
-		m->config = l->voters.config;
+		m->config = l->voters->config;
 	voters_describe_leases(l, m, now);
 	m->is_ok = watchers_add(l, from, request, m, now);
 	(void)voters_message_print(out, m); /* the buffer has no maximum */
@@ -540,7 +551,7 @@ static bool read_request(
 
 void voters_handle_request(struct leases *l, uint64_t ref, const struct peer_id *from, struct bytes text, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 	struct buf reply = BUF_INIT;
 	struct voters_message *m;
 	bool is_ok = false, must_wait;
@@ -577,7 +588,7 @@ void voters_handle_request(struct leases *l, uint64_t ref, const struct peer_id 
 
 void voters_handle_stored(struct leases *l, uint64_t id, bool ok, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 	size_t kept = 0;
 
 	if (id != v->store_id)
@@ -609,7 +620,7 @@ void voters_handle_stored(struct leases *l, uint64_t id, bool ok, mono_t now)
 /* Is the end of the waiting period all that this node needs to go on? */
 static bool needs_only_wait(const struct leases *l)
 {
-	const struct voters *v = &l->voters;
+	const struct voters *v = l->voters;
 
 	if (v->standing == VOTER_LOST)
 		return v->is_recovered;
@@ -623,8 +634,8 @@ static bool has_waited(const struct leases *l, mono_t now)
 
 static void finish_import(struct leases *l, mono_t now)
 {
-	l->voters.is_importing = false;
-	l->voters.imported = l->voters.config.epoch;
+	l->voters->is_importing = false;
+	l->voters->imported = l->voters->config.epoch;
 	voters_mark_changed(l);
 	proposer_wake(l, now);
 	wants_wake(l, NULL, now);
@@ -632,7 +643,7 @@ static void finish_import(struct leases *l, mono_t now)
 
 void voters_tick(struct leases *l, wall_t wall, mono_t now)
 {
-	struct voters *v = &l->voters;
+	struct voters *v = l->voters;
 
 	if (v->standing == VOTER_LOST && has_waited(l, now)) {
 		v->standing = VOTER_KNOWN;
@@ -651,7 +662,7 @@ void voters_tick(struct leases *l, wall_t wall, mono_t now)
 
 mono_t voters_deadline(const struct leases *l)
 {
-	const struct voters *v = &l->voters;
+	const struct voters *v = l->voters;
 	mono_t at = MONO_NEVER;
 
 	if (v->round.kind != VOTERS_STATE)

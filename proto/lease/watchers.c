@@ -103,7 +103,7 @@ static void check_name(struct watchers *ws, const struct lease_name *n, size_t i
 static void check_table(struct leases *l, mono_t now)
 {
 	struct watchers *ws = &l->watchers;
-	uint64_t state[] = {l->voters.config.epoch, voters_can_vote(l), values_find_last_change(l)};
+	uint64_t state[] = {voters_get_config(l)->epoch, voters_can_vote(l), values_find_last_change(l)};
 	uint8_t before[sizeof(ws->digest)];
 
 	memcpy(before, ws->digest, sizeof(before));
@@ -166,7 +166,7 @@ bool watchers_add(struct leases *l, const struct peer_id *from, const struct vot
 		return false;
 	if (!voters_can_vote(l))
 		return false;
-	if (request->epoch > l->voters.config.epoch)
+	if (request->epoch > voters_get_config(l)->epoch)
 		return false;
 	check_table(l, now); /* the digest must be that of the reply */
 	notify_watchers(l, from, now);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Leases in a cluster with non-voting members: one scenario each, in the simulator. */
-#include "proto/lease/internal.h"
+#include "proto/lease/voters_private.h"
 #include "tests/lib/lease_sim_private.h"
 #include "tests/lib/p2ptest.h"
 
@@ -33,7 +33,7 @@ static int tear_down(void **state)
 
 static uint64_t epoch_of(unsigned node)
 {
-	return s->nodes[node].leases->voters.config.epoch;
+	return s->nodes[node].leases->voters->config.epoch;
 }
 
 static void hold(unsigned node, struct leases_want want, int64_t within_ms)
@@ -234,7 +234,7 @@ static uint64_t prepare(unsigned from, uint64_t basis_ms)
 	m->basis_ms = basis_ms;
 	m->ballot = 5;
 	send_message(from, 0, m);
-	return s->nodes[0].leases->voters.promised_ballot;
+	return s->nodes[0].leases->voters->promised_ballot;
 }
 
 static void neither_a_non_voting_member_nor_an_old_basis_changes_the_voters(void **state)

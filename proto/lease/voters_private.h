@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* voters_private.h: the state behind voters.h. */
+#ifndef P2POS_LEASE_VOTERS_PRIVATE_H
+#define P2POS_LEASE_VOTERS_PRIVATE_H
+
+#include "proto/lease/internal.h"
+
+#define VOTERS_DEFERRED_MAX 256 /* replies that wait for the disk; the next request is answered with "not ok" */
+
+struct deferred_reply {
+	uint64_t ref, revision;
+	struct buf text;
+};
+
+struct voters {
+	/* The record on disk. */
+	enum voter_standing standing;
+	struct voter_config config;
+	uint64_t imported;
+	uint64_t promised_ballot, accepted_ballot;
+	struct voter_config accepted;
+	bool is_forced;
+
+	/* Every change of the record raises `revision`. */
+	uint64_t revision, storing_revision, stored_revision;
+	uint64_t store_id;
+	mono_t store_retry_at;
+	size_t deferred_count;
+	struct deferred_reply deferred[VOTERS_DEFERRED_MAX];
+
+	bool is_unused_key; /* the key had never voted when this process started */
+	bool is_recovered;  /* LOST, and the chain is known; only the wait is left */
+	bool is_importing;  /* the promises have been fetched and are being written */
+	bool is_blocked;    /* in the last poll, no quorum of the present voters could take part */
+	bool is_stranded;   /* in the last poll, a quorum of the members knew of no voter set at all */
+	mono_t forced_at, adopted_at;
+	mono_t contest_ends; /* the import waits for further replies until then (L-21); MONO_ZERO = it has not waited */
+	struct peer_id old_node;
+	struct peer_id informer; /* the last peer that showed a different epoch; it is asked first */
+	bool may_be_behind;
+	bool is_replaced;         /* a voter has shown that it no longer needs this node; see handover.c */
+	size_t offline_at_leave;  /* members that were offline when this node asked to leave */
+	bool is_dispensable;      /* the voters that its removal left were a quorum */
+	bool has_heard_of_leases; /* a lease request or a token has arrived; only problems.c reads this */
+
+	struct round round;
+	mono_t next_round;
+	unsigned attempts; /* rounds since the last progress */
+	uint64_t highest_ballot;
+};
+
+/* ---- voters.c ---- */
+
+/* May this node learn a newer link from the peer? */
+bool voters_may_inform(const struct leases *l, const struct peer_id *peer);
+/* Fills in the longest term and the highest token. */
+void voters_describe_leases(const struct leases *l, struct voters_message *m, mono_t now);
+void voters_adopt(struct leases *l, const struct voter_config *c, mono_t now);
+/* Ends the NEW or LOST standing of a node that has found no agreed voter set. */
+void voters_assume_legacy(struct leases *l, mono_t now);
+/* Returns to the state of a node that has lost its database. */
+void voters_forget_chain(struct leases *l, mono_t now);
+
+/* ---- rounds.c ---- */
+
+void round_start(struct leases *l, enum voters_kind kind, bool is_complete, mono_t now);
+void round_stop(struct leases *l);
+
+/* ---- proposer.c ---- */
+
+/* Starts the round that is due, and acts on the replies of the running one. */
+void proposer_tick(struct leases *l, wall_t wall, mono_t now);
+bool proposer_has_work(const struct leases *l);
+
+/* ---- handover.c ---- */
+
+void handover_note_members(struct leases *l);
+void handover_note_reply(struct leases *l, const struct round_peer *p);
+/* The peer does not offer the lease protocols to this node. */
+void handover_note_refusal(struct leases *l, const struct round_peer *p);
+
+#endif
