@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* import.c: copies promises from the voters of one epoch to those of the next (L-09). */
-#include "proto/lease/internal.h"
+#include "proto/lease/voter_private.h"
 
 #define CONTEST_MS 500 /* the longest wait for further replies; then the import keeps every doubtful promise */
 
 void import_export(const struct leases *l, struct voters_message *m, mono_t now)
 {
-	m->exports = xcalloc(l->voter.name_count + 1, sizeof(*m->exports));
-	for (size_t i = 0; i < l->voter.name_count; i++) {
-		const struct lease_name *n = l->voter.names[i];
+	m->exports = xcalloc(l->voter->name_count + 1, sizeof(*m->exports));
+	for (size_t i = 0; i < l->voter->name_count; i++) {
+		const struct lease_name *n = l->voter->names[i];
 		struct lease_export *e;
 
 		if (n->token == 0)
@@ -28,10 +28,10 @@ void import_export(const struct leases *l, struct voters_message *m, mono_t now)
 
 uint64_t import_highest_token(const struct leases *l)
 {
-	uint64_t token = max_u64(l->voter.token_floor, l->wants.last_token);
+	uint64_t token = max_u64(l->voter->token_floor, l->wants.last_token);
 
-	for (size_t i = 0; i < l->voter.name_count; i++)
-		token = max_u64(token, l->voter.names[i]->token);
+	for (size_t i = 0; i < l->voter->name_count; i++)
+		token = max_u64(token, l->voter->names[i]->token);
 	return token;
 }
 
@@ -251,7 +251,7 @@ static struct lease_name *merge_name(struct leases *l, const struct lease_export
 	struct lease_name *n = table_get(l, e->name, now);
 
 	if (!n) {
-		l->voter.wait_until = mono_max(l->voter.wait_until, end);
+		l->voter->wait_until = mono_max(l->voter->wait_until, end);
 		return NULL;
 	}
 	n->token = max_u64(n->token, max_u64(e->token, e->promised_token));
@@ -294,8 +294,8 @@ void import_merge(struct leases *l, mono_t now)
 
 	assert(voters_must_import(l)); /* L-09: this node does not vote in this epoch yet */
 	assert(import_has_all_promises(l));
-	for (size_t i = 0; i < l->voter.name_count; i++)
-		end_own_promise_if_defeated(l, l->voter.names[i], now);
+	for (size_t i = 0; i < l->voter->name_count; i++)
+		end_own_promise_if_defeated(l, l->voter->names[i], now);
 	for (size_t i = 0; i < r->peer_count; i++)
 		if (!peer_id_eq(&r->peers[i].id, &l->self))
 			merge_reply(l, &r->peers[i], now);
@@ -303,15 +303,15 @@ void import_merge(struct leases *l, mono_t now)
 
 void import_store(struct leases *l)
 {
-	for (size_t i = 0; i < l->voter.name_count; i++)
-		if (l->voter.names[i]->token)
-			(void)table_store(l, l->voter.names[i]);
+	for (size_t i = 0; i < l->voter->name_count; i++)
+		if (l->voter->names[i]->token)
+			(void)table_store(l, l->voter->names[i]);
 }
 
 bool import_is_stored(const struct leases *l, mono_t now)
 {
-	for (size_t i = 0; i < l->voter.name_count; i++) {
-		const struct lease_name *n = l->voter.names[i];
+	for (size_t i = 0; i < l->voter->name_count; i++) {
+		const struct lease_name *n = l->voter->names[i];
 
 		if (n->kept.token < n->token)
 			return false;

@@ -63,7 +63,7 @@ struct leases {
 	size_t duplicate_count;
 	struct peer_id duplicates[LEASES_CONFLICTS_MAX];
 
-	struct voter voter;
+	struct voter *voter;
 	struct wants wants;
 	struct voters *voters;
 	struct values *values;

@@ -189,6 +189,7 @@ struct leases *leases_new(const struct leases_opts *o, wall_t wall, mono_t now)
 	l->rng = o->rng;
 	l->offset_ns = clock_offset_ns(wall, now);
 	list_init(&l->wants.all);
+	l->voter = voter_new();
 	l->voters = voters_new();
 	l->values = values_new();
 	for (size_t i = 0; i < o->kept_count; i++)
@@ -206,7 +207,7 @@ void leases_free(struct leases *l)
 		want_free(l, list_entry(node, struct want, node));
 	voters_free(l);
 	values_free(l);
-	table_free(l);
+	voter_free(l);
 	free_queue(&l->out);
 	free_queue(&l->to_self);
 	free(l->wants.lapses);

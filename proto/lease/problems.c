@@ -64,7 +64,7 @@ const char *lease_problems_fix(const struct lease_problems *p, const struct leas
 
 bool leases_were_used(const struct leases *l)
 {
-	return l->voter.name_count > 0 || voter_get_floor(l) > 0 || l->wants.count > 0 ||
+	return table_count(l) > 0 || voter_get_floor(l) > 0 || l->wants.count > 0 ||
 	       voters_have_heard_of_leases(l);
 }
 
@@ -190,7 +190,7 @@ static enum lease_outage find_outage(
 		return LEASE_OUTAGE_VOTERS_RECOVERING;
 	/* A quorum of other voters grants leases during the wait, and the recovery normally ends with the next poll. */
 	if (status.phase == LEASES_PHASE_RECOVERING &&
-		(others < e.quorum || mono_reached(mono_add_ms(l->voter.wait_until, VOTERS_ROUND_MS), now)))
+		(others < e.quorum || mono_reached(mono_add_ms(voter_waits_until(l), VOTERS_ROUND_MS), now)))
 		return LEASE_OUTAGE_RECOVERING;
 	return find_outage_in_refusals(p);
 }

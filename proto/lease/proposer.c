@@ -95,8 +95,8 @@ static void retry_later(struct leases *l, mono_t now)
 	pause = min_ms(pause, must_fetch(l) ? IMPORT_RETRY_MS : limit * (int64_t)(1 + l->member_count / 8));
 	v->attempts++;
 	v->next_round = mono_add_ms(now, pause / 2 + (int64_t)rng_below(l->rng, (uint64_t)pause / 2));
-	if (mono_before(now, l->voter.wait_until))
-		v->next_round = mono_min(v->next_round, l->voter.wait_until);
+	if (mono_before(now, voter_waits_until(l)))
+		v->next_round = mono_min(v->next_round, voter_waits_until(l));
 	round_stop(l);
 }
 
@@ -235,7 +235,7 @@ static bool has_seen_enough(const struct leases *l, mono_t now)
 			return false;
 	}
 	/* During the wait, a round or a candidate may still count on a forgotten answer. */
-	if (mono_before(r->began, l->voter.wait_until))
+	if (mono_before(r->began, voter_waits_until(l)))
 		return all_have_answered(l, now) && v->highest_ballot == 0;
 	/* So many other voters include one of every quorum that this node was part of. */
 	return all_have_answered(l, now) ||
@@ -579,7 +579,7 @@ static mono_t earliest_round(const struct leases *l)
 
 	if (v->standing != VOTER_LOST)
 		return MONO_ZERO;
-	return mono_min(mono_add_ms(v->round.began, LOST_POLL_MS * (int64_t)l->member_count), l->voter.wait_until);
+	return mono_min(mono_add_ms(v->round.began, LOST_POLL_MS * (int64_t)l->member_count), voter_waits_until(l));
 }
 
 static bool is_fetch_due(const struct leases *l, mono_t now)

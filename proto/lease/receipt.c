@@ -3,7 +3,7 @@
  * the holder, and show which end of the promise the holder has seen (L-15). */
 #include <sodium.h>
 
-#include "proto/lease/internal.h"
+#include "proto/lease/voter_private.h"
 
 #define RECEIPT_TIMES_BYTES 16
 #define RECEIPT_MAC_BYTES   (LEASE_PROMISE_BYTES - RECEIPT_TIMES_BYTES)

@@ -100,5 +100,5 @@ void leases_status(const struct leases *l, struct leases_status *ret)
 		.epoch = v->config.epoch,
 		.voters = &v->config.voters,
 		.old_node = v->old_node,
-		.disk_failed = l->voter.disk_failed};
+		.disk_failed = voter_has_failed_disk(l)};
 }

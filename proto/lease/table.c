@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* table.c: the voter's table of lease names, and its copy on disk. */
-#include "proto/lease/internal.h"
+#include "proto/lease/voter_private.h"
 
 #define SUCCESSOR_MS 1000 /* the end of a promise is not written for so long if a successor is expected */
 
@@ -26,21 +26,37 @@ static size_t find_index(const struct voter *v, const char *name, bool *ret_foun
 	return low;
 }
 
-struct lease_name *table_find(const struct leases *l, const char *name)
+struct lease_name *table_find_mutable(const struct leases *l, const char *name)
 {
 	bool found;
-	size_t i = find_index(&l->voter, name, &found);
+	size_t i = find_index(l->voter, name, &found);
 
-	return found ? l->voter.names[i] : NULL;
+	return found ? l->voter->names[i] : NULL;
 }
 
-struct lease_name *table_find_after(const struct leases *l, const char *name)
+const struct lease_name *table_find(const struct leases *l, const char *name)
+{
+	return table_find_mutable(l, name);
+}
+
+size_t table_count(const struct leases *l)
+{
+	return l->voter->name_count;
+}
+
+const struct lease_name *table_at(const struct leases *l, size_t i)
+{
+	assert(i < l->voter->name_count);
+	return l->voter->names[i];
+}
+
+const struct lease_name *table_find_after(const struct leases *l, const char *name)
 {
 	bool found;
-	size_t i = find_index(&l->voter, name, &found);
+	size_t i = find_index(l->voter, name, &found);
 
 	i += found;
-	return i < l->voter.name_count ? l->voter.names[i] : NULL;
+	return i < l->voter->name_count ? l->voter->names[i] : NULL;
 }
 
 void table_drop_stale_waiters(struct lease_name *n, mono_t now)
@@ -67,7 +83,7 @@ static bool is_in_use(const struct lease_name *n, mono_t now)
 /* Evicts the unused name with the oldest token. The token floor keeps its next token larger. */
 static bool evict_name(struct leases *l, mono_t now)
 {
-	struct voter *v = &l->voter;
+	struct voter *v = l->voter;
 	size_t oldest = v->name_count;
 	struct lease_name *n;
 
@@ -98,7 +114,7 @@ static bool evict_name(struct leases *l, mono_t now)
 
 struct lease_name *table_get(struct leases *l, const char *name, mono_t now)
 {
-	struct voter *v = &l->voter;
+	struct voter *v = l->voter;
 	struct lease_name *n;
 	bool found;
 	size_t i = find_index(v, name, &found);
@@ -136,7 +152,7 @@ void table_load(struct leases *l, const struct leases_kept *k, mono_t now)
 	/* Peers would reject every message that repeated a damaged row's numbers. The hold-off covers its name. */
 	if (is_damaged(k))
 		return;
-	if (l->voter.name_count == LEASES_NAMES_MAX)
+	if (l->voter->name_count == LEASES_NAMES_MAX)
 		return;
 	n = table_get(l, k->name, now);
 	n->kept = *k;
@@ -154,13 +170,6 @@ void table_load(struct leases *l, const struct leases_kept *k, mono_t now)
 		.end = mono_add_ms(now, n->kept.promised_ms),
 		.term_ms = n->kept.promised_ms,
 		.is_assumed = true};
-}
-
-void table_free(struct leases *l)
-{
-	for (size_t i = 0; i < l->voter.name_count; i++)
-		free(l->voter.names[i]);
-	l->voter.name_count = 0;
 }
 
 /* ---- the disk ---- */
@@ -266,8 +275,8 @@ static void keep_common_part(struct lease_name *n)
 
 void table_handle_stored(struct leases *l, uint64_t id, bool ok)
 {
-	for (size_t i = 0; i < l->voter.name_count; i++) {
-		struct lease_name *n = l->voter.names[i];
+	for (size_t i = 0; i < l->voter->name_count; i++) {
+		struct lease_name *n = l->voter->names[i];
 
 		if (n->store_id != id)
 			continue;
@@ -285,8 +294,8 @@ int64_t table_longest_ms(const struct leases *l)
 {
 	int64_t ms = LEASE_TERM_MS;
 
-	for (size_t i = 0; i < l->voter.name_count; i++)
-		ms = max_ms(ms, l->voter.names[i]->long_term_ms);
+	for (size_t i = 0; i < l->voter->name_count; i++)
+		ms = max_ms(ms, l->voter->names[i]->long_term_ms);
 	return ms;
 }
 
@@ -294,8 +303,8 @@ int64_t table_longest_stored_ms(const struct leases *l)
 {
 	int64_t ms = LEASE_TERM_MS;
 
-	for (size_t i = 0; i < l->voter.name_count; i++)
-		ms = max_ms(ms, l->voter.names[i]->kept.term_ms);
+	for (size_t i = 0; i < l->voter->name_count; i++)
+		ms = max_ms(ms, l->voter->names[i]->kept.term_ms);
 	return ms;
 }
 
@@ -308,8 +317,8 @@ static mono_t written_at(const struct lease_name *n, mono_t end)
 /* What has expired is written, so that the next restart does not wait for it. */
 void table_tick(struct leases *l, mono_t now)
 {
-	for (size_t i = 0; i < l->voter.name_count; i++) {
-		struct lease_name *n = l->voter.names[i];
+	for (size_t i = 0; i < l->voter->name_count; i++) {
+		struct lease_name *n = l->voter->names[i];
 		bool promise_ended = n->promise.term_ms && mono_reached(written_at(n, n->promise.end), now);
 		bool long_term_ended = n->long_term_ms && mono_reached(written_at(n, n->long_term_until), now);
 
@@ -326,8 +335,8 @@ mono_t table_deadline(const struct leases *l)
 {
 	mono_t at = MONO_NEVER;
 
-	for (size_t i = 0; i < l->voter.name_count; i++) {
-		const struct lease_name *n = l->voter.names[i];
+	for (size_t i = 0; i < l->voter->name_count; i++) {
+		const struct lease_name *n = l->voter->names[i];
 
 		if (n->promise.term_ms)
 			at = mono_min(at, written_at(n, n->promise.end));

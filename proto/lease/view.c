@@ -190,14 +190,14 @@ bool leases_are_used(const struct leases *l, mono_t now)
 
 	if (leases_after(l, "", now, &v))
 		return true;
-	if (l->voter.name_count == 0)
+	if (table_count(l) == 0)
 		return false;
-	if (mono_before(now, l->voter.wait_until))
+	if (mono_before(now, voter_waits_until(l)))
 		return true;
-	for (size_t i = 0; i < l->voter.name_count; i++) {
-		if (promise_is_live(&l->voter.names[i]->promise, now))
+	for (size_t i = 0; i < table_count(l); i++) {
+		if (promise_is_live(&table_at(l, i)->promise, now))
 			return true;
-		if (l->voter.names[i]->long_term_ms)
+		if (table_at(l, i)->long_term_ms)
 			return true;
 	}
 	return false;

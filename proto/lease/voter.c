@@ -1,27 +1,44 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* voter.c: decides how this node votes on a request. */
-#include "proto/lease/internal.h"
+#include "proto/lease/voter_private.h"
+
+struct voter *voter_new(void)
+{
+	return xcalloc(1, sizeof(struct voter));
+}
+
+void voter_free(struct leases *l)
+{
+	for (size_t i = 0; i < l->voter->name_count; i++)
+		free(l->voter->names[i]);
+	free(l->voter);
+}
+
+bool voter_has_failed_disk(const struct leases *l)
+{
+	return l->voter->disk_failed;
+}
 
 /* ---- the token floor ---- */
 
 bool voter_raise_floor(struct leases *l, uint64_t token)
 {
-	if (token <= l->voter.token_floor)
+	if (token <= l->voter->token_floor)
 		return false;
-	l->voter.token_floor = token;
+	l->voter->token_floor = token;
 	return true;
 }
 
 uint64_t voter_get_floor(const struct leases *l)
 {
-	return l->voter.token_floor;
+	return l->voter->token_floor;
 }
 
 /* ---- waiting periods ---- */
 
 void voter_start_wait(struct leases *l, mono_t from)
 {
-	struct voter *v = &l->voter;
+	struct voter *v = l->voter;
 
 	v->wait_from = mono_max(v->wait_from, from);
 	v->wait_until = mono_max(v->wait_until, mono_add_ms(from, table_longest_ms(l)));
@@ -35,23 +52,28 @@ void voter_start_wait(struct leases *l, mono_t from)
 
 void voter_extend_wait(struct leases *l, int64_t longest_ms)
 {
-	struct voter *v = &l->voter;
+	struct voter *v = l->voter;
 
 	if (v->wait_until.ns)
 		v->wait_until = mono_max(v->wait_until, mono_add_ms(v->wait_from, longest_ms));
 }
 
+mono_t voter_waits_until(const struct leases *l)
+{
+	return l->voter->wait_until;
+}
+
 void voter_start_hold_off(struct leases *l, mono_t now)
 {
-	l->voter.has_hold_off = true;
-	l->voter.hold_off_from = now;
-	for (size_t i = 0; i < l->voter.name_count; i++)
-		l->voter.names[i]->is_confirmed = false;
+	l->voter->has_hold_off = true;
+	l->voter->hold_off_from = now;
+	for (size_t i = 0; i < l->voter->name_count; i++)
+		l->voter->names[i]->is_confirmed = false;
 }
 
 mono_t voter_admits_at(const struct leases *l, const struct lease_name *n, int64_t term_ms)
 {
-	const struct voter *v = &l->voter;
+	const struct voter *v = l->voter;
 
 	if (!v->has_hold_off)
 		return v->wait_until;
@@ -106,7 +128,7 @@ static void send_vote(struct leases *l, uint64_t ref, const struct lease_answer 
 	d->answer = *a;
 	d->answer.left_ms = min_ms(a->left_ms, LEASE_TERM_MS_MAX);
 	d->answer.longest_ms = table_longest_stored_ms(l);
-	d->answer.disk_failed = l->voter.disk_failed;
+	d->answer.disk_failed = l->voter->disk_failed;
 }
 
 static void send_answer(struct leases *l, uint64_t ref, struct lease_answer a, enum refusal refusal)
@@ -120,7 +142,7 @@ static void send_answer(struct leases *l, uint64_t ref, struct lease_answer a, e
  * earlier one is answered now, which frees its stream and shows the sender that this voter is alive. */
 static void defer_answer(struct leases *l, struct deferred_answer x)
 {
-	struct voter *v = &l->voter;
+	struct voter *v = l->voter;
 
 	for (size_t i = 0; i < v->deferred_count; i++) {
 		struct deferred_answer earlier = v->deferred[i];
@@ -141,7 +163,7 @@ static void defer_answer(struct leases *l, struct deferred_answer x)
 
 void voter_handle_stored(struct leases *l, uint64_t id, bool ok)
 {
-	struct voter *v = &l->voter;
+	struct voter *v = l->voter;
 	size_t kept = 0;
 
 	v->disk_failed = !ok;
@@ -264,7 +286,7 @@ static enum refusal check_free(const struct leases *l, const struct lease_name *
 	case PROMISE_ENDED: break;
 	}
 	if (a->holding) /* the hold-off protects a forgotten holder, and this is the holder */
-		admits_at = l->voter.wait_until;
+		admits_at = l->voter->wait_until;
 	if (mono_before(r->now, admits_at))
 		return refuse_until(r, REFUSAL_WAITING, admits_at);
 	if (is_reserved_for_other(n, r)) {
@@ -293,7 +315,7 @@ static enum refusal check_token(const struct leases *l, const struct lease_name 
 		return REFUSAL_WITHDRAWN;
 	if (token < n->token)
 		return REFUSAL_OUTBID;
-	if (token > max_u64(n->token, l->voter.token_floor))
+	if (token > max_u64(n->token, l->voter->token_floor))
 		return REFUSAL_NONE;
 	/* The token is not new, so it must be the sender's own. */
 	if (renews)
@@ -385,7 +407,7 @@ static void assert_rules(
 			assert(r->ask->holding); /* L-15 */
 		return;
 	}
-	assert(mono_reached(l->voter.wait_until, r->now)); /* L-03 */
+	assert(mono_reached(l->voter->wait_until, r->now)); /* L-03 */
 	if (r->ask->holding) {
 		if (is_live)
 			assert(next->token >= last->token); /* L-07 */
@@ -460,7 +482,7 @@ static void handle_give(struct leases *l, const struct request *r)
 {
 	const struct lease_ask *a = r->ask;
 	/* A holder's release is remembered even for an unknown name, because an import may still bring its promise. */
-	struct lease_name *n = a->holding ? table_get(l, a->name, r->now) : table_find(l, a->name);
+	struct lease_name *n = a->holding ? table_get(l, a->name, r->now) : table_find_mutable(l, a->name);
 
 	if (!n)
 		return;
@@ -492,7 +514,7 @@ static bool may_ask(const struct leases *l, const struct request *r)
 		return true;
 	if (r->ask->what != LEASE_GIVE)
 		return false;
-	n = table_find(l, r->ask->name);
+	n = table_find_mutable(l, r->ask->name);
 	if (!n)
 		return false;
 	if (!promise_is_live(&n->promise, r->now))
@@ -504,11 +526,11 @@ static bool may_ask(const struct leases *l, const struct request *r)
 
 static void add_tokens(const struct leases *l, struct request *r)
 {
-	const struct lease_name *n = table_find(l, r->ask->name);
+	const struct lease_name *n = table_find_mutable(l, r->ask->name);
 
 	if (!n)
 		return;
-	r->answer.token = max_u64(n->token, l->voter.token_floor);
+	r->answer.token = max_u64(n->token, l->voter->token_floor);
 	r->answer.granted = n->granted;
 	r->answer.released = n->released;
 }

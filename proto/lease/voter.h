@@ -59,29 +59,6 @@ struct lease_name {
 	struct waiter waiters[LEASES_WAITERS_MAX];
 };
 
-/* A yes that is sent when its promise is on disk. */
-struct deferred_answer {
-	uint64_t ref, store_id;
-	int64_t term_ms; /* of the request */
-	struct lease_answer answer;
-};
-
-struct voter {
-	/* The voter may not know some live promises at all, and admits no new holder for the longest term. */
-	mono_t wait_from, wait_until;
-	/* The last start or clock step. The disk or the machine may have been rolled back unnoticed, so each name waits
-	 * one term unless its holder speaks. */
-	mono_t hold_off_from;
-	bool has_hold_off;
-	bool disk_failed;
-	uint64_t token_floor; /* changed only by voter_raise_floor() */
-
-	size_t deferred_count;
-	struct deferred_answer deferred[LEASES_LATER_MAX];
-	size_t name_count;
-	struct lease_name *names[LEASES_NAMES_MAX]; /* in byte order */
-};
-
 static inline bool promise_is_live(const struct promise *p, mono_t now)
 {
 	return mono_before(now, p->end);
@@ -104,6 +81,10 @@ static inline bool name_shows_holder(const struct lease_name *n, mono_t now)
 
 /* ---- voter.c ---- */
 
+struct voter *voter_new(void);
+void voter_free(struct leases *l);
+bool voter_has_failed_disk(const struct leases *l);
+
 /* Queues the answer. Returns whether the sender was entitled to make the request. */
 bool voter_handle_request(
 	struct leases *l, uint64_t ref, const struct peer_id *from, const struct lease_ask *a, mono_t now);
@@ -118,51 +99,29 @@ uint64_t voter_get_floor(const struct leases *l);
 void voter_start_wait(struct leases *l, mono_t from);
 /* Another node reports a longer term than this voter knew of when its wait began. */
 void voter_extend_wait(struct leases *l, int64_t longest_ms);
+mono_t voter_waits_until(const struct leases *l);
 void voter_start_hold_off(struct leases *l, mono_t now);
 /* The time until which a new holder with this term is refused. `n` may be NULL. */
 mono_t voter_admits_at(const struct leases *l, const struct lease_name *n, int64_t term_ms);
 
-/* ---- receipt.c ---- */
-
-struct lease_promise receipt_issue(const struct leases *l, const struct lease_name *n);
-/* Did this voter issue the request's receipt, to this sender and for this name and token? */
-bool receipt_is_valid(const struct leases *l, const struct peer_id *from, const struct lease_ask *a);
-bool receipt_names_end(const struct lease_promise *receipt, mono_t end);
-/* MONO_ZERO after a reboot or a clock step, when the end on a receipt means nothing. */
-mono_t receipt_find_end(const struct leases *l, const struct lease_promise *receipt);
-
 /* ---- waiters.c ---- */
 
-#define ANY_CLIENT 0
-
-/* Returns the number of candidates that come first. */
-unsigned waiters_add(struct lease_name *n, const struct peer_id *peer, const struct lease_ask *a, mono_t now);
-void waiters_drop(struct lease_name *n, const struct peer_id *peer, uint64_t client);
 /* The first candidate in the queue other than `except`; NULL if there is none. `n` may be NULL. */
 const struct waiter *voter_first_waiter(const struct lease_name *n, const struct peer_id *except, mono_t now);
 
 /* ---- table.c ---- */
 
-struct lease_name *table_find(const struct leases *l, const char *name);
+size_t table_count(const struct leases *l);
+/* `i` is below table_count(). The entries are in byte order. */
+const struct lease_name *table_at(const struct leases *l, size_t i);
+const struct lease_name *table_find(const struct leases *l, const char *name);
 /* The first entry whose name sorts after `name`; NULL if there is none. */
-struct lease_name *table_find_after(const struct leases *l, const char *name);
-/* Finds or adds the name. Returns NULL if the table is full of names that are in use. */
-struct lease_name *table_get(struct leases *l, const char *name, mono_t now);
-void table_load(struct leases *l, const struct leases_kept *k, mono_t now);
-void table_free(struct leases *l);
-void table_drop_stale_waiters(struct lease_name *n, mono_t now);
-
-/* Writes the name if it has changed. Returns the write that a yes must wait for; 0 if the promise is on disk. */
-uint64_t table_store(struct leases *l, struct lease_name *n);
-void table_handle_stored(struct leases *l, uint64_t id, bool ok);
-bool table_is_on_disk(const struct lease_name *n);
-/* Would a restart keep the promise for this term, although the promise may be longer and writes are under way? */
-bool table_covers_term(const struct lease_name *n, int64_t term_ms);
-
+const struct lease_name *table_find_after(const struct leases *l, const char *name);
 /* The longest term in use, at least LEASE_TERM_MS: as known, and as stored on disk. */
 int64_t table_longest_ms(const struct leases *l);
 int64_t table_longest_stored_ms(const struct leases *l);
 
+void table_load(struct leases *l, const struct leases_kept *k, mono_t now);
 void table_tick(struct leases *l, mono_t now);
 mono_t table_deadline(const struct leases *l);
 

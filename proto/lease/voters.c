@@ -60,7 +60,7 @@ static bool is_ready(const struct leases *l, mono_t now)
 		return false;
 	if (value_copy_is_missing(l)) /* L-14 */
 		return false;
-	return mono_reached(l->voter.wait_until, now); /* L-03 */
+	return mono_reached(voter_waits_until(l), now); /* L-03 */
 }
 
 /* After a reset there are no previous voters to import from, so their promises are waited out (L-11). */
@@ -358,7 +358,8 @@ void voters_note_token(struct leases *l, uint64_t highest_token)
 
 void voters_describe_leases(const struct leases *l, struct voters_message *m, mono_t now)
 {
-	m->longest_ms = max_ms(table_longest_ms(l), min_ms(mono_since_ms(l->voter.wait_until, now), LEASE_TERM_MS_MAX));
+	m->longest_ms =
+		max_ms(table_longest_ms(l), min_ms(mono_since_ms(voter_waits_until(l), now), LEASE_TERM_MS_MAX));
 	m->highest_token = import_highest_token(l);
 }
 
@@ -412,7 +413,7 @@ static enum lease_vote check_standing(const struct leases *l, const struct lease
 		break;
 	case VOTER_NEW: break;
 	}
-	return mono_reached(l->voter.wait_until, now) ? LEASE_BUSY : LEASE_FRESH;
+	return mono_reached(voter_waits_until(l), now) ? LEASE_BUSY : LEASE_FRESH;
 }
 
 /* The rules for a vote, stated without the functions that allowed it. */
@@ -444,7 +445,7 @@ enum lease_vote voters_check_request(
 	else if (vote == LEASE_EPOCH)
 		voters_suspect_lag(l, from, now);
 	else if (vote == LEASE_FRESH)
-		*ret_left_ms = mono_since_ms(l->voter.wait_until, now) + 1;
+		*ret_left_ms = mono_since_ms(voter_waits_until(l), now) + 1;
 	else if (vote == LEASE_LIST && !peer_id_eq(from, &l->self))
 		queue_event(l, LEASES_SYNC)->peer = *from;
 	return vote;
@@ -629,7 +630,7 @@ static bool needs_only_wait(const struct leases *l)
 
 static bool has_waited(const struct leases *l, mono_t now)
 {
-	return needs_only_wait(l) && mono_reached(l->voter.wait_until, now);
+	return needs_only_wait(l) && mono_reached(voter_waits_until(l), now);
 }
 
 static void finish_import(struct leases *l, mono_t now)
@@ -670,7 +671,7 @@ mono_t voters_deadline(const struct leases *l)
 	else if (proposer_has_work(l))
 		at = v->next_round;
 	if (needs_only_wait(l))
-		at = mono_min(at, l->voter.wait_until);
+		at = mono_min(at, voter_waits_until(l));
 	if (!v->store_id && v->stored_revision != v->revision)
 		at = mono_min(at, v->store_retry_at);
 	return at;

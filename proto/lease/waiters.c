@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* waiters.c: the voter's queue of candidates. It affects who gets a lease, never whether it is free. */
-#include "proto/lease/internal.h"
+#include "proto/lease/voter_private.h"
 
 static bool comes_before(const struct waiter *a, const struct waiter *b)
 {

@@ -49,10 +49,10 @@ static size_t describe_waiters(const struct lease_name *n, mono_t now, struct wa
 
 static void export_table(const struct leases *l, uint64_t cursor, struct voters_message *m, mono_t now)
 {
-	m->exports = xcalloc(l->voter.name_count + 1, sizeof(*m->exports));
-	m->waiters = xcalloc(l->voter.name_count * LEASES_WAITERS_MAX + 1, sizeof(*m->waiters));
-	for (size_t i = 0; i < l->voter.name_count; i++) {
-		const struct lease_name *n = l->voter.names[i];
+	m->exports = xcalloc(table_count(l) + 1, sizeof(*m->exports));
+	m->waiters = xcalloc(table_count(l) * LEASES_WAITERS_MAX + 1, sizeof(*m->waiters));
+	for (size_t i = 0; i < table_count(l); i++) {
+		const struct lease_name *n = table_at(l, i);
 		size_t waiting = describe_waiters(n, now, &m->waiters[m->waiter_count]);
 
 		if (waiting == 0 && mono_since_ms(now, n->promise.end) > RECENT_MS)
@@ -110,8 +110,8 @@ static void check_table(struct leases *l, mono_t now)
 	memset(ws->digest, 0, sizeof(before));
 	ws->check_at = MONO_NEVER;
 	add_to_digest(ws, state, sizeof(state));
-	for (size_t i = 0; i < l->voter.name_count; i++)
-		check_name(ws, l->voter.names[i], i, now);
+	for (size_t i = 0; i < table_count(l); i++)
+		check_name(ws, table_at(l, i), i, now);
 	if (memcmp(before, ws->digest, sizeof(before)) == 0)
 		return;
 	for (size_t i = 0; i < ws->count; i++)
