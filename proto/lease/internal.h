@@ -67,8 +67,8 @@ struct leases {
 	struct wants wants;
 	struct voters *voters;
 	struct values *values;
-	struct watchers watchers;
-	struct mirror mirror;
+	struct watchers *watchers;
+	struct mirror *mirror;
 
 	size_t forward_count;
 	struct forward forwards[LEASES_FORWARDS_MAX];

@@ -192,6 +192,8 @@ struct leases *leases_new(const struct leases_opts *o, wall_t wall, mono_t now)
 	l->voter = voter_new();
 	l->voters = voters_new();
 	l->values = values_new();
+	l->watchers = watchers_new();
+	l->mirror = mirror_new();
 	for (size_t i = 0; i < o->kept_count; i++)
 		table_load(l, &o->kept[i], now);
 	values_load(l, o->values);
@@ -208,14 +210,14 @@ void leases_free(struct leases *l)
 	voters_free(l);
 	values_free(l);
 	voter_free(l);
+	watchers_free(l);
+	mirror_free(l);
 	free_queue(&l->out);
 	free_queue(&l->to_self);
 	free(l->wants.lapses);
 	free(l->pulled_text);
 	free(l->members);
 	free(l->non_voting);
-	free(l->watchers.all);
-	free(l->mirror.names);
 	mem_wipe(l->secret, sizeof(l->secret));
 	free(l);
 }

@@ -1,11 +1,32 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* mirror.c: a non-voting member's copy of one voter's table. */
-#include "proto/lease/internal.h"
+#include "proto/lease/watch_private.h"
 
 #define CANDIDATE_PAUSE_MS 10  /* between two requests of a member that wants a lease ... */
 #define IDLE_PAUSE_MS      250 /* ... and of any other */
 #define RETRY_MS           20  /* doubles each time that all voters have failed, up to the next */
 #define RETRY_MS_MAX       1000
+
+struct mirror *mirror_new(void)
+{
+	return xcalloc(1, sizeof(struct mirror));
+}
+
+void mirror_free(struct leases *l)
+{
+	free(l->mirror->names);
+	free(l->mirror);
+}
+
+bool mirror_is_filled(const struct leases *l)
+{
+	return l->mirror->is_filled;
+}
+
+bool mirror_is_legacy(const struct leases *l)
+{
+	return l->mirror->is_legacy;
+}
 
 bool mirror_is_needed(const struct leases *l)
 {
@@ -25,7 +46,7 @@ static size_t count_up_to(const struct mirror *m, const char *name)
 
 const struct lease_name *lease_find_known(const struct leases *l, const char *name)
 {
-	const struct mirror *m = &l->mirror;
+	const struct mirror *m = l->mirror;
 	size_t count = count_up_to(m, name);
 
 	if (!m->is_filled)
@@ -35,7 +56,7 @@ const struct lease_name *lease_find_known(const struct leases *l, const char *na
 
 const struct lease_name *lease_find_known_after(const struct leases *l, const char *name)
 {
-	const struct mirror *m = &l->mirror;
+	const struct mirror *m = l->mirror;
 	size_t i = count_up_to(m, name);
 
 	if (!m->is_filled)
@@ -88,10 +109,10 @@ static void copy_table(struct leases *l, const struct voters_message *reply, mon
 				.why = e->why};
 	}
 	qsort(names, reply->export_count, sizeof(*names), compare_names);
-	free(l->mirror.names);
-	l->mirror.names = names;
-	l->mirror.name_count = reply->export_count;
-	l->mirror.is_filled = true;
+	free(l->mirror->names);
+	l->mirror->names = names;
+	l->mirror->name_count = reply->export_count;
+	l->mirror->is_filled = true;
 	(void)value_copy_merge(l, reply); /* a value that does not fit is still read from the voters */
 	values_store(l);
 }
@@ -101,7 +122,7 @@ static void copy_table(struct leases *l, const struct voters_message *reply, mon
 /* Without a source, the entries expire as they do on a voter that is cut off. */
 static void drop_source(struct leases *l, mono_t now)
 {
-	struct mirror *m = &l->mirror;
+	struct mirror *m = l->mirror;
 	size_t rounds = m->failures++ / max_u64(l->member_count, 1);
 
 	m->source = PEER_ID_NONE;
@@ -118,7 +139,7 @@ static void drop_source(struct leases *l, mono_t now)
 
 void mirror_refresh(struct leases *l, mono_t now)
 {
-	struct mirror *m = &l->mirror;
+	struct mirror *m = l->mirror;
 	mono_t earliest = mono_add_ms(m->asked_at, l->wants.count > 0 ? CANDIDATE_PAUSE_MS : IDLE_PAUSE_MS);
 
 	m->next = mono_min(m->next, mono_max(now, earliest));
@@ -126,7 +147,7 @@ void mirror_refresh(struct leases *l, mono_t now)
 
 void mirror_note_conn(struct leases *l, const struct peer_id *voter, mono_t now)
 {
-	struct mirror *m = &l->mirror;
+	struct mirror *m = l->mirror;
 
 	if (peer_id_is_none(&m->source))
 		m->source = *voter;
@@ -138,13 +159,13 @@ void mirror_note_conn(struct leases *l, const struct peer_id *voter, mono_t now)
 
 void mirror_note_loss(struct leases *l, const struct peer_id *peer, mono_t now)
 {
-	if (peer_id_eq(&l->mirror.source, peer))
+	if (peer_id_eq(&l->mirror->source, peer))
 		drop_source(l, now);
 }
 
 bool mirror_handle_reply(struct leases *l, uint64_t id, int err, struct bytes text, mono_t now)
 {
-	struct mirror *m = &l->mirror;
+	struct mirror *m = l->mirror;
 	struct voters_message *reply;
 
 	if (id != m->request_id)
@@ -174,7 +195,7 @@ bool mirror_handle_reply(struct leases *l, uint64_t id, int err, struct bytes te
 static void send_watch(struct leases *l, mono_t now)
 {
 	struct voters_message *request = voters_message_new(VOTERS_WATCH);
-	struct mirror *m = &l->mirror;
+	struct mirror *m = l->mirror;
 	struct buf text = BUF_INIT;
 	struct leases_decision *d;
 
@@ -196,7 +217,7 @@ static void send_watch(struct leases *l, mono_t now)
 
 void mirror_tick(struct leases *l, mono_t now)
 {
-	struct mirror *m = &l->mirror;
+	struct mirror *m = l->mirror;
 
 	if (!mirror_is_needed(l)) {
 		if (m->is_filled && !voters_can_vote(l)) { /* a new voter's own table is still empty */
@@ -221,5 +242,5 @@ mono_t mirror_deadline(const struct leases *l)
 {
 	if (!mirror_is_needed(l))
 		return MONO_NEVER;
-	return l->mirror.request_id ? mono_add_ms(l->mirror.asked_at, VOTERS_ROUND_MS) : l->mirror.next;
+	return l->mirror->request_id ? mono_add_ms(l->mirror->asked_at, VOTERS_ROUND_MS) : l->mirror->next;
 }

@@ -70,7 +70,7 @@ static enum leases_phase find_phase_without_vote(const struct leases *l)
 {
 	if (voters_are_agreed(l))
 		return voters_are_members(l) ? LEASES_PHASE_AGREED : LEASES_PHASE_CHANGING;
-	return l->mirror.is_legacy ? LEASES_PHASE_LEGACY : LEASES_PHASE_RECOVERING;
+	return mirror_is_legacy(l) ? LEASES_PHASE_LEGACY : LEASES_PHASE_RECOVERING;
 }
 
 static enum leases_phase find_phase(const struct leases *l)

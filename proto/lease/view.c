@@ -43,7 +43,7 @@ static bool is_waiting(const struct lease_name *n, const struct waiter *w, mono_
 static bool shows_holder(const struct leases *l, const struct lease_name *n, mono_t now)
 {
 	/* This node knows of its own release before the mirror does. */
-	if (l->mirror.is_filled && peer_id_eq(&n->promise.holder, &l->self))
+	if (mirror_is_filled(l) && peer_id_eq(&n->promise.holder, &l->self))
 		return leases_holds(l, n->name, now);
 	return name_shows_holder(n, now);
 }
@@ -56,7 +56,7 @@ static void view_as_voter(const struct leases *l, const struct lease_name *n, mo
 	if (shows_holder(l, n, now)) {
 		ret->holder = n->promise.holder;
 		ret->token = n->promise.token;
-		if (l->mirror.is_filled)
+		if (mirror_is_filled(l))
 			ret->lag_ms = n->promise.term_ms;
 		else
 			ret->left_ms = mono_since_ms(n->promise.end, now);
@@ -89,7 +89,7 @@ static void view_as_candidate(const struct leases *l, const struct want *w, stru
 	ret->state = LEASES_WAITING;
 	if (w->state == WANT_TAKING)
 		ret->is_resuming = w->how.token != 0;
-	if (l->mirror.is_filled && w->holder_token > ret->token) /* the mirror's source may have failed */
+	if (mirror_is_filled(l) && w->holder_token > ret->token) /* the mirror's source may have failed */
 		ret->holder = PEER_ID_NONE;
 	if (!peer_id_is_none(&ret->holder)) /* the local voter's knowledge is newer */
 		return;

@@ -18,21 +18,8 @@
 
 /* ---- watchers.c: the voter's side ---- */
 
-struct watcher {
-	struct peer_id peer;
-	mono_t until;
-	bool is_candidate; /* it is notified first */
-	bool is_outdated;
-};
-
-struct watchers {
-	struct watcher *all; /* owned */
-	size_t count;
-	uint64_t run;       /* random; cursors of another run or voter are not valid */
-	uint8_t digest[16]; /* of the state at the last check */
-	mono_t check_at, notify_at;
-};
-
+struct watchers *watchers_new(void);
+void watchers_free(struct leases *l);
 /* Adds the table to `reply`. Returns false if this node cannot serve the request. */
 bool watchers_add(struct leases *l, const struct peer_id *from, const struct voters_message *request,
 	struct voters_message *reply, mono_t now);
@@ -42,20 +29,12 @@ mono_t watchers_deadline(const struct leases *l);
 
 /* ---- mirror.c: the non-voting member's side ---- */
 
-struct mirror {
-	struct peer_id source; /* none while no voter is chosen */
-	size_t turn;
-	unsigned failures; /* in a row */
-	uint64_t request_id, run, cursor;
-	mono_t asked_at, next;
-	bool was_candidate; /* in the last request */
-
-	bool is_filled;
-	bool is_legacy; /* the source has no agreed voter set */
-	size_t name_count;
-	struct lease_name *names; /* owned; in byte order */
-};
-
+struct mirror *mirror_new(void);
+void mirror_free(struct leases *l);
+/* Does the mirror take the place of this node's own table? */
+bool mirror_is_filled(const struct leases *l);
+/* Has its source shown that there is no agreed voter set? */
+bool mirror_is_legacy(const struct leases *l);
 /* Is this node a member that neither its snapshot nor its voter set makes a voter? */
 bool mirror_is_needed(const struct leases *l);
 void mirror_refresh(struct leases *l, mono_t now);

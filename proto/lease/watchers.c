@@ -2,12 +2,23 @@
 /* watchers.c: shows the voter's table to non-voting members, and tells them when it has changed. */
 #include <sodium.h>
 
-#include "proto/lease/internal.h"
+#include "proto/lease/watch_private.h"
 
 #define CHECK_MS     5     /* one comparison covers the requests of so long a time */
 #define NOTIFY_MS    50    /* between two batches, so that notifications do not delay a failover or a renewal */
 #define NOTIFY_BATCH 32
 #define RECENT_MS    60000 /* a name that has been unused for longer is not shown */
+
+struct watchers *watchers_new(void)
+{
+	return xcalloc(1, sizeof(struct watchers));
+}
+
+void watchers_free(struct leases *l)
+{
+	free(l->watchers->all);
+	free(l->watchers);
+}
 
 /* ---- what is shown ---- */
 
@@ -102,7 +113,7 @@ static void check_name(struct watchers *ws, const struct lease_name *n, size_t i
 
 static void check_table(struct leases *l, mono_t now)
 {
-	struct watchers *ws = &l->watchers;
+	struct watchers *ws = l->watchers;
 	uint64_t state[] = {voters_get_config(l)->epoch, voters_can_vote(l), values_find_last_change(l)};
 	uint8_t before[sizeof(ws->digest)];
 
@@ -130,7 +141,7 @@ static void send_changed(struct leases *l, const struct peer_id *to)
 /* A notified member is forgotten until it asks again, so a slow one gets no further message. */
 static void notify_watchers(struct leases *l, const struct peer_id *except, mono_t now)
 {
-	struct watchers *ws = &l->watchers;
+	struct watchers *ws = l->watchers;
 	size_t kept = 0, batch = 0;
 
 	if (mono_reached(ws->notify_at, now)) {
@@ -160,7 +171,7 @@ static void notify_watchers(struct leases *l, const struct peer_id *except, mono
 bool watchers_add(struct leases *l, const struct peer_id *from, const struct voters_message *request,
 	struct voters_message *reply, mono_t now)
 {
-	struct watchers *ws = &l->watchers;
+	struct watchers *ws = l->watchers;
 
 	if (!lease_is_member(l, from))
 		return false;
@@ -186,10 +197,10 @@ bool watchers_add(struct leases *l, const struct peer_id *from, const struct vot
 
 void watchers_tick(struct leases *l, mono_t now)
 {
-	if (l->watchers.count == 0)
+	if (l->watchers->count == 0)
 		return;
 	if (mono_before(now, watchers_deadline(l))) {
-		check_again_at(&l->watchers, mono_add_ms(now, CHECK_MS), now);
+		check_again_at(l->watchers, mono_add_ms(now, CHECK_MS), now);
 		return;
 	}
 	check_table(l, now);
@@ -198,5 +209,5 @@ void watchers_tick(struct leases *l, mono_t now)
 
 mono_t watchers_deadline(const struct leases *l)
 {
-	return l->watchers.count > 0 ? mono_min(l->watchers.check_at, l->watchers.notify_at) : MONO_NEVER;
+	return l->watchers->count > 0 ? mono_min(l->watchers->check_at, l->watchers->notify_at) : MONO_NEVER;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Leases in a cluster with non-voting members: one scenario each, in the simulator. */
 #include "proto/lease/voters_private.h"
+#include "proto/lease/watch_private.h"
 #include "tests/lib/lease_sim_private.h"
 #include "tests/lib/p2ptest.h"
 
@@ -100,7 +101,7 @@ static void renewals_cause_no_traffic_to_non_voting_members(void **state)
 static void the_view_outlasts_its_source_but_not_a_partition(void **state)
 {
 	struct sim_node *n = &s->nodes[6];
-	struct peer_id source = n->leases->mirror.source;
+	struct peer_id source = n->leases->mirror->source;
 
 	(void)state;
 	hold(3, brief, MOMENT);
@@ -298,7 +299,7 @@ static void a_voter_serves_4096_mirrors_and_a_further_member_asks_the_next_voter
 	s->absent_members = 4100;
 	sim_publish(s, 0, VOTING(7u), 0, false);
 	sim_run(s, 1000);
-	voter->watchers.count = 0;
+	voter->watchers->count = 0;
 	for (size_t i = 0; i < voter->non_voting_count; i++) {
 		if (peer_id_eq(&voter->non_voting[i], &member->self))
 			continue;
@@ -310,12 +311,12 @@ static void a_voter_serves_4096_mirrors_and_a_further_member_asks_the_next_voter
 	assert_int_equal(served, 4096);
 	assert_true(watch(&last)); /* a repetition needs no further place */
 
-	member->mirror.source = voter->self;
+	member->mirror->source = voter->self;
 	mirror_refresh(member, sim_mono(s, &s->nodes[6]));
 	sim_pump(s, 6);
 	sim_run(s, 1000);
-	assert_in_range(sim_find_node(s, &member->mirror.source), 1, 2);
-	assert_int_equal(member->mirror.failures, 0);
+	assert_in_range(sim_find_node(s, &member->mirror->source), 1, 2);
+	assert_int_equal(member->mirror->failures, 0);
 
 	sim_run(s, 2 * (int64_t)WATCH_REFRESH_MS);
 	assert_true(watch(&member->self));
