@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* answers.c: what the voters' answers are worth to a want. */
-#include "proto/lease/internal.h"
+#include "proto/lease/want_private.h"
 
 #define DISK_RETRY_MS 1000 /* until a voter with a failing disk is asked again */
 
 /* A third of the term. It is shortened by up to a tenth if that makes it a multiple of the node's shortest period. */
 static int64_t renewal_period_ms(const struct leases *l, int64_t term_ms)
 {
-	int64_t period_ms = term_ms / 3, excess_ms = period_ms % (l->wants.shortest_term_ms / 3);
+	int64_t period_ms = term_ms / 3, excess_ms = period_ms % (l->wants->shortest_term_ms / 3);
 
 	return excess_ms <= period_ms / 10 ? period_ms - excess_ms : period_ms;
 }
@@ -235,8 +235,8 @@ static bool take_request(struct want_voter *v, uint64_t id, struct want_request 
 
 struct want *wants_handle_answer(struct leases *l, uint64_t id, int err, const struct lease_answer *a, mono_t now)
 {
-	for (size_t k = 0; k < l->wants.count; k++) {
-		struct want *w = l->wants.by_name[k];
+	for (size_t k = 0; k < l->wants->count; k++) {
+		struct want *w = l->wants->by_name[k];
 
 		for (size_t i = 0; i < w->voter_count; i++) {
 			struct want_voter *v = &w->voters[i];

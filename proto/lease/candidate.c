@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* candidate.c: waits until a lease is free, and collects the promises for it. */
-#include "proto/lease/internal.h"
+#include "proto/lease/want_private.h"
 
 #define LOOK_MS      2000  /* the longest wait for the answers to a look */
 #define TAKE_MS      10000 /* the longest time to collect promises ... */
@@ -135,10 +135,10 @@ static void start_taking(struct leases *l, struct want *w, wall_t wall, mono_t i
 {
 	const struct lease_name *n = table_find(l, w->name);
 	/* A release of this node's last token may still be on its way, and must not end the new promise. */
-	uint64_t used = max_u64(max_u64(w->seen_token, l->wants.last_token), n ? n->token : 0);
+	uint64_t used = max_u64(max_u64(w->seen_token, l->wants->last_token), n ? n->token : 0);
 
 	/* Tokens follow the wall clock, so that they keep growing when every voter has forgotten the name. */
-	w->token = l->wants.last_token = max_u64(max_u64(used, voter_get_floor(l)) + 1, wall_to_unsigned_ms(wall));
+	w->token = l->wants->last_token = max_u64(max_u64(used, voter_get_floor(l)) + 1, wall_to_unsigned_ms(wall));
 	assert(w->token > w->seen_token); /* L-05 */
 	assert(want_count_promises(l, w, now) == 0); /* promises for another token do not count */
 	want_enter(w, WANT_TAKING);
@@ -188,6 +188,18 @@ void candidate_handle_release(struct leases *l, const struct lease_ask *give, wa
 	w->seen_token = max_u64(w->seen_token, give->token);
 	if (want_is_waiting(w))
 		start_taking(l, w, wall, mono_add_ms(now, lease_reservation_ms(w->how.term_ms)), now);
+}
+
+void candidate_handle_vacancy(struct leases *l, const char *name, mono_t now)
+{
+	struct want *w = want_find(l, name);
+
+	if (!w)
+		return;
+	if (w->state != WANT_READY)
+		return;
+	if (w->why == LEASES_WHY_HELD)
+		w->at = mono_min(w->at, mono_add_ms(now, want_retry_ms(w)));
 }
 
 void candidate_resume(struct leases *l, struct want *w, mono_t now)

@@ -4,18 +4,18 @@
  * An extension is a renewal with a longer term. A daemon asks for one before it restarts, and an adaptive lease when the
  * network becomes slow. The ordinary renewals go on beside it, because it has to wait for the voters' disks and they do
  * not. */
-#include "proto/lease/internal.h"
+#include "proto/lease/want_private.h"
 
 #define COUNTED_MS (LEASE_EXTENSION_MS - LEASE_EXTENSION_MS / 100) /* L-02 */
 
 static bool is_long_enough(const struct leases *l, mono_t until)
 {
-	return mono_reached(mono_add_ms(l->wants.extending_since, COUNTED_MS), until);
+	return mono_reached(mono_add_ms(l->wants->extending_since, COUNTED_MS), until);
 }
 
 bool extension_is_granted(const struct leases *l, const struct want *w)
 {
-	if (!l->wants.is_extending)
+	if (!l->wants->is_extending)
 		return false;
 	if (w->state != WANT_HELD)
 		return false;
@@ -24,7 +24,7 @@ bool extension_is_granted(const struct leases *l, const struct want *w)
 
 static bool is_needed_for_restart(const struct leases *l, const struct want *w, const struct want_voter *v)
 {
-	if (!l->wants.is_extending)
+	if (!l->wants->is_extending)
 		return false;
 	if (w->how.term_ms >= LEASE_EXTENSION_MS) /* a renewal is enough */
 		return false;
@@ -78,10 +78,10 @@ void extension_ask(struct leases *l, struct want *w, struct want_voter *v, mono_
 
 void extension_start(struct leases *l, mono_t now)
 {
-	if (l->wants.is_extending)
+	if (l->wants->is_extending)
 		return;
-	l->wants.is_extending = true;
-	l->wants.extending_since = now;
+	l->wants->is_extending = true;
+	l->wants->extending_since = now;
 	wants_wake(l, NULL, now);
 }
 
@@ -108,7 +108,7 @@ bool extension_shortens(const struct leases *l, const struct want *w, mono_t now
 {
 	if (w->shortening != SHORTENING_ACTIVE)
 		return false;
-	if (l->wants.is_extending)
+	if (l->wants->is_extending)
 		return false;
 	return mono_before(now, w->shortens_until);
 }

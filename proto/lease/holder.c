@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* holder.c: renews a lease, and decides when it is lost or should be handed over. */
-#include "proto/lease/internal.h"
+#include "proto/lease/want_private.h"
 
 #define PROVEN_MS        60000 /* work that ends earlier than this after an eviction counts as failed */
 #define FIRST_PAUSE_MS   10000 /* the preference is suspended for so long after a failure; doubles each time */
@@ -21,7 +21,7 @@ static size_t find_backoff(const struct wants *wants, const char *name)
 /* A node that could not use the lease must not take it from one that can. */
 bool holder_may_evict(const struct leases *l, const struct want *w, mono_t now)
 {
-	size_t i = find_backoff(&l->wants, w->name);
+	size_t i = find_backoff(l->wants, w->name);
 
 	if (!w->how.prefer)
 		return false;
@@ -29,7 +29,7 @@ bool holder_may_evict(const struct leases *l, const struct want *w, mono_t now)
 		return false;
 	if (i == LEASES_WANTS_MAX)
 		return true;
-	return mono_reached(l->wants.backoffs[i].until, now);
+	return mono_reached(l->wants->backoffs[i].until, now);
 }
 
 static void update_backoff(struct wants *wants, const struct want *w, mono_t now)
@@ -81,6 +81,11 @@ void holder_start(struct leases *l, struct want *w, mono_t now)
 		if (w->voters[i].answer.version >= LEASE_WIRE_VERSION)
 			w->voters[i].next = now;
 	}
+}
+
+uint64_t holder_find_token(const struct leases *l, const char *name, mono_t now)
+{
+	return leases_holds(l, name, now) ? want_find(l, name)->token : 0;
 }
 
 void holder_lose(struct leases *l, struct want *w)
@@ -164,7 +169,7 @@ static void advance_lost(struct leases *l, struct want *w, mono_t now)
 		return;
 	if (mono_before(now, w->until))
 		return;
-	update_backoff(&l->wants, w, now);
+	update_backoff(l->wants, w, now);
 	want_free(l, w);
 }
 
@@ -210,7 +215,7 @@ void holder_leave(struct leases *l, struct want *w, const struct peer_id *next, 
 	d = want_report(l, w, LEASES_GIVEN);
 	d->token = w->token;
 	d->peer = successor;
-	update_backoff(&l->wants, w, now);
+	update_backoff(l->wants, w, now);
 	want_give_back(l, w, peer_id_is_none(&successor) ? NULL : &successor, now);
 	assert(!leases_holds(l, w->name, now)); /* L-06 */
 }

@@ -28,7 +28,7 @@ void import_export(const struct leases *l, struct voters_message *m, mono_t now)
 
 uint64_t import_highest_token(const struct leases *l)
 {
-	uint64_t token = max_u64(l->voter->token_floor, l->wants.last_token);
+	uint64_t token = max_u64(l->voter->token_floor, wants_get_last_token(l));
 
 	for (size_t i = 0; i < l->voter->name_count; i++)
 		token = max_u64(token, l->voter->names[i]->token);

@@ -64,7 +64,7 @@ struct leases {
 	struct peer_id duplicates[LEASES_CONFLICTS_MAX];
 
 	struct voter *voter;
-	struct wants wants;
+	struct wants *wants;
 	struct voters *voters;
 	struct values *values;
 	struct watchers *watchers;

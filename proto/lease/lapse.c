@@ -4,7 +4,7 @@
  * It only claims the first place in the voters' queues, which is worth a short head start and blocks no other node.
  * Its claim needs time to arrive, so a candidate that has itself been without a quorum defers for a moment. In an
  * ordinary failover the candidates never lack a quorum, and do not wait. None of this affects safety. */
-#include "proto/lease/internal.h"
+#include "proto/lease/want_private.h"
 
 #define ASKS_AGAIN_MS     15000 /* covers the longest stop margin and the restart of a unit */
 #define LONGEST_WAITED_MS (INT64_C(3650) * 24 * 3600 * 1000) /* comes before every candidate of the same priority */
@@ -36,13 +36,13 @@ static struct lapse *add_lapse(struct wants *wants, const char name[LEASE_NAME_S
 
 void lapse_note(struct leases *l, struct want *w, mono_t now)
 {
-	struct lapse *x = find_lapse(&l->wants, w->name);
+	struct lapse *x = find_lapse(l->wants, w->name);
 
 	assert(w->state == WANT_HELD);
 	if (w->was_asked_to_go) /* it was leaving anyway */
 		return;
 	if (!x)
-		x = add_lapse(&l->wants, w->name);
+		x = add_lapse(l->wants, w->name);
 	warnings_count_loss(l, w, x, now);
 	x->at = now;
 	x->token = w->token;
@@ -53,7 +53,7 @@ void lapse_note(struct leases *l, struct want *w, mono_t now)
 
 void lapse_claim(struct leases *l, struct want *w, mono_t now)
 {
-	struct lapse *x = find_lapse(&l->wants, w->name);
+	struct lapse *x = find_lapse(l->wants, w->name);
 	uint64_t token;
 
 	if (!x)
@@ -94,7 +94,7 @@ void lapse_handle_answer(const struct leases *l, struct want *w, const struct le
 
 void lapse_handle_quorum(struct leases *l, struct want *w, mono_t now)
 {
-	struct lapse *x = w->measures_lapse ? find_lapse(&l->wants, w->name) : NULL;
+	struct lapse *x = w->measures_lapse ? find_lapse(l->wants, w->name) : NULL;
 
 	w->measures_lapse = false;
 	if (x)

@@ -188,7 +188,7 @@ struct leases *leases_new(const struct leases_opts *o, wall_t wall, mono_t now)
 		sizeof(o->identity->secret));
 	l->rng = o->rng;
 	l->offset_ns = clock_offset_ns(wall, now);
-	list_init(&l->wants.all);
+	l->wants = wants_new();
 	l->voter = voter_new();
 	l->voters = voters_new();
 	l->values = values_new();
@@ -205,8 +205,7 @@ void leases_free(struct leases *l)
 {
 	if (!l)
 		return;
-	list_each (node, &l->wants.all)
-		want_free(l, list_entry(node, struct want, node));
+	wants_free(l);
 	voters_free(l);
 	values_free(l);
 	voter_free(l);
@@ -214,7 +213,6 @@ void leases_free(struct leases *l)
 	mirror_free(l);
 	free_queue(&l->out);
 	free_queue(&l->to_self);
-	free(l->wants.lapses);
 	free(l->pulled_text);
 	free(l->members);
 	free(l->non_voting);
@@ -516,18 +514,14 @@ static bool is_valid_want(const char *name, const struct leases_want *w)
 
 int leases_take(struct leases *l, const char *name, const struct leases_want *how, wall_t wall, mono_t now)
 {
-	struct want *w;
-
 	if (!is_valid_want(name, how))
 		return P2P_ERR_INVALID;
 	if (want_find(l, name))
 		return P2P_ERR_EXISTS;
-	if (l->wants.count == LEASES_WANTS_MAX)
+	if (wants_count(l) == LEASES_WANTS_MAX)
 		return P2P_ERR_FULL;
 	read_clocks(l, wall, now);
-	w = want_new(l, name, how, now);
-	if (how->token)
-		candidate_resume(l, w, now);
+	want_start(l, name, how, now);
 	advance(l, wall, now);
 	return 0;
 }
@@ -539,11 +533,7 @@ int leases_leave(struct leases *l, const char *name, const struct peer_id *next,
 	if (!w)
 		return P2P_ERR_NOT_FOUND;
 	read_clocks(l, wall, now);
-	if (want_is_held(w))
-		holder_leave(l, w, next, now);
-	else
-		candidate_withdraw(l, w, now);
-	want_free(l, w);
+	want_leave(l, w, next, now);
 	advance(l, wall, now);
 	return 0;
 }
@@ -554,27 +544,9 @@ void leases_abandon(struct leases *l, const char *name, wall_t wall, mono_t now)
 
 	if (!w)
 		return;
-	/* The work of a client that was resuming may be running too. */
-	if (!want_is_held(w) && !w->how.token) {
-		(void)leases_leave(l, name, NULL, wall, now);
-		return;
-	}
 	read_clocks(l, wall, now);
-	if (w->state != WANT_LOST)
-		holder_lose(l, w);
-	w->is_abandoned = true;
+	want_abandon(l, w, now);
 	advance(l, wall, now);
-}
-
-int leases_move(struct leases *l, const char *name, const struct peer_id *next)
-{
-	struct want *w = want_find(l, name);
-
-	if (!w || !want_is_held(w))
-		return P2P_ERR_NOT_FOUND;
-	w->transfer_to = *next;
-	holder_ask_to_go(l, w, next);
-	return 0;
 }
 
 int leases_use_value(struct leases *l, const struct leases_value_op *op, wall_t wall, mono_t now)
@@ -608,15 +580,6 @@ void leases_confirm(struct leases *l, const char *name, wall_t wall, mono_t now)
 void leases_drain(struct leases *l, bool on, wall_t wall, mono_t now)
 {
 	read_clocks(l, wall, now);
-	l->wants.is_drained = on;
-	list_each (node, &l->wants.all) {
-		struct want *w = list_entry(node, struct want, node);
-
-		w->was_asked_to_go = false;
-		if (want_is_drained(l, w) && !want_is_held(w) && !w->how.token)
-			candidate_withdraw(l, w, now);
-		else if (w->state == WANT_READY || w->state == WANT_YIELDING)
-			w->at = now;
-	}
+	wants_drain(l, on, now);
 	advance(l, wall, now);
 }

@@ -64,10 +64,9 @@ const struct lease_name *lease_find_known_after(const struct leases *l, const ch
 	return i < m->name_count ? &m->names[i] : NULL;
 }
 
-static void copy_name(const struct leases *l, const struct lease_export *e, struct lease_name *n, mono_t now)
+static void copy_name(struct leases *l, const struct lease_export *e, struct lease_name *n, mono_t now)
 {
 	const struct lease_name *old = lease_find_known(l, e->name);
-	struct want *w = want_find(l, e->name);
 
 	memcpy(n->name, e->name, sizeof(n->name));
 	n->token = n->granted = e->granted;
@@ -81,8 +80,8 @@ static void copy_name(const struct leases *l, const struct lease_export *e, stru
 		return;
 	if (old->promise.token == e->promised_token) /* the voter has restarted, and waits for the next renewal */
 		n->promise = old->promise;
-	else if (w && w->state == WANT_READY && w->why == LEASES_WHY_HELD)
-		w->at = mono_min(w->at, mono_add_ms(now, want_retry_ms(w)));
+	else
+		candidate_handle_vacancy(l, e->name, now);
 }
 
 static int compare_names(const void *a, const void *b)
@@ -140,7 +139,7 @@ static void drop_source(struct leases *l, mono_t now)
 void mirror_refresh(struct leases *l, mono_t now)
 {
 	struct mirror *m = l->mirror;
-	mono_t earliest = mono_add_ms(m->asked_at, l->wants.count > 0 ? CANDIDATE_PAUSE_MS : IDLE_PAUSE_MS);
+	mono_t earliest = mono_add_ms(m->asked_at, wants_count(l) > 0 ? CANDIDATE_PAUSE_MS : IDLE_PAUSE_MS);
 
 	m->next = mono_min(m->next, mono_max(now, earliest));
 }
@@ -204,7 +203,7 @@ static void send_watch(struct leases *l, mono_t now)
 	request->epoch = voters_get_config(l)->epoch;
 	request->run = m->run;
 	request->cursor = m->cursor;
-	request->is_candidate = m->was_candidate = l->wants.count > 0;
+	request->is_candidate = m->was_candidate = wants_count(l) > 0;
 	(void)voters_message_print(&text, request); /* the buffer has no maximum */
 	d = queue_request(l, LEASES_VOTERS_ASK, &m->source);
 	decision_set_text(d, buf_bytes(&text));
@@ -228,7 +227,7 @@ void mirror_tick(struct leases *l, mono_t now)
 		*m = (struct mirror){0};
 		return;
 	}
-	if (l->wants.count > 0 && !m->was_candidate)
+	if (wants_count(l) > 0 && !m->was_candidate)
 		mirror_refresh(l, now);
 	if (mono_before(now, mirror_deadline(l)))
 		return;

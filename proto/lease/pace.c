@@ -4,7 +4,7 @@
  * A term of a second survives a round trip of 500 ms, but not a lost packet on top of that. So the holder asks for the
  * longer term with the first repetition of a request, while there is still time. It keeps that term for a while only if
  * late answers then renew the lease: a holder that is cut off has learned nothing about the network. */
-#include "proto/lease/internal.h"
+#include "proto/lease/want_private.h"
 
 #define CALM_MS 30000 /* without a late renewal, until the term is short again */
 

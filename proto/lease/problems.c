@@ -64,7 +64,7 @@ const char *lease_problems_fix(const struct lease_problems *p, const struct leas
 
 bool leases_were_used(const struct leases *l)
 {
-	return table_count(l) > 0 || voter_get_floor(l) > 0 || l->wants.count > 0 ||
+	return table_count(l) > 0 || voter_get_floor(l) > 0 || wants_count(l) > 0 ||
 	       voters_have_heard_of_leases(l);
 }
 
@@ -140,8 +140,8 @@ static void find_vacancies(struct lease_problems *p, const struct leases *l, mon
 	for (const struct lease_name *n = lease_find_known_after(l, ""); n; n = lease_find_known_after(l, n->name))
 		if (n->waiter_count > 0)
 			check_name(p, l, n->name, now);
-	list_each (node, &l->wants.all)
-		check_name(p, l, list_entry(node, struct want, node)->name, now);
+	for (const struct want *w = want_next(l, NULL); w; w = want_next(l, w))
+		check_name(p, l, want_get_name(w), now);
 }
 
 /* ---- the outage ---- */

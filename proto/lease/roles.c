@@ -52,7 +52,7 @@ bool leases_need_conn(const struct leases *l, const struct peer_id *peer, mono_t
 		return false;
 	if (!mirror_is_needed(l))
 		return true;
-	if (l->wants.count + value_ops_count(l) > 0)
+	if (wants_count(l) + value_ops_count(l) > 0)
 		return true;
 	return l->non_voting_count <= LEASES_MIRRORS_MAX;
 }

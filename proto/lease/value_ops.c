@@ -85,12 +85,6 @@ static bool has_quorum(const struct value_op *op)
 	return count_replies(op, VALUE_OK) >= members_quorum(op->peer_count);
 }
 
-/* The token under which this node holds the lease now; 0 if it does not. */
-static uint64_t held_token(const struct leases *l, const char *name, mono_t now)
-{
-	return leases_holds(l, name, now) ? want_find(l, name)->token : 0;
-}
-
 static void finish(struct leases *l, struct value_op *op, enum leases_value_outcome outcome)
 {
 	const struct lease_value *value = op->kind == OP_WRITE ? &op->new_value : &op->newest.value;
@@ -195,7 +189,7 @@ static bool has_writer_lost_lease(const struct leases *l, const struct value_op 
 {
 	if (op->kind != OP_WRITE)
 		return false;
-	return held_token(l, name_of(op), now) != op->token;
+	return holder_find_token(l, name_of(op), now) != op->token;
 }
 
 static void note_ballot(struct value_op *op, struct value_ballot promised)
@@ -407,7 +401,7 @@ static enum op_kind choose_kind(const struct leases_value_op *how)
 	return how->what == LEASES_VALUE_SWAP ? OP_SWAP : OP_WRITE;
 }
 
-/* `token` is the result of held_token(). */
+/* `token` is the result of holder_find_token(). */
 static bool is_permitted(const struct leases_value_op *how, uint64_t token)
 {
 	if (choose_kind(how) != OP_WRITE)
@@ -419,7 +413,7 @@ static bool is_permitted(const struct leases_value_op *how, uint64_t token)
 
 int value_ops_add(struct leases *l, const struct leases_value_op *how, mono_t now)
 {
-	uint64_t token = held_token(l, how->name, now);
+	uint64_t token = holder_find_token(l, how->name, now);
 	struct value_op *op;
 
 	if (!lease_name_is_valid(bytes_str(how->name)))

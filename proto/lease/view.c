@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* view.c: what this node knows about each lease, for the control socket. */
 #include "proto/base/text.h"
-#include "proto/lease/internal.h"
+#include "proto/lease/want_private.h"
 
 size_t leases_held(const struct leases *l)
 {
 	size_t count = 0;
 
-	list_each (node, &l->wants.all) {
+	list_each (node, &l->wants->all) {
 		const struct want *w = list_entry(node, struct want, node);
 
 		if (!want_is_held(w))

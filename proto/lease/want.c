@@ -2,7 +2,7 @@
 /* want.c: the leases that local clients want: their table, states and timers. */
 #include "proto/base/sm.h"
 #include "proto/base/text.h"
-#include "proto/lease/internal.h"
+#include "proto/lease/want_private.h"
 
 #define RETRY_MS 250 /* the longest want_retry_ms() */
 #define SOON_MS  20  /* the longest want_soon_ms() */
@@ -55,6 +55,44 @@ void want_enter(struct want *w, enum want_state state)
 	assert_consistent(w);
 }
 
+struct wants *wants_new(void)
+{
+	struct wants *wants = xcalloc(1, sizeof(*wants));
+
+	list_init(&wants->all);
+	return wants;
+}
+
+void wants_free(struct leases *l)
+{
+	list_each (node, &l->wants->all)
+		want_free(l, list_entry(node, struct want, node));
+	free(l->wants->lapses);
+	free(l->wants);
+}
+
+size_t wants_count(const struct leases *l)
+{
+	return l->wants->count;
+}
+
+uint64_t wants_get_last_token(const struct leases *l)
+{
+	return l->wants->last_token;
+}
+
+const struct want *want_next(const struct leases *l, const struct want *w)
+{
+	struct list *next = w ? w->node.next : l->wants->all.next;
+
+	return next == &l->wants->all ? NULL : list_entry(next, struct want, node);
+}
+
+const char *want_get_name(const struct want *w)
+{
+	return w->name;
+}
+
 /* The number of wants whose names do not sort after `name`. */
 static size_t count_up_to(const struct wants *wants, const char *name)
 {
@@ -73,22 +111,22 @@ static size_t count_up_to(const struct wants *wants, const char *name)
 
 struct want *want_find(const struct leases *l, const char *name)
 {
-	size_t count = count_up_to(&l->wants, name);
-	struct want *w = count > 0 ? l->wants.by_name[count - 1] : NULL;
+	size_t count = count_up_to(l->wants, name);
+	struct want *w = count > 0 ? l->wants->by_name[count - 1] : NULL;
 
 	return w && strcmp(w->name, name) == 0 ? w : NULL;
 }
 
 struct want *want_find_after(const struct leases *l, const char *name)
 {
-	size_t i = count_up_to(&l->wants, name);
+	size_t i = count_up_to(l->wants, name);
 
-	return i < l->wants.count ? l->wants.by_name[i] : NULL;
+	return i < l->wants->count ? l->wants->by_name[i] : NULL;
 }
 
 bool want_is_drained(const struct leases *l, const struct want *w)
 {
-	if (!l->wants.is_drained)
+	if (!l->wants->is_drained)
 		return false;
 	if (strcmp(w->name, LEASE_RESTART) == 0)
 		return false;
@@ -161,7 +199,7 @@ static void follow_electorate(struct leases *l, struct want *w, bool is_new_epoc
 
 void wants_change_voters(struct leases *l, bool is_new_epoch, mono_t now)
 {
-	list_each (node, &l->wants.all)
+	list_each (node, &l->wants->all)
 		follow_electorate(l, list_entry(node, struct want, node), is_new_epoch, now);
 }
 
@@ -172,9 +210,9 @@ static void find_shortest_term(struct wants *wants)
 		wants->shortest_term_ms = min_ms(wants->shortest_term_ms, wants->by_name[i]->how.term_ms);
 }
 
-struct want *want_new(struct leases *l, const char *name, const struct leases_want *how, mono_t now)
+static struct want *want_new(struct leases *l, const char *name, const struct leases_want *how, mono_t now)
 {
-	struct wants *wants = &l->wants;
+	struct wants *wants = l->wants;
 	struct want *w = xcalloc(1, sizeof(*w));
 	size_t i = count_up_to(wants, name);
 
@@ -198,7 +236,7 @@ struct want *want_new(struct leases *l, const char *name, const struct leases_wa
 
 void want_free(struct leases *l, struct want *w)
 {
-	struct wants *wants = &l->wants;
+	struct wants *wants = l->wants;
 	size_t next = count_up_to(wants, w->name);
 
 	assert(next > 0 && wants->by_name[next - 1] == w);
@@ -216,6 +254,62 @@ struct leases_decision *want_report(struct leases *l, const struct want *w, enum
 
 	memcpy(d->name, w->name, sizeof(w->name));
 	return d;
+}
+
+/* ---- requests of local clients ---- */
+
+void want_start(struct leases *l, const char *name, const struct leases_want *how, mono_t now)
+{
+	struct want *w = want_new(l, name, how, now);
+
+	if (want_is_resuming(w))
+		candidate_resume(l, w, now);
+}
+
+void want_leave(struct leases *l, struct want *w, const struct peer_id *next, mono_t now)
+{
+	if (want_is_held(w))
+		holder_leave(l, w, next, now);
+	else
+		candidate_withdraw(l, w, now);
+	want_free(l, w);
+}
+
+void want_abandon(struct leases *l, struct want *w, mono_t now)
+{
+	/* The work of a client that was resuming may be running too. */
+	if (!want_is_held(w) && !want_is_resuming(w)) {
+		want_leave(l, w, NULL, now);
+		return;
+	}
+	if (w->state != WANT_LOST)
+		holder_lose(l, w);
+	w->is_abandoned = true;
+}
+
+int leases_move(struct leases *l, const char *name, const struct peer_id *next)
+{
+	struct want *w = want_find(l, name);
+
+	if (!w || !want_is_held(w))
+		return P2P_ERR_NOT_FOUND;
+	w->transfer_to = *next;
+	holder_ask_to_go(l, w, next);
+	return 0;
+}
+
+void wants_drain(struct leases *l, bool on, mono_t now)
+{
+	l->wants->is_drained = on;
+	list_each (node, &l->wants->all) {
+		struct want *w = list_entry(node, struct want, node);
+
+		w->was_asked_to_go = false;
+		if (want_is_drained(l, w) && !want_is_held(w) && !want_is_resuming(w))
+			candidate_withdraw(l, w, now);
+		else if (w->state == WANT_READY || w->state == WANT_YIELDING)
+			w->at = now;
+	}
 }
 
 /* ---- counting promises ---- */
@@ -276,7 +370,7 @@ static void wake_voter(struct want *w, struct want_voter *v, mono_t now)
 
 void wants_wake(struct leases *l, const struct peer_id *peer, mono_t now)
 {
-	list_each (node, &l->wants.all) {
+	list_each (node, &l->wants->all) {
 		struct want *w = list_entry(node, struct want, node);
 
 		for (size_t i = 0; i < w->voter_count; i++) {
@@ -302,7 +396,7 @@ void want_tick(struct leases *l, struct want *w, wall_t wall, mono_t now)
 
 void wants_tick(struct leases *l, wall_t wall, mono_t now)
 {
-	list_each (node, &l->wants.all)
+	list_each (node, &l->wants->all)
 		want_tick(l, list_entry(node, struct want, node), wall, now);
 }
 
@@ -334,7 +428,7 @@ mono_t wants_deadline(const struct leases *l)
 {
 	mono_t at = MONO_NEVER;
 
-	list_each (node, &l->wants.all)
+	list_each (node, &l->wants->all)
 		at = mono_min(at, want_deadline(l, list_entry(node, struct want, node)));
 	return at;
 }

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "proto/lease/internal.h"
+#include "proto/lease/want_private.h"
 
 #define CLIENT_MS 250 /* a supervisor and its fence stop early by at most this, or an eighth of the term */
 
@@ -171,12 +171,12 @@ static bool describe_round_trip(const struct want *w, mono_t now, struct lease_w
 bool leases_find_warning(const struct leases *l, enum lease_warning_kind kind, mono_t now, struct lease_warning *ret)
 {
 	if (kind == LEASE_WARNING_SLOW) {
-		for (size_t i = 0; i < l->wants.count; i++)
-			if (describe_round_trip(l->wants.by_name[i], now, ret))
+		for (size_t i = 0; i < l->wants->count; i++)
+			if (describe_round_trip(l->wants->by_name[i], now, ret))
 				return true;
-	} else if (l->wants.lapses) {
+	} else if (l->wants->lapses) {
 		for (size_t i = 0; i < LEASES_WANTS_MAX; i++)
-			if (describe_losses(l, &l->wants.lapses[i], now, ret))
+			if (describe_losses(l, &l->wants->lapses[i], now, ret))
 				return true;
 	}
 	return false;
