@@ -51,9 +51,11 @@ MODULES = {
     "safety": ["lease/change", "lease/drain", "membership/change_check", "membership/publish_check",
                "membership/recovery", "membership/revocation", "membership/snapshot_log", "diagnose/forecast",
                "diagnose/consequences", "diagnose/safe_drain"],
-    "leases": ["lease/candidate", "lease/holder", "lease/import", "lease/leases", "lease/proposer", "lease/rounds",
-               "lease/table", "lease/voter", "lease/receipt", "lease/waiters", "lease/voters", "lease/want",
-               "lease/requests", "lease/answers", "lease/extension", "lease/pace", "lease/lapse"],
+    "leases": ["lease/leases", "lease/voters/proposer", "lease/voters/rounds", "lease/voters/voters",
+               "lease/grant/candidate", "lease/grant/holder", "lease/grant/import", "lease/grant/table",
+               "lease/grant/voter", "lease/grant/receipt", "lease/grant/waiters", "lease/grant/want",
+               "lease/grant/requests", "lease/grant/answers", "lease/grant/extension", "lease/grant/pace",
+               "lease/grant/lapse"],
     "messages": ["messages/acceptance", "messages/mailbox_route", "messages/delivery"],
 }
 # The files that can only be tested through a whole core, and their tests in tests/unit/proto/cluster.
@@ -154,7 +156,9 @@ def select_tests(file: str, only_units: bool) -> list[str]:
         sims = ["tests/sim/messages"]
     units = (message_tests if "/messages/" in file
              else cluster_tests if file.split("/")[1] in CLUSTER else format_tests + cluster_tests)
-    if file.startswith(("proto/lease/", "proto/service/")):
+    if file.startswith("proto/lease/"):
+        units = [t for d in ("grant", "voters", "value", "") for t in list_tests(f"tests/unit/proto/lease/{d}")] + units
+    if file.startswith("proto/service/"):
         units = list_tests(f"tests/unit/{pathlib.Path(file).parent}") + units
     own = tuple(test.split("/")[-1] for test in select_own_tests(file))
     units.sort(key=lambda t: not t.split("/")[-1].startswith(own))

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* internal.h: the state of the lease module. Private to proto/lease.
+/* internal.h: what the roles of a node share: the membership and the queues of decisions. Private to proto/lease.
  *
- * A node plays four roles, each with its own header and its own part of the state:
- *   voter.h   makes promises to candidates
- *   want.h    collects and renews promises for local clients
- *   voters.h  agrees with the other nodes on the voter set
- *   values.h  stores a value with each lease */
+ * The state of each role is opaque to the others, which use its header:
+ *   grant/voter.h    makes promises to candidates
+ *   grant/want.h     collects and renews promises for local clients
+ *   grant/watch.h    mirrors a voter's table on a non-voting member
+ *   voters/voters.h  agrees with the other nodes on the voter set
+ *   value/values.h   stores a value with each lease */
 #ifndef P2POS_LEASE_INTERNAL_H
 #define P2POS_LEASE_INTERNAL_H
 
@@ -15,11 +16,11 @@
 
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
-#include "proto/lease/values.h"
-#include "proto/lease/voter.h"
-#include "proto/lease/voters.h"
-#include "proto/lease/want.h"
-#include "proto/lease/watch.h"
+#include "proto/lease/grant/voter.h"
+#include "proto/lease/grant/want.h"
+#include "proto/lease/grant/watch.h"
+#include "proto/lease/value/values.h"
+#include "proto/lease/voters/voters.h"
 #include "proto/p2pos/member_list.h"
 
 #define CLOCK_STEP_NS NS_PER_SEC /* a larger jump between the wall and the monotonic clock is a clock step */
@@ -63,6 +64,7 @@ struct leases {
 	size_t duplicate_count;
 	struct peer_id duplicates[LEASES_CONFLICTS_MAX];
 
+	/* Owned. All exist before any of them is loaded, because they call each other. */
 	struct voter *voter;
 	struct wants *wants;
 	struct voters *voters;

@@ -59,6 +59,8 @@ while IFS=: read -r file line inc; do
   from=${file%/*}
   to=${inc%/*}
   [ "$from" = "$to" ] && continue
+  # The roles of a lease call each other, so they have rules of their own below.
+  [[ $file == proto/lease/* && $inc == proto/lease/* ]] && continue
   # These rank below the rest of their folders.
   case $inc in cli/cli.h | cli/supervisor/resource.h | daemon/api/dispatch.h | proto/diagnose/problem_list.h) to=$inc ;; esac
   set_rank "$from" && rf=$rank
@@ -86,6 +88,14 @@ room() { # pattern, what it is, then the folders that may have it
 }
 
 room '#include "proto/cluster/core_(parts|tables)\.h"' 'the private state of the core' proto/cluster/
+room '#include "proto/lease/(internal\.h|.*/)' 'the inside of the lease module' proto/lease/
+# Only .c files are listed, because a header would pass the state on.
+room '#include ".*/voter_private\.h"' "the voter's state" proto/lease/grant/{voter,table,import,waiters,receipt}.c
+room '#include ".*/want_private\.h"' "a want's state" \
+  proto/lease/grant/{want,candidate,holder,requests,answers,pace,extension,lapse,view,warnings}.c
+room '#include ".*/watch_private\.h"' "the mirror's state" proto/lease/grant/{mirror,watchers}.c
+room '#include ".*/voters_private\.h"' "the voter set's state" proto/lease/voters/*.c
+room '#include ".*/values_private\.h"' "the stored values' state" proto/lease/value/*.c
 room '#include <uv\.h>' 'libuv' daemon/io/
 room '#include <miniupnpc/' 'miniupnpc' daemon/io/
 room '#include <ares(\.h|_)' 'c-ares' daemon/io/

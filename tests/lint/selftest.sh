@@ -48,6 +48,24 @@ expect 1 '*:1: imports * test_b;*:2: imports * test_c;*:3: imports * test_d;*tes
 rm -r tests/e2e
 write_file tests/lint/exempt.txt proto/base/old.c
 
+write_file proto/lease/value/a.c '#include "proto/lease/'{internal,value/values_private,grant/voter}'.h"'
+expect 0 'arrows: *' tests/lint/arrows.sh
+while read -r file header; do
+  write_file "$file" "#include \"proto/$header\""
+  expect 1 "$file:1:*" tests/lint/arrows.sh
+  rm "$file"
+done <<END
+proto/lease/grant/holder.c lease/grant/voter_private.h
+proto/lease/grant/view.c lease/grant/watch_private.h
+proto/lease/leases.c lease/grant/want_private.h
+proto/lease/value/b.c lease/voters/voters_private.h
+proto/lease/value/b.c membership/members.h
+proto/lease/value/values.h lease/value/values_private.h
+daemon/a.c lease/grant/voter.h
+daemon/a.c lease/internal.h
+END
+rm -r proto/lease
+
 rm proto/base/old.c
 expect 1 '*old.c does not exist*' tests/lint/newer.sh '*.c'
 write_file proto/base/new.h "$LICENCE" 'size_t count(void);'

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Leases in a cluster with non-voting members: one scenario each, in the simulator. */
-#include "proto/lease/voters_private.h"
-#include "proto/lease/watch_private.h"
+#include "proto/lease/grant/watch_private.h"
+#include "proto/lease/voters/voters_private.h"
 #include "tests/lib/lease_sim_private.h"
 #include "tests/lib/p2ptest.h"
 

@@ -1,0 +1,250 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* value_copy.c: copies the stored values to a voter of a new epoch, or to one that lost its state (L-14).
+ *
+ * The values travel in the replies of the FETCH round that also carries the promises. */
+#include "proto/lease/value/values_private.h"
+
+/* ---- the state of the copy ---- */
+
+void value_copy_describe(const struct leases *l, struct voters_message *m)
+{
+	m->values_epoch = l->values->epoch;
+	m->has_amnesia = l->values->has_amnesia;
+}
+
+void value_copy_load(struct leases *l, const struct voters_message *record)
+{
+	l->values->epoch = record->values_epoch;
+	l->values->has_amnesia |= record->has_amnesia;
+}
+
+void value_copy_start(struct leases *l, mono_t now)
+{
+	if (!l->values->has_amnesia)
+		return;
+	l->values->epoch = 0;
+	l->values->copy_after = mono_add_ms(now, VALUES_ROUND_MS + VALUES_ROUND_MS / 10);
+}
+
+void value_copy_forget(struct leases *l)
+{
+	l->values->epoch = 0;
+	l->values->copy_state = VALUE_COPY_IDLE;
+	l->values->has_amnesia = true;
+}
+
+void value_copy_enter_epoch(struct leases *l, bool ends_amnesia)
+{
+	l->values->copy_state = VALUE_COPY_IDLE;
+	if (ends_amnesia)
+		l->values->has_amnesia = false;
+}
+
+bool value_copy_has_amnesia(const struct leases *l)
+{
+	return l->values->has_amnesia;
+}
+
+bool value_copy_is_blocked(const struct leases *l)
+{
+	return l->values->copy_state == VALUE_COPY_BLOCKED;
+}
+
+bool value_copy_is_storing(const struct leases *l)
+{
+	return l->values->copy_state == VALUE_COPY_STORING;
+}
+
+bool value_copy_is_missing(const struct leases *l)
+{
+	if (l->values->epoch == voters_get_config(l)->epoch)
+		return false;
+	return voter_set_has(&voters_get_config(l)->voters, &l->self);
+}
+
+bool value_copy_is_wanted(const struct leases *l)
+{
+	if (!value_copy_is_missing(l))
+		return false;
+	return voters_are_known(l);
+}
+
+bool value_copy_is_due(const struct leases *l, mono_t began)
+{
+	if (mono_before(began, l->values->copy_after))
+		return false;
+	return value_copy_is_wanted(l);
+}
+
+/* ---- fetching ---- */
+
+void value_copy_export(const struct leases *l, struct voters_message *m)
+{
+	m->values = xcalloc(l->values->slot_count + 1, sizeof(*m->values));
+	list_each (node, &l->values->slots)
+		m->values[m->value_count++] = list_entry(node, struct value_slot, node)->record;
+}
+
+bool value_copy_merge(struct leases *l, const struct voters_message *m)
+{
+	bool fits = true;
+
+	for (size_t i = 0; i < m->value_count; i++)
+		fits &= values_merge(l, &m->values[i]);
+	return fits;
+}
+
+/* The replies from one set of voters. */
+struct tally {
+	size_t intact, amnesic;
+};
+
+static struct tally count_sources(const struct round *r, const struct voter_set *set, const struct peer_id *except)
+{
+	struct tally t = {0};
+
+	for (size_t i = 0; i < set->count; i++) {
+		const struct round_peer *p = round_reply_of(r, &set->ids[i]);
+
+		if (!p)
+			continue;
+		if (peer_id_eq(&p->id, except))
+			continue;
+		if (p->has_amnesia)
+			t.amnesic++;
+		else if (p->gave_values)
+			t.intact++;
+	}
+	return t;
+}
+
+static uint64_t newest_copy(const struct round *r)
+{
+	uint64_t epoch = 0;
+
+	for (size_t i = 0; i < r->peer_count; i++) {
+		const struct round_peer *p = &r->peers[i];
+
+		if (p->outcome != PEER_REPLIED)
+			continue;
+		if (p->gave_values)
+			epoch = max_u64(epoch, p->values_epoch);
+	}
+	return epoch;
+}
+
+static bool has_asked_all(const struct round *r, mono_t now)
+{
+	if (!r->is_complete)
+		return false;
+	return round_is_over(r, now);
+}
+
+static bool has_previous_quorum(const struct voter_config *c, const struct round *r)
+{
+	if (count_sources(r, &c->previous, &PEER_ID_NONE).intact < members_quorum(c->previous.count))
+		return false;
+	/* One source must have the values of the epoch before the previous one. */
+	return newest_copy(r) == c->previous_epoch;
+}
+
+/* Could no further reply bring more values? */
+static bool are_sources_exhausted(const struct leases *l, mono_t now)
+{
+	const struct voter_config *c = voters_get_config(l);
+	const struct round *r = voters_get_round(l);
+	struct tally before = count_sources(r, &c->previous, &PEER_ID_NONE);
+	struct tally present = count_sources(r, &c->voters, &PEER_ID_NONE);
+
+	if (present.intact + present.amnesic < c->voters.count)
+		return false;
+	if (before.intact + before.amnesic == c->previous.count)
+		return true;
+	/* Silent previous voters are waited for, unless a majority has lost its state since the import. */
+	if (present.amnesic < members_quorum(c->voters.count))
+		return false;
+	if (voters_must_import(l))
+		return false;
+	return has_asked_all(r, now);
+}
+
+/* A reset has no previous voters, and takes what it can get from a quorum of the present ones. */
+static bool has_enough_for_reset(const struct voter_config *c, const struct round *r, mono_t now)
+{
+	struct tally present = count_sources(r, &c->voters, &PEER_ID_NONE);
+
+	if (!has_asked_all(r, now))
+		return false;
+	return present.intact + present.amnesic >= members_quorum(c->voters.count);
+}
+
+/* Do the replies include everything that was confirmed before this epoch? */
+static bool has_earlier_values(const struct leases *l, mono_t now)
+{
+	const struct voter_config *c = voters_get_config(l);
+	const struct round *r = voters_get_round(l);
+
+	if (newest_copy(r) >= c->epoch)
+		return true;
+	if (c->previous.count == 0)
+		return has_enough_for_reset(c, r, now);
+	if (has_previous_quorum(c, r))
+		return true;
+	return are_sources_exhausted(l, now);
+}
+
+/* Do they include one other voter of every quorum that this node may have been part of? */
+static bool has_forgotten_values(const struct leases *l)
+{
+	const struct voter_set *voters = &voters_get_config(l)->voters;
+	struct tally others = count_sources(voters_get_round(l), voters, &l->self);
+
+	if (others.intact > voters->count - members_quorum(voters->count))
+		return true;
+	return others.intact + others.amnesic == voters->count - 1; /* there is no further source */
+}
+
+static bool is_copy_complete(const struct leases *l, mono_t now)
+{
+	if (!has_earlier_values(l, now))
+		return false;
+	if (l->values->has_amnesia)
+		return has_forgotten_values(l);
+	return true;
+}
+
+void value_copy_check_round(struct leases *l, mono_t now)
+{
+	const struct round *r = voters_get_round(l);
+	struct values *v = l->values;
+
+	/* L-14: only the replies to a fetch of this epoch come from voters that have left the previous one. */
+	assert(r->kind == VOTERS_FETCH);
+	assert(r->epoch == voters_get_config(l)->epoch);
+	if (v->copy_state == VALUE_COPY_STORING)
+		return;
+	if (!value_copy_is_due(l, r->began))
+		return;
+	if (is_copy_complete(l, now)) {
+		v->copy_state = VALUE_COPY_STORING;
+		values_store(l);
+	} else if (has_asked_all(r, now)) {
+		v->copy_state = VALUE_COPY_BLOCKED;
+	}
+}
+
+bool value_copy_finish(struct leases *l)
+{
+	struct values *v = l->values;
+
+	if (v->copy_state != VALUE_COPY_STORING)
+		return false;
+	assert(value_copy_is_missing(l)); /* L-14: this voter answers nothing until the copy is on disk */
+	if (!values_are_stored(l))
+		return false;
+	v->copy_state = VALUE_COPY_IDLE;
+	v->has_amnesia = false;
+	v->epoch = voters_get_config(l)->epoch;
+	voters_mark_changed(l);
+	return true;
+}

@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* status.c: what the other roles and the control socket may read of the voter set. */
+#include "proto/lease/voters/voters_private.h"
+
+const struct voter_config *voters_get_config(const struct leases *l)
+{
+	return &l->voters->config;
+}
+
+const struct round *voters_get_round(const struct leases *l)
+{
+	return &l->voters->round;
+}
+
+enum voter_standing voters_get_standing(const struct leases *l)
+{
+	return l->voters->standing;
+}
+
+uint64_t voters_get_imported_epoch(const struct leases *l)
+{
+	return l->voters->imported;
+}
+
+mono_t voters_get_adoption_time(const struct leases *l)
+{
+	return l->voters->adopted_at;
+}
+
+bool voters_are_known(const struct leases *l)
+{
+	return l->voters->standing == VOTER_KNOWN || l->voters->is_recovered;
+}
+
+bool voters_may_be_reset(const struct leases *l)
+{
+	return l->voters->is_forced;
+}
+
+bool voters_have_heard_of_leases(const struct leases *l)
+{
+	return l->voters->has_heard_of_leases;
+}
+
+/* ---- the phase ---- */
+
+const char *leases_phase_name(enum leases_phase phase)
+{
+	static const char *const names[] = {
+#define X(id, name, text) name,
+		LEASES_PHASES(X)
+#undef X
+	};
+
+	return names[phase];
+}
+
+const char *leases_phase_text(enum leases_phase phase)
+{
+	static const char *const texts[] = {
+#define X(id, name, text) text,
+		LEASES_PHASES(X)
+#undef X
+	};
+
+	return texts[phase];
+}
+
+static enum leases_phase find_phase_without_vote(const struct leases *l)
+{
+	if (voters_are_agreed(l))
+		return voters_are_members(l) ? LEASES_PHASE_AGREED : LEASES_PHASE_CHANGING;
+	return mirror_is_legacy(l) ? LEASES_PHASE_LEGACY : LEASES_PHASE_RECOVERING;
+}
+
+static enum leases_phase find_phase(const struct leases *l)
+{
+	if (l->voters->is_blocked)
+		return LEASES_PHASE_BLOCKED;
+	if (mirror_is_needed(l))
+		return find_phase_without_vote(l);
+	if (!voters_are_known(l))
+		return LEASES_PHASE_RECOVERING;
+	if (!voters_are_agreed(l))
+		return LEASES_PHASE_LEGACY;
+	if (!voters_are_members(l))
+		return LEASES_PHASE_CHANGING;
+	if (voters_must_import(l))
+		return LEASES_PHASE_CHANGING;
+	if (value_copy_has_amnesia(l)) /* the missing copy is not due to a change */
+		return LEASES_PHASE_AGREED;
+	return value_copy_is_missing(l) ? LEASES_PHASE_CHANGING : LEASES_PHASE_AGREED;
+}
+
+void leases_status(const struct leases *l, struct leases_status *ret)
+{
+	const struct voters *v = l->voters;
+
+	*ret = (struct leases_status){.phase = find_phase(l),
+		.epoch = v->config.epoch,
+		.voters = &v->config.voters,
+		.old_node = v->old_node,
+		.disk_failed = voter_has_failed_disk(l)};
+}
