@@ -2,11 +2,12 @@
 #include "proto/lease/change.h"
 
 #include "proto/p2pos/draft.h"
+#include "proto/p2pos/quorum.h"
 
 struct lease_risks lease_change_risks(const struct lease_change *c)
 {
 	struct lease_risks risks = {
-		.needs_reset = c->voters->count > 0 && c->voters_online < members_quorum(c->voters->count)};
+		.needs_reset = c->voters->count > 0 && !quorum_of(c->voters_online, c->voters->count).is_reached};
 	struct member_diff diff;
 
 	if (c->voters->count > 0 && member_list_voter_count(c->after) <= LEASES_VOTERS_MAX)

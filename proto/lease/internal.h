@@ -22,6 +22,7 @@
 #include "proto/lease/value/values.h"
 #include "proto/lease/voters/voters.h"
 #include "proto/p2pos/member_list.h"
+#include "proto/p2pos/quorum.h"
 
 #define CLOCK_STEP_NS NS_PER_SEC /* a larger jump between the wall and the monotonic clock is a clock step */
 

@@ -86,7 +86,7 @@ static bool are_sufficient(const struct leases *l, struct sources s)
 		return true;
 	if (!s.has_earlier_ones)
 		return false;
-	return s.previous_voters >= members_quorum(voters_get_config(l)->previous.count);
+	return quorum_of(s.previous_voters, voters_get_config(l)->previous.count).is_reached;
 }
 
 bool import_has_all_promises(const struct leases *l)

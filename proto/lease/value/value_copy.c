@@ -94,28 +94,26 @@ bool value_copy_merge(struct leases *l, const struct voters_message *m)
 	return fits;
 }
 
-/* The replies from one set of voters. */
-struct tally {
-	size_t intact, amnesic;
-};
-
-static struct tally count_sources(const struct round *r, const struct voter_set *set, const struct peer_id *except)
+static bool is_amnesic(const struct round *r, const struct round_peer *p)
 {
-	struct tally t = {0};
+	(void)r;
+	return p->has_amnesia;
+}
 
-	for (size_t i = 0; i < set->count; i++) {
-		const struct round_peer *p = round_reply_of(r, &set->ids[i]);
+static bool is_intact(const struct round *r, const struct round_peer *p)
+{
+	return !is_amnesic(r, p) && p->gave_values;
+}
 
-		if (!p)
-			continue;
-		if (peer_id_eq(&p->id, except))
-			continue;
-		if (p->has_amnesia)
-			t.amnesic++;
-		else if (p->gave_values)
-			t.intact++;
-	}
-	return t;
+/* Asking it again would bring nothing more. */
+static bool is_exhausted(const struct round *r, const struct round_peer *p)
+{
+	return is_amnesic(r, p) || is_intact(r, p);
+}
+
+static struct quorum count_sources(const struct round *r, const struct voter_set *set, reply_test *test)
+{
+	return round_count(r, set->ids, set->count, test);
 }
 
 static uint64_t newest_copy(const struct round *r)
@@ -142,7 +140,7 @@ static bool has_asked_all(const struct round *r, mono_t now)
 
 static bool has_previous_quorum(const struct voter_config *c, const struct round *r)
 {
-	if (count_sources(r, &c->previous, &PEER_ID_NONE).intact < members_quorum(c->previous.count))
+	if (!count_sources(r, &c->previous, is_intact).is_reached)
 		return false;
 	/* One source must have the values of the epoch before the previous one. */
 	return newest_copy(r) == c->previous_epoch;
@@ -153,15 +151,13 @@ static bool are_sources_exhausted(const struct leases *l, mono_t now)
 {
 	const struct voter_config *c = voters_get_config(l);
 	const struct round *r = voters_get_round(l);
-	struct tally before = count_sources(r, &c->previous, &PEER_ID_NONE);
-	struct tally present = count_sources(r, &c->voters, &PEER_ID_NONE);
 
-	if (present.intact + present.amnesic < c->voters.count)
+	if (count_sources(r, &c->voters, is_exhausted).votes < c->voters.count)
 		return false;
-	if (before.intact + before.amnesic == c->previous.count)
+	if (count_sources(r, &c->previous, is_exhausted).votes == c->previous.count)
 		return true;
 	/* Silent previous voters are waited for, unless a majority has lost its state since the import. */
-	if (present.amnesic < members_quorum(c->voters.count))
+	if (!count_sources(r, &c->voters, is_amnesic).is_reached)
 		return false;
 	if (voters_must_import(l))
 		return false;
@@ -171,11 +167,9 @@ static bool are_sources_exhausted(const struct leases *l, mono_t now)
 /* A reset has no previous voters, and takes what it can get from a quorum of the present ones. */
 static bool has_enough_for_reset(const struct voter_config *c, const struct round *r, mono_t now)
 {
-	struct tally present = count_sources(r, &c->voters, &PEER_ID_NONE);
-
 	if (!has_asked_all(r, now))
 		return false;
-	return present.intact + present.amnesic >= members_quorum(c->voters.count);
+	return count_sources(r, &c->voters, is_exhausted).is_reached;
 }
 
 /* Do the replies include everything that was confirmed before this epoch? */
@@ -193,15 +187,23 @@ static bool has_earlier_values(const struct leases *l, mono_t now)
 	return are_sources_exhausted(l, now);
 }
 
-/* Do they include one other voter of every quorum that this node may have been part of? */
-static bool has_forgotten_values(const struct leases *l)
+static struct quorum count_other_voters(const struct leases *l, reply_test *test)
 {
 	const struct voter_set *voters = &voters_get_config(l)->voters;
-	struct tally others = count_sources(voters_get_round(l), voters, &l->self);
+	const struct round *r = voters_get_round(l);
+	size_t own = round_count(r, &l->self, 1, test).votes;
 
-	if (others.intact > voters->count - members_quorum(voters->count))
+	assert(voter_set_has(voters, &l->self)); /* only a voter lacks a copy */
+	return quorum_of(count_sources(r, voters, test).votes - own, voters->count);
+}
+
+/* Do the replies include one other voter of every quorum that this node may have been part of? */
+static bool has_forgotten_values(const struct leases *l)
+{
+	if (count_other_voters(l, is_intact).overlaps_all)
 		return true;
-	return others.intact + others.amnesic == voters->count - 1; /* there is no further source */
+	/* There is no further source. */
+	return count_other_voters(l, is_exhausted).votes == voters_get_config(l)->voters.count - 1;
 }
 
 static bool is_copy_complete(const struct leases *l, mono_t now)

@@ -82,7 +82,7 @@ static size_t count_replies(const struct value_op *op, enum value_kind kind)
 
 static bool has_quorum(const struct value_op *op)
 {
-	return count_replies(op, VALUE_OK) >= members_quorum(op->peer_count);
+	return quorum_of(count_replies(op, VALUE_OK), op->peer_count).is_reached;
 }
 
 static void finish(struct leases *l, struct value_op *op, enum leases_value_outcome outcome)
@@ -248,7 +248,7 @@ static bool is_settled(const struct value_op *op)
 		return false;
 	for (size_t i = 0; i < op->peer_count; i++)
 		count += has_settled_on(&op->peers[i], op->newest.accepted);
-	return count >= members_quorum(op->peer_count);
+	return quorum_of(count, op->peer_count).is_reached;
 }
 
 /* For the voters, a swap is a read that proposes the newest value again. */
@@ -326,14 +326,14 @@ static bool can_still_succeed(const struct value_op *op, mono_t now)
 		return false;
 	for (size_t i = 0; i < op->peer_count; i++)
 		pending += op->peers[i].request_id != 0;
-	return count_replies(op, VALUE_OK) + pending >= members_quorum(op->peer_count);
+	return quorum_of(count_replies(op, VALUE_OK) + pending, op->peer_count).is_reached;
 }
 
 static void check_round(struct leases *l, struct value_op *op, mono_t now)
 {
 	if (has_quorum(op))
 		finish_phase(l, op, now);
-	else if (count_replies(op, VALUE_FULL) > op->peer_count - members_quorum(op->peer_count))
+	else if (quorum_of(count_replies(op, VALUE_FULL), op->peer_count).overlaps_all)
 		finish(l, op, LEASES_VALUE_FULL);
 	else if (!can_still_succeed(op, now))
 		retry_later(l, op, now);

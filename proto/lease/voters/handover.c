@@ -37,15 +37,20 @@ void leases_note_leaving(struct leases *l, size_t offline)
 	l->voters->offline_at_leave = offline;
 }
 
+static bool is_still_voting(const void *l, const struct peer_id *voter)
+{
+	return lease_is_voting(l, voter);
+}
+
 static bool remaining_voters_are_quorum(const struct leases *l)
 {
 	const struct voter_config *c = &l->voters->config;
 	const struct voter_set *own = voter_set_has(&c->voters, &l->self) ? &c->voters : &c->previous;
-	size_t remaining = 0;
+	size_t remaining = quorum_count(own->ids, own->count, is_still_voting, l).votes;
 
-	for (size_t i = 0; i < own->count; i++)
-		remaining += lease_is_voting(l, &own->ids[i]);
-	return remaining >= members_quorum(own->count) + l->voters->offline_at_leave;
+	if (remaining < l->voters->offline_at_leave)
+		return false;
+	return quorum_of(remaining - l->voters->offline_at_leave, own->count).is_reached;
 }
 
 /* A removed node still receives later snapshots, but perhaps no later voter set. Only its own removal counts. */

@@ -102,23 +102,9 @@ static void retry_later(struct leases *l, mono_t now)
 
 /* ---- counting replies ---- */
 
-typedef bool reply_test(const struct round *r, const struct round_peer *p);
-
-static size_t count_replies(const struct round *r, const struct peer_id *ids, size_t count, reply_test *test)
-{
-	size_t passed = 0;
-
-	for (size_t i = 0; i < count; i++) {
-		const struct round_peer *p = round_reply_of(r, &ids[i]);
-
-		passed += p && test(r, p);
-	}
-	return passed;
-}
-
 static bool has_quorum(const struct round *r, const struct peer_id *ids, size_t count, reply_test *test)
 {
-	return count_replies(r, ids, count, test) >= members_quorum(count);
+	return round_count(r, ids, count, test).is_reached;
 }
 
 static bool has_state(const struct round *r, const struct round_peer *p)
@@ -212,9 +198,9 @@ static bool may_have_unknown_voters(const struct leases *l)
 
 	if (!l->is_later_list)
 		return false;
-	if (count_replies(r, l->members, l->member_count, has_state) > 0)
+	if (round_count(r, l->members, l->member_count, has_state).votes > 0)
 		return false;
-	if (count_replies(r, l->members, l->member_count, has_lost_state) == l->member_count) /* they start anew */
+	if (round_count(r, l->members, l->member_count, has_lost_state).votes == l->member_count) /* they start anew */
 		return false;
 	return !find_outcome(l, PEER_FOREIGN);
 }
@@ -239,7 +225,7 @@ static bool has_seen_enough(const struct leases *l, mono_t now)
 		return all_have_answered(l, now) && v->highest_ballot == 0;
 	/* So many other voters include one of every quorum that this node was part of. */
 	return all_have_answered(l, now) ||
-	       count_replies(r, e.ids, e.count, has_state) > e.count - members_quorum(e.count);
+	       round_count(r, e.ids, e.count, has_state).overlaps_all;
 }
 
 static void try_to_recover(struct leases *l, mono_t now)
@@ -285,7 +271,7 @@ static bool has_both_quorums(const struct leases *l)
 	const struct round *r = &l->voters->round;
 
 	if (!voters_are_agreed(l)) /* the first agreed set needs every member */
-		return count_replies(r, l->members, l->member_count, agrees_with_same_list) == l->member_count;
+		return round_count(r, l->members, l->member_count, agrees_with_same_list).votes == l->member_count;
 	if (!has_quorum(r, voters->ids, voters->count, agrees))
 		return false;
 	if (r->drops_agreement)
@@ -512,7 +498,7 @@ static bool must_wait_for_contest(struct leases *l, mono_t now)
 	struct voters *v = l->voters;
 	const struct voter_set *previous = &v->config.previous;
 
-	if (count_replies(&v->round, previous->ids, previous->count, agrees) == previous->count)
+	if (round_count(&v->round, previous->ids, previous->count, agrees).votes == previous->count)
 		return false;
 	if (!import_is_contested(l, now))
 		return false;

@@ -121,15 +121,28 @@ bool round_is_over(const struct round *r, mono_t now)
 	return true;
 }
 
-const struct round_peer *round_reply_of(const struct round *r, const struct peer_id *id)
+struct reply_filter {
+	const struct round *round;
+	reply_test *test;
+};
+
+static bool has_passing_reply(const void *arg, const struct peer_id *voter)
 {
-	const struct round_peer *p = find_peer(r, id);
+	const struct reply_filter *f = arg;
+	const struct round_peer *p = find_peer(f->round, voter);
 
 	if (!p)
-		return NULL;
+		return false;
 	if (p->outcome != PEER_REPLIED)
-		return NULL;
-	return p->epoch <= r->epoch ? p : NULL;
+		return false;
+	if (p->epoch > f->round->epoch)
+		return false;
+	return f->test(f->round, p);
+}
+
+struct quorum round_count(const struct round *r, const struct peer_id *ids, size_t count, reply_test *test)
+{
+	return quorum_count(ids, count, has_passing_reply, &(struct reply_filter){r, test});
 }
 
 static struct round_peer *find_request(const struct round *r, uint64_t id)

@@ -18,6 +18,7 @@
 #define P2POS_LEASE_VOTERS_H
 
 #include "proto/lease/leases.h"
+#include "proto/p2pos/quorum.h"
 
 /* Later replies do not count. This is well below LEASE_TERM_MS, so a voter that lost its disk has no part in any round
  * when its wait ends. */
@@ -115,8 +116,9 @@ bool voters_have_heard_of_leases(const struct leases *l);
 void round_handle_reply(struct leases *l, uint64_t id, int err, struct bytes text, mono_t now);
 /* Returns false if `id` is not a version probe of the present round. */
 bool round_handle_probe(struct leases *l, uint64_t id, int err, const struct lease_answer *a);
-/* The peer's entry if it has replied in the round's epoch; otherwise NULL. */
-const struct round_peer *round_reply_of(const struct round *r, const struct peer_id *id);
+typedef bool reply_test(const struct round *r, const struct round_peer *p);
+/* Counts those of `ids` that have replied, not from a later epoch, and pass the test. */
+struct quorum round_count(const struct round *r, const struct peer_id *ids, size_t count, reply_test *test);
 bool round_is_over(const struct round *r, mono_t now);
 
 /* ---- proposer.c ---- */
