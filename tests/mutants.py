@@ -34,7 +34,7 @@ EQUIVALENT = ROOT / "tests" / "mutants.same"
 SEEDED_BUGS = ROOT / "tests" / "sim" / "planted"
 MODULES = {
     "acceptance": ["membership/accept", "membership/agreement", "membership/verify_limits", "mesh/sources",
-                   "p2pos/admin_proof", "p2pos/reset", "p2pos/snapshot_check"],
+                   "p2pos/admin_proof", "p2pos/reset", "p2pos/snapshot_check", "trust/key_policy"],
     "propagation": ["cluster/snapshots", "membership/lost_change", "membership/metadata_gossip", "membership/spread"],
     "state": ["cluster/state"],
     "evidence": ["cluster/anti_entropy", "cluster/beat", "cluster/flood", "cluster/indirect", "cluster/liveness",

@@ -365,7 +365,7 @@ static bool survives_reset(const struct members *m, const struct snapshot *ours,
 		return false;
 	if (reset_is_void(r, ours->hash))
 		return false;
-	if (revoked_keys_refuses(&m->revoked, &ours->issuer, ours->hash, r))
+	if (key_policy_refuses_issuer(members_key_policy(m), ours, r))
 		return false;
 	if (members_refuses_basis(m, ours, r))
 		return false;
@@ -483,8 +483,7 @@ static enum accept_result accept_offer(struct accept *a, struct snapshot *take_s
 		refuse(a, token, SNAPSHOT_STALE);
 		goto out;
 	}
-	if (source == SNAPSHOT_PUSHED && from && peer_id_eq(from->peer, &take_s->issuer) &&
-		!members_is_revoked(m, from->peer) && !admin_proof_is_limited(&take_s->proof))
+	if (source == SNAPSHOT_PUSHED && from && key_policy_shows_admin(members_key_policy(m), take_s, from->peer))
 		membership_emit_on(a->o.events, MEMBERSHIP_SENDER_IS_ADMIN, from->id)->u.since = now;
 	keep_held(a, take_s, wall);
 	if (members_refuses(m, take_s)) { /* only now, because a newer reset is adopted even from such a snapshot */
@@ -626,15 +625,10 @@ enum accept_result accept_pulled(
 static int check_admin(const struct accept *a, const struct admin_proof *proof, const struct peer_id *peer, wall_t wall,
 	bool accepts_limited, enum admin_proof_reason *ret_reason)
 {
-	const struct admin_proof_rules rules = {.cluster_id = a->o.cluster_id, .peer = peer,
-		.system = members_system_key(a->o.members), .at = wall, .slack_sec = ADMIN_PROOF_SLACK_SEC,
-		.accepts_limited = accepts_limited};
-	int err = admin_proof_check(proof, &rules, ret_reason);
+	const struct admin_claim claim = {
+		.proof = proof, .peer = peer, .cluster_id = a->o.cluster_id, .accepts_limited = accepts_limited};
 
-	if (err || !members_is_revoked(a->o.members, peer))
-		return err;
-	*ret_reason = ADMIN_PROOF_REVOKED;
-	return P2P_ERR_REFUSED;
+	return key_policy_check_admin(members_key_policy(a->o.members), &claim, wall, ret_reason);
 }
 
 int accept_check_proof(const struct accept *a, const struct admin_proof *proof, const struct peer_id *peer, wall_t wall,

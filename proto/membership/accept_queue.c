@@ -115,9 +115,7 @@ void accept_drop_revoked(struct accept *a)
 
 static bool has_untrusted_key(const struct members *m, const struct snapshot *s)
 {
-	const struct key_public *key = members_select_system_key(m, s);
-
-	return key && admin_proof_verify(&s->proof, key) != 0;
+	return key_policy_refuses_proof(members_key_policy(m), s);
 }
 
 void accept_set_system_keys(struct accept *a, const struct system_keys *keys)

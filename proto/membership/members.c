@@ -166,25 +166,27 @@ mono_t members_apply_at(const struct members *m, const struct peer_id *issuer)
 	return bucket_ready(&m->issuers[i].rate, MEMBERS_APPLY_BURST, MEMBERS_APPLY_MS);
 }
 
+struct key_policy members_key_policy(const struct members *m)
+{
+	return (struct key_policy){.system = &m->system,
+		.current_key = m->current_key,
+		.revoked = &m->revoked,
+		.current = m->has_held ? &m->held : NULL};
+}
+
 bool members_is_revoked(const struct members *m, const struct peer_id *admin)
 {
-	return revoked_keys_has(&m->revoked, admin) || reset_is_revoked(&m->held.reset, admin);
+	return key_policy_is_revoked(members_key_policy(m), admin);
 }
 
 bool members_refuses(const struct members *m, const struct snapshot *s)
 {
-	return revoked_keys_refuses(&m->revoked, &s->issuer, s->hash, &s->reset);
+	return key_policy_refuses_issuer(members_key_policy(m), s, &s->reset);
 }
 
 bool members_refuses_basis(const struct members *m, const struct snapshot *s, const struct reset *r)
 {
-	if (!s->basis)
-		return false;
-	if (reset_is_exempt(r, s->hash))
-		return false;
-	if (reset_is_void(r, s->basis->hash))
-		return true;
-	return revoked_keys_refuses(&m->revoked, &s->basis->issuer, s->basis->hash, r);
+	return key_policy_refuses_basis(members_key_policy(m), s, r);
 }
 
 bool members_has_newer_basis(const struct members *m, const struct snapshot *s)
@@ -198,16 +200,12 @@ bool members_has_newer_basis(const struct members *m, const struct snapshot *s)
 
 const struct key_public *members_system_key(const struct members *m)
 {
-	return m->system.count > 0 ? &m->system.at[m->current_key] : NULL;
+	return key_policy_get_system_key(members_key_policy(m));
 }
 
 const struct key_public *members_select_system_key(const struct members *m, const struct snapshot *s)
 {
-	if (!m->has_held)
-		return system_keys_select(&m->system, 0, &s->proof);
-	if (snapshot_is_later_generation(s, &m->held))
-		return system_keys_select(&m->system, m->current_key, &s->proof);
-	return members_system_key(m);
+	return key_policy_select_system_key(members_key_policy(m), s);
 }
 
 void members_find_current_key(struct members *m)

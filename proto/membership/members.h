@@ -14,8 +14,7 @@
 
 #include "proto/base/bucket.h"
 #include "proto/p2pos/snapshot.h"
-#include "proto/trust/revoked_keys.h"
-#include "proto/trust/system_keys.h"
+#include "proto/trust/key_policy.h"
 
 #define MEMBERS_TOKENS_MAX    64 /* askers about one snapshot; further ones are told to come again */
 #define MEMBERS_ISSUERS_MAX   8  /* issuers with a rate of their own; the longest idle makes room */
@@ -93,6 +92,8 @@ bool members_may_apply(struct members *m, const struct peer_id *issuer, mono_t n
 /* When it has one again. */
 mono_t members_apply_at(const struct members *m, const struct peer_id *issuer);
 
+/* The facts from which proto/trust decides what a key may do. They are valid until `m` changes. */
+struct key_policy members_key_policy(const struct members *m);
 /* Returns whether this node knows that the admin is revoked. */
 bool members_is_revoked(const struct members *m, const struct peer_id *admin);
 /* Returns whether a revocation invalidates the snapshot. */
