@@ -5,18 +5,23 @@
  */
 import type { Verdict } from './answers';
 
+type ProblemFacts = Pick<Verdict, 'subject' | 'count' | 'services' | 'without_quorum'>;
+
 export interface Diagnosis {
 	text: string;
 	fix: string;
 }
 
 export interface DiagnosisWords {
-	/** The codes of `verdict` in node.status. */
-	verdicts: Record<string, (v: Verdict) => string>;
+	/** The codes of `verdict` and `problems` in node.status that are neither alerts nor findings, or that name their subject. */
+	verdicts: Record<string, (v: ProblemFacts) => string>;
 	tolerates: (failures: number) => string;
+	toleranceUnknown: string;
+	/** The reasons of `forecast.must_not_fail`. */
+	forecasts: Record<string, (service: string) => string>;
 	lacking: (members: number) => string;
 	/** Replaces the verdict `no_quorum` on a server whose membership is outdated. */
-	outdated: (v: Verdict) => string;
+	outdated: (v: ProblemFacts) => string;
 	flags: Record<'stopped' | 'without_quorum' | 'paused' | 'definitions_differ' | 'no_standby', string>;
 	/** The types of `consequences` in node.check, by their subject. */
 	consequences: Record<string, (subject: string) => string>;
@@ -42,9 +47,9 @@ const SYNC_CLOCKS = '请检查本机和签名主机的时钟，并启用时间�
 const LIST_KEYS = '查看各成员信任的密钥：p2posctl admin trust list';
 const RESTORE_VOTERS = '请恢复离线的投票节点。只有确认它们已永久关机，才可以强制变更。';
 
-const about = (noun: string, predicate: string) => (v: Verdict): string => `${noun} ${v.subject ?? ''} ${v.count > 1 ? `等 ${v.count} 个` : ''}${predicate}。`;
-const running = (v: Verdict): string => (v.services > 1 ? `全部 ${v.services} 个服务正在运行` : v.services ? '服务正在运行' : '集群满足法定人数');
-const withoutQuorum = (v: Verdict): string => (v.without_quorum ? `；${v.without_quorum} 个服务正在不足法定人数的情况下运行` : '');
+const about = (noun: string, predicate: string) => (v: ProblemFacts): string => `${noun} ${v.subject ?? ''} ${v.count > 1 ? `等 ${v.count} 个` : ''}${predicate}。`;
+const running = (v: ProblemFacts): string => (v.services > 1 ? `全部 ${v.services} 个服务正在运行` : v.services ? '服务正在运行' : '集群满足法定人数');
+const withoutQuorum = (v: ProblemFacts): string => (v.without_quorum ? `；${v.without_quorum} 个服务正在不足法定人数的情况下运行` : '');
 
 export const diagnosesZh: DiagnosisWords = {
 	verdicts: {
@@ -74,10 +79,29 @@ export const diagnosesZh: DiagnosisWords = {
 		network_down: about('网络', '无法连通所有服务器'),
 		lease_lost_repeatedly: about('租约', '在本服务器上多次丢失'),
 		lease_network_slow: about('租约', '的租期对当前网络而言太短'),
-		no_tolerance: (v) => `${running(v)}，但任何服务器都不能再故障。`,
+		no_tolerance: (v) => `${running(v)}，但再有一台服务器故障就可能中断。`,
+		tolerance_unknown: (v) => `${running(v)}，但尚不清楚能否容忍服务器故障。`,
+		service_unconfirmed: () => '尚无证据表明集群正在为客户端提供服务。',
+		no_candidate: about('服务', '已没有任何候选服务器'),
+		member_offline: about('投票成员', '离线'),
+		supervisor_outdated: about('服务', '的监管进程版本低于 p2posd'),
+		service_degraded: about('服务', '需要处理'),
+		candidate_broken: about('服务', '有无法接管的服务器'),
 		ok: (v) => `${running(v)}。`,
 	},
 	tolerates: (failures) => (failures ? `还可容忍 ${failures} 个故障。` : '不能再容忍故障。'),
+	toleranceUnknown: '容错能力未知。',
+	forecasts: {
+		loses_quorum: () => '集群将不足法定人数',
+		splits_quorum: () => '其余投票成员无法互相连接，集群将不足法定人数',
+		no_standby: (name) => `服务 ${name} 没有就绪的备用服务器，将会中断`,
+		cut_off: (name) => `服务 ${name} 的服务器将无法连接到足够的投票成员，服务将会中断`,
+		commits_blocked: (name) => `服务 ${name} 的同步备库将不足，无法提交事务`,
+		no_promotion: (name) => `服务 ${name} 没有可以安全提升的备库，将会中断`,
+		loses_resources: (name) => `服务 ${name} 将缺少备用服务器上未定义的资源`,
+		unknown_path: () => '其他成员尚未报告它们之间的连接',
+		unknown_copies: (name) => `服务 ${name} 的监管进程未报告所需的副本数`,
+	},
 	lacking: (members) => `还需 ${members} 个成员上线才能达到法定人数。`,
 	outdated: (v) => `本服务器无法参与集群${withoutQuorum(v) || (v.services ? '，无法运行任何服务' : '')}。`,
 	flags: { stopped: '已被运维人员停止', without_quorum: '不足法定人数', paused: '已暂停', definitions_differ: '各服务器上的定义不一致', no_standby: '没有就绪的备用服务器' },
@@ -86,6 +110,9 @@ export const diagnosesZh: DiagnosisWords = {
 		loses_quorum: () => '停止该服务器后，集群将不足法定人数。',
 		tiebreaker_decides: () => '停止该服务器后，集群将不足法定人数，各服务由其仲裁地址决定是否继续运行。',
 		no_standby: (name) => `服务 ${name} 没有其他就绪的备用服务器，离开当前服务器将无法运行。`,
+		service_cut_off: (name) => `服务 ${name} 的服务器将无法连接到足够的投票成员，服务将会中断。`,
+		commits_blocked: (name) => `服务 ${name} 的同步备库将不足，无法提交事务。`,
+		outcome_unknown: (name) => `其他成员报告的信息不足，无法预测此操作对${name ? `服务 ${name} ` : '法定人数'}的影响。`,
 		service_stops: (name) => `服务 ${name} 将会停止，且没有服务器接管。`,
 		paused: (name) => `服务 ${name} 已暂停：排空和停止对它仍然有效，手动迁移则须先恢复。`,
 		last_standby: (name) => `服务 ${name} 将失去最后一台就绪的备用服务器。`,
@@ -166,6 +193,16 @@ export const diagnosesZh: DiagnosisWords = {
 		admin_proof_expiring: '当前快照的管理员证明即将过期。',
 		admin_proof_expired: '管理员证明已过期：成员快照仍然有效，但该证明不能再签署变更。',
 		admin_revoked: '一位管理员已被系统密钥撤销，不能再变更成员。',
+		approver_down: '自动批准程序已退出，或无法批准加入请求。',
+		certificate: '证书不可用，或即将过期。',
+		certificate_stalled: 'AutoTLS 一直未能获取证书。',
+		command_stalled: '收到的命令一直未被处理。',
+		file_stalled: '文件下载没有进展。请检查收件目录和发送方的磁盘。',
+		leave_stalled: '本服务器已请求退出集群，但尚未被移除。',
+		member_behind: '一个已连接的成员未接受当前的成员快照。请检查它的状态、磁盘和时钟。',
+		still_drained: '本服务器已排空至少一天。',
+		voter_unusable: '一个投票节点的磁盘已满或状态已丢失，其投票无效。',
+		voters_stalled: '投票节点的变更或恢复一直未完成。请恢复离线的投票节点，并检查其磁盘。',
 		bad_signature: '一个节点发来的快照未通过验证。',
 		insecure_accept_any_issuer: '已设置 insecure_accept_any_issuer：任何人签发的快照都会被接受。',
 		job_failed: '有定时任务的最近一次运行失败或没有结果。',
@@ -201,6 +238,7 @@ export const diagnosesZh: DiagnosisWords = {
 		'p2posctl config set': '修改配置', 'systemctl restart': '在该主机上重启', 'p2posctl admin trust add': '添加系统公钥',
 		'systemctl start': '在该主机上启动', 'systemctl status': '在该主机上查看状态', 'journalctl': '在该主机上查看日志', 'timedatectl': '启用时间同步', 'chronyc': '检查时钟偏差',
 		'ip link': '降低 MTU', 'ip -s': '查看错误计数', 'p2posctl peer trace': '跟踪连接', 'p2posctl doctor': '检查本机', 'p2posctl join': '使用加入字符串',
+		'p2posctl service show': '查看服务', 'p2posctl lease list': '查看租约', 'p2posctl once': '查看任务', 'p2posctl admin trust list': '查看系统公钥',
 		'p2posctl node reload': '重新加载配置', 'p2posctl config get': '查看配置', 'p2posctl bootstrap': '测试节点发现', 'p2posctl admin rotate': '更换管理员密钥',
 		'p2posctl admin proof': '续期证明', 'p2posctl member add': '在任一成员上添加', 'p2posctl member approve': '在任一成员上批准', 'p2posctl member recover': '取代该快照',
 		'p2posctl member rollback': '重新签署成员快照', 'p2posctl member merge': '重新应用变更', 'p2posctl member pending': '查看加入请求', 'p2posctl member remove': '移除已永久关机的成员',

@@ -57,8 +57,11 @@ export function difference(from: Entry[], to: Entry[]): Difference {
 	return { added: [...after].filter((id) => !before.has(id)), removed: [...before].filter((id) => !after.has(id)) };
 }
 
+/** The state alone does not say so on a server that removes itself. */
+export const keepsQuorum = (p: Plan): boolean => p.state_after !== 'degraded' && !p.warnings.some((x) => x.type === 'would_lock_out_quorum');
+
 /** Does the page ask for a typed confirmation? */
-export const needsConfirmation = (p: Plan): boolean => (p.voters_online ?? p.online).after < p.quorum.after || p.warnings.some((x) => x.type !== 'no_spare');
+export const needsConfirmation = (p: Plan): boolean => !keepsQuorum(p) || p.warnings.some((x) => x.type !== 'no_spare');
 
 /** The refusals of member.publish that the warnings of a plan announce. */
 export const listRefusals = (p: Plan): string[] => p.warnings.flatMap(({ type }) => (type.startsWith('would_lock_out_') ? 'would_lock_out' : type.startsWith('leases_') ? 'leases_at_risk' : []));

@@ -31,7 +31,15 @@ function describeTolerance(w: Words, status: Status, verdict: Verdict): string {
 	if (verdict.tolerance_text === null) return '';
 	if (!w.diagnoses) return sentence(verdict.tolerance_text);
 	const lacking = status.cluster.quorum - countVoters(status).online;
-	return lacking > 0 ? w.diagnoses.lacking(lacking) : w.diagnoses.tolerates(verdict.tolerates);
+	if (lacking > 0) return w.diagnoses.lacking(lacking);
+	const servers = status.forecast?.must_not_fail ?? [];
+	const isUnknown = servers.length > 0 && servers.every((x) => x.reason.startsWith('unknown_'));
+	return isUnknown ? w.diagnoses.toleranceUnknown : w.diagnoses.tolerates(verdict.tolerates);
+}
+
+/** Returns undefined in English, and for a code without a translation. */
+export function translateProblem({ diagnoses: d }: Words, p: { code: string; subject: string | null }): string | undefined {
+	return d?.verdicts[p.code]?.({ count: 1, services: 0, without_quorum: 0, ...p }) ?? d?.alerts[p.code] ?? d?.findings[p.code]?.text;
 }
 
 /** A code that has no translation, because it comes from a later release, keeps the daemon's English text. */
@@ -46,7 +54,7 @@ export function describeVerdict(w: Words, status: Status): Assessment {
 	return {
 		level: verdict.level,
 		label: labels[verdict.code] ?? w.ops.levels[verdict.level],
-		text: w.diagnoses?.verdicts[verdict.code]?.(verdict) ?? sentence(named(verdict.text)),
+		text: translateProblem(w, verdict) ?? sentence(named(verdict.text)),
 		tolerance: describeTolerance(w, status, verdict),
 	};
 }

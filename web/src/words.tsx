@@ -57,8 +57,8 @@ const en = {
 		votersOnline: 'Voters online',
 		up: (online: number, voters: number, quorum: number): string => `${online} of ${voters} voter${s(voters)} online; quorum is ${quorum}.`,
 		othersUp: (online: number, all: number): string => `${online} of ${all} non-voting member${s(all)} online.`,
-		effect: (online: number, voters: number, quorum: number): string =>
-			`After the change, ${online} of ${voters} voter${s(voters)} will be online and quorum will be ${quorum}: the cluster ${online >= quorum ? 'keeps' : 'loses'} quorum.`,
+		effect: (online: number, voters: number, quorum: number, keeps: boolean): string =>
+			`After the change, ${online} of ${voters} voter${s(voters)} will be online and quorum will be ${quorum}: the cluster ${keeps ? 'keeps' : 'loses'} quorum.`,
 		joins: 'To add as non-voting',
 		promoted: 'To promote',
 		demoted: 'To demote',
@@ -119,7 +119,8 @@ const en = {
 	nothingToDo: 'No action is needed.',
 	inFull: 'Details',
 	saidBy: (node: string): string => `reported by ${node}`,
-	alerts: 'Alerts',
+	problems: 'Problems',
+	notes: 'Notes',
 
 	membersHead: (n: number): string => `The cluster has ${n} member${s(n)}.`,
 	membersLead: 'Membership changes must be signed with an admin key, which this page does not have. It previews each change and shows the command to run.',
@@ -149,8 +150,8 @@ const en = {
 	isOut: (who: Text): Text => <>{who} <i class="healthy">is not a member.</i></>,
 	isBack: 'The membership was rolled back.',
 	isChanged: 'The membership was changed.',
-	effect: (online: number, members: number, quorum: number): string =>
-		online >= quorum ? `After the change, ${online} of ${members} member${s(members)} will be online and quorum will be ${quorum}: the cluster keeps quorum.`
+	effect: (online: number, members: number, quorum: number, keeps: boolean): string =>
+		keeps ? `After the change, ${online} of ${members} member${s(members)} will be online and quorum will be ${quorum}: the cluster keeps quorum.`
 			: `After the change, only ${online} of ${members} member${s(members)} will be online and quorum will be ${quorum}: the cluster loses quorum.`,
 	nowCol: 'Now',
 	thenCol: 'After',
@@ -323,7 +324,7 @@ const zh: Words = {
 		votersOnline: '在线的投票成员',
 		up: (online, voters, quorum) => `${voters} 个投票成员中有 ${online} 个在线，法定人数为 ${quorum}。`,
 		othersUp: (online, all) => `${all} 个非投票成员中有 ${online} 个在线。`,
-		effect: (online, voters, quorum) => `变更后 ${voters} 个投票成员中有 ${online} 个在线，法定人数为 ${quorum}：集群${online >= quorum ? '仍满足' : '将不足'}法定人数。`,
+		effect: (online, voters, quorum, keeps) => `变更后 ${voters} 个投票成员中有 ${online} 个在线，法定人数为 ${quorum}：集群${keeps ? '仍满足' : '将不足'}法定人数。`,
 		joins: '将添加为非投票成员',
 		promoted: '将设为投票成员',
 		demoted: '将设为非投票成员',
@@ -382,7 +383,8 @@ const zh: Words = {
 	nothingToDo: '无需处理。',
 	inFull: '详细说明',
 	saidBy: (node) => `由 ${node} 报告`,
-	alerts: '告警',
+	problems: '问题',
+	notes: '提示',
 
 	membersHead: (n) => `集群共有 ${n} 个成员。`,
 	membersLead: '成员变更必须使用管理员密钥签名。本页面没有该密钥，只能预览变更并显示要运行的命令。',
@@ -412,7 +414,7 @@ const zh: Words = {
 	isOut: (who) => <>{who} <i class="healthy">不是成员。</i></>,
 	isBack: '成员已回滚。',
 	isChanged: '成员已变更。',
-	effect: (online, members, quorum) => online >= quorum ? `变更后 ${members} 个成员中有 ${online} 个在线，法定人数为 ${quorum}：集群仍满足法定人数。`
+	effect: (online, members, quorum, keeps) => keeps ? `变更后 ${members} 个成员中有 ${online} 个在线，法定人数为 ${quorum}：集群仍满足法定人数。`
 		: `变更后 ${members} 个成员中仅 ${online} 个在线，法定人数为 ${quorum}：集群将不足法定人数。`,
 	nowCol: '现在',
 	thenCol: '变更后',

@@ -9,6 +9,7 @@ import { type History, MESH_MAX, useHistory } from '../histories';
 import { type Link, matrix } from '../links';
 import { displayName, short } from '../names';
 import { Axis, Band, Section, seen, PeerName } from '../parts';
+import { describeForecast } from '../risks';
 import { countVoters, hasRoles } from '../roles';
 import { compareText, isMissed, sortServers } from '../servers';
 import { ms } from '../time';
@@ -31,7 +32,7 @@ export function Headline({ status }: { status: Status }): JSX.Element {
 	return <h1><i class={level}>{label}</i> {text}</h1>;
 }
 
-/** Explains which members are offline and why, and how many more failures the cluster tolerates. */
+/** Explains which members are offline and why, how many more failures the cluster tolerates, and which servers must not fail. */
 export function Why({ status, explain, link = true }: { status: Status; explain: Explanation | null; link?: boolean }): JSX.Element | null {
 	const w = useWords();
 	const missed = sortServers(status.members.filter(isMissed)), first = missed[0];
@@ -46,12 +47,13 @@ export function Why({ status, explain, link = true }: { status: Status; explain:
 		const named = missed.length === 2 ? missed : missed.slice(0, 3);
 		who = w.manyAway(named.map((m, i) => <>{i === 0 ? '' : i === named.length - 1 && missed.length === named.length ? w.and : ', '}<b>{displayName(m)}</b></>), missed.length - named.length);
 	}
-	const isTroubled = missed.length > 0 || status.alerts.length > 0 || level === 'critical' || !isMember || (explain?.findings.length ?? 0) > 0;
+	const isTroubled = missed.length > 0 || (status.problems ?? status.alerts).length > 0 || level === 'critical' || !isMember || (explain?.findings.length ?? 0) > 0;
 	return (
 		<p class="lead">
 			{isMember && !isOutdated(status) ? <>{(hasRoles(status) ? w.roles : w).up(online, voters, quorum)} </> : null}{who}{tolerance}
 			{isMember && hasRoles(status) ? ` ${w.roles.othersUp(status.cluster.online - online, members - voters)}` : null}
 			{link && isTroubled ? <> <a href="#/why">{w.whyLink}</a></> : null}
+			{describeForecast(w, status).map((line) => <span key={line} class="forecast">{line}</span>)}
 		</p>
 	);
 }
@@ -64,7 +66,7 @@ function Votes({ status }: { status: Status }): JSX.Element | null {
 		: [[Math.min(online, quorum), true], [quorum - Math.min(online, quorum), false], [Math.max(0, online - quorum), true], [members - Math.max(online, quorum), false]] as const;
 	let sum = 0;
 	return (
-		<div class={online < quorum ? 'votes short' : online === quorum ? 'votes tight' : 'votes'} role="img" aria-label={`${online}/${members}, ${w.majority} ${quorum}`}>
+		<div class={status.node.state !== 'healthy' ? 'votes short' : (status.forecast?.quorum_tolerates ?? status.verdict?.tolerates) === 0 ? 'votes tight' : 'votes'} role="img" aria-label={`${online}/${members}, ${w.majority} ${quorum}`}>
 			{strokes.filter(([size]) => size > 0).map(([size, up], i) => {
 				sum += size;
 				return <><svg key={i} class={up ? '' : 'off'} viewBox="0 0 1 1" preserveAspectRatio="none" data-size={size} ref={(e) => { e?.style.setProperty('flex-grow', String(size)); }} />

@@ -2,6 +2,7 @@
 import type { JSX } from 'preact';
 import type { Id, Plan } from '../answers';
 import { named, sentence } from '../daemon-text';
+import { keepsQuorum } from '../draft';
 import { nameOf } from '../names';
 import type { RoleChanges } from '../roles';
 import { useWords } from '../words';
@@ -31,7 +32,7 @@ export function Effect({ plan, leaveOut }: { plan: Plan; leaveOut?: (id: Id) => 
 	const more = leaveOut ? { leaveOut } : {};
 	return (
 		<>
-			<p class="lead">{(hasRoles ? w.roles : w).effect(online.after, voters.after, plan.quorum.after)}</p>
+			<p class="lead">{(hasRoles ? w.roles : w).effect(online.after, voters.after, plan.quorum.after, keepsQuorum(plan))}</p>
 			{plan.warnings.map((x) => <p key={x.type} class={x.type === 'no_spare' ? 'alert warning' : 'alert'}>{w.warnings[x.type] ?? sentence(named(x.text))}</p>)}
 			<table class="effect">
 				<thead><tr><td /><th scope="col" class="n">{w.nowCol}</th><th scope="col" class="n">{w.thenCol}</th></tr></thead>

@@ -3,9 +3,11 @@
 import type { ComponentChildren, JSX } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import type { Status } from '../answers';
+import { named } from '../daemon-text';
 import { chooseRecent, type ClusterEvent } from '../events';
 import { nameOf } from '../names';
 import { Section } from '../parts';
+import { translateProblem } from '../verdict';
 import { useWords, type Words } from '../words';
 
 const MORE = 50; // events per click
@@ -39,6 +41,8 @@ function describeEvent(w: Words, e: ClusterEvent, sources: number): ComponentChi
 		case 'service_stopped': return w.ops.wasStopped(subject);
 		case 'service_restarted': return w.ops.wasRestarted(subject);
 		case 'service_resumed': return w.ops.wasResumed(subject);
+		case 'problem':
+		case 'problem_ended': return w.ops.reports(who, translateProblem(w, { code: e.cause ?? '', subject: e.subject ?? null }) ?? named(e.reason ?? ''), e.what === 'problem_ended');
 		default: return null;
 	}
 }

@@ -7,22 +7,24 @@ import type { DiagnosisWords } from '../diagnosis-words';
 import { displayName } from '../names';
 import { Command, Section } from '../parts';
 import { type Advice, advice, named } from '../daemon-text';
-import { describeReason } from '../verdict';
+import { listRisks } from '../risks';
+import { describeReason, describeVerdict } from '../verdict';
 import { useWords } from '../words';
 import { useWorkloads } from '../workloads';
 import { Headline, Why } from './cluster';
 
-/** The line on failure tolerance; the second form comes from nodes of earlier releases. */
+/** The line on failure tolerance from nodes of earlier releases. */
 const TOLERANCE = /^(the cluster tolerates|it stays healthy)/;
+
+const purposeOf = (d: DiagnosisWords, command: string): string => Object.entries(d.commands).find(([start]) => command.includes(start))?.[1] ?? '';
 
 /** Describes the problems by their codes, and keeps only the commands of the daemon's English advice. */
 function translateAdvice(d: DiagnosisWords, explain: Explanation, status: Status, original: Advice[]): Advice[] {
 	const cause = d.causes[explain.cause];
 	const diagnoses = [...new Set([...explain.findings.map((code) => d.findings[code]), cause, d.outages[status.lease_status?.problem?.reason_code ?? '']])];
-	const purposeOf = (command: string): string => Object.entries(d.commands).find(([start]) => command.includes(start))?.[1] ?? '';
 	return [
 		...diagnoses.flatMap((x) => (x ? { text: x.text + x.fix, command: null } : [])),
-		...original.flatMap(({ command }) => (command ? { text: purposeOf(command), command } : [])),
+		...original.flatMap(({ command }) => (command ? { text: purposeOf(d, command), command } : [])),
 	];
 }
 
@@ -31,11 +33,17 @@ export function WhyPage({ status }: { status: Status }): JSX.Element {
 	const explain = usePolling('node.explain', 2000).data, services = useWorkloads().services.filter((s) => s.level !== 'ok');
 	if (!explain) return <p class="lead">{w.loading}</p>;
 	// The failure tolerance is already shown above.
-	const original = explain.remedies.filter((line) => !TOLERANCE.test(line)).flatMap(advice), toDo = d ? translateAdvice(d, explain, status, original) : original;
+	const original = explain.remedies.filter((line) => !TOLERANCE.test(line)).flatMap(advice), specific = d ? translateAdvice(d, explain, status, original) : original;
 	const said = explain.lines.filter((line) => !explain.remedies.includes(line.trim()));
-	const alerts = [...new Set(status.alerts.map((a) => d?.alerts[a.type] ?? d?.findings[a.type]?.text ?? named(a.text)))];
+	const { problems, notes, remedies } = listRisks(w, status, [describeVerdict(w, status).text, ...specific.map((a) => a.text)]);
+	// This page is the explanation, and it links to the services.
+	const further = remedies.filter((a) => !/^p2posctl (explain|service show)/.test(a.command ?? '') && !original.some((b) => b.text === a.text));
+	// Advice without a command has no translation, so it stays in English if there is no other.
+	const toDo = [...specific, ...further.flatMap((a) => (d && a.command ? { ...a, text: purposeOf(d, a.command) || a.text } : d && specific.length ? [] : a))];
+	const isListed = (note: string): boolean => !d && (status.problems ?? status.alerts).some((p) => note.includes(p.text));
+	const list = (title: string, texts: string[]): JSX.Element | null => (texts.length ? <Section title={title}>{texts.map((text) => <p key={text}>{text}</p>)}</Section> : null);
 	const report = (
-		<ul class="said" lang="en">{[...new Set([...explain.service_problems ?? [], ...said, explain.rule, ...explain.notes.filter((note) => !said.includes(`  ${note}`))])].map((line) => (
+		<ul class="said" lang="en">{[...new Set([...explain.service_problems ?? [], ...said, explain.rule, ...explain.notes.filter((note) => !said.includes(`  ${note}`))])].filter((line) => !isListed(line)).map((line) => (
 			<li key={line} class={/^ {4}/.test(line) ? 'deeper' : ''}>{named(line.trim())}</li>
 		))}</ul>
 	);
@@ -43,12 +51,13 @@ export function WhyPage({ status }: { status: Status }): JSX.Element {
 		<>
 			<Headline status={status} />
 			<Why status={status} explain={explain} link={false} />
+			{list(w.problems, problems)}
 			<Section title={w.toDo}>
 				{services.map((s) => <div class="advice" key={s.service}><span>{w.ops.problemOf(<b>{s.service}</b>, <bdi>{describeReason(w, status, s)}</bdi>)} <a href={`#/service/${s.service}`}>{w.ops.showCandidates}</a></span></div>)}
 				{toDo.map((a, i) => <div class="advice" key={`${i} ${a.text}`}><span>{named(a.text)}</span>{a.command ? <Command>{a.command}</Command> : null}</div>)}
 				{toDo.length + services.length === 0 ? <p class="soft">{w.nothingToDo}</p> : null}
 			</Section>
-			{alerts.length ? <Section title={w.alerts}>{alerts.map((text) => <p key={text}>{text}</p>)}</Section> : null}
+			{list(w.notes, notes)}
 			{d && explain.missing.length ? <Section title={d.offline}>{explain.missing.map((m) => <p key={m.peer_id}>{w.event.down(<b>{displayName(m)}</b>, w.reasons[m.drained_at ? 'drained' : m.why ?? ''] ?? '', null)}</p>)}</Section> : null}
 			{d ? <details class="original"><summary>{d.original}</summary>{report}</details> : <Section title={w.inFull} about={w.saidBy(displayName(status.node))}>{report}</Section>}
 		</>

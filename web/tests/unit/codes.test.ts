@@ -34,13 +34,14 @@ test('each finding and each cause of a bad state has a Chinese diagnosis', () =>
 	assertCovered(causes.filter((code) => code !== 'quorum'), 6, d.causes, d.findings);
 });
 
-test('each code of the verdict has Chinese text', () => {
-	assertCovered(find(read('proto/diagnose/verdict.c'), /\] = \{"(\w+)",\s*"(?:ok|warning|critical)"/g), 18, d.verdicts);
+test('each problem that the daemon detects has Chinese text', () => {
+	const codes = find(read('proto/diagnose/problem_list.h'), /X\(\w+, "(\w+)", (?:CRITICAL|WARNING|NOTE)/g);
+	// Only the English text of an unknown alert says what is wrong.
+	assertCovered(codes.filter((code) => code !== 'unknown_alert'), 80, d.verdicts, d.alerts, d.findings);
 });
 
-test('each alert has Chinese text', () => {
-	const alerts = find(read('proto/', 'daemon/'), /(?:news|membership)_alert\([^,]+,\s*"(\w+)"/g, /alerts_note\([^,]+,\s*"(\w+)"/g, /add_alert\([^"();]*"(\w+)"/g);
-	assertCovered([...alerts, ...find(read('daemon/control/alerts.c'), /\badd\(list,\s*"(\w+)"/g)], 20, d.alerts, d.findings);
+test('each reason why a server must not fail has Chinese text', () => {
+	assertCovered(findListed(read('proto/diagnose/forecast.h'), 'FORECAST_REASONS').filter((code) => code !== 'none'), 9, d.forecasts);
 });
 
 test('each consequence of an operation or of a membership change has Chinese text', () => {

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Event, Lease, Member, Service, Status } from '../../src/answers';
+import type { Event, Lease, Member, Plan, Service, Status } from '../../src/answers';
 import { chooseTicks, DAY, extendSpans, findAxisStart } from '../../src/bands';
 import { hasPlaceholder, quote } from '../../src/commands';
 import { sentence } from '../../src/daemon-text';
+import { keepsQuorum } from '../../src/draft';
 import { chooseRecent, mergeEvents } from '../../src/events';
 import { listLeases } from '../../src/health';
 import { learn } from '../../src/names';
+import { describeForecast, listRisks } from '../../src/risks';
 import { filterServers, sortServers } from '../../src/servers';
 import { describeReason, describeVerdict } from '../../src/verdict';
 import { languages } from '../../src/words';
@@ -26,6 +28,29 @@ test('the level, text and tolerance are those of the daemon, also for an unknown
 	assert.deepEqual(describeVerdict(en, status(3, { verdict })), { level: 'critical', label: 'Failing.', text: 'Service db is on fire.', tolerance: 'Tolerates no more failures.' });
 	assert.deepEqual(describeVerdict(zh, status(3, { verdict })), { level: 'critical', label: '故障。', text: 'Service db is on fire.', tolerance: '不能再容忍故障。' });
 	assert.equal(describeVerdict(zh, status(3, { verdict: { ...verdict, code: 'service_failing' } })).text, '服务 db 等 2 个出现故障。');
+});
+
+test('the servers that must not fail are grouped and bounded, and unknown is not called unsafe', () => {
+	const server = (name: string, reason: string): object => ({ peer_id: name, name, reason, service: 'db', text: reason });
+	const servers = [server('u', 'unknown_path'), ...Array.from({ length: 200 }, (_, i) => server(`n${200 - i}`, i < 2 ? 'on_fire' : 'no_standby'))];
+	const of = (list: object[]): Status => status(3, { forecast: { must_not_fail: list } });
+	assert.deepEqual(describeForecast(en, of(servers)), ['n1, n2, n3 and 195 more must not fail: no_standby.', 'n199 and n200 must not fail: on_fire.', 'Unknown whether u may fail: unknown_path.']);
+	assert(describeForecast(zh, of(servers)).includes('n199、n200 不能故障：on_fire。'));
+	assert.deepEqual(describeForecast(en, of([...servers, server('c', 'cut_off')])).slice(3), ['1 more server is not safe to lose.']);
+	assert.deepEqual(describeForecast(en, status(3)), []);
+});
+
+test('each problem is listed once, notes apart, also without a translation', () => {
+	const problem = (code: string, level: string, text: string): object => ({ code, level, text, subject: 'db', remedy: 'repair it' });
+	const s = status(3, { problems: [problem('no_standby', 'warning', 'first'), problem('on_fire', 'warning', 'second'), problem('no_tolerance', 'warning', 'no spare'), problem('smoke', 'note', 'third')] });
+	assert.deepEqual(listRisks(en, s, ['First.']), { problems: ['Second.'], notes: ['Third.'], remedies: [{ text: 'repair it', command: null }] });
+	assert.deepEqual(listRisks(zh, s, []).problems, ['服务 db 没有就绪的备用服务器。', 'Second.']);
+	assert.deepEqual(listRisks(en, status(3, { alerts: [{ type: 'x', text: 'older' }] }), []).problems, ['Older.']);
+});
+
+test('the daemon decides whether a change keeps quorum, whatever the counts are', () => {
+	const plan = (state: string, ...types: string[]): Plan => ({ state_after: state, online: { after: 2 }, quorum: { after: 2 }, warnings: types.map((type) => ({ type })) } as unknown as Plan);
+	assert.deepEqual([plan('healthy'), plan('degraded'), plan('unconfigured'), plan('unconfigured', 'would_lock_out_quorum')].map(keepsQuorum), [true, false, true, false]);
 });
 
 test('an outdated server does not ask for more online members', () => {

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Words for the daemon's forecast and problems. A code without a translation keeps the daemon's English text. Pure. */
+import type { Status } from './answers';
+import { type Advice, advice, named, sentence } from './daemon-text';
+import { displayName } from './names';
+import { compareText } from './servers';
+import { translateProblem } from './verdict';
+import type { Words } from './words';
+
+const NAMES_MAX = 3; // servers in one line; further ones are counted
+const REASONS_MAX = 3; // lines; one more counts the remaining servers
+/** The lines below the verdict say more about these. */
+const IN_SUMMARY = ['no_tolerance', 'tolerance_unknown', 'member_offline'];
+
+/** Returns a line for each reason why servers must not fail. Known outcomes come first, and the quorum before a service. */
+export function describeForecast(w: Words, { forecast }: Status): string[] {
+	const groups = new Map<string, { names: string[]; isUnknown: boolean; rank: number }>();
+	for (const x of forecast?.must_not_fail ?? []) {
+		const why = w.diagnoses?.forecasts[x.reason]?.(x.service ?? '') ?? x.text, isUnknown = x.reason.startsWith('unknown_');
+		const group = groups.get(why) ?? { names: [], isUnknown, rank: isUnknown ? 2 : x.service ? 1 : 0 };
+		group.names.push(displayName(x));
+		groups.set(why, group);
+	}
+	const sorted = [...groups].sort(([a, x], [b, y]) => x.rank - y.rank || compareText(a, b));
+	const lines = sorted.slice(0, REASONS_MAX).map(([why, { names, isUnknown }]) => {
+		const who = w.ops.someOf(names.sort(compareText).slice(0, NAMES_MAX), Math.max(0, names.length - NAMES_MAX));
+		return (isUnknown ? w.ops.unknownIfMayFail : w.ops.mustNotFail)(who, why);
+	});
+	const rest = sorted.slice(REASONS_MAX).flatMap(([, { names }]) => names).length;
+	return rest ? [...lines, w.ops.moreNotSafe(rest)] : lines;
+}
+
+export interface Risks {
+	/** What needs an operator. */
+	problems: string[];
+	notes: string[];
+	remedies: Advice[];
+}
+
+/** Lists the problems, or the alerts of an older daemon, without those that one of the texts in `shown` contains. */
+export function listRisks(w: Words, status: Status, shown: string[]): Risks {
+	const all = status.problems ?? status.alerts.map((a) => ({ code: a.type, level: 'warning', subject: null, text: a.text, remedy: null }));
+	const others = all.filter((p) => !IN_SUMMARY.includes(p.code) && (p.subject !== null || !status.verdict?.text.includes(p.text)));
+	const describe = (areNotes: boolean): string[] => {
+		const texts = others.filter((p) => (p.level === 'note') === areNotes)
+			.map((p) => translateProblem(w, p) ?? sentence(named(p.text)));
+		return [...new Set(texts)].filter((text) => !shown.some((line) => line.includes(text)));
+	};
+	const remedies = new Set(all.flatMap((p) => (p.level === 'note' ? [] : p.remedy ?? [])));
+	return { problems: describe(false), notes: describe(true), remedies: [...remedies].flatMap(advice) };
+}
