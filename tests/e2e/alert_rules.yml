@@ -276,3 +276,36 @@ tests:
         exp_samples:
           - {labels: '{alertname="P2posLeaseTermTooShort",instance="a"}', value: 1}
           - {labels: '{alertname="P2posLeaseTermTooShort",instance="b"}', value: 1}
+  - name: a problem is reported at its level, unless it is a note, is intended or has its own rule
+    interval: 1m
+    input_series:
+      - {series: 'p2pos_members{instance="a"}', values: 1x10}
+      - {series: 'p2pos_problems{instance="a",code="service_stuck",level="critical"}', values: 1x10}
+      - {series: 'p2pos_problems{instance="a",code="of_a_later_release",level="warning"}', values: 1x10}
+      - {series: 'p2pos_problems{instance="a",code="candidate_broken",level="warning"}', values: _x8 1 1 1}
+      - {series: 'p2pos_problems{instance="a",code="change_lost",level="note"}', values: 1x10}
+      - {series: 'p2pos_problems{instance="a",code="service_paused",level="warning"}', values: 1x10}
+      - {series: 'p2pos_problems{instance="a",code="job_failed",level="warning"}', values: 1x10}
+    promql_expr_test:
+      - expr: count by (alertname, code, severity) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="P2posProblem",code="service_stuck",severity="critical"}', value: 1}
+          - {labels: '{alertname="P2posProblem",code="of_a_later_release",severity="warning"}', value: 1}
+  - name: a server that must not fail is reported, unless another rule has the cause
+    interval: 1m
+    input_series:
+      - {series: 'p2pos_voting_members{instance="relay"}', values: 3x5}
+      - {series: 'p2pos_tolerated_failures{instance="relay"}', values: 0x5}
+      - {series: 'p2pos_voting_members{instance="well"}', values: 3x5}
+      - {series: 'p2pos_tolerated_failures{instance="well"}', values: 1x5}
+      - {series: 'p2pos_voting_members{instance="pair"}', values: 2x5}
+      - {series: 'p2pos_tolerated_failures{instance="pair"}', values: 0x5}
+      - {series: 'p2pos_voting_members{instance="drain"}', values: 3x5}
+      - {series: 'p2pos_tolerated_failures{instance="drain"}', values: 0x5}
+      - {series: 'p2pos_problems{instance="drain",code="no_standby",level="warning"}', values: 1x5}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples:
+          - {labels: '{alertname="P2posNoSpareMember",instance="relay"}', value: 1}

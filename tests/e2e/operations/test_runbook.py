@@ -4,6 +4,7 @@ import re
 import subprocess
 import unittest
 
+from lib.advice import Console, runs
 from lib.candidate import read_service
 from lib.leases import wait_voter_set
 from lib.servers import link_or_copy
@@ -39,12 +40,13 @@ class Links(unittest.TestCase):
 class Incidents(unittest.TestCase):
     """The metric of an alert shows the fault, its first command names the cause, and its remedy ends it."""
 
-    def supervise(self, node: Node, state: str) -> None:
+    def supervise(self, node: Node, state: str) -> subprocess.Popen[bytes]:
         supervisor = self.enterContext(subprocess.Popen(
             [P2POSCTL, "--socket", node.socket, "service", "run", "web", "--term", "1m", "--", "sleep", "600"],
             stderr=self.enterContext((node.dir / "web.log").open("w"))))
         self.addCleanup(supervisor.terminate)
         wait_until(state, lambda: any(c["self"] and c["state"] == state for c in read_service(node, "web")["candidates"]))
+        return supervisor
 
     def wait_cause(self, node: Node, alert: str, cause: str) -> None:
         def is_named() -> bool:
@@ -65,6 +67,21 @@ class Incidents(unittest.TestCase):
                 self.assertTrue(answer.out, answer.err)
                 self.assertIn(answer.code, (0, 1) if command == "doctor" else (0,))  # doctor also judges the test host
 
+    def check_dead_supervisor(self, node: Node, spare: Node) -> None:
+        supervisor = self.supervise(spare, "standby")
+        wait_metric(node, 'verdict{level="ok"} 1')
+        supervisor.terminate()
+        supervisor.wait()
+        self.wait_cause(node, "P2posProblem", "service web cannot fail over to .*: its supervisor is not running")
+        for metric in 'problems{code="candidate_broken",level="warning"} 1', 'verdict{level="warning"} 1', "tolerated_failures 1":
+            wait_metric(node, metric)
+        remedy = next(p["remedy"] for p in node.status()["problems"] if p["code"] == "candidate_broken")
+        self.assertIn("stopped", Console(node).follow(remedy)[0].out)
+        spare.ctl("node", "drain")
+        wait_metric(node, 'verdict{level="ok"} 1')
+        spare.ctl("node", "undrain")
+
+    @runs("find the server and the cause: p2posctl service show %s")
     def test_an_operator_follows_the_entries(self):
         a, b, c = self.enterContext(Cluster(3)).form()
         wait_voter_set(a, b, c)
@@ -85,6 +102,7 @@ class Incidents(unittest.TestCase):
         follow(b, "P2posServiceWithoutStandby", "Remedy")
         wait_metric(a, 'service_standbys{service="web"} 1')
 
+        self.check_dead_supervisor(a, c)
         c.kill()
         wait_metric(a, "voting_members_online 2")
         self.wait_cause(a, "P2posMemberDown", "systemctl start p2posd")
