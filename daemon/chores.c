@@ -247,6 +247,7 @@ static void on_minute(void *arg, mono_t now)
 	node_refresh_certs(n);
 	offer_idle_conns(n);
 	probe_disk(n);
+	problems_check(n);
 	drive_store_own_row(n->drive);
 	warn_of_expiry(n);
 	warn_of_other_admins(n);
@@ -306,6 +307,7 @@ void chores_stop(struct node *n)
 	loop_timer_stop(n->loop, &n->chores.calm);
 	loop_timer_stop(n->loop, &n->away_timer);
 	node_stop_drain(n);
+	problems_stop(n);
 	loop_turn_end_cancel(&n->chores.status);
 }
 

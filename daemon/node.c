@@ -357,6 +357,7 @@ static void run(struct node *n)
 	drive_start(n->drive);
 	take_first_snapshot(n);
 	stall_status_load(n->control, &n->start);
+	problems_start(n);
 	store_start_deinit(&n->start);
 	memset(&n->start, 0, sizeof(n->start));
 	chores_review(n);

@@ -28,6 +28,7 @@
 #include "daemon/net/path_probe.h"
 #include "daemon/node.h"
 #include "daemon/sys/secrets.h"
+#include "proto/diagnose/problem_watch.h"
 #include "proto/noise/noise.h"
 #include "proto/tls/tls.h"
 #include "proto/tls/web_cert.h"
@@ -50,6 +51,11 @@ struct chores {
 	struct timer calm;     /* connections have settled: memory is given back */
 	mono_t calm_by;        /* it fires by then, settled or not */
 	int64_t clock_ns;      /* UTC minus the clock that does not jump, when last looked at; 0 = never */
+
+	/* problems.c */
+	struct problem_watch problems;
+	struct timer recheck;
+	json_t *verdict; /* of the last check; NULL before the first */
 };
 
 /* drain.c: the operator is about to take this node down. */
@@ -301,5 +307,10 @@ void chores_conns_changed(struct node *n);
 void chores_measure(struct node *n);
 /* "healthy, 4/5 members online, 4 peers, 1 pending join"; `to` has NOTIFY_STATUS_MAX bytes. */
 char *chores_status_text(struct node *n, char *to);
+
+/* problems.c. The start needs `start`, and the check is due once a minute. */
+void problems_start(struct node *n);
+void problems_check(struct node *n);
+void problems_stop(struct node *n);
 
 #endif

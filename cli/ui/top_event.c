@@ -291,6 +291,12 @@ static void put_run(const struct top *t, const json_t *e, struct buf *out)
 		(void)buf_printf(out, "job %s succeeded on %s after %s", job, who, span);
 }
 
+static void put_problem(const struct top *t, const json_t *e, const char *who, bool has_ended, struct buf *out)
+{
+	(void)buf_printf(out, "%s %sreports: ", who, has_ended ? "no longer " : "");
+	top_put_sentence(t, out_text(e, json_object_get(e, "text") ? "text" : "reason"), out);
+}
+
 static void put_presence(const struct top *t, const json_t *e, const char *what, struct buf *out)
 {
 	const char *reason = json_string_value(json_object_get(e, "reason"));
@@ -302,6 +308,8 @@ static void put_presence(const struct top *t, const json_t *e, const char *what,
 		put_change(t, e, what + 8, out);
 	else if (strcmp(what, "job_run") == 0 && json_object_get(e, "subject"))
 		put_run(t, e, out);
+	else if (strncmp(what, "problem", 7) == 0)
+		put_problem(t, e, who, strcmp(what, "problem_ended") == 0, out);
 	else if (strncmp(what, "lease_", 6) == 0)
 		put_lease(t, e, out_text(e, "reason"), what + 6, out);
 	else if (strcmp(what, "up") == 0 || strcmp(what, "online") == 0)

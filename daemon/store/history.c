@@ -225,6 +225,8 @@ const char *store_presence_name(enum store_presence_kind kind)
 	case STORE_LEASE_MOVED: return "lease_moved";
 	case STORE_LEASE_NO_HOLDER: return "lease_no_holder";
 	case STORE_JOB_RUN: return "job_run";
+	case STORE_PROBLEM: return "problem";
+	case STORE_PROBLEM_ENDED: return "problem_ended";
 	}
 	return "unknown";
 }

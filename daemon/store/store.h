@@ -129,6 +129,8 @@ enum store_presence_kind {
 	STORE_LEASE_MOVED,
 	STORE_LEASE_NO_HOLDER,
 	STORE_JOB_RUN, /* `reason` is a history_run_text() */
+	STORE_PROBLEM, /* `reason` of these two is a history_problem_text() */
+	STORE_PROBLEM_ENDED,
 };
 
 struct store_presence {

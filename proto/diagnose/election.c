@@ -345,7 +345,7 @@ static bool can_join_notice(const struct election *e, const struct entry *x)
 	if (!incident_get_rule(x->incident.kind)->may_combine)
 		return false;
 	for (const struct entry *earlier = e->entries; earlier < x; earlier++)
-		if (earlier->phase == PHASE_SENDING && earlier->incident.kind == x->incident.kind)
+		if (earlier->phase == PHASE_SENDING && incident_is_alike(&earlier->incident, &x->incident))
 			return true;
 	return false;
 }
@@ -395,8 +395,8 @@ void election_take_history(struct election *e, const json_t *nodes, mono_t now)
 
 struct notice {
 	size_t first; /* the index of its oldest entry */
-	enum incident_kind kind;
-	bool is_combined; /* it has all elected entries of that kind */
+	struct incident oldest;
+	bool is_combined; /* it has all elected entries that are alike */
 };
 
 static struct notice choose_notice(const struct election *e)
@@ -407,10 +407,10 @@ static struct notice choose_notice(const struct election *e)
 	while (n.first < e->count && e->entries[n.first].phase != PHASE_SENDING)
 		n.first++;
 	assert(n.first < e->count);
-	n.kind = e->entries[n.first].incident.kind;
+	n.oldest = e->entries[n.first].incident;
 	for (size_t i = n.first; i < e->count; i++)
-		count += e->entries[i].phase == PHASE_SENDING && e->entries[i].incident.kind == n.kind;
-	n.is_combined = incident_get_rule(n.kind)->may_combine && count > ELECTION_SINGLES_MAX;
+		count += e->entries[i].phase == PHASE_SENDING && incident_is_alike(&e->entries[i].incident, &n.oldest);
+	n.is_combined = incident_get_rule(n.oldest.kind)->may_combine && count > ELECTION_SINGLES_MAX;
 	return n;
 }
 
@@ -418,7 +418,7 @@ static bool is_in_notice(const struct election *e, const struct notice *n, size_
 {
 	if (e->entries[index].phase != PHASE_SENDING)
 		return false;
-	return n->is_combined ? e->entries[index].incident.kind == n->kind : index == n->first;
+	return n->is_combined ? incident_is_alike(&e->entries[index].incident, &n->oldest) : index == n->first;
 }
 
 json_t *election_make_notice(const struct election *e, enum incident_kind *ret_kind)
@@ -429,7 +429,7 @@ json_t *election_make_notice(const struct election *e, enum incident_kind *ret_k
 	for (size_t i = 0; i < e->count; i++)
 		if (is_in_notice(e, &n, i))
 			json_array_append(events, e->entries[i].incident.event);
-	*ret_kind = n.kind;
+	*ret_kind = n.oldest.kind;
 	return events;
 }
 

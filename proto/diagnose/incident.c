@@ -6,12 +6,15 @@
 #include <string.h>
 
 #include "proto/base/mem.h"
+#include "proto/diagnose/problem.h"
 #include "proto/diagnose/timeline_merge.h"
 #include "proto/p2pos/json.h"
 
 #define FLAPPING_LOSSES    3 /* a member is flapping after this many earlier losses within the next time */
 #define FLAPPING_WINDOW_MS 600000
 #define DID_NOT_LAST       (-1)
+#define PROBLEM_SAME_MS    3600000 /* a voter that restarts begins to wait for a problem anew */
+#define PEER_SUFFIX_LEN    12      /* of a peer id in a key, where the whole one would not fit */
 
 static const struct incident_rule rules[] = {
 	[INCIDENT_NONE] = {"none", 0, 0, false},
@@ -26,6 +29,8 @@ static const struct incident_rule rules[] = {
 	[INCIDENT_MEMBER_LOST] = {"member_lost", 2000, 60000, true},
 	[INCIDENT_MEMBER_BACK] = {"member_back", 2000, 60000, true},
 	[INCIDENT_QUORUM_BACK] = {"quorum_back", 5000, 15000, false},
+	[INCIDENT_PROBLEM] = {"problem", 2000, PROBLEM_SAME_MS, true},
+	[INCIDENT_PROBLEM_ENDED] = {"problem_ended", 2000, PROBLEM_SAME_MS, true},
 };
 
 const struct incident_rule *incident_get_rule(enum incident_kind kind)
@@ -86,6 +91,10 @@ static enum incident_kind classify(const json_t *e)
 		return INCIDENT_SERVICE_UP;
 	if (has_text(e, "what", "service_no_standby"))
 		return INCIDENT_STANDBY_LOST;
+	if (has_text(e, "what", "problem"))
+		return INCIDENT_PROBLEM;
+	if (has_text(e, "what", "problem_ended"))
+		return INCIDENT_PROBLEM_ENDED;
 	if (has_text(e, "what", "started") && json_object_get(e, "down_ms"))
 		return INCIDENT_OUTAGE;
 	if (has_text(e, "to", "healthy"))
@@ -226,12 +235,37 @@ static enum incident_kind find_beginning(enum incident_kind kind)
 		return INCIDENT_SERVICE_DOWN;
 	if (kind == INCIDENT_QUORUM_LOST || kind == INCIDENT_QUORUM_BACK)
 		return INCIDENT_QUORUM_LOST;
+	if (kind == INCIDENT_PROBLEM || kind == INCIDENT_PROBLEM_ENDED)
+		return INCIDENT_PROBLEM;
 	return incident_names_member(kind) ? INCIDENT_MEMBER_LOST : INCIDENT_NONE;
+}
+
+static bool are_different_problems(const struct incident *a, const struct incident *b)
+{
+	return find_beginning(a->kind) == INCIDENT_PROBLEM && !has_text(a->event, "cause", get_text(b->event, "cause"));
+}
+
+bool incident_is_alike(const struct incident *a, const struct incident *b)
+{
+	return a->kind == b->kind && !are_different_problems(a, b);
+}
+
+/* The full disks of two servers are two incidents, but a broken standby that both see is one. */
+static void identify_problem(struct incident *x)
+{
+	const char *code = get_text(x->event, "cause");
+	const char *peer = problem_get(problem_parse(code))->is_local ? get_text(x->event, "peer_id") : "-";
+
+	if (strlen(peer) > PEER_SUFFIX_LEN)
+		peer += strlen(peer) - PEER_SUFFIX_LEN;
+	(void)snprintf(x->key, sizeof(x->key), "%s %s %s %s", rules[x->kind].name, code, peer, get_subject(x));
+	(void)snprintf(x->id, sizeof(x->id), "%s %s %s %s", get_text(x->event, "at"), rules[x->kind].name, code,
+		get_subject(x));
 }
 
 bool incident_has_same_topic(const struct incident *a, const struct incident *b)
 {
-	if (find_beginning(a->kind) == INCIDENT_NONE)
+	if (find_beginning(a->kind) == INCIDENT_NONE || are_different_problems(a, b))
 		return false;
 	return find_beginning(a->kind) == find_beginning(b->kind) && strcmp(get_subject(a), get_subject(b)) == 0;
 }
@@ -262,6 +296,8 @@ bool incident_read(const struct incident_source *s, size_t index, struct inciden
 	(void)snprintf(x.id, sizeof(x.id), "%s %s %s", get_text(e, "at"), rules[x.kind].name, subject);
 	if (x.kind != INCIDENT_OUTAGE)
 		(void)snprintf(x.key, sizeof(x.key), "%s %s %lld", rules[x.kind].name, subject, get_number(e, "token"));
+	if (find_beginning(x.kind) == INCIDENT_PROBLEM)
+		identify_problem(&x);
 	*ret = x;
 	return true;
 }
@@ -280,6 +316,8 @@ bool incident_predates_claims(const struct incident *x)
 	case INCIDENT_STANDBY_LOST:
 	case INCIDENT_MEMBER_BACK:
 	case INCIDENT_QUORUM_BACK:
+	case INCIDENT_PROBLEM:
+	case INCIDENT_PROBLEM_ENDED:
 	case INCIDENT_MEMBER_LOST: return false;
 	}
 	return false;

@@ -31,6 +31,8 @@ enum incident_kind {
 	INCIDENT_MEMBER_LOST,
 	INCIDENT_MEMBER_BACK, /* these two end a loss that was an incident */
 	INCIDENT_QUORUM_BACK,
+	INCIDENT_PROBLEM, /* one that has lasted (problem_watch.h), and that no other kind covers */
+	INCIDENT_PROBLEM_ENDED,
 };
 
 struct incident_rule {
@@ -65,8 +67,10 @@ bool incident_read(const struct incident_source *s, size_t index, struct inciden
 
 /* Whether the incident is about the member in the field `peer_id`. */
 bool incident_names_member(enum incident_kind kind);
-/* Whether both are the beginning or the end of an outage of one service, of a loss of one member, or of the quorum. */
+/* Whether both are the beginning or the end of the same outage, loss or problem. */
 bool incident_has_same_topic(const struct incident *a, const struct incident *b);
+/* Whether one text describes both, apart from their subjects. */
+bool incident_is_alike(const struct incident *a, const struct incident *b);
 
 /* Whether notifiers that exchanged no claims have handled this incident. Their state files list no others. */
 bool incident_predates_claims(const struct incident *x);

@@ -8,6 +8,7 @@
 #include "proto/base/err.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
+#include "proto/p2pos/history_problem.h"
 #include "proto/p2pos/json.h"
 
 #define TOKEN_PREFIX " token=" /* part of the released text of a change */
@@ -154,7 +155,11 @@ json_t *history_run_json(const char *text)
 static void add_change_fields(json_t *event)
 {
 	const char *what = text_in(event, "what"), *reason = text_in(event, "reason");
+	struct history_problem p;
 
+	if (what && reason && strncmp(what, "problem", 7) == 0 && history_read_problem(bytes_str(reason), &p))
+		json_object_update_new(event, json_pack("{s:s, s:s*, s:s}", "cause", p.code, "subject",
+						      p.subject[0] ? p.subject : NULL, "text", p.text));
 	if (what && reason && strcmp(what, "job_run") == 0)
 		json_object_update_new(event, history_run_json(reason));
 	if (!what || !reason ||

@@ -22,6 +22,7 @@
 	X(LEASE, "lease")                                                                          \
 	X(SERVICE, "service")                                                                      \
 	X(JOB, "job")                                                                              \
+	X(PROBLEM, "problem")                                                                      \
 	X(DRAIN, "drain")                                                                          \
 	X(METADATA, "metadata")                                                                    \
 	X(NAME_CONFLICT, "name_conflict")                                                          \

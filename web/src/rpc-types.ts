@@ -1688,6 +1688,8 @@ export interface TimelineEvent {
 	previous?: Id | null;
 	cause?: string | null;
 	gap_ms?: number | null;
+	/** `problem`, `problem_ended` */
+	text?: string;
 	/** `job_run` */
 	outcome?: JobOutcome;
 	/** `job_run` */
@@ -2598,6 +2600,31 @@ export interface Events {
 		/** `moved`, `no_holder`, `down` */
 		reason?: string | null;
 		gap_ms?: number | null;
+		name?: string;
+	};
+	/** A problem has lasted or ended. The fields are those of its TimelineEvent. */
+	problem: {
+		subscription: number;
+		/** starts at 1 in each subscription; a gap means that the client read too slowly and events were dropped */
+		seq: number;
+		time: Time;
+		type: string;
+		at: Time;
+		kind: TimelineKind;
+		/** `problem` or `problem_ended` */
+		what: string;
+		/** this node */
+		peer_id: Id;
+		/** the code */
+		cause: string;
+		subject?: string;
+		text: string;
+		/** the last three in one string */
+		reason: string;
+		/** always null */
+		address: Address | null;
+		/** always null */
+		rtt_ms: number | null;
 		name?: string;
 	};
 	/** A run of a job is over. Sent on every voter. */

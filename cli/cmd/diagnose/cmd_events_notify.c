@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* events --notify: runs a command for each incident that this node is elected to report (proto/diagnose/election.h).
  *
- * The daemon's timeline is the queue, and live events only trigger a read of it. The state file lists the incidents
- * that are done, so a restart of either program neither loses nor repeats one. */
+ * The daemon's timeline is the queue, and live events mainly trigger a read of it. The state file lists the
+ * incidents that are done, so a restart of either program neither loses nor repeats one. */
 #include <ctype.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -27,6 +27,7 @@
 #define NODES_MS        12000 /* the daemon's own timeout is 8 s */
 #define COMPARED_MAX    200   /* events of each node; an older start after a power cut is not found */
 #define NAMED_MAX       10    /* in the text of a combined notification; the field `subjects` has all */
+#define UNSTORED_MAX    256   /* a further one replaces the oldest */
 #define STATE_BYTES_MAX ((size_t)1024 * 1024)
 
 struct notifier {
@@ -35,6 +36,7 @@ struct notifier {
 	char hook[CLAIM_HOOK_SIZE]; /* equal on the nodes that run the same command */
 	json_int_t since_ms, claims_since_ms, returns_since_ms;
 	json_t *saved; /* the finished incidents in the state file */
+	json_t *unstored; /* live events about problems, until the timeline has them; on a full disk it never does */
 	struct election *election;
 	bool has_warned; /* that the claims cannot be published */
 	struct top names;
@@ -211,6 +213,32 @@ bool notify_run_command(struct cli *c, json_t *take_facts)
 
 /* ---- the steps of the election ---- */
 
+static bool is_same_record(const json_t *a, const json_t *b)
+{
+	return strcmp(out_text(a, "at"), out_text(b, "at")) == 0 &&
+	       strcmp(out_text(a, "reason"), out_text(b, "reason")) == 0;
+}
+
+static wall_t read_time(const json_t *event)
+{
+	wall_t at = WALL_ZERO;
+
+	(void)rfc3339_parse(bytes_str(out_text(event, "at")), &at);
+	return at;
+}
+
+/* Inserts the event by its time. Returns false if the timeline has it already. */
+static bool insert_event(json_t *events, json_t *live)
+{
+	size_t i = json_array_size(events);
+
+	for (; i > 0 && wall_cmp(read_time(json_array_get(events, i - 1)), read_time(live)) >= 0; i--)
+		if (is_same_record(json_array_get(events, i - 1), live))
+			return false;
+	json_array_insert(events, i, live);
+	return true;
+}
+
 static int read_timeline(struct notifier *n)
 {
 	json_t *timeline = NULL, *status = NULL;
@@ -235,6 +263,9 @@ static int read_timeline(struct notifier *n)
 			json_pack("{s:s, s:i}", "since", since, "limit", TIMELINE_EVENTS_MAX), 0, &timeline);
 	if (code)
 		return code;
+	for (size_t i = json_array_size(n->unstored); i-- > 0;)
+		if (!insert_event(json_object_get(timeline, "events"), json_array_get(n->unstored, i)))
+			json_array_remove(n->unstored, i);
 	source = (struct incident_source){.events = json_object_get(timeline, "events"),
 		.self = get_own_id(n),
 		.has_quorum = strcmp(out_text(json_object_get(status, "node"), "state"), "healthy") == 0,
@@ -311,6 +342,10 @@ static int wait_for_work(const struct notifier *n, struct cli *events)
 
 		if (code)
 			return code == CLI_TEMPFAIL ? 0 : code;
+		if (strcmp(out_text(event, "type"), "problem") == 0)
+			json_array_append(n->unstored, event);
+		if (json_array_size(n->unstored) > UNSTORED_MAX)
+			json_array_remove(n->unstored, 0);
 		json_decref(event);
 		until = mono_min(until, mono_add_ms(read_clock(), NOTIFY_GATHER_MS));
 	}
@@ -337,10 +372,16 @@ static int run_step(struct notifier *n, struct cli *events)
 static int follow_incidents(struct notifier *n)
 {
 	struct cli events = *n->c; /* a second connection, because a failed call would end the subscription unnoticed */
-	json_t *r = NULL;
-	int code = rpc_call(&events, "events.subscribe",
-		json_pack("{s:[s, s, s, s, s]}", "types", "state", "member", "service", "lease", "job"), 0, &r);
+	json_t *types = json_pack("[s, s, s, s, s, s]", "problem", "state", "member", "service", "lease", "job"),
+	       *r = NULL;
+	char reason[32];
+	int code = rpc_try(&events, "events.subscribe", json_pack("{s:O}", "types", types), 0, &r, reason);
 
+	if (code) { /* an older daemon refuses the first type */
+		json_array_remove(types, 0);
+		code = rpc_call(&events, "events.subscribe", json_pack("{s:O}", "types", types), 0, &r);
+	}
+	json_decref(types);
 	json_decref(r);
 	while (!code)
 		code = run_step(n, &events);
@@ -374,12 +415,14 @@ int events_notify(struct cli *c)
 	identify_hook(command, n.hook);
 	n.claims_since_ms = n.returns_since_ms = n.since_ms;
 	n.saved = json_object();
+	n.unstored = json_array();
 	code = load_state(&n);
 	n.election = election_new(n.saved, wall_from_ms((uint64_t)n.claims_since_ms));
 	if (!code)
 		code = follow_incidents(&n);
 	election_free(n.election);
 	json_decref(n.saved);
+	json_decref(n.unstored);
 	top_deinit(&n.names);
 	return code;
 }

@@ -15,8 +15,8 @@ from lib.advice import Console, runs
 from lib.candidate import get_service, wait_service
 from lib.containers import Container
 from lib.leases import wait_voter_set
-from p2pos import P2POSCTL, PATIENCE, PROGRAMS, ROOT, Cluster, Net, Node, run, timed, wait_until
-from test_durability import KILL, SYNC, Faults
+from p2pos import P2POSCTL, PATIENCE, PROGRAMS, ROOT, Cluster, Net, Node, long_test, run, timed, wait_until
+from test_durability import ENOSPC, KILL, SYNC, WRITE, Faults
 
 # Refuses the first request, and appends the others to /root/posted.
 WEBHOOK = """
@@ -168,6 +168,41 @@ class Incidents(unittest.TestCase):
         bare.start()
         wait_decided(a, b, event="member_back")
         self.assertEqual(self.sent(event="member_back")[0]["subjects"], [self.names[bare]])
+
+    @long_test
+    def test_a_problem_that_lasts_and_its_end_are_sent_once(self):
+        def wait_recorded(*events: str) -> None:
+            for node in a, b:
+                wait_until(f"{node.name} has {events}", lambda node=node: events == tuple(
+                    e["what"] for e in node.json("timeline")["events"] if e.get("cause") == "hook_failed"),
+                    patience=150 + PATIENCE, pause=1)
+            wait_until("both are sent", lambda: len(self.sent(event=events[-1])) >= 2, patience=150 + PATIENCE, pause=1)
+
+        a, b, full = self.cluster
+        full.stop()
+        faults = Faults(full)
+        full.start()
+        repaired = self.cluster.dir / "repaired"
+        for node in a, b:
+            self.start(node, "service", "run", "web", "--term", "1m", "--on-change", f"test -e {repaired}", "--", "sleep", "1000")
+        wait_service(self.cluster, state="running", standbys=1)
+        full.extra_env = {}  # the notifier has a working disk
+        self.notify()
+        faults.order(ENOSPC, WRITE, 1)
+        b.ctl("node", "drain")  # an event that cannot be stored
+        b.ctl("node", "undrain")
+        wait_recorded("problem")
+        self.assertRegex(self.wait_sent(cause="hook_failed", subject="web")["text"],
+                         r"^\S+ reports: service web has a failing --on-change command$")
+        self.wait_sent(cause="disk_full", node=self.names[full])
+
+        faults.off()
+        b.stop()  # it must remember what it has reported
+        repaired.touch()
+        b.start()
+        wait_recorded("problem", "problem_ended")
+        self.assertCountEqual([(x["event"], x["cause"]) for x in self.sent() if x["event"].startswith("problem")],
+                              [(event, code) for event in ("problem", "problem_ended") for code in ("hook_failed", "disk_full")])
 
     def test_a_failed_job_is_one_event_and_a_warning_until_it_succeeds(self):
         def outcomes(node: Node) -> list[str]:

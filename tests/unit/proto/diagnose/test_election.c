@@ -285,6 +285,29 @@ static void the_notification_of_an_incident_does_not_cover_its_repetition(void *
 	assert_int_equal(count_sent(1, 0), 1);
 }
 
+static void record_problem(struct node *n, int number, const char *code, const char *subject)
+{
+	record(n, number, "problem", subject, n->id);
+	json_object_set_new(json_array_get(n->timeline, json_array_size(n->timeline) - 1), "cause", json_string(code));
+}
+
+static void a_problem_is_sent_once_unless_each_server_has_its_own(void **state)
+{
+	(void)state;
+	for (struct node *n = nodes; n < nodes + 2; n++) {
+		n->hook = HOOK_WORKS;
+		record_problem(n, 0, "candidate_broken", "a");
+		record_problem(n, 1, "disk_full", "-");
+		for (char name[] = "a"; name[0] < 'f'; name[0]++)
+			record_problem(n, 2, "hook_failed", name);
+		run_for(60000); /* the daemons check at different times */
+	}
+	assert_int_equal(count_sent(0, 0), 1);
+	assert_int_equal(count_sent(1, 0), 2);
+	assert_int_equal(count_sent(2, 0), 5);
+	assert_int_equal(nodes[0].runs, 3);
+}
+
 static void many_incidents_of_one_kind_make_one_notification(void **state)
 {
 	(void)state;
@@ -369,6 +392,7 @@ int main(void)
 		TEST(a_sender_may_go_down_before_the_others_ask),
 		TEST(the_notification_of_an_incident_does_not_cover_its_repetition),
 		TEST(many_incidents_of_one_kind_make_one_notification),
+		TEST(a_problem_is_sent_once_unless_each_server_has_its_own),
 		TEST(the_end_of_an_outage_does_not_overtake_its_retried_beginning),
 		TEST(an_upgrade_does_not_repeat_what_other_nodes_had_to_send),
 		TEST(non_voting_members_with_lower_ids_let_a_voter_send),
