@@ -150,7 +150,7 @@ json_t *node_status_build(struct control *c)
 	struct core_view view = view_of(n);
 	wall_t wall = loop_wall(n->loop);
 	json_t *alerts = alerts_json(&c->alerts, &view, wall), *wss = wss_status_json(n, alerts);
-	json_t *status, *services = n->services ? service_status_list(n) : NULL;
+	json_t *status, *services = n->services ? service_status_list_brief(n) : NULL;
 	struct findings *findings;
 	struct around around;
 

@@ -152,7 +152,15 @@ static json_t *shape_reason(const struct control_node *n, const struct registry_
 	return reason;
 }
 
-static json_t *shape_service(const struct control_node *n, const struct registry *r, const char *name)
+/* Any detail but the detection time may be a problem. */
+static bool is_plain_standby(const struct registry_view *v, const struct registry_candidate *c)
+{
+	if (c->state != REPORT_STANDBY || peer_id_eq(&c->peer, &v->holder))
+		return false;
+	return json_object_size(c->report->details) == (report_read_detection_ms(c->report) ? 1U : 0U);
+}
+
+static json_t *shape_service(const struct control_node *n, const struct registry *r, const char *name, bool is_brief)
 {
 	json_t *candidates, *failovers;
 	struct registry_candidate c;
@@ -163,10 +171,14 @@ static json_t *shape_service(const struct control_node *n, const struct registry
 		return NULL;
 	candidates = json_array();
 	for (size_t i = 0; registry_candidate_at(r, name, i, now, &c); i++) {
-		json_t *candidate = shape_candidate(n, &c);
+		json_t *candidate;
 		char loss[RESOURCE_LIST_LOSS_SIZE];
 		struct pg_status copy;
 
+		/* The first one stays, because an empty list means that the service has no candidate. */
+		if (is_brief && i > 0 && is_plain_standby(&v, &c))
+			continue;
+		candidate = shape_candidate(n, &c);
 		json_object_set_new(candidate, "ip", shape_ip(n, &c.peer, find_stable_ip));
 		json_object_set_new(
 			candidate, "lacks", registry_find_loss(r, name, &c.peer, loss) ? json_string(loss) : json_null());
@@ -177,7 +189,7 @@ static json_t *shape_service(const struct control_node *n, const struct registry
 		json_array_append_new(candidates, candidate);
 	}
 	failovers = json_array();
-	for (size_t i = 0; i < v.failover_count; i++)
+	for (size_t i = 0; !is_brief && i < v.failover_count; i++)
 		json_array_append_new(failovers, shape_failover(n, &v.failovers[i]));
 	return json_pack(
 		"{s:s, s:s, s:s, s:o, s:o, s:s?, s:o, s:o, s:b, s:b, s:b, s:I, s:o, s:o, s:o, s:b, s:I, s:o, s:b, s:o, s:I}",
@@ -221,7 +233,7 @@ json_t *service_status_get(const struct control_node *n, const char *name)
 {
 	const struct registry *r = service_drive_read(n->services);
 	struct overlap_list overlaps = {n, json_array()};
-	json_t *service = shape_service(n, r, name);
+	json_t *service = shape_service(n, r, name, false);
 
 	registry_visit_overlaps(r, name, loop_now(n->loop), add_overlap, &overlaps);
 	if (json_array_size(overlaps.array) > 0)
@@ -230,14 +242,24 @@ json_t *service_status_get(const struct control_node *n, const char *name)
 	return service;
 }
 
-json_t *service_status_list(const struct control_node *n)
+static json_t *list_services(const struct control_node *n, bool is_brief)
 {
 	const struct registry *r = service_drive_read(n->services);
 	json_t *list = json_array();
 
 	for (const char *name = ""; (name = registry_after(r, name)) != NULL;)
-		json_array_append_new(list, shape_service(n, r, name));
+		json_array_append_new(list, shape_service(n, r, name, is_brief));
 	return list;
+}
+
+json_t *service_status_list(const struct control_node *n)
+{
+	return list_services(n, false);
+}
+
+json_t *service_status_list_brief(const struct control_node *n)
+{
+	return list_services(n, true);
 }
 
 static json_t *shape_start(const struct failover *f)
