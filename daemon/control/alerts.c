@@ -72,6 +72,8 @@ static void add_proof(json_t *list, const struct core_view *view, wall_t now)
 {
 	const struct admin_proof *proof = &view->snapshot->proof;
 	int64_t days = (proof->valid_to.sec - now.sec) / DAY_SEC;
+	/* Such a proof is meant to expire, and the membership outlives it. */
+	const bool is_short_lived = (proof->valid_to.sec - proof->valid_from.sec) / DAY_SEC <= ALERTS_PROOF_DAYS;
 	char text[160];
 
 	if (admin_proof_is_empty(proof))
@@ -81,11 +83,13 @@ static void add_proof(json_t *list, const struct core_view *view, wall_t now)
 			"the admin proof has expired: the membership stays valid, but this proof can no longer sign "
 			"changes",
 			proof->valid_to);
+		if (is_short_lived)
+			mark_informational(list);
 	} else if (view->proof_now == ADMIN_PROOF_OK && days < ALERTS_PROOF_DAYS) {
 		(void)snprintf(text, sizeof(text), "the admin proof expires in %lld days",
 			(long long)days);
 		add(list, "admin_proof_ends", text, WALL_ZERO);
-		if (admin_state_at(proof, now) != ADMIN_EXPIRING) /* a short-lived proof that is still fresh */
+		if (is_short_lived || admin_state_at(proof, now) != ADMIN_EXPIRING)
 			mark_informational(list);
 	}
 }

@@ -49,18 +49,21 @@ static json_t *list_problems(const struct control_node *n)
 	return texts;
 }
 
-static void add_alert(json_t *alerts, const char *type, json_t *text)
+static void add_alert(json_t *alerts, const char *type, json_t *text, bool is_informational)
 {
-	json_array_append_new(alerts, json_pack("{s:s, s:O, s:n}", "type", type, "text", text, "since"));
+	json_array_append_new(alerts, json_pack("{s:s, s:O, s:n, s:b}", "type", type, "text", text, "since",
+					      "informational", is_informational));
 }
 
 void quota_status_add_alerts(const struct control_node *n, json_t *alerts)
 {
 	json_t *texts = list_problems(n), *text;
+	json_t *past = describe_quota(n, &(struct msgdb_full_quota){.quota = MSGDB_QUOTA_DEAD}); /* nothing undoes it */
 	size_t i;
 
 	json_array_foreach (texts, i, text)
-		add_alert(alerts, "message_queue_full", text);
+		add_alert(alerts, "message_queue_full", text, json_equal(text, past));
+	json_decref(past);
 	json_decref(texts);
 }
 

@@ -85,6 +85,7 @@ class Limits(unittest.TestCase):
         self.assertIn(key, list_alerts(s.sender))
         self.assertIn(key, s.sender.ctl("explain").out)
         self.assertIn("\np2pos_message_queues_full 1\n", s.sender.ctl("metrics").out)
+        self.assertIn('p2pos_problems{code="message_queue_full",level="warning"}', s.sender.ctl("metrics").out)
         wait_until("it is logged", lambda: "message_queue_full" in s.sender.log())
         s.recipient.start()
         for _ in range(80):
