@@ -235,12 +235,38 @@ static void read_leases(struct problem_scan *scan)
 				leases->problem != NULL;
 }
 
-static bool is_maintained(const struct view_members *members)
+static bool lacks_voter(const struct view_members *members)
 {
 	for (const struct view_member *m = members->at; m < members->at + members->count; m++)
-		if (m->is_drained || m->is_restarting)
+		if (!m->is_non_voting && (!m->is_online || m->is_restarting))
 			return true;
 	return false;
+}
+
+/* Is a server indispensable because of maintenance, or of something that is reported already? */
+static bool is_risk_explained(const struct problem_scan *scan, const char *service)
+{
+	const struct view_service *s = view_find_service(scan->services, service);
+
+	if (!s) /* the quorum depends on it */
+		return lacks_voter(&scan->status->members) || scan->status->failed_network_count > 0;
+	if (s->level != REGISTRY_LEVEL_OK)
+		return true;
+	view_each_candidate (s, c)
+		if (!c->is_online || c->is_drained || is_broken(c))
+			return true;
+	return false;
+}
+
+static bool are_risks_explained(const struct problem_scan *scan, bool has_cause)
+{
+	const json_t *risks = json_object_get(json_object_get(scan->status->json, "forecast"), "must_not_fail"), *risk;
+	size_t i;
+
+	json_array_foreach (risks, i, risk)
+		if (!is_risk_explained(scan, json_string_value(json_object_get(risk, "service"))))
+			return false;
+	return json_array_size(risks) > 0 || has_cause;
 }
 
 /* The list is free of problems only if there is evidence that the cluster serves, and will do so after a failure. */
@@ -265,7 +291,7 @@ static void read_tolerance(struct problem_scan *scan)
 	else
 		e = add_with_text(scan, PROBLEM_NO_TOLERANCE, NULL, json_string("not every server may fail"));
 	/* A cluster without a spare voter is either built that way, or has reported a lost member. */
-	e->is_explained = has_cause || !t->has_quorum_to_spare || is_maintained(&s->members);
+	e->is_explained = !t->has_quorum_to_spare || are_risks_explained(scan, has_cause);
 }
 
 /* ---- alerts and findings ---- */
@@ -345,7 +371,7 @@ static bool causes_notification(const struct view_status *s, const struct proble
 	if (e->level == PROBLEM_LEVEL_NOTE || e->is_explained || problem_get_wait_min(e->id) == 0)
 		return false;
 	if (problem_get(e->id)->is_local)
-		return s->state != VIEW_NODE_UNCONFIGURED && !s->is_drained;
+		return s->state != VIEW_NODE_UNCONFIGURED;
 	/* A non-voting member may sleep, and would repeat the notification when it wakes. */
 	return s->state == VIEW_NODE_HEALTHY && !(self && self->is_non_voting);
 }

@@ -14,6 +14,7 @@ static struct view_candidate candidate;
 static struct view_service service;
 static struct verdict_tolerance tolerance;
 static struct findings findings;
+static json_t *risk; /* an entry of must_not_fail, for the next scan only */
 
 static int set_up(void **state)
 {
@@ -41,7 +42,8 @@ static const char *scan_with(json_t *take_alert)
 	json_t *list, *p;
 	size_t i;
 
-	status.json = json_pack("{s:[o*]}", "alerts", take_alert);
+	status.json = json_pack("{s:[o*], s:{s:[o*]}}", "alerts", take_alert, "forecast", "must_not_fail", risk);
+	risk = NULL;
 	problem_scan_run(&scan);
 	list = problem_scan_describe(&scan);
 	line[0] = '\0';
@@ -142,8 +144,13 @@ static void maintenance_and_small_clusters_do_not_notify(void **state)
 	self.is_non_voting = false;
 	tolerance = (struct verdict_tolerance){.serves = true};
 	assert_string_equal(scan_with(NULL), "warning no_tolerance;");
-	tolerance.has_quorum_to_spare = self.is_drained = status.is_drained = true;
-	assert_string_equal(scan_with(alert("disk_full", false)), "warning no_tolerance;warning disk_full;");
+	tolerance.has_quorum_to_spare = candidate.is_drained = true;
+	risk = json_pack("{s:s}", "service", "web");
+	assert_string_equal(scan_with(NULL), "warning no_tolerance;");
+	service.is_paused = true;
+	risk = json_pack("{s:n}", "service");
+	assert_string_equal(scan_with(NULL), "warning service_paused;warning no_tolerance!");
+	service.is_paused = false;
 	status.state = VIEW_NODE_DEGRADED;
 	assert_string_equal(scan_with(alert("change_lost", false)), "critical no_quorum;warning change_lost;");
 }
