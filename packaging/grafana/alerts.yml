@@ -222,9 +222,10 @@ groups:
           summary: "{{ $labels.instance }} cannot tolerate another member failure without losing quorum or a service"
           description: "To find the servers that must not fail, run there: p2posctl status"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posnosparemember"
-      # The excluded problems have their own rules, or are intended. `make generated` writes that list.
+      # The excluded problems have their own rules, or are intended. Those with an offset must last longer.
+      # `make generated` writes the expression.
       - alert: P2posProblem
-        expr: p2pos_problems{level!="note",code!~"unconfigured|no_quorum|leases_unavailable|no_holder|service_failing|commits_blocked|no_candidate|service_down|lease_vacant|without_quorum|service_starting|no_standby|service_stopped|service_paused|definitions_differ|hook_failed|job_failed|network_down|lease_lost_repeatedly|lease_network_slow|no_tolerance|hook_pending|membership_outdated|admin_proof_expired|admin_proof_ends|message_queue_full"} > 0
+        expr: p2pos_problems{level!="note",code!~"unconfigured|no_quorum|leases_unavailable|no_holder|service_failing|commits_blocked|no_candidate|service_down|lease_vacant|without_quorum|service_starting|no_standby|service_stopped|service_paused|definitions_differ|hook_failed|job_failed|network_down|lease_lost_repeatedly|lease_network_slow|no_tolerance|hook_pending|membership_outdated|admin_proof_expired|admin_proof_ends|message_queue_full"} > 0 unless (p2pos_problems{code=~"service_unconfirmed"} unless p2pos_problems offset 10m) unless (p2pos_problems{code=~"system_key_missing|system_key_old|tolerance_unknown"} unless p2pos_problems offset 55m)
         for: 5m
         labels:
           severity: "{{ $labels.level }}"

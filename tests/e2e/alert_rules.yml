@@ -286,12 +286,17 @@ tests:
       - {series: 'p2pos_problems{instance="a",code="change_lost",level="note"}', values: 1x10}
       - {series: 'p2pos_problems{instance="a",code="service_paused",level="warning"}', values: 1x10}
       - {series: 'p2pos_problems{instance="a",code="job_failed",level="warning"}', values: 1x10}
+      - {series: 'p2pos_problems{instance="a",code="system_key_old",level="warning"}', values: 1x70}
     promql_expr_test:
       - expr: count by (alertname, code, severity) (ALERTS{alertstate="firing"})
         eval_time: 10m
         exp_samples:
           - {labels: '{alertname="P2posProblem",code="service_stuck",severity="critical"}', value: 1}
           - {labels: '{alertname="P2posProblem",code="of_a_later_release",severity="warning"}', value: 1}
+      - expr: count by (code) (ALERTS{alertname="P2posProblem",alertstate="firing"})
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{code="system_key_old"}', value: 1}
   - name: a server that must not fail is reported, unless another rule has the cause
     interval: 1m
     input_series:

@@ -8,6 +8,7 @@ from typing import Any
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RULES = ROOT / "packaging/grafana/alerts.yml"
 GENERAL_RULE = "P2posProblem"
+GENERAL_WAIT_MIN = 5  # its `for`
 # The ways in which the source names an alert or a finding.
 RAISED = re.compile(r'(?:_alert|alerts_note)\([^";{]*"([a-z_]+)"'
                     r'|"(?:type|alert)",\s*"(\w+)",\s*"(?:text|subject)"'
@@ -51,7 +52,12 @@ def find_errors(problems: list[Problem]) -> Iterator[str]:
 def update_general_rule(problems: list[Problem]) -> str:
     """The rule lists its exceptions, so that it also covers the problems of a later release."""
     codes = "|".join(p["code"] for p in problems if needs_operator(p) and GENERAL_RULE not in list_rules(p))
-    return re.sub(r'code!~"[^"]*"', f'code!~"{codes}"', RULES.read_text())
+    expr = f'p2pos_problems{{level!="note",code!~"{codes}"}} > 0'
+    slow = [p for p in problems if GENERAL_RULE in list_rules(p) and p["wait_min"] > GENERAL_WAIT_MIN]
+    for minutes in sorted({p["wait_min"] for p in slow}):
+        codes = "|".join(p["code"] for p in slow if p["wait_min"] == minutes)
+        expr += f' unless (p2pos_problems{{code=~"{codes}"}} unless p2pos_problems offset {minutes - GENERAL_WAIT_MIN}m)'
+    return re.sub(rf"(alert: {GENERAL_RULE}\n +expr: ).*", rf"\g<1>{expr}", RULES.read_text())
 
 
 def format_sentence(text: str) -> str:
