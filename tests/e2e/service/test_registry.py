@@ -194,6 +194,8 @@ class Registry(unittest.TestCase):
             self.assertIn("web: no holder\n", witness.ctl("service", "show", "web").out)
             for node in a, b:
                 witness.ctl("member", "remove", node.peer_id, "--force", "--yes", "--admin-key", c.admin_key)
+            wait_service([witness], level="critical", candidates=[])
+            witness.rpc("service.forget", service="web")
             wait_until("the service is gone", lambda: get_service(witness) is None)
 
     @timed  # the former holder takes the lease again if the target of a move stalls
