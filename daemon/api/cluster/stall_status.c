@@ -10,6 +10,7 @@
 #include "proto/base/mem.h"
 #include "proto/diagnose/stall.h"
 #include "proto/lease/problems.h"
+#include "proto/p2pos/protocols.h"
 
 #define NOTE_PREFIX "approver:" /* of the keys in the store */
 
@@ -142,6 +143,9 @@ static void observe_membership(struct control *c, const struct core_view *view)
 		const char *name;
 
 		if (m.self || !m.conn || m.has_snapshot)
+			continue;
+		/* A Go node, which lacks this protocol, does not announce its snapshot. */
+		if (!m.has_other && !identify_has_protocol(n->identify, m.conn, PROTOCOL_HISTORY))
 			continue;
 		name = core_name(n->core, &m.peer);
 		observe(c, STALL_MEMBER, name ? name : peer_id_text(&m.peer, id), 0);
