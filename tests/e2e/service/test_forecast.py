@@ -167,16 +167,16 @@ class RandomClusters(unittest.TestCase):
             counts["unknown"] += len(shop.servers) + 1 - len(answers)
             for source, may_fail in answers.items():
                 self.assertTrue(is_served or not may_fail, f"{source} said that {victim} may fail")
-                counts["right" if may_fail == is_served else "too cautious"] += 1
+                counts["rightly allowed" if may_fail else "too cautious" if is_served else "rightly refused"] += 1
             shop.boot(victim)
 
     def test_a_server_that_may_fail_does_not_end_the_service(self):
         counts = collections.Counter()
-        for seed in map(int, os.environ.get("FORECAST_SEEDS", "8 11 12 28").split()):
+        for seed in map(int, os.environ.get("FORECAST_SEEDS", "5 8 11 12 28").split()):
             layout = draw_layout(seed)
             print(f"seed {seed}: {layout}", flush=True)
             with self.subTest(seed=seed), contextlib.ExitStack() as stack:
                 self.fail_each_server(Shop(stack, layout), counts)
         print(dict(counts))
         # Refusing everything would pass the check above. The simulator measures the exact rate.
-        self.assertGreater(counts["right"], 3 * (counts["too cautious"] + counts["unknown"]))
+        self.assertGreater(counts["rightly allowed"], counts["too cautious"] + counts["unknown"])
