@@ -223,9 +223,20 @@ static void the_forecast_says_whether_clients_commit_without_a_server(void **sta
 		assert_true(10 * counts.needless < counts.cases);
 }
 
+/* That copy has read the archive, and the winner needs WAL from another one that cannot take over either. */
+static void an_unreachable_copy_with_the_most_wal_does_not_prevent_a_failover(void **state)
+{
+	(void)state;
+	for (unsigned run = 0; run < WARNING_RUNS; run++)
+		assert_true(commits_without(6402, 0, PRESENCE_FAILS, run));
+}
+
 int main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(the_forecast_says_whether_clients_commit_without_a_server)};
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(the_forecast_says_whether_clients_commit_without_a_server),
+		cmocka_unit_test(an_unreachable_copy_with_the_most_wal_does_not_prevent_a_failover),
+	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -266,6 +266,8 @@ struct pg_tenure {
 	uint64_t done;            /* a bit for each action that has succeeded */
 	struct pg_point received; /* the end of the WAL, including an incomplete record that a restart drops */
 	struct pg_answer donor;
+	int64_t best_donor_rank;
+	struct pg_set donors; /* that were tried; once it is full, only a better one is */
 	uint32_t used_timeline;
 	unsigned timeline_probes;
 	bool must_restart, has_timeline, has_won, may_be_writable, has_served, must_set_standbys;

@@ -237,12 +237,34 @@ static bool may_find_donor(const struct pg_machine *m, const struct pg_copy *c)
 
 static bool should_fetch(const struct pg_machine *m, const struct pg_answer *donor, enum pg_verdict verdict)
 {
-	if (donor->rank <= m->tenure.donor.rank)
+	if (donor->rank <= m->tenure.best_donor_rank)
 		return false;
 	if (verdict != PG_PROMOTE)
 		return true;
 	/* The answer that makes it unnecessary may come from a copy that was rolled back to a snapshot. */
 	return pg_set_has(&m->tenure.previous.standbys, donor->name.text);
+}
+
+/* The copy with the most WAL may be unreachable. The WAL of the recorded standbys is enough to win, so each gets a try.
+ */
+static const struct pg_answer *choose_donor(const struct pg_machine *m, const struct pg_cluster_facts *c,
+	const struct pg_copy *copy, enum pg_verdict verdict)
+{
+	const struct pg_answer *best = pg_find_donor(get_previous(m), copy, c->answers, c->answer_count);
+
+	if (!best || should_fetch(m, best, verdict))
+		return best;
+	if (verdict != PG_REFUSE || m->tenure.donors.count == PG_STANDBYS_MAX)
+		return NULL;
+	for (const struct pg_answer *a = c->answers; a < c->answers + c->answer_count; a++) {
+		if (!pg_set_has(&m->tenure.previous.standbys, a->name.text))
+			continue;
+		if (pg_set_has(&m->tenure.donors, a->name.text))
+			continue;
+		if (pg_find_donor(get_previous(m), copy, a, 1))
+			return a;
+	}
+	return NULL;
 }
 
 /* The supervisor has waited only for the nodes that were ready standbys at that moment. Others answer later. */
@@ -266,8 +288,11 @@ struct pg_step pg_step_electing(struct pg_machine *m, const struct pg_facts *f)
 		*received = (struct pg_point){copy.timeline, copy.position};
 	copy.position = received->position;
 	verdict = pg_judge_election(get_previous(m), &copy, m->options.max_lag, c->answers, c->answer_count, &why);
-	donor = pg_find_donor(get_previous(m), &copy, c->answers, c->answer_count);
-	if (donor && should_fetch(m, donor, verdict)) {
+	donor = choose_donor(m, c, &copy, verdict);
+	if (donor) {
+		if (donor->rank > m->tenure.best_donor_rank)
+			m->tenure.best_donor_rank = donor->rank;
+		(void)pg_set_add(&m->tenure.donors, &donor->name);
 		m->tenure.donor = *donor;
 		pg_enter(m, PG_FETCHING);
 		step = pg_act(PG_FETCH, "fetching WAL from the standby %s, which has more and cannot take over",
