@@ -8,6 +8,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/diagnose/tolerance.h"
+#include "proto/service/postgres/outlook.h"
 
 static const char *name_peer(const struct control_node *n, const struct peer_id *peer, char id[PEER_ID_TEXT_SIZE])
 {
@@ -30,6 +31,23 @@ static struct relay_circuit *list_circuits(const struct control_node *n, size_t 
 	return circuits;
 }
 
+/* An upgrade leaves the supervisors of the earlier release running, and those do not report their mode. */
+static void collect_stored_mode(const struct control_node *n, struct service_facts *s)
+{
+	struct pg_status *primary = NULL;
+	const struct value_record *r;
+
+	for (size_t i = 0; i < s->candidate_count; i++) {
+		if (s->candidates[i].copy.mode.is_known)
+			return;
+		if (s->candidates[i].is_holder && s->candidates[i].has_copy)
+			primary = &s->candidates[i].copy;
+	}
+	for (size_t i = 0; primary && (r = lease_drive_value_at(n->leases, i)); i++)
+		if (strcmp(r->name, s->name) == 0)
+			pg_infer_mode(primary, bytes_of(r->value.text, r->value.len));
+}
+
 static struct node_facts collect_cluster(const struct control_node *n, bool with_services)
 {
 	struct node_sources from = {.core = n->core};
@@ -48,6 +66,8 @@ static struct node_facts collect_cluster(const struct control_node *n, bool with
 	from.circuits = circuits;
 	f = node_facts_collect(&from);
 	free(circuits);
+	for (size_t i = 0; n->leases && i < f.service_count; i++)
+		collect_stored_mode(n, &f.services[i]);
 	/* The node's own metadata may lag, and a node that is no member has none. */
 	if (n->drained_at)
 		f.is_drained = !wall_is_zero(n->drained_at(n->arg));

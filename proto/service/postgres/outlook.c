@@ -207,15 +207,16 @@ static struct pg_mode find_mode(const struct scenario *s)
 }
 
 /* Tries the most lenient and the strictest modes that fit the reports of an earlier release. A higher W needs more
- * standbys for a commit, but fewer answers in an election. */
+ * standbys for a commit, but fewer answers in an election. --async-fallback counts only while it is in use. */
 static enum pg_outlook predict_without_mode(const struct scenario *s)
 {
 	const struct pg_status *holder = get_status(s->holder);
-	struct pg_mode lenient = {.quorum = 1, .async_fallback = true, .recorded_quorum = 1};
+	struct pg_mode lenient = {
+		.quorum = 1, .async_fallback = holder->has_problem[PG_PROBLEM_ALONE], .recorded_quorum = 1};
 	struct pg_mode strict = {.recorded_quorum = 1};
 	enum pg_outlook best;
 
-	if (holder->has_problem[PG_PROBLEM_ALONE])
+	if (lenient.async_fallback)
 		return predict_in_mode(s, &lenient);
 	for (const struct pg_outlook_copy *c = s->copies; c < s->end; c++)
 		strict.quorum += is_synchronous(s, c);
@@ -228,7 +229,23 @@ static enum pg_outlook predict_without_mode(const struct scenario *s)
 	}
 	lenient.recorded_quorum = strict.quorum;
 	best = predict_in_mode(s, &lenient);
+	if (best != PG_OUTLOOK_COMMITS)
+		return best;
 	return best == predict_in_mode(s, &strict) ? best : PG_OUTLOOK_UNKNOWN;
+}
+
+void pg_infer_mode(struct pg_status *primary, struct bytes record)
+{
+	struct pg_record r;
+
+	/* A voter's copy may be outdated, but W never changes within a timeline. */
+	if (pg_record_decode(record, &r) || r.timeline != primary->timeline)
+		return;
+	primary->mode = (struct pg_mode){.is_known = true,
+		.quorum = r.quorum,
+		.async_fallback = primary->has_problem[PG_PROBLEM_ALONE],
+		.recorded_quorum = r.quorum,
+		.recorded_count = (uint32_t)r.standbys.count};
 }
 
 enum pg_outlook pg_predict(const struct pg_outlook_copy *copies, size_t count, size_t primary)

@@ -7,6 +7,7 @@
 #ifndef P2POS_SERVICE_POSTGRES_OUTLOOK_H
 #define P2POS_SERVICE_POSTGRES_OUTLOOK_H
 
+#include "proto/base/buf.h"
 #include "proto/service/postgres/status.h"
 
 enum pg_presence {
@@ -35,5 +36,8 @@ enum pg_outlook {
 /* Could clients commit if copies[primary] had the lease? It is the present holder, or a ready standby. Any ready
  * standby may have the most WAL, so a failover is safe only if it is safe with each of them. This allocates nothing. */
 enum pg_outlook pg_predict(const struct pg_outlook_copy *copies, size_t count, size_t primary);
+
+/* If no copy states the mode, this takes it from the stored value of the lease. It ignores one that does not fit. */
+void pg_infer_mode(struct pg_status *primary, struct bytes record);
 
 #endif

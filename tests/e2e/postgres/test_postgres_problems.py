@@ -103,8 +103,10 @@ class Reboots(PostgresCase):
                                 f"exec {' '.join(map(str, ctl))} node reboot --handler false"], copy.base / "reboot.log")
         self.site.wait_settled(a, [b, c], is_synchronous=True)
         wait_until("any server may reboot", lambda: all(self.plan_reboot(x).code == 0 for x in (a, b, c)), pause=0.5)
+        wait_until("any server may fail", lambda: a.node.rpc("node.status")["forecast"]["tolerates"] == 1, pause=0.2)
         with self.keep_from_starting(c):
             for copy in a, b:
+                self.assertEqual(copy.node.ctl("can", "restart", check=False).code, 1)
                 answer = self.plan_reboot(copy)
                 self.assertNotEqual(answer.code, 0)
                 self.assertIn("would block commits", answer.out + answer.err)

@@ -43,7 +43,7 @@ static void without_a_mode_only_what_depends_on_it_is_unknown(void **state)
 {
 	(void)state;
 	EXPECT(UNKNOWN, "LRF", OLD_PRIMARY, OLD_STANDBY, OLD_STANDBY);
-	EXPECT(UNKNOWN, "FL", OLD_PRIMARY, OLD_STANDBY);
+	EXPECT(BLOCKS, "FL", OLD_PRIMARY, OLD_STANDBY);
 	EXPECT(UNKNOWN, "FL", NULL, NULL);
 	EXPECT(COMMITS, "LRF", OLD_PRIMARY, OLD_STANDBY, "stopped");
 	EXPECT(COMMITS, "FL", "primary t=2 sync=0 set=1,1,1,1,1", "standby t=2");
