@@ -162,7 +162,7 @@
 		.summary = "there is no evidence that the cluster serves its clients", .remedy = REMEDY_EXPLAIN, \
 		.wait_min = 15) \
 	X(TOLERANCE_UNKNOWN, "tolerance_unknown", WARNING, .summary = "it is not known whether a server may fail", \
-		.remedy = "wait until all members have reported, and upgrade those of an earlier release", \
+		.remedy = "wait until all members have reported; upgrade older ones, and restart their supervisors", \
 		.wait_min = 60) \
 	X(MEMBER_OFFLINE, "member_offline", NOTE, .noun = "voter", .one = "is offline", .many = "are offline", \
 		.remedy = REMEDY_EXPLAIN, .rules = "P2posMemberDown", .event = "member_lost") \
