@@ -15,6 +15,7 @@ void alert_metrics_measure(struct control *c)
 {
 	json_t *status = node_status_build(c);
 	const json_t *verdict = json_object_get(status, "verdict"), *item;
+	const double tolerates = json_number_value(json_object_get(verdict, "tolerates"));
 	size_t i;
 
 	json_array_foreach (json_object_get(status, "alerts"), i, item)
@@ -24,6 +25,6 @@ void alert_metrics_measure(struct control *c)
 	for (enum registry_level level = 0; level <= REGISTRY_LEVEL_CRITICAL; level++)
 		metric_named(NAMED_VERDICT, registry_level_name(level),
 			level == view_parse_level(get_text(verdict, "level")));
-	metric_set(M_TOLERATED_FAILURES, json_number_value(json_object_get(verdict, "tolerates")));
+	metric_set(M_TOLERATED_FAILURES, tolerates);
 	json_decref(status);
 }
