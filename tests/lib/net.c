@@ -24,12 +24,13 @@ static void send_syn(struct net_pipe *p)
 		(void)net_plan(n, (int64_t)SYN_US << (p->syn_tries - 1), EVENT_SYN_AGAIN, p, 0);
 }
 
-struct net_pipe *net_connect(struct net *n, unsigned from, unsigned to, uint64_t ref)
+struct net_pipe *net_connect_through(struct net *n, unsigned from, unsigned relay, unsigned to, uint64_t ref)
 {
 	struct net_pipe *p = xcalloc(1, sizeof(*p));
 
 	p->net = n;
 	p->ref = ref;
+	p->relay = relay;
 	p->end[0] = (struct end){.host = from, .epoch = n->hosts[from].epoch, .open = true};
 	p->stranded = to == NET_NOWHERE;
 	p->end[1] = (struct end){.host = p->stranded ? from : to};
@@ -39,6 +40,21 @@ struct net_pipe *net_connect(struct net *n, unsigned from, unsigned to, uint64_t
 	send_syn(p);
 	(void)net_plan(n, CONNECT_US, EVENT_GIVE_UP, p, 0);
 	return p;
+}
+
+struct net_pipe *net_connect(struct net *n, unsigned from, unsigned to, uint64_t ref)
+{
+	return net_connect_through(n, from, NET_NOWHERE, to, ref);
+}
+
+void net_limit_connect(struct net_pipe *p, int64_t ms)
+{
+	(void)net_plan(p->net, ms * 1000, EVENT_GIVE_UP, p, 0);
+}
+
+unsigned net_find_relay(const struct net_pipe *p)
+{
+	return p->relay;
 }
 
 static void syn_arrives(struct net_pipe *p)

@@ -84,6 +84,12 @@ void net_latency(struct net *n, int64_t us_min, int64_t us_max);
 
 /* Connects; on_open() with end 0 or on_failed() with `ref` follows within 10 s. */
 struct net_pipe *net_connect(struct net *n, unsigned from, unsigned to, uint64_t ref);
+/* The same for a circuit. Its packets pass only while `relay` runs and reaches both ends. */
+struct net_pipe *net_connect_through(struct net *n, unsigned from, unsigned relay, unsigned to, uint64_t ref);
+/* Shortens the timeout of a connect. */
+void net_limit_connect(struct net_pipe *p, int64_t ms);
+/* Returns NET_NOWHERE for a direct pipe. */
+unsigned net_find_relay(const struct net_pipe *p);
 void net_send(struct net_pipe *p, unsigned end, struct bytes m);
 /* A packet that asks for nothing and is not sent again. */
 void net_poke(struct net_pipe *p, unsigned end);

@@ -101,7 +101,15 @@ bool net_passes(struct net *n, unsigned from, unsigned to)
 
 bool net_carries(struct net_pipe *p, unsigned end)
 {
-	return !p->stranded && net_passes(p->net, p->end[end].host, p->end[!end].host);
+	unsigned from = p->end[end].host, to = p->end[!end].host;
+
+	if (p->stranded)
+		return false;
+	if (p->relay == NET_NOWHERE)
+		return net_passes(p->net, from, to);
+	if (!net_is_up(p->net, p->relay) || net_is_frozen(p->net, p->relay))
+		return false;
+	return net_passes(p->net, from, p->relay) && net_passes(p->net, p->relay, to);
 }
 
 bool net_end_lives(const struct net_pipe *p, unsigned end)

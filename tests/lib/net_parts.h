@@ -39,6 +39,7 @@ struct net_pipe {
 	bool established, failed;
 	bool is_quic;
 	bool stranded; /* one of its addresses is gone */
+	unsigned relay; /* NET_NOWHERE if it is direct */
 	unsigned syn_tries;
 	unsigned events; /* out that point here */
 	struct end end[2];

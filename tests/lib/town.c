@@ -169,9 +169,9 @@ void town_revoke(struct town *t, struct snapshot *s, unsigned admin, const struc
 
 /* ---- building ---- */
 
-static void seal_record(struct town *t, struct node *n)
+void town_seal_record(struct town *t, struct node *n)
 {
-	struct peer_record r = {.peer = n->id, .seq = 1u + n->street, .addr_count = 1};
+	struct peer_record r = {.peer = n->id, .seq = ++n->record_seq, .addr_count = 1};
 
 	buf_reset(&n->own_record);
 	r.addrs[0] = town_addr(t, n->index, 4100, t->o.quic);
@@ -179,6 +179,8 @@ static void seal_record(struct town *t, struct node *n)
 		r.addrs[r.addr_count++] = town_addr(t, n->index, 4100, true);
 	if (t->o.spare)
 		r.addrs[r.addr_count++] = town_spare_addr(t, n->index, 4100, t->o.quic);
+	for (size_t i = 0; i < n->reservation_count; i++)
+		r.addrs[r.addr_count++] = town_circuit_addr(t, n->reservations[i]);
 	(void)peer_record_seal(&n->own_record, &n->key, &r);
 }
 
@@ -202,7 +204,7 @@ static void make_node(struct town *t, unsigned i)
 	for (at = place_of(&n->id); t->by_id[at % PLACES]; at++)
 		;
 	t->by_id[at % PLACES] = (uint16_t)(i + 1);
-	seal_record(t, n);
+	town_seal_record(t, n);
 	town_wipe(t, i);
 }
 
@@ -336,7 +338,7 @@ static int64_t cpu_ns(const struct town *t)
 {
 	struct timespec at;
 
-	if (!t->o.unchecked)
+	if (!t->o.unchecked || t->o.untimed)
 		return 0;
 	(void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &at);
 	return at.tv_sec * NS_PER_SEC + at.tv_nsec;
@@ -458,7 +460,7 @@ void town_renumber(struct town *t, unsigned node)
 		if (!mono_is_never(*town_pair(t, node, i)))
 			*town_pair(t, node, i) = *town_pair(t, i, node) = town_now(t);
 	n->street++;
-	seal_record(t, n);
+	town_seal_record(t, n);
 	net_renumber(t->net, node);
 	town_reach_moved(t, node);
 }

@@ -29,6 +29,7 @@ struct town_opts {
 	unsigned guests;             /* 0: 16 */
 	bool dont_start;             /* all nodes are down at first */
 	bool unchecked;              /* invariants are not looked at: it is for large towns, which are measured */
+	bool untimed;                /* town_busy_ns() is not needed, which saves two system calls per event */
 	bool quic;                   /* all addresses are QUIC's */
 	bool spare; /* each has a second address, which town_renumber() leaves as it is */
 	bool both; /* TCP and QUIC are spoken; the configuration knows TCP alone */
@@ -89,6 +90,10 @@ void town_set_disk(struct town *t, unsigned node, bool is_full, int64_t delay_ms
 bool town_is_up(const struct town *t, unsigned node);
 struct core *town_core(struct town *t, unsigned node); /* NULL when it is down */
 struct peer_id town_id(const struct town *t, unsigned node);
+
+/* Circuit relays. The invariants know only direct paths, so the cluster must be `unchecked`. */
+enum town_relay_role { TOWN_RELAY_NONE, TOWN_RELAY_SERVER, TOWN_RELAY_CLIENT };
+void town_set_relay_role(struct town *t, unsigned node, enum town_relay_role role);
 
 /* Cuts, both ways or one. */
 void town_cut(struct town *t, unsigned a, unsigned b, bool cut);

@@ -10,6 +10,8 @@
 #define TOWN_KINDS_MAX 16
 #define TOWN_HEARD_MAX 64
 
+#define TOWN_RESERVATIONS 2 /* of one relay client */
+
 /* What nodes say to each other; the first byte of a message. */
 enum word {
 	HELLO_1,
@@ -109,6 +111,10 @@ struct node {
 	mono_t *blocked_until; /* by node: its connections are not accepted */
 	struct disk disk;
 	struct buf own_record;
+	uint64_t record_seq;
+	enum town_relay_role relay_role;
+	unsigned reservations[TOWN_RESERVATIONS];
+	size_t reservation_count;
 	uint64_t storing; /* token under way, 0 = none */
 	struct buf store_json;
 	struct snapshot_stamp store_stamp;
@@ -145,6 +151,7 @@ struct town {
 	uint64_t watched; /* a bit a node */
 	int64_t calendar_sec; /* added to all wall clocks, to skip quiet months */
 	struct town_opts o;
+	bool has_relays;
 	struct net *net;
 	struct node *nodes;
 	struct key_pair system, admins[TOWN_ADMINS];
@@ -169,6 +176,7 @@ wall_t town_true_wall(const struct town *t);
 mono_t *town_pair(struct town *t, unsigned a, unsigned b);
 int town_index_of(const struct town *t, const struct peer_id *id); /* -1 = nobody */
 struct maddr town_addr(const struct town *t, unsigned node, unsigned port, bool quic);
+void town_seal_record(struct town *t, struct node *n);
 
 #define TOWN_SPARE_STREET 200 /* where the second addresses are */
 struct maddr town_spare_addr(const struct town *t, unsigned node, unsigned port, bool quic);
@@ -214,6 +222,13 @@ void town_store_revocations(struct node *n, struct bytes text);
 void town_request_revocations(struct wire *w, struct bytes request); /* `w` may be NULL */
 void town_answer_revocations(struct node *n, struct wire *w, struct bytes request);
 void town_receive_revocations(struct town *t, struct node *n, struct wire *w, struct bytes response);
+
+/* town_paths.c */
+struct maddr town_circuit_addr(const struct town *t, unsigned relay);
+/* Dials the current address of the plan. Returns false if that is refused at once. */
+bool town_start_attempt(struct town *t, const struct node *n, const struct plan *p);
+/* Call it after a connection has begun or ended. Circuits and reservations end with the connection to their relay. */
+void town_update_relays(struct town *t, struct node *n);
 
 /* town_liar.c */
 bool town_is_liar(const struct town *t, unsigned node);

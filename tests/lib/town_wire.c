@@ -52,21 +52,9 @@ static struct plan *find_plan(struct node *n, uint64_t id)
 
 static void try_next(struct town *t, struct node *n, struct plan *p)
 {
-	struct maddr_ip ip;
-
 	while (p->at < p->count) {
-		unsigned host;
-		bool quic = maddr_kind(&p->addrs[p->at]) == MADDR_QUIC;
-
-		if (maddr_to_ip(&p->addrs[p->at], &ip) == 0 && (t->o.both || quic == t->o.quic)) {
-			host = (unsigned)ip.ip[2] << 8 | ip.ip[3];
-			if (host < t->o.nodes && ip.port == 4100) {
-				bool is_there = ip.ip[1] == t->nodes[host].street || ip.ip[1] == TOWN_SPARE_STREET;
-
-				(void)net_connect(t->net, n->index, is_there ? host : NET_NOWHERE, p->id);
-				return;
-			}
-		}
+		if (town_start_attempt(t, n, p))
+			return;
 		core_dial_failed(n->core, p->id, &p->addrs[p->at], P2P_ERR_REFUSED, CORE_AT_CONNECT,
 			NOW(t, n));
 		p->at++;
@@ -105,6 +93,8 @@ static void come_up(struct town *t, struct node *n, struct wire *w)
 		t, w->other, w->dial ? 4100 : 50000 + (unsigned)(w->id % 10000), w->quic);
 	const char *why;
 
+	if (net_find_relay(w->pipe) != NET_NOWHERE)
+		remote = town_circuit_addr(t, net_find_relay(w->pipe));
 	w->up = true;
 	if (core_conn_up(n->core, w->id, &t->nodes[w->other].id,
 		    w->dial ? CONN_DIALER : CONN_LISTENER, &remote, w->dial, w->since, &why,
@@ -119,6 +109,7 @@ static void come_up(struct town *t, struct node *n, struct wire *w)
 		town_grant_streams(t, n, w);
 		if (t->o.app)
 			t->o.app->on_conn(t->o.app->arg, n->index, w->other);
+		town_update_relays(t, n);
 	}
 }
 
@@ -429,6 +420,7 @@ static void close_wire(struct town *t, struct node *n, uint64_t id)
 	if (w)
 		town_drop_wire(t, n, w);
 	core_conn_down(n->core, id, CORE_DOWN_OURS, "closed", NOW(t, n));
+	town_update_relays(t, n);
 }
 
 static void ping(struct town *t, struct wire *w)
@@ -642,6 +634,7 @@ static void wire_ended(struct town *t, struct node *n, struct wire *w, int err)
 	town_drop_wire(t, n, w);
 	if (up)
 		core_conn_down(n->core, id, CORE_DOWN_REMOTE, why, NOW(t, n));
+	town_update_relays(t, n);
 	plan_failed(t, n, dial_id, err, CORE_AT_SECURE);
 	town_drain(t, n);
 }
