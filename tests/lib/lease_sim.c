@@ -234,7 +234,7 @@ static void end_modules(struct lease_sim *s, unsigned node)
 	n->channels = NULL;
 	n->leases = NULL;
 	n->registry = NULL;
-	n->is_frozen = false;
+	n->is_frozen = n->is_drained = false;
 	memset(n->timer_at, 0, sizeof(n->timer_at));
 }
 
@@ -362,6 +362,7 @@ void sim_publish(struct lease_sim *s, unsigned node, unsigned mask, int64_t rese
 void sim_drain(struct lease_sim *s, unsigned node, bool on)
 {
 	sim_watch_fault(node, "drained", on);
+	s->nodes[node].is_drained = on;
 	leases_drain(s->nodes[node].leases, on, CLOCKS(s, &s->nodes[node]));
 	sim_pump(s, node);
 }

@@ -58,7 +58,8 @@ struct sim_node {
 	enum leases_origin origin; /* of its next start */
 	int64_t timer_at[3];       /* of the lease module, the registry and the channels; 0 = not set */
 	int64_t started_at, sync_after;
-	bool is_registry_due, is_powered_off;
+	bool is_registry_due, is_powered_off, is_drained;
+	bool has_registry_changed; /* its reader clears it */
 	mono_t frozen_at;
 	int list; /* the snapshot that it holds; -1 = none */
 	struct sim_client clients[SIM_NAMES_MAX];

@@ -361,7 +361,8 @@ static void on_decision(void *arg, unsigned node, const struct core_decision *d)
 	} else if (d->kind == CORE_DUPLICATE) {
 		leases_set_duplicate(n->leases, &d->peer, d->u.is_duplicate, CLOCKS(s, n));
 	}
-	if (d->kind == CORE_MEMBERSHIP || d->kind == CORE_MEMBER_UP || d->kind == CORE_MEMBER_DOWN)
+	if (d->kind == CORE_MEMBERSHIP || d->kind == CORE_MEMBER_UP || d->kind == CORE_MEMBER_DOWN ||
+		d->kind == CORE_MEMBER_DRAINED)
 		n->is_registry_due = true;
 }
 

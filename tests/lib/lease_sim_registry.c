@@ -20,6 +20,7 @@ static void update_members(struct lease_sim *s, unsigned node)
 	for (; core_member_at(core, count, wall, town_now(s->town), &m); count++)
 		members[count] = (struct registry_member){.peer = m.peer,
 			.is_online = m.self || m.online,
+			.is_drained = !wall_is_zero(m.drained_at),
 			.is_non_voting = m.is_non_voting,
 			.heard_at = wall_is_zero(m.last_seen)
 					    ? MONO_ZERO
@@ -76,6 +77,8 @@ void sim_pump_registry(struct lease_sim *s, unsigned node)
 		} else if (d.kind == REGISTRY_STORE) {
 			(void)snprintf(key, sizeof(key), ROW_SERVICE "%s", d.key);
 			town_write_row(s->town, node, key, d.text, 0);
+		} else if (d.kind == REGISTRY_CHANGED) {
+			n->has_registry_changed = true;
 		}
 }
 

@@ -11,32 +11,23 @@
 #include "daemon/cluster/drive.h"
 #include "proto/base/mem.h"
 #include "proto/yamux/churn.h"
-#include "tests/lib/lease_sim_events.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
+#include "tests/lib/service_sim.h"
 #include "tests/lib/town_parts.h"
 
 #define SEEDS       8
 #define FAULTS      30 /* in each cluster */
 #define MACHINES    5
-#define STEP_MS     50
+#define STEP_MS     SERVICE_SIM_STEP_MS
 #define RECOVERY_MS (POLICY_BACKOFF_MS_MAX + 60000)
 #define STATED_MS   20000 /* without service, until every member with quorum reports an outage */
 #define NOTICE_MS   10000 /* of service, until none does; a holder that is cut off is healthy for up to 4.5 s */
 #define NODE(i)     (1u << (i))
 
-/* A supervisor with one address, which comes and goes at once. */
-struct supervisor {
-	struct candidate *candidate; /* NULL while the machine is off */
-	bool has_lease, has_address, has_reported;
-	mono_t kill_at; /* the fence removes the address then */
-	struct policy_status reported;
-};
-
 struct cluster {
 	struct lease_sim *s;
-	unsigned service_count, starts;
-	struct supervisor supervisors[MACHINES][SIM_NAMES_MAX];
+	struct service_sim services;
 	bool fails_check[MACHINES]; /* fault */
 
 	/* For how long each has been so. */
@@ -66,134 +57,7 @@ static bool is_awake(unsigned i)
 /* Returns -1 if the service runs nowhere. */
 static int find_holder(unsigned name)
 {
-	for (int i = 0; i < MACHINES; i++) {
-		const struct supervisor *v = &c->supervisors[i][name];
-
-		if (v->has_address && mono_before(read_clock((unsigned)i), v->kill_at))
-			return i;
-	}
-	return -1;
-}
-
-/* ---- one supervisor ---- */
-
-static void update_view(unsigned i, unsigned name, const struct registry *r)
-{
-	static struct candidate_view view;
-	struct registry_candidate peer;
-	struct registry_view service;
-
-	if (!registry_get(r, sim_names[name], read_clock(i), &service))
-		return;
-	view.policy.count = 0;
-	for (unsigned k = 0; k < MACHINES; k++)
-		if (k != i && registry_find_candidate(r, sim_names[name], &c->s->nodes[k].id, read_clock(i), &peer) &&
-			peer.is_online)
-			view.policy.peers[view.policy.count++] = (struct policy_peer){.id = {(char)('0' + k)},
-				.state = peer.state,
-				.ready_since = mono_add_ms(read_clock(i), -peer.ready_ms),
-				.is_holder = peer_id_eq(&peer.peer, &service.holder),
-				.token = peer.report->token};
-	candidate_set_view(c->supervisors[i][name].candidate, &view, read_clock(i));
-}
-
-static void perform_action(unsigned i, unsigned name, const struct candidate_action *a)
-{
-	struct supervisor *v = &c->supervisors[i][name];
-
-	if (a->kind == CANDIDATE_START && find_holder(name) >= 0)
-		sim_fail(c->s, "%s starts on n%u while it runs on n%d", sim_names[name], i, find_holder(name));
-	if (a->kind == CANDIDATE_START || a->kind == CANDIDATE_STOP) {
-		v->has_address = a->kind == CANDIDATE_START;
-		c->starts += v->has_address;
-		sim_note(i, "%s the service %s", v->has_address ? "starts" : "stops", sim_names[name]);
-		candidate_set_resource(v->candidate, 0, v->has_address ? RESOURCE_RUNNING : RESOURCE_STOPPED, true, "");
-	} else if (a->kind == CANDIDATE_RUN_CHECK) {
-		candidate_finish_check(v->candidate, a->index, false, c->fails_check[i] ? "fault" : NULL);
-	} else if (a->kind == CANDIDATE_SET_DEADLINES) {
-		v->kill_at = a->grant.kill_at;
-	} else if (a->kind == CANDIDATE_RELEASE) {
-		if (a->text)
-			c->s->nodes[i].clients[name].successor = c->s->nodes[a->text[0] - '0'].id;
-		v->has_lease = false;
-		sim_leave(c->s, i, name);
-	}
-}
-
-static void perform_actions(unsigned i, unsigned name)
-{
-	struct candidate_action a;
-
-	while (candidate_next(c->supervisors[i][name].candidate, read_clock(i), &a))
-		perform_action(i, name, &a);
-}
-
-static void pass_event(unsigned i, unsigned name, struct candidate_lease_event e)
-{
-	candidate_handle_lease(c->supervisors[i][name].candidate, &e, read_clock(i));
-	perform_actions(i, name);
-}
-
-static void update_lease(unsigned i, unsigned name)
-{
-	const struct sim_client *client = &c->s->nodes[i].clients[name];
-	bool is_granted = client->state == CLIENT_RUNNING || client->state == CLIENT_STOPPING;
-	struct supervisor *v = &c->supervisors[i][name];
-	struct leases_view lease = sim_view(c->s, i, name);
-
-	if (is_granted && lease.state == LEASES_HELD) {
-		v->has_lease = true;
-		pass_event(i, name, sim_describe_grant(client, &lease, read_clock(i)));
-		if (client->state == CLIENT_STOPPING)
-			pass_event(i, name, sim_describe_handover(client, false));
-	} else if (client->state == CLIENT_RUNNING) { /* a restarted daemon is still resuming the lease */
-		return;
-	} else if (v->has_lease) {
-		pass_event(i, name, sim_describe_loss(v->kill_at, read_clock(i)));
-	} else if (is_granted) {
-		sim_leave(c->s, i, name);
-	}
-}
-
-static void report_status(unsigned i, unsigned name)
-{
-	const struct leases_want want = {.term_ms = term_of(name), .margin_ms = lease_default_margin_ms(term_of(name))};
-	const struct sim_client *client = &c->s->nodes[i].clients[name];
-	struct supervisor *v = &c->supervisors[i][name];
-	const struct policy_status *status = candidate_status(v->candidate)->policy;
-
-	if (status->competes && client->state == CLIENT_IDLE && !v->has_lease)
-		sim_take(c->s, i, name, want, false);
-	else if (!status->competes && client->state == CLIENT_WAITING)
-		sim_leave(c->s, i, name);
-	if (v->has_reported && status->state == v->reported.state && status->token == v->reported.token)
-		return;
-	v->has_reported = true;
-	v->reported = *status;
-	sim_report(c->s, i, name,
-		&(struct report){.state = status->state,
-			.term_ms = (uint64_t)want.term_ms,
-			.token = status->token,
-			.cause = status->cause,
-			.cause_token = status->cause_token});
-}
-
-static void step_machine(unsigned i)
-{
-	const struct registry *r = is_awake(i) ? sim_read_registry(c->s, i) : NULL;
-
-	for (unsigned name = 0; name < c->service_count; name++) {
-		struct supervisor *v = &c->supervisors[i][name];
-
-		if (r) {
-			update_view(i, name, r);
-			update_lease(i, name);
-		}
-		candidate_begin_turn(v->candidate);
-		perform_actions(i, name);
-		if (r)
-			report_status(i, name);
-	}
+	return service_sim_find_holder(&c->services, name);
 }
 
 /* ---- outages ---- */
@@ -203,7 +67,7 @@ static void print_views(unsigned members)
 	struct registry_candidate candidate;
 	struct registry_view view;
 
-	for (unsigned name = 0; name < c->service_count; name++)
+	for (unsigned name = 0; name < c->services.count; name++)
 		for (unsigned i = 0; i < MACHINES; i++) {
 			const struct registry *r = c->s->nodes[i].registry;
 
@@ -248,7 +112,7 @@ static void check_outages(void)
 
 		c->quorum_ms[i] = has_quorum ? c->quorum_ms[i] + STEP_MS : 0;
 	}
-	for (unsigned name = 0; name < c->service_count; name++) {
+	for (unsigned name = 0; name < c->services.count; name++) {
 		int holder = find_holder(name);
 		bool is_served = holder >= 0 && !c->fails_check[holder];
 
@@ -265,52 +129,28 @@ static void check_outages(void)
 
 static void run_for(int64_t ms)
 {
-	for (unsigned i = 0; i < MACHINES; i++)
+	for (unsigned i = 0; i < MACHINES; i++) {
 		sim_watch_fault(i, "failing check", c->fails_check[i]);
+		for (unsigned name = 0; name < c->services.count; name++)
+			c->services.supervisors[i][name].fails_check = c->fails_check[i];
+	}
 	for (; ms > 0; ms -= STEP_MS) {
-		sim_run(c->s, STEP_MS);
-		for (unsigned i = 0; i < MACHINES; i++)
-			if (c->supervisors[i][0].candidate && !c->s->nodes[i].is_frozen)
-				step_machine(i);
-		if (c->s->violation[0])
-			fail();
+		service_sim_step(&c->services);
 		check_outages();
 	}
 }
 
 static void power_on(unsigned i)
 {
-	bool was_down = !c->s->nodes[i].leases;
-	struct policy_opts o;
-
-	sim_start(c->s, i);
-	for (unsigned name = 0; name < c->service_count; name++) {
-		struct supervisor *v = &c->supervisors[i][name];
-
-		v->has_reported &= !was_down; /* a supervisor repeats its report when it reconnects */
-		if (v->candidate)
-			continue;
-		o = (struct policy_opts){.resources = {{POLICY_ADDRESS, "address"}},
-			.checks = {{POLICY_EVERYWHERE, "check"}},
-			.resource_count = 1,
-			.check_count = 1,
-			.health = {500, 2, 2},
-			.term_ms = term_of(name),
-			.start_timeout_ms = 3000};
-		v->candidate = candidate_new(&(struct candidate_opts){.policy = &o}, read_clock(i));
-		candidate_set_resource(v->candidate, 0, RESOURCE_STOPPED, true, "");
-		c->s->nodes[i].clients[name].is_external = true;
-	}
+	service_sim_start_daemon(&c->services, i);
+	for (unsigned name = 0; name < c->services.count; name++)
+		service_sim_start_supervisor(&c->services, i, name,
+			&(struct sim_supervisor_opts){.term_ms = term_of(name), .check = POLICY_EVERYWHERE});
 }
 
 static void power_off(unsigned i)
 {
-	sim_power_off(c->s, i);
-	for (unsigned name = 0; name < c->service_count; name++) {
-		sim_leave(c->s, i, name);
-		candidate_free(c->supervisors[i][name].candidate);
-		c->supervisors[i][name] = (struct supervisor){0};
-	}
+	service_sim_power_off(&c->services, i);
 }
 
 /* Returns what is not yet as it should be in a cluster of these members; NULL if everything is. */
@@ -325,7 +165,7 @@ static const char *find_problem(unsigned members)
 			return "a member is not healthy";
 		if (sim_phase(c->s, i) != LEASES_PHASE_AGREED)
 			return "the voters do not follow the membership";
-		for (unsigned name = 0; name < c->service_count; name++) {
+		for (unsigned name = 0; name < c->services.count; name++) {
 			int holder = find_holder(name);
 
 			if (holder < 0 || !(members & NODE(holder)))
@@ -353,8 +193,9 @@ static void await_services(unsigned members, int64_t limit_ms)
 static void start_cluster(uint64_t seed, unsigned service_count)
 {
 	c = xcalloc(1, sizeof(*c));
-	c->s = sim_new_with_cores(seed, NODE(3) - 1, seed % 2);
-	c->service_count = service_count;
+	c->s = c->services.s = sim_new_with_cores(seed, NODE(3) - 1, seed % 2);
+	c->services.count = service_count;
+	c->services.polls = true;
 	for (unsigned i = 0; i < MACHINES; i++)
 		c->s->nodes[i].lacks_channels = without_channels & NODE(i);
 	sim_run(c->s, 3000);
@@ -365,10 +206,10 @@ static void start_cluster(uint64_t seed, unsigned service_count)
 static int end_cluster(void **state)
 {
 	(void)state;
-	for (unsigned i = 0; c && i < MACHINES * SIM_NAMES_MAX; i++)
-		candidate_free(c->supervisors[i / SIM_NAMES_MAX][i % SIM_NAMES_MAX].candidate);
-	if (c)
+	if (c) {
+		service_sim_deinit(&c->services);
 		sim_free(c->s);
+	}
 	free(c);
 	c = NULL;
 	without_channels = 0;
@@ -405,7 +246,7 @@ static void repair_machine(unsigned i)
 static void inject_fault(void)
 {
 	struct lease_sim *s = c->s;
-	int holder = find_holder((unsigned)sim_random(s, c->service_count));
+	int holder = find_holder((unsigned)sim_random(s, c->services.count));
 	unsigned i = holder >= 0 && sim_random(s, 2) ? (unsigned)holder : (unsigned)sim_random(s, MACHINES);
 	unsigned kind = (unsigned)sim_random(s, 20);
 
@@ -470,7 +311,7 @@ static void never_two_running_and_all_agree_after_the_faults(void **state)
 
 	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS); seed++, clusters++) {
 		changes += run_short_faults(seed);
-		starts += c->starts;
+		starts += c->services.starts;
 		downs += town_count(c->s->town).downs;
 		(void)end_cluster(state);
 	}
@@ -534,8 +375,8 @@ static void a_member_that_is_added_again_while_its_disk_is_full_catches_up(void 
 
 static void expect_starts(unsigned count)
 {
-	if (c->starts != count)
-		sim_fail(c->s, "the services have started %u times instead of %u", c->starts, count);
+	if (c->services.starts != count)
+		sim_fail(c->s, "the services have started %u times instead of %u", c->services.starts, count);
 }
 
 static void a_dead_holder_is_replaced_and_its_replacement_takes_over(void **state)
@@ -560,7 +401,7 @@ static void a_dead_holder_is_replaced_and_its_replacement_takes_over(void **stat
 	assert_int_equal(view.failover_count, 1);
 	assert_true(peer_id_eq(&view.failovers[0].from, &c->s->nodes[first].id));
 
-	starts = c->starts;
+	starts = c->services.starts;
 	power_on(3);
 	run_for(1000);
 	sim_publish(c->s, third, NODE(second) | NODE(third) | NODE(3), 0, false);
