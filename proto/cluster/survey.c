@@ -63,6 +63,9 @@ static bool needs_test(const struct core *c, const struct peer *member, const st
 {
 	if (other == member || other->is_self || other->is_non_voting || !gaps_is_present(other))
 		return false;
+	/* The report of `other` omits a voter that it takes as offline, which a non-voting member may still reach. */
+	if (c->me->is_non_voting)
+		return true;
 	return member->is_non_voting || !gaps_has_report(c, other);
 }
 
