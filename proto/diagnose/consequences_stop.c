@@ -250,6 +250,25 @@ static bool is_worse(const struct service_forecast *after, const struct service_
 	return after->answer == FORECAST_YES && after->is_holder_cut_off && !before->is_holder_cut_off;
 }
 
+/* Replication goes on while this node is cut off from the cluster, and takes the primary as offline. */
+static bool streams_from_offline_primary(const struct node_facts *f, const struct service_facts *s)
+{
+	bool streams = false, is_primary_offline = false;
+
+	if (service_facts_find_running(s))
+		return false;
+	for (size_t i = 0; i < s->candidate_count; i++) {
+		const struct candidate_facts *c = &s->candidates[i];
+
+		if (f->servers[c->server].is_self)
+			streams =
+				c->has_copy && c->copy.is_synchronous && !c->copy.has_problem[PG_PROBLEM_NOT_STREAMING];
+		else if (!f->servers[c->server].is_online && c->reported == REPORT_RUNNING)
+			is_primary_offline = true;
+	}
+	return streams && is_primary_offline;
+}
+
 /* Returns the outcome that this node's absence causes, whether or not the drained servers stop too; NULL if none. */
 static const struct service_forecast *find_harm(const struct service_facts *s, const struct service_forecast *outcomes)
 {
@@ -325,6 +344,9 @@ static void predict_services(
 	for (size_t i = 0; i < f->service_count; i++) {
 		for (enum absent absent = 0; absent < ABSENT_COUNT; absent++)
 			outcomes[absent] = forecasts[absent].services[i];
+		if (streams_from_offline_primary(f, &f->services[i]))
+			outcomes[ABSENT_BOTH] = (struct service_forecast){
+				.answer = FORECAST_NO, .reason = FORECAST_REASON_COMMITS_BLOCKED};
 		predict_service(list, kind, &f->services[i], outcomes);
 	}
 	for (enum absent absent = 0; absent < ABSENT_COUNT; absent++)

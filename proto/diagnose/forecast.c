@@ -74,6 +74,9 @@ static bool counts_path(const struct scenario *x, size_t a, size_t b)
 		return true;
 	if (x->unknown_paths == UNKNOWN_PATHS_WORK)
 		return true;
+	/* A report omits the voters that its author takes as offline, and a non-voting member may see those online. */
+	if (x->facts->is_non_voting && servers[a].votes[ELECTORATE_MEMBERS] && servers[b].votes[ELECTORATE_MEMBERS])
+		return servers[a].has_known_paths && servers[b].has_known_paths;
 	return reports_path(&servers[a], &servers[b]) || reports_path(&servers[b], &servers[a]);
 }
 
@@ -318,18 +321,77 @@ static struct service_forecast predict_failover(const struct scenario *x, const 
 	return has_successor ? worst : conclude(FORECAST_NO, failure);
 }
 
+static bool loses_voter_or_relay(const struct scenario *x)
+{
+	for (size_t i = 0; i < x->facts->server_count; i++) {
+		const struct server_facts *server = &x->facts->servers[i];
+
+		if (server->is_online && !is_up(x, i) && (server->votes[ELECTORATE_MEMBERS] || server->is_relay))
+			return true;
+	}
+	return false;
+}
+
+static bool keeps_connection(const struct scenario *x, const struct gap_facts *gap)
+{
+	for (size_t i = 0; i < gap->relay_count; i++)
+		if (!is_up(x, gap->relays[i]))
+			return false;
+	return gap->relay_count > 0;
+}
+
+/* The search for a forwarder or another relay can take longer than the term. */
+static bool may_lose_lease(const struct scenario *x, const struct candidate_facts *holder)
+{
+	const struct server_facts *server = &x->facts->servers[holder->server];
+	size_t kept;
+
+	if (server->gap_count == 0 || holder->has_tiebreaker)
+		return false;
+	kept = count_online(x, ELECTORATE_MEMBERS);
+	for (size_t i = 0; i < server->gap_count; i++)
+		kept -= can_vote(x, ELECTORATE_MEMBERS, server->gaps[i].other) &&
+			!keeps_connection(x, &server->gaps[i]);
+	return kept < node_facts_quorum(x->facts, ELECTORATE_MEMBERS) && loses_voter_or_relay(x);
+}
+
+static struct service_forecast predict_holder(
+	const struct scenario *x, const struct service_facts *s, const struct candidate_facts *holder)
+{
+	const struct service_forecast kept = predict_resources(x, s, (size_t)(holder - s->candidates));
+
+	/* A holder does not hand over for lack of copies. */
+	if (kept.answer != FORECAST_YES)
+		return kept;
+	/* It does not run --ready, so there is no evidence that it could start the service again. */
+	if (may_lose_lease(x, holder) && predict_failover(x, s).answer != FORECAST_YES)
+		return conclude(FORECAST_UNKNOWN, FORECAST_REASON_UNKNOWN_PATH);
+	return kept;
+}
+
+/* Without a quorum, a standby may have missed a stop, and may not know which resources the service has. */
+static struct service_forecast predict_vacancy(const struct scenario *x, const struct service_facts *s)
+{
+	const struct service_forecast failover = predict_failover(x, s);
+
+	if (failover.answer != FORECAST_YES)
+		return failover;
+	if (count_online(x, ELECTORATE_MEMBERS) < node_facts_quorum(x->facts, ELECTORATE_MEMBERS))
+		return conclude(FORECAST_UNKNOWN, FORECAST_REASON_UNKNOWN_PATH);
+	return failover;
+}
+
 static struct service_forecast predict_service(const struct scenario *x, const struct service_facts *s)
 {
 	const struct candidate_facts *holder = service_facts_find_running(s);
 	struct service_forecast failover;
 
 	if (!holder)
-		return predict_failover(x, s);
+		return predict_vacancy(x, s);
 	if (!is_up(x, holder->server))
 		return predict_failover(x, s);
-	/* A holder does not hand over for lack of copies. */
 	if (may_hold(x, holder))
-		return predict_resources(x, s, (size_t)(holder - s->candidates));
+		return predict_holder(x, s, holder);
 	failover = predict_failover(x, s);
 	failover.is_holder_cut_off = true;
 	if (failover.reason == FORECAST_REASON_NO_STANDBY)

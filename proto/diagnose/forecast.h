@@ -78,4 +78,9 @@ struct service_forecast forecast_service(
 /* Would this server reach a quorum? */
 enum forecast_answer forecast_access(const struct node_facts *f, const enum presence *presence, size_t server);
 
+/* For a FORECAST_NO about `s`, or about the quorum if that is NULL: does it rest on a connection that this node cannot
+ * test? Returns a static text like that of a reason, or NULL. Operations are refused either way. */
+const char *forecast_find_uncertainty(
+	const struct node_facts *f, const enum presence *presence, const struct service_facts *s);
+
 #endif

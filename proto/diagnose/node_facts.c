@@ -104,6 +104,14 @@ struct node_facts node_facts_begin_change(const struct node_facts *f)
 	return next;
 }
 
+bool server_facts_lacks_connection(const struct server_facts *server)
+{
+	for (size_t i = 0; i < server->gap_count; i++)
+		if (server->gaps[i].relay_count == 0)
+			return true;
+	return false;
+}
+
 bool server_facts_is_dependable(const struct server_facts *server)
 {
 	return server->is_online && !server->is_restarting && !server->is_drained;

@@ -43,6 +43,7 @@ struct server_facts {
 struct candidate_facts {
 	size_t server;
 	bool is_holder, has_tiebreaker;
+	bool misses_tiebreaker;     /* it has one that does not answer */
 	enum report_state state;    /* as corrected by the registry */
 	enum report_state reported; /* by the candidate itself */
 	bool has_rank, is_hook_behind;
@@ -140,6 +141,8 @@ struct node_facts node_facts_begin_change(const struct node_facts *f);
 
 /* May a planned stop of another server rely on it? A drained server may stop at any time without a further check. */
 bool server_facts_is_dependable(const struct server_facts *server);
+/* Does it have a gap that no relay bridges? */
+bool server_facts_lacks_connection(const struct server_facts *server);
 
 /* Returns whether the `details` of a report show a tiebreaker that answers. */
 bool candidate_facts_show_tiebreaker(const json_t *details);

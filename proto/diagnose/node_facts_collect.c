@@ -116,6 +116,22 @@ static void collect_gap(void *arg, const struct core_gap *gap)
 	node_facts_add_gap(f, server, &known);
 }
 
+/* A holder that has a quorum sends no renewals to the voters that it does not reach. They, and the non-voting members
+ * that copy their leases, know it only by its report. That suffices here, as it does for outages. */
+static bool is_distant_holder(
+	const struct registry_view *v, const struct registry_candidate *c, const struct server_facts *server)
+{
+	if (v->state != REGISTRY_STATE_NO_HOLDER)
+		return false;
+	if (c->is_self || !c->is_online)
+		return false;
+	if (c->report->state != REPORT_RUNNING)
+		return false;
+	if (c->report->token <= c->report->cause_token) /* its supervisor has stalled */
+		return false;
+	return server_facts_lacks_connection(server);
+}
+
 static void collect_service(const struct node_sources *from, const struct registry_view *v, struct node_facts *f)
 {
 	struct service_facts *s = node_facts_add_service(f, v->name);
@@ -131,6 +147,7 @@ static void collect_service(const struct node_sources *from, const struct regist
 		struct candidate_facts x = {.server = find_member(f, &c.peer),
 			.is_holder = peer_id_eq(&c.peer, &v->holder),
 			.has_tiebreaker = candidate_facts_show_tiebreaker(c.report->details),
+			.misses_tiebreaker = json_object_get(c.report->details, REPORT_TIEBREAKER_SILENT_KEY) != NULL,
 			.has_rank = c.report->has_rank,
 			.is_hook_behind = report_read_hook(c.report->details, c.state) != REPORT_HOOK_CURRENT,
 			.state = c.state,
@@ -138,6 +155,10 @@ static void collect_service(const struct node_sources *from, const struct regist
 
 		if (x.server == NO_SERVER) /* it has been removed */
 			continue;
+		if (is_distant_holder(v, &c, &f->servers[x.server])) {
+			x.is_holder = true;
+			x.state = REPORT_RUNNING;
+		}
 		if (!candidate_facts_is_standby(&x) || !registry_find_loss(from->registry, v->name, &c.peer, x.loss))
 			x.loss[0] = '\0';
 		x.has_copy = registry_read_copy(v, &c, &x.copy);

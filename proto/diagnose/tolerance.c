@@ -123,6 +123,7 @@ struct outcome {
 	enum forecast_answer answer;
 	enum forecast_reason reason; /* FORECAST_REASON_NONE with FORECAST_YES */
 	const struct service_facts *service;
+	const char *uncertainty; /* replaces the text of the reason; may be NULL */
 };
 
 static struct outcome run_forecast(const struct search *s, const struct service_facts *service)
@@ -132,10 +133,19 @@ static struct outcome run_forecast(const struct search *s, const struct service_
 
 	if (!service) {
 		quorum = forecast_quorum(s->facts, s->presence);
-		return (struct outcome){quorum.answer, quorum.reason, NULL};
+		return (struct outcome){quorum.answer, quorum.reason, NULL, NULL};
 	}
 	served = forecast_service(s->facts, s->presence, service);
-	return (struct outcome){served.answer, served.reason, service};
+	return (struct outcome){served.answer, served.reason, service, NULL};
+}
+
+static void note_uncertainty(const struct search *s, struct outcome *o)
+{
+	o->uncertainty = forecast_find_uncertainty(s->facts, s->presence, o->service);
+	if (!o->uncertainty)
+		return;
+	o->answer = FORECAST_UNKNOWN;
+	o->reason = FORECAST_REASON_UNKNOWN_PATH;
 }
 
 /* Keeps the worst outcome of each server in `worst`, which may be NULL. Returns whether any one server may fail. */
@@ -148,6 +158,8 @@ static bool try_each_server(struct search *s, const struct question *q, struct o
 
 		s->presence[g->first] = PRESENCE_FAILS;
 		outcome = run_forecast(s, q->service);
+		if (worst && outcome.answer == FORECAST_NO)
+			note_uncertainty(s, &outcome);
 		s->presence[g->first] = PRESENCE_STAYS;
 		if (outcome.answer == FORECAST_YES)
 			continue;
@@ -294,6 +306,8 @@ static void assess_quorum(struct search *s, struct tolerance *t)
 
 static enum forecast_answer assess_present(const struct search *s, const struct service_facts *service)
 {
+	if (service->state == REGISTRY_STATE_NO_HOLDER && service_facts_find_running(service))
+		return FORECAST_UNKNOWN; /* this node cannot confirm the lease */
 	if (service->state != REGISTRY_STATE_RUNNING)
 		return FORECAST_NO;
 	return run_forecast(s, service).answer;
@@ -330,7 +344,7 @@ static void assess_services(struct search *s, struct tolerance *t)
 
 static json_t *encode_server(const struct server_facts *server, const struct outcome *o)
 {
-	const char *text = forecast_reason_text(o->reason);
+	const char *text = o->uncertainty ? o->uncertainty : forecast_reason_text(o->reason);
 	char id[PEER_ID_TEXT_SIZE];
 
 	return json_pack("{s:s, s:s?, s:s, s:s?, s:o}", "peer_id",
