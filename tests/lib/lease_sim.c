@@ -397,7 +397,7 @@ enum leases_phase sim_phase(const struct lease_sim *s, unsigned node)
 	return status.phase;
 }
 
-static struct lease_sim *create_cluster(uint64_t seed, unsigned mask, bool has_cores, bool is_quic)
+static struct lease_sim *create_cluster(uint64_t seed, unsigned mask, bool has_cores, bool is_quic, bool drifts)
 {
 	struct lease_sim *s = xcalloc(1, sizeof(*s));
 	const char *trace = getenv("LEASE_TRACE");
@@ -422,8 +422,8 @@ static struct lease_sim *create_cluster(uint64_t seed, unsigned mask, bool has_c
 
 		n->id = town_id(s->town, i);
 		rng_seed(&n->rng, seed * SIM_NODES + i);
-		n->rate = 0.995 + (double)sim_random(s, 1000) / 100000;
-		n->mono_offset = (int64_t)(1000 + sim_random(s, 1000)) * NS_PER_SEC;
+		n->rate = drifts ? 0.995 + (double)sim_random(s, 1000) / 100000 : 1;
+		n->mono_offset = drifts ? (int64_t)(1000 + sim_random(s, 1000)) * NS_PER_SEC : s->began.ns;
 		n->origin = LEASES_ORIGIN_NEW_KEY;
 	}
 	(void)build_list(s, mask, 0, NULL);
@@ -441,12 +441,17 @@ static struct lease_sim *create_cluster(uint64_t seed, unsigned mask, bool has_c
 
 struct lease_sim *sim_new(uint64_t seed, unsigned mask)
 {
-	return create_cluster(seed, mask, false, false);
+	return create_cluster(seed, mask, false, false, true);
 }
 
 struct lease_sim *sim_new_with_cores(uint64_t seed, unsigned mask, bool is_quic)
 {
-	return create_cluster(seed, mask, true, is_quic);
+	return create_cluster(seed, mask, true, is_quic, true);
+}
+
+struct lease_sim *sim_new_with_exact_clocks(uint64_t seed, unsigned mask, bool is_quic)
+{
+	return create_cluster(seed, mask, true, is_quic, false);
 }
 
 void sim_free(struct lease_sim *s)

@@ -113,6 +113,9 @@ extern const char *const sim_names[SIM_NAMES_MAX];
 struct lease_sim *sim_new(uint64_t seed, unsigned mask);
 /* Only the nodes in `mask` are started. */
 struct lease_sim *sim_new_with_cores(uint64_t seed, unsigned mask, bool is_quic);
+/* The same, but until a power loss the leases and the registry of a node have the clock of its core, as in the daemon.
+ */
+struct lease_sim *sim_new_with_exact_clocks(uint64_t seed, unsigned mask, bool is_quic);
 void sim_free(struct lease_sim *s);
 uint64_t sim_random(struct lease_sim *s, uint64_t below);
 void sim_run(struct lease_sim *s, int64_t ms);

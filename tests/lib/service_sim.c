@@ -63,7 +63,8 @@ static void perform_action(struct service_sim *c, unsigned i, unsigned name, con
 		sim_note(i, "%s the service %s", v->has_address ? "starts" : "stops", sim_names[name]);
 		candidate_set_resource(v->candidate, 0, v->has_address ? RESOURCE_RUNNING : RESOURCE_STOPPED, true, "");
 	} else if (a->kind == CANDIDATE_RUN_CHECK) {
-		candidate_finish_check(v->candidate, a->index, false, v->fails_check ? "fault" : NULL);
+		candidate_finish_check(
+			v->candidate, a->index, false, v->fails_check || v->is_copy_behind ? "fault" : NULL);
 	} else if (a->kind == CANDIDATE_SET_DEADLINES) {
 		v->kill_at = a->grant.kill_at;
 	} else if (a->kind == CANDIDATE_RELEASE) {
@@ -93,13 +94,16 @@ static void update_view(struct service_sim *c, unsigned i, unsigned name, const 
 {
 	static struct candidate_view view;
 	const mono_t now = read_clock(c, i);
+	const bool has_summary = c->supervisors[i][name].opts.summary != NULL;
 	struct registry_candidate peer;
 	struct registry_view service;
+	char loss[RESOURCE_LIST_LOSS_SIZE];
 
 	if (!registry_get(r, sim_names[name], now, &service))
 		return;
 	view.policy.count = 0;
 	view.policy.is_catching_up = !c->polls && registry_is_catching_up(r);
+	view.policy.lacks_resources = has_summary && registry_find_loss(r, sim_names[name], &c->s->nodes[i].id, loss);
 	view.policy.is_paused = service.is_paused;
 	view.policy.order = (struct policy_order){service.order, service.restart_token, service.is_stopped};
 	for (unsigned k = 0; k < SIM_NODES; k++) {
@@ -113,6 +117,7 @@ static void update_view(struct service_sim *c, unsigned i, unsigned name, const 
 			.priority = (int)peer.report->priority,
 			.ready_since = mono_add_ms(now, -peer.ready_ms),
 			.is_holder = peer_id_eq(&peer.peer, &service.holder),
+			.lacks_resources = has_summary && registry_find_loss(r, sim_names[name], &peer.peer, loss),
 			.lacks_order = peer.report->order < service.order,
 			.token = peer.report->token};
 	}
@@ -176,6 +181,8 @@ static bool is_reported(const struct sim_supervisor *v, const struct candidate_s
 
 static json_t *describe_details(const struct sim_supervisor *v, const struct tiebreaker_status *t)
 {
+	if (v->copy[0])
+		return json_pack("{s:s}", PG_STATUS_KEY, v->copy);
 	if (!v->opts.has_tiebreaker)
 		return NULL;
 	return json_pack("{s:s, s:s*, s:s*, s:s*}", REPORT_TIEBREAKER_KEY, "192.0.2.1", REPORT_TIEBREAKER_SILENT_KEY,
@@ -204,6 +211,8 @@ static void report_status(struct service_sim *c, unsigned i, unsigned name)
 		.cause_token = v->reported.cause_token,
 		.details = describe_details(v, &status->tiebreaker)};
 	memcpy(report.reason, v->reported.reason, sizeof(report.reason));
+	(void)snprintf(report.summary, sizeof(report.summary), "%s", v->opts.summary ? v->opts.summary : "");
+	memcpy(report.definition, report.summary, sizeof(report.definition) - 1); /* in place of a hash */
 	sim_report(c->s, i, name, &report);
 	json_decref(report.details);
 	c->s->nodes[i].has_registry_changed = true; /* the reply to a report is a view */
@@ -310,6 +319,16 @@ void service_sim_power_off(struct service_sim *c, unsigned node)
 	sim_power_off(c->s, node);
 	for (unsigned name = 0; name < c->count; name++)
 		end_supervisor(c, node, name);
+}
+
+void service_sim_set_copy(struct sim_supervisor *v, const struct pg_status *status, bool is_behind)
+{
+	char line[PG_STATUS_SIZE] = "";
+
+	pg_status_encode(status, line);
+	v->has_reported &= strcmp(line, v->copy) == 0;
+	memcpy(v->copy, line, sizeof(line));
+	v->is_copy_behind = is_behind;
 }
 
 void service_sim_deinit(struct service_sim *c)

@@ -18,6 +18,7 @@ struct sim_supervisor_opts {
 	int priority;
 	enum policy_check_kind check;
 	bool has_tiebreaker;
+	const char *summary; /* of its resources; static; may be NULL */
 };
 
 struct sim_supervisor {
@@ -31,6 +32,8 @@ struct sim_supervisor {
 	mono_t lease_end;
 	mono_t kill_at; /* the fence removes the address then */
 	char claim[REPORT_TEXT_SIZE];
+	char copy[PG_STATUS_SIZE];
+	bool is_copy_behind;
 	struct policy_status reported;
 	struct tiebreaker_status reported_tiebreaker;
 };
@@ -57,6 +60,8 @@ void service_sim_start_supervisor(
 /* As SIGTERM: the supervisor hands over, and then exits. */
 void service_sim_stop_supervisor(struct service_sim *c, unsigned node, unsigned name);
 void service_sim_power_off(struct service_sim *c, unsigned node);
+/* The supervisor reports this database copy. One that is behind fails its check. */
+void service_sim_set_copy(struct sim_supervisor *v, const struct pg_status *status, bool is_behind);
 
 /* The machine that answers for the address; -1 if there is none. */
 int service_sim_find_holder(const struct service_sim *c, unsigned name);
