@@ -178,7 +178,8 @@ def select_own_tests(file: str) -> list[str]:
 
 def run_simulator(file: str, text: str, seeds: str, nodes: str | None = None) -> str | None:
     """Runs a simulation with `text` in place of `file`. Returns the failure that it reports, or None if it passes."""
-    test = BUILD / "obj" / "tests" / "sim" / ("postgres.o" if "/postgres/" in file else "mixed.o")
+    simulation = {"postgres": "postgres.o", "diagnose": "forecast.o"}.get(pathlib.Path(file).parent.name, "mixed.o")
+    test = BUILD / "obj" / "tests" / "sim" / simulation
     if not compile_source(text) or not run([*COMPILE, "-o", str(PROGRAM), str(test), str(OBJECT), *LINK]):
         return f"{file} does not compile"
     env = os.environ | {"SEEDS": seeds} | ({"NODES": nodes} if nodes else {})
@@ -203,7 +204,8 @@ def list_seeded_bugs() -> list[tuple[str, str]]:
 def check_seeded_bugs() -> int:
     """Applies each bug of tests/sim/planted in turn, and checks that the simulator finds it."""
     missed = 0
-    for whole, count in (("proto/cluster/state.c", "3"), ("proto/service/postgres/rules.c", "2000")):
+    for whole, count in (("proto/cluster/state.c", "3"), ("proto/service/postgres/rules.c", "2000"),
+                         ("proto/diagnose/forecast.c", "40")):
         if failure := run_simulator(whole, (ROOT / whole).read_text(), count):
             print(f"the simulator fails without a seeded bug: {failure}")
             return 1
