@@ -195,7 +195,7 @@ list_simulators() { printf '%s\n' tests/sim/*.c | sed 's/^tests/build/; s/\.c$//
 # The slow simulations get fewer rounds, so that all of them take about 15 minutes of CPU time.
 count_rounds() { # program
   case ${1##*/} in
-    crowd | liveness | neighbours | scale | topology) echo 1 ;;
+    crowd | forecast | liveness | neighbours | scale | topology) echo 1 ;;
     changes | failover | leases | mixed) echo 5 ;;
     *) echo 8 ;;
   esac
@@ -204,6 +204,7 @@ stage_seeds() {
   local program
   # shellcheck disable=SC2046 # a list of words
   lower_priority && build $(list_simulators) || return 1
+  CASES=10000 build/sim/forecast || return 1
   SEEDS=1600 build/sim/postgres_forecast || return 1 # enough cases for its assertion of a rate
   for program in $(list_simulators); do echo "$(count_rounds "$program") $program"; done |
     record seeds xargs -L 1 -P "$(nproc)" tests/sim/fresh-seeds "$(choose_seed)"
