@@ -13,6 +13,7 @@ import socket
 import time
 import unittest
 from collections.abc import Callable
+from typing import Any
 
 from lib.abilities import needs
 from lib.candidate import read_service
@@ -51,7 +52,7 @@ def draw_layout(seed: int) -> Layout:
             return Layout(size, voters, candidates, cuts, has_tiebreaker=size == 2 and rng.random() < 0.7)
 
 
-def wait_steady(what: str, probe: Callable[[], object]) -> object:
+def wait_steady(what: str, probe: Callable[[], Any]) -> Any:
     """Returns the result of `probe` once it has been the same, and not None, for STEADY_S."""
     last, since = None, 0.0
 
