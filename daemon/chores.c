@@ -20,6 +20,7 @@
 #include "proto/cluster/trust.h"
 #include "proto/diagnose/timeline_merge.h"
 #include "proto/tls/web_cert.h"
+#include "proto/view/reader.h"
 
 #define MINUTE_MS             60000
 #define RETAIN_MINUTES        60
@@ -51,13 +52,27 @@ static void put_away(const struct node *n, char *to, size_t size)
 		(void)snprintf(to + len, size - len, " and %zu more", more);
 }
 
+/* An outage precedes the state "healthy", which only means quorum. Otherwise the line keeps its released beginning. The
+ * verdict is up to a minute old, so the present state decides about the quorum. Returns the length. */
+static int put_outage(const json_t *verdict, enum core_state state, char *to)
+{
+	const char *text = json_string_value(json_object_get(verdict, "text"));
+
+	if (state != CORE_HEALTHY || view_is_same(json_string_value(json_object_get(verdict, "code")), "no_quorum"))
+		return 0;
+	if (!text || !view_is_same(json_string_value(json_object_get(verdict, "level")), "critical"))
+		return 0;
+	return snprintf(to, NOTIFY_STATUS_MAX, "critical: %.*s; node ", NOTIFY_STATUS_MAX / 2, text);
+}
+
 char *chores_status_text(struct node *n, char *to)
 {
 	struct core_view v;
 	int len;
 
 	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &v);
-	len = snprintf(to, NOTIFY_STATUS_MAX, "%s, %zu/%zu members online, %zu peers", core_state_name(v.state),
+	len = put_outage(n->chores.verdict, v.state, to);
+	len += snprintf(to + len, NOTIFY_STATUS_MAX - (size_t)len, "%s, %zu/%zu members online, %zu peers", core_state_name(v.state),
 		v.online, v.members, v.conns);
 	if (v.voters < v.members && len > 0 && len < NOTIFY_STATUS_MAX)
 		len += snprintf(to + len, NOTIFY_STATUS_MAX - (size_t)len, ", %zu/%zu voters online", v.voters_online,

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The layouts of status, explain, timeline, doctor and the tables on an 80-column terminal, and that pipes keep theirs."""
 import re
+import socket
 import unittest
 
 from lib.abilities import needs
@@ -8,7 +9,7 @@ from lib.advice import Console, find_hint, runs
 from lib.candidate import Candidate, wait_service
 from lib.older import OLDER_RUNNER
 from lib.terminal import Terminal, show, unwrap
-from p2pos import P2POSCTL, Cluster, Formed, needs_older, strangers, timed, wait_until
+from p2pos import P2POSCTL, PATIENCE, Cluster, Formed, long_test, needs_older, strangers, timed, wait_until
 
 MORE = "and %zu more; to list all: p2posctl member list\n"
 START = "on %s, start the supervisor of %s: systemctl start p2pos-service@%s"
@@ -239,3 +240,18 @@ class Services(unittest.TestCase):
             self.assertEqual(len(lines), len(set(lines)), answer.out)
             console.follow(find_hint(ENABLE, answer))
             console.follow(find_hint(UNIT_LOG, answer))
+
+
+@long_test  # p2posd looks for problems once a minute
+class StatusLine(unittest.TestCase):
+    def test_an_outage_comes_first_in_the_status_for_systemd(self) -> None:
+        with Cluster(1) as c, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+            systemd.bind(str(c.dir / "notify"))
+            systemd.settimeout(60 + PATIENCE)
+            c[0].extra_env = {"NOTIFY_SOCKET": systemd.getsockname()}
+            c.form()
+            with Candidate(c[0], "db", on_take="failing") as holder:
+                line = rb"STATUS=critical: service db .*; node healthy, 1/1 members online"
+                wait_until("the outage shows", lambda: re.search(line, systemd.recv(4096)), patience=120 + PATIENCE)
+                holder.report("running")
+                wait_until("the outage has ended", lambda: b"STATUS=healthy" in systemd.recv(4096), patience=120 + PATIENCE)
