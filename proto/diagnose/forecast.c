@@ -241,6 +241,55 @@ static enum pg_presence find_copy_presence(const struct scenario *x, size_t serv
 	return reaches_quorum(x, server) ? PG_COPY_STAYS : PG_COPY_CUT_OFF;
 }
 
+static bool loses_voter_or_relay(const struct scenario *x)
+{
+	for (size_t i = 0; i < x->facts->server_count; i++) {
+		const struct server_facts *server = &x->facts->servers[i];
+
+		if (server->is_online && !is_up(x, i) && (server->votes[ELECTORATE_MEMBERS] || server->is_relay))
+			return true;
+	}
+	return false;
+}
+
+static bool keeps_connection(const struct scenario *x, const struct gap_facts *gap)
+{
+	for (size_t i = 0; i < gap->relay_count; i++)
+		if (!is_up(x, gap->relays[i]))
+			return false;
+	return gap->relay_count > 0;
+}
+
+/* The search for a forwarder or another relay can take longer than the term. */
+static bool may_lose_lease(const struct scenario *x, const struct candidate_facts *holder)
+{
+	const struct server_facts *server = &x->facts->servers[holder->server];
+	size_t kept;
+
+	if (server->gap_count == 0 || holder->has_tiebreaker)
+		return false;
+	kept = count_online(x, ELECTORATE_MEMBERS);
+	for (size_t i = 0; i < server->gap_count; i++)
+		kept -= can_vote(x, ELECTORATE_MEMBERS, server->gaps[i].other) &&
+			!keeps_connection(x, &server->gaps[i]);
+	return kept < node_facts_quorum(x->facts, ELECTORATE_MEMBERS) && loses_voter_or_relay(x);
+}
+
+/* For the node that runs the service: may its successor have to do without a clean handover? */
+static bool may_skip_handover(const struct scenario *x, const struct service_facts *s, size_t server)
+{
+	if (x->presence[server] != PRESENCE_STOPS) /* it has failed, or has lost the lease */
+		return true;
+	/* A drain may choose a standby that loses the lease once the server is off. */
+	for (size_t i = 0; i < s->candidate_count; i++) {
+		const struct candidate_facts *c = &s->candidates[i];
+
+		if (candidate_facts_is_standby(c) && is_up(x, c->server) && may_lose_lease(x, c))
+			return true;
+	}
+	return false;
+}
+
 /* Would the resources have what they need from other servers, if candidate number `holder` ran the service? */
 static struct service_forecast predict_resources(const struct scenario *x, const struct service_facts *s, size_t holder)
 {
@@ -259,6 +308,8 @@ static struct service_forecast predict_resources(const struct scenario *x, const
 			.is_ready = candidate_facts_is_standby(c),
 			.is_drained = x->facts->servers[c->server].is_drained,
 			.presence = find_copy_presence(x, c->server)};
+		if (i != holder && c->is_holder && c->state == REPORT_RUNNING && may_skip_handover(x, s, c->server))
+			copies[i].presence = PG_COPY_FAILS;
 	}
 	outlook = pg_predict(copies, s->candidate_count, holder);
 	free(copies);
@@ -319,40 +370,6 @@ static struct service_forecast predict_failover(const struct scenario *x, const 
 			break;
 	}
 	return has_successor ? worst : conclude(FORECAST_NO, failure);
-}
-
-static bool loses_voter_or_relay(const struct scenario *x)
-{
-	for (size_t i = 0; i < x->facts->server_count; i++) {
-		const struct server_facts *server = &x->facts->servers[i];
-
-		if (server->is_online && !is_up(x, i) && (server->votes[ELECTORATE_MEMBERS] || server->is_relay))
-			return true;
-	}
-	return false;
-}
-
-static bool keeps_connection(const struct scenario *x, const struct gap_facts *gap)
-{
-	for (size_t i = 0; i < gap->relay_count; i++)
-		if (!is_up(x, gap->relays[i]))
-			return false;
-	return gap->relay_count > 0;
-}
-
-/* The search for a forwarder or another relay can take longer than the term. */
-static bool may_lose_lease(const struct scenario *x, const struct candidate_facts *holder)
-{
-	const struct server_facts *server = &x->facts->servers[holder->server];
-	size_t kept;
-
-	if (server->gap_count == 0 || holder->has_tiebreaker)
-		return false;
-	kept = count_online(x, ELECTORATE_MEMBERS);
-	for (size_t i = 0; i < server->gap_count; i++)
-		kept -= can_vote(x, ELECTORATE_MEMBERS, server->gaps[i].other) &&
-			!keeps_connection(x, &server->gaps[i]);
-	return kept < node_facts_quorum(x->facts, ELECTORATE_MEMBERS) && loses_voter_or_relay(x);
 }
 
 static struct service_forecast predict_holder(

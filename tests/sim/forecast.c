@@ -407,12 +407,12 @@ static void what_the_nodes_predict_is_what_happens(void **state)
 }
 
 /* In 205 and 245, a standby with a tiebreaker has never heard of the others. In 537, a synchronous standby has no
- * quorum. In 740, the holder loses its lease while it looks for a forwarder. In 21, a voter hears no renewals. In 583,
+ * quorum. In 740 and 795, the holder loses its lease while it looks for a forwarder. In 21, a voter hears no renewals. In 583,
  * running voters seem offline. In 384, the only standby does not reach the tiebreaker. In 2077, only a non-voting
  * member reaches a voter that reports no paths. */
 static void rare_clusters_are_predicted_without_a_mistake(void **state)
 {
-	static const uint64_t seeds[] = {21, 384, 205, 245, 537, 583, 740, 2077};
+	static const uint64_t seeds[] = {21, 384, 205, 245, 537, 583, 740, 795, 2077};
 
 	if (getenv("SEED"))
 		skip();
