@@ -61,11 +61,11 @@ static bool needs_action(const struct alert *x, const struct core_view *view)
 		return true;
 	if (id == PROBLEM_CLOCK_SKEW) /* of a peer, which has its own warning */
 		return false;
-	if (id == PROBLEM_ADMIN_PROOF_EXPIRED ||
-		id == PROBLEM_MEMBER_INVALID) /* add_standing() has the present state */
+	/* add_standing() has the present state of these. */
+	if (id == PROBLEM_ADMIN_PROOF_EXPIRED || id == PROBLEM_MEMBER_INVALID)
 		return false;
-	return wall_cmp(x->at, view->applied_at) >=
-	       0; /* the others are about a snapshot, and the next one settles them */
+	/* The others are about a snapshot, and the next one settles them. */
+	return wall_cmp(x->at, view->applied_at) >= 0;
 }
 
 static void add_proof(json_t *list, const struct core_view *view, wall_t now)
