@@ -50,6 +50,11 @@ bool core_refuses_basis(const struct core *c, const struct snapshot *s)
 	return members_refuses_basis(&c->members, s, &s->reset) || members_has_newer_basis(&c->members, s);
 }
 
+bool core_holds_revoked_snapshot(const struct core *c)
+{
+	return c->members.has_held && members_refuses(&c->members, &c->members.held);
+}
+
 /* ---- a new list of keys ---- */
 
 static bool drops_former_key(const struct members *m, const struct system_keys *keys)

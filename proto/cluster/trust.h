@@ -32,5 +32,7 @@ bool core_blocks_roles(const struct core *c, const struct peer_id *peer);
 
 /* Returns whether the snapshot has a basis that is revoked, void, or older than that of the current snapshot. */
 bool core_refuses_basis(const struct core *c, const struct snapshot *s);
+/* Returns whether a revocation invalidates the current snapshot, which stays in effect until the next one. */
+bool core_holds_revoked_snapshot(const struct core *c);
 
 #endif

@@ -153,6 +153,8 @@
 		.remedy = "check the disks of the inbox and of the sender", .is_local = true) \
 	X(CERTIFICATE_STALLED, "certificate_stalled", WARNING, .summary = "AutoTLS does not obtain a certificate", \
 		.remedy = "find the step that fails: p2posctl autotls status", .is_local = true) \
+	X(ISSUER_REVOKED, "issuer_revoked", WARNING, .summary = "a revoked admin has signed the current membership", \
+		.remedy = "check the members, and sign the membership as another admin") \
 	/* Add a warning above this line. The next four apply when nothing more specific is known. */ \
 	X(SERVICE_DEGRADED, "service_degraded", WARNING, .one = "needs attention", .many = "need attention", \
 		.remedy = REMEDY_SERVICE, .wait_min = 5) \

@@ -191,6 +191,8 @@ static void add_alerts(const struct control_node *n, const struct core_view *vie
 			json_string("this node cannot accept the newer membership of other members; for details: p2posctl explain"));
 		return;
 	}
+	if (core_holds_revoked_snapshot(n->core))
+		add_alert(alerts, "issuer_revoked", json_string("a revoked admin has signed the current membership"));
 	warn_of_members_behind(n, view, alerts);
 	if (s->lacking.count > 0)
 		warn_of_missing_key(alerts, format_names(n, &s->lacking), "current", core_system_key(n->core));

@@ -2,6 +2,7 @@
 /* The system key revokes the stolen key of the golden admin (R-16). Each test has one core that holds a snapshot signed
  * with that key, and whose clock shows 13:00. */
 #include "proto/p2pos/exchange.h"
+#include "proto/cluster/trust.h"
 #include "tests/lib/core_rig.h"
 
 static struct snapshot good, evil, later; /* all are the golden admin's; `good` comes with `reset` */
@@ -56,6 +57,7 @@ static void a_revoked_key_loses_its_snapshots_and_cannot_sign(void **state)
 	rig_look(&r);
 	assert_true(r.verdict.applied);
 	assert_int_equal(core_snapshot(r.c)->member_count, 4);
+	assert_false(core_holds_revoked_snapshot(r.c));
 	assert_int_equal(core_conn_class(r.c, 2), CORE_GUEST);
 	for (uint64_t conn = 0; conn < 3; conn++) {
 		assert_int_equal(rig_push(&r, conn, &evil), SNAPSHOT_ISSUER_REVOKED);
@@ -193,6 +195,7 @@ static void a_revocation_counts_even_if_its_snapshot_is_stale(void **state)
 	rig_pass(&r, 15000);
 	rig_look(&r);
 	assert_string_equal(r.alerts, "admin_revoked "); /* the current snapshot is affected */
+	assert_true(core_holds_revoked_snapshot(r.c));
 	rig_end(&r);
 }
 
