@@ -328,6 +328,17 @@ static bool may_hold(const struct scenario *x, const struct candidate_facts *c)
 	return c->has_tiebreaker || reaches_quorum(x, c->server);
 }
 
+/* Non-voting members hear of each other through the voters. Without any, the last news is no evidence. */
+static bool is_outdated(const struct node_facts *f, const struct server_facts *server)
+{
+	if (!f->is_non_voting || server->is_self)
+		return false;
+	for (size_t i = 0; i < f->server_count; i++)
+		if (f->servers[i].is_online && f->servers[i].votes[ELECTORATE_MEMBERS])
+			return false;
+	return true;
+}
+
 /* Returns why the candidate would not take over, or FORECAST_REASON_NONE. A standby is a candidate whose own policy
  * has reported that it would take the service now. */
 static enum forecast_reason find_obstacle(const struct scenario *x, const struct candidate_facts *c)
@@ -338,6 +349,8 @@ static enum forecast_reason find_obstacle(const struct scenario *x, const struct
 		return FORECAST_REASON_NO_STANDBY;
 	if (!may_hold(x, c))
 		return FORECAST_REASON_CUT_OFF;
+	if (is_outdated(x->facts, &x->facts->servers[c->server]))
+		return FORECAST_REASON_NO_STANDBY;
 	if (c->loss[0])
 		return FORECAST_REASON_LOSES_RESOURCES;
 	return FORECAST_REASON_NONE;

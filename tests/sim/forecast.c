@@ -406,13 +406,19 @@ static void what_the_nodes_predict_is_what_happens(void **state)
 	check_totals();
 }
 
-/* In 205 and 245, a standby with a tiebreaker has never heard of the others. In 537, a synchronous standby has no
- * quorum. In 740 and 795, the holder loses its lease while it looks for a forwarder. In 21, a voter hears no renewals. In 583,
- * running voters seem offline. In 384, the only standby does not reach the tiebreaker. In 2077, only a non-voting
- * member reaches a voter that reports no paths. */
 static void rare_clusters_are_predicted_without_a_mistake(void **state)
 {
-	static const uint64_t seeds[] = {21, 384, 205, 245, 537, 583, 740, 795, 2077};
+	static const uint64_t seeds[] = {
+		21,   /* a voter hears no renewals */
+		384,  /* the only standby does not reach the tiebreaker */
+		205,  /* a standby with a tiebreaker has never heard of the holder */
+		245,  /* one has missed a stop */
+		537,  /* a synchronous standby has no quorum */
+		583,  /* running voters seem offline */
+		740,  /* the holder loses its lease while it looks for a forwarder */
+		795,  /* a primary does */
+		2077, /* only a non-voting member reaches a voter that reports no paths */
+	};
 
 	if (getenv("SEED"))
 		skip();
@@ -425,11 +431,23 @@ static void rare_clusters_are_predicted_without_a_mistake(void **state)
 		assert_int_equal(s->wrong_yes + s->wrong_no, 0);
 }
 
+/* The voter cannot know that the isolated holder serves by its tiebreaker, so it is too pessimistic here. */
+static void an_isolated_member_relies_on_no_outdated_standby(void **state)
+{
+	(void)state;
+	if (getenv("SEED"))
+		skip();
+	memset(&totals, 0, sizeof(totals));
+	try_cluster(1435);
+	check_totals();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_teardown(what_the_nodes_predict_is_what_happens, end_cluster),
 		cmocka_unit_test_teardown(rare_clusters_are_predicted_without_a_mistake, end_cluster),
+		cmocka_unit_test_teardown(an_isolated_member_relies_on_no_outdated_standby, end_cluster),
 	};
 
 	return sim_run_tests(tests, NULL);
