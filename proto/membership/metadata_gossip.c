@@ -319,41 +319,46 @@ static void schedule_send(struct gossip *g, struct gossip_peer *p, mono_t now)
 	membership_advance_timer(g->events, MEMBERSHIP_TIMER_METADATA, mono_add_ms(now, BATCH_MS));
 }
 
-static void sign_own(struct gossip *g, const struct metadata *own, wall_t wall, mono_t now)
+static void sign_own(struct gossip *g, const struct metadata *own, bool must_store, wall_t wall, mono_t now)
 {
 	struct buf sealed = BUF_INIT;
 
 	if (metadata_seal_with_gaps(&sealed, g->identity, own, buf_bytes(&g->own_gaps)) == 0 ||
 		metadata_seal(&sealed, g->identity, own) == 0) { /* validated texts fit */
 		replace_record(g, g->self, buf_bytes(&sealed), own, true, wall);
-		store_record(g, g->self, buf_bytes(&sealed));
+		if (must_store)
+			store_record(g, g->self, buf_bytes(&sealed));
 		schedule_send(g, g->self, now);
 	}
 	buf_deinit(&sealed);
 }
 
+/* Apart from `cannot_vote`. */
 static bool has_same_content(const struct metadata *a, const struct metadata *b)
 {
 	return has_same_name_and_tags(a, b) && bytes_eq(a->version, b->version) && a->drained_sec == b->drained_sec &&
 	       a->leaves == b->leaves && a->slow_sync_ms == b->slow_sync_ms && a->protocol == b->protocol &&
-	       a->cannot_vote == b->cannot_vote && bytes_eq(a->system_keys, b->system_keys);
+	       bytes_eq(a->system_keys, b->system_keys);
 }
 
 bool gossip_publish(struct gossip *g, const struct metadata *what, wall_t wall, mono_t now)
 {
 	struct metadata own = *what, old = {0};
+	bool is_same;
 
 	if (g->self->metadata)
 		held_metadata_read(g->self->metadata, &old);
-	if (g->self->metadata && has_same_content(&own, &old) &&
-		bytes_eq(held_metadata_gaps(g->self->metadata), buf_bytes(&g->own_gaps)))
+	is_same = g->self->metadata && has_same_content(&own, &old) &&
+		  bytes_eq(held_metadata_gaps(g->self->metadata), buf_bytes(&g->own_gaps));
+	if (is_same && own.cannot_vote == old.cannot_vote)
 		return false;
 	own.peer = g->self->id;
 	/* The clock keeps the sequence number growing even if the database was lost. */
 	own.seq = wall.sec > 0 ? (uint64_t)wall_to_ms(wall) : 1;
 	if (own.seq <= old.seq)
 		own.seq = old.seq + 1;
-	sign_own(g, &own, wall, now);
+	/* The news of a full disk must not use up the space that is reserved for snapshots. */
+	sign_own(g, &own, !is_same || !own.cannot_vote, wall, now);
 	return true;
 }
 
@@ -370,7 +375,7 @@ static void supersede_own(struct gossip *g, uint64_t seq, wall_t wall, mono_t no
 	(void)buf_put(&copy, held_metadata_sealed(h)); /* no maximum */
 	metadata_read(buf_bytes(&copy), &own);
 	own.seq = seq + 1;
-	sign_own(g, &own, wall, now);
+	sign_own(g, &own, !own.cannot_vote, wall, now);
 	buf_deinit(&copy);
 }
 
