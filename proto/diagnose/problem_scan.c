@@ -7,6 +7,8 @@
 #include "proto/base/mem.h"
 #include "proto/diagnose/findings.h"
 
+#define OFFLINE_VOTERS_MAX 16 /* further ones show only in the list of members */
+
 /* ---- the list ---- */
 
 static unsigned rank_entry(const struct problem_entry *e)
@@ -210,6 +212,7 @@ static void read_service(struct problem_scan *scan, const struct view_service *s
 static void read_node(struct problem_scan *scan)
 {
 	const struct view_status *s = scan->status;
+	size_t offline = 0;
 
 	switch (s->state) {
 	case VIEW_NODE_HEALTHY: break;
@@ -217,7 +220,7 @@ static void read_node(struct problem_scan *scan)
 	case VIEW_NODE_UNCONFIGURED: add_problem(scan, PROBLEM_UNCONFIGURED, NULL); return;
 	}
 	for (const struct view_member *m = s->members.at; m < s->members.at + s->members.count; m++)
-		if (m->is_offline && !m->is_non_voting && !m->is_drained)
+		if (m->is_offline && !m->is_non_voting && !m->is_drained && offline++ < OFFLINE_VOTERS_MAX)
 			add_problem(scan, PROBLEM_MEMBER_OFFLINE, m->name ? m->name : m->peer_id);
 }
 
