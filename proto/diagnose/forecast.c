@@ -74,10 +74,12 @@ static bool counts_path(const struct scenario *x, size_t a, size_t b)
 		return true;
 	if (x->unknown_paths == UNKNOWN_PATHS_WORK)
 		return true;
+	if (!reports_path(&servers[a], &servers[b]) && !reports_path(&servers[b], &servers[a]))
+		return false;
 	/* A report omits the voters that its author takes as offline, and a non-voting member may see those online. */
-	if (x->facts->is_non_voting && servers[a].votes[ELECTORATE_MEMBERS] && servers[b].votes[ELECTORATE_MEMBERS])
+	if (x->facts->is_non_voting && !servers[a].is_self && !servers[b].is_self)
 		return servers[a].has_known_paths && servers[b].has_known_paths;
-	return reports_path(&servers[a], &servers[b]) || reports_path(&servers[b], &servers[a]);
+	return true;
 }
 
 enum route { ROUTE_NONE, ROUTE_BLOCKED, ROUTE_DIRECT, ROUTE_FORWARDED };

@@ -418,6 +418,7 @@ static void rare_clusters_are_predicted_without_a_mistake(void **state)
 		740,  /* the holder loses its lease while it looks for a forwarder */
 		795,  /* a primary does */
 		2077, /* only a non-voting member reaches a voter that reports no paths */
+		5141, /* likewise, and another non-voting member is a standby */
 	};
 
 	if (getenv("SEED"))
