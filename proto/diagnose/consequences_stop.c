@@ -269,6 +269,17 @@ static bool streams_from_offline_primary(const struct node_facts *f, const struc
 	return streams && is_primary_offline;
 }
 
+/* The holder has the lease, so it reaches voters that this node does not see, perhaps through this node's relay. */
+static bool may_relay_for_holder(
+	const struct node_facts *f, const struct service_facts *s, const struct service_forecast *present)
+{
+	const size_t self = node_facts_find_self(f);
+
+	if (self == NO_SERVER || !f->servers[self].is_relay)
+		return false;
+	return service_facts_find_running(s) && present->is_holder_cut_off;
+}
+
 /* Returns the outcome that this node's absence causes, whether or not the drained servers stop too; NULL if none. */
 static const struct service_forecast *find_harm(const struct service_facts *s, const struct service_forecast *outcomes)
 {
@@ -344,6 +355,8 @@ static void predict_services(
 	for (size_t i = 0; i < f->service_count; i++) {
 		for (enum absent absent = 0; absent < ABSENT_COUNT; absent++)
 			outcomes[absent] = forecasts[absent].services[i];
+		if (may_relay_for_holder(f, &f->services[i], &outcomes[ABSENT_NONE]))
+			outcomes[ABSENT_NONE] = (struct service_forecast){.answer = FORECAST_YES};
 		if (streams_from_offline_primary(f, &f->services[i]))
 			outcomes[ABSENT_BOTH] = (struct service_forecast){
 				.answer = FORECAST_NO, .reason = FORECAST_REASON_COMMITS_BLOCKED};

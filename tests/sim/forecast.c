@@ -419,6 +419,7 @@ static void rare_clusters_are_predicted_without_a_mistake(void **state)
 		795,  /* a primary does */
 		2077, /* only a non-voting member reaches a voter that reports no paths */
 		5141, /* likewise, and another non-voting member is a standby */
+		5907, /* a relay without quorum carries the renewals of a holder */
 	};
 
 	if (getenv("SEED"))
