@@ -98,9 +98,14 @@ static unsigned find_subject(const char *service)
 	return QUORUM;
 }
 
-static unsigned list_expected(void)
+/* A service that runs nowhere, and whose candidates have never reached this node, is beyond any promise. */
+static unsigned list_expected(const struct respondent *w)
 {
-	return QUORUM | (((1u << c->services.count) - 1) & ~c->stopped);
+	unsigned services = working_before;
+
+	for (size_t i = 0; i < w->facts.service_count; i++)
+		services |= find_subject(w->facts.services[i].name);
+	return QUORUM | (services & ~c->stopped);
 }
 
 /* ---- the comparison ---- */
@@ -191,7 +196,7 @@ static unsigned list_promised(const struct respondent *w)
 			subjects |= find_subject(w->facts.services[i].name);
 	forecast_deinit(&now);
 	free(presence);
-	return json_is_true(json_object_get(w->tolerance, "serves")) ? list_expected() : subjects & working_before;
+	return json_is_true(json_object_get(w->tolerance, "serves")) ? list_expected(w) : subjects & working_before;
 }
 
 static void check_must_not_fail(const struct respondent *w, const struct removed *r, unsigned server)
@@ -226,7 +231,7 @@ static void check_tolerance(const struct respondent *w, const struct removed *r)
 	const unsigned failures = (unsigned)__builtin_popcount(r->servers);
 
 	if (read_count(w, "tolerates") >= failures)
-		score_answer(ASK_TOLERATES, w, r, list_expected(), FORECAST_YES);
+		score_answer(ASK_TOLERATES, w, r, list_expected(w), FORECAST_YES);
 	else if (read_count(w, "quorum_tolerates") >= failures)
 		score_answer(ASK_TOLERATES, w, r, QUORUM, FORECAST_YES);
 }
@@ -419,6 +424,7 @@ static void rare_clusters_are_predicted_without_a_mistake(void **state)
 		795,  /* a primary does */
 		2077, /* only a non-voting member reaches a voter that reports no paths */
 		5141, /* likewise, and another non-voting member is a standby */
+		5233, /* the only candidate has never had a connection */
 		5907, /* a relay without quorum carries the renewals of a holder */
 	};
 
