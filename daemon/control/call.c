@@ -145,7 +145,8 @@ static void succeed(struct ticket *t, json_t *take_result)
 
 void ticket_ok(struct ticket *t, json_t *take_result)
 {
-	peer_names_add(t->of, take_result);
+	if (t->client) /* during the shutdown, the store answers after the core has been freed */
+		peer_names_add(t->of, take_result);
 	succeed(t, take_result);
 }
 
@@ -177,9 +178,10 @@ static void fail(struct ticket *t, int code, json_t *take_data, const char *hint
 
 	if (fmt)
 		(void)vsnprintf(sentence, sizeof(sentence), fmt, ap);
-	peer_names_add(t->of, take_data);
-	if (t->client)
+	if (t->client) {
+		peer_names_add(t->of, take_data);
 		count_result(t, code == RPC_ERR_TIMEOUT ? "timeout" : "failed");
+	}
 	deliver(t, rpc_answer_error(t->id, code, fmt ? sentence : NULL, hint, take_data));
 	ticket_free(t);
 }
