@@ -151,15 +151,19 @@ static void predict_pair(struct consequences *list, const struct node_facts *f, 
 		"while this node is down, the pair has no quorum, and its services depend on their tiebreaker");
 }
 
-/* A non-voting member may stop even without a quorum, unless it connects voters or still grants leases. */
-static bool affects_quorum(const struct node_facts *f, const struct quorum_forecast *after)
+static bool weakens_quorum(const struct node_facts *f, enum absent from, enum absent to)
 {
-	struct quorum_forecast before;
+	const struct quorum_forecast before = forecast_quorum_without(f, from), after = forecast_quorum_without(f, to);
 
+	return after.answer < before.answer || after.connected < before.connected;
+}
+
+/* A non-voting member may stop even without a quorum, unless it connects voters or still grants leases. */
+static bool affects_quorum(const struct node_facts *f)
+{
 	if (!f->is_non_voting)
 		return true;
-	before = forecast_quorum_without(f, ABSENT_OTHERS);
-	return after->answer < before.answer || after->connected < before.connected;
+	return weakens_quorum(f, ABSENT_NONE, ABSENT_SELF) || weakens_quorum(f, ABSENT_OTHERS, ABSENT_BOTH);
 }
 
 static void predict_quorum(struct consequences *list, const struct node_facts *f)
@@ -174,7 +178,7 @@ static void predict_quorum(struct consequences *list, const struct node_facts *f
 	}
 	if (q.answer == FORECAST_YES)
 		return;
-	if (!affects_quorum(f, &q))
+	if (!affects_quorum(f))
 		return;
 	(void)consequences_describe_quorum(f, quorum);
 	if (q.answer == FORECAST_UNKNOWN)

@@ -426,6 +426,7 @@ static void rare_clusters_are_predicted_without_a_mistake(void **state)
 		5141, /* likewise, and another non-voting member is a standby */
 		5233, /* the only candidate has never had a connection */
 		5907, /* a relay without quorum carries the renewals of a holder */
+		8729, /* a non-voting relay connects a drained voter */
 	};
 
 	if (getenv("SEED"))
