@@ -52,10 +52,21 @@ static bool can_vote(const struct scenario *x, enum electorate e, size_t server)
 	return x->facts->servers[server].votes[e] && is_up(x, server);
 }
 
-static bool has_relay(const struct scenario *x, const struct gap_facts *gap)
+/* A reservation at a relay outlasts the connection to it. */
+static bool can_relay(const struct scenario *x, size_t relay, size_t a, size_t b)
+{
+	const struct server_facts *server = &x->facts->servers[relay];
+
+	for (size_t i = 0; i < server->gap_count; i++)
+		if (server->gaps[i].other == a || server->gaps[i].other == b)
+			return false;
+	return is_up(x, relay);
+}
+
+static bool has_relay(const struct scenario *x, size_t from, const struct gap_facts *gap)
 {
 	for (size_t i = 0; i < gap->relay_count; i++)
-		if (is_up(x, gap->relays[i]))
+		if (can_relay(x, gap->relays[i], from, gap->other))
 			return true;
 	return false;
 }
@@ -91,7 +102,7 @@ static size_t add_routes(const struct scenario *x, enum electorate e, size_t fro
 	size_t added = 0;
 
 	for (size_t i = 0; i < server->gap_count; i++)
-		if (routes[server->gaps[i].other] == ROUTE_NONE && !has_relay(x, &server->gaps[i]))
+		if (routes[server->gaps[i].other] == ROUTE_NONE && !has_relay(x, from, &server->gaps[i]))
 			routes[server->gaps[i].other] = ROUTE_BLOCKED;
 	for (size_t i = 0; i < x->facts->server_count; i++) {
 		if (routes[i] == ROUTE_BLOCKED) {

@@ -46,6 +46,7 @@ static void the_servers_that_must_not_fail_are_named(void **state)
 		{"oo", "bca", NULL, "0/0 a:splits_quorum"},
 		{"oon", "bcd", NULL, "1/1"},
 		{"oon", "bca cbd", NULL, "1/1"},
+		{"oon", "bcd dc", NULL, "0/0 a:splits_quorum"},
 		{"oon", "bcd cb", NULL, "0/0 a:splits_quorum"},
 		{"oon", "abd acd bcd", NULL, "0/0 d:splits_quorum"},
 		{"ou", "", NULL, "1/1"},
