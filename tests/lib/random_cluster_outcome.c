@@ -37,7 +37,7 @@ static unsigned observe_services(struct random_cluster *c)
 				continue;
 			if (ms - failed_ms[name] >= c->terms_ms[name] + STEADY_MS)
 				steady |= 1u << name;
-			else if (has_supervisor(c, name) && !(c->stopped >> name & 1))
+			else if (has_supervisor(c, name)) /* also a stopped one, whose order may have been lost */
 				open++;
 		}
 		if (!open && ms >= STEADY_MS)

@@ -427,6 +427,7 @@ static void rare_clusters_are_predicted_without_a_mistake(void **state)
 		5233, /* the only candidate has never had a connection */
 		5907, /* a relay without quorum carries the renewals of a holder */
 		8729, /* a non-voting relay connects a drained voter */
+		9457, /* an order to stop is lost with its node */
 	};
 
 	if (getenv("SEED"))
