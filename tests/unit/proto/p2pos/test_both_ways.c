@@ -146,14 +146,16 @@ static void history_page(struct rng *rng, struct texts *t)
 	struct history_request v = {.since = coin(rng) ? any_time(rng) : WALL_ZERO, .until = coin(rng) ? any_time(rng) : WALL_ZERO,
 		.limit = rng_below(rng, HISTORY_PAGE_EVENTS_MAX + 1), .links = coin(rng)}, w;
 
+	v.problems = coin(rng);
 	v.limits_routine = coin(rng);
 	v.max_routine = v.limits_routine ? rng_below(rng, 1000) : 0;
 	memset(v.hook, 'a', rng_below(rng, sizeof(v.hook)));
-	assert_filled(v, FIELD(since), FIELD(until), FIELD(limit), FIELD(links), FIELD(limits_routine),
+	assert_filled(v, FIELD(since), FIELD(until), FIELD(limit), FIELD(links), FIELD(problems), FIELD(limits_routine),
 		FIELD(max_routine), FIELD(hook));
 	assert_ok(history_request_encode(&t->meant, &v));
 	assert_ok(history_request_parse(buf_bytes(&t->meant), &w));
-	assert_true(is_same_time(v.since, w.since) && is_same_time(v.until, w.until) && v.limit == w.limit && v.links == w.links);
+	assert_true(is_same_time(v.since, w.since) && is_same_time(v.until, w.until) && v.limit == w.limit &&
+		    v.links == w.links && v.problems == w.problems);
 	assert_true(v.limits_routine == w.limits_routine && v.max_routine == w.max_routine);
 	assert_string_equal(v.hook, w.hook);
 	assert_ok(history_request_encode(&t->read, &w));
