@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Compares the latency and CPU time of `p2posctl status` between builds, in one cluster. Needs root.
+"""Compares the latency and CPU time of `p2posctl status` between builds, in one cluster.
 
 Each build runs one voter, which its own p2posctl queries. The other members run the last build, and three of them are
 the candidates of every service. The builds take turns, so they see the same cluster under the same load.
-The namespaces share the ARP table: net.ipv4.neigh.default.gc_thresh3 must exceed the square of their number.
+Only some members run, because 200 daemons that start at once overload two cores. The others are offline.
 """
 import argparse
 import contextlib
@@ -16,7 +16,7 @@ import time
 
 from measure import cpu_ms  # extends sys.path
 from members import generate_cluster
-from p2pos import Cluster, Failed, Net, Node, wait_until
+from p2pos import Cluster, Failed, Node, wait_until
 
 CANDIDATES = 3
 FORMATION_S = 600
@@ -49,14 +49,14 @@ class Observer:
         return True
 
 
-def start_members(cluster: Cluster, builds: list[pathlib.Path], voters: int) -> None:
+def start_members(cluster: Cluster, builds: list[pathlib.Path], voters: int, running: int) -> None:
     generate_cluster(cluster, voters)
-    for i, node in enumerate(cluster):
+    for i, node in enumerate(cluster[:running]):
         daemon = builds[min(i, len(builds) - 1)] / "p2posd"
         with open(node.log_path, "ab") as log:
-            node.proc = subprocess.Popen(["ip", "netns", "exec", node.netns, daemon, "--data-dir", node.dir],
+            node.proc = subprocess.Popen([daemon, "--data-dir", node.dir],
                                          stdout=log, stderr=log)
-    cluster.wait_all("healthy", patience=FORMATION_S)
+    cluster.wait_all("healthy", cluster[:running], patience=FORMATION_S)
 
 
 def start_services(stack: contextlib.ExitStack, build: pathlib.Path, nodes: list[Node], count: int) -> None:
@@ -81,22 +81,23 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("builds", nargs="+", type=pathlib.Path, metavar="BUILD", help="a build directory")
     parser.add_argument("--members", type=int, default=200)
+    parser.add_argument("--running", type=int, default=30)
     parser.add_argument("--voters", type=int, default=5)
     parser.add_argument("--services", type=int, default=64)
     parser.add_argument("--calls", type=int, default=300)
     parser.add_argument("--settle", type=float, default=30, help="seconds to wait before the first call")
     args = parser.parse_args()
-    if not len(args.builds) + CANDIDATES <= args.voters <= args.members:
-        parser.error(f"--voters must be between {len(args.builds) + CANDIDATES} and --members")
+    if not len(args.builds) + CANDIDATES <= args.voters <= args.running <= args.members:
+        parser.error(f"--voters must be between {len(args.builds) + CANDIDATES} and --running, which is at most --members")
     with contextlib.ExitStack() as stack:
-        net = stack.enter_context(Net(args.members))
-        cluster = stack.enter_context(Cluster(args.members, hosts=net.hosts, netns=net.names))
-        start_members(cluster, args.builds, args.voters)
+        hosts = [f"127.1.{i // 250}.{i % 250 + 1}" for i in range(args.members)]
+        cluster = stack.enter_context(Cluster(args.members, hosts=hosts))
+        start_members(cluster, args.builds, args.voters, args.running)
         observers = [Observer(build, cluster[i]) for i, build in enumerate(args.builds)]
         start_services(stack, args.builds[-1], cluster[len(observers):][:CANDIDATES], args.services)
         time.sleep(args.settle)
         wait_until("all members and services", lambda: all(
-            observer.sees_everything(args.members, args.services) for observer in observers), FORMATION_S, 1)
+            observer.sees_everything(args.running, args.services) for observer in observers), FORMATION_S, 1)
         for _ in range(args.calls):
             for observer in observers:
                 observer.measure_status()
