@@ -13,6 +13,7 @@
 #include "cli/supervisor/address/address.h"
 #include "cli/supervisor/commands.h"
 #include "cli/supervisor/plan.h"
+#include "cli/supervisor/postgres/admin/command.h"
 #include "cli/supervisor/postgres/postgres.h"
 #include "cli/supervisor/route/route.h"
 #include "cli/supervisor/systemctl.h"

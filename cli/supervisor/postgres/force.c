@@ -4,22 +4,15 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "cli/ui/out.h"
-#include "proto/base/text.h"
-#include "proto/lease/wire.h"
-
-#define FORCE_FILE    "force" /* it is empty, unless `adopt` has written it */
-#define FORCE_MINUTES 10
-
 void pg_load_force(struct pg_node *n)
 {
 	struct pg_copy *c = &n->copy;
 	struct stat st;
 
 	c->is_forced = c->is_chosen = false;
-	if (stat(pg_path_in(n->server.statedir, FORCE_FILE).text, &st))
+	if (stat(pg_path_in(n->server.statedir, PG_FORCE_FILE).text, &st))
 		return;
-	if (llabs(cli_now().sec - st.st_mtime) >= FORCE_MINUTES * 60LL)
+	if (llabs(cli_now().sec - st.st_mtime) >= PG_FORCE_MINUTES * 60LL)
 		return;
 	/* The choice ends with the command that has made it, even if that is killed. */
 	if (st.st_size > 0 && !pg_is_locked(n, "adopt"))
@@ -35,48 +28,5 @@ void pg_end_force(struct pg_node *n)
 
 	pg_load_force(n);
 	if (n->copy.is_forced && n->forced_ms == judged_ms)
-		pg_remove_file(n->server.statedir, FORCE_FILE);
-}
-
-/* The command also works without p2posd or a quorum. The driver then finds out whether there was an outage. */
-static bool refuse_running_service(struct pg_node *n, char service[LEASE_NAME_SIZE])
-{
-	struct pg_server *s = &n->server;
-	const struct view_candidate *holder;
-
-	if (!pg_read_file(s, s->statedir, PG_SERVICE_FILE, &s->output))
-		return true;
-	(void)text_copy(service, LEASE_NAME_SIZE, buf_bytes(&s->output));
-	n->service = service;
-	holder = pg_load_view(n) ? n->view.holder : NULL;
-	if (!holder || !holder->is_online || holder->state != REPORT_RUNNING)
-		return true;
-	if (holder->is_self && n->view.is_paused) /* it may have been restored */
-		return true;
-	if (!pg_load_record(n) || !n->last || n->last->is_stopped)
-		return true;
-	return pg_fail(s, "'%s' has a primary on %s; move the service, or adopt this copy", service,
-		view_name_candidate(holder));
-}
-
-int postgres_force(struct cli *c, const char *datadir)
-{
-	struct pg_node n = {.c = c};
-	struct pg_server *s = &n.server;
-	char service[LEASE_NAME_SIZE];
-	bool asked, ok;
-
-	if (!c->yes && !out_confirm(c, "Commits that this copy lacks will be lost on every server. Continue?", &asked))
-		return out_fail(c, asked ? CLI_FAILED : CLI_USAGE, NULL,
-			asked ? "cancelled"
-			      : "commits that this copy lacks would be lost on every server; confirm with --yes");
-	ok = pg_server_open(s, datadir) && pg_create_statedir(s) && refuse_running_service(&n, service) &&
-	     pg_write_file(s, s->statedir, FORCE_FILE, bytes_str(""));
-	pg_server_close(s);
-	view_service_deinit(&n.view);
-	if (!ok)
-		return out_fail(c, CLI_FAILED, NULL, "%s", s->error);
-	out_note(c, "%s may be promoted even if it lacks data, until the service has a primary or %d minutes are over",
-		s->datadir, FORCE_MINUTES);
-	return CLI_OK;
+		pg_remove_file(n->server.statedir, PG_FORCE_FILE);
 }

@@ -15,17 +15,9 @@ struct resource *postgres_new(const struct resource_context *context, const stru
 /* As command_cgroup(). */
 const struct cgroup *postgres_cgroup(const struct resource *r);
 
-/* Prints each prerequisite that is not met, with its fix. Blocks for a few seconds at most.
- * With `is_adding`, one that an operator may have left unmet on purpose is only a warning.
- * Returns 0, or the exit code of an error that has been printed. */
-int postgres_verify(struct cli *c, const char *datadir, const struct definition *d, bool is_adding);
-
 /* For `service add`: refuses a directory of another service. `file` is the service file. Returns as above. */
 int postgres_check_unused(struct cli *c, const char *datadir, const char *service, const char *file);
 /* For `service remove`: resets restart_after_crash, which a primary that has failed leaves off. */
 void postgres_remove_leftovers(struct cli *c, const char *datadir, const char *service);
-
-/* `service postgres`. Returns the exit code. */
-int cmd_service_postgres(struct cli *c);
 
 #endif

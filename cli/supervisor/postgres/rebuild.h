@@ -16,8 +16,6 @@
 
 #define PG_REPLACE_BY_HAND "replace it with pg_basebackup as in docs/guides/postgresql-copies.md"
 
-/* Returns the exit code. */
-int postgres_rebuild(struct cli *c, const char *datadir);
 /* Like pg_fail(), and adds the command that repairs the copy. */
 bool pg_advise_rebuild(struct pg_server *s, const char *problem);
 

@@ -6,8 +6,8 @@
  * If one of the two directories cannot be renamed, in_place.h exchanges their contents instead.
  *
  * A function that returns false has written the server's error. */
-#ifndef P2POS_SUPERVISOR_POSTGRES_STAGING_H
-#define P2POS_SUPERVISOR_POSTGRES_STAGING_H
+#ifndef P2POS_SUPERVISOR_POSTGRES_ADMIN_STAGING_H
+#define P2POS_SUPERVISOR_POSTGRES_ADMIN_STAGING_H
 
 #include "cli/supervisor/postgres/server.h"
 

@@ -9,9 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/supervisor/postgres/admin/command.h"
 #include "cli/supervisor/postgres/in_place.h"
 #include "cli/supervisor/postgres/inspect.h"
-#include "cli/supervisor/postgres/postgres.h"
 #include "cli/supervisor/postgres/server.h"
 #include "cli/supervisor/postgres/tree.h"
 #include "cli/ui/out.h"

@@ -4,8 +4,8 @@
  * The command does not touch the server. It writes "adopt" to DATADIR.p2pos/force, which lets this copy win the next
  * election, and causes that election by stopping and starting the service. The marker counts only while the
  * command has an exclusive lock on DATADIR.p2pos/adopt, so it cannot decide a later failover. */
-#ifndef P2POS_SUPERVISOR_POSTGRES_ADOPT_H
-#define P2POS_SUPERVISOR_POSTGRES_ADOPT_H
+#ifndef P2POS_SUPERVISOR_POSTGRES_ADMIN_ADOPT_H
+#define P2POS_SUPERVISOR_POSTGRES_ADMIN_ADOPT_H
 
 #include "cli/cli.h"
 

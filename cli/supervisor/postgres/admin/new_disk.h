@@ -2,8 +2,8 @@
 /* new_disk.h: prepares a data or WAL directory whose disk was replaced for a rebuild.
  *
  * A function that returns false has written the server's error, unless it only answers a question. */
-#ifndef P2POS_SUPERVISOR_POSTGRES_NEW_DISK_H
-#define P2POS_SUPERVISOR_POSTGRES_NEW_DISK_H
+#ifndef P2POS_SUPERVISOR_POSTGRES_ADMIN_NEW_DISK_H
+#define P2POS_SUPERVISOR_POSTGRES_ADMIN_NEW_DISK_H
 
 #include "cli/supervisor/postgres/server.h"
 

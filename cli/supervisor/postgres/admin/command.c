@@ -1,16 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* command.c: `service postgres`. */
+#include "cli/supervisor/postgres/admin/command.h"
+
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/supervisor/postgres/adopt.h"
-#include "cli/supervisor/postgres/force.h"
-#include "cli/supervisor/postgres/postgres.h"
-#include "cli/supervisor/postgres/rebuild.h"
+#include "cli/supervisor/postgres/admin/adopt.h"
 #include "cli/ui/out.h"
 #include "proto/service/postgres/host.h"
 
