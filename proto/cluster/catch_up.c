@@ -7,6 +7,7 @@
  *
  * The comparison is skipped for an earlier release, and the pull if the comparison shows the same snapshot. */
 #include "proto/cluster/core_parts.h"
+#include "proto/p2pos/quorum.h"
 
 /* ---- one connection ---- */
 
@@ -148,7 +149,7 @@ static bool has_quorum(const struct core *c, const struct tally *n)
 	if (c->status.state != CORE_HEALTHY)
 		return false;
 	if (core_are_voters_meshed(c))
-		return n->voters_answered >= snapshot_quorum(&c->members.held);
+		return quorum_of(n->voters_answered, snapshot_voter_count(&c->members.held)).is_reached;
 	return n->answered > n->silent;
 }
 

@@ -7,6 +7,7 @@
 #include "proto/cluster/core_parts.h"
 #include "proto/keys/peer_record.h"
 #include "proto/p2pos/gap_report.h"
+#include "proto/p2pos/quorum.h"
 
 #define SETTLE_MS       1000 /* the time that a running voter has to connect before it is reported */
 #define SETTLE_EACH_MS  40   /* and more for each member that connects to it at the same time */
@@ -154,7 +155,9 @@ static void advance_gap(struct core *c, struct peer *p, bool is_blind, mono_t no
 /* A non-voting member may then reach voters of which this node hears nothing. */
 static bool is_split(const struct core *c)
 {
-	if (!c->configured || c->me->is_non_voting || c->voters_online >= snapshot_quorum(&c->members.held))
+	if (!c->configured || c->me->is_non_voting)
+		return false;
+	if (quorum_of(c->voters_online, snapshot_voter_count(&c->members.held)).is_reached)
 		return false;
 	return c->online > c->voters_online && core_are_voters_meshed(c);
 }

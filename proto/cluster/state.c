@@ -7,6 +7,7 @@
 
 #include "proto/base/rfc3339.h"
 #include "proto/cluster/core_parts.h"
+#include "proto/p2pos/quorum.h"
 
 #define REASON_OUTDATED "membership_outdated"
 
@@ -14,7 +15,7 @@ enum core_state state_of(const struct state_facts *f)
 {
 	if (!f->has_list || !f->is_member || f->members == 0)
 		return CORE_UNCONFIGURED;
-	return f->online >= members_quorum(f->members) ? CORE_HEALTHY : CORE_DEGRADED;
+	return quorum_of(f->online, f->members).is_reached ? CORE_HEALTHY : CORE_DEGRADED;
 }
 
 const char *core_state_name(enum core_state s)
@@ -186,7 +187,7 @@ static void evaluate(struct core *c, wall_t wall, mono_t now)
 	if (next == c->status.state && strcmp(reason, c->status.reason) == 0 && c->status.has_started)
 		return;
 	/* Only a member with quorum may be healthy. */
-	assert(next != CORE_HEALTHY || (c->configured && c->voters_online >= snapshot_quorum(&c->members.held)));
+	assert(next != CORE_HEALTHY || (c->configured && quorum_of(c->voters_online, f.members).is_reached));
 	tell_state(c, next, reason);
 	if (next != c->status.state || !c->status.has_started) {
 		c->status.since = wall;

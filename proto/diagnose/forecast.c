@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "proto/base/mem.h"
+#include "proto/p2pos/quorum.h"
 #include "proto/service/postgres/outlook.h"
 
 static const struct {
@@ -145,13 +146,16 @@ static size_t count_online(const struct scenario *x, enum electorate e)
 	return online;
 }
 
+static bool is_quorum(const struct node_facts *f, enum electorate e, size_t votes)
+{
+	return quorum_of(votes, f->voter_count[e]).is_reached;
+}
+
 static bool reaches_electorate(const struct scenario *x, enum electorate e, size_t server)
 {
-	const size_t quorum = node_facts_quorum(x->facts, e);
-
-	if (count_online(x, e) < quorum)
+	if (!is_quorum(x->facts, e, count_online(x, e)))
 		return false;
-	return count_reached(x, e, server, quorum) >= quorum;
+	return is_quorum(x->facts, e, count_reached(x, e, server, node_facts_quorum(x->facts, e)));
 }
 
 static bool reaches_quorum(const struct scenario *x, size_t server)
@@ -207,15 +211,14 @@ static struct quorum_forecast predict_electorate(
 {
 	const struct scenario proven = {f, presence, UNKNOWN_PATHS_FAIL}, possible = {f, presence, UNKNOWN_PATHS_WORK};
 	struct quorum_forecast q = {.answer = FORECAST_NO, .electorate = e, .online = count_online(&proven, e)};
-	const size_t quorum = node_facts_quorum(f, e);
 
 	q.connected = count_connected(&possible, e, q.online);
 	assert(q.connected <= q.online);
-	if (q.online < quorum) {
+	if (!is_quorum(f, e, q.online)) {
 		q.reason = FORECAST_REASON_LOSES_QUORUM;
-	} else if (q.connected < quorum) {
+	} else if (!is_quorum(f, e, q.connected)) {
 		q.reason = FORECAST_REASON_SPLITS_QUORUM;
-	} else if (count_connected(&proven, e, quorum) < quorum) {
+	} else if (!is_quorum(f, e, count_connected(&proven, e, node_facts_quorum(f, e)))) {
 		q.answer = FORECAST_UNKNOWN;
 		q.reason = FORECAST_REASON_UNKNOWN_PATH;
 	} else {
@@ -285,7 +288,7 @@ static bool may_lose_lease(const struct scenario *x, const struct candidate_fact
 	for (size_t i = 0; i < server->gap_count; i++)
 		kept -= can_vote(x, ELECTORATE_MEMBERS, server->gaps[i].other) &&
 			!keeps_connection(x, &server->gaps[i]);
-	return kept < node_facts_quorum(x->facts, ELECTORATE_MEMBERS) && loses_voter_or_relay(x);
+	return !is_quorum(x->facts, ELECTORATE_MEMBERS, kept) && loses_voter_or_relay(x);
 }
 
 /* For the node that runs the service: may its successor have to do without a clean handover? */
@@ -419,7 +422,7 @@ static struct service_forecast predict_vacancy(const struct scenario *x, const s
 
 	if (failover.answer != FORECAST_YES)
 		return failover;
-	if (count_online(x, ELECTORATE_MEMBERS) < node_facts_quorum(x->facts, ELECTORATE_MEMBERS))
+	if (!is_quorum(x->facts, ELECTORATE_MEMBERS, count_online(x, ELECTORATE_MEMBERS)))
 		return conclude(FORECAST_UNKNOWN, FORECAST_REASON_UNKNOWN_PATH);
 	return failover;
 }

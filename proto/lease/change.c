@@ -15,22 +15,23 @@ struct lease_risks lease_change_risks(const struct lease_change *c)
 	member_diff_make(c->before, c->after, &diff);
 	risks.splits_majority = member_diff_may_split(&diff);
 	member_diff_deinit(&diff);
-	risks.is_spreading = c->members_up_to_date < snapshot_quorum(c->before);
+	risks.is_spreading = !quorum_of(c->members_up_to_date, snapshot_voter_count(c->before)).is_reached;
 	return risks;
 }
 
 size_t lease_change_count_removable(size_t members, size_t online)
 {
-	size_t quorum = members_quorum(members);
+	const struct quorum quorum = quorum_of(online, members);
+	const size_t spare = quorum.is_reached ? online - quorum.needed : 0;
 
-	return online > quorum ? (online - quorum + 1) / 2 : 1;
+	return spare > 0 ? (spare + 1) / 2 : 1;
 }
 
 size_t lease_change_count_addable(size_t members, size_t online)
 {
 	size_t count = LEASE_CHANGE_JOINERS_MAX;
 
-	while (count > 1 && members_quorum(members + count) > online)
+	while (count > 1 && !quorum_of(online, members + count).is_reached)
 		count--;
 	return count;
 }

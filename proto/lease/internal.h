@@ -104,9 +104,10 @@ bool lease_is_duplicate(const struct leases *l, const struct peer_id *id);
 struct electorate {
 	const struct peer_id *ids;
 	size_t count;
-	size_t size, quorum; /* `size` also counts snapshot entries that are not peer ids */
+	size_t size; /* also counts snapshot entries that are not peer ids */
 };
 struct electorate lease_electorate(const struct leases *l);
+bool lease_is_quorum(const struct leases *l, size_t votes);
 
 static inline int64_t max_ms(int64_t a, int64_t b)
 {

@@ -80,7 +80,7 @@ bool leases_voter_at(const struct leases *l, size_t i, struct peer_id *ret)
 
 size_t leases_quorum(const struct leases *l)
 {
-	return lease_electorate(l).quorum;
+	return members_quorum(lease_electorate(l).size);
 }
 
 /* ---- vacancies ---- */
@@ -184,13 +184,13 @@ static enum lease_outage find_outage(
 		online += counts;
 		others += counts && !peer_id_eq(&e.ids[i], &l->self);
 	}
-	if (online < e.quorum)
+	if (!lease_is_quorum(l, online))
 		return LEASE_OUTAGE_NO_QUORUM;
 	if (status.phase == LEASES_PHASE_RECOVERING && mirror_is_needed(l))
 		return LEASE_OUTAGE_VOTERS_RECOVERING;
 	/* A quorum of other voters grants leases during the wait, and the recovery normally ends with the next poll. */
 	if (status.phase == LEASES_PHASE_RECOVERING &&
-		(others < e.quorum || mono_reached(mono_add_ms(voter_waits_until(l), VOTERS_ROUND_MS), now)))
+		(!lease_is_quorum(l, others) || mono_reached(mono_add_ms(voter_waits_until(l), VOTERS_ROUND_MS), now)))
 		return LEASE_OUTAGE_RECOVERING;
 	return find_outage_in_refusals(p);
 }

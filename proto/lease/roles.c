@@ -40,8 +40,13 @@ struct electorate lease_electorate(const struct leases *l)
 	const struct voter_set *set = &voters_get_config(l)->voters;
 
 	if (set->count > 0)
-		return (struct electorate){set->ids, set->count, set->count, members_quorum(set->count)};
-	return (struct electorate){l->members, l->member_count, l->listed_count, members_quorum(l->listed_count)};
+		return (struct electorate){set->ids, set->count, set->count};
+	return (struct electorate){l->members, l->member_count, l->listed_count};
+}
+
+bool lease_is_quorum(const struct leases *l, size_t votes)
+{
+	return quorum_of(votes, lease_electorate(l).size).is_reached;
 }
 
 bool leases_need_conn(const struct leases *l, const struct peer_id *peer, mono_t now)

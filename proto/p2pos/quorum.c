@@ -8,9 +8,11 @@ struct quorum quorum_of(size_t votes, size_t voter_count)
 	size_t needed = members_quorum(voter_count);
 
 	if (voter_count == 0)
-		return (struct quorum){0};
-	return (struct quorum){
-		.votes = votes, .is_reached = votes >= needed, .overlaps_all = votes > voter_count - needed};
+		return (struct quorum){.needed = needed};
+	return (struct quorum){.votes = votes,
+		.needed = needed,
+		.is_reached = votes >= needed,
+		.overlaps_all = votes > voter_count - needed};
 }
 
 struct quorum quorum_count(const struct peer_id *voters, size_t voter_count, quorum_test *test, const void *arg)

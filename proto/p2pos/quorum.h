@@ -6,7 +6,7 @@
 #include "proto/multi/peer_id.h"
 
 struct quorum {
-	size_t votes;
+	size_t votes, needed;
 	bool is_reached;
 	/* The other voters are no quorum, so every quorum includes one of those counted. Half of an even set suffices.
 	 */

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/p2pos/quorum.h"
 #include "proto/publish/sequencer.h"
 
 #include <assert.h>
@@ -86,9 +87,9 @@ static bool is_on_quorum(const struct sequencer *s, const struct sequencer_facts
 		copies += !m.is_non_voting;
 		copies_on_old_voters += voter_set_has(&s->old_voters, &m.peer);
 	}
-	if (copies >= members_quorum(voters))
+	if (quorum_of(copies, voters).is_reached)
 		return true;
-	return s->old_voters.count > 0 && copies_on_old_voters >= members_quorum(s->old_voters.count);
+	return quorum_of(copies_on_old_voters, s->old_voters.count).is_reached;
 }
 
 /* Returns whether this cluster cannot keep the record, however long this node waits. */

@@ -6,6 +6,7 @@
  * cause, also after a restart. The events follow the record. */
 #include <string.h>
 
+#include "proto/p2pos/quorum.h"
 #include "proto/service/registry_private.h"
 
 /* ---- evidence ---- */
@@ -14,7 +15,7 @@ static bool has_quorum(const struct registry *r)
 {
 	if (!registry_find_link(r, &r->self)) /* it has been removed, or is not approved yet */
 		return false;
-	return r->voters_online >= members_quorum(r->voter_count);
+	return quorum_of(r->voters_online, r->voter_count).is_reached;
 }
 
 /* The report counts and not the lease, because a member may hear no renewals. A holder that loses the lease reports

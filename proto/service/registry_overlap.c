@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* registry_overlap.c: compares the resources of candidates, and confirms announcements (network/exclusion.h). */
+#include "proto/p2pos/quorum.h"
 #include "proto/service/registry_private.h"
 
 /* ---- candidates of one service ---- */
@@ -112,7 +113,7 @@ bool registry_concerns_member(const struct registry *r, const struct registry_en
 
 static bool is_majority(const struct registry *r, size_t count)
 {
-	return count >= members_quorum(r->voter_count);
+	return quorum_of(count, r->voter_count).is_reached;
 }
 
 /* Of voters, including this node. */

@@ -9,6 +9,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/p2pos/json.h"
+#include "proto/p2pos/quorum.h"
 #include "proto/service/registry_private.h"
 
 #define FIRST_RETRY_MS   100 /* doubles with each failure, for as long as the connection lasts */
@@ -52,13 +53,13 @@ bool registry_is_catching_up(const struct registry *r)
 		}
 		connected_voters += link->member.conn != 0;
 		voters += !link->is_behind;
-		if (voters >= members_quorum(r->voter_count) || voters - !is_non_voting == SOURCES_MAX)
+		if (quorum_of(voters, r->voter_count).is_reached || voters - !is_non_voting == SOURCES_MAX)
 			return false;
 	}
 	/* In a large cluster, a non-voting member has only its neighbours to ask. */
-	if (is_non_voting && connected_voters < members_quorum(r->voter_count) && sources >= SOURCES_MAX)
-		return r->voters_online < members_quorum(r->voter_count);
-	return voters < members_quorum(r->voter_count);
+	if (is_non_voting && !quorum_of(connected_voters, r->voter_count).is_reached && sources >= SOURCES_MAX)
+		return !quorum_of(r->voters_online, r->voter_count).is_reached;
+	return !quorum_of(voters, r->voter_count).is_reached;
 }
 
 void registry_set_members(struct registry *r, const struct registry_member *members, size_t count, mono_t now)

@@ -79,6 +79,8 @@ expect 1 '*util.c:2: * may not include *' tests/lint/arrows.sh
 expect 1 '*util.c:3:*forbidden call*a name that says nothing' tests/lint/words.sh
 write_file cli/supervisor/loop.c 'void print_view(void)' ' out_text(v, "a");' 'bool holds(void)' ' out_number(v, "a");'
 expect 1 '*forbidden call?cli/supervisor/loop.c:4:*decode the reply with proto/view*' tests/lint/words.sh
+write_file proto/base/count.c 'a >= members_quorum(n);' 'snapshot_quorum(s) > a;' 'size_t q = leases_quorum(l);'
+expect 1 '*count.c:1:*count.c:2:*count.c:3:*count with proto/p2pos/quorum.h*' tests/lint/words.sh
 
 # Stubs stand in for ruff and mypy, which the quick tier does not install.
 write_file new.py

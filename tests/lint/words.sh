@@ -22,6 +22,13 @@ find_lookups() {
       print FILENAME ":" FNR ":" $0
     }'
 }
+# The size of a quorum may be returned, or stored in a field for display. It may not be compared, or kept in a variable.
+find_own_counts() {
+  call='(members|snapshot|leases)_quorum\('
+  size="($call|node_facts_quorum\()"
+  echo "$src" | grep -vx proto/p2pos/quorum.c |
+    xargs -r grep -HnE " ([<>]=?|[=!]=) $size|${size}[^;]*\) ([<>]=?|[=!]=) |size_t .* = $call"
+}
 # shellcheck disable=SC2086 # the file names are words
 {
   found "$(grep -nE '\b(strcpy|strcat|sprintf|vsprintf|gets|strtok|atoi|atol|alloca|system|popen)\(' $src)" 'forbidden call'
@@ -30,6 +37,7 @@ find_lookups() {
   found "$(grep -nE '[^_a-z](malloc|calloc|realloc|strdup)\(' $src | grep -vE '(sodium_|json_|x)(malloc|calloc|realloc|strdup)' | grep -v '^proto/base/mem.c')" 'use proto/base/mem.h'
   found "$(grep -lE '.' $src | xargs wc -l | awk '$2 != "total" && $1 > 700 { print $2 ": " $1 " lines" }')" 'look for the second idea'
 }
+found "$(find_own_counts)" 'count with proto/p2pos/quorum.h'
 found "$(find_lookups)" 'decode the reply with proto/view'
 found "$(echo "$all" | grep -E '(^|/)(utils?|common|helpers?|manager|misc)\.[ch]$')" 'a name that says nothing'
 [ "$bad" -eq 0 ] && echo "words: nothing forbidden"

@@ -32,7 +32,7 @@ static mono_t quorum_until(const struct leases *l, const struct want *w)
 	for (size_t i = 0; i < w->voter_count; i++)
 		if (!lease_is_duplicate(l, &w->voters[i].peer))
 			times[count++] = w->voters[i].until;
-	at = nth_latest(times, count, lease_electorate(l).quorum);
+	at = find_quorum_time(l, times, count);
 	free(times);
 	return at;
 }
@@ -55,7 +55,7 @@ static void count_promise(
 	if (!mono_before(before, w->until))
 		return;
 	/* L-02: a quorum of promises lasts to the end. */
-	assert(want_count_promises(l, w, mono_add_ns(w->until, -1)) >= lease_electorate(l).quorum);
+	assert(lease_is_quorum(l, want_count_promises(l, w, mono_add_ns(w->until, -1))));
 	w->granted_term_ms = term_ms;
 	pace_note_renewal(l, w, r, now);
 }

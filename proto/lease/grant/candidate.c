@@ -55,7 +55,7 @@ static enum leases_why reason_for(const struct lease_answer *a)
 /* Derives the holder, and the most frequent reason for refusal, from the answers of this round. */
 static void find_reason(struct leases *l, struct want *w, mono_t now)
 {
-	size_t quorum = lease_electorate(l).quorum, answers = 0, writable = 0, most = 0;
+	size_t answers = 0, writable = 0, most = 0;
 	size_t refusals[LEASE_VOTE_COUNT] = {0};
 	int64_t left_ms = -1;
 
@@ -83,7 +83,7 @@ static void find_reason(struct leases *l, struct want *w, mono_t now)
 			w->is_reserved = a->released >= max_u64(a->granted, 1);
 		}
 	}
-	w->has_quorum = answers >= quorum;
+	w->has_quorum = lease_is_quorum(l, answers);
 	w->was_contended |= !peer_id_is_none(&w->holder);
 	if (!lease_is_member(l, &l->self))
 		w->why = LEASES_WHY_NO_VOTE;
@@ -91,7 +91,7 @@ static void find_reason(struct leases *l, struct want *w, mono_t now)
 		w->why = LEASES_WHY_HELD;
 	else if (!w->has_quorum)
 		w->why = l->listed_count > LEASES_MEMBERS_MAX ? LEASES_WHY_LARGE : LEASES_WHY_MAJORITY;
-	else if (writable < quorum)
+	else if (!lease_is_quorum(l, writable))
 		w->why = LEASES_WHY_DISK;
 	report_refusal(l, w, now);
 }
@@ -252,7 +252,7 @@ static bool can_still_win(const struct leases *l, const struct want *w, mono_t n
 	for (size_t i = 0; i < w->voter_count; i++)
 		if (!lease_is_duplicate(l, &w->voters[i].peer))
 			possible += may_agree(&w->voters[i], is_contested, now);
-	return possible >= lease_electorate(l).quorum;
+	return lease_is_quorum(l, possible);
 }
 
 static void give_up(struct leases *l, struct want *w, mono_t now)
@@ -333,7 +333,7 @@ static mono_t expected_free_at(const struct leases *l, const struct want *w)
 		if (says_when_free(v->answer.vote)) /* negated, because the earliest ones count */
 			times[count++].ns = -mono_add_ms(v->answered_at, v->answer.left_ms).ns;
 	}
-	at = nth_latest(times, count, lease_electorate(l).quorum);
+	at = find_quorum_time(l, times, count);
 	free(times);
 	return (mono_t){-at.ns};
 }
@@ -397,9 +397,9 @@ static void check_answers(struct leases *l, struct want *w, wall_t wall, mono_t 
 		free_count++;
 		ahead = v->answer.ahead > ahead ? v->answer.ahead : ahead;
 	}
-	if (answers >= lease_electorate(l).quorum)
+	if (lease_is_quorum(l, answers))
 		lapse_handle_quorum(l, w, now);
-	if (free_count >= lease_electorate(l).quorum) {
+	if (lease_is_quorum(l, free_count)) {
 		take_in_turn(l, w, ahead, wall, now);
 		return;
 	}

@@ -35,7 +35,7 @@ static bool is_quorum_prompt(const struct leases *l, const struct want *w, mono_
 
 	for (size_t i = 0; i < w->voter_count; i++)
 		count += agrees_promptly(w, &w->voters[i], now);
-	return count >= lease_electorate(l).quorum;
+	return lease_is_quorum(l, count);
 }
 
 void pace_choose_term(const struct leases *l, struct want *w, mono_t now)
@@ -76,20 +76,20 @@ bool pace_lacks_quorum(const struct leases *l, const struct want *w, mono_t now)
 
 	for (size_t i = 0; i < w->voter_count; i++)
 		count += !is_overdue(w, &w->voters[i], now);
-	return count < lease_electorate(l).quorum;
+	return !lease_is_quorum(l, count);
 }
 
 int64_t pace_find_round_trip_ms(const struct leases *l, const struct want *w, mono_t now)
 {
 	mono_t *times = xmalloc((w->voter_count + 1) * sizeof(*times));
-	size_t count = 0, quorum = lease_electorate(l).quorum;
+	size_t count = 0;
 	int64_t ms = -1;
 
 	for (size_t i = 0; i < w->voter_count; i++)
-		if (!is_overdue(w, &w->voters[i], now))
-			times[count++] = mono_add_ms(MONO_ZERO, w->voters[i].round_trip_ms);
-	if (count >= quorum)
-		ms = mono_since_ms(nth_latest(times, count, count - quorum + 1), MONO_ZERO);
+		if (!is_overdue(w, &w->voters[i], now)) /* negated, because the shortest ones count */
+			times[count++] = mono_add_ms(MONO_ZERO, -w->voters[i].round_trip_ms);
+	if (lease_is_quorum(l, count))
+		ms = mono_since_ms(MONO_ZERO, find_quorum_time(l, times, count));
 	free(times);
 	return ms;
 }

@@ -28,7 +28,7 @@ static const struct peer_id *choose_forwarder(const struct leases *l, const stru
 		return NULL;
 	if (v->is_successor)
 		turn = v->forwards % others;
-	else if (reachable < lease_electorate(l).quorum)
+	else if (!lease_is_quorum(l, reachable))
 		turn = v->forwards % (others + 1); /* the last turn tries the direct path again */
 	else
 		return NULL;

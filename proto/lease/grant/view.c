@@ -132,7 +132,7 @@ bool leases_get(const struct leases *l, const char *name, mono_t now, struct lea
 	const struct want *w = want_find(l, name);
 	struct electorate e = lease_electorate(l);
 
-	*ret = (struct leases_view){.members = e.size, .needed = e.quorum};
+	*ret = (struct leases_view){.members = e.size, .needed = members_quorum(e.size)};
 	(void)text_copy(ret->name, sizeof(ret->name), bytes_str(name));
 	if (!mirror_is_needed(l))
 		ret->fresh_ms = mono_since_ms(voter_admits_at(l, n, w ? pace_longest_term_ms(w) : LEASE_TERM_MS), now);

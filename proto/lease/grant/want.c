@@ -330,12 +330,14 @@ static int compare_latest_first(const void *a, const void *b)
 	return mono_cmp(*(const mono_t *)b, *(const mono_t *)a);
 }
 
-mono_t nth_latest(mono_t *times, size_t count, size_t rank)
+mono_t find_quorum_time(const struct leases *l, mono_t *times, size_t count)
 {
-	if (count < rank || rank == 0)
+	const struct quorum quorum = quorum_of(count, lease_electorate(l).size);
+
+	if (!quorum.is_reached)
 		return MONO_ZERO;
 	qsort(times, count, sizeof(*times), compare_latest_first);
-	return times[rank - 1];
+	return times[quorum.needed - 1];
 }
 
 size_t want_count_promises(const struct leases *l, const struct want *w, mono_t now)

@@ -189,8 +189,8 @@ int64_t want_soon_ms(const struct want *w);
 size_t want_count_promises(const struct leases *l, const struct want *w, mono_t now);
 struct leases_decision *want_report(struct leases *l, const struct want *w, enum leases_decision_kind kind);
 
-/* The `rank`th latest of the times, from 1; MONO_ZERO if there are fewer. Reorders them. */
-mono_t nth_latest(mono_t *times, size_t count, size_t rank);
+/* The latest time that a quorum reaches, given one per voter; MONO_ZERO if they are too few. Reorders them. */
+mono_t find_quorum_time(const struct leases *l, mono_t *times, size_t count);
 
 /* ---- requests.c ---- */
 

@@ -41,7 +41,7 @@ static void append_advice(struct lease_warning *w)
 
 static enum loss_cause find_cause(const struct leases *l, const struct want *w, mono_t now)
 {
-	size_t quorum = lease_electorate(l).quorum, answers = 0, promises = 0;
+	size_t answers = 0, promises = 0;
 	int64_t recent_ms = want_term_ms(w) / 3 + want_soon_ms(w); /* each voter is asked at least this often */
 	mono_t asked_at = MONO_ZERO;
 
@@ -56,9 +56,9 @@ static enum loss_cause find_cause(const struct leases *l, const struct want *w, 
 	}
 	if (mono_since_ms(now, asked_at) > recent_ms)
 		return LOSS_STALL;
-	if (promises >= quorum)
+	if (lease_is_quorum(l, promises))
 		return LOSS_DELAY;
-	return answers >= quorum ? LOSS_REFUSAL : LOSS_NO_ANSWER;
+	return lease_is_quorum(l, answers) ? LOSS_REFUSAL : LOSS_NO_ANSWER;
 }
 
 /* `w` may be NULL. A new term is the remedy, so it ends the series. */
