@@ -408,7 +408,11 @@ void lease_drive_note_loss(struct lease_drive *d, const struct peer_id *peer)
 void lease_drive_notify(struct lease_drive *d, const struct core_decision *x)
 {
 	if (x->kind == CORE_MEMBERSHIP) {
-		lease_drive_set_membership(d, x->u.membership.snapshot);
+		if (x->u.membership.source == SNAPSHOT_LOCAL)
+			leases_list_locally(d->leases, x->u.membership.snapshot, wall(d), now(d));
+		else
+			leases_list(d->leases, x->u.membership.snapshot, wall(d), now(d));
+		wake(d);
 	} else if (x->kind == CORE_DUPLICATE) {
 		leases_set_duplicate(d->leases, &x->peer, x->u.is_duplicate, wall(d), now(d));
 		wake(d);

@@ -248,6 +248,15 @@ void leases_list(struct leases *l, const struct snapshot *held, wall_t wall, mon
 	advance(l, wall, now);
 }
 
+void leases_list_locally(struct leases *l, const struct snapshot *held, wall_t wall, mono_t now)
+{
+	bool had_none = l->listed_count == 0;
+
+	leases_list(l, held, wall, now);
+	if (had_none)
+		founding_note_own_list(l, now);
+}
+
 void leases_force(struct leases *l, wall_t wall, mono_t now)
 {
 	read_clocks(l, wall, now);

@@ -69,6 +69,8 @@ void leases_free(struct leases *l);
 
 /* Reports the current membership; NULL if there is none. */
 void leases_list(struct leases *l, const struct snapshot *held, wall_t wall, mono_t now);
+/* The same for a snapshot that an operator has published on this node (L-22). */
+void leases_list_locally(struct leases *l, const struct snapshot *held, wall_t wall, mono_t now);
 
 /* Reports that an operator forced the current membership. If a quorum of the present voters then does not answer, the
  * voter set is reset without it. */

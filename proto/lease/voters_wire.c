@@ -133,6 +133,7 @@ int voters_message_print(struct buf *out, const struct voters_message *m)
 		field_put_number(out, "accepted_ballot", m->accepted_ballot) || put_config(out, "value", &m->value) ||
 		field_put_number(out, "imported", m->imported) ||
 		field_put_number(out, "highest_token", m->highest_token) ||
+		field_put_flag(out, "founder", m->is_founder) ||
 		field_put_flag(out, "forced", m->is_forced) || field_put_flag(out, "ok", m->is_ok) ||
 		field_put_flag(out, "ready", m->is_ready) || field_put_flag(out, "recovered", m->is_recovered) ||
 		field_put_number(out, "longest_ms", (uint64_t)m->longest_ms) || put_exports(out, m) ||
@@ -271,6 +272,7 @@ static int read_message(const json_t *o, struct voters_message *m)
 		field_get_number(o, "accepted_ballot", &m->accepted_ballot) || get_config(o, "value", &m->value) ||
 		field_get_number(o, "imported", &m->imported) ||
 		field_get_number(o, "highest_token", &m->highest_token) ||
+		message_bool(o, "founder", false, &m->is_founder) ||
 		message_bool(o, "forced", false, &m->is_forced) || message_bool(o, "ok", false, &m->is_ok) ||
 		message_bool(o, "ready", false, &m->is_ready) ||
 		message_bool(o, "recovered", false, &m->is_recovered) ||

@@ -84,6 +84,7 @@ struct voters_message {
 	enum voter_standing standing;
 	uint64_t imported; /* the last epoch for which the node finished importing */
 	bool is_forced;    /* record: an operator forced the pending membership change */
+	bool is_founder;   /* record: it may found the first voter set, also under a later membership (L-22) */
 	bool is_ok;        /* reply: the request was carried out, and is on disk */
 	bool is_ready;     /* reply: the node can take part in a change now */
 	bool is_recovered; /* reply: the node is LOST, and only has its waiting period left */

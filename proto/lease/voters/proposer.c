@@ -107,23 +107,11 @@ static bool has_quorum(const struct round *r, const struct peer_id *ids, size_t 
 	return round_count(r, ids, count, test).is_reached;
 }
 
-static bool has_state(const struct round *r, const struct round_peer *p)
-{
-	(void)r;
-	return p->standing == VOTER_KNOWN;
-}
-
-static bool has_lost_state(const struct round *r, const struct round_peer *p)
-{
-	(void)r;
-	return p->standing == VOTER_LOST;
-}
-
 static bool will_be_ready(const struct round *r, const struct round_peer *p)
 {
 	if (p->is_copy_blocked)
 		return false;
-	return has_lost_state(r, p) ? p->is_recovered : true;
+	return round_has_lost_state(r, p) ? p->is_recovered : true;
 }
 
 static bool agrees(const struct round *r, const struct round_peer *p)
@@ -134,16 +122,6 @@ static bool agrees(const struct round *r, const struct round_peer *p)
 static bool agrees_with_same_list(const struct round *r, const struct round_peer *p)
 {
 	return agrees(r, p) && p->has_same_list;
-}
-
-static const struct round_peer *find_outcome(const struct leases *l, enum peer_outcome outcome)
-{
-	const struct round *r = &l->voters->round;
-
-	for (size_t i = 0; i < r->peer_count; i++)
-		if (r->peers[i].outcome == outcome && lease_is_voting(l, &r->peers[i].id))
-			return &r->peers[i];
-	return NULL;
 }
 
 /* ---- recovery (L-10) ---- */
@@ -185,24 +163,10 @@ static bool shows_no_agreed_set(const struct leases *l)
 			return true;
 		if (p->outcome != PEER_REPLIED)
 			continue;
-		if (has_state(r, p) && p->ballot == 0)
+		if (round_has_state(r, p) && p->ballot == 0)
 			return true;
 	}
 	return false;
-}
-
-/* If no member has any state, the voters may be former members that this node cannot know of. */
-static bool may_have_unknown_voters(const struct leases *l)
-{
-	const struct round *r = &l->voters->round;
-
-	if (!l->is_later_list)
-		return false;
-	if (round_count(r, l->members, l->member_count, has_state).votes > 0)
-		return false;
-	if (round_count(r, l->members, l->member_count, has_lost_state).votes == l->member_count) /* they start anew */
-		return false;
-	return !find_outcome(l, PEER_FOREIGN);
 }
 
 /* Has the poll seen everything that this node may have promised or accepted before it lost its state? */
@@ -217,7 +181,7 @@ static bool has_seen_enough(const struct leases *l, mono_t now)
 			return false;
 		if (shows_no_agreed_set(l))
 			return true;
-		if (may_have_unknown_voters(l))
+		if (founding_may_miss_voters(l))
 			return false;
 	}
 	/* During the wait, a round or a candidate may still count on a forgotten answer. */
@@ -225,7 +189,7 @@ static bool has_seen_enough(const struct leases *l, mono_t now)
 		return all_have_answered(l, now) && v->highest_ballot == 0;
 	/* So many other voters include one of every quorum that this node was part of. */
 	return all_have_answered(l, now) ||
-	       round_count(r, e.ids, e.count, has_state).overlaps_all;
+	       round_count(r, e.ids, e.count, round_has_state).overlaps_all;
 }
 
 static void try_to_recover(struct leases *l, mono_t now)
@@ -347,21 +311,6 @@ static bool may_prepare(const struct leases *l)
 	return has_both_quorums(l);
 }
 
-static bool knows_no_link(const struct round *r, const struct round_peer *p)
-{
-	(void)r;
-	return p->epoch == 0;
-}
-
-static bool is_stranded(const struct leases *l)
-{
-	if (l->voters->config.epoch > 0)
-		return false;
-	if (l->is_first_list) /* it had no other voters before */
-		return false;
-	return has_quorum(&l->voters->round, l->members, l->member_count, knows_no_link);
-}
-
 static bool has_settled_before(const struct round *r, const struct round_peer *p)
 {
 	if (p->epoch == r->epoch)
@@ -380,14 +329,14 @@ static void finish_poll(struct leases *l, wall_t wall, mono_t now)
 {
 	struct voters *v = l->voters;
 	struct round *r = &v->round;
-	const struct round_peer *old = find_outcome(l, PEER_OLD);
+	const struct round_peer *old = round_find_outcome(l, PEER_OLD);
 
 	v->may_be_behind = false;
 	if (is_on_rejected_chain(l)) {
 		voters_forget_chain(l, now);
 		return;
 	}
-	v->is_stranded = is_stranded(l);
+	founding_note_poll(l);
 	v->old_node = old ? old->id : PEER_ID_NONE;
 	r->drops_agreement = old || l->member_count > LEASES_VOTERS_MAX;
 	if (is_recovering(v)) {

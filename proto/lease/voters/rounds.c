@@ -4,6 +4,8 @@
 
 #define SAMPLE_PEERS 4 /* asked in the first attempt of a round that needs only one good reply; doubles each time */
 #define PROBE_NAME   ".version"
+/* Asked in one poll. If there are more, and none knows a link, only a forced change founds a voter set. */
+#define NON_VOTING_MAX LEASES_VOTERS_MAX
 
 static struct round_peer *find_peer(const struct round *r, const struct peer_id *id)
 {
@@ -57,6 +59,8 @@ static void choose_peers(struct leases *l, struct round *r)
 		add_peers(r, v->config.previous.ids, v->config.previous.count);
 	else if (l->member_count <= LEASES_VOTERS_MAX)
 		add_peers(r, l->members, l->member_count);
+	if (v->is_stranded && founding_needs_non_voting(l))
+		add_peers(r, l->non_voting, l->non_voting_count < NON_VOTING_MAX ? l->non_voting_count : NON_VOTING_MAX);
 	if (!r->is_complete)
 		keep_sample(l, r, fixed);
 }
@@ -143,6 +147,28 @@ static bool has_passing_reply(const void *arg, const struct peer_id *voter)
 struct quorum round_count(const struct round *r, const struct peer_id *ids, size_t count, reply_test *test)
 {
 	return quorum_count(ids, count, has_passing_reply, &(struct reply_filter){r, test});
+}
+
+bool round_has_state(const struct round *r, const struct round_peer *p)
+{
+	(void)r;
+	return p->standing == VOTER_KNOWN;
+}
+
+bool round_has_lost_state(const struct round *r, const struct round_peer *p)
+{
+	(void)r;
+	return p->standing == VOTER_LOST;
+}
+
+const struct round_peer *round_find_outcome(const struct leases *l, enum peer_outcome outcome)
+{
+	const struct round *r = &l->voters->round;
+
+	for (size_t i = 0; i < r->peer_count; i++)
+		if (r->peers[i].outcome == outcome && lease_is_voting(l, &r->peers[i].id))
+			return &r->peers[i];
+	return NULL;
 }
 
 static struct round_peer *find_request(const struct round *r, uint64_t id)

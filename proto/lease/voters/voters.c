@@ -110,6 +110,7 @@ static void store_record(struct leases *l, mono_t now)
 		return;
 	m = describe_state(l, true);
 	m->is_forced = v->is_forced;
+	m->is_founder = v->is_founder;
 	m->highest_token = voter_get_floor(l);
 	(void)voters_message_print(&text, m); /* the buffer has no maximum */
 	d = queue_event(l, LEASES_STORE_VOTERS);
@@ -134,6 +135,7 @@ static bool load_record(struct leases *l, struct bytes text, mono_t now)
 	v->accepted_ballot = m->accepted_ballot;
 	v->accepted = m->value;
 	v->is_forced = m->is_forced;
+	v->is_founder = m->is_founder;
 	v->forced_at = now;
 	(void)voter_raise_floor(l, m->highest_token);
 	value_copy_load(l, m);
@@ -170,6 +172,7 @@ void voters_load(struct leases *l, const struct leases_opts *o, mono_t now)
 	}
 	if (o->origin == LEASES_ORIGIN_LOST || is_damaged) {
 		v->standing = VOTER_LOST;
+		v->is_founder = false;
 		value_copy_forget(l);
 		voters_mark_changed(l);
 	}
@@ -199,6 +202,7 @@ void voters_assume_legacy(struct leases *l, mono_t now)
 	if (!(v->is_unused_key && l->is_first_list))
 		voter_start_wait(l, l->members_since);
 	v->standing = VOTER_KNOWN;
+	v->is_founder = false;
 	voters_mark_changed(l);
 	proposer_wake(l, now);
 	wants_wake(l, NULL, now);
@@ -240,7 +244,8 @@ void voters_handle_list(struct leases *l, bool members_changed, mono_t now)
 	if (members_changed) {
 		handover_note_members(l);
 		mirror_refresh(l, now);
-		v->is_blocked = v->is_stranded = false;
+		founding_note_members(l);
+		v->is_blocked = false;
 		v->old_node = PEER_ID_NONE;
 	}
 	if (v->round.kind == VOTERS_POLL || v->round.kind == VOTERS_PREPARE) /* they were about the old membership */
@@ -280,7 +285,7 @@ void voters_adopt(struct leases *l, const struct voter_config *c, mono_t now)
 	v->adopted_at = now;
 	v->contest_ends = MONO_ZERO;
 	v->promised_ballot = v->accepted_ballot = v->highest_ballot = 0;
-	v->is_importing = v->is_blocked = v->is_stranded = v->may_be_behind = v->is_replaced = false;
+	v->is_importing = v->is_blocked = v->is_stranded = v->may_be_behind = v->is_replaced = v->is_founder = false;
 	value_copy_enter_epoch(l, has_outlived_amnesia(l));
 	if (must_wait_in_new_epoch(l, was_agreed))
 		voter_start_wait(l, now);
@@ -336,8 +341,10 @@ void voters_learn(struct leases *l, const struct peer_id *from, const struct vot
 {
 	const struct voter_config *config = &l->voters->config;
 
-	if (is_lost_link(l, from, &m->config))
+	if (is_lost_link(l, from, &m->config)) {
+		l->voters->has_seen_lost_link = true;
 		return;
+	}
 	if (m->config.epoch > config->epoch) {
 		l->voters->informer = *from;
 		voters_adopt(l, &m->config, now);

@@ -121,6 +121,10 @@ typedef bool reply_test(const struct round *r, const struct round_peer *p);
 struct quorum round_count(const struct round *r, const struct peer_id *ids, size_t count, reply_test *test);
 bool round_is_over(const struct round *r, mono_t now);
 
+/* ---- founding.c ---- */
+
+void founding_note_own_list(struct leases *l, mono_t now);
+
 /* ---- proposer.c ---- */
 
 /* Something has changed that may let the next round succeed. */

@@ -20,6 +20,7 @@ struct voters {
 	uint64_t promised_ballot, accepted_ballot;
 	struct voter_config accepted;
 	bool is_forced;
+	bool is_founder; /* a quorum of the first membership knew no link, and this node still waits for the others */
 
 	/* Every change of the record raises `revision`. */
 	uint64_t revision, storing_revision, stored_revision;
@@ -33,6 +34,8 @@ struct voters {
 	bool is_importing;  /* the promises have been fetched and are being written */
 	bool is_blocked;    /* in the last poll, no quorum of the present voters could take part */
 	bool is_stranded;   /* in the last poll, a quorum of the members knew of no voter set at all */
+	bool has_own_list;  /* an operator gave it the membership when it had none, and that may be the first */
+	bool has_seen_lost_link; /* a non-voting member has shown that the members are the voters */
 	mono_t forced_at, adopted_at;
 	mono_t contest_ends; /* the import waits for further replies until then (L-21); MONO_ZERO = it has not waited */
 	struct peer_id old_node;
@@ -65,6 +68,19 @@ void voters_forget_chain(struct leases *l, mono_t now);
 
 void round_start(struct leases *l, enum voters_kind kind, bool is_complete, mono_t now);
 void round_stop(struct leases *l);
+bool round_has_state(const struct round *r, const struct round_peer *p);
+bool round_has_lost_state(const struct round *r, const struct round_peer *p);
+/* Returns a voting member with this outcome, or NULL. */
+const struct round_peer *round_find_outcome(const struct leases *l, enum peer_outcome outcome);
+
+/* ---- founding.c ---- */
+
+void founding_note_members(struct leases *l);
+void founding_note_poll(struct leases *l);
+/* Must the non-voting members answer before this node concludes that there is no voter set? */
+bool founding_needs_non_voting(const struct leases *l);
+/* After a poll: could there be voters of which no voting member knows? */
+bool founding_may_miss_voters(const struct leases *l);
 
 /* ---- proposer.c ---- */
 

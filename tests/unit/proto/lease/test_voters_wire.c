@@ -49,7 +49,7 @@ static void the_largest_message_fits_and_every_field_survives(void **state)
 	m->standing = VOTER_LOST;
 	m->imported = large - 3;
 	m->highest_token = large - 4;
-	m->is_forced = m->is_ok = m->is_ready = m->is_recovered = true;
+	m->is_founder = m->is_forced = m->is_ok = m->is_ready = m->is_recovered = true;
 	m->longest_ms = LEASE_TERM_MS_MAX;
 	m->export_count = LEASES_NAMES_MAX;
 	m->exports = xcalloc(m->export_count, sizeof(*m->exports));

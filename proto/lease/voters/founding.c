@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* founding.c: decides whether voting members that all lack state may found a voter set (L-22).
+ *
+ * They may also be the successors of voters that still grant leases. The snapshot alone does not tell, because its chain
+ * can be missing. But a change without force keeps the node that ordered it as a member, and that node knows the voters.
+ * So the voters are ruled out once all members have answered, including the non-voting ones. */
+#include "proto/lease/voters/voters_private.h"
+
+static bool knows_no_link(const struct round *r, const struct round_peer *p)
+{
+	(void)r;
+	return p->epoch == 0;
+}
+
+static struct quorum count_voting(const struct leases *l, reply_test *test)
+{
+	return round_count(&l->voters->round, l->members, l->member_count, test);
+}
+
+static size_t count_non_voting(const struct leases *l, reply_test *test)
+{
+	return round_count(&l->voters->round, l->non_voting, l->non_voting_count, test).votes;
+}
+
+void founding_note_own_list(struct leases *l, mono_t now)
+{
+	l->voters->has_own_list = !l->is_later_list;
+	proposer_wake(l, now);
+}
+
+/* The first voter set can come about without a removed member, so its conclusion must not count when it returns. */
+static bool must_doubt_legacy(const struct leases *l)
+{
+	if (l->voters->standing != VOTER_KNOWN)
+		return false;
+	if (l->voters->config.epoch > 0)
+		return false;
+	if (l->voters->promised_ballot > 0) /* it may be one of the first voters */
+		return false;
+	return l->member_count > 0 && !lease_is_member(l, &l->self);
+}
+
+void founding_note_members(struct leases *l)
+{
+	struct voters *v = l->voters;
+
+	v->is_stranded = v->has_own_list = v->has_seen_lost_link = false;
+	if (must_doubt_legacy(l)) {
+		v->standing = VOTER_NEW;
+		v->is_unused_key = false;
+		voters_mark_changed(l);
+	}
+	if (v->is_founder && !lease_is_voting(l, &l->self)) {
+		v->is_founder = false;
+		voters_mark_changed(l);
+	}
+}
+
+void founding_note_poll(struct leases *l)
+{
+	struct voters *v = l->voters;
+
+	v->is_stranded = false;
+	if (v->config.epoch > 0)
+		return;
+	if (!count_voting(l, knows_no_link).is_reached)
+		return;
+	v->is_stranded = !l->is_first_list; /* which had no other voters before */
+	if (v->standing == VOTER_KNOWN || v->is_founder)
+		return;
+	if (l->is_first_list || v->has_own_list) {
+		v->is_founder = true;
+		voters_mark_changed(l);
+	}
+}
+
+bool founding_needs_non_voting(const struct leases *l)
+{
+	const struct voters *v = l->voters;
+
+	if (v->standing == VOTER_KNOWN)
+		return false;
+	if (v->config.epoch > 0)
+		return false;
+	if (v->is_founder)
+		return false;
+	return !v->has_seen_lost_link;
+}
+
+bool founding_may_miss_voters(const struct leases *l)
+{
+	assert(!voters_are_agreed(l));
+	if (l->is_first_list || l->voters->is_founder)
+		return false;
+	if (count_voting(l, round_has_state).votes > 0)
+		return false;
+	if (founding_needs_non_voting(l)) {
+		if (count_non_voting(l, knows_no_link) < l->non_voting_count)
+			return true;
+		if (count_non_voting(l, round_has_state) > 0) /* it voted by the legacy rules until it was demoted */
+			return false;
+	}
+	if (!l->is_later_list)
+		return false;
+	if (count_voting(l, round_has_lost_state).votes == l->member_count) /* they start anew */
+		return false;
+	/* A forced change may have removed all nodes that know the voters. A cluster of Go nodes has none. */
+	return !round_find_outcome(l, PEER_FOREIGN);
+}
