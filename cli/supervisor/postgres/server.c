@@ -277,14 +277,19 @@ pid_t pg_spawn(struct pg_server *s, const struct pg_program *p)
 }
 
 /* Returns false if the time ran out. Output beyond PG_FILE_MAX is dropped. */
-static bool collect_output(struct pg_server *s, int out, int err, int timeout_ms)
+static bool collect_output(struct pg_server *s, int out, int err, const struct pg_program *p)
 {
+	int timeout_ms = p->timeout_ms;
 	struct pollfd fds[] = {{out, POLLIN, 0}, {err, POLLIN, 0}};
 	int64_t until = cli_clock_ms() + timeout_ms;
 
 	while (fds[0].fd >= 0 || fds[1].fd >= 0) {
 		int64_t left = until - cli_clock_ms();
 
+		if (left <= 0 && p->starts_server && !pg_find_postmaster(s).pid) {
+			until += timeout_ms;
+			continue;
+		}
 		if (timeout_ms != PG_NO_TIMEOUT && left <= 0)
 			return false;
 		if (poll(fds, 2, timeout_ms == PG_NO_TIMEOUT ? -1 : (int)left) <= 0)
@@ -329,7 +334,7 @@ bool pg_run(struct pg_server *s, const struct pg_program *p)
 		close(err[1]);
 	buf_reset(&s->output); /* only now, because an argument may point into it */
 	buf_reset(&s->errors);
-	in_time = pid < 0 || collect_output(s, out[0], err[0], p->timeout_ms);
+	in_time = pid < 0 || collect_output(s, out[0], err[0], p);
 	if (out[0] >= 0)
 		close(out[0]);
 	if (err[0] >= 0)

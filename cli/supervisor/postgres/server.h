@@ -82,6 +82,11 @@ bool pg_read_system(struct pg_server *s, uint64_t *ret);
 
 /* ---- wal.c ---- */
 
+/* The size of a segment; 0 if pg_wal has none. */
+uint64_t pg_measure_segment(const struct pg_server *s);
+/* Where the segment of this name begins; zero for any other file. */
+struct pg_point pg_locate_segment(const char *name, uint64_t segment_bytes);
+void pg_name_segment(struct pg_point at, uint64_t segment_bytes, char ret[PG_SEGMENT_SIZE]);
 /* The newest timeline of which pg_wal has a segment and a history file; 0 if there is none. Unlike the timeline of the
  * replay, it includes WAL that was only received. */
 uint32_t pg_read_timeline(const struct pg_server *s);
@@ -114,6 +119,7 @@ struct pg_program {
 	bool is_system;          /* found in PATH, and run as the user who started this process */
 	const char *password;    /* for PGPASSWORD; may be NULL */
 	int timeout_ms;
+	bool starts_server;     /* the timeout is repeated until a server runs */
 	struct bytes variables; /* for the environment, after the change of user: NAME=VALUE, each ending in NUL */
 	int (*function)(
 		const char *const *argv); /* if set, it runs in place of the program, and returns the exit code */
@@ -217,7 +223,8 @@ bool pg_stop(struct pg_server *s);
 /* ---- start.c ---- */
 
 /* Starts a standby outside the supervised process tree: with pg_ctlcluster, which uses systemd, or with pg_ctl in a
- * scope. With a `timeline`, it reads the WAL archive if there is one, and is then pinned to that timeline. */
+ * scope. With a `timeline`, it reads the WAL archive if there is one, and is then pinned to that timeline. The server
+ * may not have opened yet when this returns. */
 bool pg_start_standby(struct pg_server *s, uint32_t timeline);
 
 #endif

@@ -10,8 +10,16 @@
 #include "cli/supervisor/process/cgroup.h"
 
 #define UNIT_POLL_MS 100
+#define OPEN_MS      5000 /* a server that takes longer to open may need a repair, or another primary */
 
 enum { DEBIAN_WORDS = 4, PLAIN_WORDS = 7, WORDS_MAX = PLAIN_WORDS + 2 * PG_MINIMUMS + 1 };
+
+static bool run_start(struct pg_server *s, const char *const *argv, bool is_system)
+{
+	struct pg_program start = {argv, is_system, .timeout_ms = OPEN_MS, .starts_server = true};
+
+	return pg_run(s, &start) || pg_find_postmaster(s).pid;
+}
 
 /* Runs pg_ctl in a transient scope, because systemd kills all that is left in the service's unit when that stops.
  * `systemd-run --uid` would not set the supplementary groups. SIGINT is PostgreSQL's fast shutdown. */
@@ -32,13 +40,15 @@ static bool run_in_scope(struct pg_server *s, const char *const *pg_ctl)
 	(void)snprintf(gid, sizeof(gid), "--regid=%u", (unsigned)s->gid);
 	for (size_t i = 1; pg_ctl[i]; i++)
 		argv[SCOPE_WORDS + i] = pg_ctl[i];
-	return pg_run(s, &(struct pg_program){argv, .is_system = true}) || pg_find_postmaster(s).pid;
+	return run_start(s, argv, true);
 }
 
 /* A standby in the service's unit is better than none. */
-static bool try_start(struct pg_server *s, const struct pg_program *start)
+static bool try_start(struct pg_server *s, const char *const *argv)
 {
-	return (!s->cluster[0] && run_in_scope(s, start->argv)) || pg_run(s, start) || pg_find_postmaster(s).pid;
+	if (s->cluster[0])
+		return run_start(s, argv, true);
+	return run_in_scope(s, argv) || run_start(s, argv, false);
 }
 
 /* A start would cancel the job that is still stopping the unit, and so fail the package script that waits for it. */
@@ -62,8 +72,9 @@ static bool start_standby(struct pg_server *s)
 	const char *debian[WORDS_MAX] = {"pg_ctlcluster", s->version, s->cluster, "start"};
 	const char *plain[WORDS_MAX] = {"pg_ctl", "start", "-s", "-D", s->datadir, "-l", s->log.text};
 	const char **next = s->cluster[0] ? debian + DEBIAN_WORDS : plain + PLAIN_WORDS;
-	struct pg_program start = {s->cluster[0] ? debian : plain, .is_system = s->cluster[0] != '\0'};
+	const char *const *argv = s->cluster[0] ? debian : plain;
 	struct pg_minimums minimums;
+	bool is_running;
 
 	await_unit(s);
 	/* Everything else relies on this: only a server in custody accepts writes. */
@@ -71,15 +82,18 @@ static bool start_standby(struct pg_server *s)
 		return pg_fail(s, "%s has no standby.signal", s->datadir);
 	if (!pg_make_standby(s))
 		return false;
-	if (try_start(s, &start))
+	is_running = try_start(s, argv);
+	if (pg_find_postmaster(s).accepts_connections)
 		return true;
 	minimums = pg_find_minimums(s);
 	for (size_t i = 0; i < minimums.count; i++) {
 		*next++ = "-o";
 		*next++ = minimums.options[i];
 	}
-	return (minimums.count && try_start(s, &start)) ||
-	       pg_fail(s, "the standby did not start (%s); see %s", s->error, s->log.text);
+	/* A server that is still flushing its data directory has yet to fail for these. */
+	if (minimums.count)
+		is_running = pg_stop(s) && try_start(s, argv);
+	return is_running || pg_fail(s, "the standby did not start (%s); see %s", s->error, s->log.text);
 }
 
 /* The setting is read only at the start. It goes into the file because pg_ctlcluster bypasses systemd when it is given

@@ -145,9 +145,9 @@ void pg_unmark_own_writes(struct pg_server *s, uint32_t timeline)
 		(void)write_history(s, timeline, bytes_of(s->output.data, (size_t)(found - buf_cstr(&s->output))));
 }
 
-static uint64_t measure_segment(const char *wal)
+uint64_t pg_measure_segment(const struct pg_server *s)
 {
-	DIR *dir = opendir(wal);
+	DIR *dir = opendir(pg_path_in(s->datadir, "pg_wal").text);
 	struct stat st = {0};
 
 	for (struct dirent *e; dir && st.st_size == 0 && (e = readdir(dir));)
@@ -158,11 +158,12 @@ static uint64_t measure_segment(const char *wal)
 	return (uint64_t)st.st_size;
 }
 
-static uint64_t number_segment(const char *name, uint64_t segment_bytes)
+struct pg_point pg_locate_segment(const char *name, uint64_t segment_bytes)
 {
-	uint64_t halves = strtoull(name + TIMELINE_DIGITS, NULL, 16);
+	uint32_t timeline = parse_wal_name(name, SEGMENT_DIGITS, "");
+	uint64_t halves = timeline ? strtoull(name + TIMELINE_DIGITS, NULL, 16) : 0;
 
-	return ((halves >> 32) << 32) / segment_bytes + (uint32_t)halves;
+	return (struct pg_point){timeline, ((halves >> 32) << 32) + (uint32_t)halves * segment_bytes};
 }
 
 /* Is a segment missing between `start` and the last one, on whichever timeline? */
@@ -173,8 +174,7 @@ static bool has_gap(const char *wal, uint64_t start, uint64_t segment_bytes)
 	DIR *dir = opendir(wal);
 
 	for (struct dirent *e; dir && (e = readdir(dir));) {
-		uint64_t number =
-			parse_wal_name(e->d_name, SEGMENT_DIGITS, "") ? number_segment(e->d_name, segment_bytes) : 0;
+		uint64_t number = pg_locate_segment(e->d_name, segment_bytes).position / segment_bytes;
 
 		if (number < first)
 			continue;
@@ -208,12 +208,12 @@ bool pg_is_incomplete_backup(struct pg_server *s)
 	char text[PG_LSN_SIZE];
 
 	if (!pg_has_file(s->datadir, "backup_label"))
-		return !pg_find_postmaster(s).pid && was_interrupted(s);
+		return !pg_find_postmaster(s).accepts_connections && was_interrupted(s);
 	if (!pg_read_file(s, s->datadir, "backup_label", &s->output) || !strstr(buf_cstr(&s->output), "pg_rewind"))
 		return true;
 	if (sscanf(buf_cstr(&s->output), "START WAL LOCATION: %17s", text) != 1 || !pg_lsn_parse(text, &start))
 		return true;
-	segment_bytes = measure_segment(wal.text);
+	segment_bytes = pg_measure_segment(s);
 	return segment_bytes == 0 || has_gap(wal.text, start, segment_bytes);
 }
 
@@ -230,7 +230,7 @@ bool pg_is_disk_full(const struct pg_server *s)
 {
 	struct pg_path wal = pg_path_in(s->datadir, "pg_wal");
 
-	return lacks_space(wal.text, measure_segment(wal.text) + SPARE_BYTES) || lacks_space(s->datadir, SPARE_BYTES);
+	return lacks_space(wal.text, pg_measure_segment(s) + SPARE_BYTES) || lacks_space(s->datadir, SPARE_BYTES);
 }
 
 static bool has_little_space(const char *dir, bool was_low)
@@ -248,7 +248,7 @@ bool pg_is_disk_low(const struct pg_server *s, bool was_low)
 	       has_little_space(s->datadir, was_low);
 }
 
-static void name_segment(struct pg_point at, uint64_t segment_bytes, char ret[PG_SEGMENT_SIZE])
+void pg_name_segment(struct pg_point at, uint64_t segment_bytes, char ret[PG_SEGMENT_SIZE])
 {
 	(void)snprintf(ret, PG_SEGMENT_SIZE, "%08" PRIX32 "%08" PRIX32 "%08" PRIX32, at.timeline,
 		(uint32_t)(at.position >> 32), (uint32_t)((uint32_t)at.position / segment_bytes));
@@ -258,14 +258,14 @@ bool pg_erase_wal(struct pg_server *s, struct pg_point from)
 {
 	static const char zeros[8192];
 	struct pg_path wal = pg_path_in(s->datadir, "pg_wal");
-	uint64_t segment_bytes = measure_segment(wal.text);
+	uint64_t segment_bytes = pg_measure_segment(s);
 	char name[PG_SEGMENT_SIZE];
 	bool ok = true;
 	int fd;
 
 	if (segment_bytes == 0)
 		return true;
-	name_segment(from, segment_bytes, name);
+	pg_name_segment(from, segment_bytes, name);
 	fd = open(pg_path_in(wal.text, name).text, O_WRONLY | O_CLOEXEC);
 	if (fd < 0)
 		return errno == ENOENT || pg_fail(s, "cannot open %s/%s: %s", wal.text, name, strerror(errno));
@@ -284,12 +284,12 @@ bool pg_erase_wal(struct pg_server *s, struct pg_point from)
 void pg_remove_forked_segment(const struct pg_server *s, struct pg_point fork)
 {
 	struct pg_path wal = pg_path_in(s->datadir, "pg_wal");
-	uint64_t segment_bytes = measure_segment(wal.text);
+	uint64_t segment_bytes = pg_measure_segment(s);
 	char name[PG_SEGMENT_SIZE], status[PG_SEGMENT_SIZE + 32];
 
 	if (segment_bytes == 0)
 		return;
-	name_segment(fork, segment_bytes, name);
+	pg_name_segment(fork, segment_bytes, name);
 	(void)snprintf(status, sizeof(status), "archive_status/%s.ready", name);
 	if (!pg_has_file(wal.text, status))
 		pg_remove_file(wal.text, name);
