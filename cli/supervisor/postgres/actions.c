@@ -127,18 +127,21 @@ static bool cancel_queries(struct pg_server *s)
 
 /* Compares the names of WAL segments without their timeline. pg_walfile_name() assigns the first byte of a segment to
  * the previous one before version 17, so it gets an odd position. */
-static enum pg_outcome find_wal(struct pg_node *n, const char *upstream)
+static enum pg_outcome find_wal(struct pg_node *n, const char *upstream, const struct pg_facts *f)
 {
+	uint64_t position = f->server.runs == PG_RUNS_STARTUP ? f->server.startup.position : f->copy.position;
 	struct pg_server *s = &n->server;
 	char sql[256], lsn[PG_LSN_SIZE];
 
 	(void)snprintf(sql, sizeof(sql),
 		"select min(substr(f, 9) collate \"C\") > substr(pg_walfile_name('%s'), 9) "
 		"from pg_ls_dir('pg_wal', true, false) f where f ~ '^[0-9A-F]{24}$'",
-		pg_lsn_print(n->copy.position | 1, lsn));
+		pg_lsn_print(position | 1, lsn));
 	if (!pg_query_remote(s, upstream, n->last->port, "", sql))
 		return PG_ERROR;
-	return strcmp(buf_cstr(&s->output), "t") == 0 ? PG_NO : PG_DONE;
+	if (strcmp(buf_cstr(&s->output), "t") == 0)
+		return PG_NO;
+	return conclude(pg_query_remote(s, upstream, n->last->port, "replication=true", "IDENTIFY_SYSTEM"));
 }
 
 /* It runs as the command of an operator does, with the same checks and locks. */
@@ -328,7 +331,7 @@ enum pg_outcome pg_carry_out(struct pg_actor *a, const struct pg_step *step, con
 	case PG_RESUME_REPLAY: return conclude(resume_replay(s, &f->server.recovery));
 	case PG_CANCEL_QUERIES: return conclude(cancel_queries(s));
 	case PG_WAKE: pg_reload(s); break;
-	case PG_FIND_WAL: return find_wal(n, upstream);
+	case PG_FIND_WAL: return find_wal(n, upstream, f);
 	case PG_REWIND: return pg_rewind_copy(n, upstream);
 	case PG_FINISH_REWIND: return conclude(pg_finish_rewind(s));
 	case PG_REBUILD: return conclude(rebuild_copy(s));

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/supervisor/postgres/server.h"
 #include "cli/supervisor/process/tree.h"
 
 /* Unlike that of the process, the file of its main thread leaves out the children that have ended. */
@@ -49,4 +50,37 @@ uint64_t pg_measure_activity(const char *datadir, pid_t driver)
 	tree_deinit(&all);
 	tree_deinit(&programs);
 	return bytes;
+}
+
+static void read_title(pid_t pid, char *to, size_t size)
+{
+	char path[32];
+	FILE *file;
+
+	(void)snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)pid);
+	file = fopen(path, "re");
+	to[file ? fread(to, 1, size - 1, file) : 0] = '\0';
+	if (file)
+		(void)fclose(file);
+}
+
+struct pg_startup pg_read_startup(pid_t postmaster, uint64_t segment_bytes)
+{
+	struct tree children = tree_scan_below(postmaster);
+	struct pg_startup startup = {0};
+
+	for (size_t i = 0; i < children.count; i++) {
+		char title[256], segment[PG_SEGMENT_SIZE];
+		const char *rest;
+
+		read_title(children.at[i].pid, title, sizeof(title));
+		startup.is_streaming |= strstr(title, ": walreceiver streaming ") != NULL;
+		rest = strstr(title, ": startup "); /* then "recovering" or "waiting for", and a segment */
+		if (!rest || sscanf(rest, ": %*[a-z ]%24s", segment) != 1)
+			continue;
+		startup.position = pg_locate_segment(segment, segment_bytes).position;
+		startup.is_idle = children.at[i].state == 'S';
+	}
+	tree_deinit(&children);
+	return startup;
 }

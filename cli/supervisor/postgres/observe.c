@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "cli/supervisor/postgres/access.h"
+#include "cli/supervisor/postgres/activity.h"
 #include "cli/supervisor/postgres/postmaster.h"
 #include "cli/supervisor/postgres/program.h"
 #include "cli/supervisor/postgres/seal.h"
@@ -199,6 +200,13 @@ static bool is_confirmed(const struct pg_record *r, const struct view_candidate 
 	return status.has_lag && status.timeline == r->timeline;
 }
 
+static bool is_starting(const struct view_candidate *candidate)
+{
+	struct pg_status status = read_status(candidate);
+
+	return status.role == PG_STATUS_UNAVAILABLE && status.has_lag;
+}
+
 static bool parse_sender(const struct pg_node *n, char *row, struct pg_sender *ret)
 {
 	const char *name = strsep(&row, "|"), *flags = strsep(&row, "|"), *sent = strsep(&row, "|");
@@ -213,6 +221,7 @@ static bool parse_sender(const struct pg_node *n, char *row, struct pg_sender *r
 			continue;
 		ret->can_answer = candidate->is_online && candidate->state != REPORT_STOPPED;
 		ret->is_unconfirmed = !is_confirmed(&n->record, candidate);
+		ret->is_starting = is_starting(candidate);
 	}
 	return pg_lsn_parse(sent, &ret->sent) && pg_lsn_parse(row, &ret->flushed);
 }
@@ -358,7 +367,14 @@ static enum pg_run_state observe_server(
 	(void)pg_fail(s, p.pid ? "PostgreSQL is starting or shutting down" : "PostgreSQL is not running");
 	if (!p.pid)
 		return PG_RUNS_NOTHING;
-	return p.is_stopping ? PG_RUNS_SHUTDOWN : PG_RUNS_STARTUP;
+	if (p.is_stopping)
+		return PG_RUNS_SHUTDOWN;
+	if (!f->token && !pg_machine_has_lease(m))
+		f->server.startup = pg_read_startup(p.pid, pg_measure_segment(s));
+	if (f->server.startup.is_streaming)
+		(void)pg_fail(s, "PostgreSQL is starting: it streams, and may wait for the end of a transaction with "
+				 "more than 64 savepoints on the primary");
+	return PG_RUNS_STARTUP;
 }
 
 void pg_observe_copy(struct pg_observer *o, struct pg_node *n, const struct pg_machine *m, struct pg_facts *f)

@@ -165,6 +165,16 @@ static void assert_progress(const struct pg_machine *m, const struct pg_step *st
 
 /* ---- the machine ---- */
 
+/* Each attempt to read a record that spans two segments goes back to the first, so only a higher position counts. */
+static void track_startup(struct pg_machine *m, const struct pg_facts *f)
+{
+	if (f->server.startup.position <= m->startup_position)
+		return;
+	m->startup_position = f->server.startup.position;
+	m->end = (struct pg_point){f->copy.timeline, m->startup_position};
+	m->progress_ms = f->now_ms;
+}
+
 static void track_facts(struct pg_machine *m, const struct pg_facts *f)
 {
 	m->now_ms = f->now_ms;
@@ -173,6 +183,11 @@ static void track_facts(struct pg_machine *m, const struct pg_facts *f)
 	if (f->cluster.lease_token != m->lease_token)
 		m->lease_ms = f->now_ms;
 	m->lease_token = f->cluster.lease_token;
+	if (f->server.startup.position) {
+		track_startup(m, f);
+		return;
+	}
+	m->startup_position = 0;
 	if (f->server.runs != PG_RUNS_STANDBY) {
 		m->progress_ms = f->now_ms;
 		return;

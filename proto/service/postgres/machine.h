@@ -23,6 +23,9 @@
  *    within --term plus --start-timeout. That time counts from the last fault, or from the end of the backoff that
  *    follows a failed takeover (../backoff.h). If a copy cannot fetch the WAL that it lacks, each copy may use up
  *    --start-timeout once.
+ * 4. While a primary runs, a running standby streams or reports why it cannot. After PG_STALLED_MS without progress,
+ *    it is rewound, or restarted with or without the archive. If it can connect to the primary and still makes no
+ *    progress after PG_SEARCHES_MAX such periods, it asks for a rebuild. progress.h covers a server that does not run.
  *
  * machine.c asserts the part of each that one copy can know. tests/sim/postgres.c checks them for the cluster.
  *
@@ -38,6 +41,7 @@
 #define PG_POLL_MS       20    /* instead, while a failover waits for a change, */
 #define PG_URGENT_MS     10000 /* for at most this long */
 #define PG_STALLED_MS    7000  /* a standby tries to connect every 5 s */
+#define PG_SEARCHES_MAX  9     /* a standby that has been stalled for so many of these needs a rebuild */
 #define PG_ANSWERS_MS    30000 /* an election waits this long for synchronous standbys */
 #define PG_ARCHIVE_MS    3000  /* a takeover waits this long for the WAL archive, and then goes on without it */
 #define PG_RIVAL_MS      3000  /* an unfit copy leaves a vacant lease to a fit one for this long */
@@ -141,6 +145,12 @@ struct pg_recovery {
 	uint64_t replayed;
 };
 
+/* What the processes of a standby show before it accepts connections. It may need WAL from the primary to get there. */
+struct pg_startup {
+	uint64_t position; /* the start of the segment that it replays or waits for; 0: not known */
+	bool is_idle, is_streaming;
+};
+
 /* A server loads libraries at any time, such as that of the WAL receiver. Those of a newer package may not fit it. */
 enum pg_program_state {
 	PG_PROGRAM_CURRENT,
@@ -154,6 +164,7 @@ struct pg_server_facts {
 	bool is_in_custody;
 	uint32_t port;
 	struct pg_recovery recovery; /* with PG_RUNS_STANDBY */
+	struct pg_startup startup;   /* with PG_RUNS_STARTUP, and without the lease */
 	bool has_slots;              /* PG_MARK_PRIMARY has created permanent slots */
 	/* These two in the state PRIMARY, with PG_RUNS_PRIMARY. */
 	bool has_standbys; /* it has loaded the setting of the last PG_SET_STANDBYS */
@@ -196,7 +207,7 @@ enum pg_action {
 	PG_RESUME_REPLAY,
 	PG_CANCEL_QUERIES,
 	PG_WAKE,          /* end a sleep for wal_retrieve_retry_interval */
-	PG_FIND_WAL,      /* does the primary have the WAL from the copy's position on? */
+	PG_FIND_WAL,      /* has the primary the WAL that the copy waits for? It fails if replication would. */
 	PG_REWIND,        /* PG_NO: it has not diverged. PG_LATER: the primary is not ready. It may stop the server. */
 	PG_FINISH_REWIND, /* fails unless the directory is whole */
 	PG_REBUILD,
@@ -246,7 +257,9 @@ struct pg_follower {
 	uint32_t timeline;
 	int64_t attached_ms;            /* 0: it must be attached */
 	int64_t find_wal_ms, repair_ms; /* PG_FIND_WAL, and a rewind or a rebuild, are due then */
-	bool is_prefix, has_found_wal, has_restarted, needs_archive, has_tried_archive;
+	unsigned searches;              /* that have found the WAL, in a row and without progress */
+	bool has_search_failed;
+	bool is_prefix, has_restarted, needs_archive, has_tried_archive;
 	enum pg_defect defect;
 	struct pg_point defect_at;
 	struct pg_reason defect_text;
@@ -300,15 +313,15 @@ struct pg_machine {
 	int64_t lease_ms; /* when that token was first seen */
 	bool has_no_targets;
 	struct pg_point end; /* of the WAL, at the last step */
-	uint64_t replayed;
-	int64_t progress_ms;    /* when either of these changed */
+	uint64_t replayed, startup_position;
+	int64_t progress_ms;    /* when any of these changed */
 	struct pg_reason error; /* of the last action of a standby that has failed */
 	struct pg_follower follower;
 	struct pg_tenure tenure;
 };
 
 struct pg_step pg_machine_step(struct pg_machine *m, const struct pg_facts *f);
-/* Reports how the last action has ended, unless it was PG_WAIT. `error` is read only with PG_ERROR. */
+/* Reports how the last action has ended, unless it was PG_WAIT. `error` is for PG_ERROR and PG_LATER. */
 void pg_machine_finish(struct pg_machine *m, enum pg_outcome outcome, const char *error, int64_t now_ms);
 
 const char *pg_state_name(enum pg_state state);

@@ -116,6 +116,8 @@ struct pg_readiness pg_machine_assess(const struct pg_machine *m, const struct p
 		r.is_ready = is_ready(m, f, &r.reason);
 	if (r.defect == PG_DEFECT_NONE && f->disk.is_managed)
 		r.is_opened = f->copy.was_opened;
+	if (r.defect == PG_DEFECT_NONE && r.is_stalled && f->cluster.is_holder_running && m->error.text[0])
+		r.reason = m->error;
 	if (r.is_ready)
 		r.reason.text[0] = '\0';
 	return r;

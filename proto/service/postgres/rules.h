@@ -187,6 +187,7 @@ struct pg_sender {
 	bool can_acknowledge; /* its sync_priority is not 0 */
 	bool can_answer;      /* its node is online and runs the service */
 	bool is_unconfirmed;  /* its node has not reported yet that the copy has the primary's history */
+	bool is_starting;     /* it accepts no connections yet, so it would abstain from an election */
 };
 
 struct pg_observation {

@@ -46,6 +46,8 @@ bool pg_is_stalled(const struct pg_machine *m, const struct pg_facts *f)
 
 	if (m->now_ms - m->progress_ms < PG_STALLED_MS || m->now_ms - m->entered_ms < PG_STALLED_MS)
 		return false;
+	if (f->server.runs == PG_RUNS_STARTUP)
+		return f->server.startup.is_idle && !f->server.startup.is_streaming;
 	if (r->is_paused || r->is_blocked)
 		return false;
 	return r->is_idle || pg_may_await_archive(r);
@@ -148,6 +150,8 @@ static void forget_outdated(struct pg_machine *m, const struct pg_facts *f)
 		*w = (struct pg_follower){.timeline = timeline};
 	if (f->disk.directory != PG_DIRECTORY_USABLE)
 		return;
+	if (m->progress_ms == m->now_ms || m->state == PG_FOLLOWING)
+		w->searches = 0;
 	if (f->copy.timeline != w->defect_at.timeline || m->end.position > w->defect_at.position)
 		w->defect = PG_DEFECT_NONE;
 }
@@ -192,7 +196,10 @@ static struct pg_step start_standby(struct pg_machine *m, const struct pg_facts 
 
 static bool can_try_archive(const struct pg_machine *m, const struct pg_facts *f)
 {
-	return f->server.recovery.has_archive && !m->follower.has_tried_archive;
+	if (m->follower.has_tried_archive)
+		return false;
+	/* A server that has not opened cannot say whether it has one. */
+	return f->server.recovery.has_archive || f->server.runs == PG_RUNS_STARTUP;
 }
 
 static struct pg_step restart_with_archive(struct pg_machine *m)
@@ -287,7 +294,7 @@ static struct pg_step repair_stalled(struct pg_machine *m, const struct pg_facts
 {
 	const struct pg_record *r = f->cluster.record;
 	struct pg_follower *w = &m->follower;
-	bool should_stream = w->has_found_wal && !f->disk.is_full;
+	bool should_stream = w->searches > 0 && !f->disk.is_full;
 	/* A restored primary may have overwritten its WAL, and a restart would replay that over the wrong data. */
 	bool may_have_other_wal = f->copy.timeline < r->adopted && f->server.recovery.is_idle;
 	bool may_restart_help = f->copy.timeline < r->timeline || !f->server.recovery.is_idle;
@@ -300,6 +307,8 @@ static struct pg_step repair_stalled(struct pg_machine *m, const struct pg_facts
 		note_defect(m, PG_DEFECT_HISTORY, PG_IS_FOREIGN);
 	else if (should_stream && may_restart_help && !w->has_restarted)
 		return restart_at_fork(m, f);
+	else if (should_stream && w->searches >= PG_SEARCHES_MAX)
+		note_defect(m, PG_DEFECT_HISTORY, "this copy makes no progress, although the primary has its WAL");
 	if (w->defect != PG_DEFECT_NONE && is_given_up(f) && m->now_ms >= w->repair_ms)
 		return rebuild_copy(m);
 	if (w->defect != PG_DEFECT_NONE)
@@ -316,6 +325,9 @@ static bool needs_rewind(const struct pg_machine *m, const struct pg_facts *f)
 	/* Rule 7: pg_rewind would trust a history that the service has not seen. */
 	if (copy.timeline < f->cluster.record->adopted)
 		return false;
+	/* Its exact position is not known, so pg_rewind decides. That needs consistent data. */
+	if (f->server.runs == PG_RUNS_STARTUP)
+		return copy.timeline < f->cluster.record->timeline && !f->disk.is_backup;
 	copy.position = f->server.recovery.replayed;
 	return pg_may_have_diverged(f->cluster.record, &copy);
 }
@@ -400,6 +412,17 @@ static struct pg_step step_following(struct pg_machine *m, const struct pg_facts
 	return pg_wait(PG_TICK_MS, "streaming from the primary");
 }
 
+/* A standby opens only when it is consistent, and knows all running transactions. Both may take the primary's WAL. */
+static struct pg_step step_starting(struct pg_machine *m, const struct pg_facts *f)
+{
+	bool may_repair = pg_has_upstream(f) && f->cluster.is_holder_running && !f->cluster.is_paused;
+
+	pg_enter(m, PG_STARTING);
+	if (may_repair && pg_is_stalled(m, f))
+		return needs_rewind(m, f) ? rewind_copy(m, f) : repair_stalled(m, f);
+	return pg_wait(m->now_ms - m->entered_ms < PG_URGENT_MS ? PG_REPEAT_MS : PG_TICK_MS, f->error.text);
+}
+
 static struct pg_step step_running(struct pg_machine *m, const struct pg_facts *f)
 {
 	if (must_attach(m, f)) {
@@ -407,10 +430,8 @@ static struct pg_step step_running(struct pg_machine *m, const struct pg_facts *
 			pg_enter(m, PG_JOINING);
 		return attach_copy(f);
 	}
-	if (f->server.runs != PG_RUNS_STANDBY) {
-		pg_enter(m, PG_STARTING);
-		return pg_wait(m->now_ms - m->entered_ms < PG_URGENT_MS ? PG_REPEAT_MS : PG_TICK_MS, f->error.text);
-	}
+	if (f->server.runs != PG_RUNS_STANDBY)
+		return step_starting(m, f);
 	if (f->server.recovery.has_target && f->cluster.record && !f->cluster.is_paused)
 		return pg_act(
 			PG_STOP_STANDBY, "restarting the standby, which could promote itself at its recovery target");
@@ -498,12 +519,16 @@ static void finish_rewind(struct pg_machine *m, enum pg_outcome outcome, const c
 	case PG_DONE:
 		m->follower.defect = PG_DEFECT_NONE;
 		m->follower.has_restarted = false;
+		m->follower.attached_ms = 0;
 		break;
 	case PG_NO:
 		m->follower.defect = PG_DEFECT_NONE;
 		m->follower.is_prefix = true;
 		break;
-	case PG_LATER: m->follower.repair_ms = m->now_ms + PG_REPEAT_MS; break;
+	case PG_LATER:
+		m->follower.repair_ms = m->now_ms + PG_REPEAT_MS;
+		(void)pg_refuse(&m->error, "%s", error);
+		break;
 	case PG_ERROR:
 		note_defect(m, PG_DEFECT_HISTORY, error);
 		m->follower.repair_ms = m->now_ms + REWIND_RETRY_MS;
@@ -514,7 +539,12 @@ static void finish_rewind(struct pg_machine *m, enum pg_outcome outcome, const c
 static void finish_wal_search(struct pg_machine *m, enum pg_outcome outcome)
 {
 	m->follower.find_wal_ms = m->now_ms + PG_STALLED_MS;
-	m->follower.has_found_wal = outcome == PG_DONE;
+	/* After a connection was repaired, the WAL receiver needs time for its next attempt. */
+	if (outcome == PG_DONE && !m->follower.has_search_failed)
+		m->follower.searches++;
+	else
+		m->follower.searches = 0;
+	m->follower.has_search_failed = outcome == PG_ERROR;
 	if (outcome == PG_NO)
 		note_defect(m, PG_DEFECT_WAL_MISSING, "the primary has removed WAL that this copy needs");
 	if (outcome == PG_DONE && m->follower.defect == PG_DEFECT_WAL_MISSING)
@@ -525,10 +555,10 @@ void pg_finish_standby(struct pg_machine *m, enum pg_outcome outcome, const char
 {
 	struct pg_follower *w = &m->follower;
 
-	if (m->action == PG_DETACH) {
+	if (m->action == PG_DETACH)
 		w->attached_ms = 0;
+	if (m->action == PG_DETACH || m->action == PG_FIND_WAL || m->action == PG_REWIND)
 		m->error.text[0] = '\0';
-	}
 	if (m->action == PG_ATTACH || outcome == PG_ERROR)
 		m->detached_token = 0;
 	if (m->action == PG_ATTACH && outcome == PG_DONE)

@@ -20,9 +20,10 @@ static void describe_standby(struct pg_status *status, const struct pg_facts *f)
 {
 	const struct pg_recovery *recovery = &f->server.recovery;
 	const struct pg_record *r = f->cluster.record;
+	uint64_t replayed = f->server.runs == PG_RUNS_STARTUP ? f->server.startup.position : recovery->replayed;
 
 	status->has_problem[PG_PROBLEM_REPLAY_STOPPED] = recovery->is_paused && !recovery->is_delayed;
-	status->has_lag = status->is_synchronous = false;
+	status->is_synchronous = false;
 	if (!r || f->disk.directory != PG_DIRECTORY_USABLE)
 		return;
 	if (r->system != f->copy.system || r->timeline != f->copy.timeline)
@@ -30,7 +31,7 @@ static void describe_standby(struct pg_status *status, const struct pg_facts *f)
 	if (pg_has_stray_writes(r, &f->copy) || pg_is_foreign(r, &f->copy))
 		return;
 	status->has_lag = true;
-	status->lag = r->position > recovery->replayed ? r->position - recovery->replayed : 0;
+	status->lag = r->position > replayed ? r->position - replayed : 0;
 	status->is_synchronous = recovery->is_streaming && pg_set_has(&r->standbys, f->copy.name.text);
 }
 
@@ -87,6 +88,7 @@ void pg_update_status(struct pg_status *status, const struct pg_machine *machine
 	has_problem[PG_PROBLEM_OPENED] = r.is_opened;
 	has_problem[PG_PROBLEM_OUTDATED] = f->server.program != PG_PROGRAM_CURRENT;
 	has_problem[PG_PROBLEM_ALONE] = is_primary && pg_is_alone(&machine->record);
-	if (role == PG_STATUS_STANDBY)
+	status->has_lag = false;
+	if (role == PG_STATUS_STANDBY || f->server.startup.is_streaming)
 		describe_standby(status, f);
 }

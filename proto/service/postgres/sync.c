@@ -93,11 +93,27 @@ static bool is_useful(const struct pg_sync *s, const struct pg_record *r, const 
 	return x->flushed >= o->flushed || o->flushed - x->flushed <= max_lag;
 }
 
+/* A standby that cannot answer an election would prevent a failover, so it acknowledges only for lack of others. */
+static bool needs_starting_standbys(
+	const struct pg_sync *s, const struct pg_record *r, const struct pg_observation *o, uint64_t max_lag)
+{
+	size_t open = 0;
+
+	for (size_t i = 0; i < o->count; i++) {
+		const struct pg_sender *x = &o->senders[i];
+
+		if (!x->is_starting && is_useful(s, r, x, o, max_lag) && !is_hung(s, x, o))
+			open++;
+	}
+	return open < r->quorum;
+}
+
 enum standbys { STANDBYS_NONE, STANDBYS_HUNG, STANDBYS_WORKING };
 
 static enum standbys choose_active(
 	struct pg_sync *s, struct pg_record *r, const struct pg_observation *o, uint64_t max_lag)
 {
+	bool needs_starting = needs_starting_standbys(s, r, o, max_lag);
 	struct pg_set healthy = {0};
 	size_t hung = 0;
 
@@ -105,6 +121,8 @@ static enum standbys choose_active(
 		const struct pg_sender *x = &o->senders[i];
 
 		if (!is_useful(s, r, x, o, max_lag))
+			continue;
+		if (x->is_starting && !needs_starting)
 			continue;
 		if (is_hung(s, x, o)) {
 			hung += pg_set_has(&s->active, x->name.text);

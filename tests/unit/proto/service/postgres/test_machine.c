@@ -180,6 +180,103 @@ static void an_automatic_rebuild_waits_for_the_adopted_primary(void **state)
 	expect_action(&m, &f, PG_REBUILD, PG_DONE);
 }
 
+/* Returns the first action within `ms` other than a search for WAL, which ends with `search`. */
+static enum pg_action await_repair(struct pg_machine *m, struct pg_facts *f, enum pg_outcome search, int64_t ms)
+{
+	for (int64_t until = f->now_ms + ms; f->now_ms < until; f->now_ms += PG_TICK_MS) {
+		enum pg_action action = pg_machine_step(m, f).action;
+
+		if (action == PG_WAIT)
+			continue;
+		pg_machine_finish(m, action == PG_FIND_WAL ? search : PG_DONE, "refused", f->now_ms);
+		if (action != PG_FIND_WAL && action != PG_ATTACH && action != PG_WAKE)
+			return action;
+	}
+	return PG_WAIT;
+}
+
+static struct pg_facts make_starting_standby(void)
+{
+	struct pg_facts f = detached;
+
+	f.cluster.is_holder_running = f.cluster.reaches_primary = true;
+	f.server = (struct pg_server_facts){PG_RUNS_STARTUP, .startup = {POSITION, .is_idle = true}};
+	return f;
+}
+
+static void a_standby_that_cannot_open_is_restarted_once_and_then_asks_for_a_rebuild(void **state)
+{
+	(void)state;
+	for (enum pg_outcome search = PG_DONE; search <= PG_NO; search++) {
+		struct pg_facts f = make_starting_standby();
+		struct pg_machine m = fresh;
+
+		assert_int_equal(await_repair(&m, &f, search, PG_STALLED_MS), PG_WAIT);
+		assert_int_equal(await_repair(&m, &f, search, PG_STALLED_MS), PG_STOP_STANDBY);
+		assert_int_equal(pg_machine_assess(&m, &f).defect == PG_DEFECT_WAL_MISSING, search == PG_NO);
+		assert_int_equal(await_repair(&m, &f, search, START_MS), PG_WAIT);
+		assert_int_not_equal(pg_machine_assess(&m, &f).defect, PG_DEFECT_NONE);
+		f.server.startup.position++;
+		assert_int_equal(step_after(&m, &f, 0), PG_STARTING);
+		assert_int_equal(pg_machine_assess(&m, &f).defect, PG_DEFECT_NONE);
+	}
+}
+
+static void a_starting_standby_is_rewound_only_if_it_is_idle_and_consistent(void **state)
+{
+	struct pg_facts f = make_starting_standby();
+	struct pg_machine m = fresh;
+
+	(void)state;
+	f.copy.timeline--;
+	f.server.startup.is_idle = false;
+	assert_int_equal(await_repair(&m, &f, PG_NO, START_MS), PG_WAIT);
+	f.server.startup.is_idle = f.server.startup.is_streaming = true;
+	assert_int_equal(await_repair(&m, &f, PG_NO, START_MS), PG_WAIT);
+	f.server.startup.is_streaming = false;
+	f.disk.is_backup = true;
+	assert_int_equal(await_repair(&m, &f, PG_NO, START_MS), PG_STOP_STANDBY);
+	f.disk.is_backup = false;
+	assert_int_equal(await_repair(&m, &f, PG_NO, START_MS), PG_REWIND);
+}
+
+static void a_refused_connection_is_not_taken_for_another_history(void **state)
+{
+	struct pg_record adopted = record;
+	struct pg_machine m = fresh;
+	struct pg_facts f = detached;
+
+	(void)state;
+	adopted.timeline = adopted.adopted = 4;
+	f.cluster.record = &adopted;
+	f.cluster.is_holder_running = f.cluster.reaches_primary = true;
+	f.server.recovery.link = PG_LINK_PRIMARY;
+	assert_int_equal(await_repair(&m, &f, PG_ERROR, START_MS), PG_WAIT);
+	assert_string_equal(pg_machine_assess(&m, &f).reason.text, "refused");
+	assert_int_equal(await_repair(&m, &f, PG_DONE, PG_STALLED_MS), PG_WAIT);
+	assert_int_equal(pg_machine_assess(&m, &f).defect, PG_DEFECT_NONE);
+	assert_int_equal(await_repair(&m, &f, PG_DONE, PG_STALLED_MS), PG_WAIT);
+	assert_int_equal(pg_machine_assess(&m, &f).defect, PG_DEFECT_HISTORY);
+}
+
+static void a_starting_standby_acknowledges_only_for_lack_of_others(void **state)
+{
+	struct pg_sender senders[] = {
+		{{"a"}, POSITION, POSITION, .is_streaming = true, .can_answer = true, .is_starting = true},
+		{{"b"}, POSITION, POSITION, .is_streaming = true, .can_answer = true}};
+	struct pg_record r = record;
+	struct pg_sync sync = {0};
+
+	(void)state;
+	for (size_t i = 0; i < 4; i++) {
+		struct pg_observation seen = {.senders = senders, .count = 1 + i % 2, .flushed = POSITION};
+
+		pg_sync_step(&sync, &r, &seen, 0);
+		assert_int_equal(sync.active.count, 1);
+		assert_string_equal(sync.active.at[0].text, seen.count == 1 ? "a" : "b");
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -191,6 +288,10 @@ int main(void)
 		cmocka_unit_test(a_takeover_goes_on_without_an_archive_that_hangs),
 		cmocka_unit_test(a_promotion_skips_at_most_64_archived_timelines),
 		cmocka_unit_test(an_automatic_rebuild_waits_for_the_adopted_primary),
+		cmocka_unit_test(a_standby_that_cannot_open_is_restarted_once_and_then_asks_for_a_rebuild),
+		cmocka_unit_test(a_starting_standby_is_rewound_only_if_it_is_idle_and_consistent),
+		cmocka_unit_test(a_refused_connection_is_not_taken_for_another_history),
+		cmocka_unit_test(a_starting_standby_acknowledges_only_for_lack_of_others),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -251,7 +251,7 @@ static void a_synchronous_failover_needs_enough_answers(void **state)
 static void a_standby_on_the_old_timeline_never_acknowledges(void **state)
 {
 	struct pg_record r = synchronous;
-	struct pg_sender x = {{"a"}, r.fork, 20000, true, false, true, false};
+	struct pg_sender x = {{"a"}, r.fork, 20000, true, false, true, false, false};
 	struct pg_observation o = {true, &x, 1, .flushed = 9000};
 	struct pg_sync sync = {0};
 	struct buf text = BUF_INIT;
@@ -271,7 +271,7 @@ static void a_standby_is_forgotten_after_the_others_have_its_commits(void **stat
 {
 	struct pg_record r = synchronous;
 	struct pg_sender x[] = {
-		{{"a"}, 9000, 9000, true, true, true, false}, {{"b"}, 9000, 9000, true, true, false, false}};
+		{{"a"}, 9000, 9000, true, true, true, false, false}, {{"b"}, 9000, 9000, true, true, false, false, false}};
 	struct pg_observation o = {true, x, 2, .flushed = 9000};
 	struct pg_sync sync = {.active = r.standbys};
 
@@ -301,7 +301,7 @@ static void a_standby_is_forgotten_after_the_others_have_its_commits(void **stat
 static void a_primary_commits_alone_only_while_that_is_recorded(void **state)
 {
 	struct pg_record r = synchronous;
-	struct pg_sender x = {{"a"}, 9000, 9000, true, false, true, false};
+	struct pg_sender x = {{"a"}, 9000, 9000, true, false, true, false, false};
 	struct pg_observation o = {true, &x, 0, 20000, 1, false};
 	struct pg_sync sync = {.active = r.standbys};
 
@@ -331,7 +331,7 @@ static void a_primary_commits_alone_only_while_that_is_recorded(void **state)
 static void a_primary_waits_for_a_hung_standby_until_the_limit(void **state)
 {
 	struct pg_record r = synchronous;
-	struct pg_sender x = {{"a"}, 9000, 9000, true, true, true, false};
+	struct pg_sender x = {{"a"}, 9000, 9000, true, true, true, false, false};
 	struct pg_observation o = {true, &x, 1, 9500, 1, true};
 	struct pg_sync sync = {0};
 
@@ -501,7 +501,7 @@ static void keep_record(struct world *w)
 		if (w->is_connected[i])
 			senders[o.count++] = (struct pg_sender){c->name,
 				c->timeline == w->wanted.timeline ? c->position : w->wanted.fork, c->position, true,
-				w->can_acknowledge[i], !happens(w, 6), false};
+				w->can_acknowledge[i], !happens(w, 6), false, happens(w, 6)};
 	}
 	if (!w->must_store)
 		pg_sync_step(&w->sync, &w->wanted, &o, 20);
