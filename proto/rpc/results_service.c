@@ -121,7 +121,7 @@ ENUM(PostgresRole, "primary standby stopped unavailable rebuilding", "")
 TYPE(PostgresProblem, "")
 	FIELD(code, text, "see [PostgreSQL copies](../guides/postgresql-copies.md)")
 	FIELD(text, text, "in English; it follows the node's name")
-	OPTIONAL(fix, text, "in English; for the code `prerequisite`")
+	OPTIONAL(fix, text, "in English; earlier releases omit it for most codes")
 
 TYPE(PostgresCopy, "A candidate's PostgreSQL data directory.")
 	FIELD(role, PostgresRole, "")

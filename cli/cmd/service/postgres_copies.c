@@ -29,22 +29,29 @@ static const char *format_number(const json_t *copy, const char *key, bool has_u
 	return to;
 }
 
-/* The service's own reason has been printed above. */
-static void print_problems(struct cli *c, const json_t *candidate, const char *reason)
+/* Daemons of earlier releases send none for most problems. */
+static const char *find_fix(const json_t *problem)
+{
+	const char *sent = json_string_value(json_object_get(problem, "fix"));
+	enum pg_problem p = 0;
+
+	while (p < PG_PROBLEM_COUNT && strcmp(pg_problem_code(p), out_text(problem, "code")) != 0)
+		p++;
+	return sent ? sent : pg_problem_fix(p);
+}
+
+static void print_problems(struct cli *c, const json_t *candidate)
 {
 	const json_t *problem;
 	size_t i;
 
 	json_array_foreach (json_object_get(json_object_get(candidate, "postgres"), "problems"), i, problem) {
-		const char *fix = out_text(problem, "fix");
 		struct buf text = BUF_INIT;
 		char node[OUT_WHO_SIZE];
 
 		(void)buf_printf(&text, "%s %s", name_candidate(c, candidate, node), out_text(problem, "text"));
-		if (fix[0] || strcmp(buf_cstr(&text), reason) != 0)
-			wrap_print("! ", buf_cstr(&text));
-		if (fix[0])
-			wrap_print("  fix: ", fix);
+		wrap_print("! ", buf_cstr(&text));
+		wrap_print("  fix: ", find_fix(problem));
 		buf_deinit(&text);
 	}
 }
@@ -73,7 +80,7 @@ void postgres_print_copies(struct cli *c, const json_t *service)
 	putchar('\n');
 	out_table_print(t);
 	json_array_foreach (candidates, i, candidate)
-		print_problems(c, candidate, out_text(service, "reason"));
+		print_problems(c, candidate);
 }
 
 static void await_slot_reports(const struct view_candidate *holder)

@@ -30,15 +30,33 @@ static const struct {
 #undef X
 };
 
-static const char *const fixes[PG_PROBLEM_COUNT] = {
-	[PG_PROBLEM_DISK_LOW] = "enlarge the disk or free up space, but delete nothing in pg_wal",
-	[PG_PROBLEM_ARCHIVE_FAILING] = "repair archive_command or its destination; PostgreSQL's log has the error",
-	[PG_PROBLEM_START_STALLED] =
-		"correct what PostgreSQL's log or the candidate's reason names, and check the disk",
-	[PG_PROBLEM_CATCH_UP_STALLED] = "read PostgreSQL's log, and end any query that holds up the replay",
-	[PG_PROBLEM_REWIND_STALLED] = "check the disk and the connection to the primary",
-	[PG_PROBLEM_REBUILD_STALLED] = "check the disk and the primary; repeat a rebuild that was interrupted",
-};
+/* A switch and not a table, so that the compiler reports a problem without a fix. */
+const char *pg_problem_fix(enum pg_problem problem)
+{
+	switch (problem) {
+	case PG_PROBLEM_COMMITS_BLOCKED:
+	case PG_PROBLEM_ALONE: return "start or repair a standby";
+	case PG_PROBLEM_REPLAY_STOPPED:
+		return "raise the setting if PostgreSQL's log names one; then SELECT pg_wal_replay_resume();";
+	case PG_PROBLEM_WAL_MISSING:
+	case PG_PROBLEM_NEEDS_REBUILD: return "on that server: p2posctl service postgres rebuild DATADIR";
+	case PG_PROBLEM_NOT_STREAMING: return "correct the error of the WAL receiver in PostgreSQL's log";
+	case PG_PROBLEM_SETTINGS_DIFFER: return "set the same value on every server; then restart PostgreSQL";
+	case PG_PROBLEM_OPENED: return "follow 'Return to the service' in the guide postgresql-no-quorum";
+	case PG_PROBLEM_OUTDATED: return "finish the upgrade, correct any invalid setting, and resume a paused service";
+	case PG_PROBLEM_DISK_LOW: return "enlarge the disk or free up space, but delete nothing in pg_wal";
+	case PG_PROBLEM_ARCHIVE_FAILING:
+		return "repair archive_command or its destination; PostgreSQL's log has the error";
+	case PG_PROBLEM_START_STALLED:
+		return "correct what PostgreSQL's log or the candidate's reason names, and check the disk";
+	case PG_PROBLEM_CATCH_UP_STALLED: return "read PostgreSQL's log, and end any query that holds up the replay";
+	case PG_PROBLEM_REWIND_STALLED: return "check the disk and the connection to the primary";
+	case PG_PROBLEM_REBUILD_STALLED: return "check the disk and the primary; repeat a rebuild that was interrupted";
+	case PG_PROBLEM_PREREQUISITE: /* one that only a later release knows */
+	case PG_PROBLEM_COUNT: break;
+	}
+	return "correct what the supervisor's log on that server names";
+}
 
 const char *pg_problem_code(enum pg_problem problem)
 {
@@ -258,7 +276,7 @@ static json_t *describe_problem(const struct pg_status *s, const struct pg_statu
 			separator = ";";
 		}
 	object = json_pack(
-		"{s:s, s:s, s:s*}", "code", problems[problem].code, "text", buf_cstr(&text), "fix", fixes[problem]);
+		"{s:s, s:s, s:s}", "code", problems[problem].code, "text", buf_cstr(&text), "fix", pg_problem_fix(problem));
 	buf_deinit(&text);
 	return object;
 }

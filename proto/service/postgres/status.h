@@ -105,6 +105,8 @@ void pg_status_compare(struct pg_status *s, const struct pg_status *primary);
 
 const char *pg_problem_code(enum pg_problem problem);
 const char *pg_problem_text(enum pg_problem problem);
+/* Never NULL. PG_PROBLEM_COUNT stands for a problem that this release does not know. */
+const char *pg_problem_fix(enum pg_problem problem);
 
 /* A new POSTGRES object (rpc-methods.md). `primary` is the status that `s` was compared with. */
 json_t *pg_status_describe(const struct pg_status *s, const struct pg_status *primary);

@@ -9,11 +9,12 @@ import unittest
 from typing import Any
 
 from lib.abilities import needs
-from lib.advice import Console, mark_followed, runs
+from lib.advice import Console, find_hint, mark_followed, runs
 from lib.postgres_case import DURABLE, LONG_TERM, SHORT_TERM, SMALL, make_debian_layout, rebuild, wait_rows, with_stack
 from lib.postgres_site import AS_POSTGRES, BIN, PASSWORD, Copy, PostgresSite, wait_unused
 from p2pos import P2POSCTL, PATIENCE, Answer, Cluster, Failed, long_test, run, timed, wait_until
 
+REBUILD_THERE = "on that server: p2posctl service postgres rebuild DATADIR"
 # A slot keeps 16 MB.
 LITTLE_WAL = "wal_keep_size = 2MB\nmin_wal_size = 2MB\nmax_wal_size = 4MB\n"
 CONNINFO = "primary_conninfo = 'user=repl password=''it\\\\''s secret'''\n"
@@ -372,6 +373,7 @@ class Copies(unittest.TestCase):
         self.assertIn("the base backup is kept", b.log())
 
     @long_test
+    @runs(REBUILD_THERE)
     @with_stack
     def test_each_problem_of_a_standby_is_named(self):
         a, b = self.make_site(DURABLE)
@@ -391,7 +393,8 @@ class Copies(unittest.TestCase):
         self.assertIn("max_connections is 30, not 20", " ".join(a.node.ctl("service", "show", "db").out.split()))
         b.query("select pg_promote(false)")
         self.wait_status(b, "needs_rebuild")
-        answer = rebuild(b, "--yes")
+        hint = find_hint(REBUILD_THERE, b.node.ctl("service", "show", "db"))
+        answer, = Console(b.node).follow(hint, words={"DATADIR": b.dir})
         self.assertIn("The old data is kept", answer.out, answer.err)
         self.site.wait_settled(a, [b])
 

@@ -92,7 +92,7 @@ static void each_one_reaches_the_other_nodes_even_if_they_do_not_know_it(void **
 		pg_status_encode(&s, line);
 		assert_true(pg_status_decode(line, &s));
 		copy = pg_status_describe(&s, &s);
-		assert_int_equal(json_unpack(copy, "{s:[{s:s, s?s}!]}", "problems", "text", &text, "fix", &fix), 0);
+		assert_int_equal(json_unpack(copy, "{s:[{s:s, s:s}!]}", "problems", "text", &text, "fix", &fix), 0);
 		if (need < PG_NEEDS) {
 			assert_non_null(strstr(text, pg_prerequisite(need)->problem));
 			assert_non_null(fix);
