@@ -307,14 +307,6 @@ bool definition_has_only_addresses(const struct definition *d)
 	return true;
 }
 
-bool definition_may_share_storage(const struct definition *d)
-{
-	for (size_t i = 0; i < d->resource_count; i++)
-		if (!definition_kind_properties(d->resources[i].kind)->shares_no_storage)
-			return true;
-	return false;
-}
-
 bool definition_has_virtual_ip(const struct definition *d, const char *ip)
 {
 	uint64_t key = resource_list_hash_address(ip);

@@ -92,8 +92,6 @@ size_t definition_count(const struct definition *d, enum definition_kind kind);
 bool definition_has_virtual_ip(const struct definition *d, const char *ip);
 /* Does the kernel fence every resource? Routes count as a part of the addresses that they follow. */
 bool definition_has_only_addresses(const struct definition *d);
-/* Could a resource provide a disk that another node uses too? */
-bool definition_may_share_storage(const struct definition *d);
 
 /* Identifies the settings that must be equal on all nodes: the options according to their scope, and the resources
  * without the names of interfaces and the path of the data directory. A default counts as if it had been given. */

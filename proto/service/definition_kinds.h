@@ -29,7 +29,6 @@ enum definition_local_part {
 struct definition_properties {
 	bool is_fenced_by_kernel;      /* it needs neither a fencing token nor time to stop */
 	bool stops_without_supervisor; /* when that is frozen or killed; otherwise it needs --watchdog */
-	bool shares_no_storage;        /* it cannot provide a disk that another node uses too */
 	bool runs_beside_command;      /* otherwise it is the one command that a supervisor can run */
 	bool has_public_argument;      /* otherwise the summary shows it only up to the first comma */
 	enum definition_local_part local_part;

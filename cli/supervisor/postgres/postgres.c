@@ -403,7 +403,8 @@ struct resource *postgres_new(const struct resource_context *context, const stru
 	o.function = custodian_run;
 	o.arg = &p->custodian;
 	o.terminates_command_only = true;
-	o.trusts_kill = !definition_may_share_storage(d);
+	/* Each copy has its own disk. A unit or an agent that provides a shared one confirms its own stop. */
+	o.trusts_kill = true;
 	p->command = command_new(&o, ret);
 	return &p->r;
 }

@@ -53,27 +53,6 @@ static void the_default_times_depend_on_the_resources(void **state)
 	expect_times("{\"resources\": [{\"postgres\": \"/db\"}]}", 10000, 3000, 60000);
 }
 
-static void a_unit_or_an_agent_may_give_a_database_shared_storage(void **state)
-{
-	static const struct {
-		const char *text;
-		bool may_share;
-	} cases[] = {
-		{"{\"resources\": [{\"postgres\": \"/db\"}]}", false},
-		{"{" ROUTE("default via 192.0.2.1") "}", false},
-		{"{\"resources\": [{\"postgres\": \"/db\"}, {\"unit\": \"a\"}]}", true},
-		{"{\"resources\": [{\"ocf\": \"a:b\"}, {\"postgres\": \"/db\"}], \"no_fencing\": true}", true},
-	};
-
-	(void)state;
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		struct definition d = parse(cases[i].text);
-
-		assert_int_equal(definition_may_share_storage(&d), cases[i].may_share);
-		definition_deinit(&d);
-	}
-}
-
 static void options_keep_their_order_and_survive_the_file(void **state)
 {
 	const struct definition_option options[] = {{"ocf", "heartbeat:X,password=secret"}, {"check", "true"},
@@ -311,7 +290,6 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_default_times_depend_on_the_resources),
-		cmocka_unit_test(a_unit_or_an_agent_may_give_a_database_shared_storage),
 		cmocka_unit_test(options_keep_their_order_and_survive_the_file),
 		cmocka_unit_test(synchronous_without_a_number_means_one_standby),
 		cmocka_unit_test(the_hash_covers_what_must_be_equal),
