@@ -68,6 +68,30 @@ static bool pass_check(struct safe_drain *d, const struct consequences *list)
 	return !blocker;
 }
 
+static bool syncs_slots(const struct service_facts *s)
+{
+	for (size_t i = 0; i < s->candidate_count; i++)
+		if (s->candidates[i].has_copy && s->candidates[i].copy.syncs_slots)
+			return true;
+	return false;
+}
+
+/* A PostgreSQL standby still looks ready just after the creation of a slot that it lacks. */
+static bool pass_slot_reports(struct safe_drain *d, const struct node_facts *f, int64_t now_ms)
+{
+	if (d->slots_known_ms == 0)
+		d->slots_known_ms = now_ms + PG_STATUS_SLOTS_MS;
+	if (now_ms >= d->slots_known_ms)
+		return true;
+	for (size_t i = 0; i < f->service_count; i++) {
+		if (!f->services[i].is_holder || !syncs_slots(&f->services[i]))
+			continue;
+		enter_step(d, SAFE_DRAIN_CHECK, "checking the failover slots of service '%s'", f->services[i].name);
+		return false;
+	}
+	return true;
+}
+
 static bool pass_restart_lease(struct safe_drain *d, const struct node_facts *f)
 {
 	const struct lease_facts *l = node_facts_find_lease(f, LEASE_RESTART);
@@ -205,6 +229,8 @@ static void prepare(struct safe_drain *d, const struct node_facts *f, int64_t no
 	/* A node that cannot drain must not keep the others from it. */
 	d->wants_restart_lease = false;
 	if (!pass_check(d, &d->accepted))
+		return;
+	if (!pass_slot_reports(d, f, now_ms))
 		return;
 	/* The same facts show the lease as held and the check as passed, so no other drain can lie between the two. */
 	if (!pass_restart_lease(d, f))

@@ -10,8 +10,6 @@
 #include "cli/ui/progress.h"
 #include "cli/ui/wrap.h"
 
-#define SLOTS_MS 2000 /* for the primary to report a new slot, and for the standbys to report that they lack it */
-
 static const char *name_candidate(const struct cli *c, const json_t *candidate, char to[OUT_WHO_SIZE])
 {
 	const char *name = out_name(candidate, "peer_id");
@@ -88,7 +86,7 @@ static void await_slot_reports(const struct view_candidate *holder)
 	struct pg_status status;
 
 	if (holder && pg_status_decode(view_find_detail(holder, PG_STATUS_KEY), &status) && status.syncs_slots)
-		cli_pause_ms(SLOTS_MS);
+		cli_pause_ms(PG_STATUS_SLOTS_MS);
 }
 
 void postgres_warn_of_move(struct cli *c, const char *name)

@@ -20,6 +20,8 @@
 #define PG_STATUS_KEY    "postgres"
 #define PG_STATUS_SIZE   320   /* of the longest line, with the NUL */
 #define PG_STATUS_LAG_MS 10000 /* a new lag waits this long after the previous report */
+/* For the primary to report a new failover slot, and for the standbys to report that they lack it. */
+#define PG_STATUS_SLOTS_MS 2000
 
 #define PG_STATUS_UNREACHABLE_MAX 8 /* further nodes are not reported, and count as reachable */
 #define PG_STATUS_TAG_LEN         6 /* the line names a node by this many characters from the end of its peer id */

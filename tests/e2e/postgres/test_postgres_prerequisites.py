@@ -237,11 +237,20 @@ class Changes(PostgresCase):
     def test_a_move_is_refused_until_a_new_failover_slot_is_synchronized(self):
         if int(run([f"{BIN}/postgres", "-V"]).out.split()[2].split(".")[0]) < 17:
             self.skipTest("needs PostgreSQL 17")
-        a, b = self.start_site(2, settings="wal_level = logical\nsync_replication_slots = on\n"
-                                           "hot_standby_feedback = on\n")
+        a, b, _ = self.make_site(3, "wal_level = logical\nsync_replication_slots = on\nhot_standby_feedback = on\n")
+        self.site.copies.pop().stop_postgres()  # its node keeps the quorum in a drain
+        for copy in a, b:
+            copy.start_service(*self.OPTIONS)
+        self.site.wait_settled(a, [b])
         self.wait_level("ok")
         a.query("select pg_create_logical_replication_slot('feed', 'test_decoding', failover => true)")
         self.assertIn("not synchronized", b.node.ctl("service", "move", "db", b.node.peer_id, check=False).err)
+        a.query("select pg_drop_replication_slot('feed')")
+        self.wait_level("ok")
+        a.node.ctl("can", "restart")
+        a.query("select pg_create_logical_replication_slot('feed', 'test_decoding', failover => true)")
+        self.assertNotEqual(a.node.ctl("node", "drain", "--wait", "--timeout", "5s", check=False).code, 0)
+        self.assertEqual(self.site.read_record(a)["timeline"], 2)
         b.change_settings(f"primary_conninfo = $${b.query('show primary_conninfo')[0]} dbname=postgres$$")
 
         def is_ready() -> bool:

@@ -22,7 +22,7 @@ struct node {
 struct world {
 	struct node nodes[NODES_MAX];
 	int count, holder, restart_holder;
-	bool is_running;
+	bool is_running, syncs_slots;
 	int64_t now_ms;
 	size_t done_count, failed_count;
 };
@@ -60,6 +60,8 @@ static struct node_facts collect_facts(const struct world *w, int self)
 			node_facts_add_candidate(&f, s,
 				&(struct candidate_facts){.server = (size_t)i,
 					.is_holder = i == w->holder,
+					.has_copy = w->syncs_slots,
+					.copy = {.syncs_slots = i == w->holder, .mode.is_known = true},
 					.state = find_state(w, i),
 					.reported = find_state(w, i)});
 	}
@@ -250,10 +252,28 @@ static void the_end_needs_quorum_the_restart_lease_and_the_flag_once_more(void *
 	safe_drain_deinit(&d);
 }
 
+static void a_database_is_handed_over_only_once_new_failover_slots_are_reported(void **state)
+{
+	struct world w = {.nodes = {{.is_candidate = true}, {.is_candidate = true}}, .count = 3, .is_running = true};
+	struct safe_drain d;
+
+	(void)state;
+	w.syncs_slots = true;
+	safe_drain_init(&d, OPERATION_DRAIN);
+	assert_int_equal(advance(&d, &w, 0), SAFE_DRAIN_CHECK);
+	assert_int_equal(advance(&d, &w, PG_STATUS_SLOTS_MS - 1), SAFE_DRAIN_CHECK);
+	w.nodes[1].has_failed = true;
+	assert_int_equal(advance(&d, &w, 1), SAFE_DRAIN_CHECK);
+	w.nodes[1].has_failed = false;
+	assert_int_equal(advance(&d, &w, 0), SAFE_DRAIN_ANNOUNCE);
+	safe_drain_deinit(&d);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(concurrent_drains_keep_quorum_and_end_only_when_the_service_runs),
+		cmocka_unit_test(a_database_is_handed_over_only_once_new_failover_slots_are_reported),
 		cmocka_unit_test(a_standby_may_be_unready_for_a_moment),
 		cmocka_unit_test(the_end_needs_quorum_the_restart_lease_and_the_flag_once_more),
 	};
