@@ -14,7 +14,7 @@
 #define FAILURES_MIN 2  /* a single failure may be a restart that the standby has not reported yet */
 #define NAME_LEN_MAX 44 /* of a node in the reason; a longer name is cut */
 
-enum outcome { REACHABLE, UNREACHABLE, NO_REWIND_LOGIN, NO_REWIND_GRANT, NOT_TRIED };
+enum outcome { REACHABLE, UNREACHABLE, NO_FREE_SENDER, NO_FREE_SESSION, NO_REWIND_LOGIN, NO_REWIND_GRANT, NOT_TRIED };
 
 struct target {
 	struct pg_server *server;
@@ -39,7 +39,7 @@ static enum outcome try_rewind(const struct target *t)
 {
 	if (!pg_query_remote(t->server, t->host, t->port, "", PG_REWIND_QUERY)) {
 		(void)dprintf(STDOUT_FILENO, "%s", t->server->error);
-		return NO_REWIND_LOGIN;
+		return t->server->refusal == PG_REFUSAL_FULL ? NO_FREE_SESSION : NO_REWIND_LOGIN;
 	}
 	if (strcmp(buf_cstr(&t->server->output), "t") != 0)
 		return NO_REWIND_GRANT;
@@ -57,6 +57,8 @@ static int try_connection(const void *arg)
 	if (pg_query_remote(t->server, t->host, t->port, "replication=true", "IDENTIFY_SYSTEM"))
 		return t->tries_rewind ? (int)try_rewind(t) : REACHABLE;
 	(void)dprintf(STDOUT_FILENO, "%s", t->server->error);
+	if (t->server->refusal == PG_REFUSAL_FULL)
+		return NO_FREE_SENDER;
 	/* An error in the local configuration files says nothing about the standby. */
 	return pg_read_setting(t->server, "primary_conninfo") ? UNREACHABLE : NOT_TRIED;
 }
@@ -90,10 +92,10 @@ static void note_outcome(struct pg_access_probe *p, const char *node)
 		p->due_ms = cli_clock_ms() + INTERVAL_MS;
 	if (outcome == REACHABLE || ++p->failures != FAILURES_MIN)
 		return;
-	if (outcome == UNREACHABLE)
+	if (outcome == UNREACHABLE || outcome == NO_FREE_SENDER)
 		(void)dprintf(STDERR_FILENO, "cannot open a replication connection to the %s %s: %s\n",
 			p->role == PG_STATUS_PRIMARY ? "primary" : "standby", node, p->child.result.output);
-	if (outcome == NO_REWIND_LOGIN)
+	if (outcome == NO_REWIND_LOGIN || outcome == NO_FREE_SESSION)
 		(void)dprintf(STDERR_FILENO, "pg_rewind could not connect to %s: %s\n", node, p->child.result.output);
 }
 
@@ -142,7 +144,9 @@ void pg_access_step(struct pg_access *a, struct pg_node *n, struct pg_status *st
 			view_name_candidate(candidate));
 		if (p->failures < FAILURES_MIN)
 			continue;
-		if (p->outcome == UNREACHABLE)
+		if (p->outcome == NO_FREE_SENDER || p->outcome == NO_FREE_SESSION)
+			a->unmet |= PG_BIT(PG_NEED_CONNECTIONS);
+		if (p->outcome == UNREACHABLE || p->outcome == NO_FREE_SENDER)
 			pg_status_add_unreachable(status, peer_id);
 		if (p->outcome == NO_REWIND_LOGIN)
 			a->unmet |= PG_BIT(PG_NEED_REWIND_LOGIN);
@@ -159,19 +163,21 @@ void pg_access_step(struct pg_access *a, struct pg_node *n, struct pg_status *st
 	}
 }
 
-bool pg_access_find_failure(const struct pg_node *n, struct pg_reason *ret)
+uint64_t pg_access_find_failure(const struct pg_node *n, struct pg_reason *ret)
 {
 	view_each_candidate (&n->view, candidate) {
 		struct pg_status other;
+		bool is_full;
 
 		if (!pg_read_other_status(candidate, &other))
 			continue;
 		if (!pg_status_is_unreachable(&other, n->view.self->peer_id))
 			continue;
-		(void)snprintf(ret->text, sizeof(ret->text),
-			"%.*s cannot replicate from this copy; check listen_addresses, pg_hba.conf and the firewall",
-			NAME_LEN_MAX, view_name_candidate(candidate));
-		return true;
+		is_full = other.checks.unmet & PG_BIT(PG_NEED_CONNECTIONS);
+		(void)snprintf(ret->text, sizeof(ret->text), "%.*s cannot replicate from this copy; check %s",
+			NAME_LEN_MAX, view_name_candidate(candidate),
+			is_full ? "max_wal_senders" : "listen_addresses, pg_hba.conf and the firewall");
+		return PG_BIT(is_full ? PG_NEED_FREE_SENDER : PG_NEED_REPLICATION);
 	}
-	return false;
+	return 0;
 }

@@ -35,8 +35,9 @@ void pg_access_init(struct pg_access *a);
 /* Replaces the unreachable copies in `status`, and logs a new one on standard error. Call it about once a second
  * while this copy is the primary or streams. It needs the view, and never blocks. */
 void pg_access_step(struct pg_access *a, struct pg_node *n, struct pg_status *status);
-/* Does an online candidate report that it cannot replicate from this copy? The reason has at most 140 characters. */
-bool pg_access_find_failure(const struct pg_node *n, struct pg_reason *ret);
+/* If an online candidate reports that it cannot replicate from this copy, returns PG_BIT() of the prerequisite, and
+ * otherwise 0. The reason has at most 140 characters. */
+uint64_t pg_access_find_failure(const struct pg_node *n, struct pg_reason *ret);
 /* Returns false for this node, and if the status is missing or out of date. */
 bool pg_read_other_status(const struct view_candidate *candidate, struct pg_status *ret);
 

@@ -120,8 +120,7 @@ static struct pg_checks sum_up(const struct pg_checker *c, const struct pg_facts
 	checks.slots = c->slots;
 	if (c->has_obstacle)
 		checks.unmet |= PG_BIT(PG_NEED_REWIND_FILES);
-	if (f->cluster.access_error)
-		checks.unmet |= PG_BIT(PG_NEED_REPLICATION);
+	checks.unmet |= c->reported;
 	if (has_other_port(c, f))
 		checks.unmet |= PG_BIT(PG_NEED_SAME_PORT);
 	if (f->server.runs != PG_RUNS_STANDBY)
@@ -162,6 +161,7 @@ void pg_checker_observe(struct pg_checker *c, const struct pg_node *n, struct pg
 	uint64_t unmet;
 
 	collect_results(c, f->now_ms);
+	c->reported = n->view.self ? pg_access_find_failure(n, &(struct pg_reason){0}) : 0;
 	if (holder)
 		c->held_ms = f->now_ms;
 	if (f->server.runs == PG_RUNS_PRIMARY)

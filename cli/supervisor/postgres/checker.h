@@ -20,6 +20,7 @@ struct pg_checker {
 	int64_t server_due_ms, files_due_ms, held_ms;
 	uint64_t checked_reload, logged;
 	struct pg_checks found;
+	uint64_t reported; /* the unmet prerequisites that other copies have found */
 	bool has_obstacle;
 	struct pg_status primary; /* as last reported by another node */
 };

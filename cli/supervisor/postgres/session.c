@@ -18,12 +18,13 @@
 /* These keep the operator's settings from changing or cancelling a query. A standby rejects serializable ones. */
 #define READ_OPTIONS "-csearch_path=pg_catalog -cstatement_timeout=0 -cdefault_transaction_isolation=read\\ committed"
 #define OPTIONS      READ_OPTIONS " -csynchronous_commit=local"
+#define REMOTE_FULL  "full" /* the output of a remote query that has found no free connection */
 /* clang-format off */
 #define FUNCTIONS(X) \
 	X(PQclear) X(PQconnectdb) X(PQconsumeInput) X(PQerrorMessage) X(PQexec) X(PQfinish) \
 	X(PQgetResult) X(PQgetvalue) X(PQisBusy) X(PQnfields) X(PQntuples) X(PQpingParams) X(PQresultStatus) \
 	X(PQsendQuery) X(PQsetNoticeProcessor) X(PQsocket) X(PQstatus) \
-	X(PQconnectionNeedsPassword) X(PQconnectPoll) X(PQconnectStartParams) X(PQsetErrorVerbosity)
+	X(PQconnectionNeedsPassword) X(PQconnectPoll) X(PQconnectStartParams) X(PQsetErrorVerbosity) X(PQreset)
 /* clang-format on */
 #define DECLARE(name) __typeof__(name) *(name);
 #define RESOLVE(name) missing += (pq.name = (__typeof__(pq.name))dlsym(library, #name)) == NULL;
@@ -290,6 +291,18 @@ bool pg_poll_checkpoint(struct pg_server *s)
 	return ok;
 }
 
+/* Only a blocking connection applies connect_timeout to each address, and only its repetition can be verbose. A message
+ * from the server has two spaces after its severity. */
+static bool is_remote_full(PGconn *conn)
+{
+	if (pq.PQstatus(conn) == CONNECTION_OK || !strstr(pq.PQerrorMessage(conn), ":  "))
+		return false;
+	(void)pq.PQsetErrorVerbosity(conn, PQERRORS_VERBOSE);
+	pq.PQreset(conn);
+	/* If it works now, a connection has become free. */
+	return pq.PQstatus(conn) == CONNECTION_OK || classify_refusal(conn) == PG_REFUSAL_FULL;
+}
+
 static int print_remote_rows(const char *const *argv)
 {
 	PGconn *conn = pq.PQconnectdb(argv[1]);
@@ -297,6 +310,8 @@ static int print_remote_rows(const char *const *argv)
 	bool ok = pq.PQstatus(conn) == CONNECTION_OK && append_rows(&rows, pq.PQexec(conn, argv[2]));
 
 	(void)dprintf(ok ? STDOUT_FILENO : STDERR_FILENO, "%s", ok ? buf_cstr(&rows) : pq.PQerrorMessage(conn));
+	if (is_remote_full(conn))
+		(void)dprintf(STDOUT_FILENO, REMOTE_FULL);
 	buf_deinit(&rows);
 	pq.PQfinish(conn);
 	return !ok;
@@ -315,6 +330,7 @@ bool pg_query_remote(struct pg_server *s, const char *host, uint32_t port, const
 	ok = ok && pg_run(s, &(struct pg_program){(const char *[]){"the query", buf_cstr(&conninfo), sql, NULL},
 				     .variables = bytes_of(variables, sizeof(variables)),
 				     .function = print_remote_rows, .timeout_ms = PG_QUERY_MS});
+	s->refusal = !ok && strcmp(buf_cstr(&s->output), REMOTE_FULL) == 0 ? PG_REFUSAL_FULL : PG_REFUSAL_OTHER;
 	buf_deinit(&conninfo);
 	return ok;
 }

@@ -222,6 +222,12 @@ static const struct pg_prerequisite table[PG_NEEDS] = {
 		"the logical failover slots of the primary are not synchronized",
 		"let the subscribers read some changes; set sync_replication_slots and hot_standby_feedback, "
 		"and dbname in primary_conninfo"},
+	[PG_NEED_CONNECTIONS] = {.effect = PG_EFFECT_WARNING,
+		"another copy refuses a new connection, because all are in use",
+		"close unused sessions, or raise max_connections or max_wal_senders"},
+	[PG_NEED_FREE_SENDER] = {.effect = PG_EFFECT_NO_MOVE,
+		"this copy has no free connection for replication",
+		"close unused replication connections, or raise max_wal_senders"},
 };
 
 const struct pg_prerequisite *pg_prerequisite(enum pg_need need)

@@ -70,7 +70,8 @@ static void print_fix(struct buf *out, const struct pg_server *s, const char *fi
 /* `error` may be NULL. */
 static void report_need(struct verifier *v, enum pg_need need, const char *error)
 {
-	const struct pg_prerequisite *p = pg_prerequisite(need);
+	bool is_full = error && v->server.refusal == PG_REFUSAL_FULL;
+	const struct pg_prerequisite *p = pg_prerequisite(is_full ? PG_NEED_CONNECTIONS : need);
 	struct buf fix = BUF_INIT;
 
 	print_fix(&fix, &v->server, p->fix);
