@@ -1104,7 +1104,7 @@ export interface PostgresProblem {
 	code: string;
 	/** in English; it follows the node's name */
 	text: string;
-	/** in English; for the code `prerequisite` */
+	/** in English; earlier releases omit it for most codes */
 	fix?: string;
 }
 
