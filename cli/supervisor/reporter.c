@@ -22,9 +22,14 @@ static void add_detail(json_t *report, const char *key, const char *value)
 
 static void add_postgres(json_t *report, const struct pg_status *status)
 {
+	struct pg_status shorter = *status;
 	char line[PG_STATUS_SIZE];
 
 	pg_status_encode(status, line);
+	if (report_add_optional_detail(report, PG_STATUS_KEY, json_string(line)))
+		return;
+	shorter.software = (struct pg_software){0};
+	pg_status_encode(&shorter, line);
 	(void)report_add_optional_detail(report, PG_STATUS_KEY, json_string(line));
 }
 

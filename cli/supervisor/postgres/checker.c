@@ -7,10 +7,15 @@
 
 #include "cli/supervisor/postgres/in_place.h"
 #include "cli/supervisor/postgres/inspect.h"
+#include "cli/supervisor/postgres/inventory.h"
 
 #define INTERVAL_MS       4500 /* so every fifth tick */
 #define TIMEOUT_MS        (4 * PG_QUERY_MS)
 #define FILES_INTERVAL_MS 300000 /* a database can have a million files */
+#define SCAN_INTERVAL_MS  10000
+#define SCAN_DATABASE_MS  500 /* is added to that for each database, which costs a connection */
+#define SCAN_TIMEOUT_MS   300000
+#define SCAN_FAILURES_MIN 2 /* one may be due to a database that was just dropped, or to a restart */
 
 enum { FILES_GOOD, FILES_BAD };
 
@@ -21,7 +26,8 @@ struct job {
 
 void pg_checker_init(struct pg_checker *c, const struct definition *d)
 {
-	*c = (struct pg_checker){.definition = d, .server_child = CHILD_INIT, .files_child = CHILD_INIT};
+	*c = (struct pg_checker){
+		.definition = d, .server_child = CHILD_INIT, .files_child = CHILD_INIT, .scan_child = CHILD_INIT};
 }
 
 /* ---- in the children ---- */
@@ -67,12 +73,51 @@ static int check_files(const void *arg)
 	return !in_place_has_replaced(s) && pg_find_obstacles(s, skip_harmless, NULL) ? FILES_GOOD : FILES_BAD;
 }
 
+/* Prints a struct pg_inventory, or nothing. */
+static int scan_databases(const void *arg)
+{
+	struct pg_server *s = &((const struct job *)arg)->node->server;
+	struct pg_inventory found = {0};
+	bool ok;
+
+	_Static_assert(sizeof(found) < CHILD_OUTPUT_SIZE, "the result would be cut");
+	s->session = s->checkpoint = NULL;
+	ok = pg_take_inventory(s, &found);
+	pg_disconnect(s);
+	if (found.is_incomplete)
+		(void)dprintf(STDERR_FILENO, "%s", s->error);
+	return !ok || write(STDOUT_FILENO, &found, sizeof(found)) != sizeof(found);
+}
+
 /* ---- running them ---- */
+
+static void collect_scan(struct pg_checker *c, int64_t now_ms)
+{
+	const struct child_result *r = &c->scan_child.result;
+	struct pg_inventory found = c->inventory;
+
+	if (r->output_len == sizeof(found))
+		memcpy(&found, r->output, sizeof(found));
+	else if (r->code < 0)
+		found.is_incomplete = true;
+	else
+		return;
+	c->failed_scans = found.is_incomplete ? c->failed_scans + 1 : 0;
+	if (found.is_incomplete && c->failed_scans < SCAN_FAILURES_MIN)
+		return;
+	if (c->failed_scans == SCAN_FAILURES_MIN)
+		(void)dprintf(STDERR_FILENO, "cannot check a database: %s\n", r->code ? r->reason : r->errors);
+	c->inventory = found;
+	if (c->scan_due_ms != 0) /* otherwise the server has reloaded during the scan */
+		c->scan_due_ms = now_ms + SCAN_INTERVAL_MS + (int64_t)found.database_count * SCAN_DATABASE_MS;
+}
 
 static void collect_results(struct pg_checker *c, int64_t now_ms)
 {
 	if (child_step(&c->server_child) && c->server_child.result.output_len == sizeof(c->found))
 		memcpy(&c->found, c->server_child.result.output, sizeof(c->found));
+	if (child_step(&c->scan_child))
+		collect_scan(c, now_ms);
 	if (child_step(&c->files_child)) {
 		c->has_obstacle = c->files_child.result.code == FILES_BAD;
 		c->files_due_ms = now_ms + (c->has_obstacle ? INTERVAL_MS : FILES_INTERVAL_MS);
@@ -92,12 +137,17 @@ void pg_checker_step(struct pg_checker *c, struct pg_node *n, const struct pg_ma
 	if (m->state != PG_PRIMARY && pg_machine_has_lease(m))
 		return;
 	if (c->reloaded != c->checked_reload)
-		c->server_due_ms = 0;
+		c->server_due_ms = c->scan_due_ms = 0;
+	c->checked_reload = c->reloaded;
 	if (!c->server_child.is_running && f->now_ms >= c->server_due_ms) {
-		c->checked_reload = c->reloaded;
 		c->server_due_ms = f->now_ms + INTERVAL_MS;
 		child_start(&c->server_child,
 			&(struct child_opts){.function = check_server, .arg = &job, .timeout_ms = TIMEOUT_MS});
+	}
+	if (!c->scan_child.is_running && f->now_ms >= c->scan_due_ms) {
+		c->scan_due_ms = f->now_ms + INTERVAL_MS;
+		child_start(&c->scan_child,
+			&(struct child_opts){.function = scan_databases, .arg = &job, .timeout_ms = SCAN_TIMEOUT_MS});
 	}
 	if (!c->files_child.is_running && f->now_ms >= c->files_due_ms)
 		child_start(&c->files_child,
@@ -120,12 +170,14 @@ static struct pg_checks sum_up(const struct pg_checker *c, const struct pg_facts
 	checks.slots = c->slots;
 	if (c->has_obstacle)
 		checks.unmet |= PG_BIT(PG_NEED_REWIND_FILES);
-	checks.unmet |= c->reported;
+	checks.unmet |= c->reported | pg_inventory_check(&c->inventory, &c->primary.software);
 	if (has_other_port(c, f))
 		checks.unmet |= PG_BIT(PG_NEED_SAME_PORT);
 	if (f->server.runs != PG_RUNS_STANDBY)
 		return checks;
 	checks.unmet |= pg_compare_checks(&checks, &c->primary.checks);
+	if (!c->primary.software.is_known) /* an earlier release does not report these as absent */
+		checks.unmet &= ~(PG_BIT(PG_NEED_WRITABLE) | PG_BIT(PG_NEED_COMMIT_TIMES));
 	if (f->server.recovery.is_delayed)
 		checks.unmet |= PG_BIT(PG_NEED_NO_DELAY);
 	return checks;
@@ -154,6 +206,22 @@ static void forget_primary(struct pg_checker *c, const struct pg_node *n, uint32
 			c->primary.port = 0;
 }
 
+/* A copy that has taken over as the last resort must not become the standard for the others. */
+static uint64_t compare_with_standbys(const struct pg_checker *c, const struct pg_node *n)
+{
+	struct pg_status status;
+	uint64_t unmet = 0;
+
+	view_each_candidate (&n->view, other) {
+		if (!pg_read_other_status(other, &status) || !status.software.is_known)
+			continue;
+		unmet |= pg_compare_checks(&c->found, &status.checks) & PG_BIT(PG_NEED_WRITABLE);
+		if (pg_inventory_lacks(&c->inventory, &status.software, PG_ITEM_PRELOAD))
+			unmet |= PG_BIT(PG_NEED_PRELOAD);
+	}
+	return unmet;
+}
+
 void pg_checker_observe(struct pg_checker *c, const struct pg_node *n, struct pg_facts *f)
 {
 	const struct view_candidate *holder = n->view.holder;
@@ -162,6 +230,8 @@ void pg_checker_observe(struct pg_checker *c, const struct pg_node *n, struct pg
 
 	collect_results(c, f->now_ms);
 	c->reported = n->view.self ? pg_access_find_failure(n, &(struct pg_reason){0}) : 0;
+	if (f->server.runs == PG_RUNS_PRIMARY)
+		c->reported |= compare_with_standbys(c, n);
 	if (holder)
 		c->held_ms = f->now_ms;
 	if (f->server.runs == PG_RUNS_PRIMARY)
@@ -186,6 +256,7 @@ void pg_checker_publish(
 	if (status->role == PG_STATUS_STOPPED)
 		return;
 	status->checks = sum_up(c, f);
+	status->software = c->inventory.reported;
 	unmet = status->checks.unmet | access->unmet;
 	for (enum pg_need need = 0; need < PG_NEEDS; need++)
 		if (unmet & ~c->logged & PG_BIT(need))

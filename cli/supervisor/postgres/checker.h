@@ -16,11 +16,13 @@ struct pg_checker {
 
 	/* Private. */
 	const struct definition *definition;
-	struct child server_child, files_child;
-	int64_t server_due_ms, files_due_ms, held_ms;
+	struct child server_child, files_child, scan_child;
+	int64_t server_due_ms, files_due_ms, scan_due_ms, held_ms;
 	uint64_t checked_reload, logged;
 	struct pg_checks found;
-	uint64_t reported; /* the unmet prerequisites that other copies have found */
+	struct pg_inventory inventory;
+	unsigned failed_scans; /* in a row */
+	uint64_t reported;     /* the unmet prerequisites that the reports of other copies show */
 	bool has_obstacle;
 	struct pg_status primary; /* as last reported by another node */
 };

@@ -35,7 +35,7 @@ struct pg_path {
 };
 
 /* Why a running server has refused a connection. */
-enum pg_refusal { PG_REFUSAL_OTHER, PG_REFUSAL_FULL, PG_REFUSAL_LOGIN };
+enum pg_refusal { PG_REFUSAL_OTHER, PG_REFUSAL_FULL, PG_REFUSAL_LOGIN, PG_REFUSAL_LOCALE };
 
 struct pg_server {
 	char datadir[PG_PATH_SIZE], statedir[PG_PATH_SIZE + 8], bindir[PG_PATH_SIZE];
@@ -153,6 +153,8 @@ struct bytes pg_read_environment(struct pg_server *s);        /* for `variables`
 
 /* Replaces the session by a new one that has the synchronous_commit of other clients. It must not write. */
 bool pg_connect_as_client(struct pg_server *s);
+/* Replaces it by one for reading the catalog of this database, without the libraries of other sessions. */
+bool pg_connect_to_database(struct pg_server *s, const char *database);
 /* The connection stays open. The result is in `output`, with a line for each row and '|' between the columns. */
 bool pg_query(struct pg_server *s, const char *sql, int timeout_ms);
 /* Connects to `host` with the credentials of primary_conninfo and the further `options`. */

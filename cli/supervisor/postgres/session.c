@@ -99,12 +99,12 @@ struct target {
 	const char *values[sizeof(keywords) / sizeof(keywords[0])];
 };
 
-static bool find_target(struct pg_server *s, const char *options, struct target *t)
+static bool find_target(struct pg_server *s, const char *database, const char *options, struct target *t)
 {
 	struct pg_postmaster m = pg_find_postmaster(s);
 
 	*t = (struct target){m, pg_path_in(s->home, ".pgpass"), "",
-		{m.host[0] ? t->postmaster.host : "localhost", t->port, t->passfile.text, "postgres", "p2pos", "10",
+		{m.host[0] ? t->postmaster.host : "localhost", t->port, t->passfile.text, database, "p2pos", "10",
 			options}};
 	(void)snprintf(t->port, sizeof(t->port), "%" PRIu32, m.port);
 	if (!m.accepts_connections)
@@ -131,6 +131,8 @@ static enum pg_refusal classify_refusal(const PGconn *conn)
 		return PG_REFUSAL_LOGIN;
 	if (strstr(message, " 55000: ")) /* ALLOW_CONNECTIONS false */
 		return PG_REFUSAL_LOGIN;
+	if (strstr(message, "setlocale()")) /* it has no SQLSTATE of its own */
+		return PG_REFUSAL_LOCALE;
 	return PG_REFUSAL_OTHER;
 }
 
@@ -155,13 +157,13 @@ static bool finish_connection(struct pg_server *s, PGconn *conn)
 	return true;
 }
 
-static PGconn *open_connection(struct pg_server *s, const char *options)
+static PGconn *open_connection(struct pg_server *s, const char *database, const char *options)
 {
 	struct target t;
 	PGconn *conn;
 
 	s->refusal = PG_REFUSAL_OTHER;
-	if (!find_target(s, options, &t))
+	if (!find_target(s, database, options, &t))
 		return NULL;
 	conn = pq.PQconnectStartParams(keywords, t.values, 0);
 	(void)pq.PQsetNoticeProcessor(conn, ignore_notice, NULL);
@@ -178,7 +180,16 @@ static PGconn *open_connection(struct pg_server *s, const char *options)
 bool pg_connect_as_client(struct pg_server *s)
 {
 	close_connection(&s->session);
-	s->session = open_connection(s, READ_OPTIONS);
+	s->session = open_connection(s, "postgres", READ_OPTIONS);
+	return s->session != NULL;
+}
+
+bool pg_connect_to_database(struct pg_server *s, const char *database)
+{
+	close_connection(&s->session);
+	s->session = open_connection(s, database,
+		OPTIONS
+		" -crole=none -cjit=off -clock_timeout=5s -csession_preload_libraries= -clocal_preload_libraries=");
 	return s->session != NULL;
 }
 
@@ -186,7 +197,7 @@ bool pg_ping(struct pg_server *s)
 {
 	struct target t;
 
-	if (!find_target(s, OPTIONS, &t))
+	if (!find_target(s, "postgres", OPTIONS, &t))
 		return false;
 	return pq.PQpingParams(keywords, t.values, 0) == PQPING_OK ||
 	       pg_fail(s, "PostgreSQL does not accept connections");
@@ -241,7 +252,7 @@ bool pg_query(struct pg_server *s, const char *sql, int timeout_ms)
 	if (await_input(s->session, 0))
 		close_connection(&s->session);
 	if (!s->session)
-		s->session = open_connection(s, OPTIONS);
+		s->session = open_connection(s, "postgres", OPTIONS);
 	if (!s->session)
 		return false;
 	is_sent = pq.PQsendQuery(s->session, sql) || fail_with_message(s, s->session);
@@ -278,7 +289,7 @@ bool pg_poll_checkpoint(struct pg_server *s)
 	bool ok;
 
 	if (!s->checkpoint) {
-		s->checkpoint = open_connection(s, OPTIONS);
+		s->checkpoint = open_connection(s, "postgres", OPTIONS);
 		if (s->checkpoint && !pq.PQsendQuery(s->checkpoint, "checkpoint"))
 			close_connection(&s->checkpoint);
 		return false;

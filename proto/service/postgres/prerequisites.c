@@ -21,6 +21,11 @@ static bool is_on(const struct pg_site *site, const char *value)
 	return strcasecmp(value, "on") == 0 || strspn(value, "1tTyY") > 0;
 }
 
+static bool is_off(const struct pg_site *site, const char *value)
+{
+	return !is_on(site, value);
+}
+
 static bool is_zero(const struct pg_site *site, const char *value)
 {
 	(void)site;
@@ -186,7 +191,7 @@ static const struct pg_prerequisite table[PG_NEEDS] = {
 	[PG_NEED_VIRTUAL_IP] = {.effect = PG_EFFECT_LAST_RESORT, "listen_addresses does not cover the virtual IP",
 		RESTART("listen_addresses = '*'"), "listen_addresses", listens_on_virtual_ips, .may_be_intended = true},
 	[PG_NEED_LOGIN] = {.effect = PG_EFFECT_NO_MOVE, "the service cannot log in to the local server as a superuser",
-		"make OWNER a superuser, and begin pg_hba.conf with: local postgres OWNER peer"},
+		"make OWNER a superuser, and begin pg_hba.conf with: local all OWNER peer"},
 	[PG_NEED_VALID_FILES] = {.effect = PG_EFFECT_WARNING,
 		"a configuration file has an error, so PostgreSQL could not restart",
 		"correct the line that has an error in the view pg_file_settings or pg_hba_file_rules"},
@@ -228,6 +233,34 @@ static const struct pg_prerequisite table[PG_NEEDS] = {
 	[PG_NEED_FREE_SENDER] = {.effect = PG_EFFECT_NO_MOVE,
 		"this copy has no free connection for replication",
 		"close unused replication connections, or raise max_wal_senders"},
+	[PG_NEED_SAME_FILES] = {.effect = PG_EFFECT_LAST_RESORT,
+		"an extension, library or locale of the primary is missing or too old",
+		"install the primary's packages and locales on this server"},
+	[PG_NEED_FILES] = {.effect = PG_EFFECT_WARNING,
+		"an extension, library or locale that a database uses is missing or too old",
+		"install it on every server, or drop the extension, function or setting that names it"},
+	[PG_NEED_PRELOAD] = {.effect = PG_EFFECT_LAST_RESORT,
+		"the library of an extension is preloaded on another copy, but not on this one",
+		"copy shared_preload_libraries and session_preload_libraries from that server; then restart "
+		"PostgreSQL"},
+	[PG_NEED_WRITABLE] = {.effect = PG_EFFECT_LAST_RESORT,
+		"default_transaction_read_only is on, but off on another copy",
+		RELOAD("default_transaction_read_only = off"),
+		"default_transaction_read_only",
+		is_off,
+		.is_relative = true},
+	[PG_NEED_COMMIT_TIMES] = {.effect = PG_EFFECT_WARNING,
+		"track_commit_timestamp is off, but on for the clients of the primary",
+		RESTART("track_commit_timestamp = on"),
+		"track_commit_timestamp",
+		is_on,
+		.is_relative = true},
+	[PG_NEED_SAME_SETTINGS] = {.effect = PG_EFFECT_WARNING,
+		"search_path, DateStyle, standard_conforming_strings or a custom setting differs from the primary's",
+		"compare the view pg_file_settings with the primary's, copy the setting, and reload"},
+	[PG_NEED_DATABASES] = {.effect = PG_EFFECT_WARNING,
+		"the service cannot check the extensions of every database",
+		"correct the error in the supervisor's log; the login needs in pg_hba.conf: local all OWNER peer"},
 };
 
 const struct pg_prerequisite *pg_prerequisite(enum pg_need need)

@@ -6,12 +6,15 @@
 #include <string.h>
 
 #include "proto/base/buf.h"
+#include "proto/base/text.h"
 
 #define LAG_MAX ((UINT64_C(1) << 53) - 1) /* the largest number in JSON-RPC; a larger lag is reported as this */
 
 #define UNREACHABLE_KEY " unreachable="
 #define CHECKS_KEY      " chk="
 #define MODE_KEY        " mode="
+#define SOFTWARE_KEY    " sw="
+#define MISSING_KEY     " miss="
 
 const char *const pg_status_settings[PG_STATUS_SETTINGS] = {"max_connections", "max_worker_processes",
 	"max_wal_senders", "max_prepared_transactions", "max_locks_per_transaction"};
@@ -125,6 +128,10 @@ void pg_status_encode(const struct pg_status *s, char to[PG_STATUS_SIZE])
 		(void)buf_printf(&line, MODE_KEY "%" PRIu32 ",%d,%d,%" PRIu32 ",%" PRIu32 ",%d,%d", s->mode.quorum,
 			s->mode.async_fallback, s->mode.no_sync, s->mode.recorded_quorum, s->mode.recorded_count,
 			s->mode.can_answer, s->mode.may_compete);
+	if (s->software.is_known)
+		(void)buf_printf(&line, SOFTWARE_KEY "%s", s->software.tags);
+	if (s->software.missing[0])
+		(void)buf_printf(&line, MISSING_KEY "%s", s->software.missing);
 	for (size_t i = 0; i < s->unreachable_count; i++)
 		(void)buf_printf(&line, "%s%s", i ? "," : UNREACHABLE_KEY, s->unreachable[i]);
 	(void)snprintf(to, PG_STATUS_SIZE, "%s", buf_cstr(&line));
@@ -149,6 +156,21 @@ static bool read_numbers(const char *line, const char *key, uint64_t max, uint64
 		}
 	}
 	return *at == '\0' || *at == ' ' || *at == ',';
+}
+
+/* Copies the printable ASCII after `key`, up to a space and cut to fit. Returns false if the key is missing. */
+static bool read_word(const char *line, const char *key, char *to, size_t size)
+{
+	const char *at = strstr(line, key);
+	size_t len = 0;
+
+	if (!at)
+		return false;
+	at += strlen(key);
+	while (at[len] > ' ' && at[len] <= '~')
+		len++;
+	(void)text_copy(to, size, bytes_of(at, len));
+	return true;
 }
 
 static bool read_role(const char *line, enum pg_status_role *ret)
@@ -225,6 +247,8 @@ bool pg_status_decode(const char *text, struct pg_status *ret)
 		s.settings[i] = (uint32_t)settings[i];
 	s.port = (uint32_t)port;
 	read_unreachable(text, &s);
+	s.software.is_known = read_word(text, SOFTWARE_KEY, s.software.tags, sizeof(s.software.tags));
+	(void)read_word(text, MISSING_KEY, s.software.missing, sizeof(s.software.missing));
 	*ret = s;
 	return true;
 }
@@ -281,15 +305,16 @@ static json_t *describe_problem(const struct pg_status *s, const struct pg_statu
 	return object;
 }
 
-static void add_prerequisites(json_t *list, uint64_t unmet)
+static void add_prerequisites(json_t *list, const struct pg_status *s)
 {
 	for (enum pg_need need = 0; need < PG_NEEDS; need++) {
 		const struct pg_prerequisite *p = pg_prerequisite(need);
+		const char *names = need == PG_NEED_FILES || need == PG_NEED_SAME_FILES ? s->software.missing : "";
 
-		if (unmet & PG_BIT(need))
+		if (s->checks.unmet & PG_BIT(need))
 			json_array_append_new(list,
-				json_pack("{s:s, s:s++, s:s}", "code", problems[PG_PROBLEM_PREREQUISITE].code, "text",
-					problems[PG_PROBLEM_PREREQUISITE].text, ": ", p->problem, "fix", p->fix));
+				json_pack("{s:s, s:s++++, s:s}", "code", problems[PG_PROBLEM_PREREQUISITE].code, "text",
+					problems[PG_PROBLEM_PREREQUISITE].text, ": ", p->problem, names[0] ? ": " : "", names, "fix", p->fix));
 	}
 }
 
@@ -299,7 +324,7 @@ json_t *pg_status_describe(const struct pg_status *s, const struct pg_status *pr
 
 	for (enum pg_problem p = 0; p < PG_PROBLEM_COUNT; p++)
 		if (p == PG_PROBLEM_PREREQUISITE && pg_describe_unmet(s->checks.unmet))
-			add_prerequisites(list, s->checks.unmet);
+			add_prerequisites(list, s);
 		else if (s->has_problem[p])
 			json_array_append_new(list, describe_problem(s, primary, p));
 	for (size_t i = 0; s->settings[0] && i < PG_STATUS_SETTINGS; i++)

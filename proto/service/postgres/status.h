@@ -15,10 +15,10 @@
 #include <stdint.h>
 
 #include "proto/base/clock.h"
-#include "proto/service/postgres/prerequisites.h"
+#include "proto/service/postgres/software.h"
 
 #define PG_STATUS_KEY    "postgres"
-#define PG_STATUS_SIZE   320   /* of the longest line, with the NUL */
+#define PG_STATUS_SIZE   488   /* of the longest line, with the NUL */
 #define PG_STATUS_LAG_MS 10000 /* a new lag waits this long after the previous report */
 /* For the primary to report a new failover slot, and for the standbys to report that they lack it. */
 #define PG_STATUS_SLOTS_MS 2000
@@ -83,6 +83,7 @@ struct pg_status {
 	bool has_local_slots; /* the primary has logical slots that the next one will lack */
 	bool syncs_slots;     /* the standbys of this primary copy its failover slots */
 	struct pg_checks checks;
+	struct pg_software software;
 	struct pg_mode mode;
 	bool has_problem[PG_PROBLEM_COUNT];
 	uint32_t settings[PG_STATUS_SETTINGS]; /* of the running server; unknown if the first is 0 */

@@ -12,7 +12,7 @@ from lib.abilities import needs
 from lib.advice import Test
 from lib.postgres_site import BIN, Copy, Writer, count_overlaps, list_processes_in
 from lib.postgres_site import PostgresSite as Site
-from p2pos import P2POSCTL, Answer, Cluster, wait_until
+from p2pos import P2POSCTL, PATIENCE, Answer, Cluster, Failed, wait_until
 
 SMALL = "shared_buffers = 4MB\nmax_connections = 20\nfsync = off\nautovacuum = off\nwal_sender_timeout = 0\n"
 SMALL += "wal_receiver_timeout = 0\n"  # a stalled standby must not connect again
@@ -82,6 +82,32 @@ class PostgresCase(unittest.TestCase):
             for c in self.site.read_view(copy)["candidates"] if c["peer_id"] == standby.node.peer_id), pause=0.1)
         yield
         (standby.dir / "postgresql.conf").write_text(standby.settings)
+
+    def wait_unmet(self, copy: Copy, *texts: str) -> list[str]:
+        """Until the copy has exactly these. Returns their fixes."""
+        found = []
+
+        def is_shown() -> bool:
+            status = self.site.read_candidate(copy).get("postgres")
+            if not status:
+                return False
+            found[:] = [p for p in status["problems"] if p["code"] == "prerequisite"]
+            if len(found) != len(texts) or any(text not in p["text"] for text, p in zip(texts, found)):
+                raise Failed(str(found))
+            return True
+        wait_until(f"{copy.node.name} reports {texts}", is_shown, 2 * PATIENCE, 0.2)
+        return [p["fix"] for p in found]
+
+    def wait_level(self, level: str) -> None:
+        wait_until(f"the level is {level}",
+                   lambda: all(self.site.read_view(copy)["level"] == level for copy in self.site.copies), pause=0.2)
+
+    def assert_no_move(self, primary: Copy, target: Copy, reason: str) -> None:
+        self.site.wait_state(target, "not_ready", reason)
+        answer = target.node.ctl("service", "move", "db", target.node.peer_id, check=False)
+        self.assertNotEqual(answer.code, 0)
+        self.assertIn(reason, answer.err)
+        self.assertEqual(primary.query("select pg_is_in_recovery()"), ["f"])
 
     def stall(self, primary: Copy, *standbys: Copy) -> None:
         """The standbys stay connected and receive nothing more."""

@@ -29,11 +29,11 @@ REWIND_GRANT = ("grant execute on function pg_ls_dir(text, boolean, boolean), pg
 class Session:
     """A client for simple queries over a Unix socket without a password. A psql for each would cost too much CPU."""
 
-    def __init__(self, directory: pathlib.Path, port: int, timeout: float = PATIENCE) -> None:
+    def __init__(self, directory: pathlib.Path, port: int, timeout: float = PATIENCE, parameters: bytes = b"") -> None:
         self.socket = socket.socket(socket.AF_UNIX)
         self.socket.settimeout(timeout)
         self.stream = self.socket.makefile("rb")
-        hello = struct.pack("!I", 3 << 16) + b"user\0postgres\0\0"
+        hello = struct.pack("!I", 3 << 16) + b"user\0postgres\0" + parameters + b"\0"
         try:
             self.socket.connect(f"{directory}/.s.PGSQL.{port}")
             self.socket.sendall(struct.pack("!I", len(hello) + 4) + hello)
@@ -258,8 +258,8 @@ class Copy(sites.Server):
                     return pid
         raise Failed("no driver runs")
 
-    def connect(self) -> contextlib.closing[Session]:
-        return contextlib.closing(Session(self.base, self.port))
+    def connect(self, parameters: bytes = b"") -> contextlib.closing[Session]:
+        return contextlib.closing(Session(self.base, self.port, parameters=parameters))
 
     def query(self, sql: str) -> list[str]:
         with self.connect() as session:

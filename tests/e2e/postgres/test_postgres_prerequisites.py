@@ -25,36 +25,10 @@ def prepend_rule(copy: Copy, rule: str) -> None:
 class Changes(PostgresCase):
     SETTINGS = DURABLE
 
-    def wait_unmet(self, copy: Copy, *texts: str) -> list[str]:
-        """Until the copy has exactly these. Returns their fixes."""
-        found = []
-
-        def is_shown() -> bool:
-            status = self.site.read_candidate(copy).get("postgres")
-            if not status:
-                return False
-            found[:] = [p for p in status["problems"] if p["code"] == "prerequisite"]
-            if len(found) != len(texts) or any(text not in p["text"] for text, p in zip(texts, found)):
-                raise Failed(str(found))
-            return True
-        wait_until(f"{copy.node.name} reports {texts}", is_shown, 2 * PATIENCE, 0.2)
-        return [p["fix"] for p in found]
-
     def repair(self, copy: Copy, *texts: str) -> None:
         for fix in self.wait_unmet(copy, *texts):
             copy.change_settings(fix.split("ALTER SYSTEM SET ")[1].split(";")[0])
         self.wait_unmet(copy)
-
-    def wait_level(self, level: str) -> None:
-        wait_until(f"the level is {level}",
-                   lambda: all(self.site.read_view(copy)["level"] == level for copy in self.site.copies), pause=0.2)
-
-    def assert_no_move(self, primary: Copy, target: Copy, reason: str) -> None:
-        self.site.wait_state(target, "not_ready", reason)
-        answer = target.node.ctl("service", "move", "db", target.node.peer_id, check=False)
-        self.assertNotEqual(answer.code, 0)
-        self.assertIn(reason, answer.err)
-        self.assertEqual(primary.query("select pg_is_in_recovery()"), ["f"])
 
     @with_stack
     def test_the_guide_decides_every_setting_for_connections_wal_and_replication(self):
