@@ -21,12 +21,7 @@ static bool is_available(const struct pgs_node *n)
 
 bool pgs_can_fetch(const struct pgs_node *n, const struct pgs_node *donor)
 {
-	bool has_more = donor->dir.wal->end > n->dir.wal->end || donor->server.received > n->server.received;
-
-	if (donor->dir.oldest > n->dir.wal->end)
-		return false;
-	/* A known problem: an upgraded standby cannot start a WAL receiver, and its restart waits for a primary. */
-	return !(has_more && n->server.upgraded_ms);
+	return donor->dir.oldest <= n->dir.wal->end;
 }
 
 /* A copy with --no-promote may have further commits, which the winner must fetch. */

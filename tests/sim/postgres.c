@@ -527,6 +527,12 @@ static void the_invariants_hold_under_faults_and_restores(void **state)
 			fail_msg("action %d has never occurred", i);
 }
 
+static void await_failover(struct pgs_cluster *s, int64_t until_ms)
+{
+	for (; !has_primary(s) || (s->record.quorum && s->acknowledged->timeline != s->record.timeline); pgs_tick(s))
+		pgs_require(s, s->now_ms < until_ms, "the failover takes too long");
+}
+
 static void fail_promotion(struct pgs_cluster *s)
 {
 	const struct pgs_node *old = s->recorded;
@@ -563,9 +569,7 @@ static void one_more_fault_does_not_delay_a_failover(void **state)
 		until = s->now_ms + FAILOVER_MS;
 		if (kind == PROMOTION)
 			fail_promotion(s);
-		for (; !has_primary(s) || (s->record.quorum && s->acknowledged->timeline != s->record.timeline);
-			pgs_tick(s))
-			pgs_require(s, s->now_ms < until, "the failover takes too long");
+		await_failover(s, until);
 		if (s->archive[s->record.timeline])
 			pgs_require(s, pgs_contains(s->holder->dir.wal, s->archive[s->record.timeline]),
 				"the primary has the timeline of a drill");
@@ -608,6 +612,24 @@ static void commits_are_synchronous_as_soon_as_the_record_says_so(void **state)
 	}
 }
 
+static void an_upgraded_standby_fetches_the_commits_that_it_lacks(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS / 10); seed++) {
+		struct pgs_cluster *s = make_cluster(seed, 3, 1, false);
+
+		s->has_archive = false;
+		s->nodes[2].options.no_promote = true;
+		settle(s);
+		s->nodes[1].faults[PGS_SLOW] = s->now_ms + 2000;
+		run_for(s, 2000);
+		pgs_cut_power(s->holder, FOREVER_MS);
+		s->nodes[1].server.upgraded_ms = s->now_ms + 2000;
+		await_failover(s, s->now_ms + FAILOVER_MS);
+		pgs_free(s);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -615,6 +637,7 @@ int main(void)
 		cmocka_unit_test(commits_on_a_restored_database_survive_a_failover),
 		cmocka_unit_test(commits_are_synchronous_as_soon_as_the_record_says_so),
 		cmocka_unit_test(the_invariants_hold_under_faults_and_restores),
+		cmocka_unit_test(an_upgraded_standby_fetches_the_commits_that_it_lacks),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -338,6 +338,8 @@ static enum pg_run_state observe_open_server(
 
 static bool has_time_for_restart(const struct pg_machine *m, const struct pg_facts *f)
 {
+	if (m->state == PG_FETCHING)
+		return true;
 	if (f->election || f->cluster.is_paused)
 		return false;
 	return f->token ? m->state == PG_PRIMARY : !pg_machine_has_lease(m);

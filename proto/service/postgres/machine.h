@@ -284,6 +284,7 @@ struct pg_tenure {
 	uint32_t used_timeline;
 	unsigned timeline_probes;
 	bool must_restart, has_timeline, has_won, may_be_writable, has_served, must_set_standbys;
+	bool must_renew;    /* a fetch has failed under a program that an upgrade has replaced */
 	bool is_stored;     /* `record` is */
 	int64_t restart_ms; /* the primary is to be started then; 0: it is not */
 	enum pg_enforcement enforcement;

@@ -140,6 +140,8 @@ static const char *find_restart_reason(const struct pg_machine *m, const struct 
 		return "it does not accept connections";
 	if (r->has_target)
 		return "it has a recovery target";
+	if (m->tenure.must_renew)
+		return "its program was upgraded, and it cannot fetch WAL";
 	if (m->tenure.must_restart && previous && previous->timeline == f->copy.timeline)
 		return "the service could not kill it otherwise";
 	if (m->tenure.must_restart)
@@ -309,6 +311,21 @@ struct pg_step pg_step_electing(struct pg_machine *m, const struct pg_facts *f)
 	return pg_give_up(m, "refusing to promote: %s", why.text);
 }
 
+/* A replaced program may be unable to load the WAL receiver. It gets one try, because the new one may fail to start.
+ * The restart costs no rank, which `received` keeps. */
+static void plan_renewal(struct pg_machine *m, const struct pg_facts *f)
+{
+	if (f->copy.position >= (uint64_t)m->tenure.donor.rank)
+		return;
+	if (f->server.program != PG_PROGRAM_RENEWABLE)
+		return;
+	if (has_taken_custody(m))
+		return;
+	m->tenure.must_renew = true;
+	m->tenure.best_donor_rank = 0;
+	m->tenure.donors.count = 0;
+}
+
 struct pg_step pg_step_fetching(struct pg_machine *m, const struct pg_facts *f)
 {
 	int64_t active_ms = m->progress_ms > m->entered_ms ? m->progress_ms : m->entered_ms;
@@ -317,6 +334,7 @@ struct pg_step pg_step_fetching(struct pg_machine *m, const struct pg_facts *f)
 	if (!is_open_standby(m, f, &step))
 		return step;
 	if (f->copy.position >= (uint64_t)m->tenure.donor.rank || m->now_ms - active_ms >= FETCH_MS) {
+		plan_renewal(m, f);
 		pg_enter(m, PG_REPLAYING);
 		return detach_copy(m);
 	}

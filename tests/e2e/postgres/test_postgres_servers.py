@@ -13,7 +13,7 @@ from collections.abc import Iterator
 
 from lib import postgres_servers as servers
 from lib.postgres_case import DURABLE, LONG_TERM, SMALL, PostgresCase, rebuild, wait_rows, with_stack
-from lib.postgres_site import AS_POSTGRES, BIN, Copy, PostgresSite, Writer
+from lib.postgres_site import AS_POSTGRES, BIN, Copy, PostgresSite, Writer, make_directory
 from p2pos import OLDER, P2POSCTL, Answer, Cluster, Net, long_test, needs_older, run, skip_unless_older_has, wait_until
 
 OPTIONS = (*LONG_TERM, "--synchronous")
@@ -144,6 +144,34 @@ class Upgrades(PostgresCase):
             servers.wait_upgraded(copy)
         self.site.wait_settled(a, [b], is_synchronous=True)
         wait_until("the warning ends", lambda: "outdated_program" not in str(self.site.read_view(a)))
+
+    @long_test
+    @with_stack
+    def test_an_upgraded_standby_is_restarted_to_fetch_the_last_commit(self):
+        a, b, c = self.make_site()
+        library, = b.query("select setting || '/libpqwalreceiver.so' from pg_config where name = 'PKGLIBDIR'")
+        b.stop_postgres()
+        b.port, b.base = c.port, make_directory(self.stack)  # the same port, as on two machines
+        servers.install_own_programs(b)
+        b.settings += f"listen_addresses = ''\nport = {b.port}\nunix_socket_directories = '{b.base}'\n"
+        b.start_postgres()
+        for copy in a, b, c:
+            copy.start_service(*OPTIONS, *(["--no-promote"] if copy is c else []))
+        wait_rows(a, "select count(*) from pg_stat_replication where sync_state = 'quorum'", "2")
+        self.site.wait_state(c, "not_ready", "--no-promote")
+        os.kill(a.find_driver(), signal.SIGSTOP)  # it would drop b from the record
+        self.stall(a, b)
+        a.query("insert into log values (1)")
+        # The running server has its own mount namespace, so only it cannot load the library.
+        self.assertFalse(os.path.samefile(f"/proc/{b.find_postmaster()}/ns/mnt", "/proc/self/ns/mnt"))
+        run(["nsenter", "-m", "-t", b.find_postmaster(), "mount", "--bind", "/dev/null", library])
+        a.stop_service()
+        wait_until("b has no primary", lambda: all(
+            candidate["state"] != "running" for candidate in self.site.read_view(b)["candidates"]), pause=0.1)
+        servers.upgrade_like_rpm(b)
+        self.wait_promoted(b, 3)
+        self.assertIn("its program was upgraded, and it cannot fetch WAL", b.log())
+        self.assertEqual(b.query("table log"), ["1"])
 
 
 class Directories(PostgresCase):
