@@ -120,6 +120,8 @@ static bool may_skip_timeline(const struct pg_record *r, const struct pg_copy *c
 		return false;
 	if (c->timeline != r->parent || c->is_replaced)
 		return false;
+	if (pg_is_alone(r))
+		return false;
 	return r->quorum == 0 || r->standbys.count < r->quorum;
 }
 

@@ -634,6 +634,19 @@ static void a_timeline_with_the_number_of_the_parent_is_not_taken_for_it(void **
 	expect_refusal(&next, other, PG_IS_FOREIGN);
 }
 
+static void a_timeline_on_which_the_primary_committed_alone_is_not_skipped(void **state)
+{
+	struct pg_record r = synchronous;
+
+	(void)state;
+	r.position = r.base = r.fork;
+	r.quorum = 2;
+	r.standbys.count = 1;
+	assert_true(is_eligible(&r, copy_of("b", 2, r.fork)));
+	r.standbys.at[0] = r.primary;
+	expect_refusal(&r, copy_of("b", 2, r.fork), "on timeline 2");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -662,6 +675,7 @@ int main(void)
 		cmocka_unit_test(wal_is_fetched_only_from_a_copy_that_cannot_take_over),
 		cmocka_unit_test(a_conninfo_keeps_everything_but_its_target),
 		cmocka_unit_test(no_acknowledged_commit_is_lost),
+		cmocka_unit_test(a_timeline_on_which_the_primary_committed_alone_is_not_skipped),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
