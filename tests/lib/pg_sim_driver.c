@@ -464,6 +464,8 @@ static enum pg_outcome run_action(struct pgs_node *n, const struct pg_step *step
 	case PG_SET_STANDBYS: write_standbys(n, &m->sync); break;
 	case PG_BEGIN_CHECKPOINT: v->wants_checkpoint = true; break;
 	case PG_POLL_CHECKPOINT: return v->wants_checkpoint ? PG_NO : PG_DONE;
+	case PG_FIND_COMMIT: /* all records but the first and the last of the timeline count as commits */
+		return answer_query(dir->oldest <= m->record.fork, dir->wal->previous->previous != dir->wal->fork);
 	case PG_RELEASE: n->driver.token = 0; break;
 	}
 	return PG_DONE;

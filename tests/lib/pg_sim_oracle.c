@@ -49,14 +49,16 @@ bool pgs_can_have_primary(struct pgs_cluster *s)
 	if (is_available(s->recorded))
 		return true;
 	PGS_EACH (n, s) {
-		bool may_be_on_parent = r->base == r->fork && r->standbys.count == 0 && !r->is_stopped;
+		bool may_be_on_parent = r->is_stopped ? r->is_empty : r->base == r->fork && r->standbys.count == 0;
+		bool skips_empty = r->is_empty && n->dir.wal->timeline == r->parent;
+		const struct pgs_wal *needed = skips_empty ? s->recorded_wal->fork : s->recorded_wal;
 
 		if (!is_available(n) || n->dir.marks.origin != r->origin)
 			continue;
 		if (n->dir.wal->timeline != r->timeline && !(may_be_on_parent && n->dir.wal->timeline == r->parent))
 			continue;
 		answers += pg_set_has(&r->standbys, n->name.text);
-		candidates += can_be_promoted(n) && pgs_contains(n->dir.wal, s->recorded_wal);
+		candidates += can_be_promoted(n) && pgs_contains(n->dir.wal, needed);
 	}
 	if (candidates == 0)
 		return false;

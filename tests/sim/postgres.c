@@ -630,6 +630,34 @@ static void an_upgraded_standby_fetches_the_commits_that_it_lacks(void **state)
 	}
 }
 
+static void a_primary_that_stops_before_any_standby_follows_is_replaced_unless_it_has_a_commit(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS / 10); seed++) {
+		struct pgs_cluster *s = make_cluster(seed, 3, seed % 3, false);
+		bool has_commit = seed % 2;
+		struct pgs_node *n;
+
+		s->has_archive = false;
+		settle(s);
+		s->is_quiet = true;
+		move_service(s, pick_standby(s));
+		for (int64_t until = s->now_ms + FAILOVER_MS; s->record_token == 1; pgs_tick(s))
+			pgs_require(s, s->now_ms < until, "the move takes too long");
+		n = s->recorded;
+		PGS_EACH (other, s)
+			other->cuts = 1U << (n - s->nodes);
+		assert_true(await_primary(s));
+		if (has_commit)
+			n->dir.wal = pgs_append(s, n->dir.wal, n->dir.wal->timeline);
+		pgs_drain(n);
+		run_for(s, FAILOVER_MS);
+		pgs_require(s, !has_commit || !has_primary(s), "a clean shutdown has lost a commit");
+		pgs_require(s, has_commit || has_primary(s), "an empty timeline prevents a failover");
+		pgs_free(s);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -638,6 +666,7 @@ int main(void)
 		cmocka_unit_test(commits_are_synchronous_as_soon_as_the_record_says_so),
 		cmocka_unit_test(the_invariants_hold_under_faults_and_restores),
 		cmocka_unit_test(an_upgraded_standby_fetches_the_commits_that_it_lacks),
+		cmocka_unit_test(a_primary_that_stops_before_any_standby_follows_is_replaced_unless_it_has_a_commit),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

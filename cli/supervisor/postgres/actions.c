@@ -17,6 +17,7 @@
 
 #define START_MS   (24 * 3600 * INT64_C(1000)) /* pg_ctl and systemd have shorter limits of their own */
 #define REBUILD_MS (30 * START_MS)
+#define WALDUMP_MS 2000 /* a timeline that takes longer to read counts as having commits */
 
 static enum pg_outcome conclude(bool ok)
 {
@@ -250,7 +251,7 @@ static bool store_record(struct pg_node *n, const struct pg_machine *m)
 		return false;
 	if (next.unarchived[0])
 		pg_archive_offer_backlog(s, next.unarchived);
-	if (previous.unarchived[0] && previous.origin == next.origin &&
+	if (!next.is_stopped && previous.unarchived[0] && previous.origin == next.origin &&
 		!pg_archive_take_backlog(s, previous.unarchived))
 		(void)dprintf(STDERR_FILENO,
 			"warning: the WAL archive lacks %s, and so does this server; take a new base backup\n",
@@ -308,6 +309,22 @@ static bool set_standbys(struct pg_actor *a, const struct pg_facts *f)
 	return pg_write_standbys(a->node, &a->machine->sync);
 }
 
+/* pg_waldump fails unless it has read all WAL up to the shutdown checkpoint. The WAL of an old timeline is usually
+ * gone, so that is no error. */
+static enum pg_outcome find_commit(struct pg_server *s, const struct pg_record *r)
+{
+	enum { HEADER_BYTES = 24 }; /* at the start of a page, it reads the header of a record beyond --end */
+	char timeline[16], start[PG_LSN_SIZE], end[PG_LSN_SIZE];
+	const char *argv[] = {"pg_waldump", "--path", s->datadir, "--timeline", timeline, "--start",
+		pg_lsn_print(r->fork, start), "--end", pg_lsn_print(r->position - 1 + HEADER_BYTES, end), "--rmgr=Transaction",
+		"--limit=1", NULL};
+
+	(void)snprintf(timeline, sizeof(timeline), "%u", (unsigned)r->timeline);
+	if (!pg_run(s, &(struct pg_program){argv, .timeout_ms = WALDUMP_MS}))
+		return PG_DONE;
+	return strstr(buf_cstr(&s->output), "Transaction") ? PG_DONE : PG_NO;
+}
+
 enum pg_outcome pg_carry_out(struct pg_actor *a, const struct pg_step *step, const struct pg_facts *f)
 {
 	struct pg_node *n = a->node;
@@ -354,6 +371,7 @@ enum pg_outcome pg_carry_out(struct pg_actor *a, const struct pg_step *step, con
 		break;
 	case PG_POLL_CHECKPOINT: return pg_poll_checkpoint(s) ? PG_DONE : PG_NO;
 	case PG_STOP_PRIMARY: postmaster_stop(a->postmaster); break;
+	case PG_FIND_COMMIT: return find_commit(s, &a->machine->record);
 	case PG_KEEP_STANDBY: return conclude(pg_make_standby(s));
 	case PG_RELEASE:
 		if (f->cluster.is_paused) /* a restore may have begun */

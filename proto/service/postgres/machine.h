@@ -228,6 +228,7 @@ enum pg_action {
 	PG_BEGIN_CHECKPOINT,   /* request one without waiting, and forget an earlier request */
 	PG_POLL_CHECKPOINT,    /* has it completed? A request that has failed is repeated. */
 	PG_STOP_PRIMARY,       /* the server in custody */
+	PG_FIND_COMMIT,        /* has a transaction ended between the fork and the final position of `record`? */
 	PG_KEEP_STANDBY,       /* create standby.signal */
 	PG_RELEASE,            /* the custody; the fact `token` becomes 0 */
 };

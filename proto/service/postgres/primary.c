@@ -221,6 +221,14 @@ static bool has_final_position(const struct pg_machine *m, const struct pg_facts
 	return f->disk.has_shut_down;
 }
 
+/* Rule 2. With a synchronous standby, the search would only delay a move. */
+static bool may_be_empty(const struct pg_machine *m)
+{
+	if (!m->tenure.has_served || !m->record.is_stopped)
+		return false;
+	return m->record.base != 0 && m->sync.active.count == 0;
+}
+
 /* An operator who has stopped a paused primary may already be deleting or restoring its files. Such a copy has
  * standby.signal, and gets the other settings of a standby with PG_ATTACH. */
 static bool may_be_under_restore(const struct pg_machine *m, const struct pg_facts *f)
@@ -241,6 +249,11 @@ struct pg_step pg_step_stopping(struct pg_machine *m, const struct pg_facts *f)
 	}
 	if (may_be_under_restore(m, f))
 		return pg_act_silently(PG_RELEASE);
+	/* The search comes second, because --stop-timeout may interrupt it. */
+	if (may_be_empty(m) && !pg_has_done(m, PG_FIND_COMMIT))
+		return pg_act_silently(PG_FIND_COMMIT);
+	if (m->action == PG_FIND_COMMIT && m->record.is_empty)
+		return pg_act(PG_STORE, "storing that timeline %" PRIu32 " has no commit", m->record.timeline);
 	/* A promotion or an operator may have removed standby.signal. A restored directory is left alone. */
 	if (m->tenure.may_be_writable && has_own_directory(m, f) && !pg_has_done(m, PG_KEEP_STANDBY))
 		return pg_act_silently(PG_KEEP_STANDBY);
@@ -249,8 +262,9 @@ struct pg_step pg_step_stopping(struct pg_machine *m, const struct pg_facts *f)
 
 void pg_finish_stopping(struct pg_machine *m, enum pg_outcome outcome, const char *error)
 {
-	(void)outcome;
 	(void)error;
+	if (m->action == PG_FIND_COMMIT)
+		m->record.is_empty = outcome == PG_NO;
 	if (m->action != PG_RELEASE)
 		return;
 	m->detached_token = 0;

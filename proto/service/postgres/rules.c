@@ -116,10 +116,12 @@ static bool may_lack_own_commits(const struct pg_record *r, const struct pg_copy
 /* Rule 2: is the copy on the parent of a timeline that has no synchronous commit? */
 static bool may_skip_timeline(const struct pg_record *r, const struct pg_copy *c)
 {
-	if (r->base == 0 || r->is_stopped)
+	if (r->base == 0)
 		return false;
 	if (c->timeline != r->parent || c->is_replaced)
 		return false;
+	if (r->is_stopped)
+		return r->is_empty;
 	if (pg_is_alone(r))
 		return false;
 	return r->quorum == 0 || r->standbys.count < r->quorum;
@@ -136,6 +138,10 @@ static bool check_lag(uint64_t lag, uint64_t max_lag, struct pg_reason *ret_why)
 static bool check_parent_copy(
 	const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag, struct pg_reason *ret_why)
 {
+	if (r->is_stopped && c->position < r->fork)
+		return pg_refuse(ret_why, "this copy lacks WAL of a primary that shut down cleanly");
+	if (r->is_stopped)
+		return true;
 	if (r->quorum > 0 && c->position < r->base)
 		return pg_refuse(ret_why,
 			"this copy lacks %" PRIu64 " bytes that the last primary had at its promotion",

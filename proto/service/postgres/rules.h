@@ -7,7 +7,8 @@
  * 2. A standby is promoted only on the recorded timeline, at or after the fork. It then has every commit that was
  *    acknowledged on an earlier timeline, so each timeline can start with an empty set of synchronous standbys.
  *    While that set is too small to acknowledge a commit, the WAL that the winner had on the parent timeline is enough.
- *    So a promotion that fails does not lock out the other copies.
+ *    So a promotion that fails does not lock out the other copies. A clean shutdown also keeps the commits that
+ *    did not wait for a standby, so after one, the parent is enough only if the timeline has no commit at all.
  * 3. Every commit that was acknowledged on the recorded timeline is on W of the N recorded standbys. A standby is
  *    recorded before it may acknowledge. It is forgotten only after it can no longer acknowledge, and W of the others
  *    have flushed everything up to that moment.
@@ -84,6 +85,7 @@ struct pg_record {
 	uint32_t chosen;  /* the timeline that `service postgres adopt` began; the operator gave up older copies */
 	int64_t time_ms;  /* when it was stored, in Unix time on the primary's clock; it can only end a `force` */
 	uint64_t parent_fork; /* where `parent` itself begins; 0: it is not known */
+	bool is_empty;        /* with `is_stopped`: no transaction has ended on this timeline */
 };
 
 /* May the primary have acknowledged commits that no standby has (rule 5)? */

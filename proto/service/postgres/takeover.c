@@ -109,7 +109,7 @@ struct pg_step pg_step_preparing(struct pg_machine *m, const struct pg_facts *f)
 		return pg_give_up(m, "%s", f->error.text);
 	if (can_resume(m, f)) {
 		m->record = m->tenure.previous;
-		m->record.is_stopped = false;
+		m->record.is_stopped = m->record.is_empty = false;
 		m->record.unarchived[0] = '\0';
 		pg_enter(m, PG_RESUMING);
 		return pg_step_resuming(m, f);

@@ -21,12 +21,12 @@ def allow_replication(copy: Copy, is_allowed: bool) -> None:
 @needs("netns", "mounts", "users")
 @unittest.skipUnless(BIN, "needs PostgreSQL")
 class Access(unittest.TestCase):
-    def start_with_closed_standby(self) -> tuple[Copy, Copy]:
-        self.site = PostgresSite(self.stack, self.stack.enter_context(Cluster(2)).form(), SMALL)
+    def start_with_closed_standby(self, *options: str, settings: str = "") -> tuple[Copy, Copy]:
+        self.site = PostgresSite(self.stack, self.stack.enter_context(Cluster(2)).form(), SMALL + settings)
         a, b = self.site.copies
         allow_replication(b, False)
         for copy in a, b:
-            copy.start_service(*LONG_TERM)
+            copy.start_service(*LONG_TERM, *options)
         self.site.wait_state(a, "running")
         self.site.wait_state(b, "not_ready", f"{a.node.name} {ADVICE}")
         return a, b
@@ -55,3 +55,29 @@ class Access(unittest.TestCase):
         a.stop_service(signal.SIGTERM)
         self.site.wait_state(b, "running")
         self.assertEqual(b.query("delete from log returning x"), ["1"])
+
+    @long_test
+    @with_stack
+    def test_after_its_clean_shutdown_another_copy_takes_over_unless_it_has_a_commit(self):
+        # With archiving, a shutdown begins a new WAL segment.
+        a, b = self.start_with_closed_standby("--synchronous", settings="archive_mode = on\narchive_command = true\n")
+
+        def run_without_standby(sql: str) -> None:
+            a.stop_service(signal.SIGTERM)
+            self.site.wait_state(b, "running")
+            b.query(sql)
+            b.stop_service(signal.SIGTERM)
+            a.start_service(*LONG_TERM, "--synchronous")
+
+        a.query("insert into log values (1)")
+        run_without_standby("table log")
+        self.site.wait_state(a, "running")
+        b.start_service(*LONG_TERM, "--synchronous")
+        a.query("insert into log values (2)")
+        self.site.wait_state(b, "not_ready", ADVICE)
+
+        run_without_standby("set synchronous_commit = local; insert into log values (3)")
+        self.site.wait_state(a, "not_ready", "and the last primary on timeline 5")
+        b.start_service(*LONG_TERM, "--synchronous")
+        self.site.wait_state(b, "running")
+        self.assertEqual(b.query("table log"), ["1", "2", "3"])

@@ -45,7 +45,7 @@ static void the_largest_record_fits_and_reads_back(void **state)
 	struct pg_record r = {pg_name_of_peer("12D3KooWEyopABCDEFGH"), UINT64_MAX, 65535, 2000000000, 1999999999,
 				 UINT64_MAX, UINT64_MAX, true, 8, {.count = PG_STANDBYS_MAX}, true,
 				 "0000000100000000000000AF", UINT64_MAX, UINT32_MAX, 1999999998, 1999999999, INT64_MAX,
-				 UINT64_MAX},
+				 UINT64_MAX, true},
 			 back;
 	struct buf text = BUF_INIT;
 
@@ -57,7 +57,7 @@ static void the_largest_record_fits_and_reads_back(void **state)
 	assert_in_range(text.len, 500, 1024);
 	assert_int_equal(pg_record_decode(buf_bytes(&text), &back), 0);
 	assert_true(back.system == r.system && back.position == r.position && back.is_stopped && back.quorum == 8);
-	assert_true(back.has_slots && back.time_ms == r.time_ms && back.parent_fork == r.parent_fork);
+	assert_true(back.has_slots && back.is_empty && back.time_ms == r.time_ms && back.parent_fork == r.parent_fork);
 	assert_true(
 		back.base == r.base && back.origin == r.origin && back.adopted == r.adopted && back.chosen == r.chosen);
 	assert_string_equal(back.unarchived, r.unarchived);
@@ -647,6 +647,23 @@ static void a_timeline_on_which_the_primary_committed_alone_is_not_skipped(void 
 	expect_refusal(&r, copy_of("b", 2, r.fork), "on timeline 2");
 }
 
+static void after_a_clean_shutdown_only_an_empty_timeline_is_skipped(void **state)
+{
+	struct pg_record r = synchronous;
+
+	(void)state;
+	r.base = r.fork;
+	r.standbys.count = 0;
+	r.is_stopped = true;
+	for (r.quorum = 0; r.quorum <= 1; r.quorum++) {
+		r.is_empty = false;
+		expect_refusal(&r, copy_of("a", 2, r.fork), "on timeline 2");
+		r.is_empty = true;
+		assert_true(is_eligible(&r, copy_of("a", 2, r.fork)));
+		expect_refusal(&r, copy_of("a", 2, r.fork - 1), "shut down cleanly");
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -676,6 +693,7 @@ int main(void)
 		cmocka_unit_test(a_conninfo_keeps_everything_but_its_target),
 		cmocka_unit_test(no_acknowledged_commit_is_lost),
 		cmocka_unit_test(a_timeline_on_which_the_primary_committed_alone_is_not_skipped),
+		cmocka_unit_test(after_a_clean_shutdown_only_an_empty_timeline_is_skipped),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
