@@ -658,6 +658,31 @@ static void a_primary_that_stops_before_any_standby_follows_is_replaced_unless_i
 	}
 }
 
+static void an_unreachable_standby_wins_only_with_more_wal(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS / 10); seed++) {
+		struct pgs_cluster *s = make_cluster(seed, 3, seed % 3 != 0, false);
+		bool has_more = seed % 2;
+		struct pgs_node *n;
+
+		settle(s);
+		n = pick_standby(s);
+		PGS_EACH (other, s)
+			other->cuts = 1U << (n - s->nodes);
+		s->is_quiet = true;
+		run_for(s, PGS_TERM_MS);
+		pgs_cut_power(s->holder, FOREVER_MS);
+		PGS_EACH (other, s)
+			other->server.received = other->dir.wal->end; /* without an incomplete record */
+		if (has_more)
+			n->dir.wal = pgs_append(s, n->dir.wal, n->dir.wal->timeline);
+		run_for(s, FAILOVER_MS);
+		pgs_require(s, has_primary(s) && (s->holder == n) == has_more, "the wrong standby has won");
+		pgs_free(s);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -667,6 +692,7 @@ int main(void)
 		cmocka_unit_test(the_invariants_hold_under_faults_and_restores),
 		cmocka_unit_test(an_upgraded_standby_fetches_the_commits_that_it_lacks),
 		cmocka_unit_test(a_primary_that_stops_before_any_standby_follows_is_replaced_unless_it_has_a_commit),
+		cmocka_unit_test(an_unreachable_standby_wins_only_with_more_wal),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

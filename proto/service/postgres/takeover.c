@@ -193,14 +193,30 @@ static struct pg_record plan_record(const struct pg_machine *m, const struct pg_
 	return pg_record_promotion(get_previous(m), &copy, &p);
 }
 
+/* Has a ready standby as much WAL? It then has the same commits, and needs nothing from this copy. */
+static bool has_equal_rival(const struct pg_machine *m, const struct pg_facts *f)
+{
+	const struct pg_cluster_facts *c = &f->cluster;
+
+	for (const struct pg_answer *a = c->answers; a < c->answers + c->answer_count; a++)
+		if (!a->is_failing && a->rank == pg_rank(get_previous(m), &f->copy))
+			return true;
+	return false;
+}
+
 /* The election is judged again after each of these steps. */
 static struct pg_step prepare_winner(struct pg_machine *m, const struct pg_facts *f)
 {
 	const struct pg_record *previous = get_previous(m);
+	bool is_unreachable = m->is_unreachable;
 	struct pg_step step;
 
 	if (f->disk.is_full)
 		return pg_give_up(m, PG_IS_FULL);
+	m->is_unreachable = false; /* it declines only once, because the other standby may fail too */
+	if (is_unreachable && has_equal_rival(m, f))
+		return pg_give_up(
+			m, "leaving the takeover to another standby, because not all can replicate from this one");
 	m->record = plan_record(m, f);
 	if (f->server.recovery.has_archive && !m->tenure.has_timeline) {
 		step = pg_act(

@@ -81,3 +81,21 @@ class Access(unittest.TestCase):
         b.start_service(*LONG_TERM, "--synchronous")
         self.site.wait_state(b, "running")
         self.assertEqual(b.query("table log"), ["1", "2", "3"])
+
+    @long_test
+    @with_stack
+    def test_it_leaves_a_failover_to_a_standby_with_the_same_wal(self):
+        self.site = PostgresSite(self.stack, self.stack.enter_context(Cluster(3)).form(), SMALL)
+        a, b, c = self.site.copies
+        allow_replication(b, False)
+        for copy in a, b, c:
+            copy.start_service(*LONG_TERM, "--synchronous", *(["--priority", "9"] if copy is b else []))
+        self.site.wait_state(b, "not_ready", ADVICE)
+        self.site.wait_state(c, "standby")
+        a.query("insert into log values (1)")
+        wait_until("both have all WAL", lambda: a.query(
+            "select count(*) from pg_stat_replication where flush_lsn = pg_current_wal_lsn()") == ["2"], pause=0.1)
+        a.stop_service()
+        self.site.wait_state(c, "running")
+        self.assertIn("leaving the takeover to another standby", b.log())
+        self.assertEqual(c.query("delete from log returning x"), ["1"])
