@@ -200,8 +200,9 @@ static void update_view(struct pgs_node *n)
 			.token = status->token,
 			.rank_token = status->rank_token,
 			.rank = status->rank};
-		*report = (struct pgs_report){true, other->driver.machine.state == PG_BROKEN, other->driver.readiness.is_opened,
-			peer->state, other->dir.wal->timeline, status->rank_token, status->rank};
+		*report = (struct pgs_report){true, other->driver.readiness.is_opened, peer->state,
+			pgs_find_newest(&other->dir)->timeline, status->rank_token, status->rank,
+			other->driver.status.role == PG_STATUS_UNAVAILABLE, other->driver.status.has_lag};
 		v->candidate.policy.count++;
 	}
 	if (pgs_is_online(n)) {
@@ -304,7 +305,8 @@ struct pgs_cluster *pgs_new(uint64_t seed, size_t count, const struct pg_options
 	s->count = count;
 	s->coverage = coverage;
 	s->has_archive = !pgs_one_in(s, 3);
-	s->records[s->record_count++] = (struct pgs_wal){.timeline = 1, .end = 1000};
+	s->records[s->record_count++] =
+		(struct pgs_wal){.timeline = 1, .end = PGS_SEGMENT_BYTES, .redo = PGS_SEGMENT_BYTES};
 	s->acknowledged = s->records;
 	PGS_EACH (n, s) {
 		n->cluster = s;

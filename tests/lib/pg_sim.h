@@ -3,7 +3,8 @@
  * policy are real. The servers, the drivers and the lease are models.
  *
  * Every tick checks the first two invariants of proto/service/postgres/machine.h. A test changes the fields directly.
- * The model has no replication slots, no second system identifier, and no nodes of earlier releases. */
+ * The model has no second system identifier, no nodes of earlier releases, and no gaps in the archive. A replication
+ * slot keeps WAL only while its standby is connected. */
 #ifndef P2POS_TESTS_LIB_PG_SIM_H
 #define P2POS_TESTS_LIB_PG_SIM_H
 
@@ -16,6 +17,7 @@
 #define PGS_RECORDS_MAX   20000
 #define PGS_TIMELINES_MAX 256
 #define PGS_RECORD_BYTES  208
+#define PGS_SEGMENT_BYTES UINT64_C(1000)
 #define PGS_TICK_MS       100
 #define PGS_TERM_MS       10000
 #define PGS_CHECK_MS      2000
@@ -30,6 +32,7 @@ struct pgs_wal {
 	const struct pgs_wal *fork; /* the last record of the parent timeline, as in a history file; or NULL */
 	uint32_t timeline;
 	uint64_t end;
+	uint64_t redo; /* the last checkpoint up to here */
 };
 
 struct pgs_settings {
@@ -42,6 +45,10 @@ struct pgs_settings {
 struct pgs_directory {
 	const struct pgs_wal *wal;
 	uint64_t checkpoint, oldest; /* the WAL before `oldest` was removed */
+	uint64_t kept;               /* the service has hard links to the WAL from here on; 0: it has none */
+	/* A rewind has left a gap from `wal` to `gap_end`. The data is consistent only with this WAL; NULL: it is. */
+	const struct pgs_wal *consistent;
+	uint64_t gap_end;
 	struct pgs_settings settings;
 	bool has_signal, has_target, is_backup, has_shut_down;
 	bool is_rewinding, is_torn, is_rebuilding; /* torn: a rewind has ended halfway */
@@ -85,12 +92,13 @@ struct pgs_view {
 	uint64_t token;
 	const struct pgs_node *holder;
 	struct pgs_report {
-		bool is_online, is_broken; /* an offline node keeps its timeline and its rank */
+		bool is_online; /* an offline node keeps its timeline and its rank */
 		bool is_opened;
 		enum report_state state;
 		uint32_t timeline;
 		uint64_t rank_token;
 		int64_t rank;
+		bool is_unavailable, has_lag; /* from its status */
 	} reports[PGS_NODES_MAX];
 };
 
@@ -102,6 +110,7 @@ enum pgs_fault {
 	PGS_HUNG,
 	PGS_SLOW,
 	PGS_DISK_FULL,
+	PGS_SAVEPOINTS, /* a standby that starts streams, but cannot open before a transaction ends */
 	PGS_FAULTS,
 };
 
@@ -117,6 +126,8 @@ struct pgs_node {
 	struct pgs_view view;
 	unsigned cuts; /* a bit for each node to which its PostgreSQL cannot connect */
 	bool is_drained;
+	bool has_wal_disk; /* pg_wal is a mount point, so hard links fail */
+	int64_t silent_ms; /* for so long, it has neither streamed nor asked for a rebuild */
 	bool was_restored; /* the directory may lack what the record expects of this node */
 	bool may_lose_commits; /* an operator has forced it, and no other copy has been the primary since */
 
@@ -138,6 +149,7 @@ struct pgs_node {
 
 struct pgs_coverage {
 	unsigned states[PG_STATES], actions[PG_RELEASE + 1];
+	unsigned failed_rewinds, archive_rewinds, filled_gaps, rebuilt_gaps;
 };
 
 struct pgs_cluster {
@@ -154,6 +166,7 @@ struct pgs_cluster {
 	size_t record_count;
 	const struct pgs_wal *archive[PGS_TIMELINES_MAX];
 	bool has_archive, is_archive_down, is_quiet; /* the last: no client writes */
+	uint64_t keep_bytes;                         /* wal_keep_size; 0: checkpoints remove no WAL */
 	const struct pgs_wal *acknowledged;
 	const struct pgs_wal *by_hand; /* the first record of the last timeline that was begun by hand; or NULL */
 
@@ -199,6 +212,11 @@ bool pgs_contains(const struct pgs_wal *wal, const struct pgs_wal *prefix);
 uint64_t pgs_find_divergence(const struct pgs_wal *a, const struct pgs_wal *b);
 /* The timeline that PostgreSQL chooses for a promotion outside the service. */
 uint32_t pgs_next_timeline(const struct pgs_cluster *s, uint32_t timeline);
+uint64_t pgs_find_segment(uint64_t position);
+/* The last record in pg_wal, which may lie beyond a gap. */
+const struct pgs_wal *pgs_find_newest(const struct pgs_directory *dir);
+/* Would restore_command deliver this WAL now? */
+bool pgs_is_archived(const struct pgs_cluster *s, const struct pgs_wal *wal);
 bool pgs_can_connect(const struct pgs_node *from, const struct pgs_node *to);
 void pgs_start_server(struct pgs_node *n);
 void pgs_stop_server(struct pgs_node *n);
@@ -218,5 +236,8 @@ bool pgs_can_have_primary(struct pgs_cluster *s);
 /* Can it get all WAL that `donor` has, while there is no primary? */
 bool pgs_can_fetch(const struct pgs_node *n, const struct pgs_node *donor);
 bool pgs_may_need_rebuild(const struct pgs_node *n);
+/* Is it an open standby that receives the WAL of the lease holder? */
+bool pgs_is_streaming(const struct pgs_node *n);
+bool pgs_asks_for_rebuild(const struct pgs_node *n);
 
 #endif

@@ -64,6 +64,7 @@ static void observe_cluster(struct pgs_node *n, struct pg_cluster_facts *c, stru
 static void observe_disk(const struct pgs_node *n, struct pg_facts *f)
 {
 	const struct pgs_directory *dir = &n->dir;
+	const struct pgs_wal *wal = pgs_find_newest(dir);
 
 	f->disk = (struct pg_disk_facts){.directory = PG_DIRECTORY_USABLE,
 		.is_managed = n->is_managed,
@@ -82,14 +83,14 @@ static void observe_disk(const struct pgs_node *n, struct pg_facts *f)
 	f->copy = dir->marks;
 	f->copy.name = n->name;
 	f->copy.system = SYSTEM;
-	f->copy.timeline = dir->wal->timeline;
+	f->copy.timeline = wal->timeline;
 	f->copy.is_writable = !dir->has_signal || n->server.runs == PG_RUNS_PRIMARY;
 	f->copy.was_opened |= dir->is_marked;
 	f->copy.is_forced = n->is_forced;
 	f->copy.is_chosen = n->is_chosen;
-	f->copy.has_own_writes = dir->marked_timeline == dir->wal->timeline;
-	if (dir->wal->fork)
-		f->copy.fork = (struct pg_point){dir->wal->fork->timeline, dir->wal->fork->end};
+	f->copy.has_own_writes = dir->marked_timeline == wal->timeline;
+	if (wal->fork)
+		f->copy.fork = (struct pg_point){wal->fork->timeline, wal->fork->end};
 }
 
 static void observe_standby(const struct pgs_node *n, struct pg_facts *f)
@@ -148,7 +149,8 @@ static void observe_primary(const struct pgs_node *n, struct pg_facts *f, struct
 			.can_acknowledge = pg_set_has(&loaded->standbys, other->name.text),
 			.can_answer = r->is_online,
 			.is_unconfirmed =
-				r->state != REPORT_STANDBY && (r->is_broken || r->timeline != n->dir.wal->timeline)};
+				r->state != REPORT_STANDBY && (!r->has_lag || r->timeline != n->dir.wal->timeline),
+			.is_starting = r->is_unavailable && r->has_lag};
 	}
 }
 
@@ -227,6 +229,9 @@ static void choose_step(struct pgs_node *n)
 	check_prerequisites(n, &f);
 	if (f.server.runs >= PG_RUNS_STANDBY && pgs_has(n, PGS_HUNG))
 		f.server.runs = PG_RUNS_SILENT;
+	if (f.server.runs == PG_RUNS_STARTUP && !d->token && !pg_machine_has_lease(&d->machine))
+		f.server.startup = (struct pg_startup){pgs_find_segment(n->server.replayed),
+			n->server.is_idle || n->server.awaits_archive, n->server.source != NULL};
 	if (f.server.runs == PG_RUNS_STANDBY)
 		observe_standby(n, &f);
 	if (f.server.runs == PG_RUNS_PRIMARY)
@@ -239,6 +244,8 @@ static void choose_step(struct pgs_node *n)
 	if (f.server.runs == PG_RUNS_PRIMARY)
 		describe_primary(n);
 	probe_copies(n);
+	if (d->machine.state == PG_PRIMARY || d->machine.state == PG_FOLLOWING)
+		n->dir.kept = 0;
 	s->coverage->states[d->machine.state]++;
 	s->coverage->actions[d->step.action]++;
 	if (d->machine.state != before || (d->step.action != PG_WAIT && d->step.reason.text[0]))
@@ -294,27 +301,72 @@ static void copy_directory(struct pgs_node *n, const struct pgs_node *from)
 {
 	n->dir = (struct pgs_directory){.wal = from->dir.wal,
 		.checkpoint = from->dir.checkpoint,
+		.oldest = pgs_find_segment(from->dir.checkpoint),
 		.has_signal = true,
 		.has_target = from->dir.has_target,
 		.is_backup = pgs_one_in(n->cluster, 2), /* its own WAL may be incomplete */
 		.marks.is_replaced = true};
 }
 
+/* The model of kept_wal.h. */
+static void keep_wal(struct pgs_node *n)
+{
+	if (!n->has_wal_disk && n->dir.kept == 0)
+		n->dir.kept = n->dir.oldest ? n->dir.oldest : 1;
+}
+
+/* pg_rewind reads the copy's own WAL, from the last checkpoint before the fork. */
+static bool gather_own_wal(struct pgs_node *n, uint64_t redo)
+{
+	struct pgs_cluster *s = n->cluster;
+
+	if (n->dir.kept && n->dir.kept < n->dir.oldest)
+		n->dir.oldest = n->dir.kept;
+	if (n->dir.oldest <= redo)
+		return true;
+	if (!pgs_is_archived(s, pgs_truncate(n->dir.wal, n->dir.oldest))) {
+		s->coverage->failed_rewinds++;
+		return false;
+	}
+	s->coverage->archive_rewinds++;
+	return true;
+}
+
+/* The replay begins at that checkpoint too, but pg_rewind succeeds with whatever WAL the primary still has. */
+static void leave_gap(struct pgs_node *n, const struct pgs_directory *primary, const struct pgs_wal *common)
+{
+	uint64_t end = common->redo;
+
+	if (!n->has_wal_disk && pgs_find_segment(common->end) > end)
+		end = pgs_find_segment(common->end);
+	n->dir.oldest = pgs_find_segment(common->redo);
+	if (primary->oldest <= end)
+		return;
+	n->dir.wal = pgs_truncate(common, end);
+	n->dir.checkpoint = common->redo;
+	n->dir.consistent = primary->wal;
+	n->dir.gap_end = primary->oldest;
+	n->dir.is_backup = true;
+}
+
 static enum pg_outcome rewind_copy(struct pgs_node *n)
 {
 	const struct pgs_node *primary = find_primary(n);
 	uint64_t divergence = pgs_find_divergence(n->dir.wal, primary->dir.wal);
+	const struct pgs_wal *common = pgs_truncate(n->dir.wal, divergence);
 
+	pgs_require(n->cluster, !n->dir.consistent, "pg_rewind has run on inconsistent data");
 	if (!can_query(n, primary) || primary->dir.wal->timeline != n->driver.record.timeline)
 		return PG_LATER;
 	pgs_stop_server(n);
 	if (n->dir.wal->end <= divergence)
 		return PG_NO;
-	if (divergence < n->dir.oldest)
+	if (!gather_own_wal(n, common->redo))
 		return PG_ERROR;
-	pgs_require(n->cluster, pgs_contains(primary->dir.wal, pgs_truncate(n->dir.wal, divergence)),
+	pgs_require(n->cluster, pgs_contains(primary->dir.wal, common),
 		"pg_rewind has mixed two histories");
 	copy_directory(n, primary);
+	leave_gap(n, &primary->dir, common);
 	n->dir.is_rewinding = true;
 	n->dir.is_torn = pgs_one_in(n->cluster, n->cluster->trouble);
 	return n->dir.is_torn ? PG_ERROR : PG_DONE;
@@ -327,6 +379,7 @@ bool pgs_rebuild(struct pgs_node *n)
 	if (!pgs_is_online(n) || !can_query(n, s->recorded) || !s->recorded->server.is_in_custody)
 		return false;
 	pgs_stop_server(n);
+	s->coverage->rebuilt_gaps += n->dir.consistent != NULL;
 	copy_directory(n, s->recorded);
 	write_identity(n, s->record.origin, (struct pg_point){0});
 	n->is_forced = n->is_chosen = false;
@@ -403,6 +456,8 @@ static enum pg_outcome run_action(struct pgs_node *n, const struct pg_step *step
 		return PG_ERROR;
 	if (step->action == PG_ATTACH || step->action == PG_REWIND || step->action == PG_REBUILD)
 		pgs_require(s, !dir->outside, "commits from outside the lease are destroyed");
+	if (step->action == PG_STOP_PRIMARY || (step->action == PG_START_STANDBY && dir->marks.was_primary))
+		keep_wal(n);
 	switch (step->action) {
 	case PG_WAIT: break;
 	case PG_ANSWER: answer_election(n, NULL); break;

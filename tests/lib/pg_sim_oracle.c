@@ -16,7 +16,7 @@ static bool is_available(const struct pgs_node *n)
 		return false;
 	if (n->dir.marks.was_opened && n != n->cluster->recorded)
 		return false;
-	return pgs_is_online(n) && !n->was_restored && !n->dir.is_torn;
+	return pgs_is_online(n) && !n->was_restored && !n->dir.is_torn && !n->dir.consistent;
 }
 
 bool pgs_can_fetch(const struct pgs_node *n, const struct pgs_node *donor)
@@ -67,12 +67,53 @@ bool pgs_can_have_primary(struct pgs_cluster *s)
 	return !pg_is_alone(r) && answers + r->quorum > r->standbys.count;
 }
 
+bool pgs_is_streaming(const struct pgs_node *n)
+{
+	const struct pgs_node *primary = n->cluster->holder;
+
+	if (!primary || n->server.runs != PG_RUNS_STANDBY || n->server.source != primary)
+		return false;
+	return pgs_contains(primary->dir.wal, n->dir.wal);
+}
+
+bool pgs_asks_for_rebuild(const struct pgs_node *n)
+{
+	const bool *has_problem = n->driver.status.has_problem;
+
+	return has_problem[PG_PROBLEM_NEEDS_REBUILD] || has_problem[PG_PROBLEM_WAL_MISSING];
+}
+
+static bool lacks_removed_wal(const struct pgs_node *n)
+{
+	const struct pgs_cluster *s = n->cluster;
+	const struct pgs_directory *primary = &s->recorded->dir;
+	const struct pgs_wal *archived = s->archive[primary->wal->timeline];
+
+	if (n->dir.wal->end >= primary->oldest)
+		return false;
+	return s->is_archive_down || !archived || archived->end < primary->oldest ||
+	       !pgs_contains(primary->wal, archived);
+}
+
+static bool lacks_wal_for_rewind(const struct pgs_node *n)
+{
+	const struct pgs_directory *own = &n->dir;
+	uint64_t divergence = pgs_find_divergence(own->wal, n->cluster->recorded->dir.wal);
+
+	if (pgs_truncate(own->wal, divergence)->redo >= own->oldest)
+		return false;
+	return !pgs_is_archived(n->cluster, pgs_truncate(own->wal, own->oldest));
+}
+
 bool pgs_may_need_rebuild(const struct pgs_node *n)
 {
 	const struct pgs_cluster *s = n->cluster;
 	const struct pgs_directory *own = &n->dir, *primary = &s->recorded->dir;
 
-	if (own->is_torn || own->wal->end < primary->oldest)
+	if (own->is_torn || lacks_removed_wal(n))
+		return true;
+	/* It was rewound to WAL that a later failover has given up. */
+	if (own->consistent && !pgs_contains(primary->wal, own->consistent))
 		return true;
 	if (own->marks.has_origin && own->marks.origin != s->record.origin)
 		return true;
@@ -92,5 +133,5 @@ bool pgs_may_need_rebuild(const struct pgs_node *n)
 		return true;
 	if (n->was_restored || own->wal->timeline < s->record.adopted)
 		return true;
-	return pgs_find_divergence(own->wal, primary->wal) < own->oldest;
+	return lacks_wal_for_rewind(n);
 }

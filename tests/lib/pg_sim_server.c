@@ -11,7 +11,7 @@ const struct pgs_wal *pgs_append(struct pgs_cluster *s, const struct pgs_wal *wa
 {
 	pgs_require(s, s->record_count < PGS_RECORDS_MAX && timeline + 1 < PGS_TIMELINES_MAX, "the model is too small");
 	s->records[s->record_count] = (struct pgs_wal){
-		wal, timeline == wal->timeline ? wal->fork : wal, timeline, wal->end + PGS_RECORD_BYTES};
+		wal, timeline == wal->timeline ? wal->fork : wal, timeline, wal->end + PGS_RECORD_BYTES, wal->redo};
 	return &s->records[s->record_count++];
 }
 
@@ -70,6 +70,60 @@ static uint64_t choose_batch_end(struct pgs_node *n, uint64_t from)
 	return from + (uint64_t)pgs_below(n->cluster, BATCH_MAX) * PGS_RECORD_BYTES;
 }
 
+/* ---- the removal of WAL ---- */
+
+uint64_t pgs_find_segment(uint64_t position)
+{
+	return position - position % PGS_SEGMENT_BYTES;
+}
+
+const struct pgs_wal *pgs_find_newest(const struct pgs_directory *dir)
+{
+	return dir->consistent ? dir->consistent : dir->wal;
+}
+
+bool pgs_is_archived(const struct pgs_cluster *s, const struct pgs_wal *wal)
+{
+	const struct pgs_wal *archived = s->archive[wal->timeline];
+
+	return s->has_archive && !s->is_archive_down && archived && pgs_contains(archived, wal);
+}
+
+static uint64_t lower(uint64_t a, uint64_t b)
+{
+	return a < b ? a : b;
+}
+
+/* A primary also keeps what its archiver and its slots need. */
+static void recycle_wal(struct pgs_node *n)
+{
+	struct pgs_cluster *s = n->cluster;
+	const struct pgs_wal *archived = s->archive[n->dir.wal->timeline];
+	uint64_t needed = lower(n->dir.checkpoint, n->dir.wal->end - lower(s->keep_bytes, n->dir.wal->end));
+
+	if (s->keep_bytes == 0)
+		return;
+	if (n->server.runs == PG_RUNS_PRIMARY) {
+		if (s->has_archive)
+			needed = lower(needed, archived ? archived->end : 0);
+		PGS_EACH (other, s)
+			if (other->server.source == n)
+				needed = lower(needed, other->dir.wal->end);
+	}
+	if (pgs_find_segment(needed) > n->dir.oldest)
+		n->dir.oldest = pgs_find_segment(needed);
+}
+
+/* The last record of the primary becomes a checkpoint. */
+static void write_checkpoint(struct pgs_node *n)
+{
+	struct pgs_cluster *s = n->cluster;
+
+	n->dir.checkpoint = n->dir.wal->end - PGS_RECORD_BYTES;
+	s->records[n->dir.wal - s->records].redo = n->dir.checkpoint;
+	recycle_wal(n);
+}
+
 /* ---- streaming ---- */
 
 bool pgs_can_connect(const struct pgs_node *from, const struct pgs_node *to)
@@ -90,6 +144,8 @@ static const struct pgs_wal *find_stream(const struct pgs_node *n, const struct 
 		return NULL;
 	wal = n->server.pinned ? find_timeline(from->dir.wal, n->server.pinned) : from->dir.wal;
 	if (!wal || !find_timeline(wal, n->server.heading))
+		return NULL;
+	if (n->dir.consistent && !pgs_contains(wal, n->dir.consistent))
 		return NULL;
 	if (own->timeline == from->dir.wal->timeline)
 		return wal;
@@ -128,7 +184,7 @@ void pgs_start_server(struct pgs_node *n)
 		.settings = n->dir.settings,
 		.starts_writable = !n->dir.has_signal,
 		.has_target = n->dir.has_target,
-		.heading = n->dir.wal->timeline,
+		.heading = pgs_find_newest(&n->dir)->timeline,
 		.replayed = n->dir.checkpoint};
 	n->dir.has_shut_down = false;
 }
@@ -150,8 +206,8 @@ void pgs_kill_server(struct pgs_node *n)
 void pgs_stop_server(struct pgs_node *n)
 {
 	if (n->server.runs == PG_RUNS_PRIMARY && !pgs_has(n, PGS_HUNG)) {
-		n->dir.checkpoint = n->dir.wal->end;
 		n->dir.wal = pgs_append(n->cluster, n->dir.wal, n->dir.wal->timeline);
+		write_checkpoint(n);
 		n->dir.has_shut_down = true;
 		PGS_EACH (other, n->cluster)
 			if (other->server.source == n && !pgs_has(other, PGS_HUNG))
@@ -189,6 +245,8 @@ static bool restore_wal(struct pgs_node *n)
 	if (v->awaits_archive)
 		return true;
 	if (!v->settings.uses_archive || !wal || wal == n->dir.wal || !pgs_contains(wal, n->dir.wal))
+		return false;
+	if (n->dir.consistent && !pgs_contains(wal, n->dir.consistent) && !pgs_contains(n->dir.consistent, wal))
 		return false;
 	v->heading = wal->timeline;
 	n->dir.wal = pgs_truncate(wal, choose_batch_end(n, n->dir.wal->end));
@@ -228,12 +286,30 @@ static void tick_standby(struct pgs_node *n)
 	if (n->has_delay && v->replayed < n->dir.wal->end && !v->promote_to)
 		return;
 	v->replayed = pgs_truncate(n->dir.wal, choose_batch_end(n, v->replayed))->end;
-	if (pgs_one_in(n->cluster, 50))
+	if (pgs_one_in(n->cluster, 50)) {
 		n->dir.checkpoint = pgs_truncate(n->dir.wal, v->replayed - 1)->end;
-	if (v->has_target)
+		recycle_wal(n);
+	}
+	if (v->has_target && !n->dir.consistent)
 		pgs_promote(n, pgs_next_timeline(n->cluster, n->dir.wal->timeline));
 	else if (v->replayed == n->dir.wal->end)
 		request_wal(n);
+}
+
+/* The replay and the WAL receiver run before the server accepts connections. */
+static void tick_closed_standby(struct pgs_node *n)
+{
+	struct pgs_directory *dir = &n->dir;
+
+	n->server.is_paused = n->server.is_blocked = false; /* both need a session */
+	tick_standby(n);
+	if (dir->consistent && dir->wal->end < dir->gap_end)
+		return;
+	if (dir->consistent && dir->wal->end < dir->consistent->end)
+		dir->wal = dir->consistent;
+	n->cluster->coverage->filled_gaps += dir->consistent != NULL;
+	dir->consistent = NULL;
+	dir->is_backup = false;
 }
 
 /* ---- a primary ---- */
@@ -285,7 +361,7 @@ static void tick_primary(struct pgs_node *n)
 		n->dir.outside = n->dir.wal;
 	if (!pgs_one_in(s, 20))
 		return;
-	n->dir.checkpoint = n->dir.wal->end - PGS_RECORD_BYTES;
+	write_checkpoint(n);
 	/* A restored server could archive other WAL under the service's timeline, which the service cannot detect. */
 	if (n->server.is_manual)
 		return;
@@ -304,7 +380,9 @@ void pgs_tick_server(struct pgs_node *n)
 			v->connect_ms = 0;
 		v->settings = n->dir.settings;
 	}
-	if (v->runs == PG_RUNS_STARTUP && pgs_one_in(n->cluster, 3)) {
+	if (v->runs == PG_RUNS_STARTUP && !v->starts_writable && (n->dir.consistent || pgs_has(n, PGS_SAVEPOINTS))) {
+		tick_closed_standby(n);
+	} else if (v->runs == PG_RUNS_STARTUP && pgs_one_in(n->cluster, 3)) {
 		v->runs = v->starts_writable ? PG_RUNS_PRIMARY : PG_RUNS_STANDBY;
 		n->dir.is_backup = false;
 		if (v->starts_writable) /* this replaces an incomplete record */

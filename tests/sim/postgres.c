@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* postgres.c: the invariants of proto/service/postgres/machine.h, for 2 to 5 copies. tests/lib/pg_sim.h checks the
- * first two at every tick. This file has the faults, the operator, and the third invariant. */
+ * first two at every tick. This file has the faults, the operator, and the other two. */
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/pg_sim.h"
 #include "tests/lib/seeds.h"
@@ -12,6 +12,8 @@
 #define MAX_LAG      (UINT64_C(40) * PGS_RECORD_BYTES)
 #define FAILOVER_MS  (PGS_TERM_MS + 15000) /* from the loss of a primary to the next commit, after a single fault */
 #define SETTLE_MS    180000                /* for all copies to follow; a rebuild that has failed waits 60 s */
+#define SILENCE_MS   120000                /* for a copy to stream or to ask for a rebuild */
+#define REBUILT_MS   20000                 /* for it to stream after that */
 
 static struct pgs_coverage coverage;
 
@@ -327,7 +329,7 @@ static void inject_fault(struct pgs_cluster *s)
 	case DELAY_REPLAY: n->has_delay = true; break;
 	case MISS_ADDRESS: n->misses_address = true; break;
 	case BLOCK_REPLAY: n->server.is_blocked = true; break;
-	case REMOVE_WAL: n->dir.oldest = n->dir.checkpoint; break;
+	case REMOVE_WAL: n->dir.oldest = pgs_find_segment(n->dir.checkpoint); break;
 	case TOGGLE_ARCHIVE: s->is_archive_down = !s->is_archive_down; break;
 	case TOGGLE_PAUSE: s->is_paused = !s->is_paused; break;
 	case TOGGLE_WRITES: s->is_quiet = !s->is_quiet; break;
@@ -396,7 +398,7 @@ static void force_copy(struct pgs_cluster *s)
 {
 	struct pgs_node *n = pick_node(s);
 
-	while (n->dir.is_rewinding)
+	while (n->dir.is_rewinding || n->dir.consistent)
 		n = pick_node(s);
 	if (pgs_one_in(s, 2)) {
 		pgs_require(s, adopt_copy(n), "adopt has failed without a fault");
@@ -408,17 +410,32 @@ static void force_copy(struct pgs_cluster *s)
 
 static void rebuild_on_advice(struct pgs_node *n)
 {
-	/* A backup can recover into a drill's timeline, if a promotion without the archive has reused its number. */
-	bool is_misled = n->was_restored && !pgs_contains(n->cluster->holder->dir.wal, n->dir.wal);
+	struct pgs_cluster *s = n->cluster;
+	bool is_rebuilt;
 
-	if (n->driver.readiness.defect == PG_DEFECT_NONE && !(is_misled && n->driver.readiness.is_stalled))
+	if (!pgs_asks_for_rebuild(n))
 		return;
 	pgs_log(n, "operator: rebuild, because %s", n->driver.readiness.reason.text);
-	pgs_require(n->cluster, pgs_may_need_rebuild(n), "a copy asks for a rebuild that it does not need");
+	pgs_require(s, pgs_may_need_rebuild(n), "a copy asks for a rebuild that it does not need");
 	n->dir.is_rebuilding = true;
-	run_for(n->cluster, 2000);
-	(void)pgs_rebuild(n);
+	run_for(s, 2000);
+	is_rebuilt = pgs_rebuild(n);
 	n->dir.is_rebuilding = false;
+	if (!is_rebuilt || s->is_archive_down)
+		return;
+	for (int64_t until = s->now_ms + REBUILT_MS; !pgs_is_streaming(n); pgs_tick(s))
+		pgs_require(s, s->now_ms < until, "a copy does not stream after its rebuild");
+}
+
+/* The fourth invariant. */
+static void count_silence(struct pgs_node *n, int64_t ms)
+{
+	struct pgs_cluster *s = n->cluster;
+
+	n->silent_ms += ms;
+	if (!has_primary(s) || n == s->holder || pgs_is_streaming(n) || pgs_asks_for_rebuild(n))
+		n->silent_ms = 0;
+	pgs_require(s, n->silent_ms < SILENCE_MS, "a copy neither streams nor asks for a rebuild");
 }
 
 static bool is_settled(struct pgs_cluster *s, const struct pgs_wal *commit)
@@ -455,16 +472,19 @@ static void settle(struct pgs_cluster *s)
 		waited_ms += 3000;
 		if (has_primary(s) && is_settled(s, commit))
 			break;
-		pgs_require(s, waited_ms < SETTLE_MS, "a copy neither follows nor asks for a rebuild");
+		pgs_require(s, waited_ms < SETTLE_MS, "the copies do not settle");
 		PGS_EACH (n, s) {
+			count_silence(n, 3000);
 			n->server.is_paused = n->server.is_blocked = false;
 			n->has_delay = n->misses_address = false;
 			if (has_primary(s) && waited_ms % 45000 == 0) /* the copy has had time to repair itself */
 				rebuild_on_advice(n);
 		}
 	}
-	PGS_EACH (n, s)
+	PGS_EACH (n, s) {
 		n->was_restored = false;
+		n->silent_ms = 0;
+	}
 }
 
 /* ---- tests ---- */
@@ -474,6 +494,14 @@ static struct pgs_cluster *make_cluster(uint64_t seed, size_t count, uint32_t qu
 	const struct pg_options o = {quorum, MAX_LAG, PGS_CHECK_MS, PGS_START_MS, .async_fallback = async_fallback};
 
 	return pgs_new(seed, count, &o, &coverage);
+}
+
+/* A primary writes a segment in about 2 s. */
+static void limit_wal(struct pgs_cluster *s)
+{
+	s->keep_bytes = (5 + pgs_below(s, 10)) * PGS_SEGMENT_BYTES;
+	PGS_EACH (n, s)
+		n->has_wal_disk = pgs_one_in(s, 2);
 }
 
 static void run_round(struct pgs_cluster *s)
@@ -514,6 +542,8 @@ static void the_invariants_hold_under_faults_and_restores(void **state)
 		struct pgs_cluster *s = make_cluster(seed, count, quorum, seed % 5 == 2);
 
 		s->nodes[count - 1].options.no_promote = pgs_one_in(s, 4);
+		if (pgs_one_in(s, 2))
+			limit_wal(s);
 		for (int round = 0; round < ROUNDS; round++)
 			run_round(s);
 		pgs_free(s);
@@ -683,6 +713,32 @@ static void an_unreachable_standby_wins_only_with_more_wal(void **state)
 	}
 }
 
+static void a_copy_that_returns_late_streams_or_asks_for_a_rebuild(void **state)
+{
+	(void)state;
+	coverage = (struct pgs_coverage){0};
+	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS / 2); seed++) {
+		struct pgs_cluster *s = make_cluster(seed, 3, seed % 2, false);
+		int64_t away_ms = PGS_TERM_MS + pgs_below(s, PGS_START_MS);
+		struct pgs_node *n;
+
+		limit_wal(s);
+		settle(s);
+		run_for(s, FAULT_MS_MAX);
+		n = pgs_one_in(s, 4) ? pick_standby(s) : s->holder;
+		n->faults[PGS_NO_NETWORK] = s->now_ms + away_ms;
+		for (unsigned burst = n == s->holder ? pgs_below(s, 40) : 0; burst > 0; burst--)
+			n->dir.wal = pgs_append(s, n->dir.wal, n->dir.wal->timeline);
+		run_for(s, away_ms);
+		settle(s);
+		pgs_free(s);
+	}
+	if (seeds_end(SEEDS / 2) - seeds_first() < SEEDS / 2)
+		return;
+	assert_true(coverage.failed_rewinds > 0 && coverage.archive_rewinds > 0);
+	assert_true(coverage.filled_gaps > 0 && coverage.rebuilt_gaps > 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -693,6 +749,7 @@ int main(void)
 		cmocka_unit_test(an_upgraded_standby_fetches_the_commits_that_it_lacks),
 		cmocka_unit_test(a_primary_that_stops_before_any_standby_follows_is_replaced_unless_it_has_a_commit),
 		cmocka_unit_test(an_unreachable_standby_wins_only_with_more_wal),
+		cmocka_unit_test(a_copy_that_returns_late_streams_or_asks_for_a_rebuild),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
