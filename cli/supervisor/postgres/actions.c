@@ -10,6 +10,7 @@
 #include "cli/supervisor/postgres/archive.h"
 #include "cli/supervisor/postgres/force.h"
 #include "cli/supervisor/postgres/identity.h"
+#include "cli/supervisor/postgres/kept_wal.h"
 #include "cli/supervisor/postgres/rewind.h"
 #include "cli/supervisor/postgres/seal.h"
 #include "cli/supervisor/postgres/slots.h"
@@ -65,6 +66,9 @@ static bool start_standby(struct pg_node *n, uint32_t timeline)
 	/* ALTER SYSTEM on the primary has dropped the line that includes the override of restore_command. */
 	if (pg_is_recorded_primary(n->last, &n->copy) && !pg_hides_upstream(&n->server) && !pg_detach(n, 0))
 		return false;
+	/* After a crash, the replay may reach a checkpoint that the next primary lacks. */
+	if (n->copy.was_primary && !pg_is_disk_full(&n->server))
+		pg_keep_wal(&n->server);
 	return pg_run_job(&n->server, &(struct pg_job){"the start", run_start, &timeline, START_MS, true});
 }
 
@@ -72,6 +76,8 @@ static bool attach_copy(struct pg_node *n, const char *upstream, const struct pg
 {
 	struct pg_server *s = &n->server;
 
+	if (n->copy.is_replaced)
+		pg_discard_kept_wal(s);
 	if (!pg_redirect(n, upstream, n->last->port))
 		return false;
 	/* An earlier driver may have died between writing the setting and the reload. */
@@ -370,7 +376,11 @@ enum pg_outcome pg_carry_out(struct pg_actor *a, const struct pg_step *step, con
 		(void)pg_poll_checkpoint(s);
 		break;
 	case PG_POLL_CHECKPOINT: return pg_poll_checkpoint(s) ? PG_DONE : PG_NO;
-	case PG_STOP_PRIMARY: postmaster_stop(a->postmaster); break;
+	case PG_STOP_PRIMARY:
+		if (!f->disk.is_full)
+			pg_keep_wal(s);
+		postmaster_stop(a->postmaster);
+		break;
 	case PG_FIND_COMMIT: return find_commit(s, &a->machine->record);
 	case PG_KEEP_STANDBY: return conclude(pg_make_standby(s));
 	case PG_RELEASE:

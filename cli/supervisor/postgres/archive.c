@@ -5,11 +5,14 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/supervisor/postgres/tree.h"
 #include "proto/service/postgres/machine.h"
 
 #define GAP_MAX    16 /* more timelines are not looked up, because that delays the promotion */
+#define SEGMENT_MS 60000 /* a segment that takes longer to restore counts as missing */
 #define PROBE_FILE "pg_wal/pgsql_tmp.p2pos-history"
 #define STATUS_DIR "pg_wal/archive_status"
 #define OFFER_FILE "unarchived"
@@ -72,15 +75,23 @@ bool pg_archive_take_backlog(const struct pg_server *s, const char *first)
 	return pg_has_file(pg_path_in(s->datadir, "pg_wal").text, first);
 }
 
-/* ---- timelines ---- */
+void pg_archive_mark_done(const struct pg_server *s, const char *segment)
+{
+	char name[sizeof(STATUS_DIR) + PG_SEGMENT_SIZE + 8];
 
-static void expand_command(struct buf *out, const char *command, uint32_t timeline)
+	(void)snprintf(name, sizeof(name), STATUS_DIR "/%.*s.done", DIGITS, segment);
+	(void)mknod(pg_path_in(s->datadir, name).text, S_IFREG | 0600, 0);
+}
+
+/* ---- reading the archive ---- */
+
+static void expand_command(struct buf *out, const char *command, const char *file)
 {
 	for (const char *p = command; *p; p++) {
 		if (p[0] != '%' || !p[1] || !strchr("fpr%", p[1]))
 			(void)buf_put_u8(out, (uint8_t)*p);
 		else if (*++p == 'f')
-			(void)buf_printf(out, "%08" PRIX32 ".history", timeline);
+			(void)buf_put_str(out, file);
 		else if (*p == 'p')
 			(void)buf_put_str(out, PROBE_FILE);
 		else if (*p == 'r') /* the oldest segment to keep, so this keeps all */
@@ -107,17 +118,41 @@ static bool restore_file(struct pg_server *s, const void *command)
 	return true;
 }
 
-bool pg_archive_find_timeline(struct pg_server *s, const char *restore_command, uint32_t timeline, bool *ret_exists)
+static bool run_restore(struct pg_server *s, const char *restore_command, const char *file, int64_t timeout_ms)
 {
 	struct buf command = BUF_SECRET(0);
 	bool ok;
 
-	expand_command(&command, restore_command, timeline);
+	expand_command(&command, restore_command, file);
 	pg_remove_file(s->datadir, PROBE_FILE);
-	ok = pg_run_job(s, &(struct pg_job){"restore_command", restore_file, buf_cstr(&command), PG_ARCHIVE_MS, false});
+	ok = pg_run_job(s, &(struct pg_job){"restore_command", restore_file, buf_cstr(&command), timeout_ms, false});
+	buf_deinit(&command);
+	return ok;
+}
+
+bool pg_archive_fetch_segment(struct pg_server *s, const char *restore_command, const char *segment)
+{
+	struct pg_path fetched = pg_path_in(s->datadir, PROBE_FILE), wal = pg_path_in(s->datadir, "pg_wal");
+	struct stat st;
+	bool ok = run_restore(s, restore_command, segment, SEGMENT_MS) && stat(fetched.text, &st) == 0 &&
+		  (uint64_t)st.st_size == pg_measure_segment(s) &&
+		  pg_move_path(s, fetched.text, pg_path_in(wal.text, segment).text, RENAME_NOREPLACE);
+
+	if (ok)
+		pg_archive_mark_done(s, segment);
+	pg_remove_file(s->datadir, PROBE_FILE);
+	return ok;
+}
+
+bool pg_archive_find_timeline(struct pg_server *s, const char *restore_command, uint32_t timeline, bool *ret_exists)
+{
+	char file[32];
+	bool ok;
+
+	(void)snprintf(file, sizeof(file), "%08" PRIX32 ".history", timeline);
+	ok = run_restore(s, restore_command, file, PG_ARCHIVE_MS);
 	*ret_exists = ok && pg_has_file(s->datadir, PROBE_FILE);
 	pg_remove_file(s->datadir, PROBE_FILE);
-	buf_deinit(&command);
 	return ok;
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* archive.h: the WAL archive at a promotion: its timelines, and the backlog of the archiver.
+/* archive.h: the WAL archive at a promotion or a rewind: its timelines and segments, and the backlog of the archiver.
  *
  * A standby marks each segment as archived when it receives it, and a former primary archives nothing. So the segments
  * that wait at the time of a move would never reach the archive. */
@@ -16,7 +16,11 @@ void pg_archive_offer_backlog(struct pg_server *s, const char *first);
 void pg_archive_drop_backlog(struct pg_server *s);
 /* Marks the segments from `first` on as waiting. Returns false if this copy no longer has `first`. */
 bool pg_archive_take_backlog(const struct pg_server *s, const char *first);
+/* Keeps a segment that was put back from being archived twice. */
+void pg_archive_mark_done(const struct pg_server *s, const char *segment);
 
+/* Restores it to pg_wal. Fails if it is there already. */
+bool pg_archive_fetch_segment(struct pg_server *s, const char *restore_command, const char *segment);
 /* Runs `restore_command` for the history file of `timeline`. Fails if that takes longer than PG_ARCHIVE_MS. */
 bool pg_archive_find_timeline(struct pg_server *s, const char *restore_command, uint32_t timeline, bool *ret_exists);
 /* A restore looks for the latest timeline only up to the first number that the archive lacks. So this has the history

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/supervisor/postgres/kept_wal.h"
 #include "cli/supervisor/postgres/slots.h"
 #include "proto/service/postgres/summary.h"
 
@@ -188,11 +189,22 @@ static void tend_server(struct pg_monitor *m, struct pg_node *n, struct postmast
 		(void)pg_hold_back_subscribers(s); /* the next tick repeats it */
 }
 
+static bool is_kept_wal_obsolete(const struct pg_machine *machine, const struct pg_facts *f)
+{
+	if (f->disk.directory != PG_DIRECTORY_USABLE)
+		return false;
+	if (f->disk.is_full)
+		return true;
+	return machine->state == PG_FOLLOWING || machine->state == PG_PRIMARY;
+}
+
 void pg_monitor_tick(struct pg_monitor *m, struct pg_node *n, struct postmaster *p, const struct pg_machine *machine,
 	const struct pg_facts *f)
 {
 	if (f->disk.directory == PG_DIRECTORY_USABLE)
 		m->is_disk_low = f->disk.is_full || pg_is_disk_low(&n->server, m->is_disk_low);
+	if (is_kept_wal_obsolete(machine, f))
+		pg_discard_kept_wal(&n->server);
 	tend_server(m, n, p, machine, f);
 	if (f->now_ms >= m->quiet_until_ms)
 		pg_checker_step(&m->checker, n, machine, f);

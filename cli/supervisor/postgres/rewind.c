@@ -1,12 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/postgres/rewind.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
+#include "cli/supervisor/postgres/archive.h"
+#include "cli/supervisor/postgres/kept_wal.h"
 #include "cli/supervisor/postgres/own_files.h"
 #include "cli/supervisor/postgres/rebuild.h"
+
+#define FETCH_MAX 65536 /* segments in one batch; a rewind that lacks more after that fails */
 
 /* Has the operator made a new copy since the rewind began? pg_rewind never writes PG_VERSION; pg_basebackup does. */
 static bool is_replaced(const struct pg_server *s)
@@ -70,14 +75,79 @@ static bool has_checkpoint(struct pg_node *n, const char *upstream)
 		       pg_fail(s, "the primary has not finished its first checkpoint"));
 }
 
-/* The dry run finds missing WAL and missing privileges while the directory is still whole. */
+/* Fetches the segment that pg_rewind has missed, and those before it, `count` in all. Returns whether it got one.
+ * --restore-target-wal has no time limit, and before version 15 needs postgresql.conf in the data directory. */
+static bool fetch_missing_wal(struct pg_server *s, unsigned count)
+{
+	const char *path = strstr(buf_cstr(&s->errors), "/pg_wal/");
+	uint64_t segment_bytes = pg_measure_segment(s);
+	struct buf command = BUF_SECRET(0);
+	char name[PG_SEGMENT_SIZE];
+	unsigned fetched = 0;
+	struct pg_point at;
+
+	if (!path || sscanf(path, "/pg_wal/%24s", name) != 1 || segment_bytes == 0)
+		return false;
+	at = pg_locate_segment(name, segment_bytes);
+	if (pg_enable_archive(s) && pg_read_setting(s, "restore_command"))
+		(void)buf_put(&command, buf_bytes(&s->output));
+	(void)pg_disable_archive(s);
+	for (; command.len > 0 && at.position > 0 && fetched < count; fetched++, at.position -= segment_bytes) {
+		pg_name_segment(at, segment_bytes, name);
+		if (pg_is_disk_low(s, false) || !pg_archive_fetch_segment(s, buf_cstr(&command), name))
+			break;
+	}
+	buf_deinit(&command);
+	return fetched > 0;
+}
+
+/* The dry run finds missing WAL and missing privileges while the directory is still whole. It reads the WAL backwards
+ * from the fork each time, so the batches double. */
+static bool prepare_rewind(struct pg_node *n, const char *upstream)
+{
+	struct pg_server *s = &n->server;
+	char error[sizeof(s->error)];
+
+	pg_keep_wal(s);
+	if (!pg_stop(s))
+		return false;
+	pg_restore_kept_wal(s, UINT64_MAX);
+	for (unsigned count = 1; !run_rewind(n, upstream, true); count *= 2) {
+		memcpy(error, s->error, sizeof(error));
+		if (count > FETCH_MAX || !fetch_missing_wal(s, count))
+			return pg_fail(s, "%s", error);
+	}
+	pg_keep_wal(s);
+	return true;
+}
+
+/* The replay begins before the fork that pg_rewind has printed. If the primary no longer has the segment of the fork,
+ * PostgreSQL would fall back on this copy's version, and replay the WAL that was just undone. */
+static void prepare_replay(struct pg_node *n)
+{
+	struct pg_server *s = &n->server;
+	const char *line = strstr(buf_cstr(&s->errors), "diverged at");
+	char position[PG_LSN_SIZE], timeline[16];
+	struct pg_point fork;
+
+	if (!line || sscanf(line, "diverged at WAL location %17s on timeline %15s", position, timeline) != 2)
+		return;
+	if (!pg_lsn_parse(position, &fork.position))
+		return;
+	fork.timeline = (uint32_t)strtoul(timeline, NULL, 10);
+	if (fork.timeline == n->copy.timeline)
+		pg_remove_forked_segment(s, fork);
+	if (pg_is_incomplete_backup(s))
+		pg_restore_kept_wal(s, fork.position);
+}
+
 enum pg_outcome pg_rewind_copy(struct pg_node *n, const char *upstream)
 {
 	struct pg_server *s = &n->server;
 
 	if (!has_checkpoint(n, upstream))
 		return PG_LATER;
-	if (!pg_stop(s) || !run_rewind(n, upstream, true))
+	if (!prepare_rewind(n, upstream))
 		return PG_ERROR;
 	if (strstr(buf_cstr(&s->errors), "no rewind required"))
 		return PG_NO;
@@ -88,5 +158,7 @@ enum pg_outcome pg_rewind_copy(struct pg_node *n, const char *upstream)
 		return PG_ERROR;
 	if (!run_rewind(n, upstream, false))
 		return PG_ERROR;
+	prepare_replay(n);
+	pg_discard_kept_wal(s);
 	return pg_write_file(s, s->statedir, "rewound", bytes_str("")) && pg_finish_rewind(s) ? PG_DONE : PG_ERROR;
 }

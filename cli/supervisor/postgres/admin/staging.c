@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "cli/supervisor/postgres/in_place.h"
+#include "cli/supervisor/postgres/kept_wal.h"
 #include "cli/supervisor/postgres/obstacles.h"
 #include "cli/supervisor/postgres/own_files.h"
 #include "cli/supervisor/postgres/rebuild.h"
@@ -94,6 +95,7 @@ bool staging_init(struct staging *st, struct pg_server *s, uint64_t bytes)
 	/* An exchange that was not rolled back is final, and this run must not mistake it for its own. */
 	if (!in_place_commit(s, name_replaced(name)))
 		return false;
+	pg_discard_kept_wal(s);
 	return pg_remove_tree(s, st->data.text) && pg_remove_tree(s, st->wal.text) &&
 	       check_space(s, s->datadir, bytes + bytes / 10 + WAL_BYTES) &&
 	       (!wal[0] || check_space(s, wal, WAL_BYTES));
