@@ -265,6 +265,7 @@ def main() -> int:
     parser.add_argument("--case", action="append", choices=CASES, help="default: all")
     parser.add_argument("--only", choices=CONTENDERS, help="measure one contender; P2POS_BUILD selects the build")
     parser.add_argument("--step", action="append", metavar="NAME", help="draw only this step of `random`")
+    parser.add_argument("--small-wal", choices=("archive", "no-archive"), help="recycle the WAL all the time in `random`")
     parser.add_argument("--logs", type=pathlib.Path, metavar="DIR", help="keep the logs of `random`")
     parser.add_argument("--wal", type=int, default=1000, metavar="MB", help="written before a power cut")
     parser.add_argument("--limit", type=int, default=60, metavar="SECONDS", help="to wait for a commit after a fault")
@@ -277,7 +278,7 @@ def main() -> int:
     if args.mode == "compare":
         compare(args)
     elif args.mode == "random":
-        is_safe = run_random(args.count, args.term, args.seed, args.step, args.logs)
+        is_safe = run_random(args.count, args.term, args.seed, args.step, args.logs, args.small_wal)
     else:
         is_safe = run_failovers(args.count, args.term)
     print(f"\nLoad at the end: {os.getloadavg()[0]:.1f}, on {len(os.sched_getaffinity(0))} cores.")

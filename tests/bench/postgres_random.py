@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """`postgres.py random`: draws one step after another, and checks the database after each.
 
-- All copies come back. The only repair is a rebuild that the service asks for.
+- All copies come back. The only repair is the command that the service prints with a warning.
 - Every copy has every acknowledged commit, except those that the operator has given up after a warning or in a restore.
 - No copy has a row that a restore has undone.
 - No server accepts a write after its successor.
@@ -12,21 +12,24 @@ import functools
 import pathlib
 import random
 import shutil
+import threading
 import time
 from collections.abc import Callable
 
 import postgres_faults as faults
 from lib import postgres_servers as servers
 from lib.postgres_site import Copy, count_overlaps, list_processes_in, make_directory, wait_unused
-from p2pos import Failed, Net, run, wait_until
+from p2pos import P2POSCTL, Failed, Net, run, wait_until
 from postgres_archive import END_OF_BACKUP, Archive, wait_archived
 from postgres_setup import SERVERS, start_site, start_writers, wait_for_commit
 
 DISK_SIZE = "512M"
 # Few segments are recycled, so a server notices a full WAL disk soon.
 SETTINGS = "shared_buffers = 16MB\nwal_keep_size = 32MB\nmin_wal_size = 2MB\nmax_wal_size = 32MB\n"
+SMALL_WAL = "wal_keep_size = 4MB\nmax_wal_size = 4MB\n"
+BALLAST_BYTES, BALLAST_PAUSE_S = 100_000, 0.25  # so the primary recycles its WAL every 10 s
 SELF_REPAIR_S = 20  # for which the service may ask for a rebuild that it then runs by itself
-RECOVERY_S = 90
+RECOVERY_S = 120
 SIGNAL_S = 0.5  # for a signal to take effect
 
 Condition = Callable[[Copy], contextlib.AbstractContextManager[None]]
@@ -64,12 +67,13 @@ def read_rows(copy: Copy) -> set[int]:
 
 
 class RandomRun:
-    def __init__(self, stack: contextlib.ExitStack, term: str, seed: int) -> None:
+    def __init__(self, stack: contextlib.ExitStack, term: str, seed: int, settings: str = "") -> None:
         options = ("--synchronous", "--term", term)
         self.rng = random.Random(seed)
         self.archive = Archive(stack)
+        settings = SETTINGS + self.archive.settings + settings
         disks = [make_small_disk(stack) for _ in range(2 * SERVERS)]
-        self.site = start_site(stack, stack.enter_context(Net(SERVERS)), options, SETTINGS + self.archive.settings,
+        self.site = start_site(stack, stack.enter_context(Net(SERVERS)), options, settings,
                                disks[:SERVERS], disks[SERVERS:], prepare_server)
         self.writers = start_writers(stack, [(copy.base, copy.port) for copy in self.site.copies])
         self.faults = faults.Faults(self.site, options)
@@ -318,9 +322,10 @@ class RandomRun:
     def rebuild_on_request(self) -> None:
         for copy in self.site.copies:
             reason = self.site.read_candidate(copy)["reason"] or ""
-            if "postgres rebuild" in reason:
+            if "postgres rebuild" in reason and self.site.read_view(copy)["level"] != "ok":
                 note(f"server {copy.slot}: {reason}")
-                faults.rebuild(copy)
+                run([P2POSCTL, "--socket", copy.node.socket, *reason.rpartition("p2posctl ")[2].split(), "--yes"],
+                    netns=copy.netns)
                 self.rebuilds += 1
 
     def read_settled(self, began: float) -> tuple[set[int], list[set[int]]]:
@@ -355,10 +360,55 @@ class RandomRun:
             shutil.copy(path, directory / (path.name if path.parent == self.site.base else f"{path.parent.name}.log"))
 
 
-def run_random(count: int, term: str, seed: int, names: list[str] | None, logs: pathlib.Path | None) -> bool:
+class SmallWalRun(RandomRun):
+    """The primary recycles its WAL all the time, so an outage of seconds is as long as one of hours elsewhere."""
+
+    def __init__(self, stack: contextlib.ExitStack, term: str, seed: int, has_archive: bool) -> None:
+        super().__init__(stack, term, seed, SMALL_WAL + ("" if has_archive else "archive_mode = off\nrestore_command = ''\n"))
+        self.is_done = threading.Event()
+        for copy in self.site.copies:
+            threading.Thread(target=self.write_ballast, args=(copy,), daemon=True).start()
+        stack.callback(self.is_done.set)
+
+    def write_ballast(self, copy: Copy) -> None:
+        sql = f"select pg_logical_emit_message(false, 'x', repeat('x', {BALLAST_BYTES})) where not pg_is_in_recovery()"
+        while not self.is_done.wait(BALLAST_PAUSE_S):
+            with contextlib.suppress(Failed), copy.connect() as session:
+                while not self.is_done.wait(BALLAST_PAUSE_S):
+                    session.query(sql)
+
+    def list_steps(self) -> dict[str, Callable[[Copy], None]]:
+        steps = super().list_steps()
+        names = ("kill_backend", "kill_postmaster", "kill_driver", "stop_immediately", "end_sessions", "move_here",
+                 "cut_power", "cut_off", "freeze", "restart_postgres")
+        return {**{name: steps[name] for name in names},
+                **{x.__name__: x for x in (self.return_late, self.fail_during_savepoints)}}
+
+    def return_late(self, copy: Copy) -> None:
+        """Before, when or after the primary removes the WAL that the copy needs."""
+        repair = self.rng.choice((self.faults.cut_power, self.faults.cut_off))(copy.slot)
+        primary = self.site.copies[wait_for_commit(self.writers, time.monotonic(), RECOVERY_S)[0]]
+        with contextlib.suppress(Failed), primary.connect() as session:  # a busy machine may cause another failover
+            for _ in range(self.rng.randrange(24)):
+                session.query("select pg_logical_emit_message(false, 'x', ''), pg_switch_wal()")
+            self.wait_randomly()
+            session.query("checkpoint")
+        repair()
+
+    def fail_during_savepoints(self, copy: Copy) -> None:
+        """A standby that starts after this checkpoint does not open before the transaction has ended."""
+        with self.primary.connect() as session:
+            session.query("begin;" + "savepoint s; insert into log values (0);" * 200)
+            for other in self.primary, copy:
+                other.query("checkpoint")
+            self.apply_outage(self.faults.cut_power, copy)
+
+
+def run_random(count: int, term: str, seed: int, names: list[str] | None, logs: pathlib.Path | None,
+               small_wal: str | None) -> bool:
     print(f"Seed {seed}.")
     with contextlib.ExitStack() as stack:
-        r = RandomRun(stack, term, seed)
+        r = SmallWalRun(stack, term, seed, small_wal == "archive") if small_wal else RandomRun(stack, term, seed)
         if logs:
             stack.callback(r.keep_logs, logs)
         steps = r.list_steps()

@@ -236,7 +236,7 @@ stage_slow_e2e() {
     test_incidents.Incidents.test_a_problem_that_lasts_and_its_end_are_sent_once \
     postgres_access postgres_servers.Upgrades \
     test_forecast views.StatusLine msg_limits command_stop || return 1
-  use_previous_release && P2POS_LONG=1 run_e2e postgres_problems waits
+  use_previous_release && P2POS_LONG=1 run_e2e postgres_return postgres_problems waits
 }
 stage_postgres_versions() {
   local prefix code=0
@@ -278,7 +278,11 @@ stage_chaos() { run_chaos 180 120; }
 stage_long_asan_sim() { build check-asan-sim; }
 stage_deep_tidy() { TIDY_DEEP=1 make -s lint-c; }
 stage_clang_build() { build CC=clang BUILD=build/clang all; }
-stage_postgres() { build all && python3 tests/bench/postgres.py failovers --term 3s; }
+stage_postgres() {
+  build all && python3 tests/bench/postgres.py failovers --term 3s &&
+    python3 tests/bench/postgres.py random --term 3s --small-wal archive &&
+    python3 tests/bench/postgres.py random --term 3s --small-wal no-archive
+}
 # The long variants measure time and need the CPU, so one class runs at a time.
 stage_long_e2e() {
   build all build/libnomem.so && use_previous_release && use_checker && use_page &&
