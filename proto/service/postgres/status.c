@@ -51,8 +51,11 @@ const char *pg_problem_fix(enum pg_problem problem)
 	case PG_PROBLEM_ARCHIVE_FAILING:
 		return "repair archive_command or its destination; PostgreSQL's log has the error";
 	case PG_PROBLEM_START_STALLED:
-		return "correct what PostgreSQL's log or the candidate's reason names, and check the disk";
-	case PG_PROBLEM_CATCH_UP_STALLED: return "read PostgreSQL's log, and end any query that holds up the replay";
+		return "correct what PostgreSQL's log or the candidate's reason names, and check the disk; "
+		       "if the data is damaged, rebuild the copy";
+	case PG_PROBLEM_CATCH_UP_STALLED:
+		return "read PostgreSQL's log, and end any query that holds up the replay; "
+		       "if the data is damaged, rebuild the copy";
 	case PG_PROBLEM_REWIND_STALLED: return "check the disk and the connection to the primary";
 	case PG_PROBLEM_REBUILD_STALLED: return "check the disk and the primary; repeat a rebuild that was interrupted";
 	case PG_PROBLEM_PREREQUISITE: /* one that only a later release knows */
