@@ -7,9 +7,9 @@ import shutil
 import signal
 
 from lib.abilities import needs
-from lib.postgres_case import DURABLE, SHORT_TERM, PostgresCase, with_stack
-from lib.postgres_site import Copy
-from p2pos import OLDER, P2POSCTL, Failed, long_test, needs_older, run, timed, wait_until
+from lib.postgres_case import DURABLE, SHORT_TERM, SMALL, PostgresCase, with_stack
+from lib.postgres_site import Copy, PostgresSite
+from p2pos import OLDER, P2POSCTL, Cluster, Failed, Net, long_test, needs_older, run, timed, wait_until
 
 PRELOAD = "shared_preload_libraries = 'pg_stat_statements'\n"
 INSERT = "insert into log select count(*) from each('a=>1'::hstore)"
@@ -134,7 +134,10 @@ class Software(PostgresCase):
     @with_stack
     def test_a_failover_prefers_a_usable_copy_and_loses_no_commit(self):
         self.OPTIONS = SHORT_TERM
-        a, b, c = self.make_site()
+        net = self.stack.enter_context(Net(3))
+        cluster = self.stack.enter_context(Cluster(3, hosts=net.hosts, netns=net.names)).form()
+        self.site = PostgresSite(self.stack, cluster, SMALL + DURABLE, net)
+        a, b, c = self.site.copies
         lib, _ = install_privately(b)
         c.use_port(a.port)
         b.use_port(a.port)
@@ -178,6 +181,9 @@ class Primary(PostgresCase):
     @with_stack
     def test_exhausted_connections_are_not_blamed_on_the_login(self):
         a, b = self.start_site(2, settings="max_wal_senders = 3\n")
+        with (b.dir / "pg_hba.conf").open("a") as file:
+            file.write("local replication all trust\n")
+        b.change_settings()
         with contextlib.ExitStack() as clients:
             with contextlib.suppress(Failed):
                 for _ in range(20):
