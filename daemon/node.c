@@ -41,19 +41,28 @@ static void on_first_snapshot(void *arg, const struct core_verdict *v)
 		log_warn("MEMBERSHIP", "first_snapshot_refused", kv_text("reason", v->error));
 }
 
-static void take_first_snapshot(struct node *n)
+bool node_read_first_snapshot(const struct node *n, struct buf *out)
 {
-	struct buf text = BUF_WITH_MAX(SNAPSHOT_BYTES_MAX), path = BUF_INIT;
+	struct buf path = BUF_INIT;
+	int err;
 
 	if (n->start.has_snapshot || n->start.has_floor)
-		return;
+		return false;
 	(void)buf_printf(&path, "%s/%s", n->paths.data_dir, FIRST_SNAPSHOT);
-	if (file_read(buf_cstr(&path), &text, NULL) == 0) {
+	err = file_read(buf_cstr(&path), out, NULL);
+	buf_deinit(&path);
+	return !err;
+}
+
+static void take_first_snapshot(struct node *n)
+{
+	struct buf text = BUF_WITH_MAX(SNAPSHOT_BYTES_MAX);
+
+	if (node_read_first_snapshot(n, &text)) {
 		/* The snapshot applies only once it is on disk. Until then the node would report `unconfigured`. */
 		control_hold_clients(n->control, true);
 		drive_publish(n->drive, buf_bytes(&text), on_first_snapshot, n);
 	}
-	buf_deinit(&path);
 	buf_deinit(&text);
 }
 

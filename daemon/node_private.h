@@ -181,6 +181,8 @@ int node_open_proxy(struct node *n);
 int node_open_dns(struct node *n);
 void node_build_net(struct node *n);
 void node_build_cluster(struct node *n);
+/* Returns false if `init` has left none, or the node has had a snapshot. */
+bool node_read_first_snapshot(const struct node *n, struct buf *out);
 int node_open_listener(struct node *n);
 /* Whether net.transports has it. */
 bool node_speaks(const struct node *n, enum net_transport transport);

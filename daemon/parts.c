@@ -22,6 +22,7 @@
 #include "daemon/sys/privs.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/cluster/restore.h"
 
 #define AGENT         "p2pos/" P2POS_VERSION
 #define SERVICE_GROUP "p2pos"
@@ -279,11 +280,27 @@ static enum leases_origin find_lease_origin(const struct node *n)
 	return st->lacks_lease_state || st->was_below_floor ? LEASES_ORIGIN_LOST : LEASES_ORIGIN_STORED;
 }
 
+/* The first snapshot may be as outdated as a backup. But it usually belongs to a new cluster, which must not wait. */
+static void begin_restore(struct node *n)
+{
+	struct store_note note = {.key = RESTORE_NOTE, .at_once = true};
+	struct buf first = BUF_WITH_MAX(SNAPSHOT_BYTES_MAX);
+
+	if (n->start.has_snapshot)
+		note.value = core_begin_restore(n->core, RESTORE_UNCONFIRMED, loop_now(n->loop));
+	else if (node_read_first_snapshot(n, &first))
+		note.value = core_begin_restore(n->core, RESTORE_WATCHING, loop_now(n->loop));
+	if (note.value.len > 0)
+		store_put_note(n->store, &note);
+	buf_deinit(&first);
+}
+
 void node_build_cluster(struct node *n)
 {
 	const struct bootstrap_opts boot = {.loop = n->loop, .dns = n->dns, .on_addr = wiring_addr,
 		.on_gone = wiring_addr_gone, .is_reached = wiring_is_reached, .arg = n};
 	const struct drive_watch watch = wiring_drive(n);
+	const enum leases_origin origin = find_lease_origin(n);
 	struct core_opts opts;
 	struct drive_opts drive;
 	struct lease_opts leases;
@@ -298,6 +315,8 @@ void node_build_cluster(struct node *n)
 	node_core_opts(n, &opts);
 	opts.instance = 1 + (uint32_t)rng_below(opts.rng, UINT32_MAX);
 	n->core = core_new(&opts, loop_wall(n->loop), loop_now(n->loop));
+	if (origin == LEASES_ORIGIN_LOST)
+		begin_restore(n);
 	load_core(n);
 	dht_protocol(n->config->cluster_id, n->kad_protocol);
 	drive = (struct drive_opts){.kad_protocol = n->kad_protocol,
@@ -316,7 +335,7 @@ void node_build_cluster(struct node *n)
 	leases.kept_count = n->start.lease_count;
 	leases.record = buf_bytes(&n->start.lease_voters);
 	leases.values = buf_bytes(&n->start.lease_values);
-	leases.origin = find_lease_origin(n);
+	leases.origin = origin;
 	n->leases = lease_drive_new(&leases);
 	lease_drive_set_membership(n->leases, core_snapshot(n->core));
 	wiring_services(n, &services);

@@ -7,16 +7,21 @@
 #include "daemon/node_private.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/cluster/restore.h"
 #include "proto/cluster/trust.h"
 
 #define BOOTSTRAP_NOTE "bootstrap" /* the key of the extra entries in the database */
 
 /* ---- mDNS ---- */
 
-static void on_addr(void *arg, const struct peer_id *peer, const struct maddr *addr)
+static void on_addr(void *arg, const struct peer_id *peer, const struct maddr *addr, struct bytes note)
 {
 	struct node *n = arg;
+	struct cluster_note cluster;
 
+	if (cluster_note_parse(note, &cluster) == 0 && strcmp(cluster.cluster_id, n->config->cluster_id) == 0 &&
+		system_keys_has(&n->config->system_keys, &cluster.system))
+		core_note_announcement(n->core, peer, loop_now(n->loop));
 	drive_addrs(n->drive, peer, addr, 1, CORE_ADDR_MDNS);
 	if (n->contacts)
 		contacts_add_hint(groups_find_table(n->groups, peer), peer, addr);

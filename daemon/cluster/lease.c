@@ -10,6 +10,8 @@
 #include "daemon/sys/metrics.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/cluster/restore.h"
+#include "proto/lease/suspend.h"
 #include "proto/p2pos/protocols.h"
 
 #define ASK_BYTES    1024
@@ -385,8 +387,15 @@ static void on_timer(void *arg, mono_t at)
 
 /* ---- facts ---- */
 
+static void follow_restore(struct lease_drive *d)
+{
+	if (leases_suspend(d->leases, core_is_unconfirmed(d->o.core), wall(d), now(d)))
+		wake(d);
+}
+
 void lease_drive_set_membership(struct lease_drive *d, const struct snapshot *held)
 {
+	follow_restore(d);
 	leases_list(d->leases, held, wall(d), now(d));
 	wake(d);
 }
@@ -411,8 +420,11 @@ void lease_drive_notify(struct lease_drive *d, const struct core_decision *x)
 		if (x->u.membership.source == SNAPSHOT_LOCAL)
 			leases_list_locally(d->leases, x->u.membership.snapshot, wall(d), now(d));
 		else
-			leases_list(d->leases, x->u.membership.snapshot, wall(d), now(d));
+			follow_restore(d);
+		leases_list(d->leases, x->u.membership.snapshot, wall(d), now(d));
 		wake(d);
+	} else if (x->kind == CORE_STORE_NOTE) {
+		follow_restore(d);
 	} else if (x->kind == CORE_DUPLICATE) {
 		leases_set_duplicate(d->leases, &x->peer, x->u.is_duplicate, wall(d), now(d));
 		wake(d);
@@ -425,6 +437,8 @@ void lease_drive_notify(struct lease_drive *d, const struct core_decision *x)
 
 void lease_drive_force(struct lease_drive *d)
 {
+	core_end_restore(d->o.core, wall(d), now(d));
+	follow_restore(d);
 	leases_force(d->leases, wall(d), now(d));
 	wake(d);
 }

@@ -114,7 +114,7 @@ static void on_packet(void *arg, struct bytes packet)
 	}
 	for (size_t i = 0; i < p->found_count; i++)
 		if (!p->found[i].is_gone && !peer_id_eq(&p->found[i].peer, self_peer(n->o.self)))
-			n->o.on_addr(n->o.arg, &p->found[i].peer, &p->found[i].addr);
+			n->o.on_addr(n->o.arg, &p->found[i].peer, &p->found[i].addr, p->note);
 }
 
 /* ---- links ---- */

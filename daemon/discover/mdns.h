@@ -13,8 +13,8 @@ struct mdns_discovery_opts {
 	struct loop *loop;
 	struct rng *rng;
 	const struct self *self; /* borrowed */
-	/* A response gives `addr` for `peer`. The claim is not authenticated. */
-	void (*on_addr)(void *arg, const struct peer_id *peer, const struct maddr *addr);
+	/* A response gives `addr` for `peer`, and perhaps a cluster note. Neither is authenticated. */
+	void (*on_addr)(void *arg, const struct peer_id *peer, const struct maddr *addr, struct bytes note);
 	/* Gets this node's cluster. Returns false if the node is not a member of one. */
 	bool (*cluster)(void *arg, struct cluster_note *ret);
 	void *arg;

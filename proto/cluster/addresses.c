@@ -11,7 +11,7 @@
  * few dials. */
 static bool is_worth_a_try(struct core *c, const struct peer *p, const struct maddr *a, mono_t now)
 {
-	if (!p || p->is_self || (!p->is_member && !address_book_is_configured(&p->book)))
+	if (!p || p->is_self || (!p->is_member && !p->is_announced && !address_book_is_configured(&p->book)))
 		return false;
 	return scheduler_allow_unauthenticated(&c->scheduler, &p->dialing, a, now);
 }
@@ -27,6 +27,7 @@ void core_addrs(struct core *c, const struct peer_id *peer, const struct maddr *
 		p = from > CORE_ADDR_HINT ? peer_find(c, peer) : peer_get(c, peer);
 		if (!p)
 			return;
+		p->is_bootstrap |= from == CORE_ADDR_CONFIG || from == CORE_ADDR_DNS;
 	}
 	for (size_t i = 0; i < count; i++) {
 		struct maddr a = addrs[i];

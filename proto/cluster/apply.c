@@ -192,5 +192,6 @@ void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t 
 		core_arm_by(c, TIMER_RESOLVE, mono_add_ms(now, SCHEDULER_SEARCH_MS));
 		lookup_schedule(c, now);
 	}
+	restore_note_change(c, old, wall, now);
 	sweep(c, &d);
 }

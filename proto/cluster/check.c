@@ -67,7 +67,7 @@ void core_check(const struct core *c)
 	struct state_facts f = {.has_list = c->members.has_held,
 		.is_member = c->configured,
 		.members = snapshot_voter_count(&c->members.held),
-		.online = c->voters_online - c->status.ahead};
+		.online = core_is_unconfirmed(c) ? 0 : c->voters_online - c->status.ahead};
 
 	accept_check(&c->accept);
 	detector_check(&c->detector);

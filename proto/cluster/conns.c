@@ -218,6 +218,7 @@ enum core_class core_conn_up(struct core *c, uint64_t conn, const struct peer_id
 	enum core_class klass;
 	struct peer *p;
 	struct link *l;
+	bool is_asked;
 
 	*ret_why = close_reason_name(CLOSE_SELF);
 	if (peer_id_eq(peer, &c->self)) {
@@ -229,8 +230,10 @@ enum core_class core_conn_up(struct core *c, uint64_t conn, const struct peer_id
 	if (!p)
 		return CORE_REFUSED;
 	klass = gate_class(c, p);
-	why = refusal(c, p, klass, side);
-	if (why == CLOSE_NONE)
+	/* Guests that fill the table must not keep a restored node from asking a non-member. */
+	is_asked = klass == CORE_GUEST && dial && c->restore.state != RESTORE_NONE;
+	why = refusal(c, p, is_asked ? CORE_OPEN : klass, side);
+	if (why == CLOSE_NONE && !is_asked)
 		klass = gate_room(c, klass, side, &why, wall, now);
 	*ret_why = close_reason_name(why);
 	/* Making room may have closed the last conn of this very peer, and forgotten it. */
@@ -249,6 +252,7 @@ enum core_class core_conn_up(struct core *c, uint64_t conn, const struct peer_id
 	place_set(&l->remote, remote);
 	l->up_wall = wall;
 	link_set_class(c, l, klass);
+	p->is_bootstrap |= is_asked && addrs_find(&c->scheduler.seeds, remote);
 	if (side == CONN_DIALER)
 		l->choice.is_backup = scheduler_note_success(&c->scheduler, dial, &p->dialing, remote, wall, now);
 	came_up(c, l, remote, since, wall, now);

@@ -125,6 +125,7 @@ void core_configure(struct core *c, const struct core_opts *opts, wall_t wall, m
 	core_arm(c, TIMER_RESOLVE, now);
 	liveness_configure(c, now);
 	indirect_probe_missing(c, now);
+	restore_start_round(c, now);
 	core_settle(c, wall, now);
 }
 
@@ -135,6 +136,11 @@ static void load_mark(
 {
 	struct peer *p = peer_find(c, &k->peer);
 
+	if (!p && k->addr.len > 0 && c->restore.state != RESTORE_NONE) { /* a former member may have joined again */
+		p = peer_get(c, &k->peer);
+		if (p)
+			address_book_restore(&p->book, &k->addr, k->last_seen, now);
+	}
 	if (!p || !p->is_member) {
 		if (!p || !p->is_self)
 			return;
@@ -160,6 +166,8 @@ void core_load(struct core *c, const struct core_memory *m, wall_t wall, mono_t 
 	news_from_membership(c);
 	revocations_load(c, m->notes, m->note_count);
 	revocations_review_issuer(c);
+	for (size_t i = 0; i < m->note_count; i++)
+		restore_load(c, &m->notes[i]);
 	if (c->members.has_held)
 		apply_held(c, &none, wall, now);
 	for (size_t i = 0; i < m->mark_count; i++)
@@ -316,6 +324,7 @@ static void ring(struct core *c, struct timer *t, wall_t wall, mono_t now)
 	case TIMER_SPREAD: snapshots_offer_to_members(c); break;
 	case TIMER_REVIEW: review(c, wall, now); break;
 	case TIMER_DUPLICATES: identity_expire_marks(c, now); break;
+	case TIMER_RESTORE: restore_review(c, now); break;
 	case TIMER_LINK: ring_link(c, t->of, wall, now); break;
 	case TIMER_EXCLUSION: snapshots_exclusion_timer(c, t->of, now); break;
 	case TIMER_DIAL: mesh_dial_timer(c, t->of, now); break;
@@ -344,6 +353,7 @@ mono_t core_deadline(const struct core *c)
 
 void core_bootstrap_now(struct core *c, wall_t wall, mono_t now)
 {
+	restore_start_round(c, now);
 	scheduler_force_resolve(&c->scheduler);
 	mesh_resolve(c, now);
 	core_settle(c, wall, now);

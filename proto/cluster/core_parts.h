@@ -334,6 +334,18 @@ void snapshots_offer_to_members(struct core *c);                  /* TIMER_SPREA
 void snapshots_start_pulls(struct core *c, mono_t now);           /* TIMER_PULLS */
 void snapshots_sync(struct core *c, bool force, mono_t now);      /* TIMER_SYNC; see spread_sync_with() */
 
+/* ---- restore.c ---------------------------------------------------------------------------- */
+
+void restore_load(struct core *c, const struct core_note *note);
+/* The others do nothing on a node that was not restored. */
+void restore_start_round(struct core *c, mono_t now);
+void restore_ask(struct core *c, struct link *l, mono_t now);
+/* Call this after accept.h has read the pushed snapshot, or the response to a pull. */
+void restore_note_snapshot(struct core *c, struct link *l, enum snapshot_source source, struct bytes json, mono_t now);
+void restore_note_change(struct core *c, const struct snapshot *old, wall_t wall, mono_t now);
+void restore_review(struct core *c, mono_t now);
+enum core_outdated restore_find_outdated(const struct core *c);
+
 /* ---- trust.c ------------------------------------------------------------------------------ */
 
 void trust_configure(struct core *c, const struct system_keys *keys, mono_t now);

@@ -10,6 +10,7 @@
 #include "proto/base/mem.h"
 #include "proto/cluster/core.h"
 #include "proto/cluster/inspect.h"
+#include "proto/cluster/restore.h"
 #include "proto/cluster/timer.h"
 #include "proto/liveness/challenges.h"
 #include "proto/liveness/detector.h"
@@ -76,6 +77,8 @@ struct peer {
 	bool told_online;         /* the state that was last reported to the driver */
 	bool is_relay;            /* it is known to have relayed for members (relays.h) */
 	bool was_member;          /* it was a member during this run, so it is told of its removal when it connects */
+	bool is_bootstrap;        /* a bootstrap entry has named it, or has led to it */
+	bool is_announced;        /* see core_note_announcement() */
 	bool is_record_unsent;    /* see records_timer() */
 	bool beat_suspected;      /* its newest heartbeat was flooded as suspected (flood.c) */
 	uint64_t serial;          /* never used twice */
@@ -172,6 +175,7 @@ struct link {
 
 	struct revocation_sync revocations;
 	struct catch_up_conn catch_up;
+	bool has_made_false_claim; /* restore.c verifies no further snapshot from it in this round */
 
 	struct bucket suspect_rate, indirect_rate, sync_rate;
 
@@ -210,6 +214,7 @@ enum core_timer {
 	TIMER_REVIEW,       /* check expiry dates and clocks */
 	TIMER_DUPLICATES,   /* the mark of a duplicate identity may have expired */
 	TIMER_GAPS,         /* review the gap report and the survey before the next TIMER_PROBE */
+	TIMER_RESTORE,      /* review the search for a newer membership */
 	TIMER_GLOBAL_COUNT,
 	TIMER_LINK,      /* of one connection */
 	TIMER_EXCLUSION, /* of one connection: the member has not shown that it lists this node */
@@ -279,6 +284,15 @@ struct catch_up_state {
 	mono_t closed_at; /* when a connection to a member last ended */
 };
 
+/* restore.c */
+struct restore {
+	enum restore_state state;
+	bool is_searching; /* a round is in progress */
+	mono_t round_at, watch_until;
+	struct snapshot_stamp newer; /* the newest that a peer has shown; it has no date if its system key is unknown */
+	char note[64];
+};
+
 /* state.c */
 struct node_status {
 	enum core_state state;
@@ -337,6 +351,7 @@ struct core {
 	struct former_members former;
 	struct revocation_state revocations;
 	struct catch_up_state catch_up;
+	struct restore restore;
 	wall_t invited_until; /* see core_expect_invited() */
 	bool needs_removed_voters; /* see core_keep_removed_voters() */
 	struct join_requests joins;

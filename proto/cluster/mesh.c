@@ -17,6 +17,14 @@ static bool must_slow_down(const struct core *c, const struct peer *p, mono_t no
 	return detector_is_overloaded(&c->detector, now);
 }
 
+/* A restored node also dials non-members (restore.h). */
+static bool is_searched(const struct core *c, const struct peer *p)
+{
+	if (!c->restore.is_searching || p->is_member)
+		return false;
+	return p->is_announced || p->is_bootstrap || p->book.reached_at;
+}
+
 static struct scheduler_facts collect_facts(const struct core *c, const struct peer *p, mono_t now)
 {
 	const struct link *l = p->link;
@@ -31,7 +39,7 @@ static struct scheduler_facts collect_facts(const struct core *c, const struct p
 		.is_self = p->is_self,
 		.is_contact = p->is_contact,
 		.is_non_voting = p->is_non_voting,
-		.is_target = p->target.is_wanted,
+		.is_target = p->target.is_wanted || is_searched(c, p),
 		.is_requested = target_is_requested(&p->target, now),
 		.remote = l ? l->remote : NULL,
 		.up = l ? l->up : MONO_ZERO,
@@ -53,7 +61,7 @@ static void announce_dial(struct core *c, struct core_dial *take_dial)
 
 bool mesh_needs(const struct core *c)
 {
-	if (!c->configured || !targets_are_all_connected(&c->targets))
+	if (!c->configured || c->restore.is_searching || !targets_are_all_connected(&c->targets))
 		return true;
 	/* A silent conn stays until there is a better one. */
 	list_each (node, &c->member_links) {

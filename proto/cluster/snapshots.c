@@ -116,6 +116,7 @@ void snapshots_note_conn(struct core *c, struct link *l, mono_t now)
 	spread_met(&c->spread, &conn, now);
 	news_from_membership(c);
 	snapshots_await_inclusion(c, l, now);
+	restore_ask(c, l, now);
 	if (lost_change_is_recent(&c->lost, now))
 		snapshots_forward_lost(c, l);
 }
@@ -172,6 +173,13 @@ void core_snapshot_in(struct core *c, uint64_t token, enum snapshot_source sourc
 	enum accept_result result;
 	struct maddr remote;
 
+	/* An admin has based this change on the backup. A node that is not identified yet is asked afterwards. */
+	if (l && core_is_unconfirmed(c) && !link_is_member(l) && !(l->speaks & CORE_SPEAKS_HEARTBEAT)) {
+		membership_emit(&c->events, MEMBERSHIP_VERDICT, NULL)->u.verdict = (struct membership_verdict){
+			.token = token, .reason = SNAPSHOT_RATE_LIMITED, .error = RESTORE_TEXT};
+		news_from_membership(c);
+		return;
+	}
 	/* A member that has refused pulls since it removed this node may have added it again. It pushes only once, so a
 	 * pull must follow if the snapshot cannot be stored. */
 	if (l && !c->configured && c->members.has_held)
@@ -185,6 +193,8 @@ void core_snapshot_in(struct core *c, uint64_t token, enum snapshot_source sourc
 	news_from_membership(c);
 	if (l)
 		review_exclusion(c, l, result == ACCEPT_EXCLUDES_US, now);
+	if (l && result != ACCEPT_UNREAD)
+		restore_note_snapshot(c, l, source, json, now);
 	if (result != ACCEPT_UNREAD)
 		snapshots_review(c, false, now);
 	core_settle(c, wall, now);
@@ -348,10 +358,14 @@ void core_pull_done(struct core *c, uint64_t conn, struct bytes json, int err, w
 	if (err == P2P_ERR_UNSUPPORTED)
 		l->speaks &= ~CORE_SPEAKS_PULL;
 	from = describe_link(l);
+	/* A peer that has removed this node shows its snapshot only in exchange for one that lists this node. */
+	from.was_member |= err == P2P_ERR_UNSUPPORTED && from.is_dialer && c->restore.state != RESTORE_NONE;
 	excludes_us = spread_pull_done(&c->spread, &from, err, now);
 	if (!err && accept_pulled(&c->accept, &from, json, wall, now) == ACCEPT_EXCLUDES_US)
 		excludes_us = true;
 	news_from_membership(c);
+	if (!err)
+		restore_note_snapshot(c, l, SNAPSHOT_PULLED, json, now);
 	catch_up_note_pull(c, l, !err, now);
 	review_exclusion(c, l, excludes_us, now);
 	if (err == P2P_ERR_TIMEOUT && !c->configured && mono_since_ms(now, l->heard) >= SILENT_DEAD_AFTERS * c->dead_ms)

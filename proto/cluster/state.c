@@ -10,6 +10,7 @@
 #include "proto/p2pos/quorum.h"
 
 #define REASON_OUTDATED "membership_outdated"
+#define REASON_RESTORED "restored"
 
 enum core_state state_of(const struct state_facts *f)
 {
@@ -125,7 +126,10 @@ static bool reason_of(struct core *c, enum core_state next, char *to, size_t siz
 	case CORE_DEGRADED:
 		if (c->status.outdated != CORE_UP_TO_DATE)
 			why = REASON_OUTDATED;
-		else if (c->status.state == CORE_DEGRADED && strcmp(c->status.reason, REASON_OUTDATED) != 0)
+		else if (core_is_unconfirmed(c))
+			why = REASON_RESTORED;
+		else if (c->status.state == CORE_DEGRADED && strcmp(c->status.reason, REASON_OUTDATED) != 0 &&
+			 strcmp(c->status.reason, REASON_RESTORED) != 0)
 			why = c->status.reason;
 		else if (c->status.state == CORE_HEALTHY && c->status.trigger[0])
 			why = c->status.trigger;
@@ -179,7 +183,7 @@ static void evaluate(struct core *c, wall_t wall, mono_t now)
 	struct state_facts f = {.has_list = c->members.has_held,
 		.is_member = c->configured,
 		.members = snapshot_voter_count(&c->members.held),
-		.online = c->voters_online - c->status.ahead};
+		.online = core_is_unconfirmed(c) ? 0 : c->voters_online - c->status.ahead};
 	enum core_state next = state_of(&f);
 	char reason[sizeof(c->status.reason)];
 	bool is_removal = reason_of(c, next, reason, sizeof(reason));
@@ -201,10 +205,13 @@ static void evaluate(struct core *c, wall_t wall, mono_t now)
 
 void state_update(struct core *c, wall_t wall, mono_t now)
 {
+	const enum core_outdated before = c->status.outdated;
 	size_t ahead = trust_count_ahead(c, &c->status.outdated);
 
 	assert(ahead <= c->voters_online);
-	if (!c->status.is_dirty && ahead == c->status.ahead)
+	if (c->status.outdated == CORE_UP_TO_DATE)
+		c->status.outdated = restore_find_outdated(c);
+	if (!c->status.is_dirty && ahead == c->status.ahead && before == c->status.outdated)
 		return;
 	c->status.ahead = ahead;
 	c->status.is_dirty = false;

@@ -9,6 +9,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
 #include "proto/cluster/inspect.h"
+#include "proto/cluster/restore.h"
 #include "proto/diagnose/causes.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -291,7 +292,11 @@ static void explain_configured(
 			e->cause = "membership_outdated";
 		return;
 	}
-	if (v->state == CORE_DEGRADED)
+	if (core_is_unconfirmed(c) && v->voters_online >= v->needed) {
+		e->cause = "restored";
+		NOTE(e, RESTORE_TEXT "\n");
+		ADVISE(e, "wait: it asks the peers that it can find, which takes 10 to 30 seconds\n");
+	} else if (v->state == CORE_DEGRADED)
 		ADVISE(e, "the node becomes healthy when %zu more %s%s online\n", v->needed - v->voters_online,
 			name_voter(v), v->needed - v->voters_online == 1 ? " is" : "s are");
 }

@@ -12,6 +12,8 @@ static json_t *write_tolerance(
 		return json_null();
 	if (status->state == VIEW_NODE_DEGRADED && status->is_outdated)
 		return json_string("its membership is outdated");
+	if (status->state == VIEW_NODE_DEGRADED && lacking <= 0)
+		return json_string("it was restored, and is searching for a newer membership");
 	if (status->state == VIEW_NODE_DEGRADED)
 		return json_sprintf("%lld more %s%s must come online", lacking,
 			status->voter_count < status->member_count ? "voter" : "server", lacking == 1 ? "" : "s");

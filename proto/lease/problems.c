@@ -38,6 +38,8 @@ const char *lease_problems_fix(const struct lease_problems *p, const struct leas
 
 	if (needs_reset && voters_may_be_reset(l))
 		return "wait: the forced change is resetting the voters";
+	if (p->outage == LEASE_OUTAGE_RECOVERING && voters_are_suspended(l)) /* a reset could cause a split brain */
+		return "let this restored node confirm its membership; for details: p2posctl explain";
 	/* The change may have been forced on another node, whose reset takes a few seconds. */
 	if (p->outage == LEASE_OUTAGE_BLOCKED && mono_since_ms(p->updated_at, p->found_at) < LEASE_OUTAGE_AFTER_MS)
 		return NULL;

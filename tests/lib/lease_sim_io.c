@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "proto/base/err.h"
+#include "proto/cluster/restore.h"
+#include "proto/lease/suspend.h"
 #include "tests/lib/p2ptest.h"
 
 #define SYNC_MS 1000 /* the shortest interval between two pulls that the lease module causes */
@@ -349,6 +351,7 @@ static void on_decision(void *arg, unsigned node, const struct core_decision *d)
 	struct sim_node *n = &s->nodes[node];
 
 	sim_read_clock(s);
+	(void)leases_suspend(n->leases, core_is_unconfirmed(town_core(s->town, node)), CLOCKS(s, n));
 	if (s->on_core_decision)
 		s->on_core_decision(node, d);
 	if (d->kind == CORE_MEMBERSHIP) {

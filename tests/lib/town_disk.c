@@ -3,6 +3,8 @@
 #include "tests/lib/town_parts.h"
 
 #include "proto/base/mem.h"
+#include "proto/base/text.h"
+#include "proto/cluster/restore.h"
 #include <assert.h>
 #include <stdlib.h>
 
@@ -166,6 +168,9 @@ void town_remember(struct town *t, struct node *n, const struct core_decision *d
 		return;
 	if (d->kind == CORE_STORE_MARK) {
 		n->disk.marks[i] = d->u.mark;
+	} else if (d->kind == CORE_STORE_NOTE) {
+		if (strcmp(d->text, RESTORE_NOTE) == 0) /* the peers repeat the content of the other notes */
+			(void)text_copy(n->disk.restore_note, sizeof(n->disk.restore_note), d->json);
 	} else {
 		buf_reset(&n->disk.records[i]);
 		(void)buf_put(&n->disk.records[i], d->json);
@@ -182,6 +187,7 @@ void town_wipe(struct town *t, unsigned node)
 	buf_reset(&d->snapshot);
 	d->floor = (struct snapshot_stamp){0};
 	d->unclean = false;
+	d->restore_note[0] = '\0';
 	for (unsigned i = 0; i < t->o.nodes; i++) {
 		d->marks[i] = (struct core_stored_mark){
 			.peer = t->nodes[i].id, .heartbeat_ts = WALL_ZERO, .last_seen = WALL_ZERO};
@@ -279,8 +285,9 @@ void town_boot(struct town *t, struct node *n)
 		.floor = n->disk.floor,
 		.marks = n->disk.marks,
 		.mark_count = t->o.nodes,
-		.notes = &(struct core_note){CORE_REVOCATIONS_NOTE, buf_bytes(&n->disk.revocations)},
-		.note_count = 1,
+		.notes = (struct core_note[]){{CORE_REVOCATIONS_NOTE, buf_bytes(&n->disk.revocations)},
+			{RESTORE_NOTE, bytes_str(n->disk.restore_note)}},
+		.note_count = 2,
 		.unclean = n->disk.unclean};
 	struct bytes *records = xcalloc(t->o.nodes, sizeof(*records));
 
@@ -294,6 +301,9 @@ void town_boot(struct town *t, struct node *n)
 	n->core = core_new(&o, NOW(t, n));
 	n->up = true;
 	n->state_known = false;
+	if (n->disk.is_backup && m.snapshot.len > 0)
+		(void)core_begin_restore(n->core, RESTORE_UNCONFIRMED, town_now(t));
+	n->disk.is_backup = false;
 	core_load(n->core, &m, NOW(t, n));
 	free(records);
 	n->disk.unclean = true; /* until it ends cleanly, as only town_restart() does */

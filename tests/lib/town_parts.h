@@ -86,6 +86,8 @@ struct disk {
 	bool is_full;
 	struct buf snapshot, older; /* `older`: what was there when the node last started */
 	struct buf revocations;
+	char restore_note[64];
+	bool is_backup; /* until the next start */
 	struct snapshot_stamp floor, older_floor;
 	struct core_stored_mark *marks; /* by node */
 	struct buf *records;            /* by node */

@@ -536,7 +536,7 @@ static void carry_out(struct town *t, struct node *n, const struct core_decision
 	case CORE_STORE_SNAPSHOT: town_store(t, n, &d->u.store); break;
 	case CORE_STORE_RECORD:
 	case CORE_STORE_MARK: town_remember(t, n, d); break;
-	case CORE_STORE_NOTE: break; /* its disk keeps none: others tell it again */
+	case CORE_STORE_NOTE: town_remember(t, n, d); break;
 	case CORE_MEMBER_METADATA:
 	case CORE_MEMBER_DRAINED: break;
 	case CORE_DUPLICATE: t->count.duplicates += d->u.is_duplicate; break;

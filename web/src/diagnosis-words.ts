@@ -176,6 +176,7 @@ export const diagnosesZh: DiagnosisWords = {
 		list_lost: { text: '成员快照已丢失，本节点只接受不早于原快照的快照。', fix: '请让本节点连接到任一成员，以重新获取快照。' },
 		no_snapshot: { text: '本节点还没有成员快照。', fix: '如果本节点无法连接任何成员，请先检查网络和防火墙。否则请在任一成员上批准本节点；如果是新集群，请发布第一份快照。' },
 		not_a_member: { text: '本节点不在当前的成员快照中。', fix: '请在任一成员上添加本节点。' },
+		restored: { text: '本节点从备份恢复，尚未确认其成员快照是最新的。', fix: '请等待 10 到 30 秒，本节点正在询问能找到的节点。' },
 		too_few_online: { text: '在线成员不足法定人数。', fix: '请恢复离线的成员。' },
 	},
 	outages: {

@@ -20,6 +20,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
+#include "proto/cluster/restore.h"
 #include "proto/cluster/trust.h"
 #include "proto/membership/publish_check.h"
 #include "proto/p2pos/versions.h"
@@ -262,6 +263,8 @@ static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
 		return call_fail(c, RPC_ERR_UNCONFIGURED,
 			"this node is not in a cluster, and the snapshot does not include it");
 	case PUBLISH_NO_QUORUM:
+		if (view.voters_online >= view.needed && view.outdated == CORE_UP_TO_DATE)
+			return call_fail(c, RPC_ERR_NO_QUORUM, "no quorum: " RESTORE_TEXT "; try again in 30 seconds");
 		if (view.voters_online >= view.needed)
 			return call_fail(c, RPC_ERR_NO_QUORUM, "no quorum: this node's membership is outdated");
 		return call_fail(c, RPC_ERR_NO_QUORUM, "no quorum: %zu of %zu %s are online, %zu are needed",

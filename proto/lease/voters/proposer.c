@@ -198,6 +198,8 @@ static void try_to_recover(struct leases *l, mono_t now)
 	const struct round *r = &v->round;
 	bool is_agreed = voters_are_agreed(l);
 
+	if (v->is_suspended)
+		return;
 	if (!has_seen_enough(l, now))
 		return;
 	v->promised_ballot = max_u64(v->promised_ballot, v->highest_ballot);

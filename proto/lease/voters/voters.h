@@ -84,6 +84,7 @@ bool voters_are_members(const struct leases *l);
 bool voters_trust(const struct leases *l, const struct peer_id *peer);
 bool voters_must_import(const struct leases *l);
 bool voters_can_vote(const struct leases *l);
+bool voters_are_suspended(const struct leases *l);
 
 /* May this node vote on the request? Returns LEASE_YES or the refusal. */
 enum lease_vote voters_check_request(

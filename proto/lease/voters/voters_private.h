@@ -31,6 +31,7 @@ struct voters {
 
 	bool is_unused_key; /* the key had never voted when this process started */
 	bool is_recovered;  /* LOST, and the chain is known; only the wait is left */
+	bool is_suspended;  /* LOST, and it must not recover; see leases_suspend() */
 	bool is_importing;  /* the promises have been fetched and are being written */
 	bool is_blocked;    /* in the last poll, no quorum of the present voters could take part */
 	bool is_stranded;   /* in the last poll, a quorum of the members knew of no voter set at all */

@@ -1,0 +1,286 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/cluster/restore.h"
+
+#include <stdio.h>
+
+#include "proto/base/text.h"
+#include "proto/cluster/core_parts.h"
+#include "proto/p2pos/exchange.h"
+#include "proto/p2pos/quorum.h"
+
+#define REVIEW_MS 250    /* while the node is unconfirmed, or a round is in progress */
+#define WATCH_MS  600000 /* between two rounds of a confirmed node */
+#define HOUR_MS   3600000
+
+/* ---- the state ---- */
+
+static void enter_state(struct core *c, enum restore_state state, mono_t now)
+{
+	struct restore *r = &c->restore;
+	struct news *n = news_add(c, CORE_STORE_NOTE);
+
+	if (r->state == RESTORE_UNCONFIRMED)
+		r->watch_until = mono_add_ms(now, HOUR_MS);
+	r->state = state;
+	(void)snprintf(r->note, sizeof(r->note), "%d %lld %lld %d", (int)state, (long long)r->newer.reset,
+		(long long)r->newer.issued_at.sec, (int)r->newer.issued_at.nsec);
+	n->d.peer = c->self;
+	n->d.text = RESTORE_NOTE;
+	(void)buf_put_str(&n->bytes, state == RESTORE_NONE ? "" : r->note); /* no maximum */
+	core_arm(c, TIMER_RESTORE, now);
+	state_invalidate(c);
+}
+
+void restore_load(struct core *c, const struct core_note *note)
+{
+	struct restore *r = &c->restore;
+	char *at = r->note;
+
+	if (r->state != RESTORE_NONE) /* the note is from an earlier restore */
+		return;
+	if (strcmp(note->key, RESTORE_NOTE) != 0 || note->value.len == 0)
+		return;
+	(void)text_copy(r->note, sizeof(r->note), note->value);
+	r->state = strtol(at, &at, 10) == RESTORE_WATCHING ? RESTORE_WATCHING : RESTORE_UNCONFIRMED;
+	r->newer.reset = strtoll(at, &at, 10);
+	r->newer.issued_at.sec = strtoll(at, &at, 10);
+	r->newer.issued_at.nsec = (int32_t)strtol(at, &at, 10);
+}
+
+struct bytes core_begin_restore(struct core *c, enum restore_state state, mono_t now)
+{
+	assert(state != RESTORE_NONE && !c->members.has_held);
+	enter_state(c, state, now);
+	return bytes_str(c->restore.note);
+}
+
+void core_end_restore(struct core *c, wall_t wall, mono_t now)
+{
+	if (c->restore.state != RESTORE_NONE)
+		enter_state(c, RESTORE_NONE, now);
+	core_settle(c, wall, now);
+}
+
+bool core_is_unconfirmed(const struct core *c)
+{
+	return c->restore.state == RESTORE_UNCONFIRMED;
+}
+
+/* ---- newer snapshots ---- */
+
+/* The hash is left out, because the note lacks it. */
+static bool is_after(struct snapshot_stamp a, struct snapshot_stamp b)
+{
+	return a.reset != b.reset ? a.reset > b.reset : wall_cmp(a.issued_at, b.issued_at) > 0;
+}
+
+static bool is_voter(const struct peer *p)
+{
+	return p->is_member && !p->is_non_voting;
+}
+
+static bool is_sole_voter(const struct core *c)
+{
+	return is_voter(c->me) && snapshot_voter_count(&c->members.held) == 1;
+}
+
+enum core_outdated restore_find_outdated(const struct core *c)
+{
+	if (c->restore.state == RESTORE_NONE)
+		return CORE_UP_TO_DATE;
+	if (!is_after(c->restore.newer, snapshot_stamp(&c->members.held)))
+		return CORE_UP_TO_DATE;
+	if (core_is_storing_snapshot(c))
+		return CORE_UP_TO_DATE;
+	return c->restore.newer.issued_at.sec == 0 ? CORE_OUTDATED_KEY : CORE_OUTDATED_PROOF;
+}
+
+/* Returns the stamp that the cluster has reached according to `s`, or zero. */
+static struct snapshot_stamp weigh_snapshot(const struct core *c, const struct peer *sender, const struct snapshot *s)
+{
+	const struct members *m = &c->members;
+	const struct snapshot_rules rules = {
+		.cluster_id = c->cluster_id, .system = members_select_system_key(m, s), .source = SNAPSHOT_STORED};
+	struct snapshot_stamp stamp = {0};
+	enum snapshot_reason reason;
+
+	(void)snapshot_check(s, &rules, &reason);
+	/* The old system key does not sign its successor, so any non-member could make this claim. */
+	if (reason == SNAPSHOT_PROOF_SIGNATURE && snapshot_is_later_generation(s, &m->held)) {
+		if (sender->is_member || sender->is_bootstrap)
+			stamp.reset = (reset_generation(m->held.reset.number) + 1) * RESET_GENERATION_SIZE;
+		return stamp;
+	}
+	if (reason != SNAPSHOT_OK) /* this includes an admin whom the snapshot's own reset revokes */
+		return stamp;
+	return members_has_newer_basis(m, s) ? stamp : snapshot_stamp(s);
+}
+
+static bool may_have_newer(const struct core *c, const struct link *l)
+{
+	const struct snapshot_stamp *theirs = spread_status(&l->spread).has;
+
+	if (c->restore.state == RESTORE_NONE)
+		return false;
+	if (c->restore.state == RESTORE_WATCHING && is_voter(l->peer)) /* it withholds its own vote */
+		return false;
+	if (!(l->speaks & CORE_SPEAKS_HEARTBEAT)) /* an admin's draft is in effect nowhere */
+		return false;
+	if (l->has_made_false_claim)
+		return false;
+	return theirs && is_after(*theirs, snapshot_stamp(&c->members.held)) && is_after(*theirs, c->restore.newer);
+}
+
+void restore_note_snapshot(struct core *c, struct link *l, enum snapshot_source source, struct bytes json, mono_t now)
+{
+	struct snapshot_stamp shown = {0};
+	struct pull_answer answer = {0};
+	enum snapshot_reason reason;
+
+	if (!may_have_newer(c, l))
+		return;
+	if (source != SNAPSHOT_PULLED)
+		answer.has_snapshot = snapshot_parse(json, &answer.snapshot, &reason) == 0;
+	else
+		(void)pull_answer_parse(json, &answer, &reason);
+	if (answer.has_snapshot)
+		shown = weigh_snapshot(c, l->peer, &answer.snapshot);
+	pull_answer_deinit(&answer);
+	l->has_made_false_claim = !is_after(shown, c->restore.newer);
+	if (l->has_made_false_claim)
+		return;
+	c->restore.newer = shown;
+	enter_state(c, c->restore.state, now);
+}
+
+/* Has the current snapshot come from the cluster as this node knew it? */
+static bool is_ordinary_change(const struct members *m, const struct snapshot *old, wall_t wall)
+{
+	if (m->held_source == SNAPSHOT_LOCAL)
+		return true;
+	if (snapshot_is_voter(old, &m->held_from))
+		return true;
+	if (wall_diff_ms(wall, m->held.issued_at) > WATCH_MS)
+		return false;
+	return peer_id_eq(&m->held_from, &m->held.issuer) || snapshot_has_member(old, &m->held_from);
+}
+
+void restore_note_change(struct core *c, const struct snapshot *old, wall_t wall, mono_t now)
+{
+	if (c->restore.state == RESTORE_NONE)
+		return;
+	if (!c->configured)
+		enter_state(c, RESTORE_NONE, now);
+	else if (old->member_count == 0)
+		restore_start_round(c, now);
+	else if (c->restore.state == RESTORE_UNCONFIRMED)
+		return;
+	else if (is_ordinary_change(&c->members, old, wall))
+		enter_state(c, RESTORE_NONE, now);
+	else if (!snapshot_has_same_voters(&c->members.held, old))
+		enter_state(c, RESTORE_UNCONFIRMED, now);
+}
+
+/* ---- rounds ---- */
+
+void restore_ask(struct core *c, struct link *l, mono_t now)
+{
+	if (c->restore.state == RESTORE_NONE)
+		return;
+	if (link_is_member(l) && (!core_is_unconfirmed(c) || spread_has_current(&c->spread, &l->spread)))
+		return;
+	if (snapshots_pull_from(c, l))
+		snapshots_start_pulls(c, now);
+}
+
+void restore_start_round(struct core *c, mono_t now)
+{
+	if (c->restore.state == RESTORE_NONE)
+		return;
+	c->restore.is_searching = true;
+	c->restore.round_at = now;
+	for (struct link *l = c->links; l; l = l->hh.next) {
+		l->has_made_false_claim = false;
+		if (!l->closing)
+			restore_ask(c, l, now);
+	}
+	mesh_plan_all(c, now);
+	core_arm(c, TIMER_RESOLVE, now);
+	core_arm(c, TIMER_RESTORE, now);
+}
+
+void core_note_announcement(struct core *c, const struct peer_id *peer, mono_t now)
+{
+	struct peer *p = c->restore.state == RESTORE_NONE ? NULL : peer_get(c, peer);
+
+	if (!p || p->is_announced)
+		return;
+	p->is_announced = true;
+	if (!p->is_member && !c->restore.is_searching)
+		restore_start_round(c, now);
+}
+
+static bool is_awaited(const struct link *l, mono_t now)
+{
+	const struct spread_status s = spread_status(&l->spread);
+
+	if (mono_since_ms(now, l->up) >= RESTORE_ROUND_MS)
+		return false;
+	/* A peer that has removed this node refuses the pull, and pushes its snapshot afterwards. */
+	return !l->identified || s.is_pull_queued || s.is_pulling || (l->side == CONN_DIALER && !s.has_answered_pull);
+}
+
+static bool may_confirm(const struct core *c, mono_t now)
+{
+	const bool is_overdue = mono_since_ms(now, c->born) >= RESTORE_WAIT_MS;
+	const size_t voters = snapshot_voter_count(&c->members.held);
+	bool is_compared = is_sole_voter(c);
+
+	if (c->restore.is_searching && !is_overdue)
+		return false;
+	if (is_after(c->restore.newer, snapshot_stamp(&c->members.held)))
+		return false;
+	if (core_is_storing_snapshot(c))
+		return false;
+	if (!quorum_of(c->voters_online, voters).is_reached)
+		return false;
+	for (const struct link *l = c->links; l; l = l->hh.next) {
+		if (l->closing)
+			continue;
+		if (link_is_member(l) && spread_has_current(&c->spread, &l->spread))
+			is_compared = true;
+		else if (is_awaited(l, now) && (is_voter(l->peer) || !is_overdue))
+			return false;
+	}
+	return is_compared;
+}
+
+/* Several voters are rarely all restored. A longer watch would cost one its state after an ordinary absence. */
+static bool has_watched_enough(const struct core *c, mono_t now)
+{
+	if (c->restore.state != RESTORE_WATCHING || c->restore.is_searching)
+		return false;
+	return c->members.has_held && !is_sole_voter(c) && mono_reached(c->restore.watch_until, now);
+}
+
+void restore_review(struct core *c, mono_t now)
+{
+	struct restore *r = &c->restore;
+	const int64_t age_ms = mono_since_ms(now, r->round_at);
+
+	r->is_searching = r->state != RESTORE_NONE && age_ms < RESTORE_ROUND_MS;
+	if (r->state == RESTORE_NONE)
+		return;
+	if (r->state == RESTORE_WATCHING && restore_find_outdated(c) != CORE_UP_TO_DATE)
+		enter_state(c, RESTORE_UNCONFIRMED, now);
+	else if (r->state == RESTORE_UNCONFIRMED && may_confirm(c, now))
+		enter_state(c, RESTORE_WATCHING, now);
+	else if (has_watched_enough(c, now))
+		enter_state(c, RESTORE_NONE, now);
+	else if (age_ms >= (core_is_unconfirmed(c) ? SCHEDULER_SEARCH_MS : WATCH_MS))
+		restore_start_round(c, now);
+	else if (r->is_searching || core_is_unconfirmed(c) || core_is_storing_snapshot(c))
+		core_arm(c, TIMER_RESTORE, mono_add_ms(now, REVIEW_MS));
+	else
+		core_arm(c, TIMER_RESTORE, mono_add_ms(r->round_at, WATCH_MS));
+}
