@@ -138,11 +138,11 @@ static bool relays_for_guests(void *arg)
 	return n->config->relay.clients > 0;
 }
 
-static bool is_voter(void *arg, const struct peer_id *peer)
+static bool may_use_leases(void *arg, const struct peer_id *peer)
 {
 	const struct node *n = arg;
 
-	return n->leases && lease_drive_is_voter(n->leases, peer);
+	return n->leases && lease_drive_serves(n->leases, peer);
 }
 
 static json_t *list_problems(void *arg)
@@ -161,7 +161,7 @@ struct drive_watch wiring_drive(struct node *n)
 		.on_rejected = on_rejected,
 		.on_push = on_push, .on_pull = on_pull, .on_resolve = on_resolve, .who_is = who_is,
 		.expects = expects, .refuses_stranger = refuses_stranger, .relays_for_guests = relays_for_guests,
-		.is_voter = is_voter, .list_problems = list_problems};
+		.may_use_leases = may_use_leases, .list_problems = list_problems};
 }
 
 /* ---- invitations ---- */

@@ -66,8 +66,8 @@ struct drive_watch {
 	bool (*refuses_stranger)(void *arg, const struct swarm_conn *c);
 	/* May non-members ask this node to relay? */
 	bool (*relays_for_guests)(void *arg);
-	/* Is the peer a present or previous lease voter? It may then use the lease protocols without being a member. */
-	bool (*is_voter)(void *arg, const struct peer_id *peer);
+	/* May the peer use the lease protocols, although it or this node is not a member? */
+	bool (*may_use_leases)(void *arg, const struct peer_id *peer);
 	/* Returns a new reference to the problems of node.status, or NULL. */
 	json_t *(*list_problems)(void *arg);
 	/* The core wants all bootstrap entries asked. */

@@ -91,7 +91,8 @@ void grant_init(struct drive *d)
 void grant_of(const struct drive *d, const struct peer_id *peer, enum core_class klass, struct swarm_grant *ret)
 {
 	*ret = grants[klass];
-	if ((klass == CORE_GUEST || klass == CORE_OPEN) && d->watch.is_voter && d->watch.is_voter(d->watch.arg, peer)) {
+	if ((klass == CORE_GUEST || klass == CORE_OPEN) && d->watch.may_use_leases &&
+		d->watch.may_use_leases(d->watch.arg, peer)) {
 		ret->conn.protocols = klass == CORE_GUEST ? guest_voter_protocols : open_voter_protocols;
 		ret->conn.protocol_count = klass == CORE_GUEST ? COUNT(guest_voter_protocols) : COUNT(open_voter_protocols);
 	} else if ((klass == CORE_GUEST || klass == CORE_OPEN) && d->watch.relays_for_guests &&

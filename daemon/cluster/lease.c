@@ -207,12 +207,16 @@ static void send_request(struct lease_drive *d, const struct leases_decision *x)
 
 /* ---- requests of other nodes ---- */
 
-static bool may_use_channel(void *arg, const struct peer_id *peer)
+bool lease_drive_serves(const struct lease_drive *d, const struct peer_id *peer)
 {
-	const struct lease_drive *d = arg;
 	struct core_member member;
 
 	return leases_is_voter(d->leases, peer) || core_member_get(d->o.core, peer, wall(d), now(d), &member);
+}
+
+static bool may_use_channel(void *arg, const struct peer_id *peer)
+{
+	return lease_drive_serves(arg, peer);
 }
 
 static int on_request(void *arg, uint64_t ref, const struct peer_id *from, enum channel_kind kind, struct bytes text)
@@ -441,11 +445,6 @@ void lease_drive_force(struct lease_drive *d)
 	follow_restore(d);
 	leases_force(d->leases, wall(d), now(d));
 	wake(d);
-}
-
-bool lease_drive_is_voter(const struct lease_drive *d, const struct peer_id *peer)
-{
-	return leases_is_voter(d->leases, peer);
 }
 
 void lease_drive_note_leaving(struct lease_drive *d, size_t offline)

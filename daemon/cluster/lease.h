@@ -55,9 +55,11 @@ void lease_drive_note_loss(struct lease_drive *d, const struct peer_id *peer); /
 /* Reports the membership that was loaded at start-up. */
 void lease_drive_set_membership(struct lease_drive *d, const struct snapshot *held);
 
+/* May the peer use the lease protocols? A removed voter serves all members until the next voters have taken over. */
+bool lease_drive_serves(const struct lease_drive *d, const struct peer_id *peer);
+
 /* These call the matching functions of leases.h with the current time. */
 void lease_drive_force(struct lease_drive *d);
-bool lease_drive_is_voter(const struct lease_drive *d, const struct peer_id *peer);
 void lease_drive_note_leaving(struct lease_drive *d, size_t offline);
 enum leases_handover lease_drive_check_handover(struct lease_drive *d);
 void lease_drive_status(const struct lease_drive *d, struct leases_status *ret);

@@ -61,7 +61,7 @@ struct wire {
 	bool pulling, pushing, awaits_revocations;
 	uint64_t pull_turn, push_turn;
 	struct yamux_churn churn;
-	bool is_voter; /* the other node, when the connection last got its class */
+	bool may_use_leases; /* the other node, when the connection last got its class */
 };
 
 struct plan {        /* a dial */

@@ -188,7 +188,11 @@ bool town_admit_message(struct town *t, struct node *n, struct wire *w, enum wor
 
 void town_grant_streams(struct town *t, struct node *n, struct wire *w)
 {
-	w->is_voter = t->o.app && t->o.app->is_voter(t->o.app->arg, n->index, w->other);
+	const struct snapshot *held = core_snapshot(n->core);
+	const struct peer_id other = town_id(t, w->other);
+
+	w->may_use_leases = t->o.app && t->o.app->is_voter(t->o.app->arg, n->index, w->other);
+	w->may_use_leases |= t->o.app && held && snapshot_has_member(held, &other);
 }
 
 /* Follows daemon/cluster/grant.c. Returns 0, or the error that the peer sees. */
@@ -197,7 +201,7 @@ static int check_grant(struct town *t, struct node *n, const struct wire *w, enu
 	bool is_member = core_conn_class(n->core, w->id) == CORE_MEMBER;
 	bool is_for_voters = protocol == TOWN_LEASE || protocol == TOWN_LEASE_VOTERS || protocol == TOWN_CHANNEL;
 
-	if (!is_member && !(w->is_voter && is_for_voters))
+	if (!is_member && !(w->may_use_leases && is_for_voters))
 		return P2P_ERR_UNSUPPORTED;
 	if (count_streams(&n->calls, w->id, NULL) < (is_member ? DRIVE_MEMBER_STREAMS : DRIVE_GUEST_STREAMS) &&
 		count_streams(&n->calls, w->id, &protocol) < DRIVE_PROTOCOL_STREAMS)
