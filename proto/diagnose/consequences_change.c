@@ -235,6 +235,10 @@ void consequences_predict_change(struct consequences *list, const struct operati
 			"this node has no quorum, so the other members could make a conflicting change");
 	if (change_find_lockout(e) != CHANGE_LOCKOUT_NONE)
 		predict_lockouts(list, e);
+	if (e->quorum.is_kept && ch->lease_risks.lacks_handover)
+		consequences_add(list, CONSEQUENCE_LOCKS_OUT_QUORUM, SEVERITY_BLOCKING, NULL,
+			"all voters would be new servers, which cannot take over the leases from removed ones: add "
+			"them first, and remove the old voters in a second change");
 	if (e->quorum.is_kept && f->voter_count[ELECTORATE_LEASES] > 0)
 		predict_unusable_voters(list, ch, f);
 	if (e->quorum.cut_off)

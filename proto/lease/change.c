@@ -4,10 +4,29 @@
 #include "proto/p2pos/draft.h"
 #include "proto/p2pos/quorum.h"
 
+static bool stays_member(const void *after, const struct peer_id *voter)
+{
+	return member_list_has(after, voter);
+}
+
+/* Members do not dial a removed node, and a removed node learns no address of a new member. */
+static bool lacks_handover(const struct lease_change *c)
+{
+	if (c->voters->count == 0)
+		return false;
+	if (quorum_count(c->voters->ids, c->voters->count, stays_member, c->after).is_reached)
+		return false;
+	for (size_t i = 0; i < c->before->member_count; i++)
+		if (member_list_is_voter(c->after, &c->before->members[i].peer))
+			return false;
+	return true;
+}
+
 struct lease_risks lease_change_risks(const struct lease_change *c)
 {
 	struct lease_risks risks = {
-		.needs_reset = c->voters->count > 0 && !quorum_of(c->voters_online, c->voters->count).is_reached};
+		.needs_reset = c->voters->count > 0 && !quorum_of(c->voters_online, c->voters->count).is_reached,
+		.lacks_handover = lacks_handover(c)};
 	struct member_diff diff;
 
 	if (c->voters->count > 0 && member_list_voter_count(c->after) <= LEASES_VOTERS_MAX)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* change.h: whether a membership change can give one lease two holders.
+/* change.h: whether a membership change can give one lease two holders, or leave it without voters.
  *
- * With an agreed voter set, only a forced reset can. Without one, the operator must change the membership in small
- * steps (L-04). */
+ * With an agreed voter set, only a forced reset gives it two. Without one, the operator must change the membership in
+ * small steps (L-04). */
 #ifndef P2POS_LEASE_CHANGE_H
 #define P2POS_LEASE_CHANGE_H
 
@@ -21,6 +21,7 @@ struct lease_risks {
 	bool is_spreading;    /* no majority has received the previous change yet */
 	bool splits_majority; /* a majority before and a majority after need not share a member */
 	bool needs_reset;     /* no quorum of the agreed voters is online */
+	bool lacks_handover;  /* the new voters need removed ones, to which none of them is connected */
 };
 
 struct lease_risks lease_change_risks(const struct lease_change *c);

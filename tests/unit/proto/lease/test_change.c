@@ -44,6 +44,36 @@ static void without_agreed_voters_only_small_settled_changes_are_safe(void **sta
 	snapshot_deinit(&before);
 }
 
+/* Of four members, the first three are the voters. Later nodes are new. */
+static void new_voters_need_a_present_member_or_a_quorum_of_the_old_ones(void **state)
+{
+	static const struct {
+		const char *roles; /* voting, non-voting or not a member */
+		bool lacks_handover;
+	} cases[] = {{"----v", true}, {"---nv", true}, {"n--nvv", true}, {"nn--v", false}, {"---vvv", false},
+		{"v---vv", false}};
+	struct snapshot before = snapshot_of("2026-03-01T00:00:00Z", 4);
+	const struct voter_set voters = {3, {person_id(0x11), person_id(0x12), person_id(0x13)}};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct member_list after = {0};
+		const struct lease_change change = {.before = &before, .after = &after, .voters = &voters};
+
+		for (unsigned k = 0; cases[i].roles[k]; k++) {
+			struct peer_id id = person_id((uint8_t)(0x11 + k));
+
+			if (cases[i].roles[k] == '-')
+				continue;
+			assert_ok(member_list_add(&after, &id));
+			assert_ok(member_list_set_voting(&after, &id, cases[i].roles[k] == 'v'));
+		}
+		assert_that(lease_change_risks(&change).lacks_handover == cases[i].lacks_handover, cases[i].roles);
+		member_list_deinit(&after);
+	}
+	snapshot_deinit(&before);
+}
+
 static void a_risky_change_is_refused_only_if_leases_are_in_use(void **state)
 {
 	static const struct {
@@ -83,6 +113,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(without_agreed_voters_only_small_settled_changes_are_safe),
+		cmocka_unit_test(new_voters_need_a_present_member_or_a_quorum_of_the_old_ones),
 		cmocka_unit_test(a_risky_change_is_refused_only_if_leases_are_in_use),
 		cmocka_unit_test(a_batch_of_several_members_leaves_the_others_a_quorum),
 	};
