@@ -730,6 +730,10 @@ static void a_copy_that_returns_late_streams_or_asks_for_a_rebuild(void **state)
 		for (unsigned burst = n == s->holder ? pgs_below(s, 40) : 0; burst > 0; burst--)
 			n->dir.wal = pgs_append(s, n->dir.wal, n->dir.wal->timeline);
 		run_for(s, away_ms);
+		for (int64_t until = s->now_ms + FAULT_MS_MAX; s->now_ms < until && !n->server.pinned;)
+			pgs_tick(s);
+		if (pgs_one_in(s, 3)) /* while it reads the archive */
+			pgs_kill_server(n);
 		settle(s);
 		pgs_free(s);
 	}

@@ -259,6 +259,7 @@ struct pg_follower {
 	int64_t attached_ms;            /* 0: it must be attached */
 	int64_t find_wal_ms, repair_ms; /* PG_FIND_WAL, and a rewind or a rebuild, are due then */
 	unsigned searches;              /* that have found the WAL, in a row and without progress */
+	unsigned archive_crashes;       /* of the server while it read the archive */
 	bool has_search_failed;
 	bool is_prefix, has_restarted, needs_archive, has_tried_archive;
 	enum pg_defect defect;

@@ -10,6 +10,7 @@
 
 #define REWIND_RETRY_MS  10000
 #define REBUILD_RETRY_MS 60000
+#define CRASHES_MAX      2    /* after more, restore_command may be the cause, and the archive is given up */
 #define SETTLED_MS       2000 /* a fact that a reload or a newer record would change is acted on after this long */
 
 bool pg_has_upstream(const struct pg_facts *f)
@@ -398,6 +399,7 @@ static struct pg_step step_following(struct pg_machine *m, const struct pg_facts
 
 	pg_enter(m, PG_FOLLOWING);
 	m->follower.has_tried_archive = false;
+	m->follower.archive_crashes = 0;
 	if (!r->uses_archive)
 		m->follower.has_restarted = false;
 	if (f->cluster.is_paused)
@@ -551,6 +553,18 @@ static void finish_wal_search(struct pg_machine *m, enum pg_outcome outcome)
 		m->follower.defect = PG_DEFECT_NONE;
 }
 
+/* A server that has exited by itself starts without the archive, which may still have the WAL that it lacks. */
+static void finish_start(struct pg_follower *w)
+{
+	bool was_interrupted = w->has_tried_archive && !w->needs_archive && !w->has_restarted;
+
+	if (was_interrupted && w->archive_crashes < CRASHES_MAX) {
+		w->archive_crashes++;
+		w->has_tried_archive = false;
+	}
+	w->needs_archive = false;
+}
+
 void pg_finish_standby(struct pg_machine *m, enum pg_outcome outcome, const char *error)
 {
 	struct pg_follower *w = &m->follower;
@@ -564,7 +578,7 @@ void pg_finish_standby(struct pg_machine *m, enum pg_outcome outcome, const char
 	if (m->action == PG_ATTACH && outcome == PG_DONE)
 		w->attached_ms = m->now_ms;
 	if (m->action == PG_START_STANDBY) {
-		w->needs_archive = false;
+		finish_start(w);
 		m->detached_token = 0;
 	}
 	if (m->action == PG_REWIND)
