@@ -22,6 +22,7 @@
 #define PGS_TERM_MS       10000
 #define PGS_CHECK_MS      2000
 #define PGS_START_MS      60000
+#define PGS_SETTLE_MS     180000 /* for all copies to follow; a rebuild that has failed waits 60 s */
 
 #define PGS_EACH(n, s) for (struct pgs_node *n = (s)->nodes; n < (s)->nodes + (s)->count; n++)
 
@@ -229,6 +230,20 @@ void pgs_tick_server(struct pgs_node *n);
 void pgs_tick_driver(struct pgs_node *n);
 /* `service postgres rebuild` */
 bool pgs_rebuild(struct pgs_node *n);
+
+/* ---- pg_sim_recovery.c ---- */
+
+struct pgs_node *pgs_pick_node(struct pgs_cluster *s);
+bool pgs_has_primary(const struct pgs_cluster *s);
+void pgs_run_for(struct pgs_cluster *s, int64_t ms);
+void pgs_give_force(struct pgs_node *n);
+/* `service postgres adopt`. Returns whether it has succeeded. */
+bool pgs_adopt_copy(struct pgs_node *n);
+void pgs_end_faults(struct pgs_cluster *s);
+/* Returns false if the service is right to have no primary. */
+bool pgs_await_primary(struct pgs_cluster *s);
+/* Ends the faults, and runs until all copies follow a primary. */
+void pgs_settle(struct pgs_cluster *s);
 
 /* ---- pg_sim_oracle.c ---- */
 

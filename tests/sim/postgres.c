@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* postgres.c: the invariants of proto/service/postgres/machine.h, for 2 to 5 copies. tests/lib/pg_sim.h checks the
- * first two at every tick. This file has the faults, the operator, and the other two. */
+ * first two at every tick, and the others in pgs_settle(). This file has the faults and the operator. */
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/pg_sim.h"
 #include "tests/lib/seeds.h"
@@ -11,45 +11,19 @@
 #define FOREVER_MS   (INT64_MAX / 2)
 #define MAX_LAG      (UINT64_C(40) * PGS_RECORD_BYTES)
 #define FAILOVER_MS  (PGS_TERM_MS + 15000) /* from the loss of a primary to the next commit, after a single fault */
-#define SETTLE_MS    180000                /* for all copies to follow; a rebuild that has failed waits 60 s */
-#define SILENCE_MS   120000                /* for a copy to stream or to ask for a rebuild */
-#define REBUILT_MS   20000                 /* for it to stream after that */
 
 static struct pgs_coverage coverage;
-
-static struct pgs_node *pick_node(struct pgs_cluster *s)
-{
-	return &s->nodes[pgs_below(s, s->count)];
-}
 
 static struct pgs_node *pick_standby(struct pgs_cluster *s)
 {
 	return &s->nodes[((size_t)(s->recorded - s->nodes) + 1 + pgs_below(s, s->count - 1)) % s->count];
 }
 
-static bool has_primary(const struct pgs_cluster *s)
-{
-	const struct pgs_node *n = s->holder;
-
-	return n && n->server.runs == PG_RUNS_PRIMARY && n->status->state == REPORT_RUNNING;
-}
-
-static void run_for(struct pgs_cluster *s, int64_t ms)
-{
-	for (int64_t until = s->now_ms + ms; s->now_ms < until;)
-		pgs_tick(s);
-}
-
 /* ---- the operator ---- */
-
-static void order_stop(struct pgs_cluster *s, bool is_stopped)
-{
-	s->order = (struct policy_order){.number = s->order.number + 1, .is_stopped = is_stopped};
-}
 
 static void move_service(struct pgs_cluster *s, struct pgs_node *to)
 {
-	if (!has_primary(s) || to->status->state != REPORT_STANDBY)
+	if (!pgs_has_primary(s) || to->status->state != REPORT_STANDBY)
 		return;
 	pgs_log(to, "operator: move here");
 	s->move_to = to;
@@ -120,7 +94,7 @@ static void open_in_outage(struct pgs_cluster *s)
 	PGS_EACH (other, s)
 		other->faults[pgs_one_in(s, 2) ? PGS_NO_QUORUM : PGS_NO_NETWORK] =
 			s->now_ms + 3 * (int64_t)PGS_TERM_MS + (pgs_one_in(s, 2) ? pgs_below(s, FAULT_MS_MAX) : 0);
-	run_for(s, 2 * (int64_t)PGS_TERM_MS);
+	pgs_run_for(s, 2 * (int64_t)PGS_TERM_MS);
 	pgs_kill_supervisor(n);
 	pgs_stop_server(n);
 	if (pgs_one_in(s, 2))
@@ -128,12 +102,12 @@ static void open_in_outage(struct pgs_cluster *s)
 	n->dir.outside = n->dir.wal;
 	n->was_restored = n != s->recorded;
 	start_by_hand(n);
-	run_for(s, PGS_TERM_MS - PG_TICK_MS);
+	pgs_run_for(s, PGS_TERM_MS - PG_TICK_MS);
 	if (pgs_one_in(s, 3)) {
 		pgs_stop_server(n);
 		n->dir.has_signal = true;
 	}
-	run_for(s, pgs_below(s, FAULT_MS_MAX));
+	pgs_run_for(s, pgs_below(s, FAULT_MS_MAX));
 }
 
 /* A point-in-time recovery begins a timeline. A backup that is simply started continues its own. */
@@ -168,13 +142,13 @@ static void roll_back(struct pgs_node *n)
 static void roll_back_in_outage(struct pgs_cluster *s)
 {
 	s->is_quiet = true;
-	run_for(s, 3 * (int64_t)PG_TICK_MS);
+	pgs_run_for(s, 3 * (int64_t)PG_TICK_MS);
 	pgs_cut_power(s->recorded, 2 * (int64_t)FAILOVER_MS);
 	PGS_EACH (n, s)
 		if (n != s->recorded && !pgs_one_in(s, 4))
 			roll_back(n);
 	s->is_quiet = false;
-	run_for(s, FAILOVER_MS);
+	pgs_run_for(s, FAILOVER_MS);
 }
 
 static void add_service_again(struct pgs_cluster *s)
@@ -190,19 +164,12 @@ static void add_service_again(struct pgs_cluster *s)
 	}
 	s->recorded = NULL;
 	s->record = (struct pg_record){0};
-	run_for(s, PGS_TERM_MS);
+	pgs_run_for(s, PGS_TERM_MS);
 	if (pgs_one_in(s, 4))
 		start_by_hand(n);
 	else
-		restore_writable(pgs_one_in(s, 2) ? n : pick_node(s));
-	run_for(s, away_ms - PGS_TERM_MS);
-}
-
-static void give_force(struct pgs_node *n)
-{
-	pgs_log(n, "operator: force");
-	n->is_forced = n->may_lose_commits = true;
-	n->forced_ms = n->cluster->now_ms;
+		restore_writable(pgs_one_in(s, 2) ? n : pgs_pick_node(s));
+	pgs_run_for(s, away_ms - PGS_TERM_MS);
 }
 
 /* The operator sees an outage from a server that is cut off, while the primary goes on. The next outage is real. */
@@ -211,8 +178,8 @@ static void leave_force_unused(struct pgs_cluster *s)
 	struct pgs_node *n = pick_standby(s);
 
 	n->faults[PGS_NO_NETWORK] = s->now_ms + PGS_TERM_MS + pgs_below(s, FAULT_MS_MAX);
-	give_force(n);
-	run_for(s, 2 * (int64_t)PGS_TERM_MS);
+	pgs_give_force(n);
+	pgs_run_for(s, 2 * (int64_t)PGS_TERM_MS);
 	pgs_cut_power(s->recorded, pgs_below(s, FAULT_MS_MAX));
 }
 
@@ -224,7 +191,7 @@ static void weaken_commits(struct pgs_cluster *s)
 	if (pgs_one_in(s, 3)) {
 		pgs_log(n, "operator: lower synchronous_commit");
 		n->commits_locally = true;
-		run_for(s, 3 * (int64_t)PG_TICK_MS);
+		pgs_run_for(s, 3 * (int64_t)PG_TICK_MS);
 	}
 	for (unsigned times = 1 + pgs_below(s, 3); times > 0; times--) {
 		PGS_EACH (other, s)
@@ -238,47 +205,27 @@ static void weaken_commits(struct pgs_cluster *s)
 			n->dir.settings.standbys.count = 0;
 			n->server.settings = n->dir.settings;
 		}
-		run_for(s, 2 * PG_TICK_MS + pgs_below(s, PGS_TERM_MS));
+		pgs_run_for(s, 2 * PG_TICK_MS + pgs_below(s, PGS_TERM_MS));
 	}
 	pgs_cut_power(n, 2 * (int64_t)FAILOVER_MS);
 	n->commits_locally = false;
-	run_for(s, FAILOVER_MS);
-}
-
-/* `service postgres adopt`. Returns whether it has succeeded. */
-static bool adopt_copy(struct pgs_node *n)
-{
-	struct pgs_cluster *s = n->cluster;
-	int64_t until = s->now_ms + PGS_START_MS;
-
-	pgs_log(n, "operator: adopt");
-	n->is_forced = n->is_chosen = true;
-	order_stop(s, true);
-	do
-		run_for(s, PG_TICK_MS);
-	while (s->now_ms < until && (s->holder || !n->driver.readiness.is_ready));
-	s->is_paused = false;
-	order_stop(s, false);
-	while (s->now_ms < until && !has_primary(s))
-		pgs_tick(s);
-	n->is_forced = n->is_chosen = false;
-	return has_primary(s) && s->holder == n;
+	pgs_run_for(s, FAILOVER_MS);
 }
 
 /* Without `adopt`, the resume must neither use the restored copy nor lose a commit. */
 static void restore_in_pause(struct pgs_cluster *s, unsigned trouble)
 {
-	struct pgs_node *n = pgs_one_in(s, 2) ? s->recorded : pick_node(s);
+	struct pgs_node *n = pgs_one_in(s, 2) ? s->recorded : pgs_pick_node(s);
 
 	s->is_paused = true;
-	run_for(s, 3000);
+	pgs_run_for(s, 3000);
 	pgs_stop_server(n);
-	run_for(s, 3000);
+	pgs_run_for(s, 3000);
 	restore_writable(n);
-	run_for(s, 2000 + pgs_below(s, 10000));
+	pgs_run_for(s, 2000 + pgs_below(s, 10000));
 	s->trouble = trouble;
 	if (!pgs_one_in(s, 3))
-		pgs_require(s, adopt_copy(n) || trouble, "adopt has failed without a fault");
+		pgs_require(s, pgs_adopt_copy(n) || trouble, "adopt has failed without a fault");
 	s->is_paused = false;
 }
 
@@ -315,7 +262,7 @@ static void upgrade_packages(struct pgs_cluster *s)
 
 static void inject_fault(struct pgs_cluster *s)
 {
-	struct pgs_node *n = s->holder && pgs_one_in(s, 3) ? s->holder : pick_node(s);
+	struct pgs_node *n = s->holder && pgs_one_in(s, 3) ? s->holder : pgs_pick_node(s);
 	int64_t ms = pgs_below(s, FAULT_MS_MAX);
 	unsigned kind = pgs_below(s, EVENTS);
 
@@ -334,7 +281,7 @@ static void inject_fault(struct pgs_cluster *s)
 	case TOGGLE_PAUSE: s->is_paused = !s->is_paused; break;
 	case TOGGLE_WRITES: s->is_quiet = !s->is_quiet; break;
 	case RESTART: s->order = (struct policy_order){s->order.number + 1, s->token, false}; break;
-	case MOVE: move_service(s, pick_node(s)); break;
+	case MOVE: move_service(s, pgs_pick_node(s)); break;
 	case RUN_DRILL: run_drill(n); break;
 	case RESTORE:
 		pgs_kill_supervisor(n);
@@ -348,142 +295,13 @@ static void inject_fault(struct pgs_cluster *s)
 			pgs_cut_power(other, pgs_below(s, FAULT_MS_MAX));
 		break;
 	case REMOVE_SIGNAL:
-		if (has_primary(s)) {
+		if (pgs_has_primary(s)) {
 			s->holder->dir.has_signal = false;
 			s->holder->dir.marks.was_opened = true;
 		}
 		break;
 	case UPGRADE: upgrade_packages(s); break;
 	default: n->faults[kind] = s->now_ms + ms;
-	}
-}
-
-static void end_faults(struct pgs_cluster *s)
-{
-	pgs_log(s->nodes, "the faults end");
-	s->trouble = 0;
-	s->is_paused = s->is_quiet = false;
-	PGS_EACH (n, s) {
-		memset(n->faults, 0, sizeof(n->faults));
-		n->driver.due_ms = 0;
-	}
-}
-
-/* ---- the third invariant ---- */
-
-/* Returns false if the service is right to have no primary. */
-static bool await_primary(struct pgs_cluster *s)
-{
-	mono_t from = mono_add_ms(MONO_ZERO, s->now_ms);
-	int64_t takeovers = 1;
-
-	if (!has_primary(s))
-		run_for(s, PG_TICK_MS); /* the supervisor may not have seen the last failure yet */
-	PGS_EACH (n, s)
-		from = mono_max(from, n->status->backoff_until);
-	for (; !has_primary(s) && pgs_can_have_primary(s); pgs_tick(s)) {
-		const struct pgs_node *donor = s->holder ? s->holder->dir.settings.upstream : NULL;
-
-		if (donor && !pgs_can_fetch(s->holder, donor))
-			takeovers = (int64_t)s->count;
-		pgs_require(s, s->now_ms < from.ns / NS_PER_MS + PGS_TERM_MS + takeovers * PGS_START_MS,
-			"there is no primary, although a copy is known to have all commits");
-	}
-	return has_primary(s);
-}
-
-/* ---- recovery ---- */
-
-static void force_copy(struct pgs_cluster *s)
-{
-	struct pgs_node *n = pick_node(s);
-
-	while (n->dir.is_rewinding || n->dir.consistent)
-		n = pick_node(s);
-	if (pgs_one_in(s, 2)) {
-		pgs_require(s, adopt_copy(n), "adopt has failed without a fault");
-		return;
-	}
-	give_force(n);
-	(void)await_primary(s);
-}
-
-static void rebuild_on_advice(struct pgs_node *n)
-{
-	struct pgs_cluster *s = n->cluster;
-	bool is_rebuilt;
-
-	if (!pgs_asks_for_rebuild(n))
-		return;
-	pgs_log(n, "operator: rebuild, because %s", n->driver.readiness.reason.text);
-	pgs_require(s, pgs_may_need_rebuild(n), "a copy asks for a rebuild that it does not need");
-	n->dir.is_rebuilding = true;
-	run_for(s, 2000);
-	is_rebuilt = pgs_rebuild(n);
-	n->dir.is_rebuilding = false;
-	if (!is_rebuilt || s->is_archive_down)
-		return;
-	for (int64_t until = s->now_ms + REBUILT_MS; !pgs_is_streaming(n); pgs_tick(s))
-		pgs_require(s, s->now_ms < until, "a copy does not stream after its rebuild");
-}
-
-/* The fourth invariant. */
-static void count_silence(struct pgs_node *n, int64_t ms)
-{
-	struct pgs_cluster *s = n->cluster;
-
-	n->silent_ms += ms;
-	if (!has_primary(s) || n == s->holder || pgs_is_streaming(n) || pgs_asks_for_rebuild(n))
-		n->silent_ms = 0;
-	pgs_require(s, n->silent_ms < SILENCE_MS, "a copy neither streams nor asks for a rebuild");
-}
-
-static bool is_settled(struct pgs_cluster *s, const struct pgs_wal *commit)
-{
-	PGS_EACH (n, s) {
-		if (n == s->holder)
-			continue;
-		if (n->driver.machine.state != PG_FOLLOWING || n->server.pinned || !pgs_contains(n->dir.wal, commit))
-			return false;
-		if (!n->options.no_promote && n->status->state != REPORT_STANDBY)
-			return false;
-	}
-	if (s->record.quorum == 0)
-		return true;
-	return s->record.standbys.count == s->count - 1 && !pg_is_alone(&s->record) &&
-	       pgs_contains(s->acknowledged, commit);
-}
-
-static void settle(struct pgs_cluster *s)
-{
-	end_faults(s);
-	for (int64_t waited_ms = 0;;) {
-		const struct pgs_wal *commit;
-
-		if (!await_primary(s)) {
-			for (int64_t until = s->now_ms + PGS_START_MS; s->now_ms < until && !has_primary(s);)
-				pgs_tick(s);
-			if (!await_primary(s))
-				force_copy(s);
-		}
-		s->is_archive_down &= waited_ms < SETTLE_MS / 2;
-		commit = s->holder->dir.wal;
-		run_for(s, 3000);
-		waited_ms += 3000;
-		if (has_primary(s) && is_settled(s, commit))
-			break;
-		pgs_require(s, waited_ms < SETTLE_MS, "the copies do not settle");
-		PGS_EACH (n, s) {
-			count_silence(n, 3000);
-			n->server.is_paused = n->server.is_blocked = false;
-			n->has_delay = n->misses_address = false;
-			if (has_primary(s) && waited_ms % 45000 == 0) /* the copy has had time to repair itself */
-				rebuild_on_advice(n);
-		}
-	}
-	PGS_EACH (n, s) {
-		n->was_restored = false;
-		n->silent_ms = 0;
 	}
 }
 
@@ -522,15 +340,15 @@ static void run_round(struct pgs_cluster *s)
 		weaken_commits(s);
 	s->trouble = trouble;
 	for (unsigned faults = pgs_below(s, 16); faults > 0; faults--) {
-		run_for(s, pgs_below(s, pgs_one_in(s, 2) ? 1000 : 10000));
+		pgs_run_for(s, pgs_below(s, pgs_one_in(s, 2) ? 1000 : 10000));
 		inject_fault(s);
 	}
-	end_faults(s);
+	pgs_end_faults(s);
 	if (pgs_one_in(s, 2)) {
-		pgs_cut_power(s->recorded && pgs_one_in(s, 2) ? s->recorded : pick_node(s), FOREVER_MS);
-		(void)await_primary(s);
+		pgs_cut_power(s->recorded && pgs_one_in(s, 2) ? s->recorded : pgs_pick_node(s), FOREVER_MS);
+		(void)pgs_await_primary(s);
 	}
-	settle(s);
+	pgs_settle(s);
 }
 
 static void the_invariants_hold_under_faults_and_restores(void **state)
@@ -559,7 +377,8 @@ static void the_invariants_hold_under_faults_and_restores(void **state)
 
 static void await_failover(struct pgs_cluster *s, int64_t until_ms)
 {
-	for (; !has_primary(s) || (s->record.quorum && s->acknowledged->timeline != s->record.timeline); pgs_tick(s))
+	for (; !pgs_has_primary(s) || (s->record.quorum && s->acknowledged->timeline != s->record.timeline);
+		pgs_tick(s))
 		pgs_require(s, s->now_ms < until_ms, "the failover takes too long");
 }
 
@@ -583,7 +402,7 @@ static void one_more_fault_does_not_delay_a_failover(void **state)
 		struct pgs_node *n;
 		int64_t until;
 
-		settle(s);
+		pgs_settle(s);
 		n = pick_standby(s);
 		s->is_archive_down = kind == ARCHIVE;
 		n->server.is_paused = kind == PAUSED;
@@ -594,7 +413,7 @@ static void one_more_fault_does_not_delay_a_failover(void **state)
 			other->server.is_blocked = kind == BLOCKED;
 		if (kind == DRILL)
 			run_drill(n);
-		run_for(s, pgs_below(s, 5000));
+		pgs_run_for(s, pgs_below(s, 5000));
 		pgs_cut_power(s->holder, FOREVER_MS);
 		until = s->now_ms + FAILOVER_MS;
 		if (kind == PROMOTION)
@@ -613,12 +432,12 @@ static void commits_on_a_restored_database_survive_a_failover(void **state)
 	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS / 10); seed++) {
 		struct pgs_cluster *s = make_cluster(seed, 2 + seed % 2, 1, false);
 
-		settle(s);
+		pgs_settle(s);
 		add_service_again(s);
-		assert_true(await_primary(s));
-		run_for(s, PGS_TERM_MS);
+		assert_true(pgs_await_primary(s));
+		pgs_run_for(s, PGS_TERM_MS);
 		pgs_cut_power(s->holder, FOREVER_MS);
-		run_for(s, FAILOVER_MS);
+		pgs_run_for(s, FAILOVER_MS);
 		pgs_free(s);
 	}
 }
@@ -629,15 +448,15 @@ static void commits_are_synchronous_as_soon_as_the_record_says_so(void **state)
 	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS / 10); seed++) {
 		struct pgs_cluster *s = make_cluster(seed, 2, 1, true);
 
-		settle(s);
+		pgs_settle(s);
 		pgs_cut_power(pick_standby(s), PGS_TERM_MS);
-		run_for(s, PGS_TERM_MS);
+		pgs_run_for(s, PGS_TERM_MS);
 		assert_true(pg_is_alone(&s->record));
-		for (int64_t until = s->now_ms + SETTLE_MS; pg_is_alone(&s->record); pgs_tick(s))
+		for (int64_t until = s->now_ms + PGS_SETTLE_MS; pg_is_alone(&s->record); pgs_tick(s))
 			pgs_require(s, s->now_ms < until, "the primary stays alone");
 		s->holder->faults[PGS_NO_NETWORK] = FOREVER_MS;
-		run_for(s, FAILOVER_MS);
-		assert_true(has_primary(s));
+		pgs_run_for(s, FAILOVER_MS);
+		assert_true(pgs_has_primary(s));
 		pgs_free(s);
 	}
 }
@@ -650,9 +469,9 @@ static void an_upgraded_standby_fetches_the_commits_that_it_lacks(void **state)
 
 		s->has_archive = false;
 		s->nodes[2].options.no_promote = true;
-		settle(s);
+		pgs_settle(s);
 		s->nodes[1].faults[PGS_SLOW] = s->now_ms + 2000;
-		run_for(s, 2000);
+		pgs_run_for(s, 2000);
 		pgs_cut_power(s->holder, FOREVER_MS);
 		s->nodes[1].server.upgraded_ms = s->now_ms + 2000;
 		await_failover(s, s->now_ms + FAILOVER_MS);
@@ -669,7 +488,7 @@ static void a_primary_that_stops_before_any_standby_follows_is_replaced_unless_i
 		struct pgs_node *n;
 
 		s->has_archive = false;
-		settle(s);
+		pgs_settle(s);
 		s->is_quiet = true;
 		move_service(s, pick_standby(s));
 		for (int64_t until = s->now_ms + FAILOVER_MS; s->record_token == 1; pgs_tick(s))
@@ -677,13 +496,13 @@ static void a_primary_that_stops_before_any_standby_follows_is_replaced_unless_i
 		n = s->recorded;
 		PGS_EACH (other, s)
 			other->cuts = 1U << (n - s->nodes);
-		assert_true(await_primary(s));
+		assert_true(pgs_await_primary(s));
 		if (has_commit)
 			n->dir.wal = pgs_append(s, n->dir.wal, n->dir.wal->timeline);
 		pgs_drain(n);
-		run_for(s, FAILOVER_MS);
-		pgs_require(s, !has_commit || !has_primary(s), "a clean shutdown has lost a commit");
-		pgs_require(s, has_commit || has_primary(s), "an empty timeline prevents a failover");
+		pgs_run_for(s, FAILOVER_MS);
+		pgs_require(s, !has_commit || !pgs_has_primary(s), "a clean shutdown has lost a commit");
+		pgs_require(s, has_commit || pgs_has_primary(s), "an empty timeline prevents a failover");
 		pgs_free(s);
 	}
 }
@@ -696,19 +515,19 @@ static void an_unreachable_standby_wins_only_with_more_wal(void **state)
 		bool has_more = seed % 2;
 		struct pgs_node *n;
 
-		settle(s);
+		pgs_settle(s);
 		n = pick_standby(s);
 		PGS_EACH (other, s)
 			other->cuts = 1U << (n - s->nodes);
 		s->is_quiet = true;
-		run_for(s, PGS_TERM_MS);
+		pgs_run_for(s, PGS_TERM_MS);
 		pgs_cut_power(s->holder, FOREVER_MS);
 		PGS_EACH (other, s)
 			other->server.received = other->dir.wal->end; /* without an incomplete record */
 		if (has_more)
 			n->dir.wal = pgs_append(s, n->dir.wal, n->dir.wal->timeline);
-		run_for(s, FAILOVER_MS);
-		pgs_require(s, has_primary(s) && (s->holder == n) == has_more, "the wrong standby has won");
+		pgs_run_for(s, FAILOVER_MS);
+		pgs_require(s, pgs_has_primary(s) && (s->holder == n) == has_more, "the wrong standby has won");
 		pgs_free(s);
 	}
 }
@@ -723,18 +542,18 @@ static void a_copy_that_returns_late_streams_or_asks_for_a_rebuild(void **state)
 		struct pgs_node *n;
 
 		limit_wal(s);
-		settle(s);
-		run_for(s, FAULT_MS_MAX);
+		pgs_settle(s);
+		pgs_run_for(s, FAULT_MS_MAX);
 		n = pgs_one_in(s, 4) ? pick_standby(s) : s->holder;
 		n->faults[PGS_NO_NETWORK] = s->now_ms + away_ms;
 		for (unsigned burst = n == s->holder ? pgs_below(s, 40) : 0; burst > 0; burst--)
 			n->dir.wal = pgs_append(s, n->dir.wal, n->dir.wal->timeline);
-		run_for(s, away_ms);
+		pgs_run_for(s, away_ms);
 		for (int64_t until = s->now_ms + FAULT_MS_MAX; s->now_ms < until && !n->server.pinned;)
 			pgs_tick(s);
 		if (pgs_one_in(s, 3)) /* while it reads the archive */
 			pgs_kill_server(n);
-		settle(s);
+		pgs_settle(s);
 		pgs_free(s);
 	}
 	if (seeds_end(SEEDS / 2) - seeds_first() < SEEDS / 2)
@@ -749,11 +568,11 @@ int main(void)
 		cmocka_unit_test(one_more_fault_does_not_delay_a_failover),
 		cmocka_unit_test(commits_on_a_restored_database_survive_a_failover),
 		cmocka_unit_test(commits_are_synchronous_as_soon_as_the_record_says_so),
-		cmocka_unit_test(the_invariants_hold_under_faults_and_restores),
 		cmocka_unit_test(an_upgraded_standby_fetches_the_commits_that_it_lacks),
 		cmocka_unit_test(a_primary_that_stops_before_any_standby_follows_is_replaced_unless_it_has_a_commit),
 		cmocka_unit_test(an_unreachable_standby_wins_only_with_more_wal),
 		cmocka_unit_test(a_copy_that_returns_late_streams_or_asks_for_a_rebuild),
+		cmocka_unit_test(the_invariants_hold_under_faults_and_restores),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

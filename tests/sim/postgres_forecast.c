@@ -21,12 +21,6 @@ struct counts {
 	unsigned cases, warnings, needless;
 };
 
-static void run_for(struct pgs_cluster *s, int64_t ms)
-{
-	for (int64_t until = s->now_ms + ms; s->now_ms < until;)
-		pgs_tick(s);
-}
-
 /* ---- the client ---- */
 
 /* This looks only at the servers. */
@@ -110,11 +104,11 @@ static struct pgs_cluster *make_cluster(uint64_t seed)
 		pgs_log(n, "W=%u fallback=%d no_promote=%d no_sync=%d", o.quorum, o.async_fallback,
 			n->options.no_promote, n->options.no_sync);
 	}
-	run_for(s, SETTLE_MS / 2);
+	pgs_run_for(s, SETTLE_MS / 2);
 	PGS_EACH (n, s)
 		if (n != s->holder && pgs_one_in(s, 3))
 			impair_standby(n);
-	run_for(s, SETTLE_MS);
+	pgs_run_for(s, SETTLE_MS);
 	return s;
 }
 
