@@ -568,11 +568,11 @@ int main(void)
 		cmocka_unit_test(one_more_fault_does_not_delay_a_failover),
 		cmocka_unit_test(commits_on_a_restored_database_survive_a_failover),
 		cmocka_unit_test(commits_are_synchronous_as_soon_as_the_record_says_so),
-		cmocka_unit_test(an_upgraded_standby_fetches_the_commits_that_it_lacks),
 		cmocka_unit_test(a_primary_that_stops_before_any_standby_follows_is_replaced_unless_it_has_a_commit),
 		cmocka_unit_test(an_unreachable_standby_wins_only_with_more_wal),
 		cmocka_unit_test(a_copy_that_returns_late_streams_or_asks_for_a_rebuild),
 		cmocka_unit_test(the_invariants_hold_under_faults_and_restores),
+		cmocka_unit_test(an_upgraded_standby_fetches_the_commits_that_it_lacks),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
