@@ -46,7 +46,7 @@ enum snapshot_reason rules_judge(const struct control_node *n, const struct snap
 	enum snapshot_reason reason;
 
 	if (snapshot_check(s, &rules, &reason) == 0 &&
-		revoked_keys_refuses(core_revoked_keys(n->core), &s->issuer, s->hash, &s->reset))
+		key_policy_refuses_issuer(core_key_policy(n->core), s, &s->reset))
 		return SNAPSHOT_ISSUER_REVOKED;
 	return reason;
 }

@@ -24,8 +24,8 @@ static struct admission_facts collect_facts(const struct core *c, const struct p
 		.is_member = p && p->is_member,
 		.was_member = p && p->was_member,
 		.is_contact = p && p->is_contact,
-		.is_issuer = c->members.has_held && peer_id_eq(id, &c->members.held.issuer) &&
-			     !admin_proof_is_limited(&c->members.held.proof),
+		.is_issuer = c->members.has_held &&
+			     key_policy_shows_admin(members_key_policy(&c->members), &c->members.held, id),
 		.is_revoked = members_is_revoked(&c->members, id)};
 }
 

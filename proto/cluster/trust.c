@@ -4,6 +4,11 @@
 #include "proto/cluster/core_parts.h"
 #include "proto/p2pos/versions.h"
 
+struct key_policy core_key_policy(const struct core *c)
+{
+	return members_key_policy(&c->members);
+}
+
 const struct key_public *core_system_key(const struct core *c)
 {
 	return members_system_key(&c->members);
@@ -25,13 +30,7 @@ struct system_keys core_system_keys_of(const struct core *c, const struct peer_i
 
 bool core_has_old_revocations(const struct core *c)
 {
-	const struct revoked_keys *set = &c->members.revoked;
-	const struct reset *oldest;
-
-	if (set->reset_count == 0)
-		return false;
-	oldest = revoked_keys_get_reset(set, set->reset_count - 1);
-	return reset_generation(oldest->number) < reset_generation(c->members.held.reset.number);
+	return key_policy_has_old_revocations(core_key_policy(c));
 }
 
 bool core_blocks_roles(const struct core *c, const struct peer_id *peer)
@@ -57,43 +56,11 @@ bool core_holds_revoked_snapshot(const struct core *c)
 
 /* ---- a new list of keys ---- */
 
-static bool drops_former_key(const struct members *m, const struct system_keys *keys)
-{
-	for (size_t i = 0; i < m->current_key; i++)
-		if (!system_keys_has(keys, &m->system.at[i]))
-			return true;
-	return false;
-}
-
-/* A script that repeats an earlier step must not put a stolen key in a position to become current again. */
-static bool revives_former_key(const struct members *m, const struct system_keys *keys)
-{
-	struct key_public former;
-
-	if (!reset_get_former_key(&m->held.reset, &former))
-		return false;
-	if (system_keys_allows_change(&m->system, members_system_key(m), &former)) /* it is not this change's doing */
-		return false;
-	return system_keys_allows_change(keys, members_system_key(m), &former);
-}
-
 enum trust_verdict core_check_system_keys(const struct core *c, const struct system_keys *keys)
 {
-	const struct members *m = &c->members;
+	const struct judged *storing = c->members.storing;
 
-	if (m->system.count == 0)
-		return TRUST_ALLOWED;
-	if (m->storing && !system_keys_has(keys, members_select_system_key(m, &m->storing->s)))
-		return TRUST_KEY_IS_CURRENT;
-	if (!m->has_held)
-		return TRUST_ALLOWED;
-	if (!system_keys_has(keys, members_system_key(m)))
-		return TRUST_KEY_IS_CURRENT;
-	if (revives_former_key(m, keys))
-		return TRUST_KEY_WAS_REPLACED;
-	if (drops_former_key(m, keys) && core_has_old_revocations(c))
-		return TRUST_REVOCATIONS_ARE_OLD;
-	return TRUST_ALLOWED;
+	return key_policy_check_system_keys(core_key_policy(c), keys, storing ? &storing->s : NULL);
 }
 
 void trust_configure(struct core *c, const struct system_keys *keys, mono_t now)

@@ -4,7 +4,10 @@
 #define P2POS_CLUSTER_TRUST_H
 
 #include "proto/cluster/core.h"
+#include "proto/trust/key_policy.h"
 
+/* It is valid until the core changes. */
+struct key_policy core_key_policy(const struct core *c);
 /* The current system key; NULL if none is configured. Like the next result, it is borrowed until the core changes. */
 const struct key_public *core_system_key(const struct core *c);
 /* The key against which this node verifies the snapshot. */
@@ -16,13 +19,6 @@ struct system_keys core_system_keys_of(const struct core *c, const struct peer_i
 bool core_has_old_revocations(const struct core *c);
 /* Adds revocations that were signed again, once their key is current. Returns 0 or P2P_ERR_SIGNATURE. */
 int core_add_revocations(struct core *c, const struct reset *resets, size_t count, wall_t wall, mono_t now);
-
-enum trust_verdict {
-	TRUST_ALLOWED,
-	TRUST_KEY_IS_CURRENT,
-	TRUST_KEY_WAS_REPLACED,
-	TRUST_REVOCATIONS_ARE_OLD,
-};
 
 /* Decides whether core_configure() may be called with these keys. */
 enum trust_verdict core_check_system_keys(const struct core *c, const struct system_keys *keys);

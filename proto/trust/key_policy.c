@@ -26,6 +26,54 @@ bool key_policy_refuses_proof(struct key_policy p, const struct snapshot *s)
 	return key && admin_proof_verify(&s->proof, key) != 0;
 }
 
+bool key_policy_has_old_revocations(struct key_policy p)
+{
+	const struct reset *oldest;
+
+	if (!p.current || p.revoked->reset_count == 0)
+		return false;
+	oldest = revoked_keys_get_reset(p.revoked, p.revoked->reset_count - 1);
+	return reset_generation(oldest->number) < reset_generation(p.current->reset.number);
+}
+
+static bool drops_former_key(struct key_policy p, const struct system_keys *keys)
+{
+	for (size_t i = 0; i < p.current_key; i++)
+		if (!system_keys_has(keys, &p.system->at[i]))
+			return true;
+	return false;
+}
+
+/* A script that repeats an earlier step must not put a stolen key in a position to become current again. */
+static bool revives_former_key(struct key_policy p, const struct system_keys *keys)
+{
+	struct key_public former;
+
+	if (!reset_get_former_key(&p.current->reset, &former))
+		return false;
+	if (system_keys_allows_change(p.system, key_policy_get_system_key(p), &former)) /* it is not this change's doing */
+		return false;
+	return system_keys_allows_change(keys, key_policy_get_system_key(p), &former);
+}
+
+enum trust_verdict key_policy_check_system_keys(
+	struct key_policy p, const struct system_keys *keys, const struct snapshot *next)
+{
+	if (p.system->count == 0)
+		return TRUST_ALLOWED;
+	if (next && !system_keys_has(keys, key_policy_select_system_key(p, next)))
+		return TRUST_KEY_IS_CURRENT;
+	if (!p.current)
+		return TRUST_ALLOWED;
+	if (!system_keys_has(keys, key_policy_get_system_key(p)))
+		return TRUST_KEY_IS_CURRENT;
+	if (revives_former_key(p, keys))
+		return TRUST_KEY_WAS_REPLACED;
+	if (drops_former_key(p, keys) && key_policy_has_old_revocations(p))
+		return TRUST_REVOCATIONS_ARE_OLD;
+	return TRUST_ALLOWED;
+}
+
 /* ---- admin keys ---- */
 
 bool key_policy_is_revoked(struct key_policy p, const struct peer_id *admin)

@@ -23,6 +23,19 @@ const struct key_public *key_policy_get_system_key(struct key_policy p);
 const struct key_public *key_policy_select_system_key(struct key_policy p, const struct snapshot *s);
 /* Is there such a key, and has it not signed the snapshot's proof? */
 bool key_policy_refuses_proof(struct key_policy p, const struct snapshot *s);
+/* Is there a revocation that only a former system key has signed? */
+bool key_policy_has_old_revocations(struct key_policy p);
+
+enum trust_verdict {
+	TRUST_ALLOWED,
+	TRUST_KEY_IS_CURRENT,
+	TRUST_KEY_WAS_REPLACED,
+	TRUST_REVOCATIONS_ARE_OLD,
+};
+
+/* May `keys` replace the node's list? `next` is the snapshot that is being stored, or NULL. */
+enum trust_verdict key_policy_check_system_keys(
+	struct key_policy p, const struct system_keys *keys, const struct snapshot *next);
 
 bool key_policy_is_revoked(struct key_policy p, const struct peer_id *admin);
 /* Does a revocation or the verified reset `r` invalidate the snapshot's issuer, or its basis? */

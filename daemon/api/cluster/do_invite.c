@@ -11,6 +11,7 @@
 #include "daemon/control/shape.h"
 #include "proto/base/err.h"
 #include "proto/base/text.h"
+#include "proto/cluster/trust.h"
 
 #define TTL_S       86400
 #define ID_TEXT_MIN 4 /* the shortest accepted prefix of an ID */
@@ -102,7 +103,7 @@ struct answer *do_INVITE_WATCH(struct call *c)
 	if (refused)
 		return refused;
 	/* An idle approver does not notice that its key was revoked. */
-	can_sign = !peer_id_is_none(&admin) && !revoked_keys_has(core_revoked_keys(call_node(c)->core), &admin);
+	can_sign = !peer_id_is_none(&admin) && !key_policy_is_revoked(core_key_policy(call_node(c)->core), &admin);
 	if (call_flag(c, "retire"))
 		changed = stall_status_retire_approver(control, invite_id(&i->key, id));
 	else

@@ -13,6 +13,7 @@
 #include "daemon/control/rules.h"
 #include "daemon/control/shape.h"
 #include "proto/base/mem.h"
+#include "proto/cluster/trust.h"
 
 #define MEMBER_ADDRS_SHOWN 16
 
@@ -207,7 +208,7 @@ static json_t *list_admins(const struct control_node *n)
 	struct admin_summary a;
 
 	for (size_t i = 0; admin_drive_next(n->admins, &i, &a);) {
-		if (revoked_keys_has(core_revoked_keys(n->core), &a.admin))
+		if (key_policy_is_revoked(core_key_policy(n->core), &a.admin))
 			a.state = ADMIN_REVOKED; /* also if its proof is no longer trusted */
 		json_array_append_new(list, json_pack("{s:o, s:o, s:s, s:s}", "peer_id", shape_peer(&a.admin),
 			"valid_to", shape_stamp(a.valid_to), "state", admin_state_name(a.state), "role",
