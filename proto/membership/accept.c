@@ -140,26 +140,16 @@ void accept_review(struct accept *a, const struct snapshot_sources *sources, boo
 	struct judged *j;
 
 	assert(accept_needs_sources(a));
-	j = agreement_take(a->o.members, sources, time_is_up, now);
+	j = authority_take(a->o.members, sources, time_is_up, now);
 	if (j)
 		accept_commit(a, j, now);
-}
-
-/* A limited key must not outbid a full admin's change of the voters with a later date. */
-static bool is_preferred(const struct snapshot *s, const struct snapshot *other)
-{
-	if (s->reset.number != other->reset.number)
-		return s->reset.number > other->reset.number;
-	if (snapshot_has_older_basis(s, other))
-		return false;
-	return snapshot_has_older_basis(other, s) || snapshot_cmp(s, other) > 0;
 }
 
 /* Keeps the newer of the two in the slot. They were pulled: nobody waits for a verdict. */
 static bool keep(struct judged **slot, struct judged *j)
 {
 	assert(j->token_count == 0 && (!*slot || snapshot_cmp(&(*slot)->s, &j->s) != 0));
-	if (*slot && is_preferred(&(*slot)->s, &j->s)) {
+	if (*slot && authority_prefers(&(*slot)->s, &j->s)) {
 		judged_free(j);
 		return false;
 	}
@@ -307,38 +297,11 @@ static void accept_reset(const struct accept *a, struct snapshot *s, enum snapsh
 		(void)snapshot_put_reset(s, r); /* without room for it, it is an old one */
 }
 
-/* Returns whether other members must confirm the basis: it is outdated, or a former admin could have backdated it. */
-static bool has_doubtful_basis(const struct members *m, const struct snapshot *s, wall_t wall)
-{
-	if (members_has_newer_basis(m, s))
-		return true;
-	if (!s->basis || !m->has_held)
-		return false;
-	if (snapshot_has_same_voters(s, &m->held))
-		return false;
-	if (reset_is_exempt(&s->reset, s->hash))
-		return false;
-	return snapshot_proof_now(s->basis, wall) != ADMIN_PROOF_OK;
-}
-
-static bool is_late(const struct accept *a, const struct snapshot *s, wall_t wall)
-{
-	const struct members *m = a->o.members;
-
-	if (m->has_held && memcmp(s->hash, m->held.hash, sizeof(s->hash)) == 0) /* only its reset is new */
-		return false;
-	if (m->storing && memcmp(s->hash, m->storing->s.hash, sizeof(s->hash)) == 0)
-		return false;
-	if (has_doubtful_basis(m, s, wall))
-		return true;
-	return m->system.count > 0 && snapshot_proof_now(s, wall) != ADMIN_PROOF_OK;
-}
-
 /* Verified and pulled: straight on, or to be confirmed by others first. */
 static void take_pulled(struct accept *a, struct judged *j, wall_t wall, mono_t now)
 {
 	struct members *m = a->o.members;
-	bool late = is_late(a, &j->s, wall);
+	bool late = authority_needs_voters(m, &j->s, wall);
 
 	if (!late && m->has_held) {
 		accept_commit(a, j, now);
@@ -354,28 +317,6 @@ static void take_pulled(struct accept *a, struct judged *j, wall_t wall, mono_t 
 	membership_advance_timer(a->o.events, MEMBERSHIP_TIMER_SYNC, now);
 }
 
-/* Returns whether the reset of `s` was signed without knowledge of `ours`, and gives no reason to undo it. */
-static bool survives_reset(const struct members *m, const struct snapshot *ours, const struct snapshot *s, wall_t wall)
-{
-	const struct reset *r = &s->reset;
-
-	if (r->number <= ours->reset.number)
-		return false;
-	if (snapshot_is_later_generation(s, ours)) /* a reset is valid only with a proof from the same key */
-		return false;
-	if (reset_is_void(r, ours->hash))
-		return false;
-	if (key_policy_refuses_issuer(members_key_policy(m), ours, r))
-		return false;
-	if (members_refuses_basis(m, ours, r))
-		return false;
-	if (wall_cmp(ours->issued_at, r->until) <= 0)
-		return false;
-	if (wall_cmp(ours->issued_at, s->issued_at) <= 0)
-		return false;
-	return wall_cmp(ours->issued_at, wall_add_sec(wall, SNAPSHOT_FUTURE_SEC)) <= 0;
-}
-
 /* Replaces `s` by this node's own snapshot with the reset of `s`, if that one survives the reset. */
 static void keep_held(const struct accept *a, struct snapshot *s, wall_t wall)
 {
@@ -384,9 +325,9 @@ static void keep_held(const struct accept *a, struct snapshot *s, wall_t wall)
 	const struct reset *r = &s->reset;
 	struct snapshot same;
 
-	if (m->storing && survives_reset(m, &m->storing->s, s, wall))
+	if (m->storing && authority_survives_reset(m, &m->storing->s, s, wall))
 		ours = &m->storing->s;
-	if (!m->has_held || !survives_reset(m, ours, s, wall) || snapshot_parse(buf_bytes(&ours->raw), &same, NULL))
+	if (!m->has_held || !authority_survives_reset(m, ours, s, wall) || snapshot_parse(buf_bytes(&ours->raw), &same, NULL))
 		return;
 	if (snapshot_put_reset(&same, r)) { /* no room for it */
 		snapshot_deinit(&same);
@@ -423,7 +364,7 @@ static bool check_basis(struct accept *a, const struct snapshot *s, enum snapsho
 		return false;
 	if (source == SNAPSHOT_PULLED) /* take_pulled() asks for confirmation */
 		return true;
-	if (!has_doubtful_basis(a->o.members, s, wall))
+	if (!authority_doubts_basis(a->o.members, s, wall))
 		return true;
 	if (is_member(from)) {
 		spread_queue_pull(a->o.spread, from);

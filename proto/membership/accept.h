@@ -13,7 +13,7 @@
 #ifndef P2POS_MEMBERSHIP_ACCEPT_H
 #define P2POS_MEMBERSHIP_ACCEPT_H
 
-#include "proto/membership/agreement.h"
+#include "proto/membership/authority.h"
 #include "proto/membership/events.h"
 #include "proto/membership/members.h"
 
@@ -79,7 +79,7 @@ enum accept_result accept_pushed(struct accept *a, uint64_t token, enum snapshot
 enum accept_result accept_pulled(
 	struct accept *a, const struct membership_conn *from, struct bytes json, wall_t wall, mono_t now);
 
-/* ---- agreement among sources (agreement.h) ---- */
+/* ---- agreement among sources (authority.h) ---- */
 
 /* While the first function returns true, the owner calls the second after each pull, each snapshot that was read and
  * each change of a peer's protocols. `time_is_up` is set for MEMBERSHIP_TIMER_JOIN. */

@@ -1,10 +1,69 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/membership/agreement.h"
+#include "proto/membership/authority.h"
 
 #include "proto/membership/spread.h"
 
 #define SOURCES_WANTED      2 /* independent sources of one snapshot */
 #define JOIN_ANSWERS_ENOUGH 3 /* with this many snapshots, a joining node does not wait for further responses */
+
+/* ---- what a signature cannot settle ---- */
+
+/* A limited key must not outbid a full admin's change of the voters with a later date. */
+bool authority_prefers(const struct snapshot *s, const struct snapshot *other)
+{
+	if (s->reset.number != other->reset.number)
+		return s->reset.number > other->reset.number;
+	if (snapshot_has_older_basis(s, other))
+		return false;
+	return snapshot_has_older_basis(other, s) || snapshot_cmp(s, other) > 0;
+}
+
+bool authority_doubts_basis(const struct members *m, const struct snapshot *s, wall_t wall)
+{
+	if (members_has_newer_basis(m, s))
+		return true;
+	if (!s->basis || !m->has_held)
+		return false;
+	if (snapshot_has_same_voters(s, &m->held))
+		return false;
+	if (reset_is_exempt(&s->reset, s->hash))
+		return false;
+	return snapshot_proof_now(s->basis, wall) != ADMIN_PROOF_OK;
+}
+
+bool authority_needs_voters(const struct members *m, const struct snapshot *s, wall_t wall)
+{
+	if (m->has_held && memcmp(s->hash, m->held.hash, sizeof(s->hash)) == 0) /* only its reset is new */
+		return false;
+	if (m->storing && memcmp(s->hash, m->storing->s.hash, sizeof(s->hash)) == 0)
+		return false;
+	if (authority_doubts_basis(m, s, wall))
+		return true;
+	return m->system.count > 0 && snapshot_proof_now(s, wall) != ADMIN_PROOF_OK;
+}
+
+bool authority_survives_reset(const struct members *m, const struct snapshot *ours, const struct snapshot *s, wall_t wall)
+{
+	const struct reset *r = &s->reset;
+
+	if (r->number <= ours->reset.number)
+		return false;
+	if (snapshot_is_later_generation(s, ours)) /* a reset is valid only with a proof from the same key */
+		return false;
+	if (reset_is_void(r, ours->hash))
+		return false;
+	if (key_policy_refuses_issuer(members_key_policy(m), ours, r))
+		return false;
+	if (members_refuses_basis(m, ours, r))
+		return false;
+	if (wall_cmp(ours->issued_at, r->until) <= 0)
+		return false;
+	if (wall_cmp(ours->issued_at, s->issued_at) <= 0)
+		return false;
+	return wall_cmp(ours->issued_at, wall_add_sec(wall, SNAPSHOT_FUTURE_SEC)) <= 0;
+}
+
+/* ---- asking the other members ---- */
 
 struct tally {
 	size_t with_snapshot; /* connections that have answered a pull and hold any snapshot */
@@ -79,7 +138,7 @@ static struct judged *take_late(struct members *m, const struct snapshot_sources
 	return take_from(&m->late);
 }
 
-struct judged *agreement_take(struct members *m, const struct snapshot_sources *from, bool time_is_up, mono_t now)
+struct judged *authority_take(struct members *m, const struct snapshot_sources *from, bool time_is_up, mono_t now)
 {
 	return m->has_held ? take_late(m, from, now) : take_first(m, from, time_is_up, now);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/membership/agreement.h"
+#include "proto/membership/authority.h"
 
 #include "proto/membership/spread.h"
 #include "tests/lib/p2ptest.h"
@@ -75,7 +75,7 @@ static void check_row(const struct row *r)
 			.is_identified = letter != 'u' && letter != 't',
 			.up = letter == 't' ? mono_add_ms(t0, -MEMBERS_JOIN_MS) : t0};
 	}
-	taken = agreement_take(&m, &from, r->time_is_up, t0);
+	taken = authority_take(&m, &from, r->time_is_up, t0);
 	assert_that(taken == (r->outcome == TAKES_JOIN ? join : r->outcome == TAKES_LATE ? late : NULL), r->what);
 	assert_that(!taken || (taken != m.join && taken != m.late), r->what);
 	assert_that(m.single_source == r->single_source, r->what);

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* authority.h: which membership is current?
+ *
+ * The voters decide. A change enters the cluster with their reservation (proto/publish) or by an operator's override,
+ * so a newer snapshot from a member is normally the current one. Where its signature does not prove that, the snapshot
+ * waits in `struct members` until enough peers show it:
+ *
+ * - `join`: the first snapshot of a node, which a single source could roll back (R-18). The node takes the newest of
+ *   several responses.
+ * - `late`: a snapshot whose admin proof has expired, so that a former admin could have backdated it (R-13). A node
+ *   that has a snapshot takes it if more than half of its connected voters hold it. A joining node takes it if all
+ *   sources that responded in time hold it. A snapshot on an outdated basis needs a quorum of the voters, which shows
+ *   that the newer basis was never confirmed. */
+#ifndef P2POS_MEMBERSHIP_AUTHORITY_H
+#define P2POS_MEMBERSHIP_AUTHORITY_H
+
+#include "proto/membership/conn.h"
+#include "proto/membership/members.h"
+
+/* Must this verified, newer snapshot wait in `late`? */
+bool authority_needs_voters(const struct members *m, const struct snapshot *s, wall_t wall);
+/* Is its basis outdated, or could a former admin have backdated it? */
+bool authority_doubts_basis(const struct members *m, const struct snapshot *s, wall_t wall);
+/* Of two snapshots that wait, is `s` the one to keep? */
+bool authority_prefers(const struct snapshot *s, const struct snapshot *other);
+/* Was the reset of `s` signed without knowledge of `ours`, and does it give no reason to undo it? */
+bool authority_survives_reset(
+	const struct members *m, const struct snapshot *ours, const struct snapshot *s, wall_t wall);
+
+struct snapshot_sources {
+	const struct membership_conn *conns; /* all open connections */
+	size_t count;
+	size_t dials; /* in progress */
+	size_t known; /* the other peers and bootstrap addresses that this node knows */
+};
+
+/* Removes from `m` the snapshot that may now be accepted, and passes its ownership to the caller. Returns NULL if there
+ * is none. For a first snapshot, it also sets `m->single_source`. `time_is_up` means that a joining node no longer
+ * waits for slow sources. */
+struct judged *authority_take(struct members *m, const struct snapshot_sources *from, bool time_is_up, mono_t now);
+
+#endif
