@@ -38,10 +38,15 @@
 	}
 
 #define OPTS_SERVICE_POSTGRES                                                                                          \
-	{"from", "HOST", "rebuild: copy this primary (default: that of the service)", 0, false},                       \
-	{"port", "PORT", "rebuild: connect to this port of the primary", 0, false},                                    \
-	{"synchronous", "=W", "verify: also check what --synchronous needs", 0, false},                                \
-	{"replication-address", "HOST", "verify: connect to this server at this name or address", 0, false},           \
+	{"network", "CIDR", "setup: admit the other servers from this subnet", 0, true},                               \
+	{"password", "@FILE|-", "setup: read the replication password from here", 0, false},                           \
+	{"user", "NAME", "setup: replicate as this role (default: repl)", 0, false},                                   \
+	{"replace", NULL, "setup: let --from replace a database that contains data", 0, false},                        \
+	{"dry-run", NULL, "setup: only show the plan", 0, false},                                                      \
+	{"from", "HOST", "setup, rebuild: copy this primary (rebuild's default: that of the service)", 0, false},      \
+	{"port", "PORT", "setup, rebuild: connect to this port of the primary", 0, false},                             \
+	{"synchronous", "=W", "setup, verify: include what --synchronous needs", 0, false},                            \
+	{"replication-address", "HOST", "setup, verify: connect to this server at this name or address", 0, false},    \
 	{"max-lag", "SIZE", "ignored; supervisors of earlier releases pass it", 0, false}
 
 #endif

@@ -69,6 +69,13 @@ static int read_passphrase(struct cli *c, const char *where, const char *prompt,
 	return code;
 }
 
+int passphrase_read(struct cli *c, const char *where, const char *prompt, struct buf *out)
+{
+	if (c->no_input && strcmp(where, "-") == 0 && isatty(STDIN_FILENO))
+		return out_fail(c, CLI_USAGE, NULL, "--no-input forbids the prompt for the password");
+	return read_passphrase(c, where, prompt, out);
+}
+
 int passphrase_new(struct cli *c, const char *where, struct buf *out)
 {
 	struct buf again = BUF_SECRET(PASSPHRASE_TEXT_MAX);

@@ -127,7 +127,7 @@ static int verify_resources(struct cli *c, const struct plan *p)
 		if (r->kind == DEFINITION_ROUTE && !route_check_unused(p->resources[first + i], &error))
 			code = plan_fail(c, &error);
 		else if (r->kind == DEFINITION_POSTGRES)
-			code = postgres_verify(c, r->argument, d, true);
+			code = postgres_verify(c, r->argument, d, POSTGRES_ADD);
 		else if (r->kind == DEFINITION_COMMAND && r->argument[0] != '/' && strchr(r->argument, '/'))
 			code = out_fail(c, CLI_USAGE, plan_hint,
 				"the command '%s' needs an absolute path, because the "

@@ -76,6 +76,26 @@ bool pg_bind_directory(struct pg_node *n)
 	return ok;
 }
 
+bool pg_may_be_managed(struct pg_node *n)
+{
+	struct view_services services = {0};
+	const struct view_service *service;
+	char name[LEASE_NAME_SIZE];
+	bool has_candidate;
+
+	if (pg_is_primary_running(n))
+		return true;
+	read_binding(&n->server, name);
+	if (!name[0])
+		return false;
+	if (!pg_list_services(n, &services))
+		return true;
+	service = view_find_service(&services, name);
+	has_candidate = service && service->self;
+	view_services_deinit(&services);
+	return has_candidate;
+}
+
 /* ---- service add and remove ---- */
 
 static bool defines_directory(const char *file, const char *datadir)

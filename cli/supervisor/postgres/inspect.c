@@ -130,6 +130,11 @@ bool pg_inspect_server(struct pg_server *s, const struct pg_site *site, struct p
 
 /* ---- files ---- */
 
+bool pg_has_checksums(struct pg_server *s)
+{
+	return pg_read_control(s, "Data page checksum version") && strcmp(buf_cstr(&s->output), "0") != 0;
+}
+
 bool pg_starts_manually(struct pg_server *s)
 {
 	char dir[PATH_MAX], mode[16] = "auto", *rest, *line;

@@ -8,9 +8,8 @@
 #include "proto/service/postgres/prerequisites.h"
 
 /* For pg_query_remote(). The result is "t" if the user may run pg_rewind. */
-#define PG_REWIND_QUERY                                                                                                \
-	"select bool_and(has_function_privilege(f, 'execute')) from "                                                  \
-	"regexp_split_to_table('" PG_REWIND_FUNCTIONS "', '(?<=\\)), ') f"
+#define PG_REWIND_QUERY "select bool_and(has_function_privilege(f, 'execute')) from " PG_REWIND_TABLE " f"
+#define PG_REWIND_TABLE "regexp_split_to_table('" PG_REWIND_FUNCTIONS "', '(?<=\\)), ')"
 
 /* The result points into `d` and `ips`. */
 struct pg_site pg_describe_site(const struct definition *d, struct pg_virtual_ip ips[DEFINITION_RESOURCES_MAX]);
@@ -19,6 +18,7 @@ struct pg_site pg_describe_site(const struct definition *d, struct pg_virtual_ip
  * restart applies, and in the settings of roles and databases. Returns false with the server's error if it could not
  * read them. A refused login is then in `checks`; a server that is full or stops leaves them unchanged. */
 bool pg_inspect_server(struct pg_server *s, const struct pg_site *site, struct pg_checks *checks);
+bool pg_has_checksums(struct pg_server *s);
 /* True outside Debian's layout. */
 bool pg_starts_manually(struct pg_server *s);
 /* Does the service remove this obstacle itself, before a rewind? */

@@ -11,6 +11,7 @@
  *   identified     a data directory at this path has had an identity (identity.h)
  *   rebuild        locked for as long as `rebuild` runs; rebuild.h has a further file
  *   force          written by `force` and `adopt`
+ *   setup          locked for as long as `setup` runs
  *   adopt          locked for as long as `adopt` runs
  *   rewinding      pg_control as it was before pg_rewind; own_files.h saves the configuration beside it
  *   rewound        pg_rewind has succeeded, so everything that it wrote is on disk

@@ -159,6 +159,8 @@ bool pg_connect_to_database(struct pg_server *s, const char *database);
 bool pg_query(struct pg_server *s, const char *sql, int timeout_ms);
 /* Connects to `host` with the credentials of primary_conninfo and the further `options`. */
 bool pg_query_remote(struct pg_server *s, const char *host, uint32_t port, const char *options, const char *sql);
+/* Leaves its SCRAM verifier in `output`. Needs an open session, but sends nothing. */
+bool pg_hash_password(struct pg_server *s, const char *password);
 /* Reads a row of `count` integers. */
 bool pg_parse_numbers(struct pg_server *s, const char *row, uint64_t *to, size_t count);
 /* Does the postmaster answer a new connection? A refusal for too many clients is an answer. */

@@ -23,7 +23,7 @@
 #define FUNCTIONS(X) \
 	X(PQclear) X(PQconnectdb) X(PQconsumeInput) X(PQerrorMessage) X(PQexec) X(PQfinish) \
 	X(PQgetResult) X(PQgetvalue) X(PQisBusy) X(PQnfields) X(PQntuples) X(PQpingParams) X(PQresultStatus) \
-	X(PQsendQuery) X(PQsetNoticeProcessor) X(PQsocket) X(PQstatus) \
+	X(PQsendQuery) X(PQsetNoticeProcessor) X(PQsocket) X(PQstatus) X(PQencryptPasswordConn) X(PQfreemem) \
 	X(PQconnectionNeedsPassword) X(PQconnectPoll) X(PQconnectStartParams) X(PQsetErrorVerbosity) X(PQreset)
 /* clang-format on */
 #define DECLARE(name) __typeof__(name) *(name);
@@ -269,6 +269,18 @@ bool pg_query(struct pg_server *s, const char *sql, int timeout_ms)
 	}
 	close_connection(&s->session);
 	return false;
+}
+
+bool pg_hash_password(struct pg_server *s, const char *password)
+{
+	char *verifier = pq.PQencryptPasswordConn(s->session, password, "", "scram-sha-256");
+
+	if (!verifier)
+		return fail_with_message(s, s->session);
+	buf_reset(&s->output);
+	(void)buf_put_str(&s->output, verifier);
+	pq.PQfreemem(verifier);
+	return true;
 }
 
 bool pg_parse_numbers(struct pg_server *s, const char *row, uint64_t *to, size_t count)

@@ -11,6 +11,8 @@
 #define RELOAD(assignment)  "ALTER SYSTEM SET " assignment "; SELECT pg_reload_conf();"
 #define RESTART(assignment) "ALTER SYSTEM SET " assignment "; then restart PostgreSQL"
 #define SEPARATORS          ", \t\""
+/* The rest of a row that `setup` applies. `how` is RELOAD or RESTART. */
+#define SETTING(how, name, text, check) how(name " = " text), name, check, .remedy = PG_REMEDY_##how, .value = (text)
 
 /* ---- values ---- */
 
@@ -144,14 +146,14 @@ static bool listens_on_virtual_ips(const struct pg_site *site, const char *list)
 static const struct pg_prerequisite table[PG_NEEDS] = {
 	[PG_NEED_COMMIT] = {.effect = PG_EFFECT_WARNING,
 		"synchronous_commit does not wait for a standby's disk, as --synchronous requires",
-		RELOAD("synchronous_commit = on"), "synchronous_commit", waits_for_flush},
+		SETTING(RELOAD, "synchronous_commit", "on", waits_for_flush)},
 	[PG_NEED_ROLE_COMMIT] = {.effect = PG_EFFECT_WARNING,
 		"a role or database lowers synchronous_commit, so --synchronous does not protect its commits",
 		"find it with \\drds in psql, reset it with ALTER ROLE or ALTER DATABASE, and reconnect its sessions",
 		.accepts = waits_for_flush, .may_be_intended = true},
 	[PG_NEED_REPLIES] = {.effect = PG_EFFECT_WARNING,
 		"wal_receiver_status_interval is 0, so a standby does not confirm the WAL that it receives",
-		RELOAD("wal_receiver_status_interval = '10s'"), "wal_receiver_status_interval", is_positive},
+		SETTING(RELOAD, "wal_receiver_status_interval", "'10s'", is_positive)},
 	[PG_NEED_NO_NAMES] = {.effect = PG_EFFECT_NO_MOVE,
 		"synchronous_standby_names is set, but the service renames the standbys",
 		"add --synchronous, or " RELOAD("synchronous_standby_names = ''"), "synchronous_standby_names",
@@ -160,19 +162,19 @@ static const struct pg_prerequisite table[PG_NEEDS] = {
 		"fsync is off, so a power cut can corrupt this copy and lose commits",
 		RELOAD("fsync = on"), "fsync", is_on, .may_be_intended = true},
 	[PG_NEED_HINTS] = {.effect = PG_EFFECT_WARNING, "pg_rewind needs wal_log_hints or data checksums",
-		RESTART("wal_log_hints = on"), "wal_log_hints", logs_hints},
+		SETTING(RESTART, "wal_log_hints", "on", logs_hints)},
 	[PG_NEED_FULL_PAGES] = {.effect = PG_EFFECT_WARNING, "full_page_writes is off, and pg_rewind needs it",
-		RELOAD("full_page_writes = on"), "full_page_writes", is_on},
+		SETTING(RELOAD, "full_page_writes", "on", is_on)},
 	[PG_NEED_KEPT_WAL] = {.effect = PG_EFFECT_WARNING,
 		"wal_keep_size is 0, so the WAL that a standby or pg_rewind needs may be removed",
-		RELOAD("wal_keep_size = '1GB'"), "wal_keep_size", is_positive},
+		SETTING(RELOAD, "wal_keep_size", "'1GB'", is_positive)},
 	[PG_NEED_WAL_LEVEL] = {.effect = PG_EFFECT_NO_MOVE, "wal_level is minimal, which allows no standby",
-		RESTART("wal_level = replica"), "wal_level", allows_standbys},
+		SETTING(RESTART, "wal_level", "replica", allows_standbys)},
 	[PG_NEED_SENDERS] = {.effect = PG_EFFECT_WARNING, "max_wal_senders is lower than the number of copies",
-		RESTART("max_wal_senders = 20"), "max_wal_senders", has_senders},
+		SETTING(RESTART, "max_wal_senders", "20", has_senders)},
 	[PG_NEED_HOT_STANDBY] = {.effect = PG_EFFECT_WARNING,
 		"hot_standby is off, so a standby cannot report its position",
-		RESTART("hot_standby = on"), "hot_standby", is_on},
+		SETTING(RESTART, "hot_standby", "on", is_on)},
 	[PG_NEED_NO_DELAY] = {.effect = PG_EFFECT_NO_MOVE, "recovery_min_apply_delay makes this copy a delayed standby",
 		RELOAD("recovery_min_apply_delay = 0"), "recovery_min_apply_delay", is_zero},
 	[PG_NEED_NO_TRIGGER] = {.effect = PG_EFFECT_WARNING,
@@ -184,10 +186,12 @@ static const struct pg_prerequisite table[PG_NEEDS] = {
 	[PG_NEED_CONNINFO] = {.effect = PG_EFFECT_WARNING,
 		"primary_conninfo must name the replication user as keyword=value pairs, on the primary too",
 		RELOAD("primary_conninfo = 'user=USER'") " and put the password into ~/.pgpass of OWNER",
-		"primary_conninfo", is_conninfo},
+		"primary_conninfo",
+		is_conninfo,
+		.remedy = PG_REMEDY_STEP},
 	[PG_NEED_LISTEN] = {.effect = PG_EFFECT_WARNING,
 		"PostgreSQL does not listen on an address that the other servers can reach",
-		RESTART("listen_addresses = '*'"), "listen_addresses", listens_on_network},
+		SETTING(RESTART, "listen_addresses", "'*'", listens_on_network)},
 	[PG_NEED_VIRTUAL_IP] = {.effect = PG_EFFECT_LAST_RESORT, "listen_addresses does not cover the virtual IP",
 		RESTART("listen_addresses = '*'"), "listen_addresses", listens_on_virtual_ips, .may_be_intended = true},
 	[PG_NEED_LOGIN] = {.effect = PG_EFFECT_NO_MOVE, "the service cannot log in to the local server as a superuser",
@@ -197,16 +201,20 @@ static const struct pg_prerequisite table[PG_NEEDS] = {
 		"correct the line that has an error in the view pg_file_settings or pg_hba_file_rules"},
 	[PG_NEED_MANUAL_START] = {.effect = PG_EFFECT_WARNING,
 		"PostgreSQL starts at boot or cannot be started, because start.conf is not 'manual'",
-		"echo manual > /etc/postgresql/VERSION/CLUSTER/start.conf && systemctl daemon-reload"},
+		"echo manual > /etc/postgresql/VERSION/CLUSTER/start.conf && systemctl daemon-reload",
+		.remedy = PG_REMEDY_STEP},
 	[PG_NEED_REPLICATION] = {.effect = PG_EFFECT_NO_MOVE, "a new replication connection to this copy fails",
 		"check the firewall and the password, and add to pg_hba.conf on every server: "
-		"host replication USER SUBNET scram-sha-256"},
+		"host replication USER SUBNET scram-sha-256",
+		.remedy = PG_REMEDY_STEP},
 	[PG_NEED_REWIND_LOGIN] = {.effect = PG_EFFECT_WARNING,
 		"pg_rewind cannot connect to the database postgres on every server",
-		"add to pg_hba.conf on every server: host postgres USER SUBNET scram-sha-256"},
+		"add to pg_hba.conf on every server: host postgres USER SUBNET scram-sha-256",
+		.remedy = PG_REMEDY_STEP},
 	[PG_NEED_REWIND_GRANT] = {.effect = PG_EFFECT_WARNING,
 		"the user of primary_conninfo may not call the functions that pg_rewind needs",
-		"on the primary, in the database postgres: GRANT EXECUTE ON FUNCTION " PG_REWIND_FUNCTIONS " TO USER;"},
+		"on the primary, in the database postgres: GRANT EXECUTE ON FUNCTION " PG_REWIND_FUNCTIONS " TO USER;",
+		.remedy = PG_REMEDY_STEP},
 	[PG_NEED_REWIND_FILES] = {.effect = PG_EFFECT_WARNING, "a file in the data directory would make pg_rewind fail",
 		"find it: p2posctl service postgres verify DATADIR"},
 	[PG_NEED_SAME_PORT] = {.effect = PG_EFFECT_LAST_RESORT,
@@ -267,6 +275,15 @@ const struct pg_prerequisite *pg_prerequisite(enum pg_need need)
 {
 	assert(need < PG_NEEDS);
 	return &table[need];
+}
+
+const char *pg_advise_setup(enum pg_need need)
+{
+	if (pg_prerequisite(need)->remedy == PG_REMEDY_BY_HAND)
+		return "";
+	if (need == PG_NEED_COMMIT)
+		return " (or run: p2posctl service postgres setup DATADIR --synchronous)";
+	return " (or run: p2posctl service postgres setup DATADIR)";
 }
 
 /* ---- results ---- */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* prerequisites.h: what a copy needs in order to serve. `verify`, the driver and the guide share this table.
+/* prerequisites.h: what a copy needs in order to serve. `setup`, `verify`, the driver and the guide share it.
  *
  * An unmet prerequisite never stops a primary, and never keeps the last copy from taking over. */
 #ifndef P2POS_SERVICE_POSTGRES_PREREQUISITES_H
@@ -66,6 +66,14 @@ enum pg_effect {
 	PG_EFFECT_LAST_RESORT, /* in a failover; but only a warning unless the primary is known to meet it */
 };
 
+/* What `setup` does about it. */
+enum pg_remedy {
+	PG_REMEDY_BY_HAND, /* nothing, because the fix needs a decision */
+	PG_REMEDY_RELOAD,  /* it sets `value` */
+	PG_REMEDY_RESTART, /* likewise */
+	PG_REMEDY_STEP,    /* it has a step of its own */
+};
+
 struct pg_virtual_ip {
 	const char *text; /* the argument of --address */
 	bool is_bindable; /* a server can listen on it while another machine has it */
@@ -87,9 +95,13 @@ struct pg_prerequisite {
 	bool (*accepts)(const struct pg_site *site, const char *value);
 	bool is_relative;     /* a standby needs it only if the primary has it */
 	bool may_be_intended; /* `service add` only warns */
+	enum pg_remedy remedy;
+	const char *value; /* as in postgresql.conf */
 };
 
 const struct pg_prerequisite *pg_prerequisite(enum pg_need need);
+/* The text to append to the fix; empty if `setup` does not help. */
+const char *pg_advise_setup(enum pg_need need);
 
 /* What a copy has found out about itself. It is part of its status. */
 struct pg_checks {

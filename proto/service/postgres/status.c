@@ -316,8 +316,9 @@ static void add_prerequisites(json_t *list, const struct pg_status *s)
 
 		if (s->checks.unmet & PG_BIT(need))
 			json_array_append_new(list,
-				json_pack("{s:s, s:s++++, s:s}", "code", problems[PG_PROBLEM_PREREQUISITE].code, "text",
-					problems[PG_PROBLEM_PREREQUISITE].text, ": ", p->problem, names[0] ? ": " : "", names, "fix", p->fix));
+				json_pack("{s:s, s:s++++, s:s+}", "code", problems[PG_PROBLEM_PREREQUISITE].code, "text",
+					problems[PG_PROBLEM_PREREQUISITE].text, ": ", p->problem, names[0] ? ": " : "",
+					names, "fix", p->fix, pg_advise_setup(need)));
 	}
 }
 

@@ -123,7 +123,7 @@ class Changes(PostgresCase):
         a.query(REWIND_GRANT.replace("grant", "revoke").replace(" to ", " from "))
         prepend_rule(a, "")
         fix, = self.wait_unmet(b, "may not call")
-        a.query(fix.split(": ")[1].replace("TO USER", "TO repl"))
+        a.query(fix.split(": ")[1].split(";")[0].replace("TO USER", "TO repl"))
         self.wait_level("ok")
 
         with a.connect() as client:

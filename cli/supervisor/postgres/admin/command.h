@@ -3,17 +3,38 @@
 #ifndef P2POS_SUPERVISOR_POSTGRES_ADMIN_COMMAND_H
 #define P2POS_SUPERVISOR_POSTGRES_ADMIN_COMMAND_H
 
-#include "cli/cli.h"
+#include "cli/supervisor/postgres/node.h"
 #include "proto/service/definition.h"
 
 /* `service postgres` and its actions. They return the exit code. */
 int cmd_service_postgres(struct cli *c);
 int postgres_rebuild(struct cli *c, const char *datadir);
 int postgres_force(struct cli *c, const char *datadir);
+int postgres_setup(struct cli *c, const char *datadir, const struct definition *d);
+
+/* ---- verify.c ---- */
+
+enum postgres_occasion { POSTGRES_VERIFY, POSTGRES_ADD, POSTGRES_AFTER_SETUP };
 
 /* Prints each prerequisite that is not met, with its fix. Blocks for a few seconds at most.
- * With `is_adding`, one that an operator may have left unmet on purpose is only a warning.
+ * Except for `verify`, one that an operator may have left unmet on purpose is only a warning.
  * Returns 0, or the exit code of an error that has been printed. */
-int postgres_verify(struct cli *c, const char *datadir, const struct definition *d, bool is_adding);
+int postgres_verify(struct cli *c, const char *datadir, const struct definition *d, enum postgres_occasion occasion);
+/* Fills in the placeholders whose value is known on this server. */
+void postgres_format_fix(struct buf *out, const struct pg_server *s, const char *fix);
+
+/* ---- rebuild.c ---- */
+
+struct pg_source {
+	char host[256]; /* empty without --from */
+	uint32_t port;  /* 0 without --port */
+};
+
+/* Returns 0, or the exit code of an error that has been printed. */
+int postgres_read_source(struct cli *c, struct pg_source *ret);
+/* A rebuild that does not ask, and deletes the old database if it was never used. It fails with the error in `s`. */
+bool postgres_make_first_copy(struct cli *c, struct pg_server *s, const struct pg_source *source);
+/* Puts the old data back after an interrupted rebuild. */
+bool postgres_undo_rebuild(struct pg_node *n);
 
 #endif

@@ -12,7 +12,11 @@
 
 #include "cli/supervisor/postgres/in_place.h"
 #include "cli/supervisor/postgres/own_files.h"
+#include "cli/supervisor/postgres/rebuild.h"
 #include "cli/supervisor/postgres/tree.h"
+
+#define FIRST_USER_OID     16384
+#define LARGE_OBJECTS_FILE "2613" /* pg_largeobject */
 
 static bool is_expected(const char *name)
 {
@@ -35,6 +39,55 @@ bool new_disk_is_empty(const char *datadir)
 		is_empty = is_expected(e->d_name);
 	closedir(list);
 	return is_empty;
+}
+
+bool new_disk_check_files(struct pg_server *s)
+{
+	if (pg_has_file(s->datadir, "PG_VERSION"))
+		return true;
+	if (pg_has_file(s->statedir, PG_REBUILDING_FILE))
+		return true;
+	return new_disk_is_empty(s->datadir) ||
+	       pg_fail(s, "%s is not a PostgreSQL data directory, and is not empty", s->datadir);
+}
+
+/* What cannot be read may be data. */
+static bool may_be_user_data(const FTSENT *e)
+{
+	const char *name = e->fts_name;
+
+	if (e->fts_info != FTS_F && e->fts_info != FTS_D && e->fts_info != FTS_DP)
+		return true;
+	if (strcmp(name, LARGE_OBJECTS_FILE) == 0)
+		return e->fts_statp->st_size > 0;
+	return strtoul(name, NULL, 10) >= FIRST_USER_OID;
+}
+
+/* The files of a table, a database and a tablespace are named after an OID. Unlike a query, this covers every database
+ * and a stopped server. The OID counter would not do, because autovacuum advances it. */
+static bool may_have_user_data(const char *datadir, const char *name)
+{
+	FTS *tree = pg_open_tree(pg_path_in(datadir, name).text);
+	bool is_found = false;
+
+	if (!tree)
+		return true;
+	for (FTSENT *e; !is_found && (e = fts_read(tree));)
+		is_found = may_be_user_data(e);
+	(void)fts_close(tree);
+	return is_found;
+}
+
+bool new_disk_is_unused(struct pg_server *s)
+{
+	if (pg_has_file(s->datadir, "standby.signal"))
+		return false;
+	if (may_have_user_data(s->datadir, "base") || may_have_user_data(s->datadir, "pg_tblspc"))
+		return false;
+	if (pg_find_postmaster(s).accepts_connections)
+		return true;
+	/* After a crash, a table may exist only in the WAL. */
+	return pg_read_control(s, "Database cluster state") && strcmp(buf_cstr(&s->output), "shut down") == 0;
 }
 
 static bool advise_directory(struct pg_server *s, const char *path, const char *user)

@@ -9,6 +9,10 @@
 
 /* Does it have nothing but configuration files, pg_wal, lost+found and the directory of a rebuild? */
 bool new_disk_is_empty(const char *datadir);
+/* Fails unless it is that or a data directory, because a mistyped path must not be replaced. */
+bool new_disk_check_files(struct pg_server *s);
+/* Is it certain that it has no table, database or large object besides those of initdb? */
+bool new_disk_is_unused(struct pg_server *s);
 /* Like pg_server_enter(). First gives an empty directory of root to the owner of DATADIR.p2pos. */
 bool new_disk_enter(struct pg_server *s, const char *datadir);
 /* Creates the target of a dangling pg_wal, and checks that the server may write to it. */

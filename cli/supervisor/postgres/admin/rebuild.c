@@ -39,12 +39,12 @@ enum { SYSTEM, VERSION, TIMELINE, POSITION, TABLESPACES, STARTED, FACTS };
 struct rebuild {
 	struct pg_node node; /* `last` is NULL unless a service vouches for the source */
 	char service[LEASE_NAME_SIZE];
-	char host[256];
-	uint32_t port;
+	struct pg_source from;
 	uint64_t source[FACTS], bytes;
 	struct buf conninfo; /* to the source, with the password */
 	struct staging staging;
-	bool was_standby, keeps_old, was_running;
+	int lock;
+	bool is_first, was_standby, keeps_old, was_running;
 };
 
 static volatile sig_atomic_t is_interrupted;
@@ -57,16 +57,17 @@ static void handle_signal(int signum)
 
 /* ---- the source ---- */
 
-static int read_options(struct cli *c, struct rebuild *b)
+int postgres_read_source(struct cli *c, struct pg_source *ret)
 {
 	const char *host = cli_value(c, "from"), *port = cli_value(c, "port");
 	unsigned long number = port ? strtoul(port, NULL, 10) : 0;
 
-	if (host && (!host[0] || strpbrk(host, " ,'\\") || !text_copy(b->host, sizeof(b->host), bytes_str(host))))
+	if (host &&
+		(!host[0] || strpbrk(host, " \t\r\n,'\\") || !text_copy(ret->host, sizeof(ret->host), bytes_str(host))))
 		return out_fail(c, CLI_USAGE, NULL, "--from must be one host name or IP address, not '%s'", host);
 	if (port && (port[strspn(port, "0123456789")] || number == 0 || number > UINT16_MAX))
 		return out_fail(c, CLI_USAGE, NULL, "--port must be between 1 and 65535, not '%s'", port);
-	b->port = (uint32_t)number;
+	ret->port = (uint32_t)number;
 	return 0;
 }
 
@@ -78,14 +79,15 @@ static bool find_source(struct rebuild *b)
 	const char *upstream;
 
 	n->service = b->service;
-	if (pg_read_file(s, s->statedir, PG_SERVICE_FILE, &s->output) &&
+	if (!b->is_first && pg_read_file(s, s->statedir, PG_SERVICE_FILE, &s->output) &&
 		text_copy(b->service, sizeof(b->service), buf_bytes(&s->output)) &&
-		(!pg_load_view(n) || !pg_load_record(n)) && !b->host[0])
+		(!pg_load_view(n) || !pg_load_record(n)) && !b->from.host[0])
 		return pg_fail(s, "cannot find the primary (%s); name it with --from", s->error);
 	if (!n->last) {
-		if (!b->port && pg_read_setting(s, "port"))
-			b->port = (uint32_t)strtoul(buf_cstr(&s->output), NULL, 10);
-		return b->host[0] || pg_fail(s, "no service has a primary for %s yet; name it with --from", s->datadir);
+		if (!b->from.port && pg_read_setting(s, "port"))
+			b->from.port = (uint32_t)strtoul(buf_cstr(&s->output), NULL, 10);
+		return b->from.host[0] ||
+		       pg_fail(s, "no service has a primary for %s yet; name it with --from", s->datadir);
 	}
 	n->copy.name = pg_name_self(n);
 	n->copy.system = n->last->system; /* whatever the directory holds now */
@@ -94,9 +96,9 @@ static bool find_source(struct rebuild *b)
 	if (!upstream)
 		return pg_fail(
 			s, "no other server is the primary of '%s', so this copy may have the newest data", b->service);
-	if (!b->host[0])
-		(void)text_copy(b->host, sizeof(b->host), bytes_str(upstream));
-	b->port = b->port ? b->port : n->last->port;
+	if (!b->from.host[0])
+		(void)text_copy(b->from.host, sizeof(b->from.host), bytes_str(upstream));
+	b->from.port = b->from.port ? b->from.port : n->last->port;
 	return true;
 }
 
@@ -123,14 +125,14 @@ static bool read_source(struct rebuild *b)
 	struct pg_server *s = &b->node.server;
 	const struct pg_record *r = b->node.last;
 
-	if (!pg_query_remote(s, b->host, b->port, PATIENT_CONNECT, sql))
+	if (!pg_query_remote(s, b->from.host, b->from.port, PATIENT_CONNECT, sql))
 		return explain_failed_query(s);
 	if (s->output.len == 0)
-		return pg_fail(s, "the server at %s is a standby, not the primary", b->host);
+		return pg_fail(s, "the server at %s is a standby, not the primary", b->from.host);
 	if (!pg_parse_numbers(s, buf_cstr(&s->output), b->source, FACTS))
 		return false;
 	if (r && (r->system != b->source[SYSTEM] || r->timeline != b->source[TIMELINE]))
-		return pg_fail(s, "the server at %s is not the primary of '%s'", b->host, b->service);
+		return pg_fail(s, "the server at %s is not the primary of '%s'", b->from.host, b->service);
 	if (!pg_server_find_layout(s, (unsigned)b->source[VERSION]))
 		return false;
 	if (b->source[VERSION] != strtoull(s->version, NULL, 10))
@@ -148,7 +150,7 @@ static bool measure_source(struct rebuild *b)
 				  "where d ~ '^[0-9]+$'";
 	struct pg_server *s = &b->node.server;
 
-	return pg_query_remote(s, b->host, b->port, PATIENT_CONNECT, sql) &&
+	return pg_query_remote(s, b->from.host, b->from.port, PATIENT_CONNECT, sql) &&
 	       pg_parse_numbers(s, buf_cstr(&s->output), &b->bytes, 1);
 }
 
@@ -158,17 +160,6 @@ static bool refuse_primary(struct pg_node *n)
 {
 	return !pg_is_primary_running(n) ||
 	       pg_fail(&n->server, "%s is the primary; move the service to another server first", n->server.datadir);
-}
-
-/* A mistyped path must not be replaced. */
-static bool refuse_other_files(struct pg_server *s)
-{
-	if (pg_has_file(s->datadir, "PG_VERSION"))
-		return true;
-	if (pg_has_file(s->statedir, PG_REBUILDING_FILE))
-		return true;
-	return new_disk_is_empty(s->datadir) ||
-	       pg_fail(s, "%s is not a PostgreSQL data directory, and is not empty", s->datadir);
 }
 
 /* A freshly installed server accepts writes too, and one from a machine image even has the source's identifier. */
@@ -193,7 +184,7 @@ static bool check_copy(struct rebuild *b)
 	if (!pg_read_setting(s, "primary_conninfo"))
 		return false;
 	return pg_conninfo_redirect(
-		       &b->conninfo, NULL, buf_cstr(&s->output), b->host, b->port, NEVER_SYNCHRONOUS_NAME) == 0 ||
+		       &b->conninfo, NULL, buf_cstr(&s->output), b->from.host, b->from.port, NEVER_SYNCHRONOUS_NAME) == 0 ||
 	       pg_fail(s, "primary_conninfo is not a list of keyword=value pairs");
 }
 
@@ -226,7 +217,7 @@ static int run_basebackup(const void *arg)
 	bool ok;
 
 	(void)pg_conninfo_redirect(
-		&source, &password, buf_cstr(&b->conninfo), b->host, b->port, NEVER_SYNCHRONOUS_NAME);
+		&source, &password, buf_cstr(&b->conninfo), b->from.host, b->from.port, NEVER_SYNCHRONOUS_NAME);
 	(void)buf_put_str(&source, PG_TRANSFER_OPTIONS);
 	ok = pg_run(&b->node.server,
 		&(struct pg_program){
@@ -248,7 +239,7 @@ static bool take_backup(struct rebuild *b)
 	struct progress progress;
 	char size[32];
 
-	out_note(b->node.c, "copying %s from the primary at %s", progress_format_bytes(b->bytes, size), b->host);
+	out_note(b->node.c, "copying %s from the primary at %s", progress_format_bytes(b->bytes, size), b->from.host);
 	progress_begin(&progress, b->node.c);
 	child_start(&backup, &(struct child_opts){.function = run_basebackup, .arg = b, .timeout_ms = BACKUP_MS});
 	while (!child_step(&backup)) {
@@ -310,6 +301,8 @@ static bool exchange_copies(struct rebuild *b)
 	int lock = pg_lock(n, "lock");
 	bool ok = lock >= 0 && refuse_primary(n) && staging_configure(&b->staging, b->was_standby);
 
+	if (ok && b->is_first && !b->was_standby)
+		ok = staging_merge_settings(&b->staging);
 	b->keeps_old = may_have_unique_data(b);
 	b->was_running = ok && pg_find_postmaster(&n->server).pid;
 	ok = ok && staging_exchange(&b->staging);
@@ -366,6 +359,20 @@ static bool is_supervised(struct pg_node *n)
 	return n->last && pg_load_view(n) && n->view.self->state != REPORT_STOPPED && !n->view.is_paused;
 }
 
+/* Only now has the old server stopped, so that no client can add data after the check. */
+static bool was_never_used(const struct rebuild *b)
+{
+	struct pg_server old = b->node.server;
+	bool is_unused;
+
+	old.output = old.errors = (struct buf)BUF_INIT;
+	is_unused = text_copy(old.datadir, sizeof(old.datadir), bytes_str(b->staging.replaced.text)) &&
+		    new_disk_is_unused(&old);
+	buf_deinit(&old.output);
+	buf_deinit(&old.errors);
+	return is_unused;
+}
+
 static bool replace_copy(struct rebuild *b)
 {
 	static const int signals[] = {SIGINT, SIGTERM, SIGHUP};
@@ -381,7 +388,11 @@ static bool replace_copy(struct rebuild *b)
 		/* Outside Debian's layout, the server would stay in the operator's login session. */
 		if (!s->cluster[0] && is_supervised(&b->node))
 			(void)pg_stop(s);
-		return staging_commit(&b->staging) && (b->keeps_old || staging_delete_replaced(&b->staging));
+		if (!staging_commit(&b->staging))
+			return false;
+		if (b->is_first && was_never_used(b))
+			b->keeps_old = false;
+		return b->keeps_old || staging_delete_replaced(&b->staging);
 	}
 	memcpy(error, s->error, sizeof(error));
 	if (!roll_back(&b->node))
@@ -412,26 +423,67 @@ static int confirm_rebuild(struct cli *c, const struct rebuild *b)
 	bool asked;
 
 	(void)snprintf(question, sizeof(question), "Replace %s with a copy of the primary at %s?",
-		b->node.server.datadir, b->host);
+		b->node.server.datadir, b->from.host);
 	if (c->yes || out_confirm(c, question, &asked))
 		return 0;
 	return out_fail(c, asked ? CLI_FAILED : CLI_USAGE, NULL,
 		asked ? "cancelled" : "this would replace the data directory; confirm with --yes");
 }
 
+static bool prepare_rebuild(struct rebuild *b, const char *datadir)
+{
+	struct pg_server *s = &b->node.server;
+
+	if (new_disk_enter(s, datadir) && new_disk_check_files(s) && refuse_primary(&b->node) && pg_create_statedir(s))
+		b->lock = exclude_others(s);
+	return b->lock >= 0 && roll_back(&b->node) && pg_server_find_layout(s, 0) && find_source(b) && read_source(b) &&
+	       check_copy(b) && measure_source(b) && new_disk_prepare_wal(s) && staging_init(&b->staging, s, b->bytes);
+}
+
+static void end_rebuild(struct rebuild *b)
+{
+	if (b->lock >= 0)
+		close(b->lock);
+	pg_server_close(&b->node.server);
+	view_service_deinit(&b->node.view);
+	buf_deinit(&b->conninfo);
+}
+
+bool postgres_undo_rebuild(struct pg_node *n)
+{
+	int lock = exclude_others(&n->server);
+	bool ok = lock >= 0 && roll_back(n);
+
+	if (lock >= 0)
+		close(lock);
+	return ok;
+}
+
+bool postgres_make_first_copy(struct cli *c, struct pg_server *s, const struct pg_source *source)
+{
+	struct rebuild b = {.node.c = c, .from = *source, .conninfo = BUF_SECRET(0), .lock = -1, .is_first = true};
+	bool ok;
+
+	pg_disconnect(s);
+	pg_act_as_owner(s, false);
+	ok = (prepare_rebuild(&b, s->datadir) && replace_copy(&b)) || pg_fail(s, "%s", b.node.server.error);
+	if (ok && b.keeps_old)
+		out_note(c, "the old data is kept until you delete %s", b.staging.replaced.text);
+	end_rebuild(&b);
+	pg_act_as_owner(s, true);
+	return ok && pg_server_find_layout(s, 0);
+}
+
 int postgres_rebuild(struct cli *c, const char *datadir)
 {
-	struct rebuild b = {.node.c = c, .conninfo = BUF_SECRET(0)};
+	struct rebuild b = {.node.c = c, .conninfo = BUF_SECRET(0), .lock = -1};
 	struct pg_server *s = &b.node.server;
-	int code = read_options(c, &b), lock = -1;
+	int code = postgres_read_source(c, &b.from);
 	bool ok;
 
 	if (code)
 		return code;
-	if (new_disk_enter(s, datadir) && refuse_other_files(s) && refuse_primary(&b.node) && pg_create_statedir(s))
-		lock = exclude_others(s);
-	ok = lock >= 0 && roll_back(&b.node) && pg_server_find_layout(s, 0) && find_source(&b) && read_source(&b) &&
-	     check_copy(&b) && measure_source(&b) && new_disk_prepare_wal(s) && staging_init(&b.staging, s, b.bytes);
+	ok = prepare_rebuild(&b, datadir);
 	if (ok)
 		code = confirm_rebuild(c, &b);
 	if (!ok || (!code && !replace_copy(&b)))
@@ -442,13 +494,9 @@ int postgres_rebuild(struct cli *c, const char *datadir)
 	if (!code)
 		code = out_result(c,
 			json_pack("{s:o?, s:o?, s:I, s:o?}", "datadir", json_string(s->datadir), "source",
-				json_string(b.host), "timeline", (json_int_t)b.source[TIMELINE], "old_data",
+				json_string(b.from.host), "timeline", (json_int_t)b.source[TIMELINE], "old_data",
 				b.keeps_old ? json_string(b.staging.replaced.text) : NULL),
 			CLI_OK, print_result);
-	if (lock >= 0)
-		close(lock);
-	pg_server_close(s);
-	view_service_deinit(&b.node.view);
-	buf_deinit(&b.conninfo);
+	end_rebuild(&b);
 	return code;
 }

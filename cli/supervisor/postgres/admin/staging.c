@@ -116,6 +116,23 @@ bool staging_configure(const struct staging *st, bool keeps_auto_conf)
 	       pg_write_file(s, st->data.text, "standby.signal", bytes_str(""));
 }
 
+bool staging_merge_settings(const struct staging *st)
+{
+	static const char name[] = "postgresql.auto.conf";
+	struct pg_server *s = st->server;
+	struct buf text = BUF_SECRET(0);
+	bool ok;
+
+	if (!pg_has_file(s->datadir, name))
+		return true;
+	ok = (!pg_has_file(st->data.text, name) || pg_read_file(s, st->data.text, name, &text)) &&
+	     pg_read_file(s, s->datadir, name, &s->output);
+	(void)buf_printf(&text, "\n%s", buf_cstr(&s->output));
+	ok = ok && pg_write_file(s, st->data.text, name, buf_bytes(&text));
+	buf_deinit(&text);
+	return ok;
+}
+
 /* Identifies the copy in `dir` by the inode of a directory that moves with it. */
 static const char *identify_copy(const char *dir, bool is_in_place, char to[TEXT_SIZE])
 {

@@ -31,6 +31,8 @@ void staging_discard(const struct staging *st);
 uint64_t staging_measure(const struct staging *st);
 /* Gives the new copy standby.signal and this server's configuration files. */
 bool staging_configure(const struct staging *st, bool keeps_auto_conf);
+/* Appends this server's postgresql.auto.conf to that of the primary. */
+bool staging_merge_settings(const struct staging *st);
 /* Creates PG_REBUILDING_FILE, stops the server and exchanges the directories. Needs the lock. */
 bool staging_exchange(const struct staging *st);
 /* Makes the exchange final, and removes PG_REBUILDING_FILE. */

@@ -16,6 +16,7 @@
 #include "cli/supervisor/postgres/tree.h"
 #include "cli/ui/out.h"
 
+#define HINT_SIZE           (2 * PATH_MAX)
 #define ADDRESSES_MAX 8 /* of this machine that are tried */
 #define OBSTACLES_MAX 20 /* further files are named by the next run */
 #define TRIGGER_VERSION_MAX 15 /* the last with promote_trigger_file */
@@ -27,7 +28,7 @@ struct verifier {
 	unsigned count, obstacles;
 	struct pg_site site;
 	struct pg_checks checks;
-	bool is_unreadable;
+	bool is_unreadable, can_set_up;
 };
 
 __attribute__((format(printf, 3, 4))) static void add_problem(
@@ -51,8 +52,7 @@ static const char *get_setting(struct verifier *v, const char *name)
 	return v->is_unreadable ? "" : buf_cstr(&v->server.output);
 }
 
-/* Fills in the placeholders whose value is known on this server. */
-static void print_fix(struct buf *out, const struct pg_server *s, const char *fix)
+void postgres_format_fix(struct buf *out, const struct pg_server *s, const char *fix)
 {
 	while (*fix) {
 		if (strncmp(fix, "OWNER", strlen("OWNER")) == 0) {
@@ -74,7 +74,8 @@ static void report_need(struct verifier *v, enum pg_need need, const char *error
 	const struct pg_prerequisite *p = pg_prerequisite(is_full ? PG_NEED_CONNECTIONS : need);
 	struct buf fix = BUF_INIT;
 
-	print_fix(&fix, &v->server, p->fix);
+	postgres_format_fix(&fix, &v->server, p->fix);
+	v->can_set_up |= p->remedy != PG_REMEDY_BY_HAND;
 	/* A failover works without fsync, and scripts for test systems rely on the exit code. */
 	if (need == PG_NEED_FSYNC || (p->may_be_intended && v->site.is_new))
 		out_note(v->c, "warning: %s", p->problem);
@@ -87,8 +88,7 @@ static void check_stopped_server(struct verifier *v)
 {
 	struct pg_server *s = &v->server;
 
-	v->site.has_checksums =
-		pg_read_control(s, "Data page checksum version") && strcmp(buf_cstr(&s->output), "0") != 0;
+	v->site.has_checksums = pg_has_checksums(s);
 	for (enum pg_need need = 0; need < PG_NEEDS; need++) {
 		const struct pg_prerequisite *p = pg_prerequisite(need);
 
@@ -313,15 +313,15 @@ static void verify_access(struct cli *c, struct verifier *v, const struct defini
 		report_need(v, PG_NEED_REWIND_GRANT, NULL);
 }
 
-int postgres_verify(struct cli *c, const char *datadir, const struct definition *d, bool is_adding)
+int postgres_verify(struct cli *c, const char *datadir, const struct definition *d, enum postgres_occasion occasion)
 {
-	const char *hint = "the setup is described in docs/guides/postgresql.md";
+	char hint[HINT_SIZE] = "the setup is described in docs/guides/postgresql.md";
 	struct pg_virtual_ip ips[DEFINITION_RESOURCES_MAX];
 	struct verifier v = {.c = c, .site = pg_describe_site(d, ips)};
 	bool is_open = pg_server_open(&v.server, datadir) && pg_read_setting(&v.server, "port");
 	int code = CLI_OK;
 
-	v.site.is_new = is_adding;
+	v.site.is_new = occasion != POSTGRES_VERIFY;
 	if (is_open) {
 		verify_settings(&v);
 		verify_files(&v);
@@ -329,6 +329,9 @@ int postgres_verify(struct cli *c, const char *datadir, const struct definition 
 		warn_of_unlogged_tables(&v);
 	}
 	pg_server_close(&v.server);
+	if (v.can_set_up && occasion != POSTGRES_AFTER_SETUP)
+		(void)snprintf(hint, sizeof(hint), "prepare this server: p2posctl service postgres setup %s%s",
+			pg_quote_path(datadir).text, d->synchronous ? " --synchronous" : "");
 	if (!is_open || v.is_unreadable)
 		code = out_fail(c, CLI_CONFIG, hint, "--postgres: %s", v.server.error);
 	else if (v.count)

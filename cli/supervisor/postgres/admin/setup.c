@@ -1,0 +1,301 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/supervisor/postgres/admin/setup.h"
+
+#include <arpa/inet.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/local/passphrase.h"
+#include "cli/supervisor/postgres/admin/new_disk.h"
+#include "cli/supervisor/postgres/binding.h"
+#include "cli/supervisor/postgres/inspect.h"
+#include "cli/supervisor/postgres/rebuild.h"
+#include "cli/ui/out.h"
+
+#define POLL_MS    50
+#define SETTLE_MS  60000 /* a server that starts or stops for longer does not count as running */
+#define COPY_COUNT 4     /* for max_wal_senders: three copies, and a base backup's second connection */
+
+bool setup_defer(struct setup *u, const char *fmt, ...)
+{
+	va_list args;
+
+	if (!u->is_planning)
+		return false;
+	va_start(args, fmt);
+	if (json_array_append_new(u->plan, json_vsprintf(fmt, args)))
+		json_array_append_new(u->plan, json_string("change a file whose path is not valid UTF-8"));
+	va_end(args);
+	return true;
+}
+
+bool setup_refuse(struct setup *u, enum pg_need need)
+{
+	struct buf fix = BUF_INIT;
+
+	postgres_format_fix(&fix, u->server, pg_prerequisite(need)->fix);
+	(void)pg_fail(u->server, "%s\n  fix: %s", pg_prerequisite(need)->problem, buf_cstr(&fix));
+	buf_deinit(&fix);
+	return false;
+}
+
+/* ---- the server ---- */
+
+/* Waits while the server starts or stops. Returns whether it accepts connections. */
+static bool await_server(const struct pg_server *s)
+{
+	for (int64_t until = cli_clock_ms() + SETTLE_MS;; cli_pause_ms(POLL_MS)) {
+		struct pg_postmaster m = pg_find_postmaster(s);
+
+		if (!m.pid || m.accepts_connections || cli_clock_ms() >= until)
+			return m.accepts_connections;
+	}
+}
+
+/* A server with an error in its files would not come back from a restart. */
+static bool check_server(struct setup *u)
+{
+	struct pg_checks checks = {0};
+	bool ok = !await_server(u->server) || pg_inspect_server(u->server, &u->site, &checks);
+
+	pg_disconnect(u->server);
+	if (checks.unmet & PG_BIT(PG_NEED_LOGIN))
+		return setup_refuse(u, PG_NEED_LOGIN);
+	if (checks.unmet & PG_BIT(PG_NEED_VALID_FILES))
+		return setup_refuse(u, PG_NEED_VALID_FILES);
+	return ok;
+}
+
+static bool start_server(struct pg_server *s)
+{
+	const char *debian[] = {"pg_ctlcluster", s->version, s->cluster, "start", NULL};
+	const char *plain[] = {"pg_ctl", "start", "-s", "-D", s->datadir, "-l", s->log.text, NULL};
+	const struct pg_program start = {s->cluster[0] ? debian : plain, .is_system = s->cluster[0] != '\0'};
+	bool ok = pg_has_file(s->datadir, "standby.signal") ? pg_start_standby(s, 0) : pg_run(s, &start);
+
+	return await_server(s) || pg_fail(s, "PostgreSQL has not started (%s); see %s",
+					  ok ? "it accepts no connections" : s->error, s->log.text);
+}
+
+/* Asks the running server, because an interrupted run may have corrected the files already. */
+static bool check_running_settings(struct setup *u, bool *ret_needs_restart)
+{
+	bool needs_restart = false;
+	char sql[128];
+
+	for (enum pg_need need = 0; need < PG_NEEDS && !needs_restart; need++) {
+		const struct pg_prerequisite *p = pg_prerequisite(need);
+
+		if (p->remedy != PG_REMEDY_RESTART)
+			continue;
+		(void)snprintf(sql, sizeof(sql), "show %s", p->setting);
+		if (!pg_query(u->server, sql, PG_QUERY_MS))
+			return false;
+		needs_restart = !p->accepts(&u->site, buf_cstr(&u->server->output));
+	}
+	*ret_needs_restart = needs_restart;
+	return true;
+}
+
+static bool activate_settings(struct setup *u)
+{
+	struct pg_server *s = u->server;
+	struct pg_postmaster m = pg_find_postmaster(s);
+	bool needs_restart = true;
+
+	if (u->is_planning && u->needs_copy)
+		return true;
+	if (m.accepts_connections && !check_running_settings(u, &needs_restart))
+		return false;
+	if (!u->is_planning)
+		pg_reload(s);
+	if (!needs_restart)
+		return true;
+	if (u->is_managed) {
+		if (u->is_planning && m.accepts_connections)
+			out_note(u->c,
+				"warning: a setting needs a restart, which this command leaves to you, because a "
+				"service manages this copy");
+		return true;
+	}
+	if (setup_defer(u, m.pid ? "restart PostgreSQL, which ends its sessions" : "start PostgreSQL")) {
+		u->may_restart = true;
+		return true;
+	}
+	if (!u->may_restart)
+		return pg_fail(s, "the server has changed since the plan was made; repeat the command");
+	return pg_stop(s) && start_server(s);
+}
+
+/* ---- the first copy ---- */
+
+static bool plan_copy(struct setup *u)
+{
+	struct pg_server *s = u->server;
+	uint64_t theirs, ours;
+	bool is_standby, is_unused;
+
+	if (!u->source.host[0])
+		return true;
+	if (!setup_identify_source(u, &theirs))
+		return false;
+	is_standby = pg_has_file(s->datadir, "standby.signal") && pg_read_system(s, &ours) && ours == theirs;
+	if (is_standby && !pg_has_file(s->statedir, PG_REBUILDING_FILE))
+		return true;
+	if (u->is_managed)
+		return pg_fail(
+			s, "a service manages %s, so only 'service postgres rebuild' can replace it", s->datadir);
+	is_unused = new_disk_is_empty(s->datadir) || new_disk_is_unused(s);
+	if (!is_unused && !is_standby && !cli_given(u->c, "replace"))
+		return pg_fail(s, "%s may contain data, and is not a standby of %s; to replace it, add --replace",
+			s->datadir, u->source.host);
+	u->needs_copy = u->may_restart = true;
+	return true;
+}
+
+static bool make_copy(struct setup *u)
+{
+	struct pg_server *s = u->server;
+
+	if (!u->needs_copy)
+		return true;
+	if (setup_defer(u, "replace %s with a copy of the primary at %s", s->datadir, u->source.host))
+		return true;
+	/* The copy brings the primary's postgresql.auto.conf, and may differ in its checksums. */
+	return postgres_make_first_copy(u->c, s, &u->source) && setup_write_settings(u);
+}
+
+/* ---- the command ---- */
+
+static bool is_network(const char *text)
+{
+	char address[INET6_ADDRSTRLEN], bits[4], extra;
+	bool is_ipv6 = strchr(text, ':') != NULL;
+
+	return sscanf(text, "%45[^/]/%3[0-9]%c", address, bits, &extra) == 2 &&
+	       inet_pton(is_ipv6 ? AF_INET6 : AF_INET, address, &(struct in6_addr){0}) == 1 &&
+	       strtol(bits, NULL, 10) <= (is_ipv6 ? 128 : 32);
+}
+
+static int read_options(struct setup *u)
+{
+	const char *where = cli_value(u->c, "password"), *network;
+	struct cli *c = u->c;
+	int code = postgres_read_source(c, &u->source);
+
+	if (code)
+		return code;
+	if (!u->source.host[0] && (cli_given(c, "replace") || cli_given(c, "port")))
+		return out_fail(c, CLI_USAGE, NULL, "--replace and --port need --from");
+	for (int i = 0; (network = cli_value_at(c, "network", i)); i++)
+		if (!is_network(network))
+			return out_fail(c, CLI_USAGE, NULL, "--network must be like 192.0.2.0/24, not '%s'", network);
+	if (!where)
+		return 0;
+	if (where[0] != '@' && strcmp(where, "-") != 0)
+		return out_fail(
+			c, CLI_USAGE, NULL, "--password takes @FILE or -, because other users can see arguments");
+	code = passphrase_read(c, where, "Replication password", &u->password);
+	if (!code && (u->password.len == 0 || strcspn(buf_cstr(&u->password), "\r\n") != u->password.len))
+		return out_fail(c, CLI_USAGE, NULL, "the password must be one line of text");
+	return code;
+}
+
+static bool open_copy(struct setup *u, struct pg_node *n, const char *datadir, int *ret_lock)
+{
+	bool is_dry_run = cli_given(u->c, "dry-run"), is_unfinished;
+	struct pg_server *s = u->server;
+
+	if (!(u->source.host[0] ? pg_server_enter(s, datadir) : pg_server_open(s, datadir)) || !new_disk_check_files(s))
+		return false;
+	if (!is_dry_run) {
+		if (pg_is_locked(n, "setup"))
+			out_note(u->c, "waiting for another setup of %s", s->datadir);
+		*ret_lock = pg_lock(n, "setup");
+		if (*ret_lock < 0)
+			return false;
+	}
+	u->is_managed = pg_may_be_managed(n);
+	is_unfinished = !u->is_managed && pg_has_file(s->statedir, PG_REBUILDING_FILE);
+	if (is_unfinished && !u->source.host[0])
+		return pg_fail(s, "%s is an unfinished copy; name the primary with --from", s->datadir);
+	if (is_unfinished && !is_dry_run && !postgres_undo_rebuild(n))
+		return false;
+	if (!pg_server_find_layout(s, 0) || !pg_read_setting(s, "port"))
+		return false;
+	if (!u->source.port)
+		u->source.port = (uint32_t)strtoul(buf_cstr(&s->output), NULL, 10);
+	return true;
+}
+
+/* The start mode comes last, so that a database whose setup has failed still starts at boot. */
+static bool run_steps(struct setup *u)
+{
+	return setup_store_password(u) && (!u->is_planning || plan_copy(u)) && setup_write_settings(u) &&
+	       setup_write_rules(u) && make_copy(u) && activate_settings(u) && setup_create_role(u) &&
+	       setup_write_start_mode(u);
+}
+
+static int confirm_and_apply(struct setup *u, struct pg_node *n)
+{
+	size_t count = json_array_size(u->plan);
+	struct cli *c = u->c;
+	int code;
+
+	for (size_t i = 0; i < count && !c->json && !c->field; i++)
+		printf("%s  %s\n", i ? "" : "Plan:\n", json_string_value(json_array_get(u->plan, i)));
+	(void)fflush(stdout);
+	if (cli_given(c, "dry-run"))
+		return 0;
+	code = count && !c->yes ? out_require_consent(c, "Apply this plan? [y/N]") : 0;
+	if (code)
+		return code;
+	if (!u->is_managed && pg_may_be_managed(n))
+		return out_fail(c, CLI_FAILED, NULL, "a service has taken over the copy since the plan was made");
+	u->is_planning = false;
+	return run_steps(u) ? 0 : out_fail(c, CLI_FAILED, NULL, "%s", u->server->error);
+}
+
+static void print_result(struct cli *c, json_t *r)
+{
+	if (cli_given(c, "dry-run"))
+		puts(json_is_true(json_object_get(r, "changed")) ? "Dry run: nothing was changed"
+								 : "Nothing to change");
+	else
+		printf("%s meets the prerequisites of --postgres\n", out_text(r, "datadir"));
+}
+
+int postgres_setup(struct cli *c, const char *datadir, const struct definition *d)
+{
+	struct pg_node n = {.c = c};
+	struct setup u = {.c = c,
+		.server = &n.server,
+		.site = {.is_synchronous = d->synchronous > 0, .is_new = true, .copy_count = COPY_COUNT},
+		.password = BUF_SECRET(PASSPHRASE_TEXT_MAX),
+		.is_planning = true,
+		.plan = json_array()};
+	int code = read_options(&u), lock = -1;
+	bool has_changes;
+
+	if (!code && !(open_copy(&u, &n, datadir, &lock) && check_server(&u) && setup_choose_role(&u) && run_steps(&u)))
+		code = out_fail(c, CLI_FAILED, NULL, "%s", n.server.error);
+	if (!code)
+		code = confirm_and_apply(&u, &n);
+	pg_server_close(&n.server);
+	has_changes = json_array_size(u.plan) > 0;
+	if (!code && !(u.is_planning && has_changes))
+		code = postgres_verify(c, n.server.datadir, d, POSTGRES_AFTER_SETUP);
+	if (!code)
+		code = out_result(c,
+			json_pack(
+				"{s:s, s:b, s:O}", "datadir", n.server.datadir, "changed", has_changes, "plan", u.plan),
+			CLI_OK, print_result);
+	if (lock >= 0)
+		close(lock);
+	json_decref(u.plan);
+	buf_deinit(&u.password);
+	return code;
+}

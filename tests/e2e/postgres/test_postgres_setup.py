@@ -1,0 +1,235 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`service postgres setup`. test_postgres_guide.py and tests/e2e/fleet-postgres run it under systemd."""
+import contextlib
+import os
+import pathlib
+import pwd
+import random
+import re
+import signal
+import subprocess
+import time
+
+from lib.advice import mark_followed, runs
+from lib.postgres_case import DURABLE, SMALL, PostgresCase, with_stack
+from lib.postgres_site import AS_POSTGRES, BIN, Session, make_directory, make_template
+from p2pos import P2POSCTL, Answer, free_port, long_test, run, wait_until
+
+PASSWORD = "a:b\\c 'Zq7secret"
+NETWORK = ("--network", "127.0.0.0/8")
+# Each server has its own home directory and Debian layout, and does not see the machine's systemd.
+MOUNTS = """mount --bind "$0/home" ~postgres && mount --bind "$0/etc" /etc/postgresql &&
+    mount --bind "$0" /var/log/postgresql && mount -t tmpfs -o mode=755 none /run &&
+    ln -s "$0" /run/postgresql && exec "$@" """
+
+
+class Server:
+    """A running PostgreSQL that has just been installed."""
+
+    def __init__(self, stack: contextlib.ExitStack, is_debian: bool = False) -> None:
+        assert BIN
+        self.base, self.port = make_directory(stack), free_port()
+        self.dir = self.etc = self.base / "data"
+        self.prefix: tuple[object, ...] = ("unshare", "-m", "sh", "-c", MOUNTS, self.base)
+        self.secret = pathlib.Path(make_directory(stack), "password")
+        self.secret.write_text(PASSWORD + "\n")
+        run([*AS_POSTGRES, "mkdir", self.base / "home", self.base / "etc"])
+        run(["cp", "-a", f"{make_template().name}/data", self.dir])
+        (self.dir / "pg_hba.conf").write_text("local all all trust")
+        (self.dir / "postgresql.conf").write_text(
+            f"{SMALL}listen_addresses = '127.0.0.1'\nport = {self.port}\nunix_socket_directories = '{self.base}'\n\n"
+            "dynamic_shared_memory_type = mmap\nlog_statement = all\nlog_min_duration_statement = 0\nmax_wal_senders = 1\n")
+        if is_debian:
+            self.etc = self.base / "etc" / BIN.parent.name / "main"
+            run([*self.prefix, "pg_createcluster", "-d", self.dir, "-p", self.port, "--start", BIN.parent.name, "main"])
+        else:
+            self.control("start")
+
+    def control(self, *words: str) -> None:
+        run([*self.prefix, *AS_POSTGRES, f"{BIN}/pg_ctl", "-D", self.dir, "-l", self.base / "first.log", *words])
+
+    def query(self, sql: str) -> list[str]:
+        with contextlib.closing(Session(self.base, self.port)) as session:
+            return session.query(sql)
+
+    def make_command(self, *options: object) -> list[str]:
+        return [str(word) for word in (*self.prefix, P2POSCTL, "--socket", self.base / "none", "service", "postgres",
+                                       "setup", self.dir, *options)]
+
+    def list_options(self, source: "Server | None" = None) -> tuple[object, ...]:
+        origin = ("--from", "127.0.0.1", "--port", source.port) if source else ()
+        return (*NETWORK, "--password", f"@{self.secret}", *origin)
+
+    def set_up(self, *options: object, check: bool = True) -> Answer:
+        return run(self.make_command(*options), stdin="", check=check)
+
+    def read_state(self) -> dict[pathlib.Path, bytes]:
+        return {p: p.read_bytes() for name in ("*.conf", ".pgpass", "postmaster.pid") for p in self.base.rglob(name)}
+
+
+class SetupCase(PostgresCase):
+    def assert_refused(self, server: Server, text: str, *options: object) -> None:
+        before, answer = server.read_state(), server.set_up(*options, check=False)
+        self.assertNotEqual(answer.code, 0)
+        self.assertIn(text, answer.err)
+        self.assertNotIn("Zq7secret", answer.out + answer.err)
+        self.assertEqual(server.read_state(), before)
+
+    def assert_complete(self, server: Server, source: Server | None = None) -> None:
+        before = server.read_state()
+        self.assertEqual(server.set_up(*server.list_options(source), "--json").json["plan"], [])
+        self.assertEqual(server.read_state(), before)
+        self.assertEqual(server.query("show max_wal_senders"), ["20"])
+        self.assertEqual((server.etc / "pg_hba.conf").read_text().count(" repl "), 2)
+        if source:
+            source.query(f"create table from_{server.port} ()")
+            wait_until("the standby streams", lambda: server.query(f"select count(*) from from_{server.port}"))
+
+
+class NewServers(SetupCase):
+    @with_stack
+    def test_it_follows_its_plan_and_keeps_settings_data_and_the_password_safe(self):
+        a, b = Server(self.stack), Server(self.stack)
+        a.query("alter system set wal_keep_size = 0")
+        b.query("alter system set wal_keep_size = '3GB'")
+        passfile = a.base / "home/.pgpass"
+        run([*AS_POSTGRES, "install", "-m", "644", "/dev/null", passfile])
+        passfile.write_text("*:*:*:other:kept")
+        (a.dir / "postgresql.conf").chmod(0o644)
+        before = a.read_state()
+        self.assertIn("restart PostgreSQL", a.set_up(*a.list_options(), "--dry-run", "--yes").out)
+        self.assertEqual(a.read_state(), before)
+        self.assert_refused(a, "confirmation is required", *a.list_options())
+        answer = a.set_up(*a.list_options(), "--yes")
+        self.assert_complete(a)
+        self.assertEqual(a.query("show wal_keep_size; show listen_addresses"), ["1GB", "127.0.0.1"])
+        self.assertEqual(passfile.read_text().splitlines()[0], "*:*:*:other:kept")
+        self.assertEqual([p.stat().st_mode & 0o777 for p in (passfile, a.dir / "postgresql.conf")], [0o600, 0o644])
+        self.assertEqual({p.stat().st_uid for p in a.read_state()}, {pwd.getpwnam("postgres").pw_uid})
+
+        b.query("create table orders as select 'only here'")
+        self.assert_refused(b, "add --replace", *b.list_options(a), "--yes")
+        kept = b.set_up(*b.list_options(a), "--replace", "--yes").err.split("until you delete ")[1].split()[0]
+        run(["grep", "-rq", "only here", f"{kept}/base"])
+        self.assert_complete(b, a)
+        self.assertEqual(b.query("show wal_keep_size"), ["3GB"])
+        logs = "".join(p.read_text() for server in (a, b) for p in server.base.rglob("*.log"))
+        self.assertIn("grant execute", logs)
+        self.assertNotRegex(logs + answer.out + answer.err, r"Zq7secret|SCRAM-SHA-256\$")
+
+    @long_test
+    @with_stack
+    def test_bad_input_changes_nothing(self):
+        a, b = Server(self.stack), Server(self.stack)
+        a.query("create role app login")
+        usual = (*a.list_options(), "--yes")
+        for text, options in (("--password", NETWORK), ("--network", usual[2:]), ("@FILE", ("--password", PASSWORD)),
+                              ("one line", ("--password", "-")), ("must be like", ("--network", "127.0.0.0/33")),
+                              ("need --from", ("--replace",)), ("1 to 63", (*usual, "--user", "a b")),
+                              ("lacks LOGIN or REPLICATION", (*usual, "--user", "app"))):
+            self.assert_refused(a, text, *options)
+        self.assertEqual(run([P2POSCTL, "service", "postgres", "rebuild", a.dir, "--dry-run"], check=False).code, 64)
+        for name, line, text in (("pg_hba.conf", "\nnonsense", "has an error"),
+                                 ("postgresql.conf", "recovery_min_apply_delay = 1h", "delayed standby"),
+                                 ("postgresql.conf", "synchronous_standby_names = 'b'", "add --synchronous")):
+            original = (a.dir / name).read_text()
+            (a.dir / name).write_text(original + line)
+            self.assert_refused(a, text, *usual)
+            (a.dir / name).write_text(original)
+        (a.base / "of-root").touch(0o644)
+        (a.base / "home/.pgpass").symlink_to(a.base / "of-root")
+        self.assert_refused(a, "postgres may not write", *usual)
+        (a.base / "home/.pgpass").unlink()
+
+        self.assert_refused(b, "must be set up first", *b.list_options(a), "--yes")
+        a.control("stop")
+        a.set_up(*usual)
+        self.assert_refused(a, "runs as a primary", *a.list_options(a), "--replace", "--yes")
+        b.control("stop", "-m", "immediate")
+        self.assert_refused(b, "add --replace", *b.list_options(a), "--yes")
+        b.control("start")
+        for sql in "create database shop", "select lo_from_bytea(7, 'data')":
+            b.query(sql)
+            self.assert_refused(b, "add --replace", *b.list_options(a), "--yes")
+            b.query("drop database if exists shop")
+        for server, source, text in (a, None, "has another password"), (b, a, "authentication failed"):
+            server.secret.write_text("mistyped")
+            self.assert_refused(server, text, *server.list_options(source), "--yes")
+        (a.dir / "pg_hba.conf").write_text("host all all all reject\n" + (a.dir / "pg_hba.conf").read_text())
+        self.assert_refused(a, "does not meet 1 prerequisite", "--yes")
+
+    @long_test
+    @with_stack
+    def test_a_standby_can_begin_with_an_empty_directory_or_one_that_cannot_be_renamed(self):
+        a, empty, fixed = Server(self.stack), Server(self.stack, is_debian=True), Server(self.stack)
+        a.set_up(*a.list_options(), "--yes")
+        fixed.query("analyze")  # as autovacuum soon does
+        empty.control("stop")
+        run(["find", empty.dir, "-mindepth", "1", "-delete"])
+        fixed.prefix += ("sh", "-c", 'mount --bind "$0" "$0" && exec "$@"', fixed.dir)
+        for server in empty, fixed:
+            self.assertNotIn("is kept", server.set_up(*server.list_options(a), "--yes").err)
+            self.assert_complete(server, a)
+
+
+class Interruptions(SetupCase):
+    def kill_until_done(self, server: Server, source: Server | None, rng: random.Random) -> int:
+        """Each run gets more time than the last, so the kills cover all of it on a machine of any speed."""
+        command, limit_s, kills = server.make_command(*server.list_options(source), "--yes"), 0.005, 0
+        while True:
+            with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True) as p:
+                first_line = p.stdout.readline()  # the planning changes nothing
+                time.sleep(rng.uniform(limit_s / 2, limit_s))
+                rng.choice((os.kill, os.killpg))(p.pid, signal.SIGKILL)
+                if p.wait() != -signal.SIGKILL:
+                    self.assertEqual(p.returncode, 0, first_line + p.stdout.read())
+                    return kills
+            limit_s, kills = limit_s * 1.5, kills + 1
+
+    @long_test
+    def test_a_repetition_completes_a_run_that_was_killed_at_random_points(self):
+        for seed in range(2):
+            with self.subTest(seed=seed), contextlib.ExitStack() as stack:
+                a, b = (Server(stack, is_debian=seed == 1) for _ in range(2))
+                a.query("create table orders as select 7")
+                for server, source in (a, None), (b, a):
+                    self.assertGreater(self.kill_until_done(server, source, random.Random(seed)), 3)
+                    self.assert_complete(server, source)
+                    self.assertEqual(server.query("table orders"), ["7"])
+
+
+class ManagedCopy(PostgresCase):
+    @runs("prepare this server: p2posctl service postgres setup %s%s",
+          " (or run: p2posctl service postgres setup DATADIR)",
+          " (or run: p2posctl service postgres setup DATADIR --synchronous)")
+    @with_stack
+    def test_the_hints_work_but_the_copy_is_neither_restarted_nor_replaced(self):
+        a, b = self.start_site(2, "--synchronous", settings=DURABLE)
+        postmaster = b.find_postmaster()
+
+        def follow(hint: str) -> None:
+            words = re.findall(r"p2posctl (service postgres setup [^)\n]*)", hint)[0].replace("DATADIR", str(b.dir))
+            self.assertIn("Plan:", b.node.ctl(*words.split(), "--yes").out)
+            mark_followed(hint)
+
+        def list_fixes() -> list[str]:
+            return [p["fix"] for p in self.site.read_candidate(b)["postgres"]["problems"] if p["code"] == "prerequisite"]
+
+        b.change_settings("synchronous_commit = local", "wal_keep_size = 0")
+        wait_until("both are reported", lambda: len(list_fixes()) == 2, pause=0.1)
+        for fix in reversed(list_fixes()):
+            follow(fix)
+        b.change_settings("wal_level = minimal", "max_wal_senders = 0")
+        follow(b.node.ctl("service", "postgres", "verify", b.dir, check=False).err)
+        wait_until("none is left", lambda: not list_fixes(), pause=0.1)
+
+        other = Server(self.stack)
+        other.control("stop")
+        run(["rm", "-r", other.dir])
+        run([*AS_POSTGRES, f"{BIN}/initdb", "-N", "--no-locale", "-A", "trust", "-U", "repl", other.dir])
+        other.control("start", "-o", f"-p {other.port} -h 127.0.0.1 -k {other.base}")
+        for copy in a, b:
+            answer = copy.node.ctl("service", "postgres", "setup", copy.dir, "--from", "127.0.0.1", "--port", other.port,
+                                   "--replace", "--yes", check=False)
+            self.assertIn("a service manages", answer.err)
+        self.assertEqual(b.find_postmaster(), postmaster)
