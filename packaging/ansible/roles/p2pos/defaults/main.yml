@@ -12,6 +12,10 @@ p2pos_member_role: ""
 p2pos_services: {}
 p2pos_removed_services: []
 p2pos_wait_for_services: true
+p2pos_postgres_primary: ""
+p2pos_postgres_networks: []
+p2pos_postgres_user: ""
+p2pos_postgres_password: ""
 p2pos_metrics: {}
 p2pos_notify_hooks: {}
 p2pos_notify_environment: {}

@@ -17,6 +17,10 @@ argument_specs:
       p2pos_services: {type: dict, description: The service definitions by name.}
       p2pos_removed_services: {type: list, elements: str, description: The services to remove.}
       p2pos_wait_for_services: {type: bool, description: Fail unless the services work.}
+      p2pos_postgres_primary: {type: str, description: The IP address of the first PostgreSQL primary.}
+      p2pos_postgres_networks: {type: list, elements: str, description: The subnets of the PostgreSQL servers.}
+      p2pos_postgres_user: {type: str, description: The replication user.}
+      p2pos_postgres_password: {type: str, no_log: true, description: The password of the replication user.}
       p2pos_metrics: {type: dict, description: The metrics section of the configuration.}
       p2pos_notify_hooks: {type: dict, description: The files of the notification hooks by name.}
       p2pos_notify_environment: {type: dict, description: The environment variables of the notification hooks.}

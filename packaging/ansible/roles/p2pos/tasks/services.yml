@@ -1,12 +1,38 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
+- name: Prepare the PostgreSQL primary, and the copies that have their service
+  p2pos_postgres:
+    step: existing
+    definitions: "{{ p2pos_services }}"
+    primary: "{{ p2pos_postgres_primary }}"
+    networks: "{{ p2pos_postgres_networks }}"
+    user: "{{ p2pos_postgres_user }}"
+    password: "{{ p2pos_postgres_password }}"
+    timeout: "{{ p2pos_timeout }}"
+  register: p2pos__existing_copies
+  when: p2pos_postgres_primary | length > 0
+
+- name: Prepare the new PostgreSQL standbys
+  p2pos_postgres:
+    step: new
+    definitions: "{{ p2pos_services }}"
+    primary: "{{ p2pos_postgres_primary }}"
+    networks: "{{ p2pos_postgres_networks }}"
+    user: "{{ p2pos_postgres_user }}"
+    password: "{{ p2pos_postgres_password }}"
+    timeout: "{{ p2pos_timeout }}"
+  register: p2pos__new_copies
+  when: p2pos_postgres_primary | length > 0
+
 # A definition that one server refuses is deployed on none.
 - name: Try the definitions
   p2pos_service:
     step: plan
-    names: "{{ p2pos_services | list }}"
+    names: "{{ p2pos_services | reject('in', p2pos__unprepared) | list }}"
     definitions: "{{ p2pos_services }}"
     timeout: "{{ p2pos_timeout }}"
+  vars:
+    p2pos__unprepared: "{{ p2pos__existing_copies.pending | default([]) + p2pos__new_copies.pending | default([]) }}"
   register: p2pos__services
 
 - name: Remove services from the standbys
