@@ -69,8 +69,16 @@ follow_guide() { # name, comment
   local block
   block=$(sed -n "/^# $2/,/^\`\`\`/p" "$GUIDE" | sed "\$d; $GUIDE_EDITS; s/192[.]0[.]2[.]/10.77.6./g")
   [ -n "$block" ] || die "the guide has no block '$2'"
+  if [ -n "${ON_TERMINAL:-}" ]; then
+    install tests/lib/answer-prompts "$(machine_root "$1")/root/"
+    echo "$block" >"$(machine_root "$1")/root/block"
+    block='/root/answer-prompts ". /root/block"'
+  fi
   on "$1" "$block" >"$machines_dir/output" 2>&1 || die "$2, on $1: $(cat "$machines_dir/output")"
 }
+
+# The same for a block that asks questions.
+follow_guide_on_terminal() { ON_TERMINAL=1 follow_guide "$@"; }
 
 clean_up() {
   local m

@@ -19,6 +19,7 @@ E2E_PACKAGES="$MANUAL_PACKAGES git iputils-arping cron postgresql miniupnpd dnsm
   scdoc debootstrap systemd-container dbus resource-agents e2fsprogs kmod psmisc apt-utils gpg gpg-agent
   openssh-server pgbackrest strace tinyproxy-bin shadowsocks-libev redis-server"
 ROUTER_PACKAGES="conntrack conntrackd keepalived"
+POSTGRES_GUIDE_PACKAGES="patroni etcd-server python3-etcd ansible-core"
 
 has() { command -v "$1" >/dev/null; }
 hash_input() { b2sum -l 128 | cut -d ' ' -f 1; }
@@ -50,9 +51,9 @@ list_packages() { # stage
     image) echo debootstrap systemd-container podman runc netavark aardvark-dns iptables docker-compose ;;
     shell) echo shellcheck ansible-lint git apt-utils dpkg-dev gpg gpg-agent ;;
     fresh-container | long-debian) echo "$E2E_PACKAGES" podman runc ;;
-    slow-e2e) echo "$E2E_PACKAGES" "$ROUTER_PACKAGES" python3-botocore iptables ;;
+    slow-e2e) echo "$E2E_PACKAGES" "$POSTGRES_GUIDE_PACKAGES" "$ROUTER_PACKAGES" python3-botocore iptables ;;
     installer) echo "$E2E_PACKAGES" bats ;;
-    long-e2e) echo "$E2E_PACKAGES" "$ROUTER_PACKAGES" python3-botocore chromium podman runc busybox-static ;;
+    long-e2e) echo "$E2E_PACKAGES" "$POSTGRES_GUIDE_PACKAGES" "$ROUTER_PACKAGES" python3-botocore chromium podman runc busybox-static ;;
     web) echo "$E2E_PACKAGES" chromium-headless-shell ;;
     timed | *interop) echo "$E2E_PACKAGES" chromium ;;
     *) echo "$E2E_PACKAGES" ;;

@@ -84,7 +84,7 @@ stage_asan_sim() {
 }
 stage_shell() {
   shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,compat}/*.sh tests/{run,fresh-machine,lifecycle,packages,restricted} \
-    tests/lint/*.sh tests/lib/{*.sh,*.bash,abilities,clean-env,install-packages,promtool,restrict,run-programs} \
+    tests/lint/*.sh tests/lib/{*.sh,*.bash,abilities,answer-prompts,clean-env,install-packages,promtool,restrict,run-programs} \
     tests/fuzz/smoke tests/sim/fresh-seeds tests/platforms/{image,release} tests/shell/{*-packages,run} \
     tests/with-postgres \
     tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site,fleet-postgres,fleet-provision,fleet-reboot,fleet-ansible} &&
@@ -232,7 +232,8 @@ stage_guides() {
     tests/e2e/fleet-reboot trixie
 }
 stage_slow_e2e() {
-  build all && P2POS_LONG=1 run_e2e floating_ip service_hooks service_managers service_router leader_election \
+  build all && P2POS_LONG=1 run_e2e postgres_setup postgres_guide || return 1
+  P2POS_LONG=1 run_e2e floating_ip service_hooks service_managers service_router leader_election \
     test_incidents.Incidents.test_a_problem_that_lasts_and_its_end_are_sent_once \
     postgres_access postgres_servers.Upgrades \
     test_forecast views.StatusLine msg_limits command_stop || return 1
