@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/p2pos/quorum.h"
 #include "proto/publish/sequencer.h"
 
 #include <assert.h>
 #include <string.h>
+
+#include "proto/p2pos/quorum.h"
 
 #define READ_MS           20 /* between two reads of the record ... */
 #define READ_PER_VOTER_MS 4  /* ... and this much more for each voter, because every voter answers */

@@ -451,13 +451,21 @@ static bool must_queue(const struct leases *l, const struct value_op *op)
 	return false;
 }
 
+static enum leases_value_outcome explain_timeout(const struct leases *l, const struct value_op *op)
+{
+	/* Without a voter set, a membership change is not ordered. It could remove all who know of one (L-22). */
+	if (strcmp(name_of(op), LEASE_VALUE_MEMBERSHIP) == 0)
+		return founding_is_pending(l) ? LEASES_VALUE_LEGACY : LEASES_VALUE_NO_QUORUM;
+	return voters_are_agreed(l) ? LEASES_VALUE_NO_QUORUM : LEASES_VALUE_LEGACY;
+}
+
 void value_ops_tick(struct leases *l, mono_t now)
 {
 	list_each (node, &l->values->ops) {
 		struct value_op *op = list_entry(node, struct value_op, node);
 
 		if (mono_reached(op->gives_up_at, now))
-			finish(l, op, voters_are_agreed(l) ? LEASES_VALUE_NO_QUORUM : LEASES_VALUE_LEGACY);
+			finish(l, op, explain_timeout(l, op));
 		else if (op->state != OP_WAITING)
 			check_round(l, op, now);
 		else if (mono_before(now, op->at))

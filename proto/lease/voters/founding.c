@@ -60,6 +60,7 @@ void founding_note_poll(struct leases *l)
 {
 	struct voters *v = l->voters;
 
+	v->has_foreign_member = round_find_outcome(l, PEER_FOREIGN) != NULL;
 	v->is_stranded = false;
 	if (v->config.epoch > 0)
 		return;
@@ -72,6 +73,19 @@ void founding_note_poll(struct leases *l)
 		v->is_founder = true;
 		voters_mark_changed(l);
 	}
+}
+
+bool founding_is_pending(const struct leases *l)
+{
+	const struct voters *v = l->voters;
+
+	if (voters_are_agreed(l))
+		return false;
+	if (v->standing == VOTER_KNOWN || mirror_is_legacy(l))
+		return true;
+	if (l->is_first_list || v->is_founder)
+		return true;
+	return v->has_foreign_member && l->non_voting_count == 0; /* a migration from Go nodes */
 }
 
 bool founding_needs_non_voting(const struct leases *l)
@@ -105,5 +119,5 @@ bool founding_may_miss_voters(const struct leases *l)
 	if (count_voting(l, round_has_lost_state).votes == l->member_count) /* they start anew */
 		return false;
 	/* A forced change may have removed all nodes that know the voters. A cluster of Go nodes has none. */
-	return !round_find_outcome(l, PEER_FOREIGN);
+	return !l->voters->has_foreign_member;
 }

@@ -125,6 +125,8 @@ bool round_is_over(const struct round *r, mono_t now);
 /* ---- founding.c ---- */
 
 void founding_note_own_list(struct leases *l, mono_t now);
+/* Does this node know of no voter set, and have evidence that the cluster has none? */
+bool founding_is_pending(const struct leases *l);
 
 /* ---- proposer.c ---- */
 

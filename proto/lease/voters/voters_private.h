@@ -37,6 +37,7 @@ struct voters {
 	bool is_stranded;   /* in the last poll, a quorum of the members knew of no voter set at all */
 	bool has_own_list;  /* an operator gave it the membership when it had none, and that may be the first */
 	bool has_seen_lost_link; /* a non-voting member has shown that the members are the voters */
+	bool has_foreign_member; /* in the last poll, a voting member spoke no lease protocol */
 	mono_t forced_at, adopted_at;
 	mono_t contest_ends; /* the import waits for further replies until then (L-21); MONO_ZERO = it has not waited */
 	struct peer_id old_node;
