@@ -15,6 +15,7 @@
 #include "cli/local/secret.h"
 #include "cli/ui/out.h"
 #include "config/file.h"
+#include "config/new_key.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
@@ -307,6 +308,30 @@ static int report(struct cli *c, struct founding *f, bool changed)
 	return code;
 }
 
+static bool has_file(const char *dir, const char *name)
+{
+	char *path = secret_path(dir, name);
+	bool exists = access(path, F_OK) == 0;
+
+	free(path);
+	return exists;
+}
+
+/* A second first snapshot is newer than the cluster's membership, and the members accept it from a node that they know.
+ */
+static bool may_replace_cluster(const struct founding *f)
+{
+	char key[KEY_TEXT_SIZE];
+
+	if (!has_file(f->out, "admin.bundle")) /* no earlier run has finished */
+		return false;
+	if (has_file(f->place.dir, NEW_KEY_MARKER))
+		return false;
+	if (has_file(f->place.dir, "p2pos.floor")) /* the daemon then ignores the first snapshot */
+		return false;
+	return out_belongs_to(f, key_public_text(&f->system_pub, key));
+}
+
 static int found(struct cli *c, struct founding *f)
 {
 	bool done;
@@ -318,6 +343,12 @@ static int found(struct cli *c, struct founding *f)
 		code = find_again(c, f);
 	} else {
 		code = make_keys(c, f);
+		if (!code && may_replace_cluster(f))
+			code = out_fail(c, CLI_CANTCREAT,
+				"join that cluster instead, or create another one with new keys: --out DIR",
+				"the keys in %s have already founded this cluster; doing so again would replace its "
+				"membership",
+				f->out);
 		if (!code)
 			code = write_proof(c, f);
 		if (!code)
