@@ -5,6 +5,7 @@
 
 #include "daemon/control/facts.h"
 #include "proto/base/mem.h"
+#include "proto/cluster/view.h"
 #include "proto/p2pos/draft.h"
 
 bool effect_is_present(const struct control_node *n, const struct peer_id *peer)
@@ -105,6 +106,7 @@ struct effect effect_of(const struct control_node *n, const struct member_list *
 		facts.known = known;
 		facts.known_count = core_nodes_known(n->core, known, EFFECT_NODES_MAX);
 		facts.has_seeds = has_seeds(n);
+		facts.is_guest = core_is_guest_of_cluster(n->core);
 	}
 	e.change.effect = change_predict_effect(&facts);
 	e.state = states[e.change.effect.outcome];

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* view.c: answers to questions; changes nothing. */
+#include "proto/cluster/view.h"
+
 #include "proto/cluster/core_parts.h"
 
 const struct snapshot *core_snapshot(const struct core *c)
@@ -269,6 +271,17 @@ static bool is_known_node(const struct peer *p)
 	for (size_t i = 0; i < p->book.addrs.count; i++)
 		if (p->book.addrs.list[i]->from <= CORE_ADDR_CONFIG || p->book.addrs.list[i]->from == CORE_ADDR_DNS)
 			return true;
+	return false;
+}
+
+bool core_is_guest_of_cluster(const struct core *c)
+{
+	for (const struct peer *p = c->peers; p; p = p->hh.next) {
+		if (!p->link || !(p->link->speaks & CORE_SPEAKS_PUSH))
+			continue;
+		if (!(p->link->speaks & CORE_SPEAKS_PULL)) /* it has refused a pull */
+			return true;
+	}
 	return false;
 }
 

@@ -160,6 +160,9 @@ static void predict_lockouts(struct consequences *list, const struct change_effe
 			"this node has no snapshot, and the change omits %zu known node%s (%s): it would replace any "
 			"membership that they have",
 			e->omitted_count, e->omitted_count == 1 ? "" : "s", peer_id_text(&e->first_omitted, id));
+	else if (e->replaces_cluster)
+		consequences_add(list, CONSEQUENCE_LOCKS_OUT_OTHERS, SEVERITY_BLOCKING, NULL,
+			"this node is waiting to join a cluster: the change would replace that cluster's membership");
 	if (e->is_isolated)
 		consequences_add(list, CONSEQUENCE_LOCKS_OUT_OTHERS, SEVERITY_BLOCKING, NULL,
 			"this node has no snapshot and has not contacted any other node yet: the change would "

@@ -33,6 +33,7 @@ static void check_first_snapshot(const struct change_facts *f, struct change_eff
 		e->omitted_count++;
 	}
 	e->is_isolated = e->outcome == CHANGE_QUORUM && f->known_count == 0 && f->has_seeds;
+	e->replaces_cluster = f->is_guest;
 }
 
 struct change_effect change_predict_effect(const struct change_facts *f)
@@ -63,7 +64,7 @@ enum change_lockout change_find_lockout(const struct change_effect *e)
 		return CHANGE_LOCKOUT_ISSUER;
 	if (e->loses_quorum)
 		return CHANGE_LOCKOUT_QUORUM;
-	if (e->omitted_count > 0 || e->is_isolated)
+	if (e->omitted_count > 0 || e->is_isolated || e->replaces_cluster)
 		return CHANGE_LOCKOUT_OTHERS;
 	return CHANGE_LOCKOUT_NONE;
 }

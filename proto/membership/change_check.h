@@ -52,6 +52,7 @@ struct change_facts {
 	const struct peer_id *known; /* the other nodes that this node has seen or is looking for */
 	size_t known_count;
 	bool has_seeds; /* it is configured to look for other nodes */
+	bool is_guest;  /* of a node that is in a cluster */
 };
 
 /* The state of this node before or after a change. */
@@ -73,6 +74,7 @@ struct change_effect {
 	size_t omitted_count; /* known nodes that the snapshot omits */
 	struct peer_id first_omitted;
 	bool is_isolated; /* the snapshot would give this node quorum before it has found any node through its seeds */
+	bool replaces_cluster; /* they are known to form one */
 };
 
 struct change_effect change_predict_effect(const struct change_facts *facts);

@@ -1,11 +1,56 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lease voters follow the membership: admin operations, lost databases and forced recovery, on real nodes."""
+import json
 import shutil
 import socket
 import unittest
 
 from lib.leases import LeaseRunner, holding, read_voter_record, wait_voter_set
-from p2pos import Cluster, ctl, timed, wait_until
+from lib.members import ask_to_join, change_members, list_join_requests
+from p2pos import Answer, Cluster, Node, ctl, timed, wait_until
+
+
+class AllVotersChange(unittest.TestCase):
+    """One change replaces the only voter, by a snapshot without its chain."""
+
+    def setUp(self) -> None:
+        self.cluster = self.enterContext(Cluster(1)).form()
+
+    def publish(self, at: Node, *change: str) -> Answer:
+        draft = at.ctl("member", "plan", *change).out
+        snapshot = json.loads(ctl("member", "sign", "-", "--admin-key", self.cluster.admin_key, stdin=draft).out)
+        del snapshot["chain"]
+        return at.ctl("member", "publish", "-", stdin=json.dumps(snapshot))
+
+    def assert_succeeds(self, new: Node, old: Node) -> None:
+        wait_voter_set(new)
+        self.assertEqual(read_voter_record(new)["config"]["previous"], [old.peer_id], "agreed, not founded")
+
+    def test_a_new_server_takes_over_and_founds_nothing(self) -> None:
+        c = self.cluster
+        old, new = c[0], ask_to_join(c, "new")
+        both = ("--add", old.peer_id, "--add", new.peer_id)
+        wait_until("it knows of the cluster", lambda: "waiting to join" in new.ctl("--json", "member", "plan", *both).out)
+        refusal = change_members(c, new, "add", old.peer_id, new.peer_id, check=False)
+        self.assertNotEqual(refusal.code, 0)
+        self.assertIn("waiting to join", refusal.err)
+        self.publish(old, "--add", new.peer_id, "--demote", old.peer_id)
+        self.assert_succeeds(new, old)
+
+    def test_a_removed_voter_hands_over_to_a_member_but_not_to_a_new_server(self) -> None:
+        c = self.cluster
+        old, worker = c[0], ask_to_join(c, "worker")
+        change_members(c, old, "add", "--non-voting", worker.peer_id)
+        worker.wait_state("healthy")
+        new = ask_to_join(c, "new")
+        wait_until("the worker lists it", lambda: new.peer_id in list_join_requests(worker))
+        refusal = change_members(c, worker, "replace", old.peer_id, new.peer_id, check=False)
+        self.assertNotEqual(refusal.code, 0)
+        self.assertIn("add them first", refusal.err)
+        with holding(worker, term="30s") as run:
+            self.publish(worker, "--promote", worker.peer_id, "--remove", old.peer_id)
+            self.assert_succeeds(worker, old)
+            self.assertTrue(run.runs)
 
 
 class Voters(unittest.TestCase):
