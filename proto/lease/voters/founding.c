@@ -44,7 +44,7 @@ void founding_note_members(struct leases *l)
 {
 	struct voters *v = l->voters;
 
-	v->is_stranded = v->has_own_list = v->has_seen_lost_link = false;
+	v->is_stranded = v->has_own_list = v->has_seen_lost_link = v->are_all_lost = false;
 	if (must_doubt_legacy(l)) {
 		v->standing = VOTER_NEW;
 		v->is_unused_key = false;
@@ -61,6 +61,7 @@ void founding_note_poll(struct leases *l)
 	struct voters *v = l->voters;
 
 	v->has_foreign_member = round_find_outcome(l, PEER_FOREIGN) != NULL;
+	v->are_all_lost = count_voting(l, round_has_lost_state).votes == l->member_count;
 	v->is_stranded = false;
 	if (v->config.epoch > 0)
 		return;
@@ -73,6 +74,13 @@ void founding_note_poll(struct leases *l)
 		v->is_founder = true;
 		voters_mark_changed(l);
 	}
+}
+
+bool founding_has_restored_link(const struct leases *l)
+{
+	if (l->voters->standing != VOTER_LOST)
+		return false;
+	return voters_are_agreed(l) && l->voters->are_all_lost;
 }
 
 bool founding_is_pending(const struct leases *l)
@@ -116,7 +124,7 @@ bool founding_may_miss_voters(const struct leases *l)
 	}
 	if (!l->is_later_list)
 		return false;
-	if (count_voting(l, round_has_lost_state).votes == l->member_count) /* they start anew */
+	if (l->voters->are_all_lost) /* they start anew */
 		return false;
 	/* A forced change may have removed all nodes that know the voters. A cluster of Go nodes has none. */
 	return !l->voters->has_foreign_member;

@@ -49,7 +49,7 @@ bool voters_may_inform(const struct leases *l, const struct peer_id *peer)
 		return true;
 	if (!lease_is_non_voting(l, peer))
 		return false;
-	return l->voters->is_blocked || l->voters->is_stranded;
+	return l->voters->is_blocked || l->voters->is_stranded || founding_has_restored_link(l);
 }
 
 static bool is_ready(const struct leases *l, mono_t now)
@@ -346,8 +346,15 @@ void voters_learn(struct leases *l, const struct peer_id *from, const struct vot
 		return;
 	}
 	if (m->config.epoch > config->epoch) {
+		bool is_restored = founding_has_restored_link(l) && lease_is_non_voting(l, from);
+
 		l->voters->informer = *from;
 		voters_adopt(l, &m->config, now);
+		/* The promises of that epoch are lost and are waited out. Its previous voters may be long gone. */
+		if (is_restored && voters_are_members(l)) {
+			l->voters->imported = config->epoch;
+			value_copy_forget(l);
+		}
 	} else if (m->epoch > config->epoch) {
 		voters_suspect_lag(l, from, now);
 	}

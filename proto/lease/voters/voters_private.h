@@ -38,6 +38,7 @@ struct voters {
 	bool has_own_list;  /* an operator gave it the membership when it had none, and that may be the first */
 	bool has_seen_lost_link; /* a non-voting member has shown that the members are the voters */
 	bool has_foreign_member; /* in the last poll, a voting member spoke no lease protocol */
+	bool are_all_lost;       /* in the last poll, every voting member had lost its state */
 	mono_t forced_at, adopted_at;
 	mono_t contest_ends; /* the import waits for further replies until then (L-21); MONO_ZERO = it has not waited */
 	struct peer_id old_node;
@@ -79,6 +80,8 @@ const struct round_peer *round_find_outcome(const struct leases *l, enum peer_ou
 
 void founding_note_members(struct leases *l);
 void founding_note_poll(struct leases *l);
+/* Does the link stem from backups alone? The non-voting members may then know a later one. */
+bool founding_has_restored_link(const struct leases *l);
 /* Must the non-voting members answer before this node concludes that there is no voter set? */
 bool founding_needs_non_voting(const struct leases *l);
 /* After a poll: could there be voters of which no voting member knows? */

@@ -2,6 +2,7 @@
 /* When nodes without state found a voter set, and when they do not (L-22), in the simulator. */
 #include "tests/lib/lease_sim_private.h"
 #include "tests/lib/p2ptest.h"
+#include "tests/lib/town_parts.h"
 
 #define DB            0
 #define LONG_MS       (3 * (int64_t)LEASE_TERM_MS)
@@ -171,6 +172,46 @@ static void a_cluster_without_any_database_starts_anew_once_all_members_run(void
 	assert_agrees(1);
 }
 
+static uint64_t read_epoch(unsigned node)
+{
+	struct leases_status status;
+
+	leases_status(s->nodes[node].leases, &status);
+	return status.epoch;
+}
+
+static void a_restored_voter_continues_the_chain_that_the_non_voting_members_know(void **state)
+{
+	struct buf backup = BUF_INIT;
+	struct sim_node *n;
+	uint64_t epoch;
+
+	(void)state;
+	form_with_two_non_voting_members();
+	n = &s->nodes[0];
+	assert_ok(buf_put(&backup, sim_read_record(s, 0)));
+	sim_publish(s, 0, NODE(0) | NON_VOTING(1) | NODE(2), 0, false);
+	sim_run(s, 2000);
+	sim_publish(s, 0, NODE(0) | NON_VOTING(1), 0, false);
+	sim_run(s, 2000);
+	epoch = read_epoch(0);
+	sim_power_off(s, 2);
+	leases_free(n->leases);
+	n->leases = leases_new(&(struct leases_opts){.identity = &s->town->nodes[0].key,
+				       .rng = &n->rng.rng,
+				       .record = buf_bytes(&backup),
+				       .origin = LEASES_ORIGIN_LOST},
+		CLOCKS(s, n));
+	buf_deinit(&backup);
+	leases_list(n->leases, &s->lists[n->list], CLOCKS(s, n));
+	sim_pump(s, 0);
+	assert_agrees(1);
+	assert_int_equal(read_epoch(0), epoch);
+	sim_publish(s, 0, NODE(0) | NODE(1), 0, false);
+	sim_run(s, 5000);
+	assert_int_equal(read_epoch(1), epoch + 1);
+}
+
 int main(void)
 {
 #define TEST(f) cmocka_unit_test_teardown(f, tear_down)
@@ -182,6 +223,7 @@ int main(void)
 		TEST(a_first_snapshot_without_a_chain_needs_only_its_voters),
 		TEST(a_wiped_voter_starts_anew_once_a_member_shows_that_it_was_the_only_one),
 		TEST(a_cluster_without_any_database_starts_anew_once_all_members_run),
+		TEST(a_restored_voter_continues_the_chain_that_the_non_voting_members_know),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
