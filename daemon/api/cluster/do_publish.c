@@ -116,12 +116,12 @@ static struct outlook predict_outlook(const struct control_node *n, const struct
 	return o;
 }
 
-static struct answer *refuse_lockout(struct call *c, const struct change_effect *e, const char *detail)
+static struct answer *refuse_lockout(struct call *c, const struct change_effect *e, const char *detail, const char *why)
 {
 	return call_fail_with(c, RPC_ERR_WOULD_LOCK_OUT,
 		json_pack("{s:s, s:I, s:I, s:I}", "detail", detail, "members", (json_int_t)e->members, "quorum",
 			(json_int_t)e->quorum.needed, "online", (json_int_t)e->quorum.online),
-		NULL, NULL);
+		NULL, "the change would lock members out of the cluster: %s", why);
 }
 
 /* Would it leave the cluster worse off than its operator may want? If not, `warnings` may still say something. */
@@ -145,10 +145,10 @@ static struct answer *check_effect(struct call *c, const struct outlook *o, json
 			"two nodes could hold one lease: so many members change at once that the old and the new "
 			"majority need not overlap");
 	if (blocker->type == CONSEQUENCE_LOCKS_OUT_SELF)
-		return refuse_lockout(c, e, "self");
+		return refuse_lockout(c, e, "self", blocker->text);
 	if (blocker->type == CONSEQUENCE_LOCKS_OUT_ISSUER)
-		return refuse_lockout(c, e, "issuer");
-	return refuse_lockout(c, e, blocker->type == CONSEQUENCE_LOCKS_OUT_QUORUM ? "quorum" : "others");
+		return refuse_lockout(c, e, "issuer", blocker->text);
+	return refuse_lockout(c, e, blocker->type == CONSEQUENCE_LOCKS_OUT_QUORUM ? "quorum" : "others", blocker->text);
 }
 
 /* The core treats a snapshot from this method as submitted by its issuer. A remote admin must not replay another's. */
