@@ -13,8 +13,7 @@
 	X(ROUTE, "route", "ROUTE", true, "add a route after --address: 'default via 192.0.2.1'")                       \
 	X(UNIT, "unit", "UNIT", true, "run a systemd unit")                                                            \
 	X(OCF, "ocf", "AGENT", true, "run an OCF agent: PROVIDER:AGENT[,KEY=VALUE...]")                                \
-	X(POSTGRES, "postgres", "DATADIR", false,                                                                      \
-		"run this PostgreSQL cluster as the primary (experimental: routine maintenance can lose commits)")
+	X(POSTGRES, "postgres", "DATADIR", false, "run this PostgreSQL cluster as the primary")
 
 /* X(flag, key, member, type, min, max, argument, fallback, scope, effect, needs, help)
  *
