@@ -21,6 +21,10 @@
 #define OPT_ANNOUNCE    {"announce", "ADDR", "advertise this multiaddr to other nodes", 0, true}
 #define OPT_SYSTEM_KEY  {"system-key", "@FILE", "sign with this system private key", 0, false}
 #define OPT_VALID       {"valid", "TIME", "set how long the admin proof is valid (default 365d)", 0, false}
+#define OPT_VALID_AGAIN                                                                                                \
+	{                                                                                                              \
+		"valid", "TIME", "set the new proof's lifetime (default: as before, at most 365d)", 0, false           \
+	}
 #define OPT_NON_VOTING  {"non-voting", NULL, "add the nodes as members that do not count for the quorum", 0, false}
 #define INVITE_OPTIONS(ttl, uses)                                                                  \
 	{{"ttl", "TIME", "set how long it is valid, at most 730d (default " ttl ")", 0, false},           \
@@ -351,7 +355,7 @@ static const struct cli_command administration[] = {
 		{"p2posctl member recover --system-key @system.key --admin-key @admin.key",
 			"p2posctl member recover --system-key @system.key --admin-key @admin.key --yes"},
 		"p2posctl member list",
-		{OPT_SYSTEM_KEY, OPT_ADMIN_KEY, OPT_ADMIN_PROOF, OPT_VALID,
+		{OPT_SYSTEM_KEY, OPT_ADMIN_KEY, OPT_ADMIN_PROOF, OPT_VALID_AGAIN,
 			{"force", NULL, "proceed even if this node's snapshot is not future-dated, or most members have another", 0, false}},
 		cmd_member_recover},
 	{"member plan", "", 0, 0, "member.plan", "Print an unsigned draft of a membership change, for review",
@@ -475,7 +479,8 @@ static const struct cli_command administration[] = {
 		{"p2posctl admin proof show @admin.proof",
 			"p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof"},
 		"p2posctl member rollback 0 --admin-key @admin.key",
-		{OPT_SYSTEM_KEY, OPT_VALID, {"system-pubkey", "KEY", "verify against this system public key", 0, false},
+		{OPT_SYSTEM_KEY, OPT_VALID_AGAIN,
+			{"system-pubkey", "KEY", "verify against this system public key", 0, false},
 			{"bundle", "FILE", "also renew this bundle (default: admin.bundle beside --out)", 0, false},
 			{"passphrase", "@FILE", "read the passphrase of the bundle from FILE; - prompts for it", 0, false},
 			{"out", "FILE", "write the renewed proof to FILE (default: standard output)", 0, false}, OPT_NEW_SYSTEM},
@@ -502,7 +507,8 @@ static const struct cli_command administration[] = {
 		{"p2posctl admin rotate @admin.proof --system-key @system.key --out alice-2",
 			"p2posctl admin rotate @admin.proof --system-key @system.key --out alice-2 --valid 90d"},
 		"p2posctl admin proof show @admin.proof",
-		{OPT_SYSTEM_KEY, OPT_VALID, OPT_PUBLIC_KEY, {"out", "DIR", "write the key and proof to DIR", 0, false},
+		{OPT_SYSTEM_KEY, OPT_VALID_AGAIN, OPT_PUBLIC_KEY,
+			{"out", "DIR", "write the key and proof to DIR", 0, false},
 			OPT_NEW_SYSTEM},
 		cmd_admin_rotate},
 	{"admin trust", "list|add|remove [KEY]", 1, 2, "node.status", "List the public system keys, or add or remove one on this node",

@@ -26,7 +26,6 @@
 #include "proto/p2pos/tokens.h"
 
 #define KEY_FILE_BYTES_MAX 16384
-#define PROOF_BACKDATE_SEC 300 /* a node whose clock is behind shall take it too */
 #define PROOF_VALID_MS_MIN 60000 /* a shorter one ends before it has gone round */
 
 int secret_read_fd(struct cli *c, int fd, const char *name, struct buf *out)
@@ -541,22 +540,34 @@ int admin_validity_ms(struct cli *c, const char *valid, int64_t *ret_ms)
 		"'%s' is not a valid lifetime for an admin proof", valid);
 }
 
-static int issue_proof(struct cli *c, const struct key_pair *system, const struct key_public *key,
-	const char *cluster_id, const char *role, const char *valid, struct admin_proof *ret)
+int admin_set_period(struct cli *c, const char *valid, const struct admin_proof *old, struct admin_proof *proof)
 {
-	wall_t now = cli_now();
+	const wall_t now = {cli_now().sec, 0};
 	int64_t ms;
 	int code = admin_validity_ms(c, valid, &ms);
 
 	if (code)
 		return code;
-	now.nsec = 0;
-	*ret = ADMIN_PROOF_EMPTY;
+	if (old && !valid) {
+		int64_t old_ms = (old->valid_to.sec - old->valid_from.sec - PROOF_BACKDATE_SEC) * 1000;
+
+		/* Earlier releases kept the start at a renewal, so a longer period may be the sum of several. */
+		if (old_ms < ms)
+			ms = old_ms > PROOF_VALID_MS_MIN ? old_ms : PROOF_VALID_MS_MIN;
+	}
+	proof->valid_from = wall_add_sec(now, -PROOF_BACKDATE_SEC);
+	proof->valid_to = wall_add_sec(now, ms / 1000);
+	return 0;
+}
+
+/* Fills in and signs a proof whose period is set. */
+static int issue_proof(struct cli *c, const struct key_pair *system, const struct key_public *key,
+	const char *cluster_id, const char *role, struct admin_proof *ret)
+{
+	*ret = (struct admin_proof){.valid_from = ret->valid_from, .valid_to = ret->valid_to};
 	text_copy(ret->cluster_id, sizeof(ret->cluster_id), bytes_str(cluster_id));
 	text_copy(ret->role, sizeof(ret->role), bytes_str(role));
 	key_peer_id(key, &ret->peer);
-	ret->valid_from = wall_add_sec(now, -PROOF_BACKDATE_SEC);
-	ret->valid_to = wall_add_sec(now, ms / 1000);
 	if (admin_proof_sign(ret, system))
 		return out_fail(c, CLI_DATAERR, "a cluster ID has 1 to 64 characters from A-Z a-z 0-9 . _ -",
 			"cannot create a proof for cluster '%s'", cluster_id);
@@ -567,9 +578,10 @@ int admin_make_proof(struct cli *c, const struct key_pair *system, const struct 
 	const char *cluster_id, const char *valid, struct admin_proof *ret)
 {
 	struct key_public public_key;
+	int code = admin_set_period(c, valid, NULL, ret);
 
 	key_public_of(key, &public_key);
-	return issue_proof(c, system, &public_key, cluster_id, ADMIN_ROLE, valid, ret);
+	return code ? code : issue_proof(c, system, &public_key, cluster_id, ADMIN_ROLE, ret);
 }
 
 /* Gets the key of a new admin, and the line for its admin.key. A public key is stored under that name too, so that
@@ -609,7 +621,9 @@ int admin_create(struct cli *c, const struct key_pair *system, const char *clust
 	int code = obtain_key(c, &key, &line);
 
 	if (!code)
-		code = issue_proof(c, system, &key, cluster_id, role, cli_value(c, "valid"), ret_proof);
+		code = admin_set_period(c, cli_value(c, "valid"), replaced, ret_proof);
+	if (!code)
+		code = issue_proof(c, system, &key, cluster_id, role, ret_proof);
 	if (!code && replaced && peer_id_eq(&replaced->peer, &ret_proof->peer))
 		code = out_fail(c, CLI_DATAERR, NULL, "--public-key is the key that the rotation should replace");
 	if (!code)
@@ -622,9 +636,11 @@ int admin_renew_proof(struct cli *c, const struct key_pair *system, const char *
 {
 	const char *named = cli_value(c, "admin-proof");
 	char *beside = named ? NULL : proof_beside(cli_value(c, "admin-key"));
-	int code = issue_proof(c, system, &a->public_key, cluster_id, ADMIN_ROLE, cli_value(c, "valid"), &a->proof);
+	int code = admin_set_period(c, cli_value(c, "valid"), &a->proof, &a->proof);
 	struct buf json = BUF_INIT;
 
+	if (!code)
+		code = issue_proof(c, system, &a->public_key, cluster_id, ADMIN_ROLE, &a->proof);
 	(void)admin_proof_print(&json, &a->proof); /* no limit of its own */
 	if (!code && named && strcmp(named, "-") != 0)
 		code = secret_write_line(c, named[0] == '@' ? named + 1 : named, buf_cstr(&json));

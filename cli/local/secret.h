@@ -59,6 +59,8 @@ int secret_mkdir(struct cli *c, const char *path);
 /* "dir/name", to be freed. */
 char *secret_path(const char *dir, const char *name);
 
+#define PROOF_BACKDATE_SEC 300 /* a node whose clock is behind shall take it too */
+
 enum admin_key_place { ADMIN_KEY_IN_FILE, ADMIN_KEY_IN_AGENT, ADMIN_KEY_IN_SIGNER };
 
 /* An admin who signs here (cli/admin/signer.h). */
@@ -98,6 +100,10 @@ void admin_deinit(struct admin *a);
 
 /* How long a proof is to last, from --admin-valid or --valid (NULL = 365d): 0, or the exit code. */
 int admin_validity_ms(struct cli *c, const char *valid, int64_t *ret_ms);
+
+/* Makes `proof` valid from a little before now for the duration `valid`. If that is NULL, it gets the lifetime of
+ * `old`, but at most 365 days. `old` may be NULL, or the same as `proof`. Returns 0 or the exit code. */
+int admin_set_period(struct cli *c, const char *valid, const struct admin_proof *old, struct admin_proof *proof);
 
 /* Makes a proof for `key`, valid from a little before now for `valid` (a duration; NULL = 365d). */
 int admin_make_proof(struct cli *c, const struct key_pair *system, const struct key_pair *key,

@@ -133,19 +133,18 @@ static int renew_proof(struct cli *c, const struct admin_proof *old)
 	const char *valid = cli_value(c, "valid");
 	struct key_pair system;
 	struct admin_proof p = *old;
-	wall_t now = cli_now();
-	int64_t ms;
+	int64_t ms = 0;
 	int code;
 
-	if (cli_duration_ms(valid ? valid : "365d", &ms))
+	if (valid && cli_duration_ms(valid, &ms))
 		return out_fail(c, CLI_USAGE, "use a duration such as 365d",
 			"--valid: '%s' is not a valid duration", valid);
 	code = secret_read_system_key(c, &system);
 	if (code)
 		return code;
-	now.nsec = 0;
-	p.valid_from = wall_cmp(old->valid_from, now) < 0 ? old->valid_from : now;
-	p.valid_to = wall_add_sec(now, ms / 1000);
+	(void)admin_set_period(c, NULL, old, &p); /* the default is valid */
+	if (valid)                                /* a renewal has no minimum */
+		p.valid_to = (wall_t){p.valid_from.sec + PROOF_BACKDATE_SEC + ms / 1000, 0};
 	code = trust_check_issuer(c, &system, old);
 	if (!code && admin_proof_sign(&p, &system))
 		code = out_fail(c, CLI_DATAERR, NULL, "this proof cannot be renewed");

@@ -15,7 +15,7 @@ import { useWords } from '../words';
 import { SystemKey } from './system-key';
 
 export const YEAR = 365;
-const PROOF_SLACK = 300n * SECOND; // other clocks may be behind
+export const PROOF_SLACK = 300n * SECOND; // other clocks may be behind
 const PASSPHRASE_MIN = 8; // as in p2posctl
 
 /** Whether the text is a valid number of days for a proof. */

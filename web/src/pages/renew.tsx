@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Renews an admin proof: the system key signs a longer period for the same admin key. This also works after the
+/** Renews an admin proof: the system key signs a new period for the same admin key. This also works after the
  * proof has expired, when no server accepts the page. */
 import type { JSX } from 'preact';
 import { useContext, useRef, useState } from 'preact/hooks';
 import { daysLeft } from '../admins';
 import type { Status } from '../answers';
 import { BackendContext } from '../polling';
-import { instant, now, SECOND } from '../canon';
+import { now, SECOND } from '../canon';
 import type { Admin, Backend } from '../backend';
 import { useCurrentSnapshot } from '../snapshots';
 import { EquivalentCommand, Command, Section } from '../parts';
 import { publish, readSnapshot } from '../publish';
 import { makeProof, peersOf } from '../signed';
 import { faultText, useWords } from '../words';
-import { Days, isDays, NewPassphrase, YEAR } from './new-admin';
+import { Days, isDays, NewPassphrase, PROOF_SLACK, YEAR } from './new-admin';
 import { SystemKey } from './system-key';
 
 /** `status` is null while no server is connected. */
@@ -44,13 +44,14 @@ export function RenewPage({ status }: { status: Status | null }): JSX.Element {
 
 function Form({ admin, done }: { admin: Admin; done: () => void }): JSX.Element {
 	const w = useWords();
-	const [days, setDays] = useState(String(YEAR));
+	const lifetime = Math.round((Date.parse(admin.proof.valid_to) - Date.parse(admin.proof.valid_from)) / 86_400_000);
+	const [days, setDays] = useState(String(Math.min(lifetime || 1, YEAR)));
 	return (
 		<>
 			<Days {...{ days, setDays }} />
 			{isDays(days) ? <SystemKey admin={admin} button={w.renewNow} use={(system) => {
-				const { cluster_id: cluster, valid_from: from } = admin.proof, second = now() / SECOND * SECOND, began = instant(from) ?? second;
-				admin.renew(makeProof(cluster, admin.id, began < second ? began : second, second + BigInt(days) * 86_400n * SECOND, system));
+				const second = now() / SECOND * SECOND;
+				admin.renew(makeProof(admin.proof.cluster_id, admin.id, second - PROOF_SLACK, second + BigInt(days) * 86_400n * SECOND, system));
 				done();
 				return Promise.resolve();
 			}} /> : null}
