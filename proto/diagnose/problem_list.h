@@ -136,6 +136,16 @@
 	X(VOTER_UNUSABLE, "voter_unusable", WARNING, .noun = "voter", .one = "cannot grant leases", \
 		.many = "cannot grant leases", .remedy = "check the status and the disk of that member", \
 		.wait_min = 5) \
+	X(APPROVER_NEEDS_KEY, "approver_needs_key", WARNING, .summary = "the key of an approver is revoked", \
+		.remedy = "install a new key for it: p2posctl admin rotate @approver/admin.proof " \
+			"--system-key @system.key --out DIR", .is_local = true) \
+	X(APPROVER_NEEDS_PROOF, "approver_needs_proof", WARNING, .summary = "the proof of an approver is not valid", \
+		.remedy = "install a renewed proof for it: p2posctl admin proof renew @approver/admin.proof " \
+			"--system-key @system.key --out approver/admin.proof", .is_local = true) \
+	X(APPROVER_NEEDS_SIGNATURE, "approver_needs_signature", WARNING, \
+		.summary = "an approver waits for a full admin's signature", \
+		.remedy = "sign the membership as a full admin: p2posctl member rollback 0 --admin-key @admin.key", \
+		.is_local = true) \
 	X(APPROVER_DOWN, "approver_down", WARNING, .summary = "an approver has exited, or cannot approve", \
 		.remedy = "read its log and restart it; or, if it was stopped on purpose: " \
 			"p2posctl member approve --invite %s --retire", .is_local = true) \

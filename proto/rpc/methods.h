@@ -271,7 +271,8 @@
 		(P(id, TEXT, MUST, "the invitation ID, or a unique prefix of it")), (E(NOT_FOUND))) \
 	X(INVITE_WATCH, "invite.watch", ADMIN, "Tell this node to expect an approver for an invitation", \
 		(P(id, TEXT, MUST, "the invitation ID, or a unique prefix of it")                  \
-		 P(admin, PEER, MAY, "report that the approver works, and signs as this admin")    \
+		 P(proof, OBJECT, MAY, "the admin proof with which the approver signs")            \
+		 P(working, BOOL, MAY, "report that the approver works")                           \
 		 P(retire, BOOL, MAY, "stop expecting the approver")), (E(NOT_FOUND)))             \
 	X(INVITE_STATUS, "invite.status", READER,                                                  \
 		"Show the invitation that this node uses to join, and the members' response", (), ()) \

@@ -315,8 +315,9 @@ RESULT(invite.revoke, "")
 	FIELD(changed, bool, "")
 	FIELD(invite, Invite, "")
 
-RESULT_IS(invite.watch, Changed,
-	"The node reports `approver_down` after 30 s without a call that names an unrevoked admin, also after a restart.")
+RESULT(invite.watch, "The node reports `approver_down` after 30 s without `working`, also after a restart.")
+	FIELD(changed, bool, "")
+	FIELD(problem, text|null, "the code of the problem that keeps the approver from signing")
 
 RESULT(invite.status, "For an unconfigured node.")
 	FIELD(id, text|null, "its invitation")

@@ -13,6 +13,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
+#include "proto/diagnose/problem.h"
 #include "proto/rpc/errors.h"
 
 #define CLOCK_BEHIND_MS_MAX 300000 /* of the base snapshot; beyond, the clock here is wrong */
@@ -120,7 +121,9 @@ int draft_sign_as(struct cli *c, const struct draft *d, struct admin *a, struct 
 				admin_proof_period(&a->proof, at, 0) == ADMIN_PROOF_EXPIRED ? "expired" : "not_yet_valid"),
 			"the admin proof has expired or is not valid yet");
 	if (!code && d->has_snapshot && reset_is_revoked(&d->snapshot.reset, &a->proof.peer))
-		code = out_fail_error(c, RPC_ERR_SNAPSHOT_REJECTED, RPC_HINT_REVOKED,
+		code = out_fail_error(c, RPC_ERR_SNAPSHOT_REJECTED,
+			admin_proof_is_limited(&a->proof) ? problem_get(PROBLEM_APPROVER_NEEDS_KEY)->remedy
+							  : RPC_HINT_REVOKED,
 			json_pack("{s:s}", "detail", snapshot_reason_name(SNAPSHOT_ISSUER_REVOKED)),
 			"this admin has been revoked: all nodes would reject the snapshot");
 	if (!code)

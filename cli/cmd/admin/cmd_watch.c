@@ -12,6 +12,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/rfc3339.h"
+#include "proto/diagnose/problem.h"
 #include "proto/lease/change.h"
 #include "proto/trust/admin_record.h"
 
@@ -30,6 +31,8 @@ struct watch {
 	bool is_confirmed;     /* the last change has been confirmed, so that the next batch may follow */
 	bool has_too_many;     /* there are more requests than uses, and that has been reported */
 	bool is_done, is_futile;
+	bool doubts_key;             /* the key has to be checked before the next round */
+	char problem[32];            /* from the last heartbeat */
 	char system_fingerprint[64]; /* empty before the first round */
 	int64_t warn_at_sec; /* wall time */
 	int64_t heartbeat_at_ms;
@@ -279,16 +282,27 @@ static bool is_permanent(const struct watch *w)
 /* Errors are ignored: an earlier release lacks the method, and the next round reports any other. */
 static void send_heartbeat(struct watch *w, bool is_working)
 {
-	char admin[PEER_ID_TEXT_SIZE], reason[32];
+	const struct problem *unsigned_basis = problem_get(PROBLEM_APPROVER_NEEDS_SIGNATURE);
+	struct buf proof = BUF_INIT;
 	json_t *result = NULL;
+	char reason[32];
+	bool is_new;
 
 	if (!is_permanent(w) || cli_clock_ms() < w->heartbeat_at_ms)
 		return;
+	if (w->change.admin.has_proof)
+		(void)admin_proof_print(&proof, &w->change.admin.proof); /* the buffer has no limit */
 	(void)rpc_try(w->c, "invite.watch",
-		json_pack("{s:s, s:s*}", "id", cli_value(w->c, "invite"), "admin",
-			is_working ? peer_id_text(&w->change.admin.proof.peer, admin) : NULL),
+		json_pack("{s:s, s:b, s:o*}", "id", cli_value(w->c, "invite"), "working", is_working, "proof",
+			json_loads(buf_cstr(&proof), 0, NULL)),
 		0, &result, reason);
+	is_new = strcmp(w->problem, out_text(result, "problem")) != 0;
+	(void)snprintf(w->problem, sizeof(w->problem), "%s", out_text(result, "problem"));
+	if (is_new && strcmp(w->problem, unsigned_basis->code) == 0)
+		out_note(w->c, "warning: %s; %s", unsigned_basis->summary, unsigned_basis->remedy);
+	w->doubts_key |= is_new && json_is_string(json_object_get(result, "problem"));
 	json_decref(result);
+	buf_deinit(&proof);
 	if (is_working)
 		w->heartbeat_at_ms = cli_clock_ms() + HEARTBEAT_MS;
 }
@@ -358,7 +372,7 @@ static int check_key(struct watch *w)
 }
 
 /* An approver that can no longer sign must not appear to work. */
-static int check_expiry(struct watch *w)
+static void check_expiry(struct watch *w)
 {
 	const struct admin_proof *proof = &w->change.admin.proof;
 	wall_t now = cli_now();
@@ -366,32 +380,44 @@ static int check_expiry(struct watch *w)
 	char at[RFC3339_SIZE];
 
 	if (state == ADMIN_EXPIRED)
-		return check_key(w);
+		w->doubts_key = true;
 	if (state == ADMIN_EXPIRING && now.sec >= w->warn_at_sec) {
 		out_note(w->c, "warning: the admin proof expires at %s; renew it and restart this approver",
 			rfc3339_text(proof->valid_to, at));
 		w->warn_at_sec = now.sec + WARN_SEC;
 	}
-	return 0;
 }
 
 /* A new system key invalidates the proof. */
-static int check_system_key(struct watch *w)
+static void check_system_key(struct watch *w)
 {
 	const char *fingerprint;
 	json_t *id = NULL;
 	char reason[32];
-	int code = 0;
 
 	if (rpc_try(w->c, "node.id", NULL, 0, &id, reason)) /* the round reports that */
-		return 0;
+		return;
 	fingerprint = out_text(id, "cluster_fingerprint");
-	if (w->system_fingerprint[0] && strcmp(w->system_fingerprint, fingerprint) != 0)
-		code = check_key(w);
-	if (!code)
-		(void)snprintf(w->system_fingerprint, sizeof(w->system_fingerprint), "%s", fingerprint);
+	w->doubts_key |= w->system_fingerprint[0] && strcmp(w->system_fingerprint, fingerprint) != 0;
+	(void)snprintf(w->system_fingerprint, sizeof(w->system_fingerprint), "%s", fingerprint);
 	json_decref(id);
-	return code;
+}
+
+/* A refused change ends the process only if its own key is at fault. systemd passes the files of a new key only to a
+ * new process, and the unit starts one. */
+static int run_checked_round(struct watch *w)
+{
+	int code;
+
+	check_expiry(w);
+	check_system_key(w);
+	code = w->doubts_key ? check_key(w) : CLI_OK;
+	if (code)
+		return code;
+	code = run_round(w);
+	w->doubts_key = code == CLI_DATAERR;
+	send_heartbeat(w, code == CLI_OK && !w->has_too_many);
+	return code == CLI_DATAERR && w->count == 0 ? CLI_TEMPFAIL : code;
 }
 
 static int check_daemon(struct cli *c, bool *ret_adds_voters)
@@ -421,16 +447,9 @@ static int run_rounds(struct watch *w, int poll_ms)
 	int pause_ms = POLL_MS;
 
 	for (;;) {
-		int code = check_expiry(w);
-		int64_t left_ms;
+		int code = run_checked_round(w);
+		int64_t left_ms = ends_at - cli_clock_ms();
 
-		if (!code)
-			code = check_system_key(w);
-		if (!code)
-			code = run_round(w);
-		if (!code)
-			send_heartbeat(w, !w->has_too_many);
-		left_ms = ends_at - cli_clock_ms();
 		if (!may_continue(w, code))
 			return code;
 		if (left_ms <= 0 && w->count == 0)
@@ -454,8 +473,8 @@ int invite_watch(struct cli *c)
 	if (!code)
 		code = check_daemon(c, &adds_voters);
 	if (!code) {
-		send_heartbeat(&w, false); /* before the key is read, so that a bad one is noticed too */
 		code = check_key(&w);
+		send_heartbeat(&w, false); /* also for a bad key, so that the node reports it */
 	}
 	if (!code && adds_voters)
 		code = admin_require_full(c, &w.change.admin);

@@ -11,7 +11,6 @@
 #include "daemon/control/shape.h"
 #include "proto/base/err.h"
 #include "proto/base/text.h"
-#include "proto/cluster/trust.h"
 
 #define TTL_S       86400
 #define ID_TEXT_MIN 4 /* the shortest accepted prefix of an ID */
@@ -92,23 +91,24 @@ struct answer *do_INVITE_REVOKE(struct call *c)
 struct answer *do_INVITE_WATCH(struct call *c)
 {
 	struct control *control = call_client(c)->control;
-	struct peer_id admin = PEER_ID_NONE;
 	char id[INVITE_ID_SIZE];
 	const struct invite *i;
 	struct answer *refused = find_invite(c, "id", &i);
-	bool can_sign, changed;
+	const json_t *given = call_param(c, "proof");
+	struct admin_proof proof;
+	bool changed;
 
-	if (!refused && call_text(c, "admin"))
-		refused = call_peer(c, "admin", &admin);
 	if (refused)
 		return refused;
-	/* An idle approver does not notice that its key was revoked. */
-	can_sign = !peer_id_is_none(&admin) && !key_policy_is_revoked(core_key_policy(call_node(c)->core), &admin);
+	if (given && admin_proof_from_json(given, &proof))
+		return call_refuse_param(c, "proof", "is not an admin proof");
+	invite_id(&i->key, id);
 	if (call_flag(c, "retire"))
-		changed = stall_status_retire_approver(control, invite_id(&i->key, id));
+		changed = stall_status_retire_approver(control, id);
 	else
-		changed = stall_status_expect_approver(control, invite_id(&i->key, id), can_sign);
-	return call_ok(c, json_pack("{s:b}", "changed", changed));
+		changed = stall_status_expect_approver(control, id, given, call_flag(c, "working"));
+	return call_ok(c, json_pack("{s:b, s:s?}", "changed", changed, "problem",
+				  stall_status_check_approver(control, id, NULL)));
 }
 
 /* ---- creating an invitation ---- */

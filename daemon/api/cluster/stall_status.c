@@ -8,21 +8,26 @@
 #include "daemon/control/server.h"
 #include "daemon/messages/files.h"
 #include "proto/base/mem.h"
+#include "proto/cluster/trust.h"
+#include "proto/diagnose/problem.h"
 #include "proto/diagnose/stall.h"
 #include "proto/lease/problems.h"
 #include "proto/p2pos/protocols.h"
+#include "proto/trust/approver.h"
 
 #define NOTE_PREFIX "approver:" /* of the keys in the store */
 
 struct stall_status {
 	struct stalls stalls;
 	json_t *approvers; /* by invitation, so at most INVITES_STORED_MAX: when it last worked, as a mono_t */
+	json_t *proofs;    /* likewise: the admin proof that it has last shown */
 };
 
 void stall_status_open(struct control *c)
 {
 	c->stall_status = xcalloc(1, sizeof(*c->stall_status));
 	c->stall_status->approvers = json_object();
+	c->stall_status->proofs = json_object();
 }
 
 void stall_status_close(struct control *c)
@@ -31,6 +36,7 @@ void stall_status_close(struct control *c)
 		return;
 	stalls_deinit(&c->stall_status->stalls);
 	json_decref(c->stall_status->approvers);
+	json_decref(c->stall_status->proofs);
 	free(c->stall_status);
 	c->stall_status = NULL;
 }
@@ -61,10 +67,12 @@ static void store_approver(struct control *c, const char *invitation, struct byt
 	store_put_note(c->node->store, &(struct store_note){.key = key, .value = value, .at_once = true});
 }
 
-bool stall_status_expect_approver(struct control *c, const char *invitation, bool is_working)
+bool stall_status_expect_approver(struct control *c, const char *invitation, const json_t *proof, bool is_working)
 {
 	const bool is_new = !json_object_get(c->stall_status->approvers, invitation);
 
+	if (proof)
+		json_object_set_new(c->stall_status->proofs, invitation, json_deep_copy(proof));
 	if (is_new || is_working)
 		json_object_set_new(c->stall_status->approvers, invitation, json_integer(loop_now(c->loop).ns));
 	if (is_new)
@@ -75,7 +83,35 @@ bool stall_status_expect_approver(struct control *c, const char *invitation, boo
 bool stall_status_retire_approver(struct control *c, const char *invitation)
 {
 	store_approver(c, invitation, BYTES_NONE);
+	json_object_del(c->stall_status->proofs, invitation);
 	return json_object_del(c->stall_status->approvers, invitation) == 0;
+}
+
+const char *stall_status_check_approver(const struct control *c, const char *invitation, json_t *alerts)
+{
+	static const enum problem_id problems[] = {
+		[APPROVER_NEEDS_KEY] = PROBLEM_APPROVER_NEEDS_KEY,
+		[APPROVER_NEEDS_PROOF] = PROBLEM_APPROVER_NEEDS_PROOF,
+		[APPROVER_NEEDS_SIGNATURE] = PROBLEM_APPROVER_NEEDS_SIGNATURE,
+	};
+	const json_t *shown = json_object_get(c->stall_status->proofs, invitation);
+	const struct core *core = c->node->core;
+	const struct problem *problem;
+	struct admin_proof proof;
+	enum approver_need need;
+
+	if (!shown || !core_snapshot(core) || admin_proof_from_json(shown, &proof))
+		return NULL;
+	need = approver_find_need(core_key_policy(core), &proof, loop_wall(c->loop));
+	if (need == APPROVER_NEEDS_NOTHING)
+		return NULL;
+	problem = problem_get(problems[need]);
+	if (alerts)
+		json_array_append_new(alerts, json_pack("{s:s, s:o, s:n, s:s}", "type", problem->code, "text",
+						      json_sprintf("%s, so it admits no server of invitation %s",
+							      problem->summary, invitation),
+						      "since", "subject", invitation));
+	return problem->code;
 }
 
 static const struct invite *find_invite(const struct invites *table, const char *wanted)
@@ -105,7 +141,7 @@ static bool needs_approver(const struct control_node *n, const struct invite *in
 	return false;
 }
 
-static void observe_approvers(struct control *c)
+static void observe_approvers(struct control *c, json_t *alerts)
 {
 	json_t *heartbeat;
 	const char *id;
@@ -118,7 +154,7 @@ static void observe_approvers(struct control *c)
 
 		if (!invite)
 			(void)stall_status_retire_approver(c, id);
-		else if (needs_approver(c->node, invite))
+		else if (needs_approver(c->node, invite) && !stall_status_check_approver(c, id, alerts))
 			stalls_observe(&c->stall_status->stalls, STALL_APPROVER, id, worked_at.ns, worked_at);
 	}
 }
@@ -195,7 +231,7 @@ static void observe_certificate(struct control *c)
 void stall_status_add_alerts(struct control *c, const struct core_view *view, json_t *alerts)
 {
 	if (view->is_member) {
-		observe_approvers(c);
+		observe_approvers(c, alerts);
 		observe_membership(c, view);
 		observe_voters(c);
 	}

@@ -11,8 +11,11 @@ void stall_status_close(struct control *c);
 /* Restores the expected approvers. */
 void stall_status_load(struct control *c, const struct store_start *start);
 
-/* From now on, this node expects an approver for the invitation. Returns whether that is new. */
-bool stall_status_expect_approver(struct control *c, const char *invitation, bool is_working);
+/* From now on, this node expects an approver for the invitation. `proof` may be NULL. Returns whether that is new. */
+bool stall_status_expect_approver(struct control *c, const char *invitation, const json_t *proof, bool is_working);
+/* Returns the code of the problem that keeps the approver from signing, or NULL. Adds it to `alerts`, which may be
+ * NULL. */
+const char *stall_status_check_approver(const struct control *c, const char *invitation, json_t *alerts);
 /* Returns whether one was expected. */
 bool stall_status_retire_approver(struct control *c, const char *invitation);
 
