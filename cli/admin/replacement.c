@@ -93,3 +93,18 @@ json_t *replacement_find_done(struct cli *c)
 	view_member_details_deinit(&successor);
 	return params;
 }
+
+bool replacement_needs_promotion(struct cli *c, json_t *added)
+{
+	json_t *plan = request(c, "member.plan", json_pack("{s:O}", "add", added));
+	json_t *requests = request(c, "member.pending", NULL), *entry;
+	bool is_needed = json_array_size(json_object_get(plan, "added_non_voting")) > 0;
+	size_t i;
+
+	json_array_foreach (json_object_get(requests, "pending"), i, entry)
+		if (json_equal(json_object_get(entry, "peer_id"), json_array_get(added, 0)))
+			is_needed &= !json_is_string(json_object_get(entry, "invitation"));
+	json_decref(plan);
+	json_decref(requests);
+	return is_needed;
+}

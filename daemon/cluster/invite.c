@@ -407,8 +407,10 @@ static enum invites_verdict handle_guest(
 	if (v == INVITES_TAKEN)
 		core_conn_note_invited(d->o.core, conn);
 	/* The invitation keeps the name of the first request, but the guest may have been renamed since. */
-	if (v == INVITES_TAKEN && l.at[0].request_count == 1 && l.at[0].requests[0].name[0])
+	if (l.count == 1 && l.at[0].request_count == 1 && l.at[0].requests[0].name[0])
 		core_join_request_set_name(d->o.core, conn, bytes_str(l.at[0].requests[0].name), wall(d));
+	if (l.count == 1)
+		core_join_request_note_invitation(d->o.core, guest, l.at[0].is_non_voting, false, wall(d));
 	if (l.count == 0 && invite_name_parse(json, name) == 0) {
 		core_join_request_set_name(d->o.core, conn, bytes_str(name), wall(d));
 		v = INVITES_TAKEN;
@@ -566,6 +568,17 @@ void invite_drive_notify(struct invite_drive *d, const struct core_decision *x)
 const struct invites *invite_drive_table(const struct invite_drive *d)
 {
 	return d->table;
+}
+
+bool invite_drive_is_voting(const struct invite_drive *d, const struct peer_id *peer)
+{
+	const struct invite *used = invites_find_admission(d->table, peer, NULL);
+
+	if (invites_is_non_voting(d->table, peer))
+		return false;
+	if (invites_of(d->table, peer, NULL))
+		return true;
+	return !core_was_non_voting(d->o.core, peer, used && used->is_non_voting);
 }
 
 int invite_drive_make(struct invite_drive *d, const struct invite *i)

@@ -49,6 +49,9 @@ void invite_drive_review_requests(struct invite_drive *d);
 
 /* The known invitations, for reading. */
 const struct invites *invite_drive_table(const struct invite_drive *d);
+/* Returns whether a non-member gets a vote if it is added without a role. A pending invitation decides, and then the
+ * role that the peer had last. */
+bool invite_drive_is_voting(const struct invite_drive *d, const struct peer_id *peer);
 /* These call invites_add() and invites_revoke() with the current time. */
 int invite_drive_make(struct invite_drive *d, const struct invite *i);
 bool invite_drive_revoke(struct invite_drive *d, const struct invite *i);

@@ -299,7 +299,7 @@ json_t *shape_join_request(const struct control_node *n, const struct join_reque
 		"last_seen_at", shape_time(k->last_seen), "tries", (json_int_t)k->tries, "invitation",
 		by ? json_string(invite_id(&by->key, id)) : json_null(), "tags", shape_text(by ? by->tags : NULL),
 		"online", effect_is_present(n, &k->peer), "voting",
-		!invites_is_non_voting(invite_drive_table(n->invites), &k->peer));
+		invite_drive_is_voting(n->invites, &k->peer));
 }
 
 json_t *shape_failed(const struct peer_id *peer, int err)

@@ -72,8 +72,9 @@ static void remove_members(struct core *c, const struct snapshot *old, struct di
 			continue;
 		p->is_member = false;
 		p->was_member = true;
+		former_members_add(
+			&c->former, &p->id, p->is_non_voting ? FORMER_NON_VOTING : FORMER_VOTING, wall, &c->events);
 		set_role(c, p, false);
-		former_members_add(&c->former, &p->id, wall, &c->events);
 		detector_remove(&c->detector, &p->liveness);
 		c->stranger_count++;
 		buf_deinit(&p->record);

@@ -586,6 +586,11 @@ bool core_pending_at(const struct core *c, size_t i, struct join_request *ret);
 /* join_requests_invite(), for a peer that is neither a member nor an admin, and join_requests_uninvite(). */
 bool core_join_request_invite(struct core *c, const struct peer_id *peer, wall_t at);
 void core_join_request_uninvite(struct core *c, const struct peer_id *peer);
+/* Calls join_requests_note_invitation(). */
+void core_join_request_note_invitation(
+	struct core *c, const struct peer_id *peer, bool is_non_voting, bool lacks_key, wall_t wall);
+/* Returns whether a non-member was last non-voting, or asks to be. Returns `otherwise` if the core knows neither. */
+bool core_was_non_voting(const struct core *c, const struct peer_id *peer, bool otherwise);
 /* Records that `peer` has been a member (proto/membership/former_members.h). */
 void core_note_former_member(struct core *c, const struct peer_id *peer, wall_t wall);
 /* An invitation is open until this time, so guests beyond the limit get the chance to present it. */

@@ -128,14 +128,30 @@ void gate_mark_if_former(struct core *c, const struct peer_id *peer)
 	const struct peer *p = peer_find(c, peer);
 
 	if ((p && p->was_member) || former_members_has(&c->former, peer))
-		join_requests_mark_former(&c->joins, peer);
+		join_requests_mark_former(&c->joins, peer, core_was_non_voting(c, peer, false));
 }
 
 void core_note_former_member(struct core *c, const struct peer_id *peer, wall_t wall)
 {
-	former_members_add(&c->former, peer, wall, &c->events);
+	former_members_add(&c->former, peer, FORMER_ROLE_UNKNOWN, wall, &c->events);
 	news_from_membership(c);
-	join_requests_mark_former(&c->joins, peer);
+	gate_mark_if_former(c, peer);
+}
+
+void core_join_request_note_invitation(
+	struct core *c, const struct peer_id *peer, bool is_non_voting, bool lacks_key, wall_t wall)
+{
+	join_requests_note_invitation(&c->joins, peer, is_non_voting, lacks_key, wall);
+}
+
+bool core_was_non_voting(const struct core *c, const struct peer_id *peer, bool otherwise)
+{
+	const enum former_role role = former_members_get_role(&c->former, peer);
+	const struct join_request *request = join_requests_find(&c->joins, peer);
+
+	if (role != FORMER_ROLE_UNKNOWN)
+		return role == FORMER_NON_VOTING;
+	return (request && request->is_non_voting) || otherwise;
 }
 
 bool core_join_request_merge(struct core *c, const struct join_request *report, wall_t wall)

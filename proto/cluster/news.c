@@ -121,7 +121,7 @@ static void translate_event(struct core *c, struct membership_event *e)
 	case MEMBERSHIP_SENDER_WAS_MEMBER:
 		assert(l);
 		l->peer->was_member = true;
-		join_requests_mark_former(&c->joins, &l->peer->id);
+		join_requests_mark_former(&c->joins, &l->peer->id, core_was_non_voting(c, &l->peer->id, false));
 		break;
 	case MEMBERSHIP_EQUIVOCATION: (void)add_from_event(c, CORE_EQUIVOCATION, e); break;
 	case MEMBERSHIP_CHANGE_LOST: (void)add_from_event(c, CORE_CHANGE_LOST, e); break;

@@ -12,7 +12,11 @@
 struct former_member {
 	struct peer_id peer;
 	int64_t since_sec;
+	enum former_role role;
 };
+
+static const char *const role_suffixes[] = {
+	[FORMER_ROLE_UNKNOWN] = "", [FORMER_VOTING] = " voting", [FORMER_NON_VOTING] = " non-voting"};
 
 void former_members_deinit(struct former_members *f)
 {
@@ -20,12 +24,24 @@ void former_members_deinit(struct former_members *f)
 	*f = (struct former_members){0};
 }
 
-bool former_members_has(const struct former_members *f, const struct peer_id *peer)
+static struct former_member *find_entry(const struct former_members *f, const struct peer_id *peer)
 {
 	for (size_t i = 0; i < f->count; i++)
 		if (peer_id_eq(&f->at[i].peer, peer))
-			return true;
-	return false;
+			return &f->at[i];
+	return NULL;
+}
+
+bool former_members_has(const struct former_members *f, const struct peer_id *peer)
+{
+	return find_entry(f, peer) != NULL;
+}
+
+enum former_role former_members_get_role(const struct former_members *f, const struct peer_id *peer)
+{
+	const struct former_member *known = find_entry(f, peer);
+
+	return known ? known->role : FORMER_ROLE_UNKNOWN;
 }
 
 /* Returns the note's value. If it stays empty, the note is deleted. */
@@ -38,10 +54,10 @@ static struct buf *emit_note(struct membership_events *events, const struct peer
 	return &e->data;
 }
 
-static void append_entry(struct former_members *f, const struct peer_id *peer, int64_t since_sec)
+static void append_entry(struct former_members *f, const struct peer_id *peer, int64_t since_sec, enum former_role role)
 {
 	f->at = xrealloc(f->at, (f->count + 1) * sizeof(*f->at));
-	f->at[f->count++] = (struct former_member){*peer, since_sec};
+	f->at[f->count++] = (struct former_member){*peer, since_sec, role};
 }
 
 static void evict_oldest(struct former_members *f, struct membership_events *events)
@@ -55,26 +71,35 @@ static void evict_oldest(struct former_members *f, struct membership_events *eve
 	*oldest = f->at[--f->count];
 }
 
-void former_members_add(
-	struct former_members *f, const struct peer_id *peer, wall_t wall, struct membership_events *events)
+void former_members_add(struct former_members *f, const struct peer_id *peer, enum former_role role, wall_t wall,
+	struct membership_events *events)
 {
-	if (former_members_has(f, peer))
+	struct former_member *known = find_entry(f, peer);
+
+	if (known && role == FORMER_ROLE_UNKNOWN)
 		return;
+	if (known)
+		*known = f->at[--f->count];
 	if (f->count == FORMER_MEMBERS_MAX)
 		evict_oldest(f, events);
-	append_entry(f, peer, wall.sec);
-	(void)buf_printf(emit_note(events, peer), "%lld", (long long)wall.sec); /* the buffer has no limit */
+	append_entry(f, peer, wall.sec, role);
+	(void)buf_printf(emit_note(events, peer), "%lld%s", (long long)wall.sec, role_suffixes[role]); /* no limit */
 }
 
 void former_members_load(struct former_members *f, const char *key, struct bytes value)
 {
 	struct peer_id peer;
-	char digits[24];
+	enum former_role role = FORMER_NON_VOTING;
+	char text[40], *suffix;
+	int64_t since_sec;
 
 	if (strncmp(key, KEY_PREFIX, strlen(KEY_PREFIX)) != 0 || f->count == FORMER_MEMBERS_MAX)
 		return;
 	if (peer_id_parse(bytes_str(key + strlen(KEY_PREFIX)), &peer))
 		return;
-	(void)text_copy(digits, sizeof(digits), value); /* a wrong time only changes the order of eviction */
-	append_entry(f, &peer, strtoll(digits, NULL, 10));
+	(void)text_copy(text, sizeof(text), value); /* a wrong time only changes the order of eviction */
+	since_sec = strtoll(text, &suffix, 10);
+	while (role != FORMER_ROLE_UNKNOWN && strcmp(suffix, role_suffixes[role]) != 0)
+		role--;
+	append_entry(f, &peer, since_sec, role);
 }

@@ -2,13 +2,16 @@
 /* former_members.h: the peers that are known to have been members. Their join requests are not offered for approval.
  *
  * The set grants and denies nothing. An entry stays when its peer is added again, because it remains true. Each entry
- * is stored as the note "former:ID", whose value is the Unix time at which this node learned of it. */
+ * is stored as the note "former:ID", whose value is the Unix time at which this node learned of it. If the
+ * peer's last role is known, " voting" or " non-voting" follows. */
 #ifndef P2POS_MEMBERSHIP_FORMER_MEMBERS_H
 #define P2POS_MEMBERSHIP_FORMER_MEMBERS_H
 
 #include "proto/membership/events.h"
 
 #define FORMER_MEMBERS_MAX 1024 /* beyond it, the oldest entry is forgotten */
+
+enum former_role { FORMER_ROLE_UNKNOWN, FORMER_VOTING, FORMER_NON_VOTING };
 
 struct former_member;
 
@@ -20,10 +23,11 @@ struct former_members {
 
 void former_members_deinit(struct former_members *f);
 bool former_members_has(const struct former_members *f, const struct peer_id *peer);
+enum former_role former_members_get_role(const struct former_members *f, const struct peer_id *peer);
 
-/* Adds the peer unless it is known, and emits the notes to store. */
-void former_members_add(
-	struct former_members *f, const struct peer_id *peer, wall_t wall, struct membership_events *events);
+/* Adds the peer or updates its role, and emits the notes to store. */
+void former_members_add(struct former_members *f, const struct peer_id *peer, enum former_role role, wall_t wall,
+	struct membership_events *events);
 
 /* Restores a stored note. Notes of other kinds are ignored. */
 void former_members_load(struct former_members *f, const char *key, struct bytes value);

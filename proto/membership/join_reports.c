@@ -18,6 +18,8 @@ static bool put_report(struct buf *out, const struct join_request *r)
 	       !buf_put_str(out, ",\"first_seen\":") && !message_put_time(out, r->first_seen) &&
 	       !buf_put_str(out, ",\"last_seen\":") && !message_put_time(out, r->last_seen) &&
 	       !buf_put_str(out, r->was_member ? ",\"was_member\":true" : "") &&
+	       !buf_put_str(out, r->is_non_voting ? ",\"non_voting\":true" : "") &&
+	       !buf_put_str(out, r->lacks_key ? ",\"lacks_key\":true" : "") &&
 	       !buf_printf(out, ",\"tries\":%u,\"connected\":%s,\"left\":%s}", r->tries,
 		       r->is_connected ? "true" : "false", r->left ? "true" : "false");
 }
@@ -42,7 +44,9 @@ static bool read_report(const json_t *o, struct join_request *ret)
 		message_text(o, "address", JSON_TEXT_MAX, &address) || (address.len && maddr_parse(address, &r.from)) ||
 		message_time(o, "first_seen", &r.first_seen) || wall_is_zero(r.first_seen) ||
 		message_time(o, "last_seen", &r.last_seen) || message_bool(o, "connected", false, &r.is_connected) ||
-		message_bool(o, "left", false, &r.left) || message_bool(o, "was_member", false, &r.was_member))
+		message_bool(o, "left", false, &r.left) || message_bool(o, "was_member", false, &r.was_member) ||
+		message_bool(o, "non_voting", false, &r.is_non_voting) ||
+		message_bool(o, "lacks_key", false, &r.lacks_key))
 		return false;
 	if (name.len)
 		(void)text_copy(r.name, sizeof(r.name), name); /* its length was checked */

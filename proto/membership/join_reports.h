@@ -2,7 +2,7 @@
 /* join_reports.h: the message in which members tell each other of join requests (p2pos.md 3.8).
  *
  * JSON: {"invites":[],"requests":[{"peer_id","name","address","first_seen","last_seen","tries","connected","left"}]}.
- * The request of a former member also has "was_member":true.
+ * The request of a former member also has "was_member":true. "non_voting" and "lacks_key" are likewise optional.
  * It travels on the invitation protocol, where a node of an earlier release reads it as an empty list. */
 #ifndef P2POS_MEMBERSHIP_JOIN_REPORTS_H
 #define P2POS_MEMBERSHIP_JOIN_REPORTS_H

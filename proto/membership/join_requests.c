@@ -66,6 +66,8 @@ void join_requests_add(struct join_requests *t, const struct join_request *reque
 		r.first_seen = t->pending[i].first_seen;
 		r.tries = t->pending[i].tries + (t->pending[i].tries < UINT32_MAX);
 		r.is_invited = t->pending[i].is_invited;
+		r.is_non_voting = t->pending[i].is_non_voting;
+		r.lacks_key = t->pending[i].lacks_key;
 	} else if (r.is_invited || !is_full(t)) {
 		t->pending = xrealloc(t->pending, ++t->count * sizeof(*t->pending));
 	} else {
@@ -108,13 +110,14 @@ void join_requests_uninvite(struct join_requests *t, const struct peer_id *peer)
 		t->pending[i].is_invited = false;
 }
 
-void join_requests_mark_former(struct join_requests *t, const struct peer_id *peer)
+void join_requests_mark_former(struct join_requests *t, const struct peer_id *peer, bool was_non_voting)
 {
 	size_t i = find_index(t, peer);
 
 	if (i == t->count || t->pending[i].was_member)
 		return;
 	t->pending[i].was_member = true;
+	t->pending[i].is_non_voting |= was_non_voting;
 	t->pending[i].is_unsent = true;
 }
 
@@ -164,6 +167,9 @@ bool join_requests_merge(struct join_requests *t, const struct join_request *rep
 	if (known && wall_cmp(known->first_seen, r.first_seen) < 0)
 		r.first_seen = known->first_seen;
 	r.is_invited = known && known->is_invited;
+	if (known && r.is_non_voting) /* the member with the latest report may not know the former role */
+		t->pending[known - t->pending].is_non_voting = true;
+	r.is_non_voting |= known && known->is_non_voting;
 	if (known || is_full(t)) {
 		const struct join_request *old = known ? known : find_oldest(t);
 
@@ -208,6 +214,20 @@ void join_requests_set_name(struct join_requests *t, const struct peer_id *peer,
 		return;
 	(void)text_copy(t->pending[i].name, sizeof(t->pending[i].name), name);
 	note_change(&t->pending[i], wall);
+}
+
+void join_requests_note_invitation(
+	struct join_requests *t, const struct peer_id *peer, bool is_non_voting, bool lacks_key, wall_t wall)
+{
+	size_t i = find_index(t, peer);
+
+	if (i == t->count)
+		return;
+	is_non_voting |= t->pending[i].is_non_voting;
+	if (t->pending[i].is_non_voting != is_non_voting || t->pending[i].lacks_key != lacks_key)
+		note_change(&t->pending[i], wall);
+	t->pending[i].is_non_voting = is_non_voting;
+	t->pending[i].lacks_key = lacks_key;
 }
 
 void join_requests_note_close(struct join_requests *t, const struct peer_id *peer, bool left, wall_t wall)

@@ -29,6 +29,8 @@ struct join_request {
 	bool is_unsent;            /* it has changed since join_requests_mark_sent() */
 	bool is_invited;           /* it has a pending request in the invitation table */
 	bool was_member;
+	bool is_non_voting; /* it was such a member, or has shown such an invitation, even a refused one */
+	bool lacks_key;     /* its invitation was refused because it does not trust the current system key */
 };
 
 /* A removed server keeps connecting. It is not offered for approval, unless it has a new invitation. */
@@ -74,10 +76,12 @@ void join_requests_mark_sent(struct join_requests *t);
 const struct join_request *join_requests_at(const struct join_requests *t, size_t i);
 const struct join_request *join_requests_find(const struct join_requests *t, const struct peer_id *peer);
 
-/* These four do nothing if the peer has no request. `name` must be valid (metadata_name_is_valid()). */
+/* These five do nothing if the peer has no request. `name` must be valid (metadata_name_is_valid()). */
 void join_requests_set_name(struct join_requests *t, const struct peer_id *peer, struct bytes name, wall_t wall);
 void join_requests_note_close(struct join_requests *t, const struct peer_id *peer, bool left, wall_t wall);
-void join_requests_mark_former(struct join_requests *t, const struct peer_id *peer);
+void join_requests_mark_former(struct join_requests *t, const struct peer_id *peer, bool was_non_voting);
+void join_requests_note_invitation(
+	struct join_requests *t, const struct peer_id *peer, bool is_non_voting, bool lacks_key, wall_t wall);
 void join_requests_remove(struct join_requests *t, const struct peer_id *peer);
 
 /* Removes the peer's request and ignores its further ones. Returns false if it has neither a request nor a

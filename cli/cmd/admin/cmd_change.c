@@ -416,12 +416,10 @@ const char *change_name_add_param(bool is_non_voting)
 	return is_non_voting ? "add_non_voting" : "add";
 }
 
-/* `take_removed` may be NULL. */
-static int approve_peers(struct cli *c, json_t *take_ids, bool is_non_voting, json_t *take_removed)
+static int approve_peers(struct cli *c, json_t *take_ids, bool is_non_voting, json_t *take_params)
 {
-	json_t *params = json_pack("{s:o,s:o*}", change_name_add_param(is_non_voting), take_ids, "remove", take_removed);
-
-	return approve(c, take_ids, &(struct change){.params = params});
+	json_object_set_new(take_params, change_name_add_param(is_non_voting), take_ids);
+	return approve(c, take_ids, &(struct change){.params = take_params});
 }
 
 static int approve_invited(struct cli *c)
@@ -460,20 +458,23 @@ int cmd_member_approve(struct cli *c)
 	if (invite)
 		return cli_given(c, "watch") ? invite_watch(c) : approve_invited(c);
 	code = peer_select_requests(c, &ids);
-	return code ? code : approve_peers(c, ids, cli_given(c, "non-voting"), NULL);
+	return code ? code : approve_peers(c, ids, cli_given(c, "non-voting"), json_object());
 }
 
 /* One snapshot makes both changes, so the quorum does not grow while the old member is offline. */
 int cmd_member_replace(struct cli *c)
 {
-	json_t *done = replacement_find_done(c), *removed, *added;
+	json_t *done = replacement_find_done(c), *removed, *added, *promoted;
 	bool is_non_voting;
 	int code;
 
 	if (done)
 		return change_members(c, done);
 	code = peer_select_replacement(c, &removed, &added, &is_non_voting);
-	return code ? code : approve_peers(c, added, is_non_voting, removed);
+	if (code)
+		return code;
+	promoted = !is_non_voting && replacement_needs_promotion(c, added) ? added : NULL;
+	return approve_peers(c, added, is_non_voting, json_pack("{s:o, s:O*}", "remove", removed, "promote", promoted));
 }
 
 int cmd_member_remove(struct cli *c)

@@ -69,6 +69,12 @@ static bool is_valid_now(const struct join_token *t)
 	return !t->is_invitation || wall_cmp(cli_now(), wall_add_sec(t->invite.from, -CLOCK_SEC)) >= 0;
 }
 
+static const char *advise_invitation(const struct join_token *t)
+{
+	return t->invite.is_non_voting ? "create a new invitation on any member: p2posctl invite --non-voting"
+				       : "create a new invitation on any member: p2posctl invite";
+}
+
 /* An invitation is short-lived, so a clock that is off is the likelier reason. */
 static int refuse_time(struct cli *c, const struct join_token *t)
 {
@@ -82,7 +88,7 @@ static int refuse_time(struct cli *c, const struct join_token *t)
 	rfc3339_text(now, here);
 	if (has_expired(t))
 		return out_fail_reason(c, CLI_DATAERR, 0, "expired",
-			"create a new invitation on any member: p2posctl invite", NULL,
+			advise_invitation(t), NULL,
 			"the invitation expired at %s; this machine's clock shows %s", until, here);
 	return out_fail_reason(c, CLI_DATAERR, 0, "clock", "correct this machine's clock, then join again", NULL,
 		"the clocks differ: the invitation was created at %s, but this machine's clock shows %s", made, here);
@@ -242,7 +248,7 @@ static int judge_wait(struct cli *c, const struct join_token *t, bool is_over, i
 	if (refused)
 		return out_fail_reason(c, CLI_DATAERR, 0, reason,
 			strcmp(reason, "clock") == 0 ? "correct this machine's clock, then join again"
-						     : "create a new invitation on any member: p2posctl invite",
+						     : advise_invitation(t),
 			NULL, "%s", why);
 	if (is_over && nobody)
 		return out_fail(c, CLI_UNAVAILABLE,

@@ -205,12 +205,12 @@ static struct answer *read_members(struct call *c, const struct known *known, co
 	return refused;
 }
 
-/* A member keeps its role. A new one gets that of its invitation, however it is approved. */
+/* A member keeps its role. A new one gets that of its invitation, or its former one, however it is approved. */
 static bool votes_by_default(const struct control_node *n, const struct peer_id *peer)
 {
 	if (core_is_member(n->core, peer))
 		return snapshot_is_voter(core_snapshot(n->core), peer);
-	return !n->invites || !invites_is_non_voting(invite_drive_table(n->invites), peer);
+	return !n->invites || invite_drive_is_voting(n->invites, peer);
 }
 
 static struct answer *refuse_voter(struct call *c, const struct peer_id *peer)
