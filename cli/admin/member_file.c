@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/admin/member_file.h"
 
+#include <strings.h>
+
 #include "cli/local/secret.h"
 #include "cli/ui/out.h"
 #include "proto/base/plain.h"
+#include "proto/base/text.h"
 #include "proto/multi/peer_id.h"
 #include "proto/p2pos/member_list.h"
 #include "proto/p2pos/short_id.h"
@@ -54,20 +57,38 @@ static struct bytes next_line(struct bytes *rest)
 	return line;
 }
 
+/* Removes the role from a line such as "ID non-voting", as a host list has it. Returns whether it was there. */
+static bool cut_non_voting(struct bytes *line)
+{
+	const struct bytes role = BYTES_LIT("non-voting");
+	size_t end;
+
+	if (line->len <= role.len + 1)
+		return false;
+	end = line->len - role.len - 1;
+	if (!strchr(" \t,", line->at[end]) ||
+		strncasecmp((const char *)line->at + end + 1, "non-voting", role.len) != 0)
+		return false;
+	*line = text_trim(bytes_of(line->at, end));
+	return true;
+}
+
 static int read_lines(struct cli *c, const char *where, struct bytes text, json_t *to)
 {
 	for (size_t line = 1; text.len; line++) {
 		struct bytes one = next_line(&text);
 		const uint8_t *comment = memchr(one.at, '#', one.len);
 		struct bytes id = BYTES_NONE;
+		const char *prefix;
 
 		if (comment)
 			one.len = (size_t)(comment - one.at);
 		if (plain_word(one, &id)) /* empty line */
 			continue;
+		prefix = cut_non_voting(&id) ? MEMBER_NON_VOTING : "";
 		if (!may_be_id(id))
 			return refuse_line(c, where, line, id);
-		json_array_append_new(to, json_stringn((const char *)id.at, id.len));
+		json_array_append_new(to, json_sprintf("%s%.*s", prefix, (int)id.len, (const char *)id.at));
 	}
 	return 0;
 }

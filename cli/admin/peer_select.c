@@ -9,6 +9,7 @@
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
+#include "cli/ui/roles.h"
 #include "proto/base/buf.h"
 #include "proto/base/mem.h"
 #include "proto/multi/peer_id.h"
@@ -254,8 +255,26 @@ int peer_select_requests(struct cli *c, json_t **ret)
 	return code;
 }
 
+static int refuse_member(struct cli *c, const struct view_member *old, json_t *take_reply)
+{
+	const json_t *member = json_object_get(take_reply, "member");
+	const char *id = out_text(member, "peer_id");
+	char hint[320] = LIST_REQUESTS;
+	int code;
+
+	if (!old->is_non_voting && !roles_is_voting(member))
+		(void)snprintf(hint, sizeof(hint),
+			"to give it the vote: p2posctl member role voting %s --admin-key @admin.key; then remove the "
+			"old "
+			"voter: p2posctl member remove %s --admin-key @admin.key",
+			id, old->peer_id);
+	code = out_fail(c, CLI_FAILED, hint, "%s is already a member", id);
+	json_decref(take_reply);
+	return code;
+}
+
 /* Appends the full ID of a non-member. Anything else would turn the replacement into a removal. */
-static int find_successor(struct cli *c, const char *arg, json_t *to)
+static int find_successor(struct cli *c, const struct view_member *old, const char *arg, json_t *to)
 {
 	json_t *pending = NULL, *member = NULL;
 	int code = rpc_call(c, "member.pending", NULL, 0, &pending);
@@ -271,13 +290,12 @@ static int find_successor(struct cli *c, const char *arg, json_t *to)
 	if (code)
 		return code;
 	id = json_string_value(json_array_get(to, 0));
+	if (id && c->argc > 1 && rpc_try(c, "member.get", json_pack("{s:s}", "peer", id), 0, &member, reason) == 0)
+		return refuse_member(c, old, member);
 	if (!id || peer_id_parse(bytes_str(id), &peer))
 		return out_fail_error(c, RPC_ERR_NOT_FOUND, LIST_REQUESTS, NULL,
 			"no server has asked to join as %s", arg);
-	if (rpc_try(c, "member.get", json_pack("{s:s}", "peer", id), 0, &member, reason))
-		return 0;
-	json_decref(member);
-	return out_fail(c, CLI_FAILED, LIST_REQUESTS, "%s is already a member", id);
+	return 0;
 }
 
 int peer_select_replacement(struct cli *c, json_t **ret_removed, json_t **ret_added, bool *ret_is_non_voting)
@@ -296,7 +314,7 @@ int peer_select_replacement(struct cli *c, json_t **ret_removed, json_t **ret_ad
 			"%s %s; to replace it, give the new server's peer ID as the second argument", c->argv[0],
 			name ? "is online" : "has no known name");
 	else
-		code = find_successor(c, c->argc > 1 ? c->argv[1] : name, added);
+		code = find_successor(c, &old.member, c->argc > 1 ? c->argv[1] : name, added);
 	if (code) {
 		json_decref(added);
 	} else {
