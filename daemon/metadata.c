@@ -98,5 +98,5 @@ void node_publish_metadata(struct node *n)
 			bytes_str(tags->at[meta.tag_count].value)};
 	drive_describe(n->drive, &meta);
 	if (is_renamed && n->invites)
-		invite_drive_note_rename(n->invites);
+		invite_drive_present_again(n->invites);
 }

@@ -12,6 +12,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/cluster/trust.h"
 #include "proto/membership/join_reports.h"
 #include "proto/p2pos/exchange.h"
 #include "proto/p2pos/protocols.h"
@@ -261,12 +262,13 @@ static void sync_with(struct invite_drive *d, const struct peer_id *member, uint
 /* Encodes the join request, with this node's name. */
 static void put_own(struct invite_drive *d, struct invite *i, struct buf *out)
 {
-	const struct invite *list = i;
+	const struct system_keys keys = core_system_keys_of(d->o.core, swarm_self(d->o.swarm));
+	char text[SYSTEM_KEYS_TEXT_SIZE];
 	struct metadata own;
 
 	if (core_metadata(d->o.core, swarm_self(d->o.swarm), &own))
 		(void)text_copy(i->requests[0].name, sizeof(i->requests[0].name), own.name); /* the same size */
-	(void)invite_list_print(out, &list, 1); /* a larger file would not have been read */
+	(void)invite_guest_print(out, i, system_keys_text(&keys, text)); /* a larger file would not have been read */
 }
 
 /* The file is read each time, because `p2posctl join` may have replaced it. The caller frees `ret` in any case. */
@@ -317,6 +319,11 @@ void invite_drive_poll_own(struct invite_drive *d, struct invite_own *ret)
 	buf_deinit(&text);
 }
 
+bool invite_drive_lacks_key(const struct invite_drive *d)
+{
+	return d->own.verdict == INVITES_SYSTEM_KEY;
+}
+
 static void present_own(struct invite_drive *d, const struct peer_id *to, uint64_t conn)
 {
 	struct buf text = BUF_WITH_MAX(GUEST_BYTES);
@@ -332,7 +339,7 @@ static void present_own(struct invite_drive *d, const struct peer_id *to, uint64
 	buf_deinit(&text);
 }
 
-void invite_drive_note_rename(struct invite_drive *d)
+void invite_drive_present_again(struct invite_drive *d)
 {
 	struct swarm_conn c;
 
@@ -402,6 +409,8 @@ static enum invites_verdict handle_guest(
 
 	if (json.len > GUEST_BYTES || invite_list_parse(json, &l))
 		return v;
+	if (l.count == 1 && l.at[0].request_count == 1)
+		l.at[0].requests[0].lacks_key = invite_guest_lacks_key(json, core_system_key(d->o.core));
 	if (l.count == 1)
 		v = invites_add_request(d->table, &l.at[0], guest, core_snapshot(d->o.core), wall(d));
 	if (v == INVITES_TAKEN)
@@ -410,7 +419,8 @@ static enum invites_verdict handle_guest(
 	if (l.count == 1 && l.at[0].request_count == 1 && l.at[0].requests[0].name[0])
 		core_join_request_set_name(d->o.core, conn, bytes_str(l.at[0].requests[0].name), wall(d));
 	if (l.count == 1)
-		core_join_request_note_invitation(d->o.core, guest, l.at[0].is_non_voting, false, wall(d));
+		core_join_request_note_invitation(
+			d->o.core, guest, l.at[0].is_non_voting, v == INVITES_SYSTEM_KEY, wall(d));
 	if (l.count == 0 && invite_name_parse(json, name) == 0) {
 		core_join_request_set_name(d->o.core, conn, bytes_str(name), wall(d));
 		v = INVITES_TAKEN;

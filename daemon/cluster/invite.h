@@ -42,8 +42,8 @@ void invite_drive_free(struct invite_drive *d);
 void invite_drive_notify(struct invite_drive *d, const struct core_decision *x);
 /* Reports the result of identify. */
 void invite_drive_note_identify(struct invite_drive *d, const struct identify_news *news);
-/* Repeats this node's join request, if it has one, because an admin approves the request by the name in it. */
-void invite_drive_note_rename(struct invite_drive *d);
+/* Repeats the join request of a non-member, whose name or system keys have changed. */
+void invite_drive_present_again(struct invite_drive *d);
 /* Sends changed join requests to the members soon. Call it when a connection has closed. */
 void invite_drive_review_requests(struct invite_drive *d);
 
@@ -64,5 +64,7 @@ struct invite_own {
 };
 /* Returns the last verdict, and presents the invitation again so that the next call has a fresh one. */
 void invite_drive_poll_own(struct invite_drive *d, struct invite_own *ret);
+/* Returns whether the last verdict is INVITES_SYSTEM_KEY. */
+bool invite_drive_lacks_key(const struct invite_drive *d);
 
 #endif

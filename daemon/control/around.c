@@ -102,6 +102,7 @@ void around_look(struct control *c, struct around *ret)
 		ret->facts.proxy = proxy_get_health(n->proxy);
 		ret->facts.proxy_url = proxy_format_url(&n->config->proxy.settings, ret->proxy_url);
 	}
+	ret->facts.lacks_system_key = n->invites && invite_drive_lacks_key(n->invites);
 	store_figures(n->store, &store);
 	ret->facts.is_disk_full = store.is_disk_full;
 }

@@ -28,6 +28,13 @@ struct system_keys core_system_keys_of(const struct core *c, const struct peer_i
 	return system_keys_decode(core_metadata(c, member, &metadata) ? metadata.system_keys : BYTES_NONE);
 }
 
+bool core_has_refused_key(const struct core *c, const struct peer_id *member)
+{
+	const struct peer *p = peer_find(c, member);
+
+	return p && p->link && spread_status(&p->link->spread).lacks_key;
+}
+
 bool core_has_old_revocations(const struct core *c)
 {
 	return key_policy_has_old_revocations(core_key_policy(c));

@@ -14,6 +14,8 @@ const struct key_public *core_system_key(const struct core *c);
 const struct key_public *core_select_system_key(const struct core *c, const struct snapshot *s);
 /* The keys that this node has, or that a member has last announced. Earlier releases announce none. */
 struct system_keys core_system_keys_of(const struct core *c, const struct peer_id *member);
+/* Returns whether the member could not verify the snapshot that this node has pushed to it. */
+bool core_has_refused_key(const struct core *c, const struct peer_id *member);
 
 /* Returns whether this node knows a revocation that only a former system key has signed. New members would miss it. */
 bool core_has_old_revocations(const struct core *c);

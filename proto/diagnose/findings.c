@@ -245,7 +245,10 @@ void findings_make(const struct core *c, const struct core_view *v,
 	look_at_removal(v, signs, f);
 	look_at_alerts(v, a, signs, wall, f);
 	look_at_clock(v, signs, f);
-	look_at_membership(&d, v, signs, wall, f);
+	if (a->lacks_system_key)
+		finding_name(f, CAUSE_OUTDATED_KEY, signs, &(struct cause_args){0});
+	else
+		look_at_membership(&d, v, signs, wall, f);
 	findings_check_proxy(c, a, signs, now, f);
 	look_at_mismatch(&d, signs, wall, f);
 	look_at_dns(a, signs, f);

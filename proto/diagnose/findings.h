@@ -30,6 +30,7 @@ struct core_surroundings {
 	const char *proxy_url;
 	const char *txt_skipped; /* a proxied bootstrap name whose TXT records need DoH, which is off; or NULL */
 	bool is_disk_full;
+	bool lacks_system_key;           /* a member has refused this node's invitation for that reason */
 	wall_t starved_at;               /* out of descriptors then; WALL_ZERO = never */
 	const struct core_alert *alerts; /* newest first */
 	size_t alert_count;

@@ -205,7 +205,7 @@ static bool is_recovered_from(const struct accept *a, const struct snapshot *s, 
 
 static bool has_later_key(const struct members *m, const struct snapshot *s, enum snapshot_reason why)
 {
-	return why == SNAPSHOT_PROOF_SIGNATURE && m->has_held && snapshot_is_later_generation(s, &m->held);
+	return why == SNAPSHOT_PROOF_SIGNATURE && snapshot_is_later_generation(s, &m->held);
 }
 
 /* For the explanation: why others' lists are of no use here. */

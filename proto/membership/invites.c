@@ -537,6 +537,8 @@ enum invites_verdict invites_add_request(struct invites *b, const struct invite 
 		return INVITES_CLOCK;
 	if (invites_state(&e->invite, now) == INVITES_IS_EXPIRED)
 		return INVITES_EXPIRED;
+	if (shown->lacks_key)
+		return INVITES_SYSTEM_KEY;
 	fresh = *shown;
 	fresh.admitted = false;
 	make_request_room(b, held, now);

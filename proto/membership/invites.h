@@ -32,6 +32,7 @@
 	X(FOREIGN, "foreign", "the invitation is for another cluster")                                                \
 	X(FORGED, "forged", "the invitation was not issued for this node by a member of this cluster")                \
 	X(CLOCK, "clock", "this host's clock was off by more than 5 minutes when it joined")                          \
+	X(SYSTEM_KEY, "system_key", "the cluster has a new system key, which this node does not trust")               \
 	X(CROWDED, "crowded", "too many join requests with invitations are pending")
 
 enum invites_verdict {

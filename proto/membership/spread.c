@@ -324,6 +324,7 @@ enum spread_push_result spread_push_done(struct spread *s, const struct membersh
 	note_transfer(t, err);
 	if (!err)
 		err = push_answer_parse(json, &a);
+	t->lacks_key = strcmp(a.error, snapshot_reason_text(SNAPSHOT_PROOF_SIGNATURE)) == 0;
 	if (err) {
 		report_failed_push(s, l, err_name(err));
 	} else if (a.applied) {
@@ -371,6 +372,7 @@ struct spread_status spread_status(const struct spread_conn *l)
 		.is_pushing = l->pushing,
 		.has_answered_pull = l->pull_done,
 		.was_interrupted = l->list_cut,
+		.lacks_key = l->lacks_key && !has_at_least(l, &l->offered),
 		.may_exclude_us = l->shuns};
 }
 

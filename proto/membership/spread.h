@@ -45,6 +45,7 @@ struct spread_conn {
 	bool pull_wanted, pulling, pull_done;
 	bool push_wanted, pushing;
 	bool list_cut; /* the last transfer was interrupted */
+	bool lacks_key; /* it could not verify the admin proof of the last push */
 	bool shuns;    /* a member that may not count this node as a member */
 };
 
@@ -116,6 +117,7 @@ struct spread_status {
 	bool is_pull_queued, is_pulling, is_push_queued, is_pushing;
 	bool has_answered_pull;
 	bool was_interrupted; /* the last transfer ended with a timeout or a closed connection */
+	bool lacks_key;       /* it could not verify the last push, and still lacks that snapshot */
 	bool may_exclude_us;  /* a member that has refused a pull, or holds a snapshot without this node */
 };
 

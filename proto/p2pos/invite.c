@@ -360,6 +360,28 @@ int invite_comparison_parse(struct bytes json, struct invite_comparison *ret)
 	return err;
 }
 
+int invite_guest_print(struct buf *out, const struct invite *i, const char *system_keys)
+{
+	if (buf_put_str(out, "{\"invites\":[") || invite_print(out, i))
+		return P2P_ERR_TOO_LARGE;
+	return buf_printf(out, "],\"system_pubkey\":\"%s\"}\n", system_keys);
+}
+
+bool invite_guest_lacks_key(struct bytes json, const struct key_public *key)
+{
+	char text[KEY_TEXT_SIZE];
+	const char *stated;
+	bool is_lacking;
+	json_t *o;
+
+	if (!key || message_load(json, &INVITES_LIMITS, &o))
+		return false;
+	stated = json_string_value(json_object_get(o, "system_pubkey"));
+	is_lacking = stated && *stated && !strstr(stated, key_public_text(key, text));
+	json_decref(o);
+	return is_lacking;
+}
+
 int invite_name_print(struct buf *out, struct bytes name)
 {
 	if (buf_put_str(out, "{\"invites\":[],\"name\":") || message_put_string(out, name) || buf_put_u8(out, '}'))

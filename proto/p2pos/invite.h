@@ -45,6 +45,7 @@ struct invite_request {
 	struct signature sig;
 	char name[NODE_NAME_SIZE]; /* the name that the node claims, or ""; not signed */
 	bool admitted;             /* the node has since become a member; not signed */
+	bool lacks_key; /* set by the receiver: the node does not trust the current system key; not encoded */
 };
 
 /* A zeroed struct is empty. */
@@ -98,6 +99,12 @@ int invite_request_verify(const struct invite *i, const struct invite_request *k
  * if there is no valid name. */
 int invite_name_print(struct buf *out, struct bytes name);
 int invite_name_parse(struct bytes json, char ret[NODE_NAME_SIZE]);
+
+/* The request of a guest with an invitation: a list of that one, and "system_pubkey" as in the guest's configuration.
+ */
+int invite_guest_print(struct buf *out, const struct invite *i, const char *system_keys);
+/* Returns whether the request states its keys, and `key` is not among them. Earlier releases state none. */
+bool invite_guest_lacks_key(struct bytes json, const struct key_public *key);
 
 /* Appends the JSON object. Returns 0 or P2P_ERR_TOO_LARGE. */
 int invite_print(struct buf *out, const struct invite *i);

@@ -322,8 +322,8 @@ RESULT(invite.watch, "The node reports `approver_down` after 30 s without `worki
 RESULT(invite.status, "For an unconfigured node.")
 	FIELD(id, text|null, "its invitation")
 	FIELD(state, text|null,
-		"a member's response: `taken`, `expired`, `used_up`, `revoked`, `foreign`, `forged`, `clock` or "
-		"`crowded`; null if none has responded")
+		"a member's response: `taken`, `expired`, `used_up`, `revoked`, `foreign`, `forged`, `clock`, "
+		"`system_key` or `crowded`; null if none has responded")
 	FIELD(text, text|null, "")
 	FIELD(peer_id, Id|null, "that member")
 	FIELD(met, uint, "connected peers")

@@ -245,6 +245,9 @@ static int judge_wait(struct cli *c, const struct join_token *t, bool is_over, i
 		return 0;
 	if (lacks_request)
 		return refuse_time(c, t);
+	if (strcmp(reason, "system_key") == 0)
+		return out_fail_reason(c, CLI_DATAERR, 0, reason,
+			"add the key that your admin names: sudo p2posctl admin trust add KEY", NULL, "%s", why);
 	if (refused)
 		return out_fail_reason(c, CLI_DATAERR, 0, reason,
 			strcmp(reason, "clock") == 0 ? "correct this machine's clock, then join again"

@@ -24,7 +24,7 @@ struct key_use {
 struct survey {
 	size_t key_count;
 	struct key_use keys[KEYS_MAX];
-	struct member_names lacking; /* members that have announced their keys, without the current one */
+	struct member_names lacking; /* members and invited servers that do not trust the current key */
 };
 
 static void add_name(struct member_names *names, const struct peer_id *member)
@@ -102,19 +102,25 @@ static void note_member(struct survey *s, const struct core *core, const struct 
 
 	for (size_t i = 0; i < keys.count; i++)
 		note_key(s, &keys.at[i], i < current ? KEY_OLD : i == current ? KEY_CURRENT : KEY_NEW, member);
-	if (keys.count > 0 && current == keys.count)
+	/* A node that has never accepted a snapshot announces nothing. */
+	if (keys.count > 0 ? current == keys.count : core_has_refused_key(core, member))
 		add_name(&s->lacking, member);
 }
 
 /* This node comes first, so that its own list decides the state of its keys. */
 static void survey_members(const struct core *core, const struct core_view *view, struct survey *s)
 {
+	struct join_request request;
+
 	note_member(s, core, &view->self);
 	if (view->outdated == CORE_OUTDATED_KEY) /* it would take the members' new key for an old one */
 		return;
 	for (size_t i = 0; view->is_member && i < view->snapshot->member_count; i++)
 		if (!peer_id_eq(&view->snapshot->members[i].peer, &view->self))
 			note_member(s, core, &view->snapshot->members[i].peer);
+	for (size_t i = 0; core_pending_at(core, i, &request); i++)
+		if (request.lacks_key && request.is_connected)
+			add_name(&s->lacking, &request.peer);
 }
 
 /* ---- the report ---- */
