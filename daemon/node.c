@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "config/file.h"
+#include "config/key_record.h"
 #include "daemon/api/cluster/stall_status.h"
 #include "daemon/api/service/lease_clients.h"
 #include "daemon/cluster/admins.h"
@@ -364,6 +365,7 @@ static void run(struct node *n)
 	loop_on_stall(n->loop, on_stall, n);
 	note_start(n);
 	drive_start(n->drive);
+	key_record_add(n->paths.data_dir, &n->config->system_keys);
 	take_first_snapshot(n);
 	stall_status_load(n->control, &n->start);
 	problems_start(n);

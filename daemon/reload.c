@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "config/key_record.h"
 #include "config/proxy.h"
 #include "daemon/io/clocks.h"
 #include "daemon/io/proxy.h"
@@ -49,6 +50,7 @@ static int apply(struct node *n, struct config *fresh, const struct proxy_creden
 	asks_anew = memcmp(&fresh->auto_tls, &n->config->auto_tls, sizeof(fresh->auto_tls)) != 0 ||
 		    !*fresh->wss.cert != !*n->config->wss.cert;
 	*n->config = *fresh;
+	key_record_add(n->paths.data_dir, &fresh->system_keys);
 	is_new_proxy = proxy_configure(n->proxy, &fresh->proxy.settings, credentials);
 	node_core_opts(n, &opts);
 	drive_configure(n->drive, &opts);

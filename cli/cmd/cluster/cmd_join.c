@@ -15,6 +15,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "config/config.h"
+#include "config/key_record.h"
 #include "config/proxy.h"
 #include "proto/base/err.h"
 #include "proto/base/jsontext.h"
@@ -212,7 +213,8 @@ static int check_existing(struct cli *c, const struct place *p, const struct joi
 		return 0;
 	}
 	*ret_done = strcmp(out_text(config, "cluster_id"), t->cluster_id) == 0 &&
-		    trust_parse_keys(out_text(config, "system_pubkey"), &keys) && system_keys_has(&keys, &t->system);
+		    trust_parse_keys(out_text(config, "system_pubkey"), &keys) &&
+		    key_record_is_related(p->dir, &keys, &t->system);
 	json_decref(config);
 	return *ret_done ? 0 : out_fail(c, CLI_CANTCREAT, "nothing was changed; to start over, move that file away",
 		"%s already belongs to a node of another cluster", p->config);
