@@ -180,9 +180,9 @@ void core_snapshot_in(struct core *c, uint64_t token, enum snapshot_source sourc
 		news_from_membership(c);
 		return;
 	}
-	/* A member that has refused pulls since it removed this node may have added it again. It pushes only once, so a
-	 * pull must follow if the snapshot cannot be stored. */
-	if (l && !c->configured && c->members.has_held)
+	/* A member that has refused the pulls of this non-member may have added it now. It pushes only once, so a pull
+	 * must follow if the snapshot cannot be stored or verified yet. */
+	if (l && !c->configured)
 		l->speaks |= CORE_SPEAKS_PULL;
 	if (l) {
 		remote = place_get(l->remote);
