@@ -85,7 +85,7 @@ class Record(unittest.TestCase):
             self.assertRegex(c[1].ctl("admin", "list").out, rf"{robot.peer_id} .* expired\n")
             set_day(85)
             self.assertIn(expiry, read_warnings(c[0]))
-            console.type(RENEW.replace("admin.proof", "robot/admin.proof"))
+            console.type(RENEW.replace("admin.proof", "robot/admin.proof") + " --valid 365d")  # its clock is at day 0
             with subprocess.Popen([P2POSCTL, "-q", "--socket", c[0].socket, *watch], env={**os.environ, **env}) as renewed:
                 try:
                     wait_until("the warning ends", lambda: not read_warnings(c[0]))

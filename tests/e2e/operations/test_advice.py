@@ -253,7 +253,7 @@ class Admins(unittest.TestCase):
             console = Console(n)
             who = Admin(console.dir).peer_id
             self.assertEqual(self.read_signer(n), (who, True, ["admin_proof_ends"]))
-            a = console.type("p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof")
+            a = console.type("p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof --valid 90d")
             console.follow(find_hint(RENEWED, a))
             self.assertEqual(self.read_signer(n), (who, False, []))
             a = console.type("p2posctl admin rotate @admin.proof --system-key @system.key --out new")

@@ -199,6 +199,20 @@ class Waits(unittest.TestCase):
         wait_until("it has ended", lambda: not find_problem(receiver, "file_stalled"))
 
     @long_test
+    def test_a_server_that_is_admitted_with_a_full_disk_joins_when_it_has_space(self):
+        first = self.form(1)
+        node = self.cluster.add()
+        node.join(self.cluster.join_string)
+        machine = Machine(node)
+        node.start()
+        wait_until("it asks to join", lambda: first.ask("member.pending")["pending"])
+        machine.set_disk(ENOSPC, ALL_CALLS)
+        first.ctl("member", "approve", node.peer_id, "--non-voting", "--admin-key", self.cluster.admin_key, "--yes")
+        first.wait_log("fanout_failed")
+        machine.set_disk(0, 0)
+        wait_until("it has joined", lambda: node.state == "healthy", patience=120, pause=1)
+
+    @long_test
     def test_an_approver_with_a_revoked_key_shows_on_another_member(self):
         first = self.form(3)
         console = Console(first)
@@ -208,10 +222,9 @@ class Waits(unittest.TestCase):
         self.assertIn("Watching", approver.stderr.readline())
         admin = console.type("p2posctl key show-id @robot/admin.key --json").json["peer_id"]
         console.type(f"p2posctl admin revoke {admin} --system-key @system.key --yes")
-        wait_until("the verdict", lambda: first.ask("node.status")["verdict"]["code"] == "approver_down", patience=120,
-                   pause=1)
+        wait_until("the verdict", lambda: first.ask("node.status")["verdict"]["code"] == "approver_needs_key")
         self.assertEqual(self.cluster[1].status()["verdict"]["level"], "ok")
-        self.assertRegex(show(self.cluster[1], "status", "--cluster"), r"\AWarning on \S+: the approver")
+        self.assertRegex(show(self.cluster[1], "status", "--cluster"), r"\AWarning on \S+: the key of an approver")
 
     @long_test
     @needs_older

@@ -41,7 +41,7 @@ static void a_full_table_fits_into_one_message(void **state)
 	(void)state;
 	for (sent.count = 0; sent.count < JOIN_REQUESTS_MAX; sent.count++)
 		sent.at[sent.count] = make_request((unsigned)sent.count, 1);
-	sent.at[0].is_connected = sent.at[1].left = true;
+	sent.at[0].is_connected = sent.at[1].left = sent.at[2].is_non_voting = sent.at[3].lacks_key = true;
 	(void)snprintf(sent.at[0].name, NODE_NAME_SIZE, "web4");
 	assert_ok(maddr_parse(BYTES_LIT("/ip4/192.0.2.4/tcp/4100"), &sent.at[0].from));
 	assert_ok(join_reports_print(&first, &sent));
@@ -49,6 +49,7 @@ static void a_full_table_fits_into_one_message(void **state)
 	assert_ok(join_reports_print(&second, &received));
 	assert_string_equal(buf_cstr(&first), buf_cstr(&second));
 	assert_string_equal(received.at[0].name, "web4");
+	assert_true(received.at[2].is_non_voting && received.at[3].lacks_key);
 	buf_deinit(&first);
 	buf_deinit(&second);
 }
