@@ -40,6 +40,15 @@ void core_store_revocations_again(struct core *c)
 	store_if_changed(c);
 }
 
+enum revocations_storage core_check_revocations_stored(const struct core *c)
+{
+	if (c->revocations.is_storing)
+		return REVOCATIONS_STORING;
+	if (revoked_digest_eq(&c->revocations.stored, &c->members.revoked.digest))
+		return REVOCATIONS_STORED;
+	return REVOCATIONS_NOT_STORED;
+}
+
 static struct trust_anchor get_anchor(const struct core *c)
 {
 	return (struct trust_anchor){c->cluster_id, core_system_key(c)};
@@ -68,6 +77,7 @@ int core_add_revocations(struct core *c, const struct reset *resets, size_t coun
 
 	for (size_t i = 0; i < count && !err; i++)
 		err = revoked_keys_merge(&c->members.revoked, &resets[i], &anchor);
+	store_if_changed(c); /* an earlier write may have failed */
 	core_settle(c, wall, now);
 	return err;
 }

@@ -58,6 +58,8 @@ bool core_refuses_basis(const struct core *c, const struct snapshot *s)
 
 bool core_holds_revoked_snapshot(const struct core *c)
 {
+	if (c->members.late && members_refuses(&c->members, &c->members.late->s))
+		return true;
 	return c->members.has_held && members_refuses(&c->members, &c->members.held);
 }
 
@@ -104,7 +106,7 @@ static enum core_outdated compare_with(const struct core *c, const struct link *
 		return CORE_OUTDATED_KEY;
 	if (!m->late)
 		return CORE_UP_TO_DATE;
-	if (members_has_newer_basis(m, &m->late->s)) /* then the other member is behind */
+	if (authority_needs_quorum(m, &m->late->s))
 		return CORE_UP_TO_DATE;
 	late = snapshot_stamp(&m->late->s);
 	return snapshot_stamp_cmp(theirs, &late) == 0 ? CORE_OUTDATED_PROOF : CORE_UP_TO_DATE;

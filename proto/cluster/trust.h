@@ -19,8 +19,11 @@ bool core_has_refused_key(const struct core *c, const struct peer_id *member);
 
 /* Returns whether this node knows a revocation that only a former system key has signed. New members would miss it. */
 bool core_has_old_revocations(const struct core *c);
-/* Adds revocations that were signed again, once their key is current. Returns 0 or P2P_ERR_SIGNATURE. */
+/* Adds revocations that the current key has signed, and starts to store the set. Returns 0 or P2P_ERR_SIGNATURE. */
 int core_add_revocations(struct core *c, const struct reset *resets, size_t count, wall_t wall, mono_t now);
+
+enum revocations_storage { REVOCATIONS_STORED, REVOCATIONS_STORING, REVOCATIONS_NOT_STORED };
+enum revocations_storage core_check_revocations_stored(const struct core *c);
 
 /* Decides whether core_configure() may be called with these keys. */
 enum trust_verdict core_check_system_keys(const struct core *c, const struct system_keys *keys);
@@ -30,7 +33,7 @@ bool core_blocks_roles(const struct core *c, const struct peer_id *peer);
 
 /* Returns whether the snapshot has a basis that is revoked, void, or older than that of the current snapshot. */
 bool core_refuses_basis(const struct core *c, const struct snapshot *s);
-/* Returns whether a revocation invalidates the current snapshot, which stays in effect until the next one. */
+/* Returns whether a revoked admin has signed the current snapshot, or a member's newer one, without an exemption. */
 bool core_holds_revoked_snapshot(const struct core *c);
 
 #endif

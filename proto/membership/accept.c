@@ -146,10 +146,10 @@ void accept_review(struct accept *a, const struct snapshot_sources *sources, boo
 }
 
 /* Keeps the newer of the two in the slot. They were pulled: nobody waits for a verdict. */
-static bool keep(struct judged **slot, struct judged *j)
+static bool keep(const struct members *m, struct judged **slot, struct judged *j)
 {
 	assert(j->token_count == 0 && (!*slot || snapshot_cmp(&(*slot)->s, &j->s) != 0));
-	if (*slot && authority_prefers(&(*slot)->s, &j->s)) {
+	if (*slot && authority_prefers(m, &(*slot)->s, &j->s)) {
 		judged_free(j);
 		return false;
 	}
@@ -307,12 +307,14 @@ static void take_pulled(struct accept *a, struct judged *j, wall_t wall, mono_t 
 		accept_commit(a, j, now);
 		return;
 	}
-	if (!keep(late ? &m->late : &m->join, j))
+	if (!keep(m, late ? &m->late : &m->join, j))
 		return;
 	if (!m->has_held) {
 		membership_advance_timer(a->o.events, MEMBERSHIP_TIMER_JOIN, mono_add_ms(now, MEMBERS_JOIN_MS));
 		return;
 	}
+	if (authority_is_revoked(m, &j->s)) /* two of those could replace each other without end */
+		return;
 	/* Who else has it? */
 	membership_advance_timer(a->o.events, MEMBERSHIP_TIMER_SYNC, now);
 }
@@ -357,20 +359,26 @@ static int64_t learn_revocations(
 	return 0;
 }
 
-static bool check_basis(struct accept *a, const struct snapshot *s, enum snapshot_source source,
+/* Returns why the verified snapshot cannot be taken from this sender, or SNAPSHOT_OK. */
+static enum snapshot_reason check_authority(struct accept *a, const struct snapshot *s, enum snapshot_source source,
 	const struct membership_conn *from, wall_t wall, mono_t now)
 {
-	if (members_refuses_basis(a->o.members, s, &s->reset))
-		return false;
+	const struct members *m = a->o.members;
+	const enum snapshot_reason doubt = members_refuses(m, s) ? SNAPSHOT_ISSUER_REVOKED : SNAPSHOT_BASIS;
+
+	if (authority_is_revoked(m, s)) {
+		if (!authority_may_predate_revocation(m, s))
+			return doubt;
+	} else if (!authority_doubts_basis(m, s, wall)) {
+		return SNAPSHOT_OK;
+	}
 	if (source == SNAPSHOT_PULLED) /* take_pulled() asks for confirmation */
-		return true;
-	if (!authority_doubts_basis(a->o.members, s, wall))
-		return true;
+		return SNAPSHOT_OK;
 	if (is_member(from)) {
 		spread_queue_pull(a->o.spread, from);
 		spread_pulls(a->o.spread, now);
 	}
-	return false;
+	return doubt;
 }
 
 static enum accept_result accept_offer(struct accept *a, struct snapshot *take_s, enum snapshot_source source,
@@ -427,12 +435,10 @@ static enum accept_result accept_offer(struct accept *a, struct snapshot *take_s
 	if (source == SNAPSHOT_PUSHED && from && key_policy_shows_admin(members_key_policy(m), take_s, from->peer))
 		membership_emit_on(a->o.events, MEMBERSHIP_SENDER_IS_ADMIN, from->id)->u.since = now;
 	keep_held(a, take_s, wall);
-	if (members_refuses(m, take_s)) { /* only now, because a newer reset is adopted even from such a snapshot */
-		reject(a, token, source, from, SNAPSHOT_ISSUER_REVOKED);
-		goto out;
-	}
-	if (!check_basis(a, take_s, source, from, wall, now)) {
-		reject(a, token, source, from, SNAPSHOT_BASIS);
+	/* Only now, because a newer reset is adopted even from a revoked admin's snapshot. */
+	reason = check_authority(a, take_s, source, from, wall, now);
+	if (reason != SNAPSHOT_OK) {
+		reject(a, token, source, from, reason);
 		goto out;
 	}
 	j = judged_new(take_s, source, from ? from->peer : NULL, token);

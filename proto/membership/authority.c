@@ -2,6 +2,7 @@
 #include "proto/membership/authority.h"
 
 #include "proto/membership/spread.h"
+#include "proto/p2pos/quorum.h"
 
 #define SOURCES_WANTED      2 /* independent sources of one snapshot */
 #define JOIN_ANSWERS_ENOUGH 3 /* with this many snapshots, a joining node does not wait for further responses */
@@ -9,13 +10,40 @@
 /* ---- what a signature cannot settle ---- */
 
 /* A limited key must not outbid a full admin's change of the voters with a later date. */
-bool authority_prefers(const struct snapshot *s, const struct snapshot *other)
+bool authority_prefers(const struct members *m, const struct snapshot *s, const struct snapshot *other)
 {
+	if (authority_is_revoked(m, s)) /* its date proves nothing, so it must not keep others out */
+		return false;
+	if (authority_is_revoked(m, other))
+		return true;
 	if (s->reset.number != other->reset.number)
 		return s->reset.number > other->reset.number;
 	if (snapshot_has_older_basis(s, other))
 		return false;
 	return snapshot_has_older_basis(other, s) || snapshot_cmp(s, other) > 0;
+}
+
+bool authority_is_revoked(const struct members *m, const struct snapshot *s)
+{
+	return members_refuses(m, s) || members_refuses_basis(m, s, &s->reset);
+}
+
+bool authority_may_predate_revocation(const struct members *m, const struct snapshot *s)
+{
+	const struct snapshot *basis = snapshot_basis(s);
+
+	if (!m->has_held)
+		return false;
+	if (reset_is_exempt(&s->reset, s->hash))
+		return true;
+	if (reset_is_void(&s->reset, basis->hash))
+		return false;
+	return !reset_refuses(&s->reset, &basis->issuer, basis->hash);
+}
+
+bool authority_needs_quorum(const struct members *m, const struct snapshot *s)
+{
+	return members_has_newer_basis(m, s) || authority_is_revoked(m, s);
 }
 
 bool authority_doubts_basis(const struct members *m, const struct snapshot *s, wall_t wall)
@@ -33,6 +61,8 @@ bool authority_doubts_basis(const struct members *m, const struct snapshot *s, w
 
 bool authority_needs_voters(const struct members *m, const struct snapshot *s, wall_t wall)
 {
+	if (authority_is_revoked(m, s))
+		return true;
 	if (m->has_held && memcmp(s->hash, m->held.hash, sizeof(s->hash)) == 0) /* only its reset is new */
 		return false;
 	if (m->storing && memcmp(s->hash, m->storing->s.hash, sizeof(s->hash)) == 0)
@@ -130,9 +160,10 @@ static struct judged *take_late(struct members *m, const struct snapshot_sources
 
 	if (!m->late)
 		return NULL;
-	if (members_has_newer_basis(m, &m->late->s))
-		least = snapshot_quorum(&m->held);
 	n = count_sources(from, m->late, now);
+	if (authority_needs_quorum(m, &m->late->s) &&
+		!quorum_of(n.members_agreeing, snapshot_voter_count(&m->held)).is_reached)
+		return NULL;
 	if (2 * n.members_agreeing <= n.members || n.members_agreeing < least)
 		return NULL;
 	return take_from(&m->late);

@@ -10,7 +10,8 @@
  * - `late`: a snapshot whose admin proof has expired, so that a former admin could have backdated it (R-13). A node
  *   that has a snapshot takes it if more than half of its connected voters hold it. A joining node takes it if all
  *   sources that responded in time hold it. A snapshot on an outdated basis needs a quorum of the voters, which shows
- *   that the newer basis was never confirmed. */
+ *   that the newer basis was never confirmed. So does the snapshot of an admin who was revoked without a quorum,
+ *   because the voters may have confirmed it before they knew that. */
 #ifndef P2POS_MEMBERSHIP_AUTHORITY_H
 #define P2POS_MEMBERSHIP_AUTHORITY_H
 
@@ -19,10 +20,16 @@
 
 /* Must this verified, newer snapshot wait in `late`? */
 bool authority_needs_voters(const struct members *m, const struct snapshot *s, wall_t wall);
+/* Does a revocation invalidate its issuer or its basis? */
+bool authority_is_revoked(const struct members *m, const struct snapshot *s);
+/* Could the voters have confirmed such a snapshot all the same? */
+bool authority_may_predate_revocation(const struct members *m, const struct snapshot *s);
+/* Does it need a quorum of the voters? A minority that has it is then no sign that this node is outdated. */
+bool authority_needs_quorum(const struct members *m, const struct snapshot *s);
 /* Is its basis outdated, or could a former admin have backdated it? */
 bool authority_doubts_basis(const struct members *m, const struct snapshot *s, wall_t wall);
-/* Of two snapshots that wait, is `s` the one to keep? */
-bool authority_prefers(const struct snapshot *s, const struct snapshot *other);
+/* Does the waiting snapshot `s` keep its place when `other` arrives? */
+bool authority_prefers(const struct members *m, const struct snapshot *s, const struct snapshot *other);
 /* Was the reset of `s` signed without knowledge of `ours`, and does it give no reason to undo it? */
 bool authority_survives_reset(
 	const struct members *m, const struct snapshot *ours, const struct snapshot *s, wall_t wall);

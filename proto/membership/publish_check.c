@@ -22,6 +22,12 @@ static bool is_stale(const struct snapshot *next, const struct snapshot *current
 	return next->reset.number <= current->reset.number && wall_cmp(next->issued_at, current->issued_at) < 0;
 }
 
+/* Only a revocation can make an earlier snapshot current again. */
+static bool is_rollback(const struct snapshot *next, const struct snapshot *current)
+{
+	return reset_is_exempt(&next->reset, next->hash) && wall_cmp(next->issued_at, current->issued_at) < 0;
+}
+
 enum publish_verdict publish_check(const struct publish_facts *f)
 {
 	if (f->current && is_stale(f->next, f->current))
@@ -29,6 +35,8 @@ enum publish_verdict publish_check(const struct publish_facts *f)
 	if (f->is_forced || (f->current && memcmp(f->next->hash, f->current->hash, sizeof(f->next->hash)) == 0))
 		return PUBLISH_ALLOWED;
 	if (f->current && snapshot_is_unaware(f->next, f->current))
+		return PUBLISH_BASE_CHANGED;
+	if (f->current && is_rollback(f->next, f->current))
 		return PUBLISH_BASE_CHANGED;
 	if (f->state == CHANGE_NOT_MEMBER && !snapshot_has_member(f->next, &f->self))
 		return PUBLISH_UNCONFIGURED;

@@ -4,16 +4,25 @@
 #include <assert.h>
 #include <string.h>
 
+#define END_OF_TIME_SEC INT64_C(253370764800) /* in the last year that RFC 3339 can express */
+
+static bool is_current(const struct revocation *r, const struct revocation_entry *e)
+{
+	return memcmp(e->hash, r->current->hash, SNAPSHOT_HASH_BYTES) == 0;
+}
+
 /* Returns whether an earlier reset or revocation has invalidated the snapshot. */
 static bool is_already_void(const struct revocation *r, const struct revocation_entry *e)
 {
-	if (e->is_revoked)
+	if (e->is_revoked && !is_current(r, e)) /* the current one may have been confirmed before that revocation */
 		return true;
 	return reset_is_void(&r->current->reset, e->hash) || reset_refuses(&r->current->reset, &e->issuer, e->hash);
 }
 
 static bool is_undone(const struct revocation *r, const struct revocation_entry *e)
 {
+	if (r->keeps_current)
+		return false;
 	return peer_id_eq(&e->issuer, &r->admin) && wall_cmp(e->issued_at, r->since) >= 0;
 }
 
@@ -25,6 +34,8 @@ static const struct revocation_entry *find_standing(const struct revocation *r)
 	for (size_t i = 0; i < r->history_count; i++) {
 		const struct revocation_entry *e = &r->history[i];
 
+		if (r->keeps_current && is_current(r, e))
+			return e;
 		if (is_already_void(r, e) || is_undone(r, e))
 			continue;
 		if (!newest || wall_cmp(e->issued_at, newest->issued_at) > 0)
@@ -69,7 +80,7 @@ enum revocation_verdict revocation_plan(struct revocation *r)
 			r->may_keep_changes = true;
 	}
 	assert(!standing->is_voided);
-	if (is_admin_revoked(r) && memcmp(standing->hash, r->current->hash, SNAPSHOT_HASH_BYTES) == 0)
+	if (is_admin_revoked(r) && is_current(r, standing) && !standing->is_revoked)
 		return REVOCATION_ALREADY_DONE;
 	return REVOCATION_NEEDED;
 }
@@ -79,19 +90,39 @@ size_t revocation_get_limit(const struct revocation *r)
 	return r->revoked ? REVOKED_KEYS_MAX : RESET_REVOKED_MAX;
 }
 
+bool revocation_is_known(const struct revocation *r)
+{
+	return find_admin(r) < r->revoked_count;
+}
+
+struct reset revocation_sign_key(const struct revocation *r, const struct key_pair *system)
+{
+	const struct reset last = {.number = r->current->reset.number};
+	struct reset reset = reset_after(&last, (wall_t){.sec = END_OF_TIME_SEC}, r->current->hash);
+
+	(void)reset_revoke(&reset, &r->admin); /* revocation_sign() reports an unsuitable key */
+	reset_sign(&reset, r->current->cluster_id, system);
+	return reset;
+}
+
 /* Returns a reset with the current number and the keys that the next one repeats. */
 static struct reset select_repeated_keys(const struct revocation *r)
 {
 	struct reset last = {.number = r->current->reset.number};
-	size_t first = r->revoked_count;
+	const struct revocation_entry *standing = &r->history[r->standing];
+	size_t first = r->revoked_count, room = RESET_REVOKED_MAX - 1;
 	struct key_public former;
 
 	if (!r->revoked)
 		return r->current->reset;
 	if (reset_get_former_key(&r->current->reset, &former))
 		reset_put_former_key(&last, &former);
-	for (size_t room = RESET_REVOKED_MAX - 1; first > 0 && room > 0; first--)
-		room -= !peer_id_eq(&r->revoked[first - 1], &r->admin);
+	/* The standing snapshot is exempt only from the revocations that its reset names. */
+	if (standing->is_revoked && !peer_id_eq(&standing->issuer, &r->admin))
+		room -= reset_revoke(&last, &standing->issuer);
+	for (; first > 0 && room > 0; first--)
+		if (!reset_is_revoked(&last, &r->revoked[first - 1]))
+			room -= !peer_id_eq(&r->revoked[first - 1], &r->admin);
 	for (size_t i = first; i < r->revoked_count; i++)
 		(void)reset_revoke(&last, &r->revoked[i]); /* they fit */
 	return last;

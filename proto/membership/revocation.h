@@ -24,6 +24,7 @@ struct revocation_entry {
 struct revocation {
 	const struct snapshot *current;
 	struct peer_id admin;
+	bool keeps_current;               /* nothing is undone, and `since` is ignored */
 	wall_t since;                     /* the admin's snapshots from this time on are undone */
 	struct revocation_entry *history; /* borrowed; newest first */
 	size_t history_count;
@@ -48,6 +49,11 @@ enum revocation_verdict revocation_plan(struct revocation *r);
 
 /* Returns how many admins can be revoked through this node. */
 size_t revocation_get_limit(const struct revocation *r);
+
+/* Returns whether the node already rejects the admin's key. */
+bool revocation_is_known(const struct revocation *r);
+/* Signs a reset that revokes only the key. It is valid on no snapshot, so it can undo nothing, and needs no quorum. */
+struct reset revocation_sign_key(const struct revocation *r, const struct key_pair *system);
 
 enum revocation_result {
 	REVOCATION_SIGNED,

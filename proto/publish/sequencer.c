@@ -38,9 +38,45 @@ bool sequencer_is_success(const struct sequencer_change *change, enum sequencer_
 		return true;
 	if (change->mode == SEQUENCER_OVERRIDING)
 		return true;
+	if (change->mode == SEQUENCER_RESETTING) /* every later snapshot keeps the reset */
+		return true;
 	if (change->mode != SEQUENCER_FORCED)
 		return false;
 	return outcome != SEQUENCER_CONFLICT && outcome != SEQUENCER_SUPERSEDED;
+}
+
+/* ---- which changes the voters order ---- */
+
+static enum sequencer_mode choose_mode(
+	const struct snapshot *next, const struct snapshot *current, enum sequencer_override override)
+{
+	/* A limited key could otherwise give the former voters to a node that has missed a change. */
+	if (next->basis && !reset_is_exempt(&next->reset, next->hash))
+		return SEQUENCER_ORDERED;
+	if (current && next->reset.number > current->reset.number && !snapshot_is_later_generation(next, current))
+		return override == OVERRIDE_NOTHING ? SEQUENCER_RESETTING : SEQUENCER_OVERRIDING;
+	/* The core must see a second snapshot with the same timestamp, to keep the evidence. */
+	if (current && snapshot_is_conflict(next, current))
+		return SEQUENCER_OVERRIDING;
+	if (override == OVERRIDE_NOTHING)
+		return SEQUENCER_ORDERED;
+	return override == OVERRIDE_QUORUM ? SEQUENCER_FORCED : SEQUENCER_OVERRIDING;
+}
+
+struct sequencer_change sequencer_describe_change(
+	const struct snapshot *next, const struct snapshot *current, enum sequencer_override override, mono_t now)
+{
+	struct sequencer_change change = {.mode = choose_mode(next, current, override),
+		.next = snapshot_stamp(next),
+		.is_limited = next->basis != NULL,
+		.expects_quorum = true,
+		.received_at = now};
+
+	if (current)
+		change.base = snapshot_stamp(current);
+	if (change.next.reset == 0) /* the core attaches the current reset to a snapshot that has none */
+		change.next.reset = change.base.reset;
+	return change;
 }
 
 /* ---- facts ---- */
@@ -118,6 +154,11 @@ static bool could_adopt_reset(
 	return !reset_is_void(&current->reset, reserved->hash);
 }
 
+static bool is_void(const struct snapshot_stamp *reserved, const struct snapshot *current)
+{
+	return reserved->reset <= current->reset.number && reset_is_void(&current->reset, reserved->hash);
+}
+
 /* Returns whether the reserved snapshot would win against this change if it ever appeared. */
 static bool is_outranked(const struct sequencer *s, const struct sequencer_facts *f)
 {
@@ -125,6 +166,8 @@ static bool is_outranked(const struct sequencer *s, const struct sequencer_facts
 
 	if (is_newer(&s->record.confirmed, next))
 		return true;
+	if (is_void(reserved, core_snapshot(f->core)))
+		return false;
 	if (is_newer(reserved, next))
 		return true;
 	if (is_same(reserved, &s->record.confirmed))
@@ -140,6 +183,8 @@ const struct snapshot_stamp *sequencer_find_dated_ahead(
 	if (is_same(reserved, &s->record.confirmed))
 		return NULL;
 	if (wall_cmp(reserved->issued_at, next->issued_at) <= 0)
+		return NULL;
+	if (is_void(reserved, current))
 		return NULL;
 	if (reserved->reset >= next->reset) /* with a date that the members accept, it is an ordinary conflict */
 		return wall_cmp(reserved->issued_at, wall_add_sec(wall, SNAPSHOT_FUTURE_SEC)) > 0 ? reserved : NULL;
@@ -251,7 +296,7 @@ static bool must_wait_for_other_change(const struct sequencer *s, mono_t now)
 	return mono_before(now, s->takeover_at);
 }
 
-/* A revocation on an outdated node gives an old snapshot a higher reset number than the confirmed one has. The members
+/* A forced revocation on an outdated node gives an old snapshot a higher reset number than the confirmed one has. The members
  * then attach that reset to the confirmed snapshot, unless it is void. Only in that case does a quorum take the old one. */
 static bool may_lack_confirmed(
 	const struct sequencer *s, const struct sequencer_facts *f, const struct snapshot_stamp *current)
@@ -264,24 +309,56 @@ static bool may_lack_confirmed(
 	return !is_on_quorum(s, f, EVIDENCE_SHOWN);
 }
 
+/* An open reservation with a later date keeps that date, because its snapshot may still adopt the reset. */
+static struct snapshot_stamp choose_reservation(const struct sequencer *s, const struct sequencer_facts *f)
+{
+	struct snapshot_stamp open = s->record.reserved;
+
+	if (s->change.mode != SEQUENCER_RESETTING)
+		return s->change.next;
+	if (is_same(&open, &s->record.confirmed))
+		return s->change.next;
+	if (!could_adopt_reset(&open, &s->change.next, core_snapshot(f->core)))
+		return s->change.next;
+	open.reset = s->change.next.reset;
+	return open;
+}
+
+/* Returns whether the change needs more than a base that includes the confirmed snapshot. */
+static bool needs_base_on_quorum(const struct sequencer *s)
+{
+	/* The revoked admin may have signed the base, which the reset would make valid on every node. */
+	if (s->change.mode == SEQUENCER_RESETTING)
+		return memcmp(s->change.base.hash, s->record.confirmed.hash, SNAPSHOT_HASH_BYTES) != 0;
+	/* A voter that has a full admin's reserved snapshot would reject this one for its older basis. */
+	return s->change.is_limited && is_newer(&s->record.reserved, &s->change.base);
+}
+
 /* L-16 */
 static enum sequencer_action reserve(struct sequencer *s, const struct sequencer_facts *f)
 {
 	const struct sequencer_change *c = &s->change;
+	const struct publish_record next = {.confirmed = s->record.confirmed, .reserved = choose_reservation(s, f)};
 
 	if (is_same(&s->record.reserved, &c->next))
 		return apply(s);
 	if (may_lack_confirmed(s, f, &c->base))
 		return fetch_newer_snapshot(s, f);
+	if (needs_base_on_quorum(s) && !is_on_quorum(s, f, EVIDENCE_SHOWN))
+		return fetch_newer_snapshot(s, f);
+	if (is_same(&s->record.reserved, &next.reserved))
+		return apply(s);
 	if (must_wait_for_other_change(s, f->now))
 		return read_record(s, f);
+	if (c->mode == SEQUENCER_RESETTING && s->record.reserved.reset <= c->next.reset)
+		return swap_record(s, &next);
 	if (is_blocked_by_date(s, f))
 		return c->mode == SEQUENCER_FORCED ? apply(s) : finish(s, SEQUENCER_DATED_AHEAD);
-	if (reset_generation(s->record.reserved.reset) > reset_generation(c->next.reset))
+	if (s->record.reserved.reset > c->next.reset)
 		return c->mode == SEQUENCER_FORCED ? apply(s) : finish(s, SEQUENCER_KEY_CHANGE);
 	if (is_outranked(s, f))
 		return finish(s, SEQUENCER_CONFLICT);
-	return swap_record(s, &(struct publish_record){.confirmed = s->record.confirmed, .reserved = c->next});
+	return swap_record(s, &next);
 }
 
 static enum sequencer_action step_reserving(struct sequencer *s, const struct sequencer_facts *f)
@@ -296,6 +373,8 @@ static enum sequencer_action step_reserving(struct sequencer *s, const struct se
 		return finish(s, SEQUENCER_CONFLICT);
 	if (core_is_storing_snapshot(f->core)) /* the base is about to change */
 		return is_late ? finish(s, SEQUENCER_BUSY) : SEQUENCER_WAIT;
+	if (s->change.mode == SEQUENCER_RESETTING && read_state(f) != CORE_HEALTHY)
+		return finish(s, SEQUENCER_NO_QUORUM);
 	if (is_unordered(s, f))
 		return apply(s);
 	if (must_force(s, f)) {

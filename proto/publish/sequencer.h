@@ -12,6 +12,9 @@
  *
  * The members reject a future-dated snapshot only until its date. Its reservation stays until a reset voids it.
  *
+ * A new reset undoes the later snapshots of the admins that it revokes. Its number is therefore reserved first, after
+ * which no snapshot with a lower one can be confirmed.
+ *
  * The module is pure and handles one change at a time. While it has one, the owner calls sequencer_step() after each
  * result and every SEQUENCER_STEP_MS, and carries out the action. */
 #ifndef P2POS_PUBLISH_SEQUENCER_H
@@ -29,6 +32,7 @@ enum sequencer_mode {
 	SEQUENCER_ORDERED,    /* apply the snapshot only with a reservation */
 	SEQUENCER_FORCED,     /* apply it without one if the voters cannot give one; a changed base is still a conflict */
 	SEQUENCER_OVERRIDING, /* apply it regardless of other changes */
+	SEQUENCER_RESETTING,  /* like SEQUENCER_ORDERED, for a revocation or a recovery, whose date may be earlier */
 	SEQUENCER_CURRENT,    /* only confirm it; it is this node's current snapshot */
 };
 
@@ -36,9 +40,21 @@ struct sequencer_change {
 	enum sequencer_mode mode;
 	struct snapshot_stamp base; /* this node's snapshot when the change was checked; zero if it had none */
 	struct snapshot_stamp next;
+	bool is_limited;     /* a limited key has signed it */
 	bool expects_quorum; /* afterwards; otherwise a confirmation is not attempted */
 	mono_t received_at;
 };
+
+/* What the operator has permitted. */
+enum sequencer_override {
+	OVERRIDE_NOTHING,
+	OVERRIDE_QUORUM,  /* `force` with an expected base */
+	OVERRIDE_CHANGES, /* `force` alone */
+};
+
+/* Chooses the mode for a checked snapshot, and expects a quorum. `current` may be NULL. */
+struct sequencer_change sequencer_describe_change(
+	const struct snapshot *next, const struct snapshot *current, enum sequencer_override override, mono_t now);
 
 /* X(id, "word", "text") */
 #define SEQUENCER_OUTCOMES(X)                                                                                          \
@@ -46,7 +62,7 @@ struct sequencer_change {
 	X(CONFLICT, "conflict", "another change came first")                                                           \
 	X(SUPERSEDED, "superseded", "another change was started after it")                                             \
 	X(DATED_AHEAD, "dated_ahead", "another node has a future-dated snapshot that would undo it later")             \
-	X(KEY_CHANGE, "key_change", "the signing with a new system key was interrupted, and must be repeated first")   \
+	X(KEY_CHANGE, "key_change", "a revocation, recovery or rekey was interrupted, and must be repeated first")     \
 	X(REFUSED, "refused", "this node did not accept the snapshot")                                                 \
 	X(BUSY, "busy", "other changes are still in progress")                                                         \
 	X(NO_QUORUM, "no_quorum", "no quorum of the members has answered")                                             \

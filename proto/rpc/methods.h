@@ -126,9 +126,9 @@
 		(E(UNCONFIGURED) E(NO_QUORUM) E(ADMIN_PROOF_INVALID) E(SNAPSHOT_STALE)             \
 		 E(SNAPSHOT_REJECTED) E(WOULD_LOCK_OUT) E(LEASES_AT_RISK) E(UNCONFIRMED) E(STORAGE))) \
 	X(MEMBER_ADD_REVOCATIONS, "member.add_revocations", ADMIN,                                 \
-		"Add revocations that were signed again with the current system key",              \
+		"Add and store revocations that the current system key has signed",                \
 		(P(resets, TEXTS, MUST, "up to 256 signed resets, each as JSON text (p2pos.md 3.5)")), \
-		(E(SNAPSHOT_REJECTED)))                                                            \
+		(E(SNAPSHOT_REJECTED) E(STORAGE)))                                                 \
 	X(MEMBER_CONFIRM, "member.confirm", ADMIN, "Have a quorum confirm that this node's snapshot is current", \
 		(P(expect_hash, TEXT, MAY, "fail unless the current snapshot has this hash")),     \
 		(E(UNCONFIGURED) E(SNAPSHOT_STALE) E(UNCONFIRMED)))                                \

@@ -37,6 +37,7 @@ struct revoke_command {
 	struct peer_id *revoked_ids;
 	json_t *voided;  /* the snapshots that the revocation voids */
 	json_t *plan;    /* the result of member.plan for the standing snapshot */
+	bool is_key_new; /* this attempt has added the key to the revoked ones */
 };
 
 /* ---- admin list ---- */
@@ -292,11 +293,57 @@ static bool was_overtaken(const struct rpc_reply *reply)
 	return strcmp(out_text(reply->data, "detail"), snapshot_reason_name(SNAPSHOT_ISSUER_REVOKED)) == 0;
 }
 
-static int publish_revocation(struct cli *c, const struct revoke_command *v)
+/* The key goes first, so that its thief cannot delay the revocation with further changes. */
+static int revoke_key(struct cli *c, struct revoke_command *v)
+{
+	const struct reset reset = revocation_sign_key(&v->revocation, v->system);
+	json_t *resets = json_array();
+	struct buf text = BUF_INIT;
+	struct rpc_reply reply;
+	int code;
+
+	(void)reset_print(&text, &reset); /* the buffer has no maximum */
+	if (!revocation_is_known(&v->revocation))
+		json_array_append_new(resets, json_string(buf_cstr(&text)));
+	buf_deinit(&text);
+	code = rpc_call_for_reply(c, "member.add_revocations", json_pack("{s:o}", "resets", resets),
+		CHANGE_PUBLISH_MS, &reply);
+	if (code)
+		return code;
+	if (reply.kind == RPC_REPLY_RESULT)
+		v->is_key_new = json_is_true(json_object_get(reply.result, "changed"));
+	else if (reply.code != RPC_ERR_METHOD) /* such a release applies the snapshot without a quorum */
+		code = rpc_fail(c, &reply);
+	rpc_reply_deinit(&reply);
+	return code;
+}
+
+static void print_key_revoked(struct cli *c, json_t *r)
+{
+	change_note_unconfirmed(c, r);
+	printf("The key is revoked on this node, and on every member that connects to it.\n"
+	       "To complete the revocation, run this command again on a healthy member.\n");
+}
+
+static int report_key_revoked(struct cli *c, const struct revoke_command *v)
+{
+	return out_result(c,
+		json_pack("{s:b,s:b,s:b,s:s,s:O,s:[],s:[],s:[]}", "changed", v->is_key_new, "applied", 1, "confirmed", 0,
+			"unconfirmed_because", "the voters have not agreed which snapshot stays valid", "snapshot",
+			json_array_get(v->history, v->revocation.standing), "pushed", "failed", "warnings"),
+		CLI_OK, print_key_revoked);
+}
+
+/* Only --since overrides the voters, whom a thief may have replaced. */
+static int publish_revocation(struct cli *c, const struct revoke_command *v, const char *standing_hash)
 {
 	json_t *snapshot = json_loadb((const char *)v->standing.raw.data, v->standing.raw.len, 0, NULL);
+	const bool is_ordered = v->revocation.keeps_current;
+	const bool is_key_revoked = v->is_key_new || revocation_is_known(&v->revocation);
 	struct rpc_reply reply;
-	int code = rpc_call_for_reply(c, "member.publish", json_pack("{s:o,s:b}", "snapshot", snapshot, "force", 1),
+	int code = rpc_call_for_reply(c, "member.publish",
+		json_pack("{s:o,s:b,s:s*}", "snapshot", snapshot, "force", !is_ordered, "expect_hash",
+			is_ordered ? standing_hash : NULL),
 		CHANGE_PUBLISH_MS, &reply);
 
 	if (code)
@@ -305,6 +352,8 @@ static int publish_revocation(struct cli *c, const struct revoke_command *v)
 		code = RETRY;
 	else if (reply.kind == RPC_REPLY_RESULT)
 		code = publish_show_result(c, json_incref(reply.result));
+	else if (reply.code == RPC_ERR_UNCONFIRMED && is_key_revoked)
+		code = report_key_revoked(c, v);
 	else
 		code = rpc_fail(c, &reply);
 	rpc_reply_deinit(&reply);
@@ -358,12 +407,14 @@ static int revoke_admin(struct cli *c, struct revoke_command *v)
 		code = confirm_revocation(c, v);
 	if (!code)
 		code = sign_revocation(c, v);
+	if (!code && v->revocation.keeps_current)
+		code = revoke_key(c, v);
 	if (!code)
-		code = publish_revocation(c, v);
+		code = publish_revocation(c, v, hash);
 	return code;
 }
 
-/* The members would return to this node's snapshot, if the revoked admin has signed theirs. */
+/* The members may have another system key by now, and they exchange no revoked keys with a removed node. */
 static int check_up_to_date(struct cli *c)
 {
 	json_t *health = NULL;
@@ -372,6 +423,9 @@ static int check_up_to_date(struct cli *c)
 	if (!code && strcmp(out_text(health, "reason"), "membership_outdated") == 0)
 		code = out_fail(c, CLI_FAILED, NULL,
 			"nothing was changed: this node's membership is outdated, so revoke on another member");
+	if (!code && !cli_given(c, "since") && strcmp(out_text(health, "state"), "unconfigured") == 0)
+		code = out_fail(c, CLI_FAILED, NULL,
+			"nothing was changed: this node was removed; revoke on a member, or undo the removal with --since");
 	json_decref(health);
 	return code;
 }
@@ -379,12 +433,13 @@ static int check_up_to_date(struct cli *c)
 /* Returns the exit code, or RETRY. */
 static int attempt_revocation(struct cli *c, const struct key_pair *system, wall_t since)
 {
-	struct revoke_command v = {.system = system, .revocation = {.current = &v.current, .since = since}};
+	struct revoke_command v = {.system = system,
+		.revocation = {.current = &v.current, .keeps_current = !cli_given(c, "since"), .since = since}};
 	char reason[32];
 	json_t *r = NULL;
 	int code;
 
-	/* Fetch newer snapshots first, or the revocation would undo them. A failure leaves the local ones. */
+	/* Fetch newer snapshots first, so that the plan shows them. A failure leaves the local ones. */
 	(void)rpc_try(c, "member.sync", NULL, 0, &r, reason);
 	json_decref(r);
 	code = fetch_history(c, &v);

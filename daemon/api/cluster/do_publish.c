@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* member.publish, member.add_revocations, member.confirm and member.sync: the membership changes, or might.
+/* member.publish, member.confirm and member.sync: the membership changes, or might.
  *
  * A publish goes through three gates: is the snapshot good and newer (the core judges that again),
  * is the cluster fit for it, and would it lock somebody out. Only the last two yield to `force`.
@@ -24,7 +24,6 @@
 #include "proto/cluster/trust.h"
 #include "proto/membership/publish_check.h"
 #include "proto/p2pos/versions.h"
-#include "proto/trust/key_change.h"
 
 #define SYNC_MS        8000  /* a pull has 5 s */
 #define SYNC_SETTLE_MS 300   /* after the last answer: a newer snapshot is being stored */
@@ -273,18 +272,11 @@ static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
 	return NULL;
 }
 
-static enum sequencer_mode choose_mode(struct call *c, const struct snapshot *s, const struct snapshot *held)
+static enum sequencer_override read_override(struct call *c)
 {
-	/* The system key has signed the reset. A stolen admin key must not be able to delay it with other changes. A
-	 * new system key ends all concurrent changes, so it waits for its turn. */
-	if (held && s->reset.number > held->reset.number && !snapshot_is_later_generation(s, held))
-		return SEQUENCER_OVERRIDING;
-	/* The core must see a second snapshot with the same timestamp, to keep the evidence. */
-	if (held && wall_cmp(s->issued_at, held->issued_at) == 0 && memcmp(s->hash, held->hash, sizeof(s->hash)) != 0)
-		return SEQUENCER_OVERRIDING;
 	if (!call_flag(c, "force"))
-		return SEQUENCER_ORDERED;
-	return call_text(c, "expect_hash") ? SEQUENCER_FORCED : SEQUENCER_OVERRIDING;
+		return OVERRIDE_NOTHING;
+	return call_text(c, "expect_hash") ? OVERRIDE_QUORUM : OVERRIDE_CHANGES;
 }
 
 static struct answer *start_publishing(struct call *c, const struct snapshot *s, const struct outlook *o,
@@ -294,9 +286,9 @@ static struct answer *start_publishing(struct call *c, const struct snapshot *s,
 	const struct consequence *reset = consequences_find(&o->consequences, CONSEQUENCE_LEASES_RESET);
 	const struct publication_opts opts = {.snapshot = s,
 		.warnings = warnings,
-		.mode = choose_mode(c, s, held),
+		.override = read_override(c),
 		.expects_quorum = o->effect.state == CORE_HEALTHY && !o->effect.change.lease_risks.needs_reset,
-		/* `admin revoke` and `member recover` always set the flag, without the operator asking for it. */
+		/* With a new reset, the flag does not mean that any voter is lost. */
 		.may_reset_voters = call_flag(c, "force") && !admin_proof_is_limited(&s->proof) &&
 				    (!held || s->reset.number == held->reset.number)};
 
@@ -331,35 +323,9 @@ struct answer *do_MEMBER_PUBLISH(struct call *c)
 	return answer;
 }
 
-struct answer *do_MEMBER_ADD_REVOCATIONS(struct call *c)
-{
-	const struct control_node *n = call_node(c);
-	const struct revoked_keys *set = core_revoked_keys(n->core);
-	const struct revoked_digest before = set->digest;
-	const json_t *texts = call_param(c, "resets");
-	const size_t count = json_array_size(texts);
-	struct reset *resets;
-	int err = 0;
-
-	if (count > KEY_CHANGE_RESETS_MAX)
-		return call_refuse_param(c, "resets", "has too many entries");
-	resets = xcalloc(count + 1, sizeof(*resets));
-	for (size_t i = 0; i < count && !err; i++)
-		err = reset_parse(bytes_str(json_string_value(json_array_get(texts, i))), &resets[i]);
-	if (!err && count > 0)
-		err = n->add_revocations(n->arg, resets, count);
-	free(resets);
-	if (err == P2P_ERR_SIGNATURE)
-		return call_fail_with(c, RPC_ERR_SNAPSHOT_REJECTED, json_pack("{s:s}", "detail", "reset"), NULL,
-			"a revocation is not signed with the current system key");
-	if (err)
-		return call_refuse_param(c, "resets", "has an entry that is not a reset");
-	return call_ok(c, json_pack("{s:b}", "changed", !revoked_digest_eq(&before, &set->digest)));
-}
-
 struct answer *do_MEMBER_CONFIRM(struct call *c)
 {
-	struct publication_opts opts = {.snapshot = core_snapshot(call_node(c)->core), .mode = SEQUENCER_CURRENT};
+	struct publication_opts opts = {.snapshot = core_snapshot(call_node(c)->core), .is_current = true};
 	struct answer *answer = check_expected(c, opts.snapshot);
 	struct member_list after;
 

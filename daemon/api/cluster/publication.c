@@ -256,16 +256,12 @@ static void on_done(struct publish_job *job, enum sequencer_outcome outcome, boo
 
 static struct sequencer_change describe_change(const struct control_node *n, const struct publication_opts *o)
 {
-	const struct snapshot *held = core_snapshot(n->core);
-	struct sequencer_change change = {.mode = o->mode,
-		.next = snapshot_stamp(o->snapshot),
-		.expects_quorum = o->expects_quorum,
-		.received_at = loop_now(n->loop)};
+	struct sequencer_change change =
+		sequencer_describe_change(o->snapshot, core_snapshot(n->core), o->override, loop_now(n->loop));
 
-	if (held)
-		change.base = snapshot_stamp(held);
-	if (change.next.reset == 0) /* the core attaches the current reset to a snapshot that has none */
-		change.next.reset = change.base.reset;
+	change.expects_quorum = o->expects_quorum;
+	if (o->is_current)
+		change.mode = SEQUENCER_CURRENT;
 	return change;
 }
 

@@ -11,7 +11,8 @@
 struct publication_opts {
 	const struct snapshot *snapshot; /* has passed the checks; borrowed for the call */
 	json_t *warnings;                /* for the result; a reference is kept */
-	enum sequencer_mode mode;
+	enum sequencer_override override;
+	bool is_current; /* it is only to be confirmed */
 	bool expects_quorum;
 	bool may_reset_voters; /* rule L-11 */
 };

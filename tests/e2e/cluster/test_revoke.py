@@ -153,6 +153,7 @@ class Concurrent(unittest.TestCase):
         with Cluster(2) as c:
             c.form()
             good, thief, others = held(c[0]), Admin(c[0].dir / "admin"), strangers(9)
+            before = stamp()
             c[0].stop()
             self.assertEqual(publish(c[1], thief.snapshot([*c[1].members(), *strangers(1)], stamp()), "--force").code, 0)
             for who in others:
@@ -163,8 +164,40 @@ class Concurrent(unittest.TestCase):
             c[1].start()
             wait_until("both know all", lambda: all(list_revoked(n) == {thief.peer_id, *others} for n in c))
             self.assertEqual(held(c[0]), good)
-            self.revoke(c, c[1], thief.peer_id)  # the remedy for the member that still has the attacker's snapshot
-            self.assertEqual({held(n) for n in c}, {good})
+            c[0].wait_state("healthy")
+            self.revoke(c, c[1], thief.peer_id, "--since", before)
+            wait_until("the attacker's snapshot is gone", lambda: {held(n) for n in c} == {good})
+
+    def test_a_revocation_without_quorum_undoes_nothing(self) -> None:
+        with Cluster(4) as c:
+            c.form()
+            c.wait_voters()
+            first, second, removed, laptop = c
+            admin, key = Admin(first.dir / "admin"), ("--admin-key", c.admin_key, "--yes")
+            first.ctl("member", "role", "non-voting", laptop.peer_id, *key)
+            wait_until("it knows its role", lambda: held(laptop) == held(first))
+            laptop.stop()
+            self.assertTrue(first.json("member", "remove", removed.peer_id, *key)["confirmed"])
+            confirmed = held(first)
+            wait_until("both have it", lambda: held(second) == confirmed)
+            revoke = ("admin", "revoke", admin.peer_id, "--system-key", f"@{first.dir}/admin/system.key", "--yes")
+            removed.wait_state("unconfigured")
+            self.assertIn("this node was removed", removed.ctl(*revoke, check=False).err)
+            for n in first, second, removed:
+                n.stop()
+            laptop.start()
+            self.assertIn("run this command again on a healthy member", laptop.ctl(*revoke).out)
+            laptop.kill()
+            members = laptop, first, second
+            for n in members:
+                n.start()
+            wait_until("all reject the key", lambda: all(list_revoked(n) == {admin.peer_id} for n in members))
+            wait_until("the laptop follows the voters", lambda: held(laptop) == confirmed)
+            self.assertIn("issuer_revoked", str(first.status()["alerts"]))
+            wait_until("it is complete", lambda: first.json(*revoke).get("confirmed", True))
+            wait_until("the alert ends", lambda: not any("issuer_revoked" in str(n.status()["alerts"]) for n in members))
+            self.assertEqual({held(n) for n in members}, {confirmed})
+            self.assertIn("proven:", laptop.ctl("member", "log", "--verify").out)
 
 
 class Limits(Formed):

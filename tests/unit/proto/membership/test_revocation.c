@@ -162,17 +162,17 @@ static void a_reset_repeats_the_most_recent_keys_of_the_set(void **state)
 {
 	static struct peer_id revoked[REVOKED_KEYS_MAX];
 	struct snapshot current, standing = snapshot_of("2026-03-01T00:00:02Z", 1);
-	struct revocation r = make_revocation("C3 B2", '0', &current);
+	struct revocation r = make_revocation("A4 C3 B2", '0', &current);
 	struct key_pair system = person(GOLDEN_SYSTEM_SEED);
 
 	(void)state;
 	for (size_t i = 0; i < REVOKED_KEYS_MAX; i++)
 		key_peer_id(&(struct key_public){{(uint8_t)i, (uint8_t)(i >> 8)}}, &revoked[i]);
-	r.history[0].is_revoked = true;
+	r.history[1].is_revoked = true;
 	r.revoked = revoked;
 	r.revoked_count = REVOKED_KEYS_MAX;
 	assert_int_equal(revocation_plan(&r), REVOCATION_NEEDED);
-	check_plan(&r, ".S", "an issuer that only the set knows as revoked");
+	check_plan(&r, "v.S", "an issuer that only the set knows as revoked");
 	assert_int_equal(revocation_sign(&r, &system, &standing), REVOCATION_TOO_MANY_ADMINS);
 	r.revoked_count--;
 	assert_int_equal(revocation_sign(&r, &system, &standing), REVOCATION_SIGNED);
@@ -184,9 +184,32 @@ static void a_reset_repeats_the_most_recent_keys_of_the_set(void **state)
 	free(r.history);
 }
 
+static void without_a_time_the_current_snapshot_stands_whoever_signed_it(void **state)
+{
+	struct snapshot current, standing = snapshot_of("2026-03-01T00:00:03Z", 1);
+	struct revocation r = make_revocation("C3 A4 B2", '0', &current);
+	struct key_pair system = person(GOLDEN_SYSTEM_SEED);
+	struct peer_id revoked[RESET_REVOKED_MAX + 1];
+
+	(void)state;
+	for (size_t i = 0; i <= RESET_REVOKED_MAX; i++)
+		revoked[i] = admin_id((char)('C' + i));
+	r.revoked = revoked;
+	r.revoked_count = RESET_REVOKED_MAX + 1;
+	r.history[0].is_revoked = true;
+	r.keeps_current = true;
+	assert_int_equal(revocation_plan(&r), REVOCATION_NEEDED);
+	check_plan(&r, "S..", "nothing is undone");
+	assert_int_equal(revocation_sign(&r, &system, &standing), REVOCATION_SIGNED);
+	assert_true(reset_is_revoked(&standing.reset, &revoked[0]));
+	snapshot_deinit(&standing);
+	free(r.history);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(without_a_time_the_current_snapshot_stands_whoever_signed_it),
 		cmocka_unit_test(the_newest_snapshot_that_is_not_undone_stands),
 		cmocka_unit_test(a_revocation_that_would_void_every_snapshot_is_refused),
 		cmocka_unit_test(a_snapshot_that_was_invalidated_earlier_neither_stands_nor_is_voided_again),

@@ -41,7 +41,7 @@ static void start(enum sequencer_mode mode, int64_t next)
 {
 	const struct sequencer_facts facts = read_facts();
 
-	sequencer_start(&s, &(struct sequencer_change){mode, first, stamp_at(next), true, rig.now}, &facts);
+	sequencer_start(&s, &(struct sequencer_change){.mode = mode, .base = first, .next = stamp_at(next), .expects_quorum = true, .received_at = rig.now}, &facts);
 	assert_int_equal(step(), SEQUENCER_USE_VALUE);
 	assert_int_equal(s.op.what, LEASES_VALUE_READ);
 }
@@ -97,6 +97,70 @@ static void a_snapshot_is_applied_only_after_its_own_reservation(void **state)
 	expect_swap(0, 2);
 	answer(0, 2);
 	assert_int_equal(step(), SEQUENCER_APPLY);
+}
+
+static void start_revocation(void)
+{
+	const struct sequencer_facts facts = read_facts();
+	struct snapshot standing = *core_snapshot(rig.c);
+	struct sequencer_change change;
+
+	standing.reset.number = 1;
+	change = sequencer_describe_change(&standing, core_snapshot(rig.c), OVERRIDE_NOTHING, rig.now);
+	sequencer_start(&s, &change, &facts);
+	assert_int_equal(step(), SEQUENCER_USE_VALUE);
+}
+
+static void answer_with(struct snapshot_stamp confirmed, struct snapshot_stamp reserved)
+{
+	char text[PUBLISH_RECORD_SIZE];
+
+	sequencer_note_value(
+		&s, LEASES_VALUE_OK, publish_record_print(&(struct publish_record){confirmed, reserved}, text), rig.now);
+}
+
+static void a_revocation_waits_for_the_confirmed_snapshot(void **state)
+{
+	(void)state;
+	start_revocation();
+	answer(1, 1);
+	assert_int_equal(step(), SEQUENCER_SYNC);
+	rig_pass(&rig, SEQUENCER_PHASE_MS);
+	assert_int_equal(step(), SEQUENCER_DONE);
+	assert_false(s.is_applied);
+}
+
+static void a_revocation_reserves_its_reset_and_keeps_an_open_date(void **state)
+{
+	struct publish_record proposed;
+
+	(void)state;
+	start_revocation();
+	answer(0, 2);
+	rig_pass(&rig, SEQUENCER_TAKEOVER_MS);
+	assert_int_equal(step(), SEQUENCER_USE_VALUE);
+	proposed = publish_record_parse(s.op.text);
+	assert_int_equal(proposed.reserved.reset, 1);
+	assert_int_equal(proposed.reserved.issued_at.sec, stamp_at(2).issued_at.sec);
+	answer_with(proposed.confirmed, proposed.reserved);
+	assert_int_equal(step(), SEQUENCER_APPLY);
+
+	s = (struct sequencer){0}; /* another node, which that reset has not reached */
+	start(SEQUENCER_ORDERED, 3);
+	answer_with(proposed.confirmed, proposed.reserved);
+	rig_pass(&rig, SEQUENCER_TAKEOVER_MS);
+	expect_outcome(SEQUENCER_KEY_CHANGE);
+}
+
+static void only_an_override_bypasses_the_voters(void **state)
+{
+	struct snapshot current = {.issued_at = {1, 0}}, next = {.issued_at = {2, 0}, .reset.number = 1};
+
+	(void)state;
+	assert_int_equal(sequencer_describe_change(&next, &current, OVERRIDE_NOTHING, rig.now).mode, SEQUENCER_RESETTING);
+	assert_int_equal(sequencer_describe_change(&next, &current, OVERRIDE_CHANGES, rig.now).mode, SEQUENCER_OVERRIDING);
+	next.basis = &current;
+	assert_int_equal(sequencer_describe_change(&next, &current, OVERRIDE_CHANGES, rig.now).mode, SEQUENCER_ORDERED);
 }
 
 static void an_abandoned_reservation_is_replaced_only_by_a_newer_snapshot(void **state)
@@ -261,6 +325,9 @@ int main(void)
 		cmocka_unit_test_setup_teardown(an_accepted_push_does_not_show_that_the_confirmed_snapshot_is_void, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(an_interrupted_change_of_the_system_key_is_named, set_up, tear_down),
 		TEST(a_snapshot_is_applied_only_after_its_own_reservation),
+		TEST(a_revocation_waits_for_the_confirmed_snapshot),
+		TEST(a_revocation_reserves_its_reset_and_keeps_an_open_date),
+		TEST(only_an_override_bypasses_the_voters),
 		TEST(an_abandoned_reservation_is_replaced_only_by_a_newer_snapshot),
 		TEST(a_reservation_from_a_wrong_clock_is_never_replaced_by_an_older_one),
 		TEST(a_node_that_lacks_the_confirmed_snapshot_applies_nothing),
