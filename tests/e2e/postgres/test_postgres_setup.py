@@ -31,7 +31,7 @@ class Server:
         self.base, self.port = make_directory(stack), free_port()
         self.dir = self.etc = self.base / "data"
         self.prefix: tuple[object, ...] = ("unshare", "-m", "sh", "-c", MOUNTS, self.base)
-        self.secret = pathlib.Path(make_directory(stack), "password")
+        self.secret = self.base / "password"
         self.secret.write_text(PASSWORD + "\n")
         run([*AS_POSTGRES, "mkdir", self.base / "home", self.base / "etc"])
         run(["cp", "-a", f"{make_template().name}/data", self.dir])
@@ -171,6 +171,17 @@ class NewServers(SetupCase):
             self.assertNotIn("is kept", server.set_up(*server.list_options(a), "--yes").err)
             self.assert_complete(server, a)
 
+    @long_test
+    @with_stack
+    def test_no_program_gets_the_password_as_an_argument(self):
+        a, b = Server(self.stack), Server(self.stack)
+        trace = 'exec strace -DfA --seccomp-bpf -e execve -s 4096 -o "$0" "$@" >/dev/null 2>&1'  # it ends with the server
+        for server, source in (a, None), (b, a):
+            run(["sh", "-c", trace, a.base / "trace", *server.make_command(*server.list_options(source), "--yes")],
+                env={"ASAN_OPTIONS": "detect_leaks=0"})
+        self.assertIn("pg_basebackup", (a.base / "trace").read_text())
+        self.assertNotIn("Zq7secret", (a.base / "trace").read_text())
+
 
 class Interruptions(SetupCase):
     def kill_until_done(self, server: Server, source: Server | None, rng: random.Random) -> int:
@@ -204,12 +215,14 @@ class ManagedCopy(PostgresCase):
           " (or run: p2posctl service postgres setup DATADIR --synchronous)")
     @with_stack
     def test_the_hints_work_but_the_copy_is_neither_restarted_nor_replaced(self):
-        a, b = self.start_site(2, "--synchronous", settings=DURABLE)
+        a, b = self.start_site(2, "--synchronous", settings=DURABLE + "max_wal_senders = 3\n")
         postmaster = b.find_postmaster()
 
         def follow(hint: str) -> None:
             words = re.findall(r"p2posctl (service postgres setup [^)\n]*)", hint)[0].replace("DATADIR", str(b.dir))
-            self.assertIn("Plan:", b.node.ctl(*words.split(), "--yes").out)
+            answer = b.node.ctl(*words.split(), "--yes")
+            self.assertIn("Plan:", answer.out)
+            self.assertIn("a setting needs a restart", answer.err)
             mark_followed(hint)
 
         def list_fixes() -> list[str]:
