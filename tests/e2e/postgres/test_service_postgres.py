@@ -309,6 +309,7 @@ class AsynchronousFailover(PostgresCase):
         a.start_service(*self.OPTIONS)
         self.wait_promoted(a, 3)
         self.assertEqual(a.query("select count(*) from log"), ["30000"])
+        a.query("insert into log values (0)")  # a timeline without a commit could be left out
         a.stop_service(signal.SIGTERM)
         self.assertTrue(self.site.read_record(b)["stopped"])
         b.start_service(*self.OPTIONS)
