@@ -90,6 +90,10 @@ static bool read_holder(struct cli *c, struct plan *p)
 
 	if (view.holder_id && !view.holder) /* the holder is not among the candidates */
 		is_known = false;
+	/* A restored node learns of the lease only with a renewal, once it votes again. */
+	view_each_candidate (&view, other)
+		if (!view.holder_id && !other->is_self && other->is_online && other->token)
+			view.holder = other;
 	plan_set_holder(p, update_is_holder(&view) ? NULL : view.holder);
 	view_service_deinit(&view);
 	return is_known;

@@ -20,7 +20,7 @@ from lib.deny import deny_calls
 from lib.leases import wait_voter_set
 from lib.namespaces import open_socket
 from lib.sites import Process
-from p2pos import P2POSCTL, PATIENCE, Cluster, run, timed, wait_until
+from p2pos import P2POSCTL, PATIENCE, Cluster, long_test, run, timed, wait_until
 
 RENEWALS = 5  # more than one term
 WITHOUT_NFTABLES = deny_calls(f"socket,0={socket.AF_NETLINK:d},2={NETLINK_NETFILTER}:EPROTONOSUPPORT")
@@ -408,3 +408,22 @@ class ThreeServers(AddressCase):
         self.net.split([0], [1, 2], hosts=[node.host for node in self.cluster])
         self.assert_takes_over_alone()
         wait_until("it has removed the addresses", lambda: not self.configured(0))
+
+
+@long_test
+class Restored(AddressCase):
+    SERVERS = 3
+
+    def test_a_restored_server_can_add_the_service_before_it_knows_of_the_lease(self):
+        node, backup = self.cluster[0], self.cluster.dir / "backup.db"
+        node.ctl("db", "backup", backup)
+        node.stop()
+        self.supervise(1, "--address", CIDR[V4], *LONG_TERM)
+        self.wait_served(1, [V4])
+        for file in node.dir.glob("p2pos.db*"):
+            file.unlink()
+        backup.rename(node.dir / "p2pos.db")
+        node.start()
+        wait_until("it has the holder's report", lambda: any(
+            c["token"] for s in node.rpc("service.list")["services"] for c in s["candidates"]))
+        self.edit("add", "--address", CIDR[V4], *LONG_TERM)
