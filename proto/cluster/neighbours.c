@@ -137,6 +137,8 @@ static bool is_stranded(const struct core *c)
 
 	if (!c->me->is_non_voting)
 		return false;
+	if (c->members.late && !core_is_star(c)) /* only voters can confirm that snapshot */
+		return true;
 	if (c->status.state == CORE_HEALTHY)
 		return false;
 	if (core_is_star(c))

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One core starts from a backup. */
+/* One core starts from a backup, or with less knowledge than the members. */
 #include "proto/cluster/restore.h"
 
 #include "proto/base/text.h"
@@ -260,6 +260,41 @@ static void an_admin_can_push_a_change_only_after_the_round_which_ends_the_watch
 	rig_end(&r);
 }
 
+static void a_non_voting_member_of_a_large_cluster_dials_voters_to_confirm_a_snapshot(void **state)
+{
+	const struct key_pair admin = person(GOLDEN_ADMIN_SEED);
+	struct snapshot all = snapshot_of(LATER, 40), s;
+	struct member_list members;
+	struct core_opts o;
+	struct rig r;
+
+	(void)state;
+	member_list_from_snapshot(&members, &all, NULL);
+	for (unsigned i = 0; i < 39; i++) {
+		const struct peer_id id = person_id(MEMBER(i));
+
+		assert_ok(member_list_set_voting(&members, &id, false));
+	}
+	assert_ok(snapshot_build(&s, "prod", at(LATER), &members, &all.proof, &admin, NULL));
+	rig_begin(&r, 0);
+	o = rig_opts(&r);
+	o.mesh_full_limit = o.mesh_degree = 1;
+	core_configure(r.c, &o, r.wall, r.now);
+	assert_int_equal(rig_push(&r, 0, &s), SNAPSHOT_OK);
+	ask(&r, 5);
+	rig_add_address(&r, MEMBER(39), ADDRESS, CORE_ADDR_CONFIG);
+	assert_int_equal(pass(&r, WAIT_MS), 0);
+	snapshot_deinit(&s);
+	s = expired_of("2026-06-01T12:40:00Z", 3);
+	for (uint64_t conn = 1; conn <= 5; conn++)
+		give(&r, conn, &s);
+	assert_true(pass(&r, WAIT_MS) > 0);
+	member_list_deinit(&members);
+	snapshot_deinit(&all);
+	snapshot_deinit(&s);
+	rig_end(&r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -272,6 +307,7 @@ int main(void)
 		cmocka_unit_test(voters_that_were_restored_together_do_not_outvote_a_newer_snapshot),
 		cmocka_unit_test(a_missed_change_of_the_voters_needs_their_quorum),
 		cmocka_unit_test(an_admin_can_push_a_change_only_after_the_round_which_ends_the_watch),
+		cmocka_unit_test(a_non_voting_member_of_a_large_cluster_dials_voters_to_confirm_a_snapshot),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
