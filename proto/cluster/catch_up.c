@@ -161,6 +161,8 @@ bool core_is_caught_up(const struct core *c, struct core_round round, mono_t now
 	assert(round.number > 0 && round.number <= c->catch_up.newest.number);
 	if (gate_is_standalone(c))
 		return true;
+	if (revocations_are_partial(c))
+		return false;
 	if (waited_ms >= CORE_CATCH_UP_MS)
 		return true;
 	if (core_is_storing_snapshot(c))

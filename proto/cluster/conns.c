@@ -303,6 +303,8 @@ bool core_conn_is_proven(const struct core *c, uint64_t conn, wall_t wall)
 {
 	const struct link *l = link_find(c, conn);
 
+	if (revocations_are_partial(c))
+		return false;
 	return l && !members_is_revoked(&c->members, &l->peer->id) && !wall_is_zero(l->admission.proven_until) &&
 	       wall_cmp(wall, wall_add_sec(l->admission.proven_until, ADMIN_PROOF_SLACK_SEC)) <= 0;
 }

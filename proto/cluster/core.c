@@ -285,7 +285,7 @@ static void review(struct core *c, wall_t wall, mono_t now)
 	gossip_review_names(&c->gossip, wall);
 	news_from_membership(c);
 	state_review_proof(c, wall);
-	revocations_review(c);
+	revocations_review(c, wall, now);
 }
 
 static void ring_link(struct core *c, struct link *l, wall_t wall, mono_t now)

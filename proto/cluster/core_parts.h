@@ -367,7 +367,9 @@ void revocations_sync_all(struct core *c);
 void revocations_request_page(struct core *c, struct link *l);
 /* Raises an alert, once, if a revocation has invalidated the current snapshot. */
 void revocations_review_issuer(struct core *c);
-void revocations_review(struct core *c); /* TIMER_REVIEW */
+void revocations_review(struct core *c, wall_t wall, mono_t now); /* TIMER_REVIEW */
+/* Whether the members may know older revocations than this node. It then accepts no admin over the network. */
+bool revocations_are_partial(const struct core *c);
 
 /* ---- catch_up.c --------------------------------------------------------------------------- */
 

@@ -275,6 +275,7 @@ struct revocation_state {
 	struct revoked_digest applied; /* the set on which the core has acted */
 	struct revoked_digest stored;  /* the set that is on disk, or is being written */
 	bool is_storing;
+	bool is_partial;      /* the set is from a snapshot that had no room for more; no admin is accepted meanwhile */
 	bool refuses_current; /* the issuer of the current snapshot, at the last review */
 };
 

@@ -26,7 +26,7 @@ static struct admission_facts collect_facts(const struct core *c, const struct p
 		.is_contact = p && p->is_contact,
 		.is_issuer = c->members.has_held &&
 			     key_policy_shows_admin(members_key_policy(&c->members), &c->members.held, id),
-		.is_revoked = members_is_revoked(&c->members, id)};
+		.is_revoked = revocations_are_partial(c) || members_is_revoked(&c->members, id)};
 }
 
 enum core_class gate_class(const struct core *c, const struct peer *p)
@@ -312,6 +312,8 @@ int core_admin_in(struct core *c, uint64_t conn, struct bytes json, struct buf *
 	int err = l ? admin_request_parse(json, &proof) : P2P_ERR_CLOSED;
 	int64_t busy = err ? 0 : verify_take_check(&c->verify, &l->verify, &remote, now);
 
+	if (!err && revocations_are_partial(c))
+		busy = CORE_CATCH_UP_MS;
 	if (busy) {
 		err = P2P_ERR_FULL;
 	} else if (!err) {

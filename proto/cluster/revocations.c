@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#define PARTIAL_LINE "partial\n" /* precedes the stored set; revoked_keys_load() skips it */
+
 const struct revoked_keys *core_revoked_keys(const struct core *c)
 {
 	return &c->members.revoked;
@@ -14,6 +16,7 @@ const struct revoked_keys *core_revoked_keys(const struct core *c)
 static void store_if_changed(struct core *c)
 {
 	struct revocation_state *r = &c->revocations;
+	struct buf *text;
 
 	if (r->is_storing)
 		return;
@@ -21,7 +24,9 @@ static void store_if_changed(struct core *c)
 		return;
 	r->is_storing = true;
 	r->stored = c->members.revoked.digest;
-	revoked_keys_encode(&c->members.revoked, &news_add(c, CORE_STORE_REVOCATIONS)->bytes);
+	text = &news_add(c, CORE_STORE_REVOCATIONS)->bytes;
+	(void)buf_put_str(text, r->is_partial ? PARTIAL_LINE : ""); /* no maximum */
+	revoked_keys_encode(&c->members.revoked, text);
 }
 
 void core_revocations_stored(struct core *c, bool ok)
@@ -61,8 +66,10 @@ void revocations_load(struct core *c, const struct core_note *notes, size_t coun
 	struct peer_id admin;
 
 	for (size_t i = 0; i < count; i++)
-		if (strcmp(notes[i].key, CORE_REVOCATIONS_NOTE) == 0)
+		if (strcmp(notes[i].key, CORE_REVOCATIONS_NOTE) == 0) {
 			revoked_keys_load(set, notes[i].value);
+			c->revocations.is_partial = bytes_starts(notes[i].value, BYTES_LIT(PARTIAL_LINE));
+		}
 	c->revocations.stored = set->digest;
 	/* Earlier releases keep revocations only in the snapshot, whose reset has been verified. */
 	(void)revoked_keys_merge(set, &c->members.held.reset, &anchor);
@@ -80,6 +87,40 @@ int core_add_revocations(struct core *c, const struct reset *resets, size_t coun
 	store_if_changed(c); /* an earlier write may have failed */
 	core_settle(c, wall, now);
 	return err;
+}
+
+/* ---- a partial set ---- */
+
+bool revocations_are_partial(const struct core *c)
+{
+	if (!c->members.has_held && c->members.floor.reset > 0) /* they were lost with the database */
+		return true;
+	return c->revocations.is_partial;
+}
+
+static void mark_complete(struct core *c, wall_t wall, mono_t now)
+{
+	if (!c->revocations.is_partial)
+		return;
+	c->revocations.is_partial = false;
+	core_store_revocations_again(c);
+	gate_review(c, wall, now);
+}
+
+/* The members may know no further key, or be of a release that keeps none. */
+static bool has_asked_quorum(const struct core *c, mono_t now)
+{
+	if (c->status.state != CORE_HEALTHY)
+		return false;
+	if (mono_since_ms(now, c->status.entered_at) < CORE_CATCH_UP_MS)
+		return false;
+	list_each (node, &c->member_links) {
+		const struct link *l = list_entry(node, struct link, order);
+
+		if (!l->peer->is_non_voting && (!l->identified || l->revocations.state != REVOCATION_SYNC_IDLE))
+			return false;
+	}
+	return true;
 }
 
 /* ---- the exchange ---- */
@@ -127,14 +168,19 @@ void core_revocations_response(struct core *c, uint64_t conn, struct bytes json,
 {
 	const struct trust_anchor anchor = get_anchor(c);
 	struct link *l = link_find(c, conn);
+	bool has_all;
 
 	if (!l)
 		return;
 	revocation_sync_receive(&l->revocations, &c->members.revoked, &anchor, json);
+	has_all = l->revocations.state == REVOCATION_SYNC_IDLE && !l->peer->is_non_voting &&
+		  c->members.revoked.count > RESET_REVOKED_MAX;
 	if (l->revocations.state == REVOCATION_SYNC_FETCHING)
 		revocations_request_page(c, l);
 	catch_up_advance(c, l, now);
 	revocations_sync_with(c, l);
+	if (has_all)
+		mark_complete(c, wall, now);
 	core_settle(c, wall, now);
 }
 
@@ -145,9 +191,13 @@ void revocations_apply(struct core *c, wall_t wall, mono_t now)
 	char id[PEER_ID_TEXT_SIZE];
 	struct peer_id admin;
 
+	if (c->configured && c->member_peers == 1)
+		mark_complete(c, wall, now);
 	if (revoked_digest_eq(&c->revocations.applied, &c->members.revoked.digest))
 		return;
 	c->revocations.applied = c->members.revoked.digest;
+	if (c->members.revoked.count >= RESET_REVOKED_MAX && !c->members.has_held)
+		c->revocations.is_partial = true;
 	while (revoked_keys_take_new(&c->members.revoked, &admin))
 		news_alert(c, "admin_revoked", &admin,
 			"admin %s was revoked with the system key and can no longer change the membership",
@@ -171,8 +221,10 @@ void revocations_review_issuer(struct core *c)
 }
 
 /* The issuer is not reviewed on each change, because the standing snapshot usually arrives a moment later. */
-void revocations_review(struct core *c)
+void revocations_review(struct core *c, wall_t wall, mono_t now)
 {
+	if (has_asked_quorum(c, now))
+		mark_complete(c, wall, now);
 	store_if_changed(c);
 	revocations_sync_all(c);
 	revocations_review_issuer(c);

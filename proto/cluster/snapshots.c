@@ -165,18 +165,31 @@ void snapshots_review(struct core *c, bool time_is_up, mono_t now)
 	news_from_membership(c);
 }
 
+/* Returns NULL if a push on this connection can be evaluated now. */
+static const char *find_reason_to_postpone(const struct core *c, const struct link *l)
+{
+	if (!l || link_is_member(l))
+		return NULL;
+	if (c->configured && revocations_are_partial(c))
+		return "this node has not fetched the revoked admin keys from a member yet";
+	/* An admin has based the change on the backup. A node that is not identified yet is asked afterwards. */
+	if (core_is_unconfirmed(c) && !(l->speaks & CORE_SPEAKS_HEARTBEAT))
+		return RESTORE_TEXT;
+	return NULL;
+}
+
 void core_snapshot_in(struct core *c, uint64_t token, enum snapshot_source source, uint64_t conn, struct bytes json,
 	wall_t wall, mono_t now)
 {
 	struct link *l = conn ? link_find(c, conn) : NULL;
+	const char *postponed = find_reason_to_postpone(c, l);
 	struct membership_conn from;
 	enum accept_result result;
 	struct maddr remote;
 
-	/* An admin has based this change on the backup. A node that is not identified yet is asked afterwards. */
-	if (l && core_is_unconfirmed(c) && !link_is_member(l) && !(l->speaks & CORE_SPEAKS_HEARTBEAT)) {
+	if (postponed) {
 		membership_emit(&c->events, MEMBERSHIP_VERDICT, NULL)->u.verdict = (struct membership_verdict){
-			.token = token, .reason = SNAPSHOT_RATE_LIMITED, .error = RESTORE_TEXT};
+			.token = token, .reason = SNAPSHOT_RATE_LIMITED, .error = postponed};
 		news_from_membership(c);
 		return;
 	}
