@@ -52,7 +52,7 @@ struct backup_entry {
 struct backup {
 	/* Owned: {"peer_id","name","created_at","data_format","units","external_key","left_out"}. The last three are
 	 * the enabled units, whether the key is a systemd credential, and the configured files that are kept elsewhere.
-	 */
+	 * A newer backup also has the number of "voters". */
 	json_t *node;
 	struct backup_entry *entries;
 	size_t count;

@@ -236,18 +236,25 @@ static void note_left_out(struct collection *k, const json_t *config)
 
 static int describe_node(struct collection *k)
 {
-	json_t *id = NULL, *hello = NULL;
+	json_t *id = NULL, *hello = NULL, *list = NULL, *member;
+	size_t i, voters = 0;
 	char now[RFC3339_SIZE];
 	int code = rpc_call(k->c, "node.id", NULL, 0, &id);
 	const char *name = out_name(id, "peer_id");
 
 	if (!code)
 		code = rpc_call(k->c, "rpc.hello", NULL, 0, &hello);
+	if (!code)
+		code = rpc_call(k->c, "member.list", NULL, 0, &list);
+	json_array_foreach (json_object_get(list, "members"), i, member)
+		voters += !json_is_false(json_object_get(member, "voting"));
 	if (!code) /* a contested name ends in a question mark */
-		k->backup.node = json_pack("{s:s, s:o?, s:s, s:I, s:o}", "peer_id", out_text(id, "peer_id"), "name",
+		k->backup.node = json_pack("{s:s, s:o?, s:s, s:I, s:o, s:I}", "peer_id", out_text(id, "peer_id"), "name",
 			name ? json_stringn(name, strcspn(name, "?")) : NULL, "created_at",
 			rfc3339_text((wall_t){cli_now().sec, 0}, now), "data_format",
-			(json_int_t)out_number(hello, "data_format"), "units", list_enabled_units(&k->place));
+			(json_int_t)out_number(hello, "data_format"), "units", list_enabled_units(&k->place), "voters",
+			(json_int_t)voters);
+	json_decref(list);
 	json_decref(id);
 	json_decref(hello);
 	return code;

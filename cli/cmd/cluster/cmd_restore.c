@@ -247,6 +247,20 @@ static json_t *enable_units(const struct restore *r)
 
 /* ---- the command ---- */
 
+/* An earlier release did not record the number of voters. */
+static void warn_of_sole_voter(struct cli *c, const struct backup *b)
+{
+	const json_t *voters = json_object_get(b->node, "voters");
+
+	if (backup_is_generated(b) || (voters && json_integer_value(voters) != 1))
+		return;
+	out_note(c,
+		"warning: %s. If voters were added later and this node reaches no current member, a lease can have two "
+		"holders.",
+		voters ? "the backup shows a single voter" : "the backup may show a single voter");
+	out_note(c, "In that case, add a current member to init_connections in config.json before you start the node.");
+}
+
 static void print_valid(struct cli *c, json_t *r)
 {
 	backup_print(c, r);
@@ -313,6 +327,8 @@ int cmd_node_restore(struct cli *c)
 	if (!code && !backup_decode(&r.backup, buf_bytes(&archive)))
 		code = out_fail(c, CLI_DATAERR, NULL, "cannot restore %s: %s", c->argv[0], r.backup.error);
 	buf_deinit(&archive);
+	if (!code)
+		warn_of_sole_voter(c, &r.backup);
 	if (!code && cli_given(c, "dry-run"))
 		code = out_result(c, backup_describe(&r.backup), CLI_OK, print_valid);
 	else if (!code)

@@ -263,7 +263,8 @@ static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
 			"this node is not in a cluster, and the snapshot does not include it");
 	case PUBLISH_NO_QUORUM:
 		if (view.voters_online >= view.needed && view.outdated == CORE_UP_TO_DATE)
-			return call_fail(c, RPC_ERR_NO_QUORUM, "no quorum: " RESTORE_TEXT "; try again in 30 seconds");
+			return call_fail_with(
+				c, RPC_ERR_NO_QUORUM, NULL, "try again when the node is healthy", RESTORE_TEXT);
 		if (view.voters_online >= view.needed)
 			return call_fail(c, RPC_ERR_NO_QUORUM, "no quorum: this node's membership is outdated");
 		return call_fail(c, RPC_ERR_NO_QUORUM, "no quorum: %zu of %zu %s are online, %zu are needed",
