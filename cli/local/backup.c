@@ -122,7 +122,8 @@ static bool is_allowed(const struct backup_entry *e)
 		return matches(e, BACKUP_SYSTEMD "*.d");
 	return matches(e, BACKUP_SYSTEMD "p2pos*.d/*") || matches(e, BACKUP_SYSTEMD "*.d/" BACKUP_GUARDS) ||
 	       matches(e, BACKUP_KEY) || matches(e, BACKUP_DATABASE) || matches(e, BACKUP_CONTACTS) ||
-	       matches(e, BACKUP_FLOOR) || matches(e, BACKUP_INVITATION) || matches(e, BACKUP_SNAPSHOT);
+	       matches(e, BACKUP_FLOOR) || matches(e, BACKUP_INVITATION) || matches(e, BACKUP_SNAPSHOT) ||
+	       matches(e, BACKUP_KEY_RECORD);
 }
 
 static bool check_entry(struct backup *b, const struct backup_entry *e)

@@ -33,6 +33,7 @@
 #define BACKUP_CONTACTS   BACKUP_STATE "messages.db" /* with only the contacts and groups */
 #define BACKUP_FLOOR      BACKUP_STATE "p2pos.floor"
 #define BACKUP_INVITATION BACKUP_STATE "invitation.json"
+#define BACKUP_KEY_RECORD BACKUP_STATE "system-keys"
 #define BACKUP_SNAPSHOT   BACKUP_STATE "first-snapshot.json"
 #define BACKUP_CONFIG     BACKUP_ETC "config.json"
 #define BACKUP_GUARDS     "p2pos-*@????????.conf" /* cli/supervisor/unit/guard.c writes them */

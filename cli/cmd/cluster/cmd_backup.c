@@ -263,7 +263,7 @@ static int describe_node(struct collection *k)
 static int collect(struct collection *k)
 {
 	/* The floor is read before the database, so that it is not the newer of the two. */
-	static const char *const files[] = {BACKUP_KEY, BACKUP_FLOOR, BACKUP_INVITATION};
+	static const char *const files[] = {BACKUP_KEY, BACKUP_FLOOR, BACKUP_INVITATION, BACKUP_KEY_RECORD};
 	json_t *config = NULL;
 	int code = describe_node(k);
 

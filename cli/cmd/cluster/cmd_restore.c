@@ -22,6 +22,7 @@
 #include "cli/supervisor/process/child.h"
 #include "cli/ui/out.h"
 #include "config/file.h"
+#include "config/key_record.h"
 #include "proto/base/mem.h"
 
 #define SYSTEMCTL_MS 60000
@@ -125,6 +126,7 @@ static bool is_installed(const struct restore *r)
 {
 	const struct target key = {.entry = backup_find(&r->backup, BACKUP_KEY), .file = r->place.node_key};
 	const struct buf *text = &backup_find(&r->backup, BACKUP_CONFIG)->content;
+	struct system_keys first, keys;
 	json_t *generated, *current;
 	bool is_same_cluster;
 
@@ -134,7 +136,9 @@ static bool is_installed(const struct restore *r)
 	current = json_load_file(r->place.config, 0, NULL);
 	is_same_cluster =
 		json_equal(json_object_get(generated, "cluster_id"), json_object_get(current, "cluster_id")) &&
-		json_equal(json_object_get(generated, "system_pubkey"), json_object_get(current, "system_pubkey"));
+		system_keys_parse(bytes_str(out_text(generated, "system_pubkey")), &first) == 0 &&
+		system_keys_parse(bytes_str(out_text(current, "system_pubkey")), &keys) == 0 &&
+		key_record_is_related(r->place.dir, &keys, &first.at[0]);
 	json_decref(generated);
 	json_decref(current);
 	return is_same_cluster;

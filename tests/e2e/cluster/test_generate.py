@@ -147,8 +147,15 @@ class FirstStart(unittest.TestCase):
         self.assertEqual(node.ctl("once", "nightly", "--within", "1d", "--", "echo", "ran").out, "ran\n")
 
         node.ctl("config", "set", "node.name", "renamed")
+        other = self.cluster.add()
+        other.init()
+        node.ctl("admin", "trust", "add", other.config["system_pubkey"], "--yes")
+        edited = node.config
         self.assertFalse(restore(node.archive, node.dir).json["changed"])
-        self.assertEqual(node.config["node"]["name"], "renamed")
+        self.assertEqual((node.config, edited["node"]["name"]), (edited, "renamed"))
+        node.ctl("node", "backup", self.cluster.dir / "backup")
+        restore(self.cluster.dir / "backup", self.cluster.dir / "copy")
+        self.assertEqual((self.cluster.dir / "copy/system-keys").read_bytes(), (node.dir / "system-keys").read_bytes())
 
     def test_leases_work_after_a_server_that_never_started_is_removed(self):
         absent, second, third = self.cluster
