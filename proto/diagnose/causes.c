@@ -50,8 +50,8 @@ static const struct cause causes[CAUSE_COUNT] = {
 		.where = ON_SELF,
 		.fix = "add the key that your admin names: sudo p2posctl admin trust add KEY"},
 	[CAUSE_OUTDATED_PROOF] = {.word = "membership_outdated",
-		.text = "other members have a newer membership, but its admin proof has expired and too few members that "
-			"this node knows confirm it",
+		.text = "other members have a newer membership, but its admin proof has expired or is revoked, and too "
+			"few members that this node knows confirm it",
 		.where = "on a member that is up to date, ",
 		.fix = "renew the proof: p2posctl admin proof renew @admin.proof --system-key @system.key --out "
 		       "admin.proof; then sign the membership again: p2posctl member rollback 0 --admin-key "
