@@ -260,6 +260,8 @@ struct pg_follower {
 	int64_t find_wal_ms, repair_ms; /* PG_FIND_WAL, and a rewind or a rebuild, are due then */
 	unsigned searches;              /* that have found the WAL, in a row and without progress */
 	unsigned archive_crashes;       /* of the server while it read the archive */
+	unsigned starts;                /* since the server last followed, or was stopped by the service */
+	int64_t first_start_ms;
 	bool has_search_failed;
 	bool is_prefix, has_restarted, needs_archive, has_tried_archive;
 	enum pg_defect defect;
@@ -332,6 +334,8 @@ const char *pg_state_name(enum pg_state state);
 bool pg_machine_has_lease(const struct pg_machine *m);
 /* Is there a recorded primary that the copy should follow now? */
 bool pg_has_upstream(const struct pg_facts *f);
+/* Has the standby kept exiting for --start-timeout? Each attempt replays WAL, which looks like progress. */
+bool pg_is_crash_looping(const struct pg_machine *m);
 
 /* ---- readiness.c: as of the last step, without the lease ---- */
 

@@ -11,6 +11,7 @@
 #define REWIND_RETRY_MS  10000
 #define REBUILD_RETRY_MS 60000
 #define CRASHES_MAX      2    /* after more, restore_command may be the cause, and the archive is given up */
+#define LOOP_STARTS      3
 #define SETTLED_MS       2000 /* a fact that a reload or a newer record would change is acted on after this long */
 
 bool pg_has_upstream(const struct pg_facts *f)
@@ -52,6 +53,15 @@ bool pg_is_stalled(const struct pg_machine *m, const struct pg_facts *f)
 	if (r->is_paused || r->is_blocked)
 		return false;
 	return r->is_idle || pg_may_await_archive(r);
+}
+
+bool pg_is_crash_looping(const struct pg_machine *m)
+{
+	if (m->state != PG_STARTING && m->state != PG_JOINING)
+		return false;
+	if (m->follower.starts < LOOP_STARTS)
+		return false;
+	return m->now_ms - m->follower.first_start_ms >= m->options.start_timeout_ms;
 }
 
 bool pg_is_replay_held(const struct pg_machine *m, const struct pg_facts *f, struct pg_step *ret)
@@ -398,6 +408,7 @@ static struct pg_step step_following(struct pg_machine *m, const struct pg_facts
 	const struct pg_recovery *r = &f->server.recovery;
 
 	pg_enter(m, PG_FOLLOWING);
+	m->follower.starts = 0;
 	m->follower.has_tried_archive = false;
 	m->follower.archive_crashes = 0;
 	if (!r->uses_archive)
@@ -565,10 +576,24 @@ static void finish_start(struct pg_follower *w)
 	w->needs_archive = false;
 }
 
+static void count_starts(struct pg_machine *m)
+{
+	struct pg_follower *w = &m->follower;
+
+	if (m->action == PG_STOP_STANDBY || m->action == PG_REWIND)
+		w->starts = 0;
+	if (m->action != PG_START_STANDBY)
+		return;
+	if (w->starts == 0)
+		w->first_start_ms = m->now_ms;
+	w->starts++;
+}
+
 void pg_finish_standby(struct pg_machine *m, enum pg_outcome outcome, const char *error)
 {
 	struct pg_follower *w = &m->follower;
 
+	count_starts(m);
 	if (m->action == PG_DETACH)
 		w->attached_ms = 0;
 	if (m->action == PG_DETACH || m->action == PG_FIND_WAL || m->action == PG_REWIND)

@@ -85,6 +85,7 @@ void pg_update_status(struct pg_status *status, const struct pg_machine *machine
 	has_problem[PG_PROBLEM_NEEDS_REBUILD] = r.defect == PG_DEFECT_HISTORY;
 	has_problem[PG_PROBLEM_WAL_MISSING] = r.defect == PG_DEFECT_WAL_MISSING;
 	has_problem[PG_PROBLEM_NOT_STREAMING] = r.is_stalled && r.defect == PG_DEFECT_NONE;
+	has_problem[PG_PROBLEM_START_STALLED] = pg_is_crash_looping(machine);
 	has_problem[PG_PROBLEM_OPENED] = r.is_opened;
 	has_problem[PG_PROBLEM_OUTDATED] = f->server.program != PG_PROGRAM_CURRENT;
 	has_problem[PG_PROBLEM_ALONE] = is_primary && pg_is_alone(&machine->record);

@@ -4,6 +4,7 @@
 
 #include "proto/service/postgres/machine.h"
 #include "proto/service/postgres/prerequisites.h"
+#include "proto/service/postgres/summary.h"
 #include "tests/lib/p2ptest.h"
 
 #define POSITION 9000
@@ -240,6 +241,29 @@ static void a_starting_standby_is_rewound_only_if_it_is_idle_and_consistent(void
 	assert_int_equal(await_repair(&m, &f, PG_NO, START_MS), PG_REWIND);
 }
 
+static void a_standby_that_keeps_exiting_is_reported_until_it_follows(void **state)
+{
+	struct pg_facts f = make_starting_standby();
+	struct pg_status status = {0};
+	struct pg_machine m = fresh;
+
+	(void)state;
+	f.server = (struct pg_server_facts){.runs = PG_RUNS_NOTHING};
+	expect_action(&m, &f, PG_ATTACH, PG_DONE);
+	for (int i = 0; i <= 4; i++, f.now_ms += START_MS / 4) {
+		expect_action(&m, &f, PG_CLEAR_TARGETS, PG_DONE);
+		expect_action(&m, &f, PG_START_STANDBY, PG_DONE);
+		pg_update_status(&status, &m, &f);
+		assert_int_equal(status.has_problem[PG_PROBLEM_START_STALLED], i == 4);
+	}
+	f.server.runs = PG_RUNS_STANDBY;
+	f.server.recovery = (struct pg_recovery){PG_LINK_PRIMARY, .is_streaming = true};
+	assert_int_equal(step_after(&m, &f, 0), PG_FOLLOWING);
+	f.server.runs = PG_RUNS_STARTUP;
+	assert_int_equal(step_after(&m, &f, 0), PG_STARTING);
+	assert_false(pg_is_crash_looping(&m));
+}
+
 static void a_refused_connection_is_not_taken_for_another_history(void **state)
 {
 	struct pg_record adopted = record;
@@ -290,6 +314,7 @@ int main(void)
 		cmocka_unit_test(an_automatic_rebuild_waits_for_the_adopted_primary),
 		cmocka_unit_test(a_standby_that_cannot_open_is_restarted_once_and_then_asks_for_a_rebuild),
 		cmocka_unit_test(a_starting_standby_is_rewound_only_if_it_is_idle_and_consistent),
+		cmocka_unit_test(a_standby_that_keeps_exiting_is_reported_until_it_follows),
 		cmocka_unit_test(a_refused_connection_is_not_taken_for_another_history),
 		cmocka_unit_test(a_starting_standby_acknowledges_only_for_lack_of_others),
 	};
