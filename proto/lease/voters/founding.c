@@ -83,6 +83,19 @@ bool founding_has_restored_link(const struct leases *l)
 	return voters_are_agreed(l) && l->voters->are_all_lost;
 }
 
+/* If all voters have lost their promises, those are waited out. The previous voters may be long gone. */
+void founding_note_recovery(struct leases *l)
+{
+	if (!founding_has_restored_link(l))
+		return;
+	if (!voters_are_members(l))
+		return;
+	if (!voters_must_import(l))
+		return;
+	l->voters->imported = l->voters->config.epoch;
+	value_copy_forget(l);
+}
+
 bool founding_is_pending(const struct leases *l)
 {
 	const struct voters *v = l->voters;

@@ -207,6 +207,7 @@ static void try_to_recover(struct leases *l, mono_t now)
 		v->accepted_ballot = r->accepted_ballot;
 		v->accepted = r->value;
 	}
+	founding_note_recovery(l);
 	if (is_agreed)
 		v->is_recovered = true;
 	else

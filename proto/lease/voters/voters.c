@@ -346,15 +346,10 @@ void voters_learn(struct leases *l, const struct peer_id *from, const struct vot
 		return;
 	}
 	if (m->config.epoch > config->epoch) {
-		bool is_restored = founding_has_restored_link(l) && lease_is_non_voting(l, from);
-
+		if (founding_has_restored_link(l) && lease_is_non_voting(l, from))
+			l->voters->is_recovered = false; /* it has asked the voters of an outdated link */
 		l->voters->informer = *from;
 		voters_adopt(l, &m->config, now);
-		/* The promises of that epoch are lost and are waited out. Its previous voters may be long gone. */
-		if (is_restored && voters_are_members(l)) {
-			l->voters->imported = config->epoch;
-			value_copy_forget(l);
-		}
 	} else if (m->epoch > config->epoch) {
 		voters_suspect_lag(l, from, now);
 	}
