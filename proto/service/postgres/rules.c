@@ -121,7 +121,7 @@ static bool may_skip_timeline(const struct pg_record *r, const struct pg_copy *c
 	if (c->timeline != r->parent || c->is_replaced)
 		return false;
 	if (r->is_stopped)
-		return r->is_empty;
+		return r->is_empty && c->position >= r->fork;
 	if (pg_is_alone(r))
 		return false;
 	return r->quorum == 0 || r->standbys.count < r->quorum;
@@ -138,8 +138,6 @@ static bool check_lag(uint64_t lag, uint64_t max_lag, struct pg_reason *ret_why)
 static bool check_parent_copy(
 	const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag, struct pg_reason *ret_why)
 {
-	if (r->is_stopped && c->position < r->fork)
-		return pg_refuse(ret_why, "this copy lacks WAL of a primary that shut down cleanly");
 	if (r->is_stopped)
 		return true;
 	if (r->quorum > 0 && c->position < r->base)

@@ -660,7 +660,7 @@ static void after_a_clean_shutdown_only_an_empty_timeline_is_skipped(void **stat
 		expect_refusal(&r, copy_of("a", 2, r.fork), "on timeline 2");
 		r.is_empty = true;
 		assert_true(is_eligible(&r, copy_of("a", 2, r.fork)));
-		expect_refusal(&r, copy_of("a", 2, r.fork - 1), "shut down cleanly");
+		expect_refusal(&r, copy_of("a", 2, r.fork - 1), "on timeline 2");
 	}
 }
 
