@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/api/cluster/submission.h"
 #include "daemon/api/cluster/assist.h"
 #include "daemon/api/cluster/node_status.h"
 #include "daemon/api/messages/message_clients.h"
@@ -145,6 +146,17 @@ static bool may_use_leases(void *arg, const struct peer_id *peer)
 	return n->leases && lease_drive_serves(n->leases, peer);
 }
 
+static bool submit(void *arg, struct bytes json, uint64_t token,
+	void (*on_verdict)(void *verdict_arg, const struct core_verdict *v), void *verdict_arg)
+{
+	const struct node *n = arg;
+
+	if (!n->control || n->face.is_stopping)
+		return false;
+	submission_start(n->control, json, token, on_verdict, verdict_arg);
+	return true;
+}
+
 static json_t *list_problems(void *arg)
 {
 	const struct node *n = arg;
@@ -161,7 +173,7 @@ struct drive_watch wiring_drive(struct node *n)
 		.on_rejected = on_rejected,
 		.on_push = on_push, .on_pull = on_pull, .on_resolve = on_resolve, .who_is = who_is,
 		.expects = expects, .refuses_stranger = refuses_stranger, .relays_for_guests = relays_for_guests,
-		.may_use_leases = may_use_leases, .list_problems = list_problems};
+		.may_use_leases = may_use_leases, .list_problems = list_problems, .submit = submit};
 }
 
 /* ---- invitations ---- */

@@ -11,6 +11,7 @@
 #include "proto/base/err.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
+#include "proto/membership/authority.h"
 #include "proto/multi/maddr.h"
 #include "proto/p2pos/exchange.h"
 #include "proto/p2pos/protocols.h"
@@ -63,6 +64,10 @@ static bool holds_expected(struct publication *p, const char *to, const char *ex
 	int err = dialer_ask(p->c, to, &p->identity, PROTOCOL_MEMBERSHIP, BYTES_NONE, &answer, &why);
 	bool same = false;
 
+	/* Without a proof, a node knows only the admin who signed its snapshot. */
+	if (err && err != P2P_ERR_TIMEOUT && expected && peer_id_eq(&p->admin, &p->s->issuer))
+		err = dialer_ask_as_admin(
+			p->c, to, &p->identity, &p->s->proof, PROTOCOL_MEMBERSHIP, BYTES_NONE, &answer, &why);
 	if (err && !expected) {
 		same = true; /* it does not answer this admin, or not at all: the push will show */
 	} else if (err) {
@@ -101,6 +106,16 @@ static void note_applied(struct publication *p, const char *to, bool changed)
 			json_pack("{s:s,s:b}", "peer_id", peer_id_text(&id, text), "applied", 1));
 }
 
+static void print_push(const struct publication *p, struct buf *out)
+{
+	struct buf plain = BUF_INIT; /* neither buffer has a maximum */
+
+	(void)push_request_print(&plain, p->s);
+	(void)buf_put_str(out, cli_given(p->c, "force") ? "{" : AUTHORITY_ORDERED_PREFIX);
+	(void)buf_put(out, bytes_of(plain.data + 1, plain.len - 1));
+	buf_deinit(&plain);
+}
+
 static void push_to(struct publication *p, const char *to)
 {
 	struct buf question = BUF_INIT, answer = BUF_WITH_MAX(4096);
@@ -108,7 +123,7 @@ static void push_to(struct publication *p, const char *to)
 	const char *why;
 	int err;
 
-	(void)push_request_print(&question, p->s); /* no limit of its own */
+	print_push(p, &question);
 	err = dialer_ask(p->c, to, &p->identity, PROTOCOL_MEMBERSHIP_PUSH, buf_bytes(&question), &answer, &why);
 	if (err)
 		failed(p, to, exit_of(err), err_name(err), why);
@@ -124,7 +139,7 @@ static void push_to(struct publication *p, const char *to)
 		note_applied(p, to, strcmp(a.result, PUSH_RESULT_UNCHANGED) != 0);
 }
 
-/* A push is unconditional: the node only verifies that the snapshot is valid and newer. */
+/* The node orders a pushed snapshot, but does not check its effect. */
 static void push_unchecked(struct publication *p, const char *to, const char *why)
 {
 	bool was_changed = p->changed;
@@ -299,7 +314,7 @@ int publish_straight(struct cli *c, struct bytes text, out_printer *print)
 	if (!code)
 		r = json_pack("{s:b,s:b,s:b,s:s?,s:o,s:O,s:O,s:O}", "changed", p.changed, "applied", p.applied,
 			"confirmed", p.is_confirmed, "unconfirmed_because",
-			p.is_confirmed ? NULL : "the change was not ordered with concurrent ones", "snapshot",
+			p.is_confirmed ? NULL : "no node has reported a confirmation by the voters", "snapshot",
 			snapinfo(&s), "pushed", p.pushed, "failed", p.failed, "warnings", p.warnings);
 	snapshot_deinit(&s);
 	if (!code && !p.applied) {

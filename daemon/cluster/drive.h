@@ -53,6 +53,9 @@ struct drive_watch {
 	/* A snapshot that came over the wire was refused. `from` may be none. */
 	void (*on_rejected)(void *arg, enum snapshot_reason reason, enum snapshot_source source,
 		const struct peer_id *from);
+	/* submission_start(). Returns false, without a verdict, if that is not possible now. */
+	bool (*submit)(void *arg, struct bytes json, uint64_t token,
+		void (*on_verdict)(void *verdict_arg, const struct core_verdict *v), void *verdict_arg);
 	/* A peer has opened an admin session with this proof. */
 	void (*on_admin)(void *arg, const struct admin_proof *proof);
 	/* A push to, or a pull from, a member is over. */

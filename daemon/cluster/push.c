@@ -17,6 +17,7 @@ struct verdict_wait {
 	uint64_t token;
 	struct peer_id from;
 	struct ask_call *call; /* the pusher; NULL for the operator */
+	struct buf json;       /* of a non-member, until it has been submitted to the voters */
 	void (*on_verdict)(void *arg, const struct core_verdict *v);
 	void *arg;
 };
@@ -54,6 +55,7 @@ static void finish(struct drive *d, struct verdict_wait *w, const struct core_ve
 		answer(w->call, v);
 	else if (w->on_verdict)
 		w->on_verdict(w->arg, v);
+	buf_deinit(&w->json);
 	free(w);
 }
 
@@ -67,6 +69,25 @@ static struct verdict_wait *wait_new(struct drive *d)
 	return w;
 }
 
+static void on_submitted(void *arg, const struct core_verdict *v)
+{
+	push_verdict(arg, v);
+}
+
+/* Returns whether another verdict follows. That may have freed `w` already. */
+static bool submit(struct drive *d, struct verdict_wait *w)
+{
+	struct buf json = BUF_INIT;
+	bool is_submitted;
+
+	if (w->json.len == 0 || !d->watch.submit)
+		return false;
+	buf_swap(&json, &w->json);
+	is_submitted = d->watch.submit(d->watch.arg, buf_bytes(&json), w->token, on_submitted, d);
+	buf_deinit(&json);
+	return is_submitted;
+}
+
 void push_verdict(struct drive *d, const struct core_verdict *v)
 {
 	list_each(node, &d->verdicts) {
@@ -74,6 +95,8 @@ void push_verdict(struct drive *d, const struct core_verdict *v)
 
 		if (w->token != v->token)
 			continue;
+		if (v->reason == SNAPSHOT_UNCONFIRMED && submit(d, w))
+			return;
 		if (v->applied)
 			metric_inc(M_SNAPSHOTS, w->call ? "push" : "local",
 				v->unchanged ? "unchanged" : "applied");
@@ -103,6 +126,8 @@ static void on_question(void *arg, struct ask_call *call, int err, struct bytes 
 	w = wait_new(d);
 	w->call = call;
 	w->from = *ask_call_peer(call);
+	if (!core_is_member(d->o.core, &w->from))
+		(void)buf_put(&w->json, question); /* the buffer has no maximum */
 	core_snapshot_in(d->o.core, w->token, SNAPSHOT_PUSHED, ask_call_conn(call), question, drive_wall(d),
 		drive_now(d));
 	drive_wake(d);

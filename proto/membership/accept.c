@@ -382,7 +382,7 @@ static enum snapshot_reason check_authority(struct accept *a, const struct snaps
 }
 
 static enum accept_result accept_offer(struct accept *a, struct snapshot *take_s, enum snapshot_source source,
-	const struct membership_conn *from, uint64_t token, wall_t wall, mono_t now)
+	const struct membership_conn *from, uint64_t token, bool needs_reservation, wall_t wall, mono_t now)
 {
 	struct members *m = a->o.members;
 	enum accept_result result = ACCEPT_READ;
@@ -437,6 +437,8 @@ static enum accept_result accept_offer(struct accept *a, struct snapshot *take_s
 	keep_held(a, take_s, wall);
 	/* Only now, because a newer reset is adopted even from a revoked admin's snapshot. */
 	reason = check_authority(a, take_s, source, from, wall, now);
+	if (reason == SNAPSHOT_OK && needs_reservation)
+		reason = SNAPSHOT_UNCONFIRMED;
 	if (reason != SNAPSHOT_OK) {
 		reject(a, token, source, from, reason);
 		goto out;
@@ -497,6 +499,7 @@ enum accept_result accept_pushed(struct accept *a, uint64_t token, enum snapshot
 	const struct snapshot *known = by_text(a->o.members, json);
 	struct snapshot s = {0};
 	enum snapshot_reason reason;
+	bool needs_reservation = false;
 	int64_t busy;
 
 	assert(!from || from->remote);
@@ -516,9 +519,12 @@ enum accept_result accept_pushed(struct accept *a, uint64_t token, enum snapshot
 	}
 	accept_reset(a, &s, source, from);
 	note_sender_has(a, from, &s);
-	if (from)
+	if (from) {
 		claim(a, from, &s, wall);
-	return accept_offer(a, &s, source, from, token, wall, now);
+		needs_reservation = authority_needs_reservation(
+			a->o.members, &s, from, bytes_starts(json, bytes_str(AUTHORITY_ORDERED_PREFIX)));
+	}
+	return accept_offer(a, &s, source, from, token, needs_reservation, wall, now);
 }
 
 /* Nearly every answer carries the list that is in force here, as its text shows: a megabyte need
@@ -558,7 +564,7 @@ enum accept_result accept_pulled(
 		note_sender_has(a, from, &answer.snapshot);
 		if (m->has_held && snapshot_cmp(&answer.snapshot, &m->held) == 0)
 			confirm(a, from);
-		result = accept_offer(a, &answer.snapshot, SNAPSHOT_PULLED, from, 0, wall, now);
+		result = accept_offer(a, &answer.snapshot, SNAPSHOT_PULLED, from, 0, false, wall, now);
 	} else {
 		/* A member whose pull was refused before its approval does not pull again on this connection. */
 		spread_offer(a->o.spread, from);

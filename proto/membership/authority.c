@@ -23,6 +23,21 @@ bool authority_prefers(const struct members *m, const struct snapshot *s, const 
 	return snapshot_has_older_basis(other, s) || snapshot_cmp(s, other) > 0;
 }
 
+bool authority_needs_reservation(const struct members *m, const struct snapshot *s, const struct membership_conn *from,
+	bool has_ordered_prefix)
+{
+	if (!m->has_held)
+		return false;
+	if (snapshot_has_member(&m->held, from->peer)) /* it passes on what it has accepted */
+		return false;
+	if (snapshot_is_voter(s, from->peer)) /* likewise, but it joined while this node was away */
+		return false;
+	if (has_ordered_prefix)
+		return true;
+	/* A full admin's plain push is an override, as in the Go implementation. A limited key has none. */
+	return s->basis && !reset_is_exempt(&s->reset, s->hash);
+}
+
 bool authority_is_revoked(const struct members *m, const struct snapshot *s)
 {
 	return members_refuses(m, s) || members_refuses_basis(m, s, &s->reset);

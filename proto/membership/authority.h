@@ -18,6 +18,12 @@
 #include "proto/membership/conn.h"
 #include "proto/membership/members.h"
 
+/* A push that starts with this text is a new change, whose sender does not mean to override the voters. */
+#define AUTHORITY_ORDERED_PREFIX "{\"ordered\":true,"
+
+/* Must this node have the voters reserve the pushed snapshot before it applies it? */
+bool authority_needs_reservation(const struct members *m, const struct snapshot *s, const struct membership_conn *from,
+	bool has_ordered_prefix);
 /* Must this verified, newer snapshot wait in `late`? */
 bool authority_needs_voters(const struct members *m, const struct snapshot *s, wall_t wall);
 /* Does a revocation invalidate its issuer or its basis? */

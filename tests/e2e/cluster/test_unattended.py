@@ -133,7 +133,7 @@ class Fleet(unittest.TestCase):
         signed = first.ctl("member", "sign", "-", "--admin-key", self.cluster.admin_key, "--yes", stdin=draft).out
         slow.freeze()
         self.addCleanup(slow.thaw)
-        ctl("member", "publish", "-", "--to", first.addr, stdin=signed)
+        ctl("member", "publish", "-", "--to", first.addr, "--force", stdin=signed)
         leaver.wait_state("unconfigured")
         self.assertEqual(leaver.ask("member.leave")["handover"], "required")
         slow.thaw()
