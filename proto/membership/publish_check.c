@@ -43,6 +43,13 @@ enum publish_verdict publish_check(const struct publish_facts *f)
 	return f->state == CHANGE_NO_QUORUM ? PUBLISH_NO_QUORUM : PUBLISH_CHECK_EFFECT;
 }
 
+bool publish_is_dated_ahead(const struct snapshot *next, wall_t wall, int64_t skew_ms)
+{
+	if (reset_is_exempt(&next->reset, next->hash)) /* a revocation signs no date */
+		return false;
+	return wall_diff_ms(next->issued_at, wall) + skew_ms > SNAPSHOT_FUTURE_SEC * INT64_C(1000);
+}
+
 bool publish_drops_roles(const struct snapshot *next, const struct snapshot *current)
 {
 	if (next->reset.number <= current->reset.number)

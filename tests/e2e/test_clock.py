@@ -65,6 +65,9 @@ class Clock(unittest.TestCase):
             for record in c[0].rpc("status.cluster")["peers"]:
                 self.assertLessEqual(at(record["last_seen_at"]), at(c[0].rpc("status.local")["generated_at"]), record)
             self.signs_nothing(c, odd)
+            with unittest.mock.patch.dict(os.environ, odd.extra_env):
+                forced = odd.ctl("member", "rollback", "0", "--admin-key", c.admin_key, "--yes", "--force", check=False)
+            self.assertIn("ahead of the other members' clocks", forced.err)
             # Where the clock is right, everything goes on.
             c[0].json("member", "add", strangers(1)[0], "--admin-key", c.admin_key, "--yes")
             wait_until("it has it too", lambda: len(odd.members()) == 5)
@@ -110,13 +113,16 @@ class Clock(unittest.TestCase):
         with Cluster(3) as c:
             c.form()
             odd = c[2]
-            odd.stop()
+            for n in c:
+                n.stop()
             with unittest.mock.patch.dict(os.environ, an_hour_ahead()):
-                odd.start()
-                wait_until("it sees the others", lambda: odd.state == "healthy")
+                odd.start()  # alone, so it cannot know that its clock is wrong
                 odd.ctl("member", "remove", c[1].peer_id, "--admin-key", c.admin_key, "--yes", "--force")
                 self.assertEqual(len(odd.members()), 2)
                 odd.stop()
+            c[0].start()
+            c[1].start()
+            c.wait_full(c.nodes[:2])
             c[0].json("member", "add", strangers(1)[0], "--admin-key", c.admin_key, "--yes", "--force")
             odd.start()
             recover = "p2posctl member recover --system-key @system.key --admin-key @admin.key"

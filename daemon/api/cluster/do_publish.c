@@ -249,6 +249,10 @@ static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
 	if (answer)
 		return answer;
 	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
+	/* Without a reservation, nothing would tell the members that it undoes their changes at its date. */
+	if (facts.is_forced && view.has_skew && publish_is_dated_ahead(s, loop_wall(n->loop), view.skew_ms))
+		return call_fail_with(c, RPC_ERR_SNAPSHOT_REJECTED, json_pack("{s:s}", "detail", "future"), NULL,
+			"the snapshot is dated more than 5 minutes ahead of the other members' clocks");
 	facts.state = states[view.state];
 	key_pair_peer_id(n->identity, &facts.self);
 	switch (publish_check(&facts)) {
