@@ -201,13 +201,15 @@ count_rounds() { # program
   esac
 }
 stage_seeds() {
-  local program
+  local program first
   # shellcheck disable=SC2046 # a list of words
   lower_priority && build $(list_simulators) || return 1
   CASES=10000 build/sim/forecast || return 1
   SEEDS=1600 build/sim/postgres_forecast || return 1 # enough cases for its assertion of a rate
+  first=$(choose_seed)
+  SEEDS=$((first + 1000))-$((first + 1999)) SIM_TEST='any*' build/sim/years || return 1
   for program in $(list_simulators); do echo "$(count_rounds "$program") $program"; done |
-    record seeds xargs -L 1 -P "$(nproc)" tests/sim/fresh-seeds "$(choose_seed)"
+    record seeds xargs -L 1 -P "$(nproc)" tests/sim/fresh-seeds "$first"
 }
 stage_full_asan() { build check-asan-unit && SAMPLE=1 build check-asan-sim-small; }
 stage_planted() { lower_priority && build planted; }

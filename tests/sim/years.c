@@ -8,11 +8,13 @@
  * - a member that cannot catch up says so, and does after the documented remedy;
  * - connected members end with the same membership, and the audit of each reaches the first snapshot.
  *
+ * This follows the order of the guides. years_any_order.h has a second scenario, which does not.
  * WATCH=63 prints the operators' steps. */
 #include "proto/cluster/inspect.h"
 #include "proto/membership/revocation.h"
 #include "proto/trust/key_change.h"
 #include "tests/lib/seeds.h"
+#include "tests/sim/years_any_order.h"
 #include "tests/sim/years_cluster.h"
 
 #define SEEDS 4
@@ -455,6 +457,7 @@ static void trust_lasts_for_ten_years(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_teardown(any_order_of_commands_is_safe, end_any_order),
 		cmocka_unit_test_teardown(trust_lasts_for_ten_years, end_cluster),
 	};
 

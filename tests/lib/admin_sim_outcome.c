@@ -1,0 +1,223 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* admin_sim_outcome.c: what must hold once all servers run and are connected. */
+#include "tests/lib/admin_sim.h"
+
+#include "proto/cluster/inspect.h"
+#include "proto/cluster/trust.h"
+
+#define SETTLE_MS    180000
+#define POLL_MS      200
+#define ATTEMPTS_MAX 40
+#define PROBE_LEASE  1
+
+void admin_sim_end_faults(struct admin_sim *a)
+{
+	ADMIN_TRACE(a, "%s", "the faults end");
+	sim_heal(a->s);
+	for (unsigned node = 0; node < a->size; node++) {
+		a->s->nodes[node].wall_offset = a->s->nodes[node].disk_delay_ms = 0;
+		sim_start(a->s, node);
+	}
+	admin_sim_run(a, 1);
+}
+
+static void print_nodes(const struct admin_sim *a)
+{
+	for (unsigned node = 0; node < a->size; node++) {
+		struct leases_status status;
+
+		leases_status(a->s->nodes[node].leases, &status);
+		print_message("node %u: change %d, %s (%s), voter set %lld, %s, revoked %#llx\n", node, a->servers[node].held,
+			core_state_name(town_state(a->t, node)), a->t->nodes[node].reason,
+			status.epoch ? (long long)(status.epoch - a->first_epoch) : -1, leases_phase_name(status.phase),
+			(unsigned long long)admin_sim_read_revoked(a, node));
+	}
+}
+
+static void fail_outcome(struct admin_sim *a, const char *problem)
+{
+	print_nodes(a);
+	town_broken(a->t, NULL, "%s", problem);
+}
+
+/* A node that reports a later system key gets it, as its remedy says. */
+static void await(struct admin_sim *a, bool (*holds)(struct admin_sim *a), const char *problem)
+{
+	struct core_details details;
+
+	for (int64_t ms = 0; !holds(a); ms += POLL_MS) {
+		if (ms >= SETTLE_MS)
+			fail_outcome(a, problem);
+		admin_sim_run(a, POLL_MS);
+		for (unsigned node = 0; node < a->size; node++) {
+			core_inspect(town_core(a->t, node), town_now(a->t), &details);
+			if (details.rejection->why == SNAPSHOT_PROOF_SIGNATURE)
+				admin_sim_add_keys(a, node);
+		}
+	}
+}
+
+static bool are_all_idle(struct admin_sim *a)
+{
+	for (unsigned node = 0; node < a->size; node++)
+		if (!admin_sim_is_idle(a, node))
+			return false;
+	return true;
+}
+
+/* ---- the membership ---- */
+
+/* The remedy for each of these is another change. */
+static bool says_why_it_differs(struct admin_sim *a, unsigned node)
+{
+	const struct core *core = town_core(a->t, node);
+	struct core_details details;
+
+	core_inspect(core, town_now(a->t), &details);
+	return details.has_unconfirmed_snapshot || core_holds_revoked_snapshot(core);
+}
+
+static bool is_common(struct admin_sim *a, int change)
+{
+	if (!admin_sim_keeps(a, change, a->confirmed))
+		return false;
+	for (unsigned node = 0; node < a->size; node++) {
+		const bool is_member = a->changes[change].roles.members >> node & 1;
+
+		if (a->servers[node].held == change || says_why_it_differs(a, node))
+			continue;
+		if (is_member || town_state(a->t, node) == CORE_HEALTHY)
+			return false;
+	}
+	return true;
+}
+
+static bool have_converged(struct admin_sim *a)
+{
+	for (unsigned node = 0; node < a->size; node++)
+		if (is_common(a, a->servers[node].held))
+			return true;
+	return false;
+}
+
+static bool is_voter_ready(const struct admin_sim *a, unsigned node)
+{
+	struct voters_message *record;
+	bool is_ready;
+
+	if (a->s->nodes[node].origin != LEASES_ORIGIN_STORED)
+		return false;
+	if (voters_message_parse(sim_read_record(a->s, node), &record))
+		return false;
+	is_ready = record->standing == VOTER_KNOWN && !record->has_amnesia;
+	voters_message_free(record);
+	return is_ready;
+}
+
+static bool have_confirmed_membership(struct admin_sim *a)
+{
+	const struct roles roles = a->changes[a->confirmed].roles;
+
+	for (unsigned node = 0; node < a->size; node++) {
+		if (!(roles.members >> node & 1))
+			continue;
+		if (a->servers[node].held != a->confirmed || town_state(a->t, node) != CORE_HEALTHY)
+			return false;
+		if (sim_phase(a->s, node) != LEASES_PHASE_AGREED)
+			return false;
+		if (roles.voters >> node & 1 && !is_voter_ready(a, node))
+			return false;
+	}
+	return true;
+}
+
+/* The error asks for the interrupted revocation, recovery or rekey to be repeated. */
+static void repeat_key_work(struct admin_sim *a, unsigned node, unsigned admin)
+{
+	for (unsigned i = 0; i < a->admin_count && admin_sim_is_idle(a, node); i++)
+		if (a->revoked >> i & 1)
+			admin_sim_revoke(a, node, i);
+	if (admin_sim_is_idle(a, node))
+		admin_sim_recover(a, node, admin);
+	await(a, are_all_idle, "a command does not end");
+	if (admin_sim_find_key(a, node) + 1 == a->key_count)
+		return;
+	for (unsigned i = 0; i < a->size; i++)
+		admin_sim_add_keys(a, i);
+	admin_sim_rekey(a, node, admin);
+}
+
+/* A new admin signs the same members. */
+static void confirm_another_change(struct admin_sim *a)
+{
+	const unsigned admin = admin_sim_add_admin(a, false);
+
+	for (unsigned attempt = 0; attempt < ATTEMPTS_MAX * a->size; attempt++) {
+		const unsigned node = attempt % a->size;
+		const struct admin_server *server = &a->servers[node];
+
+		if (town_state(a->t, node) == CORE_HEALTHY) {
+			if (server->publisher.sequencer.outcome == SEQUENCER_KEY_CHANGE)
+				repeat_key_work(a, node, admin);
+			await(a, are_all_idle, "a command does not end");
+			admin_sim_change(a, node, &(struct admin_order){.admin = admin, .roles = a->changes[server->held].roles});
+			await(a, are_all_idle, "a command does not end");
+			if (a->confirmed == a->change_count - 1)
+				return;
+		}
+		admin_sim_run(a, 500);
+	}
+	fail_outcome(a, "no change can be confirmed");
+}
+
+/* ---- leases and revocations ---- */
+
+static bool is_probe_granted(struct admin_sim *a)
+{
+	return sim_holder(a->s, PROBE_LEASE) >= 0;
+}
+
+static void probe_leases(struct admin_sim *a)
+{
+	for (unsigned node = 0; node < a->size; node++)
+		sim_take(a->s, node, PROBE_LEASE, (struct leases_want){.term_ms = 5000, .margin_ms = 500}, true);
+	await(a, is_probe_granted, "leases are unavailable");
+	for (unsigned node = 0; node < a->size; node++)
+		sim_leave(a->s, node, PROBE_LEASE);
+}
+
+/* A replaced system key can revoke nothing, and its admins can sign nothing. A removed server informs no member. */
+static bool have_all_revocations(struct admin_sim *a)
+{
+	const unsigned members = a->changes[a->confirmed].roles.members;
+
+	for (unsigned node = 0; node < a->size; node++) {
+		if (!(members >> node & 1))
+			continue;
+		for (unsigned origin = 0; origin < a->size; origin++)
+			if (members >> origin & 1 && a->servers[origin].revoked[admin_sim_find_key(a, node)] & ~admin_sim_read_revoked(a, node))
+				return false;
+	}
+	return true;
+}
+
+static void pass_future_dates(struct admin_sim *a)
+{
+	for (int i = 0; i < a->change_count; i++)
+		if (wall_cmp(a->changes[i].snapshot.issued_at, town_true_wall(a->t)) > 0)
+			a->t->calendar_sec += 3600;
+}
+
+void admin_sim_settle(struct admin_sim *a)
+{
+	admin_sim_end_faults(a);
+	await(a, are_all_idle, "a command does not end");
+	ADMIN_TRACE(a, "%s", "settle");
+	pass_future_dates(a);
+	await(a, have_converged, "the members differ, and do not say why");
+	probe_leases(a);
+	confirm_another_change(a);
+	await(a, have_confirmed_membership, "a member does not follow the confirmed membership");
+	await(a, have_all_revocations, "a revocation does not reach all members");
+	a->may_start_chain = false;
+}
