@@ -25,6 +25,7 @@ struct pair {
 	bool has_path;   /* the network connects them, whatever their snapshots say */
 	bool has_connected;     /* and they have had a connection since */
 	bool listed;  /* the first node's snapshot lists both */
+	bool votes;   /* and the second as a voter */
 	bool killed;  /* the second node's process ended, which must be detected quickly */
 	bool queues;  /* the second node is frozen, and requests of the first wait in its socket buffer */
 	mono_t queued_until; /* when that last ended */
@@ -142,6 +143,13 @@ static void note_queued_requests(struct town *t, struct pair *p, unsigned a, uns
 		p->until = mono_max(p->until, p->queued_until);
 }
 
+static bool is_voter_for(const struct town *t, unsigned member, unsigned node)
+{
+	const struct snapshot *s = core_snapshot(t->nodes[node].core);
+
+	return s->non_voting_count == 0 || snapshot_is_voter(s, &t->nodes[member].id);
+}
+
 static void update_direct(struct town *t)
 {
 	unsigned n = t->o.nodes;
@@ -158,6 +166,7 @@ static void update_direct(struct town *t)
 				t->reach->direct[a][b / 64] &= ~(UINT64_C(1) << b % 64);
 			bool listed = is_running(t, a) && core_is_member(t->nodes[a].core, &t->nodes[a].id) &&
 				      core_is_member(t->nodes[a].core, &t->nodes[b].id);
+			bool votes = listed && is_voter_for(t, b, a);
 
 			note_queued_requests(t, p, a, b);
 			p->has_connected &= has_path && p->has_path && (p->listed || !listed);
@@ -165,6 +174,9 @@ static void update_direct(struct town *t)
 			 * connect. */
 			if ((has_path && !p->has_path) || (listed && !p->listed))
 				p->until = town_now(t);
+			if (votes && !p->votes) /* a member is probed at the rate of a voter only from its promotion on */
+				p->until = town_now(t);
+			p->votes = votes;
 			p->has_path = has_path;
 			p->listed = listed;
 		}
