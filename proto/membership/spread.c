@@ -264,6 +264,9 @@ void spread_sync_with(struct spread *s, const struct membership_conn *from, size
 
 		if (ours && l->spread->says_list == ours)
 			continue;
+		/* Voters pull only from voters, so they would never reconsider a snapshot that they have refused. */
+		if (!force && !snapshot_is_voter(&s->members->held, &s->self) && !l->spread->pushing)
+			l->spread->offered = (struct snapshot_stamp){0};
 		spread_queue_pull(s, l);
 		if (l->spread->pull_wanted)
 			(void)begin_pull(s, l->spread); /* else it waits for its turn */
