@@ -150,6 +150,17 @@ static bool is_voter_for(const struct town *t, unsigned member, unsigned node)
 	return s->non_voting_count == 0 || snapshot_is_voter(s, &t->nodes[member].id);
 }
 
+/* A non-voting member also counts the heartbeats that its new peer has received just before. */
+static void inherit_heartbeats(struct town *t, unsigned node, unsigned peer)
+{
+	for (unsigned i = 0; i < t->o.nodes; i++) {
+		struct pair *ours = &t->reach->pairs[node * t->o.nodes + i];
+		const struct pair *theirs = &t->reach->pairs[peer * t->o.nodes + i];
+
+		ours->until = mono_max(ours->until, theirs->reach ? town_now(t) : theirs->until);
+	}
+}
+
 static void update_direct(struct town *t)
 {
 	unsigned n = t->o.nodes;
@@ -176,6 +187,8 @@ static void update_direct(struct town *t)
 				p->until = town_now(t);
 			if (votes && !p->votes) /* a member is probed at the rate of a voter only from its promotion on */
 				p->until = town_now(t);
+			if (has_path && !p->has_path && listed && !is_voter_for(t, a, a))
+				inherit_heartbeats(t, a, b);
 			p->votes = votes;
 			p->has_path = has_path;
 			p->listed = listed;
