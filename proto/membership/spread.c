@@ -340,8 +340,7 @@ enum spread_push_result spread_push_done(struct spread *s, const struct membersh
 		if (is_member(l))
 			spread_queue_pull(s, l);
 	}
-	if (!l->is_leaving)
-		want_push(s, l); /* another list may be in force by now */
+	want_push(s, l); /* there may be a newer snapshot by now */
 	begin_pushes(s);
 	return err ? SPREAD_PUSH_FAILED : a.applied ? SPREAD_PUSH_APPLIED : SPREAD_PUSH_REFUSED;
 }

@@ -332,7 +332,7 @@ static void a_member_does_not_repeat_a_pull_that_timed_out(void **state)
 	stop_node(&n);
 }
 
-static void a_newer_snapshot_follows_a_failed_push_unless_the_peer_is_leaving(void **state)
+static void a_newer_snapshot_follows_a_failed_push_also_if_the_peer_is_leaving(void **state)
 {
 	struct node n;
 
@@ -346,7 +346,7 @@ static void a_newer_snapshot_follows_a_failed_push_unless_the_peer_is_leaving(vo
 	(void)spread_push_done(&n.s, &n.conn[0], BYTES_NONE, P2P_ERR_TIMEOUT);
 	assert_started(&n, 0, 1);
 	(void)spread_push_done(&n.s, &n.conn[1], BYTES_NONE, P2P_ERR_TIMEOUT);
-	assert_started(&n, 0, 0);
+	assert_started(&n, 0, 1);
 	stop_node(&n);
 }
 
@@ -367,7 +367,7 @@ int main(void)
 		cmocka_unit_test(a_mark_saves_the_push_only_if_it_is_that_of_the_current_snapshot),
 		cmocka_unit_test(a_deferred_push_waits_between_300_and_600_ms),
 		cmocka_unit_test(a_member_does_not_repeat_a_pull_that_timed_out),
-		cmocka_unit_test(a_newer_snapshot_follows_a_failed_push_unless_the_peer_is_leaving),
+		cmocka_unit_test(a_newer_snapshot_follows_a_failed_push_also_if_the_peer_is_leaving),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
