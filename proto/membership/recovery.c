@@ -1,8 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/membership/recovery.h"
 
+static bool has_unfinished_reset(const struct recovery *r)
+{
+	const int64_t current = r->current->reset.number;
+
+	return r->reserved.reset > current && reset_generation(r->reserved.reset) == reset_generation(current);
+}
+
 bool recovery_is_needed(const struct recovery *r)
 {
+	if (has_unfinished_reset(r))
+		return true;
 	return wall_cmp(r->current->issued_at, r->now) > 0 || wall_cmp(r->reserved.issued_at, r->now) > 0;
 }
 
@@ -24,6 +33,8 @@ static struct reset build_reset(const struct recovery *r)
 {
 	struct reset reset = reset_after(&r->current->reset, r->now, NULL);
 
+	if (has_unfinished_reset(r)) /* some node may have applied it */
+		reset.number = r->reserved.reset + 1;
 	void_if_ahead(&reset, &r->reserved);
 	for (size_t i = 0; i < r->history_count; i++)
 		void_if_ahead(&reset, &r->history[i]);

@@ -13,10 +13,10 @@ struct recovery {
 	wall_t now;
 	const struct snapshot_stamp *history; /* the snapshots that this node has accepted, newest first */
 	size_t history_count;
-	struct snapshot_stamp reserved; /* a future-dated snapshot that only another node has; zero if there is none */
+	struct snapshot_stamp reserved; /* from sequencer_find_recoverable(); zero if there is none */
 };
 
-/* Returns whether the current or the reserved snapshot is dated in the future. */
+/* Returns whether the current or the reserved snapshot is dated in the future, or a reset is unfinished. */
 bool recovery_is_needed(const struct recovery *r);
 
 /* Counts the online members by the snapshot that they have. Members whose snapshot is unknown are in neither count. */

@@ -175,7 +175,7 @@ static bool is_outranked(const struct sequencer *s, const struct sequencer_facts
 	return could_adopt_reset(reserved, next, core_snapshot(f->core));
 }
 
-const struct snapshot_stamp *sequencer_find_dated_ahead(
+static const struct snapshot_stamp *find_dated_ahead(
 	const struct sequencer *s, const struct snapshot_stamp *next, const struct snapshot *current, wall_t wall)
 {
 	const struct snapshot_stamp *reserved = &s->record.reserved;
@@ -193,9 +193,21 @@ const struct snapshot_stamp *sequencer_find_dated_ahead(
 	return wall_cmp(reserved->issued_at, wall) > 0 ? reserved : NULL;
 }
 
+const struct snapshot_stamp *sequencer_find_recoverable(
+	const struct sequencer *s, const struct snapshot *current, wall_t wall)
+{
+	const struct snapshot_stamp *reserved = &s->record.reserved, stamp = snapshot_stamp(current);
+
+	if (is_same(reserved, &s->record.confirmed))
+		return NULL;
+	if (reserved->reset > stamp.reset && reset_generation(reserved->reset) == reset_generation(stamp.reset))
+		return reserved;
+	return find_dated_ahead(s, &stamp, current, wall);
+}
+
 static bool is_blocked_by_date(const struct sequencer *s, const struct sequencer_facts *f)
 {
-	return sequencer_find_dated_ahead(s, &s->change.next, core_snapshot(f->core), f->wall) != NULL;
+	return find_dated_ahead(s, &s->change.next, core_snapshot(f->core), f->wall) != NULL;
 }
 
 /* A demoted voter counts as removed. */
@@ -309,6 +321,13 @@ static bool may_lack_confirmed(
 	return !is_on_quorum(s, f, EVIDENCE_SHOWN);
 }
 
+/* A revocation keeps the snapshot, and voids no other. */
+static bool is_recovery(const struct sequencer_change *c)
+{
+	assert(c->mode == SEQUENCER_RESETTING);
+	return memcmp(c->next.hash, c->base.hash, SNAPSHOT_HASH_BYTES) != 0;
+}
+
 /* An open reservation with a later date keeps that date, because its snapshot may still adopt the reset. */
 static struct snapshot_stamp choose_reservation(const struct sequencer *s, const struct sequencer_facts *f)
 {
@@ -321,7 +340,22 @@ static struct snapshot_stamp choose_reservation(const struct sequencer *s, const
 	if (!could_adopt_reset(&open, &s->change.next, core_snapshot(f->core)))
 		return s->change.next;
 	open.reset = s->change.next.reset;
+	/* The start of the hash suffices to void that snapshot. The rest tells two recoveries apart. */
+	if (is_recovery(&s->change))
+		memcpy(open.hash + RESET_VOID_BYTES, s->change.next.hash, SNAPSHOT_HASH_BYTES - RESET_VOID_BYTES);
 	return open;
+}
+
+/* The reservation hides the date of an unfinished recovery, which could win against another with the same number. */
+static bool may_reserve_reset(const struct sequencer *s)
+{
+	const struct sequencer_change *c = &s->change;
+
+	if (c->mode != SEQUENCER_RESETTING)
+		return false;
+	if (s->record.reserved.reset != c->next.reset)
+		return s->record.reserved.reset < c->next.reset;
+	return !is_recovery(c);
 }
 
 /* Returns whether the change needs more than a base that includes the confirmed snapshot. */
@@ -350,8 +384,10 @@ static enum sequencer_action reserve(struct sequencer *s, const struct sequencer
 		return apply(s);
 	if (must_wait_for_other_change(s, f->now))
 		return read_record(s, f);
-	if (c->mode == SEQUENCER_RESETTING && s->record.reserved.reset <= c->next.reset)
+	if (may_reserve_reset(s))
 		return swap_record(s, &next);
+	if (c->mode == SEQUENCER_RESETTING)
+		return finish(s, SEQUENCER_KEY_CHANGE);
 	if (is_blocked_by_date(s, f))
 		return c->mode == SEQUENCER_FORCED ? apply(s) : finish(s, SEQUENCER_DATED_AHEAD);
 	if (s->record.reserved.reset > c->next.reset)

@@ -120,10 +120,10 @@ struct sequencer_facts {
 void sequencer_start(struct sequencer *s, const struct sequencer_change *change, const struct sequencer_facts *f);
 enum sequencer_action sequencer_step(struct sequencer *s, const struct sequencer_facts *f);
 
-/* Returns the reservation, as last read, of a future-dated snapshot that would replace `next`; otherwise NULL.
- * `current` is this node's snapshot. */
-const struct snapshot_stamp *sequencer_find_dated_ahead(
-	const struct sequencer *s, const struct snapshot_stamp *next, const struct snapshot *current, wall_t wall);
+/* Returns the reservation, as last read, if it blocks changes until a recovery: that of a future-dated snapshot, or of
+ * an unfinished reset. Otherwise NULL. `current` is this node's snapshot. */
+const struct snapshot_stamp *sequencer_find_recoverable(
+	const struct sequencer *s, const struct snapshot *current, wall_t wall);
 
 void sequencer_note_value(struct sequencer *s, enum leases_value_outcome outcome, struct bytes text, mono_t now);
 void sequencer_note_verdict(struct sequencer *s, bool is_applied, mono_t now);

@@ -141,6 +141,7 @@ RESULT(member.get, "")
 TYPE(ReservedSnapshot, "A snapshot that a node has begun to publish.")
 	FIELD(issued_at, Time, "")
 	FIELD(hash, text, "")
+	ADDED(reset, uint, "the number of its reset")
 
 TYPE(KnownAdmin, "An admin whose proof a member has seen in use.")
 	FIELD(peer_id, Id, "")
@@ -155,7 +156,7 @@ RESULT(member.history, "")
 	ADDED(revoked_admins, [Id], "every revoked admin key, ending with the most recent")
 	ADDED(admins, [KnownAdmin]|null, "null unless requested")
 	ADDED(dated_ahead, ReservedSnapshot|null,
-		"a future-dated one that blocks changes, as of the last `member.publish` or `member.confirm` here")
+		"one that needs `member recover`, as of the last `member.publish` or `member.confirm` here")
 
 TYPE(JoinRequest, "")
 	FIELD(peer_id, Id, "")

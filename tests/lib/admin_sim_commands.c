@@ -224,16 +224,16 @@ void admin_sim_revoke(struct admin_sim *a, unsigned node, unsigned admin)
 		town_fail(a->t, node, "the revocation has no effect");
 }
 
-static struct snapshot_stamp fetch_reserved(struct admin_sim *a, unsigned node)
+static struct snapshot_stamp fetch_reserved(struct admin_sim *a, unsigned node, bool asks_voters)
 {
+	const struct sequencer *sequencer = &a->servers[node].publisher.sequencer;
 	const struct snapshot_stamp *reserved;
-	struct snapshot_stamp held;
 
-	admin_sim_confirm(a, node);
+	if (asks_voters)
+		admin_sim_confirm(a, node);
 	while (!admin_sim_is_idle(a, node))
 		admin_sim_run(a, SEQUENCER_STEP_MS);
-	held = snapshot_stamp(get_held(a, node));
-	reserved = sequencer_find_dated_ahead(&a->servers[node].publisher.sequencer, &held, get_held(a, node), town_wall(a->t, node));
+	reserved = sequencer_find_recoverable(sequencer, get_held(a, node), town_wall(a->t, node));
 	return reserved ? *reserved : (struct snapshot_stamp){0};
 }
 
@@ -263,8 +263,7 @@ void admin_sim_recover(struct admin_sim *a, unsigned node, unsigned admin)
 	struct snapshot fresh;
 	unsigned key;
 
-	if (!recovery_is_needed(&r))
-		r.reserved = fetch_reserved(a, node);
+	r.reserved = fetch_reserved(a, node, !recovery_is_needed(&r));
 	poll = poll_voters(a, node);
 	r.current = get_held(a, node);
 	if (!recovery_is_needed(&r) || !recovery_may_start_here(&poll))

@@ -704,6 +704,8 @@ export interface NodeReport {
 export interface ReservedSnapshot {
 	issued_at: Time;
 	hash: string;
+	/** the number of its reset */
+	reset?: number;
 }
 
 /** An admin whose proof a member has seen in use. */
@@ -1939,7 +1941,7 @@ export interface Results {
 		revoked_admins?: Id[];
 		/** null unless requested */
 		admins?: KnownAdmin[] | null;
-		/** a future-dated one that blocks changes, as of the last `member.publish` or `member.confirm` here */
+		/** one that needs `member recover`, as of the last `member.publish` or `member.confirm` here */
 		dated_ahead?: ReservedSnapshot | null;
 		revoked_admins_names?: (string | null)[];
 	};

@@ -41,8 +41,8 @@ static int fetch_current(struct cli *c, struct snapshot *ret)
 	return code;
 }
 
-/* Leaves `ret` unchanged if no other node has reserved a future-dated snapshot. */
-static int fetch_reserved(struct cli *c, struct snapshot_stamp *ret)
+/* Leaves `ret` unchanged if the node knows of no reservation that blocks changes. */
+static int fetch_reserved(struct cli *c, bool asks_voters, struct snapshot_stamp *ret)
 {
 	struct snapshot_stamp stamp = {0};
 	char reason[32];
@@ -50,11 +50,13 @@ static int fetch_reserved(struct cli *c, struct snapshot_stamp *ret)
 	int code;
 
 	/* Makes the node read the reservation. Whether it can confirm its own snapshot does not matter. */
-	(void)rpc_try(c, "member.confirm", NULL, CHANGE_PUBLISH_MS, &r, reason);
+	if (asks_voters)
+		(void)rpc_try(c, "member.confirm", NULL, CHANGE_PUBLISH_MS, &r, reason);
 	json_decref(r);
 	code = rpc_call(c, "member.history", NULL, 0, &r);
 	if (code)
 		return code;
+	stamp.reset = json_integer_value(json_object_get(json_object_get(r, "dated_ahead"), "reset"));
 	if (history_parse_stamp(json_object_get(r, "dated_ahead"), &stamp))
 		*ret = stamp;
 	json_decref(r);
@@ -170,8 +172,8 @@ static int recover(struct cli *c, struct recover_command *y)
 	char at[RFC3339_SIZE];
 	int code = fetch_current(c, &y->current);
 
-	if (!code && !recovery_is_needed(&y->recovery)) {
-		code = fetch_reserved(c, &y->recovery.reserved);
+	if (!code) {
+		code = fetch_reserved(c, !recovery_is_needed(&y->recovery), &y->recovery.reserved);
 		snapshot_deinit(&y->current); /* the node may have received a newer one meanwhile */
 		if (!code)
 			code = fetch_current(c, &y->current);

@@ -234,7 +234,8 @@ static json_t *describe_dated_ahead(const struct control *c)
 
 	if (!s)
 		return json_null();
-	return json_pack("{s:o, s:o}", "issued_at", shape_stamp(s->issued_at), "hash", shape_hash(s->hash));
+	return json_pack("{s:o, s:o, s:I}", "issued_at", shape_stamp(s->issued_at), "hash", shape_hash(s->hash),
+		"reset", (json_int_t)s->reset);
 }
 
 static json_t *history_row(const struct core *core, const struct store_row *r)

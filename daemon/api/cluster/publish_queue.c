@@ -128,12 +128,10 @@ bool publish_queue_is_full(const struct control *c)
 const struct snapshot_stamp *publish_queue_find_dated_ahead(const struct control *c)
 {
 	const struct snapshot *current = core_snapshot(c->node->core);
-	struct snapshot_stamp stamp;
 
 	if (!c->publish_queue || !current)
 		return NULL;
-	stamp = snapshot_stamp(current);
-	return sequencer_find_dated_ahead(&c->publish_queue->sequencer, &stamp, current, loop_wall(c->loop));
+	return sequencer_find_recoverable(&c->publish_queue->sequencer, current, loop_wall(c->loop));
 }
 
 void publish_queue_add(struct control *c, struct publish_job *job)

@@ -20,7 +20,7 @@ struct publish_job {
 };
 
 bool publish_queue_is_full(const struct control *c);
-/* sequencer_find_dated_ahead() for the current snapshot. */
+/* sequencer_find_recoverable() for the current snapshot. */
 const struct snapshot_stamp *publish_queue_find_dated_ahead(const struct control *c);
 /* The callbacks run after this has returned. */
 void publish_queue_add(struct control *c, struct publish_job *job);

@@ -73,6 +73,21 @@ static void the_new_snapshot_has_the_same_members_and_supersedes_the_current_one
 	snapshot_deinit(&current);
 }
 
+static void a_recovery_outranks_an_unfinished_reset_but_no_rekey(void **state)
+{
+	struct snapshot current = snapshot_of(NOW, 3), fresh = {0};
+	struct recovery r = {.current = &current, .now = at(AHEAD), .reserved = {.reset = 1, .issued_at = at(NOW)}};
+
+	(void)state;
+	assert_true(recovery_is_needed(&r));
+	assert_int_equal(sign(&r, &fresh), SNAPSHOT_OK);
+	assert_int_equal(fresh.reset.number, 2);
+	r.reserved.reset = RESET_GENERATION_SIZE;
+	assert_false(recovery_is_needed(&r));
+	snapshot_deinit(&fresh);
+	snapshot_deinit(&current);
+}
+
 static void every_future_snapshot_is_voided_until_the_latest_date(void **state)
 {
 	const struct snapshot_stamp history[] = {make_stamp("2026-03-01T13:00:00Z", 1), make_stamp(AHEAD, 2),
@@ -125,6 +140,7 @@ int main(void)
 		cmocka_unit_test(only_a_snapshot_from_the_future_needs_a_recovery),
 		cmocka_unit_test(a_node_that_most_members_disagree_with_may_not_recover),
 		cmocka_unit_test(the_new_snapshot_has_the_same_members_and_supersedes_the_current_one),
+		cmocka_unit_test(a_recovery_outranks_an_unfinished_reset_but_no_rekey),
 		cmocka_unit_test(every_future_snapshot_is_voided_until_the_latest_date),
 		cmocka_unit_test(earlier_revocations_and_voided_snapshots_carry_over),
 		cmocka_unit_test(a_proof_that_is_not_valid_now_cannot_sign),
