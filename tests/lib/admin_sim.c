@@ -49,7 +49,8 @@ bool admin_sim_keeps(const struct admin_sim *a, int change, int confirmed)
 	for (; change >= 0; change = a->changes[change].parent) {
 		if (change == confirmed)
 			return true;
-		if (a->changes[change].is_stolen && a->changes[change].roles.voters == a->changes[confirmed].roles.voters)
+		if (a->changes[change].is_stolen &&
+			a->changes[change].roles.voters == a->changes[confirmed].roles.voters)
 			return true;
 	}
 	return false;
@@ -91,7 +92,8 @@ static void on_core_decision(unsigned node, const struct core_decision *d)
 		return;
 	sim_history_put(&server->history, d->u.membership.snapshot);
 	server->held = find_change(a, d->u.membership.snapshot);
-	ADMIN_TRACE(a, "  %u holds %d with reset %lld", node, server->held, (long long)d->u.membership.snapshot->reset.number);
+	ADMIN_TRACE(a, "  %u holds %d with reset %lld", node, server->held,
+		(long long)d->u.membership.snapshot->reset.number);
 	while (confirmed >= 0 && !a->changes[confirmed].is_confirmed)
 		confirmed = a->changes[confirmed].parent;
 	if (confirmed < 0 || admin_sim_keeps(a, server->held, a->confirmed))
@@ -155,7 +157,8 @@ static void finish_command(struct admin_sim *a, unsigned node)
 		return;
 	if (server->reset_count > 0) {
 		/* It fails if yet another key has become current. */
-		(void)core_add_revocations(town_core(a->t, node), server->resets, server->reset_count, NOW(a->t, &a->t->nodes[node]));
+		(void)core_add_revocations(
+			town_core(a->t, node), server->resets, server->reset_count, NOW(a->t, &a->t->nodes[node]));
 		town_drain(a->t, &a->t->nodes[node]);
 	}
 }
@@ -272,7 +275,8 @@ struct admin_sim *admin_sim_new(uint64_t seed, unsigned size, unsigned founders)
 	a->keys[a->key_count++] = a->t->system;
 	a->admins[a->admin_count++] = a->t->admins[0];
 	a->may_start_chain = true;
-	a->changes[a->change_count++] = (struct signed_change){.roles = {first, first}, .parent = -1, .is_confirmed = true};
+	a->changes[a->change_count++] =
+		(struct signed_change){.roles = {first, first}, .parent = -1, .is_confirmed = true};
 	assert_ok(snapshot_parse(buf_bytes(&a->s->lists[0].raw), &a->changes[0].snapshot, NULL));
 	for (unsigned node = 0; node < founders; node++)
 		sim_history_put(&a->servers[node].history, &a->changes[0].snapshot);

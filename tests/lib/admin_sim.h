@@ -19,8 +19,9 @@
 
 #define ADMIN_SIM_KEYS 3 /* system keys; a further rekey does nothing */
 
-#define ADMIN_TRACE(a, format, ...) \
-	((a)->t->watched ? print_message("%10.3f " format "\n", (double)town_now((a)->t).ns / 1e9, __VA_ARGS__) : (void)0)
+#define ADMIN_TRACE(a, format, ...)                                                                                    \
+	((a)->t->watched ? print_message("%10.3f " format "\n", (double)town_now((a)->t).ns / 1e9, __VA_ARGS__)        \
+			 : (void)0)
 
 /* Bitmaps of nodes. */
 struct roles {

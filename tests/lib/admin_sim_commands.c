@@ -70,7 +70,8 @@ static struct signed_change *seal_change(
 	struct buf text = BUF_INIT;
 
 	assert_true(a->change_count < ADMIN_SIM_CHANGES);
-	*next = (struct signed_change){.snapshot = *take_prepared, .roles = order->roles, .parent = base, .admin = order->admin};
+	*next = (struct signed_change){
+		.snapshot = *take_prepared, .roles = order->roles, .parent = base, .admin = order->admin};
 	assert_ok(snapshot_signed_text(&text, &next->snapshot));
 	key_sign(&a->admins[order->admin], buf_bytes(&text), sig);
 	buf_deinit(&text);
@@ -191,12 +192,15 @@ static void attempt_revocation(struct admin_sim *a, unsigned node, unsigned admi
 	for (size_t i = 0; i < r.history_count; i++) {
 		r.history[i].issuer = history[i]->issuer;
 		r.history[i].issued_at = history[i]->issued_at;
-		r.history[i].is_revoked = revoked_keys_refuses(set, &history[i]->issuer, history[i]->hash, &r.current->reset);
+		r.history[i].is_revoked =
+			revoked_keys_refuses(set, &history[i]->issuer, history[i]->hash, &r.current->reset);
 		memcpy(r.history[i].hash, history[i]->hash, SNAPSHOT_HASH_BYTES);
 	}
 	if (revocation_plan(&r) == REVOCATION_NEEDED) {
-		assert_ok(snapshot_parse(sim_history_find(&a->servers[node].history, r.history[r.standing].hash), &standing, NULL));
-		assert_int_equal(revocation_sign(&r, &a->keys[admin_sim_find_key(a, node)], &standing), REVOCATION_SIGNED);
+		assert_ok(snapshot_parse(
+			sim_history_find(&a->servers[node].history, r.history[r.standing].hash), &standing, NULL));
+		assert_int_equal(
+			revocation_sign(&r, &a->keys[admin_sim_find_key(a, node)], &standing), REVOCATION_SIGNED);
 		revoke_key(a, node, admin, &r);
 		publish(a, node, &standing);
 		snapshot_deinit(&standing);
@@ -287,13 +291,15 @@ void admin_sim_rekey(struct admin_sim *a, unsigned node, unsigned admin)
 	const struct revoked_keys *set = core_revoked_keys(core);
 	const struct admin_order order = {.admin = admin, .roles = a->changes[server->held].roles};
 	struct peer_id *revoked = revoked_keys_list(set);
-	const struct key_change k = {core_snapshot(core), *core_system_key(core), revoked, set->count, &a->keys[a->key_count - 1]};
+	const struct key_change k = {
+		core_snapshot(core), *core_system_key(core), revoked, set->count, &a->keys[a->key_count - 1]};
 	struct signed_change *next = sign_change(a, node, server->held, &order, a->key_count - 1);
 
 	ADMIN_TRACE(a, "  with system key %u", a->key_count - 1);
 	assert_ok(key_change_sign_snapshot(&k, &next->snapshot));
 	publish(a, node, &next->snapshot);
-	while (key_change_sign_revocations(&k, &next->snapshot, server->reset_count, &server->resets[server->reset_count]))
+	while (key_change_sign_revocations(
+		&k, &next->snapshot, server->reset_count, &server->resets[server->reset_count]))
 		server->reset_count++;
 	free(revoked);
 }

@@ -27,8 +27,8 @@ static void print_nodes(const struct admin_sim *a)
 		struct leases_status status;
 
 		leases_status(a->s->nodes[node].leases, &status);
-		print_message("node %u: change %d, %s (%s), voter set %lld, %s, revoked %#llx\n", node, a->servers[node].held,
-			core_state_name(town_state(a->t, node)), a->t->nodes[node].reason,
+		print_message("node %u: change %d, %s (%s), voter set %lld, %s, revoked %#llx\n", node,
+			a->servers[node].held, core_state_name(town_state(a->t, node)), a->t->nodes[node].reason,
 			status.epoch ? (long long)(status.epoch - a->first_epoch) : -1, leases_phase_name(status.phase),
 			(unsigned long long)admin_sim_read_revoked(a, node));
 	}
@@ -160,7 +160,8 @@ static void confirm_another_change(struct admin_sim *a)
 			if (server->publisher.sequencer.outcome == SEQUENCER_KEY_CHANGE)
 				repeat_key_work(a, node, admin);
 			await(a, are_all_idle, "a command does not end");
-			admin_sim_change(a, node, &(struct admin_order){.admin = admin, .roles = a->changes[server->held].roles});
+			admin_sim_change(a, node,
+				&(struct admin_order){.admin = admin, .roles = a->changes[server->held].roles});
 			await(a, are_all_idle, "a command does not end");
 			if (a->confirmed == a->change_count - 1)
 				return;
@@ -195,7 +196,8 @@ static bool have_all_revocations(struct admin_sim *a)
 		if (!(members >> node & 1))
 			continue;
 		for (unsigned origin = 0; origin < a->size; origin++)
-			if (members >> origin & 1 && a->servers[origin].revoked[admin_sim_find_key(a, node)] & ~admin_sim_read_revoked(a, node))
+			if (members >> origin & 1 && a->servers[origin].revoked[admin_sim_find_key(a, node)] &
+							     ~admin_sim_read_revoked(a, node))
 				return false;
 	}
 	return true;

@@ -84,9 +84,10 @@ static struct outlook predict_outlook(const struct daemon *d, const struct snaps
 #undef X
 	};
 	const struct leases_status *leases = leases_were_used(d->node->leases) ? &d->leases : NULL;
-	struct node_facts cluster =
-		node_facts_collect(&(struct node_sources){.core = d->core, .leases = leases, .wall = d->wall, .now = d->now});
-	struct operation op = {.kind = OPERATION_PUBLISH, .change.members = {.is_present = is_new_member_present, .arg = d}};
+	struct node_facts cluster = node_facts_collect(
+		&(struct node_sources){.core = d->core, .leases = leases, .wall = d->wall, .now = d->now});
+	struct operation op = {
+		.kind = OPERATION_PUBLISH, .change.members = {.is_present = is_new_member_present, .arg = d}};
 	struct change_facts facts = {.self = d->node->id, .current = d->held};
 	struct member_list *after = &op.change.members.list;
 	const struct consequence *blocker;
@@ -114,8 +115,10 @@ static struct outlook predict_outlook(const struct daemon *d, const struct snaps
 
 static enum snapshot_reason validate_snapshot(const struct daemon *d, const struct snapshot *s)
 {
-	const struct snapshot_rules rules = {
-		.cluster_id = "town", .source = SNAPSHOT_LOCAL, .system = core_select_system_key(d->core, s), .now = d->wall};
+	const struct snapshot_rules rules = {.cluster_id = "town",
+		.source = SNAPSHOT_LOCAL,
+		.system = core_select_system_key(d->core, s),
+		.now = d->wall};
 	enum snapshot_reason reason;
 
 	if (snapshot_check(s, &rules, &reason))
@@ -127,7 +130,8 @@ static enum snapshot_reason validate_snapshot(const struct daemon *d, const stru
 	return SNAPSHOT_OK;
 }
 
-static void start_sequencer(const struct daemon *d, struct sim_publisher *p, const struct snapshot *next, bool expects_quorum)
+static void start_sequencer(
+	const struct daemon *d, struct sim_publisher *p, const struct snapshot *next, bool expects_quorum)
 {
 	const struct sequencer_facts f = {
 		.core = d->core, .leases = d->leases, .wall = d->wall, .now = sim_mono(d->sim, d->node)};
@@ -141,13 +145,12 @@ static void start_sequencer(const struct daemon *d, struct sim_publisher *p, con
 
 const char *sim_call_publish(struct lease_sim *s, unsigned node, struct sim_publisher *p, const struct snapshot *next)
 {
-	static const enum change_outcome states[] = {
-		[CORE_UNCONFIGURED] = CHANGE_NOT_MEMBER, [CORE_DEGRADED] = CHANGE_NO_QUORUM, [CORE_HEALTHY] = CHANGE_QUORUM};
+	static const enum change_outcome states[] = {[CORE_UNCONFIGURED] = CHANGE_NOT_MEMBER,
+		[CORE_DEGRADED] = CHANGE_NO_QUORUM,
+		[CORE_HEALTHY] = CHANGE_QUORUM};
 	const struct daemon d = find_daemon(s, node);
-	const struct publish_facts facts = {.self = d.node->id,
-		.next = next,
-		.current = d.held,
-		.state = states[town_state(s->town, node)]};
+	const struct publish_facts facts = {
+		.self = d.node->id, .next = next, .current = d.held, .state = states[town_state(s->town, node)]};
 	const enum snapshot_reason reason = validate_snapshot(&d, next);
 	const enum publish_verdict verdict = publish_check(&facts);
 	const struct outlook outlook = predict_outlook(&d, next);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* publish_sim.h: member.publish without force, and member.confirm on a node of lease_sim.h. It collects the facts as the daemon does,
- * and leaves the decisions to proto/. */
+/* publish_sim.h: member.publish without force, and member.confirm on a node of lease_sim.h. It collects the facts as
+ * the daemon does, and leaves the decisions to proto/. */
 #ifndef P2POS_TESTS_LIB_PUBLISH_SIM_H
 #define P2POS_TESTS_LIB_PUBLISH_SIM_H
 

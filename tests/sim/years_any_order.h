@@ -229,10 +229,10 @@ static bool has_quorum_without(unsigned node)
 /* The preconditions leave out what no node can know:
  * 1. A decision is lost with the disks of all voters that took part. So one server is restored at a time, and a sole
  *    voter only after its decisions have reached the other members or, without any, its backup.
- * 2. A server that is the sole voter in its backup, or in the snapshot of an outdated peer, cannot know of later changes
- *    unless it reaches a member. So there is no fault until it has caught up.
- * 3. A server cannot tell a snapshot with an expired proof from a backdated one, unless its own voters confirm it. So the
- *    proofs expire only if the other voters can confirm a new snapshot without it. */
+ * 2. A server that is the sole voter in its backup, or in the snapshot of an outdated peer, cannot know of later
+ * changes unless it reaches a member. So there is no fault until it has caught up.
+ * 3. A server cannot tell a snapshot with an expired proof from a backdated one, unless its own voters confirm it. So
+ * the proofs expire only if the other voters can confirm a new snapshot without it. */
 static void step_restore(unsigned node)
 {
 	struct admin_sim *a = any.a;
@@ -244,7 +244,8 @@ static void step_restore(unsigned node)
 	if (has_quorum_without(node)) {
 		if (needs_peers && pick(2))
 			expire_proofs();
-	} else if (snapshot_proof_now(&a->changes[a->confirmed].snapshot, town_true_wall(a->t)) == ADMIN_PROOF_EXPIRED) {
+	} else if (snapshot_proof_now(&a->changes[a->confirmed].snapshot, town_true_wall(a->t)) ==
+		   ADMIN_PROOF_EXPIRED) {
 		settle_cluster();
 	}
 	if (get_roles(a->confirmed).members == 1u << node)
