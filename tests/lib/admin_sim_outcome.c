@@ -77,8 +77,10 @@ static bool says_why_it_differs(struct admin_sim *a, unsigned node)
 	return details.has_unconfirmed_snapshot || core_holds_revoked_snapshot(core);
 }
 
-static bool is_common(struct admin_sim *a, int change)
+static bool is_common(struct admin_sim *a, unsigned holder)
 {
+	const int change = a->servers[holder].held;
+
 	if (!admin_sim_keeps(a, change, a->confirmed))
 		return false;
 	for (unsigned node = 0; node < a->size; node++) {
@@ -86,7 +88,10 @@ static bool is_common(struct admin_sim *a, int change)
 
 		if (a->servers[node].held == change || says_why_it_differs(a, node))
 			continue;
-		if (is_member || town_state(a->t, node) == CORE_HEALTHY)
+		if (is_member)
+			return false;
+		/* A removed server rejects the snapshot of a revoked admin, which the members report. */
+		if (town_state(a->t, node) == CORE_HEALTHY && !says_why_it_differs(a, holder))
 			return false;
 	}
 	return true;
@@ -95,7 +100,7 @@ static bool is_common(struct admin_sim *a, int change)
 static bool have_converged(struct admin_sim *a)
 {
 	for (unsigned node = 0; node < a->size; node++)
-		if (is_common(a, a->servers[node].held))
+		if (is_common(a, node))
 			return true;
 	return false;
 }
@@ -220,6 +225,7 @@ void admin_sim_settle(struct admin_sim *a)
 	probe_leases(a);
 	confirm_another_change(a);
 	await(a, have_confirmed_membership, "a member does not follow the confirmed membership");
+	await(a, have_converged, "a removed server stays healthy, and does not say why");
 	await(a, have_all_revocations, "a revocation does not reach all members");
 	a->may_start_chain = false;
 }

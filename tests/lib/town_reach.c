@@ -14,6 +14,7 @@
 #define SILENT_MS 4500  /* cut off, frozen, without power, or restarting as announced */
 #define KILLED_MS 1000  /* its process ended, and the network path to it works */
 #define DIGEST_MS 60000 /* beyond a full mesh: two heartbeat intervals */
+#define ASK_MS        1400  /* until a node pulls from a new peer that sends no heartbeat */
 #define SLACK_MS  1     /* a timer fires just after its deadline */
 #define NEVER_REACHED ((mono_t){INT64_MIN / 2})
 #define LARGE     128  /* above this number of nodes, reachability is recomputed at intervals */
@@ -161,6 +162,12 @@ static void inherit_heartbeats(struct town *t, unsigned node, unsigned peer)
 	}
 }
 
+/* A peer that was itself removed reports a removal only when it is asked. A cut before that counts as silence. */
+static bool is_asking_non_member(struct town *t, const struct pair *p, unsigned peer)
+{
+	return !town_lists(t, peer, peer) && t->nodes[peer].up && mono_since_ms(town_now(t), p->until) < ASK_MS;
+}
+
 static void update_direct(struct town *t)
 {
 	unsigned n = t->o.nodes;
@@ -189,6 +196,8 @@ static void update_direct(struct town *t)
 				p->until = town_now(t);
 			if (has_path && !p->has_path && listed && !is_voter_for(t, a, a))
 				inherit_heartbeats(t, a, b);
+			if (!has_path && p->has_path && is_asking_non_member(t, p, b))
+				p->until = town_now(t);
 			p->votes = votes;
 			p->has_path = has_path;
 			p->listed = listed;
