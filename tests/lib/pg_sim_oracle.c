@@ -128,8 +128,10 @@ bool pgs_may_need_rebuild(const struct pgs_node *n)
 		return false;
 	if (has_followed_outsider(n) && own->wal->timeline >= s->record.parent)
 		return true;
-	/* It needed the archive, where a drill has taken the number of the recorded timeline. */
+	/* It needed the archive, where a drill has taken the number of the recorded timeline or its parent. */
 	if (own->wal == s->archive[s->record.timeline])
+		return true;
+	if (own->wal == s->archive[s->record.parent] && own->wal->fork != primary->wal->fork->fork)
 		return true;
 	if (n->was_restored || own->wal->timeline < s->record.adopted)
 		return true;
