@@ -113,6 +113,8 @@ static struct snapshot_stamp weigh_snapshot(const struct core *c, const struct p
 	}
 	if (reason != SNAPSHOT_OK) /* this includes an admin whom the snapshot's own reset revokes */
 		return stamp;
+	if (authority_is_revoked(m, s) && !sender->is_member) /* its thief could stop this node from outside */
+		return stamp;
 	return members_has_newer_basis(m, s) ? stamp : snapshot_stamp(s);
 }
 

@@ -3,6 +3,8 @@
 #include "proto/cluster/restore.h"
 
 #include "proto/base/text.h"
+#include "proto/cluster/trust.h"
+#include "proto/membership/revocation.h"
 #include "tests/unit/proto/cluster/accept_fixture.h"
 
 #define NODE    (CORE_SPEAKS_PULL | CORE_SPEAKS_PUSH | CORE_SPEAKS_HEARTBEAT)
@@ -295,9 +297,28 @@ static void a_non_voting_member_of_a_large_cluster_dials_voters_to_confirm_a_sna
 	rig_end(&r);
 }
 
+static void a_stranger_cannot_stop_it_with_a_revoked_key(void **state)
+{
+	const struct key_pair system = person(GOLDEN_SYSTEM_SEED);
+	struct snapshot stolen = snapshot_of(LATER, 3);
+	struct reset reset;
+	struct rig r;
+
+	(void)state;
+	restore(&r, 1);
+	(void)pass(&r, WAIT_MS);
+	reset = revocation_sign_key(
+		&(struct revocation){.current = core_snapshot(r.c), .admin = stolen.issuer}, &system);
+	assert_ok(core_add_revocations(r.c, &reset, 1, r.wall, r.now));
+	show(&r, STRANGER, stolen);
+	assert_reason(&r, "quorum");
+	rig_end(&r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_stranger_cannot_stop_it_with_a_revoked_key),
 		cmocka_unit_test(a_cluster_of_one_waits_for_one_whole_round_and_only_once),
 		cmocka_unit_test(every_source_of_addresses_is_dialled_now_and_at_a_low_rate_later),
 		cmocka_unit_test(silent_guests_delay_it_only_up_to_the_limit),
