@@ -38,6 +38,7 @@ struct revoke_command {
 	json_t *voided;  /* the snapshots that the revocation voids */
 	json_t *plan;    /* the result of member.plan for the standing snapshot */
 	bool is_key_new; /* this attempt has added the key to the revoked ones */
+	bool is_key_stored, is_healthy;
 };
 
 /* ---- admin list ---- */
@@ -310,10 +311,12 @@ static int revoke_key(struct cli *c, struct revoke_command *v)
 		CHANGE_PUBLISH_MS, &reply);
 	if (code)
 		return code;
-	if (reply.kind == RPC_REPLY_RESULT)
+	if (reply.kind == RPC_REPLY_RESULT) {
 		v->is_key_new = json_is_true(json_object_get(reply.result, "changed"));
-	else if (reply.code != RPC_ERR_METHOD) /* such a release applies the snapshot without a quorum */
+		v->is_key_stored = v->is_key_new || revocation_is_known(&v->revocation);
+	} else if (reply.code != RPC_ERR_METHOD) { /* such a release keeps revocations only in its snapshot */
 		code = rpc_fail(c, &reply);
+	}
 	rpc_reply_deinit(&reply);
 	return code;
 }
@@ -339,7 +342,6 @@ static int publish_revocation(struct cli *c, const struct revoke_command *v, con
 {
 	json_t *snapshot = json_loadb((const char *)v->standing.raw.data, v->standing.raw.len, 0, NULL);
 	const bool is_ordered = v->revocation.keeps_current;
-	const bool is_key_revoked = v->is_key_new || revocation_is_known(&v->revocation);
 	struct rpc_reply reply;
 	int code = rpc_call_for_reply(c, "member.publish",
 		json_pack("{s:o,s:b,s:s*}", "snapshot", snapshot, "force", !is_ordered, "expect_hash",
@@ -352,7 +354,7 @@ static int publish_revocation(struct cli *c, const struct revoke_command *v, con
 		code = RETRY;
 	else if (reply.kind == RPC_REPLY_RESULT)
 		code = publish_show_result(c, json_incref(reply.result));
-	else if (reply.code == RPC_ERR_UNCONFIRMED && is_key_revoked)
+	else if (reply.code == RPC_ERR_UNCONFIRMED && v->is_key_stored)
 		code = report_key_revoked(c, v);
 	else
 		code = rpc_fail(c, &reply);
@@ -409,13 +411,15 @@ static int revoke_admin(struct cli *c, struct revoke_command *v)
 		code = sign_revocation(c, v);
 	if (!code && v->revocation.keeps_current)
 		code = revoke_key(c, v);
+	if (v->is_key_stored && !v->is_healthy) /* an earlier release would publish it without the voters */
+		return report_key_revoked(c, v);
 	if (!code)
 		code = publish_revocation(c, v, hash);
 	return code;
 }
 
 /* The members may have another system key by now, and they exchange no revoked keys with a removed node. */
-static int check_up_to_date(struct cli *c)
+static int check_up_to_date(struct cli *c, struct revoke_command *v)
 {
 	json_t *health = NULL;
 	int code = rpc_call(c, "node.health", NULL, 0, &health);
@@ -426,6 +430,7 @@ static int check_up_to_date(struct cli *c)
 	if (!code && !cli_given(c, "since") && strcmp(out_text(health, "state"), "unconfigured") == 0)
 		code = out_fail(c, CLI_FAILED, NULL,
 			"nothing was changed: this node was removed; revoke on a member, or undo the removal with --since");
+	v->is_healthy = strcmp(out_text(health, "state"), "healthy") == 0;
 	json_decref(health);
 	return code;
 }
@@ -444,7 +449,7 @@ static int attempt_revocation(struct cli *c, const struct key_pair *system, wall
 	json_decref(r);
 	code = fetch_history(c, &v);
 	if (!code)
-		code = check_up_to_date(c);
+		code = check_up_to_date(c, &v);
 	if (!code)
 		code = trust_check_current(c, system, &v.current.proof);
 	if (!code)
