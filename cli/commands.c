@@ -389,7 +389,7 @@ static const struct cli_command administration[] = {
 		"p2posctl member list",
 		{OPT_EXPECT, OPT_FORCE,
 			{"to", "ADDR", "send it directly to this node over libp2p; needs no local daemon", 0, true},
-			{"admin-key", "@FILE", "with --to: connect as the signer, so that the node checks the change", 0, false}},
+			{"admin-key", "@FILE", "with --to: connect as the signer, to get a confirmation", 0, false}},
 		cmd_member_publish},
 	{"member history", "", 0, 0, "member.history", "List the accepted snapshots, newest first",
 		{"p2posctl member history", "p2posctl member history --limit 5"},

@@ -139,7 +139,7 @@ static void push_to(struct publication *p, const char *to)
 		note_applied(p, to, strcmp(a.result, PUSH_RESULT_UNCHANGED) != 0);
 }
 
-/* The node orders a pushed snapshot, but does not check its effect. */
+/* The answer to a push does not show whether the node has checked it, which earlier releases do not. */
 static void push_unchecked(struct publication *p, const char *to, const char *why)
 {
 	bool was_changed = p->changed;
@@ -148,7 +148,7 @@ static void push_unchecked(struct publication *p, const char *to, const char *wh
 	if (!p->changed || was_changed)
 		return;
 	json_array_append_new(p->warnings, json_pack("{s:s, s:s+}", "type", "unchecked", "text",
-		"the effect of the change on quorum and leases was not checked, because ", why));
+		"the effect of the change on quorum and leases was not reported, because ", why));
 }
 
 static bool is_safety_refusal(long code)

@@ -437,7 +437,7 @@ static enum accept_result accept_offer(struct accept *a, struct snapshot *take_s
 	keep_held(a, take_s, wall);
 	/* Only now, because a newer reset is adopted even from a revoked admin's snapshot. */
 	reason = check_authority(a, take_s, source, from, wall, now);
-	if (reason == SNAPSHOT_OK && needs_reservation)
+	if (reason == SNAPSHOT_OK && needs_reservation) /* the owner submits it to the voters */
 		reason = SNAPSHOT_UNCONFIRMED;
 	if (reason != SNAPSHOT_OK) {
 		reject(a, token, source, from, reason);

@@ -277,6 +277,29 @@ static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
 	return NULL;
 }
 
+json_t *publication_find_obstacle(const struct control_node *n, const struct snapshot *s)
+{
+	const struct key_public *key = core_select_system_key(n->core, s);
+	struct member_list after;
+	const struct effect effect = find_effect(n, s, &after);
+	struct consequences found = effect_predict(n, &effect);
+	const struct consequence *blocker = consequences_find_blocker(&found);
+	json_t *text = NULL, *unready = NULL;
+
+	if (key && !key_public_eq(key, core_system_key(n->core)))
+		unready = trust_status_name_lacking(n, key);
+	else if (s->non_voting_count > 0 && core_snapshot(n->core)->non_voting_count == 0)
+		unready = trust_status_name_without_roles(n, &after);
+	if (unready)
+		text = json_sprintf("its system key or its roles are unknown to %s", json_string_value(unready));
+	else if (blocker)
+		text = json_sprintf("the change needs --force: %s", blocker->text);
+	json_decref(unready);
+	consequences_deinit(&found);
+	member_list_deinit(&after);
+	return text;
+}
+
 static enum sequencer_override read_override(struct call *c)
 {
 	if (!call_flag(c, "force"))

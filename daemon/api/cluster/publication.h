@@ -19,6 +19,10 @@ struct publication_opts {
 
 struct answer *publication_start(struct call *c, const struct publication_opts *o);
 
+/* Checks the effect of a successor of the current snapshot, for a sender that can be told only a text. Returns NULL, or
+ * the reason for a refusal as a new JSON string. */
+json_t *publication_find_obstacle(const struct control_node *n, const struct snapshot *s);
+
 /* Refuses a membership without a voter, and a first non-voting member unless all members support roles. Otherwise it
  * returns NULL. */
 struct answer *refuse_roles(struct call *c, const struct member_list *after);

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "daemon/api/cluster/publication.h"
 #include "daemon/api/cluster/publish_queue.h"
 #include "daemon/control/server.h"
 #include "daemon/control/wait.h"
@@ -73,6 +74,7 @@ void submission_start(struct control *c, struct bytes json, uint64_t token,
 	struct submission *s = xmalloc(sizeof(*s));
 	const char *error = snapshot_reason_text(SNAPSHOT_MALFORMED);
 	struct snapshot next = {0};
+	json_t *obstacle = NULL;
 
 	*s = (struct submission){.wait = {.on_close = on_close},
 		.job = {.snapshot = BUF_INIT, .on_verdict = report, .on_done = on_done},
@@ -82,9 +84,14 @@ void submission_start(struct control *c, struct bytes json, uint64_t token,
 	list_append(&c->waits, &s->wait.node);
 	if (snapshot_parse(json, &next, NULL) == 0)
 		error = prepare_job(c, &next, &s->job);
+	if (!error) {
+		obstacle = publication_find_obstacle(c->node, &next);
+		error = json_string_value(obstacle);
+	}
 	snapshot_deinit(&next);
 	if (error)
 		end_submission(s, error);
 	else
 		publish_queue_add(c, &s->job);
+	json_decref(obstacle);
 }

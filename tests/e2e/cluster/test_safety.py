@@ -137,8 +137,9 @@ class Matrix(Trio):
             self.assertEqual((refused.code, refused.json["error"]["data"]["detail"]), (1, "quorum"), refused.out)
         self.assertEqual([len(node.members()) for node in (self.a, self.b)], [3, 3])
         self.assert_plain_drain_warns(f"stopping this node loses quorum: {cause}")
-        unchecked = ctl("member", "publish", "-", "--to", self.a.addr, stdin=signed)
-        self.assertIn("was not checked, because that needs --admin-key", unchecked.err)
+        push = ("member", "publish", "-", "--to", self.a.addr)
+        self.assertIn("the change needs --force", ctl(*push, stdin=signed, check=False).err)
+        ctl(*push, "--force", stdin=signed)
         self.assertIn("Warning: stopping this node loses quorum", self.a.ctl("node", "stop").err)
         self.a.proc.wait(PATIENCE)
 
