@@ -401,7 +401,8 @@ static void invitation(struct rng *rng, struct texts *t)
 		requests[i] = (struct invite_request){
 			.peer = any_peer(rng), .at = any_time(rng), .sig = v.sig, .admitted = coin(rng)};
 		any_name(rng, requests[i].name, 20);
-		assert_filled(requests[i], FIELD(peer), FIELD(at), FIELD(sig), FIELD(name), FIELD(admitted));
+		assert_filled(requests[i], FIELD(peer), FIELD(at), FIELD(sig), FIELD(name), FIELD(admitted),
+			LOCAL_FIELD(lacks_key));
 	}
 	assert_filled(v, FIELD(cluster_id), FIELD(key), FIELD(from), FIELD(until), FIELD(uses), FIELD(tags),
 		FIELD(by), FIELD(sig), FIELD(revoked), FIELD(request_count), FIELD(requests), FIELD(is_non_voting));
