@@ -39,6 +39,7 @@
 
 #define OPTS_SERVICE_POSTGRES                                                                                          \
 	{"network", "CIDR", "setup: admit the other servers from this subnet", 0, true},                               \
+	{"address", "IP", "setup: make PostgreSQL listen on this virtual IP", 0, true},                                \
 	{"password", "@FILE|-", "setup: read the replication password from here", 0, false},                           \
 	{"user", "NAME", "setup: replicate as this role (default: repl)", 0, false},                                   \
 	{"replace", NULL, "setup: let --from replace a database that contains data", 0, false},                        \

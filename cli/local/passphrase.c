@@ -71,9 +71,20 @@ static int read_passphrase(struct cli *c, const char *where, const char *prompt,
 
 int passphrase_read(struct cli *c, const char *where, const char *prompt, struct buf *out)
 {
-	if (c->no_input && strcmp(where, "-") == 0 && isatty(STDIN_FILENO))
+	bool is_typed = strcmp(where, "-") == 0 && isatty(STDIN_FILENO);
+	struct buf again = BUF_SECRET(PASSPHRASE_TEXT_MAX);
+	int code;
+
+	if (is_typed && c->no_input)
 		return out_fail(c, CLI_USAGE, NULL, "--no-input forbids the prompt for the password");
-	return read_passphrase(c, where, prompt, out);
+	code = read_passphrase(c, where, prompt, out);
+	if (code || !is_typed)
+		return code;
+	code = read_passphrase(c, where, "Repeat the password", &again);
+	if (!code && !bytes_eq(buf_bytes(out), buf_bytes(&again)))
+		code = out_fail(c, CLI_USAGE, NULL, "the passwords do not match; nothing was changed");
+	buf_deinit(&again);
+	return code;
 }
 
 int passphrase_new(struct cli *c, const char *where, struct buf *out)

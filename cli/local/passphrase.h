@@ -14,7 +14,7 @@
  * echo. `out` must be an empty secret buffer of PASSPHRASE_TEXT_MAX bytes. Returns 0, or the exit code after printing
  * the error. */
 int passphrase_new(struct cli *c, const char *where, struct buf *out);
-/* The same for any password. It is entered once. */
+/* The same for a password of any strength. */
 int passphrase_read(struct cli *c, const char *where, const char *prompt, struct buf *out);
 
 /* Decrypts a bundle for which admin_bundle_parse() returned P2P_ERR_DENIED. `where` is as above, or NULL to prompt.

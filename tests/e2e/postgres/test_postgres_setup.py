@@ -3,6 +3,7 @@
 import contextlib
 import os
 import pathlib
+import pty
 import pwd
 import random
 import re
@@ -76,8 +77,9 @@ class SetupCase(PostgresCase):
         self.assertEqual(server.read_state(), before)
 
     def assert_complete(self, server: Server, source: Server | None = None) -> None:
-        before = server.read_state()
+        before, loaded = server.read_state(), server.query("select pg_conf_load_time()")
         self.assertEqual(server.set_up(*server.list_options(source), "--json").json["plan"], [])
+        self.assertEqual(server.query("select pg_conf_load_time()"), loaded)
         self.assertEqual(server.read_state(), before)
         self.assertEqual(server.query("show max_wal_senders"), ["20"])
         self.assertEqual((server.etc / "pg_hba.conf").read_text().count(" repl "), 2)
@@ -97,7 +99,8 @@ class NewServers(SetupCase):
         passfile.write_text("*:*:*:other:kept")
         (a.dir / "postgresql.conf").chmod(0o644)
         before = a.read_state()
-        self.assertIn("restart PostgreSQL", a.set_up(*a.list_options(), "--dry-run", "--yes").out)
+        self.assertRegex(a.set_up(*a.list_options(), "--dry-run", "--yes").out,
+                         "(?s)ALTER SYSTEM has given wal_keep_size.*reload.*restart PostgreSQL")
         self.assertEqual(a.read_state(), before)
         self.assert_refused(a, "confirmation is required", *a.list_options())
         answer = a.set_up(*a.list_options(), "--yes")
@@ -136,6 +139,16 @@ class NewServers(SetupCase):
             (a.dir / name).write_text(original + line)
             self.assert_refused(a, text, *usual)
             (a.dir / name).write_text(original)
+        for option in ("--network", "192.0.2.0/24"), ("--address", "127.0.0.9"):
+            self.assertIn("listen_addresses = '*'", a.set_up(*usual, *option, "--dry-run").out)
+        keyboard, terminal = pty.openpty()
+        for fd in keyboard, terminal:
+            self.stack.callback(os.close, fd)
+        with subprocess.Popen(a.make_command("--password", "-"), stdin=terminal, stderr=subprocess.PIPE) as typed:
+            for password in b"one\n", b"other\n":
+                self.assertIn(b"password: ", os.read(typed.stderr.fileno(), 100))
+                os.write(keyboard, password)
+            self.assertIn(b"do not match", typed.stderr.read())
         (a.base / "of-root").touch(0o644)
         (a.base / "home/.pgpass").symlink_to(a.base / "of-root")
         self.assert_refused(a, "postgres may not write", *usual)
@@ -152,10 +165,11 @@ class NewServers(SetupCase):
             b.query(sql)
             self.assert_refused(b, "add --replace", *b.list_options(a), "--yes")
             b.query("drop database if exists shop")
-        for server, source, text in (a, None, "has another password"), (b, a, "authentication failed"):
+        for server, source, text in (a, None, "\\password"), (b, a, "authentication failed"):
             server.secret.write_text("mistyped")
             self.assert_refused(server, text, *server.list_options(source), "--yes")
         (a.dir / "pg_hba.conf").write_text("host all all all reject\n" + (a.dir / "pg_hba.conf").read_text())
+        a.control("reload")
         self.assert_refused(a, "does not meet 1 prerequisite", "--yes")
 
     @long_test
@@ -163,13 +177,30 @@ class NewServers(SetupCase):
     def test_a_standby_can_begin_with_an_empty_directory_or_one_that_cannot_be_renamed(self):
         a, empty, fixed = Server(self.stack), Server(self.stack, is_debian=True), Server(self.stack)
         a.set_up(*a.list_options(), "--yes")
-        fixed.query("analyze")  # as autovacuum soon does
+        fixed.query("create role only_here; analyze")  # the latter as autovacuum soon does
         empty.control("stop")
         run(["find", empty.dir, "-mindepth", "1", "-delete"])
         fixed.prefix += ("sh", "-c", 'mount --bind "$0" "$0" && exec "$@"', fixed.dir)
         for server in empty, fixed:
-            self.assertNotIn("is kept", server.set_up(*server.list_options(a), "--yes").err)
+            server.set_up(*server.list_options(a), "--yes")
             self.assert_complete(server, a)
+        kept, = fixed.base.glob("data.p2pos/replaced-*")
+        run(["grep", "-rq", "only_here", kept / "global"])
+
+    @long_test
+    @with_stack
+    def test_an_unfinished_copy_is_stopped_only_with_consent(self):
+        a, b = Server(self.stack), Server(self.stack)
+        a.set_up(*a.list_options(), "--yes")
+        b.set_up(*b.list_options(a), "--yes")
+        kept, = b.base.glob("data.p2pos/replaced-*")
+        staging = kept.rename(kept.with_name("staging"))  # as just before the end of the copy
+        staging.with_name("rebuilding").write_text(str(staging.stat().st_ino))
+        self.assertIn("stop the unfinished copy", b.set_up(*b.list_options(a), "--dry-run").out)
+        self.assert_refused(b, "confirmation is required", *b.list_options(a))
+        self.assertEqual(b.query("select pg_is_in_recovery()"), ["t"])
+        b.set_up(*b.list_options(a), "--yes")
+        self.assert_complete(b, a)
 
     @long_test
     @with_stack

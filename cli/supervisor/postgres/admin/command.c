@@ -69,7 +69,8 @@ int cmd_service_postgres(struct cli *c)
 		{"primary", run_earlier_release},
 		{"monitor", run_earlier_release},
 	};
-	static const char *const setup_options[] = {"dry-run", "network", "password", "user", "replace", NULL};
+	static const char *const setup_options[] = {
+		"dry-run", "network", "address", "password", "user", "replace", NULL};
 
 	for (const char *const *option = setup_options; *option; option++)
 		if (cli_given(c, *option) && strcmp(c->argv[0], "setup") != 0)

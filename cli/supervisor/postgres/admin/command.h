@@ -32,7 +32,7 @@ struct pg_source {
 
 /* Returns 0, or the exit code of an error that has been printed. */
 int postgres_read_source(struct cli *c, struct pg_source *ret);
-/* A rebuild that does not ask, and deletes the old database if it was never used. It fails with the error in `s`. */
+/* A rebuild that does not ask, and always keeps the old database. It fails with the error in `s`. */
 bool postgres_make_first_copy(struct cli *c, struct pg_server *s, const struct pg_source *source);
 /* Puts the old data back after an interrupted rebuild. */
 bool postgres_undo_rebuild(struct pg_node *n);

@@ -359,20 +359,6 @@ static bool is_supervised(struct pg_node *n)
 	return n->last && pg_load_view(n) && n->view.self->state != REPORT_STOPPED && !n->view.is_paused;
 }
 
-/* Only now has the old server stopped, so that no client can add data after the check. */
-static bool was_never_used(const struct rebuild *b)
-{
-	struct pg_server old = b->node.server;
-	bool is_unused;
-
-	old.output = old.errors = (struct buf)BUF_INIT;
-	is_unused = text_copy(old.datadir, sizeof(old.datadir), bytes_str(b->staging.replaced.text)) &&
-		    new_disk_is_unused(&old);
-	buf_deinit(&old.output);
-	buf_deinit(&old.errors);
-	return is_unused;
-}
-
 static bool replace_copy(struct rebuild *b)
 {
 	static const int signals[] = {SIGINT, SIGTERM, SIGHUP};
@@ -388,11 +374,7 @@ static bool replace_copy(struct rebuild *b)
 		/* Outside Debian's layout, the server would stay in the operator's login session. */
 		if (!s->cluster[0] && is_supervised(&b->node))
 			(void)pg_stop(s);
-		if (!staging_commit(&b->staging))
-			return false;
-		if (b->is_first && was_never_used(b))
-			b->keeps_old = false;
-		return b->keeps_old || staging_delete_replaced(&b->staging);
+		return staging_commit(&b->staging) && (b->keeps_old || staging_delete_replaced(&b->staging));
 	}
 	memcpy(error, s->error, sizeof(error));
 	if (!roll_back(&b->node))
@@ -462,11 +444,13 @@ bool postgres_undo_rebuild(struct pg_node *n)
 bool postgres_make_first_copy(struct cli *c, struct pg_server *s, const struct pg_source *source)
 {
 	struct rebuild b = {.node.c = c, .from = *source, .conninfo = BUF_SECRET(0), .lock = -1, .is_first = true};
-	bool ok;
+	bool is_small = new_disk_is_unused(s), ok;
 
 	pg_disconnect(s);
 	pg_act_as_owner(s, false);
 	ok = (prepare_rebuild(&b, s->datadir) && replace_copy(&b)) || pg_fail(s, "%s", b.node.server.error);
+	if (ok && b.keeps_old && b.staging.is_in_place && is_small)
+		staging_move_replaced_out(&b.staging);
 	if (ok && b.keeps_old)
 		out_note(c, "the old data is kept until you delete %s", b.staging.replaced.text);
 	end_rebuild(&b);

@@ -94,10 +94,21 @@ static bool check_running_settings(struct setup *u, bool *ret_needs_restart)
 		(void)snprintf(sql, sizeof(sql), "show %s", p->setting);
 		if (!pg_query(u->server, sql, PG_QUERY_MS))
 			return false;
-		needs_restart = !p->accepts(&u->site, buf_cstr(&u->server->output));
+		needs_restart = !setup_accepts(u, need, buf_cstr(&u->server->output));
 	}
 	*ret_needs_restart = needs_restart;
 	return true;
+}
+
+/* A needless reload would activate the edits that an operator has only prepared. */
+static void reload_files(struct setup *u)
+{
+	if (!u->edits_settings && !pg_has_file(u->server->statedir, SETUP_RELOAD_FILE))
+		return;
+	if (setup_defer(u, "reload the configuration files, with any edits of your own"))
+		return;
+	pg_reload(u->server);
+	pg_remove_file(u->server->statedir, SETUP_RELOAD_FILE);
 }
 
 static bool activate_settings(struct setup *u)
@@ -110,8 +121,7 @@ static bool activate_settings(struct setup *u)
 		return true;
 	if (m.accepts_connections && !check_running_settings(u, &needs_restart))
 		return false;
-	if (!u->is_planning)
-		pg_reload(s);
+	reload_files(u);
 	if (!needs_restart)
 		return true;
 	if (u->is_managed) {
@@ -190,9 +200,15 @@ static int read_options(struct setup *u)
 		return code;
 	if (!u->source.host[0] && (cli_given(c, "replace") || cli_given(c, "port")))
 		return out_fail(c, CLI_USAGE, NULL, "--replace and --port need --from");
-	for (int i = 0; (network = cli_value_at(c, "network", i)); i++)
+	for (int i = 0; (network = cli_value_at(c, "network", i)); i++) {
 		if (!is_network(network))
 			return out_fail(c, CLI_USAGE, NULL, "--network must be like 192.0.2.0/24, not '%s'", network);
+		u->has_remote_copies |= !setup_is_loopback(network);
+	}
+	/* A virtual IP that listen_addresses names is the operator's choice. `service add` tests it. */
+	u->site.ips = u->ips;
+	for (int i = 0; i < DEFINITION_RESOURCES_MAX && cli_value_at(c, "address", i); i++)
+		u->ips[u->site.ip_count++] = (struct pg_virtual_ip){cli_value_at(c, "address", i), .is_bindable = true};
 	if (!where)
 		return 0;
 	if (where[0] != '@' && strcmp(where, "-") != 0)
@@ -206,12 +222,11 @@ static int read_options(struct setup *u)
 
 static bool open_copy(struct setup *u, struct pg_node *n, const char *datadir, int *ret_lock)
 {
-	bool is_dry_run = cli_given(u->c, "dry-run"), is_unfinished;
 	struct pg_server *s = u->server;
 
 	if (!(u->source.host[0] ? pg_server_enter(s, datadir) : pg_server_open(s, datadir)) || !new_disk_check_files(s))
 		return false;
-	if (!is_dry_run) {
+	if (!cli_given(u->c, "dry-run")) {
 		if (pg_is_locked(n, "setup"))
 			out_note(u->c, "waiting for another setup of %s", s->datadir);
 		*ret_lock = pg_lock(n, "setup");
@@ -219,11 +234,13 @@ static bool open_copy(struct setup *u, struct pg_node *n, const char *datadir, i
 			return false;
 	}
 	u->is_managed = pg_may_be_managed(n);
-	is_unfinished = !u->is_managed && pg_has_file(s->statedir, PG_REBUILDING_FILE);
-	if (is_unfinished && !u->source.host[0])
-		return pg_fail(s, "%s is an unfinished copy; name the primary with --from", s->datadir);
-	if (is_unfinished && !is_dry_run && !postgres_undo_rebuild(n))
-		return false;
+	return true;
+}
+
+static bool find_layout(struct setup *u)
+{
+	struct pg_server *s = u->server;
+
 	if (!pg_server_find_layout(s, 0) || !pg_read_setting(s, "port"))
 		return false;
 	if (!u->source.port)
@@ -239,24 +256,61 @@ static bool run_steps(struct setup *u)
 	       setup_write_start_mode(u);
 }
 
-static int confirm_and_apply(struct setup *u, struct pg_node *n)
+/* Shows the plan from its step `first`. Returns 0 with consent, and for a dry run. */
+static int confirm_plan(struct setup *u, struct pg_node *n, size_t first)
 {
 	size_t count = json_array_size(u->plan);
 	struct cli *c = u->c;
 	int code;
 
-	for (size_t i = 0; i < count && !c->json && !c->field; i++)
-		printf("%s  %s\n", i ? "" : "Plan:\n", json_string_value(json_array_get(u->plan, i)));
+	for (size_t i = first; i < count && !c->json && !c->field; i++)
+		printf("%s  %s\n", i > first ? "" : "Plan:\n", json_string_value(json_array_get(u->plan, i)));
 	(void)fflush(stdout);
 	if (cli_given(c, "dry-run"))
 		return 0;
-	code = count && !c->yes ? out_require_consent(c, "Apply this plan? [y/N]") : 0;
+	code = count > first && !c->yes ? out_require_consent(c, "Apply this plan? [y/N]") : 0;
 	if (code)
 		return code;
 	if (!u->is_managed && pg_may_be_managed(n))
 		return out_fail(c, CLI_FAILED, NULL, "a service has taken over the copy since the plan was made");
+	return 0;
+}
+
+/* This is a plan of its own, because the next one depends on the files that it puts back. */
+static int undo_unfinished_copy(struct setup *u, struct pg_node *n)
+{
+	struct pg_server *s = u->server;
+	int code;
+
+	if (!u->source.host[0])
+		return out_fail(
+			u->c, CLI_FAILED, NULL, "%s is an unfinished copy; name the primary with --from", s->datadir);
+	(void)setup_defer(u, "stop the unfinished copy in %s, put the old data back, and plan again", s->datadir);
+	code = confirm_plan(u, n, 0);
+	if (code || cli_given(u->c, "dry-run"))
+		return code;
+	return postgres_undo_rebuild(n) ? 0 : out_fail(u->c, CLI_FAILED, NULL, "%s", s->error);
+}
+
+static int plan_and_apply(struct setup *u, struct pg_node *n)
+{
+	bool is_dry_run = cli_given(u->c, "dry-run");
+	size_t first;
+	int code;
+
+	if (!u->is_managed && pg_has_file(u->server->statedir, PG_REBUILDING_FILE)) {
+		code = undo_unfinished_copy(u, n);
+		if (code || is_dry_run)
+			return code;
+	}
+	first = json_array_size(u->plan);
+	if (!find_layout(u) || !check_server(u) || !setup_choose_role(u) || !run_steps(u))
+		return out_fail(u->c, CLI_FAILED, NULL, "%s", u->server->error);
+	code = confirm_plan(u, n, first);
+	if (code || is_dry_run)
+		return code;
 	u->is_planning = false;
-	return run_steps(u) ? 0 : out_fail(c, CLI_FAILED, NULL, "%s", u->server->error);
+	return run_steps(u) ? 0 : out_fail(u->c, CLI_FAILED, NULL, "%s", u->server->error);
 }
 
 static void print_result(struct cli *c, json_t *r)
@@ -280,10 +334,10 @@ int postgres_setup(struct cli *c, const char *datadir, const struct definition *
 	int code = read_options(&u), lock = -1;
 	bool has_changes;
 
-	if (!code && !(open_copy(&u, &n, datadir, &lock) && check_server(&u) && setup_choose_role(&u) && run_steps(&u)))
+	if (!code && !open_copy(&u, &n, datadir, &lock))
 		code = out_fail(c, CLI_FAILED, NULL, "%s", n.server.error);
 	if (!code)
-		code = confirm_and_apply(&u, &n);
+		code = plan_and_apply(&u, &n);
 	pg_server_close(&n.server);
 	has_changes = json_array_size(u.plan) > 0;
 	if (!code && !(u.is_planning && has_changes))

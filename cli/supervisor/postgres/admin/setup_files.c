@@ -13,6 +13,7 @@
 #include "proto/base/text.h"
 
 #define DRAFT "pgsql_tmp.p2pos-setup"
+#define SEPARATORS ", \t\"" /* of listen_addresses */
 
 /* Keeps the file's mode and group, and a symbolic link to it. */
 static bool replace_file(struct pg_server *s, const char *path, struct bytes content)
@@ -65,10 +66,13 @@ static bool append_line(struct setup *u, const struct edit *e)
 
 	if (!pg_may_access(e->path, W_OK) && errno != ENOENT)
 		return pg_fail(s, "%s may not write to %s: %s", s->user, e->path, strerror(errno));
+	u->edits_settings |= !e->has_password;
 	if (setup_defer(u, "add to %s: %s", e->path, e->has_password ? "the replication password" : e->line))
 		return true;
 	if (e->has_password && chmod(e->path, 0600) && errno != ENOENT)
 		return pg_fail(s, "cannot make %s private: %s", e->path, strerror(errno));
+	if (!e->has_password && !pg_write_file(s, s->statedir, SETUP_RELOAD_FILE, bytes_str("")))
+		return false;
 	if (!read_text(s, e->path))
 		return false;
 	for (char *rest = (char *)buf_cstr(&s->output), *line; (line = take_line(&rest));)
@@ -116,13 +120,44 @@ bool setup_store_password(struct setup *u)
 		ok = append_line(u, &(struct edit){path.text, buf_cstr(&line), .has_password = true});
 	else
 		ok = bytes_eq(buf_bytes(&stored), buf_bytes(&u->password)) ||
-		     pg_fail(s, "%s has another password for %s; delete that line if it is wrong", path.text, u->role);
+		     pg_fail(s,
+			     "%s has another password for %s; if that is wrong, delete its line, and correct the "
+			     "role with \\password in psql on the primary",
+			     path.text, u->role);
 	buf_deinit(&stored);
 	buf_deinit(&line);
 	return ok;
 }
 
 /* ---- postgresql.conf ---- */
+
+bool setup_is_loopback(const char *text)
+{
+	struct bytes host = bytes_of(text, strcspn(text, "/" SEPARATORS));
+
+	return strncmp(text, "127.", strlen("127.")) == 0 || bytes_eq(host, bytes_str("::1")) ||
+	       bytes_eq(host, bytes_str("localhost"));
+}
+
+static bool is_only_loopback(const char *list)
+{
+	for (; *(list += strspn(list, SEPARATORS)); list += strcspn(list, SEPARATORS))
+		if (!setup_is_loopback(list))
+			return false;
+	return true;
+}
+
+/* The table accepts loopback addresses, because it does not know whether the copies share a machine. */
+bool setup_accepts(const struct setup *u, enum pg_need need, const char *value)
+{
+	if (!pg_prerequisite(need)->accepts(&u->site, value))
+		return false;
+	if (need != PG_NEED_LISTEN)
+		return true;
+	if (u->has_remote_copies && is_only_loopback(value))
+		return false;
+	return pg_prerequisite(PG_NEED_VIRTUAL_IP)->accepts(&u->site, value);
+}
 
 /* postgresql.auto.conf would be lost with the disk, and a base backup would impose it on the other servers. */
 static bool write_setting(struct setup *u, const char *name, const char *value)
@@ -133,7 +168,13 @@ static bool write_setting(struct setup *u, const char *name, const char *value)
 	(void)snprintf(line, sizeof(line), "%s = %s", name, value);
 	if (!append_line(u, &(struct edit){s->config.text, line, .replaced = name}))
 		return false;
-	return u->is_planning || !pg_has_file(s->datadir, "PG_VERSION") || pg_write_setting(s, name, NULL);
+	if (!read_text(s, pg_path_in(s->datadir, "postgresql.auto.conf").text))
+		return false;
+	for (char *rest = (char *)buf_cstr(&s->output), *other; (other = take_line(&rest));)
+		if (begins_with_word(other, name))
+			return setup_defer(u, "remove the value that ALTER SYSTEM has given %s", name) ||
+			       pg_write_setting(s, name, NULL);
+	return true;
 }
 
 static bool write_conninfo(struct setup *u)
@@ -160,7 +201,7 @@ bool setup_write_settings(struct setup *u)
 			continue;
 		if (!pg_read_setting(s, p->setting))
 			return false;
-		if (p->accepts(&u->site, buf_cstr(&s->output)))
+		if (setup_accepts(u, need, buf_cstr(&s->output)))
 			continue;
 		if (p->remedy == PG_REMEDY_BY_HAND)
 			return setup_refuse(u, need);

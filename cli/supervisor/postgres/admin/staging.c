@@ -248,3 +248,20 @@ bool staging_delete_replaced(const struct staging *st)
 	in_place_clean_up(st->server);
 	return ok;
 }
+
+static int copy_and_sync(const char *const *argv)
+{
+	execl("/bin/sh", "sh", "-c", "cp -aLT \"$0\" \"$1\" && sync -f \"$1\"", argv[1], argv[2], NULL);
+	return 127;
+}
+
+void staging_move_replaced_out(struct staging *st)
+{
+	struct pg_path target = pg_path_in(st->server->statedir, basename(st->replaced.text));
+	const char *argv[] = {"cp", st->replaced.text, target.text, NULL};
+
+	if (!pg_run(st->server, &(struct pg_program){argv, .function = copy_and_sync}))
+		return;
+	(void)staging_delete_replaced(st);
+	st->replaced = target;
+}

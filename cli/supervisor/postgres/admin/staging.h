@@ -38,5 +38,7 @@ bool staging_exchange(const struct staging *st);
 /* Makes the exchange final, and removes PG_REBUILDING_FILE. */
 bool staging_commit(struct staging *st);
 bool staging_delete_replaced(const struct staging *st);
+/* Tries to move the old data of an exchange in place to DATADIR.p2pos, because it would prevent a rewind. */
+void staging_move_replaced_out(struct staging *st);
 
 #endif
