@@ -113,7 +113,7 @@ class FromPatroni(GuideCase):
         store = "10.77.0.1:2379"
         servers[0].do(f"systemd-run etcd --data-dir /root/etcd --listen-client-urls http://{store} "
                       f"--advertise-client-urls http://{store}")
-        template = pathlib.Path("/etc/patroni/config.yml.in").read_text()
+        template = pathlib.Path("/etc/patroni/config.yml.in").read_text().replace("*:@PORT@", "@HOSTIP@:@PORT@")
         for i, server in enumerate(servers, 1):
             server.write("etc/patroni/config.yml.in",
                          template.replace("loop_wait: 10", "loop_wait: 3\n    synchronous_mode: true"))
@@ -176,6 +176,12 @@ class WithAnsible(GuideCase):
         a.wait("p2posctl service move db db2")
         wait_settled(b, 1)
         self.assertEqual(self.play([a, b]).out.count("changed=0"), 2)
+        a.do("p2posctl service stop db --yes")
+        c.wait("p2posctl --json service show db | grep '\"holder\":null'")
+        self.assertIn("no primary to copy", self.play([c], "-e", "p2pos_postgres_primary=10.77.0.3", check=False).out)
+        a.do("p2posctl service start db")
+        a.wait("p2posctl service move db db2")  # either copy may have won
+        wait_settled(b, 1)
         query(c, "create table orders as select 7")
         self.assertIn("may contain data", self.play([c], check=False).out)
         self.assertEqual(query(c, "table orders"), "7")

@@ -37,6 +37,8 @@ def find_source(module: AnsibleModule, name: str) -> str:
         for candidate in view["candidates"] if view["service"] == name else []:
             if candidate["peer_id"] == view["holder"] and candidate.get("ip"):
                 return str(candidate["ip"])
+    if run_ctl(module, f"cannot read the value of {name}", "rpc", "call", "lease.value", json.dumps({"lease": name}))["value"]:
+        module.fail_json(msg=f"service {name} has a database but no primary to copy; repeat the run when it has one")
     return "" if is_own_address(module, module.params["primary"]) else str(module.params["primary"])
 
 
@@ -48,9 +50,12 @@ def set_up(module: AnsibleModule, name: str, datadir: str, source: str) -> list[
     options = {"from": source, "user": module.params["user"], "password": module.params["password"] and "-",
                "synchronous": int(definition.get("synchronous", 0)),
                "replication-address": definition.get("replication_address")}
+    is_new = not (DIRECTORY / f"{name}.json").exists()
+    addresses = [resource["address"] for resource in definition["resources"] if is_new and "address" in resource]
     code, out, error = module.run_command(
         ["p2posctl", "--json", "service", "postgres", "setup", datadir, "--dry-run" if module.check_mode else "--yes",
          *(f"--network={network}" for network in module.params["networks"]),
+         *(f"--address={address}" for address in addresses),
          *(f"--{option}={value}" for option, value in options.items() if value)], data=module.params["password"])
     if code != 0:
         module.fail_json(msg=f"p2pos_services.{name}: {read_error(out.strip() or error)}")
