@@ -329,6 +329,16 @@ static void pull_from_all(struct core *c, mono_t now)
 	snapshots_start_pulls(c, now);
 }
 
+static void repeat_failed_pushes(struct core *c)
+{
+	list_each (node, &c->member_links) {
+		const struct membership_conn conn = describe_link(list_entry(node, struct link, order));
+
+		spread_offer_again(&c->spread, &conn);
+	}
+	news_from_membership(c);
+}
+
 void snapshots_sync(struct core *c, bool force, mono_t now)
 {
 	size_t count = spread_begin_sync(&c->spread, now);
@@ -340,6 +350,8 @@ void snapshots_sync(struct core *c, bool force, mono_t now)
 		pull_from_all(c, now);
 		return;
 	}
+	if (!force)
+		repeat_failed_pushes(c);
 	if (core_is_star(c) && c->voters_online > 1) /* the voters learn everything first */
 		count = links_pick_voters(c, from, count, CORE_SPEAKS_PULL, NULL);
 	else

@@ -6,7 +6,7 @@
  * moment later pushes it to those that have not said the same: else each would get it from everybody.
  *
  * Who dialled pulls first; what it learns makes it apply or push, so one question settles a pair.
- * Each member gets each snapshot pushed at most once; what gets lost is found by the pulls of
+ * Each member gets each snapshot pushed once; what gets lost or refused is pulled or pushed again
  * every 30 s. Whose heartbeat says that it holds the very same text is not asked for it.
  *
  * Who was removed while it was away still holds the old list, and takes those in it for its cluster,
@@ -264,9 +264,6 @@ void spread_sync_with(struct spread *s, const struct membership_conn *from, size
 
 		if (ours && l->spread->says_list == ours)
 			continue;
-		/* Voters pull only from voters, so they would never reconsider a snapshot that they have refused. */
-		if (!force && !snapshot_is_voter(&s->members->held, &s->self) && !l->spread->pushing)
-			l->spread->offered = (struct snapshot_stamp){0};
 		spread_queue_pull(s, l);
 		if (l->spread->pull_wanted)
 			(void)begin_pull(s, l->spread); /* else it waits for its turn */
@@ -288,6 +285,14 @@ static bool has_refused(const struct spread *s, const struct spread_conn *l)
 
 	return s->members->has_held && !l->push_wanted && !l->pushing && snapshot_stamp_cmp(&l->offered, &mine) == 0 &&
 	       !has_at_least(l, &mine);
+}
+
+void spread_offer_again(struct spread *s, const struct membership_conn *l)
+{
+	if (!has_refused(s, l->spread))
+		return;
+	l->spread->offered = (struct snapshot_stamp){0};
+	push(s, l);
 }
 
 bool spread_pull_done(struct spread *s, const struct membership_conn *l, int err, mono_t now)

@@ -73,6 +73,8 @@ void spread_said(struct spread *s, const struct membership_conn *l, uint32_t lis
 
 /* Pushes the current snapshot, if the peer is or was a member and may lack it. */
 void spread_offer(struct spread *s, const struct membership_conn *l);
+/* Repeats a push that has failed. The peer may accept the date by now, and need not pull from this node. */
+void spread_offer_again(struct spread *s, const struct membership_conn *l);
 /* Whether a snapshot that has just been applied came from another member, so that most members will get it from there.
  * If so, the owner sends a heartbeat and calls spread_defer(). Otherwise it offers the snapshot to all members now. */
 bool spread_should_defer(const struct spread *s);
