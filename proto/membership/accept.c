@@ -437,6 +437,9 @@ static enum accept_result accept_offer(struct accept *a, struct snapshot *take_s
 	keep_held(a, take_s, wall);
 	/* Only now, because a newer reset is adopted even from a revoked admin's snapshot. */
 	reason = check_authority(a, take_s, source, from, wall, now);
+	/* A removed node cannot pull the snapshot, so nothing else would show that it differs. */
+	if (reason != SNAPSHOT_OK && from && spread_left_out(a->o.spread, from, take_s))
+		note_refused(a, take_s, reason, wall);
 	if (reason == SNAPSHOT_OK && needs_reservation) /* the owner submits it to the voters */
 		reason = SNAPSHOT_UNCONFIRMED;
 	if (reason != SNAPSHOT_OK) {

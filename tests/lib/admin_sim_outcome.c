@@ -77,10 +77,17 @@ static bool says_why_it_differs(struct admin_sim *a, unsigned node)
 	return details.has_unconfirmed_snapshot || core_holds_revoked_snapshot(core);
 }
 
-static bool is_common(struct admin_sim *a, unsigned holder)
+static bool reports_rejection(struct admin_sim *a, unsigned node)
 {
-	const int change = a->servers[holder].held;
+	struct core_details details;
 
+	core_inspect(town_core(a->t, node), town_now(a->t), &details);
+	return details.rejection->why != SNAPSHOT_OK &&
+	       wall_diff_ms(town_wall(a->t, node), details.rejection->at) < SETTLE_MS;
+}
+
+static bool is_common(struct admin_sim *a, int change)
+{
 	if (!admin_sim_keeps(a, change, a->confirmed))
 		return false;
 	for (unsigned node = 0; node < a->size; node++) {
@@ -90,8 +97,7 @@ static bool is_common(struct admin_sim *a, unsigned holder)
 			continue;
 		if (is_member)
 			return false;
-		/* A removed server rejects the snapshot of a revoked admin, which the members report. */
-		if (town_state(a->t, node) == CORE_HEALTHY && !says_why_it_differs(a, holder))
+		if (town_state(a->t, node) == CORE_HEALTHY && !reports_rejection(a, node))
 			return false;
 	}
 	return true;
@@ -100,7 +106,7 @@ static bool is_common(struct admin_sim *a, unsigned holder)
 static bool have_converged(struct admin_sim *a)
 {
 	for (unsigned node = 0; node < a->size; node++)
-		if (is_common(a, node))
+		if (is_common(a, a->servers[node].held))
 			return true;
 	return false;
 }
