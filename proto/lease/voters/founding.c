@@ -96,6 +96,15 @@ void founding_note_recovery(struct leases *l)
 	value_copy_forget(l);
 }
 
+bool founding_is_alone_in_link(const struct leases *l)
+{
+	const struct voters *v = l->voters;
+
+	if (v->standing != VOTER_LOST || v->is_recovered)
+		return false;
+	return v->config.voters.count == 1 && voter_set_has(&v->config.voters, &l->self);
+}
+
 bool founding_is_pending(const struct leases *l)
 {
 	const struct voters *v = l->voters;

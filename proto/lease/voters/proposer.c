@@ -141,6 +141,8 @@ static bool all_have_answered(const struct leases *l, mono_t now)
 		case PEER_FOREIGN:
 			if (!foreign_counts)
 				return false;
+			if (!lease_is_member(l, &l->self)) /* the voters of a later link refuse a removed node */
+				return false;
 			break;
 		case PEER_REPLIED:
 		case PEER_OLD: break;
@@ -184,6 +186,9 @@ static bool has_seen_enough(const struct leases *l, mono_t now)
 		if (founding_may_miss_voters(l))
 			return false;
 	}
+	/* No other voter could tell it whether the link or the snapshot is outdated. */
+	if (founding_is_alone_in_link(l) && !lease_is_member(l, &l->self))
+		return false;
 	/* During the wait, a round or a candidate may still count on a forgotten answer. */
 	if (mono_before(r->began, voter_waits_until(l)))
 		return all_have_answered(l, now) && v->highest_ballot == 0;

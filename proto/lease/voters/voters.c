@@ -245,6 +245,9 @@ void voters_handle_list(struct leases *l, bool members_changed, mono_t now)
 		handover_note_members(l);
 		mirror_refresh(l, now);
 		founding_note_members(l);
+		/* The link of its backup would seem current if it became the only voter again. */
+		if (founding_is_alone_in_link(l) && l->member_count > 0 && !lease_is_voting(l, &l->self))
+			voters_forget_chain(l, now);
 		v->is_blocked = false;
 		v->old_node = PEER_ID_NONE;
 	}
@@ -301,7 +304,7 @@ void voters_forget_chain(struct leases *l, mono_t now)
 {
 	struct voters *v = l->voters;
 
-	assert(l->is_non_voting);
+	assert(!lease_is_voting(l, &l->self));
 	v->config = (struct voter_config){0};
 	v->standing = VOTER_LOST;
 	v->imported = v->promised_ballot = v->accepted_ballot = v->highest_ballot = 0;

@@ -81,6 +81,8 @@ const struct round_peer *round_find_outcome(const struct leases *l, enum peer_ou
 void founding_note_members(struct leases *l);
 void founding_note_poll(struct leases *l);
 void founding_note_recovery(struct leases *l);
+/* Has it yet to recover, with a link that has no other voter to ask? */
+bool founding_is_alone_in_link(const struct leases *l);
 /* Does the link stem from backups alone? The non-voting members may then know a later one. */
 bool founding_has_restored_link(const struct leases *l);
 /* Must the non-voting members answer before this node concludes that there is no voter set? */

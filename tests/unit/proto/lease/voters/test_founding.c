@@ -180,15 +180,28 @@ static uint64_t read_epoch(unsigned node)
 	return status.epoch;
 }
 
+static void restore_first_node(struct buf *take_backup)
+{
+	struct sim_node *n = &s->nodes[0];
+
+	leases_free(n->leases);
+	n->leases = leases_new(&(struct leases_opts){.identity = &s->town->nodes[0].key,
+				       .rng = &n->rng.rng,
+				       .record = buf_bytes(take_backup),
+				       .origin = LEASES_ORIGIN_LOST},
+		CLOCKS(s, n));
+	buf_deinit(take_backup);
+	leases_list(n->leases, &s->lists[n->list], CLOCKS(s, n));
+	sim_pump(s, 0);
+}
+
 static void a_restored_voter_continues_the_chain_that_the_non_voting_members_know(void **state)
 {
 	struct buf backup = BUF_INIT;
-	struct sim_node *n;
 	uint64_t epoch;
 
 	(void)state;
 	form_with_two_non_voting_members();
-	n = &s->nodes[0];
 	assert_ok(buf_put(&backup, sim_read_record(s, 0)));
 	sim_publish(s, 0, NODE(0) | NON_VOTING(1) | NODE(2), 0, false);
 	sim_run(s, 2000);
@@ -196,20 +209,33 @@ static void a_restored_voter_continues_the_chain_that_the_non_voting_members_kno
 	sim_run(s, 2000);
 	epoch = read_epoch(0);
 	sim_power_off(s, 2);
-	leases_free(n->leases);
-	n->leases = leases_new(&(struct leases_opts){.identity = &s->town->nodes[0].key,
-				       .rng = &n->rng.rng,
-				       .record = buf_bytes(&backup),
-				       .origin = LEASES_ORIGIN_LOST},
-		CLOCKS(s, n));
-	buf_deinit(&backup);
-	leases_list(n->leases, &s->lists[n->list], CLOCKS(s, n));
-	sim_pump(s, 0);
+	restore_first_node(&backup);
 	assert_agrees(1);
 	assert_int_equal(read_epoch(0), epoch);
 	sim_publish(s, 0, NODE(0) | NODE(1), 0, false);
 	sim_run(s, 5000);
 	assert_int_equal(read_epoch(1), epoch + 1);
+}
+
+static void a_restored_voter_that_was_removed_does_not_return_with_its_old_link(void **state)
+{
+	struct buf backup = BUF_INIT;
+
+	(void)state;
+	form_with_two_non_voting_members();
+	assert_ok(buf_put(&backup, sim_read_record(s, 0)));
+	sim_leave(s, 0, DB);
+	sim_publish(s, 0, NODE(1), 0, false);
+	assert_agrees(1);
+	sim_partition(s, NODE(0));
+	restore_first_node(&backup);
+	sim_publish(s, 0, NODE(0) | NON_VOTING(1), 0, false);
+	sim_take(s, 0, DB, plain, true);
+	sim_run(s, LONG_MS);
+	assert_int_equal(sim_holder(s, DB), 1);
+	sim_heal(s);
+	sim_run(s, LONG_MS);
+	assert_int_equal(sim_phase(s, 0), LEASES_PHASE_AGREED);
 }
 
 int main(void)
@@ -223,6 +249,7 @@ int main(void)
 		TEST(a_first_snapshot_without_a_chain_needs_only_its_voters),
 		TEST(a_wiped_voter_starts_anew_once_a_member_shows_that_it_was_the_only_one),
 		TEST(a_cluster_without_any_database_starts_anew_once_all_members_run),
+		TEST(a_restored_voter_that_was_removed_does_not_return_with_its_old_link),
 		TEST(a_restored_voter_continues_the_chain_that_the_non_voting_members_know),
 	};
 
