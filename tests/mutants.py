@@ -176,13 +176,18 @@ def select_own_tests(file: str) -> list[str]:
     return shared if shared and not (ROOT / f"{mirror}.c").exists() else [mirror, *shared]
 
 
-def run_simulator(file: str, text: str, seeds: str, nodes: str | None = None) -> str | None:
+def run_simulator(file: str, text: str, seeds: str, setting: str | None = None) -> str | None:
     """Runs a simulation with `text` in place of `file`. Returns the failure that it reports, or None if it passes."""
     simulation = {"postgres": "postgres.o", "diagnose": "forecast.o"}.get(pathlib.Path(file).parent.name, "mixed.o")
+    env = os.environ | {"SEEDS": seeds}
+    if setting and setting.startswith("STEPS="):
+        simulation = "years.o"
+        env |= {"SIM_TEST": "any*", "STEPS": setting.removeprefix("STEPS=")}
+    elif setting:
+        env["NODES"] = setting
     test = BUILD / "obj" / "tests" / "sim" / simulation
     if not compile_source(text) or not run([*COMPILE, "-o", str(PROGRAM), str(test), str(OBJECT), *LINK]):
         return f"{file} does not compile"
-    env = os.environ | {"SEEDS": seeds} | ({"NODES": nodes} if nodes else {})
     done = subprocess.run([str(PROGRAM)], check=False, capture_output=True, text=True,
                           env=env, preexec_fn=lambda: set_limits(CPU_LIMIT_S["sim"]))
     seed = re.search(r"SEED=(\d+)", done.stderr + done.stdout)
@@ -211,9 +216,9 @@ def check_seeded_bugs() -> int:
             return 1
     for name, text in list_seeded_bugs():
         head, before, after = text.splitlines()
-        file, seeds, *nodes = head.split()
+        file, seeds, *setting = head.split()
         source = (ROOT / file).read_text()
-        failure = run_simulator(file, source.replace(before[2:], after[2:]), seeds, *nodes)
+        failure = run_simulator(file, source.replace(before[2:], after[2:]), seeds, *setting)
         expected = re.search(r'Found as "(.*)"', name)
         if failure and (failure.endswith("does not compile") or (expected and expected[1] not in failure)):
             print(f"{name}\n    NOT the expected failure: {failure}", flush=True)
