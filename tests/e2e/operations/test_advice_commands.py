@@ -238,7 +238,7 @@ SIGNING = [
         f"{SIGN_NEW} > s2.json; p2posctl member publish @s2.json --to ADDR --expect-hash $(p2posctl member export --field hash)",
         words={"FILE": "admin.key"}),
     Row("check the address, and verify the snapshot: p2posctl member verify @FILE",
-        f"{SIGN} --admin-key @admin.key > s3.json; p2posctl member publish @s3.json --to /ip4/127.0.0.1/tcp/1/p2p/{UNKNOWN_IDS[0]}",
+        f"{SIGN_NEW} > s3.json; p2posctl member publish @s3.json --to /ip4/127.0.0.1/tcp/1/p2p/{UNKNOWN_IDS[0]}",
         "p2posctl member publish @s3.json --to ADDR", words={"FILE": "s3.json"}),
     Row("see which check fails: p2posctl member verify @FILE", "p2posctl rpc call member.publish '{\"snapshot\":{}}'",
         words={"FILE": "draft.json"}, codes=(65,)),
