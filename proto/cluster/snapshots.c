@@ -324,6 +324,9 @@ static void pull_from_all(struct core *c, mono_t now)
 	list_each (node, &c->admission.non_members) {
 		struct membership_conn conn = describe_link(link_of_non_member(node));
 
+		/* The new voters may need this node, and do not dial it. Only a pull detects a dead connection. */
+		if (c->needs_removed_voters && snapshot_is_voter(&c->members.held, conn.peer))
+			conn.speaks_pull = true;
 		spread_queue_pull(&c->spread, &conn);
 	}
 	snapshots_start_pulls(c, now);
