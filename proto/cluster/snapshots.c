@@ -201,6 +201,8 @@ void core_snapshot_in(struct core *c, uint64_t token, enum snapshot_source sourc
 		remote = place_get(l->remote);
 		from = describe_link(l);
 		from.remote = &remote;
+		/* A restored node cannot prove this with a snapshot under a replaced system key. */
+		from.was_member |= former_members_get_role(&c->former, from.peer) != FORMER_ROLE_UNKNOWN;
 	}
 	result = accept_pushed(&c->accept, token, source, l ? &from : NULL, json, wall, now);
 	news_from_membership(c);

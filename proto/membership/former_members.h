@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* former_members.h: the peers that are known to have been members. Their join requests are not offered for approval.
  *
- * The set grants and denies nothing. An entry stays when its peer is added again, because it remains true. Each entry
+ * A peer with a known role is told of its removal when it shows an old snapshot.
+ * The set grants nothing else. An entry stays when its peer is added again, because it remains true. Each entry
  * is stored as the note "former:ID", whose value is the Unix time at which this node learned of it. If the
  * peer's last role is known, " voting" or " non-voting" follows. */
 #ifndef P2POS_MEMBERSHIP_FORMER_MEMBERS_H

@@ -8,6 +8,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#define FORMER_PREFIX "former:"
+
 struct write {
 	struct list node;
 	struct row row;
@@ -160,10 +162,28 @@ void town_stored(struct town *t, struct node *n, uint64_t token)
 	core_stored(n->core, token, !strike, NOW(t, n));
 }
 
+/* The note becomes a row, and the write takes no time. */
+static void store_former_member(struct disk *disk, const struct core_decision *d)
+{
+	struct row *row = find_row(disk, d->text);
+
+	assert(strlen(d->text) < TOWN_KEY_SIZE);
+	if (!row) {
+		disk->rows = xrealloc(disk->rows, ++disk->row_count * sizeof(*disk->rows));
+		row = &disk->rows[disk->row_count - 1];
+		*row = (struct row){.value = BUF_INIT};
+		memcpy(row->key, d->text, strlen(d->text) + 1);
+	}
+	buf_reset(&row->value);
+	(void)buf_put(&row->value, d->json);
+}
+
 void town_remember(struct town *t, struct node *n, const struct core_decision *d)
 {
 	int i = town_index_of(t, &d->peer);
 
+	if (d->kind == CORE_STORE_NOTE && t->o.app && strncmp(d->text, FORMER_PREFIX, strlen(FORMER_PREFIX)) == 0)
+		store_former_member(&n->disk, d);
 	if (i < 0)
 		return;
 	if (d->kind == CORE_STORE_MARK) {
@@ -290,7 +310,15 @@ void town_boot(struct town *t, struct node *n)
 		.note_count = 2,
 		.unclean = n->disk.unclean};
 	struct bytes *records = xcalloc(t->o.nodes, sizeof(*records));
+	struct core_note *notes = xcalloc(m.note_count + n->disk.row_count, sizeof(*notes));
 
+	m.notes = memcpy(notes, m.notes, m.note_count * sizeof(*notes));
+	for (size_t i = 0; i < n->disk.row_count; i++) {
+		const struct row *row = &n->disk.rows[i];
+
+		if (strncmp(row->key, FORMER_PREFIX, strlen(FORMER_PREFIX)) == 0)
+			notes[m.note_count++] = (struct core_note){row->key, buf_bytes(&row->value)};
+	}
 	buf_reset(&n->disk.older);
 	(void)buf_put(&n->disk.older, buf_bytes(&n->disk.snapshot));
 	n->disk.older_floor = n->disk.floor;
@@ -306,6 +334,7 @@ void town_boot(struct town *t, struct node *n)
 	n->disk.is_backup = false;
 	core_load(n->core, &m, NOW(t, n));
 	free(records);
+	free(notes);
 	n->disk.unclean = true; /* until it ends cleanly, as only town_restart() does */
 	town_drain(t, n);
 }
