@@ -97,7 +97,7 @@ struct snapshot {
 	X(ISSUER_REVOKED, "issuer_revoked", "the issuer has been revoked")                         \
 	/* Given by proto/membership, which knows what is held and from whom. */                   \
 	X(STALE, "stale", "stale issued_at")                                                       \
-	X(UNCONFIRMED, "unconfirmed", "its proof has expired and too few members confirm it")      \
+	X(UNCONFIRMED, "unconfirmed", "the voters have not ordered this change")                   \
 	X(RATE_LIMITED, "rate_limited", "busy, try again in a minute")
 
 enum snapshot_reason {
