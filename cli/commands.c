@@ -277,7 +277,7 @@ static const struct cli_command operation[] = {
 		"p2posctl lease list", {{0}}, cmd_lease_release},
 	{"service postgres", "setup|verify|rebuild|adopt|force DATADIR", 2, 2, "service.get",
 		"Prepare, check or replace a PostgreSQL copy, make it the database, or allow a lossy failover",
-		{"sudo p2posctl service postgres setup /var/lib/postgresql/15/main --dry-run",
+		{"p2posctl service postgres setup /var/lib/postgresql/15/main --dry-run",
 			"sudo p2posctl service postgres rebuild /var/lib/postgresql/15/main"},
 		"p2posctl service show NAME",
 		{OPTS_SERVICE_POSTGRES},
