@@ -364,11 +364,11 @@ static enum snapshot_reason check_authority(struct accept *a, const struct snaps
 	const struct membership_conn *from, wall_t wall, mono_t now)
 {
 	const struct members *m = a->o.members;
-	const enum snapshot_reason doubt = members_refuses(m, s) ? SNAPSHOT_ISSUER_REVOKED : SNAPSHOT_BASIS;
+	const enum snapshot_reason refusal = members_refuses(m, s) ? SNAPSHOT_ISSUER_REVOKED : SNAPSHOT_BASIS;
 
 	if (authority_is_revoked(m, s)) {
 		if (!authority_may_predate_revocation(m, s))
-			return doubt;
+			return refusal;
 	} else if (!authority_doubts_basis(m, s, wall)) {
 		return SNAPSHOT_OK;
 	}
@@ -378,7 +378,7 @@ static enum snapshot_reason check_authority(struct accept *a, const struct snaps
 		spread_queue_pull(a->o.spread, from);
 		spread_pulls(a->o.spread, now);
 	}
-	return doubt;
+	return refusal;
 }
 
 static enum accept_result accept_offer(struct accept *a, struct snapshot *take_s, enum snapshot_source source,
