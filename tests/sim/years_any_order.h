@@ -352,18 +352,25 @@ static int end_any_order(void **state)
 	return 0;
 }
 
+static void run_any_order(uint64_t seed)
+{
+	unsigned selected;
+
+	start_any_order(seed);
+	selected = select_steps();
+	for (unsigned i = 0; i < ANY_ORDER_STEPS; i++)
+		run_step(selected);
+	settle_cluster();
+	(void)end_any_order(NULL);
+}
+
 static void any_order_of_commands_is_safe(void **state)
 {
-	for (uint64_t seed = seeds_first(); seed < seeds_end(ANY_ORDER_SEEDS); seed++) {
-		unsigned selected;
-
-		start_any_order(seed);
-		selected = select_steps();
-		for (unsigned i = 0; i < ANY_ORDER_STEPS; i++)
-			run_step(selected);
-		settle_cluster();
-		(void)end_any_order(state);
-	}
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(ANY_ORDER_SEEDS); seed++)
+		run_any_order(seed);
+	if (!getenv("SEED"))
+		run_any_order(500303); /* a wiped node is told of an old link in which it was the only voter */
 }
 
 #endif

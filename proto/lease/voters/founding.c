@@ -105,6 +105,23 @@ bool founding_is_alone_in_link(const struct leases *l)
 	return v->config.voters.count == 1 && voter_set_has(&v->config.voters, &l->self);
 }
 
+bool founding_may_have_successor(const struct leases *l)
+{
+	return founding_is_alone_in_link(l) && !voters_are_members(l);
+}
+
+static bool knows_no_later_link(const struct round *r, const struct round_peer *p)
+{
+	return p->epoch <= r->epoch;
+}
+
+bool founding_rules_out_successor(const struct leases *l)
+{
+	if (!lease_is_member(l, &l->self)) /* the voters of a later link refuse a removed node */
+		return false;
+	return count_non_voting(l, knows_no_later_link) == l->non_voting_count;
+}
+
 bool founding_is_pending(const struct leases *l)
 {
 	const struct voters *v = l->voters;

@@ -187,7 +187,7 @@ static bool has_seen_enough(const struct leases *l, mono_t now)
 			return false;
 	}
 	/* No other voter could tell it whether the link or the snapshot is outdated. */
-	if (founding_is_alone_in_link(l) && !lease_is_member(l, &l->self))
+	if (founding_may_have_successor(l) && !founding_rules_out_successor(l))
 		return false;
 	/* During the wait, a round or a candidate may still count on a forgotten answer. */
 	if (mono_before(r->began, voter_waits_until(l)))

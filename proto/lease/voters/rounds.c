@@ -59,7 +59,7 @@ static void choose_peers(struct leases *l, struct round *r)
 		add_peers(r, v->config.previous.ids, v->config.previous.count);
 	else if (l->member_count <= LEASES_VOTERS_MAX)
 		add_peers(r, l->members, l->member_count);
-	if (v->is_stranded && founding_needs_non_voting(l))
+	if ((v->is_stranded && founding_needs_non_voting(l)) || founding_may_have_successor(l))
 		add_peers(r, l->non_voting, l->non_voting_count < NON_VOTING_MAX ? l->non_voting_count : NON_VOTING_MAX);
 	if (!r->is_complete)
 		keep_sample(l, r, fixed);

@@ -49,6 +49,8 @@ bool voters_may_inform(const struct leases *l, const struct peer_id *peer)
 		return true;
 	if (!lease_is_non_voting(l, peer))
 		return false;
+	if (founding_may_have_successor(l))
+		return true;
 	return l->voters->is_blocked || l->voters->is_stranded || founding_has_restored_link(l);
 }
 

@@ -83,6 +83,11 @@ void founding_note_poll(struct leases *l);
 void founding_note_recovery(struct leases *l);
 /* Has it yet to recover, with a link that has no other voter to ask? */
 bool founding_is_alone_in_link(const struct leases *l);
+/* Could it have decided the next link by itself, and forgotten that? Its successor may be a non-voting member by now.
+ */
+bool founding_may_have_successor(const struct leases *l);
+/* Have all non-voting members answered the poll without a later link? */
+bool founding_rules_out_successor(const struct leases *l);
 /* Does the link stem from backups alone? The non-voting members may then know a later one. */
 bool founding_has_restored_link(const struct leases *l);
 /* Must the non-voting members answer before this node concludes that there is no voter set? */
