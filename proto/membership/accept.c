@@ -292,6 +292,9 @@ static void accept_reset(const struct accept *a, struct snapshot *s, enum snapsh
 	if (s->reset.number || !r->number || wall_cmp(s->issued_at, r->from) < 0 ||
 		reset_is_void(r, s->hash) || reset_refuses(r, &s->issuer, s->hash))
 		return;
+	/* With the reset, a member that has missed the new system key would seem ahead, and be sent nothing. */
+	if (is_member(from) && reset_generation(r->number) > 0 && key_policy_refuses_proof(members_key_policy(m), s))
+		return;
 	if (by_issuer || wall_cmp(s->issued_at, r->until) > 0 ||
 		memcmp(s->hash, newest->hash, sizeof(s->hash)) == 0)
 		(void)snapshot_put_reset(s, r); /* without room for it, it is an old one */
