@@ -133,7 +133,7 @@ void revocations_request_page(struct core *c, struct link *l)
 
 void revocations_sync_with(struct core *c, struct link *l)
 {
-	if (!link_is_member(l))
+	if (!link_is_member(l) && !l->peer->was_member) /* a revoked admin may have signed its removal */
 		return;
 	if (!(l->speaks & CORE_SPEAKS_REVOCATIONS))
 		return;

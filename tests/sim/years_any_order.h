@@ -369,8 +369,11 @@ static void any_order_of_commands_is_safe(void **state)
 	(void)state;
 	for (uint64_t seed = seeds_first(); seed < seeds_end(ANY_ORDER_SEEDS); seed++)
 		run_any_order(seed);
-	if (!getenv("SEED"))
-		run_any_order(500303); /* a wiped node is told of an old link in which it was the only voter */
+	if (getenv("SEED"))
+		return;
+	run_any_order(500303); /* a wiped node is told of an old link in which it was the only voter */
+	run_any_order(500559); /* a node removes all others with a key that they then revoke */
+	run_any_order(600218); /* a node with a future-dated snapshot misses a new system key */
 }
 
 #endif
