@@ -23,7 +23,7 @@ struct revoking_reset {
 struct revoked_key {
 	struct peer_id admin;
 	struct reset_rank rank; /* of its reset */
-	size_t position;        /* among the keys of that reset, which lists the most recently revoked one last */
+	size_t later_keys;      /* in that reset, which lists the most recently revoked one last */
 	bool is_new;
 };
 
@@ -151,7 +151,10 @@ static void add_reset(struct revoked_keys *set, const struct reset *r)
 {
 	struct revoking_reset entry = {.rank = rank_reset(r)};
 	struct peer_id admin;
+	size_t count = 0;
 
+	while (reset_revoked_at(r, count, &admin))
+		count++;
 	for (size_t i = 0; reset_revoked_at(r, i, &admin); i++) {
 		struct revoked_key *key = find_key(set, &admin);
 
@@ -162,7 +165,7 @@ static void add_reset(struct revoked_keys *set, const struct reset *r)
 		else
 			key = insert_key(set, &admin);
 		key->rank = entry.rank;
-		key->position = i;
+		key->later_keys = count - 1 - i;
 		entry.key_count++;
 	}
 	if (entry.key_count > 0)
@@ -228,8 +231,8 @@ static int compare_by_age(const void *one, const void *other)
 {
 	const struct revoked_key *a = one, *b = other;
 
-	if (a->rank.number == b->rank.number && a->position != b->position)
-		return a->position < b->position ? -1 : 1;
+	if (a->rank.number == b->rank.number && a->later_keys != b->later_keys)
+		return a->later_keys > b->later_keys ? -1 : 1;
 	return compare_ranks(&a->rank, &b->rank);
 }
 
