@@ -19,6 +19,9 @@ class OlderVoters(unittest.TestCase):
             c.form()
             for node in c.nodes[1:]:
                 restart_as_older(node)
+                # Until its new metadata arrives, the forecast uses the report of its previous run.
+                wait_until("the older release to be known", lambda n=node: (
+                    c[0].rpc("member.get", peer=n.peer_id)["member"]["version"] == n.status()["node"]["version"]))
             wait_until("a tolerated failure", lambda: c[0].rpc("node.status")["forecast"]["tolerates"] == 1)
             self.assertEqual(list_risks(c[0]), [])
 
