@@ -21,6 +21,7 @@ VERSION=${P2POS_VERSION:-}
 OFFLINE=
 INIT_ID=
 DNS=
+ANNOUNCE=
 SHOW_BUNDLE=
 JOIN=
 JOIN_TEXT=
@@ -72,6 +73,7 @@ Install p2posd and p2posctl, and optionally create or join a cluster. It is safe
   --dns NAME       With --init: set the DNS name through which nodes find each other
   --show-bundle    With --init: print the admin bundle for the web UI, which is a secret
   --join STRING    Ask to join the cluster that the join string names (@FILE reads a file, - stdin)
+  --announce ADDR  With --init or --join: set the public IP address or host name of a server behind NAT
   --no-start       Install without starting the daemon
   --offline DIR    Install without a network, from a directory made by packaging/offline.sh
   --method METHOD  With --offline: install a deb or a tarball; auto (default) prefers the deb
@@ -143,7 +145,7 @@ interrupted() { # exit code
 parse_arguments() {
   while [ $# -gt 0 ]; do
     case $1 in
-      --init | --join | --prefix | --offline | --method | --version | --dns)
+      --init | --join | --prefix | --offline | --method | --version | --dns | --announce)
         [ -n "${2:-}" ] || die 64 "$1 needs a value"
         case $1 in
           --init) INIT_ID=$2 ;;
@@ -153,6 +155,7 @@ parse_arguments() {
           --method) METHOD=$2 ;;
           --version) VERSION=$2 ;;
           --dns) DNS=$2 ;;
+          --announce) ANNOUNCE="$ANNOUNCE --announce $2" ;;
         esac
         shift
         ;;
@@ -183,6 +186,7 @@ check_arguments() {
   esac
   [ "${#INIT_ID}" -le 64 ] || die 64 "--init: the cluster id must not be longer than 64 characters"
   [ -n "$INIT_ID" ] || [ -z "$DNS$SHOW_BUNDLE" ] || die 64 "--dns and --show-bundle require --init"
+  [ -n "$INIT_ID$JOIN" ] || [ -z "$ANNOUNCE" ] || die 64 "--announce requires --init or --join"
   [ "$UNINSTALL" = yes ] || [ "$PURGE" = no ] || die 64 "--purge requires --uninstall"
   [ "$UNINSTALL" = no ] || [ -z "$INIT_ID$JOIN$OFFLINE" ] ||
     die 64 "--uninstall cannot be used with --init, --join or --offline"
@@ -771,6 +775,10 @@ make_identity() {
   else
     set -- join "$JOIN_TEXT"
   fi
+  set -f # [IPV6]:PORT is not a pattern
+  # shellcheck disable=SC2086 # a list of words
+  set -- "$@" $ANNOUNCE
+  set +f
   if [ "$JSON" = no ] || [ "$DRY_RUN" = yes ]; then
     run "$PREFIX/bin/p2posctl" "$@" || leave $?
     return

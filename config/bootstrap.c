@@ -3,6 +3,7 @@
 #include "config/keys.h"
 
 #include "proto/base/text.h"
+#include "proto/multi/endpoint.h"
 #include "proto/multi/ip.h"
 
 #include <assert.h>
@@ -73,10 +74,11 @@ static bool add_entry(const struct config_key *k, int i, const json_t *item, str
 			return fault(k, i, "address", r, "is not a valid DNS name", address);
 		(void)text_copy(entry.name, sizeof(entry.name), address); /* is_name() bounds it */
 	} else if (bytes_eq(type, BYTES_LIT("multiaddr"))) {
+		const char *why = endpoint_parse_single(address, &entry.maddr);
+
+		if (why)
+			return fault(k, i, "address", r, why, address);
 		entry.type = BOOTSTRAP_MULTIADDR;
-		if (maddr_parse(address, &entry.maddr) != 0)
-			return fault(k, i, "address", r, "is not a valid or supported multiaddr",
-				address);
 	} else if (type.len == 0) {
 		return fault(k, i, "type", r, "must be \"dns\" or \"multiaddr\"", type);
 	} else {

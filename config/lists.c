@@ -5,7 +5,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/text.h"
-#include "proto/multi/ip.h"
+#include "proto/multi/endpoint.h"
 
 #include <arpa/inet.h>
 #include <assert.h>
@@ -68,39 +68,15 @@ static json_t *schema_texts(const struct config_key *k)
 
 /* ---- IP addresses with a port ---- */
 
-static bool parse_port(struct bytes text, uint16_t *ret)
-{
-	uint32_t n = 0;
-
-	if (text.len == 0 || text.len > 5)
-		return false;
-	for (size_t i = 0; i < text.len; i++) {
-		if (text.at[i] < '0' || text.at[i] > '9')
-			return false;
-		n = n * 10 + (text.at[i] - '0');
-	}
-	*ret = (uint16_t)n;
-	return n <= UINT16_MAX;
-}
-
 /* "1.2.3.4:80" or "[::1]:80". */
 static bool parse_endpoint(struct bytes text, struct maddr_ip *ret)
 {
-	size_t colon = text.len;
-	struct bytes host;
-	bool is_bracketed;
-	uint16_t port;
+	struct endpoint e;
 
-	while (colon > 0 && text.at[colon - 1] != ':')
-		colon--;
-	if (colon < 2 || !parse_port(bytes_from(text, colon), &port))
+	if (endpoint_parse(text, &e) || e.name.len || !e.has_port)
 		return false;
-	host = bytes_head(text, colon - 1);
-	is_bracketed = host.len > 2 && host.at[0] == '[' && host.at[host.len - 1] == ']';
-	if (!ip_parse(is_bracketed ? bytes_of(host.at + 1, host.len - 2) : host, ret))
-		return false;
-	ret->port = port;
-	return ret->family == (is_bracketed ? 6 : 4);
+	*ret = e.ip;
+	return true;
 }
 
 char *config_endpoint_text(const struct maddr_ip *at, char *to)
@@ -119,7 +95,7 @@ int config_parse_listen(struct bytes text, struct maddr_ip ret[2])
 	text = text_trim(text);
 	if (text.len > 0 && text.at[0] == ':')
 		text = bytes_from(text, 1);
-	if (parse_port(text, &at.port)) {
+	if (endpoint_parse_port(text, &at.port)) {
 		ret[0] = at;
 		ret[1] = (struct maddr_ip){.family = 6, .port = at.port};
 		return 2;
@@ -202,15 +178,15 @@ const struct key_kind kind_listen = {set_listen, get_listen, schema_listen};
 static bool add_server(const struct config_key *k, int i, struct bytes text, struct config *cfg,
 	struct config_report *r)
 {
-	struct maddr_ip ip;
+	struct endpoint e;
 
 	if (is_full(k, i, cfg->dns.server_count, r))
 		return false;
-	if (ip_parse(text, &ip))
-		ip.port = DNS_PORT;
-	else if (!parse_endpoint(text, &ip) || ip.port == 0)
+	if (endpoint_parse(text, &e) || e.name.len || (e.has_port && e.ip.port == 0))
 		return item_fault(k, i, r, "must be an IP address, optionally with :port", text);
-	cfg->dns.servers[cfg->dns.server_count++] = ip;
+	if (!e.has_port)
+		e.ip.port = DNS_PORT;
+	cfg->dns.servers[cfg->dns.server_count++] = e.ip;
 	return true;
 }
 
@@ -390,19 +366,22 @@ const struct key_kind kind_ignored = {set_ignored, get_ignored, schema_texts};
 static bool add_multiaddr(const struct config_key *k, int i, struct bytes text,
 	struct config *cfg, struct config_report *r)
 {
-	struct maddr *a = &cfg->announce[cfg->announce_count];
 	char pointer[CONFIG_POINTER_SIZE];
-	const char *why;
+	struct endpoint_addrs a;
+	/* `listen` has been read, because it precedes this key in the table. */
+	const char *why = endpoint_parse_node(text, cfg->listen[0].port, &a);
 
-	if (is_full(k, i, cfg->announce_count, r))
-		return false;
-	if (maddr_parse(text, a) != 0)
-		return item_fault(k, i, r, "is not a valid or supported multiaddr", text);
-	(void)maddr_split_peer(a, NULL); /* it can only be our own */
-	why = maddr_fault(a);
+	if (why)
+		return item_fault(k, i, r, why, text);
+	if (cfg->announce_count + a.count > k->max)
+		return item_fault(k, i, r, "exceeds the maximum number of addresses", text);
+	for (size_t j = 0; j < a.count; j++) {
+		(void)maddr_split_peer(&a.at[j], NULL); /* it can only be our own */
+		cfg->announce[cfg->announce_count++] = a.at[j];
+	}
+	why = maddr_fault(&a.at[0]);
 	if (why)
 		config_warning(r, key_pointer(k, i, pointer), "cannot be used by other nodes: it %s", why);
-	cfg->announce_count++;
 	return true;
 }
 
@@ -473,14 +452,15 @@ static bool add_peer_address(const struct config_key *k, int i, struct bytes tex
 	struct config_report *r)
 {
 	struct maddr bare;
+	const char *why = endpoint_parse_single(text, &bare);
 
 	if (is_full(k, i, *count, r))
 		return false;
-	if (maddr_parse(text, &list[*count]) != 0)
-		return item_fault(k, i, r, "is not a valid or supported multiaddr", text);
-	bare = list[*count];
+	if (why)
+		return item_fault(k, i, r, why, text);
+	list[*count] = bare;
 	if (!maddr_split_peer(&bare, NULL) || maddr_fault(&bare))
-		return item_fault(k, i, r, "must be a dialable address that ends with /p2p/ID", text);
+		return item_fault(k, i, r, "must be a dialable address that ends with /p2p/ID, or ID@HOST:PORT", text);
 	++*count;
 	return true;
 }
@@ -523,7 +503,7 @@ static bool add_via(const struct config_key *k, int i, struct bytes text, struct
 {
 	struct maddr a;
 
-	if (maddr_parse(text, &a) == 0 && maddr_kind(&a) == MADDR_CIRCUIT)
+	if (!endpoint_parse_single(text, &a) && maddr_kind(&a) == MADDR_CIRCUIT)
 		return item_fault(k, i, r, "must be the relay's own address, without /p2p-circuit", text);
 	return add_peer_address(k, i, text, cfg->relay.via, &cfg->relay.via_count, r);
 }

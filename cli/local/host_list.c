@@ -12,13 +12,12 @@
 #include "proto/base/mem.h"
 #include "proto/base/plain.h"
 #include "proto/base/text.h"
+#include "proto/multi/endpoint.h"
 #include "proto/multi/ip.h"
-#include "proto/p2pos/tokens.h"
 
 #define BYTES_MAX  ((size_t)1 << 20) /* a larger file is refused */
 #define FIELD_SIZE 200               /* a longer address leaves no room for a peer ID in a multiaddr */
 #define SEPARATORS " \t,;"
-#define DIGITS     "0123456789"
 
 struct reader {
 	struct cli *c;
@@ -48,85 +47,35 @@ __attribute__((format(printf, 2, 3))) static int refuse_line(const struct reader
 
 /* ---- addresses ---- */
 
-static bool is_number(const char *text)
-{
-	return text[0] != '\0' && text[strspn(text, DIGITS)] == '\0';
-}
-
-/* Returns the multiaddr protocol of an IP address, or NULL. */
-static const char *find_ip_protocol(const char *text)
-{
-	uint8_t ip[16];
-
-	if (ip4_parse(bytes_str(text), ip))
-		return "ip4";
-	return ip6_parse(bytes_str(text), ip) ? "ip6" : NULL;
-}
-
-static bool is_dns_name(const char *host, const char *server_name)
-{
-	const char *dot = strrchr(host, '.');
-
-	if (host[0] == '/' || !bootstrap_is_valid(bytes_str(host)))
-		return false;
-	if (!dot)
-		return strcasecmp(host, server_name) == 0;
-	return isalpha((unsigned char)dot[1]); /* otherwise it is a mistyped IPv4 address */
-}
-
-/* Splits `address` in place, and returns the host. `*ret_port` is NULL if there is no port. */
-static char *split_address(char *address, const char **ret_port)
-{
-	char *colon = strrchr(address, ':');
-	size_t len;
-
-	*ret_port = NULL;
-	if (colon && (colon == strchr(address, ':') || colon[-1] == ']')) {
-		*colon = '\0';
-		*ret_port = colon + 1;
-	}
-	len = strlen(address);
-	if (len > 2 && address[0] == '[' && address[len - 1] == ']') {
-		address[len - 1] = '\0';
-		return address + 1;
-	}
-	if (len > 1 && address[len - 1] == '.') /* an absolute DNS name */
-		address[len - 1] = '\0';
-	return address;
-}
-
 static int read_address(const struct reader *r, char *address, struct listed_host *h)
 {
-	char quic[MADDR_TEXT_MAX], tcp[MADDR_TEXT_MAX];
-	const char *port, *protocol, *problem;
-	char *host = split_address(address, &port);
-	unsigned long number = HOST_PORT_DEFAULT;
+	struct endpoint_addrs addrs;
+	struct endpoint e;
+	const char *problem;
 
-	if (port)
-		number = is_number(port) ? strtoul(port, NULL, 10) : 0;
-	if (number == 0 || number > UINT16_MAX)
-		return refuse_line(r, "the port '%s' is not a number from 1 to 65535", port);
-	h->port = (unsigned)number;
-	protocol = find_ip_protocol(host);
-	if (!protocol && !is_dns_name(host, h->name))
-		return refuse_line(r, "'%s' is neither an IP address nor a full DNS name", host);
-	if (!protocol)
-		protocol = "dns";
-	for (char *p = host; *p; p++) /* so that a duplicate compares equal */
+	for (char *p = address; *p; p++) /* so that a duplicate compares equal */
 		*p = (char)tolower((unsigned char)*p);
-	(void)snprintf(quic, sizeof(quic), "/%s/%s/udp/%u/quic-v1", protocol, host, h->port);
-	(void)snprintf(tcp, sizeof(tcp), "/%s/%s/tcp/%u", protocol, host, h->port);
-	if (maddr_parse(bytes_str(quic), &h->quic) || maddr_parse(bytes_str(tcp), &h->tcp))
-		return refuse_line(r, "'%s' is not a valid address", host);
-	problem = maddr_fault(&h->tcp);
-	return problem ? refuse_line(r, "'%s' %s", host, problem) : 0;
+	problem = endpoint_parse(bytes_str(address), &e);
+	if (!problem)
+		problem = endpoint_expand(&e, ENDPOINT_PORT_DEFAULT, &addrs);
+	if (!problem)
+		problem = maddr_fault(&addrs.at[1]);
+	if (problem)
+		return refuse_line(r, "'%s' %s", address, problem);
+	/* Any other single word is probably the heading of a column. */
+	if (e.name.len && !strchr(address, '.') && !metadata_name_eq(e.name, bytes_str(h->name)))
+		return refuse_line(r, "'%s' is neither an IP address nor a full DNS name", address);
+	h->port = e.has_port ? e.ip.port : ENDPOINT_PORT_DEFAULT;
+	h->quic = addrs.at[0];
+	h->tcp = addrs.at[1];
+	return 0;
 }
 
 /* ---- lines ---- */
 
 static int read_name(const struct reader *r, const char *name, struct listed_host *h)
 {
-	if (find_ip_protocol(name))
+	if (ip_parse(bytes_str(name), &(struct maddr_ip){0}))
 		return refuse_line(r, "'%s' is an address, but the name must come first", name);
 	if (!metadata_name_is_valid(bytes_str(name)))
 		return refuse_line(r,

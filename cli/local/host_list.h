@@ -18,7 +18,6 @@
 #include "proto/p2pos/metadata.h"
 
 #define HOST_LIST_MAX     1000 /* a longer list is refused */
-#define HOST_PORT_DEFAULT 4100
 
 struct listed_host {
 	char name[NODE_NAME_SIZE];

@@ -22,10 +22,10 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/plain.h"
+#include "proto/multi/endpoint.h"
 #include "proto/multi/maddr.h"
 #include "proto/multi/netif.h"
 
-#define DEFAULT_PORT 4100
 
 void place_init(struct place *ret, const char *dir)
 {
@@ -273,32 +273,44 @@ int place_extend_config(struct cli *c, const struct place *p, json_t *take_confi
 	return place_write_config(c, p, kept);
 }
 
+/* Returns the port of an `announce` entry that has none, as the daemon chooses it. */
+static uint16_t find_listen_port(const json_t *config)
+{
+	const json_t *listen = json_object_get(config, "listen");
+	const char *first = json_string_value(json_is_array(listen) ? json_array_get(listen, 0) : listen);
+	struct maddr_ip ip[2];
+
+	return first && config_parse_listen(bytes_str(first), ip) > 0 ? ip[0].port : ENDPOINT_PORT_DEFAULT;
+}
+
+static void append_to_key(json_t *config, const char *key, const char *text)
+{
+	if (!json_object_get(config, key))
+		json_object_set_new(config, key, json_array());
+	json_array_append_new(json_object_get(config, key), json_string(text));
+}
+
 int place_add_addresses(struct cli *c, json_t *config)
 {
-	static const char *const options[] = {"listen", "announce"};
+	struct endpoint_addrs addrs;
+	struct maddr_ip ip[2];
+	const char *v;
 
-	for (int k = 0; k < 2; k++) {
-		json_t *list = json_array();
-		const char *v;
+	for (int i = 0; (v = cli_value_at(c, "listen", i)); i++) {
+		if (config_parse_listen(bytes_str(v), ip) < 0)
+			return out_fail(c, CLI_USAGE, "use HOST:PORT, [IPV6]:PORT or PORT",
+				"--listen: '%s' is not a valid address", v);
+		append_to_key(config, "listen", v);
+	}
+	for (int i = 0; (v = cli_value_at(c, "announce", i)); i++) {
+		const char *problem = endpoint_parse_node(bytes_str(v), find_listen_port(config), &addrs);
 
-		for (int i = 0; (v = cli_value_at(c, options[k], i)); i++) {
-			struct maddr_ip ip[2];
-			struct maddr m;
-			bool good = k == 0 ? config_parse_listen(bytes_str(v), ip) > 0
-					   : maddr_parse(bytes_str(v), &m) == 0;
-
-			if (!good) {
-				json_decref(list);
-				return out_fail(c, CLI_USAGE, k == 0 ? "use HOST:PORT, [IPV6]:PORT or PORT"
-					: "use a multiaddr such as /ip4/192.0.2.7/tcp/4100",
-					"--%s: '%s' is not a valid address",
-					options[k], v);
-			}
-			json_array_append_new(list, json_string(v));
-		}
-		if (json_array_size(list))
-			json_object_set(config, options[k], list);
-		json_decref(list);
+		if (!problem && v[0] != '/') /* of a multiaddr, the daemon only warns */
+			problem = maddr_fault(&addrs.at[0]);
+		if (problem)
+			return out_fail(c, CLI_USAGE, "use an address such as 192.0.2.7 or vm.example.org:4100",
+				"--announce: '%s' %s", v, problem);
+		append_to_key(config, "announce", v);
 	}
 	return 0;
 }
@@ -423,19 +435,23 @@ void place_reachable(const json_t *config, const struct peer_id *peer, json_t *t
 {
 	const json_t *listen = json_object_get(config, "listen"), *v;
 	struct open_ports ports = {0, 0};
-	struct maddr m;
 	size_t i;
 
-	json_array_foreach(json_object_get(config, "announce"), i, v)
-		if (json_is_string(v) && maddr_parse(bytes_str(json_string_value(v)), &m) == 0)
-			add_address(&m, peer, to);
+	json_array_foreach (json_object_get(config, "announce"), i, v) {
+		struct endpoint_addrs addrs = {0};
+
+		if (json_is_string(v)) /* the daemon reports an invalid entry */
+			(void)endpoint_parse_node(bytes_str(json_string_value(v)), find_listen_port(config), &addrs);
+		for (size_t k = 0; k < addrs.count; k++)
+			add_address(&addrs.at[k], peer, to);
+	}
 	if (json_array_size(to))
 		return; /* it stands for all others */
 	add_listening(json_string_value(listen), &ports, peer, to);
 	json_array_foreach(listen, i, v)
 		add_listening(json_string_value(v), &ports, peer, to);
 	if (!listen)
-		ports = (struct open_ports){DEFAULT_PORT, DEFAULT_PORT};
+		ports = (struct open_ports){ENDPOINT_PORT_DEFAULT, ENDPOINT_PORT_DEFAULT};
 	add_interfaces(&ports, peer, to);
 }
 

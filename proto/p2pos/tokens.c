@@ -9,43 +9,20 @@
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
-#include "proto/multi/maddr.h"
+#include "proto/multi/endpoint.h"
 #include "proto/p2pos/json.h"
 #include "proto/p2pos/locked.h"
 
 #define VERSION       1
 #define SEALED        2 /* of a bundle under a passphrase */
-#define DNS_NAME_MAX  253
-#define DNS_LABEL_MAX 63
 #define SEED_BYTES    32
 
 static const struct json_limits join_limits = {JOIN_TEXT_MAX, 64, BOOTSTRAP_TEXT_MAX};
 static const struct json_limits bundle_limits = {BUNDLE_TEXT_MAX, 64, BUNDLE_TEXT_MAX};
 
-static bool is_name_character(uint8_t c)
+static bool is_address_character(uint8_t c)
 {
-	return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-		c == '-' || c == '_';
-}
-
-static bool is_dns_name(struct bytes text)
-{
-	size_t label = 0;
-
-	if (text.len && text.at[text.len - 1] == '.')
-		text.len--;
-	if (!text.len || text.len > DNS_NAME_MAX)
-		return false;
-	for (size_t i = 0; i < text.len; i++) {
-		bool dot = text.at[i] == '.';
-
-		if (dot ? label == 0 : !is_name_character(text.at[i]))
-			return false;
-		label = dot ? 0 : label + 1;
-		if (label > DNS_LABEL_MAX)
-			return false;
-	}
-	return label != 0;
+	return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || (c && strchr("-_/.:", c));
 }
 
 bool bootstrap_is_valid(struct bytes text)
@@ -54,7 +31,7 @@ bool bootstrap_is_valid(struct bytes text)
 
 	if (text.len && text.at[0] == '/')
 		return text.len <= BOOTSTRAP_TEXT_MAX && maddr_parse(text, &addr) == 0;
-	return is_dns_name(text);
+	return endpoint_is_dns_name(text);
 }
 
 void join_token_deinit(struct join_token *t)
@@ -306,7 +283,7 @@ int admin_bundle_add_address(struct admin_bundle *b, struct bytes text)
 		return P2P_ERR_INVALID;
 	/* Characters that JSON escapes could make the bundle too long to print. */
 	for (size_t i = 0; i < text.len; i++)
-		if (!is_name_character(text.at[i]) && text.at[i] != '/' && text.at[i] != '.' && text.at[i] != ':')
+		if (!is_address_character(text.at[i]))
 			return P2P_ERR_INVALID;
 	if (text.len >= BUNDLE_ADDRESS_SIZE)
 		return P2P_ERR_TOO_LARGE;

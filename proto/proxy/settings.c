@@ -6,6 +6,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/text.h"
+#include "proto/multi/endpoint.h"
 #include "proto/multi/ip.h"
 #include "proto/multi/subnet.h"
 
@@ -104,20 +105,14 @@ char *proxy_format_target(const struct proxy_target *t, char to[PROXY_TARGET_SIZ
 
 static bool parse_server(struct bytes text, struct proxy_target *ret)
 {
-	struct bytes host, digits;
-	bool is_bracketed;
-	unsigned port;
+	struct endpoint e;
 
 	if (text.len && text.at[text.len - 1] == '/')
 		text.len--;
-	if (!split_last(text, ':', &host, &digits) || !parse_number(digits, UINT16_MAX, &port) || port == 0)
+	if (endpoint_parse(text, &e) || e.ip.port == 0)
 		return false;
-	is_bracketed = host.len > 2 && host.at[0] == '[' && host.at[host.len - 1] == ']';
-	if (is_bracketed)
-		host = bytes_of(host.at + 1, host.len - 2);
-	if (proxy_target_from_name(host, (uint16_t)port, ret))
-		return false;
-	return is_bracketed == (ret->ip.family == 6);
+	*ret = (struct proxy_target){.ip = e.ip};
+	return text_copy(ret->name, sizeof(ret->name), e.name);
 }
 
 const char *proxy_parse_url(struct bytes text, struct proxy_settings *s)

@@ -18,6 +18,7 @@
 #include "config/file.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
+#include "proto/multi/endpoint.h"
 #include "proto/p2pos/snapshot.h"
 
 #define MANIFEST       "cluster.json"
@@ -69,7 +70,7 @@ static json_t *build_config(const struct generator *g, size_t index)
 	/* Only a loopback address is bound. Any other may belong to a NAT router, as in most clouds. */
 	if (maddr_to_ip(&h->tcp, &ip) == 0 && maddr_ip_reach(&ip) == MADDR_REACH_LOOPBACK)
 		json_object_set_new(config, "listen", json_pack("[s]", config_endpoint_text(&ip, endpoint)));
-	else if (h->port != HOST_PORT_DEFAULT)
+	else if (h->port != ENDPOINT_PORT_DEFAULT)
 		json_object_set_new(config, "listen", json_pack("[o]", json_sprintf(":%u", h->port)));
 	/* The voters that follow it in the list, so that the cluster depends on no particular server. */
 	for (size_t step = 1; step < g->list.count && json_array_size(entries) / 2 < BOOTSTRAP_PEERS_MAX; step++) {
