@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* services.c: the failover policy on the real lease module, under random options and faults. Resources never run on two
  * nodes at once, and they start in order. If a candidate could run the service, it runs within the time that
- * docs/guides/services.md states. A working holder stops only for another node. A node that fails a required
+ * failover-rules.md states. A working holder stops only for another node. A node that fails a required
  * check does not have the service. Each node has run its hook successfully for its present state, or says that
  * it has not.
  *

@@ -206,6 +206,7 @@ STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
     ("production.md", "Failover drill"): a_service_runs,
     ("proxy.md", "Configure the proxy"): one_has_founded,
     ("proxy.md", "Let a member listen on port 443"): may_bind_low_ports,
+    ("service-definitions.md", "Applying a definition"): a_service_is_defined,
     ("services.md", "Add a service"): on_the_example_subnet,
     ("services.md", "Change a service"): a_service_is_defined,
     ("services.md", "Move, stop, pause and remove"): a_service_runs,

@@ -3,7 +3,7 @@
 
 Several services share one cluster, each with options of its own. An episode pauses or resumes each service, breaks its
 application on some nodes, and takes one node away. Every service must then run within the time that
-docs/guides/services.md states, while the faults last. Last, one service breaks on every node: all members must report
+failover-rules.md states, while the faults last. Last, one service breaks on every node: all members must report
 that outage within the time that docs/guides/monitoring.md states, and none of the services that work.
 """
 import contextlib

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A virtual IP beside the firewalls and network managers that docs/guides/production.md lists, with its commands.
+"""A virtual IP beside the firewalls and network managers that the manual lists, with its commands.
 
 Each runs in a booted container on the holder's network namespace. They are unpacked from Debian's packages, because
 installing them would reconfigure the test host.
@@ -20,7 +20,7 @@ import debian_tree  # noqa: E402
 
 TREE = ROOT / "build/platforms/managers"
 POLICY = TREE / "usr/share/polkit-1/actions/org.fedoraproject.FirewallD1"
-PAGE = (ROOT / "docs/guides/production.md").read_text()
+PAGES = "".join((ROOT / "docs/guides" / page).read_text() for page in ("production.md", "virtual-ip-setups.md"))
 TERM = ("--term", "5s")
 PROBED_PORT = 9  # of accepts_traffic()
 
@@ -35,7 +35,7 @@ def download_managers() -> None:
 
 def read_cell(row: str) -> list[str]:
     """Returns the commands in the table row whose first cell matches."""
-    [cell] = re.findall(rf"^\| {row} \| (.*) \|$", PAGE, re.M)
+    [cell] = re.findall(rf"^\| {row} \| (.*) \|$", PAGES, re.M)
     return re.findall(r"`(.+?)`", cell)
 
 

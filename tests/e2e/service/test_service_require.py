@@ -50,7 +50,7 @@ class Patroni(AddressCase):
         for server in range(2):
             self.ip(server, f"address add 192.0.2.{server + 1}/24 dev eth0")
             self.start_api(server)
-            self.supervise(server, *read_example("virtual-ip.md", "primary"), *LONG_TERM, "--check-timeout", "1m")
+            self.supervise(server, *read_example("virtual-ip-setups.md", "primary"), *LONG_TERM, "--check-timeout", "1m")
         self.wait_for_no_holder()
         self.assertNotIn("starting", self.log(0) + self.log(1))
         for view in (("service", "list"), ("service", "show", self.service), ("doctor",), ("explain",)):
