@@ -169,7 +169,7 @@ static const struct cli_command operation[] = {
 		cmd_node_restore},
 
 	{"node drain", "", 0, 0, "node.drain", "Drain this node for maintenance: hand over its leases and acquire no new ones",
-		{"p2posctl node drain --wait && systemctl restart p2posd && p2posctl node undrain", "p2posctl node drain"},
+		{"p2posctl node drain --wait && systemctl restart nginx && p2posctl node undrain", "p2posctl node drain"},
 		"p2posctl node undrain",
 		{{"wait", NULL, "drain only when that is safe, and wait until its services and leases have moved", 0, false}},
 		cmd_node_drain},
@@ -186,7 +186,7 @@ static const struct cli_command operation[] = {
 
 	{"can", "restart|upgrade|remove ID", 1, 2, "node.check",
 		"Check whether a restart, upgrade or removal is safe; exit 0 if so, 1 if not",
-		{"p2posctl can restart && systemctl restart p2posd", "p2posctl can upgrade --hold 2m"},
+		{"p2posctl can upgrade && systemctl restart p2posd", "p2posctl can restart --hold 2m"},
 		"p2posctl explain",
 		{{"hold", "TIME", "also hold the lease 'restart' for this long, so that other nodes must wait", 0, false}}, cmd_can},
 
