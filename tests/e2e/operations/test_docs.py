@@ -77,6 +77,13 @@ def one_was_restarted(site: Site) -> None:
     site.wait("web1", "p2posctl peer list | grep -q web2")
 
 
+def one_was_upgraded_before(site: Site) -> None:
+    """The backup of that upgrade is still there."""
+    site.form("demo", 3)
+    [backup] = re.findall(r"p2posctl db backup .+", (ROOT / "docs/guides/upgrades.md").read_text())
+    site["web1"].do(f"""(date() {{ command date -d yesterday "$@"; }}; {backup})""")
+
+
 def one_was_removed(site: Site) -> None:
     site.form("demo", 3)
     site["web1"].do(site.fill_in(f"p2posctl member remove 12D3KooWweb3 {ADMIN} --yes"))
@@ -202,7 +209,8 @@ STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
     ("messages.md", "Files"): one_is_offline,
     ("migrate.md", "All at once"): three_go_nodes,
     ("migrate.md", "One server at a time"): one_go_node,
-    ("monitoring.md", "Prometheus"): collects_metrics,
+    ("monitoring.md", "Prometheus"): one_has_founded,
+    ("monitoring.md", "Without a metrics port"): collects_metrics,
     ("production.md", "Failover drill"): a_service_runs,
     ("proxy.md", "Configure the proxy"): one_has_founded,
     ("proxy.md", "Let a member listen on port 443"): may_bind_low_ports,
@@ -212,6 +220,7 @@ STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
     ("services.md", "Move, stop, pause and remove"): a_service_runs,
     ("troubleshooting.md", "A node is not healthy"): two_were_killed,
     ("troubleshooting.md", "Reconstruct an incident"): one_was_restarted,
+    ("upgrades.md", "Rolling upgrade"): one_was_upgraded_before,
     ("witness.md", "Add the witness"): two_members,
 }
 

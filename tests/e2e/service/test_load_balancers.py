@@ -2,11 +2,13 @@
 """The health checks for load balancers follow the lease, HAProxy follows them, and the alert rules fire."""
 import contextlib
 import os
+import pathlib
 import re
 import shutil
 import socket
 import socketserver
 import subprocess
+import tempfile
 import threading
 import unittest
 from collections.abc import Iterator
@@ -131,6 +133,15 @@ class LoadBalancers(unittest.TestCase):
             wait_until("the lease is lost", lambda: b.rpc("lease.get", lease="web")["left_ms"] == 0)
             self.assertEqual(statuses(port_b)[1:], [503] * 3)
         self.assertEqual(promtool("check", "metrics", text=metrics), (0, ""))  # last, because it may skip the test
+
+    def test_prometheus_accepts_the_scrape_configuration_of_the_guide(self):
+        [text] = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/guides/monitoring.md").read_text(), re.DOTALL)
+        config = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "prometheus.yml")
+        config.write_text(text)
+        config.with_name("p2pos-alerts.yml").symlink_to(ROOT / "packaging/grafana/alerts.yml")
+        code, report = promtool("check", "config", config, text="")
+        self.assertEqual(code, 0, report)
+        self.assertRegex(report, r"[1-9]\d* rules found")
 
     def test_the_alert_rules_fire_for_each_problem_and_for_nothing_else(self):
         code, report = promtool("test", "rules", ROOT / "tests/e2e/alert_rules.yml", text="")
