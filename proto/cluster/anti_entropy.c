@@ -7,15 +7,17 @@
  * missed while the node was down, arrives with the next response. The number of nodes that have a heartbeat doubles in
  * each round: 200 members take 7 rounds and 16,384 take 13, well before the previous heartbeat expires.
  *
- * In a star, every voter has all heartbeats. The nodes therefore ask only voters, and the non-voting ones less often.
+ * In a star, every voter has all heartbeats. The nodes therefore ask only voters, and the non-voting ones get a
+ * roster instead of the heartbeats (roster.h).
  *
  * Neighbours whose release lacks this exchange are sent heartbeats without a request (heartbeat_push.c). */
 #include "proto/cluster/core_parts.h"
 
-#include "proto/p2pos/heartbeat_sync.h"
+#include "proto/cluster/roster.h"
 
 #define ROUNDS         15  /* per heartbeat interval; doubled if paths through the cluster are long */
 #define SPOKE_ROUNDS   6   /* the same for a non-voting member in a star */
+#define CALM_ROUNDS    3   /* the same in a star, while this node depends on no forwarded heartbeat */
 #define MANY_MEMBERS   512 /* paths are long above this number of members */
 #define FEW_NEIGHBOURS 8   /* or below this number of neighbours */
 #define STEPS          8   /* the resolution of heartbeat_sync_stamp(), per heartbeat interval */
@@ -37,12 +39,6 @@ static struct peer *peer_at(const struct core *c, size_t index)
 static bool has_same_snapshot(const struct core *c, const struct heartbeat_sync *r)
 {
 	return memcmp(r->list, c->members.held.hash, sizeof(r->list)) == 0;
-}
-
-/* A suspected heartbeat is not forwarded as evidence. */
-static bool has_trusted_beat(const struct peer *p)
-{
-	return p->is_member && p->beat && p->online && !p->beat_suspected;
 }
 
 /* ---- requests ---- */
@@ -72,21 +68,48 @@ static bool has_stalled_timestamps(const struct core *c, const struct peer *p, w
 	       wall_diff_ms(wall, p->beat->ts) < c->beat_ms * 3 / 4;
 }
 
+static void add_stamps(const struct core *c, struct heartbeat_sync *r, wall_t wall, mono_t now)
+{
+	uint8_t *have = buf_grow(&r->bytes, c->members.held.member_count); /* no maximum */
+
+	memset(have, HEARTBEAT_SYNC_NONE, r->bytes.len);
+	for (const struct peer *p = c->peers; p; p = p->hh.next) {
+		/* Rosters keep a member online until the stamp of its last heartbeat has wrapped around. */
+		if (mono_since_ms(now, p->beat_signed_at) > 2 * c->beat_ms)
+			continue;
+		if (peer_has_trusted_beat(p) && !has_stalled_timestamps(c, p, wall, now))
+			have[p->listed_at] = heartbeat_sync_stamp(p->beat->ts, r->step_ms);
+	}
+}
+
 static void send_request(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
 	struct heartbeat_sync r = {.step_ms = (c->beat_ms + STEPS - 1) / STEPS};
-	uint8_t *have = buf_grow(&r.bytes, c->members.held.member_count); /* no maximum */
 
 	memcpy(r.list, c->members.held.hash, sizeof(r.list));
-	memset(have, HEARTBEAT_SYNC_NONE, r.bytes.len);
-	for (const struct peer *p = c->peers; p; p = p->hh.next)
-		if (has_trusted_beat(p) && !has_stalled_timestamps(c, p, wall, now))
-			have[p->listed_at] = heartbeat_sync_stamp(p->beat->ts, r.step_ms);
+	if (roster_is_source(c, l))
+		roster_fill_request(c, &r, now);
+	if (!r.has_roster || !l->sends_rosters) /* an older voter ignores the request for a roster */
+		add_stamps(c, &r, wall, now);
 	(void)heartbeat_sync_encode(&news_link(c, CORE_SYNC_BEATS, l, NULL)->bytes, &r);
 	heartbeat_sync_deinit(&r);
 	l->synced_at = now;
 	if (!core_is_star(c))
 		detector_request_probe(&c->detector, &l->peer->liveness, now, now); /* the probe shares the packet */
+}
+
+/* Whether every member is online without a forwarded heartbeat, which would have to be replaced before it expires. */
+static bool is_calm(const struct core *c)
+{
+	for (const struct peer *p = c->peers; p; p = p->hh.next) {
+		if (!p->is_member || p->is_self || p->liveness.path == PATH_OK)
+			continue;
+		if (!p->is_non_voting || core_is_hub(c))
+			return false;
+		if (p->beat && !mono_before(p->beat_signed_at, p->liveness.seen_at))
+			return false;
+	}
+	return true;
 }
 
 static int64_t choose_star_interval_ms(const struct core *c, mono_t now)
@@ -95,7 +118,9 @@ static int64_t choose_star_interval_ms(const struct core *c, mono_t now)
 	/* After a start or an addition, the missing members are about to connect. */
 	int64_t early_ms = AGAIN_MS + mono_since_ms(now, mono_max(c->born, c->grown)) / 2;
 
-	if (c->online == c->members.held.member_count || detector_is_overloaded(&c->detector, now))
+	if (c->online == c->members.held.member_count)
+		return is_calm(c) ? 1 + c->beat_ms / CALM_ROUNDS : usual_ms;
+	if (core_is_hub(c) && detector_is_overloaded(&c->detector, now))
 		return usual_ms;
 	return early_ms < usual_ms ? early_ms : usual_ms;
 }
@@ -141,6 +166,9 @@ static int apply_response(struct core *c, struct link *from, const struct heartb
 		h.peer = p->id;
 		err = beat_receive_forwarded(c, p, &h, from, wall, now);
 	}
+	from->sends_rosters = r->has_roster && roster_is_source(c, from);
+	if (!err && from->sends_rosters)
+		err = roster_apply(c, r, now);
 	return err;
 }
 
@@ -174,10 +202,27 @@ static void add_newer(const struct core *c, const struct peer *requester, const 
 {
 	for (const struct peer *first = peer_any(c), *p = first;
 		p && heartbeat_sync_count(to) < HEARTBEAT_SYNC_ENTRIES_MAX; p = peer_after(c, p, first))
-		if (has_trusted_beat(p) && p != requester &&
+		if (peer_has_trusted_beat(p) && p != requester &&
 			heartbeat_sync_is_newer(
 				heartbeat_sync_stamp(p->beat->ts, request->step_ms), request->bytes.data[p->listed_at]))
 			heartbeat_sync_add(to, p->listed_at, p->beat);
+}
+
+static int fill_response(const struct core *c, const struct peer *requester, const struct heartbeat_sync *request,
+	struct heartbeat_sync *to, mono_t now)
+{
+	memcpy(to->list, c->members.held.hash, sizeof(to->list));
+	if (!request->step_ms)
+		return P2P_ERR_INVALID;
+	if (!has_same_snapshot(c, request))
+		return 0;
+	if (request->has_roster)
+		roster_fill_response(c, request, to, now);
+	else if (request->bytes.len == c->members.held.member_count)
+		add_newer(c, requester, request, to);
+	else
+		return P2P_ERR_INVALID;
+	return 0;
 }
 
 int core_beat_sync_request(struct core *c, uint64_t conn, struct bytes json, struct buf *answer, mono_t now)
@@ -193,11 +238,7 @@ int core_beat_sync_request(struct core *c, uint64_t conn, struct bytes json, str
 	err = heartbeat_sync_parse(json, &request);
 	if (err)
 		return err;
-	memcpy(response.list, c->members.held.hash, sizeof(response.list));
-	if (!request.step_ms || (has_same_snapshot(c, &request) && request.bytes.len != c->members.held.member_count))
-		err = P2P_ERR_INVALID;
-	else if (has_same_snapshot(c, &request))
-		add_newer(c, l->peer, &request, &response);
+	err = fill_response(c, l->peer, &request, &response, now);
 	if (!err)
 		err = heartbeat_sync_encode(answer, &response);
 	heartbeat_sync_deinit(&request);

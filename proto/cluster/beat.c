@@ -292,7 +292,7 @@ int core_digest_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall
 			continue;
 		err = beat_receive_forwarded(c, p, &d.beats[i], l, wall, now);
 		if (d.is_suspicion && !err)
-			flood_receive(c, p, d.beats[i].ts, &answer, wall, now);
+			flood_receive(c, p, d.beats[i].ts, l, &answer, wall, now);
 		flood_note_source(c, p, l);
 	}
 	flood_send_reply(c, l, &answer);

@@ -89,12 +89,14 @@ static mono_t grace_until(const struct core *c, const struct link *l, enum alive
 }
 
 /* In a large cluster: is a close by the member only a suspicion, which it can refute with a heartbeat? */
-static bool can_refute_close(const struct peer *p)
+static bool can_refute_close(const struct core *c, const struct peer *p)
 {
 	enum close_reason reason = p->down_reason;
 
 	if (reason == CLOSE_REMOTE_EOF || reason == CLOSE_REMOTE_SHUTDOWN || reason == CLOSE_REMOTE_UNREACHABLE)
 		return false; /* its process has ended */
+	if (core_is_spoke(c) && !p->beat) /* it is known from a roster, and the voters report its failure */
+		return true;
 	/* It may have preferred another connection, and a TCP reset can follow a close whose packets were lost. If it
 	 * refuses all connections, the handshakes must not keep it online. */
 	return reason == CLOSE_REMOTE_CLOSE || (p->beat && !p->beat_suspected);
@@ -106,7 +108,7 @@ static void note_last_close(struct core *c, struct peer *p, enum alive_loss loss
 {
 	bool is_first_to_know = p->liveness.confirmations == 0;
 
-	if (!peer_is_meshed(c, p) && (loss != LOSS_REMOTE || can_refute_close(p))) {
+	if (!peer_is_meshed(c, p) && (loss != LOSS_REMOTE || can_refute_close(c, p))) {
 		detector_note_disconnect(&c->detector, &p->liveness, LOSS_NONE, MONO_ZERO, now);
 		flood_suspect(c, p, now);
 		return;

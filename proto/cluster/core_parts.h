@@ -51,6 +51,12 @@ static inline bool link_is_broken(const struct link *l)
 	return link_is_late(l) && l->peer->liveness.path == PATH_BROKEN;
 }
 
+/* A suspected heartbeat is not forwarded as evidence. */
+static inline bool peer_has_trusted_beat(const struct peer *p)
+{
+	return p->is_member && p->beat && p->online && !p->beat_suspected;
+}
+
 static inline struct peer *peer_of_member(struct detector_member *m)
 {
 	return (struct peer *)((char *)m - offsetof(struct peer, liveness));
@@ -240,7 +246,8 @@ uint32_t flood_checksum(const struct heartbeat *h, bool is_suspicion);
 void flood_timer(struct core *c, mono_t now); /* TIMER_FLOOD */
 /* Another member suspects `about`, whose newest heartbeat there is from `ts`. A newer heartbeat is added to `answer`,
  * which flood_send_reply() sends. */
-void flood_receive(struct core *c, struct peer *about, wall_t ts, struct buf *answer, wall_t wall, mono_t now);
+void flood_receive(struct core *c, struct peer *about, wall_t ts, const struct link *from, struct buf *answer,
+	wall_t wall, mono_t now);
 void flood_send_reply(struct core *c, const struct link *to, struct buf *take_answer);
 /* Call it after each entry of a flood that `from` has forwarded. */
 void flood_note_source(struct core *c, struct peer *about, const struct link *from);

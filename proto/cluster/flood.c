@@ -10,6 +10,7 @@
  * suspected at most once, so the traffic that a liar causes is limited by how often its victim signs. */
 #include "proto/cluster/core_parts.h"
 
+#include "proto/cluster/roster.h"
 #include "proto/p2pos/digest.h"
 
 #define BATCH_MS       50     /* entries within this time share one message */
@@ -89,11 +90,11 @@ static void enqueue(struct core *c, struct peer *about, mono_t now)
 		mono_max(now, mono_add_ms(c->flood.sent_at, core_is_forming(c, now) ? BATCH_BUSY_MS : BATCH_MS)));
 }
 
-void flood_suspect(struct core *c, struct peer *about, mono_t now)
+static void mark_suspected(struct core *c, struct peer *about, mono_t now)
 {
 	unsigned members = (unsigned)c->members.held.member_count, most = members > BURST ? members : BURST;
 
-	if (peer_is_meshed(c, about) || !about->is_member || !about->beat || about->beat_suspected ||
+	if (peer_is_meshed(c, about) || !about->is_member || about->beat_suspected ||
 		!bucket_take(&c->flood.rate, most, (AGAIN_MS + most - 1) / most, now))
 		return;
 	about->beat_suspected = true;
@@ -101,7 +102,14 @@ void flood_suspect(struct core *c, struct peer *about, mono_t now)
 	enqueue(c, about, now);
 }
 
-void flood_receive(struct core *c, struct peer *about, wall_t ts, struct buf *answer, wall_t wall, mono_t now)
+void flood_suspect(struct core *c, struct peer *about, mono_t now)
+{
+	if (about->beat)
+		mark_suspected(c, about, now);
+}
+
+void flood_receive(struct core *c, struct peer *about, wall_t ts, const struct link *from, struct buf *answer,
+	wall_t wall, mono_t now)
 {
 	if (core_is_mesh(c))
 		return;
@@ -119,7 +127,9 @@ void flood_receive(struct core *c, struct peer *about, wall_t ts, struct buf *an
 		(void)digest_add(answer, about->beat, c->members.held.member_count); /* no larger than the request */
 		return;
 	}
-	flood_suspect(c, about, now);
+	/* A roster also lists a member whose heartbeats this node rejects, because one of their clocks is wrong. */
+	if (about->beat || roster_is_source(c, from))
+		mark_suspected(c, about, now);
 }
 
 void flood_send_reply(struct core *c, const struct link *to, struct buf *take_answer)

@@ -393,7 +393,7 @@ static void explain_member(
 			ago(m->last_seen, wall, seen, sizeof(seen)), m->why);
 	else
 		SAY(e,
-			"%s is online indirectly: another member forwarded its signed heartbeat from %s, but this "
+			"%s is online indirectly: another member heard from it %s, but this "
 			"node has no connection to it\n",
 			id, ago(m->last_seen, wall, seen, sizeof(seen)));
 	if (m->suspected)

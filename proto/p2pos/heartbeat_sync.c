@@ -55,12 +55,33 @@ size_t heartbeat_sync_get(const struct heartbeat_sync *r, size_t i, struct heart
 	return member_index;
 }
 
+void heartbeat_sync_add_exception(struct heartbeat_sync *r, size_t member_index)
+{
+	while (r->except.len <= member_index / 8)
+		(void)buf_put_u8(&r->except, 0); /* the buffer has no size limit */
+	r->except.data[member_index / 8] |= (uint8_t)(1u << member_index % 8);
+}
+
+bool heartbeat_sync_is_exception(const struct heartbeat_sync *r, size_t member_index)
+{
+	return member_index / 8 < r->except.len && (r->except.data[member_index / 8] >> member_index % 8 & 1);
+}
+
+/* Begins and ends inside a string. */
+static int encode_roster(struct buf *out, const struct heartbeat_sync *r)
+{
+	int err = buf_printf(out, "\",\"roster_ms\":%" PRId64 ",\"except\":\"", r->roster_ms);
+
+	return err ? err : multibase_encode_bare(MULTIBASE_BASE64_PAD, buf_bytes(&r->except), out);
+}
+
 int heartbeat_sync_encode(struct buf *out, const struct heartbeat_sync *r)
 {
 	size_t start = out->len;
 
 	if (!buf_put_str(out, "{\"list\":\"") &&
 		!multibase_encode_bare(MULTIBASE_BASE64_PAD, bytes_of(r->list, sizeof(r->list)), out) &&
+		(!r->has_roster || !encode_roster(out, r)) &&
 		!(r->step_ms ? buf_printf(out, "\",\"step_ms\":%" PRId64 ",\"have\":\"", r->step_ms)
 			     : buf_put_str(out, "\",\"beats\":\"")) &&
 		!multibase_encode_bare(MULTIBASE_BASE64_PAD, buf_bytes(&r->bytes), out) && !buf_put_str(out, "\"}\n"))
@@ -78,6 +99,19 @@ static int read_bytes(const json_t *o, const char *key, struct buf *to)
 	return err || text.len == 0 ? err : multibase_decode_bare(MULTIBASE_BASE64_PAD, text, to);
 }
 
+static int read_roster(const json_t *o, struct heartbeat_sync *r)
+{
+	const json_t *ms = json_object_get(o, "roster_ms");
+
+	if (!ms)
+		return 0;
+	r->has_roster = true;
+	r->roster_ms = json_integer_value(ms);
+	if (r->roster_ms < -HEARTBEAT_SYNC_ROSTER_MS_MAX || r->roster_ms > HEARTBEAT_SYNC_ROSTER_MS_MAX)
+		return P2P_ERR_INVALID;
+	return json_is_integer(ms) && !read_bytes(o, "except", &r->except) ? 0 : P2P_ERR_INVALID;
+}
+
 static int from_json(const json_t *o, struct heartbeat_sync *r)
 {
 	r->step_ms = json_integer_value(json_object_get(o, "step_ms"));
@@ -87,7 +121,7 @@ static int from_json(const json_t *o, struct heartbeat_sync *r)
 	if (read_bytes(o, r->step_ms ? "have" : "beats", &r->bytes) ||
 		(!r->step_ms && r->bytes.len % HEARTBEAT_SYNC_ENTRY_BYTES))
 		return P2P_ERR_INVALID;
-	return 0;
+	return read_roster(o, r);
 }
 
 int heartbeat_sync_parse(struct bytes json, struct heartbeat_sync *ret)
@@ -111,4 +145,5 @@ int heartbeat_sync_parse(struct bytes json, struct heartbeat_sync *ret)
 void heartbeat_sync_deinit(struct heartbeat_sync *r)
 {
 	buf_deinit(&r->bytes);
+	buf_deinit(&r->except);
 }

@@ -46,6 +46,9 @@ static void check_roll(struct bytes text)
 	}
 	assert(heartbeat_sync_encode(&out, &r) == 0 && heartbeat_sync_parse(buf_bytes(&out), &again) == 0);
 	assert(again.step_ms == r.step_ms && bytes_eq(buf_bytes(&again.bytes), buf_bytes(&r.bytes)));
+	assert(again.has_roster == r.has_roster && again.roster_ms == r.roster_ms);
+	for (size_t i = 0; i < MEMBERS; i++)
+		assert(heartbeat_sync_is_exception(&again, i) == heartbeat_sync_is_exception(&r, i));
 	heartbeat_sync_deinit(&again);
 	heartbeat_sync_deinit(&r);
 	buf_deinit(&out);

@@ -35,6 +35,7 @@ struct town_opts {
 	bool both; /* TCP and QUIC are spoken; the configuration knows TCP alone */
 	uint64_t plain; /* a bit a node: speaks what the original does, and nothing else */
 	uint64_t no_beat_sync; /* bitmap of the nodes whose release has no heartbeat sync */
+	uint64_t no_rosters;   /* the same for rosters */
 	uint64_t liars; /* a bit a node: lies whenever it can (town_liar.c) */
 	const struct town_app *app; /* further modules on every node (town_app.h); borrowed; may be NULL */
 	bool coreless;              /* the nodes run only `app` */
@@ -141,6 +142,8 @@ struct town_count {
 	uint64_t lookups; /* CORE_ASK_PEERS, CORE_ASK_STATUS and CORE_FIND */
 	uint64_t equivocations, lost_changes, conflicts, duplicates, alerts, verdicts;
 	uint64_t events; /* facts told */
+	uint64_t bytes, sync_bytes; /* of all received messages, without framing; of anti-entropy alone */
+	uint64_t synced_beats;      /* heartbeats that anti-entropy has sent to non-voting members */
 	uint64_t lies;
 	uint64_t refused_streams; /* because too many were open */
 	uint64_t churn_excesses;  /* streams opened or reset too fast; this closes the connection of a non-member */

@@ -7,6 +7,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/p2pos/exchange.h"
+#include "proto/p2pos/heartbeat_sync.h"
 #include "proto/p2pos/peers.h"
 #include <assert.h>
 #include <stdio.h>
@@ -222,6 +223,37 @@ static void answer_metadata(struct town *t, struct node *n, struct wire *w, stru
 	buf_deinit(&b);
 }
 
+static bool lacks_rosters(const struct town *t, unsigned node)
+{
+	return node < 64 && (t->o.no_rosters >> node & 1);
+}
+
+/* An older release neither writes nor reads these fields. */
+static struct bytes without_roster(struct bytes m, struct buf *to)
+{
+	struct heartbeat_sync r;
+
+	assert_ok(heartbeat_sync_parse(m, &r));
+	r.has_roster = false;
+	assert_ok(heartbeat_sync_encode(to, &r));
+	heartbeat_sync_deinit(&r);
+	return buf_bytes(to);
+}
+
+static void count_message(struct town *t, const struct node *n, enum word word, struct bytes m)
+{
+	const struct snapshot *s = word == BEAT_SYNC_ANSWER ? core_snapshot(n->core) : NULL;
+	struct heartbeat_sync r;
+
+	t->count.bytes += m.len;
+	if (word == BEAT_SYNC || word == BEAT_SYNC_ANSWER)
+		t->count.sync_bytes += m.len;
+	if (!s || s->non_voting_count == 0 || snapshot_is_voter(s, &n->id) || heartbeat_sync_parse(m, &r))
+		return;
+	t->count.synced_beats += heartbeat_sync_count(&r);
+	heartbeat_sync_deinit(&r);
+}
+
 static void answer_beat_sync(struct town *t, struct node *n, struct wire *w, struct bytes m)
 {
 	struct buf b = BUF_INIT;
@@ -346,6 +378,9 @@ static void hear_from(struct town *t, struct node *n, struct wire *w, enum word 
 		return;
 	if (has_list && is_plain(t, w->other))
 		m = without_chain(m, &text);
+	if (word == BEAT_SYNC && (lacks_rosters(t, n->index) || lacks_rosters(t, w->other)))
+		m = without_roster(m, &text);
+	count_message(t, n, word, m);
 	if (town_is_liar(t, w->other))
 		town_hear_liar(t, n, w, word, m);
 	else

@@ -2,7 +2,7 @@
 /* topology.c: the start of a full mesh, and clusters with non-voting members, as a star and with a backbone
  * (proto/mesh/topology.h). The first nodes are the voters. The limit on `healthy` is checked throughout.
  *
- * NODES=1000 runs only the failover, with that many members and the default mesh settings. */
+ * NODES=1000 runs only the failover and the traffic test, with that many members and the default mesh settings. */
 #include "proto/p2pos/member_list.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
@@ -18,9 +18,11 @@
 
 struct shape {
 	unsigned nodes, voters, full_limit, degree;
+	uint64_t no_rosters;
 };
 
-static struct shape star = {30, VOTERS, 0, 0}, backbone = {40, VOTERS, 9, 8};
+static struct shape star = {30, VOTERS, 0, 0, 0}, backbone = {40, VOTERS, 9, 8, 0};
+static struct shape wide_star = {90, VOTERS, 0, 0, 0}, mixed_star = {16, VOTERS, 0, 0, 0x3332};
 
 /* Waits for a condition, and sets `waited_ms`. */
 #define AWAIT(t, within_ms, condition)                                                                                 \
@@ -82,7 +84,7 @@ static struct town *start_cluster(const struct shape *shape, uint64_t seed, stru
 {
 	struct town *t = town_new(&(struct town_opts){.nodes = shape->nodes, .seed = seed, .quic = seed % 4 != 0,
 		.full_limit = shape->full_limit, .degree = shape->degree, .bootstraps = shape->voters, .dont_start = true,
-		.unchecked = shape->nodes > 128, .app = leases ? &leases->app : NULL});
+		.no_rosters = shape->no_rosters, .unchecked = shape->nodes > 128, .app = leases ? &leases->app : NULL});
 	struct snapshot s = sign_roles(t, 0, shape->voters);
 
 	if (leases)
@@ -228,6 +230,90 @@ static void promoting_unreachable_members_makes_no_node_healthy(void **state)
 	town_free(t);
 }
 
+/* Returns the bytes per member in one minute. */
+static uint64_t measure_idle_traffic(const struct shape *shape)
+{
+	struct town *t = form_cluster(shape, seeds_first(), NULL);
+	struct town_count before = town_count(t), after;
+
+	town_run(t, 60000);
+	after = town_count(t);
+	town_free(t);
+	print_message("%u members: %.1f bytes per member and second, %.1f of them for anti-entropy\n", shape->nodes,
+		(double)(after.bytes - before.bytes) / 60 / shape->nodes,
+		(double)(after.sync_bytes - before.sync_bytes) / 60 / shape->nodes);
+	assert_int_equal(after.downs, 0);
+	if (!shape->no_rosters)
+		assert_int_equal(after.synced_beats, 0); /* since the start */
+	return (after.bytes - before.bytes) / shape->nodes;
+}
+
+static void idle_traffic_per_member_does_not_grow_with_the_star(void **state)
+{
+	const struct shape *shape = *state;
+	uint64_t small = measure_idle_traffic(&(struct shape){15, VOTERS, 0, 0, 0});
+
+	if (shape->nodes > 512) /* that is no star */
+		skip();
+	assert_in_range(measure_idle_traffic(shape), 1, small * 12 / 10);
+}
+
+static void older_voters_send_heartbeats_instead(void **state)
+{
+	struct shape older = *(const struct shape *)*state;
+
+	older.no_rosters = (1u << VOTERS) - 1;
+	assert_true(measure_idle_traffic(&older) > measure_idle_traffic(*state) * 3 / 2);
+}
+
+static void an_overloaded_member_soon_learns_of_one_that_starts_later(void **state)
+{
+	struct town *t = start_cluster(*state, seeds_first(), NULL);
+
+	town_crash(t, VOTERS + 1);
+	for (unsigned i = 0; i < 4; i++)
+		core_stalled(town_core(t, VOTERS), 500, town_wall(t, VOTERS), town_now(t));
+	town_run(t, 500);
+	town_start(t, VOTERS + 1);
+	AWAIT(t, 1000, all_count(t, t->o.nodes));
+	town_free(t);
+}
+
+/* The others reject the heartbeat with which the voters report it. */
+static void the_failure_of_a_member_whose_clock_is_ahead_is_detected(void **state)
+{
+	struct town *t = form_cluster(*state, seeds_first(), NULL);
+
+	town_skew(t, VOTERS, 120000);
+	town_run(t, 90000);
+	assert_int_equal(town_count(t).downs, 0);
+	town_vanish(t, VOTERS);
+	AWAIT(t, DETECT_MS, all_count(t, t->o.nodes - 1));
+	town_free(t);
+}
+
+/* The others keep the heartbeat of its return for 10 minutes, after which its stamp looks newer than a current one. */
+static void an_old_heartbeat_is_replaced_when_the_rosters_end(void **state)
+{
+	struct town *t = form_cluster(&(struct shape){14, VOTERS, 0, 0, 0}, seeds_first(), NULL);
+
+	(void)state;
+	town_crash(t, VOTERS);
+	town_run(t, 10000);
+	town_start(t, VOTERS);
+	town_run(t, 600000);
+	t->o.no_rosters = (1u << VOTERS) - 1;
+	for (unsigned i = 0; i < VOTERS; i++) {
+		town_restart(t, i);
+		town_run(t, 500);
+		town_start(t, i);
+		town_run(t, 3000);
+	}
+	town_run(t, 90000);
+	assert_int_equal(town_false_downs(t), 0);
+	town_free(t);
+}
+
 /* ---- both ---- */
 
 static void all_learn_of_a_failure_and_of_the_return(void **state)
@@ -339,7 +425,7 @@ static void changes_of_roles_make_no_member_offline(void **state)
 
 static void a_full_mesh_becomes_a_star_and_back_without_a_loss(void **state)
 {
-	struct town *t = form_cluster(&(struct shape){12, 12, 0, 0}, seeds_first(), NULL);
+	struct town *t = form_cluster(&(struct shape){12, 12, 0, 0, 0}, seeds_first(), NULL);
 
 	(void)state;
 	publish_roles(t, 0, 0, VOTERS);
@@ -389,7 +475,8 @@ static void the_cluster_recovers_from_random_faults_and_changes_of_roles(void **
 {
 	(void)state;
 	for (uint64_t seed = seeds_first(); seed < seeds_end(12); seed++) {
-		const struct shape shape = seed % 3 ? (struct shape){12, VOTERS, 0, 0} : (struct shape){25, VOTERS, 6, 5};
+		const struct shape shape =
+			seed % 3 ? (struct shape){12, VOTERS, 0, 0, 0} : (struct shape){25, VOTERS, 6, 5, 0};
 		struct town *t = form_cluster(&shape, seed, NULL);
 		struct rng_seeded rng;
 
@@ -408,14 +495,65 @@ static void the_cluster_recovers_from_random_faults_and_changes_of_roles(void **
 	}
 }
 
+static bool all_views_are_true(struct town *t)
+{
+	for (unsigned i = 0; i < t->o.nodes; i++)
+		for (unsigned k = 0; k < t->o.nodes; k++)
+			if (town_is_up(t, i) && town_sees(t, i, k) != town_is_up(t, k))
+				return false;
+	return true;
+}
+
+/* The members from the tenth on never vote, and some of them stay down. With even seeds, some nodes are older. */
+static void every_view_of_a_star_converges_and_then_stays_true(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(8); seed++) {
+		struct shape shape = {16, VOTERS, 0, 0, 0};
+		struct rng_seeded rng;
+		struct town_count before;
+		struct town *t;
+
+		rng_seed(&rng, ~seed);
+		shape.no_rosters = seed % 2 ? 0 : rng_below(&rng.rng, 1u << shape.nodes);
+		t = form_cluster(&shape, seed, NULL);
+		for (unsigned i = 0; i < 25; i++) {
+			unsigned node = 9 + (unsigned)rng_below(&rng.rng, shape.nodes - 9);
+
+			inject_fault(t, &rng.rng);
+			if (i % 3 == 0)
+				(town_is_up(t, node) ? town_restart : town_start)(t, node);
+			town_run(t, 500 + (int64_t)rng_below(&rng.rng, 8000));
+			town_tidy(t);
+		}
+		town_heal(t);
+		for (unsigned i = 0; i < 9; i++)
+			if (!town_is_up(t, i))
+				town_start(t, i);
+		town_run(t, 70000);
+		before = town_count(t);
+		town_run(t, 70000);
+		if (!town_all(t, CORE_HEALTHY) || !all_views_are_true(t))
+			town_fail(t, 0, "the views have not converged");
+		if (town_count(t).ups != before.ups || town_count(t).downs != before.downs)
+			town_fail(t, 0, "a view has changed without a fault");
+		if (!shape.no_rosters && town_count(t).synced_beats != before.synced_beats)
+			town_fail(t, 0, "heartbeats are still forwarded");
+		town_free(t);
+	}
+}
+
 #define IN(shape, test) {#test " (" #shape ")", test, NULL, NULL, &(shape)}
 #define IN_BOTH(test)   IN(star, test), IN(backbone, test)
 
 int main(void)
 {
 	const char *nodes = getenv("NODES");
-	struct shape large = {nodes ? (unsigned)strtoul(nodes, NULL, 10) : 0, VOTERS, 0, 0};
-	const struct CMUnitTest failover[] = {IN(large, a_short_lease_holds_and_fails_over)};
+	struct shape large = {nodes ? (unsigned)strtoul(nodes, NULL, 10) : 0, VOTERS, 0, 0, 0};
+	const struct CMUnitTest large_tests[] = {
+		IN(large, a_short_lease_holds_and_fails_over),
+		IN(large, idle_traffic_per_member_does_not_grow_with_the_star),
+	};
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_slow_start_causes_no_suspicions_or_indirect_probes),
 		IN(star, a_star_forms_at_once_with_connections_to_the_voters_only),
@@ -423,6 +561,14 @@ int main(void)
 		IN(star, a_member_that_reaches_one_voter_stays_online_and_healthy),
 		IN(star, without_voters_the_others_find_each_other_and_can_be_promoted),
 		IN(star, promoting_unreachable_members_makes_no_node_healthy),
+		IN(wide_star, idle_traffic_per_member_does_not_grow_with_the_star),
+		IN(star, older_voters_send_heartbeats_instead),
+		IN(star, an_overloaded_member_soon_learns_of_one_that_starts_later),
+		IN(star, the_failure_of_a_member_whose_clock_is_ahead_is_detected),
+		cmocka_unit_test(an_old_heartbeat_is_replaced_when_the_rosters_end),
+		IN(mixed_star, a_member_that_reaches_one_voter_stays_online_and_healthy),
+		IN(mixed_star, without_voters_the_others_find_each_other_and_can_be_promoted),
+		IN(mixed_star, all_learn_of_a_failure_and_of_the_return),
 		IN_BOTH(all_learn_of_a_failure_and_of_the_return),
 		IN_BOTH(most_members_are_degraded_without_a_quorum_of_voters),
 		IN_BOTH(nearly_all_members_vanish_without_disturbing_voters_or_holder),
@@ -431,7 +577,8 @@ int main(void)
 		IN_BOTH(packet_loss_makes_no_member_offline),
 		cmocka_unit_test(a_full_mesh_becomes_a_star_and_back_without_a_loss),
 		cmocka_unit_test(the_cluster_recovers_from_random_faults_and_changes_of_roles),
+		cmocka_unit_test(every_view_of_a_star_converges_and_then_stays_true),
 	};
 
-	return nodes ? cmocka_run_group_tests(failover, NULL, NULL) : cmocka_run_group_tests(tests, NULL, NULL);
+	return nodes ? cmocka_run_group_tests(large_tests, NULL, NULL) : cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -58,6 +58,45 @@ static void heartbeats_round_trip_up_to_a_full_response(void **state)
 	}
 }
 
+static void a_roster_has_the_expected_encoding_and_fits_beside_a_full_response(void **state)
+{
+	struct heartbeat_sync r = {.list = {1, 2, 3, 4, 5, 6}, .has_roster = true, .roster_ms = -5}, back;
+	struct buf text = BUF_INIT;
+
+	(void)state;
+	heartbeat_sync_add_exception(&r, 9);
+	assert_ok(heartbeat_sync_encode(&text, &r));
+	assert_string_equal(
+		buf_cstr(&text), "{\"list\":\"AQIDBAUG\",\"roster_ms\":-5,\"except\":\"AAI=\",\"beats\":\"\"}\n");
+	heartbeat_sync_add_exception(&r, 16383);
+	for (size_t i = 0; i < HEARTBEAT_SYNC_ENTRIES_MAX; i++)
+		heartbeat_sync_add(&r, i, &(struct heartbeat){0});
+	buf_reset(&text);
+	assert_ok(heartbeat_sync_encode(&text, &r));
+	assert_ok(heartbeat_sync_parse(buf_bytes(&text), &back));
+	assert_true(back.has_roster && back.roster_ms == -5);
+	for (size_t i = 0; i < 17000; i++)
+		assert_int_equal(heartbeat_sync_is_exception(&back, i), i == 9 || i == 16383);
+	heartbeat_sync_deinit(&r);
+	heartbeat_sync_deinit(&back);
+	buf_deinit(&text);
+}
+
+static void malformed_rosters_are_refused(void **state)
+{
+	static const char *const texts[] = {
+		"{\"list\":\"AQIDBAUG\",\"roster_ms\":\"1\"}",
+		"{\"list\":\"AQIDBAUG\",\"roster_ms\":9000000000000}",
+		"{\"list\":\"AQIDBAUG\",\"roster_ms\":-9000000000000}",
+		"{\"list\":\"AQIDBAUG\",\"roster_ms\":1,\"except\":\"A?AA\"}",
+	};
+	struct heartbeat_sync r;
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+		assert_err(heartbeat_sync_parse(bytes_str(texts[i]), &r), P2P_ERR_INVALID);
+}
+
 static void stamps_compare_correctly_across_the_wraparound(void **state)
 {
 	(void)state;
@@ -86,6 +125,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_request_has_the_expected_encoding),
 		cmocka_unit_test(heartbeats_round_trip_up_to_a_full_response),
+		cmocka_unit_test(a_roster_has_the_expected_encoding_and_fits_beside_a_full_response),
+		cmocka_unit_test(malformed_rosters_are_refused),
 		cmocka_unit_test(stamps_compare_correctly_across_the_wraparound),
 		cmocka_unit_test(malformed_messages_are_refused),
 	};
