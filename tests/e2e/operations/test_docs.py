@@ -19,8 +19,8 @@ import unittest
 from collections.abc import Callable, Iterator
 
 from lib import go_node_files
-from lib.manual import (ADMIN, AS_USER, SYSTEM_KEY, TUTORIAL, ManualCase, Section, convert_to_go_node, form_members,
-                        is_run_here, keys_are_on_a_laptop, one_go_node, read_sections)
+from lib.manual import (ADMIN, AS_USER, QUICK_START, SYSTEM_KEY, TUTORIAL, ManualCase, Section, convert_to_go_node,
+                        form_members, is_run_here, keys_are_on_a_laptop, one_go_node, read_sections)
 from lib.servers import ManualSite as Site
 from p2pos import ROOT, ctl, strangers
 
@@ -185,7 +185,6 @@ def a_service_runs(site: Site) -> None:
 
 
 STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
-    ("README.md", "Form a cluster"): one_asks_to_join,
     ("SECURITY.md", "A stolen admin key"): a_stolen_key_signed,
     ("admin-keys.md", "Keep the keys on your own machine"): keys_are_on_a_laptop,
     ("admin-keys.md", "Add an admin"): keys_are_on_a_laptop,
@@ -299,7 +298,8 @@ def define_page_classes() -> None:
     """Defines a class for each page, so that pages run in parallel, and a test for each section."""
     elsewhere = (TUTORIAL, *POSTGRES, NO_QUORUM, PROVISIONING, SYSTEM_KEY)
     for section in (s for path in pages() if path.name not in elsewhere for s in read_sections(path)):
-        if any(map(is_run_here, section.commands)):
+        is_quick_start = section.page == "README.md" and section.title in QUICK_START
+        if any(map(is_run_here, section.commands)) and not is_quick_start:
             name = re.sub(r"\W", "", section.page.removesuffix(".md").title()) + "Page"
             page = globals().setdefault(name, type(name, (PageCase,), {}))
             test = "_".join(["test", *re.findall(r"\w+", section.title.lower())])

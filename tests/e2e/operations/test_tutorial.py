@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Follows docs/start/first-failover.md on three containers with a real systemd, the shipped units and nginx.
+"""Follows docs/start/first-failover.md and the README on three containers with systemd, the shipped units and nginx.
 
 The commands are read from the page. The containers share this machine's /usr read-only and have no
 route out, so two commands are replaced: install.sh (covered by tests/bats) by `make install` and `p2posctl init` or
@@ -10,9 +10,10 @@ import pathlib
 import re
 import tempfile
 import unittest
+from collections.abc import Iterable
 
 from lib.containers import Container
-from lib.manual import TUTORIAL, find_missing_line, read_sections
+from lib.manual import QUICK_START, TUTORIAL, Section, find_missing_line, read_sections
 from p2pos import PROGRAMS, ROOT, Net, run, timed, wait_until
 
 PAGE = ROOT / "docs" / "start" / TUTORIAL
@@ -26,8 +27,7 @@ REPLACED = {
 }
 
 
-@timed
-class Tutorial(unittest.TestCase):
+class ReaderCase(unittest.TestCase):
     def setUp(self):
         self.net = self.enterContext(Net(len(SERVERS) + 1))
         tmp = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="p2pos-tutorial-")))
@@ -64,9 +64,10 @@ class Tutorial(unittest.TestCase):
             return name if name != unlike and self.owners() == [name] else None
         return wait_until(f"a holder other than {unlike!r}", served_by, pause=0.2)
 
-    def test_the_virtual_ip_moves_as_the_tutorial_says(self):
+    def follow(self, sections: Iterable[Section]) -> list[str]:
+        """Returns the server that has answered each request of the client."""
         served_by, faulty = [], ""
-        for command in (command for section in read_sections(PAGE) for command in section.commands):
+        for command in (command for section in sections for command in section.commands):
             if command.server == "client":
                 served_by.append(self.wait_for_holder(command.line, unlike=faulty))
                 self.assertIsNone(find_missing_line(command.answer, served_by[-1]))
@@ -76,10 +77,27 @@ class Tutorial(unittest.TestCase):
                 faulty, = wait_until("a holder", self.owners)
             if re.search("systemctl (stop|start) nginx|ip link set", command.line):
                 command = command._replace(server=faulty)
-            if "service move" in command.line:
-                self.servers["web1"].wait("p2posctl service show web --field standbys | grep -x 2")
+            if move := re.search(r"service move (\w+)", command.line):
+                self.servers[command.server].wait(f"p2posctl service show {move[1]} --field standbys | grep -x 2")
+            if "takes over" in command.line:
+                self.servers[command.server].wait("p2posctl service list | grep -E '^worker\\s+running\\s+web[12]'")
             for name in SERVERS if command.server == "all" else [command.server]:
                 self.assertIsNone(find_missing_line(command.answer, self.type(name, command.line)))
+        return served_by
+
+
+class Readme(ReaderCase):
+    def test_a_reader_forms_a_cluster_and_sees_both_services_fail_over(self):
+        sections = {section.title: section for section in read_sections(ROOT / "README.md")}
+        self.assertEqual(len(self.follow(sections[title] for title in QUICK_START)), 2)
+        workers = [name for name, server in self.servers.items() if server.shell("pgrep -fx 'sleep infinity'").out]
+        self.assertIn(workers, (["web1"], ["web2"]))
+
+
+@timed
+class Tutorial(ReaderCase):
+    def test_the_virtual_ip_moves_as_the_tutorial_says(self):
+        served_by = self.follow(read_sections(PAGE))
         self.assertEqual(served_by[:2], ["web1", "web2"])
         self.assertEqual(len(served_by), 4)
         self.check_sandbox(self.servers["web1"])
