@@ -14,7 +14,7 @@ from collections.abc import Iterable
 
 from lib.containers import Container
 from lib.manual import QUICK_START, TUTORIAL, Section, find_missing_line, read_sections
-from p2pos import PROGRAMS, ROOT, Net, run, timed, wait_until
+from p2pos import PROGRAMS, ROOT, Net, long_test, run, timed, wait_until
 
 PAGE = ROOT / "docs" / "start" / TUTORIAL
 SERVERS = ("web1", "web2", "web3")
@@ -86,6 +86,8 @@ class ReaderCase(unittest.TestCase):
         return served_by
 
 
+@timed
+@long_test
 class Readme(ReaderCase):
     def test_a_reader_forms_a_cluster_and_sees_both_services_fail_over(self):
         sections = {section.title: section for section in read_sections(ROOT / "README.md")}
