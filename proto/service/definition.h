@@ -4,7 +4,7 @@
  * Both are the same JSON object: the option --check-interval is the field "check_interval", and the resources form an
  * ordered list. This module checks types, ranges and combinations, and fills in the defaults. The argument of a
  * resource or check is validated by its constructor in cli/supervisor. definition_options.h has the table of the
- * options, and docs/guides/services.md describes the format. */
+ * options, and service-definitions.md describes the format. */
 #ifndef P2POS_SERVICE_DEFINITION_H
 #define P2POS_SERVICE_DEFINITION_H
 
