@@ -13,16 +13,18 @@
 #include "proto/base/text.h"
 #include "proto/http/attachment.h"
 
-struct received {
-	char inbox[PATH_MAX];
+struct stored_file {
+	char dir[PATH_MAX];
+	char name[FILE_NAME_MAX + 1]; /* of the first copy */
 	struct file_offer offer;
 };
 
-static int read_offer(const json_t *list, int64_t number, struct received *ret)
+static int read_offer(const json_t *list, int64_t number, struct stored_file *ret)
 {
 	const json_t *m = json_array_get(json_object_get(list, "messages"), 0), *file = json_object_get(m, "file");
+	const bool is_sent = strcmp(out_text(m, "direction"), "out") == 0;
 
-	if (out_number(m, "number") != number || strcmp(out_text(m, "direction"), "in") != 0)
+	if (out_number(m, "number") != number)
 		return ENOENT;
 	if (!file_name_is_safe(bytes_str(out_text(file, "name"))))
 		return ENOENT;
@@ -32,11 +34,17 @@ static int read_offer(const json_t *list, int64_t number, struct received *ret)
 		return ENOTCONN;
 	ret->offer.size = (uint64_t)out_number(file, "size");
 	(void)text_copy(ret->offer.name, sizeof(ret->offer.name), bytes_str(out_text(file, "name")));
-	(void)text_copy(ret->inbox, sizeof(ret->inbox), bytes_str(out_text(list, "inbox")));
-	return file_name_fits_kind(ret->offer.name, ret->offer.attributes.kind) ? 0 : ENOENT;
+	if (!file_name_fits_kind(ret->offer.name, ret->offer.attributes.kind))
+		return ENOENT;
+	(void)text_copy(ret->dir, sizeof(ret->dir), bytes_str(out_text(list, is_sent ? "spool" : "inbox")));
+	if (is_sent)
+		(void)snprintf(ret->name, sizeof(ret->name), "%s" ATTACHMENT_PICTURE_SUFFIX, out_text(file, "root"));
+	else
+		(void)file_offer_inbox_name(&ret->offer, ret->name);
+	return 0;
 }
 
-static int fetch_offer(struct cli *c, int64_t number, struct received *ret)
+static int fetch_offer(struct cli *c, int64_t number, struct stored_file *ret)
 {
 	char reason[32];
 	json_t *list;
@@ -54,13 +62,13 @@ static int fetch_offer(struct cli *c, int64_t number, struct received *ret)
 }
 
 /* Opens that copy of the name if it has the offered size. The caller closes `ret->fd`. */
-static int open_copy(const struct received *r, int64_t copy, struct file_source *ret)
+static int open_copy(const struct stored_file *r, int64_t copy, struct file_source *ret)
 {
-	char name[FILE_NAME_MAX + 1], stored[FILE_STORED_MAX + 1], path[PATH_MAX + FILE_STORED_MAX + 1];
+	char stored[FILE_STORED_MAX + 1], path[PATH_MAX + FILE_STORED_MAX + 1];
 	int fd;
 
-	(void)file_copy_name(file_offer_inbox_name(&r->offer, name), (unsigned)copy, stored);
-	(void)snprintf(path, sizeof(path), "%s/%s", r->inbox, stored);
+	(void)file_copy_name(r->name, (unsigned)copy, stored);
+	(void)snprintf(path, sizeof(path), "%s/%s", r->dir, stored);
 	fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 	if (fd < 0)
 		return errno == EACCES ? EACCES : ENOENT;
@@ -85,7 +93,7 @@ static const char *find_image_type(int fd)
 
 int download_find(struct cli *c, struct ui_link *link, bool *ret_is_image)
 {
-	struct received r = {0};
+	struct stored_file r = {0};
 	bool was_denied = false;
 	int err = fetch_offer(c, link->number, &r);
 
@@ -128,7 +136,7 @@ static int send_piece(void *arg, struct bytes piece)
 int download_send(struct cli *c, const struct ui_link *link, int to)
 {
 	struct sending sending = {.to = to};
-	struct received r = {0};
+	struct stored_file r = {0};
 	struct file_source s;
 	int err = fetch_offer(c, link->number, &r);
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* download.h: finds a received file in the inbox, and sends it to the browser. A directory is sent as an archive.
+ * A sent picture comes from its copy in the spool.
  *
  * The file is identified by its hash, because names in the inbox are reused, and the daemon's user can put anything
  * there. It is read with the rights of the user who runs p2posctl. These functions block, so they run in a child

@@ -54,7 +54,7 @@ int file_disk_unpack(
 /* Removes what file_disk_unpack() keeps beside `path` for a restart. */
 void file_disk_unpack_clean(const char *path);
 
-/* For file_unpack.c. */
+/* For file_unpack.c and spool.c. */
 int file_disk_error(void); /* translates errno */
 int file_disk_read_at(int fd, uint8_t *to, size_t len, uint64_t from);
 int file_disk_write_at(int fd, struct bytes what, uint64_t at);

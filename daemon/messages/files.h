@@ -72,7 +72,8 @@ void files_configure(struct files *f, enum file_accept accept, const char *inbox
 /* The setting file.reserve, in bytes. */
 uint64_t files_reserve(const struct files *f);
 
-/* The path of the inbox; borrowed. */
+/* The paths of the spool and the inbox; borrowed. */
+const char *files_spool_dir(const struct files *f);
 const char *files_inbox(const struct files *f);
 
 /* Events from the messenger and the swarm. */
@@ -87,6 +88,8 @@ void files_create(struct files *f, uint64_t size, files_created_fn *fn, void *ar
 typedef void files_spooled_fn(void *arg, int err, const struct file_offer *offer);
 void files_spool(struct files *f, const char *name, files_spooled_fn *fn, void *arg);
 void files_end_offering(struct files *f);
+/* Schedules the deletion of spooled files that no offer or code refers to. */
+void spool_schedule_cleanup(struct files *f);
 
 /* Cancels the offers with the body `offer` for all recipients that do not have the file yet, and notifies them. */
 struct files_offer {

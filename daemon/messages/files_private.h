@@ -32,6 +32,7 @@ struct files {
 	size_t jobs; /* outstanding; after files_free(), the last one frees this struct */
 	bool is_closed;
 	bool is_querying, must_query_again; /* a query for offers is outstanding; another must follow it */
+	char spool_dir[FILES_PATH_MAX];
 	bool has_spool;
 	size_t offering;     /* spooled files whose offers are not in the database yet */
 	struct sweep *sweep; /* NULL unless a cleanup of the spool is running */
@@ -89,8 +90,6 @@ void referrals_free(struct files *f);
 
 /* spool.c */
 void spool_open(struct files *f);
-/* Schedules the deletion of spooled files that no offer or code refers to. */
-void spool_schedule_cleanup(struct files *f);
 
 /* files_codes.c */
 void codes_open(struct files *f);

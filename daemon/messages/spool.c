@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* spool.c: the directory of files that this node offers. A client writes the file, one copy serves all recipients,
- * and the copy is deleted when no offer or code refers to it. */
+ * and the copy is deleted when no offer or code refers to it.
+ *
+ * A picture gets a second copy for the web UI, which stays as long as its message. No peer can download that one. */
 #include <dirent.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -10,9 +13,30 @@
 #include "daemon/messages/files_private.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/http/attachment.h"
 
 #define NEW_NAME   ".new-" /* the prefix of a file that a client is still writing */
 #define CLEANUP_MS 5000    /* after an offer was read or became dead */
+
+#define DELETIONS_MAX      32                  /* in one turn of the event loop; another sweep follows */
+#define PICTURE_BYTES_MAX  20000000            /* a larger picture has no preview */
+#define PICTURES_BYTES_MAX (UINT64_C(1) << 30) /* of all copies; those of the oldest messages are deleted */
+#define PICTURE_PATH_MAX   (FILES_PATH_MAX + sizeof(ATTACHMENT_PICTURE_SUFFIX))
+
+struct spooled {
+	struct file_hash root;
+	bool is_picture, is_wanted;
+};
+
+/* A mark-and-sweep collection, which reads each offer once. */
+struct sweep {
+	struct files *f;
+	bool is_first;       /* the first since the start, so no client is writing a file */
+	bool is_outdated;    /* it may have missed a new offer */
+	struct spooled *all; /* sorted */
+	size_t count;
+	uint64_t picture_bytes;
+};
 
 struct spool_job {
 	struct files *f;
@@ -49,10 +73,7 @@ void files_create(struct files *f, uint64_t size, files_created_fn *fn, void *ar
 {
 	struct spool_job *m = xcalloc(1, sizeof(*m));
 
-	char dir[FILES_PATH_MAX];
-
-	(void)snprintf(dir, sizeof(dir), "%s/" FILES_SPOOL_DIR, f->o.dir);
-	(void)files_make_dir(dir); /* if this fails, so does the next step */
+	(void)files_make_dir(f->spool_dir); /* if this fails, so does the next step */
 	f->has_spool = true;
 	m->f = f;
 	m->size = size + file_pieces(size) * sizeof(struct file_hash);
@@ -61,6 +82,28 @@ void files_create(struct files *f, uint64_t size, files_created_fn *fn, void *ar
 	m->arg = arg;
 	(void)snprintf(m->path, sizeof(m->path), "%s/" FILES_SPOOL_DIR "/" NEW_NAME "XXXXXX", f->o.dir);
 	files_start_job(f, create_file, on_created, m);
+}
+
+/* A failure only costs the preview, because its reader verifies the hash. Copies leave room for transfers. */
+static void copy_if_picture(const struct spool_job *m)
+{
+	uint8_t start[ATTACHMENT_START_BYTES];
+	char path[PICTURE_PATH_MAX];
+	int fd = open(m->kept, O_RDONLY | O_CLOEXEC);
+	bool is_wanted;
+
+	if (fd < 0)
+		return;
+	is_wanted = file_disk_read_at(fd, start, sizeof(start), 0) == 0 &&
+		    attachment_image_type(bytes_of(start, sizeof(start))) &&
+		    file_disk_check_room(fd, PICTURES_BYTES_MAX, m->reserve_max) == 0;
+	close(fd);
+	(void)snprintf(path, sizeof(path), "%s" ATTACHMENT_PICTURE_SUFFIX, m->kept);
+	fd = is_wanted ? open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0640) : -1;
+	if (fd < 0)
+		return;
+	(void)file_disk_copy(m->kept, fd, m->offer.size);
+	close(fd);
 }
 
 static void finish_file(void *arg)
@@ -73,6 +116,8 @@ static void finish_file(void *arg)
 		if (rename(m->path, m->kept) != 0)
 			m->err = P2P_ERR_STORAGE;
 	}
+	if (!m->err && m->offer.size <= PICTURE_BYTES_MAX)
+		copy_if_picture(m);
 }
 
 static void on_spooled(void *arg)
@@ -93,6 +138,7 @@ void files_spool(struct files *f, const char *name, files_spooled_fn *fn, void *
 
 	f->offering++;
 	m->f = f;
+	m->reserve_max = f->reserve_max;
 	m->on_spooled = fn;
 	m->arg = arg;
 	/* Only a name from files_create() is accepted. Any other leaves the path empty, and the job fails. */
@@ -104,38 +150,44 @@ void files_spool(struct files *f, const char *name, files_spooled_fn *fn, void *
 void files_end_offering(struct files *f)
 {
 	f->offering--;
+	if (f->sweep)
+		f->sweep->is_outdated = true;
 	loop_timer_in_ms(f->o.loop, &f->cleanup_timer, CLEANUP_MS);
 }
 
 /* ---- cleanup ---- */
 
-struct sweep {
-	struct files *f;
-	bool is_first;         /* the first since the start, so no client is writing a file */
-	struct file_hash *all; /* the files in the spool */
-	size_t count, at;
-	int64_t before;
-};
+static int compare_spooled(const void *left, const void *right)
+{
+	const struct spooled *a = left, *b = right;
+
+	if (a->is_picture != b->is_picture)
+		return a->is_picture ? 1 : -1;
+	return memcmp(a->root.at, b->root.at, sizeof(a->root.at));
+}
 
 static void list_spool(void *arg)
 {
 	struct sweep *w = arg;
-	char path[FILES_PATH_MAX];
-	struct file_hash root;
+	DIR *d = opendir(w->f->spool_dir);
 	const struct dirent *e;
-	DIR *d;
 
-	(void)snprintf(path, sizeof(path), "%s/" FILES_SPOOL_DIR, w->f->o.dir);
-	d = opendir(path);
-	while (d && (e = readdir(d)))
-		if (file_hash_parse(bytes_str(e->d_name), &root) == 0) {
+	while (d && (e = readdir(d))) {
+		const size_t len = strcspn(e->d_name, ".");
+		struct spooled file = {.is_picture = strcmp(e->d_name + len, ATTACHMENT_PICTURE_SUFFIX) == 0};
+
+		if (file_hash_parse(file.is_picture ? bytes_of(e->d_name, len) : bytes_str(e->d_name), &file.root) ==
+			0) {
 			w->all = xrealloc(w->all, (w->count + 1) * sizeof(*w->all));
-			w->all[w->count++] = root;
+			w->all[w->count++] = file;
 		} else if (w->is_first && strncmp(e->d_name, NEW_NAME, strlen(NEW_NAME)) == 0) {
 			(void)unlinkat(dirfd(d), e->d_name, 0);
 		}
+	}
 	if (d)
 		closedir(d);
+	if (w->count)
+		qsort(w->all, w->count, sizeof(*w->all), compare_spooled);
 }
 
 static void sweep_free(struct sweep *w)
@@ -144,71 +196,80 @@ static void sweep_free(struct sweep *w)
 	free(w);
 }
 
-static void sweep_next(struct sweep *w);
-
-static bool is_open_offer(const struct sweep *w, const struct msgdb_row *row)
+/* Returns true if the file exists and was not marked before. */
+static bool mark_file(struct sweep *w, const struct file_hash *root, bool is_picture)
 {
+	const struct spooled key = {.root = *root, .is_picture = is_picture};
+	struct spooled *file = bsearch(&key, w->all, w->count, sizeof(*w->all), compare_spooled);
+
+	if (!file || file->is_wanted)
+		return false;
+	file->is_wanted = true;
+	return true;
+}
+
+static void mark_offer(struct sweep *w, const struct msgdb_row *row)
+{
+	struct file_offer offer;
 	struct message m;
 
-	return row->is_out && row->state < MSGDB_READ && message_parse(row->raw, &m) == 0 && !m.is_reply &&
-	       m.expires_ms > files_unix_ms(w->f);
+	if (!row->is_out || message_parse(row->raw, &m) || m.is_reply || file_offer_parse(m.body, &offer))
+		return;
+	if (row->state < MSGDB_READ && m.expires_ms > files_unix_ms(w->f))
+		(void)mark_file(w, &offer.root, false);
+	if (w->picture_bytes + offer.size <= PICTURES_BYTES_MAX && mark_file(w, &offer.root, true))
+		w->picture_bytes += offer.size;
+}
+
+static void delete_unmarked(const struct sweep *w)
+{
+	char base[FILES_PATH_MAX], path[PICTURE_PATH_MAX];
+	size_t deleted = 0;
+
+	for (size_t i = 0; i < w->count && deleted < DELETIONS_MAX; i++) {
+		if (w->all[i].is_wanted || codes_refer_to(w->f, &w->all[i].root))
+			continue;
+		files_spool_path(w->f, &w->all[i].root, base);
+		(void)snprintf(path, sizeof(path), "%s%s", base, w->all[i].is_picture ? ATTACHMENT_PICTURE_SUFFIX : "");
+		deleted += unlink(path) == 0;
+	}
+	if (deleted == DELETIONS_MAX)
+		loop_timer_in_ms(w->f->o.loop, &w->f->cleanup_timer, 0);
 }
 
 static void on_offered(void *arg, const struct msgdb_result *a)
 {
+	const struct msgdb_query next = {
+		.what = MSGDB_FIND_HISTORY, .topic = FILE_TOPIC, .before = a->last, .limit = MSGDB_ROWS_MAX};
 	struct sweep *w = arg;
-	char path[FILES_PATH_MAX];
-	bool is_wanted = a->err != 0;
+	struct files *f = w->f;
 
-	if (!files_finish_job(w->f)) {
+	if (!files_finish_job(f)) {
 		sweep_free(w);
 		return;
 	}
-	for (size_t i = 0; i < a->count && !is_wanted; i++)
-		is_wanted = is_open_offer(w, &a->rows[i]);
-	if (a->more && !is_wanted) {
-		w->before = a->last;
-		sweep_next(w);
+	for (size_t i = 0; i < a->count; i++)
+		mark_offer(w, &a->rows[i]);
+	if (a->more) {
+		f->jobs++;
+		msgdb_find(messenger_db(f->o.messenger), &next, on_offered, w);
 		return;
 	}
 	/* A file that is being offered again has no message in the database yet. */
-	if (!is_wanted && !w->f->offering && !codes_refer_to(w->f, &w->all[w->at])) {
-		files_spool_path(w->f, &w->all[w->at], path);
-		(void)unlink(path);
-	}
-	w->before = 0;
-	w->at++;
-	sweep_next(w);
-}
-
-static void sweep_next(struct sweep *w)
-{
-	struct files *f = w->f;
-	char text[FILE_HASH_TEXT_SIZE];
-	struct msgdb_query q = {
-		.what = MSGDB_FIND_HISTORY, .topic = FILE_TOPIC, .before = w->before, .limit = MSGDB_ROWS_MAX};
-
-	if (w->at == w->count) {
-		f->sweep = NULL;
-		/* Expiry causes no event, so the remaining files are checked periodically. */
-		if (w->count && !timer_is_armed(&f->cleanup_timer))
-			loop_timer_in_ms(f->o.loop, &f->cleanup_timer, 100 * (int64_t)CLEANUP_MS);
-		sweep_free(w);
-		return;
-	}
-	q.text = file_hash_text(&w->all[w->at], text);
-	f->jobs++;
-	msgdb_find(messenger_db(f->o.messenger), &q, on_offered, w);
+	if (!a->err && !f->offering && !w->is_outdated)
+		delete_unmarked(w);
+	/* Expiry causes no event, so the remaining files are checked periodically. */
+	if (w->count && !timer_is_armed(&f->cleanup_timer))
+		loop_timer_in_ms(f->o.loop, &f->cleanup_timer, 100 * (int64_t)CLEANUP_MS);
+	f->sweep = NULL;
+	sweep_free(w);
 }
 
 static void on_listed(void *arg)
 {
 	struct sweep *w = arg;
 
-	if (files_finish_job(w->f))
-		sweep_next(w);
-	else
-		sweep_free(w);
+	on_offered(w, &(struct msgdb_result){.more = w->count > 0});
 }
 
 static void start_sweep(struct files *f, bool is_first)
@@ -235,13 +296,16 @@ void spool_schedule_cleanup(struct files *f)
 		loop_timer_in_ms(f->o.loop, &f->cleanup_timer, CLEANUP_MS);
 }
 
+const char *files_spool_dir(const struct files *f)
+{
+	return f->spool_dir;
+}
+
 void spool_open(struct files *f)
 {
-	char dir[FILES_PATH_MAX];
-
 	f->cleanup_timer = TIMER(on_cleanup, f);
-	(void)snprintf(dir, sizeof(dir), "%s/" FILES_SPOOL_DIR, f->o.dir);
-	f->has_spool = access(dir, F_OK) == 0;
+	(void)snprintf(f->spool_dir, sizeof(f->spool_dir), "%s/" FILES_SPOOL_DIR, f->o.dir);
+	f->has_spool = access(f->spool_dir, F_OK) == 0;
 	if (f->has_spool)
 		start_sweep(f, true);
 }

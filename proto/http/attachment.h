@@ -5,6 +5,8 @@
 
 #include "proto/base/buf.h"
 
+#define ATTACHMENT_PICTURE_SUFFIX ".picture" /* the spool has the copy of a sent picture as ROOT.picture */
+
 #define ATTACHMENT_START_BYTES 16 /* enough to recognise each image format */
 
 /* Returns the media type of a raster image that starts with these bytes, or NULL. SVG can contain scripts, and is not

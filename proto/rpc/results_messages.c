@@ -315,6 +315,7 @@ TYPE(FileOffer, "")
 RESULT(file.list, "")
 	FIELD(messages, [FileOffer], "")
 	ADDED(inbox, text, "the directory for received files")
+	ADDED(spool, text, "the directory that has the copies of sent pictures")
 	FIELD(next, uint|null, "the `before` of the next page")
 
 RESULT_IS(file.accept, Download, "")

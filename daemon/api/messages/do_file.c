@@ -207,15 +207,20 @@ static void add_file(json_t *list, const struct control_node *n, const struct ms
 }
 
 /* --data-dir can be relative, and the client has another working directory. */
-static json_t *serialize_inbox(const struct control_node *n)
+static json_t *serialize_directory(const char *name)
 {
-	const char *inbox = files_inbox(n->files);
 	char dir[PATH_MAX], path[2 * PATH_MAX];
 
-	if (inbox[0] == '/' || !getcwd(dir, sizeof(dir)))
-		return shape_file_name(inbox);
-	(void)snprintf(path, sizeof(path), "%s/%s", dir, inbox);
+	if (name[0] == '/' || !getcwd(dir, sizeof(dir)))
+		return shape_file_name(name);
+	(void)snprintf(path, sizeof(path), "%s/%s", dir, name);
 	return shape_file_name(path);
+}
+
+static json_t *serialize_list(const struct files *f, json_t *take_offers, json_t *take_next)
+{
+	return json_pack("{s:o, s:o, s:o, s:o}", "messages", take_offers, "inbox", serialize_directory(files_inbox(f)),
+		"spool", serialize_directory(files_spool_dir(f)), "next", take_next);
 }
 
 struct listing {
@@ -272,9 +277,8 @@ static void on_list(void *arg, const struct msgdb_result *a)
 		free(l);
 		return;
 	}
-	l->result = json_pack("{s:o, s:o, s:o}", "messages", list,
-		"inbox", serialize_inbox(ticket_node(t)),
-		"next", a->more ? json_integer((json_int_t)a->last) : json_null());
+	l->result =
+		serialize_list(ticket_node(t)->files, list, a->more ? json_integer((json_int_t)a->last) : json_null());
 	l->query.topic = FILE_STORED_TOPIC;
 	l->query.limit = MSGDB_ROWS_MAX;
 	msgdb_find(messenger_db(ticket_node(t)->messenger), &l->query, on_stored_names, l);
@@ -296,8 +300,7 @@ struct answer *do_FILE_LIST(struct call *c)
 	if (answer)
 		return answer;
 	if (!msgdb_exists(messenger_db(call_node(c)->messenger)))
-		return call_ok(c, json_pack("{s:[], s:o, s:n}", "messages",
-			"inbox", serialize_inbox(call_node(c)), "next"));
+		return call_ok(c, serialize_list(call_node(c)->files, json_array(), json_null()));
 	q.limit = (size_t)limit;
 	q.before = (int64_t)before;
 	l = xcalloc(1, sizeof(*l));
