@@ -98,6 +98,7 @@ int cmd_msg_send(struct cli *c);
 int cmd_msg_list(struct cli *c);
 int cmd_msg_show(struct cli *c);
 int cmd_msg_read(struct cli *c);
+int cmd_msg_delete(struct cli *c);
 int cmd_msg_cancel(struct cli *c);
 int cmd_msg_watch(struct cli *c);
 int cmd_msg_chat(struct cli *c);

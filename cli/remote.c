@@ -20,7 +20,7 @@ static const char *const remote_commands[] = {
 	"service list", "service show", "service move", "service stop", "service start", "service restart",
 	"service pause", "service resume",
 	"lease list", "lease show", "lease value", "lease release", "lease transfer",
-	"msg send", "msg list", "msg show", "msg read", "msg cancel", "msg queue", "msg dead",
+	"msg send", "msg list", "msg show", "msg read", "msg cancel", "msg queue", "msg dead", "msg delete",
 	"contact requests", "contact add", "contact list", "contact find", "contact show", "contact block",
 	"contact unblock", "contact verify", "contact remove",
 	"group create", "group list", "group add", "group remove", "group leave", "file list", "file cancel",

@@ -151,9 +151,9 @@ struct config {
 	} relay;
 	struct {
 		enum msg_mode mode;
-		uint32_t mailbox_mib;
+		uint32_t mailbox_mib, retention_days;
 		struct {
-			uint32_t messages, receiver_mib, total_mib;
+			uint32_t messages, receiver_mib, total_mib, history_mib;
 		} limits;
 		char inbox[CONFIG_PATH_SIZE]; /* relative to the data directory */
 	} msg;

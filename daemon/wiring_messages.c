@@ -143,6 +143,8 @@ void wiring_mail(struct node *n, struct messenger_opts *ret)
 		.limits = {.count = n->config->msg.limits.messages,
 			.bytes = (size_t)n->config->msg.limits.receiver_mib << 20,
 			.total_bytes = (size_t)n->config->msg.limits.total_mib << 20,
+			.history_bytes = (int64_t)n->config->msg.limits.history_mib << 20,
+			.retention_ms = n->config->msg.retention_days * INT64_C(86400000),
 			.mailbox_bytes = (size_t)n->config->msg.mailbox_mib << 20},
 		.dir = n->paths.data_dir,
 		.arg = n,

@@ -30,7 +30,7 @@
 #define LONG_POLL_MS         25000        /* then a poll gets an empty list of events */
 #define EVENTS_MAX           256          /* older events are dropped */
 #define UPLOAD_IDLE_MS       60000        /* an upload is abandoned after this long without a piece */
-#define FILE_SEND_TIMEOUT_MS (10 * 60000) /* the daemon syncs the whole file to disk */
+#define DISK_TIMEOUT_MS      (10 * 60000) /* the daemon syncs a whole file, or deletes a long conversation */
 #define DOWNLOADS_MAX        8            /* child processes; a further request is refused */
 #define DOWNLOAD_IDLE_S      300          /* a download fails if the browser reads nothing for this long */
 #define LINK_MS              60000        /* a download must start this soon after its link was made */
@@ -333,7 +333,8 @@ static void forward_call(struct web *w, struct client *v, const struct rpc_reque
 	else if (rpc_ask(w->c, m->name, json_incref((json_t *)q->params), &v->rpc_id))
 		respond_error(v, RPC_ERR_SHUTTING_DOWN, "p2posd is not responding");
 	else {
-		v->until = cli_clock_ms() + (m->id == METHOD_FILE_SEND ? FILE_SEND_TIMEOUT_MS : RPC_TIMEOUT_MS);
+		v->until = cli_clock_ms() +
+			   (m->id == METHOD_FILE_SEND || m->id == METHOD_MSG_DELETE ? DISK_TIMEOUT_MS : RPC_TIMEOUT_MS);
 		track_upload_request(w, m, q->params, v->rpc_id);
 	}
 }

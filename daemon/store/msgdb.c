@@ -379,6 +379,16 @@ void msgdb_find(struct msgdb *s, const struct msgdb_query *q, msgdb_fn *fn, void
 	enqueue(s, j);
 }
 
+void msgdb_delete_conversation(struct msgdb *s, const struct msgdb_query *q, msgdb_fn *fn, void *arg)
+{
+	struct msgdb_job *j = job_new(MSGDB_JOB_DELETE_CONVERSATION, fn, arg);
+
+	j->query = *q;
+	j->now_ms = q->now_ms;
+	j->limits = &s->o.limits;
+	enqueue(s, j);
+}
+
 void msgdb_put_record(
 	struct msgdb *s, enum msgdb_record_kind kind, struct bytes key, struct bytes value, msgdb_fn *fn, void *arg)
 {
@@ -443,6 +453,11 @@ void msgdb_wait_idle(struct msgdb *s)
 size_t msgdb_list_full_quotas(const struct msgdb *s, struct msgdb_full_quota *ret, size_t max)
 {
 	return msgdb_usage_list_full(s->usage, ret, max);
+}
+
+unsigned msgdb_get_history_warning(const struct msgdb *s)
+{
+	return msgdb_usage_get_history_warning(s->usage);
 }
 
 bool msgdb_exists(const struct msgdb *s)

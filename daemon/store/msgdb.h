@@ -18,15 +18,22 @@
 #define MSGDB_MAILBOX_MAX 1000                     /* mailbox copies stored for one recipient */
 #define MSGDB_LAZY_MS     1000                     /* a write without a callback is delayed by at most this */
 #define MSGDB_WAIT_MS     2000                     /* a slow disk delays the start of the node by at most this */
-#define MSGDB_HISTORY_MS  (30 * INT64_C(86400000)) /* finished messages stay in the history for this long */
-/* If the database exceeds `total_bytes`, delivered messages are deleted at once, and dead and incoming ones after
- * this time. An incoming message that has not expired leaves a tombstone with its ID, which still detects a
- * duplicate. A tombstone is deleted when the message expires, and after MESSAGE_LIFE_MS_MAX at the latest. */
+#define MSGDB_HISTORY_MS  (30 * INT64_C(86400000)) /* finished commands and results stay for this long */
+/* If the database without the conversations exceeds `total_bytes`, delivered ones are deleted at once, and dead and
+ * incoming ones after this time. Any incoming message that has not expired leaves a tombstone with its ID, which still
+ * detects a duplicate. It is deleted when the message expires, and after MESSAGE_LIFE_MS_MAX at the latest. */
 #define MSGDB_HISTORY_MS_MIN (7 * INT64_C(86400000))
 #define MSGDB_DEAD_MAX       10000 /* older dead letters are deleted, which MSGDB_QUOTA_DEAD reports */
 #define MSGDB_ROWS_MAX       500   /* in one result */
 #define MSGDB_SCAN_MAX       5000  /* rows scanned per query; `before` continues the search */
 #define MSGDB_TEXT_MAX       255   /* bytes of a search text */
+
+/* Conversations are the files and the messages without a topic, except results. They never cause a refusal. A warning
+ * starts at this share of `history_bytes`. When it is MSGDB_GRACE_MS old, the oldest messages beyond the limit are
+ * deleted. To protect the disk, those beyond twice the limit wait only for MSGDB_GRACE_MS_MIN. */
+#define MSGDB_WARNING_PERCENT 80
+#define MSGDB_GRACE_MS        (7 * INT64_C(86400000))
+#define MSGDB_GRACE_MS_MIN    INT64_C(300000)
 
 struct msgdb;
 
@@ -87,6 +94,7 @@ struct msgdb_result {
 	int64_t last; /* the number at which the next query continues */
 	const struct msgdb_backlog *backlogs;
 	size_t backlog_count;
+	size_t deleted, kept; /* for msgdb_delete_conversation() */
 };
 typedef void msgdb_fn(void *arg, const struct msgdb_result *a);
 
@@ -98,6 +106,9 @@ struct msgdb_limits {
 	size_t bytes;         /* the same limit in bytes */
 	size_t total_bytes;   /* of all undelivered and unread messages */
 	size_t mailbox_bytes; /* of mailbox copies for one recipient; 0 disables the mailbox */
+
+	int64_t history_bytes; /* of all conversations; 0: no limit */
+	int64_t retention_ms;  /* of their finished messages; 0: no limit */
 };
 
 enum msgdb_quota {
@@ -137,6 +148,9 @@ bool msgdb_exists(const struct msgdb *s);
 
 /* Returns the number of full quotas, and gets up to `max` of them. It does not wait for the disk. */
 size_t msgdb_list_full_quotas(const struct msgdb *s, struct msgdb_full_quota *ret, size_t max);
+
+/* Returns the size of the conversations in percent of their limit while the warning lasts, and 0 otherwise. */
+unsigned msgdb_get_history_warning(const struct msgdb *s);
 
 /* Stores an outgoing or incoming message.
  *
@@ -221,6 +235,7 @@ struct msgdb_query {
 	struct peer_id peer;  /* none: all */
 	const char *topic;    /* NULL: all */
 	bool is_conversation; /* only files and messages without a topic; with `peer`, no group messages */
+	bool is_unread;       /* only unread incoming messages */
 	const char *text;     /* in the body; NULL: any */
 	struct message_id id;
 	bool has_id;
@@ -232,8 +247,14 @@ struct msgdb_query {
 	const int64_t *skip; /* for MSGDB_FIND_UNREAD: the numbers of the messages to omit */
 	size_t skip_count;
 	bool takes; /* for MSGDB_FIND_UNREAD: applies COMMAND_ON_TAKE to the results */
+
+	int64_t after, until_ms; /* for msgdb_delete_conversation() */
 };
 void msgdb_find(struct msgdb *s, const struct msgdb_query *q, msgdb_fn *fn, void *arg);
+
+/* Deletes a batch of the conversation with `peer` or the group `id`: the messages that were stored before `until_ms`
+ * and are not in use. If the result has `more` set, call it again with its `last` as `after`. */
+void msgdb_delete_conversation(struct msgdb *s, const struct msgdb_query *q, msgdb_fn *fn, void *arg);
 
 /* The database also stores small records, each identified by a kind and a key. The values below are stored on disk. */
 enum msgdb_record_kind {

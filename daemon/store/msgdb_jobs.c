@@ -253,6 +253,8 @@ static int try_open(struct msgdb_conn *db, const char *path)
 	if (rc == SQLITE_OK)
 		rc = add_columns(db, "SELECT extra_results FROM messages",
 			"ALTER TABLE messages ADD COLUMN extra_results INTEGER");
+	if (rc == SQLITE_OK)
+		rc = add_columns(db, "SELECT bytes FROM history", msgdb_history_schema);
 	for (size_t i = 0; i < MSGDB_STATEMENT_COUNT && rc == SQLITE_OK; i++)
 		rc = sqlite3_prepare_v3(db->handle, sql[i], -1, SQLITE_PREPARE_PERSISTENT, &db->statements[i], NULL);
 	if (rc == SQLITE_OK)
@@ -582,6 +584,7 @@ static int run_one(struct msgdb_conn *db, struct msgdb_job *j)
 	case MSGDB_JOB_PUT: return msgdb_put_row(db, j);
 	case MSGDB_JOB_MARK: return msgdb_mark_row(db, j);
 	case MSGDB_JOB_DELETE_DEAD: return delete_dead(db, j);
+	case MSGDB_JOB_DELETE_CONVERSATION: return msgdb_delete_conversation_rows(db, j);
 	case MSGDB_JOB_FIND: return run_query(db, j);
 	case MSGDB_JOB_BACKLOGS: list_backlogs(db, j); return SQLITE_OK;
 	case MSGDB_JOB_RETENTION: return msgdb_apply_retention(db, j);
@@ -609,7 +612,7 @@ static bool needs_sync(const struct msgdb_job *j)
 	if (j->kind == MSGDB_JOB_STATES || j->kind == MSGDB_JOB_APPLY_SUMMARY)
 		return j->summary->withdraws;
 	return j->kind == MSGDB_JOB_PUT || j->kind == MSGDB_JOB_MARK || j->kind == MSGDB_JOB_PUT_RECORD ||
-	       j->kind == MSGDB_JOB_EVENT;
+	       j->kind == MSGDB_JOB_EVENT || j->kind == MSGDB_JOB_DELETE_CONVERSATION;
 }
 
 static int begin_transaction(struct msgdb_conn *db, const struct list *jobs)

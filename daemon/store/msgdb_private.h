@@ -9,6 +9,7 @@
 #include "daemon/store/msgdb.h"
 #include "proto/base/list.h"
 #include "proto/base/mem.h"
+#include "proto/messages/file.h"
 #include "proto/messages/sealed_message.h"
 
 #define uthash_malloc(size) xmalloc(size)
@@ -27,6 +28,7 @@ enum msgdb_job_kind {
 	MSGDB_JOB_PUT,
 	MSGDB_JOB_MARK,
 	MSGDB_JOB_DELETE_DEAD,
+	MSGDB_JOB_DELETE_CONVERSATION,
 	MSGDB_JOB_FIND,
 	MSGDB_JOB_BACKLOGS,
 	MSGDB_JOB_RETENTION,
@@ -65,6 +67,8 @@ struct msgdb_job {
 	int blocked_by;                 /* the error of an accepted message that this one must not overtake, or 0 */
 	size_t refused_bytes;           /* the size of a message of `peer` that exceeded a limit */
 	bool has_dropped_dead;          /* for MSGDB_JOB_RETENTION */
+	bool has_measured;              /* the next field is set */
+	int64_t history_bytes;          /* of all conversations */
 	bool has_all_backlogs;          /* for MSGDB_JOB_USAGE: the database was opened again */
 	bool is_result;                 /* of a handler, for the command `result_of` */
 	bool is_last_result;            /* no further attempt is due */
@@ -103,14 +107,18 @@ struct msgdb_peer {
 #define MSGDB_ROW_COLUMNS    13
 #define MSGDB_UNSETTLED_ROWS "out=1 AND (state=2 OR state=4) AND settled IS NULL"
 #define MSGDB_UNRESERVED     "topic NOT GLOB 'p2pos.*'"
+/* The messages that a conversation shows, and its key. */
+#define MSGDB_IS_CHAT      "topic IN ('','" FILE_TOPIC "')"
+#define MSGDB_CONVERSATION "coalesce(grp,peer)"
 /* Our commands that may wait or run at the time ?4. One that has started can outlast its expiry. A finished one stays
  * for a minute, for the client that waits for it. */
 #define MSGDB_OPEN_COMMANDS                                                                                            \
 	"out=1 AND topic<>'' AND " MSGDB_UNRESERVED " AND (changed>?4-60000 OR (state=2 AND "                          \
 	"(expires>?4 OR changed>=?2) AND (settled IS NULL OR coalesce(command,0) IN (1,2,3,4,9))))"
-/* The finished messages among the ?3 oldest that last changed before ?1 (outgoing) or ?2 (dead or incoming). */
+/* The finished messages among the ?3 oldest transient ones that last changed before ?1 (outgoing) or ?2 (others). */
 #define MSGDB_OLD_ROWS                                                                                                 \
-	"number IN (SELECT number FROM (SELECT number,out,state,changed FROM messages "                                \
+	"number IN (SELECT number FROM (SELECT number,out,state,changed FROM transient CROSS JOIN messages "           \
+	"USING(number) "                                                                                               \
 	"WHERE NOT (out=1 AND state=4 AND changed>=?2) AND NOT (" MSGDB_OPEN_COMMANDS ") ORDER BY number LIMIT ?3) "   \
 	"WHERE changed<CASE out WHEN 1 THEN ?1 ELSE ?2 END AND (state>2 OR (out=1 AND state=2)))"
 
@@ -169,6 +177,13 @@ struct msgdb_peer {
 	/* Until an incoming message expires, only its row or its tombstone prevents a replay. */                      \
 	X(ADD_TOMBSTONES, "INSERT OR REPLACE INTO tombstones(id,expires) SELECT id,min(expires,?5) FROM messages "     \
 			  "WHERE " MSGDB_OLD_ROWS " AND out=0 AND expires>?4")                                         \
+	X(ADD_TOMBSTONE, "INSERT OR REPLACE INTO tombstones(id,expires) SELECT id,min(expires,?2+?3) FROM messages "   \
+			 "WHERE number=?1 AND out=0 AND expires>?2")                                                   \
+	X(DELETE_ROW, "DELETE FROM messages WHERE number=?1")                                                          \
+	X(ADD_TRANSIENT, "INSERT INTO transient VALUES(?1)")                                                           \
+	X(HISTORY, "SELECT bytes,warned FROM history")                                                                 \
+	X(GROW_HISTORY, "UPDATE history SET classified=?1,bytes=bytes+?2")                                             \
+	X(SET_WARNED, "UPDATE history SET warned=?1 WHERE warned<>?1")                                                 \
 	/* This key includes the sender, so that no peer can bar the message of another. */                            \
 	X(BAR, "INSERT OR REPLACE INTO tombstones(id,expires) SELECT hex(?2)||hex(?1),?3 WHERE ?4>(SELECT count(*) "   \
 	       "FROM tombstones WHERE id BETWEEN hex(?2) AND hex(?2)||'G' AND id<>hex(?2)||hex(?1))")                  \
@@ -211,6 +226,7 @@ struct msgdb_conn {
 	bool has_deleted_secret;            /* since the last erasure */
 	bool must_erase;                    /* deleted copies or secrets may remain in the files */
 	mono_t erased_at;
+	int64_t trimmed_to; /* the number after which msgdb_trim_history() continues */
 };
 
 /* Runs `jobs` (struct msgdb_job) in one transaction and fills in their results. Returns 0, or the error with which
@@ -246,6 +262,8 @@ int msgdb_mark_row(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_flush_rows(struct msgdb_conn *db);
 /* Discards the message `id` from the peer of `j`, if it ever arrives. Beyond MSGDB_BARRED_MAX, `j` fails. */
 int msgdb_bar_message(struct msgdb_conn *db, struct msgdb_job *j, const struct message_id *id);
+/* Reports whether the incoming message `id` was stored, and deleted before its expiry. */
+int msgdb_was_deleted(struct msgdb_conn *db, const struct message_id *id, bool *ret);
 /* Frees the cache. It must be called whenever rows are deleted or changed by other statements. */
 void msgdb_clear_row_cache(struct msgdb_conn *db);
 
@@ -262,6 +280,8 @@ void msgdb_usage_free(struct msgdb_usage *u);
 bool msgdb_usage_reserve(struct msgdb_usage *u, const struct msgdb_job *j);
 void msgdb_usage_on_completed(struct msgdb_usage *u, const struct msgdb_job *j);
 size_t msgdb_usage_list_full(const struct msgdb_usage *u, struct msgdb_full_quota *ret, size_t max);
+unsigned msgdb_usage_get_history_warning(const struct msgdb_usage *u);
+bool msgdb_is_history_large(const struct msgdb_limits *limits, int64_t bytes);
 
 /* msgdb_commands.c */
 enum command_state msgdb_read_command_state(sqlite3_stmt *st, int column);
@@ -283,6 +303,12 @@ int msgdb_store_reported(
 /* msgdb_retention.c */
 int msgdb_apply_retention(struct msgdb_conn *db, struct msgdb_job *j);
 
+/* msgdb_history.c. Each call handles one batch. Trimming requires that all rows are classified. */
+extern const char msgdb_history_schema[];
+int msgdb_classify_rows(struct msgdb_conn *db, bool *ret_is_complete);
+int msgdb_trim_history(struct msgdb_conn *db, struct msgdb_job *j);
+int msgdb_delete_conversation_rows(struct msgdb_conn *db, struct msgdb_job *j);
+
 /* msgdb_summary.c */
 int msgdb_find_unsettled(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_fill_states(struct msgdb_conn *db, struct msgdb_job *j);
@@ -293,6 +319,7 @@ int msgdb_delete_spent_copies(struct msgdb_conn *db);
 void msgdb_erase(struct msgdb_conn *db, bool is_idle);
 
 /* msgdb_search.c */
+int msgdb_index_conversations(struct msgdb_conn *db);
 int msgdb_search(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_list_conversations(struct msgdb_conn *db, struct msgdb_job *j);
 

@@ -51,6 +51,11 @@ bool msgdb_has_room(const struct msgdb_backlog *t, size_t total_bytes, const str
 	return fits(&limits, t, get_quota(j), j->bytes.len);
 }
 
+bool msgdb_is_history_large(const struct msgdb_limits *limits, int64_t bytes)
+{
+	return limits->history_bytes > 0 && bytes * 100 >= limits->history_bytes * MSGDB_WARNING_PERCENT;
+}
+
 /* ---- the database thread ---- */
 
 void msgdb_note_changed(struct msgdb_conn *db, struct msgdb_backlog *t)
@@ -108,6 +113,7 @@ struct msgdb_usage {
 	size_t unwritten, unwritten_bytes; /* in both directions */
 	size_t full_count;                 /* of the quotas of peers */
 	int64_t dropped_dead_ms;           /* 0: not within DEAD_REPORT_MS */
+	int64_t history_bytes;
 };
 
 struct msgdb_usage *msgdb_usage_new(const struct msgdb_limits *limits, bool is_empty)
@@ -251,6 +257,8 @@ void msgdb_usage_on_completed(struct msgdb_usage *u, const struct msgdb_job *j)
 		u->is_failing = false;
 	if (j->refused_bytes)
 		note_refusal(u, j);
+	if (j->has_measured && !j->result.err)
+		u->history_bytes = j->history_bytes;
 	if (j->has_dropped_dead && !j->result.err)
 		u->dropped_dead_ms = j->now_ms;
 	if (j->kind == MSGDB_JOB_RETENTION && j->now_ms - u->dropped_dead_ms >= DEAD_REPORT_MS)
@@ -274,4 +282,11 @@ size_t msgdb_usage_list_full(const struct msgdb_usage *u, struct msgdb_full_quot
 			if (p->is_full[q] && listed < max)
 				ret[listed++] = (struct msgdb_full_quota){q, p->stored.peer};
 	return count;
+}
+
+unsigned msgdb_usage_get_history_warning(const struct msgdb_usage *u)
+{
+	if (!msgdb_is_history_large(&u->limits, u->history_bytes))
+		return 0;
+	return (unsigned)(u->history_bytes * 100 / u->limits.history_bytes);
 }

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* msgdb_retention.c: expires undelivered messages and deletes old history, on the database thread. */
+/* msgdb_retention.c: expires undelivered messages and deletes old commands and results, on the database thread. */
 #include "daemon/store/msgdb_private.h"
 
 #define RETENTION_ROWS     500  /* examined for deletion in one transaction */
 #define RETENTION_ROWS_MAX 5000 /* the same, if the database exceeds its size limit */
 
 /* Returns true if the used pages of the database exceed `bytes`. */
-static bool exceeds_size(struct msgdb_conn *db, size_t bytes)
+static bool exceeds_size(struct msgdb_conn *db, int64_t bytes)
 {
 	sqlite3_stmt *row;
 	bool ret = false;
@@ -14,7 +14,7 @@ static bool exceeds_size(struct msgdb_conn *db, size_t bytes)
 	if (sqlite3_prepare_v2(db->handle,
 		    "SELECT (page_count-freelist_count)*page_size FROM pragma_page_count,pragma_freelist_count,pragma_page_size",
 		    -1, &row, NULL) == SQLITE_OK)
-		ret = sqlite3_step(row) == SQLITE_ROW && sqlite3_column_int64(row, 0) > (int64_t)bytes;
+		ret = sqlite3_step(row) == SQLITE_ROW && sqlite3_column_int64(row, 0) > bytes;
 	sqlite3_finalize(row);
 	return ret;
 }
@@ -49,10 +49,10 @@ static int update_tombstones(struct msgdb_conn *db, struct msgdb_job *j, bool la
 			       : rc;
 }
 
-/* Deletes one batch of the oldest history, and one of the surplus dead letters. */
+/* Deletes one batch of the oldest transient rows, and one of the surplus dead letters. */
 static int delete_old_rows(struct msgdb_conn *db, struct msgdb_job *j)
 {
-	bool large = exceeds_size(db, j->limits->total_bytes);
+	bool large = exceeds_size(db, (int64_t)j->limits->total_bytes + j->history_bytes);
 	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_DELETE_OLD);
 	int rc = update_tombstones(db, j, large);
 
@@ -75,6 +75,7 @@ static int delete_old_rows(struct msgdb_conn *db, struct msgdb_job *j)
 int msgdb_apply_retention(struct msgdb_conn *db, struct msgdb_job *j)
 {
 	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_OVERDUE);
+	bool is_classified = false;
 	int rc;
 
 	(void)sqlite3_bind_int64(st, 1, j->now_ms);
@@ -98,5 +99,11 @@ int msgdb_apply_retention(struct msgdb_conn *db, struct msgdb_job *j)
 	if (rc == SQLITE_OK)
 		rc = msgdb_flush_rows(db);
 	msgdb_clear_row_cache(db);
+	if (rc == SQLITE_OK)
+		rc = msgdb_classify_rows(db, &is_classified);
+	j->result.more |= !is_classified;
+	if (rc != SQLITE_OK || !is_classified)
+		return rc;
+	rc = msgdb_trim_history(db, j);
 	return rc == SQLITE_OK ? delete_old_rows(db, j) : rc;
 }

@@ -192,6 +192,15 @@ static int has_tombstone(struct msgdb_conn *db, const struct msgdb_job *j, bool 
 	return msgdb_has_row(row, ret);
 }
 
+int msgdb_was_deleted(struct msgdb_conn *db, const struct message_id *id, bool *ret)
+{
+	sqlite3_stmt *row = db->statements[MSGDB_SQL_FIND_TOMBSTONE];
+
+	msgdb_bind_bytes(row, 1, bytes_of(id->at, sizeof(id->at)));
+	msgdb_bind_bytes(row, 2, BYTES_NONE); /* a barred message was never stored */
+	return msgdb_has_row(row, ret);
+}
+
 int msgdb_bar_message(struct msgdb_conn *db, struct msgdb_job *j, const struct message_id *id)
 {
 	sqlite3_stmt *st = db->statements[MSGDB_SQL_BAR];
@@ -299,6 +308,8 @@ static int put_incoming(struct msgdb_conn *db, struct msgdb_peer *t, struct msgd
 		return refuse_incoming(db, t, j); /* its predecessor is about to come again */
 	if (j->has_previous)
 		rc = has_incoming(db, j, &j->previous, &has_previous);
+	if (rc == SQLITE_OK && !has_previous)
+		rc = msgdb_was_deleted(db, &j->previous, &has_previous);
 	if (rc != SQLITE_OK || !has_previous) {
 		j->result.err = P2P_ERR_NOT_FOUND;
 		return rc;

@@ -15,13 +15,6 @@
 	"topic NOT IN ('" MSGDB_RECEIPT_TOPIC "','" GROUP_TOPIC "','" SEALED_TOPIC "','" SEALED_HOLD_TOPIC             \
 	"','" SEALED_KEYS_TOPIC "','" FILE_STORED_TOPIC "')"
 
-/* Chat messages and file offers, and the conversation to which they belong. The index is created by the first query
- * that needs it, so nodes that exchange only commands do not pay for it. */
-#define IS_CHAT      "topic IN ('','" FILE_TOPIC "')"
-#define CONVERSATION "coalesce(grp,peer)"
-static const char conversation_index[] =
-	"CREATE INDEX IF NOT EXISTS messages_said ON messages(" CONVERSATION ",number) WHERE " IS_CHAT;
-
 /* Case folding is slow, so a query ends after this many bytes, as it does after MSGDB_SCAN_MAX rows. */
 #define FOLDED_BYTES_MAX ((size_t)512 * 1024)
 
@@ -157,16 +150,37 @@ struct search {
 	struct folding folding;
 };
 
+/* The first query that needs this index creates it, so nodes that exchange only commands do not pay for it. */
+int msgdb_index_conversations(struct msgdb_conn *db)
+{
+	static const char sql[] = "CREATE INDEX IF NOT EXISTS messages_said ON messages(" MSGDB_CONVERSATION
+				  ",number) WHERE " MSGDB_IS_CHAT;
+
+	return sqlite3_exec(db->handle, sql, NULL, NULL, NULL);
+}
+
+/* SQLite has no statistics here, and would walk through a peer's whole history to find these few rows. */
+static const char *choose_index(const struct msgdb_query *q)
+{
+	if (q->is_unread)
+		return "INDEXED BY messages_unread WHERE out=0 AND state=2 AND";
+	if (q->what == MSGDB_FIND_DEAD)
+		return "INDEXED BY messages_dead WHERE";
+	if (q->topic && *q->topic)
+		return "INDEXED BY messages_by_topic WHERE topic<>'' AND";
+	return "WHERE";
+}
+
 static int prepare_search(struct msgdb_conn *db, const struct msgdb_query *q, struct search *s)
 {
 	bool has_peer = !peer_id_is_none(&q->peer), is_one = q->is_conversation && (has_peer || q->in_group);
 	char text[600];
-	int rc = is_one ? sqlite3_exec(db->handle, conversation_index, NULL, NULL, NULL) : SQLITE_OK;
+	int rc = is_one ? msgdb_index_conversations(db) : SQLITE_OK;
 
 	(void)snprintf(text, sizeof(text),
-		"SELECT number,raw,at FROM messages WHERE number<?1%s%s%s ORDER BY number DESC",
+		"SELECT number,raw,at FROM messages %s number<?1%s%s%s ORDER BY number DESC", choose_index(q),
 		q->what == MSGDB_FIND_DEAD ? " AND state=4" : "",
-		is_one     ? " AND " CONVERSATION "=?2 AND " IS_CHAT
+		is_one     ? " AND " MSGDB_CONVERSATION "=?2 AND " MSGDB_IS_CHAT
 		: has_peer ? " AND peer=?2"
 			   : "",
 		q->topic ? " AND topic=?3" : "");
@@ -176,7 +190,7 @@ static int prepare_search(struct msgdb_conn *db, const struct msgdb_query *q, st
 		rc = sqlite3_prepare_v2(db->handle,
 			"SELECT number,raw FROM bodies WHERE number<=?1 ORDER BY number DESC", -1, &s->bodies, NULL);
 	(void)snprintf(text, sizeof(text), "SELECT " MSGDB_ROW " FROM messages WHERE number=?1 AND %s",
-		q->is_conversation ? IS_CHAT
+		q->is_conversation ? MSGDB_IS_CHAT
 		: q->topic         ? "1"
 				   : NOT_CONTROL);
 	if (rc == SQLITE_OK)
@@ -268,18 +282,18 @@ int msgdb_search(struct msgdb_conn *db, struct msgdb_job *j)
 int msgdb_list_conversations(struct msgdb_conn *db, struct msgdb_job *j)
 {
 	static const char newest[] =
-		"WITH RECURSIVE t(k) AS (SELECT min(" CONVERSATION ") FROM messages WHERE " IS_CHAT " UNION ALL "
-		"SELECT (SELECT min(" CONVERSATION ") FROM messages WHERE " IS_CHAT " AND " CONVERSATION
+		"WITH RECURSIVE t(k) AS (SELECT min(" MSGDB_CONVERSATION ") FROM messages WHERE " MSGDB_IS_CHAT " UNION ALL "
+		"SELECT (SELECT min(" MSGDB_CONVERSATION ") FROM messages WHERE " MSGDB_IS_CHAT " AND " MSGDB_CONVERSATION
 		">t.k) FROM t WHERE t.k IS NOT NULL),"
-		"u(k,n) AS (SELECT " CONVERSATION
+		"u(k,n) AS (SELECT " MSGDB_CONVERSATION
 		",count(*) FROM messages WHERE out=0 AND state=2 AND topic='' GROUP BY 1) "
-		"SELECT " MSGDB_ROW ",n FROM messages LEFT JOIN u ON u.k=" CONVERSATION
+		"SELECT " MSGDB_ROW ",n FROM messages LEFT JOIN u ON u.k=" MSGDB_CONVERSATION
 		" WHERE number<?1 AND number IN "
-		"(SELECT (SELECT max(number) FROM messages WHERE " CONVERSATION "=t.k AND " IS_CHAT
+		"(SELECT (SELECT max(number) FROM messages WHERE " MSGDB_CONVERSATION "=t.k AND " MSGDB_IS_CHAT
 		") FROM t) ORDER BY number DESC";
 	const struct msgdb_query *q = &j->query;
 	sqlite3_stmt *row;
-	int rc = sqlite3_exec(db->handle, conversation_index, NULL, NULL, NULL);
+	int rc = msgdb_index_conversations(db);
 
 	if (rc == SQLITE_OK)
 		rc = sqlite3_prepare_v2(db->handle, newest, -1, &row, NULL);

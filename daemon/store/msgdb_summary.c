@@ -71,6 +71,7 @@ int msgdb_fill_states(struct msgdb_conn *db, struct msgdb_job *j)
 		int rc = find_state(db, j, &e->id, false);
 		const char *topic = rc == SQLITE_ROW ? (const char *)sqlite3_column_text(row, STATE_TOPIC) : NULL;
 		const bool is_command = topic && command_is_topic(bytes_str(topic));
+		bool was_deleted = false;
 
 		if (j->summary->has_handlers) { /* the buffer has no maximum */
 			(void)buf_put(&j->bytes, topic ? bytes_of(topic, strlen(topic) + 1) : bytes_of("", 1));
@@ -90,10 +91,12 @@ int msgdb_fill_states(struct msgdb_conn *db, struct msgdb_job *j)
 			/* A copy may be on its way. It is not "withdrawn", because it may have run and been deleted. */
 			e->command.state = COMMAND_STOPPED;
 			rc = msgdb_bar_message(db, j, &e->id);
+		} else if (e->state == SUMMARY_MISSING) {
+			rc = msgdb_was_deleted(db, &e->id, &was_deleted); /* its sender must not repeat it */
 		}
 		if (rc != SQLITE_OK || j->result.err)
 			return rc;
-		if (e->command.state == COMMAND_WITHDRAWN)
+		if (e->command.state == COMMAND_WITHDRAWN || was_deleted)
 			e->state = SUMMARY_CLOSED;
 	}
 	return SQLITE_OK;

@@ -176,6 +176,8 @@
 	X(TOLERANCE_UNKNOWN, "tolerance_unknown", WARNING, .summary = "it is not known whether a server may fail", \
 		.remedy = "wait until all members have reported; upgrade older ones, and restart their supervisors", \
 		.wait_min = 60) \
+	X(MESSAGE_HISTORY_FULL, "message_history_full", WARNING, .summary = "the message history is nearly full", \
+		.remedy = "delete conversations, or raise msg.limits.history", .is_local = true) \
 	X(MEMBER_OFFLINE, "member_offline", NOTE, .noun = "voter", .one = "is offline", .many = "are offline", \
 		.remedy = REMEDY_EXPLAIN, .rules = "P2posMemberDown", .event = "member_lost") \
 	X(SUPERVISOR_OUTDATED, "supervisor_outdated", NOTE, .summary = "a supervisor is older than p2posd", \

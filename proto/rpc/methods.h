@@ -308,6 +308,7 @@
 		 P(text, TEXT, MAY, "only messages whose body contains this text")                 \
 		 P(since, TIME, MAY, "only messages created since this time")                      \
 		 P(dead, BOOL, MAY, "only messages whose delivery failed permanently")             \
+		 P(unread, BOOL, MAY, "only received messages that are unread")                    \
 		 P(talk, BOOL, MAY, "only conversations: messages without a topic, and files")     \
 		 P(before, UINT, MAY, "only entries older than the one with this number")          \
 		 P(limit, UINT, MAY, "1 to 500; default: 50")                                      \
@@ -360,6 +361,11 @@
 	X(MSG_DROP, "msg.drop", ADMIN, "Delete messages whose delivery failed",                    \
 		(P(ids, TEXTS, MUST,                                                               \
 			"the message IDs, or their numbers on this node")), (E(NOT_FOUND) E(STORAGE))) \
+	X(MSG_DELETE, "msg.delete", ADMIN, "Delete a conversation from this node",                 \
+		(P(peer, PEER, MAY, "the conversation with this node")                             \
+		 P(group, TEXT, MAY, "or the conversation of this group")                          \
+		 P(until, TIME, MAY, "only messages that were sent or received before this time")), \
+		(E(NOT_FOUND) E(STORAGE)))                                                         \
 	X(CONTACT_ADD, "contact.add", ADMIN,                                                       \
 		"Add a contact: a node outside the cluster that can exchange messages with this one", \
 		(P(address, TEXT, MUST, "ADDR/p2p/ID, ID@ADDR or ID")                              \

@@ -174,6 +174,10 @@ RESULT(msg.withdraw, "See [Stop a command](../guides/messages.md#stop-a-command)
 
 RESULT_IS(msg.drop, Changed, "Applies to `dead` messages.")
 
+RESULT(msg.delete, "Received files stay in the inbox, and the other nodes keep their copies.")
+	FIELD(deleted, uint, "the number of deleted messages")
+	FIELD(kept, uint, "those that stay: undelivered or unread, or files that a transfer or a command needs")
+
 ENUM(ContactStatus,
 	"connected away unknown",
 	"`unknown`: there is no connection, and the node dials the contact only while a message is waiting.")

@@ -213,6 +213,7 @@ export const diagnosesZh: DiagnosisWords = {
 		job_failed: '有定时任务的最近一次运行失败或没有结果。',
 		lease_lost_repeatedly: '本节点多次失去同一个租约。请检查网络，或使用更长的租期。',
 		lease_network_slow: '投票成员的响应对该租期而言太慢。请检查网络，或使用更长的租期。',
+		message_history_full: '消息历史即将达到上限，超出后最早的消息会被删除。请删除对话，或调高 msg.limits.history。',
 		message_queue_full: '消息队列已达到上限，新消息可能被拒绝或延迟。',
 		lease_stuck: '租约下的进程无法停止，因此该租约不会被释放。',
 		lease_vacant: '有租约没有已知的持有者。',

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* msg list, show, read, cancel, queue and dead: manage received, sent and queued messages. */
+/* msg list, show, read, delete, cancel, queue and dead: manage received, sent and queued messages. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +13,7 @@
 #include "proto/base/text.h"
 
 #define CANCEL_MS      90000 /* the daemon waits for the mailbox nodes and the recipient */
+#define DELETE_MS      600000
 #define EXPORT_ROWS    100 /* per request */
 #define LINE_BYTES_MAX 60  /* of a message in a table; `msg show` prints all of it */
 
@@ -280,6 +281,33 @@ static int change_messages(struct cli *c, const char *method, int from, void (*p
 int cmd_msg_read(struct cli *c)
 {
 	return change_messages(c, "msg.read", 0, print_changed);
+}
+
+static void print_deleted(struct cli *c, json_t *r)
+{
+	const long long deleted = out_number(r, "deleted"), kept = out_number(r, "kept");
+
+	(void)c;
+	printf("deleted %lld message%s\n", deleted, deleted == 1 ? "" : "s");
+	if (kept)
+		printf("kept %lld: unread, undelivered, or needed by a file transfer or a command\n", kept);
+}
+
+int cmd_msg_delete(struct cli *c)
+{
+	wall_t until = WALL_ZERO;
+	char text[RFC3339_SIZE];
+	json_t *r, *params;
+	int code = cli_time(c, "until", &until);
+
+	if (!code && !c->yes)
+		code = out_require_consent(c, "Permanently delete these messages from this node?");
+	if (code)
+		return code;
+	params = json_pack("{s:s, s:s*}", c->argv[0][0] == '%' ? "group" : "peer", c->argv[0], "until",
+		cli_given(c, "until") ? rfc3339_text(until, text) : NULL);
+	code = rpc_call(c, "msg.delete", params, DELETE_MS, &r);
+	return code ? code : out_result(c, r, out_number(r, "kept") ? CLI_FAILED : CLI_OK, print_deleted);
 }
 
 static void print_mailboxes(struct cli *c, const json_t *r)

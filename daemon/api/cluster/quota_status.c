@@ -55,6 +55,18 @@ static void add_alert(json_t *alerts, const char *type, json_t *text, bool is_in
 					      "informational", is_informational));
 }
 
+/* Returns NULL unless the conversations are close to their limit. */
+static json_t *describe_history(const struct control_node *n)
+{
+	const unsigned percent = n->messenger ? msgdb_get_history_warning(messenger_db(n->messenger)) : 0;
+
+	if (percent == 0)
+		return NULL;
+	return json_sprintf(
+		"conversations use %u%% of msg.limits.history; beyond it, their oldest messages will be deleted",
+		percent);
+}
+
 void quota_status_add_alerts(const struct control_node *n, json_t *alerts)
 {
 	json_t *texts = list_problems(n), *text;
@@ -63,14 +75,20 @@ void quota_status_add_alerts(const struct control_node *n, json_t *alerts)
 
 	json_array_foreach (texts, i, text)
 		add_alert(alerts, "message_queue_full", text, json_equal(text, past));
+	text = describe_history(n);
+	if (text)
+		add_alert(alerts, "message_history_full", text, false);
+	json_decref(text);
 	json_decref(past);
 	json_decref(texts);
 }
 
 void quota_status_explain(const struct control_node *n, json_t *result)
 {
-	json_t *texts = list_problems(n);
+	json_t *texts = list_problems(n), *history = describe_history(n);
 
+	if (history)
+		json_array_append_new(texts, history);
 	json_array_extend(json_object_get(result, "notes"), texts);
 	json_decref(texts);
 }

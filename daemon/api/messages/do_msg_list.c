@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* msg.list: the message history, and searches in it. */
+/* msg.list and msg.delete: list, search and delete the message history. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,6 +8,8 @@
 #include "daemon/control/known.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+
+#define DELETE_TIMEOUT_MS 600000 /* the deletion then stops, and can be repeated */
 
 /* The database scans MSGDB_SCAN_MAX messages at a time, so that a long search does not hold up deliveries. */
 struct listing {
@@ -61,6 +63,7 @@ struct answer *do_MSG_LIST(struct call *c)
 	struct msgdb_query q = {.what = call_flag(c, "dead") ? MSGDB_FIND_DEAD : MSGDB_FIND_HISTORY,
 		.topic = call_text(c, "topic"),
 		.is_conversation = call_flag(c, "talk"),
+		.is_unread = call_flag(c, "unread"),
 		.text = call_text(c, "text")};
 	struct answer *answer = call_require_messaging(c);
 	uint64_t limit, before, preview;
@@ -100,5 +103,57 @@ struct answer *do_MSG_LIST(struct call *c)
 	}
 	answer = call_later(c, &l->ticket);
 	msgdb_find(messenger_db(call_node(c)->messenger), &q, on_list, l);
+	return answer;
+}
+
+struct deletion {
+	struct ticket *ticket;
+	struct msgdb_query query; /* of the next batch */
+	json_int_t deleted, kept;
+};
+
+static void on_deleted(void *arg, const struct msgdb_result *a)
+{
+	struct deletion *d = arg;
+	struct ticket *t = d->ticket;
+
+	d->deleted += (json_int_t)a->deleted;
+	d->kept += (json_int_t)a->kept;
+	d->query.after = a->last;
+	if (a->more && ticket_is_wanted(t)) {
+		msgdb_delete_conversation(messenger_db(ticket_node(t)->messenger), &d->query, on_deleted, d);
+		return;
+	}
+	if (ticket_is_wanted(t))
+		spool_schedule_cleanup(ticket_node(t)->files);
+	if (a->err)
+		ticket_fail(t, RPC_ERR_STORAGE, NULL);
+	else
+		ticket_ok(t, json_pack("{s:I, s:I}", "deleted", d->deleted, "kept", d->kept));
+	free(d);
+}
+
+struct answer *do_MSG_DELETE(struct call *c)
+{
+	struct answer *answer = call_require_messaging(c);
+	struct msgdb_query q = {0};
+	struct deletion *d;
+	wall_t until = WALL_ZERO;
+
+	if (!answer && !call_text(c, "peer") == !call_text(c, "group"))
+		answer = call_refuse_param(c, "peer", "give either peer or group");
+	if (!answer)
+		answer = call_text(c, "peer") ? call_peer(c, "peer", &q.peer) : read_group_param(c, &q);
+	if (!answer)
+		answer = call_time(c, "until", &until);
+	if (answer)
+		return answer;
+	q.until_ms = call_text(c, "until") ? wall_to_ms(until) : INT64_MAX;
+	q.now_ms = messenger_unix_ms(call_node(c)->messenger);
+	d = xcalloc(1, sizeof(*d));
+	d->query = q;
+	answer = call_later(c, &d->ticket);
+	ticket_limit(d->ticket, DELETE_TIMEOUT_MS);
+	msgdb_delete_conversation(messenger_db(call_node(c)->messenger), &q, on_deleted, d);
 	return answer;
 }

@@ -144,6 +144,15 @@ static inline void ask(struct msgdb_query q)
 	assert_ok(answer.err);
 }
 
+static inline void run_retention(int64_t now_ms)
+{
+	do {
+		msgdb_run_retention(msgdb, now_ms, on_answer, NULL);
+		await();
+		assert_ok(answer.err);
+	} while (answer.more);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 #endif

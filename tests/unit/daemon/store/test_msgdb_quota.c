@@ -136,9 +136,10 @@ static void assert_only_full(enum msgdb_quota quota)
 }
 
 #define AMPLE (1 << 30)
-static const struct msgdb_limits few = {6, AMPLE, AMPLE, AMPLE}, small = {AMPLE, 4000, AMPLE, AMPLE},
-				 small_total = {AMPLE, AMPLE, 8000, AMPLE}, small_mailbox = {AMPLE, AMPLE, AMPLE, 2000},
-				 ample = {AMPLE, AMPLE, AMPLE, AMPLE};
+static const struct msgdb_limits few = {6, AMPLE, AMPLE, AMPLE, 0, 0}, small = {AMPLE, 4000, AMPLE, AMPLE, 0, 0},
+				 small_total = {AMPLE, AMPLE, 8000, AMPLE, 0, 0},
+				 small_mailbox = {AMPLE, AMPLE, AMPLE, 2000, 0, 0},
+				 ample = {AMPLE, AMPLE, AMPLE, AMPLE, 0, 0};
 
 static void disturb(struct rng *rng, const enum way *ways, unsigned n)
 {
@@ -265,12 +266,12 @@ static void dead_letters_outlast_the_size_limit(void **state)
 {
 	(void)state;
 	start_with(small_total);
-	submit(1, DURABLE, &bob, 1);
+	assert_ok(put(0, true, &bob, "job"));
 	expire_all(0);
 	expire_all(MSGDB_HISTORY_MS_MIN);
-	assert_true(is_stored(1) && answer.rows[0].state == MSGDB_DEAD);
+	assert_true(is_stored(0) && answer.rows[0].state == MSGDB_DEAD);
 	expire_all(MSGDB_HISTORY_MS_MIN + 1);
-	assert_false(is_stored(1));
+	assert_false(is_stored(0));
 }
 
 static void deleted_dead_letters_are_reported_for_a_day(void **state)

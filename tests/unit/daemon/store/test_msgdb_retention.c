@@ -5,9 +5,9 @@
 static void retention_expires_and_deletes_messages(void **state)
 {
 	(void)state;
-	assert_ok(put(1, true, &bob, ""));
-	assert_ok(put(2, true, &bob, ""));
-	assert_ok(put(3, false, &bob, ""));
+	assert_ok(put(1, true, &bob, "job"));
+	assert_ok(put(2, true, &bob, "job"));
+	assert_ok(put(3, false, &bob, "job"));
 	assert_ok(mark(1, true, MSGDB_DELIVERED));
 	msgdb_run_retention(msgdb, NOW_MS + MESSAGE_LIFE_MS_MIN + 2, on_answer, NULL);
 	await();
@@ -16,7 +16,7 @@ static void retention_expires_and_deletes_messages(void **state)
 	assert_int_equal(answer.rows[0].why, MESSAGE_EXPIRED);
 	ask((struct msgdb_query){.what = MSGDB_FIND_DEAD});
 	assert_int_equal(answer.count, 1);
-	/* The history is deleted after a month, but unread messages stay. */
+	/* Commands are deleted after a month, but unread ones stay. */
 	msgdb_run_retention(msgdb, NOW_MS + 2 * MSGDB_HISTORY_MS, on_answer, NULL);
 	await();
 	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY});
@@ -44,12 +44,10 @@ static void a_dead_command_is_known_until_it_expires(void **state)
 	sqlite3_close(db);
 	sqlite3_free(newer);
 	open_db();
-	msgdb_run_retention(msgdb, NOW_MS + 3, on_answer, NULL);
-	await();
+	run_retention(NOW_MS + 3);
 	assert_ok(put(2, false, &bob, "deploy"));
 	assert_false(answer.is_new);
-	msgdb_run_retention(msgdb, NOW_MS + MESSAGE_LIFE_MS_MIN + 3, on_answer, NULL);
-	await();
+	run_retention(NOW_MS + MESSAGE_LIFE_MS_MIN + 3);
 	assert_ok(put(2, false, &bob, "deploy"));
 	assert_true(answer.is_new);
 }
@@ -119,12 +117,12 @@ static int count_large_messages(void)
 	return count;
 }
 
-/* Beyond `total_bytes`, delivered messages are deleted at once and received ones after MSGDB_HISTORY_MS_MIN. */
+/* Beyond `total_bytes`, delivered results are deleted at once and received ones after MSGDB_HISTORY_MS_MIN. */
 static void a_large_database_shortens_the_history(void **state)
 {
 	(void)state;
 	for (unsigned i = 1; i <= 40; i++) {
-		assert_ok(put(i, i > 20, &bob, ""));
+		assert_ok(put(i, i > 20, &bob, OUTCOME_TOPIC));
 		assert_ok(mark(i, i > 20, i > 20 ? MSGDB_DELIVERED : MSGDB_READ));
 	}
 	msgdb_run_retention(msgdb, NOW_MS + 1, on_answer, NULL);
@@ -162,13 +160,6 @@ static bool receive_command(unsigned n, int64_t created_ms)
 		return false;
 	assert_ok(mark(n, false, MSGDB_READ));
 	return true;
-}
-
-static void run_retention(int64_t now_ms)
-{
-	msgdb_run_retention(msgdb, now_ms, on_answer, NULL);
-	await();
-	assert_ok(answer.err);
 }
 
 static void a_deleted_command_is_a_duplicate_until_it_expires(void **state)

@@ -1,0 +1,227 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* msgdb_history.c: measures the conversations and deletes from them, on the database thread.
+ *
+ * Retention classifies each new row once, so storing a message costs nothing extra. A message of a conversation adds
+ * to `history.bytes`. Any other row is listed in `transient`, from which msgdb_retention.c deletes. A trigger undoes
+ * both, so they stay correct while an earlier release uses the database. */
+#include "daemon/store/msgdb_private.h"
+
+#define ROW_BYTES       "320"               /* of the other columns and the indexes, rounded up */
+#define BATCH_BYTES     ((int64_t)16 << 20) /* read or deleted in one transaction */
+#define BATCH_DELETIONS 1000
+
+/* `classified` is the highest classified number. It can fall, because SQLite reuses the numbers of the last rows.
+ * `warned` is the start of the warning, or 0. */
+const char msgdb_history_schema[] =
+	"BEGIN;CREATE TABLE history(classified INTEGER NOT NULL,bytes INTEGER NOT NULL,warned INTEGER NOT NULL);"
+	"INSERT INTO history VALUES(0,0,0);CREATE TABLE transient(number INTEGER PRIMARY KEY);"
+	"CREATE TRIGGER history_deleted AFTER DELETE ON messages BEGIN UPDATE history SET "
+	"bytes=bytes-(old.number<=classified AND old.number NOT IN transient)*(old.size+" ROW_BYTES "),"
+	"classified=min(classified,coalesce((SELECT max(number) FROM messages),0));"
+	"DELETE FROM transient WHERE number=old.number;END;COMMIT";
+
+/* Whether a row must stay at the time ?2: it is undelivered or unread, or a waiting command may need its file. */
+#define IS_IN_USE                                                                                                      \
+	"(state<2 OR (out=0 AND (state=2 OR (topic<>'' AND peer IN (SELECT peer FROM messages INDEXED BY "             \
+	"messages_unread WHERE out=0 AND state=2 AND topic>'' AND " MSGDB_UNRESERVED " AND expires>?2)))))"
+#define SELECT_CANDIDATES                                                                                              \
+	"SELECT number,size+" ROW_BYTES ",iif(out,at,coalesce(delivered,changed)),changed,number IN transient,"        \
+	"iif(out=1 AND state=2 AND topic='" FILE_TOPIC "' AND expires>?2," MSGDB_RAW ",NULL)," IS_IN_USE               \
+	" FROM messages WHERE number>?1 AND "
+enum {
+	CANDIDATE_NUMBER,
+	CANDIDATE_BYTES,
+	CANDIDATE_STORED_MS, /* by the local clock */
+	CANDIDATE_CHANGED_MS,
+	CANDIDATE_IS_TRANSIENT,
+	CANDIDATE_OPEN_OFFER, /* or a refusal, which has the same topic */
+	CANDIDATE_IS_IN_USE,
+};
+
+/* The work of one transaction, which is limited because deliveries wait for it. */
+struct batch {
+	size_t rows, deletions;
+	int64_t bytes;
+};
+
+static bool is_full(const struct batch *b)
+{
+	return b->rows >= MSGDB_SCAN_MAX || b->deletions >= BATCH_DELETIONS || b->bytes >= BATCH_BYTES;
+}
+
+static bool parse_column(sqlite3_stmt *row, int column, struct message *ret)
+{
+	const void *at = sqlite3_column_blob(row, column);
+
+	return at && message_parse(bytes_of(at, (size_t)sqlite3_column_bytes(row, column)), ret) == 0;
+}
+
+/* Runs a statement that has one or two integer parameters. */
+static int execute_with(struct msgdb_conn *db, enum msgdb_statement id, int64_t first, int64_t second)
+{
+	sqlite3_stmt *st = msgdb_get_statement(db, id);
+
+	(void)sqlite3_bind_int64(st, 1, first);
+	if (sqlite3_bind_parameter_count(st) > 1)
+		(void)sqlite3_bind_int64(st, 2, second);
+	return msgdb_execute(st);
+}
+
+int msgdb_classify_rows(struct msgdb_conn *db, bool *ret_is_complete)
+{
+	static const char sql[] = "SELECT number,size+" ROW_BYTES ",iif(" MSGDB_IS_CHAT "," MSGDB_RAW ",NULL) "
+				  "FROM messages WHERE number>(SELECT classified FROM history) ORDER BY number";
+	struct batch b = {0};
+	int64_t number = 0, added = 0;
+	sqlite3_stmt *row;
+	int rc = sqlite3_prepare_v2(db->handle, sql, -1, &row, NULL);
+
+	while (rc == SQLITE_OK && !is_full(&b) && (rc = sqlite3_step(row)) == SQLITE_ROW) {
+		struct message_id command;
+		struct message m;
+
+		rc = SQLITE_OK;
+		number = sqlite3_column_int64(row, 0);
+		b.rows++;
+		b.bytes += sqlite3_column_bytes(row, 2);
+		if (parse_column(row, 2, &m) && !outcome_find_command(&m, &command))
+			added += sqlite3_column_int64(row, 1);
+		else
+			rc = execute_with(db, MSGDB_SQL_ADD_TRANSIENT, number, 0);
+	}
+	sqlite3_finalize(row);
+	if (rc != SQLITE_OK && rc != SQLITE_DONE)
+		return rc;
+	*ret_is_complete = rc == SQLITE_DONE;
+	return number ? execute_with(db, MSGDB_SQL_GROW_HISTORY, number, added) : SQLITE_OK;
+}
+
+/* Reads the size into `j`, and starts or ends the warning. */
+static int measure_history(struct msgdb_conn *db, struct msgdb_job *j, int64_t *ret_warned_ms)
+{
+	sqlite3_stmt *row = msgdb_get_statement(db, MSGDB_SQL_HISTORY);
+	const int rc = sqlite3_step(row);
+	int64_t warned_ms;
+
+	if (rc != SQLITE_ROW)
+		return rc;
+	j->has_measured = true;
+	j->history_bytes = sqlite3_column_int64(row, 0);
+	warned_ms = sqlite3_column_int64(row, 1);
+	(void)sqlite3_reset(row);
+	if (!msgdb_is_history_large(j->limits, j->history_bytes))
+		warned_ms = 0;
+	else if (warned_ms == 0 || warned_ms > j->now_ms)
+		warned_ms = j->now_ms;
+	*ret_warned_ms = warned_ms;
+	return execute_with(db, MSGDB_SQL_SET_WARNED, warned_ms, 0);
+}
+
+static int64_t get_allowed_bytes(const struct msgdb_job *j, int64_t warned_ms)
+{
+	if (warned_ms == 0 || j->now_ms - warned_ms < MSGDB_GRACE_MS_MIN)
+		return INT64_MAX;
+	if (j->now_ms - warned_ms < MSGDB_GRACE_MS)
+		return 2 * j->limits->history_bytes;
+	return j->limits->history_bytes;
+}
+
+static bool is_in_use(sqlite3_stmt *row)
+{
+	struct message m;
+
+	if (sqlite3_column_int(row, CANDIDATE_IS_IN_USE))
+		return true;
+	return parse_column(row, CANDIDATE_OPEN_OFFER, &m) && !m.is_reply;
+}
+
+static int delete_candidate(struct msgdb_conn *db, const struct msgdb_job *j, sqlite3_stmt *row, struct batch *b)
+{
+	const int64_t number = sqlite3_column_int64(row, CANDIDATE_NUMBER);
+	int rc;
+
+	b->deletions++;
+	b->bytes += sqlite3_column_int64(row, CANDIDATE_BYTES);
+	msgdb_clear_row_cache(db);
+	db->must_erase = true;
+	(void)sqlite3_bind_int64(msgdb_get_statement(db, MSGDB_SQL_ADD_TOMBSTONE), 3, MESSAGE_LIFE_MS_MAX);
+	rc = execute_with(db, MSGDB_SQL_ADD_TOMBSTONE, number, j->now_ms);
+	db->has_tombstones |= sqlite3_changes(db->handle) > 0;
+	return rc == SQLITE_OK ? execute_with(db, MSGDB_SQL_DELETE_ROW, number, 0) : rc;
+}
+
+/* Deletes the oldest `excess` bytes, and the messages that have not changed for the retention time. */
+static int delete_oldest(struct msgdb_conn *db, struct msgdb_job *j, int64_t excess)
+{
+	const int64_t cutoff_ms = j->limits->retention_ms ? j->now_ms - j->limits->retention_ms : INT64_MIN;
+	struct batch b = {0};
+	sqlite3_stmt *row;
+	int rc = sqlite3_prepare_v2(db->handle, SELECT_CANDIDATES "1 ORDER BY number", -1, &row, NULL);
+
+	if (rc != SQLITE_OK)
+		return rc;
+	(void)sqlite3_bind_int64(row, 1, db->trimmed_to);
+	(void)sqlite3_bind_int64(row, 2, j->now_ms);
+	while (rc == SQLITE_OK && !is_full(&b) && (rc = sqlite3_step(row)) == SQLITE_ROW) {
+		const int64_t stored_ms = sqlite3_column_int64(row, CANDIDATE_STORED_MS);
+		const bool needs_room = b.bytes < excess;
+
+		rc = SQLITE_OK;
+		if (!needs_room && stored_ms >= cutoff_ms && stored_ms <= j->now_ms)
+			break; /* the later rows are newer; a time in the future says nothing about them */
+		db->trimmed_to = sqlite3_column_int64(row, CANDIDATE_NUMBER);
+		b.rows++;
+		if (sqlite3_column_int(row, CANDIDATE_IS_TRANSIENT) || is_in_use(row))
+			continue;
+		if (needs_room || sqlite3_column_int64(row, CANDIDATE_CHANGED_MS) < cutoff_ms)
+			rc = delete_candidate(db, j, row, &b);
+	}
+	sqlite3_finalize(row);
+	j->result.more |= is_full(&b);
+	if (!is_full(&b))
+		db->trimmed_to = 0;
+	return rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+int msgdb_trim_history(struct msgdb_conn *db, struct msgdb_job *j)
+{
+	int64_t warned_ms = 0;
+	int rc = measure_history(db, j, &warned_ms);
+
+	if (rc == SQLITE_OK)
+		rc = delete_oldest(db, j, j->history_bytes - get_allowed_bytes(j, warned_ms));
+	return rc == SQLITE_OK ? measure_history(db, j, &warned_ms) : rc;
+}
+
+int msgdb_delete_conversation_rows(struct msgdb_conn *db, struct msgdb_job *j)
+{
+	static const char sql[] = SELECT_CANDIDATES MSGDB_CONVERSATION "=?3 AND " MSGDB_IS_CHAT " ORDER BY number";
+	const struct msgdb_query *q = &j->query;
+	struct batch b = {0};
+	int64_t warned_ms = 0;
+	sqlite3_stmt *row;
+	int rc = msgdb_index_conversations(db);
+
+	if (rc == SQLITE_OK)
+		rc = sqlite3_prepare_v2(db->handle, sql, -1, &row, NULL);
+	if (rc != SQLITE_OK)
+		return rc;
+	(void)sqlite3_bind_int64(row, 1, q->after);
+	(void)sqlite3_bind_int64(row, 2, j->now_ms);
+	msgdb_bind_bytes(row, 3, q->in_group ? bytes_of(q->id.at, sizeof(q->id.at)) : peer_id_bytes(&q->peer));
+	while (rc == SQLITE_OK && !is_full(&b) && (rc = sqlite3_step(row)) == SQLITE_ROW) {
+		rc = SQLITE_OK;
+		j->result.last = sqlite3_column_int64(row, CANDIDATE_NUMBER);
+		b.rows++;
+		if (sqlite3_column_int64(row, CANDIDATE_STORED_MS) >= q->until_ms)
+			continue;
+		if (is_in_use(row))
+			j->result.kept++;
+		else
+			rc = delete_candidate(db, j, row, &b);
+	}
+	sqlite3_finalize(row);
+	j->result.more = is_full(&b);
+	j->result.deleted = b.deletions;
+	return rc == SQLITE_OK || rc == SQLITE_DONE ? measure_history(db, j, &warned_ms) : rc;
+}

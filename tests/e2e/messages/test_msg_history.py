@@ -1,0 +1,50 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The settings of the message history, its warning, and `msg delete`."""
+import contextlib
+import sqlite3
+import unittest
+
+from p2pos import Cluster, Node, wait_until
+
+
+def list_bodies(node: Node) -> list[str]:
+    return [m["preview"][:6] for m in node.ask("msg.list")["messages"]]
+
+
+def is_warning(node: Node) -> bool:
+    return 'p2pos_problems{code="message_history_full",level="warning"} 1' in node.ctl("metrics").out
+
+
+class History(unittest.TestCase):
+    def test_a_conversation_stays_until_it_is_deleted_or_its_time_is_over(self) -> None:
+        cluster = self.enterContext(Cluster(2))
+        a, b = cluster.form()
+        (cluster.dir / "large").write_text("secret" * 150_000)
+        for body in "oldest", "older", *[f"@{cluster.dir}/large"] * 3:
+            a.ctl("msg", "send", b.peer_id, body, "--wait", "delivered")
+        a.stop()
+        with contextlib.closing(sqlite3.connect(a.dir / "messages.db")) as db, db:
+            for days, body in (366, b"oldest"), (364, b"older"):
+                db.execute("UPDATE messages SET at = at - :ms, changed = changed - :ms WHERE instr(raw, :body)",
+                           {"ms": days * 86_400_000, "body": body})
+        a.configure(msg={"retention_days": 365, "limits": {"history": 2, "total": 2}})
+        a.start()
+        wait_until("it warns", lambda: is_warning(a))
+        self.assertIn("128% of msg.limits.history", a.ctl("status", check=False).out)
+        self.assertEqual(list_bodies(a), ["secret"] * 3 + ["older"])
+        a.ctl("msg", "send", b.peer_id, "go", "--topic", "job", "--wait", "delivered")
+
+        self.assertIn("add --yes", a.ctl("msg", "delete", b.peer_id, check=False).err)
+        self.assertEqual(a.ctl("msg", "delete", b.peer_id, "--until", "90d", "--yes").out, "deleted 1 message\n")
+        a.ctl("group", "create", "ops", b.peer_id)
+        a.ctl("msg", "send", "%ops", "all", "--wait", "delivered")
+        self.assertEqual(a.json("msg", "delete", b.peer_id, "--yes"), {"api": 1, "deleted": 3, "kept": 0})
+        self.assertEqual(list_bodies(a), ["all", "go"])
+        a.ctl("msg", "delete", "%ops", "--yes")
+        self.assertEqual(list_bodies(a), ["go"])
+        wait_until("the warning ends", lambda: not is_warning(a))
+        wait_until("it is overwritten", lambda: all(b"secret" not in p.read_bytes() for p in a.dir.glob("messages.db*")))
+
+        unread = b.ctl("msg", "delete", a.peer_id, "--yes", check=False)
+        self.assertEqual(unread.code, 1)
+        self.assertIn("kept 5: unread", unread.out)

@@ -1,0 +1,245 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* How long conversations stay: the retention time, the size limit, and deletion by the user. */
+#include "tests/unit/daemon/store/msgdb_fixture.h"
+
+#include <stdlib.h>
+
+#define DAY_MS    INT64_C(86400000)
+#define ROW_BYTES "320"
+
+enum kind { TEXT, OFFER, REFUSAL, COMMAND, RESULT, KINDS };
+
+static void restart(void)
+{
+	msgdb_free(msgdb);
+	open_db();
+}
+
+static void on_marked(void *arg, const struct msgdb_result *a)
+{
+	(void)arg;
+	assert_true(a->err == 0 || a->err == P2P_ERR_NOT_FOUND);
+}
+
+static void store(unsigned n, enum kind kind, bool is_out, enum msgdb_state state, int64_t now_ms)
+{
+	static const char *const topics[] = {"", FILE_TOPIC, FILE_TOPIC, "job", ""};
+	static const char body[600];
+	const struct message m = {.id = id_of(n),
+		.from = is_out ? eve : bob,
+		.to = is_out ? bob : eve,
+		.topic = bytes_str(topics[kind]),
+		.body = bytes_of(body, n % 2 ? sizeof(body) : 1),
+		.is_reply = kind == RESULT || kind == REFUSAL,
+		.in_reply_to = id_of(0),
+		.attempt = kind == RESULT,
+		.created_ms = now_ms,
+		.expires_ms = now_ms + 7 * DAY_MS};
+	struct buf raw = BUF_INIT;
+
+	assert_ok(message_encode(&raw, &m));
+	msgdb_put(msgdb, is_out, &m, &raw, now_ms, false, NULL, NULL);
+	msgdb_mark(msgdb, &(struct msgdb_mark){.id = m.id, .is_out = is_out, .state = state, .now_ms = now_ms},
+		on_marked, NULL);
+}
+
+static bool is_stored(unsigned n)
+{
+	const struct msgdb_query q = {.what = MSGDB_FIND_ONE, .id = id_of(n), .has_id = true, .limit = 1};
+
+	msgdb_find(msgdb, &q, on_answer, NULL);
+	await();
+	return answer.count == 1;
+}
+
+static void delete_conversation(struct peer_id peer, int64_t until_ms, int64_t now_ms)
+{
+	struct msgdb_query q = {.peer = peer, .until_ms = until_ms, .now_ms = now_ms};
+
+	do {
+		msgdb_delete_conversation(msgdb, &q, on_answer, NULL);
+		await();
+		assert_ok(answer.err);
+		q.after = answer.last;
+	} while (answer.more);
+}
+
+/* Runs one statement as another program would, and returns its first value. */
+static int64_t run_sql(const char *sql)
+{
+	sqlite3_stmt *row;
+	sqlite3 *db;
+	int64_t value;
+
+	restart();
+	assert_int_equal(sqlite3_open(tempdir_path(&dir, MSGDB_FILE_NAME), &db), SQLITE_OK);
+	assert_int_equal(sqlite3_prepare_v2(db, sql, -1, &row, NULL), SQLITE_OK);
+	value = sqlite3_step(row) == SQLITE_ROW ? sqlite3_column_int64(row, 0) : 0;
+	assert_int_equal(sqlite3_finalize(row), SQLITE_OK);
+	sqlite3_close(db);
+	return value;
+}
+
+static void assert_size_is_exact(void)
+{
+	assert_int_equal(run_sql("SELECT bytes-(SELECT total(size+" ROW_BYTES ") FROM messages "
+				 "WHERE number NOT IN transient) FROM history"),
+		0);
+}
+
+static void conversations_stay_while_commands_and_results_age_out(void **state)
+{
+	const unsigned first = MSGDB_SCAN_MAX + 100;
+
+	(void)state;
+	for (unsigned n = 1; n < first; n++)
+		store(n, TEXT, true, MSGDB_DELIVERED, NOW_MS);
+	for (unsigned i = 0; i < 2 * KINDS; i++)
+		store(first + i, (enum kind)(i / 2), i % 2, MSGDB_READ, NOW_MS);
+	limits.total_bytes = 1 << 20; /* less than the conversation, which does not count */
+	restart();
+	run_retention(NOW_MS + MSGDB_HISTORY_MS);
+	assert_int_equal(run_sql("SELECT count(*) FROM transient"), 4);
+	run_retention(NOW_MS + 3650 * DAY_MS);
+	for (unsigned i = 0; i < 2 * KINDS; i++)
+		assert_int_equal(is_stored(first + i), i / 2 < COMMAND);
+	assert_int_equal(run_sql("SELECT count(*) FROM messages"), first + 5);
+	delete_conversation(bob, INT64_MAX, NOW_MS);
+	assert_int_equal(run_sql("SELECT count(*) FROM messages"), 0);
+}
+
+static void a_retention_time_starts_when_a_message_is_read(void **state)
+{
+	const unsigned last = MSGDB_SCAN_MAX + 100;
+
+	(void)state;
+	limits.retention_ms = 2 * DAY_MS;
+	restart();
+	store(1, TEXT, true, MSGDB_READ, NOW_MS + 1000 * DAY_MS); /* the clock was wrong */
+	for (unsigned n = 2; n < last; n++)
+		store(n, TEXT, false, MSGDB_DELIVERED, NOW_MS);
+	store(last, TEXT, false, MSGDB_READ, NOW_MS);
+	store(2, TEXT, false, MSGDB_READ, NOW_MS + DAY_MS);
+	run_retention(NOW_MS + 2 * DAY_MS);
+	assert_true(is_stored(last));
+	run_retention(NOW_MS + 2 * DAY_MS + 1);
+	assert_true(!is_stored(last) && is_stored(2));
+	run_retention(NOW_MS + 3 * DAY_MS + 1);
+	assert_true(!is_stored(2) && is_stored(3));
+}
+
+static void the_limit_warns_first_and_refuses_nothing(void **state)
+{
+	(void)state;
+	limits.history_bytes = 200000;
+	restart();
+	for (unsigned n = 1; n <= 800; n++)
+		store(n, TEXT, n % 3, MSGDB_READ, NOW_MS);
+	run_retention(NOW_MS);
+	run_retention(NOW_MS + MSGDB_GRACE_MS_MIN - 1);
+	assert_true(msgdb_get_history_warning(msgdb) > 250 && is_stored(1));
+	limits.total_bytes = 10000;
+	restart();
+	assert_ok(put(801, true, &bob, "job"));
+	assert_ok(put(802, false, &bob, "job"));
+	run_retention(NOW_MS + MSGDB_GRACE_MS_MIN);
+	assert_in_range(msgdb_get_history_warning(msgdb), 199, 200);
+	run_retention(NOW_MS + MSGDB_GRACE_MS - 1);
+	assert_in_range(msgdb_get_history_warning(msgdb), 199, 200);
+	run_retention(NOW_MS + MSGDB_GRACE_MS);
+	assert_in_range(msgdb_get_history_warning(msgdb), 99, 100);
+	assert_true(!is_stored(1) && is_stored(800) && is_stored(802));
+	delete_conversation(bob, INT64_MAX, NOW_MS + MSGDB_GRACE_MS);
+	assert_int_equal(msgdb_get_history_warning(msgdb), 0);
+	assert_true(msgdb_is_history_large(&limits, 160000) && !msgdb_is_history_large(&limits, 159999));
+}
+
+static void a_deletion_spares_what_is_in_use_and_is_final(void **state)
+{
+	struct summary s = {.count = 1, .entries = {{.id = id_of(1)}}};
+
+	(void)state;
+	store(1, TEXT, false, MSGDB_READ, NOW_MS);
+	store(2, REFUSAL, true, MSGDB_DELIVERED, NOW_MS);
+	store(3, TEXT, false, MSGDB_DELIVERED, NOW_MS);
+	store(4, TEXT, true, MSGDB_HELD, NOW_MS);
+	store(5, OFFER, true, MSGDB_DELIVERED, NOW_MS);
+	store(6, OFFER, false, MSGDB_READ, NOW_MS);
+	store(7, COMMAND, false, MSGDB_DELIVERED, NOW_MS);
+	store(8, TEXT, true, MSGDB_READ, NOW_MS + 1);
+	delete_conversation(eve, INT64_MAX, NOW_MS);
+	assert_true(is_stored(1));
+	delete_conversation(bob, NOW_MS + 1, NOW_MS + 1);
+	store(1, TEXT, false, MSGDB_DELIVERED, NOW_MS);
+	for (unsigned n = 1; n <= 8; n++)
+		assert_int_equal(is_stored(n), n > 2);
+	msgdb_get_states(msgdb, &bob, &s, NOW_MS, on_answer, NULL);
+	await();
+	assert_int_equal(s.entries[0].state, SUMMARY_CLOSED);
+	assert_ok(mark(7, false, MSGDB_READ));
+	delete_conversation(bob, INT64_MAX, NOW_MS);
+	assert_true(!is_stored(6) && is_stored(7));
+}
+
+static void run_sequence(unsigned seed)
+{
+	int64_t now_ms = NOW_MS, unwarned_ms = NOW_MS;
+	bool must_stay[301] = {false}, is_history[301] = {false};
+
+	for (unsigned n = 1; n <= 300; n++) {
+		const enum kind kind = (enum kind)(rand_r(&seed) % KINDS);
+		const int action = rand_r(&seed) % 100;
+
+		must_stay[n] = rand_r(&seed) % 20 == 0;
+		is_history[n] = kind < COMMAND;
+		store(n, kind, !must_stay[n] && n % 3, must_stay[n] ? MSGDB_DELIVERED : MSGDB_READ, now_ms);
+		assert_true(is_stored(n));
+		if (action == 0) {
+			delete_conversation(bob, INT64_MAX, now_ms);
+			memset(is_history, 0, sizeof(is_history));
+		}
+		if (action >= 8)
+			continue;
+		now_ms += rand_r(&seed) % 4 * DAY_MS;
+		run_retention(now_ms);
+		const unsigned percent = msgdb_get_history_warning(msgdb);
+
+		unwarned_ms = percent ? unwarned_ms : now_ms;
+		for (unsigned i = 1; i <= n; i++)
+			if ((is_history[i] || must_stay[i]) && !is_stored(i)) {
+				assert_false(must_stay[i]);
+				assert_true(percent >= (now_ms - unwarned_ms < MSGDB_GRACE_MS ? 195U : 95U));
+				is_history[i] = false;
+			}
+		if (action < 3)
+			assert_size_is_exact();
+	}
+}
+
+static void random_sequences_lose_nothing_without_a_warning(void **state)
+{
+	(void)state;
+	limits.history_bytes = 30000;
+	limits.total_bytes = 30000;
+	restart();
+	for (unsigned seed = 1; seed <= 8; seed++) {
+		run_sequence(seed);
+		(void)run_sql("DELETE FROM messages"); /* as an earlier release would */
+		(void)run_sql("DELETE FROM tombstones");
+		run_retention(NOW_MS);
+		assert_size_is_exact();
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(conversations_stay_while_commands_and_results_age_out),
+		TEST(a_retention_time_starts_when_a_message_is_read),
+		TEST(the_limit_warns_first_and_refuses_nothing),
+		TEST(a_deletion_spares_what_is_in_use_and_is_final),
+		TEST(random_sequences_lose_nothing_without_a_warning),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
