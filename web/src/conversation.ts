@@ -16,6 +16,41 @@ export function plain(text: string): string {
 		(c) => `<${c.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}>`);
 }
 
+const LINK = /\bhttps?:\/\/[^\s<>"`\\\p{C}\u2018-\u201f\u2026\u3000-\u303f\uff00-\uff65]+/giu;
+const LINK_LENGTH_MAX = 2000; // a longer address stays text
+const LINKS_MAX = 200; // in one message; the rest stays text
+
+/** Removes the punctuation of the surrounding sentence. A bracket stays if the address has opened it. */
+function trimLink(link: string): string {
+	const last = link.slice(-1), opening = { ')': '(', ']': '[' }[last];
+	const isOutside = opening ? link.split(last).length > link.split(opening).length : ".,;:!?'*".includes(last);
+	return isOutside ? trimLink(link.slice(0, -1)) : link;
+}
+
+/** A user name can pose as the host, as in https://bank.example@evil.example. */
+function isSafeLink(link: string): boolean {
+	try {
+		const url = new URL(link);
+		return !url.username && !url.password;
+	} catch {
+		return false;
+	}
+}
+
+/** Splits a text so that the odd parts are its http and https links. With `isCut`, one at the end may be incomplete. */
+export function splitLinks(text: string, isCut: boolean): string[] {
+	const parts = [];
+	let end = 0;
+	for (const { 0: found, index } of [...text.matchAll(LINK)].slice(0, LINKS_MAX)) {
+		if (found.length > LINK_LENGTH_MAX || (isCut && index + found.length === text.length)) continue;
+		const link = trimLink(found);
+		if (!isSafeLink(link)) continue;
+		parts.push(text.slice(end, index), link);
+		end = index + link.length;
+	}
+	return [...parts, text.slice(end)];
+}
+
 export const isTooLong = (text: string): boolean => bytesOf(JSON.stringify(text)) > TEXT_BYTES_MAX;
 /** Whether the preview contains the whole message. */
 export const isWhole = (m: Message): boolean => m.preview !== null && bytesOf(m.preview) >= m.size;

@@ -92,6 +92,8 @@ const en = {
 	bandAway: (n: number, t: string): string => `offline ${n} time${s(n)}, ${t} in total`,
 	more: (n: number): string => `Show ${n} more`,
 
+	joinRequests: 'Join requests',
+	leaveRequests: 'Requests to leave',
 	asks: (who: Text, t: string, invited: boolean): Text => <><b>{who}</b> requested to join {t} ago{invited ? ', with an invitation' : ''}</>,
 	wantsOut: (who: Text): Text => <><b>{who}</b> requested to leave</>,
 	approve: 'Approve…',
@@ -358,6 +360,8 @@ const zh: Words = {
 	bandAway: (n, t) => `离线 ${n} 次，共 ${t}`,
 	more: (n) => `再显示 ${n} 台`,
 
+	joinRequests: '加入请求',
+	leaveRequests: '退出请求',
 	asks: (who, t, invited) => <><b>{who}</b> {invited ? '受邀' : ''}请求加入，已等待 {t}</>,
 	wantsOut: (who) => <><b>{who}</b> 请求退出集群</>,
 	approve: '批准…',

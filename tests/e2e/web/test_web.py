@@ -210,6 +210,15 @@ class Page(unittest.TestCase):
 
         b.sees(".ask", f"{new.rpc('node.id')['name']} requested to join")
         b.sees(".ask", "from 127.0.0.1:")
+        for view in "", "members":
+            b.go(view)
+            for heading in "加入请求", "Join requests":
+                b.js("await page.click('.language')")
+                b.sees("h2:has(+ .ask)", heading)
+                b.check_layout(f"{view or 'cluster'}-{'en' if heading.isascii() else 'zh'}")
+        b.js("""await page.setViewportSize({ width: 375, height: 900 });
+            await page.waitForSelector('[aria-label="Drain… fra1-b"]');
+            await page.setViewportSize({ width: 1280, height: 900 })""")
         b.js("await page.click('.ask a')")
         b.sees(".lead", "After the change, 4 of 4 members will be online and quorum will be 3: the cluster keeps quorum.")
         b.sees("dd", new.peer_id)

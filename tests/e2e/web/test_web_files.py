@@ -99,11 +99,22 @@ class Files(unittest.TestCase):
         for view in f"talk/{self.bob.peer_id}", "messages":
             b.go(view)
             b.sees(".files button" if view == "messages" else ".pane button", "Download")
-            for width in 1280, 380:
-                b.js("await page.setViewportSize({ width, height: 800 })", width=width)
-                self.assertLessEqual(b.js("return page.evaluate(() => document.documentElement.scrollWidth)"), width)
-                if directory := os.environ.get("P2POS_SCREENSHOTS"):
-                    b.js("await page.screenshot({ path })", path=f"{directory}/files-{view[:4]}-{width}.png")
+            b.check_layout(f"files-{view[:4]}")
+
+        b.go(f"talk/{self.bob.peer_id}")
+        b.js("await page.setInputFiles('[type=file]', path)", path=str(self.bob.dir / "out/photo.txt"))
+        offers = wait_until("it is offered", lambda: [m for m in self.bob.ask("file.list")["messages"] if m["direction"] == "in"])
+        self.bob.ctl("file", "accept", offers[0]["id"])
+        spool = self.alice.dir / "files"
+        wait_until("only the copy of the picture is left", lambda: [p.suffix for p in spool.iterdir()] == [".picture"])
+        b.js("await page.reload(); await page.waitForSelector('.pane li:last-child img[alt=\"photo.txt\"]')")
+        b.js("await page.click('text=Delete…')")
+        b.check_layout("sent-picture")
+        b.js("await page.click('text=Delete conversation')")
+        b.misses(".pane")
+        self.assertEqual(self.alice.ask("msg.talks")["talks"], [])
+        self.assertEqual((self.alice.dir / "inbox/photo.txt").read_bytes(), png)
+        wait_until("the copy is deleted", lambda: not list(spool.iterdir()))
         b.js("await page.click('nav a')")
         b.sees("main", "not a member of a cluster")
 

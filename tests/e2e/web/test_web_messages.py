@@ -8,7 +8,7 @@ import unittest
 from lib.browser import Browser, Served
 from lib.members import form_named
 from lib.terminal import Terminal
-from p2pos import P2POSCTL, Cluster, Node, strangers, wait_until
+from p2pos import P2POSCTL, Cluster, Line, Node, strangers, wait_until
 
 MARKUP = "<img src=x onerror=alert(1)><b>bold</b> \u202ereversed"
 
@@ -64,28 +64,33 @@ class Messages(unittest.TestCase):
 
     def test_new_messages_are_marked_until_they_are_seen(self) -> None:
         b, first, other = self.browser, self.cluster[0], self.cluster[2]
-        for i in range(70):
-            other.ctl("msg", "send", "fra1-a", f"number {i}.", "--lazy")
-        b.sees("nav .count", "70")
-        b.js("await page.click('nav a:has-text(\"Messages\")')")
-        b.sees("h1", "70 messages from ams1-a are unread.")
-        self.open(other)
-        b.sees(".fresh", "new")
-        b.js("await page.click('.below')")
-        b.sees("nav .count", "20")  # the messages outside the visible area
+        # The page loads up to 550 messages at first, and marks the others in pages of 500.
+        many = 1100 if os.environ.get("P2POS_LONG") else 600
+        for word, count, first_loaded in ("item", many, many - 550), ("number", 300, 0):
+            b.go("messages")
+            b.misses(".pane")
+            with Line(other) as line:
+                for i in range(count):
+                    line.ask("msg.send", to=[first.peer_id], body=f"{word} {i}.", lazy=True)
+            b.sees("nav .count", str(count))
+            b.sees("h1", f"{count} messages from ams1-a are unread.")
+            self.open(other)
+            b.sees("li:has(.fresh)", f"{word} {first_loaded}.")
+            b.sees(".below", "new")
+            self.assertEqual(first.json("msg", "list", "--limit", "1")["messages"][0]["state"], "delivered")
+            b.check_layout("unread")
+            b.js("await page.click('.below')" if first_loaded else "await page.hover('.pane'); await page.mouse.wheel(0, 100000)")
+            b.misses("nav .count")
+            self.assertEqual(sum(p["unread"] for p in first.json("msg", "queue")["peers"]), 0)
         b.js("await page.locator('text=Earlier messages').scrollIntoViewIfNeeded()")
-        b.sees(".pane li", "number 0.")
-        b.js("await page.hover('.pane'); await page.mouse.wheel(0, 10000)")
-        b.misses("nav .count")
-        self.assertEqual(b.js("return page.locator('.pane li:has-text(\"number \")').count()"), 70)
-        self.assertEqual({m["state"] for m in first.json("msg", "list", "--with", "ams1-a", "--limit", "70")["messages"]}, {"read"})
+        b.sees(".pane li", f"item {many - 251}.")
 
         b.js("await page.click('nav a:has-text(\"Messages\")'); await page.fill('[type=search]', 'NUMBER 33'); await page.press('[type=search]', 'Enter')")
         b.sees("mark", "number 33")
         b.js("await page.click('td ~ td, th a')")
         b.sees(".pane li:last-child", "number 33.")
         b.js("await page.click('text=Jump to latest')")
-        b.sees(".pane li:last-child", "number 69.")
+        b.sees(".pane li:last-child", "number 299.")
 
     def test_a_message_to_an_offline_member_is_queued(self) -> None:
         b, offline = self.browser, self.cluster[2]
@@ -95,6 +100,8 @@ class Messages(unittest.TestCase):
         b.sees("h1", "ams1-a is offline.")
         self.write("when you are back")
         b.sees(self.states("when you are back"), "queued")
+        b.js("await page.click('text=Delete…'); await page.click('text=Delete conversation')")
+        b.sees("[role=alert]", "Kept 1 message")
         offline.start()
         b.sees(self.states("when you are back"), "delivered")
         newest = offline.json("msg", "list", "--limit", "1")["messages"][0]
@@ -175,6 +182,15 @@ class Messages(unittest.TestCase):
         self.write(MARKUP)
         wait_until("it is there as it was written", lambda: other.json("msg", "list", "--limit", "1")["messages"][0]["preview"] == MARKUP)
         self.assertEqual(b.js("return page.locator('.pane img, .pane bdi i').count()"), 0)
+        link = f"http://localhost:{self.web.port}/a?b=1"
+        other.ctl("msg", "send", "fra1-a", f"see {link}, but not javascript:alert(1)")
+        b.sees(".pane bdi a", link)
+        b.check_layout("links")
+        opened = b.js("""await context.route((url) => url.href === link, (route) => route.fulfill({ contentType: 'text/html', body: 'x' }));
+            const [tab] = await Promise.all([context.waitForEvent('page'), page.locator('.pane bdi a').click()]);
+            await tab.waitForURL((url) => url.href === link);
+            return tab.evaluate(() => [opener, document.referrer])""", link=link)
+        self.assertEqual(opened, [None, ""])
 
     def test_a_file_transfer_shows_its_progress(self) -> None:
         b, other = self.browser, self.cluster[1]

@@ -75,6 +75,7 @@ export function PendingRequests({ status, draft = NO_DRAFT }: { status: Status; 
 	learn(asked?.pending ?? []);
 	return (
 		<>
+			{news?.length ? <h2>{w.joinRequests}</h2> : null}
 			{news?.map((p, i) => (
 				<div class="ask" key={p.peer_id}>
 					<span>{w.asks(nameOf(p.peer_id), w.span(now - Date.parse(p.first_seen_at)), p.invitation !== null)}
@@ -83,6 +84,7 @@ export function PendingRequests({ status, draft = NO_DRAFT }: { status: Status; 
 					<Action to={`reject/${p.peer_id}`} of={nameOf(p.peer_id)}>{w.ops.reject}</Action>
 				</div>
 			))}
+			{leaving?.length ? <h2>{w.leaveRequests}</h2> : null}
 			{leaving?.map((p) => (
 				<div class="ask" key={p.peer_id}>
 					<span>{w.wantsOut(nameOf(p.peer_id))}</span>

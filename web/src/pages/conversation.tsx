@@ -2,17 +2,20 @@
 /** A conversation: the messages and files that the node has stored, and the form for the next message. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { Id, Message, Status } from '../answers';
+import type { Id, Message, MessagePage, Params, Status } from '../answers';
 import { BackendContext, usePolling } from '../polling';
 import { isGroup, type Messaging, sideOf, type Upload, useMessaging, selectorFor } from '../messaging';
 import { nameOf } from '../names';
 import { focus } from '../parts';
-import { amount, deliveryStateOf, deliveryStatesOf, FILE_BYTES_MAX, type Held, isSafeName, isTooLong, isWhole, type Line, linesOf, offerOf, plain, withEarlier, withNewest, withEvent } from '../conversation';
+import { amount, deliveryStateOf, deliveryStatesOf, FILE_BYTES_MAX, type Held, isSafeName, isTooLong, isWhole, type Line, linesOf, offerOf, plain, splitLinks, withEarlier, withNewest, withEvent } from '../conversation';
 import { faultText, useWords, type Words } from '../words';
 import { Download, Picture } from './received';
 
 const PAGE = { talk: true, limit: 50, preview: 2000 };
+const PAGE_MAX = 500; // of msg.list
 const END_PX = 40; // a scroll position this close to the end counts as the end
+
+const paramsFor = (id: Id): Params => (isGroup(id) ? { group: id } : { peer: id });
 
 /** The beginning of a message, on one line. */
 export function Preview({ letter }: { letter: Message }): JSX.Element {
@@ -89,9 +92,10 @@ function Body({ letter }: { letter: Message }): JSX.Element {
 	const [whole, setWhole] = useState<string | null>(null);
 	if (letter.preview === null) return <i class="soft">{w.talk.noText(amount(letter.size))}</i>;
 	const show = (): void => { void backend?.ask('msg.get', { id: String(letter.number) }).then(({ message }) => { setWhole(message.body ?? ''); }, () => undefined); };
+	const isCut = whole === null && !isWhole(letter), parts = splitLinks(plain(whole ?? letter.preview).trimEnd(), isCut);
 	return (
-		<>{plain(whole ?? letter.preview).trimEnd()}
-			{whole !== null || isWhole(letter) ? null : <> <button type="button" class="small" onClick={show}>{w.talk.whole(amount(letter.size))}</button></>}</>
+		<>{parts.map((part, i) => (i % 2 ? <a key={i} href={part} target="_blank" rel="noopener noreferrer">{part}</a> : part))}
+			{!isCut ? null : <> <button type="button" class="small" onClick={show}>{w.talk.whole(amount(letter.size))}</button></>}</>
 	);
 }
 
@@ -102,7 +106,7 @@ function dayName(time: string, w: Words): string {
 }
 
 function Lines({ letters, fresh, status }: { letters: Message[]; fresh: number; status: Status }): JSX.Element {
-	const w = useWords();
+	const w = useWords(), clock = new Intl.DateTimeFormat(w.code, { hour: '2-digit', minute: '2-digit', hour12: false });
 	return (
 		<ol>{linesOf(letters).map((line) => {
 			const { letter: m, offer } = line;
@@ -111,7 +115,7 @@ function Lines({ letters, fresh, status }: { letters: Message[]; fresh: number; 
 					{m.number === fresh ? <h2 class="fresh">{w.talk.news}</h2> : null}
 					{line.day ? <h2>{dayName(m.created_at, w)}</h2> : null}
 					{line.turn ? <b>{m.direction === 'out' ? w.talk.you_ : nameOf(m.peer_id)}</b> : null}
-					<time dateTime={m.created_at} title={m.created_at}>{new Date(m.created_at).toLocaleTimeString(w.code, { hour: '2-digit', minute: '2-digit', hour12: false })}</time>
+					<time dateTime={m.created_at} title={m.created_at}>{clock.format(Date.parse(m.created_at) || 0)}</time>
 					<bdi>{offer ? <><b>{offer.name}</b> <span class="soft">{amount(offer.size)}</span><FileActions line={line} /><Download line={line} /><Picture line={line} /></> : <Body letter={m} />}</bdi>
 					<small><DeliveryStatus line={line} status={status} /></small>
 				</li>
@@ -201,9 +205,9 @@ function useVisible(): boolean {
 
 /** A scrolling pane. It follows new messages while it is scrolled to the end, keeps its position when earlier ones
  * are loaded, and tracks which messages have been visible. */
-function Pane({ letters, onTop, children }: { letters: Message[]; onTop: () => void; children: (seen: string[], toEnd: () => void) => ComponentChildren }): JSX.Element {
+function Pane({ letters, onTop, children }: { letters: Message[]; onTop: () => void; children: (seen: string[], toEnd: () => void, isAtEnd: boolean) => ComponentChildren }): JSX.Element {
 	const pane = useRef<HTMLDivElement>(null), was = useRef({ first: 0, top: 0, end: 0 });
-	const [seen, setSeen] = useState<string[]>([]);
+	const [seen, setSeen] = useState<string[]>([]), [isAtEnd, setAtEnd] = useState(false);
 	const scheduleRefresh = (): void => {
 		const p = pane.current;
 		if (!p) return;
@@ -211,6 +215,7 @@ function Pane({ letters, onTop, children }: { letters: Message[]; onTop: () => v
 		was.current.end = p.scrollHeight - p.scrollTop - p.clientHeight;
 		const isSeen = (line: HTMLElement): boolean => was.current.end < END_PX || (line.offsetTop < p.scrollTop + p.clientHeight && line.offsetTop + line.offsetHeight > p.scrollTop);
 		const ids = [...p.querySelectorAll<HTMLElement>('[data-unread]')].filter(isSeen).map((line) => line.dataset.unread ?? '');
+		setAtEnd(was.current.end < END_PX);
 		setSeen((before) => (before.join() === ids.join() ? before : ids));
 	};
 	const toEnd = (): void => {
@@ -233,7 +238,7 @@ function Pane({ letters, onTop, children }: { letters: Message[]; onTop: () => v
 		if (list) observer.observe(list);
 		return () => { observer.disconnect(); };
 	}, [letters.length > 0]);
-	return <div class="pane" ref={pane} tabIndex={0} role="log" onScroll={() => { stayAtEnd(); scheduleRefresh(); if ((pane.current?.scrollTop ?? 1) < 1) onTop(); }}>{children(seen, toEnd)}</div>;
+	return <div class="pane" ref={pane} tabIndex={0} role="log" onScroll={() => { stayAtEnd(); scheduleRefresh(); if ((pane.current?.scrollTop ?? 1) < 1) onTop(); }}>{children(seen, toEnd, isAtEnd)}</div>;
 }
 
 /** The header: the other side, and what happens to a message that is sent now. */
@@ -258,24 +263,61 @@ function Head({ id, messaging, status }: { id: Id; messaging: Messaging; status:
 	);
 }
 
+/** `onChange` must drop the earlier pages, which a refresh does not reload. */
+function DeleteConversation({ id, messaging, onChange }: { id: Id; messaging: Messaging; onChange: () => void }): JSX.Element {
+	const w = useWords(), [step, setStep] = useState<'closed' | 'asking' | 'busy'>('closed'), [note, setNote] = useState('');
+	const run = async (): Promise<void> => {
+		setStep('busy');
+		try {
+			const { kept } = await messaging.wire.ask('msg.delete', paramsFor(id));
+			if (kept) setNote(w.talk.keptMessages(kept));
+			else location.hash = '#/messages';
+			onChange();
+		} catch (e) {
+			setNote(faultText(w, e));
+		}
+		setStep('closed');
+		messaging.refresh();
+	};
+	return step === 'closed' ? (
+		<>
+			<button type="button" class="small" onClick={() => { setNote(''); setStep('asking'); }}>{w.talk.deleteAll}</button>
+			{note ? <p class="alert warning" role="alert">{note}</p> : null}
+		</>
+	) : (
+		<div class="ask">
+			<span>{w.talk.deleteAllQuestion}</span>
+			<button type="button" class="go" disabled={step === 'busy'} onClick={() => { void run(); }}>{step === 'busy' ? w.ops.working : w.talk.deleteAllNow}</button>
+			<button type="button" disabled={step === 'busy'} onClick={() => { setStep('closed'); }}>{w.ops.cancel}</button>
+		</div>
+	);
+}
+
 /** `at` is the number of a message that a search found, which must be visible. */
 export function ConversationPage({ status, id, at }: { status: Status; id: Id; at: number }): JSX.Element {
 	const w = useWords(), messaging = useMessaging(), isVisible = useVisible();
 	const group = messaging?.groups.find((g) => g.id === id);
 	const isOpen = !!group || status.members.some((x) => x.peer_id === id) || !!messaging?.contacts.some((x) => x.peer_id === id && !x.blocked);
 	// A message to a group is stored once per recipient.
-	const question = { ...PAGE, ...(isGroup(id) ? { group: id } : { peer: id }), limit: Math.min(500, 50 * Math.max(1, (group?.members.length ?? 2) - 1)) };
+	const question = { ...PAGE, ...paramsFor(id), limit: Math.min(PAGE_MAX, 50 * Math.max(1, (group?.members.length ?? 2) - 1)) };
 	const { data, refused } = usePolling('msg.list', 10_000, { ...question, ...(at ? { before: at + 1 } : {}) }, messaging?.turn);
-	const [held, setHeld] = useState<Held | null>(null), isAsking = useRef(false), fresh = useRef(0);
+	const [held, setHeld] = useState<Held | null>(null), isAsking = useRef(false), fresh = useRef(0), newest = useRef(data);
 	const unread = held?.letters.filter(isUnread).length ?? 0;
 
 	useEffect(() => {
-		if (!data) return;
-		setHeld((was) => {
-			const next = withNewest(was ?? { letters: [], next: null }, data);
-			if (!was) fresh.current = next.letters.find(isUnread)?.number ?? 0;
-			return next;
-		});
+		if (!data || !messaging) return;
+		const show = (more?: MessagePage): void => {
+			setHeld((was) => {
+				if (was) return withNewest(was, newest.current ?? data);
+				const page = withNewest({ letters: [], next: null }, data), next = more ? withEarlier(page, more) : page;
+				fresh.current = next.letters.find(isUnread)?.number ?? 0;
+				return next;
+			});
+		};
+		newest.current = data;
+		// The conversation opens at its first unread message, which can be on an earlier page.
+		if (held || at || data.next === null || !data.messages.slice(-1).some(isUnread)) show();
+		else void messaging.wire.ask('msg.list', { ...question, before: data.next, limit: PAGE_MAX }).catch(() => undefined).then(show);
 	}, [data]);
 	useLayoutEffect(() => messaging?.watch((e) => { if (e) setHeld((was) => was && withEvent(was, e)); }), [messaging]);
 
@@ -291,13 +333,17 @@ export function ConversationPage({ status, id, at }: { status: Status; id: Id; a
 		<div class="talk">
 			<OtherConversations messaging={messaging} id={id} />
 			<section>
-				<Head id={id} messaging={messaging} status={status} />
+				<div class="head">
+					<div><Head id={id} messaging={messaging} status={status} /></div>
+					{held?.letters.length ? <DeleteConversation id={id} messaging={messaging} onChange={() => { setHeld((was) => was && { letters: was.letters.slice(-1), next: null }); }} /> : null}
+				</div>
 				{held ? (
-					<Pane letters={held.letters} onTop={earlier}>{(seen, toEnd) => (
+					<Pane letters={held.letters} onTop={earlier}>{(seen, toEnd, isAtEnd) => (
 						<>
 							{held.next === null ? null : <button type="button" class="small" onClick={earlier}>{w.talk.earlier}</button>}
 							{held.letters.length ? <Lines letters={held.letters} fresh={fresh.current} status={status} /> : <p class="soft">{w.talk.empty}</p>}
 							<MarkAsRead messaging={messaging} ids={isVisible ? seen : []} />
+							{isVisible && isAtEnd && !at && held.next ? <MarkEarlierAsRead messaging={messaging} id={id} before={held.next} /> : null}
 							{at ? <a class="button small" href={`#/talk/${id}`}>{w.talk.newest}</a>
 								: unread > seen.length ? <button type="button" class="small below" onClick={toEnd}>{w.talk.isNew(unread - seen.length)}</button> : null}
 						</>
@@ -315,4 +361,12 @@ function MarkAsRead({ messaging, ids }: { messaging: Messaging; ids: string[] })
 		if (ids.length) void messaging.wire.ask('msg.read', { ids }).then(() => { messaging.scheduleRefresh(); }, () => undefined);
 	}, [ids.join()]);
 	return null;
+}
+
+/** Marks a page of the unread messages that are not loaded. The refresh lowers the count, which starts the next one. */
+function MarkEarlierAsRead({ messaging, id, before }: { messaging: Messaging; id: Id; before: number }): JSX.Element {
+	const count = messaging.talks.find((t) => sideOf(t) === id)?.unread ?? 0;
+	const question = { ...paramsFor(id), talk: true, topic: '', unread: true, before, limit: PAGE_MAX, preview: 1 };
+	const { data } = usePolling('msg.list', 10_000, count ? question : null, count);
+	return <MarkAsRead messaging={messaging} ids={data?.messages.map((m) => m.id) ?? []} />;
 }

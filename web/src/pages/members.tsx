@@ -92,7 +92,7 @@ export function MembersPage({ status, route }: { status: Status; route: string[]
 							<td class="soft hide">{m.version}</td>
 							<td class="soft hide">{m.relay_peer_id ? w.through(nameOf(m.relay_peer_id)) : endpoint(m.address)}</td>
 							<td class="soft wrap hide">{tagsOf(m).join(', ')}</td>
-							<td class="n"><span class="hide"><DrainButton m={m} isSmall /> </span>
+							<td class="n"><DrainButton m={m} isSmall />{' '}
 								{draft.remove.includes(m.peer_id) ? <span class="soft">{w.leaves}</span> : <Action to={linkTo('remove', m.peer_id)} of={displayName(m)} isSmall>{w.remove}</Action>}</td>
 						</tr>
 					))}</tbody>

@@ -210,6 +210,7 @@ export function MessagesPage({ status, text }: { status: Status; text: string })
 		<>
 			<h1>{fresh.length ? w.talk.unread(fresh.reduce((sum, t) => sum + t.unread, 0), names) : w.talk.allRead}</h1>
 			<p class="lead">{queue.length ? queue.slice(0, 5).map((p) => w.talk.waitFor(p.waiting, <b>{nameOf(p.peer_id)}</b>)) : w.talk.lead}</p>
+			{status.alerts.some((a) => a.type === 'message_history_full') ? <p class="alert warning">{w.talk.historyFull}</p> : null}
 			<Offers messaging={messaging} />
 			<Find key={text} text={text} />
 			{text ? <Found messaging={messaging} text={text} status={status} /> : (

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The download and the preview of a received file. Its content reaches the page only through an image element. */
+/** The download of a received file, and the preview of a picture. Content reaches the page only as an image element. */
 import type { JSX } from 'preact';
 import { useContext, useEffect, useRef, useState } from 'preact/hooks';
 import { Refused } from '../backend';
@@ -41,7 +41,7 @@ let previews: Promise<unknown> = Promise.resolve();
 export function Picture({ line }: { line: Line }): JSX.Element | null {
 	const wire = useContext(BackendContext)?.messaging?.wire, place = useRef<HTMLSpanElement>(null);
 	const [path, setPath] = useState(''), [isLoaded, setLoaded] = useState(false);
-	const isWanted = isReceived(line) && (line.offer?.size ?? 0) <= PREVIEW_BYTES_MAX;
+	const isWanted = (isReceived(line) || line.letter.direction === 'out') && (line.offer?.size ?? 0) <= PREVIEW_BYTES_MAX;
 	useEffect(() => {
 		if (!wire || !place.current) return undefined;
 		const observer = new IntersectionObserver((entries) => {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Message } from '../../src/answers';
-import { amount, around, deliveryStateOf, deliveryStatesOf, type Held, isSafeName, isTooLong, isWhole, linesOf, offerOf, plain, withEarlier, withNewest, withEvent } from '../../src/conversation';
+import { amount, around, deliveryStateOf, deliveryStatesOf, type Held, isSafeName, isTooLong, isWhole, linesOf, offerOf, plain, splitLinks, withEarlier, withNewest, withEvent } from '../../src/conversation';
 
 const T = Date.parse('2026-11-20T12:00:00Z'), ROOT = '0123456789abcdef'.repeat(4);
 const letter = (number: number, more: Partial<Message> = {}): Message => ({
@@ -76,4 +76,22 @@ test('the helper functions handle their edge cases', () => {
 	assert.deepEqual([isWhole(letter(1, { size: 4 })), isWhole(letter(1, { size: 5 }))], [true, false]);
 	assert.deepEqual(around('The backup is DONE now', 'done'), ['The backup is ', 'DONE', ' now']);
 	assert.equal(around(`${'x'.repeat(100)}done`, 'done')[0], `… ${'x'.repeat(40)}`);
+});
+
+void test('only complete http and https addresses become links', () => {
+	const cases = {
+		'see https://a.example/x?y=1#z, or HTTP://[::1]:80.': ['https://a.example/x?y=1#z', 'HTTP://[::1]:80'],
+		'(https://a.example/C_(language)).': ['https://a.example/C_(language)'],
+		'请看https://a.example/海边。好吗': ['https://a.example/海边'],
+		'<a href="http://a.example">': ['http://a.example'],
+		'javascript:alert(1) data:text/html,x file:///etc www.a.example xhttp://a.example': [],
+		'https://bank.example@evil.example http://... http://[': [],
+		[`http://a.example/${'x'.repeat(2000)}`]: [],
+	};
+	for (const [text, links] of Object.entries(cases)) {
+		assert.deepEqual(splitLinks(text, false).filter((_, i) => i % 2), links);
+		assert.equal(splitLinks(text, false).join(''), text);
+	}
+	assert.deepEqual(splitLinks('http://a.example http://b.ex', true), ['', 'http://a.example', ' http://b.ex']);
+	assert.equal(splitLinks('http://a.example '.repeat(201), false).length, 401);
 });
