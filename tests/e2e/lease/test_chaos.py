@@ -5,6 +5,7 @@ The run is a sequence of episodes. An episode injects a fault, performs an admin
 the fault, and waits until all members are connected again. The judge (chaos_judge.py) watches throughout.
 """
 import contextlib
+import itertools
 import os
 import pathlib
 import random
@@ -15,7 +16,7 @@ from collections.abc import Iterator
 
 from lib.chaos_actions import Faults, Operations, expose
 from lib.chaos_judge import Judge
-from lib.chaos_site import MEMBERS, TERMS
+from lib.chaos_site import MEMBERS, TERMS, Machine
 from lib.chaos_site import ChaosSite as Site
 from lib.leases import read_voter_record, wait_voter_set
 from p2pos import BUILD, OLDER, Cluster, Net, find_sanitizer_report, needs_older, timed
@@ -134,6 +135,21 @@ class Driver:
         # The older rules apply until all members have agreed on the first voter set.
         site.wait("the voters are agreed", lambda: all("imported" in read_voter_record(m.node) for m in site.members))
 
+    def run_star(self, non_voting: list[Machine], faults: Iterator[str]) -> None:
+        """Demotes these members for a few episodes. A restart ends the connection between them."""
+        site = self.site
+        site.log(f"demote {non_voting}")
+        self.operations.set_role(self.rng.choice(site.members), "non-voting", non_voting)
+        site.non_voting = non_voting
+        wait_voter_set(*(m.node for m in site.members if m not in non_voting))
+        self.operations.restart(non_voting[0], site.members)
+        for operation in (None, "release", None, "transfer"):
+            self.run_episode(next(faults), operation)
+        self.operations.set_role(self.rng.choice(site.members), "voting", non_voting)
+        site.non_voting = []
+        wait_voter_set(*(m.node for m in site.members))
+        self.settle()
+
     def check_calm_cluster(self) -> None:
         site = self.site
         site.log("calm: every member takes every lease")
@@ -213,6 +229,24 @@ class LongRun(unittest.TestCase):
                 driver.upgrade()
             while time.monotonic() - driver.site.began < SECONDS:
                 driver.run_round()
+
+
+@timed
+@needs_older
+@unittest.skipUnless(SECONDS, "runs in the long tier (CHAOS_S)")
+class MixedStar(unittest.TestCase):
+    def test_leases_survive_faults_with_both_releases_in_both_roles(self) -> None:
+        with open_site(pathlib.Path(OLDER)) as driver:
+            site = driver.site
+            new, old = site.members[:3], site.members[3:]
+            for m in new:
+                site.log(f"upgrade {m}")
+                m.build = BUILD
+                driver.operations.restart(m, site.members)
+            faults = itertools.cycle(driver.rng.sample(SMALL_FAULTS, len(SMALL_FAULTS)))
+            while not driver.episodes or time.monotonic() - site.began < SECONDS:
+                for non_voting in (new[1:], [new[0], old[0]], old):
+                    driver.run_star(non_voting, faults)
 
 
 class Verdicts(unittest.TestCase):

@@ -131,6 +131,7 @@ class ChaosSite(sites.Site):
         self.lock = threading.Lock()  # of the judge, and of Machine.competes
         self.machines: list[Machine] = []
         self.members: list[Machine] = []
+        self.non_voting: list[Machine] = []  # the members that keep this role between episodes
         self.exposed: list[Machine] = []  # their faults have ended in this episode
         self.is_judging = True
         self.is_legacy = False  # it was formed on release 96d1df0, which has no voter sets
@@ -213,12 +214,13 @@ class ChaosSite(sites.Site):
             self.judge.is_held(n, time.monotonic()) and not self.judge.is_exposed(n, time.monotonic()) for n in TERMS))
 
     def wait_connected(self, among: list[Machine] | None = None) -> None:
-        """Until these members have one snapshot, and each is connected to all the others."""
+        """Until these members have one snapshot, and are connected. Two non-voting ones only see each other."""
         among = among or self.members
         for m in among:
             others = {x.id for x in among if x is not m}
-            self.wait(f"{m} is connected to {among}", lambda m=m, others=others: others <= {
-                p["peer_id"] for p in m.node.ask("peer.list")["peers"]} & {
+            far = {x.id for x in self.non_voting if m in self.non_voting}
+            self.wait(f"{m} is connected to {among}", lambda m=m, others=others, far=far: others <= far.union(
+                p["peer_id"] for p in m.node.ask("peer.list")["peers"]) & {
                 p["peer_id"] for p in m.node.ask("member.list")["members"] if p["state"] == "online"})
         self.wait_same_snapshot(among)
         for m in among:
@@ -269,8 +271,8 @@ class ChaosSite(sites.Site):
                             m.restart_clients(now)
 
     def judge_records(self, lines: list[str], now: float) -> None:
-        members = self.members
-        self.judge.restart_clock(min(now, sorted(m.votes_from for m in members)[len(members) // 2]))
+        voters = [m for m in self.members if m not in self.non_voting]
+        self.judge.restart_clock(min(now, sorted(m.votes_from for m in voters)[len(voters) // 2]))
         for line in lines:
             grants = self.judge.grants
             self.judge.read_record(line)
