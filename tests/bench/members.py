@@ -4,7 +4,7 @@
     members.py       measures the time to form the cluster, the idle cost, and the time to detect a failure
     members.py 50    measures only this size
     members.py loss  counts the live members of 5 that each declares dead at 30 % packet loss, in the same ten minutes
-    members.py non-voting  measures the non-voting members of 50, of which 3 vote, at the same time as Serf
+    members.py non-voting  measures 50 members, of which 3 vote, at the same time as Serf; only non-voting ones fail
 
 All nodes start at once and join through the first. Traffic is measured at the interface, including the Ethernet, IP
 and UDP headers. Each round kills, freezes or disconnects a different member. A detection time is the median over the
@@ -46,7 +46,7 @@ def generate_cluster(cluster: Cluster, voters: int) -> None:
 
 class Ours:
     name = "p2posd"
-    unmeasured = 0  # the first so many nodes
+    spared = 0  # the first so many nodes never fail
     settle_s = 120  # a node sends extra requests just after it has joined
     rest_s = 10  # between two failures, because a series of them extends the timeouts
     gone = re.compile(r"action=member_offline .*?peer_id=(\w+)")
@@ -72,7 +72,7 @@ class Ours:
 
 
 class NonVoting(Ours):
-    unmeasured = VOTERS
+    spared = VOTERS
     settle_s = 30
 
     def prepare(self) -> None:
@@ -180,10 +180,10 @@ def start_all(program: Ours) -> float:
 
 def measure(kind: type[Ours], net: Net) -> dict[str, float]:
     with Cluster(len(net.hosts), hosts=net.hosts, netns=net.names) as cluster:
-        program, nodes = kind(cluster), cluster[kind.unmeasured:]
+        program, nodes = kind(cluster), cluster[kind.spared:]
         figures = {START: start_all(program)}
         time.sleep(program.settle_s)
-        figures |= idle(nodes)
+        figures |= idle(list(cluster))
         deaths = 0
         for how in ("killed", "frozen", "cut off"):
             took = []
@@ -235,7 +235,7 @@ def measure_fifty(kind: type[Ours]) -> dict[str, float]:
 def compare_non_voting() -> None:
     kinds: list[type[Ours]] = [NonVoting, Serf] if shutil.which("serf") else [NonVoting]
     with concurrent.futures.ProcessPoolExecutor(len(kinds)) as pool:
-        print_table("A NON-VOTING MEMBER OF 50", kinds, list(pool.map(measure_fifty, kinds)))
+        print_table("50 MEMBERS WITH 3 VOTERS", kinds, list(pool.map(measure_fifty, kinds)))
 
 
 def main() -> None:
