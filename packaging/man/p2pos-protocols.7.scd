@@ -30,7 +30,8 @@ and so is the response. The message formats are in _docs/internals/p2pos.md_ in 
 	Forwards the signed heartbeats of other members.
 
 */p2pos/roll/1.0.0*
-	Synchronizes heartbeats between neighbours in large clusters (anti-entropy).
+	Synchronizes heartbeats between neighbours in large clusters (anti-entropy). A voter also uses it to tell
+	non-voting members which of them are online.
 
 */p2pos/suspect/1.0.0*
 	Reports that a member does not respond. The report is not signed. The receiver probes the member itself.
