@@ -23,11 +23,10 @@
 /* Per response, about 50 ms of verification; after a full response, ask again. */
 #define HEARTBEAT_SYNC_ENTRIES_MAX 1024
 #define HEARTBEAT_SYNC_TEXT_MAX    (HEARTBEAT_SYNC_ENTRIES_MAX * HEARTBEAT_SYNC_ENTRY_BYTES * 4 / 3)
-#define HEARTBEAT_SYNC_REST_MAX    3072 /* the other fields, with a bitmap of 16,384 members */
-#define HEARTBEAT_SYNC_LIMITS                                                                                          \
-	{                                                                                                              \
-		HEARTBEAT_SYNC_TEXT_MAX + HEARTBEAT_SYNC_REST_MAX, 16, HEARTBEAT_SYNC_TEXT_MAX                         \
-	}
+#define HEARTBEAT_SYNC_BYTES_MAX   (HEARTBEAT_SYNC_TEXT_MAX + 3072) /* with a bitmap of 16,384 members */
+/* clang-format off */
+#define HEARTBEAT_SYNC_LIMITS      {HEARTBEAT_SYNC_BYTES_MAX, 16, HEARTBEAT_SYNC_TEXT_MAX}
+/* clang-format on */
 #define HEARTBEAT_SYNC_NONE        0 /* in `have`: any heartbeat of this member is wanted */
 /* A century. A "roster_ms" beyond it, in either direction, is invalid. */
 #define HEARTBEAT_SYNC_ROSTER_MS_MAX (INT64_C(36500) * 86400 * 1000)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A non-voting member of a star receives rosters. FRIEND, THIRD and the next vote, and each connection has the number
- * of its member. tests/sim/topology.c covers the exchange between real nodes. */
+/* A non-voting member of a star receives rosters. The three members from FRIEND on are the voters. Each connection has
+ * the number of its member. tests/sim/topology.c covers the exchange between real nodes. */
 #include "proto/p2pos/digest.h"
 #include "proto/p2pos/heartbeat_sync.h"
 #include "proto/p2pos/member_list.h"
