@@ -203,6 +203,19 @@ static void a_member_that_reaches_one_voter_stays_online_and_healthy(void **stat
 	town_free(t);
 }
 
+static void members_without_a_common_voter_see_each_other_until_one_fails(void **state)
+{
+	struct town *t = form_cluster(*state, seeds_first(), NULL);
+
+	for (unsigned i = 0; i < VOTERS; i++)
+		town_cut(t, i == 0 ? VOTERS : VOTERS + 1, i, true);
+	town_run(t, 150000);
+	assert_int_equal(town_count(t).downs, 0);
+	town_vanish(t, VOTERS);
+	AWAIT(t, DETECT_MS, all_count(t, t->o.nodes - 1));
+	town_free(t);
+}
+
 static void without_voters_the_others_find_each_other_and_can_be_promoted(void **state)
 {
 	struct town *t = form_cluster(*state, seeds_first(), NULL);
@@ -559,6 +572,7 @@ int main(void)
 		IN(star, a_star_forms_at_once_with_connections_to_the_voters_only),
 		IN(star, a_new_address_and_name_reach_all_members),
 		IN(star, a_member_that_reaches_one_voter_stays_online_and_healthy),
+		IN(star, members_without_a_common_voter_see_each_other_until_one_fails),
 		IN(star, without_voters_the_others_find_each_other_and_can_be_promoted),
 		IN(star, promoting_unreachable_members_makes_no_node_healthy),
 		IN(wide_star, idle_traffic_per_member_does_not_grow_with_the_star),
