@@ -12,7 +12,7 @@ SYSTEM="build size quick-lint text shell tidy web-lint asan-unit count sim asan-
 RELEASE="build large-model planted seeds full-asan fuzz full-deb debian-11 debian-12 debian-13 release-files
   guides slow-e2e fresh-booted fresh-container fresh-unstable fresh-ubuntu older-releases postgres-versions chaos"
 LONG="build long-asan-sim deep-tidy clang-build long-e2e asan-timed long-interop postgres long-chaos watchdog kernels arm64
-  image fleet long-debian mutants long-fuzz"
+  image fleet long-debian mutants long-fuzz large-star"
 BY_NAME="lint" # a group of stages
 
 # The schedule. The phases run one after the other, the lanes of a phase in parallel, and the comma-separated stages of
@@ -280,6 +280,7 @@ stage_chaos() { run_chaos 180 120; }
 # ---- the long tier
 
 stage_long_asan_sim() { build check-asan-sim; }
+stage_large_star() { build build/sim/topology && NODES=512 SIM_TEST='idle*' build/sim/topology; }
 stage_deep_tidy() { TIDY_DEEP=1 make -s lint-c; }
 stage_clang_build() { build CC=clang BUILD=build/clang all; }
 stage_postgres() {
