@@ -81,6 +81,9 @@ int64_t control_find_repeat_ms(int64_t left_ms, int64_t term_ms)
 	const int64_t fits_in_ms = lost_ms - term_ms / 32; /* early, because the step no longer fits after `lost_ms` */
 	const int64_t longest_ms = timeout_ms / 6;         /* most of the timeout must be left when a stall begins */
 
+	/* The lease has been extended beyond a term. Its next renewal normally comes before this repetition. */
+	if (left_ms > term_ms)
+		return control_step_ms(control_find_step(term_ms)) * 4 / 9;
 	if (lost_ms <= term_ms / 16)
 		return -1;
 	return fits_in_ms < longest_ms ? fits_in_ms : longest_ms;

@@ -49,8 +49,8 @@ uint8_t control_get_protocol(uint16_t family);
 int64_t control_step_ms(int step);
 /* The last step that is no longer than `ms`, or 0. */
 int control_find_step(int64_t ms);
-/* The steps are few, so a timeout can end well before the `left_ms` that remain. Returns the delay after which it must
- * be sent again, or -1 if it loses at most a sixteenth of the term. */
+/* The steps are few and a timeout is at most a term, so it can end well before the `left_ms` that remain. Returns the
+ * delay after which it must be sent again, or -1 if it loses at most a sixteenth of the term. */
 int64_t control_find_repeat_ms(int64_t left_ms, int64_t term_ms);
 
 struct control {

@@ -205,17 +205,11 @@ static void send_timeout(struct fence *f)
 {
 	int64_t now = process_now();
 	int64_t left_ms = f->deadline > now ? (f->deadline - now) / NS_PER_MS - CONTROL_TICKET_MS : 0;
-	int64_t repeat_ms;
-	int step;
+	const int64_t repeat_ms = control_find_repeat_ms(left_ms, f->o.term_ms);
+	const int step = control_find_step(earlier(left_ms, f->o.term_ms));
 
-	if (left_ms > f->o.term_ms) {
-		left_ms = f->o.term_ms;
-		f->renew_at = earlier(f->renew_at, now + left_ms / 3 * NS_PER_MS);
-	}
-	repeat_ms = control_find_repeat_ms(left_ms, f->o.term_ms);
 	if (repeat_ms >= 0)
 		f->renew_at = earlier(f->renew_at, now + repeat_ms * NS_PER_MS);
-	step = control_find_step(left_ms);
 	f->timeout_ms = control_step_ms(step);
 	enter_phase(f, PHASE_COMMAND_SENT);
 	for (size_t i = 0; i < f->family_count && !f->send_error; i++)

@@ -32,6 +32,24 @@ static void a_timeout_is_rounded_down_by_at_most_a_sixteenth_of_the_term(void **
 	}
 }
 
+/* The renewals of an adaptive lease come every third of the term, also while it has the longer term. */
+static void an_extended_lease_needs_no_repetition_between_its_renewals(void **state)
+{
+	(void)state;
+	for (int64_t left_ms = 1001; left_ms <= LEASE_SLOW_TERM_MS; left_ms++)
+		assert_true(control_find_repeat_ms(left_ms, 1000) > 1000 / 3);
+}
+
+static void the_timeout_of_an_extended_lease_is_repeated_in_its_first_half(void **state)
+{
+	(void)state;
+	for (int64_t term_ms = LEASE_TERM_MS_MIN; term_ms <= LEASE_TERM_MS_MAX; term_ms++) {
+		const int64_t timeout_ms = control_step_ms(control_find_step(term_ms));
+
+		assert_in_range(control_find_repeat_ms(term_ms + 1, term_ms), 1, timeout_ms / 2);
+	}
+}
+
 static void every_step_has_a_command_and_expires(void **state)
 {
 	(void)state;
@@ -45,6 +63,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_timeout_is_rounded_down_by_at_most_a_sixteenth_of_the_term),
+		cmocka_unit_test(an_extended_lease_needs_no_repetition_between_its_renewals),
+		cmocka_unit_test(the_timeout_of_an_extended_lease_is_repeated_in_its_first_half),
 		cmocka_unit_test(every_step_has_a_command_and_expires),
 	};
 
