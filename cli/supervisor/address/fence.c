@@ -51,7 +51,8 @@ struct fence {
 	struct copies copies[FAMILIES_MAX];
 	size_t family_count;
 	const char *gap;
-	int64_t survey_at, watch_at;
+	int64_t survey_at;
+	int64_t watch_at, watch_by;
 	uint32_t generation;       /* of the ruleset, before the restorer last began */
 	bool may_have_connections; /* the restorer has not deleted them since the addresses were last held */
 	struct restorer restorer;
@@ -161,6 +162,7 @@ static void watch_ruleset(struct fence *f)
 	uint32_t generation = f->generation;
 
 	f->watch_at = process_now() + WATCH_MS * NS_PER_MS;
+	f->watch_by = f->watch_at + WATCH_MS * NS_PER_MS;
 	(void)nft_read_generation(f->control.queries, &generation);
 	if (generation == f->generation && !must_delete_connections(f))
 		return;
@@ -344,6 +346,9 @@ void fence_allow_until(struct fence *f, int64_t deadline)
 	if (must_delete_connections(f))
 		(void)begin_restoring(f);
 	advance_renewal(f);
+	/* A watch that is due soon shares the wakeup of this renewal. */
+	if (f->watch_by - process_now() < WATCH_MS / 2 * NS_PER_MS)
+		f->watch_by = f->watch_at;
 }
 
 void fence_block(struct fence *f)
@@ -365,7 +370,7 @@ void fence_step(struct fence *f)
 /* Most supervisors wake for something else before the watch is overdue. */
 int64_t fence_wakeup(const struct fence *f)
 {
-	return earlier(f->wakeup, f->watch_at + WATCH_MS * NS_PER_MS);
+	return earlier(f->wakeup, f->watch_by);
 }
 
 int fence_error(const struct fence *f)
