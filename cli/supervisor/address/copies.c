@@ -8,12 +8,16 @@
 
 struct copies copies_make(enum control_format format, uint16_t family)
 {
-	return (struct copies){.format = format, .family = family, .own = RULESET_COPIES};
+	struct copies c = {.format = format, .family = family, .own = RULESET_COPIES};
+
+	for (enum ruleset_copy copy = 0; copy < RULESET_COPIES; copy++)
+		c.tables[copy] = ruleset_name_table(format, family, copy);
+	return c;
 }
 
 struct nft_table copies_name_table(const struct copies *c, enum ruleset_copy copy)
 {
-	return ruleset_name_table(c->format, c->family, copy);
+	return c->tables[copy];
 }
 
 void copies_inherit(struct mnl_socket *s, struct copies *c)

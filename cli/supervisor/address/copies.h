@@ -16,6 +16,7 @@
 struct copies {
 	enum control_format format;
 	uint16_t family;
+	struct nft_table tables[RULESET_COPIES];
 	bool exists[RULESET_COPIES]; /* at the last survey */
 	enum ruleset_copy own;       /* of this process; RULESET_COPIES if it has none */
 };

@@ -3,6 +3,7 @@
 
 #include <arpa/inet.h>
 #include <assert.h>
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <libmnl/libmnl.h>
@@ -348,54 +349,59 @@ bool nft_owns_table(struct mnl_socket *s, const struct nft_table *t)
 	return port != 0 && port == mnl_socket_get_portid(s);
 }
 
-static int parse_elements(const struct nlmsghdr *h, void *set)
+/* Each renewal of the fence reads four elements, so these queries allocate nothing. */
+static struct nlmsghdr *begin_element_query(struct query *q, const struct nft_table *t, const char *set, uint16_t flags)
 {
-	return nftnl_set_elems_nlmsg_parse(h, set) < 0 ? MNL_CB_ERROR : MNL_CB_OK;
+	struct nlmsghdr *h = nftnl_nlmsg_build_hdr(q->bytes, NFT_MSG_GETSETELEM, t->family, flags, 0);
+
+	mnl_attr_put_strz(h, NFTA_SET_ELEM_LIST_TABLE, t->name);
+	mnl_attr_put_strz(h, NFTA_SET_ELEM_LIST_SET, set);
+	return h;
 }
 
-/* Without keys, all elements are read. */
-static int visit_elements(struct mnl_socket *s, const struct nft_table *t, const char *name, struct nft_keys keys,
-	int (*visit)(struct nftnl_set_elem *element, void *arg), void *arg)
+static void put_key(struct nlmsghdr *h, const void *key, size_t size)
 {
-	struct nftnl_set *wanted = nft_require(nftnl_set_alloc()), *found = nft_require(nftnl_set_alloc());
-	struct query q = {0};
-	struct nlmsghdr *h =
-		nftnl_nlmsg_build_hdr(q.bytes, NFT_MSG_GETSETELEM, t->family, keys.count ? 0 : NLM_F_DUMP, 0);
-	int error;
+	struct nlattr *element = mnl_attr_nest_start(h, NFTA_LIST_ELEM);
+	struct nlattr *data = mnl_attr_nest_start(h, NFTA_SET_ELEM_KEY);
 
-	nftnl_set_set_str(wanted, NFTNL_SET_TABLE, t->name);
-	nftnl_set_set_str(wanted, NFTNL_SET_NAME, name);
-	for (size_t i = 0; i < keys.count; i++)
-		add_element(wanted, (const char *)keys.bytes + i * keys.size, keys.size);
-	nftnl_set_elems_nlmsg_build_payload(h, wanted);
-	error = exchange(s, h, h->nlmsg_len, keys.count ? keys.count : UNKNOWN_COUNT, parse_elements, found);
-	if (!error)
-		(void)nftnl_set_elem_foreach(found, visit, arg);
-	nftnl_set_free(wanted);
-	nftnl_set_free(found);
-	return error;
+	mnl_attr_put(h, NFTA_DATA_VALUE, size, key);
+	mnl_attr_nest_end(h, data);
+	mnl_attr_nest_end(h, element);
 }
 
-static int add_timeout(struct nftnl_set_elem *element, void *arg)
+/* Each key has its own reply. */
+static int parse_timeout(const struct nlmsghdr *h, void *arg)
 {
+	const struct nlattr *list = nft_find_attribute(h, NFTA_SET_ELEM_LIST_ELEMENTS);
+	const struct nlattr *left = nft_find_nested(nft_find_nested(list, NFTA_LIST_ELEM), NFTA_SET_ELEM_EXPIRATION);
+	const int64_t ms = left ? (int64_t)be64toh(mnl_attr_get_u64(left)) : 0;
 	struct nft_timeouts *timeouts = arg;
-	int64_t ms = 0;
 
-	if (nftnl_set_elem_is_set(element, NFTNL_SET_ELEM_EXPIRATION))
-		ms = (int64_t)nftnl_set_elem_get_u64(element, NFTNL_SET_ELEM_EXPIRATION);
 	if (timeouts->count == 0 || ms < timeouts->shortest_ms)
 		timeouts->shortest_ms = ms;
 	if (ms > timeouts->longest_ms)
 		timeouts->longest_ms = ms;
 	timeouts->count++;
-	return 0;
+	return MNL_CB_OK;
 }
 
 int nft_read_elements(struct mnl_socket *s, const struct nft_table *t, const char *set, struct nft_keys keys,
 	struct nft_timeouts *timeouts)
 {
+	struct query q = {0};
+	struct nlmsghdr *h = begin_element_query(&q, t, set, 0);
+	struct nlattr *list = mnl_attr_nest_start(h, NFTA_SET_ELEM_LIST_ELEMENTS);
+
 	assert(keys.count > 0 && keys.count <= NFT_KEYS_MAX && keys.size <= 16);
-	return visit_elements(s, t, set, keys, add_timeout, timeouts);
+	for (size_t i = 0; i < keys.count; i++)
+		put_key(h, (const char *)keys.bytes + i * keys.size, keys.size);
+	mnl_attr_nest_end(h, list);
+	return exchange(s, h, h->nlmsg_len, keys.count, parse_timeout, timeouts);
+}
+
+static int parse_elements(const struct nlmsghdr *h, void *set)
+{
+	return nftnl_set_elems_nlmsg_parse(h, set) < 0 ? MNL_CB_ERROR : MNL_CB_OK;
 }
 
 struct key_visitor {
@@ -417,10 +423,18 @@ static int visit_key(struct nftnl_set_elem *element, void *arg)
 int nft_list_elements(struct mnl_socket *s, const struct nft_table *t, const char *set,
 	void (*visit)(const void *key, size_t size, void *arg), void *arg)
 {
+	struct query q = {0};
+	const struct nlmsghdr *h = begin_element_query(&q, t, set, NLM_F_DUMP);
 	int error = EINTR;
 
-	for (int i = 0; i < DUMP_TRIES && error == EINTR; i++)
-		error = visit_elements(s, t, set, (struct nft_keys){0}, visit_key, &(struct key_visitor){visit, arg});
+	for (int i = 0; i < DUMP_TRIES && error == EINTR; i++) {
+		struct nftnl_set *found = nft_require(nftnl_set_alloc());
+
+		error = nft_request(s, h, parse_elements, found);
+		if (!error)
+			(void)nftnl_set_elem_foreach(found, visit_key, &(struct key_visitor){visit, arg});
+		nftnl_set_free(found);
+	}
 	return error == ENOENT ? 0 : error;
 }
 
