@@ -183,7 +183,7 @@ static ssize_t receive(struct rpc_client *cl, void *to, size_t size)
 	struct iovec part = {to, size};
 	struct msghdr m = {.msg_iov = &part, .msg_iovlen = 1, .msg_control = control,
 		.msg_controllen = sizeof(control)};
-	ssize_t n = recvmsg(cl->fd, &m, MSG_CMSG_CLOEXEC);
+	ssize_t n = recvmsg(cl->fd, &m, MSG_CMSG_CLOEXEC | MSG_DONTWAIT);
 	struct cmsghdr *c = n > 0 ? CMSG_FIRSTHDR(&m) : NULL;
 
 	if (c && c->cmsg_level == SOL_SOCKET && c->cmsg_type == SCM_RIGHTS && c->cmsg_len == CMSG_LEN(sizeof(int))) {
@@ -194,16 +194,27 @@ static ssize_t receive(struct rpc_client *cl, void *to, size_t size)
 	return n;
 }
 
+/* Buffers what has arrived, without waiting. Returns 0, P2P_ERR_TIMEOUT if nothing has, or P2P_ERR_CLOSED. */
+static int read_socket(struct rpc_client *cl)
+{
+	uint8_t chunk[65536];
+	ssize_t n = receive(cl, chunk, sizeof(chunk));
+
+	if (n < 0 && (errno == EINTR || errno == EAGAIN))
+		return P2P_ERR_TIMEOUT;
+	if (n <= 0)
+		return P2P_ERR_CLOSED;
+	rpc_lines_feed(&cl->lines, bytes_of(chunk, (size_t)n));
+	return 0;
+}
+
 /* One line of the daemon, or P2P_ERR_TIMEOUT, P2P_ERR_CLOSED, P2P_ERR_PROTOCOL. */
 static int next_reply(struct rpc_client *cl, int64_t until, struct rpc_reply *ret)
 {
-	uint8_t chunk[65536];
-
 	for (;;) {
 		struct pollfd p = {.fd = cl->fd, .events = POLLIN};
 		struct bytes line;
 		int64_t left = until < 0 ? -1 : until - cli_clock_ms();
-		ssize_t n;
 		int got = rpc_lines_next(&cl->lines, &line);
 
 		if (got < 0)
@@ -214,12 +225,8 @@ static int next_reply(struct rpc_client *cl, int64_t until, struct rpc_reply *re
 			return P2P_ERR_TIMEOUT;
 		if (poll(&p, 1, left < 0 || left > INT32_MAX ? -1 : (int)left) <= 0)
 			continue;
-		n = receive(cl, chunk, sizeof(chunk));
-		if (n < 0 && (errno == EINTR || errno == EAGAIN))
-			continue;
-		if (n <= 0)
+		if (read_socket(cl) == P2P_ERR_CLOSED)
 			return P2P_ERR_CLOSED;
-		rpc_lines_feed(&cl->lines, bytes_of(chunk, (size_t)n));
 	}
 }
 
@@ -477,6 +484,22 @@ int rpc_ask(struct cli *c, const char *method, json_t *take_params, long long *r
 	return code;
 }
 
+int rpc_ask_encoded(struct cli *c, const char *method, const char *params, long long *ret_id)
+{
+	char line[2 * RPC_ENCODED_SIZE];
+	int code = ensure_connected(c, 0, false), len;
+
+	if (code)
+		return code;
+	len = snprintf(line, sizeof(line), "{\"jsonrpc\":\"2.0\",\"id\":%lld,\"method\":\"%s\",\"params\":%s}\n",
+		++c->client->last_id, method, params);
+	assert(len > 0 && (size_t)len < sizeof(line));
+	if (send_all(c->client->fd, bytes_of(line, (size_t)len)))
+		return CLI_UNAVAILABLE;
+	*ret_id = c->client->last_id;
+	return 0;
+}
+
 int rpc_ask_with_files(struct cli *c, const char *method, json_t *take_params, const int *files, size_t count,
 	long long *ret_id)
 {
@@ -510,6 +533,8 @@ int rpc_next_reply(struct cli *c, struct rpc_reply *ret)
 		json_array_remove(c->client->events, 0);
 		return 0;
 	}
-	err = next_reply(c->client, cli_clock_ms() + 1, ret);
+	err = rpc_has_more(c) ? 0 : read_socket(c->client);
+	if (!err) /* the caller does not sleep while a line is incomplete, so this waits briefly for the rest */
+		err = next_reply(c->client, cli_clock_ms() + 1, ret);
 	return err == P2P_ERR_TIMEOUT ? CLI_TEMPFAIL : err ? CLI_UNAVAILABLE : 0;
 }

@@ -47,6 +47,11 @@ int rpc_call_for_reply(struct cli *c, const char *method, json_t *take_params, i
  * the answer will bear, or an exit code without a word. */
 int rpc_ask(struct cli *c, const char *method, json_t *take_params, long long *ret_id);
 
+/* Like rpc_ask(), for a request that is repeated often. `params` is a JSON object in text form, which together with
+ * `method` must be shorter than RPC_ENCODED_SIZE. */
+#define RPC_ENCODED_SIZE 192
+int rpc_ask_encoded(struct cli *c, const char *method, const char *params, long long *ret_id);
+
 /* Like rpc_ask(), and passes up to RPC_FILES_MAX open descriptors with the request. They stay the caller's. */
 #define RPC_FILES_MAX 2
 int rpc_ask_with_files(struct cli *c, const char *method, json_t *take_params, const int *files, size_t count,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/lease/lease_link.h"
 
-#include <poll.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -151,9 +151,13 @@ static bool awaits_only_renewal(const struct lease_link *l)
 	return l->is_granted && has_short_term(l) && !l->held.is_unconfirmed && !l->lacks_renewal;
 }
 
-static json_t *make_renewal_params(const struct lease_link *l)
+/* The daemon has granted this name, so it is short and needs no escaping. */
+static int send_renewal(struct lease_link *l)
 {
-	return json_pack("{s:s, s:I}", "lease", l->o.lease, "wait_ms", (json_int_t)l->o.term_ms);
+	char params[RPC_ENCODED_SIZE];
+
+	(void)snprintf(params, sizeof(params), "{\"lease\":\"%s\",\"wait_ms\":%" PRId64 "}", l->o.lease, l->o.term_ms);
+	return rpc_ask_encoded(l->o.c, "lease.renewal", params, &l->request_id);
 }
 
 static json_t *make_leave_params(const struct lease_link *l)
@@ -222,7 +226,7 @@ static void send_request(struct lease_link *l)
 	case REQUEST_SUBSCRIBE: code = rpc_ask(c, "events.subscribe", make_subscribe_params(l), &l->request_id); break;
 	case REQUEST_TAKE: code = send_take(l); break;
 	case REQUEST_GET: code = rpc_ask(c, "lease.get", make_get_params(l), &l->request_id); break;
-	case REQUEST_RENEWAL: code = rpc_ask(c, "lease.renewal", make_renewal_params(l), &l->request_id); break;
+	case REQUEST_RENEWAL: code = send_renewal(l); break;
 	case REQUEST_LEAVE: code = rpc_ask(c, "lease.leave", make_leave_params(l), &l->request_id); break;
 	case REQUEST_ALERT:
 		l->needs_alert = false;
@@ -469,14 +473,14 @@ static void drop_reply(struct lease_link *l)
 /* Returns false if nothing has arrived. */
 static bool read_daemon(struct lease_link *l, struct lease_link_event *e)
 {
-	struct pollfd p = {rpc_fd(l->o.c), POLLIN, 0};
+	const int fd = rpc_fd(l->o.c);
 	int code;
 
-	if (p.fd < 0 && l->state != LINK_DOWN) { /* the owner's own request failed */
+	if (fd < 0 && l->state != LINK_DOWN) { /* the owner's own request failed */
 		disconnect(l);
 		return true;
 	}
-	if (p.fd < 0 || (!rpc_has_more(l->o.c) && poll(&p, 1, 0) <= 0))
+	if (fd < 0)
 		return false;
 	code = rpc_next_reply(l->o.c, &l->reply);
 	if (code == CLI_UNAVAILABLE)

@@ -4,9 +4,11 @@ import contextlib
 import fcntl
 import re
 import select
+import shutil
 import signal
 import socket
 import struct
+import unittest
 from collections.abc import Iterator
 
 from lib.abilities import needs
@@ -22,6 +24,7 @@ from p2pos import OLDER, P2POSCTL, needs_older, run, skip_unless_older_has, time
 OTHERS = ("10.77.0.101", "10.77.0.102")
 TICKET, RELEASE, LONG_RENEWAL = FENCE_BLOCK - 2, FENCE_BLOCK - 1, FENCE_BLOCK + 22
 ETH_P_ARP, IP_FREEBIND = 0x0806, 15
+RENEWAL_CALLS = 19  # 12 for the fence, 2 for the lifetime, 3 for the control socket, the timer and the poll
 
 
 class Case(AddressCase):
@@ -195,6 +198,25 @@ class Fence(Case):
         self.start("--term", "1s")
         wait_until("more than 700 ms are left",
                    lambda: re.search(r"expires [789]\d\dms", self.read_set("inet p2pos_fence2", "held4")))
+
+    @timed
+    @needs("ptrace")
+    @unittest.skipUnless(shutil.which("strace"), "needs strace")
+    def test_a_renewal_needs_one_wakeup_and_few_system_calls(self):
+        """Announcements and stalls add calls, so this waits for a renewal without them."""
+        supervisor = self.supervise(0, "--address", V4, "--term", "1s")
+        self.wait_served(0, [V4])
+        trace = self.cluster.dir / "trace"
+        trace.touch()
+        strace = ["strace", "-qs80", "-e", "trace=%net,%desc", "-o", trace, "-p", supervisor.pid]
+        self.addCleanup(self.end, self.servers[0].start_program(strace, self.cluster.dir / "strace.log"))
+
+        def list_single_wakeups() -> list[str]:
+            return [calls for calls in trace.read_text().split("lease.renewal")[1:-1] if calls.count("poll(") == 1]
+        wait_until("a renewal needs few calls",
+                   lambda: any(calls.count("\n") <= RENEWAL_CALLS for calls in list_single_wakeups()))
+        wait_until("the check of the ruleset shares the wakeup of a renewal",
+                   lambda: any(re.search("NFT_MSG_GETGEN|type=0xa10", calls) for calls in list_single_wakeups()))
 
     def test_the_rules_are_short_and_do_not_turn_on_connection_tracking(self):
         self.start(*LONG_TERM)
