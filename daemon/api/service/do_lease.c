@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* do_lease.c: the lease.* methods, except those for stored values, and lease events. */
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -21,6 +23,8 @@
 #define PROGRESS_MS_MIN 100
 #define WAIT_MS_MAX     30000
 #define EXPLAINED_MAX   16 /* leases that explain mentions; lease.list has all */
+
+#define RENEWAL_SIZE 256 /* more than the longest result of lease.renewal */
 
 /* ---- events ---- */
 
@@ -180,7 +184,8 @@ struct answer *control_lease_name_param(struct call *c, const char **ret)
 	return NULL;
 }
 
-static json_t *shape_own_lease(const struct control *c, const char *name, bool is_mine, int64_t waited_ms)
+static void reply_with_lease(
+	struct ticket *t, const struct control *c, const char *name, bool is_mine, int64_t waited_ms)
 {
 	struct leases_view v;
 	json_t *lease;
@@ -192,7 +197,7 @@ static json_t *shape_own_lease(const struct control *c, const char *name, bool i
 	json_object_set_new(lease, "unconfirmed", json_boolean(v.needs_confirmation));
 	if (c->node->is_stopping)
 		json_object_set_new(lease, "stopping", json_true());
-	return lease;
+	ticket_ok(t, lease);
 }
 
 struct answer *do_LEASE_GET(struct call *c)
@@ -208,20 +213,32 @@ struct answer *do_LEASE_GET(struct call *c)
 		return answer;
 	if (call_flag(c, "confirm"))
 		lease_clients_confirm(client, name);
-	return lease_clients_await_renewal(c, name, (int64_t)wait_ms, shape_own_lease);
+	return lease_clients_await_renewal(c, name, (int64_t)wait_ms, reply_with_lease);
 }
 
-static json_t *shape_renewal(const struct control *c, const char *name, bool is_mine, int64_t waited_ms)
+/* Each service gets this result three times a second, so it is written as text. */
+static void reply_with_renewal(
+	struct ticket *t, const struct control *c, const char *name, bool is_mine, int64_t waited_ms)
 {
+	char token[sizeof("18446744073709551615")] = "null", promise[2 * LEASE_PROMISE_BYTES] = "null";
+	char text[RENEWAL_SIZE];
 	struct leases_view v;
+	json_t *own;
 
 	(void)lease_drive_get(c->node->leases, name, &v);
 	if (!is_mine || v.state != LEASES_HELD)
 		v = (struct leases_view){0};
-	return json_pack("{s:o, s:I, s:I, s:I, s:b, s:o}", "token",
-		v.token ? json_integer((json_int_t)v.token) : json_null(), "left_ms", (json_int_t)v.left_ms, "hard_ms",
-		(json_int_t)v.hard_ms, "waited_ms", (json_int_t)waited_ms, "pinned", v.is_pinned, "promise",
-		shape_promise(&v.own));
+	if (v.token)
+		(void)snprintf(token, sizeof(token), "%" PRIu64, v.token);
+	own = shape_promise(&v.own);
+	if (json_is_string(own))
+		(void)snprintf(promise, sizeof(promise), "\"%s\"", json_string_value(own));
+	json_decref(own);
+	(void)snprintf(text, sizeof(text),
+		"{\"token\":%s,\"left_ms\":%" PRId64 ",\"hard_ms\":%" PRId64 ",\"waited_ms\":%" PRId64
+		",\"pinned\":%s,\"promise\":%s}",
+		token, v.left_ms, v.hard_ms, waited_ms, v.is_pinned ? "true" : "false", promise);
+	ticket_ok_text(t, bytes_str(text));
 }
 
 struct answer *do_LEASE_RENEWAL(struct call *c)
@@ -234,7 +251,7 @@ struct answer *do_LEASE_RENEWAL(struct call *c)
 		refused = call_uint(c, "wait_ms", 0, WAIT_MS_MAX, 0, &wait_ms);
 	if (refused)
 		return refused;
-	return lease_clients_await_renewal(c, name, (int64_t)wait_ms, shape_renewal);
+	return lease_clients_await_renewal(c, name, (int64_t)wait_ms, reply_with_renewal);
 }
 
 /* ---- taking ---- */

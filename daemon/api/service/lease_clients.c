@@ -35,7 +35,7 @@ struct record {
 
 	mono_t reported_until;     /* the end of the lease, as the client last read it */
 	struct ticket *ticket; /* a call that waits for a later end; may be NULL */
-	lease_shape_fn *shape; /* of its result */
+	lease_reply_fn *reply; /* answers it */
 	mono_t asked_at, answer_by;
 };
 
@@ -72,7 +72,7 @@ static void answer_waiting_get(struct record *r)
 
 	r->ticket = NULL;
 	if (ticket)
-		ticket_ok(ticket, r->shape(r->control, r->name, r->client != NULL, waited_ms));
+		r->reply(ticket, r->control, r->name, r->client != NULL, waited_ms);
 }
 
 static bool has_news(const struct record *r, const struct leases_view *v)
@@ -268,26 +268,30 @@ bool lease_clients_leave(struct client *client, const char *name, const struct p
 	return true;
 }
 
-struct answer *lease_clients_await_renewal(struct call *c, const char *name, int64_t wait_ms, lease_shape_fn *shape)
+struct answer *lease_clients_await_renewal(struct call *c, const char *name, int64_t wait_ms, lease_reply_fn *reply)
 {
 	struct control *control = call_client(c)->control;
 	struct record *r = find_own_record(call_client(c), name);
 	mono_t now = loop_clock(control->loop);
 	struct leases_view v;
-	struct answer *later;
+	struct ticket *ticket;
+	struct answer *later = call_later(c, &ticket);
 
-	if (!r)
-		return call_ok(c, shape(control, name, false, 0));
+	if (!r) {
+		reply(ticket, control, name, false, 0);
+		return later;
+	}
 	(void)lease_drive_get(control->node->leases, name, &v);
 	if (wait_ms == 0 || r->ticket || has_news(r, &v)) {
 		note_progress(r, &v, loop_now(control->loop));
 		schedule_review(r, loop_now(control->loop));
-		return call_ok(c, shape(control, name, true, 0));
+		reply(ticket, control, name, true, 0);
+		return later;
 	}
 	r->asked_at = now;
 	r->answer_by = mono_add_ms(now, wait_ms);
-	r->shape = shape;
-	later = call_later(c, &r->ticket);
+	r->reply = reply;
+	r->ticket = ticket;
 	schedule_review(r, mono_min(r->due, r->answer_by));
 	return later;
 }

@@ -30,12 +30,13 @@ int lease_clients_add(struct client *client, const char *name, const struct leas
  * client does not own the name. */
 bool lease_clients_leave(struct client *client, const char *name, const struct peer_id *next);
 
-/* Builds the result of lease.get or of lease.renewal. */
-typedef json_t *lease_shape_fn(const struct control *c, const char *name, bool is_mine, int64_t waited_ms);
+/* Answers `t` with the result of lease.get or of lease.renewal. */
+typedef void lease_reply_fn(
+	struct ticket *t, const struct control *c, const char *name, bool is_mine, int64_t waited_ms);
 
 /* Answers when the caller's lease has been renewed or lost, after `wait_ms` at most, and at once if there is nothing to
  * wait for. The call and the wait count as progress. */
-struct answer *lease_clients_await_renewal(struct call *c, const char *name, int64_t wait_ms, lease_shape_fn *shape);
+struct answer *lease_clients_await_renewal(struct call *c, const char *name, int64_t wait_ms, lease_reply_fn *reply);
 /* A lease may have been renewed. */
 void lease_clients_check_renewals(struct control *c);
 
