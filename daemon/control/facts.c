@@ -7,7 +7,6 @@
 #include "daemon/cluster/services.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
-#include "proto/diagnose/tolerance.h"
 #include "proto/service/postgres/outlook.h"
 
 static const char *name_peer(const struct control_node *n, const struct peer_id *peer, char id[PEER_ID_TEXT_SIZE])
@@ -79,13 +78,9 @@ struct node_facts facts_collect_members(const struct control_node *n)
 	return collect_cluster(n, false);
 }
 
-json_t *facts_describe_forecast(const struct control_node *n)
+struct node_facts facts_collect_services(const struct control_node *n)
 {
-	struct node_facts f = collect_cluster(n, true);
-	json_t *forecast = tolerance_describe(&f);
-
-	node_facts_deinit(&f);
-	return forecast;
+	return collect_cluster(n, true);
 }
 
 size_t facts_count_cut_off(const struct control_node *n)

@@ -8,11 +8,11 @@
 
 /* The result needs node_facts_deinit(). */
 struct node_facts facts_collect(const struct control_node *n);
+/* The same without leases. */
+struct node_facts facts_collect_services(const struct control_node *n);
 /* The same without services and leases. */
 struct node_facts facts_collect_members(const struct control_node *n);
 
-/* A new object for the field `forecast` of node.status. */
-json_t *facts_describe_forecast(const struct control_node *n);
 /* For the field `cut_off_by_restart` of member.list. */
 size_t facts_count_cut_off(const struct control_node *n);
 

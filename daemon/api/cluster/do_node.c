@@ -33,6 +33,7 @@
 #include "proto/base/text.h"
 #include "proto/cluster/trust.h"
 #include "proto/diagnose/explain.h"
+#include "proto/diagnose/tolerance.h"
 #include "proto/diagnose/verdict.h"
 
 #define DAY_SEC 86400
@@ -151,6 +152,7 @@ json_t *node_status_build(struct control *c)
 	wall_t wall = loop_wall(n->loop);
 	json_t *alerts = alerts_json(&c->alerts, &view, wall), *wss = wss_status_json(n, alerts);
 	json_t *status, *services = n->services ? service_status_list_brief(n) : NULL;
+	struct node_facts facts = facts_collect_services(n);
 	struct findings *findings;
 	struct around around;
 
@@ -158,7 +160,7 @@ json_t *node_status_build(struct control *c)
 	findings = around_add_alerts(c, &around, alerts);
 	add_admin_alert(n, alerts);
 	lease_status_add_alerts(n, alerts);
-	network_status_add_alerts(n, alerts);
+	network_status_add_alerts(n, &facts, alerts);
 	quota_status_add_alerts(n, alerts);
 	stall_status_add_alerts(c, &view, alerts);
 	service_clients_add_alerts(c, alerts);
@@ -172,7 +174,8 @@ json_t *node_status_build(struct control *c)
 	json_object_set_new(status, "proxy", serialize_proxy(n));
 	job_status_add(n, status);
 	trust_status_add(n, &view, status);
-	json_object_set_new(status, "forecast", facts_describe_forecast(n));
+	json_object_set_new(status, "forecast", tolerance_describe(&facts));
+	node_facts_deinit(&facts);
 	json_object_update_new(status, verdict_assess(status, services, findings));
 	free(findings);
 	json_decref(services);

@@ -18,15 +18,6 @@ static const char *name_peer(const struct control_node *n, const struct peer_id 
 	return name ? name : peer_id_text(peer, id);
 }
 
-static bool find_dependency(const struct control_node *n, struct relay_dependency *ret)
-{
-	struct node_facts facts = facts_collect_members(n);
-	const bool is_found = tolerance_find_relay_dependency(&facts, ret);
-
-	node_facts_deinit(&facts);
-	return is_found;
-}
-
 static json_t *describe_dependency(const struct control_node *n, const struct relay_dependency *d)
 {
 	char relay[PEER_ID_TEXT_SIZE], voter[PEER_ID_TEXT_SIZE];
@@ -59,13 +50,13 @@ static json_t *describe_failure(const struct control_node *n, const struct netwo
 	return text;
 }
 
-void network_status_add_alerts(const struct control_node *n, json_t *alerts)
+void network_status_add_alerts(const struct control_node *n, const struct node_facts *facts, json_t *alerts)
 {
 	struct network_summary all[PATH_ADDRESSES_MAX];
 	size_t count = n->networks ? path_drive_summarize(n->networks, all) : 0;
 	struct relay_dependency dependency;
 
-	if (find_dependency(n, &dependency))
+	if (tolerance_find_relay_dependency(facts, &dependency))
 		add_alert(alerts, "quorum_needs_relay", describe_dependency(n, &dependency), json_null());
 	for (size_t i = 0; i < count; i++)
 		if (all[i].down > 0)
@@ -86,11 +77,13 @@ void network_status_explain(const struct control_node *n, json_t *result)
 {
 	struct network_summary all[PATH_ADDRESSES_MAX];
 	size_t count = n->networks ? path_drive_summarize(n->networks, all) : 0;
+	struct node_facts facts = facts_collect_members(n);
 	struct relay_dependency dependency;
 
-	if (find_dependency(n, &dependency))
+	if (tolerance_find_relay_dependency(&facts, &dependency))
 		add_explanation(result, describe_dependency(n, &dependency),
 			json_string("allow direct connections between the voters, or provide a second relay"));
+	node_facts_deinit(&facts);
 	for (size_t i = 0; i < count; i++) {
 		json_t *remedy;
 

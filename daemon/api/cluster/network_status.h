@@ -7,8 +7,10 @@
 
 #include "daemon/control/face.h"
 
+struct node_facts;
+
 /* Appends one alert for each network that has a path down, and one if quorum depends on a single relay. */
-void network_status_add_alerts(const struct control_node *n, json_t *alerts);
+void network_status_add_alerts(const struct control_node *n, const struct node_facts *facts, json_t *alerts);
 /* Adds the same to the notes of node.explain, and a remedy. */
 void network_status_explain(const struct control_node *n, json_t *result);
 
