@@ -59,7 +59,9 @@ void founding_note_members(struct leases *l)
 void founding_note_poll(struct leases *l)
 {
 	struct voters *v = l->voters;
+	const struct voter_set *link = &v->config.voters;
 
+	v->is_quorum_lost = round_count(&v->round, link->ids, link->count, round_has_lost_state).is_reached;
 	v->has_foreign_member = round_find_outcome(l, PEER_FOREIGN) != NULL;
 	v->are_all_lost = count_voting(l, round_has_lost_state).votes == l->member_count;
 	v->is_stranded = false;
@@ -96,18 +98,20 @@ void founding_note_recovery(struct leases *l)
 	value_copy_forget(l);
 }
 
-bool founding_is_alone_in_link(const struct leases *l)
+bool founding_has_unchecked_link(const struct leases *l)
 {
 	const struct voters *v = l->voters;
 
 	if (v->standing != VOTER_LOST || v->is_recovered)
 		return false;
-	return v->config.voters.count == 1 && voter_set_has(&v->config.voters, &l->self);
+	return voter_set_has(&v->config.voters, &l->self);
 }
 
 bool founding_may_have_successor(const struct leases *l)
 {
-	return founding_is_alone_in_link(l) && !voters_are_members(l);
+	if (!founding_has_unchecked_link(l))
+		return false;
+	return l->voters->is_quorum_lost && !voters_are_members(l);
 }
 
 static bool knows_no_later_link(const struct round *r, const struct round_peer *p)

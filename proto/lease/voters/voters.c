@@ -247,8 +247,8 @@ void voters_handle_list(struct leases *l, bool members_changed, mono_t now)
 		handover_note_members(l);
 		mirror_refresh(l, now);
 		founding_note_members(l);
-		/* The link of its backup would seem current if it became the only voter again. */
-		if (founding_is_alone_in_link(l) && l->member_count > 0 && !lease_is_voting(l, &l->self))
+		/* The link of its backup would seem current if its voters were appointed again. */
+		if (founding_has_unchecked_link(l) && l->member_count > 0 && !lease_is_voting(l, &l->self))
 			voters_forget_chain(l, now);
 		v->is_blocked = false;
 		v->old_node = PEER_ID_NONE;

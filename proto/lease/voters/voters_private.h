@@ -39,6 +39,7 @@ struct voters {
 	bool has_seen_lost_link; /* a non-voting member has shown that the members are the voters */
 	bool has_foreign_member; /* in the last poll, a voting member spoke no lease protocol */
 	bool are_all_lost;       /* in the last poll, every voting member had lost its state */
+	bool is_quorum_lost;     /* likewise for a quorum of the voters of the link */
 	mono_t forced_at, adopted_at;
 	mono_t contest_ends; /* the import waits for further replies until then (L-21); MONO_ZERO = it has not waited */
 	struct peer_id old_node;
@@ -81,10 +82,9 @@ const struct round_peer *round_find_outcome(const struct leases *l, enum peer_ou
 void founding_note_members(struct leases *l);
 void founding_note_poll(struct leases *l);
 void founding_note_recovery(struct leases *l);
-/* Has it yet to recover, with a link that has no other voter to ask? */
-bool founding_is_alone_in_link(const struct leases *l);
-/* Could it have decided the next link by itself, and forgotten that? Its successor may be a non-voting member by now.
- */
+/* Is it a voter of its link, and has yet to recover? */
+bool founding_has_unchecked_link(const struct leases *l);
+/* Could a quorum have decided the next link, and forgotten that? Its voters may be non-voting members by now. */
 bool founding_may_have_successor(const struct leases *l);
 /* Have all non-voting members answered the poll without a later link? */
 bool founding_rules_out_successor(const struct leases *l);
