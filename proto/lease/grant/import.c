@@ -61,6 +61,7 @@ static struct promise read_promise(const struct lease_export *e, mono_t received
 /* A set of replies to the running fetch. */
 struct sources {
 	size_t count, previous_voters;
+	size_t lost_voters;      /* previous voters that have entered this epoch, but have no promises to give */
 	bool has_finished_voter; /* one has completed its import for this epoch */
 	bool has_earlier_ones;   /* one has the promises from before the previous epoch */
 };
@@ -82,17 +83,29 @@ static void add_source(const struct leases *l, struct sources *s, const struct r
 
 static bool are_sufficient(const struct leases *l, struct sources s)
 {
+	const size_t previous = voters_get_config(l)->previous.count;
+
 	if (s.has_finished_voter)
 		return true;
 	if (!s.has_earlier_ones)
 		return false;
-	return quorum_of(s.previous_voters, voters_get_config(l)->previous.count).is_reached;
+	if (!quorum_of(s.previous_voters, previous).overlaps_all) /* a promise could be missing */
+		return false;
+	/* A source that later loses its state must find this epoch when it recovers (L-10). */
+	return quorum_of(s.previous_voters + s.lost_voters, previous).is_reached;
+}
+
+static bool has_entered_without_state(const struct round *r, const struct round_peer *p)
+{
+	return p->standing == VOTER_LOST && p->epoch == r->epoch && !p->is_ok;
 }
 
 bool import_has_all_promises(const struct leases *l)
 {
 	const struct round *r = voters_get_round(l);
-	struct sources all = {0};
+	const struct voter_set *previous = &voters_get_config(l)->previous;
+	struct sources all = {
+		.lost_voters = round_count(r, previous->ids, previous->count, has_entered_without_state).votes};
 
 	for (size_t i = 0; i < r->peer_count; i++)
 		add_source(l, &all, &r->peers[i]);
