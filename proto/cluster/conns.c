@@ -232,8 +232,8 @@ enum core_class core_conn_up(struct core *c, uint64_t conn, const struct peer_id
 	if (!p)
 		return CORE_REFUSED;
 	klass = gate_class(c, p);
-	/* Guests that fill the table must not keep a restored node from asking a non-member. */
-	is_asked = klass == CORE_GUEST && dial && c->restore.state != RESTORE_NONE;
+	/* Guests that fill the table must not keep this node from asking a non-member. */
+	is_asked = klass == CORE_GUEST && dial && (c->restore.state != RESTORE_NONE || mesh_needs_removed_voter(c, p));
 	why = refusal(c, p, is_asked ? CORE_OPEN : klass, side);
 	if (why == CLOSE_NONE && !is_asked)
 		klass = gate_room(c, klass, side, &why, wall, now);
@@ -254,6 +254,7 @@ enum core_class core_conn_up(struct core *c, uint64_t conn, const struct peer_id
 	place_set(&l->remote, remote);
 	l->up_wall = wall;
 	link_set_class(c, l, klass);
+	p->was_member |= mesh_needs_removed_voter(c, p); /* so that it is shown the snapshot, even after a restart */
 	p->is_bootstrap |= is_asked && addrs_find(&c->scheduler.seeds, remote);
 	if (side == CONN_DIALER)
 		l->choice.is_backup = scheduler_note_success(&c->scheduler, dial, &p->dialing, remote, wall, now);

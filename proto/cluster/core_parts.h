@@ -291,6 +291,7 @@ void mesh_seeds(struct core *c, mono_t now);                      /* TIMER_SEEDS
 void mesh_resolve(struct core *c, mono_t now);                    /* TIMER_RESOLVE */
 void mesh_retry_isolated(struct core *c, mono_t now);             /* TIMER_ISOLATED */
 bool mesh_needs(const struct core *c);                            /* is this node still searching for peers? */
+bool mesh_needs_removed_voter(const struct core *c, const struct peer *p);
 
 /* ---- lookup.c: asks other members for the addresses of missing members -------------------- */
 

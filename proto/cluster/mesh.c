@@ -17,9 +17,19 @@ static bool must_slow_down(const struct core *c, const struct peer *p, mono_t no
 	return detector_is_overloaded(&c->detector, now);
 }
 
-/* A restored node also dials non-members (restore.h). */
+bool mesh_needs_removed_voter(const struct core *c, const struct peer *p)
+{
+	if (!c->needs_removed_voters || p->is_member)
+		return false;
+	return former_members_get_role(&c->former, &p->id) == FORMER_VOTING;
+}
+
+/* A restored node also dials non-members (restore.h). So does one whose removal of voters is unfinished: if they have
+ * replaced that change with one that removes this node, they do not dial. */
 static bool is_searched(const struct core *c, const struct peer *p)
 {
+	if (mesh_needs_removed_voter(c, p))
+		return true;
 	if (!c->restore.is_searching || p->is_member)
 		return false;
 	return p->is_announced || p->is_bootstrap || p->book.reached_at;
@@ -62,6 +72,8 @@ static void announce_dial(struct core *c, struct core_dial *take_dial)
 bool mesh_needs(const struct core *c)
 {
 	if (!c->configured || c->restore.is_searching || !targets_are_all_connected(&c->targets))
+		return true;
+	if (c->needs_removed_voters) /* after a restart, only the bootstrap entries lead to them */
 		return true;
 	/* A silent conn stays until there is a better one. */
 	list_each (node, &c->member_links) {

@@ -65,6 +65,8 @@ static void end_wait(struct core *c, struct link *l)
 
 void snapshots_note_included(struct core *c, struct link *l, mono_t now)
 {
+	if (spread_status(&l->spread).may_exclude_us)
+		l->speaks |= CORE_SPEAKS_PULL; /* it had refused that protocol to a non-member */
 	end_wait(c, l);
 	if (!l->peer->liveness.is_excluded)
 		return;
@@ -121,11 +123,19 @@ void snapshots_note_conn(struct core *c, struct link *l, mono_t now)
 		snapshots_forward_lost(c, l);
 }
 
+/* A peer refuses a connection that it has dialled itself if it has removed this node meanwhile. */
+static bool has_refused_own_dial(const struct link *l)
+{
+	return l->side == CONN_LISTENER && l->peer->down_reason == CLOSE_REMOTE_GATED && !l->peer->rival;
+}
+
 /* The timer ends with the connection. Otherwise a member whose connections are shorter than the wait would count again
  * after each handshake. */
 void snapshots_note_close(struct core *c, struct link *l, mono_t now)
 {
 	catch_up_note_close(c, l, now);
+	if (has_refused_own_dial(l))
+		mark_excluding(c, l, now);
 	if (timer_is_armed(&l->exclusion_timer) && spread_status(&l->spread).may_exclude_us &&
 		!spread_has_current(&c->spread, &l->spread))
 		mark_excluding(c, l, now);
@@ -326,7 +336,8 @@ static void pull_from_all(struct core *c, mono_t now)
 	list_each (node, &c->admission.non_members) {
 		struct membership_conn conn = describe_link(link_of_non_member(node));
 
-		/* The new voters may need this node, and do not dial it. Only a pull detects a dead connection. */
+		/* The new voters may need this node, and may not know its address. Only a pull detects a dead
+		 * connection. */
 		if (c->needs_removed_voters && snapshot_is_voter(&c->members.held, conn.peer))
 			conn.speaks_pull = true;
 		spread_queue_pull(&c->spread, &conn);
@@ -357,6 +368,8 @@ void snapshots_sync(struct core *c, bool force, mono_t now)
 	}
 	if (!force)
 		repeat_failed_pushes(c);
+	if (!force && c->needs_removed_voters)
+		mesh_plan_all(c, now);
 	if (core_is_star(c) && c->voters_online > 1) /* the voters learn everything first */
 		count = links_pick_voters(c, from, count, CORE_SPEAKS_PULL, NULL);
 	else

@@ -9,7 +9,7 @@ static bool stays_member(const void *after, const struct peer_id *voter)
 	return member_list_has(after, voter);
 }
 
-/* Members do not dial a removed node, and a removed node learns no address of a new member. */
+/* A new member does not know the removed nodes, and a removed node learns no address of a new member. */
 static bool lacks_handover(const struct lease_change *c)
 {
 	if (c->voters->count == 0)

@@ -285,6 +285,33 @@ static void a_removed_voter_cannot_stay_by_blocking_the_change(void **state)
 	assert_int_equal(core_conn_class(r.c, CONN), CORE_REFUSED);
 }
 
+static void a_removed_voter_is_dialled_only_while_it_is_needed(void **state)
+{
+	(void)state;
+	remove_needed_voter();
+	core_keep_removed_voters(r.c, false);
+	rig_add_address(&r, FRIEND, "/ip4/10.0.0.2/tcp/4100", CORE_ADDR_CONFIG);
+	core_conn_down(r.c, CONN, CORE_DOWN_REMOTE, "remote_eof", r.wall, r.now);
+	for (unsigned is_needed = 0; is_needed <= 1; is_needed++) {
+		core_keep_removed_voters(r.c, is_needed);
+		rig_pass(&r, 40000);
+		rig_look(&r);
+		assert_int_equal(r.said[CORE_DIAL], is_needed);
+	}
+}
+
+static void a_member_that_refused_its_own_dial_counts_again_after_a_heartbeat(void **state)
+{
+	(void)state;
+	connect_friend(SPEAKS_ALL);
+	core_conn_down(r.c, CONN, CORE_DOWN_REMOTE, "remote_gated", r.wall, r.now);
+	assert_int_equal(rig_up(&r, 2, FRIEND), CORE_MEMBER);
+	rig_look(&r);
+	assert_int_equal(r.state, CORE_DEGRADED);
+	receive_heartbeat_on(2);
+	assert_int_equal(r.state, CORE_HEALTHY);
+}
+
 /* ---- members that must keep counting ---- */
 
 static void a_member_that_refuses_each_connection_counts_only_until_the_refusal(void **state)
@@ -292,7 +319,7 @@ static void a_member_that_refuses_each_connection_counts_only_until_the_refusal(
 	(void)state;
 	rig_begin(&r, 3);
 	for (uint64_t conn = 1; conn <= 5; conn++) {
-		assert_int_equal(rig_up(&r, conn, FRIEND), CORE_MEMBER);
+		assert_int_equal(rig_up_dialled(&r, conn, FRIEND, "/ip4/192.0.2.2/tcp/4100"), CORE_MEMBER);
 		rig_look(&r);
 		assert_int_equal(r.state, CORE_HEALTHY);
 		core_conn_down(r.c, conn, CORE_DOWN_REMOTE, "remote_gated", r.wall, r.now);
@@ -476,6 +503,8 @@ int main(void)
 		CASE(a_node_that_is_removed_too_disconnects_a_removed_member),
 		CASE(a_removed_voter_stays_connected_as_a_guest_while_it_is_needed),
 		CASE(a_removed_voter_cannot_stay_by_blocking_the_change),
+		CASE(a_removed_voter_is_dialled_only_while_it_is_needed),
+		CASE(a_member_that_refused_its_own_dial_counts_again_after_a_heartbeat),
 		CASE(a_member_that_refuses_each_connection_counts_only_until_the_refusal),
 		CASE(a_heartbeat_makes_the_pull_unnecessary),
 		CASE(the_member_that_sent_the_first_snapshot_counts),
