@@ -86,6 +86,18 @@ static bool reports_rejection(struct admin_sim *a, unsigned node)
 	       wall_diff_ms(town_wall(a->t, node), details.rejection->at) < SETTLE_MS;
 }
 
+/* A removed server can learn of its removal only from its voters. If all of them report that they cannot follow the
+ * cluster, it learns with them, from the next change. */
+static bool are_its_voters_outdated(struct admin_sim *a, unsigned node)
+{
+	const unsigned voters = a->changes[a->servers[node].held].roles.voters;
+
+	for (unsigned voter = 0; voter < a->size; voter++)
+		if (voters >> voter & 1 && strcmp(a->t->nodes[voter].reason, "membership_outdated") != 0)
+			return false;
+	return true;
+}
+
 static bool is_common(struct admin_sim *a, int change)
 {
 	if (!admin_sim_keeps(a, change, a->confirmed))
@@ -97,7 +109,9 @@ static bool is_common(struct admin_sim *a, int change)
 			continue;
 		if (is_member)
 			return false;
-		if (town_state(a->t, node) == CORE_HEALTHY && !reports_rejection(a, node))
+		if (town_state(a->t, node) != CORE_HEALTHY)
+			continue;
+		if (!reports_rejection(a, node) && !are_its_voters_outdated(a, node))
 			return false;
 	}
 	return true;

@@ -105,7 +105,9 @@ static void come_up(struct town *t, struct node *n, struct wire *w)
 		town_say(w, GATED, BYTES_NONE);
 		town_drop_wire(t, n, w);
 	} else {
-		town_reach_met(t, n->index, w->other);
+		if (core_conn_class(n->core, w->id) !=
+			CORE_REFUSED) /* a duplicate that is closed at once tells nothing */
+			town_reach_met(t, n->index, w->other);
 		town_say(w, IDENTIFY, buf_bytes(&n->own_record));
 		town_grant_streams(t, n, w);
 		if (t->o.app)

@@ -374,6 +374,13 @@ static void any_order_of_commands_is_safe(void **state)
 	run_any_order(500303); /* a wiped node is told of an old link in which it was the only voter */
 	run_any_order(500559); /* a node removes all others with a key that they then revoke */
 	run_any_order(600218); /* a node with a future-dated snapshot misses a new system key */
+	run_any_order(800664); /* the only voter, which is being removed, removes the others instead */
+	run_any_order(800702); /* two sides of a partition remove each other */
+	run_any_order(800777); /* a dial completes after its target was removed */
+	run_any_order(801457); /* two nodes remove each other, and both restart */
+	run_any_order(802193); /* both former voters are restored, and are added again later */
+	run_any_order(803220); /* a member is removed and added again without its knowledge */
+	run_any_order(803524); /* one of two voters is wiped before the other has imported its promises */
 }
 
 #endif
