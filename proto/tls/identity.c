@@ -66,6 +66,8 @@ static int show(gnutls_certificate_credentials_t to, gnutls_x509_crt_t cert,
 		gnutls_privkey_deinit(key);
 		return P2P_ERR_CRYPTO;
 	}
+	/* The certificate was just made from this key. GnuTLS would test that with a signature. */
+	gnutls_certificate_set_flags(to, GNUTLS_CERTIFICATE_SKIP_KEY_CERT_MATCH);
 	if (gnutls_certificate_set_key(to, NULL, 0, &shown, 1, key) < 0) {
 		gnutls_pcert_deinit(&shown);
 		gnutls_privkey_deinit(key);

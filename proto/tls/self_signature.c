@@ -145,6 +145,15 @@ static enum tls_refusal verify(gnutls_pubkey_t key, struct bytes spki, gnutls_si
 									 : TLS_ACCEPTED;
 }
 
+/* libsodium needs less than half the time of GnuTLS. */
+static enum tls_refusal verify_ed25519(struct bytes spki, struct bytes content, struct bytes signature)
+{
+	struct key_public key;
+
+	memcpy(key.at, spki.at + spki.len - sizeof(key.at), sizeof(key.at));
+	return key_verify(&key, content, signature) ? TLS_REFUSED_SELF : TLS_ACCEPTED;
+}
+
 enum tls_refusal tls_self_signature(
 	struct bytes spki, struct bytes algorithm, struct bytes content, struct bytes signature)
 {
@@ -157,6 +166,8 @@ enum tls_refusal tls_self_signature(
 		return TLS_REFUSED_KEY;
 	if (!find_algorithm(algorithm, kind, &sign))
 		return TLS_REFUSED_ALGORITHM;
+	if (kind == KIND_ED25519)
+		return verify_ed25519(spki, content, signature);
 	if (gnutls_pubkey_init(&key) < 0)
 		return TLS_REFUSED_SELF; /* out of memory: nothing is proven */
 	refusal = verify(key, spki, sign, content, signature);
