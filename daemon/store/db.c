@@ -53,10 +53,10 @@ static int on_wal(void *arg, sqlite3 *handle, const char *name, int pages)
 	return SQLITE_OK;
 }
 
-static int read_version(struct db *db, int *ret)
+static int read_pragma(struct db *db, const char *sql, int *ret)
 {
 	sqlite3_stmt *st;
-	int rc = sqlite3_prepare_v2(db->handle, "PRAGMA user_version", -1, &st, NULL);
+	int rc = sqlite3_prepare_v2(db->handle, sql, -1, &st, NULL);
 
 	if (rc != SQLITE_OK)
 		return rc;
@@ -81,7 +81,7 @@ int db_open(struct db *db, const char *path, int *ret_version)
 		sqlite3_db_config(db->handle, SQLITE_DBCONFIG_LOOKASIDE, NULL, 512, 32);
 		sqlite3_db_config(db->handle, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);
 		sqlite3_db_config(db->handle, SQLITE_DBCONFIG_TRUSTED_SCHEMA, 0, NULL);
-		rc = read_version(db, ret_version);
+		rc = read_pragma(db, "PRAGMA user_version", ret_version);
 	}
 	if (rc != SQLITE_OK)
 		db_close(db);
@@ -127,8 +127,14 @@ int db_fit_cache(struct db *db, size_t list_bytes)
 int db_configure(struct db *db)
 {
 	char sql[256];
-	int rc;
+	int pages = 0;
+	int rc = read_pragma(db, "PRAGMA page_count", &pages);
 
+	/* Until set_journal(), an empty file gets only its header. A journal file for that would cost six syncs. */
+	if (rc == SQLITE_OK && pages == 0)
+		rc = db_exec(db, "PRAGMA journal_mode=MEMORY");
+	if (rc != SQLITE_OK)
+		return rc;
 	snprintf(sql, sizeof(sql),
 		"PRAGMA auto_vacuum=INCREMENTAL;PRAGMA mmap_size=0;"
 		"PRAGMA temp_store=MEMORY;PRAGMA cell_size_check=ON;PRAGMA synchronous=FULL;"
