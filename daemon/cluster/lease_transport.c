@@ -146,6 +146,7 @@ static int open_channel(struct lease_transport *t, const struct channel_decision
 	s->awaits_agreement = true;
 	if (err)
 		return err;
+	swarm_set_urgent(streams_swarm(t->o.streams), d->conn);
 	list_each (node, &t->outbound) {
 		const struct lease_stream *other = list_entry(node, struct lease_stream, node);
 
@@ -301,6 +302,7 @@ static void on_requests(struct stream *stream, struct bytes in)
 		free_stream(s);
 		return;
 	}
+	swarm_set_urgent(streams_swarm(t->o.streams), stream_conn(stream));
 	stream_set_deadline(stream, mono_add_ms(loop_now(t->loop), LEASE_TRANSPORT_IDLE_MS));
 	while ((err = channel_reader_next(&s->reader, &in, &f)) == 0 && s->call_count < LEASE_TRANSPORT_CALLS_MAX) {
 		uint64_t ref = REF_ON_CHANNEL | s->id << REF_STREAM_SHIFT | (uint64_t)f.kind << REF_KIND_SHIFT | f.number;

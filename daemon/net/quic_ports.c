@@ -28,6 +28,7 @@ struct quic_port {
 struct quic_ports {
 	struct quic_ports_opts opts;
 	struct list ports;
+	struct backlog *backlog;
 	unsigned count;
 	uint64_t unreachable;
 	struct quic_ports_stats gone; /* what closed ports have counted */
@@ -74,6 +75,7 @@ static void close_port(struct quic_port *port)
 	p->gone.quic.conns = p->gone.quic.closed = 0;
 	p->gone.udp.has_gso = p->gone.udp.has_gro = false;
 	p->gone.udp.rcvbuf_bytes = 0;
+	backlog_cancel(p->backlog, port);
 	udp_close(port->udp);
 	quic_endpoint_free(port->endpoint);
 	list_remove(&port->node);
@@ -135,30 +137,22 @@ static struct swarm_entry *find_routed(const struct quic_port *port, struct byte
 	return NULL;
 }
 
-static void on_datagram(void *arg, const struct datagram *in)
+static void dispatch(struct quic_port *port, const struct datagram *in, bool may_defer)
 {
-	struct quic_port *port = arg;
 	struct quic_ports *p = port->ports;
 	struct datagram_train train;
-	const struct swarm_router *router = &p->opts.swarm->router;
-	struct swarm_entry *routed;
 	struct quic_found found;
 
-	if (in->data.len <= sizeof(poke))
-		return;
-	if (router->on_datagram && router->on_datagram(router->arg, in))
-		return;
-	routed = find_routed(port, in->data);
-	if (routed) {
-		swarm_datagram(routed, in);
-		return;
-	}
 	switch (quic_sort(port->endpoint, in, loop_now(swarm_loop(p->opts.swarm)), &found, &p->answer,
 		&train)) {
 	case QUIC_FOR_CONN:
+		if (may_defer && swarm_may_defer(quic_user(found.conn)) && backlog_defer(p->backlog, port, in))
+			return;
 		swarm_datagram(quic_user(found.conn), in);
 		return;
 	case QUIC_KNOCK:
+		if (may_defer && backlog_defer(p->backlog, port, in))
+			return;
 		knock(port, in, found.is_validated);
 		return;
 	case QUIC_ANSWERED:
@@ -167,6 +161,28 @@ static void on_datagram(void *arg, const struct datagram *in)
 	case QUIC_IGNORED:
 		return;
 	}
+}
+
+static void process_deferred(void *port, const struct datagram *in)
+{
+	dispatch(port, in, false);
+}
+
+static void on_datagram(void *arg, const struct datagram *in)
+{
+	struct quic_port *port = arg;
+	const struct swarm_router *router = &port->ports->opts.swarm->router;
+	struct swarm_entry *routed;
+
+	if (in->data.len <= sizeof(poke))
+		return;
+	if (router->on_datagram && router->on_datagram(router->arg, in))
+		return;
+	routed = find_routed(port, in->data);
+	if (routed)
+		swarm_datagram(routed, in);
+	else
+		dispatch(port, in, true);
 }
 
 static void on_room(void *arg)
@@ -222,6 +238,7 @@ struct quic_ports *quic_ports_new(const struct quic_ports_opts *opts)
 
 	p->opts = *opts;
 	list_init(&p->ports);
+	p->backlog = backlog_new(swarm_loop(opts->swarm), process_deferred);
 	return p;
 }
 
@@ -231,6 +248,7 @@ void quic_ports_free(struct quic_ports *p)
 		return;
 	list_each(node, &p->ports)
 		close_port(list_entry(node, struct quic_port, node));
+	backlog_free(p->backlog);
 	buf_deinit(&p->answer);
 	free(p);
 }

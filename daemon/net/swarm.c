@@ -30,6 +30,7 @@ struct swarm *swarm_new(const struct swarm_opts *opts)
 	list_init(&s->by_age);
 	list_init(&s->dirty);
 	s->flush = (struct turn_end){.run = swarm_flush, .arg = s};
+	s->backlog = backlog_new(opts->loop, swarm_process_flow);
 	return s;
 }
 
@@ -40,6 +41,7 @@ void swarm_entry_free(struct swarm_entry *e)
 	HASH_DEL(s->table, e);
 	list_remove(&e->by_age);
 	list_remove(&e->dirty);
+	backlog_cancel(s->backlog, e);
 	loop_timer_stop(s->opts.loop, &e->timer);
 	s->stats.memory -= e->memory;
 	s->paused -= e->is_paused;
@@ -69,6 +71,7 @@ void swarm_free(struct swarm *s)
 	list_each(node, &s->by_age)
 		swarm_entry_free(list_entry(node, struct swarm_entry, by_age));
 	loop_turn_end_cancel(&s->flush);
+	backlog_free(s->backlog);
 	buf_deinit(&s->out);
 	buf_deinit(&s->scratch.plain);
 	buf_deinit(&s->scratch.carried);
@@ -394,8 +397,17 @@ void swarm_regrant(struct swarm *s, uint64_t conn, const struct swarm_grant *gra
 	e->is_expendable = grant->is_expendable;
 	e->told = grant->told;
 	e->is_marked = grant->is_marked;
-	conn_admit(e->conn, &grant->conn, loop_now(s->opts.loop));
+	e->granted_at = loop_now(s->opts.loop);
+	conn_admit(e->conn, &grant->conn, e->granted_at);
 	swarm_touch(e);
+}
+
+void swarm_set_urgent(struct swarm *s, uint64_t conn)
+{
+	struct swarm_entry *e = live(s, conn);
+
+	if (e)
+		e->is_urgent = true;
 }
 
 void swarm_close(struct swarm *s, uint64_t conn, const char *why)

@@ -167,6 +167,8 @@ uint64_t swarm_next(struct swarm *s, uint64_t conn);
 
 /* A new grant for one that is up (a guest became a member). The judge is not asked. */
 void swarm_regrant(struct swarm *s, uint64_t conn, const struct swarm_grant *grant);
+/* From now on, its input never waits behind that of new connections (backlog.h). */
+void swarm_set_urgent(struct swarm *s, uint64_t conn);
 
 /* A clean goodbye; `why` is a static reason word. It takes no orders any more from now on, and is
  * told as gone when what was queued has left, after SWARM_CLOSE_MS at the latest. Unknown: ignored. */

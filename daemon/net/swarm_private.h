@@ -6,6 +6,7 @@
 
 #include <uthash.h>
 
+#include "daemon/net/backlog.h"
 #include "daemon/net/swarm.h"
 
 struct swarm_entry {
@@ -24,6 +25,7 @@ struct swarm_entry {
 	enum conn_side side;
 	uint64_t dial;
 	mono_t since, proven_at, up_at;
+	mono_t granted_at;  /* of the last grant */
 	mono_t heard;       /* what on_heard has told last */
 	int64_t rtt_ns;
 	struct recent rtts; /* microseconds */
@@ -37,6 +39,8 @@ struct swarm_entry {
 	bool is_over;       /* conn said CONN_CLOSED, or we refused it: `err`, `why` */
 	bool is_draining;   /* inside drain() of this one */
 	bool is_paused;     /* not read for want of memory */
+	bool is_deferred;   /* TCP: not read while its input is in the backlog */
+	bool is_urgent;     /* swarm_set_urgent() */
 	bool is_expendable;
 	bool is_visit;
 	bool is_marked;
@@ -86,6 +90,7 @@ struct swarm {
 	struct list by_age, dirty;
 	uint64_t last_id;
 	struct turn_end flush;
+	struct backlog *backlog;   /* of the TCP connections */
 	struct buf out;            /* one connection's bytes on their way to its flow */
 	struct conn_scratch scratch; /* what one connection decrypts at a time */
 	swarm_judge_fn *judge;
@@ -135,6 +140,9 @@ mono_t route_watch_silence(struct swarm_entry *e, const struct conn_info *info, 
 
 /* Tells what conn has to tell. */
 void swarm_drain(struct swarm_entry *e);
+/* Whether its input goes through a backlog. */
+bool swarm_may_defer(const struct swarm_entry *e);
+backlog_process_fn swarm_process_flow;
 /* From quic_ports.c. */
 void swarm_datagram(struct swarm_entry *e, const struct datagram *in);
 /* The socket takes datagrams again: whoever lives there may have some. */

@@ -12,6 +12,7 @@
 #include "proto/mesh/close_reason.h"
 
 #define KEEP_BYTES      (16 * 1024) /* of each shared buffer, between turns */
+#define NEW_MS          5000        /* after a grant, peers exchange their signed records within this time */
 
 void swarm_touch(struct swarm_entry *e)
 {
@@ -101,6 +102,7 @@ static void on_proven(struct swarm_entry *e, const struct peer_id *peer)
 	}
 	e->is_up = true;
 	e->up_at = e->proven_at;
+	e->granted_at = e->proven_at;
 	e->is_expendable = grant.is_expendable;
 	e->is_visit = grant.is_visit;
 	e->told = grant.told;
@@ -174,16 +176,37 @@ void swarm_drain(struct swarm_entry *e)
 		tell_state(e);
 }
 
-static void on_data(void *arg, struct bytes in)
+bool swarm_may_defer(const struct swarm_entry *e)
 {
-	struct swarm_entry *e = arg;
+	if (e->is_urgent)
+		return false;
+	return !e->is_up || mono_since_ms(loop_now(e->swarm->opts.loop), e->granted_at) < NEW_MS;
+}
 
+void swarm_process_flow(void *owner, const struct datagram *in)
+{
+	struct swarm_entry *e = owner;
+
+	e->is_deferred = false;
 	if (e->is_over)
 		return;
-	e->swarm->stats.bytes_in += in.len;
-	(void)conn_recv(e->conn, in, loop_now(e->swarm->opts.loop)); /* CONN_CLOSED says it */
+	e->swarm->stats.bytes_in += in->data.len;
+	(void)conn_recv(e->conn, in->data, loop_now(e->swarm->opts.loop)); /* CONN_CLOSED says it */
 	swarm_drain(e);
 	swarm_touch(e);
+}
+
+static void on_data(void *arg, struct bytes data)
+{
+	struct swarm_entry *e = arg;
+	const struct datagram in = {.path.remote = e->remote, .data = data};
+
+	assert(!e->is_deferred);
+	e->is_deferred = true;
+	if (swarm_may_defer(e) && backlog_defer(e->swarm->backlog, e, &in))
+		carrier_read(e, false); /* later bytes must not overtake these */
+	else
+		swarm_process_flow(e, &in);
 }
 
 /* Somebody is there after all. */
@@ -422,7 +445,7 @@ static void flush_one(struct swarm_entry *e)
 		finish(e);
 		return;
 	}
-	carrier_read(e, conn_wants_recv(e->conn) && !e->is_paused);
+	carrier_read(e, conn_wants_recv(e->conn) && !e->is_paused && !e->is_deferred);
 	leave_at = e->is_ours ? MONO_NEVER : e->leave_at;
 	conn_info(e->conn, &info);
 	if (e->port && e->is_up && !e->route)

@@ -327,7 +327,7 @@ static void strangers_that_never_finish_hold_few_slots(void **state)
 		assert_int_equal(sendto(fds[i], word.data, word.len, 0, (struct sockaddr *)&to, sizeof(to)),
 			(ssize_t)word.len);
 	}
-	turn_until(l, (quic_ports_stats(b.ports, &st), st.udp.datagrams_in == 100));
+	turn_until(l, (quic_ports_stats(b.ports, &st), st.quic.conns + st.quic.retries == 100));
 	swarm_stats(b.swarm, &swarm);
 	assert_int_equal(swarm.half_open, LISTEN_RETRY_FROM - 1);
 	assert_int_equal(st.quic.retries, 100 - (LISTEN_RETRY_FROM - 1));
