@@ -104,7 +104,7 @@ def join_p2pos(cluster: Cluster, is_non_voting: bool) -> Cost:
     with approve_unattended(cluster, len(others), is_non_voting, "--count", str(len(others))) as join_string:
         began = time.monotonic()
         boot_servers(others, join_string)
-        cluster.wait_full()
+        wait_for_all("sees all", cluster.nodes, lambda node: len(set(Ours.back.findall(node.log()))) == len(others))
         return read_cost(cluster, began)
 
 
