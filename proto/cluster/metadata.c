@@ -27,6 +27,12 @@ static enum gossip_audience flush_records(struct core *c, struct buf *out, mono_
 	return core_is_spoke(c) && c->voters_online > 0 ? GOSSIP_TO_NONE : GOSSIP_TO_ALL;
 }
 
+/* A voter needs only the own record of a non-voting member, and would answer a repetition with all records. */
+static bool is_up_to_date(const struct core *c, const struct link *l)
+{
+	return core_is_spoke(c) && !l->peer->is_non_voting && gossip_is_acknowledged(&c->gossip, &l->gossip);
+}
+
 void metadata_flush(struct core *c, mono_t now)
 {
 	struct buf json = BUF_WITH_MAX(PEERS_BYTES_MAX);
@@ -41,8 +47,12 @@ void metadata_flush(struct core *c, mono_t now)
 			send_metadata(c, to[n - 1], &json, false);
 		break;
 	case GOSSIP_TO_ALL:
-		list_each (node, &c->member_links)
-			send_metadata(c, list_entry(node, struct link, order), &json, true);
+		list_each (node, &c->member_links) {
+			struct link *l = list_entry(node, struct link, order);
+
+			if (!is_up_to_date(c, l))
+				send_metadata(c, l, &json, true);
+		}
 		break;
 	}
 	buf_deinit(&json);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a new snapshot does to the connections that are already open. */
+#include "proto/p2pos/member_list.h"
 #include "tests/lib/core_rig.h"
 
 #define QUIET_MS 2000 /* half of dead_after */
@@ -84,6 +85,39 @@ static void a_member_sends_its_metadata_only_to_the_added_member(void **state)
 	assert_int_equal(r.said[CORE_SEND_METADATA], 1);
 }
 
+static void a_non_voting_node_repeats_no_metadata_that_a_voter_has_acknowledged(void **state)
+{
+	const struct bytes response = BYTES_LIT("{\"records\":[],\"cards\":[],\"held\":\"0\"}");
+	struct snapshot all = snapshot_of("2026-06-01T12:00:00Z", 3), s;
+	const struct key_pair admin = person(GOLDEN_ADMIN_SEED);
+	struct member_list l = {0};
+
+	(void)state;
+	for (uint8_t who = SELF; who <= THIRD; who++) {
+		const struct peer_id id = person_id(who);
+
+		assert_ok(member_list_add(&l, &id));
+		(void)member_list_set_voting(&l, &id, who != SELF);
+	}
+	assert_ok(snapshot_build(&s, "prod", at("2026-06-01T12:30:00Z"), &l, &all.proof, &admin, NULL));
+	rig_begin(&r, 0);
+	core_set_metadata(r.c, &(struct metadata){.name = BYTES_LIT("web0")}, r.wall, r.now);
+	connect_peer(1, FRIEND);
+	connect_peer(2, THIRD);
+	assert_int_equal(rig_push(&r, 0, &s), SNAPSHOT_OK);
+	assert_int_equal(r.said[CORE_SEND_METADATA], 2);
+	core_metadata_response(r.c, 1, response, r.wall, r.now);
+	rig_pass(&r, 300);
+	rig_look(&r);
+	assert_int_equal(r.said[CORE_SEND_METADATA], 1);
+	set_name();
+	rig_look(&r);
+	assert_int_equal(r.said[CORE_SEND_METADATA], 2);
+	member_list_deinit(&l);
+	snapshot_deinit(&all);
+	snapshot_deinit(&s);
+}
+
 static void a_member_gets_further_pushes_unless_it_refuses_the_protocol(void **state)
 {
 	(void)state;
@@ -108,6 +142,7 @@ int main(void)
 		CASE(a_member_counts_an_added_guest_from_its_last_data),
 		CASE(a_joining_node_sends_its_metadata_once_to_each_connected_member),
 		CASE(a_member_sends_its_metadata_only_to_the_added_member),
+		CASE(a_non_voting_node_repeats_no_metadata_that_a_voter_has_acknowledged),
 		CASE(a_member_gets_further_pushes_unless_it_refuses_the_protocol),
 	};
 
