@@ -70,6 +70,8 @@ export const messagesEn = {
 	today: 'Today',
 	yesterday: 'Yesterday',
 	notSent: (message: string): string => `Not sent: ${message}`,
+	sentExcept: (who: string): string => `Sent, except to ${who}.`,
+	maybeSent: (message: string): string => `It may have been sent, so check the conversation before you repeat it. ${message}`,
 	tooLong: 'This is too long for a message. Send it as a file.',
 	enter: 'Enter to send, Shift+Enter for a new line',
 
@@ -84,6 +86,7 @@ export const messagesEn = {
 		denied: 'the recipient does not accept it from this server', cancelled: 'the sender cancelled it', no_answer: 'the recipient was connected but did not respond',
 		handler_failed: 'its handler failed in every attempt',
 		not_kept: 'it could not be stored: the queue or the disk is full',
+		blocked: 'it is blocked', not_a_contact: 'it is not a contact',
 		queue_full: 'the queue for this recipient is full', storage: 'this server cannot write it to disk',
 	} as Record<string, string>,
 
@@ -176,6 +179,8 @@ export const messagesZh: MessageWords = {
 	today: '今天',
 	yesterday: '昨天',
 	notSent: (message) => `未发送：${message}`,
+	sentExcept: (who) => `已发送，以下接收方除外：${who}。`,
+	maybeSent: (message) => `可能已发送，重发前请先查看对话。${message}`,
 	tooLong: '内容太长，不能作为消息发送。请作为文件发送。',
 	enter: 'Enter 发送，Shift+Enter 换行',
 
@@ -187,6 +192,7 @@ export const messagesZh: MessageWords = {
 	awaitsAcceptance: '等待对方接受',
 	heldToo: '另一台服务器上也有一份：本服务器可以离线。',
 	why: {
+		blocked: '已被屏蔽', not_a_contact: '不是联系人',
 		receiver_full: '接收方队列已满', expired: '送达前已过期', invalid: '接收方判定消息无效', denied: '接收方不接受本服务器发来的内容', cancelled: '已撤回',
 		no_answer: '接收方已连接，但没有应答', handler_failed: '处理程序每次尝试都失败了', not_kept: '无法写入：队列或磁盘已满',
 		queue_full: '此接收方的队列已满', storage: '本服务器的磁盘无法写入',

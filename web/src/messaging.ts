@@ -31,6 +31,8 @@ export interface Upload {
 	done: number;
 	/** The error that stopped the upload. */
 	fault: Refused | null;
+	/** The recipients that did not get a file that the others got. */
+	leftOut: Answers['file.send']['failed'];
 }
 
 /** Only group IDs contain a hyphen. The control socket expects them with the prefix %. */
@@ -103,7 +105,7 @@ export class Messaging {
 	}
 
 	send(files: Iterable<File>, to: Id): void {
-		this.uploads = [...this.uploads, ...[...files].map((file) => ({ file, to, done: 0, fault: null }))];
+		this.uploads = [...this.uploads, ...[...files].map((file) => ({ file, to, done: 0, fault: null, leftOut: [] }))];
 		this.#notify(null);
 		void this.#sendAll();
 	}
@@ -199,6 +201,7 @@ export class Messaging {
 		await Promise.all(Array.from({ length: PIECES_MAX }, bring));
 		if (!this.uploads.includes(u)) return; // cancelled; `p2posctl web` discards the partial file after a while
 		const { failed } = await this.wire.ask('file.send', { upload, name: u.file.name, to: [selectorFor(u.to)] });
+		u.leftOut = failed;
 		if (failed[0]) throw new Refused(failed[0].reason, failed[0].reason);
 	}
 }

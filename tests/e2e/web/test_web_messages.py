@@ -109,6 +109,20 @@ class Messages(unittest.TestCase):
         offline.ctl("msg", "read", newest["id"])
         b.sees(self.states("when you are back"), "read")
 
+    def test_a_message_that_only_some_recipients_get_is_not_sent_twice(self) -> None:
+        b, (first, here, _), (blocked,) = self.browser, self.cluster, strangers(1)
+        first.ctl("contact", "add", f"/p2p/{blocked}", "--name", "carol")
+        self.addCleanup(first.ctl, "contact", "remove", "carol")
+        group = first.json("group", "create", "some", here.peer_id, blocked)["group"]["id"]
+        self.addCleanup(first.ctl, "group", "leave", group)
+        first.ctl("contact", "block", "carol")
+        self.addCleanup(first.ctl, "contact", "unblock", "carol")
+        b.js("await page.evaluate((id) => { location.hash = `#/talk/${id}`; }, id); await page.reload()", id=group)
+        self.write("only once")
+        b.sees(".write .alert", "Sent, except to carol (it is blocked).")
+        self.assertEqual(b.js("return page.inputValue('textarea')"), "")
+        b.sees(self.states("only once"), "delivered")
+
     def test_a_group_is_created_used_and_left(self) -> None:
         b = self.browser
         first, here, offline = self.cluster

@@ -3,6 +3,7 @@
 import type { ComponentChildren, JSX } from 'preact';
 import { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Id, Message, MessagePage, Params, Status } from '../answers';
+import { Refused } from '../backend';
 import { BackendContext, usePolling } from '../polling';
 import { isGroup, type Messaging, sideOf, type Upload, useMessaging, selectorFor } from '../messaging';
 import { nameOf } from '../names';
@@ -72,10 +73,21 @@ function FileActions({ line }: { line: Line }): JSX.Element | null {
 	);
 }
 
+/** A call that succeeds has queued the message for all other recipients. Returns '' if none was left out. */
+function describeLeftOut(w: Words, failed: Upload['leftOut']): string {
+	return failed.length ? w.talk.sentExcept(failed.map((f) => `${nameOf(f.peer_id)} (${w.talk.why[f.reason] ?? f.reason})`).join(', ')) : '';
+}
+
+/** Without a response from the node, it is unknown whether the message was stored. */
+function describeSendError(w: Words, e: unknown): string {
+	if (!(e instanceof Refused) || ['gone', 'unknown', 'timeout', 'shutting_down'].includes(e.reason)) return w.talk.maybeSent(faultText(w, e));
+	return w.talk.notSent(w.talk.why[e.reason] ?? faultText(w, e));
+}
+
 /** The uploads from this browser. The node sends a file only after it has received all of it. */
 function Uploads({ messaging, to }: { messaging: Messaging; to: Id }): JSX.Element {
 	const w = useWords();
-	const fault = (u: Upload): string => w.talk.notSent(w.talk.why[u.fault?.reason ?? ''] ?? u.fault?.message ?? '');
+	const fault = (u: Upload): string => describeLeftOut(w, u.leftOut) || describeSendError(w, u.fault);
 	return (
 		<>{messaging.uploads.filter((u) => u.to === to).map((u) => (
 			<p class="upload" key={u.file}>
@@ -136,7 +148,7 @@ function Write({ id, messaging }: { id: Id; messaging: Messaging }): JSX.Element
 		drafts.set(id, next);
 		setText(next);
 	};
-	/** The text stays in the field until the node has stored it. Text that is typed meanwhile is always kept. */
+	/** The text stays in the field until the node has stored it for any recipient. Text that is typed meanwhile is always kept. */
 	const send = async (): Promise<void> => {
 		if (isBusy || !text.trim()) return;
 		if (isTooLong(text)) {
@@ -146,15 +158,12 @@ function Write({ id, messaging }: { id: Id; messaging: Messaging }): JSX.Element
 		setBusy(true);
 		try {
 			const { failed } = await messaging.wire.ask('msg.send', { to: [selectorFor(id)], body: text, receipt: true });
-			if (failed[0]) setWrong(w.talk.notSent(w.talk.why[failed[0].reason] ?? failed[0].reason));
-			else {
-				const now = drafts.get(id) ?? '';
-				type(now.startsWith(text) ? now.slice(text.length) : now);
-				setWrong('');
-			}
+			const now = drafts.get(id) ?? '';
+			type(now.startsWith(text) ? now.slice(text.length) : now);
+			setWrong(describeLeftOut(w, failed));
 			messaging.refresh();
 		} catch (e) {
-			setWrong(w.talk.notSent(faultText(w, e)));
+			setWrong(describeSendError(w, e));
 		}
 		setBusy(false);
 	};
