@@ -6,6 +6,8 @@
  *   IDLE --> COMPARE_DUE --> COMPARING --> PULL_DUE --> PULLING --> IDLE
  *
  * The comparison is skipped for an earlier release, and the pull if the comparison shows the same snapshot. */
+#include "proto/cluster/catch_up.h"
+
 #include "proto/cluster/core_parts.h"
 #include "proto/p2pos/quorum.h"
 
@@ -175,4 +177,15 @@ bool core_is_caught_up(const struct core *c, struct core_round round, mono_t now
 		return false;
 	/* When a partition heals, the first member to connect may have been cut off too. */
 	return mono_since_ms(now, n.changed_at) >= CORE_CATCH_UP_MS;
+}
+
+bool core_is_round_confirmed(const struct core *c, struct core_round round)
+{
+	const struct tally n = count_responses(c, round.number);
+
+	if (gate_is_standalone(c))
+		return true;
+	if (core_is_storing_snapshot(c))
+		return false;
+	return has_quorum(c, &n);
 }

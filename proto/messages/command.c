@@ -87,13 +87,17 @@ enum command_verdict command_check_start(const struct command_facts *f)
 		return COMMAND_NODE_STOPPING;
 	if (f->now_ms >= f->expires_ms)
 		return COMMAND_EXPIRED;
-	if (!f->is_caught_up)
+	if (f->round == COMMAND_ROUND_NONE)
 		return COMMAND_MUST_CATCH_UP;
 	if (f->needs_admin && !f->is_signed_by_admin)
 		return COMMAND_NO_ADMIN;
 	if (f->needs_member && !f->is_from_member)
 		return COMMAND_WRONG_SENDER;
-	return COMMAND_MAY_START;
+	if (!f->needs_admin)
+		return COMMAND_MAY_START;
+	if (f->may_lack_quorum)
+		return COMMAND_MAY_START;
+	return f->round == COMMAND_ROUND_CONFIRMED ? COMMAND_MAY_START : COMMAND_AWAITS_QUORUM;
 }
 
 struct command_status command_merge(struct command_status known, struct command_status reported)

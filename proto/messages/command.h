@@ -56,6 +56,9 @@ bool command_is_final(enum command_state state);
 /* Returns true if it is final, and neither the end of an attempt nor an operator's retry can follow. */
 bool command_is_settled(enum command_state state);
 
+/* The result of asking the members for revocations, in a round that began for this attempt. */
+enum command_round { COMMAND_ROUND_NONE, COMMAND_ROUND_NO_QUORUM, COMMAND_ROUND_CONFIRMED };
+
 /* What is true immediately before an attempt. */
 struct command_facts {
 	enum command_state state;
@@ -63,13 +66,15 @@ struct command_facts {
 	bool needs_admin, is_signed_by_admin;
 	bool needs_member, is_from_member;
 	bool is_node_stopping;
-	bool is_caught_up; /* core_is_caught_up(), for a round that began for this attempt */
+	enum command_round round;
+	bool may_lack_quorum;
 };
 
 enum command_verdict {
 	COMMAND_MAY_START,
 	/* These leave the command as it is. */
 	COMMAND_MUST_CATCH_UP,
+	COMMAND_AWAITS_QUORUM,
 	COMMAND_NODE_STOPPING,
 	COMMAND_FINISHED, /* or withdrawn */
 	/* These reject it for good. */

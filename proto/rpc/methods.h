@@ -330,6 +330,7 @@
 		   "only from these nodes, or signed by one of the \"admins\"; other messages are logged and " \
 		   "marked as read")                                                               \
 		 P(hold, BOOL, MAY, "redeliver when this connection closes instead of after 30 s") \
+		 P(without_quorum, BOOL, MAY, "as in msg.start, for \"admins\" without defer_start") \
 		 P(defer_start, BOOL, MAY,                                                         \
 		   "leave commands `waiting`; the client must call msg.start before it acts on one")), (E(STORAGE))) \
 	X(MSG_READ, "msg.read", ADMIN, "Mark messages as read, and send the read receipts that were requested", \
@@ -337,7 +338,9 @@
 			"the message IDs, or their numbers on this node")), (E(NOT_FOUND) E(STORAGE))) \
 	X(MSG_START, "msg.start", ADMIN,                                                           \
 		"Mark a message as running, count the attempt, and find the file that it refers to", \
-		(P(number, UINT, MUST, "the number of an unread message on this node")), (E(NOT_FOUND) E(STORAGE))) \
+		(P(number, UINT, MUST, "the number of an unread message on this node")             \
+		 P(without_quorum, BOOL, MAY, "start a signed command although a revocation may be missing")), \
+		(E(NOT_FOUND) E(STORAGE))) \
 	X(MSG_FINISH, "msg.finish", ADMIN,                                                         \
 		"Report the result of a handler to the sender, and mark the message as read or dead", \
 		(P(number, UINT, MUST, "the number of an unread message on this node")             \

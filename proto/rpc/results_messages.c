@@ -117,7 +117,8 @@ TYPE(Attachment, "The [file that a message refers to](../guides/messages.md#comm
 RESULT(msg.start,
 	"Takes up to 5 s to [check a command](../guides/messages.md#checks-before-each-attempt). Fails with "
 	"`not_found` if the command is rejected, and with `shutting_down` while p2posd stops.")
-	FIELD(attempt, uint, "counts from 1 and survives restarts; 0 while the file is pending")
+	FIELD(attempt, uint, "counts from 1 and survives restarts; 0 if the command must not start yet")
+	OPTIONAL(waits_for, text, "if `attempt` is 0: `quorum` or `file`")
 	FIELD(file, Attachment|null, "")
 
 RESULT_IS(msg.finish, Changed,

@@ -3,6 +3,7 @@
  * admin 1 is honest. */
 #include <stdlib.h>
 
+#include "proto/cluster/catch_up.h"
 #include "proto/membership/revocation.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
@@ -222,7 +223,7 @@ static bool is_caught_up(struct town *t, void *round)
 }
 
 /* Lets node 4 catch up, and returns the milliseconds that this took. */
-static int64_t catch_up(struct town *t)
+static int64_t catch_up(struct town *t, bool *ret_is_confirmed)
 {
 	struct core_round round = core_begin_catch_up(town_core(t, 4), town_now(t));
 
@@ -230,6 +231,7 @@ static int64_t catch_up(struct town *t)
 	while (!is_caught_up(t, &round) && mono_since_ms(town_now(t), round.began) <= CORE_CATCH_UP_MS)
 		(void)town_run_until(t, is_caught_up, &round, 10);
 	assert_true(is_caught_up(t, &round));
+	*ret_is_confirmed = core_is_round_confirmed(town_core(t, 4), round);
 	return mono_since_ms(town_now(t), round.began);
 }
 
@@ -242,21 +244,28 @@ static bool is_reconnected(struct town *t, void *unused)
 /* Nodes 3 and 4 are cut off together. With every third seed, the others have no extension protocols. */
 static void a_node_that_has_caught_up_knows_what_happened_while_it_was_cut_off(void **state)
 {
+	bool is_confirmed;
+
 	(void)state;
 	for (uint64_t seed = seeds_first(); seed < seeds_end(24); seed++) {
 		struct town *t = town_new(
 			&(struct town_opts){.nodes = 5, .members = 5, .seed = seed, .plain = seed % 3 ? 0 : 0x7});
 
 		town_run(t, 20000);
-		assert_true(catch_up(t) < 50);
+		assert_true(catch_up(t, &is_confirmed) < 50);
+		assert_true(is_confirmed);
 		town_split(t, 0x7);
 		revoke_at(t, 0, 0);
 		town_run(t, 50);
 		sign_at(t, 0, 1);
 		town_run(t, (int64_t)rng_below(net_rng(town_net(t)), seed % 2 ? 2000 : 20000));
+		if (seed % 4 < 2) {
+			(void)catch_up(t, &is_confirmed);
+			assert_false(is_confirmed);
+		}
 		town_heal(t);
 		assert_true(town_run_until(t, is_reconnected, NULL, 90000));
-		(void)catch_up(t);
+		(void)catch_up(t, &is_confirmed);
 		if (read_revoked(t, 4) != 1 || !town_holds(t, 4, core_snapshot(town_core(t, 0))))
 			town_fail(t, 4, "it has not caught up");
 		town_free(t);
@@ -266,21 +275,24 @@ static void a_node_that_has_caught_up_knows_what_happened_while_it_was_cut_off(v
 static void the_wait_for_unreachable_members_is_bounded(void **state)
 {
 	struct town *t = town_new(&(struct town_opts){.nodes = 5, .members = 5, .seed = 1});
+	bool is_confirmed;
 	int64_t ms;
 
 	(void)state;
 	town_run(t, 20000);
 	town_freeze(t, 0);
-	ms = catch_up(t);
+	ms = catch_up(t, &is_confirmed);
 	assert_in_range(ms, CORE_CATCH_UP_QUORUM_MS, CORE_CATCH_UP_QUORUM_MS + 10);
+	assert_true(is_confirmed);
 	town_kill(t, 1);
 	town_kill(t, 2);
-	ms = catch_up(t);
+	ms = catch_up(t, &is_confirmed);
 	assert_in_range(ms, CORE_CATCH_UP_MS, CORE_CATCH_UP_MS + 10);
+	assert_false(is_confirmed);
 	town_run(t, 60000);
-	assert_true(catch_up(t) < 50);
+	assert_true(catch_up(t, &is_confirmed) < 50);
 	town_kill(t, 3);
-	assert_true(catch_up(t) >= CORE_CATCH_UP_MS);
+	assert_true(catch_up(t, &is_confirmed) >= CORE_CATCH_UP_MS);
 	town_free(t);
 }
 

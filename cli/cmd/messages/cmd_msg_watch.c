@@ -200,15 +200,24 @@ static int fail_call(struct job *j, int code, const char *method, const char *re
 		reason[0] ? reason : "p2posd does not respond");
 }
 
-/* Waits while the command's file is still arriving. Returns 0 or the exit code. `start` stays NULL if the command was
+static bool waits_for(const struct job *j, const char *what)
+{
+	return strcmp(out_text(j->start, "waits_for"), what) == 0;
+}
+
+/* Waits until the command may start. Returns 0 or the exit code. `start` stays NULL if the command was
  * withdrawn, rejected or marked as read meanwhile. */
 static int start_attempt(struct job *j)
 {
+	bool has_warned = false;
+
 	for (int ms = FILE_POLL_MS_MIN;; ms = ms * 2 < FILE_POLL_MS_MAX ? ms * 2 : FILE_POLL_MS_MAX) {
 		json_t *params = json_pack("{s:O}", "number", json_object_get(j->message, "number"));
 		char reason[32];
 		int code;
 
+		if (cli_given(j->c, "without-quorum"))
+			json_object_set_new(params, "without_quorum", json_true());
 		json_decref(j->start);
 		j->start = NULL;
 		j->poll_id = 0;
@@ -218,6 +227,11 @@ static int start_attempt(struct job *j)
 		j->attempt = (unsigned)out_number(j->start, "attempt");
 		if (j->attempt > 0)
 			return 0;
+		if (!has_warned && waits_for(j, "quorum")) {
+			has_warned = true;
+			out_note(
+				j->c, "message %s waits for quorum (see --without-quorum)", out_text(j->message, "id"));
+		}
 		cli_pause_ms(ms);
 	}
 }
@@ -481,6 +495,7 @@ static int mark_read(struct cli *c, const json_t *m)
 
 int cmd_msg_watch(struct cli *c)
 {
+	static const char *const exec_options[] = {"result-file", "attempts", "exec-timeout", "without-quorum"};
 	const bool once = cli_given(c, "once"), executes = cli_given(c, "exec");
 	uint64_t attempts = OUTCOME_ATTEMPTS_DEFAULT;
 	int code = msg_read_count(c, "attempts", OUTCOME_ATTEMPTS_MAX, &attempts);
@@ -488,12 +503,9 @@ int cmd_msg_watch(struct cli *c)
 	int64_t timeout_ms = 0;
 	bool is_over = false;
 
-	if (!code && cli_given(c, "result-file") && !executes)
-		return out_fail(c, CLI_USAGE, NULL, "--result-file requires --exec");
-	if (!code && cli_given(c, "attempts") && !executes)
-		return out_fail(c, CLI_USAGE, NULL, "--attempts requires --exec");
-	if (!code && timeout && !executes)
-		return out_fail(c, CLI_USAGE, NULL, "--exec-timeout requires --exec");
+	for (size_t i = 0; i < sizeof(exec_options) / sizeof(exec_options[0]); i++)
+		if (!code && !executes && cli_given(c, exec_options[i]))
+			return out_fail(c, CLI_USAGE, NULL, "--%s requires --exec", exec_options[i]);
 	if (!code && timeout && (cli_duration_ms(timeout, &timeout_ms) || timeout_ms < 1 || timeout_ms > TIMEOUT_MS_MAX))
 		return out_fail(c, CLI_USAGE, NULL, "--exec-timeout must be between 1ms and 30d, not '%s'", timeout);
 	if (!code && executes) {

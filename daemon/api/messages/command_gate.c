@@ -8,23 +8,23 @@
 #include "daemon/sys/log.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/cluster/catch_up.h"
 
 #define POLL_DIVISOR 16 /* polling prolongs a wait by at most this fraction and 1 ms */
 
 enum command_verdict command_gate_check(const struct control_node *n, const struct msgdb_row *row,
-	const struct message *m, struct command_needs needs, bool is_caught_up)
+	const struct message *m, struct command_needs needs, struct command_facts facts)
 {
 	struct peer_id signer;
-	const struct command_facts facts = {.state = row->command.state,
-		.expires_ms = m->expires_ms,
-		.now_ms = messenger_unix_ms(n->messenger),
-		.needs_admin = needs.admin,
-		.is_signed_by_admin = find_admin_signer(n, m, &signer),
-		.needs_member = needs.member,
-		.is_from_member = core_is_member(n->core, &m->from),
-		.is_node_stopping = n->is_stopping,
-		.is_caught_up = is_caught_up};
 
+	facts.state = row->command.state;
+	facts.expires_ms = m->expires_ms;
+	facts.now_ms = messenger_unix_ms(n->messenger);
+	facts.needs_admin = needs.admin;
+	facts.is_signed_by_admin = find_admin_signer(n, m, &signer);
+	facts.needs_member = needs.member;
+	facts.is_from_member = core_is_member(n->core, &m->from);
+	facts.is_node_stopping = n->is_stopping;
 	return command_check_start(&facts);
 }
 
@@ -48,6 +48,7 @@ void command_gate_reject(
 	switch (verdict) {
 	case COMMAND_MAY_START:
 	case COMMAND_MUST_CATCH_UP:
+	case COMMAND_AWAITS_QUORUM:
 	case COMMAND_NODE_STOPPING:
 	case COMMAND_FINISHED: break;
 	case COMMAND_EXPIRED: reject(n, number, m, "expired", "the command has expired"); break;
@@ -67,34 +68,36 @@ struct catch_up {
 	struct control *control;
 	struct core_round round;
 	struct timer timer;
-	void (*fn)(void *arg, bool is_caught_up);
+	void (*fn)(void *arg, enum command_round round);
 	void *arg;
 };
 
-static void finish_wait(struct catch_up *u, bool is_caught_up)
+static void finish_wait(struct catch_up *u, enum command_round round)
 {
 	list_remove(&u->wait.node);
 	loop_timer_stop(u->control->loop, &u->timer);
-	u->fn(u->arg, is_caught_up);
+	u->fn(u->arg, round);
 	free(u);
 }
 
 static void on_close(struct wait *w)
 {
-	finish_wait(list_entry(w, struct catch_up, wait), false);
+	finish_wait(list_entry(w, struct catch_up, wait), COMMAND_ROUND_NONE);
 }
 
 static void on_poll(void *arg, mono_t now)
 {
 	struct catch_up *u = arg;
 
-	if (core_is_caught_up(u->control->node->core, u->round, now))
-		finish_wait(u, true);
-	else
+	if (!core_is_caught_up(u->control->node->core, u->round, now))
 		loop_timer_in_ms(u->control->loop, &u->timer, 1 + mono_since_ms(now, u->round.began) / POLL_DIVISOR);
+	else if (core_is_round_confirmed(u->control->node->core, u->round))
+		finish_wait(u, COMMAND_ROUND_CONFIRMED);
+	else
+		finish_wait(u, COMMAND_ROUND_NO_QUORUM);
 }
 
-void command_gate_catch_up(struct control *c, void (*fn)(void *arg, bool is_caught_up), void *arg)
+void command_gate_catch_up(struct control *c, void (*fn)(void *arg, enum command_round round), void *arg)
 {
 	struct catch_up *u = xcalloc(1, sizeof(*u));
 

@@ -11,16 +11,16 @@ struct command_needs {
 	bool admin, member;
 };
 
-/* `m` is the message in `row`. */
+/* `m` is the message in `row`. `facts` has the client's options and what the caller has found out. */
 enum command_verdict command_gate_check(const struct control_node *n, const struct msgdb_row *row,
-	const struct message *m, struct command_needs needs, bool is_caught_up);
+	const struct message *m, struct command_needs needs, struct command_facts facts);
 
 /* If the verdict is a rejection, stores it, logs it and reports it to the sender. */
 void command_gate_reject(
 	const struct control_node *n, int64_t number, const struct message *m, enum command_verdict verdict);
 
-/* Calls `fn` once, after this has returned and within about CORE_CATCH_UP_MS. `is_caught_up` is false if the control
- * socket closes first. Each wait belongs to one open RPC call, which limits their number. */
-void command_gate_catch_up(struct control *c, void (*fn)(void *arg, bool is_caught_up), void *arg);
+/* Calls `fn` once, after this has returned and within about CORE_CATCH_UP_MS. It gets COMMAND_ROUND_NONE if the
+ * control socket closes first. Each wait belongs to one open RPC call, which limits their number. */
+void command_gate_catch_up(struct control *c, void (*fn)(void *arg, enum command_round round), void *arg);
 
 #endif

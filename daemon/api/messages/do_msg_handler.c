@@ -24,7 +24,7 @@ struct handling {
 	struct peer_id from;
 	struct command_file file;
 	unsigned pages;
-	bool is_caught_up;
+	struct command_facts facts; /* for command_gate_check() */
 };
 
 /* Ends the call if `err` is set or its client is gone. */
@@ -94,9 +94,10 @@ static json_t *serialize_file(const struct handling *h)
 		"inbox", files_inbox(ticket_node(h->ticket)->files));
 }
 
-static void answer_start(struct handling *h, unsigned attempt)
+static void answer_start(struct handling *h, unsigned attempt, const char *waits_for)
 {
-	ticket_ok(h->ticket, json_pack("{s:I, s:o}", "attempt", (json_int_t)attempt, "file", serialize_file(h)));
+	ticket_ok(h->ticket, json_pack("{s:I, s:o, s:s*}", "attempt", (json_int_t)attempt, "file", serialize_file(h),
+				     "waits_for", waits_for));
 	free(h);
 }
 
@@ -116,7 +117,7 @@ static void on_attempt_counted(void *arg, const struct msgdb_result *a)
 	struct message m;
 
 	if (!end_if_refused(h, a, read_changed_command(a, &m)))
-		answer_start(h, a->rows[0].command.attempts);
+		answer_start(h, a->rows[0].command.attempts, NULL);
 }
 
 /* The count is stored before the handler runs, so it also limits a handler that crashes or reboots the machine. */
@@ -140,12 +141,12 @@ static void fail_stopping(struct handling *h)
 	free(h);
 }
 
-static void on_caught_up(void *arg, bool is_caught_up)
+static void on_caught_up(void *arg, enum command_round round)
 {
 	struct handling *h = arg;
 
-	h->is_caught_up = is_caught_up;
-	if (is_caught_up)
+	h->facts.round = round;
+	if (round != COMMAND_ROUND_NONE)
 		load_command(h, on_command_to_check);
 	else
 		fail_stopping(h);
@@ -161,10 +162,11 @@ static void on_command_to_check(void *arg, const struct msgdb_result *a)
 		return;
 	if (command_is_topic(m.topic))
 		verdict = command_gate_check(h->control->node, &a->rows[0], &m,
-			message_clients_get_needs(h->control->message_clients, &m), h->is_caught_up);
+			message_clients_get_needs(h->control->message_clients, &m), h->facts);
 	switch (verdict) {
 	case COMMAND_MAY_START: count_attempt(h); break;
 	case COMMAND_MUST_CATCH_UP: command_gate_catch_up(h->control, on_caught_up, h); break;
+	case COMMAND_AWAITS_QUORUM: answer_start(h, 0, "quorum"); break;
 	case COMMAND_NODE_STOPPING: fail_stopping(h); break;
 	case COMMAND_FINISHED:
 	case COMMAND_EXPIRED:
@@ -202,7 +204,7 @@ static void on_offers(void *arg, const struct msgdb_result *a)
 	if (!is_settled && a->more)
 		command_file_give_up(&h->file);
 	if (command_file_result(&h->file) == COMMAND_FILE_PENDING)
-		answer_start(h, 0);
+		answer_start(h, 0, "file");
 	else
 		load_command(h, on_command_to_check);
 }
@@ -238,6 +240,7 @@ struct answer *do_MSG_START(struct call *c)
 	if (answer)
 		return answer;
 	h = handling_new(c, number);
+	h->facts.may_lack_quorum = call_flag(c, "without_quorum");
 	answer = call_later(c, &h->ticket);
 	load_command(h, on_command_to_start);
 	return answer;

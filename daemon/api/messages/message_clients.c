@@ -20,6 +20,7 @@
 #include <uthash.h>
 
 #define WAIT_MS_MAX   50000
+#define QUORUM_POLL_MS    1000 /* between rounds, while signed commands wait for quorum */
 #define NO_MESSAGES       BYTES_LIT("{\"messages\":[]}")
 
 /* A message that a client is processing. */
@@ -52,6 +53,7 @@ struct take_call {
 	bool is_taking;        /* that query marks its results as running */
 	bool must_requery;      /* a message may have arrived or been skipped meanwhile */
 	size_t cleared;        /* the number of commands for which the node has just caught up */
+	struct command_facts facts; /* for command_gate_check() */
 	struct timer timer;
 };
 
@@ -223,7 +225,7 @@ static bool admit_message(struct take_call *k, const struct msgdb_row *row, cons
 	if (!accepts_sender(k, m, needs.admin))
 		verdict = k->admins ? COMMAND_NO_ADMIN : COMMAND_WRONG_SENDER;
 	else if (is_gated(k))
-		verdict = command_gate_check(n, row, m, needs, k->cleared > 0);
+		verdict = command_gate_check(n, row, m, needs, k->facts);
 	if (verdict != COMMAND_MAY_START) {
 		command_gate_reject(n, row->number, m, verdict);
 		return false;
@@ -265,15 +267,26 @@ static void wait_more(struct take_call *k)
 	loop_timer_set(k->owner->control->loop, &k->timer, when);
 }
 
-static void on_caught_up(void *arg, bool is_caught_up)
+static void on_caught_up(void *arg, enum command_round round)
 {
 	struct take_call *k = arg;
 
 	k->is_querying = false;
-	if (is_caught_up)
-		query_unread(k);
-	else
+	k->facts.round = round;
+	if (round == COMMAND_ROUND_NONE) {
 		finish_take(k, NO_MESSAGES);
+		return;
+	}
+	/* The next query marks its results as running, so the wait for quorum must come before it. */
+	if (round == COMMAND_ROUND_CONFIRMED || k->facts.may_lack_quorum) {
+		query_unread(k);
+		return;
+	}
+	k->cleared = 0;
+	if (mono_reached(k->until, now(k->owner)))
+		finish_take(k, NO_MESSAGES);
+	else
+		loop_timer_in_ms(k->owner->control->loop, &k->timer, QUORUM_POLL_MS);
 }
 
 static void on_unread(void *arg, const struct msgdb_result *a)
@@ -400,6 +413,7 @@ struct answer *do_MSG_TAKE(struct call *c)
 	k->limit = (size_t)limit;
 	k->holds = call_flag(c, "hold");
 	k->defers_start = call_flag(c, "defer_start");
+	k->facts.may_lack_quorum = call_flag(c, "without_quorum");
 	k->until = mono_add_ms(now(b), (int64_t)wait_ms);
 	k->timer = TIMER(on_timer, k);
 	if (topic)

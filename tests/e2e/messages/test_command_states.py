@@ -246,7 +246,7 @@ class Checks(unittest.TestCase):
         self.assertEqual(self.state(command), "rejected")
 
     @timed  # the daemon must stop while the command waits
-    def test_a_waiting_command_survives_a_stop_and_runs_without_quorum(self) -> None:
+    def test_a_waiting_command_survives_a_stop_and_runs_without_quorum_only_on_request(self) -> None:
         a, b = self.cluster
         command = self.send_signed("job")
         a.kill()
@@ -255,7 +255,12 @@ class Checks(unittest.TestCase):
             self.assertEqual(self.state(command), "waiting")
             b.stop()
         b.start()
-        b.ctl("msg", "watch", "--topic", "job", "--from", "admins", "--attempts", "1", "--once", "--exec", "true")
+        self.assertEqual(b.rpc("msg.take", topic="job", **{"from": ["admins"]})["messages"], [])
+        with Line(b) as watcher:
+            self.assertEqual(watcher.ask("msg.start", number=self.take(watcher, "job"))["result"],
+                             {"attempt": 0, "file": None, "waits_for": "quorum"})
+        self.assertEqual(self.state(command), "waiting")
+        b.ctl("msg", "watch", "--topic", "job", "--from", "admins", "--attempts", "1", "--once", "--exec", "true", "--without-quorum")
         self.assertEqual(self.state(command), "done")
 
 

@@ -97,18 +97,22 @@ static void names_and_topics_are_recognized(void **state)
 static void a_command_starts_only_if_every_condition_holds(void **state)
 {
 	(void)state;
-	for (unsigned bits = 0; bits < 256; bits++) {
+	for (unsigned bits = 0; bits < 1024; bits++) {
+		const enum command_round ended = bits & 256 ? COMMAND_ROUND_CONFIRMED : COMMAND_ROUND_NO_QUORUM;
 		const struct command_facts f = {.state = bits & 1 ? COMMAND_WITHDRAWN : COMMAND_RETRYING,
 			.expires_ms = 1000,
 			.now_ms = bits & 2 ? 1000 : 999,
 			.is_node_stopping = bits & 4,
-			.is_caught_up = !(bits & 8),
+			.round = bits & 8 ? COMMAND_ROUND_NONE : ended,
+			.may_lack_quorum = bits & 512,
 			.needs_admin = bits & 16,
 			.is_signed_by_admin = bits & 32,
 			.needs_member = bits & 64,
 			.is_from_member = bits & 128};
 		bool is_authorized = (f.is_signed_by_admin || !f.needs_admin) && (f.is_from_member || !f.needs_member);
 
+		if (f.needs_admin && ended == COMMAND_ROUND_NO_QUORUM && !f.may_lack_quorum)
+			is_authorized = false;
 		assert_int_equal(command_check_start(&f) == COMMAND_MAY_START, (bits & 15) == 0 && is_authorized);
 		if (f.is_node_stopping && f.state == COMMAND_RETRYING)
 			assert_int_equal(command_check_start(&f), COMMAND_NODE_STOPPING);
