@@ -150,6 +150,8 @@ struct msgdb *messenger_db(struct messenger *m);
 
 /* Returns true if `peer` is connected and accepts messages. */
 bool messenger_can_reach(const struct messenger *m, const struct peer_id *peer);
+/* Returns true if `peer` is reachable, or is an online member that is connected only on demand. */
+bool messenger_can_reach_soon(const struct messenger *m, const struct peer_id *peer);
 /* Returns true if messages to `peer` are waiting because its queue is full. */
 bool messenger_is_peer_full(const struct messenger *m, const struct peer_id *peer);
 

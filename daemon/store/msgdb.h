@@ -68,6 +68,7 @@ struct msgdb_row {
 	size_t unread;                 /* for MSGDB_FIND_CONVERSATIONS: the unread messages in that conversation */
 	struct command_status command; /* of an outgoing message: as the recipient last reported it */
 	unsigned sent;                 /* enum msgdb_route */
+	bool is_late;                  /* for MSGDB_FIND_COMMAND: see command_is_late() */
 	bool has_result;
 	struct message_id result; /* of a command: the message with its last result */
 	struct bytes raw;
@@ -227,6 +228,7 @@ enum msgdb_query_kind {
 	MSGDB_FIND_DEAD,          /* likewise */
 	MSGDB_FIND_CONVERSATIONS, /* the newest message of each conversation with a peer or a group */
 	MSGDB_FIND_ONE,           /* by `id`, or by `before` as its number */
+	MSGDB_FIND_COMMAND,       /* likewise, and sets `is_late` as of `now_ms` */
 	MSGDB_FIND_COPIES,        /* likewise, and the same message to its other recipients; sets only `number` */
 	MSGDB_FIND_OLDEST,        /* the oldest unread command of each topic; sets `number`, and `raw` to the topic */
 };
@@ -246,6 +248,8 @@ struct msgdb_query {
 	size_t limit;        /* 1 to MSGDB_ROWS_MAX */
 	const int64_t *skip; /* for MSGDB_FIND_UNREAD: the numbers of the messages to omit */
 	size_t skip_count;
+	const struct peer_id *skip_senders; /* likewise; borrowed until the callback */
+	size_t skip_sender_count;
 	bool takes; /* for MSGDB_FIND_UNREAD: applies COMMAND_ON_TAKE to the results */
 
 	int64_t after, until_ms; /* for msgdb_delete_conversation() */
@@ -265,6 +269,7 @@ enum msgdb_record_kind {
 	MSGDB_RECORD_KEYS,          /* prekeys of another member, for which this node is a mailbox node */
 	MSGDB_RECORD_FALLBACK = 16, /* the secret of a fallback key of this node */
 	MSGDB_RECORD_INVITATIONS,   /* the invitations to become a contact of this node, in one record */
+	MSGDB_RECORD_NEWEST,        /* the newest command that has started; one for each topic that had a handler */
 };
 #define MSGDB_KEY_MAX 64
 /* Creates or replaces a record. An empty `value` deletes it, and `is_new` then says whether it existed. */

@@ -7,6 +7,7 @@
 
 #include "daemon/store/msgdb_private.h"
 #include "proto/base/err.h"
+#include "proto/messages/scan.h"
 
 #define COPIES_SPAN 20000 /* more than the recipients of one call: all members and contacts */
 
@@ -106,6 +107,66 @@ static int write_mark(struct msgdb_conn *db, const struct msgdb_mark *mark)
 	return rc == SQLITE_OK ? msgdb_flush_rows(db) : rc;
 }
 
+/* ---- the order of a topic ---- */
+
+static struct command_stamp get_stamp(const struct msgdb_row *row, const struct message *m)
+{
+	return (struct command_stamp){m->from, m->created_ms < row->delivered_ms ? m->created_ms : row->delivered_ms};
+}
+
+/* The record outlasts the history. It has the time in decimal, a space and the sender. Without one, `ret` is zero. */
+static int read_newest(struct msgdb_conn *db, struct bytes topic, struct command_stamp *ret)
+{
+	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_GET_RECORD);
+	struct bytes value = BYTES_NONE;
+	uint64_t ms;
+	int rc;
+
+	(void)sqlite3_bind_int(st, 1, MSGDB_RECORD_NEWEST);
+	msgdb_bind_bytes(st, 2, topic);
+	rc = sqlite3_step(st);
+	if (rc == SQLITE_ROW)
+		value = bytes_of(sqlite3_column_blob(st, 0), (size_t)sqlite3_column_bytes(st, 0));
+	*ret = (struct command_stamp){0};
+	if (scan_number(&value, INT64_MAX, &ms) && scan_text(&value, " ") && !peer_id_from_bytes(value, &ret->sender))
+		ret->sent_ms = (int64_t)ms;
+	(void)sqlite3_reset(st);
+	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+static int update_newest(struct msgdb_conn *db, struct bytes topic, struct command_stamp started, int64_t now_ms)
+{
+	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_PUT_RECORD);
+	struct buf value = BUF_INIT; /* unbounded */
+	struct command_stamp newest;
+	int rc = read_newest(db, topic, &newest);
+
+	if (rc != SQLITE_OK || command_is_older(&started, &newest, now_ms))
+		return rc;
+	(void)buf_printf(&value, "%lld ", (long long)started.sent_ms);
+	(void)buf_put(&value, peer_id_bytes(&started.sender));
+	(void)sqlite3_bind_int(st, 1, MSGDB_RECORD_NEWEST);
+	msgdb_bind_bytes(st, 2, topic);
+	msgdb_bind_bytes(st, 3, buf_bytes(&value));
+	rc = msgdb_execute(st);
+	buf_deinit(&value);
+	return rc;
+}
+
+int msgdb_check_order(struct msgdb_conn *db, struct msgdb_job *j)
+{
+	struct command_stamp stamp, newest;
+	struct message m;
+	int rc;
+
+	if (message_parse(j->rows[0].raw, &m) || !command_is_topic(m.topic))
+		return SQLITE_OK;
+	stamp = get_stamp(&j->rows[0], &m);
+	rc = read_newest(db, m.topic, &newest);
+	j->rows[0].is_late = command_is_late(&stamp, &newest, j->query.now_ms);
+	return rc;
+}
+
 /* ---- the recipient ---- */
 
 /* A withdrawn or stopped command is not a dead letter, so that no release can run it again. */
@@ -141,6 +202,8 @@ static int apply_event(
 	j->result.is_new = true;
 	mark = make_mark(m, row->command, now_ms);
 	rc = write_mark(db, &mark);
+	if (rc == SQLITE_OK && event == COMMAND_ON_START)
+		rc = update_newest(db, m->topic, get_stamp(row, m), now_ms);
 	return rc == SQLITE_OK ? write_status(db, row->number, row->command) : rc;
 }
 

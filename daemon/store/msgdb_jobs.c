@@ -415,8 +415,14 @@ void msgdb_finish_rows(struct msgdb_job *j)
 	j->result.rows = j->rows;
 }
 
-static bool is_skipped(const struct msgdb_query *q, int64_t number)
+static bool is_skipped(const struct msgdb_query *q, sqlite3_stmt *unread)
 {
+	const int64_t number = sqlite3_column_int64(unread, 0);
+	const struct peer_id sender = q->skip_sender_count ? msgdb_read_peer(unread, 1) : PEER_ID_NONE;
+
+	for (size_t i = 0; i < q->skip_sender_count; i++)
+		if (peer_id_eq(&q->skip_senders[i], &sender))
+			return true;
 	for (size_t i = 0; i < q->skip_count; i++)
 		if (q->skip[i] == number)
 			return true;
@@ -454,9 +460,8 @@ static int find_unread(struct msgdb_conn *db, struct msgdb_job *j)
 
 	j->rows = xcalloc(q->limit, sizeof(*j->rows));
 	(void)sqlite3_bind_text(next, 1, q->topic, -1, SQLITE_STATIC);
-	(void)sqlite3_bind_int64(next, 2, (int64_t)(q->limit + q->skip_count) + 1);
 	while (more && (rc = sqlite3_step(next)) == SQLITE_ROW) {
-		if (is_skipped(q, sqlite3_column_int64(next, 0)))
+		if (is_skipped(q, next))
 			continue;
 		(void)sqlite3_bind_int64(row, 1, sqlite3_column_int64(next, 0));
 		rc = sqlite3_step(row);
@@ -516,6 +521,9 @@ static int run_query(struct msgdb_conn *db, struct msgdb_job *j)
 	case MSGDB_FIND_CONVERSATIONS: return msgdb_list_conversations(db, j);
 	case MSGDB_FIND_OLDEST: return msgdb_find_oldest_commands(db, j);
 	case MSGDB_FIND_ONE: return find_one(db, j);
+	case MSGDB_FIND_COMMAND:
+		rc = find_one(db, j);
+		return rc == SQLITE_OK && !j->result.err ? msgdb_check_order(db, j) : rc;
 	case MSGDB_FIND_COPIES:
 		rc = find_one(db, j);
 		return rc == SQLITE_OK && !j->result.err ? msgdb_find_copies(db, j) : rc;

@@ -163,7 +163,7 @@ struct msgdb_peer {
 	X(HELD, "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=1 AND peer=?1 "                              \
 		"AND expires>?2 ORDER BY number LIMIT ?3")                                                             \
 	/* Only the numbers, so that the bodies of skipped messages are not read. */                                   \
-	X(UNREAD, "SELECT number FROM messages WHERE out=0 AND state=2 AND topic=?1 ORDER BY number LIMIT ?2")         \
+	X(UNREAD, "SELECT number,peer FROM messages WHERE out=0 AND state=2 AND topic=?1 ORDER BY number")             \
 	X(ROW, "SELECT " MSGDB_ROW " FROM messages WHERE number=?1")                                                   \
 	X(SAME_TIME, "SELECT " MSGDB_ROW " FROM messages WHERE number BETWEEN ?1 AND ?2 AND out=1 AND at=?3")          \
 	X(OVERDUE, "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=0 "                                       \
@@ -171,6 +171,7 @@ struct msgdb_peer {
 		   "AND state=1 AND expires<=?1 LIMIT ?2")                                                             \
 	X(PUT_RECORD,                                                                                                  \
 		"INSERT INTO records(kind,key,value) VALUES(?1,?2,?3) ON CONFLICT(kind,key) DO UPDATE SET value=?3")   \
+	X(GET_RECORD, "SELECT value FROM records WHERE kind=?1 AND key=?2")                                            \
 	X(DELETE_RECORD, "DELETE FROM records WHERE kind=?1 AND key=?2")                                               \
 	X(LIST_RECORDS, "SELECT 0,0,0,0,0,0,value,0,0,0,0,0,0 FROM records WHERE kind=?1 ORDER BY key")                \
 	X(DELETE_OLD, "DELETE FROM messages WHERE " MSGDB_OLD_ROWS)                                                    \
@@ -290,6 +291,8 @@ struct command_status msgdb_read_command(const struct msgdb_row *row, sqlite3_st
 int msgdb_change_command(struct msgdb_conn *db, struct msgdb_job *j);
 /* Replaces the one row in the result of `j` with the result of MSGDB_FIND_COPIES. */
 int msgdb_find_copies(struct msgdb_conn *db, struct msgdb_job *j);
+/* Sets `is_late` of the one row in the result of `j`. */
+int msgdb_check_order(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_find_oldest_commands(struct msgdb_conn *db, struct msgdb_job *j);
 /* These two change the rows in the result of `j`. */
 int msgdb_take_commands(struct msgdb_conn *db, struct msgdb_job *j);

@@ -78,6 +78,27 @@ bool command_is_settled(enum command_state state)
 	return command_is_final(state) && state != COMMAND_FAILED && state != COMMAND_STOPPING;
 }
 
+bool command_is_older(const struct command_stamp *c, const struct command_stamp *newest, int64_t now_ms)
+{
+	if (newest->sent_ms > now_ms)
+		return false; /* this node's clock was ahead, which must not block the topic until that date */
+	return c->sent_ms < newest->sent_ms;
+}
+
+bool command_is_late(const struct command_stamp *c, const struct command_stamp *newest, int64_t now_ms)
+{
+	return !peer_id_eq(&c->sender, &newest->sender) && command_is_older(c, newest, now_ms);
+}
+
+static bool is_superseded(const struct command_facts *f)
+{
+	if (!f->is_late)
+		return false;
+	if (f->late_policy == COMMAND_LATE_REJECT_WITH_FILE)
+		return f->transfer != COMMAND_TRANSFER_NONE;
+	return f->late_policy == COMMAND_LATE_REJECT;
+}
+
 enum command_verdict command_check_start(const struct command_facts *f)
 {
 	assert(f->state != COMMAND_UNKNOWN);
@@ -87,6 +108,15 @@ enum command_verdict command_check_start(const struct command_facts *f)
 		return COMMAND_NODE_STOPPING;
 	if (f->now_ms >= f->expires_ms)
 		return COMMAND_EXPIRED;
+	if (is_superseded(f))
+		return COMMAND_SUPERSEDED;
+	switch (f->transfer) {
+	case COMMAND_TRANSFER_NONE:
+	case COMMAND_TRANSFER_ENDED: break;
+	case COMMAND_TRANSFER_ACTIVE: return COMMAND_AWAITS_FILE;
+	case COMMAND_TRANSFER_SENDER_OFFLINE: return COMMAND_AWAITS_SENDER;
+	case COMMAND_TRANSFER_SENDER_REMOVED: return COMMAND_FILE_LOST;
+	}
 	if (f->round == COMMAND_ROUND_NONE)
 		return COMMAND_MUST_CATCH_UP;
 	if (f->needs_admin && !f->is_signed_by_admin)

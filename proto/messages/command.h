@@ -8,6 +8,7 @@
 #define P2POS_MESSAGES_COMMAND_H
 
 #include "proto/base/buf.h"
+#include "proto/multi/peer_id.h"
 
 /* The values are stored on disk. */
 enum command_state {
@@ -56,6 +57,27 @@ bool command_is_final(enum command_state state);
 /* Returns true if it is final, and neither the end of an attempt nor an operator's retry can follow. */
 bool command_is_settled(enum command_state state);
 
+/* A command's place in the order of its topic. */
+struct command_stamp {
+	struct peer_id sender;
+	int64_t sent_ms; /* Unix time, but not after its arrival: a fast clock must not make later commands late */
+};
+
+/* Returns true if `c` is older than `newest`, the newest command of the topic that has started. */
+bool command_is_older(const struct command_stamp *c, const struct command_stamp *newest, int64_t now_ms);
+/* Likewise, if the senders differ. The commands of one sender arrive in order, whatever its clock does. */
+bool command_is_late(const struct command_stamp *c, const struct command_stamp *newest, int64_t now_ms);
+
+enum command_late_policy { COMMAND_LATE_REJECT_WITH_FILE, COMMAND_LATE_REJECT, COMMAND_LATE_RUN };
+
+enum command_transfer {
+	COMMAND_TRANSFER_NONE, /* it has no file */
+	COMMAND_TRANSFER_ENDED,
+	COMMAND_TRANSFER_ACTIVE,
+	COMMAND_TRANSFER_SENDER_OFFLINE,
+	COMMAND_TRANSFER_SENDER_REMOVED,
+};
+
 /* The result of asking the members for revocations, in a round that began for this attempt. */
 enum command_round { COMMAND_ROUND_NONE, COMMAND_ROUND_NO_QUORUM, COMMAND_ROUND_CONFIRMED };
 
@@ -68,6 +90,9 @@ struct command_facts {
 	bool is_node_stopping;
 	enum command_round round;
 	bool may_lack_quorum;
+	enum command_transfer transfer;
+	bool is_late;
+	enum command_late_policy late_policy;
 };
 
 enum command_verdict {
@@ -75,10 +100,14 @@ enum command_verdict {
 	/* These leave the command as it is. */
 	COMMAND_MUST_CATCH_UP,
 	COMMAND_AWAITS_QUORUM,
+	COMMAND_AWAITS_FILE,
+	COMMAND_AWAITS_SENDER, /* the commands of other senders may go first */
 	COMMAND_NODE_STOPPING,
 	COMMAND_FINISHED, /* or withdrawn */
 	/* These reject it for good. */
 	COMMAND_EXPIRED,
+	COMMAND_SUPERSEDED,
+	COMMAND_FILE_LOST,
 	COMMAND_NO_ADMIN,
 	COMMAND_WRONG_SENDER,
 };

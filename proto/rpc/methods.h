@@ -331,6 +331,7 @@
 		   "marked as read")                                                               \
 		 P(hold, BOOL, MAY, "redeliver when this connection closes instead of after 30 s") \
 		 P(without_quorum, BOOL, MAY, "as in msg.start, for \"admins\" without defer_start") \
+		 P(postpone, TEXTS, MAY, "skip these peer IDs, and give back the messages taken from them") \
 		 P(defer_start, BOOL, MAY,                                                         \
 		   "leave commands `waiting`; the client must call msg.start before it acts on one")), (E(STORAGE))) \
 	X(MSG_READ, "msg.read", ADMIN, "Mark messages as read, and send the read receipts that were requested", \
@@ -339,6 +340,7 @@
 	X(MSG_START, "msg.start", ADMIN,                                                           \
 		"Mark a message as running, count the attempt, and find the file that it refers to", \
 		(P(number, UINT, MUST, "the number of an unread message on this node")             \
+		 P(late, TEXT, MAY, "run or reject a late command; default: reject it if it has a file") \
 		 P(without_quorum, BOOL, MAY, "start a signed command although a revocation may be missing")), \
 		(E(NOT_FOUND) E(STORAGE))) \
 	X(MSG_FINISH, "msg.finish", ADMIN,                                                         \

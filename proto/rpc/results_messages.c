@@ -118,7 +118,8 @@ RESULT(msg.start,
 	"Takes up to 5 s to [check a command](../guides/messages.md#checks-before-each-attempt). Fails with "
 	"`not_found` if the command is rejected, and with `shutting_down` while p2posd stops.")
 	FIELD(attempt, uint, "counts from 1 and survives restarts; 0 if the command must not start yet")
-	OPTIONAL(waits_for, text, "if `attempt` is 0: `quorum` or `file`")
+	OPTIONAL(waits_for, text, "if `attempt` is 0: `quorum`, `file`, or the offline `sender` of the file")
+	OPTIONAL(late, bool, "a newer command from another sender has already started")
 	FIELD(file, Attachment|null, "")
 
 RESULT_IS(msg.finish, Changed,

@@ -205,14 +205,15 @@ static bool waits_for(const struct job *j, const char *what)
 	return strcmp(out_text(j->start, "waits_for"), what) == 0;
 }
 
-/* Waits until the command may start. Returns 0 or the exit code. `start` stays NULL if the command was
- * withdrawn, rejected or marked as read meanwhile. */
+/* Waits until the command may start. Returns 0 or the exit code. `start` stays NULL if the command was withdrawn,
+ * rejected or marked as read meanwhile. It does not wait for an offline sender. */
 static int start_attempt(struct job *j)
 {
 	bool has_warned = false;
 
 	for (int ms = FILE_POLL_MS_MIN;; ms = ms * 2 < FILE_POLL_MS_MAX ? ms * 2 : FILE_POLL_MS_MAX) {
-		json_t *params = json_pack("{s:O}", "number", json_object_get(j->message, "number"));
+		json_t *params = json_pack("{s:O, s:s*}", "number", json_object_get(j->message, "number"), "late",
+			cli_value(j->c, "late"));
 		char reason[32];
 		int code;
 
@@ -225,7 +226,7 @@ static int start_attempt(struct job *j)
 		if (code)
 			return strcmp(reason, "not_found") == 0 ? 0 : fail_call(j, code, "msg.start", reason);
 		j->attempt = (unsigned)out_number(j->start, "attempt");
-		if (j->attempt > 0)
+		if (j->attempt > 0 || waits_for(j, "sender"))
 			return 0;
 		if (!has_warned && waits_for(j, "quorum")) {
 			has_warned = true;
@@ -322,6 +323,9 @@ static int run_attempt(struct job *j, struct handler_output *output)
 	(void)setenv("P2POS_MSG_FILE", j->file_path, 1);
 	(void)setenv("P2POS_MSG_FILE_NAME", json_is_object(file) ? out_text(file, "name") : "", 1);
 	(void)setenv("P2POS_MSG_FILE_ERROR", problem ? problem : "", 1);
+	if (json_object_get(j->start, "late"))
+		out_note(j->c, "warning: message %s runs after a newer one from another sender (see --late)",
+			out_text(j->message, "id"));
 	status = handler_run(&o, output);
 	if (output->has_timed_out) {
 		end_line(&output->errors);
@@ -395,7 +399,7 @@ static int attempt_message(struct job *j, unsigned attempts_max, int *ret_status
 	*ret_will_retry = false;
 	if (has_attempt) {
 		code = start_attempt(j);
-		if (code || !j->start)
+		if (code || !j->start || waits_for(j, "sender"))
 			return code;
 		has_attempt = j->attempt <= attempts_max; /* another watcher may have made one meanwhile */
 	}
@@ -418,8 +422,9 @@ static int attempt_message(struct job *j, unsigned attempts_max, int *ret_status
 	return code;
 }
 
-/* With --once, a failed attempt is our exit code, and the next run makes the next attempt. */
-static int run_handler(struct cli *c, const json_t *m, unsigned attempts_max, int64_t timeout_ms)
+/* With --once, a failed attempt is our exit code, and the next run makes the next attempt. If the command waits for
+ * its sender, that is added to `postponed`. */
+static int run_handler(struct cli *c, const json_t *m, unsigned attempts_max, int64_t timeout_ms, json_t *postponed)
 {
 	struct job j = {.c = c, .message = m, .polled_at = cli_clock_ms(), .timeout_ms = timeout_ms};
 	const bool once = cli_given(c, "once");
@@ -430,6 +435,8 @@ static int run_handler(struct cli *c, const json_t *m, unsigned attempts_max, in
 	do
 		code = attempt_message(&j, attempts_max, &status, &will_retry);
 	while (!code && will_retry && !once);
+	if (waits_for(&j, "sender"))
+		json_array_append(postponed, json_object_get(m, "peer_id"));
 	json_decref(j.start);
 	return !code && once && status ? CLI_FAILED : code;
 }
@@ -463,7 +470,7 @@ static int take_for_handler(struct cli *c, json_t *take_params, json_t **ret)
 }
 
 /* Waits up to WAIT_MS for the oldest unread message. `ret` is NULL if none arrived. Returns 0 or the exit code. */
-static int take_message(struct cli *c, json_t **ret)
+static int take_message(struct cli *c, json_t *postponed, json_t **ret)
 {
 	json_t *r, *params = json_pack("{s:s*, s:i, s:b}", "topic", cli_value(c, "topic"), "wait_ms", WAIT_MS, "hold", 1),
 		   *from = json_array();
@@ -475,6 +482,9 @@ static int take_message(struct cli *c, json_t **ret)
 	if (json_array_size(from))
 		json_object_set(params, "from", from);
 	json_decref(from);
+	if (json_array_size(postponed))
+		json_object_update_new(
+			params, json_pack("{s:O, s:i}", "postpone", postponed, "wait_ms", FILE_POLL_MS_MAX));
 	code = cli_given(c, "exec") ? take_for_handler(c, params, &r) : rpc_call(c, "msg.take", params, TAKE_MS, &r);
 	if (code)
 		return code;
@@ -495,38 +505,45 @@ static int mark_read(struct cli *c, const json_t *m)
 
 int cmd_msg_watch(struct cli *c)
 {
-	static const char *const exec_options[] = {"result-file", "attempts", "exec-timeout", "without-quorum"};
+	static const char *const exec_options[] = {"result-file", "attempts", "exec-timeout", "late", "without-quorum"};
 	const bool once = cli_given(c, "once"), executes = cli_given(c, "exec");
 	uint64_t attempts = OUTCOME_ATTEMPTS_DEFAULT;
 	int code = msg_read_count(c, "attempts", OUTCOME_ATTEMPTS_MAX, &attempts);
-	const char *timeout = cli_value(c, "exec-timeout");
+	const char *timeout = cli_value(c, "exec-timeout"), *late = cli_value(c, "late");
 	int64_t timeout_ms = 0;
 	bool is_over = false;
+	json_t *postponed;
 
 	for (size_t i = 0; i < sizeof(exec_options) / sizeof(exec_options[0]); i++)
 		if (!code && !executes && cli_given(c, exec_options[i]))
 			return out_fail(c, CLI_USAGE, NULL, "--%s requires --exec", exec_options[i]);
 	if (!code && timeout && (cli_duration_ms(timeout, &timeout_ms) || timeout_ms < 1 || timeout_ms > TIMEOUT_MS_MAX))
 		return out_fail(c, CLI_USAGE, NULL, "--exec-timeout must be between 1ms and 30d, not '%s'", timeout);
+	if (!code && late && strcmp(late, "run") != 0 && strcmp(late, "reject") != 0)
+		return out_fail(c, CLI_USAGE, NULL, "--late must be run or reject, not '%s'", late);
 	if (!code && executes) {
 		open_handler_warn(c);
 		export_user_env();
 		code = msg_recover_result(c);
 	}
+	postponed = json_array();
 	while (!code && !is_over) {
+		const size_t postponed_count = json_array_size(postponed);
 		json_t *m = NULL;
 
-		code = take_message(c, &m);
-		if (!m)
-			continue;
-		is_over = once;
-		if (executes)
-			code = run_handler(c, m, (unsigned)attempts, timeout_ms);
-		else if (out_line(c, m, print_message))
+		code = take_message(c, postponed, &m);
+		if (m && executes)
+			code = run_handler(c, m, (unsigned)attempts, timeout_ms, postponed);
+		else if (m && out_line(c, m, print_message))
 			code = mark_read(c, m);
-		else
+		else if (m)
 			is_over = true; /* the output has been closed */
+		if (json_array_size(postponed) == postponed_count) {
+			json_array_clear(postponed); /* those senders may have returned */
+			is_over |= once && m;
+		}
 		json_decref(m);
 	}
+	json_decref(postponed);
 	return code;
 }

@@ -18,6 +18,7 @@ enum command_verdict command_gate_check(const struct control_node *n, const stru
 	struct peer_id signer;
 
 	facts.state = row->command.state;
+	facts.is_late = row->is_late;
 	facts.expires_ms = m->expires_ms;
 	facts.now_ms = messenger_unix_ms(n->messenger);
 	facts.needs_admin = needs.admin;
@@ -49,9 +50,17 @@ void command_gate_reject(
 	case COMMAND_MAY_START:
 	case COMMAND_MUST_CATCH_UP:
 	case COMMAND_AWAITS_QUORUM:
+	case COMMAND_AWAITS_FILE:
+	case COMMAND_AWAITS_SENDER:
 	case COMMAND_NODE_STOPPING:
 	case COMMAND_FINISHED: break;
 	case COMMAND_EXPIRED: reject(n, number, m, "expired", "the command has expired"); break;
+	case COMMAND_SUPERSEDED:
+		reject(n, number, m, "superseded", "a newer command from another sender has already started");
+		break;
+	case COMMAND_FILE_LOST:
+		reject(n, number, m, "sender_removed", "the sender was removed before its file arrived");
+		break;
 	case COMMAND_NO_ADMIN:
 		reject(n, number, m, "not_signed_by_an_admin", "the command is not signed by an admin");
 		break;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* msg.start and msg.finish: store the start and the result of a handler, and keep its dead letters. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "daemon/api/dispatch.h"
 #include "daemon/api/messages/message_clients.h"
@@ -96,8 +97,9 @@ static json_t *serialize_file(const struct handling *h)
 
 static void answer_start(struct handling *h, unsigned attempt, const char *waits_for)
 {
-	ticket_ok(h->ticket, json_pack("{s:I, s:o, s:s*}", "attempt", (json_int_t)attempt, "file", serialize_file(h),
-				     "waits_for", waits_for));
+	ticket_ok(h->ticket,
+		json_pack("{s:I, s:o, s:s*, s:o*}", "attempt", (json_int_t)attempt, "file", serialize_file(h),
+			"waits_for", waits_for, "late", h->facts.is_late ? json_true() : NULL));
 	free(h);
 }
 
@@ -128,7 +130,8 @@ static void count_attempt(struct handling *h)
 
 static void load_command(struct handling *h, msgdb_fn *fn)
 {
-	const struct msgdb_query q = {.what = MSGDB_FIND_ONE, .before = h->number, .limit = 1};
+	const struct msgdb_query q = {
+		.what = MSGDB_FIND_COMMAND, .before = h->number, .limit = 1, .now_ms = messenger_unix_ms(h->messenger)};
 
 	msgdb_find(messenger_db(h->messenger), &q, fn, h);
 }
@@ -163,19 +166,37 @@ static void on_command_to_check(void *arg, const struct msgdb_result *a)
 	if (command_is_topic(m.topic))
 		verdict = command_gate_check(h->control->node, &a->rows[0], &m,
 			message_clients_get_needs(h->control->message_clients, &m), h->facts);
+	else if (command_file_result(&h->file) == COMMAND_FILE_PENDING)
+		verdict = COMMAND_AWAITS_FILE;
+	h->facts.is_late = a->rows[0].is_late;
 	switch (verdict) {
 	case COMMAND_MAY_START: count_attempt(h); break;
 	case COMMAND_MUST_CATCH_UP: command_gate_catch_up(h->control, on_caught_up, h); break;
 	case COMMAND_AWAITS_QUORUM: answer_start(h, 0, "quorum"); break;
+	case COMMAND_AWAITS_FILE: answer_start(h, 0, "file"); break;
+	case COMMAND_AWAITS_SENDER: answer_start(h, 0, "sender"); break;
 	case COMMAND_NODE_STOPPING: fail_stopping(h); break;
 	case COMMAND_FINISHED:
 	case COMMAND_EXPIRED:
+	case COMMAND_SUPERSEDED:
+	case COMMAND_FILE_LOST:
 	case COMMAND_NO_ADMIN:
 	case COMMAND_WRONG_SENDER:
 		command_gate_reject(h->control->node, h->number, &m, verdict);
 		(void)end_if_refused(h, a, P2P_ERR_NOT_FOUND);
 		break;
 	}
+}
+
+static enum command_transfer classify_transfer(const struct handling *h)
+{
+	if (command_file_result(&h->file) != COMMAND_FILE_PENDING)
+		return h->file.by_hash || h->file.is_found ? COMMAND_TRANSFER_ENDED : COMMAND_TRANSFER_NONE;
+	if (messenger_can_reach_soon(h->messenger, &h->from))
+		return COMMAND_TRANSFER_ACTIVE;
+	if (groups_can_reach(h->control->node->groups, &h->from))
+		return COMMAND_TRANSFER_SENDER_OFFLINE;
+	return COMMAND_TRANSFER_SENDER_REMOVED;
 }
 
 static void search_offers(struct handling *h, int64_t before);
@@ -203,10 +224,8 @@ static void on_offers(void *arg, const struct msgdb_result *a)
 	}
 	if (!is_settled && a->more)
 		command_file_give_up(&h->file);
-	if (command_file_result(&h->file) == COMMAND_FILE_PENDING)
-		answer_start(h, 0, "file");
-	else
-		load_command(h, on_command_to_check);
+	h->facts.transfer = classify_transfer(h);
+	load_command(h, on_command_to_check);
 }
 
 static void search_offers(struct handling *h, int64_t before)
@@ -235,11 +254,16 @@ struct answer *do_MSG_START(struct call *c)
 {
 	int64_t number;
 	struct answer *answer = read_number(c, &number);
+	const char *late = call_text(c, "late");
 	struct handling *h;
 
+	if (!answer && late && strcmp(late, "run") != 0 && strcmp(late, "reject") != 0)
+		answer = call_refuse_param(c, "late", "must be run or reject");
 	if (answer)
 		return answer;
 	h = handling_new(c, number);
+	if (late)
+		h->facts.late_policy = strcmp(late, "run") == 0 ? COMMAND_LATE_RUN : COMMAND_LATE_REJECT;
 	h->facts.may_lack_quorum = call_flag(c, "without_quorum");
 	answer = call_later(c, &h->ticket);
 	load_command(h, on_command_to_start);

@@ -28,6 +28,7 @@ struct claim {
 	struct list node;
 	struct message_id id;
 	int64_t number;
+	struct peer_id from;
 	const struct client *client;
 	bool is_command;
 	struct command_needs needs;
@@ -46,6 +47,8 @@ struct take_call {
 	bool has_filter, admins; /* only senders in `from`; also messages signed by an admin */
 	struct peer_id *from;
 	size_t from_count;
+	struct peer_id *postponed; /* senders; the size of a request limits their number */
+	size_t postponed_count;
 	bool holds;
 	bool defers_start; /* the client calls msg.start before it acts on a message */
 	mono_t until;
@@ -160,14 +163,15 @@ struct command_needs message_clients_get_needs(const struct message_clients *b, 
 	return t ? t->needs : (struct command_needs){.admin = m->is_signed};
 }
 
-static void claim_message(struct take_call *k, const struct message_id *id, int64_t number, struct command_needs needs)
+static void claim_message(struct take_call *k, const struct message *m, int64_t number, struct command_needs needs)
 {
-	struct claim *t = find_claim(k->owner, id);
+	struct claim *t = find_claim(k->owner, &m->id);
 
 	if (t)
 		release_claim(k->owner, t); /* the previous claim has expired */
 	t = xcalloc(1, sizeof(*t));
-	t->id = *id;
+	t->id = m->id;
+	t->from = m->from;
 	t->number = number;
 	t->needs = needs;
 	t->client = k->client;
@@ -185,6 +189,7 @@ static void finish_take(struct take_call *k, struct bytes result)
 		loop_timer_stop(k->owner->control->loop, &k->timer);
 	list_remove(&k->node);
 	free(k->from);
+	free(k->postponed);
 	free(k);
 }
 
@@ -230,7 +235,7 @@ static bool admit_message(struct take_call *k, const struct msgdb_row *row, cons
 		command_gate_reject(n, row->number, m, verdict);
 		return false;
 	}
-	claim_message(k, &m->id, row->number, needs);
+	claim_message(k, m, row->number, needs);
 	return true;
 }
 
@@ -351,6 +356,8 @@ static void query_unread(struct take_call *k)
 		if (!mono_reached(t->until, now(k->owner)))
 			taken[q.skip_count++] = t->number;
 	}
+	q.skip_senders = k->postponed;
+	q.skip_sender_count = k->postponed_count;
 	if (k->cleared > 0)
 		q.limit = k->cleared;
 	if (is_gated(k) && k->owner->control->node->is_stopping)
@@ -385,6 +392,30 @@ static struct answer *read_from(struct call *c, struct take_call *k)
 	return words && !(k->admins && i == 1) ? call_receivers(c, "from", &k->from, &k->from_count) : NULL;
 }
 
+static struct answer *read_postponed(struct call *c, struct take_call *k)
+{
+	const json_t *ids = call_param(c, "postpone"), *id;
+	size_t i;
+
+	k->postponed_count = json_array_size(ids);
+	k->postponed = ids ? xcalloc(k->postponed_count + 1, sizeof(*k->postponed)) : NULL;
+	json_array_foreach (ids, i, id)
+		if (peer_id_parse(bytes_str(json_string_value(id)), &k->postponed[i]))
+			return call_refuse_param(c, "postpone", "must contain only peer IDs");
+	return NULL;
+}
+
+static void release_postponed(const struct take_call *k)
+{
+	for (size_t i = 0; i < k->postponed_count; i++)
+		list_each (node, &k->owner->claims) {
+			struct claim *t = list_entry(node, struct claim, node);
+
+			if (t->client == k->client && peer_id_eq(&t->from, &k->postponed[i]))
+				release_claim(k->owner, t);
+		}
+}
+
 struct answer *do_MSG_TAKE(struct call *c)
 {
 	struct message_clients *b = call_client(c)->control->message_clients;
@@ -402,8 +433,11 @@ struct answer *do_MSG_TAKE(struct call *c)
 	if (answer)
 		return answer;
 	k = xcalloc(1, sizeof(*k));
-	answer = read_from(c, k);
+	answer = read_postponed(c, k);
+	if (!answer)
+		answer = read_from(c, k);
 	if (answer) {
+		free(k->postponed);
 		free(k);
 		return answer;
 	}
@@ -420,6 +454,7 @@ struct answer *do_MSG_TAKE(struct call *c)
 		(void)text_copy(k->topic, sizeof(k->topic), bytes_str(topic));
 	list_append(&b->take_calls, &k->node);
 	note_reader(k);
+	release_postponed(k);
 	query_unread(k);
 	return answer;
 }

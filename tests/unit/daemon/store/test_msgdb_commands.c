@@ -364,11 +364,154 @@ static void each_peer_can_stop_a_limited_number_of_unknown_commands(void **state
 	assert_int_equal(stop(MSGDB_BARRED_MAX, &bob), COMMAND_WITHDRAWN);
 }
 
+#define SENDERS  3
+#define RELEASES 12
+
+/* Release `n` is created at NOW_MS + n. Its file can be fetched while its sender is online. */
+struct rollout {
+	char topic[24];
+	unsigned sender_of[RELEASES];
+	enum { UNSENT, ARRIVED, HANDLED } stage[RELEASES];
+	bool is_offline[SENDERS];
+	int deployed;
+};
+
+static void receive_release(const char *topic, unsigned sender, int64_t created_ms, int64_t now_ms)
+{
+	static unsigned count;
+	const struct message m = {.id = id_of(count++),
+		.from = person_id((uint8_t)(0x12 + sender)),
+		.to = person_id(0x11),
+		.topic = bytes_str(topic),
+		.created_ms = created_ms,
+		.expires_ms = created_ms + MESSAGE_LIFE_MS_MIN,
+		.body = bytes_of((uint8_t[]){(uint8_t)('a' + created_ms - NOW_MS)}, 1)};
+	struct buf raw = BUF_INIT;
+
+	assert_ok(message_encode(&raw, &m));
+	msgdb_put(msgdb, false, &m, &raw, now_ms, false, on_answer, NULL);
+	await();
+	assert_true(answer.is_new);
+}
+
+static void receive_next(struct rollout *r, unsigned sender)
+{
+	for (int n = 0; n < RELEASES; n++)
+		if (r->sender_of[n] == sender && r->stage[n] == UNSENT) {
+			r->stage[n] = ARRIVED;
+			receive_release(r->topic, sender, NOW_MS + n, NOW_MS + RELEASES);
+			return;
+		}
+}
+
+static void end_release(int64_t number, bool runs, int64_t now_ms)
+{
+	struct msgdb_event e = {.number = number, .event = COMMAND_ON_START, .now_ms = now_ms};
+
+	if (runs)
+		msgdb_apply_event(msgdb, &e, NULL, NULL);
+	e.event = runs ? COMMAND_ON_SUCCESS : COMMAND_ON_REJECT;
+	msgdb_apply_event(msgdb, &e, on_answer, NULL);
+	await();
+	assert_true(answer.is_new);
+}
+
+/* Makes the calls of a watcher until no command can start. */
+static void run_watcher(struct rollout *r)
+{
+	struct peer_id postponed[SENDERS];
+	struct msgdb_query next = {.what = MSGDB_FIND_UNREAD, .topic = r->topic, .limit = 1, .skip_senders = postponed};
+
+	for (ask(next); answer.count; ask(next)) {
+		const int n = answer.bodies[0][0] - 'a';
+		const int64_t number = answer.rows[0].number;
+		struct command_facts f = {.state = COMMAND_WAITING, .expires_ms = 1, .round = COMMAND_ROUND_CONFIRMED};
+		enum command_verdict verdict;
+
+		ask((struct msgdb_query){.what = MSGDB_FIND_COMMAND, .before = number, .now_ms = NOW_MS + RELEASES});
+		f.is_late = answer.rows[0].is_late;
+		f.transfer = r->is_offline[r->sender_of[n]] ? COMMAND_TRANSFER_SENDER_OFFLINE : COMMAND_TRANSFER_ENDED;
+		verdict = command_check_start(&f);
+		assert_int_equal(verdict == COMMAND_SUPERSEDED, n < r->deployed);
+		if (verdict == COMMAND_AWAITS_SENDER) {
+			assert_true(next.skip_sender_count < SENDERS);
+			postponed[next.skip_sender_count++] = person_id((uint8_t)(0x12 + r->sender_of[n]));
+			continue;
+		}
+		end_release(number, verdict == COMMAND_MAY_START, NOW_MS + RELEASES);
+		r->stage[n] = HANDLED;
+		if (verdict == COMMAND_MAY_START)
+			r->deployed = n;
+	}
+	for (int n = 0; n < RELEASES; n++)
+		assert_true(r->stage[n] != ARRIVED || r->is_offline[r->sender_of[n]]);
+}
+
+static void offline_senders_block_no_release_and_an_older_one_never_follows_a_newer_one(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(30); seed++) {
+		struct rollout r = {.deployed = -1};
+		struct rng_seeded rng;
+
+		rng_seed(&rng, seed);
+		(void)snprintf(r.topic, sizeof(r.topic), "t%u", (unsigned)seed);
+		for (int n = 0; n < RELEASES; n++)
+			r.sender_of[n] = (unsigned)rng_below(&rng.rng, SENDERS);
+		for (int step = 0; step < 30; step++) {
+			const unsigned sender = (unsigned)rng_below(&rng.rng, SENDERS);
+			const uint64_t choice = rng_below(&rng.rng, 20);
+
+			if (choice == 0)
+				restart();
+			else if (choice < 6)
+				r.is_offline[sender] = !r.is_offline[sender];
+			else if (choice < 14)
+				receive_next(&r, sender);
+			else
+				run_watcher(&r);
+		}
+		memset(r.is_offline, 0, sizeof(r.is_offline));
+		for (unsigned i = 0; i < SENDERS * RELEASES; i++)
+			receive_next(&r, i % SENDERS);
+		run_watcher(&r);
+		assert_int_equal(r.deployed, RELEASES - 1);
+	}
+}
+
+/* Receives and runs a release, and returns whether it was late. The times are relative to NOW_MS. */
+static bool run_release(unsigned sender, int64_t created_ms, int64_t now_ms)
+{
+	struct msgdb_row row;
+
+	receive_release("t", sender, NOW_MS + created_ms, NOW_MS + now_ms);
+	ask((struct msgdb_query){.what = MSGDB_FIND_UNREAD, .topic = "t"});
+	ask((struct msgdb_query){
+		.what = MSGDB_FIND_COMMAND, .before = answer.rows[0].number, .now_ms = NOW_MS + now_ms});
+	row = answer.rows[0];
+	end_release(row.number, true, NOW_MS + now_ms);
+	return row.is_late;
+}
+
+static void a_wrong_clock_blocks_no_other_sender(void **state)
+{
+	(void)state;
+	assert_false(run_release(0, 25, 10)); /* the sender's clock is ahead */
+	assert_false(run_release(1, 20, 30));
+	assert_false(run_release(1, 5, 40)); /* it has stepped back */
+	assert_true(run_release(0, 15, 50));
+	assert_false(run_release(0, 9000, 9000)); /* both clocks are ahead */
+	assert_false(run_release(1, 60, 60));
+	assert_true(run_release(0, 55, 70));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(a_kill_at_any_write_keeps_the_result_and_its_report_together),
 		TEST(random_events_and_kills_keep_every_promise),
+		TEST(offline_senders_block_no_release_and_an_older_one_never_follows_a_newer_one),
+		TEST(a_wrong_clock_blocks_no_other_sender),
 		TEST(only_the_sender_withdraws_and_only_a_command),
 		TEST(only_the_sender_stops_a_command_and_only_a_result_confirms_it),
 		TEST(a_copy_that_arrives_after_its_senders_stop_is_discarded),
