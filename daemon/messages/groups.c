@@ -112,6 +112,25 @@ bool groups_is_participant(const struct groups *g, const struct peer_id *peer, c
 	return !id || (h && find_participant(g, h, peer, &unused));
 }
 
+/* A list introduces every node outside its creator's cluster, so the others were members when it was signed. */
+static bool was_removed(const struct groups *g, const struct stored_group *h, const struct peer_id *peer)
+{
+	struct contact unused;
+
+	if (is_in_cluster(g, peer) || contacts_get_status(g->contacts, peer) != CONTACTS_UNKNOWN)
+		return false;
+	if (!core_is_member(g->core, &g->self) || classify_creator(g, &h->group.creator) == GROUP_BY_CONTACT)
+		return false;
+	if (group_find_introduction(buf_bytes(&h->list), &g->self, &unused))
+		return false; /* the list is from another cluster */
+	return !group_find_introduction(buf_bytes(&h->list), peer, &unused);
+}
+
+bool groups_has_member(const struct groups *g, const struct group_list *list, const struct peer_id *peer)
+{
+	return group_has(list, peer) && !was_removed(g, find_group(g, &list->id), peer);
+}
+
 bool groups_has_introduced(const struct groups *g, const struct peer_id *peer, struct bytes name)
 {
 	const struct contact *participant = contacts_get(g->participants, peer);
@@ -319,9 +338,14 @@ int groups_create(struct groups *g, const char *name, const struct peer_id *peer
 int groups_change(struct groups *g, const struct message_id *id, const struct peer_id *peers, size_t count, bool is_add,
 	msgdb_fn *fn, void *arg)
 {
-	struct group_list was = find_group(g, id)->group, next = was;
-	int err = peer_id_eq(&was.creator, &g->self) ? group_change(&next, peers, count, is_add) : P2P_ERR_DENIED;
+	struct group_list was = find_group(g, id)->group, next;
+	int err;
 
+	for (size_t i = 0; i < was.count; i++)
+		if (!groups_has_member(g, &was, &was.members[i]))
+			(void)group_leave(&was, &was.members[i]); /* it may have left already */
+	next = was;
+	err = peer_id_eq(&was.creator, &g->self) ? group_change(&next, peers, count, is_add) : P2P_ERR_DENIED;
 	if (!err && !group_has(&next, &g->self))
 		err = P2P_ERR_INVALID;
 	if (!err)

@@ -20,6 +20,9 @@ struct groups *groups_new(struct messenger *messenger, const struct key_pair *id
 	struct contacts *contacts, const struct contacts_opts *dialling);
 /* Returns true if `peer` is this node, a member, or a contact that is not blocked. */
 bool groups_can_reach(const struct groups *g, const struct peer_id *peer);
+/* Like group_has() for one of this node's groups, but a node that was removed from the cluster counts as having left.
+ */
+bool groups_has_member(const struct groups *g, const struct group_list *list, const struct peer_id *peer);
 /* Returns true if `peer` is a participant of the group `id`, or of any group if that is NULL. */
 bool groups_is_participant(const struct groups *g, const struct peer_id *peer, const struct message_id *id);
 /* Returns true if a group has introduced `peer` under this name. It also knows the names of blocked peers. */

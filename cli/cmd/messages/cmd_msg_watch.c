@@ -493,6 +493,23 @@ static int take_message(struct cli *c, json_t *postponed, json_t **ret)
 	return 0;
 }
 
+/* p2posd ignores such a sender while another one is left, because it may have been removed. It may also be a typo. */
+static void warn_of_unknown_senders(struct cli *c)
+{
+	const char *who;
+
+	for (int n = 0; cli_value_at(c, "from", 1) && (who = cli_value_at(c, "from", n)); n++) {
+		json_t *r = NULL;
+		char reason[32] = "";
+
+		if (strcmp(who, "admins") != 0)
+			(void)rpc_try(c, "msg.receivers", json_pack("{s:[s]}", "to", who), 0, &r, reason);
+		if (strcmp(reason, "not_found") == 0)
+			out_note(c, "warning: --from %s matches no member or contact", who);
+		json_decref(r);
+	}
+}
+
 static int mark_read(struct cli *c, const json_t *m)
 {
 	json_t *r;
@@ -526,6 +543,8 @@ int cmd_msg_watch(struct cli *c)
 		export_user_env();
 		code = msg_recover_result(c);
 	}
+	if (!code)
+		warn_of_unknown_senders(c);
 	postponed = json_array();
 	while (!code && !is_over) {
 		const size_t postponed_count = json_array_size(postponed);

@@ -34,7 +34,7 @@ static json_t *shape_group(const struct control_node *n, const struct group_list
 	char id[MESSAGE_ID_TEXT_SIZE];
 
 	for (size_t i = 0; i < g->count; i++) {
-		if (!group_has(g, &g->members[i]))
+		if (!groups_has_member(n->groups, g, &g->members[i]))
 			continue;
 		json_array_append_new(members, shape_peer(&g->members[i]));
 		if (groups_can_reach(n->groups, &g->members[i]))
@@ -149,7 +149,7 @@ static struct answer *change_members(struct call *c, bool is_add)
 	if (!answer)
 		answer = call_group(c, "group", &g);
 	if (!answer)
-		answer = call_receivers(c, "to", &to, &count);
+		answer = call_select_peers(c, "to", is_add ? SELECT_RECIPIENTS : SELECT_ANY, &to, &count);
 	if (answer)
 		return answer;
 	w = xcalloc(1, sizeof(*w));

@@ -46,24 +46,25 @@ static struct answer *refuse_recipient(struct call *c, const char *word, const s
 
 /* Adds the recipients that one selector matches. */
 static struct answer *add_selector(struct call *c, struct known *known, const char *param, const char *word,
-	struct peer_id **ret, size_t *ret_count)
+	enum peer_selection which, struct peer_id **ret, size_t *ret_count)
 {
 	const struct control_node *n = call_node(c);
 	struct answer *refused;
 	struct known_choice ch;
 
 	known_choose(known, word, &ch);
-	refused = known_refuse(c, known, param, word, &ch);
+	refused = which == SELECT_SENDERS && ch.count == 0 ? NULL : known_refuse(c, known, param, word, &ch);
 	for (size_t k = 0; k < ch.count && !refused; k++)
-		if (is_recipient(n, &ch.peers[k]))
+		if (which == SELECT_ANY || is_recipient(n, &ch.peers[k]))
 			add_peer(ret, ret_count, &ch.peers[k]);
-		else
+		else if (which == SELECT_RECIPIENTS)
 			refused = refuse_recipient(c, word, &ch.peers[k]);
 	known_choice_deinit(&ch);
 	return refused;
 }
 
-struct answer *call_receivers(struct call *c, const char *param, struct peer_id **ret, size_t *ret_count)
+struct answer *call_select_peers(
+	struct call *c, const char *param, enum peer_selection which, struct peer_id **ret, size_t *ret_count)
 {
 	const json_t *words = call_param(c, param), *word;
 	struct answer *refused = NULL;
@@ -74,7 +75,7 @@ struct answer *call_receivers(struct call *c, const char *param, struct peer_id 
 	*ret = NULL;
 	*ret_count = 0;
 	json_array_foreach (words, i, word) {
-		if (strcmp(param, "from") == 0 && strcmp(json_string_value(word), MESSAGE_FROM_ADMINS) == 0)
+		if (which == SELECT_SENDERS && strcmp(json_string_value(word), MESSAGE_FROM_ADMINS) == 0)
 			continue; /* it is not the name of a node */
 		/* Programs usually pass full IDs, which need no search. */
 		if (known_parse(json_string_value(word), &peer) == 0 && is_recipient(call_node(c), &peer)) {
@@ -83,18 +84,23 @@ struct answer *call_receivers(struct call *c, const char *param, struct peer_id 
 		}
 		if (!known.node)
 			known_init(&known, call_node(c));
-		refused = add_selector(c, &known, param, json_string_value(word), ret, ret_count);
+		refused = add_selector(c, &known, param, json_string_value(word), which, ret, ret_count);
 		if (refused)
 			break;
 	}
 	known_deinit(&known);
-	if (!refused && *ret_count == 0)
+	if (!refused && *ret_count == 0 && which != SELECT_SENDERS)
 		refused = call_refuse_param(c, param, "matches no node");
 	if (refused) {
 		free(*ret);
 		*ret = NULL;
 	}
 	return refused;
+}
+
+struct answer *call_receivers(struct call *c, const char *param, struct peer_id **ret, size_t *ret_count)
+{
+	return call_select_peers(c, param, SELECT_RECIPIENTS, ret, ret_count);
 }
 
 /* Returns the group if `to` is exactly one group, and otherwise NULL. */
@@ -130,7 +136,7 @@ static json_t *add_participants(struct call *c, struct peer_id **to, size_t *cou
 		for (size_t k = 0; k < g->count; k++) {
 			const struct peer_id *peer = &g->members[k];
 
-			if (!group_has(g, peer) || groups_can_reach(n->groups, peer))
+			if (!groups_has_member(n->groups, g, peer) || groups_can_reach(n->groups, peer))
 				continue;
 			if (is_sole && groups_is_participant(n->groups, peer, &g->id)) {
 				add_peer(to, count, peer);

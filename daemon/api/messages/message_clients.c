@@ -380,16 +380,22 @@ static void on_timer(void *arg, mono_t at)
 	query_unread(arg);
 }
 
-/* Reads the sender filter. */
+/* Reads the sender filter. A removed sender is an error only if no other is left. */
 static struct answer *read_from(struct call *c, struct take_call *k)
 {
 	const json_t *words = call_param(c, "from"), *word;
+	struct answer *refused;
 	size_t i;
 
 	k->has_filter = words != NULL;
 	json_array_foreach(words, i, word)
 		k->admins |= strcmp(json_string_value(word), MESSAGE_FROM_ADMINS) == 0;
-	return words && !(k->admins && i == 1) ? call_receivers(c, "from", &k->from, &k->from_count) : NULL;
+	if (!words)
+		return NULL;
+	refused = call_select_peers(c, "from", SELECT_SENDERS, &k->from, &k->from_count);
+	if (refused || k->admins || k->from_count > 0)
+		return refused;
+	return call_receivers(c, "from", &k->from, &k->from_count); /* for its error */
 }
 
 static struct answer *read_postponed(struct call *c, struct take_call *k)

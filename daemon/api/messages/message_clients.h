@@ -92,6 +92,15 @@ struct answer *call_group(struct call *c, const char *param, const struct group_
  * the error response. */
 struct answer *call_receivers(struct call *c, const char *param, struct peer_id **ret, size_t *ret_count);
 
+enum peer_selection {
+	SELECT_RECIPIENTS,
+	SELECT_ANY,     /* also nodes that are no longer members or contacts */
+	SELECT_SENDERS, /* leaves out those nodes, MESSAGE_FROM_ADMINS and selectors without a match; may be empty */
+};
+/* call_receivers() is this with SELECT_RECIPIENTS. */
+struct answer *call_select_peers(
+	struct call *c, const char *param, enum peer_selection which, struct peer_id **ret, size_t *ret_count);
+
 /* Returns true if `peer` is connected and has listed its protocols without the one for messages. */
 bool has_messaging_off(const struct control_node *n, const struct peer_id *peer);
 
