@@ -58,6 +58,9 @@ static void on_decision(void *arg, const struct core_decision *x)
 		node_update_relays(n);
 		if (n->groups)
 			groups_review(n->groups, NULL);
+		for (size_t i = 0; n->groups && i < x->u.membership.removed_count; i++)
+			if (!groups_can_reach(n->groups, &x->u.membership.removed[i]))
+				messenger_on_removed(n->messenger, &x->u.membership.removed[i]);
 		uplinks_review(n);
 		loop_at_turn_end(n->loop, &n->outside);
 	}

@@ -236,11 +236,17 @@ void forwarder_request_route(struct forwarder *b, const struct peer_id *to)
 	apply_route_decisions(b);
 }
 
+void forwarder_end_route(struct forwarder *b, const struct peer_id *to)
+{
+	mailbox_routes_on_recipient_up(b->routes, to);
+	delete_key_set(&b->lent, get_key_set(&b->lent, to, false));
+	apply_route_decisions(b);
+}
+
 void forwarder_set_reachable(struct forwarder *b, const struct peer_id *peer, bool is_reachable)
 {
 	if (is_reachable) {
-		mailbox_routes_on_recipient_up(b->routes, peer);
-		delete_key_set(&b->lent, get_key_set(&b->lent, peer, false));
+		forwarder_end_route(b, peer);
 		mailbox_routes_on_node_up(b->routes);
 		secrets_supply(b->secrets);
 	} else {

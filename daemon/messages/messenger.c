@@ -133,6 +133,33 @@ static void on_timer(void *arg, mono_t at)
 	messenger_schedule_delivery(m);
 }
 
+/* ---- removed members ---- */
+
+static void on_queued_for_removed(void *arg, const struct msgdb_result *a)
+{
+	struct messenger *m = arg;
+	struct message msg = {0};
+
+	for (size_t i = 0; i < a->count; i++) {
+		if (message_parse(a->rows[i].raw, &msg) || core_is_member(m->o.core, &msg.to))
+			return;
+		(void)delivery_withdraw(m->delivery, &msg.to, &msg.id, now(m));
+		store_state(m, &(struct delivery_decision){.id = msg.id, .why = MESSAGE_DENIED}, MSGDB_DEAD);
+		report_outcome(m, &msg.id, &msg.to, MESSAGE_DENIED);
+	}
+	if (a->count > 0) /* this also writes the states at once */
+		messenger_on_removed(m, &msg.to);
+}
+
+void messenger_on_removed(struct messenger *m, const struct peer_id *peer)
+{
+	const struct msgdb_query q = {.what = MSGDB_FIND_QUEUED, .peer = *peer, .limit = MSGDB_ROWS_MAX};
+
+	forwarder_end_route(m->forwarder, peer);
+	if (msgdb_exists(m->msgdb))
+		msgdb_find(m->msgdb, &q, on_queued_for_removed, m);
+}
+
 /* ---- sending ---- */
 
 struct sending {

@@ -68,6 +68,8 @@ void messenger_register_topic(struct messenger *m, const char *topic, messenger_
 void messenger_on_decision(struct messenger *m, const struct core_decision *x);
 void messenger_on_identify(struct messenger *m, const struct identify_news *news);
 void messenger_on_disconnect(struct messenger *m, const struct peer_id *peer);
+/* Makes the queued messages to a removed member dead letters, which frees their quota and ends the waits for them. */
+void messenger_on_removed(struct messenger *m, const struct peer_id *peer);
 
 /* The wall clock in milliseconds since 1970. */
 int64_t messenger_unix_ms(const struct messenger *m);

@@ -76,6 +76,7 @@ struct forwarder *forwarder_new(struct messenger *m);
 void forwarder_free(struct forwarder *b);
 /* Looks for a mailbox node, if `to` is an unreachable member. */
 void forwarder_request_route(struct forwarder *b, const struct peer_id *to);
+void forwarder_end_route(struct forwarder *b, const struct peer_id *to);
 /* Reports whether `peer` is reachable. */
 void forwarder_set_reachable(struct forwarder *b, const struct peer_id *peer, bool is_reachable);
 /* Seals a message and sends it to the current mailbox node of `to`. */

@@ -223,6 +223,7 @@ enum msgdb_query_kind {
 	MSGDB_FIND_PENDING,       /* to `peer`, oldest first, up to MESSAGE_BYTES_MAX in total; stores their route */
 	MSGDB_FIND_OWN,           /* likewise, without mailbox copies */
 	MSGDB_FIND_HELD,          /* likewise, the messages that a mailbox node holds */
+	MSGDB_FIND_QUEUED,        /* pending or held, to `peer`; stores no route */
 	MSGDB_FIND_UNREAD,        /* with `topic` ("" for no topic), oldest first */
 	MSGDB_FIND_HISTORY,       /* newest first, from `before` on */
 	MSGDB_FIND_DEAD,          /* likewise */

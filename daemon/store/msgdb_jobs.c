@@ -513,6 +513,10 @@ static int run_query(struct msgdb_conn *db, struct msgdb_job *j)
 		if (rc != SQLITE_OK)
 			return rc;
 		return msgdb_mark_sent(db, j, q->what == MSGDB_FIND_OWN ? MSGDB_SENT_TO_MAILBOX : MSGDB_SENT_DIRECTLY);
+	case MSGDB_FIND_QUEUED:
+		row = msgdb_get_statement(db, MSGDB_SQL_QUEUED);
+		msgdb_bind_bytes(row, 1, peer_id_bytes(&q->peer));
+		return msgdb_collect_rows(j, row, q->limit);
 	case MSGDB_FIND_UNREAD:
 		rc = find_unread(db, j);
 		return rc == SQLITE_OK && q->takes ? msgdb_take_commands(db, j) : rc;

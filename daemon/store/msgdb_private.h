@@ -162,6 +162,8 @@ struct msgdb_peer {
 	       "AND expires>?2 AND topic<>'" SEALED_TOPIC "' ORDER BY number LIMIT ?3")                                \
 	X(HELD, "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=1 AND peer=?1 "                              \
 		"AND expires>?2 ORDER BY number LIMIT ?3")                                                             \
+	X(QUEUED, "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=1 AND peer=?1 UNION ALL "                  \
+		  "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=0 AND peer=?1")                            \
 	/* Only the numbers, so that the bodies of skipped messages are not read. */                                   \
 	X(UNREAD, "SELECT number,peer FROM messages WHERE out=0 AND state=2 AND topic=?1 ORDER BY number")             \
 	X(ROW, "SELECT " MSGDB_ROW " FROM messages WHERE number=?1")                                                   \
