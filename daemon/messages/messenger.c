@@ -380,6 +380,24 @@ void messenger_retry(struct messenger *m, const struct message_id *id, msgdb_fn 
 
 /* ---- maintenance ---- */
 
+static void on_expired_counted(void *arg, const struct msgdb_result *a)
+{
+	struct messenger *m = arg;
+
+	if (!a->err)
+		m->expired_commands = (size_t)a->last;
+}
+
+void messenger_recount_expired(struct messenger *m)
+{
+	msgdb_find(m->msgdb, &(struct msgdb_query){.what = MSGDB_FIND_EXPIRED, .limit = 1}, on_expired_counted, m);
+}
+
+size_t messenger_get_expired_count(const struct messenger *m)
+{
+	return m->expired_commands;
+}
+
 static void on_retention_done(void *arg, const struct msgdb_result *a)
 {
 	struct messenger *m = arg;
@@ -424,6 +442,7 @@ static void on_maintenance(void *arg, mono_t at)
 	msgdb_run_retention(m->msgdb, messenger_unix_ms(m), on_retention_done, m);
 	msgdb_find(m->msgdb, &(struct msgdb_query){.what = MSGDB_FIND_OLDEST, .limit = MSGDB_ROWS_MAX},
 		on_oldest_commands, m);
+	messenger_recount_expired(m);
 	forwarder_maintain(m->forwarder);
 	messenger_schedule_maintenance(m);
 }
@@ -516,6 +535,7 @@ struct messenger *messenger_new(const struct messenger_opts *o)
 	m->has_backlogs = !msgdb_exists(m->msgdb);
 	if (!m->has_backlogs) {
 		msgdb_interrupt_commands(m->msgdb);
+		messenger_recount_expired(m);
 		msgdb_get_backlogs(m->msgdb, on_backlogs, m);
 		messenger_schedule_maintenance(m);
 	}

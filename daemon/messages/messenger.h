@@ -147,6 +147,10 @@ void messenger_withdraw(
  * with the newest are left out. The object is borrowed, and may be NULL. */
 json_t *messenger_get_oldest_commands(const struct messenger *m);
 
+/* The number of dead letters that are expired commands. It is counted every minute, and on request. */
+size_t messenger_get_expired_count(const struct messenger *m);
+void messenger_recount_expired(struct messenger *m);
+
 /* Returns the database, for queries and records. */
 struct msgdb *messenger_db(struct messenger *m);
 

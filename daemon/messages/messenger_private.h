@@ -41,6 +41,7 @@ struct messenger {
 	struct inbound *own;   /* for messages from this node to itself; NULL until the first */
 	size_t arriving_bytes; /* of incoming messages that wait for the disk */
 	json_t *oldest_commands; /* NULL before the first maintenance */
+	size_t expired_commands;
 	size_t full_quotas;
 	bool must_announce_quota;
 	mono_t quota_quiet_until;

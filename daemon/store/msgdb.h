@@ -231,6 +231,7 @@ enum msgdb_query_kind {
 	MSGDB_FIND_ONE,           /* by `id`, or by `before` as its number */
 	MSGDB_FIND_COMMAND,       /* likewise, and sets `is_late` as of `now_ms` */
 	MSGDB_FIND_COPIES,        /* likewise, and the same message to its other recipients; sets only `number` */
+	MSGDB_FIND_EXPIRED,       /* no rows; `last` is the number of dead letters that are expired commands */
 	MSGDB_FIND_OLDEST,        /* the oldest unread command of each topic; sets `number`, and `raw` to the topic */
 };
 struct msgdb_query {

@@ -18,6 +18,8 @@ static struct command_status derive_incoming(const struct msgdb_row *row, enum c
 {
 	struct command_status s = {stored, row->tries};
 
+	if (row->why == MESSAGE_EXPIRED)
+		s.state = COMMAND_REJECTED;
 	if (s.state == COMMAND_UNKNOWN)
 		s.state = s.attempts ? COMMAND_INTERRUPTED : COMMAND_WAITING;
 	if (row->state == MSGDB_DELIVERED)
@@ -191,6 +193,7 @@ static int apply_event(
 {
 	struct msgdb_row *row = &j->rows[0];
 	struct msgdb_mark mark;
+	struct command_status stored;
 	int rc;
 
 	if (row->is_out)
@@ -200,11 +203,16 @@ static int apply_event(
 	if (!command_apply(&row->command, event))
 		return SQLITE_OK;
 	j->result.is_new = true;
-	mark = make_mark(m, row->command, now_ms);
+	stored = row->command;
+	if (event == COMMAND_ON_EXPIRE)
+		stored.state = COMMAND_FAILED; /* the only state of a dead letter that every release can retry */
+	mark = make_mark(m, stored, now_ms);
+	if (event == COMMAND_ON_EXPIRE)
+		mark.why = MESSAGE_EXPIRED;
 	rc = write_mark(db, &mark);
 	if (rc == SQLITE_OK && event == COMMAND_ON_START)
 		rc = update_newest(db, m->topic, get_stamp(row, m), now_ms);
-	return rc == SQLITE_OK ? write_status(db, row->number, row->command) : rc;
+	return rc == SQLITE_OK ? write_status(db, row->number, stored) : rc;
 }
 
 /* If the queue to the sender is full, the report is dropped: otherwise the handler would run again and again. */
@@ -219,7 +227,7 @@ static int put_report(struct msgdb_conn *db, struct msgdb_job *j, const struct m
 	outcome.id = command->id;
 	if (j->rows[0].command.state == COMMAND_STOPPED)
 		outcome.state = OUTCOME_FAILED; /* the client may have planned another attempt */
-	outcome.attempt = j->command.event == COMMAND_ON_REJECT ? 0 : j->rows[0].command.attempts;
+	outcome.attempt = j->rows[0].command.state == COMMAND_REJECTED ? 0 : j->rows[0].command.attempts;
 	if (outcome_make_message(command, &outcome, &body, &report)) {
 		report.id = j->command.report_id;
 		report.from = command->to;
@@ -386,4 +394,17 @@ int msgdb_find_oldest_commands(struct msgdb_conn *db, struct msgdb_job *j)
 	rc = msgdb_collect_rows(j, row, j->query.limit);
 	sqlite3_finalize(row);
 	return rc;
+}
+
+int msgdb_count_expired_commands(struct msgdb_conn *db, struct msgdb_job *j)
+{
+	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_COUNT_DEAD_COMMANDS);
+	int rc;
+
+	(void)sqlite3_bind_int(st, 1, MESSAGE_EXPIRED);
+	rc = sqlite3_step(st);
+	if (rc == SQLITE_ROW)
+		j->result.last = sqlite3_column_int64(st, 0);
+	(void)sqlite3_reset(st);
+	return rc == SQLITE_ROW ? SQLITE_OK : rc;
 }

@@ -523,6 +523,7 @@ static int run_query(struct msgdb_conn *db, struct msgdb_job *j)
 	case MSGDB_FIND_HISTORY:
 	case MSGDB_FIND_DEAD: return msgdb_search(db, j);
 	case MSGDB_FIND_CONVERSATIONS: return msgdb_list_conversations(db, j);
+	case MSGDB_FIND_EXPIRED: return msgdb_count_expired_commands(db, j);
 	case MSGDB_FIND_OLDEST: return msgdb_find_oldest_commands(db, j);
 	case MSGDB_FIND_ONE: return find_one(db, j);
 	case MSGDB_FIND_COMMAND:

@@ -146,6 +146,8 @@ struct msgdb_peer {
 			"AND peer=?2 AND coalesce(extra_results,0)<?3 AND " MSGDB_UNRESERVED)                          \
 	X(INTERRUPT, "UPDATE messages INDEXED BY messages_unread SET command=3 "                                       \
 	             "WHERE out=0 AND state=2 AND command=2")                                                          \
+	X(COUNT_DEAD_COMMANDS, "SELECT count(*) FROM messages INDEXED BY messages_dead "                               \
+			       "WHERE state=4 AND why=?1 AND topic<>'' AND " MSGDB_UNRESERVED)                         \
 	X(MARK_SENT, "UPDATE messages SET sent=coalesce(sent,0)|?2 WHERE number=?1")                                   \
 	X(UNHOLD, "UPDATE messages SET state=0 WHERE out=1 AND state=1 AND peer=?1")                                   \
 	/* Of the dead messages, only those that expired or got no answer can have arrived. */                         \
@@ -295,6 +297,7 @@ int msgdb_change_command(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_find_copies(struct msgdb_conn *db, struct msgdb_job *j);
 /* Sets `is_late` of the one row in the result of `j`. */
 int msgdb_check_order(struct msgdb_conn *db, struct msgdb_job *j);
+int msgdb_count_expired_commands(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_find_oldest_commands(struct msgdb_conn *db, struct msgdb_job *j);
 /* These two change the rows in the result of `j`. */
 int msgdb_take_commands(struct msgdb_conn *db, struct msgdb_job *j);

@@ -12,7 +12,7 @@
 	[COMMAND_ON_TAKE] = COMMAND_RUNNING, [COMMAND_ON_START] = COMMAND_RUNNING,                                     \
 	[COMMAND_ON_SUCCESS] = COMMAND_DONE, [COMMAND_ON_FAILURE] = COMMAND_RETRYING,                                  \
 	[COMMAND_ON_LAST_FAILURE] = COMMAND_FAILED, [COMMAND_ON_REJECT] = COMMAND_REJECTED,                            \
-	[COMMAND_ON_READ] = COMMAND_DONE
+	[COMMAND_ON_READ] = COMMAND_DONE, [COMMAND_ON_EXPIRE] = COMMAND_REJECTED
 
 /* An event without an entry is refused. No entry leads back to COMMAND_WAITING, so a command that can be withdrawn
  * has never run. An interrupted command may still run, so only a result confirms that it has stopped. */

@@ -38,8 +38,9 @@ enum command_event {
 	COMMAND_ON_READ,   /* msg.read */
 	COMMAND_ON_REVIVE, /* msg.retry */
 	COMMAND_ON_STOP,   /* a withdrawal that also ends a started command */
+	COMMAND_ON_EXPIRE, /* a rejection that is kept as a dead letter */
 };
-#define COMMAND_EVENT_COUNT (COMMAND_ON_STOP + 1)
+#define COMMAND_EVENT_COUNT (COMMAND_ON_EXPIRE + 1)
 
 struct command_status {
 	enum command_state state;

@@ -67,6 +67,19 @@ static json_t *describe_history(const struct control_node *n)
 		percent);
 }
 
+static void add_expired_alert(const struct control_node *n, json_t *alerts)
+{
+	const size_t count = n->messenger ? messenger_get_expired_count(n->messenger) : 0;
+	json_t *text;
+
+	if (count == 0)
+		return;
+	text = json_sprintf(
+		"%zu %s expired without being completed", count, count == 1 ? "command has" : "commands have");
+	add_alert(alerts, "command_expired", text, false);
+	json_decref(text);
+}
+
 void quota_status_add_alerts(const struct control_node *n, json_t *alerts)
 {
 	json_t *texts = list_problems(n), *text;
@@ -79,6 +92,7 @@ void quota_status_add_alerts(const struct control_node *n, json_t *alerts)
 	if (text)
 		add_alert(alerts, "message_history_full", text, false);
 	json_decref(text);
+	add_expired_alert(n, alerts);
 	json_decref(past);
 	json_decref(texts);
 }

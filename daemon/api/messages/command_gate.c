@@ -29,7 +29,7 @@ enum command_verdict command_gate_check(const struct control_node *n, const stru
 	return command_check_start(&facts);
 }
 
-static void reject(const struct control_node *n, int64_t number, const struct message *m, const char *reason,
+static void reject(const struct control_node *n, int64_t number, const struct message *m, enum command_event event, const char *reason,
 	const char *text)
 {
 	const struct outcome outcome = {
@@ -40,7 +40,7 @@ static void reject(const struct control_node *n, int64_t number, const struct me
 	(void)text_copy(topic, sizeof(topic), m->topic);
 	log_warn("MESSAGE", "message_refused", kv_peer("peer_id", &m->from), kv_text("topic", topic),
 		kv_text("reason", reason));
-	messenger_apply_event(n->messenger, number, COMMAND_ON_REJECT, is_reported ? &outcome : NULL, NULL, NULL);
+	messenger_apply_event(n->messenger, number, event, is_reported ? &outcome : NULL, NULL, NULL);
 }
 
 void command_gate_reject(
@@ -54,18 +54,24 @@ void command_gate_reject(
 	case COMMAND_AWAITS_SENDER:
 	case COMMAND_NODE_STOPPING:
 	case COMMAND_FINISHED: break;
-	case COMMAND_EXPIRED: reject(n, number, m, "expired", "the command has expired"); break;
+	case COMMAND_EXPIRED:
+		reject(n, number, m, COMMAND_ON_EXPIRE, "expired", "the command has expired");
+		messenger_recount_expired(n->messenger);
+		break;
 	case COMMAND_SUPERSEDED:
-		reject(n, number, m, "superseded", "a newer command from another sender has already started");
+		reject(n, number, m, COMMAND_ON_REJECT, "superseded",
+			"a newer command from another sender has already started");
 		break;
 	case COMMAND_FILE_LOST:
-		reject(n, number, m, "sender_removed", "the sender was removed before its file arrived");
+		reject(n, number, m, COMMAND_ON_REJECT, "sender_removed",
+			"the sender was removed before its file arrived");
 		break;
 	case COMMAND_NO_ADMIN:
-		reject(n, number, m, "not_signed_by_an_admin", "the command is not signed by an admin");
+		reject(n, number, m, COMMAND_ON_REJECT, "not_signed_by_an_admin",
+			"the command is not signed by an admin");
 		break;
 	case COMMAND_WRONG_SENDER:
-		reject(n, number, m, "sender_not_wanted", "the handler does not accept this sender");
+		reject(n, number, m, COMMAND_ON_REJECT, "sender_not_wanted", "the handler does not accept this sender");
 		break;
 	}
 }

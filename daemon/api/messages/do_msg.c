@@ -426,6 +426,8 @@ static void each_done(struct each_call *e)
 {
 	if (--e->open)
 		return;
+	if (e->is_for_dead_letters && e->changed)
+		messenger_recount_expired(e->messenger);
 	if (e->action == retry_any && ticket_is_wanted(e->ticket))
 		message_clients_wake(e->box);
 	if (e->err == P2P_ERR_NOT_FOUND)
