@@ -336,7 +336,7 @@
 		   "leave commands `waiting`; the client must call msg.start before it acts on one")), (E(STORAGE))) \
 	X(MSG_READ, "msg.read", ADMIN, "Mark messages as read, and send the read receipts that were requested", \
 		(P(ids, TEXTS, MUST,                                                               \
-			"the message IDs, or their numbers on this node")), (E(NOT_FOUND) E(STORAGE))) \
+			"the message IDs, or their numbers on this node")), (E(NOT_FOUND) E(STORAGE) E(UNSUPPORTED))) \
 	X(MSG_START, "msg.start", ADMIN,                                                           \
 		"Mark a message as running, count the attempt, and find the file that it refers to", \
 		(P(number, UINT, MUST, "the number of an unread message on this node")             \

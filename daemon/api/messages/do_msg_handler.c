@@ -116,10 +116,12 @@ static bool end_if_refused(struct handling *h, const struct msgdb_result *a, int
 static void on_attempt_counted(void *arg, const struct msgdb_result *a)
 {
 	struct handling *h = arg;
-	struct message m;
+	struct message m = {0};
 
-	if (!end_if_refused(h, a, read_changed_command(a, &m)))
-		answer_start(h, a->rows[0].command.attempts, NULL);
+	if (end_if_refused(h, a, read_changed_command(a, &m)))
+		return;
+	message_clients_set_started(h->control->message_clients, &m.id, true);
+	answer_start(h, a->rows[0].command.attempts, NULL);
 }
 
 /* The count is stored before the handler runs, so it also limits a handler that crashes or reboots the machine. */
@@ -285,6 +287,7 @@ static void on_finished(void *arg, const struct msgdb_result *a)
 			kv_peer("peer_id", &m.from), kv_text("reason", message_refusal_name(MESSAGE_HANDLER_FAILED)));
 	if (end_on_error(h, err))
 		return;
+	message_clients_set_started(h->control->message_clients, &m.id, false);
 	if (command_is_final(state))
 		message_clients_release(h->control->message_clients, &m.id);
 	ticket_ok(h->ticket, json_pack("{s:b}", "changed", command_is_final(state)));

@@ -31,6 +31,7 @@ struct claim {
 	struct peer_id from;
 	const struct client *client;
 	bool is_command;
+	bool is_started; /* from msg.start to msg.finish */
 	struct command_needs needs;
 	mono_t until;
 	UT_hash_handle hh; /* in message_clients.by_id */
@@ -154,6 +155,14 @@ void message_clients_release(struct message_clients *b, const struct message_id 
 	release_claim(b, t);
 	if (was_full)
 		message_clients_wake(b);
+}
+
+void message_clients_set_started(struct message_clients *b, const struct message_id *id, bool is_started)
+{
+	struct claim *t = find_claim(b, id);
+
+	if (t)
+		t->is_started = is_started;
 }
 
 struct command_needs message_clients_get_needs(const struct message_clients *b, const struct message *m)
@@ -465,8 +474,34 @@ struct answer *do_MSG_TAKE(struct call *c)
 	return answer;
 }
 
+static const struct claim *find_claim_by_ref(const struct message_clients *b, const char *ref)
+{
+	struct msgdb_query q;
+
+	if (!parse_message_ref(ref, &q))
+		return NULL;
+	if (q.has_id)
+		return find_claim(b, &q.id);
+	list_each (node, &b->claims)
+		if (list_entry(node, struct claim, node)->number == q.before)
+			return list_entry(node, struct claim, node);
+	return NULL;
+}
+
+/* A command that counts as done could no longer be stopped, and its result would be lost. */
 struct answer *do_MSG_READ(struct call *c)
 {
+	const json_t *refs = call_param(c, "ids"), *ref;
+	size_t i;
+
+	json_array_foreach (refs, i, ref) {
+		const struct claim *t =
+			find_claim_by_ref(call_client(c)->control->message_clients, json_string_value(ref));
+
+		if (t && t->is_command && t->is_started && t->client != call_client(c))
+			return call_fail(
+				c, RPC_ERR_UNSUPPORTED, "cannot mark a command as read while its handler is running");
+	}
 	return call_for_each_message(c, messenger_mark_read);
 }
 

@@ -26,6 +26,9 @@ void message_clients_free(struct message_clients *b);
 /* Releases the claim on a message that has been processed. */
 void message_clients_release(struct message_clients *b, const struct message_id *id);
 
+/* While an attempt runs, other clients cannot mark the command as read. */
+void message_clients_set_started(struct message_clients *b, const struct message_id *id, bool is_started);
+
 /* Returns what the client that holds the message relies on. A restart of the daemon loses that, and then any signature
  * must be valid. */
 struct command_needs message_clients_get_needs(const struct message_clients *b, const struct message *m);
