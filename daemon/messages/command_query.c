@@ -31,6 +31,22 @@ void command_queries_find_unhandled(const struct messenger *m, struct summary *s
 			s->entries[i].is_unhandled = !m->o.has_reader(m->o.arg, topic);
 }
 
+void command_queries_note_failure(struct messenger *m, const struct peer_id *from, const struct summary *s)
+{
+	for (size_t i = 0; s->stops && i < s->count; i++)
+		m->unstored_stops[m->unstored_stop_count++ % UNSTORED_STOPS_MAX] =
+			(struct unstored_stop){*from, s->entries[i].id};
+}
+
+bool messenger_has_unstored_stop(const struct messenger *m, const struct message *command)
+{
+	for (size_t i = 0; i < m->unstored_stop_count && i < UNSTORED_STOPS_MAX; i++)
+		if (message_id_eq(&m->unstored_stops[i].id, &command->id) &&
+			peer_id_eq(&m->unstored_stops[i].from, &command->from))
+			return true;
+	return false;
+}
+
 static int64_t get_timeout_ms(const struct summary *s)
 {
 	return s->withdraws ? MESSENGER_RECALL_MS : MESSENGER_QUERY_MS;
@@ -80,6 +96,8 @@ static void on_local_states(void *arg, const struct msgdb_result *a)
 {
 	struct command_query *q = arg;
 
+	if (a->err)
+		command_queries_note_failure(q->m, &q->peer, q->summary);
 	command_queries_find_unhandled(q->m, q->summary, a);
 	apply_response(q, a->err);
 }

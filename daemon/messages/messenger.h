@@ -119,6 +119,9 @@ typedef void messenger_queried_fn(void *arg, enum messenger_query_result result)
 void messenger_query_commands(struct messenger *m, const struct peer_id *peer, struct summary *summary,
 	messenger_queried_fn *fn, void *arg);
 
+/* Returns true if the sender has stopped this received command while the disk was full. */
+bool messenger_has_unstored_stop(const struct messenger *m, const struct message *command);
+
 #define MESSENGER_WITHDRAW_MS 30000 /* a mailbox node that has not responded by then is reported as unconfirmed */
 
 /* If none of `err`, `may_have_arrived` and `unconfirmed_count` is set, the message will never reach a reader. */

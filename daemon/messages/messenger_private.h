@@ -16,6 +16,13 @@
 #include <uthash.h>
 
 #define TOPICS_MAX 8
+#define UNSTORED_STOPS_MAX 16 /* the oldest is forgotten; a watcher needs about a second to notice one */
+
+/* A request to stop a command, which the database has failed to store. */
+struct unstored_stop {
+	struct peer_id from;
+	struct message_id id;
+};
 
 struct messenger_topic {
 	const char *name; /* NULL ends the table */
@@ -42,6 +49,8 @@ struct messenger {
 	size_t arriving_bytes; /* of incoming messages that wait for the disk */
 	json_t *oldest_commands; /* NULL before the first maintenance */
 	size_t expired_commands;
+	struct unstored_stop unstored_stops[UNSTORED_STOPS_MAX]; /* a ring */
+	size_t unstored_stop_count;
 	size_t full_quotas;
 	bool must_announce_quota;
 	mono_t quota_quiet_until;
@@ -130,6 +139,8 @@ void summaries_execute(struct messenger *m, const struct peer_id *peer, const st
 /* command_query.c */
 /* Sets `is_unhandled` of the entries, from the result of msgdb_get_states(). */
 void command_queries_find_unhandled(const struct messenger *m, struct summary *s, const struct msgdb_result *a);
+/* Reports that msgdb_get_states() has failed for a request of `from`. */
+void command_queries_note_failure(struct messenger *m, const struct peer_id *from, const struct summary *s);
 void command_queries_free(struct messenger *m);
 
 /* inbound.c */

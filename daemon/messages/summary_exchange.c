@@ -226,6 +226,7 @@ void summaries_compare_later(struct summaries *s, const struct peer_id *peer)
 struct request {
 	struct summaries *owner;
 	struct ask_call *call;
+	struct peer_id from;
 	struct summary summary;
 };
 
@@ -235,6 +236,7 @@ static void on_states(void *arg, const struct msgdb_result *a)
 	struct buf response = BUF_INIT;
 
 	if (a->err) {
+		command_queries_note_failure(r->owner->m, &r->from, &r->summary);
 		ask_refuse(r->call);
 	} else {
 		command_queries_find_unhandled(r->owner->m, &r->summary, a);
@@ -258,6 +260,7 @@ static void on_request(void *arg, struct ask_call *call, int err, struct bytes t
 	}
 	r->owner = s;
 	r->call = call;
+	r->from = *ask_call_peer(call);
 	s->request_count++;
 	msgdb_get_states(s->m->msgdb, ask_call_peer(call), &r->summary, messenger_unix_ms(s->m), on_states, r);
 }

@@ -156,16 +156,21 @@ static void put_whole(
 json_t *message_json(const struct control_node *n, const struct msgdb_row *row, size_t preview)
 {
 	struct buf text = BUF_INIT;
+	struct msgdb_row shown = *row;
 	struct peer_id signer;
 	struct message m;
 	json_t *o;
 
 	if (message_parse(row->raw, &m))
 		return json_object(); /* unreachable: only valid messages are stored */
+	/* The watcher then ends the handler, which may be what fills the disk. */
+	if ((row->command.state == COMMAND_RUNNING || row->command.state == COMMAND_INTERRUPTED) && n->messenger &&
+		messenger_has_unstored_stop(n->messenger, &m))
+		shown.command.state = COMMAND_STOPPING;
 	if (preview == MESSAGE_JSON_WHOLE) {
-		put_whole(&text, &m, row, find_admin_signer(n, &m, &signer) ? &signer : NULL);
+		put_whole(&text, &m, &shown, find_admin_signer(n, &m, &signer) ? &signer : NULL);
 	} else {
-		put_message(&text, &m, row);
+		put_message(&text, &m, &shown);
 		put_preview(&text, m.body, preview);
 	}
 	if (row->is_out && row->state < MSGDB_DELIVERED && n->messenger && messenger_is_peer_full(n->messenger, &m.to))
