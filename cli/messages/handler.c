@@ -68,10 +68,54 @@ static int get_exit_code(int status)
 	return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
 }
 
+/* Returns true if a child is left. Unlike a scan of /proc, this cannot miss a process that has just forked. */
+static bool reap_children(void)
+{
+	pid_t pid;
+
+	while ((pid = waitpid(-1, NULL, WNOHANG)) > 0)
+		;
+	return pid == 0;
+}
+
+static size_t signal_descendants(const struct tree *others, int signum)
+{
+	struct tree t = tree_scan(others);
+	const size_t count = t.count;
+
+	tree_signal(&t, 0, signum);
+	tree_deinit(&t);
+	return count;
+}
+
+static void wait_for_children(int64_t ms, int signum)
+{
+	for (const int64_t until = cli_clock_ms() + ms; reap_children() && cli_clock_ms() < until;) {
+		if (signum)
+			(void)signal_descendants(NULL, signum);
+		cli_pause_ms(STOPPING_MS);
+	}
+}
+
+/* Once the reaper has exited, a stop can no longer find the command's orphans. */
+static _Noreturn void exit_reaper(const struct handler_opts *o, int code, int64_t began)
+{
+	const bool has_failed = code != 0 || (o->timeout_ms && cli_clock_ms() - began >= o->timeout_ms);
+
+	if (has_failed && o->cleans_up_failure && reap_children()) {
+		wait_for_children(LINGER_MS, 0);
+		(void)signal_descendants(NULL, SIGTERM);
+		wait_for_children(HANDLER_GRACE_MS, 0);
+		wait_for_children(HANDLER_GRACE_MS, SIGKILL);
+	}
+	_exit(code);
+}
+
 /* The reaper is the command's parent, adopts its orphans, and exits with it. The command itself might not reap them,
  * and in the caller they would mix with those of earlier commands. A signal to $PPID is meant for the caller. */
 static _Noreturn void run_reaper(const struct handler_opts *o, const int ends[EXIT], pid_t caller, int pid_fd)
 {
+	const int64_t began = cli_clock_ms();
 	pid_t command, ended;
 	siginfo_t info;
 	sigset_t all;
@@ -93,7 +137,7 @@ static _Noreturn void run_reaper(const struct handler_opts *o, const int ends[EX
 		if (info.si_signo == SIGCHLD) {
 			while ((ended = waitpid(-1, &status, WNOHANG)) > 0)
 				if (ended == command)
-					_exit(get_exit_code(status));
+					exit_reaper(o, get_exit_code(status), began);
 		} else if (info.si_code == SI_USER && info.si_pid != caller) {
 			(void)kill(caller, info.si_signo);
 		}
@@ -224,26 +268,6 @@ static void stop_process_group(const struct handler_opts *o, struct pids pids, s
 		(void)kill(pids.command, SIGKILL); /* it may have left its group */
 	while (!has_exited && waitpid(pids.child, NULL, WNOHANG) == 0)
 		poll_command(o, p, TICK_MS, input, output);
-}
-
-/* Returns true if a child is left. Unlike a scan of /proc, this cannot miss a process that has just forked. */
-static bool reap_children(void)
-{
-	pid_t pid;
-
-	while ((pid = waitpid(-1, NULL, WNOHANG)) > 0)
-		;
-	return pid == 0;
-}
-
-static size_t signal_descendants(const struct tree *others, int signum)
-{
-	struct tree t = tree_scan(others);
-	const size_t count = t.count;
-
-	tree_signal(&t, 0, signum);
-	tree_deinit(&t);
-	return count;
 }
 
 /* A process that we may not signal keeps this waiting, because a return would confirm that the command has ended. */

@@ -18,6 +18,8 @@ struct handler_opts {
 	void (*on_tick)(void *arg); /* called at least once a second while it runs; may be NULL */
 	void *arg;
 	const bool *must_stop; /* NULL, or a flag that `on_tick` may set */
+	bool cleans_up_failure; /* with `must_stop`: if the command fails, the processes that it leaves behind are ended
+				 */
 };
 
 struct handler_output {

@@ -290,12 +290,12 @@ static void end_line(struct buf *text)
 }
 
 /* Returns the handler's exit status, or -1 if it could not be started. */
-static int run_attempt(struct job *j, struct handler_output *output)
+static int run_attempt(struct job *j, bool may_retry, struct handler_output *output)
 {
 	const json_t *file = json_object_get(j->start, "file");
 	const bool needs_file = strcmp(out_text(j->message, "type"), OUTCOME_FILE_TYPE) == 0;
 	struct handler_opts o = {.command = cli_value(j->c, "exec"), .umask = j->c->caller_umask, .on_tick = on_tick,
-		.arg = j, .timeout_ms = j->timeout_ms, .must_stop = &j->is_cancelled};
+		.arg = j, .timeout_ms = j->timeout_ms, .must_stop = &j->is_cancelled, .cleans_up_failure = may_retry};
 	const char *problem = needs_file ? "the command does not name a valid file" : NULL;
 	struct buf body = BUF_INIT;
 	char attempt[24];
@@ -407,7 +407,7 @@ static int attempt_message(struct job *j, unsigned attempts_max, int *ret_status
 		(void)buf_put_str(&output.errors, "no attempt is left; the last one was interrupted");
 	} else {
 		mask_sigterm(SIG_BLOCK);
-		status = run_attempt(j, &output);
+		status = run_attempt(j, j->attempt < attempts_max, &output);
 	}
 	if (status == 128 + SIGTERM && !output.was_stopped && is_stopping())
 		mask_sigterm(SIG_UNBLOCK); /* the same signal has interrupted the handler, so this is not its result */
