@@ -5,6 +5,8 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
@@ -12,12 +14,14 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
+#include "cli/supervisor/process/child.h"
 #include "cli/supervisor/process/descriptors.h"
 #include "cli/supervisor/process/tree.h"
 
 #define TICK_MS     1000
 #define STOPPING_MS 50    /* between checks whether a process group is empty; no event reports that */
 #define LINGER_MS   250   /* after the exit, for output that still passes through a filter such as tee */
+#define SYSTEMD_MS  5000  /* without a response by then, the machine counts as running */
 #define CHUNK_BYTES 65536 /* the capacity of a pipe, so one read gets all that was written before the exit */
 
 /* Indexes of the descriptors that are polled. The first three are also the command's descriptor numbers. */
@@ -399,4 +403,17 @@ int handler_run(const struct handler_opts *o, struct handler_output *output)
 		close_fd(&p[i].fd);
 	(void)sigprocmask(SIG_SETMASK, &before, NULL);
 	return status;
+}
+
+/* systemctl also exits with 1 in harmless states such as `degraded`. */
+bool handler_is_machine_stopping(void)
+{
+	struct child child = CHILD_INIT;
+
+	if (!getenv("INVOCATION_ID"))
+		return false; /* we do not run in a unit */
+	child_start(
+		&child, &(struct child_opts){.shell = "exec systemctl is-system-running", .timeout_ms = SYSTEMD_MS});
+	child_wait(&child);
+	return strcmp(child.result.output, "stopping\n") == 0;
 }

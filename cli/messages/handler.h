@@ -41,4 +41,7 @@ struct handler_output {
  * HANDLER_STOPPED, and only when all of them are gone. */
 int handler_run(const struct handler_opts *o, struct handler_output *output);
 
+/* Returns true if systemd has begun a shutdown, which can take minutes to reach the caller's unit. */
+bool handler_is_machine_stopping(void);
+
 #endif

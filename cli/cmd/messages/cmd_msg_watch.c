@@ -219,6 +219,8 @@ static int start_attempt(struct job *j)
 
 		if (cli_given(j->c, "without-quorum"))
 			json_object_set_new(params, "without_quorum", json_true());
+		while (handler_is_machine_stopping())
+			cli_pause_ms(FILE_POLL_MS_MAX);
 		json_decref(j->start);
 		j->start = NULL;
 		j->poll_id = 0;
