@@ -129,6 +129,20 @@ static json_t *describe_lost_request(const json_t *message)
 	return json_pack("{s:o}", "reason", json_sprintf("message %s has ended as %s", out_text(message, "id"), state));
 }
 
+/* The report of a failed request contains the handler's reply. It can arrive after the state. */
+static json_t *fetch_failure(struct cli *c, const json_t *message)
+{
+	json_t *result = msg_fetch_result(c, message), *reply = NULL;
+
+	if (msg_has_outcome(result, "failed")) {
+		reply = json_loads(out_text(result, json_object_get(result, "stdout") ? "stdout" : "answer"), 0, NULL);
+		if (!reply)
+			reply = describe_lost_request(message);
+	}
+	json_decref(result);
+	return reply;
+}
+
 /* It reads the history instead of events, because this node may be the one that reboots. */
 static json_t *find_reply(struct cli *c, const struct server *s)
 {
@@ -138,7 +152,9 @@ static json_t *find_reply(struct cli *c, const struct server *s)
 	json_array_foreach (events, i, e)
 		if (!reply && strcmp(out_text(e, "in_reply_to"), out_text(s->sent, "id")) == 0)
 			reply = fetch_reply(c, out_text(e, "id"));
-	if (!reply)
+	if (!reply && msg_get_command_state(json_array_get(events, 0)) == COMMAND_FAILED)
+		reply = fetch_failure(c, json_array_get(events, 0));
+	else if (!reply)
 		reply = describe_lost_request(json_array_get(events, 0));
 	json_decref(events);
 	return reply;

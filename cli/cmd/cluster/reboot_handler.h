@@ -6,7 +6,8 @@
  *   {"action": "check"}       ->  {"ok": true, "boot_id", "drained", "holder", "warnings": [TEXT]}
  *   {"action": "reboot", ...} ->  {"ok": true}, after the reboot
  *
- * A failure is the reply {"ok": false, "reason"} with exit code 0, because the watcher would retry any other code. */
+ * A failure is the reply {"ok": false, "reason"} with exit code 0, because the watcher would retry any other code.
+ * The watcher stores such a request as failed. */
 #ifndef P2POS_CLI_CMD_CLUSTER_REBOOT_HANDLER_H
 #define P2POS_CLI_CMD_CLUSTER_REBOOT_HANDLER_H
 

@@ -18,6 +18,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/text.h"
+#include "proto/diagnose/reboot.h"
 #include "proto/messages/outcome.h"
 #include "proto/rpc/jsonrpc.h"
 
@@ -391,6 +392,17 @@ static void wait_for_backoff(struct job *j)
 	}
 }
 
+/* The handler of `node reboot` exits with 0 after a failure, so that no watcher of any release repeats it. */
+static bool is_failed_reboot(const struct job *j, struct buf *output)
+{
+	const bool is_reboot = strcmp(out_text(j->message, "topic"), REBOOT_TOPIC) == 0;
+	json_t *reply = is_reboot ? json_loads(buf_cstr(output), 0, NULL) : NULL;
+	const bool has_failed = json_is_false(json_object_get(reply, "ok"));
+
+	json_decref(reply);
+	return has_failed;
+}
+
 /* Makes one attempt, and waits for the backoff if another one follows. Returns 0 or our own exit code. */
 static int attempt_message(struct job *j, unsigned attempts_max, int *ret_status, bool *ret_will_retry)
 {
@@ -413,8 +425,10 @@ static int attempt_message(struct job *j, unsigned attempts_max, int *ret_status
 	}
 	if (status == 128 + SIGTERM && !output.was_stopped && is_stopping())
 		mask_sigterm(SIG_UNBLOCK); /* the same signal has interrupted the handler, so this is not its result */
-	*ret_status = status;
 	*ret_will_retry = status > 0 && j->attempt < attempts_max && !j->is_cancelled;
+	if (status == 0 && is_failed_reboot(j, &output.out))
+		status = CLI_FAILED;
+	*ret_status = status;
 	code = status < 0 ? out_fail(j->c, CLI_SOFTWARE, "raise the limit on open files: ulimit -n 1024",
 		"cannot start the command") : finish_attempt(j, status, *ret_will_retry, &output);
 	buf_deinit(&output.out);

@@ -131,6 +131,10 @@ class WithServers(unittest.TestCase):
     def wait_next(self) -> Server:
         return wait_until("a server runs its reboot command", lambda: [s for s in self.servers if s.asked.exists()])[0]
 
+    def find_request(self, to: Server) -> dict[str, Any]:
+        listed = self.cluster[0].json("msg", "list", "--with", to.id, "--topic", "p2pos-reboot")["messages"]
+        return next(m for m in listed if m["direction"] == "out")
+
     def list_drained(self) -> list[Server]:
         return [s for s in self.servers if s.is_drained()]
 
@@ -158,6 +162,7 @@ class Rolling(WithServers):
         b.inhibited.touch()
         self.addCleanup(b.inhibited.unlink)
         self.finish(self.start(a.id, b.id), "failed", "skipped", reason="not rebooted: the reboot command exited with code 1")
+        self.assertEqual(self.find_request(b)["command"], {"state": "failed", "attempts": 1})
         self.assertEqual(self.list_drained(), [])
         self.assertIsNone(a.node.rpc("lease.value", lease="restart")["value"])
 
@@ -244,8 +249,7 @@ class Faults(WithServers):
         a, b, _ = self.servers
         run = self.start(a.id, b.id)
         self.wait_next().asked.unlink()
-        request = next(m for m in a.node.json("msg", "list", "--with", b.id, "--topic", "p2pos-reboot")["messages"] if m["direction"] == "out")
-        a.node.ctl("msg", "cancel", request["id"], "--stop")
+        a.node.ctl("msg", "cancel", self.find_request(b)["id"], "--stop")
         self.finish(run, "failed", "skipped", reason="has ended as")
         self.assertTrue(b.node.json("node", "undrain")["changed"])
         self.finish(self.start(a.id), "failed", reason="another run")
