@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/cmd/cluster/reboot_handler.h"
 
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -47,6 +49,17 @@ struct handler {
 	char reason[REASON_SIZE];
 };
 
+static volatile sig_atomic_t is_terminated, request_fd = -1;
+
+/* A drain can take longer than the time until SIGKILL, so the request is interrupted. */
+static void on_sigterm(int signum)
+{
+	(void)signum;
+	is_terminated = 1;
+	if (request_fd >= 0)
+		(void)shutdown(request_fd, SHUT_RDWR);
+}
+
 static int64_t read_wall_ms(void)
 {
 	return wall_to_ms(cli_now());
@@ -67,10 +80,14 @@ __attribute__((format(printf, 3, 4))) static enum step_result set_reason(
 static bool call_with_limit(struct handler *h, const char *method, json_t *take_params, int64_t limit_ms)
 {
 	struct rpc_reply reply;
+	int code;
 
 	json_decref(h->result);
 	h->result = NULL;
-	if (rpc_call_for_reply(h->c, method, take_params, limit_ms, &reply)) {
+	request_fd = rpc_fd(h->c);
+	code = rpc_call_for_reply(h->c, method, take_params, limit_ms, &reply);
+	request_fd = -1;
+	if (code) {
 		(void)set_reason(h, STEP_WAITING, "p2posd does not respond");
 		return false;
 	}
@@ -98,13 +115,13 @@ static bool repeat_step(struct handler *h, enum step_result (*step)(struct handl
 	char logged[REASON_SIZE] = "";
 	enum step_result result;
 
-	while ((result = step(h)) == STEP_WAITING && read_wall_ms() < until_ms) {
+	while ((result = step(h)) == STEP_WAITING && read_wall_ms() < until_ms && !is_terminated) {
 		if (strcmp(logged, h->reason) != 0)
 			out_note(h->c, "waiting: %s", h->reason);
 		memcpy(logged, h->reason, sizeof(logged));
 		cli_pause_ms(POLL_MS);
 	}
-	return result == STEP_DONE;
+	return result == STEP_DONE && !is_terminated;
 }
 
 /* ---- the state of this server ---- */
@@ -430,6 +447,10 @@ static enum step_result run_reboot_command(struct handler *h)
 		.shell = h->command, .timeout_ms = h->request.ready_by_ms - read_wall_ms(), .may_daemonize = true};
 	struct child child = CHILD_INIT;
 
+	/* From here on the server may go down at any time, so it stays drained and keeps the turn. */
+	(void)signal(SIGTERM, SIG_DFL);
+	if (is_terminated)
+		return STEP_FAILED;
 	out_note(h->c, "rebooting");
 	child_start(&child, &o);
 	child_wait(&child);
@@ -452,11 +473,27 @@ static json_t *encode_failure(const char *lead, const char *reason)
 	return json_pack("{s:b, s:o}", "ok", 0, "reason", msg_output_to_json(bytes_str(text)));
 }
 
+/* Returns only if the sender has stopped the request. After any other SIGTERM, the next attempt continues it. */
+static void exit_unless_stopped(struct handler *h)
+{
+	rpc_close(h->c);
+	(void)call_daemon(h, "msg.get", json_pack("{s:s*}", "id", getenv("P2POS_MSG_ID")));
+	if (msg_get_command_state(json_object_get(h->result, "message")) != COMMAND_STOPPING) {
+		(void)signal(SIGTERM, SIG_DFL);
+		(void)raise(SIGTERM);
+	}
+	is_terminated = 0;
+	(void)set_reason(h, STEP_FAILED, "the request was stopped");
+}
+
 static json_t *abandon_reboot(struct handler *h)
 {
 	const char *lead = "not rebooted: ";
 	char reason[REASON_SIZE];
 
+	(void)signal(SIGTERM, SIG_IGN);
+	if (is_terminated)
+		exit_unless_stopped(h);
 	memcpy(reason, h->reason, sizeof(reason));
 	if (h->may_have_drained && !repeat_step(h, undrain_node, read_wall_ms() + UNDO_MS))
 		lead = "not rebooted, and it may still be drained: ";
@@ -473,6 +510,7 @@ static json_t *begin_reboot(struct handler *h)
 		drain_node, check_safety, check_still_uninhibited, check_still_drained, check_start_time,
 		run_reboot_command};
 
+	(void)signal(SIGTERM, on_sigterm);
 	for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++)
 		if (!repeat_step(h, steps[i], h->request.start_by_ms))
 			return abandon_reboot(h);

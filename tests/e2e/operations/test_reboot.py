@@ -166,6 +166,19 @@ class Rolling(WithServers):
         self.assertEqual(self.list_drained(), [])
         self.assertIsNone(a.node.rpc("lease.value", lease="restart")["value"])
 
+    def test_a_stop_before_the_reboot_command_undrains_and_frees_the_turn(self):
+        a, b, _ = self.servers
+        reached = b.node.dir / "reached"
+        b.replace_busctl(f"{P2POSCTL} --json status | grep -q '\"drained_at\": *\"' && touch {reached} && sleep 300; exit 1")
+        self.addCleanup(b.replace_busctl)
+        run = self.start(b.id)
+        wait_until("it has drained", reached.exists)
+        self.assertEqual(self.list_drained(), [b])
+        a.node.ctl("msg", "cancel", self.find_request(b)["id"], "--stop")
+        self.finish(run, "failed")
+        self.assertEqual(self.list_drained(), [])
+        self.assertIsNone(a.node.rpc("lease.value", lease="restart")["value"])
+
     def test_an_inhibitor_lock_delays_the_drain(self):
         b = self.servers[1]
         b.replace_busctl(list_locks(BACKUP_LOCK))
