@@ -325,6 +325,16 @@ static bool read_turn(struct handler *h, enum reboot_turn *ret, const char **ret
 	return true;
 }
 
+static bool is_removed(struct handler *h, const char *peer)
+{
+	json_t *member = NULL;
+	char reason[32];
+	const int code = rpc_try(h->c, "member.get", json_pack("{s:s}", "peer", peer), 0, &member, reason);
+
+	json_decref(member);
+	return code && strcmp(reason, "not_found") == 0;
+}
+
 static enum step_result check_turn(struct handler *h)
 {
 	enum reboot_turn turn;
@@ -332,6 +342,8 @@ static enum step_result check_turn(struct handler *h)
 
 	if (!read_turn(h, &turn, &owner))
 		return STEP_WAITING;
+	if (turn == REBOOT_TURN_TAKEN && is_removed(h, owner))
+		turn = REBOOT_TURN_EXPIRED;
 	if (turn == REBOOT_TURN_TAKEN) {
 		h->has_waited_for_turn = true;
 		return set_reason(h, STEP_WAITING, "another run is rebooting %s", owner);

@@ -330,3 +330,16 @@ class Concurrent(WithServers):
             for run in runs:
                 self.finish(run, "rebooted", "rebooted", "rebooted")
             self.assertEqual({s.boots for s in self.servers}, {round_})
+
+
+@long_test
+class Removed(WithServers):
+    SIZE = 4
+
+    def test_a_server_that_is_removed_during_its_turn_blocks_no_other_run(self):
+        a, b, c, _ = self.servers
+        self.start(b.id)
+        b.shut_down()
+        self.finish(self.start(c.id, "--dry-run"), "failed", reason="another run")
+        a.node.ctl("member", "remove", b.id, "--admin-key", self.cluster.admin_key, "--yes")
+        wait_until("the check passes", lambda: self.start(c.id, "--dry-run").wait() == 0)
