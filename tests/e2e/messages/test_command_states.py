@@ -9,6 +9,7 @@ import signal
 import subprocess
 import unittest
 
+from lib.advice import Console, runs
 from lib.files import wait_identified
 from lib.handlers import HandlerCase
 from lib.older import restart_as_older
@@ -108,6 +109,27 @@ class States(Base):
             self.watch(b, topic, handler, "--attempts", str(attempts))
             self.wait_state(sent, final, attempts)
             self.assertEqual(log.read_text(), "x\n" * attempts)
+
+    def test_a_running_command_is_not_marked_as_read(self) -> None:
+        b, sent = self.cluster[1], self.send("read")
+        with Line(b) as watcher:
+            number = watcher.ask("msg.take", topic="read", defer_start=True, hold=True)["result"]["messages"][0]["number"]
+            watcher.ask("msg.start", number=number)
+            for ref in (sent, str(number)):
+                self.assertIn("while its handler is running", b.ctl("msg", "read", ref, check=False).err)
+            self.assertEqual(self.state(sent), ("running", 1))
+            watcher.ask("msg.finish", number=number, exit_code=1, retry=True)
+            b.ctl("msg", "read", sent)
+
+    def test_no_command_starts_while_the_machine_shuts_down(self) -> None:
+        state, calls = self.write("state", b"stopping\n"), self.write("calls", b"")
+        systemctl = self.write("bin/systemctl", f"#!/bin/sh\ncat {state}; echo $1 >>{calls}; exit 1".encode(), 0o755)
+        sent = self.send("shutdown")
+        self.watch(self.cluster[1], "shutdown", "true", prefix=f"export INVOCATION_ID=1 PATH={systemctl.parent}:$PATH;")
+        wait_until("it checks again", lambda: calls.read_text().count("is-system-running") > 1)
+        self.assertEqual(self.state(sent), ("waiting", 0))
+        state.write_text("degraded\n")
+        self.wait_state(sent, "done", 1)
 
     def test_sigterm_lets_the_handler_finish(self) -> None:
         _, b = self.cluster
@@ -236,14 +258,32 @@ class Checks(unittest.TestCase):
             self.assertIn("error", watcher.ask("msg.start", number=number))
         self.assertEqual(self.state(command), "rejected")
 
-    def test_an_expired_command_does_not_start(self) -> None:
-        _, b = self.cluster
+    @runs("send it again if it is needed, and drop the dead letter; list them: p2posctl msg dead")
+    def test_an_expired_command_does_not_start_and_raises_an_alert(self) -> None:
+        a, b = self.cluster
+
+        def find_alerts(node: Node) -> list[dict]:
+            return [p for p in node.ask("node.status")["problems"] if p["code"] == "command_expired"]
+
         command = self.send("job", "--expires", "1m")
         b.stop()
+        unsent = a.json("msg", "send", b.peer_id, "x", "--topic", "job", "--expires", "1m")["messages"][0]["id"]
+        a.ctl("msg", "send", b.peer_id, "no command", "--expires", "1m")
         b.extra_env = {**fault_library(), "P2POS_CLOCK_OFFSET_S": "61"}
+        a.stop()
+        a.extra_env = b.extra_env
+        a.start()
         b.start()
-        b.ctl("msg", "watch", "--topic", "job", "--once", "--exec", "true")
-        self.assertEqual(self.state(command), "rejected")
+        for is_retry in (False, True):
+            if is_retry:
+                b.ctl("msg", "dead", "retry", command)
+            b.ctl("msg", "watch", "--topic", "job", "--once", "--exec", "true")
+            self.assertEqual(self.state(command), "rejected")
+        for node, message in ((b, command), (a, unsent)):
+            alert, = wait_until("it is reported", lambda n=node: find_alerts(n))
+            self.assertIn("expired", Console(node).follow(alert["remedy"])[0].out)
+            node.ctl("msg", "dead", "drop", message)
+            wait_until("it is cleared", lambda n=node: not find_alerts(n))
 
     @timed  # the daemon must stop while the command waits
     def test_a_waiting_command_survives_a_stop_and_runs_without_quorum_only_on_request(self) -> None:

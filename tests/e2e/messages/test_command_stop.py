@@ -6,6 +6,7 @@ import pathlib
 import shlex
 import subprocess
 
+from lib.abilities import needs
 from lib.files import wait_identified
 from lib.handlers import HandlerCase
 from lib.members import demote, wait_same_snapshot
@@ -78,6 +79,14 @@ class Stop(Base):
                              r"\nStandard error:\n.*the sender has stopped the command\n$")
         self.assertEqual(b.ctl("msg", "dead", "retry", ids[1], check=False).code, 1)
 
+    def test_a_stop_leaves_no_process_of_an_earlier_attempt(self) -> None:
+        b = self.cluster[1]
+        script, lock = self.hold("first")
+        self.watch(b, "again", SHELL)
+        sent, = self.send("again", f"[ $P2POS_MSG_ATTEMPT = 1 ] || sleep 300; {script}; until [ -e {lock} ]; do sleep 0.1; done; false", b)
+        wait_until("it runs again", lambda: b.rpc("msg.get", id=sent)["message"]["command"]["attempts"] == 2)
+        self.assertEqual((self.cancel(sent, "--stop"), is_locked(lock)), ((0, {b: "stopped"}), False))
+
     def test_a_daemon_that_a_handler_starts_and_ends_leaves_no_zombie(self) -> None:
         b = self.cluster[1]
         script = "pid=$(sleep 60 >/dev/null 2>&1 & echo $!); kill $pid; while kill -0 $pid; do sleep 0.05; done; echo gone"
@@ -131,6 +140,30 @@ class Stop(Base):
 
 
 @long_test
+@needs("mounts")
+class FullDisk(Base):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.cluster = cls.enterClassContext(Cluster(2))
+        run(["mount", "-t", "tmpfs", "-o", "size=32m,mode=700", "tmpfs", cls.cluster[1].dir])
+        cls.addClassCleanup(run, ["umount", "--lazy", cls.cluster[1].dir])
+        cls.addClassCleanup(cls.cluster[1].stop)
+        wait_identified(cls.cluster.form())
+
+    def test_a_command_that_fills_the_disk_is_ended(self) -> None:
+        b = self.cluster[1]
+        script, lock = self.hold("fills")
+        self.watch(b, "job", SHELL)
+        sent, = self.send("job", f"cat /dev/zero >{b.dir}/junk; {script}; sleep 300", b)
+        wait_until("the disk is full", lock.exists)
+        self.assertEqual(self.cancel(sent, "--stop"), (1, {b: "no_answer"}))
+        wait_until("it has ended", lambda: not is_locked(lock))
+        (b.dir / "junk").unlink()
+        self.wait_state(b, sent, "failed")
+        self.assertEqual(self.cancel(sent, "--stop"), (0, {b: "finished"}))
+
+
+@long_test
 class NonVoting(Base):
     @property
     def sender(self) -> Node:
@@ -141,7 +174,7 @@ class NonVoting(Base):
         demote(self.cluster, sender, worker)
         wait_same_snapshot(*self.cluster)
         self.watch(worker, "job", SHELL)
-        sent, = self.send("job", "sleep 300", worker)
+        sent, = self.send("job", "sleep 300", worker, more=("--wait", "delivered", "--admin-key", self.cluster.admin_key))
         self.wait_state(worker, sent, "running")
         sender.stop()
         sender.start()
