@@ -239,7 +239,7 @@ stage_slow_e2e() {
     test_incidents.Incidents.test_a_problem_that_lasts_and_its_end_are_sent_once \
     restored_founder test_service_address.Restored \
     postgres_access postgres_servers.Upgrades tutorial.Readme \
-    test_forecast views.StatusLine key_work msg_limits command_stop || return 1
+    test_forecast views.StatusLine key_work msg_limits command_stop test_reboot.Removed || return 1
   use_previous_release && P2POS_LONG=1 run_e2e postgres_return postgres_problems postgres_ready waits
 }
 stage_postgres_versions() {
