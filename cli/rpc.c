@@ -313,8 +313,9 @@ int rpc_fail(struct cli *c, const struct rpc_reply *r)
 	char hint[128];
 	int code;
 
-	if (r->code == RPC_ERR_PARAMS && param_error_restate(c, data, message, &restated)) {
-		message = buf_cstr(&restated);
+	if (r->code == RPC_ERR_PARAMS && c->command && strcmp(c->command->words, "rpc call") != 0) {
+		if (param_error_restate(c, data, message, &restated))
+			message = buf_cstr(&restated);
 		/* The daemon's general hint describes the RPC method, which the user did not call directly. */
 		snprintf(hint, sizeof(hint), "list the options: p2posctl %s --help", c->command->words);
 		if (strcmp(r->hint, rpc_error_find(r->code)->hint) == 0)

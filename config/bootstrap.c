@@ -9,19 +9,6 @@
 #include <assert.h>
 #include <stdio.h>
 
-static bool is_name(struct bytes text)
-{
-	for (size_t i = 0; i < text.len; i++) {
-		uint8_t c = text.at[i];
-		bool ok = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-			  (c >= '0' && c <= '9') || c == '-' || c == '_' || c == '.';
-
-		if (!ok || (c == '.' && (i == 0 || text.at[i - 1] == '.')))
-			return false;
-	}
-	return text.len > 0 && text.len <= 253; /* RFC 1035, without the trailing dot */
-}
-
 static bool fault(const struct config_key *k, int i, const char *field, struct config_report *r,
 	const char *what, struct bytes value)
 {
@@ -70,9 +57,9 @@ static bool add_entry(const struct config_key *k, int i, const json_t *item, str
 	if (bytes_eq(type, BYTES_LIT("dns"))) {
 		if (address.len > 0 && address.at[address.len - 1] == '.')
 			address.len--;
-		if (!is_name(address))
+		if (!endpoint_is_dns_name(address))
 			return fault(k, i, "address", r, "is not a valid DNS name", address);
-		(void)text_copy(entry.name, sizeof(entry.name), address); /* is_name() bounds it */
+		(void)text_copy(entry.name, sizeof(entry.name), address); /* a valid name fits */
 	} else if (bytes_eq(type, BYTES_LIT("multiaddr"))) {
 		const char *why = endpoint_parse_single(address, &entry.maddr);
 

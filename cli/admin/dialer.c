@@ -15,6 +15,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/conn/conn.h"
+#include "proto/multi/endpoint.h"
 #include "proto/multi/maddr.h"
 #include "proto/noise/noise.h"
 #include "proto/p2pos/protocols.h"
@@ -301,13 +302,15 @@ static int open_conn(struct dialer *d, const char *address, const struct noise_s
 	struct conn_opts opts = {.side = CONN_DIALER, .noise = identity,
 		.securities = {CONN_NOISE}, .security_count = 1, .wall = cli_now(), .rng = d->c->rng};
 	struct maddr m;
-	int err = maddr_parse(bytes_str(address), &m);
+	char text[MADDR_TEXT_MAX + 1];
+	int err;
 
-	if (err)
-		return fail(d, err, "address: not a multiaddr");
+	if (endpoint_parse_single(bytes_str(address), &m))
+		return fail(d, P2P_ERR_INVALID, "address: not a multiaddr or ID@HOST:PORT");
+	address = maddr_text(&m, text);
 	if (!maddr_split_peer(&m, &opts.expected))
 		return fail(d, P2P_ERR_INVALID,
-			"address: must end with /p2p/ID, so that the node can be authenticated");
+			"address: must end with /p2p/ID or start with ID@, so that the node can be authenticated");
 	if (maddr_kind(&m) == MADDR_QUIC || strstr(address, "/udp/"))
 		return fail(d, P2P_ERR_UNSUPPORTED, "address: only TCP addresses can be dialled without a daemon");
 	err = connect_peer(d, &m, address);

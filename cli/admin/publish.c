@@ -12,6 +12,7 @@
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 #include "proto/membership/authority.h"
+#include "proto/multi/endpoint.h"
 #include "proto/multi/maddr.h"
 #include "proto/p2pos/exchange.h"
 #include "proto/p2pos/protocols.h"
@@ -35,7 +36,7 @@ static void failed(struct publication *p, const char *to, int code, const char *
 	struct maddr m;
 	struct peer_id id;
 	char text[PEER_ID_TEXT_SIZE];
-	bool named = maddr_parse(bytes_str(to), &m) == 0 && maddr_split_peer(&m, &id);
+	bool named = !endpoint_parse_single(bytes_str(to), &m) && maddr_split_peer(&m, &id);
 
 	p->code = code;
 	snprintf(p->error, sizeof(p->error), "%s", error);
@@ -101,7 +102,7 @@ static void note_applied(struct publication *p, const char *to, bool changed)
 
 	p->applied = true;
 	p->changed = p->changed || changed;
-	if (maddr_parse(bytes_str(to), &m) == 0 && maddr_split_peer(&m, &id))
+	if (!endpoint_parse_single(bytes_str(to), &m) && maddr_split_peer(&m, &id))
 		json_array_append_new(p->pushed,
 			json_pack("{s:s,s:b}", "peer_id", peer_id_text(&id, text), "applied", 1));
 }

@@ -15,6 +15,7 @@
 #include "proto/base/jsontext.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
+#include "proto/multi/endpoint.h"
 
 #define SENTENCE_BYTES_MAX 512 /* a longer message is cut */
 
@@ -346,13 +347,9 @@ struct answer *call_time(struct call *c, const char *name, wall_t *ret)
 
 struct answer *call_addr(struct call *c, const char *name, struct maddr *ret)
 {
-	int err = maddr_parse(bytes_str(call_text(c, name)), ret);
+	const char *problem = endpoint_parse_single(bytes_str(call_text(c, name)), ret);
 
-	if (err)
-		return call_refuse_param(c, name,
-			"must be a multiaddr such as /ip4/203.0.113.11/tcp/4100/p2p/12D3KooW…: %s",
-			err_text(err));
-	return NULL;
+	return problem ? call_refuse_param(c, name, "%s; use HOST:PORT or a multiaddr", problem) : NULL;
 }
 
 /* ---- a whole request ---- */

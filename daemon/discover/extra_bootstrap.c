@@ -7,6 +7,8 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/multi/endpoint.h"
+#include "proto/multi/ip.h"
 #include "proto/p2pos/tokens.h"
 
 struct extra_entry {
@@ -109,13 +111,22 @@ static bool is_configured(const struct config *config, const struct config_boots
 	return false;
 }
 
+/* An IPv4 address also passes as a DNS name, and an earlier version may have stored it as one. */
+static int parse_typed_entry(const struct extra_bootstrap *a, struct bytes text, struct config_bootstrap *ret)
+{
+	if (parse_entry(text, ret) == 0 && (!ip_parse(text, &(struct maddr_ip){0}) || find_entry(a, ret)))
+		return 0;
+	*ret = (struct config_bootstrap){.type = BOOTSTRAP_MULTIADDR};
+	return text.len > BOOTSTRAP_TEXT_MAX || endpoint_parse_single(text, &ret->maddr) ? P2P_ERR_INVALID : 0;
+}
+
 int extra_bootstrap_set(struct extra_bootstrap *a, const struct config *config, struct bytes address, bool on,
 	struct buf *record, bool *ret_changed)
 {
 	size_t count = a->count;
 	struct extra_entry *to, before;
 	struct config_bootstrap e;
-	int err = parse_entry(address, &e);
+	int err = parse_typed_entry(a, address, &e);
 
 	*ret_changed = false;
 	if (err)

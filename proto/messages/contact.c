@@ -9,6 +9,7 @@
 #include "proto/base/text.h"
 #include "proto/base/unicode.h"
 #include "proto/keys/pb.h"
+#include "proto/multi/endpoint.h"
 
 /* A name beyond ASCII has its own field, because earlier releases reject the whole record for such a FIELD_NAME. */
 enum {
@@ -31,8 +32,6 @@ enum { FLAG_BLOCKED = 1, FLAG_REMOVED = 2, FLAG_VERIFIED = 4, FLAG_BLOCK_ONLY = 
 
 int contact_address_parse(struct bytes typed, struct maddr *ret, struct peer_id *ret_peer)
 {
-	const uint8_t *at;
-	struct peer_id inner;
 	struct bytes word;
 	int err = plain_word(typed, &word);
 
@@ -42,19 +41,9 @@ int contact_address_parse(struct bytes typed, struct maddr *ret, struct peer_id 
 	if (peer_id_parse(word, ret_peer) == 0)
 		return 0;
 	*ret_peer = PEER_ID_NONE;
-	at = word.at[0] == '/' ? NULL : memchr(word.at, '@', word.len);
-	if (at && peer_id_parse(bytes_head(word, (size_t)(at - word.at)), ret_peer))
+	if (endpoint_parse_single(word, ret))
 		return P2P_ERR_INVALID;
-	if (at)
-		word = bytes_from(word, (size_t)(at - word.at) + 1);
-	if (maddr_parse(word, ret))
-		return P2P_ERR_INVALID;
-	if (maddr_split_peer(ret, &inner)) {
-		if (at && !peer_id_eq(&inner, ret_peer))
-			return P2P_ERR_INVALID;
-		*ret_peer = inner;
-	}
-	if (peer_id_is_none(ret_peer))
+	if (!maddr_split_peer(ret, ret_peer))
 		return P2P_ERR_NOT_FOUND;
 	if (ret->len == 0)
 		return 0;

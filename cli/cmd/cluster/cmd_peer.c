@@ -170,7 +170,7 @@ static int put_bytes(struct cli *c, json_t *params, const char *name)
 
 int cmd_peer_perf(struct cli *c)
 {
-	json_t *params = c->argv[0][0] == '/' ? address_param(c) : peer_param(c);
+	json_t *params = strpbrk(c->argv[0], "/:@") ? address_param(c) : peer_param(c);
 	const char *streams = cli_value(c, "streams");
 	int code = put_bytes(c, params, "up");
 

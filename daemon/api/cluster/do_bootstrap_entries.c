@@ -23,7 +23,9 @@ static struct answer *set_entry(struct call *c, bool on)
 		return call_fail_with(c, RPC_ERR_UNSUPPORTED, NULL,
 			"disable an address that is no longer needed; list them: p2posctl bootstrap list",
 			"the limit of added bootstrap addresses is reached");
-	default: return call_refuse_param(c, "address", "must be a multiaddr or a DNS name");
+	default:
+		return call_refuse_param(
+			c, "address", "must be a multiaddr or a DNS name, an IP address, or HOST:PORT");
 	}
 }
 

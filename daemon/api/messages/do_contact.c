@@ -214,7 +214,8 @@ static struct answer *parse_address(
 		return call_fail_with(c, RPC_ERR_PARAMS, json_pack("{s:s}", "param", param),
 			"to print the address, run on that node: p2posctl node id --share",
 			"%.200s is not a node address such as /ip4/192.0.2.7/tcp/4100/p2p/ID or "
-			"ID@/ip4/192.0.2.7/tcp/4100, nor a peer ID", typed);
+			"ID@192.0.2.7:4100, nor a peer ID",
+			typed);
 	if (peer_id_eq(ret, &self))
 		return call_fail_with(c, RPC_ERR_PARAMS, json_pack("{s:s}", "param", param),
 			"run this command on the other person's node", "a node cannot be its own contact");

@@ -15,7 +15,7 @@ static void both_address_forms_are_parsed(void **state)
 	struct peer_id bob = person_id(0x12), peer;
 	char id[PEER_ID_TEXT_SIZE], text[MADDR_TEXT_MAX + 1], typed[512];
 	static const char *const forms[] = {"/ip4/192.0.2.7/tcp/4100/p2p/%s", "%s@/ip4/192.0.2.7/tcp/4100", " %s@/ip4/192.0.2.7/tcp/4100\n",
-		"%s@/ip4/192.0.2.7/tcp/4100/p2p/%s"};
+		"%s@/ip4/192.0.2.7/tcp/4100/p2p/%s", "%s@192.0.2.7"};
 	struct maddr a;
 
 	(void)state;
