@@ -216,6 +216,8 @@ static struct answer *parse_address(
 			"%.200s is not a node address such as /ip4/192.0.2.7/tcp/4100/p2p/ID or "
 			"ID@192.0.2.7:4100, nor a peer ID",
 			typed);
+	if (peer_id_ed25519(ret, &(struct bytes){0}))
+		return call_refuse_param(c, param, "has the ID of an RSA or other key, but p2pos accepts only Ed25519");
 	if (peer_id_eq(ret, &self))
 		return call_fail_with(c, RPC_ERR_PARAMS, json_pack("{s:s}", "param", param),
 			"run this command on the other person's node", "a node cannot be its own contact");
