@@ -8,6 +8,7 @@
 #include "proto/multi/codec.h"
 
 #define LABEL_PREFIX BYTES_LIT("_dnsaddr.")
+#define TXT_PIECE    247 /* with "dnsaddr=", the 255 bytes that one string of a TXT record can hold */
 
 _Static_assert(DNSADDR_LOOKUPS_MAX <= UINT8_MAX, "the number of a question fits its id");
 _Static_assert(DNSADDR_RECORDS_MAX <= UINT8_MAX, "records are counted in a byte");
@@ -29,6 +30,17 @@ int dnsaddr_parse_txt(struct bytes txt, struct maddr *ret)
 	else if (!bytes_starts(text, BYTES_LIT("/")))
 		return P2P_ERR_NOT_FOUND;
 	return maddr_parse(text, ret) ? P2P_ERR_INVALID : 0;
+}
+
+void dnsaddr_put_record(struct buf *out, const char *domain, const char *address)
+{
+	struct bytes name = bytes_str(domain);
+	bool is_absolute = name.len && name.at[name.len - 1] == '.';
+
+	(void)buf_printf(out, "%s%s%s IN TXT", bytes_starts(name, LABEL_PREFIX) ? "" : "_dnsaddr.", domain,
+		is_absolute ? "" : ".");
+	for (size_t at = 0; at < strlen(address); at += TXT_PIECE)
+		(void)buf_printf(out, " \"%s%.*s\"", at ? "" : "dnsaddr=", TXT_PIECE, address + at);
 }
 
 bool dnsaddr_ends_with(const struct maddr *a, struct bytes suffix)

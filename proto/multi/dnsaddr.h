@@ -32,6 +32,9 @@
  * the address in it is malformed or of an unknown kind. */
 int dnsaddr_parse_txt(struct bytes txt, struct maddr *ret);
 
+/* Appends the line of a zone file that publishes `address` under `domain`. `out` must have no maximum. */
+void dnsaddr_put_record(struct buf *out, const char *domain, const char *address);
+
 /* True when the last components of `a` are those of `suffix`; always for an empty one. */
 bool dnsaddr_ends_with(const struct maddr *a, struct bytes suffix);
 

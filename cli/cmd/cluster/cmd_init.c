@@ -19,6 +19,8 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/multi/dnsaddr.h"
+#include "proto/multi/endpoint.h"
 #include "proto/p2pos/snapshot.h"
 #include "proto/p2pos/tokens.h"
 
@@ -33,6 +35,14 @@ struct founding {
 	struct peer_id node_id;
 	json_t *addresses; /* for the configuration: --listen and --announce */
 };
+
+static void print_start(const struct cli *c)
+{
+	if (cli_given(c, "data-dir"))
+		printf("Start the node, unless it is running:\n  p2posd --data-dir '%s'\n", cli_value(c, "data-dir"));
+	else
+		printf("Start the node, unless install.sh does so:\n  systemctl enable --now p2posd\n");
+}
 
 static void print_init(struct cli *c, json_t *r)
 {
@@ -50,13 +60,15 @@ static void print_init(struct cli *c, json_t *r)
 	else
 		printf("Secrets   %s\n", out_text(files, "admin_key"));
 	printf("Config    %s\n\n", out_text(files, "config"));
+	print_start(c);
+	putchar('\n');
 	printf("To add a server, run this on it (the join string contains no secret):\n  p2posctl join '%s'\n",
 		out_text(r, "join"));
 	place_say_left_out(c, r);
 	if (json_array_size(json_object_get(r, "dns")))
 		printf("\nDNS records for your domain, one TXT record each:\n");
 	json_array_foreach(json_object_get(r, "dns"), i, line)
-		printf("  %s\n", json_string_value(line));
+		printf("%s\n", json_string_value(line)); /* in a zone file, an indent repeats the previous name */
 	if (json_object_get(r, "bundle"))
 		printf("\nAdmin bundle for the web UI (a secret):\n  %s\n", out_text(r, "bundle"));
 }
@@ -227,10 +239,12 @@ static void add_dns(json_t *result, const char *dns, const json_t *reachable)
 	size_t i;
 	const json_t *addr;
 
-	json_array_foreach(reachable, i, addr) {
-		if (dns)
-			json_array_append_new(lines, json_sprintf("_dnsaddr.%s. IN TXT \"dnsaddr=%s\"", dns,
-				json_string_value(addr)));
+	json_array_foreach (dns ? reachable : NULL, i, addr) {
+		struct buf line = BUF_INIT;
+
+		dnsaddr_put_record(&line, dns, json_string_value(addr));
+		json_array_append_new(lines, json_string(buf_cstr(&line)));
+		buf_deinit(&line);
 	}
 	json_object_set_new(result, "dns", lines);
 }
@@ -370,7 +384,7 @@ static int check_words(struct cli *c, const struct founding *f)
 	if (!cluster_id_is_valid(bytes_str(f->cluster_id)))
 		return out_fail(c, CLI_USAGE, "use 1 to 64 characters from A-Z a-z 0-9 . _ -",
 			"--cluster: '%s' is not a valid cluster ID", f->cluster_id);
-	if (dns && !bootstrap_is_valid(bytes_str(dns)))
+	if (dns && !endpoint_is_dns_name(bytes_str(dns)))
 		return out_fail(c, CLI_USAGE, "use a domain such as example.org",
 			"--dns: '%s' is not a valid domain name",
 			dns);
@@ -395,9 +409,9 @@ static int refuse_cluster_flags(struct cli *c)
 
 static void print_standalone(struct cli *c, json_t *r)
 {
-	(void)c;
-	printf("Node      %s\nConfig    %s\n", out_text(json_object_get(r, "node"), "peer_id"),
+	printf("Node      %s\nConfig    %s\n\n", out_text(json_object_get(r, "node"), "peer_id"),
 		out_text(json_object_get(r, "files"), "config"));
+	print_start(c);
 }
 
 /* Creates the node key and the configuration. In an existing one, only --listen and --announce are set. */
