@@ -779,15 +779,19 @@ make_identity() {
   # shellcheck disable=SC2086 # a list of words
   set -- "$@" $ANNOUNCE
   set +f
+  before=$(cksum "$CONFIG" 2>/dev/null) || true
   if [ "$JSON" = no ] || [ "$DRY_RUN" = yes ]; then
     run "$PREFIX/bin/p2posctl" "$@" || leave $?
-    return
+  else
+    IDENTITY=$("$PREFIX/bin/p2posctl" --json "$@" </dev/null) || {
+      code=$?
+      printf '%s\n' "$IDENTITY" >&3
+      leave "$code"
+    }
   fi
-  IDENTITY=$("$PREFIX/bin/p2posctl" --json "$@" </dev/null) || {
-    code=$?
-    printf '%s\n' "$IDENTITY" >&3
-    leave "$code"
-  }
+  [ -n "$ANNOUNCE" ] && [ "$before" != "$(cksum "$CONFIG" 2>/dev/null)" ] || return 0
+  CHANGED=yes
+  [ "$RESTART" = yes ] || ! is_answering || run "$PREFIX/bin/p2posctl" -q node reload
 }
 # For errors that p2posctl has told, in the form that was wanted.
 leave() { # exit code

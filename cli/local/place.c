@@ -315,7 +315,42 @@ int place_add_addresses(struct cli *c, json_t *config)
 	return 0;
 }
 
+int place_update_announce(struct cli *c, const struct place *p, json_t *addresses, bool *changed)
+{
+	json_t *announce = json_object_get(addresses, "announce"), *config = NULL;
+	int code = announce ? place_read_config(c, p, &config) : 0;
+
+	if (!config || json_equal(announce, json_object_get(config, "announce"))) {
+		json_decref(config);
+		return code;
+	}
+	json_object_set(config, "announce", announce);
+	*changed = true;
+	code = place_write_config(c, p, config);
+	if (!code)
+		out_note(c, "The announced address has changed. If the node is running: p2posctl node reload");
+	return code;
+}
+
 /* ---- how others reach it ---- */
+
+enum maddr_reach place_find_ipv4_reach(const json_t *addresses)
+{
+	enum maddr_reach widest = MADDR_REACH_NONE;
+	const json_t *v;
+	size_t i;
+
+	json_array_foreach (addresses, i, v) {
+		const char *text = json_string_value(json_is_object(v) ? json_object_get(v, "address") : v);
+		struct maddr m;
+
+		if (!text || strncmp(text, "/ip6/", 5) == 0 || maddr_parse(bytes_str(text), &m))
+			continue;
+		if (maddr_reach(&m) > widest)
+			widest = maddr_reach(&m);
+	}
+	return widest;
+}
 
 static void add_address(const struct maddr *m, const struct peer_id *peer, json_t *to)
 {

@@ -8,6 +8,7 @@
 
 #include "cli/cli.h"
 #include "proto/keys/key.h"
+#include "proto/multi/maddr.h"
 
 /* The snapshot that `init` signs; the node takes it at its first start. */
 #define PLACE_FIRST_SNAPSHOT "first-snapshot.json"
@@ -73,6 +74,13 @@ int place_hand_over(struct cli *c, const struct place *p, const char *path);
 
 /* Adds --listen and --announce to a configuration. 0 or the exit code. */
 int place_add_addresses(struct cli *c, json_t *config);
+
+/* Applies the `announce` of `addresses`, if any, to a node that is already set up. Sets `*changed` if that is new. */
+int place_update_announce(struct cli *c, const struct place *p, json_t *addresses, bool *changed);
+
+/* Returns the widest reach in an array of multiaddrs, or of objects with an "address". IPv6 does not count, because
+ * many homes lack it, and a server with public IPv6 is often behind NAT for IPv4. */
+enum maddr_reach place_find_ipv4_reach(const json_t *addresses);
 
 /* The addresses under which others can reach the node of this configuration, from its announce, its listen
  * or the machine's interfaces, each with /p2p/`peer`, likely ones first: appended to an array of strings. */

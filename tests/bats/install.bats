@@ -41,8 +41,10 @@ join_string() {
   says "_dnsaddr.init.example.org. IN TXT"
   says "healthy  (1 of 1 members online"
   says_not "Admin bundle"
-  run offline --init demo --show-bundle
+  run offline --init demo --show-bundle --announce 127.0.0.7 --announce '[::1]:4107'
   exits 0
+  says "dnsaddr=/ip6/::1/tcp/4107/"
+  holds "the running node announces it" grep -q /ip4/127.0.0.7/tcp/4100 <<<"$(inside p2posctl node addresses)"
   says "Admin bundle for the web UI (a secret):"
 }
 

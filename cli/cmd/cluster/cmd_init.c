@@ -272,7 +272,7 @@ static int report(struct cli *c, struct founding *f, bool changed)
 	const char *dns;
 	char *system;
 	bool has_system; /* not yet moved away */
-	bool only_here;
+	bool only_here, is_private;
 	int64_t ms;
 	size_t i;
 	int code = place_read_config(c, &f->place, &config);
@@ -290,6 +290,8 @@ static int report(struct cli *c, struct founding *f, bool changed)
 		if (join_token_add_bootstrap(&token, bytes_str(json_string_value(addr))))
 			json_array_append(left_out, addr);
 	(void)join_token_print(&text, &token);
+	is_private = place_find_ipv4_reach(reachable) == MADDR_REACH_PRIVATE &&
+		     !json_array_size(json_object_get(config, "announce"));
 	only_here = join_token_is_local(&token);
 	system = secret_path(f->out, "system.key");
 	has_system = access(system, F_OK) == 0;
@@ -313,6 +315,12 @@ static int report(struct cli *c, struct founding *f, bool changed)
 		return code;
 	}
 	code = out_result(c, result, CLI_OK, print_init);
+	if (is_private)
+		out_note(c,
+			"\nwarning: the IPv4 address in the %s is private, which suits only a cluster within one "
+			"network. On a cloud VM or behind a forwarded port, repeat this command with the public "
+			"address: --announce ADDRESS",
+			dns ? "DNS records" : "join string");
 	if (only_here)
 		out_note(c, "\nThis join string works only in the local network. If servers in other networks must join, "
 			"start this node and let it ask the router to open its port to the internet: "
@@ -350,11 +358,14 @@ static int found(struct cli *c, struct founding *f)
 {
 	bool done;
 	int code = check_existing(c, f, &done);
+	bool changed = !done;
 
 	if (code)
 		return code;
 	if (done) {
 		code = find_again(c, f);
+		if (!code)
+			code = place_update_announce(c, &f->place, f->addresses, &changed);
 	} else {
 		code = make_keys(c, f);
 		if (!code && may_replace_cluster(f))
@@ -370,7 +381,7 @@ static int found(struct cli *c, struct founding *f)
 		if (!code)
 			code = write_config(c, f);
 	}
-	return code ? code : report(c, f, !done);
+	return code ? code : report(c, f, changed);
 }
 
 /* Before anything is made. */

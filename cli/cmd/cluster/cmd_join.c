@@ -362,6 +362,8 @@ static int write_files(struct cli *c, const struct place *p, const struct join_t
 		code = place_extend_config(c, p, config);
 	} else {
 		code = learn(c, p, t, w->proxy, ret_changed);
+		if (!code)
+			code = place_update_announce(c, p, w->addresses, ret_changed);
 	}
 	if (!code && t->is_invitation)
 		code = leave_invitation(c, p, t, ret_id);

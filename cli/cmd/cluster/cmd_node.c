@@ -85,7 +85,7 @@ static void print_join_string(struct cli *c, json_t *r)
 	else if (strcmp(only_here, "no_public_address") == 0)
 		out_note(c, "Only servers in the local network can use this string, because this node has no public "
 			"address. For other servers, forward this node's ports on the router and announce the public "
-			"address: p2posctl config set announce '[\"/ip4/ADDRESS/tcp/PORT\"]'");
+			"address: p2posctl config set announce '[\"ADDRESS:PORT\"]'");
 }
 
 int cmd_node_join_string(struct cli *c)

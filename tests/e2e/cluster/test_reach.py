@@ -164,7 +164,7 @@ MAPPING_PENDING = ("For now, only servers in the local network can use this stri
          "progress. Try again in 30 seconds: p2posctl node join-string")
 NO_PUBLIC_ADDRESS = ("Only servers in the local network can use this string, because this node has no public address. For "
         "other servers, forward this node's ports on the router and announce the public address: p2posctl config "
-        "set announce '[\"/ip4/ADDRESS/tcp/PORT\"]'")
+        "set announce '[\"ADDRESS:PORT\"]'")
 
 
 class FirstNode(unittest.TestCase):
