@@ -8,13 +8,14 @@
 #include <string.h>
 
 #include "cli/diag/doctor.h"
+#include "cli/local/place.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
 #include "cli/ui/roles.h"
 #include "proto/base/mem.h"
-#include "proto/multi/maddr.h"
+#include "proto/multi/dnsaddr.h"
 #include "proto/multi/subnet.h"
 
 #define SKEW_MS_MAX      2000 /* P-138 */
@@ -216,24 +217,36 @@ static void ask_descriptors(struct doctor *d)
 
 /* ---- DNS ---- */
 
-/* An address of this node that others can use, as the record wants it; "" when none is known. */
-static const char *own_record(const json_t *addresses, const char *peer_id, char *fix, size_t size)
+/* Peers that see only a private address show that the cluster lives in a private network. */
+static bool is_seen_privately(const json_t *addresses)
 {
-	static const char *const lists[] = {"announce", "listen"};
-	const json_t *v;
+	return place_find_ipv4_reach(json_object_get(addresses, "observed")) == MADDR_REACH_PRIVATE;
+}
+
+/* Appends how to get a correct record for this node, or nothing if it has no address. */
+static void advise_record(struct buf *fix, const json_t *addresses, const char *name, const char *peer_id)
+{
+	static const char hint[] = "add this TXT record: ";
+	const json_t *own = json_object_get(addresses, "announce"), *v;
+	enum maddr_reach widest = place_find_ipv4_reach(own);
+	char address[MADDR_TEXT_MAX + 1];
+	struct maddr m;
 	size_t i;
 
-	fix[0] = '\0';
-	for (size_t k = 0; k < 2 && !fix[0]; k++)
-		json_array_foreach(json_object_get(addresses, lists[k]), i, v) {
-			const char *a = json_string_value(v);
-
-			if (fix[0] || !a || strncmp(a, "/ip4/0.0.0.0/", 13) == 0 || strncmp(a, "/ip6/::/", 8) == 0)
-				continue;
-			snprintf(fix, size, "add this TXT record: dnsaddr=%s%s%s", a, strstr(a, "/p2p/") ? "" : "/p2p/",
-				strstr(a, "/p2p/") ? "" : peer_id);
-		}
-	return fix;
+	if (widest == MADDR_REACH_PRIVATE && !is_seen_privately(addresses)) {
+		(void)buf_put_str(fix,
+			"within one network, use the records that init prints; behind NAT, set the public "
+			"address and repeat this check: p2posctl config set announce '[\"ADDRESS\"]'");
+		return;
+	}
+	json_array_foreach (own, i, v) {
+		if (!json_is_string(v) || maddr_parse(bytes_str(json_string_value(v)), &m) || maddr_reach(&m) < widest)
+			continue;
+		(void)snprintf(address, sizeof(address), "%s/p2p/%s", json_string_value(v), peer_id);
+		(void)buf_put_str(fix, hint);
+		dnsaddr_put_record(fix, name, address);
+		return;
+	}
 }
 
 static bool read_maddr_ip(const json_t *text, struct maddr_ip *ret)
@@ -261,6 +274,19 @@ static bool has_address(const json_t *addresses, const struct maddr_ip *ip)
 	return false;
 }
 
+/* Behind NAT, a node knows its public IPv4 address only from `announce`, or from a peer in another network. */
+static bool knows_public_ipv4(const json_t *addresses)
+{
+	struct maddr_ip ip;
+	const json_t *v;
+	size_t i;
+
+	json_array_foreach (json_object_get(addresses, "announce"), i, v)
+		if (read_maddr_ip(v, &ip) && ip.family == 4 && maddr_ip_reach(&ip) == MADDR_REACH_PUBLIC)
+			return true;
+	return place_find_ipv4_reach(json_object_get(addresses, "observed")) == MADDR_REACH_PUBLIC;
+}
+
 /* Returns whether it warned. A record with a host name or a relay cannot be compared. */
 static bool warn_of_stale_records(
 	struct doctor *d, const json_t *n, const json_t *addresses, const char *peer_id, const char *add)
@@ -275,6 +301,8 @@ static bool warn_of_stale_records(
 
 		if (!addresses || !strstr(out_text(r, "text"), peer_id) ||
 			!read_maddr_ip(json_object_get(r, "address"), &ip) || has_address(addresses, &ip))
+			continue;
+		if (ip.family == 4 && maddr_ip_reach(&ip) == MADDR_REACH_PUBLIC && !knows_public_ipv4(addresses))
 			continue;
 		doctor_say(d, DOCTOR_WARN, "dns", *add ? add : NULL,
 			"_dnsaddr.%s lists this node at %.*s, which it neither listens on nor announces; delete that "
@@ -292,6 +320,7 @@ static void judge_name(struct doctor *d, const json_t *n, const json_t *addresse
 	size_t i, bad = 0;
 	bool names_us = false, is_stale = warn_of_stale_records(d, n, addresses, peer_id, add);
 	const char *https = json_string_value(json_object_get(n, "doh_error"));
+	enum maddr_reach listed = place_find_ipv4_reach(records);
 
 	json_array_foreach(records, i, r) {
 		names_us = names_us || strstr(out_text(r, "text"), peer_id);
@@ -312,19 +341,24 @@ static void judge_name(struct doctor *d, const json_t *n, const json_t *addresse
 	else if (!names_us) /* a few of the members are enough there */
 		doctor_say(d, DOCTOR_OK, "dns", NULL, "_dnsaddr.%s lists other nodes, %zu records", name,
 			json_array_size(records));
+	else if (!is_stale && d->is_first && listed == MADDR_REACH_PRIVATE && !is_seen_privately(addresses))
+		doctor_say(d, DOCTOR_WARN, "dns", *add ? add : NULL,
+			"_dnsaddr.%s lists a private IPv4 address, which suits only a cluster within one network",
+			name);
 	else if (!is_stale)
-		doctor_say(d, DOCTOR_OK, "dns", NULL, "_dnsaddr.%s lists this node, %zu records", name,
-			json_array_size(records));
+		doctor_say(d, DOCTOR_OK, "dns", NULL, "_dnsaddr.%s lists this node, %zu records%s", name,
+			json_array_size(records),
+			listed == MADDR_REACH_PUBLIC && !knows_public_ipv4(addresses)
+				? "; no peer has confirmed the public address yet"
+				: "");
 }
 
 static void ask_dns(struct doctor *d, const json_t *addresses, const char *peer_id)
 {
 	json_t *list = ask(d, "bootstrap.list", NULL, 0), *r;
-	char add[512];
 	const json_t *e, *n;
 	size_t i, k, entries = json_array_size(json_object_get(list, "entries"));
 
-	own_record(addresses, peer_id, add, sizeof(add));
 	json_array_foreach(json_object_get(list, "entries"), i, e) {
 		if (strcmp(out_text(e, "type"), "dns") != 0)
 			continue;
@@ -332,8 +366,13 @@ static void ask_dns(struct doctor *d, const json_t *addresses, const char *peer_
 		if (!r)
 			doctor_say(d, DOCTOR_FAIL, "dns", "check dns.servers and /etc/resolv.conf",
 				"the lookup of %s failed", out_text(e, "address"));
-		json_array_foreach(json_object_get(r, "names"), k, n)
-			judge_name(d, n, addresses, peer_id, add);
+		json_array_foreach (json_object_get(r, "names"), k, n) {
+			struct buf add = BUF_INIT;
+
+			advise_record(&add, addresses, out_text(n, "name"), peer_id);
+			judge_name(d, n, addresses, peer_id, buf_cstr(&add));
+			buf_deinit(&add);
+		}
 		json_decref(r);
 	}
 	if (list && entries == 0)
