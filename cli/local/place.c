@@ -18,6 +18,7 @@
 #include "cli/ui/out.h"
 #include "config/config.h"
 #include "config/file.h"
+#include "config/lan_address.h"
 #include "config/new_key.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -26,6 +27,7 @@
 #include "proto/multi/maddr.h"
 #include "proto/multi/netif.h"
 
+#define INTERFACES_MAX 256 /* further addresses are left out */
 
 void place_init(struct place *ret, const char *dir)
 {
@@ -416,31 +418,66 @@ static bool is_virtual_ip(const struct ifaddrs *all, const struct ifaddrs *entry
 	return false;
 }
 
-static void add_interfaces(const struct open_ports *ports, const struct peer_id *peer, json_t *to)
+/* Lists the likeliest addresses first, and returns their number. */
+static size_t list_interfaces(struct maddr_ip ret[INTERFACES_MAX])
 {
-	/* Loopback only if nothing else is there. */
 	static const struct {
 		enum maddr_reach reach;
 		bool is_inner;
 	} order[] = {{MADDR_REACH_PUBLIC, false}, {MADDR_REACH_PRIVATE, false}, {MADDR_REACH_PUBLIC, true},
 		{MADDR_REACH_PRIVATE, true}, {MADDR_REACH_LOOPBACK, false}};
 	struct ifaddrs *all = NULL;
+	size_t count = 0;
 
 	if (getifaddrs(&all) != 0)
-		return;
-	for (size_t k = 0; k < 5 && (order[k].reach != MADDR_REACH_LOOPBACK || json_array_size(to) == 0); k++) {
-		for (const struct ifaddrs *i = all; i; i = i->ifa_next) {
+		return 0;
+	for (size_t k = 0; k < sizeof(order) / sizeof(order[0]); k++) {
+		for (const struct ifaddrs *i = all; i && count < INTERFACES_MAX; i = i->ifa_next) {
 			struct maddr_ip ip;
 
 			if (!(i->ifa_flags & IFF_UP) || !ip_of(i->ifa_addr, &ip) || is_virtual_ip(all, i, &ip))
 				continue;
-			ip.port = ip.family == 4 ? ports->v4 : ports->v6;
-			if (ip.port && maddr_ip_reach(&ip) == order[k].reach &&
+			ip.port = ENDPOINT_PORT_DEFAULT; /* port 0 has no reach */
+			if (maddr_ip_reach(&ip) == order[k].reach &&
 				netif_is_host_local(i->ifa_name) == order[k].is_inner)
-				add_doors(&ip, peer, to);
+				ret[count++] = ip;
 		}
 	}
 	freeifaddrs(all);
+	return count;
+}
+
+static void add_interfaces(const struct open_ports *ports, const struct peer_id *peer, json_t *to)
+{
+	struct maddr_ip ips[INTERFACES_MAX];
+	size_t count = list_interfaces(ips);
+	bool has_other = json_array_size(to) > 0;
+
+	for (size_t i = 0; i < count; i++) {
+		bool is_loopback = maddr_ip_reach(&ips[i]) == MADDR_REACH_LOOPBACK;
+
+		ips[i].port = ips[i].family == 4 ? ports->v4 : ports->v6;
+		if (!ips[i].port || (is_loopback && has_other))
+			continue;
+		add_doors(&ips[i], peer, to);
+		has_other = !is_loopback;
+	}
+}
+
+void place_add_lan_address(const struct place *p, const struct peer_id *peer, json_t *to)
+{
+	struct config *cfg = xcalloc(1, sizeof(*cfg));
+	struct config_report *report = xcalloc(1, sizeof(*report));
+	struct maddr_ip ips[INTERFACES_MAX];
+	struct endpoint_addrs lan = {0};
+
+	if (config_load(p->config, cfg, report) == 0)
+		lan = config_find_lan_address(cfg, ips, list_interfaces(ips));
+	for (size_t i = 0; i < lan.count; i++)
+		add_address(&lan.at[i], peer, to);
+	config_deinit(cfg);
+	free(cfg);
+	free(report);
 }
 
 static bool is_any(const struct maddr_ip *ip)

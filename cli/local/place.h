@@ -86,6 +86,9 @@ enum maddr_reach place_find_ipv4_reach(const json_t *addresses);
  * or the machine's interfaces, each with /p2p/`peer`, likely ones first: appended to an array of strings. */
 void place_reachable(const json_t *config, const struct peer_id *peer, json_t *to);
 
+/* Appends, in the same form, what only a join string has (config/lan_address.h). */
+void place_add_lan_address(const struct place *p, const struct peer_id *peer, json_t *to);
+
 /* Says on standard error which addresses a join string has no room for ("left_out" of the result). */
 void place_say_left_out(const struct cli *c, const json_t *result);
 

@@ -267,7 +267,7 @@ static int report(struct cli *c, struct founding *f, bool changed)
 {
 	struct join_token token = {.system = f->system_pub};
 	char id[PEER_ID_TEXT_SIZE], key[KEY_TEXT_SIZE];
-	json_t *reachable = json_array(), *left_out = json_array(), *config, *result, *addr;
+	json_t *reachable = json_array(), *left_out = json_array(), *config, *result, *addr, *entries;
 	struct buf text = BUF_INIT;
 	const char *dns;
 	char *system;
@@ -286,9 +286,12 @@ static int report(struct cli *c, struct founding *f, bool changed)
 	place_reachable(config, &f->node_id, reachable);
 	if (dns)
 		(void)join_token_add_bootstrap(&token, bytes_str(dns));
-	json_array_foreach(reachable, i, addr)
+	entries = json_copy(reachable);
+	place_add_lan_address(&f->place, &f->node_id, entries);
+	json_array_foreach (entries, i, addr)
 		if (join_token_add_bootstrap(&token, bytes_str(json_string_value(addr))))
 			json_array_append(left_out, addr);
+	json_decref(entries);
 	(void)join_token_print(&text, &token);
 	is_private = place_find_ipv4_reach(reachable) == MADDR_REACH_PRIVATE &&
 		     !json_array_size(json_object_get(config, "announce"));

@@ -5,19 +5,22 @@
 
 #include <stdlib.h>
 
+#include "config/lan_address.h"
 #include "daemon/api/dispatch.h"
 #include "daemon/control/client.h"
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
+#include "daemon/io/interfaces.h"
 #include "daemon/net/self.h"
 #include "proto/cluster/addresses.h"
 #include "proto/cluster/trust.h"
 
 #define OTHER_MEMBERS_MAX 4 /* members besides this node; further ones are omitted */
 #define ADDRS_PER_MEMBER  2 /* one for QUIC and one for TCP */
+#define ADDRS_PER_OTHER   3 /* also a public one, if those are private */
 #define HTTPS_PORT        443 /* the only port that many proxies allow */
 #define HTTPS_ADDRS_MAX   8   /* members whose port 443 is listed; further ones are omitted */
-#define RESERVED_MAX      (HTTPS_ADDRS_MAX + OTHER_MEMBERS_MAX * ADDRS_PER_MEMBER)
+#define RESERVED_MAX      (HTTPS_ADDRS_MAX + OTHER_MEMBERS_MAX * ADDRS_PER_OTHER)
 
 /* Another member that a joining node can contact. */
 struct entry_point {
@@ -25,7 +28,7 @@ struct entry_point {
 	wall_t invited_at; /* WALL_ZERO if it has joined without an invitation */
 	wall_t since;
 	size_t addr_count;
-	struct maddr addrs[ADDRS_PER_MEMBER]; /* with the peer ID */
+	struct maddr addrs[ADDRS_PER_OTHER]; /* with the peer ID */
 };
 
 /* Counts the members that observe this node at that IP address, which suggests that others can reach it there. */
@@ -185,6 +188,26 @@ static void add_best_addr(
 	}
 }
 
+/* This node may reach a member through a LAN, which the joining node is not in. */
+static void add_public_addr(const struct control_node *n, const struct peer_id *peer, struct entry_point *e)
+{
+	struct peer_record record;
+
+	for (size_t i = 0; i < e->addr_count; i++)
+		if (maddr_reach(&e->addrs[i]) == MADDR_REACH_PUBLIC)
+			return;
+	core_get_record(n->core, peer, &record);
+	for (struct maddr *a = record.addrs; a < record.addrs + record.addr_count; a++) {
+		const struct maddr masked = proxy_mask_name(a);
+
+		if (maddr_kind(&masked) != MADDR_TCP || maddr_reach(a) != MADDR_REACH_PUBLIC)
+			continue;
+		if (maddr_append_peer(a, peer) == 0)
+			e->addrs[e->addr_count++] = *a;
+		return;
+	}
+}
+
 /* The string may be used for years, and the voters that have stayed longest are the likeliest to remain. */
 static bool is_preferred(const struct entry_point *a, const struct entry_point *b)
 {
@@ -198,7 +221,7 @@ static bool is_preferred(const struct entry_point *a, const struct entry_point *
 }
 
 /* Writes the addresses of the preferred other members, and returns their number. */
-static size_t list_other_addrs(const struct control_node *n, struct maddr ret[OTHER_MEMBERS_MAX * ADDRS_PER_MEMBER])
+static size_t list_other_addrs(const struct control_node *n, struct maddr ret[OTHER_MEMBERS_MAX * ADDRS_PER_OTHER])
 {
 	struct entry_point best[OTHER_MEMBERS_MAX + 1];
 	size_t count = 0, addr_count = 0;
@@ -214,6 +237,7 @@ static size_t list_other_addrs(const struct control_node *n, struct maddr ret[OT
 			continue;
 		add_best_addr(n, &m.peer, MADDR_QUIC, &e);
 		add_best_addr(n, &m.peer, MADDR_TCP, &e);
+		add_public_addr(n, &m.peer, &e);
 		if (e.addr_count == 0)
 			continue;
 		(void)invites_find_admission(invite_drive_table(n->invites), &m.peer, &e.invited_at);
@@ -288,12 +312,22 @@ static bool has_addr(const struct maddr *list, size_t count, const struct maddr 
 /* Lists the addresses for which room is reserved in the string, the most important first. */
 static size_t list_reserved_addrs(const struct control_node *n, struct maddr ret[RESERVED_MAX])
 {
-	struct maddr others[OTHER_MEMBERS_MAX * ADDRS_PER_MEMBER];
+	struct maddr others[OTHER_MEMBERS_MAX * ADDRS_PER_OTHER];
 	size_t count = list_https_addrs(n, ret), other_count = list_other_addrs(n, others);
 
 	for (size_t i = 0; i < other_count; i++)
 		if (!has_addr(ret, count, &others[i]))
 			ret[count++] = others[i];
+	return count;
+}
+
+static size_t add_lan_address(const struct config *config, struct maddr *addrs, size_t count)
+{
+	struct maddr_ip ips[INTERFACE_IPS_MAX];
+	struct endpoint_addrs lan = config_find_lan_address(config, ips, interface_ips(ips, INTERFACE_IPS_MAX));
+
+	for (size_t i = 0; i < lan.count && count < SELF_ADDRS_MAX; i++)
+		addrs[count++] = lan.at[i];
 	return count;
 }
 
@@ -318,6 +352,7 @@ struct answer *join_string_fill(struct call *c, struct join_token *ret, json_t *
 			(void)join_token_add_bootstrap(&t, bytes_str(config->bootstrap[i].name)); /* 16 are enough */
 	left_out = json_array();
 	count = rank_addrs(n, &call_client(c)->control->observed, addrs);
+	count = add_lan_address(config, addrs, count);
 	other_count = list_reserved_addrs(n, others);
 	for (size_t i = 0; i < count; i++) {
 		bool is_reserved = i >= ADDRS_PER_MEMBER && t.bootstrap_count + other_count >= JOIN_BOOTSTRAP_MAX;
