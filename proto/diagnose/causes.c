@@ -152,12 +152,12 @@ static const struct cause causes[CAUSE_COUNT] = {
 		.text = "%q has no TXT record with a node address, and connecting to the host itself at %a failed: %s",
 		.fix = "start p2posd on %q, or specify its port in init_connections on %i: "
 		       "{\"type\":\"multiaddr\",\"address\":\"/dns/%q/tcp/PORT\"}"},
-	/* A restarting node is also unreachable for some seconds, although its DNS record is correct. */
+	/* The record may be correct: a firewall or a router without hairpin NAT causes the same symptoms. */
 	[CAUSE_STALE_DNS] = {.word = "stale_dns",
 		.symptoms = SYMPTOM_FROM_DNS | SYMPTOM_REPEATED,
 		.against = INSIDE,
-		.text = "the TXT record in DNS seems to be stale: connecting to its address %a failed: %s",
-		.fix = "correct the record, or start the node that it points to"},
+		.text = "the bootstrap name resolves, but connecting to its address %a failed: %s",
+		.fix = "check that the node runs, that its port is open, and that the address is still its own"},
 	[CAUSE_ENTRY_FROZEN] = {.word = "frozen",
 		.symptoms = SYMPTOM_STUCK,
 		.against = INSIDE,
@@ -179,6 +179,11 @@ static const struct cause causes[CAUSE_COUNT] = {
 		.against = INSIDE,
 		.text = "the host at the bootstrap address %a is unreachable",
 		.fix = "start p2posd on the host at %a, or add another node to init_connections on %i"},
+	[CAUSE_NO_HAIRPIN] = {.word = "no_hairpin",
+		.against = INSIDE,
+		.text = "if %a belongs to this network's own router, it may work only from outside (no hairpin NAT)",
+		.where = ON_SELF,
+		.fix = "add that node's LAN address if it is behind the same router: p2posctl bootstrap add ADDRESS"},
 
 	[CAUSE_KEEPS_ENDING] = {.word = "keeps_ending",
 		.symptoms = SYMPTOM_CRASHES,

@@ -84,6 +84,7 @@ enum cause_id {
 	CAUSE_ENTRY_FIREWALLED,
 	CAUSE_ENTRY_UNREACHABLE,
 	CAUSE_ENTRY_LAST = CAUSE_ENTRY_UNREACHABLE,
+	CAUSE_NO_HAIRPIN, /* accompanies one of those, because this node cannot know the address of its own router */
 	/* at most one of these for each member */
 	CAUSE_MEMBER_FIRST,
 	CAUSE_KEEPS_ENDING = CAUSE_MEMBER_FIRST,

@@ -351,4 +351,6 @@ void way_seeds(const struct core *c, const struct addrs *seeds, const struct cor
 			     : best.reach == DIAL_STUCK ? "no response from p2posd"
 			     : best.reach == DIAL_NO_ROUTE ? "host unreachable"
 							    : "no reply"});
+	if (best.reach != DIAL_STUCK && maddr_reach(&m) == MADDR_REACH_PUBLIC && !is_near(a, &m))
+		finding_name(f, CAUSE_NO_HAIRPIN, signs, &(struct cause_args){.a = addr});
 }

@@ -226,7 +226,10 @@
 		.remedy = "join with a join string") \
 	X(DNS_HOST, "dns_host", NOTE, .summary = "a bootstrap host has no TXT record and does not answer", \
 		.remedy = "specify its port") \
-	X(STALE_DNS, "stale_dns", NOTE, .summary = "a TXT record seems to be stale", .remedy = "correct the record") \
+	X(STALE_DNS, "stale_dns", NOTE, .summary = "an address from a TXT record is unreachable", \
+		.remedy = "check the node, its port and the record") \
+	X(NO_HAIRPIN, "no_hairpin", NOTE, .summary = "a bootstrap node may be behind the same router", \
+		.remedy = "add its LAN address") \
 	X(KEEPS_ENDING, "keeps_ending", NOTE, .summary = "p2posd keeps crashing on a member", \
 		.remedy = "read its log", .rules = "P2posRestarted") \
 	X(PEER_DOWN, "peer_down", NOTE, .summary = "p2posd does not run on a peer", .remedy = "start it") \

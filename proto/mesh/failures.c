@@ -46,25 +46,36 @@ static bool is_on_seen_host(const struct addr *a, const struct maddr *seen, size
 	return false;
 }
 
+/* A private address that is silent may belong to another LAN, so its failure says the least. */
+static unsigned rank_evidence(const struct addr *a, enum dial_failure outcome, bool is_seen)
+{
+	struct maddr m;
+
+	if (is_seen)
+		return 2;
+	addr_copy(a, &m);
+	return maddr_reach(&m) != MADDR_REACH_PRIVATE || outcome == DIAL_REFUSED || outcome == DIAL_STUCK;
+}
+
 enum dial_failure failures_classify_dials(const struct addrs *as, enum dial_scope scope, const struct maddr *seen,
 	size_t seen_count, const struct addr **ret_example)
 {
 	enum dial_failure best = DIAL_UNKNOWN;
-	bool best_is_seen = false;
+	unsigned best_rank = 0;
 
 	*ret_example = NULL;
 	for (size_t i = 0; i < as->count; i++) {
 		const struct addr *a = as->list[i];
 		enum dial_failure outcome = classify_address(a);
-		bool is_seen;
+		unsigned rank;
 
 		if (outcome == DIAL_UNKNOWN || (scope == DIALS_RECENT && a->recent_failures == 0))
 			continue;
-		is_seen = is_on_seen_host(a, seen, seen_count);
-		if (is_seen < best_is_seen || (is_seen == best_is_seen && outcome <= best))
+		rank = rank_evidence(a, outcome, is_on_seen_host(a, seen, seen_count));
+		if (rank < best_rank || (rank == best_rank && outcome <= best))
 			continue;
 		best = outcome;
-		best_is_seen = is_seen;
+		best_rank = rank;
 		*ret_example = a;
 	}
 	assert((best == DIAL_UNKNOWN) == !*ret_example);

@@ -25,6 +25,7 @@ enum dial_scope {
 
 /* Summarizes the failed addresses in `as`. `seen` lists addresses at which the peer has been connected. Failures on
  * those hosts take precedence, because other addresses may lead elsewhere, such as to a local container bridge.
+ * Silent private addresses come last.
  * Otherwise the dial that got furthest counts. `*ret_example` is NULL for DIAL_UNKNOWN. */
 enum dial_failure failures_classify_dials(const struct addrs *as, enum dial_scope scope, const struct maddr *seen,
 	size_t seen_count, const struct addr **ret_example);

@@ -284,7 +284,7 @@ def dns_gone():
         yield n
 
 
-@fault(r"the TXT record in DNS seems to be stale")
+@fault(r"the bootstrap name resolves, but connecting to its address")
 def stale_txt():
     with Cluster(1) as c:
         c.form()

@@ -374,7 +374,7 @@ class Membership(unittest.TestCase):
 
 
 DNS = "check dns.servers and /etc/resolv.conf, then test the lookup: p2posctl bootstrap resolve %a"
-RECORD = "correct the record, or start the node that it points to"
+RECORD = "check that the node runs, that its port is open, and that the address is still its own"
 OTHER_ID = "correct the /p2p/ID part of that address in init_connections or in the TXT record"
 NOWHERE = "add the cluster's addresses from a join string: p2posctl join STRING; then reload: p2posctl node reload"
 DOWN = "start p2posd on the host at %a, or add another node to init_connections on %i"
