@@ -2,63 +2,16 @@
 """p2posd finds what `getent hosts` finds. Each test has its own network, name servers, resolv.conf and hosts file."""
 import os
 import random
-import select
 import socket
-import struct
-import threading
 import typing
 import unittest
 
+from lib.name_server import TXT, WORKING, A, NameServer
 from lib.namespaces import open_socket
 from p2pos import LONG, Cluster, long_test, run, wait_until
 
-A, TXT = 1, 16
-SERVFAIL, NXDOMAIN = 2, 3
-WORKING, SILENT, CLOSED = "127.0.0.53", "127.0.0.98", "127.0.0.99"
+SILENT, CLOSED = "127.0.0.98", "127.0.0.99"
 OWN_FILES = 'for f in resolv.conf hosts nsswitch.conf; do mount --bind "$0/$f" "/etc/$f" || exit; done; exec "$@"'
-
-
-class NameServer(threading.Thread):
-    def __init__(self, netns: str) -> None:
-        super().__init__()
-        self.records: dict[tuple[str, int], str] = {}
-        self.failing: tuple[str, ...] = ()  # names with these endings get SERVFAIL
-        self.ignored: set[str | int] = set()  # names and record types that get no response
-        self.socket = open_socket(netns, socket.AF_INET, socket.SOCK_DGRAM)
-        self.socket.bind((WORKING, 53))
-        self.stopped, self.stopper = socket.socketpair()
-        self.start()
-
-    def close(self) -> None:
-        self.stopper.close()
-        self.join()
-        self.stopped.close()
-        self.socket.close()
-
-    def run(self) -> None:
-        while self.stopped not in select.select([self.socket, self.stopped], [], [])[0]:
-            query, client = self.socket.recvfrom(512)
-            if response := self.respond(query):
-                self.socket.sendto(response, client)
-
-    def respond(self, query: bytes) -> bytes | None:
-        at, labels = 12, []
-        while query[at]:
-            labels.append(query[at + 1:at + 1 + query[at]].decode().lower())
-            at += 1 + query[at]
-        name, kind = ".".join(labels), query[at + 2]
-        if {name, kind} & self.ignored:
-            return None
-        code, found = 0, []
-        if name.endswith(self.failing):
-            code = SERVFAIL
-        elif value := self.records.get((name, kind)):
-            for text in value.split():
-                data = socket.inet_aton(text) if kind == A else bytes([len(text)]) + text.encode()
-                found.append(struct.pack("!HHHIH", 0xC00C, kind, 1, 60, len(data)) + data)
-        elif (name, A) not in self.records:
-            code = NXDOMAIN
-        return query[:2] + struct.pack("!5H", 0x8180 | code, 1, len(found), 0, 0) + b"".join([query[12:at + 5], *found])
 
 
 class Site(unittest.TestCase):

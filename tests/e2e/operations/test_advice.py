@@ -31,6 +31,7 @@ RENEWED = "Sign the current membership with the renewed proof:\n  p2posctl membe
 ROTATED = ("The old proof (%s) is valid until %s; until then, nodes accept snapshots from both keys.\nSign the "
            "current membership with the new key, then revoke the old key:\n  p2posctl member rollback 0 "
            "--admin-key @%s\n  p2posctl admin revoke %s --system-key %s\n")
+START_FIRST = "Start the node, unless install.sh does so:\n  systemctl enable --now p2posd\n"
 AHEAD = "correct the clock, or sign on another machine; to sign anyway: --force"
 
 
@@ -425,14 +426,14 @@ class Service(unittest.TestCase):
             self.assertEqual(key.stat().st_uid, 990)
 
     @needs("mounts")
-    @runs(STOP)
+    @runs(STOP, START_FIRST)
     def test_node_stop_points_to_systemctl_for_the_service(self):
         with Cluster(1) as c:
             n = c[0]
             n.dir.joinpath("admin").mkdir()
             console = Console(n, machine=True)
             (console.dir / "machine/var/lib/p2pos").mkdir()
-            console.type(f"./install.sh; {BUILD}/p2posctl init --cluster demo --listen {n.listen}")
+            made = console.type(f"./install.sh; {BUILD}/p2posctl init --cluster demo --listen {n.listen}")
             for place in ("run/p2pos", "var/lib/p2pos"):
                 os.chown(console.dir / "machine" / place, 990, 990)
             n.socket = console.dir / "machine/run/p2pos/p2posd.sock"
@@ -442,6 +443,7 @@ class Service(unittest.TestCase):
                                           env={**os.environ, "CONSOLE_DIR": str(console.dir), "INVOCATION_ID": "1"}, stderr=subprocess.DEVNULL)
                 n.wait_ready()
             start()
+            mark_followed(find_hint(START_FIRST, made))
             printed = find_hint(STOP, console.type("p2posctl node stop", check=False))
             for command in advice.commands(printed):
                 if not n.running:

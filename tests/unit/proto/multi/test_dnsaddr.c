@@ -327,9 +327,28 @@ static void questions_and_records_are_bounded(void **state)
 	assert_true(dnsaddr_is_over(&d));
 }
 
+static void a_record_has_one_absolute_name_and_short_strings(void **state)
+{
+	static const char *const names[] = {"a.org", "a.org.", "_dnsaddr.a.org"};
+	struct buf line = BUF_INIT;
+	char address[249] = "";
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+		dnsaddr_put_record(&line, names[i], "/dns/b/tcp/1");
+		assert_string_equal(buf_cstr(&line), "_dnsaddr.a.org. IN TXT \"dnsaddr=/dns/b/tcp/1\"");
+		buf_reset(&line);
+	}
+	memset(address, 'x', sizeof(address) - 1);
+	dnsaddr_put_record(&line, "a.org", address);
+	assert_string_equal(strchr(buf_cstr(&line), '"') + 1 + 255, "\" \"x\"");
+	buf_deinit(&line);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_record_has_one_absolute_name_and_short_strings),
 		cmocka_unit_test(published_cases_resolve_as_stated),
 		cmocka_unit_test(a_record_may_be_bare_or_quoted),
 		cmocka_unit_test(a_record_of_300_bytes_is_read),
