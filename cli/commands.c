@@ -18,7 +18,7 @@
 #define OPT_FILE        {"file", "FILE", "use this file instead of the running node's configuration", 0, false}
 #define OPT_DATA_DIR    {"data-dir", "DIR", "set up a standalone node in DIR; does not need root", 0, false}
 #define OPT_LISTEN      {"listen", "HOST:PORT", "listen on this address", 0, true}
-#define OPT_ANNOUNCE    {"announce", "ADDR", "advertise this multiaddr to other nodes", 0, true}
+#define OPT_ANNOUNCE    {"announce", "ADDR", "advertise this IP address, host name or multiaddr", 0, true}
 #define OPT_SYSTEM_KEY  {"system-key", "@FILE", "sign with this system private key", 0, false}
 #define OPT_VALID       {"valid", "TIME", "set how long the admin proof is valid (default 365d)", 0, false}
 #define OPT_VALID_AGAIN                                                                                                \
@@ -446,7 +446,7 @@ static const struct cli_command administration[] = {
 		{"p2posctl bootstrap list", "p2posctl --json bootstrap list"},
 		"p2posctl bootstrap resolve", {{0}}, cmd_bootstrap_list},
 	{"bootstrap add", "ADDR|NAME", 1, 1, "bootstrap.add", "Add a persistent bootstrap entry, in addition to init_connections",
-		{"p2posctl bootstrap add /ip4/192.0.2.7/tcp/4100", "p2posctl bootstrap add example.org"},
+		{"p2posctl bootstrap add 192.0.2.7:4100", "p2posctl bootstrap add example.org"},
 		"p2posctl bootstrap list", {{0}}, cmd_bootstrap_add},
 	{"bootstrap disable", "ADDR|NAME", 1, 1, "bootstrap.disable", "Disable an entry that was added with \"bootstrap add\"",
 		{"p2posctl bootstrap disable /ip4/192.0.2.7/tcp/4100", "p2posctl --json bootstrap disable example.org"},
