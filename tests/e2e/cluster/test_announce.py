@@ -9,7 +9,7 @@ from lib.advice import Console, find_hint, runs
 from lib.name_server import TXT, WORKING, A, NameServer
 from lib.namespaces import run_ip
 from lib.nat import INSIDE, PORT, World, connections
-from p2pos import Cluster, Node, long_test, run, wait_until
+from p2pos import PATIENCE, Cluster, Node, long_test, run, wait_until
 
 PUBLIC, PRIVATE = "45.9.1.1", f"{INSIDE}.2"
 RECORDS = ("_dnsaddr.demo.test", TXT)
@@ -149,7 +149,8 @@ class Forwarded(unittest.TestCase):
         self.world.open(0)  # removes the forwarding
         home.join(self.create_cluster("--announce", PUBLIC))
         self.start(home)
-        wait_until("explain names it", lambda: f"no reply from the bootstrap address /ip4/{PUBLIC}/" in home.ctl("explain", check=False).out)
+        wait_until("explain names it", lambda: f"no reply from the bootstrap address /ip4/{PUBLIC}/" in home.ctl("explain", check=False).out,
+                   3 * PATIENCE)  # several dials must time out
 
     def connect_two_homes(self, address: str) -> None:
         self.build(homes=2)

@@ -2,6 +2,7 @@
 #include "config/config.h"
 #include "config/file.h"
 
+#include "config/lan_address.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/tempdir.h"
 
@@ -411,6 +412,36 @@ static void an_address_that_nobody_can_dial_is_warned_of(void **state)
 	assert_true(reported(false, "/init_connections/0/address", "/ip4/192.0.2.7/tcp/4100"));
 }
 
+static void a_node_address_may_be_a_host_and_port(void **state)
+{
+	char text[MADDR_TEXT_MAX + 1];
+
+	(void)state;
+	assert_ok(parse("{\"announce\":[\"a.b\"],\"listen\":\"7\",\"relay\":{\"via\":[\"" PEER "@a.b:8\"]},"
+			"\"init_connections\":[{\"type\":\"multiaddr\",\"address\":\"::1\"}]}"));
+	assert_int_equal(cfg.announce_count, 2);
+	assert_string_equal(maddr_text(&cfg.announce[0], text), "/dns/a.b/udp/7/quic-v1");
+	assert_string_equal(maddr_text(&cfg.relay.via[0], text), "/dns/a.b/tcp/8/p2p/" PEER);
+	assert_string_equal(maddr_text(&cfg.bootstrap[0].maddr, text), "/ip6/::1/tcp/4100");
+}
+
+static void only_a_forwarded_node_has_a_lan_address(void **state)
+{
+	const struct maddr_ip ips[] = {{4, {10, 0, 0, 1}, 0}, {4, {10, 1, 0, 1}, 0}, {4, {45, 9, 0, 1}, 0}};
+	char text[MADDR_TEXT_MAX + 1];
+	struct endpoint_addrs lan;
+
+	(void)state;
+	assert_ok(parse("{\"announce\":[\"a.b:8\"],\"listen\":\"10.1.0.1:7\"}"));
+	lan = config_find_lan_address(&cfg, ips, 2);
+	assert_string_equal(maddr_text(&lan.at[1], text), "/ip4/10.1.0.1/tcp/7");
+	assert_int_equal(config_find_lan_address(&cfg, ips, 3).count, 0);
+	assert_ok(parse("{\"announce\":[\"10.2.0.1\"]}"));
+	assert_int_equal(config_find_lan_address(&cfg, ips, 2).count, 0);
+	assert_ok(parse("{}"));
+	assert_int_equal(config_find_lan_address(&cfg, ips, 2).count, 0);
+}
+
 static void lists_end_at_their_limit(void **state)
 {
 	struct buf text = BUF_INIT;
@@ -668,6 +699,8 @@ int main(void)
 		cmocka_unit_test(a_bad_admin_proof_never_stops_the_node),
 		cmocka_unit_test(bootstrap_entries_are_judged_one_by_one),
 		cmocka_unit_test(an_address_that_nobody_can_dial_is_warned_of),
+		cmocka_unit_test(a_node_address_may_be_a_host_and_port),
+		cmocka_unit_test(only_a_forwarded_node_has_a_lan_address),
 		cmocka_unit_test(lists_end_at_their_limit),
 		cmocka_unit_test(what_is_written_reads_back_the_same),
 		cmocka_unit_test(one_key_is_changed_and_the_rest_stays),
