@@ -213,7 +213,13 @@ static void on_offers(void *arg, const struct msgdb_result *a)
 		return;
 	for (size_t i = 0; i < a->count && !is_settled; i++) {
 		const struct msgdb_row *row = &a->rows[i];
+		const int64_t age_ms = messenger_unix_ms(h->messenger) - row->changed_ms;
 
+		/* Files stay in the history for good, but an old one must not make a name ambiguous. */
+		if (row->state >= MSGDB_READ && age_ms > MSGDB_HISTORY_MS) {
+			is_settled = age_ms > MSGDB_HISTORY_MS + MESSAGE_LIFE_MS_MAX; /* all earlier ones are old too */
+			continue;
+		}
 		if (row->is_out || message_parse(row->raw, &m) ||
 			(!peer_id_eq(&m.from, &h->from) && !core_is_member(ticket_node(h->ticket)->core, &m.from)))
 			continue;

@@ -4,7 +4,7 @@ import contextlib
 import sqlite3
 import unittest
 
-from p2pos import Cluster, Node, wait_until
+from p2pos import Cluster, Line, Node, wait_until
 
 
 def list_bodies(node: Node) -> list[str]:
@@ -24,9 +24,9 @@ class History(unittest.TestCase):
             a.ctl("msg", "send", b.peer_id, body, "--wait", "delivered")
         a.stop()
         with contextlib.closing(sqlite3.connect(a.dir / "messages.db")) as db, db:
-            for days, body in (366, b"oldest"), (364, b"older"):
+            for days, raw in (366, b"oldest"), (364, b"older"):
                 db.execute("UPDATE messages SET at = at - :ms, changed = changed - :ms WHERE instr(raw, :body)",
-                           {"ms": days * 86_400_000, "body": body})
+                           {"ms": days * 86_400_000, "body": raw})
         a.configure(msg={"retention_days": 365, "limits": {"history": 2, "total": 2}})
         a.start()
         wait_until("it warns", lambda: is_warning(a))
@@ -48,3 +48,20 @@ class History(unittest.TestCase):
         unread = b.ctl("msg", "delete", a.peer_id, "--yes", check=False)
         self.assertEqual(unread.code, 1)
         self.assertIn("kept 5: unread", unread.out)
+
+    def test_an_old_file_is_listed_but_no_command_refers_to_it(self) -> None:
+        cluster = self.enterContext(Cluster(2))
+        a, b = cluster.form()
+        (cluster.dir / "app").write_text("1")
+        a.ctl("file", "send", cluster.dir / "app", b.peer_id)
+        for more_days, state in (29, "done"), (2, "none"):
+            b.stop()
+            with contextlib.closing(sqlite3.connect(b.dir / "messages.db")) as db, db:
+                db.execute("UPDATE messages SET changed = changed - ? WHERE topic = 'p2pos.file'", [more_days * 86_400_000])
+            b.start()
+            a.ctl("msg", "send", b.peer_id, "app", "--topic", state, "--wait", "delivered")
+            with Line(b) as line:
+                number = line.ask("msg.list", topic=state)["result"]["messages"][0]["number"]
+                file = line.ask("msg.start", number=number)["result"]["file"]
+                self.assertEqual(file["state"] if file else "none", state)
+        self.assertEqual(len(b.ask("file.list")["messages"]), 1)
