@@ -87,6 +87,11 @@ def build_history(path: pathlib.Path) -> None:
         shutil.move(a.dir / "messages.db", path)
 
 
+def ask(node: Node, method: str, **params: object) -> dict:
+    with Line(node) as line:
+        return dict(line.ask(method, **params)["result"])
+
+
 def report(node: Node, name: str, action: Callable[[], object], rounds: int = 1) -> None:
     start, cpu_ms = time.perf_counter(), read_cpu_ms(node.proc.pid) if node.running else 0
     for _ in range(rounds):
@@ -110,24 +115,24 @@ def measure_history(path: pathlib.Path) -> None:
         shutil.copy(path, node.dir / "messages.db")
         node.start()
         report(node, "first clean-up", lambda: wait_until("it ends", lambda: read_history(node)[0] > HISTORY))
-        report(node, "first list of conversations", lambda: node.ask("msg.talks"))
+        report(node, "first list of conversations", lambda: ask(node, "msg.talks"))
         node.stop()
         print(f"counted as {read_history(node)[1] >> 20} MiB, file {(node.dir / 'messages.db').stat().st_size >> 20} MiB")
         report(node, "start", node.start)
         report(node, "5 s with one periodic clean-up", lambda: time.sleep(5))
-        peer = node.ask("msg.talks")["talks"][0]["peer_id"]
-        if len(node.ask("msg.list", text="needle")["messages"]) != 1:
+        peer = ask(node, "msg.talks")["talks"][0]["peer_id"]
+        if len(ask(node, "msg.list", text="needle")["messages"]) != 1:
             sys.exit("the search missed the message")
-        list_messages = functools.partial(node.ask, "msg.list", talk=True)
-        report(node, "conversations and unread counts", lambda: node.ask("msg.talks"), ROUNDS)
+        list_messages = functools.partial(ask, node, "msg.list", talk=True)
+        report(node, "conversations and unread counts", lambda: ask(node, "msg.talks"), ROUNDS)
         report(node, "newest page", lambda: list_messages(peer=peer), ROUNDS)
         report(node, "oldest page", lambda: list_messages(peer=peer, before=100), ROUNDS)
         report(node, "unread page", lambda: list_messages(peer=peer, topic="", unread=True), ROUNDS)
         report(node, "dead letters", lambda: list_messages(peer=peer, dead=True), ROUNDS)
-        report(node, "files", lambda: node.ask("file.list"), ROUNDS)
+        report(node, "files", lambda: ask(node, "file.list"), ROUNDS)
         report(node, "search for a common word", lambda: list_messages(text="backup"), ROUNDS)
         report(node, "search through everything", lambda: list_messages(text="needle"), ROUNDS)
-        report(node, "deletion", lambda: node.ask("msg.delete", peer=peer))
+        report(node, "deletion", lambda: ask(node, "msg.delete", peer=peer))
 
 
 def main() -> None:
