@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Contacts and bootstrap entries on the page of `p2posctl web`. Two people use two browser contexts."""
-import os
 import typing
 import unittest
 
@@ -34,14 +33,6 @@ class Person(Browser):
     def fill(self, selector: str, text: str) -> None:
         self.js("await page.fill(selector, text)", selector=selector, text=text)
 
-    def check_width(self, view: str) -> None:
-        """Checks that the view fits a phone and a desktop. P2POS_SCREENSHOTS names a directory for pictures of it."""
-        for width in 380, 1280:
-            self.js("await page.setViewportSize({ width, height: 700 })", width=width)
-            assert self.js("return page.evaluate(() => document.documentElement.scrollWidth)") <= width, (view, width)
-            if directory := os.environ.get("P2POS_SCREENSHOTS"):
-                self.js("await page.screenshot({ path, fullPage: true })", path=f"{directory}/{view}-{width}.png")
-
     def __exit__(self, *exc: object) -> None:
         wrong = self.js("await page.context().close(); return page.wrong")
         assert not wrong, wrong
@@ -66,7 +57,7 @@ class Contacts(unittest.TestCase):
         Console(a).type(alice.text(".command code"))
         alice.click("text=Create invitation")
         alice.sees("[role=alert]", "The relay in relay.via has a private address.")
-        alice.check_width("invitation")
+        alice.check_layout("invitation")
         invitation = alice.text(".command code")
 
         bob.click("text=Accept an invitation…")
@@ -75,11 +66,11 @@ class Contacts(unittest.TestCase):
         bob.click("button.go")
         bob.sees("[role=alert]", "the invitation is incomplete or damaged")
         bob.fill("textarea", f"p2posctl contact accept --as NAME {invitation}\n")
-        bob.check_width("accept")
+        bob.check_layout("accept")
         accept = bob.text(".command code")
         bob.click("button.go")
         bob.sees("h1", "alice is now a contact.")
-        bob.check_width("accepted")
+        bob.check_layout("accepted")
         Console(b).type(bob.text(".command code"))
         self.assertEqual(b.config["relay"]["via"], [relay.addr])
         alice.click("text=Back to contacts")
@@ -90,11 +81,11 @@ class Contacts(unittest.TestCase):
         bob.js("await page.fill('textarea', text); await page.press('textarea', 'Enter')", text=MARKUP)
         bob.js("await page.setInputFiles('[type=file]', { name: '<b>photo.jpg', mimeType: '', buffer: Buffer.from('x') })")
         bob.sees(".pane li", "waiting for the recipient to accept it")
-        bob.check_width("sent")
+        bob.check_layout("sent")
         alice.click("nav a:has-text('Messages')")
         alice.sees(".offers", "小明 offers <b>photo.jpg")
         self.assertEqual(alice.text("nav .count"), "2")
-        alice.check_width("offer")
+        alice.check_layout("offer")
         alice.click(".offers >> text=Accept")
         bob.sees(".pane li", "transferred")
         self.assertEqual((a.dir / "inbox" / "<b>photo.jpg").read_text(), "x")
@@ -105,7 +96,7 @@ class Contacts(unittest.TestCase):
         alice.sees(".request", c.json("node", "id", "--share")["words"])
         alice.click(".request button:text-is('Accept')")
         alice.sees("[role=alert]", "Choose another name")
-        alice.check_width("request")
+        alice.check_layout("request")
         alice.fill(".request input", "carol")
         alice.click(".request button:text-is('Accept')")
         alice.sees("h1", "2 of 2 contacts are online.")
@@ -122,7 +113,7 @@ class Contacts(unittest.TestCase):
 
         bob.click("nav a:has-text('Contacts')")
         alice.click("[aria-label='Block… 小明']")
-        alice.check_width("block")
+        alice.check_layout("block")
         block = alice.text("[role=alertdialog] code")
         alice.click("text=Block now")
         alice.sees("tr:has-text('小明')", "blocked")
@@ -136,7 +127,7 @@ class Contacts(unittest.TestCase):
         alice.click(".language")
         alice.sees("tr", "不是联系人")
         alice.click("[aria-label='删除… carol']")
-        alice.check_width("chinese")
+        alice.check_layout("chinese")
         alice.click("text=立即删除")
         alice.sees("h1", "1 位联系人中有 1 位在线。")
         alice.click("text=取消屏蔽…")
@@ -161,5 +152,5 @@ class Contacts(unittest.TestCase):
             admin.sees(f"tr:has-text('{address}')", "disabled" if is_disabled else "enabled")
             entries = node.json("bootstrap", "list")["entries"]
             self.assertEqual([e["disabled"] for e in entries if e["address"] == address], [is_disabled])
-        admin.check_width("bootstrap")
+        admin.check_layout("bootstrap")
         self.assertIn(address, Console(node).type(admin.text("footer code")).out)

@@ -76,6 +76,7 @@ export function MembersPage({ status, route }: { status: Status; route: string[]
 				<div class="ask"><span>{w.draft(draft.add.length + draft.remove.length)}</span><a class="button go" href={draftLink(draft)}>{w.showDraft}</a></div>
 			)}
 			<PendingRequests status={status} draft={draft} />
+			<h2>{w.nav.members}</h2>
 			<ServerFilter members={status.members} pageSize={ROWS_AT_FIRST} searchFrom={2}>{(rows) => (
 				<table class="members">
 					<thead><tr>
