@@ -35,6 +35,7 @@ wants() { # stage...
 list_packages() { # stage
   case $1 in
     download | build | size | quick-lint | web-lint | unit | short-sim | sim | corpus | planted | *asan* | seeds | mutants) ;;
+    large-star) ;;
     previous-build) echo git ;;
     smoke) ;;
     text | restricted) ! tests/lib/abilities netns >/dev/null || echo "$MANUAL_PACKAGES" ;;
