@@ -12,6 +12,7 @@
 #include "proto/libp2p/identify.h"
 
 #define PROTOCOL_VERSION "p2pos/1.0.0"
+#define PUSH_RETRIES_MAX 2 /* after so many failed repetitions, the peer gets no push until the next change */
 
 /* A message on its way, in either direction. */
 struct job {
@@ -38,6 +39,7 @@ struct acquaintance {
 	char *agent;          /* … owned; NULL = unknown */
 	bool takes_push;
 	bool owes_push;    /* we have changed since it was told */
+	uint8_t push_retries;
 	mono_t pushed;     /* to it; MONO_ZERO = never */
 	mono_t push_again; /* the next push is taken from here on */
 	UT_hash_handle hh;
@@ -136,12 +138,13 @@ static int encode(struct identify_service *i, const struct acquaintance *a, stru
 		.protocol_count = streams_protocols(i->opts.streams, protocols),
 		.protocol_version = PROTOCOL_VERSION,
 		.agent = self_agent(self),
-		.observed = is_observable(&a->remote) ? a->remote : MADDR_NONE,
 	};
-	struct swarm_conn c;
+	struct swarm_conn c = {0};
 	int err;
 
-	if (swarm_get(i->swarm, a->conn, &c) && c.told)
+	if (swarm_get(i->swarm, a->conn, &c) && is_observable(&c.remote))
+		said.observed = c.remote;
+	if (c.told)
 		for (said.protocol_count = 0; c.told[said.protocol_count]; said.protocol_count++)
 			protocols[said.protocol_count] = c.told[said.protocol_count];
 	key_public_of(self_identity(self), &public);
@@ -195,13 +198,37 @@ static bool on_open_identify(void *arg, struct stream *s)
 	return true;
 }
 
+static void schedule_push(struct identify_service *i, struct acquaintance *a, uint8_t retries)
+{
+	mono_t soon = mono_add_ms(loop_now(i->loop), IDENTIFY_PUSH_OUT_MS);
+
+	a->owes_push = true;
+	a->push_retries = retries;
+	if (mono_before(soon, timer_when(&i->push)))
+		loop_timer_set(i->loop, &i->push, soon);
+}
+
+/* Addresses change while the network is disturbed, and the peer does not know that it should ask. */
+static void push_on_gone(struct stream *s, int err)
+{
+	struct job *j = stream_user(s);
+	struct acquaintance *a = acquaintance(j->service, j->conn);
+
+	if (err && a && a->push_retries < PUSH_RETRIES_MAX)
+		schedule_push(j->service, a, a->push_retries + 1);
+	job_free(j);
+}
+
+static const struct stream_handler push_handler = {
+	.on_agreed = tell_on_agreed, .on_room = tell_on_room, .on_gone = push_on_gone};
+
 static void push_to(struct identify_service *i, const struct acquaintance *a)
 {
 	struct job *j = job_new(i, a->conn, JOB_TELL);
 
 	j->out.waits_for_agreement = true;
 	if (encode(i, a, &j->out.data) ||
-		stream_open(i->opts.streams, a->conn, IDENTIFY_PUSH_PROTOCOL, &tell_handler, j,
+		stream_open(i->opts.streams, a->conn, IDENTIFY_PUSH_PROTOCOL, &push_handler, j,
 			mono_add_ms(loop_now(i->loop), IDENTIFY_MS), &j->stream)) {
 		job_free(j);
 		return;
@@ -231,14 +258,18 @@ static void on_push_timer(void *arg, mono_t now)
 	loop_timer_set(i->loop, &i->push, again);
 }
 
+void identify_push(struct identify_service *i, uint64_t conn)
+{
+	struct acquaintance *a = acquaintance(i, conn);
+
+	if (a)
+		schedule_push(i, a, 0);
+}
+
 void identify_push_all(struct identify_service *i)
 {
-	mono_t soon = mono_add_ms(loop_now(i->loop), IDENTIFY_PUSH_OUT_MS);
-
 	for (struct acquaintance *a = i->table; a; a = a->hh.next)
-		a->owes_push = true;
-	if (mono_before(soon, timer_when(&i->push)))
-		loop_timer_set(i->loop, &i->push, soon);
+		schedule_push(i, a, 0);
 }
 
 /* --- hearing --- */
@@ -457,6 +488,12 @@ static void on_up(void *arg, const struct swarm_conn *c)
 	(void)identify_ask(i, c->id); /* when it cannot be asked, nothing is known of it */
 }
 
+/* A peer behind NAT has no other way to learn that its router has a new address. */
+static void on_moved(void *arg, const struct swarm_conn *c)
+{
+	identify_push(arg, c->id);
+}
+
 static void on_gone(void *arg, const struct swarm_conn *c, enum swarm_end how, int err,
 	const char *why)
 {
@@ -482,7 +519,8 @@ struct identify_service *identify_new(const struct identify_opts *opts)
 	/* Served once a process, with room for both. */
 	(void)streams_serve(opts->streams, IDENTIFY_PROTOCOL, on_open_identify, i);
 	(void)streams_serve(opts->streams, IDENTIFY_PUSH_PROTOCOL, on_open_push, i);
-	swarm_watch(i->swarm, &(struct swarm_watch){.arg = i, .on_up = on_up, .on_gone = on_gone});
+	swarm_watch(
+		i->swarm, &(struct swarm_watch){.arg = i, .on_up = on_up, .on_gone = on_gone, .on_moved = on_moved});
 	return i;
 }
 

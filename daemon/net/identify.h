@@ -65,5 +65,7 @@ bool identify_has_protocol(const struct identify_service *i, uint64_t conn, cons
 
 /* Our addresses or protocols changed: tells every connected peer that takes pushes. */
 void identify_push_all(struct identify_service *i);
+/* The same for one connection. */
+void identify_push(struct identify_service *i, uint64_t conn);
 
 #endif

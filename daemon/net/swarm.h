@@ -118,6 +118,8 @@ struct swarm_watch {
 		const char *why);
 	/* Authenticated bytes arrived; at most once a turn of the loop and connection. */
 	void (*on_heard)(void *arg, uint64_t conn);
+	/* A QUIC connection has followed its peer to another address (RFC 9000 section 9). */
+	void (*on_moved)(void *arg, const struct swarm_conn *c);
 	/* Answer to swarm_ping(). */
 	void (*on_pong)(void *arg, uint64_t conn, int64_t rtt_ns);
 	/* A peer proved itself and was not let in, or a handshake failed (peer none then); for logs,

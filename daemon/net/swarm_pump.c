@@ -354,6 +354,18 @@ static void tell_heard(struct swarm_entry *e, mono_t last_heard)
 			s->watches[i].on_heard(s->watches[i].arg, e->id);
 }
 
+static void follow_peer(struct swarm_entry *e, const struct maddr_ip *remote)
+{
+	struct swarm *s = e->swarm;
+	struct swarm_conn view;
+
+	e->remote = *remote;
+	swarm_view(e, &view);
+	for (unsigned i = 0; i < audience(e); i++)
+		if (s->watches[i].on_moved)
+			s->watches[i].on_moved(s->watches[i].arg, &view);
+}
+
 static void count_memory(struct swarm_entry *e, size_t conn_memory)
 {
 	struct swarm *s = e->swarm;
@@ -448,8 +460,8 @@ static void flush_one(struct swarm_entry *e)
 	carrier_read(e, conn_wants_recv(e->conn) && !e->is_paused && !e->is_deferred);
 	leave_at = e->is_ours ? MONO_NEVER : e->leave_at;
 	conn_info(e->conn, &info);
-	if (e->port && e->is_up && !e->route)
-		e->remote = info.path.remote; /* it may have moved (RFC 9000 section 9) */
+	if (e->port && e->is_up && !e->route && !is_at(e, &info.path.remote))
+		follow_peer(e, &info.path.remote);
 	count_memory(e, info.memory);
 	if (e->is_half_open && e->side == CONN_LISTENER && e->memory > CONN_UNPROVEN_BYTES_MAX)
 		swarm_abort(e, P2P_ERR_FULL, "memory"); /* */

@@ -122,7 +122,7 @@ void node_init(struct node *n, struct loop *l, uint8_t seed)
 		.swarm = n->swarm, .tls = &n->tls, .identity = &n->key, .rng = &n->rng.rng});
 	swarm_set_judge(n->swarm, judge, n);
 	swarm_watch(n->swarm,
-		&(struct swarm_watch){n, on_up, on_gone, on_heard, on_pong, on_refused});
+		&(struct swarm_watch){n, on_up, on_gone, on_heard, NULL, on_pong, on_refused});
 	n->streams = streams_new(n->swarm);
 	n->self = self_new(&(struct self_opts){.loop = l, .identity = &n->key, .agent = "p2pos/test",
 		.takes_ws = true});

@@ -151,6 +151,27 @@ static void a_lost_connection_is_told_as_an_error(void **state)
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
+static void a_refused_push_is_repeated(void **state)
+{
+	static const struct stream_handler handler = {.on_gone = count_end};
+	unsigned ended = 0;
+	struct stream *s;
+
+	(void)state;
+	(void)nodes_connect(&a, &b);
+	/* A malformed push uses up the peer's rate limit. */
+	assert_ok(stream_open(
+		b.streams, swarm_next(b.swarm, 0), IDENTIFY_PUSH_PROTOCOL, &handler, &ended, MONO_NEVER, &s));
+	assert_int_equal(stream_write(s, BYTES_LIT("\xff\xff\x7f")), 3);
+	turn_until(l, ended == 1);
+	identify_push_all(b.identify);
+	loop_skip_ms(l, IDENTIFY_PUSH_OUT_MS);
+	turn_times(l, 50);
+	assert_int_equal(a.identified, 1);
+	loop_skip_ms(l, IDENTIFY_PUSH_GAP_MS);
+	turn_until(l, a.identified == 2);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -161,6 +182,7 @@ int main(void)
 		TEST(pushes_are_taken_once_in_ten_seconds),
 		TEST(a_peer_without_identify_is_told_as_an_error),
 		TEST(a_lost_connection_is_told_as_an_error),
+		TEST(a_refused_push_is_repeated),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
