@@ -243,7 +243,7 @@ void addr_failed(
 {
 	int64_t rest;
 
-	if (a->failures == 0)
+	if (a->recent_failures == 0)
 		a->failed_at = now;
 	if (a->failures < UINT16_MAX)
 		a->failures++;

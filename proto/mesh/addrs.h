@@ -18,8 +18,7 @@
 
 struct addr {
 	mono_t free_at;    /* may be tried from then on */
-	mono_t failed_at;  /* the first failure in a row; MONO_ZERO = the last try was good, or none
-			    */
+	mono_t failed_at;  /* the first of `recent_failures`; MONO_ZERO = the last try was good, or none */
 	wall_t tried;      /* WALL_ZERO = never */
 	int64_t worked;    /* when it was good last, wall_t.sec; 0 = never */
 	uint16_t failures; /* in a row; stays at its maximum */
@@ -27,7 +26,7 @@ struct addr {
 	uint8_t stage;     /* enum core_stage of that */
 	uint8_t from;      /* enum core_addr_from */
 	uint8_t busy;      /* number of the dial under way that has it; 0 = none */
-	uint8_t recent_failures; /* those of `failures` since the peer was last connected; only for the diagnosis */
+	uint8_t recent_failures; /* those of `failures` since the peer was last connected */
 	uint16_t len;
 	uint8_t at[];
 };
@@ -74,7 +73,7 @@ void addrs_release(struct addrs *as, uint8_t dial);
  * shortest rest is over. */
 void addrs_wake(struct addrs *as, mono_t now);
 
-/* The peer is connected, so the failures so far say nothing about its next outage. Does not affect the backoff. */
+/* The peer is connected, so the failures so far say nothing about its next outage. */
 void addrs_clear_recent_failures(struct addrs *as);
 
 /* The order in which they would be tried; i < count. */

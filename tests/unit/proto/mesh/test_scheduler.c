@@ -422,6 +422,16 @@ static void names_are_resolved_once_and_then_only_while_searching(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
+static void a_failure_before_the_last_connection_does_not_lengthen_the_backoff(void **state)
+{
+	const struct scheduler_failure f = {.err = P2P_ERR_REFUSED};
+
+	(void)state;
+	(void)fail_dial(f, 0);
+	addrs_clear_recent_failures(&peers[1].book.addrs);
+	assert_in_range(fail_dial(f, 86400000), 1000, 1250);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -442,6 +452,7 @@ int main(void)
 		TEST(eight_seeds_are_dialled_at_once),
 		TEST(a_seed_pauses_after_every_result_but_a_connection),
 		TEST(names_are_resolved_once_and_then_only_while_searching),
+		TEST(a_failure_before_the_last_connection_does_not_lengthen_the_backoff),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
