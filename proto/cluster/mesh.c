@@ -85,14 +85,23 @@ bool mesh_needs(const struct core *c)
 	return false;
 }
 
-/* Whether the node needs members, and has none that could tell it their addresses. */
+static bool awaits_relay(const struct core *c)
+{
+	for (const struct peer *p = c->peers; p; p = p->hh.next)
+		if (p->target.is_wanted && relays_is_awaited(c, p))
+			return true;
+	return false;
+}
+
+/* Whether the node needs members, and has none that could tell it their addresses. A relay with a new address cannot
+ * dial any member behind NAT. */
 static bool is_isolated(const struct core *c)
 {
 	if (gate_is_standalone(c))
 		return false;
 	list_each (node, &c->member_links)
 		if (!link_is_broken(list_entry(node, struct link, order)))
-			return false;
+			return awaits_relay(c);
 	return mesh_needs(c);
 }
 

@@ -265,6 +265,36 @@ static void a_relayed_member_that_does_not_vote_is_no_dependency(void **state)
 	}
 }
 
+/* Counts the DNS lookups in the 30 s after the loss of a relay, while another member stays connected. */
+static unsigned count_lookups(size_t wanted_reservations)
+{
+	const struct peer_id relay = person_id(FRIEND);
+	unsigned count = 0;
+	struct rig r;
+
+	rig_begin(&r, 3);
+	(void)rig_up(&r, 1, THIRD);
+	(void)rig_up(&r, 2, FRIEND);
+	core_set_reservations(r.c, &relay, 1, wanted_reservations);
+	rig_pass_responding(&r, 10000, 2);
+	core_conn_down(r.c, 2, CORE_DOWN_REMOTE, "remote_eof", r.wall, r.now);
+	for (int i = 0; i < 300; i++) {
+		rig_look(&r);
+		rig_pass(&r, 100);
+		count += r.said[CORE_RESOLVE];
+		core_pong(r.c, 1, NS_PER_MS, r.wall, r.now);
+	}
+	rig_end(&r);
+	return count;
+}
+
+static void a_missing_relay_is_looked_up_often(void **state)
+{
+	(void)state;
+	assert_in_range(count_lookups(2), 5, 8);
+	assert_true(count_lookups(0) <= 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -275,6 +305,7 @@ int main(void)
 		cmocka_unit_test(a_relay_outside_the_cluster_is_a_dependency_too),
 		cmocka_unit_test(a_relay_is_reported_exactly_if_quorum_needs_its_circuits),
 		cmocka_unit_test(a_relayed_member_that_does_not_vote_is_no_dependency),
+		cmocka_unit_test(a_missing_relay_is_looked_up_often),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
