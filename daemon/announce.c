@@ -55,6 +55,7 @@ void node_announce(struct node *n)
 	n->away = away;
 	if (self_set_addrs(n->self, sockets, here, n->config->announce, n->config->announce_count)) {
 		identify_push_all(n->identify);
+		hole_puncher_restart(n->relays.punches);
 		uplinks_announce(n);
 		node_retry_contacts(n);
 	}

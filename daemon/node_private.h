@@ -118,6 +118,9 @@ struct node {
 	bool was_mapping_on; /* a mapping made under port_mapping `on` is not kept under `auto` */
 	struct port_mapper *router;
 	struct turn_end outside; /* wiring_nat.c: what others are told has changed */
+	struct timer address_check; /* wiring_nat.c */
+	mono_t address_check_from;  /* the earliest time of the next check */
+	bool is_mapping_suspect;    /* the next check renews the port mappings */
 	struct relays relays;
 	struct uplinks uplinks;
 	struct core *core;
@@ -245,6 +248,8 @@ void node_free_nat(struct node *n);
 void node_measure_nat(const struct node *n);
 /* Whether the router is to forward our ports, and which. */
 void node_update_port_mapping(struct node *n);
+/* A peer sees this node at a new public address. */
+void node_note_new_address(struct node *n);
 
 /* wiring_certs.c */
 /* Opens the secure WebSocket listener, if there is a certificate. The node's listener must exist. */

@@ -12,6 +12,12 @@
 #include "daemon/node_private.h"
 #include "daemon/sys/log.h"
 #include "daemon/sys/metrics.h"
+#include "proto/cluster/addresses.h"
+
+#define CHECK_DELAY_MS 1000  /* connections come and go in bursts, which share one check of the addresses */
+#define CHECK_GAP_MS   10000 /* the least time between two checks */
+#define CHECK_POLL_MS  30000 /* their interval while a connection is relayed, as a new address may allow a direct one  \
+			      */
 
 static bool is_member(void *arg, const struct peer_id *peer)
 {
@@ -47,8 +53,10 @@ static void advertise_addrs(void *arg)
 		if (a->state == REACH_PUBLIC)
 			found[count++] = a->addr;
 	self_set_found(n->self, found, count);
-	if (self_refresh(n->self))
+	if (self_refresh(n->self)) {
 		identify_push_all(n->identify);
+		hole_puncher_restart(n->relays.punches);
+	}
 	node_update_port_mapping(n);
 }
 
@@ -117,6 +125,63 @@ void node_update_port_mapping(struct node *n)
 	port_mapper_configure(n->router, is_wanted, sockets, count);
 }
 
+/* ---- address changes (nat-protocol.md section 5) ---- */
+
+static void check_addresses(void *arg, mono_t now)
+{
+	struct node *n = arg;
+
+	if (n->is_stopping)
+		return;
+	n->address_check_from = mono_add_ms(now, CHECK_GAP_MS);
+	node_announce(n);
+	if (n->is_mapping_suspect)
+		port_mapper_renew(n->router);
+	n->is_mapping_suspect = false;
+	if (hole_puncher_is_waiting(n->relays.punches))
+		loop_timer_in_ms(n->loop, &n->address_check, CHECK_POLL_MS);
+}
+
+static void schedule_check(struct node *n)
+{
+	mono_t at = mono_max(mono_add_ms(loop_now(n->loop), CHECK_DELAY_MS), n->address_check_from);
+
+	n->is_mapping_suspect = true;
+	if (mono_before(at, timer_when(&n->address_check)))
+		loop_timer_set(n->loop, &n->address_check, at);
+}
+
+void node_note_new_address(struct node *n)
+{
+	if (n->is_stopping)
+		return;
+	loop_at_turn_end(n->loop, &n->outside); /* withdraws the former address */
+	node_retry_contacts(n);
+	schedule_check(n);
+}
+
+/* Connections across the internet are replaced when the host or its router changes. */
+static void on_conn_changed(void *arg, const struct swarm_conn *c)
+{
+	if (maddr_reach(&c->remote) == MADDR_REACH_PUBLIC)
+		schedule_check(arg);
+}
+
+static void on_conn_gone(void *arg, const struct swarm_conn *c, enum swarm_end how, int err, const char *why)
+{
+	(void)how;
+	(void)err;
+	(void)why;
+	on_conn_changed(arg, c);
+}
+
+static void on_conn_moved(void *arg, const struct swarm_conn *c)
+{
+	const struct node *n = arg;
+
+	core_conn_moved(n->core, c->id, &c->remote);
+}
+
 /* ---- lifecycle ---- */
 
 static void on_reach(void *arg, enum reach_state state)
@@ -148,6 +213,8 @@ void node_build_nat(struct node *n)
 		.on_address = on_address,
 		.arg = n};
 	struct port_mapper_opts router = {.loop = n->loop, .on_changed = on_mappings_changed, .arg = n};
+	const struct swarm_watch watch = {
+		.arg = n, .on_up = on_conn_changed, .on_gone = on_conn_gone, .on_moved = on_conn_moved};
 
 	/* Derived from the node key, so that it survives a crash without being stored. The sizes are valid. */
 	(void)crypto_kdf_derive_from_key(router.secret, sizeof(router.secret), 1, "p2pospcp", n->key.pair->secret);
@@ -155,12 +222,15 @@ void node_build_nat(struct node *n)
 	n->reach = reach_new(&opts);
 	reach_subscribe(n->reach, on_reach, n);
 	n->router = port_mapper_new(&router);
+	n->address_check = TIMER(check_addresses, n);
+	swarm_watch(n->swarm, &watch);
 }
 
 void node_free_nat(struct node *n)
 {
 	if (n->outside.run)
 		loop_turn_end_cancel(&n->outside);
+	loop_timer_stop(n->loop, &n->address_check);
 	port_mapper_free(n->router);
 	reach_free(n->reach);
 }

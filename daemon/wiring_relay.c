@@ -230,7 +230,8 @@ void node_update_relays(struct node *n)
 
 void node_relays_on_identify(struct node *n, const struct identify_news *news)
 {
-	hole_puncher_on_identify(n->relays.punches, news);
+	if (hole_puncher_on_identify(n->relays.punches, news, is_member_conn(n, news->conn)))
+		node_note_new_address(n);
 	loop_at_turn_end(n->loop, &n->relays.look);
 }
 

@@ -238,7 +238,7 @@ static void dial_back(struct job *j)
 /* The server never dials its own addresses or its router's. A client behind the same router would learn nothing from
  * that. */
 static void get_capabilities(
-	struct reach *r, struct maddr_ip own[INTERFACE_IPS_MAX + REACH_OBSERVED_MAX], struct autonat_capabilities *ret)
+	struct reach *r, struct maddr_ip own[INTERFACE_IPS_MAX + OBSERVED_ADDRS_MAX], struct autonat_capabilities *ret)
 {
 	*ret = (struct autonat_capabilities){.tcp = r->o.speaks_tcp, .quic = r->o.speaks_quic, .own = own};
 	reach_refresh_networks(r);
@@ -252,8 +252,8 @@ static void get_capabilities(
 		ret->ip4 |= ip.family == 4 && reach > MADDR_REACH_LINK;
 		ret->ip6 |= ip.family == 6 && reach == MADDR_REACH_PUBLIC;
 	}
-	for (unsigned i = 0; i < r->observed_count; i++)
-		own[ret->own_count++] = r->observed_ips[i];
+	for (size_t i = 0; i < r->routers.count; i++)
+		own[ret->own_count++] = r->routers.at[i].ip;
 }
 
 static int recv_v1_request(
@@ -287,7 +287,7 @@ static int recv_v1_request(
 
 static void on_data(struct stream *st, struct bytes in)
 {
-	struct maddr_ip own[INTERFACE_IPS_MAX + REACH_OBSERVED_MAX];
+	struct maddr_ip own[INTERFACE_IPS_MAX + OBSERVED_ADDRS_MAX];
 	struct job *j = stream_user(st);
 	struct reach_server *s = j->server;
 	struct autonat_capabilities capabilities;

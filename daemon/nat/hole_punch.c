@@ -13,24 +13,6 @@
 
 /* ---- observed addresses ---- */
 
-/* Moves the address to the front of the list. Returns true if it is new. */
-static bool note_observed(struct hole_puncher *p, const struct maddr *at)
-{
-	size_t i = 0;
-	bool is_new;
-
-	while (i < p->observed_count && !maddr_eq(&p->observed_addrs[i], at))
-		i++;
-	is_new = i == p->observed_count;
-	if (is_new)
-		p->observed_count += p->observed_count < HOLE_PUNCH_OBSERVED_MAX;
-	if (i == HOLE_PUNCH_OBSERVED_MAX)
-		i--;
-	memmove(&p->observed_addrs[1], &p->observed_addrs[0], i * sizeof(*at));
-	p->observed_addrs[0] = *at;
-	return is_new;
-}
-
 static void add_addr(struct dcutr_message *m, const struct maddr *a)
 {
 	for (size_t i = 0; i < m->addr_count; i++)
@@ -42,31 +24,33 @@ static void add_addr(struct dcutr_message *m, const struct maddr *a)
 
 /* QUIC sends from its listening port, so an observed QUIC address can be dialed as it is. TCP does so only while
  * punching. Its candidates combine the observed IP with the listening port, which most routers preserve. */
+static void add_tcp_addr(const struct hole_puncher *p, struct dcutr_message *m, struct maddr_ip ip)
+{
+	struct listen_door sockets[LISTEN_DOORS_MAX];
+	size_t count = p->listener ? listener_doors(p->listener, sockets, LISTEN_DOORS_MAX) : 0;
+	struct maddr a;
+
+	for (size_t i = 0; i < count; i++)
+		if (sockets[i].has_tcp && sockets[i].ip.family == ip.family) {
+			ip.port = sockets[i].ip.port;
+			maddr_from_ip_tcp(&ip, &a);
+			add_addr(m, &a);
+			return;
+		}
+}
+
 static void add_own_addrs(const struct hole_puncher *p, struct dcutr_message *m)
 {
-	struct maddr own[SELF_ADDRS_MAX];
+	struct maddr own[SELF_ADDRS_MAX], a;
 	size_t count = self_addrs(p->opts.self, NULL, own, SELF_ADDRS_MAX);
 
 	for (size_t i = 0; i < count; i++)
 		add_addr(m, &own[i]);
-	for (size_t i = 0; i < p->observed_count; i++)
-		if (maddr_kind(&p->observed_addrs[i]) == MADDR_QUIC)
-			add_addr(m, &p->observed_addrs[i]);
-	for (size_t i = 0; i < p->observed_count; i++) {
-		struct listen_door sockets[LISTEN_DOORS_MAX];
-		size_t n = p->listener ? listener_doors(p->listener, sockets, LISTEN_DOORS_MAX) : 0;
-		struct maddr_ip ip;
-		struct maddr a;
-
-		if (maddr_to_ip(&p->observed_addrs[i], &ip))
-			continue;
-		for (size_t k = 0; k < n; k++)
-			if (sockets[k].has_tcp && sockets[k].ip.family == ip.family) {
-				ip.port = sockets[k].ip.port;
-				maddr_from_ip_tcp(&ip, &a);
-				add_addr(m, &a);
-				break;
-			}
+	for (size_t i = 0; i < p->observed.count; i++) {
+		maddr_from_ip_quic(&p->observed.at[i].ip, &a);
+		if (p->observed.at[i].ip.port)
+			add_addr(m, &a);
+		add_tcp_addr(p, m, p->observed.at[i].ip);
 	}
 }
 
@@ -347,38 +331,54 @@ static bool on_open(void *arg, struct stream *s)
 
 /* ---- events ---- */
 
-/* Retries the postponed attempts, because there is a new address to offer. */
-static void wake_waiting(struct hole_puncher *p)
+/* Starts the upgrade of a relayed connection that we accepted, or ends its backoff. */
+static void start_round(struct hole_puncher *p, uint64_t conn)
+{
+	struct punch *h = find_punch(p, conn);
+	struct swarm_conn c;
+
+	if (!swarm_get(p->swarm, conn, &c) || maddr_kind(&c.remote) != MADDR_CIRCUIT || c.side != CONN_LISTENER)
+		return;
+	if (!identify_has_protocol(p->opts.identify, conn, DCUTR_PROTOCOL) || is_direct(p, &c.peer))
+		return;
+	if (!h && p->count >= HOLE_PUNCHES_MAX)
+		return;
+	if (!h)
+		h = punch_new(p, &c);
+	h->tries = 0;
+	h->postponements = 0;
+	if (h->step == PUNCH_IDLE)
+		loop_timer_in_ms(p->loop, &h->timer, 0);
+}
+
+void hole_puncher_restart(struct hole_puncher *p)
 {
 	list_each(node, &p->all) {
-		struct punch *h = list_entry(node, struct punch, node);
+		const struct punch *h = list_entry(node, struct punch, node);
 
-		if (h->step == PUNCH_IDLE && h->postponements && h->side == CONN_LISTENER)
-			loop_timer_in_ms(p->loop, &h->timer, 0);
+		if (h->side == CONN_LISTENER)
+			start_round(p, h->conn);
+		else
+			identify_push(p->opts.identify, h->conn); /* only the peer can start */
 	}
 }
 
-void hole_puncher_on_identify(struct hole_puncher *p, const struct identify_news *news)
+bool hole_puncher_on_identify(struct hole_puncher *p, const struct identify_news *news, bool is_member)
 {
 	struct swarm_conn c;
-	struct punch *h;
-	bool speaks = false;
 
 	if (news->err || !swarm_get(p->swarm, news->conn, &c))
-		return;
-	if (maddr_kind(&c.remote) != MADDR_CIRCUIT) {
-		if (c.side == CONN_DIALER && dcutr_may_punch(&news->observed) && note_observed(p, &news->observed))
-			wake_waiting(p);
-		return;
+		return false;
+	if (maddr_kind(&c.remote) == MADDR_CIRCUIT) {
+		start_round(p, c.id);
+		return false;
 	}
-	for (size_t i = 0; i < news->protocol_count; i++)
-		speaks |= bytes_eq(news->protocols[i], bytes_str(DCUTR_PROTOCOL));
-	if (!speaks || c.side != CONN_LISTENER || find_punch(p, c.id) || p->count >= HOLE_PUNCHES_MAX ||
-		is_direct(p, &c.peer))
-		return;
-	h = punch_new(p, &c);
-	h->step = PUNCH_IDLE;
-	loop_timer_in_ms(p->loop, &h->timer, 0);
+	if (c.side == CONN_LISTENER && !is_member) /* any peer could connect and report a false address */
+		return false;
+	if (!dcutr_may_punch(&news->observed) || !observed_addrs_note(&p->observed, &c.peer, &news->observed))
+		return false;
+	hole_puncher_restart(p);
+	return true;
 }
 
 static void on_up(void *arg, const struct swarm_conn *c)
@@ -440,6 +440,11 @@ void hole_puncher_free(struct hole_puncher *p)
 void hole_puncher_set_listener(struct hole_puncher *p, struct listener *l)
 {
 	p->listener = l;
+}
+
+bool hole_puncher_is_waiting(const struct hole_puncher *p)
+{
+	return p->count > 0;
 }
 
 bool hole_puncher_made_conn(const struct hole_puncher *p, uint64_t conn)

@@ -13,7 +13,6 @@
 #include "daemon/net/listener.h"
 
 #define HOLE_PUNCHES_MAX      64 /* concurrent upgrades; further connections stay relayed */
-#define HOLE_PUNCH_OBSERVED_MAX 8  /* observed addresses of this node; the newest are kept */
 
 struct hole_puncher;
 struct proxy;
@@ -37,8 +36,13 @@ void hole_puncher_free(struct hole_puncher *p);
 /* TCP hole punching connects from this listener's ports. NULL disables it. */
 void hole_puncher_set_listener(struct hole_puncher *p, struct listener *l);
 
-/* Learns our observed address from an identify result, or starts an upgrade if the connection is relayed. */
-void hole_puncher_on_identify(struct hole_puncher *p, const struct identify_news *news);
+/* Learns our observed address from an identify result, and returns true if it has changed. On a relayed connection it
+ * starts an upgrade instead, or ends its backoff, because a push means that the peer has changed. */
+bool hole_puncher_on_identify(struct hole_puncher *p, const struct identify_news *news, bool is_member);
+/* Ends every backoff, because an address of this node has changed. */
+void hole_puncher_restart(struct hole_puncher *p);
+/* Returns whether a relayed connection is waiting for its upgrade. */
+bool hole_puncher_is_waiting(const struct hole_puncher *p);
 
 /* Returns whether hole punching, not an ordinary dial, made this connection. The last HOLE_PUNCHES_MAX are known. */
 bool hole_puncher_made_conn(const struct hole_puncher *p, uint64_t conn);

@@ -6,6 +6,7 @@
 #include "daemon/nat/hole_punch.h"
 #include "proto/libp2p/dcutr.h"
 #include "proto/libp2p/framed.h"
+#include "proto/libp2p/observed_addrs.h"
 
 /* idle ──► negotiating ──► waiting ──► dialing ──► idle, until there is a direct connection or the relayed one
  * closes */
@@ -50,8 +51,7 @@ struct hole_puncher {
 	struct listener *listener; /* NULL: none */
 	struct list all;
 	unsigned count;
-	struct maddr observed_addrs[HOLE_PUNCH_OBSERVED_MAX]; /* newest first */
-	size_t observed_count;
+	struct observed_addrs observed;
 	uint64_t made[HOLE_PUNCHES_MAX]; /* TCP connections from hole punching; a ring buffer */
 	unsigned made_count;
 	struct hole_puncher_stats stats;

@@ -223,6 +223,12 @@ void port_mapper_configure(struct port_mapper *r, bool wanted, const struct list
 	advance(r);
 }
 
+void port_mapper_renew(struct port_mapper *r)
+{
+	portmap_renew(&r->map, loop_now(r->o.loop));
+	advance(r);
+}
+
 const struct portmap *port_mapper_view(const struct port_mapper *r)
 {
 	return r->udp ? &r->map : NULL;

@@ -24,6 +24,8 @@ void port_mapper_free(struct port_mapper *r);
 /* Maps the ports of the IPv4 listeners that are not on loopback, or deletes all mappings unless `wanted`. Call it
  * periodically, because the host may have moved to another network. */
 void port_mapper_configure(struct port_mapper *r, bool wanted, const struct listen_door *sockets, size_t count);
+/* See portmap_renew(). */
+void port_mapper_renew(struct port_mapper *r);
 
 /* Returns the current state, borrowed, or NULL while port mapping is inactive. */
 const struct portmap *port_mapper_view(const struct port_mapper *r);

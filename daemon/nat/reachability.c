@@ -112,6 +112,14 @@ static void add_forwarded_candidate(
 		add_candidate(to, &addr);
 }
 
+/* The advertised addresses and the mappings may still contain it. */
+static bool is_former(const struct reach *r, const struct maddr *addr)
+{
+	struct maddr_ip ip;
+
+	return !r->is_announced && maddr_to_ip(addr, &ip) == 0 && subnet_is_same_ip(&ip, &r->routers.former);
+}
+
 static void update_candidates(struct reach *r)
 {
 	struct maddr all[SELF_ADDRS_MAX];
@@ -119,12 +127,18 @@ static void update_candidates(struct reach *r)
 	struct candidates now = {.count = 0};
 
 	for (size_t i = 0; i < count; i++)
-		add_candidate(&now, &all[i]);
+		if (!is_former(r, &all[i]))
+			add_candidate(&now, &all[i]);
 	for (size_t i = 0; i < r->mapped_count && !r->is_announced; i++)
-		add_candidate(&now, &r->mapped[i]);
-	for (unsigned i = 0; i < r->observed_count && !r->is_announced; i++)
+		if (!is_former(r, &r->mapped[i]))
+			add_candidate(&now, &r->mapped[i]);
+	for (size_t i = 0, taken = 0; i < r->routers.count && taken < REACH_OBSERVED_MAX && !r->is_announced; i++) {
+		if (observed_addrs_is_repeated(&r->routers, i))
+			continue;
+		taken++;
 		for (size_t k = 0; k < r->socket_count; k++)
-			add_forwarded_candidate(&now, &r->observed_ips[i], &r->sockets[k]);
+			add_forwarded_candidate(&now, &r->routers.at[i].ip, &r->sockets[k]);
+	}
 	dialable_set(&r->d, now.at, now.count, loop_now(r->loop));
 	update_state(r);
 }
@@ -187,25 +201,18 @@ void reach_record_result(struct reach *r, const struct maddr *addr, const struct
 }
 
 /* If a remote member observes an address that no local interface has, it belongs to a NAT router. */
-static void note_router(struct reach *r, const struct maddr *observed)
+static void note_router(struct reach *r, const struct peer_id *by, const struct maddr *observed)
 {
 	struct maddr_ip ip;
 
 	if (maddr_reach(observed) != MADDR_REACH_PUBLIC || maddr_to_ip(observed, &ip))
 		return;
-	ip.port = 0;
-	for (unsigned i = 0; i < r->observed_count; i++)
-		if (subnet_is_same_ip(&r->observed_ips[i], &ip))
-			return;
 	reach_refresh_networks(r);
 	for (size_t i = 0; i < r->net_count; i++)
 		if (subnet_is_same_ip(&r->nets[i].ip, &ip))
 			return;
-	for (unsigned i = REACH_OBSERVED_MAX - 1; i > 0; i--)
-		r->observed_ips[i] = r->observed_ips[i - 1];
-	r->observed_ips[0] = ip;
-	r->observed_count += r->observed_count < REACH_OBSERVED_MAX;
-	update_candidates(r);
+	if (observed_addrs_note(&r->routers, by, observed))
+		update_candidates(r);
 }
 
 /* QUIC and hole punching connect from the peer's listening port. We may just have sent a packet there, in which case
@@ -234,7 +241,7 @@ bool reach_on_identify(struct reach *r, const struct identify_news *news)
 	if (!reach_is_direct_public(&c))
 		return false;
 	if (is_member) { /* a non-member's observation is not trusted */
-		note_router(r, &news->observed);
+		note_router(r, &c.peer, &news->observed);
 		if (mono_before(mono_add_ms(loop_now(r->loop), SETTLE_MS), timer_when(&r->timer)))
 			loop_timer_in_ms(r->loop, &r->timer, SETTLE_MS); /* it may be a new AutoNAT server */
 	}

@@ -11,7 +11,7 @@
 #include "proto/libp2p/dialable.h" /* enum reach_state */
 
 #define REACH_LISTENERS_MAX 4 /* subscribers; exceeding it is a bug */
-#define REACH_OBSERVED_MAX      2 /* observed router addresses; the newest are kept */
+#define REACH_OBSERVED_MAX      2 /* observed router addresses; only the newest are tested */
 #define REACH_MAPPED_MAX    8 /* mapped ports; further ones are ignored */
 #define REACH_DIAL_BACKS_MAX  4 /* inbound dial-back connections; further ones are treated as guests */
 #define REACH_JOBS_MAX      8 /* requests being served; further streams are reset */

@@ -7,6 +7,7 @@
 #include "daemon/nat/reachability.h"
 #include "proto/autotls/reach.h"
 #include "proto/libp2p/autonat_client.h"
+#include "proto/libp2p/observed_addrs.h"
 
 struct reach_server; /* defined in autonat_server.c */
 
@@ -16,8 +17,7 @@ struct reach {
 	struct dialable d;
 	enum reach_state state;
 	struct maddr last_inbound;
-	struct maddr_ip observed_ips[REACH_OBSERVED_MAX]; /* routers' addresses, newest first */
-	unsigned observed_count;
+	struct observed_addrs routers; /* as members report them */
 	struct maddr mapped[REACH_MAPPED_MAX];
 	size_t mapped_count;
 	struct listen_door sockets[LISTEN_DOORS_MAX];

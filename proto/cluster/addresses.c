@@ -71,6 +71,16 @@ void core_retry_dials(struct core *c, wall_t wall, mono_t now)
 	core_settle(c, wall, now);
 }
 
+void core_conn_moved(struct core *c, uint64_t conn, const struct maddr *remote)
+{
+	struct link *l = link_find(c, conn);
+
+	if (!l)
+		return;
+	place_set(&l->remote, remote);
+	address_book_note_seen(&l->peer->book, remote);
+}
+
 /* The newest record replaces what older ones said. */
 static void take_record(struct core *c, struct peer *p, const struct peer_record *r,
 	struct bytes sealed, enum maddr_reach teller, mono_t now)

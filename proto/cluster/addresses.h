@@ -12,4 +12,7 @@ void core_get_record(const struct core *c, const struct peer_id *peer, struct pe
 /* Fills in `advertised` and `seen` for another member. It verifies no signature. */
 void core_list_ips(const struct core *c, const struct peer_id *peer, struct ip_facts *facts);
 
+/* The peer of a connection now sends from `remote`. */
+void core_conn_moved(struct core *c, uint64_t conn, const struct maddr *remote);
+
 #endif

@@ -76,6 +76,19 @@ void portmap_set_ports(struct portmap *p, const struct portmap_port *ports, size
 	*p = fresh;
 }
 
+void portmap_renew(struct portmap *p, mono_t now)
+{
+	for (size_t i = 0; i < p->count; i++) {
+		struct portmap_port *port = &p->ports[i];
+		bool is_pending = port->tries > 0 || mono_is_never(port->next);
+
+		if (!port->until.ns || is_pending)
+			continue;
+		port->next = now;
+		p->ip_at = mono_add_ms(now, -PORTMAP_ADDRESS_MS);
+	}
+}
+
 static void build_request(
 	const struct portmap *p, const struct portmap_port *port, uint32_t seconds, struct portmap_request *ret)
 {

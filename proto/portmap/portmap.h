@@ -55,6 +55,8 @@ void portmap_init(struct portmap *p, const uint8_t secret[PORTMAP_SECRET_BYTES])
 void portmap_set_router(struct portmap *p, const struct maddr_ip *router, const struct maddr_ip *client, mono_t now);
 /* Replaces the set of ports to forward. Ports that remain keep their state. */
 void portmap_set_ports(struct portmap *p, const struct portmap_port *ports, size_t count, mono_t now);
+/* Requests every mapping that was ever granted again, because the router may have restarted or changed its address. */
+void portmap_renew(struct portmap *p, mono_t now);
 
 /* Replaces the contents of `out` with the next datagram for the router. Returns false if none is due. */
 bool portmap_send(struct portmap *p, struct buf *out, mono_t now);

@@ -50,7 +50,7 @@ static size_t listens(void *arg, const struct peer_id *peer, struct maddr *ret, 
 static void on_identified(void *arg, const struct identify_news *news)
 {
 	(void)arg;
-	hole_puncher_on_identify(punches, news);
+	(void)hole_puncher_on_identify(punches, news, false);
 }
 
 static void ignore(struct stream *s, struct bytes in)
@@ -84,7 +84,7 @@ static void report_observed_addr(const char *at)
 	uint64_t conn = swarm_find(called.swarm, &relay.id);
 	struct identify_news news = {.conn = conn, .peer = &relay.id, .observed = iw_addr(at)};
 
-	hole_puncher_on_identify(punches, &news);
+	(void)hole_puncher_on_identify(punches, &news, false);
 }
 
 static void init(struct node *n, uint8_t seed)
@@ -221,12 +221,49 @@ static void only_the_dialed_peer_may_start_punching(void **state)
 	assert_int_equal(s.ok + s.failed, 0);
 }
 
+/* Lets the peer decline until the next attempt is half a minute away. */
+static void reach_longest_backoff(void)
+{
+	for (unsigned i = 0; dcutr_start_retry_ms(i) < DCUTR_BACKOFF_MS; i++) {
+		int before = asked;
+
+		while (asked == before) {
+			loop_skip_ms(l, DCUTR_START_RETRY_MS);
+			turn_times(l, 20);
+		}
+	}
+}
+
+static void a_new_address_at_either_end_ends_the_backoff(void **state)
+{
+	(void)state;
+	refusals_left = 100;
+	report_observed_addr("/ip4/45.9.1.1/udp/4100/quic-v1");
+	call();
+	for (int is_ours = 0; is_ours < 2; is_ours++) {
+		mono_t changed_at;
+		int before;
+
+		reach_longest_backoff();
+		changed_at = loop_now(l);
+		before = asked;
+		if (is_ours)
+			report_observed_addr("/ip4/45.9.1.2/udp/4100/quic-v1");
+		else
+			identify_push_all(caller.identify);
+		loop_skip_ms(l, IDENTIFY_PUSH_OUT_MS);
+		turn_until(l, asked > before);
+		assert_true(mono_since_ms(loop_now(l), changed_at) < DCUTR_BACKOFF_MS / 3);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(punching_starts_when_an_address_is_known, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_peer_that_is_not_ready_is_retried, setup, teardown),
 		cmocka_unit_test_setup_teardown(only_the_dialed_peer_may_start_punching, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_new_address_at_either_end_ends_the_backoff, setup, teardown),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -357,6 +357,25 @@ static void a_new_external_address_is_reported_under_upnp(void **state)
 	assert_true(portmap_finish_upnp(&b.p, &outside, &given, 1, b.now));
 }
 
+static void only_granted_mappings_are_renewed_on_request(void **state)
+{
+	struct router b = {.speaks_pmp = true}, mute = {.is_mute = true};
+
+	(void)state;
+	begin(&b);
+	run(&b, 1000);
+	b.renumbered = 1;
+	portmap_renew(&b.p, b.now);
+	run(&b, 1000);
+	assert_int_equal(b.p.ports[0].outside.ip[3], 2);
+	assert_int_equal(b.p.ports[1].outside.ip[3], 2);
+
+	begin(&mute);
+	run(&mute, 30000);
+	portmap_renew(&mute.p, mute.now);
+	assert_true(mono_since_ms(portmap_deadline(&mute.p), mute.now) > 30000);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -375,6 +394,7 @@ int main(void)
 		cmocka_unit_test(the_pcp_nonce_is_the_same_after_a_restart_and_differs_between_nodes),
 		cmocka_unit_test(a_new_external_address_is_noticed_at_the_next_nat_pmp_renewal),
 		cmocka_unit_test(a_new_external_address_is_reported_under_upnp),
+		cmocka_unit_test(only_granted_mappings_are_renewed_on_request),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
