@@ -241,8 +241,9 @@ static void on_timeout(void *arg, mono_t now)
 
 /* A socket of its own, bound where `t` listens. The kernel allows that only while both say so; the door says it no
  * longer than it takes, or another program could listen beside us. */
-static int bind_beside(const struct tcp_listener *t, uv_tcp_t *uv)
+static int bind_beside(const struct tcp_listener *t, uint16_t port, uv_tcp_t *uv)
 {
+	struct maddr_ip at = t->addr;
 	int on = 1, off = 0, err = 0;
 	int fd = socket(t->addr.family == 4 ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
@@ -252,7 +253,9 @@ static int bind_beside(const struct tcp_listener *t, uv_tcp_t *uv)
 		setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on)) != 0 ||
 		setsockopt(door_fd(t->door), SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on)) != 0)
 		err = -errno;
-	if (!err && ip_bind(fd, &t->addr))
+	if (port)
+		at.port = port;
+	if (!err && ip_bind(fd, &at))
 		err = -EADDRINUSE;
 	(void)setsockopt(door_fd(t->door), SOL_SOCKET, SO_REUSEPORT, &off, sizeof(off)); /* as it was */
 	if (!err)
@@ -276,8 +279,8 @@ static int open_with_small_segments(const struct maddr_ip *to, uv_tcp_t *uv)
 	return err;
 }
 
-static int dial(struct loop *l, struct tcp_listener *from, bool small_segments, const struct maddr_ip *to,
-	int64_t timeout_ms, tcp_dialled_fn *on_done, void *arg, struct tcp_dial **ret)
+static int dial(struct loop *l, struct tcp_listener *from, uint16_t port, bool small_segments,
+	const struct maddr_ip *to, int64_t timeout_ms, tcp_dialled_fn *on_done, void *arg, struct tcp_dial **ret)
 {
 	struct tcp_dial *d = xcalloc(1, sizeof(*d));
 	struct sockaddr_storage sa;
@@ -288,7 +291,7 @@ static int dial(struct loop *l, struct tcp_listener *from, bool small_segments, 
 	d->timeout = TIMER(on_timeout, d);
 	d->flow = flow_new_tcp(l);
 	d->uv.data = d;
-	err = from ? bind_beside(from, &d->flow->uv.tcp) : 0;
+	err = from ? bind_beside(from, port, &d->flow->uv.tcp) : 0;
 	if (small_segments)
 		err = open_with_small_segments(to, &d->flow->uv.tcp);
 	if (!err)
@@ -306,19 +309,19 @@ static int dial(struct loop *l, struct tcp_listener *from, bool small_segments, 
 int tcp_dial(struct loop *l, const struct maddr_ip *to, int64_t timeout_ms, tcp_dialled_fn *on_done,
 	void *arg, struct tcp_dial **ret)
 {
-	return dial(l, NULL, false, to, timeout_ms, on_done, arg, ret);
+	return dial(l, NULL, 0, false, to, timeout_ms, on_done, arg, ret);
 }
 
 int tcp_dial_small(struct loop *l, const struct maddr_ip *to, int64_t timeout_ms, tcp_dialled_fn *on_done, void *arg,
 	struct tcp_dial **ret)
 {
-	return dial(l, NULL, true, to, timeout_ms, on_done, arg, ret);
+	return dial(l, NULL, 0, true, to, timeout_ms, on_done, arg, ret);
 }
 
-int tcp_dial_from(struct tcp_listener *from, const struct maddr_ip *to, int64_t timeout_ms, tcp_dialled_fn *on_done,
-	void *arg, struct tcp_dial **ret)
+int tcp_dial_from(struct tcp_listener *from, uint16_t port, const struct maddr_ip *to, int64_t timeout_ms,
+	tcp_dialled_fn *on_done, void *arg, struct tcp_dial **ret)
 {
-	return dial(from->loop, from, false, to, timeout_ms, on_done, arg, ret);
+	return dial(from->loop, from, port, false, to, timeout_ms, on_done, arg, ret);
 }
 
 void tcp_dial_cancel(struct tcp_dial *d)

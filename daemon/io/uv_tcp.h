@@ -56,9 +56,9 @@ int tcp_dial_small(struct loop *l, const struct maddr_ip *to, int64_t timeout_ms
 	struct tcp_dial **ret);
 
 /* The same from the port on which `from` listens: a router that keeps ports then has one mapping for both, and one who
- * dials us at the same moment meets us half-way (nat-protocol.md 4). */
-int tcp_dial_from(struct tcp_listener *from, const struct maddr_ip *to, int64_t timeout_ms, tcp_dialled_fn *on_done,
-	void *arg, struct tcp_dial **ret);
+ * dials us at the same moment meets us half-way (nat-protocol.md 4). A `port` other than 0 replaces it. */
+int tcp_dial_from(struct tcp_listener *from, uint16_t port, const struct maddr_ip *to, int64_t timeout_ms,
+	tcp_dialled_fn *on_done, void *arg, struct tcp_dial **ret);
 
 /* No callback follows. Not to be used after on_done. */
 void tcp_dial_cancel(struct tcp_dial *d);

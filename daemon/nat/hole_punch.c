@@ -11,6 +11,8 @@
 #include "proto/base/mem.h"
 #include "proto/libp2p/framed.h"
 
+#define DYNAMIC_PORT_MIN 49152 /* RFC 6335 */
+
 /* ---- observed addresses ---- */
 
 static void add_addr(struct dcutr_message *m, const struct maddr *a)
@@ -22,25 +24,27 @@ static void add_addr(struct dcutr_message *m, const struct maddr *a)
 		m->addrs[m->addr_count++] = *a;
 }
 
-/* QUIC sends from its listening port, so an observed QUIC address can be dialed as it is. TCP does so only while
- * punching. Its candidates combine the observed IP with the listening port, which most routers preserve. */
-static void add_tcp_addr(const struct hole_puncher *p, struct dcutr_message *m, struct maddr_ip ip)
+/* QUIC sends from its listening port, so an observed QUIC address can be dialed as it is. A TCP candidate combines
+ * the observed IP with the source port of this attempt, which most routers preserve. */
+static void add_tcp_addr(const struct punch *h, struct dcutr_message *m, struct maddr_ip ip)
 {
+	const struct hole_puncher *p = h->owner;
 	struct listen_door sockets[LISTEN_DOORS_MAX];
 	size_t count = p->listener ? listener_doors(p->listener, sockets, LISTEN_DOORS_MAX) : 0;
 	struct maddr a;
 
 	for (size_t i = 0; i < count; i++)
 		if (sockets[i].has_tcp && sockets[i].ip.family == ip.family) {
-			ip.port = sockets[i].ip.port;
+			ip.port = ip.family == 4 && h->tcp4_port ? h->tcp4_port : sockets[i].ip.port;
 			maddr_from_ip_tcp(&ip, &a);
 			add_addr(m, &a);
 			return;
 		}
 }
 
-static void add_own_addrs(const struct hole_puncher *p, struct dcutr_message *m)
+static void add_own_addrs(const struct punch *h, struct dcutr_message *m)
 {
+	const struct hole_puncher *p = h->owner;
 	struct maddr own[SELF_ADDRS_MAX], a;
 	size_t count = self_addrs(p->opts.self, NULL, own, SELF_ADDRS_MAX);
 
@@ -50,8 +54,15 @@ static void add_own_addrs(const struct hole_puncher *p, struct dcutr_message *m)
 		maddr_from_ip_quic(&p->observed.at[i].ip, &a);
 		if (p->observed.at[i].ip.port)
 			add_addr(m, &a);
-		add_tcp_addr(p, m, p->observed.at[i].ip);
+		add_tcp_addr(h, m, p->observed.at[i].ip);
 	}
+}
+
+/* A broken TCP connection between the two listening ports blocks that pair: for minutes in the kernel, and for up to
+ * days in a NAT, which then stops preserving the port. So only the first attempt of a round uses those ports. */
+static uint16_t draw_port(const struct hole_puncher *p)
+{
+	return (uint16_t)(DYNAMIC_PORT_MIN + rng_below(p->opts.rng, UINT16_MAX - DYNAMIC_PORT_MIN));
 }
 
 /* ---- one upgrade ---- */
@@ -117,7 +128,7 @@ static void fail_attempt(struct punch *h)
 		loop_timer_in_ms(p->loop, &h->timer, dcutr_backoff_ms(h->tries / DCUTR_TRIES));
 }
 
-static void send_message(struct stream *s, enum dcutr_type type, const struct hole_puncher *with_ours)
+static void send_message(struct stream *s, enum dcutr_type type, const struct punch *with_ours)
 {
 	struct dcutr_message m = {.type = type};
 	struct buf out = BUF_INIT;
@@ -234,7 +245,8 @@ static void start_attempt(struct punch *h)
 	}
 	if (!h->tries && !h->postponements)
 		dial_directly(h);
-	add_own_addrs(p, &ours);
+	h->tcp4_port = h->tries % DCUTR_TRIES ? draw_port(p) : 0;
+	add_own_addrs(h, &ours);
 	h->step = PUNCH_NEGOTIATING;
 	if (!ours.addr_count || stream_open(p->opts.streams, h->conn, DCUTR_PROTOCOL, &initiator_handler, h,
 					mono_add_ms(loop_now(p->loop), DCUTR_STREAM_MS), &h->stream)) {
@@ -243,10 +255,21 @@ static void start_attempt(struct punch *h)
 		return;
 	}
 	h->connect_sent_at = loop_clock(p->loop);
-	send_message(h->stream, DCUTR_CONNECT, p);
+	send_message(h->stream, DCUTR_CONNECT, h);
 }
 
 /* ---- the responder: the side that dialed through the relay ---- */
+
+static bool offers_drawn_port(const struct dcutr_message *m)
+{
+	struct maddr_ip ip;
+
+	for (size_t i = 0; i < m->addr_count; i++)
+		if (maddr_kind(&m->addrs[i]) == MADDR_TCP && !maddr_to_ip(&m->addrs[i], &ip) &&
+			ip.port >= DYNAMIC_PORT_MIN)
+			return true;
+	return false;
+}
 
 static void on_responder_data(struct stream *s, struct bytes in)
 {
@@ -260,7 +283,8 @@ static void on_responder_data(struct stream *s, struct bytes in)
 			return;
 		if (!err && m.type == DCUTR_CONNECT && !h->target_count && m.addr_count) {
 			punch_set_targets(h, &m);
-			send_message(s, DCUTR_CONNECT, h->owner);
+			h->tcp4_port = offers_drawn_port(&m) ? draw_port(h->owner) : 0;
+			send_message(s, DCUTR_CONNECT, h);
 		} else if (!err && m.type == DCUTR_SYNC && h->target_count) {
 			close_stream(h);
 			start_dialing(h);
@@ -392,6 +416,9 @@ static void on_up(void *arg, const struct swarm_conn *c)
 
 		if (!peer_id_eq(&h->peer, &c->peer))
 			continue;
+		/* The listening socket may have accepted it, which must not count as proof of reachability. */
+		if (h->step != PUNCH_IDLE && maddr_kind(&c->remote) == MADDR_TCP && !hole_puncher_made_conn(p, c->id))
+			p->made[p->made_count++ % HOLE_PUNCHES_MAX] = c->id;
 		p->stats.ok++;
 		metric_inc(M_HOLEPUNCH, "ok");
 		log_info("NETWORK", "direct_connection", kv_peer("peer_id", &c->peer),

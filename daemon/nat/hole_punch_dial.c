@@ -44,7 +44,8 @@ static void connect_tcp(struct target *a)
 	if (a->tcp || a->is_taken || maddr_kind(&a->at) != MADDR_TCP || !h->owner->listener || left_ms <= 0 ||
 		maddr_to_ip(&a->at, &to))
 		return;
-	if (listener_dial(h->owner->listener, &to, left_ms, on_connected, a, &a->tcp))
+	if (listener_dial(
+		    h->owner->listener, to.family == 4 ? h->tcp4_port : 0, &to, left_ms, on_connected, a, &a->tcp))
 		a->is_taken = true; /* no listener in that address family */
 }
 

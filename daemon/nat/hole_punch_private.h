@@ -29,6 +29,7 @@ struct punch {
 	struct stream *stream;
 	struct framed in;
 	mono_t connect_sent_at;
+	uint16_t tcp4_port; /* the source port of this attempt for TCP over IPv4; 0: the listening port */
 	/* The following fields are used while dialing. */
 	mono_t until;
 	unsigned packets;     /* sent so far to each QUIC address */

@@ -386,12 +386,12 @@ void listener_punish(struct listener *l, const struct maddr_ip *source, int64_t 
 	buckets_punish(l->claimed, source, ms, loop_now(l->loop));
 }
 
-int listener_dial(struct listener *l, const struct maddr_ip *to, int64_t timeout_ms, tcp_dialled_fn *on_done, void *arg,
-	struct tcp_dial **ret)
+int listener_dial(struct listener *l, uint16_t port, const struct maddr_ip *to, int64_t timeout_ms,
+	tcp_dialled_fn *on_done, void *arg, struct tcp_dial **ret)
 {
 	for (size_t i = 0; i < l->door_count; i++)
 		if (l->door[i].tcp && !l->door[i].is_wss && l->door[i].asked.family == to->family)
-			return tcp_dial_from(l->door[i].tcp, to, timeout_ms, on_done, arg, ret);
+			return tcp_dial_from(l->door[i].tcp, port, to, timeout_ms, on_done, arg, ret);
 	return P2P_ERR_UNSUPPORTED;
 }
 

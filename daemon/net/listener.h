@@ -58,9 +58,10 @@ int listener_set_wss(struct listener *l, struct web_cert *cert, const struct mad
 /* The doors as bound (ports where 0 was asked for). Returns how many, at most `max`. */
 size_t listener_doors(const struct listener *l, struct listen_door *ret, size_t max);
 
-/* Dials by TCP from the port of a door. P2P_ERR_UNSUPPORTED when there is none of that family. */
-int listener_dial(struct listener *l, const struct maddr_ip *to, int64_t timeout_ms, tcp_dialled_fn *on_done, void *arg,
-	struct tcp_dial **ret);
+/* Dials by TCP from the address of a listening socket, and from its port if `port` is 0. P2P_ERR_UNSUPPORTED when
+ * there is none of that family. */
+int listener_dial(struct listener *l, uint16_t port, const struct maddr_ip *to, int64_t timeout_ms,
+	tcp_dialled_fn *on_done, void *arg, struct tcp_dial **ret);
 
 /* Connections whose peer has not proven itself, at most SLOTS_MAX; and sources whose rate is remembered, at
  * most BUCKETS_MAX. */
