@@ -19,6 +19,7 @@ SYMMETRIC = "symmetric"    # a new external port for each destination; accepts o
 DOUBLE = "double"          # two PORT routers in series
 NO_UDP = "no-udp"          # like PORT, and drops all UDP
 KINDS = (CONE, ADDRESS, PORT, SYMMETRIC, DOUBLE, NO_UDP)
+ONE_TO_ONE = "one-to-one"  # forwards every port, as in a cloud
 
 INSIDE = "192.168.7"
 
@@ -39,10 +40,11 @@ Pair = tuple[int, int]
 
 def rules(kind: str) -> str:
     key = {CONE: "meta l4proto . th {}port", ADDRESS: "ip {}addr . meta l4proto . th {}port"}.get(kind)
+    forward = f'iifname "wan" dnat to {INSIDE}.2;' if kind == ONE_TO_ONE else ""
     return RULES.format(
         open_type="ipv4_addr . inet_proto . inet_service" if kind == ADDRESS else "inet_proto . inet_service",
         random=" fully-random" if kind == SYMMETRIC else "",
-        let_in=f'iifname "wan" {key.format("s", "d") if kind == ADDRESS else key.format("d")} @open dnat to {INSIDE}.2;' if key else "",
+        let_in=f'iifname "wan" {key.format("s", "d") if kind == ADDRESS else key.format("d")} @open dnat to {INSIDE}.2;' if key else forward,
         note=f'oifname "wan" update @open {{ {key.format("d", "s") if kind == ADDRESS else key.format("s")} }};' if key else "",
         block="meta l4proto udp drop;" if kind == NO_UDP else "")
 
@@ -119,6 +121,17 @@ class World:
         run(["ip", "link", "set", "wan", "up"], netns=router)
         self.open(i)
 
+    def renumber(self, i: int, address: str) -> None:
+        """Gives the router of host `i` another public address. Linux drops the mappings of the old one."""
+        run(["ip", "-batch", "-"], netns=self.routers[i][0], stdin=f"addr flush dev wan to 0.0.0.0/0\naddr add {address}/16 dev wan\n")
+        for name in [*self.public, *(chain[0] for chain in self.routers)]:  # or they would still deliver to the old address
+            run(["ip", "neigh", "flush", "all"], netns=name)
+
+    def move_host(self, i: int, number: int) -> None:
+        """Gives host `i` another address behind its router."""
+        run(["ip", "-batch", "-"], netns=self.private[i], stdin=f"addr flush dev eth0 to 0.0.0.0/0\n"
+            f"addr add {INSIDE}.{number}/24 dev eth0\nroute replace default via {INSIDE}.1\n")
+
 
 def connections(node: Node) -> dict[str, str]:
     """Returns the transport of each connection by peer ID."""
@@ -128,6 +141,24 @@ def connections(node: Node) -> dict[str, str]:
 def read_traffic(node: Node) -> dict[str, tuple[str, int]]:
     """Returns the start time and the received bytes of each connection by peer ID."""
     return {p["peer_id"]: (p["since"], p["bytes_in"]) for p in node.json("peer", "list")["peers"]}
+
+
+def wait_direct(nodes: list[Node], patience: float) -> None:
+    """Waits until each node has received new data from every other one, on a direct connection that is their only one."""
+    def read(node: Node) -> dict[str, set[tuple[str, str, int]]]:
+        peers = node.ask("peer.list")["peers"]
+        return {other.peer_id: {(p["transport"], p["since"], p["bytes_in"]) for p in peers if p["peer_id"] == other.peer_id}
+                for other in nodes if other is not node}
+
+    def check() -> bool:
+        for node in nodes:
+            for peer, conns in read(node).items():
+                if len(conns) != 1 or conns & before[node][peer] or min(conns)[0] == "relay":
+                    raise Failed(f"{node.name} has {conns} to {peer}")
+        return True
+
+    before = {node: read(node) for node in nodes}
+    wait_until("all are connected directly", check, patience)
 
 
 class NatCluster:
