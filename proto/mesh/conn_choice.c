@@ -74,7 +74,7 @@ struct choice choice_begin(const struct choice_pair *pair, mono_t now)
 		return decide_backup(pair);
 	if (is_young && is_relayed(&old->remote) != is_relayed(&fresh->remote) && !pair->is_old_broken)
 		return declare_winner(pair, is_relayed(&fresh->remote));
-	if (is_young && old->side != fresh->side)
+	if (is_young && is_relayed(&old->remote) == is_relayed(&fresh->remote) && old->side != fresh->side)
 		return declare_winner(pair, is_old_preferred(pair));
 	if (fresh->side == CONN_DIALER)
 		return (struct choice){.action = CHOICE_PING_OLD, .wait_ms = DIALER_WAIT_MS};

@@ -98,6 +98,8 @@ static void a_direct_connection_beats_a_relayed_one_unless_it_is_broken(void **s
 	assert_choice(begin(&p), CHOICE_CLOSE_NEW, CLOSE_DUPLICATE);
 	p.is_old_late = p.is_old_broken = true;
 	assert_choice(begin(&p), CHOICE_PING_OLD, CHOICE_WAIT_MS);
+	p.old.side = OUT; /* it would win a simultaneous dial */
+	assert_choice(begin(&p), CHOICE_PING_OLD, CHOICE_WAIT_MS);
 	p = make_pair(IN, IN, YOUNG_MS);
 	p.old.remote = parse(RELAYED);
 	assert_choice(begin(&p), CHOICE_CLOSE_OLD, CLOSE_DUPLICATE);
