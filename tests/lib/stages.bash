@@ -238,7 +238,7 @@ stage_slow_e2e() {
   P2POS_LONG=1 run_e2e floating_ip service_hooks service_managers service_router leader_election \
     test_incidents.Incidents.test_a_problem_that_lasts_and_its_end_are_sent_once \
     restored_founder test_announce test_service_address.Restored \
-    postgres_access postgres_servers.Upgrades tutorial.Readme \
+    postgres_access postgres_servers.Upgrades test_renumber tutorial.Readme \
     test_forecast views.StatusLine key_work msg_limits command_stop test_reboot.Removed || return 1
   use_previous_release && P2POS_LONG=1 run_e2e postgres_return postgres_problems postgres_ready waits
 }
