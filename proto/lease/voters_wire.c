@@ -138,7 +138,8 @@ int voters_message_print(struct buf *out, const struct voters_message *m)
 		field_put_flag(out, "ready", m->is_ready) || field_put_flag(out, "recovered", m->is_recovered) ||
 		field_put_number(out, "longest_ms", (uint64_t)m->longest_ms) || put_exports(out, m) ||
 		field_put_number(out, "basis_ms", m->basis_ms) || field_put_flag(out, "settled", m->is_settled) ||
-		put_values(out, m) || put_watch(out, m) || buf_put_str(out, "}\n")) {
+		field_put_flag(out, "stored", m->is_stored) || put_values(out, m) || put_watch(out, m) ||
+		buf_put_str(out, "}\n")) {
 		buf_truncate(out, start);
 		return P2P_ERR_TOO_LARGE;
 	}
@@ -278,7 +279,7 @@ static int read_message(const json_t *o, struct voters_message *m)
 		message_bool(o, "recovered", false, &m->is_recovered) ||
 		field_get_ms(o, "longest_ms", LEASE_TERM_MS_MAX, &m->longest_ms) || get_exports(o, m) ||
 		field_get_number(o, "basis_ms", &m->basis_ms) || message_bool(o, "settled", false, &m->is_settled) ||
-		get_values(o, m) || get_watch(o, m))
+		message_bool(o, "stored", false, &m->is_stored) || get_values(o, m) || get_watch(o, m))
 		return P2P_ERR_INVALID;
 	m->kind = (enum voters_kind)kind;
 	m->standing = (enum voter_standing)standing;

@@ -88,6 +88,7 @@ struct voters_message {
 	bool is_ok;        /* reply: the request was carried out, and is on disk */
 	bool is_ready;     /* reply: the node can take part in a change now */
 	bool is_recovered; /* reply: the node is LOST, and only has its waiting period left */
+	bool is_stored;    /* reply: the node is LOST, and its epoch is on disk */
 	bool is_settled;   /* reply: its voters are the voting members, and it has accepted no successor */
 	size_t export_count;
 	struct lease_export *exports; /* owned */

@@ -97,7 +97,7 @@ static bool are_sufficient(const struct leases *l, struct sources s)
 
 static bool has_entered_without_state(const struct round *r, const struct round_peer *p)
 {
-	return p->standing == VOTER_LOST && p->epoch == r->epoch && !p->is_ok;
+	return p->is_stored && p->epoch == r->epoch && !p->is_ok;
 }
 
 bool import_has_all_promises(const struct leases *l)

@@ -140,7 +140,9 @@ static bool has_asked_all(const struct round *r, mono_t now)
 
 static bool has_previous_quorum(const struct voter_config *c, const struct round *r)
 {
-	if (!count_sources(r, &c->previous, is_intact).is_reached)
+	if (!count_sources(r, &c->previous, is_intact).overlaps_all)
+		return false;
+	if (!count_sources(r, &c->previous, is_exhausted).is_reached)
 		return false;
 	/* One source must have the values of the epoch before the previous one. */
 	return newest_copy(r) == c->previous_epoch;

@@ -121,7 +121,8 @@ static bool knows_no_later_link(const struct round *r, const struct round_peer *
 
 bool founding_rules_out_successor(const struct leases *l)
 {
-	if (!lease_is_member(l, &l->self)) /* the voters of a later link refuse a removed node */
+	/* The voters of a later link refuse a removed node. */
+	if (!lease_is_member(l, &l->self) && count_voting(l, knows_no_later_link).votes < l->member_count)
 		return false;
 	return count_non_voting(l, knows_no_later_link) == l->non_voting_count;
 }

@@ -237,6 +237,7 @@ static void record_reply(struct leases *l, struct round_peer *p, const struct vo
 	p->is_ok = m->is_ok;
 	p->is_ready = m->is_ready;
 	p->is_recovered = m->is_recovered;
+	p->is_stored = m->is_stored;
 	p->is_settled = m->is_settled;
 	p->has_same_list = order == 0;
 	p->values_epoch = m->values_epoch;

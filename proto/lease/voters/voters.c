@@ -525,6 +525,7 @@ static void print_reply(
 	m->is_ok = is_ok;
 	m->is_ready = is_ready(l, now);
 	m->is_recovered = l->voters->is_recovered;
+	m->is_stored = m->standing == VOTER_LOST && l->voters->stored_revision == l->voters->revision;
 	if (l->non_voting_count > 0)
 		m->is_settled = voters_are_members(l) && !l->voters->accepted_ballot;
 	m->stamp = l->stamp;

@@ -39,7 +39,7 @@ struct round_peer {
 	enum peer_outcome outcome;
 	enum voter_standing standing;
 	uint64_t epoch, imported, ballot;
-	bool is_ok, is_ready, is_recovered, is_settled, has_same_list;
+	bool is_ok, is_ready, is_recovered, is_stored, is_settled, has_same_list;
 	uint64_t values_epoch;
 	bool gave_values, has_amnesia, is_copy_blocked;
 	/* Its table, while this node has to import. */

@@ -180,19 +180,19 @@ static uint64_t read_epoch(unsigned node)
 	return status.epoch;
 }
 
-static void restore_first_node(struct buf *take_backup)
+static void restore_node(unsigned node, struct buf *take_backup)
 {
-	struct sim_node *n = &s->nodes[0];
+	struct sim_node *n = &s->nodes[node];
 
 	leases_free(n->leases);
-	n->leases = leases_new(&(struct leases_opts){.identity = &s->town->nodes[0].key,
+	n->leases = leases_new(&(struct leases_opts){.identity = &s->town->nodes[node].key,
 				       .rng = &n->rng.rng,
 				       .record = buf_bytes(take_backup),
 				       .origin = LEASES_ORIGIN_LOST},
 		CLOCKS(s, n));
 	buf_deinit(take_backup);
 	leases_list(n->leases, &s->lists[n->list], CLOCKS(s, n));
-	sim_pump(s, 0);
+	sim_pump(s, node);
 }
 
 static void a_restored_voter_continues_the_chain_that_the_non_voting_members_know(void **state)
@@ -209,7 +209,7 @@ static void a_restored_voter_continues_the_chain_that_the_non_voting_members_kno
 	sim_run(s, 2000);
 	epoch = read_epoch(0);
 	sim_power_off(s, 2);
-	restore_first_node(&backup);
+	restore_node(0, &backup);
 	assert_agrees(1);
 	assert_int_equal(read_epoch(0), epoch);
 	sim_publish(s, 0, NODE(0) | NODE(1), 0, false);
@@ -228,7 +228,7 @@ static void a_restored_voter_that_was_removed_does_not_return_with_its_old_link(
 	sim_publish(s, 0, NODE(1), 0, false);
 	assert_agrees(1);
 	sim_partition(s, NODE(0));
-	restore_first_node(&backup);
+	restore_node(0, &backup);
 	sim_publish(s, 0, NODE(0) | NON_VOTING(1), 0, false);
 	sim_take(s, 0, DB, plain, true);
 	sim_run(s, LONG_MS);
@@ -236,6 +236,44 @@ static void a_restored_voter_that_was_removed_does_not_return_with_its_old_link(
 	sim_heal(s);
 	sim_run(s, LONG_MS);
 	assert_int_equal(sim_phase(s, 0), LEASES_PHASE_AGREED);
+}
+
+static void restored_voters_help_to_finish_their_own_removal(void **state)
+{
+	(void)state;
+	s = sim_new(1, THREE);
+	sim_run(s, LONG_MS);
+	for (unsigned node = 1; node <= 2; node++) {
+		struct buf backup = BUF_INIT;
+
+		assert_ok(buf_put(&backup, sim_read_record(s, node)));
+		restore_node(node, &backup);
+		sim_publish(s, node, NODE(0), 0, false);
+	}
+	assert_agrees(0);
+}
+
+static void half_of_the_voters_suffice_once_a_wiped_one_has_stored_the_epoch(void **state)
+{
+	uint64_t epoch;
+
+	(void)state;
+	s = sim_new(1, THREE | NODE(3));
+	sim_run(s, LONG_MS);
+	epoch = read_epoch(0);
+	sim_power_off(s, 3);
+	s->nodes[2].disk_delay_ms = 100;
+	sim_publish(s, 0, NODE(0) | NODE(1), 0, false);
+	for (int ms = 0; read_epoch(0) == epoch; ms++) {
+		assert_true(ms < LONG_MS);
+		sim_run(s, 1);
+	}
+	s->nodes[2].disk_fails = true;
+	start_with(2, s->nodes[0].list, LEASES_ORIGIN_LOST);
+	sim_run(s, LONG_MS);
+	assert_int_equal(sim_phase(s, 0), LEASES_PHASE_BLOCKED);
+	s->nodes[2].disk_fails = false;
+	assert_agrees(0);
 }
 
 int main(void)
@@ -251,6 +289,8 @@ int main(void)
 		TEST(a_cluster_without_any_database_starts_anew_once_all_members_run),
 		TEST(a_restored_voter_that_was_removed_does_not_return_with_its_old_link),
 		TEST(a_restored_voter_continues_the_chain_that_the_non_voting_members_know),
+		TEST(restored_voters_help_to_finish_their_own_removal),
+		TEST(half_of_the_voters_suffice_once_a_wiped_one_has_stored_the_epoch),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
