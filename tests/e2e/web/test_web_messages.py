@@ -181,6 +181,14 @@ class Messages(unittest.TestCase):
         b.js("await page.click('.language')")
         b.sees(".lead", "尚不清楚该联系人是否在线。")
 
+    def test_the_alert_of_a_full_history_is_shown_with_the_messages(self) -> None:
+        b, status = self.browser, self.cluster[0].ask("node.status")
+        status["alerts"].append({"type": "message_history_full", "text": "", "since": None})
+        b.js("""await context.route('**/call', (route) => (route.request().postDataJSON().method === 'node.status'
+            ? route.fulfill({ json: { result } }) : route.continue()))""", result=status)
+        b.go("messages")
+        b.sees(".alert", "The message history is nearly full.")
+
     def test_markup_from_a_peer_stays_text(self) -> None:
         b, other = self.browser, self.cluster[1]
         other.ctl("msg", "send", "fra1-a", MARKUP)
