@@ -29,8 +29,8 @@ enum command_verdict command_gate_check(const struct control_node *n, const stru
 	return command_check_start(&facts);
 }
 
-static void reject(const struct control_node *n, int64_t number, const struct message *m, enum command_event event, const char *reason,
-	const char *text)
+static void reject(const struct control_node *n, int64_t number, const struct message *m, enum command_event event,
+	const char *reason, const char *text)
 {
 	const struct outcome outcome = {
 		.state = OUTCOME_FAILED, .exit_code = OUTCOME_NOT_RUN, .output = bytes_str(text)};
