@@ -37,7 +37,7 @@ class Absent(HandlerCase):
         cases = {"default": ((), "newtext"), "run": (("--late", "run"), "newoldtext"), "reject": (("--late", "reject"), "new")}
         old = self.leave_releases(*cases)
         for topic, (options, _) in cases.items():
-            self.watch(b, topic, f'cat $P2POS_MSG_FILE >>{b.dir}/{topic}', *options)
+            self.watch(b, topic, f'cat $P2POS_MSG_FILE >>{b.dir}/{topic}', *options, prefix=f"exec 2>{b.dir}/{topic}.err;")
             self.command(topic, b.peer_id, "--file", self.write("new", b"new"))
         c.start()
         for topic, (_, ran) in cases.items():
@@ -45,6 +45,7 @@ class Absent(HandlerCase):
             self.assertEqual((b.dir / topic).read_text(), ran)
         wait_until("the sender knows", lambda: [c.json("msg", "show", m)["message"].get("command", {}).get("state") for m in old]
                    == ["rejected", "done", "rejected"])
+        self.assertIn("runs after a newer one", (b.dir / "default.err").read_text())
         self.assertIn("superseded", b.log())
         self.assertEqual(a.ctl("msg", "watch", "--exec", "true", "--late", "maybe", check=False).code, 64)
 

@@ -140,6 +140,20 @@ class Stop(Base):
 
 
 @long_test
+class CutOff(Base):
+    def test_a_signed_command_starts_when_the_quorum_returns(self) -> None:
+        a, b, c = self.cluster
+        sent, = self.send("job", "x", b, more=("--wait", "delivered", "--admin-key", self.cluster.admin_key))
+        log = self.write("watch.log", b"")
+        a.stop()
+        c.stop()
+        self.watch(b, "job", "true", "--from", "admins", prefix=f"exec 2>{log};")
+        wait_until("it says why it waits", lambda: "waits for quorum" in log.read_text())
+        c.start()
+        self.wait_state(b, sent, "done")
+
+
+@long_test
 @needs("mounts")
 class FullDisk(Base):
     @classmethod
