@@ -408,12 +408,12 @@ int handler_run(const struct handler_opts *o, struct handler_output *output)
 /* systemctl also exits with 1 in harmless states such as `degraded`. */
 bool handler_is_machine_stopping(void)
 {
+	static const char state_script[] = "exec systemctl is-system-running";
 	struct child child = CHILD_INIT;
 
 	if (!getenv("INVOCATION_ID"))
 		return false; /* we do not run in a unit */
-	child_start(
-		&child, &(struct child_opts){.shell = "exec systemctl is-system-running", .timeout_ms = SYSTEMD_MS});
+	child_start(&child, &(struct child_opts){.shell = state_script, .timeout_ms = SYSTEMD_MS});
 	child_wait(&child);
 	return strcmp(child.result.output, "stopping\n") == 0;
 }
