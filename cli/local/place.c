@@ -265,14 +265,19 @@ int place_extend_config(struct cli *c, const struct place *p, json_t *take_confi
 	if (!json_is_object(kept) || json_object_get(kept, "system_pubkey")) {
 		keep_proxy(kept, take_config);
 		json_decref(kept);
-		return place_write_config(c, p, take_config);
+		kept = take_config;
+	} else {
+		/* The cluster knows this node by the key in node.key, and an earlier proof is of another cluster. */
+		(void)json_object_del(kept, "node_private_key");
+		(void)json_object_del(kept, "admin_proof");
+		(void)json_object_update_recursive(kept, take_config);
+		json_decref(take_config);
 	}
-	/* The cluster knows this node by the key in node.key, and an earlier proof is of another cluster. */
-	(void)json_object_del(kept, "node_private_key");
-	(void)json_object_del(kept, "admin_proof");
-	(void)json_object_update_recursive(kept, take_config);
-	json_decref(take_config);
-	return place_write_config(c, p, kept);
+	code = place_set_announce(c, kept);
+	if (!code)
+		code = place_write_config(c, p, json_incref(kept));
+	json_decref(kept);
+	return code;
 }
 
 /* Returns the port of an `announce` entry that has none, as the daemon chooses it. */
@@ -292,9 +297,49 @@ static void append_to_key(json_t *config, const char *key, const char *text)
 	json_array_append_new(json_object_get(config, key), json_string(text));
 }
 
+/* Valid addresses can still be too many, or conflict with another key. */
+static int check_announce(struct cli *c, const json_t *config)
+{
+	struct config *cfg = xcalloc(1, sizeof(*cfg));
+	struct config_report *report = xcalloc(1, sizeof(*report));
+	char *text = json_dumps(config, 0);
+	const struct config_fault *f = config_parse(bytes_str(text), cfg, report) ? config_first_error(report) : NULL;
+	int code = 0;
+
+	if (f && strstr(f->pointer, "/announce") == f->pointer)
+		code = out_fail(c, CLI_USAGE, NULL, "--announce: %s", f->message);
+	config_deinit(cfg);
+	free(cfg);
+	free(report);
+	free(text);
+	return code;
+}
+
+int place_set_announce(struct cli *c, json_t *config)
+{
+	char text[MADDR_TEXT_MAX + 1];
+	struct endpoint_addrs addrs;
+	const char *v;
+
+	if (!cli_given(c, "announce"))
+		return 0;
+	(void)json_object_del(config, "announce");
+	for (int i = 0; (v = cli_value_at(c, "announce", i)); i++) {
+		const char *problem = endpoint_parse_node(bytes_str(v), find_listen_port(config), &addrs);
+
+		if (!problem && v[0] != '/') /* of a multiaddr, the daemon only warns */
+			problem = maddr_fault(&addrs.at[0]);
+		if (problem)
+			return out_fail(c, CLI_USAGE, "use an address such as 192.0.2.7 or vm.example.org:4100",
+				"--announce: '%s' %s", v, problem);
+		for (size_t k = 0; k < addrs.count; k++)
+			append_to_key(config, "announce", maddr_text(&addrs.at[k], text));
+	}
+	return check_announce(c, config);
+}
+
 int place_add_addresses(struct cli *c, json_t *config)
 {
-	struct endpoint_addrs addrs;
 	struct maddr_ip ip[2];
 	const char *v;
 
@@ -304,33 +349,25 @@ int place_add_addresses(struct cli *c, json_t *config)
 				"--listen: '%s' is not a valid address", v);
 		append_to_key(config, "listen", v);
 	}
-	for (int i = 0; (v = cli_value_at(c, "announce", i)); i++) {
-		const char *problem = endpoint_parse_node(bytes_str(v), find_listen_port(config), &addrs);
-
-		if (!problem && v[0] != '/') /* of a multiaddr, the daemon only warns */
-			problem = maddr_fault(&addrs.at[0]);
-		if (problem)
-			return out_fail(c, CLI_USAGE, "use an address such as 192.0.2.7 or vm.example.org:4100",
-				"--announce: '%s' %s", v, problem);
-		append_to_key(config, "announce", v);
-	}
-	return 0;
+	return place_set_announce(c, config);
 }
 
-int place_update_announce(struct cli *c, const struct place *p, json_t *addresses, bool *changed)
+int place_update_announce(struct cli *c, const struct place *p, bool *changed)
 {
-	json_t *announce = json_object_get(addresses, "announce"), *config = NULL;
-	int code = announce ? place_read_config(c, p, &config) : 0;
+	json_t *old = NULL;
+	int code = place_read_config(c, p, &old);
+	json_t *config = json_copy(old);
 
-	if (!config || json_equal(announce, json_object_get(config, "announce"))) {
-		json_decref(config);
-		return code;
+	if (config)
+		code = place_set_announce(c, config);
+	if (!code && config && !json_equal(old, config)) {
+		*changed = true;
+		code = place_write_config(c, p, json_incref(config));
+		if (!code)
+			out_note(c, "The announced address has changed. If the node is running: p2posctl node reload");
 	}
-	json_object_set(config, "announce", announce);
-	*changed = true;
-	code = place_write_config(c, p, config);
-	if (!code)
-		out_note(c, "The announced address has changed. If the node is running: p2posctl node reload");
+	json_decref(old);
+	json_decref(config);
 	return code;
 }
 

@@ -75,8 +75,12 @@ int place_hand_over(struct cli *c, const struct place *p, const char *path);
 /* Adds --listen and --announce to a configuration. 0 or the exit code. */
 int place_add_addresses(struct cli *c, json_t *config);
 
-/* Applies the `announce` of `addresses`, if any, to a node that is already set up. Sets `*changed` if that is new. */
-int place_update_announce(struct cli *c, const struct place *p, json_t *addresses, bool *changed);
+/* Sets `announce` from --announce, if given, as multiaddrs, which earlier releases need. The default port is that of
+ * `listen`, so call it again after merging `config` with a file. Returns 0 or the exit code. */
+int place_set_announce(struct cli *c, json_t *config);
+
+/* Applies --announce, if given, to a node that is already set up. Sets `*changed` if that is new. */
+int place_update_announce(struct cli *c, const struct place *p, bool *changed);
 
 /* Returns the widest reach in an array of multiaddrs, or of objects with an "address". IPv6 does not count, because
  * many homes lack it, and a server with public IPv6 is often behind NAT for IPv4. */

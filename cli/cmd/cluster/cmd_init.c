@@ -368,7 +368,7 @@ static int found(struct cli *c, struct founding *f)
 	if (done) {
 		code = find_again(c, f);
 		if (!code)
-			code = place_update_announce(c, &f->place, f->addresses, &changed);
+			code = place_update_announce(c, &f->place, &changed);
 	} else {
 		code = make_keys(c, f);
 		if (!code && may_replace_cluster(f))
@@ -438,6 +438,8 @@ static int set_up_standalone(struct cli *c, struct founding *f)
 	json_t *next = config ? json_copy(config) : json_object();
 
 	(void)json_object_update(next, f->addresses);
+	if (!code)
+		code = place_set_announce(c, next);
 	changed = !json_equal(config, next);
 	json_decref(config);
 	if (!code && has_cluster)

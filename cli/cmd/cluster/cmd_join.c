@@ -363,7 +363,7 @@ static int write_files(struct cli *c, const struct place *p, const struct join_t
 	} else {
 		code = learn(c, p, t, w->proxy, ret_changed);
 		if (!code)
-			code = place_update_announce(c, p, w->addresses, ret_changed);
+			code = place_update_announce(c, p, ret_changed);
 	}
 	if (!code && t->is_invitation)
 		code = leave_invitation(c, p, t, ret_id);

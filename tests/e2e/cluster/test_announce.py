@@ -9,7 +9,7 @@ from lib.advice import Console, find_hint, runs
 from lib.name_server import TXT, WORKING, A, NameServer
 from lib.namespaces import run_ip
 from lib.nat import INSIDE, PORT, World, connections
-from p2pos import PATIENCE, Cluster, Node, long_test, run, wait_until
+from p2pos import PATIENCE, Cluster, Node, ctl, long_test, run, wait_until
 
 PUBLIC, PRIVATE = "45.9.1.1", f"{INSIDE}.2"
 RECORDS = ("_dnsaddr.demo.test", TXT)
@@ -168,6 +168,22 @@ class Forwarded(unittest.TestCase):
 
 
 class TypedAddresses(unittest.TestCase):
+    def test_announce_is_stored_as_multiaddrs_with_the_port_of_the_file(self):
+        with Cluster(3) as c:
+            commands = (["init", "--cluster", "demo", "--out", c[0].dir / "admin"], ["join", c[0].init()["join"]], ["init", "--no-cluster"])
+            for node, command in zip(c, commands, strict=True):
+                if node is not c[0]:
+                    ctl("init", "--no-cluster", "--data-dir", node.dir, "--listen", node.listen)
+                announce = (*command, "--data-dir", node.dir, "--announce")
+                ctl(*announce, "127.0.0.7")
+                stored = [f"/ip4/127.0.0.7/udp/{node.port}/quic-v1", f"/ip4/127.0.0.7/tcp/{node.port}"]
+                self.assertEqual(node.config["announce"], stored)
+                node.configure(listen=["127.0.0.1:0"])
+                self.assertIn("needs a port", ctl(*announce, "127.0.0.8", check=False).err)
+                node.configure(proxy={"url": "socks5h://127.0.0.1:1", "hide_addresses": True})
+                self.assertIn("must be empty", ctl(*announce, "127.0.0.8:4100", check=False).err)
+                self.assertEqual(node.config["announce"], stored)
+
     def test_commands_accept_a_host_and_port(self):
         with Cluster(2) as c:
             first, second = c
