@@ -15,6 +15,7 @@ struct doctor {
 	struct cli *c;
 	bool is_first;       /* --first-node: what others will rely on has to be there */
 	bool has_daemon;
+	bool is_isolated;             /* there are other members, and none is online */
 	char *config_path, *data_dir; /* owned */
 	bool has_config;
 	struct config *config; /* owned; valid when has_config */

@@ -291,6 +291,7 @@ static bool knows_public_ipv4(const json_t *addresses)
 static bool warn_of_stale_records(
 	struct doctor *d, const json_t *n, const json_t *addresses, const char *peer_id, const char *add)
 {
+	bool is_behind_nat = strcmp(out_text(addresses, "network_mode"), "public") != 0;
 	bool has_warned = false;
 	struct maddr_ip ip;
 	const json_t *r;
@@ -298,16 +299,25 @@ static bool warn_of_stale_records(
 
 	json_array_foreach (json_object_get(n, "records"), i, r) {
 		const char *address = out_text(r, "address"), *end = strstr(address, "/p2p/");
+		int len = (int)(end ? (size_t)(end - address) : strlen(address));
+		bool is_public;
 
 		if (!addresses || !strstr(out_text(r, "text"), peer_id) ||
-			!read_maddr_ip(json_object_get(r, "address"), &ip) || has_address(addresses, &ip))
+			!read_maddr_ip(json_object_get(r, "address"), &ip))
 			continue;
-		if (ip.family == 4 && maddr_ip_reach(&ip) == MADDR_REACH_PUBLIC && !knows_public_ipv4(addresses))
+		is_public = ip.family == 4 && maddr_ip_reach(&ip) == MADDR_REACH_PUBLIC;
+		if (!has_address(addresses, &ip) && (!is_public || knows_public_ipv4(addresses)))
+			doctor_say(d, DOCTOR_WARN, "dns", *add ? add : NULL,
+				"_dnsaddr.%s lists this node at %.*s, which it neither listens on nor announces; "
+				"delete that record unless the address is forwarded to this node",
+				out_text(n, "name"), len, address);
+		else if (is_public && d->is_isolated && (is_behind_nat || !has_address(addresses, &ip)))
+			doctor_say(d, DOCTOR_WARN, "dns", NULL,
+				"_dnsaddr.%s lists this node at %.*s, but no other member is connected; "
+				"its public address may have changed",
+				out_text(n, "name"), len, address);
+		else
 			continue;
-		doctor_say(d, DOCTOR_WARN, "dns", *add ? add : NULL,
-			"_dnsaddr.%s lists this node at %.*s, which it neither listens on nor announces; delete that "
-			"record unless the address is forwarded to this node",
-			out_text(n, "name"), (int)(end ? (size_t)(end - address) : strlen(address)), address);
 		has_warned = true;
 	}
 	return has_warned;
@@ -545,6 +555,7 @@ void doctor_ask_node(struct doctor *d)
 	judge_autotls(d, json_object_get(status, "autotls"));
 	ask_clocks(d, &view.members);
 	ask_descriptors(d);
+	d->is_isolated = view.member_count > 1 && view.online_count <= 1;
 	ask_dns(d, addresses, view.peer_id);
 	ask_ports(d, status, addresses);
 	view_status_deinit(&view);

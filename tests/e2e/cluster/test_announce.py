@@ -159,6 +159,14 @@ class Forwarded(unittest.TestCase):
         wait_until("the homes are connected directly", lambda: connections(one).get(two.peer_id, "relay") != "relay")
         self.assertRegex(self.check_dns(), "^dns ok ")
 
+        for node in self.cluster:
+            node.stop()
+        self.records[RECORDS] = f"dnsaddr=/ip4/45.9.1.2/tcp/4100/p2p/{self.first.peer_id}"  # its former address
+        self.first.start()
+        for announce in ("[]", '["45.9.1.2"]'):
+            self.first.ctl("config", "set", "announce", announce)
+            self.assertRegex(self.check_dns(), "^dns warn .* at /ip4/45.9.1.2/.* no other member is connected")
+
     @long_test
     def test_two_homes_meet_at_an_announced_ip_address(self):
         self.connect_two_homes(PUBLIC)
