@@ -65,14 +65,14 @@ static void half_open_over(struct swarm_entry *e)
 		e->birth.on_half_open_over(e->birth.arg, e->id);
 }
 
-/* The peer is told that it is not wanted; what it learns is no more than that. */
+/* The peer learns only that it is not wanted, or that this node is shutting down. */
 static void refuse(struct swarm_entry *e, const char *why)
 {
 	e->swarm->stats.judged_out++;
 	e->is_ours = true;
 	e->refusal = why;
 	e->close_by = mono_add_ms(e->proven_at, SWARM_CLOSE_MS);
-	conn_close(e->conn, "gated", e->proven_at);
+	conn_close(e->conn, strcmp(why, "shutdown") == 0 ? why : "gated", e->proven_at);
 }
 
 /* How many watches hear of it. */

@@ -104,6 +104,7 @@ struct peer {
 	mono_t marked_at; /* last CORE_STORE_MARK; MONO_ZERO = never */
 
 	mono_t restart_at;                 /* when it last announced a restart; MONO_ZERO = never */
+	mono_t restart_until;              /* when the grace period of that restart ends */
 	struct indirect_probing *indirect; /* owned; NULL while it can be reached directly */
 	mono_t path_lost_at;               /* when its connection last failed (neighbours.c); MONO_ZERO = never */
 	struct own_gap gap;

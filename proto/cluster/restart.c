@@ -50,8 +50,9 @@ int core_restart_in(struct core *c, uint64_t conn, struct bytes json, wall_t wal
 		return err;
 	l->peer->restart_at = now;
 	/* It may have been long on its way. */
-	detector_note_restart(&l->peer->liveness,
-		mono_add_ms(peer_clock_to_mono(&l->peer->clock, n.ts, wall, now), ms < c->dead_ms ? ms : c->dead_ms));
+	l->peer->restart_until =
+		mono_add_ms(peer_clock_to_mono(&l->peer->clock, n.ts, wall, now), ms < c->dead_ms ? ms : c->dead_ms);
+	detector_note_restart(&l->peer->liveness, l->peer->restart_until);
 	core_settle(c, wall, now);
 	return 0;
 }

@@ -133,8 +133,13 @@ static bool has_refused_own_dial(const struct link *l)
  * after each handshake. */
 void snapshots_note_close(struct core *c, struct link *l, mono_t now)
 {
+	bool is_refusal = l->peer->down_reason == CLOSE_REMOTE_SHUTDOWN || l->peer->down_reason == CLOSE_REMOTE_GATED;
+
 	catch_up_note_close(c, l, now);
-	if (has_refused_own_dial(l))
+	/* The handshake has ended the grace period of a restart, but the process was still stopping. */
+	if (is_refusal && !l->has_instance && mono_before(now, l->peer->restart_until))
+		detector_note_restart(&l->peer->liveness, l->peer->restart_until);
+	else if (has_refused_own_dial(l))
 		mark_excluding(c, l, now);
 	if (timer_is_armed(&l->exclusion_timer) && spread_status(&l->spread).may_exclude_us &&
 		!spread_has_current(&c->spread, &l->spread))

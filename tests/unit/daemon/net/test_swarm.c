@@ -93,6 +93,11 @@ static void a_refused_peer_gets_no_stream_and_hears_that_it_is_not_wanted(void *
 	swarm_stats(b.swarm, &st);
 	assert_int_equal(st.judged_out, 1);
 	assert_int_equal(st.half_open, 0);
+
+	b.refuse_with = "shutdown";
+	node_dial(&a, &to, NULL, &o);
+	turn_until(l, o.is_done && b.refusals == 2 && a.gones == 2);
+	assert_string_equal(a.last_why, "remote_shutdown");
 }
 
 static void a_dialer_that_refuses_says_so_in_its_result(void **state)

@@ -123,10 +123,35 @@ static void a_restarted_node_counts_only_itself(void **state)
 	snapshot_deinit(&s);
 }
 
+static void a_refusal_by_the_stopping_process_keeps_the_grace_period(void **state)
+{
+	static const char *const reasons[] = {"remote_gated", "remote_shutdown"};
+	struct rig r;
+
+	(void)state;
+	for (size_t i = 0; i < 2; i++) {
+		rig_begin(&r, 3);
+		(void)rig_up(&r, 1, FRIEND);
+		assert_ok(tell(&r, 1, FRIEND));
+		core_conn_down(r.c, 1, CORE_DOWN_REMOTE, "remote_shutdown", r.wall, r.now);
+		rig_pass(&r, 100);
+		(void)rig_up(&r, 2, FRIEND);
+		core_conn_down(r.c, 2, CORE_DOWN_REMOTE, reasons[i], r.wall, r.now);
+		rig_pass(&r, 3899);
+		assert_int_equal(online(&r), 2);
+		rig_pass(&r, 1);
+		assert_int_equal(online(&r), 1);
+		(void)rig_up(&r, 3, FRIEND); /* an excluded member would also need a heartbeat */
+		assert_int_equal(online(&r), 2);
+		rig_end(&r);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_announced_restart_has_a_grace_period),
+		cmocka_unit_test(a_refusal_by_the_stopping_process_keeps_the_grace_period),
 		cmocka_unit_test(one_restart_notice_per_minute_is_accepted),
 		cmocka_unit_test(restart_notices_pass_only_between_members),
 		cmocka_unit_test(a_restart_is_announced_to_members_that_support_it),
