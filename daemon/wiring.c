@@ -121,11 +121,13 @@ static bool expects(void *arg, const struct swarm_conn *c, struct swarm_grant *r
 
 /* With relay.via, the cluster's relays let their clients call this node, too (wiring_relay.c). That must open it
  * to its contacts only, on every relay. A node that asks to join can ask the cluster's relay, which is a member.
- * After `contact invite`, an unknown peer may be the invited one. */
+ * After `contact invite`, an unknown peer may be the invited one. A removed voter may still be needed. */
 bool node_refuses_stranger(const struct node *n, const struct swarm_conn *c)
 {
 	struct peer_id relay;
 
+	if (n->leases && lease_drive_serves(n->leases, &c->peer))
+		return false;
 	return n->config->relay.via_count > 0 && !invitations_get(n->invitations) && c->side == CONN_LISTENER &&
 	       maddr_split_circuit(&c->remote, NULL, &relay);
 }

@@ -208,6 +208,24 @@ class Limits(unittest.TestCase):
         address = f"{relay.addr}/p2p-circuit/p2p/{member.peer_id}"
         self.assert_only_a_contact_gets_through(address)
 
+    def test_a_removed_voter_that_is_still_needed_connects_through_a_relay(self) -> None:
+        member, removed = self.cluster
+        relay = start_home(self.homes, relay={"clients": 4})
+        wait_until("both vote", lambda: all(len((s := node.status()["lease_status"])["voters"]) == 2 and s["phase"] == "agreed"
+                                            for node in self.cluster))
+        draft = member.ctl("member", "plan", "--remove", removed.peer_id).out
+        signed = ctl("member", "sign", "-", "--admin-key", self.cluster.admin_key, "--yes", stdin=draft).out
+        removed.stop()
+        ctl("member", "publish", "-", "--to", member.addr, "--force", stdin=signed)
+        member.stop()
+        for node in self.cluster:  # on new ports, only the relay connects them
+            node.configure(listen=["127.0.0.1:0"], relay={"via": [relay.addr]})
+        member.start()
+        removed.configure(init_connections=[{"type": "multiaddr", "address": wait_for_relayed_address(member)}])
+        self.assertEqual(len(member.status()["lease_status"]["voters"]), 2)
+        removed.start()
+        wait_until("the removal is complete", lambda: len(member.status()["lease_status"]["voters"]) == 1)
+
     def test_a_client_cannot_call_a_member_that_has_named_no_relay(self) -> None:
         relay = self.relay
         relay.ctl("config", "set", "relay.clients", "4")
