@@ -355,7 +355,7 @@ class Straight(unittest.TestCase):
             review = ctl("--json", *nowhere, "member", "diff", draft).json
             self.assertEqual((review["added"], review["removed"], review["quorum"]), ([new], [], {"before": 2, "after": 2}))
             signed.write_text(ctl(*nowhere, "member", "sign", draft, "--admin-key", f"@{admin}/admin.key").out)
-            a = ctl("--json", *nowhere, "member", "publish", f"@{signed}", "--to", c[1].addr).json
+            a = ctl("--json", *nowhere, "member", "publish", f"@{signed}", "--to", f"{c[1].peer_id}@{c[1].listen}").json
             self.assertEqual((a["changed"], a["applied"], [x["peer_id"] for x in a["pushed"]]), (True, True, [c[1].peer_id]))
             for x in c:
                 wait_until(f"{x.name} has it", lambda x=x: len(x.members()) == 3)

@@ -28,7 +28,7 @@ class Perf(unittest.TestCase):
 
     def test_members_measure_each_other(self):
         self.assertIn(PERF, self.speaks(self.a, self.b))
-        for target in (self.b.peer_id, self.b.addr):
+        for target in (self.b.peer_id, self.b.addr, f"{self.b.peer_id}@{self.b.listen}"):
             r = self.a.json("peer", "perf", target, "--up", "3MiB", "--down", "5000000")
             self.assertEqual((r["streams"], r["up_bytes"], r["down_bytes"]), (1, 3 << 20, 5000000))
             self.assertEqual(r["peer_id"], self.b.peer_id)
