@@ -10,14 +10,15 @@
 #define BATCH_BYTES     ((int64_t)16 << 20) /* read or deleted in one transaction */
 #define BATCH_DELETIONS 1000
 
-/* `classified` is the highest classified number. It can fall, because SQLite reuses the numbers of the last rows.
- * `warned` is the start of the warning, or 0. */
+/* `classified` is the highest classified number. It can fall, because earlier releases reuse the numbers of the last
+ * rows. `deleted` is the highest number that was deleted. `warned` is the start of the warning, or 0. */
 const char msgdb_history_schema[] =
-	"BEGIN;CREATE TABLE history(classified INTEGER NOT NULL,bytes INTEGER NOT NULL,warned INTEGER NOT NULL);"
-	"INSERT INTO history VALUES(0,0,0);CREATE TABLE transient(number INTEGER PRIMARY KEY);"
+	"BEGIN;CREATE TABLE history(classified INTEGER NOT NULL,bytes INTEGER NOT NULL,warned INTEGER NOT NULL,"
+	"deleted INTEGER NOT NULL);INSERT INTO history VALUES(0,0,0,0);"
+	"CREATE TABLE transient(number INTEGER PRIMARY KEY);"
 	"CREATE TRIGGER history_deleted AFTER DELETE ON messages BEGIN UPDATE history SET "
 	"bytes=bytes-(old.number<=classified AND old.number NOT IN transient)*(old.size+" ROW_BYTES "),"
-	"classified=min(classified,coalesce((SELECT max(number) FROM messages),0));"
+	"deleted=max(deleted,old.number),classified=min(classified,coalesce((SELECT max(number) FROM messages),0));"
 	"DELETE FROM transient WHERE number=old.number;END;COMMIT";
 
 /* Whether a row must stay at the time ?2: it is undelivered or unread, or a waiting command may need its file. */

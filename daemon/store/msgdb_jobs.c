@@ -175,19 +175,19 @@ static int load_backlogs(struct msgdb_conn *db)
 	return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
-static int read_version(struct msgdb_conn *db, int *ret)
+int msgdb_read_integer(struct msgdb_conn *db, const char *query, int64_t *ret)
 {
 	sqlite3_stmt *row;
-	int rc = sqlite3_prepare_v2(db->handle, "PRAGMA user_version", -1, &row, NULL);
+	int rc = sqlite3_prepare_v2(db->handle, query, -1, &row, NULL);
 
 	if (rc == SQLITE_OK && (rc = sqlite3_step(row)) == SQLITE_ROW)
-		*ret = sqlite3_column_int(row, 0);
+		*ret = sqlite3_column_int64(row, 0);
 	sqlite3_finalize(row);
 	return rc == SQLITE_ROW ? SQLITE_OK : rc;
 }
 
 /* The upgrade is one transaction, so an interrupted one starts again. */
-static int upgrade_schema(struct msgdb_conn *db, int version)
+static int upgrade_schema(struct msgdb_conn *db, int64_t version)
 {
 	int rc = exec(db, "BEGIN");
 
@@ -222,7 +222,7 @@ static int try_open(struct msgdb_conn *db, const char *path)
 {
 	char settings[256];
 	bool has_crashed = has_log(path);
-	int version = 0;
+	int64_t version = 0;
 	int rc = sqlite3_open_v2(
 		path, &db->handle, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, NULL);
 
@@ -235,7 +235,7 @@ static int try_open(struct msgdb_conn *db, const char *path)
 	if (rc == SQLITE_OK)
 		rc = exec(db, settings);
 	if (rc == SQLITE_OK)
-		rc = read_version(db, &version);
+		rc = msgdb_read_integer(db, "PRAGMA user_version", &version);
 	if (rc == SQLITE_OK && version > SCHEMA_VERSION)
 		rc = SQLITE_CANTOPEN; /* written by a newer release; leave it untouched */
 	else if (rc == SQLITE_OK && version < SCHEMA_VERSION)
@@ -255,6 +255,10 @@ static int try_open(struct msgdb_conn *db, const char *path)
 			"ALTER TABLE messages ADD COLUMN extra_results INTEGER");
 	if (rc == SQLITE_OK)
 		rc = add_columns(db, "SELECT bytes FROM history", msgdb_history_schema);
+	if (rc == SQLITE_OK)
+		rc = msgdb_read_integer(db,
+			"SELECT max(deleted,coalesce((SELECT max(number) FROM messages),0)) FROM history",
+			&db->last_number);
 	for (size_t i = 0; i < MSGDB_STATEMENT_COUNT && rc == SQLITE_OK; i++)
 		rc = sqlite3_prepare_v3(db->handle, sql[i], -1, SQLITE_PREPARE_PERSISTENT, &db->statements[i], NULL);
 	if (rc == SQLITE_OK)

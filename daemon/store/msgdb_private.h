@@ -123,9 +123,9 @@ struct msgdb_peer {
 	"WHERE changed<CASE out WHEN 1 THEN ?1 ELSE ?2 END AND (state>2 OR (out=1 AND state=2)))"
 
 #define MSGDB_PUT_ROWS    8 /* of one statement */
-#define MSGDB_PUT_COLUMNS 12
-#define MSGDB_PUT_INTO    "INTO messages(id,out,peer,state,at,expires,changed,topic,size,raw,grp,sent) VALUES"
-#define MSGDB_PUT_ROW     "(?,?,?,?,?,?,?,?,?,?,?,?)"
+#define MSGDB_PUT_COLUMNS 13
+#define MSGDB_PUT_INTO    "INTO messages(number,id,out,peer,state,at,expires,changed,topic,size,raw,grp,sent) VALUES"
+#define MSGDB_PUT_ROW     "(?,?,?,?,?,?,?,?,?,?,?,?,?)"
 
 #define MSGDB_STATEMENTS(X)                                                                                            \
 	X(BEGIN, "BEGIN")                                                                                              \
@@ -231,6 +231,7 @@ struct msgdb_conn {
 	bool has_deleted_secret;            /* since the last erasure */
 	bool must_erase;                    /* deleted copies or secrets may remain in the files */
 	mono_t erased_at;
+	int64_t last_number; /* the highest that any message has had */
 	int64_t trimmed_to; /* the number after which msgdb_trim_history() continues */
 };
 
@@ -250,6 +251,8 @@ void msgdb_bind_bytes(sqlite3_stmt *st, int i, struct bytes b);
 sqlite3_stmt *msgdb_get_statement(struct msgdb_conn *db, enum msgdb_statement id);
 /* Runs a query and reports whether it has a row. */
 int msgdb_has_row(sqlite3_stmt *st, bool *ret);
+/* Runs a query that has one row, and gets its first column. */
+int msgdb_read_integer(struct msgdb_conn *db, const char *query, int64_t *ret);
 /* Runs a statement that has no rows. */
 int msgdb_execute(sqlite3_stmt *st);
 

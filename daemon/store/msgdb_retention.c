@@ -8,15 +8,11 @@
 /* Returns true if the used pages of the database exceed `bytes`. */
 static bool exceeds_size(struct msgdb_conn *db, int64_t bytes)
 {
-	sqlite3_stmt *row;
-	bool ret = false;
+	static const char sql[] = "SELECT (page_count-freelist_count)*page_size "
+				  "FROM pragma_page_count,pragma_freelist_count,pragma_page_size";
+	int64_t used = 0;
 
-	if (sqlite3_prepare_v2(db->handle,
-		    "SELECT (page_count-freelist_count)*page_size FROM pragma_page_count,pragma_freelist_count,pragma_page_size",
-		    -1, &row, NULL) == SQLITE_OK)
-		ret = sqlite3_step(row) == SQLITE_ROW && sqlite3_column_int64(row, 0) > bytes;
-	sqlite3_finalize(row);
-	return ret;
+	return msgdb_read_integer(db, sql, &used) == SQLITE_OK && used > bytes;
 }
 
 /* Binds the parameters of MSGDB_OLD_ROWS. */

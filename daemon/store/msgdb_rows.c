@@ -81,8 +81,9 @@ static bool is_large(const struct msgdb_job *j)
 	return j->bytes.len >= MSGDB_LARGE_BYTES;
 }
 
-static void bind_new(sqlite3_stmt *st, int at, const struct msgdb_job *j)
+static void bind_new(sqlite3_stmt *st, int at, int64_t number, const struct msgdb_job *j)
 {
+	(void)sqlite3_bind_int64(st, ++at, number);
 	msgdb_bind_bytes(st, ++at, bytes_of(j->mark.id.at, sizeof(j->mark.id.at)));
 	(void)sqlite3_bind_int(st, ++at, j->mark.is_out);
 	msgdb_bind_bytes(st, ++at, peer_id_bytes(&j->peer));
@@ -101,8 +102,9 @@ static void bind_new(sqlite3_stmt *st, int at, const struct msgdb_job *j)
 }
 
 /* Caches an inserted row, and stores the body of a large message. */
-static int finish_insert(struct msgdb_conn *db, struct msgdb_job *j, int64_t number)
+static int finish_insert(struct msgdb_conn *db, struct msgdb_job *j)
 {
+	const int64_t number = ++db->last_number;
 	sqlite3_stmt *st = db->statements[MSGDB_SQL_PUT_BODY];
 
 	if (!db->row_cache)
@@ -128,10 +130,10 @@ static int put_one(struct msgdb_conn *db, struct msgdb_job *j)
 	sqlite3_stmt *st = db->statements[MSGDB_SQL_PUT];
 	int rc;
 
-	bind_new(st, 0, j);
+	bind_new(st, 0, db->last_number + 1, j);
 	rc = msgdb_execute(st);
 	if (rc == SQLITE_OK && sqlite3_changes(db->handle) > 0)
-		return finish_insert(db, j, sqlite3_last_insert_rowid(db->handle));
+		return finish_insert(db, j);
 	if (rc == SQLITE_OK)
 		count_new_message(db, j, -1); /* a duplicate */
 	return rc;
@@ -141,19 +143,17 @@ static int put_one(struct msgdb_conn *db, struct msgdb_job *j)
 static int put_several(struct msgdb_conn *db, size_t *ret_count)
 {
 	sqlite3_stmt *st = db->statements[MSGDB_SQL_PUT_SEVERAL];
-	int64_t last;
 	int rc;
 
 	for (size_t i = 0; i < MSGDB_PUT_ROWS; i++)
-		bind_new(st, (int)(i * MSGDB_PUT_COLUMNS), db->inserts[i]);
+		bind_new(st, (int)(i * MSGDB_PUT_COLUMNS), db->last_number + 1 + (int64_t)i, db->inserts[i]);
 	rc = msgdb_execute(st);
 	if (rc != SQLITE_OK && (rc & 0xff) != SQLITE_CONSTRAINT)
 		return rc;
 	*ret_count = (size_t)sqlite3_changes(db->handle);
-	last = sqlite3_last_insert_rowid(db->handle);
 	rc = SQLITE_OK;
 	for (size_t i = 0; i < *ret_count && rc == SQLITE_OK; i++)
-		rc = finish_insert(db, db->inserts[i], last - (int64_t)(*ret_count - 1 - i));
+		rc = finish_insert(db, db->inserts[i]);
 	return rc;
 }
 
