@@ -186,11 +186,20 @@ static int delete_oldest(struct msgdb_conn *db, struct msgdb_job *j, int64_t exc
 
 int msgdb_trim_history(struct msgdb_conn *db, struct msgdb_job *j)
 {
-	int64_t warned_ms = 0;
+	/* These cannot be deleted, so they must not displace the others. The queues limit them. */
+	static const char sql[] =
+		"SELECT total(size+" ROW_BYTES ") FROM (SELECT number,size FROM messages INDEXED BY "
+		"messages_unread WHERE out=0 AND state=2 AND " MSGDB_IS_CHAT " UNION ALL "
+		"SELECT number,size FROM messages WHERE out=1 AND state=0 UNION ALL "
+		"SELECT number,size FROM messages WHERE out=1 AND state=1) WHERE number NOT IN transient";
+	int64_t warned_ms = 0, unfinished_bytes = 0;
 	int rc = measure_history(db, j, &warned_ms);
+	const int64_t excess = j->history_bytes - get_allowed_bytes(j, warned_ms);
 
+	if (rc == SQLITE_OK && excess > 0)
+		rc = msgdb_read_integer(db, sql, &unfinished_bytes);
 	if (rc == SQLITE_OK)
-		rc = delete_oldest(db, j, j->history_bytes - get_allowed_bytes(j, warned_ms));
+		rc = delete_oldest(db, j, excess - unfinished_bytes);
 	return rc == SQLITE_OK ? measure_history(db, j, &warned_ms) : rc;
 }
 
