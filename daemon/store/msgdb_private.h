@@ -115,11 +115,11 @@ struct msgdb_peer {
 #define MSGDB_OPEN_COMMANDS                                                                                            \
 	"out=1 AND topic<>'' AND " MSGDB_UNRESERVED " AND (changed>?4-60000 OR (state=2 AND "                          \
 	"(expires>?4 OR changed>=?2) AND (settled IS NULL OR coalesce(command,0) IN (1,2,3,4,9))))"
-/* The finished messages among the ?3 oldest transient ones that last changed before ?1 (outgoing) or ?2 (others). */
+/* The finished messages among the ?3 transient ones after ?6 that last changed before ?1 (outgoing) or ?2. */
 #define MSGDB_OLD_ROWS                                                                                                 \
 	"number IN (SELECT number FROM (SELECT number,out,state,changed FROM transient CROSS JOIN messages "           \
-	"USING(number) "                                                                                               \
-	"WHERE NOT (out=1 AND state=4 AND changed>=?2) AND NOT (" MSGDB_OPEN_COMMANDS ") ORDER BY number LIMIT ?3) "   \
+	"USING(number) WHERE number>?6 "                                                                               \
+	"AND NOT (out=1 AND state=4 AND changed>=?2) AND NOT (" MSGDB_OPEN_COMMANDS ") ORDER BY number LIMIT ?3) "     \
 	"WHERE changed<CASE out WHEN 1 THEN ?1 ELSE ?2 END AND (state>2 OR (out=1 AND state=2)))"
 
 #define MSGDB_PUT_ROWS    8 /* of one statement */
@@ -178,6 +178,8 @@ struct msgdb_peer {
 	X(GET_RECORD, "SELECT value FROM records WHERE kind=?1 AND key=?2")                                            \
 	X(DELETE_RECORD, "DELETE FROM records WHERE kind=?1 AND key=?2")                                               \
 	X(LIST_RECORDS, "SELECT 0,0,0,0,0,0,value,0,0,0,0,0,0 FROM records WHERE kind=?1 ORDER BY key")                \
+	X(END_OF_OLD, "SELECT coalesce(max(number),0) FROM messages WHERE iif(out,at,coalesce(delivered,changed))<?2 " \
+		      "AND number=(SELECT number FROM transient WHERE number>?6 ORDER BY number LIMIT 1 OFFSET ?3-1)") \
 	X(DELETE_OLD, "DELETE FROM messages WHERE " MSGDB_OLD_ROWS)                                                    \
 	/* Until an incoming message expires, only its row or its tombstone prevents a replay. */                      \
 	X(ADD_TOMBSTONES, "INSERT OR REPLACE INTO tombstones(id,expires) SELECT id,min(expires,?5) FROM messages "     \
@@ -233,6 +235,7 @@ struct msgdb_conn {
 	mono_t erased_at;
 	int64_t last_number; /* the highest that any message has had */
 	int64_t trimmed_to; /* the number after which msgdb_trim_history() continues */
+	int64_t swept_to;   /* likewise, for the transient rows */
 };
 
 /* Runs `jobs` (struct msgdb_job) in one transaction and fills in their results. Returns 0, or the error with which

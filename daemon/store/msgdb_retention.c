@@ -16,12 +16,13 @@ static bool exceeds_size(struct msgdb_conn *db, int64_t bytes)
 }
 
 /* Binds the parameters of MSGDB_OLD_ROWS. */
-static void bind_old_rows(sqlite3_stmt *st, int64_t now_ms, bool large)
+static void bind_old_rows(const struct msgdb_conn *db, sqlite3_stmt *st, int64_t now_ms, bool large)
 {
 	(void)sqlite3_bind_int64(st, 1, now_ms - (large ? 0 : MSGDB_HISTORY_MS));
 	(void)sqlite3_bind_int64(st, 2, now_ms - (large ? MSGDB_HISTORY_MS_MIN : MSGDB_HISTORY_MS));
 	(void)sqlite3_bind_int(st, 3, large ? RETENTION_ROWS_MAX : RETENTION_ROWS);
 	(void)sqlite3_bind_int64(st, 4, now_ms);
+	(void)sqlite3_bind_int64(st, 6, db->swept_to);
 }
 
 /* Adds tombstones for the incoming messages that are about to be deleted, and deletes expired tombstones. The sender's
@@ -31,7 +32,7 @@ static int update_tombstones(struct msgdb_conn *db, struct msgdb_job *j, bool la
 	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_ADD_TOMBSTONES);
 	int rc;
 
-	bind_old_rows(st, j->now_ms, large);
+	bind_old_rows(db, st, j->now_ms, large);
 	(void)sqlite3_bind_int64(st, 5, j->now_ms + MESSAGE_LIFE_MS_MAX);
 	rc = msgdb_execute(st);
 	if (rc != SQLITE_OK)
@@ -45,6 +46,17 @@ static int update_tombstones(struct msgdb_conn *db, struct msgdb_job *j, bool la
 			       : rc;
 }
 
+/* If a whole batch of old rows must stay, such as unread ones, the next run looks past it. Otherwise it starts over. */
+static int advance_sweep(struct msgdb_conn *db, int64_t now_ms, bool large)
+{
+	sqlite3_stmt *row = msgdb_get_statement(db, MSGDB_SQL_END_OF_OLD);
+
+	bind_old_rows(db, row, now_ms, large);
+	if (sqlite3_step(row) == SQLITE_ROW)
+		db->swept_to = sqlite3_column_int64(row, 0);
+	return sqlite3_reset(row);
+}
+
 /* Deletes one batch of the oldest transient rows, and one of the surplus dead letters. */
 static int delete_old_rows(struct msgdb_conn *db, struct msgdb_job *j)
 {
@@ -54,9 +66,11 @@ static int delete_old_rows(struct msgdb_conn *db, struct msgdb_job *j)
 
 	if (rc != SQLITE_OK)
 		return rc;
-	bind_old_rows(st, j->now_ms, large);
+	bind_old_rows(db, st, j->now_ms, large);
 	rc = msgdb_execute(st);
 	j->result.more |= sqlite3_changes(db->handle) > 0;
+	if (rc == SQLITE_OK && sqlite3_changes(db->handle) == 0)
+		rc = advance_sweep(db, j->now_ms, large);
 	if (rc != SQLITE_OK)
 		return rc;
 	st = msgdb_get_statement(db, MSGDB_SQL_DELETE_OLD_DEAD);
