@@ -9,6 +9,7 @@
 #define ROW_BYTES       "320"               /* of the other columns and the indexes, rounded up */
 #define BATCH_BYTES     ((int64_t)16 << 20) /* read or deleted in one transaction */
 #define BATCH_DELETIONS 1000
+#define LOOKUP_ROWS     100 /* a search for a file's name counts as this many rows of a batch */
 
 /* `classified` is the highest classified number. It can fall, because earlier releases reuse the numbers of the last
  * rows. `deleted` is the highest number that was deleted. `warned` is the start of the warning, or 0. */
@@ -21,14 +22,18 @@ const char msgdb_history_schema[] =
 	"deleted=max(deleted,old.number),classified=min(classified,coalesce((SELECT max(number) FROM messages),0));"
 	"DELETE FROM transient WHERE number=old.number;END;COMMIT";
 
-/* Whether a row must stay at the time ?2: it is undelivered or unread, or a waiting command may need its file. */
+#define IS_RECENT_FILE "(out=0 AND topic='" FILE_TOPIC "' AND changed>=?2-2592000000)"
+_Static_assert(MSGDB_HISTORY_MS == 2592000000, "commands refer to the files of this period");
+#define MAY_STILL_RUN "out=0 AND topic>'' AND " MSGDB_UNRESERVED " AND expires>?2"
+/* Whether a row must stay at the time ?2: it is undelivered or unread, or a waiting or dead command may need it. */
 #define IS_IN_USE                                                                                                      \
-	"(state<2 OR (out=0 AND (state=2 OR (topic<>'' AND peer IN (SELECT peer FROM messages INDEXED BY "             \
-	"messages_unread WHERE out=0 AND state=2 AND topic>'' AND " MSGDB_UNRESERVED " AND expires>?2)))))"
+	"(state<2 OR (out=0 AND state=2) OR (" IS_RECENT_FILE " AND EXISTS (SELECT 1 FROM messages INDEXED BY "        \
+	"messages_unread WHERE state=2 AND " MAY_STILL_RUN " UNION ALL SELECT 1 FROM messages INDEXED BY "             \
+	"messages_dead WHERE state=4 AND " MAY_STILL_RUN ")))"
 #define SELECT_CANDIDATES                                                                                              \
 	"SELECT number,size+" ROW_BYTES ",iif(out,at,coalesce(delivered,changed)),changed,number IN transient,"        \
 	"iif(out=1 AND state=2 AND topic='" FILE_TOPIC "' AND expires>?2," MSGDB_RAW ",NULL)," IS_IN_USE               \
-	" FROM messages WHERE number>?1 AND "
+	",iif(" IS_RECENT_FILE "," MSGDB_RAW ",NULL) FROM messages WHERE number>?1 AND "
 enum {
 	CANDIDATE_NUMBER,
 	CANDIDATE_BYTES,
@@ -37,6 +42,7 @@ enum {
 	CANDIDATE_IS_TRANSIENT,
 	CANDIDATE_OPEN_OFFER, /* or a refusal, which has the same topic */
 	CANDIDATE_IS_IN_USE,
+	CANDIDATE_RECENT_FILE,
 };
 
 /* The work of one transaction, which is limited because deliveries wait for it. */
@@ -136,6 +142,24 @@ static bool is_in_use(sqlite3_stmt *row)
 	return parse_column(row, CANDIDATE_OPEN_OFFER, &m) && !m.is_reply;
 }
 
+/* Without this row, a later command that names its file could get an older one. If in doubt, it returns true. */
+static bool hides_older_file(struct msgdb_conn *db, sqlite3_stmt *row, int64_t now_ms, struct batch *b)
+{
+	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_OLDER_FILE);
+	char name[FILE_NAME_MAX + 1];
+	struct file_offer offer;
+	struct message m;
+	bool exists = false;
+
+	if (!parse_column(row, CANDIDATE_RECENT_FILE, &m) || file_offer_read(&m, &offer))
+		return false;
+	b->rows += LOOKUP_ROWS;
+	(void)sqlite3_bind_int64(st, 1, sqlite3_column_int64(row, CANDIDATE_NUMBER));
+	(void)sqlite3_bind_int64(st, 2, now_ms - MSGDB_HISTORY_MS);
+	msgdb_bind_bytes(st, 3, bytes_str(file_offer_inbox_name(&offer, name)));
+	return msgdb_has_row(st, &exists) != SQLITE_OK || exists;
+}
+
 static int delete_candidate(struct msgdb_conn *db, const struct msgdb_job *j, sqlite3_stmt *row, struct batch *b)
 {
 	const int64_t number = sqlite3_column_int64(row, CANDIDATE_NUMBER);
@@ -174,7 +198,9 @@ static int delete_oldest(struct msgdb_conn *db, struct msgdb_job *j, int64_t exc
 		b.rows++;
 		if (sqlite3_column_int(row, CANDIDATE_IS_TRANSIENT) || is_in_use(row))
 			continue;
-		if (needs_room || sqlite3_column_int64(row, CANDIDATE_CHANGED_MS) < cutoff_ms)
+		if (!needs_room && sqlite3_column_int64(row, CANDIDATE_CHANGED_MS) >= cutoff_ms)
+			continue;
+		if (!hides_older_file(db, row, j->now_ms, &b))
 			rc = delete_candidate(db, j, row, &b);
 	}
 	sqlite3_finalize(row);
@@ -225,7 +251,7 @@ int msgdb_delete_conversation_rows(struct msgdb_conn *db, struct msgdb_job *j)
 		b.rows++;
 		if (sqlite3_column_int64(row, CANDIDATE_STORED_MS) >= q->until_ms)
 			continue;
-		if (is_in_use(row))
+		if (is_in_use(row) || hides_older_file(db, row, j->now_ms, &b))
 			j->result.kept++;
 		else
 			rc = delete_candidate(db, j, row, &b);

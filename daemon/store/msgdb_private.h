@@ -186,6 +186,10 @@ struct msgdb_peer {
 			  "WHERE " MSGDB_OLD_ROWS " AND out=0 AND expires>?4")                                         \
 	X(ADD_TOMBSTONE, "INSERT OR REPLACE INTO tombstones(id,expires) SELECT id,min(expires,?2+?3) FROM messages "   \
 			 "WHERE number=?1 AND out=0 AND expires>?2")                                                   \
+	/* msg.start looks no further back. */                                                                         \
+	X(OLDER_FILE, "SELECT 1 FROM (SELECT number,out,changed,raw FROM messages WHERE topic='" FILE_TOPIC "' AND "   \
+		      "topic<>'' AND number<?1 ORDER BY number DESC LIMIT 10000) messages "                            \
+		      "WHERE out=0 AND changed>=?2 AND instr(" MSGDB_RAW ",?3)")                                       \
 	X(DELETE_ROW, "DELETE FROM messages WHERE number=?1")                                                          \
 	X(ADD_TRANSIENT, "INSERT INTO transient VALUES(?1)")                                                           \
 	X(HISTORY, "SELECT bytes,warned FROM history")                                                                 \
