@@ -26,6 +26,7 @@
 #define MSGDB_DEAD_MAX       10000 /* older dead letters are deleted, which MSGDB_QUOTA_DEAD reports */
 #define MSGDB_ROWS_MAX       500   /* in one result */
 #define MSGDB_SCAN_MAX       5000  /* rows scanned per query; `before` continues the search */
+#define MSGDB_UNREAD_MS      86400000 /* a message without a topic can keep a queue full for this long */
 #define MSGDB_TEXT_MAX       255   /* bytes of a search text */
 
 /* Conversations are the files and the messages without a topic, except results. They never cause a refusal. A warning
@@ -120,6 +121,7 @@ enum msgdb_quota {
 	/* These apply to the node. */
 	MSGDB_QUOTA_TOTAL,
 	MSGDB_QUOTA_DISK, /* the last write has failed */
+	MSGDB_QUOTA_SKIPPED, /* unread messages were removed from a full queue within the last day */
 	MSGDB_QUOTA_DEAD, /* dead letters beyond MSGDB_DEAD_MAX were deleted within the last day */
 };
 

@@ -4,6 +4,8 @@
  * Retention classifies each new row once, so storing a message costs nothing extra. A message of a conversation adds
  * to `history.bytes`. Any other row is listed in `transient`, from which msgdb_retention.c deletes. A trigger undoes
  * both, so they stay correct while an earlier release uses the database. */
+#include <string.h>
+
 #include "daemon/store/msgdb_private.h"
 
 #define ROW_BYTES       "320"               /* of the other columns and the indexes, rounded up */
@@ -227,6 +229,38 @@ int msgdb_trim_history(struct msgdb_conn *db, struct msgdb_job *j)
 	if (rc == SQLITE_OK)
 		rc = delete_oldest(db, j, excess - unfinished_bytes);
 	return rc == SQLITE_OK ? measure_history(db, j, &warned_ms) : rc;
+}
+
+/* Makes room for the incoming message of `j`. A sender delivers in order, so messages without a reader would block its
+ * commands for good. The oldest become transient, which keeps them from displacing conversations. */
+int msgdb_skip_unread(struct msgdb_conn *db, const struct msgdb_backlog *t, struct msgdb_job *j)
+{
+	static const char sql[] = "SELECT number,size+" ROW_BYTES ",id FROM messages INDEXED BY messages_unread "
+				  "WHERE out=0 AND state=2 AND topic='' AND peer=?1 AND changed<=?2 AND length(id)=?3 "
+				  "AND number<=(SELECT classified FROM history) ORDER BY number";
+	struct msgdb_job skip = {.mark = {.state = MSGDB_READ, .now_ms = j->now_ms}};
+	sqlite3_stmt *row;
+	int rc = sqlite3_prepare_v2(db->handle, sql, -1, &row, NULL);
+
+	if (rc != SQLITE_OK)
+		return rc;
+	msgdb_bind_bytes(row, 1, peer_id_bytes(&j->peer));
+	(void)sqlite3_bind_int64(row, 2, j->now_ms - MSGDB_UNREAD_MS);
+	(void)sqlite3_bind_int(row, 3, sizeof(skip.mark.id.at));
+	rc = msgdb_flush_rows(db);
+	while (rc == SQLITE_OK && !msgdb_has_room(t, (size_t)db->bytes, j) && (rc = sqlite3_step(row)) == SQLITE_ROW) {
+		const int64_t number = sqlite3_column_int64(row, 0);
+
+		j->has_skipped_unread = true;
+		memcpy(skip.mark.id.at, sqlite3_column_blob(row, 2), sizeof(skip.mark.id.at));
+		rc = execute_with(db, MSGDB_SQL_SHRINK_HISTORY, number, sqlite3_column_int64(row, 1));
+		if (rc == SQLITE_OK)
+			rc = execute_with(db, MSGDB_SQL_ADD_TRANSIENT, number, 0);
+		if (rc == SQLITE_OK)
+			rc = msgdb_mark_row(db, &skip);
+	}
+	sqlite3_finalize(row);
+	return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
 int msgdb_delete_conversation_rows(struct msgdb_conn *db, struct msgdb_job *j)

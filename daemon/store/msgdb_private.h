@@ -67,6 +67,7 @@ struct msgdb_job {
 	int blocked_by;                 /* the error of an accepted message that this one must not overtake, or 0 */
 	size_t refused_bytes;           /* the size of a message of `peer` that exceeded a limit */
 	bool has_dropped_dead;          /* for MSGDB_JOB_RETENTION */
+	bool has_skipped_unread;        /* for MSGDB_JOB_PUT */
 	bool has_measured;              /* the next field is set */
 	int64_t history_bytes;          /* of all conversations */
 	bool has_all_backlogs;          /* for MSGDB_JOB_USAGE: the database was opened again */
@@ -191,9 +192,10 @@ struct msgdb_peer {
 		      "topic<>'' AND number<?1 ORDER BY number DESC LIMIT 10000) messages "                            \
 		      "WHERE out=0 AND changed>=?2 AND instr(" MSGDB_RAW ",?3)")                                       \
 	X(DELETE_ROW, "DELETE FROM messages WHERE number=?1")                                                          \
-	X(ADD_TRANSIENT, "INSERT INTO transient VALUES(?1)")                                                           \
+	X(ADD_TRANSIENT, "INSERT OR IGNORE INTO transient VALUES(?1)")                                                 \
 	X(HISTORY, "SELECT bytes,warned FROM history")                                                                 \
 	X(GROW_HISTORY, "UPDATE history SET classified=?1,bytes=bytes+?2")                                             \
+	X(SHRINK_HISTORY, "UPDATE history SET bytes=bytes-?2 WHERE ?1 NOT IN transient")                               \
 	X(SET_WARNED, "UPDATE history SET warned=?1 WHERE warned<>?1")                                                 \
 	/* This key includes the sender, so that no peer can bar the message of another. */                            \
 	X(BAR, "INSERT OR REPLACE INTO tombstones(id,expires) SELECT hex(?2)||hex(?1),?3 WHERE ?4>(SELECT count(*) "   \
@@ -325,6 +327,7 @@ int msgdb_apply_retention(struct msgdb_conn *db, struct msgdb_job *j);
 extern const char msgdb_history_schema[];
 int msgdb_classify_rows(struct msgdb_conn *db, bool *ret_is_complete);
 int msgdb_trim_history(struct msgdb_conn *db, struct msgdb_job *j);
+int msgdb_skip_unread(struct msgdb_conn *db, const struct msgdb_backlog *t, struct msgdb_job *j);
 int msgdb_delete_conversation_rows(struct msgdb_conn *db, struct msgdb_job *j);
 
 /* msgdb_summary.c */

@@ -113,6 +113,7 @@ struct msgdb_usage {
 	size_t unwritten, unwritten_bytes; /* in both directions */
 	size_t full_count;                 /* of the quotas of peers */
 	int64_t dropped_dead_ms;           /* 0: not within DEAD_REPORT_MS */
+	int64_t skipped_ms;                /* likewise */
 	int64_t history_bytes;
 };
 
@@ -263,12 +264,17 @@ void msgdb_usage_on_completed(struct msgdb_usage *u, const struct msgdb_job *j)
 		u->dropped_dead_ms = j->now_ms;
 	if (j->kind == MSGDB_JOB_RETENTION && j->now_ms - u->dropped_dead_ms >= DEAD_REPORT_MS)
 		u->dropped_dead_ms = 0;
+	if (j->has_skipped_unread)
+		u->skipped_ms = j->now_ms;
+	if (j->kind == MSGDB_JOB_RETENTION && j->now_ms - u->skipped_ms >= DEAD_REPORT_MS)
+		u->skipped_ms = 0;
 }
 
 size_t msgdb_usage_list_full(const struct msgdb_usage *u, struct msgdb_full_quota *ret, size_t max)
 {
 	const bool is_full[] = {[MSGDB_QUOTA_TOTAL] = u->stored_bytes + u->refused_bytes > u->limits.total_bytes,
 		[MSGDB_QUOTA_DISK] = u->is_failing,
+		[MSGDB_QUOTA_SKIPPED] = u->skipped_ms != 0,
 		[MSGDB_QUOTA_DEAD] = u->dropped_dead_ms != 0};
 	size_t count = u->full_count, listed = 0;
 

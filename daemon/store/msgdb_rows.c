@@ -314,6 +314,10 @@ static int put_incoming(struct msgdb_conn *db, struct msgdb_peer *t, struct msgd
 		j->result.err = P2P_ERR_NOT_FOUND;
 		return rc;
 	}
+	if (!j->is_result && !would_overtake(t, j) && !msgdb_has_room(&t->t, (size_t)db->bytes, j))
+		rc = msgdb_skip_unread(db, &t->t, j);
+	if (rc != SQLITE_OK)
+		return rc;
 	if (!would_overtake(t, j) && msgdb_has_room(&t->t, (size_t)db->bytes, j)) {
 		t->refused_ms = 0;
 		return queue_insert(db, j, MSGDB_DELIVERED);

@@ -29,6 +29,9 @@ static json_t *describe_quota(const struct control_node *n, const struct msgdb_f
 	case MSGDB_QUOTA_TOTAL:
 		return json_string("the message queues are full, so new messages are refused (msg.limits.total)");
 	case MSGDB_QUOTA_DISK: return json_string("the last write to messages.db failed: the disk is full or faulty");
+	case MSGDB_QUOTA_SKIPPED:
+		return json_string("a queue was full, so old unread messages were marked as read; "
+				   "they will be deleted within 30 days");
 	case MSGDB_QUOTA_DEAD: break;
 	}
 	return json_sprintf("more than %d messages have failed, so the oldest of them were deleted", MSGDB_DEAD_MAX);
