@@ -181,6 +181,85 @@ static void a_deletion_spares_what_is_in_use_and_is_final(void **state)
 	assert_true(!is_stored(6) && is_stored(7));
 }
 
+static void the_number_of_a_deleted_message_is_not_used_again(void **state)
+{
+	(void)state;
+	for (unsigned n = 1; n <= 4; n++) {
+		store(n, TEXT, true, MSGDB_READ, NOW_MS);
+		assert_true(is_stored(n));
+		assert_int_equal(answer.rows[0].number, n);
+		delete_conversation(bob, INT64_MAX, NOW_MS);
+		if (n % 2)
+			restart();
+	}
+}
+
+static void unfinished_messages_displace_no_history(void **state)
+{
+	(void)state;
+	limits.history_bytes = 5000;
+	restart();
+	store(1, TEXT, false, MSGDB_READ, NOW_MS);
+	for (unsigned n = 2; n < 90; n++)
+		store(n, TEXT, n % 3 != MSGDB_DELIVERED, (enum msgdb_state)(n % 3), NOW_MS);
+	run_retention(NOW_MS);
+	run_retention(NOW_MS + MSGDB_GRACE_MS_MIN);
+	assert_true(is_stored(1));
+}
+
+static void old_unread_rows_do_not_keep_finished_commands(void **state)
+{
+	(void)state;
+	for (unsigned n = 1; n <= 1100; n++)
+		store(n, RESULT, false, MSGDB_DELIVERED, NOW_MS);
+	store(1101, COMMAND, false, MSGDB_READ, NOW_MS);
+	for (int i = 0; i < 3; i++)
+		run_retention(NOW_MS + 31 * DAY_MS);
+	assert_true(is_stored(1) && !is_stored(1101));
+	assert_ok(mark(1, false, MSGDB_READ));
+	run_retention(NOW_MS + 31 * DAY_MS);
+	assert_false(is_stored(1));
+}
+
+static void messages_that_stay_unread_make_room_for_new_ones(void **state)
+{
+	struct msgdb_full_quota full[2];
+
+	(void)state;
+	limits.count = 4;
+	restart();
+	assert_ok(put(9, false, &eve, ""));
+	for (unsigned n = 1; n <= 4; n++)
+		store(n, n == 1 ? COMMAND : TEXT, false, MSGDB_DELIVERED, NOW_MS);
+	run_retention(NOW_MS);
+	for (int is_due = 0; is_due <= 1; is_due++) {
+		store(5, TEXT, false, MSGDB_DELIVERED, NOW_MS + DAY_MS - 1 + is_due);
+		store(6, COMMAND, false, MSGDB_DELIVERED, NOW_MS + DAY_MS - 1 + is_due);
+		assert_int_equal(is_stored(5), is_due);
+		assert_int_equal(is_stored(6), is_due);
+	}
+	assert_int_equal(msgdb_list_full_quotas(msgdb, full, 2), 2);
+	run_retention(NOW_MS + 31 * DAY_MS);
+	assert_int_equal(msgdb_list_full_quotas(msgdb, full, 2), 1);
+	assert_true(is_stored(2) && answer.rows[0].read_ms == 0);
+	assert_size_is_exact();
+	run_retention(NOW_MS + 31 * DAY_MS + 1);
+	assert_true(is_stored(1) && !is_stored(2) && !is_stored(3) && is_stored(4) && is_stored(9));
+}
+
+static void a_file_stays_for_a_waiting_or_dead_command_of_any_sender(void **state)
+{
+	(void)state;
+	store(1, OFFER, false, MSGDB_READ, NOW_MS);
+	assert_ok(put(2, false, &eve, "job"));
+	delete_conversation(bob, INT64_MAX, NOW_MS);
+	msgdb_apply_event(msgdb, &(struct msgdb_event){.number = 2, .event = COMMAND_ON_LAST_FAILURE}, NULL, NULL);
+	delete_conversation(bob, INT64_MAX, NOW_MS);
+	assert_true(is_stored(1));
+	delete_conversation(bob, INT64_MAX, NOW_MS + DAY_MS); /* the command has expired */
+	assert_false(is_stored(1));
+}
+
 static void run_sequence(unsigned seed)
 {
 	int64_t now_ms = NOW_MS, unwarned_ms = NOW_MS;
@@ -238,6 +317,11 @@ int main(void)
 		TEST(a_retention_time_starts_when_a_message_is_read),
 		TEST(the_limit_warns_first_and_refuses_nothing),
 		TEST(a_deletion_spares_what_is_in_use_and_is_final),
+		TEST(the_number_of_a_deleted_message_is_not_used_again),
+		TEST(unfinished_messages_displace_no_history),
+		TEST(old_unread_rows_do_not_keep_finished_commands),
+		TEST(messages_that_stay_unread_make_room_for_new_ones),
+		TEST(a_file_stays_for_a_waiting_or_dead_command_of_any_sender),
 		TEST(random_sequences_lose_nothing_without_a_warning),
 	};
 
