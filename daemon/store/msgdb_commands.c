@@ -113,15 +113,16 @@ static int write_mark(struct msgdb_conn *db, const struct msgdb_mark *mark)
 
 static struct command_stamp get_stamp(const struct msgdb_row *row, const struct message *m)
 {
-	return (struct command_stamp){m->from, m->created_ms < row->delivered_ms ? m->created_ms : row->delivered_ms};
+	return (struct command_stamp){
+		row->number, m->created_ms < row->delivered_ms ? m->created_ms : row->delivered_ms};
 }
 
-/* The record outlasts the history. It has the time in decimal, a space and the sender. Without one, `ret` is zero. */
+/* The record outlasts the history. It has the time and the number in decimal. Without one, `ret` is zero. */
 static int read_newest(struct msgdb_conn *db, struct bytes topic, struct command_stamp *ret)
 {
 	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_GET_RECORD);
 	struct bytes value = BYTES_NONE;
-	uint64_t ms;
+	uint64_t ms, number;
 	int rc;
 
 	(void)sqlite3_bind_int(st, 1, MSGDB_RECORD_NEWEST);
@@ -130,8 +131,8 @@ static int read_newest(struct msgdb_conn *db, struct bytes topic, struct command
 	if (rc == SQLITE_ROW)
 		value = bytes_of(sqlite3_column_blob(st, 0), (size_t)sqlite3_column_bytes(st, 0));
 	*ret = (struct command_stamp){0};
-	if (scan_number(&value, INT64_MAX, &ms) && scan_text(&value, " ") && !peer_id_from_bytes(value, &ret->sender))
-		ret->sent_ms = (int64_t)ms;
+	if (scan_number(&value, INT64_MAX, &ms) && scan_text(&value, " ") && scan_number(&value, INT64_MAX, &number))
+		*ret = (struct command_stamp){(int64_t)number, (int64_t)ms};
 	(void)sqlite3_reset(st);
 	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
@@ -143,10 +144,9 @@ static int update_newest(struct msgdb_conn *db, struct bytes topic, struct comma
 	struct command_stamp newest;
 	int rc = read_newest(db, topic, &newest);
 
-	if (rc != SQLITE_OK || command_is_older(&started, &newest, now_ms))
+	if (rc != SQLITE_OK || command_is_late(&started, &newest, now_ms))
 		return rc;
-	(void)buf_printf(&value, "%lld ", (long long)started.sent_ms);
-	(void)buf_put(&value, peer_id_bytes(&started.sender));
+	(void)buf_printf(&value, "%lld %lld", (long long)started.sent_ms, (long long)started.number);
 	(void)sqlite3_bind_int(st, 1, MSGDB_RECORD_NEWEST);
 	msgdb_bind_bytes(st, 2, topic);
 	msgdb_bind_bytes(st, 3, buf_bytes(&value));

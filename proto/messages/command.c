@@ -78,16 +78,13 @@ bool command_is_settled(enum command_state state)
 	return command_is_final(state) && state != COMMAND_FAILED && state != COMMAND_STOPPING;
 }
 
-bool command_is_older(const struct command_stamp *c, const struct command_stamp *newest, int64_t now_ms)
+bool command_is_late(const struct command_stamp *c, const struct command_stamp *newest, int64_t now_ms)
 {
 	if (newest->sent_ms > now_ms)
 		return false; /* this node's clock was ahead, which must not block the topic until that date */
+	if (c->sent_ms == newest->sent_ms)
+		return c->number < newest->number;
 	return c->sent_ms < newest->sent_ms;
-}
-
-bool command_is_late(const struct command_stamp *c, const struct command_stamp *newest, int64_t now_ms)
-{
-	return !peer_id_eq(&c->sender, &newest->sender) && command_is_older(c, newest, now_ms);
 }
 
 static bool is_superseded(const struct command_facts *f)

@@ -8,7 +8,6 @@
 #define P2POS_MESSAGES_COMMAND_H
 
 #include "proto/base/buf.h"
-#include "proto/multi/peer_id.h"
 
 /* The values are stored on disk. */
 enum command_state {
@@ -60,13 +59,11 @@ bool command_is_settled(enum command_state state);
 
 /* A command's place in the order of its topic. */
 struct command_stamp {
-	struct peer_id sender;
+	int64_t number;  /* on this node; it orders commands with the same time */
 	int64_t sent_ms; /* Unix time, but not after its arrival: a fast clock must not make later commands late */
 };
 
 /* Returns true if `c` is older than `newest`, the newest command of the topic that has started. */
-bool command_is_older(const struct command_stamp *c, const struct command_stamp *newest, int64_t now_ms);
-/* Likewise, if the senders differ. The commands of one sender arrive in order, whatever its clock does. */
 bool command_is_late(const struct command_stamp *c, const struct command_stamp *newest, int64_t now_ms);
 
 enum command_late_policy { COMMAND_LATE_REJECT_WITH_FILE, COMMAND_LATE_REJECT, COMMAND_LATE_RUN };

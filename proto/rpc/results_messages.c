@@ -119,7 +119,7 @@ RESULT(msg.start,
 	"`not_found` if the command is rejected, and with `shutting_down` while p2posd stops.")
 	FIELD(attempt, uint, "counts from 1 and survives restarts; 0 if the command must not start yet")
 	OPTIONAL(waits_for, text, "if `attempt` is 0: `quorum`, `file`, or the offline `sender` of the file")
-	OPTIONAL(late, bool, "a newer command from another sender has already started")
+	OPTIONAL(late, bool, "a newer command has already started")
 	FIELD(file, Attachment|null, "")
 
 RESULT_IS(msg.finish, Changed,

@@ -327,7 +327,7 @@ static int run_attempt(struct job *j, bool may_retry, struct handler_output *out
 	(void)setenv("P2POS_MSG_FILE_NAME", json_is_object(file) ? out_text(file, "name") : "", 1);
 	(void)setenv("P2POS_MSG_FILE_ERROR", problem ? problem : "", 1);
 	if (json_object_get(j->start, "late"))
-		out_note(j->c, "warning: message %s runs after a newer one from another sender (see --late)",
+		out_note(j->c, "warning: message %s runs after a newer one (see --late)",
 			out_text(j->message, "id"));
 	status = handler_run(&o, output);
 	if (output->has_timed_out) {

@@ -60,7 +60,7 @@ void command_gate_reject(
 		break;
 	case COMMAND_SUPERSEDED:
 		reject(n, number, m, COMMAND_ON_REJECT, "superseded",
-			"a newer command from another sender has already started");
+			"a newer command has already started");
 		break;
 	case COMMAND_FILE_LOST:
 		reject(n, number, m, COMMAND_ON_REJECT, "sender_removed",

@@ -498,11 +498,22 @@ static void a_wrong_clock_blocks_no_other_sender(void **state)
 	(void)state;
 	assert_false(run_release(0, 25, 10)); /* the sender's clock is ahead */
 	assert_false(run_release(1, 20, 30));
-	assert_false(run_release(1, 5, 40)); /* it has stepped back */
+	assert_true(run_release(1, 5, 40)); /* it has stepped back, which looks like a retry */
 	assert_true(run_release(0, 15, 50));
 	assert_false(run_release(0, 9000, 9000)); /* both clocks are ahead */
 	assert_false(run_release(1, 60, 60));
 	assert_true(run_release(0, 55, 70));
+}
+
+static void a_retried_release_is_late_after_a_newer_one_of_its_sender(void **state)
+{
+	(void)state;
+	receive_release("t", 0, NOW_MS + 10, NOW_MS + 10);
+	assert_true(apply(1, 1, COMMAND_ON_LAST_FAILURE));
+	assert_false(run_release(0, 10, 10));
+	ask((struct msgdb_query){.what = MSGDB_FIND_COMMAND, .before = 1, .now_ms = NOW_MS + 20});
+	assert_true(answer.rows[0].is_late);
+	assert_true(run_release(0, 5, 30)); /* it was a dead letter on the sender */
 }
 
 int main(void)
@@ -511,6 +522,7 @@ int main(void)
 		TEST(a_kill_at_any_write_keeps_the_result_and_its_report_together),
 		TEST(random_events_and_kills_keep_every_promise),
 		TEST(offline_senders_block_no_release_and_an_older_one_never_follows_a_newer_one),
+		TEST(a_retried_release_is_late_after_a_newer_one_of_its_sender),
 		TEST(a_wrong_clock_blocks_no_other_sender),
 		TEST(only_the_sender_withdraws_and_only_a_command),
 		TEST(only_the_sender_stops_a_command_and_only_a_result_confirms_it),
