@@ -330,6 +330,7 @@ void msgdb_apply_event(struct msgdb *s, const struct msgdb_event *e, msgdb_fn *f
 {
 	struct msgdb_job *j = job_new(MSGDB_JOB_EVENT, fn, arg);
 
+	j->is_lazy = !fn;
 	j->command = *e;
 	j->limits = &s->o.limits;
 	enqueue(s, j);

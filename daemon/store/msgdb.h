@@ -69,11 +69,12 @@ struct msgdb_row {
 	size_t unread;                 /* for MSGDB_FIND_CONVERSATIONS: the unread messages in that conversation */
 	struct command_status command; /* of an outgoing message: as the recipient last reported it */
 	unsigned sent;                 /* enum msgdb_route */
-	bool is_late;                  /* for MSGDB_FIND_COMMAND: see command_is_late() */
+	bool is_late;                  /* for MSGDB_FIND_COMMAND and `takes`: see command_is_late() */
 	bool has_result;
 	struct message_id result; /* of a command: the message with its last result */
 	struct bytes raw;
 };
+struct command_stamp msgdb_get_stamp(const struct msgdb_row *row, const struct message *m);
 
 /* The unfinished messages of one peer. */
 struct msgdb_backlog {
@@ -273,7 +274,7 @@ enum msgdb_record_kind {
 	MSGDB_RECORD_KEYS,          /* prekeys of another member, for which this node is a mailbox node */
 	MSGDB_RECORD_FALLBACK = 16, /* the secret of a fallback key of this node */
 	MSGDB_RECORD_INVITATIONS,   /* the invitations to become a contact of this node, in one record */
-	MSGDB_RECORD_NEWEST,        /* the newest command that has started; one for each topic that had a handler */
+	MSGDB_RECORD_NEWEST,        /* the newest command that has started; one for each topic that had a reader */
 };
 #define MSGDB_KEY_MAX 64
 /* Creates or replaces a record. An empty `value` deletes it, and `is_new` then says whether it existed. */

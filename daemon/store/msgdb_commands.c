@@ -111,7 +111,7 @@ static int write_mark(struct msgdb_conn *db, const struct msgdb_mark *mark)
 
 /* ---- the order of a topic ---- */
 
-static struct command_stamp get_stamp(const struct msgdb_row *row, const struct message *m)
+struct command_stamp msgdb_get_stamp(const struct msgdb_row *row, const struct message *m)
 {
 	return (struct command_stamp){
 		row->number, m->created_ms < row->delivered_ms ? m->created_ms : row->delivered_ms};
@@ -161,11 +161,13 @@ int msgdb_check_order(struct msgdb_conn *db, struct msgdb_job *j)
 	struct message m;
 	int rc;
 
-	if (message_parse(j->rows[0].raw, &m) || !command_is_topic(m.topic))
+	if (j->result.count == 0 || message_parse(j->rows[0].raw, &m) || !command_is_topic(m.topic))
 		return SQLITE_OK;
-	stamp = get_stamp(&j->rows[0], &m);
 	rc = read_newest(db, m.topic, &newest);
-	j->rows[0].is_late = command_is_late(&stamp, &newest, j->query.now_ms);
+	for (size_t i = 0; i < j->result.count && message_parse(j->rows[i].raw, &m) == 0; i++) {
+		stamp = msgdb_get_stamp(&j->rows[i], &m);
+		j->rows[i].is_late = command_is_late(&stamp, &newest, j->query.now_ms);
+	}
 	return rc;
 }
 
@@ -210,8 +212,8 @@ static int apply_event(
 	if (event == COMMAND_ON_EXPIRE)
 		mark.why = MESSAGE_EXPIRED;
 	rc = write_mark(db, &mark);
-	if (rc == SQLITE_OK && event == COMMAND_ON_START)
-		rc = update_newest(db, m->topic, get_stamp(row, m), now_ms);
+	if (rc == SQLITE_OK && (event == COMMAND_ON_START || event == COMMAND_ON_TAKE || event == COMMAND_ON_SUCCESS))
+		rc = update_newest(db, m->topic, msgdb_get_stamp(row, m), now_ms);
 	return rc == SQLITE_OK ? write_status(db, row->number, stored) : rc;
 }
 
@@ -265,7 +267,7 @@ int msgdb_change_command(struct msgdb_conn *db, struct msgdb_job *j)
 
 int msgdb_take_commands(struct msgdb_conn *db, struct msgdb_job *j)
 {
-	int rc = SQLITE_OK;
+	int rc = msgdb_check_order(db, j);
 
 	for (size_t i = 0; i < j->result.count && rc == SQLITE_OK; i++)
 		if (command_apply(&j->rows[i].command, COMMAND_ON_TAKE))

@@ -307,7 +307,7 @@ struct command_status msgdb_read_command(const struct msgdb_row *row, sqlite3_st
 int msgdb_change_command(struct msgdb_conn *db, struct msgdb_job *j);
 /* Replaces the one row in the result of `j` with the result of MSGDB_FIND_COPIES. */
 int msgdb_find_copies(struct msgdb_conn *db, struct msgdb_job *j);
-/* Sets `is_late` of the one row in the result of `j`. */
+/* Sets `is_late` of the rows in the result of `j`, which have one topic. */
 int msgdb_check_order(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_count_expired_commands(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_find_oldest_commands(struct msgdb_conn *db, struct msgdb_job *j);

@@ -117,6 +117,7 @@
 	X(peers_failed, FLOOD, "")                                                                 \
 	X(status_failed, FLOOD, "")                                                                \
 	X(send_failed, FLOOD, "")                                                                  \
+	X(message_late, FLOOD, "")                                                                 \
 	X(message_refused, FLOOD, "")                                                              \
 	X(group_not_told, FLOOD, "")                                                               \
 	X(file_interrupted, FLOOD, "")                                                             \

@@ -46,6 +46,7 @@ TYPE(WholeMessage, "")
 		"in a failure report: the handler's standard output, unless the body has exactly that")
 	OPTIONAL(stderr_base64, text, "in a handler's result: its standard error")
 	FIELD(signed_by, Id|null, "the signer, if it is a currently valid admin")
+	OPTIONAL(late, bool, "in `msg.take` without `defer_start`: it follows a newer command")
 
 TYPE(SentMessage, "")
 	FIELD(id, text, "")

@@ -12,6 +12,7 @@
 #include "daemon/control/events.h"
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
+#include "daemon/sys/log.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
@@ -31,6 +32,7 @@ struct claim {
 	struct peer_id from;
 	const struct client *client;
 	bool is_command;
+	bool is_newest;  /* of the commands that one call has taken */
 	bool is_started; /* from msg.start to msg.finish */
 	struct command_needs needs;
 	mono_t until;
@@ -58,6 +60,8 @@ struct take_call {
 	bool must_requery;      /* a message may have arrived or been skipped meanwhile */
 	size_t cleared;        /* the number of commands for which the node has just caught up */
 	struct command_facts facts; /* for command_gate_check() */
+	struct command_stamp newest; /* of the commands in the result */
+	struct claim *newest_claim;
 	struct timer timer;
 };
 
@@ -248,6 +252,22 @@ static bool admit_message(struct take_call *k, const struct msgdb_row *row, cons
 	return true;
 }
 
+/* Adds a claimed message to the result. Only such a command makes others late, so a rejected one has no effect. */
+static void write_message(struct take_call *k, struct msgdb_row row, const struct message *m, struct buf *out)
+{
+	const struct control_node *n = k->owner->control->node;
+	const struct command_stamp stamp = msgdb_get_stamp(&row, m);
+
+	row.is_late |= command_is_late(&stamp, &k->newest, messenger_unix_ms(n->messenger));
+	if (row.is_late) {
+		log_warn("MESSAGE", "message_late", kv_peer("peer_id", &m->from), kv_text("topic", k->topic));
+	} else if (k->is_taking) {
+		k->newest = stamp;
+		k->newest_claim = find_claim(k->owner, &m->id);
+	}
+	message_json_write(out, n, &row);
+}
+
 static void interrupt_command(const struct message_clients *b, int64_t number)
 {
 	messenger_apply_event(b->control->node->messenger, number, COMMAND_ON_INTERRUPT, NULL, NULL, NULL);
@@ -338,8 +358,10 @@ static void on_unread(void *arg, const struct msgdb_result *a)
 			continue;
 		}
 		(void)buf_put_str(&result, count++ ? "," : "");
-		message_json_write(&result, k->owner->control->node, &a->rows[i]);
+		write_message(k, a->rows[i], &m, &result);
 	}
+	if (k->newest_claim)
+		k->newest_claim->is_newest = true;
 	(void)buf_put_str(&result, "]}");
 	k->cleared = 0;
 	if (count)
@@ -365,6 +387,7 @@ static void query_unread(struct take_call *k)
 		if (!mono_reached(t->until, now(k->owner)))
 			taken[q.skip_count++] = t->number;
 	}
+	q.now_ms = messenger_unix_ms(k->owner->control->node->messenger);
 	q.skip_senders = k->postponed;
 	q.skip_sender_count = k->postponed_count;
 	if (k->cleared > 0)
@@ -501,6 +524,13 @@ struct answer *do_MSG_READ(struct call *c)
 		if (t && t->is_command && t->is_started && t->client != call_client(c))
 			return call_fail(
 				c, RPC_ERR_UNSUPPORTED, "cannot mark a command as read while its handler is running");
+		/* The order is stored only now, because the client might have called msg.start for each command. */
+		if (t && t->is_newest)
+			msgdb_apply_event(messenger_db(call_node(c)->messenger),
+				&(struct msgdb_event){.number = t->number,
+					.event = COMMAND_ON_TAKE,
+					.now_ms = messenger_unix_ms(call_node(c)->messenger)},
+				NULL, NULL);
 	}
 	return call_for_each_message(c, messenger_mark_read);
 }

@@ -151,6 +151,8 @@ static void put_whole(
 	put_base64(out, "stdout_base64", m->output);
 	put_base64(out, "stderr_base64", m->errors);
 	put_peer(out, ",\"signed_by\":", signer);
+	if (row->is_late)
+		(void)buf_put_str(out, ",\"late\":true");
 }
 
 json_t *message_json(const struct control_node *n, const struct msgdb_row *row, size_t preview)
