@@ -99,6 +99,7 @@ RESULT(msg.get, "")
 
 RESULT(msg.take, "")
 	FIELD(messages, [WholeMessage], "the oldest that no client is processing; empty on timeout")
+	OPTIONAL(waits_for, text, "`quorum`, if the next command is signed and waits for it")
 
 RESULT_IS(msg.read, Changed, "")
 

@@ -23,6 +23,7 @@
 #include "proto/rpc/jsonrpc.h"
 
 #define WAIT_MS          45000 /* duration of one long poll */
+#define QUORUM_WAIT_MS   3000  /* the same, if only its result can report a wait for quorum */
 #define TAKE_MS          (WAIT_MS + RPC_TIMEOUT_MS_DEFAULT)
 #define STATE_POLL_MS    500   /* at least, between requests for the state of the current command */
 #define STATE_REPLY_MS   20    /* a later reply is read at the next poll */
@@ -486,15 +487,20 @@ static int take_for_handler(struct cli *c, json_t *take_params, json_t **ret)
 }
 
 /* Waits up to WAIT_MS for the oldest unread message. `ret` is NULL if none arrived. Returns 0 or the exit code. */
-static int take_message(struct cli *c, json_t *postponed, json_t **ret)
+static int take_message(struct cli *c, json_t *postponed, bool *has_warned, json_t **ret)
 {
 	json_t *r, *params = json_pack("{s:s*, s:i, s:b}", "topic", cli_value(c, "topic"), "wait_ms", WAIT_MS, "hold", 1),
 		   *from = json_array();
 	const char *who;
 	int code;
 
-	for (int n = 0; (who = cli_value_at(c, "from", n)); n++)
+	for (int n = 0; (who = cli_value_at(c, "from", n)); n++) {
 		json_array_append_new(from, json_string(who));
+		if (strcmp(who, "admins") == 0 && !cli_given(c, "exec"))
+			json_object_set_new(params, "wait_ms", json_integer(QUORUM_WAIT_MS));
+	}
+	if (cli_given(c, "without-quorum"))
+		json_object_set_new(params, "without_quorum", json_true());
 	if (json_array_size(from))
 		json_object_set(params, "from", from);
 	json_decref(from);
@@ -504,6 +510,9 @@ static int take_message(struct cli *c, json_t *postponed, json_t **ret)
 	code = cli_given(c, "exec") ? take_for_handler(c, params, &r) : rpc_call(c, "msg.take", params, TAKE_MS, &r);
 	if (code)
 		return code;
+	if (json_object_get(r, "waits_for") && !*has_warned)
+		out_note(c, "a signed command waits for quorum (see --without-quorum)");
+	*has_warned = json_object_get(r, "waits_for") != NULL;
 	*ret = json_incref(json_array_get(json_object_get(r, "messages"), 0));
 	json_decref(r);
 	return 0;
@@ -538,13 +547,13 @@ static int mark_read(struct cli *c, const json_t *m)
 
 int cmd_msg_watch(struct cli *c)
 {
-	static const char *const exec_options[] = {"result-file", "attempts", "exec-timeout", "late", "without-quorum"};
+	static const char *const exec_options[] = {"result-file", "attempts", "exec-timeout", "late"};
 	const bool once = cli_given(c, "once"), executes = cli_given(c, "exec");
 	uint64_t attempts = OUTCOME_ATTEMPTS_DEFAULT;
 	int code = msg_read_count(c, "attempts", OUTCOME_ATTEMPTS_MAX, &attempts);
 	const char *timeout = cli_value(c, "exec-timeout"), *late = cli_value(c, "late");
 	int64_t timeout_ms = 0;
-	bool is_over = false;
+	bool is_over = false, has_warned = false;
 	json_t *postponed;
 
 	for (size_t i = 0; i < sizeof(exec_options) / sizeof(exec_options[0]); i++)
@@ -566,7 +575,7 @@ int cmd_msg_watch(struct cli *c)
 		const size_t postponed_count = json_array_size(postponed);
 		json_t *m = NULL;
 
-		code = take_message(c, postponed, &m);
+		code = take_message(c, postponed, &has_warned, &m);
 		if (m && executes)
 			code = run_handler(c, m, (unsigned)attempts, timeout_ms, postponed);
 		else if (m && out_line(c, m, print_message))

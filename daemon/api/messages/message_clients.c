@@ -23,6 +23,7 @@
 #define WAIT_MS_MAX   50000
 #define QUORUM_POLL_MS    1000 /* between rounds, while signed commands wait for quorum */
 #define NO_MESSAGES       BYTES_LIT("{\"messages\":[]}")
+#define NO_QUORUM         BYTES_LIT("{\"messages\":[],\"waits_for\":\"quorum\"}")
 
 /* A message that a client is processing. */
 struct claim {
@@ -59,6 +60,7 @@ struct take_call {
 	bool is_taking;        /* that query marks its results as running */
 	bool must_requery;      /* a message may have arrived or been skipped meanwhile */
 	size_t cleared;        /* the number of commands for which the node has just caught up */
+	size_t unsigned_count; /* those of them before the first signed one; they need no quorum */
 	struct command_facts facts; /* for command_gate_check() */
 	struct command_stamp newest; /* of the commands in the result */
 	struct claim *newest_claim;
@@ -312,13 +314,12 @@ static void on_caught_up(void *arg, enum command_round round)
 		return;
 	}
 	/* The next query marks its results as running, so the wait for quorum must come before it. */
-	if (round == COMMAND_ROUND_CONFIRMED || k->facts.may_lack_quorum) {
+	if (round == COMMAND_ROUND_NO_QUORUM && !k->facts.may_lack_quorum)
+		k->cleared = k->unsigned_count;
+	if (k->cleared > 0)
 		query_unread(k);
-		return;
-	}
-	k->cleared = 0;
-	if (mono_reached(k->until, now(k->owner)))
-		finish_take(k, NO_MESSAGES);
+	else if (mono_reached(k->until, now(k->owner)))
+		finish_take(k, NO_QUORUM);
 	else
 		loop_timer_in_ms(k->owner->control->loop, &k->timer, QUORUM_POLL_MS);
 }
@@ -341,6 +342,9 @@ static void on_unread(void *arg, const struct msgdb_result *a)
 	if (is_gated(k) && !k->is_taking && a->count > 0) {
 		k->is_querying = true;
 		k->cleared = a->count;
+		for (k->unsigned_count = 0; k->unsigned_count < a->count; k->unsigned_count++)
+			if (message_parse(a->rows[k->unsigned_count].raw, &m) || m.is_signed)
+				break;
 		command_gate_catch_up(k->owner->control, on_caught_up, k);
 		return;
 	}
