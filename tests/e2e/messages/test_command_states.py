@@ -13,7 +13,7 @@ from lib.advice import Console, runs
 from lib.files import wait_identified
 from lib.handlers import HandlerCase
 from lib.older import restart_as_older
-from p2pos import (OLDER, ROOT, Cluster, Line, Node, fault_library, is_older_before, needs_older, run,
+from p2pos import (OLDER, P2POSCTL, ROOT, Cluster, Line, Node, fault_library, is_older_before, needs_older, run,
                    skip_unless_older_has, timed, wait_until)
 from signing import Admin
 
@@ -302,6 +302,30 @@ class Checks(unittest.TestCase):
         self.assertEqual(self.state(command), "waiting")
         b.ctl("msg", "watch", "--topic", "job", "--from", "admins", "--attempts", "1", "--once", "--exec", "true", "--without-quorum")
         self.assertEqual(self.state(command), "done")
+
+    def test_a_reader_without_quorum_gets_unsigned_commands_and_says_why_others_wait(self) -> None:
+        a, b = self.cluster
+        unsigned, signed = self.send("job"), self.send_signed("job")
+        a.stop()
+        watch = ["--json", "msg", "watch", "--topic", "job", "--from", "admins", "--from", a.peer_id, "--once"]
+        self.assertIn(unsigned, b.ctl(*watch).out)
+        log = b.dir / "reader.log"
+        with log.open("w") as errors:
+            reader = subprocess.Popen([P2POSCTL, "--socket", b.socket, *watch[1:]], stderr=errors)  # noqa: S603
+        self.addCleanup(reader.wait)
+        self.addCleanup(reader.kill)
+        wait_until("it says why", lambda: "waits for quorum" in log.read_text())
+        self.assertIn(signed, b.ctl(*watch, "--without-quorum").out)
+
+    def test_a_reader_learns_that_a_command_is_late(self) -> None:
+        b = self.cluster[1]
+        older = self.send("job")
+        self.send("job")
+        b.ctl("msg", "watch", "--topic", "job", "--once", "--attempts", "1", "--exec", "false", check=False)
+        self.assertNotIn("late", b.json("msg", "watch", "--topic", "job", "--once"))
+        b.ctl("msg", "dead", "retry", older)
+        self.assertTrue(b.json("msg", "watch", "--topic", "job", "--once").get("late"))
+        wait_until("it is logged", lambda: "message_late" in b.log())
 
 
 class Shell(Base):

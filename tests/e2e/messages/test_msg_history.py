@@ -49,6 +49,17 @@ class History(unittest.TestCase):
         self.assertEqual(unread.code, 1)
         self.assertIn("kept 5: unread", unread.out)
 
+    def test_a_deletion_exposes_no_older_file_with_the_same_name(self) -> None:
+        cluster = self.enterContext(Cluster(3))
+        a, b, c = cluster.form()
+        for sender, name in (a, "release"), (b, "release"), (b, "picture"):
+            (cluster.dir / name).write_text(sender.peer_id + name)
+            sender.ctl("file", "send", cluster.dir / name, c.peer_id)
+        wait_until("they are stored", lambda: [m["state"] for m in c.ask("msg.list")["messages"]] == ["read"] * 3)
+        for sender, kept in (b, 1), (a, 0), (b, 0):
+            answer = c.ctl("--json", "msg", "delete", sender.peer_id, "--yes", check=False)
+            self.assertEqual(answer.json, {"api": 1, "deleted": 1, "kept": kept})
+
     def test_an_old_file_is_listed_but_no_command_refers_to_it(self) -> None:
         cluster = self.enterContext(Cluster(2))
         a, b = cluster.form()
