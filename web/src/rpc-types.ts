@@ -1373,6 +1373,8 @@ export interface WholeMessage {
 	stderr_base64?: string;
 	/** the signer, if it is a currently valid admin */
 	signed_by: Id | null;
+	/** in `msg.take` without `defer_start`: it follows a newer command */
+	late?: boolean;
 	name?: string;
 	signed_by_name?: string;
 }
@@ -2230,6 +2232,8 @@ export interface Results {
 	'msg.take': {
 		/** the oldest that no client is processing; empty on timeout */
 		messages: WholeMessage[];
+		/** `quorum`, if the next command is signed and waits for it */
+		waits_for?: string;
 	};
 	'msg.read': Changed;
 	'msg.start': {
@@ -2237,7 +2241,7 @@ export interface Results {
 		attempt: number;
 		/** if `attempt` is 0: `quorum`, `file`, or the offline `sender` of the file */
 		waits_for?: string;
-		/** a newer command from another sender has already started */
+		/** a newer command has already started */
 		late?: boolean;
 		file: Attachment | null;
 	};
