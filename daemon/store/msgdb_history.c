@@ -11,7 +11,7 @@
 #define ROW_BYTES       "320"               /* of the other columns and the indexes, rounded up */
 #define BATCH_BYTES     ((int64_t)16 << 20) /* read or deleted in one transaction */
 #define BATCH_DELETIONS 1000
-#define LOOKUP_ROWS     100 /* a search for a file's name counts as this many rows of a batch */
+#define LOOKUP_ROWS     1000 /* a search for a file's name counts as this many rows of a batch */
 
 /* `classified` is the highest classified number. It can fall, because earlier releases reuse the numbers of the last
  * rows. `deleted` is the highest number that was deleted. `warned` is the start of the warning, or 0. */
@@ -144,7 +144,7 @@ static bool is_in_use(sqlite3_stmt *row)
 	return parse_column(row, CANDIDATE_OPEN_OFFER, &m) && !m.is_reply;
 }
 
-/* Without this row, a later command that names its file could get an older one. If in doubt, it returns true. */
+/* Without this row, a later command that names its file could get an older one. An error counts as true. */
 static bool hides_older_file(struct msgdb_conn *db, sqlite3_stmt *row, int64_t now_ms, struct batch *b)
 {
 	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_OLDER_FILE);

@@ -59,8 +59,7 @@ void command_gate_reject(
 		messenger_recount_expired(n->messenger);
 		break;
 	case COMMAND_SUPERSEDED:
-		reject(n, number, m, COMMAND_ON_REJECT, "superseded",
-			"a newer command has already started");
+		reject(n, number, m, COMMAND_ON_REJECT, "superseded", "a newer command has already started");
 		break;
 	case COMMAND_FILE_LOST:
 		reject(n, number, m, COMMAND_ON_REJECT, "sender_removed",
