@@ -12,6 +12,8 @@
 #define UNWRITTEN_BYTES_MAX ((size_t)64 << 20) /* of memory; beyond this, a lazy sender waits for the disk */
 #define DEAD_REPORT_MS      86400000
 #define PEER_QUOTAS         MSGDB_QUOTA_TOTAL
+#define RESERVE_DIVISOR     8  /* the last eighth of the total is reserved for small queues */
+#define SMALL_QUEUE_DIVISOR 64 /* a small queue has at most this fraction of the free space */
 
 /* ---- the limits ---- */
 
@@ -35,6 +37,20 @@ static enum msgdb_quota get_quota(const struct msgdb_job *j)
 	return j->mark.is_out ? MSGDB_QUOTA_OUTBOX : MSGDB_QUOTA_UNREAD;
 }
 
+static bool uses_reserve(const struct msgdb_limits *limits, size_t total_bytes)
+{
+	return total_bytes > limits->total_bytes - limits->total_bytes / RESERVE_DIVISOR;
+}
+
+/* The threshold falls with the free space, so even many absent members leave room for the queues that drain. */
+static bool is_queue_small(const struct msgdb_backlog *t, size_t total_bytes, const struct msgdb_job *j)
+{
+	const size_t queued_bytes = j->mark.is_out ? t->out_bytes : t->in_bytes;
+
+	assert(total_bytes <= j->limits->total_bytes);
+	return queued_bytes <= (j->limits->total_bytes - total_bytes) / SMALL_QUEUE_DIVISOR;
+}
+
 bool msgdb_has_room(const struct msgdb_backlog *t, size_t total_bytes, const struct msgdb_job *j)
 {
 	struct msgdb_limits limits = *j->limits;
@@ -45,6 +61,8 @@ bool msgdb_has_room(const struct msgdb_backlog *t, size_t total_bytes, const str
 		limits.total_bytes /= 2;
 	}
 	if (total_bytes + j->bytes.len > limits.total_bytes)
+		return false;
+	if (uses_reserve(j->limits, total_bytes + j->bytes.len) && !is_queue_small(t, total_bytes, j))
 		return false;
 	if (is_mailbox_copy(j) && !fits(&limits, t, MSGDB_QUOTA_MAILBOX, j->bytes.len))
 		return false;
@@ -209,7 +227,7 @@ static void update_full_quotas(struct msgdb_usage *u, struct peer_usage *p)
 		if (!p->is_full[q])
 			p->refused_bytes[q] = 0;
 	}
-	if (u->stored_bytes == 0 || u->stored_bytes + u->refused_bytes <= u->limits.total_bytes)
+	if (u->stored_bytes == 0 || !uses_reserve(&u->limits, u->stored_bytes + u->refused_bytes))
 		u->refused_bytes = 0;
 }
 
@@ -272,7 +290,7 @@ void msgdb_usage_on_completed(struct msgdb_usage *u, const struct msgdb_job *j)
 
 size_t msgdb_usage_list_full(const struct msgdb_usage *u, struct msgdb_full_quota *ret, size_t max)
 {
-	const bool is_full[] = {[MSGDB_QUOTA_TOTAL] = u->stored_bytes + u->refused_bytes > u->limits.total_bytes,
+	const bool is_full[] = {[MSGDB_QUOTA_TOTAL] = uses_reserve(&u->limits, u->stored_bytes + u->refused_bytes),
 		[MSGDB_QUOTA_DISK] = u->is_failing,
 		[MSGDB_QUOTA_SKIPPED] = u->skipped_ms != 0,
 		[MSGDB_QUOTA_DEAD] = u->dropped_dead_ms != 0};

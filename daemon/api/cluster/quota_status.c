@@ -27,7 +27,7 @@ static json_t *describe_quota(const struct control_node *n, const struct msgdb_f
 		return json_sprintf(
 			"the mailbox for %s is full, so messages wait on their senders (msg.mailbox)", name);
 	case MSGDB_QUOTA_TOTAL:
-		return json_string("the message queues are full, so new messages are refused (msg.limits.total)");
+		return json_string("the message queues are full, so large ones refuse new messages (msg.limits.total)");
 	case MSGDB_QUOTA_DISK: return json_string("the last write to messages.db failed: the disk is full or faulty");
 	case MSGDB_QUOTA_SKIPPED:
 		return json_string("a queue was full, so old unread messages were marked as read; "

@@ -216,6 +216,31 @@ static void each_quota_is_reported_until_it_has_room(void **state)
 	}
 }
 
+static void absent_members_leave_room_for_the_others(void **state)
+{
+	const unsigned sent = 1600;
+
+	(void)state;
+	for (unsigned absent = 16; absent <= 400; absent *= 5) {
+		struct peer_id peer = bob;
+
+		start_with((struct msgdb_limits){AMPLE, 1 << 17, 1 << 20, AMPLE, 0, 0});
+		for (unsigned n = 0; n < sent; n++) {
+			peer.at[10] = (uint8_t)(n % absent);
+			peer.at[11] = (uint8_t)(n % absent / 256);
+			submit(n, n % 3 ? LAZY : DURABLE, &peer, 1000);
+		}
+		submit(sent, DURABLE, &eve, 1000);
+		submit(sent + 1, INCOMING, &eve, 1000);
+		submit(sent + 2, INCOMING, &peer, 1000);
+		settle();
+		assert_int_equal(fates[sent - 1], REFUSED);
+		for (unsigned n = sent; n < sent + 3; n++)
+			assert_int_equal(fates[n], ACCEPTED);
+		assert_only_full(MSGDB_QUOTA_TOTAL);
+	}
+}
+
 static void a_lazy_message_outlasts_a_full_disk(void **state)
 {
 	(void)state;
@@ -338,6 +363,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(exactly_the_accepted_messages_are_stored_in_order),
 		TEST(each_quota_is_reported_until_it_has_room),
+		TEST(absent_members_leave_room_for_the_others),
 		TEST(a_lazy_message_outlasts_a_full_disk),
 		TEST(results_neither_fill_a_quota_nor_wait_for_one),
 		TEST(dead_letters_outlast_the_size_limit),
