@@ -263,9 +263,15 @@ static void finish_recipient(struct delivery *s, json_t *m)
 	msg_print_answer(s->c, m);
 }
 
+static bool is_delivered(const json_t *m)
+{
+	return strcmp(out_text(m, "state"), "delivered") == 0 || strcmp(out_text(m, "state"), "read") == 0;
+}
+
 static bool has_failed(const json_t *m)
 {
-	return strcmp(out_text(m, "state"), "dead") == 0 || msg_has_outcome(m, "failed");
+	return strcmp(out_text(m, "state"), "dead") == 0 || msg_has_outcome(m, "failed") ||
+	       json_object_get(m, "removed");
 }
 
 static bool is_finished(const struct delivery *s, const json_t *m)
@@ -279,7 +285,7 @@ static bool is_finished(const struct delivery *s, const json_t *m)
 		return msg_has_outcome(m, "ok");
 	return s->goal == GOAL_REPLY  ? json_object_get(m, "answer") && !msg_has_outcome(m, "retrying")
 	       : s->goal == GOAL_READ ? strcmp(state, "read") == 0
-				    : strcmp(state, "delivered") == 0 || strcmp(state, "read") == 0;
+				      : is_delivered(m);
 }
 
 static void forget_failed_attempt(json_t *m)
@@ -343,12 +349,45 @@ static void handle_report(struct delivery *s, const json_t *e)
 	buf_deinit(&body);
 }
 
+/* A removed member can still reply if it is also a contact. */
+static bool can_reply(struct cli *c, const char *peer)
+{
+	char reason[32];
+	json_t *r;
+
+	if (rpc_try(c, "msg.receivers", json_pack("{s:[s]}", "to", peer), 0, &r, reason))
+		return strcmp(reason, "not_found") != 0;
+	json_decref(r);
+	return true;
+}
+
+/* An undelivered message needs nothing here, because it becomes a dead letter. */
+static void handle_removal(struct delivery *s, const char *peer)
+{
+	json_t *m;
+	size_t i;
+
+	json_array_foreach (json_object_get(s->result, "messages"), i, m) {
+		if (strcmp(out_text(m, "peer_id"), peer) != 0 || is_finished(s, m))
+			continue;
+		if (!is_delivered(m) || can_reply(s->c, peer))
+			continue;
+		json_object_set_new(m, "removed", json_true());
+		json_object_set_new(m, "reason", json_string("the recipient was removed from the cluster"));
+		finish_recipient(s, m);
+	}
+}
+
 static void handle_event(struct delivery *s, const json_t *e)
 {
 	const char *type = out_text(e, "type");
 	bool is_reply = strcmp(type, "msg.received") == 0;
 	json_t *m = find_message(s, out_text(e, is_reply ? "in_reply_to" : "id"));
+	const json_t *peer;
+	size_t i;
 
+	json_array_foreach (json_object_get(e, "removed"), i, peer)
+		handle_removal(s, json_string_value(peer));
 	if (is_reply && s->goal >= GOAL_READ && strcmp(out_text(e, "topic"), OUTCOME_TOPIC) == 0)
 		handle_report(s, e);
 	if (!m || is_finished(s, m) || strcmp(out_text(m, "peer_id"), out_text(e, "peer_id")) != 0)
@@ -448,7 +487,9 @@ static int subscribe(struct cli *c)
 {
 	json_t *r;
 	int code = rpc_call(c, "events.subscribe",
-		json_pack("{s:[s,s,s,s]}", "types", "msg.received", "msg.delivered", "msg.read", "msg.dead"), 0, &r);
+		json_pack("{s:[s,s,s,s,s]}", "types", "msg.received", "msg.delivered", "msg.read", "msg.dead",
+			"membership"),
+		0, &r);
 
 	if (!code)
 		json_decref(r);

@@ -68,6 +68,11 @@ class Absent(HandlerCase):
         wait_until("all know the groups", lambda: all(len(n.ask("group.list")["groups"]) == 2 for n in self.cluster))
         self.check_order()
 
+        unanswered = self.enterContext(subprocess.Popen(
+            [P2POSCTL, "--socket", a.socket, "msg", "send", c.peer_id, "well?", "--wait", "reply", "--timeout", "3m"],
+            stdout=subprocess.PIPE, text=True))
+        self.addCleanup(unanswered.kill)
+        wait_until("it is delivered", lambda: ("well?", "delivered") in [(m["preview"], m["state"]) for m in a.ask("msg.list")["messages"]])
         orphan, = self.leave_releases("deploy")
         waiting = self.enterContext(subprocess.Popen(
             [P2POSCTL, "--socket", a.socket, "msg", "send", "%ours", "hello", "--wait", "delivered", "--timeout", "3m"],
@@ -78,6 +83,8 @@ class Absent(HandlerCase):
         a.ctl("member", "remove", c.peer_id, "--admin-key", self.cluster.admin_key, "--yes")
         wait_same_snapshot(a, b)
         self.assertIn("dead: denied", waiting.stdout.read())
+        self.assertEqual(wait_until("the wait for a reply ends", unanswered.poll), 1)
+        self.assertIn("delivered: the recipient was removed from the cluster", unanswered.stdout.read())
         wait_until("the outbox and the mailbox are empty", lambda: count_queued(a, c) + count_queued(b, c) == 0)
 
         self.watch(b, "deploy", "true", "--from", "admins", "--from", c.peer_id, "--from", "role=build")
