@@ -38,6 +38,12 @@ class Perf(unittest.TestCase):
         r = self.b.json("peer", "perf", self.a.peer_id, "--up", "1", "--down", "0")
         self.assertEqual((r["up_bytes"], r["down_bytes"], r["down_s"]), (1, 0, 0))
 
+    def test_an_address_without_an_id_measures_a_connected_member(self):
+        for node, peer in (self.a, self.b), (self.b, self.a):
+            for target in peer.listen, peer.addr.split("/p2p/")[0]:
+                r = node.json("peer", "perf", target, "--up", "3MiB", "--down", "1MiB")
+                self.assertEqual((r["peer_id"], r["up_bytes"], r["down_bytes"]), (peer.peer_id, 3 << 20, 1 << 20))
+
     def test_streams_share_the_bytes(self):
         r = self.a.json("peer", "perf", self.b.peer_id, "--up", "3MiB", "--down", "5000001", "--streams", "8")
         self.assertEqual((r["streams"], r["up_bytes"], r["down_bytes"]), (8, 3 << 20, 5000001))

@@ -15,6 +15,8 @@
 #define PERF_LOOK_MS     1000 /* how soon a run ends whose asker has gone: it may be one of minutes */
 #define PERF_SLACK_MS    2000 /* the ticket's own limit, behind those of the dial and the run */
 
+#define PERF_RESTARTS_MAX 2 /* on another connection to the peer; then the call fails */
+
 struct perf_call {
 	struct wait wait; /* for on_close alone */
 	struct ticket *t;
@@ -23,6 +25,7 @@ struct perf_call {
 	struct swarm_conn conn; /* as it was when the run began */
 	uint64_t up, down;
 	unsigned streams;
+	unsigned restarts;
 	struct timer look;
 };
 
@@ -101,12 +104,27 @@ static void fail_run(struct perf_call *p, int err)
 		fail(p, RPC_ERR_PROTOCOL_UNSUPPORTED, "the peer did not send the requested number of bytes");
 }
 
+static int start_run(const struct control_node *n, struct perf_call *p, uint64_t conn);
+
+/* Only one of two connections to a peer stays open. The run starts again on that one. */
+static int restart_run(struct perf_call *p)
+{
+	const struct control_node *n = ticket_node(p->t);
+
+	if (p->restarts == PERF_RESTARTS_MAX)
+		return P2P_ERR_CLOSED;
+	p->restarts++;
+	return start_run(n, p, swarm_find(n->swarm, &p->conn.peer));
+}
+
 static void on_done(void *arg, int err, const struct perf_result *r)
 {
 	struct perf_call *p = arg;
 	struct ticket *t = p->t;
 	json_t *result;
 
+	if (err == P2P_ERR_CLOSED && restart_run(p) == 0)
+		return;
 	if (err) {
 		fail_run(p, err);
 		return;
@@ -135,12 +153,15 @@ static void on_dialled(void *arg, const struct dial_result *r)
 	int err;
 
 	p->dial = NULL;
-	if (r->err) {
+	if (r->err && close_reason_parse(r->why) != CLOSE_DUPLICATE) {
 		fail(p, r->err == P2P_ERR_MISMATCH ? RPC_ERR_PEER_ID_MISMATCH : RPC_ERR_DIAL_FAILED,
 			r->why && r->why[0] ? r->why : err_text(r->err));
 		return;
 	}
+	p->conn.peer = r->peer;
 	err = start_run(ticket_node(p->t), p, r->conn);
+	if (err == P2P_ERR_CLOSED)
+		err = restart_run(p);
 	if (err)
 		fail(p, err == P2P_ERR_CLOSED ? RPC_ERR_NOT_CONNECTED : RPC_ERR_BUSY, NULL);
 }
