@@ -76,3 +76,19 @@ class History(unittest.TestCase):
                 file = line.ask("msg.start", number=number)["result"]["file"]
                 self.assertEqual(file["state"] if file else "none", state)
         self.assertEqual(len(b.ask("file.list")["messages"]), 1)
+
+    def test_only_the_newest_gibibyte_of_sent_pictures_is_kept(self) -> None:
+        """The limit counts the sizes in the offers, so empty files can stand for the copies."""
+        a, b = self.enterContext(Cluster(2)).form()
+        b.stop()
+        copies = [a.dir / f"files/{n:064x}.picture" for n in range(66)]
+        for copy in *copies, copies[-1]:  # a picture that is sent twice counts once
+            a.rpc("msg.send", to=[b.peer_id], topic="p2pos.file", body=f"{copy.stem} {16 << 20} photo.png", lazy=True)
+        a.stop()
+        (a.dir / "files").mkdir()
+        for copy in copies:
+            copy.touch()
+        a.start()
+        wait_until("the oldest is deleted", lambda: not copies[0].exists())
+        a.stop()
+        self.assertEqual(sorted((a.dir / "files").iterdir()), copies[2:])

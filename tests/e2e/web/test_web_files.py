@@ -34,7 +34,7 @@ class Files(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         homes = cls.enterClassContext(Cluster())
-        cls.alice, cls.bob = start_home(homes, file={"accept": "contacts"}), start_home(homes)
+        cls.alice, cls.bob = start_home(homes, file={"accept": "contacts", "reserve": 0}), start_home(homes)
         cls.alice.ctl("contact", "add", cls.bob.addr, "--name", "bob")
         cls.bob.ctl("contact", "add", cls.alice.addr, "--name", "alice")
         (cls.bob.dir / "out").mkdir()
