@@ -139,7 +139,7 @@ bool core_is_dialable(const struct core *c, const struct peer_id *member);
 /* Reports that the driver no longer uses this connection. CORE_CLOSE follows if the core does not need it either. */
 void core_conn_idle(struct core *c, uint64_t conn, wall_t wall, mono_t now);
 /* Reports whether the lease voters are still following a membership change. That may need the votes of removed members
- * (L-08, L-09), which this node does not dial. So their connections stay open meanwhile, with the rights of a guest. */
+ * (L-08, L-09). So this node dials them and keeps their connections meanwhile, with the rights of a guest. */
 void core_keep_removed_voters(struct core *c, bool is_needed);
 #define CORE_REMOVED_VOTER_MS 10000 /* after the removal; the connection is then closed in any case */
 

@@ -139,7 +139,7 @@ void snapshots_note_close(struct core *c, struct link *l, mono_t now)
 	/* The handshake has ended the grace period of a restart, but the process was still stopping. */
 	if (is_refusal && !l->has_instance && mono_before(now, l->peer->restart_until))
 		detector_note_restart(&l->peer->liveness, l->peer->restart_until);
-	else if (has_refused_own_dial(l))
+	else if (peer_is_meshed(c, l->peer) && has_refused_own_dial(l))
 		mark_excluding(c, l, now);
 	if (timer_is_armed(&l->exclusion_timer) && spread_status(&l->spread).may_exclude_us &&
 		!spread_has_current(&c->spread, &l->spread))
