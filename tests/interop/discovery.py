@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Peer discovery by mDNS and by the DHT, in both directions, and contacts behind NAT that use a go-libp2p relay."""
-import contextlib
 import os
 
 from lib.abilities import explain_missing, has_ability
 from lib.homes import start_home, transport
 from lib.nat import PORT, SYMMETRIC, World
 from p2pos import Cluster, Net, Node, run, strangers, wait_until
-from peer import KINDS, QUIC, TCP_NOISE, TCP_TLS, Peer, Refused, dial_addr, missing
+from peer import KINDS, QUIC, TCP_NOISE, TCP_TLS, Peer, missing
 from rows import chapter, check, leave_out, row, skip
 from test_dns import Server
 
@@ -76,14 +75,9 @@ def published_entry(stack: str) -> None:
             with row("go <- p2posd", f"DHT: an RSA server is neither an admin nor a contact, {stack}"):
                 offered = go.wait("identified", peer=a.peer_id)["protocols"]
                 check(not any(p.startswith("/p2pos") for p in offered), offered)
-                a.ctl("contact", "add", go.addr, "--name", "server")
-                a.stop()
-                a.start()
-                wait_until("the server is refused", lambda: any(
-                    "uplink_failed" in line and "key_type_rsa" in line for line in a.log().splitlines()))
-                with contextlib.suppress(Refused):
-                    go.do("dial", addr=dial_addr(a, stack))
-                check(not is_linked(a, go.peer_id))
+                refused = a.ctl("contact", "add", go.addr, "--name", "server", check=False)
+                check(refused.code != 0 and "only Ed25519" in refused.err, refused.err)
+                check(a.json("contact", "list")["contacts"] == [])
 
 
 def homes() -> None:
