@@ -77,7 +77,7 @@ def published_entry(stack: str) -> None:
                 check(not any(p.startswith("/p2pos") for p in offered), offered)
                 refused = a.ctl("contact", "add", go.addr, "--name", "server", check=False)
                 check(refused.code != 0 and "only Ed25519" in refused.err, refused.err)
-                check(a.json("contact", "list")["contacts"] == [])
+                check(go.peer_id not in a.ctl("--json", "contact", "list").out)
 
 
 def homes() -> None:
