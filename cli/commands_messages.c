@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/commands_messages.h"
-
+/* The rows of the command table for messages, contacts, groups and files. */
 #include "cli/cmd.h"
-
-#define MANY CLI_ARGS_MAX
+#include "cli/commands_sections.h"
 
 #define OPTS_MSG_SEND                                                                                                  \
 	{"topic", "NAME", "set the topic, for receivers that run msg watch --topic NAME", 0, false},                   \

@@ -56,7 +56,7 @@ NAMES = {"fix", "hint"}
 PROGRAMS = r"(?:p2posctl|systemctl|journalctl|timedatectl|chronyc|sysctl|chmod|chown|usermod|sudo(?= )|ip(?= (?:-s )?link)|top(?= -b)|\./install\.sh)"
 # Help, usage and completion texts. Other tests check these against the command table.
 HELP = {"cli/commands.c", "cli/help.c", "cli/man.c", "cli/cmd/cluster/cmd_completion.c", "cli/main.c", "cli/state/main.c",
-        "cli/commands_messages.c", "daemon/main.c", "config/keys.c"}
+        "cli/commands_admin.c", "cli/commands_messages.c", "daemon/main.c", "config/keys.c"}
 
 TOKEN = re.compile(r'/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\\n])*"|\'(?:\\.|[^\'\\])*\'|[A-Za-z_]\w*|\d[\w.]*|\\\n|\s+|.', re.DOTALL)
 ESCAPES = {"n": "\n", "t": "\t", '"': '"', "\\": "\\"}
