@@ -18,6 +18,27 @@ struct cli_option {
 	bool repeats;
 };
 
+/* What a command does with --host. */
+enum cli_remote {
+	REMOTE_REFUSED,
+	REMOTE_RPC,     /* uses only the control socket, and passes no file descriptors over it */
+	REMOTE_SERVER,  /* needs only the server's own files, so it runs there */
+	REMOTE_OFFLINE, /* needs no node, but the next steps that it prints do */
+};
+
+/* The names that shell completion offers for the arguments. */
+enum cli_offer {
+	OFFER_NOTHING,
+	OFFER_MEMBERS,
+	OFFER_PENDING,
+	OFFER_PEERS,
+	OFFER_SERVICES,
+	OFFER_INVITES,
+	OFFER_CONTACTS,
+	OFFER_REQUESTS,
+	OFFER_RECEIVERS,
+};
+
 struct cli_command {
 	const char *words;       /* "member approve" */
 	const char *args;        /* as help shows them: "ID...", "" for none */
@@ -28,6 +49,12 @@ struct cli_command {
 	const char *next;        /* what people mostly do after it; placeholders in capitals */
 	struct cli_option options[CLI_OPTIONS_MAX];
 	int (*run)(struct cli *c); /* returns the exit code */
+
+	/* A row names those of these that it needs. Zero is the safe value of each. */
+	enum cli_remote remote;
+	bool args_are_files; /* with arguments, it reads them instead of querying the node */
+	enum cli_offer offer;
+	const char *choices; /* words to complete; with `offer`, for the first argument only */
 };
 
 #define OPT_ADMIN_KEY   {"admin-key", "@FILE", "sign with this key or bundle; an SSH public key uses ssh-agent", 0, false}

@@ -11,39 +11,6 @@
 #define CLOCK_OFFSET_S_MAX 30 /* beyond it, commands that sign are refused */
 #define LOCAL_OPTIONS_MAX  2
 
-/* These use only the control socket, and pass no file descriptors over it. */
-static const char *const remote_commands[] = {
-	"status", "top", "health", "explain", "events", "timeline", "metrics", "version", "http token",
-	"invite", "invite list", "invite revoke", "invite reissue",
-	"node id", "node addresses", "node join-string", "node stop", "node reload", "node drain", "node undrain",
-	"node reboot",
-	"service list", "service show", "service move", "service stop", "service start", "service restart",
-	"service pause", "service resume",
-	"lease list", "lease show", "lease value", "lease release", "lease transfer",
-	"msg send", "msg list", "msg show", "msg read", "msg cancel", "msg queue", "msg dead", "msg delete",
-	"contact requests", "contact add", "contact list", "contact find", "contact show", "contact block",
-	"contact unblock", "contact verify", "contact remove",
-	"group create", "group list", "group add", "group remove", "group leave", "file list", "file cancel",
-	"member list", "member show", "member pending", "member leave", "member approve", "member reject", "member add",
-	"member remove", "member replace", "member accept-name", "member set", "member rollback", "member merge",
-	"member role", "member recover", "member plan", "member diff", "member verify", "member publish", "member history",
-	"member evidence", "member export", "member log",
-	"peer list", "peer show", "peer ping", "peer perf", "peer connect", "peer disconnect", "peer identify",
-	"peer trace", "bootstrap list", "bootstrap add", "bootstrap disable", "bootstrap resolve", "bootstrap run",
-	"admin list", "admin revoke", "admin rekey", "admin bundle", "config show", "config get", "log level", "log tail",
-	"autotls status", "autotls renew", "autotls dns", "autotls test", "db check", "db compact",
-	"debug streams", "debug timers", "debug memory", "rpc list", "rpc call", NULL};
-
-/* These need only the server's own files, so they run there. */
-static const char *const server_commands[] = {"service add", "service set", "service export", "service remove",
-	"config check", "config set", "config diff", "config apply", "config schema", "admin trust", "doctor", NULL};
-
-/* These need no node, but the next steps that they print do. */
-static const char *const offline_commands[] = {"admin rotate", "admin proof", NULL};
-
-/* With arguments, these read files instead of querying the node. */
-static const char *const file_commands[] = {"timeline", "member log", "config check", NULL};
-
 static const struct {
 	const char *command, *options[LOCAL_OPTIONS_MAX], *reason;
 } local_options[] = {
@@ -57,18 +24,9 @@ static const struct {
 	{"member publish", {"to"}, "it does not use a control socket"},
 };
 
-static bool is_listed(const char *const *list, const struct cli_command *command)
-{
-	for (; *list; list++)
-		if (strcmp(*list, command->words) == 0)
-			return true;
-	return false;
-}
-
 bool remote_accepts(const struct cli_command *command)
 {
-	return is_listed(remote_commands, command) || is_listed(server_commands, command) ||
-	       is_listed(offline_commands, command);
+	return command->remote != REMOTE_REFUSED;
 }
 
 bool remote_runs_on_server(const struct cli *c)
@@ -79,7 +37,7 @@ bool remote_runs_on_server(const struct cli *c)
 		return cli_given(c, "show-secrets");
 	if (strcmp(c->command->words, "config get") == 0)
 		return cli_given(c, "file");
-	return is_listed(server_commands, c->command);
+	return c->command->remote == REMOTE_SERVER;
 }
 
 static int check_command(struct cli *c)
@@ -90,7 +48,7 @@ static int check_command(struct cli *c)
 	if (!remote_accepts(c->command))
 		return out_fail(c, CLI_USAGE, hint,
 			"%s does not accept --host: it uses the files, processes or clock of this machine", words);
-	if (c->argc > 0 && is_listed(file_commands, c->command))
+	if (c->argc > 0 && c->command->args_are_files)
 		return out_fail(c, CLI_USAGE, hint, "%s FILE does not accept --host: it reads only the files", words);
 	for (size_t i = 0; i < sizeof(local_options) / sizeof(local_options[0]); i++) {
 		const char *const *options = local_options[i].options;
@@ -127,7 +85,7 @@ int remote_begin(struct cli *c)
 
 	if (code)
 		return code;
-	if (is_listed(offline_commands, c->command) || remote_runs_on_server(c))
+	if (c->command->remote == REMOTE_OFFLINE || remote_runs_on_server(c))
 		return 0;
 	/* Some commands tolerate a missing daemon, and would hide a failed login. */
 	code = rpc_connect(c);

@@ -129,12 +129,6 @@ static void offer_ids(struct cli *c, const char *method, const char *list, const
 	json_decref(r);
 }
 
-static void offer_receivers(struct cli *c, const char *partial)
-{
-	offer_ids(c, "member.list", "members", partial);
-	offer_ids(c, "contact.list", "contacts", partial);
-}
-
 /* Another member of each row. */
 static void offer_each(struct cli *c, const char *method, const char *list, const char *key, const char *partial)
 {
@@ -163,38 +157,40 @@ static void offer_value(struct cli *c, const struct cli_option *o, const char *p
 
 static void offer_argument(struct cli *c, const struct cli_command *cmd, int position, const char *partial)
 {
-	const char *w = cmd->words;
-
-	/* What a newcomer calls itself is no way to choose it. */
-	if (strcmp(w, "member approve") == 0 || strcmp(w, "member reject") == 0)
-		offer_each(c, "member.pending", "pending", "peer_id", partial);
-	else if (strncmp(w, "service ", 8) == 0 && strncmp(cmd->args, "NAME", 4) == 0)
-		offer_each(c, "service.list", "services", "service", partial);
-	else if (strncmp(w, "invite ", 7) == 0)
-		offer_each(c, "invite.list", "invites", "id", partial);
-	else if (strcmp(w, "peer disconnect") == 0 || strcmp(w, "peer show") == 0 || strcmp(w, "peer ping") == 0 ||
-		strcmp(w, "peer identify") == 0 || strcmp(w, "peer perf") == 0)
-		offer_ids(c, "peer.list", "peers", partial);
-	else if (strcmp(w, "member role") == 0 && position == 0)
-		offer_all("voting non-voting", partial);
-	else if (strncmp(cmd->args, "ID", 2) == 0 || strncmp(cmd->args, "[PEER", 5) == 0 ||
-		 strcmp(w, "lease transfer") == 0 || strcmp(w, "member accept-name") == 0 ||
-		 strcmp(w, "member replace") == 0 || strcmp(w, "member role") == 0)
+	if (cmd->choices && (position == 0 || cmd->offer == OFFER_NOTHING)) {
+		offer_all(cmd->choices, partial);
+		return;
+	}
+	switch (cmd->offer) {
+	case OFFER_NOTHING:
+		break;
+	case OFFER_MEMBERS:
 		offer_ids(c, "member.list", "members", partial);
-	else if (strcmp(w, "contact accept") == 0)
-		offer_each(c, "contact.requests", "requests", "peer_id", partial);
-	else if (strncmp(w, "contact ", 8) == 0 && strncmp(cmd->args, "NAME", 4) == 0)
+		break;
+	case OFFER_PENDING:
+		/* What a newcomer calls itself is no way to choose it. */
+		offer_each(c, "member.pending", "pending", "peer_id", partial);
+		break;
+	case OFFER_PEERS:
+		offer_ids(c, "peer.list", "peers", partial);
+		break;
+	case OFFER_SERVICES:
+		offer_each(c, "service.list", "services", "service", partial);
+		break;
+	case OFFER_INVITES:
+		offer_each(c, "invite.list", "invites", "id", partial);
+		break;
+	case OFFER_CONTACTS:
 		offer_ids(c, "contact.list", "contacts", partial);
-	else if (strcmp(w, "msg send") == 0 || strcmp(w, "msg chat") == 0)
-		offer_receivers(c, partial);
-	else if (strcmp(w, "log level") == 0)
-		offer_all("error warn info debug", partial);
-	else if (strcmp(w, "admin proof") == 0)
-		offer_all("show verify renew", partial);
-	else if (strcmp(w, "can") == 0)
-		offer_all("restart upgrade remove", partial);
-	else if (strcmp(w, "completion") == 0)
-		offer_all("bash zsh fish", partial);
+		break;
+	case OFFER_REQUESTS:
+		offer_each(c, "contact.requests", "requests", "peer_id", partial);
+		break;
+	case OFFER_RECEIVERS:
+		offer_ids(c, "member.list", "members", partial);
+		offer_ids(c, "contact.list", "contacts", partial);
+		break;
+	}
 }
 
 /* What may stand in place of the last word, one a line; nothing: the shell offers files. */

@@ -27,7 +27,7 @@ static int parse(const char *line)
 	return cli_parse(&c, n, words);
 }
 
-/* A new command belongs either here or in cli/remote.c. */
+/* A new command either belongs here, or sets .remote in its row. */
 static void every_command_is_either_remote_or_refused(void **state)
 {
 	static const char *const local[] = {"web", "init", "join", "migrate", "node backup", "node restore",
