@@ -234,13 +234,13 @@ stage_guides() {
     tests/e2e/fleet-reboot trixie
 }
 stage_slow_e2e() {
-  build all && P2POS_LONG=1 run_e2e postgres_setup postgres_guide || return 1
-  P2POS_LONG=1 run_e2e floating_ip service_hooks service_managers service_router leader_election \
+  build all && use_previous_release || return 1
+  P2POS_LONG=1 run_e2e postgres_setup postgres_guide postgres_return postgres_problems postgres_ready waits \
+    floating_ip service_hooks service_managers service_router leader_election \
     test_incidents.Incidents.test_a_problem_that_lasts_and_its_end_are_sent_once \
     restored_founder test_announce test_service_address.Restored \
     postgres_access postgres_servers.Upgrades test_renumber tutorial.Readme \
-    test_forecast views.StatusLine key_work msg_limits command_stop test_reboot.Removed || return 1
-  use_previous_release && P2POS_LONG=1 run_e2e postgres_return postgres_problems postgres_ready waits
+    test_forecast views.StatusLine key_work msg_limits command_stop test_reboot.Removed
 }
 stage_postgres_versions() {
   local prefix code=0
@@ -262,18 +262,22 @@ stage_fresh_ubuntu() { tests/fresh-machine --suite bookworm --nspawn --ubuntu-fl
 
 # Some tests reach the code for older peers only with these releases.
 stage_older_releases() {
-  local release
+  local release failed=()
   build all || return 1
   for release in $OLDER_RELEASES; do
     build_release "$release" || return
-    P2POS_OLDER=$PWD/build/release-$release/build run_e2e --only mixed @e2e || return 1
+    P2POS_OLDER=$PWD/build/release-$release/build run_e2e --only mixed @e2e || failed+=("$release")
   done
+  [ "${#failed[@]}" -eq 0 ] || { echo "the tests failed with these releases: ${failed[*]}" && return 1; }
 }
 run_chaos() { # seconds for leases and for health, seconds for services
+  local code=0
   local -x CHAOS_SEED DRILL_SEED
   CHAOS_SEED=$(choose_seed) DRILL_SEED=$(choose_seed)
-  build all && use_previous_release && CHAOS_S=$1 DRILL_S=$1 python3 tests/e2e/run.py chaos drill &&
-    CHAOS_S=$2 python3 tests/e2e/run.py chaos_service
+  build all && use_previous_release || return 1
+  CHAOS_S=$1 DRILL_S=$1 run_e2e chaos drill || code=1
+  CHAOS_S=$2 run_e2e chaos_service || code=1
+  return "$code"
 }
 stage_chaos() { run_chaos 180 120; }
 
