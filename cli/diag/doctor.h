@@ -8,6 +8,7 @@
 
 #include "cli/cli.h"
 #include "config/config.h"
+#include "proto/view/node.h"
 
 enum doctor_result { DOCTOR_OK, DOCTOR_WARN, DOCTOR_FAIL };
 
@@ -42,6 +43,10 @@ void doctor_check_programs(struct doctor *d);
 void doctor_check_handlers(struct doctor *d);
 /* `hello` is the daemon's result of rpc.hello. */
 void doctor_check_daemon_version(struct doctor *d, const json_t *hello);
+/* Online members that run an earlier version than this program. */
+void doctor_check_member_versions(struct doctor *d, const struct view_members *members);
+/* Shipped alert rules that a Prometheus on this server lacks. */
+void doctor_check_alert_rules(struct doctor *d);
 /* --peer ADDR: each step of a dial. */
 void doctor_try_peer(struct doctor *d, const char *address);
 

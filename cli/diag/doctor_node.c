@@ -554,6 +554,7 @@ void doctor_ask_node(struct doctor *d)
 	judge_certificate(d, status);
 	judge_autotls(d, json_object_get(status, "autotls"));
 	ask_clocks(d, &view.members);
+	doctor_check_member_versions(d, &view.members);
 	ask_descriptors(d);
 	d->is_isolated = view.member_count > 1 && view.online_count <= 1;
 	ask_dns(d, addresses, view.peer_id);

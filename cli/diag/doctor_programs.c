@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The checks of `doctor` for processes that still run a program that an upgrade has replaced. */
+/* The checks of `doctor` for processes and members that still run a program that an upgrade has replaced. */
 #include <glob.h>
 #include <libgen.h>
 #include <limits.h>
@@ -10,6 +10,7 @@
 #include "cli/diag/doctor.h"
 #include "cli/ui/out.h"
 #include "proto/base/bytes.h"
+#include "proto/release/version.h"
 
 #define UNIT_SIZE 256
 #define DELETED   " (deleted)"
@@ -116,4 +117,27 @@ void doctor_check_daemon_version(struct doctor *d, const json_t *hello)
 		doctor_say(d, DOCTOR_WARN, "old program", "run the installed version: systemctl restart p2posd",
 			"p2posd runs version %s, but version %s is installed", out_text(hello, "version"),
 			P2POS_VERSION);
+}
+
+/* A member whose updater is stuck cannot report that it is behind. */
+void doctor_check_member_versions(struct doctor *d, const struct view_members *members)
+{
+	const int64_t installed = version_rank(bytes_str(P2POS_VERSION));
+	const struct view_member *example = NULL;
+	size_t count = 0;
+
+	for (size_t i = 0; i < members->count; i++) {
+		const struct view_member *m = &members->at[i];
+		const int64_t rank = m->version ? version_rank(bytes_str(m->version)) : 0;
+
+		if (m->is_self || !m->is_online || rank <= 0 || rank >= installed)
+			continue;
+		example = m;
+		count++;
+	}
+	if (example)
+		doctor_say(d, DOCTOR_WARN, "old member",
+			"finish the upgrade; if an updater keeps waiting, see 'Older versions' in the manual",
+			"%zu member%s not upgraded: %s runs version %s", count, count == 1 ? " is" : "s are",
+			example->name ? example->name : example->peer_id, example->version);
 }

@@ -105,6 +105,7 @@ int cmd_doctor(struct cli *c)
 	doctor_check_services(&d);
 	doctor_check_programs(&d);
 	doctor_check_handlers(&d);
+	doctor_check_alert_rules(&d);
 	if (d.has_daemon && peer)
 		doctor_try_peer(&d, peer);
 	r = json_pack("{s:b,s:i,s:i,s:o}", "ok", d.failures == 0, "failures", (int)d.failures, "warnings",

@@ -84,6 +84,7 @@ class Limits(unittest.TestCase):
         self.assertFalse(any(s.send(way) for way in WAYS if way != "file"))
         self.assertIn(key, list_alerts(s.sender))
         self.assertIn(key, s.sender.ctl("explain").out)
+        self.assertRegex(s.sender.ctl("doctor", check=False).out, f"WARN +problem .*{key}")
         self.assertIn("\np2pos_message_queues_full 1\n", s.sender.ctl("metrics").out)
         self.assertIn('p2pos_problems{code="message_queue_full",level="warning"}', s.sender.ctl("metrics").out)
         wait_until("it is logged", lambda: "message_queue_full" in s.sender.log())

@@ -1,20 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
-"""After an upgrade, standbys are restarted and `doctor` reports the processes that still run an old program.
+"""After an upgrade, standbys are restarted and `doctor` reports old processes, members and alert rules.
 
 systemctl is a stub here, and a copy of `sleep` stands for a supervisor. tests/e2e/fleet-ansible uses the real ones.
 """
 import json
 import os
+import re
 import shutil
 import subprocess
 import unittest
 
 from lib.abilities import needs
-from lib.advice import Console, find_hint, runs
-from p2pos import P2POSCTL, ROOT, Cluster
+from lib.advice import Console, find_hint, mark_followed, runs
+from p2pos import P2POSCTL, P2POSD, ROOT, Cluster, wait_until
 
 RESTART_UNIT = "restart it, which hands over or interrupts its work: systemctl restart %s"
 RESTART_DAEMON = "run the installed version: systemctl restart p2posd"
+FINISH = "finish the upgrade; if an updater keeps waiting, see 'Older versions' in the manual"
+LOAD_RULES = "load the installed alerts.yml and dashboard; to do without a rule, name it in a comment"
 SYSTEMCTL = """
 case "$1 $2" in
 "list-units "*) exec ls "$CONSOLE_DIR/units" ;;
@@ -92,3 +95,49 @@ class Upgrade(unittest.TestCase):
         shutil.copy(P2POSCTL, self.ctl)
         self.restart_standbys()
         self.assertEqual(self.list_restarted(), {"ip"})
+
+    def check_rules(self, text: str) -> list[dict[str, str]]:
+        (self.console.dir / "machine/etc/prometheus/p2pos-alerts.yml").write_text(text)
+        report = json.loads(self.console.type("P2POS_SOCKET= p2posctl --json doctor", check=False).out)
+        return [check for check in report["checks"] if check["name"] == "alert rules"]
+
+    @runs(LOAD_RULES)
+    def test_doctor_names_the_alert_rules_that_a_copy_lacks(self) -> None:
+        other = self.console.dir / "machine/etc/prometheus/rules/other.yaml"
+        other.parent.mkdir(parents=True)
+        shipped = (ROOT / "packaging/grafana/alerts.yml").read_text()
+        [check] = self.check_rules("- alert: P2posNoQuorum")
+        self.assertCountEqual(["P2posNoQuorum", *re.findall(r"P2pos\w+", check["text"])], re.findall(r"alert: (\w+)", shipped))
+        outdated = shipped.replace("P2posProblem", "P2posProblemOfOurs")
+        [check] = self.check_rules(outdated)
+        self.assertEqual((check["result"], check["text"]), ("warn", "the rules in /etc/prometheus lack P2posProblem"))
+        for text in shipped, shipped.replace("for: 5m", "for: 9m"), outdated + "# no P2posProblem", "- alert: P2posOurs":
+            self.assertEqual(self.check_rules(text), [])
+        mark_followed(check["fix"])
+        other.write_text("- alert: P2posProblem")
+        self.assertEqual(self.check_rules(outdated), [])
+
+
+class Members(unittest.TestCase):
+    @runs(FINISH)
+    def test_doctor_warns_of_an_older_member_but_not_of_a_newer_one(self) -> None:
+        node, other = self.enterContext(Cluster(2)).form()
+        current = (ROOT / "VERSION").read_text().strip()
+        program = other.dir / "p2posd"
+        other.runner = ["sh", "-c", 'shift; exec "$0" "$@"', str(program)]
+
+        def check_with(version: str) -> list[dict[str, str]]:
+            other.stop()
+            program.write_bytes(P2POSD.read_bytes().replace(current.encode(), version.encode()))
+            program.chmod(0o755)
+            other.start()
+            wait_until("the version is known", lambda: any(
+                (m["peer_id"], m["state"], m["version"]) == (other.peer_id, "online", version) for m in node.status()["members"]))
+            return [check for check in node.json("doctor", check=False)["checks"] if check["name"] == "old member"]
+
+        [check] = check_with("2020" + current[4:])
+        self.assertEqual(check["result"], "warn")
+        self.assertRegex(check["text"], "1 member is not upgraded: .* runs version 2020")
+        self.assertEqual(check_with(current), [])
+        mark_followed(check["fix"])
+        self.assertEqual(check_with("2096" + current[4:]), [])

@@ -76,9 +76,11 @@ class Incidents(unittest.TestCase):
         for metric in 'problems{code="candidate_broken",level="warning"} 1', 'verdict{level="warning"} 1', "tolerated_failures 1":
             wait_metric(node, metric)
         remedy = next(p["remedy"] for p in node.status()["problems"] if p["code"] == "candidate_broken")
+        self.assertRegex(node.ctl("doctor", check=False).out, f"WARN +problem +service web cannot fail over.*\n.*{remedy}")
         self.assertIn("stopped", Console(node).follow(remedy)[0].out)
         spare.ctl("node", "drain")
         wait_metric(node, 'verdict{level="ok"} 1')
+        self.assertNotRegex(node.ctl("doctor", check=False).out, "WARN +problem")
         spare.ctl("node", "undrain")
 
     @runs("find the server and the cause: p2posctl service show %s")

@@ -105,6 +105,7 @@ class Waits(unittest.TestCase):
         console = Console(node)
         node.ctl("msg", "send", node.peer_id, "v2", "--topic", "deploy")
         problem = self.machine.wait_for("command_stalled", 3600)
+        self.assertIn(f"fix: {problem['remedy']}", node.ctl("doctor", check=False).out)
         self.assertIn("waiting", console.follow(problem["remedy"])[0].out)
         node.ctl("msg", "read", node.json("msg", "list", "--topic", "deploy")["messages"][0]["id"])
         wait_until("it is finished", lambda: not self.machine.find_after(60, "command_stalled"))
