@@ -230,6 +230,8 @@ static int unknown_option(struct cli *c, const char *word)
 {
 	char hint[128] = "list the options: p2posctl help options";
 
+	if (!c->command && c->argc > 0) /* it follows an unknown command, which is the error to report */
+		return 0;
 	if (c->command)
 		snprintf(hint, sizeof(hint), "list the options: p2posctl %s --help", c->command->words);
 	return out_fail(c, CLI_USAGE, hint, "unknown option '%s'", word);
@@ -336,6 +338,19 @@ static const char *check_option(const struct cli *c, char **argv, int first, int
 	return NULL;
 }
 
+/* An example would be a dangerous hint here: it acts on another target than the one that the user named. */
+static int refuse_argument(struct cli *c, const char *word)
+{
+	char hint[256];
+
+	if (c->command->is_about_node && is_destination(word))
+		snprintf(hint, sizeof(hint), "if that is a server, run the command there, or name it with --host %s",
+			word);
+	else
+		snprintf(hint, sizeof(hint), "list the options: p2posctl %s --help", c->command->words);
+	return out_fail(c, CLI_USAGE, hint, "%s: unexpected argument '%s'", c->command->words, word);
+}
+
 static int check_counts(struct cli *c)
 {
 	const struct cli_command *cmd = c->command;
@@ -343,8 +358,7 @@ static int check_counts(struct cli *c)
 	if (c->argc < cmd->args_min)
 		return out_fail(c, CLI_USAGE, cmd->examples[0], "%s needs %s", cmd->words, cmd->args);
 	if (c->argc > cmd->args_max)
-		return out_fail(c, CLI_USAGE, cmd->examples[0], "%s: unexpected argument '%s'", cmd->words,
-			c->argv[cmd->args_max]);
+		return refuse_argument(c, c->argv[cmd->args_max]);
 	return 0;
 }
 
@@ -352,7 +366,7 @@ int cli_read_arguments(struct cli *c, int argc, char **argv, bool has_words)
 {
 	const char *not_utf8 = NULL;
 	/* The words of the command are skipped when they come by. */
-	int skip = has_words && c->command ? 1 + (strchr(c->command->words, ' ') != NULL) : 0, err = 0, out = 0;
+	int skip = has_words && c->command ? 1 + (strchr(c->command->words, ' ') != NULL) : 0, err = 0;
 	bool options = true;
 
 	for (int i = 1; i < argc && !err; i++) {
@@ -366,7 +380,7 @@ int cli_read_arguments(struct cli *c, int argc, char **argv, bool has_words)
 		} else if (skip > 0) {
 			skip--;
 		} else {
-			argv[1 + out++] = !options || (c->command && is_path(c->command->args))
+			argv[1 + c->argc++] = !options || (c->command && is_path(c->command->args))
 						   ? argv[i]
 						   : without_blanks(argv[i]);
 		}
@@ -375,7 +389,6 @@ int cli_read_arguments(struct cli *c, int argc, char **argv, bool has_words)
 		return err;
 	if (c->json || !isatty(STDIN_FILENO))
 		c->no_input = true;
-	c->argc = out;
 	c->argv = argv + 1;
 	if (!not_utf8)
 		not_utf8 = check_arguments(c);

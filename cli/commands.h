@@ -53,6 +53,7 @@ struct cli_command {
 	/* A row names those of these that it needs. Zero is the safe value of each. */
 	enum cli_remote remote;
 	bool args_are_files; /* with arguments, it reads them instead of querying the node */
+	bool is_about_node;  /* it acts on the local node, so a surplus argument may name another server */
 	enum cli_offer offer;
 	const char *choices; /* words to complete; with `offer`, for the first argument only */
 };

@@ -37,7 +37,7 @@ static const struct cli_command administration[] = {
 		{"p2posctl member leave", "p2posctl member leave --cancel"}, "p2posctl member pending",
 		{{"cancel", NULL, "withdraw the request", 0, false},
 			{"wait", "=5m", "hand over its leases, and wait up to this long until it is removed", 0, false}},
-		.run = cmd_member_leave, .remote = REMOTE_RPC},
+		.run = cmd_member_leave, .remote = REMOTE_RPC, .is_about_node = true},
 	{"member approve", "[ID...]", 0, MANY, "member.plan", "Approve pending join requests, by peer ID or by name",
 		{"p2posctl member approve 12D3KooWSvQ2 --admin-key @admin.key",
 			"p2posctl member approve --invite 48075a59 --admin-key @admin.key --yes"},

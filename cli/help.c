@@ -5,9 +5,9 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cli/guess.h"
 #include "cli/ui/out.h"
 #include "cli/ui/wrap.h"
-#include "proto/base/text.h"
 
 #define WIDTH       80
 #define LEFT_WIDTH  28 /* of the column of commands or options */
@@ -208,34 +208,23 @@ static bool show_topic(const char *word)
 
 int help_unknown(struct cli *c, const char *first, const char *second)
 {
-	const struct cli_command *each;
-	const char *near = NULL;
-	char typed[128], hint[128];
-	unsigned best = 4; /* edits; farther away is no typing error */
+	const char *noun = cli_is_noun(first) ? first : NULL, *word = noun ? second : first;
+	char guess[GUESS_SIZE], hint[512] = "list the commands: p2posctl --help";
+	const struct cli_command *cmd;
+	struct buf verbs = BUF_INIT;
 
-	snprintf(typed, sizeof(typed), "%.60s%s%.60s", first, second && cli_is_noun(first) ? " " : "",
-		second && cli_is_noun(first) ? second : "");
-	for (unsigned i = 0; (each = cli_command_at(i)); i++) {
-		char noun[32];
-		unsigned d = text_distance(typed, each->words, best);
-
-		snprintf(noun, sizeof(noun), "%.*s", (int)strcspn(each->words, " "), each->words);
-		if (d < best) {
-			best = d;
-			near = each->words;
-		} else if (!cli_is_noun(first) && text_distance(first, noun, best) < best) {
-			best = text_distance(first, noun, best);
-			near = each->words;
-		}
-	}
-	if (near && !cli_is_noun(first) && strchr(near, ' ') && text_distance(typed, near, 4) >= 4)
-		snprintf(hint, sizeof(hint), "did you mean '%.*s'? List the commands: p2posctl --help",
-			(int)strcspn(near, " "), near);
-	else
-		snprintf(hint, sizeof(hint), near ? "did you mean '%s'? List the commands: p2posctl --help"
-						  : "%slist the commands: p2posctl --help",
-			near ? near : "");
-	return out_fail(c, CLI_USAGE, hint, "unknown command '%s'", typed);
+	for (unsigned i = 0; noun && (cmd = cli_command_at(i)); i++)
+		if (strncmp(cmd->words, noun, strlen(noun)) == 0 && cmd->words[strlen(noun)] == ' ')
+			(void)buf_printf(&verbs, "%s%s", verbs.len ? "," : "", cmd->words + strlen(noun));
+	if (word && guess_command(noun, word, guess))
+		snprintf(hint, sizeof(hint), "did you mean '%s'? List the commands: p2posctl --help", guess);
+	else if (noun)
+		snprintf(hint, sizeof(hint), "the subcommands are%s; see what they do: p2posctl help %s",
+			buf_cstr(&verbs), noun);
+	buf_deinit(&verbs);
+	if (noun && second)
+		return out_fail(c, CLI_USAGE, hint, "unknown command '%s %.60s'", noun, second);
+	return out_fail(c, CLI_USAGE, hint, noun ? "%s needs a subcommand" : "unknown command '%.60s'", first);
 }
 
 int help_about(struct cli *c, const char *first, const char *second)

@@ -14,7 +14,7 @@ void help_show_all(void);
 /* What somebody asks about by one or two words (`second` may be NULL). The exit code. */
 int help_about(struct cli *c, const char *first, const char *second);
 
-/* Says that there is no such command, and the nearest one. Returns CLI_USAGE. */
+/* Says that there is no such command, and names a guess or the commands of the group. Returns CLI_USAGE. */
 int help_unknown(struct cli *c, const char *first, const char *second);
 
 /* Prints the whole table as Markdown, for docs/p2posctl.md. */

@@ -44,6 +44,17 @@ static void keep_host_in_hints(const struct cli *c)
 	buf_deinit(&options);
 }
 
+/* In `invite ls`, the second word is meant as a subcommand, although `invite` is a command too. After an option, it may
+ * be that option's value. */
+static bool has_unknown_verb(const struct cli_command *command, char **argv, const char *words[2])
+{
+	if (!command || !words[1] || !cli_is_noun(command->words))
+		return false;
+	while (*argv != words[0])
+		argv++;
+	return argv[1] == words[1];
+}
+
 int cli_parse(struct cli *c, int argc, char **argv)
 {
 	const char *words[2] = {NULL, NULL};
@@ -52,6 +63,8 @@ int cli_parse(struct cli *c, int argc, char **argv)
 	cli_find_words(argc, argv, words);
 	if (words[0])
 		c->command = cli_command_find(words[0], words[1]);
+	if (has_unknown_verb(c->command, argv, words))
+		c->command = NULL;
 	if (wants(argc, argv, "--help", "-h")) {
 		if (words[0] && !c->command && (words[1] || !cli_is_noun(words[0])))
 			return help_unknown(c, words[0], words[1]);

@@ -258,7 +258,8 @@ class Output(WithNode):
 class Errors(WithNode):
     def test_usage_is_64_and_says_what_was_meant(self):
         for args, meant in ((["memeber", "list"], "member"), (["member", "lst"], "member list"), (["statsu"], "status"),
-                            (["node", "di"], "node id")):
+                            (["node", "di"], "node id"), (["invite", "ls"], "invite list"),
+                            (["member", "promote", "web2", "--admin-key", "@k"], "member role voting")):
             a = self.node.ctl(*args, check=False)
             self.assertEqual(a.code, 64, (args, a.err))
             self.assertIn(f"did you mean '{meant}'", a.err, args)
@@ -273,6 +274,10 @@ class Errors(WithNode):
         self.assertIn("a trailing comma", self.node.ctl("rpc", "call", "node.id", '{"a":1,}', check=False).err)
         self.assertIn("line 2, column 1: JSON does not allow a comment",
                       self.node.ctl("member", "verify", "-", stdin="{\n// note\n}", check=False).err)
+
+    def test_a_wrong_option_or_argument_is_not_answered_with_a_change(self):
+        for args in (["node", "stop", "--forc"], ["node", "stop", "--ye"], ["node", "stop", "-f"], ["service", "stop", "db", "web2"]):
+            self.assertIn(f"list the options: p2posctl {args[0]} stop --help\n", self.node.ctl(*args, check=False).err)
 
     def test_a_rejected_parameter_is_reported_as_the_option_that_was_typed(self):
         for args, message in ((["invite", "--ttl", "731d"], "--ttl must be between 1s and 730d"),

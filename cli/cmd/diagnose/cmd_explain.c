@@ -152,6 +152,16 @@ static int refuse_words(struct cli *c)
 		c->argv[1]);
 }
 
+static bool knows_argument(struct cli *c, const char *method, const char *param)
+{
+	json_t *r = NULL;
+	char reason[32];
+	int code = rpc_try(c, method, json_pack("{s:s}", param, c->argv[0]), 0, &r, reason);
+
+	json_decref(r);
+	return code == 0;
+}
+
 int cmd_explain(struct cli *c)
 {
 	bool of_snapshot = c->argc == 2 && strcmp(c->argv[0], "snapshot") == 0;
@@ -174,6 +184,8 @@ int cmd_explain(struct cli *c)
 		json_decref(r);
 	if (of_snapshot)
 		return explain_snapshot(c, c->argv[1]);
+	if (c->argc && knows_argument(c, "service.get", "service") && !knows_argument(c, "node.explain", "peer"))
+		return cmd_service_show(c);
 	params = c->argc ? json_pack("{s:s}", "peer", c->argv[0]) : NULL;
 	code = rpc_call(c, "node.explain", params, 0, &r);
 	return code ? code : out_result(c, r, CLI_OK, c->tty ? explain_print_terminal : print_explain);

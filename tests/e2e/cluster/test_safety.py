@@ -90,6 +90,7 @@ class Matrix(Trio):
         cause = "service 'web' runs on this node and has no ready standby"
         self.assert_safe_drain_times_out(cause)
         self.assert_raw_calls_see("no_standby", cause)
+        self.assertIn("replication lags", self.a.ctl("explain", "web").out)
         self.assertTrue(self.a.json("can", "upgrade")["can"])
         self.assertIn("no standby is ready", self.c.ctl("service", "move", "web", check=False).err)
         for operation, name in ("move", "service"), ("release", "lease"):

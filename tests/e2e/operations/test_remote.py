@@ -129,7 +129,8 @@ class Watching(WithSsh):
 
 
 class Roles(WithSsh):
-    @runs("log in as root, or as a user in the server's p2pos group")
+    @runs("log in as root, or as a user in the server's p2pos group",
+          "if that is a server, run the command there, or name it with --host %s")
     def test_the_role_is_that_of_the_ssh_user(self):
         n = self.node
         denied = self.type("p2posctl --host reader@web1 status", 77, "control socket on reader@web1")
@@ -144,6 +145,7 @@ class Roles(WithSsh):
         self.type(f"{program} --host reader@web1 rpc call rpc.hello --field role", text="reader")
         self.type(f"{program} --host reader@web1 node drain", 77)
         self.type(f"{program} --host outsider@web1 status", 77)
+        mark_followed(self.type(f"{program} node drain web1", 64, "--host web1").err)
         [undrain] = advice.commands(self.type(f"{program} --host web1 node drain").out)
         self.type(undrain, text="back in service")
         self.type(f"{program} --host web1 --timeout 100ms node drain --wait", 75)  # the only member is the quorum
