@@ -110,6 +110,8 @@ const char *rpc_method_nearest(const char *name)
 	for (size_t i = 0; i < METHOD_COUNT; i++) {
 		unsigned d = text_distance(name, methods[i].name, NAME_SLIP_MAX);
 
+		if (methods[i].role != RPC_ROLE_READER) /* "service.status" must not lead to "service.start" */
+			continue;
 		if (d < best) {
 			best = d;
 			nearest = methods[i].name;

@@ -112,6 +112,7 @@ static void a_slip_finds_the_method_that_was_meant(void **state)
 	(void)state;
 	assert_string_equal(rpc_method_nearest("node.statsu"), "node.status");
 	assert_string_equal(rpc_method_nearest("memeber.list"), "member.list");
+	assert_null(rpc_method_nearest("service.status"));
 	assert_null(rpc_method_nearest("something.else.entirely"));
 }
 
