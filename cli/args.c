@@ -9,6 +9,7 @@
 
 #include "cli/cli.h"
 #include "cli/commands.h"
+#include "cli/ssh.h"
 #include "cli/ui/out.h"
 #include "proto/base/err.h"
 #include "proto/base/plain.h"
@@ -23,6 +24,7 @@ const struct cli_option cli_global_options[] = {
 	{"field", "PATH", "print one field of the result, such as node.peer_id", 0, false},
 	{"socket", "PATH", "use this control socket (default: P2POS_SOCKET, or " CLI_SOCKET_DEFAULT ")", 0, false},
 	{"host", "[USER@]SERVER", "use that server's daemon through ssh; keys stay on this machine", 0, false},
+	{"sudo", NULL, "with --host, become root on the server through sudo", 0, false},
 	{"timeout", "TIME", "set the timeout of a request, such as 500ms or 30s", 0, false},
 	{"wait", "=60s", "wait up to this long for the daemon to become ready", 0, false},
 	{"no-input", NULL, "never prompt; implied by --json or when there is no terminal", 0, false},
@@ -157,6 +159,8 @@ static int set_global(struct cli *c, const struct cli_option *o, const char *val
 		c->yes = true;
 	else if (strcmp(n, "no-input") == 0)
 		c->no_input = true;
+	else if (strcmp(n, "sudo") == 0)
+		ssh_uses_sudo = true;
 	else if (strcmp(n, "field") == 0)
 		c->field = value;
 	else if (strcmp(n, "socket") == 0)
@@ -387,6 +391,8 @@ int cli_read_arguments(struct cli *c, int argc, char **argv, bool has_words)
 	}
 	if (err)
 		return err;
+	if (ssh_uses_sudo && !c->host)
+		return out_fail(c, CLI_USAGE, NULL, "--sudo: this option needs --host");
 	if (c->json || !isatty(STDIN_FILENO))
 		c->no_input = true;
 	c->argv = argv + 1;

@@ -39,6 +39,8 @@ static void keep_host_in_hints(const struct cli *c)
 	struct buf options = BUF_INIT;
 
 	ssh_put_option(&options, "--host", c->host);
+	if (ssh_uses_sudo)
+		ssh_put_word(&options, "--sudo");
 	ssh_put_option(&options, "--socket", c->socket);
 	hint_set_options(buf_cstr(&options), needs_host);
 	buf_deinit(&options);

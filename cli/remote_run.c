@@ -119,12 +119,13 @@ static void put_own_options(struct buf *out, const struct cli *c)
 
 static void print_text(FILE *to, const char *text, bool has_hints)
 {
-	struct buf extended = BUF_INIT, safe = BUF_INIT;
+	struct buf adapted = BUF_INIT, extended = BUF_INIT, safe = BUF_INIT;
 
-	escape_text(&safe, bytes_str(has_hints ? hint_put(&extended, text) : text), true);
+	escape_text(&safe, bytes_str(has_hints ? hint_put(&extended, hint_adapt_sudo(&adapted, text)) : text), true);
 	(void)fputs(buf_cstr(&safe), to);
 	buf_deinit(&safe);
 	buf_deinit(&extended);
+	buf_deinit(&adapted);
 }
 
 /* Prints the error again, so that its hint gets --host. Returns false if the output is no error. */
@@ -132,10 +133,12 @@ static bool print_json_error(struct cli *c, struct ssh_result *r)
 {
 	json_t *document = json_loads(buf_cstr(&r->out), 0, NULL), *e = json_object_get(document, "error");
 	bool is_error = json_is_object(e);
+	struct buf adapted = BUF_INIT;
 
 	if (is_error)
-		(void)out_fail_reason(c, r->code, (long)out_number(e, "code"), out_text(e, "reason"), out_text(e, "hint"),
+		(void)out_fail_reason(c, r->code, (long)out_number(e, "code"), out_text(e, "reason"), hint_adapt_sudo(&adapted, out_text(e, "hint")),
 			json_incref(json_object_get(e, "data")), "%s", out_text(e, "message"));
+	buf_deinit(&adapted);
 	json_decref(document);
 	return is_error;
 }

@@ -16,6 +16,7 @@
 #include "cli/commands.h"
 #include "cli/param_error.h"
 #include "cli/ssh.h"
+#include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "config/readers.h"
 #include "proto/base/err.h"
@@ -320,6 +321,8 @@ int rpc_fail(struct cli *c, const struct rpc_reply *r)
 		snprintf(hint, sizeof(hint), "list the options: p2posctl %s --help", c->command->words);
 		if (strcmp(r->hint, rpc_error_find(r->code)->hint) == 0)
 			advice = hint;
+	} else if (c->host && advice) {
+		advice = hint_adapt_sudo(&restated, advice);
 	}
 	/* These two stand beside it already. */
 	json_object_del(data, "reason");

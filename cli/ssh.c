@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "cli/bridge.h"
+#include "cli/local/passphrase.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
 
@@ -27,7 +28,7 @@
 #define BACKOFF_MS_MIN   500 /* between two logins; doubles with each failure */
 #define BACKOFF_MS_MAX   4000
 #define EXIT_MS          5000 /* for ssh to exit; then it is killed */
-#define TICK_MS          500
+#define TICK_MS          100
 #define NOISE_BYTES_MAX  65536 /* before the greeting; more is a protocol error */
 #define STDERR_BYTES_MAX 65536 /* more is discarded */
 #define STDOUT_BYTES_MAX ((size_t)16 * 1024 * 1024) /* of a command; more is a protocol error */
@@ -35,12 +36,17 @@
 
 #define STATUS_SSH_FAILED 255
 #define STATUS_NOT_FOUND  127 /* from the server's shell */
+#define STATUS_NO_SUDO    1   /* sudo has not run the command */
+
+#define SUDO_PROMPT      "p2pos-sudo-password:"
+#define SUDO_PROMPTS_MAX 3 /* in one login; then it fails */
 
 enum login_result {
 	LOGIN_CONNECTED,
 	LOGIN_NO_SSH,
 	LOGIN_UNREACHABLE,
 	LOGIN_REFUSED,
+	LOGIN_SUDO_REFUSED,
 	LOGIN_TIMED_OUT,
 	LOGIN_NO_PROGRAM,
 	LOGIN_OLD_PROGRAM,
@@ -57,6 +63,8 @@ struct ssh_session {
 	int start_errno;
 	bool may_prompt;
 	size_t stderr_shown;
+	size_t stderr_answered; /* the end of the last prompt of sudo */
+	int sudo_prompts;
 	int64_t clock_offset_s;
 	bool has_keepalive;
 	pthread_t keepalive;
@@ -65,6 +73,10 @@ struct ssh_session {
 
 /* Shared by all sessions of the process, because servers ban clients that log in too often. */
 static int64_t next_login_ms, backoff_ms = BACKOFF_MS_MIN;
+
+bool ssh_uses_sudo;
+/* With its newline. It serves later logins too, until it is refused: repeating it then could lock the account. */
+static struct buf sudo_password = {.max = PASSPHRASE_TEXT_MAX, .secret = true};
 
 /* The login shell may be fish, which interprets a backslash between single quotes, or csh, which interprets "!". */
 void ssh_put_word(struct buf *out, const char *word)
@@ -164,7 +176,9 @@ static int start_ssh(struct ssh_session *s, const struct cli *c, int64_t wait_ms
 	 * side has given up runs nothing. */
 	static const char command_script[] =
 		"echo && echo " BRIDGE_GREETING "0 0 && /bin/sh -c 'read line' && exec p2posctl";
-	struct buf command = BUF_INIT;
+	static const char prompting_script[] = "sudo -S -p " SUDO_PROMPT " /bin/sh -c";
+	static const char silent_script[] = "sudo -n /bin/sh -c"; /* an unanswered prompt may count as a failure */
+	struct buf command = BUF_INIT, as_root = BUF_INIT;
 	int pair[2], e;
 
 	s->stderr_fd = memfd_create("ssh-stderr", MFD_CLOEXEC | MFD_ALLOW_SEALING);
@@ -184,8 +198,13 @@ static int start_ssh(struct ssh_session *s, const struct cli *c, int64_t wait_ms
 			(long long)wait_ms);
 		ssh_put_option(&command, "--socket", c->socket);
 	}
-	e = spawn_ssh(s, c->host, buf_cstr(&command), pair[1]);
+	if (ssh_uses_sudo) {
+		(void)buf_put_str(&as_root, s->may_prompt || sudo_password.len ? prompting_script : silent_script);
+		ssh_put_word(&as_root, buf_cstr(&command));
+	}
+	e = spawn_ssh(s, c->host, buf_cstr(ssh_uses_sudo ? &as_root : &command), pair[1]);
 	close(pair[1]);
+	buf_deinit(&as_root);
 	buf_deinit(&command);
 	return e;
 }
@@ -282,7 +301,7 @@ static void show_stderr(struct ssh_session *s, const struct cli *c)
 static const char *find_cause(struct ssh_session *s)
 {
 	const char *cause = "no error message";
-	char *rest = read_stderr(s), *line;
+	char *rest = read_stderr(s) + s->stderr_answered, *line;
 
 	while ((line = strsep(&rest, "\n")))
 		if (line[0] && line[0] != ' ')
@@ -299,6 +318,10 @@ static enum login_result classify_exit(struct ssh_session *s)
 		"Permission denied (", "Host key verification failed", "Too many authentication failures"};
 	int status = reap_ssh(s);
 
+	if (ssh_uses_sudo && status == STATUS_NO_SUDO)
+		return LOGIN_SUDO_REFUSED;
+	if (ssh_uses_sudo && status == STATUS_NOT_FOUND && strstr(find_cause(s), "sudo"))
+		return LOGIN_SUDO_REFUSED;
 	if (status == STATUS_NOT_FOUND)
 		return LOGIN_NO_PROGRAM;
 	if (status == CLI_USAGE)
@@ -335,8 +358,33 @@ static enum login_result parse_greeting(struct ssh_session *s, const char *field
 	return LOGIN_CONNECTED;
 }
 
+/* Without a terminal, sudo prompts on standard error and reads standard input. The password is sent only after that
+ * prompt, and other input only after the greeting, so neither reaches the wrong program. Returns false if a prompt
+ * stays unanswered. The time for typing is added to `until`. */
+static bool answer_sudo(struct ssh_session *s, struct cli *c, int64_t *until)
+{
+	const int64_t began = cli_clock_ms();
+	char prompt[LINE_SIZE];
+
+	if (!strstr(read_stderr(s) + s->stderr_answered, SUDO_PROMPT))
+		return true;
+	show_stderr(s, c);
+	s->stderr_shown = s->stderr_answered = strlen(read_stderr(s));
+	if (++s->sudo_prompts > SUDO_PROMPTS_MAX)
+		return false;
+	if (s->sudo_prompts > 1)
+		buf_deinit(&sudo_password);
+	(void)snprintf(prompt, sizeof(prompt), "[sudo] password for %s", c->host);
+	if (sudo_password.len == 0 && s->may_prompt)
+		(void)passphrase_prompt(c, prompt, &sudo_password); /* after an error, it is empty */
+	*until += cli_clock_ms() - began;
+	if (sudo_password.len == 0 || sudo_password.data[sudo_password.len - 1] != '\n')
+		return false;
+	return send(s->fd, sudo_password.data, sudo_password.len, MSG_NOSIGNAL) > 0;
+}
+
 /* Reads single bytes, because whatever follows the greeting belongs to the RPC client. */
-static enum login_result await_greeting(struct ssh_session *s, const struct cli *c, int64_t until, wall_t began)
+static enum login_result await_greeting(struct ssh_session *s, struct cli *c, int64_t until, wall_t began)
 {
 	char line[LINE_SIZE];
 	size_t len = 0, total = 0;
@@ -348,6 +396,8 @@ static enum login_result await_greeting(struct ssh_session *s, const struct cli 
 		if (cli_clock_ms() >= until)
 			return LOGIN_TIMED_OUT;
 		if (poll(&p, 1, TICK_MS) <= 0) {
+			if (ssh_uses_sudo && !answer_sudo(s, c, &until))
+				return LOGIN_SUDO_REFUSED;
 			show_stderr(s, c);
 			continue;
 		}
@@ -375,7 +425,7 @@ static int64_t choose_login_ms(const struct cli *c, int64_t until)
 	return c->no_input ? LOGIN_MS : LOGIN_PROMPT_MS;
 }
 
-static enum login_result log_in(struct ssh_session *s, const struct cli *c, int64_t until)
+static enum login_result log_in(struct ssh_session *s, struct cli *c, int64_t until)
 {
 	int64_t now = cli_clock_ms(), wait_ms = until > now ? until - now : 0;
 	wall_t began = cli_now();
@@ -387,6 +437,8 @@ static enum login_result log_in(struct ssh_session *s, const struct cli *c, int6
 	if (s->start_errno)
 		return LOGIN_NO_SSH;
 	result = await_greeting(s, c, now + wait_ms + choose_login_ms(c, until), began);
+	if (result == LOGIN_SUDO_REFUSED)
+		buf_deinit(&sudo_password);
 	if (result != LOGIN_CONNECTED)
 		return result;
 	show_stderr(s, c);
@@ -408,6 +460,7 @@ static int exit_code_of(enum login_result result)
 	case LOGIN_OLD_PROGRAM:
 	case LOGIN_NO_BRIDGE: return CLI_PROTOCOL;
 	case LOGIN_REFUSED:
+	case LOGIN_SUDO_REFUSED:
 	case LOGIN_SOCKET_DENIED: return CLI_NOPERM;
 	}
 	return CLI_SOFTWARE;
@@ -425,6 +478,10 @@ static void print_failure(struct ssh_session *s, struct cli *c, enum login_resul
 		break;
 	case LOGIN_UNREACHABLE: out_fail(c, code, hint, "cannot connect to %s: %.300s", c->host, cause); break;
 	case LOGIN_REFUSED: out_fail(c, code, hint, "cannot log in to %s: %.300s", c->host, cause); break;
+	case LOGIN_SUDO_REFUSED:
+		out_fail(c, code, "a password needs a terminal, and no --json; otherwise check the server's sudoers",
+			"--sudo: cannot become root on %s: %.300s", c->host, cause);
+		break;
 	case LOGIN_TIMED_OUT: out_fail(c, code, hint, "timed out logging in to %s", c->host); break;
 	case LOGIN_NO_BRIDGE:
 		out_fail(c, code, hint, "the login to %s did not reach the control socket: %.300s", c->host, cause);
@@ -438,8 +495,9 @@ static void print_failure(struct ssh_session *s, struct cli *c, enum login_resul
 			c->host);
 		break;
 	case LOGIN_SOCKET_DENIED:
-		out_fail_error(c, RPC_ERR_PERMISSION_DENIED, "log in as root, or as a user in the server's p2pos group",
-			NULL, "permission denied: cannot open the control socket on %s", c->host);
+		out_fail_error(c, RPC_ERR_PERMISSION_DENIED,
+			"use --sudo, or log in as root or as a user in the server's p2pos group", NULL,
+			"permission denied: cannot open the control socket on %s", c->host);
 		break;
 	case LOGIN_DAEMON_DOWN:
 		out_fail(c, code, "start it on that server: systemctl start p2posd", "p2posd is not running on %s",

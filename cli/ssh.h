@@ -11,6 +11,8 @@
 
 struct ssh_session;
 
+extern bool ssh_uses_sudo; /* --sudo: every session of this process becomes root on the server */
+
 /* Logs in and connects. Waits until `until` (of cli_clock_ms) for a server that is unreachable or whose daemon is
  * down. With `until` 0, it never prompts, and blocks for a few seconds at most. Repeated logins back off, so callers
  * may retry as often as with a local socket. Returns 0 or an exit code; the error is printed if `print` is set. */

@@ -23,7 +23,7 @@ static void restore_echo(int signal_number)
 	(void)raise(signal_number); /* SA_RESETHAND has restored the default action */
 }
 
-static int prompt_hidden(struct cli *c, const char *prompt, struct buf *out)
+int passphrase_prompt(struct cli *c, const char *prompt, struct buf *out)
 {
 	struct sigaction handler = {.sa_handler = restore_echo, .sa_flags = (int)SA_RESETHAND}, old_int, old_term;
 	struct termios hidden;
@@ -62,7 +62,7 @@ static int read_passphrase(struct cli *c, const char *where, const char *prompt,
 	int code;
 
 	if (strcmp(where, "-") == 0 && isatty(STDIN_FILENO))
-		code = prompt_hidden(c, prompt, out);
+		code = passphrase_prompt(c, prompt, out);
 	else
 		code = secret_read_bytes(c, "the passphrase", where, SECRET_MARKED, out);
 	strip_line_ending(out);
@@ -96,7 +96,7 @@ int passphrase_new(struct cli *c, const char *where, struct buf *out)
 		return out_fail(c, CLI_USAGE, "use at least 8 characters, preferably several words",
 			"the passphrase is too short or too long");
 	if (!code && strcmp(where, "-") == 0 && isatty(STDIN_FILENO)) {
-		code = prompt_hidden(c, "Repeat the passphrase", &again);
+		code = passphrase_prompt(c, "Repeat the passphrase", &again);
 		strip_line_ending(&again);
 		if (!code && !bytes_eq(buf_bytes(out), buf_bytes(&again)))
 			code = out_fail(c, CLI_USAGE, NULL, "the passphrases do not match; nothing was written");

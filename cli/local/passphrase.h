@@ -16,6 +16,8 @@
 int passphrase_new(struct cli *c, const char *where, struct buf *out);
 /* The same for a password of any strength. */
 int passphrase_read(struct cli *c, const char *where, const char *prompt, struct buf *out);
+/* Reads one line from the terminal, without echo, and keeps its line ending. */
+int passphrase_prompt(struct cli *c, const char *prompt, struct buf *out);
 
 /* Decrypts a bundle for which admin_bundle_parse() returned P2P_ERR_DENIED. `where` is as above, or NULL to prompt.
  * `name` identifies the bundle in error messages. */

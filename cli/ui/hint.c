@@ -64,6 +64,16 @@ const char *hint_put(struct buf *out, const char *text)
 	return buf_cstr(out);
 }
 
+const char *hint_adapt_sudo(struct buf *out, const char *text)
+{
+	static const char advice[] = "use sudo";
+
+	for (const char *at; (at = strstr(text, advice)); text = at + strlen(advice))
+		(void)buf_printf(out, "%.*suse --sudo", (int)(at - text), text);
+	(void)buf_put_str(out, text);
+	return buf_cstr(out);
+}
+
 void hint_printf(const char *fmt, ...)
 {
 	struct buf out = BUF_INIT;

@@ -15,6 +15,10 @@ void hint_set_options(const char *options, bool (*applies)(const char *arguments
 /* Appends `text` with the options added, and returns the contents of `out`. */
 const char *hint_put(struct buf *out, const char *text);
 
+/* Appends a text from the server of --host, and returns the contents of `out`. The advice to use sudo becomes --sudo,
+ * because the server does not know that its user is on another machine. */
+const char *hint_adapt_sudo(struct buf *out, const char *text);
+
 /* Like printf(), for output that suggests a command. */
 void hint_printf(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 

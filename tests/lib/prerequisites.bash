@@ -17,7 +17,7 @@ PROBE_PACKAGES="iproute2 nftables mount" # for abilities that only root can have
 MANUAL_PACKAGES="sqlite3 openssl curl openssh-client"
 E2E_PACKAGES="$MANUAL_PACKAGES git iputils-arping cron postgresql miniupnpd dnsmasq-base nginx-light haproxy xz-utils rpm
   scdoc debootstrap systemd-container dbus resource-agents e2fsprogs kmod psmisc apt-utils gpg gpg-agent
-  openssh-server pgbackrest strace tinyproxy-bin shadowsocks-libev redis-server"
+  openssh-server sudo pgbackrest strace tinyproxy-bin shadowsocks-libev redis-server"
 ROUTER_PACKAGES="conntrack conntrackd keepalived"
 POSTGRES_GUIDE_PACKAGES="patroni etcd-server python3-etcd ansible-core"
 

@@ -17,7 +17,7 @@ from p2pos import BUILD, PATIENCE, Answer, Node, run, wait_until
 
 ADMIN_UID = 61301
 USERS = {"root": (0, 0), "sshd": (61300, 61300), "admin": (ADMIN_UID, ADMIN_UID), "reader": (61302, 65534),
-         "outsider": (61303, 61303)}
+         "outsider": (61303, 61303), "deploy": (61304, 61304), "alice": (61305, 61305)}
 SSHD_CONFIG = """ListenAddress 127.0.0.1
 HostKey {dir}/host_key
 AuthorizedKeysFile {dir}/id.pub
@@ -36,6 +36,13 @@ KexAlgorithms curve25519-sha256
 RequestTTY force
 RemoteCommand tmux
 """
+# Every login needs the password again, and sudo writes nothing outside the namespaces.
+SUDOERS = """Defaults secure_path="{dir}/server", env_keep+=P2POS_SOCKET, timestamp_timeout=0, use_pty
+Defaults !fqdn, !lecture, !syslog, !mailerpath
+deploy ALL=(ALL) NOPASSWD: ALL
+alice ALL=(ALL) ALL
+"""
+SUDO_PAM = "auth required pam_unix.so nodelay\naccount required pam_permit.so\nsession required pam_permit.so\n"
 RECORDER = """#!/bin/bash
 {{ echo "$@"; export -p; }} >>{dir}/received
 exec {dir}/client/p2posctl "$@" < <(exec /usr/bin/tee -a {dir}/received 2>/dev/null)
@@ -82,6 +89,16 @@ class SshServer(contextlib.ExitStack):
         self.write("server/p2posctl", RECORDER.format(dir=d))
         for name in ("login", "logins", "received"):
             self.write(name, "", 0o666)
+
+    def enable_sudo(self, password: str) -> None:
+        """Lets `deploy` use sudo without a password, and `alice` with this one."""
+        hashed = run(["openssl", "passwd", "-6", password]).out.strip()
+        self.write("passwd", (self.dir / "passwd").read_text().replace("alice:*", f"alice:{hashed}"))
+        self.write("sudoers", SUDOERS.format(dir=self.dir), 0o440)
+        self.write("pam", SUDO_PAM, 0o644)
+        for name, target in ("sudoers", "/etc/sudoers"), ("pam", "/etc/pam.d/sudo"):
+            run([*self.enter, "mount", "--bind", self.dir / name, target])
+        (self.dir / "server/sudo").symlink_to("/usr/bin/sudo")
 
     def start_sshd(self) -> None:
         log = self.dir / "sshd.log"

@@ -129,7 +129,7 @@ class Watching(WithSsh):
 
 
 class Roles(WithSsh):
-    @runs("log in as root, or as a user in the server's p2pos group",
+    @runs("use --sudo, or log in as root or as a user in the server's p2pos group",
           "if that is a server, run the command there, or name it with --host %s")
     def test_the_role_is_that_of_the_ssh_user(self):
         n = self.node
@@ -143,7 +143,7 @@ class Roles(WithSsh):
         n.start(args=("--socket", n.socket))
         program = f"p2posctl --socket {shlex.quote(str(n.socket))}"
         self.type(f"{program} --host reader@web1 rpc call rpc.hello --field role", text="reader")
-        self.type(f"{program} --host reader@web1 node drain", 77)
+        self.type(f"{program} --host reader@web1 node drain", 77, "use --sudo")
         self.type(f"{program} --host outsider@web1 status", 77)
         mark_followed(self.type(f"{program} node drain web1", 64, "--host web1").err)
         [undrain] = advice.commands(self.type(f"{program} --host web1 node drain").out)
@@ -192,6 +192,70 @@ class ServerFiles(WithSsh):
         for content, code, text in (None, 76, "has no p2posctl"), ("#!/bin/sh\nkill -9 $$\n", 69, "may have taken effect"):
             with self.replaced("server/p2posctl", content):
                 self.type(f"{CTL} --wait config check", code, text)
+
+
+class Sudo(WithSsh):
+    PASSWORD = "it's a $ecret"
+    PROMPT = "password for alice@web1:"
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.ssh.enable_sudo(cls.PASSWORD)
+
+    def start_at_prompt(self, command: str) -> Terminal:
+        terminal = Terminal(self.ssh.as_admin(f"p2posctl --host alice@web1 --sudo {command}"), width=200)
+        self.addCleanup(terminal.proc.kill)
+        terminal.wait(self.PROMPT)
+        return terminal
+
+    def test_the_suggested_option_changes_a_service_once(self):
+        program, where = "p2posctl --host deploy@web1", f"web --dir {self.node.dir}/services"
+        words = ["/bin/echo", "", "$HOME", "'\"\\!\n*"]
+        add = f"service add {where} -- {shlex.join(words)}"
+        self.type(f"{program} {add}", 77, "use --sudo")
+        self.type(f"{program} --json {add}", 77, "use --sudo")
+        before = len(self.ssh.list_logins())
+        self.type(f"{program} --sudo {add}", text="Wrote")
+        self.assertEqual(len(self.ssh.list_logins()), before + 1)
+        self.type(f"{program} --sudo service set {where} --priority 7")
+        self.assertEqual(json.loads((self.node.dir / "services/web.json").read_text()),
+                         {"resources": [{"command": words}], "priority": 7})
+        self.type(f"{program} node drain", 77, "use --sudo")
+        [undrain] = advice.commands(self.type(f"{program} --sudo node drain").out)
+        self.type(undrain, text="back in service")
+
+    @runs("a password needs a terminal, and no --json; otherwise check the server's sudoers")
+    def test_one_password_serves_two_logins_and_reaches_only_sudo(self):
+        self.ssh.write("home/new.json", json.dumps({**self.node.config, "log": {"level": "error"}}))
+        refused = self.type("p2posctl --host alice@web1 --sudo config apply new.json --yes", 77, "password is required")
+        terminal = self.start_at_prompt("config apply new.json")
+        terminal.press("mistyped\n")
+        terminal.wait(f"(?s)try again.*{self.PROMPT}")
+        terminal.press(f"{self.PASSWORD}\n")
+        terminal.wait(r"(?s)\A(?!.*(ecret|mistyped|p2pos-sudo)).*Write the configuration")
+        terminal.press("y\n")
+        self.assertEqual(terminal.end(), 0)
+        self.assertEqual(self.node.ctl("config", "get", "log.level").out, "error\n")
+        self.assertNotIn(self.PASSWORD.encode(), self.ssh.read_received())
+        mark_followed(refused.err)
+
+    def test_the_control_socket_is_reached_with_a_password(self):
+        terminal = self.start_at_prompt("rpc call rpc.hello --field role")
+        terminal.press(f"{self.PASSWORD}\n")
+        terminal.wait("admin")
+        self.assertEqual(terminal.end(), 0)
+
+    def test_a_refusal_runs_nothing_and_is_not_repeated(self):
+        received, logins = self.ssh.read_received(), len(self.ssh.list_logins())
+        self.type("p2posctl --sudo node drain", 64, "needs --host")
+        self.type("p2posctl --host outsider@web1 --sudo --wait node drain", 77, "cannot become root")
+        with self.replaced("server/sudo", None):
+            self.type("p2posctl --host deploy@web1 --sudo config check", 77, "not found")
+        terminal = self.start_at_prompt("config check")
+        terminal.press("\x04")
+        self.assertEqual(terminal.end(), 77)
+        self.assertEqual((self.ssh.read_received(), len(self.ssh.list_logins())), (received, logins + 3))
 
 
 class Failures(WithSsh):
