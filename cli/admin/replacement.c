@@ -7,6 +7,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/view/node.h"
+#include "proto/view/operation.h"
 
 /* Returns NULL after an error. The ordinary way of the command then reports it. */
 static json_t *request(struct cli *c, const char *method, json_t *take_params)
@@ -84,7 +85,7 @@ json_t *replacement_find_done(struct cli *c)
 	/* This rules out a mistyped name, and a selector that would remove other members. */
 	if (params)
 		plan = request(c, "member.plan", json_incref(params));
-	if (!json_is_false(json_object_get(plan, "changed"))) {
+	if (view_read_change(plan) != VIEW_UNCHANGED) {
 		json_decref(params);
 		params = NULL;
 	}

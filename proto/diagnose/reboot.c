@@ -34,6 +34,22 @@ bool reboot_decode_request(json_t *json, struct reboot_request *ret)
 	return true;
 }
 
+struct reboot_reply reboot_decode_reply(const json_t *json, bool is_check)
+{
+	struct view_error error;
+	struct view_reader r = view_open(json, &error);
+	struct reboot_reply reply = {0};
+
+	if (!view_read_flag(&r, "ok", VIEW_OPTIONAL)) {
+		reply.failure = view_read_text(&r, "reason", VIEW_REQUIRED);
+	} else if (is_check) {
+		reply.boot_id = view_read_text(&r, "boot_id", VIEW_REQUIRED);
+		reply.is_drained = view_read_flag(&r, "drained", VIEW_REQUIRED);
+		reply.is_holder = view_read_flag(&r, "holder", VIEW_REQUIRED);
+	}
+	return view_check(&r) ? (struct reboot_reply){.failure = "its reply is invalid"} : reply;
+}
+
 enum reboot_action reboot_choose_action(
 	const struct reboot_request *r, const char *boot_id, bool is_first_attempt, int64_t now_ms)
 {

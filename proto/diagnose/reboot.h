@@ -31,6 +31,18 @@ json_t *reboot_encode_request(const struct reboot_request *r);
 /* Refuses unknown fields, because they could be conditions. The result borrows from `json`. */
 bool reboot_decode_request(json_t *json, struct reboot_request *ret);
 
+/* The handler's reply. It borrows from the JSON. */
+struct reboot_reply {
+	const char *failure; /* NULL: it has succeeded */
+
+	/* Only after a check that has succeeded. */
+	const char *boot_id;
+	bool is_drained, is_holder;
+};
+
+/* An invalid reply reads as a failure. */
+struct reboot_reply reboot_decode_reply(const json_t *json, bool is_check);
+
 enum reboot_action {
 	REBOOT_BEGIN,
 	REBOOT_TOO_LATE,

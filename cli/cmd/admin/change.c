@@ -7,6 +7,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/rpc/jsonrpc.h"
+#include "proto/view/operation.h"
 
 #define RETRY     (-1) /* in place of an exit code */
 #define SETTLE_MS 3000 /* after a conflict, the members that the other change has added get this long to connect */
@@ -38,7 +39,7 @@ static json_t *find_base_hash(const json_t *plan)
 
 static bool is_changed(const json_t *plan)
 {
-	return !json_is_false(json_object_get(plan, "changed"));
+	return view_read_change(plan) != VIEW_UNCHANGED;
 }
 
 static bool is_subset(const json_t *plan, const json_t *of_plan, const char *key)
@@ -64,7 +65,7 @@ static int request_plan(struct cli *c, json_t *params, json_t **ret)
 
 	if (code || find_base_hash(*ret) || rpc_try(c, "member.sync", NULL, 0, &synced, reason))
 		return code;
-	if (json_is_true(json_object_get(synced, "changed"))) {
+	if (view_read_change(synced) == VIEW_CHANGED) {
 		json_decref(*ret);
 		*ret = NULL;
 		code = rpc_call(c, "member.plan", json_incref(params), 0, ret);
@@ -137,7 +138,7 @@ static bool may_retry(const struct run *r)
 
 static bool has_detail(const struct rpc_reply *error, const char *detail)
 {
-	return strcmp(out_text(error->data, "detail"), detail) == 0;
+	return view_is_same(view_read_publish_error(error->data).detail, detail);
 }
 
 static int note_conflict(struct run *r)
@@ -313,7 +314,7 @@ static int publish(struct run *r, json_t *plan, const struct snapshot *s)
 	int code = rpc_call_for_reply(r->c, "member.publish", params, CHANGE_PUBLISH_MS, &reply);
 
 	if (!code) {
-		if (reply.kind == RPC_REPLY_RESULT || json_is_true(json_object_get(reply.data, "applied")))
+		if (reply.kind == RPC_REPLY_RESULT || view_read_publish_error(reply.data).is_applied)
 			note_applied(r, plan);
 		if (reply.kind == RPC_REPLY_RESULT)
 			r->result = json_incref(reply.result);

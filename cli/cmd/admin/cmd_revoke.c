@@ -13,6 +13,7 @@
 #include "cli/cmd/admin/change.h"
 #include "cli/cmd/admin/sign.h"
 #include "cli/local/secret.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
@@ -22,6 +23,7 @@
 #include "proto/membership/revocation.h"
 #include "proto/rpc/jsonrpc.h"
 #include "proto/trust/admin_record.h"
+#include "proto/view/operation.h"
 
 #define ATTEMPTS_MAX 32 /* each is lost to one concurrent revocation; then the command fails */
 #define RETRY        (-1)
@@ -288,10 +290,10 @@ static void print_already_revoked(struct cli *c, json_t *r)
 static bool was_overtaken(const struct rpc_reply *reply)
 {
 	if (reply->kind == RPC_REPLY_RESULT)
-		return !json_is_true(json_object_get(reply->result, "changed"));
+		return view_read_change(reply->result) != VIEW_CHANGED;
 	if (reply->code == RPC_ERR_SNAPSHOT_STALE)
 		return true;
-	return strcmp(out_text(reply->data, "detail"), snapshot_reason_name(SNAPSHOT_ISSUER_REVOKED)) == 0;
+	return view_is_same(view_read_publish_error(reply->data).detail, snapshot_reason_name(SNAPSHOT_ISSUER_REVOKED));
 }
 
 /* The key goes first, so that its thief cannot delay the revocation with further changes. */
@@ -312,7 +314,7 @@ static int revoke_key(struct cli *c, struct revoke_command *v)
 	if (code)
 		return code;
 	if (reply.kind == RPC_REPLY_RESULT) {
-		v->is_key_new = json_is_true(json_object_get(reply.result, "changed"));
+		v->is_key_new = view_read_change(reply.result) == VIEW_CHANGED;
 		v->is_key_stored = v->is_key_new || revocation_is_known(&v->revocation);
 	} else if (reply.code != RPC_ERR_METHOD) { /* such a release keeps revocations only in its snapshot */
 		code = rpc_fail(c, &reply);
@@ -421,17 +423,21 @@ static int revoke_admin(struct cli *c, struct revoke_command *v)
 /* The members may have another system key by now, and they exchange no revoked keys with a removed node. */
 static int check_up_to_date(struct cli *c, struct revoke_command *v)
 {
-	json_t *health = NULL;
-	int code = rpc_call(c, "node.health", NULL, 0, &health);
+	struct view_health health = {0};
+	struct view_error error;
+	json_t *reply = NULL;
+	int code = rpc_call(c, "node.health", NULL, 0, &reply);
 
-	if (!code && strcmp(out_text(health, "reason"), "membership_outdated") == 0)
+	if (!code && view_decode_health(reply, &health, &error))
+		code = reply_fail(c, "node.health", &error);
+	if (!code && view_is_same(health.reason, "membership_outdated"))
 		code = out_fail(c, CLI_FAILED, NULL,
 			"nothing was changed: this node's membership is outdated, so revoke on another member");
-	if (!code && !cli_given(c, "since") && strcmp(out_text(health, "state"), "unconfigured") == 0)
+	if (!code && !cli_given(c, "since") && health.state == VIEW_NODE_UNCONFIGURED)
 		code = out_fail(c, CLI_FAILED, NULL,
 			"nothing was changed: this node was removed; revoke on a member, or undo the removal with --since");
-	v->is_healthy = strcmp(out_text(health, "state"), "healthy") == 0;
-	json_decref(health);
+	v->is_healthy = health.state == VIEW_NODE_HEALTHY;
+	json_decref(reply);
 	return code;
 }
 

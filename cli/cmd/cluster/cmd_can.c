@@ -13,6 +13,7 @@
 #include "cli/ui/out.h"
 #include "cli/ui/roles.h"
 #include "proto/lease/wire.h"
+#include "proto/view/operation.h"
 
 /* The range of --hold, which becomes the term of the lease. */
 #define HOLD_MIN_MS 5000
@@ -46,7 +47,10 @@ static int ask_daemon(struct cli *c, json_t **ret_check)
 
 static bool is_safe(const json_t *check)
 {
-	return json_is_true(json_object_get(check, "safe"));
+	struct view_safety safety;
+	struct view_error error;
+
+	return view_decode_safety(check, &safety, &error) == 0 && safety.is_safe;
 }
 
 /* The first blocking consequence is the reason of the answer, so it is not repeated as a warning. */

@@ -4,9 +4,11 @@
 #include <string.h>
 
 #include "cli/cmd.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
+#include "proto/view/operation.h"
 
 #define POLL_MS     250
 #define WAIT_MS     300000 /* the default of --wait */
@@ -33,14 +35,15 @@ static int call(struct cli *c, const char *method, json_t *take_params, json_t *
 	return rpc_call(c, method, take_params, 0, reply);
 }
 
-static int fetch_progress(struct cli *c, json_t **reply)
+/* With `is_check`, it only reads the state of the request. */
+static int request_leave(struct cli *c, bool is_check, json_t **reply, struct view_leave *ret)
 {
-	return call(c, "member.leave", json_pack("{s:b}", "check", 1), reply);
-}
+	struct view_error error;
+	int code = call(c, "member.leave", json_pack("{s:b}", "check", is_check), reply);
 
-static bool is_set(const json_t *reply, const char *key)
-{
-	return json_is_true(json_object_get(reply, key));
+	if (!code && view_decode_leave(*reply, ret, &error))
+		code = reply_fail(c, "member.leave", &error);
+	return code;
 }
 
 static int pause_until(struct cli *c, int64_t ends_at, const char *awaited)
@@ -51,22 +54,22 @@ static int pause_until(struct cli *c, int64_t ends_at, const char *awaited)
 	return 0;
 }
 
-static int await_removal(struct cli *c, int64_t ends_at, json_t **reply)
+static int await_removal(struct cli *c, int64_t ends_at, json_t **reply, struct view_leave *leave)
 {
-	int code = call(c, "member.leave", NULL, reply);
+	int code = request_leave(c, false, reply, leave);
 
-	while (!code && !is_set(*reply, "removed")) {
-		if (!is_set(*reply, "leaving"))
+	while (!code && !leave->is_removed) {
+		if (!leave->is_leaving)
 			return out_fail(c, CLI_FAILED, NULL, "the request to leave was withdrawn");
 		code = pause_until(c, ends_at, "an admin to remove this node; the request to leave still stands");
 		if (!code)
-			code = fetch_progress(c, reply);
+			code = request_leave(c, true, reply, leave);
 	}
 	return code;
 }
 
 /* Unlike `node drain --wait`, this does not take turns with other nodes, because their removal lowers the quorum. */
-static int drain_and_leave(struct cli *c, int64_t ends_at, json_t **reply)
+static int drain_and_leave(struct cli *c, int64_t ends_at, json_t **reply, struct view_leave *leave)
 {
 	int64_t left_ms = ends_at - cli_clock_ms();
 	json_t *drained = NULL, *undrained = NULL;
@@ -76,28 +79,28 @@ static int drain_and_leave(struct cli *c, int64_t ends_at, json_t **reply)
 	if (!code)
 		out_warnings(c, drained);
 	if (!code)
-		code = await_removal(c, ends_at, reply);
+		code = await_removal(c, ends_at, reply, leave);
 	/* The server may stay a member, or be added again. */
-	if (is_set(drained, "changed"))
+	if (view_read_change(drained) == VIEW_CHANGED)
 		(void)rpc_try(c, "node.undrain", NULL, 0, &undrained, reason);
 	json_decref(drained);
 	json_decref(undrained);
 	return code;
 }
 
-static int await_handover(struct cli *c, int64_t ends_at, json_t **reply)
+static int await_handover(struct cli *c, int64_t ends_at, json_t **reply, struct view_leave *leave)
 {
 	int64_t optional_ends_at = cli_clock_ms() + OPTIONAL_MS;
 	int code = 0;
 
-	while (!code && strcmp(out_text(*reply, "handover"), "done") != 0) {
-		if (!is_set(*reply, "removed"))
+	while (!code && !leave->is_handover_done) {
+		if (!leave->is_removed)
 			return out_fail(c, CLI_FAILED, NULL, "this node has become a member again");
-		if (strcmp(out_text(*reply, "handover"), "optional") == 0 && cli_clock_ms() >= optional_ends_at)
+		if (leave->is_handover_optional && cli_clock_ms() >= optional_ends_at)
 			break;
 		code = pause_until(c, ends_at, "the members to take over this node's votes; keep it running");
 		if (!code)
-			code = fetch_progress(c, reply);
+			code = request_leave(c, true, reply, leave);
 	}
 	return code;
 }
@@ -105,17 +108,18 @@ static int await_handover(struct cli *c, int64_t ends_at, json_t **reply)
 static int leave_and_wait(struct cli *c, int64_t limit_ms, json_t **reply)
 {
 	int64_t ends_at = cli_clock_ms() + limit_ms;
+	struct view_leave leave = {0};
 	bool was_member;
 	int code;
 
 	c->wait_ms = c->wait_ms < limit_ms ? c->wait_ms : limit_ms;
 	c->timeout_ms = 0; /* it limits the whole wait, and not each call */
-	code = fetch_progress(c, reply);
-	was_member = !is_set(*reply, "removed");
+	code = request_leave(c, true, reply, &leave);
+	was_member = !leave.is_removed;
 	if (!code && was_member)
-		code = drain_and_leave(c, ends_at, reply);
+		code = drain_and_leave(c, ends_at, reply, &leave);
 	if (!code)
-		code = await_handover(c, ends_at, reply);
+		code = await_handover(c, ends_at, reply, &leave);
 	if (!code)
 		json_object_set_new(*reply, "changed", json_boolean(was_member));
 	return code;

@@ -33,6 +33,8 @@ struct server {
 	json_t *sent;  /* the last request, as an entry in the result of msg.submit */
 	json_t *check; /* its reply to the check */
 	json_t *row;   /* its entry in our result */
+
+	struct reboot_reply state; /* borrows from `check` */
 };
 
 struct rollout {
@@ -48,11 +50,6 @@ struct rollout {
 static const char *name_server(const struct server *s)
 {
 	return s->member->name ? s->member->name : s->member->peer_id;
-}
-
-static bool has_flag(const json_t *reply, const char *key)
-{
-	return json_is_true(json_object_get(reply, key));
 }
 
 static void set_outcome(struct server *s, const char *outcome)
@@ -215,12 +212,13 @@ static void collect_check(struct rollout *r, struct server *s, int64_t until)
 		fail_server(r, s, "no reply: p2pos-reboot.service is not running there, or is busy with another run");
 		return;
 	}
-	if (!has_flag(s->check, "ok"))
-		fail_server(r, s, out_text(s->check, "reason"));
+	s->state = reboot_decode_reply(s->check, true);
+	if (s->state.failure)
+		fail_server(r, s, s->state.failure);
 	json_array_foreach (json_object_get(s->check, "warnings"), i, text)
 		if (json_is_string(text))
 			json_array_append(warnings, text);
-	if (has_flag(s->check, "drained"))
+	if (s->state.is_drained)
 		json_array_append_new(warnings, json_string("it is drained, and stays drained"));
 	if (s->member->is_self && !r->c->host)
 		json_array_append_new(warnings, json_string("its reboot ends this command, so it goes last"));
@@ -250,8 +248,8 @@ static int compare_servers(const void *left, const void *right)
 
 	if (a->member->is_self != b->member->is_self)
 		return a->member->is_self ? 1 : -1;
-	if (has_flag(a->check, "holder") != has_flag(b->check, "holder"))
-		return has_flag(a->check, "holder") ? 1 : -1;
+	if (a->state.is_holder != b->state.is_holder)
+		return a->state.is_holder ? 1 : -1;
 	return strcmp(name_server(a), name_server(b));
 }
 
@@ -275,11 +273,12 @@ static void show_plan(struct rollout *r)
 static int reboot_server(struct rollout *r, struct server *s)
 {
 	const int64_t now_ms = wall_to_ms(cli_now()), began = cli_clock_ms();
-	const struct reboot_request request = {.boot_id = out_text(s->check, "boot_id"),
-		.was_drained = has_flag(s->check, "drained"),
+	const struct reboot_request request = {.boot_id = s->state.boot_id,
+		.was_drained = s->state.is_drained,
 		.start_by_ms = now_ms + (r->timeout_ms / 2 < START_MS_MAX ? r->timeout_ms / 2 : START_MS_MAX),
 		.ready_by_ms = now_ms + r->timeout_ms};
 	const int code = send_request(r, s, reboot_encode_request(&request), REBOOT_LIFE_S);
+	const char *failure;
 	char span[32];
 	json_t *reply;
 
@@ -287,10 +286,11 @@ static int reboot_server(struct rollout *r, struct server *s)
 		return code;
 	out_note(r->c, "%s: draining and rebooting", name_server(s));
 	reply = wait_for_reply(r->c, s, began + r->timeout_ms + REPLY_MS);
+	failure = reboot_decode_reply(reply, false).failure;
 	if (!reply) {
 		fail_server(r, s, "timed out: the server or its p2pos-reboot.service has not come back");
-	} else if (!has_flag(reply, "ok")) {
-		fail_server(r, s, out_text(reply, "reason"));
+	} else if (failure) {
+		fail_server(r, s, failure);
 	} else {
 		set_outcome(s, "rebooted");
 		out_note(r->c, "%s: ready after %s", name_server(s), out_span((cli_clock_ms() - began) / 1000, span));

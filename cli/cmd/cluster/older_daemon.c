@@ -10,6 +10,7 @@
 #include "proto/diagnose/safe_drain.h"
 #include "proto/view/lease.h"
 #include "proto/view/node.h"
+#include "proto/view/operation.h"
 #include "proto/view/service.h"
 
 static int find_method(struct cli *c, const char *name, bool *ret_is_found)
@@ -248,7 +249,7 @@ static int undo_drain(struct drain *d)
 	json_t *r = NULL;
 	int code = 0;
 
-	if (json_is_true(json_object_get(d->reply, "changed")))
+	if (view_read_change(d->reply) == VIEW_CHANGED)
 		code = rpc_call(d->c, "node.undrain", NULL, 0, &r);
 	json_decref(r);
 	if (code)

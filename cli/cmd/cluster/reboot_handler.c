@@ -13,6 +13,7 @@
 
 #include "cli/cmd/messages/msg.h"
 #include "cli/local/service_file.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/supervisor/process/child.h"
 #include "cli/ui/out.h"
@@ -21,6 +22,8 @@
 #include "proto/lease/wire.h"
 #include "proto/rpc/jsonrpc.h"
 #include "proto/service/postgres/rules.h"
+#include "proto/view/lease.h"
+#include "proto/view/operation.h"
 
 #define BOOT_ID_PATH  "/proc/sys/kernel/random/boot_id"
 #define POLL_MS       250
@@ -46,6 +49,7 @@ struct handler {
 	bool may_have_drained, may_have_turn;
 	bool has_waited_for_turn;
 	json_t *result; /* of the last call; the next call frees it */
+	struct view_error error;
 	char reason[REASON_SIZE];
 };
 
@@ -109,6 +113,25 @@ static bool call_for_lease(struct handler *h, const char *method, const char *le
 	return call_daemon(h, method, json_pack("{s:s}", "lease", lease));
 }
 
+static enum step_result reject_reply(struct handler *h, const char *method)
+{
+	return set_reason(h, STEP_FAILED, REPLY_INVALID_FORMAT, method, h->error.text);
+}
+
+/* Returns a text that borrows from `result`, and is empty if no value is stored. NULL comes with a reason. */
+static const char *fetch_value(struct handler *h, const char *lease)
+{
+	struct view_lease_value stored;
+
+	if (!call_for_lease(h, "lease.value", lease))
+		return NULL;
+	if (view_decode_lease_value(h->result, &stored, &h->error)) {
+		(void)reject_reply(h, "lease.value");
+		return NULL;
+	}
+	return stored.value ? stored.value : "";
+}
+
 /* Runs the step at least once. Returns true if it is done. */
 static bool repeat_step(struct handler *h, enum step_result (*step)(struct handler *h), int64_t until_ms)
 {
@@ -140,15 +163,17 @@ static bool read_boot_id(struct handler *h)
 
 static enum step_result read_status(struct handler *h)
 {
-	const json_t *node;
+	struct view_status status;
 
 	if (!call_daemon(h, "node.status", NULL))
 		return STEP_WAITING;
-	node = json_object_get(h->result, "node");
-	(void)snprintf(h->self_id, sizeof(h->self_id), "%s", out_text(node, "peer_id"));
-	h->is_drained = json_is_string(json_object_get(node, "drained_at"));
-	h->has_forecast = json_is_object(json_object_get(h->result, "forecast"));
-	h->is_healthy = strcmp(out_text(node, "state"), "healthy") == 0;
+	if (view_decode_status(h->result, &status, &h->error))
+		return reject_reply(h, "node.status");
+	(void)snprintf(h->self_id, sizeof(h->self_id), "%s", status.peer_id);
+	h->is_drained = status.is_drained;
+	h->has_forecast = status.forecast.is_present;
+	h->is_healthy = status.state == VIEW_NODE_HEALTHY;
+	view_status_deinit(&status);
 	return STEP_DONE;
 }
 
@@ -159,14 +184,16 @@ static bool read_postgres_options(struct handler *h, struct reboot_service *s)
 	struct definition definition;
 	struct pg_record record;
 	bool has_copies = false;
+	const char *value;
 
 	view_each_candidate (s->view, c)
 		has_copies |= c->copy.is_known;
 	if (!has_copies)
 		return true;
-	if (!call_for_lease(h, "lease.value", s->view->name))
+	value = fetch_value(h, s->view->name);
+	if (!value)
 		return false;
-	if (pg_record_decode(bytes_str(out_text(h->result, "value")), &record) == 0)
+	if (pg_record_decode(bytes_str(value), &record) == 0)
 		s->synchronous = record.quorum;
 	(void)snprintf(path, sizeof(path), CLI_SERVICES_DEFAULT "/%s.json", s->view->name);
 	if (service_file_read(path, &definition, error) != CLI_OK)
@@ -182,12 +209,11 @@ static enum step_result check_own_services(
 {
 	enum step_result result = STEP_DONE;
 	struct view_services services;
-	struct view_error error;
 
 	if (!call_daemon(h, "service.list", NULL))
 		return STEP_WAITING;
-	if (view_decode_service_list(h->result, &services, &error))
-		return set_reason(h, STEP_FAILED, "invalid reply from p2posd to service.list");
+	if (view_decode_service_list(h->result, &services, &h->error))
+		return reject_reply(h, "service.list");
 	for (size_t i = 0; i < services.count && result == STEP_DONE; i++) {
 		struct reboot_service s = {.view = &services.at[i]};
 
@@ -212,14 +238,15 @@ static enum step_result check_older_release(struct handler *h, const struct rebo
 static enum step_result check_safety(struct handler *h)
 {
 	const enum step_result result = check_own_services(h, check_older_release);
+	struct view_safety safety;
 
 	if (result != STEP_DONE)
 		return result;
 	if (!call_daemon(h, "node.check", json_pack("{s:s}", "operation", "stop")))
 		return STEP_WAITING;
-	if (!json_is_true(json_object_get(h->result, "safe")))
-		return set_reason(h, STEP_WAITING, "%s", out_text(h->result, "reason"));
-	return STEP_DONE;
+	if (view_decode_safety(h->result, &safety, &h->error))
+		return reject_reply(h, "node.check");
+	return safety.is_safe ? STEP_DONE : set_reason(h, STEP_WAITING, "%s", safety.reason);
 }
 
 static enum step_result check_service_ready(struct handler *h, const struct reboot_service *s)
@@ -231,8 +258,7 @@ static enum step_result check_service_ready(struct handler *h, const struct rebo
 
 static enum step_result check_readiness(struct handler *h)
 {
-	const json_t *lease;
-	size_t i;
+	bool is_delayed;
 
 	if (read_status(h) != STEP_DONE)
 		return STEP_WAITING;
@@ -240,10 +266,11 @@ static enum step_result check_readiness(struct handler *h)
 		return set_reason(h, STEP_WAITING, "the node has no quorum");
 	if (!call_daemon(h, "lease.list", NULL))
 		return STEP_WAITING;
+	if (view_decode_vote_delay(h->result, &is_delayed, &h->error))
+		return reject_reply(h, "lease.list");
 	/* The leases may depend on this vote while the next server is down. */
-	json_array_foreach (json_object_get(h->result, "leases"), i, lease)
-		if (out_number(lease, "fresh_ms") > 0)
-			return set_reason(h, STEP_WAITING, "the node cannot vote for a new lease holder yet");
+	if (is_delayed)
+		return set_reason(h, STEP_WAITING, "the node cannot vote for a new lease holder yet");
 	return check_own_services(h, check_service_ready);
 }
 
@@ -319,9 +346,11 @@ static enum step_result check_still_uninhibited(struct handler *h)
 /* `ret_owner` borrows from `result`. */
 static bool read_turn(struct handler *h, enum reboot_turn *ret, const char **ret_owner)
 {
-	if (!call_for_lease(h, "lease.value", LEASE_RESTART))
+	const char *value = fetch_value(h, LEASE_RESTART);
+
+	if (!value)
 		return false;
-	*ret = reboot_assess_turn(out_text(h->result, "value"), h->self_id, read_wall_ms(), ret_owner);
+	*ret = reboot_assess_turn(value, h->self_id, read_wall_ms(), ret_owner);
 	return true;
 }
 
@@ -358,15 +387,21 @@ static enum step_result update_turn(struct handler *h, enum step_result (*update
 {
 	const int64_t until = cli_clock_ms() + LEASE_WAIT_MS;
 	enum step_result result = STEP_WAITING;
+	struct view_lease lease;
 
 	if (!call_for_lease(h, "lease.take", LEASE_RESTART))
 		return STEP_WAITING;
 	while (cli_clock_ms() < until && call_for_lease(h, "lease.get", LEASE_RESTART)) {
-		if (strcmp(out_text(h->result, "here"), "held") == 0) {
-			result = update(h, out_number(h->result, "token"));
+		if (view_decode_lease(h->result, &lease, &h->error)) {
+			result = reject_reply(h, "lease.get");
 			break;
 		}
-		(void)set_reason(h, STEP_WAITING, "cannot get the restart lease: %s", out_text(h->result, "reason"));
+		if (lease.here == LEASES_HELD) {
+			result = update(h, (json_int_t)lease.token);
+			break;
+		}
+		(void)set_reason(
+			h, STEP_WAITING, "cannot get the restart lease: %s", lease.reason ? lease.reason : "-");
 		cli_pause_ms(LEASE_POLL_MS);
 	}
 	(void)call_for_lease(h, "lease.leave", LEASE_RESTART); /* otherwise it expires */

@@ -12,6 +12,7 @@
 #include "proto/service/outage.h"
 #include "proto/view/lease.h"
 #include "proto/view/node.h"
+#include "proto/view/operation.h"
 #include "tests/unit/daemon/control/whole.h"
 
 #define STEPS_MAX 10000
@@ -620,6 +621,55 @@ static void members_differ_by_liveness(void **state)
 	rig_disconnect(&client);
 }
 
+/* ---- operations ---- */
+
+static int decode_safety(const json_t *reply, struct view_error *error)
+{
+	return view_decode_safety(reply, &(struct view_safety){0}, error);
+}
+
+static int decode_vote_delay(const json_t *reply, struct view_error *error)
+{
+	return view_decode_vote_delay(reply, &(bool){false}, error);
+}
+
+static int decode_leave(const json_t *reply, struct view_error *error)
+{
+	return view_decode_leave(reply, &(struct view_leave){0}, error);
+}
+
+static void every_field_that_permits_a_reboot_is_checked(void **state)
+{
+	json_t *reply = call(*state, "node.check", json_pack("{s:s}", "operation", "stop"));
+	struct view_error error;
+	bool is_delayed = false;
+
+	check_fields(reply, decode_safety, "safe reason");
+	json_decref(reply);
+	json_decref(call(*state, "lease.take", name_lease()));
+	reply = call(*state, "lease.list", NULL);
+	check_fields(reply, decode_vote_delay, "leases leases[0].fresh_ms");
+	assert_ok(view_decode_vote_delay(reply, &is_delayed, &error));
+	assert_true(is_delayed);
+	json_decref(reply);
+}
+
+static void an_unknown_handover_is_awaited(void **state)
+{
+	json_t *reply = call(*state, "member.leave", json_pack("{s:b}", "check", 1));
+	struct view_error error;
+	struct view_leave leave;
+
+	check_fields(reply, decode_leave, "leaving removed handover");
+	replace(reply, "handover", json_string("later"));
+	assert_ok(view_decode_leave(reply, &leave, &error));
+	assert_false(leave.is_handover_done || leave.is_handover_optional);
+	assert_int_equal(view_read_change(reply), VIEW_UNCHANGED);
+	replace(reply, "changed", NULL);
+	assert_int_equal(view_read_change(reply), VIEW_CHANGE_UNKNOWN);
+	json_decref(reply);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -634,6 +684,9 @@ int main(void)
 		TEST(a_renewal_has_deadlines_only_for_the_holder),
 		TEST(a_stored_value_is_decoded),
 		TEST(events_are_decoded),
+		TEST(an_unknown_handover_is_awaited),
+		cmocka_unit_test_setup_teardown(
+			every_field_that_permits_a_reboot_is_checked, set_up_waiting, tear_down),
 		cmocka_unit_test_setup_teardown(every_field_of_the_status_is_checked, set_up_waiting, tear_down),
 		TEST(every_field_of_a_member_and_of_the_health_is_checked),
 		cmocka_unit_test_setup_teardown(

@@ -139,9 +139,26 @@ static void only_a_lock_that_blocks_the_shutdown_inhibits_a_reboot(void **state)
 	}
 }
 
+static void an_incomplete_reply_to_the_check_is_a_failure(void **state)
+{
+	static const char *const fields[] = {"ok", "boot_id", "drained", "holder"};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
+		json_t *json = json_pack("{s:b, s:s, s:b, s:b}", "ok", 1, "boot_id", "a", "drained", 1, "holder", 0);
+		const struct reboot_reply reply = reboot_decode_reply(json, true);
+
+		assert_true(!reply.failure && reply.is_drained && !reply.is_holder);
+		json_object_del(json, fields[i]);
+		assert_non_null(reboot_decode_reply(json, true).failure);
+		json_decref(json);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(an_incomplete_reply_to_the_check_is_a_failure),
 		cmocka_unit_test(a_request_reboots_only_its_own_boot_and_only_in_time),
 		cmocka_unit_test(a_request_with_an_unknown_field_is_refused),
 		cmocka_unit_test(a_turn_excludes_the_others_until_it_expires),

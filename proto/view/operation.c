@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/view/operation.h"
+
+#include "proto/base/err.h"
+
+enum view_change view_read_change(const json_t *reply)
+{
+	const json_t *changed = json_object_get(reply, "changed");
+
+	if (!json_is_boolean(changed))
+		return VIEW_CHANGE_UNKNOWN;
+	return json_is_true(changed) ? VIEW_CHANGED : VIEW_UNCHANGED;
+}
+
+int view_decode_safety(const json_t *reply, struct view_safety *ret, struct view_error *ret_error)
+{
+	struct view_reader r = view_open(reply, ret_error);
+	struct view_safety s = {0};
+
+	s.is_safe = view_read_flag(&r, "safe", VIEW_REQUIRED);
+	s.reason = view_read_text(&r, "reason", VIEW_REQUIRED);
+	if (view_check(&r))
+		return P2P_ERR_PROTOCOL;
+	*ret = s;
+	return 0;
+}
+
+int view_decode_vote_delay(const json_t *reply, bool *ret_is_delayed, struct view_error *ret_error)
+{
+	struct view_reader r = view_open(reply, ret_error);
+	const size_t count = view_read_count(&r, "leases", VIEW_REQUIRED);
+	bool is_delayed = false;
+
+	for (size_t i = 0; i < count; i++) {
+		struct view_reader lease = view_open_item(&r, "leases", i);
+
+		is_delayed |= view_read_number(&lease, "fresh_ms", VIEW_REQUIRED) > 0;
+	}
+	if (view_check(&r))
+		return P2P_ERR_PROTOCOL;
+	*ret_is_delayed = is_delayed;
+	return 0;
+}
+
+int view_decode_leave(const json_t *reply, struct view_leave *ret, struct view_error *ret_error)
+{
+	struct view_reader r = view_open(reply, ret_error);
+	const char *handover = view_read_text(&r, "handover", VIEW_NULLABLE);
+	struct view_leave l = {0};
+
+	l.is_leaving = view_read_flag(&r, "leaving", VIEW_REQUIRED);
+	l.is_removed = view_read_flag(&r, "removed", VIEW_REQUIRED);
+	l.is_handover_done = view_is_same(handover, "done");
+	l.is_handover_optional = view_is_same(handover, "optional");
+	if (view_check(&r))
+		return P2P_ERR_PROTOCOL;
+	*ret = l;
+	return 0;
+}
+
+struct view_publish_error view_read_publish_error(const json_t *data)
+{
+	return (struct view_publish_error){.detail = json_string_value(json_object_get(data, "detail")),
+		.is_applied = json_is_true(json_object_get(data, "applied"))};
+}
