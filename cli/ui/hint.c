@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/ui/hint.h"
 
+#include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -29,20 +30,46 @@ static bool begins_command(const char *text, const char *at)
 	return strncmp(at - 2, ": ", 2) == 0 || strncmp(at - 2, "  ", 2) == 0;
 }
 
-/* Looks for the word "on" in the clause before the command. The daemon's hints have no other mark. */
+/* Whether "on NAME, " begins at `at`, and does not continue a sentence. */
+static bool begins_with_server(const char *text, const char *at)
+{
+	const char *before = at;
+
+	while (before > text && before[-1] == ' ')
+		before--;
+	if (before > text && isalnum((unsigned char)before[-1]))
+		return false;
+	if (strncasecmp(at, "on ", 3) != 0)
+		return false;
+	return at[3 + strcspn(at + 3, " ,")] == ',';
+}
+
+static bool ends_with_label(const char *text, const char *end)
+{
+	/* Daemons of earlier releases send these too, so none may be removed. */
+	static const char *const labels[] = {"on that server", "on that node", "on the holder", "on a member",
+		"on an existing member"};
+
+	for (size_t i = 0; i < sizeof(labels) / sizeof(labels[0]); i++) {
+		const size_t len = strlen(labels[i]);
+
+		if ((size_t)(end - text) >= len && strncasecmp(end - len, labels[i], len) == 0)
+			return true;
+	}
+	return false;
+}
+
 static bool is_for_another_node(const char *text, const char *at)
 {
 	while (at > text && strchr(": \n", at[-1]))
 		at--;
+	if (ends_with_label(text, at))
+		return true;
 	while (at > text) {
 		at--;
 		if (*at == ';' || *at == '\n' || strncmp(at, ". ", 2) == 0)
 			return false;
-		if (at > text && !strchr(" \n", at[-1]))
-			continue;
-		if (strncasecmp(at, "on any ", 7) == 0 || strncasecmp(at, "on this ", 8) == 0)
-			return false;
-		if (strncasecmp(at, "on ", 3) == 0)
+		if (begins_with_server(text, at))
 			return true;
 	}
 	return false;

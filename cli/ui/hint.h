@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* hint.h: adds global options to the commands that hints suggest, so that they reach the same node as this run.
  *
- * A suggested command begins with "p2posctl" at the start of the text, after ": " or after two spaces. If the hint
- * says where to run it, as in "run on the holder: COMMAND", it gets the placeholder --host SERVER instead. */
+ * A suggested command begins with "p2posctl" at the start of the text, after ": " or after two spaces.
+ *
+ * A command for another server gets the placeholder --host SERVER instead. Hints travel as plain text, so it must have
+ * one of two fixed forms. No other wording changes a command:
+ *
+ *     on NAME, PURPOSE: COMMAND
+ *     PURPOSE on that server: COMMAND      (or another of the labels in hint.c) */
 #ifndef P2POS_CLI_UI_HINT_H
 #define P2POS_CLI_UI_HINT_H
 
