@@ -27,7 +27,7 @@ expect() { # exit code, pattern of the whole output, command
 echo '*' >"$outer/.gitignore"
 mkdir -p "$outer"/tree/{tests/lint,config,daemon,cli}
 cd "$outer/tree"
-cp "$root"/tests/lint/{{sources,newer,words,headers,arrows,python,tidy}.sh,ruff.toml,clang-tidy.yml} tests/lint
+cp "$root"/tests/lint/{{sources,newer,words,headers,arrows,python,tidy}.sh,lookups.txt,ruff.toml,clang-tidy.yml} tests/lint
 # The examples in its text cite pages that this tree lacks, so it goes where no lint reads it.
 install -D "$root/tests/lint/cites.py" build/lint/cites.py
 write_file tests/lint/exempt.txt proto/base/old.c
@@ -79,6 +79,12 @@ expect 1 '*util.c:2: * may not include *' tests/lint/arrows.sh
 expect 1 '*util.c:3:*forbidden call*a name that says nothing' tests/lint/words.sh
 write_file cli/supervisor/loop.c 'void print_view(void)' ' out_text(v, "a");' 'bool holds(void)' ' out_number(v, "a");'
 expect 1 '*forbidden call?cli/supervisor/loop.c:4:*decode the reply with proto/view*' tests/lint/words.sh
+for file in cli/{cmd/new.c,cmd/old.c,ui/view.c}; do
+  write_file "$file" 'int pass_on(void)' ' out_text(v, "a");' 'bool is_drained(void)' ' json_object_get(v, "draind_at");'
+done
+echo cli/cmd/old.c >>tests/lint/exempt.txt
+echo cli/cmd/new.c pass_on >>tests/lint/lookups.txt
+expect 0 'cli/cmd/new.c:4?cli/supervisor/loop.c:4' sh -c 'tests/lint/words.sh | grep proto/view | cut -d: -f1,2 | sort'
 write_file proto/base/count.c 'a >= members_quorum(n);' 'snapshot_quorum(s) > a;' 'size_t q = leases_quorum(l);'
 expect 1 '*count.c:1:*count.c:2:*count.c:3:*count with proto/p2pos/quorum.h*' tests/lint/words.sh
 

@@ -12,15 +12,24 @@ found() {
 }
 all=$(tests/lint/sources.sh '*.[ch]') || exit 1
 src=$(echo "$all" | grep -E '^(proto|config|daemon|cli)/')
-# The supervisor decides on the structs of proto/view. Only functions that print, and those that read JSON which it has
-# written itself, may look a field up by name. The service file and the flag "changed" are also exempt.
+# Commands and the supervisor decide on the structs of proto/view, in which a misspelt field does not compile. Only
+# functions that print, and the places in lookups.txt, may look a field up by name. The supervisor may also read its
+# service file and its own flag "changed".
 find_lookups() {
   # shellcheck disable=SC2016 # an awk program
-  echo "$src" | grep '^cli/supervisor/' | xargs -r awk '
-    /^[a-z].*\(/ { may_look_up = /[ *](print_[a-z_]+|add_detail|make_report)\(/ }
-    /(json_object_get|jsontext_get|json_unpack|out_text|out_number|out_name)\(/ && !may_look_up && !/definition\.json|"changed"/ {
-      print FILENAME ":" FNR ":" $0
-    }'
+  echo "$src" | grep '^cli/' | grep -vxFf tests/lint/exempt.txt | xargs -r awk '
+    FILENAME ~ /\.txt$/ {
+      if (NF == 1) listed[$1]
+      for (i = 2; i <= NF; i++) listed[$1, $i]
+      next
+    }
+    FNR == 1 { name = ""; folder = FILENAME; sub(/[^\/]*$/, "", folder); is_supervisor = folder ~ /^cli\/supervisor\// }
+    /^[a-z_].*\(/ { name = $0; sub(/^__attribute__.*\)\) /, "", name); sub(/\(.*/, "", name); sub(/.*[ *]/, "", name) }
+    (folder in listed) || (FILENAME in listed) || ((FILENAME, name) in listed) { next }
+    is_supervisor && (name ~ /^print_/ || /definition\.json|"changed"/) { next }
+    !is_supervisor && name ~ /(^|_)(print|show|describe|format|note|warn)(_|$)/ { next }
+    /(json_object_get|jsontext_get|json_unpack|out_text|out_number|out_name)\(/ { print FILENAME ":" FNR ":" $0 }
+  ' tests/lint/lookups.txt || echo 'cannot check the lookups'
 }
 # The size of a quorum may be returned, or stored in a field for display. It may not be compared, or kept in a variable.
 find_own_counts() {
