@@ -20,6 +20,7 @@
 #include "cli/state/hold.h"
 #include "cli/state/watch.h"
 #include "proto/base/err.h"
+#include "proto/base/quantity.h"
 
 #define SOCKET_DEFAULT  "/run/p2pos/p2posd.sock"
 #define DIR_DEFAULT     "/run/p2pos-state"
@@ -47,17 +48,14 @@ static const char usage[] =
 
 static int parse_seconds(const char *name, const char *text, long *ret)
 {
-	char *end;
-	long n;
+	int64_t ms;
 
-	errno = 0;
-	n = strtol(text, &end, 10);
-	if (errno || end == text || *end || n < 0 || n > AFTER_SEC_MAX) {
+	if (quantity_parse_ms(text, &ms) || ms % 1000 || ms / 1000 > AFTER_SEC_MAX) {
 		fprintf(stderr, "p2pos-state: --%s must be a number of seconds from 0 to %d, not '%s'\n", name,
 			AFTER_SEC_MAX, text);
 		return EXIT_USAGE;
 	}
-	*ret = n;
+	*ret = (long)(ms / 1000);
 	return 0;
 }
 

@@ -8,40 +8,96 @@
 
 #include "proto/base/err.h"
 
+#define BLANKS    " \t\n\v\f\r"
+#define DIGITS    "0123456789"
+#define SCALE_MAX 1000000 /* a seventh decimal is refused, because its product with a unit could overflow */
+
 struct unit {
-	const char *name; /* NULL ends a list */
+	const char *name; /* its spellings, separated by spaces; NULL ends a list */
 	int64_t factor;
 };
 
-static int parse_quantity(const char *text, const struct unit *units, int64_t *ret)
+static bool has_word(const char *words, const char *word, size_t len)
 {
-	char *end;
-	long long n;
+	while (*words) {
+		size_t n = strcspn(words, " ");
+
+		if (n == len && strncmp(words, word, len) == 0)
+			return true;
+		words += n + (words[n] == ' ');
+	}
+	return false;
+}
+
+/* Adds one number with its unit to `sum`. Returns the rest of the text, or NULL. */
+static const char *add_term(const char *text, const struct unit *unit, bool needs_unit, int64_t *sum)
+{
+	int64_t whole, fraction = 0, scale = 1;
+	size_t len;
+	char *at;
 
 	errno = 0;
-	n = strtoll(text, &end, 10);
-	if (end == text || errno || n < 0)
+	whole = strtoll(text, &at, 10);
+	if (at == text || errno || whole < 0)
+		return NULL;
+	if (*at == '.' && strspn(at + 1, DIGITS) && !strchr(text, '-'))
+		for (at++; strspn(at, DIGITS) && scale < SCALE_MAX; at++, scale *= 10)
+			fraction = fraction * 10 + (*at - '0');
+	at += strspn(at, BLANKS);
+	len = strcspn(at, BLANKS DIGITS);
+	if (len == 0 && (needs_unit || *at))
+		return NULL;
+	if (len == 0 && scale > unit->factor) /* the point of "1.024" bytes separates thousands */
+		return NULL;
+	while (len && unit->name && !has_word(unit->name, at, len))
+		unit++;
+	if (!unit->name)
+		return NULL;
+	/* Rounding down could give 0, which turns some limits off. */
+	fraction = (fraction * unit->factor + scale - 1) / scale;
+	if (__builtin_mul_overflow(whole, unit->factor, &whole) || __builtin_add_overflow(*sum, whole, sum) ||
+		__builtin_add_overflow(*sum, fraction, sum))
+		return NULL;
+	return at + len + strspn(at + len, BLANKS);
+}
+
+/* A bare number has the first of the units. */
+static int parse_quantity(const char *text, const struct unit *units, int64_t *ret)
+{
+	int64_t sum = 0;
+
+	text = add_term(text, units, false, &sum);
+	while (text && *text)
+		text = add_term(text, units, true, &sum);
+	if (!text)
 		return P2P_ERR_INVALID;
-	for (; units->name; units++)
-		if (strcmp(end, units->name) == 0)
-			return __builtin_mul_overflow(n, units->factor, ret) ? P2P_ERR_INVALID : 0;
-	return P2P_ERR_INVALID;
+	*ret = sum;
+	return 0;
 }
 
 int quantity_parse_ms(const char *text, int64_t *ret_ms)
 {
-	static const struct unit units[] = {{"ms", 1}, {"s", 1000}, {"", 1000}, {"m", 60000}, {"h", 3600000},
-		{"d", 86400000}, {NULL, 0}};
+	static const struct unit units[] = {{"s sec second seconds", 1000}, {"ms", 1}, {"m min minute minutes", 60000},
+		{"h hour hours", 3600000}, {"d day days", 86400000}, {"w week weeks", 604800000}, {NULL, 0}};
 
 	return parse_quantity(text, units, ret_ms);
 }
 
 int quantity_parse_bytes(const char *text, int64_t *ret_bytes)
 {
-	static const struct unit units[] = {{"", 1}, {"B", 1}, {"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30},
-		{NULL, 0}};
+	static const struct unit units[] = {{"B byte bytes", 1}, {"KiB kib K k", 1 << 10}, {"MiB mib M", 1 << 20},
+		{"GiB gib G", 1 << 30}, {"TiB tib T", INT64_C(1) << 40}, {"kB KB", 1000}, {"MB", 1000000},
+		{"GB", 1000000000}, {"TB", 1000000000000}, {NULL, 0}};
 
 	return parse_quantity(text, units, ret_bytes);
+}
+
+bool quantity_is_portable(const char *text)
+{
+	char *unit;
+
+	(void)strtoll(text, &unit, 10);
+	return !*unit || has_word("ms s m h d B KiB MiB GiB", unit, strlen(unit));
 }
 
 const char *quantity_format_ms(int64_t ms, char to[QUANTITY_TEXT_SIZE])

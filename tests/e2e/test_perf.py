@@ -60,7 +60,7 @@ class Perf(unittest.TestCase):
         self.assertRegex(out[2], r"^down +2097152 bytes in \d+\.\d+ s  \d+\.\d Mbit/s$")
 
     def test_amounts_have_bounds_and_units(self):
-        self.refused(64, "usage", self.b.peer_id, "--up", "5MB")
+        self.refused(64, "usage", self.b.peer_id, "--up", "5Mbit")
         self.refused(64, "invalid_params", self.b.peer_id, "--down", "65GiB")
 
     def test_a_guest_measures_nobody(self):

@@ -11,6 +11,7 @@
 #include "cli/supervisor/process/child.h"
 #include "cli/supervisor/resource.h"
 #include "proto/base/mem.h"
+#include "proto/base/quantity.h"
 #include "proto/base/text.h"
 
 #define ROOT_DEFAULT  "/usr/lib/ocf"
@@ -296,12 +297,15 @@ static bool parse_parameter(struct ocf *o, const char *field, struct resource_er
 
 	for (size_t i = 0; i < sizeof(timings) / sizeof(timings[0]); i++) {
 		int64_t *ms = timings[i].value;
+		const char *text;
 
 		if (!bytes_starts(bytes_str(field), bytes_str(timings[i].key)))
 			continue;
-		if (cli_duration_ms(field + strlen(timings[i].key), ms) == 0 && *ms >= 100 && *ms <= 86400000)
+		text = field + strlen(timings[i].key); /* the service file stores it unchanged */
+		if (cli_duration_ms(text, ms) == 0 && quantity_is_portable(text) && *ms >= 100 && *ms <= 86400000)
 			return true;
-		resource_refuse(ret, CLI_USAGE, "--%s: %s must be a duration from 100ms to 24h", o->r.label, field);
+		resource_refuse(ret, CLI_USAGE,
+			"--%s: %s must be a duration from 100ms to 24h, written like 1500ms or 90s", o->r.label, field);
 		return false;
 	}
 	if (bytes_starts(bytes_str(field), bytes_str(LEVEL_KEY)))

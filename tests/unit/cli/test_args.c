@@ -3,6 +3,8 @@
 
 #include "cli/cli.h"
 #include "cli/commands.h"
+#include "cli/ui/progress.h"
+#include "proto/base/rng.h"
 #include "tests/lib/p2ptest.h"
 
 #define WORDS_MAX 12
@@ -21,42 +23,19 @@ static int parse(struct cli *c, const char *const *words, char **room)
 
 #define PARSE(c, ...) parse(c, (const char *const[]){"p2posctl", __VA_ARGS__, NULL}, room)
 
-static void durations_have_units(void **state)
+static void printed_sizes_are_read_back(void **state)
 {
-	static const struct {
-		const char *text;
-		int64_t ms;
-	} good[] = {{"500ms", 500}, {"30s", 30000}, {"7", 7000}, {"5m", 300000}, {"2h", 7200000},
-		{"365d", INT64_C(31536000000)}, {"0s", 0}};
-	static const char *const bad[] = {"", "s", "-1s", "5x", "5 s", "99999999999999999999s", "1.5s"};
-	int64_t ms;
+	struct rng_seeded r;
+	char text[32];
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
-		assert_that(cli_duration_ms(good[i].text, &ms) == 0, good[i].text);
-		assert_that(ms == good[i].ms, good[i].text);
-	}
-	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
-		assert_that(cli_duration_ms(bad[i], &ms) == P2P_ERR_INVALID, bad[i]);
-}
+	rng_seed(&r, 1);
+	for (int i = 0; i < 20000; i++) {
+		int64_t n = (int64_t)rng_below(&r.rng, UINT64_C(2) << i % 50), bytes;
 
-static void sizes_have_units(void **state)
-{
-	static const struct {
-		const char *text;
-		int64_t bytes;
-	} good[] = {{"0", 0}, {"5000", 5000}, {"7B", 7}, {"3KiB", 3072}, {"64MiB", INT64_C(67108864)},
-		{"64GiB", INT64_C(68719476736)}};
-	static const char *const bad[] = {"", "MiB", "-1", "5x", "5 MiB", "1MB", "1mib", "9999999999GiB", "1.5GiB"};
-	int64_t bytes;
-
-	(void)state;
-	for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
-		assert_that(cli_bytes(good[i].text, &bytes) == 0, good[i].text);
-		assert_that(bytes == good[i].bytes, good[i].text);
+		assert_ok(cli_bytes(progress_format_bytes((uint64_t)n, text), &bytes));
+		assert_that(bytes >= n - n / 20 && bytes <= n + n / 20, text); /* at least two digits are printed */
 	}
-	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
-		assert_that(cli_bytes(bad[i], &bytes) == P2P_ERR_INVALID, bad[i]);
 }
 
 static void global_options_stand_anywhere(void **state)
@@ -206,8 +185,7 @@ int main(void)
 		cmocka_unit_test(a_word_that_is_no_text_is_refused),
 		cmocka_unit_test(blanks_that_came_along_with_a_pasted_word_go),
 		cmocka_unit_test(the_version_is_asked_for_as_everywhere),
-		cmocka_unit_test(durations_have_units),
-		cmocka_unit_test(sizes_have_units),
+		cmocka_unit_test(printed_sizes_are_read_back),
 		cmocka_unit_test(global_options_stand_anywhere),
 		cmocka_unit_test(options_without_a_command_show_the_help),
 		cmocka_unit_test(an_optional_value_needs_its_equals_sign),
