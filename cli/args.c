@@ -16,6 +16,7 @@
 #include "proto/base/quantity.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
+#include "proto/base/timestamp.h"
 
 #define WORD_SHOWN_MAX 80
 
@@ -406,12 +407,15 @@ int cli_read_arguments(struct cli *c, int argc, char **argv, bool has_words)
 int cli_time(struct cli *c, const char *name, wall_t *ret)
 {
 	const char *given = cli_value(c, name);
-	int64_t ms;
+	char text[RFC3339_SIZE];
 
-	if (given && cli_duration_ms(given, &ms) == 0)
-		*ret = wall_add_ns(cli_now(), -ms * NS_PER_MS);
-	else if (given && rfc3339_parse(bytes_str(given), ret))
+	if (!given)
+		return 0;
+	if (timestamp_parse_past(given, cli_now(), ret))
 		return out_fail(c, CLI_USAGE, "use a duration such as 2h, or a timestamp such as 2026-11-20T02:00:00Z",
 			"--%s: '%s' is not a valid time", name, given);
+	/* The user may have meant another zone or day. */
+	if (strchr(given, ':') && rfc3339_parse(bytes_str(given), &(wall_t){0}))
+		out_note(c, "--%s: using %s (UTC)", name, rfc3339_text(*ret, text));
 	return 0;
 }

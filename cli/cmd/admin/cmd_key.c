@@ -12,6 +12,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
+#include "proto/base/timestamp.h"
 
 static json_t *identity(const struct key_public *k)
 {
@@ -143,7 +144,7 @@ static int set_valid_to(struct cli *c, const struct key_pair *system, struct adm
 
 	if (!text)
 		return 0;
-	if (rfc3339_parse(bytes_str(text), &p->valid_to) || admin_proof_sign(p, system))
+	if (timestamp_parse(text, &p->valid_to) || admin_proof_sign(p, system))
 		return out_fail(c, CLI_USAGE, "use a time in the future, such as 2036-01-01T00:00:00Z",
 			"--admin-valid-to: '%s' is not a valid expiry time", text);
 	return 0;
