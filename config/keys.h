@@ -71,7 +71,7 @@ struct bytes key_text(const json_t *v);
 json_t *key_new_text(const char *s);
 
 /* Kinds: single values (values.c, words.c, credentials.c, naming.c) and lists (lists.c). */
-extern const struct key_kind kind_text, kind_url, kind_cluster_id, kind_uint, kind_duration;
+extern const struct key_kind kind_text, kind_url, kind_cluster_id, kind_uint, kind_kib, kind_mib, kind_duration;
 extern const struct key_kind kind_word, kind_order, kind_bool, kind_switch;
 extern const struct key_kind kind_public_key, kind_private_key, kind_proof;
 extern const struct key_kind kind_name, kind_tags;

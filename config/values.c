@@ -4,6 +4,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/jsontext.h"
+#include "proto/base/quantity.h"
 #include "proto/base/text.h"
 #include "proto/http/url.h"
 #include "proto/p2pos/cluster_id.h"
@@ -12,6 +13,7 @@
 #include <stdio.h>
 
 #define DURATION_MAX_MS (24u * 60 * 60 * 1000)
+#define QUANTITY_PATTERN "^([0-9]+([.][0-9]+)? *[A-Za-z]+ *)+$"
 
 struct bytes key_text(const json_t *v)
 {
@@ -154,53 +156,54 @@ static json_t *schema_uint(const struct config_key *k)
 
 const struct key_kind kind_uint = {set_uint, get_uint, schema_uint};
 
-/* ---- durations ---- */
+/* ---- sizes: a number of KiB or MiB, or a text with its own unit ---- */
 
-static uint32_t unit_ms(const char **at)
+/* Refuses a bare number, because the key may count in another unit than the parser. */
+static bool read_quantity(struct bytes text, int (*parse)(const char *, int64_t *), int64_t *ret)
 {
-	static const struct {
-		const char *name;
-		uint32_t ms;
-	} units[] = {{"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}};
+	char copy[64];
 
-	for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
-		size_t n = strlen(units[i].name);
-
-		if (strncmp(*at, units[i].name, n) == 0 && (n > 1 || (*at)[1] != 's')) {
-			*at += n;
-			return units[i].ms;
-		}
-	}
-	return 0;
+	return text.len && text.at[text.len - 1] > '9' && text_copy(copy, sizeof(copy), text) && parse(copy, ret) == 0;
 }
+
+static bool set_size(const struct config_key *k, const json_t *v, void *at, struct config_report *r)
+{
+	const char *name = k->kind == &kind_kib ? "KiB" : "MiB";
+	int64_t unit = k->kind == &kind_kib ? 1 << 10 : 1 << 20, bytes;
+	char what[80];
+
+	if (!json_is_string(v) || jsontext_is_quoted_number(v))
+		return set_uint(k, v, at, r);
+	snprintf(
+		what, sizeof(what), "must be a whole number of %s from %u%s to %u%s", name, k->min, name, k->max, name);
+	if (!read_quantity(key_text(v), quantity_parse_bytes, &bytes) || bytes % unit || bytes < k->min * unit ||
+		bytes > k->max * unit)
+		return key_fault(k, r, what, key_text(v));
+	assert(k->size == sizeof(uint32_t));
+	*(uint32_t *)at = (uint32_t)(bytes / unit);
+	return true;
+}
+
+static json_t *schema_size(const struct config_key *k)
+{
+	return json_pack("{s:[s,s], s:I, s:I, s:s}", "type", "integer", "string", "minimum", (json_int_t)k->min,
+		"maximum", (json_int_t)k->max, "pattern", QUANTITY_PATTERN);
+}
+
+const struct key_kind kind_kib = {set_size, get_uint, schema_size};
+const struct key_kind kind_mib = {set_size, get_uint, schema_size};
+
+/* ---- durations ---- */
 
 int config_parse_duration(struct bytes text, uint32_t *ret_ms)
 {
-	char copy[32];
-	const char *at = copy;
-	uint64_t sum = 0;
+	int64_t ms;
 
-	if (text.len == 0 || !text_copy(copy, sizeof(copy), text))
+	if (!read_quantity(text, quantity_parse_ms, &ms))
 		return P2P_ERR_INVALID;
-	while (*at) {
-		uint64_t n = 0;
-		uint32_t unit;
-
-		if (*at < '0' || *at > '9')
-			return P2P_ERR_INVALID;
-		for (; *at >= '0' && *at <= '9'; at++) {
-			n = n * 10 + (uint64_t)(*at - '0');
-			if (n > DURATION_MAX_MS)
-				return P2P_ERR_TOO_LARGE;
-		}
-		unit = unit_ms(&at);
-		if (unit == 0)
-			return P2P_ERR_INVALID;
-		sum += n * unit;
-		if (sum > DURATION_MAX_MS)
-			return P2P_ERR_TOO_LARGE;
-	}
-	*ret_ms = (uint32_t)sum;
+	if (ms > DURATION_MAX_MS)
+		return P2P_ERR_TOO_LARGE;
+	*ret_ms = (uint32_t)ms;
 	return 0;
 }
 
@@ -245,7 +248,7 @@ static json_t *get_duration(const struct config_key *k, const void *at)
 static json_t *schema_duration(const struct config_key *k)
 {
 	(void)k;
-	return json_pack("{s:s, s:s}", "type", "string", "pattern", "^([0-9]+(ms|s|m|h))+$");
+	return json_pack("{s:s, s:s}", "type", "string", "pattern", QUANTITY_PATTERN);
 }
 
 const struct key_kind kind_duration = {set_duration, get_duration, schema_duration};

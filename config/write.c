@@ -127,20 +127,19 @@ int config_create(const char *path)
 	return err;
 }
 
-static bool is_key(const char *path)
+static const struct config_key *find_key(const char *path)
 {
 	for (size_t i = 0; i < config_key_count; i++)
 		if (strcmp(config_keys[i].path, path) == 0)
-			return true;
-	return false;
+			return &config_keys[i];
+	return NULL;
 }
 
 bool config_is_secret(const char *path)
 {
-	for (size_t i = 0; i < config_key_count; i++)
-		if (strcmp(config_keys[i].path, path) == 0)
-			return config_keys[i].flags & KEY_SECRET;
-	return false;
+	const struct config_key *k = find_key(path);
+
+	return k && k->flags & KEY_SECRET;
 }
 
 static void suggest(const char *path, struct config_report *r)
@@ -162,15 +161,30 @@ static void suggest(const char *path, struct config_report *r)
 		config_error(r, "", "unknown key \"%.64s\"", path);
 }
 
+/* Earlier releases read fewer spellings of durations, sizes and addresses, but all read the one that we print. */
+static void make_portable(json_t *root, const struct config_key *k, const struct config *cfg)
+{
+	static const struct key_kind *const kinds[] = {&kind_duration, &kind_kib, &kind_mib, &kind_multiaddrs,
+		&kind_bootstrap, &kind_dht, &kind_via, &kind_servers};
+
+	/* An entry of an unknown type must stay in the file, or its warning would be lost. */
+	if (k->kind == &kind_bootstrap && cfg->bootstrap_count < json_array_size(config_json_at(root, k->path)))
+		return;
+	for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++)
+		if (k->kind == kinds[i])
+			put_at(root, k->path, k->kind->get(k, key_field_const(k, cfg)));
+}
+
 int config_set(struct bytes text, const char *path, struct bytes value, struct buf *out,
 	struct config_report *report)
 {
+	const struct config_key *k = find_key(path);
 	size_t before = out->len;
 	struct config checked;
 	json_t *root, *v;
 	int err;
 
-	if (!is_key(path)) {
+	if (!k) {
 		suggest(path, report);
 		return P2P_ERR_NOT_FOUND;
 	}
@@ -188,13 +202,15 @@ int config_set(struct bytes text, const char *path, struct bytes value, struct b
 	}
 	put_at(root, path, v);
 	err = dump(root, INDENTED, out);
-	json_decref(root);
 	if (!err)
 		err = config_parse(bytes_from(buf_bytes(out), before), &checked, report);
-	if (err)
-		buf_truncate(out, before);
-	else
+	buf_truncate(out, before);
+	if (!err) {
+		make_portable(root, k, &checked);
 		config_deinit(&checked);
+		err = dump(root, INDENTED, out);
+	}
+	json_decref(root);
 	return err;
 }
 

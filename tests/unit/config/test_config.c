@@ -3,6 +3,8 @@
 #include "config/file.h"
 
 #include "config/lan_address.h"
+#include "proto/base/rng.h"
+#include "proto/multi/endpoint.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/tempdir.h"
 
@@ -262,25 +264,46 @@ static void listen_takes_its_five_forms(void **state)
 	assert_refused("{\"listen\":4100}", "/listen", "string or an array");
 }
 
-static void durations_have_units_and_ranges(void **state)
+static void set_stores_the_spelling_that_every_release_reads(void **state)
 {
-	static const struct {
-		const char *text;
-		uint32_t ms;
-	} good[] = {{"500ms", 500}, {"4s", 4000}, {"30s", 30000}, {"1m", 60000}, {"2h", 7200000},
-		{"1m30s", 90000}, {"0s", 0}};
-	static const char *const bad[] = {"", "30", "s", "30 s", "30x", "-1s", "1.5s", "30sm",
-		"ms", "1h99999999999s"};
-	uint32_t ms;
+	static const char *const rows[][3] = {{"relay.duration", "1m30s", "\"90s\""},
+		{"relay.duration", "1d", "\"86400s\""}, {"net.dead_after", "1.5 s", "\"1500ms\""},
+		{"msg.mailbox", "128MiB", ": 128\n"}, {"msg.mailbox", "128", ": 128\n"},
+		{"msg.limits.total", "1.5 GiB", ": 1536\n"}, {"msg.limits.receiver", "1G", ": 1024\n"},
+		{"msg.limits.history", "1TiB", ": 1048576\n"}, {"file.reserve", "0B", ": 0\n"},
+		{"http.relay_limit", "2048KiB", ": 2\n"}, {"relay.data", "1MiB", ": 1024\n"},
+		{"relay.rate", "64KiB", ": 64\n"}, {"announce", "[\"192.0.2.1\"]", "/ip4/192.0.2.1/tcp/4100"},
+		{"dns.servers", "[\"[::1]\"]", "[::1]:53"},
+		{"init_connections", "[{\"type\":\"multiaddr\",\"address\":\"192.0.2.1:5\"}]", "/ip4/192.0.2.1/tcp/5"},
+		{"init_connections", "[{\"type\":\"future\",\"address\":\"kept\"}]", "kept"}};
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
-		assert_ok(config_parse_duration(bytes_str(good[i].text), &ms));
-		assert_int_equal(ms, good[i].ms);
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		struct buf out = BUF_INIT;
+
+		memset(&report, 0, sizeof(report));
+		assert_ok(config_set(BYTES_LIT("{}"), rows[i][0], bytes_str(rows[i][1]), &out, &report));
+		assert_that(strstr(buf_cstr(&out), rows[i][2]) != NULL, rows[i][1]);
+		assert_ok(parse(buf_cstr(&out)));
+		buf_deinit(&out);
 	}
-	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
-		assert_that(config_parse_duration(bytes_str(bad[i]), &ms) != 0, bad[i]);
-	assert_err(config_parse_duration(BYTES_LIT("25h"), &ms), P2P_ERR_TOO_LARGE);
+}
+
+static void sizes_are_not_rounded(void **state)
+{
+	(void)state;
+	assert_refused("{\"msg\":{\"mailbox\":\"128MB\"}}", "/msg/mailbox", "whole number of MiB");
+	assert_refused("{\"msg\":{\"mailbox\":\"2GiB\"}}", "/msg/mailbox", "to 1024MiB");
+	assert_refused("{\"relay\":{\"rate\":\"1KiB\"}}", "/relay/rate", "from 16KiB");
+	assert_refused("{\"relay\":{\"data\":\"1024\"}}", "/relay/data", "remove the quotes");
+}
+
+static void durations_have_units_and_ranges(void **state)
+{
+	(void)state;
+	assert_refused("{\"net\":{\"dead_after\":\"30\"}}", "/net/dead_after", "a duration such as");
+	assert_refused("{\"net\":{\"dead_after\":\"\"}}", "/net/dead_after", "a duration such as");
+	assert_refused("{\"net\":{\"dead_after\":\"4294968296ms\"}}", "/net/dead_after", "between 1s and 60s");
 	assert_refused("{\"net\":{\"dead_after\":\"2m\"}}", "/net/dead_after", "between 1s and 60s");
 	assert_refused("{\"net\":{\"dead_after\":4}}", "/net/dead_after", "\"30s\"");
 	assert_refused("{\"net\":{\"prefer_network\":\"eth1\"}}", "/net/prefer_network", "10.0.1.0/24");
@@ -679,6 +702,26 @@ static void any_text_at_all_gives_an_answer(void **state)
 	}
 }
 
+static void printed_addresses_are_read_back(void **state)
+{
+	struct rng_seeded r;
+
+	(void)state;
+	rng_seed(&r, 1);
+	for (int i = 0; i < 5000; i++) {
+		struct maddr_ip ip = {.family = i % 2 ? 4 : 6, .port = (uint16_t)(1 + rng_below(&r.rng, 65535))};
+		char text[MADDR_TEXT_MAX + 1], expected[MADDR_TEXT_MAX + 1];
+		struct maddr a;
+
+		rng_fill(&r.rng, ip.ip, 1 + rng_below(&r.rng, ip.family == 4 ? 4 : 16));
+		maddr_from_ip_tcp(&ip, &a);
+		assert_null(endpoint_parse_single(bytes_str(maddr_text(&a, expected)), &a));
+		assert_string_equal(maddr_text(&a, text), expected);
+		assert_null(endpoint_parse_single(bytes_str(config_endpoint_text(&ip, text)), &a));
+		assert_string_equal(maddr_text(&a, text), expected);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -693,6 +736,8 @@ int main(void)
 		cmocka_unit_test(every_fault_of_a_file_is_told_at_once),
 		cmocka_unit_test(a_failed_parse_leaves_the_struct_alone),
 		cmocka_unit_test(listen_takes_its_five_forms),
+		cmocka_unit_test(set_stores_the_spelling_that_every_release_reads),
+		cmocka_unit_test(sizes_are_not_rounded),
 		cmocka_unit_test(durations_have_units_and_ranges),
 		cmocka_unit_test(contradictions_are_named),
 		cmocka_unit_test(keys_and_ids_are_parsed_or_refused),
@@ -712,6 +757,7 @@ int main(void)
 		cmocka_unit_test(a_key_in_a_readable_file_is_refused_with_the_chmod_line),
 		cmocka_unit_test(names_and_tags_are_those_of_cards),
 		cmocka_unit_test(any_text_at_all_gives_an_answer),
+		cmocka_unit_test(printed_addresses_are_read_back),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
