@@ -8,6 +8,7 @@
 
 #define TIME_MS_MAX INT64_C(99999999999999) /* keeps eight lines within a stored value */
 #define FIELDS      7
+#define JITTER_MS   90000 /* between scheduled starts; a systemd timer may be a minute late */
 
 static const char *const state_names[] = {[JOB_STARTED] = "started", [JOB_ENDED] = "ended", [JOB_UNKNOWN] = "unknown"};
 
@@ -116,6 +117,13 @@ struct job_run *job_find_run(struct job_runs *runs, const struct job_invocation 
 			return r;
 	}
 	return NULL;
+}
+
+bool job_is_at_window_end(const struct job_run *run, const struct job_invocation *i)
+{
+	int64_t left_ms = run->started_ms + i->within_ms - i->invoked_ms;
+
+	return !has_key(i->key) && left_ms <= i->within_ms / 4 && left_ms <= JITTER_MS;
 }
 
 /* Without an earlier read, only the clocks tell what happened during the wait. --at-most-once allows no eviction at

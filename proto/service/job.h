@@ -70,6 +70,9 @@ void job_runs_print(struct buf *out, const struct job_runs *runs);
 
 /* The run that the invocation belongs to; NULL if it needs a new one. */
 struct job_run *job_find_run(struct job_runs *runs, const struct job_invocation *i, int64_t now_ms);
+/* Whether the invocation came just before the window of its run closed. It is then probably the next scheduled one,
+ * because those of the other servers come at the start of the window. */
+bool job_is_at_window_end(const struct job_run *run, const struct job_invocation *i);
 /* Call it after every read of the runs. Returns true if a run of the invocation's key may have been evicted since the
  * invocation was made. The invocation must then end without running the command. */
 bool job_may_have_missed_run(

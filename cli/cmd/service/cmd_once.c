@@ -110,7 +110,12 @@ static int report_outcome(struct once *o, enum job_verdict verdict, const struct
 	if (verdict == JOB_FAILED)
 		return out_fail(o->c, run->exit_code, LIST_HINT, "job '%s' failed on %s with exit code %d", o->name, node,
 			run->exit_code);
-	if (o->c->tty)
+	if (job_is_at_window_end(run, &o->invocation))
+		out_note(o->c,
+			"warning: job '%s' was skipped, because it started on %s just under %s earlier; "
+			"set --within to half of the job's interval",
+			o->name, node, cli_value(o->c, "within"));
+	else if (o->c->tty)
 		out_note(o->c, "job '%s' has already run on %s", o->name, node);
 	return CLI_OK;
 }

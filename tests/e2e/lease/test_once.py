@@ -72,6 +72,18 @@ class Once(unittest.TestCase):
         late.ctl("once", self.job, "--forget")
         self.assertIsNone(self.listed())
 
+    def test_a_skip_at_the_end_of_the_window_warns(self):
+        first, second, _ = self.cluster
+        lease = f"job.{self.job}"
+        record = f"- {int(time.time() - 3600 + 89) * 1000} ended 0 0 0 {first.peer_id}\n"
+        first.ctl("lease", "run", lease, *LONG_TERM, "--",
+                  P2POSCTL, "--socket", first.socket, "lease", "value", lease, "--set", record)
+        codes, [text] = self.finish(self.start(second, "--within", "1h"))
+        self.assertEqual((codes, self.runners()), ([0], []), text)
+        self.assertRegex(text, "warning: .* was skipped, .* set --within to half")
+        self.assertEqual(self.finish(self.start(second, "--within", "30m")), ([0], [""]))
+        self.assertEqual(self.runners(), [second.name])
+
     @runs("list the jobs: p2posctl once --list")
     def test_a_failure_is_retried_only_on_request_and_fails_everywhere(self):
         codes, texts = self.finish(*[self.start(n, "--key", "a", then="exit 7") for n in self.cluster])

@@ -221,6 +221,25 @@ static void other_text_is_refused(void **state)
 	}
 }
 
+static void only_the_end_of_the_window_suggests_a_skipped_run(void **state)
+{
+	const struct job_run run = {.started_ms = NIGHT};
+	static const struct {
+		int64_t within_ms, after_ms;
+		bool is_at_end;
+	} rows[] = {{60000, -500, false}, {60000, 30000, false}, {60000, 58000, true}, {HOUR, HOUR - 600000, false},
+		{HOUR, HOUR - 60000, true}};
+	struct job_invocation i = with_key(1);
+
+	(void)state;
+	assert_false(job_is_at_window_end(&run, &i));
+	for (size_t k = 0; k < sizeof(rows) / sizeof(rows[0]); k++) {
+		i = within_an_hour(NIGHT + rows[k].after_ms);
+		i.within_ms = rows[k].within_ms;
+		assert_int_equal(job_is_at_window_end(&run, &i), rows[k].is_at_end);
+	}
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup(name, set_up)
@@ -237,6 +256,7 @@ int main(void)
 		TEST(a_started_run_has_failed_once_its_node_has_lost_the_lease),
 		TEST(an_outdated_copy_shows_no_failure_after_the_success),
 		TEST(other_text_is_refused),
+		TEST(only_the_end_of_the_window_suggests_a_skipped_run),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
