@@ -10,6 +10,7 @@
 #include "cli/local/service_file.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
+#include "proto/multi/endpoint.h"
 
 #define OPTIONS_MAX (CLI_OPTIONS_MAX * CLI_REPEATS_MAX + CLI_ADDRESSES_MAX)
 
@@ -81,6 +82,20 @@ static int read_input(struct cli *c, const char *where, struct definition *ret)
 	return code;
 }
 
+/* HOST:PORT would run as a shell command, and always fail. */
+static int refuse_bare_address(struct cli *c, const struct definition_option *o)
+{
+	size_t len = strcspn(o->value, "/");
+	struct endpoint e;
+
+	if (strcmp(o->name, "check") != 0 && strcmp(o->name, "ready") != 0 && strcmp(o->name, "require") != 0)
+		return 0;
+	if (endpoint_parse(bytes_of(o->value, len), &e) || !e.has_port)
+		return 0;
+	return out_fail(c, CLI_USAGE, plan_hint, "--%s %s would run as a shell command; use %s://%s", o->name, o->value,
+		o->value[len] ? "http" : "tcp", o->value);
+}
+
 int plan_read_definition(
 	struct cli *c, enum plan_source source, const char *path, struct definition *ret, enum plan_origin *ret_origin)
 {
@@ -103,6 +118,9 @@ int plan_read_definition(
 		edit.command++;
 		edit.word_count--;
 	}
+	/* Existing files and units must still start. */
+	for (size_t i = 0; i < edit.count && source != PLAN_RUN && !code; i++)
+		code = refuse_bare_address(c, &options[i]);
 	if (!code && definition_apply(base.json ? &base : NULL, &edit, ret, &error))
 		code = out_fail(c, CLI_USAGE, plan_hint, "%s", error.text);
 	definition_deinit(&base);
