@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A member that is offline or removed blocks no message, group or command of the others."""
+import json
 import subprocess
 
 from lib.handlers import HandlerCase
@@ -68,11 +69,13 @@ class Absent(HandlerCase):
         wait_until("all know the groups", lambda: all(len(n.ask("group.list")["groups"]) == 2 for n in self.cluster))
         self.check_order()
 
-        unanswered = self.enterContext(subprocess.Popen(
-            [P2POSCTL, "--socket", a.socket, "msg", "send", c.peer_id, "well?", "--wait", "reply", "--timeout", "3m"],
-            stdout=subprocess.PIPE, text=True))
+        ask = [P2POSCTL, "--socket", a.socket, "msg", "send", c.peer_id, "well?", "--wait", "reply", "--timeout", "3m"]
+        unanswered = self.enterContext(subprocess.Popen(ask, stdout=subprocess.PIPE, text=True))
         self.addCleanup(unanswered.kill)
-        wait_until("it is delivered", lambda: ("well?", "delivered") in [(m["preview"], m["state"]) for m in a.ask("msg.list")["messages"]])
+        as_json = self.enterContext(subprocess.Popen([*ask, "--json"], stdout=subprocess.PIPE, text=True))
+        self.addCleanup(as_json.kill)
+        wait_until("both are delivered", lambda: [
+            m["state"] for m in a.ask("msg.list")["messages"] if m["preview"] == "well?"] == ["delivered"] * 2)
         orphan, = self.leave_releases("deploy")
         waiting = self.enterContext(subprocess.Popen(
             [P2POSCTL, "--socket", a.socket, "msg", "send", "%ours", "hello", "--wait", "delivered", "--timeout", "3m"],
@@ -85,6 +88,7 @@ class Absent(HandlerCase):
         self.assertIn("dead: denied", waiting.stdout.read())
         self.assertEqual(wait_until("the wait for a reply ends", unanswered.poll), 1)
         self.assertIn("delivered: the recipient was removed from the cluster", unanswered.stdout.read())
+        self.assertTrue(json.load(as_json.stdout)["messages"][0]["removed"])
         wait_until("the outbox and the mailbox are empty", lambda: count_queued(a, c) + count_queued(b, c) == 0)
 
         self.watch(b, "deploy", "true", "--from", "admins", "--from", c.peer_id, "--from", "role=build")
