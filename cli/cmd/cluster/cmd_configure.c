@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cli/cmd.h"
 #include "cli/commands.h"
@@ -98,6 +99,8 @@ int config_locate(struct cli *c, const char *given, char **ret, bool *ret_of_nod
 	int code;
 
 	*ret_of_node = false;
+	if (given && given[0] == '@' && access(given, F_OK) != 0)
+		given++;
 	*ret = given ? xstrdup(given) : NULL;
 	if (given)
 		return 0;
@@ -325,6 +328,17 @@ static int read_value(struct cli *c, const char *key, const char *word, struct b
 	return 0;
 }
 
+/* An unknown key leaves `ret` empty, and config_set() then reports it. */
+static void read_default(const char *key, struct buf *ret)
+{
+	struct config *defaults = xcalloc(1, sizeof(*defaults));
+
+	config_init(defaults);
+	(void)config_get(defaults, key, ret);
+	config_deinit(defaults);
+	free(defaults);
+}
+
 /* Does a node answer whose file cannot be seen from here? */
 static bool is_elsewhere(struct cli *c)
 {
@@ -383,8 +397,12 @@ static int set_in_file(struct cli *c, const char *key, const struct buf *value)
 int cmd_config_set(struct cli *c)
 {
 	struct buf value = BUF_SECRET(CONFIG_BYTES_MAX);
-	int code = read_value(c, c->argv[0], c->argv[1], &value);
+	int code = 0;
 
+	if (c->argc == 1) /* config unset */
+		read_default(c->argv[0], &value);
+	else
+		code = read_value(c, c->argv[0], c->argv[1], &value);
 	if (!code)
 		code = is_elsewhere(c) ? set_through_node(c, c->argv[0], &value) : set_in_file(c, c->argv[0], &value);
 	buf_deinit(&value);
