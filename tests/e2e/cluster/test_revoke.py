@@ -7,7 +7,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from lib.advice import Console, find_hint, runs
-from lib.older import restart_as_older
+from lib.older import OLDER_RUNNER, restart_as_older
 from p2pos import Answer, Cluster, Formed, Node, ctl, needs_older, strangers, wait_until
 from signing import Admin, hash_of
 from test_membership import held, publish, stamp
@@ -141,8 +141,9 @@ class Concurrent(unittest.TestCase):
     @needs_older
     def test_parallel_revocations_all_hold_also_on_an_older_version(self) -> None:
         with Cluster(2) as c, ThreadPoolExecutor(4) as pool:
+            # A later downgrade to protocol 1 would leave too few of the agreed voters to order a change.
+            c[1].runner = OLDER_RUNNER
             c.form()
-            restart_as_older(c[1])
             c.wait_full()
             admins = set(strangers(4))
             list(pool.map(lambda who: self.revoke(c, c[0], who), admins))
