@@ -195,7 +195,7 @@ list_simulators() { printf '%s\n' tests/sim/*.c | sed 's/^tests/build/; s/\.c$//
 # The slow simulations get fewer rounds, so that all of them take about 15 minutes of CPU time.
 count_rounds() { # program
   case ${1##*/} in
-    crowd | forecast | liveness | neighbours | scale | topology) echo 1 ;;
+    crowd | forecast | gaps | liveness | neighbours | scale | topology) echo 1 ;;
     changes | failover | leases | mixed) echo 5 ;;
     *) echo 8 ;;
   esac
