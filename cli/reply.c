@@ -9,6 +9,14 @@ int reply_fail(struct cli *c, const char *method, const struct view_error *error
 	return out_fail(c, CLI_PROTOCOL, NULL, REPLY_INVALID_FORMAT, method, error->text);
 }
 
+json_t *reply_try(struct cli *c, const char *method, json_t *take_params)
+{
+	json_t *result = NULL;
+	char reason[32];
+
+	return rpc_try(c, method, take_params, 0, &result, reason) ? NULL : result;
+}
+
 int reply_fetch_status(struct cli *c, struct view_status *ret)
 {
 	struct view_error error;

@@ -10,7 +10,7 @@
 
 #include "cli/admin/trust.h"
 #include "cli/local/secret.h"
-#include "cli/rpc.h"
+#include "cli/reply.h"
 #include "cli/ui/out.h"
 #include "cli/ui/roles.h"
 #include "config/file.h"
@@ -18,15 +18,6 @@
 #include "proto/multi/maddr.h"
 
 #define LOOKUPS_MAX 32 /* members whose addresses are requested; the others are left out */
-
-/* The result, or NULL after any failure. */
-static json_t *query(struct cli *c, const char *method, json_t *take_params)
-{
-	char reason[32];
-	json_t *r = NULL;
-
-	return rpc_try(c, method, take_params, 0, &r, reason) ? NULL : r;
-}
 
 static bool is_same_cluster(struct cli *c, const struct admin_bundle *b)
 {
@@ -59,7 +50,8 @@ static void add_member(struct cli *c, const json_t *member, struct admin_bundle 
 {
 	const char *id = out_text(member, "peer_id"), *current = out_text(member, "address"), *address;
 	bool is_self = strcmp(out_text(member, "state"), "self") == 0;
-	json_t *r = is_self ? query(c, "node.addresses", NULL) : query(c, "member.get", json_pack("{s:s}", "peer", id));
+	json_t *r = is_self ? reply_try(c, "node.addresses", NULL)
+			    : reply_try(c, "member.get", json_pack("{s:s}", "peer", id));
 	json_t *known = is_self ? json_object_get(r, "announce")
 				: json_object_get(json_object_get(r, "member"), "addresses");
 	char text[BOOTSTRAP_TEXT_MAX + 1];
@@ -78,7 +70,7 @@ static void add_member(struct cli *c, const json_t *member, struct admin_bundle 
 bool bundle_fetch_addresses(struct cli *c, struct admin_bundle *b)
 {
 	static const char *const states[] = {"self", "online", "offline"};
-	json_t *r = is_same_cluster(c, b) ? query(c, "member.list", NULL) : NULL;
+	json_t *r = is_same_cluster(c, b) ? reply_try(c, "member.list", NULL) : NULL;
 	const json_t *member;
 	size_t i, lookups = 0;
 

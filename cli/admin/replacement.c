@@ -4,25 +4,15 @@
 #include <string.h>
 #include <strings.h>
 
-#include "cli/rpc.h"
+#include "cli/reply.h"
 #include "cli/ui/out.h"
 #include "proto/view/node.h"
 #include "proto/view/operation.h"
 
-/* Returns NULL after an error. The ordinary way of the command then reports it. */
-static json_t *request(struct cli *c, const char *method, json_t *take_params)
-{
-	json_t *result = NULL;
-	char reason[32];
-
-	(void)rpc_try(c, method, take_params, 0, &result, reason);
-	return result;
-}
-
 /* Returns false after an error, and leaves `ret` untouched. */
 static bool fetch_member(struct cli *c, const char *word, struct view_member_details *ret)
 {
-	json_t *result = request(c, "member.get", json_pack("{s:s}", "peer", word));
+	json_t *result = reply_try(c, "member.get", json_pack("{s:s}", "peer", word));
 	struct view_error error;
 	int err = view_decode_member_details(result, ret, &error);
 
@@ -32,7 +22,7 @@ static bool fetch_member(struct cli *c, const char *word, struct view_member_det
 
 static bool has_join_request(struct cli *c, const char *name)
 {
-	json_t *result = request(c, "member.pending", NULL), *entry;
+	json_t *result = reply_try(c, "member.pending", NULL), *entry;
 	bool is_found = !result;
 	size_t i;
 
@@ -45,9 +35,9 @@ static bool has_join_request(struct cli *c, const char *name)
 /* Returns whether the latest change exchanged one member for this one. */
 static bool is_latest_successor(struct cli *c, const char *id)
 {
-	json_t *history = request(c, "member.history", json_pack("{s:i}", "limit", 2));
+	json_t *history = reply_try(c, "member.history", json_pack("{s:i}", "limit", 2));
 	json_t *hash = json_object_get(json_array_get(json_object_get(history, "snapshots"), 1), "hash");
-	json_t *undo = hash ? request(c, "member.plan", json_pack("{s:O}", "rollback", hash)) : NULL;
+	json_t *undo = hash ? reply_try(c, "member.plan", json_pack("{s:O}", "rollback", hash)) : NULL;
 	const json_t *removed = json_object_get(undo, "removed");
 	bool is_successor = json_array_size(json_object_get(undo, "added")) == 1 && json_array_size(removed) == 1 &&
 			    view_is_same(json_string_value(json_array_get(removed, 0)), id);
@@ -84,7 +74,7 @@ json_t *replacement_find_done(struct cli *c)
 		params = json_pack("{s:[s]}", "add", id);
 	/* This rules out a mistyped name, and a selector that would remove other members. */
 	if (params)
-		plan = request(c, "member.plan", json_incref(params));
+		plan = reply_try(c, "member.plan", json_incref(params));
 	if (view_read_change(plan) != VIEW_UNCHANGED) {
 		json_decref(params);
 		params = NULL;
@@ -97,8 +87,8 @@ json_t *replacement_find_done(struct cli *c)
 
 bool replacement_needs_promotion(struct cli *c, json_t *added)
 {
-	json_t *plan = request(c, "member.plan", json_pack("{s:O}", "add", added));
-	json_t *requests = request(c, "member.pending", NULL), *entry;
+	json_t *plan = reply_try(c, "member.plan", json_pack("{s:O}", "add", added));
+	json_t *requests = reply_try(c, "member.pending", NULL), *entry;
 	bool is_needed = json_array_size(json_object_get(plan, "added_non_voting")) > 0;
 	size_t i;
 

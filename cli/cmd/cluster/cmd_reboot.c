@@ -91,11 +91,7 @@ static int send_request(struct rollout *r, struct server *s, json_t *take_reques
 /* Otherwise it would stay in the recipient's queue. */
 static void withdraw_request(struct cli *c, const struct server *s)
 {
-	json_t *result = NULL;
-	char reason[32];
-
-	(void)rpc_try(c, "msg.cancel", json_pack("{s:s}", "id", out_text(s->sent, "id")), 0, &result, reason);
-	json_decref(result);
+	json_decref(reply_try(c, "msg.cancel", json_pack("{s:s}", "id", out_text(s->sent, "id"))));
 }
 
 static json_t *fetch_reply(struct cli *c, const char *id)

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/rfc3339.h"
@@ -41,11 +42,6 @@ int older_daemon_detect(struct cli *c, bool *ret_is_older)
 
 /* ---- facts ---- */
 
-static int refuse_reply(struct cli *c, const char *method, const struct view_error *error)
-{
-	return out_fail(c, CLI_PROTOCOL, NULL, "invalid response to %s: %s", method, error->text);
-}
-
 static int collect_members(struct cli *c, struct node_facts *f)
 {
 	struct view_members members = {0};
@@ -56,7 +52,7 @@ static int collect_members(struct cli *c, struct node_facts *f)
 	if (code)
 		return code;
 	if (view_decode_members(r, &members, &error))
-		code = refuse_reply(c, "member.list", &error);
+		code = reply_fail(c, "member.list", &error);
 	/* The earliest releases omit the field. */
 	node_facts_decode_members(f, &members, (size_t)out_number(r, "cut_off_by_restart"));
 	view_members_deinit(&members);
@@ -74,7 +70,7 @@ static int collect_services(struct cli *c, struct node_facts *f)
 	if (code)
 		return code;
 	if (view_decode_service_list(r, &services, &error))
-		code = refuse_reply(c, "service.list", &error);
+		code = reply_fail(c, "service.list", &error);
 	for (size_t i = 0; i < services.count; i++)
 		node_facts_decode_service(f, &services.at[i]);
 	view_services_deinit(&services);
@@ -90,10 +86,10 @@ static int add_lease(struct cli *c, struct node_facts *f, const json_t *entry)
 	struct view_lease v;
 
 	if (view_decode_lease(entry, &v, &error))
-		return refuse_reply(c, "lease.list", &error);
+		return reply_fail(c, "lease.list", &error);
 	l = node_facts_add_lease(f, v.name);
 	l->here = v.here;
-	l->waiter_count = json_array_size(json_object_get(entry, "waiting"));
+	l->waiter_count = v.waiting_count;
 	l->obstacle = v.why == LEASES_WHY_NONE ? NULL : leases_why_text(v.why);
 	if (!v.holder_id)
 		return 0;
