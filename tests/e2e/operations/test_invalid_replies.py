@@ -71,6 +71,14 @@ class InvalidReplies(unittest.TestCase):
         self.addCleanup(proc.terminate)
         return proc
 
+    def test_an_unreadable_turn_is_not_free_for_a_reboot(self):
+        self.proxy.dropped = "value"
+        done = subprocess.run([P2POSCTL, "--socket", self.proxy.path, "node", "reboot", "--handler", "false"],
+                              env={**os.environ, "P2POS_MSG_SIGNED_BY": "admin", "P2POS_MSG_ATTEMPT": "1"},
+                              input='{"action": "check"}', capture_output=True, text=True, check=True)
+        self.assertEqual(json.loads(done.stdout),
+                         {"ok": False, "reason": "invalid reply from p2posd to lease.value: field 'value' is missing"})
+
     def test_a_pause_outlasts_an_invalid_view(self):
         s = Service(self, "paused")
         supervisor = s.run(self.behind, term="5s")
