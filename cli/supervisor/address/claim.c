@@ -11,6 +11,7 @@
 
 #define SET_IPV4 "ipv4"
 #define SET_IPV6 "ipv6"
+#define SET_CONTACT "contact"
 
 struct search {
 	const struct vip *ips;
@@ -36,6 +37,27 @@ int claim_list_addresses(struct mnl_socket *s, const struct nft_table *t,
 		return 0;
 	error = nft_list_elements(s, t, SET_IPV4, visit, arg);
 	return error ? error : nft_list_elements(s, t, SET_IPV6, visit, arg);
+}
+
+static void add_contact(const void *key, size_t size, void *arg)
+{
+	struct claim_contacts *list = arg;
+
+	if (size == sizeof(list->contacts[0]) && list->count < CLAIM_CONTACTS_MAX)
+		memcpy(&list->contacts[list->count++], key, size);
+}
+
+int claim_list_contacts(struct mnl_socket *s, struct claim_contacts *ret)
+{
+	struct nft_table *tables = NULL;
+	size_t count = 0;
+	int error = nft_list_tables(s, RULESET_PREFIX, &tables, &count);
+
+	ret->count = 0;
+	for (size_t i = 0; i < count && !error; i++)
+		error = nft_list_elements(s, &tables[i], SET_CONTACT, add_contact, ret);
+	free(tables);
+	return error;
 }
 
 static void search_address(const void *address, size_t size, void *arg)
@@ -92,27 +114,31 @@ static void put_addresses(
 	nft_put_set(b, t, set);
 }
 
-static int create_table(struct mnl_socket *s, const struct nft_table *t, const struct vip *ips, size_t count)
+static int create_table(
+	struct mnl_socket *s, const struct nft_table *t, const struct vip *ips, size_t count, uint64_t contact)
 {
+	struct nftnl_set *set = nft_new_raw_set(SET_CONTACT, sizeof(contact));
 	struct nft_batch *b = nft_batch_new();
 	int error;
 
 	nft_put_table(b, t);
 	put_addresses(b, t, ips, count, 4);
 	put_addresses(b, t, ips, count, 16);
+	nft_add_element(set, &contact, sizeof(contact));
+	nft_put_set(b, t, set);
 	error = nft_commit_batch(s, b);
 	free(b);
 	return error == EPERM || error == EEXIST ? EBUSY : error; /* the table has another owner */
 }
 
-int claim_acquire(struct mnl_socket *s, const struct vip *ips, size_t count, size_t *ret_busy)
+int claim_acquire(struct mnl_socket *s, const struct vip *ips, size_t count, uint64_t contact, size_t *ret_busy)
 {
 	const struct nft_table t = claim_name_table(ips, NFPROTO_INET, CLAIM_SUFFIX);
 	struct nft_batch *b;
 	int error = claim_check(s, ips, count, ret_busy);
 
 	if (!error)
-		error = create_table(s, &t, ips, count);
+		error = create_table(s, &t, ips, count, contact);
 	if (error)
 		return error;
 	/* Of two supervisors that have passed the first check together, at least one fails this one. */

@@ -13,6 +13,14 @@
 #include "cli/supervisor/address/nft.h"
 
 #define CLAIM_SUFFIX "_claim " /* see ruleset.h for the space */
+#define CLAIM_CONTACTS_MAX 64        /* later ones are not listed */
+
+/* How to reach the supervisors (owner.h), in the order of their claims. Those of earlier versions have no contact. */
+struct claim_contacts {
+	uint64_t contacts[CLAIM_CONTACTS_MAX];
+	size_t count;
+};
+int claim_list_contacts(struct mnl_socket *s, struct claim_contacts *ret);
 
 /* The table that is named after this address. It is owned unless `suffix` is empty. */
 struct nft_table claim_name_table(const struct vip *ip, uint16_t family, const char *suffix);
@@ -28,7 +36,7 @@ int claim_find_shared(
  * addresses. */
 int claim_check(struct mnl_socket *s, const struct vip *ips, size_t count, size_t *ret_busy);
 /* Fails likewise, but may leave `ret_busy` as it is. `s` owns the claim. Waits for the lock of the ruleset. */
-int claim_acquire(struct mnl_socket *s, const struct vip *ips, size_t count, size_t *ret_busy);
+int claim_acquire(struct mnl_socket *s, const struct vip *ips, size_t count, uint64_t contact, size_t *ret_busy);
 void claim_put_removal(struct nft_batch *b, const struct vip *ips);
 
 #endif

@@ -2,13 +2,14 @@
 #include "cli/supervisor/address/copies.h"
 
 #include <errno.h>
+#include <libmnl/libmnl.h>
 #include <stdlib.h>
 
 #define TRIES_MAX 1000 /* if other transactions always come first, the creation fails with EAGAIN */
 
-struct copies copies_make(enum control_format format, uint16_t family)
+struct copies copies_make(enum control_format format, uint16_t family, struct mnl_socket *owner)
 {
-	struct copies c = {.format = format, .family = family, .own = RULESET_COPIES};
+	struct copies c = {.format = format, .family = family, .own = RULESET_COPIES, .owner = owner};
 
 	for (enum ruleset_copy copy = 0; copy < RULESET_COPIES; copy++)
 		c.tables[copy] = ruleset_name_table(format, family, copy);
@@ -20,25 +21,19 @@ struct nft_table copies_name_table(const struct copies *c, enum ruleset_copy cop
 	return c->tables[copy];
 }
 
-void copies_inherit(struct mnl_socket *s, struct copies *c)
-{
-	for (enum ruleset_copy copy = 0; copy < RULESET_ORDINARY; copy++) {
-		const struct nft_table t = copies_name_table(c, copy);
-
-		if (nft_owns_table(s, &t))
-			c->own = copy;
-	}
-}
-
 int copies_survey(struct mnl_socket *s, struct copies *c)
 {
+	c->own = RULESET_COPIES;
 	for (enum ruleset_copy copy = 0; copy < RULESET_COPIES; copy++) {
 		const struct nft_table t = copies_name_table(c, copy);
-		int error = nft_find_table(s, &t);
+		uint32_t port = 0;
+		int error = nft_read_owner(s, &t, &port);
 
 		if (error && error != ENOENT)
 			return error;
 		c->exists[copy] = !error;
+		if (c->owner && port == mnl_socket_get_portid(c->owner))
+			c->own = copy;
 	}
 	return 0;
 }
@@ -53,23 +48,23 @@ bool copies_find_last(const struct copies *c, struct nft_table *ret)
 	return false;
 }
 
-/* RULESET_COPIES if this process has nothing to create. */
+/* RULESET_COPIES if all copies exist. */
 static enum ruleset_copy choose_missing(const struct copies *c)
 {
 	if (!c->exists[RULESET_ORDINARY])
 		return RULESET_ORDINARY;
-	if (c->own != RULESET_COPIES)
-		return RULESET_COPIES;
 	if (!c->exists[RULESET_OWNED_A])
 		return RULESET_OWNED_A;
 	if (!c->exists[RULESET_OWNED_B])
 		return RULESET_OWNED_B;
+	if (!c->exists[RULESET_OWNED_C])
+		return RULESET_OWNED_C;
 	return RULESET_COPIES;
 }
 
 bool copies_are_incomplete(const struct copies *c)
 {
-	return choose_missing(c) != RULESET_COPIES;
+	return !c->exists[RULESET_ORDINARY] || c->own == RULESET_COPIES;
 }
 
 /* After a flush all holders try this. The generation rejects all but one before the kernel has read their rules. */
@@ -81,10 +76,8 @@ static int create_copy(struct mnl_socket *s, struct copies *c, enum ruleset_copy
 
 	nft_put_table_removal(b, &loaded);
 	ruleset_put(b, &t, copy);
-	error = nft_commit_batch(s, b);
+	error = nft_commit_shared(c->owner, s, b);
 	free(b);
-	if (!error && copy != RULESET_ORDINARY)
-		c->own = copy;
 	return error;
 }
 
@@ -98,21 +91,13 @@ int copies_create(struct mnl_socket *s, struct copies *c)
 			error = copies_survey(s, c);
 		if (error || !copies_are_incomplete(c))
 			return error;
+		if (choose_missing(c) == RULESET_COPIES)
+			return EUSERS;
 		error = create_copy(s, c, choose_missing(c), generation);
-		if (error && error != ERESTART)
+		if (error != ERESTART)
 			return error;
 	}
 	return EAGAIN;
-}
-
-void copies_put_removal(struct nft_batch *b, const struct copies *c)
-{
-	struct nft_table t;
-
-	if (c->own == RULESET_COPIES)
-		return;
-	t = copies_name_table(c, c->own);
-	nft_put_table_removal(b, &t);
 }
 
 int copies_check_support(struct mnl_socket *s, uint16_t family)

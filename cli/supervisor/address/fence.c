@@ -16,6 +16,7 @@
 #include "cli/supervisor/address/flowtables.h"
 #include "cli/supervisor/address/leftovers.h"
 #include "cli/supervisor/address/nat.h"
+#include "cli/supervisor/address/owner.h"
 #include "cli/supervisor/process/process.h"
 #include "proto/base/clock.h"
 #include "proto/base/mem.h"
@@ -26,7 +27,7 @@
 #define SURVEY_MS       2000 /* a renewal looks for a missing owned copy at most this often */
 #define WATCH_MS        1000 /* a step looks for a changed ruleset at most this often, and at least half as often */
 #define RESTORE_POLL_MS 20
-#define RESTORE_STACK   262144 /* the default would be 8 MB of locked memory */
+#define THREAD_STACK    262144 /* the default would be 8 MB of locked memory */
 
 enum phase { PHASE_IDLE, PHASE_TICKET_SENT, PHASE_COMMAND_SENT };
 
@@ -35,7 +36,7 @@ struct restorer {
 	pthread_t thread;
 	atomic_bool is_blocked;
 	bool is_running;
-	struct mnl_socket *socket; /* owns the copies of this process, and may outlive it */
+	struct mnl_socket *socket; /* for its queries */
 	struct copies copies[FAMILIES_MAX];
 	size_t family_count;
 	size_t netdev; /* the index of the netdev copies, which come last */
@@ -56,6 +57,9 @@ struct fence {
 	uint32_t generation;       /* of the ruleset, before the restorer last began */
 	bool may_have_connections; /* the restorer has not deleted them since the addresses were last held */
 	struct restorer restorer;
+	struct owner owner;
+	pthread_t server; /* runs owner_serve() */
+	bool is_serving;
 
 	int64_t deadline; /* or BLOCKED */
 	int64_t renew_at; /* for a timeout that ends well before the deadline; INT64_MAX otherwise */
@@ -67,6 +71,22 @@ struct fence {
 	int64_t wakeup;
 	int tries, send_error, error;
 };
+
+static int start_thread(pthread_t *ret, void *(*run)(void *), void *arg)
+{
+	pthread_attr_t attributes;
+	sigset_t all, before;
+	int error;
+
+	(void)pthread_attr_init(&attributes);
+	(void)pthread_attr_setstacksize(&attributes, THREAD_STACK);
+	sigfillset(&all);
+	(void)pthread_sigmask(SIG_SETMASK, &all, &before);
+	error = pthread_create(ret, &attributes, run, arg);
+	(void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+	(void)pthread_attr_destroy(&attributes);
+	return error;
+}
 
 /* Restoring missing copies */
 
@@ -110,8 +130,6 @@ static bool must_delete_connections(const struct fence *f)
 static int begin_restoring(struct fence *f)
 {
 	struct restorer *r = &f->restorer;
-	pthread_attr_t attributes;
-	sigset_t all, before;
 	uint32_t generation = 0;
 	int error;
 
@@ -119,13 +137,7 @@ static int begin_restoring(struct fence *f)
 		return f->error;
 	(void)nft_read_generation(f->control.queries, &generation);
 	r->deletes_connections = must_delete_connections(f);
-	(void)pthread_attr_init(&attributes);
-	(void)pthread_attr_setstacksize(&attributes, RESTORE_STACK);
-	sigfillset(&all);
-	(void)pthread_sigmask(SIG_SETMASK, &all, &before);
-	error = pthread_create(&r->thread, &attributes, run_restorer, r);
-	(void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-	(void)pthread_attr_destroy(&attributes);
+	error = start_thread(&r->thread, run_restorer, r);
 	if (error)
 		return error;
 	r->is_running = true;
@@ -380,7 +392,7 @@ int fence_error(const struct fence *f)
 
 int fence_socket(const struct fence *f)
 {
-	return mnl_socket_get_fd(f->restorer.socket);
+	return mnl_socket_get_fd(f->owner.socket);
 }
 
 const char *fence_gap(const struct fence *f)
@@ -416,24 +428,23 @@ static void init_fence(struct fence *f, const struct fence_opts *o)
 	f->may_have_connections = true; /* of a supervisor that was killed */
 	atomic_init(&r->is_blocked, true);
 	r->o = &f->o;
-	r->copies[r->family_count++] = copies_make(CONTROL_FORMAT, NFPROTO_INET);
-	if (link_find_family(o->ips, o->count) != AF_INET6)
-		r->copies[r->family_count++] = copies_make(CONTROL_FORMAT, NFPROTO_ARP);
-	r->netdev = r->family_count;
-	r->copies[r->netdev] = copies_make(CONTROL_FORMAT, NFPROTO_NETDEV);
 }
 
 static int open_sockets(struct fence *f)
 {
 	struct mnl_socket *queries;
+	int error = owner_listen(&f->owner);
 
-	f->restorer.socket = f->o.inherited >= 0 ? nft_adopt(f->o.inherited) : nft_open();
+	if (error)
+		return error;
+	f->restorer.socket = nft_open();
 	queries = f->restorer.socket ? nft_open() : NULL;
 	return queries ? control_init(&f->control, f->o.sender, queries) : errno;
 }
 
 static void close_fence(struct fence *f)
 {
+	owner_close(&f->owner);
 	if (f->restorer.socket)
 		mnl_socket_close(f->restorer.socket);
 	if (f->control.queries)
@@ -441,17 +452,26 @@ static void close_fence(struct fence *f)
 	free(f);
 }
 
-static void inherit_copies(struct restorer *r)
+static int share_copies(struct fence *f)
 {
-	for (size_t i = 0; i <= r->netdev; i++)
-		copies_inherit(r->socket, &r->copies[i]);
+	struct restorer *r = &f->restorer;
+	int error = owner_acquire(&f->owner, f->control.queries, f->o.inherited);
+
+	if (error)
+		return error;
+	r->copies[r->family_count++] = copies_make(CONTROL_FORMAT, NFPROTO_INET, f->owner.socket);
+	if (link_find_family(f->o.ips, f->o.count) != AF_INET6)
+		r->copies[r->family_count++] = copies_make(CONTROL_FORMAT, NFPROTO_ARP, f->owner.socket);
+	r->netdev = r->family_count;
+	r->copies[r->netdev] = copies_make(CONTROL_FORMAT, NFPROTO_NETDEV, f->owner.socket);
+	error = start_thread(&f->server, owner_serve, &f->owner);
+	f->is_serving = !error;
+	return error;
 }
 
 /* The addresses have been claimed. */
 static int join_tables(struct fence *f)
 {
-	if (f->o.inherited >= 0)
-		inherit_copies(&f->restorer);
 	create_copies(&f->restorer);
 	if (f->restorer.error)
 		return f->restorer.error;
@@ -477,12 +497,14 @@ int fence_new(const struct fence_opts *o, struct fence **ret, size_t *ret_busy)
 	init_fence(f, o);
 	error = open_sockets(f);
 	if (!error)
-		error = claim_acquire(f->control.queries, o->ips, o->count, ret_busy);
+		error = claim_acquire(f->control.queries, o->ips, o->count, f->owner.contact, ret_busy);
 	if (error) {
 		close_fence(f);
 		return error;
 	}
-	error = join_tables(f);
+	error = share_copies(f);
+	if (!error)
+		error = join_tables(f);
 	if (error)
 		fence_free(f, false);
 	else
@@ -498,12 +520,10 @@ void fence_free(struct fence *f, bool keep_rules)
 		return;
 	if (f->restorer.is_running)
 		(void)pthread_join(f->restorer.thread, NULL);
-	/* Closing the socket is not enough for an owned table: a child process may have inherited it. */
-	b = nft_batch_new();
-	for (size_t i = 0; i < f->restorer.family_count; i++)
-		copies_put_removal(b, &f->restorer.copies[i]);
-	(void)nft_commit_batch(f->restorer.socket, b);
-	free(b);
+	(void)shutdown(f->owner.listener, SHUT_RDWR);
+	if (f->is_serving)
+		(void)pthread_join(f->server, NULL);
+	owner_close(&f->owner);
 	b = nft_batch_new();
 	claim_put_removal(b, f->o.ips);
 	(void)nft_commit_batch(f->control.queries, b);

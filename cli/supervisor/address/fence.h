@@ -40,7 +40,8 @@ struct fence_opts {
 int fence_check_support(struct mnl_socket *requests, const struct vip *ip);
 
 /* Claims and blocks the addresses, and removes what dead processes have left (leftovers.h). Fails with EBUSY if a
- * living process has claimed one of them, and may then set `ret_busy` to its index. */
+ * living process has claimed one of them, and may then set `ret_busy` to its index. Fails with EUSERS if it
+ * can neither share nor create an owned copy. */
 int fence_new(const struct fence_opts *o, struct fence **ret, size_t *ret_busy);
 /* With `keep_rules`, the addresses stay in the fence, as after a kill. */
 void fence_free(struct fence *f, bool keep_rules);

@@ -146,7 +146,7 @@ static int attach_copy(struct mnl_socket *s, const struct copies *c, enum rulese
 	if (has_hooks)
 		ruleset_put_device_hooks_removal(b, &t);
 	put_hooks(b, &t, copy, &wanted);
-	error = nft_commit_batch(s, b);
+	error = nft_commit_shared(c->owner, s, b);
 	free(b);
 	return error;
 }
@@ -165,7 +165,7 @@ const char *flowtables_cover(struct mnl_socket *s, struct copies *c)
 		error = copies_create(s, c);
 		if (!error)
 			error = attach_copy(s, c, RULESET_ORDINARY);
-		if (!error && c->own != RULESET_COPIES)
+		if (!error)
 			error = attach_copy(s, c, c->own);
 	}
 	return error ? GAP_KERNEL : d.gap;

@@ -17,7 +17,7 @@ bool flowtables_are_absent(struct mnl_socket *s);
 /* Returns the gap that flowtables_cover() would leave, and changes nothing. */
 const char *flowtables_find_gap(void);
 
-/* Creates the netdev copies if they are needed, and attaches those that `s` may change to the current devices. Returns
+/* Creates the netdev copies if they are needed, and attaches those that their owner may change to the current devices. Returns
  * the gap. */
 const char *flowtables_cover(struct mnl_socket *s, struct copies *c);
 

@@ -147,6 +147,10 @@ bool address_group_claim(struct address_group *g, struct resource_error *ret)
 		return true;
 	if (supports_fence(g))
 		error = fence_new(&o, &g->fence, &at);
+	if (error == EUSERS)
+		return address_refuse(ret, CLI_TEMPFAIL, "",
+			"--address %s: cannot share the fence: the other supervisors are frozen or run as other users",
+			g->ips[at].text);
 	if (error == EBUSY)
 		return address_refuse(ret, CLI_TEMPFAIL, "",
 			"--address %s: another service on this server already manages this address", g->ips[at].text);

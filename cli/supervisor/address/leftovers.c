@@ -44,7 +44,7 @@ struct sweep {
 	struct copies copies[FAMILIES];
 	uint32_t generation; /* the fields below hold while the ruleset has it */
 	struct address_list abandoned;
-	bool is_in_use;
+	bool is_in_use, has_owner;
 };
 
 /* The count if the list does not have the address. */
@@ -90,6 +90,7 @@ static int include_guarded(struct sweep *s, struct copies *copies)
 	for (enum ruleset_copy copy = 0; copy < RULESET_COPIES && !error; copy++) {
 		const struct nft_table t = copies_name_table(copies, copy);
 
+		s->has_owner |= t.is_owned && copies->exists[copy];
 		error = ruleset_list_guarded(nft, &t, include_address, &s->abandoned);
 	}
 	return error;
@@ -116,8 +117,8 @@ static void exclude_claimed(const void *address, size_t size, void *arg)
 }
 
 /* A supervisor claims an address before it guards it, so the claims are read last. A claim does not say which format
- * its supervisor uses, so the tables are in use if they guard a claimed address or have an owner. A supervisor that has
- * yet to guard its addresses restores missing tables first. */
+ * its supervisor uses, so the tables are in use if they guard a claimed address, or have an owner while there is any
+ * claim. A supervisor that has yet to guard its addresses restores missing tables first. */
 static int find_abandoned(struct sweep *s)
 {
 	struct mnl_socket *nft = s->control->queries;
@@ -126,7 +127,7 @@ static int find_abandoned(struct sweep *s)
 	int error = nft_read_generation(nft, &s->generation);
 
 	s->abandoned.count = 0;
-	s->is_in_use = false;
+	s->is_in_use = s->has_owner = false;
 	for (size_t i = 0; i < FAMILIES && !error; i++)
 		error = include_guarded(s, &s->copies[i]);
 	if (!error)
@@ -134,10 +135,9 @@ static int find_abandoned(struct sweep *s)
 	for (size_t i = 0; i < count && !error; i++) {
 		if (!tables[i].is_owned)
 			continue;
+		s->is_in_use |= s->has_owner && strstr(tables[i].name, CLAIM_SUFFIX);
 		error = claim_list_addresses(nft, &tables[i], exclude_claimed, s);
 	}
-	for (size_t i = 0; i < FAMILIES; i++)
-		s->is_in_use |= s->copies[i].exists[RULESET_OWNED_A] || s->copies[i].exists[RULESET_OWNED_B];
 	free(tables);
 	return error;
 }
@@ -335,7 +335,8 @@ static int sweep_once(struct sweep *s, struct mnl_socket *requests)
 		error = update_retired(s);
 	if (error)
 		return error;
-	if (!s->is_in_use && !is_stuck)
+	/* An owned copy can outlast the last supervisor, because systemd may still have its socket. */
+	if (!s->is_in_use && !is_stuck && !s->has_owner)
 		return remove_ordinary_tables(s);
 	for (size_t at = 0; at < list->count && !error; at += CONTROL_BATCH_MAX) {
 		size_t count = list->count - at < CONTROL_BATCH_MAX ? list->count - at : CONTROL_BATCH_MAX;
@@ -343,6 +344,8 @@ static int sweep_once(struct sweep *s, struct mnl_socket *requests)
 		for (size_t i = 0; i < FAMILIES && !error; i++)
 			error = release_addresses(s, &s->copies[i], list->ips + at, count);
 	}
+	if (!error && !s->is_in_use && !is_stuck)
+		error = remove_ordinary_tables(s);
 	return error;
 }
 
@@ -352,7 +355,7 @@ static int sweep_format(struct sweep s, enum control_format format, struct mnl_s
 	int error, restarts = 0, losses = 0;
 
 	for (size_t i = 0; i < FAMILIES; i++)
-		s.copies[i] = copies_make(format, families[i]);
+		s.copies[i] = copies_make(format, families[i], NULL);
 	s.control->format = format;
 	do {
 		error = sweep_once(&s, requests);

@@ -100,7 +100,7 @@ static int cover_copy(struct mnl_socket *s, const struct copies *c, enum ruleset
 	t = copies_name_table(c, copy);
 	b = nft_batch_new_at(generation);
 	ruleset_put_nat_hook(b, &t, copy);
-	error = nft_commit_batch(s, b);
+	error = nft_commit_shared(c->owner, s, b);
 	free(b);
 	return error;
 }

@@ -5,7 +5,6 @@
 #include <assert.h>
 #include <endian.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <libmnl/libmnl.h>
 #include <libnftnl/chain.h>
 #include <libnftnl/gen.h>
@@ -19,7 +18,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "cli/supervisor/address/link.h"
 #include "proto/base/mem.h"
@@ -40,6 +38,7 @@ enum { PAYLOAD_PROTOCOL, PAYLOAD_FIELD, PAYLOAD_BASE, PAYLOAD_OFFSET, PAYLOAD_BI
 #define BASE_NETWORK_HEADER 2
 
 struct nft_batch {
+	uint32_t generation;
 	size_t size;
 	_Alignas(struct nlmsghdr) char bytes[BATCH_SIZE];
 };
@@ -55,24 +54,6 @@ struct mnl_socket *nft_open(void)
 	/* Errors that quote their requests could overflow the receive buffer. */
 	if (s)
 		(void)mnl_socket_setsockopt(s, NETLINK_CAP_ACK, &(int){1}, sizeof(int));
-	return s;
-}
-
-struct mnl_socket *nft_adopt(int fd)
-{
-	const int copy = fcntl(fd, F_DUPFD_CLOEXEC, 0);
-	struct mnl_socket *s;
-
-	if (copy < 0)
-		return NULL;
-	s = fcntl(copy, F_SETFL, O_NONBLOCK) == 0 ? mnl_socket_fdopen(copy) : NULL;
-	if (!s) {
-		close(copy);
-		return NULL;
-	}
-	/* That process may have been killed before it had read its replies. */
-	while (recv(copy, &(char){0}, 1, 0) >= 0 || errno == ENOBUFS)
-		continue;
 	return s;
 }
 
@@ -121,7 +102,7 @@ struct nftnl_set *nft_new_raw_set(const char *name, size_t size)
 	return set;
 }
 
-static void add_element(struct nftnl_set *set, const void *key, size_t size)
+void nft_add_element(struct nftnl_set *set, const void *key, size_t size)
 {
 	struct nftnl_set_elem *element = nft_require(nftnl_set_elem_alloc());
 
@@ -135,7 +116,7 @@ void nft_add_addresses(struct nftnl_set *set, const struct vip *ips, size_t coun
 	nftnl_set_set_u32(set, NFTNL_SET_DESC_SIZE, (uint32_t)count);
 	for (size_t i = 0; i < count; i++)
 		if (ips[i].size == size)
-			add_element(set, ips[i].bytes, size);
+			nft_add_element(set, ips[i].bytes, size);
 }
 
 /* The kernel replies within the system calls. This reads until the socket is empty, or until `reply_count` replies have
@@ -149,7 +130,10 @@ static int exchange(struct mnl_socket *s, const void *request, size_t request_si
 
 	if (mnl_socket_sendto(s, request, request_size) < 0)
 		return errno;
-	while ((size = mnl_socket_recvfrom(s, reply, sizeof(reply))) > 0) {
+	/* systemd clears O_NONBLOCK of a shared socket when it passes that to another supervisor. */
+	while ((size = recv(mnl_socket_get_fd(s), reply, sizeof(reply), MSG_DONTWAIT | MSG_TRUNC)) > 0) {
+		if ((size_t)size > sizeof(reply))
+			return ENOSPC;
 		if (!error && mnl_cb_run(reply, (size_t)size, 0, 0, on_reply, arg) == MNL_CB_ERROR)
 			error = errno;
 		if (!error && --reply_count == 0)
@@ -202,6 +186,7 @@ struct nft_batch *nft_batch_new_at(uint32_t generation)
 {
 	struct nft_batch *b = xcalloc(1, sizeof(*b)); /* libmnl leaves padding as it is */
 
+	b->generation = generation;
 	nftnl_batch_begin(b->bytes, 0);
 	mnl_attr_put_u32((struct nlmsghdr *)b->bytes, NFNL_BATCH_GENID, htonl(generation));
 	end_message(b);
@@ -298,6 +283,19 @@ int nft_commit_batch(struct mnl_socket *s, struct nft_batch *b)
 	return exchange(s, b->bytes, b->size, UNKNOWN_COUNT, NULL, NULL);
 }
 
+int nft_commit_shared(struct mnl_socket *shared, struct mnl_socket *queries, struct nft_batch *b)
+{
+	const int refusal = nft_commit_batch(shared, b);
+	uint32_t generation = 0;
+	int error = nft_read_generation(queries, &generation);
+
+	if (error)
+		return error;
+	if (generation != b->generation)
+		return ERESTART;
+	return refusal ? refusal : EIO;
+}
+
 /* Queries */
 
 static int parse_generation(const struct nlmsghdr *h, void *generation)
@@ -318,35 +316,26 @@ int nft_read_generation(struct mnl_socket *s, uint32_t *ret)
 	return error;
 }
 
-static int read_table(struct mnl_socket *s, const struct nft_table *t, mnl_cb_t on_reply, void *arg)
+static int parse_owner(const struct nlmsghdr *h, void *port)
+{
+	const struct nlattr *owner = nft_find_attribute(h, NFTA_TABLE_OWNER);
+
+	*(uint32_t *)port = owner ? ntohl(mnl_attr_get_u32(owner)) : 0;
+	return MNL_CB_OK;
+}
+
+int nft_read_owner(struct mnl_socket *s, const struct nft_table *t, uint32_t *ret_port)
 {
 	struct query q = {0};
 	struct nlmsghdr *h = nftnl_nlmsg_build_hdr(q.bytes, NFT_MSG_GETTABLE, t->family, 0, 0);
 
 	mnl_attr_put_strz(h, NFTA_TABLE_NAME, t->name);
-	return exchange(s, h, h->nlmsg_len, 1, on_reply, arg);
+	return exchange(s, h, h->nlmsg_len, 1, parse_owner, ret_port);
 }
 
 int nft_find_table(struct mnl_socket *s, const struct nft_table *t)
 {
-	return read_table(s, t, NULL, NULL);
-}
-
-static int parse_owner(const struct nlmsghdr *h, void *port)
-{
-	const struct nlattr *owner = nft_find_attribute(h, NFTA_TABLE_OWNER);
-
-	if (owner)
-		*(uint32_t *)port = ntohl(mnl_attr_get_u32(owner));
-	return MNL_CB_OK;
-}
-
-bool nft_owns_table(struct mnl_socket *s, const struct nft_table *t)
-{
-	uint32_t port = 0;
-
-	(void)read_table(s, t, parse_owner, &port);
-	return port != 0 && port == mnl_socket_get_portid(s);
+	return nft_read_owner(s, t, &(uint32_t){0});
 }
 
 /* Each renewal of the fence reads four elements, so these queries allocate nothing. */

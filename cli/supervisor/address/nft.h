@@ -44,9 +44,6 @@ struct nft_timeouts {
 /* NULL with errno on failure. */
 struct mnl_socket *nft_open(void);
 
-/* Uses a duplicate of a socket that an earlier process has opened. NULL with errno on failure. */
-struct mnl_socket *nft_adopt(int fd);
-
 /* Sends any netfilter request, and passes each reply to `on_reply`, which may be NULL and must not use the socket. */
 int nft_request(
 	struct mnl_socket *s, const struct nlmsghdr *h, int (*on_reply)(const struct nlmsghdr *, void *), void *arg);
@@ -61,6 +58,7 @@ void *nft_require(void *object);
 struct nftnl_set *nft_new_address_set(const char *name, size_t size);
 /* A set whose keys nft(8) takes for `size` raw bytes of a packet. It loads a rule only if key and set have one type. */
 struct nftnl_set *nft_new_raw_set(const char *name, size_t size);
+void nft_add_element(struct nftnl_set *set, const void *key, size_t size);
 /* Fills a set that will not change with those of the addresses that have this size. */
 void nft_add_addresses(struct nftnl_set *set, const struct vip *ips, size_t count, size_t size);
 
@@ -83,20 +81,23 @@ void nft_put_set(struct nft_batch *b, const struct nft_table *t, struct nftnl_se
 /* Each may be called once for a batch. The first validates it and changes nothing. */
 int nft_try_batch(struct mnl_socket *s, struct nft_batch *b);
 int nft_commit_batch(struct mnl_socket *s, struct nft_batch *b);
+/* Commits a batch of nft_batch_new_at() on a socket whose replies other processes may read. It never returns 0.
+ * ERESTART means that this transaction or another has changed the ruleset, which the caller must then read again. */
+int nft_commit_shared(struct mnl_socket *shared, struct mnl_socket *queries, struct nft_batch *b);
 
 /* Each transaction changes the generation. The end of an owned table with its socket does not. */
 int nft_read_generation(struct mnl_socket *s, uint32_t *ret);
 
 /* Fails with ENOENT if the table is missing. */
 int nft_find_table(struct mnl_socket *s, const struct nft_table *t);
-/* `s` is from nft_adopt(). */
-bool nft_owns_table(struct mnl_socket *s, const struct nft_table *t);
+/* The same, and reads the netlink port of its owner, or 0. */
+int nft_read_owner(struct mnl_socket *s, const struct nft_table *t, uint32_t *ret_port);
 
 /* Adds up to NFT_KEYS_MAX elements to `timeouts`. Fails with ENOENT if one has expired, or if the table is missing. */
 int nft_read_elements(struct mnl_socket *s, const struct nft_table *t, const char *set, struct nft_keys keys,
 	struct nft_timeouts *timeouts);
 
-/* Lists the tables whose names begin with `prefix`. The caller frees `ret`. */
+/* Lists the tables whose names begin with `prefix`, the oldest first. The caller frees `ret`. */
 int nft_list_tables(struct mnl_socket *s, const char *prefix, struct nft_table **ret, size_t *ret_count);
 
 /* Calls `visit`, which must not use the socket, for each element. A missing set is empty. */

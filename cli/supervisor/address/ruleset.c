@@ -49,7 +49,7 @@ struct builder {
 
 struct nft_table ruleset_name_table(enum control_format format, uint16_t family, enum ruleset_copy copy)
 {
-	static const char *const suffixes[RULESET_COPIES] = {"_a", "_b", ""};
+	static const char *const suffixes[RULESET_COPIES] = {"_c", "_a", "_b", ""};
 	struct nft_table t = {.family = family, .is_owned = copy != RULESET_ORDINARY};
 
 	(void)snprintf(t.name, sizeof(t.name), TABLE_NAME "%s ", (int)format, suffixes[copy]);
@@ -230,6 +230,7 @@ static void put_chain(const struct builder *b, const char *name)
 	nft_put_chain(b->batch, &b->table, new_chain(name));
 }
 
+/* Copy A has `priority` itself, in the tables of earlier versions too. */
 static void put_hook(const struct builder *b, const char *name, uint32_t hook, int32_t priority)
 {
 	struct nftnl_chain *chain = new_chain(name);
@@ -238,7 +239,7 @@ static void put_hook(const struct builder *b, const char *name, uint32_t hook, i
 		(void)nftnl_chain_set_array(chain, NFTNL_CHAIN_DEVICES, b->devices);
 	nftnl_chain_set_str(chain, NFTNL_CHAIN_TYPE, "filter");
 	nftnl_chain_set_u32(chain, NFTNL_CHAIN_HOOKNUM, hook);
-	nftnl_chain_set_s32(chain, NFTNL_CHAIN_PRIO, priority + (int32_t)b->copy);
+	nftnl_chain_set_s32(chain, NFTNL_CHAIN_PRIO, priority + ((int32_t)b->copy - RULESET_OWNED_A));
 	nft_put_chain(b->batch, &b->table, chain);
 }
 
@@ -378,7 +379,7 @@ static void put_request_rules(const struct builder *b, uint32_t tag)
 	struct nftnl_rule *rule = new_rule(RULESET_AFTER_NAT);
 
 	put_request_tag(b, "prerouting", tag);
-	put_hook(b, RULESET_AFTER_NAT, NF_INET_PRE_ROUTING, PRIORITY_DNAT + 1);
+	put_hook(b, RULESET_AFTER_NAT, NF_INET_PRE_ROUTING, PRIORITY_DNAT + 2);
 	load_meta(rule, NFT_META_PRIORITY);
 	compare_value(rule, NFT_CMP_NEQ, &tag, sizeof(tag));
 	put_rule(b, rule, NF_ACCEPT, NULL);
@@ -597,7 +598,7 @@ void ruleset_put_device_hooks(
 	put_lookup(&b, TAG_CHAIN, find_source(16), 16, RULESET_GUARDED, 0);
 	put_tag_change(&b, TAG_CHAIN, 0, TAG);
 
-	put_hook(&b, UNTAG_CHAIN, NF_NETDEV_INGRESS, INT32_MAX - RULESET_COPIES);
+	put_hook(&b, UNTAG_CHAIN, NF_NETDEV_INGRESS, INT32_MAX - RULESET_ORDINARY);
 	put_tag_change(&b, UNTAG_CHAIN, TAG, 0);
 
 	put_hook(&b, RULESET_EGRESS, HOOK_EGRESS, PRIORITY_LAST);

@@ -64,7 +64,7 @@
 #define RULESET_AFTER_NAT "after_nat"
 
 /* In the order in which a packet passes them. See copies.h. */
-enum ruleset_copy { RULESET_OWNED_A, RULESET_OWNED_B, RULESET_ORDINARY, RULESET_COPIES };
+enum ruleset_copy { RULESET_OWNED_C, RULESET_OWNED_A, RULESET_OWNED_B, RULESET_ORDINARY, RULESET_COPIES };
 enum ruleset_set { RULESET_GUARDED, RULESET_HELD };
 
 struct nft_table ruleset_name_table(enum control_format format, uint16_t family, enum ruleset_copy copy);

@@ -2,15 +2,12 @@
 #include "cli/supervisor/netlink/name_lock.h"
 
 #include <errno.h>
-#include <stdbool.h>
 #include <unistd.h>
 
-static bool is_held_by_supervisor(int fd, const struct sockaddr_un *name, socklen_t size)
+bool name_lock_trusts_peer(int fd)
 {
 	struct ucred peer;
 
-	if (connect(fd, (const struct sockaddr *)name, size) != 0)
-		return false;
 	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof(peer)}) != 0)
 		return false;
 	return peer.uid == 0 || peer.uid == geteuid();
@@ -27,7 +24,7 @@ int name_lock_take(const struct sockaddr_un *name, socklen_t size, int *ret_fd)
 		return 0;
 	}
 	error = errno;
-	if (error == EADDRINUSE && is_held_by_supervisor(fd, name, size))
+	if (error == EADDRINUSE && connect(fd, (const struct sockaddr *)name, size) == 0 && name_lock_trusts_peer(fd))
 		error = EBUSY;
 	close(fd);
 	return error;

@@ -8,6 +8,7 @@ import shutil
 import signal
 import socket
 import struct
+import sys
 import unittest
 from collections.abc import Iterator
 
@@ -19,12 +20,18 @@ from lib.namespaces import open_socket
 from lib.older import skip_unless_older_is_before
 from lib.resources import SystemdCase
 from lib.sites import Process
-from p2pos import OLDER, P2POSCTL, needs_older, run, skip_unless_older_has, timed, wait_until
+from p2pos import OLDER, P2POSCTL, long_test, needs_older, run, skip_unless_older_has, timed, wait_until
 
 OTHERS = ("10.77.0.101", "10.77.0.102")
 TICKET, RELEASE, LONG_RENEWAL = FENCE_BLOCK - 2, FENCE_BLOCK - 1, FENCE_BLOCK + 22
 ETH_P_ARP, IP_FREEBIND = 0x0806, 15
 RENEWAL_CALLS = 19  # 12 for the fence, 2 for the lifetime, 3 for the control socket, the timer and the poll
+COUNT_DESCRIPTORS = """import array, os, socket, sys
+os.setuid(int(sys.argv[1]))
+s = socket.socket(socket.AF_UNIX)
+s.connect(sys.argv[2].replace("@", chr(0)))
+print(len(socket.recv_fds(s, 1, 1)[1]))
+"""
 
 
 class Case(AddressCase):
@@ -103,26 +110,47 @@ class Fence(Case):
             self.wait_served(0, OTHERS[1:])
 
     @timed
-    def test_a_holder_replaces_the_owned_copies_of_supervisors_that_have_ended(self):
-        owners = [self.start_other(address) for address in OTHERS]
-        supervisor = self.start(*SHORT_TERM)
-        for owner in owners:
-            self.kill(owner)
-        wait_until("it has its own copy", lambda: V4 in self.read_set("arp p2pos_fence2_a", "guarded4"))
-        self.assertEqual(self.log(0).count("cannot"), 0)
-        with self.frozen(supervisor):
+    def test_a_frozen_service_is_fenced_after_a_flush_and_the_end_of_all_other_supervisors(self):
+        first, second = (self.start_other(address) for address in OTHERS)
+        with self.frozen(self.start(*SHORT_TERM)):
+            self.kill(first)
+            self.end(second)
             self.nft(0, "flush ruleset")
             self.wait_silent()
+
+    @long_test
+    def test_a_supervisor_that_can_neither_share_nor_create_an_owned_copy_is_refused(self):
+        for address in (*OTHERS, V4):
+            last = self.start_other(address)
+            self.freeze(last)
+        refused = run(self.command(0, "--address", V6), netns=self.net.names[0], check=False)
+        self.assertEqual(refused.code, 75, refused.err)
+        self.assertIn("the other supervisors are frozen", refused.err)
+        last.send_signal(signal.SIGCONT)
+        self.supervise(0, "--address", V6, *LONG_TERM)
+        self.wait_served(0, [V6])
+
+    def test_only_root_gets_the_socket_that_owns_the_tables(self):
+        self.start(*LONG_TERM)
+        name = re.findall(r"@p2pos-fence-\S+", run(["cat", "/proc/net/unix"], netns=self.net.names[0]).out)[0]
+        for uid, count in (("0", "1"), ("65534", "0")):
+            answer = run([sys.executable, "-c", COUNT_DESCRIPTORS, uid, name], netns=self.net.names[0])
+            self.assertEqual(answer.out.strip(), count)
 
     @timed
     def test_a_service_runs_on_while_the_owners_of_the_tables_are_frozen(self):
         first, second = (self.start_other(address, *SHORT_TERM) for address in OTHERS)
         with self.frozen(first), self.frozen(second):
-            self.start(*SHORT_TERM)
+            supervisor = self.start(*SHORT_TERM)
             for address in OTHERS:
                 self.ip(0, f"address replace {address}/32 dev eth0 valid_lft 600 preferred_lft 0")
                 wait_until(f"{address} is silent", lambda a=address: not self.answerers(a))
             self.wait_served(0)
+        with self.frozen(supervisor):
+            self.end(first)
+            self.end(second)
+            self.nft(0, "flush ruleset")
+            self.wait_silent()
 
     def test_commands_that_arrive_after_their_ticket_has_expired_are_ignored(self):
         self.kill(self.start(*SHORT_TERM))
@@ -336,6 +364,16 @@ class TwoReleases(Case):
                 self.end(self.start_other(OTHERS[0], program=other))
                 self.assertEqual((self.configured(0), self.answerers(V4), self.accepts_traffic(V4)), ([V4], [], False))
             self.end(supervisor)
+
+    @timed
+    def test_a_frozen_service_is_fenced_after_a_flush_and_the_end_of_older_supervisors(self):
+        skip_unless_older_has("--tiebreaker")
+        owners = [self.start_other(address, program=f"{OLDER}/p2posctl") for address in OTHERS]
+        with self.frozen(self.start(*SHORT_TERM)):
+            for owner in owners:
+                self.end(owner)
+            self.nft(0, "flush ruleset")
+            self.wait_silent()
 
     def test_an_address_leaves_the_tables_that_an_older_supervisor_owns(self):
         skip_unless_older_has("--tiebreaker")
