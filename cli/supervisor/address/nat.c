@@ -69,38 +69,26 @@ enum nat_use nat_detect(struct mnl_socket *s)
 	return use;
 }
 
-/* A table that a flush has just removed is covered when it has been restored. */
-static bool lacks_chain(struct mnl_socket *s, const struct copies *c, enum ruleset_copy copy)
+/* A table that a flush has just removed gets the chain when it is restored. */
+static int add_missing_chain(struct mnl_socket *s, const struct nft_table *t)
 {
 	_Alignas(struct nlmsghdr) char bytes[REQUEST_SIZE] = {0};
-	struct nlmsghdr *h = nftnl_nlmsg_build_hdr(bytes, NFT_MSG_GETCHAIN, c->family, 0, 0);
-	struct nft_table t;
-
-	if (copy == RULESET_COPIES)
-		return false;
-	t = copies_name_table(c, copy);
-	if (nft_find_table(s, &t) != 0)
-		return false;
-	mnl_attr_put_strz(h, NFTA_CHAIN_TABLE, t.name);
-	mnl_attr_put_strz(h, NFTA_CHAIN_NAME, RULESET_AFTER_NAT);
-	return nft_request(s, h, NULL, NULL) == ENOENT;
-}
-
-static int cover_copy(struct mnl_socket *s, const struct copies *c, enum ruleset_copy copy)
-{
-	struct nft_table t;
+	struct nlmsghdr *h = nftnl_nlmsg_build_hdr(bytes, NFT_MSG_GETCHAIN, t->family, 0, 0);
 	struct nft_batch *b;
 	uint32_t generation = 0;
 	int error = nft_read_generation(s, &generation);
 
 	if (error)
 		return error;
-	if (!lacks_chain(s, c, copy))
+	if (nft_find_table(s, t) != 0)
 		return 0;
-	t = copies_name_table(c, copy);
+	mnl_attr_put_strz(h, NFTA_CHAIN_TABLE, t->name);
+	mnl_attr_put_strz(h, NFTA_CHAIN_NAME, RULESET_AFTER_NAT);
+	if (nft_request(s, h, NULL, NULL) != ENOENT)
+		return 0;
 	b = nft_batch_new_at(generation);
-	ruleset_put_nat_hook(b, &t, copy);
-	error = nft_commit_shared(c->owner, s, b);
+	ruleset_put_nat_hook(b, t, RULESET_ORDINARY);
+	error = nft_commit_batch(s, b);
 	free(b);
 	return error;
 }
@@ -109,14 +97,7 @@ int nat_cover(struct mnl_socket *s, const struct copies *c)
 {
 	int error = ERESTART;
 
-	if (!lacks_chain(s, c, RULESET_ORDINARY) && !lacks_chain(s, c, c->own))
-		return 0;
-	if (nat_detect(s) == NAT_ABSENT)
-		return 0;
-	for (int i = 0; i < TRIES_MAX && error == ERESTART; i++) {
-		error = cover_copy(s, c, c->own);
-		if (!error)
-			error = cover_copy(s, c, RULESET_ORDINARY);
-	}
+	for (int i = 0; i < TRIES_MAX && error == ERESTART; i++)
+		error = add_missing_chain(s, &c->tables[RULESET_ORDINARY]);
 	return error;
 }

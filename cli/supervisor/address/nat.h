@@ -2,8 +2,7 @@
 /* nat.h: detects NAT, and extends the fence to the requests that it redirects.
  *
  * A rule that names a virtual IP, or a tracked connection, redirects requests even if no interface has the address. The
- * chain that drops them (ruleset.h) is added only on a server with NAT, so no other server pays for its hook. It then
- * stays for the life of its table. */
+ * chain that drops them (ruleset.h) exists on every server, because NAT can appear while no supervisor can react. */
 #ifndef P2POS_SUPERVISOR_ADDRESS_NAT_H
 #define P2POS_SUPERVISOR_ADDRESS_NAT_H
 
@@ -15,7 +14,7 @@ enum nat_use { NAT_ABSENT, NAT_UNKNOWN, NAT_PRESENT };
 /* Looks for NAT chains and IPVS services. `s` is NULL without nftables. */
 enum nat_use nat_detect(struct mnl_socket *s);
 
-/* Adds the chain to the inet copies that `s` may change, unless NAT is absent. May wait for the lock of the ruleset.
+/* Adds the chain to an ordinary inet copy that an earlier version has created. May wait for the lock of the ruleset.
  * Returns 0 or an errno value. */
 int nat_cover(struct mnl_socket *s, const struct copies *c);
 

@@ -37,6 +37,8 @@
 #define TAG 0x70320000U
 /* Each table has its own tag for requests, because their sets can differ. */
 #define REQUEST_TAG(table) (TAG + (((uint32_t)(table) + 1) << 16))
+/* In a netdev table, it also records whether the request had TAG. */
+#define OFFLOAD_TAG(copy, had_tag) REQUEST_TAG(RULESET_COPIES + 1 + 2 * (copy) + (had_tag))
 
 /* The table that is being added to a batch. */
 struct builder {
@@ -291,13 +293,13 @@ static size_t find_source(size_t size)
 	return size == 4 ? offsetof(struct ip, ip_src) : offsetof(struct ip6_hdr, ip6_src);
 }
 
-/* Only packets from an address that is guarded and not held get past these rules. */
-static void put_accept_permitted_sources(const struct builder *b, const char *hook)
+/* Only packets with an address that is guarded and not held get past these rules. */
+static void put_accept_permitted(const struct builder *b, const char *hook, size_t (*find_address)(size_t))
 {
-	put_accept_held(b, hook, find_source(4), 4);
-	put_accept_unguarded(b, hook, find_source(4), 4);
-	put_accept_held(b, hook, find_source(16), 16);
-	put_accept_unguarded(b, hook, find_source(16), 16);
+	put_accept_held(b, hook, find_address(4), 4);
+	put_accept_unguarded(b, hook, find_address(4), 4);
+	put_accept_held(b, hook, find_address(16), 16);
+	put_accept_unguarded(b, hook, find_address(16), 16);
 }
 
 /* A flow is the destination and the four bytes after it, which are normally the ports. The key leaves out the first
@@ -336,7 +338,8 @@ static void put_accept_loopback(const struct builder *b)
 	put_rule(b, rule, NF_ACCEPT, NULL);
 }
 
-static void set_tag(struct nftnl_rule *rule, uint32_t tag)
+/* Ends the rule, without a verdict. */
+static void put_tag(const struct builder *b, struct nftnl_rule *rule, uint32_t tag)
 {
 	struct nftnl_expr *e = add_expression(rule, "immediate");
 
@@ -345,26 +348,28 @@ static void set_tag(struct nftnl_rule *rule, uint32_t tag)
 	e = add_expression(rule, "meta");
 	nftnl_expr_set_u32(e, NFTNL_EXPR_META_KEY, NFT_META_PRIORITY);
 	nftnl_expr_set_u32(e, NFTNL_EXPR_META_SREG, NFT_REG_1);
+	nft_put_rule(b->batch, &b->table, rule);
 }
 
-static void put_tag_change(const struct builder *b, const char *hook, uint32_t from, uint32_t to)
+static struct nftnl_rule *new_tag_rule(const char *hook, uint32_t operation, uint32_t tag)
 {
 	struct nftnl_rule *rule = new_rule(hook);
 
 	load_meta(rule, NFT_META_PRIORITY);
-	match_value(rule, &from, sizeof(from));
-	set_tag(rule, to);
-	put_rule(b, rule, NF_ACCEPT, NULL);
+	compare_value(rule, operation, &tag, sizeof(tag));
+	return rule;
+}
+
+static void put_tag_change(const struct builder *b, const char *hook, uint32_t from, uint32_t to)
+{
+	put_tag(b, new_tag_rule(hook, NFT_CMP_EQ, from), to);
 }
 
 /* A table that was loaded from a file must not change the tags of the real one. */
 static void put_request_tag(const struct builder *b, const char *hook, uint32_t tag)
 {
-	struct nftnl_rule *rule = new_rule(hook);
-
 	put_rule(b, new_rule(hook), NFT_JUMP, LOADED_CHAIN " ");
-	set_tag(rule, tag);
-	nft_put_rule(b->batch, &b->table, rule);
+	put_tag(b, new_rule(hook), tag);
 }
 
 static size_t find_destination(size_t size)
@@ -376,13 +381,9 @@ static size_t find_destination(size_t size)
  * wait for the forward chain, because forwarding sets the priority of an IPv4 packet. */
 static void put_request_rules(const struct builder *b, uint32_t tag)
 {
-	struct nftnl_rule *rule = new_rule(RULESET_AFTER_NAT);
-
 	put_request_tag(b, "prerouting", tag);
 	put_hook(b, RULESET_AFTER_NAT, NF_INET_PRE_ROUTING, PRIORITY_DNAT + 2);
-	load_meta(rule, NFT_META_PRIORITY);
-	compare_value(rule, NFT_CMP_NEQ, &tag, sizeof(tag));
-	put_rule(b, rule, NF_ACCEPT, NULL);
+	put_rule(b, new_tag_rule(RULESET_AFTER_NAT, NFT_CMP_NEQ, tag), NF_ACCEPT, NULL);
 	put_request_tag(b, RULESET_AFTER_NAT, 0);
 	put_drop_local(b, RULESET_AFTER_NAT, NFTA_FIB_F_DADDR, "redirected to this server");
 	put_lookup(b, RULESET_AFTER_NAT, find_destination(4), 4, RULESET_GUARDED, 0);
@@ -552,11 +553,12 @@ static void put_inet_hooks(const struct builder *b)
 
 	put_hook(b, "forward", NF_INET_FORWARD, PRIORITY_FIRST);
 	put_hook(b, "postrouting", NF_INET_POST_ROUTING, PRIORITY_LAST);
-	put_accept_permitted_sources(b, "postrouting");
+	put_accept_permitted(b, "postrouting", find_source);
 	put_drop_local(b, "postrouting", NFTA_FIB_F_SADDR, "still configured here");
 	put_accept_loopback(b);
 	put_forwarded_rules(b, 4);
 	put_forwarded_rules(b, 16);
+	put_request_rules(b, REQUEST_TAG(b->copy));
 }
 
 static void put_netdev_hook(const struct builder *b)
@@ -586,27 +588,53 @@ void ruleset_put_nat_hook(struct nft_batch *batch, const struct nft_table *t, en
 	put_request_rules(&(struct builder){.batch = batch, .table = *t, .copy = copy}, REQUEST_TAG(copy));
 }
 
+static struct nftnl_rule *new_unguarded_rule(
+	const struct builder *b, const char *hook, uint32_t tag, size_t offset, size_t size)
+{
+	struct nftnl_rule *rule = new_tag_rule(hook, NFT_CMP_EQ, tag);
+
+	match_family(b, rule, size);
+	load_header(rule, offset, size);
+	match_set(rule, ruleset_name_set(RULESET_GUARDED, size), NFT_LOOKUP_F_INV);
+	return rule;
+}
+
+/* A request that has kept its destination gets its former tag back, for the check of its source. */
+static void put_offloaded_request_rules(const struct builder *b, uint32_t former)
+{
+	const uint32_t tag = OFFLOAD_TAG(b->copy, former == TAG);
+
+	put_tag_change(b, TAG_CHAIN, former, tag);
+	put_tag_change(b, UNTAG_CHAIN, tag, 0);
+	put_rule(b, new_unguarded_rule(b, RULESET_EGRESS, tag, find_destination(4), 4), NFT_GOTO, FENCED_CHAIN);
+	put_rule(b, new_unguarded_rule(b, RULESET_EGRESS, tag, find_destination(16), 16), NFT_GOTO, FENCED_CHAIN);
+	put_tag_change(b, RULESET_EGRESS, tag, former);
+}
+
 /* A flowtable can have any priority, so the tag is set and removed at the ends of the range. */
 void ruleset_put_device_hooks(
 	struct nft_batch *batch, const struct nft_table *t, enum ruleset_copy copy, const char **devices)
 {
 	const struct builder b = {batch, *t, copy, control_get_layout(t->family), devices};
-	struct nftnl_rule *rule = new_rule(RULESET_EGRESS);
+	struct nftnl_rule *rule = new_tag_rule(RULESET_EGRESS, NFT_CMP_NEQ, TAG);
 
 	put_hook(&b, TAG_CHAIN, NF_NETDEV_INGRESS, -INT32_MAX);
-	put_lookup(&b, TAG_CHAIN, find_source(4), 4, RULESET_GUARDED, 0);
-	put_lookup(&b, TAG_CHAIN, find_source(16), 16, RULESET_GUARDED, 0);
-	put_tag_change(&b, TAG_CHAIN, 0, TAG);
+	put_tag(&b, new_unguarded_rule(&b, TAG_CHAIN, 0, find_source(4), 4), TAG);
+	put_tag(&b, new_unguarded_rule(&b, TAG_CHAIN, 0, find_source(16), 16), TAG);
+	put_accept_permitted(&b, TAG_CHAIN, find_destination);
+	put_rule(&b, new_rule(TAG_CHAIN), NFT_JUMP, LOADED_CHAIN " ");
 
 	put_hook(&b, UNTAG_CHAIN, NF_NETDEV_INGRESS, INT32_MAX - RULESET_ORDINARY);
 	put_tag_change(&b, UNTAG_CHAIN, TAG, 0);
 
-	put_hook(&b, RULESET_EGRESS, HOOK_EGRESS, PRIORITY_LAST);
-	load_meta(rule, NFT_META_PRIORITY);
-	compare_value(rule, NFT_CMP_NEQ, &(uint32_t){TAG}, 4);
+	put_hook(&b, RULESET_EGRESS, HOOK_EGRESS, RULESET_OLD_EGRESS_PRIORITY - RULESET_COPIES);
+	put_rule(&b, new_tag_rule(RULESET_EGRESS, NFT_CMP_EQ, 0), NF_ACCEPT, NULL);
+	put_rule(&b, new_rule(RULESET_EGRESS), NFT_JUMP, LOADED_CHAIN " ");
+	put_offloaded_request_rules(&b, 0);
+	put_offloaded_request_rules(&b, TAG);
 	add_comment(rule, "not offloaded, or from the holder");
 	put_rule(&b, rule, NF_ACCEPT, NULL);
-	put_accept_permitted_sources(&b, RULESET_EGRESS);
+	put_accept_permitted(&b, RULESET_EGRESS, find_source);
 	put_rule(&b, new_rule(RULESET_EGRESS), NFT_GOTO, FENCED_CHAIN);
 }
 

@@ -38,20 +38,19 @@
  * changes its source, and the postrouting chain afterwards. A `ct` expression would be simpler, but would turn on
  * connection tracking for the whole server.
  *
- * Likewise, a packet that arrives for the address must keep that destination. On a server with NAT (nat.h), the
- * prerouting chain ends by tagging the packet. The chain after_nat removes the tag, and drops the packet if its
- * destination has changed.
+ * Likewise, a packet that arrives for the address must keep that destination. The prerouting chain ends by tagging
+ * the packet. The chain after_nat removes the tag, and drops the packet if its destination has changed.
  *
  * A flowtable skips these chains, so a netdev table applies the same rule on its devices (flowtables.h). It tags each
  * packet that arrives with another source, removes the tag if no flowtable has taken the packet, and checks the source
- * of tagged packets as they leave.
+ * of tagged packets as they leave. Requests for a fenced address get further tags, for a check of their destination.
  *
  * `nft list ruleset` must give a file that loads, and that cannot change the fence. The name of each table therefore
  * ends with a space, which nft(8) prints but does not parse, so the file describes other tables. Those with the flag
  * "owner" end with the nft process. The others stay, but drop nothing: two of their chains, whose names differ only by
  * such a space, have become one.
  *
- * A change of the packets, or of the rules of ruleset_put(), needs a new format number (enum control_format). */
+ * A change of the packets, or of their effect on the sets, needs a new format number (enum control_format). */
 #ifndef P2POS_SUPERVISOR_ADDRESS_RULESET_H
 #define P2POS_SUPERVISOR_ADDRESS_RULESET_H
 
@@ -60,6 +59,8 @@
 #define RULESET_PREFIX  "p2pos_"
 #define RULESET_TICKETS "tickets"
 #define RULESET_EGRESS  "egress" /* one of the chains on the devices of flowtables */
+/* From this priority on, that chain is of an earlier version, and does not check requests. */
+#define RULESET_OLD_EGRESS_PRIORITY 350
 
 #define RULESET_AFTER_NAT "after_nat"
 
@@ -80,7 +81,7 @@ int ruleset_list_guarded(struct mnl_socket *s, const struct nft_table *t,
 
 /* Creates the table `t` with the rules of this copy. */
 void ruleset_put(struct nft_batch *b, const struct nft_table *t, enum ruleset_copy copy);
-/* Adds the chain for redirected requests to an inet table. */
+/* Adds the chain for redirected requests to an inet table of an earlier version. */
 void ruleset_put_nat_hook(struct nft_batch *b, const struct nft_table *t, enum ruleset_copy copy);
 /* Adds the chains for flowtables to a netdev table. `devices` ends with NULL. */
 void ruleset_put_device_hooks(

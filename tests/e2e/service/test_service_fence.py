@@ -252,12 +252,6 @@ class Fence(Case):
         self.assertLess(len(rules.splitlines()), 600)
         self.assertNotRegex(rules, r"\bct\b")
 
-    def test_only_a_server_with_nat_gets_the_hook_for_redirected_requests(self):
-        self.start(*SHORT_TERM)
-        self.assertNotIn("after_nat", self.nft(0, "list ruleset"))
-        self.nft(0, "table ip nat { chain pre { type nat hook prerouting priority dstnat; }; }")
-        wait_until("both copies have it", lambda: self.nft(0, "list ruleset").count("chain after_nat") == 2)
-
     def test_a_saved_ruleset_loads_and_blocks_nothing(self):
         standby = self.supervise(0, *BOTH, *LONG_TERM, "--ready", "false")
         wait_until("the address is guarded", lambda: V4 in self.read_set("arp p2pos_fence2", "guarded4"))
@@ -372,6 +366,7 @@ class TwoReleases(Case):
         with self.frozen(self.start(*SHORT_TERM)):
             for owner in owners:
                 self.end(owner)
+            self.assertEqual(self.nft(0, "list ruleset").count("chain after_nat"), 2, "the ordinary copy has it too")
             self.nft(0, "flush ruleset")
             self.wait_silent()
 

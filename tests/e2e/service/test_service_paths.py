@@ -202,7 +202,7 @@ class Case(AddressCase):
         """Returns the paths on which a datagram of the client still reaches the application."""
         servers = {}
         for (path, vip, kind), (server, client) in self.connections.items():
-            if kind != UDP or "offloaded" in path:
+            if kind != UDP:
                 continue
             for end in (server, client):
                 end.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
@@ -328,6 +328,20 @@ class Nat(Losses, FurtherLosses, Case):
             wait_until("the fence exists", lambda: "fence" in self.nft(0, "list tables"))
             self.end(holder)
         self.assertIn("fence", self.nft(0, "list tables"))
+
+
+@timed
+@long_test
+@unittest.skipUnless(shutil.which("iptables-legacy"), "needs iptables")
+class LateNat(Case):
+    FIREWALL = ""
+
+    def test_the_first_nat_rule_is_added_while_the_supervisor_is_frozen(self):
+        self.freeze(self.start_pair(["local"]))
+        run(["iptables-legacy", "-t", "nat", "-A", "PREROUTING", "-d", V4, "-j", "DNAT", "--to", CONTAINER[V4]],
+            netns=self.first)
+        run_ip(self.first, f"address flush to {V4}")
+        self.assert_silent()
 
 
 @timed
