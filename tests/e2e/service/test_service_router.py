@@ -188,6 +188,9 @@ class PairCase(Case):
             return {end.getsockname()[1] for ends in self.connections for end in ends} - {8080} <= known
         wait_until(f"router {router} knows the connections", has_all)
 
+    def wait_purged(self, router: int):
+        wait_until(f"router {router} is purged", lambda: REMOTE not in run([*self.inside[router], "conntrack", "-L"]).out)
+
     def wait_holder(self, router: int):
         wait_until(f"only router {router} has the gateway address",
                    lambda: [r for r in (0, 1) if f" {GATEWAY}/" in self.ip(r, "address show dev lan")] == [router])
@@ -229,7 +232,7 @@ class Failovers:
         del self.connections[OUTGOING:]  # a supervisor that exits deletes the incoming ones
         self.assert_survival("a stop", 1)
         if self.HAS_CACHE:
-            wait_until("the former holder is purged", lambda: REMOTE not in run([*self.inside[0], "conntrack", "-L"]).out)
+            self.wait_purged(0)
         self.start(0)
         self.connections += [self.connect(is_outgoing=False) for _ in range(INCOMING)]
         self.wait_replicated(0)
@@ -282,6 +285,7 @@ class KeepalivedPair(Failovers, PairCase):
         wait_until("keepalived has started", lambda: "BACKUP STATE" in log.read_text())
 
     def move(self, router: int):
+        self.wait_purged(router)  # a preemption takes almost PurgeTimeout, so the purge could overlap the commit
         self.top_priority += 1
         self.configure(router, self.top_priority)
         self.managers[router].send_signal(signal.SIGHUP)
