@@ -35,6 +35,7 @@ struct peer_queue {
 	bool was_batch_refused;        /* for lack of room, since the last fetch */
 	bool has_backlog;              /* the database has messages that are not in the window */
 	bool has_held;                 /* the database has messages that a mailbox node holds */
+	bool may_have_copies;          /* a fetch for a mailbox node has left out those of other senders */
 	bool is_fetching;              /* a fetch is outstanding */
 	enum delivery_selection which; /* the selection of the last fetch */
 	size_t batch;                  /* the size of the last fetch; 0: start at DELIVERY_BATCH */
@@ -133,7 +134,9 @@ static struct peer_queue *get_queue(struct delivery *p, const struct peer_id *pe
 /* Frees a queue without state. The next event for its recipient creates it again. */
 static void free_queue_if_unused(struct delivery *p, struct peer_queue *queue)
 {
-	if (!queue->is_reachable && !queue->has_backlog && !queue->has_held && !queue->is_fetching && queue->count == 0)
+	if (queue->has_backlog || queue->has_held || queue->may_have_copies)
+		return;
+	if (!queue->is_reachable && !queue->is_fetching && queue->count == 0)
 		free_queue(p, queue);
 }
 
@@ -205,6 +208,10 @@ static void set_route(struct delivery *p, struct peer_queue *queue, bool is_reac
 	queue->is_reachable = is_reachable;
 	queue->via_mailbox = via_mailbox;
 	queue->has_backlog |= queue->has_held && !via_mailbox;
+	if (is_reachable && !via_mailbox) {
+		queue->has_backlog |= queue->may_have_copies;
+		queue->may_have_copies = false;
+	}
 	schedule_fetch(p, queue, now);
 	free_queue_if_unused(p, queue);
 }
@@ -466,6 +473,7 @@ bool delivery_next(struct delivery *p, mono_t now, struct delivery_decision *ret
 	list_remove(first);
 	queue = list_entry(first, struct peer_queue, to_fetch);
 	queue->is_fetching = true;
+	queue->may_have_copies |= queue->via_mailbox;
 	queue->which = queue->via_mailbox ? DELIVERY_SELECT_OWN
 		       : queue->has_held  ? DELIVERY_SELECT_HELD
 					  : DELIVERY_SELECT_PENDING;

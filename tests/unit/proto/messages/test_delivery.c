@@ -437,6 +437,28 @@ static void held_messages_are_not_fetched_for_a_mailbox(void **state)
 	fetches(p, DELIVERY_SELECT_HELD);
 }
 
+/* This node is a mailbox node for bob, and sends its own messages for him to another one. */
+static void copies_for_others_are_fetched_when_the_recipient_returns(void **state)
+{
+	struct delivery *p = *state;
+
+	for (int closes_route = 0; closes_route < 2; closes_route++) {
+		delivery_set_mailbox_route(p, &bob, true, now);
+		delivery_on_backlog(p, &bob, now);
+		fetches(p, DELIVERY_SELECT_OWN);
+		fetched(p, 0, 0, false);
+		if (closes_route)
+			delivery_set_mailbox_route(p, &bob, false, now);
+		assert_false(delivery_is_pending(p, &bob, NULL)); /* a copy needs no further mailbox node */
+		delivery_set_reachable(p, &bob, true, now);
+		fetches(p, DELIVERY_SELECT_PENDING);
+		fetched(p, 0, 0, false);
+		delivery_set_reachable(p, &bob, true, now);
+		assert_string_equal(decisions(p), "");
+		delivery_set_reachable(p, &bob, false, now);
+	}
+}
+
 /* A silent mailbox node says nothing about the recipient. */
 static void a_silent_mailbox_fails_no_message(void **state)
 {
@@ -568,6 +590,7 @@ int main(void)
 		T(held_messages_are_also_sent_directly),
 		T(held_messages_are_fetched_when_the_recipient_returns),
 		T(held_messages_are_not_fetched_for_a_mailbox),
+		T(copies_for_others_are_fetched_when_the_recipient_returns),
 		T(a_silent_mailbox_fails_no_message),
 		T(reports_pending_messages),
 		T(acks_for_unknown_messages_are_ignored),
