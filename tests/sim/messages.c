@@ -38,6 +38,7 @@ enum status { ABSENT, PENDING, HELD, DELIVERED, DEAD };
 struct message_state {
 	uint8_t from, to;
 	unsigned tries;
+	uint64_t written_seq; /* of the last state change that has reached the disk */
 	enum status out;      /* on the sender's disk */
 	bool accepted;       /* the sender has confirmed to its client that it is stored */
 	bool in;             /* it is on the receiver's disk */
@@ -172,6 +173,18 @@ static void store_status(struct sim *t, uint8_t who, unsigned n, enum status sta
 		(struct event){.what = EV_MARKED, .who = who, .n = n, .status = status, .tries = tries});
 }
 
+/* The store writes in order, so a change that comes up late has been overwritten already. */
+static void write_status(struct sim *t, const struct event *e)
+{
+	struct message_state *l = &t->messages[e->n];
+
+	if (e->seq <= l->written_seq)
+		return;
+	l->written_seq = e->seq;
+	l->out = l->out == PENDING || (l->out == HELD && e->status != PENDING) ? e->status : l->out;
+	l->tries = e->tries;
+}
+
 static bool can_reach(const struct sim *t, unsigned a, unsigned b)
 {
 	return !t->nodes[a].is_cut && !t->nodes[b].is_cut;
@@ -293,7 +306,7 @@ static void handle_fetch(struct sim *t, uint8_t who, unsigned to, enum delivery_
 		const struct event *e = &t->heap[i];
 
 		if (e->what == EV_MARKED && e->who == who && e->incarnation == t->nodes[who].incarnation)
-			t->messages[e->n].out = e->status;
+			write_status(t, e);
 	}
 	for (unsigned i = 0; i < (which == DELIVERY_SELECT_OWN ? MESSAGES : SLOTS) && !more; i++) {
 		const struct message_state *l = &t->messages[i];
@@ -356,10 +369,7 @@ static void handle_event(struct sim *t, const struct event *e)
 		break;
 	case EV_HELD: delivery_on_held(n->delivery, &t->ids[l->to], &p.id, now(t)); break;
 	case EV_FETCHED: handle_fetch(t, e->who, e->n, e->which, e->limit); break;
-	case EV_MARKED:
-		l->out = l->out == PENDING || (l->out == HELD && e->status != PENDING) ? e->status : l->out;
-		l->tries = e->tries;
-		return;
+	case EV_MARKED: write_status(t, e); return;
 	case EV_FRAME:
 		if (t->bug == BUG_EARLY_ACK)
 			schedule(t, 1, (struct event){.what = EV_ACK, .who = e->from, .from = e->who, .n = e->n});
@@ -434,7 +444,7 @@ static int64_t next_ms(const struct sim *t)
 }
 
 struct tally {
-	unsigned accepted, delivered, dead, lost, duplicates, via_mailbox;
+	unsigned accepted, delivered, dead, lost, duplicates, via_mailbox, stranded;
 };
 
 static struct tally run_cluster(uint64_t seed, enum bug bug)
@@ -469,6 +479,8 @@ static struct tally run_cluster(uint64_t seed, enum bug bug)
 		total.duplicates += l->deliveries > 1;
 		total.via_mailbox += l->via_mailbox;
 	}
+	for (unsigned i = 0; i < SLOTS; i++)
+		total.stranded += t->messages[i].out == PENDING || t->messages[i].out == HELD;
 	for (unsigned i = 0; i < NODES; i++) {
 		delivery_free(t->nodes[i].delivery);
 		mailbox_routes_free(t->nodes[i].routes);
@@ -489,10 +501,17 @@ static void every_accepted_message_arrives_once(void **state)
 			(unsigned long long)seed, total.accepted, total.delivered, total.via_mailbox, total.dead);
 		assert_int_equal(total.lost, 0);
 		assert_int_equal(total.duplicates, 0);
+		assert_int_equal(total.stranded, 0);
 		assert_true(total.accepted > MESSAGES * 9 / 10);
 		assert_true(total.dead < total.accepted / 100);
 		assert_true(total.via_mailbox > 0);
 	}
+}
+
+static void a_mailbox_node_with_a_route_of_its_own_delivers_its_copies(void **state)
+{
+	(void)state;
+	assert_int_equal(run_cluster(109181383, BUG_NONE).stranded, 0);
 }
 
 static void seeded_bugs_are_detected(void **state)
@@ -515,6 +534,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(every_accepted_message_arrives_once),
+		cmocka_unit_test(a_mailbox_node_with_a_route_of_its_own_delivers_its_copies),
 		cmocka_unit_test(seeded_bugs_are_detected),
 	};
 
