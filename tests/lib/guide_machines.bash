@@ -7,6 +7,7 @@
 SUITE=
 MACHINES=    # their names; the number in a name is the last part of its address
 PACKAGES=    # to install beside p2pos
+INITIAL_DEB= # to install instead of that package
 LOGS=        # a command that shows a machine's logs after a failure
 GUIDE=       # the page
 GUIDE_EDITS= # a sed script that fills in its placeholders
@@ -40,7 +41,7 @@ make_image() {
   machine_make image "$trees/$SUITE"
   machine_prepare_apt image
   root=$(machine_root image)
-  cp "$trees/$SUITE.deb" "$root/root/p2pos.deb"
+  cp "${INITIAL_DEB:-$trees/$SUITE.deb}" "$root/root/p2pos.deb"
   tree_inside "$root" "apt-get install -y -qq --no-install-recommends $PACKAGES /root/p2pos.deb" \
     >"$machines_dir/output" 2>&1 </dev/null || machines_die "cannot install the packages: $(tail -n 20 "$machines_dir/output")"
   extend_image "$root"
