@@ -6,7 +6,7 @@
 . tests/lib/node.sh
 
 NEED_ROOT="web peers interop long-e2e long-interop watchdog kernels arm64" # their tools are downloaded only by root
-BOOT_MACHINES="packages fleet debian-11 debian-12 debian-13 guides postgres-versions release-files fresh-booted
+BOOT_MACHINES="packages fleet debian-11 debian-12 debian-13 upgrade guides postgres-versions release-files fresh-booted
   fresh-container fresh-unstable fresh-ubuntu long-debian image"
 NEED_GIT="debian-tree deb full-deb $BOOT_MACHINES" # they install a clone of HEAD
 

@@ -9,7 +9,7 @@
 QUICK="build text unit short-sim corpus smoke"
 SYSTEM="build size quick-lint text shell tidy web-lint asan-unit count sim asan-sim model peers previous-build debian-tree
   deb installer packages e2e web faults interop timed restricted"
-RELEASE="build large-model planted seeds full-asan fuzz full-deb debian-11 debian-12 debian-13 release-files
+RELEASE="build large-model planted seeds full-asan fuzz full-deb debian-11 debian-12 debian-13 release-files upgrade
   guides slow-e2e fresh-booted fresh-container fresh-unstable fresh-ubuntu older-releases postgres-versions chaos"
 LONG="build long-asan-sim deep-tidy clang-build long-e2e asan-timed long-interop postgres long-chaos watchdog kernels arm64
   image fleet long-debian mutants long-fuzz large-star"
@@ -27,7 +27,7 @@ PHASES=(
   "restricted"
   # The release gate. Its other stages follow one at a time.
   "full-deb,debian-11,debian-12,debian-13 release-files"
-  "older-releases,slow-e2e,chaos,postgres-versions guides fuzz,seeds,planted,large-model"
+  "older-releases,slow-e2e,chaos,postgres-versions upgrade,guides fuzz,seeds,planted,large-model"
 )
 
 PREVIOUS_RELEASE=90f2dce1
@@ -87,7 +87,8 @@ stage_shell() {
     tests/lint/*.sh tests/lib/{*.sh,*.bash,abilities,answer-prompts,clean-env,install-packages,promtool,restrict,run-programs} \
     tests/fuzz/smoke tests/sim/fresh-seeds tests/platforms/{image,release} tests/shell/{*-packages,run} \
     tests/with-postgres \
-    tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site,fleet-postgres,fleet-provision,fleet-reboot,fleet-ansible} &&
+    tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site,fleet-postgres,fleet-provision,fleet-reboot,fleet-ansible} \
+    tests/e2e/fleet-upgrade &&
     (cd packaging/ansible && LC_ALL=C.UTF-8 ansible-lint --offline --nocolor --profile production site.yml) &&
     tests/shell/apt-packages && tests/shell/install-packages && python3 tests/shell/downloads.py &&
     python3 -B tests/shell/portable.py && record run tests/shell/run && tests/lint/selftest.sh &&
@@ -183,7 +184,7 @@ list_unrelated_files() { # stage
     fuzz) echo "*.md $end_to_end tests/bench tests/sim tests/model install.sh" ;;
     full-asan) echo "$texts $end_to_end tests/bench tests/model install.sh" ;;
     full-deb) echo "$texts $end_to_end tests/bench tests/sim" ;;
-    debian-1? | release-files | guides) echo "$texts $in_process tests/bench tests/e2e/*test_*.py" ;;
+    debian-1? | release-files | upgrade | guides) echo "$texts $in_process tests/bench tests/e2e/*test_*.py" ;;
     older-releases | slow-e2e | postgres-versions | chaos) echo "$texts $in_process tests/platforms" ;;
   esac
 }
@@ -229,6 +230,10 @@ use_full_deb() { # suite
 stage_debian_11() { use_full_deb bullseye && tests/packages --install bullseye; }
 stage_debian_12() { use_full_deb bookworm && tests/packages --install bookworm; }
 stage_debian_13() { use_full_deb trixie && tests/packages --install trixie; }
+stage_upgrade() {
+  [ -f "build/machines/release-$PREVIOUS_RELEASE.deb" ] || tests/packages --release "$PREVIOUS_RELEASE" trixie || return 1
+  use_full_deb trixie && tests/e2e/fleet-upgrade "$PREVIOUS_RELEASE" trixie
+}
 stage_guides() {
   use_full_deb trixie && tests/e2e/fleet-postgres trixie && tests/e2e/fleet-provision trixie &&
     tests/e2e/fleet-reboot trixie
