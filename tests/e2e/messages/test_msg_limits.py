@@ -48,11 +48,12 @@ class Sequence:
         self.accepted += [m["id"] for m in result.get("messages", [])]
         return bool(result)
 
-    def take(self) -> None:
+    def take(self) -> bool:
         with Line(self.recipient) as line:
             if ids := [m["id"] for m in line.ask("msg.take", topic="t", limit=100)["result"]["messages"]]:
                 line.ask("msg.read", ids=ids)
                 self.read += ids
+        return bool(ids)
 
     def step(self) -> None:
         action, = self.rng.choices(("send", "take", "cancel", "restart"), (30, 6, 2, 1))
@@ -69,7 +70,8 @@ class Sequence:
             node.start()
 
     def is_drained(self) -> bool:
-        self.take()
+        if self.take():  # large messages come two at a time, and each listing reads all of them
+            return False
         return all(state == "dead" or message in self.read for message, state in list_states(self.sender).items())
 
 
