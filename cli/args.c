@@ -26,8 +26,8 @@ const struct cli_option cli_global_options[] = {
 	{"socket", "PATH", "use this control socket (default: P2POS_SOCKET, or " CLI_SOCKET_DEFAULT ")", 0, false},
 	{"host", "[USER@]SERVER", "use that server's daemon through ssh; keys stay on this machine", 0, false},
 	{"sudo", NULL, "with --host, become root on the server through sudo", 0, false},
-	{"timeout", "TIME", "set the timeout of a request, such as 500ms or 30s", 0, false},
-	{"wait", "=60s", "wait up to this long for the daemon to become ready", 0, false},
+	{"timeout", "TIME", "limit a request (default 10s), or the wait that a command's help names", 0, false},
+	{"wait-daemon", "=60s", "wait up to this long for the daemon to become ready", 0, false},
 	{"no-input", NULL, "never prompt; implied by --json or when there is no terminal", 0, false},
 	{"yes", NULL, "answer yes to confirmation prompts", 'y', false},
 	{"color", "WHEN", "use color: auto, always or never", 0, false},
@@ -36,6 +36,17 @@ const struct cli_option cli_global_options[] = {
 	{"help", NULL, "show help, in general or for the given command", 'h', false},
 	{"version", NULL, "show the version (use without a command)", 'V', false},
 	{0},
+};
+
+/* These keep working wherever the present name does. */
+static const struct {
+	const char *former, *name;
+} former_names[] = {
+	{"wait", "wait-daemon"},
+	{"valid", "ttl"},
+	{"expires", "ttl"},
+	{"admin-valid", "admin-ttl"},
+	{"join-valid", "join-ttl"},
 };
 
 wall_t cli_now(void)
@@ -69,10 +80,18 @@ int cli_bytes(const char *text, int64_t *ret_bytes)
 	return quantity_parse_bytes(text, ret_bytes);
 }
 
+static bool is_name(const char *wanted, const char *name, size_t len)
+{
+	return strlen(wanted) == len && strncmp(wanted, name, len) == 0;
+}
+
 /* By its letter, if that is none of 0, or by its name. */
 static bool is_option(const struct cli_option *o, const char *name, size_t len, char letter)
 {
-	return letter ? o->letter == letter : strlen(o->name) == len && strncmp(o->name, name, len) == 0;
+	for (size_t i = 0; i < sizeof(former_names) / sizeof(former_names[0]); i++)
+		if (is_name(former_names[i].former, name, len) && strcmp(former_names[i].name, o->name) == 0)
+			return true;
+	return letter ? o->letter == letter : is_name(o->name, name, len);
 }
 
 static int option_index(const struct cli_command *cmd, const char *name, size_t len, char letter)
@@ -170,7 +189,7 @@ static int set_global(struct cli *c, const struct cli_option *o, const char *val
 		return set_host(c, value);
 	else if (strcmp(n, "timeout") == 0)
 		return duration_option(c, n, value, &c->timeout_ms);
-	else if (strcmp(n, "wait") == 0)
+	else if (strcmp(n, "wait-daemon") == 0)
 		return duration_option(c, n, *value ? value : "60s", &c->wait_ms);
 	else if (strcmp(n, "color") == 0)
 		return set_color(c, value);
@@ -254,13 +273,18 @@ static int parse_option(struct cli *c, char **argv, int argc, int *at)
 	int own = option_index(c->command, name, len, letter);
 	const struct cli_option *o;
 	char *value = eq ? (char *)(uintptr_t)eq + 1 : NULL;
+	bool takes_time;
+	int64_t ms;
 
 	if (!is_long && len != 1)
 		return unknown_option(c, word);
 	o = own >= 0 ? &c->command->options[own] : find_global(name, len, letter);
 	if (!o)
 		return unknown_option(c, word);
-	if (!o->value && value)
+	takes_time = own >= 0 && c->command->wait_takes_time && strcmp(o->name, "wait") == 0;
+	if (takes_time && !value && *at + 1 < argc && cli_duration_ms(argv[*at + 1], &ms) == 0)
+		value = argv[++*at];
+	if (!o->value && value && !takes_time)
 		return out_fail(c, CLI_USAGE, NULL, "--%s takes no value", o->name);
 	if (o->value && !value && o->value[0] != '=') {
 		if (*at + 1 >= argc)

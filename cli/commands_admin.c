@@ -10,10 +10,13 @@
 #define OPT_EXPECT      {"expect-hash", "HASH", "fail unless the current snapshot has this hash", 0, false}
 #define OPT_FILE        {"file", "FILE", "use this file instead of the running node's configuration", 0, false}
 #define OPT_SYSTEM_KEY  {"system-key", "@FILE", "sign with this system private key", 0, false}
-#define OPT_VALID       {"valid", "TIME", "set how long the admin proof is valid (default 365d)", 0, false}
+#define OPT_VALID                                                                                                      \
+	{                                                                                                              \
+		"ttl", "TIME", "set how long the admin proof is valid (default 365d)", 0, false                        \
+	}
 #define OPT_VALID_AGAIN                                                                                                \
 	{                                                                                                              \
-		"valid", "TIME", "set the new proof's lifetime (default: as before, at most 365d)", 0, false           \
+		"ttl", "TIME", "set the new proof's lifetime (default: as before, at most 365d)", 0, false             \
 	}
 #define CHANGES         OPT_ADMIN_KEY, OPT_ADMIN_PROOF, OPT_SIGNER, OPT_EXPECT, OPT_FORCE, OPT_DRY_RUN
 #define CHANGE_OPTIONS  {CHANGES}
@@ -36,8 +39,9 @@ static const struct cli_command administration[] = {
 	{"member leave", "", 0, 0, "member.leave", "Ask the admins to remove this node from the cluster",
 		{"p2posctl member leave", "p2posctl member leave --cancel"}, "p2posctl member pending",
 		{{"cancel", NULL, "withdraw the request", 0, false},
-			{"wait", "=5m", "hand over its leases, and wait up to this long until it is removed", 0, false}},
-		.run = cmd_member_leave, .remote = REMOTE_RPC, .is_about_node = true},
+			{"wait", NULL, "hand over its leases, and wait until it is removed", 0, false}},
+		.run = cmd_member_leave, .remote = REMOTE_RPC, .is_about_node = true, .wait_takes_time = true,
+		.timeout = "limit --wait (default 5m)"},
 	{"member approve", "[ID...]", 0, MANY, "member.plan", "Approve pending join requests, by peer ID or by name",
 		{"p2posctl member approve 12D3KooWSvQ2 --admin-key @admin.key",
 			"p2posctl member approve --invite 48075a59 --admin-key @admin.key --yes"},
@@ -46,7 +50,8 @@ static const struct cli_command administration[] = {
 			{"watch", NULL, "keep approving them without a prompt, and remove those that ask to leave", 0, false},
 			{"count", "N", "with --watch, exit when N of them are members", 0, false},
 			{"retire", NULL, "stop warning that the invitation's approver on this node is down", 0, false}},
-		.run = cmd_member_approve, .remote = REMOTE_RPC, .offer = OFFER_PENDING},
+		.run = cmd_member_approve, .remote = REMOTE_RPC, .offer = OFFER_PENDING,
+		.timeout = "limit --watch (default: no limit)"},
 	{"member reject", "ID", 1, 1, "member.reject", "Reject a pending join request on this node, by peer ID or by name",
 		{"p2posctl member reject 12D3KooWSvQ2", "p2posctl member reject web9"},
 		"p2posctl member pending", {{0}},
@@ -123,7 +128,7 @@ static const struct cli_command administration[] = {
 		"p2posctl member publish @signed.json",
 		{{"system-pubkey", "KEY", "verify offline against this system public key", 0, false},
 			{"cluster", "ID", "require this cluster ID (with --system-pubkey)", 0, false}},
-		.run = cmd_member_verify, .remote = REMOTE_RPC},
+		.run = cmd_member_verify, .remote = REMOTE_RPC, .exits = "0 valid, 65 invalid"},
 	{"member publish", "@FILE", 1, 1, "member.publish", "Publish a signed snapshot",
 		{"p2posctl member publish @signed.json",
 			"p2posctl member publish @signed.json --expect-hash 3f2a..."},
@@ -213,7 +218,7 @@ static const struct cli_command administration[] = {
 		.run = cmd_admin_revoke, .remote = REMOTE_RPC, .offer = OFFER_MEMBERS},
 	{"admin new", "", 0, 0, NULL, "Create an additional admin key and proof with the system key",
 		{"p2posctl admin new --cluster prod --system-key @system.key --out alice",
-			"p2posctl admin new --cluster prod --system-key @system.key --out alice --valid 90d"},
+			"p2posctl admin new --cluster prod --system-key @system.key --out alice --ttl 90d"},
 		"p2posctl admin proof verify @alice/admin.proof --system-pubkey KEY",
 		{{"cluster", "ID", "issue the proof for this cluster", 0, false}, OPT_SYSTEM_KEY, OPT_VALID, OPT_PUBLIC_KEY,
 			{"approver", NULL, "limit the key to adding and removing non-voting members", 0, false},
@@ -249,7 +254,7 @@ static const struct cli_command administration[] = {
 		.run = cmd_admin_import},
 	{"admin rotate", "@PROOF", 1, 1, NULL, "Create a new admin key and proof to replace existing ones",
 		{"p2posctl admin rotate @admin.proof --system-key @system.key --out alice-2",
-			"p2posctl admin rotate @admin.proof --system-key @system.key --out alice-2 --valid 90d"},
+			"p2posctl admin rotate @admin.proof --system-key @system.key --out alice-2 --ttl 90d"},
 		"p2posctl admin proof show @admin.proof",
 		{OPT_SYSTEM_KEY, OPT_VALID_AGAIN, OPT_PUBLIC_KEY,
 			{"out", "DIR", "write the key and proof to DIR", 0, false},
@@ -295,7 +300,8 @@ static const struct cli_command administration[] = {
 		{"p2posctl config check", "p2posctl config check ./config.json --strict"},
 		"p2posctl node reload",
 		{{"strict", NULL, "treat warnings as errors", 0, false}},
-		.run = cmd_config_check, .remote = REMOTE_SERVER, .args_are_files = true},
+		.run = cmd_config_check, .remote = REMOTE_SERVER, .args_are_files = true,
+		.exits = "0 valid, 78 invalid"},
 	{"config show", "", 0, 0, "config.get", "Show the configuration of the running node, with secrets hidden",
 		{"p2posctl config show --effective", "p2posctl config show"},
 		"p2posctl config diff",
@@ -385,7 +391,7 @@ static const struct cli_command administration[] = {
 		"p2posctl log level MODULE debug",
 		{{"lines", "N", "print the last N lines (default 20)", 0, false},
 			{"follow", NULL, "keep printing new lines", 'f', false}},
-		.run = cmd_log_tail, .remote = REMOTE_RPC},
+		.run = cmd_log_tail, .remote = REMOTE_RPC, .timeout = "limit --follow (default: no limit)"},
 	{"rpc list", "", 0, 0, "rpc.list", "List the methods of the control socket",
 		{"p2posctl rpc list", "p2posctl --json rpc list"},
 		"p2posctl rpc call METHOD", {{0}}, .run = cmd_rpc_list, .remote = REMOTE_RPC},

@@ -5,8 +5,8 @@
 
 #define OPTS_MSG_SEND                                                                                                  \
 	{"topic", "NAME", "set the topic, for receivers that run msg watch --topic NAME", 0, false},                   \
-	{"wait", "WHAT", "wait for delivered, read or reply (default --timeout 60s)", 0, false},                       \
-	{"expires", "TIME", "give up if it is not delivered within this time (default 7d)", 0, false},                 \
+	{"wait", "WHAT", "wait for delivered, read or reply", 0, false},                       \
+	{"ttl", "TIME", "give up if it is not delivered within this time (default 7d)", 0, false},                 \
 	{"reply", "ID", "send it as a reply to this message", 0, false},                                               \
 	{"type", "TYPE", "set the media type (default text/plain)", 0, false},                                         \
 	{"receipt", NULL, "request a read receipt", 0, false},                                                         \
@@ -30,7 +30,7 @@
 #define OPTS_FILE_SEND                                                                                                 \
 	{"name", "FILENAME", "set the file name at the receiver (default: the local name)", 0, false},                 \
 	{"code", NULL, "print a code instead of naming receivers; any member can fetch the file with it", 0, false},   \
-	{"expires", "TIME", "give up if it is not fetched within this time (default 7d; 1d with --code)", 0, false},   \
+	{"ttl", "TIME", "give up if it is not fetched within this time (default 7d; 1d with --code)", 0, false},   \
 	{"no-wait", NULL, "return without waiting for the transfer", 0, false},                                        \
 	{"to", "NODE", "name a receiver; all arguments are then paths", 0, true}
 
@@ -39,7 +39,8 @@ static const struct cli_command messages[] = {
 		{"p2posctl msg send web2 \"the disk is full\"", "p2posctl msg send role=web @release.txt --topic deploy --wait reply"},
 		"p2posctl msg list",
 		{OPTS_MSG_SEND, OPT_ADMIN_KEY, OPT_ADMIN_PROOF},
-		.run = cmd_msg_send, .remote = REMOTE_RPC, .offer = OFFER_RECEIVERS},
+		.run = cmd_msg_send, .remote = REMOTE_RPC, .offer = OFFER_RECEIVERS,
+		.timeout = "limit --wait (default 60s)"},
 	{"msg list", "", 0, 0, "msg.list", "List sent and received messages, newest first",
 		{"p2posctl msg list --with web2", "p2posctl msg list --text disk --since 1d"}, "p2posctl msg show NO",
 		{{"with", "NODE", "show only those exchanged with this node", 0, false}, {"group", "NAME", "show only those sent to this group", 0, false}, {"topic", "NAME", "show only those with this topic", 0, false},
@@ -79,16 +80,16 @@ static const struct cli_command messages[] = {
 		{"p2posctl contact invite --as alice", "p2posctl contact invite --revoke"}, "p2posctl contact list",
 		{{"as", "NAME", "set the name that the other person sees (default: the node name)", 0, false},
 			{"relay", "ADDR", "set relay.via to this relay first, for a node behind a router", 0, false},
-			{"valid", "TIME", "set how long the invitation is valid (default 1d, at most 30d)", 0, false},
+			{"ttl", "TIME", "set how long the invitation is valid (default 1d, at most 30d)", 0, false},
 			{"revoke", NULL, "revoke all invitations and stop taking contact requests", 0, false}},
-		.run = cmd_contact_invite},
+		.run = cmd_contact_invite, .timeout = "limit the wait (default 15s)"},
 	{"contact accept", "INVITATION|ID", 1, 1, "contact.accept", "Accept an invitation or a contact request",
 		{"p2posctl contact accept --as bob p2pos-contact://...", "p2posctl contact accept 12D3KooW... --name carol"},
 		"p2posctl msg chat NAME",
 		{{"as", "NAME", "set the name that the inviter sees (default: the node name)", 0, false},
 			{"name", "NAME", "use this name for the contact instead of the one that it proposes", 0, false},
 			{"no-relay", NULL, "do not set relay.via to the relay in the invitation", 0, false}},
-		.run = cmd_contact_accept, .offer = OFFER_REQUESTS},
+		.run = cmd_contact_accept, .offer = OFFER_REQUESTS, .timeout = "limit the wait (default 15s)"},
 	{"contact requests", "", 0, 0, "contact.requests", "List the nodes that ask to become contacts",
 		{"p2posctl contact requests", "p2posctl --json contact requests"}, "p2posctl contact accept ID", {{0}},
 		.run = cmd_contact_requests, .remote = REMOTE_RPC},
@@ -140,16 +141,17 @@ static const struct cli_command messages[] = {
 
 	{"file send", "PATH TO...", 1, MANY, "file.send", "Send files or directories; offline nodes receive them when they return",
 		{"p2posctl file send release.tar.gz role=web", "p2posctl file send report.pdf --code"}, "p2posctl file list",
-		{OPTS_FILE_SEND}, .run = cmd_file_send},
+		{OPTS_FILE_SEND}, .run = cmd_file_send, .timeout = "limit the wait (default: 60s without progress)"},
 	{"file list", "", 0, 0, "file.list", "List sent and received files, newest first", {"p2posctl file list", "p2posctl file list --with web2"},
 		"p2posctl file send PATH NODE", {{"with", "NODE", "show only those exchanged with this node", 0, false}},
 		.run = cmd_file_list, .remote = REMOTE_RPC},
 	{"file get", "CODE [DIR]", 1, 2, "file.get", "Download a file using its code",
 		{"p2posctl file get a3c5h-r4rbv-67yr2-1haqs-nf2w0", "p2posctl file get a3c5h-r4rbv-67yr2-1haqs-nf2w0 /tmp"},
-		"p2posctl file send PATH --code", {{0}}, .run = cmd_file_get},
+		"p2posctl file send PATH --code", {{0}}, .run = cmd_file_get,
+		.timeout = "limit the wait (default: 60s without progress)"},
 	{"file accept", "NO|ID [DIR]", 1, 2, "file.accept", "Accept an offered file, if file.accept requires confirmation",
 		{"p2posctl file accept 12", "p2posctl file accept 12 /srv/releases"}, "p2posctl file list", {{0}},
-		.run = cmd_file_accept},
+		.run = cmd_file_accept, .timeout = "limit the wait (default: 60s without progress)"},
 	{"file cancel", "NO|ID|CODE", 1, 1, "file.cancel", "Cancel the unfinished transfers of a sent file, or decline an offered file",
 		{"p2posctl file cancel 12", "p2posctl --json file cancel 12"}, "p2posctl file list", {{0}},
 		.run = cmd_file_cancel, .remote = REMOTE_RPC},

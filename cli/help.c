@@ -120,6 +120,15 @@ static void list_global_options(void)
 		option_line(o);
 }
 
+static void show_exit_codes(const struct cli_command *cmd)
+{
+	const char *usual = cmd->method ? "0 success, 1 refused or failed, 69 no daemon, 75 timed out or busy"
+					: "0 success, 1 failed, 64 usage error";
+
+	print_wrapped("exit codes: ", cmd->exits ? cmd->exits : usual);
+	printf("            for the others, see man p2posctl\n");
+}
+
 static void show_command(const struct cli_command *cmd)
 {
 	char about[256];
@@ -131,21 +140,18 @@ static void show_command(const struct cli_command *cmd)
 	printf("examples:\n");
 	for (int i = 0; i < CLI_EXAMPLES; i++)
 		printf("  %s\n", cmd->examples[i]);
-	if (cmd->options[0].name)
+	if (cmd->options[0].name || cmd->timeout)
 		printf("\noptions:\n");
 	for (int i = 0; i < CLI_OPTIONS_MAX && cmd->options[i].name; i++)
 		option_line(&cmd->options[i]);
+	if (cmd->timeout)
+		option_line(&(struct cli_option){.name = "timeout", .value = "TIME", .about = cmd->timeout});
 	if (cli_is_noun(cmd->words)) {
 		printf("\nsubcommands:\n");
 		list_commands(cmd->words, strlen(cmd->words), cmd);
 	}
 	printf("\nglobal options: p2posctl help options\n");
-	printf("exit codes: 0 success, 1 refused or failed, 64 usage error, 65 invalid data,\n"
-	       "            69 daemon unavailable, 75 temporary failure, 77 permission denied,\n"
-	       "            78 invalid configuration\n");
-	if (strcmp(cmd->words, "lease run") == 0 || strcmp(cmd->words, "once") == 0)
-		printf("            75 also if --timeout ends the wait for the lease;\n"
-		       "            once CMD has run, its exit code\n");
+	show_exit_codes(cmd);
 	printf("see also: %s\n", cmd->next);
 }
 
@@ -262,9 +268,14 @@ void help_reference(void)
 			cmd->method ? "`." : ".");
 		for (int k = 0; k < CLI_EXAMPLES; k++)
 			printf("    %s\n", cmd->examples[k]);
-		if (cmd->options[0].name)
+		if (cmd->options[0].name || cmd->timeout)
 			printf("\n| Option | Description |\n| --- | --- |\n");
 		for (int k = 0; k < CLI_OPTIONS_MAX && cmd->options[k].name; k++)
 			reference_option(&cmd->options[k]);
+		if (cmd->timeout)
+			reference_option(
+				&(struct cli_option){.name = "timeout", .value = "TIME", .about = cmd->timeout});
+		if (cmd->exits)
+			printf("\nExit codes: %s.\n", cmd->exits);
 	}
 }

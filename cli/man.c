@@ -61,6 +61,8 @@ static void put_command(const struct cli_command *cmd)
 	printf("\n\t");
 	put(cmd->about);
 	puts(".\n");
+	if (cmd->timeout)
+		printf("\t*--timeout* TIME: %s\n\n", cmd->timeout);
 	for (int i = 0; i < CLI_OPTIONS_MAX && cmd->options[i].name; i++) {
 		const struct cli_option *o = &cmd->options[i];
 

@@ -11,7 +11,7 @@ static const struct {
 	const char *param, *option;
 } renamed[] = {
 	{"in_reply_to", "reply"},
-	{"life_s", "expires"},
+	{"life_s", "ttl"},
 	{"margin_ms", "stop-margin"},
 	{"peer", "with"},
 	{"scopes", "scope"},

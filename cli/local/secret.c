@@ -621,7 +621,7 @@ int admin_create(struct cli *c, const struct key_pair *system, const char *clust
 	int code = obtain_key(c, &key, &line);
 
 	if (!code)
-		code = admin_set_period(c, cli_value(c, "valid"), replaced, ret_proof);
+		code = admin_set_period(c, cli_value(c, "ttl"), replaced, ret_proof);
 	if (!code)
 		code = issue_proof(c, system, &key, cluster_id, role, ret_proof);
 	if (!code && replaced && peer_id_eq(&replaced->peer, &ret_proof->peer))
@@ -636,7 +636,7 @@ int admin_renew_proof(struct cli *c, const struct key_pair *system, const char *
 {
 	const char *named = cli_value(c, "admin-proof");
 	char *beside = named ? NULL : proof_beside(cli_value(c, "admin-key"));
-	int code = admin_set_period(c, cli_value(c, "valid"), &a->proof, &a->proof);
+	int code = admin_set_period(c, cli_value(c, "ttl"), &a->proof, &a->proof);
 	struct buf json = BUF_INIT;
 
 	if (!code)

@@ -98,7 +98,7 @@ int admin_create(struct cli *c, const struct key_pair *system, const char *clust
 	const struct admin_proof *replaced, struct admin_proof *ret_proof, json_t *r);
 void admin_deinit(struct admin *a);
 
-/* How long a proof is to last, from --admin-valid or --valid (NULL = 365d): 0, or the exit code. */
+/* How long a proof is to last, from --admin-ttl or --ttl (NULL = 365d): 0, or the exit code. */
 int admin_validity_ms(struct cli *c, const char *valid, int64_t *ret_ms);
 
 /* Makes `proof` valid from a little before now for the duration `valid`. If that is NULL, it gets the lifetime of
@@ -109,7 +109,7 @@ int admin_set_period(struct cli *c, const char *valid, const struct admin_proof 
 int admin_make_proof(struct cli *c, const struct key_pair *system, const struct key_pair *key,
 	const char *cluster_id, const char *valid, struct admin_proof *ret);
 
-/* Gives an admin a new proof for --valid, also in the file that the old one came from. */
+/* Gives an admin a new proof for --ttl, also in the file that the old one came from. */
 int admin_renew_proof(struct cli *c, const struct key_pair *system, const char *cluster_id, struct admin *a);
 
 #endif

@@ -30,7 +30,7 @@
 	X(INTERNAL, -32603, "internal", 70, "internal error",                                      \
 		"this is a bug; please report it and attach a support bundle: p2posctl debug bundle")                  \
 	X(NOT_READY, 1000, "not_ready", 75, "the node is still starting",                          \
-		"try again shortly, or wait for the node to start: --wait")                         \
+		"try again shortly, or wait for the node to start: --wait-daemon")                  \
 	X(SHUTTING_DOWN, 1001, "shutting_down", 75, "the node is stopping",                        \
 		"start it again: systemctl start p2posd")                                          \
 	X(BUSY, 1002, "busy", 75, "too many concurrent requests",                                                  \

@@ -117,6 +117,10 @@ class Help(unittest.TestCase):
         self.assertCountEqual([c for heading in headings for c in self.listed("help", heading.lower())], commands())
         self.assertIn("--json", ctl("help", "options").out)
 
+    def test_a_page_names_its_own_time_limit_and_exit_codes(self):
+        self.assertRegex(ctl("help", "health").out, r"(?s)--timeout TIME .*exit codes: 0 healthy, 1 degraded")
+        self.assertNotRegex(ctl("help", "key", "generate").out, "--timeout|daemon")
+
     def test_a_word_lists_its_group(self):
         self.assertEqual(self.listed("help", "key"), ["key generate", "key show-id", "key convert"])
         self.assertIn("invite revoke", self.listed("help", "invite"))  # a command and a group

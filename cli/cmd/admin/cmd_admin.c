@@ -130,7 +130,7 @@ static int give_proof(struct cli *c, const struct admin_proof *p, const char *ou
 
 static int renew_proof(struct cli *c, const struct admin_proof *old)
 {
-	const char *valid = cli_value(c, "valid");
+	const char *valid = cli_value(c, "ttl");
 	struct key_pair system;
 	struct admin_proof p = *old;
 	int64_t ms = 0;
@@ -138,7 +138,7 @@ static int renew_proof(struct cli *c, const struct admin_proof *old)
 
 	if (valid && cli_duration_ms(valid, &ms))
 		return out_fail(c, CLI_USAGE, "use a duration such as 365d",
-			"--valid: '%s' is not a valid duration", valid);
+			"--ttl: '%s' is not a valid duration", valid);
 	code = secret_read_system_key(c, &system);
 	if (code)
 		return code;

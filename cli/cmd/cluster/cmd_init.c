@@ -95,7 +95,7 @@ static int write_proof(struct cli *c, struct founding *f)
 {
 	char *path = secret_path(f->out, "admin.proof");
 	struct buf text = BUF_INIT;
-	int code = admin_make_proof(c, &f->system, &f->admin, f->cluster_id, cli_value(c, "admin-valid"),
+	int code = admin_make_proof(c, &f->system, &f->admin, f->cluster_id, cli_value(c, "admin-ttl"),
 		&f->proof);
 
 	if (!code) {
@@ -281,7 +281,7 @@ static int report(struct cli *c, struct founding *f, bool changed)
 		return code;
 	dns = domain_of(c, config);
 	text_copy(token.cluster_id, sizeof(token.cluster_id), bytes_str(f->cluster_id));
-	if (cli_given(c, "join-valid") && cli_duration_ms(cli_value(c, "join-valid"), &ms) == 0)
+	if (cli_given(c, "join-ttl") && cli_duration_ms(cli_value(c, "join-ttl"), &ms) == 0)
 		token.expires = wall_add_sec((wall_t){cli_now().sec, 0}, ms / 1000);
 	place_reachable(config, &f->node_id, reachable);
 	if (dns)
@@ -390,7 +390,7 @@ static int found(struct cli *c, struct founding *f)
 /* Before anything is made. */
 static int check_words(struct cli *c, const struct founding *f)
 {
-	const char *dns = cli_value(c, "dns"), *valid = cli_value(c, "join-valid");
+	const char *dns = cli_value(c, "dns"), *valid = cli_value(c, "join-ttl");
 	int64_t ms;
 
 	if (!f->cluster_id)
@@ -402,10 +402,10 @@ static int check_words(struct cli *c, const struct founding *f)
 		return out_fail(c, CLI_USAGE, "use a domain such as example.org",
 			"--dns: '%s' is not a valid domain name",
 			dns);
-	if (cli_given(c, "join-valid") && (cli_duration_ms(valid, &ms) || ms < 1000))
+	if (cli_given(c, "join-ttl") && (cli_duration_ms(valid, &ms) || ms < 1000))
 		return out_fail(c, CLI_USAGE, "use a duration such as 7d",
-			"--join-valid: '%s' is not a valid duration", valid);
-	return admin_validity_ms(c, cli_value(c, "admin-valid"), &ms);
+			"--join-ttl: '%s' is not a valid duration", valid);
+	return admin_validity_ms(c, cli_value(c, "admin-ttl"), &ms);
 }
 
 /* ---- --no-cluster ---- */
@@ -413,7 +413,7 @@ static int check_words(struct cli *c, const struct founding *f)
 static int refuse_cluster_flags(struct cli *c)
 {
 	static const char *const flags[] = {
-		"cluster", "hosts", "dns", "admin-valid", "join-valid", "out", "show-bundle"};
+		"cluster", "hosts", "dns", "admin-ttl", "join-ttl", "out", "show-bundle"};
 
 	for (size_t i = 0; i < sizeof(flags) / sizeof(flags[0]); i++)
 		if (cli_given(c, flags[i]))

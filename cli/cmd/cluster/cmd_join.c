@@ -25,6 +25,7 @@
 #include "proto/base/text.h"
 #include "proto/p2pos/tokens.h"
 
+#define APPROVAL_MS  300000 /* the default of --timeout with --wait */
 #define WAIT_STEP_MS 250
 #define CLOCK_SEC    300 /* so much may clocks differ */
 #define REFUSAL_MS   2000 /* an approval consumes the invitation a moment before this node learns of the approval */
@@ -461,7 +462,11 @@ static int read_wishes(struct cli *c, struct wishes *w)
 
 	if (code)
 		return code;
-	if (cli_given(c, "wait") && cli_duration_ms(wait, &w->wait_ms))
+	if (wait && !*wait) {
+		w->wait_ms = c->has_timeout ? c->timeout_ms : APPROVAL_MS;
+		c->timeout_ms = 0; /* it limits the whole wait, and not each call */
+	}
+	if (wait && *wait && cli_duration_ms(wait, &w->wait_ms))
 		return out_fail(c, CLI_USAGE, "use a duration such as 60s or 5m",
 			"--wait: '%s' is not a valid duration", wait);
 	return place_add_addresses(c, w->addresses);

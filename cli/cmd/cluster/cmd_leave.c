@@ -11,8 +11,8 @@
 #include "proto/view/operation.h"
 
 #define POLL_MS     250
-#define WAIT_MS     300000 /* the default of --wait */
-#define DAEMON_MS   60000  /* the default of the global --wait */
+#define WAIT_MS     300000 /* the default of --timeout with --wait */
+#define DAEMON_MS   60000  /* the default of --wait-daemon */
 #define OPTIONAL_MS 3000   /* for a handover that the other voters can also make without this node */
 
 static void print_leave(struct cli *c, json_t *r)
@@ -125,7 +125,7 @@ static int leave_and_wait(struct cli *c, int64_t limit_ms, json_t **reply)
 	return code;
 }
 
-/* Before the command, --wait is the global option, which waits only for the daemon. */
+/* Before the command, --wait is the former spelling of --wait-daemon. */
 static bool awaits_removal(const struct cli *c)
 {
 	if (!cli_given(c, "wait") || cli_given(c, "cancel"))
@@ -145,8 +145,10 @@ int cmd_member_leave(struct cli *c)
 
 	if (wait && *wait && cli_duration_ms(wait, &limit_ms) != 0)
 		return out_fail(c, CLI_USAGE, NULL, "--wait: '%s' is not a duration such as 30s", wait);
-	if (wait)
+	if (wait && !c->wait_ms)
 		c->wait_ms = *wait ? limit_ms : DAEMON_MS;
+	if (c->timeout_ms > limit_ms)
+		limit_ms = c->timeout_ms;
 	if (awaits_removal(c))
 		code = leave_and_wait(c, limit_ms, &reply);
 	else

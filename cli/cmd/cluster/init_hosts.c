@@ -136,7 +136,7 @@ static int create_admin(struct generator *g, struct admin *admin)
 		code = secret_keep_key(g->c, system_path, &system);
 	if (!code)
 		code = admin_make_proof(
-			g->c, &system, &admin->key, g->cluster_id, cli_value(g->c, "admin-valid"), &admin->proof);
+			g->c, &system, &admin->key, g->cluster_id, cli_value(g->c, "admin-ttl"), &admin->proof);
 	if (!code)
 		code = admin_write_files(g->c, dir, &admin->key, &admin->proof, paths);
 	key_public_of(&system, &system_public);
@@ -386,7 +386,7 @@ static int generate(struct generator *g)
 
 int init_hosts(struct cli *c)
 {
-	static const char *const unused[] = {"dns", "join-valid", "show-bundle", "data-dir", "listen", "announce"};
+	static const char *const unused[] = {"dns", "join-ttl", "show-bundle", "data-dir", "listen", "announce"};
 	struct generator g = {.c = c, .cluster_id = cli_value(c, "cluster")};
 	const char *out = cli_value(c, "out");
 	size_t len = out ? strlen(out) : 0;

@@ -13,7 +13,7 @@
 
 #include "cli/cli.h"
 
-/* The caller has validated --cluster and --admin-valid. Returns the exit code. */
+/* The caller has validated --cluster and --admin-ttl. Returns the exit code. */
 int init_hosts(struct cli *c);
 
 #endif

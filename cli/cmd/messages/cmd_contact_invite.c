@@ -84,20 +84,20 @@ static void print_revoked(struct cli *c, json_t *r)
 
 int cmd_contact_invite(struct cli *c)
 {
-	const char *valid = cli_value(c, "valid"), *relay = cli_value(c, "relay");
+	const char *valid = cli_value(c, "ttl"), *relay = cli_value(c, "relay");
 	int64_t valid_ms = 0;
 	json_t *r;
 	int code;
 
 	if (cli_given(c, "revoke")) {
 		if (valid || relay || cli_given(c, "as"))
-			return out_fail(c, CLI_USAGE, NULL, "--revoke cannot be combined with --as, --relay or --valid");
+			return out_fail(c, CLI_USAGE, NULL, "--revoke cannot be combined with --as, --relay or --ttl");
 		code = rpc_call(c, "contact.revoke", NULL, 0, &r);
 		return code ? code : out_result(c, r, CLI_OK, print_revoked);
 	}
 	if (valid && (cli_duration_ms(valid, &valid_ms) || valid_ms < CONTACT_INVITE_MS_MIN ||
 			     valid_ms > CONTACT_INVITE_MS_MAX))
-		return out_fail(c, CLI_USAGE, NULL, "--valid must be a duration between 1s and 30d");
+		return out_fail(c, CLI_USAGE, NULL, "--ttl must be a duration between 1s and 30d");
 	if (cli_given(c, "as") && !contact_claim_is_valid(bytes_str(cli_value(c, "as"))))
 		return out_fail(c, CLI_USAGE, NULL, "--as " CONTACT_CLAIM_RULE);
 	code = relay ? set_relay(c, relay) : 0;

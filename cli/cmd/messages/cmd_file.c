@@ -387,7 +387,7 @@ static int send_paths(struct cli *c, int64_t life_ms)
 
 int cmd_file_send(struct cli *c)
 {
-	const char *life = cli_value(c, "expires");
+	const char *life = cli_value(c, "ttl");
 	const bool by_code = cli_given(c, "code");
 	int64_t life_ms = 0;
 	int code = 0;
@@ -398,7 +398,7 @@ int cmd_file_send(struct cli *c)
 			by_code ? "--code cannot be combined with receivers"
 			: "no receiver was given");
 	if (life && (cli_duration_ms(life, &life_ms) || life_ms < MESSAGE_LIFE_MS_MIN || life_ms > MESSAGE_LIFE_MS_MAX))
-		return out_fail(c, CLI_USAGE, "use a duration from 1m to 30d", "--expires: '%s' is out of range", life);
+		return out_fail(c, CLI_USAGE, "use a duration from 1m to 30d", "--ttl: '%s' is out of range", life);
 	if (count_paths(c) > 1 && cli_given(c, "name"))
 		return out_fail(c, CLI_USAGE, NULL, "--name cannot be combined with several paths");
 	if (count_paths(c) > PATHS_MAX)

@@ -79,7 +79,7 @@ static int read_options(struct cli *c, json_t *params, enum goal *ret_goal)
 {
 	static const char *const goals[] = {
 		[GOAL_DELIVERED] = "delivered", [GOAL_READ] = "read", [GOAL_REPLY] = "reply"};
-	const char *life = cli_value(c, "expires"), *wait = cli_value(c, "wait");
+	const char *life = cli_value(c, "ttl"), *wait = cli_value(c, "wait");
 	int64_t ms = 0;
 
 	*ret_goal = GOAL_QUEUED;
@@ -98,7 +98,7 @@ static int read_options(struct cli *c, json_t *params, enum goal *ret_goal)
 	if (cli_given(c, "name") && !cli_given(c, "file"))
 		return out_fail(c, CLI_USAGE, NULL, "--name requires --file");
 	if (life && (cli_duration_ms(life, &ms) || ms < MESSAGE_LIFE_MS_MIN || ms > MESSAGE_LIFE_MS_MAX))
-		return out_fail(c, CLI_USAGE, "use a duration from 1m to 30d", "--expires: '%s' is out of range", life);
+		return out_fail(c, CLI_USAGE, "use a duration from 1m to 30d", "--ttl: '%s' is out of range", life);
 	if (life)
 		json_object_set_new(params, "life_s", json_integer(ms / 1000));
 	if (cli_given(c, "topic"))

@@ -105,7 +105,7 @@ class Joining(unittest.TestCase):
 
             second, a = self.enter(c, first, join)
             self.assertIn(second.peer_id, console.follow(find_hint(PENDING, console.type("p2posctl status")))[0].out)
-            waits = Console(second, place=second.dir).type(f"{advice.commands(join)[0]} --wait 1s", check=False)
+            waits = Console(second, place=second.dir).type(f"{advice.commands(join)[0]} --wait --timeout 1s", check=False)
             self.assertIn("--admin-key", find_hint("approve it on a member: p2posctl member approve ID --admin-key @admin.key", waits))
             console.follow(find_hint(START_AND_APPROVE, a))
             mark_followed("approve it on a member: p2posctl member approve ID --admin-key @admin.key")

@@ -131,7 +131,7 @@ WORDS = [
     Row("is in a file that other users can read; run: chmod 600 %s", "p2posctl config check key.json", "p2posctl config check key.json"),
     # Hints for rare errors are taken from the manual page that lists them.
     Row("this is a bug; please report it and attach a support bundle: p2posctl debug bundle", MANUAL),
-    Row("try again shortly, or wait for the node to start: --wait", MANUAL, "p2posctl status --wait"),
+    Row("try again shortly, or wait for the node to start: --wait-daemon", MANUAL, "p2posctl status --wait-daemon"),
     Row("systemctl restart p2posd", MANUAL, "p2posctl health --wait-for healthy"),
     Row("check the free space in the data directory, then check the database: p2posctl db check", MANUAL),
     Row("show recent events: p2posctl timeline", "p2posctl member evidence"),
@@ -278,7 +278,7 @@ SETTING_UP = [
         f"rm s3/config.json && {INIT} --data-dir s3", codes=(78,)),
     Row("p2posctl join 'p2pos-join://...', or: p2posctl join --local", "p2posctl join", "p2posctl join JOIN --data-dir MEMBER",
         codes=(0, 65, 69)),  # the join string is a placeholder, and there is no node on this network
-    Row("use a duration such as 60s or 5m", "p2posctl join JOIN --data-dir MEMBER --wait long", "p2posctl join JOIN --data-dir MEMBER --wait 60s"),
+    Row("use a duration such as 60s or 5m", "p2posctl join JOIN --data-dir MEMBER --wait=long", "p2posctl join JOIN --data-dir MEMBER --wait 60s"),
 ]
 
 # These run as an unprivileged user. The node's directory belongs to root.

@@ -87,6 +87,39 @@ static void an_option_of_the_command_goes_before_a_global_one(void **state)
 	assert_int_equal(c.wait_ms, 0);
 }
 
+static void waiting_for_the_daemon_is_apart_from_waiting_for_the_outcome(void **state)
+{
+	char *room[WORDS_MAX];
+	struct cli c;
+
+	(void)state;
+	assert_int_equal(PARSE(&c, "--wait-daemon=10s", "node", "drain"), 0);
+	assert_true(c.wait_ms == 10000 && !cli_given(&c, "wait"));
+	assert_int_equal(PARSE(&c, "msg", "send", "web2", "--wait-daemon", "--wait", "reply"), 0);
+	assert_int_equal(c.wait_ms, 60000);
+	assert_int_equal(PARSE(&c, "join", "--wait", "STRING"), 0);
+	assert_true(c.argc == 1 && c.wait_ms == 0 && cli_given(&c, "wait"));
+	assert_int_equal(PARSE(&c, "node", "drain", "--wait=10s"), CLI_USAGE);
+}
+
+static void former_spellings_keep_working(void **state)
+{
+	char *room[WORDS_MAX];
+	struct cli c;
+
+	(void)state;
+	assert_int_equal(PARSE(&c, "init", "--admin-valid", "1d", "--join-valid=2d"), 0);
+	assert_string_equal(cli_value(&c, "admin-ttl"), "1d");
+	assert_string_equal(cli_value(&c, "join-ttl"), "2d");
+	assert_int_equal(PARSE(&c, "msg", "send", "web2", "--expires", "3d"), 0);
+	assert_string_equal(cli_value(&c, "ttl"), "3d");
+	assert_int_equal(PARSE(&c, "admin", "new", "--valid", "4d"), 0);
+	assert_string_equal(cli_value(&c, "ttl"), "4d");
+	assert_int_equal(PARSE(&c, "member", "leave", "--wait=2s"), 0);
+	assert_string_equal(cli_value(&c, "wait"), "2s");
+	assert_int_equal(PARSE(&c, "admin", "new", "--valid", "4d", "--ttl", "5d"), CLI_USAGE);
+}
+
 static void an_option_of_the_command_may_have_a_letter(void **state)
 {
 	char *room[WORDS_MAX];
@@ -190,6 +223,8 @@ int main(void)
 		cmocka_unit_test(options_without_a_command_show_the_help),
 		cmocka_unit_test(an_optional_value_needs_its_equals_sign),
 		cmocka_unit_test(an_option_of_the_command_goes_before_a_global_one),
+		cmocka_unit_test(waiting_for_the_daemon_is_apart_from_waiting_for_the_outcome),
+		cmocka_unit_test(former_spellings_keep_working),
 		cmocka_unit_test(an_option_of_the_command_may_have_a_letter),
 		cmocka_unit_test(options_may_repeat_only_where_they_say_so),
 		cmocka_unit_test(what_is_wrong_is_a_usage_error),

@@ -6,12 +6,12 @@
 #include "cli/commands.h"
 
 static const struct cli_command command = {
-	.options = {{.name = "ttl"}, {.name = "expires"}, {.name = "max-uses"}, {.name = "topic"}}};
+	.options = {{.name = "ttl"}, {.name = "max-uses"}, {.name = "topic"}}};
 
 /* Every option but --topic was given. `wanted` is NULL if the error must not be restated. */
 static void assert_restated(const char *data, const char *message, const char *wanted)
 {
-	const struct cli c = {.command = &command, .values = {{"x"}, {"x"}, {"x"}}};
+	const struct cli c = {.command = &command, .values = {{"x"}, {"x"}}};
 	json_t *parsed = json_loads(data, 0, NULL);
 	struct buf out = BUF_INIT;
 
@@ -27,7 +27,7 @@ static void limits_use_the_largest_unit_that_divides_them(void **state)
 	(void)state;
 	assert_restated("{\"param\":\"ttl_s\",\"min\":90,\"max\":2592000}", "", "--ttl must be between 90s and 30d");
 	assert_restated("{\"param\":\"ttl_ms\",\"min\":300,\"max\":300000}", "", "--ttl must be between 300ms and 5m");
-	assert_restated("{\"param\":\"life_s\",\"min\":0,\"max\":7200}", "", "--expires must be between 0 and 2h");
+	assert_restated("{\"param\":\"life_s\",\"min\":0,\"max\":7200}", "", "--ttl must be between 0 and 2h");
 	assert_restated("{\"param\":\"max_uses\",\"min\":1,\"max\":1000}", "", "--max-uses must be between 1 and 1000");
 }
 

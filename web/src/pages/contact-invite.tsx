@@ -50,7 +50,7 @@ export function InviteContactPage({ status }: { status: Status }): JSX.Element {
 				<p class="buttons"><button class="go" disabled={requests.isBusy}>{t.create}</button></p>
 			</form>
 			<Failure of={requests.failure} />
-			{ownName.trim() ? <EquivalentCommand><Command>{`p2posctl contact invite --as ${quote(ownName.trim())} --valid ${hours}h`}</Command></EquivalentCommand> : null}
+			{ownName.trim() ? <EquivalentCommand><Command>{`p2posctl contact invite --as ${quote(ownName.trim())} --ttl ${hours}h`}</Command></EquivalentCommand> : null}
 		</>
 	);
 }
