@@ -10,6 +10,10 @@
 #define OPT_DATA_DIR    {"data-dir", "DIR", "set up a standalone node in DIR; does not need root", 0, false}
 #define OPT_LISTEN      {"listen", "HOST:PORT", "listen on this address", 0, true}
 #define OPT_ANNOUNCE    {"announce", "ADDR", "advertise this IP address, host name or multiaddr", 0, true}
+#define OPT_PREVIEW                                                                                                    \
+	{                                                                                                              \
+		"dry-run", NULL, "only show the consequences; exit 1 if they are unsafe", 0, false                     \
+	}
 #define INVITE_OPTIONS(ttl, uses)                                                                  \
 	{{"ttl", "TIME", "set how long it is valid, at most 730d (default " ttl ")", 0, false},           \
 		{"uses", "N", "set how many nodes can use it, at most 1000 (default " uses ")", 0, false},    \
@@ -163,7 +167,9 @@ static const struct cli_command operation[] = {
 	{"node drain", "", 0, 0, "node.drain", "Drain this node for maintenance: hand over its leases and acquire no new ones",
 		{"p2posctl node drain --wait && systemctl restart nginx && p2posctl node undrain", "p2posctl node drain"},
 		"p2posctl node undrain",
-		{{"wait", NULL, "drain only when that is safe, and wait until its services and leases have moved", 0, false}},
+		{{"wait", NULL, "drain only when that is safe, and wait until its services and leases have moved", 0,
+			 false},
+			OPT_PREVIEW},
 		.run = cmd_node_drain, .remote = REMOTE_RPC, .is_about_node = true,
 		.timeout = "limit --wait, and then undo the drain (default: no limit)"},
 	{"node undrain", "", 0, 0, "node.undrain", "Return a drained node to service",
@@ -219,11 +225,13 @@ static const struct cli_command operation[] = {
 		"p2posctl service move NAME NODE", {OPT_SERVICE_DIR},
 		.run = cmd_service_show, .remote = REMOTE_RPC, .offer = OFFER_SERVICES},
 	{"service move", "NAME [NODE]", 1, 2, "service.move", "Move a service to a ready standby and wait until it runs there",
-		{"p2posctl service move web", "p2posctl service move web web2"}, "p2posctl service list", {{0}},
+		{"p2posctl service move web", "p2posctl service move web web2"}, "p2posctl service list",
+		{OPT_PREVIEW},
 		.run = cmd_service_move, .remote = REMOTE_RPC, .offer = OFFER_SERVICES,
 		.timeout = "limit the wait (default 2m)"},
 	{"service stop", "NAME", 1, 1, "service.stop", "Stop a service on all servers, and keep it stopped",
-		{"p2posctl service stop web", "p2posctl --json service stop web"}, "p2posctl service start NAME", {{0}},
+		{"p2posctl service stop web", "p2posctl --json service stop web"}, "p2posctl service start NAME",
+		{OPT_PREVIEW},
 		.run = cmd_service_order, .remote = REMOTE_RPC, .offer = OFFER_SERVICES,
 		.timeout = "limit the wait (default 2m)"},
 	{"service start", "NAME", 1, 1, "service.start", "Start a stopped service and wait until it runs",

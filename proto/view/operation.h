@@ -15,6 +15,7 @@ enum view_change view_read_change(const json_t *reply);
 /* The reply to node.check. */
 struct view_safety {
 	bool is_safe;
+	bool harms_service; /* as a side effect, a service goes down wholly or in part; this need not block */
 	const char *reason;
 };
 

@@ -60,11 +60,15 @@ int cmd_node_drain(struct cli *c)
 	json_t *r = NULL;
 	int code;
 
+	if (cli_given(c, "dry-run"))
+		return preview_show(c, "drain");
 	if (cli_given(c, "wait")) {
 		c->timeout_ms = 0; /* --timeout limits the whole drain, not each request */
 		code = drain_safely(c, false, timeout_ms, &r);
 	} else {
-		code = drain_at_once(c, &r);
+		code = preview_confirm_drain(c);
+		if (!code)
+			code = drain_at_once(c, &r);
 	}
 	return code ? code : out_result(c, r, CLI_OK, print_drained);
 }

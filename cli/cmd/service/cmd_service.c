@@ -299,6 +299,8 @@ static void print_move(struct cli *c, json_t *r)
 int cmd_service_move(struct cli *c)
 {
 	postgres_warn_of_move(c, c->argv[0]);
+	if (cli_given(c, "dry-run"))
+		return preview_show(c, "move");
 	return call_service(c, "service.move", MOVE_MS, print_move);
 }
 
@@ -366,10 +368,13 @@ static void print_order(struct cli *c, json_t *r)
 
 int cmd_service_order(struct cli *c)
 {
-	int code = call_service(c, c->command->method, MOVE_MS, print_order);
 	json_t *service = NULL;
 	char error[32];
+	int code;
 
+	if (cli_given(c, "dry-run")) /* only `service stop` has it */
+		return preview_show(c, "stop");
+	code = call_service(c, c->command->method, MOVE_MS, print_order);
 	if (code == CLI_TEMPFAIL &&
 		rpc_try(c, "service.get", json_pack("{s:s}", "service", c->argv[0]), 0, &service, error) == 0)
 		note_reason(c, service);

@@ -32,6 +32,7 @@ static bool read_process(pid_t pid, struct tree_entry *ret)
 	if (!at || strlen(at) < 4)
 		return false;
 	ret->pid = pid;
+	ret->is_sudo = strstr(text, " (sudo) ") || strstr(text, " (doas) ");
 	ret->state = at[2];
 	ret->parent = (pid_t)strtol(at + 3, &at, 10);
 	ret->group = (pid_t)strtol(at, &at, 10);
@@ -129,6 +130,15 @@ void tree_signal(const struct tree *t, pid_t group, int signum)
 	for (size_t i = 0; i < t->count; i++)
 		if (!group || t->at[i].group != group)
 			(void)kill(t->at[i].pid, signum);
+}
+
+bool tree_is_own_job(void)
+{
+	struct tree_entry top = {.pid = getpid(), .parent = getppid(), .group = getpgrp()}, parent;
+
+	while (read_process(top.parent, &parent) && parent.is_sudo)
+		top = parent;
+	return top.group == top.pid && tcgetpgrp(STDIN_FILENO) == getpgrp();
 }
 
 void tree_deinit(struct tree *t)

@@ -13,6 +13,7 @@
 struct tree_entry {
 	pid_t pid, parent, group;
 	char state; /* as in /proc/PID/stat */
+	bool is_sudo;
 };
 
 /* Zeroed is empty. */
@@ -32,6 +33,10 @@ struct tree tree_scan_below(pid_t root);
 /* Sends the signal once to each process. `group`, if not 0, is a process group that contains only descendants. It is
  * signalled as a whole, which includes members that were forked after the scan. */
 void tree_signal(const struct tree *t, pid_t group, int signum);
+
+/* Does this process, or the sudo that runs it, lead the foreground process group of its terminal? An interactive shell
+ * arranges that for each command, but a script does not. */
+bool tree_is_own_job(void);
 
 void tree_deinit(struct tree *t);
 

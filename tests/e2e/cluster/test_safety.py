@@ -7,6 +7,7 @@ from typing import Any
 from lib.candidate import Candidate, wait_service
 from lib.leases import wait_voter_set
 from lib.older import OLDER_RUNNER
+from lib.terminal import Terminal
 from p2pos import BUILD, PATIENCE, Cluster, Line, Node, ctl, needs_older, wait_until
 from test_durability import ENOSPC, Faults
 
@@ -103,6 +104,35 @@ class Matrix(Trio):
             wait_until("a takes it again", lambda token=token: self.holder.token not in (None, token))
             self.wait(state="running", token=self.holder.token)
         self.assert_plain_drain_warns(cause)
+
+    def drain_on_terminal(self, *options: str, through: tuple[str, ...] = (), answer: str = "") -> bool:
+        """Returns whether the node is drained. Without `answer`, a question fails the test."""
+        terminal = Terminal([*through, BUILD / "p2posctl", "--socket", self.a.socket, "node", "drain", *options], width=200)
+        if answer:
+            terminal.wait(r"service 'web' .* goes down\nDrain anyway\? \[y/N\]")
+            terminal.press(answer)
+        self.assertEqual(terminal.end() == 0, is_drained(self.a), terminal.text)
+        return is_drained(self.a)
+
+    def test_a_typed_drain_asks_before_an_outage_and_a_dry_run_predicts_it(self) -> None:
+        self.assertIn("moves to a standby", self.a.ctl("node", "drain", "--wait", "--dry-run").out)
+        self.assertIn("moves to", self.a.ctl("service", "move", "web", self.b.peer_id, "--dry-run").out)
+        self.assertIn("stops on all nodes", self.a.ctl("service", "stop", "web", "--dry-run", check=False).out)
+        self.assertEqual((is_drained(self.a), self.standby.token), (False, None))
+        self.lose_standby()
+        self.assertEqual(self.a.ctl("node", "drain", "--dry-run", check=False).code, 1)
+        (self.cluster.dir / "sudo").symlink_to("/bin/sh")
+        script = ("sh", "-c", '"$@"; exit $?', "sh")
+        sudo = (str(self.cluster.dir / "sudo"), *script[1:])
+        self.assertFalse(self.drain_on_terminal(answer="\n"))
+        self.assertFalse(self.drain_on_terminal(through=sudo, answer="n\n"))
+        for options, through, answer in ((), (), "y\n"), (("--yes",), (), ""), ((), script, ""), ((), script + sudo, ""):
+            token = self.holder.token
+            self.assertTrue(self.drain_on_terminal(*options, through=through, answer=answer))
+            wait_until("a gives it up", lambda token=token: self.holder.token != token)
+            self.a.ctl("node", "undrain")
+            wait_until("a takes it again", lambda: self.holder.token)
+            self.wait(state="running", token=self.holder.token)
 
     def test_a_pause(self) -> None:
         self.c.rpc("service.pause", service="web")

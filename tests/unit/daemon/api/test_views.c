@@ -644,7 +644,7 @@ static void every_field_that_permits_a_reboot_is_checked(void **state)
 	struct view_error error;
 	bool is_delayed = false;
 
-	check_fields(reply, decode_safety, "safe reason");
+	check_fields(reply, decode_safety, "safe reason consequences");
 	json_decref(reply);
 	json_decref(call(*state, "lease.take", name_lease()));
 	reply = call(*state, "lease.list", NULL);

@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Shows what an operation would interrupt, before it is carried out. */
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/cmd.h"
+#include "cli/cmd/cluster/older_daemon.h"
+#include "cli/reply.h"
+#include "cli/rpc.h"
+#include "cli/supervisor/process/tree.h"
+#include "cli/ui/out.h"
+#include "cli/ui/wrap.h"
+#include "proto/view/operation.h"
+
+/* The caller releases `*reply`, also after an error. */
+static int fetch_check(struct cli *c, const char *operation, json_t **reply, struct view_safety *ret)
+{
+	const char *service = c->argc > 0 ? c->argv[0] : NULL, *peer = c->argc > 1 ? c->argv[1] : NULL;
+	struct view_error error;
+	bool is_older = false;
+	int code = older_daemon_detect(c, &is_older);
+
+	if (code)
+		return code;
+	if (is_older && !service)
+		code = older_daemon_check(c, OPERATION_DRAIN, reply);
+	else
+		code = rpc_call(c, "node.check",
+			json_pack("{s:s, s:s*, s:s*}", "operation", operation, "service", service, "peer", peer), 0,
+			reply);
+	if (!code && view_decode_safety(*reply, ret, &error))
+		code = reply_fail(c, "node.check", &error);
+	return code;
+}
+
+static void print_consequences(struct cli *c, json_t *check)
+{
+	const json_t *x;
+	size_t i;
+
+	json_array_foreach (json_object_get(check, "consequences"), i, x)
+		wrap_print(strcmp(out_text(x, "severity"), "info") == 0 ? "  " : "! ", out_text(x, "text"));
+	if (cli_given(c, "dry-run"))
+		puts("dry run: nothing was changed");
+	(void)fflush(stdout);
+}
+
+int preview_show(struct cli *c, const char *operation)
+{
+	struct view_safety safety = {0};
+	json_t *reply = NULL;
+	int code = fetch_check(c, operation, &reply, &safety);
+	const bool is_safe = safety.is_safe && !safety.harms_service;
+
+	if (code) {
+		json_decref(reply);
+		return code;
+	}
+	json_object_set_new(reply, "safe", json_boolean(is_safe));
+	return out_result(c, reply, is_safe ? CLI_OK : CLI_FAILED, print_consequences);
+}
+
+/* A script may have a terminal too, and must not wait for an answer. */
+static bool is_typed(const struct cli *c)
+{
+	if (c->yes || c->no_input || c->quiet || c->field)
+		return false;
+	return c->tty && isatty(STDERR_FILENO) && tree_is_own_job();
+}
+
+int preview_confirm_drain(struct cli *c)
+{
+	struct view_safety safety = {0};
+	json_t *reply = NULL;
+	int code = is_typed(c) ? fetch_check(c, "drain", &reply, &safety) : 0;
+
+	if (!code && safety.harms_service) {
+		print_consequences(c, reply);
+		code = out_require_consent(c, "Drain anyway? [y/N]");
+	}
+	json_decref(reply);
+	return code;
+}
