@@ -240,14 +240,14 @@ stage_guides() {
 }
 stage_slow_e2e() {
   build all && use_previous_release || return 1
-  P2POS_LONG=1 run_e2e postgres_setup postgres_guide postgres_return postgres_problems postgres_ready waits \
+  P2POS_LONG=1 run_e2e test_forecast postgres_setup postgres_guide postgres_return postgres_problems postgres_ready waits \
     floating_ip service_hooks service_managers service_router leader_election \
     test_incidents.Incidents.test_a_problem_that_lasts_and_its_end_are_sent_once \
     test_service_paths.LateNat \
     test_service_fence.Fence.test_a_supervisor_that_can_neither_share_nor_create_an_owned_copy_is_refused \
     restored_founder test_announce test_service_address.Restored \
     postgres_access postgres_servers.Upgrades test_renumber tutorial.Readme \
-    test_forecast views.StatusLine key_work msg_limits command_stop test_reboot.Removed
+    views.StatusLine key_work msg_limits command_stop test_reboot.Removed
 }
 stage_postgres_versions() {
   local prefix code=0
