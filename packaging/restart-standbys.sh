@@ -24,7 +24,12 @@ runs_replaced_program() { # unit
 
 # Outside Debian's layout, an earlier release started a PostgreSQL standby in the supervisor's unit, and it dies with that.
 contains_postgres() { # unit
-  grep -lsxE 'postgres|postmaster' /proc/[0-9]*/comm | sed 's/comm$/cgroup/' | xargs -r cat 2>/dev/null | grep -qF "/$1"
+  grep -lsxE 'postgres|postmaster' /proc/[0-9]*/comm | while read -r comm; do
+    case $(tr '\0' ' ' <"${comm%/*}/cmdline") in
+      '' | *'postgres -'[CV]' '*) ;; # it has exited, or is the supervisor's query for a setting or the version
+      *) cat "${comm%/*}/cgroup" || true ;;
+    esac
+  done 2>/dev/null | grep -qF "/$1"
 }
 
 is_idle() { # unit
