@@ -251,23 +251,28 @@ static void a_late_request_to_shorten_does_not_undo_the_longer_term(void **state
 
 /* ---- times without quorum ---- */
 
-static void the_holder_comes_first_after_a_time_without_quorum(void **state)
+static void run_times_without_quorum(uint64_t seed)
 {
 	static void (*const faults[])(int64_t) = {stall_others, cut_all_links, restart_others};
+	/* A longer cut ends the connections, and then the node that reconnects first may win. */
+	const int64_t longest_ms[] = {8000, seed / 2 % 4 ? 1500 : 3000, 8000};
 
+	for (size_t i = 0; i < 3; i++) {
+		start_any_cluster(seed);
+		faults[i](draw_ms(i == 0 ? 1000 : 1200, sim_random(s, 2) ? 1500 : longest_ms[i]));
+		assert_int_equal(count_losses(), 1);
+		(void)sim_await_holder(s, 0, 20000);
+		expect_no_move();
+	}
+}
+
+static void the_holder_comes_first_after_a_time_without_quorum(void **state)
+{
 	(void)state;
 	for_each_seed {
-		/* A longer cut ends the connections, and then the node that reconnects first may win. */
-		const int64_t longest_ms[] = {8000, seed / 2 % 4 ? 1500 : 3000, 8000};
-
-		for (size_t i = 0; i < 3; i++) {
-			start_any_cluster(seed);
-			faults[i](draw_ms(i == 0 ? 1000 : 1200, sim_random(s, 2) ? 1500 : longest_ms[i]));
-			assert_int_equal(count_losses(), 1);
-			(void)sim_await_holder(s, 0, 20000);
-			expect_no_move();
-		}
+		run_times_without_quorum(seed);
 	}
+	run_times_without_quorum(109241370); /* the release reaches one voter long before the other */
 }
 
 static void a_dead_former_holder_does_not_block_its_successor(void **state)

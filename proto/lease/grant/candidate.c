@@ -158,9 +158,10 @@ static void look_after_release(struct want *w, const struct lease_ask *give, mon
 {
 	mono_t at = mono_add_ms(now, want_retry_ms(w));
 
-	/* The lease may have lapsed. Its holder is evidently connected, so it needs no longer than this to ask again. */
+	/* The lease may have lapsed. Its holder is evidently connected, so it needs no longer than this to ask again.
+	 * A wait that has begun continues, because the holder's paths to the other voters may recover later. */
 	if (peer_id_is_none(&give->next)) {
-		w->defers_until = at;
+		w->defers_until = mono_max(w->defers_until, at);
 		w->lacks_quorum = false;
 	}
 	if (w->state == WANT_LOOKING) /* the answers so far are outdated */
