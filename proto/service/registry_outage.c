@@ -281,6 +281,20 @@ void registry_note_own_stall(struct registry *r, int64_t ms, mono_t now)
 		outage_skip_stall(&r->services[i]->outage.watch, ms, now);
 }
 
+/* The members that this node has caught up with may have been away too. The holder knows if an outage has ended. */
+static bool awaits_candidate(const struct registry *r, const struct registry_service *s)
+{
+	for (size_t i = 0; i < s->entry_count; i++) {
+		const struct registry_link *link = registry_find_link(r, &s->entries[i]->record.peer);
+
+		if (!link || !registry_is_candidate(s->entries[i]))
+			continue;
+		if (link->member.conn && link->is_behind)
+			return true;
+	}
+	return false;
+}
+
 static bool is_down(
 	const struct registry *r, const struct registry_service *s, const struct registry_view *v, mono_t now)
 {
@@ -292,6 +306,8 @@ static bool is_down(
 		return false;
 	/* A record from the disk, or from before a partition, may have ended in the meantime. */
 	if (registry_is_catching_up(r))
+		return false;
+	if (!s->outage.is_declared && awaits_candidate(r, s))
 		return false;
 	/* A former holder that returns still reports `running` for a moment. Only the lease ends an outage at once. */
 	if (watch->evidence == OUTAGE_SERVED)

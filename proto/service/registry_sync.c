@@ -186,6 +186,7 @@ int registry_receive(
 	if (link->is_behind && !json_is_true(json_object_get(message, "more"))) {
 		if (registry_is_catching_up(r))
 			registry_mark_changed(r, &r->self);
+		registry_mark_changed(r, &link->member.peer);
 		link->is_behind = false;
 	}
 	r->is_sender_behind = json_is_true(json_object_get(message, "confirm")) && owes_overlap(r, link, conn);

@@ -350,7 +350,7 @@ static void every_member_with_quorum_reports_an_outage_and_only_that(void **stat
 /* In 70168, a member stalls during a failover. In the others, a holder with a full disk misses a membership change. */
 static void rare_faults_cause_no_false_outage(void **state)
 {
-	static const uint64_t seeds[] = {70082, 70168, 70217, 70218, 70385, 70476, 70497, 70945, 70959};
+	static const uint64_t seeds[] = {70082, 70168, 70217, 70218, 70385, 70476, 70497, 70945, 70959, 109191368};
 
 	for (size_t i = 0; i < sizeof(seeds) / sizeof(seeds[0]); i++) {
 		(void)run_short_faults(seeds[i]);
