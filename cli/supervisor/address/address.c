@@ -15,6 +15,7 @@
 #include "cli/supervisor/address/leftovers.h"
 #include "proto/base/mem.h"
 
+#define BLOCK_POLL_MS 5
 #define RETRY_MS 100 /* of a removal that failed */
 /* The kernel removes an expired address up to a second late, and its timers are up to an eighth too long. */
 #define LIFETIME_DELAY_MS 1100
@@ -262,8 +263,10 @@ static void publish_state(struct address *a)
 	if (a->survey_count != a->group->survey_count)
 		r->wakeup = 0;
 	first->wakeup = earlier(first->wakeup, address_group_wakeup(a->group));
-	if (r->state == RESOURCE_RUNNING)
+	if (r->state == RESOURCE_RUNNING || r->state == RESOURCE_STOPPING)
 		r->wakeup = earlier(r->wakeup, a->kill_at);
+	if (r->state == RESOURCE_STOPPING)
+		r->wakeup = earlier(r->wakeup, process_now() + BLOCK_POLL_MS * NS_PER_MS);
 	if (r->state == RESOURCE_STUCK)
 		r->wakeup = earlier(r->wakeup, process_now() + RETRY_MS * NS_PER_MS);
 }
@@ -299,7 +302,7 @@ static void move_deadline(struct resource *r, struct process_deadlines d)
 	if (d.kill_at == a->kill_at || (r->state != RESOURCE_RUNNING && !is_shorter))
 		return;
 	a->kill_at = d.kill_at;
-	if (a->group->fence)
+	if (a->group->fence && r->state != RESOURCE_STOPPING)
 		fence_allow_until(a->group->fence, a->kill_at);
 	check_fence(a);
 	if (r->state != RESOURCE_RUNNING)
@@ -331,6 +334,16 @@ static void start_address(struct resource *r, uint64_t token, struct process_dea
 	a->carrier_changes = a->link.carrier_changes;
 }
 
+/* The lease is released after the stop, so the stop lasts until the fence has blocked or timed out. */
+static bool must_await_fence(const struct address *a)
+{
+	if (!a->group->fence)
+		return false;
+	if (process_now() >= a->kill_at)
+		return false;
+	return fence_is_blocking(a->group->fence);
+}
+
 static void stop_address(struct resource *r)
 {
 	struct address *a = (struct address *)r;
@@ -341,6 +354,8 @@ static void stop_address(struct resource *r)
 	r->state = error ? RESOURCE_STUCK : RESOURCE_STOPPED;
 	/* Without the address, the rules still hold back what NAT and open IPv6 connections send. */
 	address_group_block_if_idle(a->group);
+	if (!error && must_await_fence(a))
+		r->state = RESOURCE_STOPPING;
 	publish_state(a);
 }
 
@@ -352,7 +367,7 @@ static void step_address(struct resource *r)
 	address_group_step(a->group);
 	has_changed = read_survey(a);
 	check_fence(a);
-	if (r->state == RESOURCE_STUCK)
+	if (r->state == RESOURCE_STUCK || r->state == RESOURCE_STOPPING)
 		stop_address(r);
 	if (r->state == RESOURCE_RUNNING && process_now() >= a->kill_at) {
 		(void)remove_address(a);

@@ -62,6 +62,7 @@ struct fence {
 	bool is_serving;
 
 	int64_t deadline; /* or BLOCKED */
+	bool is_blocking; /* BLOCKED, but the kernel has not confirmed it for all addresses */
 	int64_t renew_at; /* for a timeout that ends well before the deadline; INT64_MAX otherwise */
 	/* The addresses are renewed in batches. A new deadline begins with the current one, so none starves. */
 	size_t batch_start, addresses_left;
@@ -176,7 +177,7 @@ static void watch_ruleset(struct fence *f)
 	f->watch_at = process_now() + WATCH_MS * NS_PER_MS;
 	f->watch_by = f->watch_at + WATCH_MS * NS_PER_MS;
 	(void)nft_read_generation(f->control.queries, &generation);
-	if (generation == f->generation && !must_delete_connections(f))
+	if (generation == f->generation && !must_delete_connections(f) && !f->is_blocking)
 		return;
 	if (f->deadline == BLOCKED) /* an earlier failure must not end the repairs of a standby */
 		f->tries = f->error = 0;
@@ -256,10 +257,12 @@ static void finish_batch(struct fence *f)
 	f->tries = 0;
 	f->addresses_left -= count;
 	f->batch_start = (f->batch_start + count) % f->o.count;
-	if (f->addresses_left > 0)
+	if (f->addresses_left > 0) {
 		begin_batch(f);
-	else
-		f->phase = PHASE_IDLE;
+		return;
+	}
+	f->phase = PHASE_IDLE;
+	f->is_blocking = false;
 }
 
 static bool has_timeout(const struct fence *f, const struct nft_table *t)
@@ -352,6 +355,7 @@ void fence_allow_until(struct fence *f, int64_t deadline)
 	if (f->deadline == BLOCKED)
 		f->tries = f->error = 0;
 	f->deadline = deadline;
+	f->is_blocking = deadline == BLOCKED;
 	f->may_have_connections = true;
 	atomic_store(&f->restorer.is_blocked, deadline == BLOCKED);
 	begin_renewal(f);
@@ -366,6 +370,11 @@ void fence_allow_until(struct fence *f, int64_t deadline)
 void fence_block(struct fence *f)
 {
 	fence_allow_until(f, BLOCKED);
+}
+
+bool fence_is_blocking(const struct fence *f)
+{
+	return f->is_blocking;
 }
 
 void fence_step(struct fence *f)

@@ -55,6 +55,8 @@ void fence_block(struct fence *f);
 /* Continues what these two have begun, and watches the ruleset. Call it by fence_wakeup(). */
 void fence_step(struct fence *f);
 int64_t fence_wakeup(const struct fence *f);
+/* Whether a block has yet to take effect, because its packets are late or lost. */
+bool fence_is_blocking(const struct fence *f);
 /* Why the rules could not be renewed or restored, or 0. The first fence_allow_until() after a block resets it. */
 int fence_error(const struct fence *f);
 /* Why some traffic can pass the fence (flowtables.h), or NULL. */

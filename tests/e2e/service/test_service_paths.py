@@ -18,7 +18,8 @@ import unittest
 from collections.abc import Iterable
 
 from lib.abilities import needs
-from lib.addresses import ANSWER_S, BOTH, LONG_TERM, SHORT_TERM, V4, V6, AddressCase, name_addresses
+from lib.addresses import (ANSWER_S, BOTH, FENCE_BLOCK, FENCE_PROTOCOL, LONG_TERM, SHORT_TERM, V4, V6, AddressCase,
+                           name_addresses)
 from lib.candidate import read_service
 from lib.leases import wait_voter_set
 from lib.namespaces import open_socket, require_driver, run_ip
@@ -146,11 +147,11 @@ class Case(AddressCase):
         self.exchange(connections)
         return connections
 
-    def start_pair(self, paths: Iterable[str] = ()) -> Process:
+    def start_pair(self, paths: Iterable[str] = (), term: tuple[str, str] = SHORT_TERM) -> Process:
         """Returns the supervisor of the holder."""
-        holder = self.supervise(0, *BOTH, *SHORT_TERM)
+        holder = self.supervise(0, *BOTH, *term)
         self.wait_candidate(0, "running")
-        self.supervise(1, *BOTH, *SHORT_TERM)
+        self.supervise(1, *BOTH, *term)
         self.wait_candidate(1, "standby")
         self.connections = self.connect_all(paths or self.PATHS)
         return holder
@@ -235,7 +236,7 @@ class Case(AddressCase):
 
 class Losses:
     def test_a_move(self):
-        self.start_pair()
+        self.start_pair(term=LONG_TERM)  # a stall of the successor must not move the service back
         self.assertLessEqual(set(itertools.product(self.PATHS, (V4, V6))), self.find_leaks(), "the holder serves")
         wait_until("requests reach the holder's container", lambda: {("new", V4), ("new", V6)} <= self.find_requests())
         self.move()
@@ -306,7 +307,7 @@ class FurtherLosses:
     def test_a_copy_on_a_dummy_interface_is_no_failure_and_stays_fenced(self):
         self.add_dummy_copies()
         self.edit("add", *BOTH)
-        holder = self.start_pair([path for path in self.PATHS if "offloaded" not in path])
+        holder = self.start_pair([path for path in self.PATHS if "offloaded" not in path], LONG_TERM)
         self.wait_candidate(0, "running")
         self.move()
         self.wait_candidate(0, "standby")
@@ -320,6 +321,14 @@ class FurtherLosses:
 
 @timed
 class Nat(Losses, FurtherLosses, Case):
+    @long_test
+    def test_a_move_waits_for_the_fence_if_the_packets_that_block_it_are_lost(self):
+        self.start_pair(term=("--term", "10s"))
+        self.nft(0, "table ip loss { chain pre { type filter hook prerouting priority -400; "
+                    f"ip protocol {FENCE_PROTOCOL} ip id {FENCE_BLOCK} drop; }}; }}")
+        self.move()
+        self.assert_silent()
+
     @long_test
     def test_an_address_beyond_1024_retired_ones_stays_in_the_fence(self):
         for group, count in enumerate((256, 256, 256, 256, 1), 1):
