@@ -958,7 +958,8 @@ purge() {
   id=$(cluster_here)
   for path in "$(dirname "$CONFIG")" "$STATE" "$STATE-update" "$STATE-notify" /var/lib/private/p2pos-web "$STATE-web" \
     /etc/systemd/system/*.d/p2pos-*@????????.conf /run/systemd/system/*.d/p2pos-*@????????.conf \
-    /etc/systemd/system/p2pos-service@*.d/50-sandbox.conf "$STATE-handlers" "$INSTALLING" \
+    /etc/systemd/system/p2pos-service@*.d/50-sandbox.conf /etc/systemd/system/p2pos-service@.service.d/50-fd-store.conf \
+    "$STATE-handlers" "$INSTALLING" \
     /etc/needrestart/conf.d/p2pos.conf.rpmnew /etc/needrestart/conf.d/p2pos.conf.rpmsave \
     $(find /etc/systemd/system -name 'p2pos[d-]*' -xtype l 2>/dev/null) \
     $(find /var/lib/systemd/deb-systemd-helper-enabled -name 'p2pos[d-]*' 2>/dev/null) \

@@ -20,7 +20,7 @@ from lib.namespaces import open_socket
 from lib.older import skip_unless_older_is_before
 from lib.resources import SystemdCase
 from lib.sites import Process
-from p2pos import OLDER, P2POSCTL, long_test, needs_older, run, skip_unless_older_has, timed, wait_until
+from p2pos import OLDER, P2POSCTL, PATIENCE, long_test, needs_older, run, skip_unless_older_has, timed, wait_until
 
 OTHERS = ("10.77.0.101", "10.77.0.102")
 TICKET, RELEASE, LONG_RENEWAL = FENCE_BLOCK - 2, FENCE_BLOCK - 1, FENCE_BLOCK + 22
@@ -287,6 +287,23 @@ class Fence(Case):
             self.assertEqual([self.answerers(V4), self.answerers(V6)], [[], []])
 
 
+@long_test
+class Boot(Case):
+    def test_64_supervisors_start_at_once(self):
+        addresses = [f"10.77.1.{i}" for i in range(64)]
+        log = self.cluster[0].dir / f"{self.service}.log"
+        supervisors = [self.servers[0].start_program(
+            self.command(0, "--address", address, *LONG_TERM, service=f"many{i}"), log)
+            for i, address in enumerate(addresses)]
+        for supervisor in supervisors:
+            self.addCleanup(self.end, supervisor)
+        self.wait_served(0, addresses)
+        for supervisor in supervisors:
+            supervisor.terminate()
+        self.assertEqual({supervisor.wait(PATIENCE) for supervisor in supervisors}, {0})
+        self.assert_nothing_is_left(0)
+
+
 class FenceUnderSystemd(SystemdCase):
     NODES = 1
 
@@ -306,8 +323,6 @@ class FenceUnderSystemd(SystemdCase):
 
     def test_the_fence_survives_a_kill_and_a_flush(self):
         do = self.machine.do
-        if do("systemctl --version").split()[1] in ("255", "256"):
-            self.skipTest("the file descriptor store is not used with this systemd")
         do(f"ip address add {V4}/32 dev lo")  # this copy has no lifetime
         self.add(f"--address {V4} --term 2s")
         self.wait_running()
@@ -323,6 +338,34 @@ class FenceUnderSystemd(SystemdCase):
             self.assertEqual(sorted(do("nft list tables").splitlines()), tables)
         do(f"p2posctl service remove {self.name}")
         self.assertEqual(do("nft list tables"), "")
+
+    @long_test
+    def test_two_sandboxed_units_share_one_owned_copy(self):
+        do = self.machine.do
+        self.add(f"--address {OTHERS[0]}")
+        self.addCleanup(do, "p2posctl --yes service remove second")
+        do(f"p2posctl service add second --address {OTHERS[1]}")
+        for unit in self.unit, "p2pos-service@second":
+            self.assertEqual(do(f"systemctl show --value -p ProtectSystem {unit}"), "strict\n")
+            self.machine.wait(f"systemctl show -p NFileDescriptorStore {unit} | grep =1")
+        self.assertEqual(do("nft list tables").count("inet p2pos_fence2_"), 1)
+
+    @long_test
+    def test_with_systemd_255_the_store_outlasts_a_downgrade_of_the_unit(self):
+        """That version would crash otherwise. Only the name of its library is imitated."""
+        do = self.machine.do
+        template = "/usr/local/lib/systemd/system/p2pos-service@.service"
+        drop_in = "/etc/systemd/system/p2pos-service@.service.d/50-fd-store.conf"
+        do(f"cp {template} /template && cp -a /usr/lib/systemd /copy && touch /copy/libsystemd-core-255.so && "
+           "mount --bind /copy /usr/lib/systemd")
+        self.addCleanup(do, "umount -l /usr/lib/systemd")
+        for options in "", "--check true":  # with and without the sandbox
+            self.add(f"--address {OTHERS[0]} {options}")
+            do(f"rm {drop_in} && systemctl daemon-reload && systemctl restart {self.unit}")  # as after an upgrade
+            do(f"sed -i /^FileDescriptorStoreMax/d {template} && systemctl daemon-reload")
+            stored = do(f"systemctl show --value -p NFileDescriptorStore {self.unit}")
+            do(f"cp /template {template} && p2posctl --yes service remove {self.name}")
+            self.assertEqual(stored, "1\n", options)
 
 
 @needs_older
