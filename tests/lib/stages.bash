@@ -243,7 +243,8 @@ stage_slow_e2e() {
   P2POS_LONG=1 run_e2e test_forecast postgres_setup postgres_guide postgres_return postgres_problems postgres_ready waits \
     floating_ip service_hooks service_managers service_router leader_election \
     test_incidents.Incidents.test_a_problem_that_lasts_and_its_end_are_sent_once \
-    test_service_paths.LateNat \
+    test_service_paths.LateNat test_service_fence.Boot test_service_fence.FenceUnderSystemd \
+    test_service_paths.Nat.test_a_move_waits_for_the_fence_if_the_packets_that_block_it_are_lost \
     test_service_fence.Fence.test_a_supervisor_that_can_neither_share_nor_create_an_owned_copy_is_refused \
     restored_founder test_announce test_service_address.Restored \
     postgres_access postgres_servers.Upgrades test_renumber tutorial.Readme \
