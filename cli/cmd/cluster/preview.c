@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Shows what an operation would interrupt, before it is carried out. */
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -66,6 +67,8 @@ static bool is_typed(const struct cli *c)
 {
 	if (c->yes || c->no_input || c->quiet || c->field)
 		return false;
+	if (poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, 0) > 0)
+		return false; /* the shell is fed a script, whose next line would become the answer */
 	return c->tty && isatty(STDERR_FILENO) && tree_is_own_job();
 }
 

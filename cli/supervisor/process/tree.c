@@ -138,6 +138,8 @@ bool tree_is_own_job(void)
 
 	while (read_process(top.parent, &parent) && parent.is_sudo)
 		top = parent;
+	if (getsid(top.pid) == top.pid) /* the terminal was made for this command, as by ssh -t or Ansible */
+		return false;
 	return top.group == top.pid && tcgetpgrp(STDIN_FILENO) == getpgrp();
 }
 

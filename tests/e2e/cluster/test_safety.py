@@ -105,9 +105,10 @@ class Matrix(Trio):
             self.wait(state="running", token=self.holder.token)
         self.assert_plain_drain_warns(cause)
 
-    def drain_on_terminal(self, *options: str, through: tuple[str, ...] = (), answer: str = "") -> bool:
+    def drain_on_terminal(self, *options: str, through: tuple[str, ...] = (), answer: str = "", ahead: str = "") -> bool:
         """Returns whether the node is drained. Without `answer`, a question fails the test."""
         terminal = Terminal([*through, BUILD / "p2posctl", "--socket", self.a.socket, "node", "drain", *options], width=200)
+        terminal.press(ahead)
         if answer:
             terminal.wait(r"service 'web' .* goes down\nDrain anyway\? \[y/N\]")
             terminal.press(answer)
@@ -124,11 +125,15 @@ class Matrix(Trio):
         (self.cluster.dir / "sudo").symlink_to("/bin/sh")
         script = ("sh", "-c", '"$@"; exit $?', "sh")
         sudo = (str(self.cluster.dir / "sudo"), *script[1:])
-        self.assertFalse(self.drain_on_terminal(answer="\n"))
-        self.assertFalse(self.drain_on_terminal(through=sudo, answer="n\n"))
-        for options, through, answer in ((), (), "y\n"), (("--yes",), (), ""), ((), script, ""), ((), script + sudo, ""):
+        shell = ("sh", "-mc", 'read -r line; "$@"; exit $?', "sh")  # job control, as in an interactive shell
+        self.assertFalse(self.drain_on_terminal(through=shell, ahead="\n", answer="\n"))
+        self.assertFalse(self.drain_on_terminal(through=shell + sudo, ahead="\n", answer="n\n"))
+        for options, through, ahead, answer in (
+                ((), shell, "\n", "y\n"), (("--yes",), shell, "\n", ""), ((), shell, "\nthe next command\n", ""),
+                ((), shell + script, "\n", ""), ((), shell + script + sudo, "\n", ""),
+                ((), (), "", ""), ((), sudo, "", "")):  # the last two are what `ssh -t` does
             token = self.holder.token
-            self.assertTrue(self.drain_on_terminal(*options, through=through, answer=answer))
+            self.assertTrue(self.drain_on_terminal(*options, through=through, ahead=ahead, answer=answer))
             wait_until("a gives it up", lambda token=token: self.holder.token != token)
             self.a.ctl("node", "undrain")
             wait_until("a takes it again", lambda: self.holder.token)
