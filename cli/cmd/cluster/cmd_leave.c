@@ -147,8 +147,6 @@ int cmd_member_leave(struct cli *c)
 		return out_fail(c, CLI_USAGE, NULL, "--wait: '%s' is not a duration such as 30s", wait);
 	if (wait && !c->wait_ms)
 		c->wait_ms = *wait ? limit_ms : DAEMON_MS;
-	if (c->timeout_ms > limit_ms)
-		limit_ms = c->timeout_ms;
 	if (awaits_removal(c))
 		code = leave_and_wait(c, limit_ms, &reply);
 	else

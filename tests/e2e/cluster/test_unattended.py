@@ -193,7 +193,7 @@ class Fleet(unittest.TestCase):
 
     def test_leaving_without_an_approver_times_out_and_leaves_the_node_in_service(self) -> None:
         first = self.form(1, uses=1)
-        for more in (["--wait", "--timeout", "0"], ["--wait=1ms"]):
+        for more in (["--wait", "--timeout", "0"], ["--wait=1ms"], ["--wait=1ms", "--timeout", "1h"]):
             answer = first.ctl("member", "leave", *more, check=False)
             self.assertEqual(answer.code, 75, answer.err)
             self.assertIn("the request to leave still stands", answer.err)
