@@ -1,54 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/admin/trust.h"
 
-#include <string.h>
-
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/rpc/errors.h"
 
-bool trust_parse(json_t *report, struct trust *ret)
-{
-	bool has_current = false;
-	const json_t *entry;
-	size_t i;
-
-	*ret = (struct trust){.report = report};
-	ret->has_old_revocations = json_is_true(json_object_get(report, "old_revocations"));
-	json_array_foreach (json_object_get(report, "system_keys"), i, entry) {
-		struct key_public key;
-
-		if (!json_is_true(json_object_get(entry, "local")))
-			continue;
-		if (key_public_parse_text(bytes_str(out_text(entry, "public_key")), &key))
-			return false;
-		if (system_keys_add(&ret->keys, &key))
-			return false;
-		if (strcmp(out_text(entry, "state"), "current") == 0) {
-			ret->current = key;
-			has_current = true;
-		}
-	}
-	return has_current;
-}
-
 int trust_fetch(struct cli *c, struct trust *ret)
 {
-	json_t *status, *report;
-	int code = rpc_call(c, "node.status", NULL, 0, &status);
+	struct view_status status;
+	struct view_error error;
+	int code = reply_fetch_status(c, &status);
 
 	*ret = (struct trust){0};
 	if (code)
 		return code;
-	report = json_object_get(status, "trust");
-	if (!report)
+	if (!status.trust)
 		code = out_fail_error(c, RPC_ERR_UNSUPPORTED, NULL, NULL,
 			"this release of p2posd cannot replace its system key; upgrade and restart it");
-	else if (!trust_parse(report, ret))
+	else if (view_decode_trust(status.trust, &ret->view, &error))
+		code = reply_fail(c, "node.status", &error);
+	else if (!ret->view.is_usable)
 		code = out_fail_error(c, RPC_ERR_UNCONFIGURED, NULL, NULL, "this node is not in a cluster");
-	ret->report = code ? NULL : json_incref(report);
-	ret->has_snapshot = json_is_object(json_object_get(json_object_get(status, "cluster"), "snapshot"));
-	json_decref(status);
+	ret->report = code ? NULL : json_deep_copy(status.trust);
+	ret->has_snapshot = status.has_snapshot;
+	view_status_deinit(&status);
 	return code;
 }
 

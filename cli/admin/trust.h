@@ -6,21 +6,18 @@
 #include <jansson.h>
 
 #include "cli/cli.h"
-#include "proto/trust/system_keys.h"
+#include "proto/view/membership.h"
 
 #define TRUST_HINT_LIST "list the system keys: p2posctl admin trust list"
 
 struct trust {
-	struct system_keys keys; /* not empty */
-	struct key_public current;
-	bool has_snapshot, has_old_revocations;
+	struct view_trust view; /* usable */
+	bool has_snapshot;
 	json_t *report; /* `trust` of node.status */
 };
 
 /* Returns 0, and the caller owns `report`; or the exit code of an error that has been printed. */
 int trust_fetch(struct cli *c, struct trust *ret);
-/* Returns false if the report names no current key. `ret` borrows the report. */
-bool trust_parse(json_t *report, struct trust *ret);
 /* Each returns 0, or the exit code of an error that has been printed. The first checks that `system` is the key of the
  * current snapshot. The second checks that it has signed the proof, unless --force is given. */
 int trust_check_current(struct cli *c, const struct key_pair *system, const struct admin_proof *current);

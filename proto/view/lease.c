@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/view/lease.h"
 
-#include "proto/base/err.h"
-
 static enum leases_state parse_state(const char *name)
 {
 	if (view_is_same(name, "none"))
@@ -50,10 +48,7 @@ int view_decode_lease(const json_t *reply, struct view_lease *ret, struct view_e
 	l.is_unconfirmed = view_read_flag(&r, "unconfirmed", VIEW_OPTIONAL);
 	l.is_daemon_stopping = view_read_flag(&r, "stopping", VIEW_OPTIONAL);
 	l.waited_ms = view_read_number(&r, "waited_ms", VIEW_OPTIONAL);
-	if (view_check(&r))
-		return P2P_ERR_PROTOCOL;
-	*ret = l;
-	return 0;
+	return VIEW_FINISH(&r, ret, l);
 }
 
 int view_decode_lease_renewal(const json_t *reply, struct view_lease *ret, struct view_error *ret_error)
@@ -68,10 +63,7 @@ int view_decode_lease_renewal(const json_t *reply, struct view_lease *ret, struc
 	l.waited_ms = view_read_number(&r, "waited_ms", VIEW_REQUIRED);
 	l.is_pinned = view_read_flag(&r, "pinned", VIEW_REQUIRED);
 	l.promise = view_read_text(&r, "promise", VIEW_NULLABLE);
-	if (view_check(&r))
-		return P2P_ERR_PROTOCOL;
-	*ret = l;
-	return 0;
+	return VIEW_FINISH(&r, ret, l);
 }
 
 static void read_event(const struct view_reader *r, struct view_lease_event *e)
@@ -92,10 +84,7 @@ int view_decode_lease_event(const json_t *event, struct view_lease_event *ret, s
 
 	if (view_is_same(view_read_text(&r, "type", VIEW_REQUIRED), "lease"))
 		read_event(&r, &e);
-	if (view_check(&r))
-		return P2P_ERR_PROTOCOL;
-	*ret = e;
-	return 0;
+	return VIEW_FINISH(&r, ret, e);
 }
 
 int view_decode_lease_value(const json_t *reply, struct view_lease_value *ret, struct view_error *ret_error)
@@ -105,10 +94,7 @@ int view_decode_lease_value(const json_t *reply, struct view_lease_value *ret, s
 
 	v.value = view_read_text(&r, "value", VIEW_NULLABLE);
 	v.token = (uint64_t)view_read_number(&r, "token", VIEW_NULLABLE);
-	if (view_check(&r))
-		return P2P_ERR_PROTOCOL;
-	*ret = v;
-	return 0;
+	return VIEW_FINISH(&r, ret, v);
 }
 
 struct view_lease_refusal view_read_lease_refusal(const json_t *data)

@@ -119,10 +119,7 @@ static int decode_health(const json_t *object, const char *state_key, struct vie
 	h.reason = view_read_text(&r, "reason", VIEW_NULLABLE);
 	h.member_count = view_read_number(&r, "members", VIEW_REQUIRED);
 	h.online_count = view_read_number(&r, "online", VIEW_REQUIRED);
-	if (view_check(&r))
-		return P2P_ERR_PROTOCOL;
-	*ret = h;
-	return 0;
+	return VIEW_FINISH(&r, ret, h);
 }
 
 int view_decode_health(const json_t *reply, struct view_health *ret, struct view_error *ret_error)
@@ -209,6 +206,7 @@ int view_decode_status(const json_t *reply, struct view_status *ret, struct view
 	s.member_count = view_read_number(&cluster, "members", VIEW_REQUIRED);
 	s.online_count = view_read_number(&cluster, "online", VIEW_REQUIRED);
 	s.quorum = view_read_number(&cluster, "quorum", VIEW_REQUIRED);
+	s.has_snapshot = view_open_field(&cluster, "snapshot", VIEW_OPTIONAL).object != NULL;
 	s.voter_count = s.member_count;
 	s.online_voter_count = s.online_count;
 	if (view_has_value(&cluster, "voters")) {
@@ -225,6 +223,7 @@ int view_decode_status(const json_t *reply, struct view_status *ret, struct view
 	(void)view_read_alerts(&r, ""); /* validates them */
 	s.forecast = view_read_forecast(&forecast);
 	s.verdict = read_verdict(&r);
+	s.trust = view_open_field(&r, "trust", VIEW_OPTIONAL).object;
 	if (view_check(&r)) {
 		view_status_deinit(&s);
 		return P2P_ERR_PROTOCOL;

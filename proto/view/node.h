@@ -79,7 +79,7 @@ struct view_status {
 	json_t *json; /* a reference to the reply, for printing */
 	const char *peer_id;
 	enum view_node_state state;
-	bool is_drained;
+	bool is_drained, has_snapshot;
 	bool is_in_no_cluster; /* it has no system key */
 	bool is_outdated;      /* the counts are those of a membership that others have replaced */
 	int64_t member_count, online_count, quorum;
@@ -94,6 +94,7 @@ struct view_status {
 	const char *failed_networks[VIEW_FAILED_NETWORKS_MAX];
 	struct view_forecast forecast;
 	struct view_verdict verdict;
+	const json_t *trust; /* for view_decode_trust() */
 };
 
 int view_decode_status(const json_t *reply, struct view_status *ret, struct view_error *ret_error);

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/view/operation.h"
 
-#include "proto/base/err.h"
-
 enum view_change view_read_change(const json_t *reply)
 {
 	const json_t *changed = json_object_get(reply, "changed");
@@ -39,10 +37,7 @@ int view_decode_safety(const json_t *reply, struct view_safety *ret, struct view
 	}
 	s.is_safe = view_read_flag(&r, "safe", VIEW_REQUIRED);
 	s.reason = view_read_text(&r, "reason", VIEW_REQUIRED);
-	if (view_check(&r))
-		return P2P_ERR_PROTOCOL;
-	*ret = s;
-	return 0;
+	return VIEW_FINISH(&r, ret, s);
 }
 
 int view_decode_vote_delay(const json_t *reply, bool *ret_is_delayed, struct view_error *ret_error)
@@ -56,10 +51,7 @@ int view_decode_vote_delay(const json_t *reply, bool *ret_is_delayed, struct vie
 
 		is_delayed |= view_read_number(&lease, "fresh_ms", VIEW_REQUIRED) > 0;
 	}
-	if (view_check(&r))
-		return P2P_ERR_PROTOCOL;
-	*ret_is_delayed = is_delayed;
-	return 0;
+	return VIEW_FINISH(&r, ret_is_delayed, is_delayed);
 }
 
 int view_decode_leave(const json_t *reply, struct view_leave *ret, struct view_error *ret_error)
@@ -72,10 +64,7 @@ int view_decode_leave(const json_t *reply, struct view_leave *ret, struct view_e
 	l.is_removed = view_read_flag(&r, "removed", VIEW_REQUIRED);
 	l.is_handover_done = view_is_same(handover, "done");
 	l.is_handover_optional = view_is_same(handover, "optional");
-	if (view_check(&r))
-		return P2P_ERR_PROTOCOL;
-	*ret = l;
-	return 0;
+	return VIEW_FINISH(&r, ret, l);
 }
 
 struct view_publish_error view_read_publish_error(const json_t *data)

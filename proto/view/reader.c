@@ -29,10 +29,9 @@ static void note_error(const struct view_reader *r, const char *key, const char 
 		(void)snprintf(r->error->text, sizeof(r->error->text), "field '%s%s' %s", r->path, key, problem);
 }
 
-static const json_t *read_field(
-	const struct view_reader *r, const char *key, enum view_presence presence, json_type type)
+static json_t *read_field(const struct view_reader *r, const char *key, enum view_presence presence, json_type type)
 {
-	const json_t *value = json_object_get(r->object, key);
+	json_t *value = json_object_get(r->object, key);
 
 	if (!r->object)
 		return NULL;
@@ -109,6 +108,20 @@ bool view_read_flag(const struct view_reader *r, const char *key, enum view_pres
 int64_t view_read_number(const struct view_reader *r, const char *key, enum view_presence presence)
 {
 	return json_integer_value(read_field(r, key, presence, JSON_INTEGER));
+}
+
+json_t *view_read_array(const struct view_reader *r, const char *key, enum view_presence presence)
+{
+	return read_field(r, key, presence, JSON_ARRAY);
+}
+
+json_t *view_read_texts(const struct view_reader *r, const char *key, enum view_presence presence)
+{
+	json_t *texts = view_read_array(r, key, presence);
+
+	for (size_t i = 0; i < json_array_size(texts); i++)
+		(void)view_read_text_item(r, key, i);
+	return texts;
 }
 
 size_t view_read_count(const struct view_reader *r, const char *key, enum view_presence presence)

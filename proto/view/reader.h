@@ -36,11 +36,16 @@ struct view_reader view_open_field(const struct view_reader *r, const char *key,
 struct view_reader view_open_item(const struct view_reader *r, const char *key, size_t i);
 /* Returns 0, or P2P_ERR_PROTOCOL if any read has failed. */
 int view_check(const struct view_reader *r);
+/* Ends a decoder: like view_check(), and stores `value` in `*ret` only after success. */
+#define VIEW_FINISH(r, ret, value) (view_check(r) ? view_check(r) : (*(ret) = (value), 0))
 
 /* Each returns NULL, false or 0 for a field that is null or absent. A wrong type is an error for every presence. */
 const char *view_read_text(const struct view_reader *r, const char *key, enum view_presence presence);
 bool view_read_flag(const struct view_reader *r, const char *key, enum view_presence presence);
 int64_t view_read_number(const struct view_reader *r, const char *key, enum view_presence presence);
+json_t *view_read_array(const struct view_reader *r, const char *key, enum view_presence presence);
+/* The same for an array of strings. */
+json_t *view_read_texts(const struct view_reader *r, const char *key, enum view_presence presence);
 /* The length of an array. */
 size_t view_read_count(const struct view_reader *r, const char *key, enum view_presence presence);
 /* The string number `i` of the array `key`. */

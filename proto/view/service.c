@@ -257,8 +257,5 @@ int view_decode_service_event(const json_t *event, struct view_service_event *re
 		e.service = view_read_text(&r, "service", VIEW_REQUIRED);
 		e.is_reload = view_is_same(view_read_text(&r, "action", VIEW_REQUIRED), "reload");
 	}
-	if (view_check(&r))
-		return P2P_ERR_PROTOCOL;
-	*ret = e;
-	return 0;
+	return VIEW_FINISH(&r, ret, e);
 }

@@ -424,7 +424,7 @@ static int approve_peers(struct cli *c, json_t *take_ids, bool is_non_voting, js
 
 static int approve_invited(struct cli *c)
 {
-	struct invite_view invite;
+	struct view_invite invite;
 	int code = invite_fetch(c, &invite);
 
 	if (!code)

@@ -9,6 +9,7 @@
 #include "cli/cmd.h"
 #include "cli/cmd/admin/change.h"
 #include "cli/local/place.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
@@ -139,63 +140,40 @@ int cmd_invite_list(struct cli *c)
 #define SYNC_WAIT_MS 10000
 #define SYNC_POLL_MS 100
 
-static int find_invite(struct cli *c, const char *id, const json_t *list, const json_t **ret)
+int invite_fetch(struct cli *c, struct view_invite *ret)
 {
-	const json_t *i, *found = NULL;
-	size_t n;
-
-	json_array_foreach(list, n, i) {
-		if (strncmp(out_text(i, "id"), id, strlen(id)) != 0)
-			continue;
-		if (found)
-			return out_fail_reason(c, CLI_USAGE, 0, "ambiguous", "give a longer prefix, or the full ID",
-				NULL,
-				"several invitation IDs start with %s", id);
-		found = i;
-	}
-	*ret = found;
-	return found ? 0
-		     : out_fail_error(c, RPC_ERR_NOT_FOUND, "list the invitations: p2posctl invite list", NULL,
-			       "invitation %s is not known to this node", id);
-}
-
-int invite_fetch(struct cli *c, struct invite_view *ret)
-{
-	const json_t *i = NULL;
-	long long left;
+	const char *id = cli_value(c, "invite");
+	struct view_error error;
 	int code;
 
-	*ret = (struct invite_view){.id = "", .state = ""};
-	code = rpc_call(c, "invite.list", NULL, 0, &ret->reply);
-	if (!code)
-		code = find_invite(c, cli_value(c, "invite"), json_object_get(ret->reply, "invites"), &i);
+	*ret = (struct view_invite){.id = "", .state = ""};
+	code = rpc_call(c, "invite.list", NULL, 0, &ret->json);
 	if (code)
 		return code;
-	left = out_number(i, "uses") - out_number(i, "used");
-	ret->id = out_text(i, "id");
-	ret->state = out_text(i, "state");
-	ret->pending = json_object_get(i, "pending");
-	ret->uses_left = left > 0 ? (size_t)left : 0;
-	ret->members = json_array_size(json_object_get(i, "members"));
-	ret->is_non_voting = !roles_is_voting(i) || cli_given(c, "non-voting");
-	ret->is_open = strcmp(ret->state, "open") == 0;
-	ret->is_syncing = json_is_true(json_object_get(ret->reply, "syncing"));
-	ret->knows_members = json_is_array(json_object_get(i, "members"));
+	if (view_decode_invite(ret->json, id, ret, &error))
+		return reply_fail(c, "invite.list", &error);
+	if (ret->match_count == 0)
+		return out_fail_error(c, RPC_ERR_NOT_FOUND, "list the invitations: p2posctl invite list", NULL,
+			"invitation %s is not known to this node", id);
+	if (ret->match_count > 1)
+		return out_fail_reason(c, CLI_USAGE, 0, "ambiguous", "give a longer prefix, or the full ID", NULL,
+			"several invitation IDs start with %s", id);
+	ret->is_non_voting |= cli_given(c, "non-voting");
 	return 0;
 }
 
-void invite_view_deinit(struct invite_view *v)
+void invite_view_deinit(struct view_invite *v)
 {
-	json_decref(v->reply);
-	v->reply = NULL;
+	json_decref(v->json);
+	v->json = NULL;
 }
 
-bool invite_has_too_many(const struct invite_view *v)
+bool invite_has_too_many(const struct view_invite *v)
 {
 	return json_array_size(v->pending) > v->uses_left;
 }
 
-int invite_fail_too_many(struct cli *c, const struct invite_view *v)
+int invite_fail_too_many(struct cli *c, const struct view_invite *v)
 {
 	return out_fail_reason(c, CLI_FAILED, 0, "too_many",
 		"compare the peer IDs with those shown on the new servers, and approve them by ID: p2posctl member pending",
@@ -204,7 +182,7 @@ int invite_fail_too_many(struct cli *c, const struct invite_view *v)
 		v->id, v->uses_left);
 }
 
-static int check_requests(struct cli *c, const struct invite_view *v)
+static int check_requests(struct cli *c, const struct view_invite *v)
 {
 	bool has_requests = json_array_size(v->pending) > 0;
 
@@ -231,7 +209,7 @@ static int check_requests(struct cli *c, const struct invite_view *v)
 int invite_choose_requests(struct cli *c, json_t **ret_params)
 {
 	int64_t gives_up_at = cli_clock_ms() + SYNC_WAIT_MS;
-	struct invite_view v;
+	struct view_invite v;
 	int code = invite_fetch(c, &v);
 
 	while (!code && v.is_syncing && cli_clock_ms() < gives_up_at) {

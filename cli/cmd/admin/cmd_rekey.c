@@ -15,6 +15,7 @@
 #include "cli/cmd/admin/change.h"
 #include "cli/cmd/admin/sign.h"
 #include "cli/commands.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/err.h"
@@ -26,26 +27,35 @@
 
 /* ---- plan ---- */
 
+static int fetch_current(struct cli *c, json_t **reply, struct view_export *ret)
+{
+	struct view_error error;
+	int code = rpc_call(c, "member.export", NULL, 0, reply);
+
+	if (!code && view_decode_export(*reply, ret, &error))
+		code = reply_fail(c, "member.export", &error);
+	return code;
+}
+
 static int make_plan(struct cli *c, json_t **ret)
 {
-	json_t *synced = NULL, *history = NULL, *current = NULL, *plan = NULL;
+	json_t *history = NULL, *current = NULL, *plan = NULL;
 	struct trust trust;
-	char reason[32];
+	struct view_export exported = {0};
 	int code;
 
-	(void)rpc_try(c, "member.sync", NULL, 0, &synced, reason); /* an outdated plan is refused later */
+	json_decref(reply_try(c, "member.sync", NULL)); /* an outdated plan is refused later */
 	code = trust_fetch(c, &trust);
 	if (!code)
-		code = rpc_call(c, "member.export", NULL, 0, &current);
+		code = fetch_current(c, &current, &exported);
 	if (!code)
-		code = rpc_call(c, "member.plan", json_pack("{s:s}", "rollback", out_text(current, "hash")), 0, &plan);
+		code = rpc_call(c, "member.plan", json_pack("{s:s}", "rollback", exported.hash), 0, &plan);
 	if (!code)
 		code = rpc_call(c, "member.history", json_pack("{s:i}", "limit", 1), 0, &history);
 	if (!code)
 		*ret = json_pack("{s:O*, s:O, s:O*}", "draft", json_object_get(plan, "draft"), "trust", trust.report,
 			"revoked_admins", json_object_get(history, "revoked_admins"));
 	json_decref(trust.report);
-	json_decref(synced);
 	json_decref(current);
 	json_decref(history);
 	json_decref(plan);
@@ -55,7 +65,7 @@ static int make_plan(struct cli *c, json_t **ret)
 /* ---- sign ---- */
 
 struct signing {
-	struct trust trust;
+	struct view_trust trust;
 	struct draft draft;
 	struct peer_id *revoked;
 	size_t revoked_count;
@@ -97,9 +107,10 @@ static bool keeps_membership(const struct signing *s)
 
 static int parse_plan(struct cli *c, const json_t *plan, struct signing *s)
 {
+	struct view_error error;
 	int code;
 
-	if (!trust_parse(json_object_get(plan, "trust"), &s->trust) ||
+	if (view_decode_trust(json_object_get(plan, "trust"), &s->trust, &error) || !s->trust.is_usable ||
 		!parse_revoked(json_object_get(plan, "revoked_admins"), s))
 		return out_fail(c, CLI_DATAERR, NULL, "this is not the output of admin rekey plan");
 	code = draft_from_plan(c, plan, &s->draft);
@@ -189,7 +200,7 @@ static int add_signatures(struct cli *c, struct signing *s, json_t *document)
 	return code;
 }
 
-static int check_nothing_is_pending(struct cli *c, const struct trust *t)
+static int check_nothing_is_pending(struct cli *c, const struct view_trust *t)
 {
 	if (system_keys_find(&t->keys, &t->current) + 1 == t->keys.count)
 		return 0;
@@ -236,13 +247,14 @@ static int add_revocations(struct cli *c, json_t *resets)
 }
 
 /* An earlier run may have been interrupted before its confirmation, or before it had added the revocations. */
-static int complete_earlier_run(struct cli *c, json_t *hash, json_t *resets)
+static int complete_earlier_run(struct cli *c, const char *hash, json_t *resets)
 {
 	json_t *result = NULL;
 	int code = resets ? add_revocations(c, resets) : 0;
 
 	if (!code)
-		code = rpc_call(c, "member.confirm", json_pack("{s:O}", "expect_hash", hash), CHANGE_PUBLISH_MS, &result);
+		code = rpc_call(
+			c, "member.confirm", json_pack("{s:s}", "expect_hash", hash), CHANGE_PUBLISH_MS, &result);
 	return code ? code : out_result(c, result, CLI_OK, print_unchanged);
 }
 
@@ -265,15 +277,16 @@ static int publish_signed(struct cli *c, const json_t *document)
 {
 	json_t *base = json_object_get(document, "base_hash"), *snapshot = json_object_get(document, "snapshot");
 	json_t *resets = json_object_get(document, "resets"), *current = NULL;
+	struct view_export exported = {0};
 	int code;
 
 	if (!json_is_string(base) || json_is_object(snapshot) != json_is_array(resets) || json_object_get(document, "draft"))
 		return out_fail(c, CLI_DATAERR, NULL, "this is not the output of admin rekey sign");
 	if (!snapshot)
-		return complete_earlier_run(c, base, NULL);
-	code = rpc_call(c, "member.export", NULL, 0, &current);
-	if (!code && json_equal(json_object_get(current, "snapshot"), snapshot))
-		code = complete_earlier_run(c, json_object_get(current, "hash"), resets);
+		return complete_earlier_run(c, json_string_value(base), NULL);
+	code = fetch_current(c, &current, &exported);
+	if (!code && json_equal(exported.snapshot, snapshot))
+		code = complete_earlier_run(c, exported.hash, resets);
 	else if (!code)
 		code = publish_snapshot(c, base, snapshot, resets);
 	json_decref(current);

@@ -33,9 +33,8 @@ struct revoke_command {
 	const struct key_pair *system;
 	struct revocation revocation;
 	struct snapshot current, standing;
-	json_t *history; /* the snapshots that this node has accepted, newest first */
-	json_t *revoked; /* the IDs of all revoked admins; NULL if p2posd runs an earlier release */
-	json_t *known;   /* the admin record; likewise */
+	json_t *history_reply;
+	struct view_history history;
 	struct peer_id *revoked_ids;
 	json_t *voided;  /* the snapshots that the revocation voids */
 	json_t *plan;    /* the result of member.plan for the standing snapshot */
@@ -75,47 +74,41 @@ static json_t *collect_admins(const struct revoke_command *v)
 	const json_t *l;
 	size_t i;
 
-	json_array_foreach(v->history, i, l) {
-		a = find_or_add_admin(admins, out_text(l, "issuer_peer_id"));
+	json_array_foreach (v->history.snapshots, i, l) {
+		a = find_or_add_admin(admins, view_get_history_entry(&v->history, i).issuer);
 		if (json_is_null(json_object_get(a, "last_issued_at")))
 			json_object_set(a, "last_issued_at", json_object_get(l, "issued_at"));
 		json_object_set_new(a, "lists", json_integer(json_integer_value(json_object_get(a, "lists")) + 1));
 	}
 	json_object_set_new(find_or_add_admin(admins, peer_id_text(&current->issuer, id)), "in_force", json_true());
-	json_array_foreach(v->known, i, a)
+	json_array_foreach (v->history.admins, i, a)
 		json_object_update(find_or_add_admin(admins, out_text(a, "peer_id")), a);
 	for (i = 0; reset_revoked_at(&current->reset, i, &peer); i++)
 		mark_revoked(find_or_add_admin(admins, peer_id_text(&peer, id)));
-	json_array_foreach(v->revoked, i, l)
-		if (json_is_string(l))
-			mark_revoked(find_or_add_admin(admins, json_string_value(l)));
+	json_array_foreach (v->history.revoked, i, l)
+		mark_revoked(find_or_add_admin(admins, json_string_value(l)));
 	return admins;
 }
 
 static int fetch_history(struct cli *c, struct revoke_command *v)
 {
+	struct view_error error;
 	json_t *r;
 	int code = rpc_call(c, "member.export", NULL, 0, &r);
 
 	if (!code)
 		code = history_parse(c, r, &v->current);
 	if (!code)
-		code = history_list_all(c, true, &r);
-	if (code)
-		return code;
-	v->known = json_incref(json_object_get(r, "admins"));
-	v->history = json_incref(json_object_get(r, "snapshots"));
-	v->revoked = json_incref(json_object_get(r, "revoked_admins"));
-	json_decref(r);
-	return 0;
+		code = history_list_all(c, true, &v->history_reply);
+	if (!code && view_decode_history(v->history_reply, &v->history, &error))
+		code = reply_fail(c, "member.history", &error);
+	return code;
 }
 
 static void release_history(struct revoke_command *v)
 {
 	snapshot_deinit(&v->current);
-	json_decref(v->history);
-	json_decref(v->revoked);
-	json_decref(v->known);
+	json_decref(v->history_reply);
 }
 
 static const char *describe_state(const char *name)
@@ -175,14 +168,16 @@ static int select_admin(struct cli *c, struct revoke_command *v)
 	return code;
 }
 
-static bool parse_entry(const json_t *info, struct revocation_entry *ret)
+static bool parse_entry(const struct view_history *history, size_t i, struct revocation_entry *ret)
 {
+	const struct view_history_entry entry = view_get_history_entry(history, i);
 	struct snapshot_stamp stamp;
 
-	if (peer_id_parse(bytes_str(out_text(info, "issuer_peer_id")), &ret->issuer) || !history_parse_stamp(info, &stamp))
+	if (peer_id_parse(bytes_str(entry.issuer), &ret->issuer) ||
+		!history_parse_stamp(json_array_get(history->snapshots, i), &stamp))
 		return false;
 	ret->issued_at = stamp.issued_at;
-	ret->is_revoked = json_is_true(json_object_get(info, "revoked"));
+	ret->is_revoked = entry.is_revoked;
 	memcpy(ret->hash, stamp.hash, SNAPSHOT_HASH_BYTES);
 	return true;
 }
@@ -192,12 +187,12 @@ static void parse_history(struct revoke_command *v)
 {
 	struct revocation *r = &v->revocation;
 
-	r->history = xcalloc(json_array_size(v->history) + 1, sizeof(*r->history));
-	while (r->history_count < json_array_size(v->history))
-		if (parse_entry(json_array_get(v->history, r->history_count), &r->history[r->history_count]))
+	r->history = xcalloc(json_array_size(v->history.snapshots) + 1, sizeof(*r->history));
+	while (r->history_count < json_array_size(v->history.snapshots))
+		if (parse_entry(&v->history, r->history_count, &r->history[r->history_count]))
 			r->history_count++;
 		else
-			json_array_remove(v->history, r->history_count);
+			json_array_remove(v->history.snapshots, r->history_count);
 }
 
 static void parse_revoked(struct revoke_command *v)
@@ -206,12 +201,11 @@ static void parse_revoked(struct revoke_command *v)
 	const json_t *id;
 	size_t i;
 
-	if (json_array_size(v->revoked) == 0) /* also on a node without system_pubkey, which keeps no set */
+	if (json_array_size(v->history.revoked) == 0) /* also on a node without system_pubkey, which keeps no set */
 		return;
-	r->revoked = v->revoked_ids = xcalloc(json_array_size(v->revoked), sizeof(*v->revoked_ids));
-	json_array_foreach(v->revoked, i, id)
-		if (json_is_string(id) &&
-			!peer_id_parse(bytes_str(json_string_value(id)), &v->revoked_ids[r->revoked_count]))
+	r->revoked = v->revoked_ids = xcalloc(json_array_size(v->history.revoked), sizeof(*v->revoked_ids));
+	json_array_foreach (v->history.revoked, i, id)
+		if (!peer_id_parse(bytes_str(json_string_value(id)), &v->revoked_ids[r->revoked_count]))
 			r->revoked_count++;
 }
 
@@ -221,7 +215,7 @@ static json_t *list_voided(const struct revoke_command *v)
 
 	for (size_t i = 0; i < v->revocation.history_count; i++)
 		if (v->revocation.history[i].is_voided)
-			json_array_append(voided, json_array_get(v->history, i));
+			json_array_append(voided, json_array_get(v->history.snapshots, i));
 	return voided;
 }
 
@@ -335,7 +329,7 @@ static int report_key_revoked(struct cli *c, const struct revoke_command *v)
 	return out_result(c,
 		json_pack("{s:b,s:b,s:b,s:s,s:O,s:[],s:[],s:[]}", "changed", v->is_key_new, "applied", 1, "confirmed", 0,
 			"unconfirmed_because", "the voters have not agreed which snapshot stays valid", "snapshot",
-			json_array_get(v->history, v->revocation.standing), "pushed", "failed", "warnings"),
+			json_array_get(v->history.snapshots, v->revocation.standing), "pushed", "failed", "warnings"),
 		CLI_OK, print_key_revoked);
 }
 
@@ -384,7 +378,7 @@ static int revoke_admin(struct cli *c, struct revoke_command *v)
 	if (verdict == REVOCATION_LEAVES_NO_SNAPSHOT)
 		return fail_without_snapshot(c, "that this node has");
 	v->voided = list_voided(v);
-	hash = out_text(json_array_get(v->history, v->revocation.standing), "hash");
+	hash = view_get_history_entry(&v->history, v->revocation.standing).hash;
 	code = history_fetch(c, hash, &v->standing);
 	if (code)
 		return code;
@@ -446,13 +440,10 @@ static int attempt_revocation(struct cli *c, const struct key_pair *system, wall
 {
 	struct revoke_command v = {.system = system,
 		.revocation = {.current = &v.current, .keeps_current = !cli_given(c, "since"), .since = since}};
-	char reason[32];
-	json_t *r = NULL;
 	int code;
 
 	/* Fetch newer snapshots first, so that the plan shows them. A failure leaves the local ones. */
-	(void)rpc_try(c, "member.sync", NULL, 0, &r, reason);
-	json_decref(r);
+	json_decref(reply_try(c, "member.sync", NULL));
 	code = fetch_history(c, &v);
 	if (!code)
 		code = check_up_to_date(c, &v);

@@ -30,7 +30,7 @@ static void print_keys(struct cli *c, json_t *r)
 
 static int add_key(struct cli *c, struct trust *t, const struct key_public *key)
 {
-	if (system_keys_add(&t->keys, key) == 0)
+	if (system_keys_add(&t->view.keys, key) == 0)
 		return 0;
 	return out_fail_error(c, RPC_ERR_CONFIG_INVALID, TRUST_HINT_LIST, NULL,
 		"nothing was changed: a node trusts at most %d system keys, so remove one first", SYSTEM_KEYS_MAX);
@@ -38,19 +38,20 @@ static int add_key(struct cli *c, struct trust *t, const struct key_public *key)
 
 static int remove_key(struct cli *c, struct trust *t, const struct key_public *key)
 {
-	const size_t index = system_keys_find(&t->keys, key), current = system_keys_find(&t->keys, &t->current);
+	const size_t index = system_keys_find(&t->view.keys, key),
+		     current = system_keys_find(&t->view.keys, &t->view.current);
 
 	/* With one key left, the removal has been done before. Otherwise a mistyped key must not look like a success. */
-	if (index == t->keys.count && t->keys.count > 1)
+	if (index == t->view.keys.count && t->view.keys.count > 1)
 		return out_fail_error(c, RPC_ERR_NOT_FOUND, TRUST_HINT_LIST, NULL,
-			"nothing was changed: this is none of the node's %zu system keys", t->keys.count);
-	if (index == current && (t->has_snapshot || t->keys.count == 1))
+			"nothing was changed: this is none of the node's %zu system keys", t->view.keys.count);
+	if (index == current && (t->has_snapshot || t->view.keys.count == 1))
 		return out_fail_error(c, RPC_ERR_CONFIG_INVALID, HINT_REKEY, NULL,
 			"nothing was changed: this is the node's current system key");
-	if (index < current && t->has_old_revocations)
+	if (index < current && t->view.has_old_revocations)
 		return out_fail_error(c, RPC_ERR_CONFIG_INVALID, HINT_REKEY, NULL,
 			"nothing was changed: this node has revocations that are not signed with the new system key");
-	system_keys_remove(&t->keys, key);
+	system_keys_remove(&t->view.keys, key);
 	return 0;
 }
 
@@ -81,11 +82,11 @@ static int edit_keys(struct cli *c, int (*edit)(struct cli *, struct trust *, co
 	if (code)
 		return code;
 	json_decref(t.report);
-	count = t.keys.count;
+	count = t.view.keys.count;
 	code = edit(c, &t, &key);
-	if (!code && t.keys.count != count)
-		code = config_set_silently(c, "system_pubkey", system_keys_text(&t.keys, text));
-	return code ? code : show_keys(c, json_boolean(t.keys.count != count));
+	if (!code && t.view.keys.count != count)
+		code = config_set_silently(c, "system_pubkey", system_keys_text(&t.view.keys, text));
+	return code ? code : show_keys(c, json_boolean(t.view.keys.count != count));
 }
 
 int cmd_admin_trust(struct cli *c)

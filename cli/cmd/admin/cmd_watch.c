@@ -40,15 +40,15 @@ struct watch {
 
 /* ---- choosing a batch ---- */
 
-static const json_t *find_peer(const json_t *list, const json_t *id)
+static bool is_online(const json_t *requests, const char *id)
 {
-	const json_t *entry;
-	size_t i;
+	for (size_t i = 0; i < json_array_size(requests); i++) {
+		const struct view_request request = view_get_request(requests, i);
 
-	json_array_foreach (list, i, entry)
-		if (json_equal(json_object_get(entry, "peer_id"), id))
-			return entry;
-	return NULL;
+		if (view_is_same(request.peer_id, id))
+			return request.is_online;
+	}
+	return false;
 }
 
 static size_t count_addable(const struct view_status *status)
@@ -59,7 +59,7 @@ static size_t count_addable(const struct view_status *status)
 }
 
 /* A server that has died since its request would only raise the quorum. */
-static json_t *choose_joiners(const struct invite_view *invite, const json_t *requests, size_t max)
+static json_t *choose_joiners(const struct view_invite *invite, const json_t *requests, size_t max)
 {
 	json_t *ids = json_array(), *id;
 	size_t i;
@@ -67,7 +67,7 @@ static json_t *choose_joiners(const struct invite_view *invite, const json_t *re
 	if (invite_has_too_many(invite))
 		return ids;
 	json_array_foreach (invite->pending, i, id)
-		if (json_array_size(ids) < max && json_is_true(json_object_get(find_peer(requests, id), "online")))
+		if (json_array_size(ids) < max && is_online(requests, json_string_value(id)))
 			json_array_append(ids, id);
 	return ids;
 }
@@ -75,9 +75,9 @@ static json_t *choose_joiners(const struct invite_view *invite, const json_t *re
 /* This node is left to another admin, because it could not confirm its own removal. So is a server that was admitted as
  * non-voting and has been promoted since, because an approver key could not remove it. */
 static json_t *choose_leavers(
-	const struct invite_view *invite, const json_t *requests, const struct view_members *members)
+	const struct view_invite *invite, const json_t *requests, const struct view_members *members)
 {
-	json_t *ids = json_array(), *entry;
+	json_t *ids = json_array();
 	size_t i, voters = 0, online = 0, removable;
 
 	for (i = 0; i < members->count; i++) {
@@ -85,20 +85,20 @@ static json_t *choose_leavers(
 		online += !members->at[i].is_non_voting && members->at[i].is_online;
 	}
 	removable = lease_change_count_removable(voters, online);
-	json_array_foreach (requests, i, entry) {
-		json_t *id = json_object_get(entry, "peer_id");
-		const struct view_member *member = view_find_member(members, json_string_value(id));
+	for (i = 0; i < json_array_size(requests); i++) {
+		const struct view_request request = view_get_request(requests, i);
+		const struct view_member *member = view_find_member(members, request.peer_id);
 
-		if (strcmp(out_text(entry, "invite_id"), invite->id) != 0)
+		if (!view_is_same(request.invite_id, invite->id))
 			continue;
 		if (!member || member->is_self)
 			continue;
 		if (invite->is_non_voting && !member->is_non_voting)
 			continue;
 		if (member->is_offline || member->is_non_voting) {
-			json_array_append(ids, id);
+			json_array_append_new(ids, json_string(request.peer_id));
 		} else if (member->is_online && removable > 0) {
-			json_array_append(ids, id);
+			json_array_append_new(ids, json_string(request.peer_id));
 			removable--;
 		}
 	}
@@ -106,24 +106,28 @@ static json_t *choose_leavers(
 }
 
 /* Returns the parameters of member.plan. They are empty if there is nothing to do. */
-static int choose_batch_of(struct cli *c, const struct invite_view *invite, json_t **ret)
+static int choose_batch_of(struct cli *c, const struct view_invite *invite, json_t **ret)
 {
 	struct view_members members = {0};
 	struct view_status status = {0};
-	json_t *requests = NULL, *joiners, *leavers;
-	int code = rpc_call(c, "member.pending", NULL, 0, &requests);
+	struct view_requests requests = {0};
+	struct view_error error;
+	json_t *reply = NULL, *joiners, *leavers;
+	int code = rpc_call(c, "member.pending", NULL, 0, &reply);
 
-	if (!code && json_array_size(json_object_get(requests, "leaving")) > 0)
+	if (!code && view_decode_requests(reply, &requests, &error))
+		code = reply_fail(c, "member.pending", &error);
+	if (!code && json_array_size(requests.leaving) > 0)
 		code = reply_fetch_members(c, &members);
 	if (!code && !invite->is_non_voting && json_array_size(invite->pending) > 0)
 		code = reply_fetch_status(c, &status);
 	if (code) {
-		json_decref(requests);
+		json_decref(reply);
 		view_members_deinit(&members);
 		return code;
 	}
-	joiners = choose_joiners(invite, json_object_get(requests, "pending"), count_addable(&status));
-	leavers = choose_leavers(invite, json_object_get(requests, "leaving"), &members);
+	joiners = choose_joiners(invite, requests.joining, count_addable(&status));
+	leavers = choose_leavers(invite, requests.leaving, &members);
 	*ret = json_object();
 	if (json_array_size(joiners) > 0)
 		json_object_set(*ret, change_name_add_param(invite->is_non_voting), joiners);
@@ -131,7 +135,7 @@ static int choose_batch_of(struct cli *c, const struct invite_view *invite, json
 		json_object_set(*ret, "remove", leavers);
 	json_decref(joiners);
 	json_decref(leavers);
-	json_decref(requests);
+	json_decref(reply);
 	view_members_deinit(&members);
 	view_status_deinit(&status);
 	return 0;
@@ -139,7 +143,7 @@ static int choose_batch_of(struct cli *c, const struct invite_view *invite, json
 
 static int choose_batch(struct cli *c, json_t **ret)
 {
-	struct invite_view invite;
+	struct view_invite invite;
 	int code = invite_fetch(c, &invite);
 
 	if (!code)
@@ -191,7 +195,7 @@ static int apply(struct watch *w, int (*choose_params)(struct cli *c, json_t **r
 }
 
 /* Reports what keeps servers from being admitted. That ends the command only if it waits for a count. */
-static int check_invitation(struct watch *w, const struct invite_view *invite)
+static int check_invitation(struct watch *w, const struct view_invite *invite)
 {
 	size_t possible = invite->members + (invite->is_open ? invite->uses_left : json_array_size(invite->pending));
 	bool was_reported = w->has_too_many;
@@ -214,7 +218,7 @@ static int check_invitation(struct watch *w, const struct invite_view *invite)
 /* The count holds only if the snapshot in which it was seen is the confirmed one. */
 static int finish(struct watch *w)
 {
-	struct invite_view invite = {0};
+	struct view_invite invite = {0};
 	int code = apply(w, choose_nothing);
 
 	if (!code)
@@ -236,7 +240,7 @@ static int let_voters_settle(struct cli *c)
 	return code;
 }
 
-static int serve_requests(struct watch *w, const struct invite_view *invite)
+static int serve_requests(struct watch *w, const struct view_invite *invite)
 {
 	json_t *batch = NULL;
 	int code = check_invitation(w, invite);
@@ -256,7 +260,7 @@ static int serve_requests(struct watch *w, const struct invite_view *invite)
 
 static int run_round(struct watch *w)
 {
-	struct invite_view invite;
+	struct view_invite invite;
 	int code = invite_fetch(w->c, &invite);
 
 	if (code)
@@ -422,7 +426,7 @@ static int run_checked_round(struct watch *w)
 
 static int check_daemon(struct cli *c, bool *ret_adds_voters)
 {
-	struct invite_view invite;
+	struct view_invite invite;
 	int code = invite_fetch(c, &invite);
 
 	if (!code && !invite.knows_members)

@@ -6,26 +6,16 @@
 #include <jansson.h>
 
 #include "cli/cli.h"
-
-struct invite_view {
-	json_t *reply; /* of invite.list; owns the following pointers */
-	const char *id, *state;
-	json_t *pending; /* peer IDs */
-	size_t uses_left, members;
-	bool is_non_voting; /* by the invitation, or by --non-voting */
-	bool is_open;       /* it accepts new requests */
-	bool is_syncing;    /* the node is catching up with the other members, and withholds the requests */
-	bool knows_members; /* false if the daemon is too old to count `members` */
-};
+#include "proto/view/membership.h"
 
 /* Fetches the invitation that --invite names, perhaps by a prefix. Returns 0 or the exit code. `ret` needs
- * invite_view_deinit() in either case. */
-int invite_fetch(struct cli *c, struct invite_view *ret);
-void invite_view_deinit(struct invite_view *v);
+ * invite_view_deinit() in either case. --non-voting overrides its role. */
+int invite_fetch(struct cli *c, struct view_invite *ret);
+void invite_view_deinit(struct view_invite *v);
 
 /* With more requests than uses, the join string may have been stolen, and the operator must approve them by ID. */
-bool invite_has_too_many(const struct invite_view *v);
-int invite_fail_too_many(struct cli *c, const struct invite_view *v);
+bool invite_has_too_many(const struct view_invite *v);
+int invite_fail_too_many(struct cli *c, const struct view_invite *v);
 
 /* Returns 0 and the parameters of member.plan that approve the requests, or the exit code. */
 int invite_choose_requests(struct cli *c, json_t **ret_params);

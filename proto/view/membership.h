@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* membership.h: the replies on which an admin's signature depends.
+ * README.md has the rules of all decoders. These structs borrow from the reply. */
+#ifndef P2POS_VIEW_MEMBERSHIP_H
+#define P2POS_VIEW_MEMBERSHIP_H
+
+#include "proto/trust/system_keys.h"
+#include "proto/view/reader.h"
+
+/* The field `trust` of node.status. */
+struct view_trust {
+	struct system_keys keys; /* those of this node */
+	struct key_public current;
+	bool is_usable; /* all keys are valid, and one is the current one */
+	bool has_old_revocations;
+};
+
+int view_decode_trust(const json_t *report, struct view_trust *ret, struct view_error *ret_error);
+
+/* The reply to member.export. */
+struct view_export {
+	const json_t *snapshot;
+	const char *hash;
+};
+
+int view_decode_export(const json_t *reply, struct view_export *ret, struct view_error *ret_error);
+
+/* The reply to member.history. */
+struct view_history {
+	json_t *snapshots;        /* newest first */
+	json_t *revoked, *admins; /* peer IDs, and the admin record; NULL in an earlier release */
+};
+
+struct view_history_entry {
+	const char *issuer, *hash;
+	bool is_revoked;
+};
+
+int view_decode_history(const json_t *reply, struct view_history *ret, struct view_error *ret_error);
+struct view_history_entry view_get_history_entry(const struct view_history *h, size_t i);
+
+/* From the reply to invite.list: the last invitation whose ID starts with `prefix`. */
+struct view_invite {
+	json_t *json; /* the reply */
+	size_t match_count;
+	const char *id, *state;
+	json_t *pending; /* peer IDs */
+	size_t uses_left, members;
+	bool is_non_voting;
+	bool is_open;       /* it accepts new requests */
+	bool is_syncing;    /* the node is catching up with the other members, and withholds the requests */
+	bool knows_members; /* false if the daemon is too old to count `members` */
+};
+
+int view_decode_invite(json_t *reply, const char *prefix, struct view_invite *ret, struct view_error *ret_error);
+
+/* The reply to member.pending. */
+struct view_requests {
+	const json_t *joining, *leaving;
+};
+
+struct view_request {
+	const char *peer_id;
+	const char *invite_id; /* of a member that is leaving; may be NULL */
+	bool is_online;        /* of a node that is joining */
+};
+
+int view_decode_requests(const json_t *reply, struct view_requests *ret, struct view_error *ret_error);
+/* `list` is one of the two decoded arrays. */
+struct view_request view_get_request(const json_t *list, size_t i);
+
+#endif
