@@ -71,16 +71,20 @@ static int send_request(struct rollout *r, struct server *s, json_t *take_reques
 {
 	struct buf body = BUF_INIT;
 	json_t *params, *result = NULL;
+	struct view_sent sent = {0};
+	struct view_error error;
 	int code;
 
 	(void)jsontext_put(&body, take_request); /* the buffer is unlimited */
 	params = json_pack("{s:[s], s:s, s:s, s:i, s:b}", "to", s->member->peer_id, "topic", REBOOT_TOPIC, "body",
 		buf_cstr(&body), "life_s", life_s, "receipt", 1);
 	code = msg_send_signed(r->c, params, &r->admin, &result);
+	if (!code && view_decode_sent(result, &sent, &error))
+		code = reply_fail(r->c, "msg.submit", &error);
 	json_decref(s->sent);
-	s->sent = json_incref(json_array_get(json_object_get(result, "messages"), 0));
+	s->sent = json_incref(json_array_get(sent.messages, 0));
 	if (!code && !s->sent)
-		fail_server(r, s, out_text(json_array_get(json_object_get(result, "failed"), 0), "reason"));
+		fail_server(r, s, out_text(json_array_get(sent.failed, 0), "reason"));
 	json_decref(result);
 	json_decref(params);
 	json_decref(take_request);
@@ -96,36 +100,33 @@ static void withdraw_request(struct cli *c, const struct server *s)
 
 static json_t *fetch_reply(struct cli *c, const char *id)
 {
-	json_t *reply = NULL, *read = NULL;
+	json_t *reply = NULL;
 	struct buf body = BUF_INIT;
-	char reason[32];
 
 	if (msg_fetch_body(c, id, &body))
 		reply = json_loads(buf_cstr(&body), 0, NULL);
 	if (reply)
-		(void)rpc_try(c, "msg.read", json_pack("{s:[s]}", "ids", id), 0, &read, reason);
-	json_decref(read);
+		json_decref(reply_try(c, "msg.read", json_pack("{s:[s]}", "ids", id)));
 	buf_deinit(&body);
 	return reply;
 }
 
 /* Returns a reply in place of the handler's if that will never come, and otherwise NULL. */
-static json_t *describe_lost_request(const json_t *message)
+static json_t *describe_lost_request(const struct view_message *message)
 {
-	const char *state = out_text(json_object_get(message, "command"), "state");
-	const enum command_state parsed = command_parse_state(bytes_str(state));
+	const char *state = command_state_name(message->command);
 
-	if (strcmp(out_text(message, "state"), "dead") == 0)
-		state = out_text(message, "reason");
-	else if (parsed == COMMAND_DONE || !command_is_final(parsed))
+	if (view_is_same(message->state, "dead"))
+		state = message->reason ? message->reason : message->state;
+	else if (message->command == COMMAND_DONE || !command_is_final(message->command))
 		return NULL;
-	return json_pack("{s:o}", "reason", json_sprintf("message %s has ended as %s", out_text(message, "id"), state));
+	return json_pack("{s:o}", "reason", json_sprintf("message %s has ended as %s", message->id, state));
 }
 
 /* The report of a failed request contains the handler's reply. It can arrive after the state. */
-static json_t *fetch_failure(struct cli *c, const json_t *message)
+static json_t *fetch_failure(struct cli *c, const struct view_message *message)
 {
-	json_t *result = msg_fetch_result(c, message), *reply = NULL;
+	json_t *result = msg_fetch_result(c, message->json), *reply = NULL;
 
 	if (msg_has_outcome(result, "failed")) {
 		reply = json_loads(out_text(result, json_object_get(result, "stdout") ? "stdout" : "answer"), 0, NULL);
@@ -139,16 +140,18 @@ static json_t *fetch_failure(struct cli *c, const json_t *message)
 /* It reads the history instead of events, because this node may be the one that reboots. */
 static json_t *find_reply(struct cli *c, const struct server *s)
 {
-	json_t *events = msg_list_missed_events(c, s->sent), *reply = NULL, *e;
-	size_t i;
+	json_t *events = msg_list_missed_events(c, s->sent), *reply = NULL;
+	struct view_message request, later;
+	struct view_error error;
+	const bool is_known = view_decode_message(json_array_get(events, 0), &request, &error) == 0;
 
-	json_array_foreach (events, i, e)
-		if (!reply && strcmp(out_text(e, "in_reply_to"), out_text(s->sent, "id")) == 0)
-			reply = fetch_reply(c, out_text(e, "id"));
-	if (!reply && msg_get_command_state(json_array_get(events, 0)) == COMMAND_FAILED)
-		reply = fetch_failure(c, json_array_get(events, 0));
-	else if (!reply)
-		reply = describe_lost_request(json_array_get(events, 0));
+	for (size_t i = 1; is_known && !reply && i < json_array_size(events); i++)
+		if (view_decode_message(json_array_get(events, i), &later, &error) == 0 &&
+			view_is_same(later.in_reply_to, request.id))
+			reply = fetch_reply(c, later.id);
+	if (is_known && !reply)
+		reply = request.command == COMMAND_FAILED ? fetch_failure(c, &request)
+							  : describe_lost_request(&request);
 	json_decref(events);
 	return reply;
 }

@@ -7,6 +7,7 @@
 #include "cli/cmd.h"
 #include "cli/cmd/messages/msg.h"
 #include "cli/messages/file_upload.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/escape.h"
 #include "cli/ui/out.h"
@@ -27,6 +28,7 @@ struct transfer {
 	uint64_t size;
 	char root[FILE_HASH_TEXT_SIZE];
 	json_t *result;  /* of file.send; each message gets a `state`, a `reason`, `bytes`, `file` and `stored_as` */
+	struct view_sent sent; /* borrows from `result` */
 	size_t outstanding; /* recipients without a final state */
 	struct progress progress;
 };
@@ -84,8 +86,8 @@ static json_t *find_outstanding(const struct transfer *s, const char *key, const
 	json_t *m;
 	size_t i;
 
-	json_array_foreach(json_object_get(s->result, "messages"), i, m)
-		if (strcmp(out_text(m, key), value) == 0)
+	json_array_foreach (s->sent.messages, i, m)
+		if (view_is_same(out_text(m, key), value))
 			return is_outstanding(m) ? m : NULL;
 	return NULL;
 }
@@ -118,25 +120,31 @@ static void handle_stored_name(struct transfer *s, const json_t *e)
 	buf_deinit(&body);
 }
 
-static void handle_event(struct transfer *s, const json_t *e)
+static void handle_event(struct transfer *s, const json_t *event)
 {
-	const char *type = out_text(e, "type");
-	bool is_reply = strcmp(type, "msg.received") == 0, is_progress = strcmp(type, "file.progress") == 0;
-	json_t *m = is_progress ? find_outstanding(s, "peer_id", out_text(e, "peer_id"))
-				: find_outstanding(s, "id", out_text(e, is_reply ? "in_reply_to" : "id"));
+	struct view_delivery_event e;
+	struct view_error error;
+	bool is_reply, is_progress;
+	json_t *m;
 
-	if (is_reply && strcmp(out_text(e, "topic"), FILE_STORED_TOPIC) == 0)
-		handle_stored_name(s, e);
+	if (view_decode_delivery_event(event, &e, &error))
+		return;
+	is_reply = view_is_same(e.type, "msg.received");
+	is_progress = view_is_same(e.type, "file.progress");
+	m = is_progress ? find_outstanding(s, "peer_id", e.peer_id)
+			: find_outstanding(s, "id", is_reply ? e.in_reply_to : e.id);
+	if (is_reply && view_is_same(e.topic, FILE_STORED_TOPIC))
+		handle_stored_name(s, event);
 	if (!m)
 		return;
 	if (is_reply)
-		handle_refusal(s, m, out_text(e, "id"));
-	else if (is_progress && strcmp(out_text(e, "root"), s->root) == 0)
-		json_object_set(m, "bytes", json_object_get(e, "there"));
-	else if (strcmp(type, "msg.read") == 0)
+		handle_refusal(s, m, e.id);
+	else if (is_progress && strcmp(out_text(event, "root"), s->root) == 0)
+		json_object_set(m, "bytes", json_object_get(event, "there"));
+	else if (view_is_same(e.type, "msg.read"))
 		finish_recipient(s, m, "read", NULL);
-	else if (strcmp(type, "msg.dead") == 0)
-		finish_recipient(s, m, "dead", out_text(e, "reason"));
+	else if (view_is_same(e.type, "msg.dead"))
+		finish_recipient(s, m, "dead", e.reason);
 }
 
 static void finish_unreachable(struct transfer *s, json_t *m, const json_t *queue)
@@ -182,7 +190,7 @@ static void draw_progress(struct transfer *s)
 
 	if (s->outstanding == 0 || !progress_is_due(&s->progress))
 		return;
-	json_array_foreach(json_object_get(s->result, "messages"), i, m)
+	json_array_foreach (s->sent.messages, i, m)
 		if (is_outstanding(m))
 			progress_add_row(&s->progress, out_first(s->c, m, "peer_id", who), (uint64_t)out_number(m, "bytes"), s->size);
 	progress_draw(&s->progress);
@@ -195,7 +203,7 @@ static void note_unstarted_contacts(struct transfer *s)
 	json_t *m, *r;
 	size_t i;
 
-	json_array_foreach(json_object_get(s->result, "messages"), i, m) {
+	json_array_foreach (s->sent.messages, i, m) {
 		if (!is_outstanding(m) || out_number(m, "bytes") > 0)
 			continue;
 		if (rpc_try(s->c, "contact.show", json_pack("{s:s}", "contact", out_text(m, "peer_id")), 0, &r, reason))
@@ -213,11 +221,11 @@ static int wait_for_recipients(struct transfer *s)
 	int64_t recheck_at = 0, note_at = cli_clock_ms() + UNSTARTED_MS, wake_at;
 	json_t *e, *m;
 	int code = 0;
-	bool all_ok = json_array_size(json_object_get(s->result, "failed")) == 0;
+	bool all_ok = json_array_size(s->sent.failed) == 0;
 	size_t i;
 
 	progress_begin(&s->progress, s->c);
-	s->outstanding = json_array_size(json_object_get(s->result, "messages"));
+	s->outstanding = json_array_size(s->sent.messages);
 	for (int64_t now = cli_clock_ms(); s->outstanding > 0 && now < until; now = cli_clock_ms()) {
 		if (now >= recheck_at) {
 			recheck_at = finish_offline_recipients(s, true);
@@ -244,7 +252,7 @@ static int wait_for_recipients(struct transfer *s)
 		return code;
 	if (s->outstanding > 0 && recheck_at != INT64_MAX)
 		(void)finish_offline_recipients(s, false);
-	json_array_foreach(json_object_get(s->result, "messages"), i, m) {
+	json_array_foreach (s->sent.messages, i, m) {
 		if (is_outstanding(m))
 			finish_recipient(s, m, "delivered",
 				out_number(m, "bytes") > 0
@@ -337,6 +345,7 @@ static int create_download_code(struct cli *c, int64_t life_ms)
 static int offer_path(struct transfer *s, const char *path, int64_t life_ms)
 {
 	struct file_offer offer;
+	struct view_error error;
 	json_t *params, *m;
 	size_t i;
 	int code = file_upload(s->c, path, cli_value(s->c, "name"), &offer, &params);
@@ -350,9 +359,13 @@ static int offer_path(struct transfer *s, const char *path, int64_t life_ms)
 	json_object_set_new(params, "to", list_receivers(s->c));
 	json_object_set_new(params, "life_s", json_integer((json_int_t)(life_ms / 1000)));
 	code = rpc_call(s->c, "file.send", params, FILE_UPLOAD_KEEP_MS, &s->result);
-	json_array_foreach(json_object_get(s->result, "messages"), i, m)
+	if (!code && view_decode_sent(s->result, &s->sent, &error)) {
+		json_decref(s->result);
+		return reply_fail(s->c, "file.send", &error);
+	}
+	json_array_foreach (s->sent.messages, i, m)
 		json_object_update_new(m, json_pack("{s:s, s:n}", "file", s->name, "stored_as"));
-	json_array_foreach(json_object_get(s->result, "failed"), i, m)
+	json_array_foreach (s->sent.failed, i, m)
 		json_object_set_new(m, "file", json_string(s->name));
 	return code;
 }
@@ -371,12 +384,12 @@ static int send_paths(struct cli *c, int64_t life_ms)
 		if (code)
 			break;
 		code = waits                                                  ? wait_for_recipients(&s)
-		       : json_array_size(json_object_get(s.result, "failed")) ? CLI_FAILED
+		       : json_array_size(s.sent.failed) ? CLI_FAILED
 									      : CLI_OK;
 		has_failed |= code == CLI_FAILED;
 		code = code == CLI_FAILED ? CLI_OK : code;
-		json_array_extend(json_object_get(all, "messages"), json_object_get(s.result, "messages"));
-		json_array_extend(json_object_get(all, "failed"), json_object_get(s.result, "failed"));
+		json_array_extend(json_object_get(all, "messages"), s.sent.messages);
+		json_array_extend(json_object_get(all, "failed"), s.sent.failed);
 		json_decref(s.result);
 	}
 	if (!code)

@@ -6,6 +6,7 @@
 
 #include "cli/cmd.h"
 #include "cli/cmd/messages/msg.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/escape.h"
 #include "cli/ui/out.h"
@@ -33,17 +34,25 @@ bool msg_decode(const json_t *m, const char *key, struct buf *out)
 	return json_string_length(encoded) && text_unbase64(out, bytes_str(json_string_value(encoded))) == 0;
 }
 
+json_t *msg_fetch(struct cli *c, const char *id, struct view_message *ret)
+{
+	json_t *reply = reply_try(c, "msg.get", json_pack("{s:s*}", "id", id));
+	struct view_error error;
+
+	if (view_decode_message(json_object_get(reply, "message"), ret, &error) == 0)
+		return reply;
+	json_decref(reply);
+	return NULL;
+}
+
 bool msg_fetch_body(struct cli *c, const char *id, struct buf *out)
 {
-	char reason[32];
-	json_t *r;
-	int err;
+	struct view_message message;
+	json_t *reply = msg_fetch(c, id, &message);
+	const bool has_body = reply && msg_body(message.json, out) == 0;
 
-	if (rpc_try(c, "msg.get", json_pack("{s:s}", "id", id), 0, &r, reason))
-		return false;
-	err = msg_body(json_object_get(r, "message"), out);
-	json_decref(r);
-	return err == 0;
+	json_decref(reply);
+	return has_body;
 }
 
 /* Returns the first line of a message, escaped and truncated for a table. */

@@ -9,6 +9,7 @@
 #include "cli/cmd/messages/msg.h"
 #include "cli/local/secret.h"
 #include "cli/messages/file_upload.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/err.h"
@@ -29,6 +30,7 @@ struct delivery {
 	enum goal goal;
 	json_t *result; /* of msg.send; each message gets a `state`, a `reason` and perhaps an `answer`, an `outcome`,
 			 * an `exit_code`, a count of `attempts`, a `command`, `stdout` and `stderr` */
+	struct view_sent sent; /* borrows from `result` */
 	size_t outstanding; /* messages that are still waited for */
 };
 
@@ -141,12 +143,9 @@ static struct message build_message(const json_t *params, struct buf *body)
 /* Returns the recent file transfers if the message may be the name of a file, and otherwise NULL. */
 static json_t *list_files_for(struct cli *c, const struct message *m)
 {
-	char reason[32];
-	json_t *r;
-
 	if (!m->topic.len || m->type.len || !file_name_is_safe(text_trim(m->body)))
 		return NULL;
-	return rpc_try(c, "file.list", NULL, 0, &r, reason) == 0 ? r : NULL;
+	return reply_try(c, "file.list", NULL);
 }
 
 /* If the message names a file that was sent to `peer`, its type gets the hash of the last such file. The recipient
@@ -244,23 +243,10 @@ static json_t *find_message(struct delivery *s, const char *id)
 	json_t *m;
 	size_t i;
 
-	json_array_foreach(json_object_get(s->result, "messages"), i, m)
-		if (strcmp(out_text(m, "id"), id) == 0)
+	json_array_foreach (s->sent.messages, i, m)
+		if (view_is_same(out_text(m, "id"), id))
 			return m;
 	return NULL;
-}
-
-static bool is_finished(const struct delivery *s, const json_t *m);
-
-/* Prints one recipient's result at once, while others may still be outstanding. */
-static void finish_recipient(struct delivery *s, json_t *m)
-{
-	s->outstanding--;
-	if (is_finished(s, m))
-		(void)json_object_del(m, "unhandled");
-	if (s->c->json || s->c->quiet || s->c->field)
-		return;
-	msg_print_answer(s->c, m);
 }
 
 static bool is_delivered(const json_t *m)
@@ -288,6 +274,17 @@ static bool is_finished(const struct delivery *s, const json_t *m)
 				      : is_delivered(m);
 }
 
+/* Prints one recipient's result at once, while others may still be outstanding. */
+static void finish_recipient(struct delivery *s, json_t *m)
+{
+	s->outstanding--;
+	if (is_finished(s, m))
+		(void)json_object_del(m, "unhandled");
+	if (s->c->json || s->c->quiet || s->c->field)
+		return;
+	msg_print_answer(s->c, m);
+}
+
 static void forget_failed_attempt(json_t *m)
 {
 	static const char *const keys[] = {"outcome", "exit_code", "attempts", "answer", "stdout", "stderr"};
@@ -299,47 +296,46 @@ static void forget_failed_attempt(json_t *m)
 static void handle_reply(struct delivery *s, json_t *m, const char *id)
 {
 	struct buf body = BUF_INIT;
-	char reason[32];
-	json_t *r = NULL, *read = NULL;
+	struct view_message reply;
+	json_t *r = msg_fetch(s->c, id, &reply);
 
-	if (rpc_try(s->c, "msg.get", json_pack("{s:s}", "id", id), 0, &r, reason))
+	if (!r)
 		return;
 	forget_failed_attempt(m);
-	if (strcmp(out_text(json_object_get(r, "message"), "type"), OUTCOME_REPLY_TYPE) == 0)
+	if (view_is_same(reply.type, OUTCOME_REPLY_TYPE))
 		json_object_update_new(m, json_pack("{s:s, s:i}", "outcome", "ok", "exit_code", 0));
-	if (msg_body(json_object_get(r, "message"), &body) == 0)
+	if (msg_body(reply.json, &body) == 0)
 		json_object_set_new(m, "answer", msg_output_to_json(buf_bytes(&body)));
 	else
 		json_object_set_new(m, "answer", json_string("(no text)"));
-	msg_copy_outputs(m, json_object_get(r, "message"));
+	msg_copy_outputs(m, reply.json);
 	if (msg_has_outcome(m, "ok"))
 		msg_copy_command(s->c, m);
 	json_object_set_new(m, "answer_id", json_string(id));
 	/* The reply is part of this command's result, so it counts as read. */
-	if (rpc_try(s->c, "msg.read", json_pack("{s:[s]}", "ids", id), 0, &read, reason) == 0)
-		json_decref(read);
+	json_decref(reply_try(s->c, "msg.read", json_pack("{s:[s]}", "ids", id)));
 	json_decref(r);
 	buf_deinit(&body);
 }
 
-static void handle_report(struct delivery *s, const json_t *e)
+static void handle_report(struct delivery *s, const char *report_id)
 {
 	char id[MESSAGE_ID_TEXT_SIZE];
 	struct buf body = BUF_INIT;
 	struct outcome o = {0};
-	json_t *m = NULL, *r = NULL;
-	char reason[32];
+	struct view_message reply;
+	json_t *m = NULL, *r = msg_fetch(s->c, report_id, &reply);
 
-	if (rpc_try(s->c, "msg.get", json_pack("{s:s}", "id", out_text(e, "id")), 0, &r, reason))
+	if (!r)
 		return;
-	if (msg_body(json_object_get(r, "message"), &body) == 0 && outcome_parse(buf_bytes(&body), &o) == 0)
+	if (msg_body(reply.json, &body) == 0 && outcome_parse(buf_bytes(&body), &o) == 0)
 		m = find_message(s, message_id_text(&o.id, id));
-	if (m && !is_finished(s, m) && strcmp(out_text(m, "peer_id"), out_text(e, "peer_id")) == 0 &&
+	if (m && !is_finished(s, m) && strcmp(out_text(m, "peer_id"), reply.peer_id) == 0 &&
 		(s->goal == GOAL_REPLY || o.state == OUTCOME_FAILED)) {
 		json_object_update_new(m, json_pack("{s:s, s:I, s:I, s:o}", "outcome", outcome_state_name(o.state),
 			"exit_code", (json_int_t)o.exit_code, "attempts", (json_int_t)o.attempt,
 			"answer", msg_output_to_json(o.output)));
-		msg_copy_outputs(m, json_object_get(r, "message"));
+		msg_copy_outputs(m, reply.json);
 		if (is_finished(s, m)) {
 			msg_copy_command(s->c, m);
 			finish_recipient(s, m);
@@ -367,7 +363,7 @@ static void handle_removal(struct delivery *s, const char *peer)
 	json_t *m;
 	size_t i;
 
-	json_array_foreach (json_object_get(s->result, "messages"), i, m) {
+	json_array_foreach (s->sent.messages, i, m) {
 		if (strcmp(out_text(m, "peer_id"), peer) != 0 || is_finished(s, m))
 			continue;
 		if (!is_delivered(m) || can_reply(s->c, peer))
@@ -378,26 +374,29 @@ static void handle_removal(struct delivery *s, const char *peer)
 	}
 }
 
-static void handle_event(struct delivery *s, const json_t *e)
+static void handle_event(struct delivery *s, const json_t *event)
 {
-	const char *type = out_text(e, "type");
-	bool is_reply = strcmp(type, "msg.received") == 0;
-	json_t *m = find_message(s, out_text(e, is_reply ? "in_reply_to" : "id"));
-	const json_t *peer;
-	size_t i;
+	struct view_delivery_event e;
+	struct view_error error;
+	bool is_reply;
+	json_t *m;
 
-	json_array_foreach (json_object_get(e, "removed"), i, peer)
-		handle_removal(s, json_string_value(peer));
-	if (is_reply && s->goal >= GOAL_READ && strcmp(out_text(e, "topic"), OUTCOME_TOPIC) == 0)
-		handle_report(s, e);
-	if (!m || is_finished(s, m) || strcmp(out_text(m, "peer_id"), out_text(e, "peer_id")) != 0)
+	if (view_decode_delivery_event(event, &e, &error))
+		return;
+	is_reply = view_is_same(e.type, "msg.received");
+	m = find_message(s, is_reply ? e.in_reply_to : e.id);
+	for (size_t i = 0; i < json_array_size(e.removed); i++)
+		handle_removal(s, json_string_value(json_array_get(e.removed, i)));
+	if (is_reply && s->goal >= GOAL_READ && view_is_same(e.topic, OUTCOME_TOPIC))
+		handle_report(s, e.id);
+	if (!m || is_finished(s, m) || !view_is_same(out_text(m, "peer_id"), e.peer_id))
 		return;
 	if (is_reply && s->goal == GOAL_REPLY)
-		handle_reply(s, m, out_text(e, "id"));
+		handle_reply(s, m, e.id);
 	else if (!is_reply)
-		json_object_set_new(m, "state", json_string(strrchr(type, '.') + 1));
-	if (json_is_string(json_object_get(e, "reason")))
-		json_object_set(m, "reason", json_object_get(e, "reason"));
+		json_object_set_new(m, "state", json_string(strrchr(e.type, '.') + 1));
+	if (e.reason)
+		json_object_set_new(m, "reason", json_string(e.reason));
 	if (is_finished(s, m))
 		finish_recipient(s, m);
 }
@@ -407,7 +406,7 @@ static void refresh_remaining(struct delivery *s)
 	json_t *open = json_array(), *m;
 	size_t i;
 
-	json_array_foreach (json_object_get(s->result, "messages"), i, m)
+	json_array_foreach (s->sent.messages, i, m)
 		if (!is_finished(s, m))
 			json_array_append_new(open,
 				json_pack("{s:s, s:s, s:s, s:s*}", "id", out_text(m, "id"), "direction", "out",
@@ -435,7 +434,7 @@ static void check_remaining(struct delivery *s)
 
 	s->c->wait_ms = 0; /* only resume_waiting() may reconnect, because it subscribes again */
 	refresh_remaining(s);
-	json_array_foreach (json_object_get(s->result, "messages"), i, m) {
+	json_array_foreach (s->sent.messages, i, m) {
 		if (rpc_fd(s->c) < 0 || is_finished(s, m) || !msg_has_outcome(m, "retrying"))
 			continue;
 		msg_copy_command(s->c, m);
@@ -462,13 +461,12 @@ static json_t *explain_timeout(const struct delivery *s, const json_t *m)
 static void finish_remaining(struct delivery *s)
 {
 	json_t *m, *queues = NULL;
-	char reason[32];
 	size_t i;
 
 	if (s->outstanding > 0)
-		(void)rpc_try(s->c, "msg.queue", NULL, 0, &queues, reason); /* it only improves the explanations */
+		queues = reply_try(s->c, "msg.queue", NULL); /* it only improves the explanations */
 	refresh_remaining(s);
-	json_array_foreach(json_object_get(s->result, "messages"), i, m) {
+	json_array_foreach (s->sent.messages, i, m) {
 		bool is_queued;
 
 		if (is_finished(s, m))
@@ -508,7 +506,7 @@ static int resume_waiting(struct delivery *s, int64_t until)
 	(void)msg_call_across_restart(s->c, "msg.queue", NULL, until, &queues, reason);
 	json_decref(queues);
 	code = subscribe(s->c); /* this reports a daemon that has not returned */
-	json_array_foreach (json_object_get(s->result, "messages"), i, m) {
+	json_array_foreach (s->sent.messages, i, m) {
 		json_t *missed = code || is_finished(s, m) ? NULL : msg_list_missed_events(s->c, m);
 
 		json_array_foreach (missed, k, e)
@@ -526,7 +524,7 @@ static int wait_for_recipients(struct delivery *s)
 	json_t *e, *m;
 	int code = 0;
 
-	s->outstanding = json_array_size(json_object_get(s->result, "messages"));
+	s->outstanding = json_array_size(s->sent.messages);
 	while (!code && s->outstanding > 0 && cli_clock_ms() < until) {
 		const int64_t wait_ms = (check_at < until ? check_at : until) - cli_clock_ms();
 
@@ -545,9 +543,9 @@ static int wait_for_recipients(struct delivery *s)
 	if (code && code != CLI_TEMPFAIL)
 		return code;
 	finish_remaining(s);
-	json_array_foreach(json_object_get(s->result, "messages"), i, m)
+	json_array_foreach (s->sent.messages, i, m)
 		succeeded += is_finished(s, m) && !has_failed(m);
-	return succeeded == i && json_array_size(json_object_get(s->result, "failed")) == 0 ? CLI_OK : CLI_FAILED;
+	return succeeded == i && json_array_size(s->sent.failed) == 0 ? CLI_OK : CLI_FAILED;
 }
 
 /* ---- the command ---- */
@@ -572,12 +570,18 @@ static int send_and_wait(struct delivery *s, json_t *params, const struct admin 
 {
 	int code = admin ? msg_send_signed(s->c, params, admin, &s->result)
 			 : rpc_call(s->c, "msg.send", json_incref(params), 0, &s->result);
+	struct view_error error;
 
 	if (code)
 		return code;
+	if (view_decode_sent(s->result, &s->sent, &error)) {
+		json_decref(s->result);
+		s->result = NULL;
+		return reply_fail(s->c, admin ? "msg.submit" : "msg.send", &error);
+	}
 	if (s->goal != GOAL_QUEUED)
 		return wait_for_recipients(s);
-	return json_array_size(json_object_get(s->result, "failed")) ? CLI_FAILED : CLI_OK;
+	return json_array_size(s->sent.failed) ? CLI_FAILED : CLI_OK;
 }
 
 /* A batch starts when all nodes of the previous one have succeeded. */
@@ -615,8 +619,8 @@ static int send_in_batches(struct delivery *s, json_t *params, const struct admi
 			s->result = NULL;
 			break;
 		}
-		json_array_extend(json_object_get(s->result, "messages"), json_object_get(batch.result, "messages"));
-		json_array_extend(json_object_get(s->result, "failed"), json_object_get(batch.result, "failed"));
+		json_array_extend(json_object_get(s->result, "messages"), batch.sent.messages);
+		json_array_extend(json_object_get(s->result, "failed"), batch.sent.failed);
 		json_decref(batch.result);
 	}
 	while (s->result && next < json_array_size(peers))

@@ -15,6 +15,7 @@
 #include "cli/diag/open_handler.h"
 #include "cli/messages/file_source.h"
 #include "cli/messages/handler.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/text.h"
@@ -37,14 +38,15 @@
 /* One message and its handler. */
 struct job {
 	struct cli *c;
-	const json_t *message;
+	struct view_message message;
 	int64_t polled_at;
 	long long poll_id; /* of the unanswered request of poll_state(), or 0; any other call discards its reply */
 	bool is_cancelled; /* by its sender */
 	int64_t stop_at; /* the end of the grace period; 0: there was no SIGTERM */
 	int64_t timeout_ms; /* of one attempt; 0: no limit */
 	unsigned attempt; /* the last one that was started, by any process */
-	json_t *start; /* the result of msg.start for the current attempt */
+	json_t *start_reply; /* to msg.start, for the current attempt */
+	struct view_start start;
 	char file_path[PATH_MAX + FILE_STORED_MAX + 2]; /* empty if it has no verified file */
 };
 
@@ -68,12 +70,13 @@ static bool is_stopping(void)
 
 static void read_state(struct job *j, const struct rpc_reply *reply)
 {
-	const json_t *m = json_array_get(json_object_get(reply->result, "messages"), 0);
-	const enum command_state state = msg_get_command_state(m);
+	const json_t *first = json_array_get(json_object_get(reply->result, "messages"), 0);
+	struct view_error error;
+	struct view_message m;
 
 	j->poll_id = 0;
-	if (strcmp(out_text(m, "id"), out_text(j->message, "id")) == 0)
-		j->is_cancelled |= state == COMMAND_STOPPING || state == COMMAND_STOPPED;
+	if (view_decode_message(first, &m, &error) == 0 && view_is_same(m.id, j->message.id))
+		j->is_cancelled |= m.command == COMMAND_STOPPING || m.command == COMMAND_STOPPED;
 }
 
 /* Asks whether the sender has stopped the command, which also keeps the connection open. It does not wait for a daemon
@@ -88,7 +91,7 @@ static void poll_state(struct job *j)
 	j->polled_at = cli_clock_ms();
 	if (!j->poll_id) /* unlike msg.get, this leaves out the body */
 		code = rpc_ask(j->c, "msg.list",
-			json_pack("{s:I, s:i}", "before", (json_int_t)out_number(j->message, "number") + 1, "limit", 1),
+			json_pack("{s:I, s:i}", "before", (json_int_t)j->message.number + 1, "limit", 1),
 			&j->poll_id);
 	if (!code)
 		(void)poll(&(struct pollfd){.fd = rpc_fd(j->c), .events = POLLIN}, 1, STATE_REPLY_MS);
@@ -152,7 +155,7 @@ static void keepalive_while_hashing(void *arg, uint64_t bytes)
 	on_tick(arg);
 }
 
-static bool has_content(struct job *j, const json_t *file, bool needs_same_kind)
+static bool has_content(struct job *j, const struct view_attachment *file, bool needs_same_kind)
 {
 	int fd = open(j->file_path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 	char root[FILE_HASH_TEXT_SIZE];
@@ -161,32 +164,32 @@ static bool has_content(struct job *j, const json_t *file, bool needs_same_kind)
 
 	if (fd < 0)
 		return false;
-	is_same = file_source_init(&s, fd, false) == 0 && s.offer.size == (uint64_t)out_number(file, "size") &&
-		  needs_same_kind == (strcmp(file_kind_name(s.offer.attributes.kind), out_text(file, "kind")) == 0);
+	is_same = file_source_init(&s, fd, false) == 0 && s.offer.size == (uint64_t)file->size &&
+		  needs_same_kind == (strcmp(file_kind_name(s.offer.attributes.kind), file->kind) == 0);
 	s.on_progress = keepalive_while_hashing;
 	s.arg = j;
 	is_same = is_same && file_source_hash(&s) == 0 &&
-		  strcmp(file_hash_text(&s.offer.root, root), out_text(file, "root")) == 0;
+		  strcmp(file_hash_text(&s.offer.root, root), file->root) == 0;
 	close(fd);
 	return is_same;
 }
 
 /* Finds the file by its content, because names in the inbox are reused and files can be edited. Returns NULL and
  * sets `file_path`, or returns the reason why not. */
-static const char *find_file(struct job *j, const json_t *file)
+static const char *find_file(struct job *j, const struct view_attachment *file)
 {
-	const bool is_directory = strcmp(out_text(file, "kind"), file_kind_name(FILE_DIRECTORY)) == 0;
+	const bool is_directory = strcmp(file->kind, file_kind_name(FILE_DIRECTORY)) == 0;
 	char name[FILE_STORED_MAX + 1];
 
-	if (strcmp(out_text(file, "state"), "unknown") == 0)
+	if (strcmp(file->state, "unknown") == 0)
 		return "the file that the command means was not offered to this node";
-	if (strcmp(out_text(file, "state"), "ambiguous") == 0)
+	if (strcmp(file->state, "ambiguous") == 0)
 		return "several nodes have sent a file with this name, or the history is too long to rule that out";
 	/* The second round accepts another executable bit: an earlier release may have stored the file. */
-	for (int round = 0; round < (is_directory ? 1 : 2); round++)
+	for (int round = 0; file->inbox && round < (is_directory ? 1 : 2); round++)
 		for (unsigned i = FILE_COPIES_MAX; i > 0; i--) {
-			(void)snprintf(j->file_path, sizeof(j->file_path), "%s/%s", out_text(file, "inbox"),
-				file_copy_name(out_text(file, "name"), i, name));
+			(void)snprintf(j->file_path, sizeof(j->file_path), "%s/%s", file->inbox,
+				file_copy_name(file->name, i, name));
 			if (has_content(j, file, round == 0))
 				return NULL;
 		}
@@ -198,24 +201,25 @@ static const char *find_file(struct job *j, const json_t *file)
 
 static int fail_call(struct job *j, int code, const char *method, const char *reason)
 {
-	return out_fail(j->c, code, NULL, "%s failed for message %s: %s", method, out_text(j->message, "id"),
+	return out_fail(j->c, code, NULL, "%s failed for message %s: %s", method, j->message.id,
 		reason[0] ? reason : "p2posd does not respond");
 }
 
 static bool waits_for(const struct job *j, const char *what)
 {
-	return strcmp(out_text(j->start, "waits_for"), what) == 0;
+	return view_is_same(j->start.waits_for, what);
 }
 
-/* Waits until the command may start. Returns 0 or the exit code. `start` stays NULL if the command was withdrawn,
- * rejected or marked as read meanwhile. It does not wait for an offline sender. */
+/* Waits until the command may start. Returns 0 or the exit code. `start_reply` stays NULL if the command was
+ * withdrawn, rejected or marked as read meanwhile. It does not wait for an offline sender. */
 static int start_attempt(struct job *j)
 {
 	bool has_warned = false;
 
 	for (int ms = FILE_POLL_MS_MIN;; ms = ms * 2 < FILE_POLL_MS_MAX ? ms * 2 : FILE_POLL_MS_MAX) {
-		json_t *params = json_pack("{s:O, s:s*}", "number", json_object_get(j->message, "number"), "late",
+		json_t *params = json_pack("{s:I, s:s*}", "number", (json_int_t)j->message.number, "late",
 			cli_value(j->c, "late"));
+		struct view_error error;
 		char reason[32];
 		int code;
 
@@ -223,19 +227,22 @@ static int start_attempt(struct job *j)
 			json_object_set_new(params, "without_quorum", json_true());
 		while (handler_is_machine_stopping())
 			cli_pause_ms(FILE_POLL_MS_MAX);
-		json_decref(j->start);
-		j->start = NULL;
+		json_decref(j->start_reply);
+		j->start_reply = NULL;
+		j->start = (struct view_start){0};
 		j->poll_id = 0;
-		code = rpc_try(j->c, "msg.start", params, 0, &j->start, reason);
+		code = rpc_try(j->c, "msg.start", params, 0, &j->start_reply, reason);
 		if (code)
 			return strcmp(reason, "not_found") == 0 ? 0 : fail_call(j, code, "msg.start", reason);
-		j->attempt = (unsigned)out_number(j->start, "attempt");
+		if (view_decode_start(j->start_reply, &j->start, &error))
+			return reply_fail(j->c, "msg.start", &error);
+		j->attempt = (unsigned)j->start.attempt;
 		if (j->attempt > 0 || waits_for(j, "sender"))
 			return 0;
 		if (!has_warned && waits_for(j, "quorum")) {
 			has_warned = true;
 			out_note(
-				j->c, "message %s waits for quorum (see --without-quorum)", out_text(j->message, "id"));
+				j->c, "message %s waits for quorum (see --without-quorum)", j->message.id);
 		}
 		cli_pause_ms(ms);
 	}
@@ -281,7 +288,7 @@ static void limit_output(const struct job *j, int status, struct handler_output 
 	if (output->is_cut)
 		truncate_output(&output->out, max);
 	room = outcome_errors_room(output->out.len);
-	if (!status && !json_is_string(json_object_get(j->message, "signed_by")))
+	if (!status && !j->message.signed_by)
 		buf_reset(&output->errors);
 	else if (output->has_dropped_errors || output->errors.len > room)
 		truncate_errors(&output->errors, room);
@@ -296,8 +303,8 @@ static void end_line(struct buf *text)
 /* Returns the handler's exit status, or -1 if it could not be started. */
 static int run_attempt(struct job *j, bool may_retry, struct handler_output *output)
 {
-	const json_t *file = json_object_get(j->start, "file");
-	const bool needs_file = strcmp(out_text(j->message, "type"), OUTCOME_FILE_TYPE) == 0;
+	const struct view_attachment *file = &j->start.file;
+	const bool needs_file = strcmp(j->message.type, OUTCOME_FILE_TYPE) == 0;
 	struct handler_opts o = {.command = cli_value(j->c, "exec"), .umask = j->c->caller_umask, .on_tick = on_tick,
 		.arg = j, .timeout_ms = j->timeout_ms, .must_stop = &j->is_cancelled, .cleans_up_failure = may_retry};
 	const char *problem = needs_file ? "the command does not name a valid file" : NULL;
@@ -306,7 +313,7 @@ static int run_attempt(struct job *j, bool may_retry, struct handler_output *out
 	int status;
 
 	j->file_path[0] = '\0';
-	if (json_is_object(file))
+	if (file->state)
 		problem = find_file(j, file);
 	if (j->is_cancelled) {
 		(void)buf_put_str(&output->errors, STOPPED_TEXT);
@@ -318,18 +325,18 @@ static int run_attempt(struct job *j, bool may_retry, struct handler_output *out
 	}
 	if (needs_file)
 		(void)buf_put_str(&body, strrchr(j->file_path, '/') + 1);
-	else if (msg_body(j->message, &body))
+	else if (msg_body(j->message.json, &body))
 		buf_reset(&body); /* not expected: the daemon sends valid base64 */
 	o.input = buf_bytes(&body);
-	export_message_env(j->message);
-	(void)snprintf(attempt, sizeof(attempt), "%lld", out_number(j->start, "attempt"));
+	export_message_env(j->message.json);
+	(void)snprintf(attempt, sizeof(attempt), "%u", j->attempt);
 	(void)setenv("P2POS_MSG_ATTEMPT", attempt, 1);
 	(void)setenv("P2POS_MSG_FILE", j->file_path, 1);
-	(void)setenv("P2POS_MSG_FILE_NAME", json_is_object(file) ? out_text(file, "name") : "", 1);
+	(void)setenv("P2POS_MSG_FILE_NAME", file->state ? file->name : "", 1);
 	(void)setenv("P2POS_MSG_FILE_ERROR", problem ? problem : "", 1);
-	if (json_object_get(j->start, "late"))
+	if (j->start.is_late)
 		out_note(j->c, "warning: message %s runs after a newer one (see --late)",
-			out_text(j->message, "id"));
+			j->message.id);
 	status = handler_run(&o, output);
 	if (output->has_timed_out) {
 		end_line(&output->errors);
@@ -346,7 +353,7 @@ static int run_attempt(struct job *j, bool may_retry, struct handler_output *out
 
 static int store_result(struct job *j, const struct outcome *o)
 {
-	json_t *result = msg_make_result(j->message, j->attempt, o);
+	json_t *result = msg_make_result(j->message.json, j->attempt, o);
 	const int64_t wait_ms = j->c->wait_ms;
 	char reason[32];
 	int code;
@@ -372,7 +379,7 @@ static int finish_attempt(struct job *j, int status, bool will_retry, struct han
 	if (status) {
 		o.state = will_retry ? OUTCOME_RETRYING : OUTCOME_FAILED;
 		out_note(j->c, "the command %s with status %d; message %s %s",
-			output->has_timed_out ? "timed out" : "exited", status, out_text(j->message, "id"),
+			output->has_timed_out ? "timed out" : "exited", status, j->message.id,
 			j->is_cancelled ? "was stopped by its sender"
 			: will_retry    ? "will be retried"
 					: "is now a dead letter");
@@ -396,7 +403,7 @@ static void wait_for_backoff(struct job *j)
 /* The handler of `node reboot` exits with 0 after a failure, so that no watcher of any release repeats it. */
 static bool is_failed_reboot(const struct job *j, struct buf *output)
 {
-	const bool is_reboot = strcmp(out_text(j->message, "topic"), REBOOT_TOPIC) == 0;
+	const bool is_reboot = view_is_same(j->message.topic, REBOOT_TOPIC);
 	json_t *reply = is_reboot ? json_loads(buf_cstr(output), 0, NULL) : NULL;
 	const bool has_failed = json_is_false(json_object_get(reply, "ok"));
 
@@ -414,7 +421,7 @@ static int attempt_message(struct job *j, unsigned attempts_max, int *ret_status
 	*ret_will_retry = false;
 	if (has_attempt) {
 		code = start_attempt(j);
-		if (code || !j->start || waits_for(j, "sender"))
+		if (code || !j->start_reply || waits_for(j, "sender"))
 			return code;
 		has_attempt = j->attempt <= attempts_max; /* another watcher may have made one meanwhile */
 	}
@@ -443,18 +450,21 @@ static int attempt_message(struct job *j, unsigned attempts_max, int *ret_status
  * its sender, that is added to `postponed`. */
 static int run_handler(struct cli *c, const json_t *m, unsigned attempts_max, int64_t timeout_ms, json_t *postponed)
 {
-	struct job j = {.c = c, .message = m, .polled_at = cli_clock_ms(), .timeout_ms = timeout_ms};
+	struct job j = {.c = c, .polled_at = cli_clock_ms(), .timeout_ms = timeout_ms};
 	const bool once = cli_given(c, "once");
+	struct view_error error;
 	bool will_retry = false;
 	int code, status = 0;
 
-	j.attempt = (unsigned)out_number(m, "tries");
+	if (view_decode_message(m, &j.message, &error))
+		return reply_fail(c, "msg.take", &error);
+	j.attempt = (unsigned)j.message.tries;
 	do
 		code = attempt_message(&j, attempts_max, &status, &will_retry);
 	while (!code && will_retry && !once);
 	if (waits_for(&j, "sender"))
-		json_array_append(postponed, json_object_get(m, "peer_id"));
-	json_decref(j.start);
+		json_array_append_new(postponed, json_string(j.message.peer_id));
+	json_decref(j.start_reply);
 	return !code && once && status ? CLI_FAILED : code;
 }
 

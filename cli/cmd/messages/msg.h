@@ -7,7 +7,7 @@
 
 #include "cli/cli.h"
 #include "proto/base/buf.h"
-#include "proto/messages/command.h"
+#include "proto/view/message.h"
 
 /* Appends the decoded body of a message. */
 int msg_body(const json_t *m, struct buf *out);
@@ -15,6 +15,8 @@ int msg_body(const json_t *m, struct buf *out);
 /* Appends the decoded base64 field `key`. Returns false if it is missing or empty. */
 bool msg_decode(const json_t *m, const char *key, struct buf *out);
 
+/* Returns the reply from which `ret` borrows, which the caller owns; or NULL, without printing an error. */
+json_t *msg_fetch(struct cli *c, const char *id, struct view_message *ret);
 /* Fetches the message `id` and appends its body. Returns false if that fails, without printing an error. */
 bool msg_fetch_body(struct cli *c, const char *id, struct buf *out);
 

@@ -92,21 +92,20 @@ void msg_copy_outputs(json_t *m, const json_t *result)
 
 json_t *msg_fetch_result(struct cli *c, const json_t *command)
 {
-	json_t *id = json_object_get(command, "result_id"), *r, *result = NULL;
+	const char *id = json_string_value(json_object_get(command, "result_id"));
+	struct view_message message;
+	json_t *r = id ? msg_fetch(c, id, &message) : NULL, *result = NULL;
 	struct buf body = BUF_INIT;
-	const json_t *message;
 	struct outcome o;
-	char reason[32];
 
-	if (!id || rpc_try(c, "msg.get", json_pack("{s:O}", "id", id), 0, &r, reason))
+	if (!r)
 		return NULL;
-	message = json_object_get(r, "message");
-	(void)msg_body(message, &body); /* the daemon sends valid base64 */
+	(void)msg_body(message.json, &body); /* the daemon sends valid base64 */
 	o = (struct outcome){.state = OUTCOME_OK, .output = buf_bytes(&body)};
-	if (json_is_string(json_object_get(message, "in_reply_to")) || outcome_parse(buf_bytes(&body), &o) == 0) {
+	if (message.in_reply_to || outcome_parse(buf_bytes(&body), &o) == 0) {
 		result = json_pack("{s:s, s:I, s:o}", "outcome", outcome_state_name(o.state), "exit_code",
 			(json_int_t)o.exit_code, "answer", msg_output_to_json(o.output));
-		msg_copy_outputs(result, message);
+		msg_copy_outputs(result, message.json);
 	}
 	buf_deinit(&body);
 	json_decref(r);

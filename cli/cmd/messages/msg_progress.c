@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/cmd/messages/msg.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/messages/summary.h"
@@ -33,26 +34,25 @@ static const json_t *find_queue(const json_t *queues, const char *peer)
 
 bool msg_update_state(struct cli *c, json_t *m, const json_t *queues)
 {
-	char reason[32], time[32];
-	const json_t *stored;
+	struct view_message stored;
+	json_t *r = msg_fetch(c, out_text(m, "id"), &stored);
 	bool is_held, is_queued;
-	json_t *r;
+	char time[32];
 
-	if (rpc_try(c, "msg.get", json_pack("{s:s}", "id", out_text(m, "id")), 0, &r, reason))
+	if (!r)
 		return false;
-	stored = json_object_get(r, "message");
-	is_held = strcmp(out_text(stored, "state"), "held") == 0;
-	is_queued = is_held || strcmp(out_text(stored, "state"), "pending") == 0;
-	json_object_set(m, "state", json_object_get(stored, "state"));
-	if (json_object_get(stored, "command"))
-		json_object_set(m, "command", json_object_get(stored, "command"));
+	is_held = view_is_same(stored.state, "held");
+	is_queued = is_held || view_is_same(stored.state, "pending");
+	json_object_set_new(m, "state", json_string(stored.state));
+	if (json_object_get(stored.json, "command"))
+		json_object_set(m, "command", json_object_get(stored.json, "command"));
 	if (is_queued) {
-		json_object_set(m, "expires_at", json_object_get(stored, "expires_at"));
+		json_object_set(m, "expires_at", json_object_get(stored.json, "expires_at"));
 		json_object_set_new(m, "reason",
 			json_sprintf("%s; the message is still queued%s until %s",
 				msg_explain_wait(find_queue(queues, out_text(m, "peer_id"))),
 				is_held ? ", also on another member," : "",
-				out_time(c, out_text(stored, "expires_at"), time)));
+				out_time(c, out_text(stored.json, "expires_at"), time)));
 	}
 	json_decref(r);
 	return is_queued;
@@ -163,22 +163,20 @@ static void add_event(json_t *events, const json_t *message, const char *what)
 
 json_t *msg_list_missed_events(struct cli *c, const json_t *m)
 {
-	json_t *events = json_array(), *got = NULL, *listed = NULL;
-	const json_t *sent, *history;
-	char reason[32];
+	struct view_message sent;
+	json_t *events = json_array(), *got = msg_fetch(c, out_text(m, "id"), &sent), *listed;
+	const json_t *history;
 
-	if (rpc_try(c, "msg.get", json_pack("{s:s}", "id", out_text(m, "id")), 0, &got, reason))
+	if (!got)
 		return events;
-	sent = json_object_get(got, "message");
-	add_event(events, sent, out_text(sent, "state"));
-	(void)rpc_try(c, "msg.list", json_pack("{s:s, s:i}", "peer", out_text(m, "peer_id"), "limit", MISSED_MAX), 0,
-		&listed, reason);
+	add_event(events, sent.json, sent.state);
+	listed = reply_try(c, "msg.list", json_pack("{s:s, s:i}", "peer", sent.peer_id, "limit", MISSED_MAX));
 	history = json_object_get(listed, "messages");
 	for (size_t i = json_array_size(history); i > 0; i--) {
 		const json_t *one = json_array_get(history, i - 1);
 
 		if (strcmp(out_text(one, "direction"), "in") == 0 &&
-			out_number(one, "number") > out_number(sent, "number"))
+			out_number(one, "number") > sent.number)
 			add_event(events, one, "received");
 	}
 	json_decref(got);
