@@ -17,6 +17,15 @@ json_t *reply_try(struct cli *c, const char *method, json_t *take_params)
 	return rpc_try(c, method, take_params, 0, &result, reason) ? NULL : result;
 }
 
+int reply_require(struct cli *c, const char *method, json_t *take_params)
+{
+	json_t *result = NULL;
+	int code = rpc_call(c, method, take_params, 0, &result);
+
+	json_decref(result);
+	return code;
+}
+
 int reply_fetch_status(struct cli *c, struct view_status *ret)
 {
 	struct view_error error;

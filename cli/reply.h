@@ -15,6 +15,9 @@ int reply_fail(struct cli *c, const char *method, const struct view_error *error
 /* Returns the result, which the caller owns, or NULL after any error. Prints nothing. */
 json_t *reply_try(struct cli *c, const char *method, json_t *take_params);
 
+/* Like rpc_call(), for a call of which only the success matters. */
+int reply_require(struct cli *c, const char *method, json_t *take_params);
+
 /* Like rpc_call(), each returns 0, or the exit code of an error that has been printed. After 0, `ret` needs its deinit
  * function. `peer` is a name or a peer id. */
 int reply_fetch_status(struct cli *c, struct view_status *ret);

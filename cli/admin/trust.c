@@ -37,10 +37,9 @@ bool trust_parse_keys(const char *text, struct system_keys *ret)
 bool trust_find_signer(struct cli *c, const struct admin_proof *proof, struct key_public *ret)
 {
 	struct system_keys keys = {0};
-	json_t *r = NULL;
-	char reason[32];
+	json_t *r = reply_try(c, "config.effective", json_pack("{s:s}", "key", "system_pubkey"));
 
-	if (rpc_try(c, "config.effective", json_pack("{s:s}", "key", "system_pubkey"), 0, &r, reason) == 0)
+	if (r)
 		(void)system_keys_parse(bytes_str(out_text(r, "value")), &keys); /* otherwise it stays empty */
 	json_decref(r);
 	if (keys.count == 0)

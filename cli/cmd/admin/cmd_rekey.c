@@ -239,11 +239,7 @@ static void print_unchanged(struct cli *c, json_t *r)
 
 static int add_revocations(struct cli *c, json_t *resets)
 {
-	json_t *added = NULL;
-	int code = rpc_call(c, "member.add_revocations", json_pack("{s:O}", "resets", resets), 0, &added);
-
-	json_decref(added);
-	return code;
+	return reply_require(c, "member.add_revocations", json_pack("{s:O}", "resets", resets));
 }
 
 /* An earlier run may have been interrupted before its confirmation, or before it had added the revocations. */

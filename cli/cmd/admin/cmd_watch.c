@@ -288,18 +288,16 @@ static void send_heartbeat(struct watch *w, bool is_working)
 {
 	const struct problem *unsigned_basis = problem_get(PROBLEM_APPROVER_NEEDS_SIGNATURE);
 	struct buf proof = BUF_INIT;
-	json_t *result = NULL;
-	char reason[32];
+	json_t *result;
 	bool is_new;
 
 	if (!is_permanent(w) || cli_clock_ms() < w->heartbeat_at_ms)
 		return;
 	if (w->change.admin.has_proof)
 		(void)admin_proof_print(&proof, &w->change.admin.proof); /* the buffer has no limit */
-	(void)rpc_try(w->c, "invite.watch",
+	result = reply_try(w->c, "invite.watch",
 		json_pack("{s:s, s:b, s:o*}", "id", cli_value(w->c, "invite"), "working", is_working, "proof",
-			json_loads(buf_cstr(&proof), 0, NULL)),
-		0, &result, reason);
+			json_loads(buf_cstr(&proof), 0, NULL)));
 	is_new = strcmp(w->problem, out_text(result, "problem")) != 0;
 	(void)snprintf(w->problem, sizeof(w->problem), "%s", out_text(result, "problem"));
 	if (is_new && strcmp(w->problem, unsigned_basis->code) == 0)
@@ -396,10 +394,9 @@ static void check_expiry(struct watch *w)
 static void check_system_key(struct watch *w)
 {
 	const char *fingerprint;
-	json_t *id = NULL;
-	char reason[32];
+	json_t *id = reply_try(w->c, "node.id", NULL);
 
-	if (rpc_try(w->c, "node.id", NULL, 0, &id, reason)) /* the round reports that */
+	if (!id) /* the round reports that */
 		return;
 	fingerprint = out_text(id, "cluster_fingerprint");
 	w->doubts_key |= w->system_fingerprint[0] && strcmp(w->system_fingerprint, fingerprint) != 0;

@@ -72,9 +72,8 @@ static int await_removal(struct cli *c, int64_t ends_at, json_t **reply, struct 
 static int drain_and_leave(struct cli *c, int64_t ends_at, json_t **reply, struct view_leave *leave)
 {
 	int64_t left_ms = ends_at - cli_clock_ms();
-	json_t *drained = NULL, *undrained = NULL;
+	json_t *drained = NULL;
 	int code = drain_safely(c, true, left_ms > 0 ? left_ms : 1, &drained);
-	char reason[32];
 
 	if (!code)
 		out_warnings(c, drained);
@@ -82,9 +81,8 @@ static int drain_and_leave(struct cli *c, int64_t ends_at, json_t **reply, struc
 		code = await_removal(c, ends_at, reply, leave);
 	/* The server may stay a member, or be added again. */
 	if (view_read_change(drained) == VIEW_CHANGED)
-		(void)rpc_try(c, "node.undrain", NULL, 0, &undrained, reason);
+		json_decref(reply_try(c, "node.undrain", NULL));
 	json_decref(drained);
-	json_decref(undrained);
 	return code;
 }
 

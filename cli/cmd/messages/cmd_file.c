@@ -163,12 +163,9 @@ static void finish_unreachable(struct transfer *s, json_t *m, const json_t *queu
 static int64_t finish_offline_recipients(struct transfer *s, bool may_wait)
 {
 	int64_t recheck_at = INT64_MAX;
-	json_t *r, *p, *m;
-	char reason[32];
+	json_t *r = reply_try(s->c, "msg.queue", NULL), *p, *m;
 	size_t i;
 
-	if (rpc_try(s->c, "msg.queue", NULL, 0, &r, reason))
-		return recheck_at;
 	json_array_foreach(json_object_get(r, "peers"), i, p) {
 		m = json_is_false(json_object_get(p, "reached"))
 			    ? find_outstanding(s, "peer_id", out_text(p, "peer_id"))
@@ -280,13 +277,8 @@ static void print_failed(struct cli *c, json_t *r)
 
 static int subscribe(struct cli *c)
 {
-	json_t *r;
-	int code = rpc_call(c, "events.subscribe",
-		json_pack("{s:[s,s,s,s]}", "types", "msg.received", "msg.read", "msg.dead", "file.progress"), 0, &r);
-
-	if (!code)
-		json_decref(r);
-	return code;
+	return reply_require(c, "events.subscribe",
+		json_pack("{s:[s,s,s,s]}", "types", "msg.received", "msg.read", "msg.dead", "file.progress"));
 }
 
 /* With --to, all arguments are paths. Otherwise the first one is the path, and the others are receivers. */
@@ -309,12 +301,7 @@ static json_t *list_receivers(const struct cli *c)
 /* Resolves the receivers before the upload, which may read gigabytes. */
 static int check_receivers(struct cli *c)
 {
-	json_t *r;
-	int code = rpc_call(c, "msg.receivers", json_pack("{s:o}", "to", list_receivers(c)), 0, &r);
-
-	if (!code)
-		json_decref(r);
-	return code;
+	return reply_require(c, "msg.receivers", json_pack("{s:o}", "to", list_receivers(c)));
 }
 
 static void print_code(struct cli *c, json_t *r)

@@ -12,6 +12,7 @@
 
 #include "cli/cmd.h"
 #include "cli/messages/file_source.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/escape.h"
 #include "cli/ui/out.h"
@@ -213,12 +214,7 @@ static int move_from_inbox(struct cli *c, const char *path, const char *dir, con
 
 static int subscribe(struct cli *c)
 {
-	json_t *r;
-	int code = rpc_call(c, "events.subscribe", json_pack("{s:[s,s]}", "types", "file.progress", "file.done"), 0, &r);
-
-	if (!code)
-		json_decref(r);
-	return code;
+	return reply_require(c, "events.subscribe", json_pack("{s:[s,s]}", "types", "file.progress", "file.done"));
 }
 
 /* Sets `ret` to the file.done event, or to NULL after a timeout. Returns 0 or the exit code. */

@@ -483,15 +483,9 @@ static void finish_remaining(struct delivery *s)
 
 static int subscribe(struct cli *c)
 {
-	json_t *r;
-	int code = rpc_call(c, "events.subscribe",
+	return reply_require(c, "events.subscribe",
 		json_pack("{s:[s,s,s,s,s]}", "types", "msg.received", "msg.delivered", "msg.read", "msg.dead",
-			"membership"),
-		0, &r);
-
-	if (!code)
-		json_decref(r);
-	return code;
+			"membership"));
 }
 
 /* A command to all nodes can restart the sender's own daemon. */
@@ -639,10 +633,9 @@ static int attach_file(struct cli *c, json_t *params, struct buf *body)
 
 	if (!message_topic_is_valid(bytes_str(cli_value(c, "topic"))))
 		return out_fail(c, CLI_USAGE, NULL, "--topic must be 1 to 64 characters from a-z 0-9 . _ -");
-	code = rpc_call(c, "msg.receivers", json_pack("{s:O}", "to", to), 0, &r);
+	code = reply_require(c, "msg.receivers", json_pack("{s:O}", "to", to));
 	if (code)
 		return code;
-	json_decref(r);
 	code = file_upload(c, cli_value(c, "file"), cli_value(c, "name"), &offer, &offering);
 	if (code)
 		return code;

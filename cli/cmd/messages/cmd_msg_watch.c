@@ -205,11 +205,6 @@ static int fail_call(struct job *j, int code, const char *method, const char *re
 		reason[0] ? reason : "p2posd does not respond");
 }
 
-static bool waits_for(const struct job *j, const char *what)
-{
-	return view_is_same(j->start.waits_for, what);
-}
-
 /* Waits until the command may start. Returns 0 or the exit code. `start_reply` stays NULL if the command was
  * withdrawn, rejected or marked as read meanwhile. It does not wait for an offline sender. */
 static int start_attempt(struct job *j)
@@ -237,9 +232,9 @@ static int start_attempt(struct job *j)
 		if (view_decode_start(j->start_reply, &j->start, &error))
 			return reply_fail(j->c, "msg.start", &error);
 		j->attempt = (unsigned)j->start.attempt;
-		if (j->attempt > 0 || waits_for(j, "sender"))
+		if (j->attempt > 0 || view_is_same(j->start.waits_for, "sender"))
 			return 0;
-		if (!has_warned && waits_for(j, "quorum")) {
+		if (!has_warned && view_is_same(j->start.waits_for, "quorum")) {
 			has_warned = true;
 			out_note(
 				j->c, "message %s waits for quorum (see --without-quorum)", j->message.id);
@@ -421,7 +416,7 @@ static int attempt_message(struct job *j, unsigned attempts_max, int *ret_status
 	*ret_will_retry = false;
 	if (has_attempt) {
 		code = start_attempt(j);
-		if (code || !j->start_reply || waits_for(j, "sender"))
+		if (code || !j->start_reply || view_is_same(j->start.waits_for, "sender"))
 			return code;
 		has_attempt = j->attempt <= attempts_max; /* another watcher may have made one meanwhile */
 	}
@@ -462,7 +457,7 @@ static int run_handler(struct cli *c, const json_t *m, unsigned attempts_max, in
 	do
 		code = attempt_message(&j, attempts_max, &status, &will_retry);
 	while (!code && will_retry && !once);
-	if (waits_for(&j, "sender"))
+	if (view_is_same(j.start.waits_for, "sender"))
 		json_array_append_new(postponed, json_string(j.message.peer_id));
 	json_decref(j.start_reply);
 	return !code && once && status ? CLI_FAILED : code;
@@ -547,12 +542,7 @@ static void warn_of_unknown_senders(struct cli *c)
 
 static int mark_read(struct cli *c, const json_t *m)
 {
-	json_t *r;
-	int code = rpc_call(c, "msg.read", json_pack("{s:[s]}", "ids", out_text(m, "id")), 0, &r);
-
-	if (!code)
-		json_decref(r);
-	return code;
+	return reply_require(c, "msg.read", json_pack("{s:[s]}", "ids", out_text(m, "id")));
 }
 
 int cmd_msg_watch(struct cli *c)

@@ -115,11 +115,9 @@ json_t *msg_fetch_result(struct cli *c, const json_t *command)
 /* The daemon has stored the state of the command before its result. */
 void msg_copy_command(struct cli *c, json_t *m)
 {
-	json_t *r = NULL, *command;
-	char reason[32];
+	struct view_message stored = {0};
+	json_t *r = msg_fetch(c, out_text(m, "id"), &stored), *command = json_object_get(stored.json, "command");
 
-	(void)rpc_try(c, "msg.get", json_pack("{s:s}", "id", out_text(m, "id")), 0, &r, reason);
-	command = json_object_get(json_object_get(r, "message"), "command");
 	if (command)
 		json_object_set(m, "command", command);
 	if (command && msg_has_outcome(m, "ok"))
