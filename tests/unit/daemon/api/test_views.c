@@ -11,6 +11,8 @@
 #include "proto/service/definition.h"
 #include "proto/service/outage.h"
 #include "proto/view/lease.h"
+#include "proto/view/membership.h"
+#include "proto/view/message.h"
 #include "proto/view/node.h"
 #include "proto/view/operation.h"
 #include "tests/unit/daemon/control/whole.h"
@@ -670,6 +672,76 @@ static void an_unknown_handover_is_awaited(void **state)
 	json_decref(reply);
 }
 
+/* ---- signing and messages ---- */
+
+#define DECODER(name)                                                                                                  \
+	static int decode_##name(const json_t *reply, struct view_error *error)                                        \
+	{                                                                                                              \
+		struct view_##name view;                                                                               \
+		return view_decode_##name(reply, &view, error);                                                        \
+	}
+DECODER(trust)
+DECODER(export)
+DECODER(history)
+DECODER(requests)
+DECODER(sent)
+DECODER(message)
+DECODER(delivery_event)
+DECODER(start)
+
+static int decode_invite(const json_t *reply, struct view_error *error)
+{
+	return view_decode_invite((json_t *)reply, "", &(struct view_invite){0}, error);
+}
+
+static void check_reply(json_t *take_reply, decoder *decode, const char *fields)
+{
+	check_fields(take_reply, decode, fields);
+	json_decref(take_reply);
+}
+
+static void every_field_that_precedes_a_signature_is_checked(void **state)
+{
+	struct fixture *f = *state;
+	json_t *history = call(f, "member.history", NULL);
+	json_t *status = call(f, "node.status", NULL);
+
+	check_fields(status, decode_status, "?trust ?cluster.snapshot");
+	check_fields(json_object_get(status, "trust"), decode_trust,
+		"old_revocations system_keys system_keys[0].public_key system_keys[0].local system_keys[0].state");
+	/* This node has stored no snapshot. */
+	replace(history, "snapshots",
+		json_pack("[O]", json_object_get(json_object_get(status, "cluster"), "snapshot")));
+	json_decref(status);
+	check_reply(call(f, "member.export", NULL), decode_export, "snapshot hash");
+	check_reply(history, decode_history,
+		"snapshots snapshots[0].issuer_peer_id snapshots[0].hash ?revoked_admins "
+		"?admins");
+	json_decref(call(f, "invite.make", NULL));
+	check_reply(call(f, "invite.list", NULL), decode_invite,
+		"?syncing invites invites[0].id invites[0].uses invites[0].used invites[0].state invites[0].pending "
+		"?invites[0].members ?invites[0].voting");
+	check_reply(call(f, "member.pending", NULL), decode_requests, "pending ?leaving");
+}
+
+static void every_field_of_a_message_is_checked(void **state)
+{
+	json_t *message = json_pack("{s:s, s:s, s:s, s:s, s:n, s:n, s:n, s:n, s:i, s:i, s:{s:s}}", "id", "a", "peer_id",
+		"b", "state", "read", "type", "text/plain", "topic", "in_reply_to", "reason", "signed_by", "number", 1,
+		"tries", 0, "command", "state", "done");
+
+	(void)state;
+	check_fields(message, decode_delivery_event, "type ?id ?peer_id ?topic ?in_reply_to ?reason");
+	check_reply(message, decode_message,
+		"id peer_id state type topic in_reply_to reason ?signed_by number tries ?command command.state");
+	check_reply(json_pack("{s:[], s:[]}", "messages", "failed"), decode_sent, "messages failed");
+	check_reply(json_pack("{s:i, s:s, s:b, s:{s:s, s:s, s:s, s:s, s:n, s:i}}", "attempt", 0, "waits_for", "file",
+			    "late", 1, "file", "state", "pending", "name", "a", "root", "b", "kind", "file", "inbox",
+			    "size", 1),
+		decode_start,
+		"attempt ?waits_for ?late file file.state file.name file.root file.kind file.inbox file.size");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -684,6 +756,8 @@ int main(void)
 		TEST(a_renewal_has_deadlines_only_for_the_holder),
 		TEST(a_stored_value_is_decoded),
 		TEST(events_are_decoded),
+		TEST(every_field_that_precedes_a_signature_is_checked),
+		cmocka_unit_test(every_field_of_a_message_is_checked),
 		TEST(an_unknown_handover_is_awaited),
 		cmocka_unit_test_setup_teardown(
 			every_field_that_permits_a_reboot_is_checked, set_up_waiting, tear_down),
