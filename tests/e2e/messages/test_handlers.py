@@ -32,6 +32,13 @@ def describe(top: pathlib.Path) -> dict[str, tuple[object, bool, int]]:
 
 
 class Commands(HandlerCase):
+    def test_the_units_keep_restarting_a_watcher_whose_sender_is_unknown(self) -> None:
+        failed = self.cluster.nodes[0].ctl("msg", "watch", "--topic", "t", "--from", "later", "--exec", "true", check=False)
+        for name in "handler@", "reboot", "shell":
+            unit, service = (ROOT / f"packaging/systemd/p2pos-{name}.service.in").read_text().split("[Service]")
+            self.assertIn("\nStartLimitIntervalSec=0\n", unit)
+            self.assertNotRegex(service, rf"RestartPreventExitStatus=.*\b{failed.code}\b")
+
     def test_each_node_reports_its_exit_code_and_output(self) -> None:
         a, b, c = self.cluster
         self.watch(b, "mixed", "true")
