@@ -17,7 +17,7 @@ from lib.abilities import require
 from lib.homes import start_home
 from lib.members import approve, demote
 from lib.nat import INSIDE, ONE_TO_ONE, PORT, SYMMETRIC, World, connections, rules, wait_direct
-from p2pos import PATIENCE, ROOT, Cluster, Node, ctl, long_test, run, timed, wait_until
+from p2pos import PATIENCE, ROOT, Cluster, Node, ctl, long_test, run, wait_until
 
 SEED = int(os.environ.get("RENUMBER_SEED", "1"))
 CHANGES = int(os.environ.get("RENUMBER_CHANGES", "5"))
@@ -100,7 +100,6 @@ class NewHomeAddress(Site):
 
 
 @long_test
-@timed
 class Voters(Site):
     def test_random_changes(self):
         self.build([PORT] * 2)
@@ -116,7 +115,6 @@ class VotersOverTcp(Voters):
 
 
 @long_test
-@timed
 class NonVoting(Site):
     def test_random_changes(self):
         self.build([PORT] * 2)
@@ -134,7 +132,6 @@ class NonVotingOverTcp(NonVoting):
 
 
 @long_test
-@timed
 class Contacts(Site):
     def test_random_changes(self):
         self.build([PORT] * 2)
@@ -179,7 +176,6 @@ class MappedPorts(Site):
 
 
 @long_test
-@timed
 class Prefixes(Site):
     def change_prefix(self, i: int) -> None:
         prefix = f"2a09:{i + 1}:{self.draw('prefix', i)}:"
@@ -214,7 +210,6 @@ class Backoff(Site):
 
 
 @long_test
-@timed
 class CloudAndHomes(Site):
     """The steps of the README, without systemd. The homes know the cloud VM only from the printed DNS records."""
 
