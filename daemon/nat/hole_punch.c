@@ -11,8 +11,6 @@
 #include "proto/base/mem.h"
 #include "proto/libp2p/framed.h"
 
-#define DYNAMIC_PORT_MIN 49152 /* RFC 6335 */
-
 /* ---- observed addresses ---- */
 
 static void add_addr(struct dcutr_message *m, const struct maddr *a)
@@ -35,7 +33,7 @@ static void add_tcp_addr(const struct punch *h, struct dcutr_message *m, struct 
 
 	for (size_t i = 0; i < count; i++)
 		if (sockets[i].has_tcp && sockets[i].ip.family == ip.family) {
-			ip.port = ip.family == 4 && h->tcp4_port ? h->tcp4_port : sockets[i].ip.port;
+			ip.port = ip.family == 4 && h->drawn_port ? h->drawn_port : sockets[i].ip.port;
 			maddr_from_ip_tcp(&ip, &a);
 			add_addr(m, &a);
 			return;
@@ -56,13 +54,24 @@ static void add_own_addrs(const struct punch *h, struct dcutr_message *m)
 			add_addr(m, &a);
 		add_tcp_addr(h, m, p->observed.at[i].ip);
 	}
+	for (size_t i = 0; h->drawn_port && i < p->observed.count; i++) {
+		struct maddr_ip ip = p->observed.at[i].ip;
+
+		if (ip.family == 4 && ip.port) {
+			ip.port = h->drawn_port;
+			maddr_from_ip_quic(&ip, &a);
+			add_addr(m, &a);
+			return;
+		}
+	}
 }
 
 /* A broken TCP connection between the two listening ports blocks that pair: for minutes in the kernel, and for up to
- * days in a NAT, which then stops preserving the port. So only the first attempt of a round uses those ports. */
+ * days in a NAT, which then stops preserving the port. Likewise, the UDP mappings of a host's former address can make
+ * a NAT use another port than the relay observes. So each attempt of a round but the first draws a port. */
 static uint16_t draw_port(const struct hole_puncher *p)
 {
-	return (uint16_t)(DYNAMIC_PORT_MIN + rng_below(p->opts.rng, UINT16_MAX - DYNAMIC_PORT_MIN));
+	return (uint16_t)(DCUTR_DRAWN_PORT_MIN + rng_below(p->opts.rng, UINT16_MAX - DCUTR_DRAWN_PORT_MIN));
 }
 
 /* ---- one upgrade ---- */
@@ -104,6 +113,8 @@ static void postpone_attempt(struct punch *h)
 	h->step = PUNCH_IDLE;
 	if (h->side == CONN_LISTENER)
 		loop_timer_in_ms(p->loop, &h->timer, dcutr_start_retry_ms(h->postponements++));
+	else
+		punch_stop(h); /* the peer's CONNECT may have reserved a port */
 }
 
 /* Ends a failed attempt. The initiator schedules the next one. */
@@ -245,7 +256,7 @@ static void start_attempt(struct punch *h)
 	}
 	if (!h->tries && !h->postponements)
 		dial_directly(h);
-	h->tcp4_port = h->tries % DCUTR_TRIES ? draw_port(p) : 0;
+	h->drawn_port = h->tries % DCUTR_TRIES ? draw_port(p) : 0;
 	add_own_addrs(h, &ours);
 	h->step = PUNCH_NEGOTIATING;
 	if (!ours.addr_count || stream_open(p->opts.streams, h->conn, DCUTR_PROTOCOL, &initiator_handler, h,
@@ -260,17 +271,6 @@ static void start_attempt(struct punch *h)
 
 /* ---- the responder: the side that dialed through the relay ---- */
 
-static bool offers_drawn_port(const struct dcutr_message *m)
-{
-	struct maddr_ip ip;
-
-	for (size_t i = 0; i < m->addr_count; i++)
-		if (maddr_kind(&m->addrs[i]) == MADDR_TCP && !maddr_to_ip(&m->addrs[i], &ip) &&
-			ip.port >= DYNAMIC_PORT_MIN)
-			return true;
-	return false;
-}
-
 static void on_responder_data(struct stream *s, struct bytes in)
 {
 	struct punch *h = stream_user(s);
@@ -282,8 +282,12 @@ static void on_responder_data(struct stream *s, struct bytes in)
 		if (err == P2P_ERR_AGAIN)
 			return;
 		if (!err && m.type == DCUTR_CONNECT && !h->target_count && m.addr_count) {
+			struct maddr_ip ip;
+			bool has_drawn =
+				dcutr_find_drawn_port(&m, MADDR_TCP, &ip) || dcutr_find_drawn_port(&m, MADDR_QUIC, &ip);
+
+			h->drawn_port = has_drawn ? draw_port(h->owner) : 0;
 			punch_set_targets(h, &m);
-			h->tcp4_port = offers_drawn_port(&m) ? draw_port(h->owner) : 0;
 			send_message(s, DCUTR_CONNECT, h);
 		} else if (!err && m.type == DCUTR_SYNC && h->target_count) {
 			close_stream(h);
@@ -459,14 +463,15 @@ void hole_puncher_free(struct hole_puncher *p)
 {
 	if (!p)
 		return;
-	list_each(node, &p->all)
-		punch_free(list_entry(node, struct punch, node));
+	hole_puncher_set_listener(p, NULL);
 	free(p);
 }
 
 void hole_puncher_set_listener(struct hole_puncher *p, struct listener *l)
 {
 	p->listener = l;
+	list_each (node, &p->all) /* reserved ports refer to the former listener */
+		punch_free(list_entry(node, struct punch, node));
 }
 
 bool hole_puncher_is_waiting(const struct hole_puncher *p)

@@ -33,7 +33,7 @@ struct hole_puncher_opts {
 struct hole_puncher *hole_puncher_new(const struct hole_puncher_opts *opts);
 /* Call it before dialer_free() and streams_free(). Accepts NULL. */
 void hole_puncher_free(struct hole_puncher *p);
-/* TCP hole punching connects from this listener's ports. NULL disables it. */
+/* TCP hole punching connects from this listener's ports. NULL disables it. Ends all upgrades. */
 void hole_puncher_set_listener(struct hole_puncher *p, struct listener *l);
 
 /* Learns our observed address from an identify result, and returns true if it has changed. On a relayed connection it

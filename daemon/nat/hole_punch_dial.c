@@ -13,6 +13,10 @@
 
 void punch_set_targets(struct punch *h, const struct dcutr_message *m)
 {
+	struct maddr_ip to;
+
+	if (h->drawn_port && dcutr_find_drawn_port(m, MADDR_QUIC, &to))
+		h->reserved = quic_port_reserve(h->owner->opts.ports, h->drawn_port, &to);
 	for (size_t i = 0; i < m->addr_count; i++)
 		h->targets[i] = (struct target){.punch = h, .at = m->addrs[i]};
 	h->target_count = m->addr_count;
@@ -45,7 +49,7 @@ static void connect_tcp(struct target *a)
 		maddr_to_ip(&a->at, &to))
 		return;
 	if (listener_dial(
-		    h->owner->listener, to.family == 4 ? h->tcp4_port : 0, &to, left_ms, on_connected, a, &a->tcp))
+		    h->owner->listener, to.family == 4 ? h->drawn_port : 0, &to, left_ms, on_connected, a, &a->tcp))
 		a->is_taken = true; /* no listener in that address family */
 }
 
@@ -114,6 +118,9 @@ void punch_stop(struct punch *h)
 	if (h->dial)
 		dial_cancel(h->dial);
 	h->dial = NULL;
+	if (h->reserved)
+		quic_port_shut(h->reserved);
+	h->reserved = NULL;
 	if (h->stream)
 		stream_reset(h->stream);
 	h->stream = NULL;

@@ -29,7 +29,8 @@ struct punch {
 	struct stream *stream;
 	struct framed in;
 	mono_t connect_sent_at;
-	uint16_t tcp4_port; /* the source port of this attempt for TCP over IPv4; 0: the listening port */
+	uint16_t drawn_port;        /* the source port of this attempt over IPv4; 0: the listening port */
+	struct quic_port *reserved; /* the UDP socket at `drawn_port`, or NULL */
 	/* The following fields are used while dialing. */
 	mono_t until;
 	unsigned packets;     /* sent so far to each QUIC address */
@@ -60,7 +61,7 @@ struct hole_puncher {
 
 /* ---- hole_punch_dial.c ---- */
 
-/* Takes the peer's addresses from its CONNECT message. */
+/* Takes the peer's addresses from its CONNECT message, and opens `drawn_port` if both sides drew a QUIC port. */
 void punch_set_targets(struct punch *h, const struct dcutr_message *m);
 /* Starts sending. Both sides call it at the same moment. */
 void punch_start(struct punch *h);

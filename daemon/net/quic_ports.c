@@ -9,6 +9,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/libp2p/dcutr.h"
+#include "proto/multi/subnet.h"
 
 /* A short header behind which nothing comes. Not without QUIC's bit: what lacks that is handed by some to
  * whoever else shares the port. */
@@ -21,6 +22,7 @@ struct quic_port {
 	struct quic_endpoint *endpoint;
 	const struct quic_door *door; /* NULL: nobody listens */
 	void *door_arg;
+	struct maddr_ip reserved_for; /* family 0: not reserved */
 	uint8_t family;
 	unsigned held; /* connections that live here */
 };
@@ -273,6 +275,7 @@ int quic_port_listen(struct quic_ports *p, const struct maddr_ip *addr, const st
 void quic_port_shut(struct quic_port *port)
 {
 	port->door = NULL;
+	port->reserved_for = (struct maddr_ip){0};
 	if (!port->held)
 		close_port(port);
 }
@@ -358,22 +361,40 @@ void quic_ports_send(struct quic_ports *p, const struct datagram_path *path, uin
 		udp_send(port->udp, &(struct datagram_train){.path = *path, .dscp = dscp, .segment = data.len}, data);
 }
 
-/* One that listens, else one that dials already, else a new one. */
-static int port_for(struct quic_ports *p, const struct maddr_ip *source, struct quic_port **ret)
+/* One that is reserved for `to`, else one that listens, else one that dials already, else a new one. */
+static int port_for(
+	struct quic_ports *p, const struct maddr_ip *source, const struct maddr_ip *to, struct quic_port **ret)
 {
 	struct maddr_ip any = {.family = source->family};
 	struct quic_port *found = NULL;
 
 	list_each(node, &p->ports) {
 		struct quic_port *port = list_entry(node, struct quic_port, node);
+		bool is_reserved = port->reserved_for.port == to->port && subnet_is_same_ip(&port->reserved_for, to);
 
-		if (fits(port, source) && (!found || (port->door && !found->door)))
+		if (fits(port, source) && (!found || is_reserved || (port->door && !found->door)))
 			found = port;
 	}
 	if (!found)
 		return open_port(p, &any, ret);
 	*ret = found;
 	return 0;
+}
+
+struct quic_port *quic_port_reserve(struct quic_ports *p, uint16_t number, const struct maddr_ip *to)
+{
+	struct quic_port *usual, *port = NULL;
+	struct maddr_ip local;
+
+	if (p->count >= QUIC_PORTS_MAX / 2 || udp_source(to, &local) || port_for(p, &local, to, &usual))
+		return NULL;
+	udp_addr(usual->udp, &local);
+	local.port = number;
+	if (usual->door && quic_port_listen(p, &local, usual->door, usual->door_arg, &port) == 0)
+		port->reserved_for = *to;
+	if (!usual->held && !usual->door)
+		close_port(usual);
+	return port;
 }
 
 int quic_ports_dial(struct quic_ports *p, const struct maddr_ip *to, const struct peer_id *expected, bool accepts_rsa,
@@ -390,7 +411,7 @@ int quic_ports_dial(struct quic_ports *p, const struct maddr_ip *to, const struc
 		return P2P_ERR_UNSUPPORTED;
 	err = udp_source(to, &path.local);
 	if (!err)
-		err = port_for(p, &path.local, &port);
+		err = port_for(p, &path.local, to, &port);
 	if (err)
 		return err;
 	udp_addr(port->udp, &bound);
@@ -413,7 +434,7 @@ void quic_ports_punch(struct quic_ports *p, const struct maddr_ip *to)
 	struct quic_port *port;
 	struct maddr_ip bound;
 
-	if (!p->opts.tls || udp_source(to, &train.path.local) || port_for(p, &train.path.local, &port))
+	if (!p->opts.tls || udp_source(to, &train.path.local) || port_for(p, &train.path.local, to, &port))
 		return; /* another one follows, and there are other ways */
 	udp_addr(port->udp, &bound);
 	train.path.local.port = bound.port;

@@ -66,6 +66,10 @@ int quic_ports_dial(struct quic_ports *p, const struct maddr_ip *to, const struc
  * (quic.md section 9). Nothing of it looks like QUIC. */
 void quic_ports_punch(struct quic_ports *p, const struct maddr_ip *to);
 
+/* Listens on port `number` too, and sends dials and noise for `to` from there. Call quic_port_shut() before freeing the
+ * listener. Returns NULL if the port is in use, no listening port reaches `to`, or half of QUIC_PORTS_MAX are open. */
+struct quic_port *quic_port_reserve(struct quic_ports *p, uint16_t number, const struct maddr_ip *to);
+
 /* Sends one datagram that is not QUIC's from the port at `path->local`. Does nothing if there is no such port. */
 void quic_ports_send(struct quic_ports *p, const struct datagram_path *path, uint8_t dscp, struct bytes data);
 

@@ -60,6 +60,23 @@ int dcutr_put(struct buf *out, const struct dcutr_message *m)
 	return err;
 }
 
+bool dcutr_find_drawn_port(const struct dcutr_message *m, enum maddr_kind kind, struct maddr_ip *ret)
+{
+	struct maddr_ip ip, last = {0};
+	size_t count = 0;
+
+	for (size_t i = 0; i < m->addr_count; i++)
+		if (maddr_kind(&m->addrs[i]) == kind && !maddr_to_ip(&m->addrs[i], &ip) && ip.family == 4) {
+			last = ip;
+			count++;
+		}
+	/* A sole QUIC address is the observed one, whose port a NAT may have chosen. */
+	if (last.port < DCUTR_DRAWN_PORT_MIN || (kind == MADDR_QUIC && count == 1))
+		return false;
+	*ret = last;
+	return true;
+}
+
 int64_t dcutr_packet_wait_ms(unsigned i, uint64_t random)
 {
 	uint64_t most = DCUTR_PACKET_MS_MAX;

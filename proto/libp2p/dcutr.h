@@ -31,6 +31,7 @@
 #define DCUTR_PACKET_MS_MIN  10
 #define DCUTR_PACKET_MS_MAX  200     /* range of the interval between these packets */
 #define DCUTR_PACKETS_MAX    30      /* packets per address */
+#define DCUTR_DRAWN_PORT_MIN 49152   /* the dynamic ports of RFC 6335 */
 
 enum dcutr_type { DCUTR_CONNECT = 100, DCUTR_SYNC = 300 };
 
@@ -49,6 +50,9 @@ int dcutr_parse(struct bytes in, struct dcutr_message *ret);
 
 /* Appends the length-prefixed message. Returns 0 or P2P_ERR_TOO_LARGE. */
 int dcutr_put(struct buf *out, const struct dcutr_message *m);
+
+/* Finds the port that the sender drew for this attempt: the last IPv4 address of that kind, if its port is dynamic. */
+bool dcutr_find_drawn_port(const struct dcutr_message *m, enum maddr_kind kind, struct maddr_ip *ret);
 
 /* Returns the delay between packet `i` (counted from 0) and the next one. `random` is any random number. */
 int64_t dcutr_packet_wait_ms(unsigned i, uint64_t random);

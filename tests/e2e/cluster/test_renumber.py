@@ -198,6 +198,18 @@ class Prefixes(Site):
 
 
 @long_test
+class StaleMappings(Site):
+    TRANSPORTS = ("quic-v1",)
+
+    def test_the_listening_ports_are_mapped_differently_for_the_other_home(self):
+        self.build([PORT] * 2)
+        for i in HOMES:
+            run(["nft", "-f", "-"], netns=self.world.routers[i][0],
+                stdin=f"insert rule ip nat out ip daddr {self.address(1 - i)} udp sport 4100 masquerade to :1261\n")
+        self.shake(self.form(), self.renumber, count=1)
+
+
+@long_test
 class Backoff(Site):
     def test_a_better_router_ends_the_backoff_of_hole_punching(self):
         self.build([SYMMETRIC, PORT])

@@ -257,6 +257,52 @@ static void a_new_address_at_either_end_ends_the_backoff(void **state)
 	}
 }
 
+static unsigned count_ports(const struct node *n)
+{
+	struct quic_ports_stats s;
+
+	quic_ports_stats(n->ports, &s);
+	return s.ports;
+}
+
+static void reserved_ports_carry_a_connection_and_close_with_it(void **state)
+{
+	struct quic_port *ours, *theirs = quic_port_reserve(called.ports, 0, &caller.addr);
+	struct maddr_ip from, to, seen;
+	struct maddr at;
+	uint64_t conn;
+
+	(void)state;
+	assert_non_null(theirs);
+	quic_port_addr(theirs, &to);
+	ours = quic_port_reserve(caller.ports, 0, &to);
+	assert_non_null(ours);
+	quic_port_addr(ours, &from);
+	maddr_from_ip_quic(&to, &at);
+	conn = nodes_connect_to(&caller, &called, &at);
+	assert_ok(maddr_to_ip(&called.last.remote, &seen));
+	assert_int_equal(seen.port, from.port);
+
+	at = node_quic_maddr(&relay);
+	(void)nodes_connect_to(&caller, &relay, &at);
+	assert_ok(maddr_to_ip(&relay.last.remote, &seen));
+	assert_int_equal(seen.port, caller.addr.port);
+
+	quic_port_shut(ours);
+	quic_port_shut(theirs);
+	assert_int_equal(count_ports(&caller) + count_ports(&called), 4);
+	swarm_close(caller.swarm, conn, "idle");
+	turn_until(l, count_ports(&caller) + count_ports(&called) == 2);
+}
+
+static void reserved_ports_leave_room_for_listeners(void **state)
+{
+	(void)state;
+	while (quic_port_reserve(caller.ports, 0, &called.addr))
+		continue;
+	assert_int_equal(count_ports(&caller), 17);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -264,6 +310,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_peer_that_is_not_ready_is_retried, setup, teardown),
 		cmocka_unit_test_setup_teardown(only_the_dialed_peer_may_start_punching, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_new_address_at_either_end_ends_the_backoff, setup, teardown),
+		cmocka_unit_test_setup_teardown(reserved_ports_carry_a_connection_and_close_with_it, setup, teardown),
+		cmocka_unit_test_setup_teardown(reserved_ports_leave_room_for_listeners, setup, teardown),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -95,12 +95,40 @@ static void packets_are_paced_and_retries_back_off(void **state)
 	assert_int_equal(dcutr_start_retry_ms(1000), DCUTR_BACKOFF_MS);
 }
 
+static void a_drawn_quic_port_is_told_from_an_observed_one(void **state)
+{
+	static const struct {
+		const char *first, *last;
+		uint16_t drawn;
+	} rows[] = {
+		{"/ip4/45.9.1.1/udp/4100/quic-v1", "/ip4/45.9.1.1/udp/49152/quic-v1", 49152},
+		{"/ip4/45.9.1.1/udp/60000/quic-v1", "/ip4/45.9.1.1/udp/50000/quic-v1", 50000},
+		{"/ip4/45.9.1.1/udp/60000/quic-v1", "/ip4/45.9.1.1/udp/49151/quic-v1", 0},
+		{"/ip4/45.9.1.1/tcp/4100", "/ip4/45.9.1.1/udp/50000/quic-v1", 0},
+		{"/ip4/45.9.1.1/udp/4100/quic-v1", "/ip4/45.9.1.1/tcp/50000", 0},
+		{"/ip6/2a09::1/udp/4100/quic-v1", "/ip6/2a09::1/udp/50000/quic-v1", 0},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		struct dcutr_message m = {.addrs = {iw_addr(rows[i].first), iw_addr(rows[i].last)}, .addr_count = 2};
+		struct maddr_ip ip = {0};
+
+		assert_int_equal(dcutr_find_drawn_port(&m, MADDR_QUIC, &ip), rows[i].drawn != 0);
+		assert_int_equal(ip.port, rows[i].drawn);
+		assert_int_equal(dcutr_find_drawn_port(&m, MADDR_TCP, &ip), maddr_kind(&m.addrs[1]) == MADDR_TCP);
+		while (m.addr_count--)
+			assert_false(dcutr_find_drawn_port(&m, MADDR_QUIC, &ip));
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(messages_match_the_vectors),
 		cmocka_unit_test(only_a_limited_number_of_public_addresses_is_accepted),
 		cmocka_unit_test(packets_are_paced_and_retries_back_off),
+		cmocka_unit_test(a_drawn_quic_port_is_told_from_an_observed_one),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
