@@ -117,7 +117,7 @@ struct msgdb_job *msgdb_report_usage(struct msgdb_conn *db, int err)
 struct peer_usage {
 	struct msgdb_backlog stored;
 	size_t unwritten, unwritten_bytes; /* outgoing messages whose jobs have not completed */
-	size_t refused_bytes[PEER_QUOTAS]; /* of the last refused message, until it fits */
+	size_t refused_bytes[PEER_QUOTAS]; /* of the largest refused message, until it fits */
 	bool is_full[PEER_QUOTAS];
 	UT_hash_handle hh;
 };
@@ -255,14 +255,21 @@ static void apply_report(struct msgdb_usage *u, const struct msgdb_job *j)
 		set_backlog(u, &j->backlogs[i]);
 }
 
+/* A smaller message may have been refused at another limit, so it does not show that this one has room. */
+static void keep_largest(size_t *refused_bytes, const struct msgdb_job *j)
+{
+	if (j->refused_bytes > *refused_bytes)
+		*refused_bytes = j->refused_bytes;
+}
+
 static void note_refusal(struct msgdb_usage *u, const struct msgdb_job *j)
 {
 	struct peer_usage *p = get_peer(u, &j->peer);
 
-	p->refused_bytes[get_quota(j)] = j->refused_bytes;
+	keep_largest(&p->refused_bytes[get_quota(j)], j);
 	if (is_mailbox_copy(j))
-		p->refused_bytes[MSGDB_QUOTA_MAILBOX] = j->refused_bytes;
-	u->refused_bytes = j->refused_bytes;
+		keep_largest(&p->refused_bytes[MSGDB_QUOTA_MAILBOX], j);
+	keep_largest(&u->refused_bytes, j);
 	update_full_quotas(u, p);
 }
 

@@ -216,6 +216,27 @@ static void each_quota_is_reported_until_it_has_room(void **state)
 	}
 }
 
+static void a_smaller_refusal_at_another_limit_ends_no_report(void **state)
+{
+	const struct msgdb_limits all[] = {{AMPLE, AMPLE, 4400, 0, 0, 0}, {AMPLE, 4000, AMPLE, 0, 0, 0}};
+	const enum msgdb_quota quotas[] = {MSGDB_QUOTA_TOTAL, MSGDB_QUOTA_OUTBOX};
+
+	(void)state;
+	for (size_t i = 0; i < 2; i++) {
+		start_with(all[i]);
+		for (unsigned n = 0; n < 4; n++)
+			submit(n, DURABLE, &bob, 1000);
+		settle();
+		assert_only_full(quotas[i]);
+		submit(4, COPY, &bob, 1);
+		settle();
+		assert_int_equal(fates[4], REFUSED);
+		assert_only_full(quotas[i]);
+		assert_ok(mark(0, true, MSGDB_READ));
+		assert_int_equal(msgdb_list_full_quotas(msgdb, NULL, 0), 0);
+	}
+}
+
 static void absent_members_leave_room_for_the_others(void **state)
 {
 	const unsigned sent = 1600;
@@ -363,6 +384,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(exactly_the_accepted_messages_are_stored_in_order),
 		TEST(each_quota_is_reported_until_it_has_room),
+		TEST(a_smaller_refusal_at_another_limit_ends_no_report),
 		TEST(absent_members_leave_room_for_the_others),
 		TEST(a_lazy_message_outlasts_a_full_disk),
 		TEST(results_neither_fill_a_quota_nor_wait_for_one),
