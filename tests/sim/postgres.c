@@ -351,21 +351,25 @@ static void run_round(struct pgs_cluster *s)
 	pgs_settle(s);
 }
 
+static void run_faults_and_restores(uint64_t seed)
+{
+	size_t count = 2 + seed % 4;
+	uint32_t quorum = seed % 5 == 0 ? 0 : 1 + (seed % 5 == 1 && count > 2);
+	struct pgs_cluster *s = make_cluster(seed, count, quorum, seed % 5 == 2);
+
+	s->nodes[count - 1].options.no_promote = pgs_one_in(s, 4);
+	if (pgs_one_in(s, 2))
+		limit_wal(s);
+	for (int round = 0; round < ROUNDS; round++)
+		run_round(s);
+	pgs_free(s);
+}
+
 static void the_invariants_hold_under_faults_and_restores(void **state)
 {
 	(void)state;
-	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS); seed++) {
-		size_t count = 2 + seed % 4;
-		uint32_t quorum = seed % 5 == 0 ? 0 : 1 + (seed % 5 == 1 && count > 2);
-		struct pgs_cluster *s = make_cluster(seed, count, quorum, seed % 5 == 2);
-
-		s->nodes[count - 1].options.no_promote = pgs_one_in(s, 4);
-		if (pgs_one_in(s, 2))
-			limit_wal(s);
-		for (int round = 0; round < ROUNDS; round++)
-			run_round(s);
-		pgs_free(s);
-	}
+	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS); seed++)
+		run_faults_and_restores(seed);
 	if (seeds_end(SEEDS) - seeds_first() < SEEDS / 4)
 		return;
 	for (int i = 0; i < PG_STATES; i++)
@@ -373,6 +377,13 @@ static void the_invariants_hold_under_faults_and_restores(void **state)
 	for (int i = 0; i <= PG_RELEASE; i++)
 		if (coverage.actions[i] == 0)
 			fail_msg("action %d has never occurred", i);
+}
+
+static void an_outage_of_the_archive_needs_no_rebuild(void **state)
+{
+	(void)state;
+	run_faults_and_restores(109231650); /* the primary restarts while a standby waits for the archive */
+	run_faults_and_restores(109241645); /* a rewind leaves a gap, and the next primary has that WAL */
 }
 
 static void await_failover(struct pgs_cluster *s, int64_t until_ms)
@@ -572,6 +583,7 @@ int main(void)
 		cmocka_unit_test(an_unreachable_standby_wins_only_with_more_wal),
 		cmocka_unit_test(a_copy_that_returns_late_streams_or_asks_for_a_rebuild),
 		cmocka_unit_test(the_invariants_hold_under_faults_and_restores),
+		cmocka_unit_test(an_outage_of_the_archive_needs_no_rebuild),
 		cmocka_unit_test(an_upgraded_standby_fetches_the_commits_that_it_lacks),
 	};
 

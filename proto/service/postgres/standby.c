@@ -185,6 +185,16 @@ static struct pg_step attach_copy(const struct pg_facts *f)
 	return pg_act(PG_ATTACH, "pointing this copy at the primary of timeline %" PRIu32, f->cluster.record->timeline);
 }
 
+static bool must_start_with_archive(const struct pg_follower *w, const struct pg_facts *f)
+{
+	if (w->needs_archive)
+		return true;
+	/* A backup that has stalled would wait for the archive again. It streams instead, unless it cannot start so. */
+	if (w->has_restarted && w->starts < CRASHES_MAX)
+		return false;
+	return f->disk.is_backup;
+}
+
 static struct pg_step start_standby(struct pg_machine *m, const struct pg_facts *f)
 {
 	const struct pg_record *r = f->cluster.record;
@@ -200,14 +210,17 @@ static struct pg_step start_standby(struct pg_machine *m, const struct pg_facts 
 		return pg_wait(PG_TICK_MS, f->error.text);
 	if (!m->has_no_targets)
 		return pg_act_silently(PG_CLEAR_TARGETS);
-	if (r && r->system == f->copy.system && (f->disk.is_backup || m->follower.needs_archive))
+	if (r && r->system == f->copy.system && must_start_with_archive(&m->follower, f))
 		step.timeline = r->timeline;
 	return step;
 }
 
 static bool can_try_archive(const struct pg_machine *m, const struct pg_facts *f)
 {
-	if (m->follower.has_tried_archive)
+	/* restart_stalled() has cut the attempt short. Without a primary, it would do the same to the next one. */
+	bool may_repeat = m->follower.has_restarted && pg_has_upstream(f);
+
+	if (m->follower.has_tried_archive && !may_repeat)
 		return false;
 	/* A server that has not opened cannot say whether it has one. */
 	return f->server.recovery.has_archive || f->server.runs == PG_RUNS_STARTUP;

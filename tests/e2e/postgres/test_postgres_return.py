@@ -112,6 +112,23 @@ class Rewinds(ReturnCase):
         self.wait_rows(a, 17)
 
 
+class Backups(ReturnCase):
+    @long_test
+    @with_stack
+    def test_a_backup_streams_its_wal_if_the_archive_hangs(self):
+        archive = make_directory(self.stack)
+        a, b = self.start_site(2, settings=f"archive_mode = on\narchive_command = 'cp %p {archive}/%f'\n")
+        shut_down(b)
+        b.clone(a)
+        (b.dir / "postgresql.conf").write_text(
+            f"{b.settings}restore_command = 'case %f in *.history) cp {archive}/%f %p;; *) sleep 600;; esac'\n")
+        a.query("insert into log values (1)")
+        b.start_service(*self.OPTIONS)
+        self.site.wait_settled(a, [b])
+        self.wait_rows(b, 1)
+        self.assertIn("may wait for the archive", b.log())
+
+
 class Savepoints(ReturnCase):
     @with_stack
     def test_a_standby_that_cannot_open_acknowledges_commits_when_the_other_fails(self):

@@ -241,6 +241,53 @@ static void a_starting_standby_is_rewound_only_if_it_is_idle_and_consistent(void
 	assert_int_equal(await_repair(&m, &f, PG_NO, START_MS), PG_REWIND);
 }
 
+static bool starts_with_archive(struct pg_machine *m, struct pg_facts f)
+{
+	struct pg_step step;
+
+	f.server = (struct pg_server_facts){.runs = PG_RUNS_NOTHING};
+	do {
+		step = pg_machine_step(m, &f);
+		assert_int_not_equal(step.action, PG_WAIT);
+		pg_machine_finish(m, PG_DONE, "", f.now_ms);
+	} while (step.action != PG_START_STANDBY);
+	return step.timeline != 0;
+}
+
+static void a_stalled_backup_starts_twice_without_the_archive(void **state)
+{
+	struct pg_facts f = make_starting_standby();
+	struct pg_machine m = fresh;
+
+	(void)state;
+	f.disk.is_backup = true;
+	assert_true(starts_with_archive(&m, f));
+	assert_int_equal(await_repair(&m, &f, PG_DONE, START_MS), PG_STOP_STANDBY);
+	assert_false(starts_with_archive(&m, f));
+	assert_false(starts_with_archive(&m, f));
+	assert_true(starts_with_archive(&m, f));
+}
+
+static void a_standby_returns_to_the_archive_only_when_there_is_a_primary(void **state)
+{
+	struct pg_machine m = fresh;
+	struct pg_facts f = detached;
+
+	(void)state;
+	f.copy.position = 1;
+	f.server.recovery = (struct pg_recovery){PG_LINK_PRIMARY, .has_archive = true};
+	for (int round = 0; round < 2; round++) {
+		f.cluster.reaches_primary = true;
+		assert_int_equal(await_repair(&m, &f, PG_NO, START_MS), PG_STOP_STANDBY);
+		assert_true(starts_with_archive(&m, f));
+		assert_int_equal(await_repair(&m, &f, PG_NO, START_MS), PG_WAIT);
+		f.cluster.reaches_primary = false;
+		assert_int_equal(await_repair(&m, &f, PG_NO, START_MS), PG_STOP_STANDBY);
+		assert_false(starts_with_archive(&m, f));
+		assert_int_equal(await_repair(&m, &f, PG_NO, START_MS), PG_WAIT);
+	}
+}
+
 static void a_standby_that_keeps_exiting_is_reported_until_it_follows(void **state)
 {
 	struct pg_facts f = make_starting_standby();
@@ -314,6 +361,8 @@ int main(void)
 		cmocka_unit_test(an_automatic_rebuild_waits_for_the_adopted_primary),
 		cmocka_unit_test(a_standby_that_cannot_open_is_restarted_once_and_then_asks_for_a_rebuild),
 		cmocka_unit_test(a_starting_standby_is_rewound_only_if_it_is_idle_and_consistent),
+		cmocka_unit_test(a_stalled_backup_starts_twice_without_the_archive),
+		cmocka_unit_test(a_standby_returns_to_the_archive_only_when_there_is_a_primary),
 		cmocka_unit_test(a_standby_that_keeps_exiting_is_reported_until_it_follows),
 		cmocka_unit_test(a_refused_connection_is_not_taken_for_another_history),
 		cmocka_unit_test(a_starting_standby_acknowledges_only_for_lack_of_others),
