@@ -386,6 +386,12 @@ static void an_outage_of_the_archive_needs_no_rebuild(void **state)
 	run_faults_and_restores(109241645); /* a rewind leaves a gap, and the next primary has that WAL */
 }
 
+static void a_standby_that_was_down_in_a_pause_does_not_follow_a_restored_primary(void **state)
+{
+	(void)state;
+	run_faults_and_restores(7004487);
+}
+
 static void await_failover(struct pgs_cluster *s, int64_t until_ms)
 {
 	for (; !pgs_has_primary(s) || (s->record.quorum && s->acknowledged->timeline != s->record.timeline);
@@ -584,6 +590,7 @@ int main(void)
 		cmocka_unit_test(a_copy_that_returns_late_streams_or_asks_for_a_rebuild),
 		cmocka_unit_test(the_invariants_hold_under_faults_and_restores),
 		cmocka_unit_test(an_outage_of_the_archive_needs_no_rebuild),
+		cmocka_unit_test(a_standby_that_was_down_in_a_pause_does_not_follow_a_restored_primary),
 		cmocka_unit_test(an_upgraded_standby_fetches_the_commits_that_it_lacks),
 	};
 

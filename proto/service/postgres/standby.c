@@ -14,6 +14,8 @@
 #define LOOP_STARTS      3
 #define SETTLED_MS       2000 /* a fact that a reload or a newer record would change is acted on after this long */
 
+#define DETACHES_FOR_PAUSE "detaching from the primary, which was stopped during the pause"
+
 bool pg_has_upstream(const struct pg_facts *f)
 {
 	const struct pg_cluster_facts *c = &f->cluster;
@@ -205,6 +207,8 @@ static struct pg_step start_standby(struct pg_machine *m, const struct pg_facts 
 	pg_enter(m, PG_STARTING);
 	if (must_attach(m, f))
 		return attach_copy(f);
+	if (m->must_detach)
+		return pg_act(PG_DETACH, DETACHES_FOR_PAUSE);
 	/* Without the recorded timeline, it could not read the archive. */
 	if (f->disk.is_backup && !f->cluster.is_record_current)
 		return pg_wait(PG_TICK_MS, f->error.text);
@@ -270,13 +274,18 @@ static bool needs_replay_to_compete(const struct pg_machine *m, const struct pg_
 }
 
 /* An operator may restore a primary that has stopped during a pause, and start it at the same address. */
-static bool may_receive_other_wal(const struct pg_facts *f)
+static bool may_primary_be_restored(const struct pg_facts *f)
 {
 	const struct pg_record *r = f->cluster.record;
 
 	if (!f->cluster.is_paused || !f->cluster.is_record_current)
 		return false;
-	if (!r || !r->is_stopped || r->system != f->copy.system)
+	return r && r->is_stopped && r->system == f->copy.system;
+}
+
+static bool may_receive_other_wal(const struct pg_facts *f)
+{
+	if (!may_primary_be_restored(f))
 		return false;
 	return f->server.recovery.link != PG_LINK_NOWHERE && !f->server.recovery.follows_outsider;
 }
@@ -287,7 +296,7 @@ static struct pg_step step_detached(struct pg_machine *m, const struct pg_facts 
 
 	pg_enter(m, PG_DETACHED);
 	if (may_receive_other_wal(f))
-		return pg_repeat(m, PG_DETACH, "detaching from the primary, which was stopped during the pause");
+		return pg_repeat(m, PG_DETACH, DETACHES_FOR_PAUSE);
 	if (f->cluster.is_paused)
 		return await_primary(m, f);
 	if (needs_replay_to_compete(m, f) && pg_is_replay_held(m, f, &step))
@@ -477,6 +486,8 @@ static struct pg_step step_paused(struct pg_machine *m, const struct pg_facts *f
 {
 	static const char reason[] = "the service is paused";
 
+	if (f->server.runs == PG_RUNS_NOTHING && may_primary_be_restored(f))
+		m->must_detach = !pg_name_eq(&f->copy.name, &f->cluster.record->primary);
 	if (f->disk.directory != PG_DIRECTORY_USABLE || f->server.runs == PG_RUNS_NOTHING)
 		return wait_in(m, PG_UNMANAGED, reason);
 	if (f->copy.is_writable || f->copy.is_chosen)
@@ -615,6 +626,8 @@ void pg_finish_standby(struct pg_machine *m, enum pg_outcome outcome, const char
 		m->detached_token = 0;
 	if (m->action == PG_ATTACH && outcome == PG_DONE)
 		w->attached_ms = m->now_ms;
+	if ((m->action == PG_ATTACH || m->action == PG_DETACH) && outcome == PG_DONE)
+		m->must_detach = false;
 	if (m->action == PG_START_STANDBY) {
 		finish_start(w);
 		m->detached_token = 0;
