@@ -10,8 +10,9 @@
 #include "proto/base/mem.h"
 
 #define PROGRAM "p2posctl"
+#define LONGER_LIMIT "--timeout 1m"
 
-static char *added_options;
+static char *added_options, *longer_limit;
 static bool (*needs_options)(const char *arguments);
 
 void hint_set_options(const char *options, bool (*applies)(const char *arguments))
@@ -19,6 +20,12 @@ void hint_set_options(const char *options, bool (*applies)(const char *arguments
 	free(added_options);
 	added_options = xstrdup(options);
 	needs_options = applies;
+}
+
+void hint_set_longer_limit(const char *option)
+{
+	free(longer_limit);
+	longer_limit = xstrdup(option);
 }
 
 static bool begins_command(const char *text, const char *at)
@@ -87,7 +94,11 @@ const char *hint_put(struct buf *out, const char *text)
 			(void)buf_put_str(out, is_for_another_node(text, at) ? " --host SERVER" : added_options);
 		rest = arguments;
 	}
-	(void)buf_put_str(out, rest);
+	at = longer_limit ? strstr(rest, LONGER_LIMIT) : NULL;
+	if (at && strcmp(at, LONGER_LIMIT) == 0)
+		(void)buf_printf(out, "%.*s%s", (int)(at - rest), rest, longer_limit);
+	else
+		(void)buf_put_str(out, rest);
 	return buf_cstr(out);
 }
 

@@ -17,6 +17,10 @@
  * after the program's name, and says whether that command needs them. */
 void hint_set_options(const char *options, bool (*applies)(const char *arguments));
 
+/* For a command whose time limit "--timeout 1m" would not extend: `option` replaces that ending of a hint for the rest
+ * of the process, also in the hints of the daemon. It is copied. */
+void hint_set_longer_limit(const char *option);
+
 /* Appends `text` with the options added, and returns the contents of `out`. */
 const char *hint_put(struct buf *out, const char *text);
 

@@ -103,6 +103,17 @@ static int await_handover(struct cli *c, int64_t ends_at, json_t **reply, struct
 	return code;
 }
 
+/* Suggests at least twice the time. The value of --wait overrides --timeout. */
+static void advise_longer_limit(const struct cli *c, int64_t limit_ms)
+{
+	const char *wait = cli_value(c, "wait");
+	const long long minutes = limit_ms / 30000 + 1;
+	char option[48];
+
+	(void)snprintf(option, sizeof(option), "%s%lldm", wait && *wait ? "--wait=" : "--timeout ", minutes);
+	hint_set_longer_limit(option);
+}
+
 static int leave_and_wait(struct cli *c, int64_t limit_ms, json_t **reply)
 {
 	int64_t ends_at = cli_clock_ms() + limit_ms;
@@ -110,6 +121,7 @@ static int leave_and_wait(struct cli *c, int64_t limit_ms, json_t **reply)
 	bool was_member;
 	int code;
 
+	advise_longer_limit(c, limit_ms);
 	c->wait_ms = c->wait_ms < limit_ms ? c->wait_ms : limit_ms;
 	c->timeout_ms = 0; /* it limits the whole wait, and not each call */
 	code = request_leave(c, true, reply, &leave);

@@ -197,6 +197,7 @@ class Fleet(unittest.TestCase):
             answer = first.ctl("member", "leave", *more, check=False)
             self.assertEqual(answer.code, 75, answer.err)
             self.assertIn("the request to leave still stands", answer.err)
+            self.assertIn("allow more time: " + ("--timeout 1m" if "--wait" in more else "--wait=1m"), answer.err)
         self.assertIsNone(first.ask("member.list")["members"][0]["drained_at"])
         # Before the command, the option still waits only for the daemon.
         self.assertIn("has requested to leave", ctl("--wait", "member", "leave", socket_path=first.socket).out)
