@@ -46,12 +46,17 @@ static struct view_history_entry read_history_entry(struct view_reader r)
 int view_decode_history(const json_t *reply, struct view_history *ret, struct view_error *ret_error)
 {
 	const struct view_reader r = view_open(reply, ret_error);
-	const struct view_history h = {.snapshots = view_read_array(&r, "snapshots", VIEW_REQUIRED),
+	const struct view_reader reserved = view_open_field(&r, "dated_ahead", VIEW_OPTIONAL);
+	struct view_history h = {.snapshots = view_read_array(&r, "snapshots", VIEW_REQUIRED),
+		.reserved = reserved.object,
+		.reserved_reset = view_read_number(&reserved, "reset", VIEW_OPTIONAL),
 		.revoked = view_read_texts(&r, "revoked_admins", VIEW_OPTIONAL),
 		.admins = view_read_array(&r, "admins", VIEW_OPTIONAL)};
 
 	for (size_t i = 0; i < json_array_size(h.snapshots); i++)
 		(void)read_history_entry(view_open_item(&r, "snapshots", i));
+	if (view_read_count(&r, "lost", VIEW_OPTIONAL) > 0)
+		h.lost_hash = read_history_entry(view_open_item(&r, "lost", 0)).hash;
 	return VIEW_FINISH(&r, ret, h);
 }
 
@@ -109,4 +114,49 @@ int view_decode_requests(const json_t *reply, struct view_requests *ret, struct 
 struct view_request view_get_request(const json_t *list, size_t i)
 {
 	return read_request(view_open(json_array_get(list, i), &(struct view_error){0}));
+}
+
+int view_decode_plan(const json_t *reply, struct view_plan *ret, struct view_error *ret_error)
+{
+	const struct view_reader r = view_open(reply, ret_error);
+	const struct view_reader draft = view_open_field(&r, "draft", VIEW_REQUIRED);
+	const char *hash = view_read_text(&draft, "base_hash", VIEW_OPTIONAL);
+	const struct view_plan p = {.base_hash = hash && *hash ? json_object_get(draft.object, "base_hash") : NULL,
+		.added = view_read_array(&r, "added", VIEW_REQUIRED),
+		.removed = view_read_array(&r, "removed", VIEW_REQUIRED),
+		.added_non_voting = view_read_array(&r, "added_non_voting", VIEW_OPTIONAL),
+		.promoted = view_read_array(&r, "promoted", VIEW_OPTIONAL),
+		.demoted = view_read_array(&r, "demoted", VIEW_OPTIONAL),
+		.warnings = view_read_array(&r, "warnings", VIEW_REQUIRED),
+		.stays_healthy = view_is_same(view_read_text(&r, "state_after", VIEW_REQUIRED), "healthy")};
+
+	for (size_t i = 0; i < json_array_size(p.warnings); i++) {
+		const struct view_reader warning = view_open_item(&r, "warnings", i);
+
+		(void)view_read_text(&warning, "type", VIEW_REQUIRED);
+		(void)view_read_text(&warning, "text", VIEW_REQUIRED);
+	}
+	return VIEW_FINISH(&r, ret, p);
+}
+
+struct view_plan view_read_plan(const json_t *reply)
+{
+	struct view_plan p = {0};
+
+	(void)view_decode_plan(reply, &p, &(struct view_error){0});
+	return p;
+}
+
+const char *view_read_rejection(const json_t *reply)
+{
+	const char *message = json_string_value(json_object_get(reply, "message"));
+
+	if (json_is_true(json_object_get(reply, "valid")))
+		return NULL;
+	return message ? message : "-";
+}
+
+const char *view_read_approver_problem(const json_t *reply)
+{
+	return json_string_value(json_object_get(reply, "problem"));
 }

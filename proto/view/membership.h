@@ -29,6 +29,9 @@ int view_decode_export(const json_t *reply, struct view_export *ret, struct view
 struct view_history {
 	json_t *snapshots;        /* newest first */
 	json_t *revoked, *admins; /* peer IDs, and the admin record; NULL in an earlier release */
+	const char *lost_hash;    /* of the newest snapshot that has lost a conflict; may be NULL */
+	const json_t *reserved;   /* the stamp of a future-dated snapshot; may be NULL */
+	int64_t reserved_reset;
 };
 
 struct view_history_entry {
@@ -68,5 +71,23 @@ struct view_request {
 int view_decode_requests(const json_t *reply, struct view_requests *ret, struct view_error *ret_error);
 /* `list` is one of the two decoded arrays. */
 struct view_request view_get_request(const json_t *list, size_t i);
+
+/* The reply to member.plan. */
+struct view_plan {
+	json_t *base_hash;                             /* a string; NULL if the plan creates the first snapshot */
+	json_t *added, *removed;                       /* peer IDs */
+	json_t *added_non_voting, *promoted, *demoted; /* the same; NULL in an earlier release */
+	json_t *warnings;                              /* each has a type and a text */
+	bool stays_healthy;
+};
+
+int view_decode_plan(const json_t *reply, struct view_plan *ret, struct view_error *ret_error);
+/* The same, but an invalid plan reads as all zero. */
+struct view_plan view_read_plan(const json_t *reply);
+
+/* From the reply to member.verify: why the snapshot is not accepted, or NULL if it is. */
+const char *view_read_rejection(const json_t *reply);
+/* From the reply to invite.watch: the code of what keeps the approver from signing, or NULL. */
+const char *view_read_approver_problem(const json_t *reply);
 
 #endif

@@ -13,17 +13,29 @@ struct view_sent {
 };
 
 int view_decode_sent(const json_t *reply, struct view_sent *ret, struct view_error *ret_error);
+/* Of an entry of `messages`; "-" if it has none. */
+const char *view_read_sent_id(const json_t *entry);
 
 /* A stored message. */
 struct view_message {
 	const json_t *json; /* for its body */
 	const char *id, *peer_id, *state, *type;
-	const char *topic, *in_reply_to, *reason, *signed_by; /* each may be NULL */
+	const char *topic, *in_reply_to, *reason, *signed_by, *preview; /* each may be NULL */
+	bool is_sent, is_received;                                      /* an unknown direction sets neither */
 	int64_t number, tries;
+	int64_t attempts; /* of its command */
 	enum command_state command;
 };
 
 int view_decode_message(const json_t *message, struct view_message *ret, struct view_error *ret_error);
+/* The same, but an invalid message reads as zero, with empty strings where NULL is not allowed. */
+struct view_message view_read_message(const json_t *message);
+/* The message in the reply to msg.get; may be NULL. */
+const json_t *view_unwrap_message(const json_t *reply);
+/* Of a message, or of a recipient's entry in a result. */
+enum command_state view_read_command_state(const json_t *entry);
+/* Is it a sent and delivered command that has no outcome yet? It needs only a direction, a state and a topic. */
+bool view_is_open_command(const json_t *entry);
 
 /* Any event that the sender of a message or file gets. Only `type` is never NULL. */
 struct view_delivery_event {
@@ -49,5 +61,39 @@ struct view_start {
 };
 
 int view_decode_start(const json_t *reply, struct view_start *ret, struct view_error *ret_error);
+
+/* The reply to msg.list or file.list. Each pointer may be NULL. */
+struct view_page {
+	const json_t *messages;
+	int64_t next; /* 0: this is the last page */
+	const char *inbox, *spool;
+};
+
+struct view_page view_read_page(const json_t *reply);
+
+/* The reply to msg.receivers. Each entry of the arrays has a peer ID. */
+struct view_receivers {
+	const char *self_id;
+	const char *group; /* may be NULL */
+	json_t *peers;
+	json_t *left_out; /* NULL in an earlier release */
+};
+
+int view_decode_receivers(const json_t *reply, struct view_receivers *ret, struct view_error *ret_error);
+
+/* An entry of msg.receivers or msg.queue. */
+struct view_recipient {
+	const char *id; /* empty if there is none */
+	bool is_online, is_participant, has_messaging_off, is_unreached, is_identifying;
+};
+
+struct view_recipient view_read_recipient(const json_t *entry);
+/* The entries of msg.queue; may be NULL. */
+const json_t *view_read_queues(const json_t *reply);
+
+/* Whether the reply to msg.delete, msg.cancel or msg.withdraw reports complete success. */
+bool view_is_deleted(const json_t *reply);
+bool view_is_cancelled(const json_t *reply);
+bool view_is_withdrawn(const json_t *reply);
 
 #endif

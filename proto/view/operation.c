@@ -72,3 +72,36 @@ struct view_publish_error view_read_publish_error(const json_t *data)
 	return (struct view_publish_error){.detail = json_string_value(json_object_get(data, "detail")),
 		.is_applied = json_is_true(json_object_get(data, "applied"))};
 }
+
+enum view_outcome view_read_outcome(const json_t *reply)
+{
+	const json_t *ok = json_object_get(reply, "ok");
+
+	if (!json_is_boolean(ok))
+		return VIEW_OUTCOME_UNKNOWN;
+	return json_is_true(ok) ? VIEW_SUCCEEDED : VIEW_FAILED;
+}
+
+struct view_warning view_read_warning(const json_t *entry)
+{
+	const struct view_reader r = view_open(entry, &(struct view_error){0});
+
+	return (struct view_warning){.type = view_read_text(&r, "type", VIEW_REQUIRED),
+		.text = view_read_text(&r, "text", VIEW_REQUIRED),
+		.severity = view_read_text(&r, "severity", VIEW_OPTIONAL)};
+}
+
+const json_t *view_read_consequences(const json_t *reply)
+{
+	return json_object_get(reply, "consequences");
+}
+
+bool view_is_reboot_check(const json_t *request)
+{
+	return view_is_same(json_string_value(json_object_get(request, "action")), "check");
+}
+
+const char *view_read_config_text(const json_t *reply)
+{
+	return json_string_value(json_object_get(reply, "value"));
+}

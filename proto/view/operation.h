@@ -41,4 +41,22 @@ struct view_publish_error {
 /* `data` belongs to the error, and may be NULL. */
 struct view_publish_error view_read_publish_error(const json_t *data);
 
+/* The field `ok` of a reply, or of a handler's output. */
+enum view_outcome { VIEW_OUTCOME_UNKNOWN, VIEW_FAILED, VIEW_SUCCEEDED };
+
+enum view_outcome view_read_outcome(const json_t *reply);
+
+/* A warning of any reply, or a consequence of node.check. Each field may be NULL. */
+struct view_warning {
+	const char *type, *text, *severity;
+};
+
+struct view_warning view_read_warning(const json_t *entry);
+/* From the reply to node.check; may be NULL. */
+const json_t *view_read_consequences(const json_t *reply);
+/* Does this request to the reboot handler ask only for a check? */
+bool view_is_reboot_check(const json_t *request);
+/* From the reply to config.effective; NULL unless the value is a string. */
+const char *view_read_config_text(const json_t *reply);
+
 #endif

@@ -10,11 +10,13 @@
 #include "proto/base/jsontext.h"
 #include "proto/service/definition.h"
 #include "proto/service/outage.h"
+#include "proto/view/facts.h"
 #include "proto/view/lease.h"
 #include "proto/view/membership.h"
 #include "proto/view/message.h"
 #include "proto/view/node.h"
 #include "proto/view/operation.h"
+#include "proto/view/peer.h"
 #include "tests/unit/daemon/control/whole.h"
 
 #define STEPS_MAX 10000
@@ -688,6 +690,8 @@ DECODER(sent)
 DECODER(message)
 DECODER(delivery_event)
 DECODER(start)
+DECODER(plan)
+DECODER(receivers)
 
 static int decode_invite(const json_t *reply, struct view_error *error)
 {
@@ -716,7 +720,9 @@ static void every_field_that_precedes_a_signature_is_checked(void **state)
 	check_reply(call(f, "member.export", NULL), decode_export, "snapshot hash");
 	check_reply(history, decode_history,
 		"snapshots snapshots[0].issuer_peer_id snapshots[0].hash ?revoked_admins "
-		"?admins");
+		"?admins ?lost ?dated_ahead");
+	check_reply(call(f, "member.plan", NULL), decode_plan,
+		"draft ?draft.base_hash added removed ?added_non_voting ?promoted ?demoted warnings state_after");
 	json_decref(call(f, "invite.make", NULL));
 	check_reply(call(f, "invite.list", NULL), decode_invite,
 		"?syncing invites invites[0].id invites[0].uses invites[0].used invites[0].state invites[0].pending "
@@ -735,11 +741,30 @@ static void every_field_of_a_message_is_checked(void **state)
 	check_reply(message, decode_message,
 		"id peer_id state type topic in_reply_to reason ?signed_by number tries ?command command.state");
 	check_reply(json_pack("{s:[], s:[]}", "messages", "failed"), decode_sent, "messages failed");
+	check_reply(json_pack("{s:s, s:n, s:[{s:s}], s:[]}", "from", "a", "group", "peers", "peer_id", "b", "left_out"),
+		decode_receivers, "from group peers peers[0].peer_id ?left_out");
 	check_reply(json_pack("{s:i, s:s, s:b, s:{s:s, s:s, s:s, s:s, s:n, s:i}}", "attempt", 0, "waits_for", "file",
 			    "late", 1, "file", "state", "pending", "name", "a", "root", "b", "kind", "file", "inbox",
 			    "size", 1),
 		decode_start,
 		"attempt ?waits_for ?late file file.state file.name file.root file.kind file.inbox file.size");
+}
+
+static void the_identity_and_the_methods_are_decoded(void **state)
+{
+	struct fixture *f = *state;
+	json_t *id = call(f, "node.id", NULL), *methods = call(f, "rpc.list", NULL);
+	struct view_error error;
+	bool is_found = false;
+
+	assert_string_equal(view_read_identity(id).peer_id, f->self);
+	assert_ok(view_decode_method(methods, "node.check", &is_found, &error));
+	assert_true(is_found);
+	assert_ok(view_decode_method(methods, "later", &is_found, &error));
+	assert_false(is_found);
+	assert_int_not_equal(view_decode_method(id, "node.check", &is_found, &error), 0);
+	json_decref(id);
+	json_decref(methods);
 }
 
 int main(void)
@@ -756,6 +781,7 @@ int main(void)
 		TEST(a_renewal_has_deadlines_only_for_the_holder),
 		TEST(a_stored_value_is_decoded),
 		TEST(events_are_decoded),
+		TEST(the_identity_and_the_methods_are_decoded),
 		TEST(every_field_that_precedes_a_signature_is_checked),
 		cmocka_unit_test(every_field_of_a_message_is_checked),
 		TEST(an_unknown_handover_is_awaited),
