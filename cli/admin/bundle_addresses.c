@@ -12,10 +12,10 @@
 #include "cli/local/secret.h"
 #include "cli/reply.h"
 #include "cli/ui/out.h"
-#include "cli/ui/roles.h"
 #include "config/file.h"
 #include "proto/base/mem.h"
 #include "proto/multi/maddr.h"
+#include "proto/view/peer.h"
 
 #define LOOKUPS_MAX 32 /* members whose addresses are requested; the others are left out */
 
@@ -46,18 +46,16 @@ static const char *choose_address(const json_t *addresses)
 	return loopback;
 }
 
-static void add_member(struct cli *c, const json_t *member, struct admin_bundle *b)
+static void add_member(struct cli *c, const struct view_member *member, const char *current, struct admin_bundle *b)
 {
-	const char *id = out_text(member, "peer_id"), *current = out_text(member, "address"), *address;
-	bool is_self = strcmp(out_text(member, "state"), "self") == 0;
-	json_t *r = is_self ? reply_try(c, "node.addresses", NULL)
+	const char *id = member->peer_id, *address;
+	json_t *r = member->is_self ? reply_try(c, "node.addresses", NULL)
 			    : reply_try(c, "member.get", json_pack("{s:s}", "peer", id));
-	json_t *known = is_self ? json_object_get(r, "announce")
-				: json_object_get(json_object_get(r, "member"), "addresses");
+	json_t *known = view_read_addresses(r);
 	char text[BOOTSTRAP_TEXT_MAX + 1];
 
 	/* QUIC sends from the port on which it listens, so the address in use is known to work. */
-	if (strstr(current, "/quic-v1"))
+	if (current && strstr(current, "/quic-v1"))
 		(void)json_array_insert_new(known, 0, json_string(current));
 	address = choose_address(known);
 	if (address) {
@@ -69,20 +67,24 @@ static void add_member(struct cli *c, const json_t *member, struct admin_bundle 
 
 bool bundle_fetch_addresses(struct cli *c, struct admin_bundle *b)
 {
-	static const char *const states[] = {"self", "online", "offline"};
 	json_t *r = is_same_cluster(c, b) ? reply_try(c, "member.list", NULL) : NULL;
-	const json_t *member;
-	size_t i, lookups = 0;
+	struct view_members members;
+	const int err = view_decode_members(r, &members, &(struct view_error){0});
+	size_t lookups = 0;
 
-	if (!r)
+	json_decref(r);
+	if (err)
 		return false;
 	b->address_count = 0;
-	for (size_t k = 0; k < sizeof(states) / sizeof(states[0]); k++)
-		json_array_foreach(json_object_get(r, "members"), i, member)
-			if (b->address_count < BUNDLE_ADDRESSES_MAX && roles_is_voting(member) &&
-				strcmp(out_text(member, "state"), states[k]) == 0 && lookups++ < LOOKUPS_MAX)
-				add_member(c, member, b);
-	json_decref(r);
+	for (int k = 0; k < 3; k++)
+		for (size_t i = 0; i < members.count && b->address_count < BUNDLE_ADDRESSES_MAX; i++) {
+			const struct view_member *m = &members.at[i];
+			const bool is_in_pass[3] = {m->is_self, m->is_online && !m->is_self, m->is_offline};
+
+			if (!m->is_non_voting && is_in_pass[k] && lookups++ < LOOKUPS_MAX)
+				add_member(c, m, view_read_peer(json_array_get(members.json, i)).address, b);
+		}
+	view_members_deinit(&members);
 	return true;
 }
 

@@ -6,15 +6,16 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cli/query.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
-#include "cli/ui/roles.h"
 #include "proto/base/buf.h"
 #include "proto/base/mem.h"
 #include "proto/multi/peer_id.h"
 #include "proto/p2pos/metadata.h"
 #include "proto/p2pos/short_id.h"
+#include "proto/view/peer.h"
 
 #define CANDIDATES_MAX 8      /* listed in the error for an ambiguous argument */
 #define ID_START      "12D3" /* of every Ed25519 peer ID */
@@ -62,9 +63,16 @@ static int expand_id(struct cli *c, const char *arg, const char *const *ids, siz
 	return 0;
 }
 
+static bool has_full_name(const json_t *peer, const char *arg)
+{
+	const char *name = view_read_peer(peer).name;
+
+	return name && strcasecmp(name, arg) == 0;
+}
+
 static bool has_short_name(const json_t *peer, const char *arg)
 {
-	const char *name = out_name(peer, "peer_id");
+	const char *name = view_read_peer(peer).name;
 
 	return name && metadata_name_has_short_form(bytes_str(name), bytes_str(arg));
 }
@@ -76,7 +84,7 @@ static bool is_name(const json_t *peers, const char *arg)
 	size_t i;
 
 	json_array_foreach(peers, i, p)
-		if (out_name(p, "peer_id") && strcasecmp(out_name(p, "peer_id"), arg) == 0)
+		if (has_full_name(p, arg))
 			return true;
 	return false;
 }
@@ -91,8 +99,8 @@ int peer_select_from(struct cli *c, const json_t *peers, json_t **ret)
 
 	ids = xcalloc(json_array_size(peers) + 1, sizeof(*ids));
 	json_array_foreach(peers, i, p)
-		if (json_is_string(json_object_get(p, "peer_id")))
-			ids[count++] = json_string_value(json_object_get(p, "peer_id"));
+		if (view_read_peer(p).id[0])
+			ids[count++] = view_read_peer(p).id;
 	qsort(ids, count, sizeof(*ids), by_text);
 	full = json_array();
 	for (int k = 0; k < c->argc && !code; k++)
@@ -108,15 +116,15 @@ int peer_select_from(struct cli *c, const json_t *peers, json_t **ret)
 	return code;
 }
 
-int peer_select_by_rpc(struct cli *c, const char *method, const char *list, json_t **ret)
+int peer_select_members(struct cli *c, json_t **ret)
 {
-	json_t *r;
-	int code = rpc_call(c, method, NULL, 0, &r);
+	struct view_members members;
+	int code = reply_fetch_members(c, &members);
 
 	if (code)
 		return code;
-	code = peer_select_from(c, json_object_get(r, list), ret);
-	json_decref(r);
+	code = peer_select_from(c, members.json, ret);
+	view_members_deinit(&members);
 	return code;
 }
 
@@ -129,11 +137,11 @@ static size_t find_named(const json_t *peers, const char *arg, json_t *ids)
 	const json_t *p;
 
 	json_array_foreach(peers, i, p) {
-		bool has_name = out_name(p, "peer_id") && strcasecmp(out_name(p, "peer_id"), arg) == 0;
+		bool has_name = has_full_name(p, arg);
 
 		named += has_name;
-		if (has_name || (is_short_id && short_id_fits(&s, out_text(p, "peer_id"))))
-			json_array_append(ids, json_object_get(p, "peer_id"));
+		if (has_name || (is_short_id && short_id_fits(&s, view_read_peer(p).id)))
+			json_array_append_new(ids, json_string(view_read_peer(p).id));
 	}
 	return named;
 }
@@ -144,9 +152,9 @@ const char *peer_select_advise_replacement(const json_t *members, const char *na
 	size_t i;
 
 	json_array_foreach (members, i, m) {
-		const char *own = out_name(m, "peer_id");
+		const char *own = view_read_peer(m).name;
 
-		if (!own || strcasecmp(own, name) != 0 || strcmp(out_text(m, "state"), "offline") != 0)
+		if (!own || strcasecmp(own, name) != 0 || !view_read_peer(m).is_offline)
 			continue;
 		(void)snprintf(to, PEER_SELECT_HINT_SIZE,
 			"to replace the offline member: p2posctl member replace %s --admin-key @admin.key", own);
@@ -182,8 +190,8 @@ static int resolve_request(struct cli *c, const char *arg, const json_t *request
 		struct short_id s;
 
 		json_array_foreach(requests, i, p)
-			if (short_id_parse(bytes_str(arg), &s) == 0 && short_id_fits(&s, out_text(p, "peer_id")))
-				json_array_append(found, json_object_get(p, "peer_id"));
+			if (short_id_parse(bytes_str(arg), &s) == 0 && short_id_fits(&s, view_read_peer(p).id))
+				json_array_append_new(found, json_string(view_read_peer(p).id));
 	} else if (find_named(requests, arg, found)) {
 		(void)find_named(members, arg, found);
 		if (json_array_size(found) == 1)
@@ -217,9 +225,9 @@ static int expand_short_name(struct cli *c, const char **arg, const json_t *requ
 		json_array_foreach (lists[k], i, p) {
 			if (!has_short_name(p, *arg))
 				continue;
-			is_ambiguous |= full && strcasecmp(full, out_name(p, "peer_id")) != 0;
-			full = out_name(p, "peer_id");
-			json_array_append(found, json_object_get(p, "peer_id"));
+			is_ambiguous |= full && strcasecmp(full, view_read_peer(p).name) != 0;
+			full = view_read_peer(p).name;
+			json_array_append_new(found, json_string(view_read_peer(p).id));
 		}
 	if (is_ambiguous)
 		return refuse_ambiguous(c, *arg, found, NULL);
@@ -232,22 +240,25 @@ static int expand_short_name(struct cli *c, const char **arg, const json_t *requ
 int peer_select_requests(struct cli *c, json_t **ret)
 {
 	json_t *pending = NULL, *list = NULL, *ids = json_array();
-	int code = rpc_call(c, "member.pending", NULL, 0, &pending);
-	char reason[32];
+	struct view_requests requests;
+	int code = query_requests(c, &pending, &requests);
+	struct view_members members = {0};
+	struct view_error error;
 
 	if (!code)
-		(void)rpc_try(c, "member.list", NULL, 0, &list, reason); /* a node without a membership has no members */
+		list = reply_try(c, "member.list", NULL); /* a node without a membership has no members */
+	if (list && view_decode_members(list, &members, &error))
+		code = reply_fail(c, "member.list", &error);
 	for (int k = 0; k < c->argc && !code; k++) {
-		const json_t *requests = json_object_get(pending, "pending");
-		const json_t *members = json_object_get(list, "members");
 		const char *arg = c->argv[k];
 
-		code = expand_short_name(c, &arg, requests, members);
+		code = expand_short_name(c, &arg, requests.joining, members.json);
 		if (!code)
-			code = resolve_request(c, arg, requests, members, ids);
+			code = resolve_request(c, arg, requests.joining, members.json, ids);
 	}
 	json_decref(pending);
 	json_decref(list);
+	view_members_deinit(&members);
 	if (code)
 		json_decref(ids);
 	else
@@ -257,19 +268,22 @@ int peer_select_requests(struct cli *c, json_t **ret)
 
 static int refuse_member(struct cli *c, const struct view_member *old, json_t *take_reply)
 {
-	const json_t *member = json_object_get(take_reply, "member");
-	const char *id = out_text(member, "peer_id");
+	struct view_member_details found;
+	struct view_error error;
 	char hint[320] = LIST_REQUESTS;
-	int code;
+	int code = view_decode_member_details(take_reply, &found, &error);
 
-	if (!old->is_non_voting && !roles_is_voting(member))
+	json_decref(take_reply);
+	if (code)
+		return reply_fail(c, "member.get", &error);
+	if (!old->is_non_voting && found.member.is_non_voting)
 		(void)snprintf(hint, sizeof(hint),
 			"to give it the vote: p2posctl member role voting %s --admin-key @admin.key; then remove the "
 			"old "
 			"voter: p2posctl member remove %s --admin-key @admin.key",
-			id, old->peer_id);
-	code = out_fail(c, CLI_FAILED, hint, "%s is already a member", id);
-	json_decref(take_reply);
+			found.member.peer_id, old->peer_id);
+	code = out_fail(c, CLI_FAILED, hint, "%s is already a member", found.member.peer_id);
+	view_member_details_deinit(&found);
 	return code;
 }
 
@@ -277,15 +291,16 @@ static int refuse_member(struct cli *c, const struct view_member *old, json_t *t
 static int find_successor(struct cli *c, const struct view_member *old, const char *arg, json_t *to)
 {
 	json_t *pending = NULL, *member = NULL;
-	int code = rpc_call(c, "member.pending", NULL, 0, &pending);
+	struct view_requests requests;
+	int code = query_requests(c, &pending, &requests);
 	struct peer_id peer;
 	char reason[32];
 	const char *id, *name = arg;
 
 	if (!code && c->argc > 1) /* a successor that was not named needs exactly the name of the old member */
-		code = expand_short_name(c, &name, json_object_get(pending, "pending"), NULL);
+		code = expand_short_name(c, &name, requests.joining, NULL);
 	if (!code)
-		code = resolve_request(c, name, json_object_get(pending, "pending"), NULL, to);
+		code = resolve_request(c, name, requests.joining, NULL, to);
 	json_decref(pending);
 	if (code)
 		return code;

@@ -8,13 +8,13 @@
 
 #include "cli/cli.h"
 
-/* Expands the command's arguments to full ids, using the array `list` in the result of `method`. Names and arguments
+/* Expands the command's arguments to the full ids of members. Names and arguments
  * without a match are left for the daemon to resolve. An ambiguous argument is an error that lists the candidates.
  * Returns 0 and an array that the caller owns, or the exit code. */
-int peer_select_by_rpc(struct cli *c, const char *method, const char *list, json_t **ret);
-/* Like peer_select_by_rpc(), for an array of objects with a `peer_id`. */
+int peer_select_members(struct cli *c, json_t **ret);
+/* Like peer_select_members(), for an array of objects with a `peer_id`. */
 int peer_select_from(struct cli *c, const json_t *peers, json_t **ret);
-/* Like peer_select_by_rpc(), for pending join requests, which may also be given by name. A name is the peer's own
+/* Like peer_select_members(), for pending join requests, which may also be given by name. A name is the peer's own
  * claim, so the ID that it stands for is printed. A name that matches several requests, or also a member, is
  * refused. */
 int peer_select_requests(struct cli *c, json_t **ret);

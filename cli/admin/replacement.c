@@ -6,8 +6,10 @@
 
 #include "cli/reply.h"
 #include "cli/ui/out.h"
+#include "proto/view/membership.h"
 #include "proto/view/node.h"
 #include "proto/view/operation.h"
+#include "proto/view/peer.h"
 
 /* Returns false after an error, and leaves `ret` untouched. */
 static bool fetch_member(struct cli *c, const char *word, struct view_member_details *ret)
@@ -23,11 +25,15 @@ static bool fetch_member(struct cli *c, const char *word, struct view_member_det
 static bool has_join_request(struct cli *c, const char *name)
 {
 	json_t *result = reply_try(c, "member.pending", NULL), *entry;
-	bool is_found = !result;
+	struct view_requests requests = {0};
+	bool is_found = view_decode_requests(result, &requests, &(struct view_error){0}) != 0;
 	size_t i;
 
-	json_array_foreach (json_object_get(result, "pending"), i, entry)
-		is_found |= strcasecmp(out_text(entry, "name"), name) == 0;
+	json_array_foreach (requests.joining, i, entry) {
+		const char *claimed = view_read_peer(entry).name;
+
+		is_found |= strcasecmp(claimed ? claimed : "-", name) == 0;
+	}
 	json_decref(result);
 	return is_found;
 }
@@ -36,11 +42,13 @@ static bool has_join_request(struct cli *c, const char *name)
 static bool is_latest_successor(struct cli *c, const char *id)
 {
 	json_t *history = reply_try(c, "member.history", json_pack("{s:i}", "limit", 2));
-	json_t *hash = json_object_get(json_array_get(json_object_get(history, "snapshots"), 1), "hash");
-	json_t *undo = hash ? reply_try(c, "member.plan", json_pack("{s:O}", "rollback", hash)) : NULL;
-	const json_t *removed = json_object_get(undo, "removed");
-	bool is_successor = json_array_size(json_object_get(undo, "added")) == 1 && json_array_size(removed) == 1 &&
-			    view_is_same(json_string_value(json_array_get(removed, 0)), id);
+	struct view_history h;
+	struct view_error error;
+	const char *hash = view_decode_history(history, &h, &error) ? NULL : view_get_history_entry(&h, 1).hash;
+	json_t *undo = hash ? reply_try(c, "member.plan", json_pack("{s:s}", "rollback", hash)) : NULL;
+	const struct view_plan plan = view_read_plan(undo);
+	bool is_successor = json_array_size(plan.added) == 1 && json_array_size(plan.removed) == 1 &&
+			    view_is_same(json_string_value(json_array_get(plan.removed, 0)), id);
 
 	json_decref(undo);
 	json_decref(history);
@@ -89,12 +97,15 @@ bool replacement_needs_promotion(struct cli *c, json_t *added)
 {
 	json_t *plan = reply_try(c, "member.plan", json_pack("{s:O}", "add", added));
 	json_t *requests = reply_try(c, "member.pending", NULL), *entry;
-	bool is_needed = json_array_size(json_object_get(plan, "added_non_voting")) > 0;
+	bool is_needed = json_array_size(view_read_plan(plan).added_non_voting) > 0;
+	struct view_requests pending = {0};
 	size_t i;
 
-	json_array_foreach (json_object_get(requests, "pending"), i, entry)
-		if (json_equal(json_object_get(entry, "peer_id"), json_array_get(added, 0)))
-			is_needed &= !json_is_string(json_object_get(entry, "invitation"));
+	if (requests && view_decode_requests(requests, &pending, &(struct view_error){0}))
+		is_needed = false;
+	json_array_foreach (pending.joining, i, entry)
+		if (view_is_same(view_read_peer(entry).id, json_string_value(json_array_get(added, 0))))
+			is_needed &= !view_read_peer(entry).invitation;
 	json_decref(plan);
 	json_decref(requests);
 	return is_needed;

@@ -5,6 +5,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/rpc/errors.h"
+#include "proto/view/operation.h"
 
 int trust_fetch(struct cli *c, struct trust *ret)
 {
@@ -38,9 +39,10 @@ bool trust_find_signer(struct cli *c, const struct admin_proof *proof, struct ke
 {
 	struct system_keys keys = {0};
 	json_t *r = reply_try(c, "config.effective", json_pack("{s:s}", "key", "system_pubkey"));
+	const char *text = view_read_config_text(r);
 
-	if (r)
-		(void)system_keys_parse(bytes_str(out_text(r, "value")), &keys); /* otherwise it stays empty */
+	if (text)
+		(void)system_keys_parse(bytes_str(text), &keys); /* otherwise it stays empty */
 	json_decref(r);
 	if (keys.count == 0)
 		return false;

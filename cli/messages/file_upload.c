@@ -13,6 +13,7 @@
 #include "cli/ui/out.h"
 #include "cli/ui/progress.h"
 #include "proto/base/text.h"
+#include "proto/view/file.h"
 
 static int explain_error(struct cli *c, const char *path, int err, int code)
 {
@@ -183,14 +184,13 @@ int file_upload(struct cli *c, const char *path, const char *name, struct file_o
 		code = rpc_call(c, "file.new", json_pack("{s:I}", "size", (json_int_t)s.offer.size), 0, &upload);
 	if (!code && !name && !text_is_utf8(get_last_component(path)))
 		out_note(c, "the name is not UTF-8, so it is sent as %s", file_offer_inbox_name(&s.offer, sent_as));
-	/* A daemon of an earlier release does not cap the reserve. */
-	s.reserve_max = json_object_get(upload, "reserve") ? (uint64_t)out_number(upload, "reserve") : UINT64_MAX;
+	s.reserve_max = view_read_upload(upload).reserve_max;
 	err = code ? 0 : fill_upload(c, &s);
 	if (err)
 		code = report_error(c, path, &s, err, CLI_IOERR);
 	if (!code) {
 		*ret_offer = s.offer;
-		*ret_params = json_pack("{s:s, s:s, s:s}", "upload", out_text(upload, "upload"), "name", s.offer.name,
+		*ret_params = json_pack("{s:s, s:s, s:s}", "upload", view_read_upload(upload).id, "name", s.offer.name,
 			"kind", file_kind_name(a->kind));
 		if (a->has_mtime)
 			json_object_update_new(*ret_params, json_pack("{s:I, s:I}", "mtime_s",

@@ -12,6 +12,8 @@
 #include "cli/ui/out.h"
 #include "proto/base/text.h"
 #include "proto/http/attachment.h"
+#include "proto/view/file.h"
+#include "proto/view/message.h"
 
 struct stored_file {
 	char dir[PATH_MAX];
@@ -21,24 +23,26 @@ struct stored_file {
 
 static int read_offer(const json_t *list, int64_t number, struct stored_file *ret)
 {
-	const json_t *m = json_array_get(json_object_get(list, "messages"), 0), *file = json_object_get(m, "file");
-	const bool is_sent = strcmp(out_text(m, "direction"), "out") == 0;
+	const struct view_page page = view_read_page(list);
+	const struct view_message m = view_read_message(json_array_get(page.messages, 0));
+	const struct view_file file = view_read_file(m.json);
+	const char *dir = m.is_sent ? page.spool : page.inbox;
 
-	if (out_number(m, "number") != number)
+	if (m.number != number)
 		return ENOENT;
-	if (!file_name_is_safe(bytes_str(out_text(file, "name"))))
+	if (!file_name_is_safe(bytes_str(file.name)))
 		return ENOENT;
-	if (file_hash_parse(bytes_str(out_text(file, "root")), &ret->offer.root))
+	if (!dir || file_hash_parse(bytes_str(file.root), &ret->offer.root))
 		return ENOTCONN; /* an earlier release */
-	if (file_kind_parse(bytes_str(out_text(file, "kind")), &ret->offer.attributes.kind))
+	if (file_kind_parse(bytes_str(file.kind), &ret->offer.attributes.kind))
 		return ENOTCONN;
-	ret->offer.size = (uint64_t)out_number(file, "size");
-	(void)text_copy(ret->offer.name, sizeof(ret->offer.name), bytes_str(out_text(file, "name")));
+	ret->offer.size = file.size;
+	(void)text_copy(ret->offer.name, sizeof(ret->offer.name), bytes_str(file.name));
 	if (!file_name_fits_kind(ret->offer.name, ret->offer.attributes.kind))
 		return ENOENT;
-	(void)text_copy(ret->dir, sizeof(ret->dir), bytes_str(out_text(list, is_sent ? "spool" : "inbox")));
-	if (is_sent)
-		(void)snprintf(ret->name, sizeof(ret->name), "%s" ATTACHMENT_PICTURE_SUFFIX, out_text(file, "root"));
+	(void)text_copy(ret->dir, sizeof(ret->dir), bytes_str(dir));
+	if (m.is_sent)
+		(void)snprintf(ret->name, sizeof(ret->name), "%s" ATTACHMENT_PICTURE_SUFFIX, file.root);
 	else
 		(void)file_offer_inbox_name(&ret->offer, ret->name);
 	return 0;

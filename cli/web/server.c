@@ -23,6 +23,7 @@
 #include "proto/http/response.h"
 #include "proto/rpc/jsonrpc.h"
 #include "proto/rpc/methods.h"
+#include "proto/view/file.h"
 
 #define CLIENTS_MAX          16           /* each sends one request; further connections wait in the backlog */
 #define IO_TIMEOUT_MS        10000        /* for a request to arrive, and for each write of a response */
@@ -221,7 +222,7 @@ static void begin_upload(struct web *w, const struct rpc_reply *r)
 	w->upload_rpc_id = 0;
 	if (fd < 0)
 		return; /* the daemon refused */
-	upload_begin(&w->upload, fd, out_text(r->result, "upload"), w->upload_size);
+	upload_begin(&w->upload, fd, view_read_upload(r->result).id, w->upload_size);
 	w->upload_until = cli_clock_ms() + UPLOAD_IDLE_MS;
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/cmd/admin/sign.h"
+#include "cli/query.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/rpc/jsonrpc.h"
@@ -32,9 +33,7 @@ struct run {
 /* Returns NULL if the plan would create the first snapshot. */
 static json_t *find_base_hash(const json_t *plan)
 {
-	json_t *hash = json_object_get(json_object_get(plan, "draft"), "base_hash");
-
-	return json_string_length(hash) > 0 ? hash : NULL;
+	return view_read_plan(plan).base_hash;
 }
 
 static bool is_changed(const json_t *plan)
@@ -42,15 +41,15 @@ static bool is_changed(const json_t *plan)
 	return view_read_change(plan) != VIEW_UNCHANGED;
 }
 
-static bool is_subset(const json_t *plan, const json_t *of_plan, const char *key)
+static bool is_subset(const json_t *ids, const json_t *of_ids)
 {
 	json_t *known = json_object(), *id;
 	bool has_all = true;
 	size_t i;
 
-	json_array_foreach (json_object_get(of_plan, key), i, id)
+	json_array_foreach (of_ids, i, id)
 		json_object_set(known, json_string_value(id), json_true());
-	json_array_foreach (json_object_get(plan, key), i, id)
+	json_array_foreach (ids, i, id)
 		has_all &= json_object_get(known, json_string_value(id)) != NULL;
 	json_decref(known);
 	return has_all;
@@ -59,16 +58,17 @@ static bool is_subset(const json_t *plan, const json_t *of_plan, const char *key
 /* A node without a snapshot asks its peers for one before it plans a first one. */
 static int request_plan(struct cli *c, json_t *params, json_t **ret)
 {
+	struct view_plan plan;
 	char reason[32];
 	json_t *synced = NULL;
-	int code = rpc_call(c, "member.plan", json_incref(params), 0, ret);
+	int code = query_plan(c, json_incref(params), ret, &plan);
 
-	if (code || find_base_hash(*ret) || rpc_try(c, "member.sync", NULL, 0, &synced, reason))
+	if (code || plan.base_hash || rpc_try(c, "member.sync", NULL, 0, &synced, reason))
 		return code;
 	if (view_read_change(synced) == VIEW_CHANGED) {
 		json_decref(*ret);
 		*ret = NULL;
-		code = rpc_call(c, "member.plan", json_incref(params), 0, ret);
+		code = query_plan(c, json_incref(params), ret, &plan);
 	}
 	json_decref(synced);
 	return code;
@@ -96,10 +96,8 @@ static void pin_peers(json_t *params, const char *key, json_t *matched)
 }
 
 /* A snapshot that loses a conflict still uses up the join requests, from which the daemon has taken the roles. */
-static void pin_roles(json_t *params, const json_t *plan)
+static void pin_roles(json_t *params, json_t *non_voting)
 {
-	json_t *non_voting = json_object_get(plan, "added_non_voting");
-
 	if (json_object_get(params, "add_non_voting"))
 		pin_peers(params, "add_non_voting", non_voting);
 	else if (json_object_get(params, "add") && json_array_size(non_voting) > 0)
@@ -109,12 +107,10 @@ static void pin_roles(json_t *params, const json_t *plan)
 /* Returns whether the operator has seen every part of the plan. */
 static bool is_covered(const json_t *plan, const json_t *approved)
 {
-	static const char *const keys[] = {"added", "added_non_voting", "removed", "promoted", "demoted"};
+	const struct view_plan p = view_read_plan(plan), a = view_read_plan(approved);
 
-	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
-		if (!is_subset(plan, approved, keys[i]))
-			return false;
-	return true;
+	return is_subset(p.added, a.added) && is_subset(p.added_non_voting, a.added_non_voting) &&
+	       is_subset(p.removed, a.removed) && is_subset(p.promoted, a.promoted) && is_subset(p.demoted, a.demoted);
 }
 
 /* ---- retries ---- */
@@ -159,13 +155,14 @@ static bool is_settling(const struct run *r)
 static int choose_and_plan(struct run *r, json_t **ret_plan)
 {
 	json_t *before = NULL, *params = NULL;
-	int code = rpc_call(r->c, "member.export", NULL, 0, &before);
+	struct view_export current;
+	int code = query_export(r->c, &before, &current);
 
 	if (!code)
 		code = r->change->choose_params(r->c, &params);
 	if (!code)
 		code = request_plan(r->c, params, ret_plan);
-	if (!code && !json_equal(json_object_get(before, "hash"), find_base_hash(*ret_plan)))
+	if (!code && !view_is_same(current.hash, json_string_value(find_base_hash(*ret_plan))))
 		code = has_attempts_left(r)
 			       ? note_conflict(r)
 			       : out_fail_error(r->c, RPC_ERR_SNAPSHOT_STALE, NULL, NULL, "the membership keeps changing");
@@ -177,6 +174,7 @@ static int choose_and_plan(struct run *r, json_t **ret_plan)
 static int make_plan(struct run *r, json_t **ret_plan)
 {
 	json_t *params = r->params;
+	struct view_plan plan;
 	int code;
 
 	if (!params)
@@ -184,11 +182,12 @@ static int make_plan(struct run *r, json_t **ret_plan)
 	code = request_plan(r->c, params, ret_plan);
 	if (code || !is_changed(*ret_plan))
 		return code;
-	pin_peers(params, "add", json_object_get(*ret_plan, "added"));
-	pin_roles(params, *ret_plan);
-	pin_peers(params, "promote", json_object_get(*ret_plan, "promoted"));
-	pin_peers(params, "demote", json_object_get(*ret_plan, "demoted"));
-	pin_peers(params, "remove", json_object_get(*ret_plan, "removed"));
+	plan = view_read_plan(*ret_plan);
+	pin_peers(params, "add", plan.added);
+	pin_roles(params, plan.added_non_voting);
+	pin_peers(params, "promote", plan.promoted);
+	pin_peers(params, "demote", plan.demoted);
+	pin_peers(params, "remove", plan.removed);
 	return 0;
 }
 
@@ -255,11 +254,10 @@ static int confirm_current(struct run *r, const json_t *plan)
 
 static json_t *repeat_params(const struct change *change)
 {
-	const json_t *plan = change->published;
-	json_t *params = json_pack(
-		"{s:O, s:O}", "add", json_object_get(plan, "added"), "remove", json_object_get(plan, "removed"));
+	const struct view_plan plan = view_read_plan(change->published);
+	json_t *params = json_pack("{s:O, s:O}", "add", plan.added, "remove", plan.removed);
 
-	pin_roles(params, plan);
+	pin_roles(params, plan.added_non_voting);
 	return params;
 }
 

@@ -486,7 +486,7 @@ int cmd_member_remove(struct cli *c)
 
 	if (offline && cli_duration_ms(offline, &offline_ms))
 		return out_fail(c, CLI_USAGE, NULL, "--offline-for: '%s' is not a duration such as 1h", offline);
-	code = peer_select_by_rpc(c, "member.list", "members", &ids);
+	code = peer_select_members(c, &ids);
 	if (code)
 		return code;
 	params = json_pack("{s:o}", "remove", ids);

@@ -6,6 +6,7 @@
 #include "cli/cmd.h"
 #include "cli/cmd/admin/sign.h"
 #include "cli/local/secret.h"
+#include "cli/query.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/rfc3339.h"
@@ -16,17 +17,18 @@
 static int find_base(struct cli *c, const struct snapshot *change, const struct snapshot *current, struct snapshot *ret)
 {
 	struct buf hash = BUF_WITH_MAX(CHAIN_HASH_BYTES);
-	const json_t *row;
+	const char *text = NULL;
 	json_t *r = NULL;
-	int code = rpc_call(c, "member.history", NULL, 0, &r);
+	struct view_history history;
+	int code = query_history(c, &r, &history);
 	bool found = false;
-	size_t i;
 
 	if (code)
 		return code;
-	json_array_foreach(json_object_get(r, "snapshots"), i, row) {
+	for (size_t i = 0; i < json_array_size(history.snapshots); i++) {
+		text = view_get_history_entry(&history, i).hash;
 		buf_reset(&hash);
-		if (text_unhex(&hash, bytes_str(out_text(row, "hash"))) || hash.len != CHAIN_HASH_BYTES)
+		if (text_unhex(&hash, bytes_str(text)) || hash.len != CHAIN_HASH_BYTES)
 			continue;
 		found = chain_has_ancestor(&change->chain, hash.data) &&
 			(!current->chain.is_given || memcmp(current->hash, hash.data, hash.len) == 0 ||
@@ -35,7 +37,7 @@ static int find_base(struct cli *c, const struct snapshot *change, const struct 
 			break;
 	}
 	if (found)
-		code = history_fetch(c, out_text(row, "hash"), ret);
+		code = history_fetch(c, text, ret);
 	buf_deinit(&hash);
 	json_decref(r);
 	return code;
@@ -45,13 +47,12 @@ static int find_base(struct cli *c, const struct snapshot *change, const struct 
 static int fetch_newest_lost(struct cli *c, struct snapshot *ret)
 {
 	json_t *r = NULL;
-	const json_t *lost;
-	int code = rpc_call(c, "member.history", NULL, 0, &r);
+	struct view_history history;
+	int code = query_history(c, &r, &history);
 
 	if (code)
 		return code;
-	lost = json_array_get(json_object_get(r, "lost"), 0);
-	code = lost ? history_fetch(c, out_text(lost, "hash"), ret)
+	code = history.lost_hash ? history_fetch(c, history.lost_hash, ret)
 		    : out_fail_error(c, RPC_ERR_NOT_FOUND, "list the stored snapshots: p2posctl member history", NULL,
 			      "this node knows of no change that lost a conflict");
 	json_decref(r);

@@ -12,6 +12,7 @@
 #include "cli/cmd/admin/change.h"
 #include "cli/cmd/admin/sign.h"
 #include "cli/local/secret.h"
+#include "cli/query.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
@@ -31,11 +32,12 @@ struct recover_command {
 static int fetch_current(struct cli *c, struct snapshot *ret)
 {
 	json_t *r;
-	int code = rpc_call(c, "member.export", NULL, 0, &r);
+	struct view_export current;
+	int code = query_export(c, &r, &current);
 
 	if (code)
 		return code;
-	if (snapshot_from_json(json_object_get(r, "snapshot"), ret, NULL))
+	if (snapshot_from_json(current.snapshot, ret, NULL))
 		code = out_fail(c, CLI_PROTOCOL, NULL, "the daemon's response contains no valid snapshot");
 	json_decref(r);
 	return code;
@@ -45,6 +47,7 @@ static int fetch_current(struct cli *c, struct snapshot *ret)
 static int fetch_reserved(struct cli *c, bool asks_voters, struct snapshot_stamp *ret)
 {
 	struct snapshot_stamp stamp = {0};
+	struct view_history history;
 	char reason[32];
 	json_t *r = NULL;
 	int code;
@@ -53,11 +56,11 @@ static int fetch_reserved(struct cli *c, bool asks_voters, struct snapshot_stamp
 	if (asks_voters)
 		(void)rpc_try(c, "member.confirm", NULL, CHANGE_PUBLISH_MS, &r, reason);
 	json_decref(r);
-	code = rpc_call(c, "member.history", NULL, 0, &r);
+	code = query_history(c, &r, &history);
 	if (code)
 		return code;
-	stamp.reset = json_integer_value(json_object_get(json_object_get(r, "dated_ahead"), "reset"));
-	if (history_parse_stamp(json_object_get(r, "dated_ahead"), &stamp))
+	stamp.reset = history.reserved_reset;
+	if (history_parse_stamp(history.reserved, &stamp))
 		*ret = stamp;
 	json_decref(r);
 	return 0;
@@ -99,17 +102,17 @@ static int check_others(struct cli *c)
 /* Unreadable entries are skipped. The caller frees `*ret`. */
 static int fetch_history(struct cli *c, struct snapshot_stamp **ret, size_t *ret_count)
 {
-	const json_t *snapshots, *info;
+	const json_t *info;
 	json_t *r;
 	size_t i;
-	int code = rpc_call(c, "member.history", NULL, 0, &r);
+	struct view_history history;
+	int code = query_history(c, &r, &history);
 
 	if (code)
 		return code;
-	snapshots = json_object_get(r, "snapshots");
-	*ret = xcalloc(json_array_size(snapshots) + 1, sizeof(**ret));
+	*ret = xcalloc(json_array_size(history.snapshots) + 1, sizeof(**ret));
 	*ret_count = 0;
-	json_array_foreach(snapshots, i, info)
+	json_array_foreach (history.snapshots, i, info)
 		*ret_count += history_parse_stamp(info, &(*ret)[*ret_count]);
 	json_decref(r);
 	return 0;

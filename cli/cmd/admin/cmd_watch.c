@@ -15,6 +15,8 @@
 #include "proto/diagnose/problem.h"
 #include "proto/lease/change.h"
 #include "proto/trust/admin_record.h"
+#include "proto/view/membership.h"
+#include "proto/view/peer.h"
 
 #define POLL_MS      250 /* the requests that arrive meanwhile form one batch */
 #define FAST_POLL_MS 50  /* while a script waits for non-voting members, whose batches change no voters */
@@ -289,6 +291,7 @@ static void send_heartbeat(struct watch *w, bool is_working)
 	const struct problem *unsigned_basis = problem_get(PROBLEM_APPROVER_NEEDS_SIGNATURE);
 	struct buf proof = BUF_INIT;
 	json_t *result;
+	const char *problem;
 	bool is_new;
 
 	if (!is_permanent(w) || cli_clock_ms() < w->heartbeat_at_ms)
@@ -298,11 +301,12 @@ static void send_heartbeat(struct watch *w, bool is_working)
 	result = reply_try(w->c, "invite.watch",
 		json_pack("{s:s, s:b, s:o*}", "id", cli_value(w->c, "invite"), "working", is_working, "proof",
 			json_loads(buf_cstr(&proof), 0, NULL)));
-	is_new = strcmp(w->problem, out_text(result, "problem")) != 0;
-	(void)snprintf(w->problem, sizeof(w->problem), "%s", out_text(result, "problem"));
+	problem = view_read_approver_problem(result);
+	is_new = problem && strcmp(w->problem, problem) != 0;
+	(void)snprintf(w->problem, sizeof(w->problem), "%s", problem ? problem : "-");
 	if (is_new && strcmp(w->problem, unsigned_basis->code) == 0)
 		out_note(w->c, "warning: %s; %s", unsigned_basis->summary, unsigned_basis->remedy);
-	w->doubts_key |= is_new && json_is_string(json_object_get(result, "problem"));
+	w->doubts_key |= is_new;
 	json_decref(result);
 	buf_deinit(&proof);
 	if (is_working)
@@ -365,9 +369,9 @@ static int check_key(struct watch *w)
 		return code;
 	code = rpc_call(w->c, "member.verify",
 		json_pack("{s:o}", "snapshot", json_loadb((const char *)s.raw.data, s.raw.len, 0, NULL)), 0, &verdict);
-	if (!code && !json_is_true(json_object_get(verdict, "valid")))
+	if (!code && view_read_rejection(verdict))
 		code = out_fail_error(w->c, RPC_ERR_ADMIN_PROOF_INVALID, NULL, NULL,
-			"this cluster does not accept the admin key: %s", out_text(verdict, "message"));
+			"this cluster does not accept the admin key: %s", view_read_rejection(verdict));
 	json_decref(verdict);
 	snapshot_deinit(&s);
 	return code;
@@ -398,7 +402,9 @@ static void check_system_key(struct watch *w)
 
 	if (!id) /* the round reports that */
 		return;
-	fingerprint = out_text(id, "cluster_fingerprint");
+	fingerprint = view_read_identity(id).cluster_fingerprint;
+	if (!fingerprint)
+		fingerprint = "-";
 	w->doubts_key |= w->system_fingerprint[0] && strcmp(w->system_fingerprint, fingerprint) != 0;
 	(void)snprintf(w->system_fingerprint, sizeof(w->system_fingerprint), "%s", fingerprint);
 	json_decref(id);

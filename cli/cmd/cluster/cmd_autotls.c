@@ -8,6 +8,7 @@
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "proto/base/rfc3339.h"
+#include "proto/view/operation.h"
 
 #define RENEW_TIMEOUT_MS (13 * 60000) /* longer than the daemon's own timeout */
 
@@ -115,7 +116,9 @@ static int run_checks(struct cli *c, const char *method)
 	json_t *r;
 	int code = rpc_call(c, method, NULL, 30000, &r);
 
-	return code ? code : out_result(c, r, json_is_true(json_object_get(r, "ok")) ? CLI_OK : CLI_FAILED, print_checks);
+	if (code)
+		return code;
+	return out_result(c, r, view_read_outcome(r) == VIEW_SUCCEEDED ? CLI_OK : CLI_FAILED, print_checks);
 }
 
 int cmd_autotls_dns(struct cli *c)

@@ -9,6 +9,7 @@
 
 #include "cli/cmd.h"
 #include "cli/cmd/cluster/older_daemon.h"
+#include "cli/query.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "cli/ui/roles.h"
@@ -158,38 +159,43 @@ static int check_restart(struct cli *c)
 }
 
 /* Returns the text of the first warning that predicts an outage, or NULL. */
-static const char *find_outage(const json_t *plan)
+static const char *find_outage(const struct view_plan *plan)
 {
 	const json_t *warning;
 	size_t i;
 
-	json_array_foreach (json_object_get(plan, "warnings"), i, warning)
-		if (consequence_is_outage(out_text(warning, "type")))
-			return out_text(warning, "text");
+	json_array_foreach (plan->warnings, i, warning)
+		if (consequence_is_outage(view_read_warning(warning).type))
+			return view_read_warning(warning).text;
 	return NULL;
+}
+
+static void describe_quorum(const json_t *r, char *to, size_t size)
+{
+	const bool has_roles = roles_are_planned(r);
+
+	(void)snprintf(to, size, "%lld of %lld %s would be online; quorum is %lld",
+		out_number(json_object_get(r, has_roles ? "voters_online" : "online"), "after"),
+		out_number(json_object_get(r, has_roles ? "voters" : "members"), "after"),
+		has_roles ? "voters" : "members", out_number(json_object_get(r, "quorum"), "after"));
 }
 
 static int check_removal(struct cli *c)
 {
 	json_t *r, *answer;
-	int code = rpc_call(c, "member.plan", json_pack("{s:[s]}", "remove", c->argv[1]), 0, &r);
+	struct view_plan plan;
+	int code = query_plan(c, json_pack("{s:[s]}", "remove", c->argv[1]), &r, &plan);
 	const char *outage;
 	char reason[160];
-	bool can, has_roles;
+	bool can;
 
 	if (code)
 		return code;
-	has_roles = roles_are_planned(r);
-	can = strcmp(out_text(r, "state_after"), "healthy") == 0;
-	(void)snprintf(reason, sizeof(reason), "%lld of %lld %s would be online; quorum is %lld",
-		out_number(json_object_get(r, has_roles ? "voters_online" : "online"), "after"),
-		out_number(json_object_get(r, has_roles ? "voters" : "members"), "after"),
-		has_roles ? "voters" : "members",
-		out_number(json_object_get(r, "quorum"), "after"));
-	outage = can ? find_outage(r) : NULL;
-	can = can && !outage;
+	describe_quorum(r, reason, sizeof(reason));
+	outage = plan.stays_healthy ? find_outage(&plan) : NULL;
+	can = plan.stays_healthy && !outage;
 	answer = json_pack("{s:b, s:s, s:O*}", "can", can, "reason", outage ? outage : reason, "warnings",
-		json_object_get(r, "warnings"));
+		plan.warnings);
 	json_decref(r);
 	return out_result(c, answer, can ? CLI_OK : CLI_FAILED, print_answer);
 }

@@ -9,6 +9,7 @@
 #include "cli/cmd.h"
 #include "cli/cmd/cluster/reboot_handler.h"
 #include "cli/cmd/messages/msg.h"
+#include "cli/query.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/escape.h"
@@ -173,20 +174,21 @@ static json_t *wait_for_reply(struct cli *c, const struct server *s, int64_t unt
 static int select_servers(struct rollout *r)
 {
 	json_t *to = json_array(), *selected, *peers, *peer;
+	struct view_receivers receivers;
 	char who[OUT_WHO_SIZE];
 	size_t i;
 	int code;
 
 	for (int k = 0; k < r->c->argc; k++)
 		json_array_append_new(to, json_string(r->c->argv[k]));
-	code = rpc_call(r->c, "msg.receivers", json_pack("{s:o}", "to", to), 0, &selected);
+	code = query_receivers(r->c, json_pack("{s:o}", "to", to), &selected, &receivers);
 	if (code)
 		return code;
-	peers = json_object_get(selected, "peers");
-	json_array_extend(peers, json_object_get(selected, "left_out"));
+	peers = receivers.peers;
+	json_array_extend(peers, receivers.left_out);
 	r->servers = xcalloc(json_array_size(peers) + 1, sizeof(*r->servers));
 	json_array_foreach (peers, i, peer) {
-		const struct view_member *m = view_find_member(&r->members, out_text(peer, "peer_id"));
+		const struct view_member *m = view_find_member(&r->members, view_read_recipient(peer).id);
 
 		if (!m) {
 			code = out_fail(r->c, CLI_FAILED, NULL, "%s is not a member", out_who(r->c, peer, "peer_id", who));

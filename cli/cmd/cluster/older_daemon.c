@@ -9,6 +9,7 @@
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 #include "proto/diagnose/safe_drain.h"
+#include "proto/view/facts.h"
 #include "proto/view/lease.h"
 #include "proto/view/node.h"
 #include "proto/view/operation.h"
@@ -16,19 +17,16 @@
 
 static int find_method(struct cli *c, const char *name, bool *ret_is_found)
 {
-	const json_t *method;
+	struct view_error error;
 	json_t *r;
-	size_t i;
 	int code = rpc_call(c, "rpc.list", NULL, 0, &r);
 
 	if (code)
 		return code;
-	*ret_is_found = false;
-	json_array_foreach(json_object_get(r, "methods"), i, method)
-		if (strcmp(out_text(method, "name"), name) == 0)
-			*ret_is_found = true;
+	if (view_decode_method(r, name, ret_is_found, &error))
+		code = reply_fail(c, "rpc.list", &error);
 	json_decref(r);
-	return 0;
+	return code;
 }
 
 int older_daemon_detect(struct cli *c, bool *ret_is_older)
@@ -53,8 +51,7 @@ static int collect_members(struct cli *c, struct node_facts *f)
 		return code;
 	if (view_decode_members(r, &members, &error))
 		code = reply_fail(c, "member.list", &error);
-	/* The earliest releases omit the field. */
-	node_facts_decode_members(f, &members, (size_t)out_number(r, "cut_off_by_restart"));
+	node_facts_decode_members(f, &members, view_read_cut_off(r));
 	view_members_deinit(&members);
 	json_decref(r);
 	return code;
@@ -80,7 +77,7 @@ static int collect_services(struct cli *c, struct node_facts *f)
 
 static int add_lease(struct cli *c, struct node_facts *f, const json_t *entry)
 {
-	const char *holder_name = json_string_value(json_object_get(entry, "holder_name"));
+	const char *holder_name = view_read_holder_name(entry);
 	struct view_error error;
 	struct lease_facts *l;
 	struct view_lease v;
@@ -102,11 +99,13 @@ static int collect_leases(struct cli *c, struct node_facts *f)
 {
 	json_t *r;
 	int code = rpc_call(c, "lease.list", NULL, 0, &r);
-	const json_t *leases;
+	const json_t *leases = NULL;
+	struct view_error error;
 
 	if (code)
 		return code;
-	leases = json_object_get(r, "leases");
+	if (view_decode_lease_list(r, &leases, &error))
+		code = reply_fail(c, "lease.list", &error);
 	for (size_t i = 0; !code && i < json_array_size(leases); i++)
 		code = add_lease(c, f, json_array_get(leases, i));
 	json_decref(r);
@@ -190,22 +189,19 @@ static int update_restart_lease(struct drain *d, const struct node_facts *f)
 static void fetch_timelines(struct drain *d)
 {
 	char since[RFC3339_SIZE], reason[32];
-	const json_t *node;
+	struct view_timeline node;
 	json_t *r = NULL;
-	size_t i;
 
 	if (d->rules.handovers.count == 0 || cli_clock_ms() < d->fetch_at_ms)
 		return;
 	(void)rfc3339_text((wall_t){d->began.sec - 1, 0}, since);
 	(void)rpc_try(d->c, "status.nodes", json_pack("{s:s, s:i}", "since", since, "limit", SAFE_DRAIN_EVENTS_MAX), 0,
 		&r, reason);
-	json_array_foreach(json_object_get(r, "nodes"), i, node) {
-		const struct drain_clock clock = {
-			.ahead_ms = json_number_value(json_object_get(node, "clock_ahead_ms")),
-			.error_ms = json_number_value(json_object_get(node, "clock_within_ms"))};
+	for (size_t i = 0; view_find_timeline(r, i, &node); i++) {
+		const struct drain_clock clock = {.ahead_ms = node.clock_ahead_ms, .error_ms = node.clock_within_ms};
 
-		if (strcmp(out_text(node, "seen"), "self") != 0)
-			drain_note_takeovers(&d->rules.handovers, json_object_get(node, "events"), &clock, d->began);
+		if (node.is_remote)
+			drain_note_takeovers(&d->rules.handovers, node.events, &clock, d->began);
 	}
 	json_decref(r);
 	d->fetch_at_ms = cli_clock_ms() + SAFE_DRAIN_TIMELINES_MS;

@@ -23,6 +23,7 @@
 #include "proto/rpc/jsonrpc.h"
 #include "proto/service/postgres/rules.h"
 #include "proto/view/lease.h"
+#include "proto/view/message.h"
 #include "proto/view/operation.h"
 
 #define BOOT_ID_PATH  "/proc/sys/kernel/random/boot_id"
@@ -525,7 +526,7 @@ static void exit_unless_stopped(struct handler *h)
 {
 	rpc_close(h->c);
 	(void)call_daemon(h, "msg.get", json_pack("{s:s*}", "id", getenv("P2POS_MSG_ID")));
-	if (msg_get_command_state(json_object_get(h->result, "message")) != COMMAND_STOPPING) {
+	if (view_read_command_state(view_unwrap_message(h->result)) != COMMAND_STOPPING) {
 		(void)signal(SIGTERM, SIG_DFL);
 		(void)raise(SIGTERM);
 	}
@@ -600,9 +601,9 @@ static json_t *answer_check(struct handler *h)
 	if (check_turn(h) != STEP_DONE || check_safety(h) != STEP_DONE)
 		return encode_failure("", h->reason);
 	warnings = json_array();
-	json_array_foreach (json_object_get(h->result, "consequences"), i, x)
-		if (strcmp(out_text(x, "severity"), "warning") == 0)
-			json_array_append(warnings, json_object_get(x, "text"));
+	json_array_foreach (view_read_consequences(h->result), i, x)
+		if (view_is_same(view_read_warning(x).severity, "warning"))
+			json_array_append_new(warnings, json_string(view_read_warning(x).text));
 	/* This is no refusal, because the reboot may be the repair. */
 	if (check_own_services(h, check_service_ready) != STEP_DONE)
 		json_array_append_new(warnings, msg_output_to_json(bytes_str(h->reason)));
@@ -617,7 +618,7 @@ static json_t *answer_request(struct handler *h, json_t *request)
 {
 	if (!read_boot_id(h) || !repeat_step(h, read_status, read_wall_ms() + UNDO_MS))
 		return encode_failure("", h->reason);
-	if (strcmp(out_text(request, "action"), "check") == 0)
+	if (view_is_reboot_check(request))
 		return answer_check(h);
 	if (!reboot_decode_request(request, &h->request))
 		return encode_failure("", "the request is invalid, or needs a later release");

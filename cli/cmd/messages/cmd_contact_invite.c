@@ -10,6 +10,7 @@
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "proto/messages/contact_invite.h"
+#include "proto/view/peer.h"
 
 #define WAIT_MS 15000 /* for a relay or an answer, unless --timeout is given */
 #define POLL_MS 100
@@ -42,18 +43,19 @@ static int wait_for_relay(struct cli *c)
 	for (;;) {
 		json_t *r;
 		int code = rpc_call(c, "node.id", json_pack("{s:b}", "share", 1), 0, &r);
-		const char *only_here;
+		struct view_identity self;
 		bool is_down, is_over;
 
 		if (code)
 			return code;
-		only_here = out_text(r, "only_here");
-		is_down = strcmp(only_here, "relay_unreachable") == 0 || strcmp(only_here, "relay_refused") == 0;
+		self = view_read_identity(r);
+		is_down = view_is_same(self.only_here, "relay_unreachable") ||
+			  view_is_same(self.only_here, "relay_refused");
 		is_over = cli_clock_ms() >= deadline_ms ||
-			  (!is_down && (!relay || strstr(out_text(r, "address"), "/p2p-circuit/")));
+			  (!is_down && (!relay || (self.address && strstr(self.address, "/p2p-circuit/"))));
 		if (is_over && is_down)
 			code = out_fail(c, CLI_UNAVAILABLE, NULL, "no invitation was created. %s",
-				msg_explain_only_here(only_here));
+				msg_explain_only_here(self.only_here));
 		json_decref(r);
 		if (is_over)
 			return code;
@@ -113,7 +115,7 @@ int cmd_contact_invite(struct cli *c)
 
 static const char *get_answer(const json_t *r)
 {
-	return json_string_value(json_object_get(json_object_get(r, "contact"), "answer"));
+	return view_read_contact(r).answer;
 }
 
 /* Updates the contact in `r` until the inviter has answered or the time is over. */
@@ -127,10 +129,10 @@ static int wait_for_answer(struct cli *c, json_t *r)
 
 		cli_pause_ms(POLL_MS);
 		code = rpc_call(c, "contact.show",
-			json_pack("{s:s}", "contact", out_text(json_object_get(r, "contact"), "peer_id")), 0, &shown);
+			json_pack("{s:s}", "contact", view_read_contact(r).peer_id), 0, &shown);
 		if (code)
 			return code;
-		json_object_set(r, "contact", json_object_get(shown, "contact"));
+		json_object_set(r, "contact", (json_t *)view_read_contact(shown).json);
 		json_decref(shown);
 	}
 	return 0;
@@ -143,7 +145,7 @@ static bool has_answer(const json_t *r, enum contact_answer answer)
 
 static bool is_mutual(const json_t *r)
 {
-	return !json_is_true(json_object_get(r, "invited")) || has_answer(r, CONTACT_ANSWER_ACCEPTED);
+	return !view_read_contact(r).needs_answer || has_answer(r, CONTACT_ANSWER_ACCEPTED);
 }
 
 static void print_accepted(struct cli *c, json_t *r)
@@ -177,12 +179,12 @@ int cmd_contact_accept(struct cli *c)
 		cli_value(c, "name"), "own_name", cli_value(c, "as")), 0, &r);
 	if (code)
 		return code;
-	if (json_is_true(json_object_get(r, "invited")))
+	if (view_read_contact(r).needs_answer)
 		code = wait_for_answer(c, r);
 	if (cli_given(c, "no-relay") || !(is_mutual(r) || has_answer(r, CONTACT_ANSWER_WAITING) || !get_answer(r)))
 		json_object_set_new(r, "relay", json_null());
-	if (!code && json_is_string(json_object_get(r, "relay")))
-		code = set_relay(c, out_text(r, "relay"));
+	if (!code && view_read_contact(r).relay)
+		code = set_relay(c, view_read_contact(r).relay);
 	if (code) {
 		json_decref(r);
 		return code;

@@ -166,11 +166,11 @@ static int64_t finish_offline_recipients(struct transfer *s, bool may_wait)
 	json_t *r = reply_try(s->c, "msg.queue", NULL), *p, *m;
 	size_t i;
 
-	json_array_foreach(json_object_get(r, "peers"), i, p) {
-		m = json_is_false(json_object_get(p, "reached"))
-			    ? find_outstanding(s, "peer_id", out_text(p, "peer_id"))
-			    : NULL;
-		if (m && may_wait && json_is_true(json_object_get(p, "identifying")))
+	json_array_foreach (view_read_queues(r), i, p) {
+		const struct view_recipient peer = view_read_recipient(p);
+
+		m = peer.is_unreached ? find_outstanding(s, "peer_id", peer.id) : NULL;
+		if (m && may_wait && peer.is_identifying)
 			recheck_at = cli_clock_ms() + RECHECK_MS;
 		else if (m)
 			finish_unreachable(s, m, p);

@@ -19,6 +19,7 @@
 #include "cli/ui/progress.h"
 #include "proto/base/mem.h"
 #include "proto/messages/file_code.h"
+#include "proto/view/file.h"
 
 #define IDLE_TIMEOUT_MS 60000 /* after this long without progress, the daemon continues alone */
 #define PATH_BYTES 8192
@@ -218,7 +219,7 @@ static int subscribe(struct cli *c)
 }
 
 /* Sets `ret` to the file.done event, or to NULL after a timeout. Returns 0 or the exit code. */
-static int wait_for_transfer(struct cli *c, const json_t *offer, json_t **ret)
+static int wait_for_transfer(struct cli *c, const struct view_download *offer, json_t **ret)
 {
 	int64_t timeout_ms = c->timeout_ms ? c->timeout_ms : IDLE_TIMEOUT_MS, until = cli_clock_ms() + timeout_ms;
 	struct progress progress;
@@ -228,17 +229,17 @@ static int wait_for_transfer(struct cli *c, const json_t *offer, json_t **ret)
 	*ret = NULL;
 	progress_begin(&progress, c);
 	while ((code = rpc_next_event(c, until - cli_clock_ms(), &e)) == 0) {
-		bool is_ours = strcmp(out_text(e, "id"), out_text(offer, "id")) == 0;
+		const struct view_download event = view_read_download(e);
+		const bool is_ours = strcmp(event.id, offer->id) == 0;
 
-		if (is_ours && strcmp(out_text(e, "type"), "file.done") == 0) {
+		if (is_ours && event.is_done) {
 			*ret = e;
 			break;
 		}
 		if (is_ours && !c->timeout_ms)
 			until = cli_clock_ms() + timeout_ms;
 		if (is_ours && progress_is_due(&progress)) {
-			progress_add_row(&progress, out_text(offer, "name"), (uint64_t)out_number(e, "bytes"),
-				(uint64_t)out_number(offer, "size"));
+			progress_add_row(&progress, offer->name, event.bytes, offer->size);
 			progress_draw(&progress);
 		}
 		json_decref(e);
@@ -266,22 +267,22 @@ static void print_received(struct cli *c, json_t *r)
 /* Waits for an accepted offer and moves the file to `dir`. If `dir` is NULL, the file stays in the inbox. */
 static int complete_transfer(struct cli *c, json_t *take_offer, const char *dir)
 {
+	const struct view_download offer = view_read_download(take_offer);
 	char to[PATH_BYTES];
 	json_t *done = NULL;
 	const char *path, *why;
-	int code = json_is_true(json_object_get(take_offer, "reached")) ? wait_for_transfer(c, take_offer, &done) : 0,
-	    e = 0;
+	int code = offer.is_reached ? wait_for_transfer(c, &offer, &done) : 0, e = 0;
 
 	if (code) {
 		json_decref(take_offer);
 		return code;
 	}
-	path = done && json_is_string(json_object_get(done, "path")) ? out_text(done, "path") : NULL;
-	why = done && !path ? out_text(done, "reason") : NULL;
+	path = view_read_download(done).path;
+	why = done && !path ? view_read_download(done).reason : NULL;
 	if (why)
 		code = out_fail(c, CLI_FAILED, NULL, "the transfer failed: %s", why);
 	else if (path && dir)
-		e = move_from_inbox(c, path, dir, out_text(take_offer, "name"), to);
+		e = move_from_inbox(c, path, dir, offer.name, to);
 	if (e)
 		code = out_fail(c, CLI_CANTCREAT, NULL, "the file was saved as %s, but cannot be moved to %s: %s",
 			path, dir, strerror(e));

@@ -242,7 +242,7 @@ static void add_result(struct cli *c, json_t *r)
 	const json_t *m = json_object_get(r, "message");
 	json_t *result = msg_fetch_result(c, m);
 
-	if (result && (msg_has_outcome(result, "ok") || msg_get_command_state(m) != COMMAND_DONE))
+	if (result && (msg_has_outcome(result, "ok") || view_read_command_state(m) != COMMAND_DONE))
 		json_object_set(r, "result", result);
 	json_decref(result);
 }
@@ -316,7 +316,7 @@ int cmd_msg_delete(struct cli *c)
 	params = json_pack("{s:s, s:s*}", c->argv[0][0] == '%' ? "group" : "peer", c->argv[0], "until",
 		cli_given(c, "until") ? rfc3339_text(until, text) : NULL);
 	code = rpc_call(c, "msg.delete", params, DELETE_MS, &r);
-	return code ? code : out_result(c, r, out_number(r, "kept") ? CLI_FAILED : CLI_OK, print_deleted);
+	return code ? code : out_result(c, r, view_is_deleted(r) ? CLI_OK : CLI_FAILED, print_deleted);
 }
 
 static void print_mailboxes(struct cli *c, const json_t *r)
@@ -358,17 +358,11 @@ static void print_recipients(struct cli *c, json_t *r)
 
 static int withdraw_from_recipients(struct cli *c)
 {
-	json_t *r, *m, *params = json_pack("{s:s, s:b, s:b}", "id", c->argv[0], "all", cli_given(c, "all"), "stop",
+	json_t *r, *params = json_pack("{s:s, s:b, s:b}", "id", c->argv[0], "all", cli_given(c, "all"), "stop",
 		cli_given(c, "stop"));
 	int code = rpc_call(c, "msg.withdraw", params, CANCEL_MS, &r);
-	size_t i;
 
-	if (code)
-		return code;
-	json_array_foreach (json_object_get(r, "recipients"), i, m)
-		if (!json_is_true(json_object_get(m, "ok")))
-			code = CLI_FAILED;
-	return out_result(c, r, code, print_recipients);
+	return code ? code : out_result(c, r, view_is_withdrawn(r) ? CLI_OK : CLI_FAILED, print_recipients);
 }
 
 int cmd_msg_cancel(struct cli *c)
@@ -379,37 +373,34 @@ int cmd_msg_cancel(struct cli *c)
 	if (cli_given(c, "stop") || cli_given(c, "all"))
 		return withdraw_from_recipients(c);
 	code = rpc_call(c, "msg.cancel", json_pack("{s:s}", "id", c->argv[0]), CANCEL_MS, &r);
-	if (code)
-		return code;
-	if (json_is_true(json_object_get(r, "may_have_arrived")) || json_array_size(json_object_get(r, "unconfirmed")))
-		code = CLI_FAILED;
-	return out_result(c, r, code, print_cancelled);
+	return code ? code : out_result(c, r, view_is_cancelled(r) ? CLI_OK : CLI_FAILED, print_cancelled);
 }
 
 /* Prints every dead letter in full, as one JSON document per line. */
 static int export_dead(struct cli *c)
 {
-	json_t *r, *one, *m, *next = json_integer(0);
+	json_t *r, *one, *m;
+	struct view_page page = {0};
 	size_t i;
 	int code = 0;
 
-	while (!code && json_is_integer(next)) {
-		code = rpc_call(c, "msg.list", json_pack("{s:b, s:O, s:i}", "dead", 1, "before", next, "limit", EXPORT_ROWS), 0, &r);
+	do {
+		code = rpc_call(c, "msg.list",
+			json_pack("{s:b, s:I, s:i}", "dead", 1, "before", (json_int_t)page.next, "limit", EXPORT_ROWS),
+			0, &r);
 		if (code)
 			break;
-		json_decref(next);
-		next = json_incref(json_object_get(r, "next"));
-		json_array_foreach(json_object_get(r, "messages"), i, m) {
-			code = rpc_call(c, "msg.get", json_pack("{s:O}", "id", json_object_get(m, "id")), 0, &one);
+		page = view_read_page(r);
+		json_array_foreach (page.messages, i, m) {
+			code = rpc_call(c, "msg.get", json_pack("{s:s}", "id", view_read_message(m).id), 0, &one);
 			if (code)
 				break;
-			if (json_dumpf(json_object_get(one, "message"), stdout, JSON_COMPACT) || putchar('\n') == EOF)
+			if (json_dumpf(view_unwrap_message(one), stdout, JSON_COMPACT) || putchar('\n') == EOF)
 				code = out_fail(c, CLI_IOERR, NULL, "cannot write to standard output");
 			json_decref(one);
 		}
 		json_decref(r);
-	}
-	json_decref(next);
+	} while (!code && page.next);
 	return code;
 }
 

@@ -10,6 +10,7 @@
 
 #include "cli/cmd.h"
 #include "cli/cmd/messages/msg.h"
+#include "cli/query.h"
 #include "cli/rpc.h"
 #include "cli/ui/escape.h"
 #include "cli/ui/line_editor.h"
@@ -19,6 +20,8 @@
 #include "cli/ui/wrap.h"
 #include "proto/base/rfc3339.h"
 #include "proto/messages/file.h"
+#include "proto/view/file.h"
+#include "proto/view/peer.h"
 
 #define HISTORY_SHOWN    20    /* earlier messages shown at the start */
 #define NEW_MESSAGES_MAX 500   /* per refresh; `msg list` shows the rest */
@@ -59,11 +62,6 @@ struct chat {
 	struct buf prompt; /* as last drawn */
 	struct buf out;    /* pending terminal output */
 };
-
-static bool has_text(const json_t *o, const char *key, const char *text)
-{
-	return strcmp(out_text(o, key), text) == 0;
-}
 
 /* ---- display; all buffers are unlimited, so writing to them cannot fail ---- */
 
@@ -138,7 +136,7 @@ __attribute__((format(printf, 2, 3))) static void put_note(struct chat *h, const
 /* The name of the other side of `m`, or else the end of its peer ID, which distinguishes it in a group. */
 static const char *get_peer_name(const json_t *m)
 {
-	const char *name = out_name(m, "peer_id"), *id = out_text(m, "peer_id");
+	const char *name = view_read_peer(m).name, *id = view_read_peer(m).id;
 
 	return name ? name : id + (strlen(id) > 7 ? strlen(id) - 7 : 0);
 }
@@ -156,11 +154,11 @@ static struct tm get_local_time(const json_t *m)
 }
 
 /* The name of a file, or of a directory without the suffix of its archive. Returns `to`. */
-static const char *get_file_name(const json_t *file, char to[FILE_NAME_MAX + 1])
+static const char *get_file_name(const struct view_file *file, char to[FILE_NAME_MAX + 1])
 {
-	const size_t suffix = has_text(file, "kind", "directory") ? strlen(FILE_ARCHIVE_SUFFIX) : 0;
+	const size_t suffix = view_is_same(file->kind, "directory") ? strlen(FILE_ARCHIVE_SUFFIX) : 0;
 
-	(void)snprintf(to, FILE_NAME_MAX + 1, "%s", out_text(file, "name"));
+	(void)snprintf(to, FILE_NAME_MAX + 1, "%s", file->name);
 	if (strlen(to) > suffix)
 		to[strlen(to) - suffix] = '\0';
 	return to;
@@ -184,9 +182,9 @@ static void put_name(struct chat *h, const char *name)
 }
 
 /* Appends a line such as "09:12 web2  is it done?". The date precedes it if it differs from the previous message's. */
-static void put_message(struct chat *h, const json_t *m, struct bytes body)
+static void put_message(struct chat *h, const struct view_message *m, struct bytes body)
 {
-	const struct tm when = get_local_time(m);
+	const struct tm when = get_local_time(m->json);
 	const bool bold = out_has_color(h->c);
 	struct buf text = BUF_INIT;
 	int width, height;
@@ -197,7 +195,7 @@ static void put_message(struct chat *h, const json_t *m, struct bytes body)
 		(void)buf_printf(&h->out, "%04d-%02d-%02d\n", when.tm_year + 1900, when.tm_mon + 1, when.tm_mday);
 	h->day = when.tm_yday;
 	(void)buf_printf(&h->out, "%02d:%02d %s", when.tm_hour, when.tm_min, bold ? "\033[1m" : "");
-	put_name(h, has_text(m, "direction", "out") ? "you" : get_peer_name(m));
+	put_name(h, m->is_sent ? "you" : get_peer_name(m->json));
 	(void)buf_printf(&h->out, "%s  ", bold ? "\033[0m" : "");
 	while (body.len && body.at[body.len - 1] == '\n')
 		body.len--;
@@ -208,25 +206,25 @@ static void put_message(struct chat *h, const json_t *m, struct bytes body)
 }
 
 /* Reports the end of a transfer, or how to accept a new offer. Returns true if the transfer has ended. */
-static bool report_file(struct chat *h, const json_t *m, const json_t *file, bool is_new)
+static bool report_file(struct chat *h, const struct view_message *m, const struct view_file *file, bool is_new)
 {
-	const char *stored = json_string_value(json_object_get(file, "stored_as"));
-	const bool is_ours = has_text(m, "direction", "out");
+	const char *stored = file->stored_as;
+	const bool is_ours = m->is_sent;
 	char name[FILE_NAME_MAX + 1];
 
 	(void)get_file_name(file, name);
-	if (has_text(file, "state", "ended")) {
-		put_note(h, "%s was not transferred %s %s: %s", name, is_ours ? "to" : "from", get_peer_name(m),
-			out_text(file, "reason"));
+	if (view_is_same(file->state, "ended")) {
+		put_note(h, "%s was not transferred %s %s: %s", name, is_ours ? "to" : "from", get_peer_name(m->json),
+			file->reason);
 		return true;
 	}
-	if (!has_text(file, "state", "there")) {
-		if (is_new && !is_ours && has_text(file, "state", "offered"))
-			put_note(h, "to accept it, run: p2posctl file accept %lld", out_number(m, "number"));
+	if (!view_is_same(file->state, "there")) {
+		if (is_new && !is_ours && view_is_same(file->state, "offered"))
+			put_note(h, "to accept it, run: p2posctl file accept %lld", (long long)m->number);
 		return false;
 	}
 	if (is_ours)
-		put_note(h, "%s has received %s", get_peer_name(m), name);
+		put_note(h, "%s has received %s", get_peer_name(m->json), name);
 	else if (stored && strcmp(stored, name) != 0)
 		put_note(h, "%s is in the inbox as %s", name, stored);
 	else
@@ -252,19 +250,19 @@ static const char *explain_reason(const char *reason)
 	return reason;
 }
 
-static bool is_queued(const json_t *m)
+static bool is_queued(const struct view_message *m)
 {
-	return has_text(m, "state", "pending") || has_text(m, "state", "held");
+	return view_is_same(m->state, "pending") || view_is_same(m->state, "held");
 }
 
 /* Reports a sent message that has failed. Returns true if the message is no longer queued. */
-static bool report_delivery(struct chat *h, const json_t *m)
+static bool report_delivery(struct chat *h, const struct view_message *m)
 {
-	if (has_text(m, "direction", "out") && has_text(m, "state", "dead")) {
-		const struct tm when = get_local_time(m);
+	if (m->is_sent && view_is_same(m->state, "dead")) {
+		const struct tm when = get_local_time(m->json);
 
 		put_note(h, "your message of %02d:%02d was not delivered to %s: %s", when.tm_hour, when.tm_min,
-			get_peer_name(m), explain_reason(out_text(m, "reason")));
+			get_peer_name(m->json), explain_reason(m->reason ? m->reason : "-"));
 	}
 	return !is_queued(m);
 }
@@ -311,100 +309,102 @@ static json_t *query_daemon(struct chat *h, const char *method, json_t *take_par
 static void poll_presence(struct chat *h)
 {
 	json_t *r = query_daemon(h, "msg.receivers", json_pack("{s:[s]}", "to", h->target));
-	const json_t *peer;
-	size_t i;
+	struct view_receivers receivers = {0};
 
 	h->polled_at = cli_clock_ms();
 	h->is_daemon_down = rpc_fd(h->c) < 0;
 	h->presence = (struct presence){0};
-	json_array_foreach (json_object_get(r, "peers"), i, peer) {
-		const bool is_self = has_text(peer, "peer_id", out_text(r, "from"));
-		const bool is_off = json_is_true(json_object_get(peer, "messaging_off"));
+	(void)view_decode_receivers(r, &receivers, &(struct view_error){0}); /* otherwise there are none */
+	for (size_t i = 0; i < json_array_size(receivers.peers); i++) {
+		const struct view_recipient peer = view_read_recipient(json_array_get(receivers.peers, i));
+		const bool is_self = view_is_same(peer.id, receivers.self_id);
 
 		if (is_self && h->is_group)
 			continue;
 		h->presence.total++;
-		h->presence.online += is_self || is_off || json_is_true(json_object_get(peer, "online"));
-		h->presence.has_messaging_off |= is_off;
+		h->presence.online += is_self || peer.has_messaging_off || peer.is_online;
+		h->presence.has_messaging_off |= peer.has_messaging_off;
 	}
 	json_decref(r);
 }
 
 /* A conversation contains only text, which has no topic, file offers, and the replies that end an offer. */
-static bool is_about_file(const json_t *m)
+static bool is_about_file(const struct view_message *m)
 {
-	return has_text(m, "topic", FILE_TOPIC);
+	return view_is_same(m->topic, FILE_TOPIC);
 }
 
 static struct marks count_marks(const struct chat *h, const json_t *list)
 {
 	struct marks marks = {0};
 	const char *newest = NULL;
-	const json_t *m;
-	size_t i;
 
-	json_array_foreach (list, i, m) {
-		if (!has_text(m, "direction", "out") || is_about_file(m))
+	for (size_t i = 0; i < json_array_size(list); i++) {
+		const struct view_message m = view_read_message(json_array_get(list, i));
+
+		if (!m.is_sent || is_about_file(&m))
 			continue;
-		marks.waiting += is_queued(m);
+		marks.waiting += is_queued(&m);
 		if (!newest)
-			newest = out_text(m, "id");
-		if (h->is_group ? strncmp(out_text(m, "id"), newest, COPY_PREFIX_LEN) != 0 : !has_text(m, "id", newest))
+			newest = m.id;
+		if (h->is_group ? strncmp(m.id, newest, COPY_PREFIX_LEN) != 0 : !view_is_same(m.id, newest))
 			continue;
-		marks.read += has_text(m, "state", "read");
-		marks.delivered += has_text(m, "state", "read") || has_text(m, "state", "delivered");
+		marks.read += view_is_same(m.state, "read");
+		marks.delivered += view_is_same(m.state, "read") || view_is_same(m.state, "delivered");
 	}
 	return marks;
 }
 
 /* Returns true if `m` is new, or was shown without its outcome. */
-static bool is_unsettled(const struct chat *h, const json_t *m)
+static bool is_unsettled(const struct chat *h, const struct view_message *m)
 {
-	return out_number(m, "number") > h->last || json_object_get(h->open, out_text(m, "id"));
+	return m->number > h->last || json_object_get(h->open, m->id);
 }
 
 /* Adds the `file` of file.list to the unsettled offers in `list`. Returns false if the daemon did not respond. */
 static bool add_files(struct chat *h, const json_t *list)
 {
-	json_t *r = NULL, *m, *offer;
-	size_t i, k;
+	json_t *r = NULL, *offer;
+	size_t k;
 
-	json_array_foreach (list, i, m) {
-		if (!is_about_file(m) || !is_unsettled(h, m))
+	for (size_t i = 0; i < json_array_size(list); i++) {
+		const struct view_message m = view_read_message(json_array_get(list, i));
+
+		if (!is_about_file(&m) || !is_unsettled(h, &m))
 			continue;
 		if (!r)
 			r = query_daemon(h, "file.list", json_pack("{s:s*}", "peer", h->is_group ? NULL : h->target));
 		if (!r)
 			return false;
-		json_array_foreach (json_object_get(r, "messages"), k, offer)
-			if (out_number(offer, "number") == out_number(m, "number"))
-				json_object_set(m, "file", json_object_get(offer, "file"));
+		json_array_foreach (view_read_page(r).messages, k, offer)
+			if (view_read_message(offer).number == m.number)
+				json_object_set(json_array_get(list, i), "file", (json_t *)view_read_file(offer).json);
 	}
 	json_decref(r);
 	return true;
 }
 
 /* Shows a new message or offer. Returns false if its text could not be fetched. */
-static bool show_message(struct chat *h, const json_t *m)
+static bool show_message(struct chat *h, const struct view_message *m)
 {
-	const bool has_copies = h->is_group && has_text(m, "direction", "out");
-	const json_t *file = json_object_get(m, "file");
+	const bool has_copies = h->is_group && m->is_sent;
+	const struct view_file file = view_read_file(m->json);
 	char name[FILE_NAME_MAX + 1], size[32];
 	struct buf body = BUF_INIT;
 	bool is_fetched = true;
 
 	/* A group message is stored once per recipient. */
-	if (has_copies && strncmp(out_text(m, "id"), h->copy, COPY_PREFIX_LEN) == 0)
+	if (has_copies && strncmp(m->id, h->copy, COPY_PREFIX_LEN) == 0)
 		return true;
-	if (file)
-		(void)buf_printf(&body, "[%s] %s (%s)", has_text(file, "kind", "directory") ? "directory" : "file",
-			get_file_name(file, name), progress_format_bytes((uint64_t)out_number(file, "size"), size));
+	if (file.json)
+		(void)buf_printf(&body, "[%s] %s (%s)", view_is_same(file.kind, "directory") ? "directory" : "file",
+			get_file_name(&file, name), progress_format_bytes(file.size, size));
 	else
-		is_fetched = msg_fetch_body(h->c, out_text(m, "id"), &body);
+		is_fetched = msg_fetch_body(h->c, m->id, &body);
 	if (is_fetched)
 		put_message(h, m, buf_bytes(&body));
 	if (is_fetched && has_copies)
-		(void)snprintf(h->copy, sizeof(h->copy), "%.*s", COPY_PREFIX_LEN, out_text(m, "id"));
+		(void)snprintf(h->copy, sizeof(h->copy), "%.*s", COPY_PREFIX_LEN, m->id);
 	buf_deinit(&body);
 	return is_fetched;
 }
@@ -416,19 +416,20 @@ static void show_changes(struct chat *h, const json_t *list)
 	json_t *read = json_array(), *open = json_object();
 
 	for (size_t i = json_array_size(list); i-- > 0;) {
-		const json_t *m = json_array_get(list, i), *file = json_object_get(m, "file");
-		const bool is_new = out_number(m, "number") > h->last, is_shown = file || !is_about_file(m);
+		const struct view_message m = view_read_message(json_array_get(list, i));
+		const struct view_file file = view_read_file(m.json);
+		const bool is_new = m.number > h->last, is_shown = file.json || !is_about_file(&m);
 
-		if (!is_unsettled(h, m))
+		if (!is_unsettled(h, &m))
 			continue;
-		if (is_new && is_shown && !show_message(h, m))
+		if (is_new && is_shown && !show_message(h, &m))
 			break;
 		if (is_new)
-			h->last = out_number(m, "number");
-		if (is_shown && !(file ? report_file(h, m, file, is_new) : report_delivery(h, m)))
-			json_object_set_new(open, out_text(m, "id"), json_true());
-		if (!is_about_file(m) && has_text(m, "direction", "in") && has_text(m, "state", "delivered"))
-			json_array_append(read, json_object_get(m, "id"));
+			h->last = m.number;
+		if (is_shown && !(file.json ? report_file(h, &m, &file, is_new) : report_delivery(h, &m)))
+			json_object_set_new(open, m.id, json_true());
+		if (!is_about_file(&m) && m.is_received && view_is_same(m.state, "delivered"))
+			json_array_append_new(read, json_string(m.id));
 	}
 	if (json_array_size(read))
 		json_decref(query_daemon(h, "msg.read", json_pack("{s:O}", "ids", read)));
@@ -445,7 +446,7 @@ static void refresh(struct chat *h)
 	json_t *r = query_daemon(h, "msg.list",
 		json_pack("{s:s, s:b, s:i}", h->is_group ? "group" : "peer", h->target, "talk", 1, "limit",
 			h->refreshed_at ? NEW_MESSAGES_MAX : limit));
-	const json_t *list = json_object_get(r, "messages");
+	const json_t *list = view_read_page(r).messages;
 
 	h->is_stale = !r || !add_files(h, list);
 	if (!h->is_stale) {
@@ -491,7 +492,7 @@ static void handle_events(struct chat *h)
 	int code;
 
 	while ((code = rpc_poll_event(h->c, 1 /* 0 would not read the socket */, &e)) == 0) {
-		is_new |= h->is_group || has_text(e, "peer_id", h->target);
+		is_new |= h->is_group || view_is_same(view_read_peer(e).id, h->target);
 		json_decref(e);
 	}
 	if (code != CLI_TEMPFAIL)
@@ -547,17 +548,19 @@ static int resolve_target(struct chat *h)
 {
 	json_t *r, *peer;
 	const json_t *list;
+	struct view_receivers receivers;
 	char who[OUT_WHO_SIZE];
 	size_t i;
-	int code = rpc_call(h->c, "msg.receivers", json_pack("{s:[s]}", "to", h->c->argv[0]), 0, &r);
+	int code = query_receivers(h->c, json_pack("{s:[s]}", "to", h->c->argv[0]), &r, &receivers);
 
 	if (code)
 		return code;
-	list = json_object_get(r, "peers");
-	h->is_group = json_is_string(json_object_get(r, "group"));
+	list = receivers.peers;
+	h->is_group = receivers.group != NULL;
 	h->name_width = 4;
 	json_array_foreach(list, i, peer) {
-		int len = has_text(peer, "peer_id", out_text(r, "from")) ? 0 : wrap_measure(get_peer_name(peer));
+		int len = view_is_same(view_read_peer(peer).id, receivers.self_id) ? 0
+										   : wrap_measure(get_peer_name(peer));
 
 		h->name_width = len > NAME_MAX_SHOWN ? NAME_MAX_SHOWN : len > h->name_width ? len : h->name_width;
 	}
@@ -568,7 +571,7 @@ static int resolve_target(struct chat *h)
 			h->c->argv[0], json_array_size(list));
 	} else {
 		(void)snprintf(h->target, sizeof(h->target), "%s%s", h->is_group ? "%" : "",
-			h->is_group ? out_text(r, "group") : out_text(peer, "peer_id"));
+			h->is_group ? receivers.group : view_read_peer(peer).id);
 		put_note(h, "Chatting with %s. Press Ctrl-D to exit.",
 			h->is_group ? h->c->argv[0] : out_who(h->c, peer, "peer_id", who));
 	}

@@ -9,6 +9,7 @@
 #include "cli/cmd/messages/msg.h"
 #include "cli/local/secret.h"
 #include "cli/messages/file_upload.h"
+#include "cli/query.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
@@ -16,6 +17,8 @@
 #include "proto/base/text.h"
 #include "proto/messages/outcome.h"
 #include "proto/messages/scan.h"
+#include "proto/view/file.h"
+#include "proto/view/peer.h"
 
 #define WAIT_MS_DEFAULT 60000
 #define CHECK_MS_FIRST  2000 /* until the recipients of a command are first asked for its state */
@@ -152,28 +155,29 @@ static json_t *list_files_for(struct cli *c, const struct message *m)
  * then cannot mistake an older file for it, even if the last offer never arrives. */
 static struct bytes pin_file(const json_t *files, const char *peer, struct bytes body, char to[MESSAGE_TYPE_MAX + 1])
 {
-	const json_t *m;
-	size_t i;
+	const json_t *offers = view_read_page(files).messages;
 
-	json_array_foreach(json_object_get(files, "messages"), i, m) {
-		const json_t *file = json_object_get(m, "file");
+	for (size_t i = 0; i < json_array_size(offers); i++) {
+		const struct view_message m = view_read_message(json_array_get(offers, i));
+		const struct view_file file = view_read_file(m.json);
 		char name[FILE_NAME_MAX + 1];
 		struct file_offer offer = {0};
 
-		(void)text_copy(offer.name, sizeof(offer.name), bytes_str(out_text(file, "name")));
-		(void)file_kind_parse(bytes_str(out_text(file, "kind")), &offer.attributes.kind);
-		if (strcmp(out_text(m, "direction"), "out") != 0 || strcmp(out_text(m, "peer_id"), peer) != 0 ||
+		(void)text_copy(offer.name, sizeof(offer.name), bytes_str(file.name));
+		(void)file_kind_parse(bytes_str(file.kind), &offer.attributes.kind);
+		if (!m.is_sent || strcmp(m.peer_id, peer) != 0 ||
 			!file_name_fits_kind(offer.name, offer.attributes.kind) ||
 			!bytes_eq(bytes_str(file_offer_inbox_name(&offer, name)), text_trim(body)))
 			continue;
-		(void)snprintf(to, MESSAGE_TYPE_MAX + 1, OUTCOME_PIN_TYPE "%.64s", out_text(m, "preview"));
+		(void)snprintf(to, MESSAGE_TYPE_MAX + 1, OUTCOME_PIN_TYPE "%.64s", m.preview ? m.preview : "-");
 		return bytes_str(to);
 	}
 	return BYTES_NONE;
 }
 
 /* Appends one signed message per recipient to `list`, in base64. */
-static int sign_all(struct cli *c, const json_t *who, struct message *m, const struct admin *a, json_t *list)
+static int sign_all(
+	struct cli *c, const struct view_receivers *who, struct message *m, const struct admin *a, json_t *list)
 {
 	json_t *files = list_files_for(c, m);
 	char type[MESSAGE_TYPE_MAX + 1];
@@ -181,17 +185,17 @@ static int sign_all(struct cli *c, const json_t *who, struct message *m, const s
 	struct buf raw = BUF_INIT, text = BUF_INIT;
 	struct signature sig;
 	size_t i;
-	int code = 0, err = peer_id_parse(bytes_str(out_text(who, "from")), &m->from);
+	int code = 0, err = peer_id_parse(bytes_str(who->self_id), &m->from);
 
-	m->has_group = message_id_parse(bytes_str(out_text(who, "group")), &m->group) == 0;
-	json_array_foreach(json_object_get(who, "peers"), i, peer) {
+	m->has_group = who->group && message_id_parse(bytes_str(who->group), &m->group) == 0;
+	json_array_foreach (who->peers, i, peer) {
 		buf_reset(&raw);
 		buf_reset(&text);
 		message_id_make(&m->id, m->created_ms, c->rng);
 		if (files)
-			m->type = pin_file(files, out_text(peer, "peer_id"), m->body, type);
+			m->type = pin_file(files, view_read_peer(peer).id, m->body, type);
 		if (!err)
-			err = peer_id_parse(bytes_str(out_text(peer, "peer_id")), &m->to);
+			err = peer_id_parse(bytes_str(view_read_peer(peer).id), &m->to);
 		if (!err)
 			err = message_encode(&raw, m);
 		if (err)
@@ -222,14 +226,15 @@ int msg_send_signed(struct cli *c, const json_t *params, const struct admin *a, 
 	json_t *who = NULL, *list = json_array();
 	struct buf body = BUF_INIT;
 	struct message m = build_message(params, &body);
-	int code = rpc_call(c, "msg.receivers", json_pack("{s:O}", "to", json_object_get(params, "to")), 0, &who);
+	struct view_receivers all;
+	int code = query_receivers(c, json_pack("{s:O}", "to", json_object_get(params, "to")), &who, &all);
 
 	if (!code)
-		code = sign_all(c, who, &m, a, list);
+		code = sign_all(c, &all, &m, a, list);
 	if (!code)
 		code = rpc_call(c, "msg.submit", json_pack("{s:O}", "messages", list), 0, ret);
 	if (!code)
-		json_array_extend(json_object_get(*ret, "failed"), json_object_get(who, "left_out"));
+		json_array_extend(json_object_get(*ret, "failed"), all.left_out);
 	buf_deinit(&body);
 	json_decref(who);
 	json_decref(list);
@@ -438,7 +443,7 @@ static void check_remaining(struct delivery *s)
 		if (rpc_fd(s->c) < 0 || is_finished(s, m) || !msg_has_outcome(m, "retrying"))
 			continue;
 		msg_copy_command(s->c, m);
-		if (msg_get_command_state(m) != COMMAND_STOPPED)
+		if (view_read_command_state(m) != COMMAND_STOPPED)
 			continue;
 		json_object_update_new(m, json_pack("{s:s, s:s}", "outcome", "failed", "reason", "cancelled"));
 		finish_recipient(s, m);
@@ -582,22 +587,23 @@ static int send_and_wait(struct delivery *s, json_t *params, const struct admin 
 static int send_in_batches(struct delivery *s, json_t *params, const struct admin *admin, size_t size)
 {
 	json_t *who, *peers, *peer, *failed;
+	struct view_receivers all;
 	size_t next;
-	int code = rpc_call(s->c, "msg.receivers", json_pack("{s:O}", "to", json_object_get(params, "to")), 0, &who);
+	int code = query_receivers(s->c, json_pack("{s:O}", "to", json_object_get(params, "to")), &who, &all);
 
 	if (code)
 		return code;
 	peers = json_array();
 	s->result = json_pack("{s:[], s:[], s:[]}", "messages", "failed", "skipped");
 	failed = json_object_get(s->result, "failed");
-	json_array_extend(failed, json_object_get(who, "left_out"));
+	json_array_extend(failed, all.left_out);
 	/* A batch names no group, so participants would deny it. As in msg.send, a group leaves out the sender. */
-	json_array_foreach(json_object_get(who, "peers"), next, peer)
-		if (json_is_true(json_object_get(peer, "participant")))
-			json_array_append_new(failed, json_pack("{s:s, s:s*, s:s}", "peer_id", out_text(peer, "peer_id"),
-				"name", out_name(peer, "peer_id"), "reason", "not_a_contact"));
-		else if (admin || !json_is_string(json_object_get(who, "group")) ||
-			strcmp(out_text(peer, "peer_id"), out_text(who, "from")) != 0)
+	json_array_foreach (all.peers, next, peer)
+		if (view_read_recipient(peer).is_participant)
+			json_array_append_new(
+				failed, json_pack("{s:s, s:s*, s:s}", "peer_id", view_read_peer(peer).id, "name",
+						view_read_peer(peer).name, "reason", "not_a_contact"));
+		else if (admin || !all.group || strcmp(view_read_peer(peer).id, all.self_id) != 0)
 			json_array_append(peers, peer);
 	json_decref(who);
 	for (next = 0; next < json_array_size(peers) && !code;) {
@@ -605,7 +611,7 @@ static int send_in_batches(struct delivery *s, json_t *params, const struct admi
 		json_t *to = json_array();
 
 		while (json_array_size(to) < size && next < json_array_size(peers))
-			json_array_append(to, json_object_get(json_array_get(peers, next++), "peer_id"));
+			json_array_append_new(to, json_string(view_read_peer(json_array_get(peers, next++)).id));
 		json_object_set_new(params, "to", to);
 		code = send_and_wait(&batch, params, admin);
 		if (!batch.result) { /* the error was printed, and is the only document of --json */

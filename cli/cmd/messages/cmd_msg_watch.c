@@ -22,6 +22,7 @@
 #include "proto/diagnose/reboot.h"
 #include "proto/messages/outcome.h"
 #include "proto/rpc/jsonrpc.h"
+#include "proto/view/operation.h"
 
 #define WAIT_MS          45000 /* duration of one long poll */
 #define QUORUM_WAIT_MS   3000  /* the same, if only its result can report a wait for quorum */
@@ -400,7 +401,7 @@ static bool is_failed_reboot(const struct job *j, struct buf *output)
 {
 	const bool is_reboot = view_is_same(j->message.topic, REBOOT_TOPIC);
 	json_t *reply = is_reboot ? json_loads(buf_cstr(output), 0, NULL) : NULL;
-	const bool has_failed = json_is_false(json_object_get(reply, "ok"));
+	const bool has_failed = view_read_outcome(reply) == VIEW_FAILED;
 
 	json_decref(reply);
 	return has_failed;

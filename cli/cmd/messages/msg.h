@@ -61,7 +61,6 @@ json_t *msg_list_missed_events(struct cli *c, const json_t *m);
  * `warns`, it names the recipients that did not respond. */
 bool msg_refresh_commands(struct cli *c, const json_t *messages, bool warns);
 void msg_note_unhandled(struct cli *c, const json_t *m, const char *topic);
-enum command_state msg_get_command_state(const json_t *m);
 /* Returns the state of a command for people, as in "running (2 attempts)", or NULL if `m` has none. */
 #define MSG_COMMAND_TEXT_SIZE 64
 const char *msg_describe_command(const json_t *m, char to[MSG_COMMAND_TEXT_SIZE]);

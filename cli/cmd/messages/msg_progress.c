@@ -58,11 +58,6 @@ bool msg_update_state(struct cli *c, json_t *m, const json_t *queues)
 	return is_queued;
 }
 
-enum command_state msg_get_command_state(const json_t *m)
-{
-	return command_parse_state(bytes_str(out_text(json_object_get(m, "command"), "state")));
-}
-
 void msg_note_unhandled(struct cli *c, const json_t *m, const char *topic)
 {
 	char who[OUT_WHO_SIZE];
@@ -82,17 +77,6 @@ static void mark_unhandled(const json_t *messages, const json_t *ids)
 				json_object_set_new(m, "unhandled", json_true());
 }
 
-static bool is_open_command(const json_t *m)
-{
-	const json_t *topic = json_object_get(m, "topic");
-
-	if (strcmp(out_text(m, "direction"), "out") != 0 || strcmp(out_text(m, "state"), "delivered") != 0)
-		return false;
-	if (!json_is_string(topic) || !command_is_topic(bytes_str(json_string_value(topic))))
-		return false;
-	return !command_is_settled(msg_get_command_state(m));
-}
-
 bool msg_refresh_commands(struct cli *c, const json_t *messages, bool warns)
 {
 	json_t *ids = json_array(), *r = NULL;
@@ -102,7 +86,7 @@ bool msg_refresh_commands(struct cli *c, const json_t *messages, bool warns)
 	size_t i;
 
 	json_array_foreach (messages, i, m)
-		if (is_open_command(m) && json_array_size(ids) < SUMMARY_IDS_MAX)
+		if (view_is_open_command(m) && json_array_size(ids) < SUMMARY_IDS_MAX)
 			json_array_append(ids, json_object_get(m, "id"));
 	/* An earlier daemon lacks the method, and has no states to show. */
 	has_asked = json_array_size(ids) && !rpc_try(c, "msg.refresh", json_pack("{s:O}", "ids", ids), 0, &r, reason);
@@ -121,7 +105,7 @@ bool msg_refresh_commands(struct cli *c, const json_t *messages, bool warns)
 const char *msg_describe_command(const json_t *m, char to[MSG_COMMAND_TEXT_SIZE])
 {
 	const json_t *command = json_object_get(m, "command");
-	const enum command_state state = msg_get_command_state(m);
+	const enum command_state state = view_read_command_state(m);
 	const long long attempts = out_number(command, "attempts");
 
 	if (state == COMMAND_UNKNOWN)
@@ -164,20 +148,19 @@ static void add_event(json_t *events, const json_t *message, const char *what)
 json_t *msg_list_missed_events(struct cli *c, const json_t *m)
 {
 	struct view_message sent;
-	json_t *events = json_array(), *got = msg_fetch(c, out_text(m, "id"), &sent), *listed;
+	json_t *events = json_array(), *got = msg_fetch(c, view_read_sent_id(m), &sent), *listed;
 	const json_t *history;
 
 	if (!got)
 		return events;
 	add_event(events, sent.json, sent.state);
 	listed = reply_try(c, "msg.list", json_pack("{s:s, s:i}", "peer", sent.peer_id, "limit", MISSED_MAX));
-	history = json_object_get(listed, "messages");
+	history = view_read_page(listed).messages;
 	for (size_t i = json_array_size(history); i > 0; i--) {
-		const json_t *one = json_array_get(history, i - 1);
+		const struct view_message one = view_read_message(json_array_get(history, i - 1));
 
-		if (strcmp(out_text(one, "direction"), "in") == 0 &&
-			out_number(one, "number") > sent.number)
-			add_event(events, one, "received");
+		if (one.is_received && one.number > sent.number)
+			add_event(events, one.json, "received");
 	}
 	json_decref(got);
 	json_decref(listed);

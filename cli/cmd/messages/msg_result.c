@@ -81,17 +81,19 @@ int msg_send_result(struct cli *c, json_t *result, int64_t wait_ms, char ret_rea
 	return 0;
 }
 
-static bool is_awaiting(const json_t *message, const json_t *result)
+static bool is_awaiting(const json_t *reply, const char *id, int64_t attempt)
 {
-	if (strcmp(out_text(message, "id"), out_text(result, "id")) != 0)
+	const struct view_message m = view_read_message(view_unwrap_message(reply));
+
+	if (strcmp(m.id, id) != 0)
 		return false; /* the database was replaced, and the number was used again */
-	if (msg_get_command_state(message) == COMMAND_STOPPING)
-		return out_number(json_object_get(message, "command"), "attempts") == out_number(result, "attempt");
-	if (strcmp(out_text(message, "state"), "delivered") != 0)
+	if (m.command == COMMAND_STOPPING)
+		return m.attempts == attempt;
+	if (strcmp(m.state, "delivered") != 0)
 		return false;
-	if (strcmp(out_text(json_object_get(message, "command"), "state"), "retrying") == 0)
+	if (m.command == COMMAND_RETRYING)
 		return false;
-	return out_number(message, "tries") == out_number(result, "attempt");
+	return m.tries == attempt;
 }
 
 /* Returns 0 or the exit code. `ret` stays NULL if the daemon does not have the message. */
@@ -119,7 +121,7 @@ int msg_recover_result(struct cli *c)
 		return out_fail(c, CLI_DATAERR, NULL, "--result-file %s is unreadable or has no result", path);
 	}
 	code = fetch_message(c, result, &got);
-	if (!code && is_awaiting(json_object_get(got, "message"), result))
+	if (!code && is_awaiting(got, out_text(result, "id"), out_number(result, "attempt")))
 		code = msg_send_result(c, result, 0, reason);
 	else if (!code)
 		(void)unlink(path);

@@ -13,6 +13,7 @@
 #include "proto/base/text.h"
 #include "proto/lease/value_wire.h"
 #include "proto/view/lease.h"
+#include "proto/view/peer.h"
 
 #define MOVE_MS      30000 /* default of --timeout for release and transfer */
 #define SUCCESSOR_MS 3000  /* after a release, a waiting node gets this long to show up as the holder */
@@ -268,7 +269,7 @@ static void print_move(struct cli *c, json_t *r)
 static int report_move(struct cli *c, const struct move *m, bool has_waited)
 {
 	const char *hint = "list the leases: p2posctl lease list", *name = c->argv[0];
-	const char *target = json_string_value(json_object_get(m->result, "peer_id")); /* older daemons omit it */
+	const char *target = view_read_peer(m->result).id; /* older daemons omit it */
 	char peer[OUT_WHO_SIZE];
 	const char *key;
 	json_t *value;
@@ -280,7 +281,7 @@ static int report_move(struct cli *c, const struct move *m, bool has_waited)
 	if (has_waited && m->is_transfer && !m->now.view.holder_id)
 		return out_fail_error(c, RPC_ERR_TIMEOUT, hint, NULL,
 			"timed out: lease '%s' was released, but %s has not acquired it", name, c->argv[1]);
-	if (has_waited && target && !view_is_same(target, m->now.view.holder_id))
+	if (has_waited && target[0] && !view_is_same(target, m->now.view.holder_id))
 		return out_fail(c, CLI_FAILED, hint, "lease '%s' was released, but %s acquired it instead of %s", name,
 			out_who(c, m->now.reply, "holder", peer), c->argv[1]);
 	json_object_set_new(m->result, "released", json_boolean(is_released(m)));

@@ -9,12 +9,13 @@
 #include <string.h>
 
 #include "cli/cmd.h"
-#include "cli/supervisor/lease/lease_run.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
+#include "cli/supervisor/lease/lease_run.h"
 #include "cli/ui/out.h"
 #include "proto/service/job.h"
 #include "proto/view/lease.h"
+#include "proto/view/peer.h"
 
 #define OPTIONS_HINT  "see the options: p2posctl once --help"
 #define LIST_HINT     "list the jobs: p2posctl once --list"
@@ -252,12 +253,14 @@ static int parse_invocation(struct cli *c, struct job_invocation *ret)
 
 static int read_own_id(struct once *o)
 {
+	const char *id;
 	json_t *r;
 	int code = rpc_call(&o->store, "node.id", NULL, 0, &r);
 
 	if (code)
 		return code;
-	if (peer_id_parse(bytes_str(out_text(r, "peer_id")), &o->self) != 0)
+	id = view_read_identity(r).peer_id;
+	if (!id || peer_id_parse(bytes_str(id), &o->self) != 0)
 		code = out_fail(o->c, CLI_PROTOCOL, NULL, "p2posd did not report its peer id");
 	json_decref(r);
 	rpc_close(&o->store);
