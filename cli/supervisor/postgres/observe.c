@@ -345,6 +345,16 @@ static bool has_time_for_restart(const struct pg_machine *m, const struct pg_fac
 	return f->token ? m->state == PG_PRIMARY : !pg_machine_has_lease(m);
 }
 
+/* A backup may have no WAL at all. */
+static uint64_t find_segment_size(struct pg_server *s)
+{
+	uint64_t bytes = pg_measure_segment(s);
+
+	if (bytes == 0 && pg_read_control(s, "Bytes per WAL segment"))
+		return strtoull(buf_cstr(&s->output), NULL, 10);
+	return bytes;
+}
+
 static enum pg_run_state observe_server(
 	struct pg_observer *o, struct pg_node *n, const struct pg_machine *m, struct pg_facts *f)
 {
@@ -372,7 +382,7 @@ static enum pg_run_state observe_server(
 	if (p.is_stopping)
 		return PG_RUNS_SHUTDOWN;
 	if (!f->token && !pg_machine_has_lease(m))
-		f->server.startup = pg_read_startup(p.pid, pg_measure_segment(s));
+		f->server.startup = pg_read_startup(p.pid, find_segment_size(s));
 	if (f->server.startup.is_streaming)
 		(void)pg_fail(s, "PostgreSQL is starting: it streams, and may wait for the end of a transaction with "
 				 "more than 64 savepoints on the primary");

@@ -120,6 +120,8 @@ class Backups(ReturnCase):
         a, b = self.start_site(2, settings=f"archive_mode = on\narchive_command = 'cp %p {archive}/%f'\n")
         shut_down(b)
         b.clone(a)
+        for segment in (b.dir / "pg_wal").glob("?" * 24):  # as after pg_basebackup -X none
+            segment.unlink()
         (b.dir / "postgresql.conf").write_text(
             f"{b.settings}restore_command = 'case %f in *.history) cp {archive}/%f %p;; *) sleep 600;; esac'\n")
         a.query("insert into log values (1)")
