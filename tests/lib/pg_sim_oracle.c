@@ -126,10 +126,6 @@ bool pgs_may_need_rebuild(const struct pgs_node *n)
 		return true;
 	if (pgs_contains(primary->wal, own->wal))
 		return false;
-	/* It has streamed from a restored primary, so the WAL differs before the fork that pg_rewind would find. */
-	if (!pgs_contains(primary->wal, pgs_truncate(own->wal, pgs_find_divergence(own->wal, primary->wal))))
-		if (own->wal->timeline == s->record.shutdown.timeline)
-			return true;
 	if (has_followed_outsider(n) && own->wal->timeline >= s->record.parent)
 		return true;
 	/* It needed the archive, where a drill has taken the number of the recorded timeline or its parent. */

@@ -392,43 +392,6 @@ static void a_standby_that_was_down_in_a_pause_does_not_follow_a_restored_primar
 	run_faults_and_restores(7004487);
 }
 
-/* The standby lags, and its supervisor starts only after the pause. The restored primary is never adopted. */
-static void follow_restored_primary(uint64_t seed)
-{
-	struct pgs_cluster *s = make_cluster(seed, 3, 1, false);
-	struct pgs_node *primary, *late;
-
-	pgs_settle(s);
-	primary = s->recorded;
-	late = pick_standby(s);
-	pgs_cut_power(late, FOREVER_MS);
-	s->is_paused = true;
-	pgs_run_for(s, PGS_TERM_MS);
-	pgs_stop_server(primary);
-	pgs_run_for(s, 3000);
-	primary->dir.wal = late->dir.wal;
-	primary->dir.checkpoint = late->dir.checkpoint;
-	primary->dir.marks.is_replaced = primary->was_restored = true;
-	start_by_hand(primary);
-	pgs_start_server(late);
-	pgs_run_for(s, 6 * (int64_t)PGS_TERM_MS);
-	pgs_require(s, late->dir.wal->end > s->recorded_wal->end, "the standby has not followed the restored primary");
-	s->is_paused = false;
-	pgs_require(s, pgs_await_primary(s), "the other standby has not taken over");
-	pgs_end_faults(s);
-	pgs_run_for(s, FAILOVER_MS);
-	pgs_require(s, pgs_asks_for_rebuild(late), "the standby does not ask for a rebuild");
-	pgs_settle(s);
-	pgs_free(s);
-}
-
-static void a_standby_that_has_followed_a_restored_primary_is_not_rewound(void **state)
-{
-	(void)state;
-	for (uint64_t seed = 1; seed <= 20; seed++)
-		follow_restored_primary(seed);
-}
-
 static void await_failover(struct pgs_cluster *s, int64_t until_ms)
 {
 	for (; !pgs_has_primary(s) || (s->record.quorum && s->acknowledged->timeline != s->record.timeline);
@@ -628,7 +591,6 @@ int main(void)
 		cmocka_unit_test(the_invariants_hold_under_faults_and_restores),
 		cmocka_unit_test(an_outage_of_the_archive_needs_no_rebuild),
 		cmocka_unit_test(a_standby_that_was_down_in_a_pause_does_not_follow_a_restored_primary),
-		cmocka_unit_test(a_standby_that_has_followed_a_restored_primary_is_not_rewound),
 		cmocka_unit_test(an_upgraded_standby_fetches_the_commits_that_it_lacks),
 	};
 

@@ -100,9 +100,6 @@ void pg_record_encode(struct buf *out, const struct pg_record *r)
 		(void)buf_printf(out, ",\"chosen\":%" PRIu32, r->chosen);
 	if (r->parent_fork)
 		(void)buf_printf(out, ",\"parent_fork\":\"%s\"", pg_lsn_print(r->parent_fork, position));
-	if (r->shutdown.timeline)
-		(void)buf_printf(out, ",\"shutdown_timeline\":%" PRIu32 ",\"shutdown\":\"%s\"", r->shutdown.timeline,
-			pg_lsn_print(r->shutdown.position, position));
 	if (r->is_empty)
 		(void)buf_put_str(out, ",\"empty\":true");
 	if (r->time_ms)
@@ -121,17 +118,6 @@ static bool decode_name(const char *text, struct pg_name *ret)
 	return true;
 }
 
-static bool decode_shutdown(json_t *json, struct pg_point *ret)
-{
-	const char *position = "0/0";
-	json_int_t timeline = 0;
-
-	if (json_unpack(json, "{s?I,s?s}", "shutdown_timeline", &timeline, "shutdown", &position))
-		return false;
-	ret->timeline = (uint32_t)timeline;
-	return ret->timeline == timeline && pg_lsn_parse(position, &ret->position);
-}
-
 static bool decode_history(json_t *json, struct pg_record *r)
 {
 	json_int_t origin = 0, adopted = 0, chosen = 0;
@@ -141,8 +127,6 @@ static bool decode_history(json_t *json, struct pg_record *r)
 		    &chosen))
 		return false;
 	if (json_unpack(json, "{s?s}", "parent_fork", &parent_fork) || !pg_lsn_parse(parent_fork, &r->parent_fork))
-		return false;
-	if (!decode_shutdown(json, &r->shutdown))
 		return false;
 	r->origin = (uint32_t)origin;
 	r->adopted = (uint32_t)adopted;

@@ -80,20 +80,11 @@ static bool has_other_origin(const struct pg_record *r, const struct pg_copy *c)
 	return c->origin != r->origin;
 }
 
-static bool is_beyond_shutdown(struct pg_point shutdown, const struct pg_copy *c)
-{
-	if (shutdown.timeline == 0 || c->timeline != shutdown.timeline)
-		return false;
-	return c->position > shutdown.position + CHECKPOINT_BYTES;
-}
-
 bool pg_is_foreign(const struct pg_record *r, const struct pg_copy *c)
 {
 	if (!r || c->system != r->system)
 		return false;
 	if (has_other_origin(r, c))
-		return true;
-	if (is_beyond_shutdown(r->shutdown, c))
 		return true;
 	if (c->timeline < r->timeline)
 		return is_on_other_parent(r, c);
@@ -380,18 +371,6 @@ static bool keeps_origin(const struct pg_record *r, const struct pg_copy *c)
 	return c->system == r->system && !pg_is_foreign(r, c);
 }
 
-static struct pg_point find_last_shutdown(const struct pg_record *r, const struct pg_copy *winner)
-{
-	struct pg_point end = {r->timeline, r->position};
-
-	if (!r->is_stopped || winner->timeline != r->timeline)
-		return r->shutdown;
-	/* Rule 9: the last primary was opened by hand, and its writes become part of the history. */
-	if (is_beyond_shutdown(end, winner))
-		return r->shutdown;
-	return end;
-}
-
 struct pg_record pg_record_promotion(const struct pg_record *r, const struct pg_copy *c, const struct pg_promotion *p)
 {
 	uint32_t used = p->used_timeline > c->timeline ? p->used_timeline : c->timeline;
@@ -417,7 +396,6 @@ struct pg_record pg_record_promotion(const struct pg_record *r, const struct pg_
 		next.origin = r->origin;
 		next.adopted = r->adopted;
 		next.chosen = r->chosen;
-		next.shutdown = find_last_shutdown(r, c);
 	}
 	if (c->is_chosen)
 		next.chosen = next.timeline;

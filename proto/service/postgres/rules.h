@@ -21,8 +21,7 @@
  *    one answers no election until it has all the WAL that the primary had written at some time after the replacement.
  * 7. A restored directory can continue a timeline with other WAL than the standbys have, which neither PostgreSQL nor
  *    pg_rewind detects. It therefore begins a new origin. A copy of another origin is not a prefix of the primary: it
- *    does not follow, acknowledge or answer, and only a rebuild repairs it. The same holds for a standby with WAL
- *    beyond the clean shutdown that ended its timeline, because it may have streamed from such a directory.
+ *    does not follow, acknowledge or answer, and only a rebuild repairs it.
  * 8. With a quorum, W of the recorded standbys have flushed the recorded position. If the best of N - W + 1 answers is
  *    lower, a disk was rolled back, so no standby wins, whatever --max-lag allows.
  * 9. A copy that was opened by hand may have commits that no other has. The last primary can still win, and so keeps
@@ -59,11 +58,6 @@ bool pg_set_has(const struct pg_set *s, const char *name);
 /* Returns false if the set is full. */
 bool pg_set_add(struct pg_set *s, const struct pg_name *name);
 
-struct pg_point {
-	uint32_t timeline;
-	uint64_t position;
-};
-
 /* "16/B374D848" */
 bool pg_lsn_parse(const char *text, uint64_t *ret);
 const char *pg_lsn_print(uint64_t lsn, char to[PG_LSN_SIZE]);
@@ -92,8 +86,6 @@ struct pg_record {
 	int64_t time_ms;  /* when it was stored, in Unix time on the primary's clock; it can only end a `force` */
 	uint64_t parent_fork; /* where `parent` itself begins; 0: it is not known */
 	bool is_empty;        /* with `is_stopped`: no transaction has ended on this timeline */
-	/* The final position of the last earlier timeline that ended with a clean shutdown (rule 7), or zero. */
-	struct pg_point shutdown;
 };
 
 /* May the primary have acknowledged commits that no standby has (rule 5)? */
@@ -104,6 +96,11 @@ void pg_record_encode(struct buf *out, const struct pg_record *r);
 int pg_record_decode(struct bytes text, struct pg_record *ret);
 
 /* ---- candidates ---- */
+
+struct pg_point {
+	uint32_t timeline;
+	uint64_t position;
+};
 
 /* One node's data directory. */
 struct pg_copy {

@@ -45,7 +45,7 @@ static void the_largest_record_fits_and_reads_back(void **state)
 	struct pg_record r = {pg_name_of_peer("12D3KooWEyopABCDEFGH"), UINT64_MAX, 65535, 2000000000, 1999999999,
 				 UINT64_MAX, UINT64_MAX, true, 8, {.count = PG_STANDBYS_MAX}, true,
 				 "0000000100000000000000AF", UINT64_MAX, UINT32_MAX, 1999999998, 1999999999, INT64_MAX,
-				 UINT64_MAX, true, {1999999999, UINT64_MAX}},
+				 UINT64_MAX, true},
 			 back;
 	struct buf text = BUF_INIT;
 
@@ -60,7 +60,6 @@ static void the_largest_record_fits_and_reads_back(void **state)
 	assert_true(back.has_slots && back.is_empty && back.time_ms == r.time_ms && back.parent_fork == r.parent_fork);
 	assert_true(
 		back.base == r.base && back.origin == r.origin && back.adopted == r.adopted && back.chosen == r.chosen);
-	assert_true(back.shutdown.timeline == r.shutdown.timeline && back.shutdown.position == r.shutdown.position);
 	assert_string_equal(back.unarchived, r.unarchived);
 	assert_memory_equal(&back.standbys, &r.standbys, sizeof(r.standbys));
 	buf_deinit(&text);
@@ -665,26 +664,6 @@ static void after_a_clean_shutdown_only_an_empty_timeline_is_skipped(void **stat
 	}
 }
 
-static void wal_beyond_a_clean_shutdown_is_foreign_unless_the_winner_has_it(void **state)
-{
-	const struct pg_copy winner = copy_of("a", 3, 9160), late = copy_of("b", 3, 9300);
-	const struct pg_copy opened = copy_of("p", 3, 9300), successor = copy_of("c", 4, 9500);
-	const struct pg_promotion p = {.new_origin = 1};
-	struct pg_record r = synchronous, next = pg_record_promotion(&r, &winner, &p);
-
-	(void)state;
-	assert_false(pg_is_foreign(&next, &late));
-	r.is_stopped = true;
-	next = pg_record_promotion(&r, &opened, &p);
-	assert_false(pg_is_foreign(&next, &late));
-	next = pg_record_promotion(&r, &winner, &p);
-	assert_false(pg_is_foreign(&next, &winner));
-	assert_false(pg_is_foreign(&next, &successor));
-	expect_refusal(&next, late, PG_IS_FOREIGN);
-	next = pg_record_promotion(&next, &successor, &p);
-	assert_true(pg_is_foreign(&next, &late));
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -715,7 +694,6 @@ int main(void)
 		cmocka_unit_test(no_acknowledged_commit_is_lost),
 		cmocka_unit_test(a_timeline_on_which_the_primary_committed_alone_is_not_skipped),
 		cmocka_unit_test(after_a_clean_shutdown_only_an_empty_timeline_is_skipped),
-		cmocka_unit_test(wal_beyond_a_clean_shutdown_is_foreign_unless_the_winner_has_it),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
