@@ -386,10 +386,51 @@ static void an_outage_of_the_archive_needs_no_rebuild(void **state)
 	run_faults_and_restores(109241645); /* a rewind leaves a gap, and the next primary has that WAL */
 }
 
+/* The standby `late` is down for the whole restore, and the restored primary continues from its position. */
+static void restore_while_down(struct pgs_node *late)
+{
+	struct pgs_cluster *s = late->cluster;
+	struct pgs_node *primary = s->recorded;
+
+	pgs_cut_power(late, FOREVER_MS);
+	s->is_paused = true;
+	pgs_run_for(s, PGS_TERM_MS);
+	pgs_stop_server(primary);
+	pgs_run_for(s, 3000);
+	primary->dir.wal = late->dir.wal;
+	primary->dir.checkpoint = late->dir.checkpoint;
+	primary->dir.marks.is_replaced = primary->was_restored = true;
+	start_by_hand(primary);
+}
+
+/* The other supervisors are down when the pause ends, so the restored primary keeps running. */
+static void return_after_pause(uint64_t seed)
+{
+	struct pgs_cluster *s = make_cluster(seed, 3, 1, false);
+	struct pgs_node *late;
+
+	pgs_settle(s);
+	late = pick_standby(s);
+	restore_while_down(late);
+	PGS_EACH (n, s) {
+		pgs_kill_supervisor(n);
+		n->faults[PGS_OFF] = n == late ? 0 : FOREVER_MS;
+	}
+	late->faults[PGS_NO_QUORUM] = seed % 2 ? FOREVER_MS : 0;
+	s->is_paused = false;
+	pgs_run_for(s, FAILOVER_MS);
+	pgs_require(s, late->server.runs == PG_RUNS_STANDBY, "the standby was not started");
+	pgs_require(s, pgs_contains(s->recorded_wal, late->dir.wal), "the standby has followed the restored primary");
+	pgs_end_faults(s);
+	pgs_settle(s);
+	pgs_free(s);
+}
+
 static void a_standby_that_was_down_in_a_pause_does_not_follow_a_restored_primary(void **state)
 {
 	(void)state;
-	run_faults_and_restores(7004487);
+	for (uint64_t seed = 1; seed <= 20; seed++)
+		return_after_pause(seed);
 }
 
 static void await_failover(struct pgs_cluster *s, int64_t until_ms)

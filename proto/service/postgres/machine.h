@@ -317,7 +317,7 @@ struct pg_machine {
 	uint64_t lease_token, detached_token;
 	int64_t lease_ms; /* when that token was first seen */
 	bool has_no_targets;
-	bool must_detach;    /* before its next start, because it was down while the primary could be restored */
+	bool starts_detached; /* PG_DETACH has prepared the next start */
 	bool is_unreachable; /* `access_error` was set when it last streamed; without a primary, no copy reports that */
 	struct pg_point end; /* of the WAL, at the last step */
 	uint64_t replayed, startup_position;

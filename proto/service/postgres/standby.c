@@ -14,8 +14,6 @@
 #define LOOP_STARTS      3
 #define SETTLED_MS       2000 /* a fact that a reload or a newer record would change is acted on after this long */
 
-#define DETACHES_FOR_PAUSE "detaching from the primary, which was stopped during the pause"
-
 bool pg_has_upstream(const struct pg_facts *f)
 {
 	const struct pg_cluster_facts *c = &f->cluster;
@@ -197,18 +195,35 @@ static bool must_start_with_archive(const struct pg_follower *w, const struct pg
 	return f->disk.is_backup;
 }
 
+/* While this copy was down, an operator may have started a restored directory at the address of its last primary. */
+static bool may_upstream_be_restored(const struct pg_facts *f)
+{
+	const struct pg_record *r = f->cluster.record;
+
+	if (pg_has_upstream(f))
+		return false;
+	if (!f->cluster.is_record_current)
+		return f->disk.is_managed;
+	/* Until the service has taken over, the operator's replication must go on. */
+	if (!r || r->system != f->copy.system)
+		return false;
+	return !pg_is_recorded_primary(r, &f->copy);
+}
+
 static struct pg_step start_standby(struct pg_machine *m, const struct pg_facts *f)
 {
 	const struct pg_record *r = f->cluster.record;
 	struct pg_step step = pg_act(PG_START_STANDBY, "starting the standby, which is not running");
 
-	if (m->state != PG_STARTING)
+	if (m->state != PG_STARTING) {
 		m->follower.attached_ms = 0;
+		m->starts_detached = false;
+	}
 	pg_enter(m, PG_STARTING);
 	if (must_attach(m, f))
 		return attach_copy(f);
-	if (m->must_detach)
-		return pg_act(PG_DETACH, DETACHES_FOR_PAUSE);
+	if (!m->starts_detached && may_upstream_be_restored(f))
+		return pg_act_silently(PG_DETACH);
 	/* Without the recorded timeline, it could not read the archive. */
 	if (f->disk.is_backup && !f->cluster.is_record_current)
 		return pg_wait(PG_TICK_MS, f->error.text);
@@ -274,18 +289,13 @@ static bool needs_replay_to_compete(const struct pg_machine *m, const struct pg_
 }
 
 /* An operator may restore a primary that has stopped during a pause, and start it at the same address. */
-static bool may_primary_be_restored(const struct pg_facts *f)
+static bool may_receive_other_wal(const struct pg_facts *f)
 {
 	const struct pg_record *r = f->cluster.record;
 
 	if (!f->cluster.is_paused || !f->cluster.is_record_current)
 		return false;
-	return r && r->is_stopped && r->system == f->copy.system;
-}
-
-static bool may_receive_other_wal(const struct pg_facts *f)
-{
-	if (!may_primary_be_restored(f))
+	if (!r || !r->is_stopped || r->system != f->copy.system)
 		return false;
 	return f->server.recovery.link != PG_LINK_NOWHERE && !f->server.recovery.follows_outsider;
 }
@@ -296,7 +306,7 @@ static struct pg_step step_detached(struct pg_machine *m, const struct pg_facts 
 
 	pg_enter(m, PG_DETACHED);
 	if (may_receive_other_wal(f))
-		return pg_repeat(m, PG_DETACH, DETACHES_FOR_PAUSE);
+		return pg_repeat(m, PG_DETACH, "detaching from the primary, which was stopped during the pause");
 	if (f->cluster.is_paused)
 		return await_primary(m, f);
 	if (needs_replay_to_compete(m, f) && pg_is_replay_held(m, f, &step))
@@ -486,8 +496,6 @@ static struct pg_step step_paused(struct pg_machine *m, const struct pg_facts *f
 {
 	static const char reason[] = "the service is paused";
 
-	if (f->server.runs == PG_RUNS_NOTHING && may_primary_be_restored(f))
-		m->must_detach = !pg_name_eq(&f->copy.name, &f->cluster.record->primary);
 	if (f->disk.directory != PG_DIRECTORY_USABLE || f->server.runs == PG_RUNS_NOTHING)
 		return wait_in(m, PG_UNMANAGED, reason);
 	if (f->copy.is_writable || f->copy.is_chosen)
@@ -626,8 +634,10 @@ void pg_finish_standby(struct pg_machine *m, enum pg_outcome outcome, const char
 		m->detached_token = 0;
 	if (m->action == PG_ATTACH && outcome == PG_DONE)
 		w->attached_ms = m->now_ms;
-	if ((m->action == PG_ATTACH || m->action == PG_DETACH) && outcome == PG_DONE)
-		m->must_detach = false;
+	if (m->action == PG_DETACH)
+		m->starts_detached = outcome == PG_DONE;
+	if (m->action == PG_ATTACH || m->action == PG_START_STANDBY)
+		m->starts_detached = false;
 	if (m->action == PG_START_STANDBY) {
 		finish_start(w);
 		m->detached_token = 0;
