@@ -188,15 +188,14 @@ class Restore(unittest.TestCase):
         b.start_service(*OPTIONS, "--no-promote")
         for signum in signal.SIGTERM, signal.SIGKILL:
             self.site.wait_state(b, "not_ready", "--no-promote")
-            postmaster = a.find_postmaster()
-            os.kill(postmaster, signal.SIGSTOP)  # holds up the stop of the service
+            a.supervisor.send_signal(signal.SIGSTOP)  # holds up the stop of the service
             command = b.start_program(
                 [P2POSCTL, "--socket", b.node.socket, "service", "postgres", "adopt", b.dir, "--yes"],
                 b.base / "adopt.log")
-            self.site.wait_state(a, "stopping")
+            wait_until("the stop is ordered", lambda: self.site.read_view(a)["stopped"])
             command.send_signal(signum)
             command.wait(PATIENCE)
-            os.kill(postmaster, signal.SIGCONT)
+            a.supervisor.send_signal(signal.SIGCONT)
             if signum == signal.SIGTERM:
                 self.assertRegex((b.base / "adopt.log").read_text(), "interrupted .* stays stopped")
                 self.assertFalse(has_marker(b))
