@@ -433,6 +433,39 @@ static void a_standby_that_was_down_in_a_pause_does_not_follow_a_restored_primar
 		return_after_pause(seed);
 }
 
+/* The standby runs without its supervisor, which may return only after a further switchover. */
+static void follow_restored_primary(uint64_t seed)
+{
+	struct pgs_cluster *s = make_cluster(seed, 4, 1, false);
+	struct pgs_node *late;
+
+	pgs_settle(s);
+	late = pick_standby(s);
+	restore_while_down(late);
+	pgs_start_server(late);
+	late->was_restored = true; /* so it may ask for a rebuild */
+	pgs_run_for(s, 6 * (int64_t)PGS_TERM_MS);
+	pgs_require(s, late->dir.wal->end > s->recorded_wal->end, "the standby has not followed the restored primary");
+	s->is_paused = false;
+	pgs_require(s, pgs_await_primary(s), "no other standby has taken over");
+	for (int i = 0; i < 8 && seed % 2; i++) {
+		move_service(s, pick_standby(s));
+		pgs_run_for(s, FAILOVER_MS);
+	}
+	pgs_end_faults(s);
+	pgs_run_for(s, 8 * (int64_t)FAILOVER_MS);
+	pgs_require(s, pgs_asks_for_rebuild(late), "the standby does not ask for a rebuild");
+	pgs_settle(s);
+	pgs_free(s);
+}
+
+static void a_standby_that_has_followed_a_restored_primary_is_not_rewound(void **state)
+{
+	(void)state;
+	for (uint64_t seed = 1; seed <= 20; seed++)
+		follow_restored_primary(seed);
+}
+
 static void await_failover(struct pgs_cluster *s, int64_t until_ms)
 {
 	for (; !pgs_has_primary(s) || (s->record.quorum && s->acknowledged->timeline != s->record.timeline);
@@ -632,6 +665,7 @@ int main(void)
 		cmocka_unit_test(the_invariants_hold_under_faults_and_restores),
 		cmocka_unit_test(an_outage_of_the_archive_needs_no_rebuild),
 		cmocka_unit_test(a_standby_that_was_down_in_a_pause_does_not_follow_a_restored_primary),
+		cmocka_unit_test(a_standby_that_has_followed_a_restored_primary_is_not_rewound),
 		cmocka_unit_test(an_upgraded_standby_fetches_the_commits_that_it_lacks),
 	};
 

@@ -100,6 +100,8 @@ void pg_record_encode(struct buf *out, const struct pg_record *r)
 		(void)buf_printf(out, ",\"chosen\":%" PRIu32, r->chosen);
 	if (r->parent_fork)
 		(void)buf_printf(out, ",\"parent_fork\":\"%s\"", pg_lsn_print(r->parent_fork, position));
+	if (r->clean)
+		(void)buf_printf(out, ",\"clean\":%" PRIu32, r->clean);
 	if (r->is_empty)
 		(void)buf_put_str(out, ",\"empty\":true");
 	if (r->time_ms)
@@ -120,7 +122,7 @@ static bool decode_name(const char *text, struct pg_name *ret)
 
 static bool decode_history(json_t *json, struct pg_record *r)
 {
-	json_int_t origin = 0, adopted = 0, chosen = 0;
+	json_int_t origin = 0, adopted = 0, chosen = 0, clean = 0;
 	const char *base = "0/0", *parent_fork = "0/0";
 
 	if (json_unpack(json, "{s?s,s?I,s?I,s?I}", "base", &base, "origin", &origin, "adopted", &adopted, "chosen",
@@ -128,6 +130,9 @@ static bool decode_history(json_t *json, struct pg_record *r)
 		return false;
 	if (json_unpack(json, "{s?s}", "parent_fork", &parent_fork) || !pg_lsn_parse(parent_fork, &r->parent_fork))
 		return false;
+	if (json_unpack(json, "{s?I}", "clean", &clean) || clean < 0 || clean > UINT32_MAX)
+		return false;
+	r->clean = (uint32_t)clean;
 	r->origin = (uint32_t)origin;
 	r->adopted = (uint32_t)adopted;
 	r->chosen = (uint32_t)chosen;

@@ -10,6 +10,7 @@
 #define PAGE_MIN_BYTES 1024
 /* More than a checkpoint record and a page header. */
 #define CHECKPOINT_BYTES 256
+#define CLEAN_TIMELINES  32 /* the bits of pg_record.clean */
 
 bool pg_refuse(struct pg_reason *ret, const char *fmt, ...)
 {
@@ -80,11 +81,33 @@ static bool has_other_origin(const struct pg_record *r, const struct pg_copy *c)
 	return c->origin != r->origin;
 }
 
+/* Returns 0 for a timeline that `r->clean` does not cover. */
+static uint32_t find_clean_bit(const struct pg_record *r, uint32_t timeline)
+{
+	if (timeline >= r->timeline || r->timeline - timeline > CLEAN_TIMELINES)
+		return 0;
+	return UINT32_C(1) << (r->timeline - 1 - timeline);
+}
+
+static bool has_ended_cleanly(const struct pg_record *r, uint32_t timeline)
+{
+	return (r->clean & find_clean_bit(r, timeline)) != 0;
+}
+
+static bool is_beyond_clean_parent(const struct pg_record *r, const struct pg_copy *c)
+{
+	if (c->timeline != r->parent || !has_ended_cleanly(r, r->parent))
+		return false;
+	return c->position > r->fork + CHECKPOINT_BYTES;
+}
+
 bool pg_is_foreign(const struct pg_record *r, const struct pg_copy *c)
 {
 	if (!r || c->system != r->system)
 		return false;
 	if (has_other_origin(r, c))
+		return true;
+	if (is_beyond_clean_parent(r, c))
 		return true;
 	if (c->timeline < r->timeline)
 		return is_on_other_parent(r, c);
@@ -371,6 +394,26 @@ static bool keeps_origin(const struct pg_record *r, const struct pg_copy *c)
 	return c->system == r->system && !pg_is_foreign(r, c);
 }
 
+static bool is_at_clean_shutdown(const struct pg_record *r, const struct pg_copy *c)
+{
+	/* The last promotion has failed. */
+	if (c->timeline == r->parent)
+		return has_ended_cleanly(r, r->parent) && c->position == r->fork;
+	if (c->timeline != r->timeline || !r->is_stopped)
+		return false;
+	return c->position >= r->position && c->position - r->position <= CHECKPOINT_BYTES;
+}
+
+/* The timelines after the winner's are given up, so their copies need a rewind. */
+static void note_clean_timelines(struct pg_record *next, const struct pg_record *r, const struct pg_copy *winner)
+{
+	if (is_at_clean_shutdown(r, winner))
+		next->clean = find_clean_bit(next, winner->timeline);
+	for (uint32_t age = 1; age < CLEAN_TIMELINES && age < winner->timeline; age++)
+		if (has_ended_cleanly(r, winner->timeline - age))
+			next->clean |= find_clean_bit(next, winner->timeline - age);
+}
+
 struct pg_record pg_record_promotion(const struct pg_record *r, const struct pg_copy *c, const struct pg_promotion *p)
 {
 	uint32_t used = p->used_timeline > c->timeline ? p->used_timeline : c->timeline;
@@ -396,6 +439,7 @@ struct pg_record pg_record_promotion(const struct pg_record *r, const struct pg_
 		next.origin = r->origin;
 		next.adopted = r->adopted;
 		next.chosen = r->chosen;
+		note_clean_timelines(&next, r, c);
 	}
 	if (c->is_chosen)
 		next.chosen = next.timeline;
@@ -408,4 +452,15 @@ struct pg_record pg_record_promotion(const struct pg_record *r, const struct pg_
 bool pg_may_have_diverged(const struct pg_record *r, const struct pg_copy *c)
 {
 	return c->timeline < r->timeline && (c->timeline != r->parent || c->position > r->fork);
+}
+
+bool pg_may_rewind(const struct pg_record *r, uint32_t timeline)
+{
+	/* The service has not seen that history. */
+	if (timeline < r->adopted)
+		return false;
+	/* It no longer knows how that timeline has ended. */
+	if (find_clean_bit(r, timeline) == 0)
+		return false;
+	return !has_ended_cleanly(r, timeline);
 }

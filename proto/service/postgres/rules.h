@@ -21,7 +21,9 @@
  *    one answers no election until it has all the WAL that the primary had written at some time after the replacement.
  * 7. A restored directory can continue a timeline with other WAL than the standbys have, which neither PostgreSQL nor
  *    pg_rewind detects. It therefore begins a new origin. A copy of another origin is not a prefix of the primary: it
- *    does not follow, acknowledge or answer, and only a rebuild repairs it.
+ *    does not follow, acknowledge or answer, and only a rebuild repairs it. A standby without its supervisor can stream
+ *    from such a directory, and keep its origin. So no copy is rewound on a timeline that has ended with a clean
+ *    shutdown: the primary has all the WAL of that timeline, and any more comes from elsewhere.
  * 8. With a quorum, W of the recorded standbys have flushed the recorded position. If the best of N - W + 1 answers is
  *    lower, a disk was rolled back, so no standby wins, whatever --max-lag allows.
  * 9. A copy that was opened by hand may have commits that no other has. The last primary can still win, and so keeps
@@ -86,6 +88,7 @@ struct pg_record {
 	int64_t time_ms;  /* when it was stored, in Unix time on the primary's clock; it can only end a `force` */
 	uint64_t parent_fork; /* where `parent` itself begins; 0: it is not known */
 	bool is_empty;        /* with `is_stopped`: no transaction has ended on this timeline */
+	uint32_t clean;       /* bit N: timeline `timeline` - 1 - N was continued exactly at its clean shutdown */
 };
 
 /* May the primary have acknowledged commits that no standby has (rule 5)? */
@@ -178,6 +181,8 @@ struct pg_record pg_record_promotion(const struct pg_record *r, const struct pg_
 
 /* May a standby that has replayed all its WAL have some that the recorded primary lacks? Then it needs pg_rewind. */
 bool pg_may_have_diverged(const struct pg_record *r, const struct pg_copy *c);
+/* Rule 7: can pg_rewind trust that a copy on the earlier `timeline` has the primary's WAL up to the fork? */
+bool pg_may_rewind(const struct pg_record *r, uint32_t timeline);
 
 /* ---- sync.c: the synchronous standbys of the primary ---- */
 

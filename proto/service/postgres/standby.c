@@ -365,12 +365,11 @@ static bool needs_rewind(const struct pg_machine *m, const struct pg_facts *f)
 
 	if (m->follower.is_prefix)
 		return false;
-	/* Rule 7: pg_rewind would trust a history that the service has not seen. */
-	if (copy.timeline < f->cluster.record->adopted)
+	if (!pg_may_rewind(f->cluster.record, copy.timeline))
 		return false;
 	/* Its exact position is not known, so pg_rewind decides. That needs consistent data. */
 	if (f->server.runs == PG_RUNS_STARTUP)
-		return copy.timeline < f->cluster.record->timeline && !f->disk.is_backup;
+		return !f->disk.is_backup;
 	copy.position = f->server.recovery.replayed;
 	return pg_may_have_diverged(f->cluster.record, &copy);
 }

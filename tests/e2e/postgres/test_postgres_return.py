@@ -131,6 +131,27 @@ class Backups(ReturnCase):
         self.assertIn("may wait for the archive", b.log())
 
 
+class Outsiders(ReturnCase):
+    @long_test
+    @with_stack
+    def test_a_standby_with_wal_beyond_a_clean_shutdown_asks_for_a_rebuild(self):
+        a, b, c = self.start_site(3)
+        for copy in c, b, a:
+            copy.stop_service(signal.SIGTERM)
+        b.stop_postgres()
+        (a.dir / "standby.signal").unlink()
+        a.start_postgres()
+        a.query("insert into log select generate_series(1, 20)")
+        self.wait_rows(c, 20)
+        a.stop_postgres()
+        b.start_service(*self.OPTIONS)
+        self.wait_promoted(b, 3)
+        c.start_service(*self.OPTIONS)
+        self.follow_advice(c, b, "needs_rebuild")
+        self.assertNotIn("rewinding", c.log())
+        self.assertEqual(c.query("table log"), [])
+
+
 class Savepoints(ReturnCase):
     @with_stack
     def test_a_standby_that_cannot_open_acknowledges_commits_when_the_other_fails(self):

@@ -85,6 +85,12 @@ class Archives(TakeoverCase):
         name, = primary.query("select pg_walfile_name(pg_switch_wal())")
         wait_until("the WAL is archived", (self.archive / name).exists)
 
+    def fail_over(self, primary: Copy, successor: Copy) -> None:
+        """Ends the timeline without a clean shutdown, so that a copy on it may be rewound."""
+        self.wait_rows(successor, len(primary.query("table log")))
+        primary.stop_service(signal.SIGKILL)
+        self.site.wait_state(successor, "running")
+
     def diverge(self, former_primary: Copy) -> None:
         """Leaves WAL that no standby has, as after a crash. The seal stays whole, so the copy may be rewound."""
         hidden = (former_primary.dir / "standby.signal").rename(former_primary.base / "hidden")
@@ -110,7 +116,7 @@ class Archives(TakeoverCase):
         a, b = self.start_with_archive()
         self.archive_drill(3, 2, *a.query("select pg_current_wal_lsn()"))
         a.query("insert into log values (1)")
-        self.hand_over(a, b)
+        self.fail_over(a, b)
         self.assertEqual(self.site.read_record(b)["timeline"], 4)
         self.diverge(a)
         self.assertIn("hangs", b.query("select setting from pg_file_settings where name = 'restore_command'")[-1])
@@ -136,7 +142,7 @@ class Archives(TakeoverCase):
         self.assertEqual(b.query("show recovery_target_timeline"), ["latest"])
 
         a.query("alter system set wal_keep_size = '64MB'")  # for pg_rewind
-        self.hand_over(a, b)
+        self.fail_over(a, b)
         self.diverge(a)
         self.remove_wal(b)
         a.start_service(*self.OPTIONS)
