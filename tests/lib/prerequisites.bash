@@ -5,10 +5,10 @@
 # shellcheck source=tests/lib/node.sh
 . tests/lib/node.sh
 
-NEED_ROOT="web peers interop long-e2e long-interop watchdog kernels arm64" # their tools are downloaded only by root
+NEED_ROOT="web peers interop long-e2e long-interop watchdog kernels arm64 release-build" # their tools are downloaded only by root
 BOOT_MACHINES="packages fleet debian-11 debian-12 debian-13 upgrade guides postgres-versions release-files fresh-booted
   fresh-container fresh-unstable fresh-ubuntu long-debian image"
-NEED_GIT="debian-tree deb full-deb $BOOT_MACHINES" # they install a clone of HEAD
+NEED_GIT="debian-tree deb full-deb release-build $BOOT_MACHINES" # they install a clone of HEAD
 
 BUILD_PACKAGES="gcc make pkg-config libc6-dev libuv1-dev libsodium-dev libsqlite3-dev libc-ares-dev libminiupnpc-dev
   libjansson-dev libgnutls28-dev libngtcp2-dev libngtcp2-crypto-gnutls-dev libsmartcols-dev libpq-dev uthash-dev zlib1g-dev
@@ -36,7 +36,7 @@ list_packages() { # stage
   case $1 in
     download | build | size | quick-lint | web-lint | unit | short-sim | sim | corpus | planted | *asan* | seeds | mutants) ;;
     large-star) ;;
-    previous-build) echo git ;;
+    previous-build | release-build) echo git ;;
     smoke) ;;
     text | restricted) ! tests/lib/abilities netns >/dev/null || echo "$MANUAL_PACKAGES" ;;
     named) ! is_root || echo "$E2E_PACKAGES" ;;

@@ -9,8 +9,8 @@
 QUICK="build text unit short-sim corpus smoke"
 SYSTEM="build size quick-lint text shell tidy web-lint asan-unit count sim asan-sim model peers previous-build debian-tree
   deb installer packages e2e web faults interop timed restricted"
-RELEASE="build large-model planted seeds full-asan fuzz full-deb debian-11 debian-12 debian-13 release-files upgrade
-  guides slow-e2e fresh-booted fresh-container fresh-unstable fresh-ubuntu older-releases postgres-versions chaos"
+RELEASE="build large-model planted seeds full-asan fuzz full-deb debian-11 debian-12 debian-13 release-build release-files
+  upgrade guides slow-e2e fresh-booted fresh-container fresh-unstable fresh-ubuntu older-releases postgres-versions chaos"
 LONG="build long-asan-sim deep-tidy clang-build long-e2e asan-timed long-interop postgres long-chaos watchdog kernels arm64
   image fleet long-debian mutants long-fuzz large-star"
 BY_NAME="lint" # a group of stages
@@ -25,9 +25,10 @@ PHASES=(
   "smoke,e2e web,faults packages installer,interop"
   "timed"
   "restricted"
-  # The release gate. Its other stages follow one at a time.
-  "full-deb,debian-11,debian-12,debian-13 release-files"
-  "older-releases,slow-e2e,chaos,postgres-versions upgrade,guides fuzz,seeds,planted,large-model"
+  # The release gate. Two lanes mostly wait for real processes, and two compute at a low priority.
+  "slow-e2e,older-releases,chaos full-deb,debian-11,debian-12,debian-13,upgrade,guides,postgres-versions
+    seeds,planted,large-model full-asan,release-build,fuzz"
+  "release-files fresh-booted,fresh-container,fresh-unstable,fresh-ubuntu"
 )
 
 PREVIOUS_RELEASE=90f2dce1
@@ -176,20 +177,25 @@ stage_interop() { use_sanitizers && P2POS_NO_RUST=1 P2POS_PERF_BYTES=$((16 << 20
 # Prints the git pathspecs of files that cannot change the result of a stage. Packages contain the manual, and several
 # stages run the commands of its guides.
 list_unrelated_files() { # stage
-  local texts='docs/internals/*.md CHANGELOG.md' end_to_end='tests/e2e tests/faults tests/platforms'
-  local in_process='tests/sim tests/unit tests/fuzz tests/model tests/lib/*.[ch]'
+  local texts='docs/internals/*.md CHANGELOG.md' end_to_end='tests/e2e tests/faults'
+  local in_process='tests/sim tests/unit tests/fuzz tests/model tests/lib/*.[ch]' machines='tests/e2e/fleet* tests/packages'
+  [[ $1 != fresh-* ]] || return 0
+  printf 'tests/fresh-machine tests/restricted '
+  [ "$1" = release-files ] || printf 'tests/platforms tests/lifecycle '
   case $1 in
     seeds | planted) echo "*.md $end_to_end tests/bench tests/fuzz tests/model cli daemon install.sh" ;;
     large-model) echo "*.md *.[ch] $end_to_end tests/bench tests/sim tests/fuzz install.sh packaging" ;;
     fuzz) echo "*.md $end_to_end tests/bench tests/sim tests/model install.sh" ;;
     full-asan) echo "$texts $end_to_end tests/bench tests/model install.sh" ;;
     full-deb) echo "$texts $end_to_end tests/bench tests/sim" ;;
-    debian-1? | release-files | upgrade | guides) echo "$texts $in_process tests/bench tests/e2e/*test_*.py" ;;
-    older-releases | slow-e2e | postgres-versions | chaos) echo "$texts $in_process tests/platforms" ;;
+    release-build | debian-1?) echo "$texts $in_process $end_to_end tests/bench" ;;
+    release-files | upgrade | guides) echo "$texts $in_process tests/bench tests/e2e/*test_*.py" ;;
+    older-releases | slow-e2e | chaos) echo "$texts $in_process $machines" ;;
+    postgres-versions) echo "$texts $in_process" ;;
   esac
 }
 # For stages that only compute: they take the CPU time that the real processes beside them leave.
-lower_priority() { renice -n 19 -p "$BASHPID" >/dev/null; }
+lower_priority() { renice -n "${1:-19}" -p "$BASHPID" >/dev/null; } # [nice value]
 
 choose_seed() { echo "${P2POS_SEED:-$((RANDOM * 32768 + RANDOM))}"; }
 list_simulators() { printf '%s\n' tests/sim/*.c | sed 's/^tests/build/; s/\.c$//'; }
@@ -212,7 +218,7 @@ stage_seeds() {
   for program in $(list_simulators); do echo "$(count_rounds "$program") $program"; done |
     record seeds xargs -L 1 -P "$(nproc)" tests/sim/fresh-seeds "$first"
 }
-stage_full_asan() { build check-asan-unit && SAMPLE=1 build check-asan-sim-small; }
+stage_full_asan() { lower_priority 15 && build check-asan-unit && SAMPLE=1 build check-asan-sim-small; }
 stage_planted() { lower_priority && build planted; }
 stage_large_model() { lower_priority && record model python3 tests/model/run.py --large; }
 stage_fuzz() {
@@ -221,7 +227,7 @@ stage_fuzz() {
 
 # One package serves every Debian release. Other stages overwrite SUITE.deb, so the copy is named after its commit.
 name_full_deb() { echo "build/machines/$(find_tested_commit full-deb).deb"; }
-stage_full_deb() { tests/packages --full-build bookworm && mv build/machines/bookworm.deb "$(name_full_deb)"; }
+stage_full_deb() (lower_priority 7 && tests/packages --full-build bookworm && mv build/machines/bookworm.deb "$(name_full_deb)")
 use_full_deb() { # suite
   ! has_failed full-deb || { echo "the stage full-deb has failed" && return 1; }
   [ -f "$(name_full_deb)" ] || stage_full_deb || return 1
@@ -260,8 +266,10 @@ stage_postgres_versions() {
   rm -rf "$prefix"
   return "$code"
 }
+stage_release_build() (lower_priority && make -s release)
 stage_release_files() {
-  make -s release && tests/platforms/release && use_full_deb bookworm && tests/lifecycle bookworm build/release
+  [ -d "$results_dir/$round/release-build" ] || stage_release_build || return 1
+  tests/platforms/release && use_full_deb bookworm && tests/lifecycle bookworm build/release
 }
 stage_fresh_booted() { run_restricted booted && tests/fresh-machine --suite bookworm --source shallow --tests; }
 stage_fresh_container() { tests/fresh-machine --suite trixie --container; }
