@@ -5,9 +5,10 @@ import pathlib
 import shutil
 import signal
 
-from lib.postgres_case import PostgresCase, make_debian_layout, shut_down, with_stack
-from lib.postgres_site import Copy, make_directory
-from p2pos import P2POSCTL, PATIENCE, long_test, wait_until
+from lib.postgres_case import PostgresCase, make_debian_layout, shut_down, wait_rows, with_stack
+from lib.postgres_site import Copy, list_processes_in, make_directory
+from lib.sites import send_signal
+from p2pos import P2POSCTL, PATIENCE, long_test, run, wait_until
 
 LITTLE_WAL = "wal_keep_size = 2MB\nmin_wal_size = 2MB\nmax_wal_size = 64MB\nmax_slot_wal_keep_size = 2MB\n"
 SAVEPOINTS = "begin;" + "savepoint s; insert into log values (0);" * 200
@@ -150,6 +151,69 @@ class Outsiders(ReturnCase):
         self.follow_advice(c, b, "needs_rebuild")
         self.assertNotIn("rewinding", c.log())
         self.assertEqual(c.query("table log"), [])
+
+
+class Rollbacks(ReturnCase):
+    """After a crash, the primary is rolled back and opened by hand, while a standby runs without its supervisor."""
+
+    def take_snapshot(self, primary: Copy) -> None:
+        pids = list(list_processes_in(primary.dir))
+        send_signal(pids, signal.SIGSTOP)
+        run(["cp", "-a", primary.dir, primary.base / "snapshot"])
+        send_signal(pids, signal.SIGCONT)
+
+    def open_snapshot(self, primary: Copy) -> None:
+        os.kill(primary.find_driver(), signal.SIGSTOP)  # it would store the final position
+        os.kill(primary.find_postmaster(), signal.SIGQUIT)
+        primary.stop_service()
+        self.wait_down(primary)
+        primary.roll_back(primary.base / "snapshot")
+        (primary.dir / "postmaster.pid").unlink()
+        primary.start_postgres()
+        self.assertEqual(primary.query("select pg_is_in_recovery()"), ["t"])
+        primary.query("select pg_promote()")
+        primary.query("insert into log select -generate_series(1, 2000)")
+
+    def fail_over(self, opened: Copy, successor: Copy) -> None:
+        opened.stop_postgres()
+        successor.start_service(*self.OPTIONS)
+        self.wait_promoted(successor, 3)
+        successor.query("insert into log values (2)")
+
+    @long_test
+    @with_stack
+    def test_a_standby_that_is_ahead_of_the_snapshot_keeps_its_history(self):
+        a, b, c = self.start_site(3)
+        self.take_snapshot(a)
+        a.query("insert into log values (1)")
+        for copy in b, c:
+            self.wait_rows(copy, 1)
+            shut_down(copy)
+        c.start_postgres()
+        self.open_snapshot(a)
+        wait_until("the standby has connected", (c.dir / "pg_wal/00000003.history").exists)
+        self.fail_over(a, b)
+        c.start_service(*self.OPTIONS)
+        self.site.wait_settled(b, [c])
+        wait_rows(c, "table log", "1", "2")
+
+    @long_test
+    @with_stack
+    def test_a_standby_that_has_followed_the_snapshot_asks_for_a_rebuild(self):
+        a, b, c = self.start_site(3)
+        shut_down(c)
+        self.take_snapshot(a)
+        a.query("insert into log values (1)")
+        self.wait_rows(b, 1)
+        shut_down(b)
+        self.open_snapshot(a)
+        c.start_postgres()
+        self.wait_rows(c, 2000)
+        self.fail_over(a, b)
+        c.start_service(*self.OPTIONS)
+        self.follow_advice(c, b, "needs_rebuild")
+        self.assertNotIn("rewinding", c.log())
+        wait_rows(c, "table log", "1", "2")
 
 
 class Savepoints(ReturnCase):
