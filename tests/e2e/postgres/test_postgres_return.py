@@ -28,13 +28,17 @@ def find_kept_wal(copy: Copy) -> pathlib.Path:
     return pathlib.Path(f"{copy.dir}.p2pos/kept-wal")
 
 
+def kill_primary(primary: Copy) -> None:
+    os.kill(primary.find_driver(), signal.SIGSTOP)  # it would store the final position
+    os.kill(primary.find_postmaster(), signal.SIGQUIT)
+    primary.stop_service()
+
+
 class ReturnCase(PostgresCase):
     def crash(self, primary: Copy, successor: Copy) -> None:
         """The successor has been stalled."""
         primary.query("insert into log values (-1)")
-        os.kill(primary.find_driver(), signal.SIGSTOP)  # it would store the final position
-        os.kill(primary.find_postmaster(), signal.SIGQUIT)
-        primary.stop_service()
+        kill_primary(primary)
         self.wait_promoted(successor, 3)
 
     def follow_advice(self, copy: Copy, primary: Copy, code: str) -> None:
@@ -163,9 +167,7 @@ class Rollbacks(ReturnCase):
         send_signal(pids, signal.SIGCONT)
 
     def open_snapshot(self, primary: Copy) -> None:
-        os.kill(primary.find_driver(), signal.SIGSTOP)  # it would store the final position
-        os.kill(primary.find_postmaster(), signal.SIGQUIT)
-        primary.stop_service()
+        kill_primary(primary)
         self.wait_down(primary)
         primary.roll_back(primary.base / "snapshot")
         (primary.dir / "postmaster.pid").unlink()
