@@ -205,14 +205,15 @@ static void evaluate(struct core *c, wall_t wall, mono_t now)
 
 void state_update(struct core *c, wall_t wall, mono_t now)
 {
-	const enum core_outdated before = c->status.outdated;
-	size_t ahead = trust_count_ahead(c, &c->status.outdated);
+	enum core_outdated outdated;
+	size_t ahead = trust_count_ahead(c, &outdated);
 
 	assert(ahead <= c->voters_online);
-	if (c->status.outdated == CORE_UP_TO_DATE)
-		c->status.outdated = restore_find_outdated(c);
-	if (!c->status.is_dirty && ahead == c->status.ahead && before == c->status.outdated)
+	if (outdated == CORE_UP_TO_DATE)
+		outdated = restore_find_outdated(c);
+	if (!c->status.is_dirty && ahead == c->status.ahead && outdated == c->status.outdated)
 		return;
+	c->status.outdated = outdated;
 	c->status.ahead = ahead;
 	c->status.is_dirty = false;
 	evaluate(c, wall, now);

@@ -112,9 +112,26 @@ static enum core_outdated compare_with(const struct core *c, const struct link *
 	return snapshot_stamp_cmp(theirs, &late) == 0 ? CORE_OUTDATED_PROOF : CORE_UP_TO_DATE;
 }
 
-size_t trust_count_ahead(const struct core *c, enum core_outdated *ret_why)
+/* Counts the online voters that have not shown their snapshot yet. */
+static size_t count_unknown(const struct core *c)
 {
 	size_t count = 0;
+
+	for (const struct peer *p = c->peers; p; p = p->hh.next) {
+		if (p->is_self || p->is_non_voting || !p->online)
+			continue;
+		if (p->link)
+			count += !spread_status(&p->link->spread).has;
+		else
+			count += peer_is_meshed(c, p); /* the others may never connect */
+	}
+	return count;
+}
+
+size_t trust_count_ahead(const struct core *c, enum core_outdated *ret_why)
+{
+	bool knows_any_snapshot = false;
+	size_t count = 0, unknown;
 
 	*ret_why = CORE_UP_TO_DATE;
 	if (!c->members.late && !c->members.lacks_key) /* this runs after every event */
@@ -123,12 +140,23 @@ size_t trust_count_ahead(const struct core *c, enum core_outdated *ret_why)
 		const struct link *l = list_entry(node, struct link, order);
 		enum core_outdated why = compare_with(c, l);
 
-		if (why == CORE_UP_TO_DATE)
-			continue;
 		if (l->peer->link != l) /* a second connection must not count twice */
+			continue;
+		if (spread_status(&l->spread).has)
+			knows_any_snapshot = true;
+		if (why == CORE_UP_TO_DATE)
 			continue;
 		*ret_why = why;
 		count += l->peer->online && !l->peer->is_non_voting;
 	}
-	return count;
+	if (c->status.state == CORE_HEALTHY) /* one member's claim must not end the quorum */
+		return count;
+
+	/* A handshake alone must not make an outdated node healthy, even if it replaces the only connection. */
+	unknown = count_unknown(c);
+	if (unknown > 0 && !knows_any_snapshot)
+		*ret_why = c->status.outdated;
+	if (*ret_why == CORE_UP_TO_DATE)
+		return 0;
+	return count + unknown;
 }

@@ -181,14 +181,20 @@ static void no_key_follows_the_last_generation(void **state)
 	snapshot_deinit(&s);
 }
 
+static struct snapshot make_unacceptable(bool is_expired)
+{
+	if (is_expired)
+		return expired_of("2026-06-01T12:30:00Z", 4);
+	return sign_under(NEW, "2026-06-01T12:30:00Z", RESET_GENERATION_SIZE);
+}
+
 /* A single member can take away only its own vote. */
 static void a_member_with_an_unacceptable_snapshot_does_not_count(void **state)
 {
 	(void)state;
 	for (unsigned i = 0; i < 4; i++) {
 		const unsigned peers = 1 + i / 2;
-		struct snapshot s = i % 2 ? expired_of("2026-06-01T12:30:00Z", 4)
-					  : sign_under(NEW, "2026-06-01T12:30:00Z", RESET_GENERATION_SIZE);
+		struct snapshot s = make_unacceptable(i % 2);
 		struct rig r;
 
 		rig_begin(&r, 3);
@@ -218,6 +224,73 @@ static void an_outdated_node_says_so_also_without_a_majority(void **state)
 	assert_string_equal(get_view(&r).reason, "membership_outdated");
 	snapshot_deinit(&s);
 	rig_end(&r);
+}
+
+static void connect_and_pull(struct rig *r, uint64_t conn, unsigned member)
+{
+	(void)rig_up(r, conn, MEMBER(member));
+	core_protocols(r->c, conn, CORE_SPEAKS_PULL, r->wall, r->now);
+	core_sync_now(r->c, r->wall, r->now);
+	rig_look(r);
+}
+
+static void an_outdated_node_counts_a_voter_only_when_it_knows_its_snapshot(void **state)
+{
+	(void)state;
+	for (unsigned is_expired = 0; is_expired < 2; is_expired++) {
+		struct snapshot s = make_unacceptable(is_expired);
+		struct rig r;
+
+		rig_begin(&r, 3);
+		ask(&r, 1);
+		give(&r, 1, &s);
+		connect_and_pull(&r, 2, 2);
+		assert_int_equal(get_view(&r).voters_online, 3);
+		assert_string_equal(get_view(&r).reason, "membership_outdated");
+		give(&r, 2, core_snapshot(r.c));
+		assert_int_equal(get_view(&r).state, CORE_HEALTHY);
+		snapshot_deinit(&s);
+		rig_end(&r);
+	}
+}
+
+/* All other voters have the new key. They connect, answer and disconnect at random, until none is online. */
+static void an_outdated_node_stays_degraded_while_connections_change(void **state)
+{
+	struct snapshot s = make_unacceptable(false);
+
+	(void)state;
+	for (uint64_t seed = 1; seed <= 100; seed++) {
+		const unsigned voters = seed % 2 ? 3 : 5;
+		uint64_t conns[5] = {[1] = 1};
+		struct rng_seeded seeded;
+		struct rig r;
+
+		rng_seed(&seeded, seed);
+		rig_begin(&r, voters);
+		ask(&r, 1);
+		give(&r, 1, &s);
+		for (uint64_t step = 2; step < 14 && get_view(&r).voters_online > 1; step++) {
+			const unsigned member = 1 + (unsigned)rng_below(&seeded.rng, voters - 1);
+
+			assert_string_equal(get_view(&r).reason, "membership_outdated");
+			if (!conns[member]) {
+				conns[member] = step;
+				connect_and_pull(&r, step, member);
+			} else if (rng_below(&seeded.rng, 2)) {
+				give(&r, conns[member], &s);
+			} else {
+				const enum core_down why =
+					rng_below(&seeded.rng, 2) ? CORE_DOWN_REMOTE : CORE_DOWN_ERROR;
+
+				core_conn_down(r.c, conns[member], why, "", r.wall, r.now);
+				conns[member] = 0;
+			}
+			assert_int_equal(get_view(&r).state, CORE_DEGRADED);
+		}
+		rig_end(&r);
+	}
+	snapshot_deinit(&s);
 }
 
 static void a_later_reset_still_names_the_former_key(void **state)
@@ -285,6 +358,8 @@ int main(void)
 		cmocka_unit_test(no_key_follows_the_last_generation),
 		cmocka_unit_test(a_member_with_an_unacceptable_snapshot_does_not_count),
 		cmocka_unit_test(an_outdated_node_says_so_also_without_a_majority),
+		cmocka_unit_test(an_outdated_node_counts_a_voter_only_when_it_knows_its_snapshot),
+		cmocka_unit_test(an_outdated_node_stays_degraded_while_connections_change),
 		cmocka_unit_test(a_later_reset_still_names_the_former_key),
 		cmocka_unit_test(a_reset_from_an_outdated_node_does_not_undo_a_snapshot_with_an_expired_proof),
 		cmocka_unit_test(a_list_of_keys_has_a_limit_and_no_empty_entry),
