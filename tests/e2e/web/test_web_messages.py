@@ -117,7 +117,9 @@ class Messages(unittest.TestCase):
         self.addCleanup(first.ctl, "group", "leave", group)
         first.ctl("contact", "block", "carol")
         self.addCleanup(first.ctl, "contact", "unblock", "carol")
-        b.js("await page.evaluate((id) => { location.hash = `#/talk/${id}`; }, id); await page.reload()", id=group)
+        b.go(f"talk/{group}")
+        b.sees(".talk", "")  # the key is now stored in the new history entry
+        b.js("await page.reload()")
         self.write("only once")
         b.sees(".write .alert", "Sent, except to carol (it is blocked).")
         self.assertEqual(b.js("return page.inputValue('textarea')"), "")
