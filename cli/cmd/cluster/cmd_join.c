@@ -267,48 +267,68 @@ static int judge_wait(struct cli *c, const struct join_token *t, bool is_over, i
 	return 0;
 }
 
+/* join does not start the daemon, so the operator must learn at once what the wait is for. */
+static int wait_for_daemon(struct cli *c, const struct place *p, int64_t ms)
+{
+	struct buf start = BUF_INIT; /* unbounded */
+	json_t *hello = NULL;
+	char reason[32];
+	int code;
+
+	if (p->is_system)
+		(void)buf_put_str(&start, "start it: systemctl enable --now p2posd");
+	else
+		(void)buf_printf(&start, "start it: p2posd --data-dir '%s'", p->dir);
+	c->wait_ms = 0;
+	code = rpc_try(c, "rpc.hello", NULL, 0, &hello, reason);
+	c->wait_ms = ms;
+	if (code == CLI_UNAVAILABLE && ms > 0) {
+		out_note(c, "waiting for p2posd, which is not running; in another terminal, %s", buf_cstr(&start));
+		code = rpc_try(c, "rpc.hello", NULL, 0, &hello, reason);
+	}
+	if (code == CLI_UNAVAILABLE)
+		out_fail(c, code, buf_cstr(&start), "this node is set up, but cannot ask to join: p2posd is not running");
+	json_decref(hello);
+	buf_deinit(&start);
+	return code == CLI_UNAVAILABLE ? code : 0; /* the next request reports any other error */
+}
+
 /* Until the daemon says that it is in; the daemon itself may still have to be started. */
 static int wait_for_admission(
 	struct cli *c, const struct place *p, const struct join_token *t, int64_t ms, json_t *result)
 {
 	int64_t until, unrefused_at_ms = cli_clock_ms();
 	char *socket = p->is_system ? NULL : secret_path(p->dir, "p2posd.sock");
+	int code;
 
 	if (socket && !c->socket)
 		c->socket = socket;
 	until = cli_clock_ms() + ms;
-	c->wait_ms = ms;
-	for (;;) {
+	code = wait_for_daemon(c, p, ms);
+	while (!code) {
 		json_t *health = NULL;
 		struct view_error error;
 		struct view_health h = {0};
 		bool in;
-		int code = rpc_call(c, "node.health", NULL, 0, &health);
 
+		c->wait_ms = until - cli_clock_ms(); /* the daemon may restart */
+		code = rpc_call(c, "node.health", NULL, 0, &health);
 		if (!code && view_decode_health(health, &h, &error))
 			code = reply_fail(c, "node.health", &error);
-		if (code) {
-			json_decref(health);
-			free(socket);
-			return code;
-		}
-		in = h.state != VIEW_NODE_UNCONFIGURED;
+		in = !code && h.state != VIEW_NODE_UNCONFIGURED;
 		if (in)
 			json_object_set_new(result, "state", json_string(h.state_name));
 		json_decref(health);
-		if (in)
+		if (in || code)
 			break;
 		code = judge_wait(c, t, cli_clock_ms() >= until, &unrefused_at_ms);
-		if (code) {
-			free(socket);
-			return code;
-		}
-		cli_pause_ms(WAIT_STEP_MS);
+		if (!code)
+			cli_pause_ms(WAIT_STEP_MS);
 	}
 	if (c->socket == socket)
 		c->socket = NULL;
 	free(socket);
-	return 0;
+	return code;
 }
 
 /* This node's own knock, signed with the secret of the invitation, which is not needed any more. */

@@ -175,7 +175,7 @@ case "$me $*" in
 "sudo "*) exec "$@" ;;
 "usermod -aG p2pos "[a-z]*) ;;
 "systemctl start p2posd"|"systemctl stop p2posd"|"systemctl restart p2posd"|"systemctl reload p2posd") ;;
-"systemctl disable --now p2pos") ;;
+"systemctl enable --now p2posd"|"systemctl disable --now p2pos") ;;
 "systemctl start p2pos-service@"?*|"journalctl -u p2pos-service@"?*" -n 30"|"journalctl -u p2pos-lease@"?*" -n 30") ;;
 "systemctl enable --now p2pos-service@"?*|"systemctl restart p2pos-service@"?*) ;;
 "systemctl status p2posd") echo "p2posd.service - $NODE" ;;

@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What --wait and --timeout do at their edges: without a daemon, and with no time at all."""
+import shlex
+import subprocess
+import unittest
+
+from lib.abilities import needs
+from lib.advice import Console, commands, find_hint, mark_followed, runs
+from p2pos import BUILD, P2POSCTL, PATIENCE, Formed, ctl, wait_until
+
+START_UNIT = "start it: systemctl enable --now p2posd"
+
+
+class JoinWithoutDaemon(Formed):
+    SIZE = 1
+
+    def test_it_says_at_once_how_to_start_the_daemon_and_then_waits_for_the_approval(self):
+        new = self.cluster.add()
+        join = self.enterContext(subprocess.Popen(
+            [P2POSCTL, "join", self.cluster.join_string, "--data-dir", new.dir, "--listen", new.listen, "--wait"],
+            text=True, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE))
+        self.addCleanup(join.kill)
+        note = join.stderr.readline()
+        self.assertEqual(shlex.split(note.split("start it: ")[1]), ["p2posd", "--data-dir", str(new.dir)])
+        new.start()
+        [request] = wait_until("it asks to join", lambda: self.node.ask("member.pending")["pending"])
+        self.node.ctl("member", "approve", request["peer_id"], "--admin-key", self.cluster.admin_key, "--yes")
+        self.assertIn("State", join.communicate(timeout=PATIENCE)[0])
+        self.assertEqual(join.returncode, 0)
+
+    def test_the_error_says_that_only_the_daemon_is_missing(self):
+        new = self.cluster.add()
+        for time in "0", "100ms":
+            answer = ctl("join", self.cluster.join_string, "--data-dir", new.dir, "--wait", "--timeout", time, check=False)
+            self.assertEqual(answer.code, 69)
+            self.assertIn("this node is set up", answer.err)
+            self.assertIn(f"p2posd --data-dir '{new.dir}'", answer.err)
+
+    @needs("mounts")
+    @runs(START_UNIT)
+    def test_the_system_service_is_started_with_systemctl(self):
+        console = Console(self.node, machine=True)
+        (console.dir / "machine/var/lib/p2pos").mkdir()
+        join = f"env -u P2POS_SOCKET {BUILD}/p2posctl join {shlex.quote(self.cluster.join_string)}"
+        printed = find_hint(START_UNIT, console.type(f"./install.sh; {join} --wait --timeout 0", check=False))
+        [example] = [line for line in ctl("join", "--help").out.splitlines() if "p2pos-join://" in line]
+        self.assertEqual(commands(printed), [example.split("&& ")[1]])
+        console.type(example.replace("p2posctl join 'p2pos-join://...'", join))
+        mark_followed(printed)
+
+
+if __name__ == "__main__":
+    unittest.main()
