@@ -168,6 +168,13 @@
 		.remedy = "find the step that fails: p2posctl autotls status", .is_local = true) \
 	X(ISSUER_REVOKED, "issuer_revoked", WARNING, .summary = "a revoked admin has signed the current membership", \
 		.remedy = "check the members, and sign the membership as another admin") \
+	X(INVITATION_CLOSED, "invitation_closed", WARNING, \
+		.summary = "the invitation of an approver is used up or has expired", \
+		.remedy = "give new servers a new one, and start an approver for it: p2posctl invite reissue %s", \
+		.is_local = true) \
+	X(INVITATION_EXPIRING, "invitation_expiring", WARNING, .summary = "the invitation of an approver expires soon", \
+		.remedy = "switch to a new invitation and approver, then revoke this one: p2posctl invite revoke %s", \
+		.is_local = true) \
 	/* Add a warning above this line. The next four apply when nothing more specific is known. */ \
 	X(SERVICE_DEGRADED, "service_degraded", WARNING, .one = "needs attention", .many = "need attention", \
 		.remedy = REMEDY_SERVICE, .wait_min = 5) \

@@ -111,6 +111,15 @@ enum invites_state invites_state(const struct invite *i, wall_t now)
 	return wall_cmp(now, i->until) > 0 ? INVITES_IS_EXPIRED : INVITES_OPEN;
 }
 
+bool invites_is_expiring(const struct invite *i, wall_t now)
+{
+	const int64_t left_sec = i->until.sec - now.sec;
+
+	if (invites_state(i, now) != INVITES_OPEN)
+		return false;
+	return left_sec < INVITES_WARN_SEC && 3 * left_sec < i->until.sec - i->from.sec;
+}
+
 static struct invite_request *find_request(const struct invite *i, const struct peer_id *peer)
 {
 	for (size_t k = 0; k < i->request_count; k++)

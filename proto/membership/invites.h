@@ -21,6 +21,7 @@
 #define INVITES_REQUESTS_MAX 4096        /* all requests; beyond it, a closed invitation forgets its non-members */
 #define INVITES_EXTRA        4           /* requests beyond the allowed uses, which reveal a stolen invitation */
 #define INVITES_KEPT_SEC     (7 * 86400) /* after expiry, so that earlier requests can still be approved */
+#define INVITES_WARN_SEC     (30 * 86400) /* the earliest warning of an expiry */
 #define INVITES_CLOCK_SEC    300         /* the allowed clock error of a joining node */
 
 /* The response to a joining node. */
@@ -103,6 +104,8 @@ unsigned invites_used(const struct invite *i);
 enum invites_state { INVITES_OPEN, INVITES_IS_USED_UP, INVITES_IS_EXPIRED, INVITES_IS_REVOKED };
 enum invites_state invites_state(const struct invite *i, wall_t now);
 const char *invites_state_name(enum invites_state s); /* "open", "used_up", "expired", "revoked" */
+/* Returns whether it is open, but has less than a third of its lifetime and less than INVITES_WARN_SEC left. */
+bool invites_is_expiring(const struct invite *i, wall_t now);
 
 /* A change that comes from a joining node or an operator is sent to all connected members. One that comes from a member
  * is forwarded to a few, in case they are not connected to that member. */

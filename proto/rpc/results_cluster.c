@@ -319,6 +319,7 @@ RESULT(invite.revoke, "")
 RESULT(invite.watch, "The node reports `approver_down` after 30 s without `working`, also after a restart.")
 	FIELD(changed, bool, "")
 	FIELD(problem, text|null, "the code of the problem that keeps the approver from signing")
+	ADDED(alert, Alert|null, "`invitation_closed` or `invitation_expiring`")
 
 RESULT(invite.status, "For an unconfigured node.")
 	FIELD(id, text|null, "its invitation")

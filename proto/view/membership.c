@@ -160,3 +160,11 @@ const char *view_read_approver_problem(const json_t *reply)
 {
 	return json_string_value(json_object_get(reply, "problem"));
 }
+
+struct view_approver_alert view_read_approver_alert(const json_t *reply)
+{
+	const json_t *alert = json_object_get(reply, "alert");
+
+	return (struct view_approver_alert){
+		json_string_value(json_object_get(alert, "type")), json_string_value(json_object_get(alert, "text"))};
+}

@@ -90,4 +90,10 @@ const char *view_read_rejection(const json_t *reply);
 /* From the reply to invite.watch: the code of what keeps the approver from signing, or NULL. */
 const char *view_read_approver_problem(const json_t *reply);
 
+/* From the same reply: the alert about the invitation. Both are NULL if there is none. */
+struct view_approver_alert {
+	const char *type, *text;
+};
+struct view_approver_alert view_read_approver_alert(const json_t *reply);
+
 #endif

@@ -12,6 +12,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/rfc3339.h"
+#include "proto/diagnose/causes.h"
 #include "proto/diagnose/problem.h"
 #include "proto/lease/change.h"
 #include "proto/trust/admin_record.h"
@@ -35,6 +36,7 @@ struct watch {
 	bool is_done, is_futile;
 	bool doubts_key;             /* the key has to be checked before the next round */
 	char problem[32];            /* from the last heartbeat */
+	char alert[32];              /* likewise, about the invitation */
 	char system_fingerprint[64]; /* empty before the first round */
 	int64_t warn_at_sec; /* wall time */
 	int64_t heartbeat_at_ms;
@@ -285,6 +287,18 @@ static bool is_permanent(const struct watch *w)
 	return !isatty(STDIN_FILENO) && !isatty(STDOUT_FILENO) && !isatty(STDERR_FILENO);
 }
 
+static void log_new_alert(struct watch *w, struct view_approver_alert alert)
+{
+	const struct cause_args args = {.s = cli_value(w->c, "invite")};
+	char remedy[160];
+
+	if (!alert.type || !alert.text || strcmp(w->alert, alert.type) == 0)
+		return;
+	(void)snprintf(w->alert, sizeof(w->alert), "%s", alert.type);
+	cause_format(remedy, sizeof(remedy), problem_get(problem_parse(alert.type))->remedy, &args);
+	out_note(w->c, "warning: %s; %s", alert.text, remedy);
+}
+
 /* Errors are ignored: an earlier release lacks the method, and the next round reports any other. */
 static void send_heartbeat(struct watch *w, bool is_working)
 {
@@ -307,6 +321,7 @@ static void send_heartbeat(struct watch *w, bool is_working)
 	if (is_new && strcmp(w->problem, unsigned_basis->code) == 0)
 		out_note(w->c, "warning: %s; %s", unsigned_basis->summary, unsigned_basis->remedy);
 	w->doubts_key |= is_new;
+	log_new_alert(w, view_read_approver_alert(result));
 	json_decref(result);
 	buf_deinit(&proof);
 	if (is_working)

@@ -107,8 +107,9 @@ struct answer *do_INVITE_WATCH(struct call *c)
 		changed = stall_status_retire_approver(control, id);
 	else
 		changed = stall_status_expect_approver(control, id, given, call_flag(c, "working"));
-	return call_ok(c, json_pack("{s:b, s:s?}", "changed", changed, "problem",
-				  stall_status_check_approver(control, id, NULL)));
+	return call_ok(c, json_pack("{s:b, s:s?, s:o?}", "changed", changed, "problem",
+				  stall_status_check_approver(control, id, NULL), "alert",
+				  stall_status_check_invitation(control, i)));
 }
 
 /* ---- creating an invitation ---- */

@@ -8,6 +8,7 @@
 #include "daemon/control/server.h"
 #include "daemon/messages/files.h"
 #include "proto/base/mem.h"
+#include "proto/base/rfc3339.h"
 #include "proto/cluster/trust.h"
 #include "proto/diagnose/problem.h"
 #include "proto/diagnose/stall.h"
@@ -114,6 +115,33 @@ const char *stall_status_check_approver(const struct control *c, const char *inv
 	return problem->code;
 }
 
+json_t *stall_status_check_invitation(const struct control *c, const struct invite *invite)
+{
+	const wall_t now = loop_wall(c->loop);
+	enum problem_id id = PROBLEM_INVITATION_CLOSED;
+	char name[INVITE_ID_SIZE], until[RFC3339_SIZE];
+	json_t *text = NULL;
+
+	invite_id(&invite->key, name);
+	rfc3339_text(invite->until, until);
+	switch (invites_state(invite, now)) {
+	case INVITES_IS_REVOKED: return NULL; /* an operator has closed it on purpose */
+	case INVITES_IS_USED_UP:
+		text = json_sprintf("invitation %s is used up, so its approver admits no further server", name);
+		break;
+	case INVITES_IS_EXPIRED:
+		text = json_sprintf("invitation %s has expired, so its approver admits no further server", name);
+		break;
+	case INVITES_OPEN:
+		if (!invites_is_expiring(invite, now))
+			return NULL;
+		id = PROBLEM_INVITATION_EXPIRING;
+		text = json_sprintf("invitation %s of an approver expires at %s", name, until);
+		break;
+	}
+	return json_pack("{s:s, s:o, s:n, s:s}", "type", problem_get(id)->code, "text", text, "since", "subject", name);
+}
+
 static const struct invite *find_invite(const struct invites *table, const char *wanted)
 {
 	char id[INVITE_ID_SIZE];
@@ -151,10 +179,16 @@ static void observe_approvers(struct control *c, json_t *alerts)
 	{
 		const struct invite *invite = find_invite(invite_drive_table(c->node->invites), id);
 		const mono_t worked_at = {json_integer_value(heartbeat)};
+		json_t *alert;
 
-		if (!invite)
+		if (!invite) {
 			(void)stall_status_retire_approver(c, id);
-		else if (needs_approver(c->node, invite) && !stall_status_check_approver(c, id, alerts))
+			continue;
+		}
+		alert = stall_status_check_invitation(c, invite);
+		if (alert)
+			json_array_append_new(alerts, alert);
+		if (needs_approver(c->node, invite) && !stall_status_check_approver(c, id, alerts))
 			stalls_observe(&c->stall_status->stalls, STALL_APPROVER, id, worked_at.ns, worked_at);
 	}
 }

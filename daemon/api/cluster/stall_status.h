@@ -16,6 +16,8 @@ bool stall_status_expect_approver(struct control *c, const char *invitation, con
 /* Returns the code of the problem that keeps the approver from signing, or NULL. Adds it to `alerts`, which may be
  * NULL. */
 const char *stall_status_check_approver(const struct control *c, const char *invitation, json_t *alerts);
+/* Returns a new alert if an approver of the invitation admits no further server, now or soon. Otherwise NULL. */
+json_t *stall_status_check_invitation(const struct control *c, const struct invite *invite);
 /* Returns whether one was expected. */
 bool stall_status_retire_approver(struct control *c, const char *invitation);
 

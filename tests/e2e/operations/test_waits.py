@@ -17,6 +17,8 @@ END_SERVICE = "add it on another server; or end it for good: p2posctl service re
 RESTART = "restart it there, which interrupts or moves its work: systemctl restart p2pos-service@%s"
 APPROVER = ("read its log and restart it; or, if it was stopped on purpose: "
             "p2posctl member approve --invite %s --retire")
+CLOSED = "give new servers a new one, and start an approver for it: p2posctl invite reissue %s"
+EXPIRING = "switch to a new invitation and approver, then revoke this one: p2posctl invite revoke %s"
 COMMANDS = "start or repair its handler, or mark it as read; list the commands: p2posctl msg list --topic %s"
 LEAVE = "have an admin remove it; or withdraw the request: p2posctl member leave --cancel"
 CERTIFICATE = "find the step that fails: p2posctl autotls status"
@@ -98,6 +100,50 @@ class Waits(unittest.TestCase):
         node.rpc("invite.watch", id=invitation)
         node.ctl("invite", "revoke", invitation)
         self.assertIsNone(self.machine.find_after(30, "approver_down"))
+
+    def watch_invitation(self, node: Node, *options: str) -> tuple[Any, subprocess.Popen]:
+        made = node.json("invite", "--non-voting", *options)
+        approver = self.background(node, "member", "approve", "--invite", made["invite"]["id"], "--watch", "--admin-key",
+                                   self.cluster.admin_key)
+        self.assertIn("Watching", approver.stderr.readline())
+        return made, approver
+
+    def read_warning(self, node: Node, approver: subprocess.Popen, code: str) -> Any:
+        """Returns the problem, which must also be the approver's next warning."""
+        problem = wait_until(code, lambda: find_problem(node, code))
+        line = next(x for x in approver.stderr if x.startswith("warning: invitation"))
+        self.assertEqual((problem["level"], line), ("warning", f"warning: {problem['text']}; {problem['remedy']}\n"))
+        return problem
+
+    @runs(CLOSED)
+    def test_a_used_up_invitation_is_a_problem_only_with_an_approver(self):
+        node = self.form(1)
+        made, approver = self.watch_invitation(node)
+        self.assertIsNone(find_problem(node, "invitation_closed"))
+        worker = self.cluster.add()
+        worker.join(made["join"])
+        worker.start().wait_state("healthy")
+        problem = self.read_warning(node, approver, "invitation_closed")
+        self.assertIn("is used up", problem["text"])
+        wait_until("the other member knows it", lambda: "used_up" in str(worker.ask("invite.list")))
+        self.assertIsNone(find_problem(worker, "invitation_closed"))
+        Console(node).follow(problem["remedy"])
+        self.assertIsNone(find_problem(node, "invitation_closed"))
+        self.assertTrue(worker.json("member", "leave", "--wait")["removed"])
+
+    @runs(EXPIRING)
+    def test_the_expiry_of_an_invitation_is_reported_before_and_after(self):
+        node = self.form(1)
+        _, approver = self.watch_invitation(node, "--ttl", "3h")
+        self.machine.write(16, 3600)
+        self.assertIsNone(find_problem(node, "invitation_expiring"))
+        self.machine.write(16, 2 * 3600 + 1)
+        remedy = self.read_warning(node, approver, "invitation_expiring")["remedy"]
+        self.machine.write(16, 3 * 3600 + 1)
+        self.assertIn("has expired", self.read_warning(node, approver, "invitation_closed")["text"])
+        self.assertIsNone(find_problem(node, "invitation_expiring"))
+        Console(node).follow(remedy)
+        self.assertIsNone(find_problem(node, "invitation_closed"))
 
     @runs(COMMANDS, LEAVE, UNDRAIN, CERTIFICATE)
     def test_the_waits_of_one_server(self):

@@ -70,6 +70,26 @@ static void let_in(struct invites *b, unsigned members)
 	invites_set_membership(b, &held, now);
 }
 
+static void the_warning_of_an_expiry_is_relative_to_the_lifetime(void **state)
+{
+	static const struct {
+		int lifetime_sec, warned_sec;
+	} cases[] = {{3, 1}, {3600, 1200}, {86400, 28800}, {90 * 86400, 30 * 86400}, {INVITE_SEC_MAX, 30 * 86400}};
+
+	(void)state;
+	for (size_t n = 0; n < sizeof(cases) / sizeof(cases[0]); n++) {
+		struct invite i = {.from = now, .until = wall_add_sec(now, cases[n].lifetime_sec), .uses = 1};
+
+		assert_false(invites_is_expiring(&i, now));
+		assert_false(invites_is_expiring(&i, wall_add_sec(i.until, -cases[n].warned_sec)));
+		assert_true(invites_is_expiring(&i, wall_add_sec(i.until, 1 - cases[n].warned_sec)));
+		assert_true(invites_is_expiring(&i, i.until));
+		assert_false(invites_is_expiring(&i, wall_add_sec(i.until, 1)));
+		i.revoked = true;
+		assert_false(invites_is_expiring(&i, i.until));
+	}
+}
+
 static void a_joining_node_cannot_change_its_role(void **state)
 {
 	struct invite i = made(0x11, 0x31, 2), altered, voting = made(0x11, 0x32, 1);
@@ -493,6 +513,7 @@ int main(void)
 		CASE(only_members_invite_and_only_to_their_cluster),
 		CASE(a_joining_node_cannot_change_its_role),
 		CASE(an_invitation_expires),
+		CASE(the_warning_of_an_expiry_is_relative_to_the_lifetime),
 		CASE(an_approved_request_consumes_a_use_permanently),
 		CASE(a_stolen_invitation_is_visible_and_displaces_no_request),
 		CASE(the_number_of_requests_is_limited),
