@@ -73,7 +73,7 @@ static int apply(struct node *n, struct config *fresh, const struct proxy_creden
 	if (asks_anew)
 		node_configure_autotls(n, true);
 	node_publish_metadata(n);
-	if (n->invites && invite_drive_lacks_key(n->invites))
+	if (n->invites)
 		invite_drive_present_again(n->invites);
 	chores_review(n);
 	return 0;

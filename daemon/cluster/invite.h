@@ -42,7 +42,7 @@ void invite_drive_free(struct invite_drive *d);
 void invite_drive_notify(struct invite_drive *d, const struct core_decision *x);
 /* Reports the result of identify. */
 void invite_drive_note_identify(struct invite_drive *d, const struct identify_news *news);
-/* Repeats the join request of a non-member, whose name or system keys have changed. */
+/* Repeats the join request of a non-member, whose name, system keys or invitation may have changed. */
 void invite_drive_present_again(struct invite_drive *d);
 /* Sends changed join requests to the members soon. Call it when a connection has closed. */
 void invite_drive_review_requests(struct invite_drive *d);

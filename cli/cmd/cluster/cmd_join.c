@@ -15,6 +15,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "config/config.h"
+#include "config/file.h"
 #include "config/key_record.h"
 #include "config/proxy.h"
 #include "proto/base/err.h"
@@ -27,6 +28,8 @@
 
 #define APPROVAL_MS  300000 /* the default of --timeout with --wait */
 #define WAIT_STEP_MS 250
+#define RELOAD_MS    5000
+#define FILE_BYTES   4096 /* a larger floor or invitation counts as unreadable */
 #define CLOCK_SEC    300 /* so much may clocks differ */
 #define REFUSAL_MS   2000 /* an approval consumes the invitation a moment before this node learns of the approval */
 
@@ -148,15 +151,22 @@ static size_t add_entries(const struct join_token *t, json_t *entries)
 	return json_array_size(entries) - before;
 }
 
-/* The new node is what it was invited for. */
-static void add_tags(const struct join_token *t, json_t *config)
+static json_t *parse_tags(const struct invite *i)
 {
-	struct bytes rest = bytes_str(t->invite.tags);
+	struct bytes rest = bytes_str(i->tags);
 	json_t *tags = json_object();
 	struct metadata_tag tag;
 
 	while (invite_tag_next(&rest, &tag))
 		jsontext_set(tags, tag.key, json_stringn((const char *)tag.value.at, tag.value.len));
+	return tags;
+}
+
+/* The new node is what it was invited for. */
+static void add_tags(const struct join_token *t, json_t *config)
+{
+	json_t *tags = parse_tags(&t->invite);
+
 	if (json_object_size(tags))
 		json_object_set_new(config, "node", json_pack("{s:O}", "tags", tags));
 	json_decref(tags);
@@ -172,6 +182,52 @@ static json_t *config_of(const struct join_token *t)
 		key_public_text(&t->system, key), "init_connections", entries);
 	add_tags(t, config);
 	return config;
+}
+
+/* The daemon fills the floor file with zeros, and writes to it when it accepts a snapshot. */
+static bool has_had_membership(const struct place *p)
+{
+	char *path = secret_path(p->dir, "p2pos.floor");
+	struct buf floor = BUF_WITH_MAX(FILE_BYTES);
+	int err = file_read(path, &floor, NULL);
+	bool has_had = err && err != P2P_ERR_NOT_FOUND;
+
+	for (size_t i = 0; i < floor.len; i++)
+		has_had |= floor.data[i] != 0;
+	buf_deinit(&floor);
+	free(path);
+	return has_had;
+}
+
+static json_t *read_previous_tags(const struct place *p)
+{
+	char *path = secret_path(p->dir, PLACE_INVITATION);
+	struct buf text = BUF_WITH_MAX(FILE_BYTES);
+	struct invite_list l = {0};
+	bool is_valid = file_read(path, &text, NULL) == 0 && invite_list_parse(buf_bytes(&text), &l) == 0;
+	json_t *tags = is_valid && l.count == 1 ? parse_tags(&l.at[0]) : json_object();
+
+	invite_list_deinit(&l);
+	buf_deinit(&text);
+	free(path);
+	return tags;
+}
+
+/* Until it is admitted, a node has the tags of its latest invitation, unless an operator has changed them. */
+static void replace_tags(const struct place *p, const struct join_token *t, json_t *config)
+{
+	json_t *node = json_object_get(config, "node"), *tags = json_object_get(node, "tags");
+	json_t *previous = read_previous_tags(p), *next = parse_tags(&t->invite);
+	const bool is_unedited = tags ? json_equal(tags, previous) : json_object_size(previous) == 0;
+
+	if (is_unedited && !json_equal(previous, next)) {
+		if (node)
+			json_object_set(node, "tags", next);
+		else
+			add_tags(t, config);
+	}
+	json_decref(previous);
+	json_decref(next);
 }
 
 /* A node of this cluster already: it learns the addresses that it does not have, and the proxy. */
@@ -191,6 +247,8 @@ static int learn(struct cli *c, const struct place *p, const struct join_token *
 	before = json_deep_copy(config);
 	(void)add_entries(t, entries);
 	(void)json_object_update_recursive(config, proxy);
+	if (t->is_invitation && !has_had_membership(p))
+		replace_tags(p, t, config);
 	*ret_changed = !json_equal(config, before);
 	json_decref(before);
 	if (*ret_changed)
@@ -297,14 +355,9 @@ static int wait_for_daemon(struct cli *c, const struct place *p, int64_t ms)
 static int wait_for_admission(
 	struct cli *c, const struct place *p, const struct join_token *t, int64_t ms, json_t *result)
 {
-	int64_t until, unrefused_at_ms = cli_clock_ms();
-	char *socket = p->is_system ? NULL : secret_path(p->dir, "p2posd.sock");
-	int code;
+	int64_t unrefused_at_ms = cli_clock_ms(), until = unrefused_at_ms + ms;
+	int code = wait_for_daemon(c, p, ms);
 
-	if (socket && !c->socket)
-		c->socket = socket;
-	until = cli_clock_ms() + ms;
-	code = wait_for_daemon(c, p, ms);
 	while (!code) {
 		json_t *health = NULL;
 		struct view_error error;
@@ -325,10 +378,24 @@ static int wait_for_admission(
 		if (!code)
 			cli_pause_ms(WAIT_STEP_MS);
 	}
-	if (c->socket == socket)
-		c->socket = NULL;
-	free(socket);
 	return code;
+}
+
+/* A running non-member would present a new invitation only on its next connection. Errors are ignored for that reason,
+ * and because the daemon has usually not been started yet. */
+static void reload_non_member(struct cli *c)
+{
+	json_t *health = NULL, *reloaded = NULL;
+	struct view_error error;
+	struct view_health h;
+	char reason[32];
+
+	c->wait_ms = 0;
+	if (!rpc_try(c, "node.health", NULL, RELOAD_MS, &health, reason) && !view_decode_health(health, &h, &error) &&
+		h.state == VIEW_NODE_UNCONFIGURED)
+		(void)rpc_try(c, "config.reload", NULL, RELOAD_MS, &reloaded, reason);
+	json_decref(health);
+	json_decref(reloaded);
 }
 
 /* This node's own knock, signed with the secret of the invitation, which is not needed any more. */
@@ -362,12 +429,11 @@ struct wishes {
 };
 
 static int write_files(struct cli *c, const struct place *p, const struct join_token *t, const struct wishes *w,
-	struct peer_id *ret_id, bool *ret_changed)
+	struct peer_id *ret_id, bool *ret_changed, bool *ret_was_set_up)
 {
 	struct key_pair node = {0};
 	json_t *config;
-	bool done;
-	int code = check_existing(c, p, t, &done);
+	int code = check_existing(c, p, t, ret_was_set_up);
 
 	if (!code)
 		code = place_node_key(c, p, &node);
@@ -376,7 +442,7 @@ static int write_files(struct cli *c, const struct place *p, const struct join_t
 	*ret_changed = w->is_valid_now;
 	if (code || !w->is_valid_now)
 		return code;
-	if (!done) {
+	if (!*ret_was_set_up) {
 		config = config_of(t);
 		json_object_update(config, w->addresses);
 		json_object_update(config, w->proxy);
@@ -413,14 +479,14 @@ static int require_set_up(struct cli *c, const struct join_token *t)
 
 static int join(struct cli *c, const struct place *p, const struct join_token *t, const struct wishes *w)
 {
-	char text[PEER_ID_TEXT_SIZE], invitation[INVITE_ID_SIZE];
+	char text[PEER_ID_TEXT_SIZE], invitation[INVITE_ID_SIZE], *socket;
 	struct peer_id id;
 	json_t *result;
-	bool changed = false;
+	bool changed = false, was_set_up = false;
 	int lock = -1, code = place_lock(c, p, &lock);
 
 	if (!code)
-		code = write_files(c, p, t, w, &id, &changed);
+		code = write_files(c, p, t, w, &id, &changed, &was_set_up);
 	place_unlock(lock);
 	if (code)
 		return code;
@@ -430,8 +496,16 @@ static int join(struct cli *c, const struct place *p, const struct join_token *t
 		json_object_set_new(result, "unused", json_true());
 	else if (t->is_invitation)
 		json_object_set_new(result, "invitation", json_string(invite_id(&t->invite.key, invitation)));
+	socket = p->is_system ? NULL : secret_path(p->dir, "p2posd.sock");
+	if (!c->socket)
+		c->socket = socket;
+	if (was_set_up && w->is_valid_now && t->is_invitation)
+		reload_non_member(c);
 	if (w->wait_ms >= 0)
 		code = wait_for_admission(c, p, t, w->wait_ms, result);
+	if (c->socket == socket)
+		c->socket = NULL;
+	free(socket);
 	if (code) {
 		json_decref(result);
 		return code;

@@ -107,6 +107,42 @@ class Invitations(Formed):
             c[0].ctl("invite", "revoke", c[0].json("invite", "list")["invites"][0]["id"])
             self.assertFalse(warns(c[1]))
 
+    def test_a_refused_server_presents_a_new_invitation_at_once_and_gets_its_tags(self) -> None:
+        first = self.cluster[0]
+        join, revoked = self.invite("--tag", "role=old", "--tag", "old=1")
+        first.ctl("invite", "revoke", revoked)
+        n = self.newcomer(join)
+        n.wait_log("result=revoked")
+        since = n.json("peer", "show", first.peer_id)["peer"]["since"]
+
+        def join_again(*options: str) -> str:
+            join, invitation = self.invite("--non-voting", *options)
+            self.addCleanup(first.ctl, "invite", "revoke", invitation)
+            ctl("join", join, "--data-dir", n.dir)
+            return invitation
+
+        invitation = join_again("--tag", "role=new")
+        self.assertEqual(n.config["node"]["tags"], {"role": "new"})
+        wait_until("its request", lambda: find_request(first, n).get("invitation") == invitation)
+        self.assertEqual(n.json("peer", "show", first.peer_id)["peer"]["since"], since)  # it has not reconnected
+        self.approve(first, invitation)
+        self.addCleanup(first.ctl, "member", "remove", n.peer_id, "--admin-key", self.cluster.admin_key, "--yes")
+        wait_until("its tags", lambda: n.peer_id in first.ctl("member", "list", "--tag", "role=new", check=False).out)
+        for tag in "role=new", "role=other":  # as a boot script does on a member
+            join_again("--tag", tag)
+            self.assertEqual(n.config["node"]["tags"], {"role": "new"})
+
+    def test_a_new_invitation_keeps_tags_that_an_operator_has_edited(self) -> None:
+        n = self.fresh()
+        n.join(self.cluster.join_string)
+        for tag, edited, expected in ("a", None, "a"), ("b", None, "b"), ("c", "mine", "mine"):
+            if edited:
+                n.configure(node={"tags": {"role": edited}})
+            join, invitation = self.invite("--tag", f"role={tag}")
+            self.cluster[0].ctl("invite", "revoke", invitation)
+            ctl("join", join, "--data-dir", n.dir)
+            self.assertEqual(n.config["node"]["tags"], {"role": expected})
+
     @runs(FRESH, LIST, AGAIN)
     def test_expired_and_revoked_invitations_are_refused_with_their_reason(self) -> None:
         first, second, _ = self.cluster.nodes[:3]
