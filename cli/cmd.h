@@ -208,6 +208,12 @@ int cmd_config_get(struct cli *c);
 int cmd_config_set(struct cli *c);
 /* Sets a key of the running node for another command, and prints only errors. Returns 0 or the exit code. */
 int config_set_silently(struct cli *c, const char *key, const char *value);
+/* Locks the file before that call, if the value depends on the current one. Returns 0 or the exit code. */
+int config_lock(struct cli *c);
+/* The same for an optional change. Returns false unless the node responds and its file is visible. */
+bool config_try_lock(struct cli *c);
+/* Returns whether the node responds, but its file is not visible from here, as with a node in a container. */
+bool config_is_elsewhere(struct cli *c);
 int cmd_config_diff(struct cli *c);
 int cmd_config_apply(struct cli *c);
 int cmd_config_schema(struct cli *c);

@@ -10,10 +10,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define READ_BYTES 4096
+#define LOCK_POLL_MS 5
 
 static int err_of_errno(int e)
 {
@@ -149,12 +151,50 @@ static int write_beside(const char *path, struct bytes text, mode_t mode, const 
 	return err;
 }
 
+static bool is_current(int fd, const char *path)
+{
+	struct stat held, named;
+
+	return fstat(fd, &held) == 0 && stat(path, &named) == 0 && held.st_dev == named.st_dev &&
+	       held.st_ino == named.st_ino;
+}
+
+int file_lock(const char *path, int64_t wait_ms, int *ret_lock)
+{
+	for (;; wait_ms -= LOCK_POLL_MS) {
+		int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
+		/* A file system without locks must not prevent every change. */
+		bool is_busy = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+
+		/* The previous holder may have replaced the file since it was opened. */
+		if (fd < 0 || (!is_busy && is_current(fd, path))) {
+			*ret_lock = fd;
+			return 0;
+		}
+		close(fd);
+		if (wait_ms <= 0)
+			return P2P_ERR_BUSY;
+		(void)usleep(LOCK_POLL_MS * 1000);
+	}
+}
+
+void file_unlock(int lock)
+{
+	if (lock >= 0)
+		close(lock);
+}
+
 int file_replace(const char *path, struct bytes text, mode_t mode)
+{
+	return file_replace_locked(path, text, mode, NULL);
+}
+
+int file_replace_locked(const char *path, struct bytes text, mode_t mode, int *lock)
 {
 	char real[PATH_MAX], temp[PATH_MAX], dir[PATH_MAX];
 	struct stat old;
 	bool exists;
-	int err;
+	int err, next = -1;
 
 	if (!realpath(path, real)) {
 		if (errno != ENOENT)
@@ -167,10 +207,17 @@ int file_replace(const char *path, struct bytes text, mode_t mode)
 		temp);
 	if (err)
 		return err;
+	if (lock)
+		(void)file_lock(temp, 0, &next); /* no other editor knows this name */
 	if (rename(temp, real) != 0) {
 		err = err_of_errno(errno);
 		unlink(temp);
+		file_unlock(next);
 		return err;
+	}
+	if (lock) {
+		file_unlock(*lock);
+		*lock = next;
 	}
 	dir_of(real, dir);
 	return file_sync_dir(dir);

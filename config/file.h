@@ -31,6 +31,15 @@ int file_replace(const char *path, struct bytes text, mode_t mode);
  * meanwhile. */
 int file_create(const char *path, struct bytes text, mode_t mode);
 
+/* Excludes other editors of an existing file or directory, from before it is read until the change has taken effect.
+ * The lock is a flock(2) on the file itself: it leaves nothing behind, and only a user who can read the file can hold
+ * it. Returns P2P_ERR_BUSY after `wait_ms`. If the file cannot be opened, `*ret_lock` is -1 and errno says why. */
+int file_lock(const char *path, int64_t wait_ms, int *ret_lock);
+/* As file_replace(), and moves `*lock` to the new file before anyone can open it. */
+int file_replace_locked(const char *path, struct bytes text, mode_t mode, int *lock);
+/* Does nothing if `lock` is -1. */
+void file_unlock(int lock);
+
 /* What tells a file from any other on this machine, whatever it is called where: "device:inode". */
 #define CONFIG_FILE_ID_SIZE 48
 struct stat;

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "cli/admin/trust.h"
+#include "cli/local/edit.h"
 #include "cli/local/secret.h"
 #include "cli/reply.h"
 #include "cli/ui/out.h"
@@ -116,11 +117,13 @@ void bundle_update_file(struct cli *c)
 		return;
 	key_path = xstrndup(key + 1, strlen(key + 1));
 	path = secret_path(dirname(key_path), "admin.bundle");
-	if (file_read_nofollow(path, &before, &info) == 0 && info.owner == geteuid() && (info.mode & S_IWUSR) &&
+	if (edit_try_lock(c, path) && file_read_nofollow(path, &before, &info) == 0 && info.owner == geteuid() &&
+		(info.mode & S_IWUSR) &&
 		admin_bundle_parse(buf_bytes(&before), &b) == 0 && bundle_fetch_addresses(c, &b) &&
 		b.address_count > 0 && admin_bundle_print(&after, &b) == 0 && buf_put_u8(&after, '\n') == 0 &&
 		!bytes_eq(buf_bytes(&before), buf_bytes(&after)))
 		(void)bundle_replace_file(path, buf_bytes(&after));
+	edit_unlock();
 	admin_bundle_deinit(&b);
 	buf_deinit(&before);
 	buf_deinit(&after);

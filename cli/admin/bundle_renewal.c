@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "cli/admin/bundle_addresses.h"
+#include "cli/local/edit.h"
 #include "cli/local/passphrase.h"
 #include "cli/local/secret.h"
 #include "cli/ui/out.h"
@@ -96,7 +97,10 @@ int bundle_renew(struct cli *c, const char *sibling, const struct admin_proof *p
 	} else if (r.path[0] == '@') {
 		r.path++;
 	}
-	code = renew_file(c, &r, proof, system);
+	code = edit_lock(c, r.path);
+	if (!code)
+		code = renew_file(c, &r, proof, system);
+	edit_unlock();
 	admin_bundle_deinit(&r.bundle);
 	buf_deinit(&r.text);
 	buf_deinit(&r.passphrase);

@@ -10,10 +10,10 @@
 #include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/local/edit.h"
 #include "cli/local/secret.h"
 #include "cli/ui/out.h"
 #include "config/config.h"
@@ -62,24 +62,28 @@ void place_deinit(struct place *p)
 }
 
 /* A lock file would modify the directory, also in a run that has nothing to do. With --data-dir, a starting p2posd
- * waits briefly for the same lock, so the holder must not wait for anything. */
+ * waits briefly for the same lock, so the holder must not wait for a user or the network. */
 int place_lock(struct cli *c, const struct place *p, int *ret_lock)
 {
-	int fd = open(p->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), code;
+	char *dir = secret_path(p->dir, "."); /* fails to open if it is a file */
+	int lock = -1, code = file_lock(dir, edit_get_wait_ms(c), &lock) ? edit_fail_busy(c, p->dir) : 0;
 
-	if (fd >= 0 && flock(fd, LOCK_EX) == 0) {
-		*ret_lock = fd;
-		return 0;
-	}
-	code = out_fail(c, CLI_CANTCREAT, NULL, "cannot write to %s: %s", p->dir, strerror(errno));
-	place_unlock(fd);
+	if (!code && lock < 0)
+		code = out_fail(c, CLI_CANTCREAT, NULL, "cannot write to %s: %s", p->dir, strerror(errno));
+	if (!code)
+		code = edit_lock(c, p->config);
+	if (code)
+		file_unlock(lock);
+	else
+		*ret_lock = lock;
+	free(dir);
 	return code;
 }
 
 void place_unlock(int lock)
 {
-	if (lock >= 0)
-		close(lock);
+	edit_unlock();
+	file_unlock(lock);
 }
 
 static int refuse_owner(struct cli *c, const char *path)

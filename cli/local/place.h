@@ -30,7 +30,8 @@ void place_init(struct place *ret, const char *dir);
 int place_open(struct cli *c, struct place *ret);
 void place_deinit(struct place *p);
 
-/* Waits until no other `init`, `join` or `node restore` is filling the directory. Returns 0 or the exit code. */
+/* Waits until no other `init`, `join` or `node restore` is filling the directory, and no command is editing the
+ * configuration. Returns 0 or the exit code. */
 int place_lock(struct cli *c, const struct place *p, int *ret_lock);
 /* Does nothing if `lock` is -1. */
 void place_unlock(int lock);

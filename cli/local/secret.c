@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/local/edit.h"
 #include "cli/local/passphrase.h"
 #include "cli/local/place.h"
 #include "cli/local/public_key.h"
@@ -235,7 +236,7 @@ static int refuse_write(struct cli *c, const char *path)
 
 int secret_write(struct cli *c, const char *path, struct bytes content)
 {
-	if (close_to_others(path) && (holds(path, content) || file_replace(path, content, 0600) == 0))
+	if (close_to_others(path) && (holds(path, content) || edit_replace(path, content, 0600) == 0))
 		return 0;
 	return refuse_write(c, path);
 }

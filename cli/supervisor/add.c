@@ -8,6 +8,7 @@
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
+#include "cli/local/edit.h"
 #include "cli/local/service_file.h"
 #include "cli/rpc.h"
 #include "cli/supervisor/address/address.h"
@@ -29,6 +30,7 @@
 
 #define UNIT_SIZE (LEASE_NAME_SIZE + 32)
 #define DAEMON_MS 5000
+#define FILE_MODE 0600 /* a command's arguments may be secret */
 
 static void name_unit(const char *service, char ret[UNIT_SIZE])
 {
@@ -160,18 +162,36 @@ static int compare_file(struct cli *c, const struct plan *p, struct buf *old, bo
 	return 0;
 }
 
+/* A missing file has no lock, so another command may have created it since it was compared. */
+static int create_file(struct cli *c, const struct plan *p, struct bytes text)
+{
+	struct buf other = BUF_WITH_MAX(DEFINITION_BYTES_MAX);
+	int err = file_create(p->path, text, FILE_MODE);
+
+	if (err == P2P_ERR_EXISTS && file_read(p->path, &other, NULL) == 0 && bytes_eq(buf_bytes(&other), text))
+		err = 0;
+	buf_deinit(&other);
+	if (err == P2P_ERR_EXISTS)
+		return out_fail(c, CLI_TEMPFAIL, NULL,
+			"nothing was changed: another command has just created %s with a different definition", p->path);
+	return err ? fail_write(c, "write", p->path, err == P2P_ERR_DENIED, err_text(err)) : edit_lock(c, p->path);
+}
+
 static int write_file(struct cli *c, const struct plan *p)
 {
 	const char *dir = cli_given(c, "dir") ? cli_value(c, "dir") : CLI_SERVICES_DEFAULT;
 	struct buf text = BUF_INIT;
-	int err;
+	int err = 0, code = 0;
 
 	if (mkdir(dir, 0755) && errno != EEXIST)
 		return fail_write(c, "create", dir, errno == EACCES, strerror(errno));
 	(void)definition_print(&text, &p->definition);
-	err = file_replace(p->path, buf_bytes(&text), 0600); /* a command's arguments may be secret */
+	if (edit_is_locked(p->path))
+		err = edit_replace(p->path, buf_bytes(&text), FILE_MODE);
+	else
+		code = create_file(c, p, buf_bytes(&text));
 	buf_deinit(&text);
-	return err ? fail_write(c, "write", p->path, err == P2P_ERR_DENIED, err_text(err)) : 0;
+	return err ? fail_write(c, "write", p->path, err == P2P_ERR_DENIED, err_text(err)) : code;
 }
 
 /* Otherwise systemd would retry a definition that cannot work for ever. The error has been printed. */
@@ -182,7 +202,7 @@ static void undo_add(struct cli *c, const struct plan *p, const char *unit, stru
 	char reason[32];
 
 	if (old.len > 0) {
-		if (file_replace(p->path, old, 0600) == 0)
+		if (edit_replace(p->path, old, FILE_MODE) == 0)
 			(void)try_systemctl("restart", unit, "--no-block");
 		return;
 	}
@@ -552,6 +572,8 @@ int cmd_service_remove(struct cli *c)
 	name_unit(service, unit);
 	if (!code && manages_unit(c) && geteuid() != 0)
 		code = fail_write(c, "remove", path, true, "");
+	if (!code)
+		code = edit_lock(c, path);
 	if (!code)
 		warn_of_handover(c, service);
 	if (!code && manages_unit(c))

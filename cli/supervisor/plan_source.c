@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cli/commands.h"
+#include "cli/local/edit.h"
 #include "cli/local/secret.h"
 #include "cli/local/service_file.h"
 #include "cli/ui/out.h"
@@ -111,13 +112,17 @@ int plan_read_definition(
 		return plan_read_file(c, path, ret);
 	}
 	if (source == PLAN_SET) {
-		code = plan_read_file(c, path, &base);
+		code = edit_lock(c, path);
+		if (!code)
+			code = plan_read_file(c, path, &base);
 	} else if (source == PLAN_ADD && c->argc > 1 && (c->argv[1][0] == '@' || strcmp(c->argv[1], "-") == 0)) {
 		*ret_origin = PLAN_FROM_IMPORT;
 		code = read_input(c, c->argv[1], &base);
 		edit.command++;
 		edit.word_count--;
 	}
+	if (!code && source == PLAN_ADD) /* after standard input, which may come from `service export` */
+		code = edit_lock(c, path);
 	/* Existing files and units must still start. */
 	for (size_t i = 0; i < edit.count && source != PLAN_RUN && !code; i++)
 		code = refuse_bare_address(c, &options[i]);

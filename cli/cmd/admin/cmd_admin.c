@@ -9,6 +9,7 @@
 #include "cli/admin/trust.h"
 #include "cli/cmd.h"
 #include "cli/commands.h"
+#include "cli/local/edit.h"
 #include "cli/local/passphrase.h"
 #include "cli/local/secret.h"
 #include "cli/ui/out.h"
@@ -239,6 +240,8 @@ int cmd_admin_bundle(struct cli *c)
 	code = fill_bundle(c, &b);
 	if (!code)
 		code = print_text(c, &b, &text);
+	if (!code && out) /* a concurrent renewal would write the old bundle back */
+		code = edit_lock(c, out);
 	if (!code && out)
 		code = secret_write_line(c, out, buf_cstr(&text));
 	if (!code) {

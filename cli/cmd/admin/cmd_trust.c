@@ -77,6 +77,8 @@ static int edit_keys(struct cli *c, int (*edit)(struct cli *, struct trust *, co
 	size_t count;
 	int code = public_key_parse(c, "the argument", bytes_str(c->argv[1]), &key);
 
+	if (!code) /* the new value depends on the current one */
+		code = config_lock(c);
 	if (!code)
 		code = trust_fetch(c, &t);
 	if (code)

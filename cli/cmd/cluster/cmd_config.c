@@ -1,19 +1,142 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* config check: a file is read here with the daemon's own parser. */
+/* Finds and locks the configuration file of a node, and validates it with the daemon's own parser (config check). */
 #include <errno.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/cmd.h"
+#include "cli/commands.h"
+#include "cli/local/edit.h"
+#include "cli/local/place.h"
+#include "cli/reply.h"
+#include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "config/config.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/p2pos/admin_proof.h"
+
+/* ---- the file of a node ---- */
+
+/* The node may live in a container, or otherwise see another file under that name. */
+static bool sees_its_file(const json_t *answer)
+{
+	const json_t *file_id = json_object_get(answer, "file_id");
+	const char *path = out_text(answer, "file");
+	char id[CONFIG_FILE_ID_SIZE];
+	struct stat st;
+
+	if (path[0] != '/')
+		return false;
+	if (!file_id) /* an older daemon, until it is restarted */
+		return true;
+	if (stat(path, &st) != 0)
+		return json_is_null(file_id);
+	return json_is_string(file_id) && strcmp(config_file_id(&st, id), json_string_value(file_id)) == 0;
+}
+
+/* The node also responds while its file is invalid. */
+static json_t *request_file(struct cli *c)
+{
+	return reply_try(c, "config.effective", json_pack("{s:s}", "key", "log.level"));
+}
+
+/* Returns the path under which the node reads its file, or NULL if no node responds. The caller frees it. */
+static char *fetch_path(struct cli *c, bool *ret_is_visible)
+{
+	json_t *r = request_file(c);
+	char *path = r ? xstrdup(out_text(r, "file")) : NULL;
+	int lock = -1;
+
+	*ret_is_visible = r && sees_its_file(r);
+	/* Another command may have replaced the file since the reply. The lock prevents that the second time. */
+	if (r && !*ret_is_visible && file_lock(path, edit_get_wait_ms(c), &lock) == 0) {
+		json_decref(r);
+		r = request_file(c);
+		*ret_is_visible = r && sees_its_file(r);
+	}
+	file_unlock(lock);
+	json_decref(r);
+	return path;
+}
+
+static int locate_without_node(struct cli *c, char **ret)
+{
+	const char *env = getenv("P2POS_SOCKET");
+
+	*ret = place_config_beside(rpc_socket_path(c));
+	if (*ret)
+		return 0;
+	if (c->socket || (env && *env))
+		return out_fail(c, CLI_UNAVAILABLE, strcmp(c->command->words, "config check") == 0
+							    ? "specify the file: p2posctl config check FILE"
+							    : "specify the file: --file FILE",
+			"no daemon responds at %s, and there is no config.json in that directory", rpc_socket_path(c));
+	*ret = xstrdup(CLI_CONFIG_DEFAULT);
+	return 0;
+}
+
+int config_locate(struct cli *c, const char *given, char **ret, bool *ret_of_node)
+{
+	char *path;
+	int code;
+
+	*ret_of_node = false;
+	if (given && given[0] == '@' && access(given, F_OK) != 0)
+		given++;
+	*ret = given ? xstrdup(given) : NULL;
+	if (given)
+		return 0;
+	path = fetch_path(c, ret_of_node);
+	if (!path)
+		return locate_without_node(c, ret);
+	if (*ret_of_node) {
+		*ret = path;
+		return 0;
+	}
+	code = out_fail(c, CLI_CONFIG,
+		"run this inside the node's container; or set a single key from here: p2posctl config set KEY VALUE",
+		"the node reads %s inside its container; here that path is a different file or does not exist", path);
+	free(path);
+	return code;
+}
+
+bool config_is_elsewhere(struct cli *c)
+{
+	bool is_visible = false;
+	char *path = cli_given(c, "file") ? NULL : fetch_path(c, &is_visible);
+	bool is_elsewhere = path && !is_visible;
+
+	free(path);
+	return is_elsewhere;
+}
+
+int config_lock(struct cli *c)
+{
+	bool is_visible;
+	char *path = fetch_path(c, &is_visible);
+	int code = is_visible ? edit_lock(c, path) : 0;
+
+	free(path);
+	return code;
+}
+
+bool config_try_lock(struct cli *c)
+{
+	bool is_visible;
+	char *path = fetch_path(c, &is_visible);
+	bool is_locked = is_visible && edit_try_lock(c, path);
+
+	free(path);
+	return is_locked;
+}
+
+/* ---- config check ---- */
 
 json_t *config_faults(const struct config_report *r, bool errors)
 {

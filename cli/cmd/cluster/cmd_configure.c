@@ -6,11 +6,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "cli/cmd.h"
 #include "cli/commands.h"
+#include "cli/local/edit.h"
 #include "cli/local/place.h"
 #include "cli/local/secret.h"
 #include "cli/rpc.h"
@@ -33,91 +32,20 @@ struct edit {
 
 static void edit_deinit(struct edit *e)
 {
+	edit_unlock();
 	free(e->path);
 	buf_deinit(&e->before);
 	buf_deinit(&e->after);
 }
 
-/* The node may live in a container, or otherwise see another file under that name. */
-static bool sees_its_file(const json_t *answer)
-{
-	const json_t *file_id = json_object_get(answer, "file_id");
-	const char *path = out_text(answer, "file");
-	char id[CONFIG_FILE_ID_SIZE];
-	struct stat st;
-
-	if (path[0] != '/')
-		return false;
-	if (!file_id) /* an older daemon, until it is restarted */
-		return true;
-	if (stat(path, &st) != 0)
-		return json_is_null(file_id);
-	return json_is_string(file_id) && strcmp(config_file_id(&st, id), json_string_value(file_id)) == 0;
-}
-
-/* What the node that answers says of a key, and of its file. It does that also while the file is broken. */
-static int ask_effective(struct cli *c, const char *key, json_t **ret)
-{
-	char reason[32];
-
-	return rpc_try(c, "config.effective", json_pack("{s:s}", "key", key), 0, ret, reason);
-}
-
-/* Of a node that answers: its own file, or none. */
-static int locate_of_node(struct cli *c, const json_t *r, char **ret)
-{
-	const char *path = out_text(r, "file");
-
-	if (sees_its_file(r)) {
-		*ret = xstrdup(path);
-		return 0;
-	}
-	return out_fail(c, CLI_CONFIG,
-		"run this inside the node's container; or set a single key from here: p2posctl config set KEY VALUE",
-		"the node reads %s inside its container; here that path is a different file or does not exist", path);
-}
-
-static int locate_without_node(struct cli *c, char **ret)
-{
-	const char *env = getenv("P2POS_SOCKET");
-
-	*ret = place_config_beside(rpc_socket_path(c));
-	if (*ret)
-		return 0;
-	if (c->socket || (env && *env))
-		return out_fail(c, CLI_UNAVAILABLE, strcmp(c->command->words, "config check") == 0
-							    ? "specify the file: p2posctl config check FILE"
-							    : "specify the file: --file FILE",
-			"no daemon responds at %s, and there is no config.json in that directory", rpc_socket_path(c));
-	*ret = xstrdup(CLI_CONFIG_DEFAULT);
-	return 0;
-}
-
-int config_locate(struct cli *c, const char *given, char **ret, bool *ret_of_node)
-{
-	json_t *r = NULL;
-	int code;
-
-	*ret_of_node = false;
-	if (given && given[0] == '@' && access(given, F_OK) != 0)
-		given++;
-	*ret = given ? xstrdup(given) : NULL;
-	if (given)
-		return 0;
-	if (ask_effective(c, "log.level", &r) != 0)
-		return locate_without_node(c, ret);
-	code = locate_of_node(c, r, ret);
-	*ret_of_node = code == 0;
-	json_decref(r);
-	return code;
-}
-
-static int edit_open(struct cli *c, struct edit *e)
+static int edit_open(struct cli *c, struct edit *e, bool will_write)
 {
 	int err, code;
 
 	*e = (struct edit){.before = BUF_SECRET(CONFIG_BYTES_MAX), .after = BUF_SECRET(CONFIG_BYTES_MAX)};
 	code = config_locate(c, cli_value(c, "file"), &e->path, &e->of_node);
+	if (!code && will_write)
+		code = edit_lock(c, e->path);
 	if (code)
 		return code;
 	err = file_read(e->path, &e->before, NULL);
@@ -222,7 +150,7 @@ static void print_edited(struct cli *c, json_t *r)
 
 static int write_back(struct cli *c, const struct edit *e, struct bytes text)
 {
-	int err = file_replace(e->path, text, FILE_MODE);
+	int err = edit_replace(e->path, text, FILE_MODE);
 
 	if (!err)
 		return 0;
@@ -339,17 +267,6 @@ static void read_default(const char *key, struct buf *ret)
 	free(defaults);
 }
 
-/* Does a node answer whose file cannot be seen from here? */
-static bool is_elsewhere(struct cli *c)
-{
-	json_t *r = NULL;
-	bool is = !cli_given(c, "file") && ask_effective(c, "log.level", &r) == 0 &&
-		  !sees_its_file(r);
-
-	json_decref(r);
-	return is;
-}
-
 /* The node writes its file itself. */
 static int set_through_node(struct cli *c, const char *key, const struct buf *value)
 {
@@ -383,7 +300,7 @@ static int set_in_file(struct cli *c, const char *key, const struct buf *value)
 {
 	struct config_report *report = xcalloc(1, sizeof(*report));
 	struct edit e;
-	int code = edit_open(c, &e);
+	int code = edit_open(c, &e, true);
 
 	if (!code && config_set(buf_bytes(&e.before), key, buf_bytes(value), &e.after, report))
 		code = fail_faults(c, key, report);
@@ -404,7 +321,7 @@ int cmd_config_set(struct cli *c)
 	else
 		code = read_value(c, c->argv[0], c->argv[1], &value);
 	if (!code)
-		code = is_elsewhere(c) ? set_through_node(c, c->argv[0], &value) : set_in_file(c, c->argv[0], &value);
+		code = config_is_elsewhere(c) ? set_through_node(c, c->argv[0], &value) : set_in_file(c, c->argv[0], &value);
 	buf_deinit(&value);
 	return code;
 }
@@ -417,13 +334,13 @@ int config_set_silently(struct cli *c, const char *key, const char *value)
 	json_t *r = NULL;
 	int code;
 
-	if (is_elsewhere(c)) {
+	if (config_is_elsewhere(c)) {
 		code = rpc_call(c, "config.set", json_pack("{s:s,s:s}", "key", key, "value", value), 0, &r);
 		json_decref(r);
 		return code;
 	}
 	report = xcalloc(1, sizeof(*report));
-	code = edit_open(c, &e);
+	code = edit_open(c, &e, true);
 	if (!code && config_set(buf_bytes(&e.before), key, bytes_str(value), &e.after, report))
 		code = fail_faults(c, key, report);
 	if (!code)
@@ -443,6 +360,8 @@ int cmd_config_apply(struct cli *c)
 
 	if (!code)
 		code = config_locate(c, cli_value(c, "file"), &e.path, &e.of_node);
+	if (!code)
+		code = edit_lock(c, e.path);
 	if (code) {
 		edit_deinit(&e);
 		return code;
@@ -490,7 +409,7 @@ static int show_with_secrets(struct cli *c)
 	struct bytes text;
 	struct edit e;
 	json_t *value = NULL;
-	int code = edit_open(c, &e);
+	int code = edit_open(c, &e, false);
 
 	if (!code) {
 		if (plain_text(buf_bytes(&e.before), &text, &flaw) == 0)
@@ -532,7 +451,7 @@ int cmd_config_get(struct cli *c)
 		code = rpc_call(c, "config.effective", json_pack("{s:s}", "key", c->argv[0]), 0, &r);
 		return code ? code : out_result(c, r, CLI_OK, print_bare);
 	}
-	code = edit_open(c, &e);
+	code = edit_open(c, &e, false);
 	cfg = xcalloc(1, sizeof(*cfg));
 	config_init(cfg);
 	if (!code)
@@ -589,7 +508,7 @@ int cmd_config_diff(struct cli *c)
 	struct config *file = xcalloc(1, sizeof(*file));
 	struct edit e;
 	json_t *r = NULL, *result = NULL;
-	int code = edit_open(c, &e);
+	int code = edit_open(c, &e, false);
 
 	config_init(file);
 	if (!code)
@@ -646,13 +565,13 @@ void config_add_bootstrap(struct cli *c, const json_t *addrs)
 
 	config_init(cfg);
 	/* With --host, the path in the response names a file on another machine. */
-	if (!c->host && json_array_size(addrs) &&
-		rpc_try(c, "config.effective", NULL, 0, &r, reason) == 0 && sees_its_file(r) &&
+	if (!c->host && json_array_size(addrs) && config_try_lock(c) &&
+		rpc_try(c, "config.effective", NULL, 0, &r, reason) == 0 &&
 		file_read(out_text(r, "file"), &e.before, NULL) == 0 &&
 		config_parse(buf_bytes(&e.before), cfg, report) == 0)
 		entries = extend_bootstrap(cfg, addrs);
 	if (entries && config_set(buf_bytes(&e.before), "init_connections", bytes_str(entries), &e.after, report) == 0 &&
-		file_replace(out_text(r, "file"), buf_bytes(&e.after), FILE_MODE) == 0) {
+		edit_replace(out_text(r, "file"), buf_bytes(&e.after), FILE_MODE) == 0) {
 		out_note(c, "Added the new members to init_connections in %s, so that a restored backup of this "
 			"node finds the cluster.", out_text(r, "file"));
 		/* A reload would also apply edits that the operator has not loaded yet. */

@@ -16,6 +16,7 @@
 #include "cli/admin/fetch.h"
 #include "cli/admin/signer.h"
 #include "cli/cmd.h"
+#include "cli/local/edit.h"
 #include "cli/local/place.h"
 #include "cli/local/secret.h"
 #include "cli/ui/out.h"
@@ -401,6 +402,8 @@ static int migrate(struct migration *m)
 		code = refuse_running(m->c, "p2pos.service is enabled and would start the Go implementation again");
 	if (!code)
 		code = place_open(m->c, &m->place);
+	if (!code)
+		code = edit_lock(m->c, m->place.config);
 	if (!code)
 		code = check_existing(m, &done);
 	if (!code)

@@ -209,20 +209,20 @@ static struct answer *refuse_write(struct call *c, int err)
 
 /* Writes `after` and reads it; a file that is refused is put back. `report` is empty. */
 static struct answer *put(
-	struct call *c, struct bytes before, struct bytes after, struct config_report *report)
+	struct call *c, struct bytes before, struct bytes after, struct config_report *report, int *lock)
 {
 	const struct control_node *n = call_node(c);
 	struct config_change changes[CONFIG_CHANGES_MAX];
 	size_t count = 0;
-	int err = file_replace(n->config_path, after, FILE_MODE);
+	int err = file_replace_locked(n->config_path, after, FILE_MODE, lock);
 
 	if (err)
 		return refuse_write(c, err);
 	err = n->reload(n->arg, report, changes, &count);
 	if (err) {
 		if (before.len > 0)
-			(void)file_replace(n->config_path, before,
-				FILE_MODE); /* it was writable a moment ago */
+			(void)file_replace_locked(n->config_path, before,
+				FILE_MODE, lock); /* it was writable a moment ago */
 		return refuse_faults(c, report, err);
 	}
 	return call_ok(
@@ -231,7 +231,7 @@ static struct answer *put(
 			   changed_keys(changes, count, true), "warnings", shape_faults(report, false)));
 }
 
-struct answer *do_CONFIG_SET(struct call *c)
+static struct answer *set_key(struct call *c, int *lock)
 {
 	struct buf before = BUF_SECRET(CONFIG_BYTES_MAX), after = BUF_SECRET(CONFIG_BYTES_MAX);
 	struct config_report *report = xcalloc(1, sizeof(*report));
@@ -243,7 +243,7 @@ struct answer *do_CONFIG_SET(struct call *c)
 			bytes_str(call_text(c, "value")), &after, report);
 	if (!err) {
 		*report = (struct config_report){0};
-		answer = put(c, buf_bytes(&before), buf_bytes(&after), report);
+		answer = put(c, buf_bytes(&before), buf_bytes(&after), report, lock);
 	} else if (report->count) {
 		answer = refuse_faults(c, report, err);
 	} else {
@@ -256,7 +256,7 @@ struct answer *do_CONFIG_SET(struct call *c)
 	return answer;
 }
 
-struct answer *do_CONFIG_APPLY(struct call *c)
+static struct answer *apply_text(struct call *c, int *lock)
 {
 	struct buf before = BUF_SECRET(CONFIG_BYTES_MAX);
 	struct config_report *report = xcalloc(1, sizeof(*report));
@@ -273,10 +273,34 @@ struct answer *do_CONFIG_APPLY(struct call *c)
 		/* Without the old text there is nothing to put back: then only the new one can be.
 		 */
 		(void)file_read(call_node(c)->config_path, &before, NULL);
-		answer = put(c, buf_bytes(&before), text, report);
+		answer = put(c, buf_bytes(&before), text, report, lock);
 	}
 	free(checked);
 	free(report);
 	buf_deinit(&before);
 	return answer;
+}
+
+/* The loop cannot wait for the lock, whose holder may be waiting for config.reload. */
+static struct answer *edit_file(struct call *c, struct answer *(*edit)(struct call *c, int *lock))
+{
+	struct answer *answer;
+	int lock;
+
+	if (file_lock(call_node(c)->config_path, 0, &lock))
+		return call_fail(c, RPC_ERR_BUSY, "nothing was changed: another process has locked %s",
+			call_node(c)->config_path);
+	answer = edit(c, &lock);
+	file_unlock(lock);
+	return answer;
+}
+
+struct answer *do_CONFIG_SET(struct call *c)
+{
+	return edit_file(c, set_key);
+}
+
+struct answer *do_CONFIG_APPLY(struct call *c)
+{
+	return edit_file(c, apply_text);
 }
