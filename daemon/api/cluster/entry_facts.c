@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "daemon/api/cluster/entry_facts.h"
+
+#include "config/lan_address.h"
+#include "daemon/control/client.h"
+#include "daemon/control/server.h"
+#include "daemon/io/interfaces.h"
+#include "daemon/net/self.h"
+#include "proto/cluster/addresses.h"
+
+/* Returns what AutoNAT has found at this address. */
+static enum reach_state get_tested_state(const struct control_node *n, const struct maddr *addr)
+{
+	const struct dialable_addr *a;
+
+	for (size_t i = 0; n->reach && (a = reach_addr_at(n->reach, i)) != NULL; i++)
+		if (maddr_eq(&a->addr, addr))
+			return a->state;
+	return REACH_UNKNOWN;
+}
+
+void entry_facts_collect_own(struct call *c, struct entry_list *to)
+{
+	const struct control_node *n = call_node(c);
+	const struct observed *seen = &call_client(c)->control->observed;
+	const struct portmap *map = n->router ? port_mapper_view(n->router) : NULL;
+	struct maddr_ip ips[INTERFACE_IPS_MAX];
+	struct endpoint_addrs lan = config_find_lan_address(n->config, ips, interface_ips(ips, INTERFACE_IPS_MAX));
+	struct maddr own[SELF_ADDRS_MAX];
+	size_t count = n->self ? self_addrs(n->self, NULL, own, SELF_ADDRS_MAX) : 0;
+
+	for (size_t i = 0; i < count; i++)
+		entry_list_add(to, &own[i], ENTRY_ADVERTISED);
+	/* A mapped address is advertised only after it was confirmed. In a cluster of one, the joining node is the first
+	 * that can test it, and a wrong address costs it only one dial. */
+	for (size_t i = 0; map && i < map->count; i++) {
+		struct maddr addr = portmap_addr(&map->ports[i]);
+
+		if (addr.len && !portmap_get_problem(&map->ports[i]) && get_tested_state(n, &addr) != REACH_PRIVATE)
+			entry_list_add(to, &addr, ENTRY_MAPPED);
+	}
+	for (size_t i = 0; i < lan.count; i++)
+		entry_list_add(to, &lan.at[i], ENTRY_LAN);
+	for (size_t i = 0; i < seen->count; i++)
+		if (core_is_member(n->core, &seen->lines[i].by))
+			entry_list_add(to, &seen->lines[i].addr, ENTRY_SEEN);
+}
+
+static void collect_other(const struct control_node *n, const struct core_member *m, struct entry_list *to)
+{
+	struct peer_record record;
+	struct core_addr a;
+
+	core_get_record(n->core, &m->peer, &record);
+	for (size_t i = 0; i < record.addr_count; i++)
+		entry_list_add(to, &record.addrs[i], ENTRY_ADVERTISED);
+	for (size_t i = 0; core_addr_at(n->core, &m->peer, i, &a); i++)
+		if (a.from < CORE_ADDR_HINT) /* a hint may be a guess */
+			entry_list_add(to, &a.addr, ENTRY_KNOWN);
+}
+
+static void collect_names(const struct control_node *n, struct entry_points *e)
+{
+	for (size_t i = 0; i < n->config->bootstrap_count; i++)
+		if (n->config->bootstrap[i].type == BOOTSTRAP_DNS)
+			entry_points_add_name(e, bytes_str(n->config->bootstrap[i].name));
+}
+
+struct answer *entry_facts_collect(struct call *c, struct entry_points *ret)
+{
+	const struct control_node *n = call_node(c);
+	struct core_member m;
+	struct peer_id self;
+
+	key_pair_peer_id(n->identity, &self);
+	if (!n->config->system_keys.count || !core_is_member(n->core, &self))
+		return call_fail(c, RPC_ERR_UNCONFIGURED, "this node is not a member; run the command on a member");
+	*ret = (struct entry_points){0};
+	collect_names(n, ret);
+	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++) {
+		struct entry_member member = {.peer = m.peer,
+			.is_self = m.self,
+			.is_voting = !m.is_non_voting,
+			.is_online = m.online,
+			.invited_at = WALL_ZERO,
+			.since = m.since};
+		struct metadata meta;
+
+		member.is_leaving = core_metadata(n->core, &m.peer, &meta) && meta.leaves;
+		(void)invites_find_admission(invite_drive_table(n->invites), &m.peer, &member.invited_at);
+		if (m.self)
+			entry_facts_collect_own(c, entry_points_add_member(ret, &member));
+		else
+			collect_other(n, &m, entry_points_add_member(ret, &member));
+	}
+	return NULL;
+}

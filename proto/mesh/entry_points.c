@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/mesh/entry_points.h"
+
+#include <stdlib.h>
+#include <strings.h>
+
+#include "proto/base/mem.h"
+#include "proto/base/text.h"
+#include "proto/proxy/settings.h"
+
+#define OTHER_MEMBERS_MAX 4   /* in a join string, besides this node; further ones are omitted */
+#define OWN_ADDRS_MIN     2   /* one for QUIC and one for TCP */
+#define HTTPS_PORT        443 /* the only port that many proxies allow */
+#define HTTPS_ADDRS_MAX   8   /* members whose port 443 is listed; further ones are omitted */
+
+#define EACH_ADDR(a, list) for (const struct entry_addr *a = (list)->at; a && a < (list)->at + (list)->count; a++)
+
+void entry_list_add(struct entry_list *l, const struct maddr *addr, enum entry_source source)
+{
+	l->at = xrealloc(l->at, (l->count + 1) * sizeof(*l->at));
+	l->at[l->count++] = (struct entry_addr){*addr, source};
+}
+
+void entry_list_deinit(struct entry_list *l)
+{
+	free(l->at);
+	*l = (struct entry_list){0};
+}
+
+void entry_points_add_name(struct entry_points *e, struct bytes name)
+{
+	if (e->name_count == JOIN_BOOTSTRAP_MAX || !text_copy(e->names[e->name_count], DNSADDR_NAME_SIZE, name))
+		return;
+	for (size_t i = 0; i < e->name_count; i++)
+		if (strcasecmp(e->names[i], e->names[e->name_count]) == 0)
+			return;
+	e->name_count++;
+}
+
+struct entry_list *entry_points_add_member(struct entry_points *e, const struct entry_member *m)
+{
+	e->members = xrealloc(e->members, (e->member_count + 1) * sizeof(*m));
+	e->members[e->member_count] = *m;
+	return &e->members[e->member_count++].addrs;
+}
+
+void entry_points_deinit(struct entry_points *e)
+{
+	for (size_t i = 0; i < e->member_count; i++)
+		entry_list_deinit(&e->members[i].addrs);
+	free(e->members);
+}
+
+static bool has_addr(const struct entry_list *l, const struct maddr *addr)
+{
+	EACH_ADDR (a, l)
+		if (maddr_eq(&a->addr, addr))
+			return true;
+	return false;
+}
+
+/* Appends the address with the member's peer ID, unless it is there. `a` may be NULL. */
+static void add_with_peer(struct entry_list *to, const struct entry_member *m, const struct entry_addr *a)
+{
+	struct maddr full = a ? a->addr : MADDR_NONE;
+
+	if (a && maddr_append_peer(&full, &m->peer) == 0 && !has_addr(to, &full))
+		entry_list_add(to, &full, a->source);
+}
+
+static unsigned count_at_host(const struct entry_list *l, enum entry_source source, const struct maddr *addr)
+{
+	unsigned count = 0;
+
+	EACH_ADDR (a, l)
+		count += a->source == source && maddr_is_same_host(&a->addr, addr);
+	return count;
+}
+
+/* The kind that the address has after its host name is resolved. */
+static enum maddr_kind get_transport(const struct maddr *addr)
+{
+	const struct maddr masked = proxy_mask_name(addr);
+
+	return maddr_kind(&masked);
+}
+
+/* ---- join strings ---- */
+
+static unsigned rank_own(const struct entry_list *own, const struct entry_addr *a)
+{
+	if (a->source == ENTRY_LAN)
+		return 0;
+	return 1 + 2 * count_at_host(own, ENTRY_SEEN, &a->addr) + (maddr_reach(&a->addr) == MADDR_REACH_PUBLIC);
+}
+
+void entry_points_rank_own(const struct entry_list *own, struct entry_list *to)
+{
+	EACH_ADDR (a, own) {
+		size_t at = to->count;
+
+		if (a->source != ENTRY_ADVERTISED && a->source != ENTRY_MAPPED && a->source != ENTRY_LAN)
+			continue;
+		if (maddr_kind(&a->addr) == MADDR_WSS || has_addr(to, &a->addr))
+			continue;
+		entry_list_add(to, &a->addr, a->source);
+		for (; at > 0 && rank_own(own, &to->at[at - 1]) < rank_own(own, a); at--)
+			to->at[at] = to->at[at - 1];
+		to->at[at] = *a;
+	}
+}
+
+static const struct entry_addr *find_known(const struct entry_member *m, enum maddr_kind kind)
+{
+	EACH_ADDR (a, &m->addrs)
+		if (a->source == ENTRY_KNOWN && maddr_kind(&a->addr) == kind)
+			return a;
+	return NULL;
+}
+
+static bool is_public(const struct entry_addr *a)
+{
+	return a && maddr_reach(&a->addr) == MADDR_REACH_PUBLIC;
+}
+
+/* This node may reach a member through a LAN, which the joining node is not in. */
+static const struct entry_addr *find_extra_public(const struct entry_member *m)
+{
+	if (is_public(find_known(m, MADDR_QUIC)) || is_public(find_known(m, MADDR_TCP)))
+		return NULL;
+	EACH_ADDR (a, &m->addrs)
+		if (a->source == ENTRY_ADVERTISED && get_transport(&a->addr) == MADDR_TCP && is_public(a))
+			return a;
+	return NULL;
+}
+
+/* The string may be used for years, and the voters that have stayed longest are the likeliest to remain. */
+static bool is_preferred(const struct entry_member *a, const struct entry_member *b)
+{
+	if (a->is_voting != b->is_voting)
+		return a->is_voting;
+	if (a->is_online != b->is_online)
+		return a->is_online;
+	if (wall_cmp(a->invited_at, b->invited_at) != 0)
+		return wall_cmp(a->invited_at, b->invited_at) < 0;
+	return wall_cmp(a->since, b->since) < 0;
+}
+
+static void add_other_members(const struct entry_points *e, struct entry_list *to)
+{
+	const struct entry_member *best[OTHER_MEMBERS_MAX + 1];
+	size_t count = 0;
+
+	for (size_t i = 0; i < e->member_count; i++) {
+		const struct entry_member *m = &e->members[i];
+		size_t at = count;
+
+		if (m->is_self || m->is_leaving)
+			continue;
+		if (!find_known(m, MADDR_QUIC) && !find_known(m, MADDR_TCP) && !find_extra_public(m))
+			continue;
+		for (; at > 0 && is_preferred(m, best[at - 1]); at--)
+			best[at] = best[at - 1];
+		best[at] = m;
+		count += count < OTHER_MEMBERS_MAX;
+	}
+	for (size_t i = 0; i < count; i++) {
+		add_with_peer(to, best[i], find_known(best[i], MADDR_QUIC));
+		add_with_peer(to, best[i], find_known(best[i], MADDR_TCP));
+		add_with_peer(to, best[i], find_extra_public(best[i]));
+	}
+}
+
+/* Finds the address with TCP port 443 that has the widest reach. That includes secure WebSocket. */
+static const struct entry_addr *find_https(const struct entry_member *m)
+{
+	const struct entry_addr *best = NULL;
+	struct proxy_target target;
+
+	EACH_ADDR (a, &m->addrs) {
+		enum maddr_kind kind = get_transport(&a->addr);
+
+		if (a->source != ENTRY_ADVERTISED && a->source != ENTRY_KNOWN)
+			continue;
+		if (kind != MADDR_TCP && kind != MADDR_WS && kind != MADDR_WSS)
+			continue;
+		if (proxy_target_from_maddr(&a->addr, &target) || target.ip.port != HTTPS_PORT)
+			continue;
+		if (!best || maddr_reach(&a->addr) > maddr_reach(&best->addr))
+			best = a;
+	}
+	return best;
+}
+
+static void add_own(const struct entry_member *self, const struct entry_list *reserved, struct join_token *t,
+	struct entry_list *left_out)
+{
+	char text[MADDR_TEXT_MAX + 1];
+	struct entry_list own = {0};
+
+	entry_points_rank_own(&self->addrs, &own);
+	for (size_t i = 0; i < own.count; i++) {
+		bool is_full = i >= OWN_ADDRS_MIN && t->bootstrap_count + reserved->count >= JOIN_BOOTSTRAP_MAX;
+		struct maddr *addr = &own.at[i].addr;
+
+		if (maddr_append_peer(addr, &self->peer) || has_addr(reserved, addr))
+			continue;
+		if (is_full || join_token_add_bootstrap(t, bytes_str(maddr_text(addr, text))))
+			entry_list_add(left_out, addr, own.at[i].source);
+	}
+	entry_list_deinit(&own);
+}
+
+void entry_points_fill_token(const struct entry_points *e, struct join_token *t, struct entry_list *left_out)
+{
+	struct entry_list reserved = {0}; /* these take precedence over this node's further addresses */
+	char text[MADDR_TEXT_MAX + 1];
+
+	for (size_t i = 0; i < e->name_count; i++)
+		(void)join_token_add_bootstrap(t, bytes_str(e->names[i])); /* they fit */
+	for (int pass = 0; pass < 2; pass++)                               /* the voters first */
+		for (size_t i = 0; i < e->member_count && reserved.count < HTTPS_ADDRS_MAX; i++)
+			if (e->members[i].is_voting == (pass == 0))
+				add_with_peer(&reserved, &e->members[i], find_https(&e->members[i]));
+	add_other_members(e, &reserved);
+	for (size_t i = 0; i < e->member_count; i++)
+		if (e->members[i].is_self)
+			add_own(&e->members[i], &reserved, t, left_out);
+	EACH_ADDR (a, &reserved)
+		(void)join_token_add_bootstrap(t, bytes_str(maddr_text(&a->addr, text))); /* names may have filled it */
+	entry_list_deinit(&reserved);
+}
