@@ -183,6 +183,7 @@ int cmd_bootstrap_list(struct cli *c);
 int cmd_bootstrap_add(struct cli *c);
 int cmd_bootstrap_disable(struct cli *c);
 int cmd_bootstrap_resolve(struct cli *c);
+int cmd_bootstrap_records(struct cli *c);
 int cmd_bootstrap_run(struct cli *c);
 /* cmd_revoke.c */
 int cmd_admin_list(struct cli *c);

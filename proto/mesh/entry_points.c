@@ -29,6 +29,8 @@ void entry_list_deinit(struct entry_list *l)
 
 void entry_points_add_name(struct entry_points *e, struct bytes name)
 {
+	if (name.len && name.at[name.len - 1] == '.')
+		name.len--;
 	if (e->name_count == JOIN_BOOTSTRAP_MAX || !text_copy(e->names[e->name_count], DNSADDR_NAME_SIZE, name))
 		return;
 	for (size_t i = 0; i < e->name_count; i++)
@@ -192,13 +194,15 @@ static const struct entry_addr *find_https(const struct entry_member *m)
 	return best;
 }
 
-static void add_own(const struct entry_member *self, const struct entry_list *reserved, struct join_token *t,
-	struct entry_list *left_out)
+static void add_own(
+	const struct entry_member *self, const struct entry_list *reserved, struct join_token *t, json_t *left_out)
 {
 	char text[MADDR_TEXT_MAX + 1];
 	struct entry_list own = {0};
 
 	entry_points_rank_own(&self->addrs, &own);
+	if (own.count == 0 && self->addrs.count && self->addrs.at[0].source == ENTRY_ADVERTISED)
+		entry_list_add(&own, &self->addrs.at[0].addr, ENTRY_ADVERTISED); /* it announces only WSS */
 	for (size_t i = 0; i < own.count; i++) {
 		bool is_full = i >= OWN_ADDRS_MIN && t->bootstrap_count + reserved->count >= JOIN_BOOTSTRAP_MAX;
 		struct maddr *addr = &own.at[i].addr;
@@ -206,19 +210,19 @@ static void add_own(const struct entry_member *self, const struct entry_list *re
 		if (maddr_append_peer(addr, &self->peer) || has_addr(reserved, addr))
 			continue;
 		if (is_full || join_token_add_bootstrap(t, bytes_str(maddr_text(addr, text))))
-			entry_list_add(left_out, addr, own.at[i].source);
+			json_array_append_new(left_out, json_string(maddr_text(addr, text)));
 	}
 	entry_list_deinit(&own);
 }
 
-void entry_points_fill_token(const struct entry_points *e, struct join_token *t, struct entry_list *left_out)
+void entry_points_fill_token(const struct entry_points *e, struct join_token *t, json_t *left_out)
 {
 	struct entry_list reserved = {0}; /* these take precedence over this node's further addresses */
 	char text[MADDR_TEXT_MAX + 1];
 
 	for (size_t i = 0; i < e->name_count; i++)
-		(void)join_token_add_bootstrap(t, bytes_str(e->names[i])); /* they fit */
-	for (int pass = 0; pass < 2; pass++)                               /* the voters first */
+		(void)join_token_add_bootstrap(t, bytes_str(e->names[i]));
+	for (int pass = 0; pass < 2; pass++) /* the voters first */
 		for (size_t i = 0; i < e->member_count && reserved.count < HTTPS_ADDRS_MAX; i++)
 			if (e->members[i].is_voting == (pass == 0))
 				add_with_peer(&reserved, &e->members[i], find_https(&e->members[i]));
@@ -229,4 +233,180 @@ void entry_points_fill_token(const struct entry_points *e, struct join_token *t,
 	EACH_ADDR (a, &reserved)
 		(void)join_token_add_bootstrap(t, bytes_str(maddr_text(&a->addr, text))); /* names may have filled it */
 	entry_list_deinit(&reserved);
+}
+
+/* ---- DNS records ---- */
+
+enum scope {
+	SCOPE_NONE,
+	SCOPE_HOST,
+	SCOPE_SOME, /* private, or IPv6, which many networks lack */
+	SCOPE_ALL,
+};
+
+struct candidate {
+	const struct entry_member *member;
+	const struct entry_addr *a;
+	enum maddr_kind transport; /* MADDR_QUIC, MADDR_TCP or MADDR_WSS */
+	enum scope scope;
+	bool is_unused; /* the members connect through another IP address of this member */
+	bool is_tried;
+};
+
+struct selection {
+	const char *domain;
+	struct candidate *candidates; /* owned */
+	const struct candidate *chosen[DNSADDR_UDP_BYTES / 64]; /* a record with a peer ID is longer than 64 bytes */
+	size_t candidate_count, chosen_count, answer_bytes;
+	json_t *lines;
+};
+
+static bool is_ipv6(const struct maddr *addr)
+{
+	struct maddr_ip ip;
+
+	return maddr_to_ip(addr, &ip) == 0 && ip.family == 6;
+}
+
+static bool has_source(const struct entry_list *l, enum entry_source source)
+{
+	EACH_ADDR (a, l)
+		if (a->source == source)
+			return true;
+	return false;
+}
+
+/* The address book may hold former addresses, so it counts only until the member's signed record arrives. */
+static enum scope get_scope(const struct entry_member *m, const struct entry_addr *a)
+{
+	enum maddr_kind transport = get_transport(&a->addr);
+	enum maddr_reach reach = maddr_reach(&a->addr);
+
+	if (m->is_leaving || a->source != (has_source(&m->addrs, ENTRY_ADVERTISED) ? ENTRY_ADVERTISED : ENTRY_KNOWN))
+		return SCOPE_NONE;
+	if (transport != MADDR_QUIC && transport != MADDR_TCP && transport != MADDR_WSS && transport != MADDR_WS)
+		return SCOPE_NONE;
+	if (reach == MADDR_REACH_LINK || maddr_fault(&a->addr))
+		return SCOPE_NONE;
+	if (reach == MADDR_REACH_LOOPBACK)
+		return SCOPE_HOST;
+	return reach == MADDR_REACH_PUBLIC && !is_ipv6(&a->addr) ? SCOPE_ALL : SCOPE_SOME;
+}
+
+static bool is_for_browsers(const struct entry_addr *a)
+{
+	return get_transport(&a->addr) == MADDR_WSS || get_transport(&a->addr) == MADDR_WS;
+}
+
+static enum scope find_widest_scope(const struct entry_member *m)
+{
+	enum scope widest = SCOPE_NONE;
+
+	EACH_ADDR (a, &m->addrs)
+		if (!is_for_browsers(a) && get_scope(m, a) > widest)
+			widest = get_scope(m, a);
+	return widest;
+}
+
+/* A member with a narrower scope than another, such as a home next to a cloud VM, is listed only where it is known to
+ * be reached. */
+static void add_candidates(struct selection *s, const struct entry_member *m, enum scope cluster_scope)
+{
+	enum scope widest = find_widest_scope(m);
+	bool has_used = false;
+
+	EACH_ADDR (a, &m->addrs)
+		has_used |= get_scope(m, a) > SCOPE_HOST && count_at_host(&m->addrs, ENTRY_SEEN, &a->addr);
+	EACH_ADDR (a, &m->addrs) {
+		enum scope scope = get_scope(m, a);
+		bool is_used = count_at_host(&m->addrs, ENTRY_SEEN, &a->addr) > 0;
+
+		if (scope == SCOPE_NONE || (scope == SCOPE_HOST && cluster_scope > SCOPE_HOST))
+			continue;
+		if (widest < cluster_scope && !is_used && !is_for_browsers(a))
+			continue;
+		s->candidates = xrealloc(s->candidates, (s->candidate_count + 1) * sizeof(*s->candidates));
+		s->candidates[s->candidate_count++] = (struct candidate){.member = m,
+			.a = a,
+			.transport = is_for_browsers(a) ? MADDR_WSS : get_transport(&a->addr),
+			.scope = scope,
+			.is_unused = has_used && !is_used && maddr_kind(&a->addr) != MADDR_DNS};
+	}
+}
+
+/* Returns a number whose hexadecimal digits are the criteria, the most important first. The lowest cost wins. */
+static unsigned get_cost(const struct selection *s, const struct candidate *c)
+{
+	unsigned of_member = 0, of_transport = 0, of_both = 0, cost = c->is_unused;
+
+	for (size_t i = 0; i < s->chosen_count; i++) {
+		of_member += s->chosen[i]->member == c->member && s->chosen[i]->transport != MADDR_WSS;
+		of_transport += s->chosen[i]->transport == c->transport;
+		of_both += s->chosen[i]->member == c->member && s->chosen[i]->transport == c->transport;
+	}
+	cost = cost << 4 | (of_both > 0 ? 2U : !c->member->is_online);
+	cost = cost << 4 | (SCOPE_ALL - c->scope);
+	cost = cost << 4 | (of_transport > 0);
+	cost = cost << 4 | (of_member + (c->member->is_voting ? 0 : 2)); /* non-voting members come and go */
+	cost = cost << 4 | of_transport;
+	cost = cost << 4 | is_ipv6(&c->a->addr);
+	return cost << 4 | (c->transport != MADDR_QUIC);
+}
+
+static struct candidate *find_cheapest(const struct selection *s, bool for_browsers)
+{
+	struct candidate *best = NULL;
+
+	for (size_t i = 0; i < s->candidate_count; i++) {
+		struct candidate *c = &s->candidates[i];
+
+		if (!c->is_tried && (c->transport == MADDR_WSS) == for_browsers &&
+			(!best || get_cost(s, c) < get_cost(s, best)))
+			best = c;
+	}
+	return best;
+}
+
+/* Adds up to `count` records, and skips those that no longer fit. */
+static void choose_records(struct selection *s, bool for_browsers, size_t count)
+{
+	char text[MADDR_TEXT_MAX + 1];
+	struct candidate *c;
+
+	while (count > 0 && (c = find_cheapest(s, for_browsers)) != NULL) {
+		struct maddr full = c->a->addr;
+		struct buf line = BUF_INIT;
+		size_t bytes;
+
+		c->is_tried = true;
+		if (maddr_append_peer(&full, &c->member->peer))
+			continue;
+		bytes = dnsaddr_record_bytes(strlen("dnsaddr=") + strlen(maddr_text(&full, text)));
+		if (s->answer_bytes + bytes > DNSADDR_UDP_BYTES)
+			continue;
+		s->answer_bytes += bytes;
+		s->chosen[s->chosen_count++] = c;
+		dnsaddr_put_record(&line, s->domain, text);
+		json_array_append_new(s->lines, json_string(buf_cstr(&line)));
+		buf_deinit(&line);
+		count--;
+	}
+}
+
+json_t *entry_points_list_records(const struct entry_points *e, const char *domain)
+{
+	struct selection s = {.domain = domain, .answer_bytes = dnsaddr_empty_answer_bytes(domain), .lines = json_array()};
+	enum scope cluster_scope = SCOPE_NONE;
+
+	for (size_t i = 0; i < e->member_count; i++)
+		if (find_widest_scope(&e->members[i]) > cluster_scope)
+			cluster_scope = find_widest_scope(&e->members[i]);
+	for (size_t i = 0; i < e->member_count; i++)
+		add_candidates(&s, &e->members[i], cluster_scope);
+	choose_records(&s, false, 2);
+	choose_records(&s, true, 1);
+	choose_records(&s, false, SIZE_MAX);
+	choose_records(&s, true, SIZE_MAX);
+	free(s.candidates);
+	return s.lines;
 }

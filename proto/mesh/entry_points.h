@@ -6,6 +6,8 @@
 #ifndef P2POS_MESH_ENTRY_POINTS_H
 #define P2POS_MESH_ENTRY_POINTS_H
 
+#include <jansson.h>
+
 #include "proto/multi/dnsaddr.h"
 #include "proto/p2pos/tokens.h"
 
@@ -55,7 +57,12 @@ void entry_points_deinit(struct entry_points *e);
 void entry_points_rank_own(const struct entry_list *own, struct entry_list *to);
 
 /* Adds the entries of a join string or invitation: the names, this node's addresses, and those of a few other members.
- * Appends this node's addresses that did not fit to `left_out`. */
-void entry_points_fill_token(const struct entry_points *e, struct join_token *t, struct entry_list *left_out);
+ * Appends this node's addresses that did not fit to the array `left_out`. */
+void entry_points_fill_token(const struct entry_points *e, struct join_token *t, json_t *left_out);
+
+/* Returns a new array with the zone file lines to publish under `domain`. Together they fit into one UDP answer. Online
+ * voters come first, and several members before several addresses of one. QUIC, TCP and secure WebSocket each get a
+ * record if one fits. The array is empty if no member has a direct address. */
+json_t *entry_points_list_records(const struct entry_points *e, const char *domain);
 
 #endif

@@ -43,6 +43,21 @@ void dnsaddr_put_record(struct buf *out, const char *domain, const char *address
 		(void)buf_printf(out, " \"%s%.*s\"", at ? "" : "dnsaddr=", TXT_PIECE, address + at);
 }
 
+/* The header, the question, and the OPT record of a server that supports EDNS. */
+size_t dnsaddr_empty_answer_bytes(const char *domain)
+{
+	struct bytes name = bytes_str(domain);
+	size_t len = name.len - (name.len && name.at[name.len - 1] == '.');
+
+	return 12 + (bytes_starts(name, LABEL_PREFIX) ? 0 : LABEL_PREFIX.len) + len + 2 + 4 + 11;
+}
+
+/* A pointer to the name, the fixed fields, and the text in strings that each have a length byte. */
+size_t dnsaddr_record_bytes(size_t text_len)
+{
+	return 2 + 10 + text_len + 1 + text_len / TXT_PIECE;
+}
+
 bool dnsaddr_ends_with(const struct maddr *a, struct bytes suffix)
 {
 	struct maddr_walk w = maddr_begin(a);

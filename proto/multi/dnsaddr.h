@@ -35,6 +35,11 @@ int dnsaddr_parse_txt(struct bytes txt, struct maddr *ret);
 /* Appends the line of a zone file that publishes `address` under `domain`. `out` must have no maximum. */
 void dnsaddr_put_record(struct buf *out, const char *domain, const char *address);
 
+/* The size of a DNS answer is that of the empty answer plus that of each record. `text_len` includes "dnsaddr=". */
+#define DNSADDR_UDP_BYTES 512 /* a larger answer needs EDNS or TCP, which some routers lack (RFC 1035 section 4.2.1) */
+size_t dnsaddr_empty_answer_bytes(const char *domain);
+size_t dnsaddr_record_bytes(size_t text_len);
+
 /* True when the last components of `a` are those of `suffix`; always for an empty one. */
 bool dnsaddr_ends_with(const struct maddr *a, struct bytes suffix);
 

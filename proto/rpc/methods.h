@@ -174,6 +174,9 @@
 			"the address, as it was added")), (E(NOT_FOUND) E(UNSUPPORTED)))           \
 	X(BOOTSTRAP_RESOLVE, "bootstrap.resolve", READER, "Resolve the bootstrap DNS names now",   \
 		(P(name, TEXT, MAY, "a DNS name; default: the configured names")), (E(NOT_FOUND) E(TIMEOUT))) \
+	X(BOOTSTRAP_RECORDS, "bootstrap.records", READER, "List the DNS records to publish for the current members", \
+		(P(name, TEXT, MAY, "a domain; default: the first DNS name among the bootstrap entries")), \
+		(E(NOT_FOUND) E(UNCONFIGURED)))                                                    \
 	X(BOOTSTRAP_RUN, "bootstrap.run", ADMIN, "Resolve and dial the bootstrap addresses now", (), ()) \
 	X(LEASE_LIST, "lease.list", READER, "List the leases that are held, wanted or have lost their holder", (), ()) \
 	X(LEASE_GET, "lease.get", READER, "Show one lease as this node sees it; counts as progress of its client", \

@@ -473,6 +473,11 @@ TYPE(ResolvedName, "")
 RESULT(bootstrap.resolve, "")
 	FIELD(names, [ResolvedName], "")
 
+RESULT(bootstrap.records,
+	"Fails with `unconfigured` on a non-member, and with `not_found` if there is no name or no direct address.")
+	FIELD(name, text, "")
+	FIELD(records, [text], "lines of a zone file; together they fit into a DNS answer of 512 bytes")
+
 RESULT(bootstrap.run, "")
 	FIELD(started, bool, "always true")
 	FIELD(entries, uint, "")

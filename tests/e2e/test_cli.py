@@ -59,7 +59,7 @@ class EveryCommand(WithNode):
             "peer connect": [self.other.addr], "peer disconnect": [strangers(1)[0]],
             "peer identify": [self.other.peer_id], "peer trace": [self.other.addr],
             "bootstrap resolve": ["localhost.invalid"], "bootstrap add": ["more.invalid"],
-            "bootstrap disable": ["more.invalid"],
+            "bootstrap disable": ["more.invalid"], "bootstrap records": ["example.org"],
             "admin new": ["--cluster", "demo", "--system-key", f"@{admin}/system.key", "--out", d / "new-admin"],
             "admin proof": ["show", f"@{admin}/admin.proof"],
             "admin bundle": ["--admin-key", key, "--bootstrap", "example.org", "--out", d / "bundle"],

@@ -2058,6 +2058,11 @@ export interface Results {
 	'bootstrap.resolve': {
 		names: ResolvedName[];
 	};
+	'bootstrap.records': {
+		name: string;
+		/** lines of a zone file; together they fit into a DNS answer of 512 bytes */
+		records: string[];
+	};
 	'bootstrap.run': {
 		/** always true */
 		started: boolean;

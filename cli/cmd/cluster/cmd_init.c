@@ -19,7 +19,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
-#include "proto/multi/dnsaddr.h"
+#include "proto/mesh/entry_points.h"
 #include "proto/multi/endpoint.h"
 #include "proto/p2pos/snapshot.h"
 #include "proto/p2pos/tokens.h"
@@ -233,20 +233,39 @@ static int make_bundle(struct cli *c, struct founding *f, const char *dns, const
 	return code;
 }
 
-static void add_dns(json_t *result, const char *dns, const json_t *reachable)
+/* `addresses` are texts with the peer ID. */
+static void add_own_addresses(struct entry_list *to, const json_t *addresses, enum entry_source source)
 {
-	json_t *lines = json_array();
-	size_t i;
-	const json_t *addr;
+	struct maddr addr;
 
-	json_array_foreach (dns ? reachable : NULL, i, addr) {
-		struct buf line = BUF_INIT;
+	for (size_t i = 0; i < json_array_size(addresses); i++)
+		if (maddr_parse(bytes_str(json_string_value(json_array_get(addresses, i))), &addr) == 0 &&
+			maddr_split_peer(&addr, NULL))
+			entry_list_add(to, &addr, source);
+}
 
-		dnsaddr_put_record(&line, dns, json_string_value(addr));
-		json_array_append_new(lines, json_string(buf_cstr(&line)));
-		buf_deinit(&line);
+/* Fills the join string, and returns the DNS records, as the node will once it runs. */
+static json_t *list_entry_points(struct cli *c, const struct founding *f, const char *dns, const json_t *reachable,
+	struct join_token *token, json_t *left_out)
+{
+	const struct entry_member self = {.peer = f->node_id, .is_self = true, .is_voting = true, .is_online = true};
+	json_t *advertised = json_deep_copy(reachable), *lan = json_array(), *records;
+	struct entry_points points = {0};
+	struct entry_list *own = entry_points_add_member(&points, &self);
+
+	if (dns) {
+		entry_points_add_name(&points, bytes_str(dns));
+		browser_address_append(c, &f->place, &f->node_id, advertised);
 	}
-	json_object_set_new(result, "dns", lines);
+	place_add_lan_address(&f->place, &f->node_id, lan);
+	add_own_addresses(own, advertised, ENTRY_ADVERTISED);
+	add_own_addresses(own, lan, ENTRY_LAN);
+	entry_points_fill_token(&points, token, left_out);
+	records = dns ? entry_points_list_records(&points, dns) : json_array();
+	entry_points_deinit(&points);
+	json_decref(advertised);
+	json_decref(lan);
+	return records;
 }
 
 /* The domain by which others find the cluster: --dns, also that of an earlier run; NULL = none. */
@@ -267,14 +286,13 @@ static int report(struct cli *c, struct founding *f, bool changed)
 {
 	struct join_token token = {.system = f->system_pub};
 	char id[PEER_ID_TEXT_SIZE], key[KEY_TEXT_SIZE];
-	json_t *reachable = json_array(), *left_out = json_array(), *config, *result, *addr, *entries;
+	json_t *reachable = json_array(), *left_out = json_array(), *config, *result, *records;
 	struct buf text = BUF_INIT;
 	const char *dns;
 	char *system;
 	bool has_system; /* not yet moved away */
 	bool only_here, is_private;
 	int64_t ms;
-	size_t i;
 	int code = place_read_config(c, &f->place, &config);
 
 	if (code)
@@ -284,14 +302,7 @@ static int report(struct cli *c, struct founding *f, bool changed)
 	if (cli_given(c, "join-ttl") && cli_duration_ms(cli_value(c, "join-ttl"), &ms) == 0)
 		token.expires = wall_add_sec((wall_t){cli_now().sec, 0}, ms / 1000);
 	place_reachable(config, &f->node_id, reachable);
-	if (dns)
-		(void)join_token_add_bootstrap(&token, bytes_str(dns));
-	entries = json_copy(reachable);
-	place_add_lan_address(&f->place, &f->node_id, entries);
-	json_array_foreach (entries, i, addr)
-		if (join_token_add_bootstrap(&token, bytes_str(json_string_value(addr))))
-			json_array_append(left_out, addr);
-	json_decref(entries);
+	records = list_entry_points(c, f, dns, reachable, &token, left_out);
 	(void)join_token_print(&text, &token);
 	is_private = place_find_ipv4_reach(reachable) == MADDR_REACH_PRIVATE &&
 		     !json_array_size(json_object_get(config, "announce"));
@@ -305,9 +316,7 @@ static int report(struct cli *c, struct founding *f, bool changed)
 		f->place.config, "system_key", has_system ? system : NULL, "admin_key", f->out, "/admin.key",
 		"admin_proof", f->out, "/admin.proof");
 	free(system);
-	if (dns)
-		browser_address_append(c, &f->place, &f->node_id, reachable);
-	add_dns(result, dns, reachable);
+	json_object_set_new(result, "dns", records);
 	code = make_bundle(c, f, dns, reachable, result);
 	json_decref(config);
 	buf_deinit(&text);

@@ -353,6 +353,21 @@ int cmd_bootstrap_resolve(struct cli *c)
 	return out_result(c, r, code, print_resolved);
 }
 
+static void print_records(struct cli *c, json_t *r)
+{
+	const json_t *line;
+	size_t i;
+
+	(void)c;
+	json_array_foreach (json_object_get(r, "records"), i, line)
+		printf("%s\n", json_string_value(line));
+}
+
+int cmd_bootstrap_records(struct cli *c)
+{
+	return ask(c, "bootstrap.records", c->argc ? json_pack("{s:s}", "name", c->argv[0]) : NULL, 0, print_records);
+}
+
 static void print_run(struct cli *c, json_t *r)
 {
 	(void)c;

@@ -3,10 +3,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/api/cluster/entry_facts.h"
 #include "daemon/api/dispatch.h"
 #include "daemon/control/shape.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/multi/endpoint.h"
 
 #define ADDRESSES_MAX 256 /* in one answer; "complete" says whether there are more */
 
@@ -92,6 +94,38 @@ struct answer *do_BOOTSTRAP_RUN(struct call *c)
 
 	return call_ok(c, json_pack("{s:b, s:i}", "started", 1, "entries",
 				  (int)n->bootstrap(n->arg)));
+}
+
+static struct answer *answer_records(struct call *c, const struct entry_points *points, const char *name)
+{
+	json_t *records;
+
+	if (!*name)
+		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "name the domain: p2posctl bootstrap records NAME",
+			"this node has no DNS name among its bootstrap entries");
+	records = entry_points_list_records(points, name);
+	if (json_array_size(records))
+		return call_ok(c, json_pack("{s:s, s:o}", "name", name, "records", records));
+	json_decref(records);
+	return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL,
+		"set an address at which new servers reach this node: p2posctl config set announce '[\"ADDRESS\"]'",
+		"no member has a direct address that fits into a DNS answer");
+}
+
+struct answer *do_BOOTSTRAP_RECORDS(struct call *c)
+{
+	const char *name = call_text(c, "name");
+	struct entry_points points;
+	struct answer *answer;
+
+	if (name && (!endpoint_is_dns_name(bytes_str(name)) || dnsaddr_add_name(&(struct dnsaddr){0}, bytes_str(name))))
+		return call_refuse_param(c, "name", "must be a DNS name");
+	answer = entry_facts_collect(c, &points);
+	if (answer)
+		return answer;
+	answer = answer_records(c, &points, name ? name : points.names[0]);
+	entry_points_deinit(&points);
+	return answer;
 }
 
 /* ---- resolve ---- */

@@ -92,7 +92,6 @@ static const char *find_local_only_reason(const struct control_node *n, const st
 struct answer *join_string_fill(struct call *c, struct join_token *ret, json_t **ret_left_out)
 {
 	const struct control_node *n = call_node(c);
-	struct entry_list left_out = {0};
 	struct entry_points points;
 	struct answer *refused = entry_facts_collect(c, &points);
 
@@ -100,11 +99,8 @@ struct answer *join_string_fill(struct call *c, struct join_token *ret, json_t *
 		return refused;
 	*ret = (struct join_token){.system = *core_system_key(n->core)};
 	(void)snprintf(ret->cluster_id, sizeof(ret->cluster_id), "%s", n->config->cluster_id);
-	entry_points_fill_token(&points, ret, &left_out);
 	*ret_left_out = json_array();
-	for (size_t i = 0; i < left_out.count; i++)
-		json_array_append_new(*ret_left_out, shape_addr(&left_out.at[i].addr));
-	entry_list_deinit(&left_out);
+	entry_points_fill_token(&points, ret, *ret_left_out);
 	entry_points_deinit(&points);
 	return NULL;
 }

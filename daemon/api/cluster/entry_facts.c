@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "daemon/api/cluster/entry_facts.h"
 
+#include <stdlib.h>
+
 #include "config/lan_address.h"
 #include "daemon/control/client.h"
 #include "daemon/control/server.h"
 #include "daemon/io/interfaces.h"
 #include "daemon/net/self.h"
+#include "proto/base/mem.h"
 #include "proto/cluster/addresses.h"
 
 /* Returns what AutoNAT has found at this address. */
@@ -57,13 +60,24 @@ static void collect_other(const struct control_node *n, const struct core_member
 	for (size_t i = 0; core_addr_at(n->core, &m->peer, i, &a); i++)
 		if (a.from < CORE_ADDR_HINT) /* a hint may be a guess */
 			entry_list_add(to, &a.addr, ENTRY_KNOWN);
+	if (m->addr.len)
+		entry_list_add(to, &m->addr, ENTRY_SEEN);
 }
 
+/* From init_connections and `bootstrap add`. An entry /dnsaddr/NAME is looked up like NAME. */
 static void collect_names(const struct control_node *n, struct entry_points *e)
 {
-	for (size_t i = 0; i < n->config->bootstrap_count; i++)
-		if (n->config->bootstrap[i].type == BOOTSTRAP_DNS)
-			entry_points_add_name(e, bytes_str(n->config->bootstrap[i].name));
+	struct control_seed *seed = xcalloc(1, sizeof(*seed));
+	struct maddr addr;
+
+	for (size_t i = 0; n->seed_at(n->arg, i, seed); i++) {
+		if (seed->is_dns)
+			entry_points_add_name(e, bytes_str(seed->address));
+		else if (maddr_parse(bytes_str(seed->address), &addr) == 0 && maddr_kind(&addr) == MADDR_DNSADDR &&
+			 !maddr_split_peer(&addr, NULL))
+			entry_points_add_name(e, maddr_dns_name(&addr));
+	}
+	free(seed);
 }
 
 struct answer *entry_facts_collect(struct call *c, struct entry_points *ret)
