@@ -29,7 +29,7 @@
 
 #define SERVER_TRY_MS  2000 /* patience with one server */
 #define SERVER_TRIES   3
-#define EDNS_BYTES     1232 /* fits one packet everywhere; a larger answer comes over TCP */
+#define EDNS_BYTES     1232 /* fits one packet everywhere */
 #define SERVERS_TEXT_MAX 1024
 #define CHANNEL_IDLE_MS  10000 /* without a question, and the channel goes */
 #define OTHER_FAMILY_MS  1000 /* one family's addresses wait so long for the other's */
@@ -44,6 +44,7 @@ struct dns_socket {
 
 struct servers {
 	struct loop *loop;
+	enum servers_transport transport;
 	struct buf servers;   /* as c-ares reads them; empty: those of resolv.conf */
 	ares_channel channel; /* NULL: not needed now */
 	struct list sockets;
@@ -283,7 +284,7 @@ static void on_addresses(void *arg, int status, int timeouts, struct ares_addrin
 static int open_channel(struct servers *d)
 {
 	struct ares_options o = {
-		.flags = ARES_FLAG_NOALIASES | ARES_FLAG_EDNS,
+		.flags = ARES_FLAG_NOALIASES,
 		.tries = SERVER_TRIES,
 		.ednspsz = EDNS_BYTES,
 		.sock_state_cb = on_socket_state,
@@ -292,6 +293,8 @@ static int open_channel(struct servers *d)
 	int mask = ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_EDNSPSZ | ARES_OPT_SOCK_STATE_CB;
 	char *domains[RESOLV_DOMAINS_MAX];
 
+	if (d->transport == SERVERS_UDP_ONLY)
+		o.flags |= ARES_FLAG_EDNS | ARES_FLAG_IGNTC;
 	resolv_conf_read(&d->system);
 	/* c-ares 1.18 ignores "options timeout", and waits for a silent server again in every search domain. The first
 	 * round is therefore short. c-ares extends the timeout in the later ones. */
@@ -544,7 +547,7 @@ static int keep_servers(struct servers *d, const struct dns_opts *opts)
 	return err ? P2P_ERR_CONFIG : 0;
 }
 
-int servers_new(struct loop *l, const struct dns_opts *opts, struct servers **ret)
+int servers_new(struct loop *l, const struct dns_opts *opts, enum servers_transport transport, struct servers **ret)
 {
 	struct servers *d;
 	int err;
@@ -553,6 +556,7 @@ int servers_new(struct loop *l, const struct dns_opts *opts, struct servers **re
 		return P2P_ERR_IO;
 	d = xcalloc(1, sizeof(*d));
 	d->loop = l;
+	d->transport = transport;
 	d->timer = TIMER(on_timer, d);
 	d->idle = TIMER(on_idle, d);
 	list_init(&d->sockets);

@@ -8,8 +8,14 @@
 struct servers;
 struct servers_query;
 
+/* How an answer of more than 512 bytes arrives. */
+enum servers_transport {
+	SERVERS_WITH_TCP, /* over TCP. As in the C library, queries have no EDNS, which some routers drop or refuse. */
+	SERVERS_UDP_ONLY, /* through EDNS. A truncated answer yields the records that it contains. */
+};
+
 /* Of `opts` only those named. P2P_ERR_CONFIG when one is no address, P2P_ERR_IO. */
-int servers_new(struct loop *l, const struct dns_opts *opts, struct servers **ret);
+int servers_new(struct loop *l, const struct dns_opts *opts, enum servers_transport transport, struct servers **ret);
 /* Look-ups in flight are dropped without a callback. NULL is fine. */
 void servers_free(struct servers *d);
 

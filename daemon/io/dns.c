@@ -22,6 +22,7 @@ struct dns {
 	struct loop *loop;
 	enum doh_mode mode;
 	struct servers *servers;
+	struct servers *udp_servers; /* the same servers, without TCP */
 	struct doh *doh; /* NULL if DoH is disabled */
 	struct proxy *proxy;
 	struct list queries;
@@ -33,6 +34,10 @@ struct dns_query {
 	enum dns_kind kind;
 	char name[DNS_NAME_MAX + 1];
 	struct servers_query *by_servers; /* NULL if not started or finished */
+	struct servers_query *by_udp;
+	struct timer udp_timer; /* starts by_udp */
+	bool may_start_udp;
+	int servers_err; /* how by_servers has failed, while by_udp is running */
 	struct doh_query *by_https;
 	bool was_queried[2]; /* indexed by enum resolver */
 	mono_t queried_at[2];
@@ -45,12 +50,50 @@ struct dns_query {
 
 static void handle_result(struct dns_query *q, enum resolver resolver, int err, const struct dns_answer *a);
 
+static void on_udp(void *arg, int err, const struct dns_answer *a)
+{
+	struct dns_query *q = arg;
+
+	q->by_udp = NULL;
+	if (!err)
+		handle_result(q, BY_SERVERS, 0, a);
+	else if (!q->by_servers)
+		handle_result(q, BY_SERVERS, q->servers_err, NULL);
+}
+
+static void start_udp(struct dns_query *q)
+{
+	if (q->may_start_udp) /* If it cannot start, the result of by_servers stands. */
+		(void)servers_ask(q->dns->udp_servers, q->kind, q->name, on_udp, q, &q->by_udp);
+	q->may_start_udp = false;
+}
+
+static void on_udp_timer(void *arg, mono_t now)
+{
+	(void)now;
+	start_udp(arg);
+}
+
+static void stop_udp(struct dns_query *q)
+{
+	loop_timer_stop(q->dns->loop, &q->udp_timer);
+	if (q->by_udp)
+		servers_cancel(q->by_udp);
+	q->by_udp = NULL;
+}
+
 static void on_servers(void *arg, int err, const struct dns_answer *a)
 {
 	struct dns_query *q = arg;
 
 	q->by_servers = NULL;
-	handle_result(q, BY_SERVERS, err, a);
+	q->servers_err = err;
+	if (!err || err == P2P_ERR_NOT_FOUND || err == P2P_ERR_TIMEOUT) /* by_udp has had its time before a timeout */
+		stop_udp(q);
+	else
+		start_udp(q);
+	if (!q->by_udp)
+		handle_result(q, BY_SERVERS, err, a);
 }
 
 static void on_https(void *arg, int err, const struct dns_answer *a)
@@ -63,10 +106,17 @@ static void on_https(void *arg, int err, const struct dns_answer *a)
 
 static int query_resolver(struct dns_query *q, enum resolver resolver)
 {
+	int err;
+
 	q->was_queried[resolver] = true;
 	q->queried_at[resolver] = loop_now(q->dns->loop);
-	return resolver == BY_SERVERS ? servers_ask(q->dns->servers, q->kind, q->name, on_servers, q, &q->by_servers)
-				      : doh_lookup(q->dns->doh, q->kind, q->name, on_https, q, &q->by_https);
+	if (resolver == BY_HTTPS)
+		return doh_lookup(q->dns->doh, q->kind, q->name, on_https, q, &q->by_https);
+	err = servers_ask(q->dns->servers, q->kind, q->name, on_servers, q, &q->by_servers);
+	q->may_start_udp = !err && q->kind == DNS_TXT;
+	if (q->may_start_udp)
+		loop_timer_in_ms(q->dns->loop, &q->udp_timer, DNS_FALLBACK_MS);
+	return err;
 }
 
 static void finish_query(struct dns_query *q, int err, const struct dns_answer *a)
@@ -119,7 +169,7 @@ static void handle_result(struct dns_query *q, enum resolver resolver, int err, 
 	if (!q->err || (resolver == BY_SERVERS && q->err != P2P_ERR_NOT_FOUND))
 		q->err = err;
 	query_other_resolver(q);
-	if (!q->by_servers && !q->by_https)
+	if (!q->by_servers && !q->by_udp && !q->by_https)
 		finish_query(q, q->err, NULL);
 	else if (q->err == P2P_ERR_NOT_FOUND)
 		loop_timer_in_ms(q->dns->loop, &q->fallback_timer, DNS_FALLBACK_MS);
@@ -153,6 +203,7 @@ static int start_query(struct dns *d, enum dns_kind kind, const char *name, stru
 	q->on_done = on_done;
 	q->arg = arg;
 	q->fallback_timer = TIMER(on_fallback_timer, q);
+	q->udp_timer = TIMER(on_udp_timer, q);
 	q->was_queried[BY_SERVERS] = !allowed.servers;
 	q->was_queried[BY_HTTPS] = !allowed.https;
 	list_append(&d->queries, &q->node);
@@ -192,6 +243,7 @@ struct proxy *dns_get_proxy(const struct dns *d)
 void dns_cancel(struct dns_query *q)
 {
 	loop_timer_stop(q->dns->loop, &q->fallback_timer);
+	stop_udp(q);
 	if (q->by_servers)
 		servers_cancel(q->by_servers);
 	if (q->by_https)
@@ -208,12 +260,14 @@ const char *dns_doh_error(const struct dns *d)
 int dns_new(struct loop *l, const struct dns_opts *opts, struct dns **ret)
 {
 	struct dns *d = xcalloc(1, sizeof(*d));
-	int err = servers_new(l, opts, &d->servers);
+	int err = servers_new(l, opts, SERVERS_WITH_TCP, &d->servers);
 
 	d->loop = l;
 	d->mode = opts->doh;
 	d->proxy = opts->proxy;
 	list_init(&d->queries);
+	if (!err)
+		err = servers_new(l, opts, SERVERS_UDP_ONLY, &d->udp_servers);
 	if (!err && opts->doh != DOH_OFF)
 		err = doh_new(l, opts, &d->doh);
 	if (err)
@@ -230,6 +284,7 @@ void dns_free(struct dns *d)
 	list_each (node, &d->queries)
 		dns_cancel(list_entry(node, struct dns_query, node));
 	doh_free(d->doh);
+	servers_free(d->udp_servers);
 	servers_free(d->servers);
 	free(d);
 }

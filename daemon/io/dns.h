@@ -9,6 +9,10 @@
  * Lookups through the name servers follow the system's search list and ndots, unless the name ends in a dot. Address
  * lookups also read /etc/hosts. DoH gets a name exactly as given, and never one without a dot.
  *
+ * A large answer needs TCP, which some home routers lack. If the name servers fail on a TXT query or have not responded
+ * for DNS_FALLBACK_MS, they are therefore also queried over UDP alone. Only records count as a result of that query,
+ * because a truncated answer may be empty.
+ *
  * A name that must be reached through a proxy (proxy.h) is never sent to the name servers. It is looked up only by
  * DoH, whose requests use the proxy. */
 #ifndef P2POS_IO_DNS_H

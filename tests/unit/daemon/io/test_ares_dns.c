@@ -30,8 +30,14 @@ enum script {
 	SERVE_OTHER_NAME,
 };
 
+enum edns { EDNS_WORKS, EDNS_DROPPED, EDNS_REFUSED };
+
 struct server {
 	int fd;
+	int tcp_fd; /* the same port; refuses connections until a test calls listen() */
+	enum edns edns;
+	bool truncates_plain, truncates_edns; /* by the kind of query */
+	unsigned records_when_truncated;
 	struct fd_watch *watch;
 	enum script script;
 	int asked;
@@ -97,11 +103,20 @@ static void on_question(void *arg)
 	ssize_t n = recvfrom(s->fd, in, sizeof(in), 0, (struct sockaddr *)&from, &from_len);
 	size_t question_end = 12;
 	unsigned answers;
-	bool is_elsewhere;
+	bool is_elsewhere, has_edns;
 
 	if (n < 12)
 		return;
 	s->asked++;
+	has_edns = in[11] != 0;
+	if (has_edns && s->edns == EDNS_DROPPED)
+		return;
+	if (has_edns && s->edns == EDNS_REFUSED) {
+		in[2] = 0x81;
+		in[3] = 0x81;
+		(void)sendto(s->fd, in, (size_t)n, 0, (struct sockaddr *)&from, from_len);
+		return;
+	}
 	while (in[question_end])
 		question_end += in[question_end] + 1u;
 	question_end += 5;
@@ -113,6 +128,10 @@ static void on_question(void *arg)
 	answers = is_elsewhere ? 0 : put_answers(s, &out, in[question_end - 3]);
 	out.data[2] = 0x81;
 	out.data[3] = s->script == SERVE_NXDOMAIN || is_elsewhere ? 0x83 : s->script == SERVE_SERVFAIL ? 0x82 : 0x80;
+	if (has_edns ? s->truncates_edns : s->truncates_plain) {
+		out.data[2] |= 0x02;
+		answers = s->records_when_truncated;
+	}
 	out.data[6] = (uint8_t)(answers >> 8);
 	out.data[7] = (uint8_t)answers;
 	memset(out.data + 8, 0, 4);
@@ -123,21 +142,36 @@ static void on_question(void *arg)
 static struct server server;
 static struct dns *dns;
 
-static int setup(void **state)
+/* Returns a port that the server now has for both UDP and TCP, or 0. */
+static uint16_t bind_server(void)
 {
 	struct sockaddr_in sa = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
 	socklen_t len = sizeof(sa);
+
+	server = (struct server){
+		.fd = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK, 0), .tcp_fd = socket(AF_INET, SOCK_STREAM, 0)};
+	if (bind(server.fd, (struct sockaddr *)&sa, sizeof(sa)) == 0 &&
+		getsockname(server.fd, (struct sockaddr *)&sa, &len) == 0 &&
+		bind(server.tcp_fd, (struct sockaddr *)&sa, sizeof(sa)) == 0)
+		return ntohs(sa.sin_port);
+	close(server.fd);
+	close(server.tcp_fd);
+	return 0;
+}
+
+static int setup(void **state)
+{
 	const char *servers[1];
+	uint16_t port = 0;
 
 	(void)state;
 	if (loop_new(&l))
 		return -1;
-	server = (struct server){.fd = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK, 0)};
-	if (bind(server.fd, (struct sockaddr *)&sa, sizeof(sa)) != 0 ||
-		getsockname(server.fd, (struct sockaddr *)&sa, &len) != 0 ||
-		fd_watch_open(l, server.fd, on_question, &server, &server.watch) != 0)
+	for (int i = 0; i < 100 && !port; i++)
+		port = bind_server();
+	if (!port || fd_watch_open(l, server.fd, on_question, &server, &server.watch) != 0)
 		return -1;
-	snprintf(server.address, sizeof(server.address), "127.0.0.1:%d", ntohs(sa.sin_port));
+	snprintf(server.address, sizeof(server.address), "127.0.0.1:%d", port);
 	servers[0] = server.address;
 	return dns_new(l, &(struct dns_opts){.servers = servers, .server_count = 1}, &dns);
 }
@@ -149,6 +183,7 @@ static int teardown(void **state)
 	fd_watch_close(server.watch);
 	loop_free(l);
 	close(server.fd);
+	close(server.tcp_fd);
 	return 0;
 }
 
@@ -400,12 +435,80 @@ static void a_question_under_way_keeps_the_channel(void **state)
 	turn_until(l, server.asked >= 2);
 	/* Long since the first one ended, and not yet past the patience of this. */
 	loop_skip_ms(l, DNS_TIMEOUT_MS * 3 / 4);
-	turn_times(l, 2);
+	turn_until(l, server.asked >= 3); /* the query over UDP alone */
 	server.script = SERVE_TXT;
 	(void)ask(DNS_TXT, "other.example.org", &h);
 	turn_until(l, h.dones);
 	assert_ok(h.err);
 	assert_int_equal(g.dones, 0);
+}
+
+static void a_server_without_edns_answers_the_first_query(void **state)
+{
+	struct got g;
+
+	(void)state;
+	for (server.edns = EDNS_DROPPED; server.edns <= EDNS_REFUSED; server.edns++) {
+		server.asked = 0;
+		server.script = SERVE_TXT;
+		(void)ask(DNS_TXT, "_dnsaddr.example.org", &g);
+		turn_until(l, g.dones);
+		assert_int_equal(g.texts, 2);
+		server.script = SERVE_ADDRESSES;
+		(void)ask(DNS_A, "node.example.org", &g);
+		turn_until(l, g.dones);
+		assert_int_equal(g.ips, 2);
+		assert_int_equal(server.asked, 2);
+	}
+}
+
+static void without_tcp_a_large_answer_arrives_through_edns(void **state)
+{
+	struct got g;
+
+	(void)state;
+	server.truncates_plain = true;
+	(void)ask(DNS_TXT, "_dnsaddr.example.org", &g);
+	turn_until(l, g.dones);
+	assert_int_equal(g.texts, 2);
+}
+
+static void a_silent_tcp_port_does_not_hold_up_a_large_answer(void **state)
+{
+	struct got g;
+
+	(void)state;
+	server.truncates_plain = true;
+	assert_int_equal(listen(server.tcp_fd, 8), 0);
+	(void)ask(DNS_TXT, "_dnsaddr.example.org", &g);
+	turn_until(l, server.asked >= 1);
+	loop_skip_ms(l, DNS_FALLBACK_MS);
+	turn_until(l, g.dones);
+	assert_int_equal(g.texts, 2);
+}
+
+static void without_tcp_a_truncated_answer_yields_its_records(void **state)
+{
+	struct got g;
+
+	(void)state;
+	server.truncates_plain = server.truncates_edns = true;
+	server.records_when_truncated = 1;
+	(void)ask(DNS_TXT, "_dnsaddr.example.org", &g);
+	turn_until(l, g.dones);
+	assert_int_equal(g.texts, 1);
+	assert_string_equal(g.text[0], "dnsaddr=xyz");
+}
+
+static void an_empty_truncated_answer_is_not_a_missing_name(void **state)
+{
+	struct got g;
+
+	(void)state;
+	server.truncates_plain = server.truncates_edns = true;
+	(void)ask(DNS_TXT, "_dnsaddr.example.org", &g);
+	turn_until(l, g.dones);
+	assert_err(g.err, P2P_ERR_UNREACHABLE);
 }
 
 /* --- the parser --- */
@@ -498,6 +601,11 @@ int main(void)
 		TEST(a_server_that_is_no_address_is_a_config_error),
 		TEST(a_question_after_a_long_silence_is_answered),
 		TEST(a_question_under_way_keeps_the_channel),
+		TEST(a_server_without_edns_answers_the_first_query),
+		TEST(without_tcp_a_large_answer_arrives_through_edns),
+		TEST(a_silent_tcp_port_does_not_hold_up_a_large_answer),
+		TEST(without_tcp_a_truncated_answer_yields_its_records),
+		TEST(an_empty_truncated_answer_is_not_a_missing_name),
 		cmocka_unit_test(the_answer_may_come_through_an_alias),
 		cmocka_unit_test(records_beyond_the_limits_are_left_out_and_counted),
 		cmocka_unit_test(a_message_cut_anywhere_is_an_error),
