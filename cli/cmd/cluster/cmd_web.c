@@ -30,7 +30,7 @@
 /* Looks for the page relative to p2posctl, in the layout of an installation and of a build. */
 static int read_page(struct cli *c, struct buf *out)
 {
-	static const char *const dirs[] = {"../share/p2pos/web", "web", "../web/built", "../web"};
+	static const char *const dirs[] = {"../share/p2pos/web", "web", "../web/built", "../web", "../../web/built"};
 	char self[PATH_SIZE], path[PATH_SIZE + 64];
 	ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
 	const char *dir;
