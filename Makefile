@@ -8,7 +8,7 @@
 # make lint           the rules of the tree           make bench        figures, as ratios of one run
 # make release        what is published               make deb          Debian packages
 # make web            the page of the Web Admin       make check-web    its types, rules and unit tests
-# make demo           a failover among three temporary nodes on loopback, without root
+# make demo           a temporary cluster of three nodes on loopback, without root; needs dnsmasq and socat
 # make generated      the references and the web UI's types, from the tables in the source
 # make format         the C lines that are changed, not committed
 #

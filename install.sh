@@ -31,6 +31,7 @@ YES=no
 JSON=no
 UNINSTALL=no
 DEMO=no
+KEEP=no
 PURGE=no
 
 CONFIG=/etc/p2pos/config.json
@@ -65,7 +66,7 @@ usage() {
   cat <<'TEXT'
 usage: sudo ./install.sh [--init ID [--dns NAME] | --join STRING|@FILE|-] [OPTION]…
        sudo ./install.sh --uninstall [--purge] [--yes]
-       sudo ./install.sh --demo
+       sudo ./install.sh --demo [--keep]
 
 Install p2posd and p2posctl, and optionally create or join a cluster. It is safe to run again.
 
@@ -79,7 +80,8 @@ Install p2posd and p2posctl, and optionally create or join a cluster. It is safe
   --method METHOD  With --offline: install a deb or a tarball; auto (default) prefers the deb
   --version V      Install exactly this version, or fail (default: $P2POS_VERSION)
   --prefix DIR     Install under DIR (default: /usr/local; a deb always installs under /usr)
-  --demo           Build, then show a failover among three temporary nodes; install only the build packages
+  --demo           Build, then show a temporary cluster of three nodes; install only the packages that this needs
+  --keep           With --demo: leave the cluster running until Ctrl-C
   --uninstall      Stop all units and remove the programs; keep configuration, keys, data and services
   --purge          With --uninstall: also remove configuration, node key and data
   --yes            Do not ask for confirmation before --purge
@@ -167,6 +169,7 @@ parse_arguments() {
       --uninstall) UNINSTALL=yes ;;
       --purge) PURGE=yes ;;
       --demo) DEMO=yes ;;
+      --keep) KEEP=yes ;;
       -h | --help)
         usage
         exit 0
@@ -180,6 +183,7 @@ parse_arguments() {
 check_arguments() {
   [ "$DEMO" = no ] || [ "$INIT_ID$JOIN$OFFLINE$UNINSTALL$JSON$PREFIX_GIVEN" = nonono ] ||
     die 64 "--demo cannot be used with --init, --join, --offline, --prefix, --uninstall or --json"
+  [ "$DEMO" = yes ] || [ "$KEEP" = no ] || die 64 "--keep requires --demo"
   [ -z "$INIT_ID" ] || [ -z "$JOIN" ] || die 64 "--init and --join cannot be used together"
   case $INIT_ID in
     *[!A-Za-z0-9._-]*) die 64 "--init: invalid cluster id '$INIT_ID': use only A-Z a-z 0-9 . _ -" ;;
@@ -279,7 +283,8 @@ missing_of() { # packages
 # What the build needs from a Debian package. Any other source of it will do. Libraries have their pkg-config names.
 requirement_of() { # package
   case $1 in
-    gcc | make | patch | pkg-config | scdoc) echo "program $1" ;;
+    gcc | make | patch | pkg-config | scdoc | socat) echo "program $1" ;;
+    dnsmasq-base) echo "program dnsmasq" ;;
     xz-utils) echo "program xz" ;;
     libc6-dev) echo "header gnu/libc-version.h" ;;
     libunistring-dev) echo "header unicase.h" ;;
@@ -889,13 +894,28 @@ show_path() {
 # Builds in the checkout, so that the quick tests need not build again.
 run_demo() {
   [ -n "$HERE" ] || die 66 "--demo: run install.sh from a checkout"
-  BUILD_PACKAGES=$(echo "$BUILD_PACKAGES" | sed 's/ scdoc//') # the demo builds no manual pages
+  BUILD_PACKAGES="$(echo "$BUILD_PACKAGES" | sed 's/ scdoc//') dnsmasq-base socat" # the demo builds no manual pages
+  PATH=$PATH:/usr/sbin:/sbin # for dnsmasq
   # shellcheck disable=SC2086 # a list of words
   [ "$DRY_RUN" = yes ] || [ "$(id -u)" -eq 0 ] || [ -z "$(missing_of $BUILD_PACKAGES)" ] ||
-    die 77 "--demo must be run as root to install these build packages:$(missing_of $BUILD_PACKAGES)"
+    die 77 "--demo must be run as root to install these packages:$(missing_of $BUILD_PACKAGES)"
   build_sources "$HERE"
   STEP="running the demo"
-  run packaging/demo.sh "$build" || leave $?
+  if [ "$KEEP" = no ]; then
+    run packaging/demo.sh "$build" || leave $?
+  elif [ "$DRY_RUN" = yes ]; then
+    run packaging/demo.sh "$build" --keep
+  else
+    keep_demo
+  fi
+}
+
+# A signal is the normal end here, and a shell handles none while it runs a command in the foreground.
+keep_demo() {
+  ln -s "$HERE/web" "$TMP/web" # where `p2posctl web` finds the page if the checkout is read-only
+  packaging/demo.sh "$build" --keep </dev/null &
+  trap 'kill $!; wait $! || leave $?; leave 0' INT TERM HUP
+  wait $! || leave $?
 }
 
 # ---- the other way

@@ -21,7 +21,7 @@ import termios
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
-COLUMNS, ROWS = 80, 36
+COLUMNS, ROWS = 100, 36
 CELL_WIDTH, CELL_HEIGHT, MARGIN = 8.4, 18, 14  # pixels, for a 14 px font
 FIRST_S, LAST_S = 1, 8  # how long the command and the last screen are shown
 BACKGROUND = "#1b1d21"
@@ -30,6 +30,13 @@ STYLE = """text { font: 14px 'DejaVu Sans Mono', Menlo, Consolas, monospace; fil
 @media (prefers-reduced-motion) { * { animation: none !important } }"""
 
 Line = tuple[float, str]  # when it was printed, in seconds; its text with color sequences
+
+
+def wrap(text: str) -> list[str]:
+    """Breaks a long line as a terminal does. Lines with colors are short enough."""
+    if "\x1b" in text:
+        return [text]
+    return [text[at:at + COLUMNS] for at in range(0, len(text) or 1, COLUMNS)]
 
 
 def record(build: str) -> list[Line]:
@@ -44,7 +51,7 @@ def record(build: str) -> list[Line]:
     with contextlib.suppress(OSError):  # reading fails once the demo has closed the terminal
         while data := os.read(reader, 65536):
             *complete, rest = (rest + decoder.decode(data)).split("\r\n")
-            lines += [(time.monotonic() - began, text) for text in complete]
+            lines += [(time.monotonic() - began, row) for text in complete for row in wrap(text)]
     os.close(reader)
     if demo.wait() != 0:
         sys.exit("record-demo.py: the demo failed")
@@ -79,7 +86,7 @@ def draw(lines: list[Line]) -> str:
     scroll = animate("page", [(at, min(0, ROWS - row - 1)) for row, (at, _) in enumerate(lines)], seconds)
     reveal = animate("cover", [(at, row + 1) for row, (at, _) in enumerate(lines)], seconds)
     return f"""<svg xmlns="http://www.w3.org/2000/svg" width="{width + 2 * MARGIN}" height="{height + 2 * MARGIN}" role="img">
-<title>The p2pos demo: the holder of a service is killed, and a standby takes over</title>
+<title>The p2pos demo: DNS discovery, a signed membership, JSON-RPC, a failover, and the loss and return of quorum</title>
 <style>
 {STYLE}
 {scroll}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The demo: it shows a failover, and leaves nothing behind, also when it is interrupted."""
+"""The demo: it shows its five steps, and leaves nothing behind, also when it is interrupted."""
 import contextlib
 import itertools
 import os
@@ -9,12 +9,20 @@ import signal
 import subprocess
 import tempfile
 import unittest
+import urllib.request
 import xml.etree.ElementTree as ET
 
 from lib.abilities import has_ability
 from p2pos import BUILD, PATIENCE, PROGRAMS, ROOT, run, timed, wait_until
 
 DEMO = ROOT / "packaging/demo.sh"
+STEPS = "(?s)" + ".*".join((
+    r"\n1\. ", r"dnsaddr=/ip4/127\.0\.0\.1/", r"peer list(?=.* quic-v1\+)(?=.* tcp\+)",
+    r"\n2\. ", r"\nunconfigured", "signature is invalid", r"\nPublished", r"\nhealthy",
+    r"\n3\. ", r'\n\{"jsonrpc":"2.0","id":1,"result":\{"state":"healthy"',
+    r"\n4\. ", r"\napp +running", r"\nKilling (web\d), the holder",
+    r"\n(?!\1)web\d took over. The service was down for \d+\.\d\d s",
+    r"\n5\. ", r"\ndegraded *: 1 of 3", r"\nhealthy *: 2 of 3", "the service never ran on two nodes at once"))
 
 
 class Demo(unittest.TestCase):
@@ -38,14 +46,60 @@ class Demo(unittest.TestCase):
         self.assertEqual(list(self.tmp.iterdir()), [])
 
     @timed
-    def test_the_recording_shows_a_failover(self) -> None:
+    def test_the_recording_shows_the_five_steps(self) -> None:
         run([ROOT / "packaging/record-demo.py", BUILD, self.dir / "demo.svg"], env=self.env, patience=PATIENCE * 4)
         self.assert_nothing_is_left()
         for path in (self.dir / "demo.svg", ROOT / "docs/start/demo.svg"):
             lines = ET.parse(path).iter("{http://www.w3.org/2000/svg}text")
-            text = "\n".join(" ".join(line.itertext()) for line in lines)
-            self.assertRegex(text, r"(?s)\nKilling (web\d), the holder.*\n(?!\1)web\d took over. The service was down for \d+\.\d\d s"
-                             r".*\n\1 OFFLINE .*the service never ran on two nodes at once")
+            self.assertRegex("\n".join(" ".join(line.itertext()) for line in lines), STEPS)
+
+    @timed
+    def test_the_kept_cluster_works_as_printed_until_ctrl_c(self) -> None:
+        """In a checkout whose programs are built already, in the directory that the installer uses."""
+        checkout = self.dir / "it's a checkout"
+        for folder in ("build/quick", "bin"):
+            (checkout / folder).mkdir(parents=True)
+        for name in ("daemon", "packaging", "web", "VERSION"):
+            (checkout / name).symlink_to(ROOT / name)
+        (checkout / "bin/make").symlink_to("/bin/true")
+        shutil.copy(ROOT / "install.sh", checkout)
+        for program in PROGRAMS:
+            shutil.copy(program, checkout / "build/quick")
+        env = os.environ | self.env | {"PATH": f"{checkout}/bin:{os.environ['PATH']}", "SUDO_USER": ""}
+        with subprocess.Popen([checkout / "install.sh", "--demo", "--keep"], env=env, stdout=subprocess.PIPE, text=True,
+                              start_new_session=True) as demo:
+            try:
+                output = "".join(itertools.takewhile(lambda line: "Press Ctrl-C" not in line, demo.stdout))
+                self.assertRegex(output, STEPS)
+                self.use_kept_cluster(*output.splitlines()[-4:])
+            finally:
+                os.killpg(demo.pid, signal.SIGINT)
+            self.assertIn("The nodes have been removed", demo.stdout.read())
+            self.assertEqual(demo.wait(PATIENCE), 0)
+        self.assert_nothing_is_left()
+
+    def use_kept_cluster(self, function: str, status: str, move: str, web: str) -> None:
+        self.assertIn("3 of 3", run(["sh", "-c", f"{function}\n{status}"]).out)
+        self.assertRegex(run(["sh", "-c", f"{function}\n{move} && p2posctl service list"]).out, r"\napp +running +web3")
+        with subprocess.Popen(["sh", "-c", f"{function}\n{web}"], stdout=subprocess.PIPE, text=True,
+                              start_new_session=True) as server:
+            try:
+                opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+                with opener.open(server.stdout.readline().strip(), timeout=PATIENCE) as page:
+                    self.assertEqual(page.read(), (ROOT / "web/built/index.html").read_bytes())
+            finally:
+                os.killpg(server.pid, signal.SIGTERM)
+
+    def test_it_fails_if_the_nodes_do_not_behave_as_it_says(self) -> None:
+        """This p2posctl signs with the real admin key when it is given the other one."""
+        for program in PROGRAMS:
+            (self.dir / program.name).symlink_to(program)
+        (self.dir / "p2posctl").unlink()
+        (self.dir / "p2posctl").write_text(f'#!/bin/bash\nexec {BUILD}/p2posctl "${{@/@other\\//@keys/}}"\n')
+        (self.dir / "p2posctl").chmod(0o755)
+        answer = run([DEMO, self.dir], env=self.env, check=False, patience=PATIENCE * 2)
+        self.assertEqual((answer.code, "demo: the command exited with 0 instead of 65" in answer.err), (1, True))
+        self.assert_nothing_is_left()
 
     def test_ctrl_c_cleans_up_and_no_root_is_needed(self) -> None:
         self.env["P2POS_DEMO_TERM"] = "20s"  # the signal must arrive before the failover ends
@@ -70,3 +124,5 @@ class Demo(unittest.TestCase):
         self.assertRegex(planned, r"\n  make -s -C .* all\n  packaging/demo.sh \S+\n\Z")
         refused = run([ROOT / "install.sh", "--demo", "--init", "prod"], env=self.env, check=False)
         self.assertEqual((refused.code, "--demo cannot be used with --init" in refused.err), (64, True))
+        refused = run([ROOT / "install.sh", "--keep", "--dry-run"], env=self.env, check=False)
+        self.assertEqual((refused.code, "--keep requires --demo" in refused.err), (64, True))
