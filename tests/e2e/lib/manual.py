@@ -14,6 +14,7 @@ from lib.servers import ManualSite as Site
 from p2pos import ROOT, Net
 
 TUTORIAL = "first-failover.md"  # needs a real systemd: test_tutorial.py
+FIRST_CLUSTER = "first-cluster.md"  # needs a name server: test_first_cluster.py
 QUICK_START = ("Form a cluster", "Fail over", "Without a shared subnet")  # sections of the README; likewise
 SYSTEM_KEY = "system-key.md"  # with a virtual IP: test_system_key.py
 # Commands that other tests cover, and the file that runs each.

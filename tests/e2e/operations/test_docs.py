@@ -19,8 +19,8 @@ import unittest
 from collections.abc import Callable, Iterator
 
 from lib import go_node_files
-from lib.manual import (ADMIN, AS_USER, QUICK_START, SYSTEM_KEY, TUTORIAL, ManualCase, Section, convert_to_go_node,
-                        form_members, is_run_here, keys_are_on_a_laptop, one_go_node, read_sections)
+from lib.manual import (ADMIN, AS_USER, FIRST_CLUSTER, QUICK_START, SYSTEM_KEY, TUTORIAL, ManualCase, Section,
+                        convert_to_go_node, form_members, is_run_here, keys_are_on_a_laptop, one_go_node, read_sections)
 from lib.servers import ManualSite as Site
 from p2pos import ROOT, ctl, strangers
 
@@ -296,7 +296,7 @@ class InlineCommands(PageCase):
 
 def define_page_classes() -> None:
     """Defines a class for each page, so that pages run in parallel, and a test for each section."""
-    elsewhere = (TUTORIAL, *POSTGRES, NO_QUORUM, PROVISIONING, SYSTEM_KEY)
+    elsewhere = (TUTORIAL, FIRST_CLUSTER, *POSTGRES, NO_QUORUM, PROVISIONING, SYSTEM_KEY)
     for section in (s for path in pages() if path.name not in elsewhere for s in read_sections(path)):
         is_quick_start = section.page == "README.md" and section.title in QUICK_START
         if any(map(is_run_here, section.commands)) and not is_quick_start:
