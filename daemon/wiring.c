@@ -563,7 +563,7 @@ static void on_looked_up(void *arg, const struct resolved *r)
 	struct lookup_call *call = arg;
 	const struct control_lookup out = {.text_count = r->text_count, .texts = r->texts, .addrs = r->text_addrs,
 		.errs = r->text_errs, .found_count = r->addr_count, .found = r->addrs,
-		.doh_fault = dns_doh_error(call->n->dns)};
+		.doh_fault = dns_doh_error(call->n->dns), .was_host = r->was_host};
 
 	call->on_done(call->arg, r->err, &out);
 	free(call);

@@ -14,9 +14,9 @@
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
 #include "cli/ui/roles.h"
+#include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/multi/dnsaddr.h"
-#include "proto/multi/subnet.h"
 
 #define SKEW_MS_MAX      2000 /* P-138 */
 #define SKEW_MEMBERS_MAX 32   /* clocks asked for; the median of so many is good enough */
@@ -223,30 +223,17 @@ static bool is_seen_privately(const json_t *addresses)
 	return place_find_ipv4_reach(json_object_get(addresses, "observed")) == MADDR_REACH_PRIVATE;
 }
 
-/* Appends how to get a correct record for this node, or nothing if it has no address. */
-static void advise_record(struct buf *fix, const json_t *addresses, const char *name, const char *peer_id)
+/* Appends how to get correct records. */
+static void advise_records(struct buf *fix, const json_t *addresses, const char *name)
 {
-	static const char hint[] = "add this TXT record: ";
-	const json_t *own = json_object_get(addresses, "announce"), *v;
-	enum maddr_reach widest = place_find_ipv4_reach(own);
-	char address[MADDR_TEXT_MAX + 1];
-	struct maddr m;
-	size_t i;
-
-	if (widest == MADDR_REACH_PRIVATE && !is_seen_privately(addresses)) {
+	if (place_find_ipv4_reach(json_object_get(addresses, "announce")) == MADDR_REACH_PRIVATE &&
+		!json_array_size(json_object_get(addresses, "observed")))
 		(void)buf_put_str(fix,
 			"within one network, use the records that init prints; behind NAT, set the public "
 			"address and repeat this check: p2posctl config set announce '[\"ADDRESS\"]'");
-		return;
-	}
-	json_array_foreach (own, i, v) {
-		if (!json_is_string(v) || maddr_parse(bytes_str(json_string_value(v)), &m) || maddr_reach(&m) < widest)
-			continue;
-		(void)snprintf(address, sizeof(address), "%s/p2p/%s", json_string_value(v), peer_id);
-		(void)buf_put_str(fix, hint);
-		dnsaddr_put_record(fix, name, address);
-		return;
-	}
+	else
+		(void)buf_printf(fix, "replace the records with those that a member prints: p2posctl bootstrap records %s",
+			name);
 }
 
 static bool read_maddr_ip(const json_t *text, struct maddr_ip *ret)
@@ -255,23 +242,6 @@ static bool read_maddr_ip(const json_t *text, struct maddr_ip *ret)
 
 	return json_is_string(text) && maddr_parse(bytes_str(json_string_value(text)), &addr) == 0 &&
 	       maddr_to_ip(&addr, ret) == 0;
-}
-
-/* Behind NAT, the port that peers observe says nothing about a forwarded one, so only the IP address is compared. */
-static bool has_address(const json_t *addresses, const struct maddr_ip *ip)
-{
-	static const char *const lists[] = {"announce", "listen", "observed"};
-	struct maddr_ip own;
-	const json_t *v;
-	size_t i;
-
-	for (size_t k = 0; k < sizeof(lists) / sizeof(lists[0]); k++)
-		json_array_foreach (json_object_get(addresses, lists[k]), i, v)
-			if (read_maddr_ip(json_is_object(v) ? json_object_get(v, "address") : v, &own) &&
-				subnet_is_same_ip(&own, ip) &&
-				(own.port == ip->port || json_is_true(json_object_get(v, "translated"))))
-				return true;
-	return false;
 }
 
 /* Behind NAT, a node knows its public IPv4 address only from `announce`, or from a peer in another network. */
@@ -287,40 +257,58 @@ static bool knows_public_ipv4(const json_t *addresses)
 	return place_find_ipv4_reach(json_object_get(addresses, "observed")) == MADDR_REACH_PUBLIC;
 }
 
-/* Returns whether it warned. A record with a host name or a relay cannot be compared. */
-static bool warn_of_stale_records(
-	struct doctor *d, const json_t *n, const json_t *addresses, const char *peer_id, const char *add)
+/* An isolated node cannot see that the public address of its router has changed. */
+static bool may_have_moved(const struct doctor *d, const json_t *record, const json_t *addresses, const char *peer_id)
 {
-	bool is_behind_nat = strcmp(out_text(addresses, "network_mode"), "public") != 0;
-	bool has_warned = false;
 	struct maddr_ip ip;
-	const json_t *r;
-	size_t i;
 
-	json_array_foreach (json_object_get(n, "records"), i, r) {
+	if (!d->is_isolated || !strstr(out_text(record, "text"), peer_id))
+		return false;
+	if (!read_maddr_ip(json_object_get(record, "address"), &ip) || ip.family != 4)
+		return false;
+	return maddr_ip_reach(&ip) == MADDR_REACH_PUBLIC &&
+	       (strcmp(out_text(addresses, "network_mode"), "public") != 0 || !knows_public_ipv4(addresses));
+}
+
+/* Compares the records with the membership, and checks their size. Returns whether it reported anything. */
+static bool check_records(struct doctor *d, const json_t *n, const json_t *addresses, const char *peer_id, const char *add)
+{
+	const char *name = out_text(n, "name");
+	const json_t *records = json_object_get(n, "records"), *r;
+	size_t i, before = json_array_size(d->checks), bytes = dnsaddr_empty_answer_bytes(name);
+	bool has_member = false, is_nested = false;
+
+	json_array_foreach (records, i, r) {
+		has_member |= !json_is_string(json_object_get(r, "error")) &&
+			      strcmp(out_text(r, "mismatch"), "not_member") != 0;
+		is_nested |= strstr(out_text(r, "text"), "/dnsaddr/") != NULL; /* the records are of several answers */
+		bytes += dnsaddr_record_bytes(strlen(out_text(r, "text")));
+	}
+	json_array_foreach (records, i, r) {
 		const char *address = out_text(r, "address"), *end = strstr(address, "/p2p/");
 		int len = (int)(end ? (size_t)(end - address) : strlen(address));
-		bool is_public;
+		const char *who = strstr(address, peer_id) ? "this node" : end ? strrchr(end, '/') + 1 : "";
 
-		if (!addresses || !strstr(out_text(r, "text"), peer_id) ||
-			!read_maddr_ip(json_object_get(r, "address"), &ip))
-			continue;
-		is_public = ip.family == 4 && maddr_ip_reach(&ip) == MADDR_REACH_PUBLIC;
-		if (!has_address(addresses, &ip) && (!is_public || knows_public_ipv4(addresses)))
-			doctor_say(d, DOCTOR_WARN, "dns", *add ? add : NULL,
-				"_dnsaddr.%s lists this node at %.*s, which it neither listens on nor announces; "
-				"delete that record unless the address is forwarded to this node",
-				out_text(n, "name"), len, address);
-		else if (is_public && d->is_isolated && (is_behind_nat || !has_address(addresses, &ip)))
+		if (strcmp(out_text(r, "mismatch"), "not_member") == 0)
+			doctor_say(d, has_member ? DOCTOR_WARN : DOCTOR_FAIL, "dns", add,
+				"_dnsaddr.%s lists %s at %.*s, which is not a member%s", name, who, len, address,
+				has_member ? "" : "; no record leads to the cluster");
+		else if (strcmp(out_text(r, "mismatch"), "stale_address") == 0)
+			doctor_say(d, DOCTOR_WARN, "dns", add,
+				"_dnsaddr.%s lists %s at %.*s, but it has another address; that record works only if "
+				"the address is forwarded",
+				name, who, len, address);
+		else if (may_have_moved(d, r, addresses, peer_id))
 			doctor_say(d, DOCTOR_WARN, "dns", NULL,
 				"_dnsaddr.%s lists this node at %.*s, but no other member is connected; "
 				"its public address may have changed",
-				out_text(n, "name"), len, address);
-		else
-			continue;
-		has_warned = true;
+				name, len, address);
 	}
-	return has_warned;
+	if (bytes > DNSADDR_UDP_BYTES && !is_nested)
+		doctor_say(d, DOCTOR_WARN, "dns", add,
+			"the records of _dnsaddr.%s need %zu bytes, but some routers pass only %d", name, bytes,
+			DNSADDR_UDP_BYTES);
+	return json_array_size(d->checks) > before;
 }
 
 static void judge_name(struct doctor *d, const json_t *n, const json_t *addresses, const char *peer_id, const char *add)
@@ -328,7 +316,7 @@ static void judge_name(struct doctor *d, const json_t *n, const json_t *addresse
 	const char *name = out_text(n, "name");
 	const json_t *records = json_object_get(n, "records"), *r;
 	size_t i, bad = 0;
-	bool names_us = false, is_stale = warn_of_stale_records(d, n, addresses, peer_id, add);
+	bool names_us = false, is_stale = check_records(d, n, addresses, peer_id, add);
 	const char *https = json_string_value(json_object_get(n, "doh_error"));
 	enum maddr_reach listed = place_find_ipv4_reach(records);
 
@@ -336,23 +324,29 @@ static void judge_name(struct doctor *d, const json_t *n, const json_t *addresse
 		names_us = names_us || strstr(out_text(r, "text"), peer_id);
 		bad += json_is_string(json_object_get(r, "error"));
 	}
-	if (json_is_string(json_object_get(n, "error")))
+	if (strcmp(out_text(n, "error"), err_text(P2P_ERR_NOT_FOUND)) == 0 && !https)
+		doctor_say(d, DOCTOR_FAIL, "dns", add, "%s: not found; " DNSADDR_CACHE_NOTE, name);
+	else if (json_is_string(json_object_get(n, "error")))
 		doctor_say(d, DOCTOR_FAIL, "dns", "check dns.servers and /etc/resolv.conf", "%s: %s%s%s", name,
 			out_text(n, "error"), https ? "; over HTTPS: " : "", https ? https : "");
 	else if (https)
 		doctor_say(d, DOCTOR_WARN, "dns", NULL, "%s resolves only through plain DNS; over HTTPS: %s", name,
 			https);
+	else if (json_is_true(json_object_get(n, "host_only")))
+		doctor_say(d, d->is_first ? DOCTOR_FAIL : DOCTOR_WARN, "dns", add,
+			"_dnsaddr.%s has no record, so the name is tried as a host; " DNSADDR_CACHE_NOTE, name);
 	else if (bad)
 		doctor_say(d, DOCTOR_WARN, "dns", "p2posctl bootstrap resolve", "%s: %zu of %zu records are invalid",
 			name,
 			bad, json_array_size(records));
 	else if (!names_us && (d->is_first || !json_array_size(records)))
-		doctor_say(d, DOCTOR_FAIL, "dns", *add ? add : NULL, "_dnsaddr.%s has no record for this node", name);
-	else if (!names_us) /* a few of the members are enough there */
+		doctor_say(d, DOCTOR_FAIL, "dns", add,
+			"_dnsaddr.%s has no record for this node, or a resolver has cached the old records", name);
+	else if (!is_stale && !names_us) /* a few of the members are enough there */
 		doctor_say(d, DOCTOR_OK, "dns", NULL, "_dnsaddr.%s lists other nodes, %zu records", name,
 			json_array_size(records));
 	else if (!is_stale && d->is_first && listed == MADDR_REACH_PRIVATE && !is_seen_privately(addresses))
-		doctor_say(d, DOCTOR_WARN, "dns", *add ? add : NULL,
+		doctor_say(d, DOCTOR_WARN, "dns", add,
 			"_dnsaddr.%s lists a private IPv4 address, which suits only a cluster within one network",
 			name);
 	else if (!is_stale)
@@ -379,7 +373,7 @@ static void ask_dns(struct doctor *d, const json_t *addresses, const char *peer_
 		json_array_foreach (json_object_get(r, "names"), k, n) {
 			struct buf add = BUF_INIT;
 
-			advise_record(&add, addresses, out_text(n, "name"), peer_id);
+			advise_records(&add, addresses, out_text(n, "name"));
 			judge_name(d, n, addresses, peer_id, buf_cstr(&add));
 			buf_deinit(&add);
 		}
@@ -389,6 +383,16 @@ static void ask_dns(struct doctor *d, const json_t *addresses, const char *peer_
 		doctor_say(d, DOCTOR_OK, "bootstrap", NULL,
 			"init_connections is empty: members are dialled at their last known addresses");
 	json_decref(list);
+}
+
+static void check_announce(struct doctor *d, const json_t *addresses)
+{
+	const char *stale = json_string_value(json_array_get(json_object_get(addresses, "stale_announce"), 0));
+
+	if (stale)
+		doctor_say(d, DOCTOR_WARN, "announce",
+			"announce the current address: p2posctl config set announce '[\"ADDRESS\"]'",
+			"this node announces %s, but does not have that address, and the members see it at another", stale);
 }
 
 /* ---- ports ---- */
@@ -558,6 +562,7 @@ void doctor_ask_node(struct doctor *d)
 	ask_descriptors(d);
 	d->is_isolated = view.member_count > 1 && view.online_count <= 1;
 	ask_dns(d, addresses, view.peer_id);
+	check_announce(d, addresses);
 	ask_ports(d, status, addresses);
 	view_status_deinit(&view);
 	json_decref(status);

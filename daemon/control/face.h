@@ -62,6 +62,7 @@ struct control_lookup {
 	size_t found_count;
 	const struct maddr *found; /* all addresses in the end, each once */
 	const char *doh_fault;     /* why the last question over HTTPS failed; "" when it did not */
+	bool was_host;             /* as in struct control_seed */
 };
 
 /* Secure WebSocket. */

@@ -65,4 +65,10 @@ void entry_points_fill_token(const struct entry_points *e, struct join_token *t,
  * record if one fits. The array is empty if no member has a direct address. */
 json_t *entry_points_list_records(const struct entry_points *e, const char *domain);
 
+/* Checks a published address. Returns "not_member", "stale_address", or NULL if nothing shows that it is wrong. */
+const char *entry_points_check_record(const struct entry_points *e, struct maddr addr);
+
+/* Whether members see this node at IP addresses of the same family and reach as `addr`, but none sees it there. */
+bool entry_points_is_seen_elsewhere(const struct entry_list *own, const struct maddr *addr);
+
 #endif

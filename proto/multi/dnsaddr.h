@@ -27,6 +27,9 @@
 #define DNSADDR_RECORDS_MAX 100 /* address records of one resolution; further are dropped */
 #define DNSADDR_NAME_SIZE   254 /* the longest DNS name and its NUL                       */
 
+/* For users, about negative caching (RFC 2308). */
+#define DNSADDR_CACHE_NOTE "a resolver may cache \"no such name\" for an hour or more"
+
 /* Reads one TXT record (its character-strings joined): "dnsaddr=/…" or "/…", with or without
  * double quotes around it. P2P_ERR_NOT_FOUND when it speaks of something else, P2P_ERR_INVALID when
  * the address in it is malformed or of an unknown kind. */

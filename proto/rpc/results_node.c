@@ -239,6 +239,7 @@ RESULT(node.addresses, "")
 	FIELD(listen, [Address], "")
 	FIELD(announce, [Address], "")
 	FIELD(observed, [ObservedAddress], "")
+	ADDED(stale_announce, [Address], "addresses of the `announce` key that evidently no longer lead to this node")
 	FIELD(network_mode, NetworkMode, "")
 
 RESULT(node.join_string,

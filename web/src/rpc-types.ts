@@ -960,10 +960,14 @@ export interface DnsRecord {
 	text: string | null;
 	address: Address | null;
 	error: string | null;
+	/** `not_member`, or `stale_address` if the member has another one; null on a non-member */
+	mismatch?: string | null;
 }
 
 export interface ResolvedName {
 	name: string;
+	/** no TXT record has an address, so the name was looked up as a host */
+	host_only?: boolean;
 	records: DnsRecord[];
 	addresses: Address[];
 	error: string | null;
@@ -1867,6 +1871,8 @@ export interface Results {
 		listen: Address[];
 		announce: Address[];
 		observed: ObservedAddress[];
+		/** addresses of the `announce` key that evidently no longer lead to this node */
+		stale_announce?: Address[];
 		network_mode: NetworkMode;
 	};
 	'node.join_string': {

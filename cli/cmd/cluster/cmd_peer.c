@@ -7,6 +7,8 @@
 #include "cli/cmd.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
+#include "proto/base/err.h"
+#include "proto/multi/dnsaddr.h"
 
 #define DIAL_MS    20000 /* the node itself gives up after 15 s */
 #define PING_MS    15000 /* beside one second a ping */
@@ -320,6 +322,7 @@ int cmd_bootstrap_disable(struct cli *c)
 
 static void print_resolved(struct cli *c, json_t *r)
 {
+	const char *not_found = err_text(P2P_ERR_NOT_FOUND);
 	const json_t *n, *rec;
 	size_t i, k;
 
@@ -334,6 +337,10 @@ static void print_resolved(struct cli *c, json_t *r)
 				json_is_string(json_object_get(rec, "error")) ? "   <- " : "",
 				json_is_string(json_object_get(rec, "error")) ? out_text(rec, "error") : "");
 		print_texts("  addresses", json_object_get(n, "addresses"));
+		if (json_is_true(json_object_get(n, "host_only")))
+			printf("  No TXT record was found. These are only the name's host addresses, with the default port.\n");
+		if (json_is_true(json_object_get(n, "host_only")) || strcmp(out_text(n, "error"), not_found) == 0)
+			printf("  If you have just published the records: " DNSADDR_CACHE_NOTE ".\n");
 	}
 	if (i == 0)
 		printf("init_connections contains no DNS names\n");

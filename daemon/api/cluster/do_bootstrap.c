@@ -120,9 +120,9 @@ struct answer *do_BOOTSTRAP_RECORDS(struct call *c)
 
 	if (name && (!endpoint_is_dns_name(bytes_str(name)) || dnsaddr_add_name(&(struct dnsaddr){0}, bytes_str(name))))
 		return call_refuse_param(c, "name", "must be a DNS name");
-	answer = entry_facts_collect(c, &points);
-	if (answer)
-		return answer;
+	entry_facts_collect(call_client(c)->control, &points);
+	if (points.member_count == 0)
+		return entry_facts_refuse(c);
 	answer = answer_records(c, &points, name ? name : points.names[0]);
 	entry_points_deinit(&points);
 	return answer;
@@ -133,6 +133,7 @@ struct answer *do_BOOTSTRAP_RECORDS(struct call *c)
 /* All names are looked up at once; each puts its line where it belongs. */
 struct resolve {
 	struct ticket *t;
+	const struct control *control; /* valid while the ticket is wanted */
 	json_t *names; /* owned until handed in; null where the answer is still to come */
 	size_t open;
 };
@@ -143,14 +144,19 @@ struct resolve_one {
 	char name[CONFIG_NAME_SIZE];
 };
 
-static json_t *records_of(const struct control_lookup *r)
+static json_t *records_of(const struct resolve *call, const struct control_lookup *r)
 {
+	struct entry_points points = {0};
 	json_t *list = json_array();
 
+	if (ticket_is_wanted(call->t))
+		entry_facts_collect(call->control, &points);
 	for (size_t i = 0; i < r->text_count; i++)
 		json_array_append_new(list,
-			json_pack("{s:o, s:o, s:o}", "text", shape_bytes(r->texts[i]), "address",
-				shape_addr(&r->addrs[i]), "error", shape_err(r->errs[i])));
+			json_pack("{s:o, s:o, s:o, s:s?}", "text", shape_bytes(r->texts[i]), "address",
+				shape_addr(&r->addrs[i]), "error", shape_err(r->errs[i]), "mismatch",
+				entry_points_check_record(&points, r->addrs[i])));
+	entry_points_deinit(&points);
 	return list;
 }
 
@@ -168,8 +174,8 @@ static void on_lookup(void *arg, int err, const struct control_lookup *found)
 	struct resolve *r = one->of;
 
 	json_array_set_new(r->names, one->index,
-		json_pack("{s:s, s:o, s:o, s:o, s:o}", "name", one->name, "records",
-			found ? records_of(found) : json_array(), "addresses",
+		json_pack("{s:s, s:b, s:o, s:o, s:o, s:o}", "name", one->name, "host_only", found && found->was_host,
+			"records", found ? records_of(r, found) : json_array(), "addresses",
 			found ? shape_addrs(found->found, found->found_count) : json_array(),
 			"error", shape_err(err), "doh_error",
 			shape_text(found && found->doh_fault && *found->doh_fault ? found->doh_fault : NULL)));
@@ -239,6 +245,7 @@ struct answer *do_BOOTSTRAP_RESOLVE(struct call *c)
 	if (wanted && (wanted[0] == '\0' || strlen(wanted) >= CONFIG_NAME_SIZE))
 		return call_refuse_param(c, "name", "must be a DNS name");
 	r = xcalloc(1, sizeof(*r));
+	r->control = call_client(c)->control;
 	r->names = json_array();
 	r->open = 1; /* until all are asked: answers may come at once */
 	answer = call_later(c, &r->t);

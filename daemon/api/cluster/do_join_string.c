@@ -14,7 +14,7 @@ static bool pick_direct_address(struct call *c, struct maddr *ret)
 	struct entry_list own = {0}, ranked = {0};
 	bool has_one = false;
 
-	entry_facts_collect_own(c, &own);
+	entry_facts_collect_own(call_client(c)->control, &own);
 	entry_points_rank_own(&own, &ranked);
 	for (size_t i = 0; i < ranked.count && ranked.at[i].source != ENTRY_LAN; i++) {
 		if (!has_one || (maddr_kind(ret) != MADDR_TCP && maddr_kind(&ranked.at[i].addr) == MADDR_TCP))
@@ -93,10 +93,10 @@ struct answer *join_string_fill(struct call *c, struct join_token *ret, json_t *
 {
 	const struct control_node *n = call_node(c);
 	struct entry_points points;
-	struct answer *refused = entry_facts_collect(c, &points);
 
-	if (refused)
-		return refused;
+	entry_facts_collect(call_client(c)->control, &points);
+	if (points.member_count == 0)
+		return entry_facts_refuse(c);
 	*ret = (struct join_token){.system = *core_system_key(n->core)};
 	(void)snprintf(ret->cluster_id, sizeof(ret->cluster_id), "%s", n->config->cluster_id);
 	*ret_left_out = json_array();

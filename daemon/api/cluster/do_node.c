@@ -4,6 +4,7 @@
 
 #include "daemon/api/cluster/autotls_status.h"
 #include "daemon/api/cluster/drain_run.h"
+#include "daemon/api/cluster/entry_facts.h"
 #include "daemon/api/cluster/join_string.h"
 #include "daemon/api/cluster/network_status.h"
 #include "daemon/api/cluster/node_status.h"
@@ -268,9 +269,10 @@ struct answer *do_NODE_ADDRESSES(struct call *c)
 		json_array_append_new(observed, json_pack("{s:o, s:i, s:b}", "address", shape_addr(&addr), "peers",
 							(int)peers, "translated", is_translated(&addr)));
 	return call_ok(c,
-		json_pack("{s:o, s:o, s:o, s:s}", "listen", bound(call_node(c)), "announce",
+		json_pack("{s:o, s:o, s:o, s:s, s:o}", "listen", bound(call_node(c)), "announce",
 			announced(call_node(c)), "observed", observed, "network_mode",
-			network_mode_name(call_node(c)->network_mode)));
+			network_mode_name(call_node(c)->network_mode), "stale_announce",
+			entry_facts_list_stale_announce(call_client(c)->control)));
 }
 
 struct answer *do_NODE_STOP(struct call *c)

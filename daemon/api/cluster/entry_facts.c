@@ -4,8 +4,8 @@
 #include <stdlib.h>
 
 #include "config/lan_address.h"
-#include "daemon/control/client.h"
 #include "daemon/control/server.h"
+#include "daemon/control/shape.h"
 #include "daemon/io/interfaces.h"
 #include "daemon/net/self.h"
 #include "proto/base/mem.h"
@@ -22,10 +22,10 @@ static enum reach_state get_tested_state(const struct control_node *n, const str
 	return REACH_UNKNOWN;
 }
 
-void entry_facts_collect_own(struct call *c, struct entry_list *to)
+void entry_facts_collect_own(const struct control *c, struct entry_list *to)
 {
-	const struct control_node *n = call_node(c);
-	const struct observed *seen = &call_client(c)->control->observed;
+	const struct control_node *n = c->node;
+	const struct observed *seen = &c->observed;
 	const struct portmap *map = n->router ? port_mapper_view(n->router) : NULL;
 	struct maddr_ip ips[INTERFACE_IPS_MAX];
 	struct endpoint_addrs lan = config_find_lan_address(n->config, ips, interface_ips(ips, INTERFACE_IPS_MAX));
@@ -45,7 +45,7 @@ void entry_facts_collect_own(struct call *c, struct entry_list *to)
 	for (size_t i = 0; i < lan.count; i++)
 		entry_list_add(to, &lan.at[i], ENTRY_LAN);
 	for (size_t i = 0; i < seen->count; i++)
-		if (core_is_member(n->core, &seen->lines[i].by))
+		if (core_is_member(n->core, &seen->lines[i].by) && swarm_find(n->swarm, &seen->lines[i].by))
 			entry_list_add(to, &seen->lines[i].addr, ENTRY_SEEN);
 }
 
@@ -80,16 +80,16 @@ static void collect_names(const struct control_node *n, struct entry_points *e)
 	free(seed);
 }
 
-struct answer *entry_facts_collect(struct call *c, struct entry_points *ret)
+void entry_facts_collect(const struct control *c, struct entry_points *ret)
 {
-	const struct control_node *n = call_node(c);
+	const struct control_node *n = c->node;
 	struct core_member m;
 	struct peer_id self;
 
+	*ret = (struct entry_points){0};
 	key_pair_peer_id(n->identity, &self);
 	if (!n->config->system_keys.count || !core_is_member(n->core, &self))
-		return call_fail(c, RPC_ERR_UNCONFIGURED, "this node is not a member; run the command on a member");
-	*ret = (struct entry_points){0};
+		return;
 	collect_names(n, ret);
 	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++) {
 		struct entry_member member = {.peer = m.peer,
@@ -107,5 +107,30 @@ struct answer *entry_facts_collect(struct call *c, struct entry_points *ret)
 		else
 			collect_other(n, &m, entry_points_add_member(ret, &member));
 	}
-	return NULL;
+}
+
+struct answer *entry_facts_refuse(struct call *c)
+{
+	return call_fail(c, RPC_ERR_UNCONFIGURED, "this node is not a member; run the command on a member");
+}
+
+/* Outgoing connections may use another address, so one that the host has or that AutoNAT has reached is not stale. */
+json_t *entry_facts_list_stale_announce(const struct control *c)
+{
+	const struct control_node *n = c->node;
+	struct entry_list own = {0};
+	json_t *stale = json_array();
+	struct maddr_ip ip;
+
+	if (c->is_ready)
+		entry_facts_collect_own(c, &own);
+	for (size_t i = 0; i < n->config->announce_count; i++) {
+		const struct maddr *addr = &n->config->announce[i];
+
+		if (entry_points_is_seen_elsewhere(&own, addr) && maddr_to_ip(addr, &ip) == 0 && !interface_has(&ip) &&
+			get_tested_state(n, addr) != REACH_PUBLIC)
+			json_array_append_new(stale, shape_addr(addr));
+	}
+	entry_list_deinit(&own);
+	return stale;
 }

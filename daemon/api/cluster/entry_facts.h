@@ -3,13 +3,18 @@
 #ifndef P2POS_API_ENTRY_FACTS_H
 #define P2POS_API_ENTRY_FACTS_H
 
-#include "daemon/control/call.h"
+#include "daemon/control/client.h"
 #include "proto/mesh/entry_points.h"
 
 /* Appends this node's addresses. It need not be a member. */
-void entry_facts_collect_own(struct call *c, struct entry_list *to);
+void entry_facts_collect_own(const struct control *c, struct entry_list *to);
 
-/* Fills `ret`, which needs entry_points_deinit(). Returns NULL, or the error response if this node is not a member. */
-struct answer *entry_facts_collect(struct call *c, struct entry_points *ret);
+/* Fills `ret`, which needs entry_points_deinit(). It has no members if this node is not a member. */
+void entry_facts_collect(const struct control *c, struct entry_points *ret);
+/* The response to a call that needs a member. */
+struct answer *entry_facts_refuse(struct call *c);
+
+/* Returns a new array with the addresses of `announce` that evidently no longer lead to this node. */
+json_t *entry_facts_list_stale_announce(const struct control *c);
 
 #endif

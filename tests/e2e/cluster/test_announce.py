@@ -16,6 +16,7 @@ RECORDS = ("_dnsaddr.demo.test", TXT)
 ANNOUNCE = ("within one network, use the records that init prints; behind NAT, set the public address and repeat this "
             "check: p2posctl config set announce '[\"ADDRESS\"]'")
 LAN = "add that node's LAN address if it is behind the same router: p2posctl bootstrap add ADDRESS"
+STALE = "announce the current address: p2posctl config set announce '[\"ADDRESS\"]'"
 RELOAD = "The announced address has changed. If the node is running: p2posctl node reload"
 
 
@@ -91,7 +92,8 @@ class Forwarded(unittest.TestCase):
         self.assertRegex(warning, "^dns warn .* private")
         self.assertNotIn(PRIVATE, warning)
         console.follow(warning)
-        self.assertRegex(self.check_dns(), f'^dns warn .* IN TXT "dnsaddr=/ip4/{PUBLIC}/')
+        self.assertRegex(self.check_dns(), "^dns warn .* bootstrap records demo.test")
+        self.assertEqual(find_records(self.first.ctl("bootstrap", "records").out), private.replace(PRIVATE, PUBLIC))
         self.records[RECORDS] = private.replace(PRIVATE, "45.9.1.2")
         self.assertRegex(self.check_dns(), "^dns warn .* at /ip4/45.9.1.2/")
 
@@ -107,6 +109,20 @@ class Forwarded(unittest.TestCase):
         second = self.add_neighbour()
         self.admit(self.create_cluster(), second)
         wait_until("doctor accepts the records", lambda: self.check_dns().startswith("dns ok"))
+
+    @runs(STALE)
+    def test_doctor_reports_an_announced_address_at_which_no_member_sees_the_node(self):
+        self.build()
+        self.admit(self.create_cluster(), self.add_neighbour())
+        self.first.ctl("config", "set", "announce", f'["{PUBLIC}"]')  # a member in the LAN cannot tell
+        self.assertNotIn("WARN  announce", self.first.ctl("doctor", check=False).out)
+        self.first.ctl("config", "set", "announce", f'["{INSIDE}.77"]')
+        wait_until("the member has reported what it sees", lambda: self.first.json("node", "addresses")["stale_announce"])
+        report = self.first.ctl("doctor", check=False)
+        self.assertIn("WARN  announce", report.out)
+        self.assertIn(f"announces /ip4/{INSIDE}.77/", report.out)
+        Console(self.first, ADDRESS=PRIVATE).follow(find_hint(STALE, report))
+        self.assertNotIn("WARN  announce", self.first.ctl("doctor", check=False).out)
 
     def test_a_second_server_in_the_same_home_joins_and_reconnects(self):
         self.build()
@@ -158,6 +174,9 @@ class Forwarded(unittest.TestCase):
         self.admit(self.create_cluster("--announce", address), one, two)
         wait_until("the homes are connected directly", lambda: connections(one).get(two.peer_id, "relay") != "relay")
         self.assertRegex(self.check_dns(), "^dns ok ")
+        self.assertEqual(self.first.json("node", "addresses")["stale_announce"], [])
+        self.assertEqual(find_records(one.ctl("bootstrap", "records").out), self.records[RECORDS])
+        self.assertRegex(one.ctl("doctor", check=False).out, "ok +dns")
 
         for node in self.cluster:
             node.stop()

@@ -9,6 +9,7 @@ from lib.advice import Console, find_hint, runs
 from p2pos import Cluster, Node, free_port, wait_until
 from test_dns import Server
 
+CACHE = 'a resolver may cache "no such name"'
 NAME = "name the domain: p2posctl bootstrap records NAME"
 ANNOUNCE = "set an address at which new servers reach this node: p2posctl config set announce '[\"ADDRESS\"]'"
 
@@ -73,3 +74,57 @@ class Printing(unittest.TestCase):
             n.ctl("config", "set", "announce", '["/dnsaddr/added.test"]')
             Console(n, ADDRESS="127.0.0.9").follow(find_hint(ANNOUNCE, n.ctl("bootstrap", "records", check=False)))
             self.assertIn("/127.0.0.9/", print_records(n)[0][1])
+
+
+class Doctor(unittest.TestCase):
+    def setUp(self):
+        self.port = free_port()
+
+    def use_name(self, node: Node) -> None:
+        node.configure(dns={"servers": [f"127.0.0.1:{self.port}"]},
+                       init_connections=[*node.config["init_connections"], {"type": "dns", "address": "c.test"}])
+
+    def check(self, node: Node, records: list[tuple[str, str]]) -> str:
+        with Server(records, port=self.port):
+            checks = node.json("doctor", check=False)["checks"]
+        return "\n".join(f"{c['result']} {c['text']}: {c.get('fix')}" for c in checks if c["name"] == "dns")
+
+    def test_the_records_are_compared_with_the_membership(self):
+        with Cluster(3) as c:
+            c.form(dns={"servers": [f"127.0.0.1:{self.port}"]})
+            n, other, retired = c
+            self.use_name(n)
+            n.ctl("node", "reload")
+            printed = print_records(n)
+            self.assertRegex(self.check(n, printed), "^ok [^\n]*$")
+            fifth = ("_dnsaddr.c.test", f"dnsaddr={other.addr.replace('/ip4/127.0.0.1', '/dns4/localhost')}")
+            self.assertRegex(self.check(n, [*printed, fifth]), r"^warn .* need 5\d\d bytes.* bootstrap records c.test$")
+            moved = ("_dnsaddr.c.test", f"dnsaddr={other.addr.replace('127.0.0.1', '127.0.0.77')}")
+            self.assertRegex(self.check(n, [moved]), f"^warn .* {other.peer_id} at /ip4/127.0.0.77/.* another address.*$")
+
+            n.ctl("member", "remove", retired.peer_id, "--admin-key", c.admin_key, "--yes")
+            self.assertRegex(self.check(n, printed), f"^warn .* {retired.peer_id} .* not a member: .* bootstrap records c.test$")
+            only = [record for record in printed if retired.peer_id in record[1]]
+            self.assertRegex(self.check(n, only), "^fail .* no record leads to the cluster.*$")
+            self.assertRegex(self.check(n, print_records(n)), "^ok [^\n]*$")
+
+            joining = c.add()
+            joining.join(c.join_string)
+            self.use_name(joining)
+            self.assertRegex(self.check(joining.start(), printed), "^ok [^\n]*$")
+
+    def test_missing_records_may_be_in_the_negative_cache(self):
+        with Cluster(1) as c:
+            n = c[0]
+            n.init()
+            self.use_name(n)
+            n.start()
+            for hosts, code in (([], 1), ([("c.test", "127.0.0.77")], 0)):
+                with Server([("c.test", "v=spf1 -all")], hosts=hosts, port=self.port):
+                    self.assertRegex(n.ctl("doctor", "--first-node", check=False).out, f"FAIL +dns .*{CACHE}")
+                    answer = n.ctl("bootstrap", "resolve", check=False)
+                    self.assertEqual((answer.code, CACHE in answer.out), (code, True))
+                    self.assertEqual("only the name's host addresses" in answer.out, bool(hosts))
+            with Server(print_records(n), hosts=hosts, port=self.port):
+                self.assertNotIn(CACHE, n.ctl("bootstrap", "resolve").out)
+                self.assertFalse(n.json("bootstrap", "resolve")["names"][0]["host_only"])

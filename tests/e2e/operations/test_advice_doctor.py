@@ -15,7 +15,8 @@ from signing import Admin
 from test_dns import Server
 
 MAKE = "create a cluster: p2posctl init --cluster ID; or join one: p2posctl join STRING"
-RECORD, NAMES, RESOLVER = "add this TXT record: ", "p2posctl bootstrap resolve", "check dns.servers and /etc/resolv.conf"
+RECORD = "replace the records with those that a member prints: p2posctl bootstrap records %s"
+NAMES, RESOLVER = "p2posctl bootstrap resolve", "check dns.servers and /etc/resolv.conf"
 OWNER, FIREWALL, OFF = "chown %s %s", "open %s port %d in every firewall in front of this machine", "timedatectl set-ntp true; to correct the clock immediately: chronyc makestep"
 BUFFERS, INSTALLED = "sysctl -w net.core.rmem_max=7340032", "sysctl --system  (file /usr/lib/sysctl.d/00-p2pos.conf is installed)"
 SMALL = "unshare --mount sh -c 'echo 212992 > small; mount --bind small /proc/sys/net/core/rmem_max; mount -t tmpfs t /usr/lib/sysctl.d; %sp2posctl doctor'"
@@ -129,7 +130,7 @@ class Dns(unittest.TestCase):
                 self.assertIn("nonsense", Console(n).follow(checks(n, NAMES))[0].out)
             with Server([("_dnsaddr.init.test", f"dnsaddr={n.addr.replace(n.peer_id, strangers(1)[0])}")], port=port):
                 printed = checks(n, RECORD, "--first-node")
-                record = n.ctl("doctor", "--first-node", check=False).out.split('_dnsaddr.init.test. IN TXT "')[1]
+                record = Console(n).follow(printed)[0].out.split('_dnsaddr.init.test. IN TXT "')[1]
             for stale in (n.addr.replace("127.0.0.1", "127.0.0.77"), n.addr.replace(f"/{n.port}/", "/1/")):
                 with Server([("_dnsaddr.init.test", f"dnsaddr={stale}")], port=port):
                     report = n.ctl("doctor", "--first-node", check=False).out
@@ -137,7 +138,6 @@ class Dns(unittest.TestCase):
                 self.assertNotRegex(report, "ok +dns")
             with Server([("_dnsaddr.init.test", record.partition('"')[0])], port=port):
                 self.assertIn("lists this node, 1 records", n.ctl("doctor", "--first-node", check=False).out)
-            mark_followed(printed)
 
 
 class Disk(unittest.TestCase):

@@ -277,6 +277,56 @@ static void a_join_string_has_each_name_once_and_keeps_room_for_other_members(vo
 	entry_points_deinit(&e);
 }
 
+static const char *check(const struct entry_points *e, const char *text, size_t peer)
+{
+	struct maddr addr = parse(text);
+	const char *mismatch;
+
+	assert_int_equal(maddr_append_peer(&addr, &peers[peer]), 0);
+	mismatch = entry_points_check_record(e, addr);
+	return mismatch ? mismatch : "ok";
+}
+
+static void a_record_is_wrong_only_if_there_is_evidence(void **state)
+{
+	struct entry_points e = {0};
+
+	(void)state;
+	assert_string_equal(check(&e, T("10.0.0.1"), 0), "ok"); /* this node has no membership yet */
+	add_host(add_server(&e, "/ip4/10.0.0.1"), "/ip4/10.0.0.9", ENTRY_KNOWN);
+	add_addr(add_host(add_voter(&e), "/ip4/192.168.1.2", ENTRY_ADVERTISED), "/ip4/45.9.1.1/tcp/53211", ENTRY_SEEN);
+	add_voter(&e);
+	assert_string_equal(check(&e, T("10.0.0.1"), 0), "ok");
+	assert_string_equal(check(&e, T("10.0.0.1"), 3), "not_member");
+	assert_string_equal(check(&e, T("10.0.0.9"), 0), "stale_address");
+	assert_string_equal(check(&e, "/ip4/10.0.0.1/tcp/4200", 0), "stale_address");
+	assert_string_equal(check(&e, "/ip4/10.0.0.1/tcp/443/tls/ws", 0), "ok");
+	assert_string_equal(check(&e, "/dns/a.example.org/tcp/4100", 0), "ok");
+	assert_string_equal(check(&e, T("45.9.1.7"), 0), "ok"); /* it may be forwarded */
+	assert_string_equal(check(&e, T("45.9.1.1"), 1), "ok"); /* NAT has changed the port */
+	assert_string_equal(check(&e, T("45.9.1.7"), 1), "stale_address");
+	assert_string_equal(check(&e, T("10.0.0.3"), 2), "ok"); /* nothing is known of this member */
+	assert_null(entry_points_check_record(&e, parse(T("10.0.0.7"))));
+	entry_points_deinit(&e);
+}
+
+static void an_announced_address_is_compared_only_with_addresses_of_its_reach(void **state)
+{
+	const struct maddr announced = parse(T("45.9.1.1"));
+	struct entry_points e = {0};
+	struct entry_member *self = add_host(add_voter(&e), "/ip4/45.9.1.1", ENTRY_ADVERTISED);
+
+	(void)state;
+	add_addr(self, T("192.168.1.2"), ENTRY_SEEN);
+	add_addr(self, "/ip6/2a01::1/tcp/4100", ENTRY_SEEN);
+	assert_false(entry_points_is_seen_elsewhere(&self->addrs, &announced));
+	add_addr(self, T("45.9.1.2"), ENTRY_SEEN);
+	assert_true(entry_points_is_seen_elsewhere(&self->addrs, &announced));
+	add_addr(self, "/ip4/45.9.1.1/tcp/53211", ENTRY_SEEN);
+	assert_false(entry_points_is_seen_elsewhere(&self->addrs, &announced));
+	entry_points_deinit(&e);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -288,6 +338,8 @@ int main(void)
 		cmocka_unit_test(browsers_get_a_record_before_further_addresses),
 		cmocka_unit_test(the_records_of_any_membership_fit_into_one_udp_answer),
 		cmocka_unit_test(a_join_string_has_each_name_once_and_keeps_room_for_other_members),
+		cmocka_unit_test(a_record_is_wrong_only_if_there_is_evidence),
+		cmocka_unit_test(an_announced_address_is_compared_only_with_addresses_of_its_reach),
 	};
 
 	return cmocka_run_group_tests(tests, make_peers, NULL);
