@@ -29,10 +29,16 @@ static void close_api(struct control *c)
 	stall_status_close(c);
 }
 
-static void on_disconnect(struct client *client)
+/* A client that can send nothing can neither show progress nor release a lease. */
+static void on_input_end(struct client *client)
 {
 	lease_clients_disconnect(client);
 	service_clients_disconnect(client);
+}
+
+static void on_disconnect(struct client *client)
+{
+	on_input_end(client);
 	message_clients_disconnect(client->control, client);
 }
 
@@ -41,6 +47,7 @@ const struct control_api api_methods = {
 	.is_early = dispatch_is_early,
 	.open = open_api,
 	.close = close_api,
+	.on_input_end = on_input_end,
 	.on_disconnect = on_disconnect,
 	.count_exempt_clients = lease_clients_connections,
 };

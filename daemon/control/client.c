@@ -31,6 +31,12 @@ static bool has_business(const struct client *c)
 	return c->calls > 0 || (events_is_subscribed(c) && client_backlog(c) == 0);
 }
 
+/* It can send no further request, and has all its responses. */
+static bool is_finished(const struct client *c)
+{
+	return c->has_input_ended && c->calls == 0 && client_backlog(c) == 0;
+}
+
 void client_touch(struct client *c)
 {
 	mono_t when = mono_add_ms(c->line_since, CLIENT_LINE_MS);
@@ -39,6 +45,8 @@ void client_touch(struct client *c)
 		return;
 	if (!has_business(c))
 		when = mono_min(when, mono_add_ms(c->idle_since, CLIENT_IDLE_MS));
+	if (is_finished(c))
+		when = loop_now(c->control->loop);
 	loop_timer_set(c->control->loop, &c->timer, when);
 }
 
@@ -46,6 +54,11 @@ static void on_deadline(void *arg, mono_t now)
 {
 	struct client *c = arg;
 
+	(void)flow_write(c->flow, BYTES_LIT("")); /* what was gathered in this turn leaves, or becomes backlog */
+	if (is_finished(c)) {
+		client_doom(c, NULL, 0);
+		return;
+	}
 	if (mono_reached(mono_add_ms(c->line_since, CLIENT_LINE_MS), now)) {
 		client_doom(c, "slow_line", 0);
 		return;
@@ -238,6 +251,24 @@ static void on_room(void *arg)
 	c->idle_since = loop_now(c->control->loop);
 	if (c->is_paused)
 		work(c);
+	else
+		client_touch(c);
+}
+
+/* A paused client is not read, so only an unterminated line can be left here. Subscriptions end, because clients that
+ * close gracefully wait for the end of the stream. */
+static void on_input_end(void *arg)
+{
+	struct client *c = arg;
+
+	if (rpc_lines_is_partial(&c->lines))
+		on_data(c, BYTES_LIT("\n"));
+	if (is_doomed(c))
+		return;
+	c->has_input_ended = true;
+	memset(c->subs, 0, sizeof(c->subs));
+	c->control->api->on_input_end(c);
+	client_touch(c);
 }
 
 static void on_end(void *arg, int err)
@@ -253,6 +284,7 @@ static const struct flow_handler handler = {
 	.on_data = on_data,
 	.on_room = on_room,
 	.on_end = on_end,
+	.on_input_end = on_input_end,
 };
 
 /* ---- life ---- */

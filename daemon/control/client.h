@@ -3,7 +3,9 @@
  * libp2p (web_rpc.h) is a client, too, for as long as it has no answer.
  *
  *   reading ──► doomed          a doomed client takes and sends nothing, and is freed at the end of
- *                               the turn, so that nobody frees his own caller */
+ *      │          ▲             the turn, so that nobody frees his own caller
+ *      └─► input ended          its leases, reports and subscriptions have ended; it is closed after the last
+ *                               response, or when it closes its socket */
 #ifndef P2POS_CONTROL_CLIENT_H
 #define P2POS_CONTROL_CLIENT_H
 
@@ -46,6 +48,7 @@ struct client {
 	mono_t line_since;   /* a line has begun then; MONO_NEVER = none */
 	mono_t idle_since;
 	bool is_paused;      /* its backlog is high: we do not read */
+	bool has_input_ended; /* it has closed its sending side */
 	bool is_working;     /* its lines are being carried out */
 	struct subscription subs[CLIENT_SUBSCRIPTIONS_MAX];
 	unsigned subs_given; /* numbers handed out so far */

@@ -25,6 +25,7 @@ struct control_api {
 	bool (*is_early)(enum rpc_method_id id); /* the method is served before control_set_ready() */
 	void (*open)(struct control *c);
 	void (*close)(struct control *c); /* runs before the clients are disconnected */
+	void (*on_input_end)(struct client *client); /* it sends no more requests, but still gets its responses */
 	void (*on_disconnect)(struct client *client);
 	unsigned (*count_exempt_clients)(const struct control *c); /* exempt from CONTROL_CLIENTS_MAX */
 };

@@ -22,6 +22,14 @@ struct flow_write {
 	struct buf data;
 };
 
+/* After the end of input a socket is always readable, so reading cannot show when the other side closes. This watches
+ * for the hangup alone. It needs a duplicate of the descriptor, because libuv allows one handle for each. */
+struct hangup_watch {
+	uv_poll_t uv;
+	struct flow *flow;
+	int fd;
+};
+
 static void send_gathered(void *arg);
 static void on_tell(void *arg);
 static void on_linger_over(void *arg, mono_t now);
@@ -68,10 +76,25 @@ static void on_closed(uv_handle_t *h)
 	free(f);
 }
 
+static void free_handle(uv_handle_t *h)
+{
+	free(h);
+}
+
+static void unwatch_hangup(struct flow *f)
+{
+	if (!f->hangup)
+		return;
+	uv_close((uv_handle_t *)&f->hangup->uv, free_handle);
+	close(f->hangup->fd);
+	f->hangup = NULL;
+}
+
 void flow_close(struct flow *f)
 {
 	if (!f)
 		return;
+	unwatch_hangup(f);
 	send_gathered(f); /* it would have left before */
 	f->handler = NULL;
 	f->err = P2P_ERR_CLOSED;
@@ -94,6 +117,7 @@ static void end(struct flow *f, int err)
 	}
 	f->handler = NULL;
 	f->is_reading = false;
+	unwatch_hangup(f);
 	(void)uv_read_stop(&f->uv.stream); /* never fails */
 	if (handler)
 		handler->on_end(f->arg, f->err);
@@ -123,11 +147,6 @@ static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *ret)
 		ret->len = f->read_max;
 }
 
-static void free_handle(uv_handle_t *h)
-{
-	free(h);
-}
-
 /* libuv hands out a received descriptor only inside a new handle, so a duplicate is kept and the handle closed. */
 static void collect_files(struct flow *f)
 {
@@ -154,11 +173,53 @@ int flow_take_file(struct flow *f)
 	return fd;
 }
 
+static void on_hangup(uv_poll_t *p, int status, int events)
+{
+	struct flow *f = ((struct hangup_watch *)p)->flow;
+
+	(void)status;
+	(void)events;
+	loop_wake_up(f->loop);
+	end(f, P2P_ERR_CLOSED);
+}
+
+static bool watch_hangup(struct flow *f)
+{
+	struct hangup_watch *w = xcalloc(1, sizeof(*w));
+	uv_os_fd_t fd = -1;
+
+	(void)uv_fileno(&f->uv.handle, &fd);
+	*w = (struct hangup_watch){.flow = f, .fd = fcntl(fd, F_DUPFD_CLOEXEC, 0)};
+	if (w->fd < 0 || uv_poll_init(loop_uv(f->loop), &w->uv, w->fd) != 0) {
+		if (w->fd >= 0)
+			close(w->fd);
+		free(w);
+		return false;
+	}
+	/* epoll reports a hangup whatever is requested, and urgent data cannot arrive any more. */
+	(void)uv_poll_start(&w->uv, UV_PRIORITIZED, on_hangup);
+	f->hangup = w;
+	return true;
+}
+
+static void end_input(struct flow *f)
+{
+	flow_pause(f);
+	f->has_input_ended = true;
+	f->handler->on_input_end(f->arg);
+	if (f->handler && !watch_hangup(f)) /* the owner must never miss the hangup */
+		end(f, P2P_ERR_CLOSED);
+}
+
 static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *in)
 {
 	struct flow *f = s->data;
 
 	loop_wake_up(f->loop);
+	if (n == UV_EOF && f->handler && f->handler->on_input_end) {
+		end_input(f);
+		return;
+	}
 	if (n < 0) {
 		end(f, io_error((int)n));
 		return;
@@ -173,7 +234,7 @@ void flow_resume(struct flow *f)
 {
 	int err;
 
-	if (f->is_reading || !f->handler)
+	if (f->is_reading || f->has_input_ended || !f->handler)
 		return;
 	err = uv_read_start(&f->uv.stream, on_alloc, on_read);
 	if (err)
@@ -377,6 +438,14 @@ uint64_t flow_bytes_out(const struct flow *f)
 	return f->bytes_taken - flow_queued(f);
 }
 
+void flow_end_output(struct flow *f)
+{
+	uv_os_fd_t fd;
+
+	if (uv_fileno(&f->uv.handle, &fd) == 0)
+		(void)shutdown(fd, SHUT_WR);
+}
+
 static void on_linger_over(void *arg, mono_t now)
 {
 	(void)now;
@@ -392,6 +461,7 @@ void flow_close_after_write(struct flow *f, int64_t linger_ms)
 	}
 	f->handler = NULL;
 	f->is_lingering = true;
+	unwatch_hangup(f);
 	flow_pause(f);
 	loop_timer_in_ms(f->loop, &f->linger, linger_ms);
 }

@@ -24,6 +24,9 @@ struct flow_handler {
 	/* It is over: P2P_ERR_CLOSED for the other side's plain end, else what failed. Told once, the
 	 * last callback; the flow still has to be closed. */
 	void (*on_end)(void *arg, int err);
+	/* Unix sockets only; may be NULL. The other side sends nothing more, but may still read. Writes continue to
+	 * work, and on_end follows as soon as it has closed its socket. Without this, the end of input is the end. */
+	void (*on_input_end)(void *arg);
 };
 
 /* Starts reading. `handler` is static; `arg` is handed to each callback. */
@@ -73,6 +76,9 @@ uint64_t flow_bytes_out(const struct flow *f);
 /* Ends it. No callback follows, what the kernel has not taken is dropped, and the pointer is dead
  * when this returns. NULL is fine. */
 void flow_close(struct flow *f);
+
+/* The other side reads the end of the stream, but its writes still succeed. Drops what is kept. */
+void flow_end_output(struct flow *f);
 
 /* Ends it after what is kept has left, or after `linger_ms`. No callback follows either way. */
 void flow_close_after_write(struct flow *f, int64_t linger_ms);

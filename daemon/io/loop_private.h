@@ -40,6 +40,7 @@ struct flow {
 	struct buf queue;         /* accepted from the owner, not yet handed to libuv */
 	struct buf soon;          /* gathered for the end of the turn */
 	struct flow_write *write; /* what libuv holds; NULL when it holds nothing */
+	struct hangup_watch *hangup; /* after the end of input; else NULL */
 	struct timer linger;
 	struct turn_end send;     /* what is gathered leaves */
 	struct turn_end tell;     /* a write error is told at the end of the turn, not from a write */
@@ -47,7 +48,7 @@ struct flow {
 	uint64_t bytes_in;
 	uint64_t bytes_taken;     /* from the owner, whether they have left yet or not */
 	int err;                  /* sticks; told by on_end */
-	bool is_reading, is_lingering;
+	bool is_reading, is_lingering, has_input_ended;
 	uint8_t file_count;
 	int files[FLOW_FILES_MAX]; /* received, oldest first */
 };

@@ -331,7 +331,7 @@ static void on_end(void *arg, int err)
 	swarm_touch(e);
 }
 
-const struct flow_handler swarm_flow_handler = {on_data, on_room, on_end};
+const struct flow_handler swarm_flow_handler = {.on_data = on_data, .on_room = on_room, .on_end = on_end};
 
 void swarm_on_timer(void *arg, mono_t now)
 {

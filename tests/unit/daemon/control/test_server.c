@@ -268,6 +268,76 @@ static void a_call_that_is_never_answered_times_out_and_may_still_be_answered(vo
 	rig_disconnect(&c);
 }
 
+/* ---- the end of input ---- */
+
+static void turn_until_gone(struct rig *r)
+{
+	for (int i = 0; i < RIG_TURNS_MAX && control_clients(r->control) > 0; i++)
+		rig_turn(r);
+	assert_int_equal(control_clients(r->control), 0);
+}
+
+static void a_half_closed_client_gets_its_answer_but_no_more_events(void **state)
+{
+	struct rig *r = *state;
+	struct rig_client c = rig_connect(r);
+
+	rig_assert_result(rig_call(&c, "events.subscribe", NULL), "events.subscribe");
+	assert_true(rig_send(&c, lookup, strlen(lookup)));
+	assert_int_equal(shutdown(c.fd, SHUT_WR), 0);
+	rig_assert_silent(&c);
+	assert_false(events_wanted(r->control, EVENT_STATE));
+	loop_skip_ms(r->loop, CLIENT_LINE_MS + 1);
+	rig_assert_silent(&c);
+	rig_answer_lookup(r, P2P_ERR_NOT_FOUND, NULL);
+	rig_assert_result(rig_hear(&c), "bootstrap.resolve");
+	rig_assert_closed(&c);
+	rig_disconnect(&c);
+}
+
+static void a_half_closed_client_leaves_the_loop_idle_until_it_departs(void **state)
+{
+	struct rig *r = *state;
+	struct rig_client c = rig_connect(r);
+	mono_t began;
+
+	rig_say(&c, lookup);
+	assert_int_equal(shutdown(c.fd, SHUT_WR), 0);
+	rig_assert_silent(&c);
+	/* An idle turn lasts until the rig's next tick, and a busy one a few microseconds. */
+	began = loop_clock(r->loop);
+	for (int i = 0; i < 200; i++)
+		rig_turn(r);
+	assert_true(mono_since_ms(loop_clock(r->loop), began) >= 50);
+	assert_int_equal(control_clients(r->control), 1);
+	rig_disconnect(&c);
+	turn_until_gone(r);
+	rig_answer_lookup(r, P2P_ERR_NOT_FOUND, NULL);
+}
+
+static void a_half_closed_client_may_read_slowly(void **state)
+{
+	static const char list[] = "{\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"rpc.list\"}\n";
+	struct rig *r = *state;
+
+	/* The answers fit into the socket, into the backlog, or into neither. */
+	for (int count = 1; count <= 256; count *= 4) {
+		struct rig_client c = rig_connect(r);
+
+		for (int i = 0; i < count; i++)
+			assert_true(rig_send(&c, list, strlen(list)));
+		assert_int_equal(shutdown(c.fd, SHUT_WR), 0);
+		for (int i = 0; i < 20; i++) {
+			rig_turn(r);
+			loop_skip_ms(r->loop, CLIENT_LINGER_MS / 5);
+		}
+		for (int i = 0; i < count; i++)
+			rig_assert_result(rig_hear(&c), "rpc.list");
+		rig_assert_closed(&c);
+		rig_disconnect(&c);
+	}
+}
+
 /* ---- deadlines ---- */
 
 static void a_line_that_does_not_end_closes_the_client(void **state)
@@ -563,6 +633,11 @@ int main(void)
 			rig_teardown),
 		cmocka_unit_test_setup_teardown(
 			a_call_that_is_never_answered_times_out_and_may_still_be_answered, rig_setup, rig_teardown),
+		cmocka_unit_test_setup_teardown(
+			a_half_closed_client_gets_its_answer_but_no_more_events, rig_setup, rig_teardown),
+		cmocka_unit_test_setup_teardown(
+			a_half_closed_client_leaves_the_loop_idle_until_it_departs, rig_setup, rig_teardown),
+		cmocka_unit_test_setup_teardown(a_half_closed_client_may_read_slowly, rig_setup, rig_teardown),
 		cmocka_unit_test_setup_teardown(a_line_that_does_not_end_closes_the_client, rig_setup, rig_teardown),
 		cmocka_unit_test_setup_teardown(each_line_has_its_own_deadline, rig_setup, rig_teardown),
 		cmocka_unit_test_setup_teardown(an_idle_client_is_closed_unless_it_waits_for_something, rig_setup,

@@ -42,7 +42,7 @@ static void on_end(void *arg, int err)
 	e->err = err;
 }
 
-static const struct flow_handler handler = {on_data, on_room, on_end};
+static const struct flow_handler handler = {.on_data = on_data, .on_room = on_room, .on_end = on_end};
 
 struct door_log {
 	struct end accepted;
