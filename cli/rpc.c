@@ -46,6 +46,21 @@ const char *rpc_socket_path(const struct cli *c)
 	return env && *env ? env : CLI_SOCKET_DEFAULT;
 }
 
+int64_t rpc_get_deadline_ms(const struct cli *c, int64_t default_ms)
+{
+	const int64_t ms = c->has_timeout ? c->timeout_ms : default_ms;
+
+	return ms < 0 ? INT64_MAX : cli_clock_ms() + ms;
+}
+
+int rpc_refuse_zero_timeout(struct cli *c)
+{
+	if (!c->has_timeout || c->timeout_ms > 0)
+		return 0;
+	return out_fail(c, CLI_USAGE, "allow more time: --timeout 1m",
+		"--timeout 0 means not to wait, but %s must wait for its outcome", c->command->words);
+}
+
 void rpc_close(struct cli *c)
 {
 	if (!c->client)
@@ -474,6 +489,13 @@ int rpc_next_event(struct cli *c, int64_t wait_ms, json_t **ret_event)
 	if (err == P2P_ERR_TIMEOUT)
 		return CLI_TEMPFAIL;
 	return err ? fail_exchange(c, err, "events") : 0;
+}
+
+int rpc_next_event_by(struct cli *c, int64_t until_ms, json_t **ret_event)
+{
+	const int64_t left_ms = until_ms - cli_clock_ms();
+
+	return rpc_next_event(c, until_ms == INT64_MAX ? -1 : left_ms > 0 ? left_ms : 0, ret_event);
 }
 
 int rpc_ask(struct cli *c, const char *method, json_t *take_params, long long *ret_id)

@@ -12,6 +12,13 @@
 /* Where the daemon listens: --socket, then P2POS_SOCKET, then the system service's. */
 const char *rpc_socket_path(const struct cli *c);
 
+/* When the wait of a command ends, on cli_clock_ms(): after --timeout, which may be 0, or else after `default_ms`.
+ * Returns INT64_MAX if that is negative. */
+int64_t rpc_get_deadline_ms(const struct cli *c, int64_t default_ms);
+
+/* For a command that cannot succeed without waiting. Returns 0, or CLI_USAGE after refusing --timeout 0. */
+int rpc_refuse_zero_timeout(struct cli *c);
+
 /* Connects now instead of at the first call, waiting as --wait says. With --host, every connection goes through ssh.
  * Returns 0, or the exit code of an error that has been printed. */
 int rpc_connect(struct cli *c);
@@ -35,7 +42,10 @@ int rpc_try(struct cli *c, const char *method, json_t *take_params, int64_t own_
  * the error was printed. */
 int rpc_next_event(struct cli *c, int64_t wait_ms, json_t **ret_event);
 
-/* Likewise, but without a word about errors: CLI_UNAVAILABLE when the daemon is gone. */
+/* Likewise, until cli_clock_ms() reaches `until_ms`. */
+int rpc_next_event_by(struct cli *c, int64_t until_ms, json_t **ret_event);
+
+/* Like rpc_next_event(), but without a word about errors: CLI_UNAVAILABLE when the daemon is gone. */
 int rpc_poll_event(struct cli *c, int64_t wait_ms, json_t **ret_event);
 
 struct rpc_reply;

@@ -379,20 +379,18 @@ static int fetch_health(struct cli *c, json_t **ret, const char **ret_state)
 /* Subscribed before it asks, so that no change falls between question and waiting. */
 static int wait_for_state(struct cli *c, const char *wanted, json_t **ret)
 {
-	int64_t until = cli_clock_ms() + (c->timeout_ms ? c->timeout_ms : 60000);
+	int64_t until = rpc_get_deadline_ms(c, 60000);
 	json_t *sub = NULL, *event;
 	int code = rpc_call(c, "events.subscribe", json_pack("{s:[s]}", "types", "state"), 0, &sub);
 
 	json_decref(sub);
 	while (!code) {
 		const char *state = "";
-		int64_t left;
 
 		code = fetch_health(c, ret, &state);
 		if (code || strcmp(state, wanted) == 0)
 			return code;
-		left = until - cli_clock_ms();
-		code = left > 0 ? rpc_next_event(c, left, &event) : CLI_TEMPFAIL;
+		code = rpc_next_event_by(c, until, &event);
 		if (code == CLI_TEMPFAIL)
 			out_fail_error(c, RPC_ERR_TIMEOUT, "find out why: p2posctl explain", NULL,
 				"timed out: the node is %s, not %s", state, wanted);

@@ -15,11 +15,6 @@
 #define WAIT_MS 15000 /* for a relay or an answer, unless --timeout is given */
 #define POLL_MS 100
 
-static int64_t get_deadline_ms(const struct cli *c)
-{
-	return cli_clock_ms() + (c->timeout_ms ? c->timeout_ms : WAIT_MS);
-}
-
 static int set_relay(struct cli *c, const char *address)
 {
 	json_t *list = json_pack("[s]", address);
@@ -37,7 +32,7 @@ static int set_relay(struct cli *c, const char *address)
 /* Waits until the address leads through the relay. An invitation that is created earlier would lack it. */
 static int wait_for_relay(struct cli *c)
 {
-	const int64_t deadline_ms = get_deadline_ms(c);
+	const int64_t deadline_ms = rpc_get_deadline_ms(c, WAIT_MS);
 	const char *relay = cli_value(c, "relay");
 
 	for (;;) {
@@ -121,7 +116,7 @@ static const char *get_answer(const json_t *r)
 /* Updates the contact in `r` until the inviter has answered or the time is over. */
 static int wait_for_answer(struct cli *c, json_t *r)
 {
-	const int64_t deadline_ms = get_deadline_ms(c);
+	const int64_t deadline_ms = rpc_get_deadline_ms(c, WAIT_MS);
 
 	while (!get_answer(r) && cli_clock_ms() < deadline_ms) {
 		json_t *shown;

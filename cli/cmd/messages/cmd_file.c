@@ -214,7 +214,7 @@ static void note_unstarted_contacts(struct transfer *s)
 
 static int wait_for_recipients(struct transfer *s)
 {
-	int64_t timeout_ms = s->c->timeout_ms ? s->c->timeout_ms : IDLE_TIMEOUT_MS, until = cli_clock_ms() + timeout_ms;
+	int64_t until = rpc_get_deadline_ms(s->c, IDLE_TIMEOUT_MS);
 	int64_t recheck_at = 0, note_at = cli_clock_ms() + UNSTARTED_MS, wake_at;
 	json_t *e, *m;
 	int code = 0;
@@ -238,8 +238,8 @@ static int wait_for_recipients(struct transfer *s)
 			continue;
 		if (code)
 			break;
-		if (!s->c->timeout_ms)
-			until = cli_clock_ms() + timeout_ms;
+		if (!s->c->has_timeout)
+			until = cli_clock_ms() + IDLE_TIMEOUT_MS;
 		handle_event(s, e);
 		json_decref(e);
 		draw_progress(s);

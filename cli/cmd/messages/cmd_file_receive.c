@@ -221,14 +221,14 @@ static int subscribe(struct cli *c)
 /* Sets `ret` to the file.done event, or to NULL after a timeout. Returns 0 or the exit code. */
 static int wait_for_transfer(struct cli *c, const struct view_download *offer, json_t **ret)
 {
-	int64_t timeout_ms = c->timeout_ms ? c->timeout_ms : IDLE_TIMEOUT_MS, until = cli_clock_ms() + timeout_ms;
+	int64_t until = rpc_get_deadline_ms(c, IDLE_TIMEOUT_MS);
 	struct progress progress;
 	json_t *e;
 	int code;
 
 	*ret = NULL;
 	progress_begin(&progress, c);
-	while ((code = rpc_next_event(c, until - cli_clock_ms(), &e)) == 0) {
+	while ((code = rpc_next_event_by(c, until, &e)) == 0) {
 		const struct view_download event = view_read_download(e);
 		const bool is_ours = strcmp(event.id, offer->id) == 0;
 
@@ -236,8 +236,8 @@ static int wait_for_transfer(struct cli *c, const struct view_download *offer, j
 			*ret = e;
 			break;
 		}
-		if (is_ours && !c->timeout_ms)
-			until = cli_clock_ms() + timeout_ms;
+		if (is_ours && !c->has_timeout)
+			until = cli_clock_ms() + IDLE_TIMEOUT_MS;
 		if (is_ours && progress_is_due(&progress)) {
 			progress_add_row(&progress, offer->name, event.bytes, offer->size);
 			progress_draw(&progress);

@@ -517,7 +517,7 @@ static int resume_waiting(struct delivery *s, int64_t until)
 
 static int wait_for_recipients(struct delivery *s)
 {
-	int64_t until = cli_clock_ms() + (s->c->timeout_ms ? s->c->timeout_ms : WAIT_MS_DEFAULT);
+	int64_t until = rpc_get_deadline_ms(s->c, WAIT_MS_DEFAULT);
 	int64_t check_at = s->goal >= GOAL_READ ? cli_clock_ms() + CHECK_MS_FIRST : until;
 	size_t i, succeeded = 0;
 	json_t *e, *m;

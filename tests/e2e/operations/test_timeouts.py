@@ -2,11 +2,12 @@
 """What --wait and --timeout do at their edges: without a daemon, and with no time at all."""
 import shlex
 import subprocess
+import time
 import unittest
 
 from lib.abilities import needs
 from lib.advice import Console, commands, find_hint, mark_followed, runs
-from p2pos import BUILD, P2POSCTL, PATIENCE, Formed, ctl, wait_until
+from p2pos import BUILD, P2POSCTL, PATIENCE, Answer, Formed, ctl, wait_until
 
 START_UNIT = "start it: systemctl enable --now p2posd"
 
@@ -30,8 +31,8 @@ class JoinWithoutDaemon(Formed):
 
     def test_the_error_says_that_only_the_daemon_is_missing(self):
         new = self.cluster.add()
-        for time in "0", "100ms":
-            answer = ctl("join", self.cluster.join_string, "--data-dir", new.dir, "--wait", "--timeout", time, check=False)
+        for limit in "0", "100ms":
+            answer = ctl("join", self.cluster.join_string, "--data-dir", new.dir, "--wait", "--timeout", limit, check=False)
             self.assertEqual(answer.code, 69)
             self.assertIn("this node is set up", answer.err)
             self.assertIn(f"p2posd --data-dir '{new.dir}'", answer.err)
@@ -47,6 +48,36 @@ class JoinWithoutDaemon(Formed):
         self.assertEqual(commands(printed), [example.split("&& ")[1]])
         console.type(example.replace("p2posctl join 'p2pos-join://...'", join))
         mark_followed(printed)
+
+
+class NoTime(Formed):
+    SIZE = 2
+
+    def run_without_time(self, command: str) -> Answer:
+        return self.node.ctl("--timeout", "0", *command.split(), check=False)
+
+    def test_a_wait_checks_once(self):
+        file = self.cluster.dir / "data"
+        file.write_text("data")
+        self.other.ctl("config", "set", "file.accept", "ask")
+        for command, code in (("status", 0), ("health --wait-for healthy", 0), ("health --wait-for degraded", 75),
+                              ("events", 75), ("events --until type=state", 75), ("log tail --follow", 0),
+                              (f"msg send {self.other.peer_id} hello --wait reply", 1),
+                              (f"file send {file} {self.other.peer_id}", 1)):
+            with self.subTest(command):
+                began = time.monotonic()
+                answer = self.run_without_time(command)
+                self.assertEqual(answer.code, code, answer.err)
+                self.assertLess(time.monotonic() - began, 60)  # the shortest default of these commands
+
+    def test_commands_that_must_wait_refuse_it_and_change_nothing(self):
+        for command in ("node drain --wait", "node reboot @all", "service move web", "service start web", "service stop web",
+                        "service restart web", f"service postgres adopt {self.cluster.dir}"):
+            with self.subTest(command):
+                answer = self.run_without_time(command)
+                self.assertEqual(answer.code, 64, answer.err)
+                self.assertIn("--timeout 0 means not to wait", answer.err)
+        self.assertEqual([m["drained_at"] for m in self.node.ask("member.list")["members"]], [None, None])
 
 
 if __name__ == "__main__":
