@@ -26,6 +26,7 @@
 #include "proto/rpc/methods.h"
 
 #define RETRY_MS 50 /* between two tries while --wait waits */
+#define REFUSED_RETRY_MS 500 /* between two tries while the daemon has too many clients */
 #define HELD_EVENTS_MAX 256 /* events that arrive while an answer is waited for; older ones go */
 
 struct rpc_client {
@@ -279,12 +280,24 @@ static int send_request(struct rpc_client *cl, const char *method, json_t *param
 	return err;
 }
 
+/* The daemon has too many clients. It has refused the connection, and has read no request from it. */
+static bool is_refusal(const struct rpc_reply *r)
+{
+	return r->kind == RPC_REPLY_ERROR && r->id < 0 && r->code == RPC_ERR_BUSY;
+}
+
 static int exchange(struct cli *c, const char *method, json_t *params, int64_t until,
 	struct rpc_reply *ret)
 {
 	struct rpc_client *cl = c->client;
 	int err = send_request(cl, method, params);
 
+	/* A daemon that refuses a client may have closed the connection already, after writing the reason. */
+	if (err == P2P_ERR_IO && next_reply(cl, cli_clock_ms() + RETRY_MS, ret) == 0) {
+		if (is_refusal(ret))
+			return 0;
+		rpc_reply_deinit(ret);
+	}
 	while (!err) {
 		err = next_reply(cl, until, ret);
 		if (err)
@@ -360,12 +373,12 @@ static bool may_repeat(const struct cli *c, const char *method)
 
 /* Asks once or, while --wait lasts, until the daemon is there and ready. */
 static int call(struct cli *c, const char *method, json_t *params, int64_t own_ms, bool print,
-	json_t **ret_result, char *ret_reason)
+	int64_t refused_until, json_t **ret_result, char *ret_reason)
 {
 	int64_t patience = c->timeout_ms ? c->timeout_ms : own_ms ? own_ms : RPC_TIMEOUT_MS_DEFAULT;
 	int64_t wait_until = cli_clock_ms() + c->wait_ms;
 
-	for (;;) {
+	for (bool has_noted = false;;) {
 		struct rpc_reply r;
 		int code = ensure_connected(c, wait_until, print), err;
 
@@ -385,6 +398,16 @@ static int call(struct cli *c, const char *method, json_t *params, int64_t own_m
 			rpc_reply_deinit(&r);
 			return 0;
 		}
+		if (is_refusal(&r))
+			rpc_close(c);
+		if (is_refusal(&r) && (cli_clock_ms() < wait_until || cli_clock_ms() < refused_until)) {
+			if (!has_noted)
+				out_note(c, "waiting: %s", r.message);
+			has_noted = true;
+			rpc_reply_deinit(&r);
+			(void)poll(NULL, 0, REFUSED_RETRY_MS);
+			continue;
+		}
 		if (r.code == RPC_ERR_NOT_READY && cli_clock_ms() < wait_until) {
 			rpc_reply_deinit(&r);
 			(void)poll(NULL, 0, RETRY_MS);
@@ -401,7 +424,15 @@ static int call(struct cli *c, const char *method, json_t *params, int64_t own_m
 int rpc_call(struct cli *c, const char *method, json_t *take_params, int64_t own_ms,
 	json_t **ret_result)
 {
-	int code = call(c, method, take_params, own_ms, true, ret_result, NULL);
+	int code = call(c, method, take_params, own_ms, true, 0, ret_result, NULL);
+
+	json_decref(take_params);
+	return code;
+}
+
+int rpc_call_when_accepted(struct cli *c, const char *method, json_t *take_params, int64_t until_ms, json_t **ret)
+{
+	int code = call(c, method, take_params, 0, true, until_ms, ret, NULL);
 
 	json_decref(take_params);
 	return code;
@@ -413,7 +444,7 @@ int rpc_try(struct cli *c, const char *method, json_t *take_params, int64_t own_
 	int code;
 
 	ret_reason[0] = '\0';
-	code = call(c, method, take_params, own_ms, false, ret_result, ret_reason);
+	code = call(c, method, take_params, own_ms, false, 0, ret_result, ret_reason);
 	json_decref(take_params);
 	return code;
 }

@@ -33,6 +33,9 @@ int64_t rpc_clock_offset_s(const struct cli *c);
 int rpc_call(struct cli *c, const char *method, json_t *take_params, int64_t own_ms,
 	json_t **ret_result);
 
+/* Like rpc_call(), but while the daemon has too many clients, it tries again until `until_ms` on cli_clock_ms(). */
+int rpc_call_when_accepted(struct cli *c, const char *method, json_t *take_params, int64_t until_ms, json_t **ret);
+
 /* Like rpc_call(), but an error is not printed: `ret_reason` (32 bytes) has its word. */
 int rpc_try(struct cli *c, const char *method, json_t *take_params, int64_t own_ms,
 	json_t **ret_result, char *ret_reason);

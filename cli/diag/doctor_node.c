@@ -22,6 +22,7 @@
 #define SKEW_MEMBERS_MAX 32   /* clocks asked for; the median of so many is good enough */
 #define PROOF_DAYS_WARN  14
 #define FDS_SPARE        64   /* beside connections: database, sockets, log */
+#define FDS_CONTROL      512  /* all clients of the control socket, and the cgroups of their leases */
 #define RESOLVE_MS       40000
 #define TRACE_MS         20000
 
@@ -203,7 +204,7 @@ static void ask_descriptors(struct doctor *d)
 		json_pack("{s:s}", "key", "limits.connections"), 0);
 	const char *text = r ? out_text(r, "text") : "";
 	long long open = metric(text, "process_open_fds"), max = metric(text, "process_max_fds");
-	long long wanted = number(limit, "value") + FDS_SPARE;
+	long long wanted = number(limit, "value") + FDS_SPARE + FDS_CONTROL;
 	static const char fix[] = "raise LimitNOFILE= in the systemd unit, or lower limits.connections";
 
 	if (max > 0 && open + FDS_SPARE / 4 >= max)

@@ -574,7 +574,7 @@ static int connect_and_supervise(struct run *r)
 		.event_type = "service",
 		.cgroup = p->cgroup};
 	json_t *hello = NULL;
-	int code = rpc_call(r->c, "rpc.hello", reporter_make_hello(), 0, &hello); /* honours --wait */
+	int code = rpc_call_when_accepted(r->c, "rpc.hello", reporter_make_hello(), INT64_MAX, &hello);
 
 	json_decref(hello);
 	if (!code)

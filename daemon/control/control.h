@@ -12,7 +12,10 @@
 #include "daemon/control/face.h"
 #include "daemon/io/uv_pipe.h"
 
-#define CONTROL_CLIENTS_MAX       64 /* the next is told `busy` and closed */
+/* R-60: each role has its own limit, and the next client is told `busy`. That of admins allows two connections for each
+ * of 64 supervisors, and 64 more. */
+#define CONTROL_READERS_MAX       64
+#define CONTROL_ADMINS_MAX        192
 #define CONTROL_QUEUED_MAX        64 /* besides those, queued after a refused lease.take; the next is not queued */
 #define CONTROL_JOB_QUEUED_MAX    16                  /* of those, for the lease of one job */
 #define CONTROL_BACKLOG_BYTES_MAX (16u * 1024 * 1024) /* of all clients; beyond, the largest is closed */
@@ -27,7 +30,7 @@ struct control_api {
 	void (*close)(struct control *c); /* runs before the clients are disconnected */
 	void (*on_input_end)(struct client *client); /* it sends no more requests, but still gets its responses */
 	void (*on_disconnect)(struct client *client);
-	unsigned (*count_exempt_clients)(const struct control *c); /* exempt from CONTROL_CLIENTS_MAX */
+	unsigned (*count_exempt_clients)(const struct control *c); /* exempt from CONTROL_ADMINS_MAX */
 };
 
 struct control_opts {

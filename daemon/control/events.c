@@ -8,6 +8,7 @@
 #include "daemon/control/peer_names.h"
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
+#include "daemon/control/web_rpc.h"
 #include "daemon/http/http.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
@@ -106,7 +107,8 @@ static void send_one(struct client *c, struct subscription *s, enum event_type t
 
 void events_send(struct control *c, enum event_type type, json_t *take_fields)
 {
-	struct client *all[CONTROL_CLIENTS_MAX + CONTROL_QUEUED_MAX + LEASES_WANTS_MAX];
+	struct client *all[CONTROL_READERS_MAX + CONTROL_ADMINS_MAX + WEB_RPC_CLIENTS_MAX + CONTROL_QUEUED_MAX +
+			   LEASES_WANTS_MAX];
 	json_t *time = shape_time(loop_wall(c->loop));
 	const char *lease = json_string_value(json_object_get(take_fields, type == EVENT_SERVICE ? "service" : "lease"));
 	size_t count = 0;

@@ -14,9 +14,20 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
-unsigned server_counted_clients(const struct control *c)
+static enum client_kind get_kind(const struct client *client)
 {
-	return c->client_count - c->api->count_exempt_clients(c);
+	if (client->page)
+		return CLIENT_PAGE;
+	return client->role == RPC_ROLE_ADMIN ? CLIENT_ADMIN : CLIENT_READER;
+}
+
+unsigned server_count_clients(const struct control *c, enum client_kind kind)
+{
+	unsigned count = 0;
+
+	for (const struct list *n = c->clients.next; n != &c->clients; n = n->next)
+		count += get_kind(list_entry(n, struct client, node)) == kind;
+	return kind == CLIENT_ADMIN ? count - c->api->count_exempt_clients(c) : count;
 }
 
 size_t server_backlog(const struct control *c)
@@ -69,15 +80,31 @@ void server_bury(struct control *c, struct client *client)
 	loop_at_turn_end(c->loop, &c->chores);
 }
 
-/* Tells why in one line, so that a person at `nc` sees more than a closed door. */
-static void turn_away(struct flow *flow, int code, const char *message)
+static void close_refused(void *arg, mono_t now)
+{
+	struct control *c = arg;
+
+	(void)now;
+	for (size_t i = 0; i < CONTROL_REFUSED_MAX; i++) {
+		flow_close(c->refused[i]);
+		c->refused[i] = NULL;
+	}
+}
+
+/* Sends the reason in one line. The socket stays open for a while: otherwise the client's first write could fail,
+ * and it would never read the reason. */
+static void turn_away(struct control *c, struct flow *flow, int code, const char *message)
 {
 	json_t *doc = rpc_answer_error(NULL, code, message, NULL, NULL);
 	struct buf line = BUF_INIT;
 
 	if (rpc_put(&line, doc) == 0)
 		(void)flow_write(flow, buf_bytes(&line));
-	flow_close_after_write(flow, CLIENT_LINGER_MS);
+	flow_end_output(flow);
+	flow_close(c->refused[c->next_refused]);
+	c->refused[c->next_refused] = flow;
+	c->next_refused = (c->next_refused + 1) % CONTROL_REFUSED_MAX;
+	loop_timer_in_ms(c->loop, &c->refused_timer, CLIENT_LINE_MS);
 	buf_deinit(&line);
 	json_decref(doc);
 }
@@ -85,14 +112,21 @@ static void turn_away(struct flow *flow, int code, const char *message)
 static void let_in(struct control *c, struct flow *take_flow, const struct pipe_caller *who,
 	enum rpc_role role)
 {
+	const enum client_kind kind = role == RPC_ROLE_ADMIN ? CLIENT_ADMIN : CLIENT_READER;
+	const unsigned limit = kind == CLIENT_ADMIN ? CONTROL_ADMINS_MAX : CONTROL_READERS_MAX;
+	char message[128];
+
 	if (role == RPC_ROLE_NONE) {
 		log_warn("CONTROL", "client_refused", kv_text("reason", "permission_denied"),
 			kv_uint("uid", who->uid), kv_int("pid", who->pid));
-		turn_away(take_flow, RPC_ERR_PERMISSION_DENIED, NULL);
-	} else if (server_counted_clients(c) >= CONTROL_CLIENTS_MAX) {
+		turn_away(c, take_flow, RPC_ERR_PERMISSION_DENIED, NULL);
+	} else if (server_count_clients(c, kind) >= limit) {
 		log_warn("CONTROL", "client_refused", kv_text("reason", "busy"),
 			kv_uint("uid", who->uid), kv_int("pid", who->pid));
-		turn_away(take_flow, RPC_ERR_BUSY, "too many clients are connected; try again later");
+		(void)snprintf(message, sizeof(message),
+			"too many clients are connected to p2posd: the limit for the role %s is %u",
+			rpc_role_name(role), limit);
+		turn_away(c, take_flow, RPC_ERR_BUSY, message);
 	} else if (c->is_held && c->held_count < CONTROL_HELD_MAX) {
 		c->held[c->held_count++] = (struct held_client){take_flow, *who, role};
 	} else {
@@ -176,6 +210,7 @@ int control_open(const struct control_opts *opts, struct control **ret)
 	c->loop = opts->node->loop;
 	c->starved_at = WALL_ZERO;
 	c->chores = (struct turn_end){.run = on_turn_end, .arg = c};
+	c->refused_timer = TIMER(close_refused, c);
 	list_init(&c->clients);
 	list_init(&c->doomed);
 	list_init(&c->waits);
@@ -223,6 +258,8 @@ void control_close(struct control *c)
 	control_hold_clients(c, false);
 	pipe_listener_close(c->listener);
 	pipe_listener_close(c->readers);
+	loop_timer_stop(c->loop, &c->refused_timer);
+	close_refused(c, MONO_NEVER);
 	web_rpc_close(c);
 	/* Those who wait for news hear that there will be none, and free themselves. */
 	list_each (node, &c->waits) {

@@ -13,6 +13,11 @@ struct client;
 
 #define CONTROL_HELD_MAX 16 /* clients that wait during control_hold_clients(); further ones are served at once */
 
+#define CONTROL_REFUSED_MAX 32 /* refused connections that stay open for a while; the next one closes the oldest */
+
+/* Each kind has its own limit, so that none can lock out another. */
+enum client_kind { CLIENT_READER, CLIENT_ADMIN, CLIENT_PAGE };
+
 struct held_client {
 	struct flow *flow; /* owned; not read from yet */
 	struct pipe_caller who;
@@ -34,6 +39,9 @@ struct control {
 	bool is_held;
 	struct held_client held[CONTROL_HELD_MAX];
 	size_t held_count;
+	struct flow *refused[CONTROL_REFUSED_MAX]; /* owned; a ring, with NULL in free slots */
+	size_t next_refused;
+	struct timer refused_timer; /* closes them */
 	bool hears_log;            /* our listener is set */
 	struct list waits;         /* struct wait.node: calls that wait for news */
 	struct alerts alerts;      /* the recent ones */
@@ -56,8 +64,8 @@ void server_bury(struct control *c, struct client *client);
  * with the largest. Not at once, because somebody may be walking along the clients. */
 void server_mind_backlog(struct control *c);
 
-/* The clients that count against CONTROL_CLIENTS_MAX. Those that own a lease or are queued have their own limits. */
-unsigned server_counted_clients(const struct control *c);
+/* The clients that count against the limit of a kind. Admins that own a lease or are queued have their own limits. */
+unsigned server_count_clients(const struct control *c, enum client_kind kind);
 
 /* The unread bytes of all clients. */
 size_t server_backlog(const struct control *c);

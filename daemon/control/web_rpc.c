@@ -42,7 +42,7 @@ static void run_request(struct web_rpc *p, struct ask_call *call, const struct r
 		send_error(call, q, RPC_ERR_REQUEST, NULL);
 	else if (m && !is_allowed(m, q))
 		send_error(call, q, RPC_ERR_PERMISSION_DENIED, "this method is not available to the web UI");
-	else if (server_counted_clients(c) >= WEB_RPC_CLIENTS_MAX ||
+	else if (server_count_clients(c, CLIENT_PAGE) >= WEB_RPC_CLIENTS_MAX ||
 		 !bucket_take(&p->rate, WEB_RPC_BURST, WEB_RPC_INTERVAL_MS, loop_now(c->loop)))
 		send_error(call, q, RPC_ERR_BUSY, NULL);
 	else

@@ -8,7 +8,7 @@
 
 #define WEB_RPC_REQUEST_BYTES_MAX (1024 * 1024)     /* a longer request is invalid */
 #define WEB_RPC_RESPONSE_BYTES_MAX   (4 * 1024 * 1024) /* a longer response is replaced by an error */
-#define WEB_RPC_CLIENTS_MAX        32 /* counted together with socket clients; the next request gets `busy` */
+#define WEB_RPC_CLIENTS_MAX        32 /* requests in progress; the next one gets `busy` */
 #define WEB_RPC_BURST              64 /* requests accepted at once, from all sessions together */
 #define WEB_RPC_INTERVAL_MS            31 /* then one per interval; the others get `busy` */
 

@@ -22,8 +22,8 @@ the message. Every result is an object; later versions may add fields to it.
 
 # LIMITS
 
-A line may contain at most 1600 KiB, 16 levels of nesting and 16,896 values. The daemon accepts 64 clients, not counting
-those that own a lease, with 16 outstanding calls each.
+A line may contain at most 1600 KiB, 16 levels of nesting and 16,896 values. The daemon accepts 64 readers and 192 admins,
+not counting those that own a lease, with 16 outstanding calls each.
 It disconnects a client that has 8 MiB of unread responses, and a client without a subscription
 that has been idle for five minutes.
 

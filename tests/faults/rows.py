@@ -210,7 +210,7 @@ ROWS = {
     44: row("a control client vanishes or never reads", """
         test_control.Lines.test_clients_that_leave_in_the_middle
         test_control.Lines.test_a_client_that_does_not_read_is_dropped
-        test_control.Lines.test_the_65th_client_is_told_that_it_is_one_too_many
+        test_control.Lines.test_the_193rd_admin_is_told_that_it_is_one_too_many
         test_service.Readers.test_the_group_may_ask_and_nobody_else"""),
     45: row("the log sink blocks", """
         test_process.Log.test_an_unread_log_pipe_does_not_block_the_node

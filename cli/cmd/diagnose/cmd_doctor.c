@@ -77,6 +77,8 @@ static void find_daemon(struct doctor *d)
 	} else if (code == CLI_UNAVAILABLE) {
 		absent_find(d->c, cause, &word, &hint);
 		doctor_say(d, DOCTOR_FAIL, "daemon", hint, "p2posd is not running: %s", cause);
+	} else if (strcmp(reason, "busy") == 0) {
+		doctor_say(d, DOCTOR_FAIL, "daemon", NULL, "too many clients are connected to p2posd");
 	} else if (code == CLI_NOPERM) {
 		doctor_say(d, DOCTOR_FAIL, "daemon",
 			"use sudo, or add your user to the p2pos group: usermod -aG p2pos YOU",

@@ -174,7 +174,7 @@ int cmd_explain(struct cli *c)
 	code = rpc_try(c, "rpc.hello", NULL, 0, &r, reason);
 	if (code == CLI_UNAVAILABLE && !c->host)
 		return absent_explain(c);
-	if (code == CLI_TEMPFAIL && strcmp(reason, "not_ready") != 0)
+	if (code == CLI_TEMPFAIL && strcmp(reason, "not_ready") != 0 && strcmp(reason, "busy") != 0)
 		return out_fail_error(c, RPC_ERR_TIMEOUT,
 			"check whether it is paused (SIGSTOP), swapping or blocked on disk I/O: systemctl status "
 			"p2posd; top -b -n 1", NULL,

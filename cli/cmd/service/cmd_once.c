@@ -255,7 +255,7 @@ static int read_own_id(struct once *o)
 {
 	const char *id;
 	json_t *r;
-	int code = rpc_call(&o->store, "node.id", NULL, 0, &r);
+	int code = rpc_call_when_accepted(&o->store, "node.id", NULL, rpc_get_deadline_ms(o->c, -1), &r);
 
 	if (code)
 		return code;

@@ -610,7 +610,8 @@ int lease_link_open(const struct lease_link_opts *o, struct lease_link **ret)
 	if (l->filters_events && rpc_try(o->c, "events.subscribe", make_subscribe_params(l), 0, &result, reason))
 		l->filters_events = false;
 	if (!l->filters_events)
-		code = rpc_call(o->c, "events.subscribe", make_subscribe_params(l), 0, &result);
+		code = rpc_call_when_accepted(
+			o->c, "events.subscribe", make_subscribe_params(l), o->accepted_by_ms, &result);
 	json_decref(result);
 	if (code) {
 		free(l);

@@ -19,6 +19,7 @@ struct lease_link_opts {
 	bool is_adaptive; /* the daemon may use a longer term while the network is slow */
 	bool prefer;
 	int priority;                /* 0 to LEASE_PRIORITY_MAX; the highest comes first, but evicts no holder */
+	int64_t accepted_by_ms; /* until then, on cli_clock_ms(), a refused first connection is tried again */
 	const char *event_type;      /* subscribed to besides "lease"; may be NULL */
 	const struct cgroup *cgroup; /* that the daemon may kill; may be NULL */
 };

@@ -365,7 +365,7 @@ int lease_run(struct cli *c, const struct lease_run_opts *o)
 {
 	struct run r = {.c = c, .o = o, .try_once = c->has_timeout && c->timeout_ms == 0, .give_up_at = INT64_MAX};
 	const struct lease_link_opts link = {.c = c, .lease = o->lease, .term_ms = o->term_ms, .margin_ms = o->margin_ms,
-		.prefer = o->prefer, .cgroup = &r.supervisor.cgroup};
+		.prefer = o->prefer, .cgroup = &r.supervisor.cgroup, .accepted_by_ms = rpc_get_deadline_ms(c, -1)};
 	struct process_opts supervisor = {.name = o->lease, .stop_ns = o->stop_ms * NS_PER_MS,
 		.umask = c->caller_umask, .ignores_sigpipe = c->caller_ignores_sigpipe};
 	int64_t timeout_ms = r.try_once ? TRY_ONCE_MS : c->timeout_ms, began = process_now();

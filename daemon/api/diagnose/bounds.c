@@ -210,7 +210,10 @@ json_t *bounds_list_global(const struct control *c)
 	add_net(n, list);
 	store_figures(n->store, &store);
 	add_row(list, "R-53", "store_queue", store.queued, STORE_QUEUE_MAX, "observations are dropped");
-	add_row(list, "R-60", "control_clients", server_counted_clients(c), CONTROL_CLIENTS_MAX, "busy error");
+	add_row(list, "R-60", "control_clients", server_count_clients(c, CLIENT_ADMIN), CONTROL_ADMINS_MAX,
+		"busy error");
+	add_row(list, "R-60", "control_readers", server_count_clients(c, CLIENT_READER), CONTROL_READERS_MAX,
+		"busy error");
 	add_row(list, "R-60", "queued_for_leases", lease_clients_count_queued(c, NULL), CONTROL_QUEUED_MAX,
 		"busy error");
 	add_row(list, "R-60", "control_backlog_bytes", server_backlog(c), CONTROL_BACKLOG_BYTES_MAX, "the largest is closed");

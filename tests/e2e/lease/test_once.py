@@ -171,7 +171,7 @@ class Once(unittest.TestCase):
             self.assertNotIn("queue_limit", clients[1].ask("lease.take", lease="job.hung")["error"]["data"])
             clients[1].ask("lease.leave", lease="job.hung")
             self.assertNotIn("queue_limit", take("job.hung"))
-            for _ in range(63):  # the client that left the queue is the 64th
+            for _ in range(191):  # the client that left the queue is the 192nd
                 line = stack.enter_context(Line(node))
                 self.assertIn("result", line.ask("events.subscribe", types=["alert"]))
             with Line(node) as last:

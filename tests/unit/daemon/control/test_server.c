@@ -443,25 +443,42 @@ static void stopping_is_answered_before_it_begins(void **state)
 
 /* ---- who gets in ---- */
 
-static void the_65th_client_is_told_busy(void **state)
+/* The refusal is readable, and a request that is written after it does not fail. */
+static void assert_refused(struct rig_client c)
 {
-	struct rig *r = *state;
-	struct rig_client all[CONTROL_CLIENTS_MAX], late;
+	rig_assert_error(rig_hear(&c), RPC_ERR_BUSY);
+	rig_assert_closed(&c);
+	assert_true(rig_send(&c, hello, strlen(hello)));
+	rig_disconnect(&c);
+}
 
-	for (int i = 0; i < CONTROL_CLIENTS_MAX; i++) {
-		all[i] = rig_connect(r);
+static void connect_all(struct rig *r, const char *path, struct rig_client *all, size_t count)
+{
+	for (size_t i = 0; i < count; i++) {
+		all[i] = rig_connect_to(r, path);
 		rig_assert_result(rig_call(&all[i], "rpc.hello", NULL), "rpc.hello");
 	}
-	late = rig_connect(r);
-	rig_assert_error(rig_hear(&late), RPC_ERR_BUSY);
-	rig_assert_closed(&late);
-	rig_disconnect(&late);
-	rig_disconnect(&all[7]);
-	for (int i = 0; i < 10; i++)
-		rig_turn(r);
-	all[7] = rig_connect(r);
-	rig_assert_result(rig_call(&all[7], "rpc.hello", NULL), "rpc.hello");
-	for (int i = 0; i < CONTROL_CLIENTS_MAX; i++)
+}
+
+static void refused_connections_stay_open_in_a_limited_number_and_for_a_limited_time(void **state)
+{
+	struct rig *r = *state;
+	struct rig_client all[CONTROL_ADMINS_MAX], late[CONTROL_REFUSED_MAX + 1];
+
+	connect_all(r, r->path, all, CONTROL_ADMINS_MAX);
+	for (int i = 0; i <= CONTROL_REFUSED_MAX; i++) {
+		late[i] = rig_connect(r);
+		rig_assert_error(rig_hear(&late[i]), RPC_ERR_BUSY);
+	}
+	for (int i = 0; i <= CONTROL_REFUSED_MAX; i++)
+		assert_int_equal(rig_send(&late[i], " ", 1), i > 0);
+	loop_skip_ms(r->loop, CLIENT_LINE_MS);
+	rig_assert_silent(&all[0]);
+	for (int i = 0; i <= CONTROL_REFUSED_MAX; i++) {
+		assert_false(rig_send(&late[i], " ", 1));
+		rig_disconnect(&late[i]);
+	}
+	for (int i = 0; i < CONTROL_ADMINS_MAX; i++)
 		rig_disconnect(&all[i]);
 }
 
@@ -591,6 +608,40 @@ static void whoever_comes_by_the_readers_door_may_ask_and_change_nothing(void **
 	free(r);
 }
 
+static void readers_and_admins_have_separate_limits(void **state)
+{
+	struct rig *r = xcalloc(1, sizeof(*r));
+	struct rig_client readers[64], admins[192];
+	char path[READERS_PATH_SIZE], dir[READERS_PATH_SIZE];
+	struct control_opts opts;
+
+	(void)state;
+	rig_init_closed(r);
+	assert_true(readers_path(r->path, path));
+	(void)snprintf(dir, sizeof(dir), "%s-readers", r->dir);
+	assert_int_equal(mkdir(dir, 0750), 0);
+	opts = opts_of_the_blind(r);
+	assert_ok(control_open(&opts, &r->control));
+	connect_all(r, path, readers, 64);
+	assert_refused(rig_connect_to(r, path));
+	connect_all(r, r->path, admins, 192);
+	assert_refused(rig_connect(r));
+	assert_int_equal(server_count_clients(r->control, CLIENT_PAGE), 0);
+	events_send(r->control, EVENT_ALERT, json_object()); /* it copies the list of all clients */
+
+	rig_disconnect(&readers[0]);
+	rig_assert_silent(&admins[0]);
+	assert_refused(rig_connect(r));
+	connect_all(r, path, readers, 1);
+	for (int i = 0; i < 64; i++)
+		rig_disconnect(&readers[i]);
+	for (int i = 0; i < 192; i++)
+		rig_disconnect(&admins[i]);
+	rig_deinit(r);
+	assert_int_equal(rmdir(dir), 0);
+	free(r);
+}
+
 static void without_the_directory_only_the_readers_are_shut_out(void **state)
 {
 	struct rig *r = xcalloc(1, sizeof(*r));
@@ -646,7 +697,9 @@ int main(void)
 			rig_teardown),
 		cmocka_unit_test_setup_teardown(while_it_stops_nothing_is_changed_any_more, rig_setup, rig_teardown),
 		cmocka_unit_test_setup_teardown(stopping_is_answered_before_it_begins, rig_setup, rig_teardown),
-		cmocka_unit_test_setup_teardown(the_65th_client_is_told_busy, rig_setup, rig_teardown),
+		cmocka_unit_test_setup_teardown(
+			refused_connections_stay_open_in_a_limited_number_and_for_a_limited_time, rig_setup, rig_teardown),
+		cmocka_unit_test(readers_and_admins_have_separate_limits),
 		cmocka_unit_test_setup_teardown(a_reader_may_ask_but_not_change, rig_setup, rig_teardown),
 		cmocka_unit_test_setup_teardown(the_socket_is_for_its_owner_alone_without_a_group, rig_setup,
 			rig_teardown),

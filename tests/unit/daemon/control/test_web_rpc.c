@@ -128,6 +128,22 @@ static void an_expired_proof_is_refused(void **state)
 	assert_false(core_conn_is_proven(w->core, conn + 1000, whole_wall(w)));
 }
 
+static void clients_of_the_socket_do_not_lock_out_the_web_ui(void **state)
+{
+	struct whole *w = *state;
+	uint64_t conn = connect_web_client(w);
+	struct rig_client all[WEB_RPC_CLIENTS_MAX];
+
+	present_proof(w, "2099-01-01T00:00:00Z");
+	for (int i = 0; i < WEB_RPC_CLIENTS_MAX; i++) {
+		all[i] = rig_connect(&w->rig);
+		rig_assert_result(rig_call(&all[i], "rpc.hello", NULL), "rpc.hello");
+	}
+	rig_assert_result(call_method(w, conn, QUESTION("node.id")), "node.id");
+	for (int i = 0; i < WEB_RPC_CLIENTS_MAX; i++)
+		rig_disconnect(&all[i]);
+}
+
 static void requests_are_rate_limited(void **state)
 {
 	struct whole *w = *state;
@@ -205,6 +221,7 @@ int main(void)
 		CASE(operations_need_an_admin_proof),
 		CASE(an_expired_proof_is_refused),
 		CASE(requests_are_rate_limited),
+		CASE(clients_of_the_socket_do_not_lock_out_the_web_ui),
 		CASE(the_server_can_close_during_a_request),
 	};
 
