@@ -403,6 +403,8 @@ static struct answer *run(struct call *c, const struct rpc_request *req)
 	struct rpc_params_fault fault;
 	struct answer *refused;
 
+	if (req->message)
+		return call_fail(c, req->error, "%s", req->message);
 	if (req->error)
 		return call_fail(c, req->error, NULL);
 	c->method = rpc_method_find(req->method);

@@ -2,6 +2,7 @@
 #include "proto/rpc/jsonrpc.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "proto/base/err.h"
@@ -16,6 +17,10 @@ _Static_assert(RPC_LINE_BYTES_MAX <= RPC_ANSWER_BYTES_MAX, "what was asked may c
 #define LINES_KEEP_BYTES 4096
 
 #define REPLY_VALUES_MAX (512 * 1024) /* a status of the largest cluster has about 160,000 */
+
+#define SAFE_NUMBER_BYTES 15 /* no number of this length is above 2^53 */
+
+#define VALUE_LIMITS "integers must be within +-2^53 (an id: signed 64 bits), and strings must not contain \\u0000"
 
 void rpc_lines_init(struct rpc_lines *l, size_t line_bytes_max)
 {
@@ -130,15 +135,72 @@ static struct rpc_request request_of(const json_t *doc)
 	return r;
 }
 
+/* Copies the line without the valid JSON that the scanner rejects: a long number becomes `true`, and \u0000 a space. */
+static void mask_values(struct bytes line, struct buf *out)
+{
+	bool is_quoted = false;
+
+	while (line.len > 0) {
+		size_t len = 0;
+
+		while (!is_quoted && len < line.len && line.at[len] && strchr("0123456789+-.eE", line.at[len]))
+			len++;
+		if (len > SAFE_NUMBER_BYTES) {
+			(void)buf_put_str(out, "true");
+		} else if (bytes_starts(line, BYTES_LIT("\\u0000"))) {
+			len = strlen("\\u0000");
+			(void)buf_put_str(out, " ");
+		} else {
+			len = line.at[0] == '\\' && line.len > 1 ? 2 : 1;
+			is_quoted ^= line.at[0] == '"';
+			(void)buf_put(out, bytes_head(line, len));
+		}
+		line = bytes_from(line, len);
+	}
+}
+
+/* Parses a line that the scanner has rejected, if only its values were the reason. If jansson cannot hold them either,
+ * the masked copy is parsed instead, which is good for nothing but the ids. */
+static json_t *parse_leniently(struct bytes line, bool is_batch, bool *ret_is_masked)
+{
+	struct buf masked = BUF_INIT; /* no longer than the line */
+	json_error_t error;
+	json_t *doc = NULL;
+
+	mask_values(line, &masked);
+	if (scan_request(buf_bytes(&masked), is_batch) == 0) {
+		doc = json_loadb((const char *)line.at, line.len, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &error);
+		*ret_is_masked = !doc && (json_error_code(&error) == json_error_numeric_overflow ||
+						 json_error_code(&error) == json_error_null_byte_in_key);
+		if (*ret_is_masked)
+			doc = jsontext_parse(buf_bytes(&masked));
+	}
+	buf_deinit(&masked);
+	return doc;
+}
+
+/* The scanner itself decides, so that the signed data in a request keeps its rules. */
+static bool is_strict_beside_id(json_t *request)
+{
+	json_t *rest = json_copy(request);
+	char *text;
+	bool is_strict;
+
+	(void)json_object_del(rest, "id");
+	text = json_dumps(rest, JSON_COMPACT);
+	is_strict = text && scan_request(bytes_str(text), false) == 0;
+	free(text);
+	json_decref(rest);
+	return is_strict;
+}
+
 int rpc_requests_parse(struct bytes line, struct rpc_requests *ret, int *ret_error)
 {
-	bool is_batch = is_batch_text(line);
+	bool is_batch = is_batch_text(line), is_strict = scan_request(line, is_batch) == 0, is_masked = false;
 	struct rpc_requests r = {.is_batch = is_batch, .count = 1};
 
 	*ret_error = RPC_ERR_PARSE;
-	if (scan_request(line, is_batch) != 0)
-		return P2P_ERR_JSON;
-	r.doc = jsontext_parse(line);
+	r.doc = is_strict ? jsontext_parse(line) : parse_leniently(line, is_batch, &is_masked);
 	if (!r.doc)
 		return P2P_ERR_JSON;
 	if (is_batch)
@@ -148,8 +210,14 @@ int rpc_requests_parse(struct bytes line, struct rpc_requests *ret, int *ret_err
 		*ret_error = RPC_ERR_REQUEST;
 		return P2P_ERR_INVALID;
 	}
-	for (size_t i = 0; i < r.count; i++)
-		r.at[i] = request_of(is_batch ? json_array_get(r.doc, i) : r.doc);
+	for (size_t i = 0; i < r.count; i++) {
+		json_t *doc = is_batch ? json_array_get(r.doc, i) : r.doc;
+
+		r.at[i] = request_of(doc);
+		if (is_masked || (!is_strict && json_is_object(doc) && !is_strict_beside_id(doc)))
+			r.at[i] = (struct rpc_request){.id = r.at[i].id ? r.at[i].id : json_null(),
+				.error = RPC_ERR_REQUEST, .message = VALUE_LIMITS};
+	}
 	*ret = r;
 	return 0;
 }

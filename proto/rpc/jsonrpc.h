@@ -55,6 +55,7 @@ struct rpc_request {
 	const char *method;  /* NULL when `error` is set */
 	const json_t *params; /* NULL when there are none; of any type */
 	int error;           /* 0, or RPC_ERR_REQUEST: answer that instead of calling anything */
+	const char *message; /* static; of that error, or NULL for the standard one */
 };
 
 struct rpc_requests {
@@ -64,7 +65,8 @@ struct rpc_requests {
 	struct rpc_request at[RPC_BATCH_MAX];
 };
 
-/* Reads one line. 0, also when some requests in it are invalid (each says so itself); else the
+/* Reads one line. An id may be any signed 64-bit integer; all else follows the rules of jsonscan.h.
+ * 0, also when some requests in it are invalid (each says so itself); else the
  * line as a whole is answered with id null and the code that `*ret_error` names: RPC_ERR_PARSE
  * (P2P_ERR_JSON) or RPC_ERR_REQUEST (P2P_ERR_INVALID: no object, empty or too long a batch). */
 int rpc_requests_parse(struct bytes line, struct rpc_requests *ret, int *ret_error);

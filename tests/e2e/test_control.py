@@ -37,6 +37,16 @@ class Lines(Formed):
             a = c.read()
             self.assertEqual((a["id"], a["error"]["code"]), ("x", -32602))
 
+    def test_nanoseconds_work_as_an_id_but_not_as_a_parameter(self):
+        with Line(self.node) as c:
+            for method in "node.id", "db.check", "rpc.discover":
+                c.send({"jsonrpc": "2.0", "id": 1798966303123456789, "method": method})
+                a = c.read()
+                self.assertEqual((a["id"], "result" in a), (1798966303123456789, True))
+            a = c.ask("log.tail", lines=2**53 + 1)
+            self.assertEqual((a["id"], a["error"]["code"]), (1, -32600))
+            self.assertIn("2^53", a["error"]["message"])
+
     def test_batches_notifications_and_many_lines_in_one_piece(self):
         with Line(self.node) as c:
             call = {"jsonrpc": "2.0", "method": "node.id"}

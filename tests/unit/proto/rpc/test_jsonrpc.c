@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/jsontext.h"
 #include "proto/base/rng.h"
 #include "tests/lib/p2ptest.h"
 
@@ -171,7 +172,8 @@ static void what_is_no_json_is_a_parse_error(void **state)
 {
 	static const char *const bad[] = {
 		"", " ", "hello", "{", "{\"a\":1,\"a\":2}", "[1],\"x\":2", "[", "[}", "[1]]", "{} {}", "42",
-		"\"text\"", "null", "{\"a\":\"\\u0000\"}", "{\"a\":9007199254740993}", "[{]}",
+		"\"text\"", "null", "[{]}", "{\"a\":12345678901234567e}",
+		"{\"a\":012345678901234567}", "{\"id\":9007199254740993,\"id\":1}", "{\"id\":9007199254740993,\\u0000}",
 	};
 
 	(void)state;
@@ -179,6 +181,58 @@ static void what_is_no_json_is_a_parse_error(void **state)
 		assert_parse_error(bytes_str(bad[i]), bad[i]);
 	assert_parse_error(BYTES_LIT("{\"a\":\"\xff\"}"), "bad UTF-8");
 	assert_parse_error(BYTES_LIT("{\"a\":1}\0"), "a NUL");
+}
+
+/* Parses one request with this id and parameter, and checks the id that its response would carry. */
+static void assert_request(const char *id, const char *param, const char *want_id, bool is_accepted)
+{
+	struct buf text = BUF_INIT, printed = BUF_INIT;
+	struct rpc_requests r;
+	int code;
+
+	(void)buf_printf(&text, "{\"params\":{\"a\":[%s]},\"jsonrpc\":\"2.0\",\"id\":%s,\"method\":\"m\"}", param, id);
+	assert_that(rpc_requests_parse(buf_bytes(&text), &r, &code) == 0, buf_cstr(&text));
+	assert_that(r.at[0].error == (is_accepted ? 0 : RPC_ERR_REQUEST), buf_cstr(&text));
+	assert_true(is_accepted || (!r.at[0].method && strstr(r.at[0].message, "2^53")));
+	assert_ok(jsontext_put(&printed, r.at[0].id));
+	assert_string_equal(buf_cstr(&printed), want_id);
+	rpc_requests_deinit(&r);
+	buf_deinit(&text);
+	buf_deinit(&printed);
+}
+
+static void an_id_may_be_any_signed_64_bit_integer(void **state)
+{
+	static const char *const ids[] = {
+		"9007199254740993", "1798966303123456789", "9223372036854775807", "-9223372036854775808", "\"\\u0000\""};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(ids) / sizeof(ids[0]); i++)
+		assert_request(ids[i], "9007199254740992,-9007199254740992,0.5,\"\\\"99999999999999999999\\\\u0000\"",
+			ids[i], true);
+	assert_request("9223372036854775808", "1", "null", false);
+	assert_request("-9223372036854775809", "1", "null", false);
+}
+
+static void a_value_beyond_the_limits_is_named_with_the_id_of_its_request(void **state)
+{
+	static const char *const values[] = {"9007199254740993", "-9007199254740993", "18446744073709551616",
+		"\"\\u0000\"", "{\"\\u0000\":1}", "{\"id\":9007199254740993}"};
+	struct rpc_requests r;
+	int code;
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++) {
+		assert_request("7", values[i], "7", false);
+		assert_request("\"x\"", values[i], "\"x\"", false);
+	}
+	assert_request("9007199254740993", values[0], "9007199254740993", false);
+	assert_ok(rpc_requests_parse(BYTES_LIT("[{\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"m\\u0000\"},"
+					       "{\"jsonrpc\":\"2.0\",\"id\":2,\"method\":\"m\"}]"),
+		&r, &code));
+	assert_int_equal(r.at[0].error, RPC_ERR_REQUEST);
+	assert_int_equal(r.at[1].error, 0);
+	rpc_requests_deinit(&r);
 }
 
 static void every_cut_of_a_request_is_a_parse_error(void **state)
@@ -216,7 +270,7 @@ static void values_are_counted_before_they_are_parsed(void **state)
 	struct buf text = BUF_INIT;
 
 	(void)state;
-	(void)buf_put_str(&text, "{\"a\":[0");
+	(void)buf_put_str(&text, "{\"id\":9007199254740993,\"a\":[0");
 	for (int i = 0; i < RPC_VALUES_MAX; i++)
 		(void)buf_put_str(&text, ",0");
 	(void)buf_put_str(&text, "]}");
@@ -417,6 +471,8 @@ int main(void)
 		cmocka_unit_test(an_id_has_a_longest_length),
 		cmocka_unit_test(what_is_no_json_is_a_parse_error),
 		cmocka_unit_test(every_cut_of_a_request_is_a_parse_error),
+		cmocka_unit_test(an_id_may_be_any_signed_64_bit_integer),
+		cmocka_unit_test(a_value_beyond_the_limits_is_named_with_the_id_of_its_request),
 		cmocka_unit_test(nesting_ends_at_the_limit),
 		cmocka_unit_test(values_are_counted_before_they_are_parsed),
 		cmocka_unit_test(a_batch_has_one_to_32_requests),
