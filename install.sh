@@ -84,7 +84,7 @@ Install p2posd and p2posctl, and optionally create or join a cluster. It is safe
   --keep           With --demo: leave the cluster running until Ctrl-C
   --uninstall      Stop all units and remove the programs; keep configuration, keys, data and services
   --purge          With --uninstall: also remove configuration, node key and data
-  --yes            Do not ask for confirmation before --purge
+  --yes            Do not ask for confirmation before --purge, or for a passphrase with --init
   --json           Print the result as JSON on stdout, and progress messages on stderr
   --dry-run        Print the commands without running them
 TEXT
@@ -785,7 +785,9 @@ make_identity() {
   set -- "$@" $ANNOUNCE
   set +f
   before=$(cksum "$CONFIG" 2>/dev/null) || true
-  if [ "$JSON" = no ] || [ "$DRY_RUN" = yes ]; then
+  if [ -n "$INIT_ID" ] && [ "$JSON$DRY_RUN$YES" = nonono ] && [ -t 0 ]; then
+    "$PREFIX/bin/p2posctl" "$@" || leave $? # it offers to encrypt the system key
+  elif [ "$JSON" = no ] || [ "$DRY_RUN" = yes ]; then
     run "$PREFIX/bin/p2posctl" "$@" || leave $?
   else
     IDENTITY=$("$PREFIX/bin/p2posctl" --json "$@" </dev/null) || {

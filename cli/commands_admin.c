@@ -9,7 +9,8 @@
 #define OPT_FORCE       {"force", NULL, "proceed despite lost quorum, a conflicting change or a lockout", 0, false}
 #define OPT_EXPECT      {"expect-hash", "HASH", "fail unless the current snapshot has this hash", 0, false}
 #define OPT_FILE        {"file", "FILE", "use this file instead of the running node's configuration", 0, false}
-#define OPT_SYSTEM_KEY  {"system-key", "@FILE", "sign with this system private key", 0, false}
+#define OPT_DECRYPT     {"key-passphrase", "@FILE", "decrypt the key with the passphrase in FILE (default: prompt)", 0, false}
+#define OPT_SYSTEM_KEY  {"system-key", "@FILE", "sign with this system private key", 0, false}, OPT_DECRYPT
 #define OPT_VALID                                                                                                      \
 	{                                                                                                              \
 		"ttl", "TIME", "set how long the admin proof is valid (default 365d)", 0, false                        \
@@ -282,11 +283,13 @@ static const struct cli_command administration[] = {
 	{"key show-id", "@FILE", 1, 1, NULL, "Show the peer ID of a private or public key",
 		{"p2posctl key show-id @node.key", "p2posctl --json key show-id @node.key"},
 		"p2posctl member add ID --admin-key @admin.key", {{0}}, .run = cmd_key_show_id},
-	{"key convert", "@FILE", 1, 1, NULL, "Convert a private key to another format",
+	{"key convert", "@FILE", 1, 1, NULL, "Convert a private key to another format, or encrypt or decrypt it",
 		{"p2posctl key convert @node.key --to pem --out node.pem",
 			"p2posctl key convert @id.pem > node.key"},
 		"p2posctl key show-id @node.key",
-		{{"to", "FORM", "convert to base64 (default), pem, hex or protobuf", 0, false},
+		{{"to", "FORM", "convert to base64 (default), pem, hex, protobuf or encrypted", 0, false}, OPT_DECRYPT,
+			{"new-passphrase", "@FILE", "encrypt with the passphrase in FILE (default: prompt)", 0, false},
+			{"in-place", NULL, "replace the key file atomically", 0, false},
 			{"out", "FILE", "write to FILE, with mode 0600 (default: standard output)", 0, false}},
 		.run = cmd_key_convert},
 	{"keygen", "", 0, 0, NULL, "Generate keys as KEY=VALUE lines, for scripts",
@@ -295,7 +298,7 @@ static const struct cli_command administration[] = {
 		{{"new-system", NULL, "also generate a system key, an admin key and an admin proof", 0, false},
 			{"cluster-id", "ID", "issue the proof for this cluster (default: default)", 0, false},
 			{"admin-valid-to", "TIME", "set when the proof expires (default: in one year)", 0, false},
-			{"node-priv", "B64|@FILE", "use this node key instead of generating one", 0, false},
+			{"node-priv", "B64|@FILE", "use this node key instead of generating one", 0, false}, OPT_DECRYPT,
 			{"out-dir", "DIR", "write files with mode 0600 to DIR instead of printing", 0, false}},
 		.run = cmd_keygen},
 
@@ -354,7 +357,7 @@ static const struct cli_command administration[] = {
 		{"p2posctl release sign manifest --key @release1.key > signed",
 			"p2posctl release sign - --key @release2.key < signed > p2pos-stable.manifest"},
 		"p2posctl release verify FILE --trust RELEASES",
-		{{"key", "@FILE", "sign with this release key (from p2posctl key generate)", 0, false}},
+		{{"key", "@FILE", "sign with this release key (from p2posctl key generate)", 0, false}, OPT_DECRYPT},
 		.run = cmd_release_sign},
 	{"release verify", "MANIFEST", 1, 1, NULL, "Verify a release manifest and check whether the release may be installed",
 		{"p2posctl release verify p2pos-stable.manifest --trust releases",

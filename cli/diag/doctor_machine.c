@@ -13,6 +13,7 @@
 #include "cli/diag/doctor.h"
 #include "cli/local/place.h"
 #include "cli/local/secret.h"
+#include "cli/local/system_key.h"
 #include "config/file.h"
 #include "config/key_access.h"
 #include "proto/base/err.h"
@@ -109,6 +110,25 @@ static void look_at_files(struct doctor *d)
 	free(db);
 }
 
+static void check_system_key(struct doctor *d)
+{
+	char fix[1200], *path;
+	struct key_public key;
+	struct place p;
+
+	if (!d->has_config)
+		return;
+	place_init(&p, strcmp(d->data_dir, CLI_STATE_DEFAULT) == 0 ? NULL : d->data_dir);
+	path = system_key_find_path(&p, d->config->cluster_id);
+	snprintf(fix, sizeof(fix),
+		"move it to offline storage, or encrypt it: p2posctl key convert @%s --to encrypted --in-place", path);
+	if (system_key_is_plain(path, &key) && system_keys_has(&d->config->system_keys, &key))
+		doctor_say(d, DOCTOR_WARN, "system key", fix,
+			"%s is not encrypted, and anyone who reads it controls the cluster", path);
+	free(path);
+	place_deinit(&p);
+}
+
 static void look_at_clock(struct doctor *d)
 {
 	struct timex t = {0};
@@ -187,6 +207,7 @@ void doctor_look_at_machine(struct doctor *d)
 {
 	look_at_config(d);
 	look_at_files(d);
+	check_system_key(d);
 	look_at_clock(d);
 	look_at_udp(d);
 	look_at_disk(d);

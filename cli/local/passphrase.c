@@ -12,6 +12,8 @@
 #include "cli/ui/out.h"
 #include "proto/base/err.h"
 
+#define OFFERS_MAX 3 /* after so many mistyped passphrases, the command fails */
+
 /* ---- prompt without echo ---- */
 
 static struct termios saved_termios;
@@ -87,21 +89,44 @@ int passphrase_read(struct cli *c, const char *where, const char *prompt, struct
 	return code;
 }
 
-int passphrase_new(struct cli *c, const char *where, struct buf *out)
+static int confirm_new(struct cli *c, const char *where, const struct buf *out)
 {
 	struct buf again = BUF_SECRET(PASSPHRASE_TEXT_MAX);
-	int code = read_passphrase(c, where, "New passphrase for the bundle", out);
+	int code = 0;
 
-	if (!code && !passphrase_is_strong(buf_bytes(out)))
+	if (!passphrase_is_strong(buf_bytes(out)))
 		return out_fail(c, CLI_USAGE, "use at least 8 characters, preferably several words",
 			"the passphrase is too short or too long");
-	if (!code && strcmp(where, "-") == 0 && isatty(STDIN_FILENO)) {
+	if (strcmp(where, "-") == 0 && isatty(STDIN_FILENO)) {
 		code = passphrase_prompt(c, "Repeat the passphrase", &again);
 		strip_line_ending(&again);
 		if (!code && !bytes_eq(buf_bytes(out), buf_bytes(&again)))
 			code = out_fail(c, CLI_USAGE, NULL, "the passphrases do not match; nothing was written");
 	}
 	buf_deinit(&again);
+	return code;
+}
+
+int passphrase_new(struct cli *c, const char *where, const char *prompt, struct buf *out)
+{
+	int code;
+
+	if (c->no_input && strcmp(where, "-") == 0 && isatty(STDIN_FILENO))
+		return out_fail(c, CLI_USAGE, NULL, "--no-input forbids the prompt for the passphrase");
+	code = read_passphrase(c, where, prompt, out);
+	return code ? code : confirm_new(c, where, out);
+}
+
+int passphrase_offer(struct cli *c, const char *prompt, struct buf *out)
+{
+	int code = CLI_USAGE;
+
+	for (int i = 0; i < OFFERS_MAX && code == CLI_USAGE; i++) {
+		buf_reset(out);
+		code = read_passphrase(c, "-", prompt, out);
+		if (!code && out->len)
+			code = confirm_new(c, "-", out);
+	}
 	return code;
 }
 
@@ -132,5 +157,50 @@ int passphrase_unseal_and_keep(struct cli *c, const char *where, const char *nam
 		else if (err)
 			code = out_fail(c, CLI_DATAERR, NULL, "cannot decrypt %s: %s", name, err_text(err));
 	}
+	return code;
+}
+
+/* ---- keys ---- */
+
+static int fail_without_memory(struct cli *c)
+{
+	return out_fail(c, CLI_TEMPFAIL, NULL, "not enough memory: a passphrase needs 64 MiB");
+}
+
+int passphrase_decrypt_key(
+	struct cli *c, const char *name, const struct locked_key *key, struct bytes known, struct key_pair *ret)
+{
+	const char *where = cli_value(c, "key-passphrase");
+	struct buf passphrase = BUF_SECRET(PASSPHRASE_TEXT_MAX);
+	char prompt[256];
+	int code = 0, err = 0;
+
+	name += name[0] == '@';
+	(void)snprintf(prompt, sizeof(prompt), "Passphrase for %s", name);
+	if (!known.len && !where && (c->no_input || !isatty(STDIN_FILENO)))
+		return out_fail(c, CLI_USAGE, "run it on a terminal, or give the passphrase: --key-passphrase @FILE",
+			"%s is encrypted, and prompting for the passphrase is not possible", name);
+	if (!known.len)
+		code = read_passphrase(c, where ? where : "-", prompt, &passphrase);
+	if (!code)
+		err = locked_key_open(key, known.len ? known : buf_bytes(&passphrase), ret);
+	buf_deinit(&passphrase);
+	if (err == P2P_ERR_CRYPTO)
+		return out_fail(
+			c, CLI_DATAERR, NULL, "cannot decrypt %s: the passphrase is wrong, or the file was modified", name);
+	return err ? fail_without_memory(c) : code;
+}
+
+int passphrase_encrypt_key(struct cli *c, const struct key_pair *key, struct bytes passphrase, struct buf *out)
+{
+	struct locked_key written;
+	struct key_pair again = {0};
+	int code;
+
+	if (locked_key_print(out, key, passphrase, c->rng) || locked_key_parse(buf_bytes(out), &written))
+		return fail_without_memory(c);
+	/* The result may replace the only copy of the key. */
+	code = passphrase_decrypt_key(c, "the new key file", &written, passphrase, &again);
+	key_pair_deinit(&again);
 	return code;
 }

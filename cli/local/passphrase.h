@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* passphrase.h: reads the passphrase of an encrypted admin bundle from a file or the terminal. */
+/* passphrase.h: reads the passphrase of an encrypted admin bundle or key from a file or the terminal. */
 #ifndef P2POS_CLI_LOCAL_PASSPHRASE_H
 #define P2POS_CLI_LOCAL_PASSPHRASE_H
 
@@ -13,7 +13,9 @@
 /* Reads a new passphrase from `where`: "@FILE", or "-" for standard input. On a terminal it is entered twice, without
  * echo. `out` must be an empty secret buffer of PASSPHRASE_TEXT_MAX bytes. Returns 0, or the exit code after printing
  * the error. */
-int passphrase_new(struct cli *c, const char *where, struct buf *out);
+int passphrase_new(struct cli *c, const char *where, const char *prompt, struct buf *out);
+/* The same on a terminal, where an empty line declines. */
+int passphrase_offer(struct cli *c, const char *prompt, struct buf *out);
 /* The same for a password of any strength. */
 int passphrase_read(struct cli *c, const char *where, const char *prompt, struct buf *out);
 /* Reads one line from the terminal, without echo, and keeps its line ending. */
@@ -25,5 +27,11 @@ int passphrase_unseal(struct cli *c, const char *where, const char *name, struct
 /* Also returns the passphrase, in a buffer as for passphrase_new(). */
 int passphrase_unseal_and_keep(struct cli *c, const char *where, const char *name, struct bytes text,
 	struct admin_bundle *ret, struct buf *passphrase);
+
+/* Decrypts a key with `known`. If that is empty, it uses --key-passphrase, or else prompts. */
+int passphrase_decrypt_key(
+	struct cli *c, const char *name, const struct locked_key *key, struct bytes known, struct key_pair *ret);
+/* Writes the text of an encrypted key file to the empty `out`, and checks that the passphrase decrypts it. */
+int passphrase_encrypt_key(struct cli *c, const struct key_pair *key, struct bytes passphrase, struct buf *out);
 
 #endif

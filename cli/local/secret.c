@@ -132,8 +132,11 @@ int secret_read_key(struct cli *c, const char *what, const char *where, struct k
 {
 	struct buf text = BUF_SECRET(KEY_FILE_BYTES_MAX);
 	int code = secret_read(c, what, where, SECRET_MARKED, &text);
+	struct locked_key locked;
 
-	if (!code && key_private_parse_text(buf_bytes(&text), ret))
+	if (!code && locked_key_parse(buf_bytes(&text), &locked) == 0)
+		code = passphrase_decrypt_key(c, where, &locked, BYTES_NONE, ret);
+	else if (!code && key_private_parse_text(buf_bytes(&text), ret))
 		code = out_fail(c, CLI_DATAERR,
 			"a key file contains one line of base64; to create one: p2posctl key generate",
 			"%s: %s is not an Ed25519 private key", what, where);
@@ -343,6 +346,9 @@ static int take_key_text(struct cli *c, const char *where, struct bytes text, st
 
 	if (key_private_parse_text(text, &ret->key) == 0)
 		return 0;
+	if (locked_key_parse(text, &(struct locked_key){0}) == 0)
+		return out_fail(c, CLI_DATAERR, NULL,
+			"%s is an encrypted key file, but an admin key can be encrypted only as a bundle", where);
 	err = admin_bundle_parse(text_trim(text), &b);
 	if (err == P2P_ERR_DENIED) {
 		int code = passphrase_unseal(c, NULL, where, text, &b);

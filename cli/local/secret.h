@@ -30,7 +30,7 @@ int secret_read_fd(struct cli *c, int fd, const char *name, struct buf *out);
 #define JSON_FLAW_SIZE 256
 const char *secret_json_flaw(struct bytes text, char *to);
 
-/* A private key from "@FILE" or "-". */
+/* A private key from "@FILE" or "-". An encrypted one needs --key-passphrase or a terminal. */
 int secret_read_key(struct cli *c, const char *what, const char *where, struct key_pair *ret);
 /* The one that --system-key names. */
 int secret_read_system_key(struct cli *c, struct key_pair *ret);

@@ -12,6 +12,7 @@
 #define MEMORY_BYTES (64 * 1024 * 1024)
 #define KEY_SIZE     crypto_aead_xchacha20poly1305_ietf_KEYBYTES
 #define TAG_SIZE     crypto_aead_xchacha20poly1305_ietf_ABYTES
+#define KEY_VERSION  1
 #define BOX_TEXT_MAX ((LOCKED_BYTES_MAX + TAG_SIZE + 2) / 3 * 4)
 
 _Static_assert(LOCKED_SALT_SIZE == crypto_pwhash_argon2id_SALTBYTES, "the salt of Argon2id");
@@ -110,4 +111,56 @@ int locked_open(const struct locked *s, struct bytes passphrase, struct buf *ret
 	if (to && err)
 		buf_truncate(ret_text, start);
 	return err ? P2P_ERR_CRYPTO : 0;
+}
+
+int locked_key_print(struct buf *out, const struct key_pair *key, struct bytes passphrase, struct rng *rng)
+{
+	uint8_t plain[KEY_PRIVATE_PB_BYTES];
+	char text[KEY_TEXT_SIZE];
+	struct key_public public_key;
+	int err;
+
+	key_public_of(key, &public_key);
+	key_private_pb(key, plain);
+	err = buf_printf(
+		out, "{\"encrypted_key\":%d,\"public_key\":\"%s\",", KEY_VERSION, key_public_text(&public_key, text));
+	if (!err)
+		err = locked_put(out, bytes_of(plain, sizeof(plain)), passphrase, rng);
+	mem_wipe(plain, sizeof(plain));
+	return err ? err : buf_put_str(out, "}\n");
+}
+
+int locked_key_parse(struct bytes text, struct locked_key *ret)
+{
+	/* A plain key must not reach the parser, which does not wipe its memory. */
+	json_t *o = bytes_starts(text, BYTES_LIT("{"))
+			    ? json_loadb((const char *)text.at, text.len, JSON_REJECT_DUPLICATES, NULL)
+			    : NULL;
+	struct bytes public_key;
+	bool is_valid = json_integer_value(json_object_get(o, "encrypted_key")) == KEY_VERSION &&
+			message_text(o, "public_key", JSON_TEXT_MAX, &public_key) == 0 &&
+			key_public_parse_text(public_key, &ret->public_key) == 0 &&
+			locked_from_json(o, &ret->secret) == 0;
+
+	json_decref(o);
+	return is_valid ? 0 : P2P_ERR_INVALID;
+}
+
+int locked_key_open(const struct locked_key *k, struct bytes passphrase, struct key_pair *ret)
+{
+	struct buf plain = BUF_SECRET(LOCKED_BYTES_MAX);
+	struct key_public public_key;
+	struct key_pair key = {0};
+	int err = locked_open(&k->secret, passphrase, &plain);
+
+	if (!err && key_private_parse(buf_bytes(&plain), &key))
+		err = P2P_ERR_CRYPTO;
+	key_public_of(&key, &public_key);
+	if (!err && !key_public_eq(&public_key, &k->public_key))
+		err = P2P_ERR_CRYPTO;
+	if (!err)
+		*ret = key;
+	key_pair_deinit(&key);
+	buf_deinit(&plain);
+	return err;
 }

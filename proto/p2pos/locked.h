@@ -9,6 +9,7 @@
 
 #include "proto/base/buf.h"
 #include "proto/base/rng.h"
+#include "proto/keys/key.h"
 #include "proto/p2pos/json.h"
 
 #define PASSPHRASE_MIN    8    /* characters; a shorter passphrase cannot be used to encrypt */
@@ -38,5 +39,19 @@ int locked_from_json(const json_t *o, struct locked *ret);
 /* Appends the plaintext to `ret_text`, which should be a BUF_SECRET buffer. P2P_ERR_CRYPTO means a wrong passphrase or
  * modified data; the two cannot be distinguished. P2P_ERR_FULL is as for locked_put(). */
 int locked_open(const struct locked *s, struct bytes passphrase, struct buf *ret_text);
+
+/* An encrypted key file is one line: {"encrypted_key":1,"public_key":…,"salt":…,"nonce":…,"sealed":…}. The plaintext is
+ * the key in libp2p's protobuf form. The public key can be read without the passphrase, and is verified with it. */
+struct locked_key {
+	struct key_public public_key;
+	struct locked secret;
+};
+
+/* Appends that line, with its newline. The errors are those of locked_put(). */
+int locked_key_print(struct buf *out, const struct key_pair *key, struct bytes passphrase, struct rng *rng);
+/* Checks only the format. Returns 0 or P2P_ERR_INVALID. */
+int locked_key_parse(struct bytes text, struct locked_key *ret);
+/* The errors are those of locked_open(). */
+int locked_key_open(const struct locked_key *k, struct bytes passphrase, struct key_pair *ret);
 
 #endif

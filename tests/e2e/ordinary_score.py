@@ -27,7 +27,7 @@ SITUATIONS: dict[str, Callable[["Observer"], None]] = {}
 QUIET_S = 4.0
 WANTED = 25
 # These checks of `doctor` describe the test host, not the cluster.
-HOST_CHECKS = {"clock", "udp buffers", "descriptors", "disk"}
+HOST_CHECKS = {"clock", "udp buffers", "descriptors", "disk", "system key"}
 STALLED = "self_doubt"  # a process that gets no CPU for a second may report this
 
 

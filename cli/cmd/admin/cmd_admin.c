@@ -216,7 +216,7 @@ static int print_text(struct cli *c, const struct admin_bundle *b, struct buf *t
 {
 	const char *where = cli_value(c, "passphrase");
 	struct buf words = BUF_SECRET(PASSPHRASE_TEXT_MAX);
-	int code = where ? passphrase_new(c, where, &words) : 0, err = 0;
+	int code = where ? passphrase_new(c, where, "New passphrase for the bundle", &words) : 0, err = 0;
 
 	if (!code)
 		err = where ? admin_bundle_seal(text, b, buf_bytes(&words), c->rng) : admin_bundle_print(text, b);

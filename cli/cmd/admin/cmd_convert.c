@@ -3,8 +3,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/cmd.h"
+#include "cli/local/edit.h"
+#include "cli/local/passphrase.h"
 #include "cli/local/secret.h"
 #include "cli/ui/out.h"
 #include "proto/base/err.h"
@@ -93,7 +96,39 @@ static int parse_any(struct bytes text, struct key_pair *ret)
 	return 0;
 }
 
+static int read_key(struct cli *c, struct key_pair *ret)
+{
+	struct buf text = BUF_SECRET(KEY_FILE_MAX);
+	struct locked_key locked;
+	struct bytes word;
+	int code = secret_read_bytes(c, "the key", c->argv[0], SECRET_MARKED, &text);
+
+	if (!code && plain_word(buf_bytes(&text), &word) == 0 && locked_key_parse(word, &locked) == 0)
+		code = passphrase_decrypt_key(c, c->argv[0], &locked, BYTES_NONE, ret);
+	else if (!code && parse_any(buf_bytes(&text), ret))
+		code = out_fail(c, CLI_DATAERR,
+			"supported formats: libp2p protobuf (base64 or binary), PKCS#8 PEM, or a seed (hex or binary)",
+			"%s does not contain an Ed25519 private key", c->argv[0]);
+	buf_deinit(&text);
+	return code;
+}
+
 /* ---- writing ---- */
+
+static int encrypt_key(struct cli *c, const struct key_pair *k, struct buf *out)
+{
+	const char *where = cli_value(c, "new-passphrase");
+	struct buf passphrase = BUF_SECRET(PASSPHRASE_TEXT_MAX);
+	int code;
+
+	if (!where && !isatty(STDIN_FILENO))
+		return out_fail(c, CLI_USAGE, NULL, "--to encrypted needs a terminal or --new-passphrase @FILE");
+	code = passphrase_new(c, where ? where : "-", "New passphrase for the key", &passphrase);
+	if (!code)
+		code = passphrase_encrypt_key(c, k, buf_bytes(&passphrase), out);
+	buf_deinit(&passphrase);
+	return code;
+}
 
 static void print_base64(const struct key_pair *k, struct buf *out)
 {
@@ -133,7 +168,8 @@ static void print_protobuf(const struct key_pair *k, struct buf *out)
 static const struct {
 	const char *name;
 	void (*print)(const struct key_pair *k, struct buf *out);
-} forms[] = {{"base64", print_base64}, {"pem", print_pem}, {"hex", print_hex}, {"protobuf", print_protobuf}};
+} forms[] = {{"base64", print_base64}, {"pem", print_pem}, {"hex", print_hex}, {"protobuf", print_protobuf},
+	{"encrypted", NULL}};
 
 static void print_done(struct cli *c, json_t *r)
 {
@@ -143,7 +179,8 @@ static void print_done(struct cli *c, json_t *r)
 
 static int put_out(struct cli *c, const struct key_pair *k, struct buf *text)
 {
-	const char *out = cli_value(c, "out");
+	const bool is_in_place = cli_given(c, "in-place");
+	const char *out = is_in_place ? c->argv[0] + 1 : cli_value(c, "out");
 	char id[PEER_ID_TEXT_SIZE];
 	struct peer_id peer;
 	int code;
@@ -151,7 +188,7 @@ static int put_out(struct cli *c, const struct key_pair *k, struct buf *text)
 	key_pair_peer_id(k, &peer);
 	peer_id_text(&peer, id);
 	if (out) {
-		code = secret_create(c, out, buf_bytes(text));
+		code = (is_in_place ? secret_write : secret_create)(c, out, buf_bytes(text));
 		return code ? code : out_result(c, json_pack("{s:b,s:s,s:s}", "changed", 1, "file", out, "peer_id", id),
 				CLI_OK, print_done);
 	}
@@ -165,26 +202,30 @@ static int put_out(struct cli *c, const struct key_pair *k, struct buf *text)
 int cmd_key_convert(struct cli *c)
 {
 	const char *to = cli_value(c, "to");
-	struct buf text = BUF_SECRET(KEY_FILE_MAX), done = BUF_SECRET(KEY_FILE_MAX);
-	struct key_pair k;
+	struct buf done = BUF_SECRET(KEY_FILE_MAX);
+	struct key_pair k = {0};
 	size_t form = 0;
 	int code;
 
 	while (form < sizeof(forms) / sizeof(forms[0]) && strcmp(forms[form].name, to ? to : "base64") != 0)
 		form++;
 	if (form == sizeof(forms) / sizeof(forms[0]))
-		return out_fail(c, CLI_USAGE, "use base64, pem, hex or protobuf", "--to: unknown key format '%s'", to);
-	code = secret_read_bytes(c, "the key", c->argv[0], SECRET_MARKED, &text);
-	if (!code && parse_any(buf_bytes(&text), &k))
-		code = out_fail(c, CLI_DATAERR,
-			"supported formats: libp2p protobuf (base64 or binary), PKCS#8 PEM, or a seed (hex or binary)",
-			"%s does not contain an Ed25519 private key", c->argv[0]);
-	if (!code) {
+		return out_fail(c, CLI_USAGE, "use base64, pem, hex, protobuf or encrypted",
+			"--to: unknown key format '%s'", to);
+	if (cli_given(c, "new-passphrase") && forms[form].print)
+		return out_fail(c, CLI_USAGE, NULL, "--new-passphrase needs --to encrypted");
+	if (cli_given(c, "in-place") && (!to || c->argv[0][0] != '@' || cli_given(c, "out")))
+		return out_fail(c, CLI_USAGE, NULL, "--in-place needs @FILE and --to, and cannot be combined with --out");
+	code = cli_given(c, "in-place") ? edit_lock(c, c->argv[0] + 1) : 0;
+	if (!code)
+		code = read_key(c, &k);
+	if (!code && forms[form].print)
 		forms[form].print(&k, &done);
+	else if (!code)
+		code = encrypt_key(c, &k, &done);
+	if (!code)
 		code = put_out(c, &k, &done);
-		key_pair_deinit(&k);
-	}
-	buf_deinit(&text);
+	key_pair_deinit(&k);
 	buf_deinit(&done);
 	return code;
 }

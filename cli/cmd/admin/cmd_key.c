@@ -13,6 +13,7 @@
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 #include "proto/base/timestamp.h"
+#include "proto/p2pos/locked.h"
 
 static json_t *identity(const struct key_public *k)
 {
@@ -69,11 +70,14 @@ int cmd_key_show_id(struct cli *c)
 	struct buf text = BUF_SECRET(16384);
 	struct key_pair k;
 	struct key_public pub;
+	struct locked_key locked;
 	int code = secret_read(c, "the key", c->argv[0], SECRET_MARKED, &text);
 
 	if (!code && (key_private_parse_text(buf_bytes(&text), &k) == 0 || convert_parse_pem(buf_bytes(&text), &k) == 0)) {
 		key_public_of(&k, &pub);
 		key_pair_deinit(&k);
+	} else if (!code && locked_key_parse(buf_bytes(&text), &locked) == 0) {
+		pub = locked.public_key;
 	} else if (!code && public_key_is_openssh(buf_bytes(&text))) {
 		code = public_key_parse(c, c->argv[0], buf_bytes(&text), &pub);
 	} else if (!code && key_public_parse_text(buf_bytes(&text), &pub) != 0) {

@@ -13,6 +13,7 @@
 #include "cli/local/browser_address.h"
 #include "cli/local/place.h"
 #include "cli/local/secret.h"
+#include "cli/local/system_key.h"
 #include "cli/ui/out.h"
 #include "config/file.h"
 #include "config/new_key.h"
@@ -29,6 +30,8 @@ struct founding {
 	const char *cluster_id;
 	struct place place;
 	char *out; /* directory of the secret files */
+	char *system_path;
+	struct buf passphrase; /* for the system key; empty for none */
 	struct key_pair system, admin, node;
 	struct admin_proof proof;
 	struct key_public system_pub;
@@ -55,8 +58,11 @@ static void print_init(struct cli *c, json_t *r)
 	if (json_is_string(json_object_get(files, "system_key")))
 		printf("Secrets   %s\n"
 			"          %s\n"
-			"          Move system.key off this machine: anyone who has it controls the cluster.\n",
-			out_text(files, "system_key"), out_text(files, "admin_key"));
+			"          %s\n",
+			out_text(files, "system_key"), out_text(files, "admin_key"),
+			system_key_is_plain(out_text(files, "system_key"), NULL)
+				? "Move system.key off this machine: anyone who has it controls the cluster."
+				: "Back up system.key and its passphrase: neither can be recovered.");
 	else
 		printf("Secrets   %s\n", out_text(files, "admin_key"));
 	printf("Config    %s\n\n", out_text(files, "config"));
@@ -75,16 +81,15 @@ static void print_init(struct cli *c, json_t *r)
 
 static int make_keys(struct cli *c, struct founding *f)
 {
-	char *system = secret_path(f->out, "system.key"), *admin = secret_path(f->out, "admin.key");
+	char *admin = secret_path(f->out, "admin.key");
 	int code = secret_mkdir(c, f->out);
 
 	if (!code)
-		code = secret_keep_key(c, system, &f->system);
+		code = system_key_keep(c, f->system_path, buf_bytes(&f->passphrase), &f->system);
 	if (!code)
 		code = secret_keep_key(c, admin, &f->admin);
 	if (!code)
 		code = place_node_key(c, &f->place, &f->node);
-	free(system);
 	free(admin);
 	key_public_of(&f->system, &f->system_pub);
 	key_pair_peer_id(&f->node, &f->node_id);
@@ -289,7 +294,6 @@ static int report(struct cli *c, struct founding *f, bool changed)
 	json_t *reachable = json_array(), *left_out = json_array(), *config, *result, *records;
 	struct buf text = BUF_INIT;
 	const char *dns;
-	char *system;
 	bool has_system; /* not yet moved away */
 	bool only_here, is_private;
 	int64_t ms;
@@ -307,15 +311,13 @@ static int report(struct cli *c, struct founding *f, bool changed)
 	is_private = place_find_ipv4_reach(reachable) == MADDR_REACH_PRIVATE &&
 		     !json_array_size(json_object_get(config, "announce"));
 	only_here = join_token_is_local(&token);
-	system = secret_path(f->out, "system.key");
-	has_system = access(system, F_OK) == 0;
+	has_system = access(f->system_path, F_OK) == 0;
 	result = json_pack("{s:b,s:{s:s},s:{s:s,s:s},s:s,s:o,s:{s:s,s:s?,s:s+,s:s+}}", "changed", changed, "node",
 		"peer_id", peer_id_text(&f->node_id, id), "cluster", "id", f->cluster_id, "system_pubkey",
 		key_public_text(&f->system_pub, key), "join", buf_cstr(&text), "left_out", left_out,
 		"files", "config",
-		f->place.config, "system_key", has_system ? system : NULL, "admin_key", f->out, "/admin.key",
+		f->place.config, "system_key", has_system ? f->system_path : NULL, "admin_key", f->out, "/admin.key",
 		"admin_proof", f->out, "/admin.proof");
-	free(system);
 	json_object_set_new(result, "dns", records);
 	code = make_bundle(c, f, dns, reachable, result);
 	json_decref(config);
@@ -377,6 +379,8 @@ static int found(struct cli *c, struct founding *f)
 	if (done) {
 		code = find_again(c, f);
 		if (!code)
+			code = system_key_encrypt(c, f->system_path, buf_bytes(&f->passphrase), &changed);
+		if (!code)
 			code = place_update_announce(c, &f->place, &changed);
 	} else {
 		code = make_keys(c, f);
@@ -391,9 +395,25 @@ static int found(struct cli *c, struct founding *f)
 		if (!code)
 			code = write_first_snapshot(c, f);
 		if (!code)
+			system_key_record_path(&f->place, f->cluster_id, f->system_path);
+		if (!code)
 			code = write_config(c, f);
 	}
 	return code ? code : report(c, f, changed);
+}
+
+/* Runs before the lock is taken, because it may wait for the user. */
+static int prepare_keys(struct cli *c, struct founding *f)
+{
+	const char *out = cli_value(c, "out");
+	bool offers, is_done = false;
+	int code;
+
+	f->out = out ? xstrdup(out) : place_keys_dir(&f->place, f->cluster_id);
+	f->system_path = secret_path(f->out, "system.key");
+	offers = system_key_can_offer(c) && access(f->system_path, F_OK) != 0;
+	code = offers ? check_existing(c, f, &is_done) : 0;
+	return code ? code : system_key_read_passphrase(c, offers && !is_done, &f->passphrase);
 }
 
 /* Before anything is made. */
@@ -422,7 +442,7 @@ static int check_words(struct cli *c, const struct founding *f)
 static int refuse_cluster_flags(struct cli *c)
 {
 	static const char *const flags[] = {
-		"cluster", "hosts", "dns", "admin-ttl", "join-ttl", "out", "show-bundle"};
+		"cluster", "hosts", "dns", "admin-ttl", "join-ttl", "out", "show-bundle", "key-passphrase"};
 
 	for (size_t i = 0; i < sizeof(flags) / sizeof(flags[0]); i++)
 		if (cli_given(c, flags[i]))
@@ -469,8 +489,7 @@ static int set_up_standalone(struct cli *c, struct founding *f)
 
 int cmd_init(struct cli *c)
 {
-	struct founding f = {.cluster_id = cli_value(c, "cluster")};
-	const char *out = cli_value(c, "out");
+	struct founding f = {.cluster_id = cli_value(c, "cluster"), .passphrase = BUF_SECRET(PASSPHRASE_TEXT_MAX)};
 	bool is_standalone = cli_given(c, "no-cluster");
 	int code = is_standalone ? refuse_cluster_flags(c) : check_words(c, &f);
 	int lock = -1;
@@ -482,19 +501,19 @@ int cmd_init(struct cli *c)
 		code = place_add_addresses(c, f.addresses);
 	if (!code)
 		code = place_open(c, &f.place);
+	if (!code && !is_standalone)
+		code = prepare_keys(c, &f);
 	if (!code)
 		code = place_lock(c, &f.place, &lock);
-	if (!code && is_standalone) {
-		code = set_up_standalone(c, &f);
-	} else if (!code) {
-		f.out = out ? xstrdup(out) : place_keys_dir(&f.place, f.cluster_id);
-		code = found(c, &f);
-	}
+	if (!code)
+		code = is_standalone ? set_up_standalone(c, &f) : found(c, &f);
 	place_unlock(lock);
 	key_pair_deinit(&f.system);
 	key_pair_deinit(&f.admin);
 	key_pair_deinit(&f.node);
 	json_decref(f.addresses);
+	buf_deinit(&f.passphrase);
+	free(f.system_path);
 	free(f.out);
 	place_deinit(&f.place);
 	return code;

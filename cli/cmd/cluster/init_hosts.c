@@ -12,6 +12,7 @@
 #include "cli/local/host_list.h"
 #include "cli/local/place.h"
 #include "cli/local/secret.h"
+#include "cli/local/system_key.h"
 #include "cli/ui/out.h"
 #include "cli/ui/roles.h"
 #include "config/config.h"
@@ -32,6 +33,7 @@ struct generator {
 	const char *cluster_id;
 	char *out;
 	struct host_list list;
+	struct buf passphrase; /* for the system key; empty for none */
 
 	/* Only while a new cluster is written. */
 	char *staging;
@@ -133,7 +135,7 @@ static int create_admin(struct generator *g, struct admin *admin)
 
 	key_generate(g->c->rng, &admin->key);
 	if (!code)
-		code = secret_keep_key(g->c, system_path, &system);
+		code = system_key_keep(g->c, system_path, buf_bytes(&g->passphrase), &system);
 	if (!code)
 		code = admin_make_proof(
 			g->c, &system, &admin->key, g->cluster_id, cli_value(g->c, "admin-ttl"), &admin->proof);
@@ -343,7 +345,7 @@ static void print_cluster(struct cli *c, json_t *r)
 	       "  p2posctl node restore FILE && systemctl enable --now p2posd\n");
 }
 
-static int report_cluster(const struct generator *g, json_t *manifest, bool is_created)
+static int report_cluster(const struct generator *g, json_t *manifest, bool is_changed)
 {
 	json_t *files = json_object(), *server;
 	size_t i;
@@ -358,7 +360,7 @@ static int report_cluster(const struct generator *g, json_t *manifest, bool is_c
 	(void)set_path(files, "admin_key", json_sprintf("%s/admin/admin.key", g->out));
 	(void)set_path(files, "admin_proof", json_sprintf("%s/admin/admin.proof", g->out));
 	json_object_set_new(manifest, "files", files);
-	json_object_set_new(manifest, "changed", json_boolean(is_created));
+	json_object_set_new(manifest, "changed", json_boolean(is_changed));
 	return out_result(g->c, json_incref(manifest), CLI_OK, print_cluster);
 }
 
@@ -366,20 +368,23 @@ static int report_cluster(const struct generator *g, json_t *manifest, bool is_c
 
 static int generate(struct generator *g)
 {
-	char *path = secret_path(g->out, MANIFEST);
+	char *path = secret_path(g->out, MANIFEST), *system_path = secret_path(g->out, "admin/system.key");
 	json_t *manifest = NULL;
-	bool is_created = false;
-	int code = 0;
+	bool is_changed = false, is_new = access(path, F_OK) != 0;
+	int code = system_key_read_passphrase(g->c, is_new && system_key_can_offer(g->c), &g->passphrase);
 
-	if (access(path, F_OK) != 0)
-		code = create_cluster(g, &is_created);
+	if (!code && is_new)
+		code = create_cluster(g, &is_changed);
 	if (!code) {
 		manifest = json_load_file(path, JSON_REJECT_DUPLICATES, NULL);
 		code = compare_manifest(g, manifest);
 	}
+	if (!code && !is_changed)
+		code = system_key_encrypt(g->c, system_path, buf_bytes(&g->passphrase), &is_changed);
 	if (!code)
-		code = report_cluster(g, manifest, is_created);
+		code = report_cluster(g, manifest, is_changed);
 	json_decref(manifest);
+	free(system_path);
 	free(path);
 	return code;
 }
@@ -387,7 +392,8 @@ static int generate(struct generator *g)
 int init_hosts(struct cli *c)
 {
 	static const char *const unused[] = {"dns", "join-ttl", "show-bundle", "data-dir", "listen", "announce"};
-	struct generator g = {.c = c, .cluster_id = cli_value(c, "cluster")};
+	struct generator g = {.c = c, .cluster_id = cli_value(c, "cluster"),
+		.passphrase = BUF_SECRET(PASSPHRASE_TEXT_MAX)};
 	const char *out = cli_value(c, "out");
 	size_t len = out ? strlen(out) : 0;
 	int code;
@@ -404,6 +410,7 @@ int init_hosts(struct cli *c)
 	if (!code)
 		code = generate(&g);
 	host_list_deinit(&g.list);
+	buf_deinit(&g.passphrase);
 	free(g.staging);
 	free(g.out);
 	return code;

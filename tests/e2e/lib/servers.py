@@ -134,7 +134,7 @@ class ShellServer(sites.Server):
         return self.shell
 
     def read(self, line: str) -> tuple[int, str]:
-        """Reads up to the next prompt, and answers every question with y."""
+        """Reads up to the next prompt, answers every question with y, and declines a passphrase."""
         assert self.shell is not None
         output, until = "", time.monotonic() + 2 * PATIENCE
         while not (end := re.search(r"<<<(\d+)>>>$", output)):
@@ -145,6 +145,9 @@ class ShellServer(sites.Server):
                 if output.endswith("[y/N] "):
                     os.write(self.shell, b"y\n")
                     output += "y\n"
+                elif output.endswith("(empty for none): "):
+                    os.write(self.shell, b"\n")
+                    output += "\n"
         return int(end[1]), output[:end.start()]
 
     def type(self, line: str) -> tuple[int, str]:

@@ -169,7 +169,7 @@ KEYS = [
     Row("get the key from a node's configuration: p2posctl config get system_pubkey",
         "p2posctl admin proof verify @admin.proof --system-pubkey me",
         "p2posctl admin proof verify @admin.proof --system-pubkey $(p2posctl config get system_pubkey)"),
-    Row("use base64, pem, hex or protobuf", "p2posctl key convert @admin.key --to der", "p2posctl key convert @admin.key --to pem"),
+    Row("use base64, pem, hex, protobuf or encrypted", "p2posctl key convert @admin.key --to der", "p2posctl key convert @admin.key --to pem"),
     Row("supported formats: libp2p protobuf (base64 or binary), PKCS#8 PEM, or a seed (hex or binary)", "p2posctl key convert @admin.proof",
         "p2posctl key convert @admin.key --to pem > k.pem && p2posctl key convert @k.pem"),
     Row("write the key to a file: --out FILE", "p2posctl --json key convert @admin.key", words={"FILE": "again.key"}),
