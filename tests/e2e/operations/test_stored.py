@@ -204,6 +204,27 @@ class Stored(unittest.TestCase):
             self.check_keys_and_invitations(node, expected)
             self.check_roles(self.restore(c, "generated.tar.gz", expected["generated"]), expected["generated"])
 
+    def test_release_20270102_keeps_conversations_problems_and_replaced_keys(self) -> None:
+        with Cluster() as c:
+            node, expected = self.open(c, "format3-20270102")
+            self.assert_contains(node.json("msg", "list")["messages"],
+                                 [pick(message, "id number direction state preview") for message in expected["messages"]])
+            self.assertEqual([node.json("config", "get", f"msg.{key}")["value"] for key in ("retention_days", "limits.history")],
+                             [400, 64])
+            problems = [event for event in node.json("timeline", "--since", "2027-01-01")["events"] if event.get("what") == "problem"]
+            self.assert_contains(problems[0], pick(expected["problem"], "at cause subject text"))
+            # Only the stored note says that the invitation has had an approver.
+            self.assertTrue(node.json("member", "approve", "--invite", expected["invitation"], "--retire")["changed"])
+            # The first join string has the replaced system key. The node must not dial the address in it.
+            node.stop()
+            ctl("join", expected["first_join"], "--data-dir", node.dir)
+
+    def test_a_backup_of_release_20270102_is_restored(self) -> None:
+        with Cluster() as c:
+            expected = unpack("format3-20270102", c.dir)
+            node = self.restore(c, "backup.tar.gz", expected)
+            self.assertEqual((node.dir / "system-keys").read_bytes(), (c.dir / "system-keys").read_bytes())
+
     def check_roles(self, node: Node, expected: dict[str, Any]) -> None:
         self.assertEqual({m["peer_id"]: m["voting"] for m in node.json("member", "list")["members"]},
                          {m["peer_id"]: m["voting"] for m in expected["members"]})
