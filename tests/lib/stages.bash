@@ -31,8 +31,8 @@ PHASES=(
   "release-files fresh-booted,fresh-container,fresh-unstable,fresh-ubuntu"
 )
 
-PREVIOUS_RELEASE=90f2dce1
-OLDER_RELEASES="98cdce4c 115e4a88 391946e4 96d1df0" # a cluster can also be upgraded from these, one node at a time
+PREVIOUS_RELEASE=15270382
+OLDER_RELEASES="90f2dce1 98cdce4c 115e4a88 391946e4 96d1df0" # a cluster can also be upgraded from these, one node at a time
 
 build() { echo "make $*" && make -rs -j "$(nproc)" ${P2POS_CC:+"CC=$P2POS_CC"} "$@"; }
 record() { python3 tests/lib/record.py "$@"; }
