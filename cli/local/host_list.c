@@ -17,12 +17,28 @@
 
 #define BYTES_MAX  ((size_t)1 << 20) /* a larger file is refused */
 #define FIELD_SIZE 200               /* a longer address leaves no room for a peer ID in a multiaddr */
+#define FIELDS_MAX 6                 /* three headings of two words; a line with more is refused */
 #define SEPARATORS " \t,;"
+
+enum column { COLUMN_NAME, COLUMN_ADDRESS, COLUMN_ROLE, COLUMNS };
+
+static const char *const headings[COLUMNS] = {
+	[COLUMN_NAME] = " name host hostname host_name server node ",
+	[COLUMN_ADDRESS] = " address addr ip ip_address ipv4 ipv6 ",
+	[COLUMN_ROLE] = " role ",
+};
+
+struct fields {
+	char at[FIELDS_MAX][FIELD_SIZE];
+	size_t count;
+};
 
 struct reader {
 	struct cli *c;
 	const char *file;
 	size_t line;
+	bool has_header;
+	size_t position[COLUMNS]; /* of each column, according to the header */
 	struct host_list list;
 };
 
@@ -47,12 +63,51 @@ __attribute__((format(printf, 2, 3))) static int refuse_line(const struct reader
 
 /* ---- addresses ---- */
 
+static bool is_network(const struct maddr_ip *ip, unsigned long prefix_bits)
+{
+	const unsigned long bits = ip->family == 4 ? 32 : 128;
+
+	for (unsigned long i = prefix_bits; i < bits; i++)
+		if (ip->ip[i / 8] & (0x80 >> i % 8))
+			return false;
+	return prefix_bits + 1 < bits; /* the two longest prefixes have no network address */
+}
+
+/* Removes a prefix length, as `ip address` prints it. Anything else after a slash is left for the address parser. */
+static int remove_prefix(const struct reader *r, char *address)
+{
+	char *slash = strchr(address, '/'), *end;
+	struct maddr_ip ip;
+	unsigned long bits;
+
+	if (!slash || !isdigit((unsigned char)slash[1]) || !ip_parse(bytes_of(address, (size_t)(slash - address)), &ip))
+		return 0;
+	bits = strtoul(slash + 1, &end, 10);
+	if (*end || bits > (ip.family == 4 ? 32 : 128))
+		return 0;
+	if (is_network(&ip, bits))
+		return refuse_line(r, "'%s' is a network, not the address of a server", address);
+	*slash = '\0';
+	return 0;
+}
+
+/* It may have a port or a prefix length. */
+static bool is_ip_address(const char *field)
+{
+	struct endpoint e;
+
+	return !endpoint_parse(bytes_of(field, strcspn(field, "/")), &e) && !e.name.len;
+}
+
 static int read_address(const struct reader *r, char *address, struct listed_host *h)
 {
 	struct endpoint_addrs addrs;
 	struct endpoint e;
 	const char *problem;
+	int code = remove_prefix(r, address);
 
+	if (code)
+		return code;
 	for (char *p = address; *p; p++) /* so that a duplicate compares equal */
 		*p = (char)tolower((unsigned char)*p);
 	problem = endpoint_parse(bytes_str(address), &e);
@@ -76,7 +131,7 @@ static int read_address(const struct reader *r, char *address, struct listed_hos
 static int read_name(const struct reader *r, const char *name, struct listed_host *h)
 {
 	if (ip_parse(bytes_str(name), &(struct maddr_ip){0}))
-		return refuse_line(r, "'%s' is an address, but the name must come first", name);
+		return refuse_line(r, "'%s' is an address, but a name is expected", name);
 	if (!metadata_name_is_valid(bytes_str(name)))
 		return refuse_line(r,
 			"'%s' is not a valid name: use 1 to 63 characters from A-Z a-z 0-9 . _ -, "
@@ -111,39 +166,105 @@ static int add_host(struct reader *r, const struct listed_host *h)
 	return 0;
 }
 
-/* `line` has no comment, and is modified. */
-static int read_line(struct reader *r, char *line)
+/* `line` is modified. */
+static int split_line(const struct reader *r, char *line, struct fields *f)
 {
-	struct listed_host h = {.line = r->line};
-	char fields[3][FIELD_SIZE] = {[2] = "voting"};
-	size_t count = 0;
-	int code;
-
 	while (line) {
 		struct bytes field;
 
-		if (plain_word(bytes_str(strsep(&line, SEPARATORS)), &field)) /* it is empty */
+		if (plain_word(bytes_str(strsep(&line, SEPARATORS "\"")), &field)) /* it is empty; spreadsheets add quotes */
 			continue;
-		if (field.len >= 2 && field.at[0] == '"' && field.at[field.len - 1] == '"') /* from a spreadsheet */
-			field = bytes_of(field.at + 1, field.len - 2);
-		if (count == 3)
-			return refuse_line(r, "unexpected fourth field '%.*s'", (int)field.len, (const char *)field.at);
-		if (!text_copy(fields[count], FIELD_SIZE, field))
+		if (f->count == FIELDS_MAX)
+			return refuse_line(r, "unexpected fourth field '%s'", f->at[3]);
+		if (!text_copy(f->at[f->count++], FIELD_SIZE, field))
 			return refuse_line(r, "a field is longer than %d characters", FIELD_SIZE - 1);
-		count++;
 	}
-	if (count == 0)
-		return 0;
-	code = read_name(r, fields[0], &h);
+	return 0;
+}
+
+/* Returns COLUMNS if the word is not a heading. */
+static enum column find_heading(const char *word)
+{
+	char padded[FIELD_SIZE + 2];
+	enum column column = COLUMN_NAME;
+
+	(void)snprintf(padded, sizeof(padded), " %s ", word);
+	while (column < COLUMNS && !strcasestr(headings[column], padded))
+		column++;
+	return column;
+}
+
+/* Returns false unless the line is a header. Adjacent words for one column, as in "IP address", are one heading. */
+static bool read_header(struct reader *r, const struct fields *f)
+{
+	bool is_present[COLUMNS] = {0};
+	size_t count = 0;
+
+	r->position[COLUMN_ROLE] = 2;
+	for (size_t i = 0; i < f->count; i++) {
+		const enum column column = find_heading(f->at[i]);
+
+		if (column == COLUMNS)
+			return false;
+		if (is_present[column] && r->position[column] + 1 != count)
+			return false;
+		if (!is_present[column])
+			r->position[column] = count++;
+		is_present[column] = true;
+	}
+	r->has_header = is_present[COLUMN_NAME] && is_present[COLUMN_ADDRESS];
+	return r->has_header;
+}
+
+/* /etc/hosts lists the short name after the full one. The short one is what `hostname` prints. */
+static void remove_full_name(struct fields *f)
+{
+	const size_t len = strlen(f->at[2]);
+
+	if (len == 0 || strncasecmp(f->at[1], f->at[2], len) != 0 || f->at[1][len] != '.')
+		return;
+	memmove(f->at[1], f->at[2], (FIELDS_MAX - 2) * sizeof(f->at[0]));
+	f->count--;
+}
+
+static int read_host(struct reader *r, struct fields *f)
+{
+	const bool is_address_first = !r->has_header && is_ip_address(f->at[0]);
+	const size_t by_content[COLUMNS] = {is_address_first, !is_address_first, 2};
+	const size_t *position = r->has_header ? r->position : by_content;
+	const char *role = f->at[position[COLUMN_ROLE]];
+	struct listed_host h = {.line = r->line};
+	int code;
+
+	if (is_address_first)
+		remove_full_name(f);
+	if (f->count > COLUMNS)
+		return refuse_line(r, "unexpected fourth field '%s'", f->at[3]);
+	if (position[COLUMN_NAME] >= f->count)
+		return refuse_line(r, "'%s' has no name", f->at[0]);
+	code = read_name(r, f->at[position[COLUMN_NAME]], &h);
 	if (code)
 		return code;
-	if (count == 1)
+	if (position[COLUMN_ADDRESS] >= f->count)
 		return refuse_line(r, "%s has no address", h.name);
-	h.is_non_voting = strcasecmp(fields[2], "non-voting") == 0;
-	if (!h.is_non_voting && strcasecmp(fields[2], "voting") != 0)
-		return refuse_line(r, "unexpected third field '%s': the role must be voting or non-voting", fields[2]);
-	code = read_address(r, fields[1], &h);
+	h.is_non_voting = strcasecmp(role, "non-voting") == 0;
+	if (*role && !h.is_non_voting && strcasecmp(role, "voting") != 0)
+		return refuse_line(r, "unexpected field '%s': the role must be voting or non-voting", role);
+	code = read_address(r, f->at[position[COLUMN_ADDRESS]], &h);
 	return code ? code : add_host(r, &h);
+}
+
+/* `line` has no comment, and is modified. */
+static int read_line(struct reader *r, char *line)
+{
+	struct fields f = {0};
+	int code = split_line(r, line, &f);
+
+	if (code || f.count == 0)
+		return code;
+	if (r->list.count == 0 && !r->has_header && read_header(r, &f))
+		return 0;
+	return read_host(r, &f);
 }
 
 static int read_lines(struct reader *r, const char *text)

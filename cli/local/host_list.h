@@ -8,8 +8,11 @@
  *   web2  [2001:db8::2]:4200
  *   web3  web3.example.org  non-voting
  *
- * A DNS name must contain a dot, or equal the name of the server. Otherwise a heading such as "name address" would
- * become a member that never starts. */
+ * An IP address may have a prefix length, and may come first, as in /etc/hosts. A header such as "Hostname,IP,Role"
+ * sets the order of the columns.
+ *
+ * A DNS name must contain a dot, or equal the name of the server. Otherwise an unknown heading would become a member
+ * that never starts. */
 #ifndef P2POS_CLI_LOCAL_HOST_LIST_H
 #define P2POS_CLI_LOCAL_HOST_LIST_H
 

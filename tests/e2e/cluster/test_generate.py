@@ -3,6 +3,7 @@
 import concurrent.futures
 import os
 import pathlib
+import random
 import shutil
 import tarfile
 import tempfile
@@ -52,15 +53,20 @@ class Files(unittest.TestCase):
     def test_a_bad_list_is_refused_with_its_line_and_cause(self):
         for line, cause in (("db", "db has no address"),
                             ("name,address", "'address' is neither an IP address nor a full DNS name"),
-                            ("10.0.0.4 db", "'10.0.0.4' is an address, but the name must come first"),
+                            ("10.0.0.4 10.0.0.5", "'10.0.0.5' is an address, but a name is expected"),
+                            ("10.0.0.4", "'10.0.0.4' has no name"),
+                            ("10.0.0.4 db nonvoting", "unexpected field 'nonvoting'"),
+                            ("db 10.0.0.4 voting Debian", "unexpected fourth field 'Debian'"),
+                            ("db 10.0.0.4 voting a b c d", "unexpected fourth field 'a'"),
                             ("../db 10.0.0.4", "'../db' is not a valid name"),
                             ("db 10.0.0.256", "'10.0.0.256' is neither"),
-                            ("db 10.0.0.4/24", "'10.0.0.4/24' is neither"),
+                            ("db 10.0.0.4/33", "'10.0.0.4/33' is neither"),
+                            ("db 10.0.0.4/30", "'10.0.0.4/30' is a network"),
                             ("db :4100", "':4100' is neither"),
                             ("db 0.0.0.0", "'0.0.0.0' is a wildcard address"),
                             ("db 127.0.1.1", "db has a loopback address"),
                             ("db 10.0.0.4:65536", "'10.0.0.4:65536' has a port that is not a number from 1 to 65535"),
-                            ("db 10.0.0.4 4100", "unexpected third field '4100'"),
+                            ("db 10.0.0.4 4100", "unexpected field '4100'"),
                             ("db " + "a." * 99 + "de", "a field is longer than 199 characters"),
                             ("WEB1 10.0.0.4", "the name WEB1 is already used in line 2"),
                             ("db Web3.example.org:4100", "the address of db is already used in line 4")):
@@ -71,6 +77,25 @@ class Files(unittest.TestCase):
                             "".join(f"n{i} n{i}\n" for i in range(1001)))
         self.assert_refused(64, "cannot be combined with --listen", generate, self.out, HOSTS, "--listen", "4100")
         self.assertEqual(len(generate(self.out, f"{HOSTS}db {'a.' * 98}org # the longest\n").json["servers"]), 4)
+
+    def test_every_exported_form_gives_the_servers_of_the_plain_list(self):
+        """A second run changes nothing only if it has read the same names, addresses and roles."""
+        rows = [{"name": "web1", "address": "10.0.0.1", "role": "voting"},
+                {"name": "web2", "address": "fd00::2", "role": "voting"},
+                {"name": "server", "address": "10.0.0.3", "role": "non-voting"}]
+        generate(self.out, "".join("{name} {address} {role}\n".format(**row) for row in rows))
+        headings = {"name": ["name", "Hostname", "Host name"], "address": ["IP", "IP Address", "address"], "role": ["Role"]}
+        for seed in range(40):
+            rng = random.Random(seed)
+            has_header, separator, quote = rng.random() < 0.5, rng.choice(" \t,;"), rng.choice(["", '"'])
+            order = rng.sample(list(headings), 3) if has_header else [*rng.sample(["name", "address"], 2), "role"]
+            table = [[row[key] + (rng.choice(["", "/24", "/31"]) if key == "address" else "") for key in order] for row in rows]
+            table[:0] = [[rng.choice(headings[key]) for key in order]] * has_header
+            text = "".join(separator.join(quote + field + quote for field in line) + "\r\n" for line in table)
+            with self.subTest(text):
+                self.assertFalse(generate(self.out, text).json["changed"])
+        etc_hosts = "10.0.0.1 web1.example.org web1\nfd00::2 web2\n10.0.0.3 server.example.org server non-voting\n"
+        self.assertFalse(generate(self.out, etc_hosts).json["changed"])
 
     @long_test
     def test_the_longest_list_is_generated(self):
