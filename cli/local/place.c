@@ -579,3 +579,14 @@ void place_say_left_out(const struct cli *c, const json_t *result)
 	json_array_foreach(list, i, v)
 		out_note(c, "  %s", json_string_value(v));
 }
+
+void place_print_records(const json_t *result)
+{
+	const json_t *list = json_object_get(result, "dns"), *line;
+	size_t i;
+
+	if (json_array_size(list))
+		printf("\nDNS records for your domain, one TXT record each:\n");
+	json_array_foreach (list, i, line)
+		printf("%s\n", json_string_value(line)); /* in a zone file, an indent repeats the previous name */
+}

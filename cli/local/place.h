@@ -96,5 +96,7 @@ void place_add_lan_address(const struct place *p, const struct peer_id *peer, js
 
 /* Says on standard error which addresses a join string has no room for ("left_out" of the result). */
 void place_say_left_out(const struct cli *c, const json_t *result);
+/* Prints the zone file lines in "dns" of a result of `init`, if it has any. */
+void place_print_records(const json_t *result);
 
 #endif

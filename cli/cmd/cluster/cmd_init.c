@@ -50,8 +50,6 @@ static void print_start(const struct cli *c)
 static void print_init(struct cli *c, json_t *r)
 {
 	json_t *files = json_object_get(r, "files");
-	size_t i;
-	json_t *line;
 
 	printf("Cluster   %s\n", out_text(json_object_get(r, "cluster"), "id"));
 	printf("Node      %s\n", out_text(json_object_get(r, "node"), "peer_id"));
@@ -71,10 +69,7 @@ static void print_init(struct cli *c, json_t *r)
 	printf("To add a server, run this on it (the join string contains no secret):\n  p2posctl join '%s'\n",
 		out_text(r, "join"));
 	place_say_left_out(c, r);
-	if (json_array_size(json_object_get(r, "dns")))
-		printf("\nDNS records for your domain, one TXT record each:\n");
-	json_array_foreach(json_object_get(r, "dns"), i, line)
-		printf("%s\n", json_string_value(line)); /* in a zone file, an indent repeats the previous name */
+	place_print_records(r);
 	if (json_object_get(r, "bundle"))
 		printf("\nAdmin bundle for the web UI (a secret):\n  %s\n", out_text(r, "bundle"));
 }

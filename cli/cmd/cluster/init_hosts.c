@@ -19,6 +19,7 @@
 #include "config/file.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
+#include "proto/mesh/entry_points.h"
 #include "proto/multi/endpoint.h"
 #include "proto/p2pos/snapshot.h"
 
@@ -26,7 +27,7 @@
 #define ARCHIVE_FORMAT "%s/servers/%s.tar.gz"
 /* Each takes two entries of init_connections. A server learns the addresses of further members from these. */
 #define BOOTSTRAP_PEERS_MAX 24
-_Static_assert(2 * BOOTSTRAP_PEERS_MAX < CONFIG_BOOTSTRAP_MAX, "the operator can still add entries");
+_Static_assert(2 * BOOTSTRAP_PEERS_MAX + 1 < CONFIG_BOOTSTRAP_MAX, "the operator can still add entries");
 
 struct generator {
 	struct cli *c;
@@ -83,6 +84,8 @@ static json_t *build_config(const struct generator *g, size_t index)
 		add_bootstrap(entries, &g->list.hosts[other].quic, &g->keys[other]);
 		add_bootstrap(entries, &g->list.hosts[other].tcp, &g->keys[other]);
 	}
+	if (cli_given(g->c, "dns"))
+		json_array_insert_new(entries, 0, json_pack("{s:s, s:s}", "type", "dns", "address", cli_value(g->c, "dns")));
 	json_object_set_new(config, "init_connections", entries);
 	return config;
 }
@@ -172,6 +175,26 @@ static int sign_snapshot(struct generator *g, const struct admin *admin)
 	return 0;
 }
 
+static json_t *list_records(const struct generator *g, const char *domain)
+{
+	struct entry_points points = {0};
+	json_t *records;
+
+	for (size_t i = 0; i < g->list.count; i++) {
+		const struct listed_host *h = &g->list.hosts[i];
+		struct entry_member m = {.is_voting = !h->is_non_voting, .is_online = true};
+
+		key_pair_peer_id(&g->keys[i], &m.peer);
+		entry_list_add(&m.addrs, &h->quic, ENTRY_ADVERTISED);
+		entry_list_add(&m.addrs, &h->tcp, ENTRY_ADVERTISED);
+		entry_list_add(&m.addrs, &h->tcp, ENTRY_SEEN); /* the others will connect to it */
+		(void)entry_points_add_member(&points, &m);
+	}
+	records = entry_points_list_records(&points, domain);
+	entry_points_deinit(&points);
+	return records;
+}
+
 static int write_manifest(const struct generator *g)
 {
 	char address[MADDR_TEXT_MAX + 1], id[PEER_ID_TEXT_SIZE], *path = secret_path(g->staging, MANIFEST), *text;
@@ -188,6 +211,10 @@ static int write_manifest(const struct generator *g)
 	}
 	manifest = json_pack("{s:{s:s, s:s}, s:o}", "cluster", "id", g->cluster_id, "system_pubkey", g->system_pubkey,
 		"servers", servers);
+	if (cli_given(g->c, "dns")) {
+		json_object_set_new(manifest, "domain", json_string(cli_value(g->c, "dns")));
+		json_object_set_new(manifest, "dns", list_records(g, cli_value(g->c, "dns")));
+	}
 	text = json_dumps(manifest, JSON_INDENT(2));
 	code = secret_write_line(g->c, path, text);
 	json_decref(manifest);
@@ -298,6 +325,8 @@ static int compare_manifest(const struct generator *g, const json_t *manifest)
 		return refuse_directory(g, "it has other content, and no readable " MANIFEST);
 	if (strcmp(out_text(json_object_get(manifest, "cluster"), "id"), g->cluster_id) != 0)
 		return refuse_directory(g, "it holds a cluster with another ID");
+	if (cli_given(g->c, "dns") && strcmp(out_text(manifest, "domain"), cli_value(g->c, "dns")) != 0)
+		return refuse_directory(g, "it holds a cluster that was generated without this --dns");
 	for (i = 0; i < g->list.count; i++) {
 		const struct listed_host *h = &g->list.hosts[i];
 
@@ -343,6 +372,7 @@ static void print_cluster(struct cli *c, json_t *r)
 		roles_heading(json_object_get(r, "servers")) ? "voting" : "listed");
 	printf("\nEach archive contains a private key. Copy it to its server only, and run there as root:\n"
 	       "  p2posctl node restore FILE && systemctl enable --now p2posd\n");
+	place_print_records(r);
 }
 
 static int report_cluster(const struct generator *g, json_t *manifest, bool is_changed)
@@ -391,7 +421,7 @@ static int generate(struct generator *g)
 
 int init_hosts(struct cli *c)
 {
-	static const char *const unused[] = {"dns", "join-ttl", "show-bundle", "data-dir", "listen", "announce"};
+	static const char *const unused[] = {"join-ttl", "show-bundle", "data-dir", "listen", "announce"};
 	struct generator g = {.c = c, .cluster_id = cli_value(c, "cluster"),
 		.passphrase = BUF_SECRET(PASSPHRASE_TEXT_MAX)};
 	const char *out = cli_value(c, "out");

@@ -6,7 +6,8 @@ import re
 import unittest
 
 from lib.advice import Console, find_hint, runs
-from p2pos import Cluster, Node, free_port, wait_until
+from lib.archives import generate, read_config
+from p2pos import Cluster, Node, ctl, free_port, wait_until
 from test_dns import Server
 
 CACHE = 'a resolver may cache "no such name"'
@@ -49,6 +50,16 @@ class Printing(unittest.TestCase):
                 new.start()
                 self.assertIn("not a member", new.ctl("--wait", "bootstrap", "records", check=False).err)
                 wait_until("the request arrives", lambda: new.peer_id in c[1].ctl("--json", "member", "pending").out)
+
+    def test_a_generated_cluster_gets_the_name_and_records_for_its_voters(self):
+        hosts = "worker 10.0.0.9 non-voting\n" + "".join(f"web{i} 10.0.0.{i}\n" for i in range(1, 4))
+        with Cluster() as c:
+            made = generate(c.dir / "out", hosts, "--dns", "c.test").json
+            self.assertEqual(list_peers(read_zone("\n".join(made["dns"]))), {s["peer_id"] for s in made["servers"][1:]})
+            self.assertEqual(read_config(made["servers"][0])["init_connections"][0], {"type": "dns", "address": "c.test"})
+            again = ctl("init", "--cluster", "demo", "--hosts", "-", "--out", c.dir / "out", stdin=hosts)
+            self.assertIn("\n".join(made["dns"]), again.out)
+            self.assertEqual(generate(c.dir / "out", hosts, "--dns", "d.test", check=False).code, 73)
 
     @runs(NAME, ANNOUNCE)
     def test_init_the_records_join_strings_and_invitations_agree(self):
