@@ -83,6 +83,9 @@ int cmd_timeline(struct cli *c);
 /* cmd_init.c, cmd_join.c, cmd_migrate.c */
 int cmd_init(struct cli *c);
 int cmd_join(struct cli *c);
+/* After a repeated `init` or `join` has changed the addresses. Prints whether a running daemon has reloaded them. */
+struct place;
+void join_reload_node(struct cli *c, const struct place *p);
 int cmd_migrate(struct cli *c);
 /* cmd_contact.c */
 int cmd_contact_add(struct cli *c);

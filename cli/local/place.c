@@ -356,19 +356,35 @@ int place_add_addresses(struct cli *c, json_t *config)
 	return place_set_announce(c, config);
 }
 
-int place_update_announce(struct cli *c, const struct place *p, bool *changed)
+/* The newest name comes first, because `bootstrap records` uses the first. */
+static int add_domain(struct cli *c, json_t *config, const char *dns)
+{
+	json_t *entries = json_object_get(config, "init_connections");
+
+	for (size_t i = 0; i < json_array_size(entries); i++)
+		if (strcmp(out_text(json_array_get(entries, i), "address"), dns) == 0)
+			return 0;
+	if (json_array_size(entries) >= CONFIG_BOOTSTRAP_MAX)
+		return out_fail(c, CLI_CONFIG, NULL, "--dns: init_connections already has %d entries", CONFIG_BOOTSTRAP_MAX);
+	if (!json_is_array(entries))
+		json_object_set_new(config, "init_connections", entries = json_array());
+	json_array_insert_new(entries, 0, json_pack("{s:s,s:s}", "type", "dns", "address", dns));
+	return 0;
+}
+
+int place_update_addresses(struct cli *c, const struct place *p, const char *dns, bool *changed)
 {
 	json_t *old = NULL;
 	int code = place_read_config(c, p, &old);
-	json_t *config = json_copy(old);
+	json_t *config = json_deep_copy(old);
 
 	if (config)
 		code = place_set_announce(c, config);
+	if (!code && config && dns)
+		code = add_domain(c, config, dns);
 	if (!code && config && !json_equal(old, config)) {
 		*changed = true;
 		code = place_write_config(c, p, json_incref(config));
-		if (!code)
-			out_note(c, "The announced address has changed. If the node is running: p2posctl node reload");
 	}
 	json_decref(old);
 	json_decref(config);

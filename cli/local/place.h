@@ -80,8 +80,9 @@ int place_add_addresses(struct cli *c, json_t *config);
  * `listen`, so call it again after merging `config` with a file. Returns 0 or the exit code. */
 int place_set_announce(struct cli *c, json_t *config);
 
-/* Applies --announce, if given, to a node that is already set up. Sets `*changed` if that is new. */
-int place_update_announce(struct cli *c, const struct place *p, bool *changed);
+/* Applies --announce, if given, and adds the name `dns`, unless it is NULL, on a node that is already set up. Sets
+ * `*changed` if that is new; a running daemon then needs a reload. */
+int place_update_addresses(struct cli *c, const struct place *p, const char *dns, bool *changed);
 
 /* Returns the widest reach in an array of multiaddrs, or of objects with an "address". IPv6 does not count, because
  * many homes lack it, and a server with public IPv6 is often behind NAT for IPv4. */

@@ -37,6 +37,8 @@ struct founding {
 	struct key_public system_pub;
 	struct peer_id node_id;
 	json_t *addresses; /* for the configuration: --listen and --announce */
+	bool needs_reload; /* a repeated run has changed the configuration */
+	bool lacks_keys;   /* this node founded the cluster, its keys were moved away, and this run only sets addresses */
 };
 
 static void print_start(const struct cli *c)
@@ -61,7 +63,7 @@ static void print_init(struct cli *c, json_t *r)
 			system_key_is_plain(out_text(files, "system_key"), NULL)
 				? "Move system.key off this machine: anyone who has it controls the cluster."
 				: "Back up system.key and its passphrase: neither can be recovered.");
-	else
+	else if (json_is_string(json_object_get(files, "admin_key")))
 		printf("Secrets   %s\n", out_text(files, "admin_key"));
 	printf("Config    %s\n\n", out_text(files, "config"));
 	print_start(c);
@@ -165,6 +167,15 @@ static bool out_belongs_to(const struct founding *f, const char *system_pubkey)
 	return is;
 }
 
+static bool has_file(const char *dir, const char *name)
+{
+	char *path = secret_path(dir, name);
+	bool exists = access(path, F_OK) == 0;
+
+	free(path);
+	return exists;
+}
+
 /* Is the configuration that is there already the one this run would make? Nothing is made to find out. */
 static int check_existing(struct cli *c, struct founding *f, bool *ret_done)
 {
@@ -176,12 +187,15 @@ static int check_existing(struct cli *c, struct founding *f, bool *ret_done)
 	if (code || !config)
 		return code;
 	system = out_text(config, "system_pubkey");
+	f->lacks_keys = (cli_given(c, "dns") || cli_given(c, "announce")) && !cli_given(c, "show-bundle") &&
+			!has_file(f->out, "admin.proof") && has_file(f->place.dir, PLACE_FIRST_SNAPSHOT) &&
+			key_public_parse_text(bytes_str(system), &f->system_pub) == 0;
 	if (strcmp(system, "-") == 0)
 		; /* a file of defaults, as p2posd writes one when there is none */
 	else if (strcmp(out_text(config, "cluster_id"), f->cluster_id) != 0)
 		code = out_fail(c, CLI_CANTCREAT, "nothing was changed; to start over, move that file away",
 			"%s already belongs to a node of another cluster", f->place.config);
-	else if (!out_belongs_to(f, system))
+	else if (!f->lacks_keys && !out_belongs_to(f, system))
 		code = out_fail(c, CLI_CANTCREAT,
 			"nothing was changed; specify the directory with that cluster's keys: --out DIR",
 			"%s already belongs to a cluster with this name, but its admin proof is not in %s",
@@ -195,12 +209,12 @@ static int check_existing(struct cli *c, struct founding *f, bool *ret_done)
 /* A second run: whatever the first one may have left undone. */
 static int find_again(struct cli *c, struct founding *f)
 {
-	struct admin a;
+	struct admin a = {0};
 	int code = place_node_key(c, &f->place, &f->node);
 
 	if (!code)
 		code = place_hand_over_config(c, &f->place);
-	if (!code)
+	if (!code && !f->lacks_keys)
 		code = admin_read_files(c, f->out, &a);
 	if (code)
 		return code;
@@ -245,23 +259,26 @@ static void add_own_addresses(struct entry_list *to, const json_t *addresses, en
 }
 
 /* Fills the join string, and returns the DNS records, as the node will once it runs. */
-static json_t *list_entry_points(struct cli *c, const struct founding *f, const char *dns, const json_t *reachable,
+static json_t *list_entry_points(struct cli *c, const struct founding *f, const json_t *config, const json_t *reachable,
 	struct join_token *token, json_t *left_out)
 {
+	const json_t *entries = json_object_get(config, "init_connections");
 	const struct entry_member self = {.peer = f->node_id, .is_self = true, .is_voting = true, .is_online = true};
 	json_t *advertised = json_deep_copy(reachable), *lan = json_array(), *records;
 	struct entry_points points = {0};
 	struct entry_list *own = entry_points_add_member(&points, &self);
+	const char *dns = cli_given(c, "dns") ? cli_value(c, "dns") : points.names[0];
 
-	if (dns) {
-		entry_points_add_name(&points, bytes_str(dns));
+	for (size_t i = 0; i < json_array_size(entries); i++)
+		if (strcmp(out_text(json_array_get(entries, i), "type"), "dns") == 0)
+			entry_points_add_name(&points, bytes_str(out_text(json_array_get(entries, i), "address")));
+	if (*dns)
 		browser_address_append(c, &f->place, &f->node_id, advertised);
-	}
 	place_add_lan_address(&f->place, &f->node_id, lan);
 	add_own_addresses(own, advertised, ENTRY_ADVERTISED);
 	add_own_addresses(own, lan, ENTRY_LAN);
 	entry_points_fill_token(&points, token, left_out);
-	records = dns ? entry_points_list_records(&points, dns) : json_array();
+	records = *dns ? entry_points_list_records(&points, dns) : json_array();
 	entry_points_deinit(&points);
 	json_decref(advertised);
 	json_decref(lan);
@@ -301,7 +318,7 @@ static int report(struct cli *c, struct founding *f, bool changed)
 	if (cli_given(c, "join-ttl") && cli_duration_ms(cli_value(c, "join-ttl"), &ms) == 0)
 		token.expires = wall_add_sec((wall_t){cli_now().sec, 0}, ms / 1000);
 	place_reachable(config, &f->node_id, reachable);
-	records = list_entry_points(c, f, dns, reachable, &token, left_out);
+	records = list_entry_points(c, f, config, reachable, &token, left_out);
 	(void)join_token_print(&text, &token);
 	is_private = place_find_ipv4_reach(reachable) == MADDR_REACH_PRIVATE &&
 		     !json_array_size(json_object_get(config, "announce"));
@@ -314,7 +331,10 @@ static int report(struct cli *c, struct founding *f, bool changed)
 		f->place.config, "system_key", has_system ? f->system_path : NULL, "admin_key", f->out, "/admin.key",
 		"admin_proof", f->out, "/admin.proof");
 	json_object_set_new(result, "dns", records);
-	code = make_bundle(c, f, dns, reachable, result);
+	if (f->lacks_keys)
+		json_object_update_new(json_object_get(result, "files"), json_pack("{s:n,s:n}", "admin_key", "admin_proof"));
+	else
+		code = make_bundle(c, f, dns, reachable, result);
 	json_decref(config);
 	buf_deinit(&text);
 	join_token_deinit(&token);
@@ -337,15 +357,6 @@ static int report(struct cli *c, struct founding *f, bool changed)
 			"The default (auto) opens the port only when members in other networks cannot dial this node; "
 			"off never opens it.");
 	return code;
-}
-
-static bool has_file(const char *dir, const char *name)
-{
-	char *path = secret_path(dir, name);
-	bool exists = access(path, F_OK) == 0;
-
-	free(path);
-	return exists;
 }
 
 /* A second first snapshot is newer than the cluster's membership, and the members accept it from a node that they know.
@@ -376,7 +387,7 @@ static int found(struct cli *c, struct founding *f)
 		if (!code)
 			code = system_key_encrypt(c, f->system_path, buf_bytes(&f->passphrase), &changed);
 		if (!code)
-			code = place_update_announce(c, &f->place, &changed);
+			code = place_update_addresses(c, &f->place, cli_value(c, "dns"), &f->needs_reload);
 	} else {
 		code = make_keys(c, f);
 		if (!code && may_replace_cluster(f))
@@ -394,7 +405,7 @@ static int found(struct cli *c, struct founding *f)
 		if (!code)
 			code = write_config(c, f);
 	}
-	return code ? code : report(c, f, changed);
+	return code ? code : report(c, f, changed || f->needs_reload);
 }
 
 /* Runs before the lock is taken, because it may wait for the user. */
@@ -503,6 +514,8 @@ int cmd_init(struct cli *c)
 	if (!code)
 		code = is_standalone ? set_up_standalone(c, &f) : found(c, &f);
 	place_unlock(lock);
+	if (!code && f.needs_reload)
+		join_reload_node(c, &f.place);
 	key_pair_deinit(&f.system);
 	key_pair_deinit(&f.admin);
 	key_pair_deinit(&f.node);

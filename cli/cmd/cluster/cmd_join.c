@@ -398,6 +398,24 @@ static void reload_non_member(struct cli *c)
 	json_decref(reloaded);
 }
 
+void join_reload_node(struct cli *c, const struct place *p)
+{
+	char reason[32], *socket = p->is_system || c->socket ? NULL : secret_path(p->dir, "p2posd.sock");
+	json_t *reloaded = NULL;
+
+	if (socket)
+		c->socket = socket;
+	c->wait_ms = 0;
+	if (rpc_try(c, "config.reload", NULL, RELOAD_MS, &reloaded, reason) == 0)
+		out_note(c, "The running node has reloaded its configuration.");
+	else
+		out_note(c, "The configuration has changed. If the node is running: p2posctl node reload");
+	if (socket)
+		c->socket = NULL;
+	json_decref(reloaded);
+	free(socket);
+}
+
 /* This node's own knock, signed with the secret of the invitation, which is not needed any more. */
 static int leave_invitation(struct cli *c, const struct place *p, const struct join_token *t, const struct peer_id *node)
 {
@@ -450,7 +468,7 @@ static int write_files(struct cli *c, const struct place *p, const struct join_t
 	} else {
 		code = learn(c, p, t, w->proxy, ret_changed);
 		if (!code)
-			code = place_update_announce(c, p, ret_changed);
+			code = place_update_addresses(c, p, NULL, ret_changed);
 	}
 	if (!code && t->is_invitation)
 		code = leave_invitation(c, p, t, ret_id);
@@ -499,7 +517,9 @@ static int join(struct cli *c, const struct place *p, const struct join_token *t
 	socket = p->is_system ? NULL : secret_path(p->dir, "p2posd.sock");
 	if (!c->socket)
 		c->socket = socket;
-	if (was_set_up && w->is_valid_now && t->is_invitation)
+	if (was_set_up && changed && cli_given(c, "announce"))
+		join_reload_node(c, p);
+	else if (was_set_up && w->is_valid_now && t->is_invitation)
 		reload_non_member(c);
 	if (w->wait_ms >= 0)
 		code = wait_for_admission(c, p, t, w->wait_ms, result);

@@ -17,7 +17,7 @@ ANNOUNCE = ("within one network, use the records that init prints; behind NAT, s
             "check: p2posctl config set announce '[\"ADDRESS\"]'")
 LAN = "add that node's LAN address if it is behind the same router: p2posctl bootstrap add ADDRESS"
 STALE = "announce the current address: p2posctl config set announce '[\"ADDRESS\"]'"
-RELOAD = "The announced address has changed. If the node is running: p2posctl node reload"
+RELOAD = "The configuration has changed. If the node is running: p2posctl node reload"
 
 
 def find_records(text: str) -> str:
@@ -75,7 +75,7 @@ class Forwarded(unittest.TestCase):
         checks = self.first.json("doctor", "--first-node", check=False)["checks"]
         return "\n".join(" ".join(map(str, check.values())) for check in checks if check["name"] == "dns")
 
-    @runs(ANNOUNCE, RELOAD)
+    @runs(ANNOUNCE)
     def test_init_and_doctor_lead_from_private_records_to_public_ones(self):
         self.build()
         console = Console(self.first, place=self.first.dir, ADDRESS=PUBLIC)
@@ -99,7 +99,6 @@ class Forwarded(unittest.TestCase):
 
         made = console.type(f"{init} --announce vm.demo.test")
         self.assertNotIn("private", made.err)
-        console.follow(find_hint(RELOAD, made))
         self.assertIn("/dns/vm.demo.test/tcp/4100", self.first.json("node", "addresses")["announce"])
         self.records[RECORDS] = find_records(made.out)
         self.assertRegex(self.check_dns(), "^dns ok .* 2 records")
@@ -210,6 +209,18 @@ class TypedAddresses(unittest.TestCase):
                 node.configure(proxy={"url": "socks5h://127.0.0.1:1", "hide_addresses": True})
                 self.assertIn("must be empty", ctl(*announce, "127.0.0.8:4100", check=False).err)
                 self.assertEqual(node.config["announce"], stored)
+
+    @runs(RELOAD)
+    def test_a_repeated_join_makes_a_running_member_announce_the_new_address(self):
+        with Cluster(2) as c:
+            c.form()
+            n = c[1]
+            n.join(c.join_string, "--announce", "127.0.0.7")
+            self.assertIn(f"/ip4/127.0.0.7/tcp/{n.port}", n.json("node", "addresses")["announce"])
+            unheard = ctl("--socket", n.dir / "other.sock", "join", c.join_string, "--data-dir", n.dir, "--announce", "127.0.0.8")
+            self.assertIn("127.0.0.8", n.ctl("config", "diff").out)
+            Console(n).follow(find_hint(RELOAD, unheard))
+            self.assertIn(f"/ip4/127.0.0.8/tcp/{n.port}", n.json("node", "addresses")["announce"])
 
     def test_commands_accept_a_host_and_port(self):
         with Cluster(2) as c:

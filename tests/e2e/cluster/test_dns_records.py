@@ -51,6 +51,26 @@ class Printing(unittest.TestCase):
                 self.assertIn("not a member", new.ctl("--wait", "bootstrap", "records", check=False).err)
                 wait_until("the request arrives", lambda: new.peer_id in c[1].ctl("--json", "member", "pending").out)
 
+    def test_a_repeated_init_stores_the_name_also_after_the_keys_were_moved_away(self):
+        with Cluster(1) as c:
+            n = c.form(dns={"servers": [f"127.0.0.1:{free_port()}"]})[0]
+            init = ("--json", "init", "--cluster", "demo", "--data-dir", n.dir, "--out", n.dir / "admin")
+            for is_new in (True, False):
+                made = ctl(*init, "--dns", "c.test").json
+                self.assertEqual((made["changed"], made["dns"]), (is_new, n.json("bootstrap", "records")["records"]))
+            (n.dir / "admin").rename(c.dir / "safe")
+            made = ctl(*init, "--dns", "d.test").json
+            self.assertEqual(made["dns"], n.json("bootstrap", "records")["records"])
+            self.assertEqual(made["join"], n.json("node", "join-string")["join"])
+            self.assertEqual(list_names(made["join"]), ["d.test", "c.test"])
+            self.assertEqual((made["files"]["admin_key"], (n.dir / "admin").exists()), (None, False))
+            self.assertEqual(ctl(*init, "--dns", "d.test", "--show-bundle", check=False).code, 73)
+            joined = c.add()
+            joined.join(made["join"])
+            self.assertEqual(ctl(*init[:4], "--data-dir", joined.dir, "--dns", "d.test", check=False).code, 73)
+            n.configure(init_connections=[{"type": "dns", "address": f"n{i}.test"} for i in range(64)])
+            self.assertEqual(ctl(*init, "--dns", "d.test", check=False).code, 78)
+
     def test_a_generated_cluster_gets_the_name_and_records_for_its_voters(self):
         hosts = "worker 10.0.0.9 non-voting\n" + "".join(f"web{i} 10.0.0.{i}\n" for i in range(1, 4))
         with Cluster() as c:

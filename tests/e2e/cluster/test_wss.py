@@ -124,6 +124,7 @@ class Secure(unittest.TestCase):
             self.assertEqual(self.browser_records(a), [])  # the files do not exist yet
             a.authority.sign(a.cert, a.key)
             self.assertEqual(self.browser_records(a), [f"/dns/localhost/tcp/{a.wss}/tls/ws/p2p/{a.peer_id}"])
+            a.configure(init_connections=[])
             a.start()
             wait_until("a browser can connect there", lambda: self.browse(a))
 
