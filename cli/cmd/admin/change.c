@@ -2,6 +2,7 @@
 #include "cli/cmd/admin/change.h"
 
 #include <string.h>
+#include <strings.h>
 
 #include "cli/cmd/admin/sign.h"
 #include "cli/query.h"
@@ -122,12 +123,17 @@ static bool has_attempts_left(const struct run *r)
 	return r->retries_end_at == 0 || cli_clock_ms() < r->retries_end_at;
 }
 
+static bool is_rollback(const struct run *r)
+{
+	return json_object_get(r->change->params, "rollback") != NULL;
+}
+
 static bool may_retry(const struct run *r)
 {
 	if (cli_given(r->c, "expect-hash"))
 		return false;
 	/* A complete list of members would undo the change that came first. */
-	if (json_object_get(r->change->params, "set") || json_object_get(r->change->params, "rollback"))
+	if (json_object_get(r->change->params, "set") || is_rollback(r))
 		return false;
 	return has_attempts_left(r);
 }
@@ -349,7 +355,7 @@ static int check_renewal(struct run *r, const json_t *plan, const struct draft *
 	int code;
 
 	*ret = json_equal(r->superseded, find_base_hash(plan));
-	if (*ret || !has_key(r->c) || !json_object_get(r->change->params, "rollback"))
+	if (*ret || !has_key(r->c) || !is_rollback(r))
 		return 0;
 	/* `member rollback 0` puts the members under another proof. With --force, it resets blocked lease voters. */
 	code = draft_read_admin(r->c, d, &r->change->admin);
@@ -387,6 +393,19 @@ static void note_kept(const struct cli *c, const json_t *plan)
 			out_who_at(c, plan, "kept", i, who));
 }
 
+/* The daemon compares --expect-hash when it publishes, which a dry run never asks for. */
+static int check_expected_hash(const struct run *r, const json_t *plan)
+{
+	const char *expected = cli_value(r->c, "expect-hash"), *current = json_string_value(find_base_hash(plan));
+
+	if (!expected || strcasecmp(expected, current ? current : "") == 0)
+		return 0;
+	if (!is_changed(plan) && !is_rollback(r)) /* nothing would be published */
+		return 0;
+	return out_fail_error(r->c, RPC_ERR_SNAPSHOT_STALE, NULL, json_pack("{s:s?}", "current_hash", current),
+		"the current snapshot is not the expected one");
+}
+
 static int attempt(struct run *r)
 {
 	json_t *plan = NULL;
@@ -397,6 +416,8 @@ static int attempt(struct run *r)
 	code = make_plan(r, &plan);
 	if (!code && r->attempts == 1)
 		note_kept(r->c, plan);
+	if (!code && cli_given(r->c, "dry-run"))
+		code = check_expected_hash(r, plan);
 	if (!code && cli_given(r->c, "dry-run")) {
 		r->result = plan;
 		return CLI_OK;

@@ -72,6 +72,14 @@ class Concurrent(Formed):
         self.assertEqual(await_membership(self.cluster.nodes) & set(servers),
                          {server for server, answer in zip(servers, answers) if answer.code == 0})
 
+    def test_a_dry_run_judges_the_expected_hash_like_the_real_run(self) -> None:
+        base, (server, other) = read_hash(self.node), strangers(2)
+        for peer, expected, code in (server, "00", RETRY), (server, base.upper(), 0), (server, base, 0), (other, base, RETRY):
+            answers = [change(self.node, "add", peer, "--non-voting", "--expect-hash", expected, *more)
+                       for more in (["--dry-run"], [])]
+            self.assertEqual([(a.code, a.json.get("error", {}).get("reason")) for a in answers],
+                             [(code, "snapshot_stale" if code else None)] * 2)
+
     def test_a_snapshot_that_is_still_being_written_is_not_overwritten(self) -> None:
         servers = strangers(2)
         with Line(self.node) as line:
