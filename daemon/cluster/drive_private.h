@@ -29,6 +29,7 @@ struct drive {
 	uint64_t last_token;
 	bool is_stopping;
 	bool is_pumping;
+	bool has_logged_state;
 	struct {                /* an announcement under way */
 		size_t members, answered, told;
 		void (*on_done)(void *arg, size_t members, size_t told); /* NULL: none is */

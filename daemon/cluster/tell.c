@@ -56,6 +56,7 @@ static void tell_state(struct drive *d, const struct core_state_change *s)
 	struct store_state row = {.at = drive_wall(d), .prev = core_state_name(s->prev),
 		.next = core_state_name(s->next), .reason = s->reason, .online = (uint32_t)s->voters_online,
 		.members = (uint32_t)s->voters};
+	const bool is_initial = !d->has_logged_state && s->prev == s->next;
 	char id[PEER_ID_TEXT_SIZE];
 
 	for (size_t i = 0; i < s->missing_count; i++)
@@ -65,7 +66,8 @@ static void tell_state(struct drive *d, const struct core_state_change *s)
 	if (store_put_state(d->o.store, &row, NULL, NULL))
 		log_warn("STORE", "write_failed", kv_text("what", "state"));
 	buf_deinit(&missing);
-	log_info("NODE", "runtime_state", kv_text("prev", row.prev), kv_text("next", row.next),
+	d->has_logged_state = true;
+	log_info("NODE", "runtime_state", kv_text("prev", is_initial ? "none" : row.prev), kv_text("next", row.next),
 		kv_text("reason", s->reason), kv_uint("online", s->online), kv_uint("members", s->members),
 		kv_uint("voters_online", s->voters_online), kv_uint("voters", s->voters),
 		kv_uint("needed", s->needed), kv_peer("peer_id", swarm_self(d->o.swarm)),

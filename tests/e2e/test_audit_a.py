@@ -26,6 +26,9 @@ class Records(unittest.TestCase):
                 self.assertIn(part, line)
             # The reason is single_source if the node pulled its first snapshot before the push arrived.
             self.assertRegex(line, " reason=(quorum|single_source) ")
+            for node in c:
+                self.assertRegex(node.log(), "action=runtime_state .* next=unconfigured .* prev=none reason=no_snapshot")
+                self.assertNotRegex(node.log(), "next=unconfigured .* prev=unconfigured")
 
     def test_a_node_that_stopped_left_nobody_online_and_a_fresh_one_begins_so(self):
         with Cluster(2) as c:
