@@ -156,8 +156,9 @@ int cmd_lease_show(struct cli *c)
 {
 	struct lease l = {0};
 	int code = get_lease(c, c->argv[0], &l);
+	const bool is_failed = cli_given(c, "check") && !l.view.holder_id;
 
-	return code ? code : out_result(c, l.reply, CLI_OK, print_lease);
+	return code ? code : out_result(c, l.reply, is_failed ? CLI_FAILED : CLI_OK, print_lease);
 }
 
 /* For `health --lease`: succeeds if this node holds the lease. */

@@ -140,6 +140,7 @@ class LeaseRun(Case):
         self.assertEqual(run.end(0), 128 + signal.SIGKILL)
         successor.wait_held()  # a client that is asked to release before its command starts would queue again
         wait_shown(self.a, "deaf", self.b)
+        self.assertIn("held by", self.a.ctl("lease", "show", "deaf", "--check").out)
         self.assertIn("released, no new holder", self.a.ctl("lease", "release", "deaf").out)
 
     @timed
@@ -154,6 +155,7 @@ class LeaseRun(Case):
     def test_bad_input_names_its_cause(self) -> None:
         for args, code, text in ((["run", "x", "--stop-margin", "6s", "--", "true"], 64, "--stop-margin must be between 0s and 5s"),
                                  (["release", "typo"], 1, "unknown lease 'typo'"),
+                                 (["show", "typo", "--check"], 1, "typo: unknown lease"),
                                  (["show", "typo"], 0, "typo: unknown lease")):
             answer = self.a.ctl("lease", *args, check=False)
             self.assertEqual(answer.code, code)
