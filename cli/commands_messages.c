@@ -97,7 +97,7 @@ static const struct cli_command messages[] = {
 		{"p2posctl contact add /dns4/bob.example/tcp/4100/p2p/12D3KooW... --name bob", "p2posctl contact add 12D3KooW...@/ip4/192.0.2.7/tcp/4100"},
 		"p2posctl msg send NAME TEXT",
 		{{"name", "NAME", "set the name used to address it and shown in tables", 0, false}, {"notes", "TEXT", "attach a local note", 0, false},
-			{"as", "NAME", "set the name in the contact request that the other node may list", 0, false}},
+			{"as", "NAME", "propose this name for this node to the other side", 0, false}},
 		.run = cmd_contact_add, .remote = REMOTE_RPC},
 	{"contact list", "", 0, 0, "contact.list", "List contacts by name", {"p2posctl contact list", "p2posctl --json contact list"},
 		"p2posctl contact show NAME", {{0}}, .run = cmd_contact_list, .remote = REMOTE_RPC},

@@ -65,9 +65,12 @@ static void on_contact_stored(void *arg, const struct msgdb_result *a)
 }
 
 /* An invited node never takes over a name. It gets NAME-TAIL or contact-TAIL instead, and none if those are taken. */
-static void choose_name(const struct invitations *v, const char *id, const char *claimed, char ret[NODE_NAME_SIZE])
+static void choose_name(
+	const struct invitations *v, const struct peer_id *peer, const char *claimed, char ret[NODE_NAME_SIZE])
 {
-	const char *tail = id + strlen(id) - ID_TAIL_LEN;
+	char id[PEER_ID_TEXT_SIZE];
+	const size_t len = strlen(peer_id_text(peer, id));
+	const char *tail = id + len - ID_TAIL_LEN;
 
 	(void)snprintf(ret, NODE_NAME_SIZE, "%s", claimed);
 	if (ret[0] && !v->o.is_name_taken(v->o.arg, ret))
@@ -78,18 +81,27 @@ static void choose_name(const struct invitations *v, const char *id, const char 
 		ret[0] = '\0';
 }
 
+void invitations_propose_name(const struct invitations *v, const struct peer_id *peer, char ret[NODE_NAME_SIZE])
+{
+	const struct contact_waiting_request *request = v && v->table ? contact_invites_find_request(v->table, peer) : NULL;
+
+	ret[0] = '\0';
+	if (request && request->name[0])
+		choose_name(v, peer, request->name, ret);
+}
+
 /* The answer waits for the disk, because the other node discards the secret when it gets the answer. */
 static void add_invited(struct invitations *v, struct ask_call *call, const struct contact_request *request)
 {
 	const struct peer_id peer = *ask_call_peer(call);
 	const uint64_t conn = ask_call_conn(call);
 	const struct contact *removed = contacts_get(v->o.contacts, &peer);
-	char id[PEER_ID_TEXT_SIZE], address[CONTACT_BARE_ADDRESS_SIZE], name[NODE_NAME_SIZE];
+	char address[CONTACT_BARE_ADDRESS_SIZE], name[NODE_NAME_SIZE];
 	struct contact what = removed ? *removed : contact_for_stranger(&peer, unix_ms(v), address);
 
 	contact_admit(&what);
 	if (!what.name.len) {
-		choose_name(v, peer_id_text(&peer, id), request->name, name);
+		choose_name(v, &peer, request->name, name);
 		what.name = bytes_str(name);
 	}
 	store_table(v, NULL, NULL); /* first, so that no crash lets a second node use the invitation */

@@ -29,6 +29,9 @@ struct invitations *invitations_new(const struct invitations_opts *o);
 /* Call it after msgdb_free(). Accepts NULL. */
 void invitations_free(struct invitations *v);
 
+/* Writes an unused name that is based on the one in the waiting request of `peer`, or "" if there is none. */
+void invitations_propose_name(const struct invitations *v, const struct peer_id *peer, char ret[NODE_NAME_SIZE]);
+
 /* Returns NULL while the node takes no requests, and if `v` is NULL. */
 const struct contact_invites *invitations_get(const struct invitations *v);
 

@@ -153,13 +153,15 @@ int cmd_contact_show(struct cli *c)
 
 static void print_added(struct cli *c, json_t *r)
 {
+	const char *own_name = cli_value(c, "as"); /* the daemon has validated it */
 	char who[OUT_WHO_SIZE];
 
 	printf("%s is a contact%s\n", out_who(c, json_object_get(r, "contact"), "peer_id", who),
 		json_is_true(json_object_get(json_object_get(r, "contact"), "blocked")) ? ", but stays blocked" : "");
 	if (json_is_string(json_object_get(r, "self")))
 		printf("Run this on the contact's node so that it accepts messages from this one:\n"
-			"  p2posctl contact add %s\n", out_text(r, "self"));
+			"  p2posctl contact add %s%s%s\n", out_text(r, "self"), own_name ? " --name " : "",
+			own_name ? own_name : "");
 }
 
 int cmd_contact_add(struct cli *c)

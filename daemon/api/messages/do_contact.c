@@ -312,7 +312,7 @@ struct answer *do_CONTACT_ADD(struct call *c)
 {
 	struct answer *answer = require_contacts(c);
 	const struct control_node *n = call_node(c);
-	char address[MADDR_TEXT_MAX + 1];
+	char address[MADDR_TEXT_MAX + 1], proposed[NODE_NAME_SIZE];
 	const char *notes = call_text(c, "notes");
 	struct contact what = {0};
 	const struct contact *old;
@@ -325,7 +325,8 @@ struct answer *do_CONTACT_ADD(struct call *c)
 	old = contacts_get(n->contacts, &peer);
 	if (old)
 		what = *old;
-	answer = read_name(c, NULL, &peer, address, &what.name);
+	invitations_propose_name(n->invitations, &peer, proposed);
+	answer = read_name(c, what.name.len || !proposed[0] ? NULL : proposed, &peer, address, &what.name);
 	if (!answer)
 		answer = read_own_name(c, NULL, &what.own_name);
 	if (!answer && notes && !contact_notes_are_valid(bytes_str(notes)))

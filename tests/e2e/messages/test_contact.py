@@ -10,7 +10,7 @@ from lib.advice import Console, commands, find_hint, mark_followed, runs
 from lib.terminal import Terminal
 from p2pos import P2POSCTL, Cluster, Line, Node, free_port, strangers, timed, wait_until
 
-THERE = "Run this on the contact's node so that it accepts messages from this one:\n  p2posctl contact add %s\n"
+THERE = "Run this on the contact's node so that it accepts messages from this one:\n  p2posctl contact add %s%s%s\n"
 LISTED = "list the contacts: p2posctl contact list"
 PRINTED = "to print the address, run on that node: p2posctl node id --share"
 UNBLOCK = "unblock it: p2posctl contact unblock NAME"
@@ -65,6 +65,22 @@ class Contacts(unittest.TestCase):
         a.stop()
         a.start()
         self.assertTrue(a.json("contact", "show", "bob")["contact"]["verified"])
+
+    def test_the_printed_command_names_this_node(self) -> None:
+        Console(self.b).follow(find_hint(THERE, self.a.ctl("contact", "add", self.b.addr, "--as", "alice")))
+        self.assertEqual(self.b.json("contact", "show", "alice")["contact"]["peer_id"], self.a.peer_id)
+
+    def test_a_contact_gets_the_name_in_its_request_but_takes_over_none(self) -> None:
+        a = self.a
+        member = a.json("node", "id")["name"]
+        a.ctl("contact", "invite")
+        for i, (claim, is_taken) in enumerate((("bob", False), ("BOB", True), (member, True))):
+            other = self.node(f"other{i}") if i else self.b
+            other.ctl("contact", "add", a.addr, "--as", claim)
+            wait_until("its request", lambda other=other: other.peer_id in a.ctl("--json", "contact", "requests").out)
+            self.assertEqual(a.json("contact", "add", other.addr)["contact"]["name"],
+                             f"{claim}-{other.peer_id[-7:]}" if is_taken else claim)
+        self.assertEqual(a.json("contact", "show", "bob")["contact"]["peer_id"], self.b.peer_id)
 
     def state(self, node: Node, name: str) -> str:
         return node.json("contact", "show", name)["contact"]["status"]
