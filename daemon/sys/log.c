@@ -37,13 +37,19 @@ static const struct action {
 };
 static const struct action unlisted = {"", FLOOD, ""};
 
+/* A module has a lasting level, which a limited one can replace for a time or for one peer. */
+struct setting {
+	enum log_level level, lasting;
+	struct log_limit limit;
+};
+
 /* The log of the process; one, because stderr is one. */
 static struct {
 	struct log_opts opts;
 	enum log_sink sink;
-	enum log_level levels[MODULE_COUNT];
-	enum log_level level; /* of modules that are not listed */
+	struct setting settings[MODULE_COUNT + 1]; /* the last is for modules that are not listed */
 	enum log_level least, most; /* over all of these: most calls are decided by them alone */
+	mono_t first_end;           /* of their limits; MONO_ZERO: none ends */
 	char cluster[CLUSTER_SIZE];
 	void (*on_line)(void *arg, const struct log_line *line);
 	void *on_line_arg;
@@ -56,8 +62,7 @@ static struct {
 } the = {
 	.opts = {.fd = STDERR_FILENO},
 	.sink = LOG_TEXT,
-	.level = LEVEL_INFO,
-	.levels = {[0 ... MODULE_COUNT - 1] = LEVEL_INFO},
+	.settings = {[0 ... MODULE_COUNT] = {LEVEL_INFO, LEVEL_INFO}},
 	.least = LEVEL_INFO,
 	.most = LEVEL_INFO,
 	.text = {.max = 8 * LOG_RENDER_MAX},
@@ -97,43 +102,88 @@ static size_t find_module(const char *name)
 	return i;
 }
 
+static void summarize_settings(void)
+{
+	the.least = LEVEL_DEBUG;
+	the.most = LEVEL_ERROR;
+	the.first_end = MONO_ZERO;
+	for (const struct setting *s = the.settings; s <= &the.settings[MODULE_COUNT]; s++) {
+		the.least = s->level < the.least ? s->level : the.least;
+		the.most = s->level > the.most ? s->level : the.most;
+		if (s->limit.until.ns)
+			the.first_end = the.first_end.ns ? mono_min(the.first_end, s->limit.until) : s->limit.until;
+	}
+}
+
+/* Every use of a level calls this first, so no timer is needed. It reads the clock only while a time limit is set. */
+static void end_due_limits(void)
+{
+	const mono_t now = the.first_end.ns ? the.opts.mono() : MONO_ZERO;
+
+	if (!the.first_end.ns || !mono_reached(the.first_end, now))
+		return;
+	for (struct setting *s = the.settings; s <= &the.settings[MODULE_COUNT]; s++)
+		if (s->limit.until.ns && mono_reached(s->limit.until, now))
+			*s = (struct setting){.level = s->lasting, .lasting = s->lasting};
+	summarize_settings();
+}
+
 bool log_is_on(enum log_level level, const char *module)
 {
-	size_t i;
-
+	end_due_limits();
 	if (level <= the.least || level > the.most)
 		return level <= the.least;
-	i = find_module(module);
-	return level <= (i < MODULE_COUNT ? the.levels[i] : the.level);
+	return level <= the.settings[find_module(module)].level;
+}
+
+int log_set_limited_level(const char *module, enum log_level level, struct log_limit limit)
+{
+	const bool is_limited = limit.until.ns || !peer_id_is_none(&limit.peer);
+	size_t i = module ? find_module(module) : 0;
+
+	if (i == MODULE_COUNT)
+		return P2P_ERR_NOT_FOUND;
+	if (limit.until.ns && !the.opts.mono)
+		return P2P_ERR_UNSUPPORTED;
+	for (size_t m = 0; m <= MODULE_COUNT; m++)
+		if (!module || m == i)
+			the.settings[m] = (struct setting){level, is_limited ? the.settings[m].lasting : level, limit};
+	summarize_settings();
+	return 0;
 }
 
 int log_set_level(const char *module, enum log_level level)
 {
-	size_t i = module ? find_module(module) : 0;
-
-	if (i == MODULE_COUNT)
-		return P2P_ERR_NOT_FOUND;
-	for (size_t m = 0; m < MODULE_COUNT; m++)
-		if (!module || m == i)
-			the.levels[m] = level;
-	if (!module)
-		the.level = level;
-	the.least = the.most = the.level;
-	for (size_t m = 0; m < MODULE_COUNT; m++) {
-		the.least = the.levels[m] < the.least ? the.levels[m] : the.least;
-		the.most = the.levels[m] > the.most ? the.levels[m] : the.most;
-	}
-	return 0;
+	return log_set_limited_level(module, level, (struct log_limit){0});
 }
 
 int log_get_level(const char *module, enum log_level *ret)
 {
-	size_t i = module ? find_module(module) : 0;
+	size_t i = module ? find_module(module) : MODULE_COUNT;
 
-	if (i == MODULE_COUNT)
+	if (module && i == MODULE_COUNT)
 		return P2P_ERR_NOT_FOUND;
-	*ret = module ? the.levels[i] : the.level;
+	end_due_limits();
+	*ret = the.settings[i].level;
 	return 0;
+}
+
+struct log_limit log_get_limit(const char *module)
+{
+	end_due_limits();
+	return the.settings[module ? find_module(module) : MODULE_COUNT].limit;
+}
+
+static bool passes_peer_limit(enum log_level level, const char *module, const struct kv *kvs, size_t count)
+{
+	const struct setting *s = &the.settings[find_module(module)];
+
+	if (peer_id_is_none(&s->limit.peer) || (level < LEVEL_DEBUG && level <= s->lasting))
+		return true;
+	for (size_t i = 1; i < count; i++)
+		if (kvs[i].kind == KV_PEER && kvs[i].peer && peer_id_eq(kvs[i].peer, &s->limit.peer))
+			return true;
+	return false;
 }
 
 const char *log_module(size_t i)
@@ -327,6 +377,8 @@ void log_event(enum log_level level, const char *module, const char *action, con
 		.message_id = a->message_id};
 	struct kv suppressed = kv_uint("suppressed", 0);
 
+	if (!passes_peer_limit(level, module, kvs, count))
+		return;
 	for (size_t i = 1; i < count; i++)
 		record_add(&r, &kvs[i]);
 	if (a->rule == FLOOD && level != LEVEL_DEBUG && the.opts.mono) {

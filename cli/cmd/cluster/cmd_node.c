@@ -135,15 +135,39 @@ int cmd_node_reload(struct cli *c)
 	return ask(c, "config.reload", NULL, print_reload);
 }
 
+static void print_level(struct cli *c, const char *name, const json_t *l)
+{
+	char until[32], peer[OUT_WHO_SIZE];
+
+	printf("%-14s%s", name, out_text(l, "level"));
+	if (json_object_get(l, "peer_id"))
+		printf(" for %s", out_who(c, l, "peer_id", peer));
+	if (json_object_get(l, "until"))
+		printf(" until %s", out_time(c, out_text(l, "until"), until));
+	printf("\n");
+}
+
 static void print_levels(struct cli *c, json_t *r)
 {
 	const json_t *m;
 	size_t i;
 
-	(void)c;
-	printf("%-14s%s\n", "level", out_text(r, "level"));
+	print_level(c, "level", r);
 	json_array_foreach(json_object_get(r, "modules"), i, m)
-		printf("%-14s%s\n", out_text(m, "module"), out_text(m, "level"));
+		print_level(c, out_text(m, "module"), m);
+}
+
+static int set_level(struct cli *c, const char *module, const char *level)
+{
+	const char *duration = cli_value(c, "for");
+	int64_t ms = 0;
+
+	if (duration && cli_duration_ms(duration, &ms))
+		return out_fail(c, CLI_USAGE, NULL, "--for: '%s' is not a duration such as 10m", duration);
+	return ask(c, "log.set_level",
+		json_pack("{s:s*,s:s,s:o*,s:s*}", "module", module, "level", level, "for_ms",
+			duration ? json_integer(ms) : NULL, "peer", cli_value(c, "peer")),
+		print_levels);
 }
 
 int cmd_log_level(struct cli *c)
@@ -152,15 +176,16 @@ int cmd_log_level(struct cli *c)
 	bool is_level = false;
 
 	if (c->argc == 2)
-		return ask(c, "log.set_level", json_pack("{s:s,s:s}", "module", c->argv[0], "level", c->argv[1]),
-			print_levels);
+		return set_level(c, c->argv[0], c->argv[1]);
 	for (size_t i = 0; c->argc == 1 && i < sizeof(levels) / sizeof(levels[0]); i++)
 		is_level = is_level || strcmp(c->argv[0], levels[i]) == 0;
 	if (is_level)
-		return ask(c, "log.set_level", json_pack("{s:s}", "level", c->argv[0]), print_levels);
+		return set_level(c, NULL, c->argv[0]);
 	if (c->argc == 1)
 		return out_fail(c, CLI_USAGE, "use error, warn, info or debug; list the modules: p2posctl log level",
 			"'%s' is not a log level", c->argv[0]);
+	if (cli_given(c, "for") || cli_given(c, "peer"))
+		return out_fail(c, CLI_USAGE, NULL, "--for and --peer require a level");
 	return ask(c, "log.get_level", NULL, print_levels);
 }
 

@@ -1,50 +1,77 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* log.* and metrics.get: what this process says of itself. */
 #include "daemon/api/dispatch.h"
+#include "daemon/control/known.h"
 #include "daemon/control/shape.h"
 #include "daemon/sys/log_recent.h"
 #include "daemon/sys/metrics.h"
 
 #define TAIL_LINES        20
+#define LIMIT_MS_MAX      (7 * 86400000)
 #define METRICS_BYTES_MAX (4u * 1024 * 1024) /* the table is bounded far below */
 
-static const char *level_of(const char *module)
+static json_t *shape_level(const struct control_node *n, const char *module)
 {
+	const struct log_limit limit = log_get_limit(module);
 	enum log_level level = LEVEL_INFO;
 
 	(void)log_get_level(module, &level); /* the names are the log's own */
-	return log_level_name(level);
+	return json_pack("{s:s*, s:s, s:o*, s:o*}", "module", module, "level", log_level_name(level), "until",
+		limit.until.ns ? shape_mono(n, limit.until) : NULL, "peer_id",
+		peer_id_is_none(&limit.peer) ? NULL : shape_peer(&limit.peer));
 }
 
-static json_t *levels(void)
+static json_t *levels(const struct control_node *n)
 {
-	json_t *list = json_array();
+	json_t *result = shape_level(n, NULL), *list = json_array();
 	const char *module;
 
 	for (size_t i = 0; (module = log_module(i)); i++)
-		json_array_append_new(list, json_pack("{s:s, s:s}", "module", module, "level",
-						    level_of(module)));
-	return json_pack("{s:s, s:o}", "level", level_of(NULL), "modules", list);
+		json_array_append_new(list, shape_level(n, module));
+	json_object_set_new(result, "modules", list);
+	return result;
+}
+
+static struct answer *read_limit(struct call *c, enum log_level level, struct log_limit *ret)
+{
+	uint64_t ms = 0;
+	struct answer *refused = call_param(c, "for_ms") ? call_uint(c, "for_ms", 1, LIMIT_MS_MAX, 0, &ms) : NULL;
+
+	if (refused)
+		return refused;
+	if (ms)
+		ret->until = mono_add_ms(loop_now(call_node(c)->loop), (int64_t)ms);
+	if (!call_text(c, "peer"))
+		return NULL;
+	return level == LEVEL_DEBUG ? call_peer(c, "peer", &ret->peer)
+				    : call_refuse_param(c, "peer", "requires the level debug");
 }
 
 struct answer *do_LOG_GET_LEVEL(struct call *c)
 {
-	return call_ok(c, levels());
+	return call_ok(c, levels(call_node(c)));
 }
 
 struct answer *do_LOG_SET_LEVEL(struct call *c)
 {
 	const char *module = call_text(c, "module");
 	enum log_level level, before = LEVEL_INFO;
+	const struct log_limit old = log_get_limit(module);
+	struct log_limit limit = {0};
+	struct answer *refused;
 	json_t *result;
 
 	if (log_level_parse(call_text(c, "level"), &level) != 0)
 		return call_refuse_param(c, "level", "must be error, warn, info or debug");
-	if (log_get_level(module, &before) != 0 || log_set_level(module, level) != 0)
+	refused = read_limit(c, level, &limit);
+	if (refused)
+		return refused;
+	if (log_get_level(module, &before) != 0 || log_set_limited_level(module, level, limit) != 0)
 		return call_refuse_param(c, "module", "unknown module; log.get_level lists the modules");
-	result = levels();
+	result = levels(call_node(c));
 	/* Setting all at once may change modules even if the general level was this one. */
-	json_object_set_new(result, "changed", json_boolean(before != level));
+	json_object_set_new(result, "changed",
+		json_boolean(before != level || old.until.ns != limit.until.ns || !peer_id_eq(&old.peer, &limit.peer)));
 	return call_ok(c, result);
 }
 
