@@ -1645,11 +1645,19 @@ export type LogLevel = 'error' | 'warn' | 'info' | 'debug';
 export interface ModuleLevel {
 	module: string;
 	level: LogLevel;
+	/** when the level ends */
+	until?: Time;
+	/** the peer to which the level is limited */
+	peer_id?: Id;
+	name?: string;
 }
 
 export interface LogLevels {
 	level: LogLevel;
+	until?: Time;
+	peer_id?: Id;
 	modules: ModuleLevel[];
+	name?: string;
 }
 
 export interface LogLine {
@@ -1764,6 +1772,9 @@ export interface Timer {
 	name: string;
 	due_in_ms: number | null;
 	about: string | null;
+	last_run_at?: Time | null;
+	/** the duration of that run */
+	last_run_us?: number | null;
 }
 
 /** The fields of every event. */
@@ -2378,7 +2389,10 @@ export interface Results {
 	'log.set_level': {
 		changed: boolean;
 		level: LogLevel;
+		until?: Time;
+		peer_id?: Id;
 		modules: ModuleLevel[];
+		name?: string;
 	};
 	'log.tail': {
 		/** oldest first */
