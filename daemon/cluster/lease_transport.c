@@ -101,7 +101,13 @@ static void on_agreed(struct stream *stream)
 
 	channels_agreed(s->t->channels, s->id);
 	s->awaits_agreement = false;
-	s->is_spoken = true;
+	/* On a slow path, this channel may have been replaced already, and may end before its successor is agreed. */
+	list_each (node, &s->t->outbound) {
+		struct lease_stream *other = list_entry(node, struct lease_stream, node);
+
+		if (other->stream && stream_conn(other->stream) == stream_conn(stream))
+			other->is_spoken = true;
+	}
 	write_unsent(stream);
 }
 

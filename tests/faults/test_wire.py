@@ -6,7 +6,7 @@ import unittest
 
 from lib.abilities import needs
 from lib.leases import LeaseRunner
-from p2pos import Cluster, long_test, run, strangers, timed, wait_until
+from p2pos import Cluster, run, strangers, timed, wait_until
 from test_transports import QUIC, links, set_net_all, wait_for_quic
 from tools import offline_reports
 from wire import Impairment, Link, Wire
@@ -90,7 +90,6 @@ class ImpairedLinks(unittest.TestCase):
     def test_a_lease_survives_a_jump_of_the_round_trip_to_500_ms(self) -> None:
         self.assert_lease_survives_a_jump(is_udp_blocked=False)
 
-    @long_test
     def test_a_lease_survives_the_change_to_quic_at_a_round_trip_of_500_ms(self) -> None:
         self.assert_lease_survives_a_jump(is_udp_blocked=True)
 
