@@ -24,6 +24,7 @@
 #include "proto/rpc/jsonrpc.h"
 #include "proto/trust/admin_record.h"
 #include "proto/view/operation.h"
+#include "proto/view/peer.h"
 
 #define ATTEMPTS_MAX 32 /* each is lost to one concurrent revocation; then the command fails */
 #define RETRY        (-1)
@@ -155,6 +156,28 @@ int cmd_admin_list(struct cli *c)
 
 /* ---- admin revoke ---- */
 
+static bool is_listed(const json_t *admins, const char *id)
+{
+	for (size_t i = 0; i < json_array_size(admins); i++)
+		if (strcmp(view_read_peer(json_array_get(admins, i)).id, id) == 0)
+			return true;
+	return false;
+}
+
+/* A revocation does not remove a member. A node key can have an admin proof too, even one that was never used. */
+static int check_member(struct cli *c, const json_t *admins, const struct peer_id *member)
+{
+	char id[PEER_ID_TEXT_SIZE], hint[256];
+
+	(void)peer_id_text(member, id);
+	if (is_listed(admins, id) || cli_given(c, "force")) {
+		out_note(c, "warning: %s is also a server, and stays a member", id);
+		return 0;
+	}
+	(void)snprintf(hint, sizeof(hint), "to remove the server: p2posctl member remove %s --admin-key @admin.key", id);
+	return out_fail(c, CLI_USAGE, hint, "nothing was changed: %s is a server, not a known admin", id);
+}
+
 static int select_admin(struct cli *c, struct revoke_command *v)
 {
 	json_t *admins = collect_admins(v), *ids = NULL;
@@ -163,6 +186,8 @@ static int select_admin(struct cli *c, struct revoke_command *v)
 	if (!code && peer_id_parse(bytes_str(json_string_value(json_array_get(ids, 0))), &v->revocation.admin))
 		code = out_fail(c, CLI_USAGE, "give the full peer ID, or list the known admins: p2posctl admin list",
 			"'%s' is not an admin known to this node", c->argv[0]);
+	if (!code && snapshot_has_member(&v->current, &v->revocation.admin))
+		code = check_member(c, admins, &v->revocation.admin);
 	json_decref(ids);
 	json_decref(admins);
 	return code;

@@ -16,6 +16,7 @@ OTHER_ADMIN = ("sign with another admin key; to create one: p2posctl admin new -
                "--out DIR")
 SIGN_FIRST = "have another admin sign the membership first: p2posctl member rollback 0 --admin-key @admin.key"
 SIGNED_OVER = "Another admin built on earlier snapshots of this admin, so those changes remain. Review them: p2posctl member log\n"
+REMOVE_SERVER = "to remove the server: p2posctl member remove %s --admin-key @admin.key"
 WHO_SIGNED = "give the full peer ID, or list the known admins: p2posctl admin list"
 
 
@@ -225,3 +226,20 @@ class Limits(Formed):
         refused = self.revoke(strangers(1)[0], key)
         self.assertEqual(refused.code, 65)
         self.assertIn("system key belongs to a different cluster", refused.out)
+
+
+class Servers(unittest.TestCase):
+    @runs(REMOVE_SERVER)
+    def test_the_id_of_a_server_is_refused_unless_it_is_an_admin_or_forced(self) -> None:
+        with Cluster(2) as c:
+            c.form()
+            console, server = Console(c[0]), c[1].peer_id
+            revoke = f"p2posctl admin revoke {server} --system-key @system.key --yes"
+            refused = console.type(revoke, check=False)
+            self.assertEqual(refused.code, 64)
+            self.assertNotIn(server, c[0].ctl("admin", "list").out)
+            self.assertIn("stays a member", console.type(f"{revoke} --force").err)
+            self.assertIn("stays a member", console.type(revoke).err)  # it is a known admin now
+            self.assertIn(server, c[0].members())
+            console.follow(find_hint(REMOVE_SERVER, refused))
+            self.assertNotIn(server, c[0].members())
