@@ -220,7 +220,7 @@ void key_access_check(const char *path, uid_t user, struct key_access *ret)
 	}
 }
 
-int key_access_read(const char *path, enum key_origin origin, struct buf *out, struct key_access *access)
+int key_access_read(const char *path, enum key_origin origin, uid_t user, struct buf *out, struct key_access *access)
 {
 	struct file_info info;
 	int err = file_read_nofollow(path, out, &info);
@@ -228,13 +228,13 @@ int key_access_read(const char *path, enum key_origin origin, struct buf *out, s
 
 	*access = (struct key_access){.flaw = KEY_SAFE};
 	if (is_link) {
-		key_access_check(path, geteuid(), access);
+		key_access_check(path, user, access);
 	} else if (err || origin == KEY_CREDENTIAL) {
 		return err;
-	} else if (origin == KEY_OWN_FILE && !is_trusted(info.owner, geteuid())) {
+	} else if (origin == KEY_OWN_FILE && !is_trusted(info.owner, user)) {
 		note_flaw(access, KEY_FOREIGN, "belongs to another user");
 	} else if (info.mode & (S_IRWXG | S_IRWXO)) {
-		key_access_check(path, geteuid(), access);
+		key_access_check(path, user, access);
 		if (access->flaw != KEY_SAFE) /* whatever the flaw is, mode 0600 makes this file acceptable */
 			note_flaw(access, KEY_EXPOSED, "is accessible to other users");
 	} else {

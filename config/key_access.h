@@ -41,8 +41,8 @@ enum key_origin {
 	KEY_CREDENTIAL, /* every file: its permissions are the responsibility of the service manager */
 };
 
-/* Reads a key into the empty `out`, and always fills in `access`. Returns P2P_ERR_DENIED if that has a flaw, or an
- * error of file_read(). A dangling link is a flaw, so P2P_ERR_NOT_FOUND means that a new key may be created. */
-int key_access_read(const char *path, enum key_origin origin, struct buf *out, struct key_access *access);
+/* Reads a key of `user` into the empty `out`, and always fills in `access`. Returns P2P_ERR_DENIED if that has a flaw,
+ * or an error of file_read(). A dangling link is a flaw, so P2P_ERR_NOT_FOUND means that a new key may be created. */
+int key_access_read(const char *path, enum key_origin origin, uid_t user, struct buf *out, struct key_access *access);
 
 #endif

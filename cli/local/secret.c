@@ -170,7 +170,7 @@ static int load_key(struct cli *c, const char *path, enum key_origin origin, str
 	struct buf text = BUF_SECRET(KEY_FILE_BYTES_MAX);
 	struct key_access access;
 	struct bytes word;
-	int err = key_access_read(path, origin, &text, &access);
+	int err = key_access_read(path, origin, geteuid(), &text, &access);
 
 	if (!err && (plain_word(buf_bytes(&text), &word) || key_private_parse_text(word, ret)))
 		err = P2P_ERR_INVALID;

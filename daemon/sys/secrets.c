@@ -3,32 +3,16 @@
 #include "daemon/sys/secrets.h"
 
 #include "config/file.h"
-#include "config/key_access.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
-#include "proto/base/plain.h"
 
 #include <limits.h>
 #include <sodium.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#define KEY_FILE_BYTES_MAX 1024 /* a key text has under 100 */
-#define KEY_FILE_NAME      "node.key"
-#define KEY_FILE_MODE      0600
-
-static int fail(char *why, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-static int fail(char *why, const char *fmt, ...)
-{
-	va_list args;
-
-	va_start(args, fmt);
-	vsnprintf(why, SECRETS_WHY_SIZE, fmt, args); /* a very long path is cut */
-	va_end(args);
-	return P2P_ERR_CONFIG;
-}
+#define KEY_FILE_MODE 0600
 
 static void hold(struct node_key *k, const struct key_pair *pair, enum node_key_source source)
 {
@@ -45,58 +29,26 @@ static void hold(struct node_key *k, const struct key_pair *pair, enum node_key_
 	k->source = source;
 }
 
-/* A key text from wherever; wiped on the way. */
-static int take_text(struct bytes text, const char *where, enum node_key_source source,
-	struct node_key *ret, char *why)
+static int load(const struct secrets_opts *o, struct node_key *ret, char *why)
 {
+	enum node_key_source source;
 	struct key_pair pair;
+	int err = node_key_find(o, geteuid(), &pair, &source, why);
 
-	if (plain_word(text, &text) || key_private_parse_text(text, &pair) != 0)
-		return fail(why,
-			"%s does not contain a valid Ed25519 node key (libp2p format, base64); p2posd never "
-			"overwrites it, so restore it or move it away",
-			where);
-	hold(ret, &pair, source);
-	key_pair_deinit(&pair);
-	return 0;
-}
-
-static int refuse_file(const char *path, const struct key_access *access, char *why)
-{
-	if (access->flaw == KEY_FOREIGN)
-		return fail(why, "%s belongs to another user; run: chown $(id -un) %s", path, path);
-	if (access->flaw == KEY_EXPOSED)
-		return fail(why, "%s is accessible to other users; run: chmod 600 %s", path, path);
-	return fail(why, "%s %s", path, access->why);
-}
-
-/* 0, P2P_ERR_NOT_FOUND, or P2P_ERR_CONFIG with `why`. */
-static int load_file(const char *path, enum node_key_source source, bool is_credential,
-	struct node_key *ret, char *why)
-{
-	struct buf text = BUF_SECRET(KEY_FILE_BYTES_MAX);
-	struct key_access access;
-	int err = key_access_read(path, is_credential ? KEY_CREDENTIAL : KEY_OWN_FILE, &text, &access);
-
-	if (err == P2P_ERR_NOT_FOUND)
-		return err;
-	if (access.flaw != KEY_SAFE)
-		err = refuse_file(path, &access, why);
-	else if (err)
-		err = fail(why, "cannot read %s: %s", path, err_text(err));
 	if (!err)
-		err = take_text(buf_bytes(&text), path, source, ret, why);
-	buf_deinit(&text);
+		hold(ret, &pair, source);
+	key_pair_deinit(&pair);
 	return err;
 }
 
-static int create(const char *path, struct rng *rng, struct node_key *ret, char *why)
+static int create(const struct secrets_opts *o, struct rng *rng, struct node_key *ret, char *why)
 {
-	struct buf line = BUF_SECRET(KEY_FILE_BYTES_MAX);
-	char text[KEY_TEXT_SIZE];
+	struct buf line = BUF_SECRET(0);
+	char text[KEY_TEXT_SIZE], path[PATH_MAX];
 	struct key_pair pair;
 	int err;
 
+	snprintf(path, sizeof(path), "%s/" NODE_KEY_FILE_NAME, o->data_dir); /* load() has checked the length */
 	key_generate(rng, &pair);
 	err = buf_printf(&line, "%s\n", key_private_text(&pair, text));
 	mem_wipe(text, sizeof(text));
@@ -107,38 +59,12 @@ static int create(const char *path, struct rng *rng, struct node_key *ret, char 
 		hold(ret, &pair, NODE_KEY_CREATED);
 	key_pair_deinit(&pair);
 	if (err == P2P_ERR_EXISTS) /* somebody was faster: that one counts */
-		return load_file(path, NODE_KEY_FILE, false, ret, why);
+		return load(o, ret, why);
 	if (err) {
-		(void)fail(why, "cannot write %s: %s", path, err_text(err));
+		snprintf(why, SECRETS_WHY_SIZE, "cannot write %.400s: %s", path, err_text(err));
 		return P2P_ERR_IO;
 	}
 	return 0;
-}
-
-static bool join_path(char *to, const char *dir, const char *name)
-{
-	return snprintf(to, PATH_MAX, "%s/%s", dir, name) < PATH_MAX;
-}
-
-static int load(const struct secrets_opts *o, struct rng *rng, struct node_key *ret, char *why)
-{
-	char path[PATH_MAX];
-	int err;
-
-	if (o->credentials_dir && *o->credentials_dir) {
-		if (!join_path(path, o->credentials_dir, NODE_KEY_CREDENTIAL_NAME))
-			return fail(why, "the path of %s is too long", NODE_KEY_CREDENTIAL_NAME);
-		err = load_file(path, NODE_KEY_CREDENTIAL, true, ret, why);
-		if (err != P2P_ERR_NOT_FOUND)
-			return err;
-	}
-	if (o->config_key && *o->config_key)
-		return take_text(bytes_str(o->config_key), "node_private_key in the configuration",
-			NODE_KEY_CONFIG, ret, why);
-	if (!join_path(path, o->data_dir, KEY_FILE_NAME))
-		return fail(why, "the path of %s is too long", KEY_FILE_NAME);
-	err = load_file(path, NODE_KEY_FILE, false, ret, why);
-	return err == P2P_ERR_NOT_FOUND ? create(path, rng, ret, why) : err;
 }
 
 int secrets_load_node_key(const struct secrets_opts *opts, struct rng *rng, struct node_key *ret,
@@ -148,10 +74,12 @@ int secrets_load_node_key(const struct secrets_opts *opts, struct rng *rng, stru
 	int err;
 
 	if (sodium_init() < 0) {
-		(void)fail(why, "libsodium initialisation failed");
+		snprintf(why, SECRETS_WHY_SIZE, "libsodium initialisation failed");
 		return P2P_ERR_IO;
 	}
-	err = load(opts, rng, &fresh, why);
+	err = load(opts, &fresh, why);
+	if (err == P2P_ERR_NOT_FOUND)
+		err = create(opts, rng, &fresh, why);
 	if (!err)
 		*ret = fresh;
 	return err;

@@ -8,15 +8,9 @@
 #ifndef P2POS_SYS_SECRETS_H
 #define P2POS_SYS_SECRETS_H
 
+#include "config/node_key.h"
 #include "proto/base/rng.h"
 #include "proto/keys/key.h"
-
-enum node_key_source {
-	NODE_KEY_CREDENTIAL,
-	NODE_KEY_CONFIG, /* works, but a file of its own is better: warn */
-	NODE_KEY_FILE,
-	NODE_KEY_CREATED,
-};
 
 struct node_key {
 	struct key_pair *pair; /* owned; in locked memory that core dumps leave out */
@@ -25,14 +19,6 @@ struct node_key {
 	bool is_locked;  /* false: the memory lock limit is too low; a warning, no error */
 	bool is_guarded; /* `pair` came from sodium_malloc() */
 };
-
-struct secrets_opts {
-	const char *credentials_dir; /* $CREDENTIALS_DIRECTORY; NULL or "" = none */
-	const char *config_key;      /* node_private_key; NULL or "" = none */
-	const char *data_dir;
-};
-
-#define SECRETS_WHY_SIZE 512
 
 /* 0; P2P_ERR_CONFIG when a key is there but unusable (malformed, readable by others, an unsafe
  * link, another owner's, unreadable) and P2P_ERR_IO when a new one cannot be written. `why` then

@@ -3,11 +3,12 @@
 import contextlib
 import json
 import pathlib
+import shutil
 import sqlite3
 import tempfile
 import unittest
 
-from p2pos import Cluster, Net, Node, ctl, free_port, run, timed, wait_until
+from p2pos import P2POSD, Cluster, Net, Node, ctl, free_port, run, timed, wait_until
 from test_dns import Server
 
 
@@ -147,6 +148,37 @@ class ConfigCheck(unittest.TestCase):
                 self.assertEqual(a.code, 0)
                 self.assertIn("/admin_proof", self.warnings(a), a.out)
                 self.assertEqual(self.check({**self.good, **change}, "--strict").code, 78)
+
+    def test_strict_fails_exactly_for_the_keys_with_which_the_daemon_does_not_start(self):
+        with Cluster(1) as c:
+            node, key = c[0], c[0].dir / "node.key"
+            node.init()
+            good = key.read_text()
+            for text, mode in (good[:40], 0o600), ("", 0o600), (good, 0o644):
+                key.write_text(text)
+                key.chmod(mode)
+                refusal = run([P2POSD, "--data-dir", node.dir], check=False)
+                a = node.ctl("--json", "config", "check", "--strict", check=False)
+                self.assertEqual((a.code, refusal.code), (78, 78))
+                self.assertIn(self.warnings(a)[""].removeprefix("p2posd cannot start: "), refusal.err)
+                self.assertEqual(key.read_text(), text)
+            shutil.copy2(node.dir / "config.json", node.dir / "draft.json")
+            ctl("config", "check", "--strict", node.dir / "draft.json")
+            (c.dir / "p2pos.node-key").write_text(good)
+            node.ctl("config", "check", "--strict", env={"CREDENTIALS_DIRECTORY": str(c.dir)})
+            key.unlink()
+            node.ctl("config", "check", "--strict")
+            self.assertFalse(key.exists())
+
+    def test_a_proof_is_held_against_the_key_file(self):
+        with Cluster(1) as c:
+            path, key = c[0].dir / "config.json", c[0].dir / "node.key"
+            path.write_text(json.dumps(self.good))
+            key.touch(0o600)
+            for owner, warnings in ("ADMIN", []), ("NODE", ["/admin_proof"]):
+                key.write_text(self.keys[f"{owner}_PRIV_B64"])
+                a = ctl("--json", "config", "check", "--strict", path, check=False)
+                self.assertEqual((a.code, list(self.warnings(a))), (78 if warnings else 0, warnings))
 
     def test_a_key_in_the_file_is_told(self):
         a = self.check({"node_private_key": self.keys["NODE_PRIV_B64"], "listen": f"127.0.0.1:{self.port}"})

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds and locks the configuration file of a node, and validates it with the daemon's own parser (config check). */
 #include <errno.h>
+#include <libgen.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,6 +18,8 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "config/config.h"
+#include "config/key_access.h"
+#include "config/node_key.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/p2pos/admin_proof.h"
@@ -178,12 +181,58 @@ static void print_check(struct cli *c, json_t *r)
 	printf("%s: %s\n", out_text(r, "file"), json_is_true(json_object_get(r, "valid")) ? "ok" : "invalid");
 }
 
+/* The directory from which systemd passes the key to the service. */
+static const char *find_credential_store(void)
+{
+	static const char *const stores[] = {
+		"/etc/credstore", "/run/credstore", "/usr/local/lib/credstore", "/usr/lib/credstore"};
+	char path[64];
+
+	for (size_t i = 0; i < sizeof(stores) / sizeof(stores[0]); i++) {
+		snprintf(path, sizeof(path), "%s/" NODE_KEY_CREDENTIAL_NAME, stores[i]);
+		if (access(path, F_OK) == 0)
+			return stores[i];
+	}
+	return NULL;
+}
+
+/* Sets `ret_own` if the key of the node with this file is known. Only a config.json has a data directory, and only
+ * root and the node's user can judge the key in it. */
+static void review_key(const char *path, const struct config *cfg, struct config_report *r, struct peer_id *ret_own)
+{
+	struct secrets_opts opts = {getenv("CREDENTIALS_DIRECTORY"), cfg->node_private_key, NULL};
+	char why[SECRETS_WHY_SIZE], id[CONFIG_FILE_ID_SIZE], system_id[CONFIG_FILE_ID_SIZE], *copy = xstrdup(path);
+	const char *slash = strrchr(path, '/');
+	enum node_key_source source;
+	uid_t user = geteuid();
+	struct key_pair key;
+	struct stat st, system;
+	int err;
+
+	if (stat(path, &st) == 0 && stat(CLI_CONFIG_DEFAULT, &system) == 0 &&
+		strcmp(config_file_id(&st, id), config_file_id(&system, system_id)) == 0) {
+		opts.data_dir = CLI_STATE_DEFAULT;
+		opts.credentials_dir = opts.credentials_dir ? opts.credentials_dir : find_credential_store();
+	} else if (strcmp(slash ? slash + 1 : path, "config.json") == 0) {
+		opts.data_dir = dirname(copy);
+	}
+	if (opts.data_dir && (access(opts.data_dir, W_OK) != 0 || stat(opts.data_dir, &st) != 0))
+		opts.data_dir = NULL;
+	if (opts.data_dir && user == 0)
+		user = st.st_uid;
+	err = node_key_find(&opts, user, &key, &source, why);
+	if (!err)
+		key_pair_peer_id(&key, ret_own);
+	else if (err != P2P_ERR_NOT_FOUND)
+		config_warning(r, "", "p2posd cannot start: %s", why);
+	key_pair_deinit(&key);
+	free(copy);
+}
+
 /* A proof that is of no use stops no daemon (P-166), so it is a warning. */
-static void review_proof(const struct config *cfg, struct config_report *r)
+static void review_proof(const struct config *cfg, struct peer_id own, struct config_report *r)
 {
 	struct admin_proof p;
-	struct key_pair key;
-	struct peer_id own;
 	enum admin_proof_reason why = ADMIN_PROOF_MISSING;
 	struct admin_proof_rules rules = {.cluster_id = cfg->cluster_id, .peer = &own, .at = cli_now(),
 		.slack_sec = ADMIN_PROOF_SLACK_SEC};
@@ -194,11 +243,8 @@ static void review_proof(const struct config *cfg, struct config_report *r)
 		config_warning(r, "/admin_proof", "is malformed, so this node cannot use it");
 		return;
 	}
-	own = p.peer; /* without the key here, whose proof it should be is not known */
-	if (*cfg->node_private_key && key_private_parse_text(bytes_str(cfg->node_private_key), &key) == 0) {
-		key_pair_peer_id(&key, &own);
-		key_pair_deinit(&key);
-	}
+	if (peer_id_is_none(&own))
+		own = p.peer; /* without the key here, whose proof it should be is not known */
 	rules.system = system_keys_select(&cfg->system_keys, 0, &p);
 	if (admin_proof_check(&p, &rules, &why))
 		config_warning(r, "/admin_proof", "cannot be used by this node: %s", admin_proof_reason_text(why));
@@ -242,6 +288,7 @@ static int check(struct cli *c, const char *path)
 {
 	struct config *cfg = xcalloc(1, sizeof(*cfg));
 	struct config_report *report = xcalloc(1, sizeof(*report));
+	struct peer_id own = PEER_ID_NONE;
 	bool valid;
 	json_t *r;
 	int err;
@@ -256,8 +303,10 @@ static int check(struct cli *c, const char *path)
 			"create a cluster: p2posctl init --cluster ID; or join one: p2posctl join STRING",
 			"%s does not exist", path);
 	}
-	if (!err)
-		review_proof(cfg, report);
+	if (!err) {
+		review_key(path, cfg, report, &own);
+		review_proof(cfg, own, report);
+	}
 	valid = err == 0 && !(cli_given(c, "strict") && report->warnings);
 	/* Behind the verdict: beside a running node the file is checked too. */
 	if (!err)

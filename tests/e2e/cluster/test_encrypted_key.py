@@ -7,6 +7,8 @@ import unittest
 
 from lib.advice import Console, Row, find_hint, mark_followed, runs
 from lib.keys import add_key
+from lib.manual import ManualCase
+from lib.servers import Site
 from lib.terminal import Terminal
 from p2pos import P2POSCTL, Cluster, ctl, strangers
 
@@ -189,3 +191,15 @@ class Use(Case):
     def test_a_file_of_the_first_format_stays_readable(self):
         converted = ctl("key", "convert", "-", "--to", "hex", "--key-passphrase", self.words, stdin=FIRST_FORMAT)
         self.assertEqual(converted.out, "01" * 32 + "\n")
+
+
+class Installed(ManualCase):
+    def test_doctor_and_config_check_find_the_keys_of_the_system_service(self):
+        with Site(self.net) as site:
+            site.form("demo", 1)
+            server = site["web1"]
+            self.assertIn("/root/p2pos-demo/system.key is not encrypted", server.type("p2posctl doctor | cat")[1])
+            server.do("p2posctl config check --strict && cp -p /var/lib/p2pos/node.key good")
+            self.assertIn("/var/lib/p2pos/node.key does not contain",
+                          server.do("echo x >/var/lib/p2pos/node.key; p2posctl config check --strict", fails=True))
+            server.do("mkdir -p /run/credstore && cp good /run/credstore/p2pos.node-key && p2posctl config check --strict")
