@@ -2,13 +2,15 @@
 """The system key under a passphrase: init, key convert, doctor, and every command that takes the key."""
 import base64
 import json
+import pathlib
 import re
 import unittest
+from collections.abc import Sequence
 
 from lib.advice import Console, Row, find_hint, mark_followed, runs
 from lib.keys import add_key
 from lib.manual import ManualCase
-from lib.servers import Site
+from lib.servers import ManualSite
 from lib.terminal import Terminal
 from p2pos import P2POSCTL, Cluster, ctl, strangers
 
@@ -31,7 +33,7 @@ USES = {
 }
 
 
-def is_encrypted(path):
+def is_encrypted(path: pathlib.Path) -> bool:
     return path.read_text().startswith('{"encrypted_key":1,')
 
 
@@ -45,10 +47,10 @@ class Case(unittest.TestCase):
         self.words, self.other = f"@{self.dir}/words", f"@{self.dir}/other"
         self.init = ["init", "--cluster", "demo", "--data-dir", self.node.dir, "--listen", self.node.listen]
 
-    def decrypt(self, path):
+    def decrypt(self, path: pathlib.Path) -> str:
         return ctl("key", "convert", f"@{path}", "--key-passphrase", self.words).out
 
-    def type(self, words, *lines):
+    def type(self, words: Sequence[object], *lines: tuple[str, str]) -> tuple[int, str]:
         terminal = Terminal([P2POSCTL, *words], width=400, height=60)
         for question, answer in lines:
             terminal.wait(question)
@@ -57,7 +59,7 @@ class Case(unittest.TestCase):
         self.assertNotIn(WORDS, terminal.text)
         return code, terminal.text
 
-    def find_warnings(self):
+    def find_warnings(self) -> list[str]:
         return [x["result"] for x in self.node.json("doctor", check=False)["checks"] if x["name"] == "system key"]
 
 
@@ -195,7 +197,7 @@ class Use(Case):
 
 class Installed(ManualCase):
     def test_doctor_and_config_check_find_the_keys_of_the_system_service(self):
-        with Site(self.net) as site:
+        with ManualSite(self.net) as site:
             site.form("demo", 1)
             server = site["web1"]
             self.assertIn("/root/p2pos-demo/system.key is not encrypted", server.type("p2posctl doctor | cat")[1])

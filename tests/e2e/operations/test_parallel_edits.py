@@ -5,15 +5,17 @@ import contextlib
 import fcntl
 import json
 import os
+import pathlib
+from collections.abc import Iterator, Sequence
 
 from lib.advice import Console, find_hint, mark_followed, runs
-from p2pos import Formed, Line, ctl, wait_until
+from p2pos import Answer, Formed, Line, ctl, wait_until
 
 LOCKED = "repeat the command when that process has ended; lslocks shows its PID"
 
 
 @contextlib.contextmanager
-def hold_lock(path):
+def hold_lock(path: pathlib.Path) -> Iterator[None]:
     fd = os.open(path, os.O_RDONLY)
     try:
         fcntl.flock(fd, fcntl.LOCK_EX)
@@ -25,11 +27,11 @@ def hold_lock(path):
 class ParallelEdits(Formed):
     SIZE = 1
 
-    def run_together(self, *commands, check=True):
+    def run_together(self, *commands: Sequence[object], check: bool = True) -> list[Answer]:
         with concurrent.futures.ThreadPoolExecutor(len(commands)) as pool:
             return list(pool.map(lambda words: self.node.ctl(*words, check=check), commands))
 
-    def make_public_key(self):
+    def make_public_key(self) -> str:
         return ctl("key", "generate", "--field", "public_key").out.strip()
 
     def test_every_setting_reaches_the_file_and_the_node(self):
