@@ -58,7 +58,7 @@ static const struct cli_command operation[] = {
 			{"admin-ttl", "TIME", "set how long the admin proof is valid (default 365d)", 0, false},
 			{"join-ttl", "TIME", "make the join string expire after this time (default: never)", 0, false},
 			{"out", "DIR", "write the secret keys to DIR (default /root/p2pos-ID; --hosts needs it)", 0, false},
-			{"key-passphrase", "@FILE", "encrypt the system key with the passphrase in FILE (default: ask on a terminal)", 0, false},
+			{"key-passphrase", "@FILE", "encrypt the system key with the passphrase in FILE", 0, false},
 			{"show-bundle", NULL, "print the admin bundle for the web UI; it contains the admin key", 0, false},
 			OPT_DATA_DIR, OPT_LISTEN, OPT_ANNOUNCE},
 		.run = cmd_init},

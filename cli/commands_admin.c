@@ -9,7 +9,7 @@
 #define OPT_FORCE       {"force", NULL, "proceed despite lost quorum, a conflicting change or a lockout", 0, false}
 #define OPT_EXPECT      {"expect-hash", "HASH", "fail unless the current snapshot has this hash", 0, false}
 #define OPT_FILE        {"file", "FILE", "use this file instead of the running node's configuration", 0, false}
-#define OPT_DECRYPT     {"key-passphrase", "@FILE", "decrypt the key with the passphrase in FILE (default: prompt)", 0, false}
+#define OPT_DECRYPT     {"key-passphrase", "@FILE", "read the key's passphrase from FILE (default: prompt)", 0, false}
 #define OPT_SYSTEM_KEY  {"system-key", "@FILE", "sign with this system private key", 0, false}, OPT_DECRYPT
 #define OPT_VALID                                                                                                      \
 	{                                                                                                              \
@@ -218,7 +218,8 @@ static const struct cli_command administration[] = {
 			"p2posctl admin revoke 12D3KooW... --system-key @system.key --since 2h --dry-run"},
 		"p2posctl admin list",
 		{OPT_SYSTEM_KEY, {"since", "TIME", "also void its snapshots since this time (a timestamp, or 2h)", 0, false},
-			{"force", NULL, "revoke a server's key that is not a known admin; it stays a member", 0, false}, OPT_DRY_RUN},
+			{"force", NULL, "revoke a server's key that is not a known admin; it stays a member", 0, false},
+			OPT_DRY_RUN},
 		.run = cmd_admin_revoke, .remote = REMOTE_RPC},
 	{"admin new", "", 0, 0, NULL, "Create an additional admin key and proof with the system key",
 		{"p2posctl admin new --cluster prod --system-key @system.key --out alice",

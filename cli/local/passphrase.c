@@ -186,8 +186,8 @@ int passphrase_decrypt_key(
 		err = locked_key_open(key, known.len ? known : buf_bytes(&passphrase), ret);
 	buf_deinit(&passphrase);
 	if (err == P2P_ERR_CRYPTO)
-		return out_fail(
-			c, CLI_DATAERR, NULL, "cannot decrypt %s: the passphrase is wrong, or the file was modified", name);
+		return out_fail(c, CLI_DATAERR, NULL,
+			"cannot decrypt %s: the passphrase is wrong, or the file was modified", name);
 	return err ? fail_without_memory(c) : code;
 }
 

@@ -215,7 +215,7 @@ int cmd_key_convert(struct cli *c)
 	if (cli_given(c, "new-passphrase") && forms[form].print)
 		return out_fail(c, CLI_USAGE, NULL, "--new-passphrase needs --to encrypted");
 	if (cli_given(c, "in-place") && (!to || c->argv[0][0] != '@' || cli_given(c, "out")))
-		return out_fail(c, CLI_USAGE, NULL, "--in-place needs @FILE and --to, and cannot be combined with --out");
+		return out_fail(c, CLI_USAGE, NULL, "--in-place needs @FILE and --to, and excludes --out");
 	code = cli_given(c, "in-place") ? edit_lock(c, c->argv[0] + 1) : 0;
 	if (!code)
 		code = read_key(c, &k);

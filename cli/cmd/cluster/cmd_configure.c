@@ -321,7 +321,8 @@ int cmd_config_set(struct cli *c)
 	else
 		code = read_value(c, c->argv[0], c->argv[1], &value);
 	if (!code)
-		code = config_is_elsewhere(c) ? set_through_node(c, c->argv[0], &value) : set_in_file(c, c->argv[0], &value);
+		code = config_is_elsewhere(c) ? set_through_node(c, c->argv[0], &value)
+					      : set_in_file(c, c->argv[0], &value);
 	buf_deinit(&value);
 	return code;
 }
