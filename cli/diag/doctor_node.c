@@ -225,16 +225,17 @@ static bool is_seen_privately(const json_t *addresses)
 }
 
 /* Appends how to get correct records. */
-static void advise_records(struct buf *fix, const json_t *addresses, const char *name)
+static void advise_records(const struct doctor *d, struct buf *fix, const json_t *addresses, const char *name)
 {
 	if (place_find_ipv4_reach(json_object_get(addresses, "announce")) == MADDR_REACH_PRIVATE &&
-		!json_array_size(json_object_get(addresses, "observed")))
+		(d->is_first ? !is_seen_privately(addresses)
+			     : !json_array_size(json_object_get(addresses, "observed"))))
 		(void)buf_put_str(fix,
-			"within one network, use the records that init prints; behind NAT, set the public "
+			"within one network, publish the output of \"bootstrap records\"; behind NAT, set the public "
 			"address and repeat this check: p2posctl config set announce '[\"ADDRESS\"]'");
 	else
-		(void)buf_printf(fix, "replace the records with those that a member prints: p2posctl bootstrap records %s",
-			name);
+		(void)buf_printf(fix,
+			"replace the records with those that a member prints: p2posctl bootstrap records %s", name);
 }
 
 static bool read_maddr_ip(const json_t *text, struct maddr_ip *ret)
@@ -272,7 +273,8 @@ static bool may_have_moved(const struct doctor *d, const json_t *record, const j
 }
 
 /* Compares the records with the membership, and checks their size. Returns whether it reported anything. */
-static bool check_records(struct doctor *d, const json_t *n, const json_t *addresses, const char *peer_id, const char *add)
+static bool check_records(
+	struct doctor *d, const json_t *n, const json_t *addresses, const char *peer_id, const char *add)
 {
 	const char *name = out_text(n, "name");
 	const json_t *records = json_object_get(n, "records"), *r;
@@ -374,7 +376,7 @@ static void ask_dns(struct doctor *d, const json_t *addresses, const char *peer_
 		json_array_foreach (json_object_get(r, "names"), k, n) {
 			struct buf add = BUF_INIT;
 
-			advise_records(&add, addresses, out_text(n, "name"));
+			advise_records(d, &add, addresses, out_text(n, "name"));
 			judge_name(d, n, addresses, peer_id, buf_cstr(&add));
 			buf_deinit(&add);
 		}
@@ -393,7 +395,8 @@ static void check_announce(struct doctor *d, const json_t *addresses)
 	if (stale)
 		doctor_say(d, DOCTOR_WARN, "announce",
 			"announce the current address: p2posctl config set announce '[\"ADDRESS\"]'",
-			"this node announces %s, but does not have that address, and the members see it at another", stale);
+			"this node announces %s, but does not have that address, and the members see it at another",
+			stale);
 }
 
 /* ---- ports ---- */

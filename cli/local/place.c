@@ -365,7 +365,8 @@ static int add_domain(struct cli *c, json_t *config, const char *dns)
 		if (strcmp(out_text(json_array_get(entries, i), "address"), dns) == 0)
 			return 0;
 	if (json_array_size(entries) >= CONFIG_BOOTSTRAP_MAX)
-		return out_fail(c, CLI_CONFIG, NULL, "--dns: init_connections already has %d entries", CONFIG_BOOTSTRAP_MAX);
+		return out_fail(c, CLI_CONFIG, NULL, "--dns: init_connections already has %d entries",
+			CONFIG_BOOTSTRAP_MAX);
 	if (!json_is_array(entries))
 		json_object_set_new(config, "init_connections", entries = json_array());
 	json_array_insert_new(entries, 0, json_pack("{s:s,s:s}", "type", "dns", "address", dns));

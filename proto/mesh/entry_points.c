@@ -87,6 +87,11 @@ static enum maddr_kind get_transport(const struct maddr *addr)
 	return maddr_kind(&masked);
 }
 
+static bool is_for_browsers(const struct maddr *addr)
+{
+	return get_transport(addr) == MADDR_WSS || get_transport(addr) == MADDR_WS;
+}
+
 /* ---- join strings ---- */
 
 static unsigned rank_own(const struct entry_list *own, const struct entry_addr *a)
@@ -235,6 +240,59 @@ void entry_points_fill_token(const struct entry_points *e, struct join_token *t,
 	entry_list_deinit(&reserved);
 }
 
+/* ---- checks ---- */
+
+/* Behind NAT, a private address says nothing about the public one. */
+static bool is_comparable(const struct maddr *a, const struct maddr *b)
+{
+	struct maddr_ip x, y;
+
+	return !maddr_to_ip(a, &x) && !maddr_to_ip(b, &y) && x.family == y.family && maddr_reach(a) == maddr_reach(b);
+}
+
+static bool is_same_port(const struct maddr *a, const struct maddr *b)
+{
+	struct maddr_ip x, y;
+
+	return !maddr_to_ip(a, &x) && !maddr_to_ip(b, &y) && x.port == y.port;
+}
+
+/* The address book is no evidence, because it holds the published addresses too. */
+static bool lacks_address(const struct entry_list *l, const struct maddr *addr)
+{
+	bool knows_port = count_at_host(l, ENTRY_ADVERTISED, addr) && !is_for_browsers(addr), has_other = false;
+
+	EACH_ADDR (a, l) {
+		if (a->source == ENTRY_KNOWN)
+			continue;
+		if (maddr_is_same_host(&a->addr, addr) && (!knows_port || is_same_port(&a->addr, addr)))
+			return false;
+		has_other |= is_comparable(&a->addr, addr);
+	}
+	return has_other;
+}
+
+const char *entry_points_check_record(const struct entry_points *e, struct maddr addr)
+{
+	struct peer_id peer;
+
+	if (e->member_count == 0 || !maddr_split_peer(&addr, &peer))
+		return NULL;
+	for (size_t i = 0; i < e->member_count; i++)
+		if (peer_id_eq(&e->members[i].peer, &peer))
+			return lacks_address(&e->members[i].addrs, &addr) ? "stale_address" : NULL;
+	return "not_member";
+}
+
+bool entry_points_is_seen_elsewhere(const struct entry_list *own, const struct maddr *addr)
+{
+	bool has_other = false;
+
+	EACH_ADDR (a, own)
+		has_other |= a->source == ENTRY_SEEN && is_comparable(&a->addr, addr);
+	return has_other && count_at_host(own, ENTRY_SEEN, addr) == 0;
+}
+
 /* ---- DNS records ---- */
 
 enum scope {
@@ -293,11 +351,6 @@ static enum scope get_scope(const struct entry_member *m, const struct entry_add
 	return reach == MADDR_REACH_PUBLIC && !is_ipv6(&a->addr) ? SCOPE_ALL : SCOPE_SOME;
 }
 
-static bool is_for_browsers(const struct maddr *addr)
-{
-	return get_transport(addr) == MADDR_WSS || get_transport(addr) == MADDR_WS;
-}
-
 static enum scope find_widest_scope(const struct entry_member *m)
 {
 	enum scope widest = SCOPE_NONE;
@@ -322,6 +375,8 @@ static void add_candidates(struct selection *s, const struct entry_member *m, en
 		bool is_used = count_at_host(&m->addrs, ENTRY_SEEN, &a->addr) > 0;
 
 		if (scope == SCOPE_NONE || (scope == SCOPE_HOST && cluster_scope > SCOPE_HOST))
+			continue;
+		if (a->source == ENTRY_KNOWN && lacks_address(&m->addrs, &a->addr))
 			continue;
 		if (widest < cluster_scope && !is_used && !is_for_browsers(&a->addr))
 			continue;
@@ -395,7 +450,8 @@ static void choose_records(struct selection *s, bool for_browsers, size_t count)
 
 json_t *entry_points_list_records(const struct entry_points *e, const char *domain)
 {
-	struct selection s = {.domain = domain, .answer_bytes = dnsaddr_empty_answer_bytes(domain), .lines = json_array()};
+	struct selection s = {
+		.domain = domain, .answer_bytes = dnsaddr_empty_answer_bytes(domain), .lines = json_array()};
 	enum scope cluster_scope = SCOPE_NONE;
 
 	for (size_t i = 0; i < e->member_count; i++)
@@ -409,57 +465,4 @@ json_t *entry_points_list_records(const struct entry_points *e, const char *doma
 	choose_records(&s, true, SIZE_MAX);
 	free(s.candidates);
 	return s.lines;
-}
-
-/* ---- checks ---- */
-
-/* Behind NAT, a private address says nothing about the public one. */
-static bool is_comparable(const struct maddr *a, const struct maddr *b)
-{
-	struct maddr_ip x, y;
-
-	return !maddr_to_ip(a, &x) && !maddr_to_ip(b, &y) && x.family == y.family && maddr_reach(a) == maddr_reach(b);
-}
-
-static bool is_same_port(const struct maddr *a, const struct maddr *b)
-{
-	struct maddr_ip x, y;
-
-	return !maddr_to_ip(a, &x) && !maddr_to_ip(b, &y) && x.port == y.port;
-}
-
-/* The address book is no evidence, because it holds the published addresses too. */
-static bool lacks_address(const struct entry_list *l, const struct maddr *addr)
-{
-	bool knows_port = count_at_host(l, ENTRY_ADVERTISED, addr) && !is_for_browsers(addr), has_other = false;
-
-	EACH_ADDR (a, l) {
-		if (a->source == ENTRY_KNOWN)
-			continue;
-		if (maddr_is_same_host(&a->addr, addr) && (!knows_port || is_same_port(&a->addr, addr)))
-			return false;
-		has_other |= is_comparable(&a->addr, addr);
-	}
-	return has_other;
-}
-
-const char *entry_points_check_record(const struct entry_points *e, struct maddr addr)
-{
-	struct peer_id peer;
-
-	if (e->member_count == 0 || !maddr_split_peer(&addr, &peer))
-		return NULL;
-	for (size_t i = 0; i < e->member_count; i++)
-		if (peer_id_eq(&e->members[i].peer, &peer))
-			return lacks_address(&e->members[i].addrs, &addr) ? "stale_address" : NULL;
-	return "not_member";
-}
-
-bool entry_points_is_seen_elsewhere(const struct entry_list *own, const struct maddr *addr)
-{
-	bool has_other = false;
-
-	EACH_ADDR (a, own)
-		has_other |= a->source == ENTRY_SEEN && is_comparable(&a->addr, addr);
-	return has_other && count_at_host(own, ENTRY_SEEN, addr) == 0;
 }

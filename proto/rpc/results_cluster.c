@@ -462,7 +462,8 @@ TYPE(DnsRecord, "")
 	FIELD(text, text|null, "")
 	FIELD(address, Address|null, "")
 	FIELD(error, text|null, "")
-	ADDED(mismatch, text|null, "`not_member`, or `stale_address` if the member has another one; null on a non-member")
+	ADDED(mismatch, text|null,
+		"`not_member`, or `stale_address` if the member has another one; null on a non-member")
 
 TYPE(ResolvedName, "")
 	FIELD(name, text, "")

@@ -38,7 +38,7 @@ struct founding {
 	struct peer_id node_id;
 	json_t *addresses; /* for the configuration: --listen and --announce */
 	bool needs_reload; /* a repeated run has changed the configuration */
-	bool lacks_keys;   /* this node founded the cluster, its keys were moved away, and this run only sets addresses */
+	bool lacks_keys;   /* the keys were moved off the first node, and this run only sets addresses */
 };
 
 static void print_start(const struct cli *c)
@@ -332,7 +332,8 @@ static int report(struct cli *c, struct founding *f, bool changed)
 		"admin_proof", f->out, "/admin.proof");
 	json_object_set_new(result, "dns", records);
 	if (f->lacks_keys)
-		json_object_update_new(json_object_get(result, "files"), json_pack("{s:n,s:n}", "admin_key", "admin_proof"));
+		json_object_update_new(
+			json_object_get(result, "files"), json_pack("{s:n,s:n}", "admin_key", "admin_proof"));
 	else
 		code = make_bundle(c, f, dns, reachable, result);
 	json_decref(config);

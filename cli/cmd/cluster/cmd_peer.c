@@ -338,7 +338,7 @@ static void print_resolved(struct cli *c, json_t *r)
 				json_is_string(json_object_get(rec, "error")) ? out_text(rec, "error") : "");
 		print_texts("  addresses", json_object_get(n, "addresses"));
 		if (json_is_true(json_object_get(n, "host_only")))
-			printf("  No TXT record was found. These are only the name's host addresses, with the default port.\n");
+			printf("  No TXT record was found. These are only the name's host addresses.\n");
 		if (json_is_true(json_object_get(n, "host_only")) || strcmp(out_text(n, "error"), not_found) == 0)
 			printf("  If you have just published the records: " DNSADDR_CACHE_NOTE ".\n");
 	}

@@ -85,7 +85,8 @@ static json_t *build_config(const struct generator *g, size_t index)
 		add_bootstrap(entries, &g->list.hosts[other].tcp, &g->keys[other]);
 	}
 	if (cli_given(g->c, "dns"))
-		json_array_insert_new(entries, 0, json_pack("{s:s, s:s}", "type", "dns", "address", cli_value(g->c, "dns")));
+		json_array_insert_new(
+			entries, 0, json_pack("{s:s, s:s}", "type", "dns", "address", cli_value(g->c, "dns")));
 	json_object_set_new(config, "init_connections", entries);
 	return config;
 }

@@ -34,8 +34,8 @@ void entry_facts_collect_own(const struct control *c, struct entry_list *to)
 
 	for (size_t i = 0; i < count; i++)
 		entry_list_add(to, &own[i], ENTRY_ADVERTISED);
-	/* A mapped address is advertised only after it was confirmed. In a cluster of one, the joining node is the first
-	 * that can test it, and a wrong address costs it only one dial. */
+	/* A mapped address is advertised only after it was confirmed. In a cluster of one, the joining node is the
+	 * first that can test it, and a wrong address costs it only one dial. */
 	for (size_t i = 0; map && i < map->count; i++) {
 		struct maddr addr = portmap_addr(&map->ports[i]);
 

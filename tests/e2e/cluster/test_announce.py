@@ -13,7 +13,7 @@ from p2pos import PATIENCE, Cluster, Node, ctl, long_test, run, wait_until
 
 PUBLIC, PRIVATE = "45.9.1.1", f"{INSIDE}.2"
 RECORDS = ("_dnsaddr.demo.test", TXT)
-ANNOUNCE = ("within one network, use the records that init prints; behind NAT, set the public address and repeat this "
+ANNOUNCE = ("within one network, publish the output of \"bootstrap records\"; behind NAT, set the public address and repeat this "
             "check: p2posctl config set announce '[\"ADDRESS\"]'")
 LAN = "add that node's LAN address if it is behind the same router: p2posctl bootstrap add ADDRESS"
 STALE = "announce the current address: p2posctl config set announce '[\"ADDRESS\"]'"

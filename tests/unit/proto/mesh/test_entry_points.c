@@ -202,18 +202,19 @@ static void add_random_member(struct entry_points *e, struct rng *r)
 	m->is_leaving = !rng_below(r, 8);
 	for (uint64_t n = rng_below(r, 5); n > 0; n--) {
 		if (rng_below(r, 5))
-			(void)snprintf(host, sizeof(host), "%s%u", hosts[rng_below(r, 4)], 1 + (unsigned)rng_below(r, 250));
+			(void)snprintf(host, sizeof(host), "%s%u", hosts[rng_below(r, 4)], 1U << rng_below(r, 8));
 		else
 			(void)snprintf(host, sizeof(host), "/dns/%s", make_name(name, 1 + rng_below(r, 198)));
 		add_host(m, host, rng_below(r, 2) ? ENTRY_ADVERTISED : (enum entry_source)rng_below(r, ENTRY_LAN + 1));
 	}
 }
 
-static void assert_is_of_a_staying_member(const struct entry_points *e, struct maddr addr)
+static void assert_is_correct(const struct entry_points *e, struct maddr addr)
 {
 	struct peer_id peer;
 	size_t found = 0;
 
+	assert_null(entry_points_check_record(e, addr));
 	assert_true(maddr_split_peer(&addr, &peer));
 	for (const struct entry_member *m = e->members; m < e->members + e->member_count; m++)
 		for (size_t i = 0; i < m->addrs.count && peer_id_eq(&m->peer, &peer) && !m->is_leaving; i++)
@@ -240,7 +241,7 @@ static void the_records_of_any_membership_fit_into_one_udp_answer(void **state)
 		bytes = 12 + strlen("._dnsaddr.") + strlen(domain) + 1 + 4 + 11; /* header, question and OPT record */
 		for (size_t i = 0; i < json_array_size(lines); i++) {
 			bytes += 12;
-			assert_is_of_a_staying_member(&e, read_record(json_string_value(json_array_get(lines, i)), &bytes));
+			assert_is_correct(&e, read_record(json_string_value(json_array_get(lines, i)), &bytes));
 		}
 		largest = bytes > largest ? bytes : largest;
 		json_decref(lines);
