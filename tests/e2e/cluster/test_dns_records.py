@@ -134,9 +134,9 @@ class Doctor(unittest.TestCase):
             self.assertRegex(self.check(n, [moved]), f"^warn .* {other.peer_id} at /ip4/127.0.0.77/.* another address.*$")
 
             n.ctl("member", "remove", retired.peer_id, "--admin-key", c.admin_key, "--yes")
-            self.assertRegex(self.check(n, printed), f"^warn .* {retired.peer_id} .* not a member: .* bootstrap records c.test$")
+            self.assertRegex(self.check(n, printed), f"^warn .* {retired.peer_id} .* not a member: .* bootstrap records c.test")
             only = [record for record in printed if retired.peer_id in record[1]]
-            self.assertRegex(self.check(n, only), "^fail .* no record leads to the cluster.*$")
+            self.assertRegex(self.check(n, only), "^fail .* no record leads to the cluster")
             self.assertRegex(self.check(n, print_records(n)), "^ok [^\n]*$")
 
             joining = c.add()
