@@ -389,7 +389,7 @@ static const struct cli_command administration[] = {
 	{"debug streams", "", 0, 0, "debug.streams", "List the open streams",
 		{"p2posctl debug streams", "p2posctl --json debug streams"},
 		"p2posctl peer list", {{0}}, .run = cmd_debug_streams, .remote = REMOTE_RPC},
-	{"debug timers", "", 0, 0, "debug.timers", "List the timers with their next and last run",
+	{"debug timers", "", 0, 0, "debug.timers", "List the pending timers and when they fire",
 		{"p2posctl debug timers", "p2posctl --json debug timers"},
 		"p2posctl explain", {{0}}, .run = cmd_debug_timers, .remote = REMOTE_RPC},
 	{"debug memory", "", 0, 0, "debug.memory", "Show resource usage and limits",

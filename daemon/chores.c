@@ -113,14 +113,12 @@ static void expect_watchdog(struct node *n, int64_t ms)
 static void on_watchdog(void *arg, mono_t now)
 {
 	struct node *n = arg;
-	const mono_t started_at = clock_mono();
 	struct store_figures f;
 	bool was_fed;
 
 	store_figures(n->store, &f);
 	was_fed = notify_watchdog(n->chores.watchdog_due, now, f.waiting_since);
 	expect_watchdog(n, was_fed ? notify_watchdog_ms() : NOTIFY_AGAIN_MS);
-	n->chores.last_watchdog = last_run_since(started_at);
 }
 
 /* ---- the admin's proof ---- */
@@ -254,7 +252,6 @@ static void probe_disk(struct node *n)
 static void on_minute(void *arg, mono_t now)
 {
 	struct node *n = arg;
-	const mono_t started_at = clock_mono();
 
 	chores_look_at_clock(n);
 	node_publish_metadata(n);    /* the machine may have another name by now */
@@ -276,7 +273,6 @@ static void on_minute(void *arg, mono_t now)
 		store_retain(n->store, loop_wall(n->loop));
 	memory_give_back(); /* what a question on the control socket took for a moment; one that comes often pays for it once a minute */
 	loop_timer_in_ms(n->loop, &n->chores.minute, MINUTE_MS);
-	n->chores.last_minute = last_run_since(started_at);
 }
 
 /* ---- after a storm of connections ---- */

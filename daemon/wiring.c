@@ -607,12 +607,9 @@ static bool face_timer_at(void *arg, size_t i, struct control_timer *ret)
 {
 	struct node *n = arg;
 	const struct control_timer all[] = {
-		{"cluster", core_deadline(n->core), "probes, heartbeats, dials, snapshot pulls, liveness timeouts",
-			drive_get_last_tick(n->drive)},
-		{"minute", timer_when(&n->chores.minute), "log, interfaces, proof expiry, retention",
-			n->chores.last_minute},
-		{"watchdog", timer_when(&n->chores.watchdog), "sends the systemd watchdog notification",
-			n->chores.last_watchdog},
+		{"cluster", core_deadline(n->core), "probes, heartbeats, dials, snapshot pulls, liveness timeouts"},
+		{"minute", timer_when(&n->chores.minute), "log, interfaces, proof expiry, retention"},
+		{"watchdog", timer_when(&n->chores.watchdog), "sends the systemd watchdog notification"},
 	};
 
 	if (i >= sizeof(all) / sizeof(all[0]))

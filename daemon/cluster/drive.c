@@ -37,16 +37,9 @@ static void pump(void *arg)
 static void on_timer(void *arg, mono_t now)
 {
 	struct drive *d = arg;
-	const mono_t started_at = clock_mono();
 
 	core_tick(d->o.core, drive_wall(d), now);
 	drive_wake(d);
-	d->last_tick = last_run_since(started_at);
-}
-
-struct last_run drive_get_last_tick(const struct drive *d)
-{
-	return d->last_tick;
 }
 
 /* ---- news of the network become facts ---- */

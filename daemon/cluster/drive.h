@@ -7,7 +7,6 @@
 #ifndef P2POS_CLUSTER_DRIVE_H
 #define P2POS_CLUSTER_DRIVE_H
 
-#include "daemon/io/clocks.h"
 #include "daemon/net/dialer.h"
 #include "daemon/net/identify.h"
 #include "daemon/store/store.h"
@@ -85,8 +84,6 @@ void drive_free(struct drive *d);
 
 /* The first tick: from here on the core acts. */
 void drive_start(struct drive *d);
-/* Of the timer for core_deadline(), without the actions that it caused. */
-struct last_run drive_get_last_tick(const struct drive *d);
 
 /* From now on snapshots are no longer taken; those that wait are answered as not applied. */
 void drive_stop(struct drive *d);

@@ -21,7 +21,6 @@ struct drive {
 	struct drive_watch watch;
 	struct turn_end pump;   /* decisions are carried out once a turn */
 	struct timer timer;     /* core_deadline() */
-	struct last_run last_tick;
 	struct list dials;      /* struct drive_dial */
 	struct list stored;     /* struct stored_wait: lists that the disk has not confirmed yet */
 	struct list questions;  /* struct question: under way */

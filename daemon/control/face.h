@@ -16,7 +16,6 @@
 #include "daemon/cluster/invite.h"
 #include "daemon/cluster/lease.h"
 #include "daemon/cluster/paths.h"
-#include "daemon/io/clocks.h"
 #include "daemon/io/uv_loop.h"
 #include "daemon/messages/contacts.h"
 #include "daemon/messages/files.h"
@@ -77,7 +76,6 @@ struct control_timer {
 	const char *name;  /* a word, static */
 	mono_t when;       /* MONO_NEVER: waits for an event */
 	const char *about; /* a sentence, static; may be NULL */
-	struct last_run last;
 };
 
 struct control_node {

@@ -13,15 +13,4 @@ wall_t clock_wall(void);
 /* CLOCK_MONOTONIC, which systemd's RELOADING=1 wants. */
 mono_t clock_systemd(void);
 
-/* The last run of a piece of work. A zeroed one has not run. */
-struct last_run {
-	mono_t started_at;
-	int64_t took_ns;
-};
-
-static inline struct last_run last_run_since(mono_t started_at)
-{
-	return (struct last_run){started_at, mono_since_ns(clock_mono(), started_at)};
-}
-
 #endif

@@ -187,8 +187,6 @@ TYPE(Timer, "")
 	FIELD(name, text, "")
 	FIELD(due_in_ms, int|null, "")
 	FIELD(about, text|null, "")
-	ADDED(last_run_at, Time|null, "")
-	ADDED(last_run_us, uint|null, "the duration of that run")
 
 RESULT(debug.timers, "")
 	FIELD(timers, [Timer], "")

@@ -1772,9 +1772,6 @@ export interface Timer {
 	name: string;
 	due_in_ms: number | null;
 	about: string | null;
-	last_run_at?: Time | null;
-	/** the duration of that run */
-	last_run_us?: number | null;
 }
 
 /** The fields of every event. */

@@ -106,21 +106,18 @@ int cmd_debug_streams(struct cli *c)
 
 static void print_timers(struct cli *c, json_t *r)
 {
-	static const char *const headings[] = {"TIMER", "DUE IN", "FOR|PURPOSE", "LAST RUN", "TOOK", NULL};
+	static const char *const headings[] = {"TIMER", "DUE IN", "FOR|PURPOSE", NULL};
 	struct out_table *t = out_table_new(c, headings);
 	const json_t *x;
 	size_t i;
 
 	json_array_foreach(json_object_get(r, "timers"), i, x) {
 		const json_t *due = json_object_get(x, "due_in_ms");
-		const bool has_run = json_is_string(json_object_get(x, "last_run_at"));
-		char text[32], age[32], took[32];
+		char text[32];
 
 		snprintf(text, sizeof(text), "%.1f s", (double)json_integer_value(due) / 1000.0);
-		snprintf(took, sizeof(took), "%.3f ms", (double)out_number(x, "last_run_us") / 1000.0);
 		out_table_row(t, (const char *const[]){out_text(x, "name"), json_is_integer(due) ? text : "an event",
-			out_text(x, "about"), has_run ? out_age(out_text(x, "last_run_at"), age) : "-",
-			has_run ? took : "-"});
+			out_text(x, "about")});
 	}
 	out_table_print(t);
 }

@@ -58,12 +58,10 @@ struct answer *do_DEBUG_TIMERS(struct call *c)
 
 	for (size_t i = 0; i < TIMERS_SHOWN && n->timer_at(n->arg, i, &timer); i++)
 		json_array_append_new(list,
-			json_pack("{s:s, s:o, s:o, s:o, s:o}", "name", timer.name, "due_in_ms",
+			json_pack("{s:s, s:o, s:o}", "name", timer.name, "due_in_ms",
 				mono_is_never(timer.when)
 					? json_null()
 					: json_integer(mono_since_ms(timer.when, now)),
-				"about", shape_text(timer.about), "last_run_at",
-				timer.last.started_at.ns ? shape_mono(n, timer.last.started_at) : json_null(), "last_run_us",
-				timer.last.started_at.ns ? json_integer(timer.last.took_ns / 1000) : json_null()));
+				"about", shape_text(timer.about)));
 	return call_ok(c, json_pack("{s:o}", "timers", list));
 }

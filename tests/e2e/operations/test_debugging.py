@@ -20,12 +20,3 @@ class Debugging(Formed):
             self.assertIn(text, answer.err)
         self.assertEqual({m["level"] for m in node.json("log", "level")["modules"]}, {"info"})
         self.assertEqual([node.json("log", "level", "warn")["changed"] for _ in range(2)], [True, False])
-
-    def test_a_timer_shows_its_last_run(self) -> None:
-        def read_timer(name: str) -> dict:
-            return next(t for t in self.cluster[0].ask("debug.timers")["timers"] if t["name"] == name)
-
-        first = wait_until("it has run", lambda: read_timer("cluster")["last_run_at"])
-        wait_until("it has run again", lambda: read_timer("cluster")["last_run_at"][:19] > first[:19])
-        self.assertRegex(self.cluster[0].ctl("debug", "timers").out, r"(?m)^cluster .* ago +\d+\.\d{3} ms$")
-        self.assertEqual([read_timer("watchdog")[key] for key in ("last_run_at", "last_run_us")], [None, None])

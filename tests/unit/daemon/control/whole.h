@@ -157,7 +157,7 @@ static unsigned whole_bootstrap(void *arg)
 
 static bool whole_timer_at(void *arg, size_t i, struct control_timer *ret)
 {
-	*ret = (struct control_timer){"heartbeat", mono_add_ms(whole_now(arg), 500), "sends one", {whole_now(arg), 1000}};
+	*ret = (struct control_timer){"heartbeat", mono_add_ms(whole_now(arg), 500), "sends one"};
 	return i == 0;
 }
 
