@@ -83,7 +83,8 @@ static void choose_name(
 
 void invitations_propose_name(const struct invitations *v, const struct peer_id *peer, char ret[NODE_NAME_SIZE])
 {
-	const struct contact_waiting_request *request = v && v->table ? contact_invites_find_request(v->table, peer) : NULL;
+	const struct contact_waiting_request *request =
+		v && v->table ? contact_invites_find_request(v->table, peer) : NULL;
 
 	ret[0] = '\0';
 	if (request && request->name[0])

@@ -37,10 +37,10 @@ static const struct action {
 };
 static const struct action unlisted = {"", FLOOD, ""};
 
-/* A module has a lasting level, which a limited one can replace for a time or for one peer. */
+/* A module has a lasting level, which a limited one can replace for a time. */
 struct setting {
 	enum log_level level, lasting;
-	struct log_limit limit;
+	mono_t until; /* MONO_ZERO: the level is the lasting one */
 };
 
 /* The log of the process; one, because stderr is one. */
@@ -110,8 +110,8 @@ static void summarize_settings(void)
 	for (const struct setting *s = the.settings; s <= &the.settings[MODULE_COUNT]; s++) {
 		the.least = s->level < the.least ? s->level : the.least;
 		the.most = s->level > the.most ? s->level : the.most;
-		if (s->limit.until.ns)
-			the.first_end = the.first_end.ns ? mono_min(the.first_end, s->limit.until) : s->limit.until;
+		if (s->until.ns)
+			the.first_end = the.first_end.ns ? mono_min(the.first_end, s->until) : s->until;
 	}
 }
 
@@ -123,7 +123,7 @@ static void end_due_limits(void)
 	if (!the.first_end.ns || !mono_reached(the.first_end, now))
 		return;
 	for (struct setting *s = the.settings; s <= &the.settings[MODULE_COUNT]; s++)
-		if (s->limit.until.ns && mono_reached(s->limit.until, now))
+		if (s->until.ns && mono_reached(s->until, now))
 			*s = (struct setting){.level = s->lasting, .lasting = s->lasting};
 	summarize_settings();
 }
@@ -136,25 +136,24 @@ bool log_is_on(enum log_level level, const char *module)
 	return level <= the.settings[find_module(module)].level;
 }
 
-int log_set_limited_level(const char *module, enum log_level level, struct log_limit limit)
+int log_set_limited_level(const char *module, enum log_level level, mono_t until)
 {
-	const bool is_limited = limit.until.ns || !peer_id_is_none(&limit.peer);
 	size_t i = module ? find_module(module) : 0;
 
 	if (i == MODULE_COUNT)
 		return P2P_ERR_NOT_FOUND;
-	if (limit.until.ns && !the.opts.mono)
+	if (until.ns && !the.opts.mono)
 		return P2P_ERR_UNSUPPORTED;
 	for (size_t m = 0; m <= MODULE_COUNT; m++)
 		if (!module || m == i)
-			the.settings[m] = (struct setting){level, is_limited ? the.settings[m].lasting : level, limit};
+			the.settings[m] = (struct setting){level, until.ns ? the.settings[m].lasting : level, until};
 	summarize_settings();
 	return 0;
 }
 
 int log_set_level(const char *module, enum log_level level)
 {
-	return log_set_limited_level(module, level, (struct log_limit){0});
+	return log_set_limited_level(module, level, MONO_ZERO);
 }
 
 int log_get_level(const char *module, enum log_level *ret)
@@ -168,22 +167,10 @@ int log_get_level(const char *module, enum log_level *ret)
 	return 0;
 }
 
-struct log_limit log_get_limit(const char *module)
+mono_t log_get_limit(const char *module)
 {
 	end_due_limits();
-	return the.settings[module ? find_module(module) : MODULE_COUNT].limit;
-}
-
-static bool passes_peer_limit(enum log_level level, const char *module, const struct kv *kvs, size_t count)
-{
-	const struct setting *s = &the.settings[find_module(module)];
-
-	if (peer_id_is_none(&s->limit.peer) || (level < LEVEL_DEBUG && level <= s->lasting))
-		return true;
-	for (size_t i = 1; i < count; i++)
-		if (kvs[i].kind == KV_PEER && kvs[i].peer && peer_id_eq(kvs[i].peer, &s->limit.peer))
-			return true;
-	return false;
+	return the.settings[module ? find_module(module) : MODULE_COUNT].until;
 }
 
 const char *log_module(size_t i)
@@ -377,8 +364,6 @@ void log_event(enum log_level level, const char *module, const char *action, con
 		.message_id = a->message_id};
 	struct kv suppressed = kv_uint("suppressed", 0);
 
-	if (!passes_peer_limit(level, module, kvs, count))
-		return;
 	for (size_t i = 1; i < count; i++)
 		record_add(&r, &kvs[i]);
 	if (a->rule == FLOOD && level != LEVEL_DEBUG && the.opts.mono) {

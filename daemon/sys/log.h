@@ -113,15 +113,10 @@ void log_close(void);
 int log_set_level(const char *module, enum log_level level);
 /* P2P_ERR_NOT_FOUND as above; NULL gives the level of modules that were not set by name. */
 int log_get_level(const char *module, enum log_level *ret);
-
-struct log_limit {
-	mono_t until;        /* the last level without a limit returns then; MONO_ZERO: never */
-	struct peer_id peer; /* debug lines, and those above that level, must name it; none: any */
-};
-/* As log_set_level(). P2P_ERR_UNSUPPORTED for a time limit if the log has no clock. */
-int log_set_limited_level(const char *module, enum log_level level, struct log_limit limit);
-struct log_limit log_get_limit(const char *module);
-
+/* As log_set_level(), but the last level without a limit returns at `until`. MONO_ZERO means no limit.
+ * P2P_ERR_UNSUPPORTED for a limit if the log has no clock. */
+int log_set_limited_level(const char *module, enum log_level level, mono_t until);
+mono_t log_get_limit(const char *module);
 /* The modules, for `log level`: the i-th name, NULL past the end. */
 const char *log_module(size_t i);
 

@@ -60,12 +60,10 @@ TYPE(ModuleLevel, "")
 	FIELD(module, text, "")
 	FIELD(level, LogLevel, "")
 	OPTIONAL(until, Time, "when the level ends")
-	OPTIONAL(peer_id, Id, "the peer to which the level is limited")
 
 TYPE(LogLevels, "")
 	FIELD(level, LogLevel, "")
 	OPTIONAL(until, Time, "")
-	OPTIONAL(peer_id, Id, "")
 	FIELD(modules, [ModuleLevel], "")
 
 RESULT_IS(log.get_level, LogLevels, "")

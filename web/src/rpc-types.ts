@@ -1647,17 +1647,12 @@ export interface ModuleLevel {
 	level: LogLevel;
 	/** when the level ends */
 	until?: Time;
-	/** the peer to which the level is limited */
-	peer_id?: Id;
-	name?: string;
 }
 
 export interface LogLevels {
 	level: LogLevel;
 	until?: Time;
-	peer_id?: Id;
 	modules: ModuleLevel[];
-	name?: string;
 }
 
 export interface LogLine {
@@ -2387,9 +2382,7 @@ export interface Results {
 		changed: boolean;
 		level: LogLevel;
 		until?: Time;
-		peer_id?: Id;
 		modules: ModuleLevel[];
-		name?: string;
 	};
 	'log.tail': {
 		/** oldest first */

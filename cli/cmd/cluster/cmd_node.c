@@ -137,11 +137,9 @@ int cmd_node_reload(struct cli *c)
 
 static void print_level(struct cli *c, const char *name, const json_t *l)
 {
-	char until[32], peer[OUT_WHO_SIZE];
+	char until[32];
 
 	printf("%-14s%s", name, out_text(l, "level"));
-	if (json_object_get(l, "peer_id"))
-		printf(" for %s", out_who(c, l, "peer_id", peer));
 	if (json_object_get(l, "until"))
 		printf(" until %s", out_time(c, out_text(l, "until"), until));
 	printf("\n");
@@ -165,8 +163,8 @@ static int set_level(struct cli *c, const char *module, const char *level)
 	if (duration && cli_duration_ms(duration, &ms))
 		return out_fail(c, CLI_USAGE, NULL, "--for: '%s' is not a duration such as 10m", duration);
 	return ask(c, "log.set_level",
-		json_pack("{s:s*,s:s,s:o*,s:s*}", "module", module, "level", level, "for_ms",
-			duration ? json_integer(ms) : NULL, "peer", cli_value(c, "peer")),
+		json_pack("{s:s*,s:s,s:o*}", "module", module, "level", level, "for_ms",
+			duration ? json_integer(ms) : NULL),
 		print_levels);
 }
 
@@ -184,8 +182,8 @@ int cmd_log_level(struct cli *c)
 	if (c->argc == 1)
 		return out_fail(c, CLI_USAGE, "use error, warn, info or debug; list the modules: p2posctl log level",
 			"'%s' is not a log level", c->argv[0]);
-	if (cli_given(c, "for") || cli_given(c, "peer"))
-		return out_fail(c, CLI_USAGE, NULL, "--for and --peer require a level");
+	if (cli_given(c, "for"))
+		return out_fail(c, CLI_USAGE, NULL, "--for requires a level");
 	return ask(c, "log.get_level", NULL, print_levels);
 }
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* log.* and metrics.get: what this process says of itself. */
 #include "daemon/api/dispatch.h"
-#include "daemon/control/known.h"
 #include "daemon/control/shape.h"
 #include "daemon/sys/log_recent.h"
 #include "daemon/sys/metrics.h"
@@ -12,13 +11,12 @@
 
 static json_t *shape_level(const struct control_node *n, const char *module)
 {
-	const struct log_limit limit = log_get_limit(module);
+	const mono_t until = log_get_limit(module);
 	enum log_level level = LEVEL_INFO;
 
 	(void)log_get_level(module, &level); /* the names are the log's own */
-	return json_pack("{s:s*, s:s, s:o*, s:o*}", "module", module, "level", log_level_name(level), "until",
-		limit.until.ns ? shape_mono(n, limit.until) : NULL, "peer_id",
-		peer_id_is_none(&limit.peer) ? NULL : shape_peer(&limit.peer));
+	return json_pack("{s:s*, s:s, s:o*}", "module", module, "level", log_level_name(level), "until",
+		until.ns ? shape_mono(n, until) : NULL);
 }
 
 static json_t *levels(const struct control_node *n)
@@ -32,21 +30,6 @@ static json_t *levels(const struct control_node *n)
 	return result;
 }
 
-static struct answer *read_limit(struct call *c, enum log_level level, struct log_limit *ret)
-{
-	uint64_t ms = 0;
-	struct answer *refused = call_param(c, "for_ms") ? call_uint(c, "for_ms", 1, LIMIT_MS_MAX, 0, &ms) : NULL;
-
-	if (refused)
-		return refused;
-	if (ms)
-		ret->until = mono_add_ms(loop_now(call_node(c)->loop), (int64_t)ms);
-	if (!call_text(c, "peer"))
-		return NULL;
-	return level == LEVEL_DEBUG ? call_peer(c, "peer", &ret->peer)
-				    : call_refuse_param(c, "peer", "requires the level debug");
-}
-
 struct answer *do_LOG_GET_LEVEL(struct call *c)
 {
 	return call_ok(c, levels(call_node(c)));
@@ -56,22 +39,21 @@ struct answer *do_LOG_SET_LEVEL(struct call *c)
 {
 	const char *module = call_text(c, "module");
 	enum log_level level, before = LEVEL_INFO;
-	const struct log_limit old = log_get_limit(module);
-	struct log_limit limit = {0};
-	struct answer *refused;
+	uint64_t ms = 0;
+	struct answer *refused = call_param(c, "for_ms") ? call_uint(c, "for_ms", 1, LIMIT_MS_MAX, 0, &ms) : NULL;
+	const mono_t until = ms ? mono_add_ms(loop_now(call_node(c)->loop), (int64_t)ms) : MONO_ZERO;
+	const bool is_new_limit = log_get_limit(module).ns != until.ns;
 	json_t *result;
 
 	if (log_level_parse(call_text(c, "level"), &level) != 0)
 		return call_refuse_param(c, "level", "must be error, warn, info or debug");
-	refused = read_limit(c, level, &limit);
 	if (refused)
 		return refused;
-	if (log_get_level(module, &before) != 0 || log_set_limited_level(module, level, limit) != 0)
+	if (log_get_level(module, &before) != 0 || log_set_limited_level(module, level, until) != 0)
 		return call_refuse_param(c, "module", "unknown module; log.get_level lists the modules");
 	result = levels(call_node(c));
 	/* Setting all at once may change modules even if the general level was this one. */
-	json_object_set_new(result, "changed",
-		json_boolean(before != level || old.until.ns != limit.until.ns || !peer_id_eq(&old.peer, &limit.peer)));
+	json_object_set_new(result, "changed", json_boolean(before != level || is_new_limit));
 	return call_ok(c, result);
 }
 

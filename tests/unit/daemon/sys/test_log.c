@@ -472,47 +472,37 @@ static void a_listener_hears_each_line_once(void **state)
 }
 
 /* Random settings, compared with a model that computes the level from the time. */
-static void a_limited_level_ends_on_time_and_adds_only_the_lines_of_its_peer(void **state)
+static void a_limited_level_ends_on_time(void **state)
 {
-	const struct peer_id ids[] = {{0}, peer(1), peer(2)};
 	const char *const names[] = {"NODE", "NETWORK", NULL};
 	struct {
 		enum log_level lasting, limited;
 		int64_t until_ms;
-		unsigned peer;
 	} model[2] = {{.lasting = LEVEL_INFO}, {.lasting = LEVEL_INFO}};
 	unsigned seed = 1;
 
 	(void)state;
 	open_as(LOG_TEXT);
 	for (int64_t ms = 0; ms < 5000; ms++) {
-		const unsigned target = (unsigned)rand_r(&seed) % 12, only = (unsigned)rand_r(&seed) % 2;
+		const unsigned target = (unsigned)rand_r(&seed) % 12;
 		const int64_t for_ms = rand_r(&seed) % 5;
-		const enum log_level level = only ? LEVEL_DEBUG : (enum log_level)(rand_r(&seed) % (LEVEL_DEBUG + 1));
+		const enum log_level level = (enum log_level)(rand_r(&seed) % (LEVEL_DEBUG + 1));
 
 		now_mono = mono_add_ms(t0, ms);
 		if (target < 3)
 			assert_ok(log_set_limited_level(names[target], level,
-				(struct log_limit){for_ms ? mono_add_ms(now_mono, for_ms) : MONO_ZERO, ids[only]}));
+				for_ms ? mono_add_ms(now_mono, for_ms) : MONO_ZERO));
 		for (unsigned m = 0; m < 2; m++) {
 			const enum log_level line = (enum log_level)(rand_r(&seed) % (LEVEL_DEBUG + 1));
-			const unsigned named = (unsigned)rand_r(&seed) % 3;
-			bool is_due;
 
 			if (target == m || target == 2) {
 				model[m].limited = level;
-				model[m].lasting = for_ms || only ? model[m].lasting : level;
+				model[m].lasting = for_ms ? model[m].lasting : level;
 				model[m].until_ms = for_ms ? ms + for_ms : INT64_MAX;
-				model[m].peer = only;
 			}
-			if (ms >= model[m].until_ms)
-				is_due = line <= model[m].lasting;
-			else if (model[m].peer && named != model[m].peer)
-				is_due = line <= model[m].lasting && line != LEVEL_DEBUG;
-			else
-				is_due = line <= model[m].limited;
-			LOG(line, names[m], "runtime_state", kv_peer("from", &ids[named]));
-			assert_int_equal(printed()[0] != '\0', is_due);
+			LOG(line, names[m], "runtime_state");
+			assert_int_equal(printed()[0] != '\0',
+				line <= (ms < model[m].until_ms ? model[m].limited : model[m].lasting));
 		}
 	}
 }
@@ -558,7 +548,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(a_line_has_its_keys_sorted),
-		TEST(a_limited_level_ends_on_time_and_adds_only_the_lines_of_its_peer),
+		TEST(a_limited_level_ends_on_time),
 		TEST(every_kind_of_value_prints),
 		TEST(values_cannot_break_out_of_their_line),
 		TEST(random_bytes_stay_one_line),
