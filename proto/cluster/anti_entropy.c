@@ -82,7 +82,7 @@ static void add_stamps(const struct core *c, struct heartbeat_sync *r, wall_t wa
 	}
 }
 
-static void send_request(struct core *c, struct link *l, wall_t wall, mono_t now)
+void anti_entropy_request(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
 	struct heartbeat_sync r = {.step_ms = (c->beat_ms + STEPS - 1) / STEPS};
 
@@ -140,13 +140,14 @@ void anti_entropy_timer(struct core *c, wall_t wall, mono_t now)
 		return;
 	core_arm(c, TIMER_ANTI_ENTROPY, mono_add_ms(now, rng_jitter(c->rng, choose_interval_ms(c, now), 10)));
 	if (l)
-		send_request(c, l, wall, now);
+		anti_entropy_request(c, l, wall, now);
 }
 
 void anti_entropy_schedule(struct core *c, mono_t now)
 {
 	if (c->configured && core_is_star(c))
-		core_arm_by(c, TIMER_ANTI_ENTROPY, mono_add_ms(now, choose_interval_ms(c, now)));
+		core_arm_by(c, TIMER_ANTI_ENTROPY,
+			mono_add_ms(now, core_is_spoke(c) ? AGAIN_MS : choose_interval_ms(c, now)));
 	if (c->configured && !core_is_mesh(c) && (!timer_is_armed(&c->global[TIMER_ANTI_ENTROPY]) ||
 		(!is_working(c, now) && !detector_is_overloaded(&c->detector, now))))
 		core_arm_by(c, TIMER_ANTI_ENTROPY, mono_add_ms(now, AGAIN_MS));

@@ -237,11 +237,13 @@ void heartbeat_push_timer(struct core *c, mono_t now); /* TIMER_PUSH_BEATS */
 /* ---- anti_entropy.c: heartbeats of members that are not neighbours ------------------------ */
 
 void anti_entropy_timer(struct core *c, wall_t wall, mono_t now); /* TIMER_ANTI_ENTROPY */
+void anti_entropy_request(struct core *c, struct link *l, wall_t wall, mono_t now);
 void anti_entropy_schedule(struct core *c, mono_t now);  /* after a new snapshot or a new neighbour */
 
 /* ---- flood.c: suspicions beyond a full mesh ----------------------------------------------- */
 
 void flood_suspect(struct core *c, struct peer *about, mono_t now); /* this node suspects it */
+void flood_mark_suspected(struct core *c, struct peer *about, mono_t now); /* also without a heartbeat to flood */
 uint32_t flood_checksum(const struct heartbeat *h, bool is_suspicion);
 void flood_timer(struct core *c, mono_t now); /* TIMER_FLOOD */
 /* Another member suspects `about`, whose newest heartbeat there is from `ts`. A newer heartbeat is added to `answer`,

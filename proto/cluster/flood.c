@@ -90,7 +90,7 @@ static void enqueue(struct core *c, struct peer *about, mono_t now)
 		mono_max(now, mono_add_ms(c->flood.sent_at, core_is_forming(c, now) ? BATCH_BUSY_MS : BATCH_MS)));
 }
 
-static void mark_suspected(struct core *c, struct peer *about, mono_t now)
+void flood_mark_suspected(struct core *c, struct peer *about, mono_t now)
 {
 	unsigned members = (unsigned)c->members.held.member_count, most = members > BURST ? members : BURST;
 
@@ -105,7 +105,7 @@ static void mark_suspected(struct core *c, struct peer *about, mono_t now)
 void flood_suspect(struct core *c, struct peer *about, mono_t now)
 {
 	if (about->beat)
-		mark_suspected(c, about, now);
+		flood_mark_suspected(c, about, now);
 }
 
 void flood_receive(struct core *c, struct peer *about, wall_t ts, const struct link *from, struct buf *answer,
@@ -129,7 +129,7 @@ void flood_receive(struct core *c, struct peer *about, wall_t ts, const struct l
 	}
 	/* A roster also lists a member whose heartbeats this node rejects, because one of their clocks is wrong. */
 	if (about->beat || roster_is_source(c, from))
-		mark_suspected(c, about, now);
+		flood_mark_suspected(c, about, now);
 }
 
 void flood_send_reply(struct core *c, const struct link *to, struct buf *take_answer)

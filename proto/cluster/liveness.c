@@ -118,6 +118,8 @@ static void carry_out(struct core *c, enum detector_event_kind kind, struct peer
 	case DETECTOR_PATH_RECOVERED:
 		scheduler_cancel_backup(&p->dialing);
 		indirect_forget(p);
+		if (core_is_spoke(c) && !p->is_non_voting) /* this node may have missed a suspicion */
+			anti_entropy_schedule(c, now);
 		gaps_note_change(c, p, now);
 		break;
 	case DETECTOR_TRY_BACKUP: mesh_request_backup(c, p, now); break;

@@ -35,6 +35,20 @@ static bool can_list(const struct peer *p, int64_t step_ms, mono_t now)
 	return mono_since_ms(now, p->liveness.heard_at) / QUIET_STEPS < step_ms;
 }
 
+/* Whether the requester may still count the member because it has missed the flood. */
+static bool has_recently_failed(const struct core *c, const struct peer *p, mono_t now)
+{
+	if (!p->beat_suspected)
+		return false;
+	if (c->status.state != CORE_HEALTHY)
+		return false;
+	if (p->online)
+		return true;
+	if (mono_before(p->unchanged_since, c->status.entered_at)) /* this voter was cut off itself */
+		return false;
+	return mono_since_ms(now, p->unchanged_since) < 2 * c->beat_ms;
+}
+
 void roster_fill_response(
 	const struct core *c, const struct heartbeat_sync *request, struct heartbeat_sync *response, mono_t now)
 {
@@ -47,6 +61,8 @@ void roster_fill_response(
 			heartbeat_sync_add_exception(response, p->listed_at);
 		else if (p->is_non_voting)
 			oldest = mono_min(oldest, p->liveness.heard_at);
+		if (is_absent && has_recently_failed(c, p, now))
+			heartbeat_sync_add_failure(response, p->listed_at);
 		if (!peer_has_trusted_beat(p) || heartbeat_sync_count(response) == HEARTBEAT_SYNC_ENTRIES_MAX)
 			continue;
 		if (is_absent || heartbeat_sync_is_exception(request, p->listed_at))
@@ -68,8 +84,12 @@ int roster_apply(struct core *c, const struct heartbeat_sync *response, mono_t n
 			continue;
 		if (p->beat_suspected)
 			continue;
-		if (!heartbeat_sync_is_exception(response, p->listed_at))
+		if (p->online && !p->is_self && heartbeat_sync_is_failure(response, p->listed_at)) {
+			flood_mark_suspected(c, p, now);
+			anti_entropy_schedule(c, now); /* the next voter may have a heartbeat that refutes it */
+		} else if (!heartbeat_sync_is_exception(response, p->listed_at)) {
 			detector_note_heartbeat(&c->detector, &p->liveness, ALIVE_RELAYED, heard_at, now);
+		}
 	}
 	return 0;
 }

@@ -6,7 +6,8 @@
  *
  * - It says nothing about voters, which each member probes itself.
  * - It does not refute a suspicion (flood.c). That takes the member's signature, which the request asks for.
- * - It makes no member offline, because a voter that has just started knows of none.
+ * - An omission makes no member offline, because a voter that has just started knows of none. Instead, a roster repeats
+ *   the recent suspicions, which the requester misses if it is disconnected during the flood.
  *
  * Private to proto/cluster. Both sides must have the same snapshot. */
 #ifndef P2POS_CLUSTER_ROSTER_H

@@ -55,16 +55,36 @@ size_t heartbeat_sync_get(const struct heartbeat_sync *r, size_t i, struct heart
 	return member_index;
 }
 
+static void set_bit(struct buf *bitmap, size_t index)
+{
+	while (bitmap->len <= index / 8)
+		(void)buf_put_u8(bitmap, 0); /* the buffer has no size limit */
+	bitmap->data[index / 8] |= (uint8_t)(1u << index % 8);
+}
+
+static bool has_bit(const struct buf *bitmap, size_t index)
+{
+	return index / 8 < bitmap->len && (bitmap->data[index / 8] >> index % 8 & 1);
+}
+
 void heartbeat_sync_add_exception(struct heartbeat_sync *r, size_t member_index)
 {
-	while (r->except.len <= member_index / 8)
-		(void)buf_put_u8(&r->except, 0); /* the buffer has no size limit */
-	r->except.data[member_index / 8] |= (uint8_t)(1u << member_index % 8);
+	set_bit(&r->except, member_index);
 }
 
 bool heartbeat_sync_is_exception(const struct heartbeat_sync *r, size_t member_index)
 {
-	return member_index / 8 < r->except.len && (r->except.data[member_index / 8] >> member_index % 8 & 1);
+	return has_bit(&r->except, member_index);
+}
+
+void heartbeat_sync_add_failure(struct heartbeat_sync *r, size_t member_index)
+{
+	set_bit(&r->failed, member_index);
+}
+
+bool heartbeat_sync_is_failure(const struct heartbeat_sync *r, size_t member_index)
+{
+	return has_bit(&r->failed, member_index);
 }
 
 /* Begins and ends inside a string. */
@@ -72,7 +92,11 @@ static int encode_roster(struct buf *out, const struct heartbeat_sync *r)
 {
 	int err = buf_printf(out, "\",\"roster_ms\":%" PRId64 ",\"except\":\"", r->roster_ms);
 
-	return err ? err : multibase_encode_bare(MULTIBASE_BASE64_PAD, buf_bytes(&r->except), out);
+	if (!err)
+		err = multibase_encode_bare(MULTIBASE_BASE64_PAD, buf_bytes(&r->except), out);
+	if (!err && r->failed.len)
+		err = buf_put_str(out, "\",\"failed\":\"");
+	return err ? err : multibase_encode_bare(MULTIBASE_BASE64_PAD, buf_bytes(&r->failed), out);
 }
 
 int heartbeat_sync_encode(struct buf *out, const struct heartbeat_sync *r)
@@ -109,7 +133,9 @@ static int read_roster(const json_t *o, struct heartbeat_sync *r)
 	r->roster_ms = json_integer_value(ms);
 	if (r->roster_ms < -HEARTBEAT_SYNC_ROSTER_MS_MAX || r->roster_ms > HEARTBEAT_SYNC_ROSTER_MS_MAX)
 		return P2P_ERR_INVALID;
-	return json_is_integer(ms) && !read_bytes(o, "except", &r->except) ? 0 : P2P_ERR_INVALID;
+	if (read_bytes(o, "except", &r->except) || read_bytes(o, "failed", &r->failed))
+		return P2P_ERR_INVALID;
+	return json_is_integer(ms) ? 0 : P2P_ERR_INVALID;
 }
 
 static int from_json(const json_t *o, struct heartbeat_sync *r)
@@ -146,4 +172,5 @@ void heartbeat_sync_deinit(struct heartbeat_sync *r)
 {
 	buf_deinit(&r->bytes);
 	buf_deinit(&r->except);
+	buf_deinit(&r->failed);
 }

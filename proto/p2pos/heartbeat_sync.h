@@ -12,7 +12,8 @@
  *
  * Both may also have "roster_ms" and "except", a bitmap of member indexes without trailing zero bytes. A request then
  * asks for a roster (proto/cluster/roster.h). It gives the sender's monotonic time, and the members whose heartbeats
- * it needs nevertheless. A response says that all non-voting members but these were heard at that time or later. */
+ * it needs nevertheless. A response says that all non-voting members but these were heard at that time or later.
+ * It may add "failed", a bitmap of the members that the voter suspects or has recently declared dead. */
 #ifndef P2POS_P2POS_HEARTBEAT_SYNC_H
 #define P2POS_P2POS_HEARTBEAT_SYNC_H
 
@@ -40,6 +41,7 @@ struct heartbeat_sync {
 	bool has_roster;
 	int64_t roster_ms; /* on the requester's clock */
 	struct buf except; /* owned */
+	struct buf failed; /* owned */
 };
 
 /* Reduces a timestamp to a value from 1 to 255 that advances every `step_ms` and wraps around. */
@@ -57,6 +59,8 @@ size_t heartbeat_sync_get(const struct heartbeat_sync *r, size_t i, struct heart
 
 void heartbeat_sync_add_exception(struct heartbeat_sync *r, size_t member_index);
 bool heartbeat_sync_is_exception(const struct heartbeat_sync *r, size_t member_index);
+void heartbeat_sync_add_failure(struct heartbeat_sync *r, size_t member_index);
+bool heartbeat_sync_is_failure(const struct heartbeat_sync *r, size_t member_index);
 
 /* Appends the message. Returns 0 or P2P_ERR_TOO_LARGE. */
 int heartbeat_sync_encode(struct buf *out, const struct heartbeat_sync *r);

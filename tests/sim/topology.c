@@ -327,6 +327,60 @@ static void an_old_heartbeat_is_replaced_when_the_rosters_end(void **state)
 	town_free(t);
 }
 
+/* The observer is cut off, frozen or restarted at about the time at which the victim fails. */
+static void a_member_that_missed_a_failure_learns_of_it_when_it_returns(void **state)
+{
+	const unsigned observer = VOTERS, victim = VOTERS + 1;
+
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(24); seed++) {
+		struct town *t = form_cluster(&(struct shape){7, VOTERS, 0, 0, 0}, seed, NULL);
+		struct rng_seeded rng;
+		uint64_t outage;
+
+		rng_seed(&rng, ~seed);
+		outage = rng_below(&rng.rng, 3);
+		town_run(t, (int64_t)rng_below(&rng.rng, 30000));
+		town_vanish(t, victim);
+		town_run(t, (int64_t)rng_below(&rng.rng, 2000));
+		if (outage == 0)
+			town_split(t, 1u << observer);
+		else
+			(outage == 1 ? town_freeze : town_crash)(t, observer);
+		town_run(t, 2000 + (int64_t)rng_below(&rng.rng, 15000));
+		town_heal(t);
+		if (outage > 0)
+			(outage == 1 ? town_thaw : town_start)(t, observer);
+		AWAIT(t, 30000, !town_sees(t, 0, victim) && town_sees(t, 0, observer) && town_is_linked(t, 0, observer));
+		town_run(t, 3500); /* old connections are replaced, and a suspicion lasts longer after a stall */
+		for (int ms = 0; ms < 10000; ms += STEP_MS) {
+			if (town_sees(t, observer, victim) || !town_sees(t, observer, victim + 1))
+				town_fail(t, observer, "its view is wrong");
+			town_run(t, STEP_MS);
+		}
+		town_free(t);
+	}
+}
+
+/* Meanwhile, it has declared all members dead. */
+static void a_voter_that_was_cut_off_reports_no_member_as_failed(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(8); seed++) {
+		struct town *t = form_cluster(&(struct shape){9, VOTERS, 0, 0, 0}, seed, NULL);
+		uint64_t downs;
+
+		town_split(t, 1);
+		town_run(t, 10000);
+		downs = town_count(t).downs;
+		for (unsigned i = 1; i <= VOTERS; i++)
+			town_cut(t, 0, i, false);
+		town_run(t, 20000);
+		assert_int_equal(town_count(t).downs, downs);
+		town_free(t);
+	}
+}
+
 /* ---- both ---- */
 
 static void all_learn_of_a_failure_and_of_the_return(void **state)
@@ -580,6 +634,8 @@ int main(void)
 		IN(star, an_overloaded_member_soon_learns_of_one_that_starts_later),
 		IN(star, the_failure_of_a_member_whose_clock_is_ahead_is_detected),
 		cmocka_unit_test(an_old_heartbeat_is_replaced_when_the_rosters_end),
+		cmocka_unit_test(a_member_that_missed_a_failure_learns_of_it_when_it_returns),
+		cmocka_unit_test(a_voter_that_was_cut_off_reports_no_member_as_failed),
 		IN(mixed_star, a_member_that_reaches_one_voter_stays_online_and_healthy),
 		IN(mixed_star, without_voters_the_others_find_each_other_and_can_be_promoted),
 		IN(mixed_star, all_learn_of_a_failure_and_of_the_return),

@@ -82,6 +82,24 @@ static void a_roster_has_the_expected_encoding_and_fits_beside_a_full_response(v
 	buf_deinit(&text);
 }
 
+static void failures_are_a_second_bitmap(void **state)
+{
+	struct heartbeat_sync r = {.list = {1, 2, 3, 4, 5, 6}, .has_roster = true}, back;
+	struct buf text = BUF_INIT;
+
+	(void)state;
+	heartbeat_sync_add_failure(&r, 9);
+	assert_ok(heartbeat_sync_encode(&text, &r));
+	assert_string_equal(buf_cstr(&text),
+		"{\"list\":\"AQIDBAUG\",\"roster_ms\":0,\"except\":\"\",\"failed\":\"AAI=\",\"beats\":\"\"}\n");
+	assert_ok(heartbeat_sync_parse(buf_bytes(&text), &back));
+	for (size_t i = 0; i < 20; i++)
+		assert_int_equal(heartbeat_sync_is_failure(&back, i), i == 9);
+	heartbeat_sync_deinit(&r);
+	heartbeat_sync_deinit(&back);
+	buf_deinit(&text);
+}
+
 static void malformed_rosters_are_refused(void **state)
 {
 	static const char *const texts[] = {
@@ -89,6 +107,7 @@ static void malformed_rosters_are_refused(void **state)
 		"{\"list\":\"AQIDBAUG\",\"roster_ms\":9000000000000}",
 		"{\"list\":\"AQIDBAUG\",\"roster_ms\":-9000000000000}",
 		"{\"list\":\"AQIDBAUG\",\"roster_ms\":1,\"except\":\"A?AA\"}",
+		"{\"list\":\"AQIDBAUG\",\"roster_ms\":1,\"failed\":7}",
 	};
 	struct heartbeat_sync r;
 
@@ -126,6 +145,7 @@ int main(void)
 		cmocka_unit_test(a_request_has_the_expected_encoding),
 		cmocka_unit_test(heartbeats_round_trip_up_to_a_full_response),
 		cmocka_unit_test(a_roster_has_the_expected_encoding_and_fits_beside_a_full_response),
+		cmocka_unit_test(failures_are_a_second_bitmap),
 		cmocka_unit_test(malformed_rosters_are_refused),
 		cmocka_unit_test(stamps_compare_correctly_across_the_wraparound),
 		cmocka_unit_test(malformed_messages_are_refused),
