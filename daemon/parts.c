@@ -327,7 +327,7 @@ void node_build_cluster(struct node *n)
 	n->drive = drive_new(&drive, &watch, &n->start);
 	n->admins = admin_drive_new(&drive, &n->start);
 	n->networks = path_drive_new(&(struct path_drive_opts){.streams = n->streams, .ports = n->ports,
-		.identify = n->identify, .store = n->store, .core = n->core, .start = &n->start});
+		.identify = n->identify, .self = n->self, .store = n->store, .core = n->core, .start = &n->start});
 	n->dht = dht_new(&(struct dht_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .dialer = n->dialer,
 		.core = n->core, .protocol = n->kad_protocol, .config = n->config});
 	wiring_leases(n, &leases);

@@ -56,6 +56,7 @@ struct path_drive {
 	struct network_address *host; /* owned; all addresses, as of `read_at` */
 	size_t host_count;
 	mono_t read_at;
+	struct maddr_ip main_ip; /* see ip_choice.h */
 	uint64_t seq; /* of our offer */
 	struct session *sessions;
 	struct turn_end publish;
@@ -455,8 +456,28 @@ void path_drive_configure(
 	plan_all_paths(d); /* the policy or the routing table may have changed, too */
 }
 
+/* The first connection to a member decides, for as long as the host has that address. */
+static void update_main_ip(struct path_drive *d, uint64_t conn)
+{
+	const struct ip_facts facts = {.host = d->host, .host_count = d->host_count};
+	struct maddr_ip remote, source;
+	struct core_member own;
+	struct swarm_conn c;
+
+	if (core_conn_class(d->o.core, conn) != CORE_MEMBER || !swarm_get(d->swarm, conn, &c))
+		return;
+	if (!core_member_get(d->o.core, swarm_self(d->swarm), loop_wall(d->loop), loop_now(d->loop), &own))
+		return;
+	if (!ip_choose_main(&facts, &d->main_ip, &source) && !maddr_to_ip(&c.remote, &remote) &&
+		!udp_source(&remote, &source))
+		(void)ip_choose_main(&facts, &source, &d->main_ip);
+	if (own.is_non_voting && self_set_main_ip(d->o.self, &d->main_ip))
+		identify_push_all(d->o.identify);
+}
+
 void path_drive_note_conn(struct path_drive *d, uint64_t conn)
 {
+	update_main_ip(d, conn);
 	/* The peer may have been given a second network together with this node. */
 	if (has_several_networks(d, conn) && mono_since_ms(loop_now(d->loop), d->read_at) >= READ_AGAIN_MS &&
 		read_interfaces(d)) {
@@ -496,6 +517,7 @@ bool path_drive_choose_among(const struct path_drive *d, uint64_t conn, struct i
 	facts->policy = &d->policy;
 	facts->host = d->host;
 	facts->host_count = d->host_count;
+	facts->main = d->main_ip;
 	return ip_choose(facts, ret);
 }
 

@@ -20,6 +20,7 @@ struct path_drive_opts {
 	struct streams *streams; /* all borrowed; all outlive the driver */
 	struct quic_ports *ports;
 	struct identify_service *identify;
+	struct self *self;
 	struct store *store;
 	const struct core *core;
 	const struct store_start *start; /* borrowed for the call */

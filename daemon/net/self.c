@@ -27,6 +27,7 @@ struct self {
 	struct web_cert *cert; /* held; NULL: none */
 	char zone[WEB_NAME_SIZE]; /* of its names; "": whole ones are in it */
 	struct maddr_ip reached;  /* family 0: none */
+	struct maddr_ip main_ip;  /* likewise */
 	struct maddr found[SELF_FOUND_MAX];
 	size_t found_count;
 	struct maddr relayed[SELF_RELAYED_MAX];
@@ -232,6 +233,27 @@ static void next_seq(struct self *s)
 	s->seq = ns > s->seq + SEQ_VARIANTS ? ns : s->seq + SEQ_VARIANTS;
 }
 
+static void move_to_front(struct addr_list *list, const struct maddr_ip *ip)
+{
+	struct addr_list sorted = {.count = 0};
+	struct maddr_ip at;
+
+	for (size_t i = 0; i < list->count; i++)
+		if (maddr_to_ip(&list->at[i], &at) == 0 && subnet_is_same_ip(&at, ip))
+			add(&sorted, &list->at[i]);
+	for (size_t i = 0; i < list->count; i++)
+		add(&sorted, &list->at[i]);
+	*list = sorted;
+}
+
+bool self_set_main_ip(struct self *s, const struct maddr_ip *ip)
+{
+	if (subnet_is_same_ip(&s->main_ip, ip))
+		return false;
+	s->main_ip = *ip;
+	return self_refresh(s);
+}
+
 bool self_refresh(struct self *s)
 {
 	struct addr_list fresh = {.count = 0};
@@ -260,6 +282,8 @@ bool self_refresh(struct self *s)
 		add(&fresh, &s->found[i]);
 	for (size_t i = 0; i < s->relayed_count; i++)
 		add(&fresh, &s->relayed[i]);
+	if (!s->announce_count)
+		move_to_front(&fresh, &s->main_ip);
 	same = fresh.count == s->addr_count;
 	for (size_t i = 0; same && i < fresh.count; i++)
 		same = maddr_eq(&fresh.at[i], &s->addrs[i]);

@@ -49,6 +49,9 @@ void self_set_found(struct self *s, const struct maddr *addrs, size_t count);
 /* Addresses through relays (MADDR_CIRCUIT), told behind all others. Count from the next self_refresh() on. */
 void self_set_relayed(struct self *s, const struct maddr *addrs, size_t count);
 
+/* Puts the addresses with this IP first, unless `announce` sets the order. Returns true as above. */
+bool self_set_main_ip(struct self *s, const struct maddr_ip *ip);
+
 /* Looks at the interfaces again; true as above. The owner calls it now and then. */
 bool self_refresh(struct self *s);
 

@@ -157,11 +157,16 @@ static const struct maddr_ip *find_ipv4(
 	return ip ? ip : find_ipv4_on_link(f, usable, seen);
 }
 
-/* Two non-voting members may never connect. Unlike a private IPv4 subnet, an IPv6 prefix belongs to one link. */
+/* Two non-voting members may never connect. The link to the cluster is probably the same for both. Unlike any other
+ * private IPv4 subnet, an IPv6 prefix belongs to one link. */
 static struct ip_list guess_connections(const struct ip_facts *f, const struct ip_list *usable)
 {
+	const char *main_interface = find_interface(f, &f->main);
 	struct ip_list guessed = {0};
 
+	for (const struct maddr_ip *ip = usable->at; main_interface[0] && ip < usable->at + usable->count; ip++)
+		if (strcmp(find_interface(f, ip), main_interface) == 0)
+			add_ip(&guessed, ip);
 	for (const struct maddr_ip *ip = usable->at; ip < usable->at + usable->count; ip++) {
 		const char *interface = find_interface(f, ip);
 
@@ -171,6 +176,18 @@ static struct ip_list guess_connections(const struct ip_facts *f, const struct i
 			add_ip(&guessed, ip);
 	}
 	return guessed;
+}
+
+bool ip_choose_main(const struct ip_facts *f, const struct maddr_ip *source, struct maddr_ip *ret)
+{
+	if (!is_own(f, source) || !has_reach(*source, MADDR_REACH_PRIVATE))
+		return false;
+	*ret = *source;
+	for (const struct network_address *a = f->host; ret->family == 6 && a < f->host + f->host_count; a++)
+		if (a->address.ip.family == 4 && has_reach(a->address.ip, MADDR_REACH_PRIVATE) &&
+			strcmp(a->interface, find_interface(f, source)) == 0)
+			*ret = a->address.ip;
+	return true;
 }
 
 bool ip_choose(const struct ip_facts *f, struct maddr_ip *ret)

@@ -11,8 +11,11 @@
  *
  * Within each step, the oldest connection decides. A matching private subnet alone proves nothing, because container
  * bridges and the LANs of other sites use the same numbers. Ignored networks are skipped, and so are those whose path
- * is down. The active path then counts as a connection. Before the first connection, so does an advertised IPv6
- * address on a link of this node, or any if this node has no IPv4. */
+ * is down. The active path then counts as a connection. Before the first connection, so does an advertised
+ * address on the link of this node's main address, an IPv6 address on any of its links, or any if it has no IPv4.
+ *
+ * A node's *main address* is on the interface through which it reaches the cluster. A non-voting member advertises it
+ * first, so the first address is the best guess if no step applies. */
 #ifndef P2POS_MESH_IP_CHOICE_H
 #define P2POS_MESH_IP_CHOICE_H
 
@@ -38,7 +41,12 @@ struct ip_facts {
 	const struct network_policy *policy;
 	const struct network_address *host; /* the addresses of this node */
 	size_t host_count;
+	struct maddr_ip main; /* the main address of this node; zero while it is unknown */
 };
+
+/* Chooses the main address, preferably IPv4, from the source address of a connection. Only `host` is used. Returns
+ * false if the connection does not leave this host. */
+bool ip_choose_main(const struct ip_facts *f, const struct maddr_ip *source, struct maddr_ip *ret);
 
 /* Returns false if no step applies, as for a member behind NAT. */
 bool ip_choose(const struct ip_facts *f, struct maddr_ip *ret);
