@@ -125,7 +125,7 @@ void beat_refute(struct core *c, wall_t wall, mono_t now)
 static mono_t note_heartbeat(
 	struct core *c, struct peer *p, const struct heartbeat *h, const struct link *from, wall_t wall, mono_t now)
 {
-	bool is_direct = from->peer == p && !link_is_broken(from);
+	bool is_direct = from && from->peer == p && !link_is_broken(from);
 	mono_t at = is_direct ? now : peer_clock_to_mono(&p->clock, h->ts, wall, now);
 
 	if (is_direct)
@@ -138,7 +138,7 @@ static mono_t note_heartbeat(
  * its own time, however often it comes. */
 static bool is_newer(const struct peer *p, const struct heartbeat *h, const struct link *from)
 {
-	wall_t last = from->peer == p ? p->beat_ts : p->beat ? p->beat->ts : WALL_ZERO;
+	wall_t last = from && from->peer == p ? p->beat_ts : p->beat ? p->beat->ts : WALL_ZERO;
 
 	return wall_cmp(h->ts, last) > 0;
 }
@@ -146,7 +146,7 @@ static bool is_newer(const struct peer *p, const struct heartbeat *h, const stru
 static void accept(struct core *c, struct peer *p, const struct heartbeat *h, struct link *from,
 	wall_t wall, mono_t now)
 {
-	bool relayed = from->peer != p;
+	bool relayed = !from || from->peer != p;
 
 	/* What was accepted of a member is only ever followed by something newer. */
 	assert(p->is_member && !p->is_self && is_newer(p, h, from));
@@ -220,6 +220,11 @@ enum heartbeat_reason core_heartbeat_in(
 	if (peer_id_eq(&h.peer, &p->id) && !wall_is_zero(h.ts)) {
 		if (wall_cmp(h.ts, p->direct_ts) == 0 && link_is_member(l)) { /* it is reused for a new connection */
 			snapshots_note_included(c, l, now);
+			core_settle(c, wall, now);
+		}
+		/* After a crash, new heartbeats look replayed. A roster needs one, so it counts as forwarded. */
+		if (wall_cmp(h.ts, p->direct_ts) <= 0 && core_is_hub(c) && link_is_member(l)) {
+			(void)beat_receive_forwarded(c, p, &h, NULL, wall, now);
 			core_settle(c, wall, now);
 		}
 		if (wall_cmp(h.ts, p->direct_ts) <= 0) /* also after its clock was set back, which is worth a log line */

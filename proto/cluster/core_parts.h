@@ -261,7 +261,7 @@ void flood_note_refutation(struct core *c, struct peer *about, mono_t now);
 void beat_timer(struct core *c, wall_t wall, mono_t now);  /* TIMER_BEAT */
 void beat_to_all(struct core *c, wall_t wall, mono_t now); /* TIMER_REFUTE, and after a new snapshot */
 void beat_to(struct core *c, struct link *l, wall_t wall, mono_t now);
-/* Receives a heartbeat of the member `p` that `from` has forwarded. Returns an error if it is forged. */
+/* Receives a heartbeat of the member `p` that `from` (may be NULL) has forwarded. Returns an error if it is forged. */
 int beat_receive_forwarded(struct core *c, struct peer *p, const struct heartbeat *h, struct link *from, wall_t wall,
 	mono_t now);
 /* Refutes a flooded suspicion of this node with a new heartbeat, at a limited rate. */
