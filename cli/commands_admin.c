@@ -26,7 +26,7 @@ static const struct cli_command administration[] = {
 	{"member list", "", 0, 0, "member.list", "List the members and their state",
 		{"p2posctl member list", "p2posctl member list --tag role=web --state online --ips"},
 		"p2posctl member show ID",
-		{{"tag", "KEY=VALUE", "show only members that have all of these tags", 0, true},
+		{{"tag", "KEY=VALUE", "show only members that have all of these tags, such as role=web,zone=a", 0, true},
 			{"state", "STATE", "show only these states: online, offline, drained, away", 0, true},
 			{"ips", NULL, "print only the IP addresses, one per line", 0, false}},
 		.run = cmd_member_list, .remote = REMOTE_RPC},

@@ -11,6 +11,7 @@
 #include "cli/ui/out.h"
 #include "cli/ui/roles.h"
 #include "proto/base/jsontext.h"
+#include "proto/p2pos/invite.h"
 #include "proto/p2pos/metadata.h"
 
 #define OPTIONS_HINT "see the options: p2posctl member list --help"
@@ -50,18 +51,34 @@ static int check_filters(struct cli *c)
 	return 0;
 }
 
+static bool has_tag(const json_t *tags, const struct metadata_tag *tag)
+{
+	const char *value = json_string_value(jsontext_get(tags, tag->key));
+
+	return value && tag->value.at && bytes_eq(bytes_str(value), tag->value);
+}
+
+/* `word` is a list as for `invite`, or one tag whose value contains commas, which only node.tags can assign. */
+static bool matches_word(const json_t *tags, const char *word)
+{
+	struct bytes rest = bytes_str(word);
+	struct metadata_tag tag;
+
+	if (parse_tag(word, &tag) && has_tag(tags, &tag))
+		return true;
+	while (invite_tag_next(&rest, &tag))
+		if (!has_tag(tags, &tag))
+			return false;
+	return true;
+}
+
 static bool matches_tags(const struct cli *c, const json_t *member)
 {
-	const json_t *tags = json_object_get(member, "tags");
-	struct metadata_tag tag;
-	const char *pair;
+	const char *word;
 
-	for (int i = 0; (pair = cli_value_at(c, "tag", i)) && parse_tag(pair, &tag); i++) {
-		const char *value = json_string_value(jsontext_get(tags, tag.key));
-
-		if (!value || !bytes_eq(bytes_str(value), tag.value))
+	for (int i = 0; (word = cli_value_at(c, "tag", i)); i++)
+		if (!matches_word(json_object_get(member, "tags"), word))
 			return false;
-	}
 	return true;
 }
 

@@ -54,7 +54,11 @@ class Inventory(unittest.TestCase):
         self.assertEqual((event["peer_id"], event["name"], event["tags"]), (b.peer_id, "b", {"role": "web"}))
         self.assertEqual(ips("--tag role=web --state online"), [a.host, b.host])
         self.assertEqual(ips("--tag role=web --tag zone=x"), [a.host])
+        self.assertEqual(ips("--tag role=web,zone=x"), [a.host])
         self.assertEqual(ips("--tag role=we"), [])
+        set_name_and_tags(b, a, "b", role="web", dn="ou=x,o=y", zone="x,y")
+        for word in "dn=ou=x,o=y", "zone=x,y":
+            self.assertEqual(ips(f"--tag {word}"), [b.host])
         self.assertEqual([m["ip"] for m in a.json("member", "list", "--tag", "role=db")["members"]], [c.host])
         self.assertEqual(len(a.ctl("member", "list", "--tag", "role=db").out.splitlines()), 2)
         b.ctl("node", "drain")
