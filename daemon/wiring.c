@@ -467,6 +467,16 @@ static struct core_round face_catch_up(void *arg)
 	return drive_catch_up(n->drive);
 }
 
+static bool face_refresh_inventory(void *arg, mono_t since)
+{
+	return drive_refresh_inventory(((struct node *)arg)->drive, since);
+}
+
+static void face_request_conn(void *arg, const struct peer_id *member)
+{
+	drive_need(((struct node *)arg)->drive, member);
+}
+
 static int face_add_revocations(void *arg, const struct reset *resets, size_t count)
 {
 	const struct node *n = arg;
@@ -659,6 +669,7 @@ void wiring_face(struct node *n)
 		.reload = face_reload, .publish = face_publish, .sync = face_sync, .catch_up = face_catch_up,
 		.status_local = face_status_local, .status_cluster = face_status_cluster, .history = face_history,
 		.add_revocations = face_add_revocations,
+		.refresh_inventory = face_refresh_inventory, .request_conn = face_request_conn,
 		.accept_name = face_accept_name, .seed_at = face_seed_at, .seed_off_at = face_seed_off_at,
 		.seed_change = face_seed_change, .lookup = face_lookup, .bootstrap = face_bootstrap,
 		.set_claims = face_set_claims, .timer_at = face_timer_at, .measure = face_measure};

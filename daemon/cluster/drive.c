@@ -8,6 +8,7 @@
 #include "daemon/sys/metrics.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/cluster/inventory.h"
 
 void drive_wake(struct drive *d)
 {
@@ -195,6 +196,12 @@ struct core_round drive_catch_up(struct drive *d)
 
 	drive_wake(d);
 	return round;
+}
+
+bool drive_refresh_inventory(struct drive *d, mono_t since)
+{
+	drive_wake(d);
+	return core_refresh_inventory(d->o.core, since, drive_wall(d), drive_now(d));
 }
 
 unsigned drive_sync_now(struct drive *d)

@@ -96,6 +96,8 @@ void drive_bootstrap_now(struct drive *d);
 void drive_retry_dials(struct drive *d);
 /* Pulls from connected members now; returns how many are asked (the core chooses them). */
 unsigned drive_sync_now(struct drive *d);
+/* core_refresh_inventory() */
+bool drive_refresh_inventory(struct drive *d, mono_t since);
 /* core_begin_catch_up() */
 struct core_round drive_catch_up(struct drive *d);
 /* Tells the members that this node is about to restart; `on_done` is called once, now or within two

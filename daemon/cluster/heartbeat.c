@@ -5,6 +5,7 @@
 #include "daemon/sys/log.h"
 #include "daemon/sys/metrics.h"
 #include "proto/base/err.h"
+#include "proto/cluster/inventory.h"
 #include "proto/p2pos/digest.h"
 #include "proto/p2pos/exchange.h"
 #include "proto/p2pos/peers.h"
@@ -209,7 +210,7 @@ static void on_records(struct question *q, int err, struct bytes json)
 	struct drive *d = q->d;
 
 	if (!err)
-		err = core_peers_in(d->o.core, q->conn, json, drive_wall(d), drive_now(d));
+		err = core_peers_response(d->o.core, q->conn, json, drive_wall(d), drive_now(d));
 	if (err)
 		log_debug("NETWORK", "peers_failed", kv_peer("peer_id", &q->peer), kv_err("reason", err));
 	drive_wake(d);

@@ -168,6 +168,10 @@ struct control_node {
 	unsigned (*sync)(void *arg);
 	/* core_begin_catch_up(). */
 	struct core_round (*catch_up)(void *arg);
+	/* core_refresh_inventory(). */
+	bool (*refresh_inventory)(void *arg, mono_t since);
+	/* core_request_conn(). */
+	void (*request_conn)(void *arg, const struct peer_id *member);
 
 	/* This node's own records. P2P_ERR_REFUSED while unconfigured. */
 	int (*status_local)(void *arg, struct status_answer *ret);

@@ -277,6 +277,8 @@ int core_peers_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall,
 		if (!can_wait(c, peers_at(&records, i), now))
 			(void)record_learn(c, peers_at(&records, i), true, teller, now); /* each alone */
 	gossip_receive(&c->gossip, &l->gossip, &records, wall, now);
+	/* A response that is cut short has only the sender's record. */
+	l->inventory.has_all_metadata = records.held == gossip_checksum(&c->gossip) || records.metadata_count > 1;
 	survey_note_member(c, l->peer, now);
 	news_from_membership(c);
 	peers_deinit(&records);

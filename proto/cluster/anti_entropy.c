@@ -170,6 +170,8 @@ static int apply_response(struct core *c, struct link *from, const struct heartb
 	from->sends_rosters = r->has_roster && roster_is_source(c, from);
 	if (!err && from->sends_rosters)
 		err = roster_apply(c, r, now);
+	if (!err && roster_is_settled(c, r, now))
+		from->inventory.states_at = from->synced_at;
 	return err;
 }
 

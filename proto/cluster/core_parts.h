@@ -244,6 +244,7 @@ void anti_entropy_schedule(struct core *c, mono_t now);  /* after a new snapshot
 
 void flood_suspect(struct core *c, struct peer *about, mono_t now); /* this node suspects it */
 void flood_mark_suspected(struct core *c, struct peer *about, mono_t now); /* also without a heartbeat to flood */
+void flood_enqueue(struct core *c, struct peer *about, mono_t now); /* its suspicion or refutation */
 uint32_t flood_checksum(const struct heartbeat *h, bool is_suspicion);
 void flood_timer(struct core *c, mono_t now); /* TIMER_FLOOD */
 /* Another member suspects `about`, whose newest heartbeat there is from `ts`. A newer heartbeat is added to `answer`,

@@ -142,6 +142,14 @@ struct catch_up_conn {
 	uint64_t round, answered_round; /* the last one that was started, and the last one that was completed */
 };
 
+/* inventory.c. MONO_ZERO means "never". */
+struct inventory_conn {
+	mono_t requested_at;                       /* the last refresh */
+	mono_t states_at, metadata_at, records_at; /* when this node last had everything that the voter knows */
+	bool has_all_metadata;                     /* as of its last message */
+	struct bucket rate;
+};
+
 struct link {
 	uint64_t conn;     /* key of core.links */
 	struct peer *peer; /* NULL once it is closing */
@@ -177,6 +185,7 @@ struct link {
 
 	struct revocation_sync revocations;
 	struct catch_up_conn catch_up;
+	struct inventory_conn inventory;
 	bool has_made_false_claim; /* restore.c verifies no further snapshot from it in this round */
 
 	struct bucket suspect_rate, indirect_rate, sync_rate;

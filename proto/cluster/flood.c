@@ -82,7 +82,7 @@ void flood_timer(struct core *c, mono_t now)
 		core_arm_by(c, TIMER_FLOOD, mono_add_ms(now, BATCH_MS));
 }
 
-static void enqueue(struct core *c, struct peer *about, mono_t now)
+void flood_enqueue(struct core *c, struct peer *about, mono_t now)
 {
 	list_remove(&about->fresh);
 	list_append(&c->flood.queue, &about->fresh);
@@ -99,7 +99,7 @@ void flood_mark_suspected(struct core *c, struct peer *about, mono_t now)
 		return;
 	about->beat_suspected = true;
 	detector_note_flood(&c->detector, &about->liveness, !core_is_forming(c, now), now);
-	enqueue(c, about, now);
+	flood_enqueue(c, about, now);
 }
 
 void flood_suspect(struct core *c, struct peer *about, mono_t now)
@@ -152,5 +152,5 @@ void flood_note_refutation(struct core *c, struct peer *about, mono_t now)
 {
 	about->beat_suspected = false;
 	if (!core_is_mesh(c))
-		enqueue(c, about, now);
+		flood_enqueue(c, about, now);
 }

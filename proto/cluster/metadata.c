@@ -119,8 +119,11 @@ void core_metadata_response(struct core *c, uint64_t conn, struct bytes json, wa
 {
 	struct link *l = link_find(c, conn);
 
-	if (core_peers_in(c, conn, json, wall, now) == 0 && l)
-		gossip_note_response(&l->gossip);
+	if (core_peers_in(c, conn, json, wall, now) || !l)
+		return;
+	gossip_note_response(&l->gossip);
+	if (l->inventory.has_all_metadata)
+		l->inventory.metadata_at = now;
 }
 
 /* ---- queries ---- */

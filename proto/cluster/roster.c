@@ -73,6 +73,14 @@ void roster_fill_response(
 	response->roster_ms = request->roster_ms - mono_since_ms(now, oldest);
 }
 
+/* This node suspected the member while it was cut off itself, so the member has had no reason to refute that. */
+static bool is_suspected_alone(const struct core *c, const struct peer *p, const struct heartbeat_sync *r, mono_t now)
+{
+	if (!p->is_non_voting || !p->beat_suspected || heartbeat_sync_is_exception(r, p->listed_at))
+		return false;
+	return p->beat && mono_since_ms(now, p->beat_signed_at) < 2 * c->beat_ms;
+}
+
 int roster_apply(struct core *c, const struct heartbeat_sync *response, mono_t now)
 {
 	mono_t heard_at = mono_add_ms(c->born, response->roster_ms);
@@ -82,6 +90,8 @@ int roster_apply(struct core *c, const struct heartbeat_sync *response, mono_t n
 	for (struct peer *p = c->peers; p; p = p->hh.next) {
 		if (!p->is_non_voting)
 			continue;
+		if (is_suspected_alone(c, p, response, now))
+			flood_enqueue(c, p, now);
 		if (p->beat_suspected)
 			continue;
 		if (p->online && !p->is_self && heartbeat_sync_is_failure(response, p->listed_at)) {
@@ -92,4 +102,15 @@ int roster_apply(struct core *c, const struct heartbeat_sync *response, mono_t n
 		}
 	}
 	return 0;
+}
+
+bool roster_is_settled(const struct core *c, const struct heartbeat_sync *response, mono_t now)
+{
+	for (const struct peer *p = response->has_roster ? c->peers : NULL; p; p = p->hh.next) {
+		if (p->online && !p->is_self && heartbeat_sync_is_failure(response, p->listed_at))
+			return false;
+		if (!p->online && is_suspected_alone(c, p, response, now))
+			return false;
+	}
+	return true;
 }

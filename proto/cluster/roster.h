@@ -24,5 +24,7 @@ void roster_fill_response(
 	const struct core *c, const struct heartbeat_sync *request, struct heartbeat_sync *response, mono_t now);
 /* Call it after the heartbeats of the response. Returns 0, or P2P_ERR_INVALID if the roster is dated in the future. */
 int roster_apply(struct core *c, const struct heartbeat_sync *response, mono_t now);
+/* False while this node disagrees with the applied roster, until a suspicion times out or is refuted. */
+bool roster_is_settled(const struct core *c, const struct heartbeat_sync *response, mono_t now);
 
 #endif

@@ -86,7 +86,8 @@
 		 P(limit, UINT, MAY, "number of most recent events per member, up to 1000; default: none") \
 		 P(links, BOOL, MAY, "include each member's direct connections")                   \
 		 P(max_routine, UINT, MAY, "as for timeline.get")), ())                            \
-	X(MEMBER_LIST, "member.list", READER, "List the members and their status", (), ())         \
+	X(MEMBER_LIST, "member.list", READER, "List the members and their status",                 \
+		(P(max_age_ms, UINT, MAY, "on a non-voting member: ask the voters if its list is older")), ()) \
 	X(MEMBER_GET, "member.get", READER, "Show the details of a member",                        \
 		(P(peer, PEER, MUST, "the member")), (E(NOT_FOUND)))                               \
 	X(MEMBER_HISTORY, "member.history", READER, "List the accepted snapshots, newest first",   \
@@ -147,7 +148,7 @@
 	X(PEER_DISCONNECT, "peer.disconnect", ADMIN, "Close the connection to a peer",             \
 		(P(peer, PEER, MUST, "the peer")), ())                                             \
 	X(PEER_PING, "peer.ping", ADMIN, "Measure the round-trip time to a peer",                  \
-		(P(peer, PEER, MUST, "a connected peer")                                           \
+		(P(peer, PEER, MUST, "a connected peer, or an online member")                      \
 		 P(count, UINT, MAY, "number of pings, 1 to 100; default: 5")                      \
 		 P(interval_ms, UINT, MAY, "time between pings, 0 to 10000; default: 1000")        \
 		 P(timeout_ms, UINT, MAY, "time after which a ping counts as lost, 100 to 10000; default: 10000")), \

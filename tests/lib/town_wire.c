@@ -6,6 +6,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/cluster/inventory.h"
 #include "proto/p2pos/exchange.h"
 #include "proto/p2pos/heartbeat_sync.h"
 #include "proto/p2pos/peers.h"
@@ -357,7 +358,7 @@ void town_hear(struct town *t, struct node *n, struct wire *w, enum word word, s
 	case PEERS: answer_peers(n, w); break;
 	case METADATA: answer_metadata(t, n, w, m); break;
 	case METADATA_ANSWER: core_metadata_response(n->core, w->id, m, NOW(t, n)); break;
-	case PEERS_ANSWER: (void)core_peers_in(n->core, w->id, m, NOW(t, n)); break;
+	case PEERS_ANSWER: (void)core_peers_response(n->core, w->id, m, NOW(t, n)); break;
 	case STATUS: answer_status(t, n, w); break;
 	case STATUS_ANSWER: got_status(t, n, w, m); break;
 	case REVOCATIONS: town_answer_revocations(n, w, m); break;

@@ -3,6 +3,7 @@
  * (proto/mesh/topology.h). The first nodes are the voters. The limit on `healthy` is checked throughout.
  *
  * NODES=1000 runs only the failover and the traffic test, with that many members and the default mesh settings. */
+#include "proto/cluster/inventory.h"
 #include "proto/p2pos/member_list.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
@@ -351,7 +352,8 @@ static void a_member_that_missed_a_failure_learns_of_it_when_it_returns(void **s
 		town_heal(t);
 		if (outage > 0)
 			(outage == 1 ? town_thaw : town_start)(t, observer);
-		AWAIT(t, 30000, !town_sees(t, 0, victim) && town_sees(t, 0, observer) && town_is_linked(t, 0, observer));
+		AWAIT(t, 30000,
+			!town_sees(t, 0, victim) && town_sees(t, 0, observer) && town_is_linked(t, 0, observer));
 		town_run(t, 3500); /* old connections are replaced, and a suspicion lasts longer after a stall */
 		for (int ms = 0; ms < 10000; ms += STEP_MS) {
 			if (town_sees(t, observer, victim) || !town_sees(t, observer, victim + 1))
@@ -379,6 +381,86 @@ static void a_voter_that_was_cut_off_reports_no_member_as_failed(void **state)
 		assert_int_equal(town_count(t).downs, downs);
 		town_free(t);
 	}
+}
+
+static bool refresh_inventory(struct town *t, unsigned node, mono_t since)
+{
+	bool is_current = core_refresh_inventory(town_core(t, node), since, town_wall(t, node), town_now(t));
+
+	town_drain(t, &t->nodes[node]);
+	return is_current;
+}
+
+/* Starts the node if it is down. */
+static void name_node(struct town *t, unsigned node, unsigned step)
+{
+	char name[32];
+
+	(void)snprintf(name, sizeof(name), "n%u-%u", node, step);
+	if (!town_is_up(t, node))
+		town_start(t, node);
+	town_call(t, node, name);
+}
+
+/* While the observer is down, other members fail, or start with a new name and address. */
+static void a_current_inventory_has_everything_that_the_voters_knew(void **state)
+{
+	const unsigned observer = VOTERS, nodes = 9;
+
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(8); seed++) {
+		struct town *t = form_cluster(&(struct shape){nodes, VOTERS, 0, 0, 0}, seed, NULL);
+		struct rng_seeded rng;
+
+		rng_seed(&rng, ~seed);
+		for (unsigned i = 0; i < nodes; i++)
+			name_node(t, i, 0);
+		for (unsigned step = 1; step < 12; step++) {
+			const unsigned other = observer + 1 + (unsigned)rng_below(&rng.rng, nodes - observer - 1);
+			mono_t since;
+
+			if (rng_below(&rng.rng, 2))
+				town_crash(t, observer);
+			else
+				town_split(t, 1u << observer);
+			town_run(t, 6000);
+			if (town_is_up(t, other)) {
+				town_vanish(t, other);
+			} else {
+				name_node(t, other, step);
+				town_renumber(t, other);
+			}
+			town_run(t, 8000);
+			assert_false(town_is_up(t, observer) && refresh_inventory(t, observer, town_now(t)));
+			town_heal(t);
+			name_node(t, observer, step);
+			since = town_now(t);
+			AWAIT(t, 30000, refresh_inventory(t, observer, since));
+			for (unsigned i = observer + 1; i < nodes; i++) {
+				assert_int_equal(town_sees(t, observer, i), town_is_up(t, i));
+				assert_string_equal(core_name(town_core(t, observer), &t->nodes[i].id),
+					core_name(town_core(t, 0), &t->nodes[i].id));
+				assert_true(knows_address(t, observer, i));
+			}
+		}
+		town_free(t);
+	}
+}
+
+/* A voter that has crashed takes the next heartbeats for replays. */
+static void all_see_each_other_soon_after_all_have_crashed(void **state)
+{
+	struct town *t = form_cluster(&(struct shape){9, VOTERS, 0, 0, 0}, seeds_first(), NULL);
+
+	(void)state;
+	for (unsigned i = 0; i < t->o.nodes; i++)
+		town_crash(t, i);
+	for (unsigned i = 0; i < t->o.nodes; i++)
+		town_start(t, i);
+	AWAIT(t, 2000, all_count(t, t->o.nodes));
+	town_vanish(t, VOTERS);
+	AWAIT(t, DETECT_MS, all_count(t, t->o.nodes - 1));
+	town_free(t);
 }
 
 /* ---- both ---- */
@@ -636,6 +718,8 @@ int main(void)
 		cmocka_unit_test(an_old_heartbeat_is_replaced_when_the_rosters_end),
 		cmocka_unit_test(a_member_that_missed_a_failure_learns_of_it_when_it_returns),
 		cmocka_unit_test(a_voter_that_was_cut_off_reports_no_member_as_failed),
+		cmocka_unit_test(a_current_inventory_has_everything_that_the_voters_knew),
+		cmocka_unit_test(all_see_each_other_soon_after_all_have_crashed),
 		IN(mixed_star, a_member_that_reaches_one_voter_stays_online_and_healthy),
 		IN(mixed_star, without_voters_the_others_find_each_other_and_can_be_promoted),
 		IN(mixed_star, all_learn_of_a_failure_and_of_the_return),

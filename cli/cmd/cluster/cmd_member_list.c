@@ -15,6 +15,7 @@
 #include "proto/p2pos/metadata.h"
 
 #define OPTIONS_HINT "see the options: p2posctl member list --help"
+#define POLL_MS      25
 
 static bool parse_tag(const char *pair, struct metadata_tag *ret)
 {
@@ -157,6 +158,25 @@ static void print_list(struct cli *c, json_t *r)
 		puts(roles_describe_non_voting(r, online));
 }
 
+/* A non-voting member reports `current`. Its list is complete once the voters have confirmed it during this command. */
+static int fetch_members(struct cli *c, json_t **ret)
+{
+	const int64_t limit_ms = c->timeout_ms ? c->timeout_ms : RPC_TIMEOUT_MS_DEFAULT;
+	int code = rpc_call(c, "member.list", NULL, 0, ret);
+	const int64_t began = cli_clock_ms();
+
+	while (!code && cli_given(c, "ips") && json_is_false(json_object_get(*ret, "current"))) {
+		json_decref(*ret);
+		if (cli_clock_ms() - began >= limit_ms)
+			return out_fail(c, CLI_TEMPFAIL, "see which voters are offline: p2posctl member list",
+				"--ips: timed out waiting for the voters to send the complete list of members");
+		cli_pause_ms(POLL_MS);
+		code = rpc_call(c, "member.list",
+			json_pack("{s:I}", "max_age_ms", (json_int_t)(cli_clock_ms() - began)), 0, ret);
+	}
+	return code;
+}
+
 int cmd_member_list(struct cli *c)
 {
 	const json_t *first;
@@ -164,7 +184,7 @@ int cmd_member_list(struct cli *c)
 	int code = check_filters(c);
 
 	if (!code)
-		code = rpc_call(c, "member.list", NULL, 0, &r);
+		code = fetch_members(c, &r);
 	if (code)
 		return code;
 	first = json_array_get(json_object_get(r, "members"), 0);

@@ -13,6 +13,7 @@
 #include "daemon/control/rules.h"
 #include "daemon/control/shape.h"
 #include "proto/base/mem.h"
+#include "proto/cluster/inventory.h"
 #include "proto/cluster/trust.h"
 
 #define MEMBER_ADDRS_SHOWN 16
@@ -29,13 +30,21 @@ struct answer *do_MEMBER_LIST(struct call *c)
 {
 	const struct control_node *n = call_node(c);
 	struct core_view view = view_of(n);
-	json_t *members = shape_members(n, &view), *member;
+	json_t *members, *member, *current = NULL;
+	uint64_t age_ms;
+	struct answer *refused = call_uint(c, "max_age_ms", 0, UINT32_MAX, 0, &age_ms);
 	size_t i;
 
+	if (refused)
+		return refused;
+	if (core_has_indirect_inventory(n->core))
+		current = json_boolean(call_param(c, "max_age_ms") &&
+				       n->refresh_inventory(n->arg, mono_add_ms(loop_now(n->loop), -(int64_t)age_ms)));
+	members = shape_members(n, &view);
 	json_array_foreach (members, i, member)
 		member_ip_add(c, member);
 	return call_ok(c, shape_with_voters(&view,
-		json_pack("{s:o, s:o, s:I, s:I, s:I}", "members", members, "snapshot",
+		json_pack("{s:o, s:o*, s:o, s:I, s:I, s:I}", "members", members, "current", current, "snapshot",
 			shape_snapinfo_now(&view), "online", (json_int_t)view.online, "quorum",
 			(json_int_t)view.needed, "cut_off_by_restart", (json_int_t)facts_count_cut_off(n))));
 }
