@@ -13,6 +13,7 @@
 #define PEER_PING_COUNT      5
 #define PEER_PING_COUNT_MAX  100
 #define PEER_ECHO_MS         10000 /* what the daemon waits for one echo at most */
+#define PEER_CONNECT_MS      10000 /* for a connection that is made on demand */
 #define PEER_IDENTIFY_MS     10000
 #define PEER_CALL_SLACK_MS   2000 /* the ticket's own limit, behind those of the work */
 
@@ -100,12 +101,14 @@ struct answer *do_PEER_DISCONNECT(struct call *c)
 /* ---- ping ---- */
 
 struct ping_call {
-	struct wait wait; /* for on_close alone */
+	struct wait wait;
 	struct ticket *t;
-	struct ping_run *run;
+	struct loop *loop;
+	struct timer start_timer;
+	struct ping_run *run; /* NULL while it waits for a connection */
 	struct peer_id peer;
 	unsigned count;
-	int64_t patience_ns;
+	int64_t interval_ms, patience_ns;
 	int64_t min_ns, max_ns, sum_ns;
 	unsigned received;
 	json_t *samples; /* owned until handed into the result */
@@ -113,6 +116,7 @@ struct ping_call {
 
 static void ping_call_free(struct ping_call *p)
 {
+	loop_timer_stop(p->loop, &p->start_timer);
 	list_remove(&p->wait.node);
 	json_decref(p->samples);
 	free(p);
@@ -160,43 +164,59 @@ static void on_ping_close(struct wait *w)
 {
 	struct ping_call *p = list_entry(w, struct ping_call, wait);
 
-	ping_run_cancel(p->run);
+	if (p->run)
+		ping_run_cancel(p->run);
 	ticket_fail(p->t, RPC_ERR_SHUTTING_DOWN, NULL);
 	ping_call_free(p);
 }
 
-static struct answer *start_ping(struct call *c, struct ping_call *p, uint64_t conn,
-	int64_t interval_ms, int64_t patience_ms)
+static void start_ping(void *arg, mono_t now)
 {
-	const struct control_node *n = call_node(c);
+	struct ping_call *p = arg;
+	const struct control_node *n = ticket_node(p->t);
 	struct ping_opts opts = {
-		.conn = conn,
+		.conn = swarm_find(n->swarm, &p->peer),
 		.count = p->count,
-		.interval_ms = interval_ms,
+		.interval_ms = p->interval_ms,
 		.on_echo = on_echo,
 		.on_done = on_pinged,
 		.arg = p,
 	};
-	struct answer *answer;
-	int err = ping_run_start(n->pings, &opts, &p->run);
+	int err = opts.conn ? ping_run_start(n->pings, &opts, &p->run) : P2P_ERR_CLOSED;
 
+	(void)now;
 	if (err) {
+		ticket_fail(p->t, err == P2P_ERR_CLOSED ? RPC_ERR_NOT_CONNECTED : RPC_ERR_BUSY, NULL);
 		ping_call_free(p);
-		return call_fail(c, err == P2P_ERR_CLOSED ? RPC_ERR_NOT_CONNECTED : RPC_ERR_BUSY,
-			NULL);
 	}
-	list_append(&call_client(c)->control->waits, &p->wait.node);
-	answer = call_later(c, &p->t);
-	/* Nothing above can take longer than this; each echo has a deadline of its own. */
-	ticket_limit(p->t, (int64_t)p->count * (interval_ms + PEER_ECHO_MS) + patience_ms +
-				PEER_CALL_SLACK_MS);
-	return answer;
+}
+
+static void on_ping_identified(struct wait *w, const struct identify_news *news)
+{
+	struct ping_call *p = list_entry(w, struct ping_call, wait);
+
+	if (!p->run && !news->err && peer_id_eq(news->peer, &p->peer))
+		loop_timer_in_ms(p->loop, &p->start_timer, 0);
+}
+
+/* Requests a connection if the peer is an online member to which this node keeps none. */
+static bool connect_on_demand(const struct control_node *n, const struct peer_id *peer)
+{
+	struct core_member m;
+
+	if (swarm_find(n->swarm, peer) || !core_member_get(n->core, peer, loop_wall(n->loop), loop_now(n->loop), &m))
+		return false;
+	if (m.self || !m.online || !(m.is_non_voting || core_is_dialable(n->core, peer)))
+		return false;
+	n->request_conn(n->arg, peer);
+	return true;
 }
 
 struct answer *do_PEER_PING(struct call *c)
 {
+	const struct control_node *n = call_node(c);
 	uint64_t count, interval_ms, patience_ms;
-	struct swarm_conn conn;
+	struct answer *answer;
 	struct peer_id peer;
 	struct ping_call *p;
 	struct answer *refused = call_uint(c, "count", 1, PEER_PING_COUNT_MAX, PEER_PING_COUNT,
@@ -208,16 +228,25 @@ struct answer *do_PEER_PING(struct call *c)
 		refused = call_uint(c, "timeout_ms", 100, PEER_ECHO_MS, PEER_ECHO_MS,
 			&patience_ms);
 	if (!refused)
-		refused = find_conn(c, &peer, &conn);
+		refused = call_peer(c, "peer", &peer);
 	if (refused)
 		return refused;
 	p = xcalloc(1, sizeof(*p));
-	p->wait.on_close = on_ping_close;
+	p->wait = (struct wait){.on_identified = on_ping_identified, .on_close = on_ping_close};
+	p->loop = n->loop;
+	p->start_timer = TIMER(start_ping, p);
+	p->interval_ms = (int64_t)interval_ms;
 	p->peer = peer;
 	p->count = (unsigned)count;
 	p->patience_ns = (int64_t)patience_ms * NS_PER_MS;
 	p->samples = json_array();
-	return start_ping(c, p, conn.id, (int64_t)interval_ms, (int64_t)patience_ms);
+	list_append(&call_client(c)->control->waits, &p->wait.node);
+	answer = call_later(c, &p->t);
+	/* Nothing above can take longer than this; each echo has a deadline of its own. */
+	ticket_limit(p->t, PEER_CONNECT_MS + (int64_t)(count * (interval_ms + PEER_ECHO_MS) + patience_ms) +
+				PEER_CALL_SLACK_MS);
+	loop_timer_in_ms(n->loop, &p->start_timer, connect_on_demand(n, &peer) ? PEER_CONNECT_MS : 0);
+	return answer;
 }
 
 /* ---- identify ---- */
