@@ -175,7 +175,7 @@ static int check_member(struct cli *c, const json_t *admins, const struct peer_i
 		return 0;
 	}
 	(void)snprintf(hint, sizeof(hint), "to remove the server: p2posctl member remove %s --admin-key @admin.key", id);
-	return out_fail(c, CLI_USAGE, hint, "nothing was changed: %s is a server, not a known admin", id);
+	return out_fail(c, CLI_FAILED, hint, "nothing was changed: %s is a server, not a known admin", id);
 }
 
 static int select_admin(struct cli *c, struct revoke_command *v)

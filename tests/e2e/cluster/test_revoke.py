@@ -236,7 +236,7 @@ class Servers(unittest.TestCase):
             console, server = Console(c[0]), c[1].peer_id
             revoke = f"p2posctl admin revoke {server} --system-key @system.key --yes"
             refused = console.type(revoke, check=False)
-            self.assertEqual(refused.code, 64)
+            self.assertEqual(refused.code, 1)
             self.assertNotIn(server, c[0].ctl("admin", "list").out)
             self.assertIn("stays a member", console.type(f"{revoke} --force").err)
             self.assertIn("stays a member", console.type(revoke).err)  # it is a known admin now
