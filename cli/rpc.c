@@ -54,14 +54,6 @@ int64_t rpc_get_deadline_ms(const struct cli *c, int64_t default_ms)
 	return ms < 0 ? INT64_MAX : cli_clock_ms() + ms;
 }
 
-int rpc_refuse_zero_timeout(struct cli *c)
-{
-	if (!c->has_timeout || c->timeout_ms > 0)
-		return 0;
-	return out_fail(c, CLI_USAGE, "allow more time: --timeout 1m",
-		"--timeout 0 means not to wait, but %s must wait for its outcome", c->command->words);
-}
-
 void rpc_close(struct cli *c)
 {
 	if (!c->client)

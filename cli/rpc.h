@@ -16,9 +16,6 @@ const char *rpc_socket_path(const struct cli *c);
  * Returns INT64_MAX if that is negative. */
 int64_t rpc_get_deadline_ms(const struct cli *c, int64_t default_ms);
 
-/* For a command that cannot succeed without waiting. Returns 0, or CLI_USAGE after refusing --timeout 0. */
-int rpc_refuse_zero_timeout(struct cli *c);
-
 /* Connects now instead of at the first call, waiting as --wait says. With --host, every connection goes through ssh.
  * Returns 0, or the exit code of an error that has been printed. */
 int rpc_connect(struct cli *c);

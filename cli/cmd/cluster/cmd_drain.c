@@ -63,8 +63,6 @@ int cmd_node_drain(struct cli *c)
 	if (cli_given(c, "dry-run"))
 		return preview_show(c, "drain");
 	if (cli_given(c, "wait")) {
-		if (rpc_refuse_zero_timeout(c))
-			return CLI_USAGE;
 		c->timeout_ms = 0; /* --timeout limits the whole drain, not each request */
 		code = drain_safely(c, false, timeout_ms, &r);
 	} else {

@@ -352,8 +352,6 @@ int cmd_node_reboot(struct cli *c)
 		return out_fail(c, CLI_USAGE, NULL, "name the servers to reboot, such as web2, role=web or @all");
 	if (r.timeout_ms > REBOOT_TIMEOUT_MS_MAX)
 		return out_fail(c, CLI_USAGE, NULL, "--timeout must be at most 24h");
-	if (rpc_refuse_zero_timeout(c))
-		return CLI_USAGE;
 	c->timeout_ms = 0; /* it limits each server, not each request */
 	code = admin_read(c, NULL, &r.admin);
 	if (code)

@@ -127,7 +127,7 @@ int cmd_events(struct cli *c)
 {
 	json_t *r, *e;
 	bool ends = cli_given(c, "until"), over = false;
-	int64_t until = rpc_get_deadline_ms(c, -1);
+	int64_t until = c->timeout_ms ? cli_clock_ms() + c->timeout_ms : -1;
 	int code = check_pairs(c, "filter");
 
 	if (!code && (cli_given(c, "notify") || cli_given(c, "state") || cli_given(c, "on")))
@@ -140,7 +140,7 @@ int cmd_events(struct cli *c)
 		return code;
 	json_decref(r);
 	while (!over) {
-		code = rpc_next_event_by(c, until, &e);
+		code = rpc_next_event(c, until < 0 ? -1 : until - cli_clock_ms(), &e);
 		if (code == CLI_TEMPFAIL)
 			return out_fail_error(c, RPC_ERR_TIMEOUT, "allow more time: --timeout 1m", NULL,
 				"timed out waiting for events");

@@ -27,13 +27,13 @@ static void print_lines(struct cli *c, json_t *r)
 /* Lines of its own of what was asked are told too: they are in the log. */
 static int follow(struct cli *c)
 {
-	int64_t until = rpc_get_deadline_ms(c, -1);
+	int64_t until = c->timeout_ms ? cli_clock_ms() + c->timeout_ms : -1;
 	json_t *e;
 	bool on = true;
 	int code = 0;
 
 	while (on && !code) {
-		code = rpc_next_event_by(c, until, &e);
+		code = rpc_next_event(c, until < 0 ? -1 : until - cli_clock_ms(), &e);
 		if (code)
 			break;
 		on = out_line(c, e, print_line);

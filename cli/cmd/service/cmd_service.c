@@ -301,8 +301,6 @@ int cmd_service_move(struct cli *c)
 	postgres_warn_of_move(c, c->argv[0]);
 	if (cli_given(c, "dry-run"))
 		return preview_show(c, "move");
-	if (rpc_refuse_zero_timeout(c))
-		return CLI_USAGE;
 	return call_service(c, "service.move", MOVE_MS, print_move);
 }
 
@@ -376,8 +374,6 @@ int cmd_service_order(struct cli *c)
 
 	if (cli_given(c, "dry-run")) /* only `service stop` has it */
 		return preview_show(c, "stop");
-	if (rpc_refuse_zero_timeout(c))
-		return CLI_USAGE;
 	code = call_service(c, c->command->method, MOVE_MS, print_order);
 	if (code == CLI_TEMPFAIL &&
 		rpc_try(c, "service.get", json_pack("{s:s}", "service", c->argv[0]), 0, &service, error) == 0)

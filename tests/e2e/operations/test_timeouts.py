@@ -61,7 +61,6 @@ class NoTime(Formed):
         file.write_text("data")
         self.other.ctl("config", "set", "file.accept", "ask")
         for command, code in (("status", 0), ("health --wait-for healthy", 0), ("health --wait-for degraded", 75),
-                              ("events", 75), ("events --until type=state", 75), ("log tail --follow", 0),
                               (f"msg send {self.other.peer_id} hello --wait reply", 1),
                               (f"file send {file} {self.other.peer_id}", 1)):
             with self.subTest(command):
@@ -70,14 +69,14 @@ class NoTime(Formed):
                 self.assertEqual(answer.code, code, answer.err)
                 self.assertLess(time.monotonic() - began, 60)  # the shortest default of these commands
 
-    def test_commands_that_must_wait_refuse_it_and_change_nothing(self):
-        for command in ("node drain --wait", "node reboot @all", "service move web", "service start web", "service stop web",
-                        "service restart web", f"service postgres adopt {self.cluster.dir}"):
-            with self.subTest(command):
-                answer = self.run_without_time(command)
-                self.assertEqual(answer.code, 64, answer.err)
-                self.assertIn("--timeout 0 means not to wait", answer.err)
-        self.assertEqual([m["drained_at"] for m in self.node.ask("member.list")["members"]], [None, None])
+    def test_commands_that_must_wait_keep_their_default(self):
+        """Scripts for earlier releases pass 0 to them."""
+        events = self.enterContext(subprocess.Popen(
+            [P2POSCTL, "--socket", self.node.socket, "--timeout", "0", "events", "--until", "type=lease"], stdout=subprocess.DEVNULL))
+        self.addCleanup(events.kill)
+        wait_until("it has waited for an event", lambda: self.node.ctl("lease", "run", "job", "--", "true") and events.poll() is not None)
+        self.assertEqual(events.returncode, 0)
+        self.assertNotEqual(self.run_without_time("service move web").code, 64)
 
 
 if __name__ == "__main__":

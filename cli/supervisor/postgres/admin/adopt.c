@@ -509,14 +509,10 @@ int postgres_adopt(struct cli *c, const char *datadir)
 {
 	struct adoption a = {.node.c = c, .lock = -1};
 	struct pg_node *n = &a.node;
-	int code = rpc_refuse_zero_timeout(c);
-	bool ok;
+	bool ok = pg_server_open(&n->server, datadir) && find_service(&a) && exclude_others(&a) && load_service(n) &&
+		  check_copy(n);
+	int code = ok ? adopt_copy(&a) : out_fail(c, CLI_FAILED, NULL, "%s", n->server.error);
 
-	if (code)
-		return code;
-	ok = pg_server_open(&n->server, datadir) && find_service(&a) && exclude_others(&a) && load_service(n) &&
-	     check_copy(n);
-	code = ok ? adopt_copy(&a) : out_fail(c, CLI_FAILED, NULL, "%s", n->server.error);
 	if (a.lock >= 0)
 		close(a.lock);
 	pg_server_close(&n->server);
