@@ -474,7 +474,7 @@
 	X(LOG_SET_LEVEL, "log.set_level", ADMIN, "Change the log level until the next restart",    \
 		(P(level, TEXT, MUST, "error, warn, info or debug")                                \
 		 P(module, TEXT, MAY, "change only this module")                                   \
-		 P(for_ms, UINT, MAY, "restore the last unlimited level after this time, at most 7 days")), ()) \
+		 P(ttl_ms, UINT, MAY, "restore the last unlimited level after this time, at most 7 days")), ()) \
 	X(LOG_TAIL, "log.tail", READER, "Show the most recent log lines",                          \
 		(P(lines, UINT, MAY, "number of lines, 1 to 256; default: 20")), ())               \
 	X(EVENTS_SUBSCRIBE, "events.subscribe", READER, "Subscribe to events",                     \

@@ -157,13 +157,13 @@ static void print_levels(struct cli *c, json_t *r)
 
 static int set_level(struct cli *c, const char *module, const char *level)
 {
-	const char *duration = cli_value(c, "for");
+	const char *duration = cli_value(c, "ttl");
 	int64_t ms = 0;
 
 	if (duration && cli_duration_ms(duration, &ms))
-		return out_fail(c, CLI_USAGE, NULL, "--for: '%s' is not a duration such as 10m", duration);
+		return out_fail(c, CLI_USAGE, NULL, "--ttl: '%s' is not a duration such as 10m", duration);
 	return ask(c, "log.set_level",
-		json_pack("{s:s*,s:s,s:o*}", "module", module, "level", level, "for_ms",
+		json_pack("{s:s*,s:s,s:o*}", "module", module, "level", level, "ttl_ms",
 			duration ? json_integer(ms) : NULL),
 		print_levels);
 }
@@ -182,8 +182,8 @@ int cmd_log_level(struct cli *c)
 	if (c->argc == 1)
 		return out_fail(c, CLI_USAGE, "use error, warn, info or debug; list the modules: p2posctl log level",
 			"'%s' is not a log level", c->argv[0]);
-	if (cli_given(c, "for"))
-		return out_fail(c, CLI_USAGE, NULL, "--for requires a level");
+	if (cli_given(c, "ttl"))
+		return out_fail(c, CLI_USAGE, NULL, "--ttl requires a level");
 	return ask(c, "log.get_level", NULL, print_levels);
 }
 

@@ -40,7 +40,7 @@ struct answer *do_LOG_SET_LEVEL(struct call *c)
 	const char *module = call_text(c, "module");
 	enum log_level level, before = LEVEL_INFO;
 	uint64_t ms = 0;
-	struct answer *refused = call_param(c, "for_ms") ? call_uint(c, "for_ms", 1, LIMIT_MS_MAX, 0, &ms) : NULL;
+	struct answer *refused = call_param(c, "ttl_ms") ? call_uint(c, "ttl_ms", 1, LIMIT_MS_MAX, 0, &ms) : NULL;
 	const mono_t until = ms ? mono_add_ms(loop_now(call_node(c)->loop), (int64_t)ms) : MONO_ZERO;
 	const bool is_new_limit = log_get_limit(module).ns != until.ns;
 	json_t *result;

@@ -8,12 +8,12 @@ class Debugging(Formed):
 
     def test_a_log_level_is_limited_to_a_time(self) -> None:
         node = self.cluster[0]
-        out = node.ctl("log", "level", "network", "debug", "--for", "7d").out
+        out = node.ctl("log", "level", "network", "debug", "--ttl", "7d").out
         self.assertRegex(out, r"(?m)^NETWORK +debug until 2")
-        self.assertEqual(node.json("log", "level", "debug", "--for", "1ms")["changed"], True)
+        self.assertEqual(node.json("log", "level", "debug", "--ttl", "1ms")["changed"], True)
         wait_until("it has ended", lambda: "debug" not in node.ctl("log", "level").out)
-        for words, text in ((["debug", "--for", "169h"], "--for"), (["debug", "--for", "0"], "--for"),
-                            (["debug", "--for", "soon"], "--for"), (["--for", "1m"], "requires a level")):
+        for words, text in ((["debug", "--ttl", "169h"], "--ttl"), (["debug", "--ttl", "0"], "--ttl"),
+                            (["debug", "--ttl", "soon"], "--ttl"), (["--ttl", "1m"], "requires a level")):
             answer = node.ctl("log", "level", *words, check=False)
             self.assertEqual(answer.code, 64, words)
             self.assertIn(text, answer.err)
