@@ -786,7 +786,8 @@ make_identity() {
   set +f
   before=$(cksum "$CONFIG" 2>/dev/null) || true
   if [ -n "$INIT_ID" ] && [ "$JSON$DRY_RUN$YES" = nonono ] && [ -t 0 ]; then
-    "$PREFIX/bin/p2posctl" "$@" || leave $? # it offers to encrypt the system key
+    # It offers to encrypt the system key if a person has typed install.sh.
+    P2POS_INSTALLER_PID=$$ "$PREFIX/bin/p2posctl" "$@" || leave $?
   elif [ "$JSON" = no ] || [ "$DRY_RUN" = yes ]; then
     run "$PREFIX/bin/p2posctl" "$@" || leave $?
   else

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "cli/local/secret.h"
+#include "cli/ui/out.h"
 #include "config/file.h"
 #include "proto/base/mem.h"
 #include "proto/base/plain.h"
@@ -17,9 +18,7 @@
 
 bool system_key_can_offer(const struct cli *c)
 {
-	if (c->json || c->field || c->quiet || c->yes || c->no_input)
-		return false;
-	return c->tty && isatty(STDERR_FILENO) && tcgetpgrp(STDIN_FILENO) == getpgrp(); /* not a background job */
+	return !c->json && out_is_typed(c);
 }
 
 int system_key_read_passphrase(struct cli *c, bool offers, struct buf *out)

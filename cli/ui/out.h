@@ -113,6 +113,8 @@ const char *out_member_state(const json_t *m);
 /* The word for a state, in colour where colour is wanted; good until the next call. */
 const char *out_state(const struct cli *c, const char *state);
 
+/* Returns whether a person has typed the command. A script may have a terminal too, and must not wait for an answer. */
+bool out_is_typed(const struct cli *c);
 /* Asks y/N on the terminal. False without one (`ret_asked` says whether it could ask). */
 bool out_confirm(const struct cli *c, const char *question, bool *ret_asked);
 /* Asks likewise. Returns 0 for yes, or the exit code of an error that has been printed. */

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Text for people: ages, short peer ids, colour, questions. */
 #include <assert.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/supervisor/process/tree.h"
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "cli/ui/wrap.h"
@@ -209,6 +211,15 @@ const char *out_state(const struct cli *c, const char *state)
 		return word;
 	snprintf(colored, sizeof(colored), "%s%.40s\033[0m", color, word);
 	return colored;
+}
+
+bool out_is_typed(const struct cli *c)
+{
+	if (c->yes || c->no_input || c->quiet || c->field)
+		return false;
+	if (poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, 0) > 0)
+		return false; /* the shell is fed a script, whose next line would become the answer */
+	return c->tty && isatty(STDERR_FILENO) && tree_is_own_job();
 }
 
 static bool ask(const struct cli *c, const char *question, char *answer)

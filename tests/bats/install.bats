@@ -33,6 +33,17 @@ join_string() {
   says_not bundle\":\"p2pos
 }
 
+@test "on a terminal, a typed --init offers to encrypt the system key, and a script gets no question" {
+  stub answer-prompts <"$BATS_TEST_DIRNAME/../lib/answer-prompts"
+  run inside answer-prompts '/mnt/install.sh --offline /mnt --init demo --no-start; :'
+  exits 0
+  says_not passphrase
+  shell "rm -r /root/p2pos-demo /etc/p2pos/config.json /var/lib/p2pos/*"
+  run inside answer-prompts 'set -m; /mnt/install.sh --offline /mnt --init demo --no-start; :'
+  exits 0
+  holds "the key is encrypted" inside grep -q '^{"encrypted_key"' /root/p2pos-demo/system.key
+}
+
 @test "without --json it shows the secrets' places, the join string and the status" {
   run offline --init demo --dns init.example.org
   exits 0

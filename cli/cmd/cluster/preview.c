@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Shows what an operation would interrupt, before it is carried out. */
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -9,7 +8,6 @@
 #include "cli/cmd/cluster/older_daemon.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
-#include "cli/supervisor/process/tree.h"
 #include "cli/ui/out.h"
 #include "cli/ui/wrap.h"
 #include "proto/view/operation.h"
@@ -62,21 +60,11 @@ int preview_show(struct cli *c, const char *operation)
 	return out_result(c, reply, is_safe ? CLI_OK : CLI_FAILED, print_consequences);
 }
 
-/* A script may have a terminal too, and must not wait for an answer. */
-static bool is_typed(const struct cli *c)
-{
-	if (c->yes || c->no_input || c->quiet || c->field)
-		return false;
-	if (poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, 0) > 0)
-		return false; /* the shell is fed a script, whose next line would become the answer */
-	return c->tty && isatty(STDERR_FILENO) && tree_is_own_job();
-}
-
 int preview_confirm_drain(struct cli *c)
 {
 	struct view_safety safety = {0};
 	json_t *reply = NULL;
-	int code = is_typed(c) ? fetch_check(c, "drain", &reply, &safety) : 0;
+	int code = out_is_typed(c) ? fetch_check(c, "drain", &reply, &safety) : 0;
 
 	if (!code && safety.harms_service) {
 		print_consequences(c, reply);

@@ -135,8 +135,10 @@ void tree_signal(const struct tree *t, pid_t group, int signum)
 bool tree_is_own_job(void)
 {
 	struct tree_entry top = {.pid = getpid(), .parent = getppid(), .group = getpgrp()}, parent;
+	const char *text = getenv("P2POS_INSTALLER_PID");
+	const long installer = text ? strtol(text, NULL, 10) : 0;
 
-	while (read_process(top.parent, &parent) && parent.is_sudo)
+	while (read_process(top.parent, &parent) && (parent.is_sudo || parent.pid == installer))
 		top = parent;
 	if (getsid(top.pid) == top.pid) /* the terminal was made for this command, as by ssh -t or Ansible */
 		return false;

@@ -34,8 +34,8 @@ struct tree tree_scan_below(pid_t root);
  * signalled as a whole, which includes members that were forked after the scan. */
 void tree_signal(const struct tree *t, pid_t group, int signum);
 
-/* Does this process, or the sudo that runs it, lead the foreground process group of its terminal? An interactive shell
- * arranges that for each command, but a script does not. */
+/* Does this process, or the sudo or install.sh that runs it, lead the foreground process group of its terminal? An
+ * interactive shell arranges that for each command, but a script does not. */
 bool tree_is_own_job(void);
 
 void tree_deinit(struct tree *t);

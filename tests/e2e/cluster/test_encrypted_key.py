@@ -14,6 +14,8 @@ from lib.servers import ManualSite
 from lib.terminal import Terminal
 from p2pos import P2POSCTL, Cluster, ctl, strangers
 
+JOB = ("sh", "-mc", '"$@"; exit $?', "sh")  # job control, as in an interactive shell
+SCRIPT = ("sh", "-c", '"$@"; exit $?', "sh")
 WORDS = "four words of it"
 OFFER = r"New passphrase for the system key \(empty for none\):"
 ENCRYPT = "move it to offline storage, or encrypt it: p2posctl key convert @%s --to encrypted --in-place"
@@ -50,8 +52,8 @@ class Case(unittest.TestCase):
     def decrypt(self, path: pathlib.Path) -> str:
         return ctl("key", "convert", f"@{path}", "--key-passphrase", self.words).out
 
-    def type(self, words: Sequence[object], *lines: tuple[str, str]) -> tuple[int, str]:
-        terminal = Terminal([P2POSCTL, *words], width=400, height=60)
+    def type(self, words: Sequence[object], *lines: tuple[str, str], shell: Sequence[str] = JOB) -> tuple[int, str]:
+        terminal = Terminal([*shell, P2POSCTL, *words], width=400, height=60)
         for question, answer in lines:
             terminal.wait(question)
             terminal.press(answer)
@@ -124,6 +126,11 @@ class Init(Case):
                                    *([] if options else [(OFFER, "\n")]))
             self.assertEqual(code, 0, text)
             self.assertFalse(is_encrypted(place / "admin/system.key"))
+
+    def test_a_script_on_a_terminal_gets_no_question(self):
+        for i, shell in enumerate(((), SCRIPT, JOB + SCRIPT)):  # by ssh -t, in its script, and in a script that was typed
+            code, text = self.type(["init", "--cluster", "demo", "--data-dir", self.dir / f"place{i}"], shell=shell)
+            self.assertEqual((code, "passphrase" in text), (0, False), text)
 
 
 class Use(Case):
