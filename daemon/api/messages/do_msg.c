@@ -221,6 +221,8 @@ struct answer *do_MSG_SUBMIT(struct call *c)
 	struct ticket *t;
 	size_t i;
 
+	if (!answer && json_array_size(list) == 0)
+		answer = call_refuse_param(c, "messages", "must not be empty");
 	json_array_foreach(list, i, text) {
 		buf_reset(&raw);
 		if (!answer)

@@ -280,6 +280,8 @@ class Messages(unittest.TestCase):
                                    (("dead", "retry", "99999"), 1, "not_found")):
             done = a.ctl("--json", "msg", *argv, check=False)
             self.assertEqual((done.code, done.json["error"]["reason"]), (code, reason), argv)
+        done = a.ctl("--json", "rpc", "call", "msg.submit", '{"messages":[]}', check=False)
+        self.assertEqual(done.json["error"]["reason"], "invalid_params")
 
     def test_control_characters_from_a_peer_are_escaped(self) -> None:
         a, b, _ = self.cluster
