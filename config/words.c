@@ -69,8 +69,7 @@ static bool set_word(const struct config_key *k, const json_t *v, void *at,
 	}
 	if (k->flags & KEY_FALLS_BACK) {
 		/* "" is how the original writes "not set". */
-		static const struct config_report none;
-		struct config_report quiet = none;
+		struct config_report quiet = {0};
 
 		return key_fall_back(k, v, at, text.len ? r : &quiet);
 	}
