@@ -29,7 +29,7 @@ class FirstCluster(ManualCase):
             name_server.records = self.zone
             server.path("/etc/resolv.conf").write_text(f"nameserver {WORKING}\n")
 
-    def type(self, name, line):
+    def type(self, name: str, line: str) -> str:
         for pattern, replacement in REPLACED.items():
             line = re.sub(pattern, replacement, line)
         output = self.site.type(name, line)
