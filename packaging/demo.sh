@@ -159,7 +159,7 @@ start_name_server() { # port
 
 show_discovery() {
   say "1. Three nodes find each other through DNS, over QUIC and TCP"
-  echo "They run on 127.0.0.1 and know only the name $DOMAIN. web3 has no UDP."
+  echo "They run on 127.0.0.1 and know only the name $DOMAIN. web3 uses only TCP."
   dns_port=$(find_free_port)
   create_nodes "$dns_port"
   start_name_server "$dns_port"
