@@ -133,10 +133,10 @@ RESULT(member.list, "")
 	FIELD(cut_off_by_restart, uint,
 		"online members that would be cut off from the others if this node and all drained members "
 		"stopped")
+	INCLUDE(VoterCounts)
 	OPTIONAL(current, bool,
 		"only on a non-voting member of a star: `max_age_ms` was given, and the list is complete and no older; "
 		"if not, repeat the request")
-	INCLUDE(VoterCounts)
 
 RESULT(member.get, "")
 	FIELD(member, MemberDetails, "")

@@ -1937,14 +1937,14 @@ export interface Results {
 		quorum: number;
 		/** online members that would be cut off from the others if this node and all drained members stopped */
 		cut_off_by_restart: number;
+		/** the voting members */
+		voters?: number;
+		voters_online?: number;
 		/**
 		 * only on a non-voting member of a star: `max_age_ms` was given, and the list is complete and no older; if not,
 		 * repeat the request
 		 */
 		current?: boolean;
-		/** the voting members */
-		voters?: number;
-		voters_online?: number;
 	};
 	'member.get': {
 		member: MemberDetails;

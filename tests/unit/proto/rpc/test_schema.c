@@ -110,7 +110,8 @@ static void assert_fields(const char *method, const char *wanted)
 static void field_lists_keep_their_released_form(void **state)
 {
 	(void)state;
-	assert_fields("member.list", "members[] snapshot{} online quorum cut_off_by_restart voters voters_online");
+	assert_fields(
+		"member.list", "members[] snapshot{} online quorum cut_off_by_restart voters voters_online current?");
 	assert_fields("member.export", "snapshot{} hash");
 	assert_fields("config.get", "file file_id key value");
 	assert_fields("contact.add", "contact{} changed self");
