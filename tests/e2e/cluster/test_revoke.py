@@ -154,10 +154,10 @@ class Concurrent(unittest.TestCase):
     def test_revocations_of_separated_members_are_merged(self) -> None:
         with Cluster(2) as c:
             c.form()
-            good, thief, others = held(c[0]), Admin(c[0].dir / "admin"), strangers(9)
+            good, thief, (added, *others) = held(c[0]), Admin(c[0].dir / "admin"), strangers(10)
             before = stamp()
             c[0].stop()
-            self.assertEqual(publish(c[1], thief.snapshot([*c[1].members(), *strangers(1)], stamp()), "--force").code, 0)
+            self.assertEqual(publish(c[1], thief.snapshot([*c[1].members(), added], stamp()), "--force").code, 0)
             for who in others:
                 self.revoke(c, c[1], who)
             c[1].stop()
