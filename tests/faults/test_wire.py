@@ -6,7 +6,7 @@ import unittest
 
 from lib.abilities import needs
 from lib.leases import LeaseRunner
-from p2pos import Cluster, run, strangers, timed, wait_until
+from p2pos import Cluster, long_test, run, strangers, timed, wait_until
 from test_transports import QUIC, links, set_net_all, wait_for_quic
 from tools import offline_reports
 from wire import Impairment, Link, Wire
@@ -76,6 +76,7 @@ class ImpairedLinks(unittest.TestCase):
             for name in wire.names if is_udp_blocked else ():
                 wire.rules(name, "udp dport 4100 drop")
             c.form()
+            c.wait_voters()  # otherwise the jump could also hit the first request to the second voter
             holder = LeaseRunner(c[0], "job", "--term", "1500ms", "--stop-margin",
                                  "250ms")  # no time for two round trips
             self.addCleanup(holder.end)
@@ -84,12 +85,13 @@ class ImpairedLinks(unittest.TestCase):
             wire.heal()
             wait_for_quic(c)
             time.sleep(5)  # the duration is part of the fault
-            self.assertEqual((holder.runs, len(holder.began)), (True, 1))
+            self.assertEqual((holder.runs, len(holder.began)), (True, 1), c[0].log())
             self.assertEqual(offline_reports(c), [])
 
     def test_a_lease_survives_a_jump_of_the_round_trip_to_500_ms(self) -> None:
         self.assert_lease_survives_a_jump(is_udp_blocked=False)
 
+    @long_test
     def test_a_lease_survives_the_change_to_quic_at_a_round_trip_of_500_ms(self) -> None:
         self.assert_lease_survives_a_jump(is_udp_blocked=True)
 

@@ -254,7 +254,8 @@ stage_slow_e2e() {
     test_service_fence.Fence.test_a_supervisor_that_can_neither_share_nor_create_an_owned_copy_is_refused \
     restored_founder test_announce test_service_address.Restored \
     postgres_access postgres_servers.Upgrades test_renumber tutorial.Readme \
-    views.StatusLine key_work msg_limits command_stop test_reboot.Removed
+    views.StatusLine key_work msg_limits command_stop test_reboot.Removed \
+    test_wire.ImpairedLinks.test_a_lease_survives_the_change_to_quic_at_a_round_trip_of_500_ms
 }
 stage_postgres_versions() {
   local prefix code=0
