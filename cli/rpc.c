@@ -363,6 +363,14 @@ static bool may_repeat(const struct cli *c, const char *method)
 	return known && known->role == RPC_ROLE_READER;
 }
 
+/* A daemon that stops refuses requests at first. Then it closes the connection, during a request or between two. */
+static bool is_daemon_leaving(int err, const struct rpc_reply *r)
+{
+	if (err)
+		return err == P2P_ERR_CLOSED || err == P2P_ERR_IO;
+	return r->kind == RPC_REPLY_ERROR && r->code == RPC_ERR_SHUTTING_DOWN;
+}
+
 /* Asks once or, while --wait lasts, until the daemon is there and ready. */
 static int call(struct cli *c, const char *method, json_t *params, int64_t own_ms, bool print,
 	int64_t refused_until, json_t **ret_result, char *ret_reason)
@@ -373,14 +381,21 @@ static int call(struct cli *c, const char *method, json_t *params, int64_t own_m
 	for (bool has_noted = false;;) {
 		struct rpc_reply r;
 		int code = ensure_connected(c, wait_until, print), err;
+		const int64_t sent_at = cli_clock_ms();
 
 		if (code)
 			return code;
-		err = exchange(c, method, params, cli_clock_ms() + patience, &r);
+		err = exchange(c, method, params, sent_at + patience, &r);
+		if (is_daemon_leaving(err, &r) && sent_at < wait_until && may_repeat(c, method)) {
+			wait_until += cli_clock_ms() - sent_at; /* a long poll is no wait for the daemon */
+			if (!err)
+				rpc_reply_deinit(&r);
+			rpc_close(c);
+			(void)poll(NULL, 0, RETRY_MS);
+			continue;
+		}
 		if (err) {
 			rpc_close(c);
-			if (err == P2P_ERR_CLOSED && cli_clock_ms() < wait_until && may_repeat(c, method))
-				continue;
 			if (print)
 				return fail_exchange(c, err, method);
 			return err == P2P_ERR_TIMEOUT ? CLI_TEMPFAIL : CLI_UNAVAILABLE;

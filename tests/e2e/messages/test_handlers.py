@@ -196,6 +196,31 @@ class Withdrawing(HandlerCase):
         self.assertEqual(list(find(c)), ["right"])
 
 
+class Restarts(HandlerCase):
+    def test_a_waiting_watcher_outlasts_restarts_of_its_daemon_under_traffic(self) -> None:
+        a, b, _ = self.cluster
+        handled = self.write("handled", b"")
+        watcher = self.watch(b, "note", f'echo "$(cat)" >>{handled}', "--wait-daemon=10m")
+        sent: list[str] = []
+
+        def send(count: int) -> None:
+            for _ in range(count):
+                sent.append(str(len(sent)))
+                a.ctl("--json", "msg", "send", b.peer_id, "-", "--topic", "note", stdin=sent[-1])
+
+        def has_handled(count: int) -> bool:
+            self.assertIsNone(watcher.poll(), "the watcher has exited")
+            return len(set(handled.read_text().split())) >= count
+
+        for _ in range(5):
+            b.stop()
+            send(20)  # the watcher is busy with these when the daemon stops again
+            b.start()
+            wait_until("the watcher works again", lambda: has_handled(len(sent) - 18), pause=0.005)
+        wait_until("all messages are handled", lambda: has_handled(len(sent)))
+        self.assertEqual(handled.read_text().split(), sent)
+
+
 class Shell(unittest.TestCase):
     def test_the_shipped_unit_runs_a_signed_command_once_even_if_it_restarts_the_daemon(self) -> None:
         net = self.enterContext(Net(1))

@@ -3,11 +3,14 @@
 
 #include "cli/rpc.h"
 
+#include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "cli/supervisor/lease/lease_link.h"
@@ -111,6 +114,78 @@ static void asking_does_not_wait_for_a_daemon_whose_backlog_is_full(void **state
 	assert_int_equal(code, CLI_UNAVAILABLE);
 }
 
+#define WAIT_MS 600000
+
+/* The daemon after a restart: it answers the first request of a new connection. */
+static pid_t start_next_daemon(const struct daemon *d)
+{
+	static const char result[] = "{\"jsonrpc\":\"2.0\",\"id\":1,\"result\":{}}\n";
+	const pid_t pid = fork();
+	char request[256];
+	int server;
+
+	assert_true(pid >= 0);
+	if (pid > 0)
+		return pid;
+	server = accept(d->listener, NULL, NULL);
+	_exit(read(server, request, sizeof(request)) <= 0 || write(server, result, strlen(result)) <= 0);
+}
+
+static int call_across_restart(struct daemon *d, int64_t wait_ms)
+{
+	const pid_t pid = start_next_daemon(d);
+	json_t *result = NULL;
+	char reason[32];
+	int code;
+
+	d->c.wait_ms = wait_ms;
+	code = rpc_try(&d->c, "msg.take", NULL, WAIT_MS, &result, reason);
+	rpc_close(&d->c);
+	json_decref(result);
+	assert_int_equal(kill(pid, SIGKILL), 0);
+	assert_int_equal(waitpid(pid, NULL, 0), pid);
+	return code;
+}
+
+static void a_waiting_call_is_repeated_after_a_stopping_daemon_has_refused_it(void **state)
+{
+	static const char refusal[] = "{\"jsonrpc\":\"2.0\",\"id\":2,\"error\":{\"code\":1001,\"message\":\"no\"}}\n";
+	struct daemon *d = *state;
+	int server = connect_client(d, refusal);
+
+	assert_int_equal(call_across_restart(d, WAIT_MS), 0);
+	close(server);
+
+	server = connect_client(d, refusal);
+	assert_int_equal(call_across_restart(d, 0), CLI_TEMPFAIL);
+	close(server);
+}
+
+static void a_waiting_call_is_repeated_if_the_daemon_has_exited_since_the_last_one(void **state)
+{
+	struct daemon *d = *state;
+
+	close(connect_client(d, ""));
+	assert_int_equal(call_across_restart(d, WAIT_MS), 0);
+
+	close(connect_client(d, ""));
+	assert_int_equal(call_across_restart(d, 0), CLI_UNAVAILABLE);
+}
+
+static void a_long_poll_does_not_use_up_the_wait_for_the_daemon(void **state)
+{
+	const int wait_ms = 500;
+	struct daemon *d = *state;
+	const int server = connect_client(d, "");
+	const pid_t polled = fork();
+
+	if (polled == 0)
+		_exit(poll(NULL, 0, 2 * wait_ms)); /* it has the only copy of `server` */
+	close(server);
+	assert_int_equal(call_across_restart(d, wait_ms), 0);
+	assert_int_equal(waitpid(polled, NULL, 0), polled);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -119,6 +194,9 @@ int main(void)
 		TEST(an_event_that_arrives_during_a_call_is_the_next_reply),
 		TEST(the_lease_link_reports_a_connection_that_its_owner_closed),
 		TEST(asking_does_not_wait_for_a_daemon_whose_backlog_is_full),
+		TEST(a_waiting_call_is_repeated_after_a_stopping_daemon_has_refused_it),
+		TEST(a_waiting_call_is_repeated_if_the_daemon_has_exited_since_the_last_one),
+		TEST(a_long_poll_does_not_use_up_the_wait_for_the_daemon),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
