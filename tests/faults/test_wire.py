@@ -6,7 +6,7 @@ import unittest
 
 from lib.abilities import needs
 from lib.leases import LeaseRunner
-from p2pos import Cluster, long_test, run, strangers, timed, wait_until
+from p2pos import Cluster, run, strangers, timed, wait_until
 from test_transports import QUIC, links, set_net_all, wait_for_quic
 from tools import offline_reports
 from wire import Impairment, Link, Wire
@@ -73,10 +73,12 @@ class ImpairedLinks(unittest.TestCase):
 
     def assert_lease_survives_a_jump(self, is_udp_blocked: bool) -> None:
         with Wire(2) as wire, Cluster(2, hosts=wire.hosts, netns=wire.names) as c:
-            for name in wire.names if is_udp_blocked else ():
-                wire.rules(name, "udp dport 4100 drop")
+            for name in wire.names:
+                # TCP would take the jump for a loss, and hold a renewal back for up to a further round trip.
+                run(["ip", "route", "change", "10.77.0.0/16", "dev", "eth0", "rto_min", "1s"], netns=name)
+                if is_udp_blocked:
+                    wire.rules(name, "udp dport 4100 drop")
             c.form()
-            c.wait_voters()  # otherwise the jump could also hit the first request to the second voter
             holder = LeaseRunner(c[0], "job", "--term", "1500ms", "--stop-margin",
                                  "250ms")  # no time for two round trips
             self.addCleanup(holder.end)
@@ -91,7 +93,6 @@ class ImpairedLinks(unittest.TestCase):
     def test_a_lease_survives_a_jump_of_the_round_trip_to_500_ms(self) -> None:
         self.assert_lease_survives_a_jump(is_udp_blocked=False)
 
-    @long_test
     def test_a_lease_survives_the_change_to_quic_at_a_round_trip_of_500_ms(self) -> None:
         self.assert_lease_survives_a_jump(is_udp_blocked=True)
 
