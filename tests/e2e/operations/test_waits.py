@@ -7,11 +7,11 @@ import unittest
 from typing import Any
 
 from lib.advice import Console, runs
-from lib.older import restart_as_older
+from lib.older import restart_as_older, skip_unless_older_is_before
 from lib.services import Service
 from lib.terminal import Terminal, show
-from p2pos import (OLDER, P2POSCTL, Cluster, Line, Node, fault_library, free_port, long_test, needs_older, wait_until,
-                   without_dns)
+from p2pos import (OLDER, P2POSCTL, Cluster, Line, Node, fault_library, free_port, long_test, needs_older,
+                   skip_unless_older_has, wait_until, without_dns)
 
 END_SERVICE = "add it on another server; or end it for good: p2posctl service remove %s"
 RESTART = "restart it there, which interrupts or moves its work: systemctl restart p2pos-service@%s"
@@ -276,6 +276,8 @@ class Waits(unittest.TestCase):
     @long_test
     @needs_older
     def test_beside_an_earlier_release(self):
+        skip_unless_older_is_before("20270102-1000")  # it reports no problems of its own
+        skip_unless_older_has("service run")
         first = self.form(3)
         _, older, worker = self.cluster
         restart_as_older(older)

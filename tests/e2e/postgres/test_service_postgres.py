@@ -440,10 +440,11 @@ class SynchronousFailover(PostgresCase):
             b.run_program("pg_ctl", "stop", "-s", "-m", "immediate", "-D", b.dir)
             a.stop_service()
             self.wait_down(a)
-        for copy in (a, b):
+        logs = {copy: pathlib.Path(f"{copy.dir}.p2pos/postgresql.log") for copy in (a, b)}
+        for copy, log in logs.items():
+            log.unlink(missing_ok=True)  # the first start has also reached a consistent state
             copy.start_service(*self.OPTIONS, "--synchronous")
-        for copy in (a, b):
-            log = pathlib.Path(f"{copy.dir}.p2pos/postgresql.log")
+        for copy, log in logs.items():
             wait_until("it has replayed", lambda log=log: log.exists() and "consistent recovery state" in log.read_text())
             self.site.wait_state(copy, "not_ready", "PostgreSQL is starting")
         a.node.ctl("service", "pause", "db")
