@@ -10,7 +10,8 @@
 # make web            the page of the Web Admin       make check-web    its types, rules and unit tests
 # make demo           a temporary cluster of three nodes on loopback, without root; needs dnsmasq and socat
 # make generated      the references and the web UI's types, from the tables in the source
-# make format         the C lines that are changed, not committed
+# make format         formats the new C files, and the changed lines of the others
+# make compile_commands.json   for clangd and other editors' tools
 #
 # BUILD=dir keeps the output of differently configured builds apart. ONLY="proto/base proto/yamux"
 # selects the unit tests of those folders. SIMS="mixed leases" selects simulations, and WITHOUT_SIMS leaves some out.
@@ -309,7 +310,9 @@ lint-quick: $(BUILD)/p2posctl $(BUILD)/tables
 	python3 tests/lint/bounds.py
 	COMPILE= LINK= python3 tests/mutants.py --planted-apply
 # The files that tests/lint/exempt.txt does not list.
-lint-new: lint-python lint-c
+lint-new: lint-python lint-format lint-c
+lint-format:
+	@python3 tests/lint/format.py --check
 lint-python:
 	@files=$$(tests/lint/newer.sh '*.py') && tests/lint/python.sh $$files
 lint-c: export TIDY_FLAGS = $(subst ',,$(filter-out -fzero-init-%,$(CFLAGS_)))
@@ -320,7 +323,7 @@ else
 	@files=$$(tests/lint/newer.sh '*.c') && echo "$$files" | xargs -n 12 -P "$$(nproc)" tests/lint/tidy.sh && \
 		echo "clang-tidy: new files are clean ($$(echo "$$files" | wc -l))"
 endif
-.PHONY: lint-quick lint-new lint-c lint-python
+.PHONY: lint-quick lint-new lint-c lint-format lint-python
 
 # Costs of the pure code as ratios of one run, and p2posd beside go- and rust-libp2p, some four minutes; what
 # whole nodes take, of real processes.
@@ -343,6 +346,11 @@ demo:
 
 format:
 	@python3 tests/lint/format.py
+
+# The flags are those of this build, without the ones that only GCC knows.
+compile_commands.json: export COMPILE = cc $(filter-out -fzero-init-%,$(CFLAGS_))
+compile_commands.json: FORCE $(BUILD)/gen/config/revision.h $(NGTCP2_BUILT)
+	$(Q)tests/lint/sources.sh '*.c' | python3 tests/lint/compile_commands.py >$@.new && mv $@.new $@
 
 # Where things go; packaging/ has templates that name these.
 BINDIR     = $(PREFIX)/bin

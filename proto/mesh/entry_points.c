@@ -313,7 +313,7 @@ struct candidate {
 
 struct selection {
 	const char *domain;
-	struct candidate *candidates; /* owned */
+	struct candidate *candidates;                           /* owned */
 	const struct candidate *chosen[DNSADDR_UDP_BYTES / 64]; /* a record with a peer ID is longer than 64 bytes */
 	size_t candidate_count, chosen_count, answer_bytes;
 	json_t *lines;

@@ -115,5 +115,21 @@ for input in proto/base/new.{c,h} tests/lint/clang-tidy.yml; do
   rm finding
 done
 
+if command -v clang-format-19 >/dev/null && command -v git >/dev/null; then
+  mkdir "$outer/format" && cd "$outer/format" && cp "$root/.clang-format" .
+  unset GIT_DIR GIT_INDEX_FILE GIT_WORK_TREE
+  write_file old.c 'int  old;'
+  git init -q && git add . && git -c user.name=test -c user.email=test@localhost commit -q --no-gpg-sign -m base
+  format=(env FORMAT_BASE=HEAD python3 "$root/tests/lint/format.py")
+  git mv old.c renamed.c
+  expect 0 'format: *(0)' "${format[@]}" --check
+  write_file new.h 'int  new;'
+  expect 1 'new.h: is not formatted*' "${format[@]}" --check
+  git add new.h
+  expect 1 'new.h: is not formatted*' "${format[@]}" --check
+  expect 0 '*new.h*' "${format[@]}"
+  expect 0 'format: *(1)' "${format[@]}" --check
+fi
+
 [ "$bad" -eq 0 ] && echo "selftest: the lints find the seeded mistakes"
 exit "$bad"

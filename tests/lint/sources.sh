@@ -15,7 +15,7 @@ done
 
 files=$(find . -mindepth 1 \( -name .git -o -path './build*' -o -name node_modules -o -name __pycache__ \
   -o -type d -name '.*' ! -path ./.ci -o -name '*.o' -o -type f -name core \
-  -o -path ./tests/interop/rust/target -o -path ./tests/interop/rust/Cargo.lock \) -prune \
+  -o -path ./compile_commands.json -o -path ./tests/interop/rust/target -o -path ./tests/interop/rust/Cargo.lock \) -prune \
   -o ! -type d \( -false "$@" \) -printf '%P\n')
 # A check of an empty list would pass.
 [ -n "$files" ] || { echo "sources.sh: no file matches $patterns" >&2 && exit 1; }
