@@ -177,7 +177,6 @@ class Failures(unittest.TestCase):
             answer = change(first, "add", server).json
             self.assertEqual((answer["changed"], answer["confirmed"]), (False, True))
 
-    @long_test
     def test_a_node_that_has_just_been_cut_off_applies_nothing_and_limits_its_queue(self) -> None:
         with Cluster(3) as cluster, contextlib.ExitStack() as stack:
             first, *others = cluster.form()

@@ -7,7 +7,7 @@ import sys
 import unittest
 
 from lib.leases import wait_voter_set
-from p2pos import ROOT, Cluster, Node, long_test, timed, wait_until
+from p2pos import ROOT, Cluster, Node, timed, wait_until
 
 EXAMPLE = re.findall(r"```python\n(.*?)```", (ROOT / "docs/reference/json-rpc.md").read_text(), re.DOTALL)[0]
 
@@ -56,7 +56,6 @@ class Election(unittest.TestCase):
             self.assert_leaders(1)
 
     @timed
-    @long_test
     def test_a_leader_that_loses_its_daemon_or_the_quorum_stops_and_competes_again(self):
         leader, standby = self.start(EXAMPLE)
         for count, end in enumerate((Node.stop, Node.kill), start=1):

@@ -93,7 +93,6 @@ class Founder(unittest.TestCase):
             with holding(node):
                 self.assertEqual(node.state, "healthy")
 
-    @long_test
     @needs("netns")
     def test_it_finds_the_cluster_on_the_local_network(self) -> None:
         with Net(4) as net, Cluster(3, hosts=net.hosts, netns=net.names) as c:

@@ -56,7 +56,6 @@ class Access(unittest.TestCase):
         self.site.wait_state(b, "running")
         self.assertEqual(b.query("delete from log returning x"), ["1"])
 
-    @long_test
     @with_stack
     def test_after_its_clean_shutdown_another_copy_takes_over_unless_it_has_a_commit(self):
         # With archiving, a shutdown begins a new WAL segment.

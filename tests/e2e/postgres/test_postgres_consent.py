@@ -69,7 +69,6 @@ class OpenedByHand(PostgresCase):
         self.assertIn("The old data is kept", a.node.ctl("service", "postgres", "rebuild", a.dir, "--yes").out)
         self.site.wait_settled(b, [a], is_synchronous=True)
 
-    @long_test
     @with_stack
     def test_a_standby_that_is_opened_by_hand_is_adopted(self):
         a, b = self.start_site(2, "--synchronous")
@@ -79,7 +78,6 @@ class OpenedByHand(PostgresCase):
         self.wait_down(b)
         self.return_to_service(b, a)
 
-    @long_test
     @with_stack
     def test_a_standby_leaves_the_election_to_an_opened_primary(self):
         a, b = self.start_site(2, "--synchronous")

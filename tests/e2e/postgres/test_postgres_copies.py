@@ -265,7 +265,6 @@ class Copies(unittest.TestCase):
         self.assertIn("The old data is kept", answer.out)
         self.assertEqual(b.query("select setting from pg_file_settings where name = 'recovery_target_timeline'")[-1], "latest")
 
-    @long_test
     @with_stack
     def test_a_copy_that_is_ahead_of_a_restored_primary_is_kept(self):
         a, b = self.make_site()
@@ -290,7 +289,6 @@ class Copies(unittest.TestCase):
         self.assertIn("The old data is kept", answer.out)
         self.site.wait_settled(a, [b])
 
-    @long_test
     @unittest.skipUnless(shutil.which("strace"), "needs strace")
     @with_stack
     def test_a_rebuild_of_a_mount_point_can_be_killed_between_two_renames(self):

@@ -130,7 +130,6 @@ class Software(PostgresCase):
         self.wait_level("ok")
 
     @timed
-    @long_test
     @with_stack
     def test_a_failover_prefers_a_usable_copy_and_loses_no_commit(self):
         self.OPTIONS = SHORT_TERM

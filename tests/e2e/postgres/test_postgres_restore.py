@@ -173,7 +173,6 @@ class Restore(unittest.TestCase):
         b.query("insert into log values (1)")
         wait_rows(a, "table log", "1")
 
-    @long_test
     @with_stack
     def test_a_refused_or_interrupted_adopt_has_no_later_effect(self):
         a, b = self.make_site()
@@ -205,7 +204,6 @@ class Restore(unittest.TestCase):
         a.node.stop()
         self.assert_fails(adopt(b, "--yes"), 1, "needs a quorum")
 
-    @long_test
     @with_stack
     def test_one_of_two_parallel_adopts_succeeds(self):
         a, b = self.make_site()

@@ -137,7 +137,6 @@ class Backups(ReturnCase):
 
 
 class Outsiders(ReturnCase):
-    @long_test
     @with_stack
     def test_a_standby_with_wal_beyond_a_clean_shutdown_asks_for_a_rebuild(self):
         a, b, c = self.start_site(3)
@@ -182,7 +181,6 @@ class Rollbacks(ReturnCase):
         self.wait_promoted(successor, 3)
         successor.query("insert into log values (2)")
 
-    @long_test
     @with_stack
     def test_a_standby_that_is_ahead_of_the_snapshot_keeps_its_history(self):
         a, b, c = self.start_site(3)
@@ -199,7 +197,6 @@ class Rollbacks(ReturnCase):
         self.site.wait_settled(b, [c])
         wait_rows(c, "table log", "1", "2")
 
-    @long_test
     @with_stack
     def test_a_standby_that_has_followed_the_snapshot_asks_for_a_rebuild(self):
         a, b, c = self.start_site(3)

@@ -145,7 +145,6 @@ class Upgrades(PostgresCase):
         self.site.wait_settled(a, [b], is_synchronous=True)
         wait_until("the warning ends", lambda: "outdated_program" not in str(self.site.read_view(a)))
 
-    @long_test
     @with_stack
     def test_an_upgraded_standby_is_restarted_to_fetch_the_last_commit(self):
         a, b, c = self.make_site()

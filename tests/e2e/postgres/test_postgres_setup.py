@@ -187,7 +187,6 @@ class NewServers(SetupCase):
         kept, = fixed.base.glob("data.p2pos/replaced-*")
         run(["grep", "-rq", "only_here", kept / "global"])
 
-    @long_test
     @with_stack
     def test_an_unfinished_copy_is_stopped_only_with_consent(self):
         a, b = Server(self.stack), Server(self.stack)

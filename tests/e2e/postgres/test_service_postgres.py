@@ -99,7 +99,6 @@ class Fencing(PostgresCase):
         b.supervisor.wait(PATIENCE)
         self.assertEqual(self.site.read_record(a)["timeline"], 2)
 
-    @long_test
     @with_stack
     def test_a_frozen_postmaster_is_replaced_and_a_full_one_is_not(self):
         a, b = self.make_site(2)

@@ -20,7 +20,7 @@ from lib.deny import deny_calls
 from lib.leases import wait_voter_set
 from lib.namespaces import open_socket
 from lib.sites import Process
-from p2pos import P2POSCTL, PATIENCE, Cluster, long_test, run, timed, wait_until
+from p2pos import P2POSCTL, PATIENCE, Cluster, run, timed, wait_until
 
 RENEWALS = 5  # more than one term
 WITHOUT_NFTABLES = deny_calls(f"socket,0={socket.AF_NETLINK:d},2={NETLINK_NETFILTER}:EPROTONOSUPPORT")
@@ -410,7 +410,6 @@ class ThreeServers(AddressCase):
         wait_until("it has removed the addresses", lambda: not self.configured(0))
 
 
-@long_test
 class Restored(AddressCase):
     SERVERS = 3
 

@@ -6,7 +6,7 @@ from lib.candidate import wait_service
 from lib.leases import wait_voter_set
 from lib.older import OLDER_RUNNER, skip_unless_older_is_before
 from lib.sites import Process
-from p2pos import OLDER, P2POSCTL, long_test, needs_older, run, skip_unless_older_has, timed, wait_until
+from p2pos import OLDER, P2POSCTL, needs_older, run, skip_unless_older_has, timed, wait_until
 
 ONLY = {address: ("--address", CIDR[address]) for address in (V4, V6)}
 
@@ -66,7 +66,6 @@ class Disagreement(Case):
         for options in ["--yes"], []:
             self.assertRegex(self.cluster[0].ctl(*add, *options).err, "warning: .* also defines")
 
-    @long_test
     def test_the_last_of_256_addresses_conflicts_too(self):
         self.serve(0, self.web, *name_addresses(MANY), state="running")
         wait_service(self.cluster, self.web, state="running")

@@ -118,7 +118,6 @@ class Fence(Case):
             self.nft(0, "flush ruleset")
             self.wait_silent()
 
-    @long_test
     def test_a_supervisor_that_can_neither_share_nor_create_an_owned_copy_is_refused(self):
         for address in (*OTHERS, V4):
             last = self.start_other(address)
@@ -339,7 +338,6 @@ class FenceUnderSystemd(SystemdCase):
         do(f"p2posctl service remove {self.name}")
         self.assertEqual(do("nft list tables"), "")
 
-    @long_test
     def test_two_sandboxed_units_share_one_owned_copy(self):
         do = self.machine.do
         self.add(f"--address {OTHERS[0]}")

@@ -321,7 +321,6 @@ class FurtherLosses:
 
 @timed
 class Nat(Losses, FurtherLosses, Case):
-    @long_test
     def test_a_move_waits_for_the_fence_if_the_packets_that_block_it_are_lost(self):
         self.start_pair(term=("--term", "10s"))
         self.nft(0, "table ip loss { chain pre { type filter hook prerouting priority -400; "
@@ -329,7 +328,6 @@ class Nat(Losses, FurtherLosses, Case):
         self.move()
         self.assert_silent()
 
-    @long_test
     def test_an_address_beyond_1024_retired_ones_stays_in_the_fence(self):
         for group, count in enumerate((256, 256, 256, 256, 1), 1):
             self.assertNotIn("fence", self.nft(0, "list tables"))
@@ -340,7 +338,6 @@ class Nat(Losses, FurtherLosses, Case):
 
 
 @timed
-@long_test
 @unittest.skipUnless(shutil.which("iptables-legacy"), "needs iptables")
 class LateNat(Case):
     FIREWALL = ""
