@@ -73,7 +73,7 @@ endif
 
 # The database has STRICT tables, which an older SQLite would refuse only at run time.
 MINIMUMS := gnutls >= 3.7.3, sqlite3 >= 3.37
-ifneq ($(filter-out clean format units dist deb web web-update check-web,$(or $(MAKECMDGOALS),all)),)
+ifneq ($(filter-out clean format units dist deb web web-update check-web lint-web check-web-unit,$(or $(MAKECMDGOALS),all)),)
 ifneq ($(shell $(PKG_CONFIG) --exists '$(MINIMUMS)' 2>/dev/null && echo yes),yes)
 $(error the build needs the development files of $(MINIMUMS); see docs/start/install.md)
 endif
@@ -95,8 +95,10 @@ LDFLAGS_ := -pie -Wl,-z,relro,-z,now -Wl,--as-needed -Wl,--gc-sections $(SAN) $(
 CFLAGS_  += -ffunction-sections -fdata-sections
 # From GCC 15 on, {0} clears only the first member of a union, unless this option is given.
 CFLAGS_  += $(shell $(CC) -fzero-init-padding-bits=all -E -x c /dev/null >/dev/null 2>&1 && echo -fzero-init-padding-bits=all)
-# Hundreds of test programs are linked, and gold does that in half the time. It lacks some newer options.
-FAST_LINKER := $(shell $(CC) $(LDFLAGS) -fuse-ld=gold -Wl,--version >/dev/null 2>&1 && echo -fuse-ld=gold)
+# Hundreds of test programs are linked, and gold does that in half the time. It lacks some newer options. CI selects lld,
+# which halves the time again, but cannot link what GCC's -flto writes.
+TEST_LINKER ?= gold
+FAST_LINKER := $(shell $(CC) $(LDFLAGS) -fuse-ld=$(TEST_LINKER) -Wl,--version >/dev/null 2>&1 && echo -fuse-ld=$(TEST_LINKER))
 # Packed relocations make p2posd 100 kB smaller. They need glibc 2.36, which the linker does not check, so the portable
 # build has none. A linker without them only warns.
 PACK_FLAG   := -Wl,-z,pack-relative-relocs
@@ -238,7 +240,7 @@ mutants: export COMPILE = $(CC) $(CFLAGS_) -O1 $(MUTANT_SAN)
 mutants: export LINK = $(LDFLAGS_) $(MUTANT_SAN) $(SIM_WRAP) -Wl,--start-group $(BUILD)/libtest.a $(ARCHIVES) -Wl,--end-group $(TEST_LIBS)
 # Rules that are broken on purpose, which the simulator must find.
 planted: $(BUILD)/sim/forecast $(BUILD)/sim/mixed $(BUILD)/sim/postgres $(BUILD)/sim/years
-	@python3 tests/mutants.py --planted
+	@python3 tests/mutants.py --planted $(MUTANTS)
 planted: export COMPILE = $(CC) $(CFLAGS_)
 planted: export LINK = $(LDFLAGS_) $(SIM_WRAP) -Wl,--start-group $(BUILD)/libtest.a $(BUILD)/libproto.a -Wl,--end-group $(TEST_LIBS)
 .PHONY: mutants planted
@@ -463,11 +465,14 @@ install-web:
 	install -D -m 0644 web/built/index.html $(SHAREDIR)/p2pos/web/index.html
 
 # Types, rules and unit tests of the page; and that it is the same text whenever it is built.
-check-web: $(WEB)
+check-web: lint-web check-web-unit
+lint-web: web/node_modules/.from-lock.json
+	@cd web && npm run --silent lint
+check-web-unit: $(WEB)
 	@cmp $(WEB) web/built/index.html || { echo "web: web/built/index.html does not match its source: run make web-update"; exit 1; }
-	@cd web && npm run --silent lint && npm run --silent test
+	@cd web && npm run --silent test
 	@echo "web: the same page as the committed one ($$(wc -c <$(WEB)) bytes)"
-.PHONY: web web-update install-web check-web
+.PHONY: web web-update install-web check-web lint-web check-web-unit
 
 clean:
 	rm -rf $(BUILD)

@@ -29,7 +29,7 @@ import time
 import unittest
 
 from lib import replies
-from lib.abilities import require
+from lib.abilities import SYSTEM_PATH, require
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("P2POS_BUILD", ROOT / "build"))
@@ -42,7 +42,7 @@ PROGRAMS = {BUILD / name: folder for name, folder in (
 # Every process that a test starts finds only the distribution's programs, as on a fresh system. The developer's PATH
 # remains for the tools that build and judge, such as Node.js and Go.
 TOOLS_ENV = {"PATH": os.environ.setdefault("P2POS_TOOLS_PATH", os.environ.get("PATH", os.defpath))}
-os.environ["PATH"] = "/usr/sbin:/usr/bin:/sbin:/bin"
+os.environ["PATH"] = SYSTEM_PATH
 # Generous: a slow machine under the sanitizers must not fail a test that is only slow.
 PATIENCE = float(os.environ.get("P2POS_PATIENCE", "60"))
 # Each probe starts a process. When tests share the CPU, a long wait polls less often, down to once per this many seconds.
@@ -61,11 +61,14 @@ class Failed(AssertionError):
     """p2posctl or a node did not do what the test needed."""
 
 
-long_test = unittest.skipUnless(LONG, "runs in the long tier (P2POS_LONG=1)")
+def long_test(test):
+    """Marks a test or a class that is too slow for CI. The release gate runs it."""
+    test.is_long = True
+    return test
 
 
 def needs_older(test):
-    """Marks a mixed-version test or class. The long tier repeats these with each earlier release."""
+    """Marks a mixed-version test or class. The release gate repeats these with each earlier release."""
     test.is_mixed = True
     return unittest.skipUnless(OLDER, "needs the build of an earlier release (P2POS_OLDER)")(test)
 

@@ -7,6 +7,8 @@
 
 A NAME can also be a group: @main, @text, @e2e, @web or @faults. The prefix test_ is optional, unless a folder has
 the same name: `lease` is the folder, and `test_lease` the file.
+
+A test with the mark @long_test runs only with --long or P2POS_LONG=1, in its --stage, or if NAME is its full name.
 """
 import argparse
 import os
@@ -22,10 +24,11 @@ FOLDERS = sorted({path.parent for path in HERE.glob("*/test_*.py")})
 sys.path += [*map(str, FOLDERS), str(HERE.parent / "lib"), str(HERE.parent / "faults")]
 sys.dont_write_bytecode = False  # otherwise hundreds of processes may compile the same modules
 
+import excused
 import junit
 import schedule
-from lib.abilities import probe_once
-from p2pos import build_fault_library
+from lib.abilities import probe_once, require_started_program
+from p2pos import LONG, build_fault_library
 
 
 def list_modules(*directories):
@@ -41,6 +44,7 @@ GROUPS = {
     "@faults": list_modules(HERE.parent / "faults"),
     **{folder.name: list_modules(folder) for folder in FOLDERS},
 }
+ALL = ["@e2e", "@faults", "@web"]
 # These files have the longest classes. They start first, so that the short ones fill the gaps.
 FIRST = ("test_chaos", "test_faults", "test_wire", "test_tiebreaker", "test_advice_explain", "test_service_postgres",
          "test_explain", "test_drill", "test_service_resources", "test_web", "test_update", "test_stored", "test_timeline",
@@ -104,11 +108,49 @@ def has_mark(test, mark):
     return hasattr(test, mark) or hasattr(getattr(test, test.id().rpartition(".")[2]), mark)
 
 
-KINDS = {
-    "timed": lambda test: has_mark(test, "is_timed"),
-    "untimed": lambda test: not has_mark(test, "is_timed"),
-    "mixed": lambda test: has_mark(test, "is_mixed"),
-}
+STAGES = ("text", "e2e", "faults", "web", "timed", "slow-e2e", "slow-web")
+
+
+def find_stage(test):
+    """Returns the stage of tests/run that runs the test. Every test has one."""
+    module = test.id().partition(".")[0]
+    if has_mark(test, "is_long"):
+        return "slow-web" if module in GROUPS["@web"] else "slow-e2e"
+    if has_mark(test, "is_timed"):
+        return "timed"
+    for stage in "text", "faults", "web":
+        if any(test.id().startswith(f"{name}.") for name in GROUPS[f"@{stage}"]):
+            return stage
+    return "e2e"
+
+
+def select_tests(args):
+    if args.stage:
+        return [test for test in load_tests_named(args.names or ALL) if find_stage(test) == args.stage]
+    tests = load_tests_named(args.names or ["@e2e"])
+    if args.mixed:
+        tests = [test for test in tests if has_mark(test, "is_mixed")]
+    if args.long or LONG:
+        return tests
+    named = {f"test_{name.removeprefix('test_')}" for name in args.names}
+    selected = [test for test in tests if test.id() in named or not has_mark(test, "is_long")]
+    if len(selected) < len(tests):
+        print(f"{len(tests) - len(selected)} long tests are left out; --long adds them", flush=True)
+    return selected
+
+
+def download_for(tests):
+    """Calls `download` of each class that has one, because a class in a parallel run has no network."""
+    for download in dict.fromkeys(test.download for test in tests if hasattr(test, "download")):
+        download()
+
+
+def refuse_skips(tests):
+    """Ends a strict run before it begins if a decorator skips a test, as for a missing program."""
+    reasons = {test.id(): getattr(marked, "__unittest_skip_why__", "") for test in tests
+               for marked in (getattr(test, test.id().rpartition(".")[2]), test) if getattr(marked, "__unittest_skip__", False)}
+    if names := excused.find_unexcused(reasons):
+        sys.exit("\n".join([*(f"{name}: {reasons[name]}" for name in names), f"For each of these, {excused.ADVICE}."]))
 
 
 def make_jobs(tests, env):
@@ -118,8 +160,26 @@ def make_jobs(tests, env):
     return [schedule.Job(name, ids, env) for name, ids in classes.items()]
 
 
+def complete_results(cases, names):
+    """Gives each test a result of its own: a fixture that skips stands for its tests, and any other test has failed."""
+    fixtures = {case.name.rpartition(".")[0]: case for case in cases if case.name.endswith((".setUpClass", ".setUpModule"))}
+    completed = [case for case in cases if case not in fixtures.values() or case.outcome != "skipped"]
+    reported = {case.name.partition(" ")[0] for case in cases}  # a subtest has a suffix
+    for name in names:
+        fixture = fixtures.get(name.rpartition(".")[0]) or fixtures.get(name.partition(".")[0])
+        if fixture and fixture.outcome == "skipped":
+            completed.append(fixture._replace(name=name))
+        elif not fixture and name not in reported:
+            print(f"FAILED  {name} has no result")
+            completed.append(junit.Case(name, "failed", 0, "it has no result"))
+    return completed
+
+
 def run_here(tests):
+    names = [test.id() for test in tests]
+    sys.addaudithook(require_started_program)
     result = unittest.TextTestRunner(stream=sys.stdout, resultclass=Lines, verbosity=0).run(unittest.TestSuite(tests))
+    result.cases = complete_results(result.cases, names)
     modules = {}
     for case in result.cases:
         module, _, name = case.name.partition(".")
@@ -130,33 +190,41 @@ def run_here(tests):
     if len(failures) > 1:  # it often causes the others, and CI keeps only the end of the output
         print(f"The first failure again: {failures[0].name}\n{failures[0].detail}")
     print(junit.format_totals(result.cases))
-    return 0 if result.cases and result.wasSuccessful() else 1
+    return 0 if result.cases and result.wasSuccessful() and not failures else 1
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("names", nargs="*", metavar="NAME")
     parser.add_argument("--parallel", "--files", action="store_true", help="run the classes in parallel, timed tests last")
-    parser.add_argument("--only", choices=KINDS, help="select by the marks @timed and @needs_older")
-    parser.add_argument("--without", action="append", default=[], metavar="NAME", help="leave these tests out")
+    parser.add_argument("--stage", choices=STAGES, help="select the tests of this stage of tests/run")
+    parser.add_argument("--long", action="store_true", help="also run the tests with the mark @long_test")
+    parser.add_argument("--mixed", action="store_true", help="select the tests with the mark @needs_older")
+    parser.add_argument("--download", action="store_true", help="only download what the tests need")
+    parser.add_argument("--list", action="store_true", help="only print every test with its stage")
     args = parser.parse_args()
     # Tests send these signals, and a runner that was started in the background would pass on that they are ignored.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     signal.signal(signal.SIGQUIT, signal.SIG_DFL)
     signal.signal(signal.SIGHUP, signal.SIG_DFL)
 
+    if args.list:
+        return print(*(f"{test.id()} {find_stage(test)}" for test in load_tests_named(args.names or ALL)), sep="\n")
+    if args.download:
+        return download_for(select_tests(args))
     is_parallel = args.parallel or not args.names
     if is_parallel:
         build_fault_library()
     probe_once()
     env = dict(os.environ)  # before a test file can change it
-    excluded = {test.id() for test in load_tests_named(args.without)}
-    tests = [test for test in load_tests_named(args.names or ["@e2e"]) if test.id() not in excluded]
-    if args.only:
-        tests = list(filter(KINDS[args.only], tests))
+    tests = select_tests(args)
+    if is_parallel:
+        refuse_skips(tests)
+    download_for(tests)
     if not is_parallel:
         return run_here(tests)
-    return schedule.run_all(make_jobs(filter(KINDS["untimed"], tests), env), make_jobs(filter(KINDS["timed"], tests), env))
+    return schedule.run_all(make_jobs([test for test in tests if not has_mark(test, "is_timed")], env),
+                            make_jobs([test for test in tests if has_mark(test, "is_timed")], env))
 
 
 if __name__ == "__main__":

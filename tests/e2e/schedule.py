@@ -18,8 +18,8 @@ import junit
 from lib.abilities import isolate
 
 CPUS = os.sched_getaffinity(0)
-# The release gate computes at a low priority beside the tests. Elsewhere that time is the tests' own, such as Chromium's.
-NICE_IS_IDLE = "P2POS_NICE_IS_IDLE" in os.environ and os.nice(0) <= 0
+# Other stages compute at a low priority beside the tests.
+NICE_IS_IDLE = os.nice(0) <= 0
 SAMPLE_S = 0.25
 TIMES_SHOWN = 10
 NOISE = re.compile(r"^(-+|Ran .*|OK.*|\d+ passed.*|)\n", re.M)

@@ -7,7 +7,7 @@ from lib.homes import start_home, transport
 from lib.nat import PORT, SYMMETRIC, World
 from p2pos import Cluster, Net, Node, run, strangers, wait_until
 from peer import KINDS, QUIC, TCP_NOISE, TCP_TLS, Peer, missing
-from rows import chapter, check, leave_out, row, skip
+from rows import chapter, check, row, skip
 from test_dns import Server
 
 
@@ -108,7 +108,7 @@ def homes() -> None:
             if kinds[0] == SYMMETRIC and os.environ.get("P2POS_LONG"):
                 send_files_through_limited_relay(a, b)
             elif kinds[0] == SYMMETRIC:
-                leave_out("go <- p2posd", "files through go's relay")
+                skip("go <- p2posd", "files through go's relay")
 
 
 def send_files_through_limited_relay(sender: Node, recipient: Node) -> None:

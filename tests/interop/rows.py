@@ -13,7 +13,6 @@ import junit
 from p2pos import Failed
 
 cases = []  # the results of the current chapter
-unavailable = []  # the rows that were skipped because this machine lacks something
 chapters = []
 failures = []  # what was said of each, to be said once more where a log that is cut still has it
 
@@ -47,14 +46,8 @@ def row(direction, what):
         print(f"ok      {direction:15} {what:58} {time.monotonic() - began:5.1f} s  {' '.join(note)}", flush=True)
 
 
-def skip(direction, what, why):
-    """A row that this machine cannot try; it is counted, and named."""
-    unavailable.append(what)
-    leave_out(direction, what, why)
-
-
-def leave_out(direction, what, why="runs in the long tier (P2POS_LONG=1)"):
-    """Reports a row that this run omits on purpose. Unlike `skip`, this is allowed in CI."""
+def skip(direction, what, why="runs in the long tier (P2POS_LONG=1)"):
+    """A row that this run does not try; it is counted, and named."""
     record(direction, what, "skipped", detail=why)
     print(f"skip    {direction}, {what}: {why}", flush=True)
 

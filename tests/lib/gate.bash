@@ -19,12 +19,10 @@ begin_gate() {
     echo "tests/run: --release needs a git checkout without uncommitted changes" >&2
     return 1
   fi
-  # These would select fewer tests, or other programs.
-  unset SEED SEEDS LEASE_SEEDS SAMPLE SIM_TEST NODES MEMBERS TARGETS ONLY BUILD LIBRARIES \
-    P2POS_BUILD P2POS_OLDER P2POS_CACHE P2POS_MISMATCHES
+  # These would select fewer seeds, or other programs.
+  unset SEEDS LEASE_SEEDS SAMPLE NODES MEMBERS BUILD LIBRARIES P2POS_BUILD P2POS_OLDER P2POS_CACHE
   # Each version gets new seeds, but a further commit cannot avoid one that has failed.
   export P2POS_SEED=$((16#$(sha256sum VERSION | cut -c 1-7)))
-  export P2POS_NICE_IS_IDLE=1 # see tests/e2e/schedule.py
   for stage in $selected; do
     is_pass_valid "$stage" || rm -rf "${gate_dir:?}/$stage"
   done
@@ -34,11 +32,13 @@ begin_gate() {
 # A pass stays valid until a commit changes a file that the stage may depend on. The first two stages prepare the
 # machine, so they always run.
 is_pass_valid() { # stage
-  local commit unrelated
+  local commit unrelated pages
   ! contains "download build" "$1" || return 1
   commit=$(cat "$gate_dir/$1/commit" 2>/dev/null) || return 1
   read -ra unrelated <<<"$(list_unrelated_files "$1")"
-  git diff --quiet "$commit" "$gate_commit" -- . "${unrelated[@]/#/:!}" 2>/dev/null
+  git diff --quiet "$commit" "$gate_commit" -- . "${unrelated[@]/#/:!}" 2>/dev/null || return 1
+  mapfile -t pages < <(list_pages "$1")
+  [ "${#pages[@]}" -eq 0 ] || git diff --quiet "$commit" "$gate_commit" -- "${pages[@]}"
 }
 
 # Prints the commit of the stage's valid pass, or else HEAD.

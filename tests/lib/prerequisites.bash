@@ -5,7 +5,7 @@
 # shellcheck source=tests/lib/node.sh
 . tests/lib/node.sh
 
-NEED_ROOT="web peers interop long-e2e long-interop watchdog kernels arm64 release-build" # their tools are downloaded only by root
+NEED_ROOT="web slow-web peers interop long-e2e long-interop watchdog kernels arm64 release-build" # their tools are downloaded only by root
 BOOT_MACHINES="packages fleet debian-11 debian-12 debian-13 upgrade guides postgres-versions release-files fresh-booted
   fresh-container fresh-unstable fresh-ubuntu long-debian image"
 NEED_GIT="debian-tree deb full-deb release-build $BOOT_MACHINES" # they install a clone of HEAD
@@ -17,9 +17,9 @@ PROBE_PACKAGES="iproute2 nftables mount" # for abilities that only root can have
 MANUAL_PACKAGES="sqlite3 openssl curl openssh-client socat"
 E2E_PACKAGES="$MANUAL_PACKAGES git iputils-arping cron postgresql miniupnpd dnsmasq-base nginx-light haproxy xz-utils rpm
   scdoc debootstrap systemd-container dbus resource-agents e2fsprogs kmod psmisc apt-utils gpg gpg-agent
-  openssh-server sudo pgbackrest strace tinyproxy-bin shadowsocks-libev redis-server"
-ROUTER_PACKAGES="conntrack conntrackd keepalived"
-POSTGRES_GUIDE_PACKAGES="patroni etcd-server python3-etcd ansible-core"
+  openssh-server sudo pgbackrest strace tinyproxy-bin shadowsocks-libev redis-server conntrack iptables"
+LONG_TEST_PACKAGES="conntrackd keepalived patroni etcd-server python3-etcd ansible-core python3-botocore locales ipvsadm
+  podman runc busybox-static"
 
 has() { command -v "$1" >/dev/null; }
 hash_input() { b2sum -l 128 | cut -d ' ' -f 1; }
@@ -41,7 +41,7 @@ list_packages() { # stage
     text | restricted) ! tests/lib/abilities netns >/dev/null || echo "$MANUAL_PACKAGES" ;;
     named) ! is_root || echo "$E2E_PACKAGES" ;;
     lint) list_packages text && list_packages shell && list_packages tidy ;;
-    tidy | deep-tidy) echo clang-tidy python3-pip ;;
+    tidy | deep-tidy) echo clang-tidy clang-format-19 python3-pip ;;
     clang-build) echo clang ;;
     fuzz | long-fuzz) echo clang libclang-rt-dev ;;
     model | large-model) echo spin ;;
@@ -50,12 +50,12 @@ list_packages() { # stage
     arm64) echo gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user ;;
     release-files) echo debootstrap systemd-container e2fsprogs openssh-client qemu-system-arm qemu-user-static ;;
     image) echo debootstrap systemd-container podman runc netavark aardvark-dns iptables docker-compose ;;
-    shell) echo shellcheck ansible-lint git apt-utils dpkg-dev gpg gpg-agent ;;
+    shell) echo shellcheck clang-format-19 ansible-lint git apt-utils dpkg-dev gpg gpg-agent ;;
     fresh-container | long-debian) echo "$E2E_PACKAGES" podman runc ;;
-    slow-e2e) echo "$E2E_PACKAGES" "$POSTGRES_GUIDE_PACKAGES" "$ROUTER_PACKAGES" python3-botocore iptables ;;
+    slow-e2e) echo "$E2E_PACKAGES" "$LONG_TEST_PACKAGES" ;;
     installer) echo "$E2E_PACKAGES" bats ;;
-    long-e2e) echo "$E2E_PACKAGES" "$POSTGRES_GUIDE_PACKAGES" "$ROUTER_PACKAGES" python3-botocore chromium podman runc busybox-static ;;
-    web) echo "$E2E_PACKAGES" chromium-headless-shell ;;
+    long-e2e) echo "$E2E_PACKAGES" "$LONG_TEST_PACKAGES" chromium ;;
+    web | slow-web) echo "$E2E_PACKAGES" chromium-headless-shell ;;
     timed | *interop) echo "$E2E_PACKAGES" chromium ;;
     *) echo "$E2E_PACKAGES" ;;
   esac
@@ -125,7 +125,7 @@ stage_download() {
   if wants lint tidy deep-tidy; then
     install_python_linters || return 1
   fi
-  if wants lint web-lint web timed long-e2e; then
+  if wants lint web-lint web slow-web timed long-e2e; then
     install_node && use_node build/node 20.19 && make -s web/node_modules/.from-lock.json || return 1
   fi
   if wants peers interop long-interop; then
@@ -135,10 +135,9 @@ stage_download() {
     install_node && (cd tests/e2e/openrpc && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error) || return 1
   fi
   if wants slow-e2e long-e2e; then
-    PYTHONPATH=tests/e2e:tests/e2e/service \
-      python3 -c 'import test_service_managers as t; t.download_managers()' || return 1
+    python3 tests/e2e/run.py --stage slow-e2e --download || return 1
   fi
-  if wants e2e timed long-e2e; then
+  if wants e2e timed slow-e2e long-e2e; then
     tests/lib/promtool build/promtool || return 1
     has go || tests/lib/install-packages golang-go || return 1
     (cd tests/linearizable && go mod download) || return 1

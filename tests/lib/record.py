@@ -2,7 +2,8 @@
 """record.py SUITE COMMAND...: runs a test program, passes on its output and exit code, and writes JUnit XML.
 
 It understands the result lines of cmocka and TAP. A test's time is the time since the previous result line. cmocka can
-write XML itself, but then a program that crashes or hangs leaves no trace of the test that was running.
+write XML itself, but then a program that crashes or hangs leaves no trace of the test that was running. A program
+that reports fewer tests than it has announced fails.
 """
 import collections
 import re
@@ -15,6 +16,7 @@ import junit
 STARTED = re.compile(r"\[ RUN +\] (.+)")
 CMOCKA = re.compile(r"\[ +(OK|FAILED|SKIPPED) +\] (.+)")
 TAP = re.compile(r"(ok|not ok) +(?:\d+ (?:- )?)?(.+?)(?: +# (.*))?$")
+PLAN = re.compile(r"(?:\[=+\] .*Running |1\.\.)(\d+)(?: test\(s\)\.)?$")
 OUTCOMES = {"OK": "passed", "ok": "passed", "FAILED": "failed", "not ok": "failed", "SKIPPED": "skipped"}
 DETAIL_LINES = 100
 
@@ -25,6 +27,7 @@ class Recorder:
         self.running = ""  # the cmocka test that has started and not ended
         self.output: collections.deque[str] = collections.deque(maxlen=DETAIL_LINES)
         self.since = time.monotonic()
+        self.planned = 0
 
     def add_case(self, name: str, outcome: str, detail: str = "") -> None:
         now = time.monotonic()
@@ -39,6 +42,8 @@ class Recorder:
         elif match := CMOCKA.search(line):
             if match[2] == self.running:  # cmocka's summary repeats these lines
                 self.add_case(match[2], OUTCOMES[match[1]])
+        elif not self.running and (match := PLAN.match(line)):
+            self.planned += int(match[1])
         elif not self.running and (match := TAP.match(line)):
             comment = match[3] or ""
             if comment.lower().startswith("skip"):
@@ -54,6 +59,10 @@ class Recorder:
             self.add_case(self.running, "failed")
         elif code != 0 and not junit.count(self.cases, "failed"):  # for example, a leak that is found at exit
             self.add_case("program", "failed")
+        elif code == 0 and len(self.cases) < self.planned:
+            detail = f"only {len(self.cases)} of {self.planned} tests have run"
+            print(detail)
+            self.add_case("program", "failed", detail)
         elif not self.cases:
             self.add_case("program", "passed")
 

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Completes and summarizes the JUnit XML files in P2POS_RESULTS, for tests/run.
 
-    report.py stage NAME EXIT_CODE SECONDS LOG   adds what only the stage's exit code and log show
+    report.py stage NAME EXIT_CODE SECONDS LOG [PROGRAM...]
+                                                 adds what only the stage's exit code and log show, and failures for
+                                                 the skips that are not excused and the programs that have not run
     report.py summary                            lists the skipped and failed tests, and prints the totals
     report.py passed                             prints nothing, and exits with 1 unless a test has passed
 
@@ -13,6 +15,7 @@ import pathlib
 import re
 import sys
 
+import excused
 import junit
 
 EXIT_SKIPPED = 77
@@ -21,8 +24,25 @@ SKIPS_NAMED = 3  # for each reason; the XML files name all
 FAILURES_NAMED = 30
 
 
-def complete_stage(cases: list[junit.Case], stage: str, code: int, seconds: float, log: str) -> int:
+def list_omissions(cases: list[junit.Case], programs: list[str]) -> list[junit.Case]:
+    """Returns a failure for each test or program that should have run. A stage may try a test with several releases."""
+    passed = {case.name for case in cases if case.outcome == "passed"}
+    skips = {case.name: case.detail.rpartition("\n")[2] for case in cases
+             if case.outcome == "skipped" and case.name not in passed}
+    suites = {case.name.partition(".")[0] for case in cases}
+    return [*(junit.Case(f"{name} was skipped", "failed", 0, f"{skips[name]}; {excused.ADVICE}")
+              for name in excused.find_unexcused(skips)),
+            *(junit.Case(f"{program} did not run", "failed", 0, "the stage has no result of this program")
+              for program in programs if not any(f"/{suite}".endswith(f"/{program}") for suite in suites))]
+
+
+def complete_stage(cases: list[junit.Case], stage: str, code: int, seconds: float, log: str, programs: list[str]) -> int:
     added = [junit.Case(name, "skipped", 0, reason) for name, reason in dict(SKIP_LINE.findall(log)).items()]
+    logged = [case._replace(name=f"{stage}.{case.name}") for case in added]  # as junit.read() will name them
+    omissions = list_omissions(cases + logged, programs if code == 0 else [])
+    for case in omissions:
+        print(f"{case.name}: {case.detail}")
+    added += omissions
     if code == 0:
         if not cases:
             added.append(junit.Case("stage", "passed", seconds))
@@ -70,9 +90,9 @@ def main(args: list[str]) -> int:
     if args == ["passed"]:
         cases = junit.read(results)
         return 0 if junit.count(cases, "passed") and not junit.count(cases, "failed") else 1
-    _, stage, code, seconds, log = args
+    _, stage, code, seconds, log, *programs = args
     text = pathlib.Path(log).read_text(errors="replace")
-    return complete_stage(junit.read(results), stage, int(code), float(seconds), text)
+    return complete_stage(junit.read(results), stage, int(code), float(seconds), text, programs)
 
 
 if __name__ == "__main__":

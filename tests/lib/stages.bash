@@ -10,23 +10,24 @@ QUICK="build text unit short-sim corpus smoke"
 SYSTEM="build size quick-lint text shell tidy web-lint asan-unit count sim asan-sim model peers previous-build debian-tree
   deb installer packages e2e web faults interop timed restricted"
 RELEASE="build large-model planted seeds full-asan fuzz full-deb debian-11 debian-12 debian-13 release-build release-files
-  upgrade guides slow-e2e fresh-booted fresh-container fresh-unstable fresh-ubuntu older-releases postgres-versions chaos"
-LONG="build long-asan-sim deep-tidy clang-build long-e2e asan-timed long-interop postgres long-chaos watchdog kernels arm64
-  image fleet long-debian mutants long-fuzz large-star"
+  upgrade guides slow-e2e slow-web fresh-booted fresh-container fresh-unstable fresh-ubuntu older-releases postgres-versions
+  chaos"
+LONG="build $(sed -n 's/^gate  *//p' tests/excused.txt)"
 BY_NAME="lint" # a group of stages
 
 # The schedule. The phases run one after the other, the lanes of a phase in parallel, and the comma-separated stages of
 # a lane in order. Text checks come first, then the other deterministic stages, then real processes. Tests that depend
-# on a real deadline have the machine to themselves.
+# on a real deadline run beside no other real processes. A lane that begins with & only computes. It continues beside the
+# later phases at the lowest priority, and so takes the CPU time that they leave.
 PHASES=(
   "build download"
-  "size,quick-lint,shell,tidy text,web-lint debian-tree"
-  "unit,asan-unit,asan-sim short-sim,corpus,count,sim,peers,previous-build deb,model"
-  "smoke,e2e web,faults packages installer,interop"
+  "size,quick-lint,shell,tidy text,web-lint debian-tree &count,sim,model"
+  "unit,asan-unit short-sim,corpus,peers,previous-build deb"
+  "smoke,e2e web,faults packages installer,interop &asan-sim"
   "timed"
   "restricted"
   # The release gate. Two lanes mostly wait for real processes, and two compute at a low priority.
-  "slow-e2e,older-releases,chaos full-deb,debian-11,debian-12,debian-13,upgrade,guides,postgres-versions
+  "slow-e2e,slow-web,older-releases,chaos full-deb,debian-11,debian-12,debian-13,upgrade,guides,postgres-versions
     seeds,planted,large-model full-asan,release-build,fuzz"
   "release-files fresh-booted,fresh-container,fresh-unstable,fresh-ubuntu"
 )
@@ -37,6 +38,24 @@ OLDER_RELEASES="90f2dce1 98cdce4c 115e4a88 391946e4 96d1df0" # a cluster can als
 build() { echo "make $*" && make -rs -j "$(nproc)" ${P2POS_CC:+"CC=$P2POS_CC"} "$@"; }
 record() { python3 tests/lib/record.py "$@"; }
 run_e2e() { tests/lib/clean-env python3 tests/e2e/run.py --parallel "$@"; }
+hash_sources() { tests/lint/sources.sh "$@" | xargs -d '\n' b2sum; } # patterns
+# For a deterministic check: with P2POS_CACHE, it is not repeated for the same inputs.
+run_unless_passed() { # name, description of all inputs, command...
+  local pass
+  pass=${P2POS_CACHE:-}/$1/$(hash_input <<<"$2")
+  [ -n "${P2POS_CACHE:-}" ] || { "${@:3}"; return; }
+  [ ! -f "$pass" ] || { echo "skipped $1: the same files have passed before" && return; }
+  "${@:3}" && install -D -m 0644 /dev/null "$pass"
+}
+
+# Prints the C test programs that a stage has. It reads the tree, so a mistake in the Makefile cannot shorten the list.
+list_programs() { # stage
+  case $1 in
+    unit | asan-unit | full-asan) find tests/unit -name 'test_*.c' | sed 's|/unit||' ;;&
+    corpus | asan-unit) find tests/fuzz -name 'fuzz_*.c' | sed 's|^tests/fuzz|replay|' ;;
+    sim) find tests/sim -name '*.c' | sed 's|^tests/||' ;;
+  esac | sed 's/\.c$//'
+}
 
 # ---- the quick tier
 
@@ -67,11 +86,7 @@ stage_lint() { stage_quick_lint && stage_text && stage_shell && stage_tidy && st
 stage_tidy() { make -s lint-new; }
 # The search is exhaustive, and reads no file outside tests/model.
 stage_model() {
-  local pass
-  [ -n "${P2POS_CACHE:-}" ] || { record model python3 tests/model/run.py; return; }
-  pass=$P2POS_CACHE/model/$({ spin -V && b2sum tests/model/*.{pml,py}; } | hash_input)
-  [ ! -f "$pass" ] || { echo "skipped stage: the same models have passed before" && return "$EXIT_SKIPPED"; }
-  record model python3 tests/model/run.py && install -D -m 0644 /dev/null "$pass"
+  run_unless_passed model "$(spin -V && hash_sources 'tests/model/*')" record model python3 tests/model/run.py
 }
 stage_count() { build build/bench && python3 tests/bench/fixed.py; }
 # The stages full-asan and seeds of the release gate run what these three leave out.
@@ -90,7 +105,8 @@ stage_shell() {
     tests/with-postgres \
     tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site,fleet-postgres,fleet-provision,fleet-reboot,fleet-ansible} \
     tests/e2e/fleet-upgrade &&
-    (cd packaging/ansible && LC_ALL=C.UTF-8 ansible-lint --offline --nocolor --profile production site.yml) &&
+    run_unless_passed ansible-lint "$(dpkg-query -W 'ansible*' && hash_sources 'packaging/ansible/*')" \
+      env -C packaging/ansible LC_ALL=C.UTF-8 ansible-lint --offline --nocolor --profile production site.yml &&
     tests/shell/apt-packages && tests/shell/install-packages && python3 tests/shell/downloads.py &&
     python3 -B tests/shell/portable.py && record run tests/shell/run && tests/lint/selftest.sh &&
     echo "shell: clean"
@@ -145,20 +161,21 @@ use_sanitizers() {
 use_checker() { ! has go || build build/linearizable; }
 use_page() { use_node build/node 20.19 && build web; }
 
-stage_e2e() { use_sanitizers && use_previous_release && use_checker && run_e2e --only untimed @e2e --without @text; }
-stage_faults() { build all build/libnomem.so && run_e2e --only untimed @faults; }
+stage_e2e() { use_sanitizers && use_previous_release && use_checker && run_e2e --stage e2e; }
+stage_faults() { build all build/libnomem.so && run_e2e --stage faults @faults; }
 # The headless shell is the same engine without the browser's own user interface, which takes 40 % of the CPU time.
-stage_web() {
+run_browser_tests() { # stage
   build all && use_page && use_previous_release &&
-    CHROMIUM=${CHROMIUM:-$(command -v chromium-headless-shell || command -v chromium)} run_e2e --only untimed @web
+    CHROMIUM=${CHROMIUM:-$(command -v chromium-headless-shell || command -v chromium)} run_e2e --stage "$1" @web
 }
+stage_web() { run_browser_tests web; }
 stage_timed() {
   local groups=(@e2e)
   if is_root; then
     groups+=(@faults @web)
     use_page || return 1
   fi
-  build all build/libnomem.so && use_previous_release && use_checker && run_e2e --only timed "${groups[@]}"
+  build all build/libnomem.so && use_previous_release && use_checker && run_e2e --stage timed "${groups[@]}"
 }
 stage_web_lint() {
   use_page || return 1
@@ -166,7 +183,7 @@ stage_web_lint() {
     echo "web: the page differs from web/index.html.sha256. If that is intended, run: make web-update"
     return 1
   }
-  record web make -s check-web
+  run_unless_passed lint-web "$(node -v && hash_sources 'web/*')" make -s lint-web && record web make -s check-web-unit
 }
 stage_peers() { P2POS_NO_RUST=1 tests/interop/run --build; }
 # 16 MiB are more than the 10,000 packets after which go-libp2p rotates its QUIC connection ids.
@@ -174,28 +191,49 @@ stage_interop() { use_sanitizers && P2POS_NO_RUST=1 P2POS_PERF_BYTES=$((16 << 20
 
 # ---- the release gate
 
-# Prints the git pathspecs of files that cannot change the result of a stage. Packages contain the manual, and several
-# stages run the commands of its guides.
+# Prints the git pathspecs of files that cannot change the result of a stage, except those that list_pages names.
 list_unrelated_files() { # stage
-  local texts='docs/internals/*.md CHANGELOG.md' end_to_end='tests/e2e tests/faults'
+  local notes='docs/internals/*.md CHANGELOG.md' end_to_end='tests/e2e tests/faults'
+  local manual='*.md docs/*.png docs/*.svg' page='web tests/e2e/web'
   local in_process='tests/sim tests/unit tests/fuzz tests/model tests/lib/*.[ch]' machines='tests/e2e/fleet* tests/packages'
-  [[ $1 != fresh-* ]] || return 0
-  printf 'tests/fresh-machine tests/restricted '
-  [ "$1" = release-files ] || printf 'tests/platforms tests/lifecycle '
+  [[ $1 == fresh-* ]] || printf 'tests/fresh-machine tests/restricted '
+  [[ $1 == fresh-* || $1 == release-files ]] || printf 'tests/platforms tests/lifecycle '
   case $1 in
-    seeds | planted) echo "*.md $end_to_end tests/bench tests/fuzz tests/model cli daemon install.sh" ;;
-    large-model) echo "*.md *.[ch] $end_to_end tests/bench tests/sim tests/fuzz install.sh packaging" ;;
-    fuzz) echo "*.md $end_to_end tests/bench tests/sim tests/model install.sh" ;;
-    full-asan) echo "$texts $end_to_end tests/bench tests/model install.sh" ;;
-    full-deb) echo "$texts $end_to_end tests/bench tests/sim" ;;
-    release-build | debian-1?) echo "$texts $in_process $end_to_end tests/bench" ;;
-    release-files | upgrade | guides) echo "$texts $in_process tests/bench tests/e2e/*test_*.py" ;;
-    older-releases | slow-e2e | chaos) echo "$texts $in_process $machines" ;;
-    postgres-versions) echo "$texts $in_process" ;;
+    # These check the manual or the page itself, or the packages that contain them.
+    full-deb) echo "$notes $end_to_end tests/bench tests/sim" ;;
+    release-build | debian-13) echo "$notes $in_process $end_to_end tests/bench" ;;
+    release-files) echo "$notes $in_process tests/bench tests/e2e/*test_*.py" ;;
+    fresh-booted) echo "$page" ;;
+    slow-web) echo "$manual $in_process $machines" ;;
+    # The others do not.
+    seeds | planted) echo "$manual $page $end_to_end tests/bench tests/fuzz tests/model cli daemon install.sh" ;;
+    large-model) echo "$manual $page *.[ch] $end_to_end tests/bench tests/sim tests/fuzz install.sh packaging" ;;
+    fuzz) echo "$manual $page $end_to_end tests/bench tests/sim tests/model install.sh" ;;
+    full-asan) echo "$manual $page $end_to_end tests/bench tests/model install.sh" ;;
+    debian-1?) echo "$manual $page $in_process $end_to_end tests/bench" ;;
+    upgrade | guides) echo "$manual $page $in_process tests/bench tests/e2e/*test_*.py" ;;
+    older-releases | slow-e2e | chaos) echo "$manual $page $in_process $machines" ;;
+    postgres-versions) echo "$manual $page $in_process" ;;
+    fresh-*) echo "$manual $page" ;;
   esac
 }
-# For stages that only compute: they take the CPU time that the real processes beside them leave.
-lower_priority() { renice -n "${1:-19}" -p "$BASHPID" >/dev/null; } # [nice value]
+# Prints the files with the tests of a stage that may read pages of the manual.
+list_readers() { # stage
+  case $1 in
+    full-asan) find tests/unit -name '*.c' ;;
+    upgrade) echo tests/e2e/fleet-upgrade ;;
+    guides) printf '%s\n' tests/e2e/fleet-{postgres,provision,reboot} ;;
+    postgres-versions) printf '%s\n' tests/e2e/{fleet-postgres,postgres/*.py,lib/*.py} ;;
+    slow-*) git grep -l @long_test -- 'tests/*.py' && printf '%s\n' tests/e2e/lib/*.py ;;
+    older-releases) git grep -l @needs_older -- 'tests/*.py' && printf '%s\n' tests/e2e/lib/*.py ;;
+    chaos) git ls-files 'tests/e2e/*chaos*.py' 'tests/e2e/*drill*.py' ;;
+  esac
+}
+# Prints the git pathspecs of the pages that those tests name outside comments, such as a guide whose commands they run.
+list_pages() { # stage
+  [[ $1 != fresh-* ]] || echo README.md
+  list_readers "$1" | xargs -r grep -hvE '^\s*(# |/?\*)' | grep -oE '[[:alnum:]_-]+\.md' | sort -u | sed 'p; s|^|docs/*|'
+}
 
 choose_seed() { echo "${P2POS_SEED:-$((RANDOM * 32768 + RANDOM))}"; }
 list_simulators() { printf '%s\n' tests/sim/*.c | sed 's/^tests/build/; s/\.c$//'; }
@@ -244,26 +282,17 @@ stage_guides() {
   use_full_deb trixie && tests/e2e/fleet-postgres trixie && tests/e2e/fleet-provision trixie &&
     tests/e2e/fleet-reboot trixie
 }
-stage_slow_e2e() {
-  build all && use_previous_release || return 1
-  P2POS_LONG=1 run_e2e test_forecast postgres_setup postgres_guide postgres_return postgres_problems postgres_ready waits \
-    floating_ip service_hooks service_managers service_router leader_election \
-    test_incidents.Incidents.test_a_problem_that_lasts_and_its_end_are_sent_once \
-    test_service_paths.LateNat test_service_fence.Boot test_service_fence.FenceUnderSystemd \
-    test_service_paths.Nat.test_a_move_waits_for_the_fence_if_the_packets_that_block_it_are_lost \
-    test_service_fence.Fence.test_a_supervisor_that_can_neither_share_nor_create_an_owned_copy_is_refused \
-    restored_founder test_announce test_service_address.Restored \
-    postgres_access postgres_servers.Upgrades test_renumber tutorial.Readme \
-    views.StatusLine key_work msg_limits command_stop test_reboot.Removed \
-    test_wire.ImpairedLinks.test_a_lease_survives_the_change_to_quic_at_a_round_trip_of_500_ms
-}
+stage_slow_e2e() { build all build/libnomem.so && use_previous_release && use_checker && run_e2e --stage slow-e2e; }
+stage_slow_web() { run_browser_tests slow-web; }
 stage_postgres_versions() {
   local prefix code=0
   use_full_deb bookworm && tests/e2e/fleet-postgres --upgrades bookworm && build all || return 1
   # The user postgres may be unable to read the checkout.
   prefix=$(mktemp -d /var/tmp/p2pos-postgres.XXXXXX) && chmod 755 "$prefix" || return 1
   micromamba create -qy -p "$prefix/18" --override-channels -c conda-forge postgresql=18 &&
-    tests/with-postgres "$prefix/18" python3 tests/e2e/run.py --parallel service_postgres postgres_takeover || code=1
+    tests/with-postgres "$prefix/18" python3 tests/e2e/run.py --parallel service_postgres postgres_takeover \
+      postgres_copies.Copies.test_a_failover_slot_survives_two_moves \
+      postgres_prerequisites.Changes.test_a_move_is_refused_until_a_new_failover_slot_is_synchronized || code=1
   rm -rf "$prefix"
   return "$code"
 }
@@ -283,7 +312,7 @@ stage_older_releases() {
   build all || return 1
   for release in $OLDER_RELEASES; do
     build_release "$release" || return
-    P2POS_OLDER=$PWD/build/release-$release/build run_e2e --only mixed @e2e || failed+=("$release")
+    P2POS_OLDER=$PWD/build/release-$release/build run_e2e --mixed --long @e2e || failed+=("$release")
   done
   [ "${#failed[@]}" -eq 0 ] || { echo "the tests failed with these releases: ${failed[*]}" && return 1; }
 }
@@ -314,7 +343,7 @@ stage_long_e2e() {
   build all build/libnomem.so && use_previous_release && use_checker && use_page &&
     P2POS_LONG=1 P2POS_JOBS=1 run_e2e @e2e @faults @web
 }
-stage_asan_timed() { use_sanitizers && use_previous_release && P2POS_JOBS=1 run_e2e --only timed @e2e; }
+stage_asan_timed() { use_sanitizers && use_previous_release && P2POS_JOBS=1 run_e2e --stage timed @e2e; }
 stage_long_interop() { build all && P2POS_LONG=1 tests/interop/run; }
 stage_long_chaos() { run_chaos 3600 600; }
 run_on_amd64() { # Python script

@@ -14,7 +14,7 @@ from lib.postgres_site import BIN, Copy, Writer, count_overlaps, list_processes_
 from lib.postgres_site import PostgresSite as Site
 from p2pos import P2POSCTL, PATIENCE, Answer, Cluster, Failed, wait_until
 
-SMALL = "shared_buffers = 4MB\nmax_connections = 20\nfsync = off\nautovacuum = off\nwal_sender_timeout = 0\n"
+SMALL = "shared_buffers = 4MB\nmax_connections = 20\nfsync = off\nautovacuum = off\njit = off\nwal_sender_timeout = 0\n"
 SMALL += "wal_receiver_timeout = 0\n"  # a stalled standby must not connect again
 DURABLE = "fsync = on\n"  # slower, but without it every copy has a problem
 # A slow machine must not fail a check.

@@ -12,6 +12,7 @@ import signal
 import subprocess
 import tempfile
 
+from lib.abilities import require_programs
 from lib.servers import link_or_copy
 from p2pos import BUILD, PATIENCE, Answer, Node, run, wait_until
 
@@ -101,6 +102,7 @@ class SshServer(contextlib.ExitStack):
         (self.dir / "server/sudo").symlink_to("/usr/bin/sudo")
 
     def start_sshd(self) -> None:
+        require_programs("sshd")
         log = self.dir / "sshd.log"
         log.write_text("")
         self.sshd = subprocess.Popen([*self.enter, "/usr/sbin/sshd", "-D", "-E", log, "-f", self.dir / "sshd_config"])

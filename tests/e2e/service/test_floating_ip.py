@@ -238,5 +238,6 @@ class Hetzner(Scenarios, CloudCase):
 
 
 @long_test
+@unittest.skipUnless(pathlib.Path("/usr/lib/python3/dist-packages/botocore").is_dir(), "needs python3-botocore")
 class Aws(Scenarios, CloudCase):
     SECTION, CLOUD = "AWS", AwsCloud

@@ -10,6 +10,7 @@ import re
 import shutil
 import sys
 
+from lib.abilities import needs_programs
 from lib.containers import Container
 from lib.resources import SystemdCase
 from p2pos import ROOT, long_test, run, timed
@@ -79,17 +80,22 @@ class Recognition(SystemdCase):
 
 @timed
 @long_test
+@needs_programs("podman", "runc", "busybox")
 class Engines(SystemdCase):
+    DOCKER = ROOT / "build/platforms/docker"
+
     @classmethod
-    def prepare(cls, machine: Container) -> None:
-        tree = ROOT / "build/platforms/docker"
-        if not (tree / "usr/sbin/dockerd").exists():
+    def download(cls) -> None:
+        if not (cls.DOCKER / "usr/sbin/dockerd").exists():
             suite = platform.freedesktop_os_release()["VERSION_CODENAME"]
             packages = ["docker.io", "containerd", *([] if suite == "bookworm" else ["docker-cli"])]
-            debian_tree.unpack(tree, [suite], run(["dpkg", "--print-architecture"]).out.strip(), packages, False)
-        for program in tree.glob("usr/*bin/*"):
-            (machine.root / "local/bin" / program.name).symlink_to(f"/docker/{program.relative_to(tree)}")
-        machine.options = [f"--bind-ro={tree}:/docker", "--system-call-filter=@keyring bpf"]
+            debian_tree.unpack(cls.DOCKER, [suite], run(["dpkg", "--print-architecture"]).out.strip(), packages, False)
+
+    @classmethod
+    def prepare(cls, machine: Container) -> None:
+        for program in cls.DOCKER.glob("usr/*bin/*"):
+            (machine.root / "local/bin" / program.name).symlink_to(f"/docker/{program.relative_to(cls.DOCKER)}")
+        machine.options = [f"--bind-ro={cls.DOCKER}:/docker", "--system-call-filter=@keyring bpf"]
         machine.write("etc/systemd/system/docker.service",
                       "[Service]\nType=notify\nDelegate=yes\nKillMode=process\n"
                       "ExecStart=dockerd -l error --storage-driver vfs --bridge none --iptables=false --ip-forward=false\n")

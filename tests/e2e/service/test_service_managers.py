@@ -25,14 +25,6 @@ TERM = ("--term", "5s")
 PROBED_PORT = 9  # of accepts_traffic()
 
 
-def download_managers() -> None:
-    """tests/run calls this first, because a class in a parallel run has no network."""
-    if not pathlib.Path(f"{POLICY}.policy").exists():
-        debian_tree.unpack(TREE, [platform.freedesktop_os_release()["VERSION_CODENAME"]],
-                           run(["dpkg", "--print-architecture"]).out.strip(), ["ufw", "firewalld", "network-manager"])
-        shutil.copy(f"{POLICY}.server.policy.choice", f"{POLICY}.policy")  # as the package's script does
-
-
 def read_cell(row: str) -> list[str]:
     """Returns the commands in the table row whose first cell matches."""
     [cell] = re.findall(rf"^\| {row} \| (.*) \|$", PAGES, re.M)
@@ -44,8 +36,14 @@ def read_cell(row: str) -> list[str]:
 class Managers(AddressCase):
     SERVERS = 2  # the holder thus needs the cluster traffic for each renewal
 
+    @staticmethod
+    def download() -> None:
+        if not pathlib.Path(f"{POLICY}.policy").exists():
+            debian_tree.unpack(TREE, [platform.freedesktop_os_release()["VERSION_CODENAME"]],
+                               run(["dpkg", "--print-architecture"]).out.strip(), ["ufw", "firewalld", "network-manager"])
+            shutil.copy(f"{POLICY}.server.policy.choice", f"{POLICY}.policy")  # as the package's script does
+
     def boot(self, files: dict[str, str]) -> None:
-        download_managers()
         tmp = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="p2pos-managers-")))
         (tmp / "empty").mkdir()
         machine = Container("holder", self.net.names[0], tmp / "holder", tmp / "empty")

@@ -8,7 +8,7 @@ import socket
 import struct
 import unittest
 
-from lib.abilities import needs
+from lib.abilities import needs, needs_programs
 from lib.addresses import ANSWER_S, LONG_TERM, NETLINK_NETFILTER, NLM_F_REQUEST, AddressCase
 from lib.leases import wait_voter_set
 from lib.manual import read_example
@@ -150,13 +150,14 @@ class OneRouter(Case):
 
 
 @needs("mounts")
+@needs_programs("conntrack", "conntrackd")
 class PairCase(Case):
     SERVERS = 3
     HAS_CACHE = True
 
     def setUp(self):
         install = re.search(r"^sudo (install .*)", GUIDE, re.MULTILINE)[1].split()
-        if pathlib.Path("/usr/sbin/conntrackd").exists() and not pathlib.Path(install[1]).exists():
+        if not pathlib.Path(install[1]).exists():
             raise unittest.SkipTest("this machine installs packages without their examples")
         super().setUp()
         wait_voter_set(*self.cluster)
@@ -265,6 +266,7 @@ class PairWithoutExternalCache(Pair):
 
 
 @long_test
+@needs_programs("keepalived")
 class KeepalivedPair(Failovers, PairCase):
     """The reference: the same firewall, scripts and events."""
 
