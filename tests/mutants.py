@@ -8,6 +8,7 @@ simulator, and lists the mutants that survive. Each survivor shows a missing tes
     make mutants MUTANTS="--all --own safety"                         each file against its own unit test only
     make planted                                                      the seeded bugs of tests/sim/planted instead;
                                                                       the simulator must find each
+    make planted MUTANTS="shutdown"                                   those with this text in their entry
 
 The source files are not modified. A mutant is compiled from memory, with the sanitizers, and linked ahead of the
 libraries. mutants.same lists the equivalent mutants, which are skipped.
@@ -32,6 +33,7 @@ LINK = shlex.split(os.environ["LINK"])
 OBJECT, PROGRAM = BUILD / f"mutant-{os.getpid()}.o", BUILD / f"mutant-{os.getpid()}"
 EQUIVALENT = ROOT / "tests" / "mutants.same"
 SEEDED_BUGS = ROOT / "tests" / "sim" / "planted"
+EXPECTED = re.compile(r'Found as "(.+)"$')
 MODULES = {
     "acceptance": ["membership/accept", "membership/agreement", "membership/verify_limits", "mesh/sources",
                    "p2pos/admin_proof", "p2pos/reset", "p2pos/snapshot_check", "trust/key_policy"],
@@ -188,25 +190,33 @@ def run_simulator(file: str, text: str, seeds: str, setting: str | None = None) 
     test = BUILD / "obj" / "tests" / "sim" / simulation
     if not compile_source(text) or not run([*COMPILE, "-o", str(PROGRAM), str(test), str(OBJECT), *LINK]):
         return f"{file} does not compile"
-    done = subprocess.run([str(PROGRAM)], check=False, capture_output=True, text=True,
-                          env=env, preexec_fn=lambda: set_limits(CPU_LIMIT_S["sim"]))
-    seed = re.search(r"SEED=(\d+)", done.stderr + done.stdout)
-    error = re.search(r"(?:ERROR: |Assertion )(.*)", done.stderr + done.stdout)
-    what = error[1] if error else f"exit status {done.returncode}"
-    return f"{'seed ' + seed[1] + ', ' if seed else ''}{what}" if done.returncode else None
+    output = ""
+    with subprocess.Popen([str(PROGRAM)], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env=env,
+                          preexec_fn=lambda: set_limits(CPU_LIMIT_S["sim"])) as program:
+        for line in program.stdout:
+            output += line
+            if line.startswith("[  FAILED  ]"):  # only the first failure counts
+                program.kill()
+                break
+    seed = re.search(r"SEED=(\d+)", output)
+    error = re.search(r"(?:ERROR: |Assertion |ERROR +\] --- )(.*)", output)
+    what = error[1] if error else f"exit status {program.returncode}"
+    return f"{'seed ' + seed[1] + ', ' if seed else ''}{what}" if program.returncode else None
 
 
 def list_seeded_bugs() -> list[tuple[str, str]]:
     """Returns the description and the entry of each. Exits if one no longer applies."""
     bugs = re.findall(r"# (.*)\n(proto/.*\n- .*\n\+ .*)\n", SEEDED_BUGS.read_text())
-    for _, text in bugs:
+    for name, text in bugs:
+        if not EXPECTED.search(name):
+            sys.exit(f'tests/sim/planted: this description must end with Found as "TEXT": {name}')
         file, line = text.split()[0], text.splitlines()[1][2:]
         if (ROOT / file).read_text().count(line) != 1:
             sys.exit(f"tests/sim/planted: this line must occur exactly once in {file}: {line}")
     return bugs
 
 
-def check_seeded_bugs() -> int:
+def check_seeded_bugs(wanted: list[str]) -> int:
     """Applies each bug of tests/sim/planted in turn, and checks that the simulator finds it."""
     missed = 0
     for whole, count in (("proto/cluster/state.c", "3"), ("proto/service/postgres/rules.c", "2000"),
@@ -215,12 +225,13 @@ def check_seeded_bugs() -> int:
             print(f"the simulator fails without a seeded bug: {failure}")
             return 1
     for name, text in list_seeded_bugs():
+        if wanted and not any(word in name + text for word in wanted):
+            continue
         head, before, after = text.splitlines()
         file, seeds, *setting = head.split()
         source = (ROOT / file).read_text()
         failure = run_simulator(file, source.replace(before[2:], after[2:]), seeds, *setting)
-        expected = re.search(r'Found as "(.*)"', name)
-        if failure and (failure.endswith("does not compile") or (expected and expected[1] not in failure)):
+        if failure and EXPECTED.search(name)[1] not in failure:
             print(f"{name}\n    NOT the expected failure: {failure}", flush=True)
             missed += 1
             continue
@@ -231,8 +242,7 @@ def check_seeded_bugs() -> int:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("what", nargs="*", default=list(MODULES),
-                        help=f"source files, or modules: {', '.join(MODULES)}")
+    parser.add_argument("what", nargs="*", help=f"source files, or modules: {', '.join(MODULES)}")
     parser.add_argument("--planted", action="store_true", help="check the seeded bugs of tests/sim/planted")
     parser.add_argument("--planted-apply", action="store_true", help="only check that their lines still exist")
     parser.add_argument("--seed", type=int, default=1)
@@ -246,9 +256,9 @@ def main() -> int:
         print(f"planted: {len(list_seeded_bugs())} seeded bugs apply")
         return 0
     if args.planted:
-        return check_seeded_bugs()
+        return check_seeded_bugs(args.what)
     equivalent = {line for line in EQUIVALENT.read_text().splitlines() if line and not line.startswith("#")}
-    files = {w: [f"proto/{n}.c" for n in MODULES[w]] if w in MODULES else [w] for w in args.what}
+    files = {w: [f"proto/{n}.c" for n in MODULES[w]] if w in MODULES else [w] for w in args.what or MODULES}
     chosen = []
     for group in files.values():
         found = [m for f in group for m in list_mutants(f) if str(m) not in equivalent]
