@@ -286,7 +286,7 @@ stage_slow_e2e() { build all build/libnomem.so && use_previous_release && use_ch
 stage_slow_web() { run_browser_tests slow-web; }
 stage_postgres_versions() {
   local prefix code=0
-  use_full_deb bookworm && tests/e2e/fleet-postgres --upgrades bookworm && build all || return 1
+  use_full_deb bookworm && tests/e2e/fleet-postgres --upgrades bookworm && build all && use_previous_release || return 1
   # The user postgres may be unable to read the checkout.
   prefix=$(mktemp -d /var/tmp/p2pos-postgres.XXXXXX) && chmod 755 "$prefix" || return 1
   micromamba create -qy -p "$prefix/18" --override-channels -c conda-forge postgresql=18 &&
