@@ -258,7 +258,8 @@ def main() -> int:
     if args.planted:
         return check_seeded_bugs(args.what)
     equivalent = {line for line in EQUIVALENT.read_text().splitlines() if line and not line.startswith("#")}
-    files = {w: [f"proto/{n}.c" for n in MODULES[w]] if w in MODULES else [w] for w in args.what or MODULES}
+    files: dict[str, list[str]] = {w: [f"proto/{n}.c" for n in MODULES[w]] if w in MODULES else [w]
+                                   for w in args.what or MODULES}
     chosen = []
     for group in files.values():
         found = [m for f in group for m in list_mutants(f) if str(m) not in equivalent]
@@ -282,13 +283,13 @@ def main() -> int:
         if not compile_source("\n".join(lines) + "\n"):
             continue
         failure = find_failing_test(tests[m.file])
-        group = next(w for w, names in files.items() if m.file in names)
-        done[group] += failure != COMPILER
-        missed[group] += failure is None
+        module = next(w for w, names in files.items() if m.file in names)
+        done[module] += failure != COMPILER
+        missed[module] += failure is None
         if failure is None:
             print(f"survived  {m.file}:{m.line + 1}: {m.text.strip()}", flush=True)
-    for group in files:
-        print(f"{group}: {done[group] - missed[group]} of {done[group]} mutants were detected")
+    for module in files:
+        print(f"{module}: {done[module] - missed[module]} of {done[module]} mutants were detected")
     return 1 if any(missed[group] * 20 > done[group] for group in files) else 0
 
 
