@@ -68,7 +68,7 @@ def check_new_files() -> int:
 
 def format_files() -> int:
     texts = {name: output(PROGRAM, name) for name in list_new_files()}
-    for name in list_files("diff", "--name-only", "--diff-filter=d", "HEAD"):
+    for name in list_files("diff", "--name-only", "--find-renames", "--diff-filter=M", "HEAD"):
         if name not in texts and (lines := changed_lines(name)):
             texts[name] = formatted(name, lines)
     for name, text in texts.items():

@@ -122,13 +122,13 @@ if command -v clang-format-19 >/dev/null && command -v git >/dev/null; then
   git init -q && git add . && git -c user.name=test -c user.email=test@localhost commit -q --no-gpg-sign -m base
   format=(env FORMAT_BASE=HEAD python3 "$root/tests/lint/format.py")
   git mv old.c renamed.c
-  expect 0 'format: *(0)' "${format[@]}" --check
+  expect 0 'format: * clean (0)' "${format[@]}" --check
   write_file new.h 'int  new;'
   expect 1 'new.h: is not formatted*' "${format[@]}" --check
   git add new.h
   expect 1 'new.h: is not formatted*' "${format[@]}" --check
   expect 0 '*new.h*' "${format[@]}"
-  expect 0 'format: *(1)' "${format[@]}" --check
+  expect 0 'format: * clean (1)' "${format[@]}" --check
 fi
 
 [ "$bad" -eq 0 ] && echo "selftest: the lints find the seeded mistakes"
