@@ -140,8 +140,8 @@ def select_tests(args):
 
 
 def download_for(tests):
-    """Calls `download` of each class that has one, because a class in a parallel run has no network."""
-    for download in dict.fromkeys(test.download for test in tests if hasattr(test, "download")):
+    """Calls `download_files` of each class that has one, because a class in a parallel run has no network."""
+    for download in dict.fromkeys(test.download_files for test in tests if hasattr(test, "download_files")):
         download()
 
 

@@ -85,7 +85,7 @@ class Engines(SystemdCase):
     DOCKER = ROOT / "build/platforms/docker"
 
     @classmethod
-    def download(cls) -> None:
+    def download_files(cls) -> None:
         if not (cls.DOCKER / "usr/sbin/dockerd").exists():
             suite = platform.freedesktop_os_release()["VERSION_CODENAME"]
             packages = ["docker.io", "containerd", *([] if suite == "bookworm" else ["docker-cli"])]

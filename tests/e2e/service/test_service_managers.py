@@ -37,7 +37,7 @@ class Managers(AddressCase):
     SERVERS = 2  # the holder thus needs the cluster traffic for each renewal
 
     @staticmethod
-    def download() -> None:
+    def download_files() -> None:
         if not pathlib.Path(f"{POLICY}.policy").exists():
             debian_tree.unpack(TREE, [platform.freedesktop_os_release()["VERSION_CODENAME"]],
                                run(["dpkg", "--print-architecture"]).out.strip(), ["ufw", "firewalld", "network-manager"])
