@@ -73,7 +73,9 @@ class Concurrent(Formed):
                          {server for server, answer in zip(servers, answers) if answer.code == 0})
 
     def test_a_dry_run_judges_the_expected_hash_like_the_real_run(self) -> None:
-        base, (server, other) = read_hash(self.node), strangers(2)
+        # The other tests add their servers as voters, and a server that is added again gets its former role.
+        base, (server, other) = read_hash(self.node), strangers(5)[3:]
+        self.addCleanup(change, self.node, "remove", server)
         for peer, expected, code in (server, "00", RETRY), (server, base.upper(), 0), (server, base, 0), (other, base, RETRY):
             answers = [change(self.node, "add", peer, "--non-voting", "--expect-hash", expected, *more)
                        for more in (["--dry-run"], [])]
