@@ -1,12 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Every test in the tree has a stage, and every stage has a tier."""
+"""Every test has a stage, every stage has a tier, and the gate repeats the stages that a change can affect."""
 import ast
 import collections
 import fnmatch
+import pathlib
 import sys
+import tempfile
 import unittest
 
 import excused
+from lib.abilities import needs_programs
 from p2pos import ROOT, run
 
 
@@ -42,3 +45,40 @@ class Selection(unittest.TestCase):
             self.assertLessEqual(set(entry.stages), set(stages), entry)
             if entry.pattern.startswith("test_"):
                 self.assertTrue(fnmatch.filter(self.stage_of, entry.pattern), entry)
+
+
+@needs_programs("git")
+class Gate(unittest.TestCase):
+    """The table in "The release gate" of docs/internals/testing.md."""
+
+    def setUp(self):
+        self.tree = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="p2pos-gate-")))
+        self.shell(f"""cd '{ROOT}'
+            tests/lint/sources.sh 'tests/e2e/*' 'tests/lib/*sh' 'tests/unit/cli/*' tests/excused.txt |
+                xargs cp --parents -t '{self.tree}'
+            cd '{self.tree}' && git init -q""")
+        self.commit("README.md")
+
+    def shell(self, script: str) -> list[str]:
+        return run(["bash", "-ec", f"cd '{self.tree}'; {script}"]).out.split()
+
+    def commit(self, path: str) -> None:
+        self.shell(f"mkdir -p $(dirname {path}) && echo >>{path} && git add -A && "
+                   "git -c user.name=test -c user.email=test@localhost commit -q --no-gpg-sign -m test")
+
+    def list_repeated(self, path: str) -> set[str]:
+        self.commit(path)
+        return set(self.shell("""contains() { [[ " $1 " == *" $2 "* ]]; }
+            . tests/lib/stages.bash; . tests/lib/gate.bash
+            gate_dir=.git/gate gate_commit=HEAD
+            for stage in ${RELEASE#build}; do
+              mkdir -p $gate_dir/$stage && echo HEAD~ >$gate_dir/$stage/commit
+              is_pass_valid $stage || echo $stage
+            done"""))
+
+    def test_a_change_repeats_only_the_stages_that_it_can_affect(self):
+        packages = {"full-deb", "debian-13", "release-build", "release-files"}
+        self.assertEqual(self.list_repeated("web/built/index.html"), {*packages, "slow-web"})
+        self.assertEqual(self.list_repeated("docs/concepts/availability.md"), {*packages, "fresh-booted"})
+        self.assertEqual(self.list_repeated("docs/guides/provisioning.md"), {*packages, "fresh-booted", "guides"})
+        self.assertEqual(self.list_repeated("proto/lease/leases.c"), set(run_stages("echo $RELEASE")) - {"build", "large-model"})
