@@ -113,7 +113,7 @@ class Invitations(Formed):
         first.ctl("invite", "revoke", revoked)
         n = self.newcomer(join)
         n.wait_log("result=revoked")
-        since = n.json("peer", "show", first.peer_id)["peer"]["since"]
+        since = wait_until("it is connected", lambda: n.json("peer", "show", first.peer_id))["peer"]["since"]
 
         def join_again(*options: str) -> str:
             join, invitation = self.invite("--non-voting", *options)
