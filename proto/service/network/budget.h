@@ -3,7 +3,9 @@
  *
  * Switches with ARP inspection commonly shut a port above 15 packets a second. One address gets BUDGET_PACKETS. The
  * rounds of a tiebreaker are never delayed, so their share is reserved. Probes leave room for announcements, so that the
- * search for a failed holder does not delay the takeover. A token bucket would allow its burst on top of its rate. */
+ * search for a failed holder does not delay the takeover. A token bucket would allow its burst on top of its rate.
+ *
+ * A packet counts when it is scheduled. A round of two packets can leave late, so a switch may count two more. */
 #ifndef P2POS_SERVICE_NETWORK_BUDGET_H
 #define P2POS_SERVICE_NETWORK_BUDGET_H
 

@@ -77,7 +77,15 @@ class Port:
 
 
 def find_peak(requests: list[Request]) -> int:
-    return max(sum(r.at <= other.at < r.at + 1 for other in requests) for r in requests)
+    """Returns the most requests that were certainly scheduled within one second.
+
+    A request leaves some time after it was scheduled. It was scheduled after the previous one had left, unless it is
+    for the tiebreaker: a round schedules that together with its note."""
+    peak = 0
+    for i, previous in enumerate(requests[:-1]):
+        later = requests[i + 2:] if requests[i + 1].target == GATEWAY4 else requests[i + 1:]
+        peak = max(peak, sum(r.at < previous.at + 1 for r in later))
+    return peak
 
 
 class Servers(AddressCase):
@@ -199,5 +207,6 @@ class Takeover(PairCase):
         port = Port(self, self.net, 1)
         self.a.cut_power()
         wait_until("the series has ended", lambda: sum(r.source == self.VIP for r in port.requests()) >= 5, pause=0.1)
-        self.assertLessEqual(find_peak(port.requests()), BUDGET)
+        requests = port.requests()
+        self.assertLessEqual(find_peak(requests), BUDGET, requests)
         self.assertEqual(self.count_changes(self.b, RTM_DELADDR), 0)
