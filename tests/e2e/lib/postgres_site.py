@@ -217,6 +217,8 @@ class Copy(sites.Server):
     def roll_back(self, snapshot: pathlib.Path) -> None:
         """As in a real snapshot, pg_control keeps its inode."""
         run(["find", f"{self.dir}/", f"{self.dir}/pg_wal/", "-type", "f", "!", "-name", "pg_control", "-delete"])
+        # PostgreSQL does not start with the empty directory of a slot that was created after the snapshot.
+        run(["find", self.dir / "pg_replslot", "-mindepth", "1", "-delete"])
         run(["sh", "-c", 'tar -cC "$1" . | tar -xC "$2" --overwrite --keep-directory-symlink', "-", snapshot, self.dir])
 
     def write_files(self, files: dict[str, str]) -> None:
