@@ -352,13 +352,21 @@ int rpc_fail(struct cli *c, const struct rpc_reply *r)
 	return code;
 }
 
+/* The holder completes these requests without this daemon, so a repetition would stop the application again. */
+static bool interrupts_each_time(const char *method, const json_t *params)
+{
+	if (strcmp(method, "service.move") == 0 || strcmp(method, "lease.move") == 0)
+		return !json_object_get(params, "peer");
+	return strcmp(method, "service.restart") == 0;
+}
+
 /* When only the SSH connection was lost, the daemon has probably executed the request. */
-static bool may_repeat(const struct cli *c, const char *method)
+static bool may_repeat(const struct cli *c, const char *method, const json_t *params)
 {
 	const struct rpc_method *known;
 
 	if (!c->host)
-		return true;
+		return !interrupts_each_time(method, params);
 	known = rpc_method_find(method);
 	return known && known->role == RPC_ROLE_READER;
 }
@@ -386,7 +394,7 @@ static int call(struct cli *c, const char *method, json_t *params, int64_t own_m
 		if (code)
 			return code;
 		err = exchange(c, method, params, sent_at + patience, &r);
-		if (is_daemon_leaving(err, &r) && sent_at < wait_until && may_repeat(c, method)) {
+		if (is_daemon_leaving(err, &r) && sent_at < wait_until && may_repeat(c, method, params)) {
 			wait_until += cli_clock_ms() - sent_at; /* a long poll is no wait for the daemon */
 			if (!err)
 				rpc_reply_deinit(&r);

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """`service stop`, `start`, `restart`, `set` and `export`, with real daemons and supervisors. None of it needs root."""
+import concurrent.futures
 import json
 import pathlib
 import signal
@@ -7,6 +8,7 @@ import subprocess
 import unittest
 
 from lib.advice import Console, find_hint, runs
+from lib.candidate import wait_service
 from lib.leases import wait_voter_set
 from lib.older import OLDER_RUNNER
 from lib.services import APPLICATION, Service, Supervisor, read_lines
@@ -166,6 +168,24 @@ class Restarts(unittest.TestCase):
         for supervisor in s.run(a), s.run(b):
             supervisor.wait_log("not ready: an operator stopped the service")
         s.wait_starts(a)
+
+    def test_a_command_that_waits_for_its_daemon_does_not_restart_a_service_twice(self):
+        a, _, witness = self.cluster
+        s = Service(self, "web")
+        s.run(a, "--stop-timeout", "1m",
+              command="trap 'touch {dir}/stopping; until test -e {dir}/may-stop; do sleep 0.1; done; exit' TERM; "
+                      "echo >>{dir}/tries; while sleep 0.1; do :; done")
+        wait_until("it has started", (s.dir / "tries").exists)
+        wait_service([witness], state="running")
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            restart = pool.submit(witness.ctl, "--wait-daemon=10m", "service", "restart", "web", check=False)
+            wait_until("it stops", (s.dir / "stopping").exists)
+            witness.stop()
+            (s.dir / "may-stop").touch()
+            wait_until("it has restarted", lambda: len(read_lines(s.dir / "tries")) == 2)
+            witness.start()
+        self.assertEqual(len(read_lines(s.dir / "tries")), 2)
+        self.assertEqual(restart.result().code, 75, restart.result().err)
 
 
 @needs_older

@@ -131,7 +131,7 @@ static pid_t start_next_daemon(const struct daemon *d)
 	_exit(read(server, request, sizeof(request)) <= 0 || write(server, result, strlen(result)) <= 0);
 }
 
-static int call_across_restart(struct daemon *d, int64_t wait_ms)
+static int request_across_restart(struct daemon *d, int64_t wait_ms, const char *method, json_t *take_params)
 {
 	const pid_t pid = start_next_daemon(d);
 	json_t *result = NULL;
@@ -139,12 +139,17 @@ static int call_across_restart(struct daemon *d, int64_t wait_ms)
 	int code;
 
 	d->c.wait_ms = wait_ms;
-	code = rpc_try(&d->c, "msg.take", NULL, WAIT_MS, &result, reason);
+	code = rpc_try(&d->c, method, take_params, WAIT_MS, &result, reason);
 	rpc_close(&d->c);
 	json_decref(result);
 	assert_int_equal(kill(pid, SIGKILL), 0);
 	assert_int_equal(waitpid(pid, NULL, 0), pid);
 	return code;
+}
+
+static int call_across_restart(struct daemon *d, int64_t wait_ms)
+{
+	return request_across_restart(d, wait_ms, "msg.take", NULL);
 }
 
 static void a_waiting_call_is_repeated_after_a_stopping_daemon_has_refused_it(void **state)
@@ -172,6 +177,20 @@ static void a_waiting_call_is_repeated_if_the_daemon_has_exited_since_the_last_o
 	assert_int_equal(call_across_restart(d, 0), CLI_UNAVAILABLE);
 }
 
+static void a_move_is_repeated_only_if_it_names_its_target(void **state)
+{
+	static const char *const methods[] = {"service.move", "lease.move"};
+	struct daemon *d = *state;
+
+	for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++) {
+		close(connect_client(d, ""));
+		assert_int_equal(request_across_restart(d, WAIT_MS, methods[i], json_object()), CLI_UNAVAILABLE);
+
+		close(connect_client(d, ""));
+		assert_int_equal(request_across_restart(d, WAIT_MS, methods[i], json_pack("{s:s}", "peer", "web2")), 0);
+	}
+}
+
 static void a_long_poll_does_not_use_up_the_wait_for_the_daemon(void **state)
 {
 	const int wait_ms = 500;
@@ -196,6 +215,7 @@ int main(void)
 		TEST(asking_does_not_wait_for_a_daemon_whose_backlog_is_full),
 		TEST(a_waiting_call_is_repeated_after_a_stopping_daemon_has_refused_it),
 		TEST(a_waiting_call_is_repeated_if_the_daemon_has_exited_since_the_last_one),
+		TEST(a_move_is_repeated_only_if_it_names_its_target),
 		TEST(a_long_poll_does_not_use_up_the_wait_for_the_daemon),
 	};
 
