@@ -62,7 +62,7 @@ def measure_reconnects(member: Node, to: Node, tries: int) -> list[float]:
                 if event.get("action") == "connected" and event["peer_id"] == to.peer_id:
                     break
             took.append(time.monotonic() - began)
-            time.sleep(max(0.0, PACE - took[-1]))
+            time.sleep(PACE)  # a connection that is closed at once would carry no heartbeat
     return sorted(took)
 
 
