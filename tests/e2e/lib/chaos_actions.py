@@ -354,7 +354,9 @@ class Operations:
         targets = [m for m in healthy if m is not holder]
         args = ["transfer", name, targets[int(pick * len(targets))].id] if is_transfer else ["release", name]
         # If a fault has hit the holder, the lease may fail over first, and the command then moves it again.
-        is_stable = holder in healthy and not site.deaf and not site.loss_percent
+        # That includes a fault of the previous episode.
+        was_hit = holder not in healthy or site.judge.is_exposed(name, time.monotonic())
+        is_stable = not was_hit and not site.deaf and not site.loss_percent
         with expose(site, [holder] if holder and is_stable else site.members, stops_voting=False):
             # The command is refused until the target waits for the lease, and while a fault hides the holder.
             site.wait(f"'{name}' moves", lambda: site.judge.current[name] is not old or at.ctl("lease", *args), 0.3)
