@@ -16,6 +16,9 @@
 /* A non-voting member of a star can fail just after it has sent a heartbeat to all voters. They probe it after a second
  * per voter and 500 ms, and suspect it 300 ms later. It has 1,100 ms to refute that, and the flood takes up to 100 ms. */
 #define DETECT_MS (VOTERS * 1000 + 500 + 300 + 1100 + 100)
+/* Until a voter has measured a round trip to the member, it allows 1 s instead of 300 ms for each of the two responses:
+ * that to the probe, and the refutation (timeouts.h). */
+#define DETECT_UNMEASURED_MS (DETECT_MS + 2 * (1000 - 300))
 
 struct shape {
 	unsigned nodes, voters, full_limit, degree;
@@ -450,17 +453,19 @@ static void a_current_inventory_has_everything_that_the_voters_knew(void **state
 /* A voter that has crashed takes the next heartbeats for replays. */
 static void all_see_each_other_soon_after_all_have_crashed(void **state)
 {
-	struct town *t = form_cluster(&(struct shape){9, VOTERS, 0, 0, 0}, seeds_first(), NULL);
-
 	(void)state;
-	for (unsigned i = 0; i < t->o.nodes; i++)
-		town_crash(t, i);
-	for (unsigned i = 0; i < t->o.nodes; i++)
-		town_start(t, i);
-	AWAIT(t, 2000, all_count(t, t->o.nodes));
-	town_vanish(t, VOTERS);
-	AWAIT(t, DETECT_MS, all_count(t, t->o.nodes - 1));
-	town_free(t);
+	for (uint64_t seed = seeds_first(); seed < seeds_end(32); seed++) {
+		struct town *t = form_cluster(&(struct shape){9, VOTERS, 0, 0, 0}, seed, NULL);
+
+		for (unsigned i = 0; i < t->o.nodes; i++)
+			town_crash(t, i);
+		for (unsigned i = 0; i < t->o.nodes; i++)
+			town_start(t, i);
+		AWAIT(t, 2000, all_count(t, t->o.nodes));
+		town_vanish(t, VOTERS);
+		AWAIT(t, DETECT_UNMEASURED_MS, all_count(t, t->o.nodes - 1));
+		town_free(t);
+	}
 }
 
 /* ---- both ---- */
