@@ -51,12 +51,9 @@ json_t *shape_stamp(wall_t t)
 
 json_t *shape_mono(const struct control_node *n, mono_t t)
 {
-	int64_t ago_ns;
-
 	if (t.ns == 0 || mono_is_never(t))
 		return json_null();
-	ago_ns = mono_since_ns(loop_now(n->loop), t);
-	return shape_time(wall_add_ns(loop_wall(n->loop), -ago_ns));
+	return shape_time(loop_wall_at(n->loop, t));
 }
 
 json_t *shape_peer(const struct peer_id *id)

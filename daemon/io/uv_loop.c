@@ -41,6 +41,7 @@ struct loop {
 	struct list turn_ends;
 	mono_t now;
 	int64_t skipped_ns;      /* loop_skip_ms() */
+	wall_t wall_origin;      /* the wall time at MONO_ZERO */
 	mono_t read_at;          /* when what had arrived was read last */
 	bool put_off;            /* timers were, for that */
 	int schedstat;           /* its file; -1: there is none */
@@ -287,6 +288,20 @@ wall_t loop_wall(const struct loop *l)
 	if (clock_gettime(CLOCK_REALTIME, &ts) != 0)
 		abort();
 	return (wall_t){ts.tv_sec, (int32_t)ts.tv_nsec};
+}
+
+wall_t loop_wall_at(struct loop *l, mono_t t)
+{
+	mono_t before = clock_now(l);
+	wall_t wall = loop_wall(l);
+	mono_t after = clock_now(l);
+	/* Two clocks cannot be read at one instant, so each measurement of the origin differs a little. */
+	wall_t earliest = wall_add_ns(wall, -after.ns - NS_PER_MS);
+	wall_t latest = wall_add_ns(wall, -before.ns + NS_PER_MS);
+
+	if (wall_cmp(l->wall_origin, earliest) < 0 || wall_cmp(l->wall_origin, latest) > 0)
+		l->wall_origin = wall_add_ns(wall, -after.ns);
+	return wall_add_ns(l->wall_origin, t.ns);
 }
 
 void loop_skip_ms(struct loop *l, int64_t ms)

@@ -48,6 +48,8 @@ mono_t loop_now(struct loop *l);
 /* The clock itself, read now; for measuring (round trips), not for deadlines. */
 mono_t loop_clock(struct loop *l);
 wall_t loop_wall(const struct loop *l);
+/* Converts a monotonic time to wall time. The result stays the same until the wall clock is set. */
+wall_t loop_wall_at(struct loop *l, mono_t t);
 /* Moves the monotonic clock of this loop forward, for tests of deadlines. It is no stall. */
 void loop_skip_ms(struct loop *l, int64_t ms);
 

@@ -53,7 +53,7 @@ static void add_checked(const struct control_node *n, const struct paths *paths,
 
 		maddr_from_ip_quic(is_remote ? &p->plan.ends.remote : &p->plan.ends.local, &r.addr);
 		r.transport = ranked_path_transport(&r.addr);
-		r.at = wall_add_ns(loop_wall(n->loop), -mono_since_ns(loop_now(n->loop), paths_answered_at(paths, p)));
+		r.at = loop_wall_at(n->loop, paths_answered_at(paths, p));
 		if (p->state == PATH_UP && !is_checked(t, &r.addr))
 			t->checked[t->checked_count++] = r;
 	}

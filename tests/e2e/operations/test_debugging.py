@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Log levels with a time limit."""
-from p2pos import Formed, wait_until
+import time
+
+from p2pos import Formed, parse_time, wait_until
 
 
 class Debugging(Formed):
@@ -10,6 +12,8 @@ class Debugging(Formed):
         node = self.cluster[0]
         out = node.ctl("log", "level", "network", "debug", "--ttl", "7d").out
         self.assertRegex(out, r"(?m)^NETWORK +debug until 2")
+        until, = (m["until"] for m in node.json("log", "level")["modules"] if m["module"] == "NETWORK")
+        self.assertEqual(round((parse_time(until).timestamp() - time.time()) / 86400), 7)
         self.assertEqual(node.json("log", "level", "debug", "--ttl", "1ms")["changed"], True)
         wait_until("it has ended", lambda: "debug" not in node.ctl("log", "level").out)
         for words, text in ((["debug", "--ttl", "169h"], "--ttl"), (["debug", "--ttl", "0"], "--ttl"),

@@ -64,6 +64,39 @@ static void wall_time_is_the_present(void **state)
 	assert_true(loop_wall(l).sec > 1700000000);
 }
 
+static void a_converted_time_is_the_same_in_every_call(void **state)
+{
+	mono_t t = loop_now(l);
+	wall_t first;
+
+	(void)state;
+	(void)loop_wall_at(l, t); /* a stall during the first measurement is corrected by the next */
+	first = loop_wall_at(l, t);
+	while (mono_since_ns(loop_clock(l), t) < 5 * NS_PER_MS)
+		assert_int_equal(wall_cmp(loop_wall_at(l, t), first), 0);
+	turn_times(l, 1);
+	assert_int_equal(wall_cmp(loop_wall_at(l, t), first), 0);
+}
+
+static void assert_present_is_converted(void)
+{
+	wall_t before = loop_wall(l);
+	wall_t converted = loop_wall_at(l, loop_clock(l));
+
+	assert_true(wall_diff_ms(converted, before) >= -1);
+	assert_true(wall_diff_ms(converted, loop_wall(l)) <= 1);
+}
+
+static void a_converted_time_follows_a_step_between_the_clocks(void **state)
+{
+	(void)state;
+	assert_present_is_converted();
+	loop_skip_ms(l, 60000);
+	assert_present_is_converted();
+	loop_skip_ms(l, -60000);
+	assert_present_is_converted();
+}
+
 static void count_run(void *arg)
 {
 	++*(int *)arg;
@@ -311,6 +344,8 @@ int main(void)
 		TEST(a_timer_fires_when_its_time_has_come),
 		TEST(the_time_stays_the_same_within_a_callback),
 		TEST(wall_time_is_the_present),
+		TEST(a_converted_time_is_the_same_in_every_call),
+		TEST(a_converted_time_follows_a_step_between_the_clocks),
 		TEST(work_at_the_end_of_a_turn_runs_once),
 		TEST(work_that_always_asks_for_more_does_not_hold_up_the_loop),
 		TEST(a_standstill_is_told_before_the_timers_that_it_made_late),
