@@ -124,8 +124,10 @@ static void fail_attempt(struct punch *h)
 	mono_t now = loop_now(p->loop);
 
 	punch_stop(h);
-	if (is_direct(p, &h->peer))
-		return; /* on_up() handles the success */
+	if (is_direct(p, &h->peer)) { /* through another attempt, which on_up() has counted */
+		punch_free(h);
+		return;
+	}
 	p->stats.failed++;
 	metric_inc(M_HOLEPUNCH, "failed");
 	h->step = PUNCH_IDLE;
@@ -360,7 +362,7 @@ static bool on_open(void *arg, struct stream *s)
 /* ---- events ---- */
 
 /* Starts the upgrade of a relayed connection that we accepted, or ends its backoff. */
-static void start_round(struct hole_puncher *p, uint64_t conn)
+static void start_round(struct hole_puncher *p, uint64_t conn, int64_t delay_ms)
 {
 	struct punch *h = find_punch(p, conn);
 	struct swarm_conn c;
@@ -376,7 +378,7 @@ static void start_round(struct hole_puncher *p, uint64_t conn)
 	h->tries = 0;
 	h->postponements = 0;
 	if (h->step == PUNCH_IDLE)
-		loop_timer_in_ms(p->loop, &h->timer, 0);
+		loop_timer_in_ms(p->loop, &h->timer, delay_ms);
 }
 
 void hole_puncher_restart(struct hole_puncher *p)
@@ -385,7 +387,7 @@ void hole_puncher_restart(struct hole_puncher *p)
 		const struct punch *h = list_entry(node, struct punch, node);
 
 		if (h->side == CONN_LISTENER)
-			start_round(p, h->conn);
+			start_round(p, h->conn, 0);
 		else
 			identify_push(p->opts.identify, h->conn); /* only the peer can start */
 	}
@@ -398,7 +400,7 @@ bool hole_puncher_on_identify(struct hole_puncher *p, const struct identify_news
 	if (news->err || !swarm_get(p->swarm, news->conn, &c))
 		return false;
 	if (maddr_kind(&c.remote) == MADDR_CIRCUIT) {
-		start_round(p, c.id);
+		start_round(p, c.id, 0);
 		return false;
 	}
 	if (c.side == CONN_LISTENER && !is_member) /* any peer could connect and report a false address */
@@ -434,13 +436,20 @@ static void on_up(void *arg, const struct swarm_conn *c)
 
 static void on_conn_gone(void *arg, const struct swarm_conn *c, enum swarm_end how, int err, const char *why)
 {
-	struct punch *h = find_punch(arg, c->id);
+	struct hole_puncher *p = arg;
+	struct punch *h = find_punch(p, c->id);
+	uint64_t remaining = swarm_find(p->swarm, &c->peer);
+	bool is_upgrading = find_punch(p, remaining) != NULL;
 
 	(void)how;
 	(void)err;
 	(void)why;
 	if (h)
 		punch_free(h);
+	/* A direct connection ends the upgrade, but can then be closed as a duplicate. The delay limits the rate if
+	 * that happens each time. */
+	if (!is_upgrading)
+		start_round(p, remaining, DCUTR_PUNCH_MS);
 }
 
 /* ---- lifecycle ---- */

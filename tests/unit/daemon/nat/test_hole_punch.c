@@ -257,6 +257,25 @@ static void a_new_address_at_either_end_ends_the_backoff(void **state)
 	}
 }
 
+/* Either end can close the direct connection as a duplicate, and keep the relayed one. */
+static void punching_resumes_if_the_relayed_connection_outlives_the_direct_one(void **state)
+{
+	(void)state;
+	report_observed_addr("/ip4/8.8.8.8/udp/4100/quic-v1");
+	call();
+	turn_until(l, asked == 1);
+	for (int round = 1; round <= 2; round++) {
+		uint64_t direct = nodes_connect(&called, &caller);
+
+		assert_false(hole_puncher_is_waiting(punches));
+		swarm_close(called.swarm, direct, "duplicate");
+		turn_until(l, !swarm_get(called.swarm, direct, NULL));
+		assert_true(hole_puncher_is_waiting(punches));
+		loop_skip_ms(l, DCUTR_PUNCH_MS);
+		turn_until(l, asked == round + 1);
+	}
+}
+
 static unsigned count_ports(const struct node *n)
 {
 	struct quic_ports_stats s;
@@ -310,6 +329,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_peer_that_is_not_ready_is_retried, setup, teardown),
 		cmocka_unit_test_setup_teardown(only_the_dialed_peer_may_start_punching, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_new_address_at_either_end_ends_the_backoff, setup, teardown),
+		cmocka_unit_test_setup_teardown(punching_resumes_if_the_relayed_connection_outlives_the_direct_one, setup, teardown),
 		cmocka_unit_test_setup_teardown(reserved_ports_carry_a_connection_and_close_with_it, setup, teardown),
 		cmocka_unit_test_setup_teardown(reserved_ports_leave_room_for_listeners, setup, teardown),
 	};
