@@ -34,7 +34,7 @@ void node_announce(struct node *n)
 	size_t count, here = 0;
 	uint32_t away = 0;
 
-	if (n->is_stopping) /* the listener may have been freed */
+	if (n->face.is_stopping) /* the listener may have been freed */
 		return;
 	count = listener_doors(n->listener, sockets, LISTEN_DOORS_MAX);
 	swarm_set_dscp(n->swarm, (uint8_t)n->config->net.dscp);

@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "daemon/api/cluster/alert_metrics.h"
-#include "daemon/api/service/service_metrics.h"
 #include "daemon/cluster/admins.h"
 #include "daemon/io/clocks.h"
 #include "daemon/io/uv_udp.h"
@@ -24,7 +23,6 @@
 
 #define MINUTE_MS             60000
 #define RETAIN_MINUTES        60
-#define PROBE_MINUTES         10
 #define CLOCK_JUMP_NS         (NS_PER_SEC / 2) /* less is slewed, or no matter */
 #define AWAY_NAMED_MAX        5 /* in the status line; the rest is counted */
 #define CALM_MS               2000  /* no connection has come or gone for so long */
@@ -93,7 +91,7 @@ static void write_status(void *arg)
 	struct node *n = arg;
 	char text[NOTIFY_STATUS_MAX];
 
-	if (!n->is_stopping)
+	if (!n->face.is_stopping)
 		notify_ready(chores_status_text(n, text)); /* also ends a reload */
 }
 
@@ -239,16 +237,6 @@ static void offer_idle_conns(struct node *n)
 			drive_conn_idle(n->drive, id);
 }
 
-/* A voter writes only when a lease changes hands, which is too late to find out that its disk is slow. */
-static void probe_disk(struct node *n)
-{
-	struct store_figures f;
-
-	store_figures(n->store, &f);
-	if (f.slow_sync_ms || (n->chores.minutes % PROBE_MINUTES == 0 && lease_drive_is_used(n->leases)))
-		store_probe(n->store);
-}
-
 static void on_minute(void *arg, mono_t now)
 {
 	struct node *n = arg;
@@ -261,7 +249,7 @@ static void on_minute(void *arg, mono_t now)
 		mdns_discovery_scan_links(n->nearby);
 	node_refresh_certs(n);
 	offer_idle_conns(n);
-	probe_disk(n);
+	features_notify(&n->face, ON_MINUTE, .number = n->chores.minutes);
 	problems_check(n);
 	drive_store_own_row(n->drive);
 	warn_of_expiry(n);
@@ -290,7 +278,7 @@ void chores_conns_changed(struct node *n)
 {
 	mono_t now = loop_now(n->loop);
 
-	if (n->is_stopping)
+	if (n->face.is_stopping)
 		return;
 	if (!timer_is_armed(&n->chores.calm))
 		n->chores.calm_by = mono_add_ms(now, CALM_MS_MAX);
@@ -470,9 +458,9 @@ void chores_measure(struct node *n)
 	measure_cluster(n);
 	measure_members(n);
 	metrics_named_begin();
-	service_metrics_measure(&n->face);
-	if (n->control)
-		alert_metrics_measure(n->control);
+	features_call(&n->face, measure);
+	if (n->face.control)
+		alert_metrics_measure(n->face.control);
 	measure_conns(n);
 	path_drive_measure(n->networks);
 	measure_udp(n);

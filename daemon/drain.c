@@ -15,7 +15,7 @@ void node_restore_drain(struct node *n)
 	if (!core_metadata(n->core, &n->key.id, &own) || !own.drained_sec)
 		return;
 	n->drain.since = (wall_t){own.drained_sec, 0};
-	lease_drive_drain(n->leases, true);
+	features_notify(&n->face, ON_DRAIN_CHANGED, .is_on = true);
 }
 
 static void finish_drain(struct node *n, size_t members, size_t known)
@@ -46,7 +46,7 @@ int node_drain(struct node *n, bool on, void (*on_done)(void *arg, size_t member
 		return P2P_ERR_BUSY;
 	if (on != !wall_is_zero(n->drain.since)) {
 		n->drain.since = on ? loop_wall(n->loop) : WALL_ZERO;
-		lease_drive_drain(n->leases, on);
+		features_notify(&n->face, ON_DRAIN_CHANGED, .is_on = on);
 		node_publish_metadata(n);
 	}
 	n->drain.on_done = on_done;

@@ -57,7 +57,7 @@ static void on_republish(void *arg)
 
 void node_publish_metadata_soon(struct node *n)
 {
-	if (n->is_stopping)
+	if (n->face.is_stopping)
 		return;
 	n->describe.run = on_republish;
 	n->describe.arg = n;
@@ -84,7 +84,8 @@ void node_publish_metadata(struct node *n)
 	store_figures(n->store, &disk);
 	meta.protocol = CLUSTER_PROTOCOL_VERSION;
 	meta.slow_sync_ms = disk.slow_sync_ms;
-	meta.cannot_vote = disk.is_disk_full || (n->leases && lease_drive_monitor(n->leases)->is_recovering);
+	meta.cannot_vote = disk.is_disk_full;
+	features_call(&n->face, describe, &meta);
 	meta.system_keys = system_keys_encode(&n->config->system_keys);
 	if (*n->config->node.name)
 		(void)text_copy(name, sizeof(name), bytes_str(n->config->node.name)); /* both have the same size */

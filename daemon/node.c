@@ -11,7 +11,6 @@
 #include "config/file.h"
 #include "config/key_record.h"
 #include "daemon/api/cluster/stall_status.h"
-#include "daemon/api/service/lease_clients.h"
 #include "daemon/cluster/admins.h"
 #include "daemon/net/quic_ports.h"
 #include "daemon/io/proxy.h"
@@ -24,8 +23,6 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/p2pos/history.h"
-#include "proto/p2pos/restart.h"
-#include "proto/service/move.h"
 
 #define FIRST_SNAPSHOT "first-snapshot.json" /* `p2posctl init` leaves it (p2pos.md section 10) */
 #define STOP_POLL_MS   20
@@ -36,8 +33,8 @@ static void on_first_snapshot(void *arg, const struct core_verdict *v)
 {
 	struct node *n = arg;
 
-	if (n->control)
-		control_hold_clients(n->control, false);
+	if (n->face.control)
+		control_hold_clients(n->face.control, false);
 	if (!v->applied)
 		log_warn("MEMBERSHIP", "first_snapshot_refused", kv_text("reason", v->error));
 }
@@ -61,7 +58,7 @@ static void take_first_snapshot(struct node *n)
 
 	if (node_read_first_snapshot(n, &text)) {
 		/* The snapshot applies only once it is on disk. Until then the node would report `unconfigured`. */
-		control_hold_clients(n->control, true);
+		control_hold_clients(n->face.control, true);
 		drive_publish(n->drive, buf_bytes(&text), on_first_snapshot, n);
 	}
 	buf_deinit(&text);
@@ -113,7 +110,7 @@ static void say_goodbye(struct node *n)
 	listener_free(n->listener);
 	n->listener = NULL;
 	n->face.listener = NULL;
-	control_set_stopping(n->control);
+	control_set_stopping(n->face.control);
 	drive_stop(n->drive);
 	drive_store_rows(n->drive);
 	note_own_life(n, STORE_STOPPED, n->stop_why);
@@ -127,89 +124,32 @@ static void say_goodbye(struct node *n)
 	stop_step(n, on_goodbyes);
 }
 
-static bool has_handed_over(const struct node *n, mono_t now)
-{
-	if (!lease_drive_is_drained(n->leases))
-		return false;
-	return !n->services || !move_awaits_vote(service_drive_read(n->services), now);
-}
-
-static void on_leases(void *arg, mono_t now)
+static void on_shutdown_poll(void *arg, mono_t now)
 {
 	struct node *n = arg;
+	bool is_delayed = false;
 
-	if (has_handed_over(n, now) || mono_since_ms(now, n->started) >= NODE_GIVE_MS)
-		say_goodbye(n);
-	else
-		stop_step(n, on_leases);
-}
-
-static void hand_over_leases(struct node *n)
-{
-	n->started = loop_now(n->loop);
-	lease_drive_drain(n->leases, true);
-	stop_step(n, on_leases);
-}
-
-/* Returns the number of leases whose work would not survive the restart. */
-static size_t review_extensions(struct node *n, bool logs)
-{
-	struct leases_view v;
-	size_t count = 0;
-
-	for (char name[LEASE_NAME_SIZE] = ""; lease_drive_after(n->leases, name, &v); memcpy(name, v.name, sizeof(name))) {
-		bool is_missing = (v.state == LEASES_HELD && !v.is_extended) || v.is_resuming;
-
-		count += is_missing;
-		if (logs && v.is_extended)
-			log_info("LEASE", "lease_extended", kv_text("lease", v.name), kv_int("left_ms", v.left_ms));
-		else if (logs && is_missing)
-			log_warn("LEASE", "lease_not_extended", kv_text("lease", v.name),
-				kv_text("text", "no quorum of the voters extended the lease for the restart, so it is handed "
-						"over; voters may be offline, have a slow or full disk, or need an upgrade"));
-	}
-	return count;
-}
-
-static void on_extensions(void *arg, mono_t now)
-{
-	struct node *n = arg;
-	bool is_done = lease_clients_deliver_extensions(n->control) && review_extensions(n, false) == 0;
-
-	if (!is_done && mono_since_ms(now, n->started) < NODE_EXTEND_MS)
-		stop_step(n, on_extensions);
-	else if (review_extensions(n, true) > 0)
-		hand_over_leases(n);
+	(void)now;
+	for (const struct feature_slot *f = n->face.features; f < n->face.features + FEATURE_COUNT; f++)
+		if (f->table && f->table->delays_shutdown)
+			is_delayed |= f->table->delays_shutdown(f->state);
+	if (is_delayed)
+		stop_step(n, on_shutdown_poll);
 	else
 		say_goodbye(n);
-}
-
-/* Who comes back in a moment keeps its leases: what runs under them goes on meanwhile. */
-static bool is_restarting(const struct node *n)
-{
-	return n->restarting.ns != MONO_ZERO.ns &&
-	       mono_since_ms(loop_now(n->loop), n->restarting) < RESTART_MS_MAX;
 }
 
 void node_stop(struct node *n, const char *why)
 {
-	if (n->is_stopping)
+	if (n->face.is_stopping)
 		return;
-	n->is_stopping = n->face.is_stopping = true;
+	n->face.is_stopping = true;
 	n->stop_why = why;
 	wss_stop(n->wss);
 	log_info("NODE", "stopping", kv_text("reason", why));
 	notify_stopping("stopping");
 	handover_stopping();
-	n->started = loop_now(n->loop);
-	if (is_restarting(n)) {
-		lease_drive_extend(n->leases);
-		on_extensions(n, n->started);
-	} else if (lease_drive_is_drained(n->leases)) {
-		say_goodbye(n);
-	} else {
-		hand_over_leases(n);
-	}
+	on_shutdown_poll(n, loop_now(n->loop));
 }
 
 static void on_signal(void *arg, int signum)
@@ -219,7 +159,7 @@ static void on_signal(void *arg, int signum)
 	struct config_change changes[CONFIG_CHANGES_MAX];
 	size_t count = 0;
 
-	if (signum != SIGHUP && n->is_stopping)
+	if (signum != SIGHUP && n->face.is_stopping)
 		_exit(128 + signum); /* asked twice: at once (P-006) */
 	if (signum != SIGHUP) {
 		node_stop(n, signum == SIGTERM ? "sigterm" : "sigint");
@@ -237,7 +177,40 @@ static void on_stall(void *arg, int64_t ms)
 	struct node *n = arg;
 
 	drive_stalled(n->drive, ms);
-	service_drive_notify_stall(n->services, ms);
+	features_notify(&n->face, ON_LOOP_STALLED, .number = ms);
+}
+
+static void start_features(struct node *n)
+{
+	for (enum feature_id id = 0; id < FEATURE_COUNT; id++) {
+		struct feature_slot *f = &n->face.features[id];
+
+		if (!feature_list[id])
+			continue;
+		f->state = xcalloc(1, feature_list[id]->state_size);
+		feature_list[id]->start(f->state, &n->face);
+		f->table = feature_list[id];
+	}
+}
+
+static void stop_features(struct node *n)
+{
+	for (enum feature_id id = FEATURE_COUNT; id-- > 0;) {
+		struct feature_slot *f = &n->face.features[id];
+		const struct feature *table = f->table;
+
+		f->table = NULL;
+		if (table && table->stop)
+			table->stop(f->state);
+	}
+}
+
+static void free_features(struct node *n)
+{
+	for (enum feature_id id = FEATURE_COUNT; id-- > 0;) {
+		free(n->face.features[id].state);
+		n->face.features[id].state = NULL;
+	}
 }
 
 static int build(struct node *n)
@@ -261,6 +234,8 @@ static int build(struct node *n)
 		return code;
 	node_build_net(n);
 	node_build_cluster(n);
+	start_features(n);
+	node_build_messages(n);
 	wiring_log(n);
 	n->leaves = core_metadata(n->core, &n->key.id, &before) && before.leaves;
 	node_restore_drain(n);
@@ -280,7 +255,7 @@ static int build(struct node *n)
 static void tear_down(struct node *n)
 {
 	handover_stopping();
-	n->is_stopping = true; /* also after a failed start */
+	n->face.is_stopping = true; /* also after a failed start */
 	if (n->describe.run)
 		loop_turn_end_cancel(&n->describe);
 	if (n->loop)
@@ -294,8 +269,8 @@ static void tear_down(struct node *n)
 	web_cert_release(n->authorities);
 	n->authorities = NULL;
 	metrics_http_close(n->metrics);
-	control_close(n->control);
-	n->control = NULL; /* news of what is torn down next reach nobody */
+	control_close(n->face.control);
+	n->face.control = NULL; /* news of what is torn down next reach nobody */
 	http_free(n->http);
 	listener_free(n->listener);
 	mdns_discovery_free(n->nearby);
@@ -312,11 +287,7 @@ static void tear_down(struct node *n)
 	n->groups = NULL;
 	invite_drive_free(n->invites);
 	n->invites = NULL;
-	service_drive_free(n->services);
-	n->services = NULL; /* connections still close */
-	lease_drive_free(n->leases);
-	n->leases = NULL;
-	job_drive_free(n->jobs);
+	stop_features(n);
 	admin_drive_free(n->admins);
 	n->admins = NULL;
 	path_drive_free(n->networks);
@@ -333,6 +304,7 @@ static void tear_down(struct node *n)
 		relay_client_free(n->relays.client);
 		relay_client_free(n->relays.named);
 		relay_server_free(n->relays.server);
+		free_features(n);
 		perfs_free(n->perfs);
 		pings_free(n->pings);
 		identify_free(n->identify);
@@ -367,7 +339,7 @@ static void run(struct node *n)
 	drive_start(n->drive);
 	key_record_add(n->paths.data_dir, &n->config->system_keys);
 	take_first_snapshot(n);
-	stall_status_load(n->control, &n->start);
+	stall_status_load(n->face.control, &n->start);
 	problems_start(n);
 	store_start_deinit(&n->start);
 	memset(&n->start, 0, sizeof(n->start));
@@ -377,7 +349,7 @@ static void run(struct node *n)
 	node_configure_mdns(n);
 	uplinks_review(n);
 	node_update_relays(n);
-	control_set_ready(n->control);
+	control_set_ready(n->face.control);
 	last_words_clear();
 	log_info("NODE", "ready", kv_peer("peer_id", &n->key.id), kv_text("cluster_id", n->config->cluster_id),
 		kv_double("ms", (double)mono_since_ns(loop_clock(n->loop), n->started) / 1e6));

@@ -6,10 +6,7 @@
 #include "daemon/certs/autotls.h"
 #include "daemon/cluster/drive.h"
 #include "daemon/cluster/invite.h"
-#include "daemon/cluster/jobs.h"
-#include "daemon/cluster/lease.h"
 #include "daemon/cluster/paths.h"
-#include "daemon/cluster/services.h"
 #include "daemon/control/control.h"
 #include "daemon/control/metrics_http.h"
 #include "daemon/discover/bootstrap.h"
@@ -34,8 +31,6 @@
 #include "proto/tls/web_cert.h"
 
 /* features.md P-001 allows 5 s for all of it. */
-#define NODE_EXTEND_MS 4000 /* before a restart, for a quorum to store the extensions; two writes of a slow disk */
-#define NODE_GIVE_MS 1800 /* what runs under leases has so long to end, so that others get them at once */
 #define NODE_TELL_MS 3000 /* members that do not hear by then that this node is drained hear of it later */
 #define NODE_STOP_MS 3000 /* goodbyes have so long */
 
@@ -126,9 +121,6 @@ struct node {
 	struct core *core;
 	struct drive *drive;
 	struct path_drive *networks;
-	struct lease_drive *leases;
-	struct service_drive *services;
-	struct job_drive *jobs;
 	struct invite_drive *invites;
 	struct admin_drive *admins;
 	struct messenger *messenger;
@@ -144,7 +136,6 @@ struct node {
 	struct listener *listener;
 	struct http *http;
 	struct control_node face;
-	struct control *control;
 	struct metrics_http *metrics; /* NULL when no port is configured */
 	struct chores chores;
 	struct drain drain;
@@ -156,10 +147,8 @@ struct node {
 
 	char name[NODE_NAME_SIZE]; /* what people call it (metadata.c) */
 	mono_t started;
-	mono_t restarting; /* the members were told last that this node restarts; MONO_ZERO = never */
 	bool leaves;                  /* this node asks to be put out */
 	struct turn_end describe;     /* describes it again, outside the core's decisions */
-	bool is_stopping;
 	const char *stop_why; /* static */
 	int exit_code;
 	struct timer stop_timer;
@@ -184,6 +173,7 @@ int node_open_proxy(struct node *n);
 int node_open_dns(struct node *n);
 void node_build_net(struct node *n);
 void node_build_cluster(struct node *n);
+void node_build_messages(struct node *n);
 /* Returns false if `init` has left none, or the node has had a snapshot. */
 bool node_read_first_snapshot(const struct node *n, struct buf *out);
 int node_open_listener(struct node *n);
@@ -275,10 +265,6 @@ void node_note_removed(struct node *n);
 
 /* wiring.c: who hears which news. */
 struct drive_watch wiring_drive(struct node *n);
-void wiring_leases(struct node *n, struct lease_opts *ret);
-void wiring_services(struct node *n, struct service_opts *ret);
-void wiring_client_stall(void *arg, const char *lease);
-void wiring_jobs(struct node *n, struct job_opts *ret);
 void wiring_invites(struct node *n, struct invite_opts *ret);
 void wiring_mail(struct node *n, struct messenger_opts *ret);
 void wiring_contacts(struct node *n, struct contacts_opts *ret);

@@ -297,20 +297,11 @@ static void begin_restore(struct node *n)
 
 void node_build_cluster(struct node *n)
 {
-	const struct bootstrap_opts boot = {.loop = n->loop, .dns = n->dns, .on_addr = wiring_addr,
-		.on_gone = wiring_addr_gone, .is_reached = wiring_is_reached, .arg = n};
 	const struct drive_watch watch = wiring_drive(n);
 	const enum leases_origin origin = find_lease_origin(n);
 	struct core_opts opts;
 	struct drive_opts drive;
-	struct lease_opts leases;
-	struct service_opts services;
-	struct job_opts jobs;
 	struct invite_opts invites;
-	struct messenger_opts messenger;
-	struct files_opts files;
-	struct contacts_opts contacts;
-	struct invitations_opts invitations;
 
 	node_core_opts(n, &opts);
 	opts.instance = 1 + (uint32_t)rng_below(opts.rng, UINT32_MAX);
@@ -330,20 +321,25 @@ void node_build_cluster(struct node *n)
 		.identify = n->identify, .self = n->self, .store = n->store, .core = n->core, .start = &n->start});
 	n->dht = dht_new(&(struct dht_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .dialer = n->dialer,
 		.core = n->core, .protocol = n->kad_protocol, .config = n->config});
-	wiring_leases(n, &leases);
-	leases.kept = n->start.leases;
-	leases.kept_count = n->start.lease_count;
-	leases.record = buf_bytes(&n->start.lease_voters);
-	leases.values = buf_bytes(&n->start.lease_values);
-	leases.origin = origin;
-	n->leases = lease_drive_new(&leases);
-	lease_drive_set_membership(n->leases, core_snapshot(n->core));
-	wiring_services(n, &services);
-	n->services = service_drive_new(&services);
-	wiring_jobs(n, &jobs);
-	n->jobs = job_drive_new(&jobs);
 	wiring_invites(n, &invites);
 	n->invites = invite_drive_new(&invites);
+	wiring_face(n);
+	n->face.origin = origin;
+}
+
+void node_build_messages(struct node *n)
+{
+	const struct bootstrap_opts boot = {.loop = n->loop,
+		.dns = n->dns,
+		.on_addr = wiring_addr,
+		.on_gone = wiring_addr_gone,
+		.is_reached = wiring_is_reached,
+		.arg = n};
+	struct messenger_opts messenger;
+	struct files_opts files;
+	struct contacts_opts contacts;
+	struct invitations_opts invitations;
+
 	if (n->config->msg.mode == MSG_MODE_ON) {
 		wiring_mail(n, &messenger);
 		n->messenger = messenger_new(&messenger);
@@ -435,8 +431,14 @@ int node_open_control(struct node *n)
 		.sees_users = privs_sees_all_users(), .inherited_fd = inherited_local(INHERITED_CONTROL)};
 	int err;
 
-	wiring_face(n);
-	err = control_open(&opts, &n->control);
+	n->face.messenger = n->messenger;
+	n->face.files = n->files;
+	n->face.contacts = n->contacts;
+	n->face.groups = n->groups;
+	n->face.invitations = n->invitations;
+	n->face.listener = n->listener;
+	n->face.http = n->http;
+	err = control_open(&opts, &n->face.control);
 	if (err == P2P_ERR_BUSY)
 		return node_fail(NODE_EXIT_UNAVAILABLE, n->paths.socket,
 			"another p2posd is already listening on this socket");

@@ -28,7 +28,7 @@ static void record_change(struct node *n, const struct problem_change *c)
 	chores_look_at_clock(n);
 	store_put_presence(n->store, &row);
 	store_put_note(n->store, &(struct store_note){.key = key, .value = bytes_str(c->has_ended ? "" : text)});
-	events_send(n->control, EVENT_PROBLEM, history_event_json(&event, false));
+	events_send(n->face.control, EVENT_PROBLEM, history_event_json(&event, false));
 }
 
 void problems_check(struct node *n)
@@ -37,9 +37,9 @@ void problems_check(struct node *n)
 	json_t *status, *verdict;
 	mono_t deadline;
 
-	if (!n->control)
+	if (!n->face.control)
 		return;
-	status = node_status_build(n->control);
+	status = node_status_build(n->face.control);
 	problem_watch_update(&n->chores.problems, json_object_get(status, "problems"), loop_now(n->loop));
 	while (problem_watch_next(&n->chores.problems, &change))
 		record_change(n, &change);

@@ -130,7 +130,7 @@ int node_reload(struct node *n, struct config_report *report, struct config_chan
 		err = check_system_keys(n, fresh, report);
 	if (!err) {
 		*ret_count = config_diff(n->config, fresh, ret_changes);
-		err = n->is_stopping ? P2P_ERR_BUSY : apply_with_credentials(n, fresh, report);
+		err = n->face.is_stopping ? P2P_ERR_BUSY : apply_with_credentials(n, fresh, report);
 	}
 	log_faults(report);
 	if (err)

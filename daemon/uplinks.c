@@ -177,7 +177,7 @@ static void dial_servers(void *arg, mono_t now)
 	struct node *n = arg;
 	mono_t next = MONO_NEVER;
 
-	for (size_t i = 0; i < COUNT(n->uplinks.servers) && !n->is_stopping; i++) {
+	for (size_t i = 0; i < COUNT(n->uplinks.servers) && !n->face.is_stopping; i++) {
 		struct uplink *u = &n->uplinks.servers[i];
 		struct peer_id peer;
 		struct maddr addr;
@@ -198,7 +198,7 @@ static void announce(void *arg, mono_t now)
 	struct node *n = arg;
 
 	(void)now;
-	if (!n->is_stopping && uses_dht(n))
+	if (!n->face.is_stopping && uses_dht(n))
 		loop_timer_in_ms(n->loop, &n->uplinks.announce, dht_announce(n->dht) ? ANNOUNCE_MS : ANNOUNCE_SOON_MS);
 }
 
@@ -337,7 +337,7 @@ void uplinks_review(struct node *n)
 {
 	bool has_any = false;
 
-	if (n->is_stopping)
+	if (n->face.is_stopping)
 		return;
 	for (size_t i = 0; i < COUNT(n->uplinks.servers); i++) {
 		struct uplink *u = &n->uplinks.servers[i];

@@ -36,11 +36,9 @@ static void on_decision(void *arg, const struct core_decision *x)
 
 	if (x->kind == CORE_STATE || x->kind == CORE_MEMBER_UP || x->kind == CORE_MEMBER_DOWN || x->kind == CORE_MEMBERSHIP)
 		chores_look_at_clock(n);
-	lease_drive_notify(n->leases, x);
+	features_call(&n->face, on_decision, x);
 	if (x->kind == CORE_GRANT && n->networks)
 		path_drive_note_conn(n->networks, x->conn);
-	if (x->kind == CORE_MEMBER_UP || x->kind == CORE_MEMBER_DOWN || x->kind == CORE_MEMBERSHIP || x->kind == CORE_MEMBER_DRAINED)
-		service_drive_notify_members(n->services);
 	if (x->kind == CORE_GRANT)
 		admin_drive_note_conn(n->admins, x->conn);
 	if (x->kind == CORE_MEMBERSHIP && x->u.membership.snapshot)
@@ -48,7 +46,7 @@ static void on_decision(void *arg, const struct core_decision *x)
 	invite_drive_notify(n->invites, x);
 	if (n->messenger)
 		messenger_on_decision(n->messenger, x);
-	if (x->kind == CORE_FIND && n->dht && !n->is_stopping)
+	if (x->kind == CORE_FIND && n->dht && !n->face.is_stopping)
 		dht_find(n->dht, &x->peer);
 	if (x->kind == CORE_MEMBERSHIP && n->nearby)
 		mdns_discovery_query(n->nearby);
@@ -64,8 +62,8 @@ static void on_decision(void *arg, const struct core_decision *x)
 		uplinks_review(n);
 		loop_at_turn_end(n->loop, &n->outside);
 	}
-	if (n->control)
-		control_hear_decision(n->control, x);
+	if (n->face.control)
+		control_hear_decision(n->face.control, x);
 	if (x->kind == CORE_STATE || x->kind == CORE_MEMBER_UP || x->kind == CORE_MEMBER_DOWN ||
 		x->kind == CORE_MEMBERSHIP)
 		chores_status_changed(n);
@@ -76,24 +74,24 @@ static void on_rejected(void *arg, enum snapshot_reason reason, enum snapshot_so
 {
 	struct node *n = arg;
 
-	if (n->control)
-		control_hear_rejected(n->control, reason, source, from);
+	if (n->face.control)
+		control_hear_rejected(n->face.control, reason, source, from);
 }
 
 static void on_push(void *arg, const struct peer_id *peer, int err, bool applied)
 {
 	struct node *n = arg;
 
-	if (n->control)
-		control_hear_push(n->control, peer, err, applied);
+	if (n->face.control)
+		control_hear_push(n->face.control, peer, err, applied);
 }
 
 static void on_pull(void *arg, const struct peer_id *peer, int err)
 {
 	struct node *n = arg;
 
-	if (n->control)
-		control_hear_pull(n->control, peer, err);
+	if (n->face.control)
+		control_hear_pull(n->face.control, peer, err);
 }
 
 static void on_resolve(void *arg)
@@ -126,7 +124,7 @@ bool node_refuses_stranger(const struct node *n, const struct swarm_conn *c)
 {
 	struct peer_id relay;
 
-	if (n->leases && lease_drive_serves(n->leases, &c->peer))
+	if (features_serve(&n->face, &c->peer))
 		return false;
 	return n->config->relay.via_count > 0 && !invitations_get(n->invitations) && c->side == CONN_LISTENER &&
 	       maddr_split_circuit(&c->remote, NULL, &relay);
@@ -148,7 +146,7 @@ static bool may_use_leases(void *arg, const struct peer_id *peer)
 {
 	const struct node *n = arg;
 
-	return n->leases && lease_drive_serves(n->leases, peer);
+	return features_serve(&n->face, peer);
 }
 
 static bool submit(void *arg, struct bytes json, uint64_t token,
@@ -156,16 +154,16 @@ static bool submit(void *arg, struct bytes json, uint64_t token,
 {
 	const struct node *n = arg;
 
-	if (!n->control || n->face.is_stopping)
+	if (!n->face.control || n->face.is_stopping)
 		return false;
-	submission_start(n->control, json, token, on_verdict, verdict_arg);
+	submission_start(n->face.control, json, token, on_verdict, verdict_arg);
 	return true;
 }
 
 static json_t *list_problems(void *arg)
 {
 	const struct node *n = arg;
-	json_t *status = n->control && !n->face.is_stopping ? node_status_build(n->control) : NULL;
+	json_t *status = n->face.control && !n->face.is_stopping ? node_status_build(n->face.control) : NULL;
 	json_t *problems = json_incref(json_object_get(status, "problems"));
 
 	json_decref(status);
@@ -187,8 +185,8 @@ static void on_newcomer(void *arg, const struct peer_id *peer)
 {
 	struct node *n = arg;
 
-	if (n->control)
-		control_hear_newcomer(n->control, peer);
+	if (n->face.control)
+		control_hear_newcomer(n->face.control, peer);
 	chores_status_changed(n);
 }
 
@@ -227,12 +225,12 @@ static void on_up(void *arg, const struct swarm_conn *c)
 {
 	struct node *n = arg;
 
-	lease_drive_note_conn(n->leases, &c->peer);
+	features_notify(&n->face, ON_CONN_UP, .conn = c);
 	uplinks_note_up(n, c);
 	if (n->contacts)
 		contacts_on_connection_change(groups_find_table(n->groups, &c->peer), &c->peer);
-	if (n->control)
-		control_hear_up(n->control, c);
+	if (n->face.control)
+		control_hear_up(n->face.control, c);
 	chores_conns_changed(n);
 }
 
@@ -242,8 +240,7 @@ static void on_gone(void *arg, const struct swarm_conn *c, enum swarm_end how, i
 
 	(void)how;
 	(void)err;
-	service_drive_notify_members(n->services);
-	lease_drive_note_loss(n->leases, &c->peer);
+	features_notify(&n->face, ON_CONN_GONE, .conn = c);
 	uplinks_note_gone(n, c);
 	if (n->networks)
 		path_drive_note_gone(n->networks, c->id);
@@ -251,9 +248,9 @@ static void on_gone(void *arg, const struct swarm_conn *c, enum swarm_end how, i
 		messenger_on_disconnect(n->messenger, &c->peer);
 	if (n->contacts)
 		contacts_on_connection_change(groups_find_table(n->groups, &c->peer), &c->peer);
-	if (n->control)
-		control_hear_gone(n->control, c, why);
-	if (n->invites && !n->is_stopping)
+	if (n->face.control)
+		control_hear_gone(n->face.control, c, why);
+	if (n->invites && !n->face.is_stopping)
 		invite_drive_review_requests(n->invites);
 	chores_conns_changed(n);
 }
@@ -266,21 +263,21 @@ static void on_identified(void *arg, const struct identify_news *news)
 	if (n->networks)
 		path_drive_note_conn(n->networks, news->conn);
 	admin_drive_note_conn(n->admins, news->conn);
-	service_drive_notify_members(n->services);
+	features_notify(&n->face, ON_IDENTIFIED, .identify = news);
 	/* A punch was let in as an answer: nobody else would be. */
 	if (!hole_puncher_made_conn(n->relays.punches, news->conn) && reach_on_identify(n->reach, news))
 		node_note_dialed_from_outside(n);
 	node_relays_on_identify(n, news);
 	if (n->contacts && !news->err)
 		contacts_learn(groups_find_table(n->groups, news->peer), news);
-	if (!n->is_stopping)
+	if (!n->face.is_stopping)
 		invitations_on_identify(n->invitations, news);
 	if (n->messenger)
 		messenger_on_identify(n->messenger, news);
 	if (n->files && !news->err)
 		files_on_connect(n->files, news->peer);
-	if (n->control)
-		control_hear_identified(n->control, news);
+	if (n->face.control)
+		control_hear_identified(n->face.control, news);
 }
 
 void wiring_control(struct node *n)
@@ -347,8 +344,8 @@ static void want_log(void *arg)
 {
 	const struct node *n = arg;
 
-	if (n->control)
-		control_want_log(n->control);
+	if (n->face.control)
+		control_want_log(n->face.control);
 }
 
 static int assist(void *arg, const json_t *params, const struct peer_id *asker, const struct maddr_ip *from,
@@ -382,11 +379,21 @@ static void face_stop(void *arg)
 	node_stop(arg, "control");
 }
 
+static void face_check_clock(void *arg)
+{
+	chores_look_at_clock(arg);
+}
+
+static void face_describe(void *arg)
+{
+	node_publish_metadata_soon(arg);
+}
+
 static int face_restarting(void *arg, void (*on_done)(void *arg, size_t members, size_t told), void *done_arg)
 {
 	struct node *n = arg;
 
-	n->restarting = loop_now(n->loop);
+	n->face.restart_announced = loop_now(n->loop);
 	return drive_restarting(n->drive, on_done, done_arg);
 }
 
@@ -653,9 +660,9 @@ void wiring_face(struct node *n)
 
 	n->face = (struct control_node){.loop = n->loop, .core = n->core, .store = n->store, .swarm = n->swarm,
 		.streams = n->streams, .dialer = n->dialer, .pings = n->pings, .perfs = n->perfs, .reach = n->reach, .router = n->router, .identify = n->identify,
-		.on_client_stall = wiring_client_stall,
-		.jobs = n->jobs, .proxy = n->proxy,
-		.self = n->self, .leases = n->leases, .services = n->services, .invites = n->invites, .messenger = n->messenger, .files = n->files, .contacts = n->contacts, .groups = n->groups, .listener = n->listener, .config = n->config,
+		.check_clock = face_check_clock, .describe = face_describe, .drive = n->drive, .start = &n->start,
+		.proxy = n->proxy,
+		.self = n->self, .invites = n->invites, .messenger = n->messenger, .files = n->files, .contacts = n->contacts, .groups = n->groups, .listener = n->listener, .config = n->config,
 		.relay_server = n->relays.server, .relay_client = n->relays.client, .punches = n->relays.punches,
 		.named_relays = n->relays.named, .invitations = n->invitations,
 		.http = n->http, .paths = n->routes, .networks = n->networks, .admins = n->admins,

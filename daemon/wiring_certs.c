@@ -41,7 +41,7 @@ void node_configure_autotls(struct node *n, bool is_changed)
 void node_refresh_certs(struct node *n)
 {
 	wss_refresh(n->wss);
-	if (!n->is_stopping)
+	if (!n->face.is_stopping)
 		autotls_renew_if_due(n->autotls);
 }
 
@@ -51,6 +51,6 @@ void node_note_dialed_from_outside(struct node *n)
 
 	if (maddr_to_ip(reach_last_inbound_addr(n->reach), &ip) == 0)
 		self_set_reached(n->self, &ip); /* advertised within a minute, or together with the certificate */
-	if (!n->is_stopping)
+	if (!n->face.is_stopping)
 		autotls_renew_if_due(n->autotls);
 }

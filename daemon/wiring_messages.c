@@ -13,31 +13,31 @@ static void on_mail(void *arg, const struct messenger_event *news)
 		files_on_message_event(n->files, news);
 	if (n->contacts && news->kind != MESSENGER_DEAD)
 		contacts_on_activity(groups_find_table(n->groups, &news->peer), &news->peer);
-	if (n->control)
-		control_send_message_event(n->control, news);
+	if (n->face.control)
+		control_send_message_event(n->face.control, news);
 }
 
 static bool on_quota_full(void *arg)
 {
 	struct node *n = arg;
 
-	if (n->control)
-		quota_status_announce(n->control);
-	return n->control != NULL;
+	if (n->face.control)
+		quota_status_announce(n->face.control);
+	return n->face.control != NULL;
 }
 
 static bool has_reader(void *arg, const char *topic)
 {
 	const struct node *n = arg;
 
-	return n->control && message_clients_has_reader(n->control, topic);
+	return n->face.control && message_clients_has_reader(n->face.control, topic);
 }
 
 static void on_wanted(void *arg, const struct peer_id *peer)
 {
 	struct node *n = arg;
 
-	if (!n->is_stopping)
+	if (!n->face.is_stopping)
 		drive_need(n->drive, peer);
 }
 
@@ -78,17 +78,17 @@ static void on_file(void *arg, const struct files_event *news)
 {
 	struct node *n = arg;
 
-	if (n->control)
-		control_send_file_event(n->control, news);
+	if (n->face.control)
+		control_send_file_event(n->face.control, news);
 }
 
 static void on_lost(void *arg, const struct peer_id *peer)
 {
 	struct node *n = arg;
 
-	if (n->dht && !n->is_stopping)
+	if (n->dht && !n->face.is_stopping)
 		dht_find(n->dht, peer);
-	if (n->nearby && !n->is_stopping)
+	if (n->nearby && !n->face.is_stopping)
 		mdns_discovery_query(n->nearby);
 }
 

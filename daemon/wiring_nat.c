@@ -34,8 +34,8 @@ static void on_address(void *arg, const struct dialable_addr *a)
 
 	log_info("NETWORK", "reachability", kv_text("address", maddr_text(&a->addr, addr)),
 		kv_text("state", reach_state_name(a->state)), kv_peer("checked_by", &newest->by));
-	if (n->control)
-		control_send_reach_event(n->control, a);
+	if (n->face.control)
+		control_send_reach_event(n->face.control, a);
 	loop_at_turn_end(n->loop, &n->outside);
 }
 
@@ -47,7 +47,7 @@ static void advertise_addrs(void *arg)
 	const struct dialable_addr *a;
 	size_t count = 0;
 
-	if (n->is_stopping)
+	if (n->face.is_stopping)
 		return;
 	for (size_t i = 0; count < SELF_FOUND_MAX && (a = reach_addr_at(n->reach, i)) != NULL; i++)
 		if (a->state == REACH_PUBLIC)
@@ -114,7 +114,7 @@ void node_update_port_mapping(struct node *n)
 	struct listen_door sockets[LISTEN_DOORS_MAX];
 	struct maddr_ip ips[INTERFACE_IPS_MAX];
 	size_t count = n->listener ? listener_doors(n->listener, sockets, LISTEN_DOORS_MAX) : 0;
-	bool is_wanted = !n->is_stopping && needs_mapping(n);
+	bool is_wanted = !n->face.is_stopping && needs_mapping(n);
 
 	n->was_mapping_on = n->config->port_mapping == PORT_MAPPING_ON;
 	if (is_wanted)
@@ -131,7 +131,7 @@ static void check_addresses(void *arg, mono_t now)
 {
 	struct node *n = arg;
 
-	if (n->is_stopping)
+	if (n->face.is_stopping)
 		return;
 	n->address_check_from = mono_add_ms(now, CHECK_GAP_MS);
 	node_announce(n);
@@ -153,7 +153,7 @@ static void schedule_check(struct node *n)
 
 void node_note_new_address(struct node *n)
 {
-	if (n->is_stopping)
+	if (n->face.is_stopping)
 		return;
 	loop_at_turn_end(n->loop, &n->outside); /* withdraws the former address */
 	node_retry_contacts(n);

@@ -103,7 +103,7 @@ static void on_changed(void *arg)
 	struct maddr addrs[SELF_RELAYED_MAX];
 	size_t count;
 
-	if (n->is_stopping)
+	if (n->face.is_stopping)
 		return;
 	report_reservations(n);
 	count = relay_client_addrs(n->relays.client, addrs, SELF_RELAYED_MAX);
@@ -119,7 +119,7 @@ static void on_named_changed(void *arg)
 	struct peer_id relay;
 
 	on_changed(n);
-	if (n->is_stopping || !relay_client_reservation_at(n->relays.named, 0, &relay, NULL))
+	if (n->face.is_stopping || !relay_client_reservation_at(n->relays.named, 0, &relay, NULL))
 		return;
 	uplinks_announce(n);
 	node_retry_contacts(n);
@@ -201,7 +201,7 @@ static void update_roles(void *arg)
 	const struct config *c = n->config;
 	bool is_member = n->core && core_is_member(n->core, &n->key.id), reached = is_public(n);
 
-	if (n->is_stopping)
+	if (n->face.is_stopping)
 		return;
 	relay_server_set_open(n->relays.server,
 		(c->relay.serve == RELAY_SERVE_MEMBERS && reached && is_member) || c->relay.clients);

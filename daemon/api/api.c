@@ -6,9 +6,8 @@
 #include "daemon/api/cluster/publish_queue.h"
 #include "daemon/api/cluster/stall_status.h"
 #include "daemon/api/dispatch.h"
+#include "daemon/api/lease/lease_clients.h"
 #include "daemon/api/messages/message_clients.h"
-#include "daemon/api/service/lease_clients.h"
-#include "daemon/api/service/service_clients.h"
 #include "daemon/control/client.h"
 #include "daemon/control/server.h"
 
@@ -23,17 +22,15 @@ static void close_api(struct control *c)
 	message_clients_free(c->message_clients);
 	c->message_clients = NULL;
 	drain_run_close(c);
-	lease_clients_close(c);
+	features_notify(c->node, ON_CONTROL_CLOSING);
 	publish_queue_close(c);
-	service_clients_close(c);
 	stall_status_close(c);
 }
 
 /* A client that can send nothing can neither show progress nor release a lease. */
 static void on_input_end(struct client *client)
 {
-	lease_clients_disconnect(client);
-	service_clients_disconnect(client);
+	features_notify(client->control->node, ON_CLIENT_INPUT_END, .client = client);
 }
 
 static void on_disconnect(struct client *client)

@@ -3,15 +3,25 @@
 
 #include <stddef.h>
 
-static call_handler *const handlers[] = {
-#define X(id, name, role, about, params, errors) [METHOD_##id] = do_##id,
-	RPC_METHOD_LIST(X)
-#undef X
-};
+#include "daemon/control/face.h"
 
-call_handler *dispatch(enum rpc_method_id id)
+static const struct feature_method core_methods[] = {RPC_CORE_METHODS(FEATURE_METHOD){0}};
+
+static call_handler *find_handler(const struct feature_method *list, enum rpc_method_id id)
 {
-	return handlers[id];
+	while (list->handler && list->id != id)
+		list++;
+	return list->handler;
+}
+
+call_handler *dispatch(const struct control_node *n, enum rpc_method_id id)
+{
+	call_handler *found = NULL;
+
+	for (const struct feature_slot *f = n->features; !found && f < n->features + FEATURE_COUNT; f++)
+		if (f->table && f->table->methods)
+			found = find_handler(f->table->methods, id);
+	return found ? found : find_handler(core_methods, id);
 }
 
 /* What needs no core, no store and no network. */

@@ -5,8 +5,8 @@
 
 #include "daemon/control/call.h"
 
-/* The handler of a method; every method has one, or it does not link. */
-call_handler *dispatch(enum rpc_method_id id);
+/* The handler of a method; NULL if its feature does not run. */
+call_handler *dispatch(const struct control_node *n, enum rpc_method_id id);
 
 /* Answered also while the node is still starting? */
 bool dispatch_is_early(enum rpc_method_id id);

@@ -402,6 +402,7 @@ static struct answer *run(struct call *c, const struct rpc_request *req)
 {
 	struct rpc_params_fault fault;
 	struct answer *refused;
+	call_handler *handler;
 
 	if (req->message)
 		return call_fail(c, req->error, "%s", req->message);
@@ -422,9 +423,12 @@ static struct answer *run(struct call *c, const struct rpc_request *req)
 		return refused;
 	if (c->client->calls >= CLIENT_CALLS_MAX)
 		return call_fail(c, RPC_ERR_BUSY, "this client already has %d requests in progress", CLIENT_CALLS_MAX);
+	handler = c->client->control->api->find_handler(call_node(c), c->method->id);
+	if (!handler)
+		return call_fail(c, RPC_ERR_METHOD, NULL);
 	if (c->method->role == RPC_ROLE_ADMIN && is_told(c->method->name))
 		log_admin_call(c);
-	return c->client->control->api->find_handler(c->method->id)(c);
+	return handler(c);
 }
 
 void call_run(struct client *client, struct batch *batch, const struct rpc_request *req)

@@ -24,7 +24,7 @@ struct control;
 
 /* The methods that the server offers. daemon/api implements them, so the server depends on no handler. */
 struct control_api {
-	call_handler *(*find_handler)(enum rpc_method_id id);
+	call_handler *(*find_handler)(const struct control_node *n, enum rpc_method_id id);
 	bool (*is_early)(enum rpc_method_id id); /* the method is served before control_set_ready() */
 	void (*open)(struct control *c);
 	void (*close)(struct control *c); /* runs before the clients are disconnected */

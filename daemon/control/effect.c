@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "daemon/control/facts.h"
+#include "daemon/lease/feature.h"
 #include "proto/base/mem.h"
 #include "proto/cluster/view.h"
 #include "proto/p2pos/draft.h"
@@ -52,9 +53,9 @@ static void find_lease_risks(const struct control_node *n, const struct snapshot
 	struct leases_status status;
 	struct core_member m;
 
-	if (!n->leases)
+	if (!leases_of(n))
 		return;
-	lease_drive_status(n->leases, &status);
+	lease_drive_status(leases_of(n), &status);
 	change.voters = status.voters;
 	for (size_t i = 0; i < status.voters->count; i++)
 		change.voters_online += effect_is_present(n, &status.voters->ids[i]);
@@ -63,7 +64,7 @@ static void find_lease_risks(const struct control_node *n, const struct snapshot
 			change.members_up_to_date += m.self || (m.online && !m.has_other);
 	e->change.lease_risks = lease_change_risks(&change);
 	e->members_up_to_date = change.members_up_to_date;
-	e->change.uses_leases = lease_drive_is_used(n->leases);
+	e->change.uses_leases = lease_drive_is_used(leases_of(n));
 }
 
 static size_t count_revoked_invitations(const struct control_node *n, const struct member_list *after)

@@ -12,10 +12,11 @@
 
 #include "config/config.h"
 #include "daemon/certs/autotls.h"
+#include "daemon/cluster/drive.h"
 #include "daemon/cluster/history.h"
 #include "daemon/cluster/invite.h"
-#include "daemon/cluster/lease.h"
 #include "daemon/cluster/paths.h"
+#include "daemon/feature.h"
 #include "daemon/io/uv_loop.h"
 #include "daemon/messages/contacts.h"
 #include "daemon/messages/files.h"
@@ -35,6 +36,7 @@
 #include "daemon/net/ping.h"
 #include "daemon/store/store.h"
 #include "proto/cluster/core.h"
+#include "proto/lease/leases.h"
 #include "proto/p2pos/status.h"
 
 #define CONTROL_SEED_ADDRS_MAX 32 /* addresses shown of one bootstrap entry; the rest is left out */
@@ -78,7 +80,22 @@ struct control_timer {
 	const char *about; /* a sentence, static; may be NULL */
 };
 
+struct control;
+struct registry;
+
+/* What the core and the leases may know of the services. */
+struct service_lookup {
+	const struct registry *(*read)(const struct control_node *n); /* service_drive_read() */
+	bool (*knows)(const struct control_node *n, const char *name);
+};
+
 struct control_node {
+	struct feature_slot features[FEATURE_COUNT];
+	const struct service_lookup *services; /* NULL without that feature */
+	struct control *control;               /* NULL while the socket is closed */
+	const struct store_start *start;       /* what the database had; valid while the features start */
+	enum leases_origin origin;             /* of that database */
+
 	/* Borrowed; all outlive the control socket. Those that may be NULL are still being built
 	 * while the node is not ready. */
 	struct loop *loop;
@@ -98,9 +115,7 @@ struct control_node {
 	struct hole_puncher *punches;
 	struct identify_service *identify;
 	struct self *self;
-	struct lease_drive *leases;
-	struct service_drive *services;
-	struct job_drive *jobs;
+	struct drive *drive;
 	struct invite_drive *invites;
 	struct admin_drive *admins;
 	struct messenger *messenger;              /* NULL: this node takes no messages */
@@ -119,6 +134,7 @@ struct control_node {
 	const char *version;
 	const char *name;               /* for people; NULL = none */
 	mono_t started;
+	mono_t restart_announced; /* to the members; MONO_ZERO = never */
 	bool under_systemd;
 	bool is_stopping; /* the node hands its leases over, and ends */
 	enum network_mode network_mode; /* as decided, never auto */
@@ -128,8 +144,10 @@ struct control_node {
 	/* Ends the node in good order; only begins it, nothing is torn down before this returns. */
 	void (*stop)(void *arg);
 
-	/* The client of this lease shows no progress, so the lease is no longer renewed. May be NULL. */
-	void (*on_client_stall)(void *arg, const char *lease);
+	/* Records a jump of the wall clock, if there was one. Call it before dating an entry of the timeline. */
+	void (*check_clock)(void *arg);
+	/* Publishes this node's metadata at the end of the turn, if it has changed. */
+	void (*describe)(void *arg);
 
 	/* Reads the file again. 0 with the keys that differ (CONFIG_CHANGES_MAX of them at most); else
 	 * P2P_ERR_CONFIG, _NOT_FOUND, _DENIED, _IO with the faults in `report`, and nothing changed. */
@@ -209,5 +227,16 @@ struct control_node {
 	/* Refreshes gauges that are counted on demand, before the metrics are printed. */
 	void (*measure)(void *arg);
 };
+
+/* Returns NULL on a node without services. */
+static inline const struct registry *node_read_services(const struct control_node *n)
+{
+	return n->services ? n->services->read(n) : NULL;
+}
+
+static inline bool node_knows_service(const struct control_node *n, const char *name)
+{
+	return n->services && n->services->knows(n, name);
+}
 
 #endif

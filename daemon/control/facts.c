@@ -4,17 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/cluster/services.h"
+#include "daemon/control/peer_names.h"
+#include "daemon/lease/feature.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/service/postgres/outlook.h"
-
-static const char *name_peer(const struct control_node *n, const struct peer_id *peer, char id[PEER_ID_TEXT_SIZE])
-{
-	const char *name = core_name(n->core, peer);
-
-	return name ? name : peer_id_text(peer, id);
-}
+#include "proto/service/registry.h"
 
 static struct relay_circuit *list_circuits(const struct control_node *n, size_t *ret_count)
 {
@@ -42,7 +37,7 @@ static void collect_stored_mode(const struct control_node *n, struct service_fac
 		if (s->candidates[i].is_holder && s->candidates[i].has_copy)
 			primary = &s->candidates[i].copy;
 	}
-	for (size_t i = 0; primary && (r = lease_drive_value_at(n->leases, i)); i++)
+	for (size_t i = 0; primary && (r = lease_drive_value_at(leases_of(n), i)); i++)
 		if (strcmp(r->name, s->name) == 0)
 			pg_infer_mode(primary, bytes_of(r->value.text, r->value.len));
 }
@@ -55,9 +50,9 @@ static struct node_facts collect_cluster(const struct control_node *n, bool with
 	struct node_facts f;
 
 	if (with_services && n->services)
-		from.registry = service_drive_read(n->services);
-	if (n->leases && leases_were_used(lease_drive_monitor(n->leases)->o.leases)) {
-		lease_drive_status(n->leases, &leases);
+		from.registry = node_read_services(n);
+	if (leases_of(n) && leases_were_used(lease_drive_monitor(leases_of(n))->o.leases)) {
+		lease_drive_status(leases_of(n), &leases);
 		from.leases = &leases;
 	}
 	from.wall = loop_wall(n->loop);
@@ -65,7 +60,7 @@ static struct node_facts collect_cluster(const struct control_node *n, bool with
 	from.circuits = circuits;
 	f = node_facts_collect(&from);
 	free(circuits);
-	for (size_t i = 0; n->leases && i < f.service_count; i++)
+	for (size_t i = 0; leases_of(n) && i < f.service_count; i++)
 		collect_stored_mode(n, &f.services[i]);
 	/* The node's own metadata may lag, and a node that is no member has none. */
 	if (n->drained_at)
@@ -100,12 +95,12 @@ static void collect_lease(const struct control_node *n, const struct leases_view
 
 	l->here = v->state;
 	l->obstacle = v->why == LEASES_WHY_NONE ? NULL : leases_why_text(v->why);
-	while (lease_drive_waiter_at(n->leases, v->name, l->waiter_count, &waiter))
+	while (lease_drive_waiter_at(leases_of(n), v->name, l->waiter_count, &waiter))
 		l->waiter_count++;
 	if (peer_id_is_none(&v->holder))
 		return;
 	l->holder_token = v->token;
-	(void)text_copy(l->holder_name, sizeof(l->holder_name), bytes_str(name_peer(n, &v->holder, id)));
+	(void)text_copy(l->holder_name, sizeof(l->holder_name), bytes_str(peer_names_label(n, &v->holder, id)));
 	if (core_is_member(n->core, &v->holder))
 		l->holder = v->holder;
 }
@@ -115,7 +110,7 @@ struct node_facts facts_collect(const struct control_node *n)
 	struct node_facts f = collect_cluster(n, true);
 	struct leases_view v = {0};
 
-	for (char name[LEASE_NAME_SIZE] = ""; n->leases && lease_drive_after(n->leases, name, &v);
+	for (char name[LEASE_NAME_SIZE] = ""; leases_of(n) && lease_drive_after(leases_of(n), name, &v);
 		memcpy(name, v.name, sizeof(name)))
 		collect_lease(n, &v, &f);
 	return f;
@@ -133,7 +128,7 @@ struct consequences facts_predict(const struct control_node *n, const struct ope
 static void describe_target(const struct control_node *n, const char *service, const struct peer_id *peer,
 	struct operation_target *target)
 {
-	const struct registry *r = service_drive_read(n->services);
+	const struct registry *r = node_read_services(n);
 	struct registry_candidate c;
 	struct registry_view v;
 
@@ -158,7 +153,7 @@ struct consequences facts_predict_move(const struct control_node *n, enum operat
 	char id[PEER_ID_TEXT_SIZE];
 
 	if (n->services && !peer_id_is_none(target)) {
-		op.target.name = name_peer(n, target, id);
+		op.target.name = peer_names_label(n, target, id);
 		describe_target(n, name, target, &op.target);
 	}
 	return facts_predict(n, &op);
@@ -166,7 +161,7 @@ struct consequences facts_predict_move(const struct control_node *n, enum operat
 
 struct consequences facts_predict_service_stop(const struct control_node *n, const char *name)
 {
-	const struct registry *r = service_drive_read(n->services);
+	const struct registry *r = node_read_services(n);
 	struct operation op = {.kind = OPERATION_STOP_SERVICE, .name = name};
 	struct operation_candidate *candidates = NULL;
 	struct registry_candidate c;
@@ -178,7 +173,7 @@ struct consequences facts_predict_service_stop(const struct control_node *n, con
 			.takes_orders = c.report->takes_orders};
 		char id[PEER_ID_TEXT_SIZE];
 
-		(void)text_copy(x.name, sizeof(x.name), bytes_str(name_peer(n, &c.peer, id)));
+		(void)text_copy(x.name, sizeof(x.name), bytes_str(peer_names_label(n, &c.peer, id)));
 		candidates = xrealloc(candidates, (op.candidate_count + 1) * sizeof(x));
 		candidates[op.candidate_count++] = x;
 	}

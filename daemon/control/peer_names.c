@@ -27,6 +27,13 @@ const char *peer_names_get(const struct control_node *n, const struct peer_id *p
 	return name || !n->contacts ? name : contacts_name(groups_find_table(n->groups, peer), peer);
 }
 
+const char *peer_names_label(const struct control_node *n, const struct peer_id *peer, char id[PEER_ID_TEXT_SIZE])
+{
+	const char *name = core_name(n->core, peer);
+
+	return name ? name : peer_id_text(peer, id);
+}
+
 /* Checking the prefix first avoids decoding most strings. */
 const char *peer_names_find(const struct control_node *n, struct bytes text)
 {

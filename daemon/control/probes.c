@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "daemon/control/probes.h"
 
-#include "daemon/cluster/services.h"
+#include "daemon/lease/feature.h"
+#include "proto/service/registry.h"
 
 static bool is_healthy(const struct control_node *n)
 {
@@ -15,14 +16,14 @@ static bool holds_lease(const struct control_node *n, const char *name)
 {
 	struct leases_view v;
 
-	return lease_drive_get(n->leases, name, &v) && v.state == LEASES_HELD && v.left_ms > 0;
+	return lease_drive_get(leases_of(n), name, &v) && v.state == LEASES_HELD && v.left_ms > 0;
 }
 
 static bool has_state(const struct control_node *n, const char *name, enum report_state state)
 {
 	struct registry_candidate c;
 
-	return registry_find_candidate(service_drive_read(n->services), name, swarm_self(n->swarm), loop_now(n->loop),
+	return registry_find_candidate(node_read_services(n), name, swarm_self(n->swarm), loop_now(n->loop),
 		&c) &&
 	       c.state == state;
 }

@@ -214,9 +214,6 @@ int control_open(const struct control_opts *opts, struct control **ret)
 	list_init(&c->clients);
 	list_init(&c->doomed);
 	list_init(&c->waits);
-	list_init(&c->lease_clients);
-	list_init(&c->service_clients);
-	list_init(&c->service_moves);
 	err = role_rules_init(&c->roles, opts->group, opts->read_only_group, opts->sees_users);
 	if (!err) {
 		listen.mode = role_socket_mode(&c->roles);

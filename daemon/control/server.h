@@ -47,8 +47,6 @@ struct control {
 	struct alerts alerts;      /* the recent ones */
 	uint64_t starved_seen;     /* times that descriptors ran out, as seen last … */
 	wall_t starved_at;         /* … and when that grew; WALL_ZERO = never */
-	struct list lease_clients; /* lease_clients.h */
-	struct list service_clients, service_moves; /* service_clients.h */
 	struct observed observed;  /* how others see our address */
 	struct web_rpc *pages;       /* questions over libp2p; NULL while there is no network */
 	struct publish_queue *publish_queue; /* NULL before the first membership change */

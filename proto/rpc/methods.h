@@ -34,7 +34,16 @@
 	X(TEXTS, "texts", "an array of strings")                                                   \
 	X(OBJECT, "object", "an object")
 
+/* A feature of the daemon serves each of the lists that RPC_CORE_METHODS leaves out. */
 #define RPC_METHOD_LIST(X)                                                                         \
+	RPC_NODE_METHODS(X) RPC_LEASE_METHODS(X) RPC_SERVICE_METHODS(X) RPC_INVITE_METHODS(X)      \
+	RPC_CERT_METHODS(X) RPC_MESSAGE_METHODS(X) RPC_CONFIG_METHODS(X) RPC_HTTP_METHODS(X)       \
+	RPC_DIAGNOSE_METHODS(X)
+#define RPC_CORE_METHODS(X)                                                                        \
+	RPC_NODE_METHODS(X) RPC_INVITE_METHODS(X) RPC_CONFIG_METHODS(X) RPC_DIAGNOSE_METHODS(X)    \
+	RPC_CERT_METHODS(X) RPC_MESSAGE_METHODS(X) RPC_HTTP_METHODS(X)
+
+#define RPC_NODE_METHODS(X)                                                                        \
 	X(RPC_HELLO, "rpc.hello", READER, "Show the server's version and this client's role",      \
 		(P(version, TEXT, MAY, "the client's version, to find outdated supervisors")), ())         \
 	X(RPC_LIST, "rpc.list", READER, "List all methods", (), ())                                \
@@ -178,7 +187,9 @@
 	X(BOOTSTRAP_RECORDS, "bootstrap.records", READER, "List the DNS records to publish for the current members", \
 		(P(name, TEXT, MAY, "a domain; default: the first DNS name among the bootstrap entries")), \
 		(E(NOT_FOUND) E(UNCONFIGURED)))                                                    \
-	X(BOOTSTRAP_RUN, "bootstrap.run", ADMIN, "Resolve and dial the bootstrap addresses now", (), ()) \
+	X(BOOTSTRAP_RUN, "bootstrap.run", ADMIN, "Resolve and dial the bootstrap addresses now", (), ())
+
+#define RPC_LEASE_METHODS(X)                                                                                           \
 	X(LEASE_LIST, "lease.list", READER, "List the leases that are held, wanted or have lost their holder", (), ()) \
 	X(LEASE_GET, "lease.get", READER, "Show one lease as this node sees it; counts as progress of its client", \
 		(P(lease, TEXT, MUST, "the lease name")                                            \
@@ -216,7 +227,9 @@
 		 P(value, TEXT, MAY, "at most 1024 bytes; without it, the value is deleted")       \
 		 P(token, UINT, MAY, "refuse unless the lease is held under this fencing token")), (E(BUSY) E(NOT_READY) E(NO_QUORUM) E(UNSUPPORTED) E(STORAGE) E(NOT_FOUND) E(TIMEOUT))) \
 	X(LEASE_DISMISS, "lease.dismiss", ADMIN, "Stop listing a lease that expired without a successor, on all nodes", \
-		(P(lease, TEXT, MUST, "the lease name")), ())                                      \
+		(P(lease, TEXT, MUST, "the lease name")), ())
+
+#define RPC_SERVICE_METHODS(X)                                                                     \
 	X(SERVICE_LIST, "service.list", READER, "List the services of the cluster", (), ())        \
 	X(SERVICE_GET, "service.get", READER, "Show a service with its candidates and recent failovers", \
 		(P(service, TEXT, MUST, "the service name")), (E(NOT_FOUND)))                      \
@@ -260,7 +273,9 @@
 		(P(service, TEXT, MUST, "the service name")), (E(NOT_FOUND)))                      \
 	X(SERVICE_FORGET, "service.forget", ADMIN, "Remove a stopped or offline candidate from a service", \
 		(P(service, TEXT, MUST, "the service name")                                        \
-		 P(peer, PEER, MAY, "the candidate; default: this node")), (E(NOT_FOUND) E(BUSY))) \
+		 P(peer, PEER, MAY, "the candidate; default: this node")), (E(NOT_FOUND) E(BUSY)))
+
+#define RPC_INVITE_METHODS(X)                                                                      \
 	X(INVITE_MAKE, "invite.make", ADMIN,                                                       \
 		"Create an invitation: a join string with a secret that identifies the resulting join request", \
 		(P(ttl_s, UINT, MAY, "validity period, 1 to 63072000; default: 86400")             \
@@ -279,14 +294,18 @@
 		 P(working, BOOL, MAY, "report that the approver works")                           \
 		 P(retire, BOOL, MAY, "stop expecting the approver")), (E(NOT_FOUND)))             \
 	X(INVITE_STATUS, "invite.status", READER,                                                  \
-		"Show the invitation that this node uses to join, and the members' response", (), ()) \
+		"Show the invitation that this node uses to join, and the members' response", (), ())
+
+#define RPC_CERT_METHODS(X)                                                                        \
 	X(AUTOTLS_STATUS, "autotls.status", READER,                                                \
 		"Show the state of the AutoTLS certificate and of each step to obtain it", (), ()) \
 	X(AUTOTLS_DNS, "autotls.dns", READER, "Check what this node's AutoTLS names resolve to", (), (E(UNSUPPORTED) E(BUSY))) \
 	X(AUTOTLS_TEST, "autotls.test", ADMIN,                                                     \
 		"Check that the CA and the broker are reachable, without ordering a certificate", (), (E(UNSUPPORTED) E(BUSY))) \
 	X(AUTOTLS_RENEW, "autotls.renew", ADMIN, "Order a certificate now", (),                    \
-		(E(AUTOTLS_FAILED) E(UNSUPPORTED) E(BUSY)))                                        \
+		(E(AUTOTLS_FAILED) E(UNSUPPORTED) E(BUSY)))
+
+#define RPC_MESSAGE_METHODS(X)                                                                     \
 	X(MSG_SEND, "msg.send", ADMIN,                                                             \
 		"Send a message to other nodes, including offline ones; returns once the message is stored on this " \
 		"node",                                                                            \
@@ -454,7 +473,9 @@
 		"Cancel an unfinished outgoing or incoming file offer, and notify the other nodes", \
 		(P(id, TEXT, MUST,                                                                 \
 			"the offer ID, its number on this node, or a code that "                   \
-			"this node created")), (E(NOT_FOUND)))                                     \
+			"this node created")), (E(NOT_FOUND)))
+
+#define RPC_CONFIG_METHODS(X)                                                                      \
 	X(CONFIG_GET, "config.get", READER, "Show the configuration file, with secrets hidden",    \
 		(P(key, TEXT, MAY, "a key, such as heartbeat.interval; default: all keys")), (E(NOT_FOUND) E(CONFIG_INVALID))) \
 	X(CONFIG_EFFECTIVE, "config.effective", READER, "Show the effective configuration, including defaults", \
@@ -485,14 +506,18 @@
 	X(EVENTS_UNSUBSCRIBE, "events.unsubscribe", READER, "Cancel a subscription",               \
 		(P(subscription, UINT, MUST, "the subscription number")), ())                      \
 	X(ASSIST_GET, "assist.get", ADMIN, "List the working addresses of a member, best first",   \
-		(P(peer, PEER, MAY, "the member; default: this node")), (E(NOT_FOUND) E(BUSY)))    \
+		(P(peer, PEER, MAY, "the member; default: this node")), (E(NOT_FOUND) E(BUSY)))
+
+#define RPC_HTTP_METHODS(X)                                                                        \
 	X(HTTP_TOKEN_CREATE, "http.token_create", ADMIN, "Create an access token for the HTTP API", \
 		(P(name, TEXT, MAY, "1 to 40 characters from A-Z a-z 0-9 . _ -; default: a generated name") \
 		 P(scopes, TEXTS, MAY, "any of events, assist, relay; default: events")            \
 		 P(ttl_s, UINT, MAY, "validity period, up to 366 days; default: 30 days")), (E(BUSY))) \
 	X(HTTP_TOKEN_LIST, "http.token_list", ADMIN, "List the HTTP tokens, without their secrets", (), ()) \
 	X(HTTP_TOKEN_REVOKE, "http.token_revoke", ADMIN, "Revoke an HTTP token",                   \
-		(P(name, TEXT, MUST, "the token name")), (E(NOT_FOUND)))                           \
+		(P(name, TEXT, MUST, "the token name")), (E(NOT_FOUND)))
+
+#define RPC_DIAGNOSE_METHODS(X)                                                                    \
 	X(METRICS_GET, "metrics.get", READER, "Show all metrics in the Prometheus text format", (), ()) \
 	X(TIMELINE_GET, "timeline.get", READER, "List state, presence and snapshot events in chronological order", \
 		(P(since, TIME, MAY, "only events at or after this time")                          \

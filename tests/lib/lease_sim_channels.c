@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lease_sim_channels.c: the lease channels of a simulated node, as daemon/cluster/lease_transport.c drives them. */
+/* lease_sim_channels.c: the lease channels of a simulated node, as daemon/lease/transport.c drives them. */
 #include "tests/lib/lease_sim_private.h"
 
 #include "proto/base/err.h"

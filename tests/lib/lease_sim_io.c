@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lease_sim_io.c: drives the lease module of a simulated node, as daemon/cluster/lease.c drives the real one. */
+/* lease_sim_io.c: drives the lease module of a simulated node, as daemon/lease/drive.c drives the real one. */
 #include "tests/lib/lease_sim_private.h"
 
 #include <stdio.h>

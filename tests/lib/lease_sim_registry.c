@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lease_sim_registry.c: drives the service registry of a simulated node, as daemon/cluster/services.c drives the real
+/* lease_sim_registry.c: drives the service registry of a simulated node, as daemon/service/drive.c drives the real
  * one. */
 #include "tests/lib/lease_sim_private.h"
 

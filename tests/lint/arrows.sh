@@ -32,15 +32,18 @@ set_rank() { # a variable, because a subshell for each include is slow
     daemon/sys*) rank=20 ;;
     daemon/io*) rank=21 ;;
     daemon/net* | daemon/store*) rank=22 ;;
-    daemon/nat* | daemon/discover*) rank=23 ;;
-    daemon/cluster* | daemon/messages* | daemon/http* | daemon/certs*) rank=24 ;;
-    daemon/control*) rank=25 ;;
-    daemon/api/dispatch.h) rank=26 ;;
-    daemon/api/service) rank=27 ;;
-    daemon/api/cluster) rank=28 ;;
-    daemon/api/*) rank=29 ;;
-    daemon/api) rank=30 ;;
-    daemon*) rank=31 ;;
+    daemon/*/feature*.c | daemon/*/feature_private.h) rank=33 ;; # a feature's table, and its wiring
+    daemon/feature.h) rank=23 ;;
+    daemon/nat* | daemon/discover* | daemon/lease*) rank=24 ;;
+    daemon/cluster* | daemon/messages* | daemon/http* | daemon/certs* | daemon/service*) rank=25 ;;
+    daemon/control*) rank=26 ;;
+    daemon/api/dispatch.h) rank=27 ;;
+    daemon/api/lease) rank=28 ;;
+    daemon/api/service) rank=29 ;;
+    daemon/api/cluster) rank=30 ;;
+    daemon/api/*) rank=31 ;;
+    daemon/api) rank=32 ;;
+    daemon*) rank=34 ;;
     cli/cli.h | cli/supervisor/process* | cli/supervisor/netlink*) rank=40 ;;
     cli/ui*) rank=41 ;;
     cli/local*) rank=42 ;;
@@ -63,7 +66,9 @@ while IFS=: read -r file line inc; do
   # The roles of a lease call each other, so they have rules of their own below.
   [[ $file == proto/lease/* && $inc == proto/lease/* ]] && continue
   # These rank below the rest of their folders.
-  case $inc in cli/cli.h | cli/supervisor/resource.h | daemon/api/dispatch.h | proto/diagnose/problem_list.h) to=$inc ;; esac
+  case $inc in cli/cli.h | cli/supervisor/resource.h | daemon/api/dispatch.h | daemon/feature.h | proto/diagnose/problem_list.h) to=$inc ;; esac
+  # These rank above it.
+  case $file in daemon/control/*) ;; daemon/*/feature*.c | daemon/*/feature_private.h) from=$file ;; esac
   set_rank "$from" && rf=$rank
   set_rank "$to" && rt=$rank
   if [ "$rt" -ge "$rf" ]; then

@@ -5,11 +5,11 @@
 
 #include "daemon/api/cluster/drain_run.h"
 #include "daemon/api/dispatch.h"
-#include "daemon/cluster/services.h"
 #include "daemon/control/client.h"
 #include "daemon/control/effect.h"
 #include "daemon/control/facts.h"
 #include "daemon/control/known.h"
+#include "daemon/lease/feature.h"
 #include "proto/base/mem.h"
 
 static struct answer *answer_check(struct call *c, struct consequences take_list, const char *reason_if_safe)
@@ -53,7 +53,7 @@ static struct answer *check_stop(struct call *c, enum operation_kind kind)
 		return check_node(c, kind);
 	if (!lease_name_is_valid(bytes_str(name)))
 		return refuse_name(c, "service");
-	if (!service_drive_knows(call_node(c)->services, name))
+	if (!node_knows_service(call_node(c), name))
 		return refuse_service(c, name);
 	return answer_check(c, facts_predict_service_stop(call_node(c), name), "every running candidate obeys a stop");
 }
@@ -72,8 +72,7 @@ static struct answer *check_move(struct call *c, enum operation_kind kind)
 	refused = call_text(c, "peer") ? call_peer(c, "peer", &target) : NULL;
 	if (refused)
 		return refused;
-	is_known = kind == OPERATION_MOVE ? service_drive_knows(n->services, name)
-					  : lease_drive_get(n->leases, name, &v);
+	is_known = kind == OPERATION_MOVE ? node_knows_service(n, name) : lease_drive_get(leases_of(n), name, &v);
 	if (!is_known && kind == OPERATION_MOVE)
 		return refuse_service(c, name);
 	if (!is_known)

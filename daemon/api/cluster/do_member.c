@@ -12,6 +12,7 @@
 #include "daemon/control/known.h"
 #include "daemon/control/rules.h"
 #include "daemon/control/shape.h"
+#include "daemon/lease/feature.h"
 #include "proto/base/mem.h"
 #include "proto/cluster/inventory.h"
 #include "proto/cluster/trust.h"
@@ -121,7 +122,7 @@ static json_t *shape_removal(const struct control_node *n)
 		[LEASES_HANDOVER_REQUIRED] = "required"};
 
 	return json_pack("{s:b, s:b, s:b, s:s}", "changed", 0, "leaving", 0, "removed", 1, "handover",
-		names[lease_drive_check_handover(n->leases)]);
+		names[lease_drive_check_handover(leases_of(n))]);
 }
 
 static void note_leaving(const struct control_node *n)
@@ -129,8 +130,8 @@ static void note_leaving(const struct control_node *n)
 	struct core_view view;
 
 	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
-	if (n->leases)
-		lease_drive_note_leaving(n->leases, view.voters - view.voters_online);
+	if (leases_of(n))
+		lease_drive_note_leaving(leases_of(n), view.voters - view.voters_online);
 }
 
 struct answer *do_MEMBER_LEAVE(struct call *c)

@@ -10,6 +10,7 @@
 #include "daemon/control/facts.h"
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
+#include "daemon/lease/feature.h"
 #include "proto/base/mem.h"
 #include "proto/diagnose/safe_drain.h"
 
@@ -156,14 +157,14 @@ static void report_progress(struct drain_run *r)
 static void release_restart_lease(struct drain_run *r)
 {
 	if (r->owns_restart_lease)
-		(void)lease_drive_leave(r->control->node->leases, LEASE_RESTART, NULL);
+		(void)lease_drive_leave(leases_of(r->control->node), LEASE_RESTART, NULL);
 	r->owns_restart_lease = false;
 }
 
 static void update_restart_lease(struct drain_run *r)
 {
 	const struct leases_want want = {.term_ms = LEASE_TERM_MS, .margin_ms = lease_default_margin_ms(LEASE_TERM_MS)};
-	struct lease_drive *leases = r->control->node->leases;
+	struct lease_drive *leases = leases_of(r->control->node);
 	struct leases_view v;
 
 	(void)lease_drive_get(leases, LEASE_RESTART, &v);

@@ -2,6 +2,7 @@
 #include "daemon/api/cluster/network_status.h"
 
 #include "daemon/control/facts.h"
+#include "daemon/control/peer_names.h"
 #include "daemon/control/shape.h"
 #include "proto/diagnose/tolerance.h"
 
@@ -11,13 +12,6 @@ static void add_alert(json_t *alerts, const char *type, json_t *take_text, json_
 		alerts, json_pack("{s:s, s:o, s:o}", "type", type, "text", take_text, "since", take_since));
 }
 
-static const char *name_peer(const struct control_node *n, const struct peer_id *peer, char id[PEER_ID_TEXT_SIZE])
-{
-	const char *name = core_name(n->core, peer);
-
-	return name ? name : peer_id_text(peer, id);
-}
-
 static json_t *describe_dependency(const struct control_node *n, const struct relay_dependency *d)
 {
 	char relay[PEER_ID_TEXT_SIZE], voter[PEER_ID_TEXT_SIZE];
@@ -25,7 +19,7 @@ static json_t *describe_dependency(const struct control_node *n, const struct re
 	json_t *text;
 
 	(void)buf_printf(&out, "this server loses quorum if %s fails, which is its only relay to %s",
-		name_peer(n, &d->relay, relay), name_peer(n, &d->voter, voter));
+		peer_names_label(n, &d->relay, relay), peer_names_label(n, &d->voter, voter));
 	if (d->voter_count > 1)
 		(void)buf_printf(&out, " and %zu more", d->voter_count - 1);
 	text = shape_text(buf_cstr(&out));
@@ -40,7 +34,7 @@ static json_t *describe_failure(const struct control_node *n, const struct netwo
 	json_t *text;
 
 	(void)buf_printf(&out, "network %s (%s) does not reach %s", s->name, s->interface,
-		name_peer(n, &s->first_down, id));
+		peer_names_label(n, &s->first_down, id));
 	if (s->down > 1)
 		(void)buf_printf(&out, " and %u more", s->down - 1);
 	if (s->was_last_spare)

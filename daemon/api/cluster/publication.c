@@ -5,11 +5,11 @@
 #include <string.h>
 
 #include "daemon/api/cluster/publish_queue.h"
-#include "daemon/cluster/lease.h"
 #include "daemon/control/client.h"
 #include "daemon/control/rules.h"
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
+#include "daemon/lease/feature.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
@@ -226,7 +226,7 @@ static void on_push(struct wait *w, const struct peer_id *peer, int err, bool is
 static void on_verdict(struct publish_job *job, const struct core_verdict *v)
 {
 	struct publication *p = list_entry(job, struct publication, job);
-	struct lease_drive *leases = p->control->node->leases;
+	struct lease_drive *leases = leases_of(p->control->node);
 
 	if (!v->applied) {
 		fail_refused(p, v);

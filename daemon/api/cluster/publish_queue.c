@@ -4,8 +4,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "daemon/cluster/lease.h"
 #include "daemon/control/server.h"
+#include "daemon/lease/feature.h"
 #include "proto/base/mem.h"
 
 /* A request to the core or to the voters. It cannot be cancelled, so it may outlive its job and the queue. */
@@ -79,7 +79,7 @@ static void use_value(struct publish_queue *q)
 {
 	struct request *r = begin_request(q);
 
-	if (lease_drive_use_value(q->control->node->leases, &q->sequencer.op, on_value, r) != 0)
+	if (lease_drive_use_value(leases_of(q->control->node), &q->sequencer.op, on_value, r) != 0)
 		on_value(r, NULL);
 }
 
@@ -106,8 +106,8 @@ static void on_timer(void *arg, mono_t now)
 
 	if (q->job_count == 0 || q->control->is_stopping)
 		return;
-	if (n->leases)
-		lease_drive_status(n->leases, &facts.leases);
+	if (leases_of(n))
+		lease_drive_status(leases_of(n), &facts.leases);
 	if (q->sequencer.state == SEQUENCER_IDLE)
 		sequencer_start(&q->sequencer, &first_job(q)->change, &facts);
 	loop_timer_in_ms(n->loop, &q->timer, SEQUENCER_STEP_MS);

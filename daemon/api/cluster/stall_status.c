@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "daemon/control/server.h"
+#include "daemon/lease/feature.h"
 #include "daemon/messages/files.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
@@ -226,9 +227,9 @@ static void observe_voters(struct control *c)
 {
 	struct leases_status s;
 
-	if (!c->node->leases || !leases_were_used(lease_drive_monitor(c->node->leases)->o.leases))
+	if (!leases_of(c->node) || !leases_were_used(lease_drive_monitor(leases_of(c->node))->o.leases))
 		return;
-	lease_drive_status(c->node->leases, &s);
+	lease_drive_status(leases_of(c->node), &s);
 	if (s.phase != LEASES_PHASE_AGREED && s.phase != LEASES_PHASE_LEGACY)
 		observe(c, STALL_VOTERS, "", (int64_t)s.epoch);
 }

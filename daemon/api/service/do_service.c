@@ -3,11 +3,12 @@
 #include "daemon/api/dispatch.h"
 #include "daemon/api/service/service_clients.h"
 #include "daemon/api/service/service_status.h"
-#include "daemon/cluster/services.h"
 #include "daemon/control/client.h"
 #include "daemon/control/events.h"
 #include "daemon/control/facts.h"
 #include "daemon/control/known.h"
+#include "daemon/control/peer_names.h"
+#include "daemon/service/feature.h"
 #include "proto/base/err.h"
 #include "proto/service/move.h"
 
@@ -104,7 +105,7 @@ static struct answer *set_paused(struct call *c, bool on)
 
 	if (refused)
 		return refused;
-	err = service_drive_pause(call_node(c)->services, name, on);
+	err = service_drive_pause(services_of(call_node(c))->drive, name, on);
 	if (err == P2P_ERR_NOT_FOUND)
 		return refuse_unknown(c, name);
 	if (err && err != P2P_ERR_EXISTS)
@@ -135,11 +136,11 @@ struct answer *do_SERVICE_FORGET(struct call *c)
 		refused = call_peer(c, "peer", &peer);
 	if (refused)
 		return refused;
-	err = service_drive_forget(n->services, name, call_text(c, "peer") ? &peer : NULL);
+	err = service_drive_forget(services_of(n)->drive, name, call_text(c, "peer") ? &peer : NULL);
 	if (err == P2P_ERR_BUSY)
 		return call_fail_with(c, RPC_ERR_BUSY, NULL, LIST_HINT,
 			"the supervisor of service '%s' still runs on %s", name,
-			service_status_name(n, &peer, id));
+			peer_names_label(n, &peer, id));
 	return call_ok(c, json_pack("{s:b}", "changed", err == 0));
 }
 
@@ -149,7 +150,7 @@ static struct answer *refuse_outcome(struct call *c, const char *verb, const cha
 	char id[PEER_ID_TEXT_SIZE];
 
 	return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, LIST_HINT, "cannot %s service '%s': %s%s%s%s%s", verb, name,
-		has_peer ? service_status_name(call_node(c), &o->peer, id) : "", has_peer ? " " : "", o->problem,
+		has_peer ? peer_names_label(call_node(c), &o->peer, id) : "", has_peer ? " " : "", o->problem,
 		o->detail[0] ? ": " : "", o->detail);
 }
 
@@ -167,7 +168,7 @@ struct answer *do_SERVICE_MOVE(struct call *c)
 		answer = call_peer(c, "peer", &target);
 	if (answer)
 		return answer;
-	if (!registry_get(service_drive_read(n->services), name, loop_now(n->loop), &v))
+	if (!registry_get(node_read_services(n), name, loop_now(n->loop), &v))
 		return refuse_unknown(c, name);
 	list = facts_predict_move(n, OPERATION_MOVE, name, &target);
 	blocker = consequences_find_blocker(&list);
@@ -185,7 +186,7 @@ struct answer *do_SERVICE_MOVE(struct call *c)
 static struct answer *give_order(struct call *c, enum order_kind kind, json_t *warnings)
 {
 	const struct control_node *n = call_node(c);
-	const struct registry *r = service_drive_read(n->services);
+	const struct registry *r = node_read_services(n);
 	struct registry_view v;
 	struct move_outcome o;
 	struct order order;
@@ -200,7 +201,7 @@ static struct answer *give_order(struct call *c, enum order_kind kind, json_t *w
 	o = order_validate(&order, r, loop_now(n->loop));
 	if (o.problem)
 		return refuse_outcome(c, order_kind_name(kind), name, &o);
-	if (service_drive_order(n->services, name, kind == ORDER_STOP, order.restart_token))
+	if (service_drive_order(services_of(n)->drive, name, kind == ORDER_STOP, order.restart_token))
 		return refuse_limit(c, REGISTRY_RECORDS_MAX, "service records");
 	(void)registry_get(r, name, loop_now(n->loop), &v);
 	order.number = v.order;
@@ -217,7 +218,7 @@ struct answer *do_SERVICE_STOP(struct call *c)
 
 	if (answer)
 		return answer;
-	if (!service_drive_knows(call_node(c)->services, name))
+	if (!node_knows_service(call_node(c), name))
 		return refuse_unknown(c, name);
 	list = facts_predict_service_stop(call_node(c), name);
 	blocker = consequences_find_blocker(&list);
@@ -246,7 +247,7 @@ struct answer *do_SERVICE_RELOAD(struct call *c)
 {
 	const char *name = call_text(c, "service");
 
-	if (service_drive_knows(call_node(c)->services, name))
+	if (node_knows_service(call_node(c), name))
 		events_send(call_client(c)->control, EVENT_SERVICE,
 			json_pack("{s:s, s:s}", "service", name, "action", "reload"));
 	return do_SERVICE_GET(c);

@@ -5,10 +5,12 @@
 #include <string.h>
 
 #include "daemon/api/service/service_status.h"
-#include "daemon/cluster/services.h"
 #include "daemon/control/client.h"
 #include "daemon/control/events.h"
+#include "daemon/control/peer_names.h"
 #include "daemon/control/server.h"
+#include "daemon/lease/feature.h"
+#include "daemon/service/feature.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
@@ -20,7 +22,7 @@
 /* ---- supervisors ---- */
 
 struct service_client {
-	struct list node; /* in control.service_clients */
+	struct list node; /* in service_feature.clients */
 	struct client *client;
 	char name[LEASE_NAME_SIZE];
 	bool is_supervisor; /* and not another program that uses service.report */
@@ -28,7 +30,7 @@ struct service_client {
 
 static struct service_client *find_client(struct control *c, const char *name)
 {
-	list_each (node, &c->service_clients) {
+	list_each (node, &services_of(c->node)->clients) {
 		struct service_client *s = list_entry(node, struct service_client, node);
 
 		if (strcmp(s->name, name) == 0)
@@ -44,7 +46,7 @@ int service_clients_report(struct client *client, const char *name, const struct
 
 	if (s && s->client != client)
 		return P2P_ERR_EXISTS;
-	err = service_drive_report(client->control->node->services, name, report);
+	err = service_drive_report(services_of(client->control->node)->drive, name, report);
 	if (err || s)
 		return err;
 	s = xcalloc(1, sizeof(*s));
@@ -52,7 +54,7 @@ int service_clients_report(struct client *client, const char *name, const struct
 	/* Released supervisors state no version, but all of them send these. */
 	s->is_supervisor = report->definition[0] && report->summary[0] && report->term_ms > 0;
 	(void)text_copy(s->name, sizeof(s->name), bytes_str(name));
-	list_append(&client->control->service_clients, &s->node);
+	list_append(&services_of(client->control->node)->clients, &s->node);
 	return 0;
 }
 
@@ -60,7 +62,9 @@ void service_clients_add_alerts(struct control *c, json_t *alerts)
 {
 	const int64_t own_rank = version_rank(bytes_str(c->node->version));
 
-	list_each (node, &c->service_clients) {
+	if (!services_of(c->node))
+		return;
+	list_each (node, &services_of(c->node)->clients) {
 		const struct service_client *s = list_entry(node, struct service_client, node);
 
 		if (s->is_supervisor && s->client->version_rank < own_rank)
@@ -72,12 +76,12 @@ void service_clients_add_alerts(struct control *c, json_t *alerts)
 
 void service_clients_disconnect(struct client *client)
 {
-	list_each (node, &client->control->service_clients) {
+	list_each (node, &services_of(client->control->node)->clients) {
 		struct service_client *s = list_entry(node, struct service_client, node);
 
 		if (s->client != client)
 			continue;
-		service_drive_detach(client->control->node->services, s->name);
+		service_drive_detach(services_of(client->control->node)->drive, s->name);
 		list_remove(node);
 		free(s);
 	}
@@ -87,7 +91,7 @@ void service_clients_disconnect(struct client *client)
 
 /* It is freed when the call has been answered and the request to the holder has ended. */
 struct waiting_move {
-	struct list node;      /* in control.service_moves */
+	struct list node;      /* in service_feature.moves */
 	struct ticket *ticket; /* NULL once it has been answered */
 	bool is_asking;
 	struct move move;   /* of an order, only the name */
@@ -114,7 +118,7 @@ static bool has_quorum(const struct control_node *n)
 
 static void check_move(struct waiting_move *m, const struct control_node *n)
 {
-	const struct registry *r = service_drive_read(n->services);
+	const struct registry *r = node_read_services(n);
 	bool is_order = m->order.number != 0;
 	struct move_outcome o = is_order ? order_check(&m->order, r, has_quorum(n), loop_now(n->loop))
 					 : move_check(&m->move, r, loop_now(n->loop));
@@ -127,7 +131,7 @@ static void check_move(struct waiting_move *m, const struct control_node *n)
 	else if (o.problem)
 		ticket_fail_with(m->ticket, RPC_ERR_NOT_FOUND, NULL, SHOW_HINT,
 			"the %s of service '%s' failed: %s%s%s%s%s", is_order ? order_kind_name(m->order.kind) : "move",
-			m->move.name, peer_id_is_none(&o.peer) ? "" : service_status_name(n, &o.peer, name),
+			m->move.name, peer_id_is_none(&o.peer) ? "" : peer_names_label(n, &o.peer, name),
 			peer_id_is_none(&o.peer) ? "" : " ", o.problem, o.detail[0] ? ": " : "", o.detail);
 	else
 		ticket_ok(m->ticket, json_pack("{s:b, s:o, s:O*}", "changed", !is_order || m->order.is_change,
@@ -156,7 +160,7 @@ static struct answer *begin_waiting(struct call *c, struct waiting_move *m)
 	struct answer *later = call_later(c, &m->ticket);
 
 	/* A holder that ignores the request causes no event, so abandoned calls end here. */
-	list_each (node, &call_client(c)->control->service_moves) {
+	list_each (node, &services_of(call_node(c))->moves) {
 		struct waiting_move *old = list_entry(node, struct waiting_move, node);
 
 		if (old->ticket && !ticket_is_wanted(old->ticket)) {
@@ -166,7 +170,7 @@ static struct answer *begin_waiting(struct call *c, struct waiting_move *m)
 		}
 	}
 	ticket_limit(m->ticket, SERVICE_MOVE_MS);
-	list_append(&call_client(c)->control->service_moves, &m->node);
+	list_append(&services_of(call_node(c))->moves, &m->node);
 	return later;
 }
 
@@ -190,14 +194,14 @@ struct answer *service_clients_move(
 	m->move = move_begin(from, target);
 	m->warnings = take_warnings;
 	m->is_asking = true;
-	lease_drive_move(call_node(c)->leases, from->name, target, on_holder_asked, m);
+	lease_drive_move(leases_of(call_node(c)), from->name, target, on_holder_asked, m);
 	return later;
 }
 
 void service_clients_notify(struct control *c, const struct registry_decision *d)
 {
 	service_status_send_event(c, d);
-	list_each (node, &c->service_moves) {
+	list_each (node, &services_of(c->node)->moves) {
 		struct waiting_move *m = list_entry(node, struct waiting_move, node);
 
 		if (m->ticket && strcmp(m->move.name, d->name) == 0)
@@ -205,13 +209,13 @@ void service_clients_notify(struct control *c, const struct registry_decision *d
 	}
 }
 
-void service_clients_close(struct control *c)
+void service_clients_close(struct service_feature *f)
 {
-	list_each (node, &c->service_clients) {
+	list_each (node, &f->clients) {
 		list_remove(node);
 		free(list_entry(node, struct service_client, node));
 	}
-	list_each (node, &c->service_moves) {
+	list_each (node, &f->moves) {
 		struct waiting_move *m = list_entry(node, struct waiting_move, node);
 
 		if (m->ticket)

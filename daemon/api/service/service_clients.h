@@ -5,6 +5,7 @@
 #define P2POS_API_SERVICE_CLIENTS_H
 
 #include "daemon/control/call.h"
+#include "daemon/service/feature.h"
 #include "proto/service/order.h"
 
 #define SERVICE_MOVE_MS 300000 /* for the stop and the start together; then the call fails with `timeout` */
@@ -32,6 +33,6 @@ struct answer *service_clients_await_order(struct call *c, const struct order *o
 void service_clients_notify(struct control *c, const struct registry_decision *d);
 
 /* Forgets all clients without marking them as stopped: they repeat their reports to the next daemon. */
-void service_clients_close(struct control *c);
+void service_clients_close(struct service_feature *f);
 
 #endif

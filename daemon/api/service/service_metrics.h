@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* service_metrics.h: the metrics that carry the name of a lease, service or job. */
+/* service_metrics.h: the metrics that carry the name of a service. */
 #ifndef P2POS_API_SERVICE_METRICS_H
 #define P2POS_API_SERVICE_METRICS_H
 

@@ -3,19 +3,12 @@
 
 #include <arpa/inet.h>
 
-#include "daemon/cluster/services.h"
 #include "daemon/control/events.h"
+#include "daemon/control/peer_names.h"
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
 #include "proto/base/quantity.h"
 #include "proto/service/exclusion_view.h"
-
-const char *service_status_name(const struct control_node *n, const struct peer_id *peer, char id[PEER_ID_TEXT_SIZE])
-{
-	const char *name = core_name(n->core, peer);
-
-	return name ? name : peer_id_text(peer, id);
-}
 
 static json_t *shape_token(uint64_t token)
 {
@@ -93,7 +86,7 @@ static json_t *shape_failover(const struct control_node *n, const struct failove
 		shape_token(f->token), "from", shape_peer(&f->from), "from_name", core_name(n->core, &f->from), "to",
 		shape_peer(&f->to), "to_name", core_name(n->core, &f->to), "cause", report_cause_name(f->cause),
 		"reason",
-		service_status_name(n, &f->from, id), " ", report_cause_text(f->cause), "gap_ms",
+		peer_names_label(n, &f->from, id), " ", report_cause_text(f->cause), "gap_ms",
 		f->gap_ms < 0 ? json_null() : json_integer(f->gap_ms));
 }
 
@@ -104,9 +97,9 @@ static json_t *shape_problem(const struct control_node *n, const struct registry
 	if (!v->problem)
 		return json_null();
 	if (!peer_id_is_none(&v->copy))
-		return json_sprintf("%s %s%s%s", service_status_name(n, &v->copy, id), v->problem,
+		return json_sprintf("%s %s%s%s", peer_names_label(n, &v->copy, id), v->problem,
 			v->detail ? ": " : "", v->detail ? v->detail : "");
-	return json_sprintf("%s%s%s%s%s", v->names_holder ? service_status_name(n, &v->holder, id) : "",
+	return json_sprintf("%s%s%s%s%s", v->names_holder ? peer_names_label(n, &v->holder, id) : "",
 		v->names_holder ? " " : "", v->problem, v->detail ? ": " : "", v->detail ? v->detail : "");
 }
 
@@ -116,7 +109,7 @@ static json_t *shape_outage_reason(const struct control_node *n, const struct re
 
 	if (peer_id_is_none(&o->subject))
 		return json_string(o->reason);
-	return json_sprintf("%s %s", service_status_name(n, &o->subject, id), o->reason);
+	return json_sprintf("%s %s", peer_names_label(n, &o->subject, id), o->reason);
 }
 
 static json_t *shape_outage(const struct control_node *n, const struct registry_outage_view *o)
@@ -222,7 +215,7 @@ static void add_overlap(void *arg, const struct registry_overlap *o)
 		return;
 	json_array_append_new(list->array,
 		json_pack("{s:s, s:s, s:o, s:s, s:s, s:o, s:o, s:b, s:b, s:b}", "service", o->record->name, "node",
-			service_status_name(list->node, &o->record->peer, id), "address",
+			peer_names_label(list->node, &o->record->peer, id), "address",
 			shape_ip(list->node, &o->record->peer, find_ip), "resources", o->addresses, "state",
 			report_state_name(r->state), "token", shape_token(r->token), "announcement",
 			shape_token(r->exclusion.announcement), "contested", r->exclusion.is_contested, "online",
@@ -231,7 +224,7 @@ static void add_overlap(void *arg, const struct registry_overlap *o)
 
 json_t *service_status_get(const struct control_node *n, const char *name)
 {
-	const struct registry *r = service_drive_read(n->services);
+	const struct registry *r = node_read_services(n);
 	struct overlap_list overlaps = {n, json_array()};
 	json_t *service = shape_service(n, r, name, false);
 
@@ -244,7 +237,7 @@ json_t *service_status_get(const struct control_node *n, const char *name)
 
 static json_t *list_services(const struct control_node *n, bool is_brief)
 {
-	const struct registry *r = service_drive_read(n->services);
+	const struct registry *r = node_read_services(n);
 	json_t *list = json_array();
 
 	for (const char *name = ""; (name = registry_after(r, name)) != NULL;)

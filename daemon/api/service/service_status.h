@@ -15,9 +15,6 @@ json_t *service_status_list(const struct control_node *n);
 /* For the verdict. It omits the failovers, and most ready standbys that report nothing else; `standbys` counts them. */
 json_t *service_status_list_brief(const struct control_node *n);
 
-/* The name of a node, or else its id, which is written to `id`. */
-const char *service_status_name(const struct control_node *n, const struct peer_id *peer, char id[PEER_ID_TEXT_SIZE]);
-
 void service_status_send_event(struct control *c, const struct registry_decision *d);
 
 #endif

@@ -5,8 +5,9 @@
  * refused by name, so a name that is misspelt on either side fails. A leading '?' marks a field that an earlier release
  * omits: the decoder must accept its absence, and refuse the absence of any other. */
 #include "cli/supervisor/postgres/node.h"
-#include "daemon/api/service/lease_clients.h"
-#include "daemon/cluster/services.h"
+#include "daemon/api/lease/lease_clients.h"
+#include "daemon/lease/feature.h"
+#include "daemon/service/feature.h"
 #include "proto/base/jsontext.h"
 #include "proto/service/definition.h"
 #include "proto/service/outage.h"
@@ -23,8 +24,8 @@
 
 struct fixture {
 	struct whole *w;
-	struct lease_drive *leases;
-	struct service_drive *services;
+	struct lease_feature leases; /* its own start needs the driver of the core */
+	struct service_feature services;
 	struct rig_client client;
 	char self[PEER_ID_TEXT_SIZE];
 };
@@ -41,7 +42,7 @@ static void on_news(void *arg, const struct leases_decision *d)
 
 static void on_renewal(void *arg)
 {
-	service_drive_notify_leases(((struct fixture *)arg)->services);
+	features_notify(&((struct fixture *)arg)->w->rig.node, ON_LEASES_CHANGED);
 }
 
 #define IGNORE(name, type)                                                                                             \
@@ -54,7 +55,6 @@ IGNORE(on_problem, const struct lease_problem_event *)
 IGNORE(on_change, const struct holder_change *)
 IGNORE(on_value, const char *)
 IGNORE(on_voter, const struct peer_id *)
-IGNORE(on_service, const struct registry_decision *)
 
 /* Only under the first membership of a cluster does a new voter grant a lease at once. */
 static int start_node(void **state, bool is_first_membership)
@@ -68,18 +68,20 @@ static int start_node(void **state, bool is_first_membership)
 	s = whole_snapshot(w, WHOLE_SELF, 1, 100);
 	core_load(w->core, &(struct core_memory){.snapshot = buf_bytes(&s.raw)}, whole_wall(w), whole_now(w));
 	whole_pump(w);
-	f->leases = lease_drive_new(&(struct lease_opts){.loop = w->rig.loop, .swarm = w->self.swarm,
+	f->leases.drive = lease_drive_new(&(struct lease_opts){.loop = w->rig.loop, .swarm = w->self.swarm,
 		.streams = w->self.streams, .store = w->store, .core = w->core, .identity = &w->self.key,
 		.origin = LEASES_ORIGIN_NEW_KEY, .arg = f, .on_news = on_news, .on_renewal = on_renewal,
 		.on_problem = on_problem, .on_change = on_change, .on_value = on_value, .on_voter = on_voter});
 	s.chain.is_given = s.chain.is_first = is_first_membership;
-	lease_drive_set_membership(f->leases, &s);
+	lease_drive_set_membership(f->leases.drive, &s);
 	snapshot_deinit(&s);
-	f->services = service_drive_new(&(struct service_opts){.loop = w->rig.loop, .swarm = w->self.swarm,
-		.streams = w->self.streams, .identify = w->self.identify, .store = w->store, .core = w->core,
-		.leases = f->leases, .start = &(struct store_start){0}, .on_event = on_service});
-	w->rig.node.leases = f->leases;
-	w->rig.node.services = f->services;
+	f->leases.node = &w->rig.node;
+	f->leases.jobs = job_drive_new(&(struct job_opts){.loop = w->rig.loop, .leases = f->leases.drive});
+	list_init(&f->leases.clients);
+	w->rig.node.features[FEATURE_LEASES] = (struct feature_slot){&lease_feature_table, &f->leases};
+	w->rig.node.start = &(struct store_start){0};
+	service_feature_table.start(&f->services, &w->rig.node);
+	w->rig.node.features[FEATURE_SERVICES] = (struct feature_slot){&service_feature_table, &f->services};
 	f->client = rig_connect(&w->rig);
 	(void)peer_id_text(&w->self.id, f->self);
 	*state = f;
@@ -102,10 +104,10 @@ static int tear_down(void **state)
 
 	rig_disconnect(&f->client);
 	control_close(f->w->rig.control);
-	f->w->rig.control = NULL;
-	service_drive_free(f->services);
-	f->services = NULL;
-	lease_drive_free(f->leases);
+	f->w->rig.control = f->w->rig.node.control = NULL;
+	f->w->rig.node.features[FEATURE_SERVICES].table = NULL;
+	service_feature_table.stop(&f->services);
+	lease_feature_table.stop(&f->leases);
 	*state = f->w;
 	free(f);
 	return whole_teardown(state);
@@ -138,7 +140,7 @@ static uint64_t take_lease(struct fixture *f)
 	json_decref(call(f, "lease.take", name_lease()));
 	for (int i = 0; i < STEPS_MAX && v.state != LEASES_HELD; i++) {
 		rig_turn(&f->w->rig);
-		(void)lease_drive_get(f->leases, "db", &v);
+		(void)lease_drive_get(f->leases.drive, "db", &v);
 	}
 	assert_int_equal(v.state, LEASES_HELD);
 	return v.token;
@@ -526,7 +528,7 @@ static void events_are_decoded(void **state)
 	check_fields(event, decode_service_event, "type service action");
 	json_decref(doc);
 
-	lease_drive_drain(f->leases, true);
+	lease_drive_drain(f->leases.drive, true);
 	doc = rig_hear(&listener);
 	event = json_object_get(doc, "params");
 	assert_ok(view_decode_lease_event(event, &lease, &error));

@@ -158,6 +158,7 @@ static inline void rig_init(struct rig *r)
 	rig_init_closed(r);
 	opts = rig_opts(r);
 	assert_ok(control_open(&opts, &r->control));
+	r->node.control = r->control;
 	control_set_ready(r->control);
 }
 

@@ -340,6 +340,7 @@ static inline void whole_init(struct whole *w)
 	identify_listen(w->self.identify, whole_on_identified, w);
 	opts = rig_opts(&w->rig);
 	assert_ok(control_open(&opts, &w->rig.control));
+	w->rig.node.control = w->rig.control;
 	control_set_ready(w->rig.control);
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "daemon/net/backlog.h"
 
-#include "daemon/cluster/lease_transport.h"
+#include "daemon/lease/transport.h"
 #include "proto/libp2p/identify.h"
 #include "proto/p2pos/protocols.h"
 #include "tests/lib/nodes.h"

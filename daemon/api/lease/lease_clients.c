@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "daemon/api/service/lease_clients.h"
+#include "daemon/api/lease/lease_clients.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/cluster/lease.h"
 #include "daemon/control/client.h"
 #include "daemon/control/events.h"
 #include "daemon/control/server.h"
+#include "daemon/lease/feature.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -20,7 +20,7 @@
 #define RENEWED_MS 5 /* a smaller extension of the lease is not worth a reply */
 
 struct record {
-	struct list node; /* in control.lease_clients */
+	struct list node; /* in lease_feature.clients */
 	struct control *control;
 	struct client *client; /* NULL once it has left or disconnected */
 	char name[LEASE_NAME_SIZE];
@@ -41,7 +41,7 @@ struct record {
 
 static struct record *find_record(const struct control *c, const char *name)
 {
-	list_each (node, &c->lease_clients) {
+	list_each (node, &lease_feature_of(c->node)->clients) {
 		struct record *r = list_entry(node, struct record, node);
 
 		if (strcmp(r->name, name) == 0)
@@ -129,7 +129,7 @@ static bool kill_work(struct record *r, mono_t now)
 /* Carries out what is due. May free the record. */
 static void review_record(struct record *r)
 {
-	struct lease_drive *leases = r->control->node->leases;
+	struct lease_drive *leases = leases_of(r->control->node);
 	mono_t now = loop_now(r->control->loop), next;
 	enum lease_client_action action;
 	struct leases_view v;
@@ -151,8 +151,7 @@ static void review_record(struct record *r)
 		return;
 	case LEASE_CLIENT_STOP_RENEWING:
 		lease_drive_abandon(leases, r->name);
-		if (r->control->node->on_client_stall)
-			r->control->node->on_client_stall(r->control->node->arg, r->name);
+		features_notify(r->control->node, ON_LEASE_STALLED, .name = r->name);
 		log_warn("LEASE", "lease_client_stalled", kv_text("lease", r->name), kv_int("pid", r->client->who.pid));
 		return;
 	case LEASE_CLIENT_RELEASE:
@@ -181,7 +180,7 @@ static void on_timer(void *arg, mono_t now)
 /* After a restart, a client that only waits can reconnect before the holder does. */
 static void displace_waiter(struct record *r)
 {
-	struct lease_drive *leases = r->control->node->leases;
+	struct lease_drive *leases = leases_of(r->control->node);
 	struct client *client = r->client;
 	bool checks_ownership = r->rules.progress_ms > 0;
 	struct leases_view v;
@@ -238,7 +237,7 @@ int lease_clients_add(struct client *client, const char *name, const struct leas
 
 	if (r && want->token && r->client != client)
 		displace_waiter(r);
-	err = find_record(c, name) ? P2P_ERR_EXISTS : lease_drive_take(c->node->leases, name, want);
+	err = find_record(c, name) ? P2P_ERR_EXISTS : lease_drive_take(leases_of(c->node), name, want);
 	if (err) {
 		cgroup_files_close(&o->cgroup);
 		return err;
@@ -249,7 +248,7 @@ int lease_clients_add(struct client *client, const char *name, const struct leas
 	r->timer = TIMER(on_timer, r);
 	(void)text_copy(r->name, sizeof(r->name), bytes_str(name));
 	lease_client_init(&r->rules, o->progress_ms, want->token != 0, now);
-	list_append(&c->lease_clients, &r->node);
+	list_append(&lease_feature_of(c->node)->clients, &r->node);
 	schedule_review(r, now);
 	return 0;
 }
@@ -281,7 +280,7 @@ struct answer *lease_clients_await_renewal(struct call *c, const char *name, int
 		reply(ticket, control, name, false, 0);
 		return later;
 	}
-	(void)lease_drive_get(control->node->leases, name, &v);
+	(void)lease_drive_get(leases_of(control->node), name, &v);
 	if (wait_ms == 0 || r->ticket || has_news(r, &v)) {
 		note_progress(r, &v, loop_now(control->loop));
 		schedule_review(r, loop_now(control->loop));
@@ -298,13 +297,13 @@ struct answer *lease_clients_await_renewal(struct call *c, const char *name, int
 
 void lease_clients_check_renewals(struct control *c)
 {
-	list_each (node, &c->lease_clients) {
+	list_each (node, &lease_feature_of(c->node)->clients) {
 		struct record *r = list_entry(node, struct record, node);
 		struct leases_view v;
 
 		if (!r->ticket)
 			continue;
-		(void)lease_drive_get(c->node->leases, r->name, &v);
+		(void)lease_drive_get(leases_of(c->node), r->name, &v);
 		if (has_news(r, &v))
 			schedule_review(r, loop_now(c->loop));
 	}
@@ -314,11 +313,11 @@ bool lease_clients_deliver_extensions(struct control *c)
 {
 	bool is_done = true;
 
-	list_each (node, &c->lease_clients) {
+	list_each (node, &lease_feature_of(c->node)->clients) {
 		struct record *r = list_entry(node, struct record, node);
 		struct leases_view v;
 
-		(void)lease_drive_get(c->node->leases, r->name, &v);
+		(void)lease_drive_get(leases_of(c->node), r->name, &v);
 		if (!v.is_extended || !r->client)
 			continue;
 		is_done &= r->has_read_extension || !r->rules.progress_ms;
@@ -334,7 +333,7 @@ bool lease_clients_deliver_extensions(struct control *c)
 void lease_clients_confirm(struct client *client, const char *name)
 {
 	if (find_own_record(client, name))
-		lease_drive_confirm(client->control->node->leases, name);
+		lease_drive_confirm(leases_of(client->control->node), name);
 }
 
 void lease_clients_report_stuck(struct client *client, const char *name)
@@ -350,7 +349,7 @@ void lease_clients_disconnect(struct client *client)
 	struct control *c = client->control;
 
 	/* The review is left to the timer: a client can be dropped by an event that a review sends. */
-	list_each (node, &c->lease_clients) {
+	list_each (node, &lease_feature_of(c->node)->clients) {
 		struct record *r = list_entry(node, struct record, node);
 
 		if (r->client != client)
@@ -371,7 +370,7 @@ void lease_clients_notify(struct control *c, const char *name)
 
 void lease_clients_close(struct control *c)
 {
-	list_each (node, &c->lease_clients) {
+	list_each (node, &lease_feature_of(c->node)->clients) {
 		struct record *r = list_entry(node, struct record, node);
 
 		if (r->ticket) /* the usual answer would tell the client that it has lost the lease */
@@ -392,11 +391,13 @@ unsigned lease_clients_connections(const struct control *c)
 {
 	unsigned count = 0;
 
+	if (!leases_of(c->node))
+		return 0;
 	list_each (node, &c->clients) {
 		const struct client *client = list_entry(node, struct client, node);
 		bool owns = false;
 
-		list_each (other, &c->lease_clients)
+		list_each (other, &lease_feature_of(c->node)->clients)
 			owns |= list_entry(other, struct record, node)->client == client;
 		count += owns && !client->queued_for[0];
 	}

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "daemon/cluster/lease_transport.h"
+#include "daemon/lease/transport.h"
 
 #include <stdlib.h>
 

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "daemon/api/dispatch.h"
-#include "daemon/api/service/lease_clients.h"
-#include "daemon/api/service/lease_status.h"
-#include "daemon/cluster/lease.h"
+#include "daemon/api/lease/lease_clients.h"
+#include "daemon/api/lease/lease_status.h"
+#include "daemon/lease/feature.h"
 #include "proto/base/err.h"
 
 #define LIST_HINT  "list the leases: p2posctl lease list"
@@ -68,7 +68,7 @@ static void on_stored(void *arg, const struct leases_decision *done)
 
 static struct answer *start_operation(struct call *c, struct leases_value_op *op, lease_value_done_fn *on_done)
 {
-	struct lease_drive *leases = call_node(c)->leases;
+	struct lease_drive *leases = leases_of(call_node(c));
 	struct answer *answer = control_lease_name_param(c, &op->name);
 	struct ticket *t;
 	int err;
@@ -111,7 +111,7 @@ struct answer *do_LEASE_VALUES(struct call *c)
 	const struct value_record *r;
 	json_t *list = json_array();
 
-	for (size_t i = 0; (r = lease_drive_value_at(call_node(c)->leases, i)); i++)
+	for (size_t i = 0; (r = lease_drive_value_at(leases_of(call_node(c)), i)); i++)
 		if (r->value.writer && strcmp(r->name, LEASE_VALUE_MEMBERSHIP) != 0)
 			json_array_append_new(
 				list, shape_value(r->name, r->value.writer, bytes_of(r->value.text, r->value.len)));

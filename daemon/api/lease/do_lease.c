@@ -6,16 +6,15 @@
 #include <string.h>
 
 #include "daemon/api/dispatch.h"
-#include "daemon/api/service/lease_clients.h"
-#include "daemon/api/service/lease_status.h"
-#include "daemon/cluster/lease.h"
-#include "daemon/cluster/services.h"
+#include "daemon/api/lease/lease_clients.h"
+#include "daemon/api/lease/lease_status.h"
 #include "daemon/control/client.h"
 #include "daemon/control/events.h"
 #include "daemon/control/facts.h"
 #include "daemon/control/known.h"
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
+#include "daemon/lease/feature.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
@@ -104,7 +103,7 @@ static json_t *shape_lease(const struct control *c, const struct leases_view *v)
 	json_t *waiting = json_array(), *lease;
 	struct peer_id peer;
 
-	for (size_t i = 0; lease_drive_waiter_at(n->leases, v->name, i, &peer); i++)
+	for (size_t i = 0; lease_drive_waiter_at(leases_of(n), v->name, i, &peer); i++)
 		json_array_append_new(waiting, shape_peer(&peer));
 	lease = json_pack("{s:s, s:o, s:o, s:o, s:s, s:o, s:I, s:I, s:I, s:o, s:I, s:I, s:I, s:I, s:o}", "lease",
 		v->name, "since", shape_since(v, loop_wall(n->loop)), "holder", shape_peer(&v->holder), "token",
@@ -119,7 +118,7 @@ static json_t *shape_lease(const struct control *c, const struct leases_view *v)
 			v->why == LEASES_WHY_NONE ? NULL : leases_why_name(v->why), "supervision",
 			lease_clients_supervision(c, v->name), "pinned", v->is_pinned));
 	json_object_update_new(lease,
-		json_pack("{s:b, s:o, s:o}", "service", service_drive_knows(n->services, v->name), "last_holder",
+		json_pack("{s:b, s:o, s:o}", "service", node_knows_service(n, v->name), "last_holder",
 			orphan ? shape_peer(&orphan->peer) : json_null(), "vacant_since",
 			orphan ? shape_mono(n, orphan->seen_at) : json_null()));
 	if (v->term_ms)
@@ -152,9 +151,9 @@ static void explain_lease(const struct control_node *n, const struct leases_view
 void control_explain_leases(const struct control_node *n, json_t *lines)
 {
 	struct leases_view v = {0};
-	size_t left = n->leases ? EXPLAINED_MAX : 0;
+	size_t left = leases_of(n) ? EXPLAINED_MAX : 0;
 
-	for (char name[LEASE_NAME_SIZE] = ""; left > 0 && lease_drive_after(n->leases, name, &v);
+	for (char name[LEASE_NAME_SIZE] = ""; left > 0 && lease_drive_after(leases_of(n), name, &v);
 		memcpy(name, v.name, sizeof(name)))
 		if (v.state != LEASES_NOT_WANTED) {
 			explain_lease(n, &v, lines);
@@ -190,7 +189,7 @@ static void reply_with_lease(
 	struct leases_view v;
 	json_t *lease;
 
-	(void)lease_drive_get(c->node->leases, name, &v);
+	(void)lease_drive_get(leases_of(c->node), name, &v);
 	lease = shape_lease(c, &v);
 	json_object_set_new(lease, "mine", json_boolean(is_mine));
 	json_object_set_new(lease, "waited_ms", json_integer(waited_ms));
@@ -225,7 +224,7 @@ static void reply_with_renewal(
 	struct leases_view v;
 	json_t *own;
 
-	(void)lease_drive_get(c->node->leases, name, &v);
+	(void)lease_drive_get(leases_of(c->node), name, &v);
 	if (!is_mine || v.state != LEASES_HELD)
 		v = (struct leases_view){0};
 	if (v.token)
@@ -293,7 +292,7 @@ static struct answer *refuse_take(struct call *c, const char *name, int err)
 	struct leases_view v;
 	json_t *data;
 
-	(void)lease_drive_get(call_node(c)->leases, name, &v);
+	(void)lease_drive_get(leases_of(call_node(c)), name, &v);
 	data = err == P2P_ERR_EXISTS ? json_pack("{s:I}", "free_in_ms", (json_int_t)v.hard_ms)
 				     : json_pack("{s:i}", "limit", LEASES_WANTS_MAX);
 	if (limit)
@@ -407,8 +406,8 @@ struct answer *do_LEASE_DISMISS(struct call *c)
 		return refused;
 	orphan = lease_status_find_orphan(n, name);
 	if (orphan) {
-		(void)service_drive_dismiss(n->services, name, orphan->token); /* if full, other nodes still list it */
-		lease_drive_dismiss(n->leases, name, orphan->token);
+		features_notify(n, ON_LEASE_DISMISSED, .name = name, .number = (int64_t)orphan->token);
+		lease_drive_dismiss(leases_of(n), name, orphan->token);
 	}
 	return call_ok(c, json_pack("{s:b}", "changed", orphan != NULL));
 }
@@ -443,7 +442,7 @@ static bool is_waiting(const struct control_node *n, const char *name, const str
 {
 	struct peer_id peer;
 
-	for (size_t i = 0; lease_drive_waiter_at(n->leases, name, i, &peer); i++)
+	for (size_t i = 0; lease_drive_waiter_at(leases_of(n), name, i, &peer); i++)
 		if (peer_id_eq(&peer, who))
 			return true;
 	return false;
@@ -462,7 +461,7 @@ struct answer *do_LEASE_MOVE(struct call *c)
 		refused = read_next_param(c, &next);
 	if (refused)
 		return refused;
-	if (!lease_drive_get(n->leases, name, &v))
+	if (!lease_drive_get(leases_of(n), name, &v))
 		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the leases: p2posctl lease list",
 			"unknown lease '%s': it has no holder and no waiting node", name);
 	if (!peer_id_is_none(&next) && !is_waiting(n, name, &next))
@@ -474,6 +473,6 @@ struct answer *do_LEASE_MOVE(struct call *c)
 	m->consequences = facts_predict_move(n, OPERATION_RELEASE, name, &next);
 	memcpy(m->name, v.name, sizeof(m->name));
 	later = call_later(c, &m->ticket);
-	lease_drive_move(n->leases, name, &next, on_moved, m);
+	lease_drive_move(leases_of(n), name, &next, on_moved, m);
 	return later;
 }

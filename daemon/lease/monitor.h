@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lease_monitor.h: drives problems.h and holders.h of proto/lease, and reports their findings to the log, the metrics
+/* monitor.h: drives problems.h and holders.h of proto/lease, and reports their findings to the log, the metrics
  * and the owner. */
-#ifndef P2POS_CLUSTER_LEASE_MONITOR_H
-#define P2POS_CLUSTER_LEASE_MONITOR_H
+#ifndef P2POS_LEASE_MONITOR_H
+#define P2POS_LEASE_MONITOR_H
 
 #include "daemon/net/swarm.h"
 #include "proto/cluster/core.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "daemon/cluster/lease_monitor.h"
+#include "daemon/lease/monitor.h"
 
 #include <stdlib.h>
 

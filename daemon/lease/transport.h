@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lease_transport.h: the streams of lease channels (proto/lease/channel.h), as their client and as their server.
+/* transport.h: the streams of lease channels (proto/lease/channel.h), as their client and as their server.
  * It also serves the lease protocols that have one stream per request.
  *
  * Requests and answers on channels are collected, and lease_transport_flush() writes them, once per stream. */
-#ifndef P2POS_CLUSTER_LEASE_TRANSPORT_H
-#define P2POS_CLUSTER_LEASE_TRANSPORT_H
+#ifndef P2POS_LEASE_TRANSPORT_H
+#define P2POS_LEASE_TRANSPORT_H
 
 #include "daemon/net/streams.h"
 #include "proto/lease/channel.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "daemon/cluster/jobs.h"
+#include "daemon/lease/jobs.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "daemon/cluster/lease.h"
+#include "daemon/lease/drive.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/cluster/lease_transport.h"
+#include "daemon/lease/transport.h"
 #include "daemon/net/ask.h"
 #include "daemon/sys/log.h"
 #include "daemon/sys/metrics.h"

@@ -7,7 +7,7 @@
 
 #include "daemon/control/call.h"
 #include "daemon/control/control.h"
-#include "proto/lease/problems.h"
+#include "daemon/lease/feature.h"
 
 #define LEASE_STATUS_VACANCIES_SHOWN 8 /* as alerts and notes; further ones are only counted there */
 
@@ -32,5 +32,8 @@ const struct lease_holder *lease_status_find_orphan(const struct control_node *n
 
 /* Like lease_drive_after(), but it includes such leases. */
 bool lease_status_after(const struct control_node *n, const char *name, struct leases_view *ret);
+
+/* Adds the series of leases and jobs for the next print, after metrics_named_begin(). */
+void lease_metrics_measure(const struct control_node *n);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "daemon/cluster/services.h"
+#include "daemon/service/drive.h"
 
 #include <stdio.h>
 #include <stdlib.h>

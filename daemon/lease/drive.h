@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lease.h: the driver of proto/lease/leases.h. It sends and serves lease requests, writes promises to the database and
+/* drive.h: the driver of proto/lease/leases.h. It sends and serves lease requests, writes promises to the database and
  * runs the timer. It makes no decisions. */
-#ifndef P2POS_CLUSTER_LEASE_H
-#define P2POS_CLUSTER_LEASE_H
+#ifndef P2POS_LEASE_DRIVE_H
+#define P2POS_LEASE_DRIVE_H
 
-#include "daemon/cluster/lease_monitor.h"
+#include "daemon/lease/monitor.h"
 #include "daemon/net/streams.h"
 #include "daemon/net/swarm.h"
 #include "daemon/store/store.h"
@@ -31,7 +31,7 @@ struct lease_opts {
 	void (*on_renewal)(void *arg);
 	/* An outage or a vacancy has begun or ended. */
 	void (*on_problem)(void *arg, const struct lease_problem_event *e);
-	void (*on_recovery)(void *arg); /* see lease_monitor.h */
+	void (*on_recovery)(void *arg); /* see monitor.h */
 	/* A lease has moved to another node, or has expired without a successor. */
 	void (*on_change)(void *arg, const struct holder_change *c);
 	/* This node's copy of a stored value may have changed. */

@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "daemon/api/service/lease_status.h"
+#include "daemon/api/lease/lease_status.h"
 
 #include <string.h>
 
-#include "daemon/api/service/service_status.h"
-#include "daemon/cluster/services.h"
 #include "daemon/control/events.h"
+#include "daemon/control/peer_names.h"
 #include "daemon/control/shape.h"
+#include "daemon/lease/feature.h"
 #include "proto/cluster/inspect.h"
 
 static const struct lease_problems *get_problems(const struct control_node *n)
 {
-	return &lease_drive_monitor(n->leases)->problems;
+	return &lease_drive_monitor(leases_of(n))->problems;
 }
 
 static json_t *list_voters(const struct lease_monitor *m)
@@ -33,7 +33,7 @@ static json_t *list_voters(const struct lease_monitor *m)
 
 static const char *find_fix(const struct control_node *n)
 {
-	return lease_problems_fix(get_problems(n), lease_drive_monitor(n->leases)->o.leases);
+	return lease_problems_fix(get_problems(n), lease_drive_monitor(leases_of(n))->o.leases);
 }
 
 static json_t *describe_outage(const struct control_node *n)
@@ -50,19 +50,19 @@ static json_t *describe_outage(const struct control_node *n)
 /* A lease that is wanted again is reported as a vacancy, with the reason why it is not granted. */
 static void list_orphans(const struct control_node *n, json_t *list)
 {
-	const struct lease_monitor *m = lease_drive_monitor(n->leases);
+	const struct lease_monitor *m = lease_drive_monitor(leases_of(n));
 	const struct lease_holder *h;
 	struct leases_view v;
 	char id[PEER_ID_TEXT_SIZE];
 
 	for (const char *name = ""; (h = lease_holders_next_orphan(&m->holders, m->o.leases, name,
 		loop_clock(n->loop))); name = h->name)
-		if (h->is_reported && !lease_drive_get(n->leases, h->name, &v) &&
-			!service_drive_knows(n->services, h->name))
+		if (h->is_reported && !lease_drive_get(leases_of(n), h->name, &v) &&
+			!node_knows_service(n, h->name))
 			json_array_append_new(list,
 				json_pack("{s:s, s:s, s:o, s:o}", "lease", h->name, "reason_code", "expired", "reason",
 					json_sprintf("it expired on %s, and no other node waits for it",
-					service_status_name(n, &h->peer, id)),
+					peer_names_label(n, &h->peer, id)),
 					"since", shape_mono(n, h->seen_at)));
 }
 
@@ -84,10 +84,10 @@ json_t *lease_status_json(const struct control_node *n)
 	const struct lease_monitor *m;
 	struct leases_status s;
 
-	if (!n->leases)
+	if (!leases_of(n))
 		return json_null();
-	m = lease_drive_monitor(n->leases);
-	lease_drive_status(n->leases, &s);
+	m = lease_drive_monitor(leases_of(n));
+	lease_drive_status(leases_of(n), &s);
 	return json_pack("{s:b, s:s, s:s, s:o, s:I, s:o, s:b, s:o, s:o}", "used", leases_were_used(m->o.leases),
 		"phase",
 		leases_phase_name(s.phase), "phase_text", leases_phase_text(s.phase), "voters", list_voters(m),
@@ -107,7 +107,7 @@ static void add_unusable_voters(const struct control_node *n, json_t *alerts)
 {
 	struct peer_id voter;
 
-	for (size_t i = 0; leases_voter_at(lease_drive_monitor(n->leases)->o.leases, i, &voter); i++) {
+	for (size_t i = 0; leases_voter_at(lease_drive_monitor(leases_of(n))->o.leases, i, &voter); i++) {
 		char id[PEER_ID_TEXT_SIZE];
 		struct core_peer peer;
 		struct metadata meta;
@@ -131,7 +131,7 @@ void lease_status_add_alerts(const struct control_node *n, json_t *alerts)
 	json_t *vacancies, *v;
 	size_t i;
 
-	if (!n->leases)
+	if (!leases_of(n))
 		return;
 	p = get_problems(n);
 	if (p->outage != LEASE_OUTAGE_NONE)
@@ -141,7 +141,7 @@ void lease_status_add_alerts(const struct control_node *n, json_t *alerts)
 	for (enum lease_warning_kind kind = 0; kind < LEASE_WARNING_COUNT; kind++) {
 		struct lease_warning w;
 
-		if (leases_find_warning(lease_drive_monitor(n->leases)->o.leases, kind, loop_now(n->loop), &w))
+		if (leases_find_warning(lease_drive_monitor(leases_of(n))->o.leases, kind, loop_now(n->loop), &w))
 			json_array_append_new(alerts, json_pack("{s:s, s:s, s:o, s:s}", "type", w.type, "text", w.text,
 							      "since", shape_mono(n, w.since), "subject", w.name));
 	}
@@ -166,7 +166,7 @@ void lease_status_add_alerts(const struct control_node *n, json_t *alerts)
 
 void lease_status_explain(const struct control_node *n, json_t *result)
 {
-	const char *fix = n->leases ? find_fix(n) : NULL;
+	const char *fix = leases_of(n) ? find_fix(n) : NULL;
 	json_t *alerts = json_array(), *alert;
 	size_t i;
 
@@ -187,7 +187,7 @@ struct answer *lease_status_refuse_old_node(struct call *c, const char *feature)
 	struct leases_status s;
 	const char *name;
 
-	lease_drive_status(n->leases, &s);
+	lease_drive_status(leases_of(n), &s);
 	if (s.phase != LEASES_PHASE_LEGACY || peer_id_is_none(&s.old_node))
 		return NULL;
 	name = core_name(n->core, &s.old_node);
@@ -225,25 +225,25 @@ void lease_status_send_change(struct control *c, const struct holder_change *cha
 
 const struct lease_holder *lease_status_find_orphan(const struct control_node *n, const char *name)
 {
-	const struct lease_monitor *m = lease_drive_monitor(n->leases);
+	const struct lease_monitor *m = lease_drive_monitor(leases_of(n));
 
-	if (service_drive_knows(n->services, name))
+	if (node_knows_service(n, name))
 		return NULL;
 	return lease_holders_find_orphan(&m->holders, m->o.leases, name, loop_clock(n->loop));
 }
 
 bool lease_status_after(const struct control_node *n, const char *name, struct leases_view *ret)
 {
-	const struct lease_monitor *m = lease_drive_monitor(n->leases);
-	bool is_found = lease_drive_after(n->leases, name, ret);
+	const struct lease_monitor *m = lease_drive_monitor(leases_of(n));
+	bool is_found = lease_drive_after(leases_of(n), name, ret);
 	const struct lease_holder *orphan;
 
 	/* The clock is read later here, so a lease that expires in between is not missed. */
 	while ((orphan = lease_holders_next_orphan(&m->holders, m->o.leases, name, loop_clock(n->loop))) &&
-		service_drive_knows(n->services, orphan->name))
+		node_knows_service(n, orphan->name))
 		name = orphan->name;
 	if (!orphan || (is_found && strcmp(ret->name, orphan->name) <= 0))
 		return is_found;
-	(void)lease_drive_get(n->leases, orphan->name, ret);
+	(void)lease_drive_get(leases_of(n), orphan->name, ret);
 	return true;
 }

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "daemon/api/service/job_status.h"
+#include "daemon/api/lease/job_status.h"
 
-#include "daemon/api/service/service_status.h"
-#include "daemon/cluster/jobs.h"
+#include "daemon/control/peer_names.h"
 #include "daemon/control/shape.h"
+#include "daemon/lease/feature.h"
 
 static json_t *describe_failure(const struct control_node *n, const char *job, const struct job_run *run)
 {
 	char id[PEER_ID_TEXT_SIZE];
-	const char *server = service_status_name(n, &run->node, id);
+	const char *server = peer_names_label(n, &run->node, id);
 
 	if (run->state == JOB_ENDED)
 		return json_sprintf("job %s failed on %s with exit code %d", job, server, run->exit_code);
@@ -21,7 +21,7 @@ void job_status_add(const struct control_node *n, json_t *status)
 	const struct job_run *run;
 	const char *job;
 
-	for (size_t i = 0; n->jobs && (job = job_drive_at(n->jobs, i, &run)); i++) {
+	for (size_t i = 0; leases_of(n) && (job = job_drive_at(lease_feature_of(n)->jobs, i, &run)); i++) {
 		if (!run)
 			continue;
 		if (json_array_size(names) < JOB_STATUS_ALERTS_MAX)
@@ -32,6 +32,6 @@ void job_status_add(const struct control_node *n, json_t *status)
 		json_array_append_new(names, json_string(job));
 	}
 	if (json_array_size(names)) /* this node may have missed a later success */
-		lease_drive_refresh_values(n->leases, LEASE_JOB_PREFIX);
+		lease_drive_refresh_values(leases_of(n), LEASE_JOB_PREFIX);
 	json_object_set_new(status, "failed_jobs", names);
 }
