@@ -104,7 +104,7 @@ struct config {
 		char name[NODE_NAME_SIZE]; /* "" = as the machine */
 		struct config_tags tags;
 	} node;
-	struct {
+	struct config_auto_tls {
 		enum autotls_mode mode;
 		uint16_t port;
 		char cache_dir[CONFIG_PATH_SIZE]; /* relative to the data directory */

@@ -170,6 +170,14 @@ size_t config_count_listeners(const struct config *cfg)
 	return cfg->proxy.settings.hides_addresses ? 0 : cfg->listen_count;
 }
 
+bool config_has_transport(const struct config *cfg, enum net_transport transport)
+{
+	for (unsigned i = 0; i < cfg->net.transports.count; i++)
+		if (cfg->net.transports.at[i] == transport)
+			return true;
+	return false;
+}
+
 /* ---- redaction ---- */
 
 static bool is_valid_member(const char *name, const json_t *v)

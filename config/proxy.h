@@ -14,5 +14,7 @@ bool config_check_hiding(const struct config *cfg, struct config_report *r);
 /* The number of entries of `listen` that are opened. A node that hides its addresses opens none, because a port scan
  * would find its peer ID there. Without a socket, it also has no address to advertise, test or map. */
 size_t config_count_listeners(const struct config *cfg);
+/* Whether net.transports has it. */
+bool config_has_transport(const struct config *cfg, enum net_transport transport);
 
 #endif

@@ -33,10 +33,11 @@ void node_announce(struct node *n)
 	struct listen_door sockets[LISTEN_DOORS_MAX];
 	size_t count, here = 0;
 	uint32_t away = 0;
+	bool is_changed;
 
 	if (n->face.is_stopping) /* the listener may have been freed */
 		return;
-	count = listener_doors(n->listener, sockets, LISTEN_DOORS_MAX);
+	count = listener_doors(n->face.listener, sockets, LISTEN_DOORS_MAX);
 	swarm_set_dscp(n->swarm, (uint8_t)n->config->net.dscp);
 	path_drive_configure(n->networks, sockets, count,
 		&(struct network_policy){
@@ -53,14 +54,10 @@ void node_announce(struct node *n)
 			sockets[here++] = sockets[i];
 	}
 	n->away = away;
-	if (self_set_addrs(n->self, sockets, here, n->config->announce, n->config->announce_count)) {
+	is_changed = self_set_addrs(n->self, sockets, here, n->config->announce, n->config->announce_count);
+	if (is_changed)
 		identify_push_all(n->identify);
-		hole_puncher_restart(n->relays.punches);
-		uplinks_announce(n);
-		node_retry_contacts(n);
-	}
-	reach_set_listeners(n->reach, sockets, here, n->config->announce_count > 0);
-	node_update_port_mapping(n);
+	features_notify(&n->face, ON_SOCKETS_CHECKED, .sockets = sockets, .number = (int64_t)here, .is_on = is_changed);
 	if (away) {
 		if (!timer_is_armed(&n->away_timer))
 			n->away_timer = TIMER(on_timer, n);

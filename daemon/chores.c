@@ -18,7 +18,6 @@
 #include "daemon/sys/notify.h"
 #include "proto/cluster/trust.h"
 #include "proto/diagnose/timeline_merge.h"
-#include "proto/tls/web_cert.h"
 #include "proto/view/reader.h"
 
 #define MINUTE_MS             60000
@@ -218,25 +217,6 @@ void chores_look_at_clock(struct node *n)
 
 /* ---- once a minute ---- */
 
-static bool is_our_relay(const struct node *n, const struct peer_id *peer)
-{
-	struct peer_id relay;
-
-	for (size_t i = 0; relay_client_reservation_at(n->relays.client, i, &relay, NULL); i++)
-		if (peer_id_eq(&relay, peer))
-			return true;
-	return false;
-}
-
-static void offer_idle_conns(struct node *n)
-{
-	struct swarm_conn c;
-
-	for (uint64_t id = swarm_next(n->swarm, 0); id; id = swarm_next(n->swarm, id))
-		if (swarm_get(n->swarm, id, &c) && c.is_up && c.streams_in + c.streams_out == 0 && !is_our_relay(n, &c.peer))
-			drive_conn_idle(n->drive, id);
-}
-
 static void on_minute(void *arg, mono_t now)
 {
 	struct node *n = arg;
@@ -245,10 +225,6 @@ static void on_minute(void *arg, mono_t now)
 	node_publish_metadata(n);    /* the machine may have another name by now */
 	(void)log_tick(now); /* what it says is within the next minute anyway */
 	node_announce(n);    /* interfaces change */
-	if (n->nearby)
-		mdns_discovery_scan_links(n->nearby);
-	node_refresh_certs(n);
-	offer_idle_conns(n);
 	features_notify(&n->face, ON_MINUTE, .number = n->chores.minutes);
 	problems_check(n);
 	drive_store_own_row(n->drive);
@@ -363,15 +339,6 @@ static void measure_udp(struct node *n)
 	metric_cell_set(metric_cell(M_QUIC_LOST, NULL, 0), (double)s.quic.lost);
 }
 
-static void measure_relay(struct node *n)
-{
-	struct relay_server_stats s;
-
-	relay_server_stats(n->relays.server, &s);
-	metric_set(M_RELAY_RESERVATIONS, (double)s.reservations);
-	node_measure_nat(n);
-}
-
 static void measure_voters(struct node *n, const struct core_view *v)
 {
 	struct core_member m;
@@ -403,16 +370,6 @@ static void measure_cluster(struct node *n)
 		metric_set(M_MEMBERSHIP_ISSUED, (double)s->issued_at.sec);
 		metric_set(M_PROOF_EXPIRY, (double)s->proof.valid_to.sec);
 	}
-}
-
-static void measure_certificate(const struct node *n)
-{
-	const struct web_cert *served = n->wss ? wss_cert(n->wss) : NULL;
-	struct autotls_status a;
-
-	metric_set(M_CERTIFICATE_EXPIRING, served && web_cert_is_expiring(served, loop_wall(n->loop)));
-	autotls_get_status(n->autotls, n->config, &a);
-	metric_set(M_AUTOTLS_EXPIRY, wall_is_zero(a.not_after) ? 0 : (double)a.not_after.sec);
 }
 
 static void measure_members(struct node *n)
@@ -464,8 +421,6 @@ void chores_measure(struct node *n)
 	measure_conns(n);
 	path_drive_measure(n->networks);
 	measure_udp(n);
-	measure_relay(n);
-	measure_certificate(n);
 	measure_update();
 	store_figures(n->store, &f);
 	metric_set(M_DB_SIZE, (double)f.bytes);

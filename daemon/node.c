@@ -106,19 +106,13 @@ static void on_goodbyes(void *arg, mono_t now)
 
 static void say_goodbye(struct node *n)
 {
-	hole_puncher_set_listener(n->relays.punches, NULL);
-	listener_free(n->listener);
-	n->listener = NULL;
+	features_notify(&n->face, ON_DISCONNECTING);
+	listener_free(n->face.listener);
 	n->face.listener = NULL;
 	control_set_stopping(n->face.control);
 	drive_stop(n->drive);
 	drive_store_rows(n->drive);
 	note_own_life(n, STORE_STOPPED, n->stop_why);
-	uplinks_stop(n);
-	if (n->contacts) {
-		contacts_stop(n->contacts);
-		contacts_stop(groups_participants(n->groups));
-	}
 	swarm_close_all(n->swarm, "shutdown");
 	n->started = loop_now(n->loop);
 	stop_step(n, on_goodbyes);
@@ -145,7 +139,7 @@ void node_stop(struct node *n, const char *why)
 		return;
 	n->face.is_stopping = true;
 	n->stop_why = why;
-	wss_stop(n->wss);
+	features_notify(&n->face, ON_STOPPING);
 	log_info("NODE", "stopping", kv_text("reason", why));
 	notify_stopping("stopping");
 	handover_stopping();
@@ -193,6 +187,19 @@ static void start_features(struct node *n)
 	}
 }
 
+static int open_features(struct node *n)
+{
+	struct buf what = BUF_INIT;
+	int err = 0, code;
+
+	for (const struct feature_slot *f = n->face.features; !err && f < n->face.features + FEATURE_COUNT; f++)
+		if (f->table && f->table->listen)
+			err = f->table->listen(f->state, &what);
+	code = err ? node_fail(NODE_EXIT_UNAVAILABLE, buf_cstr(&what), listener_error_text(err)) : 0;
+	buf_deinit(&what);
+	return code;
+}
+
 static void stop_features(struct node *n)
 {
 	for (enum feature_id id = FEATURE_COUNT; id-- > 0;) {
@@ -208,8 +215,12 @@ static void stop_features(struct node *n)
 static void free_features(struct node *n)
 {
 	for (enum feature_id id = FEATURE_COUNT; id-- > 0;) {
-		free(n->face.features[id].state);
-		n->face.features[id].state = NULL;
+		struct feature_slot *f = &n->face.features[id];
+
+		if (f->state && feature_list[id]->release)
+			feature_list[id]->release(f->state);
+		free(f->state);
+		f->state = NULL;
 	}
 }
 
@@ -235,18 +246,15 @@ static int build(struct node *n)
 	node_build_net(n);
 	node_build_cluster(n);
 	start_features(n);
-	node_build_messages(n);
 	wiring_log(n);
 	n->leaves = core_metadata(n->core, &n->key.id, &before) && before.leaves;
 	node_restore_drain(n);
 	node_publish_metadata(n);
 	code = node_open_listener(n);
 	if (!code)
-		code = node_open_http(n);
+		code = open_features(n);
 	if (!code)
 		code = node_open_control(n);
-	if (!code)
-		code = node_open_metrics(n);
 	if (!code)
 		handover_close_rest(); /* doors that the configuration has no more */
 	return code;
@@ -260,50 +268,21 @@ static void tear_down(struct node *n)
 		loop_turn_end_cancel(&n->describe);
 	if (n->loop)
 		chores_stop(n);
-	autotls_free(n->autotls);
-	n->autotls = NULL;
-	node_stop_relays(n);
-	uplinks_stop(n);
-	wss_free(n->wss);
-	n->wss = NULL;
-	web_cert_release(n->authorities);
-	n->authorities = NULL;
-	metrics_http_close(n->metrics);
 	control_close(n->face.control);
 	n->face.control = NULL; /* news of what is torn down next reach nobody */
-	http_free(n->http);
-	listener_free(n->listener);
-	mdns_discovery_free(n->nearby);
-	bootstrap_free(n->bootstrap);
-	extra_bootstrap_deinit(&n->extra_bootstrap);
-	files_free(n->files);
-	n->files = NULL; /* what messenger_free() still has to tell is not for it */
-	messenger_free(n->messenger);
-	invitations_free(n->invitations);
-	n->invitations = NULL;
-	contacts_free(n->contacts);
-	n->contacts = NULL;
-	groups_free(n->groups);
-	n->groups = NULL;
+	stop_features(n);
+	listener_free(n->face.listener);
 	invite_drive_free(n->invites);
 	n->invites = NULL;
-	stop_features(n);
 	admin_drive_free(n->admins);
 	n->admins = NULL;
 	path_drive_free(n->networks);
 	n->networks = NULL;
-	dht_free(n->dht);
-	n->dht = NULL;
 	drive_free(n->drive);
-	hole_puncher_free(n->relays.punches);
 	path_prober_free(n->routes);
 	dialer_free(n->dialer);
 	if (n->swarm) {
 		streams_free(n->streams);
-		node_free_nat(n);
-		relay_client_free(n->relays.client);
-		relay_client_free(n->relays.named);
-		relay_server_free(n->relays.server);
 		free_features(n);
 		perfs_free(n->perfs);
 		pings_free(n->pings);
@@ -318,6 +297,7 @@ static void tear_down(struct node *n)
 	if (n->self)
 		self_free(n->self);
 	dns_free(n->dns);
+	web_cert_release(n->authorities);
 	proxy_free(n->proxy);
 	store_start_deinit(&n->start);
 	store_close(n->store);
@@ -345,10 +325,7 @@ static void run(struct node *n)
 	memset(&n->start, 0, sizeof(n->start));
 	chores_review(n);
 	chores_start(n);
-	node_configure_autotls(n, false);
-	node_configure_mdns(n);
-	uplinks_review(n);
-	node_update_relays(n);
+	features_notify(&n->face, ON_READY);
 	control_set_ready(n->face.control);
 	last_words_clear();
 	log_info("NODE", "ready", kv_peer("peer_id", &n->key.id), kv_text("cluster_id", n->config->cluster_id),

@@ -15,6 +15,7 @@
 #include "daemon/io/proxy.h"
 #include "daemon/io/rng_sodium.h"
 #include "daemon/net/quic_ports.h"
+#include "daemon/net/trust_store.h"
 #include "daemon/node_private.h"
 #include "daemon/sys/handover.h"
 #include "daemon/sys/last_words.h"
@@ -103,6 +104,15 @@ int node_open_proxy(struct node *n)
 	return 0;
 }
 
+struct web_cert *node_authorities(void *arg)
+{
+	struct node *n = arg;
+
+	if (!n->authorities)
+		n->authorities = trust_store_load();
+	return n->authorities;
+}
+
 int node_open_dns(struct node *n)
 {
 	char texts[CONFIG_DNS_SERVERS_MAX][CONFIG_ENDPOINT_SIZE];
@@ -117,22 +127,12 @@ int node_open_dns(struct node *n)
 	return 0;
 }
 
-bool node_speaks(const struct node *n, enum net_transport transport)
-{
-	const struct config_order *o = &n->config->net.transports;
-
-	for (unsigned i = 0; i < o->count; i++)
-		if (o->at[i] == transport)
-			return true;
-	return false;
-}
-
 /* One certificate for QUIC and for TLS over TCP. */
 int node_make_certificate(struct node *n)
 {
 	const char *version;
 
-	if (node_speaks(n, NET_QUIC) && quic_library_check(&version))
+	if (config_has_transport(n->config, NET_QUIC) && quic_library_check(&version))
 		return node_fail(NODE_EXIT_UNAVAILABLE, "QUIC",
 			"ngtcp2 is older than 1.4.0, and any peer could crash it: install a newer version, or remove "
 			"\"quic-v1\" from net.transports");
@@ -183,7 +183,7 @@ void node_build_net(struct node *n)
 
 	swarm_opts_of(n, &swarm);
 	n->swarm = swarm_new(&swarm);
-	ports = (struct quic_ports_opts){.swarm = n->swarm, .tls = node_speaks(n, NET_QUIC) ? &n->tls : NULL,
+	ports = (struct quic_ports_opts){.swarm = n->swarm, .tls = config_has_transport(n->config, NET_QUIC) ? &n->tls : NULL,
 		.identity = n->key.pair, .rng = rng_system()};
 	n->ports = quic_ports_new(&ports);
 	n->streams = streams_new(n->swarm);
@@ -197,9 +197,6 @@ void node_build_net(struct node *n)
 	n->pings = pings_new(n->streams);
 	n->routes = path_prober_new(&(struct path_prober_opts){n->swarm, n->dialer, n->pings});
 	n->perfs = perfs_new(n->streams, n->config->perf.serve == PERF_SERVE_MEMBERS);
-	node_build_nat(n);
-	node_build_relays(n);
-	uplinks_init(n);
 }
 
 void node_core_opts(const struct node *n, struct core_opts *ret)
@@ -309,7 +306,7 @@ void node_build_cluster(struct node *n)
 	if (origin == LEASES_ORIGIN_LOST)
 		begin_restore(n);
 	load_core(n);
-	dht_protocol(n->config->cluster_id, n->kad_protocol);
+	(void)snprintf(n->kad_protocol, sizeof(n->kad_protocol), "/p2pos/%s/kad/1.0.0", n->config->cluster_id);
 	drive = (struct drive_opts){.kad_protocol = n->kad_protocol,
 		.loop = n->loop, .core = n->core, .swarm = n->swarm, .streams = n->streams,
 		.dialer = n->dialer, .identify = n->identify, .self = n->self, .store = n->store,
@@ -319,44 +316,10 @@ void node_build_cluster(struct node *n)
 	n->admins = admin_drive_new(&drive, &n->start);
 	n->networks = path_drive_new(&(struct path_drive_opts){.streams = n->streams, .ports = n->ports,
 		.identify = n->identify, .self = n->self, .store = n->store, .core = n->core, .start = &n->start});
-	n->dht = dht_new(&(struct dht_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .dialer = n->dialer,
-		.core = n->core, .protocol = n->kad_protocol, .config = n->config});
 	wiring_invites(n, &invites);
 	n->invites = invite_drive_new(&invites);
 	wiring_face(n);
 	n->face.origin = origin;
-}
-
-void node_build_messages(struct node *n)
-{
-	const struct bootstrap_opts boot = {.loop = n->loop,
-		.dns = n->dns,
-		.on_addr = wiring_addr,
-		.on_gone = wiring_addr_gone,
-		.is_reached = wiring_is_reached,
-		.arg = n};
-	struct messenger_opts messenger;
-	struct files_opts files;
-	struct contacts_opts contacts;
-	struct invitations_opts invitations;
-
-	if (n->config->msg.mode == MSG_MODE_ON) {
-		wiring_mail(n, &messenger);
-		n->messenger = messenger_new(&messenger);
-		wiring_contacts(n, &contacts);
-		n->contacts = n->messenger ? contacts_new(&contacts) : NULL;
-		wiring_files(n, &files); /* after the contacts, which must be loaded before their offers are examined */
-		n->files = n->messenger ? files_new(&files) : NULL;
-		n->groups =
-			n->messenger ? groups_new(n->messenger, n->key.pair, n->core, n->contacts, &contacts) : NULL;
-		if (n->messenger) {
-			wiring_invitations(n, &invitations);
-			n->invitations = invitations_new(&invitations);
-			msgdb_wait_idle(messenger_db(n->messenger));
-		}
-	}
-	n->bootstrap = bootstrap_new(&boot);
-	node_load_bootstrap_entries(n);
 }
 
 static bool is_known_source(void *arg, const struct maddr_ip *ip)
@@ -390,14 +353,13 @@ static void warn_of_small_buffer(const struct node *n)
 int node_open_listener(struct node *n)
 {
 	const struct listener_opts opts = {.swarm = n->swarm, .ports = n->ports,
-		.no_tcp = !node_speaks(n, NET_TCP), .is_known_source = is_known_source, .arg = n};
+		.no_tcp = !config_has_transport(n->config, NET_TCP), .is_known_source = is_known_source, .arg = n};
 	char what[CONFIG_ENDPOINT_SIZE + 16];
 
-	n->listener = listener_new(&opts);
-	hole_puncher_set_listener(n->relays.punches, n->listener);
+	n->face.listener = listener_new(&opts);
 	for (size_t i = 0; i < config_count_listeners(n->config); i++) {
 		const struct maddr_ip *ip = &n->config->listen[i];
-		int err = listener_open(n->listener, ip);
+		int err = listener_open(n->face.listener, ip);
 		char text[CONFIG_ENDPOINT_SIZE];
 
 		if (!err)
@@ -412,7 +374,6 @@ int node_open_listener(struct node *n)
 	}
 	warn_of_small_buffer(n);
 	node_announce(n);
-	node_open_wss(n);
 	return 0;
 }
 
@@ -431,13 +392,6 @@ int node_open_control(struct node *n)
 		.sees_users = privs_sees_all_users(), .inherited_fd = inherited_local(INHERITED_CONTROL)};
 	int err;
 
-	n->face.messenger = n->messenger;
-	n->face.files = n->files;
-	n->face.contacts = n->contacts;
-	n->face.groups = n->groups;
-	n->face.invitations = n->invitations;
-	n->face.listener = n->listener;
-	n->face.http = n->http;
 	err = control_open(&opts, &n->face.control);
 	if (err == P2P_ERR_BUSY)
 		return node_fail(NODE_EXIT_UNAVAILABLE, n->paths.socket,
@@ -450,28 +404,3 @@ int node_open_control(struct node *n)
 	return 0;
 }
 
-int node_open_http(struct node *n)
-{
-	char what[CONFIG_ENDPOINT_SIZE + 24], text[CONFIG_ENDPOINT_SIZE];
-	struct http_opts opts;
-	int err;
-
-	wiring_http(n, &opts);
-	n->http = http_new(&opts);
-	err = http_open(n->http);
-	if (!err)
-		return 0;
-	snprintf(what, sizeof(what), "http.listen %s", config_endpoint_text(&n->config->http.listen.at, text));
-	return node_fail(NODE_EXIT_UNAVAILABLE, what, listener_error_text(err));
-}
-
-int node_open_metrics(struct node *n)
-{
-	char what[CONFIG_ENDPOINT_SIZE + 24], text[CONFIG_ENDPOINT_SIZE];
-	int err = metrics_http_open(&n->face, &n->metrics);
-
-	if (!err)
-		return 0;
-	snprintf(what, sizeof(what), "metrics.listen %s", config_endpoint_text(&n->config->metrics.listen.at, text));
-	return node_fail(NODE_EXIT_UNAVAILABLE, what, listener_error_text(err));
-}

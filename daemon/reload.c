@@ -36,42 +36,31 @@ static int apply(struct node *n, struct config *fresh, const struct proxy_creden
 	struct maddr_ip failed;
 	struct core_opts opts;
 	char text[CONFIG_ENDPOINT_SIZE];
-	bool asks_anew, is_new_proxy;
+	bool is_new_proxy;
 	int err;
 
 	config_keep_running(fresh, n->config);
 	if (!config_check_hiding(fresh, report)) /* it stays in effect until a restart, whatever the file says */
 		return P2P_ERR_CONFIG;
-	err = listener_set(n->listener, fresh->listen, config_count_listeners(fresh), &failed);
+	err = listener_set(n->face.listener, fresh->listen, config_count_listeners(fresh), &failed);
 	if (err) {
 		config_error(report, "/listen", "%s: %s", config_endpoint_text(&failed, text), listener_error_text(err));
 		return P2P_ERR_CONFIG;
 	}
-	asks_anew = memcmp(&fresh->auto_tls, &n->config->auto_tls, sizeof(fresh->auto_tls)) != 0 ||
-		    !*fresh->wss.cert != !*n->config->wss.cert;
 	*n->config = *fresh;
 	key_record_add(n->paths.data_dir, &fresh->system_keys);
 	is_new_proxy = proxy_configure(n->proxy, &fresh->proxy.settings, credentials);
 	node_core_opts(n, &opts);
 	drive_configure(n->drive, &opts);
 	swarm_set_conns_max(n->swarm, fresh->limits.connections);
-	node_apply_bootstrap_entries(n);
-	if (is_new_proxy) {
-		(void)bootstrap_run(n->bootstrap, true);
-		drive_retry_dials(n->drive);
-	}
 	(void)log_set_level(NULL, fresh->log.level); /* NULL is always known */
-	if (n->files)
-		files_configure(n->files, fresh->file.accept, fresh->msg.inbox, fresh->file.reserve_mib);
 	n->away = 0;                                 /* doors have other numbers */
 	node_announce(n);
-	uplinks_review(n);
-	node_update_relays(n);
-	wss_configure(n->wss);
-	node_configure_mdns(n);
-	node_retry_contacts(n);
-	if (asks_anew)
-		node_configure_autotls(n, true);
+	features_call(&n->face, reload);
+	if (is_new_proxy) {
+		features_notify(&n->face, ON_PROXY_CHANGED);
+		drive_retry_dials(n->drive);
+	}
 	node_publish_metadata(n);
 	if (n->invites)
 		invite_drive_present_again(n->invites);

@@ -7,20 +7,11 @@
 #include "daemon/api/cluster/stall_status.h"
 #include "daemon/api/dispatch.h"
 #include "daemon/api/lease/lease_clients.h"
-#include "daemon/api/messages/message_clients.h"
 #include "daemon/control/client.h"
 #include "daemon/control/server.h"
 
-static void open_api(struct control *c)
-{
-	c->message_clients = message_clients_new(c);
-	stall_status_open(c);
-}
-
 static void close_api(struct control *c)
 {
-	message_clients_free(c->message_clients);
-	c->message_clients = NULL;
 	drain_run_close(c);
 	features_notify(c->node, ON_CONTROL_CLOSING);
 	publish_queue_close(c);
@@ -36,13 +27,13 @@ static void on_input_end(struct client *client)
 static void on_disconnect(struct client *client)
 {
 	on_input_end(client);
-	message_clients_disconnect(client->control, client);
+	features_notify(client->control->node, ON_CLIENT_GONE, .client = client);
 }
 
 const struct control_api api_methods = {
 	.find_handler = dispatch,
 	.is_early = dispatch_is_early,
-	.open = open_api,
+	.open = stall_status_open,
 	.close = close_api,
 	.on_input_end = on_input_end,
 	.on_disconnect = on_disconnect,

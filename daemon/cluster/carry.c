@@ -323,9 +323,6 @@ void carry_out(struct drive *d, const struct core_decision *x)
 			dial(d, x->u.dial);
 		break;
 	case CORE_RESOLVE:
-		if (d->watch.on_resolve)
-			d->watch.on_resolve(d->watch.arg);
-		break;
 	case CORE_FIND: break; /* those above hear of it, as of each */
 	case CORE_CLOSE: close_conn(d, x->conn, x->u.close); break;
 	case CORE_GRANT: regrant(d, x->conn, &x->peer, x->klass); break;

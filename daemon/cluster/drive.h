@@ -73,8 +73,6 @@ struct drive_watch {
 	bool (*may_use_leases)(void *arg, const struct peer_id *peer);
 	/* Returns a new reference to the problems of node.status, or NULL. */
 	json_t *(*list_problems)(void *arg);
-	/* The core wants all bootstrap entries asked. */
-	void (*on_resolve)(void *arg);
 };
 
 /* Takes the swarm's judge, watches it, serves the protocols of p2pos.md section 3. */

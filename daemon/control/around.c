@@ -58,7 +58,7 @@ static void look_at_bootstrap(const struct control_node *n, struct around *a)
 {
 	struct control_seed *s = xcalloc(1, sizeof(*s));
 
-	for (size_t i = 0; n->seed_at(n->arg, i, s); i++) {
+	for (size_t i = 0; n->seeds->at(n, i, s); i++) {
 		a->facts.bootstrap_entries++;
 		note_skipped_txt(n, s, a);
 		if (s->was_host && !a->facts.dns_host) {

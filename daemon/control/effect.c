@@ -40,7 +40,7 @@ static bool is_new_member_present(const void *arg, const struct peer_id *peer)
 static bool has_seeds(const struct control_node *n)
 {
 	struct control_seed *seed = xcalloc(1, sizeof(*seed));
-	bool found = n->seed_at && n->seed_at(n->arg, 0, seed);
+	bool found = n->seeds && n->seeds->at(n, 0, seed);
 
 	free(seed);
 	return found;

@@ -9,7 +9,7 @@
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
 #include "daemon/control/web_rpc.h"
-#include "daemon/http/http.h"
+#include "daemon/http/feature.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
 #include "proto/base/text.h"
@@ -41,7 +41,7 @@ bool events_wanted(const struct control *c, enum event_type type)
 	for (const struct list *n = c->clients.next; n != &c->clients; n = n->next)
 		if (wanted_by(list_entry(n, struct client, node)) & EVENT_BIT(type))
 			return true;
-	return http_wants_event(c->node->http, type);
+	return http_wants_event(http_of(c->node), type);
 }
 
 static void on_log_line(void *arg, const struct log_line *line)
@@ -126,11 +126,11 @@ void events_send(struct control *c, enum event_type type, json_t *take_fields)
 				(!lease || !s->lease[0] || strcmp(s->lease, lease) == 0))
 				send_one(all[i], s, type, take_fields, time);
 		}
-	if (http_wants_event(c->node->http, type)) {
+	if (http_wants_event(http_of(c->node), type)) {
 		json_t *event = json_pack("{s:O, s:s}", "time", time, "type", event_type_name(type));
 
 		json_object_update(event, take_fields);
-		http_publish_event(c->node->http, type, event);
+		http_publish_event(http_of(c->node), type, event);
 	}
 	json_decref(time);
 	json_decref(take_fields);

@@ -11,29 +11,20 @@
 #define P2POS_CONTROL_FACE_H
 
 #include "config/config.h"
-#include "daemon/certs/autotls.h"
 #include "daemon/cluster/drive.h"
 #include "daemon/cluster/history.h"
 #include "daemon/cluster/invite.h"
 #include "daemon/cluster/paths.h"
 #include "daemon/feature.h"
+#include "daemon/io/dns.h"
 #include "daemon/io/uv_loop.h"
-#include "daemon/messages/contacts.h"
-#include "daemon/messages/files.h"
-#include "daemon/messages/groups.h"
-#include "daemon/messages/invitations.h"
-#include "daemon/messages/messenger.h"
-#include "daemon/nat/hole_punch.h"
-#include "daemon/nat/port_mapper.h"
-#include "daemon/nat/reachability.h"
-#include "daemon/nat/relay_client.h"
-#include "daemon/nat/relay_server.h"
 #include "daemon/net/dialer.h"
 #include "daemon/net/identify.h"
 #include "daemon/net/listener.h"
 #include "daemon/net/path_probe.h"
 #include "daemon/net/perf.h"
 #include "daemon/net/ping.h"
+#include "daemon/net/quic_ports.h"
 #include "daemon/store/store.h"
 #include "proto/cluster/core.h"
 #include "proto/lease/leases.h"
@@ -67,12 +58,6 @@ struct control_lookup {
 	bool was_host;             /* as in struct control_seed */
 };
 
-/* Secure WebSocket. */
-struct control_wss {
-	const struct web_cert *cert; /* in use, borrowed; NULL: none is of any use yet */
-	const char *fault;           /* "" = none; borrowed */
-};
-
 /* Something that the node will do. */
 struct control_timer {
 	const char *name;  /* a word, static */
@@ -83,6 +68,38 @@ struct control_timer {
 struct control;
 struct registry;
 
+typedef void control_lookup_fn(void *arg, int err, const struct control_lookup *r);
+
+/* The bootstrap entries, which the discovery keeps. */
+struct control_seeds {
+	/* The entries of init_connections, then those that were added; false past the end. */
+	bool (*at)(const struct control_node *n, size_t i, struct control_seed *ret);
+	/* Those that were added and disabled. */
+	bool (*off_at)(const struct control_node *n, size_t i, struct control_seed *ret);
+	/* Adds one or disables it. P2P_ERR_INVALID, P2P_ERR_NOT_FOUND, P2P_ERR_DENIED (the configuration has it),
+	 * P2P_ERR_FULL. */
+	int (*change)(const struct control_node *n, struct bytes address, bool on, bool *ret_changed);
+	/* Looks a name up as bootstrapping does, but leaves it at that. Told once, now or later; with
+	 * an error `r` may be NULL. */
+	void (*lookup)(const struct control_node *n, const char *name, control_lookup_fn *on_done, void *arg);
+	/* core_bootstrap_now(). Returns how many entries are asked or dialled. */
+	unsigned (*run)(const struct control_node *n);
+};
+
+/* What the core and the other features may know of the contacts, and of the participants of groups. */
+struct contact_lookup {
+	enum drive_stranger (*classify)(const struct control_node *n, const struct peer_id *peer); /* either kind */
+	bool (*is_contact)(const struct control_node *n, const struct peer_id *peer);
+	bool (*is_participant)(const struct control_node *n, const struct peer_id *peer);
+	bool (*has_any)(const struct control_node *n);
+	bool (*is_inviting)(const struct control_node *n);
+	const char *(*name)(const struct control_node *n, const struct peer_id *peer, bool with_participants);
+	/* By a name, or by the start of an ID. Returns their number. */
+	size_t (*find)(const struct control_node *n, const char *typed, struct peer_id *ret, size_t max);
+	/* Its members that this node can address; GROUP_MEMBERS_MAX at most. */
+	size_t (*list_group)(const struct control_node *n, struct bytes name, struct peer_id *ret);
+};
+
 /* What the core and the leases may know of the services. */
 struct service_lookup {
 	const struct registry *(*read)(const struct control_node *n); /* service_drive_read() */
@@ -91,7 +108,11 @@ struct service_lookup {
 
 struct control_node {
 	struct feature_slot features[FEATURE_COUNT];
-	const struct service_lookup *services; /* NULL without that feature */
+	/* Each is set by its feature, and is NULL without it. */
+	const struct control_seeds *seeds;
+	const struct contact_lookup *contacts;
+	const struct service_lookup *services;
+
 	struct control *control;               /* NULL while the socket is closed */
 	const struct store_start *start;       /* what the database had; valid while the features start */
 	enum leases_origin origin;             /* of that database */
@@ -107,30 +128,21 @@ struct control_node {
 	const struct proxy *proxy; /* may be NULL */
 	struct pings *pings;
 	struct perfs *perfs;
-	struct reach *reach;
-	struct port_mapper *router;
-	struct relay_client *named_relays; /* reservations at the relays of relay.via; may be NULL */
-	struct relay_server *relay_server; /* NULL: neither this nor the next two */
-	struct relay_client *relay_client;
-	struct hole_puncher *punches;
+	struct dns *dns;
+	struct quic_ports *ports;
 	struct identify_service *identify;
 	struct self *self;
 	struct drive *drive;
 	struct invite_drive *invites;
 	struct admin_drive *admins;
-	struct messenger *messenger;              /* NULL: this node takes no messages */
-	struct files *files;            /* likewise */
-	struct contacts *contacts;      /* likewise */
-	struct invitations *invitations; /* likewise */
-	struct groups *groups;          /* likewise */
 	struct path_prober *paths;
 	struct path_drive *networks; /* may be NULL */
-	struct http *http;              /* the HTTP door, maybe closed */
 	struct listener *listener;      /* NULL when it listens nowhere */
 	const struct config *config;    /* in force */
 	const struct key_pair *identity;
 
-	const char *config_path;
+	const char *config_path, *data_dir;
+	const char *kad_protocol; /* of the cluster's DHT */
 	const char *version;
 	const char *name;               /* for people; NULL = none */
 	mono_t started;
@@ -146,6 +158,10 @@ struct control_node {
 
 	/* Records a jump of the wall clock, if there was one. Call it before dating an entry of the timeline. */
 	void (*check_clock)(void *arg);
+	/* Checks the host's addresses, and advertises them if they have changed. */
+	void (*announce)(void *arg);
+	/* The certificate authorities that this host trusts, borrowed; NULL if there are none. */
+	struct web_cert *(*authorities)(void *arg);
 	/* Publishes this node's metadata at the end of the turn, if it has changed. */
 	void (*describe)(void *arg);
 
@@ -167,15 +183,6 @@ struct control_node {
 	int (*drain)(void *arg, bool on, void (*on_done)(void *arg, size_t members, size_t told),
 		void *done_arg);
 	wall_t (*drained_at)(void *arg); /* WALL_ZERO: it is not drained */
-	bool (*wss)(void *arg, struct control_wss *ret); /* false: none is wanted */
-
-	void (*autotls)(void *arg, struct autotls_status *ret);
-	/* Asks for a certificate now, or waits for the run that is under way. P2P_ERR_UNSUPPORTED (it is off),
-	 * P2P_ERR_BUSY (somebody waits already). */
-	int (*autotls_renew)(void *arg, const struct autotls_observer *who);
-	/* Asks those who are needed for it whether they are there. Told once, now or later; errors likewise. */
-	int (*autotls_probe)(void *arg, bool names_only,
-		void (*on_done)(void *arg, const struct autotls_check *checks, size_t count), void *done_arg);
 
 	/* core_snapshot_in() with SNAPSHOT_LOCAL. The verdict is told once, now or later, also when
 	 * the node is stopping (then as not applied, SNAPSHOT_OK with an error text). */
@@ -206,20 +213,6 @@ struct control_node {
 	int (*add_revocations)(void *arg, const struct reset *resets, size_t count);
 	/* core_accept_name(). */
 	int (*accept_name)(void *arg, const char *name, const struct peer_id *peer);
-
-	/* The entries of init_connections, then those that were added; false past the end. */
-	bool (*seed_at)(void *arg, size_t i, struct control_seed *ret);
-	/* Those that were added and disabled. */
-	bool (*seed_off_at)(void *arg, size_t i, struct control_seed *ret);
-	/* Adds one or disables it. P2P_ERR_INVALID, P2P_ERR_NOT_FOUND, P2P_ERR_DENIED (the configuration has it),
-	 * P2P_ERR_FULL. */
-	int (*seed_change)(void *arg, struct bytes address, bool on, bool *ret_changed);
-	/* Looks a name up as bootstrapping does, but leaves it at that. Told once, now or later; with
-	 * an error `r` may be NULL. */
-	void (*lookup)(void *arg, const char *name,
-		void (*on_done)(void *arg, int err, const struct control_lookup *r), void *done_arg);
-	/* core_bootstrap_now(). Returns how many entries are asked or dialled. */
-	unsigned (*bootstrap)(void *arg);
 
 	/* What the node waits for; false past the end. */
 	bool (*timer_at)(void *arg, size_t i, struct control_timer *ret);

@@ -6,6 +6,7 @@
 
 #include "daemon/control/peer_names.h"
 #include "daemon/lease/feature.h"
+#include "daemon/nat/feature.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/service/postgres/outlook.h"
@@ -17,11 +18,11 @@ static struct relay_circuit *list_circuits(const struct control_node *n, size_t 
 	struct relay_circuit *circuits;
 
 	*ret_count = 0;
-	if (!n->relay_server)
+	if (!nat_of(n))
 		return NULL;
-	relay_server_stats(n->relay_server, &stats);
+	relay_server_stats(nat_of(n)->server, &stats);
 	circuits = xcalloc(stats.circuits + 1, sizeof(*circuits));
-	*ret_count = relay_server_list_circuits(n->relay_server, circuits, stats.circuits);
+	*ret_count = relay_server_list_circuits(nat_of(n)->server, circuits, stats.circuits);
 	return circuits;
 }
 

@@ -9,6 +9,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/plain.h"
 #include "proto/base/text.h"
+#include "proto/messages/group.h"
 #include "proto/p2pos/short_id.h"
 
 static void add(struct known *k, const struct peer_id *peer)
@@ -168,41 +169,17 @@ static bool has_tag(const struct known *k, const struct peer_id *peer, struct by
 
 size_t known_contacts(const struct control_node *n, const char *typed, struct peer_id *ret, size_t max)
 {
-	const struct contact *c;
-	struct short_id s;
-	struct bytes word;
-	size_t count = 0;
-
-	if (!n->contacts || max == 0 || plain_word(bytes_str(typed), &word))
-		return 0;
-	c = contacts_find_by_name(n->contacts, word);
-	if (c && !c->is_removed) {
-		ret[0] = c->peer;
-		return 1;
-	}
-	if (word.len < SHORT_ID_HEAD_MIN || short_id_parse(word, &s))
-		return 0;
-	for (size_t i = 0; count < max && (c = contacts_at(n->contacts, i)); i++) {
-		char id[PEER_ID_TEXT_SIZE];
-
-		if (!c->is_removed && short_id_fits(&s, peer_id_text(&c->peer, id)))
-			ret[count++] = c->peer;
-	}
-	return count;
+	return n->contacts ? n->contacts->find(n, typed, ret, max) : 0;
 }
 
 /* %NAME: those of a group that are members or contacts now. */
 static void choose_group(const struct known *k, struct bytes name, struct known_choice *ret)
 {
-	const struct group_list *g;
-
 	ret->may_be_many = true;
-	if (!k->node->groups || groups_find(k->node->groups, name, &g))
+	if (!k->node->contacts)
 		return;
 	ret->peers = xrealloc(ret->peers, GROUP_MEMBERS_MAX * sizeof(*ret->peers));
-	for (size_t i = 0; i < g->count; i++)
-		if (group_has(g, &g->members[i]) && groups_can_reach(k->node->groups, &g->members[i]))
-			ret->peers[ret->count++] = g->members[i];
+	ret->count = k->node->contacts->list_group(k->node, name, ret->peers);
 }
 
 /* False: the word is no selector. */

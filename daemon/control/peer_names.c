@@ -24,7 +24,7 @@ const char *peer_names_get(const struct control_node *n, const struct peer_id *p
 {
 	const char *name = n->core ? core_name(n->core, peer) : NULL;
 
-	return name || !n->contacts ? name : contacts_name(groups_find_table(n->groups, peer), peer);
+	return name || !n->contacts ? name : n->contacts->name(n, peer, true);
 }
 
 const char *peer_names_label(const struct control_node *n, const struct peer_id *peer, char id[PEER_ID_TEXT_SIZE])

@@ -52,7 +52,6 @@ struct control {
 	struct publish_queue *publish_queue; /* NULL before the first membership change */
 	struct drain_run *drain_run;         /* the current or last safe drain; may be NULL */
 	struct stall_status *stall_status;
-	struct message_clients *message_clients;   /* who reads messages */
 };
 
 /* Moves a client to the doomed ones. For client_doom(). */

@@ -47,15 +47,10 @@ struct dht {
 
 static void advance_search(struct search *s);
 
-char *dht_protocol(const char *cluster_id, char *to)
-{
-	(void)snprintf(to, DHT_PROTOCOL_SIZE, "/p2pos/%s/kad/1.0.0", cluster_id);
-	return to;
-}
-
 /* ---- one query ---- */
 
-/* A connection to a public server stays for a moment, so that the server learns our addresses (daemon/uplinks.c). */
+/* A connection to a public server stays for a moment, so that the server learns our addresses (nat/feature_uplinks.c).
+ */
 static void end_query(struct query *q)
 {
 	if (q->dial)
@@ -273,7 +268,8 @@ static void add_members(struct search *s)
 	}
 }
 
-/* A server with a /dnsaddr entry is queried over its permanent connection, for which daemon/uplinks.c resolves it. */
+/* A server with a /dnsaddr entry is queried over its permanent connection, for which nat/feature_uplinks.c resolves it.
+ */
 static void add_servers(struct search *s)
 {
 	const struct config *config = s->d->o.config;

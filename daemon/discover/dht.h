@@ -16,7 +16,6 @@
 #define DHT_DIALS_MAX    4     /* concurrent dials to the target, each based on a different response */
 #define DHT_RESPONSE_BURST      20    /* requests that the server answers without delay */
 #define DHT_RESPONSE_INTERVAL_MS    50    /* then one per interval; a stream that exceeds the rate is reset */
-#define DHT_PROTOCOL_SIZE (CONFIG_CLUSTER_ID_MAX + 24)
 
 struct dht;
 
@@ -26,12 +25,9 @@ struct dht_opts {
 	struct streams *streams;
 	struct dialer *dialer;
 	const struct core *core;
-	const char *protocol; /* the cluster's, from dht_protocol() */
+	const char *protocol; /* the cluster's */
 	const struct config *config;
 };
-
-/* Writes the cluster's protocol ID to `to`, which has DHT_PROTOCOL_SIZE bytes, and returns `to`. */
-char *dht_protocol(const char *cluster_id, char *to);
 
 struct dht *dht_new(const struct dht_opts *opts);
 /* Cancels all lookups. Accepts NULL. */

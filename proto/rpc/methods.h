@@ -40,8 +40,7 @@
 	RPC_CERT_METHODS(X) RPC_MESSAGE_METHODS(X) RPC_CONFIG_METHODS(X) RPC_HTTP_METHODS(X)       \
 	RPC_DIAGNOSE_METHODS(X)
 #define RPC_CORE_METHODS(X)                                                                        \
-	RPC_NODE_METHODS(X) RPC_INVITE_METHODS(X) RPC_CONFIG_METHODS(X) RPC_DIAGNOSE_METHODS(X)    \
-	RPC_CERT_METHODS(X) RPC_MESSAGE_METHODS(X) RPC_HTTP_METHODS(X)
+	RPC_NODE_METHODS(X) RPC_INVITE_METHODS(X) RPC_CONFIG_METHODS(X) RPC_DIAGNOSE_METHODS(X)
 
 #define RPC_NODE_METHODS(X)                                                                        \
 	X(RPC_HELLO, "rpc.hello", READER, "Show the server's version and this client's role",      \

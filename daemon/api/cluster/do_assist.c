@@ -7,6 +7,7 @@
 #include "daemon/api/dispatch.h"
 #include "daemon/control/known.h"
 #include "daemon/control/shape.h"
+#include "daemon/nat/feature.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
@@ -161,7 +162,7 @@ static json_t *shape_relays(const struct control_node *n)
 	struct peer_id id;
 	wall_t until;
 
-	for (size_t i = 0; n->relay_client && relay_client_reservation_at(n->relay_client, i, &id, &until); i++)
+	for (size_t i = 0; nat_of(n) && relay_client_reservation_at(nat_of(n)->client, i, &id, &until); i++)
 		json_array_append_new(
 			list, json_pack("{s:o, s:o}", "peer_id", shape_peer(&id), "until", shape_time(until)));
 	return list;

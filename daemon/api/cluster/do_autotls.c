@@ -4,6 +4,7 @@
 
 #include "daemon/api/cluster/autotls_status.h"
 #include "daemon/api/dispatch.h"
+#include "daemon/certs/feature.h"
 #include "daemon/control/shape.h"
 #include "proto/base/err.h"
 
@@ -20,9 +21,9 @@ json_t *autotls_json(const struct control_node *n)
 	struct autotls_status a = {0};
 	json_t *steps;
 
-	if (!n->autotls)
+	if (!certs_of(n))
 		return json_null();
-	n->autotls(n->arg, &a);
+	autotls_get_status(certs_of(n)->autotls, n->config, &a);
 	steps = json_array();
 	for (int i = 0; i < AUTOTLS_STEPS; i++)
 		json_array_append_new(steps,
@@ -73,7 +74,7 @@ struct answer *do_AUTOTLS_RENEW(struct call *c)
 	int err;
 
 	ticket_limit(t, RENEW_MS_MAX);
-	err = n->autotls_renew(n->arg, &(struct autotls_observer){t, on_step, on_end});
+	err = autotls_renew(certs_of(n)->autotls, &(struct autotls_observer){t, on_step, on_end});
 	if (err)
 		refuse_request(t, err);
 	return later;
@@ -98,7 +99,7 @@ static struct answer *start_probe(struct call *c, bool names_only)
 	const struct control_node *n = call_node(c);
 	struct ticket *t;
 	struct answer *later = call_later(c, &t);
-	int err = n->autotls_probe(n->arg, names_only, on_checked, t);
+	int err = autotls_probe(certs_of(n)->autotls, names_only, on_checked, t);
 
 	if (err)
 		refuse_request(t, err);

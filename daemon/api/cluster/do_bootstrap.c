@@ -74,11 +74,11 @@ struct answer *do_BOOTSTRAP_LIST(struct call *c)
 	struct core_member m;
 	bool all = true;
 
-	for (size_t i = 0; n->seed_at(n->arg, i, seed); i++) {
+	for (size_t i = 0; n->seeds->at(n, i, seed); i++) {
 		add_seed(list, seed, false);
 		all &= add_named(n, addresses, seed);
 	}
-	for (size_t i = 0; n->seed_off_at(n->arg, i, seed); i++)
+	for (size_t i = 0; n->seeds->off_at(n, i, seed); i++)
 		add_seed(list, seed, true);
 	free(seed);
 	for (size_t i = 0; all && core_member_at(n->core, i, wall, now, &m); i++)
@@ -93,7 +93,7 @@ struct answer *do_BOOTSTRAP_RUN(struct call *c)
 	const struct control_node *n = call_node(c);
 
 	return call_ok(c, json_pack("{s:b, s:i}", "started", 1, "entries",
-				  (int)n->bootstrap(n->arg)));
+				  (int)n->seeds->run(n)));
 }
 
 static struct answer *answer_records(struct call *c, const struct entry_points *points, const char *name)
@@ -192,7 +192,7 @@ static void ask_name(const struct control_node *n, struct resolve *r, const char
 	(void)snprintf(one->name, sizeof(one->name), "%.*s", CONFIG_NAME_SIZE - 1, name);
 	json_array_append_new(r->names, json_null());
 	r->open++;
-	n->lookup(n->arg, address, on_lookup, one);
+	n->seeds->lookup(n, address, on_lookup, one);
 }
 
 /* The DNS name of an entry: a name of its own, or the one that its address begins with. */
@@ -222,7 +222,7 @@ static void ask_added_entries(const struct control_node *n, struct resolve *r)
 {
 	struct control_seed *seed = xcalloc(1, sizeof(*seed));
 
-	for (size_t i = 0; n->seed_at(n->arg, i, seed); i++) {
+	for (size_t i = 0; n->seeds->at(n, i, seed); i++) {
 		struct config_bootstrap entry = {.type = BOOTSTRAP_MULTIADDR};
 
 		if (!seed->is_added)

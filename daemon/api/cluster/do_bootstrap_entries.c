@@ -10,7 +10,7 @@ static struct answer *set_entry(struct call *c, bool on)
 	const char *address = call_text(c, "address");
 	bool changed = false;
 
-	switch (n->seed_change(n->arg, bytes_str(address), on, &changed)) {
+	switch (n->seeds->change(n, bytes_str(address), on, &changed)) {
 	case 0: return call_ok(c, json_pack("{s:b, s:s}", "changed", changed, "address", address));
 	case P2P_ERR_NOT_FOUND:
 		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the added addresses: p2posctl bootstrap list",

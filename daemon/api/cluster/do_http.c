@@ -5,7 +5,7 @@
 
 #include "daemon/api/dispatch.h"
 #include "daemon/control/shape.h"
-#include "daemon/http/http.h"
+#include "daemon/http/feature.h"
 #include "proto/base/err.h"
 #include "proto/base/text.h"
 
@@ -26,7 +26,7 @@ static json_t *shape_token(const struct control_node *n, const struct token *t)
 /* Returns the base URL of the HTTP API, or null if it is disabled. */
 static json_t *shape_url(const struct control_node *n)
 {
-	const struct maddr_ip *at = http_at(n->http);
+	const struct maddr_ip *at = http_at(http_of(n));
 	char text[CONFIG_ENDPOINT_SIZE];
 
 	if (!at)
@@ -78,7 +78,7 @@ struct answer *do_HTTP_TOKEN_CREATE(struct call *c)
 			TOKEN_NAME_SIZE - 1);
 	t.made_at = (wall_t){loop_wall(n->loop).sec, 0};
 	t.until = wall_add_sec(t.made_at, (int64_t)ttl);
-	err = http_token_create(n->http, &t, text);
+	err = http_token_create(http_of(n), &t, text);
 	if (err == P2P_ERR_INVALID)
 		return call_refuse_param(c, "name", "must be 1 to %d characters from A-Z a-z 0-9 . _ -",
 			TOKEN_NAME_SIZE - 1);
@@ -94,7 +94,7 @@ struct answer *do_HTTP_TOKEN_CREATE(struct call *c)
 struct answer *do_HTTP_TOKEN_LIST(struct call *c)
 {
 	const struct control_node *n = call_node(c);
-	const struct tokens *all = http_tokens(n->http);
+	const struct tokens *all = http_tokens(http_of(n));
 	json_t *list = json_array();
 
 	for (unsigned i = 0; i < all->count; i++)
@@ -106,7 +106,7 @@ struct answer *do_HTTP_TOKEN_REVOKE(struct call *c)
 {
 	const char *name = call_text(c, "name");
 
-	if (!http_token_revoke(call_node(c)->http, name))
+	if (!http_token_revoke(http_of(call_node(c)), name))
 		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the tokens: p2posctl http token list",
 			"token %.64s not found", name);
 	return call_ok(c, json_pack("{s:b, s:s}", "changed", 1, "name", name));

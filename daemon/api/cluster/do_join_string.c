@@ -6,6 +6,7 @@
 #include "daemon/api/cluster/entry_facts.h"
 #include "daemon/api/dispatch.h"
 #include "daemon/control/shape.h"
+#include "daemon/nat/feature.h"
 #include "daemon/net/self.h"
 #include "proto/cluster/trust.h"
 
@@ -30,7 +31,7 @@ static bool pick_direct_address(struct call *c, struct maddr *ret)
 static bool pick_relayed_address(const struct control_node *n, struct maddr *ret)
 {
 	struct maddr addrs[SELF_RELAYED_MAX], relay;
-	size_t count = n->named_relays ? relay_client_addrs(n->named_relays, addrs, SELF_RELAYED_MAX) : 0, at = 0;
+	size_t count = nat_of(n) ? relay_client_addrs(nat_of(n)->named, addrs, SELF_RELAYED_MAX) : 0, at = 0;
 
 	while (at < count && !(maddr_split_circuit(&addrs[at], &relay, NULL) && maddr_kind(&relay) == MADDR_TCP))
 		at++;
@@ -54,7 +55,7 @@ static const char *find_relay_problem(const struct control_node *n)
 bool join_string_contact_address(struct call *c, struct maddr *ret, const char **ret_only_here)
 {
 	const struct control_node *n = call_node(c);
-	enum reach_state tested = n->reach ? reach_get_state(n->reach) : REACH_UNKNOWN;
+	enum reach_state tested = nat_of(n) ? reach_get_state(nat_of(n)->reach) : REACH_UNKNOWN;
 	bool has_one = pick_direct_address(c, ret), is_public = has_one && maddr_reach(ret) == MADDR_REACH_PUBLIC;
 
 	*ret_only_here = NULL;
@@ -79,7 +80,7 @@ bool join_string_contact_address(struct call *c, struct maddr *ret, const char *
  * addresses are on loopback. */
 static const char *find_local_only_reason(const struct control_node *n, const struct join_token *t)
 {
-	const struct portmap *map = n->router ? port_mapper_view(n->router) : NULL;
+	const struct portmap *map = nat_of(n) ? port_mapper_view(nat_of(n)->router) : NULL;
 	bool is_over = !map || map->is_silent;
 
 	if (!join_token_is_local(t))

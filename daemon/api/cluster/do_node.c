@@ -8,7 +8,8 @@
 #include "daemon/api/cluster/join_string.h"
 #include "daemon/api/cluster/network_status.h"
 #include "daemon/api/cluster/node_status.h"
-#include "daemon/api/cluster/quota_status.h"
+#include "daemon/api/messages/quota_status.h"
+#include "daemon/messages/feature.h"
 #include "daemon/api/cluster/reachability_status.h"
 #include "daemon/api/cluster/relay_status.h"
 #include "daemon/api/cluster/stall_status.h"
@@ -36,6 +37,7 @@
 #include "proto/diagnose/explain.h"
 #include "proto/diagnose/tolerance.h"
 #include "proto/diagnose/verdict.h"
+#include "proto/messages/contact.h"
 
 #define DAY_SEC 86400
 
@@ -162,7 +164,8 @@ json_t *node_status_build(struct control *c)
 	add_admin_alert(n, alerts);
 	lease_status_add_alerts(n, alerts);
 	network_status_add_alerts(n, &facts, alerts);
-	quota_status_add_alerts(n, alerts);
+	if (messages_of(n))
+		quota_status_add_alerts(n, alerts);
 	stall_status_add_alerts(c, &view, alerts);
 	service_clients_add_alerts(c, alerts);
 	status =
@@ -560,7 +563,8 @@ struct answer *do_NODE_EXPLAIN(struct call *c)
 	lease_status_explain(n, result);
 	explain_services(n, result);
 	network_status_explain(n, result);
-	quota_status_explain(n, result);
+	if (messages_of(n))
+		quota_status_explain(n, result);
 	control_explain_leases(n, json_object_get(result, "notes"));
 	reach_explain(n, json_object_get(result, "notes"));
 	if (call_text(c, "peer"))

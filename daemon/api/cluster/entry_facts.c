@@ -7,6 +7,7 @@
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
 #include "daemon/io/interfaces.h"
+#include "daemon/nat/feature.h"
 #include "daemon/net/self.h"
 #include "proto/base/mem.h"
 #include "proto/cluster/addresses.h"
@@ -16,7 +17,7 @@ static enum reach_state get_tested_state(const struct control_node *n, const str
 {
 	const struct dialable_addr *a;
 
-	for (size_t i = 0; n->reach && (a = reach_addr_at(n->reach, i)) != NULL; i++)
+	for (size_t i = 0; nat_of(n) && (a = reach_addr_at(nat_of(n)->reach, i)) != NULL; i++)
 		if (maddr_eq(&a->addr, addr))
 			return a->state;
 	return REACH_UNKNOWN;
@@ -26,7 +27,7 @@ void entry_facts_collect_own(const struct control *c, struct entry_list *to)
 {
 	const struct control_node *n = c->node;
 	const struct observed *seen = &c->observed;
-	const struct portmap *map = n->router ? port_mapper_view(n->router) : NULL;
+	const struct portmap *map = nat_of(n) ? port_mapper_view(nat_of(n)->router) : NULL;
 	struct maddr_ip ips[INTERFACE_IPS_MAX];
 	struct endpoint_addrs lan = config_find_lan_address(n->config, ips, interface_ips(ips, INTERFACE_IPS_MAX));
 	struct maddr own[SELF_ADDRS_MAX];
@@ -70,7 +71,7 @@ static void collect_names(const struct control_node *n, struct entry_points *e)
 	struct control_seed *seed = xcalloc(1, sizeof(*seed));
 	struct maddr addr;
 
-	for (size_t i = 0; n->seed_at(n->arg, i, seed); i++) {
+	for (size_t i = 0; n->seeds->at(n, i, seed); i++) {
 		if (seed->is_dns)
 			entry_points_add_name(e, bytes_str(seed->address));
 		else if (maddr_parse(bytes_str(seed->address), &addr) == 0 && maddr_kind(&addr) == MADDR_DNSADDR &&

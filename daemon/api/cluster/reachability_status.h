@@ -7,6 +7,7 @@
 #include <jansson.h>
 
 #include "daemon/control/control.h"
+#include "daemon/nat/feature.h"
 
 /* Returns REACHABILITY of rpc-methods.md. */
 json_t *reach_json(const struct control_node *n);

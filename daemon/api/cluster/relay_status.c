@@ -2,6 +2,7 @@
 #include "daemon/api/cluster/relay_status.h"
 
 #include "daemon/control/shape.h"
+#include "daemon/nat/feature.h"
 
 json_t *relay_json(const struct control_node *n)
 {
@@ -10,12 +11,12 @@ json_t *relay_json(const struct control_node *n)
 	struct peer_id relay;
 	json_t *places;
 
-	if (!n->relay_server)
+	if (!nat_of(n))
 		return json_null();
 	places = json_array();
-	relay_server_stats(n->relay_server, &s);
-	hole_puncher_stats(n->punches, &punches);
-	for (size_t i = 0; relay_client_reservation_at(n->relay_client, i, &relay, NULL); i++)
+	relay_server_stats(nat_of(n)->server, &s);
+	hole_puncher_stats(nat_of(n)->punches, &punches);
+	for (size_t i = 0; relay_client_reservation_at(nat_of(n)->client, i, &relay, NULL); i++)
 		json_array_append_new(places, json_pack("{s:o}", "peer_id", shape_peer(&relay)));
 	return json_pack("{s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:{s:I, s:I}}", "serves", s.is_open ? 1 : 0,
 		"reservations", (json_int_t)s.reservations, "reservations_max",

@@ -5,9 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/certs/feature.h"
 #include "daemon/control/server.h"
 #include "daemon/lease/feature.h"
-#include "daemon/messages/files.h"
+#include "daemon/messages/feature.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
 #include "proto/cluster/trust.h"
@@ -236,7 +237,7 @@ static void observe_voters(struct control *c)
 
 static void observe_messages(struct control *c)
 {
-	json_t *oldest = messenger_get_oldest_commands(c->node->messenger), *number;
+	json_t *oldest = messenger_get_oldest_commands(messages_of(c->node)->messenger), *number;
 	char text[MESSAGE_ID_TEXT_SIZE];
 	struct message_id id;
 	const char *topic;
@@ -244,7 +245,7 @@ static void observe_messages(struct control *c)
 
 	json_object_foreach (oldest, topic, number)
 		observe(c, STALL_COMMAND, topic, json_integer_value(number));
-	for (size_t i = 0; files_download_at(c->node->files, i, &id, &stored); i++)
+	for (size_t i = 0; files_download_at(messages_of(c->node)->files, i, &id, &stored); i++)
 		observe(c, STALL_FILE, message_id_text(&id, text), (int64_t)stored);
 }
 
@@ -254,9 +255,9 @@ static void observe_certificate(struct control *c)
 	const struct control_node *n = c->node;
 	struct autotls_status a;
 
-	if (!n->autotls || n->config->auto_tls.mode == AUTOTLS_OFF || *n->config->wss.cert)
+	if (!certs_of(n) || n->config->auto_tls.mode == AUTOTLS_OFF || *n->config->wss.cert)
 		return;
-	n->autotls(n->arg, &a);
+	autotls_get_status(certs_of(n)->autotls, n->config, &a);
 	if (n->config->auto_tls.mode == AUTOTLS_AUTO && a.failures == 0)
 		return;
 	if (wall_cmp(a.not_after, loop_wall(n->loop)) <= 0)
@@ -270,7 +271,7 @@ void stall_status_add_alerts(struct control *c, const struct core_view *view, js
 		observe_membership(c, view);
 		observe_voters(c);
 	}
-	if (c->node->messenger)
+	if (messages_of(c->node) && messages_of(c->node)->messenger)
 		observe_messages(c);
 	observe_certificate(c);
 	stalls_end_round(&c->stall_status->stalls, loop_now(c->loop), alerts);

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "daemon/certs/feature.h"
 #include "daemon/control/shape.h"
 #include "proto/tls/web_cert.h"
 
@@ -33,27 +34,28 @@ static void check_expiry(const struct web_cert *c, wall_t now, json_t *alerts)
 
 json_t *wss_status_json(const struct control_node *n, json_t *alerts)
 {
-	struct control_wss w = {0};
+	const struct wss *wss = certs_of(n) ? certs_of(n)->wss : NULL;
+	const struct web_cert *cert = wss_cert(wss);
 	json_t *names;
 	wall_t now = loop_wall(n->loop);
 
-	if (!n->wss || !n->wss(n->arg, &w))
+	if (!wss || !wss_is_enabled(wss))
 		return json_null();
 	names = json_array();
-	for (unsigned i = 0; w.cert && i < w.cert->name_count; i++)
-		json_array_append_new(names, shape_text(w.cert->names[i]));
-	if (w.cert && *w.cert->wildcard) {
+	for (unsigned i = 0; cert && i < cert->name_count; i++)
+		json_array_append_new(names, shape_text(cert->names[i]));
+	if (cert && *cert->wildcard) {
 		char name[WEB_NAME_SIZE + 2];
 
-		(void)snprintf(name, sizeof(name), "*.%s", w.cert->wildcard);
+		(void)snprintf(name, sizeof(name), "*.%s", cert->wildcard);
 		json_array_append_new(names, shape_text(name));
 	}
-	if (*w.fault)
-		add_alert(alerts, w.fault);
-	if (w.cert)
-		check_expiry(w.cert, now, alerts);
+	if (*wss_error(wss))
+		add_alert(alerts, wss_error(wss));
+	if (cert)
+		check_expiry(cert, now, alerts);
 	return json_pack("{s:i, s:o, s:o, s:o, s:o}", "port", (int)n->config->auto_tls.port, "names", names, "valid_to",
-		w.cert ? shape_time(w.cert->until) : json_null(), "days_left",
-		w.cert ? json_integer((w.cert->until.sec - now.sec) / DAY_SEC) : json_null(), "fault",
-		*w.fault ? shape_text(w.fault) : json_null());
+		cert ? shape_time(cert->until) : json_null(), "days_left",
+		cert ? json_integer((cert->until.sec - now.sec) / DAY_SEC) : json_null(), "fault",
+		*wss_error(wss) ? shape_text(wss_error(wss)) : json_null());
 }

@@ -8,7 +8,7 @@
 #include "daemon/control/metrics_http.h"
 #include "daemon/control/server.h"
 #include "daemon/discover/dns.h"
-#include "daemon/http/http.h"
+#include "daemon/http/feature.h"
 #include "daemon/io/uv_udp.h"
 #include "daemon/net/ask.h"
 #include "daemon/net/buckets.h"
@@ -21,6 +21,7 @@
 #include "proto/membership/verify_limits.h"
 #include "proto/mesh/addrs.h"
 #include "proto/mesh/sources.h"
+#include "proto/messages/contact_invite.h"
 #include "proto/multi/dnsaddr.h"
 #include "proto/noise/noise.h"
 #include "proto/p2pos/heartbeat.h"
@@ -218,7 +219,7 @@ json_t *bounds_list_global(const struct control *c)
 		"busy error");
 	add_row(list, "R-60", "control_backlog_bytes", server_backlog(c), CONTROL_BACKLOG_BYTES_MAX, "the largest is closed");
 	add_row(list, "R-65", "http_readers", readers, HTTP_READERS_MAX, "told 503");
-	add_row(list, "R-65", "http_tokens", n->http ? http_tokens(n->http)->count : 0, TOKENS_MAX, "refused");
+	add_row(list, "R-65", "http_tokens", http_of(n) ? http_tokens(http_of(n))->count : 0, TOKENS_MAX, "refused");
 	return list;
 }
 

@@ -20,7 +20,7 @@ enum command_verdict command_gate_check(const struct control_node *n, const stru
 	facts.state = row->command.state;
 	facts.is_late = row->is_late;
 	facts.expires_ms = m->expires_ms;
-	facts.now_ms = messenger_unix_ms(n->messenger);
+	facts.now_ms = messenger_unix_ms(messages_of(n)->messenger);
 	facts.needs_admin = needs.admin;
 	facts.is_signed_by_admin = find_admin_signer(n, m, &signer);
 	facts.needs_member = needs.member;
@@ -40,7 +40,7 @@ static void reject(const struct control_node *n, int64_t number, const struct me
 	(void)text_copy(topic, sizeof(topic), m->topic);
 	log_warn("MESSAGE", "message_refused", kv_peer("peer_id", &m->from), kv_text("topic", topic),
 		kv_text("reason", reason));
-	messenger_apply_event(n->messenger, number, event, is_reported ? &outcome : NULL, NULL, NULL);
+	messenger_apply_event(messages_of(n)->messenger, number, event, is_reported ? &outcome : NULL, NULL, NULL);
 }
 
 void command_gate_reject(
@@ -56,7 +56,7 @@ void command_gate_reject(
 	case COMMAND_FINISHED: break;
 	case COMMAND_EXPIRED:
 		reject(n, number, m, COMMAND_ON_EXPIRE, "expired", "the command has expired");
-		messenger_recount_expired(n->messenger);
+		messenger_recount_expired(messages_of(n)->messenger);
 		break;
 	case COMMAND_SUPERSEDED:
 		reject(n, number, m, COMMAND_ON_REJECT, "superseded", "a newer command has already started");

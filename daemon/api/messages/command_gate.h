@@ -5,6 +5,7 @@
 
 #include "daemon/control/control.h"
 #include "daemon/control/face.h"
+#include "daemon/messages/feature.h"
 
 /* What a client relied on when it took a command, and must therefore still be true when the command starts. */
 struct command_needs {

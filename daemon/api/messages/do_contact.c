@@ -42,7 +42,7 @@ static json_t *shape_contact(const struct control_node *n, const struct contact 
 {
 	struct swarm_conn conn;
 	bool is_connected = swarm_get(n->swarm, swarm_find(n->swarm, &c->peer), &conn);
-	bool is_known = c->is_blocked || contacts_is_watched(n->contacts, &c->peer);
+	bool is_known = c->is_blocked || contacts_is_watched(messages_of(n)->contacts, &c->peer);
 	const char *status = is_connected ? "connected" : is_known ? "away" : "unknown";
 	char groups[CONTACT_GROUPS_SIZE], words[CONTACT_WORDS_SIZE];
 
@@ -54,9 +54,10 @@ static json_t *shape_contact(const struct control_node *n, const struct contact 
 		shape_unix_ms(is_connected ? unix_ms(n) : c->seen_ms), "added_at", shape_unix_ms(c->added_ms), "notes",
 		c->notes.len ? json_stringn((const char *)c->notes.at, c->notes.len) : json_null(), "blocked",
 		c->is_blocked, "verified", c->is_verified, "fingerprint", groups, "words", words, "error",
-		is_connected ? json_null() : shape_err(contacts_error(n->contacts, &c->peer)), "transport",
+		is_connected ? json_null() : shape_err(contacts_error(messages_of(n)->contacts, &c->peer)), "transport",
 		is_connected ? conn.transport : NULL, "learned_addresses", shape_learned(c), "answer",
-		contact_answer_name(contacts_get_answer(n->contacts, &c->peer)), "block_only", c->is_block_only);
+		contact_answer_name(contacts_get_answer(messages_of(n)->contacts, &c->peer)), "block_only",
+		c->is_block_only);
 }
 
 /* ---- queries ---- */
@@ -77,11 +78,12 @@ static struct answer *list_contacts(struct call *c, const char *text)
 	if (answer)
 		return answer;
 	found = json_array();
-	for (i = (size_t)from; json_array_size(found) < limit && (contact = contacts_at(n->contacts, i)); i++)
+	for (i = (size_t)from; json_array_size(found) < limit && (contact = contacts_at(messages_of(n)->contacts, i));
+		i++)
 		if (!contact->is_removed && (!text || contact_matches(contact, bytes_str(text))))
 			json_array_append_new(found, shape_contact(n, contact));
 	return call_ok(c, json_pack("{s:o, s:o}", "contacts", found, "next",
-				  contacts_at(n->contacts, i) ? json_integer((json_int_t)i) : json_null()));
+				  contacts_at(messages_of(n)->contacts, i) ? json_integer((json_int_t)i) : json_null()));
 }
 
 struct answer *do_CONTACT_LIST(struct call *c)
@@ -98,7 +100,7 @@ struct answer *do_CONTACT_FIND(struct call *c)
  * sets the error response. With `removed`, it also finds a removed contact whose name is still pinned. */
 static const struct contact *find_contact(struct call *c, bool removed, struct answer **ret_refused)
 {
-	const struct contacts *all = call_node(c)->contacts;
+	const struct contacts *all = messages_of(call_node(c))->contacts;
 	const char *word = call_text(c, "contact");
 	char names[KNOWN_NAMES_SIZE];
 	struct peer_id found[KNOWN_CANDIDATES_MAX];
@@ -141,7 +143,8 @@ static void on_stored(void *arg, const struct msgdb_result *a)
 {
 	struct change *x = arg;
 	const struct control_node *n = ticket_node(x->ticket);
-	const struct contact *contact = n->contacts ? contacts_get(n->contacts, &x->peer) : NULL;
+	const struct contact *contact =
+		messages_of(n)->contacts ? contacts_get(messages_of(n)->contacts, &x->peer) : NULL;
 
 	if (a->err) { /* the change lasts only until the next restart */
 		json_decref(x->result);
@@ -168,7 +171,7 @@ static void request_addresses(const struct control_node *n, const struct peer_id
 {
 	const uint64_t conn = swarm_find(n->swarm, peer);
 
-	if (conn && contacts_get_status(n->contacts, peer) == CONTACTS_KNOWN)
+	if (conn && contacts_get_status(messages_of(n)->contacts, peer) == CONTACTS_KNOWN)
 		(void)identify_ask(n->identify, conn); /* a request that is already running serves as well */
 }
 
@@ -179,7 +182,7 @@ static struct answer *store_contact(
 	struct change *x = change_new(&what->peer, take_result);
 	struct answer *later = call_later(c, &x->ticket);
 	const struct peer_id peer = what->peer; /* contacts_put() may invalidate `what` */
-	int err = contacts_put(call_node(c)->contacts, what, before, on_stored, x);
+	int err = contacts_put(messages_of(call_node(c))->contacts, what, before, on_stored, x);
 
 	if (!err) {
 		request_addresses(call_node(c), &peer);
@@ -268,7 +271,7 @@ static struct answer *read_name(
 			"and start with a letter or digit");
 	if (core_named(n->core, *ret, &member, 1))
 		return call_refuse_param(c, "name", "is already used by a member");
-	known = contacts_find_by_name(n->contacts, *ret);
+	known = contacts_find_by_name(messages_of(n)->contacts, *ret);
 	return known && !peer_id_eq(&known->peer, peer) ? refuse_key(c, known, peer, address) : NULL;
 }
 
@@ -322,10 +325,10 @@ struct answer *do_CONTACT_ADD(struct call *c)
 		answer = read_address(c, address, &peer);
 	if (answer)
 		return answer;
-	old = contacts_get(n->contacts, &peer);
+	old = contacts_get(messages_of(n)->contacts, &peer);
 	if (old)
 		what = *old;
-	invitations_propose_name(n->invitations, &peer, proposed);
+	invitations_propose_name(messages_of(n)->invitations, &peer, proposed);
 	answer = read_name(c, what.name.len || !proposed[0] ? NULL : proposed, &peer, address, &what.name);
 	if (!answer)
 		answer = read_own_name(c, NULL, &what.own_name);
@@ -352,7 +355,7 @@ static struct answer *store_or_drop(struct call *c, const struct contact *what, 
 		return store_contact(c, what, &what->peer, take_result);
 	x = change_new(&what->peer, take_result);
 	later = call_later(c, &x->ticket);
-	contacts_drop(call_node(c)->contacts, &x->peer, on_stored, x);
+	contacts_drop(messages_of(call_node(c))->contacts, &x->peer, on_stored, x);
 	return later;
 }
 
@@ -363,9 +366,9 @@ static size_t count_introduced(const struct control_node *n, const struct contac
 	size_t count = 0;
 
 	for (size_t i = 0; (one = contacts_at(table, i)); i++) {
-		if (table == n->contacts && !one->is_block_only)
+		if (table == messages_of(n)->contacts && !one->is_block_only)
 			continue;
-		if (groups_has_introduced(n->groups, &one->peer, bytes_str(name))) {
+		if (groups_has_introduced(messages_of(n)->groups, &one->peer, bytes_str(name))) {
 			*ret = one->peer;
 			count++;
 		}
@@ -380,8 +383,9 @@ static bool find_other_peer(const struct control_node *n, const char *word, stru
 		return !core_is_member(n->core, ret) && !peer_id_eq(ret, swarm_self(n->swarm));
 	if (word[0] != '~')
 		return false;
-	return count_introduced(n, groups_participants(n->groups), word + 1, ret) +
-		       count_introduced(n, n->contacts, word + 1, ret) == 1;
+	return count_introduced(n, groups_participants(messages_of(n)->groups), word + 1, ret) +
+		       count_introduced(n, messages_of(n)->contacts, word + 1, ret) ==
+	       1;
 }
 
 /* Finds the peer to block or unblock. `ret` may borrow from `ret_address`. */
@@ -392,8 +396,8 @@ static struct answer *find_peer(struct call *c, struct contact *ret, char ret_ad
 	struct answer *refused = NULL;
 	struct peer_id peer;
 
-	if (n->contacts && find_other_peer(n, call_text(c, "contact"), &peer)) {
-		stored = contacts_get(n->contacts, &peer);
+	if (messages_of(n)->contacts && find_other_peer(n, call_text(c, "contact"), &peer)) {
+		stored = contacts_get(messages_of(n)->contacts, &peer);
 		*ret = stored ? *stored : contact_for_stranger(&peer, unix_ms(n), ret_address);
 		return NULL;
 	}
@@ -517,7 +521,7 @@ struct answer *do_CONTACT_INVITE(struct call *c)
 	invite.expires_ms = unix_ms(n) + (int64_t)valid_ms;
 	x = start_change(c, json_pack("{s:s, s:o, s:s?}", "own_name", invite.name, "expires_at",
 		shape_unix_ms(invite.expires_ms), "only_here", only_here), &answer);
-	if (invitations_create(n->invitations, &invite, on_stored, x)) {
+	if (invitations_create(messages_of(n)->invitations, &invite, on_stored, x)) {
 		ticket_fail_with(x->ticket, RPC_ERR_QUEUE_FULL, NULL, "revoke them: p2posctl contact invite --revoke",
 			"the limit of %d unused invitations is reached", CONTACT_INVITES_MAX);
 		json_decref(x->result);
@@ -533,7 +537,7 @@ struct answer *do_CONTACT_INVITE(struct call *c)
 struct answer *do_CONTACT_REVOKE(struct call *c)
 {
 	struct answer *answer = call_require_messaging(c);
-	struct invitations *v = call_node(c)->invitations;
+	struct invitations *v = messages_of(call_node(c))->invitations;
 
 	if (answer)
 		return answer;
@@ -546,7 +550,7 @@ struct answer *do_CONTACT_REVOKE(struct call *c)
 struct answer *do_CONTACT_REQUESTS(struct call *c)
 {
 	struct answer *answer = call_require_messaging(c);
-	const struct contact_invites *t = invitations_get(call_node(c)->invitations);
+	const struct contact_invites *t = invitations_get(messages_of(call_node(c))->invitations);
 	char groups[CONTACT_GROUPS_SIZE], words[CONTACT_WORDS_SIZE];
 	int unused = 0;
 	json_t *list;
@@ -596,7 +600,7 @@ static struct answer *accept_node(
 
 	if (answer)
 		return answer;
-	old = contacts_get(n->contacts, &peer);
+	old = contacts_get(messages_of(n)->contacts, &peer);
 	what = old ? *old : (struct contact){.peer = peer, .added_ms = unix_ms(n)};
 	if (what.is_blocked && !what.is_removed)
 		return call_refuse_param(c, "from", "belongs to a blocked contact");
@@ -617,7 +621,7 @@ static struct answer *accept_node(
 static struct answer *accept_invitation(struct call *c, const struct contact_invite *invite)
 {
 	const struct maddr address = contact_invite_get_address(invite);
-	struct contacts *contacts = call_node(c)->contacts;
+	struct contacts *contacts = messages_of(call_node(c))->contacts;
 	struct maddr numeric = invite->address;
 	char text[MADDR_TEXT_MAX + 1];
 	struct answer *answer = accept_node(c, maddr_text(&address, text), invite->name, invite);
@@ -633,7 +637,7 @@ struct answer *do_CONTACT_ACCEPT(struct call *c)
 {
 	struct answer *answer = require_contacts(c);
 	const struct control_node *n = call_node(c);
-	const struct contact_invites *t = invitations_get(n->invitations);
+	const struct contact_invites *t = invitations_get(messages_of(n)->invitations);
 	const char *from = call_text(c, "from");
 	const struct contact_waiting_request *request;
 	char text[MADDR_TEXT_MAX + 1];

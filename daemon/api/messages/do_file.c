@@ -32,7 +32,7 @@ static void on_created(void *arg, int err, int take_fd, const char *name)
 			"cannot pass the file descriptor: the client has not read earlier responses");
 	else
 		ticket_ok(t, json_pack("{s:s, s:I}", "upload", name, "reserve",
-				     (json_int_t)files_reserve(ticket_node(t)->files)));
+				     (json_int_t)files_reserve(messages_of(ticket_node(t))->files)));
 	if (take_fd >= 0)
 		close(take_fd);
 }
@@ -48,7 +48,7 @@ struct answer *do_FILE_NEW(struct call *c)
 	if (answer)
 		return answer;
 	answer = call_later(c, &t);
-	files_create(call_node(c)->files, size, on_created, t);
+	files_create(messages_of(call_node(c))->files, size, on_created, t);
 	return answer;
 }
 
@@ -78,7 +78,7 @@ static void on_spooled(void *arg, int err, const struct file_offer *offer)
 		(void)file_offer_print(&text, &whole); /* the name was validated */
 		o->m.body = buf_bytes(&text);
 		ticket_send_message(o->ticket, &o->m, o->to, o->count, o->left_out, o->life_s, false);
-		files_end_offering(ticket_node(o->ticket)->files);
+		files_end_offering(messages_of(ticket_node(o->ticket))->files);
 	}
 	buf_deinit(&text);
 	json_decref(o->left_out);
@@ -144,7 +144,7 @@ struct answer *do_FILE_SEND(struct call *c)
 	(void)text_copy(o->name, sizeof(o->name), bytes_str(name));
 	answer = call_later(c, &o->ticket);
 	ticket_limit(o->ticket, SPOOL_TIMEOUT_MS);
-	files_spool(call_node(c)->files, call_text(c, "upload"), on_spooled, o);
+	files_spool(messages_of(call_node(c))->files, call_text(c, "upload"), on_spooled, o);
 	return answer;
 }
 
@@ -168,7 +168,7 @@ static const char *state_name(const struct control_node *n, const struct msgdb_r
 		return "there";
 	if (row->is_out)
 		return row->state == MSGDB_DELIVERED ? "offered" : "waits";
-	switch (files_stage(n->files, m, ret_received)) {
+	switch (files_stage(messages_of(n)->files, m, ret_received)) {
 	case FILES_NEEDS_APPROVAL: return "offered";
 	case FILES_QUEUED: return "waits";
 	case FILES_ACTIVE: break;
@@ -278,10 +278,10 @@ static void on_list(void *arg, const struct msgdb_result *a)
 		return;
 	}
 	l->result =
-		serialize_list(ticket_node(t)->files, list, a->more ? json_integer((json_int_t)a->last) : json_null());
+		serialize_list(messages_of(ticket_node(t))->files, list, a->more ? json_integer((json_int_t)a->last) : json_null());
 	l->query.topic = FILE_STORED_TOPIC;
 	l->query.limit = MSGDB_ROWS_MAX;
-	msgdb_find(messenger_db(ticket_node(t)->messenger), &l->query, on_stored_names, l);
+	msgdb_find(messenger_db(messages_of(ticket_node(t))->messenger), &l->query, on_stored_names, l);
 }
 
 struct answer *do_FILE_LIST(struct call *c)
@@ -299,14 +299,14 @@ struct answer *do_FILE_LIST(struct call *c)
 		answer = call_peer(c, "peer", &q.peer);
 	if (answer)
 		return answer;
-	if (!msgdb_exists(messenger_db(call_node(c)->messenger)))
-		return call_ok(c, serialize_list(call_node(c)->files, json_array(), json_null()));
+	if (!msgdb_exists(messenger_db(messages_of(call_node(c))->messenger)))
+		return call_ok(c, serialize_list(messages_of(call_node(c))->files, json_array(), json_null()));
 	q.limit = (size_t)limit;
 	q.before = (int64_t)before;
 	l = xcalloc(1, sizeof(*l));
 	l->query = q;
 	answer = call_later(c, &l->ticket);
-	msgdb_find(messenger_db(call_node(c)->messenger), &q, on_list, l);
+	msgdb_find(messenger_db(messages_of(call_node(c))->messenger), &q, on_list, l);
 	return answer;
 }
 
@@ -372,7 +372,7 @@ static void decide_offer(struct decision_call *d, const struct message *m, const
 	char id[MESSAGE_ID_TEXT_SIZE], root[FILE_HASH_TEXT_SIZE];
 
 	if (!d->accepts) {
-		files_decline(n->files, &m->id, &m->from, o);
+		files_decline(messages_of(n)->files, &m->id, &m->from, o);
 		d->result = json_pack("{s:b, s:[{s:o}]}", "changed", 1, "peers", "peer_id", shape_peer(&m->from));
 		finish_decision(d);
 		return;
@@ -380,9 +380,9 @@ static void decide_offer(struct decision_call *d, const struct message *m, const
 	d->result = json_pack("{s:b, s:s, s:o, s:s, s:o, s:I, s:b}", "changed", 1, "id", message_id_text(&m->id, id),
 		"peer_id", shape_peer(&m->from), "root", file_hash_text(&o->root, root), "name",
 		shape_file_name(o->name), "size", (json_int_t)o->size, "reached",
-		messenger_can_reach(n->messenger, &m->from) || core_is_dialable(n->core, &m->from) ||
+		messenger_can_reach(messages_of(n)->messenger, &m->from) || core_is_dialable(n->core, &m->from) ||
 			identify_is_pending(n->identify, swarm_find(n->swarm, &m->from)));
-	if (files_accept(n->files, &m->id, on_accepted, d) == 0)
+	if (files_accept(messages_of(n)->files, &m->id, on_accepted, d) == 0)
 		return;
 	json_decref(d->result);
 	ticket_fail(d->ticket, RPC_ERR_BUSY, "the limit of %d accepted but unfinished downloads is reached",
@@ -400,7 +400,7 @@ static void on_offer(void *arg, const struct msgdb_result *a)
 		(d->accepts && a->rows[0].is_out))
 		fail_not_found(d, "file offer not found on this node");
 	else if (a->rows[0].is_out)
-		files_cancel(ticket_node(d->ticket)->files, m.body, on_cancelled, d);
+		files_cancel(messages_of(ticket_node(d->ticket))->files, m.body, on_cancelled, d);
 	else if (a->rows[0].state != MSGDB_DELIVERED || file_offer_parse(m.body, &o))
 		fail_not_found(d, "that file has already been received or refused");
 	else
@@ -415,7 +415,7 @@ static struct answer *find_offer(struct call *c, bool accepts)
 	struct decision_call *d;
 
 	if (!answer && !accepts && file_code_parse(bytes_str(call_text(c, "id")), &code) == 0 &&
-		files_code_drop(call_node(c)->files, &code))
+		files_code_drop(messages_of(call_node(c))->files, &code))
 		return call_ok(c, json_pack("{s:b, s:[]}", "changed", 1, "peers"));
 	if (!answer && !parse_message_ref(call_text(c, "id"), &q))
 		answer = call_refuse_param(c, "id", "must be an offer ID or a number from the file list");
@@ -425,7 +425,7 @@ static struct answer *find_offer(struct call *c, bool accepts)
 	d->control = call_client(c)->control;
 	d->accepts = accepts;
 	answer = call_later(c, &d->ticket);
-	msgdb_find(messenger_db(call_node(c)->messenger), &q, on_offer, d);
+	msgdb_find(messenger_db(messages_of(call_node(c))->messenger), &q, on_offer, d);
 	return answer;
 }
 

@@ -42,7 +42,7 @@ static void on_spooled(void *arg, int err, const struct file_offer *offer)
 {
 	struct code_call *m = arg;
 	struct file_offer whole = *offer;
-	struct files *files = ticket_node(m->ticket)->files;
+	struct files *files = messages_of(ticket_node(m->ticket))->files;
 
 	(void)text_copy(whole.name, sizeof(whole.name), bytes_str(m->name));
 	whole.attributes = m->attributes;
@@ -84,7 +84,7 @@ struct answer *do_FILE_CODE(struct call *c)
 	(void)text_copy(m->name, sizeof(m->name), bytes_str(name));
 	answer = call_later(c, &m->ticket);
 	ticket_limit(m->ticket, SPOOL_TIMEOUT_MS);
-	files_spool(call_node(c)->files, call_text(c, "upload"), on_spooled, m);
+	files_spool(messages_of(call_node(c))->files, call_text(c, "upload"), on_spooled, m);
 	return answer;
 }
 
@@ -139,7 +139,7 @@ static void on_claimed(
 			message_id_text(id, id_text), "peer_id", shape_peer(from), "root",
 			file_hash_text(&offer->root, root), "name", shape_file_name(offer->name), "size",
 			(json_int_t)offer->size, "reached", 1);
-		err = files_accept(ticket_node(g->ticket)->files, id, on_accepted, g);
+		err = files_accept(messages_of(ticket_node(g->ticket))->files, id, on_accepted, g);
 		if (err)
 			json_decref(g->result);
 	}
@@ -159,6 +159,6 @@ struct answer *do_FILE_GET(struct call *c)
 		return answer;
 	g = xcalloc(1, sizeof(*g));
 	answer = call_later(c, &g->ticket);
-	files_claim(call_node(c)->files, &code, on_claimed, g);
+	files_claim(messages_of(call_node(c))->files, &code, on_claimed, g);
 	return answer;
 }

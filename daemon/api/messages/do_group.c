@@ -18,7 +18,7 @@ struct answer *call_group(struct call *c, const char *param, const struct group_
 	const char *word = call_text(c, param);
 
 	word += word[0] == '%';
-	switch (groups_find(call_node(c)->groups, bytes_str(word), ret)) {
+	switch (groups_find(messages_of(call_node(c))->groups, bytes_str(word), ret)) {
 	case 0: return NULL;
 	case P2P_ERR_EXISTS:
 		return call_fail_with(c, RPC_ERR_PARAMS, json_pack("{s:s}", "param", param), GROUPS_HINT,
@@ -34,13 +34,13 @@ static json_t *shape_group(const struct control_node *n, const struct group_list
 	char id[MESSAGE_ID_TEXT_SIZE];
 
 	for (size_t i = 0; i < g->count; i++) {
-		if (!groups_has_member(n->groups, g, &g->members[i]))
+		if (!groups_has_member(messages_of(n)->groups, g, &g->members[i]))
 			continue;
 		json_array_append_new(members, shape_peer(&g->members[i]));
-		if (groups_can_reach(n->groups, &g->members[i]))
+		if (groups_can_reach(messages_of(n)->groups, &g->members[i]))
 			continue;
 		json_array_append_new(strangers, shape_peer(&g->members[i]));
-		if (!groups_is_participant(n->groups, &g->members[i], &g->id))
+		if (!groups_is_participant(messages_of(n)->groups, &g->members[i], &g->id))
 			json_array_append_new(left_out, shape_peer(&g->members[i]));
 	}
 	return json_pack("{s:s, s:s, s:o, s:I, s:o, s:o, s:o}", "id", message_id_text(&g->id, id), "name", g->name,
@@ -57,7 +57,7 @@ struct answer *do_GROUP_LIST(struct call *c)
 	if (answer)
 		return answer;
 	groups = json_array();
-	for (size_t i = 0; (g = groups_at(call_node(c)->groups, i)); i++)
+	for (size_t i = 0; (g = groups_at(messages_of(call_node(c))->groups, i)); i++)
 		json_array_append_new(groups, shape_group(call_node(c), g));
 	return call_ok(c, json_pack("{s:o}", "groups", groups));
 }
@@ -78,7 +78,7 @@ static void on_stored(void *arg, const struct msgdb_result *a)
 
 	if (a->err)
 		ticket_fail(w->ticket, RPC_ERR_STORAGE, NULL);
-	else if (groups_find(n->groups, bytes_str(message_id_text(&w->id, id)), &g) == 0)
+	else if (groups_find(messages_of(n)->groups, bytes_str(message_id_text(&w->id, id)), &g) == 0)
 		ticket_ok(w->ticket, json_pack("{s:b, s:o}", "changed", 1, "group", shape_group(n, g)));
 	else
 		ticket_ok(w->ticket, json_pack("{s:b}", "changed", 1));
@@ -133,7 +133,8 @@ struct answer *do_GROUP_CREATE(struct call *c)
 	if (answer)
 		return answer;
 	w = xcalloc(1, sizeof(*w));
-	answer = answer_change(c, groups_create(call_node(c)->groups, name, to, count, &w->id, on_stored, w), w);
+	answer = answer_change(
+		c, groups_create(messages_of(call_node(c))->groups, name, to, count, &w->id, on_stored, w), w);
 	free(to);
 	return answer;
 }
@@ -154,7 +155,8 @@ static struct answer *change_members(struct call *c, bool is_add)
 		return answer;
 	w = xcalloc(1, sizeof(*w));
 	w->id = g->id;
-	answer = answer_change(c, groups_change(call_node(c)->groups, &w->id, to, count, is_add, on_stored, w), w);
+	answer = answer_change(
+		c, groups_change(messages_of(call_node(c))->groups, &w->id, to, count, is_add, on_stored, w), w);
 	free(to);
 	return answer;
 }
@@ -181,6 +183,6 @@ struct answer *do_GROUP_LEAVE(struct call *c)
 		return answer;
 	w = xcalloc(1, sizeof(*w));
 	w->id = g->id;
-	groups_leave(call_node(c)->groups, &w->id, on_stored, w);
+	groups_leave(messages_of(call_node(c))->groups, &w->id, on_stored, w);
 	return answer_change(c, 0, w);
 }

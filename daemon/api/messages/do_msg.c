@@ -17,7 +17,7 @@
 
 struct answer *call_require_messaging(struct call *c)
 {
-	return call_node(c)->messenger ? NULL
+	return messages_of(call_node(c))->messenger ? NULL
 				  : call_fail_with(c, RPC_ERR_UNSUPPORTED, NULL,
 					    "enable messaging: p2posctl config set msg.mode on, then restart the node",
 					    "messaging is disabled on this node: msg.mode is off");
@@ -140,7 +140,7 @@ static struct send_call *send_begin(struct ticket *take_ticket)
 void ticket_send_message(struct ticket *take_ticket, struct message *m, const struct peer_id *to, size_t count,
 	json_t *left_out, uint64_t life_s, bool is_lazy)
 {
-	struct messenger *messenger = ticket_node(take_ticket)->messenger;
+	struct messenger *messenger = messages_of(ticket_node(take_ticket))->messenger;
 	struct send_call *s = send_begin(take_ticket);
 
 	json_array_extend(s->failed, left_out);
@@ -239,7 +239,8 @@ struct answer *do_MSG_SUBMIT(struct call *c)
 			one->call = s;
 			buf_reset(&raw);
 			(void)read_signed_message(c, text, &raw, &one->to); /* validated above */
-			err = messenger_send_signed(call_node(c)->messenger, buf_bytes(&raw), on_stored, one);
+			err = messenger_send_signed(
+				messages_of(call_node(c))->messenger, buf_bytes(&raw), on_stored, one);
 			if (err)
 				on_stored(one, err, NULL);
 		}
@@ -284,11 +285,11 @@ struct answer *do_MSG_TALKS(struct call *c)
 		answer = call_uint(c, "before", 0, INT64_MAX, 0, &before);
 	if (answer)
 		return answer;
-	if (!msgdb_exists(messenger_db(call_node(c)->messenger)))
+	if (!msgdb_exists(messenger_db(messages_of(call_node(c))->messenger)))
 		return call_ok(c, json_pack("{s:[], s:n}", "talks", "next"));
 	q.before = (int64_t)before;
 	answer = call_later(c, &t);
-	msgdb_find(messenger_db(call_node(c)->messenger), &q, on_conversations, t);
+	msgdb_find(messenger_db(messages_of(call_node(c))->messenger), &q, on_conversations, t);
 	return answer;
 }
 
@@ -329,7 +330,7 @@ struct answer *do_MSG_GET(struct call *c)
 	if (answer)
 		return answer;
 	answer = call_later(c, &t);
-	msgdb_find(messenger_db(call_node(c)->messenger), &q, on_get, t);
+	msgdb_find(messenger_db(messages_of(call_node(c))->messenger), &q, on_get, t);
 	return answer;
 }
 
@@ -365,10 +366,11 @@ static void on_counted(void *arg, const struct msgdb_result *a)
 		json_array_append_new(peers,
 			json_pack("{s:o, s:b, s:b, s:b, s:b, s:b, s:I, s:I, s:I, s:I}", "peer_id", shape_peer(&x->peer),
 				"reached",
-				messenger_can_reach(n->messenger, &x->peer) || core_is_dialable(n->core, &x->peer),
+				messenger_can_reach(messages_of(n)->messenger, &x->peer) ||
+					core_is_dialable(n->core, &x->peer),
 				"identifying", identify_is_pending(n->identify, swarm_find(n->swarm, &x->peer)),
 				"online", is_online(n, &x->peer), "messaging_off", has_messaging_off(n, &x->peer),
-				"receiver_full", messenger_is_peer_full(n->messenger, &x->peer),
+				"receiver_full", messenger_is_peer_full(messages_of(n)->messenger, &x->peer),
 				"waiting", (json_int_t)x->out, "waiting_bytes", (json_int_t)x->out_bytes,
 				"unread", (json_int_t)x->in, "unread_bytes", (json_int_t)x->in_bytes));
 	}
@@ -387,10 +389,10 @@ struct answer *do_MSG_QUEUE(struct call *c)
 
 	if (answer)
 		return answer;
-	if (!msgdb_exists(messenger_db(call_node(c)->messenger)))
+	if (!msgdb_exists(messenger_db(messages_of(call_node(c))->messenger)))
 		return call_ok(c, json_pack("{s:[]}", "peers"));
 	answer = call_later(c, &t);
-	msgdb_get_backlogs(messenger_db(call_node(c)->messenger), on_counted, t);
+	msgdb_get_backlogs(messenger_db(messages_of(call_node(c))->messenger), on_counted, t);
 	return answer;
 }
 
@@ -497,8 +499,8 @@ struct answer *call_for_each_message(struct call *c, message_action_fn *action)
 	if (answer)
 		return answer;
 	e = xcalloc(1, sizeof(*e));
-	e->messenger = call_node(c)->messenger;
-	e->box = call_client(c)->control->message_clients;
+	e->messenger = messages_of(call_node(c))->messenger;
+	e->box = messages_of(call_node(c))->clients;
 	e->action = action;
 	e->is_for_dead_letters = action == retry_any || action == drop_any;
 	e->open = json_array_size(ids) + 1;

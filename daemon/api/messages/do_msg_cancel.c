@@ -91,7 +91,7 @@ struct answer *do_MSG_CANCEL(struct call *c)
 		return answer;
 	answer = call_later(c, &t);
 	ticket_limit(t, CALL_MS);
-	messenger_withdraw(call_node(c)->messenger, &q, false, on_withdrawn, t);
+	messenger_withdraw(messages_of(call_node(c))->messenger, &q, false, on_withdrawn, t);
 	return answer;
 }
 
@@ -214,7 +214,7 @@ struct answer *do_MSG_WITHDRAW(struct call *c)
 	if (call_flag(c, "all"))
 		q.what = MSGDB_FIND_COPIES;
 	call = xcalloc(1, sizeof(*call));
-	call->messenger = call_node(c)->messenger;
+	call->messenger = messages_of(call_node(c))->messenger;
 	call->stops = call_flag(c, "stop");
 	call->recipients = json_array();
 	answer = call_later(c, &call->ticket);

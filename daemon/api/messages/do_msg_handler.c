@@ -57,7 +57,7 @@ static struct handling *handling_new(struct call *c, int64_t number)
 	struct handling *h = xcalloc(1, sizeof(*h));
 
 	h->number = number;
-	h->messenger = call_node(c)->messenger;
+	h->messenger = messages_of(call_node(c))->messenger;
 	h->control = call_client(c)->control;
 	return h;
 }
@@ -92,7 +92,7 @@ static json_t *serialize_file(const struct handling *h)
 	return json_pack("{s:s, s:s, s:s, s:I, s:s, s:s?}", "state", state,
 		"name", file_offer_inbox_name(&f->offer, name), "root", file_hash_text(&f->offer.root, root),
 		"size", (json_int_t)f->offer.size, "kind", file_kind_name(f->offer.attributes.kind),
-		"inbox", files_inbox(ticket_node(h->ticket)->files));
+		"inbox", files_inbox(messages_of(ticket_node(h->ticket))->files));
 }
 
 static void answer_start(struct handling *h, unsigned attempt, const char *waits_for)
@@ -109,7 +109,7 @@ static bool end_if_refused(struct handling *h, const struct msgdb_result *a, int
 	struct message m;
 
 	if (err == P2P_ERR_NOT_FOUND && a->count && ticket_is_wanted(h->ticket) && !message_parse(a->rows[0].raw, &m))
-		message_clients_release(h->control->message_clients, &m.id);
+		message_clients_release(messages_of(h->control->node)->clients, &m.id);
 	return end_on_error(h, err);
 }
 
@@ -120,7 +120,7 @@ static void on_attempt_counted(void *arg, const struct msgdb_result *a)
 
 	if (end_if_refused(h, a, read_changed_command(a, &m)))
 		return;
-	message_clients_set_started(h->control->message_clients, &m.id, true);
+	message_clients_set_started(messages_of(h->control->node)->clients, &m.id, true);
 	answer_start(h, a->rows[0].command.attempts, NULL);
 }
 
@@ -167,7 +167,7 @@ static void on_command_to_check(void *arg, const struct msgdb_result *a)
 		return;
 	if (command_is_topic(m.topic))
 		verdict = command_gate_check(h->control->node, &a->rows[0], &m,
-			message_clients_get_needs(h->control->message_clients, &m), h->facts);
+			message_clients_get_needs(messages_of(h->control->node)->clients, &m), h->facts);
 	else if (command_file_result(&h->file) == COMMAND_FILE_PENDING)
 		verdict = COMMAND_AWAITS_FILE;
 	h->facts.is_late = a->rows[0].is_late;
@@ -196,7 +196,7 @@ static enum command_transfer classify_transfer(const struct handling *h)
 		return h->file.by_hash || h->file.is_found ? COMMAND_TRANSFER_ENDED : COMMAND_TRANSFER_NONE;
 	if (messenger_can_reach_soon(h->messenger, &h->from))
 		return COMMAND_TRANSFER_ACTIVE;
-	if (groups_can_reach(h->control->node->groups, &h->from))
+	if (groups_can_reach(messages_of(h->control->node)->groups, &h->from))
 		return COMMAND_TRANSFER_SENDER_OFFLINE;
 	return COMMAND_TRANSFER_SENDER_REMOVED;
 }
@@ -293,9 +293,9 @@ static void on_finished(void *arg, const struct msgdb_result *a)
 			kv_peer("peer_id", &m.from), kv_text("reason", message_refusal_name(MESSAGE_HANDLER_FAILED)));
 	if (end_on_error(h, err))
 		return;
-	message_clients_set_started(h->control->message_clients, &m.id, false);
+	message_clients_set_started(messages_of(h->control->node)->clients, &m.id, false);
 	if (command_is_final(state))
-		message_clients_release(h->control->message_clients, &m.id);
+		message_clients_release(messages_of(h->control->node)->clients, &m.id);
 	ticket_ok(h->ticket, json_pack("{s:b}", "changed", command_is_final(state)));
 	free(h);
 }

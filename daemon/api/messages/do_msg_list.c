@@ -30,7 +30,7 @@ static void on_list(void *arg, const struct msgdb_result *a)
 	l->query.limit -= a->count;
 	l->query.before = a->last;
 	if (a->more && l->query.limit > 0 && ticket_is_wanted(t)) {
-		msgdb_find(messenger_db(ticket_node(t)->messenger), &l->query, on_list, l);
+		msgdb_find(messenger_db(messages_of(ticket_node(t))->messenger), &l->query, on_list, l);
 		return;
 	}
 	if (a->err)
@@ -102,7 +102,7 @@ struct answer *do_MSG_LIST(struct call *c)
 		l->query.text = l->text;
 	}
 	answer = call_later(c, &l->ticket);
-	msgdb_find(messenger_db(call_node(c)->messenger), &q, on_list, l);
+	msgdb_find(messenger_db(messages_of(call_node(c))->messenger), &q, on_list, l);
 	return answer;
 }
 
@@ -121,11 +121,12 @@ static void on_deleted(void *arg, const struct msgdb_result *a)
 	d->kept += (json_int_t)a->kept;
 	d->query.after = a->last;
 	if (a->more && ticket_is_wanted(t)) {
-		msgdb_delete_conversation(messenger_db(ticket_node(t)->messenger), &d->query, on_deleted, d);
+		msgdb_delete_conversation(
+			messenger_db(messages_of(ticket_node(t))->messenger), &d->query, on_deleted, d);
 		return;
 	}
 	if (ticket_is_wanted(t))
-		spool_schedule_cleanup(ticket_node(t)->files);
+		spool_schedule_cleanup(messages_of(ticket_node(t))->files);
 	if (a->err)
 		ticket_fail(t, RPC_ERR_STORAGE, NULL);
 	else
@@ -149,11 +150,11 @@ struct answer *do_MSG_DELETE(struct call *c)
 	if (answer)
 		return answer;
 	q.until_ms = call_text(c, "until") ? wall_to_ms(until) : INT64_MAX;
-	q.now_ms = messenger_unix_ms(call_node(c)->messenger);
+	q.now_ms = messenger_unix_ms(messages_of(call_node(c))->messenger);
 	d = xcalloc(1, sizeof(*d));
 	d->query = q;
 	answer = call_later(c, &d->ticket);
 	ticket_limit(d->ticket, DELETE_TIMEOUT_MS);
-	msgdb_delete_conversation(messenger_db(call_node(c)->messenger), &q, on_deleted, d);
+	msgdb_delete_conversation(messenger_db(messages_of(call_node(c))->messenger), &q, on_deleted, d);
 	return answer;
 }

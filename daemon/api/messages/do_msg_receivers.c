@@ -29,15 +29,16 @@ static bool is_recipient(const struct control_node *n, const struct peer_id *pee
 	if (core_is_member(n->core, peer))
 		return true;
 	/* A node without a cluster is in its own groups. */
-	return n->contacts && (contacts_get_status(n->contacts, peer) == CONTACTS_KNOWN ||
-				      (contacts_has_any(n->contacts) && peer_id_eq(peer, swarm_self(n->swarm))));
+	return messages_of(n)->contacts &&
+	       (contacts_get_status(messages_of(n)->contacts, peer) == CONTACTS_KNOWN ||
+		       (contacts_has_any(messages_of(n)->contacts) && peer_id_eq(peer, swarm_self(n->swarm))));
 }
 
 static struct answer *refuse_recipient(struct call *c, const char *word, const struct peer_id *peer)
 {
 	const struct control_node *n = call_node(c);
 
-	if (n->contacts && contacts_get_status(n->contacts, peer) == CONTACTS_BLOCKED)
+	if (messages_of(n)->contacts && contacts_get_status(messages_of(n)->contacts, peer) == CONTACTS_BLOCKED)
 		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "unblock it: p2posctl contact unblock NAME",
 			"%.64s is blocked", word);
 	return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the members: p2posctl member list",
@@ -111,7 +112,7 @@ static const struct group_list *find_sole_group(struct call *c)
 	const struct group_list *g;
 
 	return json_array_size(to) == 1 && word[0] == '%' &&
-			       groups_find(call_node(c)->groups, bytes_str(word + 1), &g) == 0
+			       groups_find(messages_of(call_node(c))->groups, bytes_str(word + 1), &g) == 0
 		       ? g
 		       : NULL;
 }
@@ -131,20 +132,21 @@ static json_t *add_participants(struct call *c, struct peer_id **to, size_t *cou
 	json_array_foreach (call_param(c, "to"), i, word) {
 		const char *name = json_string_value(word);
 
-		if (name[0] != '%' || groups_find(n->groups, bytes_str(name + 1), &g))
+		if (name[0] != '%' || groups_find(messages_of(n)->groups, bytes_str(name + 1), &g))
 			continue;
 		for (size_t k = 0; k < g->count; k++) {
 			const struct peer_id *peer = &g->members[k];
 
-			if (!groups_has_member(n->groups, g, peer) || groups_can_reach(n->groups, peer))
+			if (!groups_has_member(messages_of(n)->groups, g, peer) ||
+				groups_can_reach(messages_of(n)->groups, peer))
 				continue;
-			if (is_sole && groups_is_participant(n->groups, peer, &g->id)) {
+			if (is_sole && groups_is_participant(messages_of(n)->groups, peer, &g->id)) {
 				add_peer(to, count, peer);
 			} else if (!has_peer(reported, reported_count, peer)) {
 				add_peer(&reported, &reported_count, peer);
 				json_array_append_new(
 					left_out, json_pack("{s:o, s:s}", "peer_id", shape_peer(peer), "reason",
-							  contacts_get_status(n->contacts, peer) == CONTACTS_BLOCKED
+							  contacts_get_status(messages_of(n)->contacts, peer) == CONTACTS_BLOCKED
 								  ? "blocked"
 								  : "not_a_contact"));
 			}
@@ -157,8 +159,8 @@ static json_t *add_participants(struct call *c, struct peer_id **to, size_t *cou
 static json_t *shape_receiver(const struct control_node *n, const struct peer_id *peer)
 {
 	return json_pack("{s:o, s:b, s:b, s:b}", "peer_id", shape_peer(peer), "online",
-		messenger_can_reach(n->messenger, peer) || core_is_dialable(n->core, peer), "participant",
-		groups_is_participant(n->groups, peer, NULL), "messaging_off", has_messaging_off(n, peer));
+		messenger_can_reach(messages_of(n)->messenger, peer) || core_is_dialable(n->core, peer), "participant",
+		groups_is_participant(messages_of(n)->groups, peer, NULL), "messaging_off", has_messaging_off(n, peer));
 }
 
 struct answer *do_MSG_RECEIVERS(struct call *c)
@@ -211,5 +213,6 @@ json_t *call_address_to_group(struct call *c, struct message *m, struct peer_id 
 
 bool message_has_recipient(const struct control_node *n, const struct message *m)
 {
-	return is_recipient(n, &m->to) || (m->has_group && groups_is_participant(n->groups, &m->to, &m->group));
+	return is_recipient(n, &m->to) ||
+	       (m->has_group && groups_is_participant(messages_of(n)->groups, &m->to, &m->group));
 }

@@ -111,7 +111,7 @@ struct answer *do_MSG_REFRESH(struct call *c)
 	if (answer)
 		return answer;
 	r = xcalloc(1, sizeof(*r));
-	r->messenger = call_node(c)->messenger;
+	r->messenger = messages_of(call_node(c))->messenger;
 	r->open = json_array_size(ids);
 	r->unconfirmed = json_array();
 	r->unhandled = json_array();

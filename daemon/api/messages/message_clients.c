@@ -75,7 +75,7 @@ struct reader {
 };
 
 struct message_clients {
-	struct control *control;
+	const struct control_node *node;
 	struct list claims; /* struct claim */
 	struct claim *by_id;
 	size_t claim_count;
@@ -110,10 +110,10 @@ static void note_reader(const struct take_call *k)
 
 bool message_clients_has_reader(const struct control *c, const char *topic)
 {
-	list_each (node, &c->message_clients->readers)
+	list_each (node, &messages_of(c->node)->clients->readers)
 		if (strcmp(list_entry(node, struct reader, node)->topic, topic) == 0)
 			return true;
-	list_each (node, &c->message_clients->take_calls)
+	list_each (node, &messages_of(c->node)->clients->take_calls)
 		if (strcmp(list_entry(node, struct take_call, node)->topic, topic) == 0)
 			return true;
 	return false;
@@ -123,7 +123,7 @@ bool message_clients_has_reader(const struct control *c, const char *topic)
 
 static mono_t now(const struct message_clients *b)
 {
-	return loop_now(b->control->loop);
+	return loop_now(b->node->loop);
 }
 
 static void release_claim(struct message_clients *b, struct claim *t)
@@ -201,7 +201,7 @@ static void finish_take(struct take_call *k, struct bytes result)
 {
 	ticket_ok_text(k->ticket, result);
 	if (k->owner)
-		loop_timer_stop(k->owner->control->loop, &k->timer);
+		loop_timer_stop(k->owner->node->loop, &k->timer);
 	list_remove(&k->node);
 	free(k->from);
 	free(k->postponed);
@@ -210,7 +210,7 @@ static void finish_take(struct take_call *k, struct bytes result)
 
 static bool accepts_sender(const struct take_call *k, const struct message *m, bool has_admin)
 {
-	const struct control_node *n = k->owner->control->node;
+	const struct control_node *n = k->owner->node;
 
 	for (size_t i = 0; i < k->from_count; i++)
 		if (peer_id_eq(&k->from[i], &m->from))
@@ -236,7 +236,7 @@ static bool is_gated(const struct take_call *k)
 /* Claims or rejects the message. Returns whether the client gets it. */
 static bool admit_message(struct take_call *k, const struct msgdb_row *row, const struct message *m)
 {
-	const struct control_node *n = k->owner->control->node;
+	const struct control_node *n = k->owner->node;
 	struct peer_id signer;
 	/* The client is told the signer, and may rely on it whatever its filter is. */
 	const struct command_needs needs = {.admin = find_admin_signer(n, m, &signer), .member = !k->has_filter};
@@ -257,10 +257,10 @@ static bool admit_message(struct take_call *k, const struct msgdb_row *row, cons
 /* Adds a claimed message to the result. Only such a command makes others late, so a rejected one has no effect. */
 static void write_message(struct take_call *k, struct msgdb_row row, const struct message *m, struct buf *out)
 {
-	const struct control_node *n = k->owner->control->node;
+	const struct control_node *n = k->owner->node;
 	const struct command_stamp stamp = msgdb_get_stamp(&row, m);
 
-	row.is_late |= command_is_late(&stamp, &k->newest, messenger_unix_ms(n->messenger));
+	row.is_late |= command_is_late(&stamp, &k->newest, messenger_unix_ms(messages_of(n)->messenger));
 	if (row.is_late) {
 		log_warn("MESSAGE", "message_late", kv_peer("peer_id", &m->from), kv_text("topic", k->topic));
 	} else if (k->is_taking) {
@@ -272,7 +272,7 @@ static void write_message(struct take_call *k, struct msgdb_row row, const struc
 
 static void interrupt_command(const struct message_clients *b, int64_t number)
 {
-	messenger_apply_event(b->control->node->messenger, number, COMMAND_ON_INTERRUPT, NULL, NULL, NULL);
+	messenger_apply_event(messages_of(b->node)->messenger, number, COMMAND_ON_INTERRUPT, NULL, NULL, NULL);
 }
 
 /* The query has marked these commands as running, but its client is gone. */
@@ -300,7 +300,7 @@ static void wait_more(struct take_call *k)
 		if (!mono_reached(until, now(k->owner)))
 			when = mono_min(when, until);
 	}
-	loop_timer_set(k->owner->control->loop, &k->timer, when);
+	loop_timer_set(k->owner->node->loop, &k->timer, when);
 }
 
 static void on_caught_up(void *arg, enum command_round round)
@@ -321,7 +321,7 @@ static void on_caught_up(void *arg, enum command_round round)
 	else if (mono_reached(k->until, now(k->owner)))
 		finish_take(k, NO_QUORUM);
 	else
-		loop_timer_in_ms(k->owner->control->loop, &k->timer, QUORUM_POLL_MS);
+		loop_timer_in_ms(k->owner->node->loop, &k->timer, QUORUM_POLL_MS);
 }
 
 static void on_unread(void *arg, const struct msgdb_result *a)
@@ -345,7 +345,7 @@ static void on_unread(void *arg, const struct msgdb_result *a)
 		for (k->unsigned_count = 0; k->unsigned_count < a->count; k->unsigned_count++)
 			if (message_parse(a->rows[k->unsigned_count].raw, &m) || m.is_signed)
 				break;
-		command_gate_catch_up(k->owner->control, on_caught_up, k);
+		command_gate_catch_up(k->owner->node->control, on_caught_up, k);
 		return;
 	}
 	(void)buf_put_str(&result, "{\"messages\":[");
@@ -391,12 +391,12 @@ static void query_unread(struct take_call *k)
 		if (!mono_reached(t->until, now(k->owner)))
 			taken[q.skip_count++] = t->number;
 	}
-	q.now_ms = messenger_unix_ms(k->owner->control->node->messenger);
+	q.now_ms = messenger_unix_ms(messages_of(k->owner->node)->messenger);
 	q.skip_senders = k->postponed;
 	q.skip_sender_count = k->postponed_count;
 	if (k->cleared > 0)
 		q.limit = k->cleared;
-	if (is_gated(k) && k->owner->control->node->is_stopping)
+	if (is_gated(k) && k->owner->node->is_stopping)
 		q.limit = 0; /* the commands stay `waiting` */
 	if (will_act_at_once(k) && q.limit > MESSAGE_CLAIMS_MAX - k->owner->claim_count)
 		q.limit = MESSAGE_CLAIMS_MAX - k->owner->claim_count; /* marks only what the client can get */
@@ -407,7 +407,7 @@ static void query_unread(struct take_call *k)
 	}
 	k->is_querying = true;
 	k->is_taking = q.takes = is_gated(k) ? k->cleared > 0 : will_act_at_once(k);
-	msgdb_find(messenger_db(k->owner->control->node->messenger), &q, on_unread, k);
+	msgdb_find(messenger_db(messages_of(k->owner->node)->messenger), &q, on_unread, k);
 }
 
 static void on_timer(void *arg, mono_t at)
@@ -460,13 +460,13 @@ static void release_postponed(const struct take_call *k)
 
 struct answer *do_MSG_TAKE(struct call *c)
 {
-	struct message_clients *b = call_client(c)->control->message_clients;
+	struct message_clients *b = messages_of(call_node(c))->clients;
 	const char *topic = call_text(c, "topic");
 	uint64_t limit, wait_ms;
 	struct answer *answer = call_uint(c, "limit", 1, 100, 1, &limit);
 	struct take_call *k;
 
-	if (!answer && !call_node(c)->messenger)
+	if (!answer && !messages_of(call_node(c))->messenger)
 		answer = call_fail(c, RPC_ERR_UNSUPPORTED, "messaging is disabled on this node: msg.mode is off");
 	if (!answer)
 		answer = call_uint(c, "wait_ms", 0, WAIT_MS_MAX, 0, &wait_ms);
@@ -523,17 +523,17 @@ struct answer *do_MSG_READ(struct call *c)
 
 	json_array_foreach (refs, i, ref) {
 		const struct claim *t =
-			find_claim_by_ref(call_client(c)->control->message_clients, json_string_value(ref));
+			find_claim_by_ref(messages_of(call_node(c))->clients, json_string_value(ref));
 
 		if (t && t->is_command && t->is_started && t->client != call_client(c))
 			return call_fail(
 				c, RPC_ERR_UNSUPPORTED, "cannot mark a command as read while its handler is running");
 		/* The order is stored only now, because the client might have called msg.start for each command. */
 		if (t && t->is_newest)
-			msgdb_apply_event(messenger_db(call_node(c)->messenger),
+			msgdb_apply_event(messenger_db(messages_of(call_node(c))->messenger),
 				&(struct msgdb_event){.number = t->number,
 					.event = COMMAND_ON_TAKE,
-					.now_ms = messenger_unix_ms(call_node(c)->messenger)},
+					.now_ms = messenger_unix_ms(messages_of(call_node(c))->messenger)},
 				NULL, NULL);
 	}
 	return call_for_each_message(c, messenger_mark_read);
@@ -566,7 +566,7 @@ void control_send_message_event(struct control *c, const struct messenger_event 
 				"reason", event->why ? json_string(message_refusal_name(event->why)) : json_null()));
 	if (event->kind != MESSENGER_RECEIVED)
 		return;
-	list_each (node, &c->message_clients->take_calls) {
+	list_each (node, &messages_of(c->node)->clients->take_calls) {
 		struct take_call *k = list_entry(node, struct take_call, node);
 
 		if (strcmp(k->topic, event->topic) == 0)
@@ -578,20 +578,20 @@ void message_clients_disconnect(struct control *c, const struct client *client)
 {
 	bool any = false;
 
-	if (!c->message_clients)
+	if (!messages_of(c->node)->clients)
 		return;
-	forget_reader(c->message_clients, client);
-	list_each (node, &c->message_clients->claims) {
+	forget_reader(messages_of(c->node)->clients, client);
+	list_each (node, &messages_of(c->node)->clients->claims) {
 		struct claim *t = list_entry(node, struct claim, node);
 
 		if (t->client != client)
 			continue;
 		if (t->is_command)
-			interrupt_command(c->message_clients, t->number);
-		release_claim(c->message_clients, t);
+			interrupt_command(messages_of(c->node)->clients, t->number);
+		release_claim(messages_of(c->node)->clients, t);
 		any = true;
 	}
-	list_each (node, &c->message_clients->take_calls) {
+	list_each (node, &messages_of(c->node)->clients->take_calls) {
 		struct take_call *k = list_entry(node, struct take_call, node);
 
 		if (k->client == client)
@@ -603,11 +603,11 @@ void message_clients_disconnect(struct control *c, const struct client *client)
 
 /* ---- lifecycle ---- */
 
-struct message_clients *message_clients_new(struct control *c)
+struct message_clients *message_clients_new(const struct control_node *n)
 {
 	struct message_clients *b = xcalloc(1, sizeof(*b));
 
-	b->control = c;
+	b->node = n;
 	list_init(&b->claims);
 	list_init(&b->take_calls);
 	list_init(&b->readers);
@@ -621,7 +621,7 @@ void message_clients_free(struct message_clients *b)
 	list_each (node, &b->take_calls) {
 		struct take_call *k = list_entry(node, struct take_call, node);
 
-		loop_timer_stop(b->control->loop, &k->timer);
+		loop_timer_stop(b->node->loop, &k->timer);
 		if (k->is_querying) {
 			k->owner = NULL; /* on_unread() ends the call */
 			list_remove(node);

@@ -9,8 +9,7 @@
 #include "daemon/api/messages/command_gate.h"
 #include "daemon/control/call.h"
 #include "daemon/control/control.h"
-#include "daemon/messages/files.h"
-#include "daemon/messages/messenger.h"
+#include "daemon/messages/feature.h"
 
 #define MESSAGE_CLAIMS_MAX 400   /* taken but unconfirmed messages; beyond it, msg.take returns none */
 #define MESSAGE_CLAIM_MS  30000 /* an unconfirmed message is delivered again after this time */
@@ -19,7 +18,7 @@
 struct client;
 struct message_clients;
 
-struct message_clients *message_clients_new(struct control *c);
+struct message_clients *message_clients_new(const struct control_node *n);
 /* Answers the calls that are still waiting. Accepts NULL. */
 void message_clients_free(struct message_clients *b);
 

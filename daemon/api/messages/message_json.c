@@ -166,8 +166,8 @@ json_t *message_json(const struct control_node *n, const struct msgdb_row *row, 
 	if (message_parse(row->raw, &m))
 		return json_object(); /* unreachable: only valid messages are stored */
 	/* The watcher then ends the handler, which may be what fills the disk. */
-	if ((row->command.state == COMMAND_RUNNING || row->command.state == COMMAND_INTERRUPTED) && n->messenger &&
-		messenger_has_unstored_stop(n->messenger, &m))
+	if ((row->command.state == COMMAND_RUNNING || row->command.state == COMMAND_INTERRUPTED) &&
+		messages_of(n)->messenger && messenger_has_unstored_stop(messages_of(n)->messenger, &m))
 		shown.command.state = COMMAND_STOPPING;
 	if (preview == MESSAGE_JSON_WHOLE) {
 		put_whole(&text, &m, &shown, find_admin_signer(n, &m, &signer) ? &signer : NULL);
@@ -175,7 +175,8 @@ json_t *message_json(const struct control_node *n, const struct msgdb_row *row, 
 		put_message(&text, &m, &shown);
 		put_preview(&text, m.body, preview);
 	}
-	if (row->is_out && row->state < MSGDB_DELIVERED && n->messenger && messenger_is_peer_full(n->messenger, &m.to))
+	if (row->is_out && row->state < MSGDB_DELIVERED && messages_of(n)->messenger &&
+		messenger_is_peer_full(messages_of(n)->messenger, &m.to))
 		put_text(&text, ",\"delayed\":", message_refusal_name(MESSAGE_FULL));
 	(void)buf_put_str(&text, "}");
 	o = jsontext_parse(buf_bytes(&text));

@@ -11,7 +11,8 @@
 
 static struct key_pair key;
 static struct rng_seeded rng;
-static struct control_node node;
+static struct message_feature messages;
+static struct control_node node = {.features[FEATURE_MESSAGES].state = &messages};
 static struct peer_id self, non_member;
 
 static int make_node(void **state)

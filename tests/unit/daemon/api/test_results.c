@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Every method answers with the fields that the list promises, configured or not; and what the
  * methods about this node say is so. */
+#include "daemon/api/dispatch.h"
+#include "daemon/certs/feature.h"
 #include "tests/unit/daemon/control/whole.h"
 
 /* Methods that can be called by anybody at any time, with parameters that make sense. */
@@ -249,9 +251,11 @@ static void the_configuration_is_shown_without_secrets(void **state)
 static const char *ended_at; /* the step at which it fails; NULL: it comes */
 static int refused;
 
-static void tell_autotls(void *arg, struct autotls_status *ret)
+/* These three replace the functions of daemon/certs when this program is linked. */
+void autotls_get_status(const struct autotls *t, const struct config *config, struct autotls_status *ret)
 {
-	(void)arg;
+	(void)t;
+	(void)config;
 	*ret = (struct autotls_status){.state = "ok", .domain = "k51.example.org", .last_error = "",
 		.not_after = {1700000000, 0}, .renew_at = WALL_ZERO, .next_try = WALL_ZERO};
 	for (int i = 0; i < AUTOTLS_STEPS; i++) {
@@ -261,20 +265,20 @@ static void tell_autotls(void *arg, struct autotls_status *ret)
 	}
 }
 
-static int renew_autotls(void *arg, const struct autotls_observer *who)
+int autotls_renew(struct autotls *t, const struct autotls_observer *who)
 {
-	(void)arg;
+	(void)t;
 	if (!refused)
 		who->on_end(who->arg, ended_at, "no reason");
 	return refused;
 }
 
-static int probe_autotls(void *arg, bool names_only,
+int autotls_probe(struct autotls *t, bool names_only,
 	void (*on_done)(void *arg, const struct autotls_check *checks, size_t count), void *done_arg)
 {
 	const struct autotls_check checks[] = {{"name", "a.example.org", true, "192.0.2.1"}, {"broker", "https://b", false, ""}};
 
-	(void)arg;
+	(void)t;
 	if (!refused)
 		on_done(done_arg, checks, names_only ? 1 : 2);
 	return refused;
@@ -282,13 +286,14 @@ static int probe_autotls(void *arg, bool names_only,
 
 static void a_certificate_is_told_of_asked_for_and_tested(void **state)
 {
+	static const struct feature_method methods[] = {RPC_CERT_METHODS(FEATURE_METHOD){0}};
+	static const struct feature table = {.methods = methods};
+	static struct cert_feature certs;
 	struct whole *w = *state;
 	struct rig_client c = rig_connect(&w->rig);
 	json_t *doc;
 
-	w->rig.node.autotls = tell_autotls;
-	w->rig.node.autotls_renew = renew_autotls;
-	w->rig.node.autotls_probe = probe_autotls;
+	w->rig.node.features[FEATURE_CERTS] = (struct feature_slot){&table, &certs};
 	refused = 0;
 	ended_at = NULL;
 	rig_assert_result(rig_call(&c, "autotls.status", NULL), "autotls.status");

@@ -37,6 +37,7 @@ struct rig {
 	char dir[64], path[96];
 	struct loop *loop;
 	struct control_node node;
+	struct control_seeds seeds;
 	struct control *control;
 	struct key_pair identity;
 	struct config config;
@@ -72,10 +73,10 @@ static int rig_reload(void *arg, struct config_report *report, struct config_cha
 	return 0;
 }
 
-static void rig_lookup(void *arg, const char *name,
+static void rig_lookup(const struct control_node *n, const char *name,
 	void (*on_done)(void *arg, int err, const struct control_lookup *r), void *done_arg)
 {
-	struct rig *r = arg;
+	struct rig *r = n->arg;
 
 	(void)name;
 	assert_true(r->lookups < RIG_LOOKUPS_MAX);
@@ -147,8 +148,9 @@ static inline void rig_init_closed(struct rig *r)
 		.arg = r,
 		.stop = rig_stop,
 		.reload = rig_reload,
-		.lookup = rig_lookup,
+		.seeds = &r->seeds,
 	};
+	r->seeds.lookup = rig_lookup;
 }
 
 static inline void rig_init(struct rig *r)

@@ -120,25 +120,25 @@ static void whole_history(void *arg, const struct history_request *q, history_do
 	json_decref(told[0].events);
 }
 
-static bool whole_seed_off_at(void *arg, size_t i, struct control_seed *ret)
+static bool whole_seed_off_at(const struct control_node *n, size_t i, struct control_seed *ret)
 {
-	(void)arg;
+	(void)n;
 	(void)i;
 	(void)ret;
 	return false;
 }
 
-static int whole_seed_change(void *arg, struct bytes address, bool on, bool *ret_changed)
+static int whole_seed_change(const struct control_node *n, struct bytes address, bool on, bool *ret_changed)
 {
-	(void)arg;
+	(void)n;
 	(void)address;
 	*ret_changed = on;
 	return 0;
 }
 
-static bool whole_seed_at(void *arg, size_t i, struct control_seed *ret)
+static bool whole_seed_at(const struct control_node *n, size_t i, struct control_seed *ret)
 {
-	struct whole *w = arg;
+	struct whole *w = n->arg;
 
 	memset(ret, 0, sizeof(*ret));
 	snprintf(ret->address, sizeof(ret->address), "init.example.org");
@@ -149,9 +149,9 @@ static bool whole_seed_at(void *arg, size_t i, struct control_seed *ret)
 	return i == 0;
 }
 
-static unsigned whole_bootstrap(void *arg)
+static unsigned whole_bootstrap(const struct control_node *n)
 {
-	((struct whole *)arg)->bootstraps++;
+	((struct whole *)n->arg)->bootstraps++;
 	return 1;
 }
 
@@ -330,10 +330,10 @@ static inline void whole_init(struct whole *w)
 	w->rig.node.status_local = whole_status_local;
 	w->rig.node.status_cluster = whole_status_cluster;
 	w->rig.node.history = whole_history;
-	w->rig.node.seed_at = whole_seed_at;
-	w->rig.node.seed_off_at = whole_seed_off_at;
-	w->rig.node.seed_change = whole_seed_change;
-	w->rig.node.bootstrap = whole_bootstrap;
+	w->rig.seeds.at = whole_seed_at;
+	w->rig.seeds.off_at = whole_seed_off_at;
+	w->rig.seeds.change = whole_seed_change;
+	w->rig.seeds.run = whole_bootstrap;
 	w->rig.node.timer_at = whole_timer_at;
 	w->rig.node.measure = whole_measure;
 	swarm_watch(w->self.swarm, &watch);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "daemon/certs/trust_store.h"
+#include "daemon/net/trust_store.h"
 
 #include <stdlib.h>
 

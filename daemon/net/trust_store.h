@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* trust_store.h: the certificate authorities that this host trusts to sign server certificates. */
-#ifndef P2POS_CERTS_TRUST_STORE_H
-#define P2POS_CERTS_TRUST_STORE_H
+#ifndef P2POS_NET_TRUST_STORE_H
+#define P2POS_NET_TRUST_STORE_H
 
 #include "proto/tls/web_cert.h"
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "daemon/api/cluster/quota_status.h"
+#include "daemon/api/messages/quota_status.h"
 
 #include "daemon/control/events.h"
 #include "daemon/control/peer_names.h"
 #include "daemon/control/server.h"
-#include "daemon/messages/messenger.h"
+#include "daemon/messages/feature.h"
 #include "daemon/sys/log.h"
 
 #define PEER_LIMITS "(msg.limits.messages, msg.limits.receiver)"
@@ -43,8 +43,8 @@ static json_t *list_problems(const struct control_node *n)
 	json_t *texts = json_array();
 	size_t count = 0;
 
-	if (n->messenger)
-		count = msgdb_list_full_quotas(messenger_db(n->messenger), full, QUOTA_STATUS_ALERTS_MAX);
+	if (messages_of(n)->messenger)
+		count = msgdb_list_full_quotas(messenger_db(messages_of(n)->messenger), full, QUOTA_STATUS_ALERTS_MAX);
 	for (size_t i = 0; i < count && i < QUOTA_STATUS_ALERTS_MAX; i++)
 		json_array_append_new(texts, describe_quota(n, &full[i]));
 	if (count > QUOTA_STATUS_ALERTS_MAX)
@@ -61,7 +61,7 @@ static void add_alert(json_t *alerts, const char *type, json_t *text, bool is_in
 /* Returns NULL unless the conversations are close to their limit. */
 static json_t *describe_history(const struct control_node *n)
 {
-	const unsigned percent = n->messenger ? msgdb_get_history_warning(messenger_db(n->messenger)) : 0;
+	const unsigned percent = messages_of(n)->messenger ? msgdb_get_history_warning(messenger_db(messages_of(n)->messenger)) : 0;
 
 	if (percent == 0)
 		return NULL;
@@ -72,7 +72,7 @@ static json_t *describe_history(const struct control_node *n)
 
 static void add_expired_alert(const struct control_node *n, json_t *alerts)
 {
-	const size_t count = n->messenger ? messenger_get_expired_count(n->messenger) : 0;
+	const size_t count = messages_of(n)->messenger ? messenger_get_expired_count(messages_of(n)->messenger) : 0;
 	json_t *text;
 
 	if (count == 0)

@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* feature.c: connects secure WebSocket and AutoTLS to the node. */
+#include "daemon/certs/feature.h"
+
+#include <string.h>
+
+#include "config/proxy.h"
+#include "daemon/api/dispatch.h"
+#include "daemon/control/face.h"
+#include "daemon/nat/feature.h"
+#include "daemon/sys/metrics.h"
+
+static void start(void *state, struct control_node *n)
+{
+	((struct cert_feature *)state)->node = n;
+}
+
+/* An error does not stop the node, and shows in its status. */
+static int open_wss(void *state, struct buf *what)
+{
+	struct cert_feature *f = state;
+	const struct control_node *n = f->node;
+
+	(void)what;
+	f->wss = wss_new(&(struct wss_opts){.loop = n->loop,
+		.config = n->config,
+		.data_dir = n->data_dir,
+		.self = n->self,
+		.listener = n->listener,
+		.on_listen = n->announce,
+		.arg = n->arg});
+	wss_configure(f->wss);
+	return 0;
+}
+
+static void stop_autotls(struct cert_feature *f)
+{
+	autotls_free(f->autotls);
+	f->autotls = NULL;
+}
+
+static void start_autotls(struct cert_feature *f, bool is_changed)
+{
+	const struct control_node *n = f->node;
+
+	stop_autotls(f);
+	memcpy(&f->settings, &n->config->auto_tls, sizeof(f->settings));
+	f->has_own_cert = *n->config->wss.cert;
+	f->autotls = autotls_new(&(struct autotls_opts){.config = n->config,
+		.data_dir = n->data_dir,
+		.identity = n->identity,
+		.has_tcp = config_has_transport(n->config, NET_TCP),
+		.self = n->self,
+		.reach = nat_of(n)->reach,
+		.wss = f->wss,
+		.loop = n->loop,
+		.dns = n->dns,
+		.authorities = n->authorities,
+		.arg = n->arg});
+	autotls_start(f->autotls, is_changed);
+}
+
+static void reload(void *state)
+{
+	struct cert_feature *f = state;
+	const struct config *c = f->node->config;
+
+	wss_configure(f->wss);
+	if (memcmp(&f->settings, &c->auto_tls, sizeof(f->settings)) != 0 || f->has_own_cert != (*c->wss.cert != '\0'))
+		start_autotls(f, true);
+}
+
+static void renew_if_due(const struct cert_feature *f)
+{
+	if (!f->node->is_stopping)
+		autotls_renew_if_due(f->autotls);
+}
+
+static void on_event(void *state, const struct feature_event *e)
+{
+	struct cert_feature *f = state;
+
+	switch (e->kind) {
+	case ON_READY: start_autotls(f, false); break;
+	case ON_MINUTE:
+		wss_refresh(f->wss);
+		renew_if_due(f);
+		break;
+	case ON_DIALED_FROM_OUTSIDE: renew_if_due(f); break;
+	case ON_STOPPING: wss_stop(f->wss); break;
+	case ON_CONTROL_CLOSING: stop_autotls(f); break; /* a client that waits for it still gets the error */
+	default: break;
+	}
+}
+
+static void measure(void *state)
+{
+	const struct cert_feature *f = state;
+	const struct web_cert *served = wss_cert(f->wss);
+	struct autotls_status a;
+
+	metric_set(M_CERTIFICATE_EXPIRING, served && web_cert_is_expiring(served, loop_wall(f->node->loop)));
+	autotls_get_status(f->autotls, f->node->config, &a);
+	metric_set(M_AUTOTLS_EXPIRY, wall_is_zero(a.not_after) ? 0 : (double)a.not_after.sec);
+}
+
+static void stop(void *state)
+{
+	wss_free(((struct cert_feature *)state)->wss);
+}
+
+const struct feature cert_feature_table = {
+	.state_size = sizeof(struct cert_feature),
+	.methods = (const struct feature_method[]){RPC_CERT_METHODS(FEATURE_METHOD){0}},
+	.start = start,
+	.listen = open_wss,
+	.reload = reload,
+	.on_event = on_event,
+	.measure = measure,
+	.stop = stop,
+};
