@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "daemon/api/cluster/alert_metrics.h"
+#include "daemon/api/cluster/node_status.h"
 #include "daemon/cluster/admins.h"
 #include "daemon/io/clocks.h"
 #include "daemon/io/uv_udp.h"
@@ -18,7 +18,6 @@
 #include "daemon/sys/notify.h"
 #include "proto/cluster/trust.h"
 #include "proto/diagnose/timeline_merge.h"
-#include "proto/view/reader.h"
 
 #define MINUTE_MS             60000
 #define RETAIN_MINUTES        60
@@ -51,15 +50,11 @@ static void put_away(const struct node *n, char *to, size_t size)
 
 /* An outage precedes the state "healthy", which only means quorum. Otherwise the line keeps its released beginning. The
  * verdict is up to a minute old, so the present state decides about the quorum. Returns the length. */
-static int put_outage(const json_t *verdict, enum core_state state, char *to)
+static int put_outage(struct buf *outage, enum core_state state, char *to)
 {
-	const char *text = json_string_value(json_object_get(verdict, "text"));
-
-	if (state != CORE_HEALTHY || view_is_same(json_string_value(json_object_get(verdict, "code")), "no_quorum"))
+	if (state != CORE_HEALTHY || outage->len == 0)
 		return 0;
-	if (!text || !view_is_same(json_string_value(json_object_get(verdict, "level")), "critical"))
-		return 0;
-	return snprintf(to, NOTIFY_STATUS_MAX, "critical: %.*s; node ", NOTIFY_STATUS_MAX / 2, text);
+	return snprintf(to, NOTIFY_STATUS_MAX, "critical: %.*s; node ", NOTIFY_STATUS_MAX / 2, buf_cstr(outage));
 }
 
 char *chores_status_text(struct node *n, char *to)
@@ -68,7 +63,7 @@ char *chores_status_text(struct node *n, char *to)
 	int len;
 
 	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &v);
-	len = put_outage(n->chores.verdict, v.state, to);
+	len = put_outage(&n->chores.outage, v.state, to);
 	len += snprintf(to + len, NOTIFY_STATUS_MAX - (size_t)len, "%s, %zu/%zu members online, %zu peers", core_state_name(v.state),
 		v.online, v.members, v.conns);
 	if (v.voters < v.members && len > 0 && len < NOTIFY_STATUS_MAX)
@@ -417,7 +412,7 @@ void chores_measure(struct node *n)
 	metrics_named_begin();
 	features_call(&n->face, measure);
 	if (n->face.control)
-		alert_metrics_measure(n->face.control);
+		node_status_measure(n->face.control);
 	measure_conns(n);
 	path_drive_measure(n->networks);
 	measure_udp(n);

@@ -35,7 +35,7 @@ struct chores {
 	/* problems.c */
 	struct problem_watch problems;
 	struct timer recheck;
-	json_t *verdict; /* of the last check; NULL before the first */
+	struct buf outage; /* the text of the last verdict, if that was critical in spite of quorum */
 };
 
 /* drain.c: the operator is about to take this node down. */

@@ -6,6 +6,7 @@
 #include "daemon/api/cluster/node_status.h"
 #include "daemon/control/events.h"
 #include "daemon/node_private.h"
+#include "proto/diagnose/verdict.h"
 
 #define NOTE_PREFIX "problem/"
 
@@ -31,28 +32,37 @@ static void record_change(struct node *n, const struct problem_change *c)
 	events_send(n->face.control, EVENT_PROBLEM, history_event_json(&event, false));
 }
 
+/* The state of the node already says whether it has quorum. */
+static void note_outage(struct node *n, const struct problem_scan *scan)
+{
+	const struct problem_entry *verdict = verdict_find_problem(scan);
+	struct buf text = BUF_INIT;
+
+	if (verdict && verdict->level == PROBLEM_LEVEL_CRITICAL && verdict->id != PROBLEM_NO_QUORUM)
+		verdict_put_text(scan, &text);
+	if (!bytes_eq(buf_bytes(&text), buf_bytes(&n->chores.outage)))
+		chores_status_changed(n);
+	buf_deinit(&n->chores.outage);
+	n->chores.outage = text;
+}
+
 void problems_check(struct node *n)
 {
 	struct problem_change change;
-	json_t *status, *verdict;
+	struct node_status status;
 	mono_t deadline;
 
 	if (!n->face.control)
 		return;
-	status = node_status_build(n->face.control);
-	problem_watch_update(&n->chores.problems, json_object_get(status, "problems"), loop_now(n->loop));
+	node_status_collect(n->face.control, NULL, &status);
+	problem_watch_update(&n->chores.problems, &status.problems, loop_now(n->loop));
+	note_outage(n, &status.problems);
+	node_status_deinit(&status);
 	while (problem_watch_next(&n->chores.problems, &change))
 		record_change(n, &change);
 	deadline = problem_watch_deadline(&n->chores.problems);
 	if (!mono_is_never(deadline))
 		loop_timer_set(n->loop, &n->chores.recheck, deadline);
-	verdict = json_object_get(status, "verdict");
-	if (!json_equal(verdict, n->chores.verdict)) {
-		json_decref(n->chores.verdict);
-		n->chores.verdict = json_incref(verdict);
-		chores_status_changed(n);
-	}
-	json_decref(status);
 }
 
 static void on_recheck(void *arg, mono_t now)
@@ -79,6 +89,5 @@ void problems_stop(struct node *n)
 {
 	loop_timer_stop(n->loop, &n->chores.recheck);
 	problem_watch_deinit(&n->chores.problems);
-	json_decref(n->chores.verdict);
-	n->chores.verdict = NULL;
+	buf_deinit(&n->chores.outage);
 }

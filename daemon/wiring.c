@@ -124,10 +124,14 @@ static bool submit(void *arg, struct bytes json, uint64_t token,
 static json_t *list_problems(void *arg)
 {
 	const struct node *n = arg;
-	json_t *status = n->face.control && !n->face.is_stopping ? node_status_build(n->face.control) : NULL;
-	json_t *problems = json_incref(json_object_get(status, "problems"));
+	struct node_status status;
+	json_t *problems;
 
-	json_decref(status);
+	if (!n->face.control || n->face.is_stopping)
+		return NULL;
+	node_status_collect(n->face.control, NULL, &status);
+	problems = problem_scan_describe(&status.problems);
+	node_status_deinit(&status);
 	return problems;
 }
 

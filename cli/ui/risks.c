@@ -115,7 +115,7 @@ struct risks risks_list(const struct top *t)
 	struct risks list = {
 		.json = json_object_get(t->status, "problems")
 				? json_incref(t->status)
-				: verdict_assess(t->status, json_object_get(t->services, "services"), NULL)};
+				: verdict_assess(t->status, json_object_get(t->services, "services"))};
 	const json_t *problems = json_object_get(list.json, "problems");
 	json_t *verdict = overview_get_verdict(t);
 

@@ -5,8 +5,11 @@
 #include <string.h>
 
 #include "config/proxy.h"
+#include "daemon/api/cluster/autotls_status.h"
+#include "daemon/api/cluster/wss_status.h"
 #include "daemon/api/dispatch.h"
 #include "daemon/control/face.h"
+#include "daemon/control/status.h"
 #include "daemon/nat/feature.h"
 #include "daemon/sys/metrics.h"
 
@@ -104,6 +107,32 @@ static void measure(void *state)
 	metric_set(M_AUTOTLS_EXPIRY, wall_is_zero(a.not_after) ? 0 : (double)a.not_after.sec);
 }
 
+/* In the mode `auto`, a node that cannot be reached from outside needs none. */
+static bool lacks_certificate(const struct cert_feature *f)
+{
+	const struct config *c = f->node->config;
+	struct autotls_status a;
+
+	if (c->auto_tls.mode == AUTOTLS_OFF || *c->wss.cert)
+		return false;
+	autotls_get_status(f->autotls, c, &a);
+	if (c->auto_tls.mode == AUTOTLS_AUTO && a.failures == 0)
+		return false;
+	return wall_cmp(a.not_after, loop_wall(f->node->loop)) <= 0;
+}
+
+static void status(void *state, struct node_status *s)
+{
+	const struct cert_feature *f = state;
+	json_t *wss = wss_status_json(f->node, &s->view.alerts);
+
+	if (lacks_certificate(f))
+		stalls_observe(s->stalls, STALL_CERTIFICATE, "", 0, loop_now(f->node->loop));
+	if (s->reply)
+		json_object_update_new(s->reply, json_pack("{s:O, s:o}", "wss", wss, "autotls", autotls_json(f->node)));
+	json_decref(wss);
+}
+
 static void stop(void *state)
 {
 	wss_free(((struct cert_feature *)state)->wss);
@@ -117,5 +146,6 @@ const struct feature cert_feature_table = {
 	.reload = reload,
 	.on_event = on_event,
 	.measure = measure,
+	.status = status,
 	.stop = stop,
 };

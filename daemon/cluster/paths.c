@@ -532,7 +532,18 @@ bool path_drive_choose_ip(const struct path_drive *d, const struct core_member *
 }
 
 /* Returns the number of summaries, which grows by one if the path is the first on its network. */
-static size_t add_to_summary(const struct session *s, const struct path *p, struct network_summary *all, size_t count)
+/* A non-voting member may sleep, and a member's other connections carry nothing. */
+static bool is_in_use(const struct path_drive *d, const struct session *s)
+{
+	struct core_member m;
+
+	if (!core_member_get(d->o.core, &s->peer, loop_wall(d->loop), loop_now(d->loop), &m))
+		return false;
+	return m.conn == s->conn && (m.online || !m.is_non_voting);
+}
+
+static size_t add_to_summary(const struct path_drive *d, const struct session *s, const struct path *p,
+	struct network_summary *all, size_t count)
 {
 	struct network_summary fresh = {.down_since = MONO_NEVER}, *sum = all;
 
@@ -549,6 +560,7 @@ static size_t add_to_summary(const struct session *s, const struct path *p, stru
 	if (p->state != PATH_DOWN)
 		return count;
 	sum->down++;
+	sum->has_failed |= is_in_use(d, s);
 	sum->was_last_spare |= paths_count(&s->paths, PATH_UP) < 2;
 	if (mono_before(p->since, sum->down_since)) {
 		sum->down_since = p->since;
@@ -563,7 +575,7 @@ size_t path_drive_summarize(const struct path_drive *d, struct network_summary r
 
 	for (const struct session *s = d->sessions; s; s = s->hh.next)
 		for (size_t i = 0; is_reported(s) && i < s->paths.count; i++)
-			count = add_to_summary(s, &s->paths.at[i], ret, count);
+			count = add_to_summary(d, s, &s->paths.at[i], ret, count);
 	return count;
 }
 

@@ -53,6 +53,7 @@ struct network_summary {
 	struct peer_id first_down; /* the member whose path has been down longest */
 	mono_t down_since;
 	bool was_last_spare; /* a member that it does not reach has only one path left */
+	bool has_failed;     /* a path is down that a member needs */
 };
 /* Returns the number of networks that have paths. */
 size_t path_drive_summarize(const struct path_drive *d, struct network_summary ret[PATH_ADDRESSES_MAX]);

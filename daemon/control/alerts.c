@@ -40,16 +40,15 @@ void alerts_note(struct alerts *a, const char *kind, const char *text, wall_t at
 	a->kept[a->count++].at = at;
 }
 
-static void add(json_t *list, const char *kind, const char *text, wall_t since)
+static void add(struct view_alerts *list, const char *kind, const char *text, wall_t since)
 {
-	json_array_append_new(list, json_pack("{s:s, s:o, s:o}", "type", kind, "text",
-					    shape_text(text), "since", shape_time(since)));
+	view_add_alert(list, kind, NULL, shape_text(text))->since = since;
 }
 
 /* The last alert needs no action, whatever the level of its problem. */
-static void mark_informational(json_t *list)
+static void mark_informational(struct view_alerts *list)
 {
-	json_object_set_new(json_array_get(list, json_array_size(list) - 1), "informational", json_true());
+	list->at[list->count - 1].is_informational = true;
 }
 
 /* A recorded alert stays for a day, but must not keep the verdict at a warning once the cause is gone. */
@@ -68,7 +67,7 @@ static bool needs_action(const struct alert *x, const struct core_view *view)
 	return wall_cmp(x->at, view->applied_at) >= 0;
 }
 
-static void add_proof(json_t *list, const struct core_view *view, wall_t now)
+static void add_proof(struct view_alerts *list, const struct core_view *view, wall_t now)
 {
 	const struct admin_proof *proof = &view->snapshot->proof;
 	int64_t days = (proof->valid_to.sec - now.sec) / DAY_SEC;
@@ -94,7 +93,7 @@ static void add_proof(json_t *list, const struct core_view *view, wall_t now)
 	}
 }
 
-static void add_standing(json_t *list, const struct core_view *view, wall_t now)
+static void add_standing(struct view_alerts *list, const struct core_view *view, wall_t now)
 {
 	char text[160];
 
@@ -142,10 +141,8 @@ const char *alerts_text(const struct alerts *a, const struct core_view *view, wa
 	return one->text;
 }
 
-json_t *alerts_json(const struct alerts *a, const struct core_view *view, wall_t now)
+void alerts_list(const struct alerts *a, const struct core_view *view, wall_t now, struct view_alerts *list)
 {
-	json_t *list = json_array();
-
 	add_standing(list, view, now);
 	for (size_t i = a->count; i-- > 0;) {
 		if (is_over(&a->kept[i], view, now))
@@ -154,5 +151,4 @@ json_t *alerts_json(const struct alerts *a, const struct core_view *view, wall_t
 		if (!needs_action(&a->kept[i], view))
 			mark_informational(list);
 	}
-	return list;
 }

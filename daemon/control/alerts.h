@@ -4,9 +4,8 @@
 #ifndef P2POS_CONTROL_ALERTS_H
 #define P2POS_CONTROL_ALERTS_H
 
-#include <jansson.h>
-
 #include "proto/cluster/core.h"
+#include "proto/view/alert.h"
 
 #define ALERTS_KEPT       16   /* the newest; an older one of the same kind is replaced */
 #define ALERTS_TEXT_SIZE  256  /* a longer sentence is cut */
@@ -29,7 +28,7 @@ void alerts_note(struct alerts *a, const char *kind, const char *text, wall_t at
  * more, NULL past the last. */
 const char *alerts_text(const struct alerts *a, const struct core_view *view, wall_t now, size_t i);
 
-/* [{"type","text","since"}]: standing ones first. */
-json_t *alerts_json(const struct alerts *a, const struct core_view *view, wall_t now);
+/* Appends them, standing ones first. */
+void alerts_list(const struct alerts *a, const struct core_view *view, wall_t now, struct view_alerts *list);
 
 #endif

@@ -107,7 +107,7 @@ void around_look(struct control *c, struct around *ret)
 	ret->facts.is_disk_full = store.is_disk_full;
 }
 
-struct findings *around_add_alerts(const struct control *c, const struct around *a, json_t *list)
+struct findings *around_add_alerts(const struct control *c, const struct around *a, struct view_alerts *list)
 {
 	static const enum cause_id kinds[] = {CAUSE_DISK_FULL, CAUSE_NO_DESCRIPTORS, CAUSE_UDP_BLOCKED};
 	wall_t wall = loop_wall(c->loop);
@@ -120,7 +120,6 @@ struct findings *around_add_alerts(const struct control *c, const struct around 
 	for (size_t i = 0; i < f->count; i++)
 		for (size_t k = 0; k < sizeof(kinds) / sizeof(kinds[0]); k++)
 			if (f->list[i].id == kinds[k])
-				json_array_append_new(list, json_pack("{s:s, s:s, s:n}", "type", f->list[i].cause,
-								    "text", f->list[i].text, "since"));
+				view_add_alert(list, f->list[i].cause, NULL, json_string(f->list[i].text));
 	return f;
 }

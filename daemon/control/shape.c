@@ -49,11 +49,14 @@ json_t *shape_stamp(wall_t t)
 	return wall_is_zero(t) ? json_null() : json_string(rfc3339_text(t, text));
 }
 
+wall_t shape_wall(const struct control_node *n, mono_t t)
+{
+	return t.ns == 0 || mono_is_never(t) ? WALL_ZERO : loop_wall_at(n->loop, t);
+}
+
 json_t *shape_mono(const struct control_node *n, mono_t t)
 {
-	if (t.ns == 0 || mono_is_never(t))
-		return json_null();
-	return shape_time(loop_wall_at(n->loop, t));
+	return shape_time(shape_wall(n, t));
 }
 
 json_t *shape_peer(const struct peer_id *id)
@@ -86,6 +89,14 @@ json_t *shape_addrs(const struct maddr *addrs, size_t count)
 	for (size_t i = 0; i < count; i++)
 		json_array_append_new(list, shape_addr(&addrs[i]));
 	return list;
+}
+
+json_t *shape_announced(const struct control_node *n)
+{
+	struct maddr addrs[SELF_ADDRS_MAX];
+	size_t count = n->self ? self_addrs(n->self, NULL, addrs, SELF_ADDRS_MAX) : 0;
+
+	return shape_addrs(addrs, count);
 }
 
 json_t *shape_ms(int64_t ns)

@@ -9,6 +9,9 @@
 
 #define SHAPE_HASH_SIZE (2 * SNAPSHOT_HASH_BYTES + 1)
 
+/* WALL_ZERO for MONO_ZERO and MONO_NEVER. */
+wall_t shape_wall(const struct control_node *n, mono_t t);
+
 /* Each makes a new JSON value. */
 json_t *shape_text(const char *text);         /* null for NULL and "" */
 json_t *shape_bytes(struct bytes text);       /* a stranger's text, made printable; null when empty */
@@ -21,6 +24,7 @@ json_t *shape_peers(const struct peer_id *ids, size_t count);
 json_t *shape_addr(const struct maddr *a);    /* null for none */
 json_t *shape_relay(const struct maddr *a);   /* who carries what is sent there; null for nobody */
 json_t *shape_addrs(const struct maddr *addrs, size_t count);
+json_t *shape_announced(const struct control_node *n); /* the addresses that this node advertises */
 json_t *shape_ms(int64_t ns);                 /* milliseconds with three digits; null for <= 0 */
 json_t *shape_err(int err);                   /* its sentence; null for 0 */
 json_t *shape_hash(const uint8_t hash[SNAPSHOT_HASH_BYTES]);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "daemon/api/dispatch.h"
+#include "daemon/api/lease/job_status.h"
 #include "daemon/api/lease/lease_clients.h"
 #include "daemon/api/lease/lease_status.h"
 #include "daemon/control/events.h"
@@ -330,6 +331,22 @@ static void measure(void *state)
 	lease_metrics_measure(((struct lease_feature *)state)->node);
 }
 
+static void status(void *state, struct node_status *s)
+{
+	const struct lease_feature *f = state;
+
+	lease_status_add(f->node, s);
+	job_status_add(f->node, s);
+}
+
+static void explain(void *state, json_t *result)
+{
+	const struct lease_feature *f = state;
+
+	lease_status_explain(f->node, result);
+	control_explain_leases(f->node, json_object_get(result, "notes"));
+}
+
 static void stop(void *state)
 {
 	struct lease_feature *f = state;
@@ -349,5 +366,7 @@ const struct feature lease_feature_table = {
 	.describe = describe,
 	.measure = measure,
 	.delays_shutdown = delays_shutdown,
+	.status = status,
+	.explain = explain,
 	.stop = stop,
 };

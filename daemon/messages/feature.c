@@ -6,6 +6,7 @@
 #include "daemon/api/messages/message_clients.h"
 #include "daemon/api/messages/quota_status.h"
 #include "daemon/control/known.h"
+#include "daemon/control/status.h"
 #include "daemon/discover/feature.h"
 #include "daemon/nat/feature.h"
 
@@ -332,6 +333,31 @@ static void on_decision(void *state, const struct core_decision *d)
 			messenger_on_removed(f->messenger, &d->u.membership.removed[i]);
 }
 
+static void status(void *state, struct node_status *s)
+{
+	const struct message_feature *f = state;
+	const mono_t now = loop_now(f->node->loop);
+	char text[MESSAGE_ID_TEXT_SIZE];
+	struct message_id id;
+	json_t *oldest, *number;
+	const char *topic;
+	uint64_t stored;
+
+	if (!f->messenger)
+		return;
+	quota_status_add_alerts(f->node, &s->view.alerts);
+	oldest = messenger_get_oldest_commands(f->messenger);
+	json_object_foreach (oldest, topic, number)
+		stalls_observe(s->stalls, STALL_COMMAND, topic, json_integer_value(number), now);
+	for (size_t i = 0; files_download_at(f->files, i, &id, &stored); i++)
+		stalls_observe(s->stalls, STALL_FILE, message_id_text(&id, text), (int64_t)stored, now);
+}
+
+static void explain(void *state, json_t *result)
+{
+	quota_status_explain(((struct message_feature *)state)->node, result);
+}
+
 static void stop(void *state)
 {
 	struct message_feature *f = state;
@@ -355,5 +381,7 @@ const struct feature message_feature_table = {
 	.reload = reload,
 	.on_event = on_event,
 	.on_decision = on_decision,
+	.status = status,
+	.explain = explain,
 	.stop = stop,
 };

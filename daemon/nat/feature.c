@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* feature.c: connects the NAT traversal to the node. */
+#include "daemon/api/cluster/reachability_status.h"
+#include "daemon/api/cluster/relay_status.h"
+#include "daemon/control/status.h"
 #include "daemon/nat/feature_private.h"
 
 #include "daemon/sys/metrics.h"
@@ -132,6 +135,20 @@ static void measure(void *state)
 		metric_set(M_NAT_REACHABILITY, s == reach_get_state(f->reach), reach_state_name(s));
 }
 
+static void status(void *state, struct node_status *s)
+{
+	const struct control_node *n = ((struct nat_feature *)state)->node;
+
+	if (s->reply)
+		json_object_update_new(
+			s->reply, json_pack("{s:o, s:o}", "relay", relay_json(n), "reachability", reach_json(n)));
+}
+
+static void explain(void *state, json_t *result)
+{
+	reach_explain(((struct nat_feature *)state)->node, json_object_get(result, "notes"));
+}
+
 static void stop(void *state)
 {
 	struct nat_feature *f = state;
@@ -163,6 +180,8 @@ const struct feature nat_feature_table = {
 	.on_decision = on_decision,
 	.admits = admits,
 	.measure = measure,
+	.status = status,
+	.explain = explain,
 	.stop = stop,
 	.release = release,
 };

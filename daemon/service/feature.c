@@ -5,6 +5,7 @@
 #include "daemon/api/dispatch.h"
 #include "daemon/api/service/service_clients.h"
 #include "daemon/api/service/service_metrics.h"
+#include "daemon/api/service/service_status.h"
 #include "daemon/control/face.h"
 #include "daemon/lease/feature.h"
 
@@ -80,6 +81,19 @@ static void measure(void *state)
 	service_metrics_measure(((struct service_feature *)state)->node);
 }
 
+static void status(void *state, struct node_status *s)
+{
+	const struct service_feature *f = state;
+
+	service_status_add(f->node, s);
+	service_clients_add_alerts(f->node->control, &s->view.alerts);
+}
+
+static void explain(void *state, json_t *result)
+{
+	service_status_explain(((struct service_feature *)state)->node, result);
+}
+
 static void stop(void *state)
 {
 	struct service_feature *f = state;
@@ -96,5 +110,7 @@ const struct feature service_feature_table = {
 	.on_event = on_event,
 	.on_decision = on_decision,
 	.measure = measure,
+	.status = status,
+	.explain = explain,
 	.stop = stop,
 };

@@ -102,7 +102,7 @@ static bool has_detail(const struct view_service *service, const char *key)
 static bool has_stuck_candidate(const struct view_service *service)
 {
 	view_each_candidate (service, c)
-		if (c->state == REPORT_STUCK || view_find_detail(c, REPORT_STUCK_KEY))
+		if (c->is_stuck)
 			return true;
 	return false;
 }
@@ -263,13 +263,12 @@ static bool is_risk_explained(const struct problem_scan *scan, const char *servi
 
 static bool are_risks_explained(const struct problem_scan *scan, bool has_cause)
 {
-	const json_t *risks = json_object_get(json_object_get(scan->status->json, "forecast"), "must_not_fail"), *risk;
-	size_t i;
+	const struct view_forecast *f = &scan->status->forecast;
 
-	json_array_foreach (risks, i, risk)
-		if (!is_risk_explained(scan, json_string_value(json_object_get(risk, "service"))))
+	for (size_t i = 0; i < f->risk_count; i++)
+		if (!is_risk_explained(scan, f->risks[i].service))
 			return false;
-	return json_array_size(risks) > 0 || has_cause;
+	return f->risk_count > 0 || has_cause;
 }
 
 /* The list is free of problems only if there is evidence that the cluster serves, and will do so after a failure. */
@@ -306,19 +305,18 @@ static bool has_own_field(enum problem_id id)
 	       id == PROBLEM_NETWORK_DOWN;
 }
 
-static void read_alert(struct problem_scan *scan, const struct view_reader *alert)
+static void read_alert(struct problem_scan *scan, const struct view_alert *a)
 {
-	const enum problem_id id = problem_parse(view_read_text(alert, "type", VIEW_REQUIRED));
-	const char *subject = view_read_text(alert, "subject", VIEW_OPTIONAL);
-	const char *text = view_read_text(alert, "text", VIEW_OPTIONAL);
-	struct problem_entry *known = has_own_field(id) ? find_entry(scan, id, subject) : NULL;
+	const enum problem_id id = problem_parse(a->type);
+	const char *text = json_string_value(a->text);
+	struct problem_entry *known = has_own_field(id) ? find_entry(scan, id, a->subject) : NULL;
 
 	if (known)
 		json_string_set(known->text, text);
-	else if (has_own_field(id) || view_read_flag(alert, "informational", VIEW_OPTIONAL))
-		add_note(scan, id, subject, text);
+	else if (has_own_field(id) || a->is_informational)
+		add_note(scan, id, a->subject, text);
 	else
-		add_with_text(scan, id, subject, json_string(text));
+		add_with_text(scan, id, a->subject, json_string(text));
 }
 
 /* A finding that needs an operator also has an alert, or has a consequence that is listed. */
@@ -333,40 +331,6 @@ static void read_finding(struct problem_scan *scan, const struct finding *f)
 		e->remedy = f->remedy;
 }
 
-void problem_scan_run(struct problem_scan *scan)
-{
-	const struct view_status *s = scan->status;
-	struct view_error error; /* view_decode_status() has validated what is required */
-	const struct view_reader reader = view_open(s->json, &error);
-
-	read_node(scan);
-	read_leases(scan);
-	for (size_t i = 0; i < scan->services->count; i++)
-		read_service(scan, &scan->services->at[i]);
-	for (size_t i = 0; i < s->failed_network_count; i++)
-		add_problem(scan, PROBLEM_NETWORK_DOWN, s->failed_networks[i]);
-	read_tolerance(scan); /* after all that can be its cause */
-	for (size_t i = 0; i < s->failed_job_count; i++)
-		add_problem(scan, PROBLEM_JOB_FAILED, view_read_text_item(&reader, "failed_jobs", i));
-	for (size_t i = 0; i < view_read_count(&reader, "alerts", VIEW_OPTIONAL); i++) {
-		const struct view_reader alert = view_open_item(&reader, "alerts", i);
-
-		if (view_read_text(&alert, "type", VIEW_REQUIRED))
-			read_alert(scan, &alert);
-	}
-	for (size_t i = 0; scan->findings && i < scan->findings->count; i++)
-		read_finding(scan, &scan->findings->list[i]);
-}
-
-void problem_scan_deinit(struct problem_scan *scan)
-{
-	for (size_t i = 0; i < scan->count; i++)
-		json_decref(scan->at[i].text);
-	free(scan->at);
-}
-
-/* ---- the result ---- */
-
 static bool causes_notification(const struct view_status *s, const struct problem_entry *e)
 {
 	const struct view_member *self = view_find_member(&s->members, s->peer_id);
@@ -378,6 +342,36 @@ static bool causes_notification(const struct view_status *s, const struct proble
 	/* A non-voting member may sleep, and would repeat the notification when it wakes. */
 	return s->state == VIEW_NODE_HEALTHY && !(self && self->is_non_voting);
 }
+
+void problem_scan_run(struct problem_scan *scan)
+{
+	const struct view_status *s = scan->status;
+
+	read_node(scan);
+	read_leases(scan);
+	for (size_t i = 0; i < scan->services->count; i++)
+		read_service(scan, &scan->services->at[i]);
+	for (size_t i = 0; i < s->failed_network_count; i++)
+		add_problem(scan, PROBLEM_NETWORK_DOWN, s->failed_networks[i]);
+	read_tolerance(scan); /* after all that can be its cause */
+	for (size_t i = 0; i < s->failed_job_count; i++)
+		add_problem(scan, PROBLEM_JOB_FAILED, s->failed_jobs[i]);
+	for (size_t i = 0; i < s->alerts.count; i++)
+		read_alert(scan, &s->alerts.at[i]);
+	for (size_t i = 0; scan->findings && i < scan->findings->count; i++)
+		read_finding(scan, &scan->findings->list[i]);
+	for (size_t i = 0; i < scan->count; i++)
+		scan->at[i].notifies = causes_notification(s, &scan->at[i]);
+}
+
+void problem_scan_deinit(struct problem_scan *scan)
+{
+	for (size_t i = 0; i < scan->count; i++)
+		json_decref(scan->at[i].text);
+	free(scan->at);
+}
+
+/* ---- the result ---- */
 
 json_t *problem_scan_describe(const struct problem_scan *scan)
 {
@@ -394,7 +388,7 @@ json_t *problem_scan_describe(const struct problem_scan *scan)
 			list, json_pack("{s:s, s:s, s:s?, s:O, s:o?, s:b}", "code", row->code, "level",
 				      problem_level_name(e->level), "subject", e->subject, "text", e->text, "remedy",
 				      json_string(e->remedy || !remedy[0] ? e->remedy : remedy), "notifies",
-				      causes_notification(scan->status, e)));
+				      e->notifies));
 	}
 	return list;
 }

@@ -15,6 +15,7 @@ struct problem_entry {
 	json_t *text;
 	const char *remedy; /* if set, it replaces that of the row */
 	bool is_explained;  /* by maintenance, or by another problem, so it causes no notification of its own */
+	bool notifies;      /* this node sends the notification `problem` if it lasts */
 };
 
 /* The entries borrow from the inputs, whose limits also bound their number. */

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "proto/base/mem.h"
-#include "proto/diagnose/problem.h"
 
 #define MINUTE_MS INT64_C(60000)
 
@@ -16,13 +15,6 @@ struct watched_problem {
 	/* According to the last update. */
 	bool notifies, may_persist;
 };
-
-static const char *get_text(const json_t *o, const char *key)
-{
-	const char *text = json_string_value(json_object_get(o, key));
-
-	return text ? text : "";
-}
 
 static void add_watched(struct problem_watch *w, const struct watched_problem *x)
 {
@@ -53,12 +45,12 @@ static bool may_hide(enum problem_id id, const char *subject, const struct histo
 	return false;
 }
 
-static void read_entry(struct problem_watch *w, const json_t *entry, mono_t now)
+static void read_entry(struct problem_watch *w, const struct problem_entry *e, mono_t now)
 {
-	const struct history_problem p =
-		history_make_problem(get_text(entry, "code"), get_text(entry, "subject"), get_text(entry, "text"));
-	const bool notifies = json_is_true(json_object_get(entry, "notifies"));
-	const enum problem_id id = problem_parse(p.code);
+	const struct history_problem p = history_make_problem(
+		problem_get(e->id)->code, e->subject ? e->subject : "", json_string_value(e->text));
+	const bool notifies = e->notifies;
+	const enum problem_id id = e->id;
 	const mono_t due = mono_add_ms(now, problem_get_wait_min(id) * MINUTE_MS);
 	bool is_watched = false;
 
@@ -101,18 +93,15 @@ static void advance_watched(struct problem_watch *w, size_t i, mono_t now)
 	}
 }
 
-void problem_watch_update(struct problem_watch *w, const json_t *problems, mono_t now)
+void problem_watch_update(struct problem_watch *w, const struct problem_scan *scan, mono_t now)
 {
-	const json_t *entry;
-	size_t i;
-
 	w->updated_at = now;
-	for (i = 0; i < w->count; i++)
+	for (size_t i = 0; i < w->count; i++)
 		w->at[i].notifies = w->at[i].may_persist = false;
-	json_array_foreach (problems, i, entry)
-		if (strcmp(get_text(entry, "level"), problem_level_name(PROBLEM_LEVEL_NOTE)) != 0)
-			read_entry(w, entry, now);
-	for (i = w->count; i-- > 0;)
+	for (size_t i = 0; i < scan->count; i++)
+		if (scan->at[i].level != PROBLEM_LEVEL_NOTE)
+			read_entry(w, &scan->at[i], now);
+	for (size_t i = w->count; i-- > 0;)
 		advance_watched(w, i, now);
 }
 

@@ -15,6 +15,7 @@
 #include <jansson.h>
 
 #include "proto/base/clock.h"
+#include "proto/diagnose/problem_scan.h"
 #include "proto/p2pos/history_problem.h"
 
 #define PROBLEM_WATCH_MAX        256 /* a further problem is not watched until another has ended */
@@ -35,8 +36,7 @@ struct problem_change {
 
 /* Takes a problem that an earlier run has reported. */
 void problem_watch_restore(struct problem_watch *w, const struct history_problem *problem);
-/* `problems` is that field of node.status. */
-void problem_watch_update(struct problem_watch *w, const json_t *problems, mono_t now);
+void problem_watch_update(struct problem_watch *w, const struct problem_scan *scan, mono_t now);
 bool problem_watch_next(struct problem_watch *w, struct problem_change *ret);
 /* MONO_NEVER while no change is near. */
 mono_t problem_watch_deadline(const struct problem_watch *w);

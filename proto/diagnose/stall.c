@@ -34,9 +34,9 @@ void stalls_observe(struct stalls *s, enum stall_kind kind, const char *subject,
 			s->present[kind], subject, json_pack("[I, I]", (json_int_t)progress, (json_int_t)since.ns));
 }
 
-static void add_alerts(enum stall_kind kind, json_t *waits, mono_t now, json_t *alerts)
+static void add_alerts(enum stall_kind kind, json_t *waits, mono_t now, struct view_alerts *alerts)
 {
-	const size_t most = json_array_size(alerts) + STALL_ALERTS_MAX;
+	const size_t most = alerts->count + STALL_ALERTS_MAX;
 	char span[QUANTITY_SPAN_SIZE];
 	const char *subject;
 	json_t *wait;
@@ -44,16 +44,15 @@ static void add_alerts(enum stall_kind kind, json_t *waits, mono_t now, json_t *
 	json_object_foreach (waits, subject, wait) {
 		int64_t waited_s = mono_since_ms(now, (mono_t){json_integer_value(json_array_get(wait, 1))}) / 1000;
 
-		if (waited_s < rules[kind].limit_s || json_array_size(alerts) == most)
+		if (waited_s < rules[kind].limit_s || alerts->count == most)
 			continue;
-		json_array_append_new(alerts,
-			json_pack("{s:s, s:s++++, s:n, s:s*}", "type", problem_get(rules[kind].problem)->code, "text",
-				rules[kind].before, subject, rules[kind].after, " for ",
-				quantity_format_span(waited_s, span), "since", "subject", subject[0] ? subject : NULL));
+		view_add_alert(alerts, problem_get(rules[kind].problem)->code, subject[0] ? subject : NULL,
+			json_sprintf("%s%s%s for %s", rules[kind].before, subject, rules[kind].after,
+				quantity_format_span(waited_s, span)));
 	}
 }
 
-void stalls_end_round(struct stalls *s, mono_t now, json_t *alerts)
+void stalls_end_round(struct stalls *s, mono_t now, struct view_alerts *alerts)
 {
 	for (enum stall_kind kind = 0; kind < STALL_KIND_COUNT; kind++) {
 		add_alerts(kind, s->present[kind], now, alerts);

@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #include "proto/base/clock.h"
+#include "proto/view/alert.h"
 
 #define STALL_ALERTS_MAX 8 /* of one kind; further ones appear as these end */
 
@@ -34,7 +35,7 @@ struct stalls {
 /* Any change of `progress` starts the time again, at `since`. `subject` is UTF-8, or "" for none. */
 void stalls_observe(struct stalls *s, enum stall_kind kind, const char *subject, int64_t progress, mono_t since);
 /* Appends an alert of node.status for each wait that has reached its limit. */
-void stalls_end_round(struct stalls *s, mono_t now, json_t *alerts);
+void stalls_end_round(struct stalls *s, mono_t now, struct view_alerts *alerts);
 void stalls_deinit(struct stalls *s);
 
 #endif

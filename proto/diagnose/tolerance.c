@@ -342,31 +342,36 @@ static void assess_services(struct search *s, struct tolerance *t)
 	free(questions);
 }
 
-static json_t *encode_server(const struct server_facts *server, const struct outcome *o)
+static void add_risk(struct view_forecast *f, const struct server_facts *server, const struct outcome *o)
 {
 	const char *text = o->uncertainty ? o->uncertainty : forecast_reason_text(o->reason);
+	struct view_risk risk = {.peer_id = "", .reason = forecast_reason_name(o->reason)};
 	char id[PEER_ID_TEXT_SIZE];
 
-	return json_pack("{s:s, s:s?, s:s, s:s?, s:o}", "peer_id",
-		peer_id_is_none(&server->peer) ? "" : peer_id_text(&server->peer, id), "name", server->name, "reason",
-		forecast_reason_name(o->reason), "service", o->service ? o->service->name : NULL, "text",
-		o->service ? json_sprintf("service %s %s", o->service->name, text)
+	if (!peer_id_is_none(&server->peer))
+		risk.peer_id = view_keep(f->texts, json_string(peer_id_text(&server->peer, id)));
+	risk.name = view_keep(f->texts, json_string(server->name));
+	risk.service = o->service ? view_keep(f->texts, json_string(o->service->name)) : NULL;
+	risk.text = view_keep(f->texts, o->service ? json_sprintf("service %s %s", o->service->name, text)
 			   : json_sprintf("the cluster %s", text));
+	view_add_risk(f, &risk);
 }
 
-json_t *tolerance_describe(const struct node_facts *f)
+struct view_forecast tolerance_assess(const struct node_facts *f)
 {
 	struct tolerance t = {.worst = xcalloc(f->server_count + 1, sizeof(*t.worst))};
+	struct view_forecast result = {.is_present = true, .texts = json_array()};
 	struct search s = begin_search(f);
-	json_t *servers = json_array();
 
 	assess_quorum(&s, &t);
 	assess_services(&s, &t);
+	result.serves = t.serves;
+	result.tolerates = (int64_t)t.of_all;
+	result.quorum_tolerates = (int64_t)t.of_quorum;
 	for (size_t i = 0; i < f->server_count; i++)
 		if (t.worst[i].reason != FORECAST_REASON_NONE)
-			json_array_append_new(servers, encode_server(&f->servers[i], &t.worst[i]));
+			add_risk(&result, &f->servers[i], &t.worst[i]);
 	free(t.worst);
 	free(s.presence);
-	return json_pack("{s:b, s:I, s:I, s:o}", "serves", t.serves, "tolerates", (json_int_t)t.of_all,
-		"quorum_tolerates", (json_int_t)t.of_quorum, "must_not_fail", servers);
+	return result;
 }

@@ -9,8 +9,8 @@
  * failures that it has proven until then. */
 #define TOLERANCE_STEPS_MAX 1000000
 
-/* Returns a new Forecast object (rpc-methods.md). */
-json_t *tolerance_describe(const struct node_facts *f);
+/* The result borrows nothing, and needs view_forecast_deinit(). */
+struct view_forecast tolerance_assess(const struct node_facts *f);
 
 /* Is there evidence that the quorum survives the failure of any one server? */
 bool tolerance_has_spare_voter(const struct node_facts *f);

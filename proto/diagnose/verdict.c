@@ -4,9 +4,7 @@
 #include <stdbool.h>
 #include <string.h>
 
-#include "proto/base/buf.h"
 #include "proto/base/quantity.h"
-#include "proto/diagnose/problem_scan.h"
 #include "proto/service/definition.h"
 #include "proto/service/report.h"
 
@@ -96,17 +94,29 @@ static void put_headline(const struct problem_scan *scan, const struct problem_e
 	}
 }
 
-static json_t *describe_verdict(const struct problem_scan *scan)
+const struct problem_entry *verdict_find_problem(const struct problem_scan *scan)
 {
-	const struct problem_entry *e = scan->count && scan->at[0].level != PROBLEM_LEVEL_NOTE ? &scan->at[0] : NULL;
+	return scan->count && scan->at[0].level != PROBLEM_LEVEL_NOTE ? &scan->at[0] : NULL;
+}
+
+void verdict_put_text(const struct problem_scan *scan, struct buf *out)
+{
+	const struct problem_entry *e = verdict_find_problem(scan);
+
+	if (e)
+		put_headline(scan, e, out);
+	else
+		put_running(scan->services, out);
+}
+
+json_t *verdict_describe(const struct problem_scan *scan)
+{
+	const struct problem_entry *e = verdict_find_problem(scan);
 	const char *subject = e ? choose_subject(scan, e) : NULL;
 	struct buf text = BUF_INIT;
 	json_t *verdict;
 
-	if (e)
-		put_headline(scan, e, &text);
-	else
-		put_running(scan->services, &text);
+	verdict_put_text(scan, &text);
 	verdict = json_pack("{s:s, s:s, s:s?, s:I, s:I, s:I, s:I, s:I, s:s, s:O}", "level",
 		e ? problem_level_name(e->level) : "ok", "code", e ? problem_get(e->id)->code : "ok", "subject",
 		subject, "count", (json_int_t)(subject ? problem_scan_count(scan, e->id) : 0), "services",
@@ -118,16 +128,15 @@ static json_t *describe_verdict(const struct problem_scan *scan)
 	return verdict;
 }
 
-static json_t *assess(
-	const struct view_status *status, const struct view_services *services, const struct findings *findings)
+static json_t *assess(const struct view_status *status, const struct view_services *services)
 {
 	const struct verdict_tolerance tolerance = verdict_tolerance_read(status, services);
 	struct problem_scan scan = {
-		.status = status, .services = services, .tolerance = &tolerance, .findings = findings};
+		.status = status, .services = services, .tolerance = &tolerance};
 	json_t *fields;
 
 	problem_scan_run(&scan);
-	fields = json_pack("{s:o, s:o}", "problems", problem_scan_describe(&scan), "verdict", describe_verdict(&scan));
+	fields = json_pack("{s:o, s:o}", "problems", problem_scan_describe(&scan), "verdict", verdict_describe(&scan));
 	problem_scan_deinit(&scan);
 	json_decref(tolerance.text);
 	return fields;
@@ -139,7 +148,7 @@ static json_t *describe_invalid_reply(const struct view_error *error)
 		"invalid reply from p2posd: ", error->text);
 }
 
-json_t *verdict_assess(const json_t *status, const json_t *services, const struct findings *findings)
+json_t *verdict_assess(const json_t *status, const json_t *services)
 {
 	struct view_services list = {0};
 	struct view_status node = {0};
@@ -149,7 +158,7 @@ json_t *verdict_assess(const json_t *status, const json_t *services, const struc
 
 	if (!err && services)
 		err = view_decode_services(services, &list, &error);
-	fields = err ? describe_invalid_reply(&error) : assess(&node, &list, findings);
+	fields = err ? describe_invalid_reply(&error) : assess(&node, &list);
 	view_services_deinit(&list);
 	view_status_deinit(&node);
 	return fields;
@@ -157,7 +166,7 @@ json_t *verdict_assess(const json_t *status, const json_t *services, const struc
 
 json_t *verdict_decide(const json_t *status, const json_t *services)
 {
-	json_t *fields = verdict_assess(status, services, NULL);
+	json_t *fields = verdict_assess(status, services);
 	json_t *verdict = json_incref(json_object_get(fields, "verdict"));
 
 	json_decref(fields);

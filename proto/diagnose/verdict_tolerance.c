@@ -48,15 +48,16 @@ static struct verdict_tolerance summarize(const struct view_status *status, cons
 	return t;
 }
 
-static json_t *forecast_for_earlier_daemon(const struct view_status *status, const struct view_services *services)
+static struct view_forecast forecast_for_earlier_daemon(
+	const struct view_status *status, const struct view_services *services)
 {
 	struct node_facts facts = {0};
-	json_t *forecast;
+	struct view_forecast forecast;
 
 	node_facts_decode_members(&facts, &status->members, 0);
 	for (size_t i = 0; i < services->count; i++)
 		node_facts_decode_service(&facts, &services->at[i]);
-	forecast = tolerance_describe(&facts);
+	forecast = tolerance_assess(&facts);
 	node_facts_deinit(&facts);
 	return forecast;
 }
@@ -65,16 +66,11 @@ struct verdict_tolerance verdict_tolerance_read(const struct view_status *status
 {
 	struct verdict_tolerance tolerance;
 	struct view_forecast forecast;
-	struct view_reader reader;
-	struct view_error error; /* this program has encoded it */
-	json_t *json;
 
 	if (status->forecast.is_present)
 		return summarize(status, &status->forecast);
-	json = forecast_for_earlier_daemon(status, services);
-	reader = view_open(json, &error);
-	forecast = view_read_forecast(&reader);
+	forecast = forecast_for_earlier_daemon(status, services);
 	tolerance = summarize(status, &forecast);
-	json_decref(json);
+	view_forecast_deinit(&forecast);
 	return tolerance;
 }

@@ -1,19 +1,44 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/view/alert.h"
 
-struct view_alerts view_read_alerts(const struct view_reader *status, const char *type)
+#include <stdlib.h>
+
+#include "proto/base/mem.h"
+
+struct view_alert *view_add_alert(struct view_alerts *list, const char *type, const char *subject, json_t *take_text)
 {
-	size_t count = view_read_count(status, "alerts", VIEW_OPTIONAL);
-	struct view_alerts found = {0};
+	list->at = xrealloc(list->at, (list->count + 1) * sizeof(*list->at));
+	list->at[list->count] = (struct view_alert){.type = xstrdup(type),
+		.subject = subject ? xstrdup(subject) : NULL,
+		.text = take_text,
+		.since = WALL_ZERO};
+	return &list->at[list->count++];
+}
+
+struct view_alerts view_read_alerts(const struct view_reader *status)
+{
+	const size_t count = view_read_count(status, "alerts", VIEW_OPTIONAL);
+	struct view_alerts list = {0};
 
 	for (size_t i = 0; i < count; i++) {
-		struct view_reader alert = view_open_item(status, "alerts", i);
-		const char *subject = view_read_text(&alert, "subject", VIEW_OPTIONAL);
+		const struct view_reader r = view_open_item(status, "alerts", i);
+		const char *type = view_read_text(&r, "type", VIEW_REQUIRED);
+		const char *subject = view_read_text(&r, "subject", VIEW_OPTIONAL);
+		json_t *text = json_string(view_read_text(&r, "text", VIEW_OPTIONAL));
 
-		if (!view_is_same(view_read_text(&alert, "type", VIEW_REQUIRED), type))
-			continue;
-		if (found.count++ == 0)
-			found.subject = subject;
+		view_add_alert(&list, type ? type : "", subject, text)->is_informational =
+			view_read_flag(&r, "informational", VIEW_OPTIONAL);
 	}
-	return found;
+	return list;
+}
+
+void view_alerts_deinit(struct view_alerts *list)
+{
+	for (size_t i = 0; i < list->count; i++) {
+		free(list->at[i].type);
+		free(list->at[i].subject);
+		json_decref(list->at[i].text);
+	}
+	free(list->at);
+	*list = (struct view_alerts){0};
 }

@@ -5,7 +5,6 @@
 
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
-#include "proto/view/alert.h"
 
 /* ---- members ---- */
 
@@ -217,10 +216,11 @@ int view_decode_status(const json_t *reply, struct view_status *ret, struct view
 
 	s.leases = read_lease_status(&r);
 	s.failed_job_count = view_read_count(&r, "failed_jobs", VIEW_OPTIONAL);
-	if (s.failed_job_count > 0)
-		s.first_failed_job = view_read_text_item(&r, "failed_jobs", 0);
+	s.failed_jobs = (const char **)xcalloc(s.failed_job_count + 1, sizeof(*s.failed_jobs));
+	for (size_t i = 0; i < s.failed_job_count; i++)
+		s.failed_jobs[i] = view_read_text_item(&r, "failed_jobs", i);
 	read_failed_networks(&r, &s);
-	(void)view_read_alerts(&r, ""); /* validates them */
+	s.alerts = view_read_alerts(&r);
 	s.forecast = view_read_forecast(&forecast);
 	s.verdict = read_verdict(&r);
 	s.trust = view_open_field(&r, "trust", VIEW_OPTIONAL).object;
@@ -237,6 +237,9 @@ void view_status_deinit(struct view_status *s)
 {
 	view_members_deinit(&s->members);
 	free((void *)s->leases.vacant);
+	free((void *)s->failed_jobs);
+	view_alerts_deinit(&s->alerts);
+	view_forecast_deinit(&s->forecast);
 	json_decref(s->json);
 	*s = (struct view_status){0};
 }

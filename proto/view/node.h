@@ -4,6 +4,7 @@
 #ifndef P2POS_VIEW_NODE_H
 #define P2POS_VIEW_NODE_H
 
+#include "proto/view/alert.h"
 #include "proto/view/forecast.h"
 #include "proto/view/service.h"
 
@@ -74,7 +75,7 @@ struct view_verdict {
 
 #define VIEW_FAILED_NETWORKS_MAX 16 /* further ones are not counted */
 
-/* The reply to node.status. */
+/* The status of a node. p2posd builds it (daemon/control/status.h), and a client decodes it from node.status. */
 struct view_status {
 	json_t *json; /* a reference to the reply, for printing */
 	const char *peer_id;
@@ -89,9 +90,10 @@ struct view_status {
 	/* Newer. */
 	struct view_lease_status leases;
 	size_t failed_job_count;
-	const char *first_failed_job; /* NULL if none has failed */
+	const char **failed_jobs;
 	size_t failed_network_count;
 	const char *failed_networks[VIEW_FAILED_NETWORKS_MAX];
+	struct view_alerts alerts;
 	struct view_forecast forecast;
 	struct view_verdict verdict;
 	const json_t *trust; /* for view_decode_trust() */

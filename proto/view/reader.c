@@ -147,3 +147,8 @@ bool view_is_same(const char *a, const char *b)
 {
 	return a && b && strcmp(a, b) == 0;
 }
+
+const char *view_keep(json_t *texts, json_t *take_string)
+{
+	return json_array_append_new(texts, take_string) == 0 ? json_string_value(take_string) : NULL;
+}

@@ -56,4 +56,8 @@ bool view_has_value(const struct view_reader *r, const char *key);
 /* False if either is NULL. */
 bool view_is_same(const char *a, const char *b);
 
+/* For a view that is built instead of decoded: stores a string in the array `texts`, and returns its text. Anything
+ * else, also NULL, yields NULL. */
+const char *view_keep(json_t *texts, json_t *take_string);
+
 #endif

@@ -54,6 +54,15 @@ static struct view_copy read_copy(const struct view_reader *candidate)
 	return copy;
 }
 
+/* Supervisors of every release say this only through the reason. */
+void view_classify_reason(struct view_candidate *c)
+{
+	c->is_ready_but_stopped = view_is_same(c->reason, POLICY_REASON_STOPPED);
+	c->is_ready_but_drained = view_is_same(c->reason, "this node is drained") || /* from its supervisor */
+				  view_is_same(c->reason, "the node is drained");    /* from the registry */
+	c->is_never_promoted = c->reason && strstr(c->reason, "this server has --no-promote");
+}
+
 static void read_candidate(const struct view_reader *r, struct view_candidate *c)
 {
 	c->json = r->object;
@@ -72,11 +81,7 @@ static void read_candidate(const struct view_reader *r, struct view_candidate *c
 	c->has_unknown_state = !report_state_parse(view_read_text(r, "state", VIEW_REQUIRED), &c->state);
 	if (c->has_unknown_state)
 		c->state = REPORT_NOT_READY;
-	/* Supervisors of every release say this only through the reason. */
-	c->is_ready_but_stopped = view_is_same(c->reason, POLICY_REASON_STOPPED);
-	c->is_ready_but_drained = view_is_same(c->reason, "this node is drained") || /* from its supervisor */
-				  view_is_same(c->reason, "the node is drained");    /* from the registry */
-	c->is_never_promoted = c->reason && strstr(c->reason, "this server has --no-promote");
+	view_classify_reason(c);
 	c->priority = view_read_number(r, "priority", VIEW_REQUIRED);
 	c->ready_ms = view_read_number(r, "ready_ms", VIEW_REQUIRED);
 	c->token = (uint64_t)view_read_number(r, "token", VIEW_NULLABLE);
@@ -84,6 +89,7 @@ static void read_candidate(const struct view_reader *r, struct view_candidate *c
 	c->rank = view_read_number(r, "rank", VIEW_NULLABLE);
 	c->rank_token = (uint64_t)view_read_number(r, "rank_token", VIEW_NULLABLE);
 	c->details = view_open_field(r, "details", VIEW_REQUIRED).object;
+	c->is_stuck = c->state == REPORT_STUCK || view_find_detail(c, REPORT_STUCK_KEY);
 
 	c->is_drained = view_read_flag(r, "drained", VIEW_OPTIONAL);
 	c->backoff_ms = view_read_number(r, "backoff_ms", VIEW_OPTIONAL);

@@ -32,6 +32,7 @@ struct view_candidate {
 	bool is_ready_but_stopped; /* nothing but an operator's stop keeps it from starting */
 	bool is_ready_but_drained; /* the only reason that it reports is the drain of its node */
 	bool is_never_promoted;    /* it is not ready because it has --no-promote */
+	bool is_stuck;             /* it has not confirmed a stop, whatever its state is now */
 	int64_t priority, ready_ms;
 	uint64_t token; /* 0: none */
 	bool has_rank;
@@ -101,6 +102,8 @@ const struct view_service *view_find_service(const struct view_services *list, c
 
 /* A value of the `details` that the candidate's supervisor reports; NULL if there is none. */
 const char *view_find_detail(const struct view_candidate *c, const char *key);
+/* Sets the flags that follow from `reason`. */
+void view_classify_reason(struct view_candidate *c);
 /* Its name, or else its peer id. */
 const char *view_name_candidate(const struct view_candidate *c);
 /* An unknown level reads as critical. */

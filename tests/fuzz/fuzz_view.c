@@ -29,7 +29,7 @@ static void check_service(const struct view_service *s)
 static void check_status(const struct view_status *s)
 {
 	CHECK(s->peer_id && s->leases.online_voter_count <= s->leases.voter_count);
-	CHECK(!s->failed_job_count || s->first_failed_job);
+	CHECK(!s->failed_job_count || s->failed_jobs[0]);
 	for (size_t i = 0; i < s->leases.vacant_count; i++)
 		CHECK(s->leases.vacant[i]);
 	for (size_t i = 0; i < s->members.count; i++)

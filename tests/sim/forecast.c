@@ -6,6 +6,7 @@
  * answers are only counted, as are those that are unknown. */
 #include "proto/diagnose/consequences.h"
 #include "proto/diagnose/tolerance.h"
+#include "tests/lib/forecast_json.h"
 #include "tests/lib/random_cluster.h"
 #include "tests/lib/seeds.h"
 #include "tests/lib/town_parts.h"
@@ -84,7 +85,7 @@ static struct respondent ask_node(unsigned i)
 
 	leases_status(c->s->nodes[i].leases, &leases);
 	w.facts = node_facts_collect(&sources);
-	w.tolerance = tolerance_describe(&w.facts);
+	w.tolerance = forecast_json(&w.facts);
 	return w;
 }
 

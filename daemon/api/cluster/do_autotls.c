@@ -21,8 +21,6 @@ json_t *autotls_json(const struct control_node *n)
 	struct autotls_status a = {0};
 	json_t *steps;
 
-	if (!certs_of(n))
-		return json_null();
 	autotls_get_status(certs_of(n)->autotls, n->config, &a);
 	steps = json_array();
 	for (int i = 0; i < AUTOTLS_STEPS; i++)

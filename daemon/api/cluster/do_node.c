@@ -2,26 +2,11 @@
 /* node.* and status.*: this node, its state and why. */
 #include <stdlib.h>
 
-#include "daemon/api/cluster/autotls_status.h"
 #include "daemon/api/cluster/drain_run.h"
 #include "daemon/api/cluster/entry_facts.h"
 #include "daemon/api/cluster/join_string.h"
 #include "daemon/api/cluster/network_status.h"
-#include "daemon/api/cluster/node_status.h"
-#include "daemon/api/messages/quota_status.h"
-#include "daemon/messages/feature.h"
-#include "daemon/api/cluster/reachability_status.h"
-#include "daemon/api/cluster/relay_status.h"
-#include "daemon/api/cluster/stall_status.h"
-#include "daemon/api/cluster/trust_status.h"
-#include "daemon/api/cluster/wss_status.h"
 #include "daemon/api/dispatch.h"
-#include "daemon/api/lease/job_status.h"
-#include "daemon/api/lease/lease_clients.h"
-#include "daemon/api/lease/lease_status.h"
-#include "daemon/api/service/service_clients.h"
-#include "daemon/api/service/service_status.h"
-#include "daemon/cluster/admins.h"
 #include "daemon/control/around.h"
 #include "daemon/control/client.h"
 #include "daemon/control/facts.h"
@@ -31,15 +16,10 @@
 #include "daemon/io/interfaces.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
-#include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 #include "proto/cluster/trust.h"
 #include "proto/diagnose/explain.h"
-#include "proto/diagnose/tolerance.h"
-#include "proto/diagnose/verdict.h"
 #include "proto/messages/contact.h"
-
-#define DAY_SEC 86400
 
 static struct core_view view_of(const struct control_node *n)
 {
@@ -69,126 +49,6 @@ static json_t *bound(const struct control_node *n)
 			json_array_append_new(list, shape_addr(&a));
 	}
 	return list;
-}
-
-static json_t *announced(const struct control_node *n)
-{
-	struct maddr addrs[SELF_ADDRS_MAX];
-	size_t count = n->self ? self_addrs(n->self, NULL, addrs, SELF_ADDRS_MAX) : 0;
-
-	return shape_addrs(addrs, count);
-}
-
-static json_t *node_part(const struct control_node *n, const struct core_view *view)
-{
-	return json_pack("{s:o, s:o, s:o, s:s, s:o, s:o, s:s, s:I, s:s, s:o}", "peer_id",
-		shape_peer(&view->self), "name", shape_text(n->name), "drained_at",
-		n->drained_at ? shape_time(n->drained_at(n->arg)) : json_null(), "state",
-		core_state_name(view->state), "state_since", shape_time(view->state_since),
-		"state_reason", shape_text(view->reason), "version", n->version, "uptime_s",
-		(json_int_t)(mono_since_ms(loop_now(n->loop), n->started) / 1000), "network_mode",
-		network_mode_name(n->network_mode), "listen", announced(n));
-}
-
-static json_t *proof_part(const struct core_view *view, wall_t now)
-{
-	const struct admin_proof *p = view->snapshot ? &view->snapshot->proof : NULL;
-
-	if (!p || admin_proof_is_empty(p))
-		return json_null();
-	return json_pack("{s:o, s:o, s:I}", "peer_id", shape_peer(&p->peer), "valid_to",
-		shape_stamp(p->valid_to), "days_left",
-		(json_int_t)((p->valid_to.sec - now.sec) / DAY_SEC));
-}
-
-static json_t *cluster_part(const struct control_node *n, const struct core_view *view)
-{
-	return json_pack("{s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "id", n->config->cluster_id, "members",
-		(json_int_t)view->members, "online", (json_int_t)view->online, "relayed",
-		(json_int_t)view->relayed, "relayed_age_ms", (json_int_t)view->relayed_age_ms,
-		"quorum", (json_int_t)view->needed, "snapshot", shape_snapinfo_now(view), "admin_proof",
-		proof_part(view, loop_wall(n->loop)));
-}
-
-static json_t *serialize_proxy(const struct control_node *n)
-{
-	const struct proxy_settings *s = &n->config->proxy.settings;
-	char url[PROXY_URL_SIZE];
-	int proxied = 0, direct = 0;
-	struct swarm_conn c;
-
-	if (s->kind == PROXY_NONE)
-		return json_null();
-	for (uint64_t id = 0; (id = swarm_next(n->swarm, id)) != 0;) {
-		if (!swarm_get(n->swarm, id, &c) || !c.is_up)
-			continue;
-		if (c.is_proxied)
-			proxied++;
-		else if (maddr_kind(&c.remote) != MADDR_CIRCUIT)
-			direct++;
-	}
-	return json_pack("{s:s, s:b, s:i, s:i}", "url", proxy_format_url(s, url), "hides_addresses", s->hides_addresses,
-		"proxied", proxied, "direct", direct);
-}
-
-/* One alert names the proof that expires first. */
-static void add_admin_alert(const struct control_node *n, json_t *alerts)
-{
-	struct admin_summary a, first = {0};
-	char id[PEER_ID_TEXT_SIZE], at[RFC3339_SIZE];
-	size_t count = 0;
-
-	for (size_t i = 0; admin_drive_next_expiring(n->admins, &i, &a); count++)
-		if (count == 0 || wall_cmp(a.valid_to, first.valid_to) < 0)
-			first = a;
-	if (count == 0)
-		return;
-	json_array_append_new(alerts, json_pack("{s:s, s:o, s:n}", "type", "admin_proof_ends", "text",
-		json_sprintf("the proof of admin %s expires at %s%s", peer_id_text(&first.admin, id),
-			rfc3339_text(first.valid_to, at), count > 1 ? ", and others expire soon" : ""), "since"));
-}
-
-json_t *node_status_build(struct control *c)
-{
-	const struct control_node *n = c->node;
-	struct core_view view = view_of(n);
-	wall_t wall = loop_wall(n->loop);
-	json_t *alerts = alerts_json(&c->alerts, &view, wall), *wss = wss_status_json(n, alerts);
-	json_t *status, *services = n->services ? service_status_list_brief(n) : NULL;
-	struct node_facts facts = facts_collect_services(n);
-	struct findings *findings;
-	struct around around;
-
-	around_look(c, &around);
-	findings = around_add_alerts(c, &around, alerts);
-	add_admin_alert(n, alerts);
-	lease_status_add_alerts(n, alerts);
-	network_status_add_alerts(n, &facts, alerts);
-	if (messages_of(n))
-		quota_status_add_alerts(n, alerts);
-	stall_status_add_alerts(c, &view, alerts);
-	service_clients_add_alerts(c, alerts);
-	status =
-		json_pack("{s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:n, s:o, s:I, s:o, s:o}", "generated_at",
-			shape_time(wall), "complete", 1, "node", node_part(n, &view), "cluster",
-			shape_with_voters(&view, cluster_part(n, &view)), "wss", wss, "autotls", autotls_json(n),
-			"relay", relay_json(n), "reachability", reach_json(n), "update", "members",
-			shape_members(n, &view), "pending", (json_int_t)view.pending, "alerts",
-			alerts, "lease_status", lease_status_json(n));
-	json_object_set_new(status, "proxy", serialize_proxy(n));
-	job_status_add(n, status);
-	trust_status_add(n, &view, status);
-	json_object_set_new(status, "forecast", tolerance_describe(&facts));
-	node_facts_deinit(&facts);
-	json_object_update_new(status, verdict_assess(status, services, findings));
-	free(findings);
-	json_decref(services);
-	return status;
-}
-
-struct answer *do_NODE_STATUS(struct call *c)
-{
-	return call_ok(c, node_status_build(call_client(c)->control));
 }
 
 struct answer *do_NODE_HEALTH(struct call *c)
@@ -273,7 +133,7 @@ struct answer *do_NODE_ADDRESSES(struct call *c)
 							(int)peers, "translated", is_translated(&addr)));
 	return call_ok(c,
 		json_pack("{s:o, s:o, s:o, s:s, s:o}", "listen", bound(call_node(c)), "announce",
-			announced(call_node(c)), "observed", observed, "network_mode",
+			shape_announced(call_node(c)), "observed", observed, "network_mode",
 			network_mode_name(call_node(c)->network_mode), "stale_announce",
 			entry_facts_list_stale_announce(call_client(c)->control)));
 }
@@ -510,28 +370,6 @@ static void add_invitation(const struct control_node *n, json_t *notes)
 						     peer_id_text(&own.by, peer), invites_verdict_text(own.verdict)));
 }
 
-static void explain_services(const struct control_node *n, json_t *result)
-{
-	json_t *services = n->services ? service_status_list(n) : json_array();
-	json_t *problems = json_array(), *advice = json_array();
-	struct view_services list = {0};
-	struct view_error error;
-
-	if (view_decode_services(services, &list, &error))
-		json_array_append_new(problems, json_string(error.text));
-	for (const struct view_service *s = list.at; s && s < list.at + list.count; s++) {
-		if (s->reason)
-			json_array_append_new(problems, json_sprintf("%s: %s", s->name, s->reason));
-		verdict_advise(s, advice);
-	}
-	view_services_deinit(&list);
-	json_object_set_new(result, "service_problems", problems);
-	json_array_extend(json_object_get(result, "remedies"), advice);
-	json_array_extend(json_object_get(result, "lines"), advice);
-	json_decref(advice);
-	json_decref(services);
-}
-
 struct answer *do_NODE_EXPLAIN(struct call *c)
 {
 	const struct control_node *n = call_node(c);
@@ -560,13 +398,9 @@ struct answer *do_NODE_EXPLAIN(struct call *c)
 	explain_deinit(&e);
 	add_alerts(c, &view, json_object_get(result, "notes"));
 	add_invitation(n, json_object_get(result, "notes"));
-	lease_status_explain(n, result);
-	explain_services(n, result);
+	json_object_set_new(result, "service_problems", json_array());
 	network_status_explain(n, result);
-	if (messages_of(n))
-		quota_status_explain(n, result);
-	control_explain_leases(n, json_object_get(result, "notes"));
-	reach_explain(n, json_object_get(result, "notes"));
+	features_call(n, explain, result);
 	if (call_text(c, "peer"))
 		json_object_set_new(result, "peer", peer_part(n, &peer));
 	return call_ok(c, shape_with_voters(&view, result));

@@ -6,12 +6,6 @@
 #include "daemon/control/shape.h"
 #include "proto/diagnose/tolerance.h"
 
-static void add_alert(json_t *alerts, const char *type, json_t *take_text, json_t *take_since)
-{
-	json_array_append_new(
-		alerts, json_pack("{s:s, s:o, s:o}", "type", type, "text", take_text, "since", take_since));
-}
-
 static json_t *describe_dependency(const struct control_node *n, const struct relay_dependency *d)
 {
 	char relay[PEER_ID_TEXT_SIZE], voter[PEER_ID_TEXT_SIZE];
@@ -44,20 +38,24 @@ static json_t *describe_failure(const struct control_node *n, const struct netwo
 	return text;
 }
 
-void network_status_add_alerts(const struct control_node *n, const struct node_facts *facts, json_t *alerts)
+void network_status_add(const struct control_node *n, struct node_status *s)
 {
 	struct network_summary all[PATH_ADDRESSES_MAX];
 	size_t count = n->networks ? path_drive_summarize(n->networks, all) : 0;
 	struct relay_dependency dependency;
 
-	if (tolerance_find_relay_dependency(facts, &dependency))
-		add_alert(alerts, "quorum_needs_relay", describe_dependency(n, &dependency), json_null());
-	for (size_t i = 0; i < count; i++)
-		if (all[i].down > 0)
-			json_array_append_new(
-				alerts, json_pack("{s:s, s:o, s:o, s:s}", "type", "network_down", "text",
-						describe_failure(n, &all[i]), "since", shape_mono(n, all[i].down_since),
-						"subject", all[i].name));
+	if (tolerance_find_relay_dependency(&s->facts, &dependency))
+		status_add_alert(s, "quorum_needs_relay", NULL, describe_dependency(n, &dependency));
+	for (size_t i = 0; i < count; i++) {
+		struct view_alert *alert;
+
+		if (all[i].down == 0)
+			continue;
+		alert = status_add_alert(s, "network_down", all[i].name, describe_failure(n, &all[i]));
+		alert->since = shape_wall(n, all[i].down_since);
+		if (all[i].has_failed && s->view.failed_network_count < VIEW_FAILED_NETWORKS_MAX)
+			s->view.failed_networks[s->view.failed_network_count++] = alert->subject;
+	}
 }
 
 static void add_explanation(json_t *result, json_t *take_note, json_t *take_remedy)

@@ -53,15 +53,13 @@ json_t *reach_json(const struct control_node *n)
 	struct reach_stats stats;
 	json_t *list;
 
-	if (!nat_of(n))
-		return json_null();
 	list = json_array();
 	for (size_t i = 0; (a = reach_addr_at(nat_of(n)->reach, i)) != NULL; i++)
 		json_array_append_new(list, address_json(a));
 	reach_stats(nat_of(n)->reach, &stats);
 	return json_pack("{s:s, s:o, s:{s:I, s:I}, s:o}", "state", reach_state_name(reach_get_state(nat_of(n)->reach)),
 		"addresses", list, "checks", "served", (json_int_t)stats.served, "refused", (json_int_t)stats.refused,
-		"mapping", mapping_json(nat_of(n) ? port_mapper_view(nat_of(n)->router) : NULL));
+		"mapping", mapping_json(port_mapper_view(nat_of(n)->router)));
 }
 
 void reach_explain(const struct control_node *n, json_t *notes)
@@ -69,7 +67,7 @@ void reach_explain(const struct control_node *n, json_t *notes)
 	const struct dialable_addr *a;
 	char addr[MADDR_TEXT_MAX + 1];
 
-	for (size_t i = 0; nat_of(n) && (a = reach_addr_at(nat_of(n)->reach, i)) != NULL; i++)
+	for (size_t i = 0; (a = reach_addr_at(nat_of(n)->reach, i)) != NULL; i++)
 		if (a->state == REACH_PRIVATE && is_local(a))
 			json_array_append_new(notes, json_sprintf(
 				"members outside this network cannot dial %s: a firewall blocks it",

@@ -11,8 +11,6 @@ json_t *relay_json(const struct control_node *n)
 	struct peer_id relay;
 	json_t *places;
 
-	if (!nat_of(n))
-		return json_null();
 	places = json_array();
 	relay_server_stats(nat_of(n)->server, &s);
 	hole_puncher_stats(nat_of(n)->punches, &punches);

@@ -5,16 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/certs/feature.h"
 #include "daemon/control/server.h"
-#include "daemon/lease/feature.h"
-#include "daemon/messages/feature.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
 #include "proto/cluster/trust.h"
 #include "proto/diagnose/problem.h"
 #include "proto/diagnose/stall.h"
-#include "proto/lease/problems.h"
 #include "proto/p2pos/protocols.h"
 #include "proto/trust/approver.h"
 
@@ -90,7 +86,7 @@ bool stall_status_retire_approver(struct control *c, const char *invitation)
 	return json_object_del(c->stall_status->approvers, invitation) == 0;
 }
 
-const char *stall_status_check_approver(const struct control *c, const char *invitation, json_t *alerts)
+const char *stall_status_check_approver(const struct control *c, const char *invitation, struct view_alerts *alerts)
 {
 	static const enum problem_id problems[] = {
 		[APPROVER_NEEDS_KEY] = PROBLEM_APPROVER_NEEDS_KEY,
@@ -110,10 +106,8 @@ const char *stall_status_check_approver(const struct control *c, const char *inv
 		return NULL;
 	problem = problem_get(problems[need]);
 	if (alerts)
-		json_array_append_new(alerts, json_pack("{s:s, s:o, s:n, s:s}", "type", problem->code, "text",
-						      json_sprintf("%s, so it admits no server of invitation %s",
-							      problem->summary, invitation),
-						      "since", "subject", invitation));
+		view_add_alert(alerts, problem->code, invitation,
+			json_sprintf("%s, so it admits no server of invitation %s", problem->summary, invitation));
 	return problem->code;
 }
 
@@ -171,7 +165,7 @@ static bool needs_approver(const struct control_node *n, const struct invite *in
 	return false;
 }
 
-static void observe_approvers(struct control *c, json_t *alerts)
+static void observe_approvers(struct control *c, struct view_alerts *alerts)
 {
 	json_t *heartbeat;
 	const char *id;
@@ -189,7 +183,9 @@ static void observe_approvers(struct control *c, json_t *alerts)
 		}
 		alert = stall_status_check_invitation(c, invite);
 		if (alert)
-			json_array_append_new(alerts, alert);
+			view_add_alert(alerts, json_string_value(json_object_get(alert, "type")), id,
+				json_incref(json_object_get(alert, "text")));
+		json_decref(alert);
 		if (needs_approver(c->node, invite) && !stall_status_check_approver(c, id, alerts))
 			stalls_observe(&c->stall_status->stalls, STALL_APPROVER, id, worked_at.ns, worked_at);
 	}
@@ -224,55 +220,11 @@ static void observe_membership(struct control *c, const struct core_view *view)
 	}
 }
 
-static void observe_voters(struct control *c)
+void stall_status_observe(struct control *c, struct node_status *s)
 {
-	struct leases_status s;
-
-	if (!leases_of(c->node) || !leases_were_used(lease_drive_monitor(leases_of(c->node))->o.leases))
+	s->stalls = &c->stall_status->stalls;
+	if (!s->core.is_member)
 		return;
-	lease_drive_status(leases_of(c->node), &s);
-	if (s.phase != LEASES_PHASE_AGREED && s.phase != LEASES_PHASE_LEGACY)
-		observe(c, STALL_VOTERS, "", (int64_t)s.epoch);
-}
-
-static void observe_messages(struct control *c)
-{
-	json_t *oldest = messenger_get_oldest_commands(messages_of(c->node)->messenger), *number;
-	char text[MESSAGE_ID_TEXT_SIZE];
-	struct message_id id;
-	const char *topic;
-	uint64_t stored;
-
-	json_object_foreach (oldest, topic, number)
-		observe(c, STALL_COMMAND, topic, json_integer_value(number));
-	for (size_t i = 0; files_download_at(messages_of(c->node)->files, i, &id, &stored); i++)
-		observe(c, STALL_FILE, message_id_text(&id, text), (int64_t)stored);
-}
-
-/* In the mode `auto`, a node that cannot be reached from outside needs none. */
-static void observe_certificate(struct control *c)
-{
-	const struct control_node *n = c->node;
-	struct autotls_status a;
-
-	if (!certs_of(n) || n->config->auto_tls.mode == AUTOTLS_OFF || *n->config->wss.cert)
-		return;
-	autotls_get_status(certs_of(n)->autotls, n->config, &a);
-	if (n->config->auto_tls.mode == AUTOTLS_AUTO && a.failures == 0)
-		return;
-	if (wall_cmp(a.not_after, loop_wall(n->loop)) <= 0)
-		observe(c, STALL_CERTIFICATE, "", 0);
-}
-
-void stall_status_add_alerts(struct control *c, const struct core_view *view, json_t *alerts)
-{
-	if (view->is_member) {
-		observe_approvers(c, alerts);
-		observe_membership(c, view);
-		observe_voters(c);
-	}
-	if (messages_of(c->node) && messages_of(c->node)->messenger)
-		observe_messages(c);
-	observe_certificate(c);
-	stalls_end_round(&c->stall_status->stalls, loop_now(c->loop), alerts);
+	observe_approvers(c, &s->view.alerts);
+	observe_membership(c, &s->core);
 }

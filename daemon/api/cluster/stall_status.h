@@ -5,6 +5,7 @@
 
 #include "daemon/control/control.h"
 #include "daemon/control/face.h"
+#include "daemon/control/status.h"
 
 void stall_status_open(struct control *c);
 void stall_status_close(struct control *c);
@@ -15,13 +16,13 @@ void stall_status_load(struct control *c, const struct store_start *start);
 bool stall_status_expect_approver(struct control *c, const char *invitation, const json_t *proof, bool is_working);
 /* Returns the code of the problem that keeps the approver from signing, or NULL. Adds it to `alerts`, which may be
  * NULL. */
-const char *stall_status_check_approver(const struct control *c, const char *invitation, json_t *alerts);
+const char *stall_status_check_approver(const struct control *c, const char *invitation, struct view_alerts *alerts);
 /* Returns a new alert if an approver of the invitation admits no further server, now or soon. Otherwise NULL. */
 json_t *stall_status_check_invitation(const struct control *c, const struct invite *invite);
 /* Returns whether one was expected. */
 bool stall_status_retire_approver(struct control *c, const char *invitation);
 
 /* The time of a wait counts from the first call that sees it, so call this regularly. */
-void stall_status_add_alerts(struct control *c, const struct core_view *view, json_t *alerts);
+void stall_status_observe(struct control *c, struct node_status *s);
 
 #endif

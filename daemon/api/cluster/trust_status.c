@@ -125,12 +125,13 @@ static void survey_members(const struct core *core, const struct core_view *view
 
 /* ---- the report ---- */
 
-static void add_alert(json_t *alerts, const char *type, json_t *take_text)
+static void add_alert(struct view_alerts *alerts, const char *type, json_t *take_text)
 {
-	json_array_append_new(alerts, json_pack("{s:s, s:o, s:n}", "type", type, "text", take_text, "since"));
+	view_add_alert(alerts, type, NULL, take_text);
 }
 
-static void warn_of_missing_key(json_t *alerts, json_t *take_names, const char *which, const struct key_public *key)
+static void warn_of_missing_key(
+	struct view_alerts *alerts, json_t *take_names, const char *which, const struct key_public *key)
 {
 	char text[KEY_TEXT_SIZE];
 
@@ -140,7 +141,7 @@ static void warn_of_missing_key(json_t *alerts, json_t *take_names, const char *
 	json_decref(take_names);
 }
 
-static void warn_of_new_key(const struct control_node *n, const struct key_use *use, json_t *alerts)
+static void warn_of_new_key(const struct control_node *n, const struct key_use *use, struct view_alerts *alerts)
 {
 	json_t *names;
 
@@ -159,7 +160,7 @@ static void warn_of_new_key(const struct control_node *n, const struct key_use *
 			json_string("all members trust a new system key, but the membership is not signed with it yet"));
 }
 
-static void warn_of_old_key(const struct control_node *n, const struct key_use *use, json_t *alerts)
+static void warn_of_old_key(const struct control_node *n, const struct key_use *use, struct view_alerts *alerts)
 {
 	json_t *names = format_names(n, &use->members);
 	char text[KEY_TEXT_SIZE];
@@ -170,7 +171,8 @@ static void warn_of_old_key(const struct control_node *n, const struct key_use *
 	json_decref(names);
 }
 
-static void warn_of_members_behind(const struct control_node *n, const struct core_view *view, json_t *alerts)
+static void warn_of_members_behind(
+	const struct control_node *n, const struct core_view *view, struct view_alerts *alerts)
 {
 	struct member_names behind = {0};
 	struct core_member m;
@@ -190,7 +192,8 @@ static void warn_of_members_behind(const struct control_node *n, const struct co
 	json_decref(names);
 }
 
-static void add_alerts(const struct control_node *n, const struct core_view *view, const struct survey *s, json_t *alerts)
+static void add_alerts(
+	const struct control_node *n, const struct core_view *view, const struct survey *s, struct view_alerts *alerts)
 {
 	if (view->outdated != CORE_UP_TO_DATE) {
 		add_alert(alerts, "membership_outdated",
@@ -220,17 +223,20 @@ static json_t *describe_key(const struct control_node *n, const struct key_use *
 		(json_int_t)use->members.count, "trusted_by", format_names(n, &use->members));
 }
 
-void trust_status_add(const struct control_node *n, const struct core_view *view, json_t *status)
+void trust_status_add(const struct control_node *n, struct node_status *status)
 {
-	json_t *keys = json_array();
 	struct survey s = {0};
+	json_t *keys;
 
 	if (core_system_key(n->core))
-		survey_members(n->core, view, &s);
-	if (view->is_member)
-		add_alerts(n, view, &s, json_object_get(status, "alerts"));
+		survey_members(n->core, &status->core, &s);
+	if (status->core.is_member)
+		add_alerts(n, &status->core, &s, &status->view.alerts);
+	if (!status->reply)
+		return;
+	keys = json_array();
 	for (size_t i = 0; i < s.key_count; i++)
 		json_array_append_new(keys, describe_key(n, &s.keys[i]));
-	json_object_set_new(status, "trust",
+	json_object_set_new(status->reply, "trust",
 		json_pack("{s:o, s:b}", "system_keys", keys, "old_revocations", core_has_old_revocations(n->core)));
 }

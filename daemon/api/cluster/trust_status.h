@@ -6,9 +6,10 @@
 #include <jansson.h>
 
 #include "daemon/control/face.h"
+#include "daemon/control/status.h"
 
 /* Adds `trust` and the alerts to the result of node.status. */
-void trust_status_add(const struct control_node *n, const struct core_view *view, json_t *status);
+void trust_status_add(const struct control_node *n, struct node_status *status);
 /* Returns the names, as a new string, of the members that would reject a snapshot under `key`; NULL if there is none. */
 json_t *trust_status_name_lacking(const struct control_node *n, const struct key_public *key);
 

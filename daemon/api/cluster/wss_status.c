@@ -9,13 +9,7 @@
 
 #define DAY_SEC 86400
 
-static void add_alert(json_t *alerts, const char *text)
-{
-	json_array_append_new(alerts,
-		json_pack("{s:s, s:o, s:n}", "type", "certificate", "text", shape_text(text), "since"));
-}
-
-static void check_expiry(const struct web_cert *c, wall_t now, json_t *alerts)
+static void check_expiry(const struct web_cert *c, wall_t now, struct view_alerts *alerts)
 {
 	long long days = (c->until.sec - now.sec) / DAY_SEC;
 	char text[96];
@@ -29,12 +23,12 @@ static void check_expiry(const struct web_cert *c, wall_t now, json_t *alerts)
 			(long long)(c->until.sec - now.sec) / 3600);
 	else
 		(void)snprintf(text, sizeof(text), "the secure WebSocket certificate expires in %lld days", days);
-	add_alert(alerts, text);
+	view_add_alert(alerts, "certificate", NULL, shape_text(text));
 }
 
-json_t *wss_status_json(const struct control_node *n, json_t *alerts)
+json_t *wss_status_json(const struct control_node *n, struct view_alerts *alerts)
 {
-	const struct wss *wss = certs_of(n) ? certs_of(n)->wss : NULL;
+	const struct wss *wss = certs_of(n)->wss;
 	const struct web_cert *cert = wss_cert(wss);
 	json_t *names;
 	wall_t now = loop_wall(n->loop);
@@ -51,7 +45,7 @@ json_t *wss_status_json(const struct control_node *n, json_t *alerts)
 		json_array_append_new(names, shape_text(name));
 	}
 	if (*wss_error(wss))
-		add_alert(alerts, wss_error(wss));
+		view_add_alert(alerts, "certificate", NULL, shape_text(wss_error(wss)));
 	if (cert)
 		check_expiry(cert, now, alerts);
 	return json_pack("{s:i, s:o, s:o, s:o, s:o}", "port", (int)n->config->auto_tls.port, "names", names, "valid_to",

@@ -6,9 +6,10 @@
 #include <jansson.h>
 
 #include "daemon/control/face.h"
+#include "proto/view/alert.h"
 
 /* Returns {"port","names","valid_to","days_left","fault"}, or null if secure WebSocket is not enabled. Problems are
  * appended to `alerts` as {"type","text","since"}. */
-json_t *wss_status_json(const struct control_node *n, json_t *alerts);
+json_t *wss_status_json(const struct control_node *n, struct view_alerts *alerts);
 
 #endif

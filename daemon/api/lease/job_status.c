@@ -2,8 +2,8 @@
 #include "daemon/api/lease/job_status.h"
 
 #include "daemon/control/peer_names.h"
-#include "daemon/control/shape.h"
 #include "daemon/lease/feature.h"
+#include "proto/base/mem.h"
 
 static json_t *describe_failure(const struct control_node *n, const char *job, const struct job_run *run)
 {
@@ -15,23 +15,24 @@ static json_t *describe_failure(const struct control_node *n, const char *job, c
 	return json_sprintf("job %s started on %s, which recorded no result", job, server);
 }
 
-void job_status_add(const struct control_node *n, json_t *status)
+void job_status_add(const struct control_node *n, struct node_status *s)
 {
-	json_t *names = json_array();
+	struct view_status *v = &s->view;
 	const struct job_run *run;
 	const char *job;
 
-	for (size_t i = 0; leases_of(n) && (job = job_drive_at(lease_feature_of(n)->jobs, i, &run)); i++) {
+	for (size_t i = 0; (job = job_drive_at(lease_feature_of(n)->jobs, i, &run)); i++) {
 		if (!run)
 			continue;
-		if (json_array_size(names) < JOB_STATUS_ALERTS_MAX)
-			json_array_append_new(json_object_get(status, "alerts"),
-				json_pack("{s:s, s:s, s:o, s:o}", "type", "job_failed", "subject", job, "text",
-					describe_failure(n, job, run), "since",
-					shape_time(wall_from_ms((uint64_t)run->started_ms))));
-		json_array_append_new(names, json_string(job));
+		if (v->failed_job_count < JOB_STATUS_ALERTS_MAX)
+			status_add_alert(s, "job_failed", job, describe_failure(n, job, run))->since =
+				wall_from_ms((uint64_t)run->started_ms);
+		v->failed_jobs = (const char **)xrealloc(
+			(void *)v->failed_jobs, (v->failed_job_count + 1) * sizeof(*v->failed_jobs));
+		v->failed_jobs[v->failed_job_count++] = view_keep(v->json, json_string(job));
+		if (s->reply)
+			json_array_append_new(json_object_get(s->reply, "failed_jobs"), json_string(job));
 	}
-	if (json_array_size(names)) /* this node may have missed a later success */
+	if (v->failed_job_count > 0) /* this node may have missed a later success */
 		lease_drive_refresh_values(leases_of(n), LEASE_JOB_PREFIX);
-	json_object_set_new(status, "failed_jobs", names);
 }

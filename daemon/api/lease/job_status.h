@@ -6,10 +6,11 @@
 #include <jansson.h>
 
 #include "daemon/control/face.h"
+#include "daemon/control/status.h"
 
 #define JOB_STATUS_ALERTS_MAX 8 /* further jobs are only named in `failed_jobs` */
 
-/* Adds `failed_jobs` to `status`, and appends to its `alerts`. */
-void job_status_add(const struct control_node *n, json_t *status);
+/* Adds the failed jobs, and their alerts. */
+void job_status_add(const struct control_node *n, struct node_status *s);
 
 #endif

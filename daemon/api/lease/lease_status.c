@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "daemon/api/lease/lease_status.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "daemon/control/events.h"
 #include "daemon/control/peer_names.h"
 #include "daemon/control/shape.h"
 #include "daemon/lease/feature.h"
+#include "proto/base/mem.h"
 #include "proto/cluster/inspect.h"
 
 static const struct lease_problems *get_problems(const struct control_node *n)
@@ -47,35 +49,64 @@ static json_t *describe_outage(const struct control_node *n)
 		shape_mono(n, p->outage_since));
 }
 
-/* A lease that is wanted again is reported as a vacancy, with the reason why it is not granted. */
-static void list_orphans(const struct control_node *n, json_t *list)
-{
-	const struct lease_monitor *m = lease_drive_monitor(leases_of(n));
-	const struct lease_holder *h;
-	struct leases_view v;
-	char id[PEER_ID_TEXT_SIZE];
+struct vacancy {
+	const char *name, *code;
+	json_t *reason;
+	mono_t since;
+};
 
-	for (const char *name = ""; (h = lease_holders_next_orphan(&m->holders, m->o.leases, name,
-		loop_clock(n->loop))); name = h->name)
-		if (h->is_reported && !lease_drive_get(leases_of(n), h->name, &v) &&
-			!node_knows_service(n, h->name))
-			json_array_append_new(list,
-				json_pack("{s:s, s:s, s:o, s:o}", "lease", h->name, "reason_code", "expired", "reason",
-					json_sprintf("it expired on %s, and no other node waits for it",
-					peer_names_label(n, &h->peer, id)),
-					"since", shape_mono(n, h->seen_at)));
+struct vacancies {
+	struct vacancy *at;
+	size_t count;
+};
+
+static void add_vacancy(struct vacancies *list, struct vacancy v)
+{
+	list->at = xrealloc(list->at, (list->count + 1) * sizeof(v));
+	list->at[list->count++] = v;
 }
 
-static json_t *list_vacancies(const struct control_node *n)
+static void vacancies_deinit(struct vacancies *list)
 {
-	json_t *list = json_array();
+	for (size_t i = 0; i < list->count; i++)
+		json_decref(list->at[i].reason);
+	free(list->at);
+}
+
+/* An expired lease that is wanted again is reported with the reason why it is not granted. */
+static struct vacancies list_vacancies(const struct control_node *n)
+{
+	const struct lease_monitor *m = lease_drive_monitor(leases_of(n));
+	struct vacancies list = {0};
 	const struct lease_vacancy *v;
+	const struct lease_holder *h;
+	struct leases_view wanted;
+	char id[PEER_ID_TEXT_SIZE];
 
 	for (size_t i = 0; (v = lease_problems_vacancy_at(get_problems(n), i)); i++)
-		json_array_append_new(list,
-			json_pack("{s:s, s:s, s:s, s:o}", "lease", v->name, "reason_code", leases_why_name(v->why),
-				"reason", leases_why_text(v->why), "since", shape_mono(n, v->since)));
-	list_orphans(n, list);
+		add_vacancy(&list, (struct vacancy){v->name, leases_why_name(v->why),
+					   json_string(leases_why_text(v->why)), v->since});
+	for (const char *name = "";
+		(h = lease_holders_next_orphan(&m->holders, m->o.leases, name, loop_clock(n->loop))); name = h->name)
+		if (h->is_reported && !lease_drive_get(leases_of(n), h->name, &wanted) &&
+			!node_knows_service(n, h->name))
+			add_vacancy(&list, (struct vacancy){h->name, "expired",
+						   json_sprintf("it expired on %s, and no other node waits for it",
+							   peer_names_label(n, &h->peer, id)),
+						   h->seen_at});
+	return list;
+}
+
+static json_t *serialize_vacancies(const struct control_node *n)
+{
+	struct vacancies all = list_vacancies(n);
+	json_t *list = json_array();
+
+	for (size_t i = 0; i < all.count; i++)
+		json_array_append_new(
+			list, json_pack("{s:s, s:s, s:O, s:o}", "lease", all.at[i].name, "reason_code", all.at[i].code,
+				      "reason", all.at[i].reason, "since", shape_mono(n, all.at[i].since)));
+	vacancies_deinit(&all);
 	return list;
 }
 
@@ -93,17 +124,11 @@ json_t *lease_status_json(const struct control_node *n)
 		leases_phase_name(s.phase), "phase_text", leases_phase_text(s.phase), "voters", list_voters(m),
 		"quorum",
 		(json_int_t)leases_quorum(m->o.leases), "old_node", shape_peer(&s.old_node), "disk_failed",
-		s.disk_failed, "problem", describe_outage(n), "without_holder", list_vacancies(n));
-}
-
-static void add_alert(const struct control_node *n, json_t *alerts, const char *type, json_t *take_text, mono_t since)
-{
-	json_array_append_new(alerts,
-		json_pack("{s:s, s:o, s:o}", "type", type, "text", take_text, "since", shape_mono(n, since)));
+		s.disk_failed, "problem", describe_outage(n), "without_holder", serialize_vacancies(n));
 }
 
 /* This node has more specific problems for itself. */
-static void add_unusable_voters(const struct control_node *n, json_t *alerts)
+static void add_unusable_voters(const struct control_node *n, struct view_alerts *alerts)
 {
 	struct peer_id voter;
 
@@ -118,62 +143,71 @@ static void add_unusable_voters(const struct control_node *n, json_t *alerts)
 		if (!core_peer_get(n->core, &voter, loop_now(n->loop), &peer) || peer.is_self || !peer.is_online)
 			continue;
 		name = core_display_name(n->core, &voter, id);
-		json_array_append_new(
-			alerts, json_pack("{s:s, s:s+, s:n, s:s}", "type", "voter_unusable", "text", name,
-					" cannot grant leases: its disk is full, or it has lost its state", "since",
-					"subject", name));
+		view_add_alert(alerts, "voter_unusable", name,
+			json_sprintf("%s cannot grant leases: its disk is full, or it has lost its state", name));
 	}
 }
 
-void lease_status_add_alerts(const struct control_node *n, json_t *alerts)
+static void add_alerts(const struct control_node *n, const struct vacancies *vacant, struct view_alerts *alerts)
 {
-	const struct lease_problems *p;
-	json_t *vacancies, *v;
-	size_t i;
+	const struct lease_problems *p = get_problems(n);
 
-	if (!leases_of(n))
-		return;
-	p = get_problems(n);
 	if (p->outage != LEASE_OUTAGE_NONE)
-		add_alert(n, alerts, "leases_unavailable",
-			json_sprintf("leases are unavailable on this node: %s", lease_outage_text(p->outage)),
-			p->outage_since);
+		view_add_alert(alerts, "leases_unavailable", NULL,
+			json_sprintf("leases are unavailable on this node: %s", lease_outage_text(p->outage)))
+			->since = shape_wall(n, p->outage_since);
 	for (enum lease_warning_kind kind = 0; kind < LEASE_WARNING_COUNT; kind++) {
 		struct lease_warning w;
 
 		if (leases_find_warning(lease_drive_monitor(leases_of(n))->o.leases, kind, loop_now(n->loop), &w))
-			json_array_append_new(alerts, json_pack("{s:s, s:s, s:o, s:s}", "type", w.type, "text", w.text,
-							      "since", shape_mono(n, w.since), "subject", w.name));
+			view_add_alert(alerts, w.type, w.name, json_string(w.text))->since = shape_wall(n, w.since);
 	}
 	add_unusable_voters(n, alerts);
-	vacancies = list_vacancies(n);
-	json_array_foreach(vacancies, i, v) {
-		json_t *text = i < LEASE_STATUS_VACANCIES_SHOWN
-				       ? json_sprintf("lease '%s' has no known holder: %s",
-					json_string_value(json_object_get(v, "lease")),
-						 json_string_value(json_object_get(v, "reason")))
-				       : json_sprintf("further leases without a known holder: %zu",
-					json_array_size(vacancies) - i);
+	for (size_t i = 0; i < vacant->count && i <= LEASE_STATUS_VACANCIES_SHOWN; i++) {
+		const struct vacancy *v = &vacant->at[i];
+		const bool is_named = i < LEASE_STATUS_VACANCIES_SHOWN;
+		json_t *text = is_named ? json_sprintf("lease '%s' has no known holder: %s", v->name,
+						  json_string_value(v->reason))
+					: json_sprintf("further leases without a known holder: %zu", vacant->count - i);
 
-		json_array_append_new(alerts,
-			json_pack("{s:s, s:o, s:O, s:O*}", "type", "lease_vacant", "text", text, "since",
-			json_object_get(v, "since"), "subject", i < LEASE_STATUS_VACANCIES_SHOWN ? json_object_get(v, "lease") : NULL));
-		if (i == LEASE_STATUS_VACANCIES_SHOWN)
-			break;
+		view_add_alert(alerts, "lease_vacant", is_named ? v->name : NULL, text)->since =
+			shape_wall(n, v->since);
 	}
-	json_decref(vacancies);
+}
+
+void lease_status_add(const struct control_node *n, struct node_status *s)
+{
+	const struct lease_monitor *m = lease_drive_monitor(leases_of(n));
+	struct view_lease_status *v = &s->view.leases;
+	struct vacancies vacant = list_vacancies(n);
+	struct leases_status voters;
+
+	v->is_used = leases_were_used(m->o.leases);
+	v->problem = m->problems.outage == LEASE_OUTAGE_NONE ? NULL : lease_outage_text(m->problems.outage);
+	v->vacant = (const char **)xcalloc(vacant.count + 1, sizeof(*v->vacant));
+	for (; v->vacant_count < vacant.count; v->vacant_count++)
+		v->vacant[v->vacant_count] = view_keep(s->view.json, json_string(vacant.at[v->vacant_count].name));
+	add_alerts(n, &vacant, &s->view.alerts);
+	vacancies_deinit(&vacant);
+	lease_drive_status(leases_of(n), &voters);
+	if (s->core.is_member && v->is_used && voters.phase != LEASES_PHASE_AGREED &&
+		voters.phase != LEASES_PHASE_LEGACY)
+		stalls_observe(s->stalls, STALL_VOTERS, "", (int64_t)voters.epoch, loop_now(n->loop));
+	if (s->reply)
+		json_object_set_new(s->reply, "lease_status", lease_status_json(n));
 }
 
 void lease_status_explain(const struct control_node *n, json_t *result)
 {
-	const char *fix = leases_of(n) ? find_fix(n) : NULL;
-	json_t *alerts = json_array(), *alert;
-	size_t i;
+	struct vacancies vacant = list_vacancies(n);
+	struct view_alerts alerts = {0};
+	const char *fix = find_fix(n);
 
-	lease_status_add_alerts(n, alerts);
-	json_array_foreach(alerts, i, alert)
-		json_array_append(json_object_get(result, "notes"), json_object_get(alert, "text"));
-	json_decref(alerts);
+	add_alerts(n, &vacant, &alerts);
+	for (size_t i = 0; i < alerts.count; i++)
+		json_array_append(json_object_get(result, "notes"), alerts.at[i].text);
+	view_alerts_deinit(&alerts);
+	vacancies_deinit(&vacant);
 	if (!fix)
 		return;
 	json_array_append_new(json_object_get(result, "remedies"), json_sprintf("to restore leases, %s", fix));

@@ -7,6 +7,7 @@
 
 #include "daemon/control/call.h"
 #include "daemon/control/control.h"
+#include "daemon/control/status.h"
 #include "daemon/lease/feature.h"
 
 #define LEASE_STATUS_VACANCIES_SHOWN 8 /* as alerts and notes; further ones are only counted there */
@@ -14,8 +15,8 @@
 /* LEASE_STATUS of rpc-methods.md; null on a node without the lease module. */
 json_t *lease_status_json(const struct control_node *n);
 
-/* Appends one alert of node.status for each problem. */
-void lease_status_add_alerts(const struct control_node *n, json_t *alerts);
+/* Adds the facts, and one alert for each problem. */
+void lease_status_add(const struct control_node *n, struct node_status *s);
 
 /* Adds the problems and their fix to a result of node.explain. */
 void lease_status_explain(const struct control_node *n, json_t *result);

@@ -52,10 +52,12 @@ static json_t *list_problems(const struct control_node *n)
 	return texts;
 }
 
-static void add_alert(json_t *alerts, const char *type, json_t *text, bool is_informational)
+static void add_alert(struct view_alerts *alerts, const char *type, json_t *text, bool is_informational)
 {
-	json_array_append_new(alerts, json_pack("{s:s, s:O, s:n, s:b}", "type", type, "text", text, "since",
-					      "informational", is_informational));
+	struct view_alert *alert = view_add_alert(alerts, type, NULL, json_incref(text));
+
+	alert->is_informational = is_informational;
+	alert->states_need = true;
 }
 
 /* Returns NULL unless the conversations are close to their limit. */
@@ -70,7 +72,7 @@ static json_t *describe_history(const struct control_node *n)
 		percent);
 }
 
-static void add_expired_alert(const struct control_node *n, json_t *alerts)
+static void add_expired_alert(const struct control_node *n, struct view_alerts *alerts)
 {
 	const size_t count = messages_of(n)->messenger ? messenger_get_expired_count(messages_of(n)->messenger) : 0;
 	json_t *text;
@@ -83,7 +85,7 @@ static void add_expired_alert(const struct control_node *n, json_t *alerts)
 	json_decref(text);
 }
 
-void quota_status_add_alerts(const struct control_node *n, json_t *alerts)
+void quota_status_add_alerts(const struct control_node *n, struct view_alerts *alerts)
 {
 	json_t *texts = list_problems(n), *text;
 	json_t *past = describe_quota(n, &(struct msgdb_full_quota){.quota = MSGDB_QUOTA_DEAD}); /* nothing undoes it */

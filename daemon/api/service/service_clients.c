@@ -58,19 +58,16 @@ int service_clients_report(struct client *client, const char *name, const struct
 	return 0;
 }
 
-void service_clients_add_alerts(struct control *c, json_t *alerts)
+void service_clients_add_alerts(struct control *c, struct view_alerts *alerts)
 {
 	const int64_t own_rank = version_rank(bytes_str(c->node->version));
 
-	if (!services_of(c->node))
-		return;
 	list_each (node, &services_of(c->node)->clients) {
 		const struct service_client *s = list_entry(node, struct service_client, node);
 
 		if (s->is_supervisor && s->client->version_rank < own_rank)
-			json_array_append_new(alerts, json_pack("{s:s, s:s++, s:n, s:s}", "type", "supervisor_outdated",
-							      "text", "the supervisor of service ", s->name,
-							      " is older than p2posd", "since", "subject", s->name));
+			view_add_alert(alerts, "supervisor_outdated", s->name,
+				json_sprintf("the supervisor of service %s is older than p2posd", s->name));
 	}
 }
 

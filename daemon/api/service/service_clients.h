@@ -7,6 +7,7 @@
 #include "daemon/control/call.h"
 #include "daemon/service/feature.h"
 #include "proto/service/order.h"
+#include "proto/view/alert.h"
 
 #define SERVICE_MOVE_MS 300000 /* for the stop and the start together; then the call fails with `timeout` */
 
@@ -15,7 +16,7 @@
 int service_clients_report(struct client *client, const char *name, const struct report *report);
 
 /* Appends an alert for each supervisor that is older than this daemon. */
-void service_clients_add_alerts(struct control *c, json_t *alerts);
+void service_clients_add_alerts(struct control *c, struct view_alerts *alerts);
 
 /* The connection ended. Its services count as stopped on this node. */
 void service_clients_disconnect(struct client *client);

@@ -7,7 +7,9 @@
 #include "daemon/control/peer_names.h"
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
+#include "proto/base/mem.h"
 #include "proto/base/quantity.h"
+#include "proto/diagnose/verdict.h"
 #include "proto/service/exclusion_view.h"
 
 static json_t *shape_token(uint64_t token)
@@ -145,15 +147,7 @@ static json_t *shape_reason(const struct control_node *n, const struct registry_
 	return reason;
 }
 
-/* Any detail but the detection time may be a problem. */
-static bool is_plain_standby(const struct registry_view *v, const struct registry_candidate *c)
-{
-	if (c->state != REPORT_STANDBY || peer_id_eq(&c->peer, &v->holder))
-		return false;
-	return json_object_size(c->report->details) == (report_read_detection_ms(c->report) ? 1U : 0U);
-}
-
-static json_t *shape_service(const struct control_node *n, const struct registry *r, const char *name, bool is_brief)
+static json_t *shape_service(const struct control_node *n, const struct registry *r, const char *name)
 {
 	json_t *candidates, *failovers;
 	struct registry_candidate c;
@@ -168,9 +162,6 @@ static json_t *shape_service(const struct control_node *n, const struct registry
 		char loss[RESOURCE_LIST_LOSS_SIZE];
 		struct pg_status copy;
 
-		/* The first one stays, because an empty list means that the service has no candidate. */
-		if (is_brief && i > 0 && is_plain_standby(&v, &c))
-			continue;
 		candidate = shape_candidate(n, &c);
 		json_object_set_new(candidate, "ip", shape_ip(n, &c.peer, find_stable_ip));
 		json_object_set_new(
@@ -182,7 +173,7 @@ static json_t *shape_service(const struct control_node *n, const struct registry
 		json_array_append_new(candidates, candidate);
 	}
 	failovers = json_array();
-	for (size_t i = 0; !is_brief && i < v.failover_count; i++)
+	for (size_t i = 0; i < v.failover_count; i++)
 		json_array_append_new(failovers, shape_failover(n, &v.failovers[i]));
 	return json_pack(
 		"{s:s, s:s, s:s, s:o, s:o, s:s?, s:o, s:o, s:b, s:b, s:b, s:I, s:o, s:o, s:o, s:b, s:I, s:o, s:b, s:o, s:I}",
@@ -226,7 +217,7 @@ json_t *service_status_get(const struct control_node *n, const char *name)
 {
 	const struct registry *r = node_read_services(n);
 	struct overlap_list overlaps = {n, json_array()};
-	json_t *service = shape_service(n, r, name, false);
+	json_t *service = shape_service(n, r, name);
 
 	registry_visit_overlaps(r, name, loop_now(n->loop), add_overlap, &overlaps);
 	if (json_array_size(overlaps.array) > 0)
@@ -235,24 +226,103 @@ json_t *service_status_get(const struct control_node *n, const char *name)
 	return service;
 }
 
-static json_t *list_services(const struct control_node *n, bool is_brief)
+json_t *service_status_list(const struct control_node *n)
 {
 	const struct registry *r = node_read_services(n);
 	json_t *list = json_array();
 
 	for (const char *name = ""; (name = registry_after(r, name)) != NULL;)
-		json_array_append_new(list, shape_service(n, r, name, is_brief));
+		json_array_append_new(list, shape_service(n, r, name));
 	return list;
 }
 
-json_t *service_status_list(const struct control_node *n)
+static struct view_candidate view_candidate(
+	const struct control_node *n, const struct registry_view *v, const struct registry_candidate *c, json_t *texts)
 {
-	return list_services(n, false);
+	struct view_candidate x = {.name = core_name(n->core, &c->peer),
+		.reason = view_keep(texts, shape_text(c->reason)),
+		.is_self = c->is_self,
+		.is_online = c->is_online,
+		.is_holder = peer_id_eq(&c->peer, &v->holder),
+		.is_drained = c->is_drained,
+		.is_stuck = c->state == REPORT_STUCK || c->report->state == REPORT_STUCK,
+		.state = c->state,
+		.details = c->report->details};
+	struct pg_status copy;
+
+	x.peer_id = x.name ? "" : view_keep(texts, shape_peer(&c->peer)); /* it only replaces a missing name */
+	view_classify_reason(&x);
+	x.copy.is_known = registry_read_copy(v, c, &copy);
+	for (enum pg_problem p = 0; x.copy.is_known && p < PG_PROBLEM_COUNT; p++) {
+		x.copy.has_problem[p] =
+			copy.has_problem[p] || (p == PG_PROBLEM_PREREQUISITE && pg_describe_unmet(copy.checks.unmet));
+		x.copy.problem_count += x.copy.has_problem[p];
+	}
+	return x;
 }
 
-json_t *service_status_list_brief(const struct control_node *n)
+/* Sets what proto/diagnose/problem_scan.c reads. */
+static struct view_service view_service(
+	const struct control_node *n, const struct registry *r, const struct registry_view *v, json_t *texts)
 {
-	return list_services(n, true);
+	struct view_service s = {.name = view_keep(texts, json_string(v->name)),
+		.state = v->state,
+		.level = v->level,
+		.reason = view_keep(texts, shape_reason(n, v)),
+		.is_paused = v->is_paused,
+		.definitions_differ = v->definitions_differ,
+		.standby_count = (int64_t)v->standby_count,
+		.is_stopped = v->is_stopped,
+		.is_without_quorum = v->is_without_quorum,
+		.outage.is_down = v->outage.is_down};
+	struct registry_candidate c;
+
+	if (s.outage.is_down)
+		s.outage.down_ms = registry_measure_outage(&v->outage, loop_wall(n->loop));
+	while (registry_candidate_at(r, v->name, s.candidate_count, loop_now(n->loop), &c)) {
+		s.candidates = xrealloc(s.candidates, (s.candidate_count + 1) * sizeof(*s.candidates));
+		s.candidates[s.candidate_count++] = view_candidate(n, v, &c, texts);
+	}
+	view_each_candidate (&s, x)
+		if (x->is_holder)
+			s.holder = x;
+	return s;
+}
+
+void service_status_add(const struct control_node *n, struct node_status *s)
+{
+	const struct registry *r = node_read_services(n);
+	struct view_services *list = &s->services;
+	struct registry_view v;
+
+	for (const char *name = ""; (name = registry_after(r, name)) != NULL;) {
+		if (!registry_get(r, name, loop_now(n->loop), &v))
+			continue;
+		list->at = xrealloc(list->at, (list->count + 1) * sizeof(*list->at));
+		list->at[list->count++] = view_service(n, r, &v, s->view.json);
+	}
+}
+
+void service_status_explain(const struct control_node *n, json_t *result)
+{
+	json_t *services = service_status_list(n);
+	json_t *problems = json_array(), *advice = json_array();
+	struct view_services list = {0};
+	struct view_error error;
+
+	if (view_decode_services(services, &list, &error))
+		json_array_append_new(problems, json_string(error.text));
+	for (const struct view_service *s = list.at; s && s < list.at + list.count; s++) {
+		if (s->reason)
+			json_array_append_new(problems, json_sprintf("%s: %s", s->name, s->reason));
+		verdict_advise(s, advice);
+	}
+	view_services_deinit(&list);
+	json_object_set_new(result, "service_problems", problems);
+	json_array_extend(json_object_get(result, "remedies"), advice);
+	json_array_extend(json_object_get(result, "lines"), advice);
+	json_decref(advice);
+	json_decref(services);
 }
 
 static json_t *shape_start(const struct failover *f)

@@ -6,14 +6,17 @@
 #include <jansson.h>
 
 #include "daemon/control/control.h"
+#include "daemon/control/status.h"
 #include "proto/service/registry.h"
 
 /* A new SERVICE, or NULL if the name is unknown. */
 json_t *service_status_get(const struct control_node *n, const char *name);
 /* A new array of all. */
 json_t *service_status_list(const struct control_node *n);
-/* For the verdict. It omits the failovers, and most ready standbys that report nothing else; `standbys` counts them. */
-json_t *service_status_list_brief(const struct control_node *n);
+
+void service_status_add(const struct control_node *n, struct node_status *s);
+/* Adds the problems and the advice to a result of node.explain. */
+void service_status_explain(const struct control_node *n, json_t *result);
 
 void service_status_send_event(struct control *c, const struct registry_decision *d);
 

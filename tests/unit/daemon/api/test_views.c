@@ -9,8 +9,10 @@
 #include "daemon/lease/feature.h"
 #include "daemon/service/feature.h"
 #include "proto/base/jsontext.h"
+#include "proto/diagnose/verdict.h"
 #include "proto/service/definition.h"
 #include "proto/service/outage.h"
+#include "proto/service/policy.h"
 #include "proto/view/facts.h"
 #include "proto/view/lease.h"
 #include "proto/view/membership.h"
@@ -576,6 +578,37 @@ static void every_field_of_the_status_is_checked(void **state)
 	view_status_deinit(&s);
 }
 
+/* p2posd builds its status from the registry, and p2posctl decodes one from the replies. */
+static void the_built_and_the_decoded_status_have_the_same_problems(void **state)
+{
+	static const char *const states[] = {
+		"running", "standby", "not_ready", "failing", "backoff", "stuck", "starting"};
+	static const char *const reasons[] = {"why", "this node is drained", POLICY_REASON_STOPPED};
+	static const char *const details[][2] = {{"other", "1"}, {PG_STATUS_KEY, "primary t=3 p=1"},
+		{PG_STATUS_KEY, "standby t=3 p=4"}, {REPORT_UNFENCED_KEY, "1"}, {REPORT_TIEBREAKER_SILENT_KEY, "1"}};
+	struct fixture *f = *state;
+	const json_int_t token = (json_int_t)take_lease(f);
+
+	for (size_t i = 0; i < 7 * 3 * 5; i++) { /* the counts are coprime, so this is every combination */
+		json_t *status, *services, *decoded, *problem;
+		size_t k = 0;
+
+		json_decref(call(f, "service.report",
+			json_pack("{s:s, s:s, s:s, s:I, s:{s:s}}", "service", "db", "state", states[i % 7], "reason",
+				reasons[i % 3], "token", token, "details", details[i % 5][0], details[i % 5][1])));
+		status = call(f, "node.status", NULL);
+		services = call(f, "service.list", NULL);
+		decoded = verdict_assess(status, json_object_get(services, "services"));
+		assert_true(json_equal(json_object_get(status, "verdict"), json_object_get(decoded, "verdict")));
+		json_array_foreach (json_object_get(decoded, "problems"), k, problem)
+			assert_true(json_equal(problem, json_array_get(json_object_get(status, "problems"), k)));
+		assert_true(k > 0);
+		json_decref(decoded);
+		json_decref(services);
+		json_decref(status);
+	}
+}
+
 static void every_field_of_a_member_and_of_the_health_is_checked(void **state)
 {
 	struct fixture *f = *state;
@@ -790,6 +823,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 			every_field_that_permits_a_reboot_is_checked, set_up_waiting, tear_down),
 		cmocka_unit_test_setup_teardown(every_field_of_the_status_is_checked, set_up_waiting, tear_down),
+		TEST(the_built_and_the_decoded_status_have_the_same_problems),
 		TEST(every_field_of_a_member_and_of_the_health_is_checked),
 		cmocka_unit_test_setup_teardown(
 			a_change_of_the_state_is_decoded, whole_setup_configured, whole_teardown),

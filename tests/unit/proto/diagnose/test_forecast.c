@@ -5,6 +5,7 @@
 
 #include "proto/base/rng.h"
 #include "proto/diagnose/tolerance.h"
+#include "tests/lib/forecast_json.h"
 #include "tests/lib/made_facts.h"
 #include "tests/lib/p2ptest.h"
 
@@ -18,7 +19,7 @@ static json_int_t read_number(const json_t *forecast, const char *key)
 /* "TOLERATES/QUORUM_TOLERATES NAME:REASON...", after "down " unless everything is served. Frees the facts. */
 static void check_tolerance(struct node_facts *f, const char *expected)
 {
-	json_t *forecast = tolerance_describe(f), *server;
+	json_t *forecast = forecast_json(f), *server;
 	struct buf line = BUF_INIT;
 	size_t i;
 
@@ -182,7 +183,7 @@ static void the_search_agrees_with_trying_every_set(void **state)
 	rng_seed(&seeded, 1);
 	for (size_t run = 0; run < RUNS; run++) {
 		struct node_facts f = draw_cluster(&seeded.rng);
-		json_t *forecast = tolerance_describe(&f);
+		json_t *forecast = forecast_json(&f);
 		int smallest = 8, alone = 0;
 
 		for (unsigned failed = 1; failed < 1u << f.server_count; failed++) {

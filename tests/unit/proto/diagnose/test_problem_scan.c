@@ -14,7 +14,6 @@ static struct view_candidate candidate;
 static struct view_service service;
 static struct verdict_tolerance tolerance;
 static struct findings findings;
-static json_t *risk; /* an entry of must_not_fail, for the next scan only */
 
 static int set_up(void **state)
 {
@@ -33,7 +32,7 @@ static int set_up(void **state)
 }
 
 /* Returns "LEVEL CODE;" for each problem, with "!" in place of ";" if it notifies. */
-static const char *scan_with(json_t *take_alert)
+static const char *scan_with(const struct view_alert *take_alert)
 {
 	static char line[256];
 	const struct view_services services = {&service, 1};
@@ -42,8 +41,7 @@ static const char *scan_with(json_t *take_alert)
 	json_t *list, *p;
 	size_t i;
 
-	status.json = json_pack("{s:[o*], s:{s:[o*]}}", "alerts", take_alert, "forecast", "must_not_fail", risk);
-	risk = NULL;
+	status.alerts = (struct view_alerts){(struct view_alert *)take_alert, take_alert != NULL};
 	problem_scan_run(&scan);
 	list = problem_scan_describe(&scan);
 	line[0] = '\0';
@@ -53,13 +51,18 @@ static const char *scan_with(json_t *take_alert)
 			json_is_true(json_object_get(p, "notifies")) ? '!' : ';');
 	json_decref(list);
 	problem_scan_deinit(&scan);
-	json_decref(status.json);
+	view_forecast_deinit(&status.forecast);
+	if (take_alert)
+		json_decref(take_alert->text);
 	return line;
 }
 
-static json_t *alert(const char *type, bool is_informational)
+static const struct view_alert *alert(char *type, bool is_informational)
 {
-	return json_pack("{s:s, s:s, s:b}", "type", type, "text", "details", "informational", is_informational);
+	static struct view_alert a;
+
+	a = (struct view_alert){.type = type, .text = json_string("details"), .is_informational = is_informational};
+	return &a;
 }
 
 static void the_table_keeps_the_released_order_and_is_sorted_by_level(void **state)
@@ -145,10 +148,10 @@ static void maintenance_and_small_clusters_do_not_notify(void **state)
 	tolerance = (struct verdict_tolerance){.serves = true};
 	assert_string_equal(scan_with(NULL), "warning no_tolerance;");
 	tolerance.has_quorum_to_spare = candidate.is_drained = true;
-	risk = json_pack("{s:s}", "service", "web");
+	view_add_risk(&status.forecast, &(struct view_risk){.service = "web"});
 	assert_string_equal(scan_with(NULL), "warning no_tolerance;");
 	service.is_paused = true;
-	risk = json_pack("{s:n}", "service");
+	view_add_risk(&status.forecast, &(struct view_risk){0});
 	assert_string_equal(scan_with(NULL), "warning service_paused;warning no_tolerance!");
 	service.is_paused = false;
 	status.state = VIEW_NODE_DEGRADED;

@@ -17,16 +17,23 @@ static int reset(void **state)
 	return 0;
 }
 
-static json_t *list(const char *code, const char *level, bool notifies)
+static struct problem_entry *list(const char *code, enum problem_level level, bool notifies)
 {
-	return json_pack("[{s:s, s:s, s:s, s:s, s:b}]", "code", code, "level", level, "subject", "web", "text",
-		"it failed", "notifies", notifies);
+	static struct problem_entry e;
+
+	e = (struct problem_entry){.id = problem_parse(code),
+		.level = level,
+		.subject = "web",
+		.text = json_string("it failed"),
+		.notifies = notifies};
+	return &e;
 }
 
 /* Drives the watch as the daemon does. Returns the changes as "+CODE@SECOND" and "-CODE@SECOND". */
-static const char *run_until(int end_sec, json_t *take_problems)
+static const char *run_until(int end_sec, struct problem_entry *take_problem)
 {
 	static char log[128];
+	const struct problem_scan scan = {.at = take_problem, .count = take_problem != NULL};
 	struct problem_change c;
 
 	log[0] = '\0';
@@ -34,23 +41,26 @@ static const char *run_until(int end_sec, json_t *take_problems)
 		const mono_t now = mono_add_ms(MONO_ZERO, clock_sec * INT64_C(1000));
 
 		if (clock_sec % 60 == 0 || mono_reached(problem_watch_deadline(&watch), now))
-			problem_watch_update(&watch, take_problems, now);
+			problem_watch_update(&watch, &scan, now);
 		while (problem_watch_next(&watch, &c))
 			(void)snprintf(log + strlen(log), sizeof(log) - strlen(log), "%c%s@%d", c.has_ended ? '-' : '+',
 				c.problem.code, clock_sec);
 	}
-	json_decref(take_problems);
+	if (take_problem)
+		json_decref(take_problem->text);
 	return log;
 }
 
 static void a_problem_that_lasts_has_one_beginning_and_one_end(void **state)
 {
 	(void)state;
-	assert_string_equal(run_until(600, list("candidate_broken", "warning", true)), "+candidate_broken@300");
+	assert_string_equal(
+		run_until(600, list("candidate_broken", PROBLEM_LEVEL_WARNING, true)), "+candidate_broken@300");
 	assert_true(mono_is_never(problem_watch_deadline(&watch)));
 	assert_string_equal(run_until(625, NULL), "");
-	assert_string_equal(run_until(900, list("candidate_broken", "warning", true)), "");
-	assert_string_equal(run_until(1200, list("candidate_broken", "note", false)), "-candidate_broken@930");
+	assert_string_equal(run_until(900, list("candidate_broken", PROBLEM_LEVEL_WARNING, true)), "");
+	assert_string_equal(
+		run_until(1200, list("candidate_broken", PROBLEM_LEVEL_NOTE, false)), "-candidate_broken@930");
 	assert_int_equal(watch.count, 0);
 }
 
@@ -58,11 +68,11 @@ static void short_and_explained_problems_are_not_reported(void **state)
 {
 	(void)state;
 	for (int minute = 0; minute < 5; minute++) {
-		assert_string_equal(run_until(minute * 60 + 45, list("hook_failed", "warning", true)), "");
+		assert_string_equal(run_until(minute * 60 + 45, list("hook_failed", PROBLEM_LEVEL_WARNING, true)), "");
 		assert_string_equal(run_until(minute * 60 + 60, NULL), "");
 	}
-	assert_string_equal(run_until(320, list("hook_failed", "warning", true)), "");
-	assert_string_equal(run_until(9000, list("hook_failed", "warning", false)), "");
+	assert_string_equal(run_until(320, list("hook_failed", PROBLEM_LEVEL_WARNING, true)), "");
+	assert_string_equal(run_until(9000, list("hook_failed", PROBLEM_LEVEL_WARNING, false)), "");
 }
 
 static void a_restored_problem_ends_only_with_evidence(void **state)
@@ -71,22 +81,27 @@ static void a_restored_problem_ends_only_with_evidence(void **state)
 
 	(void)state;
 	problem_watch_restore(&watch, &p);
-	assert_string_equal(run_until(300, list("no_quorum", "critical", false)), "");
-	assert_string_equal(run_until(600, list("hook_failed", "warning", true)), "");
-	assert_string_equal(run_until(900, list("service_stopped", "warning", false)), "");
-	assert_string_equal(run_until(1200, list("hook_failed", "warning", false)), "");
+	assert_string_equal(run_until(300, list("no_quorum", PROBLEM_LEVEL_CRITICAL, false)), "");
+	assert_string_equal(run_until(600, list("hook_failed", PROBLEM_LEVEL_WARNING, true)), "");
+	assert_string_equal(run_until(900, list("service_stopped", PROBLEM_LEVEL_WARNING, false)), "");
+	assert_string_equal(run_until(1200, list("hook_failed", PROBLEM_LEVEL_WARNING, false)), "");
 	assert_string_equal(run_until(1500, NULL), "-hook_failed@1230");
 }
 
 static void the_number_of_watched_problems_is_limited(void **state)
 {
-	json_t *problems = json_array();
+	static struct problem_entry entries[PROBLEM_WATCH_MAX + 1];
+	json_t *texts = json_array();
 
 	(void)state;
 	for (int i = 0; i <= PROBLEM_WATCH_MAX; i++)
-		json_array_append_new(problems, json_pack("{s:s, s:o, s:b}", "code", "lease_vacant", "subject",
-							json_sprintf("%d", i), "notifies", 1));
-	assert_string_equal(run_until(30, problems), "");
+	{
+		entries[i] = (struct problem_entry){.id = PROBLEM_LEASE_VACANT, .notifies = true};
+		entries[i].subject = view_keep(texts, json_sprintf("%d", i));
+		entries[i].text = json_array_get(texts, 0);
+	}
+	problem_watch_update(&watch, &(struct problem_scan){.at = entries, .count = PROBLEM_WATCH_MAX + 1}, MONO_ZERO);
+	json_decref(texts);
 	assert_int_equal(watch.count, PROBLEM_WATCH_MAX);
 }
 

@@ -25,7 +25,7 @@ static const struct {
 static size_t run_round(struct stalls *s, enum stall_kind kind, int waits, int64_t progress, int64_t ms)
 {
 	const mono_t now = mono_add_ms(MONO_ZERO, ms);
-	json_t *alerts = json_array(), *alert;
+	struct view_alerts alerts = {0};
 	char subject[16];
 	size_t i;
 
@@ -33,11 +33,10 @@ static size_t run_round(struct stalls *s, enum stall_kind kind, int waits, int64
 		(void)snprintf(subject, sizeof(subject), "%d", k);
 		stalls_observe(s, kind, subject, progress, now);
 	}
-	stalls_end_round(s, now, alerts);
-	json_array_foreach (alerts, i, alert)
-		assert_int_equal(
-			problem_parse(json_string_value(json_object_get(alert, "type"))), limits[kind].problem);
-	json_decref(alerts);
+	stalls_end_round(s, now, &alerts);
+	for (i = 0; i < alerts.count; i++)
+		assert_int_equal(problem_parse(alerts.at[i].type), limits[kind].problem);
+	view_alerts_deinit(&alerts);
 	return i;
 }
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "proto/diagnose/tolerance.h"
+#include "tests/lib/forecast_json.h"
 #include "tests/lib/made_facts.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/replies.h"
@@ -46,7 +47,7 @@ static json_t *add_forecast(json_t *status, int online, int members, const json_
 		s->state = list.at[i].state;
 		s->is_stopped = list.at[i].is_stopped;
 	}
-	json_object_set_new(status, "forecast", tolerance_describe(&f));
+	json_object_set_new(status, "forecast", forecast_json(&f));
 	view_services_deinit(&list);
 	node_facts_deinit(&f);
 	return status;

@@ -1,0 +1,144 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "daemon/api/cluster/node_status.h"
+
+#include <stdlib.h>
+
+#include "daemon/api/cluster/network_status.h"
+#include "daemon/api/cluster/stall_status.h"
+#include "daemon/api/cluster/trust_status.h"
+#include "daemon/cluster/admins.h"
+#include "daemon/control/around.h"
+#include "daemon/control/facts.h"
+#include "daemon/control/shape.h"
+#include "daemon/sys/metrics.h"
+#include "daemon/sys/metrics_named.h"
+#include "proto/base/mem.h"
+#include "proto/base/rfc3339.h"
+#include "proto/diagnose/tolerance.h"
+#include "proto/diagnose/verdict.h"
+
+static void add_member(struct view_status *v, const struct view_member *m)
+{
+	v->members.at = xrealloc(v->members.at, (v->members.count + 1) * sizeof(*m));
+	v->members.at[v->members.count++] = *m;
+}
+
+static bool is_absent_voter(const struct server_facts *server)
+{
+	return server->votes[ELECTORATE_MEMBERS] && (!server->is_online || server->is_restarting);
+}
+
+static void collect_members(struct node_status *s)
+{
+	const struct snapshot *list = s->core.snapshot;
+	struct view_status *v = &s->view;
+
+	for (size_t i = 0; list && list->odd_count > 0 && i < list->member_count; i++)
+		if (peer_id_is_none(&list->members[i].peer))
+			add_member(v,
+				&(struct view_member){.peer_id = view_keep(v->json, shape_text(list->members[i].text)),
+					.is_offline = true});
+	for (size_t i = 0; i < s->facts.server_count; i++) {
+		const struct server_facts *x = &s->facts.servers[i];
+
+		if (peer_id_is_none(&x->peer) || !(x->is_self || is_absent_voter(x)))
+			continue;
+		add_member(v, &(struct view_member){.peer_id = view_keep(v->json, shape_peer(&x->peer)),
+				      .name = x->name,
+				      .is_self = x->is_self,
+				      .is_online = x->is_online,
+				      .is_offline = !x->is_online,
+				      .is_drained = x->is_drained,
+				      .is_restarting = x->is_restarting,
+				      .is_non_voting = !x->votes[ELECTORATE_MEMBERS]});
+	}
+}
+
+static void collect_node(struct node_status *s)
+{
+	static const enum view_node_state states[] = {[CORE_UNCONFIGURED] = VIEW_NODE_UNCONFIGURED,
+		[CORE_DEGRADED] = VIEW_NODE_DEGRADED,
+		[CORE_HEALTHY] = VIEW_NODE_HEALTHY};
+	struct view_status *v = &s->view;
+
+	v->peer_id = view_keep(v->json, shape_peer(&s->core.self));
+	v->state = states[s->core.state];
+	v->is_outdated = view_is_same(s->core.reason, "membership_outdated");
+	v->member_count = (int64_t)s->core.members;
+	v->online_count = (int64_t)s->core.online;
+	v->quorum = (int64_t)s->core.needed;
+	v->voter_count = (int64_t)s->core.voters;
+	v->online_voter_count = (int64_t)s->core.voters_online;
+	collect_members(s);
+}
+
+/* One alert names the proof that expires first. */
+static void add_admin_alert(const struct control_node *n, struct node_status *s)
+{
+	struct admin_summary a, first = {0};
+	char id[PEER_ID_TEXT_SIZE], at[RFC3339_SIZE];
+	size_t count = 0;
+
+	for (size_t i = 0; admin_drive_next_expiring(n->admins, &i, &a); count++)
+		if (count == 0 || wall_cmp(a.valid_to, first.valid_to) < 0)
+			first = a;
+	if (count > 0)
+		status_add_alert(s, "admin_proof_ends", NULL,
+			json_sprintf("the proof of admin %s expires at %s%s", peer_id_text(&first.admin, id),
+				rfc3339_text(first.valid_to, at), count > 1 ? ", and others expire soon" : ""));
+}
+
+void node_status_collect(struct control *c, json_t *reply, struct node_status *ret)
+{
+	const struct control_node *n = c->node;
+	struct node_status *s = ret;
+	struct around around;
+
+	*s = (struct node_status){.facts = facts_collect_services(n), .view.json = json_array(), .reply = reply};
+	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &s->core);
+	collect_node(s);
+	alerts_list(&c->alerts, &s->core, loop_wall(n->loop), &s->view.alerts);
+	around_look(c, &around);
+	s->findings = around_add_alerts(c, &around, &s->view.alerts);
+	add_admin_alert(n, s);
+	network_status_add(n, s);
+	stall_status_observe(c, s);
+	features_call(n, status, s);
+	stalls_end_round(s->stalls, loop_now(n->loop), &s->view.alerts);
+	trust_status_add(n, s);
+	s->view.forecast = tolerance_assess(&s->facts);
+
+	s->tolerance = verdict_tolerance_read(&s->view, &s->services);
+	s->problems = (struct problem_scan){
+		.status = &s->view, .services = &s->services, .tolerance = &s->tolerance, .findings = s->findings};
+	problem_scan_run(&s->problems);
+}
+
+void node_status_deinit(struct node_status *s)
+{
+	problem_scan_deinit(&s->problems);
+	json_decref(s->tolerance.text);
+	free(s->findings);
+	view_services_deinit(&s->services);
+	view_status_deinit(&s->view);
+	node_facts_deinit(&s->facts);
+}
+
+void node_status_measure(struct control *c)
+{
+	const struct problem_entry *verdict;
+	struct node_status s;
+
+	node_status_collect(c, NULL, &s);
+	for (size_t i = 0; i < s.view.alerts.count; i++)
+		metric_named_count(NAMED_ALERTS, s.view.alerts.at[i].type, NULL);
+	for (size_t i = 0; i < s.problems.count; i++)
+		metric_named_count(NAMED_PROBLEMS, problem_get(s.problems.at[i].id)->code,
+			problem_level_name(s.problems.at[i].level));
+	verdict = verdict_find_problem(&s.problems);
+	metric_named(NAMED_VERDICT, "ok", !verdict);
+	metric_named(NAMED_VERDICT, "warning", verdict && verdict->level == PROBLEM_LEVEL_WARNING);
+	metric_named(NAMED_VERDICT, "critical", verdict && verdict->level == PROBLEM_LEVEL_CRITICAL);
+	metric_set(M_TOLERATED_FAILURES, (double)s.tolerance.count);
+	node_status_deinit(&s);
+}
