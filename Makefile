@@ -184,6 +184,10 @@ ARCHIVES := $(BUILD)/libdaemon.a $(BUILD)/libcli.a $(BUILD)/libconfig.a $(BUILD)
 
 $(BUILD)/p2posd: $(BUILD)/obj/daemon/main.o $(BUILD)/libdaemon.a $(BUILD)/libconfig.a $(BUILD)/libproto.a
 	$(Q)$(CC) $(LDFLAGS_) $(PACK_RELOCS) -o $@ $^ $(DAEMON_LIBS)
+# For a test: p2posd without messages and services. It fails to link if anything else calls them.
+CORE_SRC := $(filter-out daemon/features.c $(foreach d,messages service,daemon/$(d)/% daemon/api/$(d)/%),$(DAEMON_SRC))
+$(BUILD)/p2posd-core: $(call obj,daemon/main.c tests/e2e/core_features.c $(CORE_SRC)) $(BUILD)/libconfig.a $(BUILD)/libproto.a
+	$(Q)$(CC) $(LDFLAGS_) $(FAST_LINKER) -o $@ $^ $(DAEMON_LIBS)
 $(BUILD)/p2posctl: $(BUILD)/obj/cli/main.o $(BUILD)/libcli.a $(BUILD)/libconfig.a $(BUILD)/libproto.a
 	$(Q)$(CC) $(LDFLAGS_) -o $@ $^ $(CLI_LIBS)
 $(BUILD)/p2pos-supervisor: $(BUILD)/obj/cli/supervisor/main.o $(BUILD)/libcli.a $(BUILD)/libconfig.a $(BUILD)/libproto.a
@@ -228,7 +232,7 @@ check-asan check-asan-unit check-asan-sim check-asan-sim-small check-asan-corpus
 
 # The whole program under the sanitizers; for clusters of real processes.
 asan-programs:
-	$(MAKE) $(ASAN_BUILD) all
+	$(MAKE) $(ASAN_BUILD) all $(BUILD)/asan/p2posd-core
 .PHONY: asan-programs check-asan-unit check-asan-sim check-asan-sim-small check-asan-corpus
 
 # Of the unit tests and the simulator, and what they are linked with.
@@ -263,7 +267,7 @@ faults: all
 	@P2POS_BUILD=$(abspath $(BUILD)) python3 tests/faults/run.py $(FM)
 .PHONY: faults
 
-check-e2e: all $(BUILD)/libfault.so
+check-e2e: all $(BUILD)/libfault.so $(BUILD)/p2posd-core
 	P2POS_BUILD=$(abspath $(BUILD)) tests/lib/clean-env python3 tests/e2e/run.py
 
 # libFuzzer comes with clang; objects are built apart because they carry its instrumentation.

@@ -26,7 +26,7 @@ static const char *const admin_protocols[] = {ADMIN_PROTOCOLS};
 static const char *const contact_protocols[] = {
 	GUEST_PROTOCOLS, PROTOCOL_MESSAGE, PROTOCOL_FILE, DCUTR_PROTOCOL, RELAY_STOP_PROTOCOL, RELAY_HOP_PROTOCOL,
 	PROTOCOL_MESSAGE_SUMMARY};
-/* With relay.clients. The first relay request replaces this grant by that of a relay client (daemon/uplinks.c). */
+/* With relay.clients. The first relay request replaces this grant by that of a relay client (daemon/nat). */
 static const char *const guest_relay_protocols[] = {GUEST_PROTOCOLS, RELAY_HOP_PROTOCOL};
 static const char *const open_relay_protocols[] = {ADMIN_PROTOCOLS, RELAY_HOP_PROTOCOL};
 /* To a contact this node is no server that asks to join (CORE_SPEAKS_NODE). */

@@ -35,7 +35,7 @@
 #define DIAL_DIALS_MAX         256  /* dials in progress; beyond: P2P_ERR_FULL */
 #define DIAL_ADDRS_MAX         32   /* of one dial, names resolved; further ones are dropped */
 
-/* The dial_request.id of a dial to a relay or DHT server that need not be a member (daemon/uplinks.c). */
+/* The dial_request.id of a dial to a relay or DHT server that need not be a member (daemon/nat). */
 #define DIAL_ID_UPLINK UINT64_MAX
 
 /* How far an attempt came: the step that failed, or DIAL_DONE. */

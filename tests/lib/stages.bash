@@ -63,13 +63,13 @@ list_programs() { # stage
 use_quick_build() { export BUILD=build/quick P2POS_BUILD=$PWD/build/quick SAMPLE=1; }
 
 # This also builds what later stages share, because they run make in parallel.
-stage_build() { build all "${BUILD:-build}"/{libtest.a,libfault.so,libnomem.so}; }
+stage_build() { build all "${BUILD:-build}"/{libtest.a,libfault.so,libnomem.so,p2posd-core}; }
 stage_unit() { build check-unit; }
 stage_short_sim() { build check-sim-short; }
 stage_corpus() { build check-corpus; }
 stage_text() { build all && run_e2e @text; }
 stage_smoke() { build all && run_e2e @main; }
-stage_named() { build all build/libnomem.so && run_e2e "${named_tests[@]}"; }
+stage_named() { build all build/{libnomem.so,p2posd-core} && run_e2e "${named_tests[@]}"; }
 
 # ---- the system tier
 

@@ -102,6 +102,10 @@ room '#include ".*/want_private\.h"' "a want's state" \
 room '#include ".*/watch_private\.h"' "the mirror's state" proto/lease/grant/{mirror,watchers}.c
 room '#include ".*/voters_private\.h"' "the voter set's state" proto/lease/voters/*.c
 room '#include ".*/values_private\.h"' "the stored values' state" proto/lease/value/*.c
+room '#include "daemon/node(_private)?\.h"' 'the node itself' daemon/*.[ch]
+room '#include "daemon/(api/)?(lease|service|messages|nat|discover|certs|http)/' 'a feature' daemon/features.c daemon/*/
+room '#include "daemon/(api/)?messages/' 'the messages feature' daemon/features.c daemon/{,api/}messages/
+room '#include "daemon/(api/)?service/' 'the services feature' daemon/features.c daemon/{,api/}service/
 room '#include <uv\.h>' 'libuv' daemon/io/
 room '#include <miniupnpc/' 'miniupnpc' daemon/io/
 room '#include <ares(\.h|_)' 'c-ares' daemon/io/
