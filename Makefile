@@ -243,7 +243,7 @@ mutants: MUTANT_SAN := -fsanitize=address,undefined -fno-sanitize-recover=all
 mutants: export COMPILE = $(CC) $(CFLAGS_) -O1 $(MUTANT_SAN)
 mutants: export LINK = $(LDFLAGS_) $(MUTANT_SAN) $(SIM_WRAP) -Wl,--start-group $(BUILD)/libtest.a $(ARCHIVES) -Wl,--end-group $(TEST_LIBS)
 # Rules that are broken on purpose, which the simulator must find.
-planted: $(BUILD)/sim/forecast $(BUILD)/sim/mixed $(BUILD)/sim/postgres $(BUILD)/sim/years
+planted: $(BUILD)/sim/forecast $(BUILD)/sim/mixed $(BUILD)/sim/postgres $(BUILD)/sim/long_lived_cluster
 	@python3 tests/mutants.py --planted $(MUTANTS)
 planted: export COMPILE = $(CC) $(CFLAGS_)
 planted: export LINK = $(LDFLAGS_) $(SIM_WRAP) -Wl,--start-group $(BUILD)/libtest.a $(BUILD)/libproto.a -Wl,--end-group $(TEST_LIBS)

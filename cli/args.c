@@ -12,7 +12,7 @@
 #include "cli/ssh.h"
 #include "cli/ui/out.h"
 #include "proto/base/err.h"
-#include "proto/base/plain.h"
+#include "proto/base/normalize.h"
 #include "proto/base/quantity.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
@@ -213,7 +213,7 @@ static bool is_source(const char *placeholder)
 	return placeholder && strncmp(placeholder, "PATH", strlen("PATH")) == 0;
 }
 
-/* A pasted word often brings a blank along, or the CR of a Windows file (proto/base/plain.h). */
+/* A pasted word often brings a blank along, or the CR of a Windows file (proto/base/normalize.h). */
 static char *without_blanks(char *word)
 {
 	struct bytes bare;

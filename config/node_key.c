@@ -7,7 +7,7 @@
 
 #include "config/key_access.h"
 #include "proto/base/err.h"
-#include "proto/base/plain.h"
+#include "proto/base/normalize.h"
 
 #define KEY_FILE_BYTES_MAX 1024 /* a key text has under 100 */
 

@@ -7,7 +7,7 @@
 #include "proto/base/jsonscan.h"
 #include "proto/base/jsontext.h"
 #include "proto/base/mem.h"
-#include "proto/base/plain.h"
+#include "proto/base/normalize.h"
 #include "proto/base/text.h"
 
 #include <assert.h>

@@ -6,7 +6,7 @@ simulator, and lists the mutants that survive. Each survivor shows a missing tes
     make mutants MUTANTS="--seed 7 --count 20 leases"                 a repeatable sample of one module
     make mutants MUTANTS="--all --unit proto/membership/accept.c"     all mutants of one file, without the simulator
     make mutants MUTANTS="--all --own safety"                         each file against its own unit test only
-    make planted                                                      the seeded bugs of tests/sim/planted instead;
+    make planted                                                      the seeded bugs of tests/sim/seeded_bugs instead;
                                                                       the simulator must find each
     make planted MUTANTS="shutdown"                                   those with this text in their entry
 
@@ -32,7 +32,7 @@ COMPILE = shlex.split(os.environ["COMPILE"])
 LINK = shlex.split(os.environ["LINK"])
 OBJECT, PROGRAM = BUILD / f"mutant-{os.getpid()}.o", BUILD / f"mutant-{os.getpid()}"
 EQUIVALENT = ROOT / "tests" / "mutants.same"
-SEEDED_BUGS = ROOT / "tests" / "sim" / "planted"
+SEEDED_BUGS = ROOT / "tests" / "sim" / "seeded_bugs"
 EXPECTED = re.compile(r'Found as "(.+)"$')
 MODULES = {
     "acceptance": ["membership/accept", "membership/agreement", "membership/verify_limits", "mesh/sources",
@@ -183,7 +183,7 @@ def run_simulator(file: str, text: str, seeds: str, setting: str | None = None) 
     simulation = {"postgres": "postgres.o", "diagnose": "forecast.o"}.get(pathlib.Path(file).parent.name, "mixed.o")
     env = os.environ | {"SEEDS": seeds}
     if setting and setting.startswith("STEPS="):
-        simulation = "years.o"
+        simulation = "long_lived_cluster.o"
         env |= {"SIM_TEST": "any*", "STEPS": setting.removeprefix("STEPS=")}
     elif setting:
         env["NODES"] = setting
@@ -209,15 +209,15 @@ def list_seeded_bugs() -> list[tuple[str, str]]:
     bugs = re.findall(r"# (.*)\n(proto/.*\n- .*\n\+ .*)\n", SEEDED_BUGS.read_text())
     for name, text in bugs:
         if not EXPECTED.search(name):
-            sys.exit(f'tests/sim/planted: this description must end with Found as "TEXT": {name}')
+            sys.exit(f'tests/sim/seeded_bugs: this description must end with Found as "TEXT": {name}')
         file, line = text.split()[0], text.splitlines()[1][2:]
         if (ROOT / file).read_text().count(line) != 1:
-            sys.exit(f"tests/sim/planted: this line must occur exactly once in {file}: {line}")
+            sys.exit(f"tests/sim/seeded_bugs: this line must occur exactly once in {file}: {line}")
     return bugs
 
 
 def check_seeded_bugs(wanted: list[str]) -> int:
-    """Applies each bug of tests/sim/planted in turn, and checks that the simulator finds it."""
+    """Applies each bug of tests/sim/seeded_bugs in turn, and checks that the simulator finds it."""
     missed = 0
     for whole, count in (("proto/cluster/state.c", "3"), ("proto/service/postgres/rules.c", "2000"),
                          ("proto/diagnose/forecast.c", "40")):
@@ -243,7 +243,7 @@ def check_seeded_bugs(wanted: list[str]) -> int:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("what", nargs="*", help=f"source files, or modules: {', '.join(MODULES)}")
-    parser.add_argument("--planted", action="store_true", help="check the seeded bugs of tests/sim/planted")
+    parser.add_argument("--planted", action="store_true", help="check the seeded bugs of tests/sim/seeded_bugs")
     parser.add_argument("--planted-apply", action="store_true", help="only check that their lines still exist")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--count", type=int, default=8, help="the number of mutants per module or file")

@@ -14,7 +14,7 @@
 #include "config/file.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
-#include "proto/base/plain.h"
+#include "proto/base/normalize.h"
 
 struct renewal {
 	const char *path;

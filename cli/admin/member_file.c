@@ -5,7 +5,7 @@
 
 #include "cli/local/secret.h"
 #include "cli/ui/out.h"
-#include "proto/base/plain.h"
+#include "proto/base/normalize.h"
 #include "proto/base/text.h"
 #include "proto/multi/peer_id.h"
 #include "proto/p2pos/member_list.h"

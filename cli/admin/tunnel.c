@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-#include "cli/local/place.h"
+#include "cli/local/node_paths.h"
 #include "config/file.h"
 #include "config/proxy.h"
 #include "proto/base/mem.h"

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "cli/diag/doctor.h"
-#include "cli/local/place.h"
+#include "cli/local/node_paths.h"
 #include "cli/local/secret.h"
 #include "cli/local/system_key.h"
 #include "config/file.h"

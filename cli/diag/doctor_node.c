@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "cli/diag/doctor.h"
-#include "cli/local/place.h"
+#include "cli/local/node_paths.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"

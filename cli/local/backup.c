@@ -11,7 +11,7 @@
 #include "config/config.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
-#include "proto/base/plain.h"
+#include "proto/base/normalize.h"
 #include "proto/base/rfc3339.h"
 #include "proto/messages/archive.h"
 #include "proto/p2pos/versions.h"

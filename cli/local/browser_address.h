@@ -3,7 +3,7 @@
 #ifndef P2POS_CLI_LOCAL_BROWSER_ADDRESS_H
 #define P2POS_CLI_LOCAL_BROWSER_ADDRESS_H
 
-#include "cli/local/place.h"
+#include "cli/local/node_paths.h"
 
 /* Appends them to `addresses`, the result of place_reachable(), unless that has one already or the node has no
  * certificate. Prints a note if a configured certificate yields no address. */

@@ -10,7 +10,7 @@
 #include "cli/local/secret.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
-#include "proto/base/plain.h"
+#include "proto/base/normalize.h"
 #include "proto/base/text.h"
 #include "proto/multi/endpoint.h"
 #include "proto/multi/ip.h"

@@ -5,7 +5,7 @@
 
 #include "cli/cli.h"
 #include "proto/base/buf.h"
-#include "proto/p2pos/locked.h"
+#include "proto/p2pos/passphrase_box.h"
 #include "proto/p2pos/tokens.h"
 
 #define PASSPHRASE_TEXT_MAX (PASSPHRASE_MAX + 2) /* including the line ending */

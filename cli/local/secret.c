@@ -12,7 +12,7 @@
 
 #include "cli/local/edit.h"
 #include "cli/local/passphrase.h"
-#include "cli/local/place.h"
+#include "cli/local/node_paths.h"
 #include "cli/local/public_key.h"
 #include "cli/local/ssh_agent.h"
 #include "cli/ui/out.h"
@@ -21,7 +21,7 @@
 #include "proto/base/err.h"
 #include "proto/base/jsontext.h"
 #include "proto/base/mem.h"
-#include "proto/base/plain.h"
+#include "proto/base/normalize.h"
 #include "proto/base/text.h"
 #include "proto/keys/openssh.h"
 #include "proto/p2pos/tokens.h"

@@ -14,7 +14,7 @@
 #include "proto/p2pos/admin_proof.h"
 
 /* Reads the text of "@FILE", "-" or, when `form` allows it, a bare file name into `out`, which is empty
- * and whose max bounds it. It is read as people save it (proto/base/plain.h). 0, or the exit code after
+ * and whose max bounds it. It is read as people save it (proto/base/normalize.h). 0, or the exit code after
  * the message. */
 enum secret_form { SECRET_MARKED, SECRET_PLAIN };
 int secret_read(struct cli *c, const char *what, const char *where, enum secret_form form,

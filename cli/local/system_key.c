@@ -10,7 +10,7 @@
 #include "cli/ui/out.h"
 #include "config/file.h"
 #include "proto/base/mem.h"
-#include "proto/base/plain.h"
+#include "proto/base/normalize.h"
 
 #define FILE_BYTES_MAX 16384 /* a larger file is not a key */
 #define RECORD_NAME    "system-key-path"

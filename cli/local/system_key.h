@@ -6,7 +6,7 @@
 #define P2POS_CLI_LOCAL_SYSTEM_KEY_H
 
 #include "cli/local/passphrase.h"
-#include "cli/local/place.h"
+#include "cli/local/node_paths.h"
 
 /* Returns whether a person can answer a question that the command line has not asked for. */
 bool system_key_can_offer(const struct cli *c);

@@ -7,7 +7,7 @@
 #include "daemon/control/shape.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
-#include "proto/base/plain.h"
+#include "proto/base/normalize.h"
 #include "proto/base/text.h"
 #include "proto/messages/group.h"
 #include "proto/p2pos/short_id.h"

@@ -2,7 +2,7 @@
 /* feature_contacts.c: answers the questions of the core and of the other features about contacts and groups. */
 #include "daemon/control/face.h"
 #include "daemon/messages/feature.h"
-#include "proto/base/plain.h"
+#include "proto/base/normalize.h"
 #include "proto/p2pos/short_id.h"
 
 static enum drive_stranger classify(const struct control_node *n, const struct peer_id *peer)

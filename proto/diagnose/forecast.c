@@ -6,7 +6,7 @@
 
 #include "proto/base/mem.h"
 #include "proto/p2pos/quorum.h"
-#include "proto/service/postgres/outlook.h"
+#include "proto/service/postgres/forecast.h"
 
 static const struct {
 	const char *name, *text;

@@ -7,7 +7,7 @@
 
 #include "proto/base/mem.h"
 #include "proto/messages/scan.h"
-#include "proto/service/postgres/outlook.h"
+#include "proto/service/postgres/forecast.h"
 
 #define TURN_PREFIX "reboot "
 

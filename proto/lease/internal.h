@@ -3,7 +3,7 @@
  *
  * The state of each role is opaque to the others, which use its header:
  *   grant/voter.h    makes promises to candidates
- *   grant/want.h     collects and renews promises for local clients
+ *   grant/acquisition.h     collects and renews promises for local clients
  *   grant/watch.h    mirrors a voter's table on a non-voting member
  *   voters/voters.h  agrees with the other nodes on the voter set
  *   value/values.h   stores a value with each lease */
@@ -17,7 +17,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/lease/grant/voter.h"
-#include "proto/lease/grant/want.h"
+#include "proto/lease/grant/acquisition.h"
 #include "proto/lease/grant/watch.h"
 #include "proto/lease/value/values.h"
 #include "proto/lease/voters/voters.h"

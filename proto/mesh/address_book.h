@@ -9,7 +9,7 @@
 
 #include "proto/mesh/addrs.h"
 #include "proto/mesh/failures.h"
-#include "proto/mesh/place.h"
+#include "proto/mesh/compact_addr.h"
 
 #define HINT_PORTS_MAX 4 /* ports that are tried at the IP address of a hint; further ones are ignored */
 #define SEEN_IPS_MAX   8 /* beyond that, the oldest is forgotten */

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "proto/base/err.h"
-#include "proto/base/plain.h"
+#include "proto/base/normalize.h"
 #include "proto/base/text.h"
 #include "proto/base/unicode.h"
 #include "proto/keys/pb.h"

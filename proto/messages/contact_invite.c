@@ -5,7 +5,7 @@
 #include <strings.h>
 
 #include "proto/base/err.h"
-#include "proto/base/plain.h"
+#include "proto/base/normalize.h"
 #include "proto/base/text.h"
 #include "proto/keys/pb.h"
 #include "proto/p2pos/json.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "proto/base/err.h"
-#include "proto/base/plain.h"
+#include "proto/base/normalize.h"
 
 #define HEAD 12
 #define TAIL 7

@@ -11,7 +11,7 @@
 #include "proto/base/text.h"
 #include "proto/multi/endpoint.h"
 #include "proto/p2pos/json.h"
-#include "proto/p2pos/locked.h"
+#include "proto/p2pos/passphrase_box.h"
 
 #define VERSION       1
 #define SEALED        2 /* of a bundle under a passphrase */

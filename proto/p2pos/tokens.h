@@ -9,7 +9,7 @@
  * A bundle holds the admin's private key: p2pos-admin:// and base64 of
  * {"v":1,"cluster_id","bootstrap","admin_priv","admin_proof":{…},"system_pubkey"}. The same JSON
  * is also accepted bare. Old ones have no system_pubkey. Wipe what was printed. Version 2 is the
- * same JSON under a passphrase: {"v":2,"salt","nonce","sealed"} (locked.h). */
+ * same JSON under a passphrase: {"v":2,"salt","nonce","sealed"} (passphrase_box.h). */
 #ifndef P2POS_P2POS_TOKENS_H
 #define P2POS_P2POS_TOKENS_H
 

@@ -12,7 +12,7 @@
 #include "proto/base/err.h"
 #include "proto/base/jsontext.h"
 #include "proto/base/mem.h"
-#include "proto/base/plain.h"
+#include "proto/base/normalize.h"
 #include "proto/base/quantity.h"
 #include "proto/base/text.h"
 #include "proto/lease/wire.h"

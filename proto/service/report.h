@@ -128,7 +128,7 @@ int64_t report_read_detection_ms(const struct report *r);
 #define REPORT_SERVED_BY_KEY  "served_by"
 /* Present while the tiebreaker does not answer. */
 #define REPORT_TIEBREAKER_SILENT_KEY "tiebreaker_silent"
-/* Present while the node serves without a lease, is about to, or tells such a node to stop (rivals.h). */
+/* Present while the node serves without a lease, is about to, or tells such a node to stop (tiebreaker_claims.h). */
 #define REPORT_CLAIM_KEY "claim"
 /* Present while a resource does not stop. The state shows that only in the supervisor that had the lease. */
 #define REPORT_STUCK_KEY "stuck"

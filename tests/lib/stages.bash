@@ -96,7 +96,7 @@ stage_sim() {
   build check-sim WITHOUT_SIMS="$sampled" && SAMPLE=1 build check-sim SIMS="$sampled"
 }
 stage_asan_sim() {
-  SAMPLE=1 LEASE_SEEDS=4 build check-asan-sim-small WITHOUT_SIMS="changes convergence failover flapping names years"
+  SAMPLE=1 LEASE_SEEDS=4 build check-asan-sim-small WITHOUT_SIMS="changes convergence failover flapping names long_lived_cluster"
 }
 stage_shell() {
   shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,compat}/*.sh tests/{run,fresh-machine,lifecycle,packages,restricted} \
@@ -252,7 +252,7 @@ stage_seeds() {
   CASES=10000 build/sim/forecast || return 1
   SEEDS=1600 build/sim/postgres_forecast || return 1 # enough cases for its assertion of a rate
   first=$(choose_seed)
-  SEEDS=$((first + 1000))-$((first + 1999)) SIM_TEST='any*' build/sim/years || return 1
+  SEEDS=$((first + 1000))-$((first + 1999)) SIM_TEST='any*' build/sim/long_lived_cluster || return 1
   for program in $(list_simulators); do echo "$(count_rounds "$program") $program"; done |
     record seeds xargs -L 1 -P "$(nproc)" tests/sim/fresh-seeds "$first"
 }

@@ -97,8 +97,8 @@ room '#include "proto/cluster/core_(parts|tables)\.h"' 'the private state of the
 room '#include "proto/lease/(internal\.h|.*/)' 'the inside of the lease module' proto/lease/
 # Only .c files are listed, because a header would pass the state on.
 room '#include ".*/voter_private\.h"' "the voter's state" proto/lease/grant/{voter,table,import,waiters,receipt}.c
-room '#include ".*/want_private\.h"' "a want's state" \
-  proto/lease/grant/{want,candidate,holder,requests,answers,pace,extension,lapse,view,warnings}.c
+room '#include ".*/acquisition_private\.h"' "a want's state" \
+  proto/lease/grant/{acquisition,candidate,holder,requests,answers,adaptive_term,extension,lapse,view,warnings}.c
 room '#include ".*/watch_private\.h"' "the mirror's state" proto/lease/grant/{mirror,watchers}.c
 room '#include ".*/voters_private\.h"' "the voter set's state" proto/lease/voters/*.c
 room '#include ".*/values_private\.h"' "the stored values' state" proto/lease/value/*.c

@@ -57,7 +57,7 @@ while read -r file header; do
 done <<END
 proto/lease/grant/holder.c lease/grant/voter_private.h
 proto/lease/grant/view.c lease/grant/watch_private.h
-proto/lease/leases.c lease/grant/want_private.h
+proto/lease/leases.c lease/grant/acquisition_private.h
 proto/lease/value/b.c lease/voters/voters_private.h
 proto/lease/value/b.c membership/members.h
 proto/lease/value/values.h lease/value/values_private.h

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Passphrase-protected bundles (p2pos.md, section 10), with the costs of proto/p2pos/locked.c. This code is
+/** Passphrase-protected bundles (p2pos.md, section 10), with the costs of proto/p2pos/passphrase_box.c. This code is
  * embedded together with js-libp2p (stack.ts). */
 import { xchacha20poly1305 } from '@noble/ciphers/chacha.js';
 import { argon2idAsync } from '@noble/hashes/argon2.js';

@@ -12,7 +12,7 @@
 #include "cli/ui/out.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
-#include "proto/base/plain.h"
+#include "proto/base/normalize.h"
 #include "proto/base/text.h"
 
 #define KEY_FILE_MAX 16384

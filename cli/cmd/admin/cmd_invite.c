@@ -8,7 +8,7 @@
 
 #include "cli/cmd.h"
 #include "cli/cmd/admin/change.h"
-#include "cli/local/place.h"
+#include "cli/local/node_paths.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/hint.h"

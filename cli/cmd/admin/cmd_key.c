@@ -13,7 +13,7 @@
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 #include "proto/base/timestamp.h"
-#include "proto/p2pos/locked.h"
+#include "proto/p2pos/passphrase_box.h"
 
 static json_t *identity(const struct key_public *k)
 {

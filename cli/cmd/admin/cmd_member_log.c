@@ -15,7 +15,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "cli/ui/roles.h"
-#include "proto/base/plain.h"
+#include "proto/base/normalize.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 #include "proto/membership/snapshot_log.h"

@@ -13,7 +13,7 @@
 #include "cli/cmd.h"
 #include "cli/commands.h"
 #include "cli/local/edit.h"
-#include "cli/local/place.h"
+#include "cli/local/node_paths.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"

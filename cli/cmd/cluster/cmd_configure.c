@@ -10,7 +10,7 @@
 #include "cli/cmd.h"
 #include "cli/commands.h"
 #include "cli/local/edit.h"
-#include "cli/local/place.h"
+#include "cli/local/node_paths.h"
 #include "cli/local/secret.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
@@ -18,7 +18,7 @@
 #include "config/file.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
-#include "proto/base/plain.h"
+#include "proto/base/normalize.h"
 
 #define FILE_MODE 0600 /* of a file that was not there */
 

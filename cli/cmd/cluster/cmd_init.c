@@ -11,7 +11,7 @@
 #include "cli/cmd.h"
 #include "cli/cmd/cluster/init_hosts.h"
 #include "cli/local/browser_address.h"
-#include "cli/local/place.h"
+#include "cli/local/node_paths.h"
 #include "cli/local/secret.h"
 #include "cli/local/system_key.h"
 #include "cli/ui/out.h"

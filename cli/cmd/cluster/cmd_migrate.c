@@ -17,13 +17,13 @@
 #include "cli/admin/signer.h"
 #include "cli/cmd.h"
 #include "cli/local/edit.h"
-#include "cli/local/place.h"
+#include "cli/local/node_paths.h"
 #include "cli/local/secret.h"
 #include "cli/ui/out.h"
 #include "config/file.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
-#include "proto/base/plain.h"
+#include "proto/base/normalize.h"
 
 #define MEMBERS_BYTES_MAX (8 * 1024 * 1024) /* limits the output of p2posd --original */
 #define EXIT_IN_USE       75

@@ -5,7 +5,7 @@
 
 #include "cli/cmd.h"
 #include "cli/cmd/messages/msg.h"
-#include "cli/local/place.h"
+#include "cli/local/node_paths.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/buf.h"

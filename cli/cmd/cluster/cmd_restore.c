@@ -17,7 +17,7 @@
 #include "cli/cmd.h"
 #include "cli/cmd/cluster/backup_print.h"
 #include "cli/local/backup.h"
-#include "cli/local/place.h"
+#include "cli/local/node_paths.h"
 #include "cli/local/secret.h"
 #include "cli/supervisor/process/child.h"
 #include "cli/ui/out.h"

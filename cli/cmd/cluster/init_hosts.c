@@ -10,7 +10,7 @@
 
 #include "cli/local/backup.h"
 #include "cli/local/host_list.h"
-#include "cli/local/place.h"
+#include "cli/local/node_paths.h"
 #include "cli/local/secret.h"
 #include "cli/local/system_key.h"
 #include "cli/ui/out.h"

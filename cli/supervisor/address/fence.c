@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "cli/cli.h"
-#include "cli/supervisor/address/claim.h"
+#include "cli/supervisor/address/address_lock.h"
 #include "cli/supervisor/address/conntrack.h"
 #include "cli/supervisor/address/copies.h"
 #include "cli/supervisor/address/flowtables.h"

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
-#include "cli/supervisor/address/claim.h"
+#include "cli/supervisor/address/address_lock.h"
 #include "cli/supervisor/address/conntrack.h"
 #include "cli/supervisor/address/copies.h"
 #include "cli/supervisor/address/nat.h"

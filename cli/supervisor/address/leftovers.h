@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* leftovers.h: removes what supervisors have left that have exited or were killed.
  *
- * An address is abandoned if the fence guards it and no supervisor claims it (claim.h). It leaves the fence only after
+ * An address is abandoned if the fence guards it and no supervisor claims it (address_lock.h). It leaves the fence only after
  * it has been removed from its interface, and its translated connections have been deleted (conntrack.h). While `lo` or
  * a dummy interface has it too, it stays until its service is removed. If NAT or a socket could still use it, it is
  * then retired (retired.h), until a supervisor has it again or its service is removed.

@@ -6,13 +6,13 @@
  * this server's other ports are dropped. Only the rounds need a socket that is polled; all other answers are read when
  * they are due, so packets from the network do not wake the supervisor.
  *
- * A request that all supervisors of the interface would send is sent by one of them (turn.h), because its answer reaches
+ * A request that all supervisors of the interface would send is sent by one of them (shared_job.h), because its answer reaches
  * the sockets of all. For a virtual IP that is any request which the same holder answers. */
 #ifndef P2POS_SUPERVISOR_ADDRESS_OBSERVER_H
 #define P2POS_SUPERVISOR_ADDRESS_OBSERVER_H
 
 #include "cli/supervisor/address/packet.h"
-#include "cli/supervisor/address/turn.h"
+#include "cli/supervisor/address/shared_job.h"
 #include "cli/supervisor/resource.h"
 #include "proto/service/network/announcer.h"
 #include "proto/service/network/budget.h"

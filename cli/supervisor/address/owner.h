@@ -5,14 +5,14 @@
  * address, so its fence survives a flush whatever becomes of the others.
  *
  * A thread passes the socket to each process of the same user, or of root, that connects to an abstract Unix socket.
- * The name is random, so that no other user can take it first, and is published in the claim (claim.h). A supervisor
+ * The name is random, so that no other user can take it first, and is published in the claim (address_lock.h). A supervisor
  * connects only to those with an earlier claim, so several that start together agree on one socket.
  *
  * Functions return 0 or an errno value, and may block. */
 #ifndef P2POS_SUPERVISOR_ADDRESS_OWNER_H
 #define P2POS_SUPERVISOR_ADDRESS_OWNER_H
 
-#include "cli/supervisor/address/claim.h"
+#include "cli/supervisor/address/address_lock.h"
 
 struct owner {
 	struct mnl_socket *socket; /* only for nft_commit_shared() */

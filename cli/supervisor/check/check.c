@@ -9,7 +9,7 @@
 
 #include "cli/supervisor/check/network.h"
 #include "proto/base/mem.h"
-#include "proto/base/plain.h"
+#include "proto/base/normalize.h"
 #include "proto/base/text.h"
 
 #define WORKER_LATE_MS 2000 /* after the timeout; a process that is late twice is replaced */

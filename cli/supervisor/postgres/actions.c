@@ -12,7 +12,7 @@
 #include "cli/supervisor/postgres/identity.h"
 #include "cli/supervisor/postgres/kept_wal.h"
 #include "cli/supervisor/postgres/rewind.h"
-#include "cli/supervisor/postgres/seal.h"
+#include "cli/supervisor/postgres/promotion_marker.h"
 #include "cli/supervisor/postgres/slots.h"
 #include "cli/supervisor/process/child.h"
 

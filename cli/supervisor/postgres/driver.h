@@ -2,7 +2,7 @@
 /* driver.h: the process that manages one copy, for as long as its supervisor runs.
  *
  * It observes the copy, and carries out the steps of proto/service/postgres/machine.h. It is a process of its own
- * because it blocks, on a hung disk for ever. No safety depends on its progress (custodian.h). It is forked and not
+ * because it blocks, on a hung disk for ever. No safety depends on its progress (lease_guard.h). It is forked and not
  * executed, so a package upgrade does not change it under a running supervisor.
  *
  * Each order and each report has the whole state, so only the last one matters. Any other message from the driver is a

@@ -15,7 +15,7 @@
 #include "cli/supervisor/postgres/force.h"
 #include "cli/supervisor/postgres/identity.h"
 #include "cli/supervisor/postgres/rebuild.h"
-#include "cli/supervisor/postgres/seal.h"
+#include "cli/supervisor/postgres/promotion_marker.h"
 #include "proto/view/lease.h"
 
 #define TIMELINE_READS_MAX 3

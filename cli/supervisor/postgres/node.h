@@ -17,7 +17,7 @@
  *   rewound        pg_rewind has succeeded, so everything that it wrote is on disk
  *   unarchived     the first segment that this copy has left for the next primary to archive
  *
- * identity.h and seal.h describe those in DATADIR.
+ * identity.h and promotion_marker.h describe those in DATADIR.
  *
  * A function that returns false has written `server.error`. */
 #ifndef P2POS_SUPERVISOR_POSTGRES_NODE_H

@@ -10,7 +10,7 @@
 #include "cli/supervisor/postgres/activity.h"
 #include "cli/supervisor/postgres/postmaster.h"
 #include "cli/supervisor/postgres/program.h"
-#include "cli/supervisor/postgres/seal.h"
+#include "cli/supervisor/postgres/promotion_marker.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 

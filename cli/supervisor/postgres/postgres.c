@@ -13,7 +13,7 @@
 
 #include "cli/supervisor/command/command.h"
 #include "cli/supervisor/postgres/activity.h"
-#include "cli/supervisor/postgres/custodian.h"
+#include "cli/supervisor/postgres/lease_guard.h"
 #include "cli/supervisor/postgres/driver.h"
 #include "cli/supervisor/process/child.h"
 #include "cli/ui/out.h"

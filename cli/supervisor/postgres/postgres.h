@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* postgres.h: a PostgreSQL copy as a resource. It is RUNNING while the copy is the primary.
  *
- * This is the supervisor's side of driver.h and custodian.h, and never blocks. The driver also keeps the standby
+ * This is the supervisor's side of driver.h and lease_guard.h, and never blocks. The driver also keeps the standby
  * running while the resource is STOPPED. */
 #ifndef P2POS_SUPERVISOR_POSTGRES_POSTGRES_H
 #define P2POS_SUPERVISOR_POSTGRES_POSTGRES_H

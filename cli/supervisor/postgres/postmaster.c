@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
-#include "cli/supervisor/postgres/custodian.h"
-#include "cli/supervisor/postgres/seal.h"
+#include "cli/supervisor/postgres/lease_guard.h"
+#include "cli/supervisor/postgres/promotion_marker.h"
 
 #define POLL_MS         10
 #define CONTROL_POLL_MS 200

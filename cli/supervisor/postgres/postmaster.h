@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* postmaster.h: the driver's side of custodian.h. It starts and stops the server that is in custody.
+/* postmaster.h: the driver's side of lease_guard.h. It starts and stops the server that is in custody.
  *
  * While there is one, `only_pid` names it, so no query can reach a server that the lease does not cover. */
 #ifndef P2POS_SUPERVISOR_POSTGRES_POSTMASTER_H

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "cli/cli.h"
-#include "cli/supervisor/postgres/seal.h"
+#include "cli/supervisor/postgres/promotion_marker.h"
 #include "cli/supervisor/postgres/server.h"
 #include "cli/supervisor/process/cgroup.h"
 

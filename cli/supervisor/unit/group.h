@@ -7,7 +7,7 @@
 #include <systemd/sd-bus.h>
 
 #include "cli/supervisor/resource.h"
-#include "cli/supervisor/unit/proof.h"
+#include "cli/supervisor/unit/stop_check.h"
 
 #define UNIT_GROUP_MAX 64 /* with more, the unit is refused, or its stop cannot be confirmed */
 #define UNIT_NAME_SIZE 256

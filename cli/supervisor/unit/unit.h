@@ -2,7 +2,7 @@
 /* unit.h: a systemd unit as a resource, controlled over the system bus.
  *
  * The resource includes every unit that systemd stops together with this one, and what they trigger (group.h). It has
- * stopped when none of them is active or has a process, and their stop commands have succeeded (proof.h). systemd
+ * stopped when none of them is active or has a process, and their stop commands have succeeded (stop_check.h). systemd
  * itself keeps them from starting without the lease, and stops them if the supervisor dies or freezes (guard.h). */
 #ifndef P2POS_SUPERVISOR_UNIT_UNIT_H
 #define P2POS_SUPERVISOR_UNIT_UNIT_H

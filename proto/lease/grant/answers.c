@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* answers.c: what the voters' answers are worth to a want. */
-#include "proto/lease/grant/want_private.h"
+#include "proto/lease/grant/acquisition_private.h"
 
 #define DISK_RETRY_MS 1000 /* until a voter with a failing disk is asked again */
 

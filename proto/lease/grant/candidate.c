@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* candidate.c: waits until a lease is free, and collects the promises for it. */
-#include "proto/lease/grant/want_private.h"
+#include "proto/lease/grant/acquisition_private.h"
 
 #define LOOK_MS      2000  /* the longest wait for the answers to a look */
 #define TAKE_MS      10000 /* the longest time to collect promises ... */

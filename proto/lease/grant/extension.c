@@ -4,7 +4,7 @@
  * An extension is a renewal with a longer term. A daemon asks for one before it restarts, and an adaptive lease when the
  * network becomes slow. The ordinary renewals go on beside it, because it has to wait for the voters' disks and they do
  * not. */
-#include "proto/lease/grant/want_private.h"
+#include "proto/lease/grant/acquisition_private.h"
 
 #define COUNTED_MS (LEASE_EXTENSION_MS - LEASE_EXTENSION_MS / 100) /* L-02 */
 

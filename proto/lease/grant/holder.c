@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* holder.c: renews a lease, and decides when it is lost or should be handed over. */
-#include "proto/lease/grant/want_private.h"
+#include "proto/lease/grant/acquisition_private.h"
 
 #define PROVEN_MS        60000 /* work that ends earlier than this after an eviction counts as failed */
 #define FIRST_PAUSE_MS   10000 /* the preference is suspended for so long after a failure; doubles each time */

@@ -4,7 +4,7 @@
  * It only claims the first place in the voters' queues, which is worth a short head start and blocks no other node.
  * Its claim needs time to arrive, so a candidate that has itself been without a quorum defers for a moment. In an
  * ordinary failover the candidates never lack a quorum, and do not wait. None of this affects safety. */
-#include "proto/lease/grant/want_private.h"
+#include "proto/lease/grant/acquisition_private.h"
 
 #define ASKS_AGAIN_MS     15000 /* covers the longest stop margin and the restart of a unit */
 #define LONGEST_WAITED_MS (INT64_C(3650) * 24 * 3600 * 1000) /* comes before every candidate of the same priority */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* requests.c: the requests that a want sends to the voters. */
-#include "proto/lease/grant/want_private.h"
+#include "proto/lease/grant/acquisition_private.h"
 
 static int64_t longest_known_ms(const struct leases *l, const struct want *w)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* view.c: what this node knows about each lease, for the control socket. */
 #include "proto/base/text.h"
-#include "proto/lease/grant/want_private.h"
+#include "proto/lease/grant/acquisition_private.h"
 
 size_t leases_held(const struct leases *l)
 {

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "proto/lease/grant/want_private.h"
+#include "proto/lease/grant/acquisition_private.h"
 
 #define CLIENT_MS 250 /* a supervisor and its fence stop early by at most this, or an eighth of the term */
 

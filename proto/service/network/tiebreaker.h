@@ -9,7 +9,7 @@
  *
  * In every round a candidate asks for the address, with a note that has its role and priority. In every second round
  * it also asks for the tiebreaker. A node that is CLAIMING or SERVING also puts the note into its report to the
- * cluster, as a claim (rivals.h). A node that says LEASED does so while it sees such a claim.
+ * cluster, as a claim (tiebreaker_claims.h). A node that says LEASED does so while it sees such a claim.
  *
  * Two nodes never serve at once while either network carries their notes within a twentieth of the term. Each rule
  * holds for both networks, and a note on one of them is enough:

@@ -3,7 +3,7 @@
 #ifndef P2POS_SERVICE_NETWORK_TIEBREAKER_PRIVATE_H
 #define P2POS_SERVICE_NETWORK_TIEBREAKER_PRIVATE_H
 
-#include "proto/service/network/rivals.h"
+#include "proto/service/network/tiebreaker_claims.h"
 
 enum phase { PHASE_WAITING, PHASE_CLAIMING, PHASE_EVICTING, PHASE_SERVING };
 

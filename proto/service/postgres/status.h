@@ -63,7 +63,7 @@ enum pg_problem {
 #define PG_STATUS_SETTINGS 5
 extern const char *const pg_status_settings[PG_STATUS_SETTINGS];
 
-/* What commits and a failover need (outlook.h). */
+/* What commits and a failover need (forecast.h). */
 struct pg_mode {
 	bool is_known;   /* false before the record was read, and for earlier releases */
 	uint32_t quorum; /* this and the next two are the copy's options */
