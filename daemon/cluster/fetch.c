@@ -143,7 +143,7 @@ static size_t find_source(const struct drive *d, size_t index, uint64_t *ret_con
 	struct core_member m;
 	size_t count = 0;
 
-	for (size_t i = 0; core_member_at(d->o.core, i, drive_wall(d), drive_now(d), &m); i++)
+	for (size_t i = 0; core_next_member(d->o.core, &i, CORE_PICK_CONNECTED, drive_wall(d), drive_now(d), &m);)
 		if (m.conn && identify_has_protocol(d->o.identify, m.conn, PROTOCOL_SNAPSHOT) && count++ == index)
 			*ret_conn = m.conn;
 	return count;

@@ -101,7 +101,7 @@ static json_t *links_of(struct drive *d)
 	json_t *links = json_object();
 	struct core_member m;
 
-	for (size_t i = 0; core_member_at(d->o.core, i, drive_wall(d), drive_now(d), &m); i++) {
+	for (size_t i = 0; core_next_member(d->o.core, &i, CORE_PICK_CONNECTED, drive_wall(d), drive_now(d), &m);) {
 		char text[PEER_ID_TEXT_SIZE];
 		const int64_t us = m.rtt_ns / 1000;
 
@@ -119,7 +119,7 @@ static void push_receipt(struct drive *d, struct bytes receipt)
 		.timeout_ms = HISTORY_TOTAL_MS};
 	struct core_member m;
 
-	for (size_t i = 0; core_member_at(d->o.core, i, drive_wall(d), drive_now(d), &m); i++) {
+	for (size_t i = 0; core_next_member(d->o.core, &i, CORE_PICK_CONNECTED, drive_wall(d), drive_now(d), &m);) {
 		o.conn = m.conn;
 		if (!m.self && m.conn)
 			(void)ask_send(d->o.streams, &o, NULL);
@@ -580,13 +580,13 @@ static void list_members(struct collection *g)
 	g->sources = xcalloc(v.members + 1, sizeof(*g->sources));
 	g->sources[0].report.peer = v.self;
 	g->count = 1;
-	for (size_t i = 0; core_member_at(d->o.core, i, drive_wall(d), drive_now(d), &m); i++) {
-		if (m.self || peer_id_is_none(&m.peer))
+	for (size_t i = 0; core_next_member(d->o.core, &i, CORE_PICK_CONNECTED, drive_wall(d), drive_now(d), &m);) {
+		if (m.self || !m.conn)
 			continue;
 		g->sources[g->count].report.peer = m.peer;
 		g->sources[g->count].conn = m.conn;
 		g->count++;
-		asked += m.conn != 0;
+		asked++;
 	}
 	if (g->q.limit > HISTORY_EVENTS_MAX / asked)
 		g->q.limit = HISTORY_EVENTS_MAX / asked;

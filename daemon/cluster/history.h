@@ -25,7 +25,7 @@ struct history_report {
 	bool complete;  /* false: older ones were left out */
 };
 
-/* Requests the newest `q->limit` events from each member. `since` and `until` refer to this node's clock, and events up
+/* Requests the newest `q->limit` events from each connected member. `since` and `until` refer to this node's clock, and events up
  * to five minutes outside that range may be included. `on_done` is called once, possibly before this returns. The
  * reports are borrowed for that call, and this node's comes first. */
 typedef void history_done_fn(void *arg, int err, const struct history_report *told, size_t count);

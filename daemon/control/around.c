@@ -107,16 +107,14 @@ void around_look(struct control *c, struct around *ret)
 	ret->facts.is_disk_full = store.is_disk_full;
 }
 
-struct findings *around_add_alerts(const struct control *c, const struct around *a, struct view_alerts *list)
+struct findings *around_add_alerts(const struct control *c, const struct core_view *view, const struct around *a, struct view_alerts *list)
 {
 	static const enum cause_id kinds[] = {CAUSE_DISK_FULL, CAUSE_NO_DESCRIPTORS, CAUSE_UDP_BLOCKED};
 	wall_t wall = loop_wall(c->loop);
 	mono_t now = loop_now(c->loop);
 	struct findings *f = xcalloc(1, sizeof(*f));
-	struct core_view v;
 
-	core_view(c->node->core, wall, now, &v);
-	findings_make(c->node->core, &v, &a->facts, wall, now, f);
+	findings_make(c->node->core, view, &a->facts, wall, now, f);
 	for (size_t i = 0; i < f->count; i++)
 		for (size_t k = 0; k < sizeof(kinds) / sizeof(kinds[0]); k++)
 			if (f->list[i].id == kinds[k])

@@ -8,6 +8,7 @@
 #include "daemon/control/client.h"
 #include "daemon/control/peer_names.h"
 #include "daemon/control/server.h"
+#include "daemon/control/web_rpc.h"
 #include "daemon/net/ask.h"
 #include "daemon/sys/log.h"
 #include "daemon/sys/metrics.h"
@@ -69,6 +70,8 @@ static void let_go(struct ticket *t)
 	if (list_is_linked(&t->node)) {
 		list_remove(&t->node);
 		t->client->calls--;
+		if (t->client->awaited == t)
+			t->client->awaited = NULL;
 	}
 	t->client = NULL;
 	t->batch = NULL;
@@ -107,6 +110,11 @@ static void on_limit(void *arg, mono_t now)
 bool ticket_is_wanted(const struct ticket *t)
 {
 	return t->client != NULL;
+}
+
+struct client *ticket_client(const struct ticket *t)
+{
+	return t->client;
 }
 
 const struct control_node *ticket_node(const struct ticket *t)
@@ -158,10 +166,11 @@ static bool is_answered_alone(const struct ticket *t)
 
 void ticket_ok_text(struct ticket *t, struct bytes result)
 {
-	struct buf line = BUF_WITH_MAX(RPC_ANSWER_BYTES_MAX);
 	struct client *client = t->client;
+	const bool is_page = client && client->page;
+	struct buf line = BUF_WITH_MAX(is_page ? WEB_RPC_RESPONSE_BYTES_MAX : RPC_ANSWER_BYTES_MAX);
 
-	if (!is_answered_alone(t) || rpc_put_result(&line, t->id, result)) {
+	if (!(is_page || is_answered_alone(t)) || rpc_put_result(&line, t->id, result)) {
 		succeed(t, jsontext_parse(result)); /* all that is not one answer in one line */
 	} else {
 		count_result(t, "ok");

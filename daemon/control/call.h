@@ -71,6 +71,8 @@ struct answer *call_later(struct call *c, struct ticket **ret_ticket);
 void ticket_limit(struct ticket *t, int64_t ms);
 /* False when the answer would go nowhere: work for it may be left out. */
 bool ticket_is_wanted(const struct ticket *t);
+/* NULL unless it is wanted. */
+struct client *ticket_client(const struct ticket *t);
 const struct control_node *ticket_node(const struct ticket *t);
 
 /* Lets an open file travel in front of the answer; it stays the caller's, too. P2P_ERR_BUSY when the client

@@ -37,6 +37,13 @@ static bool is_finished(const struct client *c)
 	return c->has_input_ended && c->calls == 0 && client_backlog(c) == 0;
 }
 
+static bool takes_lines(const struct client *c)
+{
+	return !c->awaited && client_backlog(c) < CLIENT_BACKLOG_BYTES_HIGH;
+}
+
+static void work(struct client *c);
+
 void client_touch(struct client *c)
 {
 	mono_t when = mono_add_ms(c->line_since, CLIENT_LINE_MS);
@@ -45,7 +52,7 @@ void client_touch(struct client *c)
 		return;
 	if (!has_business(c))
 		when = mono_min(when, mono_add_ms(c->idle_since, CLIENT_IDLE_MS));
-	if (is_finished(c))
+	if (is_finished(c) || (c->is_paused && takes_lines(c)))
 		when = loop_now(c->control->loop);
 	loop_timer_set(c->control->loop, &c->timer, when);
 }
@@ -55,6 +62,10 @@ static void on_deadline(void *arg, mono_t now)
 	struct client *c = arg;
 
 	(void)flow_write(c->flow, BYTES_LIT("")); /* what was gathered in this turn leaves, or becomes backlog */
+	if (c->is_paused && takes_lines(c)) {
+		work(c);
+		return;
+	}
 	if (is_finished(c)) {
 		client_doom(c, NULL, 0);
 		return;
@@ -89,19 +100,14 @@ static struct buf printed(const json_t *doc, size_t max)
 	return out;
 }
 
-/* There is but one document for it: progress comes of no question, and it has no subscription. */
-static void answer_page(struct client *c, const json_t *doc)
-{
-	struct buf out = printed(doc, WEB_RPC_RESPONSE_BYTES_MAX);
-
-	ask_answer(c->page, buf_bytes(&out));
-	buf_deinit(&out);
-	c->page = NULL;
-	server_bury(c->control, c);
-}
-
 void client_send_line(struct client *c, struct bytes line)
 {
+	if (c->page) { /* it gets only one: it has no subscription, and none of its methods reports progress */
+		ask_answer(c->page, line);
+		c->page = NULL;
+		server_bury(c->control, c);
+		return;
+	}
 	if (client_backlog(c) + line.len > CLIENT_BACKLOG_BYTES_MAX || flow_write_soon(c->flow, line) == P2P_ERR_FULL)
 		client_doom(c, "slow_reader", 0);
 	client_touch(c);
@@ -113,10 +119,8 @@ void client_send(struct client *c, json_t *take_doc)
 {
 	struct buf out;
 
-	if (c->page) {
-		answer_page(c, take_doc);
-	} else if (c->flow) {
-		out = printed(take_doc, RPC_ANSWER_BYTES_MAX);
+	if (!is_doomed(c)) {
+		out = printed(take_doc, c->page ? WEB_RPC_RESPONSE_BYTES_MAX : RPC_ANSWER_BYTES_MAX);
 		client_send_line(c, buf_bytes(&out));
 		buf_deinit(&out);
 	}
@@ -203,7 +207,7 @@ static void work(struct client *c)
 	int got = 0;
 
 	c->is_working = true;
-	while (!is_doomed(c) && client_backlog(c) < CLIENT_BACKLOG_BYTES_HIGH) {
+	while (!is_doomed(c) && takes_lines(c)) {
 		got = rpc_lines_next(&c->lines, &line);
 		if (got <= 0)
 			break;
@@ -216,7 +220,7 @@ static void work(struct client *c)
 		refuse_line(c);
 		return;
 	}
-	c->is_paused = client_backlog(c) >= CLIENT_BACKLOG_BYTES_HIGH;
+	c->is_paused = !takes_lines(c);
 	if (c->is_paused)
 		flow_pause(c->flow);
 	else

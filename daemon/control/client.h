@@ -47,7 +47,8 @@ struct client {
 	struct timer timer;  /* the nearer of line and idle deadline */
 	mono_t line_since;   /* a line has begun then; MONO_NEVER = none */
 	mono_t idle_since;
-	bool is_paused;      /* its backlog is high: we do not read */
+	bool is_paused;      /* its backlog is high, or it awaits a long list: we do not read */
+	const struct ticket *awaited; /* that list; may be NULL */
 	bool has_input_ended; /* it has closed its sending side */
 	bool is_working;     /* its lines are being carried out */
 	struct subscription subs[CLIENT_SUBSCRIPTIONS_MAX];
@@ -68,7 +69,7 @@ void client_ask(struct control *control, struct ask_call *take_page, const struc
 /* Sends a document. A client whose backlog passes a limit is doomed (reason logged). */
 void client_send(struct client *c, json_t *take_doc);
 
-/* Likewise a line that was written without one; not for the question of a page. */
+/* Likewise a line that was written without one. */
 void client_send_line(struct client *c, struct bytes line);
 
 /* Bytes it has not read yet. */

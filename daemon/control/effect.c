@@ -59,7 +59,7 @@ static void find_lease_risks(const struct control_node *n, const struct snapshot
 	change.voters = status.voters;
 	for (size_t i = 0; i < status.voters->count; i++)
 		change.voters_online += effect_is_present(n, &status.voters->ids[i]);
-	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++)
+	for (size_t i = 0; core_next_member(n->core, &i, CORE_PICK_VOTERS, loop_wall(n->loop), loop_now(n->loop), &m);)
 		if (!m.is_non_voting)
 			change.members_up_to_date += m.self || (m.online && !m.has_other);
 	e->change.lease_risks = lease_change_risks(&change);
@@ -92,7 +92,7 @@ struct effect effect_of(const struct control_node *n, const struct member_list *
 		.entry_count = after->count + odd_count};
 	struct peer_id known[EFFECT_NODES_MAX];
 	struct effect e = {.change.members = {*after, odd_count, is_new_member_present, n}};
-	struct node_facts present = facts_collect_members(n);
+	struct node_facts present = facts_collect_all_members(n);
 	struct core_view view;
 
 	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);

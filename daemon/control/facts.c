@@ -43,14 +43,16 @@ static void collect_stored_mode(const struct control_node *n, struct service_fac
 			pg_infer_mode(primary, bytes_of(r->value.text, r->value.len));
 }
 
-static struct node_facts collect_cluster(const struct control_node *n, bool with_services)
+enum { WITH_SERVICES = 1, WITH_ALL_MEMBERS = 2 };
+
+static struct node_facts collect_cluster(const struct control_node *n, unsigned with)
 {
-	struct node_sources from = {.core = n->core};
+	struct node_sources from = {.core = n->core, .needs_all_members = with & WITH_ALL_MEMBERS};
 	struct relay_circuit *circuits = list_circuits(n, &from.circuit_count);
 	struct leases_status leases;
 	struct node_facts f;
 
-	if (with_services && n->services)
+	if (with & WITH_SERVICES)
 		from.registry = node_read_services(n);
 	if (leases_of(n) && leases_were_used(lease_drive_monitor(leases_of(n))->o.leases)) {
 		lease_drive_status(leases_of(n), &leases);
@@ -71,12 +73,17 @@ static struct node_facts collect_cluster(const struct control_node *n, bool with
 
 struct node_facts facts_collect_members(const struct control_node *n)
 {
-	return collect_cluster(n, false);
+	return collect_cluster(n, 0);
+}
+
+struct node_facts facts_collect_all_members(const struct control_node *n)
+{
+	return collect_cluster(n, WITH_ALL_MEMBERS);
 }
 
 struct node_facts facts_collect_services(const struct control_node *n)
 {
-	return collect_cluster(n, true);
+	return collect_cluster(n, WITH_SERVICES);
 }
 
 size_t facts_count_cut_off(const struct control_node *n)
@@ -106,9 +113,9 @@ static void collect_lease(const struct control_node *n, const struct leases_view
 		l->holder = v->holder;
 }
 
-struct node_facts facts_collect(const struct control_node *n)
+static struct node_facts collect_with_leases(const struct control_node *n, unsigned with)
 {
-	struct node_facts f = collect_cluster(n, true);
+	struct node_facts f = collect_cluster(n, WITH_SERVICES | with);
 	struct leases_view v = {0};
 
 	for (char name[LEASE_NAME_SIZE] = ""; leases_of(n) && lease_drive_after(leases_of(n), name, &v);
@@ -117,9 +124,14 @@ struct node_facts facts_collect(const struct control_node *n)
 	return f;
 }
 
+struct node_facts facts_collect(const struct control_node *n)
+{
+	return collect_with_leases(n, 0);
+}
+
 struct consequences facts_predict(const struct control_node *n, const struct operation *op)
 {
-	struct node_facts f = facts_collect(n);
+	struct node_facts f = collect_with_leases(n, op->kind == OPERATION_PUBLISH ? WITH_ALL_MEMBERS : 0);
 	struct consequences list = consequences_predict(op, &f);
 
 	node_facts_deinit(&f);

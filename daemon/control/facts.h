@@ -12,6 +12,8 @@ struct node_facts facts_collect(const struct control_node *n);
 struct node_facts facts_collect_services(const struct control_node *n);
 /* The same without services and leases. */
 struct node_facts facts_collect_members(const struct control_node *n);
+/* The same with every non-voting member, since a membership change may give it a vote. */
+struct node_facts facts_collect_all_members(const struct control_node *n);
 
 /* For the field `cut_off_by_restart` of member.list. */
 size_t facts_count_cut_off(const struct control_node *n);

@@ -7,6 +7,7 @@
 
 #include "config/readers.h"
 #include "daemon/control/client.h"
+#include "daemon/control/long_list.h"
 #include "daemon/control/web_rpc.h"
 #include "daemon/io/inherited.h"
 #include "daemon/sys/log.h"
@@ -214,6 +215,7 @@ int control_open(const struct control_opts *opts, struct control **ret)
 	list_init(&c->clients);
 	list_init(&c->doomed);
 	list_init(&c->waits);
+	list_init(&c->long_lists);
 	err = role_rules_init(&c->roles, opts->group, opts->read_only_group, opts->sees_users);
 	if (!err) {
 		listen.mode = role_socket_mode(&c->roles);
@@ -266,6 +268,7 @@ void control_close(struct control *c)
 	}
 	assert(list_is_empty(&c->waits));
 	c->api->close(c);
+	long_lists_close(c);
 	list_each (node, &c->clients)
 		client_doom(list_entry(node, struct client, node), NULL, CLIENT_LINGER_MS);
 	loop_turn_end_cancel(&c->chores);

@@ -44,6 +44,8 @@ struct control {
 	struct timer refused_timer; /* closes them */
 	bool hears_log;            /* our listener is set */
 	struct list waits;         /* struct wait.node: calls that wait for news */
+	struct list long_lists;    /* long_list.h */
+	struct timer long_list_timer;
 	struct alerts alerts;      /* the recent ones */
 	uint64_t starved_seen;     /* times that descriptors ran out, as seen last … */
 	wall_t starved_at;         /* … and when that grew; WALL_ZERO = never */
@@ -52,6 +54,7 @@ struct control {
 	struct publish_queue *publish_queue; /* NULL before the first membership change */
 	struct drain_run *drain_run;         /* the current or last safe drain; may be NULL */
 	struct stall_status *stall_status;
+	struct forecast_cache *forecast; /* NULL until a forecast takes long */
 };
 
 /* Moves a client to the doomed ones. For client_doom(). */

@@ -231,41 +231,47 @@ json_t *shape_member(const struct control_node *n, const struct core_member *m)
 		"voting", !m->is_non_voting, "proxied", conn.is_proxied);
 }
 
-/* A member with its place in the snapshot, for sorting without copying whole structs about. */
-struct place {
-	struct peer_id peer;
-	bool self;
-	size_t at;
-};
-
 static int by_peer(const void *a, const void *b)
 {
-	const struct place *x = a, *y = b;
-
-	if (x->self != y->self)
-		return x->self ? -1 : 1;
-	return peer_id_cmp(&x->peer, &y->peer);
+	return peer_id_cmp(&((const struct member_ref *)a)->peer, &((const struct member_ref *)b)->peer);
 }
 
-json_t *shape_members(const struct control_node *n, const struct core_view *view)
+bool shape_find_member(const struct control_node *n, const struct member_ref *ref, struct core_member *ret)
 {
-	wall_t wall = loop_wall(n->loop);
-	mono_t now = loop_now(n->loop);
-	struct place *places = xcalloc(view->members + 1, sizeof(*places));
-	json_t *list = json_array();
-	struct core_member m;
-	size_t count = 0;
+	const wall_t wall = loop_wall(n->loop);
 
-	while (count < view->members && core_member_at(n->core, count, wall, now, &m)) {
-		places[count] = (struct place){m.peer, m.self, count};
-		count++;
+	if (!peer_id_is_none(&ref->peer))
+		return core_member_get(n->core, &ref->peer, wall, loop_now(n->loop), ret);
+	return core_member_at(n->core, ref->at, wall, loop_now(n->loop), ret) && peer_id_is_none(&ret->peer);
+}
+
+static json_t *serialize_member(const struct control_node *n, const void *ref)
+{
+	struct core_member m;
+
+	return shape_find_member(n, ref, &m) ? shape_member(n, &m) : NULL;
+}
+
+struct long_list shape_members(const struct core_view *view)
+{
+	struct member_ref *refs = xcalloc(view->members + 1, sizeof(*refs));
+	size_t own = 0, count = 0;
+	bool is_sorted = true;
+
+	for (size_t i = 0; i < view->members; i++)
+		if (peer_id_eq(&view->snapshot->members[i].peer, &view->self))
+			refs[own++] = (struct member_ref){view->self, i};
+	for (size_t i = 0; i < view->members; i++) {
+		struct member_ref *ref = &refs[own + count];
+
+		if (peer_id_eq(&view->snapshot->members[i].peer, &view->self))
+			continue;
+		*ref = (struct member_ref){view->snapshot->members[i].peer, i};
+		is_sorted &= count++ == 0 || by_peer(ref - 1, ref) <= 0;
 	}
-	qsort(places, count, sizeof(*places), by_peer);
-	for (size_t i = 0; i < count; i++)
-		if (core_member_at(n->core, places[i].at, wall, now, &m))
-			json_array_append_new(list, shape_member(n, &m));
-	free(places);
-	return list;
+	if (!is_sorted)
+		qsort(refs + own, count, sizeof(*refs), by_peer);
+	return (struct long_list){"members", view->members, sizeof(*refs), refs, serialize_member, NULL};
 }
 
 /* Up to now, from the first one on that there is. */
@@ -318,23 +324,39 @@ json_t *shape_failed(const struct peer_id *peer, int err)
 			"it will fetch the snapshot when it reconnects") : shape_err(err));
 }
 
-json_t *shape_records(const struct status_answer *a)
+struct record_copy {
+	struct peer_id peer, observed_by;
+	wall_t last_seen_at;
+	bool is_online;
+	char *addr; /* NULL if there is none */
+};
+
+static json_t *serialize_record(const struct control_node *n, const void *item)
 {
-	json_t *list = json_array();
+	const struct record_copy *r = item;
+
+	(void)n;
+	return json_pack("{s:o, s:o, s:o, s:s, s:o}", "peer_id", shape_peer(&r->peer), "last_remote_addr",
+		r->addr ? shape_text(r->addr) : json_string(""), "last_seen_at", shape_time(r->last_seen_at),
+		"reachability", r->is_online ? "online" : "offline", "observed_by", shape_peer(&r->observed_by));
+}
+
+static void release_record(void *item)
+{
+	free(((struct record_copy *)item)->addr);
+}
+
+struct long_list shape_records(const struct status_answer *a)
+{
+	struct record_copy *copies = xcalloc(a->count + 1, sizeof(*copies));
 
 	for (size_t i = 0; i < a->count; i++) {
 		const struct status_record *r = &a->records[i];
-		const char *addr = r->last_remote_addr ? r->last_remote_addr : "";
-		json_t *text = shape_text(addr);
 
-		json_array_append_new(list,
-			json_pack("{s:o, s:o, s:o, s:s, s:o}", "peer_id", shape_peer(&r->peer),
-				"last_remote_addr", json_is_null(text) ? json_string("") : text,
-				"last_seen_at", shape_time(r->last_seen_at), "reachability",
-				r->online ? "online" : "offline", "observed_by",
-				shape_peer(&r->observed_by)));
+		copies[i] = (struct record_copy){r->peer, r->observed_by, r->last_seen_at, r->online,
+			r->last_remote_addr && r->last_remote_addr[0] ? xstrdup(r->last_remote_addr) : NULL};
 	}
-	return list;
+	return (struct long_list){"peers", a->count, sizeof(*copies), copies, serialize_record, release_record};
 }
 
 static json_t *number_or_null(int n)

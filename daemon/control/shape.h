@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "daemon/control/face.h"
+#include "daemon/control/long_list.h"
 
 #define SHAPE_HASH_SIZE (2 * SNAPSHOT_HASH_BYTES + 1)
 
@@ -42,7 +43,14 @@ json_t *shape_with_voters(const struct core_view *view, json_t *take_object);
 json_t *shape_network_paths(const struct control_node *n, uint64_t conn);
 json_t *shape_member(const struct control_node *n, const struct core_member *m);
 json_t *shape_tags(const struct metadata *card);
-json_t *shape_members(const struct control_node *n, const struct core_view *view);
+/* An item of a long list. An invalid entry of the snapshot has no peer, and is found by its index. */
+struct member_ref {
+	struct peer_id peer;
+	size_t at;
+};
+/* False if it has been removed since. */
+bool shape_find_member(const struct control_node *n, const struct member_ref *ref, struct core_member *ret);
+struct long_list shape_members(const struct core_view *view);
 
 /* PEER. */
 json_t *shape_conn(const struct control_node *n, const struct swarm_conn *c);
@@ -54,7 +62,7 @@ json_t *shape_join_request(const struct control_node *n, const struct join_reque
 json_t *shape_failed(const struct peer_id *peer, int err);
 
 /* RECORDs of a status answer. */
-json_t *shape_records(const struct status_answer *a);
+struct long_list shape_records(const struct status_answer *a);
 
 /* FAULTs of a report, errors or warnings. */
 json_t *shape_faults(const struct config_report *report, bool errors);

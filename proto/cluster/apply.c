@@ -35,6 +35,8 @@ static void add_members(struct core *c, struct diff *d, mono_t now)
 	const struct snapshot *s = &c->members.held;
 
 	d->added = xcalloc(s->member_count + 1, sizeof(*d->added));
+	free((void *)c->listed);
+	c->listed = (struct peer **)xcalloc(s->member_count + 1, sizeof(*c->listed));
 	c->list_generation++;
 	c->member_peers = 0;
 	for (size_t i = 0; i < s->member_count; i++) {
@@ -43,6 +45,7 @@ static void add_members(struct core *c, struct diff *d, mono_t now)
 		if (peer_id_is_none(&s->members[i].peer))
 			continue;
 		p = get_member(c, &s->members[i].peer);
+		c->listed[i] = p;
 		if (p->list_generation == c->list_generation)
 			continue; /* a second spelling of it */
 		p->list_generation = c->list_generation;

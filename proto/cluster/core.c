@@ -90,6 +90,7 @@ void core_free(struct core *c)
 		link_free(c, c->links);
 	while (c->peers)
 		peer_free(c, c->peers);
+	free((void *)c->listed);
 	news_free_all(c);
 	survey_drop_unneeded(c);
 	timers_deinit(&c->timers);

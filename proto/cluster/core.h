@@ -557,6 +557,15 @@ struct core_member {
 	wall_t dial_at;
 };
 
+enum core_pick {
+	CORE_PICK_VOTERS = 1, /* with the invalid entries */
+	CORE_PICK_CONNECTED = 2,
+	CORE_PICK_DESCRIBED = 4, /* their metadata is known */
+	CORE_PICK_ADDRESSED = 8, /* an address is known */
+};
+/* Iterates over this node and the members of any kind in `pick`, from `*i` = 0. Skipping a member costs far less than
+ * reading it. */
+bool core_next_member(const struct core *c, size_t *i, unsigned pick, wall_t wall, mono_t now, struct core_member *ret);
 /* Members in the order of the snapshot, i < core_view.members. False beyond. */
 bool core_member_at(
 	const struct core *c, size_t i, wall_t wall, mono_t now, struct core_member *ret);

@@ -318,7 +318,7 @@ void metadata_load(struct core *c, const struct core_note *notes, size_t count, 
 void metadata_compare(struct core *c, struct link *l);              /* sends the checksum of all records */
 void metadata_flush(struct core *c, mono_t now);                    /* TIMER_METADATA */
 void metadata_forward_addresses(struct core *c, const struct buf *json); /* to the non-voting members */
-wall_t peer_drained_at(const struct core *c, const struct peer *p); /* WALL_ZERO: it is not drained */
+wall_t peer_drained_at(const struct peer *p); /* WALL_ZERO: it is not drained */
 
 /* ---- snapshots.c -------------------------------------------------------------------------- */
 

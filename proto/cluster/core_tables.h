@@ -81,10 +81,12 @@ struct peer {
 	bool is_announced;        /* see core_note_announcement() */
 	bool is_record_unsent;    /* see records_timer() */
 	bool beat_suspected;      /* its newest heartbeat was flooded as suspected (flood.c) */
+	UT_hash_handle hh;        /* beside the flags, so that a walk over thousands of peers reads little memory */
 	uint64_t serial;          /* never used twice */
 	uint64_t list_generation; /* of the last snapshot that listed it */
 	size_t listed_at;         /* its first index in that snapshot */
 
+	struct held_metadata *const *metadata; /* its entry in core.gossip, which may hold NULL */
 	struct link *link;  /* its primary connection */
 	struct link *rival; /* a second connection, until one of the two is closed */
 
@@ -120,7 +122,6 @@ struct peer {
 	struct timer dial_timer;
 	struct list dirty; /* in core.news.dirty_peers */
 	struct list fresh; /* in core.fresh_beats or core.flood.queue */
-	UT_hash_handle hh;
 };
 
 enum link_want { /* the pending decisions for a connection; each at most once */
@@ -369,6 +370,7 @@ struct core {
 	struct join_requests joins;
 	bool configured; /* the current snapshot lists this node */
 	uint64_t list_generation;
+	struct peer **listed; /* for each entry of the current snapshot; NULL for an invalid one */
 	size_t member_peers; /* entries of `peers` that are members */
 	size_t online;       /* online members, including this node if it is one */
 	size_t voters_online;

@@ -303,8 +303,10 @@ static void visit_report(const struct core *c, const struct peer *author, core_g
 
 void core_visit_gaps(const struct core *c, mono_t now, core_gap_fn *visit, void *arg)
 {
-	for (const struct peer *p = c->configured ? c->peers : NULL; p; p = p->hh.next) {
-		if (p->is_self || !gaps_is_present(p))
+	for (size_t i = 0; c->configured && i < c->members.held.member_count; i++) {
+		const struct peer *p = c->listed[i];
+
+		if (!gaps_is_present(p) || p->is_self)
 			continue;
 		if (has_own_gap(c, p)) {
 			const struct core_gap gap = describe_own_gap(c, p);

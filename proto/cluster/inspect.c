@@ -36,7 +36,7 @@ static bool view_peer(const struct core *c, const struct peer *p, mono_t now, st
 		.is_member = p->is_member,
 		.is_non_voting = p->is_non_voting,
 		.is_online = p->online,
-		.is_drained = !wall_is_zero(peer_drained_at(c, p)),
+		.is_drained = !wall_is_zero(peer_drained_at(p)),
 		.is_restarting = detector_is_restarting(&p->liveness),
 		.was_unresponsive = p->liveness.loss == LOSS_SILENCE,
 		.heard_at = p->liveness.heard_at,
@@ -60,14 +60,21 @@ static bool view_peer(const struct core *c, const struct peer *p, mono_t now, st
 	return true;
 }
 
+static const struct peer *skip_unknown(const struct peer *p)
+{
+	while (p && p->is_non_voting && !p->online && !p->link && p->book.addrs.count == 0)
+		p = p->hh.next;
+	return p;
+}
+
 bool core_peer_first(const struct core *c, mono_t now, struct core_peer *ret)
 {
-	return view_peer(c, c->peers, now, ret);
+	return view_peer(c, skip_unknown(c->peers), now, ret);
 }
 
 bool core_peer_next(const struct core *c, mono_t now, struct core_peer *peer)
 {
-	return view_peer(c, peer->next, now, peer);
+	return view_peer(c, skip_unknown(peer->next), now, peer);
 }
 
 bool core_peer_get(const struct core *c, const struct peer_id *id, mono_t now, struct core_peer *ret)

@@ -51,6 +51,7 @@ struct core_peer {
 
 /* Iterates over all peers in the order in which they became known. The table always contains this node, so the first
  * call succeeds. core_peer_next() returns false after the last peer. */
+/* It skips the offline non-voting members without a connection or an address, of which there may be thousands. */
 bool core_peer_first(const struct core *c, mono_t now, struct core_peer *ret);
 bool core_peer_next(const struct core *c, mono_t now, struct core_peer *peer);
 /* Returns false if the peer is unknown. */

@@ -146,9 +146,9 @@ size_t core_count_metadata_acks(const struct core *c, size_t *ret_members)
 	return known;
 }
 
-wall_t peer_drained_at(const struct core *c, const struct peer *p)
+wall_t peer_drained_at(const struct peer *p)
 {
-	return held_metadata_drained_at(gossip_find(&c->gossip, &p->id));
+	return held_metadata_drained_at(*p->metadata);
 }
 
 const char *core_name(const struct core *c, const struct peer_id *peer)

@@ -217,7 +217,7 @@ static bool next_of_link(struct core *c, struct link *l, struct core_decision *r
 	return false;
 }
 
-static bool next_of_peer(const struct core *c, struct peer *p, struct core_decision *ret)
+static bool next_of_peer(struct peer *p, struct core_decision *ret)
 {
 	list_remove(&p->dirty);
 	if (p->online == p->told_online)
@@ -230,7 +230,7 @@ static bool next_of_peer(const struct core *c, struct peer *p, struct core_decis
 	else if (!p->is_member)
 		ret->why = "removed";
 	else
-		ret->why = wall_is_zero(peer_drained_at(c, p)) ? alive_loss_name(p->liveness.loss) : "drained";
+		ret->why = wall_is_zero(peer_drained_at(p)) ? alive_loss_name(p->liveness.loss) : "drained";
 	return true;
 }
 
@@ -255,7 +255,7 @@ bool core_next(struct core *c, struct core_decision *ret)
 		if (next_of_link(c, list_entry(node, struct link, dirty), ret))
 			return true;
 	while ((node = list_first(&c->news.dirty_peers)))
-		if (next_of_peer(c, list_entry(node, struct peer, dirty), ret))
+		if (next_of_peer(list_entry(node, struct peer, dirty), ret))
 			return true;
 	return false;
 }

@@ -47,7 +47,7 @@ struct peer *peer_get(struct core *c, const struct peer_id *id)
 	p->dial_timer = (struct timer){.kind = TIMER_DIAL, .of = p};
 	scheduler_peer_init(&p->dialing, &p->id, &p->book);
 	HASH_ADD(hh, c->peers, id, sizeof(p->id), p);
-	gossip_add_peer(&c->gossip, id);
+	p->metadata = gossip_add_peer(&c->gossip, id);
 	c->stranger_count++;
 	return p;
 }

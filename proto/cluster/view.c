@@ -26,15 +26,21 @@ static int64_t ms_until(mono_t at, mono_t now)
 	return mono_is_never(at) ? -1 : mono_since_ms(at, now);
 }
 
-static void count_by_others(const struct core *c, mono_t now, struct core_view *to)
+static void count_absent(const struct core *c, mono_t now, struct core_view *to)
 {
 	mono_t oldest = now;
 
-	for (const struct peer *p = c->peers; p; p = p->hh.next)
+	for (size_t i = 0; i < c->members.held.member_count; i++) {
+		const struct peer *p = c->listed[i];
+
+		if (!p || p->listed_at != i)
+			continue;
+		to->drained += !p->online && !wall_is_zero(peer_drained_at(p));
 		if (detector_is_indirect(&p->liveness)) {
 			to->relayed++;
 			oldest = mono_min(oldest, p->liveness.seen_at);
 		}
+	}
 	to->relayed_age_ms = mono_since_ms(now, oldest);
 }
 
@@ -90,9 +96,7 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 	ret->snapshot = &m->held;
 	ret->members = m->held.member_count;
 	ret->online = c->online;
-	count_by_others(c, now, ret);
-	for (const struct peer *p = c->peers; p; p = p->hh.next)
-		ret->drained += p->is_member && !p->online && !wall_is_zero(peer_drained_at(c, p));
+	count_absent(c, now, ret);
 	ret->voters = snapshot_voter_count(&m->held);
 	ret->voters_online = c->voters_online;
 	ret->needed = snapshot_quorum(&m->held);
@@ -199,7 +203,7 @@ static void fill(const struct core *c, const struct peer *p, wall_t wall, mono_t
 	ret->online = p->online;
 	ret->offline_ms = measure_offline_ms(c, p, now);
 	ret->is_non_voting = p->is_non_voting;
-	ret->drained_at = peer_drained_at(c, p);
+	ret->drained_at = peer_drained_at(p);
 	put_evidence(c, p, wall, now, ret);
 	put_conn(c, p, ret);
 	put_dials(p, now, ret);
@@ -230,10 +234,32 @@ bool core_member_at(
 	m = &c->members.held.members[i];
 	blank(ret);
 	ret->text = m->text;
-	p = peer_id_is_none(&m->peer) ? NULL : peer_find(c, &m->peer);
+	p = c->listed[i];
 	if (p)
 		fill(c, p, wall, now, ret);
 	return true;
+}
+
+static bool is_picked(const struct peer *p, unsigned pick)
+{
+	if (!p)
+		return pick & CORE_PICK_VOTERS;
+	if (p->is_self)
+		return true;
+	if ((pick & CORE_PICK_VOTERS) && !p->is_non_voting)
+		return true;
+	if ((pick & CORE_PICK_CONNECTED) && p->link)
+		return true;
+	if ((pick & CORE_PICK_DESCRIBED) && *p->metadata)
+		return true;
+	return (pick & CORE_PICK_ADDRESSED) && p->book.addrs.count > 0;
+}
+
+bool core_next_member(const struct core *c, size_t *i, unsigned pick, wall_t wall, mono_t now, struct core_member *ret)
+{
+	while (c->members.has_held && *i < c->members.held.member_count && !is_picked(c->listed[*i], pick))
+		++*i;
+	return core_member_at(c, (*i)++, wall, now, ret);
 }
 
 bool core_member_get(const struct core *c, const struct peer_id *peer, wall_t wall, mono_t now,

@@ -120,7 +120,7 @@ static void say_offline_members(const struct core *c, wall_t wall, mono_t now, s
 	struct core_member m;
 	size_t offline = 0;
 
-	for (size_t i = 0; core_member_at(c, i, wall, now, &m); i++)
+	for (size_t i = 0; core_next_member(c, &i, CORE_PICK_VOTERS, wall, now, &m);)
 		if (!m.online && !m.is_non_voting && ++offline <= EXPLAIN_MEMBERS_MAX)
 			say_offline(e, &m, wall);
 	if (offline > EXPLAIN_MEMBERS_MAX)

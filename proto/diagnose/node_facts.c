@@ -20,6 +20,38 @@ void node_facts_deinit(struct node_facts *f)
 	*f = (struct node_facts){0};
 }
 
+#define PUT(out, value) (void)buf_put(out, bytes_of(&(value), sizeof(value)))
+
+void node_facts_print_key(const struct node_facts *f, struct buf *out)
+{
+	(void)buf_printf(out, "%zu %zu %zu %d", f->server_count, f->voter_count[0], f->voter_count[1], f->is_non_voting);
+	for (size_t i = 0; i < f->server_count; i++) {
+		const struct server_facts *s = &f->servers[i];
+		const size_t row[] = {s->is_self, s->is_online, s->is_drained, s->votes[0], s->votes[1], s->has_known_paths, s->gap_count};
+
+		PUT(out, row);
+		for (size_t k = 0; k < s->gap_count; k++)
+			PUT(out, s->gaps[k]);
+	}
+	for (size_t i = 0; i < f->service_count; i++) {
+		const struct service_facts *s = &f->services[i];
+
+		(void)buf_printf(out, ";%d %d %d %zu", s->state, s->is_stopped, s->is_down, s->candidate_count);
+		for (size_t k = 0; k < s->candidate_count; k++) {
+			const struct candidate_facts *c = &s->candidates[k];
+			const size_t row[] = {c->server, c->is_holder, c->has_tiebreaker, c->state, c->has_rank, c->loss[0] != '\0'};
+			struct pg_status copy = c->copy;
+			char text[PG_STATUS_SIZE] = "";
+
+			PUT(out, row);
+			copy.lag = 0; /* it changes all the time, and the forecast does not read it */
+			if (c->has_copy)
+				pg_status_encode(&copy, text);
+			(void)buf_printf(out, "%s,%s", c->peer_id, text);
+		}
+	}
+}
+
 size_t node_facts_add_server(struct node_facts *f, const struct server_facts *server)
 {
 	if (f->server_count == f->server_capacity) {

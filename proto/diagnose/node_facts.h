@@ -106,6 +106,7 @@ struct node_sources {
 	const struct leases_status *leases;   /* NULL if the cluster uses no leases */
 	const struct relay_circuit *circuits; /* that this node relays */
 	size_t circuit_count;
+	bool needs_all_members; /* otherwise it leaves out the non-voting ones on which nothing depends */
 	wall_t wall;
 	mono_t now;
 };
@@ -113,6 +114,8 @@ struct node_sources {
 /* Everything but `leases`. The result borrows from the core, and needs node_facts_deinit(). */
 struct node_facts node_facts_collect(const struct node_sources *from);
 void node_facts_deinit(struct node_facts *f);
+/* Appends all that decides how many servers may fail. Facts with equal keys tolerate equally many. */
+void node_facts_print_key(const struct node_facts *f, struct buf *out);
 
 /* From the replies of an earlier daemon, the members first. `cut_off` is the field `cut_off_by_restart`. */
 void node_facts_decode_members(struct node_facts *f, const struct view_members *members, size_t cut_off);

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* node_facts_collect.c: reads the facts from the modules of a running node. */
 #include <stdlib.h>
+#include <string.h>
 
+#include "proto/base/mem.h"
 #include "proto/diagnose/node_facts.h"
 
 static int compare_servers(const void *a, const void *b)
@@ -57,23 +59,90 @@ static void sort_servers(struct node_facts *f)
 	f->server_count = kept;
 }
 
-static void collect_members(const struct node_sources *from, struct node_facts *f)
+static void add_member(const struct node_sources *from, const struct core_member *m, struct node_facts *f)
 {
+	struct server_facts server = {.peer = m->peer,
+		.is_self = m->self,
+		.is_online = m->self || m->online,
+		.is_restarting = m->is_restarting,
+		.is_drained = !wall_is_zero(m->drained_at),
+		.votes[ELECTORATE_MEMBERS] = !m->is_non_voting};
+
+	if (!peer_id_is_none(&m->peer)) {
+		server.name = core_name(from->core, &m->peer);
+		server.has_known_paths = core_knows_paths(from->core, &m->peer, from->now);
+	}
+	(void)node_facts_add_server(f, &server);
+}
+
+struct involved {
+	struct peer_id *peers; /* with repetitions */
+	size_t count;
+};
+
+static void involve(struct involved *x, const struct peer_id *peers, size_t count)
+{
+	x->peers = xrealloc(x->peers, (x->count + count + 1) * sizeof(*peers));
+	memcpy(x->peers + x->count, peers, count * sizeof(*peers));
+	x->count += count;
+}
+
+static void involve_gap(void *arg, const struct core_gap *gap)
+{
+	involve(arg, gap->ends, 2);
+	involve(arg, gap->relays, gap->relay_count);
+}
+
+static void visit_gaps(const struct node_sources *from, core_gap_fn *visit, void *arg)
+{
+	core_visit_gaps(from->core, from->now, visit, arg);
+	for (size_t i = 0; i < from->circuit_count; i++)
+		core_visit_circuit(from->core, from->circuits[i].ends, visit, arg);
+}
+
+static int compare_peers(const void *a, const void *b)
+{
+	return peer_id_cmp(a, b);
+}
+
+/* Nothing depends on the other non-voting members, of which there may be thousands. */
+static void add_involved_non_voters(const struct node_sources *from, struct node_facts *f)
+{
+	const struct registry *r = from->registry;
+	struct involved x = {0};
+	struct registry_candidate c;
 	struct core_member m;
 
-	for (size_t i = 0; core_member_at(from->core, i, from->wall, from->now, &m); i++) {
-		struct server_facts server = {.peer = m.peer,
-			.is_self = m.self,
-			.is_online = m.self || m.online,
-			.is_restarting = m.is_restarting,
-			.is_drained = !wall_is_zero(m.drained_at),
-			.votes[ELECTORATE_MEMBERS] = !m.is_non_voting};
+	visit_gaps(from, involve_gap, &x);
+	if (from->leases)
+		involve(&x, from->leases->voters->ids, from->leases->voters->count);
+	for (const char *name = r ? registry_after(r, "") : NULL; name; name = registry_after(r, name))
+		for (size_t i = 0; registry_candidate_at(r, name, i, from->now, &c); i++)
+			involve(&x, &c.peer, 1);
+	if (x.count > 0)
+		qsort(x.peers, x.count, sizeof(*x.peers), compare_peers);
+	for (size_t i = 0; i < x.count; i++) {
+		if (i > 0 && peer_id_eq(&x.peers[i], &x.peers[i - 1]))
+			continue;
+		if (core_member_get(from->core, &x.peers[i], from->wall, from->now, &m) && m.is_non_voting && !m.self)
+			add_member(from, &m, f);
+	}
+	free(x.peers);
+}
 
-		if (!peer_id_is_none(&m.peer)) {
-			server.name = core_name(from->core, &m.peer);
-			server.has_known_paths = core_knows_paths(from->core, &m.peer, from->now);
-		}
-		(void)node_facts_add_server(f, &server);
+static void collect_members(const struct node_sources *from, struct node_facts *f)
+{
+	const struct snapshot *held = core_snapshot(from->core);
+	struct core_member m;
+
+	if (from->needs_all_members) {
+		for (size_t i = 0; core_member_at(from->core, i, from->wall, from->now, &m); i++)
+			add_member(from, &m, f);
+	} else {
+		for (size_t i = 0; core_next_member(from->core, &i, CORE_PICK_VOTERS, from->wall, from->now, &m);)
+			add_member(from, &m, f);
+		add_involved_non_voters(from, f);
+		f->has_roles |= held && held->non_voting_count > 0;
 	}
 	sort_servers(f);
 }
@@ -177,9 +246,7 @@ struct node_facts node_facts_collect(const struct node_sources *from)
 	collect_members(from, &f);
 	if (from->leases)
 		collect_lease_voters(from->core, from->leases->voters, &f);
-	core_visit_gaps(from->core, from->now, collect_gap, &f);
-	for (size_t i = 0; i < from->circuit_count; i++)
-		core_visit_circuit(from->core, from->circuits[i].ends, collect_gap, &f);
+	visit_gaps(from, collect_gap, &f);
 	for (const char *name = r ? registry_after(r, "") : NULL; name; name = registry_after(r, name))
 		if (registry_get(r, name, from->now, &v))
 			collect_service(from, &v, &f);

@@ -32,7 +32,8 @@ struct question {
 struct search {
 	const struct node_facts *facts;
 	enum presence *presence;
-	size_t steps;
+	size_t steps, steps_max;
+	bool is_cut_short;
 	bool is_full_mesh; /* so a service needs no particular voter, but only the quorum */
 };
 
@@ -267,7 +268,8 @@ static bool survives_any(struct search *s, const struct question *q, size_t fail
 	do {
 		s->steps += s->facts->server_count;
 		set_presence(s, q, failed, PRESENCE_FAILS);
-		survives = s->steps <= TOLERANCE_STEPS_MAX && run_forecast(s, q->service).answer == FORECAST_YES;
+		s->is_cut_short |= s->steps > s->steps_max;
+		survives = s->steps <= s->steps_max && run_forecast(s, q->service).answer == FORECAST_YES;
 		set_presence(s, q, failed, PRESENCE_STAYS);
 	} while (survives && advance_distribution(q, failed));
 	free(failed);
@@ -357,14 +359,16 @@ static void add_risk(struct view_forecast *f, const struct server_facts *server,
 	view_add_risk(f, &risk);
 }
 
-struct view_forecast tolerance_assess(const struct node_facts *f)
+struct view_forecast tolerance_search(const struct node_facts *f, size_t steps_max, bool *ret_is_cut_short)
 {
 	struct tolerance t = {.worst = xcalloc(f->server_count + 1, sizeof(*t.worst))};
 	struct view_forecast result = {.is_present = true, .texts = json_array()};
 	struct search s = begin_search(f);
 
+	s.steps_max = steps_max;
 	assess_quorum(&s, &t);
 	assess_services(&s, &t);
+	*ret_is_cut_short = s.is_cut_short;
 	result.serves = t.serves;
 	result.tolerates = (int64_t)t.of_all;
 	result.quorum_tolerates = (int64_t)t.of_quorum;
@@ -374,4 +378,11 @@ struct view_forecast tolerance_assess(const struct node_facts *f)
 	free(t.worst);
 	free(s.presence);
 	return result;
+}
+
+struct view_forecast tolerance_assess(const struct node_facts *f)
+{
+	bool is_cut_short;
+
+	return tolerance_search(f, TOLERANCE_STEPS_MAX, &is_cut_short);
 }

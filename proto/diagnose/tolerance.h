@@ -11,6 +11,8 @@
 
 /* The result borrows nothing, and needs view_forecast_deinit(). */
 struct view_forecast tolerance_assess(const struct node_facts *f);
+/* The same with a lower limit, which affects only the two numbers of failures, and only beyond 1. */
+struct view_forecast tolerance_search(const struct node_facts *f, size_t steps_max, bool *ret_is_cut_short);
 
 /* Is there evidence that the quorum survives the failure of any one server? */
 bool tolerance_has_spare_voter(const struct node_facts *f);

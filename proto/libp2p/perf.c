@@ -7,7 +7,8 @@
 
 #define BLOCK_BYTES 16384 /* offered at once; the stream takes as many as it has room for */
 
-static const uint8_t block[BLOCK_BYTES];
+/* Never written. As a constant, its zeros would take up room in the program. */
+static uint8_t block[BLOCK_BYTES];
 
 static struct bytes block_of(uint64_t left)
 {

@@ -38,15 +38,16 @@ static struct gossip_peer *find_peer(const struct gossip *g, const struct peer_i
 	return p;
 }
 
-void gossip_add_peer(struct gossip *g, const struct peer_id *id)
+struct held_metadata *const *gossip_add_peer(struct gossip *g, const struct peer_id *id)
 {
-	struct gossip_peer *p;
+	struct gossip_peer *p = find_peer(g, id);
 
-	if (find_peer(g, id))
-		return;
+	if (p)
+		return &p->metadata;
 	p = xcalloc(1, sizeof(*p));
 	p->id = *id;
 	HASH_ADD(hh, g->peers, id, sizeof(p->id), p);
+	return &p->metadata;
 }
 
 void gossip_remove_peer(struct gossip *g, const struct peer_id *id)

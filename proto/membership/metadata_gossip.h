@@ -58,7 +58,8 @@ void gossip_check(const struct gossip *g);
 /* ---- peers ---- */
 
 /* The owner registers each peer that it knows, and limits their number. This node is always registered. */
-void gossip_add_peer(struct gossip *g, const struct peer_id *id);
+/* The result points at what gossip_find() returns, until the peer is removed. */
+struct held_metadata *const *gossip_add_peer(struct gossip *g, const struct peer_id *id);
 void gossip_remove_peer(struct gossip *g, const struct peer_id *id);
 /* Records are accepted only from registered peers that are members. A removed member loses its record and releases its
  * name, unless it is this node. */

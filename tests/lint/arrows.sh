@@ -140,6 +140,7 @@ while IFS= read -r hit; do
   [ -n "$hit" ] && offence "$hit: a global that can change"
 done < <(grep -nE '^(static )?(_Thread_local |__thread )?[a-z_][a-z0-9_ *]*[a-z0-9_]+(\[[^]]*\])?( = [^(]*)?;$' -r proto --include='*.c' |
   grep -vE ':(static )?const |\bconst\b|:typedef|:extern|:return|:struct [a-z_]+;$' |
+  grep -v '^proto/libp2p/perf.c:.* block\[' | # zeros that are never written
   grep -v '^proto/quic/recv.c:.*\*reading;$') # the argument that a callback of ngtcp2 lacks
 
 # Clocks and randomness come in through daemon/io.

@@ -81,7 +81,7 @@ struct answer *do_BOOTSTRAP_LIST(struct call *c)
 	for (size_t i = 0; n->seeds->off_at(n, i, seed); i++)
 		add_seed(list, seed, true);
 	free(seed);
-	for (size_t i = 0; all && core_member_at(n->core, i, wall, now, &m); i++)
+	for (size_t i = 0; all && core_next_member(n->core, &i, CORE_PICK_ADDRESSED, wall, now, &m);)
 		all = m.self || add_addresses(n, addresses, &m.peer);
 	core_view(n->core, wall, now, &view);
 	return call_ok(c, json_pack("{s:o, s:o, s:b, s:o}", "entries", list, "addresses", addresses, "complete", all, "need",

@@ -101,26 +101,61 @@ static json_t *shape_node(const struct control_node *n, const struct history_rep
 	return o;
 }
 
+struct node_item {
+	struct peer_id peer;
+	struct request request;
+	json_t *reported; /* NULL: the member is not connected */
+};
+
+static json_t *serialize_node(const struct control_node *n, const void *item)
+{
+	const struct node_item *x = item;
+
+	if (x->reported)
+		return json_incref(x->reported);
+	return shape_node(n, &(struct history_report){.peer = x->peer, .err = P2P_ERR_CLOSED}, &x->request);
+}
+
+static void release_node(void *item)
+{
+	json_decref(((struct node_item *)item)->reported);
+}
+
+/* This node comes first. The other reports are in the order of the snapshot, and leave out unconnected members. */
+static void answer_reports(const struct request *a, const struct history_report *told, size_t count)
+{
+	const struct control_node *n = ticket_node(a->t);
+	const struct snapshot *held = core_snapshot(n->core);
+	const size_t members = held ? held->member_count : 0;
+	struct node_item *items = xcalloc(members + 1, sizeof(*items));
+	struct long_list list = {"nodes", 0, sizeof(*items), items, serialize_node, release_node};
+	const struct history_report *next = told;
+	bool complete = true;
+
+	for (size_t i = 0; i <= members; i++) {
+		const struct peer_id *peer = i == 0 ? &told->peer : &held->members[i - 1].peer;
+		bool has_reported;
+
+		if (i > 0 && (peer_id_is_none(peer) || peer_id_eq(peer, &told->peer)))
+			continue;
+		while (i > 0 && next < told + count && !core_is_member(n->core, &next->peer))
+			next++; /* it has been removed meanwhile */
+		has_reported = next < told + count && peer_id_eq(&next->peer, peer);
+		complete = complete && has_reported && !next->err && (next->complete || !a->with_events);
+		items[list.count++] = (struct node_item){*peer, *a, has_reported ? shape_node(n, next++, a) : NULL};
+	}
+	ticket_ok_list(a->t, json_pack("{s:o, s:b}", "generated_at", shape_time(loop_wall(n->loop)), "complete", complete), &list);
+}
+
 static void on_reports(void *arg, int err, const struct history_report *told, size_t count)
 {
 	struct request *a = arg;
-	struct ticket *t = a->t;
-	const struct control_node *n = ticket_node(t);
-	json_t *nodes = json_array();
-	bool complete = true;
 
-	for (size_t i = 0; i < count && !err; i++) {
-		json_array_append_new(nodes, shape_node(n, &told[i], a));
-		complete = complete && !told[i].err && (told[i].complete || !a->with_events);
-	}
+	if (err || !ticket_is_wanted(a->t))
+		ticket_fail(a->t, RPC_ERR_BUSY, NULL);
+	else
+		answer_reports(a, told, count);
 	free(a);
-	if (!err) {
-		ticket_ok(t, json_pack("{s:o, s:b, s:o}", "generated_at", shape_time(loop_wall(n->loop)), "complete",
-				     complete ? 1 : 0, "nodes", nodes));
-		return;
-	}
-	json_decref(nodes);
-	ticket_fail(t, RPC_ERR_BUSY, NULL);
 }
 
 struct answer *do_STATUS_NODES(struct call *c)

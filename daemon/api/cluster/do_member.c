@@ -27,27 +27,33 @@ static struct core_view view_of(const struct control_node *n)
 	return view;
 }
 
+static json_t *serialize_with_ip(const struct control_node *n, const void *ref)
+{
+	struct core_member m;
+
+	return shape_find_member(n, ref, &m) ? member_ip_serialize(n, &m) : NULL;
+}
+
 struct answer *do_MEMBER_LIST(struct call *c)
 {
 	const struct control_node *n = call_node(c);
 	struct core_view view = view_of(n);
-	json_t *members, *member, *current = NULL;
+	struct long_list members;
+	json_t *current = NULL;
 	uint64_t age_ms;
 	struct answer *refused = call_uint(c, "max_age_ms", 0, UINT32_MAX, 0, &age_ms);
-	size_t i;
 
 	if (refused)
 		return refused;
 	if (core_has_indirect_inventory(n->core))
 		current = json_boolean(call_param(c, "max_age_ms") &&
 				       n->refresh_inventory(n->arg, mono_add_ms(loop_now(n->loop), -(int64_t)age_ms)));
-	members = shape_members(n, &view);
-	json_array_foreach (members, i, member)
-		member_ip_add(c, member);
-	return call_ok(c, shape_with_voters(&view,
-		json_pack("{s:o, s:o*, s:o, s:I, s:I, s:I}", "members", members, "current", current, "snapshot",
+	members = shape_members(&view);
+	members.serialize = serialize_with_ip;
+	return call_ok_list(c, shape_with_voters(&view,
+		json_pack("{s:n, s:o*, s:o, s:I, s:I, s:I}", "members", "current", current, "snapshot",
 			shape_snapinfo_now(&view), "online", (json_int_t)view.online, "quorum",
-			(json_int_t)view.needed, "cut_off_by_restart", (json_int_t)facts_count_cut_off(n))));
+			(json_int_t)view.needed, "cut_off_by_restart", (json_int_t)facts_count_cut_off(n))), &members);
 }
 
 static json_t *evidence_of(const struct core_member *m)
@@ -82,8 +88,7 @@ struct answer *do_MEMBER_GET(struct call *c)
 		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL,
 			"list the members: p2posctl member list; list the join requests: p2posctl member pending",
 			"that peer is not a member");
-	member = shape_member(n, &m);
-	member_ip_add(c, member);
+	member = member_ip_serialize(n, &m);
 	json_object_set_new(member, "why", shape_text(m.why));
 	json_object_set_new(member, "since", shape_time(m.since));
 	json_object_set_new(member, "evidence", evidence_of(&m));
@@ -109,7 +114,7 @@ static json_t *leaving(const struct control_node *n)
 	struct core_member m;
 	struct metadata card;
 
-	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++)
+	for (size_t i = 0; core_next_member(n->core, &i, CORE_PICK_DESCRIBED, loop_wall(n->loop), loop_now(n->loop), &m);)
 		if (core_metadata(n->core, &m.peer, &card) && card.leaves)
 			json_array_append_new(list, shape_leave_request(n, &m.peer));
 	return list;
@@ -340,6 +345,28 @@ static void on_export(struct ticket *t, const struct store_row *row)
 	ticket_ok(t, exported(row->raw, row->stamp.hash));
 }
 
+/* Parsing a large snapshot would hold up the loop. Its text is known to be valid JSON only if p2pos would print it so. */
+static struct answer *export_held(struct call *c, const struct snapshot *held)
+{
+	struct buf text = BUF_INIT;
+	char hash[SHAPE_HASH_SIZE];
+	struct answer *answer;
+	struct ticket *t;
+	size_t start;
+
+	(void)buf_printf(&text, "{\"hash\":\"%s\",\"snapshot\":", shape_hash_text(held->hash, hash));
+	start = text.len;
+	if (snapshot_print(&text, held) == 0 && bytes_eq(bytes_from(buf_bytes(&text), start), buf_bytes(&held->raw))) {
+		(void)buf_put_str(&text, "}");
+		answer = call_later(c, &t);
+		ticket_ok_text(t, buf_bytes(&text));
+	} else {
+		answer = call_ok(c, exported(buf_bytes(&held->raw), held->hash));
+	}
+	buf_deinit(&text);
+	return answer;
+}
+
 struct answer *do_MEMBER_EXPORT(struct call *c)
 {
 	const struct snapshot *held = core_snapshot(call_node(c)->core);
@@ -350,7 +377,7 @@ struct answer *do_MEMBER_EXPORT(struct call *c)
 	if (!hash && !held)
 		return call_fail(c, RPC_ERR_UNCONFIGURED, "this node has no snapshot yet");
 	if (!hash)
-		return call_ok(c, exported(buf_bytes(&held->raw), held->hash));
+		return export_held(c, held);
 	if (!history_is_hash(hash))
 		return call_refuse_param(c, "hash", "must be 6 to 64 hex characters");
 	answer = call_later(c, &t);

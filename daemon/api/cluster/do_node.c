@@ -290,17 +290,24 @@ static json_t *away(const struct core_member *m)
 		m->text && !m->is_non_voting);
 }
 
-static json_t *missing(const struct control_node *n)
+static json_t *serialize_missing(const struct control_node *n, const void *ref)
 {
-	json_t *list = json_array(), *non_voting = json_array();
 	struct core_member m;
 
-	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++)
-		if (!m.online)
-			json_array_append_new(m.is_non_voting ? non_voting : list, away(&m));
-	json_array_extend(list, non_voting);
-	json_decref(non_voting);
-	return list;
+	return shape_find_member(n, ref, &m) && !m.online ? away(&m) : NULL;
+}
+
+/* The voters come first. */
+static struct long_list missing(const struct core_view *view)
+{
+	struct member_ref *refs = xcalloc(view->members + 1, sizeof(*refs));
+	size_t count = 0;
+
+	for (int non_voting = 0; non_voting <= 1; non_voting++)
+		for (size_t i = 0; i < view->members; i++)
+			if ((view->snapshot->members[i].is_non_voting && !peer_id_is_none(&view->snapshot->members[i].peer)) == non_voting)
+				refs[count++] = (struct member_ref){view->snapshot->members[i].peer, i};
+	return (struct long_list){"missing", count, sizeof(*refs), refs, serialize_missing, NULL};
 }
 
 /* What is not a member is a guest or nobody that this node knows. */
@@ -377,6 +384,7 @@ struct answer *do_NODE_EXPLAIN(struct call *c)
 	struct explain e = {0};
 	struct around around;
 	struct peer_id peer = PEER_ID_NONE;
+	struct long_list offline;
 	json_t *result, *lines;
 
 	if (call_text(c, "peer")) {
@@ -393,7 +401,7 @@ struct answer *do_NODE_EXPLAIN(struct call *c)
 		first_of(lines), "cause", shape_text(e.cause), "finding", shape_text(e.finding), "rule", rule_of(&view), "notes",
 		lines_of(&e.notes), "remedies", lines_of(&e.remedies), "lines", lines, "members",
 		(json_int_t)view.members, "online", (json_int_t)view.online, "quorum",
-		(json_int_t)view.needed, "missing", missing(n));
+		(json_int_t)view.needed, "missing", json_null());
 	json_object_set_new(result, "findings", lines_of(&e.words));
 	explain_deinit(&e);
 	add_alerts(c, &view, json_object_get(result, "notes"));
@@ -403,7 +411,8 @@ struct answer *do_NODE_EXPLAIN(struct call *c)
 	features_call(n, explain, result);
 	if (call_text(c, "peer"))
 		json_object_set_new(result, "peer", peer_part(n, &peer));
-	return call_ok(c, shape_with_voters(&view, result));
+	offline = missing(&view);
+	return call_ok_list(c, shape_with_voters(&view, result), &offline);
 }
 
 /* ---- status.* ---- */
@@ -412,12 +421,13 @@ struct answer *do_STATUS_LOCAL(struct call *c)
 {
 	const struct control_node *n = call_node(c);
 	struct status_answer a = {0};
+	struct long_list peers;
 	struct answer *answer;
 
 	if (n->status_local(n->arg, &a) != 0)
 		return call_fail(c, RPC_ERR_UNCONFIGURED, NULL);
-	answer = call_ok(c, json_pack("{s:o, s:o}", "generated_at", shape_time(a.generated_at),
-				      "peers", shape_records(&a)));
+	peers = shape_records(&a);
+	answer = call_ok_list(c, json_pack("{s:o}", "generated_at", shape_time(a.generated_at)), &peers);
 	status_answer_deinit(&a);
 	return answer;
 }
@@ -425,6 +435,7 @@ struct answer *do_STATUS_LOCAL(struct call *c)
 static void on_cluster_status(void *arg, int err, const struct status_answer *a)
 {
 	struct ticket *t = arg;
+	struct long_list peers;
 	json_t *failed;
 
 	if (err) {
@@ -434,10 +445,10 @@ static void on_cluster_status(void *arg, int err, const struct status_answer *a)
 	failed = json_array();
 	for (size_t i = 0; i < a->incomplete_count; i++)
 		json_array_append_new(failed, shape_failed(&a->incomplete[i], P2P_ERR_TIMEOUT));
-	ticket_ok(t,
-		json_pack("{s:o, s:b, s:o, s:o}", "generated_at", shape_time(a->generated_at),
-			"complete", a->incomplete_count == 0 && !a->truncated ? 1 : 0, "peers",
-			shape_records(a), "failed", failed));
+	peers = shape_records(a);
+	ticket_ok_list(t,
+		json_pack("{s:o, s:b, s:n, s:o}", "generated_at", shape_time(a->generated_at),
+			"complete", a->incomplete_count == 0 && !a->truncated ? 1 : 0, "peers", "failed", failed), &peers);
 }
 
 struct answer *do_STATUS_CLUSTER(struct call *c)

@@ -79,15 +79,16 @@ struct answer *do_NODE_STATUS(struct call *c)
 		"generated_at", shape_time(loop_wall(n->loop)), "complete", 1, "node", "cluster", "wss", "autotls",
 		"relay", "reachability", "update", "members", "pending", "alerts", "lease_status", "proxy",
 		serialize_proxy(n), "failed_jobs");
+	struct long_list members;
 	struct node_status s;
 
 	node_status_collect(n->control, reply, &s);
 	json_object_update_new(reply,
-		json_pack("{s:o, s:o, s:o, s:I, s:o, s:o, s:o, s:o}", "node", node_part(n, &s.core), "cluster",
-			shape_with_voters(&s.core, cluster_part(n, &s.core)), "members", shape_members(n, &s.core),
-			"pending", (json_int_t)s.core.pending, "alerts", serialize_alerts(&s.view.alerts), "forecast",
+		json_pack("{s:o, s:o, s:I, s:o, s:o, s:o, s:o}", "node", node_part(n, &s.core), "cluster",
+			shape_with_voters(&s.core, cluster_part(n, &s.core)), "pending", (json_int_t)s.core.pending, "alerts", serialize_alerts(&s.view.alerts), "forecast",
 			view_encode_forecast(&s.view.forecast), "problems", problem_scan_describe(&s.problems),
 			"verdict", verdict_describe(&s.problems)));
+	members = shape_members(&s.core);
 	node_status_deinit(&s);
-	return call_ok(c, reply);
+	return call_ok_list(c, reply, &members);
 }

@@ -101,6 +101,10 @@ void entry_facts_collect(const struct control *c, struct entry_points *ret)
 			.since = m.since};
 		struct metadata meta;
 
+		if (!m.self && !m.online && m.addr_count == 0 && m.addr.len == 0) { /* there may be thousands */
+			(void)entry_points_add_member(ret, &member);
+			continue;
+		}
 		member.is_leaving = core_metadata(n->core, &m.peer, &meta) && meta.leaves;
 		(void)invites_find_admission(invite_drive_table(n->invites), &m.peer, &member.invited_at);
 		if (m.self)

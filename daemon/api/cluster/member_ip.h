@@ -3,9 +3,9 @@
 #ifndef P2POS_API_MEMBER_IP_H
 #define P2POS_API_MEMBER_IP_H
 
-#include "daemon/control/call.h"
+#include "daemon/control/face.h"
 
-/* Adds the field "ip" to the result of shape_member(). It is null if no address is known, and never that of a relay. */
-void member_ip_add(struct call *c, json_t *member);
+/* Returns shape_member() with the field `ip`. */
+json_t *member_ip_serialize(const struct control_node *n, const struct core_member *m);
 
 #endif

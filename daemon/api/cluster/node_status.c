@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "daemon/api/cluster/forecast_cache.h"
 #include "daemon/api/cluster/network_status.h"
 #include "daemon/api/cluster/stall_status.h"
 #include "daemon/api/cluster/trust_status.h"
@@ -14,7 +15,6 @@
 #include "daemon/sys/metrics_named.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
-#include "proto/diagnose/tolerance.h"
 #include "proto/diagnose/verdict.h"
 
 static void add_member(struct view_status *v, const struct view_member *m)
@@ -99,14 +99,14 @@ void node_status_collect(struct control *c, json_t *reply, struct node_status *r
 	collect_node(s);
 	alerts_list(&c->alerts, &s->core, loop_wall(n->loop), &s->view.alerts);
 	around_look(c, &around);
-	s->findings = around_add_alerts(c, &around, &s->view.alerts);
+	s->findings = around_add_alerts(c, &s->core, &around, &s->view.alerts);
 	add_admin_alert(n, s);
 	network_status_add(n, s);
 	stall_status_observe(c, s);
 	features_call(n, status, s);
 	stalls_end_round(s->stalls, loop_now(n->loop), &s->view.alerts);
 	trust_status_add(n, s);
-	s->view.forecast = tolerance_assess(&s->facts);
+	s->view.forecast = forecast_cache_get(c, &s->facts);
 
 	s->tolerance = verdict_tolerance_read(&s->view, &s->services);
 	s->problems = (struct problem_scan){

@@ -96,7 +96,7 @@ static void finish_job(struct publish_queue *q)
 
 static void on_timer(void *arg, mono_t now)
 {
-	static const struct voter_set no_voters;
+	static struct voter_set no_voters; /* as a constant, it would take up room in the program */
 	struct publish_queue *q = arg;
 	const struct control_node *n = q->control->node;
 	struct sequencer_facts facts = {.core = n->core,

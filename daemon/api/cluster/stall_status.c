@@ -207,7 +207,7 @@ static void observe_membership(struct control *c, const struct core_view *view)
 		observe(c, STALL_DRAIN, "", n->drained_at(n->arg).sec);
 	if (view->outdated != CORE_UP_TO_DATE) /* this node is the one that is behind */
 		return;
-	for (size_t i = 0; core_member_at(n->core, i, wall, loop_now(n->loop), &m); i++) {
+	for (size_t i = 0; core_next_member(n->core, &i, CORE_PICK_CONNECTED, wall, loop_now(n->loop), &m);) {
 		const char *name;
 
 		if (m.self || !m.conn || m.has_snapshot)

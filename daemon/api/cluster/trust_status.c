@@ -108,16 +108,18 @@ static void note_member(struct survey *s, const struct core *core, const struct 
 }
 
 /* This node comes first, so that its own list decides the state of its keys. */
-static void survey_members(const struct core *core, const struct core_view *view, struct survey *s)
+static void survey_members(const struct control_node *n, const struct core_view *view, struct survey *s)
 {
+	const struct core *core = n->core;
 	struct join_request request;
+	struct core_member m;
 
 	note_member(s, core, &view->self);
 	if (view->outdated == CORE_OUTDATED_KEY) /* it would take the members' new key for an old one */
 		return;
-	for (size_t i = 0; view->is_member && i < view->snapshot->member_count; i++)
-		if (!peer_id_eq(&view->snapshot->members[i].peer, &view->self))
-			note_member(s, core, &view->snapshot->members[i].peer);
+	for (size_t i = 0; view->is_member && core_next_member(core, &i, CORE_PICK_DESCRIBED | CORE_PICK_CONNECTED, loop_wall(n->loop), loop_now(n->loop), &m);)
+		if (!m.self)
+			note_member(s, core, &m.peer);
 	for (size_t i = 0; core_pending_at(core, i, &request); i++)
 		if (request.lacks_key && request.is_connected)
 			add_name(&s->lacking, &request.peer);
@@ -180,7 +182,7 @@ static void warn_of_members_behind(
 
 	if (view->proof_now != ADMIN_PROOF_EXPIRED)
 		return;
-	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++)
+	for (size_t i = 0; core_next_member(n->core, &i, CORE_PICK_CONNECTED, loop_wall(n->loop), loop_now(n->loop), &m);)
 		if (m.has_other)
 			add_name(&behind, &m.peer);
 	if (behind.count == 0)
@@ -229,7 +231,7 @@ void trust_status_add(const struct control_node *n, struct node_status *status)
 	json_t *keys;
 
 	if (core_system_key(n->core))
-		survey_members(n->core, &status->core, &s);
+		survey_members(n, &status->core, &s);
 	if (status->core.is_member)
 		add_alerts(n, &status->core, &s, &status->view.alerts);
 	if (!status->reply)

@@ -50,16 +50,22 @@ static struct answer *add_selector(struct call *c, struct known *known, const ch
 	enum peer_selection which, struct peer_id **ret, size_t *ret_count)
 {
 	const struct control_node *n = call_node(c);
+	const size_t before = *ret_count;
 	struct answer *refused;
 	struct known_choice ch;
 
 	known_choose(known, word, &ch);
 	refused = which == SELECT_SENDERS && ch.count == 0 ? NULL : known_refuse(c, known, param, word, &ch);
-	for (size_t k = 0; k < ch.count && !refused; k++)
-		if (which == SELECT_ANY || is_recipient(n, &ch.peers[k]))
-			add_peer(ret, ret_count, &ch.peers[k]);
-		else if (which == SELECT_RECIPIENTS)
+	*ret = xrealloc(*ret, (before + ch.count + 1) * sizeof(**ret));
+	for (size_t k = 0; k < ch.count && !refused; k++) {
+		const bool is_taken = which == SELECT_ANY || is_recipient(n, &ch.peers[k]);
+
+		/* The matches of one selector differ from each other, unless the snapshot spells a member twice. */
+		if (is_taken && !has_peer(*ret, known->held && known->held->odd_count ? *ret_count : before, &ch.peers[k]))
+			(*ret)[(*ret_count)++] = ch.peers[k];
+		else if (!is_taken && which == SELECT_RECIPIENTS)
 			refused = refuse_recipient(c, word, &ch.peers[k]);
+	}
 	known_choice_deinit(&ch);
 	return refused;
 }
@@ -156,8 +162,10 @@ static json_t *add_participants(struct call *c, struct peer_id **to, size_t *cou
 	return left_out;
 }
 
-static json_t *shape_receiver(const struct control_node *n, const struct peer_id *peer)
+static json_t *shape_receiver(const struct control_node *n, const void *item)
 {
+	const struct peer_id *peer = item;
+
 	return json_pack("{s:o, s:b, s:b, s:b}", "peer_id", shape_peer(peer), "online",
 		messenger_can_reach(messages_of(n)->messenger, peer) || core_is_dialable(n->core, peer), "participant",
 		groups_is_participant(messages_of(n)->groups, peer, NULL), "messaging_off", has_messaging_off(n, peer));
@@ -166,7 +174,7 @@ static json_t *shape_receiver(const struct control_node *n, const struct peer_id
 struct answer *do_MSG_RECEIVERS(struct call *c)
 {
 	struct answer *answer = call_require_messaging(c);
-	json_t *peers, *left_out;
+	json_t *left_out;
 	struct peer_id *to = NULL, self;
 	char id[MESSAGE_ID_TEXT_SIZE];
 	const struct group_list *g;
@@ -177,14 +185,11 @@ struct answer *do_MSG_RECEIVERS(struct call *c)
 	if (answer)
 		return answer;
 	left_out = add_participants(c, &to, &count);
-	peers = json_array();
-	for (size_t i = 0; i < count; i++)
-		json_array_append_new(peers, shape_receiver(call_node(c), &to[i]));
-	free(to);
 	key_pair_peer_id(call_node(c)->identity, &self);
 	g = find_sole_group(c);
-	return call_ok(c, json_pack("{s:o, s:o, s:o, s:o}", "from", shape_peer(&self), "peers", peers, "left_out",
-				  left_out, "group", g ? json_string(message_id_text(&g->id, id)) : json_null()));
+	return call_ok_list(c, json_pack("{s:o, s:n, s:o, s:o}", "from", shape_peer(&self), "peers", "left_out",
+				  left_out, "group", g ? json_string(message_id_text(&g->id, id)) : json_null()),
+		&(struct long_list){"peers", count, sizeof(*to), to, shape_receiver, NULL});
 }
 
 /* The sender of a group message does not receive a copy. */

@@ -147,7 +147,7 @@ static json_t *shape_reason(const struct control_node *n, const struct registry_
 	return reason;
 }
 
-static json_t *shape_service(const struct control_node *n, const struct registry *r, const char *name)
+static json_t *shape_service(const struct control_node *n, const struct registry *r, const char *name, bool is_catching_up)
 {
 	json_t *candidates, *failovers;
 	struct registry_candidate c;
@@ -186,7 +186,7 @@ static json_t *shape_service(const struct control_node *n, const struct registry
 		v.definitions_differ, "without_quorum", v.is_without_quorum, "standbys", (json_int_t)v.standby_count,
 		"summary", shape_text(v.summary), "candidates",
 		candidates, "failovers", failovers, "stopped", v.is_stopped, "order", (json_int_t)v.order,
-		"restart_token", shape_token(v.restart_token), "catching_up", registry_is_catching_up(r), "outage",
+		"restart_token", shape_token(v.restart_token), "catching_up", is_catching_up, "outage",
 		shape_outage(n, &v.outage), "announced", (json_int_t)registry_find_announced(r, name, now));
 }
 
@@ -217,7 +217,7 @@ json_t *service_status_get(const struct control_node *n, const char *name)
 {
 	const struct registry *r = node_read_services(n);
 	struct overlap_list overlaps = {n, json_array()};
-	json_t *service = shape_service(n, r, name);
+	json_t *service = shape_service(n, r, name, registry_is_catching_up(r));
 
 	registry_visit_overlaps(r, name, loop_now(n->loop), add_overlap, &overlaps);
 	if (json_array_size(overlaps.array) > 0)
@@ -229,10 +229,11 @@ json_t *service_status_get(const struct control_node *n, const char *name)
 json_t *service_status_list(const struct control_node *n)
 {
 	const struct registry *r = node_read_services(n);
+	const bool is_catching_up = registry_is_catching_up(r);
 	json_t *list = json_array();
 
 	for (const char *name = ""; (name = registry_after(r, name)) != NULL;)
-		json_array_append_new(list, shape_service(n, r, name));
+		json_array_append_new(list, shape_service(n, r, name, is_catching_up));
 	return list;
 }
 
