@@ -61,7 +61,8 @@ static struct answer *add_selector(struct call *c, struct known *known, const ch
 		const bool is_taken = which == SELECT_ANY || is_recipient(n, &ch.peers[k]);
 
 		/* The matches of one selector differ from each other, unless the snapshot spells a member twice. */
-		if (is_taken && !has_peer(*ret, known->held && known->held->odd_count ? *ret_count : before, &ch.peers[k]))
+		if (is_taken &&
+			!has_peer(*ret, known->held && known->held->odd_count ? *ret_count : before, &ch.peers[k]))
 			(*ret)[(*ret_count)++] = ch.peers[k];
 		else if (!is_taken && which == SELECT_RECIPIENTS)
 			refused = refuse_recipient(c, word, &ch.peers[k]);
@@ -98,7 +99,7 @@ struct answer *call_select_peers(
 	known_deinit(&known);
 	if (!refused && *ret_count == 0 && which != SELECT_SENDERS)
 		refused = call_refuse_param(c, param, "matches no node");
-	if (refused) {
+	if (refused || *ret_count == 0) {
 		free(*ret);
 		*ret = NULL;
 	}
@@ -187,8 +188,9 @@ struct answer *do_MSG_RECEIVERS(struct call *c)
 	left_out = add_participants(c, &to, &count);
 	key_pair_peer_id(call_node(c)->identity, &self);
 	g = find_sole_group(c);
-	return call_ok_list(c, json_pack("{s:o, s:n, s:o, s:o}", "from", shape_peer(&self), "peers", "left_out",
-				  left_out, "group", g ? json_string(message_id_text(&g->id, id)) : json_null()),
+	return call_ok_list(c,
+		json_pack("{s:o, s:n, s:o, s:o}", "from", shape_peer(&self), "peers", "left_out", left_out, "group",
+			g ? json_string(message_id_text(&g->id, id)) : json_null()),
 		&(struct long_list){"peers", count, sizeof(*to), to, shape_receiver, NULL});
 }
 
