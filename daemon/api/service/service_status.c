@@ -147,7 +147,8 @@ static json_t *shape_reason(const struct control_node *n, const struct registry_
 	return reason;
 }
 
-static json_t *shape_service(const struct control_node *n, const struct registry *r, const char *name, bool is_catching_up)
+static json_t *shape_service(
+	const struct control_node *n, const struct registry *r, const char *name, bool is_catching_up)
 {
 	json_t *candidates, *failovers;
 	struct registry_candidate c;
@@ -246,7 +247,7 @@ static struct view_candidate view_candidate(
 		.is_online = c->is_online,
 		.is_holder = peer_id_eq(&c->peer, &v->holder),
 		.is_drained = c->is_drained,
-		.is_stuck = c->state == REPORT_STUCK || c->report->state == REPORT_STUCK,
+		.is_stuck = c->state == REPORT_STUCK || report_is_stuck(c->report),
 		.state = c->state,
 		.details = c->report->details};
 	struct pg_status copy;
