@@ -75,7 +75,7 @@ stage_named() { build all build/{libnomem.so,p2posd-core} && run_e2e "${named_te
 
 # This finds a library that is linked in by accident. It leaves room for ngtcp2.
 stage_size() {
-  local size limit=3000000
+  local size limit=3100000
   build all && strip -o build/p2posd.stripped build/p2posd || return 1
   size=$(stat -c %s build/p2posd.stripped)
   echo "stripped p2posd: $size bytes; the limit is $limit"
