@@ -385,6 +385,7 @@ void drive_free(struct drive *d)
 			ask_cancel(q->ask);
 		question_free(q);
 	}
+	out_of_sight_deinit(d);
 	restart_deinit(d);
 	push_deinit(d);
 	status_deinit(d);

@@ -35,6 +35,11 @@ struct drive {
 		void (*on_done)(void *arg, size_t members, size_t told); /* NULL: none is */
 		void *arg;
 	} restart;
+	struct { /* out_of_sight.c */
+		bool is_degraded;
+		json_t *members;    /* their IDs are the keys; NULL if there is none */
+		struct timer timer; /* records those that have not returned */
+	} out_of_sight;
 	struct gather *gather;  /* status of the cluster; NULL until first asked */
 	struct histories *histories;
 	struct history_fetch *fetch;
@@ -69,10 +74,18 @@ void tell(struct drive *d, const struct core_decision *x);
 /* A snapshot was refused: pushed, pulled from `from`, or the operator's. */
 void tell_rejected(struct drive *d, enum snapshot_reason reason, enum snapshot_source source,
 	const struct peer_id *from);
+/* CORE_MEMBER_UP or CORE_MEMBER_DOWN. */
+void tell_presence(struct drive *d, const struct core_decision *x);
 /* The row of one member as it is now. */
 void tell_row(struct drive *d, const struct peer_id *peer);
 /* A member that came back from another host than before; with either unknown nothing is told. */
 void tell_moved(struct drive *d, const struct peer_id *peer, const struct maddr *before, const struct maddr *now);
+
+/* out_of_sight.c */
+void out_of_sight_note_state(struct drive *d, enum core_state state);
+/* Whether this CORE_MEMBER_UP or CORE_MEMBER_DOWN is left out of the log and the history. */
+bool out_of_sight_hides(struct drive *d, const struct core_decision *x);
+void out_of_sight_deinit(struct drive *d);
 
 /* The protocols, each in its own file; they serve on `d->o.streams`. */
 void pull_serve(struct drive *d);

@@ -76,7 +76,7 @@ static void tell_state(struct drive *d, const struct core_state_change *s)
 		metric_inc(M_NODE_STATE_CHANGES, row.prev, row.next);
 }
 
-static void tell_presence(struct drive *d, const struct core_decision *x)
+void tell_presence(struct drive *d, const struct core_decision *x)
 {
 	bool up = x->kind == CORE_MEMBER_UP;
 	struct core_member m = {0};
@@ -152,9 +152,15 @@ void tell_rejected(struct drive *d, enum snapshot_reason reason, enum snapshot_s
 void tell(struct drive *d, const struct core_decision *x)
 {
 	switch (x->kind) {
-	case CORE_STATE: tell_state(d, &x->u.state); break;
+	case CORE_STATE:
+		tell_state(d, &x->u.state);
+		out_of_sight_note_state(d, x->u.state.next);
+		break;
 	case CORE_MEMBER_UP:
-	case CORE_MEMBER_DOWN: tell_presence(d, x); break;
+	case CORE_MEMBER_DOWN:
+		if (!out_of_sight_hides(d, x))
+			tell_presence(d, x);
+		break;
 	case CORE_MEMBERSHIP: tell_membership(d, &x->u.membership); break;
 	case CORE_PUSH_FAILED:
 		log_info("MEMBERSHIP", "fanout_failed", kv_peer("peer_id", &x->peer), kv_text("reason", x->why));

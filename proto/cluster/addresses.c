@@ -180,6 +180,8 @@ void records_timer(struct core *c, mono_t now)
 
 	if (core_is_hub(c))
 		forward_records(c, now);
+	else if (core_is_spoke(c) && detector_is_overloaded(&c->detector, now)) /* the response has all records */
+		core_arm(c, TIMER_RECORDS, mono_add_ms(now, rng_jitter(c->rng, c->beat_ms, 50)));
 	else if (core_is_spoke(c) && links_pick_voters(c, &voter, 1, CORE_SPEAKS_PEERS, NULL))
 		link_want(c, voter, WANT_PEERS);
 }

@@ -243,6 +243,8 @@ void anti_entropy_schedule(struct core *c, mono_t now);  /* after a new snapshot
 /* ---- flood.c: suspicions beyond a full mesh ----------------------------------------------- */
 
 void flood_suspect(struct core *c, struct peer *about, mono_t now); /* this node suspects it */
+/* So many members of a star have fallen silent at once that this voter tells nobody about any of them. */
+bool flood_is_paused(const struct core *c, mono_t now);
 void flood_mark_suspected(struct core *c, struct peer *about, mono_t now); /* also without a heartbeat to flood */
 void flood_enqueue(struct core *c, struct peer *about, mono_t now); /* its suspicion or refutation */
 uint32_t flood_checksum(const struct heartbeat *h, bool is_suspicion);
@@ -318,7 +320,7 @@ void metadata_load(struct core *c, const struct core_note *notes, size_t count, 
 void metadata_compare(struct core *c, struct link *l);              /* sends the checksum of all records */
 void metadata_flush(struct core *c, mono_t now);                    /* TIMER_METADATA */
 void metadata_forward_addresses(struct core *c, const struct buf *json); /* to the non-voting members */
-wall_t peer_drained_at(const struct peer *p); /* WALL_ZERO: it is not drained */
+wall_t peer_drained_at(const struct peer *p);                            /* WALL_ZERO: it is not drained */
 
 /* ---- snapshots.c -------------------------------------------------------------------------- */
 

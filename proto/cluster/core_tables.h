@@ -248,7 +248,8 @@ struct beat_state {
 struct flood_state {
 	struct list queue; /* members whose heartbeats are about to be flooded */
 	mono_t sent_at;    /* when the last batch was flooded */
-	struct bucket rate, all_rate;
+	struct bucket rate, all_rate, star_rate;
+	mono_t paused_until; /* see flood_is_paused() */
 };
 
 /* indirect.c */

@@ -19,6 +19,7 @@
 #define EACH_MS        100
 #define FANOUT         6      /* recipients of other entries; this misses one node in 400 */
 #define AGAIN_MS       30000  /* rate limit: one suspicion per member; beyond it, heartbeats expire normally */
+#define STAR_CHECKS    16384  /* in a star: so many signature checks, by all members together, per AGAIN_MS */
 
 static void send_digest(struct core *c, const struct link *to, const struct buf *json)
 {
@@ -90,12 +91,31 @@ void flood_enqueue(struct core *c, struct peer *about, mono_t now)
 		mono_max(now, mono_add_ms(c->flood.sent_at, core_is_forming(c, now) ? BATCH_BUSY_MS : BATCH_MS)));
 }
 
+bool flood_is_paused(const struct core *c, mono_t now)
+{
+	return core_is_hub(c) && mono_before(now, c->flood.paused_until);
+}
+
+/* Every member verifies each suspicion and each refutation. If the cause is overload, that work would prolong it. The
+ * members that have really failed are then only missing from the rosters, and so expire. */
+static bool take_star_rate(struct core *c, mono_t now)
+{
+	const unsigned burst = 1 + STAR_CHECKS / (unsigned)c->members.held.member_count;
+
+	if (!bucket_take(&c->flood.star_rate, burst, 1 + AGAIN_MS / burst, now))
+		c->flood.paused_until = mono_add_ms(now, AGAIN_MS);
+	return !flood_is_paused(c, now);
+}
+
 void flood_mark_suspected(struct core *c, struct peer *about, mono_t now)
 {
 	unsigned members = (unsigned)c->members.held.member_count, most = members > BURST ? members : BURST;
 
-	if (peer_is_meshed(c, about) || !about->is_member || about->beat_suspected ||
-		!bucket_take(&c->flood.rate, most, (AGAIN_MS + most - 1) / most, now))
+	if (peer_is_meshed(c, about) || !about->is_member || about->beat_suspected)
+		return;
+	if (core_is_hub(c) && !take_star_rate(c, now))
+		return;
+	if (!bucket_take(&c->flood.rate, most, (AGAIN_MS + most - 1) / most, now))
 		return;
 	about->beat_suspected = true;
 	detector_note_flood(&c->detector, &about->liveness, !core_is_forming(c, now), now);

@@ -122,6 +122,14 @@ static bool is_reportable(const struct core *c, const struct peer *p)
 	return core_is_hub(c) && gaps_is_present(p) && !gaps_is_connected(p);
 }
 
+/* Connections are then missing because of the load, and every member would have to verify the report. */
+static bool is_busy(const struct core *c, mono_t now)
+{
+	if (core_is_meeting_voters(c, now) || core_is_forming(c, now) || flood_is_paused(c, now))
+		return true;
+	return core_is_spoke(c) && detector_is_overloaded(&c->detector, now);
+}
+
 /* With `is_blind`, this node would not notice that an offline voter is running. */
 static void advance_gap(struct core *c, struct peer *p, bool is_blind, mono_t now)
 {
@@ -137,7 +145,7 @@ static void advance_gap(struct core *c, struct peer *p, bool is_blind, mono_t no
 	case GAP_NONE: *g = (struct own_gap){.state = GAP_MISSING, .missing_at = now}; break;
 	case GAP_MISSING:
 	case GAP_SETTLING:
-		if (core_is_meeting_voters(c, now) || core_is_forming(c, now) || !(is_blind || seems_alive(c, p))) {
+		if (is_busy(c, now) || !(is_blind || seems_alive(c, p))) {
 			g->state = GAP_MISSING;
 		} else if (g->state == GAP_MISSING) {
 			g->state = GAP_SETTLING;

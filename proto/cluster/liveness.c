@@ -73,6 +73,14 @@ void liveness_note_pong(struct core *c, struct link *l, int64_t rtt_ns, wall_t w
 
 /* ---- events ---- */
 
+static bool has_evidence_against(const struct core *c, const struct peer *p)
+{
+	/* No roster has listed it. A suspicion would keep the next one from bringing it back. */
+	if (core_is_spoke(c) && p->is_non_voting && p->liveness.loss == LOSS_UNREACHABLE)
+		return false;
+	return !c->neighbours.is_isolated || p->target.is_wanted;
+}
+
 void liveness_count(struct core *c, struct peer *p, wall_t wall, mono_t now)
 {
 	bool is_online = p->is_member && (p->is_self || detector_is_online(&p->liveness));
@@ -93,8 +101,7 @@ void liveness_count(struct core *c, struct peer *p, wall_t wall, mono_t now)
 		list_append(&c->news.dirty_peers, &p->dirty);
 	if (!is_online && p->is_member) {
 		state_note_loss(c, p);
-		/* An isolated node has evidence only against its own neighbours. */
-		if (!c->neighbours.is_isolated || p->target.is_wanted)
+		if (has_evidence_against(c, p))
 			flood_suspect(c, p, now);
 	} else if (is_online) {
 		gaps_note_change(c, p, now);

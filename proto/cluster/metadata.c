@@ -105,7 +105,7 @@ int core_accept_name(struct core *c, struct bytes name, const struct peer_id *pe
 bool core_metadata_reply(struct core *c, uint64_t conn, struct buf *out, mono_t now)
 {
 	const struct link *l = link_find(c, conn);
-	bool is_brief = core_is_forming(c, now);
+	bool is_brief = core_is_forming(c, now) || flood_is_paused(c, now);
 
 	if (!l)
 		return false;

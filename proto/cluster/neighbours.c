@@ -17,6 +17,8 @@
 #define REVIEW_MS    250   /* while it is isolated, a node checks so often whether that has ended */
 #define FORMING_MS   30000 /* after a start or an addition, missing members are expected for this long */
 #define FALLBACK     6     /* members that a stranded node dials */
+#define FALLBACK_SIZE    32    /* in a larger star, the first of these dials waits longer, by ... */
+#define FALLBACK_EACH_MS 150   /* ... this much per further member, with jitter */
 #define ENOUGH_CONNS 4     /* with so many, a node is almost certainly connected to the rest of a large cluster */
 
 /* ---- selection ---- */
@@ -155,6 +157,17 @@ static bool is_fallback(const struct core *c, const struct peer *p)
 	return core_is_star(c) ? p->is_non_voting : !p->is_non_voting;
 }
 
+/* All members lose the voters at once, often only because those are overloaded. Their dials would then add to the load.
+ */
+static int64_t choose_fallback_delay_ms(struct core *c)
+{
+	const size_t members = c->members.held.member_count;
+
+	if (!core_is_star(c) || members <= FALLBACK_SIZE)
+		return 0;
+	return rng_jitter(c->rng, (int64_t)(members - FALLBACK_SIZE) * FALLBACK_EACH_MS, 50);
+}
+
 /* In a star without voters, the other members connect to each other, so that heartbeats and a repaired membership still
  * spread. In a large cluster, all neighbours of a node can be switched off while the voters run, so it dials those.
  * An overloaded node in a star waits, because the voters are probably only late. */
@@ -167,8 +180,8 @@ void neighbours_request_fallback(struct core *c, mono_t now)
 		return;
 	}
 	if (c->neighbours.stranded_since.ns == MONO_ZERO.ns)
-		c->neighbours.stranded_since = now;
-	if (mono_since_ms(now, c->neighbours.stranded_since) < c->dead_ms)
+		c->neighbours.stranded_since = mono_add_ms(now, choose_fallback_delay_ms(c));
+	if (!mono_reached(mono_add_ms(c->neighbours.stranded_since, c->dead_ms), now))
 		return;
 	c->neighbours.stranded_since = now;
 	rendezvous_init(&choice, &c->self, FALLBACK);

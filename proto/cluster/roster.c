@@ -4,6 +4,9 @@
 /* A roster has one time, that of its quietest member. A member is left out after so many of the requester's steps
  * without data, which is just over a heartbeat interval. */
 #define QUIET_STEPS 9
+/* Heartbeats of non-voting members in one roster. An overloaded voter misses hundreds, and sending all of them to every
+ * requester would keep it overloaded. Each roster begins at a random member, so the others follow later. */
+#define BEATS_MAX 64
 
 bool roster_is_source(const struct core *c, const struct link *l)
 {
@@ -63,9 +66,11 @@ void roster_fill_response(
 			oldest = mono_min(oldest, p->liveness.heard_at);
 		if (is_absent && has_recently_failed(c, p, now))
 			heartbeat_sync_add_failure(response, p->listed_at);
-		if (!peer_has_trusted_beat(p) || heartbeat_sync_count(response) == HEARTBEAT_SYNC_ENTRIES_MAX)
+		if (!peer_has_trusted_beat(p))
 			continue;
-		if (is_absent || heartbeat_sync_is_exception(request, p->listed_at))
+		if (heartbeat_sync_count(response) >= (p->is_non_voting ? BEATS_MAX : HEARTBEAT_SYNC_ENTRIES_MAX))
+			continue;
+		if ((is_absent && !flood_is_paused(c, now)) || heartbeat_sync_is_exception(request, p->listed_at))
 			heartbeat_sync_add(response, p->listed_at, p->beat);
 	}
 	response->has_roster = true;

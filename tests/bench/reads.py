@@ -30,7 +30,7 @@ ROWS = 1000
 TERM_MS = 300000
 RUNS = 5
 COUNTED_ROUNDS = 3  # of other calls, after which a long reply is abandoned; its slices are all alike
-INSTRUCTIONS_MAX = 80_000_000  # 20 ms on the host of docs/reference/performance.md
+INSTRUCTIONS_MAX = 80_000_000  # 20 ms on the host of docs/internals/performance.md
 TRIVIAL = b'{"jsonrpc":"2.0","id":1,"method":"log.get_level"}\n'
 # These ask a name server, or only make sense inside a session.
 LEFT_OUT = {"bootstrap.resolve", "autotls.dns", "events.subscribe", "events.unsubscribe"}

@@ -530,6 +530,24 @@ static void nearly_all_members_vanish_without_disturbing_voters_or_holder(void *
 	}
 }
 
+/* The voters pause their floods, so the survivors learn of most failures only when the last roster expires. */
+static void a_mass_failure_in_a_large_star_is_not_flooded(void **state)
+{
+	const struct shape shape = {160, VOTERS, 0, 0, 0};
+	const unsigned survivors = VOTERS + 2;
+	struct town *t = form_cluster(&shape, seeds_first(), NULL);
+
+	(void)state;
+	for (unsigned i = survivors; i < shape.nodes; i++)
+		town_vanish(t, i);
+	town_run(t, 15000);
+	assert_int_equal(view(t, 0).online, survivors);
+	assert_true(view(t, VOTERS).online > survivors);
+	AWAIT(t, 45000 + STEP_MS, all_count(t, survivors));
+	assert_true(town_all(t, CORE_HEALTHY));
+	town_free(t);
+}
+
 static void a_short_lease_holds_and_fails_over(void **state)
 {
 	struct town_leases leases;
@@ -734,6 +752,7 @@ int main(void)
 		IN_BOTH(a_short_lease_holds_and_fails_over),
 		IN_BOTH(changes_of_roles_make_no_member_offline),
 		IN_BOTH(packet_loss_makes_no_member_offline),
+		cmocka_unit_test(a_mass_failure_in_a_large_star_is_not_flooded),
 		cmocka_unit_test(a_full_mesh_becomes_a_star_and_back_without_a_loss),
 		cmocka_unit_test(the_cluster_recovers_from_random_faults_and_changes_of_roles),
 		cmocka_unit_test(every_view_of_a_star_converges_and_then_stays_true),

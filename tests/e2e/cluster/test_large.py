@@ -3,6 +3,7 @@
 import json
 import pathlib
 import random
+import re
 import time
 import unittest
 from collections.abc import Callable
@@ -10,7 +11,7 @@ from collections.abc import Callable
 from lib.archives import generate, restore
 from lib.leases import wait_voter_set
 from lib.members import set_name_and_tags
-from p2pos import BUILD, LONG, PATIENCE, PLAIN_CTL, Cluster, Line, Node, run, strangers, wait_until
+from p2pos import BUILD, LONG, PATIENCE, PLAIN_CTL, Cluster, Line, Node, long_test, run, strangers, wait_until
 
 SMALL, LARGE = 2048, 16384
 # Eight times the members means eight times the work, or 64 times if it is quadratic. The margin allows for CPU caches.
@@ -94,6 +95,33 @@ class Star(unittest.TestCase):
             wait_until("it learns of the failure", lambda: a.members()[gone.peer_id] == "offline")
 
 
+class LostVoter(unittest.TestCase):
+    @long_test
+    def test_the_log_has_one_event_and_later_only_the_members_that_stay_away(self) -> None:
+        with Cluster(18) as c:
+            voter, watcher, gone = c[:3]
+            hosts = "".join(f"{n.name} {n.listen} {'voting' if n is voter else 'non-voting'}\n" for n in c)
+            for node, server in zip(c, generate(c.dir / "out", hosts).json["servers"], strict=True):
+                node.peer_id = restore(server["archive"], node.dir).json["peer_id"]
+                node.configure(heartbeat={"interval": "3s"})  # a roster lasts for two intervals
+                node.start()
+            c.wait_full()
+            before = len(watcher.log())
+            for node in c:
+                if node is not watcher:
+                    node.freeze()
+            wait_until("it sees nobody", lambda: "online" not in watcher.members().values(), pause=0.5)
+            gone.kill()
+            for node in c:
+                if node.running and node is not watcher:
+                    node.thaw()
+
+            def list_reported() -> set[str]:
+                return set(re.findall(r"action=member_offline .*?peer_id=(\w+)", watcher.log()[before:]))
+            wait_until("the missing one is reported", lambda: gone.peer_id in list_reported(), patience=PATIENCE + 30, pause=0.5)
+            self.assertEqual(list_reported(), {voter.peer_id, gone.peer_id})
+
+
 class Size(unittest.TestCase):
     def start_node(self, size: int) -> tuple[Node, dict[str, Callable[[], object]]]:
         """Returns a node that has so many members, and the requests to measure."""
@@ -115,6 +143,17 @@ class Size(unittest.TestCase):
             "explain": lambda: run([*ctl, "explain"]).json,
             "verify": lambda: call(node, "member.verify", snapshot=call(node, "member.export")["snapshot"]),
         }
+
+    def test_replies_in_slices_are_complete_and_keep_their_order(self) -> None:
+        node, _ = self.start_node(SMALL)
+        methods = ["member.list", "node.health", "node.status", "node.health"]
+        with Line(node) as line:
+            for i, method in enumerate(methods):
+                line.send({"jsonrpc": "2.0", "id": i, "method": method})
+            replies = [line.read() for _ in methods]
+        self.assertEqual([reply["id"] for reply in replies], [0, 1, 2, 3])
+        for reply in replies[::2]:
+            self.assertEqual(len({member["peer_id"] for member in reply["result"]["members"]}), SMALL)
 
     def test_no_request_has_quadratic_cost(self) -> None:
         nodes = [self.start_node(size) for size in (SMALL, LARGE)]

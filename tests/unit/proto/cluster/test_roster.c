@@ -155,6 +155,16 @@ static void only_a_signature_refutes_a_suspicion(void **state)
 	assert_true(rig_member(&r, FAR).online);
 }
 
+static void a_roster_brings_back_a_member_that_has_only_expired(void **state)
+{
+	(void)state;
+	receive_digest(FRIEND, r.wall, digest_end);
+	pass(60001);
+	assert_false(rig_member(&r, FAR).online);
+	assert_ok(receive_roster(FRIEND, 0, 0));
+	assert_true(rig_member(&r, FAR).online);
+}
+
 static void only_a_voter_can_report_a_member_without_a_valid_heartbeat(void **state)
 {
 	(void)state;
@@ -188,6 +198,7 @@ int main(void)
 		TEST(a_roster_makes_no_node_healthy_even_if_its_members_are_promoted),
 		TEST(promoted_members_must_respond_for_a_node_to_stay_healthy),
 		TEST(only_a_signature_refutes_a_suspicion),
+		TEST(a_roster_brings_back_a_member_that_has_only_expired),
 		TEST(only_a_voter_can_report_a_member_without_a_valid_heartbeat),
 		TEST(a_listed_member_that_refuses_a_connection_stays_online),
 	};
