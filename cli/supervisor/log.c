@@ -5,8 +5,9 @@
 #include <stdio.h>
 
 #include "cli/ui/escape.h"
+#include "cli/ui/journal.h"
 
-void service_log(const struct cli *c, const char *format, ...)
+void service_log(const struct cli *c, bool is_failure, const char *format, ...)
 {
 	struct buf line = BUF_INIT;
 	char text[SERVICE_LOG_LINE_SIZE];
@@ -17,6 +18,6 @@ void service_log(const struct cli *c, const char *format, ...)
 	va_end(args);
 	escape_text(&line, bytes_str(text), false);
 	if (!c->quiet)
-		fprintf(stderr, "service %s: %s\n", c->argv[0], buf_cstr(&line));
+		fprintf(stderr, "%sservice %s: %s\n", is_failure ? journal_warning() : "", c->argv[0], buf_cstr(&line));
 	buf_deinit(&line);
 }

@@ -7,7 +7,8 @@
 
 #define SERVICE_LOG_LINE_SIZE 640 /* a longer line is truncated */
 
-/* Prints a line about the service that the command names. The text may quote a peer. */
-__attribute__((format(printf, 2, 3))) void service_log(const struct cli *c, const char *format, ...);
+/* Prints a line about the service that the command names. The text may quote a peer. In the journal, a failure has
+ * the priority `warning`. */
+__attribute__((format(printf, 3, 4))) void service_log(const struct cli *c, bool is_failure, const char *format, ...);
 
 #endif

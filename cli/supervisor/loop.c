@@ -141,7 +141,7 @@ static void step_parts(struct run *r)
 		const char *leftover = check_take_leftover(p->checks[k]);
 
 		if (leftover)
-			service_log(r->c, "warning: %s left the process %s behind, which was killed",
+			service_log(r->c, true, "warning: %s left the process %s behind, which was killed",
 				p->check_labels[k], leftover);
 		if (result == CHECK_PASSED)
 			candidate_finish_check(r->candidate, k, false, NULL);
@@ -181,9 +181,9 @@ static void step_hook(struct run *r)
 		return;
 	error = r->hook.result.code == 0 ? NULL : r->hook.result.reason;
 	if (error)
-		service_log(r->c, "warning: the --on-change command failed: %s", error);
+		service_log(r->c, true, "warning: the --on-change command failed: %s", error);
 	else if (r->has_hook_failed)
-		service_log(r->c, "the --on-change command has succeeded");
+		service_log(r->c, false, "the --on-change command has succeeded");
 	r->has_hook_failed = error != NULL;
 	candidate_finish_hook(r->candidate, error, read_clock());
 }
@@ -219,7 +219,7 @@ static void reload(struct run *r)
 
 	r->reporter.must_reload = false;
 	if (!plan_reload(&r->plan, origins, &error)) {
-		service_log(r->c, "warning: the definition was not reloaded: %s", error.message);
+		service_log(r->c, true, "warning: the definition was not reloaded: %s", error.message);
 		return;
 	}
 	if (plan_has_shell_checks(&r->plan))
@@ -231,7 +231,7 @@ static void reload(struct run *r)
 	lease_link_set_priority(r->link, r->plan.policy.priority);
 	announce_change(r);
 	reporter_note_reload(&r->reporter);
-	service_log(r->c, "reloaded %s", r->plan.path);
+	service_log(r->c, false, "reloaded %s", r->plan.path);
 }
 
 static void read_parts(struct run *r)
@@ -255,12 +255,24 @@ static void apply_tiebreaker_status(struct run *r)
 	const struct tiebreaker_status *s = &r->status->tiebreaker;
 
 	if (s->is_unreachable && !r->misses_tiebreaker)
-		service_log(r->c, "warning: %s", segment_describe_silence(r->plan.segment));
+		service_log(r->c, true, "warning: %s", segment_describe_silence(r->plan.segment));
 	if (!s->is_unreachable && r->misses_tiebreaker)
-		service_log(r->c, "the tiebreaker answers again");
+		service_log(r->c, false, "the tiebreaker answers again");
 	r->misses_tiebreaker = s->is_unreachable;
 	reporter_set_tiebreaker_silent(&r->reporter, s->is_unreachable);
 	reporter_set_served_by(&r->reporter, s->has_rival ? s->rival : NULL);
+}
+
+static bool is_failure(const struct policy_status *s)
+{
+	struct view_candidate c = {.reason = s->reason};
+
+	view_classify_reason(&c);
+	if (s->state == REPORT_NOT_READY)
+		return !c.is_ready_but_drained && !c.is_ready_but_stopped && !c.is_never_promoted;
+	if (s->state == REPORT_STOPPING)
+		return report_cause_is_failure(s->cause);
+	return s->state == REPORT_FAILING || s->state == REPORT_STUCK || s->state == REPORT_BACKOFF;
 }
 
 static void log_status(struct run *r)
@@ -277,7 +289,7 @@ static void log_status(struct run *r)
 	(void)snprintf(text, sizeof(text), "%s%s%s%s",
 		s->state == REPORT_NOT_READY ? "not ready" : report_state_name(s->state), token,
 		s->reason[0] ? ": " : "", s->reason);
-	service_log(r->c, "%s", text);
+	service_log(r->c, is_failure(s), "%s", text);
 	notifier_set_status(&r->notifier, text);
 	r->logged_state = s->state;
 	r->logged_token = s->token;
@@ -307,7 +319,7 @@ static void perform_action(struct run *r, const struct candidate_action *a)
 	case CANDIDATE_READ_OVERLAPS: overlaps_step(r->candidate, p, &r->reporter); break;
 	case CANDIDATE_APPLY_STATUS: apply_status(r); break;
 	case CANDIDATE_REPORT: reporter_send(&r->reporter, r->status->policy); break;
-	case CANDIDATE_WARN: service_log(r->c, "warning: %s", a->text); break;
+	case CANDIDATE_WARN: service_log(r->c, true, "warning: %s", a->text); break;
 	case CANDIDATE_START:
 		p->resources[a->index]->ops->start(p->resources[a->index], a->grant.token, read_deadlines(&a->grant));
 		note_resource(r, a->index);
@@ -353,13 +365,15 @@ static void read_view(struct run *r)
 	struct candidate_view view;
 
 	if (r->reporter.error.text[0])
-		service_log(r->c, "warning: invalid reply from p2posd about this service: %s", r->reporter.error.text);
+		service_log(r->c, true, "warning: invalid reply from p2posd about this service: %s",
+			r->reporter.error.text);
 	reporter_read_view(&r->reporter, read_clock(), &view);
 	candidate_set_view(r->candidate, &view, read_clock());
 	if (s->definitions_differ && !r->definitions_differ)
-		service_log(r->c, "warning: the definitions of this service differ between the nodes");
+		service_log(r->c, true, "warning: the definitions of this service differ between the nodes");
 	if (s->is_paused != r->is_paused)
-		service_log(r->c, "%s", s->is_paused ? "paused: checks and voluntary moves are suspended" : "resumed");
+		service_log(r->c, false, "%s",
+			s->is_paused ? "paused: checks and voluntary moves are suspended" : "resumed");
 	r->definitions_differ = s->definitions_differ;
 	r->is_paused = s->is_paused;
 	r->has_news = true;
@@ -384,7 +398,7 @@ static void pass_lease_event(struct run *r, enum candidate_lease_kind kind, cons
 	candidate_handle_lease(r->candidate, &event, read_clock());
 	perform_actions(r);
 	if (r->status->lacks_quorum && !r->lacks_quorum)
-		service_log(r->c, "waiting for the lease: %s", e->reason);
+		service_log(r->c, false, "waiting for the lease: %s", e->reason);
 	r->lacks_quorum = r->status->lacks_quorum;
 }
 
@@ -395,13 +409,13 @@ static void handle_link_event(struct run *r, const struct lease_link_event *e)
 	case LEASE_LINK_CONNECTED: reporter_set_connected(&r->reporter, true); break;
 	case LEASE_LINK_DISCONNECTED:
 		reporter_set_connected(&r->reporter, false);
-		service_log(r->c, "lost the connection to p2posd; reconnecting");
+		service_log(r->c, true, "lost the connection to p2posd; reconnecting");
 		pass_lease_event(r, CANDIDATE_LEASE_DISCONNECTED, e);
 		break;
 	case LEASE_LINK_WAITING: pass_lease_event(r, CANDIDATE_LEASE_WAITING, e); break;
 	case LEASE_LINK_REFUSED: pass_lease_event(r, CANDIDATE_LEASE_REFUSED, e); break;
 	case LEASE_LINK_UNREADABLE:
-		service_log(r->c, "warning: %s", e->reason);
+		service_log(r->c, true, "warning: %s", e->reason);
 		pass_lease_event(r, CANDIDATE_LEASE_UNREADABLE, e);
 		break;
 	case LEASE_LINK_HELD:

@@ -9,6 +9,7 @@
 
 #include "cli/ui/escape.h"
 #include "cli/ui/hint.h"
+#include "cli/ui/journal.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
@@ -135,12 +136,12 @@ static json_t *any_text(const char *text)
 }
 
 /* Every error, hint and note passes through here, because any of them may quote a peer or a file. */
-static void print_escaped(const char *lead, const char *text, bool keeps_lines)
+static void print_escaped(const char *priority, const char *lead, const char *text, bool keeps_lines)
 {
 	struct buf line = BUF_INIT;
 
 	escape_text(&line, bytes_str(text), keeps_lines);
-	fprintf(stderr, "%s%s\n", lead, buf_cstr(&line));
+	fprintf(stderr, "%s%s%s\n", priority, lead, buf_cstr(&line));
 	buf_deinit(&line);
 }
 
@@ -155,8 +156,8 @@ static void print_error(struct cli *c, int code, long number, const char *reason
 	hint = hint_put(&extended, hint);
 	if (!c->json) {
 		/* An RPC error has one line, so that a peer's text in it cannot pose as the hint. */
-		print_escaped("p2posctl: ", message, number == 0);
-		print_escaped("  ", hint, number == 0);
+		print_escaped(journal_error(), "p2posctl: ", message, number == 0);
+		print_escaped(journal_error(), "  ", hint, number == 0);
 		buf_deinit(&extended);
 		return;
 	}
@@ -250,7 +251,7 @@ void out_note(const struct cli *c, const char *fmt, ...)
 	text = format(fmt, ap);
 	va_end(ap);
 	/* Only the format can suggest a command. The arguments may be a peer's text. */
-	print_escaped("", strstr(fmt, "p2posctl") ? hint_put(&extended, text) : text, true);
+	print_escaped("", "", strstr(fmt, "p2posctl") ? hint_put(&extended, text) : text, true);
 	buf_deinit(&extended);
 	free(text);
 }
@@ -264,7 +265,7 @@ void out_warnings(const struct cli *c, const json_t *result)
 		return;
 	(void)fflush(stdout); /* keeps the order in a shared pipe; out_finish() reports an error */
 	json_array_foreach(json_object_get(result, "warnings"), i, warning)
-		print_escaped("Warning: ", out_text(warning, "text"), false);
+		print_escaped(journal_warning(), "Warning: ", out_text(warning, "text"), false);
 }
 
 int out_finish(int code)

@@ -395,12 +395,22 @@ static bool is_told(const char *method)
 	return !bytes_starts(bytes_str(method), BYTES_LIT("msg.")) && verb && strcmp(verb, ".list") != 0;
 }
 
+/* Supervisors and notifiers call these all the time, and their effects have log lines of their own. */
+static bool is_routine(enum rpc_method_id id)
+{
+	return id == METHOD_SERVICE_REPORT || id == METHOD_NOTIFY_CLAIM || id == METHOD_LEASE_TAKE ||
+	       id == METHOD_LEASE_LEAVE || id == METHOD_LEASE_STORE;
+}
+
 /* A call from the web UI over libp2p has no local process, so the log names the admin instead. */
 static void log_admin_call(const struct call *c)
 {
 	struct swarm_conn conn;
 
-	if (!c->client->page)
+	if (is_routine(c->method->id))
+		log_debug("CONTROL", "admin_call", kv_text("method", c->method->name),
+			kv_uint("uid", c->client->who.uid), kv_int("pid", c->client->who.pid));
+	else if (!c->client->page)
 		log_info("CONTROL", "admin_call", kv_text("method", c->method->name),
 			kv_uint("uid", c->client->who.uid), kv_int("pid", c->client->who.pid));
 	else if (swarm_get(call_node(c)->swarm, ask_call_conn(c->client->page), &conn))

@@ -8,6 +8,7 @@
 #include "cli/supervisor/postgres/in_place.h"
 #include "cli/supervisor/postgres/inspect.h"
 #include "cli/supervisor/postgres/inventory.h"
+#include "cli/ui/journal.h"
 
 #define INTERVAL_MS       4500 /* so every fifth tick */
 #define TIMEOUT_MS        (4 * PG_QUERY_MS)
@@ -260,7 +261,8 @@ void pg_checker_publish(
 	unmet = status->checks.unmet | access->unmet;
 	for (enum pg_need need = 0; need < PG_NEEDS; need++)
 		if (unmet & ~c->logged & PG_BIT(need))
-			(void)dprintf(STDERR_FILENO, "warning: %s\n", pg_prerequisite(need)->problem);
+			(void)dprintf(
+				STDERR_FILENO, "%swarning: %s\n", journal_warning(), pg_prerequisite(need)->problem);
 	c->logged = unmet;
 	status->checks.unmet = unmet;
 	status->has_problem[PG_PROBLEM_PREREQUISITE] = status->checks.unmet != 0;

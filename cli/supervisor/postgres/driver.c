@@ -14,6 +14,7 @@
 #include "cli/supervisor/postgres/binding.h"
 #include "cli/supervisor/postgres/monitor.h"
 #include "cli/supervisor/postgres/rebuild.h"
+#include "cli/ui/journal.h"
 #include "proto/base/rng.h"
 
 #define SILENT_CHECKS 3   /* a standby is not ready if an observation takes so many times --check-timeout */
@@ -166,7 +167,7 @@ static void log_once(struct driver *d, struct pg_reason *last, const char *prefi
 	(void)pg_refuse(&line, "%s", text);
 	if (!text[0] || strcmp(line.text, last->text) == 0)
 		return;
-	(void)dprintf(STDERR_FILENO, "%s: %s\n", prefix, text);
+	(void)dprintf(STDERR_FILENO, "%s%s: %s\n", last == &d->logged_error ? journal_warning() : "", prefix, text);
 	*last = line;
 }
 

@@ -7,6 +7,7 @@
 
 #include "cli/supervisor/postgres/kept_wal.h"
 #include "cli/supervisor/postgres/slots.h"
+#include "cli/ui/journal.h"
 #include "proto/service/postgres/summary.h"
 
 #define BLOCKED_TICKS 3 /* every failover blocks commits for a moment */
@@ -113,7 +114,8 @@ static void watch_archive(struct pg_monitor *m, struct pg_server *s, int64_t now
 static void note_slots(struct pg_monitor *m, const struct pg_server *s, bool ok)
 {
 	if (!ok && !m->has_slot_error && pg_find_postmaster(s).accepts_connections)
-		(void)dprintf(STDERR_FILENO, "warning: cannot update the replication slots: %s\n", s->error);
+		(void)dprintf(STDERR_FILENO, "%swarning: cannot update the replication slots: %s\n", journal_warning(),
+			s->error);
 	m->has_slot_error = !ok;
 }
 

@@ -20,6 +20,7 @@
 #include "cli/cli.h"
 #include "cli/supervisor/process/child.h"
 #include "cli/supervisor/process/descriptors.h"
+#include "cli/ui/journal.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
@@ -401,7 +402,8 @@ struct bytes pg_read_environment(struct pg_server *s)
 		return (struct bytes){0};
 	if (pg_run(s, &(struct pg_program){argv, .timeout_ms = PG_QUERY_MS, .function = exec_from_path}))
 		return bytes_of(buf_cstr(&s->output), s->output.len);
-	(void)dprintf(STDERR_FILENO, "warning: starting PostgreSQL without its environment file: %s\n", s->error);
+	(void)dprintf(STDERR_FILENO, "%swarning: starting PostgreSQL without its environment file: %s\n",
+		journal_warning(), s->error);
 	return (struct bytes){0};
 }
 
