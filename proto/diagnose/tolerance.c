@@ -4,6 +4,7 @@
 #include "proto/diagnose/tolerance.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "proto/base/mem.h"
 
@@ -37,6 +38,11 @@ struct search {
 	bool is_full_mesh; /* so a service needs no particular voter, but only the quorum */
 };
 
+static bool is_pair(const struct node_facts *f)
+{
+	return f->voter_count[ELECTORATE_MEMBERS] == 2;
+}
+
 static struct search begin_search(const struct node_facts *f)
 {
 	struct search s = {.facts = f, .presence = forecast_new_presence(f), .is_full_mesh = true};
@@ -49,6 +55,8 @@ static struct search begin_search(const struct node_facts *f)
 	}
 	if (f->voter_count[ELECTORATE_LEASES] > 0)
 		s.is_full_mesh = false; /* the paths to former voters are not reported */
+	if (is_pair(f))
+		s.is_full_mesh = false; /* its services are examined although the quorum survives no failure */
 	return s;
 }
 
@@ -319,7 +327,7 @@ static void assess_services(struct search *s, struct tolerance *t)
 {
 	const struct node_facts *f = s->facts;
 	struct question *questions = xcalloc(f->service_count + 1, sizeof(*questions));
-	bool survives_one = t->of_quorum > 0;
+	bool survives_one = true;
 	size_t count = 0;
 
 	for (size_t i = 0; i < f->service_count; i++) {
@@ -337,8 +345,12 @@ static void assess_services(struct search *s, struct tolerance *t)
 		if (!try_each_server(s, &questions[count++], t->worst))
 			survives_one = false;
 	}
-	if (t->serves && survives_one)
+	if (t->serves && survives_one && t->of_quorum > 0) {
 		t->of_all = count_tolerated(s, questions, count, t->of_quorum);
+	} else if (t->serves && survives_one && is_pair(f) && count > 0) {
+		t->of_all = 1; /* every service has a tiebreaker, and does not need the quorum */
+		memset(t->worst, 0, f->server_count * sizeof(*t->worst));
+	}
 	while (count > 0)
 		question_deinit(&questions[--count]);
 	free(questions);

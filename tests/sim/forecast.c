@@ -200,6 +200,17 @@ static unsigned list_promised(const struct respondent *w)
 	return json_is_true(json_object_get(w->tolerance, "serves")) ? list_expected(w) : subjects & working_before;
 }
 
+static unsigned read_count(const struct respondent *w, const char *key)
+{
+	return (unsigned)json_integer_value(json_object_get(w->tolerance, key));
+}
+
+/* A pair whose services all have a tiebreaker promises only those. */
+static unsigned list_waived(const struct respondent *w)
+{
+	return read_count(w, "tolerates") > read_count(w, "quorum_tolerates") ? QUORUM : 0;
+}
+
 static void check_must_not_fail(const struct respondent *w, const struct removed *r, unsigned server)
 {
 	char id[PEER_ID_TEXT_SIZE];
@@ -219,12 +230,7 @@ static void check_must_not_fail(const struct respondent *w, const struct removed
 		return;
 	}
 	if (list_promised(w))
-		score_answer(ASK_MUST_NOT_FAIL, w, r, list_promised(w), FORECAST_YES);
-}
-
-static unsigned read_count(const struct respondent *w, const char *key)
-{
-	return (unsigned)json_integer_value(json_object_get(w->tolerance, key));
+		score_answer(ASK_MUST_NOT_FAIL, w, r, list_promised(w) & ~list_waived(w), FORECAST_YES);
 }
 
 static void check_tolerance(const struct respondent *w, const struct removed *r)
@@ -232,7 +238,7 @@ static void check_tolerance(const struct respondent *w, const struct removed *r)
 	const unsigned failures = (unsigned)__builtin_popcount(r->servers);
 
 	if (read_count(w, "tolerates") >= failures)
-		score_answer(ASK_TOLERATES, w, r, list_expected(w), FORECAST_YES);
+		score_answer(ASK_TOLERATES, w, r, list_expected(w) & ~list_waived(w), FORECAST_YES);
 	else if (read_count(w, "quorum_tolerates") >= failures)
 		score_answer(ASK_TOLERATES, w, r, QUORUM, FORECAST_YES);
 }

@@ -158,7 +158,7 @@ static struct node_facts draw_cluster(struct rng *rng)
 	return f;
 }
 
-static bool survives(const struct node_facts *f, unsigned failed)
+static bool survives(const struct node_facts *f, unsigned failed, bool needs_quorum)
 {
 	enum presence presence[8];
 	struct forecast forecast;
@@ -167,11 +167,20 @@ static bool survives(const struct node_facts *f, unsigned failed)
 	for (size_t i = 0; i < 8; i++)
 		presence[i] = failed >> i & 1 ? PRESENCE_FAILS : PRESENCE_STAYS;
 	forecast = forecast_run(f, presence);
-	works = forecast.quorum == FORECAST_YES;
+	works = !needs_quorum || forecast.quorum == FORECAST_YES;
 	for (size_t i = 0; i < f->service_count; i++)
 		works &= forecast.services[i].answer == FORECAST_YES;
 	forecast_deinit(&forecast);
 	return works;
+}
+
+static bool is_sound_pair(const struct node_facts *f)
+{
+	bool is_sound = f->voter_count[ELECTORATE_MEMBERS] == 2 && f->service_count > 0 && survives(f, 0, true);
+
+	for (size_t i = 0; i < f->server_count; i++)
+		is_sound &= survives(f, 1u << i, false);
+	return is_sound;
 }
 
 static void the_search_agrees_with_trying_every_set(void **state)
@@ -187,13 +196,17 @@ static void the_search_agrees_with_trying_every_set(void **state)
 		int smallest = 8, alone = 0;
 
 		for (unsigned failed = 1; failed < 1u << f.server_count; failed++) {
-			if (__builtin_popcount(failed) > smallest || survives(&f, failed))
+			if (__builtin_popcount(failed) > smallest || survives(&f, failed, true))
 				continue;
 			smallest = __builtin_popcount(failed);
 			alone += smallest == 1;
 		}
+		if (is_sound_pair(&f)) {
+			smallest = 2;
+			alone = 0;
+		}
 		assert_int_equal(read_number(forecast, "tolerates"), smallest - 1);
-		if (survives(&f, 0))
+		if (survives(&f, 0, true))
 			assert_int_equal(json_array_size(json_object_get(forecast, "must_not_fail")), alone);
 		seen[read_number(forecast, "tolerates")]++;
 		json_decref(forecast);
