@@ -34,7 +34,8 @@ static void put_away(const struct node *n, char *to, size_t size)
 	size_t len = strlen(to), shown = 0, more = 0;
 	struct core_member m;
 
-	for (size_t i = 0; core_next_member(n->core, &i, CORE_PICK_VOTERS, loop_wall(n->loop), loop_now(n->loop), &m);) {
+	for (size_t i = 0;
+		core_next_member(n->core, &i, CORE_PICK_VOTERS, loop_wall(n->loop), loop_now(n->loop), &m);) {
 		const char *name = m.online ? NULL : core_name(n->core, &m.peer);
 
 		if (m.is_non_voting)
@@ -339,7 +340,8 @@ static void measure_voters(struct node *n, const struct core_view *v)
 	struct core_member m;
 	size_t drained = 0;
 
-	for (size_t i = 0; v->drained && core_next_member(n->core, &i, CORE_PICK_VOTERS, loop_wall(n->loop), loop_now(n->loop), &m);)
+	for (size_t i = 0; v->drained &&
+			   core_next_member(n->core, &i, CORE_PICK_VOTERS, loop_wall(n->loop), loop_now(n->loop), &m);)
 		drained += !m.is_non_voting && !m.online && !wall_is_zero(m.drained_at);
 	metric_set(M_VOTING_MEMBERS, (double)v->voters);
 	metric_set(M_VOTING_ONLINE, (double)v->voters_online);

@@ -107,7 +107,8 @@ void around_look(struct control *c, struct around *ret)
 	ret->facts.is_disk_full = store.is_disk_full;
 }
 
-struct findings *around_add_alerts(const struct control *c, const struct core_view *view, const struct around *a, struct view_alerts *list)
+struct findings *around_add_alerts(
+	const struct control *c, const struct core_view *view, const struct around *a, struct view_alerts *list)
 {
 	static const enum cause_id kinds[] = {CAUSE_DISK_FULL, CAUSE_NO_DESCRIPTORS, CAUSE_UDP_BLOCKED};
 	wall_t wall = loop_wall(c->loop);

@@ -22,7 +22,8 @@ void around_look(struct control *c, struct around *ret);
 
 /* Appends the findings that are alerts too, whatever happened before.
  * Returns all findings, which the caller frees. */
-struct findings *around_add_alerts(const struct control *c, const struct core_view *view, const struct around *a, struct view_alerts *list);
+struct findings *around_add_alerts(
+	const struct control *c, const struct core_view *view, const struct around *a, struct view_alerts *list);
 
 /* Looks whether descriptors ran out since the last time; to be called now and then. */
 void around_note_starved(struct control *c);

@@ -47,7 +47,7 @@ struct client {
 	struct timer timer;  /* the nearer of line and idle deadline */
 	mono_t line_since;   /* a line has begun then; MONO_NEVER = none */
 	mono_t idle_since;
-	bool is_paused;      /* its backlog is high, or it awaits a long list: we do not read */
+	bool is_paused;               /* its backlog is high, or it awaits a long list: we do not read */
 	const struct ticket *awaited; /* that list; may be NULL */
 	bool has_input_ended; /* it has closed its sending side */
 	bool is_working;     /* its lines are being carried out */

@@ -134,7 +134,8 @@ static json_t *serialize_at_once(const struct control_node *n, const struct long
 
 void ticket_ok_list(struct ticket *t, json_t *take_result, const struct long_list *take_list)
 {
-	if (!ticket_is_wanted(t) || (take_list->count > LONG_LIST_SLICE && count_jobs(ticket_client(t)->control) >= LONG_LISTS_MAX)) {
+	if (!ticket_is_wanted(t) ||
+		(take_list->count > LONG_LIST_SLICE && count_jobs(ticket_client(t)->control) >= LONG_LISTS_MAX)) {
 		drop_items(take_list, 0);
 		ticket_fail(t, RPC_ERR_BUSY, "%d long responses are already being written", LONG_LISTS_MAX);
 	} else if (take_list->count > LONG_LIST_SLICE) {

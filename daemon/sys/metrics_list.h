@@ -25,6 +25,8 @@
 		"Voting members online")                                                           \
 	X(VOTING_DRAINED, "p2pos_voting_members_drained", GAUGE, NONE, NONE, NONE,                 \
 		"Voting members that are offline after being drained")                             \
+	X(STATUS_TIME, "p2pos_status_timestamp_seconds", GAUGE, NONE, NONE, NONE,                  \
+		"When these metrics were computed")                                                \
 	X(TOLERATED_FAILURES, "p2pos_tolerated_failures", GAUGE, NONE, NONE, NONE,                 \
 		"Servers that may fail without the loss of quorum or of a service")                \
 	X(NODE_VOTING, "p2pos_node_voting", GAUGE, NONE, NONE, NONE,                               \

@@ -10,6 +10,8 @@
 #define METRICS_NAMED(X)                                                                           \
 	X(ALERTS, "p2pos_alerts", GAUGE, "type", "Alerts that status shows; absent if there is none") \
 	X(PROBLEMS, "p2pos_problems", GAUGE, "code", "Problems that status lists; absent if there is none") \
+	X(ACTIONABLE, "p2pos_actionable_problems", GAUGE, "code",                                  \
+		"Problems that need an operator, and follow neither from another nor from planned work") \
 	X(VERDICT, "p2pos_verdict", GAUGE, "level", "1 for the level of the verdict, otherwise 0") \
 	X(LEASE_HELD, "p2pos_lease_held", GAUGE, "lease", "1 if this node holds the lease")        \
 	X(LEASE_HAS_HOLDER, "p2pos_lease_has_holder", GAUGE, "lease",                              \
@@ -35,6 +37,8 @@
 		"Candidates whose --on-change command has not succeeded for their present state")  \
 	X(SERVICE_FAILOVERS, "p2pos_service_failovers", COUNTER, "service",                        \
 		"Changes of holder that this node has learned of, including planned moves")        \
+	X(SERVICE_FAILURES, "p2pos_service_recent_failures", GAUGE, "service",                     \
+		"Unplanned failovers in the last 15 minutes, among the last 10 changes of holder") \
 	X(SERVICE_GAP, "p2pos_service_last_failover_gap_seconds", GAUGE, "service",                \
 		"How long the service did not run during its last failover")                       \
 	X(PG_PRIMARY, "p2pos_postgres_primary", GAUGE, "service", "1 if this node's copy is the primary") \
@@ -77,7 +81,11 @@ enum named_metric {
 void metrics_named_begin(void);
 /* Adds one. `name` is copied. */
 void metric_named(enum named_metric m, const char *name, double value);
-/* Adds 1 to a series, which it creates if necessary. `level` is the second label of NAMED_PROBLEMS, otherwise NULL. */
-void metric_named_count(enum named_metric m, const char *name, const char *level);
+/* Labels beside the one in the table. Each may be NULL; `level` and `scope` are static. */
+struct named_labels {
+	const char *level, *scope, *subject;
+};
+/* Adds 1 to a series, which it creates if necessary. */
+void metric_named_count(enum named_metric m, const char *name, struct named_labels labels);
 
 #endif

@@ -41,14 +41,17 @@ static struct named_series {
 	enum named_metric metric;
 	char *name;
 	double value;
-	char level[16]; /* a second label, unless it is empty */
+	const char *level, *scope; /* each may be NULL */
+	char *subject;             /* likewise */
 } *named;
 static size_t named_count;
 
 void metrics_named_begin(void)
 {
-	for (size_t i = 0; i < named_count; i++)
+	for (size_t i = 0; i < named_count; i++) {
 		free(named[i].name);
+		free(named[i].subject);
+	}
 	free(named);
 	named = NULL;
 	named_count = 0;
@@ -57,20 +60,27 @@ void metrics_named_begin(void)
 void metric_named(enum named_metric m, const char *name, double value)
 {
 	named = xrealloc(named, (named_count + 1) * sizeof(*named));
-	named[named_count++] = (struct named_series){m, xstrdup(name), value, ""};
+	named[named_count++] = (struct named_series){.metric = m, .name = xstrdup(name), .value = value};
 }
 
-void metric_named_count(enum named_metric m, const char *name, const char *level)
+static bool is_same_label(const char *a, const char *b)
+{
+	return a && b ? strcmp(a, b) == 0 : a == b;
+}
+
+void metric_named_count(enum named_metric m, const char *name, struct named_labels labels)
 {
 	for (size_t i = 0; i < named_count; i++)
 		if (named[i].metric == m && strcmp(named[i].name, name) == 0 &&
-			(!level || strcmp(named[i].level, level) == 0)) {
+			is_same_label(named[i].level, labels.level) &&
+			is_same_label(named[i].subject, labels.subject)) {
 			named[i].value++;
 			return;
 		}
 	metric_named(m, name, 1);
-	if (level)
-		(void)text_copy(named[named_count - 1].level, sizeof(named[0].level), bytes_str(level));
+	named[named_count - 1].level = labels.level;
+	named[named_count - 1].scope = labels.scope;
+	named[named_count - 1].subject = labels.subject ? xstrdup(labels.subject) : NULL;
 }
 
 /* The printing stops at the first error, which the caller looks at once. */
@@ -243,8 +253,12 @@ static void put_named(struct print *p, enum named_metric m, const char *name, en
 		put_str(p, name);
 		put_str(p, kind == METRIC_COUNTER ? "_total" : "");
 		put_label(p, &any, label, named[i].name);
-		if (named[i].level[0])
+		if (named[i].level)
 			put_label(p, &any, "level", named[i].level);
+		if (named[i].scope)
+			put_label(p, &any, "scope", named[i].scope);
+		if (named[i].subject)
+			put_label(p, &any, "subject", named[i].subject);
 		put_str(p, "} ");
 		put_number(p, named[i].value);
 		put_str(p, "\n");

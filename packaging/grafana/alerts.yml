@@ -3,10 +3,24 @@
 groups:
   - name: p2pos
     rules:
-      # The other rules are silent without data. A target is one of p2posd if its job has p2pos in its name, or if it
-      # has returned the metrics of p2posd within the last day.
+      # A file of the textfile collector that nobody renews. Its content must not count.
+      - record: p2pos:stale
+        expr: max by (job, instance) ((time() - node_textfile_mtime_seconds{file=~".*p2pos[^/]*"} > 300) or (p2pos_status_timestamp_seconds == p2pos_status_timestamp_seconds offset 5m))
+      # A target is one of p2posd if its job has p2pos in its name, or if it has returned p2posd's metrics within a day.
+      - record: p2pos:up
+        expr: up{job=~".*p2pos.*"} or (up and on (job, instance) last_over_time(p2pos_members[1d]))
+      - record: p2pos:silent
+        expr: max by (job, instance) (p2pos:up == 0 or p2pos:stale or (p2pos:up unless on (job, instance) p2pos_members))
+      - record: p2pos:voters_with_quorum
+        expr: count by (job) (p2pos_node_state{state="healthy"} == 1 and on (job, instance) p2pos_node_voting == 1 unless on (job, instance) p2pos:stale)
+      # p2posd decides which problems need an operator. One of the cluster counts once, with the number of servers that
+      # report it. A non-voting member without quorum may only be waking up.
+      - record: p2pos:problems
+        expr: count by (job, code, level, subject) (p2pos_actionable_problems{scope="cluster"} unless on (job, instance) p2pos:stale unless (p2pos_actionable_problems{code="no_quorum"} and on (job, instance) p2pos_node_voting == 0 and on (job) p2pos:voters_with_quorum)) or (p2pos_actionable_problems{scope="server"} unless on (job, instance) p2pos:stale)
+
+      # `make generated` writes the first list of codes in each rule, from the table of problems.
       - alert: P2posAllTargetsDown
-        expr: max by (job) (up{job=~".*p2pos.*"} or (up and on (job, instance) last_over_time(p2pos_members[1d]))) == 0
+        expr: max by (job) (p2pos:up) == 0
         for: 1m
         labels:
           severity: critical
@@ -15,62 +29,61 @@ groups:
           description: "The whole cluster may be down. To find the cause, run on a server: p2posctl explain"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posalltargetsdown"
       - alert: P2posTargetDown
-        expr: (up{job=~".*p2pos.*"} or (up and on (job, instance) last_over_time(p2pos_members[1d]))) == 0 and on (job) p2pos_members
+        expr: ((p2pos:silent unless on (job, instance) last_over_time(p2pos_node_voting[1d]) == 0) and on (job) count by (job) (p2pos:silent unless on (job, instance) last_over_time(p2pos_node_voting[1d]) == 0) > max by (job) (p2pos_voting_members - p2pos_voting_members_online unless on (job, instance) p2pos:stale)) or ((p2pos:silent and on (job, instance) last_over_time(p2pos_node_voting[1d]) == 0) and on (job) count by (job) (p2pos:silent and on (job, instance) last_over_time(p2pos_node_voting[1d]) == 0) > max by (job) (p2pos_members - p2pos_members_online - p2pos_voting_members + p2pos_voting_members_online unless on (job, instance) p2pos:stale))
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "p2posd on {{ $labels.instance }} has not answered for 10 minutes"
+          summary: "Prometheus has had no metrics from {{ $labels.instance }} for 10 minutes, although it is online"
           description: "To find the cause, run there: p2posctl explain"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2postargetdown"
-      # For targets that have left the service discovery, and for the textfile collector.
       - alert: P2posMetricsMissing
-        expr: absent(p2pos_members) unless on () (up{job=~".*p2pos.*"} or (up and on (job, instance) last_over_time(p2pos_members[1d]))) == 0
+        expr: absent(p2pos_status_timestamp_seconds unless on (job, instance) p2pos:stale) unless on () p2pos:up == 0
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: "Prometheus has had no metrics of p2posd for 5 minutes"
-          description: "Check the scrape configuration, and run on a server: p2posctl explain"
+          summary: "Prometheus has had no current metrics of p2posd for 5 minutes"
+          description: "Check the scrape configuration and the version of p2posd, and run on a server: p2posctl explain"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posmetricsmissing"
       - alert: P2posNoQuorum
-        expr: p2pos_node_state{state="healthy"} == 0
+        expr: max by (job) (p2pos:problems{code=~"no_quorum|without_quorum"}) unless on (job) p2pos:problems{code=~"member_offline|membership_outdated"}
         for: 2m
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} has had no quorum for 2 minutes"
-          description: "Services that require quorum are stopped on this node. To find the cause, run there: p2posctl explain"
+          summary: "{{ $value }} servers have had no quorum for 2 minutes"
+          description: "Services that require quorum are stopped on them. To find the cause, run on a server: p2posctl explain"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posnoquorum"
       - alert: P2posLeasesUnavailable
-        expr: p2pos_leases_available == 0
+        expr: max by (job) (p2pos:problems{code=~"leases_unavailable"})
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} has been unable to get leases for 1 minute"
-          description: "To find the cause and the fix, run there: p2posctl explain"
+          summary: "{{ $value }} servers have been unable to get leases for 1 minute"
+          description: "To find the cause and the fix: p2posctl explain"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posleasesunavailable"
       - alert: P2posNetworkDown
-        expr: p2pos_network_paths_down > 0
+        expr: max by (job, network) (label_replace(p2pos:problems{code=~"network_down"}, "network", "$1", "subject", "(.*)"))
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: "Network {{ $labels.network }} has not reached every member from {{ $labels.instance }} for 1 minute"
-          description: "To find the members, run there: p2posctl status"
+          summary: "network {{ $labels.network }} has not reached every member for 1 minute"
+          description: "To find the members: p2posctl status"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posnetworkdown"
       - alert: P2posLeaseWithoutHolder
-        expr: p2pos_leases_without_holder > 0
+        expr: max by (job, lease) (label_replace(p2pos:problems{code=~"lease_vacant"}, "lease", "$1", "subject", "(.*)")) and on (job) (p2pos_leases_without_holder > 0 unless on (job, instance) p2pos:stale)
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} has known no holder of a wanted lease for 1 minute"
-          description: "To find the lease and the cause, run there: p2posctl lease list"
+          summary: "the wanted lease {{ $labels.lease }} has had no known holder for 1 minute"
+          description: "To find the cause: p2posctl lease list"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posleasewithoutholder"
       - alert: P2posLeaseHolderLost
-        expr: max without (instance) (p2pos_lease_has_holder) == 0
+        expr: max by (job, lease) (label_replace(p2pos:problems{code=~"lease_vacant"}, "lease", "$1", "subject", "(.*)")) unless on (job) (p2pos_leases_without_holder > 0 unless on (job, instance) p2pos:stale) unless on (job, lease) (p2pos_lease_has_holder == 1 unless on (job, instance) p2pos:stale)
         for: 1m
         labels:
           severity: critical
@@ -79,7 +92,7 @@ groups:
           description: "To find its last holder: p2posctl lease list; if it is no longer needed: p2posctl lease release NAME"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posleaseholderlost"
       - alert: P2posLeaseTermTooShort
-        expr: p2pos_alerts{type=~"lease_lost_repeatedly|lease_network_slow"} > 0
+        expr: label_replace(p2pos:problems{code=~"lease_lost_repeatedly|lease_network_slow"}, "type", "$1", "code", "(.*)")
         for: 2m
         labels:
           severity: warning
@@ -88,15 +101,15 @@ groups:
           description: "To find the lease and a term that would hold, run there: p2posctl status"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posleasetermtooshort"
       - alert: P2posServiceOutage
-        expr: max without (instance) (p2pos_service_down_seconds) > 0
+        expr: max by (job, service) (label_replace(p2pos:problems{code=~"service_down"}, "service", "$1", "subject", "(.*)"))
         labels:
           severity: critical
         annotations:
-          summary: "service {{ $labels.service }} has been down for {{ $value | humanizeDuration }}"
+          summary: "service {{ $labels.service }} has been down for 10 seconds or more"
           description: "To find the cause: p2posctl service show NAME"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posserviceoutage"
       - alert: P2posServiceWithoutHolder
-        expr: max without (instance) (p2pos_service_has_holder) == 0 unless max without (instance) (p2pos_service_stopped) == 1
+        expr: max by (job, service) (label_replace(p2pos:problems{code=~"no_holder|no_candidate"} >= on (job) group_left () p2pos:voters_with_quorum, "service", "$1", "subject", "(.*)"))
         for: 30s
         labels:
           severity: critical
@@ -105,7 +118,7 @@ groups:
           description: "To find the cause: p2posctl service show NAME"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posservicewithoutholder"
       - alert: P2posServiceDown
-        expr: max without (instance) (p2pos_service_up) == 0 unless max without (instance) (p2pos_service_has_holder) == 0 unless max without (instance) (p2pos_service_paused) == 1
+        expr: max by (job, service) (label_replace(p2pos:problems{code=~"service_failing|service_starting"} >= on (job) group_left () p2pos:voters_with_quorum, "service", "$1", "subject", "(.*)"))
         for: 2m
         labels:
           severity: critical
@@ -114,7 +127,7 @@ groups:
           description: "To find the cause: p2posctl service show NAME"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posservicedown"
       - alert: P2posServiceWithoutStandby
-        expr: max without (instance) (p2pos_service_standbys) == 0 and max without (instance) (p2pos_service_up) == 1
+        expr: max by (job, service) (label_replace(p2pos:problems{code=~"no_standby"} >= on (job) group_left () p2pos:voters_with_quorum, "service", "$1", "subject", "(.*)"))
         for: 10m
         labels:
           severity: warning
@@ -123,15 +136,15 @@ groups:
           description: "To find the cause: p2posctl service show NAME"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posservicewithoutstandby"
       - alert: P2posServiceFlapping
-        expr: max without (instance) (increase(p2pos_service_failovers_total[15m])) > 3.5
+        expr: max by (job, service) (p2pos_service_recent_failures unless on (job, instance) p2pos:stale) >= 4 unless on (job, service) p2pos_service_down_seconds > 0
         labels:
           severity: warning
         annotations:
-          summary: "service {{ $labels.service }} changed its holder 4 times or more in 15 minutes"
+          summary: "service {{ $labels.service }} has failed over 4 times or more in 15 minutes"
           description: "To list the failovers and their causes: p2posctl service show NAME"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posserviceflapping"
       - alert: P2posServiceDefinitionsDiffer
-        expr: max without (instance) (p2pos_service_definitions_differ) == 1
+        expr: max by (job, service) (label_replace(p2pos:problems{code=~"definitions_differ"}, "service", "$1", "subject", "(.*)"))
         for: 1h
         labels:
           severity: warning
@@ -140,7 +153,7 @@ groups:
           description: "To compare them: p2posctl service show NAME"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posservicedefinitionsdiffer"
       - alert: P2posServiceHookBehind
-        expr: max without (instance) (p2pos_service_hooks_behind) > 0
+        expr: max by (job, service) (label_replace(p2pos:problems{code=~"hook_failed|hook_pending"}, "service", "$1", "subject", "(.*)"))
         for: 5m
         labels:
           severity: warning
@@ -149,8 +162,8 @@ groups:
           description: "To see the server and the error: p2posctl service show NAME"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posservicehookbehind"
       - alert: P2posPostgresCommitsBlocked
-        expr: p2pos_postgres_commits_blocked == 1
-        for: 1m
+        expr: max by (job, service) (label_replace(p2pos:problems{code=~"commits_blocked"}, "service", "$1", "subject", "(.*)"))
+        for: 15s
         labels:
           severity: critical
         annotations:
@@ -158,7 +171,7 @@ groups:
           description: "To find the cause: p2posctl service show NAME"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2pospostgrescommitsblocked"
       - alert: P2posPostgresCopyStuck
-        expr: p2pos_postgres_replay_stopped + p2pos_postgres_needs_rebuild > 0
+        expr: (p2pos_postgres_replay_stopped + p2pos_postgres_needs_rebuild > 0 unless on (job, instance) p2pos:stale) and on (job) p2pos:problems{code=~"copy_problem"}
         for: 5m
         labels:
           severity: warning
@@ -167,7 +180,7 @@ groups:
           description: "To find the cause: p2posctl service show NAME"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2pospostgrescopystuck"
       - alert: P2posPostgresPrerequisiteUnmet
-        expr: p2pos_postgres_unmet_prerequisites > 0
+        expr: (p2pos_postgres_unmet_prerequisites > 0 unless on (job, instance) p2pos:stale unless on (job, instance, service) (p2pos_postgres_replay_stopped + p2pos_postgres_needs_rebuild > 0)) and on (job) p2pos:problems{code=~"copy_problem"}
         for: 5m
         labels:
           severity: warning
@@ -176,7 +189,7 @@ groups:
           description: "To see the fix: p2posctl service show NAME"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2pospostgresprerequisiteunmet"
       - alert: P2posMessageQueueFull
-        expr: p2pos_message_queues_full > 0
+        expr: p2pos:problems{code=~"message_queue_full"}
         for: 5m
         labels:
           severity: warning
@@ -185,7 +198,7 @@ groups:
           description: "To find the queue, run there: p2posctl status"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posmessagequeuefull"
       - alert: P2posJobFailed
-        expr: max without (instance) (p2pos_job_last_failure_timestamp_seconds) > max without (instance) (p2pos_job_last_success_timestamp_seconds)
+        expr: max by (job, name) (p2pos_job_last_failure_timestamp_seconds) > max by (job, name) (p2pos_job_last_success_timestamp_seconds)
         for: 2m
         labels:
           severity: warning
@@ -194,7 +207,7 @@ groups:
           description: "To see its node and exit code: p2posctl once --list"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posjobfailed"
       - alert: P2posJobOverdue
-        expr: time() - max without (instance) (p2pos_job_last_success_timestamp_seconds) > 1.5 * max without (instance) (p2pos_job_longest_interval_seconds)
+        expr: time() - max by (job, name) (p2pos_job_last_success_timestamp_seconds) > 1.5 * max by (job, name) (p2pos_job_longest_interval_seconds) unless max by (job, name) (p2pos_job_last_failure_timestamp_seconds) > max by (job, name) (p2pos_job_last_success_timestamp_seconds)
         for: 2m
         labels:
           severity: warning
@@ -202,39 +215,35 @@ groups:
           summary: "job {{ $labels.name }} has not succeeded for longer than usual"
           description: "To see its last run: p2posctl once --list"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posjoboverdue"
-      # Only voters count in these two rules. The terms with p2pos_members are for earlier releases, in which all members vote.
       - alert: P2posMemberDown
-        expr: p2pos_voting_members_online + p2pos_voting_members_drained < p2pos_voting_members or (p2pos_members_online + p2pos_members_drained < p2pos_members unless p2pos_voting_members)
-        for: 10m
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $labels.instance }} has reported a member offline for 10 minutes"
-          description: "To find the member: p2posctl member list; to find the cause: p2posctl explain PEER"
-          runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posmemberdown"
-      # The last term adds the forecast, unless another rule reports the cause.
-      - alert: P2posNoSpareMember
-        expr: (p2pos_voting_members > 2 and p2pos_voting_members_online <= floor(p2pos_voting_members / 2) + 1) or (p2pos_members > 2 and p2pos_members_online <= floor(p2pos_members / 2) + 1 unless p2pos_voting_members) or (p2pos_tolerated_failures == 0 and p2pos_voting_members > 2 unless ignoring (code, level) (p2pos_problems{level="critical"} or p2pos_problems{code=~"unconfigured|no_standby|tolerance_unknown"}))
+        expr: max by (job, member) (label_replace(p2pos:problems{code=~"member_offline"}, "member", "$1", "subject", "(.*)"))
         for: 2m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} cannot tolerate another member failure without losing quorum or a service"
-          description: "To find the servers that must not fail, run there: p2posctl status"
+          summary: "voter {{ $labels.member }} has been offline for 2 minutes"
+          description: "To find the cause: p2posctl explain NAME"
+          runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posmemberdown"
+      - alert: P2posNoSpareMember
+        expr: max by (job) (p2pos:problems{code=~"no_tolerance"})
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "one more failure can end the quorum or a service"
+          description: "To find the servers that must not fail: p2posctl status"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posnosparemember"
-      # The excluded problems have their own rules, or are intended. Those with an offset must last longer.
-      # `make generated` writes the expression.
       - alert: P2posProblem
-        expr: p2pos_problems{level!="note",code!~"unconfigured|no_quorum|leases_unavailable|no_holder|service_failing|commits_blocked|no_candidate|service_down|lease_vacant|without_quorum|service_starting|no_standby|service_stopped|service_paused|definitions_differ|hook_failed|job_failed|network_down|lease_lost_repeatedly|lease_network_slow|no_tolerance|hook_pending|membership_outdated|admin_proof_expired|admin_proof_ends|message_queue_full"} > 0 unless (p2pos_problems{code=~"service_unconfirmed"} unless p2pos_problems offset 10m) unless (p2pos_problems{code=~"system_key_missing|system_key_old|tolerance_unknown"} unless p2pos_problems offset 55m)
+        expr: p2pos:problems{code!~"no_quorum|leases_unavailable|no_holder|service_failing|commits_blocked|no_candidate|service_down|lease_vacant|without_quorum|service_starting|no_standby|definitions_differ|hook_failed|job_failed|network_down|lease_lost_repeatedly|lease_network_slow|no_tolerance|hook_pending|disk_full|storage_failed|membership_outdated|member_outdated|admin_proof_expired|admin_proof_ends|certificate|message_queue_full|member_behind|member_offline|keeps_ending"} unless (p2pos:problems{code="copy_problem"} and on (job) (p2pos_postgres_replay_stopped + p2pos_postgres_needs_rebuild > 0 or p2pos_postgres_unmet_prerequisites > 0)) unless (p2pos:problems{code="voter_unusable"} and on (job) p2pos:problems{code="disk_full"}) unless (p2pos:problems{code=~"service_unconfirmed"} unless p2pos:problems offset 10m) unless (p2pos:problems{code=~"system_key_missing|system_key_old|tolerance_unknown"} unless p2pos:problems offset 55m)
         for: 5m
         labels:
           severity: "{{ $labels.level }}"
         annotations:
-          summary: "{{ $labels.instance }} has reported the problem {{ $labels.code }} for 5 minutes"
-          description: "To see the problem and its remedy, run there: p2posctl status"
+          summary: "{{ or $labels.instance $labels.job }} has had the problem {{ $labels.code }} for 5 minutes"
+          description: "To see the problem and its remedy: p2posctl status"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posproblem"
       - alert: P2posAdminProofEnds
-        expr: p2pos_admin_proof_expiry_timestamp_seconds > 0 and p2pos_admin_proof_expiry_timestamp_seconds - time() < 14 * 86400
+        expr: max by (job) (p2pos:problems{code=~"admin_proof_expired|admin_proof_ends"}) and on (job) (p2pos_admin_proof_expiry_timestamp_seconds > 0 and p2pos_admin_proof_expiry_timestamp_seconds - time() < 14 * 86400)
         labels:
           severity: warning
         annotations:
@@ -242,28 +251,27 @@ groups:
           description: "An expired proof cannot sign membership changes. To renew it: p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof; then: p2posctl member rollback 0 --admin-key @admin.key"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posadminproofends"
       - alert: P2posOtherAdminProofEnds
-        expr: p2pos_admin_proofs_expiring > 0
+        expr: max by (job) (p2pos:problems{code=~"admin_proof_ends"}) unless on (job) (p2pos_admin_proof_expiry_timestamp_seconds > 0 and p2pos_admin_proof_expiry_timestamp_seconds - time() < 14 * 86400)
         labels:
           severity: warning
         annotations:
           summary: "the proof of an admin or an approver expires soon"
           description: "To see which one: p2posctl admin list"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posotheradminproofends"
-      # The second half is for earlier releases.
       - alert: P2posCertificateEnds
-        expr: p2pos_certificate_expiring == 1 or (p2pos_autotls_certificate_expiry_timestamp_seconds > 0 and p2pos_autotls_certificate_expiry_timestamp_seconds - time() < 14 * 86400 unless p2pos_certificate_expiring)
+        expr: p2pos:problems{code=~"certificate"}
         labels:
           severity: warning
         annotations:
-          summary: "the certificate of {{ $labels.instance }} expires soon, or has expired"
+          summary: "the certificate of {{ $labels.instance }} is unusable, or expires soon"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2poscertificateends"
       - alert: P2posListsDiffer
-        expr: max(p2pos_membership_issued_timestamp_seconds) - min(p2pos_membership_issued_timestamp_seconds > 0) > 0
+        expr: max by (job) (p2pos:problems{code=~"membership_outdated|member_outdated|member_behind"})
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: "nodes have different membership snapshots"
+          summary: "a server does not accept the current membership"
           description: "To find the node that is behind, run on each node: p2posctl member history"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2poslistsdiffer"
       - alert: P2posRestarted
@@ -282,7 +290,7 @@ groups:
           summary: "the event loop of p2posd on {{ $labels.instance }} lags by more than 100 ms; the host may be overloaded"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2poslooplag"
       - alert: P2posStorageFails
-        expr: increase(p2pos_db_errors_total[15m]) > 0
+        expr: max by (job, instance, reason) (increase(p2pos_db_errors_total[15m]) > 0) unless on (job, instance) p2pos:problems{code="disk_full"} or label_replace(p2pos:problems{code=~"disk_full|storage_failed"}, "reason", "$1", "code", "(.*)")
         labels:
           severity: warning
         annotations:

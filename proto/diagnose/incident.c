@@ -115,16 +115,35 @@ static int64_t measure_missing_ms(int64_t since_ms, int64_t until_ms, int64_t ne
 	return lasted_ms < needed_ms ? needed_ms - lasted_ms : 0;
 }
 
-/* New members count towards the quorum before they have connected. */
+static bool is_voter(const struct incident_source *s, const char *peer)
+{
+	return !s->voters || json_object_get(s->voters, peer);
+}
+
+/* The member's own event has the same time, and follows that of the state. */
+static bool is_drain_of_pair(const struct incident_source *s, size_t index)
+{
+	const json_t *loss = json_array_get(s->events, index), *next = json_array_get(s->events, index + 1);
+
+	return get_number(loss, "members") == 2 && has_text(next, "what", "down") &&
+	       has_text(next, "reason", "drained");
+}
+
+/* New members count towards the quorum before they have connected. A non-voting member may just have woken up, and a
+ * tiebreaker needs a moment to take over. */
 static int64_t confirm_quorum_loss(const struct incident_source *s, size_t index)
 {
 	const json_t *loss = json_array_get(s->events, index);
 
-	if (!has_text(loss, "reason", "membership_changed"))
+	if (is_drain_of_pair(s, index) && !s->needs_quorum)
+		return DID_NOT_LAST;
+	if (!is_drain_of_pair(s, index) && !has_text(loss, "reason", "membership_changed") && is_voter(s, s->self))
 		return 0;
 	for (size_t i = index + 1; i < json_array_size(s->events); i++) {
 		const json_t *e = json_array_get(s->events, i);
 
+		if (has_text(e, "to", "healthy") && is_drain_of_pair(s, index))
+			return DID_NOT_LAST; /* needs_quorum is about a later loss */
 		if (has_text(e, "to", "healthy"))
 			return get_time_ms(e) - get_time_ms(loss) < INCIDENT_JOINING_MS ? DID_NOT_LAST : 0;
 	}
@@ -175,6 +194,8 @@ static int64_t confirm_member_loss(const struct incident_source *s, size_t index
 	int64_t since_ms = get_time_ms(loss);
 	bool has_quorum = had_quorum(s, index);
 
+	if (!is_voter(s, get_text(loss, "peer_id"))) /* it may sleep */
+		return DID_NOT_LAST;
 	for (size_t i = index + 1; i < json_array_size(s->events); i++) {
 		const json_t *e = json_array_get(s->events, i);
 		int64_t running_until_ms = get_time_ms(e) - get_number(e, "down_ms");

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* incident.h: decides which events of a node's timeline cause a notification. election.h decides who sends it.
  *
- * Some events are incidents only if their condition lasts: a member that is offline, and a quorum that a membership
- * change has ended. The later events of the timeline show whether it did, so a notifier that starts late finds the same
+ * Some events are incidents only if their condition lasts: a voter that is offline, and a quorum whose loss may be
+ * intended. The later events of the timeline show whether it did, so a notifier that starts late finds the same
  * incidents as one that was running. */
 #ifndef P2POS_DIAGNOSE_INCIDENT_H
 #define P2POS_DIAGNOSE_INCIDENT_H
@@ -56,7 +56,9 @@ struct incident {
 struct incident_source {
 	const json_t *events; /* from timeline.get, oldest first */
 	const char *self;     /* the peer id of this node */
+	const json_t *voters; /* an object with their peer ids as keys; NULL: all members vote */
 	bool has_quorum;
+	bool needs_quorum; /* it has none, and planned work does not explain that */
 	wall_t now;
 	wall_t since;         /* earlier events are no incidents, but a later one may end the loss that they record */
 	wall_t returns_since; /* likewise for the ends of losses, which earlier releases did not report */

@@ -24,10 +24,12 @@ void node_facts_deinit(struct node_facts *f)
 
 void node_facts_print_key(const struct node_facts *f, struct buf *out)
 {
-	(void)buf_printf(out, "%zu %zu %zu %d", f->server_count, f->voter_count[0], f->voter_count[1], f->is_non_voting);
+	(void)buf_printf(
+		out, "%zu %zu %zu %d", f->server_count, f->voter_count[0], f->voter_count[1], f->is_non_voting);
 	for (size_t i = 0; i < f->server_count; i++) {
 		const struct server_facts *s = &f->servers[i];
-		const size_t row[] = {s->is_self, s->is_online, s->is_drained, s->votes[0], s->votes[1], s->has_known_paths, s->gap_count};
+		const size_t row[] = {s->is_self, s->is_online, s->is_drained, s->votes[0], s->votes[1],
+			s->has_known_paths, s->gap_count};
 
 		PUT(out, row);
 		for (size_t k = 0; k < s->gap_count; k++)
@@ -39,7 +41,8 @@ void node_facts_print_key(const struct node_facts *f, struct buf *out)
 		(void)buf_printf(out, ";%d %d %d %zu", s->state, s->is_stopped, s->is_down, s->candidate_count);
 		for (size_t k = 0; k < s->candidate_count; k++) {
 			const struct candidate_facts *c = &s->candidates[k];
-			const size_t row[] = {c->server, c->is_holder, c->has_tiebreaker, c->state, c->has_rank, c->loss[0] != '\0'};
+			const size_t row[] = {
+				c->server, c->is_holder, c->has_tiebreaker, c->state, c->has_rank, c->loss[0] != '\0'};
 			struct pg_status copy = c->copy;
 			char text[PG_STATUS_SIZE] = "";
 

@@ -39,6 +39,26 @@ const char *problem_get_noun(enum problem_id id)
 	return rows[id].noun ? rows[id].noun : "service";
 }
 
+static bool names_problem(enum problem_id cause, enum problem_id effect)
+{
+	const char *code = rows[effect].code;
+	const size_t len = strlen(code);
+
+	for (const char *at = rows[cause].causes; at && *at; at += strcspn(at, " "), at += strspn(at, " "))
+		if (strncmp(at, code, len) == 0 && (at[len] == ' ' || at[len] == '\0'))
+			return true;
+	return false;
+}
+
+bool problem_causes(enum problem_id cause, enum problem_id effect)
+{
+	if (!rows[cause].causes || cause == effect)
+		return false;
+	if (strcmp(rows[cause].causes, "*") == 0)
+		return effect != PROBLEM_UNCONFIGURED && !rows[effect].is_local && !names_problem(effect, cause);
+	return names_problem(cause, effect);
+}
+
 unsigned problem_get_wait_min(enum problem_id id)
 {
 	const struct problem *p = problem_get(id);

@@ -29,9 +29,14 @@ struct problem {
 	const char *alias;  /* another released name, of an alert or a finding */
 	const char *rules;  /* its Prometheus rules, separated by spaces; NULL: P2posProblem, unless it is a note */
 	const char *event;  /* the notification that covers it; NULL: `problem`, unless it is a note */
+	/* The codes that it causes or includes, separated by spaces; "*" for all that are not local. While it is
+	 * listed, those need no action of their own. Between two problems of a service, this holds only for the same
+	 * service. */
+	const char *causes;
 	enum problem_level level;
 	unsigned wait_min; /* how long it lasts before the notification `problem`; 0 means 1 */
 	bool is_local;     /* each server has its own; otherwise the voters all see the same one */
+	bool is_first_hand; /* it is not local, but a server needs neither a vote nor quorum to be sure of it */
 	bool is_intended;  /* an operator has caused it, so neither `problem` nor P2posProblem reports it */
 };
 
@@ -40,6 +45,8 @@ const struct problem *problem_get(enum problem_id id);
 enum problem_id problem_parse(const char *name);
 const char *problem_level_name(enum problem_level level);
 const char *problem_get_noun(enum problem_id id);
+/* Whether `cause` names `effect` in its `causes`. A "*" does not include the problems that name `cause`. */
+bool problem_causes(enum problem_id cause, enum problem_id effect);
 /* The minutes until the notification `problem`; 0 if this row never causes one. */
 unsigned problem_get_wait_min(enum problem_id id);
 

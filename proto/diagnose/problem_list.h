@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* problem_list.h: every problem once. The verdict, the problems of node.status, their metric, the notifications and
- * docs/reference/problems.md are derived from it. Run `make generated` after a change.
+/* problem_list.h: every problem once. The verdict, the problems of node.status, their metrics, the notifications, the
+ * alert rules and docs/reference/problems.md are derived from it. Run `make generated` after a change.
  *
  * A row is X(ID, code, level, fields of struct problem in problem.h). The first row that applies is the verdict, so a
  * new row goes after the released ones of its level. An alert or a finding belongs to the row with its name as code
@@ -16,28 +16,37 @@
 /* clang-format off */
 #define PROBLEM_LIST(X) \
 	X(UNCONFIGURED, "unconfigured", WARNING, .summary = "this server is not a member of a cluster", \
-		.remedy = REMEDY_EXPLAIN, .rules = "P2posNoQuorum", .is_intended = true) \
+		.remedy = REMEDY_EXPLAIN, .is_intended = true, \
+		.causes = "*") \
 	X(NO_QUORUM, "no_quorum", CRITICAL, .summary = "this server has no quorum", .remedy = REMEDY_EXPLAIN, \
-		.rules = "P2posNoQuorum", .event = "quorum_lost") \
+		.rules = "P2posNoQuorum", .event = "quorum_lost", \
+		.causes = "*", .is_first_hand = true) \
 	X(LEASES_UNAVAILABLE, "leases_unavailable", CRITICAL, .summary = "leases are unavailable", \
-		.remedy = REMEDY_EXPLAIN, .rules = "P2posLeasesUnavailable") \
+		.remedy = REMEDY_EXPLAIN, .rules = "P2posLeasesUnavailable", \
+		.causes = "no_holder lease_vacant holder_unknown no_tolerance service_unconfirmed", .is_first_hand = true) \
 	X(NO_HOLDER, "no_holder", CRITICAL, .one = "has no holder", .many = "have no holder", \
-		.remedy = REMEDY_SERVICE, .rules = "P2posServiceWithoutHolder", .event = "service_down") \
+		.remedy = REMEDY_SERVICE, .rules = "P2posServiceWithoutHolder", .event = "service_down", \
+		.causes = "no_standby candidate_broken no_tolerance") \
 	X(SERVICE_FAILING, "service_failing", CRITICAL, .one = "is failing", .many = "are failing", \
-		.remedy = REMEDY_SERVICE, .rules = "P2posServiceDown", .event = "service_down") \
+		.remedy = REMEDY_SERVICE, .rules = "P2posServiceDown", .event = "service_down", \
+		.causes = "no_standby no_tolerance") \
 	X(COMMITS_BLOCKED, "commits_blocked", CRITICAL, .one = "cannot commit", .many = "cannot commit", \
-		.remedy = REMEDY_SERVICE, .rules = "P2posPostgresCommitsBlocked", .event = "service_down") \
+		.remedy = REMEDY_SERVICE, .rules = "P2posPostgresCommitsBlocked", .event = "service_down", \
+		.causes = "service_down service_failing no_standby candidate_broken no_tolerance") \
 	X(NO_CANDIDATE, "no_candidate", CRITICAL, .one = "has lost its last candidate", \
 		.many = "have lost their last candidates", \
 		.remedy = "add it on another server; or end it for good: p2posctl service remove %s", \
 		.rules = "P2posServiceWithoutHolder", .event = "service_down") \
 	X(SERVICE_DOWN, "service_down", CRITICAL, .one = "is down", .many = "are down", .remedy = REMEDY_SERVICE, \
-		.rules = "P2posServiceOutage", .event = "service_down") \
+		.rules = "P2posServiceOutage", .event = "service_down", \
+		.causes = "no_holder service_failing no_candidate holder_unknown service_starting no_standby " \
+			"copy_problem hook_pending candidate_broken no_tolerance") \
 	X(SERVICE_STUCK, "service_stuck", CRITICAL, .one = "may still run on a former holder", \
 		.many = "may still run on a former holder", .remedy = REMEDY_SERVICE, .alias = "lease_stuck") \
 	X(LEASE_VACANT, "lease_vacant", CRITICAL, .noun = "lease", .one = "has no holder", .many = "have no holder", \
 		.remedy = "list the leases: p2posctl lease list", \
-		.rules = "P2posLeaseWithoutHolder P2posLeaseHolderLost") \
+		.rules = "P2posLeaseWithoutHolder P2posLeaseHolderLost", \
+		.is_first_hand = true) \
 	X(HOLDER_UNKNOWN, "holder_unknown", WARNING, .one = "has no known holder yet", \
 		.many = "have no known holder yet", .remedy = REMEDY_SERVICE, .wait_min = 5) \
 	X(HOLDER_UNREACHABLE, "holder_unreachable", WARNING, \
@@ -45,12 +54,15 @@
 		.many = "run on servers that only other members see online", .remedy = REMEDY_EXPLAIN) \
 	X(WITHOUT_QUORUM, "without_quorum", WARNING, .one = "is running without quorum", \
 		.many = "are running without quorum", .remedy = REMEDY_EXPLAIN, .rules = "P2posNoQuorum", \
-		.event = "quorum_lost") \
+		.event = "quorum_lost", \
+		.causes = "no_standby") \
 	X(SERVICE_STARTING, "service_starting", WARNING, .one = "is starting", .many = "are starting", \
-		.remedy = REMEDY_SERVICE, .rules = "P2posServiceDown", .wait_min = 15) \
+		.remedy = REMEDY_SERVICE, .rules = "P2posServiceDown", .wait_min = 15, \
+		.causes = "no_standby no_tolerance") \
 	X(TIEBREAKER_SILENT, "tiebreaker_silent", WARNING, \
 		.one = "has a tiebreaker that does not answer every server", \
-		.many = "have a tiebreaker that does not answer every server", .remedy = REMEDY_SERVICE) \
+		.many = "have a tiebreaker that does not answer every server", .remedy = REMEDY_SERVICE, \
+		.causes = "no_standby candidate_broken") \
 	X(SERVICE_UNFENCED, "service_unfenced", WARNING, \
 		.one = "is not fenced, and could run on two servers after a failover", \
 		.many = "are not fenced, and could run on two servers after a failover", .remedy = REMEDY_SERVICE) \
@@ -60,20 +72,24 @@
 		.many = "were stopped by an operator", .remedy = "start the service when its maintenance is over", \
 		.is_intended = true) \
 	X(SERVICE_PAUSED, "service_paused", WARNING, .one = "is paused", .many = "are paused", \
-		.remedy = "resume the service when its maintenance is over", .is_intended = true) \
+		.remedy = "resume the service when its maintenance is over", .is_intended = true, \
+		.causes = "no_standby service_failing service_starting") \
 	X(DEFINITIONS_DIFFER, "definitions_differ", WARNING, .one = "is not defined identically on all servers", \
 		.many = "are not defined identically on all servers", .remedy = REMEDY_SERVICE, \
 		.rules = "P2posServiceDefinitionsDiffer", .wait_min = 60) \
 	X(COPY_PROBLEM, "copy_problem", WARNING, .one = "has a database copy with a problem", \
 		.many = "have database copies with problems", .remedy = REMEDY_SERVICE, \
-		.rules = "P2posPostgresCopyStuck P2posPostgresPrerequisiteUnmet P2posProblem") \
+		.rules = "P2posPostgresCopyStuck P2posPostgresPrerequisiteUnmet P2posProblem", \
+		.causes = "no_standby") \
 	X(HOOK_FAILED, "hook_failed", WARNING, .one = "has a failing --on-change command", \
 		.many = "have failing --on-change commands", .remedy = REMEDY_SERVICE, \
-		.rules = "P2posServiceHookBehind") \
+		.rules = "P2posServiceHookBehind", \
+		.causes = "hook_pending no_standby") \
 	X(JOB_FAILED, "job_failed", WARNING, .noun = "job", .one = "has failed", .many = "have failed", \
 		.remedy = "list the jobs: p2posctl once --list", .rules = "P2posJobFailed", .event = "job_failed") \
 	X(NETWORK_DOWN, "network_down", WARNING, .noun = "network", .one = "does not reach every server", \
-		.many = "do not reach every server", .remedy = REMEDY_EXPLAIN, .rules = "P2posNetworkDown") \
+		.many = "do not reach every server", .remedy = REMEDY_EXPLAIN, .rules = "P2posNetworkDown", \
+		.is_first_hand = true) \
 	X(LEASE_LOST_REPEATEDLY, "lease_lost_repeatedly", WARNING, .noun = "lease", \
 		.one = "was lost repeatedly on this server", .many = "were lost repeatedly on this server", \
 		.remedy = "remove the cause of the delays, or use a longer term", .rules = "P2posLeaseTermTooShort", \
@@ -92,18 +108,21 @@
 	X(IDENTITY_CONFLICT, "identity_conflict", WARNING, .summary = "two machines use the same node key", \
 		.remedy = "stop one of them, and give it a new key") \
 	X(DISK_FULL, "disk_full", WARNING, .summary = "the disk of the data directory is full", \
-		.remedy = "free up space on that file system", .is_local = true) \
+		.remedy = "free up space on that file system", .is_local = true, \
+		.rules = "P2posStorageFails", .causes = "storage_failed message_queue_full") \
 	X(STORAGE_FAILED, "storage_failed", WARNING, .summary = "a membership snapshot could not be stored", \
-		.remedy = "repair the disk of the data directory", .rules = "P2posStorageFails P2posProblem", \
+		.remedy = "repair the disk of the data directory", .rules = "P2posStorageFails", \
 		.is_local = true) \
 	X(NO_DESCRIPTORS, "no_descriptors", WARNING, \
 		.summary = "p2posd ran out of file descriptors in the last 10 minutes", \
 		.remedy = "raise LimitNOFILE= in its unit", .is_local = true) \
 	X(MEMBERSHIP_OUTDATED, "membership_outdated", WARNING, \
 		.summary = "this server cannot accept the newer membership", .remedy = REMEDY_EXPLAIN, \
-		.alias = "system_key_replaced", .rules = "P2posListsDiffer", .event = "quorum_lost") \
+		.alias = "system_key_replaced", .rules = "P2posListsDiffer", .event = "quorum_lost", \
+		.causes = "no_quorum", .is_first_hand = true) \
 	X(MEMBER_OUTDATED, "member_outdated", WARNING, .summary = "a member cannot accept the current membership", \
-		.remedy = "renew the proof, and sign the membership with it") \
+		.remedy = "renew the proof, and sign the membership with it", \
+		.rules = "P2posListsDiffer") \
 	X(EQUIVOCATION, "equivocation", WARNING, .summary = "two snapshots have the same issue time", \
 		.remedy = "find out who has that admin key, then sign the membership again") \
 	X(CHANGE_LOST, "change_lost", WARNING, .summary = "one of two concurrent membership changes was lost", \
@@ -125,7 +144,8 @@
 		.rules = "P2posAdminProofEnds P2posOtherAdminProofEnds") \
 	X(CERTIFICATE, "certificate", WARNING, .summary = "the certificate is unusable, or expires soon", \
 		.remedy = "replace the certificate, or repair its renewal", \
-		.rules = "P2posCertificateEnds P2posProblem", .is_local = true) \
+		.rules = "P2posCertificateEnds", .is_local = true, \
+		.causes = "certificate_stalled") \
 	X(CLOCK_SKEW, "clock_skew", WARNING, .summary = "a clock is more than 2 s off", \
 		.remedy = "enable time synchronisation", .wait_min = 5, .is_local = true) \
 	X(MESSAGE_QUEUE_FULL, "message_queue_full", WARNING, .summary = "a message quota is full", \
@@ -150,7 +170,8 @@
 		.remedy = "read its log and restart it; or, if it was stopped on purpose: " \
 			"p2posctl member approve --invite %s --retire", .is_local = true) \
 	X(MEMBER_BEHIND, "member_behind", WARNING, .summary = "a connected member does not accept the membership", \
-		.remedy = "check the disk and the clock of that member, then restart p2posd there") \
+		.remedy = "check the disk and the clock of that member, then restart p2posd there", \
+		.rules = "P2posListsDiffer") \
 	X(VOTERS_STALLED, "voters_stalled", WARNING, .summary = "a change or recovery of the voters does not finish", \
 		.remedy = "bring the offline voters back, and check their disks", .is_local = true) \
 	X(LEAVE_STALLED, "leave_stalled", WARNING, .summary = "this server has asked to leave, but is not removed", \
@@ -175,6 +196,8 @@
 	X(INVITATION_EXPIRING, "invitation_expiring", WARNING, .summary = "the invitation of an approver expires soon", \
 		.remedy = "switch to a new invitation and approver, then revoke this one: p2posctl invite revoke %s", \
 		.is_local = true) \
+	X(NOTIFY_HOOK_FAILING, "notify_hook_failing", WARNING, .summary = "a notification hook keeps failing", \
+		.remedy = "repair the hook, whose error is in the journal of p2pos-notify@NAME, and restart that unit", .is_local = true) \
 	/* Add a warning above this line. The next four apply when nothing more specific is known. */ \
 	X(SERVICE_DEGRADED, "service_degraded", WARNING, .one = "needs attention", .many = "need attention", \
 		.remedy = REMEDY_SERVICE, .wait_min = 5) \
@@ -189,7 +212,8 @@
 	X(MESSAGE_HISTORY_FULL, "message_history_full", WARNING, .summary = "the message history is nearly full", \
 		.remedy = "delete conversations, or raise msg.limits.history", .is_local = true) \
 	X(MEMBER_OFFLINE, "member_offline", NOTE, .noun = "voter", .one = "is offline", .many = "are offline", \
-		.remedy = REMEDY_EXPLAIN, .rules = "P2posMemberDown", .event = "member_lost") \
+		.remedy = REMEDY_EXPLAIN, .rules = "P2posMemberDown", .event = "member_lost", \
+		.causes = "no_standby no_tolerance network_down voters_stalled") \
 	X(SUPERVISOR_OUTDATED, "supervisor_outdated", NOTE, .summary = "a supervisor is older than p2posd", \
 		.remedy = "restart it there, which interrupts or moves its work: systemctl restart p2pos-service@%s") \
 	X(STILL_DRAINED, "still_drained", NOTE, .summary = "this server has been drained for a day or more", \

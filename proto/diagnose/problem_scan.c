@@ -99,6 +99,14 @@ static bool has_detail(const struct view_service *service, const char *key)
 	return false;
 }
 
+static bool has_drained_standby(const struct view_service *service)
+{
+	view_each_candidate (service, c)
+		if (c->is_drained && !c->is_holder)
+			return true;
+	return false;
+}
+
 static bool has_stuck_candidate(const struct view_service *service)
 {
 	view_each_candidate (service, c)
@@ -191,7 +199,7 @@ static void read_service(struct problem_scan *scan, const struct view_service *s
 	if (has_detail(s, REPORT_UNFENCED_KEY))
 		add_problem(scan, PROBLEM_SERVICE_UNFENCED, s->name);
 	if (s->standby_count == 0)
-		add_problem(scan, PROBLEM_NO_STANDBY, s->name);
+		add_problem(scan, PROBLEM_NO_STANDBY, s->name)->is_explained = has_drained_standby(s);
 	if (s->is_paused)
 		add_problem(scan, PROBLEM_SERVICE_PAUSED, s->name);
 	if (s->definitions_differ)
@@ -209,6 +217,24 @@ static void read_service(struct problem_scan *scan, const struct view_service *s
 
 /* ---- the node ---- */
 
+/* As in a pair with a tiebreaker: only drained voters are missing, and every service runs without them. */
+static bool is_quorum_loss_planned(const struct problem_scan *scan)
+{
+	const struct view_status *s = scan->status;
+	int64_t drained = 0;
+
+	if (s->is_drained)
+		return true;
+	for (const struct view_member *m = s->members.at; m < s->members.at + s->members.count; m++)
+		drained += m->is_offline && !m->is_non_voting && m->is_drained;
+	if (drained == 0 || s->online_voter_count + drained < s->voter_count)
+		return false;
+	for (size_t i = 0; i < scan->services->count; i++)
+		if (!scan->services->at[i].is_stopped && !scan->services->at[i].is_without_quorum)
+			return false;
+	return true;
+}
+
 static void read_node(struct problem_scan *scan)
 {
 	const struct view_status *s = scan->status;
@@ -216,7 +242,9 @@ static void read_node(struct problem_scan *scan)
 
 	switch (s->state) {
 	case VIEW_NODE_HEALTHY: break;
-	case VIEW_NODE_DEGRADED: add_problem(scan, PROBLEM_NO_QUORUM, NULL); break;
+	case VIEW_NODE_DEGRADED:
+		add_problem(scan, PROBLEM_NO_QUORUM, NULL)->is_explained = is_quorum_loss_planned(scan);
+		break;
 	case VIEW_NODE_UNCONFIGURED: add_problem(scan, PROBLEM_UNCONFIGURED, NULL); return;
 	}
 	for (const struct view_member *m = s->members.at; m < s->members.at + s->members.count; m++)
@@ -331,16 +359,51 @@ static void read_finding(struct problem_scan *scan, const struct finding *f)
 		e->remedy = f->remedy;
 }
 
-static bool causes_notification(const struct view_status *s, const struct problem_entry *e)
+/* ---- what needs action ---- */
+
+/* An offline voter needs an operator, although it does not change the verdict while the cluster can spare it. */
+static bool is_serious(const struct problem_entry *e)
+{
+	return e->level != PROBLEM_LEVEL_NOTE || e->id == PROBLEM_MEMBER_OFFLINE;
+}
+
+static bool is_of_service(const struct problem_entry *e)
+{
+	return e->subject && problem_get(e->id)->one && !problem_get(e->id)->noun;
+}
+
+static bool is_caused(const struct problem_scan *scan, const struct problem_entry *e)
+{
+	for (const struct problem_entry *x = scan->at; x < scan->at + scan->count; x++) {
+		if (!is_serious(x) || !problem_causes(x->id, e->id))
+			continue;
+		if (!is_of_service(x) || !is_of_service(e) || view_is_same(x->subject, e->subject))
+			return true;
+	}
+	return false;
+}
+
+/* A non-voting member may sleep, and would repeat what the voters have reported when it wakes. */
+static bool speaks_for_cluster(const struct view_status *s)
 {
 	const struct view_member *self = view_find_member(&s->members, s->peer_id);
 
-	if (e->level == PROBLEM_LEVEL_NOTE || e->is_explained || problem_get_wait_min(e->id) == 0)
-		return false;
-	if (problem_get(e->id)->is_local)
-		return s->state != VIEW_NODE_UNCONFIGURED;
-	/* A non-voting member may sleep, and would repeat the notification when it wakes. */
 	return s->state == VIEW_NODE_HEALTHY && !(self && self->is_non_voting);
+}
+
+static void decide_actions(struct problem_scan *scan)
+{
+	const bool speaks = speaks_for_cluster(scan->status), is_member = scan->status->state != VIEW_NODE_UNCONFIGURED;
+
+	for (size_t i = 0; i < scan->count; i++) {
+		struct problem_entry *e = &scan->at[i];
+		const struct problem *row = problem_get(e->id);
+
+		if (!is_serious(e) || row->is_intended || e->is_explained || is_caused(scan, e))
+			continue;
+		e->is_actionable = speaks || row->is_local || row->is_first_hand;
+		e->notifies = problem_get_wait_min(e->id) > 0 && (row->is_local ? is_member : speaks);
+	}
 }
 
 void problem_scan_run(struct problem_scan *scan)
@@ -360,8 +423,7 @@ void problem_scan_run(struct problem_scan *scan)
 		read_alert(scan, &s->alerts.at[i]);
 	for (size_t i = 0; scan->findings && i < scan->findings->count; i++)
 		read_finding(scan, &scan->findings->list[i]);
-	for (size_t i = 0; i < scan->count; i++)
-		scan->at[i].notifies = causes_notification(s, &scan->at[i]);
+	decide_actions(scan);
 }
 
 void problem_scan_deinit(struct problem_scan *scan)
@@ -385,10 +447,10 @@ json_t *problem_scan_describe(const struct problem_scan *scan)
 		if (row->remedy && e->level == row->level)
 			cause_format(remedy, sizeof(remedy), row->remedy, &(struct cause_args){.s = e->subject});
 		json_array_append_new(
-			list, json_pack("{s:s, s:s, s:s?, s:O, s:o?, s:b}", "code", row->code, "level",
+			list, json_pack("{s:s, s:s, s:s?, s:O, s:o?, s:b, s:b}", "code", row->code, "level",
 				      problem_level_name(e->level), "subject", e->subject, "text", e->text, "remedy",
 				      json_string(e->remedy || !remedy[0] ? e->remedy : remedy), "notifies",
-				      e->notifies));
+				      e->notifies, "actionable", e->is_actionable));
 	}
 	return list;
 }

@@ -15,6 +15,8 @@ struct problem_entry {
 	json_t *text;
 	const char *remedy; /* if set, it replaces that of the row */
 	bool is_explained;  /* by maintenance, or by another problem, so it causes no notification of its own */
+	bool is_actionable; /* an operator must act, and this node is in a position to say so; the alert rules follow it
+			     */
 	bool notifies;      /* this node sends the notification `problem` if it lasts */
 };
 

@@ -18,6 +18,7 @@ static const struct {
 	[STALL_VOTERS] = {PROBLEM_VOTERS_STALLED, 600, "", "a change or recovery of the voters has made no progress"},
 	[STALL_LEAVE] = {PROBLEM_LEAVE_STALLED, 3600, "", "this server has been waiting to be removed"},
 	[STALL_CERTIFICATE] = {PROBLEM_CERTIFICATE_STALLED, 3600, "", "AutoTLS has had no valid certificate"},
+	[STALL_HOOK] = {PROBLEM_NOTIFY_HOOK_FAILING, 60, "", "a notification hook has been failing"},
 	[STALL_DRAIN] = {PROBLEM_STILL_DRAINED, 86400, "", "this server has been drained"},
 };
 

@@ -526,7 +526,8 @@
 		(E(STORAGE)))                                                                      \
 	X(NOTIFY_CLAIM, "notify.claim", ADMIN, "Publish which incidents a notification hook is sending or has sent", \
 		(P(hook, TEXT, MUST, "identifies the hook on all members; 1 to 64 letters and digits") \
-		 P(claims, OBJECT, MUST, "up to 512 states, by the key and the time of the incident")), ()) \
+		 P(claims, OBJECT, MUST, "up to 512 states, by the key and the time of the incident") \
+		 P(failing, BOOL, MAY, "the hook keeps failing; repeat that within three minutes")), ()) \
 	X(NOTIFY_CLAIMS, "notify.claims", READER, "Collect the claims of a notification hook from all members", \
 		(P(hook, TEXT, MUST, "as for notify.claim")), ())                                  \
 	X(DB_CHECK, "db.check", ADMIN, "Check the integrity of the database", (), (E(STORAGE)))    \

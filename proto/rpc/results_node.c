@@ -129,6 +129,7 @@ TYPE(Problem, "")
 	FIELD(text, text, "")
 	FIELD(remedy, text|null, "")
 	FIELD(notifies, bool, "if it lasts, this node records it for the notification `problem`")
+	FIELD(actionable, bool, "it needs an operator, and follows neither from another problem nor from planned work")
 
 ENUM(VerdictCode, PROBLEM_VERDICT_CODES "ok",
 	"The first of the [problems](problems.md) that applies. Later releases may add codes.")
@@ -142,7 +143,7 @@ TYPE(Verdict, "Whether the services are running, and whether another server may 
 	ADDED(down, uint, "services in an outage")
 	FIELD(without_quorum, uint, "services that run by their tiebreaker")
 	FIELD(tolerates, uint,
-		"how many servers may fail, whichever they are, without the loss of quorum or of a service")
+		"how many servers may fail, whichever they are, without the loss of quorum or of a service; see Forecast")
 	FIELD(text, text, "the code in English")
 	FIELD(tolerance_text, text|null, "`tolerates` in English")
 
@@ -160,7 +161,9 @@ TYPE(EssentialServer, "An online server whose failure alone would end the quorum
 
 TYPE(Forecast, "What would still work after further failures, as far as this node can see.")
 	FIELD(serves, bool, "there is evidence of a quorum, and of every service that is not stopped")
-	FIELD(tolerates, uint, "how many servers may fail, whichever they are; 0 unless `serves`")
+	FIELD(tolerates, uint,
+		"how many servers may fail, whichever they are; 0 unless `serves`. Two voters whose services all have a "
+		"tiebreaker tolerate one, although the quorum does not")
 	FIELD(quorum_tolerates, uint, "the same for the quorum alone")
 	FIELD(must_not_fail, [EssentialServer], "")
 

@@ -42,6 +42,12 @@ const char *report_cause_text(enum report_cause cause)
 	return causes[cause].text;
 }
 
+bool report_cause_is_failure(enum report_cause cause)
+{
+	return cause != REPORT_CAUSE_MOVED && cause != REPORT_CAUSE_DRAINED && cause != REPORT_CAUSE_FAILBACK &&
+	       cause != REPORT_CAUSE_OUTRANKED && cause != REPORT_CAUSE_STOPPED;
+}
+
 bool report_state_has_service(enum report_state state)
 {
 	return state == REPORT_STARTING || state == REPORT_RUNNING || state == REPORT_FAILING;

@@ -59,6 +59,8 @@ enum report_cause {
 const char *report_state_name(enum report_state state);
 const char *report_cause_name(enum report_cause cause);
 const char *report_cause_text(enum report_cause cause);
+/* False for what an operator or the policy has intended. */
+bool report_cause_is_failure(enum report_cause cause);
 /* Is it `starting`, `running` or `failing`? */
 bool report_state_has_service(enum report_state state);
 /* Each returns false for NULL and for an unknown name. */

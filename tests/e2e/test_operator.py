@@ -28,7 +28,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 def promtool(*words, text):
     """Returns its exit code and output. A missing promtool skips the test or subtest."""
-    tool = find_tool("promtool") or ROOT / "build" / "promtool"  # tests/lib/promtool puts it there
+    tool = find_tool("promtool") or ROOT / "build" / "promtool"  # tests/lib/prometheus puts it there
     if not os.access(tool, os.X_OK):
         raise unittest.SkipTest("needs promtool")
     done = subprocess.run([tool, *words], input=text, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,

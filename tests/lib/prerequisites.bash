@@ -138,7 +138,7 @@ stage_download() {
     python3 tests/e2e/run.py --stage slow-e2e --download || return 1
   fi
   if wants e2e timed slow-e2e long-e2e; then
-    tests/lib/promtool build/promtool || return 1
+    tests/lib/prometheus build || return 1
     has go || tests/lib/install-packages golang-go || return 1
     (cd tests/linearizable && go mod download) || return 1
   fi

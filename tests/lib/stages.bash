@@ -100,7 +100,7 @@ stage_asan_sim() {
 }
 stage_shell() {
   shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,compat}/*.sh tests/{run,fresh-machine,lifecycle,packages,restricted} \
-    tests/lint/*.sh tests/lib/{*.sh,*.bash,abilities,answer-prompts,clean-env,install-packages,promtool,restrict,run-programs} \
+    tests/lint/*.sh tests/lib/{*.sh,*.bash,abilities,answer-prompts,clean-env,install-packages,prometheus,restrict,run-programs} \
     tests/fuzz/smoke tests/sim/fresh-seeds tests/platforms/{image,release} tests/shell/{*-packages,run} \
     tests/with-postgres \
     tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site,fleet-postgres,fleet-provision,fleet-reboot,fleet-ansible} \

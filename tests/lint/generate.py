@@ -229,7 +229,7 @@ def main() -> int:
         sys.exit("\n".join(f"proto/diagnose/problem_list.h: {error}" for error in errors))
     files = {
         problems: replace_generated_part(problems, format_problems(tables["problems"])),
-        problem_table.RULES: problem_table.update_general_rule(tables["problems"]),
+        problem_table.RULES: problem_table.update_rules(tables["problems"]),
         methods: replace_generated_part(methods, format_reference(document)),
         metrics: replace_generated_part(metrics, format_metrics(tables["metrics"])),
         prerequisites: replace_generated_part(prerequisites, format_prerequisites(tables["prerequisites"])),

@@ -10,7 +10,7 @@ RULES = ROOT / "packaging/grafana/alerts.yml"
 GENERAL_RULE = "P2posProblem"
 GENERAL_WAIT_MIN = 5  # its `for`
 # The ways in which the source names an alert or a finding.
-RAISED = re.compile(r'(?:_alert|alerts_note)\([^";{]*"([a-z_]+)"'
+RAISED = re.compile(r'(?:_alert|alerts_note)\([^";{(]*(?:\([^";{()]*\)[^";{(]*)*"([a-z_]+)"'
                     r'|"(?:type|alert)",\s*"(\w+)",\s*"(?:text|subject)"'
                     r'|\(struct lease_warning\)\{\s*\.type = "(\w+)"'
                     r'|\[CAUSE_\w+] = \{\s*\.word = "(\w+)"')
@@ -45,19 +45,32 @@ def find_errors(problems: list[Problem]) -> Iterator[str]:
             yield f"nothing detects {p['code']}"
         if p["event"] and p["event"] not in events:
             yield f"{p['code']} names an unknown notification"
+        yield from (f"{p['code']} causes {code}, which has no row" for code in set(p["causes"].split()) - {"*", *names})
         if needs_operator(p) and not p["remedy"]:
             yield f"{p['code']} has no remedy"
 
 
-def update_general_rule(problems: list[Problem]) -> str:
-    """The rule lists its exceptions, so that it also covers the problems of a later release."""
-    codes = "|".join(p["code"] for p in problems if needs_operator(p) and GENERAL_RULE not in list_rules(p))
-    expr = f'p2pos_problems{{level!="note",code!~"{codes}"}} > 0'
+def update_rules(problems: list[Problem]) -> str:
+    """Writes the first list of codes in each rule. The general one lists its exceptions, and so covers later releases."""
+    def list_codes(rule: str) -> str:
+        if rule == GENERAL_RULE:
+            return "|".join(p["code"] for p in problems if list_rules(p) and rule not in list_rules(p) and p["level"] != "external")
+        return "|".join(p["code"] for p in problems if rule in list_rules(p))
+
+    def update(match: re.Match[str]) -> str:
+        expr = re.sub(r'(code[=!]~")[^"]*', rf"\g<1>{list_codes(match[2])}", match[3], count=1)
+        return match[1] + (delay_slow_problems(expr, problems) if match[2] == GENERAL_RULE else expr)
+
+    return re.sub(r"(alert: (\w+)\n +expr: )(.*)", update, RULES.read_text())
+
+
+def delay_slow_problems(expr: str, problems: list[Problem]) -> str:
+    expr = expr.partition(" unless (p2pos:problems{code=~")[0]
     slow = [p for p in problems if GENERAL_RULE in list_rules(p) and p["wait_min"] > GENERAL_WAIT_MIN]
     for minutes in sorted({p["wait_min"] for p in slow}):
         codes = "|".join(p["code"] for p in slow if p["wait_min"] == minutes)
-        expr += f' unless (p2pos_problems{{code=~"{codes}"}} unless p2pos_problems offset {minutes - GENERAL_WAIT_MIN}m)'
-    return re.sub(rf"(alert: {GENERAL_RULE}\n +expr: ).*", rf"\g<1>{expr}", RULES.read_text())
+        expr += f' unless (p2pos:problems{{code=~"{codes}"}} unless p2pos:problems offset {minutes - GENERAL_WAIT_MIN}m)'
+    return expr
 
 
 def format_sentence(text: str) -> str:

@@ -40,6 +40,8 @@ static json_t *list_prerequisites(void)
 
 static json_t *list_named_labels(enum named_metric m, const char *label)
 {
+	if (m == NAMED_ACTIONABLE)
+		return json_pack("[s, s, s, s]", label, "level", "scope", "subject");
 	return json_pack("[s, s*]", label, m == NAMED_PROBLEMS ? "level" : NULL);
 }
 
@@ -51,13 +53,13 @@ static json_t *list_problems(void)
 		const struct problem *p = problem_get(id);
 
 		json_array_append_new(
-			list, json_pack("{s:s, s:s, s:o, s:s?, s:s?, s:s, s:s?, s:i, s:b, s:b}", "code", p->code,
+			list, json_pack("{s:s, s:s, s:o, s:s?, s:s?, s:s, s:s?, s:i, s:b, s:b, s:s}", "code", p->code,
 				      "level", problem_level_name(p->level), "summary",
 				      p->summary ? json_string(p->summary)
 						 : json_sprintf("a %s %s", problem_get_noun(id), p->one),
 				      "remedy", p->remedy, "alias", p->alias, "rules", p->rules ? p->rules : "",
 				      "event", p->event, "wait_min", (int)problem_get_wait_min(id), "local",
-				      p->is_local, "intended", p->is_intended));
+				      p->is_local, "intended", p->is_intended, "causes", p->causes ? p->causes : ""));
 	}
 	return list;
 }

@@ -209,6 +209,7 @@ export const diagnosesZh: DiagnosisWords = {
 		still_drained: '本服务器已排空至少一天。',
 		invitation_closed: '自动批准程序的邀请已用完或已过期。请创建新邀请，并为它启动自动批准程序。',
 		invitation_expiring: '自动批准程序的邀请即将过期。请改用新邀请，然后撤销旧邀请。',
+		notify_hook_failing: '一个通知钩子持续失败。错误信息见 p2pos-notify@NAME 单元的日志。',
 		issuer_revoked: '当前成员名单由已撤销的管理员签署。请检查成员，并由另一位管理员重新签署。',
 		voter_unusable: '一个投票节点的磁盘已满或状态已丢失，其投票无效。',
 		voters_stalled: '投票节点的变更或恢复一直未完成。请恢复离线的投票节点，并检查其磁盘。',

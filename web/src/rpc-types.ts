@@ -189,10 +189,12 @@ export interface Problem {
 	remedy: string | null;
 	/** if it lasts, this node records it for the notification `problem` */
 	notifies: boolean;
+	/** it needs an operator, and follows neither from another problem nor from planned work */
+	actionable: boolean;
 }
 
 /** The first of the problems that applies. Later releases may add codes. */
-export type VerdictCode = 'unconfigured' | 'no_quorum' | 'leases_unavailable' | 'no_holder' | 'service_failing' | 'commits_blocked' | 'no_candidate' | 'service_down' | 'service_stuck' | 'lease_vacant' | 'holder_unknown' | 'holder_unreachable' | 'without_quorum' | 'service_starting' | 'tiebreaker_silent' | 'service_unfenced' | 'no_standby' | 'service_stopped' | 'service_paused' | 'definitions_differ' | 'copy_problem' | 'hook_failed' | 'job_failed' | 'network_down' | 'lease_lost_repeatedly' | 'lease_network_slow' | 'no_tolerance' | 'hook_pending' | 'identity_conflict' | 'disk_full' | 'storage_failed' | 'no_descriptors' | 'membership_outdated' | 'member_outdated' | 'equivocation' | 'change_lost' | 'member_invalid' | 'insecure_accept_any_issuer' | 'system_key_missing' | 'system_key_old' | 'admin_proof_expired' | 'admin_proof_ends' | 'certificate' | 'clock_skew' | 'message_queue_full' | 'candidate_broken' | 'voter_unusable' | 'approver_needs_key' | 'approver_needs_proof' | 'approver_needs_signature' | 'approver_down' | 'member_behind' | 'voters_stalled' | 'leave_stalled' | 'command_stalled' | 'command_expired' | 'file_stalled' | 'certificate_stalled' | 'issuer_revoked' | 'invitation_closed' | 'invitation_expiring' | 'service_degraded' | 'unknown_alert' | 'service_unconfirmed' | 'tolerance_unknown' | 'message_history_full' | 'ok';
+export type VerdictCode = 'unconfigured' | 'no_quorum' | 'leases_unavailable' | 'no_holder' | 'service_failing' | 'commits_blocked' | 'no_candidate' | 'service_down' | 'service_stuck' | 'lease_vacant' | 'holder_unknown' | 'holder_unreachable' | 'without_quorum' | 'service_starting' | 'tiebreaker_silent' | 'service_unfenced' | 'no_standby' | 'service_stopped' | 'service_paused' | 'definitions_differ' | 'copy_problem' | 'hook_failed' | 'job_failed' | 'network_down' | 'lease_lost_repeatedly' | 'lease_network_slow' | 'no_tolerance' | 'hook_pending' | 'identity_conflict' | 'disk_full' | 'storage_failed' | 'no_descriptors' | 'membership_outdated' | 'member_outdated' | 'equivocation' | 'change_lost' | 'member_invalid' | 'insecure_accept_any_issuer' | 'system_key_missing' | 'system_key_old' | 'admin_proof_expired' | 'admin_proof_ends' | 'certificate' | 'clock_skew' | 'message_queue_full' | 'candidate_broken' | 'voter_unusable' | 'approver_needs_key' | 'approver_needs_proof' | 'approver_needs_signature' | 'approver_down' | 'member_behind' | 'voters_stalled' | 'leave_stalled' | 'command_stalled' | 'command_expired' | 'file_stalled' | 'certificate_stalled' | 'issuer_revoked' | 'invitation_closed' | 'invitation_expiring' | 'notify_hook_failing' | 'service_degraded' | 'unknown_alert' | 'service_unconfirmed' | 'tolerance_unknown' | 'message_history_full' | 'ok';
 
 /** Whether the services are running, and whether another server may fail. */
 export interface Verdict {
@@ -208,7 +210,7 @@ export interface Verdict {
 	down?: number;
 	/** services that run by their tiebreaker */
 	without_quorum: number;
-	/** how many servers may fail, whichever they are, without the loss of quorum or of a service */
+	/** how many servers may fail, whichever they are, without the loss of quorum or of a service; see Forecast */
 	tolerates: number;
 	/** the code in English */
 	text: string;
@@ -236,7 +238,10 @@ export interface EssentialServer {
 export interface Forecast {
 	/** there is evidence of a quorum, and of every service that is not stopped */
 	serves: boolean;
-	/** how many servers may fail, whichever they are; 0 unless `serves` */
+	/**
+	 * how many servers may fail, whichever they are; 0 unless `serves`. Two voters whose services all have a tiebreaker
+	 * tolerate one, although the quorum does not
+	 */
 	tolerates: number;
 	/** the same for the quorum alone */
 	quorum_tolerates: number;

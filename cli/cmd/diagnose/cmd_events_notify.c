@@ -24,6 +24,8 @@
 #define AGE_MS_MAX      INT64_C(86400000) /* an older incident is dropped, as is one beyond TIMELINE_EVENTS_MAX */
 #define LOSS_MS_MAX     (30 * AGE_MS_MAX) /* the end of an older loss is not reported */
 #define COMMAND_MS      60000
+#define FAILURES_MIN    2     /* in a row, from which p2posd is told that the hook keeps failing */
+#define REPORT_MS       60000 /* it is told again so often */
 #define NODES_MS        12000 /* the daemon's own timeout is 8 s */
 #define COMPARED_MAX    200   /* events of each node; an older start after a power cut is not found */
 #define NAMED_MAX       10    /* in the text of a combined notification; the field `subjects` has all */
@@ -38,6 +40,7 @@ struct notifier {
 	json_t *saved; /* the finished incidents in the state file */
 	json_t *unstored; /* live events about problems, until the timeline has them; on a full disk it never does */
 	struct election *election;
+	unsigned failures; /* of the hook, in a row */
 	bool has_warned; /* that the claims cannot be published */
 	struct top names;
 };
@@ -239,9 +242,33 @@ static bool insert_event(json_t *events, json_t *live)
 	return true;
 }
 
+/* An older daemon has only voters, and lacks the field. */
+static json_t *list_voters(const json_t *status)
+{
+	json_t *voters = json_object(), *member;
+	size_t i;
+
+	json_array_foreach (json_object_get(status, "members"), i, member)
+		if (!json_is_false(json_object_get(member, "voting")))
+			json_object_set_new(voters, out_text(member, "peer_id"), json_null());
+	return voters;
+}
+
+static bool needs_quorum(const json_t *status)
+{
+	const json_t *problem;
+	size_t i;
+
+	json_array_foreach (json_object_get(status, "problems"), i, problem)
+		if (strcmp(out_text(problem, "code"), "no_quorum") == 0 &&
+			json_is_false(json_object_get(problem, "actionable")))
+			return false;
+	return strcmp(out_text(json_object_get(status, "node"), "state"), "healthy") != 0;
+}
+
 static int read_timeline(struct notifier *n)
 {
-	json_t *timeline = NULL, *status = NULL;
+	json_t *timeline = NULL, *status = NULL, *voters;
 	int64_t now_ms = wall_to_ms(cli_now());
 	struct incident_source source;
 	char since[RFC3339_SIZE], reason[32];
@@ -266,13 +293,17 @@ static int read_timeline(struct notifier *n)
 	for (size_t i = json_array_size(n->unstored); i-- > 0;)
 		if (!insert_event(json_object_get(timeline, "events"), json_array_get(n->unstored, i)))
 			json_array_remove(n->unstored, i);
+	voters = list_voters(status);
 	source = (struct incident_source){.events = json_object_get(timeline, "events"),
 		.self = get_own_id(n),
+		.voters = voters,
+		.needs_quorum = needs_quorum(status),
 		.has_quorum = strcmp(out_text(json_object_get(status, "node"), "state"), "healthy") == 0,
 		.since = wall_from_ms((uint64_t)n->since_ms),
 		.returns_since = wall_from_ms((uint64_t)n->returns_since_ms),
 		.now = wall_from_ms((uint64_t)now_ms)};
 	election_update(n->election, &source, read_clock());
+	json_decref(voters);
 	json_decref(timeline);
 	return 0;
 }
@@ -283,7 +314,15 @@ static void publish_claims(struct notifier *n)
 	json_t *answer = NULL;
 	char reason[32];
 
-	if (rpc_try(n->c, "notify.claim", params, 0, &answer, reason) && !n->has_warned) {
+	if (n->failures >= FAILURES_MIN) {
+		json_t *with_failure = json_copy(params);
+
+		json_object_set_new(with_failure, "failing", json_true());
+		(void)rpc_try(n->c, "notify.claim", with_failure, 0, &answer, reason); /* an older daemon refuses it */
+	}
+	if (answer) {
+		json_decref(params);
+	} else if (rpc_try(n->c, "notify.claim", params, 0, &answer, reason) && !n->has_warned) {
 		out_note(n->c, "cannot coordinate with the other members (%s): notifications may be sent twice",
 			reason);
 		n->has_warned = true;
@@ -325,6 +364,7 @@ static void send_notice(struct notifier *n)
 	json_t *events = election_make_notice(n->election, &kind);
 	bool is_sent = notify_run_command(n->c, describe_notice(n, events, kind));
 
+	n->failures = is_sent ? 0 : n->failures + 1;
 	election_take_result(n->election, is_sent, read_clock());
 	publish_claims(n);
 	json_decref(events);
@@ -335,6 +375,8 @@ static int wait_for_work(const struct notifier *n, struct cli *events)
 {
 	mono_t until = election_deadline(n->election), now;
 
+	if (n->failures >= FAILURES_MIN)
+		until = mono_min(until, mono_add_ms(read_clock(), REPORT_MS));
 	rpc_close(n->c);
 	while (now = read_clock(), mono_before(now, until)) {
 		json_t *event;

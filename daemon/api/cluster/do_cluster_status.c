@@ -144,7 +144,8 @@ static void answer_reports(const struct request *a, const struct history_report 
 		complete = complete && has_reported && !next->err && (next->complete || !a->with_events);
 		items[list.count++] = (struct node_item){*peer, *a, has_reported ? shape_node(n, next++, a) : NULL};
 	}
-	ticket_ok_list(a->t, json_pack("{s:o, s:b}", "generated_at", shape_time(loop_wall(n->loop)), "complete", complete), &list);
+	ticket_ok_list(a->t,
+		json_pack("{s:o, s:b}", "generated_at", shape_time(loop_wall(n->loop)), "complete", complete), &list);
 }
 
 static void on_reports(void *arg, int err, const struct history_report *told, size_t count)

@@ -114,7 +114,8 @@ static json_t *leaving(const struct control_node *n)
 	struct core_member m;
 	struct metadata card;
 
-	for (size_t i = 0; core_next_member(n->core, &i, CORE_PICK_DESCRIBED, loop_wall(n->loop), loop_now(n->loop), &m);)
+	for (size_t i = 0;
+		core_next_member(n->core, &i, CORE_PICK_DESCRIBED, loop_wall(n->loop), loop_now(n->loop), &m);)
 		if (core_metadata(n->core, &m.peer, &card) && card.leaves)
 			json_array_append_new(list, shape_leave_request(n, &m.peer));
 	return list;
@@ -345,7 +346,8 @@ static void on_export(struct ticket *t, const struct store_row *row)
 	ticket_ok(t, exported(row->raw, row->stamp.hash));
 }
 
-/* Parsing a large snapshot would hold up the loop. Its text is known to be valid JSON only if p2pos would print it so. */
+/* Parsing a large snapshot would hold up the loop. Its text is known to be valid JSON only if p2pos would print it so.
+ */
 static struct answer *export_held(struct call *c, const struct snapshot *held)
 {
 	struct buf text = BUF_INIT;

@@ -305,7 +305,8 @@ static struct long_list missing(const struct core_view *view)
 
 	for (int non_voting = 0; non_voting <= 1; non_voting++)
 		for (size_t i = 0; i < view->members; i++)
-			if ((view->snapshot->members[i].is_non_voting && !peer_id_is_none(&view->snapshot->members[i].peer)) == non_voting)
+			if ((view->snapshot->members[i].is_non_voting &&
+				    !peer_id_is_none(&view->snapshot->members[i].peer)) == non_voting)
 				refs[count++] = (struct member_ref){view->snapshot->members[i].peer, i};
 	return (struct long_list){"missing", count, sizeof(*refs), refs, serialize_missing, NULL};
 }
@@ -447,8 +448,9 @@ static void on_cluster_status(void *arg, int err, const struct status_answer *a)
 		json_array_append_new(failed, shape_failed(&a->incomplete[i], P2P_ERR_TIMEOUT));
 	peers = shape_records(a);
 	ticket_ok_list(t,
-		json_pack("{s:o, s:b, s:n, s:o}", "generated_at", shape_time(a->generated_at),
-			"complete", a->incomplete_count == 0 && !a->truncated ? 1 : 0, "peers", "failed", failed), &peers);
+		json_pack("{s:o, s:b, s:n, s:o}", "generated_at", shape_time(a->generated_at), "complete",
+			a->incomplete_count == 0 && !a->truncated ? 1 : 0, "peers", "failed", failed),
+		&peers);
 }
 
 struct answer *do_STATUS_CLUSTER(struct call *c)

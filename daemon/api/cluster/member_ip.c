@@ -44,7 +44,8 @@ static bool find_ip(const struct control_node *n, const struct core_member *m, s
 {
 	if (m->self)
 		return find_own_ip(n, ret);
-	return !peer_id_is_none(&m->peer) && (path_drive_choose_ip(n->networks, m, ret) || core_find_ip(n->core, m, ret));
+	return !peer_id_is_none(&m->peer) &&
+	       (path_drive_choose_ip(n->networks, m, ret) || core_find_ip(n->core, m, ret));
 }
 
 json_t *member_ip_serialize(const struct control_node *n, const struct core_member *m)

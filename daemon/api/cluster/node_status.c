@@ -63,6 +63,7 @@ static void collect_node(struct node_status *s)
 
 	v->peer_id = view_keep(v->json, shape_peer(&s->core.self));
 	v->state = states[s->core.state];
+	v->is_drained = s->facts.is_drained;
 	v->is_outdated = view_is_same(s->core.reason, "membership_outdated");
 	v->member_count = (int64_t)s->core.members;
 	v->online_count = (int64_t)s->core.online;
@@ -124,6 +125,17 @@ void node_status_deinit(struct node_status *s)
 	node_facts_deinit(&s->facts);
 }
 
+static void measure_problem(const struct problem_entry *e)
+{
+	const struct problem *row = problem_get(e->id);
+	const char *level = problem_level_name(e->level);
+
+	metric_named_count(NAMED_PROBLEMS, row->code, (struct named_labels){.level = level});
+	if (e->is_actionable)
+		metric_named_count(NAMED_ACTIONABLE, row->code,
+			(struct named_labels){level, row->is_local ? "server" : "cluster", e->subject});
+}
+
 void node_status_measure(struct control *c)
 {
 	const struct problem_entry *verdict;
@@ -131,14 +143,14 @@ void node_status_measure(struct control *c)
 
 	node_status_collect(c, NULL, &s);
 	for (size_t i = 0; i < s.view.alerts.count; i++)
-		metric_named_count(NAMED_ALERTS, s.view.alerts.at[i].type, NULL);
+		metric_named_count(NAMED_ALERTS, s.view.alerts.at[i].type, (struct named_labels){0});
 	for (size_t i = 0; i < s.problems.count; i++)
-		metric_named_count(NAMED_PROBLEMS, problem_get(s.problems.at[i].id)->code,
-			problem_level_name(s.problems.at[i].level));
+		measure_problem(&s.problems.at[i]);
 	verdict = verdict_find_problem(&s.problems);
 	metric_named(NAMED_VERDICT, "ok", !verdict);
 	metric_named(NAMED_VERDICT, "warning", verdict && verdict->level == PROBLEM_LEVEL_WARNING);
 	metric_named(NAMED_VERDICT, "critical", verdict && verdict->level == PROBLEM_LEVEL_CRITICAL);
+	metric_set(M_STATUS_TIME, (double)loop_wall(c->loop).sec);
 	metric_set(M_TOLERATED_FAILURES, (double)s.tolerance.count);
 	node_status_deinit(&s);
 }

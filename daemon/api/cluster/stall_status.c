@@ -11,15 +11,18 @@
 #include "proto/cluster/trust.h"
 #include "proto/diagnose/problem.h"
 #include "proto/diagnose/stall.h"
+#include "proto/p2pos/claims.h"
 #include "proto/p2pos/protocols.h"
 #include "proto/trust/approver.h"
 
 #define NOTE_PREFIX "approver:" /* of the keys in the store */
+#define HOOK_REPORT_MS 180000
 
 struct stall_status {
 	struct stalls stalls;
 	json_t *approvers; /* by invitation, so at most INVITES_STORED_MAX: when it last worked, as a mono_t */
 	json_t *proofs;    /* likewise: the admin proof that it has last shown */
+	json_t *hooks;     /* the failing ones, CLAIMS_HOOKS_MAX at most: when that was last reported */
 };
 
 void stall_status_open(struct control *c)
@@ -27,6 +30,7 @@ void stall_status_open(struct control *c)
 	c->stall_status = xcalloc(1, sizeof(*c->stall_status));
 	c->stall_status->approvers = json_object();
 	c->stall_status->proofs = json_object();
+	c->stall_status->hooks = json_object();
 }
 
 void stall_status_close(struct control *c)
@@ -36,6 +40,7 @@ void stall_status_close(struct control *c)
 	stalls_deinit(&c->stall_status->stalls);
 	json_decref(c->stall_status->approvers);
 	json_decref(c->stall_status->proofs);
+	json_decref(c->stall_status->hooks);
 	free(c->stall_status);
 	c->stall_status = NULL;
 }
@@ -191,6 +196,32 @@ static void observe_approvers(struct control *c, struct view_alerts *alerts)
 	}
 }
 
+/* ---- notification hooks ---- */
+
+void stall_status_note_hook(struct control *c, const char *hook, bool is_failing)
+{
+	json_t *hooks = c->stall_status->hooks;
+
+	json_object_del(hooks, hook);
+	if (is_failing && json_object_size(hooks) < CLAIMS_HOOKS_MAX)
+		json_object_set_new(hooks, hook, json_integer(loop_now(c->loop).ns));
+}
+
+static void observe_hooks(struct control *c)
+{
+	json_t *reported_at;
+	const char *hook;
+	void *next;
+
+	json_object_foreach_safe(c->stall_status->hooks, next, hook, reported_at)
+	{
+		if (mono_since_ms(loop_now(c->loop), (mono_t){json_integer_value(reported_at)}) > HOOK_REPORT_MS)
+			json_object_del(c->stall_status->hooks, hook); /* its notifier has been stopped */
+		else
+			observe(c, STALL_HOOK, "", 0);
+	}
+}
+
 /* ---- the other waits ---- */
 
 static void observe_membership(struct control *c, const struct core_view *view)
@@ -223,6 +254,7 @@ static void observe_membership(struct control *c, const struct core_view *view)
 void stall_status_observe(struct control *c, struct node_status *s)
 {
 	s->stalls = &c->stall_status->stalls;
+	observe_hooks(c);
 	if (!s->core.is_member)
 		return;
 	observe_approvers(c, &s->view.alerts);

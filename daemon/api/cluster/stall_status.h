@@ -22,6 +22,8 @@ json_t *stall_status_check_invitation(const struct control *c, const struct invi
 /* Returns whether one was expected. */
 bool stall_status_retire_approver(struct control *c, const char *invitation);
 
+void stall_status_note_hook(struct control *c, const char *hook, bool is_failing);
+
 /* The time of a wait counts from the first call that sees it, so call this regularly. */
 void stall_status_observe(struct control *c, struct node_status *s);
 

@@ -117,7 +117,8 @@ static void survey_members(const struct control_node *n, const struct core_view 
 	note_member(s, core, &view->self);
 	if (view->outdated == CORE_OUTDATED_KEY) /* it would take the members' new key for an old one */
 		return;
-	for (size_t i = 0; view->is_member && core_next_member(core, &i, CORE_PICK_DESCRIBED | CORE_PICK_CONNECTED, loop_wall(n->loop), loop_now(n->loop), &m);)
+	for (size_t i = 0; view->is_member && core_next_member(core, &i, CORE_PICK_DESCRIBED | CORE_PICK_CONNECTED,
+						      loop_wall(n->loop), loop_now(n->loop), &m);)
 		if (!m.self)
 			note_member(s, core, &m.peer);
 	for (size_t i = 0; core_pending_at(core, i, &request); i++)
@@ -182,7 +183,8 @@ static void warn_of_members_behind(
 
 	if (view->proof_now != ADMIN_PROOF_EXPIRED)
 		return;
-	for (size_t i = 0; core_next_member(n->core, &i, CORE_PICK_CONNECTED, loop_wall(n->loop), loop_now(n->loop), &m);)
+	for (size_t i = 0;
+		core_next_member(n->core, &i, CORE_PICK_CONNECTED, loop_wall(n->loop), loop_now(n->loop), &m);)
 		if (m.has_other)
 			add_name(&behind, &m.peer);
 	if (behind.count == 0)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* do_notify.c: notify.claim and notify.claims, with which the notifiers elect a sender (proto/diagnose/election.h). */
+#include "daemon/api/cluster/stall_status.h"
 #include "daemon/api/dispatch.h"
 #include "daemon/control/shape.h"
 #include "proto/base/text.h"
@@ -16,6 +17,7 @@ struct answer *do_NOTIFY_CLAIM(struct call *c)
 
 	if (!hook || !claims_hook_is_valid(hook))
 		return refuse_hook(c);
+	stall_status_note_hook(n->control, hook, call_flag(c, "failing"));
 	return call_ok(c, json_pack("{s:b}", "changed", n->set_claims(n->arg, hook, call_param(c, "claims"))));
 }
 

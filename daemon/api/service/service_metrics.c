@@ -4,6 +4,8 @@
 #include "daemon/service/drive.h"
 #include "daemon/sys/metrics_named.h"
 
+#define RECENT_MS 900000
+
 /* Each node exports its own copy, so the label `instance` tells the copies apart. */
 static void measure_copy(const struct control_node *n, const struct registry *r, const struct registry_view *v)
 {
@@ -28,6 +30,16 @@ static void measure_copy(const struct control_node *n, const struct registry *r,
 	metric_named(NAMED_PG_UNMET, v->name, __builtin_popcountll(s.checks.unmet));
 }
 
+static unsigned count_recent_failures(const struct registry_view *v, wall_t now)
+{
+	unsigned count = 0;
+
+	for (size_t i = 0; i < v->failover_count; i++)
+		count += report_cause_is_failure(v->failovers[i].cause) &&
+			 wall_diff_ms(now, wall_from_ms(v->failovers[i].time_ms)) < RECENT_MS;
+	return count;
+}
+
 static void measure_service(const struct control_node *n, const struct registry_view *v)
 {
 	bool is_running = v->state == REGISTRY_STATE_RUNNING;
@@ -45,6 +57,7 @@ static void measure_service(const struct control_node *n, const struct registry_
 	metric_named(NAMED_SERVICE_DIFFERS, v->name, v->definitions_differ);
 	metric_named(NAMED_SERVICE_HOOKS_BEHIND, v->name, (double)v->hooks_behind);
 	metric_named(NAMED_SERVICE_FAILOVERS, v->name, (double)v->failovers_seen);
+	metric_named(NAMED_SERVICE_FAILURES, v->name, count_recent_failures(v, loop_wall(n->loop)));
 	if (v->failover_count > 0 && v->failovers[0].gap_ms >= 0)
 		metric_named(NAMED_SERVICE_GAP, v->name, (double)v->failovers[0].gap_ms / 1000);
 }

@@ -101,7 +101,7 @@ class Incidents(unittest.TestCase):
         b.ctl("node", "drain")
         wait_metric(a, 'service_standbys{service="web"} 0')
         self.wait_cause(a, "P2posServiceWithoutStandby", "drained")
-        follow(b, "P2posServiceWithoutStandby", "Remedy")
+        b.ctl("node", "undrain")
         wait_metric(a, 'service_standbys{service="web"} 1')
 
         self.check_dead_supervisor(a, c)

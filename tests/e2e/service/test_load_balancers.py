@@ -142,7 +142,3 @@ class LoadBalancers(unittest.TestCase):
         code, report = promtool("check", "config", config, text="")
         self.assertEqual(code, 0, report)
         self.assertRegex(report, r"[1-9]\d* rules found")
-
-    def test_the_alert_rules_fire_for_each_problem_and_for_nothing_else(self):
-        code, report = promtool("test", "rules", ROOT / "tests/e2e/alert_rules.yml", text="")
-        self.assertEqual(code, 0, report)

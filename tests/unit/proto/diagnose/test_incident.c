@@ -51,6 +51,36 @@ static int64_t confirm(size_t index, int now_sec)
 	return incident_read(&s, index, &x) ? x.confirm_in_ms / 1000 : NO_INCIDENT;
 }
 
+static void planned_work_is_no_incident(void **state)
+{
+	struct incident_source s = {.events = events, .self = "b", .now = {EPOCH_SEC + 100, 0}};
+	const size_t loss = add_state(0, "healthy", "degraded", "remote_close:a");
+	json_t *voters = json_pack("{s:n, s:n}", "a", "b");
+	struct incident x;
+	size_t sleep;
+
+	(void)state;
+	json_object_set_new(json_array_get(events, loss), "members", json_integer(2));
+	add_presence(0, "down", "a", "drained");
+	assert_false(incident_read(&s, loss, &x));
+	s.needs_quorum = true;
+	assert_true(incident_read(&s, loss, &x) && x.confirm_in_ms == 0);
+
+	add_state(30, "degraded", "healthy", "quorum");
+	assert_false(incident_read(&s, loss, &x));
+	sleep = add_presence(40, "down", "laptop", "silence");
+	assert_true(incident_read(&s, sleep, &x));
+	s.voters = voters;
+	assert_false(incident_read(&s, sleep, &x));
+
+	sleep = add_state(60, "healthy", "degraded", "silence:a");
+	add_state(62, "degraded", "healthy", "quorum");
+	assert_true(incident_read(&s, sleep, &x));
+	s.self = "laptop";
+	assert_false(incident_read(&s, sleep, &x));
+	json_decref(voters);
+}
+
 static void a_quorum_lost_by_approvals_counts_only_if_it_lasts(void **state)
 {
 	size_t approval = add_state(0, "healthy", "degraded", "membership_changed"), failure, lasting;
@@ -184,6 +214,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 	const struct CMUnitTest tests[] = {
 		TEST(a_quorum_lost_by_approvals_counts_only_if_it_lasts),
+		TEST(planned_work_is_no_incident),
 		TEST(a_member_is_lost_unless_it_returns_or_was_meant_to_go),
 		TEST(a_node_that_is_cut_off_reports_only_the_members_that_stay_offline),
 		TEST(the_downtime_of_this_node_does_not_count_against_a_member),

@@ -14,6 +14,7 @@ static struct view_candidate candidate;
 static struct view_service service;
 static struct verdict_tolerance tolerance;
 static struct findings findings;
+static char actionable[256]; /* after a scan: these codes, each followed by a space */
 
 static int set_up(void **state)
 {
@@ -44,7 +45,11 @@ static const char *scan_with(const struct view_alert *take_alert)
 	status.alerts = (struct view_alerts){(struct view_alert *)take_alert, take_alert != NULL};
 	problem_scan_run(&scan);
 	list = problem_scan_describe(&scan);
-	line[0] = '\0';
+	line[0] = actionable[0] = '\0';
+	for (size_t k = 0; k < scan.count; k++)
+		if (scan.at[k].is_actionable)
+			(void)snprintf(actionable + strlen(actionable), sizeof(actionable) - strlen(actionable), "%s ",
+				problem_get(scan.at[k].id)->code);
 	json_array_foreach (list, i, p)
 		(void)snprintf(line + strlen(line), sizeof(line) - strlen(line), "%s %s%c",
 			json_string_value(json_object_get(p, "level")), json_string_value(json_object_get(p, "code")),
@@ -158,6 +163,43 @@ static void maintenance_and_small_clusters_do_not_notify(void **state)
 	assert_string_equal(scan_with(alert("change_lost", false)), "critical no_quorum;warning change_lost;");
 }
 
+static void assert_actionable(const char *codes)
+{
+	(void)scan_with(NULL);
+	assert_string_equal(actionable, codes);
+}
+
+static void only_the_cause_needs_an_operator_and_a_drain_needs_none(void **state)
+{
+	struct view_member members[] = {self, {.peer_id = "b", .name = "web2", .is_offline = true}};
+
+	(void)state;
+	service.standby_count = tolerance.count = 0;
+	assert_actionable("no_standby ");
+	status.members = (struct view_members){.at = members, .count = 2};
+	assert_actionable("member_offline ");
+	members[1].is_drained = candidate.is_drained = true;
+	assert_actionable("");
+
+	status.state = VIEW_NODE_DEGRADED;
+	status.voter_count = 2;
+	status.online_voter_count = 1;
+	assert_actionable("no_quorum ");
+	service.is_without_quorum = true;
+	assert_actionable("");
+	members[1].is_drained = false;
+	assert_actionable("no_quorum ");
+}
+
+/* Otherwise two problems could hide each other. */
+static void no_problem_causes_one_of_its_causes(void **state)
+{
+	(void)state;
+	for (enum problem_id a = 0; a < PROBLEM_COUNT; a++)
+		for (enum problem_id b = 0; b < PROBLEM_COUNT; b++)
+			assert_that(!problem_causes(a, b) || !problem_causes(b, a), problem_get(a)->code);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -166,6 +208,8 @@ int main(void)
 		cmocka_unit_test_setup(an_alert_has_the_level_of_its_row, set_up),
 		cmocka_unit_test_setup(a_broken_candidate_is_a_warning_unless_that_is_intended, set_up),
 		cmocka_unit_test_setup(maintenance_and_small_clusters_do_not_notify, set_up),
+		cmocka_unit_test_setup(only_the_cause_needs_an_operator_and_a_drain_needs_none, set_up),
+		cmocka_unit_test(no_problem_causes_one_of_its_causes),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
