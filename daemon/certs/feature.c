@@ -47,7 +47,7 @@ static void start_autotls(struct cert_feature *f, bool is_changed)
 	const struct control_node *n = f->node;
 
 	stop_autotls(f);
-	memcpy(&f->settings, &n->config->auto_tls, sizeof(f->settings));
+	f->settings = n->config->auto_tls;
 	f->has_own_cert = *n->config->wss.cert;
 	f->autotls = autotls_new(&(struct autotls_opts){.config = n->config,
 		.data_dir = n->data_dir,
@@ -63,13 +63,20 @@ static void start_autotls(struct cert_feature *f, bool is_changed)
 	autotls_start(f->autotls, is_changed);
 }
 
+static bool settings_eq(const struct config_auto_tls *a, const struct config_auto_tls *b)
+{
+	return a->mode == b->mode && a->port == b->port && strcmp(a->cache_dir, b->cache_dir) == 0 &&
+	       strcmp(a->user_email, b->user_email) == 0 && strcmp(a->forge_auth, b->forge_auth) == 0 &&
+	       strcmp(a->broker, b->broker) == 0 && strcmp(a->acme, b->acme) == 0;
+}
+
 static void reload(void *state)
 {
 	struct cert_feature *f = state;
 	const struct config *c = f->node->config;
 
 	wss_configure(f->wss);
-	if (memcmp(&f->settings, &c->auto_tls, sizeof(f->settings)) != 0 || f->has_own_cert != (*c->wss.cert != '\0'))
+	if (!settings_eq(&f->settings, &c->auto_tls) || f->has_own_cert != (*c->wss.cert != '\0'))
 		start_autotls(f, true);
 }
 
