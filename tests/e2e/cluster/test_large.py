@@ -14,6 +14,7 @@ from lib.members import set_name_and_tags
 from p2pos import BUILD, LONG, PATIENCE, PLAIN_CTL, Cluster, Line, Node, long_test, run, strangers, wait_until
 
 SMALL, LARGE = 2048, 16384
+LONG_LISTS_MAX = 32
 # Eight times the members means eight times the work, or 64 times if it is quadratic. The margin allows for CPU caches.
 GROWTH_MAX = 24.0
 # The sanitizers multiply the cost of each request, so only the long tier uses them for the largest membership.
@@ -154,6 +155,18 @@ class Size(unittest.TestCase):
         self.assertEqual([reply["id"] for reply in replies], [0, 1, 2, 3])
         for reply in replies[::2]:
             self.assertEqual(len({member["peer_id"] for member in reply["result"]["members"]}), SMALL)
+
+    def test_a_reply_in_slices_beyond_the_limit_is_refused(self) -> None:
+        node, _ = self.start_node(SMALL)
+        lines = [self.enterContext(Line(node)) for _ in range(LONG_LISTS_MAX + 1)]
+        for line in lines:
+            line.ask("node.health")
+        node.freeze()  # so that all requests arrive in one turn
+        for line in lines:
+            line.send({"jsonrpc": "2.0", "id": 1, "method": "msg.receivers", "params": {"to": ["@all"]}})
+        node.thaw()
+        errors = [reply["error"]["data"]["reason"] for line in lines if "error" in (reply := line.read())]
+        self.assertEqual(errors, ["busy"])
 
     def test_no_request_has_quadratic_cost(self) -> None:
         nodes = [self.start_node(size) for size in (SMALL, LARGE)]
