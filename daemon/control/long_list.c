@@ -75,7 +75,7 @@ static void finish_job(struct job *j)
 }
 
 /* Only the oldest list advances, so the work of a turn does not grow with the number of readers. */
-static void on_turn(void *arg, mono_t now)
+static void on_slice_due(void *arg, mono_t now)
 {
 	struct control *c = arg;
 	struct job *j = list_entry(list_first(&c->long_lists), struct job, node);
@@ -114,7 +114,7 @@ static void start_job(struct ticket *t, json_t *result, const struct long_list *
 		j->err = buf_printf(&j->text, ",\"%s\":[", j->list.key);
 	}
 	if (list_is_empty(&c->long_lists)) {
-		c->long_list_timer = TIMER(on_turn, c);
+		c->long_list_timer = TIMER(on_slice_due, c);
 		loop_timer_in_ms(c->loop, &c->long_list_timer, 0);
 	}
 	list_append(&c->long_lists, &j->node);

@@ -2,13 +2,12 @@
 """Measures how long each read method holds the event loop of a node at the documented limits.
 
     reads.py          prints the longest wait of a trivial call during each method, as the median of five runs
-    reads.py --count  counts the instructions of each method's longest turn with Valgrind; exits with 1 above the limit
+    reads.py --count  counts the instructions of each method's longest step with Valgrind; exits with 1 above the limit
 
 The node lists 16,384 members, which are off. It has 64 services, 512 stored values and a full timeline. It holds the
 leases of the services, except with --count, because a voter grants none just after its restart under Valgrind.
 """
 import argparse
-import itertools
 import json
 import pathlib
 import re
@@ -21,7 +20,7 @@ from collections.abc import Callable
 from typing import Any
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
-from p2pos import PATIENCE, Cluster, Failed, Line, Node, strangers, wait_until  # noqa: E402
+from p2pos import PATIENCE, Cluster, Failed, Line, Node, run, strangers, wait_until  # noqa: E402
 
 MEMBERS = 16384
 SERVICES = 64
@@ -29,8 +28,10 @@ VALUES = 512
 ROWS = 1000
 TERM_MS = 300000
 RUNS = 5
-COUNTED_ROUNDS = 3  # of other calls, after which a long reply is abandoned; its slices are all alike
-INSTRUCTIONS_MAX = 80_000_000  # 20 ms on the host of docs/internals/performance.md
+COUNTED = {"call_run", "on_slice_due", "on_timeline_rows"}  # a handler, a slice, and the longest reply from the database
+COUNTED_SLICES = 2  # the others are alike
+DUMPS = "call.*-01"  # of the main thread
+INSTRUCTIONS_MAX = 80_000_000  # about 20 ms on the Xeon of docs/internals/performance.md
 TRIVIAL = b'{"jsonrpc":"2.0","id":1,"method":"log.get_level"}\n'
 # These ask a name server, or only make sense inside a session.
 LEFT_OUT = {"bootstrap.resolve", "autotls.dns", "events.subscribe", "events.unsubscribe"}
@@ -39,6 +40,10 @@ LEFT_OUT = {"bootstrap.resolve", "autotls.dns", "events.subscribe", "events.unsu
 SLOW = {"member.plan", "member.verify", "node.check publish"}
 
 Call = tuple[str, dict[str, Any]]
+
+
+def name_call(call: Call) -> str:
+    return f"{call[0]} {call[1].get('operation', '')}".strip()
 
 
 def ask(line: Line, method: str, **params: object) -> Any:  # noqa: ANN401
@@ -108,8 +113,8 @@ def connect(node: Node) -> socket.socket:
     return s
 
 
-def run_call(node: Node, call: Call, meanwhile: Callable[[], bool] | None = None) -> bytes:
-    """Sends and receives in pieces, so that `meanwhile` runs all the time. If that returns True, it gives up."""
+def run_call(node: Node, call: Call, meanwhile: Callable[[], None] | None = None) -> bytes:
+    """Sends and receives in pieces, so that `meanwhile` runs all the time."""
     rest = json.dumps({"jsonrpc": "2.0", "id": 1, "method": call[0], "params": call[1]}).encode() + b"\n"
     reply = [b""]
     with connect(node) as s:
@@ -121,8 +126,8 @@ def run_call(node: Node, call: Call, meanwhile: Callable[[], bool] | None = None
                 reply.append(s.recv(1 << 20))
                 if not reply[-1]:
                     raise Failed(f"{call[0]}: the connection was closed")
-            if meanwhile and meanwhile():
-                return b"{}"
+            if meanwhile:
+                meanwhile()
     return b"".join(reply)
 
 
@@ -130,12 +135,11 @@ def time_call(node: Node, call: Call) -> tuple[float, bytes]:
     """Returns the longest wait in ms, and the reply."""
     waits = []
 
-    def wait_for_trivial_call() -> bool:
+    def wait_for_trivial_call() -> None:
         began = time.perf_counter()
         probe.sendall(TRIVIAL)
         probe.recv(4096)
         waits.append((time.perf_counter() - began) * 1000)
-        return False
 
     with connect(node) as probe:
         reply = run_call(node, call, wait_for_trivial_call)
@@ -143,32 +147,68 @@ def time_call(node: Node, call: Call) -> tuple[float, bytes]:
     return max(waits), reply
 
 
-def count_call(node: Node, call: Call, dumps: pathlib.Path) -> tuple[int, bytes]:
-    """Returns the instructions of the longest turn, and the reply. Valgrind writes a file for each turn."""
-    def read_turns() -> list[int]:
-        run_call(node, ("log.get_level", {}))  # its turn follows those that are to be read
-        files = sorted(dumps.glob("turn.*-01"), key=lambda path: int(path.suffix[1:-3]))[:-1]
-        counts = [int(found[1]) for path in files if (found := re.search(r"\nsummary: (\d+)", path.read_text()))]
-        for path in files:
-            path.unlink()
-        return counts
+def set_counting(node: Node, state: str) -> None:
+    run(["callgrind_control", "-i", state, node.proc.pid])
 
-    def has_seen_enough() -> bool:
-        run_call(node, ("log.get_level", {}))
-        return next(rounds) == COUNTED_ROUNDS
 
-    rounds = itertools.count(1)
-    read_turns()
-    reply = run_call(node, call, has_seen_enough)
-    return max(read_turns()), reply
+def count_call(node: Node, call: Call, dumps: pathlib.Path) -> tuple[list[tuple[str, int]], bytes]:
+    """Returns the function and the instructions of each step, and the reply. Valgrind writes a file for each step."""
+    is_counting = True
+
+    def skip_further_slices() -> None:
+        nonlocal is_counting
+        if is_counting and len(list(dumps.glob(DUMPS))) > COUNTED_SLICES:
+            set_counting(node, "off")
+            is_counting = False
+        time.sleep(0.01)
+
+    for path in dumps.glob(DUMPS):
+        path.unlink()
+    reply = run_call(node, call, skip_further_slices)
+    run_call(node, ("log.get_level", {}))  # the files of the earlier call are then complete
+    if not is_counting:
+        set_counting(node, "on")
+    text = "".join(path.read_text() for path in dumps.glob(DUMPS))
+    return [(name, int(n)) for name, n in re.findall(r"--dump-after=(\w+)\n(?:.*\n){,5}summary: (\d+)", text)], reply
 
 
 def restart_under_valgrind(node: Node, dumps: pathlib.Path) -> None:
     dumps.mkdir()
     node.stop()
-    node.runner = ["valgrind", "-q", "--tool=callgrind", "--separate-threads=yes", "--dump-instr=no",
-                   "--dump-before=epoll_wait", "--dump-before=epoll_pwait", f"--callgrind-out-file={dumps}/turn"]
+    node.runner = ["valgrind", "-q", "--tool=callgrind", "--separate-threads=yes", "--dump-line=no", "--instr-atstart=no",
+                   *(f"--{when}={function}" for function in COUNTED for when in ("zero-before", "dump-after")),
+                   f"--callgrind-out-file={dumps}/call"]
     node.start()
+
+
+def print_figure(call: Call, figure: str, reply: bytes) -> None:
+    error = json.loads(reply).get("error", {}).get("message", "")
+    print(f"{name_call(call):<22}{figure} {len(reply):9} bytes  {error}", flush=True)
+
+
+def time_calls(node: Node, calls: list[Call]) -> None:
+    with Line(node) as supervisors:
+        add_services(supervisors, are_running=True)
+        for call in calls:
+            runs = [time_call(node, call) for _ in range(RUNS)]
+            print_figure(call, f"{statistics.median(ms for ms, _ in runs):7.1f} ms", runs[0][1])
+
+
+def count_calls(node: Node, calls: list[Call], dumps: pathlib.Path) -> tuple[list[str], set[str]]:
+    """Returns the calls that exceed the limit, and the functions that have run."""
+    too_long, functions = [], set()
+    restart_under_valgrind(node, dumps)
+    with Line(node) as supervisors:
+        add_services(supervisors, are_running=False)
+        set_counting(node, "on")
+        for call in calls:
+            steps, reply = count_call(node, call, dumps)
+            longest = max(count for _, count in steps)
+            functions |= {function for function, _ in steps}
+            if longest > INSTRUCTIONS_MAX:
+                too_long.append(name_call(call))
+            print_figure(call, f"{longest / 1e6:7.1f} million", reply)
+    return too_long, functions
 
 
 def main() -> int:
@@ -177,31 +217,21 @@ def main() -> int:
     parser.add_argument("--members", type=int, default=MEMBERS)
     parser.add_argument("methods", nargs="*", help="default: all")
     args = parser.parse_args()
-    too_long = []
     with Cluster(1) as cluster:
         node, others = cluster[0], prepare(cluster, args.members)
         calls = [call for call in list_calls(node, others) if not args.methods or call[0] in args.methods]
-        if args.count:
-            restart_under_valgrind(node, cluster.dir / "dumps")
-        with Line(node) as supervisors:
-            add_services(supervisors, are_running=not args.count)
-            for call in calls:
-                name = f"{call[0]} {call[1].get('operation', '')}".strip()
-                if args.count and name in SLOW:
-                    continue
-                if args.count:
-                    count, reply = count_call(node, call, cluster.dir / "dumps")
-                    figure = f"{count / 1e6:7.1f} million"
-                    too_long += [name] * (count > INSTRUCTIONS_MAX)
-                else:
-                    runs = [time_call(node, call) for _ in range(RUNS)]
-                    figure, reply = f"{statistics.median(ms for ms, _ in runs):7.1f} ms", runs[0][1]
-                error = json.loads(reply).get("error", {}).get("message", "")
-                print(f"{name:<22}{figure} {len(reply):9} bytes  {error}", flush=True)
+        if not args.count:
+            time_calls(node, calls)
+            return 0
+        too_long, functions = count_calls(node, [call for call in calls if name_call(call) not in SLOW], cluster.dir / "dumps")
         node.kill()
     if too_long:
-        print(f"FAILED: a turn has more than {INSTRUCTIONS_MAX / 1e6:.0f} million instructions: {', '.join(too_long)}")
-    return 1 if too_long else 0
+        print(f"FAILED: a step has more than {INSTRUCTIONS_MAX / 1e6:.0f} million instructions: {', '.join(too_long)}")
+        return 1
+    if not args.methods and functions != COUNTED:
+        print(f"FAILED: these functions have not run; were they renamed? {', '.join(COUNTED - functions)}")
+        return 1
+    return 0
 
 
 if __name__ == "__main__":

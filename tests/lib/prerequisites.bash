@@ -45,7 +45,7 @@ list_packages() { # stage
     clang-build) echo clang ;;
     fuzz | long-fuzz) echo clang libclang-rt-dev ;;
     model | large-model) echo spin ;;
-    count) echo valgrind ;;
+    count | reads) echo valgrind ;;
     watchdog | kernels) echo qemu-system-x86 busybox-static kmod xz-utils iproute2 nftables netbase ipvsadm ;;
     arm64) echo gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user ;;
     release-files) echo debootstrap systemd-container e2fsprogs openssh-client qemu-system-arm qemu-user-static ;;

@@ -7,8 +7,8 @@
 . tests/lib/prerequisites.bash
 
 QUICK="build text unit short-sim corpus smoke"
-SYSTEM="build size quick-lint text shell tidy web-lint asan-unit count sim asan-sim model peers previous-build debian-tree
-  deb installer packages e2e web faults interop timed restricted"
+SYSTEM="build size quick-lint text shell tidy web-lint asan-unit count reads sim asan-sim model peers previous-build
+  debian-tree deb installer packages e2e web faults interop timed restricted"
 RELEASE="build large-model planted seeds full-asan fuzz full-deb debian-11 debian-12 debian-13 release-build release-files
   upgrade guides slow-e2e slow-web fresh-booted fresh-container fresh-unstable fresh-ubuntu older-releases postgres-versions
   chaos"
@@ -21,7 +21,7 @@ BY_NAME="lint" # a group of stages
 # later phases at the lowest priority, and so takes the CPU time that they leave.
 PHASES=(
   "build download"
-  "size,quick-lint,shell,tidy text,web-lint debian-tree &count,sim,model"
+  "size,quick-lint,shell,tidy text,web-lint,reads debian-tree &count,sim,model"
   "unit,asan-unit short-sim,corpus,peers,previous-build deb"
   "smoke,e2e web,faults packages installer,interop &asan-sim"
   "timed"
@@ -89,6 +89,7 @@ stage_model() {
   run_unless_passed model "$(spin -V && hash_sources 'tests/model/*')" record model python3 tests/model/run.py
 }
 stage_count() { build build/bench && python3 tests/bench/fixed.py; }
+stage_reads() { build all && python3 tests/bench/reads.py --count; }
 # The stages full-asan and seeds of the release gate run what these three leave out.
 stage_asan_unit() { build asan-programs && SAMPLE=1 build check-asan-unit && build check-asan-corpus; }
 stage_sim() {

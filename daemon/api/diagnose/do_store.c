@@ -23,7 +23,7 @@ struct timeline {
 };
 
 /* Newest first out of the database, so that the limit cuts old ones off; oldest first for people. */
-static void on_rows(void *arg, int err, const struct store_row *rows, size_t count)
+static void on_timeline_rows(void *arg, int err, const struct store_row *rows, size_t count)
 {
 	struct timeline *call = arg;
 	struct ticket *t = call->t;
@@ -66,7 +66,7 @@ struct answer *do_TIMELINE_GET(struct call *c)
 	call = xcalloc(1, sizeof(*call));
 	call->limit = q.limit;
 	answer = call_later(c, &call->t);
-	if (store_query(call_node(c)->store, &q, on_rows, call) != 0) {
+	if (store_query(call_node(c)->store, &q, on_timeline_rows, call) != 0) {
 		ticket_fail(call->t, RPC_ERR_BUSY, NULL);
 		free(call);
 	}
