@@ -8,7 +8,7 @@
 
 #include "daemon/control/call.h"
 
-#define LONG_LIST_SLICE 256 /* entries */
+#define LONG_LIST_SLICE 128 /* entries */
 #define LONG_LISTS_MAX  32  /* that wait for their turn; the next call is answered `busy` */
 
 struct long_list {
