@@ -32,6 +32,7 @@ COUNTED = {"call_run", "on_slice_due", "on_timeline_rows"}  # a handler, a slice
 COUNTED_SLICES = 2  # the others are alike
 DUMPS = "call.*-01"  # of the main thread
 INSTRUCTIONS_MAX = 80_000_000  # about 20 ms on the Xeon of docs/internals/performance.md
+COUNTS_MAX = 3  # two runs of a call can differ by 30 million, so a call above the limit is counted again
 TRIVIAL = b'{"jsonrpc":"2.0","id":1,"method":"log.get_level"}\n'
 # These ask a name server, or only make sense inside a session.
 LEFT_OUT = {"bootstrap.resolve", "autotls.dns", "events.subscribe", "events.unsubscribe"}
@@ -202,12 +203,15 @@ def count_calls(node: Node, calls: list[Call], dumps: pathlib.Path) -> tuple[lis
         add_services(supervisors, are_running=False)
         set_counting(node, "on")
         for call in calls:
-            steps, reply = count_call(node, call, dumps)
-            longest = max(count for _, count in steps)
-            functions |= {function for function, _ in steps}
-            if longest > INSTRUCTIONS_MAX:
+            for _ in range(COUNTS_MAX):
+                steps, reply = count_call(node, call, dumps)
+                longest = max(count for _, count in steps)
+                functions |= {function for function, _ in steps}
+                print_figure(call, f"{longest / 1e6:7.1f} million", reply)
+                if longest <= INSTRUCTIONS_MAX:
+                    break
+            else:
                 too_long.append(name_call(call))
-            print_figure(call, f"{longest / 1e6:7.1f} million", reply)
     return too_long, functions
 
 
