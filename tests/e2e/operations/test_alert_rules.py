@@ -73,6 +73,10 @@ class Rules(unittest.TestCase):
     def test_what_only_one_voter_sees_of_a_service_raises_no_alert(self):
         self.check(case("partial view", healthy() + problem("no_holder", on="a") + problem("no_standby", on="b"), minute=16))
 
+    def test_a_server_that_is_cut_off_raises_only_the_alert_of_the_majority(self):
+        self.check(case("cut off", healthy("a", online=1) + problem("no_quorum", on="a", level="critical")
+                        + healthy("bc", online=2) + problem("member_offline", on="bc"), "P2posMemberDown"))
+
     def test_targets(self):
         def stopping(server: str, minute: int, job: str) -> list[dict[str, str]]:
             exported = [x | {"values": x["values"].replace("x70", f"x{minute} stale")} for x in healthy(server, job, up=None)]
@@ -91,6 +95,8 @@ class Rules(unittest.TestCase):
             case("renewed", healthy(job="node") + series(file, "0+60x70", job="node")),
             case("of an earlier release", healthy(job="node", p2pos_status_timestamp_seconds=None) + series(file, 60, job="node"),
                  "P2posMetricsMissing"),
+            case("of an earlier release, on one server", healthy("a", "node", p2pos_status_timestamp_seconds=None)
+                 + series(file, 60, "a", "node") + healthy("bc", "node"), "P2posTargetDown"),
             case("under any name", healthy(job="node", p2pos_status_timestamp_seconds=60), "P2posMetricsMissing"),
             case("on one server", healthy("a", p2pos_status_timestamp_seconds=60) + healthy("bc") + problem("no_quorum", on="a"),
                  "P2posTargetDown"))
