@@ -21,6 +21,11 @@ LONG_TERM = ("--term", "12s")  # longer than the stalls of a busy test host
 SLOW_DISK_S = 0.2
 
 
+def get_name(server: Server) -> str:
+    """It includes the name of the test host."""
+    return server.node.rpc("node.id")["name"]
+
+
 class IPv4(PairCase):
     @timed
     def test_the_standby_loses_power_and_returns_without_a_gap(self):
@@ -72,8 +77,8 @@ class IPv4(PairCase):
         run(["nft", "-f", "-"], netns=self.net.names[2], stdin=f"""table arp fault {{
             chain input {{ type filter hook input priority 0; arp saddr ether {self.macs[1]} drop; }}\n}}\n""")
         self.wait_view(self.a, state="running", level="warning", standbys=0,
-                       reason=f"vm-{self.b.name} cannot reach the tiebreaker")
-        for command, error in ((f"service move web vm-{self.b.name}", "not a ready standby: the tiebreaker does not answer"),
+                       reason=f"{get_name(self.b)} cannot reach the tiebreaker")
+        for command, error in ((f"service move web {get_name(self.b)}", "not a ready standby: the tiebreaker does not answer"),
                                ("service move web", "no standby is ready"), ("can restart", "no ready standby"),
                                ("node drain --wait --timeout 2s", "quorum")):
             answer = self.ctl(self.a, *command.split())
@@ -188,7 +193,7 @@ class IPv4(PairCase):
             answer = add("run", tiebreaker)
             self.assertEqual(answer.code, 64, answer.err)
             self.assertIn(error, answer.err)
-        for server, owner in (self.a, "this server"), (self.b, f"the member vm-{self.b.name}"):
+        for server, owner in (self.a, "this server"), (self.b, f"the member {get_name(self.b)}"):
             for verb in ("add", "run"):
                 answer = add(verb, server.host)
                 self.assertEqual(answer.code, 78, answer.err)
@@ -212,7 +217,7 @@ class IPv4(PairCase):
         file.write_text(file.read_text().replace(self.GATEWAY, self.b.host))
         self.a.start_program([P2POSCTL, "--socket", self.a.node.socket, "service", "run", "web", "--dir", directory], log)
         self.wait_view(self.a, state="running")
-        self.assertIn(f"warning: the tiebreaker {self.b.host} is an address of the member vm-{self.b.name}", log.read_text())
+        self.assertIn(f"warning: the tiebreaker {self.b.host} is an address of the member {get_name(self.b)}", log.read_text())
 
 
 @timed
