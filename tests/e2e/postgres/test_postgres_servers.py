@@ -391,7 +391,7 @@ class Addresses(PostgresCase):
         start_from_file(a)
         self.site.wait_settled(b, [a])
         self.assertIn("rewinding", a.log())
-        self.assertEqual(b.query("select ssl from pg_stat_ssl join pg_stat_replication using (pid)"), ["t"])
+        self.assertEqual(b.query("select distinct ssl from pg_stat_ssl join pg_stat_replication using (pid)"), ["t"])
 
     @with_stack
     def test_a_named_address_is_checked_and_applies_without_a_restart(self):

@@ -314,7 +314,7 @@ class Failures(TakeoverCase):
     def test_a_former_primary_that_ends_inside_a_record_at_the_fork_rejoins(self):
         a, b = self.start_site(2, "--max-lag", "1GiB")
         write = "select pg_walfile_name(pg_logical_emit_message(true, '', repeat('x', {})))"
-        sender, = a.query("select pid from pg_stat_replication")
+        sender, = a.query("select pid from pg_stat_replication where state = 'streaming'")
         with a.connect() as session:
             session.query(write.format(1) + "; insert into log values (1)")  # its first run also logs hint bits
             self.wait_rows(b, 1)
