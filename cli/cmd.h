@@ -67,6 +67,8 @@ int cmd_service_move(struct cli *c);
 int cmd_service_pause(struct cli *c);
 int cmd_service_resume(struct cli *c);
 int cmd_service_order(struct cli *c); /* stop, start and restart */
+/* cmd_service_test.c */
+int cmd_service_test(struct cli *c);
 
 /* cmd_release.c, cmd_update.c */
 int cmd_release_sign(struct cli *c);

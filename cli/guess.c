@@ -22,6 +22,7 @@ static const struct synonyms phrases[] = {
 	{"invite list", {"invites"}},
 	{"node drain", {"drain", "member drain", "node standby"}},
 	{"node undrain", {"undrain", "member undrain", "node unstandby", "uncordon", "node uncordon"}},
+	{"service test", {"drill", "service drill"}},
 	{"service move", {"switchover", "failover", "service switchover", "service failover", "service migrate"}},
 	{"lease transfer", {"lease move"}},
 	{"bootstrap disable", {"bootstrap remove", "bootstrap rm", "bootstrap delete"}},

@@ -6,6 +6,7 @@
 
 #include "cli/cmd.h"
 #include "cli/cmd/service/postgres_copies.h"
+#include "cli/cmd/service/service_text.h"
 #include "cli/commands.h"
 #include "cli/local/service_file.h"
 #include "cli/reply.h"
@@ -23,15 +24,6 @@ static const char *get_string(const json_t *object, const char *key)
 	return json_string_value(json_object_get(object, key));
 }
 
-static const char *name_node(const struct cli *c, const json_t *object, const char *key, char to[OUT_WHO_SIZE])
-{
-	const char *name = out_name(object, key);
-
-	if (!get_string(object, key))
-		return "-";
-	return name ? name : out_peer(c, get_string(object, key), to);
-}
-
 /* One word when the output is piped, so that columns can be counted. */
 static const char *describe_state(const struct cli *c, const json_t *service)
 {
@@ -46,19 +38,6 @@ static const char *describe_state(const struct cli *c, const json_t *service)
 	if (strcmp(state, "running") == 0 && json_is_true(json_object_get(service, "without_quorum")))
 		return "running without quorum";
 	return state;
-}
-
-static const char *format_gap(const json_t *failover, char *to, size_t size)
-{
-	long long ms = out_number(failover, "gap_ms");
-
-	if (!json_is_integer(json_object_get(failover, "gap_ms")))
-		return "-";
-	if (ms < 1000)
-		(void)snprintf(to, size, "%lld ms", ms);
-	else
-		(void)snprintf(to, size, "%.1f s", (double)ms / 1000);
-	return to;
 }
 
 static void note_reason(struct cli *c, const json_t *service)
@@ -86,7 +65,7 @@ static void print_services(struct cli *c, json_t *r)
 
 		(void)snprintf(standbys, sizeof(standbys), "%lld", out_number(s, "standbys"));
 		out_table_row(t, (const char *const[]){out_text(s, "service"), describe_state(c, s),
-					 name_node(c, s, "holder", holder), standbys,
+					 service_name_node(c, s, "holder", holder), standbys,
 					 json_is_true(json_object_get(s, "paused")) ? "yes" : "no",
 					 c->tty ? out_age(get_string(s, "since"), since) : out_text(s, "since")});
 	}
@@ -125,7 +104,7 @@ static void print_candidates(struct cli *c, const json_t *service)
 		if (get_string(candidate, "lacks") && strcmp(out_text(candidate, "state"), "standby") == 0)
 			(void)snprintf(reason, sizeof(reason), "last choice: lacks %s", out_text(candidate, "lacks"));
 		(void)snprintf(priority, sizeof(priority), "%lld", out_number(candidate, "priority"));
-		out_table_row(t, (const char *const[]){name_node(c, candidate, "peer_id", node),
+		out_table_row(t, (const char *const[]){service_name_node(c, candidate, "peer_id", node),
 					 is_online ? out_text(candidate, "state") : "offline", priority,
 					 json_is_true(json_object_get(candidate, "self")) ? "self" : out_text(candidate,
 					"address"),
@@ -145,7 +124,7 @@ static void print_definitions(struct cli *c, const json_t *service)
 		char node[OUT_WHO_SIZE];
 		struct buf text = BUF_INIT;
 
-		(void)buf_printf(&text, "%s: %s (hash %.8s)", name_node(c, candidate, "peer_id", node),
+		(void)buf_printf(&text, "%s: %s (hash %.8s)", service_name_node(c, candidate, "peer_id", node),
 			out_text(candidate, "summary"), out_text(candidate, "definition"));
 		wrap_print("- ", buf_cstr(&text));
 		buf_deinit(&text);
@@ -160,12 +139,12 @@ static void print_failovers(struct cli *c, const json_t *failovers)
 	size_t i;
 
 	json_array_foreach(failovers, i, f) {
-		char time[32], from[OUT_WHO_SIZE], to[OUT_WHO_SIZE], gap[32];
+		char time[32], from[OUT_WHO_SIZE], to[OUT_WHO_SIZE], gap[SERVICE_GAP_SIZE];
 
 		out_table_row(t, (const char *const[]){c->tty ? out_age(get_string(f, "time"), time) : out_text(f,
 			"time"),
-					 name_node(c, f, "from", from), name_node(c, f, "to", to),
-					format_gap(f, gap, sizeof(gap)),
+					 service_name_node(c, f, "from", from), service_name_node(c, f, "to", to),
+					service_format_gap(json_object_get(f, "gap_ms"), gap),
 					 out_text(f, "reason")});
 	}
 	putchar('\n');
@@ -214,10 +193,10 @@ static void print_service(struct cli *c, json_t *s)
 
 	if (json_is_true(json_object_get(s, "without_quorum")))
 		printf("%s: %s without quorum on %s, no fencing token\n", out_text(s, "service"), out_text(s, "state"),
-			get_string(s, "holder") ? name_node(c, s, "holder", holder) : "another server");
+			get_string(s, "holder") ? service_name_node(c, s, "holder", holder) : "another server");
 	else if (get_string(s, "holder"))
 		printf("%s: %s on %s%s%s, fencing token %lld\n", out_text(s, "service"), out_text(s, "state"),
-			name_node(c, s, "holder", holder), since ? " since " : "", since ? out_age(since, age) : "",
+			service_name_node(c, s, "holder", holder), since ? " since " : "", since ? out_age(since, age) : "",
 			out_number(s, "token"));
 	else
 		printf("%s: %s\n", out_text(s, "service"),
@@ -285,12 +264,13 @@ static void print_move(struct cli *c, json_t *r)
 {
 	const json_t *s = json_object_get(r, "service"), *last = json_array_get(json_object_get(s, "failovers"), 0);
 	bool has_changed = json_is_true(json_object_get(r, "changed"));
-	char holder[OUT_WHO_SIZE], gap[32];
+	char holder[OUT_WHO_SIZE], gap[SERVICE_GAP_SIZE];
 
-	printf("%s: %s running on %s", c->argv[0], has_changed ? "now" : "already", name_node(c, s, "holder", holder));
+	printf("%s: %s running on %s", c->argv[0], has_changed ? "now" : "already",
+		service_name_node(c, s, "holder", holder));
 	if (has_changed && out_number(last, "token") == out_number(s, "token") &&
 		json_is_integer(json_object_get(last, "gap_ms")))
-		printf(", after a gap of %s", format_gap(last, gap, sizeof(gap)));
+		printf(", after a gap of %s", service_format_gap(json_object_get(last, "gap_ms"), gap));
 	putchar('\n');
 	(void)fflush(stdout);
 	out_warnings(c, r);
@@ -338,10 +318,10 @@ static void warn_of_absent_candidates(struct cli *c, const json_t *reply)
 	view_each_candidate (&service, x) {
 		if (!x->takes_orders)
 			out_note(c, "warning: %s last ran an earlier release, which starts the service when it returns",
-				name_node(c, x->json, "peer_id", node));
+				service_name_node(c, x->json, "peer_id", node));
 		else if (!x->is_online)
 			out_note(c, "%s is offline, and learns of the stop when it reconnects",
-				name_node(c, x->json, "peer_id", node));
+				service_name_node(c, x->json, "peer_id", node));
 	}
 	view_service_deinit(&service);
 }
@@ -362,7 +342,7 @@ static void print_order(struct cli *c, json_t *r)
 			warn_of_absent_candidates(c, s);
 	} else {
 		printf("%s: %s on %s\n", c->argv[0], has_changed ? done : "already running",
-			get_string(s, "holder") ? name_node(c, s, "holder", holder) : "another server");
+			get_string(s, "holder") ? service_name_node(c, s, "holder", holder) : "another server");
 	}
 }
 

@@ -81,7 +81,7 @@ void postgres_print_copies(struct cli *c, const json_t *service)
 		print_problems(c, candidate);
 }
 
-static void await_slot_reports(const struct view_candidate *holder)
+void postgres_await_slots(const struct view_candidate *holder)
 {
 	struct pg_status status;
 
@@ -106,7 +106,7 @@ void postgres_warn_of_move(struct cli *c, const char *name)
 				"warning: the logical replication slots on %s do not move, so their subscribers will "
 				"stop",
 				name_candidate(c, candidate->json, node));
-	await_slot_reports(service.holder);
+	postgres_await_slots(service.holder);
 	view_service_deinit(&service);
 	json_decref(reply);
 }

@@ -6,11 +6,14 @@
 #include <jansson.h>
 
 #include "cli/cli.h"
+#include "proto/view/service.h"
 
 /* Prints a table and the problems. Prints nothing if no candidate of `service` reports a copy. */
 void postgres_print_copies(struct cli *c, const json_t *service);
 /* Warns if a move of this service would stop a logical subscriber. With failover slots, it also waits until a slot
  * that was just created has had time to make the standbys unready. */
 void postgres_warn_of_move(struct cli *c, const char *name);
+/* Only that wait. `holder` may be NULL. */
+void postgres_await_slots(const struct view_candidate *holder);
 
 #endif

@@ -1,0 +1,160 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`service test` with real daemons and supervisors. None of it needs root."""
+import json
+import signal
+import subprocess
+import unittest
+from typing import Any
+
+from lib.advice import Console, runs
+from lib.leases import wait_voter_set
+from lib.services import APPLICATION, Service, read_lines
+from lib.terminal import Terminal
+from p2pos import P2POSCTL, PATIENCE, Cluster, Node, long_test, wait_until
+
+BACK_HINT = "move it back: p2posctl service move %s %s\n"
+# It is executed, and so counts as running, before it fails.
+FRAGILE = "test -e {dir}/broken-{node} && sleep 1 && exit 3; " + APPLICATION
+UNHEALTHY = ("--check", "test ! -e {dir}/sick-$NODE")
+
+
+class DrillCase(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(Cluster(3))
+        self.a, self.b, self.c = self.cluster.form()
+        wait_voter_set(*self.cluster)
+        self.s = Service(self, "web")
+
+    def deploy(self, *standbys: Node, options: tuple[str, ...] = (), command: str = FRAGILE):
+        self.s.add(self.a, "running", *options, command=command)
+        for node in standbys:
+            self.s.add(node, "standby", *options, command=command)
+
+    def begin(self, node: Node, *options: str) -> subprocess.Popen[str]:
+        proc = subprocess.Popen([P2POSCTL, "--socket", node.socket, "service", "test", "web", "--yes", *options],
+                                stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        self.addCleanup(proc.communicate)
+        self.addCleanup(proc.kill)
+        return proc
+
+    def finish(self, proc: subprocess.Popen[str], code: int) -> dict[str, Any]:
+        """Returns the result, in which each server's step also stands under its peer id."""
+        out, err = proc.communicate(timeout=4 * PATIENCE)
+        self.assertEqual(proc.returncode, code, out + err)
+        result = json.loads(out)
+        self.assertEqual(result["passed"], code == 0)
+        return result | {step["peer_id"]: step for step in (*result["standbys"], result["return"])}
+
+    def open_terminal(self, *args: str) -> Terminal:
+        terminal = Terminal([P2POSCTL, "--socket", self.c.socket, "service", *args], height=40)
+        self.addCleanup(terminal.proc.wait)
+        self.addCleanup(terminal.proc.kill)
+        return terminal
+
+    def assert_back(self):
+        view = self.s.view(self.a)
+        self.assertEqual((view["state"], view["holder"]), ("running", self.a.peer_id))
+
+
+class Drill(DrillCase):
+    def test_it_asks_first_and_then_runs_the_service_on_the_standby_and_back(self):
+        self.deploy()
+        self.assertIn("it has no standby", self.c.ctl("service", "test", "web", check=False).err)
+        self.s.add(self.b, "standby", command=FRAGILE)
+        self.assertEqual(self.c.ctl("service", "test", "web", check=False).code, 64)
+        self.assertIn("nothing was changed", self.c.ctl("service", "test", "web", "--dry-run").out)
+        refused = self.open_terminal("test", "web")
+        refused.wait(r"(?s)move it to .*move it back to .*Start the drill\?")
+        refused.press("n\n")
+        self.assertEqual(refused.end(), 1)
+        self.s.wait_starts(self.a)
+
+        terminal = self.open_terminal("test", "web")
+        terminal.wait(r"Start the drill\?")
+        terminal.press("y\n")
+        terminal.wait("moving web back")
+        self.assertEqual(terminal.end(), 0, terminal.text)
+        self.assertRegex(terminal.text, r"(?s)( passed +[\d.]+ m?s +not checked from outside\n.*){2}the drill passed")
+        self.s.wait_starts(self.a, self.b, self.a)
+
+    def test_a_command_that_exits_fails_its_server_and_the_next_one_is_still_tested(self):
+        self.deploy(self.b, self.c)
+        first, second = (next(n for n in self.cluster if n.peer_id == step["peer_id"])
+                         for step in self.a.json("service", "test", "web", "--dry-run")["standbys"])
+        (self.s.dir / f"broken-{first.name}").touch()
+        result = self.finish(self.begin(self.a, "--json"), 1)
+        self.assertEqual([result[n.peer_id]["result"] for n in (first, second, self.a)], ["failed", "passed", "passed"])
+        self.assertIn("code 3", result[first.peer_id]["reason"])
+        self.assertGreater(result[first.peer_id]["downtime_ms"], 1000)
+        self.assert_back()
+
+    def test_ctrl_c_ends_a_start_that_hangs_and_returns_the_service(self):
+        self.deploy(self.b, options=(*UNHEALTHY, "--start-timeout", "1h"))
+        (self.s.dir / f"sick-{self.b.name}").touch()
+        terminal = self.open_terminal("test", "web", "--yes")
+        self.s.wait(self.b, "starting")
+        terminal.press("\x03")
+        self.assertEqual(terminal.end(), 1)
+        self.assertRegex(terminal.text, r"untested .* the drill was interrupted\n.*\(back\) +passed")
+        self.assert_back()
+
+
+@long_test
+class Disturbed(DrillCase):
+    def test_sigterm_and_sighup_return_the_service(self):
+        self.deploy(self.b)
+        for sig in signal.SIGTERM, signal.SIGHUP:
+            self.s.wait(self.b, "standby")
+            proc = self.begin(self.c, "--json")
+            self.s.wait(self.b, "running")
+            proc.send_signal(sig)
+            self.assertEqual(self.finish(proc, 1)["reason"], "the drill was interrupted")
+            self.assert_back()
+
+    def test_a_failing_hook_fails_its_server(self):
+        self.deploy(self.b, options=("--on-change", "test ! -e {dir}/hook-$NODE-$P2POS_ROLE"))
+        (self.s.dir / f"hook-{self.b.name}-holder").touch()
+        self.assertIn("--on-change command failed", self.finish(self.begin(self.c, "--json"), 1)[self.b.peer_id]["reason"])
+        self.assert_back()
+
+    def test_a_drained_standby_fails_the_drill_and_a_pause_refuses_it(self):
+        self.deploy(self.b, self.c)
+        self.c.ctl("node", "drain")
+        self.s.wait(self.c, "not_ready")
+        self.assertEqual(self.a.ctl("service", "test", "web", "--dry-run", check=False).code, 1)
+        result = self.finish(self.begin(self.a, "--json"), 1)
+        self.assertEqual([result[n.peer_id]["result"] for n in self.cluster], ["passed", "passed", "untested"])
+        self.a.ctl("service", "pause", "web")
+        self.assertIn("is paused", self.a.ctl("service", "test", "web", "--yes", check=False).err)
+
+    @runs(BACK_HINT)
+    def test_it_gives_way_to_another_move(self):
+        self.deploy(self.b, self.c)
+        proc = self.begin(self.a)
+        tested = wait_until("the first standby runs it", lambda: read_lines(self.s.dir / "starts")[1:])[0][0]
+        first, other = (self.b, self.c) if tested == self.b.name else (self.c, self.b)
+        self.s.wait_cause(self.a, "moved")
+        self.a.ctl("service", "move", "web", other.peer_id)
+        out, _ = proc.communicate(timeout=PATIENCE)
+        self.assertEqual((proc.returncode, out.count("moved by another command")), (1, 3), out)
+        self.s.wait_starts(self.a, first, other)
+        Console(self.a).follow(out.splitlines()[-1])
+        self.assert_back()
+
+    def test_it_continues_after_a_restart_of_its_daemon(self):
+        self.deploy(self.b)
+        proc = self.begin(self.c, "--json")
+        self.s.wait(self.b, "running")
+        self.c.stop()
+        self.c.start()
+        self.finish(proc, 0)
+        self.assert_back()
+
+    def test_ranks_and_failback_do_not_take_the_service_from_the_server_under_test(self):
+        self.s.add(self.a, "running", "--failback", "1s", "--rank", "echo 9", "--priority", "9")
+        self.s.add(self.b, "standby", "--failback", "1s", "--rank", "echo 1")
+        self.assertFalse(self.finish(self.begin(self.c, "--json"), 0)["suspends_failback"])
+        self.s.wait_starts(self.a, self.b, self.a)
+        self.a.ctl("service", "move", "web", self.b.peer_id)
+        self.s.wait(self.a, "standby")
+        self.assertIn("--failback will not take it", self.a.ctl("service", "test", "web", "--dry-run").out)
