@@ -68,6 +68,44 @@ void registry_explain_failover(const struct registry *r, const struct registry_s
 	f->gap_ms = was_seen ? mono_since_ms(now, stopped_at) : -1;
 }
 
+/* The candidate that had the lease last between two starts, without running the service; NULL if there is none. */
+static const struct record *find_failed_successor(const struct registry_service *s, uint64_t after, uint64_t before)
+{
+	const struct record *found = NULL;
+
+	for (size_t i = 0; i < s->entry_count; i++) {
+		const struct record *c = &s->entries[i]->record;
+		uint64_t token = c->report.token ? c->report.token : c->report.cause_token;
+
+		if (!registry_is_candidate(s->entries[i]) || token <= after || token >= before)
+			continue;
+		after = token;
+		found = c;
+	}
+	return found;
+}
+
+/* This node has handed the service over, and is the next to run it. That counts as a failover from the successor. */
+static void explain_return(
+	const struct registry *r, const struct registry_service *s, const struct record *last, struct failover *f)
+{
+	const struct record *failed = find_failed_successor(s, last->token, f->token);
+
+	if (!failed || peer_id_eq(&failed->peer, &r->self))
+		return;
+	f->from = failed->peer;
+	if (failed->report.cause_token > last->token)
+		f->cause = failed->report.cause;
+	else if (!registry_is_online(r, &failed->peer))
+		f->cause = REPORT_CAUSE_OFFLINE;
+	f->gap_ms = s->running_before == last->token ? mono_since_ms(s->start_by, s->stopped_at) : -1;
+}
+
+static bool is_handover(enum report_cause cause)
+{
+	return cause == REPORT_CAUSE_MOVED || cause == REPORT_CAUSE_DRAINED || cause == REPORT_CAUSE_FAILBACK;
+}
+
 void registry_finish_failover(
 	const struct registry *r, const struct registry_service *s, const struct record *last, struct failover *f)
 {
@@ -77,6 +115,10 @@ void registry_finish_failover(
 
 	if (!old)
 		return;
+	if (peer_id_eq(&last->peer, &r->self) && is_handover(cause)) {
+		explain_return(r, s, last, f);
+		return;
+	}
 	if (cause != REPORT_CAUSE_NONE)
 		f->cause = cause;
 	if (was_down_too && (cause == REPORT_CAUSE_CRASHED || (cause == REPORT_CAUSE_NONE && old->report.token)))
