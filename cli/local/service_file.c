@@ -78,3 +78,13 @@ enum cli_exit service_file_read(const char *path, struct definition *ret, char r
 	buf_deinit(&text);
 	return code;
 }
+
+const char *service_file_describe_installation(
+	const char *path, bool is_sandboxed, char ret[SERVICE_FILE_INSTALLATION_SIZE])
+{
+	char resolved[PATH_MAX];
+
+	(void)snprintf(
+		ret, SERVICE_FILE_INSTALLATION_SIZE, "%d %s", is_sandboxed, realpath(path, resolved) ? resolved : "");
+	return ret;
+}

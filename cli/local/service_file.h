@@ -4,6 +4,8 @@
 #ifndef P2POS_CLI_LOCAL_SERVICE_FILE_H
 #define P2POS_CLI_LOCAL_SERVICE_FILE_H
 
+#include <limits.h>
+
 #include "cli/cli.h"
 #include "proto/service/definition.h"
 
@@ -14,5 +16,10 @@ enum cli_exit service_file_read(const char *path, struct definition *ret, char r
 
 /* Checks only who can change the file and the directories above it, as far as they exist. Returns as above. */
 enum cli_exit service_file_check_access(const char *path, char ret_error[SERVICE_FILE_ERROR_SIZE]);
+
+/* The `context` of the reload key of a supervisor that has read the file at `path`. Returns `ret`. */
+#define SERVICE_FILE_INSTALLATION_SIZE (PATH_MAX + 8)
+const char *service_file_describe_installation(
+	const char *path, bool is_sandboxed, char ret[SERVICE_FILE_INSTALLATION_SIZE]);
 
 #endif

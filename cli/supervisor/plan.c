@@ -15,8 +15,6 @@
 #include "proto/base/quantity.h"
 #include "proto/lease/wire.h"
 
-#define INSTALLATION_SIZE (PATH_MAX + 8)
-
 int plan_fail(struct cli *c, const struct resource_error *e)
 {
 	const char *fallback = e->code == CLI_NOPERM || e->code == CLI_TEMPFAIL ? NULL : plan_hint;
@@ -108,23 +106,16 @@ static int fit_term(struct plan *p, struct cli *c)
 	return 0;
 }
 
-static const char *describe_installation(const struct plan *p, bool is_sandboxed, char ret[INSTALLATION_SIZE])
-{
-	char path[PATH_MAX];
-
-	(void)snprintf(ret, INSTALLATION_SIZE, "%d %s", is_sandboxed, realpath(p->path, path) ? path : "");
-	return ret;
-}
-
 /* A supervisor cannot leave its sandbox, in which commands would fail. */
 enum settings_effect plan_find_effect(const struct plan *p, const char *reload_key)
 {
-	char text[INSTALLATION_SIZE];
+	char text[SERVICE_FILE_INSTALLATION_SIZE];
 	enum settings_effect effect =
-		definition_find_effect(&p->definition, describe_installation(p, false, text), reload_key);
+		definition_find_effect(&p->definition, service_file_describe_installation(p->path, false, text), reload_key);
 
 	if (effect == SETTINGS_RESTART && sandbox_fits(&p->definition))
-		return definition_find_effect(&p->definition, describe_installation(p, true, text), reload_key);
+		return definition_find_effect(
+			&p->definition, service_file_describe_installation(p->path, true, text), reload_key);
 	return effect;
 }
 
@@ -145,7 +136,7 @@ static void copy_reloadable_settings(struct plan *p)
 int plan_init(struct plan *p, struct cli *c, enum plan_source source)
 {
 	const struct definition *d = &p->definition;
-	char text[INSTALLATION_SIZE];
+	char text[SERVICE_FILE_INSTALLATION_SIZE];
 	enum plan_origin origin;
 	int code;
 
@@ -160,7 +151,8 @@ int plan_init(struct plan *p, struct cli *c, enum plan_source source)
 	p->context.is_installed = p->context.is_from_file && !cli_given(c, "dir");
 	if (p->context.is_from_file)
 		definition_make_reload_key(d,
-			describe_installation(p, p->context.is_installed && sandbox_exists(p->name), text),
+			service_file_describe_installation(
+				p->path, p->context.is_installed && sandbox_exists(p->name), text),
 			p->reload_key);
 	definition_summarize(d, p->summary);
 	p->context = (struct resource_context){.service = p->name,

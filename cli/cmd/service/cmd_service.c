@@ -15,6 +15,7 @@
 #include "cli/ui/overview.h"
 #include "cli/ui/wrap.h"
 #include "proto/base/jsontext.h"
+#include "proto/service/postgres/host.h"
 #include "proto/service/report.h"
 
 #define MOVE_MS 120000 /* default of --timeout for move: a stop, and the default --start-timeout */
@@ -166,13 +167,17 @@ static void print_setting(const char *key, const json_t *value)
 	buf_deinit(&text);
 }
 
-static void print_local_definition(json_t *definition)
+static void print_local_definition(struct cli *c, const json_t *service)
 {
+	json_t *definition = json_object_get(service, "local_definition");
+	bool is_pending = json_is_false(json_object_get(service, "local_definition_applied"));
 	const char *key;
 	json_t *value, *entry;
 	size_t i;
 
-	if (definition)
+	if (is_pending)
+		printf("\nThe file on this server differs from the running definition, and is not applied:\n");
+	else if (definition)
 		printf("\nDefinition on this server:\n");
 	json_object_foreach (definition, key, value) {
 		if (!json_is_array(value))
@@ -184,6 +189,9 @@ static void print_local_definition(json_t *definition)
 				resource ? json_object_iter_value(resource) : entry);
 		}
 	}
+	if (is_pending)
+		service_print_advice("", "apply it: p2posctl service set %s%s%s", c->argv[0],
+			cli_given(c, "dir") ? " --dir " : "", cli_given(c, "dir") ? cli_value(c, "dir") : "");
 }
 
 static void print_service(struct cli *c, json_t *s)
@@ -213,7 +221,7 @@ static void print_service(struct cli *c, json_t *s)
 		print_definitions(c, s);
 	if (json_array_size(json_object_get(s, "failovers")) > 0)
 		print_failovers(c, json_object_get(s, "failovers"));
-	print_local_definition(json_object_get(s, "local_definition"));
+	print_local_definition(c, s);
 }
 
 static int call_service(struct cli *c, const char *method, int64_t timeout_ms, out_printer *print)
@@ -224,6 +232,34 @@ static int call_service(struct cli *c, const char *method, int64_t timeout_ms, o
 		timeout_ms, &r);
 
 	return code ? code : out_result(c, r, CLI_OK, print);
+}
+
+/* The hash covers what all servers share, and the reload key most of the rest, such as interfaces. */
+static bool is_applied(const struct view_candidate *self, const struct definition *d, const char *path)
+{
+	char hash[DEFINITION_HASH_SIZE], text[SERVICE_FILE_INSTALLATION_SIZE];
+	const char *host = view_find_detail(self, PG_HOST_KEY);
+
+	definition_hash(d, hash);
+	if (!view_is_same(self->definition, hash) || self->priority != d->priority)
+		return false;
+	if ((host || d->replication_address) && !view_is_same(host, d->replication_address))
+		return false;
+	for (int is_sandboxed = 0; self->reload_key && is_sandboxed <= 1; is_sandboxed++)
+		if (definition_find_effect(d, service_file_describe_installation(path, is_sandboxed, text),
+			    self->reload_key) == SETTINGS_AT_ONCE)
+			return true;
+	return !self->reload_key;
+}
+
+static void compare_with_supervisor(json_t *service, const struct definition *d, const char *path)
+{
+	struct view_service view = {0};
+	struct view_error error;
+
+	if (view_decode_service(service, &view, &error) == 0 && view.self && view.self->state != REPORT_STOPPED)
+		json_object_set_new(service, "local_definition_applied", json_boolean(is_applied(view.self, d, path)));
+	view_service_deinit(&view);
 }
 
 /* The files of the system do not belong to a node with a socket of its own. */
@@ -240,10 +276,12 @@ static void add_local_definition(struct cli *c, json_t *service)
 		return;
 	(void)snprintf(path, sizeof(path), "%s/%s.json", dir ? dir : CLI_SERVICES_DEFAULT, c->argv[0]);
 	code = service_file_read(path, &d, error);
-	if (!code)
+	if (!code) {
 		json_object_set(service, "local_definition", d.json);
-	else if (code == CLI_CONFIG)
+		compare_with_supervisor(service, &d, path);
+	} else if (code == CLI_CONFIG) {
 		out_note(c, "warning: %s", error);
+	}
 	definition_deinit(&d);
 }
 

@@ -28,14 +28,29 @@ const char *service_format_gap(const json_t *ms, char to[SERVICE_GAP_SIZE])
 	return to;
 }
 
+__attribute__((format(printf, 3, 0))) static void print_formatted(
+	void (*print)(const char *lead, const char *text), const char *lead, const char *fmt, va_list args)
+{
+	json_t *text = json_vsprintf(fmt, args);
+
+	print(lead, text ? json_string_value(text) : "");
+	json_decref(text);
+}
+
 void service_print_line(const char *lead, const char *fmt, ...)
 {
-	json_t *text;
 	va_list args;
 
 	va_start(args, fmt);
-	text = json_vsprintf(fmt, args);
+	print_formatted(wrap_print, lead, fmt, args);
 	va_end(args);
-	wrap_print(lead, text ? json_string_value(text) : "");
-	json_decref(text);
+}
+
+void service_print_advice(const char *lead, const char *fmt, ...)
+{
+	va_list args;
+
+	va_start(args, fmt);
+	print_formatted(wrap_print_advice, lead, fmt, args);
+	va_end(args);
 }

@@ -11,7 +11,8 @@
 const char *service_name_node(const struct cli *c, const json_t *object, const char *key, char to[OUT_WHO_SIZE]);
 /* "120 ms" or "1.5 s"; "-" unless `ms` is an integer. */
 const char *service_format_gap(const json_t *ms, char to[SERVICE_GAP_SIZE]);
-/* Like wrap_print(), so the arguments may be untrusted text. */
+/* Like wrap_print() and wrap_print_advice(), so the arguments may be untrusted text. */
 void service_print_line(const char *lead, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+void service_print_advice(const char *lead, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
 #endif

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`service test` with real daemons and supervisors. None of it needs root."""
+"""`service test`, and what `service show` says about each server, with real daemons and supervisors. None of it needs root."""
 import json
 import signal
 import subprocess
@@ -8,14 +8,21 @@ from typing import Any
 
 from lib.advice import Console, runs
 from lib.leases import wait_voter_set
-from lib.services import APPLICATION, Service, read_lines
+from lib.services import APPLICATION, Service, Supervisor, read_lines
 from lib.terminal import Terminal
 from p2pos import P2POSCTL, PATIENCE, Cluster, Node, long_test, wait_until
 
+APPLY_HINT = "apply it: p2posctl service set %s%s%s"
 BACK_HINT = "move it back: p2posctl service move %s %s\n"
 # It is executed, and so counts as running, before it fails.
 FRAGILE = "test -e {dir}/broken-{node} && sleep 1 && exit 3; " + APPLICATION
 UNHEALTHY = ("--check", "test ! -e {dir}/sick-$NODE")
+
+
+def unwrap(printed: str, purpose: str) -> str:
+    """Returns a hint on one line. `service show` prints the command on the line below its purpose."""
+    hint = printed[printed.index(purpose):].replace("\\\n", "")
+    return " ".join(" ".join(hint.splitlines()[:2]).split())
 
 
 class DrillCase(unittest.TestCase):
@@ -97,6 +104,34 @@ class Drill(DrillCase):
         self.assertEqual(terminal.end(), 1)
         self.assertRegex(terminal.text, r"untested .* the drill was interrupted\n.*\(back\) +passed")
         self.assert_back()
+
+
+class Show(DrillCase):
+    def test_a_move_that_fails_and_is_undone_is_listed_as_a_failover(self):
+        self.deploy(self.b, options=(*UNHEALTHY, "--start-timeout", "2s"))
+        (self.s.dir / f"sick-{self.b.name}").touch()
+        self.assertNotEqual(self.c.ctl("service", "move", "web", check=False).code, 0)
+        failover = self.s.wait_cause(self.c, "check_failed")
+        self.assertEqual((failover["from"], failover["to"]), (self.b.peer_id, self.a.peer_id))
+        self.assertGreaterEqual(failover["gap_ms"], 2000)
+        self.assertIn("failed its health check", self.c.ctl("service", "show", "web").out)
+        wait_until("the timeline has it", lambda: "service_moved" in self.c.ctl("--json", "timeline").out)
+
+    @runs(APPLY_HINT)
+    def test_an_edited_file_is_marked_until_it_is_applied(self):
+        folder = self.a.dir / "services"
+        show = ("service", "show", "web", "--dir", str(folder))
+        self.a.ctl("service", "add", "web", "--dir", str(folder), "--", "sleep", "1000")
+        self.s.supervisors.append(Supervisor(self.a, "web", ["--dir", folder]))
+        self.s.wait(self.a, "running")
+        path = folder / "web.json"
+        for change in {"priority": 7}, {"check": "true"}:
+            self.assertIn("Definition on this server", self.a.ctl(*show).out)
+            path.write_text(json.dumps(json.loads(path.read_text()) | change))
+            printed = self.a.ctl(*show).out
+            self.assertIn("is not applied", printed)
+            Console(self.a).follow(unwrap(printed, "apply it"))
+            self.assertTrue(self.a.json(*show)["local_definition_applied"])
 
 
 @long_test
