@@ -66,6 +66,7 @@ int cmd_service_show(struct cli *c);
 int cmd_service_move(struct cli *c);
 int cmd_service_pause(struct cli *c);
 int cmd_service_resume(struct cli *c);
+int cmd_service_clear(struct cli *c);
 int cmd_service_order(struct cli *c); /* stop, start and restart */
 /* cmd_service_test.c */
 int cmd_service_test(struct cli *c);

@@ -258,6 +258,9 @@ static const struct cli_command operation[] = {
 		{"p2posctl service resume web", "p2posctl --json service resume web"},
 		"p2posctl service list", {{0}},
 		.run = cmd_service_resume, .remote = REMOTE_RPC, .offer = OFFER_SERVICES},
+	{"service clear", "NAME", 1, 1, "service.clear", "Forget that a start of a service has failed on this server",
+		{"p2posctl service clear web", "p2posctl --json service clear web"}, "p2posctl service show NAME",
+		{{0}}, .run = cmd_service_clear, .remote = REMOTE_RPC, .offer = OFFER_SERVICES},
 
 	{"once", "NAME -- CMD...", 0, MANY, "lease.store", "Run a scheduled job on one node, although every node invokes it",
 		{"p2posctl once backup --within 1h -- /usr/local/bin/backup", "p2posctl once --list"},

@@ -20,15 +20,17 @@
 #include "cli/supervisor/log.h"
 #include "cli/supervisor/notify.h"
 #include "cli/supervisor/overlaps.h"
+#include "cli/supervisor/prober.h"
 #include "cli/supervisor/process/cgroup.h"
 #include "cli/supervisor/reporter.h"
+#include "cli/supervisor/validator.h"
 #include "cli/ui/out.h"
 #include "proto/base/text.h"
 #include "proto/lease/wire.h"
 #include "proto/rpc/jsonrpc.h"
 
 /* The checks follow the resources. */
-enum { FD_SIGNALS, FD_TIMER, FD_DAEMON, FD_RANK, FD_SEGMENT, FD_HOOK, FD_RESOURCES };
+enum { FD_SIGNALS, FD_TIMER, FD_DAEMON, FD_RANK, FD_SEGMENT, FD_HOOK, FD_VALIDATOR, FD_PROBER, FD_RESOURCES };
 
 struct run {
 	struct cli *c;
@@ -37,6 +39,8 @@ struct run {
 	const struct candidate_status *status;
 	struct lease_link *link;
 	struct reporter reporter;
+	struct validator validator;
+	struct prober prober;
 	struct notifier notifier;
 	struct child rank, hook;
 
@@ -231,6 +235,7 @@ static void reload(struct run *r)
 	lease_link_set_priority(r->link, r->plan.policy.priority);
 	announce_change(r);
 	reporter_note_reload(&r->reporter);
+	prober_update(&r->prober, &r->plan, &r->reporter.view);
 	service_log(r->c, false, "reloaded %s", r->plan.path);
 }
 
@@ -369,6 +374,7 @@ static void read_view(struct run *r)
 			r->reporter.error.text);
 	reporter_read_view(&r->reporter, read_clock(), &view);
 	candidate_set_view(r->candidate, &view, read_clock());
+	prober_update(&r->prober, &r->plan, s);
 	if (s->definitions_differ && !r->definitions_differ)
 		service_log(r->c, true, "warning: the definitions of this service differ between the nodes");
 	if (s->is_paused != r->is_paused)
@@ -432,6 +438,36 @@ static void handle_link_event(struct run *r, const struct lease_link_event *e)
 	}
 }
 
+/* ---- evidence ---- */
+
+static void log_finding(struct run *r, const struct plan_finding *f)
+{
+	if (f->validity == RESOURCE_VALID)
+		service_log(r->c, false, "the validation passes again");
+	else
+		service_log(r->c, true, "warning: %s", f->detail[0] ? f->detail : f->text);
+}
+
+/* It follows the actions, so that it delays no failover. */
+static void step_evidence(struct run *r)
+{
+	const struct plan_finding *f = &r->validator.finding;
+	struct report_evidence e;
+
+	if (validator_step(&r->validator, r->status->policy->state))
+		log_finding(r, f);
+	prober_step(&r->prober);
+	e = (struct report_evidence){.is_present = true,
+		.answered = r->prober.probes.answered,
+		.probes = r->prober.probes.evidence,
+		.cannot_start = f->validity == RESOURCE_CANNOT_START,
+		.knows_routes = r->validator.knows_routes,
+		.routes = r->validator.routes};
+	memcpy(f->validity == RESOURCE_HARMLESS ? e.warning : e.restart_error, f->text, EVIDENCE_TEXT_SIZE);
+	reporter_set_evidence(&r->reporter, &e);
+	reporter_send(&r->reporter, r->status->policy);
+}
+
 /* ---- the loop ---- */
 
 static int watch_signals(void)
@@ -482,6 +518,8 @@ static void wait_for_events(struct run *r)
 	watch(r, FD_RANK, r->rank.fd, r->rank.wakeup, &at);
 	watch(r, FD_SEGMENT, p->segment ? segment_fd(p->segment) : -1, INT64_MAX, &at);
 	watch(r, FD_HOOK, r->hook.fd, r->hook.wakeup, &at);
+	watch(r, FD_VALIDATOR, r->validator.child.fd, validator_wakeup(&r->validator), &at);
+	watch(r, FD_PROBER, r->prober.fd, prober_wakeup(&r->prober), &at);
 	for (size_t i = 0; i < p->policy.resource_count; i++)
 		watch(r, count++, p->resources[i]->fd, p->resources[i]->wakeup, &at);
 	for (size_t k = 0; k < p->policy.check_count; k++)
@@ -524,6 +562,7 @@ static void run_loop(struct run *r)
 		notifier_step(&r->notifier, process_now());
 		if (is_finished(r) || r->status->policy->abandons_stop)
 			return;
+		step_evidence(r);
 		wait_for_events(r);
 	}
 }
@@ -558,6 +597,8 @@ static int supervise(struct run *r)
 	overlaps_add_addresses(r->candidate, p);
 	if (p->segment)
 		segment_attach(p->segment, candidate_get_tiebreaker(r->candidate));
+	validator_init(&r->validator, p, r->c);
+	prober_init(&r->prober);
 	read_view(r);
 	update_environment(r);
 	address_group_inherit_socket(p->context.addresses, r->notifier.inherited);
@@ -572,6 +613,8 @@ static int supervise(struct run *r)
 		code = out_fail(r->c, CLI_FAILED, NULL, "the lease has expired, and %s", r->status->policy->reason);
 	child_cancel(&r->rank);
 	child_cancel(&r->hook);
+	validator_deinit(&r->validator);
+	prober_deinit(&r->prober);
 	candidate_free(r->candidate);
 	return code;
 }

@@ -133,6 +133,21 @@ static void copy_reloadable_settings(struct plan *p)
 	p->policy.priority = (int)d->priority;
 }
 
+void plan_init_context(struct plan *p, bool is_from_file, bool is_installed)
+{
+	const struct definition *d = &p->definition;
+
+	p->context = (struct resource_context){.service = p->name,
+		.definition = d,
+		.term_ms = d->term_ms,
+		.margin_ms = d->margin_ms,
+		.is_installed = is_installed,
+		.is_from_file = is_from_file,
+		.has_fencing = d->watchdog || d->no_fencing};
+	copy_reloadable_settings(p);
+	p->context.addresses = address_group_new(&p->context);
+}
+
 int plan_init(struct plan *p, struct cli *c, enum plan_source source)
 {
 	const struct definition *d = &p->definition;
@@ -147,23 +162,13 @@ int plan_init(struct plan *p, struct cli *c, enum plan_source source)
 	if (code)
 		return code;
 	p->is_imported = origin == PLAN_FROM_IMPORT;
-	p->context.is_from_file = origin == PLAN_FROM_FILE;
-	p->context.is_installed = p->context.is_from_file && !cli_given(c, "dir");
+	plan_init_context(p, origin == PLAN_FROM_FILE, origin == PLAN_FROM_FILE && !cli_given(c, "dir"));
 	if (p->context.is_from_file)
 		definition_make_reload_key(d,
 			service_file_describe_installation(
 				p->path, p->context.is_installed && sandbox_exists(p->name), text),
 			p->reload_key);
 	definition_summarize(d, p->summary);
-	p->context = (struct resource_context){.service = p->name,
-		.definition = d,
-		.term_ms = d->term_ms,
-		.margin_ms = d->margin_ms,
-		.is_installed = p->context.is_installed,
-		.is_from_file = p->context.is_from_file,
-		.has_fencing = d->watchdog || d->no_fencing};
-	copy_reloadable_settings(p);
-	p->context.addresses = address_group_new(&p->context);
 	if (plan_add_resources(p, c, &p->error) && plan_add_checks(p, &p->error) &&
 		plan_check_risks(p, c, source, &p->error) && add_tiebreaker(p, c, source, &p->error))
 		code = fit_term(p, c);

@@ -46,6 +46,16 @@ enum settings_effect plan_find_effect(const struct plan *p, const char *reload_k
  * failure the plan is unchanged. */
 bool plan_reload(struct plan *p, size_t ret_origins[POLICY_CHECKS_MAX], struct resource_error *ret_error);
 
+/* The worst result of a validation. Every member can read `text`; `detail` may be empty, and is only for the log. */
+struct plan_finding {
+	enum resource_validity validity;
+	char text[RESOURCE_TEXT_SIZE], detail[RESOURCE_TEXT_SIZE];
+};
+
+/* Validates the resources, the programs of checks, the service file and the supervisor's unit again. It blocks and
+ * leaves the plan unusable, so it is for a child process. */
+struct plan_finding plan_validate(const struct plan *p, const struct cli *c);
+
 /* Tells the resources which other node holds the service. `other` is its candidate in the daemon's view, or NULL. */
 void plan_set_holder(struct plan *p, const struct view_candidate *other);
 
@@ -63,6 +73,8 @@ bool plan_enforces_deadlines(const struct plan *p);
 
 /* The virtual IP of the service to which the check connects, if any. */
 const struct resource *plan_find_target(const struct plan *p, const struct check *check);
+/* Those of --probe, or else the ports of the checks that connect to this server. */
+struct probe_targets plan_list_probe_targets(const struct plan *p);
 /* Is a --check, --ready, --require or --rank a shell command? */
 bool plan_has_shell_checks(const struct plan *p);
 

@@ -5,8 +5,14 @@
 
 #include "cli/supervisor/plan.h"
 
+/* plan.c: for a plan that has its name and its definition. */
+void plan_init_context(struct plan *p, bool is_from_file, bool is_installed);
+
 /* plan_resources.c: the watchdog, and then the resources of the definition. */
 bool plan_add_resources(struct plan *p, const struct cli *c, struct resource_error *ret);
+
+/* May a resource before this index supply what it needs, as a mount does? */
+bool plan_follows_work(const struct plan *p, size_t index);
 
 /* plan_checks.c. The resources come first, because a check may name a virtual IP. */
 bool plan_add_checks(struct plan *p, struct resource_error *ret);

@@ -59,13 +59,22 @@ static struct resource *make_postgres(struct plan *p, const struct cli *c, const
 	return p->ranker;
 }
 
+bool plan_follows_work(const struct plan *p, size_t index)
+{
+	for (size_t i = 0; i < index; i++)
+		if (p->policy.resources[i].kind == POLICY_WORK)
+			return true;
+	return false;
+}
+
 static struct resource *make_resource(
 	struct plan *p, const struct cli *c, const struct definition_resource *d, struct resource_error *ret)
 {
 	switch (d->kind) {
 	case DEFINITION_ADDRESS: return address_new(&p->context, d->argument, ret);
 	case DEFINITION_ROUTE: return route_new(&p->context, &p->definition, d, ret);
-	case DEFINITION_UNIT: return unit_new(&p->context, d->argument, ret);
+	case DEFINITION_UNIT:
+		return unit_new(&p->context, d->argument, plan_follows_work(p, p->policy.resource_count), ret);
 	case DEFINITION_OCF: return ocf_new(&p->context, d->argument, d == p->definition.resources, ret);
 	case DEFINITION_POSTGRES: return make_postgres(p, c, d->argument, ret);
 	case DEFINITION_COMMAND:
@@ -86,6 +95,7 @@ static bool add_resource(struct plan *p, struct resource *take_resource, enum po
 	p->resources[i] = take_resource;
 	p->policy.resources[i].kind = kind;
 	p->policy.resources[i].label = take_resource->label;
+	p->policy.resources[i].runs_on_standby = take_resource == p->ranker;
 	p->policy.resource_count++;
 	return true;
 }

@@ -7,6 +7,7 @@
 
 #include "cli/reply.h"
 #include "cli/supervisor/hooks.h"
+#include "proto/base/evidence.h"
 #include "proto/base/text.h"
 #include "proto/rpc/jsonrpc.h"
 #include "proto/service/postgres/host.h"
@@ -170,6 +171,18 @@ void reporter_set_details(struct reporter *r, json_t *take_details)
 void reporter_note_reload(struct reporter *r)
 {
 	r->has_sent = false;
+	r->evidence = (struct report_evidence){0}; /* it is about the former definition */
+}
+
+void reporter_set_evidence(struct reporter *r, const struct report_evidence *evidence)
+{
+	struct report_evidence next = *evidence;
+
+	next.failed_ms = r->evidence.failed_ms;
+	memcpy(next.failure, r->evidence.failure, sizeof(next.failure));
+	if (!report_evidence_is_same(&next, &r->evidence))
+		r->evidence_at = 0;
+	r->evidence = next;
 }
 
 void reporter_set_postgres(struct reporter *r, const struct pg_status *status)
@@ -192,7 +205,7 @@ void reporter_set_connected(struct reporter *r, bool is_connected)
 	r->has_orders = r->view.has_orders;
 	r->has_sent = false;
 	r->request_id = 0;
-	r->retry_at = 0;
+	r->retry_at = r->evidence_at = 0;
 }
 
 void reporter_set_tiebreaker_silent(struct reporter *r, bool is_silent)
@@ -311,21 +324,59 @@ bool reporter_receive(struct reporter *r, const struct rpc_reply *reply)
 	return receive_view(r, reply->result);
 }
 
-void reporter_send(struct reporter *r, const struct policy_status *status)
+/* Requests must not fill the socket of a frozen daemon, or sending would block. */
+static bool can_send(struct reporter *r)
+{
+	if (poll(&(struct pollfd){rpc_fd(r->c), POLLOUT, 0}, 1, 0) != 0)
+		return true;
+	r->retry_at = process_now() + RETRY_NS;
+	return false;
+}
+
+static void note_failed_start(struct reporter *r, const struct policy_status *s)
+{
+	struct buf reason = BUF_INIT;
+
+	if (s->failed_start == r->failed_start)
+		return;
+	r->failed_start = s->failed_start;
+	if (s->failed_start) {
+		(void)text_escape(&reason, bytes_str(s->start_failure), POLICY_TEXT_SIZE);
+		r->evidence.failed_ms = wall_to_unsigned_ms(cli_now());
+		r->evidence_at = 0;
+	}
+	(void)text_copy(r->evidence.failure, sizeof(r->evidence.failure), buf_bytes(&reason));
+	buf_deinit(&reason);
+}
+
+/* The daemon accepts evidence only after a report on this connection, and one of an earlier release never does. */
+static int64_t find_evidence_due(const struct reporter *r)
+{
+	if (!r->is_connected || r->must_say_hello || !r->evidence.is_present)
+		return INT64_MAX;
+	return r->view.self && r->view.self->has_evidence ? r->evidence_at : INT64_MAX;
+}
+
+static void send_evidence(struct reporter *r)
+{
+	if (rpc_fd(r->c) < 0 || process_now() < find_evidence_due(r) || !can_send(r))
+		return;
+	r->evidence_at = process_now() + EVIDENCE_SUPERVISOR_INTERVAL_MS * NS_PER_MS;
+	if (rpc_ask(r->c, "service.evidence",
+		    json_pack("{s:s, s:o}", "service", r->plan->name, "evidence", report_evidence_encode(&r->evidence)),
+		    &(long long){0}))
+		rpc_close(r->c);
+}
+
+static void send_report(struct reporter *r, const struct policy_status *status)
 {
 	bool is_new = !r->has_sent || !is_same_status(&r->sent, status) || find_postgres_due(r) <= process_now();
 
-	if (!r->is_connected || rpc_fd(r->c) < 0 || r->retry_at > process_now())
-		return;
-	r->retry_at = 0;
 	/* A new state does not wait for the previous reply, so that the cause of a handover precedes the release. */
 	if (!is_new && (!r->is_outdated || r->request_id))
 		return;
-	/* Reports must not fill the socket of a frozen daemon, or sending would block. */
-	if (poll(&(struct pollfd){rpc_fd(r->c), POLLOUT, 0}, 1, 0) == 0) {
-		r->retry_at = process_now() + RETRY_NS;
+	if (rpc_fd(r->c) < 0 || !can_send(r))
 		return;
-	}
 	if (r->must_say_hello && rpc_ask(r->c, "rpc.hello", reporter_make_hello(), &(long long){0})) {
 		rpc_close(r->c);
 		return;
@@ -343,11 +394,28 @@ void reporter_send(struct reporter *r, const struct policy_status *status)
 		rpc_close(r->c); /* the lease link notices this, and reconnects */
 }
 
+/* A failed start goes first, so that the daemon does not take the end of `running` for the end of a run. */
+void reporter_send(struct reporter *r, const struct policy_status *status)
+{
+	note_failed_start(r, status);
+	if (!r->is_connected || r->retry_at > process_now())
+		return;
+	r->retry_at = 0;
+	if (status->failed_start)
+		send_evidence(r);
+	send_report(r, status);
+	send_evidence(r);
+}
+
 int64_t reporter_wakeup(const struct reporter *r)
 {
+	const int64_t postgres_at = find_postgres_due(r), evidence_at = find_evidence_due(r);
+
 	if (r->is_connected && rpc_fd(r->c) < 0)
 		return 0;
-	return r->retry_at ? r->retry_at : find_postgres_due(r);
+	if (r->retry_at)
+		return r->retry_at;
+	return postgres_at < evidence_at ? postgres_at : evidence_at;
 }
 
 static void read_peers(
@@ -360,6 +428,7 @@ static void read_peers(
 	ret->order = (struct policy_order){
 		.number = v->order, .restart_token = v->restart_token, .is_stopped = v->is_stopped};
 	ret->lacks_resources = v->self && v->self->lacks;
+	ret->is_last_choice = v->self && v->self->is_last_choice;
 	ret->count = 0;
 	for (size_t i = 0; i < v->candidate_count && ret->count < POLICY_PEERS_MAX; i++) {
 		const struct view_candidate *c = &v->candidates[i];
@@ -374,6 +443,7 @@ static void read_peers(
 			.lacks_order = c->order < v->order,
 			.lacks_resources = c->lacks != NULL,
 			.is_hook_behind = report_read_hook(c->details, c->state) != REPORT_HOOK_CURRENT,
+			.is_last_choice = c->is_last_choice,
 			.token = c->token,
 			.rank = c->rank,
 			.rank_token = c->rank_token};

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* reporter.h: tells the daemon the state of this candidate, and keeps the daemon's view of the others.
- * It shares the connection of the lease link, and sends nothing while nothing changes. */
+ * It shares the connection of the lease link, and sends only its evidence while nothing changes. */
 #ifndef P2POS_SUPERVISOR_REPORTER_H
 #define P2POS_SUPERVISOR_REPORTER_H
 
@@ -33,6 +33,9 @@ struct reporter {
 	mono_t sent_at, viewed_at;
 	struct report_exclusion exclusion;
 	json_t *resources; /* NULL unless the summary is cut */
+	struct report_evidence evidence;
+	uint64_t failed_start; /* the last one that `evidence` describes */
+	int64_t evidence_at;   /* when it is due */
 	bool must_say_hello; /* the present connection has not stated the version yet */
 };
 
@@ -67,6 +70,8 @@ void reporter_set_details(struct reporter *r, json_t *take_details);
 void reporter_note_reload(struct reporter *r);
 /* May be called at any rate; pg_status_due() decides when the status is sent. */
 void reporter_set_postgres(struct reporter *r, const struct pg_status *status);
+/* Takes all of it but the failed start, which is a part of the status. */
+void reporter_set_evidence(struct reporter *r, const struct report_evidence *evidence);
 /* Call it before every poll, and at reporter_wakeup(). */
 void reporter_send(struct reporter *r, const struct policy_status *status);
 int64_t reporter_wakeup(const struct reporter *r);

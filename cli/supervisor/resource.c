@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/resource.h"
 
+#include <dirent.h>
+#include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
+#include <unistd.h>
 
 void resource_refuse(struct resource_error *ret, enum cli_exit code, const char *format, ...)
 {
@@ -25,6 +29,26 @@ void resource_format(char ret[RESOURCE_TEXT_SIZE], const char *format, ...)
 	va_start(args, format);
 	(void)vsnprintf(ret, RESOURCE_TEXT_SIZE, format, args);
 	va_end(args);
+}
+
+bool resource_lacks_file(const char *path, int mode)
+{
+	char parent[PATH_MAX];
+	size_t entries = 0;
+	DIR *dir;
+
+	if (path[0] != '/' || access(path, mode) == 0)
+		return false;
+	if (strncmp(path, "/run/", 5) == 0 || strncmp(path, "/var/run/", 9) == 0)
+		return false;
+	/* Below a mount point that is not mounted, the directory is missing or empty. */
+	(void)snprintf(parent, sizeof(parent), "%.*s/", (int)(strrchr(path, '/') - path), path);
+	dir = opendir(parent);
+	while (dir && entries < 3 && readdir(dir))
+		entries++;
+	if (dir)
+		(void)closedir(dir);
+	return entries > 2;
 }
 
 uint32_t resource_hash(const char *text)

@@ -60,6 +60,14 @@ struct resource_view {
 	uint64_t token;                      /* this node's fencing token, or 0 */
 };
 
+/* From the best to the worst. */
+enum resource_validity {
+	RESOURCE_VALID,
+	RESOURCE_HARMLESS,       /* a precondition is violated, but everything works */
+	RESOURCE_CANNOT_RESTART, /* the next supervisor would not run the service */
+	RESOURCE_CANNOT_START,   /* nor could this one start it */
+};
+
 struct resource;
 
 struct resource_ops {
@@ -74,6 +82,10 @@ struct resource_ops {
 	void (*stop)(struct resource *r);
 	void (*step)(struct resource *r);
 	void (*free)(struct resource *r);
+
+	/* Repeats the validation of the constructor in a child process, so it may block. With `follows_work`, an
+	 * earlier resource may supply what it needs. NULL for a resource that keeps `is_ready` current by itself. */
+	enum resource_validity (*validate)(struct resource *r, bool follows_work, struct resource_error *ret);
 
 	/* These may be NULL. They are for a resource that has work to do on a standby, such as a database. */
 	/* The context, the definition or the daemon's view of the service has changed. It changes only `wakeup`. */
@@ -124,6 +136,9 @@ void resource_refuse(struct resource_error *ret, enum cli_exit code, const char 
 	__attribute__((format(printf, 3, 4)));
 
 void resource_format(char ret[RESOURCE_TEXT_SIZE], const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Is the absolute path unusable for access(2), and is it unlikely that a start supplies it, for example by a mount? */
+bool resource_lacks_file(const char *path, int mode);
 
 /* A short hash (FNV-1a) that turns an argument into a part of a file name. It must not change between versions. */
 uint32_t resource_hash(const char *text);

@@ -152,6 +152,7 @@ static void describe_target(const struct control_node *n, const char *service, c
 		return;
 	target->reason = c.reason;
 	target->is_hook_behind = report_read_hook(c.report->details, c.state) != REPORT_HOOK_CURRENT;
+	target->is_last_choice = c.is_last_choice;
 	(void)registry_find_loss(r, service, peer, target->loss);
 	if (peer_id_eq(peer, &v.holder))
 		target->role = TARGET_HOLDER;

@@ -317,6 +317,18 @@ int service_drive_report(struct service_drive *d, const char *name, const struct
 	return err ? err : registry_report(d->registry, name, report, wall(d), now(d));
 }
 
+int service_drive_set_evidence(struct service_drive *d, const char *name, const struct report_evidence *evidence)
+{
+	wake(d);
+	return registry_set_evidence(d->registry, name, evidence, wall(d), now(d));
+}
+
+int service_drive_clear_failure(struct service_drive *d, const char *name)
+{
+	wake(d);
+	return registry_clear_failure(d->registry, name, now(d));
+}
+
 void service_drive_note_stall(struct service_drive *d, const char *name)
 {
 	registry_note_stall(d->registry, name, now(d));

@@ -42,6 +42,8 @@ bool service_drive_knows(const struct service_drive *d, const char *name);
 
 /* These call the matching functions of registry.h with the current time. */
 int service_drive_report(struct service_drive *d, const char *name, const struct report *report);
+int service_drive_set_evidence(struct service_drive *d, const char *name, const struct report_evidence *evidence);
+int service_drive_clear_failure(struct service_drive *d, const char *name);
 void service_drive_note_stall(struct service_drive *d, const char *name);
 void service_drive_detach(struct service_drive *d, const char *name);
 int service_drive_pause(struct service_drive *d, const char *name, bool on);

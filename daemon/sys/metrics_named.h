@@ -35,6 +35,8 @@
 		"1 if the service's definition differs between the nodes")                         \
 	X(SERVICE_HOOKS_BEHIND, "p2pos_service_hooks_behind", GAUGE, "service",                    \
 		"Candidates whose --on-change command has not succeeded for their present state")  \
+	X(SERVICE_LAST_RUN, "p2pos_service_last_run_timestamp_seconds", GAUGE, "service",          \
+		"When the service last ran on this node with its present definition; 0 if never")  \
 	X(SERVICE_FAILOVERS, "p2pos_service_failovers", COUNTER, "service",                        \
 		"Changes of holder that this node has learned of, including planned moves")        \
 	X(SERVICE_FAILURES, "p2pos_service_recent_failures", GAUGE, "service",                     \

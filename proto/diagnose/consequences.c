@@ -145,6 +145,13 @@ static void add_hook_behind(struct consequences *list, const char *service, cons
 		node);
 }
 
+/* A move is how an operator shows that the standby is repaired, so this blocks nothing. */
+static void add_last_choice(struct consequences *list, const char *service, const char *node)
+{
+	consequences_add(list, CONSEQUENCE_TARGET_NOT_READY, SEVERITY_WARNING, service,
+		"service '%s' may not serve its clients on %s, which is the last choice", service, node);
+}
+
 static bool may_choose_hook_behind(const struct service_facts *s)
 {
 	if (s->hook_behind_count == 0)
@@ -241,6 +248,10 @@ static void predict_move(struct consequences *list, const struct operation *op, 
 		add_loss(list, SEVERITY_WARNING, s->name, op->target.name, op->target.loss);
 	if (op->target.is_hook_behind)
 		add_hook_behind(list, s->name, op->target.name);
+	if (op->target.role == TARGET_STANDBY && op->target.is_last_choice)
+		add_last_choice(list, s->name, op->target.name);
+	if (op->target.role == TARGET_ANY && s->standby_count > 0 && s->last_choice_count == s->standby_count)
+		add_last_choice(list, s->name, s->last_choice_name);
 }
 
 static void predict_release(struct consequences *list, const struct operation *op, const struct node_facts *f)

@@ -34,7 +34,7 @@ struct operation_target {
 	const char *name;
 	const char *reason; /* why it is not ready; may be empty */
 	char loss[RESOURCE_LIST_LOSS_SIZE]; /* the resources that it lacks; may be empty */
-	bool is_hook_behind;
+	bool is_hook_behind, is_last_choice;
 };
 
 /* A candidate of the service to stop. */

@@ -228,6 +228,12 @@ static void predict_held_service(
 			"service '%s' runs on this node and has no other candidate, so it goes down", s->name);
 		return;
 	}
+	if (outcome->reason == FORECAST_REASON_NO_STANDBY && s->last_choice_count > 0) {
+		consequences_add(list, CONSEQUENCE_NO_STANDBY, SEVERITY_BLOCKING, s->name,
+			"service '%s' runs on this node and could move to %s, which may be unable to serve clients",
+			s->name, s->last_choice_name);
+		return;
+	}
 	if (outcome->reason == FORECAST_REASON_NO_STANDBY) {
 		consequences_add(list, CONSEQUENCE_NO_STANDBY, SEVERITY_BLOCKING, s->name,
 			"service '%s' runs on this node and has no ready standby, so it goes down", s->name);

@@ -387,6 +387,10 @@ static struct service_forecast predict_failover(const struct scenario *x, const 
 			continue;
 		if (obstacle == FORECAST_REASON_LOSES_RESOURCES && s->has_ranks) /* its rank may beat the others */
 			return conclude(FORECAST_NO, obstacle);
+		if (s->candidates[i].is_last_choice && s->has_ranks) /* likewise */
+			return conclude(FORECAST_NO, FORECAST_REASON_NO_STANDBY);
+		if (s->candidates[i].is_last_choice)
+			continue;
 		if (obstacle != FORECAST_REASON_NONE) {
 			failure = obstacle;
 			continue;

@@ -42,7 +42,7 @@ void node_facts_print_key(const struct node_facts *f, struct buf *out)
 		for (size_t k = 0; k < s->candidate_count; k++) {
 			const struct candidate_facts *c = &s->candidates[k];
 			const size_t row[] = {
-				c->server, c->is_holder, c->has_tiebreaker, c->state, c->has_rank, c->loss[0] != '\0'};
+				c->server, c->is_holder, c->has_tiebreaker, c->state, c->has_rank, c->loss[0] != '\0', c->is_last_choice};
 			struct pg_status copy = c->copy;
 			char text[PG_STATUS_SIZE] = "";
 
@@ -241,6 +241,10 @@ void node_facts_add_candidate(const struct node_facts *f, struct service_facts *
 	} else if (is_standby && c->is_hook_behind) {
 		s->hook_behind_count++;
 		copy_name(server, s->hook_behind_name);
+	}
+	if (is_standby && c->is_last_choice) {
+		s->last_choice_count++;
+		copy_name(server, s->last_choice_name);
 	}
 	if (server->is_self) {
 		s->is_candidate = true;

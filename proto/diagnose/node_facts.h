@@ -47,6 +47,7 @@ struct candidate_facts {
 	enum report_state state;    /* as corrected by the registry */
 	enum report_state reported; /* by the candidate itself */
 	bool has_rank, is_hook_behind;
+	bool is_last_choice;                /* it has evidence against it, so nothing may rely on it */
 	char loss[RESOURCE_LIST_LOSS_SIZE]; /* the resources of the running service that a standby lacks */
 	bool has_copy;                      /* of a PostgreSQL database */
 	struct pg_status copy;
@@ -74,6 +75,8 @@ struct service_facts {
 	char lacking_name[PEER_ID_TEXT_SIZE], loss[RESOURCE_LIST_LOSS_SIZE]; /* of one of them */
 	size_t hook_behind_count; /* other standbys whose --on-change command has not succeeded */
 	char hook_behind_name[PEER_ID_TEXT_SIZE];
+	size_t last_choice_count; /* among the standbys */
+	char last_choice_name[PEER_ID_TEXT_SIZE];
 };
 
 struct lease_facts {

@@ -219,6 +219,7 @@ static void collect_service(const struct node_sources *from, const struct regist
 			.misses_tiebreaker = json_object_get(c.report->details, REPORT_TIEBREAKER_SILENT_KEY) != NULL,
 			.has_rank = c.report->has_rank,
 			.is_hook_behind = report_read_hook(c.report->details, c.state) != REPORT_HOOK_CURRENT,
+			.is_last_choice = c.is_last_choice,
 			.state = c.state,
 			.reported = c.report->state};
 

@@ -73,7 +73,7 @@
 		.is_intended = true) \
 	X(SERVICE_PAUSED, "service_paused", WARNING, .one = "is paused", .many = "are paused", \
 		.remedy = "resume the service when its maintenance is over", .is_intended = true, \
-		.causes = "no_standby service_failing service_starting") \
+		.causes = "no_standby service_failing service_starting service_unreachable") \
 	X(DEFINITIONS_DIFFER, "definitions_differ", WARNING, .one = "is not defined identically on all servers", \
 		.many = "are not defined identically on all servers", .remedy = REMEDY_SERVICE, \
 		.rules = "P2posServiceDefinitionsDiffer", .wait_min = 60) \
@@ -198,6 +198,13 @@
 		.is_local = true) \
 	X(NOTIFY_HOOK_FAILING, "notify_hook_failing", WARNING, .summary = "a notification hook keeps failing", \
 		.remedy = "repair the hook, whose error is in the journal of p2pos-notify@NAME, and restart that unit", .is_local = true) \
+	X(SERVICE_UNREACHABLE, "service_unreachable", WARNING, .one = "does not answer the other servers", \
+		.many = "do not answer the other servers", .remedy = REMEDY_SERVICE) \
+	X(LAST_CHOICE, "last_choice", WARNING, .one = "has a standby that may be unable to serve clients", \
+		.many = "have standbys that may be unable to serve clients", .remedy = REMEDY_SERVICE, \
+		.causes = "no_standby no_tolerance") \
+	X(PRECONDITION_UNMET, "precondition_unmet", WARNING, .one = "is not set up correctly for the next restart", \
+		.many = "are not set up correctly for the next restart", .remedy = REMEDY_SERVICE, .wait_min = 5) \
 	/* Add a warning above this line. The next four apply when nothing more specific is known. */ \
 	X(SERVICE_DEGRADED, "service_degraded", WARNING, .one = "needs attention", .many = "need attention", \
 		.remedy = REMEDY_SERVICE, .wait_min = 5) \

@@ -166,6 +166,41 @@ static void read_candidates(struct problem_scan *scan, const struct view_service
 	}
 }
 
+static const char *explain_last_choice(const struct view_candidate *c, const char **ret_detail)
+{
+	if (c->failed_start_reason) {
+		*ret_detail = c->failed_start_reason;
+		return "its last start failed: ";
+	}
+	*ret_detail = c->unreachable ? c->unreachable : c->restart_error;
+	return "";
+}
+
+/* Each problem names the first candidate that has it. */
+static void read_evidence(struct problem_scan *scan, const struct view_service *s, const struct view_candidate *c)
+{
+	const char *name = view_name_candidate(c), *detail = c->restart_error ? c->restart_error : c->warning;
+
+	if (c->state == REPORT_STOPPED)
+		return;
+	if (c->is_last_choice && c->state != REPORT_NOT_READY && !c->is_holder &&
+		!find_entry(scan, PROBLEM_LAST_CHOICE, s->name)) {
+		const char *lead = explain_last_choice(c, &detail);
+
+		add_with_text(scan, PROBLEM_LAST_CHOICE, s->name,
+			json_sprintf("%s is the last choice for service %s: %s%s", name, s->name, lead,
+				detail ? detail : "see its log"));
+		return;
+	}
+	if (c->unreachable && c->is_holder)
+		add_with_text(scan, PROBLEM_SERVICE_UNREACHABLE, s->name,
+			json_sprintf("service %s runs on %s, but %s", s->name, name, c->unreachable));
+	if (detail && !find_entry(scan, PROBLEM_PRECONDITION_UNMET, s->name))
+		add_with_text(scan, PROBLEM_PRECONDITION_UNMET, s->name,
+			json_sprintf("service %s %s on %s: %s", s->name,
+				c->restart_error ? "would not run after a restart" : "needs attention", name, detail));
+}
+
 static void read_service(struct problem_scan *scan, const struct view_service *s)
 {
 	const size_t before = count_serious(scan);
@@ -210,6 +245,8 @@ static void read_service(struct problem_scan *scan, const struct view_service *s
 		add_problem(scan, PROBLEM_HOOK_PENDING, s->name);
 	read_copies(scan, s);
 	read_candidates(scan, s);
+	view_each_candidate (s, c)
+		read_evidence(scan, s, c);
 	if (s->level != REGISTRY_LEVEL_OK && count_serious(scan) == before)
 		add_with_text(scan, PROBLEM_SERVICE_DEGRADED, s->name,
 			s->reason ? json_sprintf("service %s needs attention: %s", s->name, s->reason) : NULL);

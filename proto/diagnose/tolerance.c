@@ -69,6 +69,8 @@ static unsigned find_candidate_traits(const struct candidate_facts *c)
 		return TRAIT_UNIQUE;
 	if (!candidate_facts_is_standby(c))
 		return 0;
+	if (c->is_last_choice)
+		return TRAIT_UNIQUE;
 	return TRAIT_STANDBY | (c->has_tiebreaker ? TRAIT_TIEBREAKER : 0u) | (c->loss[0] ? TRAIT_LACKS_RESOURCES : 0u);
 }
 

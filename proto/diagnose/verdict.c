@@ -69,6 +69,21 @@ static void put_outage(const struct problem_scan *scan, const struct problem_ent
 	(void)buf_printf(out, " has been down for %s", quantity_format_span(down->outage.down_ms / 1000, span));
 }
 
+static bool names_cause(const struct problem_entry *e)
+{
+	return e->id == PROBLEM_LAST_CHOICE || e->id == PROBLEM_SERVICE_UNREACHABLE ||
+	       e->id == PROBLEM_PRECONDITION_UNMET;
+}
+
+/* The released code comes first, but it does not say that a standby remains. */
+static void put_last_choice(const struct problem_scan *scan, const struct problem_entry *e, struct buf *out)
+{
+	const struct problem_entry *last = problem_scan_find(scan, PROBLEM_LAST_CHOICE);
+
+	if (e->id == PROBLEM_NO_STANDBY && last && view_is_same(last->subject, e->subject))
+		(void)buf_printf(out, "; %s", json_string_value(last->text));
+}
+
 static void put_headline(const struct problem_scan *scan, const struct problem_entry *e, struct buf *out)
 {
 	const struct problem_entry *tiebreak = problem_scan_find(scan, PROBLEM_WITHOUT_QUORUM);
@@ -77,8 +92,11 @@ static void put_headline(const struct problem_scan *scan, const struct problem_e
 
 	if (row->one && e->subject && down) {
 		put_outage(scan, e, down, out);
+	} else if (names_cause(e) && problem_scan_count(scan, e->id) == 1) {
+		(void)buf_put_str(out, json_string_value(e->text));
 	} else if (row->one && e->subject) {
 		put_subject(scan, e, out);
+		put_last_choice(scan, e, out);
 	} else if ((e->id == PROBLEM_NO_QUORUM || e->id == PROBLEM_LEASES_UNAVAILABLE) && tiebreak) {
 		(void)buf_printf(out, "%s; ", row->summary);
 		put_subject(scan, tiebreak, out);
@@ -293,6 +311,14 @@ static json_t *advise_candidate(const char *service, const struct view_candidate
 		c->state == REPORT_NOT_READY)
 		return advise_journal(service, c);
 	if (report_read_hook(c->details, c->state) == REPORT_HOOK_FAILED)
+		return advise_journal(service, c);
+	if (c->failed_start_reason)
+		return json_sprintf("on %s, repair what failed, then show that %s starts: p2posctl service test %s",
+			server, service, service);
+	if (c->unreachable)
+		return json_sprintf(
+			"on %s, check the firewall, the routes and the listen address of %s", server, service);
+	if (c->restart_error || c->warning)
 		return advise_journal(service, c);
 	return NULL;
 }

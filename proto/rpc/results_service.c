@@ -136,6 +136,10 @@ ENUM(CandidateState,
 	"stopped standby not_ready backoff electing starting running failing stopping stuck",
 	"An offline candidate is `stopped`.")
 
+TYPE(FailedStart, "")
+	FIELD(at, Time|null, "")
+	FIELD(reason, text, "in English")
+
 TYPE(Candidate, "A node that can run a service.")
 	FIELD(peer_id, Id, "")
 	FIELD(name, text|null, "")
@@ -162,6 +166,13 @@ TYPE(Candidate, "A node that can run a service.")
 	ADDED(postgres, PostgresCopy|null, "null for a stopped candidate")
 	ADDED(lacks, text|null, "the resources of the running service that its definition lacks, in English")
 	OPTIONAL(resources, text, "a hash of each resource, if the summary is cut")
+	ADDED(has_evidence, bool, "its node reports the following fields")
+	ADDED(last_choice, bool, "it takes over only if no other standby can, and does not count as ready")
+	OPTIONAL(last_ran_at, Time, "when the service last ran there with its present definition")
+	OPTIONAL(failed_start, FailedStart, "until a start there succeeds, or `service.clear` is called there")
+	OPTIONAL(unreachable, text, "why clients may not reach it, in English")
+	OPTIONAL(restart_error, text, "why it would not run the service after a restart, in English")
+	OPTIONAL(warning, text, "a violated precondition that does no harm, in English")
 
 TYPE(Overlap, "A candidate on another node that defines an address of this node's candidate.")
 	FIELD(service, text, "")
@@ -200,6 +211,9 @@ TYPE(Outage, "Clients have had no service for at least 10 s. An operator's stop 
 
 ENUM(ServiceState, "running starting failing no_holder stopped", "")
 
+ENUM(ProbeResult, "off pending reached unreachable unanswered",
+	"Whether other candidates can connect to the holder. With `unanswered`, no holder has ever answered them.")
+
 TYPE(Service, "")
 	FIELD(service, text, "")
 	FIELD(state, ServiceState, "")
@@ -223,6 +237,9 @@ TYPE(Service, "")
 	FIELD(failovers, [Failover], "the last 10, newest first")
 	ADDED(outage, Outage|null, "")
 	ADDED(announced, uint, "this node's `announcement` once a majority has confirmed it, and otherwise 0")
+	ADDED(probe, ProbeResult, "")
+	ADDED(probe_answered, uint, "for supervisors: a bit for each target that has ever answered")
+	ADDED(probe_direct, uint, "for supervisors: a bit for each whose port the holder answers at its own address")
 	OPTIONAL(overlaps, [Overlap], "if another service defines one of its addresses; at most 257, and not in lists")
 
 TYPE(ServiceChange, "")
@@ -236,6 +253,11 @@ RESULT_IS(service.get, Service, "")
 RESULT_IS(service.report, Service,
 	"The candidate becomes `stopped` when the connection ends. Fails with `busy` if another connection reports "
 	"for the name, or with `data.limit` beyond 64 services or 32 candidates.")
+
+RESULT_IS(service.evidence, Changed,
+	"After the first call, a standby is not ready once 15 s pass without another. Fails with `not_found` unless "
+	"this connection reports for the service.")
+RESULT_IS(service.clear, ServiceChange, "")
 
 RESULT(service.move,
 	"Fails with `not_found` and the reason if the move is refused or fails, and with `timeout` after 5 minutes.")

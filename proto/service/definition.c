@@ -18,6 +18,7 @@
 #include "proto/lease/wire.h"
 #include "proto/service/definition_private.h"
 #include "proto/service/postgres/host.h"
+#include "proto/service/probe.h"
 #include "proto/service/resource_list.h"
 
 #define SECOND_MS          INT64_C(1000)
@@ -360,6 +361,7 @@ static int check_combinations(const struct reader *r)
 	const struct definition *d = &r->d;
 	const struct definition_resource *unfenced = find_unfenced(d);
 	size_t databases = definition_count(d, DEFINITION_POSTGRES);
+	const char *flaw;
 
 	if (d->resource_count == 0)
 		return refuse(r, r->has_options ? "a service needs --address, --unit, --ocf, --postgres or a command"
@@ -399,6 +401,8 @@ static int check_combinations(const struct reader *r)
 	if (d->async_fallback && d->synchronous != 1)
 		return refuse(r, "%s needs %s with one standby", name_of(r, "async_fallback").text,
 			name_of(r, "synchronous").text);
+	if (d->probe && (flaw = probe_parse_targets(d, &(struct probe_targets){0})))
+		return refuse(r, "%s %s", name_of(r, "probe").text, flaw);
 	return check_replication_address(r);
 }
 

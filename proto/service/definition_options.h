@@ -85,6 +85,8 @@
 	X("no-sync", "no_sync", no_sync, BOOL, 0, 0, NULL,                                                             \
 		NO_DEFAULT, LOCAL, RESTART, POSTGRES, "commits never wait for this server")                        \
 	X("replication-address", "replication_address", replication_address, TEXT, 0, 0, "HOST",                       \
-		NO_DEFAULT, LOCAL, AT_ONCE, POSTGRES, "name or IP address at which the other copies reach this one")
+		NO_DEFAULT, LOCAL, AT_ONCE, POSTGRES, "name or IP address at which the other copies reach this one") \
+	X("probe", "probe", probe, TEXT, 0, 0, "PORTS",                                                                \
+		NO_DEFAULT, SHARED_IF_SET, AT_ONCE, ANY, "ports that other servers test instead of those of --check; or 'off'")
 
 #endif

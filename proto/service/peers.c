@@ -5,6 +5,8 @@
 
 enum peers_shortcoming peers_find_shortcoming(const struct policy_peer *c)
 {
+	if (c->is_last_choice)
+		return PEERS_LAST_CHOICE;
 	if (c->lacks_resources)
 		return PEERS_LACKS_RESOURCES;
 	return c->is_hook_behind ? PEERS_HOOK_BEHIND : PEERS_COMPLETE;

@@ -6,7 +6,7 @@
 #include "proto/service/policy.h"
 
 /* Why a standby comes after the others, whatever its priority. The worst comes last. */
-enum peers_shortcoming { PEERS_COMPLETE, PEERS_HOOK_BEHIND, PEERS_LACKS_RESOURCES };
+enum peers_shortcoming { PEERS_COMPLETE, PEERS_HOOK_BEHIND, PEERS_LACKS_RESOURCES, PEERS_LAST_CHOICE };
 enum peers_shortcoming peers_find_shortcoming(const struct policy_peer *c);
 
 /* Orders by priority, and then by the time spent waiting. Every peer comes before NULL. */

@@ -264,6 +264,7 @@ void policy_set_view(struct policy *p, const struct policy_view *v, mono_t now)
 	p->view.is_paused = v->is_paused;
 	p->view.is_catching_up = v->is_catching_up;
 	p->view.lacks_resources = v->lacks_resources;
+	p->view.is_last_choice = v->is_last_choice;
 	p->view.count = v->count;
 	memcpy(p->view.peers, v->peers, v->count * sizeof(v->peers[0]));
 	p->has_view = true;

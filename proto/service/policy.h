@@ -70,6 +70,7 @@ struct policy_opts {
 	struct {
 		enum policy_resource_kind kind;
 		const char *label;
+		bool runs_on_standby; /* so its readiness is known, and a failed start says nothing about the next */
 	} resources[POLICY_RESOURCES_MAX];
 	struct {
 		enum policy_check_kind kind;
@@ -96,6 +97,7 @@ struct policy_peer {
 	bool lacks_order; /* it has not seen the last order yet */
 	bool lacks_resources; /* of the node that runs the service, or ran it last */
 	bool is_hook_behind;  /* its --on-change command has not succeeded for its present state */
+	bool is_last_choice;  /* it may be unable to serve clients (registry.h) */
 	uint64_t token, rank_token;
 	int64_t rank;
 };
@@ -109,7 +111,7 @@ struct policy_order {
 struct policy_view {
 	bool is_paused;
 	bool is_catching_up; /* the daemon may have missed an order */
-	bool lacks_resources; /* as for a peer */
+	bool lacks_resources, is_last_choice; /* as for a peer */
 	struct policy_order order;
 	struct policy_peer peers[POLICY_PEERS_MAX];
 	size_t count;
@@ -139,6 +141,9 @@ struct policy_status {
 	enum report_cause cause;
 	uint64_t cause_token; /* 0: no cause */
 	int64_t detection_ms; /* how long a check had been failing when the state last left `running` */
+	uint64_t failed_start; /* the number of the last start, if that has failed for a reason that a standby cannot
+				  see */
+	char start_failure[POLICY_TEXT_SIZE];
 	mono_t backoff_until; /* when the backoff is due to end; MONO_ZERO if the node does not wait for that */
 };
 

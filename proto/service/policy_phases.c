@@ -54,13 +54,42 @@ static void begin_running(struct policy *p)
 	enter_phase(p, PHASE_RUNNING);
 	p->is_retrying = false;
 	p->status.detection_ms = 0;
+	p->status.failed_start = 0;
 	p->backoff.is_active = false;
 	p->failback.has_rank = false;
 	ranking_reset_previews(&p->ranking);
 }
 
+static bool has_service_check(const struct policy *p)
+{
+	for (size_t k = 0; k < p->o.check_count; k++)
+		if (p->o.checks[k].kind == POLICY_SERVICE)
+			return true;
+	return false;
+}
+
+static bool is_failed_start(const struct policy *p, const struct fault *f)
+{
+	if (f->restart_from == GROUP_NO_RESTART) /* a standby sees such a fault too, and its repair */
+		return false;
+	if (policy_is_in_maintenance(p))
+		return false;
+	if (f->cause == REPORT_CAUSE_RESOURCE_FAILED && p->o.resources[f->restart_from].runs_on_standby)
+		return false;
+	if (policy_get_phase(p) == PHASE_STARTING)
+		return true;
+	if (policy_get_phase(p) != PHASE_RUNNING)
+		return false;
+	/* Without a check, a program counts as running once it has been executed. */
+	return !has_service_check(p) && mono_since_ms(p->now, p->phase_since) < POLICY_STABLE_MS;
+}
+
 static void begin_failing(struct policy *p, struct fault f)
 {
+	if (is_failed_start(p, &f)) {
+		p->status.failed_start = p->start_count;
+		policy_set_text(p->status.start_failure, f.text);
+	}
 	enter_phase(p, PHASE_FAILING);
 	p->is_retrying = false;
 	p->fault = f;
@@ -153,6 +182,15 @@ static void begin_work(struct policy *p)
 		begin_start(p);
 }
 
+static const char *describe_shortcoming(const struct policy *p)
+{
+	if (p->view.is_last_choice)
+		return "this server is the last choice";
+	if (p->view.lacks_resources)
+		return "another standby has resources that this server lacks";
+	return "the --on-change command has succeeded on another standby, but not here";
+}
+
 void policy_accept_grant(struct policy *p)
 {
 	/* An operator's choice is not passed on. */
@@ -170,10 +208,7 @@ void policy_accept_grant(struct policy *p)
 		is_second_choice = policy_assess_standby(p, reason) != REPORT_STANDBY;
 	}
 	if (standby && !is_second_choice && policy_is_last_choice(p)) {
-		policy_set_text(
-			reason, p->view.lacks_resources
-					? "another standby has resources that this server lacks"
-					: "the --on-change command has succeeded on another standby, but not here");
+		policy_set_text(reason, describe_shortcoming(p));
 		is_second_choice = true;
 		if (!p->has_passed_on) /* after a time without quorum, that standby has not had its turn yet */
 			p->succession.vacant_since = p->now;

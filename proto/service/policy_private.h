@@ -103,6 +103,7 @@ static inline struct policy_peer policy_describe_self(const struct policy *p)
 	return (struct policy_peer){.rank = p->status.rank,
 		.priority = p->o.priority,
 		.lacks_resources = p->view.lacks_resources,
+		.is_last_choice = p->view.is_last_choice,
 		.is_hook_behind = p->is_hook_behind};
 }
 

@@ -168,7 +168,7 @@ static struct registry_entry *add_entry(struct registry *r, const struct record 
 	size_t i = s->entry_count;
 
 	e->service = s;
-	e->ready_since = e->resume_by = MONO_NEVER;
+	e->ready_since = e->resume_by = e->silent_at = MONO_NEVER;
 	list_init(&e->node);
 	s->entries = (struct registry_entry **)xrealloc((void *)s->entries, ++s->entry_count * sizeof(void *));
 	for (; i > 0 && compare_key(&s->entries[i - 1]->record, record->kind, &record->peer) > 0; i--)
@@ -239,6 +239,12 @@ int registry_publish(struct registry *r, struct record draft, mono_t send_at, mo
 	object = record_encode(&draft);
 	err = record_parse(object, &record);
 	json_decref(object);
+	while (err == P2P_ERR_TOO_LARGE && draft.report.evidence.is_present) { /* the state matters more */
+		report_evidence_shorten(&draft.report.evidence);
+		object = record_encode(&draft);
+		err = record_parse(object, &record);
+		json_decref(object);
+	}
 	if (err)
 		return err;
 	return apply_record(r, &record, send_at, now) ? 0 : P2P_ERR_FULL;
@@ -270,6 +276,7 @@ static void mark_stopped(struct report *report)
  */
 static void publish_stopped(struct registry *r, struct record draft, mono_t send_at, mono_t now)
 {
+	const struct registry_entry *own = find_same_key(r, &draft);
 	json_t *details = NULL;
 
 	if (draft.report.state == REPORT_STUCK) {
@@ -282,6 +289,8 @@ static void publish_stopped(struct registry *r, struct record draft, mono_t send
 		draft.report.details = details;
 	}
 	mark_stopped(&draft.report);
+	if (own)
+		registry_carry_evidence(r, own, &draft.report);
 	(void)registry_publish(r, draft, send_at, now); /* it needs room only if this node has lost its record */
 	json_decref(details);
 }
@@ -358,16 +367,6 @@ static int check_limits(const struct registry *r, const struct registry_service 
 	return services < REGISTRY_SERVICES_MAX ? 0 : P2P_ERR_FULL;
 }
 
-static bool is_same_report(const struct report *a, const struct report *b)
-{
-	json_t *x = report_encode(a), *y = report_encode(b);
-	bool is_same = json_equal(x, y);
-
-	json_decref(x);
-	json_decref(y);
-	return is_same;
-}
-
 /* The new holder describes the failover, so that all nodes show the same cause and gap. */
 static void note_start(struct registry *r, struct registry_service *s, uint64_t token, wall_t wall, mono_t now)
 {
@@ -426,15 +425,20 @@ int registry_report(struct registry *r, const char *name, const struct report *r
 	if (orphan && orphan->record.seq >= draft.seq) /* the next orphan record gets its number from this report */
 		draft.seq = orphan->record.seq + 1;
 	draft.report = *report;
+	e = find_same_key(r, &draft);
 	if (old)
-		registry_complete_cause(r, find_same_key(r, &draft), &draft.report);
-	if (!old || !is_same_report(&old->report, &draft.report))
+		registry_complete_cause(r, e, &draft.report);
+	if (old && e->is_attached)
+		e->seen_ms = wall_to_unsigned_ms(wall);
+	registry_carry_evidence(r, e, &draft.report);
+	if (!old || !report_is_same(&old->report, &draft.report))
 		err = registry_publish(r, draft, now, now);
 	if (err)
 		return err;
 	e = find_same_key(r, &draft);
 	e->service->has_changed |= !e->is_attached;
 	e->is_attached = true;
+	e->is_silent = false;
 	e->resume_by = MONO_NEVER;
 	registry_track(r, e->service, now);
 	return 0;
@@ -448,7 +452,8 @@ void registry_detach(struct registry *r, const char *name, mono_t now)
 
 	if (!e)
 		return;
-	e->is_attached = false;
+	e->is_attached = e->is_silent = false;
+	e->silent_at = MONO_NEVER;
 	draft = e->record;
 	draft.report.token = 0;
 	registry_complete_cause(r, e, &draft.report);
@@ -515,10 +520,12 @@ void registry_tick(struct registry *r, wall_t wall, mono_t now)
 {
 	for (size_t i = 0; i < r->service_count; i++) {
 		struct registry_service *s = r->services[i];
-		const struct registry_entry *own = find_own_entry(r, s);
+		struct registry_entry *own = find_own_entry(r, s);
 
 		if (own && mono_reached(own->resume_by, now))
 			registry_detach(r, s->name, now);
+		if (own)
+			registry_expire_supervisor(r, own, now);
 		if (s->start.token)
 			publish_start(r, s, now);
 		registry_drop_obsolete_orphan(r, s, now);
@@ -542,7 +549,7 @@ mono_t registry_deadline(const struct registry *r)
 		if (s->start.token)
 			deadline = mono_min(deadline, s->start_by);
 		if (own)
-			deadline = mono_min(deadline, own->resume_by);
+			deadline = mono_min(deadline, mono_min(own->resume_by, own->silent_at));
 	}
 	return deadline;
 }

@@ -16,6 +16,7 @@
 #define P2POS_SERVICE_REGISTRY_H
 
 #include "proto/service/postgres/status.h"
+#include "proto/service/probe.h"
 #include "proto/service/record.h"
 
 #define REGISTRY_SERVICES_MAX   64   /* in the cluster; the first report of one more is refused */
@@ -95,6 +96,13 @@ mono_t registry_deadline(const struct registry *r);
  * many candidates) or P2P_ERR_TOO_LARGE. */
 int registry_report(struct registry *r, const char *name, const struct report *report, wall_t wall, mono_t now);
 
+/* Takes the evidence of this node's supervisor, which must then repeat it (proto/base/evidence.h). This and the
+ * next return 0, P2P_ERR_NOT_FOUND, or P2P_ERR_EXISTS if nothing changes. */
+int registry_set_evidence(
+	struct registry *r, const char *name, const struct report_evidence *sent, wall_t wall, mono_t now);
+/* Forgets the failed start of this node's candidate. */
+int registry_clear_failure(struct registry *r, const char *name, mono_t now);
+
 /* The supervisor has disconnected, so this node's candidate is stopped. */
 void registry_detach(struct registry *r, const char *name, mono_t now);
 
@@ -152,6 +160,16 @@ enum registry_level { REGISTRY_LEVEL_OK, REGISTRY_LEVEL_WARNING, REGISTRY_LEVEL_
 const char *registry_state_name(enum registry_state state);
 const char *registry_level_name(enum registry_level level);
 
+/* What the probes of the other candidates say about the holder. Of two results, the later one in this list counts. */
+enum registry_reach {
+	REGISTRY_REACH_OFF,        /* none probes it */
+	REGISTRY_REACH_UNANSWERED, /* no holder has ever answered, so none is expected to */
+	REGISTRY_REACH_PENDING,
+	REGISTRY_REACH_UNREACHABLE,
+	REGISTRY_REACH_REACHED,
+};
+const char *registry_reach_name(enum registry_reach reach);
+
 /* Clients have had no service for OUTAGE_AFTER_MS (outage.h). */
 struct registry_outage_view {
 	bool is_down;      /* otherwise the rest is zero */
@@ -186,7 +204,8 @@ struct registry_view {
 	uint64_t order, restart_token; /* the number of the last order, and the holder that it restarts; 0: none */
 	/* A tiebreaker decides. There is no token, and no holder if this node cannot reach the one that serves. */
 	bool is_without_quorum;
-	size_t candidate_count, standby_count;
+	size_t candidate_count, standby_count; /* a last choice is not among the standbys */
+	enum registry_reach reach;
 	const char *summary;
 	size_t failover_count;
 	const struct failover *failovers; /* newest first */
@@ -201,6 +220,10 @@ struct registry_candidate {
 	const char *reason;      /* may be empty */
 	int64_t ready_ms;        /* how long this node has seen it as a standby */
 	const struct report *report;
+	uint64_t reported_ms; /* about when that was written, in Unix time */
+	uint16_t silent_port; /* it should answer the probes of another candidate, but does not; 0: none */
+	bool lacks_route;     /* unlike the holder, it has no default route */
+	bool is_last_choice;  /* because of these two, a failed start or a failed validation */
 };
 
 /* May this node have missed an order? True after a restart or a partition, until enough members have sent their
@@ -216,6 +239,10 @@ bool registry_candidate_at(const struct registry *r, const char *name, size_t i,
 bool registry_find_candidate(
 	const struct registry *r, const char *name, const struct peer_id *peer, mono_t now,
 	struct registry_candidate *ret);
+/* When the service last ran there with its present definition, in Unix time; 0 if it never did. */
+uint64_t registry_find_last_run(const struct registry *r, const struct registry_candidate *c, wall_t wall, mono_t now);
+/* What the candidates that have this node's definition have found out with their probes. */
+struct probe_expectation registry_find_expectation(const struct registry *r, const char *name);
 /* Its PostgreSQL copy, compared with the primary. Returns false if it reports none, or if its report is outdated. */
 bool registry_read_copy(const struct registry_view *v, const struct registry_candidate *c, struct pg_status *ret);
 /* Returns whether the candidate lacks resources of the node that runs the service, or ran it last, and names them. */

@@ -193,7 +193,7 @@ static bool is_available(enum report_state state)
 
 void registry_track_availability(struct registry_entry *e, const struct registry_candidate *c, mono_t now)
 {
-	if (is_available(c->state))
+	if (is_available(c->state) && !c->is_last_choice)
 		e->availability = REGISTRY_AVAILABLE;
 	else if (c->is_drained) /* an operator expects that */
 		e->availability = REGISTRY_UNAVAILABLE;
@@ -277,8 +277,13 @@ void registry_track_outage(struct registry *r, struct registry_service *s, const
 
 void registry_note_own_stall(struct registry *r, int64_t ms, mono_t now)
 {
-	for (size_t i = 0; i < r->service_count; i++)
+	for (size_t i = 0; i < r->service_count; i++) {
+		struct registry_entry *own = registry_find_entry(r->services[i], RECORD_CANDIDATE, &r->self);
+
 		outage_skip_stall(&r->services[i]->outage.watch, ms, now);
+		if (own && !mono_is_never(own->silent_at)) /* the supervisor's calls have not been read yet */
+			own->silent_at = mono_add_ms(own->silent_at, ms);
+	}
 }
 
 /* The members that this node has caught up with may have been away too. The holder knows if an outage has ended. */

@@ -28,6 +28,13 @@ struct registry_entry {
 	mono_t changed_at;
 	uint64_t announcing; /* of an own report: the change that a majority has yet to confirm; 0: none */
 	mono_t announced_at;
+
+	/* Of an own report. */
+	uint64_t seen_ms; /* Unix time of the supervisor's last call; 0 if it has made none since the start */
+	mono_t silent_at; /* its evidence expires; MONO_NEVER for a supervisor that sends none */
+	bool is_silent;   /* that has happened, and the record no longer has the next two */
+	enum report_state silent_state;
+	char silent_reason[REPORT_TEXT_SIZE];
 };
 
 /* This node's observations of the present or last gap in a service. */
@@ -167,6 +174,17 @@ bool registry_concerns_member(const struct registry *r, const struct registry_en
 bool registry_is_online(const struct registry *r, const struct peer_id *peer);
 /* Follows a change of the records, the lease or the members. */
 void registry_track(struct registry *r, struct registry_service *s, mono_t now);
+
+/* ---- registry_evidence.c ---- */
+
+/* Gives the evidence of `own`, which may be NULL, to the report that replaces it. */
+void registry_carry_evidence(const struct registry *r, const struct registry_entry *own, struct report *next);
+/* Marks this node's candidate as not ready if its supervisor has been silent for too long. */
+void registry_expire_supervisor(struct registry *r, struct registry_entry *own, mono_t now);
+/* Sets the fields of `c` that follow from the evidence, once its state is corrected. */
+void registry_weigh_evidence(const struct registry *r, const struct registry_service *s, struct registry_candidate *c);
+/* `ret_port` is 0 unless the result is REGISTRY_REACH_UNREACHABLE. */
+enum registry_reach registry_find_reach(const struct registry *r, const struct registry_service *s, uint16_t *ret_port);
 
 /* ---- registry_probe.c ---- */
 

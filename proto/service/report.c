@@ -97,11 +97,16 @@ static int read_line(const json_t *object, const char *key, char *to, size_t siz
 	return 0;
 }
 
-bool report_read_reason(const json_t *object, char to[REPORT_TEXT_SIZE])
+bool report_read_text(const json_t *object, const char *key, char *to, size_t size)
 {
 	struct report_error unused;
 
-	return read_line(object, "reason", to, REPORT_TEXT_SIZE, &unused) == 0;
+	return read_line(object, key, to, size, &unused) == 0;
+}
+
+bool report_read_reason(const json_t *object, char to[REPORT_TEXT_SIZE])
+{
+	return report_read_text(object, "reason", to, REPORT_TEXT_SIZE);
 }
 
 static bool read_number(const json_t *object, const char *key, int64_t max, uint64_t *ret)
@@ -177,6 +182,7 @@ int report_parse(const json_t *object, bool is_lenient, struct report *ret, stru
 	if (json_string_length(get_field(object, "resources")) > RESOURCE_LIST_TEXT_MAX)
 		return refuse(ret_error, "resources", "must be at most 2176 bytes");
 	r.resources = json_string_value(get_field(object, "resources"));
+	report_evidence_parse(get_field(object, "evidence"), &r.evidence);
 	r.exclusion.is_contested = json_is_true(get_field(object, "contested"));
 	r.exclusion.has_conflict = json_is_true(get_field(object, "conflict"));
 	if (read_line(object, "reason", r.reason, sizeof(r.reason), ret_error) ||
@@ -211,8 +217,20 @@ json_t *report_encode(const struct report *r)
 		json_object_set_new(object, "reload_key", json_string(r->reload_key));
 	if (r->resources)
 		json_object_set_new(object, "resources", json_string(r->resources));
+	if (r->evidence.is_present)
+		json_object_set_new(object, "evidence", report_evidence_encode(&r->evidence));
 	report_add_exclusion(object, &r->exclusion);
 	return object;
+}
+
+bool report_is_same(const struct report *a, const struct report *b)
+{
+	json_t *x = report_encode(a), *y = report_encode(b);
+	bool is_same = json_equal(x, y);
+
+	json_decref(x);
+	json_decref(y);
+	return is_same;
 }
 
 void report_add_exclusion(json_t *object, const struct report_exclusion *x)

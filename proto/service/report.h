@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "proto/base/clock.h"
+#include "proto/service/report_evidence.h"
 
 #define REPORT_TEXT_SIZE       256 /* of the reason and the summary, with the NUL; longer ones are cut */
 #define REPORT_DEFINITION_SIZE 129 /* a longer one is refused */
@@ -92,6 +93,7 @@ struct report {
 	json_t *details;      /* borrowed from the parsed object; may be NULL */
 	const char *resources; /* likewise: the keys of resource_list.h, if the summary is cut */
 	struct report_exclusion exclusion;
+	struct report_evidence evidence; /* not a parameter of service.report */
 };
 
 struct report_error {
@@ -104,12 +106,14 @@ int report_parse(const json_t *object, bool is_lenient, struct report *ret, stru
 
 /* Reads the field `reason` of another object in the same way. Returns false if it is no string. */
 bool report_read_reason(const json_t *object, char to[REPORT_TEXT_SIZE]);
+bool report_read_text(const json_t *object, const char *key, char *to, size_t size);
 
 /* Are they within the limits? A report with other details is refused as a whole. */
 bool report_accepts_details(json_t *details);
 
 /* A new object with the fields that are set. */
 json_t *report_encode(const struct report *r);
+bool report_is_same(const struct report *a, const struct report *b);
 void report_add_exclusion(json_t *object, const struct report_exclusion *x);
 
 /* Adds a detail on which no safety depends to an encoded report. Returns false if the others leave no room for it. */

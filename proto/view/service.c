@@ -63,6 +63,28 @@ void view_classify_reason(struct view_candidate *c)
 	c->is_never_promoted = c->reason && strstr(c->reason, "this server has --no-promote");
 }
 
+static void read_evidence(const struct view_reader *r, struct view_candidate *c)
+{
+	struct view_reader failure = view_open_field(r, "failed_start", VIEW_OPTIONAL);
+
+	c->has_evidence = view_read_flag(r, "has_evidence", VIEW_OPTIONAL);
+	c->last_ran_at = view_read_text(r, "last_ran_at", VIEW_OPTIONAL);
+	c->failed_start_at = view_read_text(&failure, "at", VIEW_NULLABLE);
+	c->failed_start_reason = view_read_text(&failure, "reason", VIEW_REQUIRED);
+	c->unreachable = view_read_text(r, "unreachable", VIEW_OPTIONAL);
+	c->restart_error = view_read_text(r, "restart_error", VIEW_OPTIONAL);
+	c->warning = view_read_text(r, "warning", VIEW_OPTIONAL);
+	c->is_last_choice = view_read_flag(r, "last_choice", VIEW_OPTIONAL);
+}
+
+static enum registry_reach parse_reach(const char *name)
+{
+	for (enum registry_reach reach = 0; reach <= REGISTRY_REACH_REACHED; reach++)
+		if (view_is_same(name, registry_reach_name(reach)))
+			return reach;
+	return name ? REGISTRY_REACH_PENDING : REGISTRY_REACH_OFF;
+}
+
 static void read_candidate(const struct view_reader *r, struct view_candidate *c)
 {
 	c->json = r->object;
@@ -98,6 +120,7 @@ static void read_candidate(const struct view_reader *r, struct view_candidate *c
 	c->reload_key = view_read_text(r, "reload_key", VIEW_OPTIONAL);
 	c->copy = read_copy(r);
 	c->lacks = view_read_text(r, "lacks", VIEW_OPTIONAL);
+	read_evidence(r, c);
 }
 
 static void read_candidates(const struct view_reader *r, struct view_service *s)
@@ -185,6 +208,9 @@ int view_decode_service(const json_t *reply, struct view_service *ret, struct vi
 	s.is_catching_up = view_read_flag(&r, "catching_up", VIEW_OPTIONAL);
 	s.outage = read_outage(&r);
 	s.exclusion = read_exclusion(&r);
+	s.probe = parse_reach(view_read_text(&r, "probe", VIEW_OPTIONAL));
+	s.expectation.answered = (uint64_t)view_read_number(&r, "probe_answered", VIEW_OPTIONAL);
+	s.expectation.direct = (uint64_t)view_read_number(&r, "probe_direct", VIEW_OPTIONAL);
 	if (view_check(&r)) {
 		view_service_deinit(&s);
 		return P2P_ERR_PROTOCOL;

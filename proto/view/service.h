@@ -48,6 +48,11 @@ struct view_candidate {
 	const char *reload_key; /* may be NULL */
 	struct view_copy copy;
 	const char *lacks; /* resources of the running service; may be NULL */
+	bool has_evidence; /* its daemon reports the following; each text may be NULL */
+	const char *last_ran_at;
+	const char *failed_start_at, *failed_start_reason;
+	const char *unreachable, *restart_error, *warning;
+	bool is_last_choice;
 };
 
 struct view_outage {
@@ -78,6 +83,8 @@ struct view_service {
 	uint64_t order, restart_token;
 	struct view_outage outage;
 	struct exclusion_view exclusion;
+	enum registry_reach probe; /* an unknown one reads as pending */
+	struct probe_expectation expectation;
 };
 
 #define view_each_candidate(service, c)                                                                                \

@@ -194,7 +194,7 @@ export interface Problem {
 }
 
 /** The first of the problems that applies. Later releases may add codes. */
-export type VerdictCode = 'unconfigured' | 'no_quorum' | 'leases_unavailable' | 'no_holder' | 'service_failing' | 'commits_blocked' | 'no_candidate' | 'service_down' | 'service_stuck' | 'lease_vacant' | 'holder_unknown' | 'holder_unreachable' | 'without_quorum' | 'service_starting' | 'tiebreaker_silent' | 'service_unfenced' | 'no_standby' | 'service_stopped' | 'service_paused' | 'definitions_differ' | 'copy_problem' | 'hook_failed' | 'job_failed' | 'network_down' | 'lease_lost_repeatedly' | 'lease_network_slow' | 'no_tolerance' | 'hook_pending' | 'identity_conflict' | 'disk_full' | 'storage_failed' | 'no_descriptors' | 'membership_outdated' | 'member_outdated' | 'equivocation' | 'change_lost' | 'member_invalid' | 'insecure_accept_any_issuer' | 'system_key_missing' | 'system_key_old' | 'admin_proof_expired' | 'admin_proof_ends' | 'certificate' | 'clock_skew' | 'message_queue_full' | 'candidate_broken' | 'voter_unusable' | 'approver_needs_key' | 'approver_needs_proof' | 'approver_needs_signature' | 'approver_down' | 'member_behind' | 'voters_stalled' | 'leave_stalled' | 'command_stalled' | 'command_expired' | 'file_stalled' | 'certificate_stalled' | 'issuer_revoked' | 'invitation_closed' | 'invitation_expiring' | 'notify_hook_failing' | 'service_degraded' | 'unknown_alert' | 'service_unconfirmed' | 'tolerance_unknown' | 'message_history_full' | 'ok';
+export type VerdictCode = 'unconfigured' | 'no_quorum' | 'leases_unavailable' | 'no_holder' | 'service_failing' | 'commits_blocked' | 'no_candidate' | 'service_down' | 'service_stuck' | 'lease_vacant' | 'holder_unknown' | 'holder_unreachable' | 'without_quorum' | 'service_starting' | 'tiebreaker_silent' | 'service_unfenced' | 'no_standby' | 'service_stopped' | 'service_paused' | 'definitions_differ' | 'copy_problem' | 'hook_failed' | 'job_failed' | 'network_down' | 'lease_lost_repeatedly' | 'lease_network_slow' | 'no_tolerance' | 'hook_pending' | 'identity_conflict' | 'disk_full' | 'storage_failed' | 'no_descriptors' | 'membership_outdated' | 'member_outdated' | 'equivocation' | 'change_lost' | 'member_invalid' | 'insecure_accept_any_issuer' | 'system_key_missing' | 'system_key_old' | 'admin_proof_expired' | 'admin_proof_ends' | 'certificate' | 'clock_skew' | 'message_queue_full' | 'candidate_broken' | 'voter_unusable' | 'approver_needs_key' | 'approver_needs_proof' | 'approver_needs_signature' | 'approver_down' | 'member_behind' | 'voters_stalled' | 'leave_stalled' | 'command_stalled' | 'command_expired' | 'file_stalled' | 'certificate_stalled' | 'issuer_revoked' | 'invitation_closed' | 'invitation_expiring' | 'notify_hook_failing' | 'service_unreachable' | 'last_choice' | 'precondition_unmet' | 'service_degraded' | 'unknown_alert' | 'service_unconfirmed' | 'tolerance_unknown' | 'message_history_full' | 'ok';
 
 /** Whether the services are running, and whether another server may fail. */
 export interface Verdict {
@@ -1134,6 +1134,12 @@ export interface PostgresCopy {
 /** An offline candidate is `stopped`. */
 export type CandidateState = 'stopped' | 'standby' | 'not_ready' | 'backoff' | 'electing' | 'starting' | 'running' | 'failing' | 'stopping' | 'stuck';
 
+export interface FailedStart {
+	at: Time | null;
+	/** in English */
+	reason: string;
+}
+
 /** A node that can run a service. */
 export interface Candidate {
 	peer_id: Id;
@@ -1171,6 +1177,20 @@ export interface Candidate {
 	lacks?: string | null;
 	/** a hash of each resource, if the summary is cut */
 	resources?: string;
+	/** its node reports the following fields */
+	has_evidence?: boolean;
+	/** it takes over only if no other standby can, and does not count as ready */
+	last_choice?: boolean;
+	/** when the service last ran there with its present definition */
+	last_ran_at?: Time;
+	/** until a start there succeeds, or `service.clear` is called there */
+	failed_start?: FailedStart;
+	/** why clients may not reach it, in English */
+	unreachable?: string;
+	/** why it would not run the service after a restart, in English */
+	restart_error?: string;
+	/** a violated precondition that does no harm, in English */
+	warning?: string;
 	peer_name?: string;
 }
 
@@ -1223,6 +1243,9 @@ export interface Outage {
 
 export type ServiceState = 'running' | 'starting' | 'failing' | 'no_holder' | 'stopped';
 
+/** Whether other candidates can connect to the holder. With `unanswered`, no holder has ever answered them. */
+export type ProbeResult = 'off' | 'pending' | 'reached' | 'unreachable' | 'unanswered';
+
 export interface Service {
 	service: string;
 	state: ServiceState;
@@ -1255,6 +1278,11 @@ export interface Service {
 	outage?: Outage | null;
 	/** this node's `announcement` once a majority has confirmed it, and otherwise 0 */
 	announced?: number;
+	probe?: ProbeResult;
+	/** for supervisors: a bit for each target that has ever answered */
+	probe_answered?: number;
+	/** for supervisors: a bit for each whose port the holder answers at its own address */
+	probe_direct?: number;
 	/** if another service defines one of its addresses; at most 257, and not in lists */
 	overlaps?: Overlap[];
 }
@@ -2177,6 +2205,8 @@ export interface Results {
 	};
 	'service.get': Service;
 	'service.report': Service;
+	'service.evidence': Changed;
+	'service.clear': ServiceChange;
 	'service.move': {
 		changed: boolean;
 		service: Service;

@@ -343,6 +343,19 @@ int cmd_service_resume(struct cli *c)
 	return call_service(c, "service.resume", 0, print_pause);
 }
 
+static void print_clear(struct cli *c, json_t *r)
+{
+	if (json_is_true(json_object_get(r, "changed")))
+		printf("%s: the failed start on this server is cleared\n", c->argv[0]);
+	else
+		printf("%s: no failed start is recorded on this server\n", c->argv[0]);
+}
+
+int cmd_service_clear(struct cli *c)
+{
+	return call_service(c, "service.clear", 0, print_clear);
+}
+
 /* ---- stop, start and restart ---- */
 
 static void warn_of_absent_candidates(struct cli *c, const json_t *reply)

@@ -146,6 +146,22 @@ bool check_targets_address(const struct check *c, const char *address)
 	return false;
 }
 
+bool check_targets_loopback(const struct check *c)
+{
+	const union check_address *a = &c->target.host.addresses[0];
+
+	if (!c->target.host.is_fixed)
+		return false;
+	if (a->any.sa_family == AF_INET6)
+		return IN6_IS_ADDR_LOOPBACK(&a->v6.sin6_addr);
+	return ntohl(a->v4.sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
+}
+
+uint16_t check_port(const struct check *c)
+{
+	return c->target.host.port;
+}
+
 /* ---- runs ---- */
 
 static bool send_run(const struct check *c)

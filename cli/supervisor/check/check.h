@@ -34,6 +34,10 @@ bool check_is_network(const struct check *c);
  * writes it. */
 bool check_targets_address(const struct check *c, const char *address);
 
+/* These two are for a network check. */
+bool check_targets_loopback(const struct check *c);
+uint16_t check_port(const struct check *c);
+
 /* Begins a run, and cancels one that is in progress. `env` is as in struct child_opts. */
 void check_start(struct check *c, char *const *env);
 void check_cancel(struct check *c);

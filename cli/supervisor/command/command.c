@@ -111,6 +111,22 @@ static void free_command(struct resource *r)
 	free(r);
 }
 
+static bool check_program(const struct process_opts *o, struct resource_error *ret)
+{
+	if (o->function || process_finds_program(o->argv[0]))
+		return true;
+	*ret = (struct resource_error){.code = CLI_NOINPUT};
+	resource_format(ret->message, "the command '%.150s' was not found or is not executable", o->argv[0]);
+	return false;
+}
+
+static enum resource_validity validate_command(struct resource *r, bool follows_work, struct resource_error *ret)
+{
+	if (check_program(&supervisor_of(r)->opts, ret))
+		return RESOURCE_VALID;
+	return follows_work ? RESOURCE_CANNOT_RESTART : RESOURCE_CANNOT_START;
+}
+
 struct resource *command_new(const struct process_opts *o, struct resource_error *ret)
 {
 	static const struct resource_ops ops = {.claim = claim_command,
@@ -118,15 +134,12 @@ struct resource *command_new(const struct process_opts *o, struct resource_error
 		.set_deadlines = set_command_deadlines,
 		.stop = stop_command,
 		.step = step_command,
-		.free = free_command};
+		.free = free_command,
+		.validate = validate_command};
 	struct command *c;
 
-	if (!o->function && !process_finds_program(o->argv[0])) {
-		*ret = (struct resource_error){.code = CLI_NOINPUT};
-		(void)snprintf(ret->message, sizeof(ret->message),
-			"the command '%.150s' was not found or is not executable", o->argv[0]);
+	if (!check_program(o, ret))
 		return NULL;
-	}
 	c = xcalloc(1, sizeof(*c));
 	c->base = (struct resource){.ops = &ops, .is_ready = true, .fd = -1, .wakeup = INT64_MAX};
 	c->supervisor = (struct process){.opts = *o, .cgroup = CGROUP_NONE, .fd = -1};

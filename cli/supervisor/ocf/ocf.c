@@ -430,10 +430,26 @@ static bool validate(struct ocf *o, bool is_first, struct resource_error *ret)
 	return false;
 }
 
+/* The agent of a resource that runs is busy with `monitor`. */
+static enum resource_validity validate_again(struct resource *r, bool follows_work, struct resource_error *ret)
+{
+	struct ocf *o = (struct ocf *)r;
+
+	if (access(o->agent, X_OK) != 0) {
+		resource_refuse(ret, CLI_NOINPUT, "--%s: %s is missing or not executable", r->label, o->agent);
+		return RESOURCE_CANNOT_START;
+	}
+	if (follows_work || o->validates_at_start || r->state != RESOURCE_STOPPED)
+		return RESOURCE_VALID;
+	o->child = CHILD_INIT; /* it belongs to the parent process */
+	return validate(o, true, ret) ? RESOURCE_VALID : RESOURCE_CANNOT_START;
+}
+
 struct resource *ocf_new(
 	const struct resource_context *context, const char *argument, bool is_first, struct resource_error *ret)
 {
-	static const struct resource_ops ops = {claim, start, set_deadlines, stop, step, .free = free_ocf};
+	static const struct resource_ops ops = {
+		claim, start, set_deadlines, stop, step, .free = free_ocf, .validate = validate_again};
 	struct ocf *o = xcalloc(1, sizeof(*o));
 	char *copy = xstrdup(argument);
 	bool is_valid;

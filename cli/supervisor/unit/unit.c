@@ -662,9 +662,42 @@ static bool connect_and_validate(struct unit *u, const char *name, struct resour
 	return false;
 }
 
-struct resource *unit_new(const struct resource_context *context, const char *argument, struct resource_error *ret)
+/* A permanent drop-in keeps an enabled unit from starting without the lease. The supervisor must still start, because
+ * that often happens at an unattended boot. */
+static enum resource_validity assess_unit(struct unit *u, bool follows_work, struct resource_error *ret)
 {
-	static const struct resource_ops ops = {claim, start, set_deadlines, stop, step, .free = free_unit};
+	const bool starts_at_boot = !unit_group_check_boot(&u->group, u->bus, ret);
+	char need[RESOURCE_TEXT_SIZE];
+
+	if (starts_at_boot && !u->context->is_installed)
+		return RESOURCE_CANNOT_RESTART;
+	if (!follows_work && unit_group_find_need(&u->group, u->bus, need)) {
+		resource_refuse(ret, CLI_NOINPUT, "%s", need);
+		return RESOURCE_CANNOT_START;
+	}
+	return starts_at_boot ? RESOURCE_HARMLESS : RESOURCE_VALID;
+}
+
+/* The connection and the group belong to the parent process. */
+static enum resource_validity validate_again(struct resource *r, bool follows_work, struct resource_error *ret)
+{
+	struct unit *u = (struct unit *)r;
+	char name[UNIT_NAME_SIZE];
+
+	memcpy(name, u->group.members[0].name, sizeof(name));
+	unit_group_init(&u->group, name, u->guard.name, u->guard.order_name);
+	if (!connect_and_validate(u, name, ret))
+		return RESOURCE_CANNOT_START;
+	return assess_unit(u, follows_work, ret);
+}
+
+struct resource *unit_new(
+	const struct resource_context *context, const char *argument, bool follows_work, struct resource_error *ret)
+{
+	static const struct resource_ops ops = {
+		claim, start, set_deadlines, stop, step, .free = free_unit, .validate = validate_again};
+	struct resource_error error = {0};
+	enum resource_validity validity;
 	char name[UNIT_NAME_SIZE];
 	struct unit *u;
 
@@ -681,10 +714,15 @@ struct resource *unit_new(const struct resource_context *context, const char *ar
 	unit_guard_init(&u->guard, context->service, argument);
 	unit_group_init(&u->group, name, u->guard.name, u->guard.order_name);
 	u->group.has_inherited_run = unit_guard_has_open_run(&u->guard);
-	if (!connect_and_validate(u, name, ret)) {
+	validity =
+		connect_and_validate(u, name, &error) ? assess_unit(u, follows_work, &error) : RESOURCE_CANNOT_RESTART;
+	if (validity == RESOURCE_CANNOT_RESTART) {
+		*ret = error;
 		free_unit(&u->r);
 		return NULL;
 	}
+	if (validity != RESOURCE_VALID)
+		resource_format(u->r.warning, "%s", error.message);
 	u->has_escape = unit_group_find_escape(&u->group, u->bus, context->has_fencing, u->r.risk);
 	update_risk(u);
 	return &u->r;

@@ -12,7 +12,8 @@
 struct definition;
 
 /* `argument` is the name of the unit; ".service" is the default suffix. Returns NULL on an error. */
-struct resource *unit_new(const struct resource_context *context, const char *argument, struct resource_error *ret);
+struct resource *unit_new(
+	const struct resource_context *context, const char *argument, bool follows_work, struct resource_error *ret);
 
 /* Lets units start without the lease again. It affects the units that the service had and that `keep` (may be NULL)
  * does not name. Call it only while they are stopped. Blocks. */

@@ -28,8 +28,7 @@ static bool is_p2pos_unit(const char *unit)
 	return strcmp(unit, "p2posd.service") == 0 || bytes_starts(bytes_str(unit), bytes_str("p2pos-service@"));
 }
 
-/* Returns NULL on an error. The caller frees the reply, which is positioned at the value. */
-static sd_bus_message *get_property(
+sd_bus_message *unit_get_property(
 	sd_bus *bus, const char *unit, const char *interface, const char *key, const char *type)
 {
 	sd_bus_message *reply = NULL;
@@ -44,7 +43,7 @@ static sd_bus_message *get_property(
 /* Returns a list of dependencies for next_name(). Older versions of systemd lack some keys. */
 static sd_bus_message *get_names(sd_bus *bus, const char *unit, const char *key)
 {
-	sd_bus_message *list = get_property(bus, unit, SYSTEMD_NAME ".Unit", key, "as");
+	sd_bus_message *list = unit_get_property(bus, unit, SYSTEMD_NAME ".Unit", key, "as");
 
 	return list && sd_bus_message_enter_container(list, 'a', "s") < 0 ? sd_bus_message_unref(list) : list;
 }
@@ -117,6 +116,25 @@ static bool find_start_at_boot(const struct unit_group *g, sd_bus *bus, char ret
 	return found;
 }
 
+bool unit_group_check_boot(const struct unit_group *g, sd_bus *bus, struct resource_error *ret)
+{
+	const char *unit = g->members[0].name;
+	char enabled[UNIT_NAME_SIZE];
+
+	if (!find_start_at_boot(g, bus, enabled))
+		return true;
+	if (strstr(enabled, ".mount")) {
+		resource_refuse(ret, CLI_CONFIG,
+			"--unit %s: %s is mounted at boot; it must be disabled, or have noauto in /etc/fstab", unit,
+			enabled);
+		return false;
+	}
+	resource_refuse(
+		ret, CLI_CONFIG, "--unit %s: %s starts at boot, but only the lease holder may start it", unit, enabled);
+	resource_format(ret->hint, "disable it: sudo systemctl disable %.200s", enabled);
+	return false;
+}
+
 /* ---- control ---- */
 
 static bool wait_for_reading(struct unit_group *g, sd_bus *bus)
@@ -154,7 +172,6 @@ static bool check_members(const struct unit_group *g, struct resource_error *ret
 bool unit_group_validate(struct unit_group *g, sd_bus *bus, struct resource_error *ret)
 {
 	const char *unit = g->members[0].name;
-	char enabled[UNIT_NAME_SIZE];
 	int has_watchdogs = 1;
 
 	unit_group_read(g, bus);
@@ -167,18 +184,6 @@ bool unit_group_validate(struct unit_group *g, sd_bus *bus, struct resource_erro
 	for (struct unit_member *m = g->members; m < g->members + g->count; m++)
 		if (m->proof.stop.are_required && unit_is_daemon(m, bus))
 			unit_proof_mark_daemon(m);
-	if (find_start_at_boot(g, bus, enabled)) {
-		resource_refuse(ret, CLI_CONFIG, "--unit %s: %s starts at boot, but only the lease holder may start it",
-			unit, enabled);
-		if (strstr(enabled, ".mount"))
-			resource_refuse(ret, CLI_CONFIG,
-				"--unit %s: %s is mounted at boot; it must be disabled, or have noauto in /etc/fstab",
-				unit, enabled);
-		else
-			(void)snprintf(
-				ret->hint, sizeof(ret->hint), "disable it: sudo systemctl disable %.200s", enabled);
-		return false;
-	}
 	(void)sd_bus_get_property_trivial(
 		bus, SYSTEMD_NAME, SYSTEMD_PATH, SYSTEMD_MANAGER, "ServiceWatchdogs", NULL, 'b', &has_watchdogs);
 	if (!has_watchdogs)
@@ -189,9 +194,9 @@ bool unit_group_validate(struct unit_group *g, sd_bus *bus, struct resource_erro
 
 /* ---- work that outlasts a stop ---- */
 
-static bool has_flag(sd_bus *bus, const char *unit, const char *interface, const char *key)
+bool unit_has_flag(sd_bus *bus, const char *unit, const char *interface, const char *key)
 {
-	sd_bus_message *reply = get_property(bus, unit, interface, key, "b");
+	sd_bus_message *reply = unit_get_property(bus, unit, interface, key, "b");
 	int flag = 0;
 
 	if (reply)
@@ -202,7 +207,7 @@ static bool has_flag(sd_bus *bus, const char *unit, const char *interface, const
 
 static bool can_start(sd_bus *bus, const char *unit)
 {
-	return !has_type(unit, ".slice") && has_flag(bus, unit, SYSTEMD_NAME ".Unit", "CanStart");
+	return !has_type(unit, ".slice") && unit_has_flag(bus, unit, SYSTEMD_NAME ".Unit", "CanStart");
 }
 
 /* A unit that runs on every server anyway, such as network-online.target, is no work of the service. */
@@ -256,9 +261,9 @@ bool unit_group_find_escape(
 		if (has_type(name, ".target") && find_loose_unit(g, bus, name, 1, loose))
 			resource_format(
 				ret_reason, "%s would keep running after a stop; add PartOf=%s to it", loose, name);
-		else if (has_type(name, ".socket") && has_flag(bus, name, SYSTEMD_NAME ".Socket", "Accept"))
+		else if (has_type(name, ".socket") && unit_has_flag(bus, name, SYSTEMD_NAME ".Socket", "Accept"))
 			resource_format(ret_reason, "%s has Accept=yes, so its connections would outlast a stop", name);
-		else if (has_type(name, ".mount") && has_flag(bus, name, SYSTEMD_NAME ".Mount", "LazyUnmount"))
+		else if (has_type(name, ".mount") && unit_has_flag(bus, name, SYSTEMD_NAME ".Mount", "LazyUnmount"))
 			resource_format(
 				ret_reason, "%s has LazyUnmount=yes, so it could stay in use after a stop", name);
 		else if ((has_type(name, ".mount") || has_type(name, ".swap")) && !has_fencing)

@@ -1,12 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* validate.h: checks that p2pos can control a group of units. Private to unit.c. The first two functions block. */
+/* validate.h: checks that p2pos can control a group of units. Private to unit.c. Its calls to systemd block. */
 #ifndef P2POS_SUPERVISOR_UNIT_VALIDATE_H
 #define P2POS_SUPERVISOR_UNIT_VALIDATE_H
 
 #include "cli/supervisor/unit/group.h"
 
-/* Reads the group, marks its daemons, and checks that only p2pos starts it, and that p2pos may stop it. */
+/* Reads the group, marks its daemons, and checks that p2pos may start and stop it. */
 bool unit_group_validate(struct unit_group *g, sd_bus *bus, struct resource_error *ret);
+/* Checks that a boot does not start a validated group. */
+bool unit_group_check_boot(const struct unit_group *g, sd_bus *bus, struct resource_error *ret);
+/* Looks for a program, a file or a user without which a start of a validated group would fail. */
+bool unit_group_find_need(const struct unit_group *g, sd_bus *bus, char ret_reason[RESOURCE_TEXT_SIZE]);
+
+/* Returns NULL on an error. The caller frees the reply, which is positioned at the value. */
+sd_bus_message *unit_get_property(
+	sd_bus *bus, const char *unit, const char *interface, const char *key, const char *type);
+bool unit_has_flag(sd_bus *bus, const char *unit, const char *interface, const char *key);
 
 /* Looks for work of a validated group that could outlast its stop or the lease. If it returns true, `ret_reason` says
  * which, and what to change. */

@@ -97,6 +97,35 @@ struct answer *do_SERVICE_REPORT(struct call *c)
 	return answer;
 }
 
+struct answer *do_SERVICE_EVIDENCE(struct call *c)
+{
+	const char *name = call_text(c, "service");
+	struct report_evidence evidence;
+	int err;
+
+	if (!service_clients_is_reporter(call_client(c), name))
+		return call_fail_with(
+			c, RPC_ERR_NOT_FOUND, NULL, LIST_HINT, "this connection reports for no such service");
+	report_evidence_parse(call_param(c, "evidence"), &evidence);
+	err = service_drive_set_evidence(services_of(call_node(c))->drive, name, &evidence);
+	return call_ok(c, json_pack("{s:b}", "changed", err == 0));
+}
+
+struct answer *do_SERVICE_CLEAR(struct call *c)
+{
+	const char *name;
+	struct answer *refused = read_name(c, &name);
+	int err;
+
+	if (refused)
+		return refused;
+	err = service_drive_clear_failure(services_of(call_node(c))->drive, name);
+	if (err == P2P_ERR_NOT_FOUND)
+		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "run this on the server on which the start failed",
+			"this server is not a candidate for service '%s'", name);
+	return answer_change(c, name, err == 0);
+}
+
 static struct answer *set_paused(struct call *c, bool on)
 {
 	const char *name;

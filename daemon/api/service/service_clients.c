@@ -58,6 +58,13 @@ int service_clients_report(struct client *client, const char *name, const struct
 	return 0;
 }
 
+bool service_clients_is_reporter(struct client *client, const char *name)
+{
+	const struct service_client *s = find_client(client->control, name);
+
+	return s && s->client == client;
+}
+
 void service_clients_add_alerts(struct control *c, struct view_alerts *alerts)
 {
 	const int64_t own_rank = version_rank(bytes_str(c->node->version));

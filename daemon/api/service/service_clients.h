@@ -14,6 +14,7 @@
 /* Passes the report on. Returns P2P_ERR_EXISTS if another connection reports for the name, or else the result of
  * registry_report(). */
 int service_clients_report(struct client *client, const char *name, const struct report *report);
+bool service_clients_is_reporter(struct client *client, const char *name);
 
 /* Appends an alert for each supervisor that is older than this daemon. */
 void service_clients_add_alerts(struct control *c, struct view_alerts *alerts);

@@ -30,6 +30,15 @@ static void measure_copy(const struct control_node *n, const struct registry *r,
 	metric_named(NAMED_PG_UNMET, v->name, __builtin_popcountll(s.checks.unmet));
 }
 
+static void measure_last_run(const struct control_node *n, const struct registry *r, const char *name)
+{
+	struct registry_candidate self;
+
+	if (registry_find_candidate(r, name, swarm_self(n->swarm), loop_now(n->loop), &self))
+		metric_named(NAMED_SERVICE_LAST_RUN, name,
+			(double)registry_find_last_run(r, &self, loop_wall(n->loop), loop_now(n->loop)) / 1000);
+}
+
 static unsigned count_recent_failures(const struct registry_view *v, wall_t now)
 {
 	unsigned count = 0;
@@ -71,5 +80,6 @@ void service_metrics_measure(const struct control_node *n)
 		if (registry_get(r, name, loop_now(n->loop), &service)) {
 			measure_service(n, &service);
 			measure_copy(n, r, &service);
+			measure_last_run(n, r, name);
 		}
 }

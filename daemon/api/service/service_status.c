@@ -79,6 +79,30 @@ static json_t *shape_candidate(const struct control_node *n, const struct regist
 		shape_text(r->reload_key), "drained", c->is_drained);
 }
 
+/* NULL if there is no such finding. */
+static json_t *shape_unreachable(const struct registry_candidate *c)
+{
+	if (c->silent_port)
+		return json_sprintf("%s cannot connect to its port %u",
+			c->is_last_choice ? "the holder" : "the other servers", c->silent_port);
+	return c->lacks_route ? json_string("it has no default route, unlike the holder") : NULL;
+}
+
+static json_t *shape_evidence(
+	const struct control_node *n, const struct registry *r, const struct registry_candidate *c)
+{
+	const struct report_evidence *e = &c->report->evidence;
+	const uint64_t ran_ms = e->is_present ? registry_find_last_run(r, c, loop_wall(n->loop), loop_now(n->loop)) : 0;
+	const bool is_live = c->state != REPORT_STOPPED;
+
+	return json_pack("{s:b, s:b, s:o*, s:o*, s:o*, s:s*, s:s*}", "has_evidence", e->is_present, "last_choice",
+		c->is_last_choice, "last_ran_at", ran_ms ? shape_unix_ms(ran_ms / 1000 * 1000) : NULL, "failed_start",
+		e->failure[0] ? json_pack("{s:o, s:s}", "at", shape_unix_ms(e->failed_ms), "reason", e->failure) : NULL,
+		"unreachable", shape_unreachable(c), "restart_error",
+		is_live && e->restart_error[0] ? e->restart_error : NULL, "warning",
+		is_live && e->warning[0] ? e->warning : NULL);
+}
+
 static json_t *shape_failover(const struct control_node *n, const struct failover *f)
 {
 	char id[PEER_ID_TEXT_SIZE];
@@ -150,6 +174,7 @@ static json_t *shape_reason(const struct control_node *n, const struct registry_
 static json_t *shape_service(
 	const struct control_node *n, const struct registry *r, const char *name, bool is_catching_up)
 {
+	const struct probe_expectation expected = registry_find_expectation(r, name);
 	json_t *candidates, *failovers;
 	struct registry_candidate c;
 	struct registry_view v;
@@ -171,13 +196,14 @@ static json_t *shape_service(
 			registry_read_copy(&v, &c, &copy) ? pg_status_describe(&copy, &v.primary) : json_null());
 		if (c.report->resources)
 			json_object_set_new(candidate, "resources", json_string(c.report->resources));
+		json_object_update_new(candidate, shape_evidence(n, r, &c));
 		json_array_append_new(candidates, candidate);
 	}
 	failovers = json_array();
 	for (size_t i = 0; i < v.failover_count; i++)
 		json_array_append_new(failovers, shape_failover(n, &v.failovers[i]));
 	return json_pack(
-		"{s:s, s:s, s:s, s:o, s:o, s:s?, s:o, s:o, s:b, s:b, s:b, s:I, s:o, s:o, s:o, s:b, s:I, s:o, s:b, s:o, s:I}",
+		"{s:s, s:s, s:s, s:o, s:o, s:s?, s:o, s:o, s:b, s:b, s:b, s:I, s:o, s:o, s:o, s:b, s:I, s:o, s:b, s:o, s:I, s:s, s:I, s:I}",
 		"service", v.name, "state",
 		registry_state_name(v.state), "level", registry_level_name(v.level), "reason", shape_reason(n, &v),
 		"holder",
@@ -188,7 +214,8 @@ static json_t *shape_service(
 		"summary", shape_text(v.summary), "candidates",
 		candidates, "failovers", failovers, "stopped", v.is_stopped, "order", (json_int_t)v.order,
 		"restart_token", shape_token(v.restart_token), "catching_up", is_catching_up, "outage",
-		shape_outage(n, &v.outage), "announced", (json_int_t)registry_find_announced(r, name, now));
+		shape_outage(n, &v.outage), "announced", (json_int_t)registry_find_announced(r, name, now), "probe",
+		registry_reach_name(v.reach), "probe_answered", (json_int_t)expected.answered, "probe_direct", (json_int_t)expected.direct);
 }
 
 struct overlap_list {
@@ -254,6 +281,11 @@ static struct view_candidate view_candidate(
 
 	x.peer_id = x.name ? "" : view_keep(texts, shape_peer(&c->peer)); /* it only replaces a missing name */
 	view_classify_reason(&x);
+	x.is_last_choice = c->is_last_choice;
+	x.unreachable = view_keep(texts, shape_unreachable(c));
+	x.failed_start_reason = view_keep(texts, shape_text(c->report->evidence.failure));
+	x.restart_error = view_keep(texts, shape_text(c->report->evidence.restart_error));
+	x.warning = view_keep(texts, shape_text(c->report->evidence.warning));
 	x.copy.is_known = registry_read_copy(v, c, &copy);
 	for (enum pg_problem p = 0; x.copy.is_known && p < PG_PROBLEM_COUNT; p++) {
 		x.copy.has_problem[p] =

@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* plan_validate.c: would the service start now, and would it after a restart of the supervisor or the machine? */
+#include <glob.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/local/service_file.h"
+#include "cli/supervisor/address/group.h"
+#include "cli/supervisor/commands.h"
+#include "cli/supervisor/plan_private.h"
+#include "cli/supervisor/process/cgroup.h"
+#include "proto/base/text.h"
+
+#define SHELL_TIMEOUT_MS 5000
+
+static void add_finding(struct plan_finding *f, enum resource_validity validity, const char *text)
+{
+	struct buf printable = BUF_INIT;
+
+	if (validity <= f->validity)
+		return;
+	*f = (struct plan_finding){.validity = validity};
+	(void)text_escape(&printable, bytes_str(text), RESOURCE_TEXT_SIZE);
+	(void)text_copy(f->text, sizeof(f->text), buf_bytes(&printable));
+	buf_deinit(&printable);
+}
+
+static void validate_resources(const struct plan *p, struct plan_finding *f)
+{
+	for (size_t i = 0; i < p->policy.resource_count; i++) {
+		struct resource *r = p->resources[i];
+		struct resource_error error = {0};
+
+		if (r->ops->validate)
+			add_finding(f, r->ops->validate(r, plan_follows_work(p, i), &error), error.message);
+	}
+}
+
+/* Only the first word is known without running the command. */
+static void validate_shell(const char *option, const char *command, struct plan_finding *f)
+{
+	const size_t len = strspn(command, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_./+-");
+	char word[RESOURCE_TEXT_SIZE], text[RESOURCE_TEXT_SIZE];
+	char *find_builtin[] = {"/bin/sh", "-c", "command -v -- \"$0\" || exit 9", word, NULL};
+
+	if (len == 0 || len >= sizeof(word) || !strchr(" \t\n", command[len]) || strstr(command, "||"))
+		return;
+	resource_format(word, "%.*s", (int)len, command);
+	if (process_finds_program(word))
+		return;
+	if (strchr(word, '/') ? !resource_lacks_file(word, X_OK) : child_run(find_builtin, SHELL_TIMEOUT_MS).code != 9)
+		return;
+	resource_format(text, "the program %s of %s was not found or is not executable", word, option);
+	add_finding(f, RESOURCE_CANNOT_START, text);
+}
+
+/* The other commands run on a standby too. */
+static void validate_commands(const struct plan *p, struct plan_finding *f)
+{
+	for (size_t k = 0; k < p->policy.check_count; k++)
+		if (p->policy.checks[k].kind == POLICY_SERVICE && !check_is_network(p->checks[k]))
+			validate_shell("--check", check_text(p->checks[k]), f);
+	if (p->definition.rank)
+		validate_shell("--rank", p->definition.rank, f);
+}
+
+/* What a start would build from an edited file. The process ends without freeing it. */
+static bool accepts_definition(const struct plan *p, const struct cli *c, struct plan *next)
+{
+	if (json_equal(next->definition.json, p->definition.json))
+		return true;
+	if (sandbox_exists(p->name) && !sandbox_fits(&next->definition)) /* the next supervisor has no sandbox */
+		return true;
+	plan_init_context(next, p->context.is_from_file, p->context.is_installed);
+	return plan_add_resources(next, c, &next->error) && plan_add_checks(next, &next->error);
+}
+
+/* An error may quote the file, which is private, so only the log gets it. */
+static void validate_file(const struct plan *p, const struct cli *c, struct plan_finding *f)
+{
+	static struct plan next;
+	char flaw[SERVICE_FILE_ERROR_SIZE] = "", text[RESOURCE_TEXT_SIZE];
+
+	if (!p->context.is_from_file || f->validity >= RESOURCE_CANNOT_RESTART)
+		return;
+	next = (struct plan){.name = p->name};
+	if (!service_file_read(p->path, &next.definition, flaw) && accepts_definition(p, c, &next))
+		return;
+	resource_format(
+		text, "%s %s", p->path, access(p->path, F_OK) == 0 ? "is not usable; see the log" : "is missing");
+	add_finding(f, RESOURCE_CANNOT_RESTART, text);
+	resource_format(f->detail, "%s", flaw[0] ? flaw : next.error.message);
+}
+
+static bool is_masked(const char *instance)
+{
+	char path[PATH_MAX], target[PATH_MAX];
+
+	(void)snprintf(path, sizeof(path), "/etc/systemd/system/p2pos-service@%s.service", instance);
+	return realpath(path, target) && strcmp(target, "/dev/null") == 0;
+}
+
+/* It reads the links itself, because the sandbox has no access to systemd. */
+static bool is_enabled(const char *name)
+{
+	char pattern[PATH_MAX];
+	glob_t found;
+	int result;
+
+	(void)snprintf(pattern, sizeof(pattern),
+		"{/etc/systemd/system,/usr/lib/systemd/system,/run/systemd/generator}/*.{wants,requires,upholds}/"
+		"p2pos-service@%s.service",
+		name);
+	result = glob(pattern, GLOB_BRACE | GLOB_NOSORT, NULL, &found);
+	globfree(&found);
+	return result != GLOB_NOMATCH;
+}
+
+static void validate_own_unit(const struct plan *p, struct plan_finding *f)
+{
+	char text[RESOURCE_TEXT_SIZE];
+
+	if (!p->context.is_installed || !cgroup_is_service_unit())
+		return;
+	if (is_masked(p->name) || is_masked(""))
+		resource_format(
+			text, "p2pos-service@%s is masked; run: systemctl unmask p2pos-service@%s", p->name, p->name);
+	else if (!is_enabled(p->name))
+		resource_format(text, "p2pos-service@%s is not enabled; run: systemctl enable p2pos-service@%s",
+			p->name, p->name);
+	else
+		return;
+	add_finding(f, RESOURCE_CANNOT_RESTART, text);
+}
+
+struct plan_finding plan_validate(const struct plan *p, const struct cli *c)
+{
+	struct plan_finding f = {.validity = RESOURCE_VALID};
+
+	validate_resources(p, &f);
+	validate_commands(p, &f);
+	validate_file(p, c, &f);
+	validate_own_unit(p, &f);
+	return f;
+}

@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* needs.c: the files and the user that the services of a group need for a start. */
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/supervisor/unit/validate.h"
+
+#define SERVICE SYSTEMD_NAME ".Service"
+
+/* `ret` is empty after an error. */
+static void read_text(
+	sd_bus *bus, const char *unit, const char *interface, const char *key, char ret[RESOURCE_TEXT_SIZE])
+{
+	sd_bus_message *reply = unit_get_property(bus, unit, interface, key, "s");
+	const char *text = "";
+
+	if (reply)
+		(void)sd_bus_message_read(reply, "s", &text);
+	resource_format(ret, "%s", text);
+	sd_bus_message_unref(reply);
+}
+
+/* Each entry of the list begins with a path. The fields `skipped` follow, and then whether it is optional. */
+struct file_list {
+	const char *key, *type, *entry, *skipped, *rest;
+	int mode;
+};
+
+static bool find_missing_file(sd_bus *bus, const char *unit, const struct file_list *l, char ret[RESOURCE_TEXT_SIZE])
+{
+	sd_bus_message *list = unit_get_property(bus, unit, SERVICE, l->key, l->type);
+	bool is_missing = false, has_list = list && sd_bus_message_enter_container(list, 'a', l->type + 1) > 0;
+
+	while (has_list && !is_missing && sd_bus_message_enter_container(list, 'r', l->entry) > 0) {
+		const char *path = "";
+		int is_optional = 1;
+
+		has_list = sd_bus_message_read(list, "s", &path) >= 0 && sd_bus_message_skip(list, l->skipped) >= 0 &&
+			   sd_bus_message_read(list, "b", &is_optional) >= 0 &&
+			   sd_bus_message_skip(list, l->rest) >= 0 && sd_bus_message_exit_container(list) >= 0;
+		is_missing = !is_optional && !strpbrk(path, "*?[") && resource_lacks_file(path, l->mode);
+		if (is_missing)
+			resource_format(ret, "%s needs %s, which is missing%s", unit, path,
+				l->mode == X_OK ? " or not executable" : "");
+	}
+	sd_bus_message_unref(list);
+	return is_missing;
+}
+
+/* Its paths and its user are then not those of this process. */
+static bool has_own_root(sd_bus *bus, const char *unit)
+{
+	sd_bus_message *binds = unit_get_property(bus, unit, SERVICE, "BindReadOnlyPaths", "a(ssbt)");
+	char directory[RESOURCE_TEXT_SIZE], image[RESOURCE_TEXT_SIZE];
+	bool has_binds = binds && sd_bus_message_enter_container(binds, 'a', "(ssbt)") > 0 &&
+			 !sd_bus_message_at_end(binds, false);
+
+	sd_bus_message_unref(binds);
+	read_text(bus, unit, SERVICE, "RootDirectory", directory);
+	read_text(bus, unit, SERVICE, "RootImage", image);
+	return has_binds || directory[0] || image[0];
+}
+
+static bool find_missing_user(sd_bus *bus, const char *unit, char ret[RESOURCE_TEXT_SIZE])
+{
+	char user[RESOURCE_TEXT_SIZE];
+
+	read_text(bus, unit, SERVICE, "User", user);
+	if (!user[strspn(user, "0123456789")] || getpwnam(user))
+		return false;
+	resource_format(ret, "%s needs the user %s, which does not exist", unit, user);
+	return !unit_has_flag(bus, unit, SERVICE, "DynamicUser");
+}
+
+static bool find_need(sd_bus *bus, const struct unit_member *m, char ret[RESOURCE_TEXT_SIZE])
+{
+	static const struct file_list lists[] = {
+		{"ExecStartPre", "a(sasbttttuii)", "sasbttttuii", "as", "ttttuii", X_OK},
+		{"ExecStart", "a(sasbttttuii)", "sasbttttuii", "as", "ttttuii", X_OK},
+		{"EnvironmentFiles", "a(sb)", "sb", "", "", R_OK},
+	};
+	char path[RESOURCE_TEXT_SIZE] = "";
+	bool has_need;
+
+	if (m->needs_reload) /* systemd still has the unit, but only until its next reload */
+		read_text(bus, m->name, SYSTEMD_NAME ".Unit", "FragmentPath", path);
+	if (path[0] && access(path, F_OK) != 0) {
+		resource_format(ret, "the unit file %s is missing", path);
+		return true;
+	}
+	if (strcmp(strrchr(m->name, '.'), ".service") != 0)
+		return false;
+	has_need = find_missing_user(bus, m->name, ret);
+	for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]) && !has_need; i++)
+		has_need = find_missing_file(bus, m->name, &lists[i], ret);
+	return has_need && !has_own_root(bus, m->name);
+}
+
+bool unit_group_find_need(const struct unit_group *g, sd_bus *bus, char ret_reason[RESOURCE_TEXT_SIZE])
+{
+	for (const struct unit_member *m = g->members; m < g->members + g->count; m++)
+		if (m->is_part && find_need(bus, m, ret_reason))
+			return true;
+	return false;
+}

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* validator.h: repeats the validation of a service while nothing starts or stops.
+ *
+ * A validation may block, so it runs in a child process. Poll `child.fd` for POLLIN until validator_wakeup(), then call
+ * validator_step(). Times are on the clock of process_now(). */
+#ifndef P2POS_SUPERVISOR_VALIDATOR_H
+#define P2POS_SUPERVISOR_VALIDATOR_H
+
+#include "cli/supervisor/plan.h"
+
+struct validator {
+	struct plan_finding finding; /* the last one that counts */
+	bool knows_routes;
+	uint64_t routes; /* as in struct report_evidence */
+	struct child child;
+
+	/* Private. */
+	const struct plan *plan;
+	const struct cli *c;
+	int64_t due_at;
+	bool is_suspended, has_failed;
+};
+
+void validator_init(struct validator *v, const struct plan *plan, const struct cli *c);
+void validator_deinit(struct validator *v);
+
+/* Returns true if `finding` has changed. */
+bool validator_step(struct validator *v, enum report_state state);
+int64_t validator_wakeup(const struct validator *v);
+
+#endif
