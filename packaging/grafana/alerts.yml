@@ -17,6 +17,9 @@ groups:
       # report it. A non-voting member without quorum may only be waking up.
       - record: p2pos:problems
         expr: count by (job, code, level, subject) (p2pos_actionable_problems{scope="cluster"} unless on (job, instance) p2pos:stale unless (p2pos_actionable_problems{code="no_quorum"} and on (job, instance) p2pos_node_voting == 0 and on (job) p2pos:voters_with_quorum)) or (p2pos_actionable_problems{scope="server"} unless on (job, instance) p2pos:stale)
+      # A server without quorum may have missed the end of a pause. A service without a holder has its own rule.
+      - record: p2pos:paused
+        expr: p2pos_service_paused == 1 and p2pos_service_stopped == 0 and p2pos_service_has_holder == 1 and on (job, instance) p2pos_node_state{state="healthy"} == 1 unless on (job, instance) p2pos:stale
 
       # `make generated` writes the first list of codes in each rule, from the table of problems.
       - alert: P2posAllTargetsDown
@@ -143,6 +146,24 @@ groups:
           summary: "service {{ $labels.service }} has failed over 4 times or more in 15 minutes"
           description: "To list the failovers and their causes: p2posctl service show NAME"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posserviceflapping"
+      - alert: P2posPausedServiceDown
+        expr: max by (job, service) (p2pos_service_up and p2pos:paused) == 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "service {{ $labels.service }} is paused, and has not been running for 30 minutes"
+          description: "If its maintenance is over: p2posctl service resume NAME"
+          runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2pospausedservicedown"
+      - alert: P2posServicePausedLong
+        expr: max by (job, service) (p2pos:paused) unless on (job, service) ALERTS{alertname="P2posPausedServiceDown",alertstate="firing"}
+        for: 4h
+        labels:
+          severity: warning
+        annotations:
+          summary: "service {{ $labels.service }} has been paused for 4 hours, so its health is not checked"
+          description: "If its maintenance is over: p2posctl service resume NAME"
+          runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posservicepausedlong"
       - alert: P2posServiceDefinitionsDiffer
         expr: max by (job, service) (label_replace(p2pos:problems{code=~"definitions_differ"}, "service", "$1", "subject", "(.*)"))
         for: 1h

@@ -296,6 +296,9 @@
 		.rules = "P2posAllTargetsDown P2posTargetDown P2posMetricsMissing") \
 	X(SERVICE_FLAPPING, "service_flapping", EXTERNAL, .summary = "a service keeps changing its holder", \
 		.remedy = REMEDY_SERVICE, .rules = "P2posServiceFlapping") \
+	X(PAUSE_FORGOTTEN, "pause_forgotten", EXTERNAL, .summary = "a service has been paused for a long time", \
+		.remedy = "resume the service when its maintenance is over", \
+		.rules = "P2posPausedServiceDown P2posServicePausedLong") \
 	X(JOB_OVERDUE, "job_overdue", EXTERNAL, .summary = "a job has not succeeded for longer than usual", \
 		.remedy = "check its timer", .rules = "P2posJobOverdue") \
 	X(LOOP_LAG, "loop_lag", EXTERNAL, .summary = "the event loop of p2posd lags", \

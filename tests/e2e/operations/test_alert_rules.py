@@ -13,7 +13,8 @@ TABLE = re.findall(r"^\| `(\w+)`.*?\|.*?\|.*?\|(.*?)\|", (ROOT / "docs/reference
 SERVERS = "abc"  # each has a name of one letter
 # These rules read metrics, because no single server can know their problem.
 WITHOUT_PROBLEM = {"P2posAllTargetsDown", "P2posTargetDown", "P2posMetricsMissing", "P2posRestarted", "P2posLoopLag",
-                   "P2posUdpBufferSmall", "P2posUpdatesStopped", "P2posJobFailed", "P2posJobOverdue", "P2posServiceFlapping"}
+                   "P2posUdpBufferSmall", "P2posUpdatesStopped", "P2posJobFailed", "P2posJobOverdue", "P2posServiceFlapping",
+                   "P2posPausedServiceDown", "P2posServicePausedLong"}
 # What a server exports beside the problem.
 COMPANIONS = {"admin_proof_expired": ["p2pos_admin_proof_expiry_timestamp_seconds"],
               "copy_problem": ["p2pos_postgres_needs_rebuild", "p2pos_postgres_replay_stopped"]}
@@ -101,6 +102,28 @@ class Rules(unittest.TestCase):
             case("on one server", healthy("a", p2pos_status_timestamp_seconds=60) + healthy("bc") + problem("no_quorum", on="a"),
                  "P2posTargetDown"))
 
+    def test_a_forgotten_pause_raises_one_alert(self):
+        def service(name: str, **values: object) -> list[dict[str, str]]:
+            values = {"paused": 1, "stopped": 0, "has_holder": 1, "up": 1} | values
+            return [x for key, value in values.items() for x in series(f'p2pos_service_{key}{{service="{name}"}}', value)]
+        inputs = (healthy() + service("alive") + service("dead", up=0) + service("stopped", up=0, stopped=1)
+                  + service("vacant", up=0, has_holder=0) + service("resumed", up="0x20 1x70", paused="1x20 0x70"))
+        inputs = [x | {"values": x["values"].replace("x70", "x250")} for x in inputs]
+        self.check(case("maintenance", inputs, minute=29),
+                   case("down", inputs, "P2posPausedServiceDown dead", minute=239, by="alertname,service"),
+                   case("long", inputs, "P2posPausedServiceDown dead", "P2posServicePausedLong alive", minute=245, by="alertname,service"))
+
+    def test_the_numbers_of_the_dashboard_do_not_outlive_their_source(self):
+        panels = json.loads(RULES.with_name("grafana-dashboard.json").read_text())["panels"]
+        targets = [target for panel in panels if panel["type"] == "stat" for target in panel["targets"]]
+        self.assertTrue(all(target["instant"] for target in targets))  # a range would show its last value
+        others = [x for name in ("build_info", "verdict", "problems", "members_pending", "admin_proof_expiry_timestamp_seconds")
+                  for x in series(f"p2pos_{name}")]
+        self.check(*({"interval": "1m", "input_series": healthy(p2pos_status_timestamp_seconds=time, p2pos_members=4) + others,
+                      "promql_expr_test": [{"expr": f"count({target['expr'].replace('$instance', '.*')})", "eval_time": "6m",
+                                            "exp_samples": samples} for target in targets]}
+                     for time, samples in (("0+60x70", [{"labels": "{}", "value": 1}]), (60, []))))
+
     def test_jobs_and_repeated_failovers(self):
         def job(name: str, success: int, failure: int, on: str = SERVERS) -> list[dict[str, str]]:
             return (series(f'p2pos_job_last_success_timestamp_seconds{{name="{name}"}}', success, on)
@@ -118,6 +141,8 @@ class Textfile(unittest.TestCase):
         script = f'p2posctl() {{ "{P2POSCTL}" --socket "{node.socket}" "$@"; }}; cd "{node.dir}" && {line}'
         run(["sh", "-c", script])
         self.assertIn('p2pos_verdict{level="', (node.dir / "p2pos.prom").read_text())
-        node.kill()
-        self.assertNotEqual(run(["sh", "-c", script], check=False).code, 0)
-        self.assertFalse((node.dir / "p2pos.prom").exists())
+        for lose in node.freeze, node.kill:
+            (node.dir / "p2pos.prom").touch()
+            lose()
+            self.assertNotEqual(run(["sh", "-c", script], check=False).code, 0)
+            self.assertFalse((node.dir / "p2pos.prom").exists())

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Each shipped alert links to its entry in docs/guides/runbook.md, and the commands of the entries work."""
+import os
 import re
+import signal
 import subprocess
 import unittest
 
@@ -42,7 +44,8 @@ class Incidents(unittest.TestCase):
 
     def supervise(self, node: Node, state: str) -> subprocess.Popen[bytes]:
         supervisor = self.enterContext(subprocess.Popen(
-            [P2POSCTL, "--socket", node.socket, "service", "run", "web", "--term", "1m", "--", "sleep", "600"],
+            [P2POSCTL, "--socket", node.socket, "service", "run", "web", "--term", "1m", "--",
+             "sh", "-c", f"echo $$ >{node.dir.parent}/web.pid; exec sleep 600"],
             stderr=self.enterContext((node.dir / "web.log").open("w"))))
         self.addCleanup(supervisor.terminate)
         wait_until(state, lambda: any(c["self"] and c["state"] == state for c in read_service(node, "web")["candidates"]))
@@ -103,6 +106,14 @@ class Incidents(unittest.TestCase):
         self.wait_cause(a, "P2posServiceWithoutStandby", "drained")
         b.ctl("node", "undrain")
         wait_metric(a, 'service_standbys{service="web"} 1')
+
+        a.ctl("service", "pause", "web")
+        os.kill(int((a.dir.parent / "web.pid").read_text()), signal.SIGKILL)
+        for metric in 'up{service="web"} 0', 'paused{service="web"} 1', 'has_holder{service="web"} 1', 'stopped{service="web"} 0':
+            wait_metric(a, f"service_{metric}")
+        self.wait_cause(a, "P2posPausedServiceDown", "paused")
+        follow(a, "P2posPausedServiceDown", "Remedy")
+        wait_metric(a, 'service_up{service="web"} 1')
 
         self.check_dead_supervisor(a, c)
         c.kill()
