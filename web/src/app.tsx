@@ -26,6 +26,8 @@ import { WhyPage } from './pages/why';
 import { isGroup, useMessaging } from './messaging';
 import { displayName, learn, nameOf } from './names';
 import { useRoute } from './route';
+import { StaleNotice, useStaleAge } from './stale';
+import { clockTime } from './time';
 import { faultText, useWords } from './words';
 import { usePolledWorkloads, WorkloadsContext } from './workloads';
 
@@ -102,15 +104,17 @@ export function App({ switchLanguage, tools }: { switchLanguage: () => void; too
 	const w = useWords();
 	const backend = useContext(BackendContext), seenFrom = backend?.admin ? w.remote.seenOver : w.seenFrom;
 	const typed = useRoute();
-	const { data: status, refused } = usePolling('node.status', 2000);
+	const { data: status, refused, asOf: statusAsOf } = usePolling('node.status', 2000);
 	// A node that was set up without a cluster is used for its contacts. One that waits for approval has a system key.
 	const home = backend?.messaging && status?.node.state_reason === 'no_system_pubkey' ? 'contacts' : 'cluster';
 	const route = !typed[0] && home === 'contacts' ? [home] : typed;
-	const workloads = usePolledWorkloads(status);
+	const { workloads, asOf: workloadsAsOf } = usePolledWorkloads(status);
+	const asOf = statusAsOf === null ? null : Math.min(statusAsOf, workloadsAsOf), staleAge = useStaleAge(asOf);
 	learn(status ? [status.node, ...status.members] : []);
 	const title = status ? `${(home === 'cluster' && status.cluster.id) || displayName(status.node)} · p2pos` : 'p2pos';
 	const [at = '', id = ''] = route, inGroup = at === 'talk' && isGroup(id);
 	const command = COMMANDS[inGroup ? 'group-talk' : at]?.replace('ID', () => quote(inGroup ? nameOf(id).slice(1) : at === 'service' ? id : id.slice(0, 20)));
+	const error = refused ? <p class="alert" role="alert">{refused.reason === 'gone' && !backend?.isReadOnly ? w.gone : refused.reason === 'closed' ? (backend?.isReadOnly ? w.ops.badToken : w.closed) : w.noAnswer(faultText(w, refused))}</p> : null;
 
 	return (
 		<>
@@ -118,6 +122,7 @@ export function App({ switchLanguage, tools }: { switchLanguage: () => void; too
 			<header>
 				<b>{status && home === 'cluster' ? status.cluster.id : 'p2pos'}</b>
 				{status ? <span class="hide">{seenFrom(displayName(status.node))}</span> : null}
+				{asOf === null ? null : <time class="hide">{w.stale.asOf(clockTime(asOf, staleAge))}</time>}
 				{backend?.isReadOnly ? <span class="badge">{w.ops.readOnly}</span> : null}
 				{tools}
 				<button type="button" class="language" lang={w.code === 'en' ? 'zh' : 'en'} onClick={switchLanguage}>{w.other}</button>
@@ -128,7 +133,7 @@ export function App({ switchLanguage, tools }: { switchLanguage: () => void; too
 				))}
 			</nav>
 			<main class={refused ? 'stale' : ''}>
-				{refused ? <p class="alert" role="alert">{refused.reason === 'gone' && !backend?.isReadOnly ? w.gone : refused.reason === 'closed' ? (backend?.isReadOnly ? w.ops.badToken : w.closed) : w.noAnswer(faultText(w, refused))}</p> : null}
+				{staleAge ? <StaleNotice ageMs={staleAge}>{error}</StaleNotice> : error}
 				{status && workloads ? <WorkloadsContext.Provider value={workloads}><Page route={route} status={status} /></WorkloadsContext.Provider>
 					: refused ? null : <p class="lead">{w.loading}</p>}
 			</main>

@@ -5,8 +5,13 @@ import type { Answers, Id, Method, Params } from './answers';
 import type { Messaging } from './messaging';
 import type { Snapshot, Proof } from './signed';
 
+/** A poll is abandoned after this long, because a connection to a dead server may never close. p2posd and
+ * `p2posctl web` answer every poll earlier. */
+export const POLL_TIMEOUT_MS = 35_000;
+
 export interface Backend {
-	ask<M extends Method>(method: M, params?: Params): Promise<Answers[M]>;
+	/** `timeoutMs` applies if the backend has no limit of its own. */
+	ask<M extends Method>(method: M, params?: Params, timeoutMs?: number): Promise<Answers[M]>;
 	/** Sends one request to that member and to no other. Absent where only one server can be reached. */
 	askAt?<M extends Method>(server: Id, method: M, params?: Params): Promise<Answers[M]>;
 	/** The page was opened at the read-only address. */

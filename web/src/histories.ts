@@ -30,7 +30,7 @@ function usePolledEvents<M extends 'status.nodes' | 'timeline.get'>(method: M, e
 	const polled = usePolling(method, everyMs, params && { ...params, limit: EVENTS_MAX, ...(isOlder ? {} : { max_routine: ROUTINE_MAX }) }, turn);
 	const mustRepeat = !isOlder && polled.refused?.reason === 'invalid_params';
 	useEffect(() => { if (mustRepeat) setOlder(true); }, [mustRepeat]);
-	return mustRepeat ? { data: null, refused: null } : polled;
+	return mustRepeat ? { data: null, refused: null, asOf: null } : polled;
 }
 
 export function useHistory(status: Status): History {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The local backend: `p2posctl web` serves this page and forwards its requests to the control socket. */
 import type { Answers, Method, Params } from './answers';
-import { type Backend, Refused } from './backend';
+import { type Backend, POLL_TIMEOUT_MS, Refused } from './backend';
 import { Messaging, type Wire } from './messaging';
 import { keep, kept } from './route';
 
@@ -13,10 +13,10 @@ const timings = performance.getEntriesByType('navigation').flatMap((e) => (e as 
 export const isReadOnly = token !== undefined || timings.includes('read-only');
 export const isLocal = isReadOnly || timings.includes('p2posctl');
 
-async function post(path: string, body: string | Blob, key: string): Promise<Response> {
-	const headers = { Authorization: `Bearer ${key}` };
-	const answer = await fetch(path, { method: 'POST', headers, body }).catch(() => {
-		throw new Refused('gone', 'p2posctl web');
+async function post(path: string, body: string | Blob, key: string, timeoutMs?: number): Promise<Response> {
+	const headers = { Authorization: `Bearer ${key}` }, signal = timeoutMs ? AbortSignal.timeout(timeoutMs) : null;
+	const answer = await fetch(path, { method: 'POST', headers, body, signal }).catch(() => {
+		throw new Refused(signal?.aborted ? 'timeout' : 'gone', 'p2posctl web');
 	});
 	if (!answer.ok) throw new Refused(answer.status === 403 ? 'closed' : 'refused', await answer.text());
 	return answer;
@@ -37,14 +37,14 @@ export async function openLocal(): Promise<Backend> {
 	}
 	const key = isReadOnly ? token : kept().key;
 	if (!key) throw new Refused('closed', 'This one-time link has already been used.');
-	const bring = async <T,>(path: string, body: string | Blob): Promise<T> => {
-		const reply = (await (await post(path, body, key)).json()) as Reply<T>;
+	const bring = async <T,>(path: string, body: string | Blob, timeoutMs?: number): Promise<T> => {
+		const reply = (await (await post(path, body, key, timeoutMs)).json()) as Reply<T>;
 		if (!reply.result) throw new Refused(reply.error?.data?.reason ?? 'unknown', reply.error?.message ?? '');
 		return reply.result;
 	};
 	const wire: Wire = {
-		ask: <M extends Method>(method: M, params?: Params) => bring<Answers[M]>('call', JSON.stringify({ jsonrpc: '2.0', id: 1, method, params })),
-		news: (last) => bring('/news', last === null ? '' : String(last)),
+		ask: <M extends Method>(method: M, params?: Params, timeoutMs?: number) => bring<Answers[M]>('call', JSON.stringify({ jsonrpc: '2.0', id: 1, method, params }), timeoutMs),
+		news: (last) => bring('/news', last === null ? '' : String(last), POLL_TIMEOUT_MS),
 		piece: (which, bytes) => bring(`/piece/${which}`, bytes),
 		link: (offer) => bring('/link', String(offer)),
 	};

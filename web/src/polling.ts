@@ -3,7 +3,7 @@
 import { createContext } from 'preact';
 import { useContext, useEffect, useState } from 'preact/hooks';
 import type { Answers, Id, Method, Params } from './answers';
-import { type Backend, Refused } from './backend';
+import { type Backend, POLL_TIMEOUT_MS, Refused } from './backend';
 
 export const BackendContext = createContext<Backend | null>(null);
 
@@ -12,8 +12,11 @@ export interface Polled<T> {
 	data: T | null;
 	/** The error of the last request, if it failed. */
 	refused: Refused | null;
+	/** When the request for `data` was sent, on the wall clock. A response may have been delayed. */
+	asOf: number | null;
 }
 
+const NOTHING = { data: null, refused: null, asOf: null };
 const COST_SHARE = 10; // pause for this many times the response time, to limit the load on the node
 const UNKNOWN_METHOD_MS = 60_000; // an older daemon learns a method only by an upgrade
 const REST_MAX_MS = 5000; // the limit of that pause, because a slow response may only have waited for other nodes
@@ -23,7 +26,7 @@ const REST_MAX_MS = 5000; // the limit of that pause, because a slow response ma
 export function usePolling<M extends Method>(method: M, everyMs: number, params: Params | null = {}, turn: number | string = 0, server?: Id): Polled<Answers[M]> {
 	const backend = useContext(BackendContext);
 	const question = JSON.stringify(params);
-	const [asked, setAsked] = useState<Polled<Answers[M]> & { question: string }>({ data: null, refused: null, question });
+	const [asked, setAsked] = useState<Polled<Answers[M]> & { question: string }>({ ...NOTHING, question });
 
 	useEffect(() => {
 		let timer = 0, restMs = everyMs, ended = false, busy = false;
@@ -35,13 +38,14 @@ export function usePolling<M extends Method>(method: M, everyMs: number, params:
 			const began = Date.now();
 			try {
 				const sent = JSON.parse(question) as Params;
-				const data = await (server && backend.askAt ? backend.askAt(server, method, sent) : backend.ask(method, sent));
+				const data = await (server && backend.askAt ? backend.askAt(server, method, sent) : backend.ask(method, sent, POLL_TIMEOUT_MS));
 				restMs = everyMs;
-				if (!isOver()) setAsked({ data, refused: null, question });
+				if (!isOver()) setAsked({ data, refused: null, asOf: began, question });
 			} catch (e) {
 				const refused = e instanceof Refused ? e : new Refused('unknown', String(e));
-				if (refused.reason === 'method_not_found') restMs = UNKNOWN_METHOD_MS;
-				if (!isOver()) setAsked((was) => ({ data: was.question === question ? was.data : null, refused, question }));
+				const isUnknown = refused.reason === 'method_not_found';
+				if (isUnknown) restMs = UNKNOWN_METHOD_MS;
+				if (!isOver()) setAsked((was) => ({ ...(was.question === question && !isUnknown ? was : NOTHING), refused, question }));
 			}
 			busy = false;
 			if (!isOver() && !document.hidden) timer = window.setTimeout(() => void ask(), Math.max(restMs, Math.min((Date.now() - began) * COST_SHARE, REST_MAX_MS)));
@@ -55,7 +59,7 @@ export function usePolling<M extends Method>(method: M, everyMs: number, params:
 			document.removeEventListener('visibilitychange', look);
 		};
 	}, [backend, method, question, everyMs, turn, server]);
-	return asked.question === question ? asked : { data: null, refused: null };
+	return asked.question === question ? asked : NOTHING;
 }
 
 /** May this page move, pause, drain, invite and reject? Null until the node has answered. The server enforces it in any case. */

@@ -23,7 +23,7 @@ export function ms(value: number): string {
 }
 
 /** Formats a past time in the browser's time zone, with its date if it is more than 12 hours ago. */
-export function clockTime(time: string, ageMs: number): string {
+export function clockTime(time: string | number, ageMs: number): string {
 	const at = new Date(time), pad = (...numbers: number[]): string[] => numbers.map((n) => String(n).padStart(2, '0'));
 	const date = ageMs > 12 * 3_600_000 ? `${pad(at.getFullYear(), at.getMonth() + 1, at.getDate()).join('-')} ` : '';
 	return date + pad(at.getHours(), at.getMinutes(), at.getSeconds()).join(':');

@@ -277,7 +277,13 @@ const en = {
 
 	gone: <>The connection was lost: <code>p2posctl web</code> has exited on the server. Start it again and open the link that it prints.</>,
 	closed: <>This one-time link has already been used. To get a new one, restart <code>p2posctl web</code>.</>,
-	noAnswer: (message: string): Text => <>The daemon is not responding ({message}). The data shown may be out of date.</>,
+	noAnswer: (message: string): Text => <>The daemon is not responding ({message}). The data may be out of date.</>,
+	stale: {
+		label: 'Unknown.',
+		text: (age: string): string => `The last update was ${age} ago.`,
+		silent: 'The server is not responding, so its data is hidden. The page keeps trying.',
+		asOf: (time: string): string => `updated ${time}`,
+	},
 	loading: 'Loading…',
 	/** Null: the daemon's own sentences are shown. */
 	diagnoses: null as DiagnosisWords | null,
@@ -568,7 +574,13 @@ const zh: Words = {
 
 	gone: <>与服务器的连接已断开：服务器上的 <code>p2posctl web</code> 已退出。请重新运行，并打开它输出的链接。</>,
 	closed: <>此一次性链接已被使用。如需新链接，请重新启动 <code>p2posctl web</code>。</>,
-	noAnswer: (message) => <>守护进程无响应（{message}）。显示的数据可能已过时。</>,
+	noAnswer: (message) => <>守护进程无响应（{message}）。数据可能已过时。</>,
+	stale: {
+		label: '状态未知。',
+		text: (age) => `上次更新是在 ${age}前。`,
+		silent: '服务器无响应，因此已隐藏其数据。页面会继续重试。',
+		asOf: (time) => `更新于 ${time}`,
+	},
 	loading: '正在加载…',
 	diagnoses: diagnosesZh,
 	ops: operationsZh,

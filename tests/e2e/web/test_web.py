@@ -391,11 +391,55 @@ class Page(unittest.TestCase):
         b.sees("h1", "Healthy.")
         first.stop()
         b.sees("[role=alert]", "The daemon is not responding")
-        b.sees("h1", "Healthy.")  # the last known state stays visible, dimmed
+        b.sees("h1", "Healthy.")  # the last known state stays visible for 20 s, dimmed
         first.start()
         b.misses("[role=alert]")
         self.web.proc.send_signal(signal.SIGINT)
         b.sees("[role=alert]", "p2posctl web has exited")
+
+    def open_wall_display(self) -> Served:
+        """With a clock that the test controls. It hides the header by which the one-time address is recognised."""
+        first = self.cluster[0]
+        web = self.enterContext(Served(first, "--read-only", str(first.dir / "token"), "--port", str(free_port())))
+        self.browser.js("""await page.clock.install();
+            await page.addInitScript(() => { // that clock does not cover this function
+                AbortSignal.timeout = (ms) => { const c = new AbortController(); setTimeout(() => c.abort(), ms); return c.signal; };
+            });
+            await page.goto(address)""", address=web.address)
+        return web
+
+    def test_a_silent_source_leaves_only_the_age_of_its_data(self):
+        b, first, web = self.browser, self.cluster[0], self.open_wall_display().proc
+        self.addCleanup(web.send_signal, signal.SIGCONT)
+        self.addCleanup(first.thaw)
+        # The second case is a laptop that resumes: its wall clock has jumped, but no timer is overdue.
+        for freeze, thaw, wait, age in (
+                (lambda: web.send_signal(signal.SIGSTOP), lambda: web.send_signal(signal.SIGCONT), "fastForward(21000)", " s ago."),
+                (first.freeze, first.thaw, "setSystemTime(await page.evaluate('Date.now()') + 7230000)", "2 h ago.")):
+            b.sees("h1:visible", "Healthy.")
+            b.sees("header time", "updated ")
+            freeze()
+            b.js(f"await page.clock.{wait}")
+            b.sees("h1:visible", age)
+            self.assertRegex(b.text("main"), r"^Unknown\. The last update was [^.]+ ago\. The server is not responding")
+            self.assertNotRegex(b.text("body"), "Healthy|online")
+            b.check_layout("stale")
+            thaw()
+            b.misses(".unknown")
+
+    def test_it_recovers_from_requests_that_are_never_answered(self):
+        b = self.browser
+        self.open_wall_display()
+        b.sees("h1", "Healthy.")
+        b.js("""globalThis.isLost = true;
+            await new Promise((lost) => context.route('**/call', (route) => {
+                if (!isLost) return route.continue();
+                if (route.request().postDataJSON().method === 'node.status') lost();
+            }));
+            await page.clock.fastForward(21000)""")
+        b.sees("h1:visible", "Unknown.")
+        b.js("globalThis.isLost = false; await page.clock.fastForward(15000)")
+        b.sees("h1:visible", "Healthy.")
 
 
 class Services(unittest.TestCase):

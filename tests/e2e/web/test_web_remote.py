@@ -2,6 +2,7 @@
 """The web UI as a static file, which connects to real nodes over libp2p with an admin bundle."""
 import base64
 import json
+import signal
 import socket
 import ssl
 import subprocess
@@ -250,11 +251,19 @@ class Connection(WithStaticPage):
         records = [{"peer_id": m, "reachability": "offline" if m == self.cluster[2].peer_id else "online", "last_seen_at": "2026-01-01T00:00:00Z",
                     "observed_by": first.peer_id} for m in held["members"]]
         with Peer(**{PULL: {"snapshot": held}, STATUS: {"peers": records}}) as other:
+            b.js("await page.clock.install()")
             self.open(make_bundle(first, other.addr))
             self.connect()
             b.sees("h1", "2 of 3 members are online.")
             b.sees(".lead", "does not report quorum")
             b.sees(".missed", "offline")
+            other.proc.send_signal(signal.SIGSTOP)
+            try:
+                b.js("await page.clock.fastForward(21000)")
+                b.sees("h1:visible", "Unknown.")
+                self.assertNotIn("online", b.text("main"))
+            finally:
+                other.proc.send_signal(signal.SIGCONT)
 
     def test_it_locks_after_inactivity(self) -> None:
         b, first = self.browser, self.cluster[0]

@@ -6,25 +6,35 @@ import { useEffect, useState } from 'preact/hooks';
 import { short } from '../names';
 import type { Plain, Remote } from '../remote';
 import { peerOf } from '../roles';
+import { StaleNotice, useStaleAge } from '../stale';
 import { useWords } from '../words';
 
 const EVERY_MS = 15_000;
 
 export function PlainPage({ remote }: { remote: Remote }): JSX.Element {
 	const w = useWords();
-	const [told, setTold] = useState<Plain | null>(null);
+	const [told, setTold] = useState<Plain & { asOf: number } | null>(null);
+	const staleAge = useStaleAge(told?.asOf ?? null);
 
 	useEffect(() => {
-		const ask = (): void => { if (!document.hidden) remote.plain().then(setTold, () => undefined); };
+		const ask = (): void => {
+			const asOf = Date.now();
+			if (!document.hidden) remote.plain().then((plain) => { setTold({ ...plain, asOf }); }, () => undefined);
+		};
 		const timer = setInterval(ask, EVERY_MS);
+		document.addEventListener('visibilitychange', ask);
 		ask();
-		return () => { clearInterval(timer); };
+		return () => {
+			clearInterval(timer);
+			document.removeEventListener('visibilitychange', ask);
+		};
 	}, [remote]);
 	if (!told) return <p class="lead">{w.loading}</p>;
 	const records = new Map(told.peers.map((p) => [p.peer_id, p])), members = told.list?.document.members.map(peerOf) ?? [];
 	const up = members.filter((id) => records.get(id)?.reachability === 'online').length;
 	return (
 		<>
+			<StaleNotice ageMs={staleAge} />
 			<h1>{told.list ? w.remote.plainHead(up, members.length) : w.remote.plainNone}</h1>
 			<p class="lead">{w.remote.plainLead}</p>
 			<table class="members">
