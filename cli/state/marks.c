@@ -6,6 +6,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "proto/base/buf.h"
@@ -74,6 +75,15 @@ int marks_clear(const char *dir)
 		if (remove_mark(dir, state_word_text(s)))
 			err = P2P_ERR_IO;
 	return err;
+}
+
+void marks_confirm(const char *dir)
+{
+	/* Setting both times would raise IN_ATTRIB, which wakes the path units. After a failure the state looks old,
+	 * which is safe. */
+	const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, {.tv_nsec = UTIME_NOW}};
+
+	(void)utimensat(AT_FDCWD, dir, times, 0);
 }
 
 int marks_set(const char *dir, enum state_word from, const struct state_report *now)

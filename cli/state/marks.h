@@ -29,4 +29,8 @@ int marks_clear(const char *dir);
  * new ones come. P2P_ERR_IO: those that could be removed are gone all the same. */
 int marks_set(const char *dir, enum state_word from, const struct state_report *now);
 
+/* Sets the modification time of `dir` to now, which tells readers that the node still answers. The files stay
+ * untouched, because units may watch them. */
+void marks_confirm(const char *dir);
+
 #endif

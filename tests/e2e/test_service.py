@@ -13,9 +13,12 @@ import subprocess
 import tempfile
 import threading
 import unittest
+import unittest.mock
 
 from lib.abilities import needs, require
-from p2pos import BUILD, P2POSCTL, P2POSD, PATIENCE, ROOT, Cluster, free_port, install_programs, run, timed, wait_until
+from lib.containers import Container
+from p2pos import (BUILD, P2POSCTL, P2POSD, PATIENCE, PROGRAMS, ROOT, Cluster, Net, free_port, install_programs, long_test, run,
+                   timed, wait_until)
 
 ANALYZE = shutil.which("systemd-analyze")
 EXPOSURE_MAX = 1.1  # operator.md, "Files and unit"
@@ -249,6 +252,41 @@ class State(unittest.TestCase):
             self.await_marks()
             c[0].thaw()
             self.await_marks("configured", "healthy")
+
+    def test_the_directory_shows_when_the_node_has_last_answered(self):
+        with Cluster(1) as c:
+            c.form()
+            systemd = Supervisor(c.dir)
+            self.addCleanup(systemd.close)
+            with unittest.mock.patch.dict(os.environ, NOTIFY_SOCKET=str(systemd.path)):
+                self.follow(c[0], "--up-after", "0", "--down-after", "3600")
+            self.await_marks("configured", "healthy")
+            before = (self.marks / "healthy").stat()
+            os.utime(self.marks, (0, 0))
+            wait_until("the state is confirmed", lambda: self.marks.stat().st_mtime > 0)
+            c[0].stop()
+            os.utime(self.marks, (0, 0))
+            for _ in range(3):  # two are from before; the monitor itself is alive without the node
+                systemd.until(lambda text: text == "WATCHDOG=1")
+            self.assertEqual(self.marks.stat().st_mtime, 0)
+            self.assertEqual((self.marks / "healthy").stat().st_ctime_ns, before.st_ctime_ns)
+
+    @long_test
+    def test_systemd_ends_the_state_of_a_frozen_monitor(self):
+        tmp = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="p2pos-state-")))
+        for program in PROGRAMS:
+            (tmp / program.name).symlink_to(program)
+        run(["make", "-s", "-C", ROOT, "-o", "all", "install", f"BUILD={tmp}", f"DESTDIR={tmp}", "PREFIX=/usr/local", "MAKE=true"])
+        server = self.enterContext(Container("web1", self.enterContext(Net(1)).names[0], tmp / "web1", tmp / "usr/local"))
+        server.wait_for_boot()
+        server.do("systemd-sysusers p2pos.conf && systemd-tmpfiles --create p2pos.conf && p2posctl init --cluster demo && "
+                  "systemctl enable --now p2posd p2pos-state")
+        server.wait("systemctl is-active p2pos-healthy.target")
+        server.wait("[ $(stat -c %Y /run/p2pos-state) -gt $(($(stat -c %Y /run/p2pos-state/healthy) + 20)) ]")
+        self.assertEqual(server.do("systemctl show -p NRestarts --value p2pos-state").strip(), "0")
+        server.do("systemctl kill --signal=STOP p2pos-state")
+        server.wait("[ $(systemctl show -p ActiveExitTimestampMonotonic --value p2pos-healthy.target) != 0 ]")
+        server.wait("systemctl is-active p2pos-healthy.target")
 
     def test_with_patience_a_restart_is_not_noticed(self):
         with Cluster(1) as c:
