@@ -155,6 +155,7 @@ static void print_error(struct cli *c, int code, long number, const char *reason
 		hint = hint_of(code);
 	hint = hint_put(&extended, hint);
 	if (!c->json) {
+		(void)fflush(stdout); /* a buffered sequence that clears the screen would erase the error */
 		/* An RPC error has one line, so that a peer's text in it cannot pose as the hint. */
 		print_escaped(journal_error(), "p2posctl: ", message, number == 0);
 		print_escaped(journal_error(), "  ", hint, number == 0);

@@ -12,6 +12,7 @@
 
 #define TOP_EVENTS_MAX      200 /* older events are dropped, routine ones first */
 #define TOP_ROUTINE_MAX     50  /* the parameter max_routine of timeline.get */
+#define TOP_STALE_MS        20000 /* the same limit as in the web UI and p2pos-state.service */
 #define TOP_ID_SIZE    64
 #define TOP_EVENT_TIME_SIZE 16
 
@@ -46,6 +47,8 @@ struct top {
 
 	wall_t now;
 	char daemon_error[512]; /* why the daemon does not respond; empty if it does */
+	int64_t age_ms;         /* of `status` */
+	bool is_stale;          /* `status` is older than TOP_STALE_MS, or its connection was lost */
 
 	enum top_page page;
 	enum top_sort sort;

@@ -63,11 +63,16 @@ static unsigned style_of(const char *state)
 
 /* ---- verdict and problems ---- */
 
+static bool is_in_doubt(const struct top *t)
+{
+	return t->daemon_error[0] || t->is_stale;
+}
+
 static void draw_header(struct page *p, const json_t *verdict)
 {
 	const json_t *node = json_object_get(p->t->status, "node"), *cluster = json_object_get(p->t->status, "cluster");
-	const char *state = p->t->daemon_error[0] ? "unknown" : overview_get_label(verdict);
-	char text[128], right[128], at[RFC3339_SIZE], online[ROLES_TEXT_SIZE];
+	const char *state = is_in_doubt(p->t) ? "unknown" : overview_get_label(verdict);
+	char text[128], right[128], at[RFC3339_SIZE], online[ROLES_TEXT_SIZE], age[32];
 	int width = p->c->width, col = canvas_put(p->c, p->row, 0, 24, CANVAS_BOLD, out_text(cluster, "id")) + 2, len;
 
 	rfc3339_text(p->t->now, at);
@@ -80,7 +85,9 @@ static void draw_header(struct page *p, const json_t *verdict)
 	else
 		(void)roles_describe_online(cluster, "servers", online);
 	(void)snprintf(text, sizeof(text), "%s, need %lld", online, out_number(cluster, "quorum"));
-	if (!p->t->daemon_error[0] && out_number(cluster, "members"))
+	if (p->t->is_stale)
+		(void)snprintf(text, sizeof(text), "last update %s ago", out_span(p->t->age_ms / 1000, age));
+	if (p->t->is_stale || (!p->t->daemon_error[0] && out_number(cluster, "members")))
 		col = canvas_put(p->c, p->row, col, width, CANVAS_PLAIN, text) + 2;
 	if (col + len <= width)
 		canvas_put(p->c, p->row, width - len, len, p->t->paused ? CANVAS_REVERSE : CANVAS_PLAIN, right);
@@ -572,6 +579,7 @@ void top_draw(struct top *t, struct canvas *c)
 {
 	struct page p = {.t = t, .c = c, .end = c->height - 1};
 	json_t *verdict = overview_get_verdict(t);
+	bool is_hidden = t->is_stale && !t->paused; /* the user pauses the view in order to read it */
 
 	draw_header(&p, verdict);
 	if (t->daemon_error[0]) {
@@ -579,20 +587,19 @@ void top_draw(struct top *t, struct canvas *c)
 
 		(void)buf_put_str(&text, t->daemon_error);
 		put_line(&p, 3, CANVAS_RED | CANVAS_BOLD, &text);
-	} else if (t->page != TOP_HELP) {
+	} else if (t->page != TOP_HELP && !is_hidden) {
 		draw_verdict(&p, verdict);
 		draw_forecast(&p);
 		draw_problems(&p);
 		draw_pending(&p);
 	}
-	if (t->page == TOP_CLUSTER)
-		draw_cluster(&p);
-	else if (t->page == TOP_MEMBER)
-		draw_member_page(&p);
-	else
+	if (t->page == TOP_HELP)
 		draw_help(&p);
-	/* While the daemon is unreachable, the stale data is dimmed. */
-	for (int row = 2; t->daemon_error[0] && row < c->height - 1; row++)
+	else if (t->page == TOP_CLUSTER && !is_hidden)
+		draw_cluster(&p);
+	else if (!is_hidden)
+		draw_member_page(&p);
+	for (int row = t->daemon_error[0] ? 2 : 1; is_in_doubt(t) && row < c->height - 1; row++)
 		canvas_mark_row(c, row, CANVAS_FAINT);
 	draw_footer(&p);
 	json_decref(verdict);

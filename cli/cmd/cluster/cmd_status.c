@@ -331,9 +331,13 @@ int cmd_status(struct cli *c)
 	if (!cli_given(c, "cluster") && top_is_possible(c))
 		return top_run(c, ms);
 	for (;;) {
+		char at[RFC3339_SIZE];
+
 		if (c->tty && !c->json)
 			printf("\033[H\033[2J");
 		code = show_status(c);
+		if (!code && c->tty && !c->json)
+			printf("\nUpdated at %.8sZ\n", rfc3339_text(cli_now(), at) + 11);
 		if (code || fflush(stdout) != 0)
 			return code;
 		cli_pause_ms((int)ms);

@@ -12,12 +12,14 @@
 
 #include "cli/cmd.h"
 #include "cli/rpc.h"
+#include "cli/supervisor/process/process.h"
 #include "cli/ui/out.h"
 #include "cli/ui/screen.h"
 #include "cli/ui/top.h"
 #include "proto/rpc/jsonrpc.h"
 
 #define INTERVAL_MS     1000 /* refresh interval without events */
+#define INTERVAL_MAX_MS (TOP_STALE_MS / 2) /* a longer --watch would let the view become stale */
 #define EVENT_DELAY_MS  200  /* refresh delay after an event */
 #define COST_SHARE      20   /* the view uses at most 1/COST_SHARE of the daemon's time */
 #define BACKOFF_MAX_MS  5000 /* limits that backoff, for a daemon that was stalled */
@@ -47,6 +49,7 @@ struct view {
 	int64_t interval_ms;
 	long long pending[QUERY_COUNT];           /* ids of the outstanding requests; 0 for none */
 	int64_t sent_at, answered_at, refresh_at; /* ms */
+	int64_t status_sent_ns, status_ns;        /* when the last node.status, and the one shown, were requested */
 	int64_t cost_ms;                          /* how long the last round of queries took */
 	int64_t delay_ms;                         /* from the last response to the next refresh; 0 after a key */
 	int code;                                 /* exit code; -1 while running */
@@ -157,6 +160,7 @@ static void send_queries(struct view *v, bool is_new)
 	bool ok = true;
 
 	v->sent_at = cli_clock_ms();
+	v->status_sent_ns = process_now();
 	v->delay_ms = v->interval_ms;
 	if (is_new)
 		ok = send_query(v, QUERY_EVENTS, "events.subscribe", NULL) &&
@@ -175,7 +179,11 @@ static void send_queries(struct view *v, bool is_new)
 static void take_answer(struct view *v, enum query q, json_t *take_answer)
 {
 	switch (q) {
-	case QUERY_STATUS: top_take_status(&v->top, take_answer, cli_clock_ms()); return;
+	case QUERY_STATUS:
+		top_take_status(&v->top, take_answer, cli_clock_ms());
+		v->status_ns = v->status_sent_ns;
+		v->top.is_stale = false;
+		return;
 	case QUERY_EXPLAIN: top_replace(&v->top.explain, take_answer); return;
 	case QUERY_LEASES: top_replace(&v->top.leases, take_answer); return;
 	case QUERY_SERVICES: top_replace(&v->top.services, take_answer); return;
@@ -229,15 +237,20 @@ static void on_socket(struct view *v)
 		drop_connection(v);
 }
 
+/* The age is measured with process_now(), which includes the time for which this machine was suspended. A lost
+ * connection counts at once, because reconnecting through ssh can block the screen. */
 static void report_unresponsive(struct view *v)
 {
-	int64_t silent = cli_clock_ms() - v->answered_at;
+	int64_t silent = cli_clock_ms() - (v->answered_at > v->sent_at ? v->answered_at : v->sent_at);
 	bool is_gone = rpc_fd(v->c) < 0;
 	char span[32];
 
+	v->top.age_ms = (process_now() - v->status_ns) / NS_PER_MS;
+	if (is_gone || v->top.age_ms > TOP_STALE_MS)
+		v->top.is_stale = true;
 	if (is_gone || (is_waiting(v) && silent > UNRESPONSIVE_MS))
 		(void)snprintf(v->top.daemon_error, sizeof(v->top.daemon_error), "p2posd %s for %s (%s); retrying",
-			is_gone ? "has been down" : "has not responded", out_span(silent / 1000, span),
+			is_gone ? "has been down" : "has not responded", out_span(v->top.age_ms / 1000, span),
 			"find out why: p2posctl explain");
 }
 
@@ -284,7 +297,9 @@ bool top_is_possible(const struct cli *c)
 
 int top_run(struct cli *c, int64_t interval_ms)
 {
-	struct view v = {.c = c, .code = -1, .interval_ms = interval_ms,
+	struct view v = {.c = c,
+		.code = -1,
+		.interval_ms = interval_ms < INTERVAL_MAX_MS ? interval_ms : INTERVAL_MAX_MS,
 		.caps = {.utf8 = screen_is_utf8(), .color = out_has_color(c)}};
 	json_t *status;
 	/* The first call blocks, so that errors are reported as by any other command. */
@@ -294,6 +309,7 @@ int top_run(struct cli *c, int64_t interval_ms)
 		return code;
 	top_init(&v.top);
 	v.answered_at = cli_clock_ms();
+	v.status_ns = process_now();
 	top_take_status(&v.top, status, v.answered_at);
 	v.signals = open_signals();
 	if (screen_open())

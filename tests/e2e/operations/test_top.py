@@ -7,7 +7,7 @@ import time
 from lib.advice import Console, Row, runs
 from lib.leases import LeaseRunner
 from lib.terminal import Terminal
-from p2pos import P2POSCTL, PATIENCE, Formed, Node, wait_until
+from p2pos import LONG, P2POSCTL, PATIENCE, Formed, Node, wait_until
 
 
 def top(node: Node, *words: str, width: int = 80, height: int = 24, env: dict[str, str] | None = None) -> Terminal:
@@ -59,6 +59,8 @@ class Top(Formed):
         screen.press("h")  # keys work while the daemon is unresponsive
         screen.wait("quit\n")
         screen.press("h")
+        if LONG:
+            screen.wait(r"demo  unknown  last update 2\d s ago .*\np2posd has not responded.*\n+q quit")
         node.thaw()
         screen.wait("demo  healthy")
         # After the pause, the next change is still shown promptly.
@@ -69,7 +71,7 @@ class Top(Formed):
         self.assertLess(time.monotonic() - since, PATIENCE / 2)
         other.start()
         node.stop()
-        screen.wait(r"demo  unknown .*\np2posd has been down for \d+ s")
+        screen.wait(r"demo  unknown  last update .*\np2posd has been down for \d+ s.*\n+q quit")
         node.start()
         screen.wait("demo  healthy  3 of 3 servers online")
         screen.press("q")
@@ -151,6 +153,15 @@ class Top(Formed):
         screen.wait("RECENT EVENTS")
         screen.press("q")
         self.assertEqual(screen.end(), 0)
+
+    def test_the_repeated_status_of_the_cluster_ends_with_its_source(self) -> None:
+        node = self.cluster[0]
+        screen = top(node, "status", "--cluster", "--watch=1s", width=120)
+        screen.wait(r"Updated at \d\d:\d\d:\d\dZ")
+        node.stop()
+        self.addCleanup(node.start)
+        self.assertEqual(screen.end(), 69)
+        self.assertRegex(screen.text, r"^p2posctl: ")
 
     @runs("in scripts, use: p2posctl --json status")
     def test_without_a_terminal_it_suggests_json_status(self) -> None:

@@ -424,6 +424,21 @@ static void a_daemon_error_is_shown_above_the_stale_data(void **state)
 	assert_contains(render(80, 24), "\np2posd has been down for 4 s\n\nSERVICE");
 }
 
+static void stale_data_is_replaced_by_its_age_unless_the_view_is_paused(void **state)
+{
+	(void)state;
+	lose_web2();
+	assert_contains(render(80, 24), "online");
+	t.is_stale = true;
+	t.age_ms = 240000;
+	assert_contains(render(80, 24), "demo  unknown  last update 4 min ago");
+	assert_lacks(render(80, 24), "online");
+	assert_lacks(render(80, 24), "running");
+	top_handle_key(&t, ' ');
+	assert_contains(render(80, 24), "demo  unknown  last update 4 min ago");
+	assert_contains(render(80, 24), "\nSERVICE");
+}
+
 static void untrusted_text_is_escaped(void **state)
 {
 	(void)state;
@@ -554,6 +569,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_member_is_explained, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_removed_member_is_reported, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(leases_without_a_holder_come_first, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+			stale_data_is_replaced_by_its_age_unless_the_view_is_paused, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_daemon_error_is_shown_above_the_stale_data, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(untrusted_text_is_escaped, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(events_call_a_node_by_its_name, set_up, tear_down),
