@@ -460,7 +460,7 @@ static void step_evidence(struct run *r)
 	e = (struct report_evidence){.is_present = true,
 		.answered = r->prober.probes.answered,
 		.probes = r->prober.probes.evidence,
-		.cannot_start = f->validity == RESOURCE_CANNOT_START,
+		.cannot_start = f->validity >= RESOURCE_CANNOT_START,
 		.knows_routes = r->validator.knows_routes,
 		.routes = r->validator.routes};
 	memcpy(f->validity == RESOURCE_HARMLESS ? e.warning : e.restart_error, f->text, EVIDENCE_TEXT_SIZE);

@@ -66,6 +66,7 @@ enum resource_validity {
 	RESOURCE_HARMLESS,       /* a precondition is violated, but everything works */
 	RESOURCE_CANNOT_RESTART, /* the next supervisor would not run the service */
 	RESOURCE_CANNOT_START,   /* nor could this one start it */
+	RESOURCE_REFUSED,        /* likewise, and a new supervisor exits at once */
 };
 
 struct resource;

@@ -126,8 +126,9 @@ static bool probes_holder(const struct registry *r, const struct registry_entry 
 	return registry_is_online(r, &e->record.peer);
 }
 
-/* One server that reaches the holder shows that the fault is with those that do not. */
-enum registry_reach registry_find_reach(const struct registry *r, const struct registry_service *s, uint16_t *ret_port)
+/* One server that reaches the holder shows that the fault is with those that do not. `ret_port` is 0 unless
+ * the result is REGISTRY_REACH_UNREACHABLE. */
+static enum registry_reach find_reach(const struct registry *r, const struct registry_service *s, uint16_t *ret_port)
 {
 	enum registry_reach best = REGISTRY_REACH_OFF;
 	char id[PEER_ID_TEXT_SIZE];
@@ -194,12 +195,78 @@ void registry_weigh_evidence(const struct registry *r, const struct registry_ser
 	if (c->state == REPORT_STOPPED)
 		return;
 	if (c->state == REPORT_RUNNING)
-		(void)registry_find_reach(r, s, &c->silent_port);
+		(void)find_reach(r, s, &c->silent_port);
 	else if (!report_state_has_service(c->state))
 		compare_with_holder(s, c);
 	if (peer_id_eq(&c->peer, &s->lease.holder) && c->state == REPORT_RUNNING)
 		return;
 	c->is_last_choice = e->failure[0] || e->cannot_start || c->silent_port || c->lacks_route;
+}
+
+const char registry_no_standby[] = "no standby is ready to take over";
+
+/* The worst comes last. */
+enum flaw { FLAW_NONE, FLAW_WARNING, FLAW_RESTART, FLAW_LAST_CHOICE, FLAW_UNREACHABLE };
+
+static enum flaw find_flaw(const struct registry_candidate *c, const char **ret_problem, const char **ret_detail)
+{
+	const struct report_evidence *e = &c->report->evidence;
+
+	*ret_detail = NULL;
+	if (c->state == REPORT_STOPPED)
+		return FLAW_NONE;
+	if (c->silent_port && !c->is_last_choice) {
+		*ret_problem = "runs the service, but the other servers cannot connect to it";
+		return FLAW_UNREACHABLE;
+	}
+	if (c->is_last_choice && e->cannot_start) {
+		*ret_problem = "is the last choice, because it could not start the service";
+		*ret_detail = e->restart_error;
+	} else if (c->is_last_choice && e->failure[0]) {
+		*ret_problem = "is the last choice, because its last start failed";
+		*ret_detail = e->failure;
+	} else if (c->is_last_choice) {
+		*ret_problem = c->silent_port
+				       ? "is the last choice, because the holder cannot connect to its port"
+				       : "is the last choice, because it has no default route, unlike the holder";
+	}
+	if (c->is_last_choice)
+		return FLAW_LAST_CHOICE;
+	if (e->restart_error[0]) {
+		*ret_problem = "would not run the service after a restart";
+		*ret_detail = e->restart_error;
+		return FLAW_RESTART;
+	}
+	*ret_problem = "needs attention";
+	*ret_detail = e->warning;
+	return e->warning[0] ? FLAW_WARNING : FLAW_NONE;
+}
+
+/* A last choice explains why no standby is ready, so it replaces that warning, but no other. */
+void registry_describe_evidence(
+	const struct registry *r, const struct registry_service *s, mono_t now, struct registry_view *v)
+{
+	enum flaw worst = FLAW_NONE;
+	struct registry_candidate c;
+	uint16_t port;
+
+	v->reach = find_reach(r, s, &port);
+	if (v->level == REGISTRY_LEVEL_CRITICAL || v->is_paused)
+		return;
+	if (v->problem)
+		worst = v->problem == registry_no_standby ? FLAW_RESTART : FLAW_LAST_CHOICE;
+	for (size_t i = 0; registry_candidate_at(r, s->name, i, now, &c); i++) {
+		const char *problem, *detail;
+		enum flaw flaw = find_flaw(&c, &problem, &detail);
+
+		if (flaw <= worst)
+			continue;
+		worst = flaw;
+		v->level = REGISTRY_LEVEL_WARNING;
+		v->copy = c.peer;
+		v->problem = problem;
+		v->detail = detail;
+	}
 }
 
 struct probe_expectation registry_find_expectation(const struct registry *r, const char *name)

@@ -183,8 +183,10 @@ void registry_carry_evidence(const struct registry *r, const struct registry_ent
 void registry_expire_supervisor(struct registry *r, struct registry_entry *own, mono_t now);
 /* Sets the fields of `c` that follow from the evidence, once its state is corrected. */
 void registry_weigh_evidence(const struct registry *r, const struct registry_service *s, struct registry_candidate *c);
-/* `ret_port` is 0 unless the result is REGISTRY_REACH_UNREACHABLE. */
-enum registry_reach registry_find_reach(const struct registry *r, const struct registry_service *s, uint16_t *ret_port);
+/* Completes the view of a running service. */
+void registry_describe_evidence(
+	const struct registry *r, const struct registry_service *s, mono_t now, struct registry_view *v);
+extern const char registry_no_standby[]; /* a `problem` of a view */
 
 /* ---- registry_probe.c ---- */
 

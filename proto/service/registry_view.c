@@ -10,8 +10,6 @@
 
 #define RENEWAL_MS 5 /* a lease whose end moves by less has not been renewed: times are rounded */
 
-static const char no_standby[] = "no standby is ready to take over";
-
 const char *registry_state_name(enum registry_state state)
 {
 	static const char *const names[] = {[REGISTRY_STATE_NO_HOLDER] = "no_holder",
@@ -157,7 +155,7 @@ static void describe_running(struct registry_view *v)
 	if (v->is_paused)
 		v->problem = "paused: checks and voluntary moves are suspended";
 	else if (v->standby_count == 0)
-		v->problem = no_standby;
+		v->problem = registry_no_standby;
 	else if (v->definitions_differ)
 		v->problem = "the definition differs between the nodes";
 	v->level = v->problem ? REGISTRY_LEVEL_WARNING : REGISTRY_LEVEL_OK;
@@ -493,70 +491,6 @@ static void describe_hooks(
 	}
 }
 
-/* The worst comes last. */
-enum flaw { FLAW_NONE, FLAW_WARNING, FLAW_RESTART, FLAW_LAST_CHOICE, FLAW_UNREACHABLE };
-
-static enum flaw find_flaw(const struct registry_candidate *c, const char **ret_problem, const char **ret_detail)
-{
-	const struct report_evidence *e = &c->report->evidence;
-
-	*ret_detail = NULL;
-	if (c->state == REPORT_STOPPED)
-		return FLAW_NONE;
-	if (c->silent_port && !c->is_last_choice) {
-		*ret_problem = "runs the service, but the other servers cannot connect to it";
-		return FLAW_UNREACHABLE;
-	}
-	if (c->is_last_choice && e->cannot_start) {
-		*ret_problem = "is the last choice, because it could not start the service";
-		*ret_detail = e->restart_error;
-	} else if (c->is_last_choice && e->failure[0]) {
-		*ret_problem = "is the last choice, because its last start failed";
-		*ret_detail = e->failure;
-	} else if (c->is_last_choice) {
-		*ret_problem = c->silent_port
-				       ? "is the last choice, because the holder cannot connect to its port"
-				       : "is the last choice, because it has no default route, unlike the holder";
-	}
-	if (c->is_last_choice)
-		return FLAW_LAST_CHOICE;
-	if (e->restart_error[0]) {
-		*ret_problem = "would not run the service after a restart";
-		*ret_detail = e->restart_error;
-		return FLAW_RESTART;
-	}
-	*ret_problem = "needs attention";
-	*ret_detail = e->warning;
-	return e->warning[0] ? FLAW_WARNING : FLAW_NONE;
-}
-
-/* A last choice explains why no standby is ready, so it replaces that warning, but no other. */
-static void describe_evidence(
-	const struct registry *r, const struct registry_service *s, mono_t now, struct registry_view *v)
-{
-	enum flaw worst = FLAW_NONE;
-	struct registry_candidate c;
-	uint16_t port;
-
-	v->reach = registry_find_reach(r, s, &port);
-	if (v->level == REGISTRY_LEVEL_CRITICAL || v->is_paused)
-		return;
-	if (v->problem)
-		worst = v->problem == no_standby ? FLAW_RESTART : FLAW_LAST_CHOICE;
-	for (size_t i = 0; registry_candidate_at(r, s->name, i, now, &c); i++) {
-		const char *problem, *detail;
-		enum flaw flaw = find_flaw(&c, &problem, &detail);
-
-		if (flaw <= worst)
-			continue;
-		worst = flaw;
-		v->level = REGISTRY_LEVEL_WARNING;
-		v->copy = c.peer;
-		v->problem = problem;
-		v->detail = detail;
-	}
-}
-
 static void describe_service(const struct registry *r, const struct registry_service *s, mono_t now,
 	struct registry_view *v)
 {
@@ -591,7 +525,7 @@ static void describe_service(const struct registry *r, const struct registry_ser
 	if (v->state == REGISTRY_STATE_RUNNING)
 		describe_hooks(r, s, now, v);
 	if (v->state == REGISTRY_STATE_RUNNING)
-		describe_evidence(r, s, now, v);
+		registry_describe_evidence(r, s, now, v);
 	if (!start)
 		return;
 	v->since_ms = start->token == v->token ? start->time_ms : 0;

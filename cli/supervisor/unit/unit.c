@@ -644,40 +644,6 @@ void unit_unbind(const char *service, const struct definition *keep)
 
 /* ---- construction ---- */
 
-static bool connect_and_validate(struct unit *u, const char *name, struct resource_error *ret)
-{
-	int err;
-
-	if (u->context->margin_ms < UNIT_GUARD_KILL_MS)
-		resource_refuse(ret, CLI_USAGE, "--unit needs a --stop-margin of at least 1s");
-	else if (access("/run/systemd/system", F_OK) != 0)
-		resource_refuse(ret, CLI_UNAVAILABLE, "--unit %s: this machine was not booted with systemd", name);
-	else if (geteuid() != 0)
-		resource_refuse(ret, CLI_NOPERM, "--unit %s needs root", name);
-	else if ((err = sd_bus_open_system(&u->bus)) < 0)
-		resource_refuse(ret, CLI_UNAVAILABLE, "--unit %s: cannot connect to the system bus (package dbus): %s",
-			name, strerror(-err));
-	else
-		return unit_group_validate(&u->group, u->bus, ret);
-	return false;
-}
-
-/* A permanent drop-in keeps an enabled unit from starting without the lease. The supervisor must still start, because
- * that often happens at an unattended boot. */
-static enum resource_validity assess_unit(struct unit *u, bool follows_work, struct resource_error *ret)
-{
-	const bool starts_at_boot = !unit_group_check_boot(&u->group, u->bus, ret);
-	char need[RESOURCE_TEXT_SIZE];
-
-	if (starts_at_boot && !u->context->is_installed)
-		return RESOURCE_CANNOT_RESTART;
-	if (!follows_work && unit_group_find_need(&u->group, u->bus, need)) {
-		resource_refuse(ret, CLI_NOINPUT, "%s", need);
-		return RESOURCE_CANNOT_START;
-	}
-	return starts_at_boot ? RESOURCE_HARMLESS : RESOURCE_VALID;
-}
-
 /* The connection and the group belong to the parent process. */
 static enum resource_validity validate_again(struct resource *r, bool follows_work, struct resource_error *ret)
 {
@@ -686,9 +652,7 @@ static enum resource_validity validate_again(struct resource *r, bool follows_wo
 
 	memcpy(name, u->group.members[0].name, sizeof(name));
 	unit_group_init(&u->group, name, u->guard.name, u->guard.order_name);
-	if (!connect_and_validate(u, name, ret))
-		return RESOURCE_CANNOT_START;
-	return assess_unit(u, follows_work, ret);
+	return unit_group_validate(&u->group, u->context, follows_work, &u->bus, ret);
 }
 
 struct resource *unit_new(
@@ -714,9 +678,8 @@ struct resource *unit_new(
 	unit_guard_init(&u->guard, context->service, argument);
 	unit_group_init(&u->group, name, u->guard.name, u->guard.order_name);
 	u->group.has_inherited_run = unit_guard_has_open_run(&u->guard);
-	validity =
-		connect_and_validate(u, name, &error) ? assess_unit(u, follows_work, &error) : RESOURCE_CANNOT_RESTART;
-	if (validity == RESOURCE_CANNOT_RESTART) {
+	validity = unit_group_validate(&u->group, context, follows_work, &u->bus, &error);
+	if (validity == RESOURCE_REFUSED) {
 		*ret = error;
 		free_unit(&u->r);
 		return NULL;

@@ -4,8 +4,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/supervisor/unit/daemon.h"
+#include "cli/supervisor/unit/guard.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/service/definition.h"
@@ -116,7 +118,7 @@ static bool find_start_at_boot(const struct unit_group *g, sd_bus *bus, char ret
 	return found;
 }
 
-bool unit_group_check_boot(const struct unit_group *g, sd_bus *bus, struct resource_error *ret)
+static bool check_boot(const struct unit_group *g, sd_bus *bus, struct resource_error *ret)
 {
 	const char *unit = g->members[0].name;
 	char enabled[UNIT_NAME_SIZE];
@@ -169,7 +171,7 @@ static bool check_members(const struct unit_group *g, struct resource_error *ret
 	return ret->code == CLI_OK;
 }
 
-bool unit_group_validate(struct unit_group *g, sd_bus *bus, struct resource_error *ret)
+static bool check_control(struct unit_group *g, sd_bus *bus, struct resource_error *ret)
 {
 	const char *unit = g->members[0].name;
 	int has_watchdogs = 1;
@@ -190,6 +192,44 @@ bool unit_group_validate(struct unit_group *g, sd_bus *bus, struct resource_erro
 		resource_refuse(
 			ret, CLI_CONFIG, "--unit %s needs systemd's service watchdogs, which are turned off", unit);
 	return has_watchdogs;
+}
+
+static bool connect_to_systemd(
+	const struct resource_context *context, const char *name, sd_bus **ret_bus, struct resource_error *ret)
+{
+	int err;
+
+	if (context->margin_ms < UNIT_GUARD_KILL_MS)
+		resource_refuse(ret, CLI_USAGE, "--unit needs a --stop-margin of at least 1s");
+	else if (access("/run/systemd/system", F_OK) != 0)
+		resource_refuse(ret, CLI_UNAVAILABLE, "--unit %s: this machine was not booted with systemd", name);
+	else if (geteuid() != 0)
+		resource_refuse(ret, CLI_NOPERM, "--unit %s needs root", name);
+	else if ((err = sd_bus_open_system(ret_bus)) < 0)
+		resource_refuse(ret, CLI_UNAVAILABLE, "--unit %s: cannot connect to the system bus (package dbus): %s",
+			name, strerror(-err));
+	else
+		return true;
+	return false;
+}
+
+enum resource_validity unit_group_validate(struct unit_group *g, const struct resource_context *context,
+	bool follows_work, sd_bus **ret_bus, struct resource_error *ret)
+{
+	char need[RESOURCE_TEXT_SIZE];
+	bool starts_at_boot;
+
+	if (!connect_to_systemd(context, g->members[0].name, ret_bus, ret) || !check_control(g, *ret_bus, ret))
+		return RESOURCE_REFUSED;
+	/* The permanent drop-in of an installed service keeps an enabled unit from starting without the lease. */
+	starts_at_boot = !check_boot(g, *ret_bus, ret);
+	if (starts_at_boot && !context->is_installed)
+		return RESOURCE_REFUSED;
+	if (!follows_work && unit_group_find_need(g, *ret_bus, need)) {
+		resource_refuse(ret, CLI_NOINPUT, "%s", need);
+		return RESOURCE_CANNOT_START;
+	}
+	return starts_at_boot ? RESOURCE_HARMLESS : RESOURCE_VALID;
 }
 
 /* ---- work that outlasts a stop ---- */

@@ -5,10 +5,10 @@
 
 #include "cli/supervisor/unit/group.h"
 
-/* Reads the group, marks its daemons, and checks that p2pos may start and stop it. */
-bool unit_group_validate(struct unit_group *g, sd_bus *bus, struct resource_error *ret);
-/* Checks that a boot does not start a validated group. */
-bool unit_group_check_boot(const struct unit_group *g, sd_bus *bus, struct resource_error *ret);
+/* Connects to systemd, reads the group and marks its daemons. Checks that p2pos may start and stop it, that a boot does
+ * not start it, and that a start has what it needs. The caller closes `ret_bus`, whatever the result. */
+enum resource_validity unit_group_validate(struct unit_group *g, const struct resource_context *context,
+	bool follows_work, sd_bus **ret_bus, struct resource_error *ret);
 /* Looks for a program, a file or a user without which a start of a validated group would fail. */
 bool unit_group_find_need(const struct unit_group *g, sd_bus *bus, char ret_reason[RESOURCE_TEXT_SIZE]);
 
