@@ -22,7 +22,9 @@ const SEVERITY: Record<Level, number> = { ok: 0, warning: 1, critical: 2 };
 
 export const sortServices = (services: Service[]): Service[] => [...services].sort((a, b) => SEVERITY[b.level] - SEVERITY[a.level] || compareText(a.service, b.service));
 
-export const readyStandbys = (s: Service): Candidate[] => s.candidates.filter((c) => c.online && c.state === 'standby' && c.peer_id !== s.holder);
+export const moveTargets = (s: Service): Candidate[] => s.candidates.filter((c) => c.online && c.state === 'standby' && c.peer_id !== s.holder);
+
+export const readyStandbys = (s: Service): Candidate[] => moveTargets(s).filter((c) => !c.last_choice);
 
 /** The leases to show, those without a holder first. */
 export function listLeases(leases: Lease[], services: Service[], status: Status): LeaseRow[] {

@@ -7,7 +7,7 @@ import tempfile
 import unittest
 
 from lib.prometheus import RULES, find_program
-from p2pos import P2POSCTL, ROOT, Cluster, run
+from p2pos import LONG, P2POSCTL, ROOT, Cluster, run
 
 TABLE = re.findall(r"^\| `(\w+)`.*?\|.*?\|.*?\|(.*?)\|", (ROOT / "docs/reference/problems.md").read_text(), re.M)
 SERVERS = "abc"  # each has a name of one letter
@@ -141,7 +141,7 @@ class Textfile(unittest.TestCase):
         script = f'p2posctl() {{ "{P2POSCTL}" --socket "{node.socket}" "$@"; }}; cd "{node.dir}" && {line}'
         run(["sh", "-c", script])
         self.assertIn('p2pos_verdict{level="', (node.dir / "p2pos.prom").read_text())
-        for lose in node.freeze, node.kill:
+        for lose in (node.freeze, node.kill) if LONG else (node.kill,):
             (node.dir / "p2pos.prom").touch()
             lose()
             self.assertNotEqual(run(["sh", "-c", script], check=False).code, 0)

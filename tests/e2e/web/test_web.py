@@ -9,6 +9,7 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import time
 import unittest
 
 from lib.advice import Console, find_hint, mark_followed, runs
@@ -492,6 +493,37 @@ class Services(unittest.TestCase):
         b.sees(".services .critical", "no holder")
         self.assertEqual(b.js("return wrong"), [])
         self.assertIsNone(get_service(second, "db")["holder"])
+
+    def test_each_candidate_shows_its_last_run_and_its_flaws(self):
+        b, (witness, first, second) = self.browser, list(self.cluster)
+        holder, standby = self.start_candidates("web")
+        self.open(witness)
+        b.go("service/web")
+        b.sees("h1 .ok", "Healthy.")
+        b.sees("tr:has-text('fra1-b') .last-run", "now")
+        b.sees("tr:has-text('ams1-a') .last-run", "never")
+        b.check_layout("service-untested")
+        self.assertEqual(b.text(".command code"), "p2posctl service test web")
+        self.run_command(witness)
+        b.sees("tr:has-text('ams1-a') .last-run time", " ago")
+        b.misses(".command")
+
+        failure = {"failure": "<img src=x> exited with 1", "failed_ms": int(time.time() - 7230) * 1000}
+        flaws = {"restart_error": "nginx.service is masked", "warning": "nginx.service is enabled"}
+        expected = ("standby, last choice Start failed 2 h ago <img src=x> exited with 1 May be unreachable for clients .*80.* "
+                    "Would fail after a restart nginx.service is masked Needs attention nginx.service is enabled")
+
+        def is_shown() -> bool:  # evidence expires unless it is repeated
+            standby.ask("service.evidence", service="web", evidence=failure | flaws)
+            holder.ask("service.evidence", service="web", evidence={"probes": {"token": holder.token, "silent": {second.peer_id[-8:]: 80}}})
+            return bool(re.search(expected, b.text("tr:has(th:has-text('ams1-a'))")))
+        wait_until("the flaws are shown", is_shown, pause=0.2)
+        b.sees("tr:has-text('ams1-a')", "Move here")
+        b.check_layout("service-flaws")
+        b.go("")
+        b.sees(".services tr", "none ready")
+        self.assertEqual(b.js("return wrong"), [])
+        self.assertEqual(get_service(witness)["holder"], first.peer_id)
 
     def test_an_outage_is_red_while_the_service_keeps_starting(self):
         b, (witness, first, _) = self.browser, list(self.cluster)

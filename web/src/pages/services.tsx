@@ -2,10 +2,11 @@
 /** The table of services and leases, and the page of one service with its candidates and failovers. */
 import type { JSX } from 'preact';
 import type { Candidate, Service, Status } from '../answers';
+import { quote } from '../commands';
 import { named } from '../daemon-text';
-import { type LeaseRow, readyStandbys } from '../health';
+import { type LeaseRow, moveTargets, readyStandbys } from '../health';
 import { displayName, nameOf } from '../names';
-import { Action, Section } from '../parts';
+import { Action, Command, Section } from '../parts';
 import { compareText } from '../servers';
 import { clockTime } from '../time';
 import { describeReason, describeVerdict } from '../verdict';
@@ -24,7 +25,7 @@ function Controls({ s, isSmall }: { s: Service; isSmall: boolean }): JSX.Element
 	if (s.stopped) return order('start');
 	return (
 		<>
-			{s.holder && !s.paused && !s.without_quorum && readyStandbys(s).length ? <Action to={`move/${s.service}`} of={s.service} isSmall={isSmall}>{w.ops.move}</Action> : null}{' '}
+			{s.holder && !s.paused && !s.without_quorum && moveTargets(s).length ? <Action to={`move/${s.service}`} of={s.service} isSmall={isSmall}>{w.ops.move}</Action> : null}{' '}
 			<Action to={`${s.paused ? 'resume' : 'pause'}/${s.service}`} of={s.service} isSmall={isSmall}>{s.paused ? w.ops.resume : w.ops.pause}</Action>
 			{isSmall || s.stopped === undefined ? null : <>{' '}{s.holder && !s.without_quorum ? order('restart') : null}{' '}{order('stop')}</>}
 		</>
@@ -102,16 +103,36 @@ export function Services({ status }: { status: Status }): JSX.Element {
 	);
 }
 
-function CandidateRow({ s, c }: { s: Service; c: Candidate }): JSX.Element {
+/** What speaks against a candidate. The reasons are the daemon's, in English. */
+function Flaws({ c, now }: { c: Candidate; now: number }): JSX.Element {
+	const w = useWords(), labels = w.ops.flaws, at = c.failed_start?.at;
+	const flaws = [
+		[labels.failedStart(at ? w.ago(w.span(now - Date.parse(at))) : ''), c.failed_start?.reason],
+		[labels.unreachable, c.unreachable], [labels.restartError, c.restart_error], [labels.warning, c.warning],
+	];
+	return <>{flaws.map(([label, reason], i) => (reason ? <div key={i} class="warning flaw">{label}<small><bdi>{reason}</bdi></small></div> : null))}</>;
+}
+
+/** A server of an earlier release does not report its last run. */
+function LastRun({ c, now }: { c: Candidate; now: number }): JSX.Element {
 	const w = useWords();
-	const isReady = readyStandbys(s).includes(c), level = !c.online || c.state === 'stuck' ? 'critical' : isReady || c.state === 'running' ? '' : 'warning';
+	if (!c.last_ran_at) return <>{c.has_evidence ? w.never : w.ops.notReported}</>;
+	if (c.online && c.state === 'running' && !c.failed_start) return <>{w.now}</>;
+	return <time dateTime={c.last_ran_at} title={c.last_ran_at}>{w.ago(w.span(now - Date.parse(c.last_ran_at)))}</time>;
+}
+
+function CandidateRow({ s, c, now }: { s: Service; c: Candidate; now: number }): JSX.Element {
+	const w = useWords();
+	const isTarget = moveTargets(s).includes(c), level = !c.online || c.state === 'stuck' ? 'critical' : readyStandbys(s).includes(c) || c.state === 'running' ? '' : 'warning';
+	const state = !c.online ? w.remote.offline : isTarget && c.last_choice ? w.ops.lastChoice : w.ops.candidateStates[c.state] ?? c.state;
 	return (
 		<tr>
 			<th scope="row"><a href={`#/member/${c.peer_id}`}><b>{displayName(c)}</b></a></th>
-			<td class={`wrap ${level}`}>{c.online ? w.ops.candidateStates[c.state] ?? c.state : w.remote.offline}{c.online && c.reason ? <small><bdi>{c.reason}</bdi></small> : null}</td>
+			<td class={`wrap ${level}`}>{state}{c.online && c.reason ? <small><bdi>{c.reason}</bdi></small> : null}<Flaws c={c} now={now} /></td>
+			<td class="soft last-run"><LastRun c={c} now={now} /></td>
 			<td class="n soft hide">{c.priority}</td>
 			<td class="soft wrap hide"><bdi>{s.definitions_differ ? c.summary : ''}</bdi></td>
-			<td class="n">{isReady && s.holder && !s.paused ? <Action to={`move/${s.service}/${c.peer_id}`} of={displayName(c)} isSmall>{w.ops.moveHere}</Action> : null}</td>
+			<td class="n">{isTarget && s.holder && !s.paused ? <Action to={`move/${s.service}/${c.peer_id}`} of={displayName(c)} isSmall>{w.ops.moveHere}</Action> : null}</td>
 		</tr>
 	);
 }
@@ -145,6 +166,7 @@ export function ServicePage({ status, name }: { status: Status; name: string }):
 	if (!s) return <h1>{w.ops.unknownService(name)}</h1>;
 	const holder = s.state === 'running' ? s.holder : null, cluster = describeVerdict(w, status);
 	const label = s.outage ? w.ops.labels.service_down : s.state === 'no_holder' ? w.ops.labels.no_holder : s.state === 'stopped' ? w.ops.labels.service_stopped : w.ops.levels[s.level];
+	const isUntested = s.candidates.some((c) => c.has_evidence && !c.last_ran_at);
 	const candidates = [...s.candidates].sort((a, b) => Number(b.peer_id === s.holder) - Number(a.peer_id === s.holder) || compareText(displayName(a), displayName(b)));
 	return (
 		<>
@@ -158,9 +180,10 @@ export function ServicePage({ status, name }: { status: Status; name: string }):
 			<p class="buttons"><Controls s={s} isSmall={false} /></p>
 			<Section title={w.ops.candidates}>
 				<table class="services">
-					<thead><tr><th scope="col">{w.server}</th><th scope="col">{w.ops.state}</th><th scope="col" class="n hide">{w.ops.priority}</th><td class="hide" /><td /></tr></thead>
-					<tbody>{candidates.map((c) => <CandidateRow key={c.peer_id} s={s} c={c} />)}</tbody>
+					<thead><tr><th scope="col">{w.server}</th><th scope="col">{w.ops.state}</th><th scope="col">{w.ops.lastRan}</th><th scope="col" class="n hide">{w.ops.priority}</th><td class="hide" /><td /></tr></thead>
+					<tbody>{candidates.map((c) => <CandidateRow key={c.peer_id} s={s} c={c} now={now} />)}</tbody>
 				</table>
+				{isUntested ? <><p class="lead spaced">{w.ops.untested}</p><Command>{`p2posctl service test ${quote(name)}`}</Command></> : null}
 			</Section>
 			<Copies candidates={candidates} holder={s.holder} />
 			<Section title={w.ops.failovers}><Failovers s={s} now={now} /></Section>
