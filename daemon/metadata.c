@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* metadata.c: publishes this node's metadata to the members: name, tags, version, the drain and leave flags, its
- * system keys, and whether its disk is slow. */
+ * system keys, and the results of its self-checks. */
 #include <string.h>
 #include <unistd.h>
 
@@ -84,7 +84,8 @@ void node_publish_metadata(struct node *n)
 	store_figures(n->store, &disk);
 	meta.protocol = CLUSTER_PROTOCOL_VERSION;
 	meta.slow_sync_ms = disk.slow_sync_ms;
-	meta.cannot_vote = disk.is_disk_full;
+	meta.cannot_vote = disk.is_disk_full || !self_check_allows_vote(self_checker_result(n->checker));
+	meta.start_obstacle = self_checker_result(n->checker)->obstacle;
 	features_call(&n->face, describe, &meta);
 	meta.system_keys = system_keys_encode(&n->config->system_keys);
 	if (*n->config->node.name)

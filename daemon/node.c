@@ -243,6 +243,7 @@ static int build(struct node *n)
 		code = node_open_dns(n);
 	if (code)
 		return code;
+	n->checker = self_checker_new(n);
 	node_build_net(n);
 	node_build_cluster(n);
 	start_features(n);
@@ -268,6 +269,7 @@ static void tear_down(struct node *n)
 		loop_turn_end_cancel(&n->describe);
 	if (n->loop)
 		chores_stop(n);
+	self_checker_stop(n->checker);
 	control_close(n->face.control);
 	n->face.control = NULL; /* news of what is torn down next reach nobody */
 	stop_features(n);
@@ -306,6 +308,7 @@ static void tear_down(struct node *n)
 	tls_identity_deinit(&n->tls);
 	noise_static_deinit(&n->noise);
 	loop_free(n->loop); /* waits for what runs aside, which may still sign */
+	self_checker_free(n->checker);
 	node_key_deinit(&n->key);
 }
 

@@ -9,6 +9,7 @@
 #include "daemon/control/control.h"
 #include "daemon/net/path_probe.h"
 #include "daemon/node.h"
+#include "daemon/self_check.h"
 #include "daemon/sys/secrets.h"
 #include "proto/diagnose/problem_watch.h"
 #include "proto/noise/noise.h"
@@ -58,6 +59,7 @@ struct node {
 	struct wake *store_wake;
 	struct store *store;
 	struct store_start start; /* what the database remembered; emptied once the core has it */
+	struct self_checker *checker;
 	struct proxy *proxy;
 	struct dns *dns;
 	struct swarm *swarm;

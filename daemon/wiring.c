@@ -389,6 +389,11 @@ static bool face_timer_at(void *arg, size_t i, struct control_timer *ret)
 	return true;
 }
 
+static bool face_check_start(void *arg, void (*on_done)(void *arg), void *done_arg)
+{
+	return self_checker_refresh(((struct node *)arg)->checker, on_done, done_arg);
+}
+
 static void face_measure(void *arg)
 {
 	chores_measure(arg);
@@ -429,5 +434,6 @@ void wiring_face(struct node *n)
 		.add_revocations = face_add_revocations,
 		.refresh_inventory = face_refresh_inventory, .request_conn = face_request_conn,
 		.accept_name = face_accept_name, .set_claims = face_set_claims, .timer_at = face_timer_at,
+		.self_check = self_checker_result(n->checker), .check_start = face_check_start,
 		.measure = face_measure};
 }

@@ -104,7 +104,7 @@ void around_look(struct control *c, struct around *ret)
 	}
 	ret->facts.lacks_system_key = n->invites && invite_drive_lacks_key(n->invites);
 	store_figures(n->store, &store);
-	ret->facts.is_disk_full = store.is_disk_full;
+	ret->facts.is_disk_full = store.is_disk_full || (n->self_check && n->self_check->is_disk_full);
 }
 
 struct findings *around_add_alerts(

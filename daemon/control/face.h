@@ -27,6 +27,7 @@
 #include "daemon/net/quic_ports.h"
 #include "daemon/store/store.h"
 #include "proto/cluster/core.h"
+#include "proto/diagnose/self_check.h"
 #include "proto/lease/leases.h"
 #include "proto/p2pos/status.h"
 
@@ -140,6 +141,7 @@ struct control_node {
 	struct listener *listener;      /* NULL when it listens nowhere */
 	const struct config *config;    /* in force */
 	const struct key_pair *identity;
+	const struct self_check *self_check; /* the last results; may be NULL */
 
 	const char *config_path, *data_dir;
 	const char *kad_protocol; /* of the cluster's DHT */
@@ -164,6 +166,10 @@ struct control_node {
 	struct web_cert *(*authorities)(void *arg);
 	/* Publishes this node's metadata at the end of the turn, if it has changed. */
 	void (*describe)(void *arg);
+
+	/* Checks anew whether the node would start again, and calls `on_done` later, when `self_check` has the result.
+	 * Returns false if the last result has to do. May be NULL. */
+	bool (*check_start)(void *arg, void (*on_done)(void *arg), void *done_arg);
 
 	/* Reads the file again. 0 with the keys that differ (CONFIG_CHANGES_MAX of them at most); else
 	 * P2P_ERR_CONFIG, _NOT_FOUND, _DENIED, _IO with the faults in `report`, and nothing changed. */

@@ -65,6 +65,7 @@ static struct node_facts collect_cluster(const struct control_node *n, unsigned 
 	free(circuits);
 	for (size_t i = 0; leases_of(n) && i < f.service_count; i++)
 		collect_stored_mode(n, &f.services[i]);
+	f.self_check = n->self_check;
 	/* The node's own metadata may lag, and a node that is no member has none. */
 	if (n->drained_at)
 		f.is_drained = !wall_is_zero(n->drained_at(n->arg));

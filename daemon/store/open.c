@@ -160,6 +160,16 @@ static int try_open(struct store *s, struct schema_result *ret, int *ret_version
 	return rc;
 }
 
+static void note_inodes(struct store *s)
+{
+	uint64_t inodes[DISK_CHECK_FILES];
+
+	disk_check_read_inodes(s->dir, inodes);
+	job_queue_lock(&s->jobs);
+	memcpy(s->figures.inodes, inodes, sizeof(inodes));
+	job_queue_unlock(&s->jobs);
+}
+
 int open_database(struct store *s, struct schema_result *ret, char moved_to[256],
 	char why[STORE_WHY_SIZE])
 {
@@ -169,8 +179,10 @@ int open_database(struct store *s, struct schema_result *ret, char moved_to[256]
 	for (int attempt = 0;; attempt++) {
 		int rc = try_open(s, ret, &version);
 
-		if (rc == SQLITE_OK && version <= DB_SCHEMA_VERSION && version >= 0)
+		if (rc == SQLITE_OK && version <= DB_SCHEMA_VERSION && version >= 0) {
+			note_inodes(s);
 			return 0;
+		}
 		if (db_is_full(&s->db, rc) && open_spend_reserve(s)) {
 			db_close(&s->db);
 			attempt--;
@@ -342,6 +354,11 @@ int store_open(const struct store_opts *opts, struct store **ret, struct store_s
 	*ret = s;
 	*ret_start = st;
 	return 0;
+}
+
+int store_dup_lock(const struct store *s)
+{
+	return fcntl(s->lock_fd, F_DUPFD_CLOEXEC, 0);
 }
 
 void store_close(struct store *s)

@@ -20,6 +20,7 @@
 #ifndef P2POS_STORE_STORE_H
 #define P2POS_STORE_STORE_H
 
+#include "daemon/store/disk_check.h"
 #include "daemon/sys/metrics.h"
 #include "proto/base/buf.h"
 #include "proto/base/clock.h"
@@ -352,8 +353,13 @@ struct store_figures {
 	                              in work if that is older; MONO_NEVER = none
 	                              (R-64: the watchdog is not fed when that is 30 s ago) */
 	bool is_disk_full;
+	const char *write_error;           /* static: why the last commit failed, unless for lack of space; or NULL */
+	uint64_t inodes[DISK_CHECK_FILES]; /* of the files that are open */
 };
 void store_figures(struct store *s, struct store_figures *ret);
+
+/* A new descriptor of the lock file, for struct disk_check. The directory stays locked until it is closed too. */
+int store_dup_lock(const struct store *s);
 
 /* The version that SQLite reports at run time. */
 const char *store_library_version(void);

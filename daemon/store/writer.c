@@ -46,6 +46,7 @@ static void count_write(struct store *s, int rc, mono_t began)
 	int64_t ns = mono_since_ns(now(s), began);
 
 	job_queue_lock(&s->jobs);
+	s->figures.write_error = rc == SQLITE_OK || db_is_full(&s->db, rc) ? NULL : sqlite3_errstr(rc);
 	if (rc == SQLITE_OK) {
 		metric_tally_add(&s->figures.writes, (double)ns / (double)NS_PER_SEC);
 	} else {

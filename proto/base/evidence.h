@@ -19,6 +19,12 @@
 #define EVIDENCE_PROBE_INTERVAL_MS 10000
 #define EVIDENCE_PROBE_TIMEOUT_MS  2000
 
+/* The daemon's disk works, and the daemon would start again. The timeout also applies to a commit. */
+#define EVIDENCE_SELF_CHECK_INTERVAL_MS 15000
+#define EVIDENCE_SELF_CHECK_TIMEOUT_MS  10000
+
+_Static_assert(EVIDENCE_SELF_CHECK_INTERVAL_MS + EVIDENCE_SELF_CHECK_TIMEOUT_MS < EVIDENCE_NOTICE_MS,
+	"a hung disk shows in time");
 _Static_assert(EVIDENCE_SUPERVISOR_AGE_MS < EVIDENCE_NOTICE_MS, "a frozen supervisor shows in time");
 _Static_assert(EVIDENCE_VALIDATION_INTERVAL_MS + EVIDENCE_VALIDATION_RETRY_MS + EVIDENCE_VALIDATION_TIMEOUT_MS <
 		       EVIDENCE_NOTICE_MS,

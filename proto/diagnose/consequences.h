@@ -96,6 +96,7 @@ struct operation {
 	X(HOOK_BEHIND, "hook_behind")                                                                                  \
 	X(LEASE_VACANT, "lease_vacant")                                                                                \
 	X(LEASE_MOVES, "lease_moves")                                                                                  \
+	X(RESTART_WOULD_FAIL, "restart_would_fail")                                                                    \
 	X(PAUSED, "paused")                                                                                            \
 	X(STOPPED, "stopped")                                                                                          \
 	X(WITHOUT_QUORUM, "without_quorum")                                                                            \
@@ -183,6 +184,7 @@ void consequences_predict_loss(
 bool consequences_is_plain_lease(const struct node_facts *facts, const struct lease_facts *l);
 void consequences_predict_plain_lease(struct consequences *list, const struct lease_facts *l);
 void consequences_predict_stop(struct consequences *list, enum operation_kind kind, const struct node_facts *facts);
+void consequences_predict_restart(struct consequences *list, enum operation_kind kind, const struct node_facts *facts);
 void consequences_predict_change(struct consequences *list, const struct operation_change *change,
 	const struct node_facts *facts);
 

@@ -402,6 +402,7 @@ void consequences_predict_stop(struct consequences *list, enum operation_kind ki
 	} else {
 		predict_quorum(list, f);
 		predict_services(list, kind, f, f);
+		consequences_predict_restart(list, kind, f);
 	}
 	if (kind == OPERATION_UPGRADE)
 		return;

@@ -5,6 +5,7 @@
 #define P2POS_DIAGNOSE_NODE_FACTS_H
 
 #include "proto/cluster/gaps.h"
+#include "proto/diagnose/self_check.h"
 #include "proto/lease/leases.h"
 #include "proto/libp2p/relay_table.h"
 #include "proto/view/node.h"
@@ -96,6 +97,7 @@ struct node_facts {
 	/* Includes voters that are not among the servers. It is 0 for ELECTORATE_LEASES unless that one differs. */
 	size_t voter_count[ELECTORATE_COUNT];
 	bool is_drained, is_non_voting; /* this node */
+	const struct self_check *self_check; /* of this node; borrowed, and may be NULL */
 	bool has_roles;                 /* some members do not vote */
 	struct service_facts *services;
 	size_t service_count;

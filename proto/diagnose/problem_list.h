@@ -205,6 +205,20 @@
 		.causes = "no_standby no_tolerance") \
 	X(PRECONDITION_UNMET, "precondition_unmet", WARNING, .one = "is not set up correctly for the next restart", \
 		.many = "are not set up correctly for the next restart", .remedy = REMEDY_SERVICE, .wait_min = 5) \
+	X(DISK_UNUSABLE, "disk_unusable", WARNING, .summary = "p2posd cannot write to its data directory", \
+		.remedy = "repair that disk, or the permissions of the directory", .is_local = true, \
+		.causes = "storage_failed") \
+	X(DATABASE_REPLACED, "database_replaced", WARNING, \
+		.summary = "the database was deleted or replaced while p2posd was running", \
+		.remedy = "move the original files back, or restart p2posd", .is_local = true) \
+	X(RESTART_WOULD_FAIL, "restart_would_fail", WARNING, .summary = "p2posd would not start again on this server", \
+		.remedy = "correct that before the next restart or boot, and check the result: p2posctl can restart", \
+		.is_local = true) \
+	X(NOT_ENABLED, "not_enabled", WARNING, .summary = "p2posd is not enabled, so it would not start at boot", \
+		.remedy = "enable it: systemctl enable p2posd", .is_local = true) \
+	X(MEMBER_CANNOT_RESTART, "member_cannot_restart", WARNING, .noun = "member", \
+		.one = "would not return after a reboot", .many = "would not return after a reboot", \
+		.remedy = "find the cause on that server: p2posctl can restart", .wait_min = 15) \
 	/* Add a warning above this line. The next four apply when nothing more specific is known. */ \
 	X(SERVICE_DEGRADED, "service_degraded", WARNING, .one = "needs attention", .many = "need attention", \
 		.remedy = REMEDY_SERVICE, .wait_min = 5) \

@@ -339,7 +339,7 @@ static bool has_same_content(const struct metadata *a, const struct metadata *b)
 {
 	return has_same_name_and_tags(a, b) && bytes_eq(a->version, b->version) && a->drained_sec == b->drained_sec &&
 	       a->leaves == b->leaves && a->slow_sync_ms == b->slow_sync_ms && a->protocol == b->protocol &&
-	       bytes_eq(a->system_keys, b->system_keys);
+	       a->start_obstacle == b->start_obstacle && bytes_eq(a->system_keys, b->system_keys);
 }
 
 bool gossip_publish(struct gossip *g, const struct metadata *what, wall_t wall, mono_t now)

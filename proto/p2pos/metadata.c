@@ -23,6 +23,7 @@ enum {
 	FIELD_PROTOCOL,
 	FIELD_GAPS,
 	FIELD_CANNOT_VOTE,
+	FIELD_START_OBSTACLE,
 };
 enum { TAG_KEY = 1, TAG_VALUE };
 
@@ -128,6 +129,8 @@ static int put_payload(struct buf *out, const struct metadata *c)
 		err = pb_put_uint(out, FIELD_PROTOCOL, c->protocol);
 	if (!err && c->cannot_vote)
 		err = pb_put_uint(out, FIELD_CANNOT_VOTE, 1);
+	if (!err && c->start_obstacle)
+		err = pb_put_uint(out, FIELD_START_OBSTACLE, c->start_obstacle);
 	return err;
 }
 
@@ -197,6 +200,8 @@ static void read_fields(const struct signed_record *from, struct metadata *ret)
 			c.protocol = f.value;
 		} else if (pb_is(&f, FIELD_CANNOT_VOTE, PB_VARINT)) {
 			c.cannot_vote = f.value != 0;
+		} else if (pb_is(&f, FIELD_START_OBSTACLE, PB_VARINT)) {
+			c.start_obstacle = f.value;
 		}
 	}
 	*ret = c;

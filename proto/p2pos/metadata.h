@@ -7,7 +7,7 @@
  * reach newer nodes.
  *
  *   1 peer, 2 seq, 3 name, 4 tag {1 key, 2 value} (up to 16), 5 version, 6 drained, 7 leaves, 8 slow_sync_ms,
- *   9 system_keys, 10 protocol, 11 gaps (gap_report.h), 12 cannot_vote
+ *   9 system_keys, 10 protocol, 11 gaps (gap_report.h), 12 cannot_vote, 13 start_obstacle
  *
  * Metadata is the node's own claim and grants no rights. Its strings are safe to print, because the parser omits any
  * that are not. */
@@ -36,10 +36,11 @@ struct metadata {
 	/* When the node was drained (Unix time), or 0. A drained node takes no leases, and its absence is expected. */
 	int64_t drained_sec;
 	bool leaves;          /* the node asks an admin to remove it */
-	bool cannot_vote;     /* for leases: its disk is full, or it has not recovered its state as a voter */
+	bool cannot_vote;     /* for leases: its disk is unusable, or it has not recovered its state as a voter */
 	int64_t slow_sync_ms; /* the duration of its last fsync if its disk is slow, or 0 */
 	struct bytes system_keys; /* for system_keys_decode() */
 	uint64_t protocol;        /* its CLUSTER_PROTOCOL_VERSION; 0 before version 4 */
+	uint64_t start_obstacle;  /* why it would not start again (proto/diagnose/self_check.h), or 0 */
 	uint8_t tag_count;
 	struct metadata_tag tags[METADATA_TAGS_MAX];
 };

@@ -32,6 +32,7 @@ enum act {
 	ACT_ENOSPC,
 	ACT_SLOW, /* that one and all later ones take SLOW_S longer */
 	ACT_LAG,  /* the same with LAG_NS */
+	ACT_HANG, /* those calls return only when the order is withdrawn */
 };
 #define SLOW_S 5
 #define LAG_NS 1500000000L
@@ -87,6 +88,10 @@ static int judge(enum call kind, long (*half)(const void *arg), const void *arg)
 	n = atomic_fetch_add(&orders->seen, 1) + 1;
 	act = atomic_load(&orders->act);
 	if (act == ACT_COUNT || n < atomic_load(&orders->at))
+		return 0;
+	while (act == ACT_HANG && atomic_load(&orders->act) == ACT_HANG)
+		nanosleep(&(struct timespec){0, 20000000}, NULL);
+	if (act == ACT_HANG)
 		return 0;
 	if (act == ACT_SLOW)
 		nanosleep(&(struct timespec){SLOW_S, 0}, NULL);

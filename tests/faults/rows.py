@@ -38,6 +38,7 @@ ROWS = {
     4: row("disk full or read-only", """
         test_durability.FullDisk.test_no_acknowledgement_while_nothing_can_be_written_and_all_is_well_after
         test_start.Start.test_a_node_starts_on_a_full_disk
+        test_disk.IdleVoter.test_a_voter_counts_only_while_its_file_system_takes_writes
         test_disk.SmallDisk.test_snapshots_are_still_accepted_when_another_program_fills_the_disk
         test_disk.SmallDisk.test_a_disk_that_becomes_read_only_ends_the_node_with_73
         test_advice_explain.Machine.test_the_fixes_for_a_full_disk_work

@@ -8,7 +8,8 @@ import time
 import unittest
 
 from lib.abilities import needs
-from p2pos import Cluster, Node, strangers, timed, wait_until
+from lib.leases import wait_voter_set
+from p2pos import Cluster, Node, run, strangers, timed, wait_until
 from signing import Admin
 from test_durability import SYNC, Faults, died
 from test_membership import held, publish, stamp
@@ -68,6 +69,44 @@ class SmallDisk(unittest.TestCase):
             node.start(wait=False)
             died(node, 73)
             self.assertIn("read-only", node.log().lower())
+
+
+@needs("mounts", "loop")
+class IdleVoter(unittest.TestCase):
+    def test_a_voter_counts_only_while_its_file_system_takes_writes(self) -> None:
+        def wait_for(code: str, tolerates: int) -> None:
+            began = time.monotonic()
+            wait_until(f"the verdict is {code}", lambda: code in ("ok", *(p["code"] for p in voter.status()["problems"])) and all(
+                n.status()["verdict"]["tolerates"] == tolerates for n in c), pause=0.5)
+            print(f"        {code} after {time.monotonic() - began:.0f} s")
+
+        with small_disk(96) as place, Cluster(3) as c:
+            voter = c[2]
+            voter.dir.mkdir(exist_ok=True)
+            voter.log_path = pathlib.Path(f"{place}.log")
+            run(["mount", "--bind", place, voter.dir])
+            try:
+                voter.dir.chmod(0o700)
+                c.form()
+                wait_voter_set(*c)
+                c[0].ctl("lease", "run", "job", "--", "true")
+                for fault, code, repair in (
+                        ("fsfreeze -f .", "disk_unusable", "fsfreeze -u ."),
+                        ("chattr +i p2pos.db-wal", "disk_unusable", "chattr -i p2pos.db-wal"),
+                        ("fallocate -l 40M ballast", "disk_full", "rm ballast"),
+                        ("mv p2pos.db-wal aside", "database_replaced", "mv aside p2pos.db-wal")):
+                    run(["sh", "-c", f"cd {place} && {fault}"])
+                    try:
+                        wait_for(code, 0)
+                    finally:
+                        run(["sh", "-c", f"cd {place} && {repair}"])
+                    wait_for("ok", 1)
+                device = next(line.split()[0] for line in open("/proc/mounts", encoding="utf-8") if line.split()[1] == place)
+                pathlib.Path("/sys/fs/ext4", os.path.basename(device), "trigger_fs_error").write_text("a test\n")
+                wait_until("a read-only voter does not count", lambda: c[0].status()["verdict"]["tolerates"] == 0, pause=0.5)
+            finally:
+                voter.kill()
+                run(["umount", "-l", voter.dir])
 
 
 class LostDatabase(unittest.TestCase):

@@ -9,29 +9,70 @@
 #include "daemon/control/effect.h"
 #include "daemon/control/facts.h"
 #include "daemon/control/known.h"
+#include "daemon/control/server.h"
 #include "daemon/lease/feature.h"
 #include "proto/base/mem.h"
 
-static struct answer *answer_check(struct call *c, struct consequences take_list, const char *reason_if_safe)
+/* A node.check that waits for the start check. */
+struct pending_check {
+	struct ticket *ticket;
+	enum operation_kind kind;
+};
+
+static json_t *encode_check(
+	const struct control *control, const char *operation, struct consequences take_list, const char *reason_if_safe)
 {
 	const struct consequence *blocker = consequences_find_blocker(&take_list);
-	json_t *result = json_pack("{s:s, s:b, s:s, s:o, s:o}", "operation", call_text(c, "operation"), "safe",
-		blocker == NULL, "reason", blocker ? blocker->text : reason_if_safe, "consequences",
-		consequences_encode(&take_list), "drain", drain_run_describe(call_client(c)->control));
+	json_t *result = json_pack("{s:s, s:b, s:s, s:o, s:o}", "operation", operation, "safe", blocker == NULL,
+		"reason", blocker ? blocker->text : reason_if_safe, "consequences", consequences_encode(&take_list),
+		"drain", drain_run_describe(control));
 
 	consequences_deinit(&take_list);
-	return call_ok(c, result);
+	return result;
 }
 
-static struct answer *check_node(struct call *c, enum operation_kind kind)
+static struct answer *answer_check(struct call *c, struct consequences take_list, const char *reason_if_safe)
 {
-	struct node_facts facts = facts_collect(call_node(c));
+	return call_ok(c, encode_check(call_client(c)->control, call_text(c, "operation"), take_list, reason_if_safe));
+}
+
+static json_t *predict_node(const struct control *control, const char *operation, enum operation_kind kind)
+{
+	struct node_facts facts = facts_collect(control->node);
 	struct consequences list = consequences_predict(&(struct operation){.kind = kind}, &facts);
 	char quorum[CONSEQUENCES_QUORUM_SIZE];
 
 	(void)consequences_describe_quorum(&facts, quorum);
 	node_facts_deinit(&facts);
-	return answer_check(c, list, quorum);
+	return encode_check(control, operation, list, quorum);
+}
+
+static struct answer *check_node(struct call *c, enum operation_kind kind)
+{
+	return call_ok(c, predict_node(call_client(c)->control, call_text(c, "operation"), kind));
+}
+
+static void on_start_checked(void *arg)
+{
+	struct pending_check *p = arg;
+	const struct client *client = ticket_client(p->ticket);
+	const char *operation = p->kind == OPERATION_UPGRADE ? "upgrade" : "stop";
+
+	ticket_ok(p->ticket, client ? predict_node(client->control, operation, p->kind) : json_object());
+	free(p);
+}
+
+/* A file is often edited just before a restart, so the last periodic check is too old. */
+static struct answer *check_restart(struct call *c, enum operation_kind kind)
+{
+	const struct control_node *n = call_node(c);
+	struct pending_check *p = xcalloc(1, sizeof(*p));
+
+	p->kind = kind;
+	if (n->check_start && n->check_start(n->arg, on_start_checked, p))
+		return call_later(c, &p->ticket);
+	free(p);
+	return check_node(c, kind);
 }
 
 static struct answer *refuse_name(struct call *c, const char *param)
@@ -50,7 +91,7 @@ static struct answer *check_stop(struct call *c, enum operation_kind kind)
 	const char *name = call_text(c, "service");
 
 	if (!name)
-		return check_node(c, kind);
+		return check_restart(c, kind);
 	if (!lease_name_is_valid(bytes_str(name)))
 		return refuse_name(c, "service");
 	if (!node_knows_service(call_node(c), name))
@@ -136,7 +177,7 @@ struct answer *do_NODE_CHECK(struct call *c)
 	} operations[] = {
 		{"drain", OPERATION_DRAIN, check_node},
 		{"stop", OPERATION_STOP, check_stop},
-		{"upgrade", OPERATION_UPGRADE, check_node},
+		{"upgrade", OPERATION_UPGRADE, check_restart},
 		{"move", OPERATION_MOVE, check_move},
 		{"release", OPERATION_RELEASE, check_move},
 		{"publish", OPERATION_PUBLISH, check_publish},

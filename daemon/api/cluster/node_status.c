@@ -15,7 +15,10 @@
 #include "daemon/sys/metrics_named.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
+#include "proto/cluster/inspect.h"
 #include "proto/diagnose/verdict.h"
+
+#define OBSTACLES_NAMED_MAX 8 /* members that would not start again; further ones show it only themselves */
 
 static void add_member(struct view_status *v, const struct view_member *m)
 {
@@ -89,6 +92,28 @@ static void add_admin_alert(const struct control_node *n, struct node_status *s)
 				rfc3339_text(first.valid_to, at), count > 1 ? ", and others expire soon" : ""));
 }
 
+/* The facts have the voters, and the other members on which a service or a path depends. */
+static void add_self_checks(const struct control_node *n, struct node_status *s)
+{
+	size_t named = 0;
+
+	if (n->self_check)
+		self_check_add_alerts(n->self_check, &s->view.alerts);
+	for (size_t i = 0; i < s->facts.server_count && named < OBSTACLES_NAMED_MAX; i++) {
+		const struct server_facts *x = &s->facts.servers[i];
+		char id[PEER_ID_TEXT_SIZE];
+		struct metadata meta;
+
+		if (x->is_self || !x->is_online || x->is_outsider)
+			continue;
+		if (!core_metadata(n->core, &x->peer, &meta) || meta.start_obstacle == START_POSSIBLE)
+			continue;
+		self_check_add_member_alert(
+			core_display_name(n->core, &x->peer, id), meta.start_obstacle, &s->view.alerts);
+		named++;
+	}
+}
+
 void node_status_collect(struct control *c, json_t *reply, struct node_status *ret)
 {
 	const struct control_node *n = c->node;
@@ -102,6 +127,7 @@ void node_status_collect(struct control *c, json_t *reply, struct node_status *r
 	around_look(c, &around);
 	s->findings = around_add_alerts(c, &s->core, &around, &s->view.alerts);
 	add_admin_alert(n, s);
+	add_self_checks(n, s);
 	network_status_add(n, s);
 	stall_status_observe(c, s);
 	features_call(n, status, s);

@@ -144,7 +144,8 @@ static void add_unusable_voters(const struct control_node *n, struct view_alerts
 			continue;
 		name = core_display_name(n->core, &voter, id);
 		view_add_alert(alerts, "voter_unusable", name,
-			json_sprintf("%s cannot grant leases: its disk is full, or it has lost its state", name));
+			json_sprintf("%s cannot grant leases: its disk is full or unusable, or it has lost its state",
+				name));
 	}
 }
 

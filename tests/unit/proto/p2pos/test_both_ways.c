@@ -316,7 +316,7 @@ static void metadata(struct rng *rng, struct texts *t)
 	struct key_pair key = person(who);
 	char name[20], value[20];
 	struct metadata v = {.peer = person_id(who), .seq = 1 + rng_below(rng, UINT64_C(1) << 62), .leaves = coin(rng),
-		.cannot_vote = coin(rng),
+		.cannot_vote = coin(rng), .start_obstacle = rng_below(rng, 8),
 		.drained_sec = coin(rng) ? any_time(rng).sec : 0, .slow_sync_ms = (int64_t)rng_below(rng, 30000),
 		.protocol = rng_below(rng, 6), .tag_count = coin(rng)}, w;
 
@@ -327,12 +327,12 @@ static void metadata(struct rng *rng, struct texts *t)
 	v.tags[0] = (struct metadata_tag){bytes_str(name), bytes_str(value)};
 	v.system_keys = bytes_str(coin(rng) ? value : "");
 	assert_filled(v, FIELD(peer), FIELD(seq), FIELD(name), FIELD(version), FIELD(drained_sec),
-		FIELD(leaves), FIELD(cannot_vote),
+		FIELD(leaves), FIELD(cannot_vote), FIELD(start_obstacle),
 		FIELD(slow_sync_ms), FIELD(system_keys), FIELD(protocol), FIELD(tag_count), FIELD(tags));
 	assert_ok(metadata_seal(&t->meant, &key, &v));
 	assert_ok(metadata_open(buf_bytes(&t->meant), &w));
 	assert_true(peer_id_eq(&v.peer, &w.peer) && v.seq == w.seq && v.drained_sec == w.drained_sec &&
-		    v.cannot_vote == w.cannot_vote &&
+		    v.cannot_vote == w.cannot_vote && v.start_obstacle == w.start_obstacle &&
 		    v.leaves == w.leaves && v.slow_sync_ms == w.slow_sync_ms && v.tag_count == w.tag_count);
 	assert_bytes(v.name, w.name);
 	assert_bytes(v.version, w.version);

@@ -1,0 +1,257 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "daemon/self_check.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "daemon/io/thread_pool.h"
+#include "daemon/node_private.h"
+#include "daemon/sys/own_unit.h"
+#include "proto/base/evidence.h"
+#include "proto/base/mem.h"
+#include "proto/cluster/trust.h"
+
+#define WAITERS_MAX 32 /* a further caller gets the last result */
+
+struct waiter {
+	void (*on_done)(void *arg);
+	void *arg;
+};
+
+/* At most one of each kind is in the thread pool, so a hung disk takes no more than two threads. */
+struct check_run {
+	struct timer limit;
+	bool is_running;
+};
+
+struct self_checker {
+	struct node *node;
+	struct self_check result;
+	struct timer interval;
+	struct check_run disk_run, start_run;
+	struct disk_check disk;
+	struct start_check start;
+	struct waiter waiters[WAITERS_MAX];
+	size_t waiter_count;
+	size_t served_count; /* the first so many came before the running check began */
+	bool is_stopped;
+};
+
+static void begin_run(struct self_checker *c, struct check_run *run, void (*work)(void *arg), void (*done)(void *arg))
+{
+	run->is_running = true;
+	loop_timer_in_ms(c->node->loop, &run->limit, EVIDENCE_SELF_CHECK_TIMEOUT_MS);
+	thread_pool_run(c->node->loop, work, done, c);
+}
+
+/* Returns false if the node has been torn down meanwhile. */
+static bool end_run(struct self_checker *c, struct check_run *run)
+{
+	run->is_running = false;
+	if (!c->is_stopped)
+		loop_timer_stop(c->node->loop, &run->limit);
+	return !c->is_stopped;
+}
+
+/* ---- the disk ---- */
+
+static void set_disk_result(struct self_checker *c, const char *error, bool is_full, bool is_replaced)
+{
+	const bool could_vote = self_check_allows_vote(&c->result);
+
+	c->result.disk_error = error;
+	c->result.is_disk_full = is_full;
+	c->result.is_database_replaced = is_replaced;
+	if (self_check_allows_vote(&c->result) != could_vote)
+		node_publish_metadata_soon(c->node);
+}
+
+static void on_disk_limit(void *arg, mono_t now)
+{
+	struct self_checker *c = arg;
+
+	(void)now;
+	set_disk_result(c, "the disk does not respond", c->result.is_disk_full, c->result.is_database_replaced);
+}
+
+static const char *find_disk_error(const struct self_checker *c)
+{
+	struct store_figures f;
+
+	store_figures(c->node->store, &f);
+	if (c->disk.error)
+		return strerror(c->disk.error);
+	if (!mono_is_never(f.waiting_since) &&
+		mono_since_ms(loop_now(c->node->loop), f.waiting_since) >= EVIDENCE_SELF_CHECK_TIMEOUT_MS)
+		return "a commit does not finish";
+	return f.write_error;
+}
+
+static void run_disk_check(void *arg)
+{
+	disk_check_run(&((struct self_checker *)arg)->disk);
+}
+
+static void on_disk_checked(void *arg)
+{
+	struct self_checker *c = arg;
+
+	if (end_run(c, &c->disk_run))
+		set_disk_result(c, find_disk_error(c), c->disk.is_full, c->disk.is_replaced);
+}
+
+static void check_disk(struct self_checker *c)
+{
+	struct store_figures f;
+
+	store_figures(c->node->store, &f);
+	memcpy(c->disk.inodes, f.inodes, sizeof(f.inodes));
+	begin_run(c, &c->disk_run, run_disk_check, on_disk_checked);
+}
+
+/* ---- the next start ---- */
+
+static void set_start_result(struct self_checker *c, enum start_obstacle obstacle, const char *why)
+{
+	if (obstacle != c->result.obstacle)
+		node_publish_metadata_soon(c->node);
+	c->result.obstacle = obstacle;
+	(void)snprintf(c->result.start_error, sizeof(c->result.start_error), "%s", obstacle ? why : "");
+	for (char *at = c->result.start_error; *at; at++) /* a path need not be UTF-8, and may have been cut */
+		if (*at < ' ' || *at > '~')
+			*at = '?';
+}
+
+static void answer_waiters(struct self_checker *c, size_t count)
+{
+	struct waiter due[WAITERS_MAX];
+
+	memcpy(due, c->waiters, sizeof(due));
+	c->waiter_count -= count;
+	c->served_count = 0;
+	memmove(c->waiters, c->waiters + count, c->waiter_count * sizeof(*due));
+	for (size_t i = 0; i < count; i++)
+		due[i].on_done(due[i].arg);
+}
+
+static void on_start_limit(void *arg, mono_t now)
+{
+	struct self_checker *c = arg;
+
+	(void)now;
+	set_start_result(c, START_UNKNOWN, "reading its configuration and its key does not finish; check their disks");
+	answer_waiters(c, c->waiter_count);
+}
+
+/* A valid file may still take a member out of its cluster. Returns NULL if it does not. */
+static const char *find_lost_membership(const struct self_checker *c)
+{
+	const struct node *n = c->node;
+	const struct system_keys *keys = &c->start.system_keys;
+
+	if (!core_is_member(n->core, &n->key.id))
+		return NULL;
+	if (strcmp(c->start.cluster_id, n->config->cluster_id) != 0)
+		return "cluster_id in its configuration has changed; restore it";
+	if (bytes_eq(system_keys_encode(keys), system_keys_encode(&n->config->system_keys)))
+		return NULL;
+	if (keys->count == 0 || core_check_system_keys(n->core, keys) != TRUST_ALLOWED)
+		return "system_pubkey in its configuration does not match the membership; restore it";
+	return NULL;
+}
+
+static void check_start(struct self_checker *c);
+
+static void run_start_check(void *arg)
+{
+	start_check_run(&((struct self_checker *)arg)->start);
+}
+
+static void on_start_checked(void *arg)
+{
+	struct self_checker *c = arg;
+	const char *loss;
+
+	if (!end_run(c, &c->start_run))
+		return;
+	loss = c->start.obstacle == START_CONFIG ? NULL : find_lost_membership(c);
+	set_start_result(c, loss ? START_CONFIG : c->start.obstacle, loss ? loss : c->start.why);
+	answer_waiters(c, c->served_count);
+	if (c->waiter_count > 0)
+		check_start(c);
+}
+
+static void check_start(struct self_checker *c)
+{
+	if (c->start_run.is_running)
+		return;
+	c->served_count = c->waiter_count;
+	begin_run(c, &c->start_run, run_start_check, on_start_checked);
+}
+
+bool self_checker_refresh(struct self_checker *c, void (*on_done)(void *arg), void *arg)
+{
+	if (c->is_stopped || c->waiter_count == WAITERS_MAX)
+		return false;
+	if (c->start_run.is_running && !timer_is_armed(&c->start_run.limit)) /* it hangs */
+		return false;
+	c->waiters[c->waiter_count++] = (struct waiter){on_done, arg};
+	check_start(c);
+	return true;
+}
+
+/* ---- lifecycle ---- */
+
+static void on_interval(void *arg, mono_t now)
+{
+	struct self_checker *c = arg;
+
+	(void)now;
+	loop_timer_in_ms(c->node->loop, &c->interval, EVIDENCE_SELF_CHECK_INTERVAL_MS);
+	if (!c->disk_run.is_running)
+		check_disk(c);
+	check_start(c);
+}
+
+struct self_checker *self_checker_new(struct node *n)
+{
+	struct self_checker *c = xcalloc(1, sizeof(*c));
+
+	c->node = n;
+	c->interval = TIMER(on_interval, c);
+	c->disk_run.limit = TIMER(on_disk_limit, c);
+	c->start_run.limit = TIMER(on_start_limit, c);
+	c->disk = (struct disk_check){.dir = n->paths.data_dir, .fd = store_dup_lock(n->store)};
+	c->start = (struct start_check){.config_path = n->paths.config,
+		.data_dir = n->paths.data_dir,
+		.credentials_dir = getenv("CREDENTIALS_DIRECTORY"),
+		.self = n->key.id,
+		.is_unit = own_unit_is_running()};
+	loop_timer_in_ms(n->loop, &c->interval, EVIDENCE_SELF_CHECK_INTERVAL_MS);
+	return c;
+}
+
+const struct self_check *self_checker_result(const struct self_checker *c)
+{
+	return &c->result;
+}
+
+void self_checker_stop(struct self_checker *c)
+{
+	if (!c)
+		return;
+	c->is_stopped = true;
+	loop_timer_stop(c->node->loop, &c->interval);
+	loop_timer_stop(c->node->loop, &c->disk_run.limit);
+	loop_timer_stop(c->node->loop, &c->start_run.limit);
+	answer_waiters(c, c->waiter_count);
+}
+
+void self_checker_free(struct self_checker *c)
+{
+	if (c && c->disk.fd >= 0)
+		close(c->disk.fd);
+	free(c);
+}

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* self_check.h: the node repeats two checks in the thread pool: whether its disk works, and whether it would start
+ * again. The results go to its status and its metadata. */
+#ifndef P2POS_DAEMON_SELF_CHECK_H
+#define P2POS_DAEMON_SELF_CHECK_H
+
+#include "config/config.h"
+#include "daemon/sys/secrets.h"
+#include "proto/diagnose/self_check.h"
+
+struct node;
+struct self_checker;
+
+/* After the store is open. The first checks run one interval later. */
+struct self_checker *self_checker_new(struct node *n);
+const struct self_check *self_checker_result(const struct self_checker *c);
+/* See control_node.check_start. */
+bool self_checker_refresh(struct self_checker *c, void (*on_done)(void *arg), void *arg);
+/* Answers the callers that wait. Both accept NULL. */
+void self_checker_stop(struct self_checker *c);
+/* After loop_free(), which waits for the thread pool. */
+void self_checker_free(struct self_checker *c);
+
+/* ---- start_check.c ---- */
+
+struct start_check {
+	const char *config_path, *data_dir, *credentials_dir;
+	struct peer_id self;
+	bool is_unit; /* own_unit_is_running() */
+
+	/* The result. */
+	enum start_obstacle obstacle;
+	char why[SELF_CHECK_TEXT_SIZE];
+	char cluster_id[CONFIG_CLUSTER_ID_MAX + 1]; /* of the file, like `system_keys`; not after START_CONFIG */
+	struct system_keys system_keys;
+};
+
+/* Blocks. May run on any thread. */
+void start_check_run(struct start_check *c);
+
+#endif

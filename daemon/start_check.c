@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* start_check.c: reads what the next start of p2posd needs, with the functions that the start uses. */
+#include <grp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "config/proxy.h"
+#include "daemon/self_check.h"
+#include "daemon/sys/own_unit.h"
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+
+#define EXPLAIN(c, ...) (void)snprintf((c)->why, sizeof((c)->why), __VA_ARGS__)
+
+static bool load_config(struct start_check *c, struct config *ret)
+{
+	struct config_report *report = xcalloc(1, sizeof(*report));
+	const int err = config_load(c->config_path, ret, report);
+	struct buf fault = BUF_INIT;
+
+	if (config_first_error(report))
+		(void)config_fault_text(config_first_error(report), &fault);
+	if (err == P2P_ERR_NOT_FOUND)
+		EXPLAIN(c, "%s does not exist; restore it", c->config_path);
+	else if (err == P2P_ERR_CONFIG)
+		EXPLAIN(c, "%s is invalid: %s", c->config_path, buf_cstr(&fault));
+	else if (err)
+		EXPLAIN(c, "cannot read %s: %s; check its owner and mode", c->config_path, err_text(err));
+	buf_deinit(&fault);
+	free(report);
+	return !err;
+}
+
+static bool check_references(struct start_check *c, const struct config *cfg)
+{
+	struct proxy_credentials credentials;
+	const char *problem = config_read_proxy_credentials(cfg, &credentials);
+
+	mem_wipe(&credentials, sizeof(credentials));
+	if (problem) {
+		EXPLAIN(c, "proxy.credentials_file: %s", problem);
+		return false;
+	}
+	/* The event loop looks up users and groups only during the start, so the static result is not shared. */
+	if (cfg->control.read_only_group[0] && !getgrnam(cfg->control.read_only_group)) {
+		EXPLAIN(c, "the group of control.read_only_group does not exist; create it");
+		return false;
+	}
+	return true;
+}
+
+/* With no key or another one, the start would succeed, but not as this member. */
+static bool check_key(struct start_check *c, const struct config *cfg)
+{
+	const struct secrets_opts opts = {c->credentials_dir, cfg->node_private_key, c->data_dir};
+	char why[SECRETS_WHY_SIZE];
+	enum node_key_source source;
+	struct peer_id id = PEER_ID_NONE;
+	struct key_pair pair;
+	const int err = node_key_find(&opts, geteuid(), &pair, &source, why);
+
+	if (!err)
+		key_pair_peer_id(&pair, &id);
+	key_pair_deinit(&pair);
+	if (err == P2P_ERR_NOT_FOUND)
+		EXPLAIN(c, "%s/" NODE_KEY_FILE_NAME " does not exist, so it would get a new identity; restore the key",
+			c->data_dir);
+	else if (err)
+		EXPLAIN(c, "%s", why);
+	else if (!peer_id_eq(&id, &c->self))
+		EXPLAIN(c, "the node key has been replaced, so it would get another identity; restore the key");
+	return peer_id_eq(&id, &c->self);
+}
+
+static enum start_obstacle find_obstacle(struct start_check *c, struct config *cfg)
+{
+	if (!load_config(c, cfg))
+		return START_CONFIG;
+	memcpy(c->cluster_id, cfg->cluster_id, sizeof(c->cluster_id));
+	c->system_keys = cfg->system_keys;
+	if (!check_references(c, cfg))
+		return START_CONFIG;
+	if (!check_key(c, cfg))
+		return START_KEY;
+	return c->is_unit ? own_unit_check("", c->why) : START_POSSIBLE;
+}
+
+void start_check_run(struct start_check *c)
+{
+	struct config *cfg = xcalloc(1, sizeof(*cfg));
+
+	c->obstacle = find_obstacle(c, cfg);
+	config_deinit(cfg);
+	free(cfg);
+}

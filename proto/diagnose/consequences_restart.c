@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* consequences_restart.c: whether this node would come back after a stop or an upgrade.
+ *
+ * A drain only warns, because a server may be drained in order to repair it. */
+#include "proto/diagnose/consequences.h"
+
+static void predict_daemon(struct consequences *list, enum operation_kind kind, const struct self_check *c)
+{
+	const enum consequence_severity severity = kind == OPERATION_DRAIN ? SEVERITY_WARNING : SEVERITY_BLOCKING;
+
+	if (c->disk_error)
+		consequences_add(list, CONSEQUENCE_RESTART_WOULD_FAIL, severity, NULL,
+			"p2posd would not start again: it cannot write to its data directory: %s", c->disk_error);
+	if (c->obstacle == START_POSSIBLE)
+		return;
+	if (c->obstacle != START_NOT_ENABLED)
+		consequences_add(list, CONSEQUENCE_RESTART_WOULD_FAIL, severity, NULL,
+			"p2posd would not start again: %s", c->start_error);
+	else if (kind != OPERATION_UPGRADE)
+		consequences_add(list, CONSEQUENCE_RESTART_WOULD_FAIL, severity, NULL,
+			"p2posd would not start at boot: %s", c->start_error);
+}
+
+void consequences_predict_restart(struct consequences *list, enum operation_kind kind, const struct node_facts *f)
+{
+	if (f->self_check)
+		predict_daemon(list, kind, f->self_check);
+}
