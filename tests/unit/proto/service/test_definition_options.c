@@ -48,6 +48,7 @@ static const struct sample {
 	{"98433600ff8d9a7d", "c00503a5c868a2d207df6d121c585858", {POSTGRES, {"no-promote", ""}}},
 	{"98433600ff8d9a7d", "1dcb419b405672f8734ea0bbfebd588c", {POSTGRES, {"no-sync", ""}}},
 	{"98433600ff8d9a7d", "ff1d6ce854d3deb57311af630b5ebae1", {POSTGRES, {"replication-address", "db1.example"}}},
+	{"2fffd1ffca541872", "130204a4ee2dcb7a46809f5e31dab167", {ADDRESS, {"probe", "443"}}},
 	{"16511e554bb702aa", "51b44868b7c379261e5995643c731709",
 		{ADDRESS, {"tiebreaker", "192.0.2.1"}, {"term", "3s"}}},
 };

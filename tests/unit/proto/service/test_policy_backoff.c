@@ -61,6 +61,52 @@ static void the_token_of_an_expired_lease_does_not_delay_the_last_resort(void **
 	assert_true(policy_status(rig.p)->competes);
 }
 
+static void only_an_early_failure_is_a_failed_start(void **state)
+{
+	struct policy_opts unchecked = application;
+
+	begin_running(&application);
+	policy_set_resource(rig.p, 1, RESOURCE_FAILED, true, "broken");
+	EXPECT(0, "-1", "failing");
+	assert_int_equal(policy_status(rig.p)->failed_start, 0); /* its check had passed */
+	rig.after_start[1] = RESOURCE_FAILED;
+	EXPECT(POLICY_BACKOFF_MS, "+1 -1", "failing");
+	assert_int_equal(policy_status(rig.p)->failed_start, 2);
+	assert_string_equal(policy_status(rig.p)->start_failure, "unit failed: broken");
+	rig.after_start[1] = RESOURCE_RUNNING;
+	EXPECT(2 * POLICY_BACKOFF_MS, "+1", "running");
+	assert_int_equal(policy_status(rig.p)->failed_start, 0);
+
+	unchecked.check_count = 0;
+	for (int64_t ms = POLICY_STABLE_MS - 1; ms <= POLICY_STABLE_MS; ms++) {
+		(void)tear_down(state);
+		begin_running(&unchecked);
+		advance(ms);
+		policy_set_resource(rig.p, 1, RESOURCE_FAILED, true, "broken");
+		EXPECT(0, "-1", "failing");
+		assert_int_equal(policy_status(rig.p)->failed_start, ms < POLICY_STABLE_MS);
+	}
+}
+
+static void the_last_choice_comes_last_but_takes_over(void **state)
+{
+	begin_running(&application);
+	set_peer(0, (struct policy_peer){.state = REPORT_STANDBY, .priority = 9, .is_last_choice = true});
+	set_peer(1, (struct policy_peer){.state = REPORT_STANDBY, .lacks_resources = true});
+	policy_yield_lease(rig.p, REPORT_CAUSE_DRAINED, false);
+	EXPECT(0, "-1 -0 >c", "standby");
+
+	(void)tear_down(state);
+	begin(&application);
+	rig.view.is_last_choice = true;
+	set_peer(0, standby);
+	grant();
+	EXPECT(0, ">b", "standby");
+	set_peer(0, (struct policy_peer){.state = REPORT_NOT_READY});
+	grant();
+	EXPECT(0, "+0 +1", "running");
+}
+
 /* Ends with a backoff of 40 s, and with the peer b as the holder. */
 static void fail_four_times(void)
 {
@@ -178,6 +224,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(without_a_standby_it_restarts_with_backoff_and_keeps_the_address),
 		TEST(a_failing_node_is_the_last_resort_for_an_address),
+		TEST(only_an_early_failure_is_a_failed_start),
+		TEST(the_last_choice_comes_last_but_takes_over),
 		TEST(the_token_of_an_expired_lease_does_not_delay_the_last_resort),
 		TEST(a_new_outage_ends_the_backoff_unless_a_standby_is_ready),
 		TEST(a_standby_that_a_failing_holder_passes_over_does_not_prolong_the_backoff),
