@@ -109,6 +109,7 @@ static struct drill_step make_step(const struct view_candidate *c)
 static void plan_step(struct drill_step *step, const struct view_candidate *c)
 {
 	*step = make_step(c);
+	step->earlier_failure = xstrdup(c->failed_start_at ? c->failed_start_at : "");
 	if (c->is_never_promoted)
 		set_result(step, DRILL_SKIPPED, "it has --no-promote", NULL);
 	else if (c->is_drained || (c->state != REPORT_STANDBY && c->state != REPORT_BACKOFF))
@@ -147,6 +148,7 @@ void drill_deinit(struct drill *d)
 		free(step->peer_id);
 		free(step->name);
 		free(step->reason);
+		free(step->earlier_failure);
 	}
 	free(d->steps);
 }
@@ -245,6 +247,9 @@ static bool prepare_step(struct drill *d, const struct view_service *s, bool is_
 {
 	const char *problem = find_unreadiness(find_candidate(s, d->step));
 
+	/* Only a port that has answered on one holder is expected to answer on the next. */
+	if (!problem && !d->target && s->probe == REGISTRY_REACH_PENDING)
+		problem = "it has not probed the holder";
 	if (d->step->result == DRILL_UNTESTED) {
 		begin_step(d, find_next_step(d), now);
 	} else if (is_settled && runs_on(s, d->step)) {
@@ -283,11 +288,11 @@ static void await_move(struct drill *d, const struct view_service *s, mono_t now
 }
 
 /* What a check still waits for; NULL if nothing. */
-static const char *find_open_check(const struct view_service *s, const char *probe)
+static const char *find_open_check(const struct view_service *s)
 {
 	if (report_read_hook(s->holder->details, s->holder->state) == REPORT_HOOK_PENDING)
 		return "its --on-change command has not finished";
-	if (view_is_same(probe, "pending"))
+	if (s->probe == REGISTRY_REACH_PENDING)
 		return "no other server has probed it";
 	if (s->level == REGISTRY_LEVEL_CRITICAL) /* PostgreSQL blocks commits until a standby has attached */
 		return s->reason ? s->reason : "its state is critical";
@@ -331,7 +336,6 @@ static void fail_check(struct drill *d, const char *problem, const char *detail,
 static void check_step(struct drill *d, const struct view_service *s, mono_t now)
 {
 	const struct view_candidate *c = find_candidate(s, d->step);
-	const char *probe = json_string_value(json_object_get(s->json, "probe"));
 
 	if (d->step->result == DRILL_UNTESTED) {
 		begin_step(d, d->home, now);
@@ -344,15 +348,15 @@ static void check_step(struct drill *d, const struct view_service *s, mono_t now
 	/* A command counts as running as soon as it has been executed, and may need a moment to listen. */
 	if (mono_since_ms(now, d->phase_since) < POLICY_STABLE_MS)
 		return;
-	d->step->was_reached = view_is_same(probe, "reached");
+	d->step->was_reached = s->probe == REGISTRY_REACH_REACHED;
 	if (report_read_hook(c->details, c->state) == REPORT_HOOK_FAILED)
 		fail_check(d, "its --on-change command failed", NULL, now);
-	else if (view_is_same(probe, "unreachable"))
-		fail_check(d, "another server cannot reach it", NULL, now);
-	else if (!find_open_check(s, probe))
+	else if (s->probe == REGISTRY_REACH_UNREACHABLE)
+		fail_check(d, "unreachable", c->unreachable, now);
+	else if (!find_open_check(s))
 		pass_step(d, s, now);
 	else if (is_overdue(d, now))
-		fail_check(d, "timed out", find_open_check(s, probe), now);
+		fail_check(d, "timed out", find_open_check(s), now);
 }
 
 /* One move since the last request is the drill's own. */
@@ -367,10 +371,20 @@ static bool was_moved_by_others(const struct drill *d, const struct view_service
 	return count > 1;
 }
 
+/* The answer to a move may only say that another server has taken the service. */
+static void explain_failure(struct drill_step *step, const struct view_candidate *c)
+{
+	if (step->result != DRILL_FAILED)
+		return;
+	if (c && c->failed_start_at && !view_is_same(c->failed_start_at, step->earlier_failure))
+		set_result(step, DRILL_FAILED, "the start failed", c->failed_start_reason);
+}
+
 static void note_downtime(struct drill *d, const struct view_service *s, const struct view_failovers *h, mono_t now)
 {
 	if (d->failed && !runs_on(s, d->failed)) {
 		d->failed->downtime_ms = s->token > d->token_before ? mono_since_ms(now, d->moved_at) : -1;
+		explain_failure(d->failed, find_candidate(s, d->failed));
 		d->failed = NULL;
 	}
 	if (d->phase != DRILL_CHECKING || h->count == 0)

@@ -26,10 +26,11 @@ enum drill_result {
 struct drill_step {
 	char *peer_id, *name;
 	enum drill_result result;
-	char *reason;        /* NULL if it is planned or has passed */
-	int64_t downtime_ms; /* -1: none, or unknown. After a failure, it lasts until another server runs the service.
-			      */
-	bool was_reached;    /* by another server's probe */
+	char *reason;          /* NULL if it is planned or has passed */
+	int64_t downtime_ms;   /* -1: none, or unknown. After a failure, it lasts until another server runs the service.
+				*/
+	bool was_reached;      /* by another server's probe */
+	char *earlier_failure; /* private: the time of a failed start before the drill */
 };
 
 enum drill_phase { DRILL_PREPARING, DRILL_MOVING, DRILL_CHECKING, DRILL_ENDED };

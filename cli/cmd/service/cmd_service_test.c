@@ -212,7 +212,8 @@ static void print_results(struct cli *c, json_t *result)
 	if (!json_is_string(json_object_get(result, "holder")))
 		service_print_line("", "%s: the drill %s; the service has no holder", c->argv[0], outcome);
 	else
-		service_print_line("", "%s: the drill %s; the service is on %s", c->argv[0], outcome,
+		service_print_line("", "%s: the drill %s; the service %s on %s", c->argv[0], outcome,
+			strcmp(out_text(home, "result"), "passed") == 0 ? "is" : "was last seen",
 			service_name_node(c, result, "holder", holder));
 	if (!json_equal(json_object_get(result, "holder"), json_object_get(home, "peer_id")))
 		hint_printf("move it back: p2posctl service move %s %s\n", c->argv[0], out_text(home, "name"));
