@@ -6,6 +6,7 @@
 
 #include "cli/cmd.h"
 #include "cli/cmd/service/postgres_copies.h"
+#include "cli/cmd/service/service_evidence.h"
 #include "cli/cmd/service/service_text.h"
 #include "cli/commands.h"
 #include "cli/local/service_file.h"
@@ -216,6 +217,7 @@ static void print_service(struct cli *c, json_t *s)
 	if (json_is_true(json_object_get(s, "paused")) && strcmp(out_text(s, "state"), "running") != 0)
 		wrap_print("! ", "paused");
 	print_candidates(c, s);
+	service_print_evidence(c, s);
 	postgres_print_copies(c, s);
 	if (json_is_true(json_object_get(s, "definitions_differ")))
 		print_definitions(c, s);

@@ -1,28 +1,43 @@
 # SPDX-License-Identifier: Apache-2.0
 """`service test`, and what `service show` says about each server, with real daemons and supervisors. None of it needs root."""
 import json
+import os
+import pathlib
+import re
 import signal
 import subprocess
 import unittest
 from typing import Any
 
+from lib.abilities import needs
 from lib.advice import Console, runs
+from lib.candidate import Candidate
 from lib.leases import wait_voter_set
+from lib.older import restart_as_older
 from lib.services import APPLICATION, Service, Supervisor, read_lines
-from lib.terminal import Terminal
-from p2pos import P2POSCTL, PATIENCE, Cluster, Node, long_test, wait_until
+from lib.ssh_server import SshServer
+from lib.terminal import Terminal, on_terminal
+from p2pos import OLDER, P2POSCTL, PATIENCE, Cluster, Node, free_port, long_test, needs_older, run, wait_until
 
 APPLY_HINT = "apply it: p2posctl service set %s%s%s"
 BACK_HINT = "move it back: p2posctl service move %s %s\n"
+CLEAR_HINT = "on %s, forget the failure: p2posctl service clear %s"
+NEVER_HINT = "to show that every server can run this definition: p2posctl service test %s"
+REPAIR_HINT = "repair the cause, and run a drill: p2posctl service test %s"
 # It is executed, and so counts as running, before it fails.
 FRAGILE = "test -e {dir}/broken-{node} && sleep 1 && exit 3; " + APPLICATION
 UNHEALTHY = ("--check", "test ! -e {dir}/sick-$NODE")
 
 
-def unwrap(printed: str, purpose: str) -> str:
-    """Returns a hint on one line. `service show` prints the command on the line below its purpose."""
-    hint = printed[printed.index(purpose):].replace("\\\n", "")
-    return " ".join(" ".join(hint.splitlines()[:2]).split())
+def unwrap(printed: str) -> str:
+    """Where the lines break depends on the length of the host name."""
+    return " ".join(printed.replace("\\\n", "").split())
+
+
+def cut_hint(text: str, purpose: str) -> str:
+    found = re.search(rf"{purpose}[^:]*: p2posctl service \w+ web( --dir \S+)?", text)
+    assert found, text
+    return found[0]
 
 
 class DrillCase(unittest.TestCase):
@@ -53,10 +68,15 @@ class DrillCase(unittest.TestCase):
         return result | {step["peer_id"]: step for step in (*result["standbys"], result["return"])}
 
     def open_terminal(self, *args: str) -> Terminal:
-        terminal = Terminal([P2POSCTL, "--socket", self.c.socket, "service", *args], height=40)
+        terminal = Terminal([P2POSCTL, "--socket", self.c.socket, "service", *args], width=120, height=40)
         self.addCleanup(terminal.proc.wait)
         self.addCleanup(terminal.proc.kill)
         return terminal
+
+    def show(self) -> str:
+        lines = on_terminal(80, P2POSCTL, "--socket", self.a.socket, "service", "show", "web")
+        self.assertLessEqual(max(map(len, lines)), 80)
+        return unwrap("\n".join(lines))
 
     def assert_back(self):
         view = self.s.view(self.a)
@@ -81,9 +101,10 @@ class Drill(DrillCase):
         terminal.press("y\n")
         terminal.wait("moving web back")
         self.assertEqual(terminal.end(), 0, terminal.text)
-        self.assertRegex(terminal.text, r"(?s)( passed +[\d.]+ m?s +not checked from outside\n.*){2}the drill passed")
+        self.assertRegex(unwrap(terminal.text), r"( passed [\d.]+ m?s not checked from outside .*){2}the drill passed")
         self.s.wait_starts(self.a, self.b, self.a)
 
+    @runs(CLEAR_HINT)
     def test_a_command_that_exits_fails_its_server_and_the_next_one_is_still_tested(self):
         self.deploy(self.b, self.c)
         first, second = (next(n for n in self.cluster if n.peer_id == step["peer_id"])
@@ -94,6 +115,11 @@ class Drill(DrillCase):
         self.assertIn("code 3", result[first.peer_id]["reason"])
         self.assertGreater(result[first.peer_id]["downtime_ms"], 1000)
         self.assert_back()
+        screen = self.show()
+        self.assertRegex(screen, r"failed to start it \(\d+ s ago\): [^!]*code 3 fix: ")
+        self.assertEqual(sorted(re.findall(r"n\d (now|never|\d+ s ago)", screen))[1:], ["never", "now"])
+        Console(first).follow(cut_hint(screen, r"on \S+, forget"))
+        wait_until("it is cleared", lambda: "failed to start" not in self.show())
 
     def test_ctrl_c_ends_a_start_that_hangs_and_returns_the_service(self):
         self.deploy(self.b, options=(*UNHEALTHY, "--start-timeout", "1h"))
@@ -102,7 +128,7 @@ class Drill(DrillCase):
         self.s.wait(self.b, "starting")
         terminal.press("\x03")
         self.assertEqual(terminal.end(), 1)
-        self.assertRegex(terminal.text, r"untested .* the drill was interrupted\n.*\(back\) +passed")
+        self.assertRegex(unwrap(terminal.text), r"untested .* the drill was interrupted .*\(back\) passed")
         self.assert_back()
 
 
@@ -117,6 +143,11 @@ class Show(DrillCase):
         self.assertIn("failed its health check", self.c.ctl("service", "show", "web").out)
         wait_until("the timeline has it", lambda: "service_moved" in self.c.ctl("--json", "timeline").out)
 
+    def test_the_findings_of_a_supervisor_come_with_a_fix(self):
+        candidate = self.enterContext(Candidate(self.a))
+        candidate.ask("service.evidence", service="web", evidence={"restart_error": "no file", "warning": "enabled"})
+        self.assertRegex(self.show(), r"after a restart: no file fix: .* has a warning: enabled fix: ")
+
     @runs(APPLY_HINT)
     def test_an_edited_file_is_marked_until_it_is_applied(self):
         folder = self.a.dir / "services"
@@ -130,7 +161,7 @@ class Show(DrillCase):
             path.write_text(json.dumps(json.loads(path.read_text()) | change))
             printed = self.a.ctl(*show).out
             self.assertIn("is not applied", printed)
-            Console(self.a).follow(unwrap(printed, "apply it"))
+            Console(self.a).follow(cut_hint(unwrap(printed), "apply it"))
             self.assertTrue(self.a.json(*show)["local_definition_applied"])
 
 
@@ -145,6 +176,41 @@ class Disturbed(DrillCase):
             proc.send_signal(sig)
             self.assertEqual(self.finish(proc, 1)["reason"], "the drill was interrupted")
             self.assert_back()
+
+    @needs("netns", "mounts", "users")
+    def test_ctrl_c_returns_the_service_although_it_also_ends_ssh(self):
+        self.deploy(self.b)
+        ssh = self.enterContext(SshServer(self.a))
+        proc = ssh.start("p2posctl --host web1 --json service test web --yes")
+        self.s.wait(self.b, "running")
+        for pid in proc.pid, ssh.list_logins()[-1]:
+            os.kill(pid, signal.SIGINT)
+        self.assertEqual(self.finish(proc, 1)["return"]["result"], "passed")
+        self.assert_back()
+
+    @runs(NEVER_HINT, REPAIR_HINT)
+    def test_the_hints_lead_to_a_drill_that_clears_a_failed_start(self):
+        self.deploy(self.b)
+        never = cut_hint(self.show(), "to show")
+        (self.s.dir / f"broken-{self.b.name}").touch()
+        self.finish(self.begin(self.c, "--json"), 1)
+        (self.s.dir / f"broken-{self.b.name}").unlink()
+        Console(self.a).follow(cut_hint(self.show(), "repair the cause"))
+        self.assertNotRegex(self.show(), "!|never|note")
+        Console(self.a).follow(never)
+
+    def test_a_server_on_which_the_port_stays_closed_fails(self):
+        port = free_port()
+        server = f"test -e {{dir}}/deaf-{{node}} && exec sleep 1000; exec python3 -m http.server -b 127.0.0.1 -d {{dir}} {port}"
+        self.deploy(self.b, options=("--probe", str(port)), command=server)
+        wait_until("it is reached", lambda: self.s.view(self.a)["probe"] == "reached")
+        (self.s.dir / f"deaf-{self.b.name}").touch()
+        proc = self.begin(self.c, "--json")
+        wait_until("it is shown", lambda: re.search(r"may be unreachable.* fix: check its firewall", self.show()), pause=0.3)
+        result = self.finish(proc, 1)
+        self.assertIn(f"cannot connect to its port {port}", result[self.b.peer_id]["reason"])
+        self.assertTrue(result["return"]["reached"])
+        self.assert_back()
 
     def test_a_failing_hook_fails_its_server(self):
         self.deploy(self.b, options=("--on-change", "test ! -e {dir}/hook-$NODE-$P2POS_ROLE"))
@@ -193,3 +259,16 @@ class Disturbed(DrillCase):
         self.a.ctl("service", "move", "web", self.b.peer_id)
         self.s.wait(self.a, "standby")
         self.assertIn("--failback will not take it", self.a.ctl("service", "test", "web", "--dry-run").out)
+
+
+@needs_older
+@long_test
+class MixedVersions(DrillCase):
+    def test_a_drill_passes_through_an_older_daemon_and_on_an_older_standby(self):
+        if "## service run" not in run([f"{OLDER}/p2posctl", "help", "--reference"]).out:
+            self.skipTest("needs a release with services")
+        restart_as_older(self.b)
+        self.deploy()
+        self.s.add(self.b, "standby", command=FRAGILE, program=pathlib.Path(OLDER, "p2posctl"))
+        self.assertFalse(self.finish(self.begin(self.b, "--json"), 0)[self.b.peer_id]["reached"])
+        self.s.wait_starts(self.a, self.b, self.a)

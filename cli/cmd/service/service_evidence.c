@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/cmd/service/service_evidence.h"
+
+#include <stdio.h>
+
+#include "cli/cmd/service/service_text.h"
+#include "cli/reply.h"
+#include "cli/ui/wrap.h"
+#include "proto/view/service.h"
+
+static const char *describe_last_run(const struct cli *c, const struct view_candidate *x, char to[32])
+{
+	if (x->state == REPORT_RUNNING)
+		return "now";
+	if (!x->has_evidence)
+		return "unknown";
+	if (!x->last_ran_at)
+		return "never";
+	return c->tty ? out_age(x->last_ran_at, to) : x->last_ran_at;
+}
+
+static void print_last_runs(struct cli *c, const struct view_service *s)
+{
+	struct buf text = BUF_INIT;
+	bool has_evidence = false, needs_drill = false;
+
+	view_each_candidate (s, x) {
+		char node[OUT_WHO_SIZE], age[32];
+		const char *when = describe_last_run(c, x, age);
+
+		(void)buf_printf(
+			&text, "%s%s %s", text.len ? ", " : "", service_name_node(c, x->json, "peer_id", node), when);
+		has_evidence |= x->has_evidence;
+		/* The fix of a failed start already names the drill. */
+		if (x->has_evidence && !x->is_holder && !x->is_never_promoted && !x->failed_start_reason)
+			needs_drill |= !x->last_ran_at;
+	}
+	if (has_evidence) {
+		putchar('\n');
+		wrap_print("Last ran: ", buf_cstr(&text));
+	}
+	if (needs_drill)
+		service_print_advice("  note: ",
+			"to show that every server can run this definition: p2posctl service test %s", s->name);
+	buf_deinit(&text);
+}
+
+static void print_findings(struct cli *c, const char *service, const struct view_candidate *x)
+{
+	char id[OUT_WHO_SIZE], time[32];
+	const char *node = service_name_node(c, x->json, "peer_id", id);
+
+	if (x->failed_start_reason) {
+		service_print_line("! ", "%s failed to start it (%s): %s", node,
+			c->tty ? out_age(x->failed_start_at, time) : out_time(c, x->failed_start_at, time),
+			x->failed_start_reason);
+		service_print_advice("  fix: ", "repair the cause, and run a drill: p2posctl service test %s", service);
+		service_print_advice("  or:  ", "on %s, forget the failure: p2posctl service clear %s", node, service);
+	}
+	if (x->unreachable) {
+		service_print_line("! ", "%s may be unreachable for clients: %s", node, x->unreachable);
+		service_print_line("  fix: ", "check its firewall, its routes and the application's listen address");
+	}
+	if (x->restart_error) {
+		service_print_line("! ", "%s would not run it after a restart: %s", node, x->restart_error);
+		service_print_line("  fix: ", "correct that on %s before its supervisor or the server restarts", node);
+	}
+	if (x->warning) {
+		service_print_line("! ", "%s has a warning: %s", node, x->warning);
+		service_print_line("  fix: ", "correct that on %s; the service can still run there", node);
+	}
+}
+
+void service_print_evidence(struct cli *c, const json_t *service)
+{
+	struct view_service s;
+	struct view_error error;
+
+	if (view_decode_service(service, &s, &error)) {
+		out_note(c, "warning: " REPLY_INVALID_FORMAT, "service.get", error.text);
+		return;
+	}
+	print_last_runs(c, &s);
+	view_each_candidate (&s, x)
+		print_findings(c, s.name, x);
+	view_service_deinit(&s);
+}

@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* service_evidence.h: what `service show` says about the ability of each candidate to run the service. */
+#ifndef P2POS_CLI_CMD_SERVICE_SERVICE_EVIDENCE_H
+#define P2POS_CLI_CMD_SERVICE_SERVICE_EVIDENCE_H
+
+#include <jansson.h>
+
+#include "cli/cli.h"
+
+/* Prints the last runs, and each finding with its fix. Prints nothing for the reply of an earlier release. */
+void service_print_evidence(struct cli *c, const json_t *service);
+
+#endif
