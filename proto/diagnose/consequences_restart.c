@@ -21,8 +21,21 @@ static void predict_daemon(struct consequences *list, enum operation_kind kind, 
 			"p2posd would not start at boot: %s", c->start_error);
 }
 
+/* An upgrade restarts the supervisors of standbys, and leaves that of a holder running. */
+static void predict_supervisor(struct consequences *list, enum operation_kind kind, const struct service_facts *s)
+{
+	const bool is_restarted = kind == OPERATION_STOP || (kind == OPERATION_UPGRADE && !s->is_holder);
+
+	if (s->restart_error)
+		consequences_add(list, CONSEQUENCE_RESTART_WOULD_FAIL,
+			is_restarted ? SEVERITY_BLOCKING : SEVERITY_WARNING, s->name,
+			"service '%s' would not run on this node after a restart: %s", s->name, s->restart_error);
+}
+
 void consequences_predict_restart(struct consequences *list, enum operation_kind kind, const struct node_facts *f)
 {
 	if (f->self_check)
 		predict_daemon(list, kind, f->self_check);
+	for (size_t i = 0; i < f->service_count; i++)
+		predict_supervisor(list, kind, &f->services[i]);
 }

@@ -61,6 +61,7 @@ struct service_facts {
 	bool is_paused, is_stopped, is_without_quorum;
 	bool is_down;        /* it is in an outage */
 	const char *problem; /* static: why it has no holder; may be NULL */
+	const char *restart_error; /* borrowed: why this node's next supervisor would not run it; may be NULL */
 
 	/* Set by node_facts_add_candidate(). */
 	bool has_copies;

@@ -232,6 +232,10 @@ static void collect_service(const struct node_sources *from, const struct regist
 		if (!candidate_facts_is_standby(&x) || !registry_find_loss(from->registry, v->name, &c.peer, x.loss))
 			x.loss[0] = '\0';
 		x.has_copy = registry_read_copy(v, &c, &x.copy);
+		if (x.has_copy && registry_is_silent(&c)) /* the status of its copy is outdated too */
+			x.copy = (struct pg_status){.role = PG_STATUS_UNAVAILABLE};
+		if (c.is_self && c.report->evidence.restart_error[0])
+			s->restart_error = c.report->evidence.restart_error;
 		node_facts_add_candidate(f, s, &x);
 	}
 	for (size_t i = 0; s->has_copies && i < s->candidate_count; i++)

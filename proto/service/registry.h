@@ -245,6 +245,8 @@ uint64_t registry_find_last_run(const struct registry *r, const struct registry_
 struct probe_expectation registry_find_expectation(const struct registry *r, const char *name);
 /* Its PostgreSQL copy, compared with the primary. Returns false if it reports none, or if its report is outdated. */
 bool registry_read_copy(const struct registry_view *v, const struct registry_candidate *c, struct pg_status *ret);
+/* Has its supervisor stopped responding? The rest of its report is then outdated. */
+bool registry_is_silent(const struct registry_candidate *c);
 /* Returns whether the candidate lacks resources of the node that runs the service, or ran it last, and names them. */
 bool registry_find_loss(
 	const struct registry *r, const char *name, const struct peer_id *peer, char ret[RESOURCE_LIST_LOSS_SIZE]);

@@ -82,6 +82,13 @@ int registry_clear_failure(struct registry *r, const char *name, mono_t now)
 	return registry_publish(r, draft, now, now);
 }
 
+#define SILENT_REASON "its supervisor does not respond" /* other nodes recognise the state by it */
+
+bool registry_is_silent(const struct registry_candidate *c)
+{
+	return c->report->state == REPORT_NOT_READY && strcmp(c->report->reason, SILENT_REASON) == 0;
+}
+
 void registry_expire_supervisor(struct registry *r, struct registry_entry *own, mono_t now)
 {
 	struct record draft;
@@ -97,7 +104,7 @@ void registry_expire_supervisor(struct registry *r, struct registry_entry *own, 
 	memcpy(own->silent_reason, draft.report.reason, sizeof(own->silent_reason));
 	draft.report.state = REPORT_NOT_READY;
 	draft.report.evidence.probes = (struct evidence_probes){0};
-	(void)text_copy(draft.report.reason, sizeof(draft.report.reason), BYTES_LIT("its supervisor does not respond"));
+	(void)text_copy(draft.report.reason, sizeof(draft.report.reason), BYTES_LIT(SILENT_REASON));
 	(void)registry_publish(r, draft, now, now); /* it replaces a record of about the same size */
 }
 

@@ -322,6 +322,36 @@ static void a_standby_whose_hook_is_behind_is_a_warning(void **state)
 	node_facts_deinit(&f);
 }
 
+static void a_node_that_would_not_come_back_may_be_drained_but_not_stopped(void **state)
+{
+	static const struct {
+		enum start_obstacle obstacle;
+		const char *roles; /* of a service whose supervisor would not start again */
+		const char *stop, *upgrade, *drain;
+	} cases[] = {
+		{START_POSSIBLE, NULL, "", "", ""},
+		{START_KEY, NULL, "!restart_would_fail", "!restart_would_fail", "restart_would_fail"},
+		{START_NOT_ENABLED, NULL, "!restart_would_fail", "", "restart_would_fail"},
+		{START_POSSIBLE, "sHs", "!restart_would_fail", "!restart_would_fail", "restart_would_fail"},
+		{START_POSSIBLE, "Hs", "!restart_would_fail service_moves", "restart_would_fail",
+			"restart_would_fail service_moves"},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(cases); i++) {
+		const struct self_check check = {.obstacle = cases[i].obstacle};
+		struct node_facts f = made_cluster("oo");
+
+		f.self_check = &check;
+		if (cases[i].roles)
+			made_add_service(&f, "web", cases[i].roles, false)->restart_error = "its file is missing";
+		check_types(&(struct operation){.kind = OPERATION_STOP}, &f, cases[i].stop);
+		check_types(&(struct operation){.kind = OPERATION_UPGRADE}, &f, cases[i].upgrade);
+		check_types(&(struct operation){.kind = OPERATION_DRAIN}, &f, cases[i].drain);
+		node_facts_deinit(&f);
+	}
+}
+
 static void a_stop_needs_the_others_to_reach_each_other(void **state)
 {
 	struct node_facts f = made_cluster("oo");
@@ -474,6 +504,7 @@ int main(void)
 		cmocka_unit_test(a_stop_is_safe_exactly_if_the_rest_carries_on_and_every_loss_is_named),
 		cmocka_unit_test(a_change_is_blocked_exactly_by_a_lockout_a_lease_risk_or_a_missing_quorum),
 		cmocka_unit_test(a_loss_of_resources_blocks_a_drain_but_not_a_move),
+		cmocka_unit_test(a_node_that_would_not_come_back_may_be_drained_but_not_stopped),
 		cmocka_unit_test(a_stop_needs_the_others_to_reach_each_other),
 		cmocka_unit_test(a_holder_elsewhere_may_depend_on_this_node),
 		cmocka_unit_test(the_next_membership_needs_more_than_half_of_its_entries_connected),
