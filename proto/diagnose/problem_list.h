@@ -44,7 +44,7 @@
 	X(SERVICE_STUCK, "service_stuck", CRITICAL, .one = "may still run on a former holder", \
 		.many = "may still run on a former holder", .remedy = REMEDY_SERVICE, .alias = "lease_stuck") \
 	X(LEASE_VACANT, "lease_vacant", CRITICAL, .noun = "lease", .one = "has no holder", .many = "have no holder", \
-		.remedy = "list the leases: p2posctl lease list", \
+		.remedy = "find the cause: p2posctl lease list; if its program has ended for good: p2posctl lease release %s", \
 		.rules = "P2posLeaseWithoutHolder P2posLeaseHolderLost", \
 		.is_first_hand = true) \
 	X(HOLDER_UNKNOWN, "holder_unknown", WARNING, .one = "has no known holder yet", \

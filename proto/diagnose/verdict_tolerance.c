@@ -17,6 +17,10 @@ static json_t *write_tolerance(
 	if (status->state == VIEW_NODE_DEGRADED)
 		return json_sprintf("%lld more %s%s must come online", lacking,
 			status->voter_count < status->member_count ? "voter" : "server", lacking == 1 ? "" : "s");
+	/* A lease is often meant to have one candidate, so that is neither a problem nor part of the number. */
+	if (t->count > 0 && status->leases.without_standby)
+		return json_sprintf("tolerates %lld more failure%s, except that lease %s has no standby",
+			(json_int_t)t->count, t->count == 1 ? "" : "s", status->leases.without_standby);
 	if (t->count > 0)
 		return json_sprintf("tolerates %lld more failure%s", (json_int_t)t->count, t->count == 1 ? "" : "s");
 	if (t->is_unknown)

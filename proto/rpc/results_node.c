@@ -145,7 +145,7 @@ TYPE(Verdict, "Whether the services are running, and whether another server may 
 	FIELD(tolerates, uint,
 		"how many servers may fail, whichever they are, without the loss of quorum or of a service; see Forecast")
 	FIELD(text, text, "the code in English")
-	FIELD(tolerance_text, text|null, "`tolerates` in English")
+	FIELD(tolerance_text, text|null, "`tolerates` in English; it also names a lease without a standby")
 
 ENUM(ForecastReason,
 	"loses_quorum splits_quorum no_standby cut_off commits_blocked no_promotion loses_resources unknown_path "

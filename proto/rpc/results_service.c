@@ -62,6 +62,7 @@ TYPE(LeaseStatus, "")
 	FIELD(disk_failed, bool, "this node's last write as a voter failed")
 	FIELD(problem, LeaseProblem|null, "")
 	FIELD(without_holder, [Vacancy], "")
+	ADDED(without_standby, [text], "the held leases for which no other node waits, except those of services and jobs")
 
 RESULT(lease.list, "")
 	FIELD(leases, [Lease], "")

@@ -146,6 +146,7 @@ static struct view_lease_status read_lease_status(const struct view_reader *stat
 
 		s.online_voter_count += view_read_flag(&voter, "online", VIEW_REQUIRED);
 	}
+	s.without_standby = json_string_value(json_array_get(json_object_get(r.object, "without_standby"), 0));
 	s.vacant_count = view_read_count(&r, "without_holder", VIEW_REQUIRED);
 	s.vacant = (const char **)xcalloc(s.vacant_count + 1, sizeof(*s.vacant));
 	for (size_t i = 0; i < s.vacant_count; i++) {

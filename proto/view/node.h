@@ -66,6 +66,7 @@ struct view_lease_status {
 	const char *problem; /* why leases are unavailable, for people; NULL if they are available */
 	const char **vacant; /* the names of the leases without a holder */
 	size_t vacant_count;
+	const char *without_standby; /* the first held lease for which no node waits; may be NULL */
 };
 
 struct view_verdict {

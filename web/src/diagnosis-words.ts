@@ -15,7 +15,7 @@ export interface Diagnosis {
 export interface DiagnosisWords {
 	/** The codes of `verdict` and `problems` in node.status that are neither alerts nor findings, or that name their subject. */
 	verdicts: Record<string, (v: ProblemFacts) => string>;
-	tolerates: (failures: number) => string;
+	tolerates: (failures: number, leaseWithoutStandby?: string) => string;
 	toleranceUnknown: string;
 	/** The reasons of `forecast.must_not_fail`. */
 	forecasts: Record<string, (service: string) => string>;
@@ -93,7 +93,7 @@ export const diagnosesZh: DiagnosisWords = {
 		precondition_unmet: about('服务', '的配置不满足下次重启的要求'),
 		ok: (v) => `${running(v)}。`,
 	},
-	tolerates: (failures) => (failures ? `还可容忍 ${failures} 个故障。` : '不能再容忍故障。'),
+	tolerates: (failures, lease) => (failures ? `还可容忍 ${failures} 个故障${lease ? `，但租约 ${lease} 没有备用服务器` : ''}。` : '不能再容忍故障。'),
 	toleranceUnknown: '容错能力未知。',
 	forecasts: {
 		loses_quorum: () => '集群将不足法定人数',

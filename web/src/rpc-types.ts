@@ -214,7 +214,7 @@ export interface Verdict {
 	tolerates: number;
 	/** the code in English */
 	text: string;
-	/** `tolerates` in English */
+	/** `tolerates` in English; it also names a lease without a standby */
 	tolerance_text: string | null;
 }
 
@@ -1098,6 +1098,8 @@ export interface LeaseStatus {
 	disk_failed: boolean;
 	problem: LeaseProblem | null;
 	without_holder: Vacancy[];
+	/** the held leases for which no other node waits, except those of services and jobs */
+	without_standby?: string[];
 	old_node_name?: string;
 }
 

@@ -34,7 +34,8 @@ function describeTolerance(w: Words, status: Status, verdict: Verdict): string {
 	if (lacking > 0) return w.diagnoses.lacking(lacking);
 	const servers = status.forecast?.must_not_fail ?? [];
 	const isUnknown = servers.length > 0 && servers.every((x) => x.reason.startsWith('unknown_'));
-	return isUnknown ? w.diagnoses.toleranceUnknown : w.diagnoses.tolerates(verdict.tolerates);
+	const lease = verdict.tolerates > 0 ? status.lease_status?.without_standby?.[0] : undefined;
+	return isUnknown ? w.diagnoses.toleranceUnknown : w.diagnoses.tolerates(verdict.tolerates, lease);
 }
 
 /** Returns undefined in English, and for a code without a translation. */

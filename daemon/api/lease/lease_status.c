@@ -45,8 +45,7 @@ static json_t *describe_outage(const struct control_node *n)
 	if (p->outage == LEASE_OUTAGE_NONE)
 		return json_null();
 	return json_pack("{s:s, s:s, s:s?, s:o}", "reason_code", lease_outage_name(p->outage), "reason",
-		lease_outage_text(p->outage), "fix", find_fix(n), "since",
-		shape_mono(n, p->outage_since));
+		lease_outage_text(p->outage), "fix", find_fix(n), "since", shape_mono(n, p->outage_since));
 }
 
 struct vacancy {
@@ -110,6 +109,24 @@ static json_t *serialize_vacancies(const struct control_node *n)
 	return list;
 }
 
+/* The plain leases whose work would end with their holder. */
+static json_t *list_without_standby(const struct control_node *n)
+{
+	json_t *list = json_array();
+	struct leases_view v = {0};
+
+	for (char name[LEASE_NAME_SIZE] = ""; lease_drive_after(leases_of(n), name, &v);
+		memcpy(name, v.name, sizeof(name))) {
+		struct peer_id waiter;
+
+		if (peer_id_is_none(&v.holder) || lease_is_transient(v.name) || node_knows_service(n, v.name))
+			continue;
+		if (!lease_drive_waiter_at(leases_of(n), v.name, 0, &waiter))
+			json_array_append_new(list, json_string(v.name));
+	}
+	return list;
+}
+
 json_t *lease_status_json(const struct control_node *n)
 {
 	const struct lease_monitor *m;
@@ -119,12 +136,11 @@ json_t *lease_status_json(const struct control_node *n)
 		return json_null();
 	m = lease_drive_monitor(leases_of(n));
 	lease_drive_status(leases_of(n), &s);
-	return json_pack("{s:b, s:s, s:s, s:o, s:I, s:o, s:b, s:o, s:o}", "used", leases_were_used(m->o.leases),
-		"phase",
-		leases_phase_name(s.phase), "phase_text", leases_phase_text(s.phase), "voters", list_voters(m),
-		"quorum",
-		(json_int_t)leases_quorum(m->o.leases), "old_node", shape_peer(&s.old_node), "disk_failed",
-		s.disk_failed, "problem", describe_outage(n), "without_holder", serialize_vacancies(n));
+	return json_pack("{s:b, s:s, s:s, s:o, s:I, s:o, s:b, s:o, s:o, s:o}", "used", leases_were_used(m->o.leases),
+		"phase", leases_phase_name(s.phase), "phase_text", leases_phase_text(s.phase), "voters", list_voters(m),
+		"quorum", (json_int_t)leases_quorum(m->o.leases), "old_node", shape_peer(&s.old_node), "disk_failed",
+		s.disk_failed, "problem", describe_outage(n), "without_holder", serialize_vacancies(n),
+		"without_standby", list_without_standby(n));
 }
 
 /* This node has more specific problems for itself. */
@@ -181,6 +197,7 @@ void lease_status_add(const struct control_node *n, struct node_status *s)
 	const struct lease_monitor *m = lease_drive_monitor(leases_of(n));
 	struct view_lease_status *v = &s->view.leases;
 	struct vacancies vacant = list_vacancies(n);
+	json_t *alone = list_without_standby(n);
 	struct leases_status voters;
 
 	v->is_used = leases_were_used(m->o.leases);
@@ -188,6 +205,9 @@ void lease_status_add(const struct control_node *n, struct node_status *s)
 	v->vacant = (const char **)xcalloc(vacant.count + 1, sizeof(*v->vacant));
 	for (; v->vacant_count < vacant.count; v->vacant_count++)
 		v->vacant[v->vacant_count] = view_keep(s->view.json, json_string(vacant.at[v->vacant_count].name));
+	if (json_array_size(alone) > 0)
+		v->without_standby = view_keep(s->view.json, json_incref(json_array_get(alone, 0)));
+	json_decref(alone);
 	add_alerts(n, &vacant, &s->view.alerts);
 	vacancies_deinit(&vacant);
 	lease_drive_status(leases_of(n), &voters);
@@ -252,10 +272,9 @@ void lease_status_send_change(struct control *c, const struct holder_change *cha
 		events_send(c, EVENT_LEASE,
 			json_pack("{s:s, s:s, s:I, s:o, s:n, s:o, s:s, s:I}", "lease", change->name, "action",
 				change->kind == HOLDER_CHANGE_MOVED ? "moved" : "no_holder", "token",
-				(json_int_t)change->token,
-				"peer_id", shape_peer(&change->to), "reason", "from", shape_peer(&change->from),
-				"cause",
-				change->was_released ? "released" : "expired", "gap_ms", (json_int_t)change->gap_ms));
+				(json_int_t)change->token, "peer_id", shape_peer(&change->to), "reason", "from",
+				shape_peer(&change->from), "cause", change->was_released ? "released" : "expired",
+				"gap_ms", (json_int_t)change->gap_ms));
 }
 
 const struct lease_holder *lease_status_find_orphan(const struct control_node *n, const char *name)

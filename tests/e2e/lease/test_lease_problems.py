@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """When leases do not work, status, explain, doctor, events and metrics say so, and the printed fix works."""
 import contextlib
+import subprocess
 import unittest
 from collections.abc import Iterator
 from typing import Any
@@ -8,12 +9,13 @@ from typing import Any
 from lib.advice import Console, find_hint, runs
 from lib.events import read_events
 from lib.leases import wait_voter_set
-from p2pos import Cluster, Line, Node, wait_until
+from p2pos import P2POSCTL, Cluster, Line, Node, wait_until
 
 REMOVE = ("bring the offline voters back; only if they are shut down for good, remove them all at once: "
           "p2posctl member remove ID --force --admin-key @admin.key")
 RESET = ("bring the offline voters back; only if they are shut down for good, reset the voters from this "
          "node: p2posctl member rollback 0 --force --admin-key @admin.key")
+DISMISS = "find the cause: p2posctl lease list; if its program has ended for good: p2posctl lease release %s"
 
 
 def lease_status(node: Node) -> dict[str, Any]:
@@ -87,6 +89,30 @@ class Problems(unittest.TestCase):
                 for action in "leases_available", "lease_vacancy_ended":
                     witness.wait_log(f"action={action} after_ms=")
                 self.assertRegex(witness.log(), r"action=lease_voters_changed epoch=\d+ voters=2")
+
+    @runs(DISMISS)
+    def test_a_lease_without_a_standby_is_named_and_the_fix_for_its_death_works(self) -> None:
+        def wait_verdict(level: str, tolerance: str) -> None:
+            for node in c:
+                wait_until(f"{level}: {tolerance}", lambda node=node: [
+                    node.status()["verdict"][key] for key in ("level", "tolerance_text")] == [level, tolerance])
+
+        c = self.enterContext(Cluster(3))
+        holder, standby, witness = c.form()
+        wait_voter_set(*c)
+        program = self.enterContext(subprocess.Popen(
+            [P2POSCTL, "--socket", holder.socket, "lease", "run", "db", "--term", "3s", "--", "sleep", "infinity"],
+            stderr=subprocess.DEVNULL))
+        self.addCleanup(program.kill)
+        wait_verdict("ok", "tolerates 1 more failure, except that lease db has no standby")
+        with wanting(standby):
+            wait_verdict("ok", "tolerates 1 more failure")
+        wait_verdict("ok", "tolerates 1 more failure, except that lease db has no standby")
+        program.kill()
+        wait_until("it has expired", lambda: all(node.status()["verdict"]["code"] == "lease_vacant" for node in c))
+        console = Console(witness)
+        console.follow(find_hint(DISMISS, console.type("p2posctl explain", check=False)))
+        wait_verdict("ok", "tolerates 1 more failure")
 
     def test_repeated_losses_raise_one_alert_whose_term_ends_it(self) -> None:
         def alerts() -> list[str]:
