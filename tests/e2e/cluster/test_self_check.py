@@ -8,6 +8,7 @@ import tempfile
 import unittest
 
 from lib.advice import Console, mark_followed, runs
+from lib.candidate import Candidate, wait_service
 from lib.containers import Container
 from lib.leases import wait_voter_set
 from p2pos import PROGRAMS, ROOT, Cluster, Net, Node, run, wait_until
@@ -123,6 +124,30 @@ class NextStart(unittest.TestCase):
         (self.node.dir / "saved").rename(key)
         Console(self.node).follow(CHECK_AGAIN)
         wait_until("it has ended", lambda: not problems(self.other))
+
+
+class Supervisor(unittest.TestCase):
+    def test_its_evidence_decides_about_a_restart_and_expires_with_its_copy(self) -> None:
+        def describe_copy(status: str) -> dict[str, str]:
+            return {"postgres": f"{status} sync=1 p=0 mode=1,0,0,1,2,1,1"}
+
+        def find_risks() -> set[str]:
+            for candidate in candidates[:2]:
+                candidate.ask("service.evidence", service="web", evidence={})
+            return {server["reason"] for server in a.ask("node.status")["forecast"]["must_not_fail"]}
+
+        cluster = self.enterContext(Cluster(3))
+        a, b, c = cluster.form()
+        wait_voter_set(*cluster)
+        candidates = [self.enterContext(Candidate(a, details=describe_copy("primary t=1")))]
+        wait_service(cluster, state="running")
+        candidates += [self.enterContext(Candidate(node, details=describe_copy("standby t=1 lag=0"))) for node in (b, c)]
+        wait_until("any server may fail", lambda: c.ctl("can", "restart", check=False).code == 0 and not find_risks())
+        candidates[2].ask("service.evidence", service="web", evidence={"restart_error": "its file is missing"})
+        for operation in "restart", "upgrade":
+            self.assertIn("no: service 'web' would not run on this node after a restart: its file is missing",
+                          c.ctl("can", operation, check=False).out)
+        wait_until("the silent copy no longer counts", lambda: "commits_blocked" in find_risks(), pause=0.5)
 
 
 class Unit(unittest.TestCase):
