@@ -211,6 +211,7 @@ STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
     ("monitoring.md", "Prometheus"): one_has_founded,
     ("monitoring.md", "Without a metrics port"): collects_metrics,
     ("production.md", "Failover drill"): a_service_runs,
+    ("standbys.md", "Run a drill"): a_service_runs,
     ("proxy.md", "Configure the proxy"): one_has_founded,
     ("proxy.md", "Let a member listen on port 443"): may_bind_low_ports,
     ("service-definitions.md", "Applying a definition"): a_service_is_defined,

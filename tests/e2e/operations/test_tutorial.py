@@ -77,7 +77,7 @@ class ReaderCase(unittest.TestCase):
                 faulty, = wait_until("a holder", self.owners)
             if re.search("systemctl (stop|start) nginx|ip link set", command.line):
                 command = command._replace(server=faulty)
-            if move := re.search(r"service move (\w+)", command.line):
+            if move := re.search(r"service (?:move|test) (\w+)", command.line):
                 self.servers[command.server].wait(f"p2posctl service show {move[1]} --field standbys | grep -x 2")
             if "takes over" in command.line:
                 self.servers[command.server].wait("p2posctl service list | grep -E '^worker\\s+running\\s+web[12]'")
