@@ -67,7 +67,7 @@ static void print_services(struct cli *c, json_t *r)
 
 		(void)snprintf(standbys, sizeof(standbys), "%lld", out_number(s, "standbys"));
 		out_table_row(t, (const char *const[]){out_text(s, "service"), describe_state(c, s),
-					 service_name_node(c, s, "holder", holder), standbys,
+					 service_format_node(c, s, "holder", holder), standbys,
 					 json_is_true(json_object_get(s, "paused")) ? "yes" : "no",
 					 c->tty ? out_age(get_string(s, "since"), since) : out_text(s, "since")});
 	}
@@ -106,7 +106,7 @@ static void print_candidates(struct cli *c, const json_t *service)
 		if (get_string(candidate, "lacks") && strcmp(out_text(candidate, "state"), "standby") == 0)
 			(void)snprintf(reason, sizeof(reason), "last choice: lacks %s", out_text(candidate, "lacks"));
 		(void)snprintf(priority, sizeof(priority), "%lld", out_number(candidate, "priority"));
-		out_table_row(t, (const char *const[]){service_name_node(c, candidate, "peer_id", node),
+		out_table_row(t, (const char *const[]){service_format_node(c, candidate, "peer_id", node),
 					 is_online ? out_text(candidate, "state") : "offline", priority,
 					 json_is_true(json_object_get(candidate, "self")) ? "self" : out_text(candidate,
 					"address"),
@@ -126,7 +126,7 @@ static void print_definitions(struct cli *c, const json_t *service)
 		char node[OUT_WHO_SIZE];
 		struct buf text = BUF_INIT;
 
-		(void)buf_printf(&text, "%s: %s (hash %.8s)", service_name_node(c, candidate, "peer_id", node),
+		(void)buf_printf(&text, "%s: %s (hash %.8s)", service_format_node(c, candidate, "peer_id", node),
 			out_text(candidate, "summary"), out_text(candidate, "definition"));
 		wrap_print("- ", buf_cstr(&text));
 		buf_deinit(&text);
@@ -145,7 +145,7 @@ static void print_failovers(struct cli *c, const json_t *failovers)
 
 		out_table_row(t, (const char *const[]){c->tty ? out_age(get_string(f, "time"), time) : out_text(f,
 			"time"),
-					 service_name_node(c, f, "from", from), service_name_node(c, f, "to", to),
+					 service_format_node(c, f, "from", from), service_format_node(c, f, "to", to),
 					service_format_gap(json_object_get(f, "gap_ms"), gap),
 					 out_text(f, "reason")});
 	}
@@ -202,10 +202,10 @@ static void print_service(struct cli *c, json_t *s)
 
 	if (json_is_true(json_object_get(s, "without_quorum")))
 		printf("%s: %s without quorum on %s, no fencing token\n", out_text(s, "service"), out_text(s, "state"),
-			get_string(s, "holder") ? service_name_node(c, s, "holder", holder) : "another server");
+			get_string(s, "holder") ? service_format_node(c, s, "holder", holder) : "another server");
 	else if (get_string(s, "holder"))
 		printf("%s: %s on %s%s%s, fencing token %lld\n", out_text(s, "service"), out_text(s, "state"),
-			service_name_node(c, s, "holder", holder), since ? " since " : "", since ? out_age(since, age) : "",
+			service_format_node(c, s, "holder", holder), since ? " since " : "", since ? out_age(since, age) : "",
 			out_number(s, "token"));
 	else
 		printf("%s: %s\n", out_text(s, "service"),
@@ -307,7 +307,7 @@ static void print_move(struct cli *c, json_t *r)
 	char holder[OUT_WHO_SIZE], gap[SERVICE_GAP_SIZE];
 
 	printf("%s: %s running on %s", c->argv[0], has_changed ? "now" : "already",
-		service_name_node(c, s, "holder", holder));
+		service_format_node(c, s, "holder", holder));
 	if (has_changed && out_number(last, "token") == out_number(s, "token") &&
 		json_is_integer(json_object_get(last, "gap_ms")))
 		printf(", after a gap of %s", service_format_gap(json_object_get(last, "gap_ms"), gap));
@@ -371,10 +371,10 @@ static void warn_of_absent_candidates(struct cli *c, const json_t *reply)
 	view_each_candidate (&service, x) {
 		if (!x->takes_orders)
 			out_note(c, "warning: %s last ran an earlier release, which starts the service when it returns",
-				service_name_node(c, x->json, "peer_id", node));
+				service_format_node(c, x->json, "peer_id", node));
 		else if (!x->is_online)
 			out_note(c, "%s is offline, and learns of the stop when it reconnects",
-				service_name_node(c, x->json, "peer_id", node));
+				service_format_node(c, x->json, "peer_id", node));
 	}
 	view_service_deinit(&service);
 }
@@ -395,7 +395,7 @@ static void print_order(struct cli *c, json_t *r)
 			warn_of_absent_candidates(c, s);
 	} else {
 		printf("%s: %s on %s\n", c->argv[0], has_changed ? done : "already running",
-			get_string(s, "holder") ? service_name_node(c, s, "holder", holder) : "another server");
+			get_string(s, "holder") ? service_format_node(c, s, "holder", holder) : "another server");
 	}
 }
 

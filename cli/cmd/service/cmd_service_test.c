@@ -177,7 +177,7 @@ static void print_plan(struct cli *c, json_t *plan)
 	(void)fflush(stdout);
 }
 
-static void add_row(struct out_table *t, const json_t *step, const char *suffix)
+static void describe_step(struct out_table *t, const json_t *step, const char *suffix)
 {
 	const char *detail = json_string_value(json_object_get(step, "reason"));
 	struct buf node = BUF_INIT;
@@ -202,8 +202,8 @@ static void print_results(struct cli *c, json_t *result)
 	size_t i;
 
 	json_array_foreach (json_object_get(result, "standbys"), i, step)
-		add_row(t, step, "");
-	add_row(t, home, c->tty ? " (back)" : "");
+		describe_step(t, step, "");
+	describe_step(t, home, c->tty ? " (back)" : "");
 	putchar('\n');
 	out_table_print(t);
 	putchar('\n');
@@ -214,7 +214,7 @@ static void print_results(struct cli *c, json_t *result)
 	else
 		service_print_line("", "%s: the drill %s; the service %s on %s", c->argv[0], outcome,
 			strcmp(out_text(home, "result"), "passed") == 0 ? "is" : "was last seen",
-			service_name_node(c, result, "holder", holder));
+			service_format_node(c, result, "holder", holder));
 	if (!json_equal(json_object_get(result, "holder"), json_object_get(home, "peer_id")))
 		hint_printf("move it back: p2posctl service move %s %s\n", c->argv[0], out_text(home, "name"));
 }

@@ -29,7 +29,7 @@ static void print_last_runs(struct cli *c, const struct view_service *s)
 		const char *when = describe_last_run(c, x, age);
 
 		(void)buf_printf(
-			&text, "%s%s %s", text.len ? ", " : "", service_name_node(c, x->json, "peer_id", node), when);
+			&text, "%s%s %s", text.len ? ", " : "", service_format_node(c, x->json, "peer_id", node), when);
 		has_evidence |= x->has_evidence;
 		/* The fix of a failed start already names the drill. */
 		if (x->has_evidence && !x->is_holder && !x->is_never_promoted && !x->failed_start_reason)
@@ -48,7 +48,7 @@ static void print_last_runs(struct cli *c, const struct view_service *s)
 static void print_findings(struct cli *c, const char *service, const struct view_candidate *x)
 {
 	char id[OUT_WHO_SIZE], time[32];
-	const char *node = service_name_node(c, x->json, "peer_id", id);
+	const char *node = service_format_node(c, x->json, "peer_id", id);
 
 	if (x->failed_start_reason) {
 		service_print_line("! ", "%s failed to start it (%s): %s", node,

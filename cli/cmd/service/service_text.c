@@ -6,7 +6,7 @@
 
 #include "cli/ui/wrap.h"
 
-const char *service_name_node(const struct cli *c, const json_t *object, const char *key, char to[OUT_WHO_SIZE])
+const char *service_format_node(const struct cli *c, const json_t *object, const char *key, char to[OUT_WHO_SIZE])
 {
 	const char *name = out_name(object, key), *id = json_string_value(json_object_get(object, key));
 
