@@ -462,7 +462,8 @@ static void step_evidence(struct run *r)
 		.probes = r->prober.probes.evidence,
 		.cannot_start = f->validity >= RESOURCE_CANNOT_START,
 		.knows_routes = r->validator.knows_routes,
-		.routes = r->validator.routes};
+		.routes = r->validator.routes,
+		.lost_routes = r->validator.lost_routes};
 	memcpy(f->validity == RESOURCE_HARMLESS ? e.warning : e.restart_error, f->text, EVIDENCE_TEXT_SIZE);
 	reporter_set_evidence(&r->reporter, &e);
 	reporter_send(&r->reporter, r->status->policy);

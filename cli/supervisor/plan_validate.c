@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* plan_validate.c: would the service start now, and would it after a restart of the supervisor or the machine? */
+#include <fnmatch.h>
 #include <glob.h>
 #include <limits.h>
 #include <stdio.h>
@@ -119,6 +120,35 @@ static bool is_enabled(const char *name)
 	return result != GLOB_NOMATCH;
 }
 
+static bool wants_unit(const char *path, const char *unit)
+{
+	char line[LINE_MAX];
+	bool is_wanted = false;
+	FILE *f = fopen(path, "re");
+
+	while (f && !is_wanted && fgets(line, sizeof(line), f))
+		is_wanted =
+			fnmatch("@(Wants|Requires|BindsTo|Upholds)=*", line, FNM_EXTMATCH) == 0 && strstr(line, unit);
+	if (f)
+		(void)fclose(f);
+	return is_wanted;
+}
+
+/* An operator may start the services from a target of their own. Whether that is enabled is not examined. */
+static bool is_wanted(const char *name)
+{
+	char unit[RESOURCE_TEXT_SIZE];
+	bool is_found = false;
+	glob_t files = {0};
+
+	resource_format(unit, "p2pos-service@%s.service", name);
+	(void)glob("/etc/systemd/system/{*.target,*.service,*.d/*.conf}", GLOB_BRACE | GLOB_NOSORT, NULL, &files);
+	for (size_t i = 0; i < files.gl_pathc && !is_found; i++)
+		is_found = wants_unit(files.gl_pathv[i], unit);
+	globfree(&files);
+	return is_found;
+}
+
 static void validate_own_unit(const struct plan *p, struct plan_finding *f)
 {
 	char text[RESOURCE_TEXT_SIZE];
@@ -128,7 +158,7 @@ static void validate_own_unit(const struct plan *p, struct plan_finding *f)
 	if (is_masked(p->name) || is_masked(""))
 		resource_format(
 			text, "p2pos-service@%s is masked; run: systemctl unmask p2pos-service@%s", p->name, p->name);
-	else if (!is_enabled(p->name))
+	else if (!is_enabled(p->name) && !is_wanted(p->name))
 		resource_format(text, "p2pos-service@%s is not enabled; run: systemctl enable p2pos-service@%s",
 			p->name, p->name);
 	else

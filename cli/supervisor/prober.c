@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/prober.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -88,15 +87,6 @@ void prober_update(struct prober *p, const struct plan *plan, const struct view_
 
 /* ---- rounds ---- */
 
-static socklen_t make_address(const struct probe_path *path, union check_address *ret)
-{
-	ret->v4 = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons(path->port)};
-	if (inet_pton(AF_INET, path->ip, &ret->v4.sin_addr) == 1)
-		return sizeof(ret->v4);
-	ret->v6 = (struct sockaddr_in6){.sin6_family = AF_INET6, .sin6_port = htons(path->port)};
-	return inet_pton(AF_INET6, path->ip, &ret->v6.sin6_addr) == 1 ? sizeof(ret->v6) : 0;
-}
-
 static void finish_path(struct prober *p, size_t index, int error)
 {
 	enum probe_outcome failure = error == ECONNREFUSED ? PROBE_REFUSED : PROBE_SILENT;
@@ -111,7 +101,7 @@ static int connect_path(struct prober *p, size_t index)
 	static const struct linger reset = {.l_onoff = 1};
 	static const int off = 0;
 	union check_address address;
-	const socklen_t len = make_address(&p->probes.paths[index], &address);
+	const socklen_t len = check_address_parse(p->probes.paths[index].ip, p->probes.paths[index].port, &address);
 	const int fd = len ? socket(address.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0) : -1;
 
 	p->sockets[index] = fd;

@@ -2,6 +2,7 @@
 #include "cli/supervisor/resource.h"
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -49,6 +50,23 @@ bool resource_lacks_file(const char *path, int mode)
 	if (dir)
 		(void)closedir(dir);
 	return entries > 2;
+}
+
+bool resource_lacks_interpreter(const char *path)
+{
+	const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	char line[RESOURCE_TEXT_SIZE] = "", *name;
+	bool is_script;
+
+	if (fd < 0)
+		return false;
+	is_script = read(fd, line, sizeof(line) - 1) > 2 && strncmp(line, "#!", 2) == 0;
+	close(fd);
+	if (!is_script)
+		return false;
+	name = line + 2 + strspn(line + 2, " \t");
+	name[strcspn(name, " \t\n")] = '\0';
+	return resource_lacks_file(name, X_OK);
 }
 
 uint32_t resource_hash(const char *text)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/validator.h"
 
-#include <arpa/inet.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -26,20 +25,24 @@ void validator_deinit(struct validator *v)
 
 /* ---- default routes ---- */
 
-/* Connecting a UDP socket looks the route up, and sends nothing. No network uses these reserved addresses. */
-static bool has_default_route(int family)
+/* Connecting a UDP socket looks the route up, and sends nothing. No network uses these reserved addresses. The source
+ * is the virtual IP, as in a reply to a client, because a routing rule may depend on it. */
+static bool has_default_route(const char *virtual_ip)
 {
-	union check_address to = {.v4 = {.sin_family = AF_INET, .sin_port = htons(9), .sin_addr = {htonl(0xf0000001)}}};
-	const int fd = socket(family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	static const int on = 1;
+	union check_address from, to;
+	const socklen_t len = check_address_parse(virtual_ip, 0, &from);
+	const bool is_ipv6 = from.any.sa_family == AF_INET6;
+	const int fd = socket(from.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	bool has_route;
 
 	if (fd < 0)
 		return false;
-	if (family == AF_INET6)
-		to.v6 = (struct sockaddr_in6){.sin6_family = AF_INET6,
-			.sin6_port = htons(9),
-			.sin6_addr.s6_addr = {0x3f, 0xff, 0x0f, [15] = 1}};
-	has_route = connect(fd, &to.any, family == AF_INET6 ? sizeof(to.v6) : sizeof(to.v4)) == 0;
+	(void)check_address_parse(is_ipv6 ? "3fff:f00::1" : "240.0.0.1", 9, &to);
+	if (setsockopt(fd, is_ipv6 ? SOL_IPV6 : SOL_IP, is_ipv6 ? IPV6_TRANSPARENT : IP_TRANSPARENT, &on, sizeof(on)) ==
+		0)
+		(void)bind(fd, &from.any, len);
+	has_route = connect(fd, &to.any, len) == 0;
 	close(fd);
 	return has_route;
 }
@@ -49,14 +52,21 @@ static void read_routes(struct validator *v, enum report_state state)
 {
 	uint64_t families = 0, routes = 0;
 
-	for (size_t i = 0; i < v->plan->policy.resource_count; i++)
-		if (v->plan->policy.resources[i].kind == POLICY_ADDRESS)
-			families |= strchr(address_text(v->plan->resources[i]), ':') ? ROUTE_IPV6 : ROUTE_IPV4;
-	if ((families & ROUTE_IPV4) && has_default_route(AF_INET))
-		routes |= ROUTE_IPV4;
-	if ((families & ROUTE_IPV6) && has_default_route(AF_INET6))
-		routes |= ROUTE_IPV6;
-	v->routes = report_state_has_service(state) ? v->routes & routes : routes;
+	for (size_t i = 0; i < v->plan->policy.resource_count; i++) {
+		const bool is_address = v->plan->policy.resources[i].kind == POLICY_ADDRESS;
+		const char *ip = is_address ? address_text(v->plan->resources[i]) : "";
+		const uint64_t family = strchr(ip, ':') ? ROUTE_IPV6 : ROUTE_IPV4;
+
+		if (!is_address || (families & family))
+			continue;
+		families |= family;
+		if (has_default_route(ip))
+			routes |= family;
+	}
+	if (!report_state_has_service(state))
+		v->standby_routes = routes;
+	v->routes = v->standby_routes & routes;
+	v->lost_routes = v->standby_routes & ~routes;
 	v->knows_routes = families != 0;
 }
 

@@ -11,13 +11,14 @@
 struct validator {
 	struct plan_finding finding; /* the last one that counts */
 	bool knows_routes;
-	uint64_t routes; /* as in struct report_evidence */
+	uint64_t routes, lost_routes; /* as in struct report_evidence */
 	struct child child;
 
 	/* Private. */
 	const struct plan *plan;
 	const struct cli *c;
 	int64_t due_at;
+	uint64_t standby_routes; /* those that it had when it last did not run the service */
 	bool is_suspended, has_failed;
 };
 

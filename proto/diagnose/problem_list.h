@@ -198,8 +198,8 @@
 		.is_local = true) \
 	X(NOTIFY_HOOK_FAILING, "notify_hook_failing", WARNING, .summary = "a notification hook keeps failing", \
 		.remedy = "repair the hook, whose error is in the journal of p2pos-notify@NAME, and restart that unit", .is_local = true) \
-	X(SERVICE_UNREACHABLE, "service_unreachable", WARNING, .one = "does not answer the other servers", \
-		.many = "do not answer the other servers", .remedy = REMEDY_SERVICE) \
+	X(SERVICE_UNREACHABLE, "service_unreachable", WARNING, .one = "may be unreachable for its clients", \
+		.many = "may be unreachable for their clients", .remedy = REMEDY_SERVICE) \
 	X(LAST_CHOICE, "last_choice", WARNING, .one = "has a standby that may be unable to serve clients", \
 		.many = "have standbys that may be unable to serve clients", .remedy = REMEDY_SERVICE, \
 		.causes = "no_standby no_tolerance") \

@@ -222,7 +222,7 @@ struct registry_candidate {
 	const struct report *report;
 	uint64_t reported_ms; /* about when that was written, in Unix time */
 	uint16_t silent_port; /* it should answer the probes of another candidate, but does not; 0: none */
-	bool lacks_route;     /* unlike the holder, it has no default route */
+	bool lacks_route;     /* it lacks a default route that the holder has, or has lost one that a standby has */
 	bool is_last_choice;  /* because of these two, a failed start or a failed validation */
 };
 

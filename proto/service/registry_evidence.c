@@ -195,6 +195,18 @@ static void compare_with_holder(const struct registry_service *s, struct registr
 		c->silent_port = evidence_find_silence(p, peer_id_text(&c->peer, id));
 }
 
+static void compare_with_standbys(
+	const struct registry *r, const struct registry_service *s, struct registry_candidate *c)
+{
+	(void)find_reach(r, s, &c->silent_port);
+	for (size_t i = 0; c->report->evidence.lost_routes && i < s->entry_count; i++) {
+		const struct report *other = &s->entries[i]->record.report;
+
+		if (other->state == REPORT_STANDBY && (other->evidence.routes & c->report->evidence.lost_routes))
+			c->lacks_route = true;
+	}
+}
+
 void registry_weigh_evidence(const struct registry *r, const struct registry_service *s, struct registry_candidate *c)
 {
 	const struct report_evidence *e = &c->report->evidence;
@@ -202,10 +214,10 @@ void registry_weigh_evidence(const struct registry *r, const struct registry_ser
 	if (c->state == REPORT_STOPPED)
 		return;
 	if (c->state == REPORT_RUNNING)
-		(void)find_reach(r, s, &c->silent_port);
+		compare_with_standbys(r, s, c);
 	else if (!report_state_has_service(c->state))
 		compare_with_holder(s, c);
-	if (peer_id_eq(&c->peer, &s->lease.holder) && c->state == REPORT_RUNNING)
+	if (c->state == REPORT_RUNNING)
 		return;
 	c->is_last_choice = e->failure[0] || e->cannot_start || c->silent_port || c->lacks_route;
 }
@@ -224,6 +236,10 @@ static enum flaw find_flaw(const struct registry_candidate *c, const char **ret_
 		return FLAW_NONE;
 	if (c->silent_port && !c->is_last_choice) {
 		*ret_problem = "runs the service, but the other servers cannot connect to it";
+		return FLAW_UNREACHABLE;
+	}
+	if (c->lacks_route && !c->is_last_choice) {
+		*ret_problem = "runs the service, but has lost its default route";
 		return FLAW_UNREACHABLE;
 	}
 	if (c->is_last_choice && e->cannot_start) {

@@ -66,7 +66,8 @@ void report_evidence_parse(const json_t *object, struct report_evidence *ret)
 		.answered = read_field(object, "answered"),
 		.cannot_start = json_is_true(json_object_get(object, "cannot_start")),
 		.knows_routes = json_is_integer(json_object_get(object, "routes")),
-		.routes = read_field(object, "routes")};
+		.routes = read_field(object, "routes"),
+		.lost_routes = read_field(object, "lost_routes")};
 	(void)report_read_text(object, "failure", ret->failure, sizeof(ret->failure));
 	(void)report_read_text(object, "restart_error", ret->restart_error, sizeof(ret->restart_error));
 	(void)report_read_text(object, "warning", ret->warning, sizeof(ret->warning));
@@ -97,12 +98,13 @@ json_t *report_evidence_encode(const struct report_evidence *e)
 {
 	if (!e->is_present)
 		return NULL;
-	return json_pack("{s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*}", "ran_ms", encode_number(e->ran_ms),
-		"failed_ms", encode_number(e->failed_ms), "failure", encode_text(e->failure), "answered",
-		encode_number(e->answered), "probes", e->probes.has_targets ? encode_probes(&e->probes) : NULL,
-		"restart_error", encode_text(e->restart_error), "cannot_start", e->cannot_start ? json_true() : NULL,
-		"warning", encode_text(e->warning), "routes",
-		e->knows_routes ? json_integer((json_int_t)e->routes) : NULL);
+	return json_pack("{s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*}", "ran_ms",
+		encode_number(e->ran_ms), "failed_ms", encode_number(e->failed_ms), "failure", encode_text(e->failure),
+		"answered", encode_number(e->answered), "probes",
+		e->probes.has_targets ? encode_probes(&e->probes) : NULL, "restart_error",
+		encode_text(e->restart_error), "cannot_start", e->cannot_start ? json_true() : NULL, "warning",
+		encode_text(e->warning), "routes", e->knows_routes ? json_integer((json_int_t)e->routes) : NULL,
+		"lost_routes", encode_number(e->lost_routes));
 }
 
 static bool are_same_probes(const struct evidence_probes *a, const struct evidence_probes *b)
@@ -118,7 +120,7 @@ bool report_evidence_is_same(const struct report_evidence *a, const struct repor
 {
 	return a->is_present == b->is_present && a->ran_ms == b->ran_ms && a->failed_ms == b->failed_ms &&
 	       a->answered == b->answered && a->cannot_start == b->cannot_start && a->knows_routes == b->knows_routes &&
-	       a->routes == b->routes && strcmp(a->failure, b->failure) == 0 &&
+	       a->routes == b->routes && a->lost_routes == b->lost_routes && strcmp(a->failure, b->failure) == 0 &&
 	       strcmp(a->restart_error, b->restart_error) == 0 && strcmp(a->warning, b->warning) == 0 &&
 	       are_same_probes(&a->probes, &b->probes);
 }

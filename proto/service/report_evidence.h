@@ -43,7 +43,8 @@ struct report_evidence {
 	bool cannot_start;                      /* nor could this one start it, for the same reason */
 	char warning[EVIDENCE_TEXT_SIZE];       /* a violated precondition that does no harm; may be empty */
 	bool knows_routes;
-	uint64_t routes; /* a bit for each family of the virtual IPs in which it has a default route of its own */
+	uint64_t routes;      /* a bit for each family of the virtual IPs in which it has a default route of its own */
+	uint64_t lost_routes; /* likewise, those that it has lost while it runs the service */
 };
 
 /* Unknown fields and invalid values are ignored. `object` may be NULL. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/check/host.h"
 
+#include <arpa/inet.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <strings.h>
@@ -8,6 +9,15 @@
 
 #define REFRESH_NS        (30 * NS_PER_SEC)
 #define REFRESH_FAILED_NS (2 * NS_PER_SEC)
+
+socklen_t check_address_parse(const char *ip, uint16_t port, union check_address *ret)
+{
+	ret->v4 = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons(port)};
+	if (inet_pton(AF_INET, ip, &ret->v4.sin_addr) == 1)
+		return sizeof(ret->v4);
+	ret->v6 = (struct sockaddr_in6){.sin6_family = AF_INET6, .sin6_port = htons(port)};
+	return inet_pton(AF_INET6, ip, &ret->v6.sin6_addr) == 1 ? sizeof(ret->v6) : 0;
+}
 
 static void add_address(struct check_host *h, unsigned family, const void *ip)
 {

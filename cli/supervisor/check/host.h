@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* host.h: the addresses of the host of a network check. Private to this folder.
+/* host.h: the addresses of the host of a network check.
  *
  * getaddrinfo() blocks, so it runs in a child process. Its answer is used until a newer one arrives, so an outage of
  * the name server does not fail a check that has already worked. */
@@ -19,6 +19,9 @@ union check_address {
 	struct sockaddr_in v4;
 	struct sockaddr_in6 v6;
 };
+
+/* Returns the length of the result, or 0 if `ip` is no IP address. */
+socklen_t check_address_parse(const char *ip, uint16_t port, union check_address *ret);
 
 struct check_host {
 	char name[URL_HOST_SIZE];

@@ -122,9 +122,14 @@ static bool check_program(const struct process_opts *o, struct resource_error *r
 
 static enum resource_validity validate_command(struct resource *r, bool follows_work, struct resource_error *ret)
 {
-	if (check_program(&supervisor_of(r)->opts, ret))
+	const struct process_opts *o = &supervisor_of(r)->opts;
+
+	if (!check_program(o, ret))
+		return follows_work ? RESOURCE_CANNOT_RESTART : RESOURCE_REFUSED;
+	if (!strchr(o->argv[0], '/') || !resource_lacks_interpreter(o->argv[0]))
 		return RESOURCE_VALID;
-	return follows_work ? RESOURCE_CANNOT_RESTART : RESOURCE_CANNOT_START;
+	resource_format(ret->message, "the interpreter in the first line of '%.150s' was not found", o->argv[0]);
+	return RESOURCE_CANNOT_START;
 }
 
 struct resource *command_new(const struct process_opts *o, struct resource_error *ret)

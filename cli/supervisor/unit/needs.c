@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* needs.c: the files and the user that the services of a group need for a start. */
+/* needs.c: the units, the files and the user that the services of a group need for a start. */
 #include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
@@ -44,6 +44,10 @@ static bool find_missing_file(sd_bus *bus, const char *unit, const struct file_l
 		if (is_missing)
 			resource_format(ret, "%s needs %s, which is missing%s", unit, path,
 				l->mode == X_OK ? " or not executable" : "");
+		if (!is_missing && !is_optional && l->mode == X_OK && resource_lacks_interpreter(path)) {
+			resource_format(ret, "%s needs %s, whose interpreter is missing", unit, path);
+			is_missing = true;
+		}
 	}
 	sd_bus_message_unref(list);
 	return is_missing;
@@ -74,6 +78,25 @@ static bool find_missing_user(sd_bus *bus, const char *unit, char ret[RESOURCE_T
 	return !unit_has_flag(bus, unit, SERVICE, "DynamicUser");
 }
 
+static bool find_missing_unit(sd_bus *bus, const char *unit, char ret[RESOURCE_TEXT_SIZE])
+{
+	sd_bus_message *list = unit_get_names(bus, unit, "Requires");
+	char state[RESOURCE_TEXT_SIZE];
+	bool is_missing = false;
+
+	for (const char *name; !is_missing && (name = unit_next_name(list));) {
+		/* Most services require these by default, and a masked mount may be mounted all the same. */
+		if (strcmp(name, "sysinit.target") == 0 || strstr(name, ".slice") || strstr(name, ".mount"))
+			continue;
+		read_text(bus, name, SYSTEMD_NAME ".Unit", "LoadState", state);
+		is_missing = strcmp(state, "not-found") == 0 || strcmp(state, "masked") == 0;
+		if (is_missing)
+			resource_format(ret, "%s requires %s, whose load state is '%s'", unit, name, state);
+	}
+	sd_bus_message_unref(list);
+	return is_missing;
+}
+
 static bool find_need(sd_bus *bus, const struct unit_member *m, char ret[RESOURCE_TEXT_SIZE])
 {
 	static const struct file_list lists[] = {
@@ -90,6 +113,8 @@ static bool find_need(sd_bus *bus, const struct unit_member *m, char ret[RESOURC
 		resource_format(ret, "the unit file %s is missing", path);
 		return true;
 	}
+	if (find_missing_unit(bus, m->name, ret))
+		return true;
 	if (strcmp(strrchr(m->name, '.'), ".service") != 0)
 		return false;
 	has_need = find_missing_user(bus, m->name, ret);

@@ -42,15 +42,14 @@ sd_bus_message *unit_get_property(
 	return reply;
 }
 
-/* Returns a list of dependencies for next_name(). Older versions of systemd lack some keys. */
-static sd_bus_message *get_names(sd_bus *bus, const char *unit, const char *key)
+sd_bus_message *unit_get_names(sd_bus *bus, const char *unit, const char *key)
 {
 	sd_bus_message *list = unit_get_property(bus, unit, SYSTEMD_NAME ".Unit", key, "as");
 
 	return list && sd_bus_message_enter_container(list, 'a', "s") < 0 ? sd_bus_message_unref(list) : list;
 }
 
-static const char *next_name(sd_bus_message *list)
+const char *unit_next_name(sd_bus_message *list)
 {
 	const char *name = NULL;
 
@@ -83,9 +82,9 @@ static void add_parents(struct ancestors *a, sd_bus *bus, size_t child)
 	static const char *const keys[] = {"WantedBy", "RequiredBy", "BoundBy", "UpheldBy"};
 
 	for (size_t k = 0; k < sizeof(keys) / sizeof(keys[0]); k++) {
-		sd_bus_message *list = get_names(bus, a->at[child].name, keys[k]);
+		sd_bus_message *list = unit_get_names(bus, a->at[child].name, keys[k]);
 
-		for (const char *name; (name = next_name(list));)
+		for (const char *name; (name = unit_next_name(list));)
 			add_ancestor(a, name, child);
 		sd_bus_message_unref(list);
 	}
@@ -274,9 +273,9 @@ static bool find_loose_unit(
 	bool found = false;
 
 	for (size_t k = 0; k < sizeof(keys) / sizeof(keys[0]) && !found; k++) {
-		sd_bus_message *list = get_names(bus, target, keys[k]);
+		sd_bus_message *list = unit_get_names(bus, target, keys[k]);
 
-		for (const char *name; !found && (name = next_name(list));) {
+		for (const char *name; !found && (name = unit_next_name(list));) {
 			if (unit_group_find(g, name) || !can_start(bus, name) || is_shared(bus, name))
 				continue;
 			(void)text_copy(ret, UNIT_NAME_SIZE, bytes_str(name));

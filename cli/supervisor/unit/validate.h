@@ -15,6 +15,9 @@ bool unit_group_find_need(const struct unit_group *g, sd_bus *bus, char ret_reas
 /* Returns NULL on an error. The caller frees the reply, which is positioned at the value. */
 sd_bus_message *unit_get_property(
 	sd_bus *bus, const char *unit, const char *interface, const char *key, const char *type);
+/* Returns a list of dependencies for unit_next_name(). Older versions of systemd lack some keys. */
+sd_bus_message *unit_get_names(sd_bus *bus, const char *unit, const char *key);
+const char *unit_next_name(sd_bus_message *list);
 bool unit_has_flag(sd_bus *bus, const char *unit, const char *interface, const char *key);
 
 /* Looks for work of a validated group that could outlast its stop or the lease. If it returns true, `ret_reason` says

@@ -85,7 +85,10 @@ static json_t *shape_unreachable(const struct registry_candidate *c)
 	if (c->silent_port)
 		return json_sprintf("%s cannot connect to its port %u",
 			c->is_last_choice ? "the holder" : "the other servers", c->silent_port);
-	return c->lacks_route ? json_string("it has no default route, unlike the holder") : NULL;
+	if (!c->lacks_route)
+		return NULL;
+	return json_string(
+		c->is_last_choice ? "it has no default route, unlike the holder" : "it has lost its default route");
 }
 
 static json_t *shape_evidence(

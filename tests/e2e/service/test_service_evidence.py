@@ -225,7 +225,11 @@ class DefaultRoute(ProbeCase):
         self.start()
         wait_verdict(a, "last_choice", "it has no default route, unlike the holder")
         wait_finding(a, self.service, b, "last_choice")
-        self.ip(1, "route add default via 10.77.0.254")
+        self.ip(1, "route add default via 10.77.0.254 table 7")
+        self.ip(1, f"rule add from {V4} table 7")
+        self.ip(0, "route delete default")
+        wait_finding(b, self.service, a, "unreachable", "it has lost its default route")
+        self.ip(0, "route add default via 10.77.0.254")
         wait_verdict(a, "ok")
 
 
@@ -259,9 +263,13 @@ class Units(SystemdCase):
     @long_test
     def test_what_a_unit_needs_is_validated(self):
         self.add_shop()
+        self.machine.write("etc/default/other", "#!/bin/sh\r\ntrue\r\n")
+        self.machine.do("chmod +x /etc/default/other")
         override = "etc/systemd/system/shop.service.d/local.conf"
         for setting, text in (("EnvironmentFile=/etc/default/absent", "needs /etc/default/absent"),
                               ("ExecStartPre=/usr/bin/absent", "needs /usr/bin/absent"),
+                              ("ExecStartPre=/etc/default/other", "whose interpreter is missing"),
+                              ("[Unit]\nRequires=absent.service", "requires absent.service"),
                               ("User=absent", "needs the user absent")):
             self.machine.write(override, f"[Service]\n{setting}\n")
             self.machine.do("systemctl daemon-reload")
