@@ -283,3 +283,43 @@ const char *unit_group_find_gap(const struct unit_group *g)
 		return g->error;
 	return g->has_overflowed ? "more than 63 units stop together with it" : NULL;
 }
+
+/* Returns a number that grows with the time of the unit's last change of state, or 0 if the signal has none. */
+static uint64_t read_change_time(sd_bus_message *signal)
+{
+	const char *key;
+	uint64_t time = 0;
+
+	if (sd_bus_message_skip(signal, "s") < 0 || sd_bus_message_enter_container(signal, 'a', "{sv}") <= 0)
+		return 0;
+	while (sd_bus_message_enter_container(signal, 'e', "sv") > 0 && sd_bus_message_read(signal, "s", &key) > 0) {
+		if (strcmp(key, "StateChangeTimestampMonotonic") == 0)
+			return sd_bus_message_read(signal, "v", "t", &time) > 0 ? time + 1 : 0;
+		if (sd_bus_message_skip(signal, "v") < 0 || sd_bus_message_exit_container(signal) < 0)
+			break;
+	}
+	return 0;
+}
+
+/* A reading loads an inactive member, and systemd then signals each of its dependencies although their state is the
+ * same. Those signals must not cause the next reading. */
+bool unit_group_note_signal(struct unit_group *g, sd_bus_message *signal)
+{
+	const uint64_t time = read_change_time(signal);
+
+	if (time == 0)
+		return true;
+	if (time <= g->newest_change)
+		return false;
+	g->newest_change = time;
+	return true;
+}
+
+void unit_reload_systemd(void)
+{
+	sd_bus *bus = NULL;
+
+	if (sd_bus_open_system(&bus) >= 0)
+		(void)sd_bus_call_method(bus, SYSTEMD_NAME, SYSTEMD_PATH, SYSTEMD_MANAGER, "Reload", NULL, NULL, "");
+	sd_bus_close_unref(bus);
+}

@@ -44,6 +44,7 @@ struct unit_group {
 	unsigned pending;               /* calls of the reading in progress */
 	char error[RESOURCE_TEXT_SIZE]; /* why the last reading failed; empty if it succeeded */
 	bool has_inherited_run;         /* an earlier supervisor started the members, and proved no stop */
+	uint64_t newest_change;         /* of the state of any unit that was signalled, on systemd's clock */
 	bool has_overflowed;            /* the last reading found members for which there is no room */
 };
 
@@ -61,6 +62,9 @@ const char *unit_group_find_gap(const struct unit_group *g);
 /* Whether a D-Bus object path belongs to a member or one of the transient units. */
 bool unit_group_has_path(const struct unit_group *g, const char *path);
 
+/* May this signal, which is about no member, mean that the group has a new one? */
+bool unit_group_note_signal(struct unit_group *g, sd_bus_message *signal);
+
 /* Its state is "inactive" or "failed". */
 bool unit_member_is_down(const struct unit_member *m);
 /* It runs the commands of a start or a reload. systemd skips ExecStop= if it is stopped now. */
@@ -68,5 +72,8 @@ bool unit_member_is_starting(const struct unit_member *m);
 
 /* `words` ends with NULL. */
 bool unit_is_one_of(const char *word, const char *const *words);
+
+/* Blocks until systemd has reloaded its units. */
+void unit_reload_systemd(void);
 
 #endif

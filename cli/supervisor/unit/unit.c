@@ -82,7 +82,10 @@ static int on_signal(sd_bus_message *m, void *arg, sd_bus_error *ret)
 	struct unit *u = arg;
 
 	(void)ret;
-	read_within(u, unit_group_has_path(&u->group, sd_bus_message_get_path(m)) ? 0 : READ_UNRELATED_NS);
+	if (unit_group_has_path(&u->group, sd_bus_message_get_path(m)))
+		read_within(u, 0);
+	else if (unit_group_note_signal(&u->group, m))
+		read_within(u, READ_UNRELATED_NS);
 	return 0;
 }
 
@@ -124,6 +127,8 @@ static void subscribe(struct unit *u)
 		"type='signal',sender='" SYSTEMD_NAME "',interface='org.freedesktop.DBus.Properties',"
 		"member='PropertiesChanged',arg0='" SYSTEMD_NAME ".Unit'",
 		on_signal, NULL, u); /* if this fails, the connection is closed or the readings remain periodic */
+	(void)sd_bus_match_signal_async(
+		u->bus, NULL, SYSTEMD_NAME, SYSTEMD_PATH, SYSTEMD_MANAGER, "Reloading", on_signal, NULL, u);
 	CALL_MANAGER(u, ignore_reply, "Subscribe", "");
 }
 
@@ -600,15 +605,6 @@ static bool claim(struct resource *r, struct resource_error *ret)
 	return true;
 }
 
-static void reload_systemd(void)
-{
-	sd_bus *bus = NULL;
-
-	if (sd_bus_open_system(&bus) >= 0)
-		(void)sd_bus_call_method(bus, SYSTEMD_NAME, SYSTEMD_PATH, SYSTEMD_MANAGER, "Reload", NULL, NULL, "");
-	sd_bus_close_unref(bus);
-}
-
 static bool is_own_hash(uint32_t hash, const void *guard)
 {
 	return hash == ((const struct unit_guard *)guard)->hash;
@@ -622,7 +618,7 @@ static void free_unit(struct resource *r)
 	sd_bus_close_unref(u->bus);
 	if (u->is_claimed && !u->context->is_installed && r->state == RESOURCE_STOPPED &&
 		unit_guard_unbind(u->context->service, is_own_hash, &u->guard))
-		reload_systemd();
+		unit_reload_systemd();
 	free(u);
 }
 
@@ -639,7 +635,7 @@ static bool is_unused_hash(uint32_t hash, const void *definition)
 void unit_unbind(const char *service, const struct definition *keep)
 {
 	if (unit_guard_unbind(service, is_unused_hash, keep))
-		reload_systemd();
+		unit_reload_systemd();
 }
 
 /* ---- construction ---- */

@@ -212,23 +212,40 @@ static bool connect_to_systemd(
 	return false;
 }
 
-enum resource_validity unit_group_validate(struct unit_group *g, const struct resource_context *context,
-	bool follows_work, sd_bus **ret_bus, struct resource_error *ret)
+static enum resource_validity assess_group(struct unit_group *g, const struct resource_context *context,
+	bool follows_work, sd_bus *bus, struct resource_error *ret)
 {
 	char need[RESOURCE_TEXT_SIZE];
 	bool starts_at_boot;
 
-	if (!connect_to_systemd(context, g->members[0].name, ret_bus, ret) || !check_control(g, *ret_bus, ret))
+	if (!check_control(g, bus, ret))
 		return RESOURCE_REFUSED;
 	/* The permanent drop-in of an installed service keeps an enabled unit from starting without the lease. */
-	starts_at_boot = !check_boot(g, *ret_bus, ret);
+	starts_at_boot = !check_boot(g, bus, ret);
 	if (starts_at_boot && !context->is_installed)
 		return RESOURCE_REFUSED;
-	if (!follows_work && unit_group_find_need(g, *ret_bus, need)) {
+	if (!follows_work && unit_group_find_need(g, bus, need)) {
 		resource_refuse(ret, CLI_NOINPUT, "%s", need);
 		return RESOURCE_CANNOT_START;
 	}
 	return starts_at_boot ? RESOURCE_HARMLESS : RESOURCE_VALID;
+}
+
+/* Without the reference, systemd would load an inactive unit again for each question. */
+enum resource_validity unit_group_validate(struct unit_group *g, const struct resource_context *context,
+	bool follows_work, sd_bus **ret_bus, struct resource_error *ret)
+{
+	const char *unit = g->members[0].name;
+	enum resource_validity validity;
+
+	if (!connect_to_systemd(context, unit, ret_bus, ret))
+		return RESOURCE_REFUSED;
+	(void)sd_bus_call_method_async(
+		*ret_bus, NULL, SYSTEMD_NAME, SYSTEMD_PATH, SYSTEMD_MANAGER, "RefUnit", NULL, NULL, "s", unit);
+	validity = assess_group(g, context, follows_work, *ret_bus, ret);
+	(void)sd_bus_call_method_async(
+		*ret_bus, NULL, SYSTEMD_NAME, SYSTEMD_PATH, SYSTEMD_MANAGER, "UnrefUnit", NULL, NULL, "s", unit);
+	return validity;
 }
 
 /* ---- work that outlasts a stop ---- */
