@@ -156,11 +156,9 @@ static void validate_own_unit(const struct plan *p, struct plan_finding *f)
 	if (!p->context.is_installed || !cgroup_is_service_unit())
 		return;
 	if (is_masked(p->name) || is_masked(""))
-		resource_format(
-			text, "p2pos-service@%s is masked; run: systemctl unmask p2pos-service@%s", p->name, p->name);
+		resource_format(text, "p2pos-service@%s is masked", p->name);
 	else if (!is_enabled(p->name) && !is_wanted(p->name))
-		resource_format(text, "p2pos-service@%s is not enabled; run: systemctl enable p2pos-service@%s",
-			p->name, p->name);
+		resource_format(text, "p2pos-service@%s is not enabled", p->name);
 	else
 		return;
 	add_finding(f, RESOURCE_CANNOT_RESTART, text);

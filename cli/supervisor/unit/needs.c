@@ -22,6 +22,26 @@ static void read_text(
 	sd_bus_message_unref(reply);
 }
 
+static bool is_below_bind(sd_bus *bus, const char *unit, const char *key, const char *path)
+{
+	sd_bus_message *list = unit_get_property(bus, unit, SERVICE, key, "a(ssbt)");
+	const bool has_list = list && sd_bus_message_enter_container(list, 'a', "(ssbt)") > 0;
+	const char *to;
+	bool is_below = false;
+
+	while (has_list && !is_below && sd_bus_message_read(list, "(ssbt)", NULL, &to, NULL, NULL) > 0)
+		is_below = strncmp(path, to, strlen(to)) == 0;
+	sd_bus_message_unref(list);
+	return is_below;
+}
+
+static bool lacks_file(sd_bus *bus, const char *unit, const char *path, int mode)
+{
+	if (strpbrk(path, "*?[") || !resource_lacks_file(path, mode))
+		return false;
+	return !is_below_bind(bus, unit, "BindPaths", path) && !is_below_bind(bus, unit, "BindReadOnlyPaths", path);
+}
+
 /* Each entry of the list begins with a path. The fields `skipped` follow, and then whether it is optional. */
 struct file_list {
 	const char *key, *type, *entry, *skipped, *rest;
@@ -40,7 +60,7 @@ static bool find_missing_file(sd_bus *bus, const char *unit, const struct file_l
 		has_list = sd_bus_message_read(list, "s", &path) >= 0 && sd_bus_message_skip(list, l->skipped) >= 0 &&
 			   sd_bus_message_read(list, "b", &is_optional) >= 0 &&
 			   sd_bus_message_skip(list, l->rest) >= 0 && sd_bus_message_exit_container(list) >= 0;
-		is_missing = !is_optional && !strpbrk(path, "*?[") && resource_lacks_file(path, l->mode);
+		is_missing = !is_optional && lacks_file(bus, unit, path, l->mode);
 		if (is_missing)
 			resource_format(ret, "%s needs %s, which is missing%s", unit, path,
 				l->mode == X_OK ? " or not executable" : "");
@@ -56,15 +76,11 @@ static bool find_missing_file(sd_bus *bus, const char *unit, const struct file_l
 /* Its paths and its user are then not those of this process. */
 static bool has_own_root(sd_bus *bus, const char *unit)
 {
-	sd_bus_message *binds = unit_get_property(bus, unit, SERVICE, "BindReadOnlyPaths", "a(ssbt)");
 	char directory[RESOURCE_TEXT_SIZE], image[RESOURCE_TEXT_SIZE];
-	bool has_binds = binds && sd_bus_message_enter_container(binds, 'a', "(ssbt)") > 0 &&
-			 !sd_bus_message_at_end(binds, false);
 
-	sd_bus_message_unref(binds);
 	read_text(bus, unit, SERVICE, "RootDirectory", directory);
 	read_text(bus, unit, SERVICE, "RootImage", image);
-	return has_binds || directory[0] || image[0];
+	return directory[0] || image[0];
 }
 
 static bool find_missing_user(sd_bus *bus, const char *unit, char ret[RESOURCE_TEXT_SIZE])
