@@ -398,7 +398,7 @@ static bool is_told(const char *method)
 /* Supervisors and notifiers call these all the time, and their effects have log lines of their own. */
 static bool is_routine(enum rpc_method_id id)
 {
-	return id == METHOD_SERVICE_REPORT || id == METHOD_NOTIFY_CLAIM || id == METHOD_LEASE_TAKE ||
+	return id == METHOD_SERVICE_REPORT || id == METHOD_SERVICE_EVIDENCE || id == METHOD_NOTIFY_CLAIM || id == METHOD_LEASE_TAKE ||
 	       id == METHOD_LEASE_LEAVE || id == METHOD_LEASE_STORE;
 }
 

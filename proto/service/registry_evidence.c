@@ -1,11 +1,69 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* registry_evidence.c: keeps this node's evidence (report_evidence.h), and combines that of all candidates. */
+#include <stdio.h>
 #include <string.h>
 
 #include "proto/base/err.h"
 #include "proto/base/evidence.h"
 #include "proto/base/text.h"
 #include "proto/service/registry_private.h"
+
+/* ---- probes of the holder ---- */
+
+static bool probes_holder(const struct registry *r, const struct registry_entry *e)
+{
+	const struct record *holder = registry_find_record(e->service, RECORD_CANDIDATE, &e->service->lease.holder);
+
+	if (!registry_is_candidate(e) || !holder || holder == &e->record)
+		return false;
+	if (!e->record.report.evidence.probes.has_targets)
+		return false;
+	if (e->record.report.state == REPORT_STOPPED)
+		return false;
+	if (strcmp(e->record.report.definition, holder->report.definition) != 0)
+		return false;
+	return registry_is_online(r, &e->record.peer);
+}
+
+/* One server that reaches the holder shows that the fault is with those that do not. `ret_port` is 0 unless
+ * the result is REGISTRY_REACH_UNREACHABLE. */
+static enum registry_reach find_reach(const struct registry *r, const struct registry_service *s, uint16_t *ret_port)
+{
+	enum registry_reach best = REGISTRY_REACH_OFF;
+	char id[PEER_ID_TEXT_SIZE];
+
+	*ret_port = 0;
+	for (size_t i = 0; i < s->entry_count; i++) {
+		const struct evidence_probes *p = &s->entries[i]->record.report.evidence.probes;
+		enum registry_reach reach = REGISTRY_REACH_UNANSWERED;
+
+		if (!probes_holder(r, s->entries[i]))
+			continue;
+		if (p->token != s->lease.token) {
+			reach = REGISTRY_REACH_PENDING;
+		} else if (p->is_reached) {
+			*ret_port = 0;
+			return REGISTRY_REACH_REACHED;
+		} else if (p->silent_count > 0 && evidence_find_silence(p, peer_id_text(&s->lease.holder, id))) {
+			reach = REGISTRY_REACH_UNREACHABLE;
+			*ret_port = evidence_find_silence(p, id);
+		}
+		if (reach > best)
+			best = reach;
+	}
+	return best;
+}
+
+const char *registry_reach_name(enum registry_reach reach)
+{
+	static const char *const names[] = {[REGISTRY_REACH_OFF] = "off",
+		[REGISTRY_REACH_UNANSWERED] = "unanswered",
+		[REGISTRY_REACH_PENDING] = "pending",
+		[REGISTRY_REACH_UNREACHABLE] = "unreachable",
+		[REGISTRY_REACH_REACHED] = "reached"};
+
+	return names[reach];
+}
 
 /* ---- this node's evidence ---- */
 
@@ -24,6 +82,20 @@ static uint64_t find_end_of_run(const struct registry *r, const struct registry_
 	return seen_ms > own->record.seq ? seen_ms : own->record.seq;
 }
 
+/* Once the service has left, no probe would show that it passed its checks here and still served no client. */
+static void remember_silence(const struct registry *r, const struct registry_entry *own, struct report *next)
+{
+	uint16_t port;
+
+	if (next->cause_token != own->record.report.token || report_cause_is_failure(next->cause))
+		return;
+	if (find_reach(r, own->service, &port) != REGISTRY_REACH_UNREACHABLE)
+		return;
+	next->evidence.failed_ms = find_end_of_run(r, own);
+	(void)snprintf(next->evidence.failure, sizeof(next->evidence.failure),
+		"the other servers could not connect to its port %u", port);
+}
+
 void registry_carry_evidence(const struct registry *r, const struct registry_entry *own, struct report *next)
 {
 	const struct report *old = own && registry_is_candidate(own) ? &own->record.report : NULL;
@@ -37,6 +109,8 @@ void registry_carry_evidence(const struct registry *r, const struct registry_ent
 		report_evidence_end(e);
 	if (!old)
 		return;
+	if (old->state == REPORT_RUNNING && next->state == REPORT_STOPPING)
+		remember_silence(r, own, next);
 	/* A command counts as running once it has been executed, even if its start then fails. */
 	if (old->state == REPORT_RUNNING && next->state != REPORT_RUNNING && !e->failure[0])
 		e->ran_ms = find_end_of_run(r, own);
@@ -116,61 +190,6 @@ static const struct record *find_last_holder(const struct registry_service *s)
 	const struct record *start = registry_find_record(s, RECORD_START, NULL);
 
 	return start ? registry_find_record(s, RECORD_CANDIDATE, &start->peer) : NULL;
-}
-
-static bool probes_holder(const struct registry *r, const struct registry_entry *e)
-{
-	const struct record *holder = registry_find_record(e->service, RECORD_CANDIDATE, &e->service->lease.holder);
-
-	if (!registry_is_candidate(e) || !holder || holder == &e->record)
-		return false;
-	if (!e->record.report.evidence.probes.has_targets)
-		return false;
-	if (e->record.report.state == REPORT_STOPPED)
-		return false;
-	if (strcmp(e->record.report.definition, holder->report.definition) != 0)
-		return false;
-	return registry_is_online(r, &e->record.peer);
-}
-
-/* One server that reaches the holder shows that the fault is with those that do not. `ret_port` is 0 unless
- * the result is REGISTRY_REACH_UNREACHABLE. */
-static enum registry_reach find_reach(const struct registry *r, const struct registry_service *s, uint16_t *ret_port)
-{
-	enum registry_reach best = REGISTRY_REACH_OFF;
-	char id[PEER_ID_TEXT_SIZE];
-
-	*ret_port = 0;
-	for (size_t i = 0; i < s->entry_count; i++) {
-		const struct evidence_probes *p = &s->entries[i]->record.report.evidence.probes;
-		enum registry_reach reach = REGISTRY_REACH_UNANSWERED;
-
-		if (!probes_holder(r, s->entries[i]))
-			continue;
-		if (p->token != s->lease.token) {
-			reach = REGISTRY_REACH_PENDING;
-		} else if (p->is_reached) {
-			*ret_port = 0;
-			return REGISTRY_REACH_REACHED;
-		} else if (p->silent_count > 0 && evidence_find_silence(p, peer_id_text(&s->lease.holder, id))) {
-			reach = REGISTRY_REACH_UNREACHABLE;
-			*ret_port = evidence_find_silence(p, id);
-		}
-		if (reach > best)
-			best = reach;
-	}
-	return best;
-}
-
-const char *registry_reach_name(enum registry_reach reach)
-{
-	static const char *const names[] = {[REGISTRY_REACH_OFF] = "off",
-		[REGISTRY_REACH_UNANSWERED] = "unanswered",
-		[REGISTRY_REACH_PENDING] = "pending",
-		[REGISTRY_REACH_UNREACHABLE] = "unreachable",
-		[REGISTRY_REACH_REACHED] = "reached"};
-
-	return names[reach];
 }
 
 static bool lacks_route(const struct report *standby, const struct report *holder)

@@ -19,6 +19,7 @@ from lib.services import APPLICATION, Service, Supervisor
 from p2pos import OLDER, Cluster, Node, long_test, needs_older, run, wait_until
 
 WRONG_SERVER_HINT = "run this on the server on which the start failed"
+DRILL_HINT = "on %s, repair what failed, then show that %s starts: p2posctl service test %s"
 
 
 def wait_finding(observer: Node, service: str, node: Node, key: str, text: str = "") -> Any:
@@ -50,7 +51,7 @@ class Case(unittest.TestCase):
 
 
 class FailedStart(Case):
-    @runs(WRONG_SERVER_HINT)
+    @runs(WRONG_SERVER_HINT, DRILL_HINT)
     def test_it_is_remembered_until_it_is_cleared_or_a_start_succeeds(self):
         a, b, witness = self.cluster
         broken, command = self.s.dir / b.name, "test ! -e {dir}/{node} || exit 3; " + APPLICATION
@@ -81,6 +82,11 @@ class FailedStart(Case):
         wait_verdict(witness, "ok")
 
         fail_start()
+        self.s.wait(b, "standby")
+        Console(witness).follow(find_hint(DRILL_HINT, witness.ctl("explain", check=False)))
+        wait_verdict(witness, "ok")
+
+        fail_start()
         holder.end()
         self.s.wait(b, "running")
         self.s.add(a, "standby", *options, command=command)
@@ -98,6 +104,7 @@ class FrozenSupervisor(Case):
         standby.proc.send_signal(signal.SIGSTOP)
         wait_finding(witness, "web", b, "reason", "its supervisor does not respond")
         self.assertEqual(a.ctl("can", "restart", check=False).code, 1)
+        self.assertNotIn("service.evidence", b.log())
         standby.proc.send_signal(signal.SIGCONT)
         self.s.wait(b, "standby")
 
@@ -192,8 +199,12 @@ class Firewalls(ProbeCase):
         a.ctl("service", "move", self.service, b.peer_id)
         token = self.wait_probe("unreachable")["token"]
         wait_verdict(a, "service_unreachable", "the other servers cannot connect to its port 80")
+        self.assertEqual(read_service(a, self.service)["token"], token)
+        a.ctl("service", "move", self.service, a.peer_id)
+        wait_finding(a, self.service, b, "failed_start", "could not connect to its port 80")
         self.unblock(1)
-        self.assertEqual(self.wait_probe("reached")["token"], token)
+        a.ctl("service", "move", self.service, b.peer_id)
+        self.wait_probe("reached")
         wait_verdict(a, "ok")
 
 
