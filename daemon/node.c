@@ -243,7 +243,8 @@ static int build(struct node *n)
 		code = node_open_dns(n);
 	if (code)
 		return code;
-	n->checker = self_checker_new(n);
+	if (self_checker_open(n, &n->checker))
+		return node_fail(NODE_EXIT_IOERR, "self-check", "out of threads or file descriptors");
 	node_build_net(n);
 	node_build_cluster(n);
 	start_features(n);
@@ -302,13 +303,13 @@ static void tear_down(struct node *n)
 	web_cert_release(n->authorities);
 	proxy_free(n->proxy);
 	store_start_deinit(&n->start);
+	self_checker_free(n->checker);
 	store_close(n->store);
 	n->store = NULL;
 	wake_close(n->store_wake);
 	tls_identity_deinit(&n->tls);
 	noise_static_deinit(&n->noise);
 	loop_free(n->loop); /* waits for what runs aside, which may still sign */
-	self_checker_free(n->checker);
 	node_key_deinit(&n->key);
 }
 

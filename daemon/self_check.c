@@ -4,24 +4,29 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
-#include "daemon/io/thread_pool.h"
 #include "daemon/node_private.h"
+#include "daemon/store/job_queue.h"
 #include "daemon/sys/own_unit.h"
+#include "proto/base/err.h"
 #include "proto/base/evidence.h"
 #include "proto/base/mem.h"
 #include "proto/cluster/trust.h"
 
 #define WAITERS_MAX 32 /* a further caller gets the last result */
+#define STACK_BYTES (1024 * 1024)
 
 struct waiter {
 	void (*on_done)(void *arg);
 	void *arg;
 };
 
-/* At most one of each kind is in the thread pool, so a hung disk takes no more than two threads. */
+/* Each check has its own thread. In the thread pool, it would wait behind file transfers and look like a hung disk. */
 struct check_run {
+	struct job_queue queue;
+	struct list job;
+	void (*work)(struct self_checker *c);
+	struct self_checker *checker;
 	struct timer limit;
 	bool is_running;
 };
@@ -30,6 +35,7 @@ struct self_checker {
 	struct node *node;
 	struct self_check result;
 	struct timer interval;
+	struct wake *wake;
 	struct check_run disk_run, start_run;
 	struct disk_check disk;
 	struct start_check start;
@@ -39,20 +45,51 @@ struct self_checker {
 	bool is_stopped;
 };
 
-static void begin_run(struct self_checker *c, struct check_run *run, void (*work)(void *arg), void (*done)(void *arg))
+/* ---- the threads ---- */
+
+static void *serve_runs(void *arg)
+{
+	struct check_run *run = arg;
+
+	for (bool is_closing = false; !is_closing;) {
+		LIST_HEAD(jobs);
+
+		(void)job_queue_sleep(&run->queue, -1);
+		job_queue_lock(&run->queue);
+		job_queue_take_all(&run->queue, &jobs);
+		is_closing = run->queue.is_closing;
+		job_queue_unlock(&run->queue);
+		if (list_is_empty(&jobs))
+			continue;
+		run->work(run->checker);
+		job_queue_complete_all(&run->queue, &jobs);
+	}
+	return NULL;
+}
+
+static void wake_loop(void *arg)
+{
+	wake_send(((struct self_checker *)arg)->wake);
+}
+
+static void begin_run(struct self_checker *c, struct check_run *run)
 {
 	run->is_running = true;
 	loop_timer_in_ms(c->node->loop, &run->limit, EVIDENCE_SELF_CHECK_TIMEOUT_MS);
-	thread_pool_run(c->node->loop, work, done, c);
+	job_queue_lock(&run->queue);
+	job_queue_push(&run->queue, &run->job);
+	job_queue_unlock(&run->queue);
+	job_queue_wake(&run->queue);
 }
 
-/* Returns false if the node has been torn down meanwhile. */
+/* Returns false unless the check has just finished. */
 static bool end_run(struct self_checker *c, struct check_run *run)
 {
+	if (!job_queue_pop_completed(&run->queue))
+		return false;
 	run->is_running = false;
-	if (!c->is_stopped)
-		loop_timer_stop(c->node->loop, &run->limit);
-	return !c->is_stopped;
+	loop_timer_stop(c->node->loop, &run->limit);
+	return true;
 }
 
 /* ---- the disk ---- */
@@ -89,17 +126,9 @@ static const char *find_disk_error(const struct self_checker *c)
 	return f.write_error;
 }
 
-static void run_disk_check(void *arg)
+static void run_disk_check(struct self_checker *c)
 {
-	disk_check_run(&((struct self_checker *)arg)->disk);
-}
-
-static void on_disk_checked(void *arg)
-{
-	struct self_checker *c = arg;
-
-	if (end_run(c, &c->disk_run))
-		set_disk_result(c, find_disk_error(c), c->disk.is_full, c->disk.is_replaced);
+	disk_check_run(&c->disk);
 }
 
 static void check_disk(struct self_checker *c)
@@ -108,7 +137,7 @@ static void check_disk(struct self_checker *c)
 
 	store_figures(c->node->store, &f);
 	memcpy(c->disk.inodes, f.inodes, sizeof(f.inodes));
-	begin_run(c, &c->disk_run, run_disk_check, on_disk_checked);
+	begin_run(c, &c->disk_run);
 }
 
 /* ---- the next start ---- */
@@ -162,25 +191,9 @@ static const char *find_lost_membership(const struct self_checker *c)
 	return NULL;
 }
 
-static void check_start(struct self_checker *c);
-
-static void run_start_check(void *arg)
+static void run_start_check(struct self_checker *c)
 {
-	start_check_run(&((struct self_checker *)arg)->start);
-}
-
-static void on_start_checked(void *arg)
-{
-	struct self_checker *c = arg;
-	const char *loss;
-
-	if (!end_run(c, &c->start_run))
-		return;
-	loss = c->start.obstacle == START_CONFIG ? NULL : find_lost_membership(c);
-	set_start_result(c, loss ? START_CONFIG : c->start.obstacle, loss ? loss : c->start.why);
-	answer_waiters(c, c->served_count);
-	if (c->waiter_count > 0)
-		check_start(c);
+	start_check_run(&c->start);
 }
 
 static void check_start(struct self_checker *c)
@@ -188,7 +201,17 @@ static void check_start(struct self_checker *c)
 	if (c->start_run.is_running)
 		return;
 	c->served_count = c->waiter_count;
-	begin_run(c, &c->start_run, run_start_check, on_start_checked);
+	begin_run(c, &c->start_run);
+}
+
+static void finish_start_check(struct self_checker *c)
+{
+	const char *loss = c->start.obstacle == START_CONFIG ? NULL : find_lost_membership(c);
+
+	set_start_result(c, loss ? START_CONFIG : c->start.obstacle, loss ? loss : c->start.why);
+	answer_waiters(c, c->served_count);
+	if (c->waiter_count > 0)
+		check_start(c);
 }
 
 bool self_checker_refresh(struct self_checker *c, void (*on_done)(void *arg), void *arg)
@@ -215,22 +238,46 @@ static void on_interval(void *arg, mono_t now)
 	check_start(c);
 }
 
-struct self_checker *self_checker_new(struct node *n)
+static void on_wake(void *arg)
+{
+	struct self_checker *c = arg;
+
+	if (end_run(c, &c->disk_run))
+		set_disk_result(c, find_disk_error(c), c->disk.is_full, c->disk.is_replaced);
+	if (end_run(c, &c->start_run))
+		finish_start_check(c);
+}
+
+static int start_thread(struct self_checker *c, struct check_run *run, void (*work)(struct self_checker *c),
+	void (*on_limit)(void *arg, mono_t now))
+{
+	*run = (struct check_run){.work = work, .checker = c, .limit = TIMER(on_limit, c)};
+	list_init(&run->job);
+	(void)job_queue_init(&run->queue, wake_loop, c); /* the start then fails */
+	return job_queue_start(&run->queue, STACK_BYTES, serve_runs, run);
+}
+
+int self_checker_open(struct node *n, struct self_checker **ret)
 {
 	struct self_checker *c = xcalloc(1, sizeof(*c));
+	const int disk_err = start_thread(c, &c->disk_run, run_disk_check, on_disk_limit);
+	const int start_err = start_thread(c, &c->start_run, run_start_check, on_start_limit);
 
 	c->node = n;
 	c->interval = TIMER(on_interval, c);
-	c->disk_run.limit = TIMER(on_disk_limit, c);
-	c->start_run.limit = TIMER(on_start_limit, c);
-	c->disk = (struct disk_check){.dir = n->paths.data_dir, .fd = store_dup_lock(n->store)};
+	c->disk = (struct disk_check){.dir = n->paths.data_dir, .fd = store_get_lock_fd(n->store)};
 	c->start = (struct start_check){.config_path = n->paths.config,
 		.data_dir = n->paths.data_dir,
 		.credentials_dir = getenv("CREDENTIALS_DIRECTORY"),
 		.self = n->key.id,
 		.is_unit = own_unit_is_running()};
+	if (disk_err || start_err || wake_open(n->loop, on_wake, c, &c->wake)) {
+		self_checker_free(c);
+		return P2P_ERR_IO;
+	}
 	loop_timer_in_ms(n->loop, &c->interval, EVIDENCE_SELF_CHECK_INTERVAL_MS);
-	return c;
+	*ret = c;
+	return 0;
 }
 
 const struct self_check *self_checker_result(const struct self_checker *c)
@@ -251,7 +298,12 @@ void self_checker_stop(struct self_checker *c)
 
 void self_checker_free(struct self_checker *c)
 {
-	if (c && c->disk.fd >= 0)
-		close(c->disk.fd);
+	if (!c)
+		return;
+	job_queue_stop(&c->disk_run.queue);
+	job_queue_stop(&c->start_run.queue);
+	job_queue_deinit(&c->disk_run.queue);
+	job_queue_deinit(&c->start_run.queue);
+	wake_close(c->wake);
 	free(c);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* self_check.h: the node repeats two checks in the thread pool: whether its disk works, and whether it would start
+/* self_check.h: the node repeats two checks on their own threads: whether its disk works, and whether it would start
  * again. The results go to its status and its metadata. */
 #ifndef P2POS_DAEMON_SELF_CHECK_H
 #define P2POS_DAEMON_SELF_CHECK_H
@@ -11,14 +11,14 @@
 struct node;
 struct self_checker;
 
-/* After the store is open. The first checks run one interval later. */
-struct self_checker *self_checker_new(struct node *n);
+/* After the store is open. The first checks run one interval later. Returns 0 or P2P_ERR_IO. */
+int self_checker_open(struct node *n, struct self_checker **ret);
 const struct self_check *self_checker_result(const struct self_checker *c);
 /* See control_node.check_start. */
 bool self_checker_refresh(struct self_checker *c, void (*on_done)(void *arg), void *arg);
 /* Answers the callers that wait. Both accept NULL. */
 void self_checker_stop(struct self_checker *c);
-/* After loop_free(), which waits for the thread pool. */
+/* Waits for the checks that are running. Call it before the store is closed. */
 void self_checker_free(struct self_checker *c);
 
 /* ---- start_check.c ---- */

@@ -11,10 +11,9 @@
 
 #define DISK_CHECK_FILES 2 /* the database and its write-ahead log */
 
-/* It shares nothing with the store, so a check may outlive that. */
 struct disk_check {
 	const char *dir;
-	int fd;                            /* owned; any file in `dir` */
+	int fd;                            /* any file in `dir` that is not otherwise read or written */
 	uint64_t inodes[DISK_CHECK_FILES]; /* of the open files; 0 if there is none */
 
 	/* The result. */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* job_queue.h: passes jobs from the event loop to one worker thread, and completed jobs back. Each database has one.
+/* job_queue.h: passes jobs from the event loop to one worker thread, and completed jobs back. Each database has one,
+ * and so has each self-check.
  *
  *   event loop                                   worker thread
  *   job_queue_push(), job_queue_wake()    -->    job_queue_sleep(), job_queue_take_all()

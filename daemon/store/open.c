@@ -356,9 +356,9 @@ int store_open(const struct store_opts *opts, struct store **ret, struct store_s
 	return 0;
 }
 
-int store_dup_lock(const struct store *s)
+int store_get_lock_fd(const struct store *s)
 {
-	return fcntl(s->lock_fd, F_DUPFD_CLOEXEC, 0);
+	return s->lock_fd;
 }
 
 void store_close(struct store *s)

@@ -358,8 +358,8 @@ struct store_figures {
 };
 void store_figures(struct store *s, struct store_figures *ret);
 
-/* A new descriptor of the lock file, for struct disk_check. The directory stays locked until it is closed too. */
-int store_dup_lock(const struct store *s);
+/* Borrowed, for struct disk_check. */
+int store_get_lock_fd(const struct store *s);
 
 /* The version that SQLite reports at run time. */
 const char *store_library_version(void);
