@@ -15,7 +15,8 @@ from lib.advice import mark_followed, runs
 from lib.older import OLDER_RUNNER
 from lib.sites import Server
 from lib.tiebreaker import RTM_DELADDR, RTM_NEWADDR, PairCase
-from p2pos import OLDER, P2POSCTL, PATIENCE, Answer, Line, needs_older, run, skip_unless_older_has, timed, wait_until
+from p2pos import (OLDER, P2POSCTL, PATIENCE, Answer, Line, long_test, needs_older, run, skip_unless_older_has, timed,
+                   wait_until)
 
 LONG_TERM = ("--term", "12s")  # longer than the stalls of a busy test host
 SLOW_DISK_S = 0.2
@@ -69,6 +70,16 @@ class IPv4(PairCase):
         self.wait_view(self.b, state="running", without_quorum=True)
         self.assertEqual(self.count_changes(self.b, RTM_DELADDR), 0)
         self.wait_owners(self.b)
+
+    @timed
+    @long_test
+    def test_a_drill_passes_with_quorum_and_is_refused_without(self):
+        self.start_pair()
+        self.assertIn("the drill passed", self.b.node.ctl("service", "test", "web", "--yes").out)
+        self.wait_owners(self.a)
+        self.b.cut_power()
+        self.wait_view(self.a, state="running", without_quorum=True)
+        self.assertIn("without quorum", self.ctl(self.a, "service", "test", "web", "--yes").err)
 
     @timed
     def test_a_server_that_cannot_reach_the_tiebreaker_is_no_target_and_a_dead_one_is_a_warning(self):
