@@ -174,6 +174,8 @@ int plan_init(struct plan *p, struct cli *c, enum plan_source source)
 		code = fit_term(p, c);
 	else
 		code = plan_fail(c, &p->error);
+	if (!code && source != PLAN_RUN) /* a supervisor validates once it is up */
+		plan_warn_of_commands(p, c);
 	p->has_adaptive_term = may_adapt_term(p);
 	p->policy.term_ms = p->context.term_ms;
 	p->policy.needs_all_ranks = p->ranker && d->synchronous > 0;

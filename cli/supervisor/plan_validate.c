@@ -13,6 +13,7 @@
 #include "cli/supervisor/commands.h"
 #include "cli/supervisor/plan_private.h"
 #include "cli/supervisor/process/cgroup.h"
+#include "cli/ui/out.h"
 #include "proto/base/text.h"
 
 #define SHELL_TIMEOUT_MS 5000
@@ -66,6 +67,15 @@ static void validate_commands(const struct plan *p, struct plan_finding *f)
 			validate_shell("--check", check_text(p->checks[k]), f);
 	if (p->definition.rank)
 		validate_shell("--rank", p->definition.rank, f);
+}
+
+void plan_warn_of_commands(const struct plan *p, struct cli *c)
+{
+	struct plan_finding f = {.validity = RESOURCE_VALID};
+
+	validate_commands(p, &f);
+	if (f.validity != RESOURCE_VALID)
+		out_note(c, "warning: %s", f.text);
 }
 
 /* What a start would build from an edited file. The process ends without freeing it. */

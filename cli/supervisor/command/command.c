@@ -111,25 +111,26 @@ static void free_command(struct resource *r)
 	free(r);
 }
 
-static bool check_program(const struct process_opts *o, struct resource_error *ret)
+static enum resource_validity assess_program(const struct process_opts *o, struct resource_error *ret)
 {
-	if (o->function || process_finds_program(o->argv[0]))
-		return true;
 	*ret = (struct resource_error){.code = CLI_NOINPUT};
-	resource_format(ret->message, "the command '%.150s' was not found or is not executable", o->argv[0]);
-	return false;
-}
-
-static enum resource_validity validate_command(struct resource *r, bool follows_work, struct resource_error *ret)
-{
-	const struct process_opts *o = &supervisor_of(r)->opts;
-
-	if (!check_program(o, ret))
-		return follows_work ? RESOURCE_CANNOT_RESTART : RESOURCE_REFUSED;
+	if (o->function)
+		return RESOURCE_VALID;
+	if (!process_finds_program(o->argv[0])) {
+		resource_format(ret->message, "the command '%.150s' was not found or is not executable", o->argv[0]);
+		return RESOURCE_REFUSED;
+	}
 	if (!strchr(o->argv[0], '/') || !resource_lacks_interpreter(o->argv[0]))
 		return RESOURCE_VALID;
 	resource_format(ret->message, "the interpreter in the first line of '%.150s' was not found", o->argv[0]);
 	return RESOURCE_CANNOT_START;
+}
+
+static enum resource_validity validate_command(struct resource *r, bool follows_work, struct resource_error *ret)
+{
+	const enum resource_validity validity = assess_program(&supervisor_of(r)->opts, ret);
+
+	return validity == RESOURCE_REFUSED && follows_work ? RESOURCE_CANNOT_RESTART : validity;
 }
 
 struct resource *command_new(const struct process_opts *o, struct resource_error *ret)
@@ -141,15 +142,20 @@ struct resource *command_new(const struct process_opts *o, struct resource_error
 		.step = step_command,
 		.free = free_command,
 		.validate = validate_command};
+	struct resource_error error;
+	const enum resource_validity validity = assess_program(o, &error);
 	struct command *c;
 
-	if (!check_program(o, ret))
+	if (validity == RESOURCE_REFUSED) {
+		*ret = error;
 		return NULL;
+	}
 	c = xcalloc(1, sizeof(*c));
 	c->base = (struct resource){.ops = &ops, .is_ready = true, .fd = -1, .wakeup = INT64_MAX};
 	c->supervisor = (struct process){.opts = *o, .cgroup = CGROUP_NONE, .fd = -1};
 	c->supervisor.opts.is_foreign_child = child_is_helper;
 	(void)snprintf(c->base.label, sizeof(c->base.label), "command %s", o->argv[0]);
+	resource_format(c->base.warning, "%s", error.message);
 	return &c->base;
 }
 

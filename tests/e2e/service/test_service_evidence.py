@@ -16,6 +16,7 @@ from lib.namespaces import open_socket
 from lib.older import OLDER_RUNNER
 from lib.resources import SystemdCase
 from lib.services import APPLICATION, Service, Supervisor
+from lib.terminal import unwrap
 from p2pos import OLDER, Cluster, Node, long_test, needs_older, run, wait_until
 
 WRONG_SERVER_HINT = "run this on the server on which the start failed"
@@ -97,11 +98,14 @@ class FailedStart(Case):
 class FrozenSupervisor(Case):
     def test_it_is_not_ready_until_it_continues(self):
         a, b, witness = self.cluster
-        self.s.add(a, "running")
-        standby = self.s.add(b, "standby", "--ready", "true")
+        self.s.add(a, "running", term="10s")
+        standby = self.s.add(b, "standby", term="10s")
         wait_evidence(b)
         self.addCleanup(standby.proc.send_signal, signal.SIGCONT)
         standby.proc.send_signal(signal.SIGSTOP)
+        drain = a.ctl("node", "drain", "--wait", "--timeout", "10m", check=False)
+        self.assertNotEqual(drain.code, 0)
+        self.s.wait(a, "running")
         wait_finding(witness, "web", b, "reason", "its supervisor does not respond")
         self.assertEqual(a.ctl("can", "restart", check=False).code, 1)
         self.assertNotIn("service.evidence", b.log())
@@ -128,6 +132,16 @@ class Validation(Case):
         self.s.supervisors.append(Supervisor(node, "web", ["--dir", node.dir / "services"], {"PATH": path}))
         self.s.wait(node, state)
         return self.s.supervisors[-1]
+
+    def test_service_add_warns_of_what_a_standby_would_report(self):
+        a = self.cluster[0]
+        script = self.write_program(a, "shop", "")
+        script.write_bytes(b"#!/bin/sh\r\n")
+        added = a.ctl("service", "add", "web", "--dir", a.dir / "services", "--check", "absent -q", "--", script)
+        self.assertIn("the interpreter in the first line", unwrap(added.err))
+        self.assertIn("the program absent of --check", unwrap(added.err))
+        builtin = a.ctl("service", "add", "db", "--dir", a.dir / "services", "--check", "if true; then exit; fi", "--", "true")
+        self.assertNotIn("warning", builtin.err)
 
     def test_missing_programs_and_a_broken_file_are_reported_until_they_are_repaired(self):
         a, b, c = self.cluster
