@@ -8,6 +8,7 @@ SUITE=
 MACHINES=    # their names; the number in a name is the last part of its address
 PACKAGES=    # to install beside p2pos
 INITIAL_DEB= # to install instead of that package
+FROM_BUILD=  # if set, `make install` takes the place of a package
 LOGS=        # a command that shows a machine's logs after a failure
 GUIDE=       # the page
 GUIDE_EDITS= # a sed script that fills in its placeholders
@@ -35,15 +36,26 @@ wait_for() { # what, command…
 # A script can replace this. It runs with the network of this machine.
 extend_image() { :; } # root
 
+# The build is linked against this machine's libraries, some of which have another name in a later Debian.
+install_build() { # root
+  local library
+  make -rs ${P2POS_CC:+"CC=$P2POS_CC"} install DESTDIR="$1" >/dev/null
+  for library in $(ldd build/{p2posd,p2posctl,p2pos-supervisor} | awk '$2 == "=>" { print $3 }' | sort -u); do
+    chroot "$1" test -e "$library" || cp -L "$library" "$1$library"
+  done
+  tree_inside "$1" 'ldconfig && systemd-sysusers && systemd-tmpfiles --create p2pos.conf' 2>/dev/null
+}
+
 # Installs the packages once, into a layer that all machines share.
 make_image() {
-  local root
+  local root deb=/root/p2pos.deb
   machine_make image "$trees/$SUITE"
   machine_prepare_apt image
   root=$(machine_root image)
-  cp "${INITIAL_DEB:-$trees/$SUITE.deb}" "$root/root/p2pos.deb"
-  tree_inside "$root" "apt-get install -y -qq --no-install-recommends $PACKAGES /root/p2pos.deb" \
+  if [ -n "$FROM_BUILD" ]; then deb=; else cp "${INITIAL_DEB:-$trees/$SUITE.deb}" "$root$deb"; fi
+  tree_inside "$root" "apt-get install -y -qq --no-install-recommends $PACKAGES $deb" \
     >"$machines_dir/output" 2>&1 </dev/null || machines_die "cannot install the packages: $(tail -n 20 "$machines_dir/output")"
+  [ -z "$FROM_BUILD" ] || install_build "$root"
   extend_image "$root"
   rm "$root/usr/sbin/policy-rc.d"
   umount "$root"
@@ -92,7 +104,9 @@ clean_up() {
 # Starts the script again in new namespaces, and returns only there.
 prepare_machines() { # arguments of the script
   machines_need
-  [ -f "$trees/$SUITE.deb" ] || machines_die "there is no package for $SUITE; run: tests/packages --quick $SUITE"
+  [ -d "$trees/$SUITE" ] || machines_die "there is no base tree for $SUITE; run: tests/packages --download $SUITE"
+  [ -n "$FROM_BUILD" ] || [ -f "$trees/$SUITE.deb" ] ||
+    machines_die "there is no package for $SUITE; run: tests/packages --quick $SUITE"
   # The packages are installed with this machine's network. The second step has its own.
   case ${P2POS_GUIDE_STEP:-} in
     '')

@@ -6,8 +6,8 @@
 . tests/lib/node.sh
 
 NEED_ROOT="web slow-web peers interop long-e2e long-interop watchdog kernels arm64 release-build" # their tools are downloaded only by root
-BOOT_MACHINES="packages fleet debian-11 debian-12 debian-13 upgrade guides postgres-versions release-files fresh-booted
-  fresh-container fresh-unstable fresh-ubuntu long-debian image"
+BOOT_MACHINES="packages sabotage-sample fleet debian-11 debian-12 debian-13 upgrade guides sabotage postgres-versions
+  release-files fresh-booted fresh-container fresh-unstable fresh-ubuntu long-debian image"
 NEED_GIT="debian-tree deb full-deb release-build $BOOT_MACHINES" # they install a clone of HEAD
 
 BUILD_PACKAGES="gcc make pkg-config libc6-dev libuv1-dev libsodium-dev libsqlite3-dev libc-ares-dev libminiupnpc-dev
@@ -67,6 +67,7 @@ check_abilities() { # stage
     installer | deb | full-deb | debian-tree) tests/lib/abilities mounts netns users containers ;;
     restricted | fresh-booted) tests/lib/abilities mounts netns users sysctl userns cgroups containers loop priority ptrace ipv6 ;;
     postgres | *chaos) tests/lib/abilities mounts netns users ;;
+    sabotage*) tests/lib/abilities mounts netns users containers cgroups loop ;;
     *) ! contains "$BOOT_MACHINES" "$1" || tests/lib/abilities mounts netns users containers cgroups ;;
   esac
 }

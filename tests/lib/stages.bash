@@ -8,10 +8,10 @@
 
 QUICK="build text unit short-sim corpus smoke"
 SYSTEM="build size quick-lint text shell tidy web-lint asan-unit count reads sim asan-sim model peers previous-build
-  debian-tree deb installer packages e2e web faults interop timed restricted"
+  debian-tree deb installer packages sabotage-sample e2e web faults interop timed restricted"
 RELEASE="build large-model planted seeds full-asan fuzz full-deb debian-11 debian-12 debian-13 release-build release-files
   upgrade guides slow-e2e slow-web fresh-booted fresh-container fresh-unstable fresh-ubuntu older-releases postgres-versions
-  chaos"
+  chaos sabotage"
 LONG="build $(sed -n 's/^gate  *//p' tests/excused.txt)"
 BY_NAME="lint" # a group of stages
 
@@ -23,13 +23,13 @@ PHASES=(
   "build download"
   "size,quick-lint,shell,tidy text,web-lint,reads debian-tree &count,sim,model"
   "unit,asan-unit short-sim,corpus,peers,previous-build deb"
-  "smoke,e2e web,faults packages installer,interop &asan-sim"
+  "smoke,e2e web,faults packages,sabotage-sample installer,interop &asan-sim"
   "timed"
   "restricted"
   # The release gate. Two lanes mostly wait for real processes, and two compute at a low priority.
   "slow-e2e,slow-web,older-releases,chaos full-deb,debian-11,debian-12,debian-13,upgrade,guides,postgres-versions
     seeds,planted,large-model full-asan,release-build,fuzz"
-  "release-files fresh-booted,fresh-container,fresh-unstable,fresh-ubuntu"
+  "release-files,sabotage fresh-booted,fresh-container,fresh-unstable,fresh-ubuntu"
 )
 
 PREVIOUS_RELEASE=15270382
@@ -105,7 +105,7 @@ stage_shell() {
     tests/fuzz/smoke tests/sim/fresh-seeds tests/platforms/{image,release} tests/shell/{*-packages,run} \
     tests/with-postgres \
     tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site,fleet-postgres,fleet-provision,fleet-reboot,fleet-ansible} \
-    tests/e2e/fleet-upgrade &&
+    tests/e2e/fleet-{upgrade,sabotage} &&
     run_unless_passed ansible-lint "$(dpkg-query -W 'ansible*' && hash_sources 'packaging/ansible/*')" \
       env -C packaging/ansible LC_ALL=C.UTF-8 ansible-lint --offline --nocolor --profile production site.yml &&
     tests/shell/apt-packages && tests/shell/install-packages && python3 tests/shell/downloads.py &&
@@ -125,6 +125,11 @@ stage_deb() { tests/packages --build trixie; }
 stage_packages() {
   [ -d "$results_dir/$round/deb" ] || stage_deb || return 1
   tests/packages --install trixie && tests/lifecycle trixie && tests/e2e/fleet-postgres --setup-only trixie
+}
+stage_sabotage_sample() {
+  [ -d "$results_dir/$round/deb" ] || stage_deb || return 1
+  tests/e2e/fleet-sabotage --sites 2 trixie holder-virtual-ip-is-deleted standby-drops-http standby-haproxy-is-masked \
+    witness-config-has-typo
 }
 stage_installer() { build all && record installer bats --tap tests/bats; }
 
@@ -212,7 +217,7 @@ list_unrelated_files() { # stage
     fuzz) echo "$manual $page $end_to_end tests/bench tests/sim tests/model install.sh" ;;
     full-asan) echo "$manual $page $end_to_end tests/bench tests/model install.sh" ;;
     debian-1?) echo "$manual $page $in_process $end_to_end tests/bench" ;;
-    upgrade | guides) echo "$manual $page $in_process tests/bench tests/e2e/*test_*.py" ;;
+    upgrade | guides | sabotage) echo "$manual $page $in_process tests/bench tests/e2e/*test_*.py" ;;
     older-releases | slow-e2e | chaos) echo "$manual $page $in_process $machines" ;;
     postgres-versions) echo "$manual $page $in_process" ;;
     fresh-*) echo "$manual $page" ;;
@@ -224,6 +229,7 @@ list_readers() { # stage
     full-asan) find tests/unit -name '*.c' ;;
     upgrade) echo tests/e2e/fleet-upgrade ;;
     guides) printf '%s\n' tests/e2e/fleet-{postgres,provision,reboot} ;;
+    sabotage) echo tests/e2e/fleet-sabotage ;;
     postgres-versions) printf '%s\n' tests/e2e/{fleet-postgres,postgres/*.py,lib/*.py} ;;
     slow-*) git grep -l @long_test -- 'tests/*.py' && printf '%s\n' tests/e2e/lib/*.py ;;
     older-releases) git grep -l @needs_older -- 'tests/*.py' && printf '%s\n' tests/e2e/lib/*.py ;;
@@ -283,6 +289,7 @@ stage_guides() {
   use_full_deb trixie && tests/e2e/fleet-postgres trixie && tests/e2e/fleet-provision trixie &&
     tests/e2e/fleet-reboot trixie
 }
+stage_sabotage() { use_full_deb trixie && tests/e2e/fleet-sabotage trixie; }
 stage_slow_e2e() { build all build/libnomem.so && use_previous_release && use_checker && run_e2e --stage slow-e2e; }
 stage_slow_web() { run_browser_tests slow-web; }
 stage_postgres_versions() {
@@ -360,7 +367,7 @@ stage_fleet() { tests/e2e/fleet --machines 3 --suite trixie; }
 stage_long_debian() {
   LIBRARIES=system tests/packages --quick bookworm && tests/packages trixie || return 1
   use_full_deb bookworm && tests/e2e/fleet-postgres bookworm && tests/e2e/fleet-provision bookworm &&
-    tests/e2e/fleet-reboot bookworm && tests/e2e/fleet-ansible || return 1
+    tests/e2e/fleet-reboot bookworm && tests/e2e/fleet-sabotage bookworm && tests/e2e/fleet-ansible || return 1
   use_full_deb bullseye && tests/e2e/fleet-provision bullseye || return 1
   tests/fresh-machine --suite trixie --source archive --tests && tests/fresh-machine --suite bookworm --container-user &&
     tests/e2e/fleet --suite bookworm
