@@ -21,6 +21,34 @@ static uint64_t find_bit(const struct probe_path *path)
 	return UINT64_C(1) << path->target;
 }
 
+/* Returns `responder_count` for one that is not listed. */
+static size_t find_responder(const struct probes *p, const struct probe_path *path)
+{
+	size_t i = 0;
+
+	while (i < p->responder_count && strcmp(p->responders[i].id, path->id) != 0)
+		i++;
+	return i;
+}
+
+static void note_response(struct probes *p, const struct probe_path *path)
+{
+	const size_t i = find_responder(p, path);
+
+	if (i == EVIDENCE_SILENT_MAX)
+		return;
+	if (i == p->responder_count)
+		memcpy(p->responders[p->responder_count++].id, path->id, sizeof(path->id));
+	p->responders[i].targets |= find_bit(path);
+}
+
+static bool has_responded(const struct probes *p, const struct probe_path *path)
+{
+	const size_t i = find_responder(p, path);
+
+	return i < p->responder_count && (p->responders[i].targets & find_bit(path));
+}
+
 static bool counts_against_holder(const struct probes *p, const struct probe_path *path)
 {
 	if (!path->is_for_clients)
@@ -36,7 +64,7 @@ static bool counts_against_standby(const struct probes *p, const struct probe_pa
 		return false;
 	if (p->targets.at[path->target].runs_everywhere)
 		return true;
-	return path->result == PROBE_SILENT && path->has_responded;
+	return path->result == PROBE_SILENT && has_responded(p, path);
 }
 
 static bool is_failing(const struct probes *p, const struct probe_path *path)
@@ -83,7 +111,8 @@ void probes_finish(struct probes *p, size_t index, enum probe_outcome outcome)
 	else if (has_failed_before) /* the two differ, so the milder one counts */
 		path->result = PROBE_REFUSED;
 	path->last = outcome;
-	path->has_responded |= outcome != PROBE_SILENT;
+	if (p->is_holder && outcome != PROBE_SILENT)
+		note_response(p, path);
 	if (outcome == PROBE_ACCEPTED && path->is_for_clients)
 		p->answered |= find_bit(path);
 	update_evidence(p);

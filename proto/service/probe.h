@@ -72,9 +72,14 @@ struct probe_path {
 	/* Private. */
 	char id[PROBE_ID_SIZE];
 	size_t target;
-	bool is_for_clients; /* they use this address */
-	bool has_responded;
+	bool is_for_clients;             /* they use this address */
 	enum probe_outcome last, result; /* a failure becomes the result when it is repeated */
+};
+
+/* A standby is remembered while it is offline, because a firewall often changes with a reboot. */
+struct probe_responder {
+	char id[PROBE_ID_SIZE];
+	uint64_t targets; /* a bit for each whose port it has accepted or refused */
 };
 
 struct probes {
@@ -88,6 +93,8 @@ struct probes {
 	struct probe_expectation expected;
 	uint64_t token;
 	bool is_holder;
+	struct probe_responder responders[EVIDENCE_SILENT_MAX]; /* further ones are not remembered */
+	size_t responder_count;
 	size_t pending; /* outcomes of the round in progress */
 	mono_t began_at;
 };

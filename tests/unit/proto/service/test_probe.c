@@ -108,6 +108,8 @@ static void a_closed_port_counts_only_if_it_falls_silent(void **state)
 	run_two_rounds(PROBE_SILENT);
 	assert_int_equal(probes.evidence.silent_count, 0);
 	run_two_rounds(PROBE_REFUSED);
+	assert_true(probes_set_view(&probes, &(struct probe_view){.token = 7, .is_holder = true})); /* it reboots */
+	assert_true(probes_set_view(&probes, &on_holder));
 	(void)run_round(PROBE_SILENT, PROBE_SILENT);
 	assert_int_equal(probes.evidence.silent_count, 0);
 	(void)run_round(PROBE_SILENT, PROBE_SILENT);
