@@ -67,9 +67,9 @@ class GuideCase(unittest.TestCase):
                 server.do(f"pg_createcluster --start {VERSION} main -- --no-sync")
         first, *others = servers
         join = first.do("p2posctl init --cluster demo --listen 10.77.0.1:4100 --out admin --field join").strip()
-        first.do("systemctl start p2posd")
+        first.do("systemctl enable --now p2posd")
         for server in others:
-            server.do(f"p2posctl join '{join}' && systemctl start p2posd")
+            server.do(f"p2posctl join '{join}' && systemctl enable --now p2posd")
             peer_id = server.do("p2posctl node id --field peer_id").strip()
             first.wait(f"p2posctl member approve {peer_id} --admin-key @admin/admin.key --yes")
             server.wait("p2posctl health")
