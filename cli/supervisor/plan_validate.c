@@ -1,10 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* plan_validate.c: would the service start now, and would it after a restart of the supervisor or the machine? */
-#include <fnmatch.h>
-#include <glob.h>
-#include <limits.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -14,6 +9,7 @@
 #include "cli/supervisor/plan_private.h"
 #include "cli/supervisor/process/cgroup.h"
 #include "cli/ui/out.h"
+#include "config/unit_files.h"
 #include "proto/base/text.h"
 
 #define SHELL_TIMEOUT_MS 5000
@@ -106,69 +102,23 @@ static void validate_file(const struct plan *p, const struct cli *c, struct plan
 	resource_format(f->detail, "%s", flaw[0] ? flaw : next.error.message);
 }
 
-static bool is_masked(const char *instance)
-{
-	char path[PATH_MAX], target[PATH_MAX];
-
-	(void)snprintf(path, sizeof(path), "/etc/systemd/system/p2pos-service@%s.service", instance);
-	return realpath(path, target) && strcmp(target, "/dev/null") == 0;
-}
-
-/* It reads the links itself, because the sandbox has no access to systemd. */
-static bool is_enabled(const char *name)
-{
-	char pattern[PATH_MAX];
-	glob_t found;
-	int result;
-
-	(void)snprintf(pattern, sizeof(pattern),
-		"{/etc/systemd/system,/usr/lib/systemd/system,/run/systemd/generator}/*.{wants,requires,upholds}/"
-		"p2pos-service@%s.service",
-		name);
-	result = glob(pattern, GLOB_BRACE | GLOB_NOSORT, NULL, &found);
-	globfree(&found);
-	return result != GLOB_NOMATCH;
-}
-
-static bool wants_unit(const char *path, const char *unit)
-{
-	char line[LINE_MAX];
-	bool is_wanted = false;
-	FILE *f = fopen(path, "re");
-
-	while (f && !is_wanted && fgets(line, sizeof(line), f))
-		is_wanted =
-			fnmatch("@(Wants|Requires|BindsTo|Upholds)=*", line, FNM_EXTMATCH) == 0 && strstr(line, unit);
-	if (f)
-		(void)fclose(f);
-	return is_wanted;
-}
-
-/* An operator may start the services from a target of their own. Whether that is enabled is not examined. */
-static bool is_wanted(const char *name)
-{
-	char unit[RESOURCE_TEXT_SIZE];
-	bool is_found = false;
-	glob_t files = {0};
-
-	resource_format(unit, "p2pos-service@%s.service", name);
-	(void)glob("/etc/systemd/system/{*.target,*.service,*.d/*.conf}", GLOB_BRACE | GLOB_NOSORT, NULL, &files);
-	for (size_t i = 0; i < files.gl_pathc && !is_found; i++)
-		is_found = wants_unit(files.gl_pathv[i], unit);
-	globfree(&files);
-	return is_found;
-}
-
 static void validate_own_unit(const struct plan *p, struct plan_finding *f)
 {
-	char text[RESOURCE_TEXT_SIZE];
+	static const char *const flaws[] = {[UNIT_FILE_DISABLED] = "is not enabled",
+		[UNIT_FILE_MASKED] = "is masked",
+		[UNIT_FILE_MASKED_RUNTIME] = "is masked",
+		[UNIT_FILE_MISSING] = "has no unit file"};
+	char unit[RESOURCE_TEXT_SIZE], text[RESOURCE_TEXT_SIZE], program[UNIT_FILES_PROGRAM_SIZE];
+	enum unit_file_state state;
 
 	if (!p->context.is_installed || !cgroup_is_service_unit())
 		return;
-	if (is_masked(p->name) || is_masked(""))
-		resource_format(text, "p2pos-service@%s is masked", p->name);
-	else if (!is_enabled(p->name) && !is_wanted(p->name))
-		resource_format(text, "p2pos-service@%s is not enabled", p->name);
+	resource_format(unit, "p2pos-service@%s.service", p->name);
+	state = unit_files_read_state("", unit);
+	if (state != UNIT_FILE_ENABLED)
+		resource_format(text, "p2pos-service@%s %s", p->name, flaws[state]);
+	else if (!unit_files_check_program("", unit, program))
+		resource_format(text, "%s is missing or not executable", program);
 	else
 		return;
 	add_finding(f, RESOURCE_CANNOT_RESTART, text);

@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* own_unit.h: whether systemd would start p2posd.service again.
- *
- * The unit's sandbox permits no systemctl, so this reads the unit files. That also shows a change before
- * `systemctl daemon-reload`, as the next boot would see it. The calls block, and may run on any thread. */
+/* own_unit.h: whether systemd would start p2posd.service again. The calls block, and may run on any thread. */
 #ifndef P2POS_SYS_OWN_UNIT_H
 #define P2POS_SYS_OWN_UNIT_H
 
