@@ -105,6 +105,6 @@ bool probes_set_view(struct probes *p, const struct probe_view *v);
 /* MONO_NEVER during a round, and without paths. */
 mono_t probes_deadline(const struct probes *p);
 void probes_begin_round(struct probes *p, mono_t now);
-void probes_finish(struct probes *p, size_t path, enum probe_outcome outcome);
+void probes_finish(struct probes *p, size_t index, enum probe_outcome outcome);
 
 #endif
