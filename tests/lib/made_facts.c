@@ -66,6 +66,7 @@ struct service_facts *made_add_service(struct node_facts *f, const char *name, c
 	static const enum report_state states[] = {['H'] = REPORT_RUNNING,
 		['s'] = REPORT_STANDBY,
 		['l'] = REPORT_STANDBY,
+		['c'] = REPORT_STANDBY,
 		['n'] = REPORT_NOT_READY,
 		['x'] = REPORT_STOPPED};
 	struct service_facts *s = node_facts_add_service(f, name);
@@ -79,6 +80,7 @@ struct service_facts *made_add_service(struct node_facts *f, const char *name, c
 			continue;
 		c.state = c.reported = states[(int)roles[i]];
 		c.loss[0] = roles[i] == 'l' ? 'x' : '\0';
+		c.is_last_choice = roles[i] == 'c';
 		node_facts_add_candidate(f, s, &c);
 	}
 	return s;

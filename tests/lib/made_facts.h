@@ -13,7 +13,8 @@ void made_add_members(struct node_facts *f, const char *others);
 struct node_facts made_cluster(const char *others);
 /* Each word names two servers without a direct connection, and then their relays. */
 void made_add_gaps(struct node_facts *f, const char *words);
-/* Each letter is a server: H holder, s standby, l standby that lacks a resource, n not ready, x stopped, - none. */
+/* Each letter is a server: H holder, s standby, l standby that lacks a resource, c last choice,
+ * n not ready, x stopped, - none. */
 struct service_facts *made_add_service(struct node_facts *f, const char *name, const char *roles, bool has_tiebreaker);
 
 #endif

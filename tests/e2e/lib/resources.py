@@ -141,7 +141,9 @@ class ResourceCase(unittest.TestCase):
         return f"test:Files,dir={self.tmp}"
 
     def actions(self) -> list[str]:
-        return [line.split()[0] for line in (self.tmp / "actions").read_text().splitlines()]
+        """Leaves out the repetitions of validate-all, whose number depends on how long the supervisor has waited."""
+        actions = [line.split()[0] for line in (self.tmp / "actions").read_text().splitlines()]
+        return actions[:1] + [action for action in actions[1:] if action != "validate-all"]
 
 
 class SystemdCase(ResourceCase):

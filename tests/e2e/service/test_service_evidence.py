@@ -14,7 +14,7 @@ from lib.candidate import read_service
 from lib.leases import wait_voter_set
 from lib.namespaces import open_socket
 from lib.older import OLDER_RUNNER
-from lib.resources import SystemdCase
+from lib.resources import ResourceCase, SystemdCase
 from lib.services import APPLICATION, Service, Supervisor
 from lib.terminal import unwrap
 from p2pos import OLDER, Cluster, Node, long_test, needs_older, run, wait_until
@@ -256,6 +256,20 @@ class DefaultRoute(ProbeCase):
         wait_finding(b, self.service, a, "unreachable", "it has lost its default route")
         self.ip(0, "route add default via 10.77.0.254")
         wait_verdict(a, "ok")
+
+
+@long_test
+class Agent(ResourceCase):
+    def test_a_validation_that_fails_or_hangs_makes_the_standby_the_last_choice(self):
+        node = self.cluster[0]
+        self.start("--ocf", self.install_agent(), "--no-fencing", "--ready", "false")
+        self.wait("the leftovers are stopped", lambda: "stop" in self.actions())
+        for fault, text in ("fail", "validate-all exited with code 1"), ("hang", "the validation timed out after 10 s"):
+            (self.tmp / f"{fault}-validate-all").touch()
+            self.assertTrue(wait_finding(node, self.name, node, "restart_error", text)["last_choice"])
+        for fault in "fail", "hang":
+            (self.tmp / f"{fault}-validate-all").unlink()
+        self.wait_log("the validation passes again")
 
 
 class Units(SystemdCase):

@@ -108,6 +108,20 @@ static void a_standby_that_lacks_resources_may_win_by_its_rank(void **state)
 	}
 }
 
+static void nothing_relies_on_a_last_choice_but_it_may_win_by_its_rank(void **state)
+{
+	struct node_facts f = made_cluster("oo");
+
+	(void)state;
+	(void)made_add_service(&f, "web", "Hc-", false);
+	check_tolerance(&f, "0/1 a:no_standby");
+	for (int has_ranks = 0; has_ranks <= 1; has_ranks++) {
+		f = made_cluster("oo");
+		made_add_service(&f, "web", "Hcs", false)->has_ranks = has_ranks;
+		check_tolerance(&f, has_ranks ? "0/1 a:no_standby" : "1/1");
+	}
+}
+
 static struct node_facts make_large_cluster(void)
 {
 	char others[200] = "", roles[REGISTRY_CANDIDATES_MAX + 1] = "H";
@@ -223,6 +237,7 @@ int main(void)
 		cmocka_unit_test(the_lease_voters_may_tolerate_less_than_the_members),
 		cmocka_unit_test(a_stopped_service_does_not_count_but_a_crash_loop_does),
 		cmocka_unit_test(a_standby_that_lacks_resources_may_win_by_its_rank),
+		cmocka_unit_test(nothing_relies_on_a_last_choice_but_it_may_win_by_its_rank),
 		cmocka_unit_test(a_large_mesh_is_exact_and_a_search_beyond_the_limit_reports_less),
 		cmocka_unit_test(the_search_agrees_with_trying_every_set),
 	};
