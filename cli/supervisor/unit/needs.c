@@ -35,9 +35,30 @@ static bool is_below_bind(sd_bus *bus, const char *unit, const char *key, const 
 	return is_below;
 }
 
-static bool lacks_file(sd_bus *bus, const char *unit, const char *path, int mode)
+/* Does its start also start a service or a mount, other than those that systemd adds to ordinary services? */
+static bool starts_suppliers(sd_bus *bus, const char *unit)
 {
-	if (strpbrk(path, "*?[") || !resource_lacks_file(path, mode))
+	static const char *const keys[] = {"Requires", "Wants", "BindsTo"};
+	static const char *const implied[] = {"-.mount", "tmp.mount", NULL};
+	bool is_found = false;
+
+	for (size_t k = 0; k < sizeof(keys) / sizeof(keys[0]) && !is_found; k++) {
+		sd_bus_message *list = unit_get_names(bus, unit, keys[k]);
+
+		for (const char *name; !is_found && (name = unit_next_name(list));)
+			is_found =
+				(strstr(name, ".mount") || strstr(name, ".service")) && !unit_is_one_of(name, implied);
+		sd_bus_message_unref(list);
+	}
+	return is_found;
+}
+
+/* With `is_first`, no command and no other member of the group can have created the file or its directory. */
+static bool lacks_file(sd_bus *bus, const char *unit, const char *path, int mode, bool is_first)
+{
+	if (path[0] != '/' || strpbrk(path, "*?[") || access(path, mode) == 0)
+		return false;
+	if (!resource_lacks_file(path, mode) && (!is_first || strstr(path, "/run/") || starts_suppliers(bus, unit)))
 		return false;
 	return !is_below_bind(bus, unit, "BindPaths", path) && !is_below_bind(bus, unit, "BindReadOnlyPaths", path);
 }
@@ -48,7 +69,9 @@ struct file_list {
 	int mode;
 };
 
-static bool find_missing_file(sd_bus *bus, const char *unit, const struct file_list *l, char ret[RESOURCE_TEXT_SIZE])
+/* Clears `is_first` once it has passed a command. */
+static bool find_missing_file(
+	sd_bus *bus, const char *unit, const struct file_list *l, bool *is_first, char ret[RESOURCE_TEXT_SIZE])
 {
 	sd_bus_message *list = unit_get_property(bus, unit, SERVICE, l->key, l->type);
 	bool is_missing = false, has_list = list && sd_bus_message_enter_container(list, 'a', l->type + 1) > 0;
@@ -60,7 +83,8 @@ static bool find_missing_file(sd_bus *bus, const char *unit, const struct file_l
 		has_list = sd_bus_message_read(list, "s", &path) >= 0 && sd_bus_message_skip(list, l->skipped) >= 0 &&
 			   sd_bus_message_read(list, "b", &is_optional) >= 0 &&
 			   sd_bus_message_skip(list, l->rest) >= 0 && sd_bus_message_exit_container(list) >= 0;
-		is_missing = !is_optional && lacks_file(bus, unit, path, l->mode);
+		is_missing = !is_optional && lacks_file(bus, unit, path, l->mode, *is_first);
+		*is_first &= l->mode != X_OK;
 		if (is_missing)
 			resource_format(ret, "%s needs %s, which is missing%s", unit, path,
 				l->mode == X_OK ? " or not executable" : "");
@@ -116,12 +140,12 @@ static bool find_missing_unit(sd_bus *bus, const char *unit, char ret[RESOURCE_T
 static bool find_need(sd_bus *bus, const struct unit_member *m, char ret[RESOURCE_TEXT_SIZE])
 {
 	static const struct file_list lists[] = {
+		{"EnvironmentFiles", "a(sb)", "sb", "", "", R_OK},
 		{"ExecStartPre", "a(sasbttttuii)", "sasbttttuii", "as", "ttttuii", X_OK},
 		{"ExecStart", "a(sasbttttuii)", "sasbttttuii", "as", "ttttuii", X_OK},
-		{"EnvironmentFiles", "a(sb)", "sb", "", "", R_OK},
 	};
 	char path[RESOURCE_TEXT_SIZE] = "";
-	bool has_need;
+	bool has_need, is_first = m->group->count == 1;
 
 	if (m->needs_reload) /* systemd still has the unit, but only until its next reload */
 		read_text(bus, m->name, SYSTEMD_NAME ".Unit", "FragmentPath", path);
@@ -135,7 +159,7 @@ static bool find_need(sd_bus *bus, const struct unit_member *m, char ret[RESOURC
 		return false;
 	has_need = find_missing_user(bus, m->name, ret);
 	for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]) && !has_need; i++)
-		has_need = find_missing_file(bus, m->name, &lists[i], ret);
+		has_need = find_missing_file(bus, m->name, &lists[i], &is_first, ret);
 	return has_need && !has_own_root(bus, m->name);
 }
 

@@ -305,7 +305,7 @@ class Units(SystemdCase):
         self.machine.write("etc/default/other", "#!/bin/sh\r\ntrue\r\n")
         self.machine.do("chmod +x /etc/default/other")
         override = "etc/systemd/system/shop.service.d/local.conf"
-        for setting, text in (("EnvironmentFile=/etc/default/absent", "needs /etc/default/absent"),
+        for setting, text in (("EnvironmentFile=/etc/absent/shop", "needs /etc/absent/shop"),
                               ("ExecStartPre=/usr/bin/absent", "needs /usr/bin/absent"),
                               ("ExecStartPre=/etc/default/other", "whose interpreter is missing"),
                               ("[Unit]\nRequires=absent.service", "requires absent.service"),
