@@ -60,6 +60,7 @@ class TheyDial(Line):
     def dial(self):
         c = self.peer.do("dial", addr=self.node.dial_addr)
         check(c["peer_id"] == self.node.peer_id and c["stack"] == self.stack and c["direction"] == "outbound", c)
+        wait_until("p2posd has accepted it, too", lambda: self.node.json("peer", "list")["peers"])
         self.spoken("in")
 
     def identify(self):
