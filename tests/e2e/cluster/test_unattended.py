@@ -118,6 +118,7 @@ class Fleet(unittest.TestCase):
         second.ctl("node", "undrain")
         service.wait(second, "running")
         service.add(first, "standby")
+        first.ctl("service", "clear", "web")
         self.leave_and_die([second])
         self.assertEqual([service.view(first)[key] for key in ("state", "holder")], ["running", first.peer_id])
 
