@@ -292,7 +292,8 @@ class Units(SystemdCase):
     def test_a_unit_that_is_enabled_again_is_only_a_warning(self):
         self.add_shop()
         self.addCleanup(self.machine.do, "systemctl disable shop")
-        self.machine.do("systemctl enable shop")
+        # This machine boots into another target, so systemd loads multi-user.target only for a unit that names it.
+        self.machine.do("systemctl enable shop && systemd-run -q -p After=multi-user.target -p RemainAfterExit=yes true")
         self.restart()
         self.assertNotIn("restart_error", self.wait_own("warning", "shop.service starts at boot"))
         self.machine.do(f"systemctl disable {self.unit}")
