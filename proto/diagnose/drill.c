@@ -324,7 +324,7 @@ static void pass_step(struct drill *d, const struct view_service *s, mono_t now)
 		end_drill(d, DRILL_PASSED, NULL, NULL);
 }
 
-/* The service runs, but does not work. Another move to the original holder would not change that. */
+/* The service runs, but does not work. Another move to the first holder would not change that. */
 static void fail_check(struct drill *d, const char *problem, const char *detail, mono_t now)
 {
 	if (d->step == d->home)

@@ -4,7 +4,7 @@
  *   PREPARING -> MOVING -> CHECKING -> PREPARING for the next step, or ENDED
  *
  * A step waits until its server is ready, moves the service there, and checks that it keeps running. The last step
- * returns the service to the original holder. It also runs after each failure and after an interruption.
+ * returns the service to the first holder. It also runs after each failure and after an interruption.
  *
  * A drill never competes with an operator or with another drill. If one of them moves, pauses or stops the service, the
  * drill ends and leaves the service where it is.
@@ -37,7 +37,7 @@ enum drill_phase { DRILL_PREPARING, DRILL_MOVING, DRILL_CHECKING, DRILL_ENDED };
 
 struct drill {
 	struct drill_step *steps; /* the standbys, and then `home` */
-	struct drill_step *home;  /* the original holder */
+	struct drill_step *home;  /* the first holder */
 	struct drill_step *step;  /* the present one */
 	enum drill_phase phase;
 	const char *end_reason; /* static; why it has ended early, or NULL */
