@@ -32,7 +32,7 @@ enum cli_exit {
 #define CLI_STATE_DEFAULT  "/var/lib/p2pos"
 #define CLI_SERVICES_DEFAULT "/etc/p2pos/services"
 #define CLI_ARGS_MAX       16640 /* words after the command: every member of the largest cluster */
-#define CLI_OPTIONS_MAX      34    /* options of one command */
+#define CLI_OPTIONS_MAX      44    /* options of one command */
 #define CLI_REPEATS_MAX    8     /* of one option that may be given again */
 #define CLI_ADDRESSES_MAX    256   /* of --address, which is the exception */
 
