@@ -23,6 +23,7 @@
 #include "cli/supervisor/prober.h"
 #include "cli/supervisor/process/cgroup.h"
 #include "cli/supervisor/reporter.h"
+#include "cli/supervisor/status_log.h"
 #include "cli/supervisor/validator.h"
 #include "cli/ui/out.h"
 #include "proto/base/text.h"
@@ -42,6 +43,7 @@ struct run {
 	struct validator validator;
 	struct prober prober;
 	struct notifier notifier;
+	struct status_log log;
 	struct child rank, hook;
 
 	struct pollfd fds[FD_RESOURCES + POLICY_RESOURCES_MAX + POLICY_CHECKS_MAX];
@@ -50,12 +52,6 @@ struct run {
 	unsigned stop_signals;
 
 	bool has_news; /* the environment and the resources may need an update */
-
-	/* As last logged. */
-	bool definitions_differ, is_paused, lacks_quorum, misses_tiebreaker, has_hook_failed;
-	enum report_state logged_state;
-	uint64_t logged_token;
-	char logged_reason[POLICY_TEXT_SIZE];
 };
 
 static mono_t read_clock(void)
@@ -184,11 +180,7 @@ static void step_hook(struct run *r)
 	if (!child_step(&r->hook))
 		return;
 	error = r->hook.result.code == 0 ? NULL : r->hook.result.reason;
-	if (error)
-		service_log(r->c, true, "warning: the --on-change command failed: %s", error);
-	else if (r->has_hook_failed)
-		service_log(r->c, false, "the --on-change command has succeeded");
-	r->has_hook_failed = error != NULL;
+	status_log_hook(&r->log, error);
 	candidate_finish_hook(r->candidate, error, read_clock());
 }
 
@@ -259,54 +251,16 @@ static void apply_tiebreaker_status(struct run *r)
 {
 	const struct tiebreaker_status *s = &r->status->tiebreaker;
 
-	if (s->is_unreachable && !r->misses_tiebreaker)
-		service_log(r->c, true, "warning: %s", segment_describe_silence(r->plan.segment));
-	if (!s->is_unreachable && r->misses_tiebreaker)
-		service_log(r->c, false, "the tiebreaker answers again");
-	r->misses_tiebreaker = s->is_unreachable;
+	status_log_tiebreaker(&r->log, s->is_unreachable ? segment_describe_silence(r->plan.segment) : NULL);
 	reporter_set_tiebreaker_silent(&r->reporter, s->is_unreachable);
 	reporter_set_served_by(&r->reporter, s->has_rival ? s->rival : NULL);
-}
-
-static bool is_failure(const struct policy_status *s)
-{
-	struct view_candidate c = {.reason = s->reason};
-
-	view_classify_reason(&c);
-	if (s->state == REPORT_NOT_READY)
-		return !c.is_ready_but_drained && !c.is_ready_but_stopped && !c.is_never_promoted;
-	if (s->state == REPORT_STOPPING)
-		return report_cause_is_failure(s->cause);
-	return s->state == REPORT_FAILING || s->state == REPORT_STUCK || s->state == REPORT_BACKOFF;
-}
-
-static void log_status(struct run *r)
-{
-	const struct policy_status *s = r->status->policy;
-	char text[SERVICE_LOG_LINE_SIZE], token[48] = "";
-
-	if (s->state == r->logged_state && s->token == r->logged_token && strcmp(s->reason, r->logged_reason) == 0)
-		return;
-	if (s->token)
-		(void)snprintf(token, sizeof(token), " (fencing token %" PRIu64 ")", s->token);
-	else if (report_state_has_service(s->state))
-		(void)snprintf(token, sizeof(token), " without quorum");
-	(void)snprintf(text, sizeof(text), "%s%s%s%s",
-		s->state == REPORT_NOT_READY ? "not ready" : report_state_name(s->state), token,
-		s->reason[0] ? ": " : "", s->reason);
-	service_log(r->c, is_failure(s), "%s", text);
-	notifier_set_status(&r->notifier, text);
-	r->logged_state = s->state;
-	r->logged_token = s->token;
-	memcpy(r->logged_reason, s->reason, sizeof(s->reason));
-	r->has_news = true;
 }
 
 static void apply_status(struct run *r)
 {
 	apply_tiebreaker_status(r);
 	reporter_set_hook(&r->reporter, r->status->hook, r->status->hook_error);
-	log_status(r);
+	r->has_news |= status_log_state(&r->log, r->status->policy, &r->notifier);
 	if (r->has_news || r->status->runs_elsewhere != r->plan.context.runs_elsewhere) {
 		update_environment(r);
 		share_view(r);
@@ -375,13 +329,7 @@ static void read_view(struct run *r)
 	reporter_read_view(&r->reporter, read_clock(), &view);
 	candidate_set_view(r->candidate, &view, read_clock());
 	prober_update(&r->prober, &r->plan, s);
-	if (s->definitions_differ && !r->definitions_differ)
-		service_log(r->c, true, "warning: the definitions of this service differ between the nodes");
-	if (s->is_paused != r->is_paused)
-		service_log(r->c, false, "%s",
-			s->is_paused ? "paused: checks and voluntary moves are suspended" : "resumed");
-	r->definitions_differ = s->definitions_differ;
-	r->is_paused = s->is_paused;
+	status_log_view(&r->log, s);
 	r->has_news = true;
 	announce_change(r);
 }
@@ -403,9 +351,7 @@ static void pass_lease_event(struct run *r, enum candidate_lease_kind kind, cons
 
 	candidate_handle_lease(r->candidate, &event, read_clock());
 	perform_actions(r);
-	if (r->status->lacks_quorum && !r->lacks_quorum)
-		service_log(r->c, false, "waiting for the lease: %s", e->reason);
-	r->lacks_quorum = r->status->lacks_quorum;
+	status_log_quorum(&r->log, r->status->lacks_quorum, e->reason);
 }
 
 static void handle_link_event(struct run *r, const struct lease_link_event *e)
@@ -440,14 +386,6 @@ static void handle_link_event(struct run *r, const struct lease_link_event *e)
 
 /* ---- evidence ---- */
 
-static void log_finding(struct run *r, const struct plan_finding *f)
-{
-	if (f->validity == RESOURCE_VALID)
-		service_log(r->c, false, "the validation passes again");
-	else
-		service_log(r->c, true, "warning: %s", f->detail[0] ? f->detail : f->text);
-}
-
 /* It follows the actions, so that it delays no failover. */
 static void step_evidence(struct run *r)
 {
@@ -455,7 +393,7 @@ static void step_evidence(struct run *r)
 	struct report_evidence e;
 
 	if (validator_step(&r->validator, r->status->policy->state))
-		log_finding(r, f);
+		status_log_finding(&r->log, f);
 	prober_step(&r->prober);
 	e = (struct report_evidence){.is_present = true,
 		.answered = r->prober.probes.answered,
@@ -657,7 +595,7 @@ int cmd_service_run(struct cli *c)
 		.hook = CHILD_INIT,
 		.signal_fd = -1,
 		.timer_fd = -1,
-		.logged_state = REPORT_STOPPED};
+		.log = STATUS_LOG_INIT(c)};
 	int code;
 
 	notifier_init(&r.notifier);

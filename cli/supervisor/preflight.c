@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/supervisor/preflight.h"
+
+#include <string.h>
+
+#include "cli/local/service_file.h"
+#include "cli/rpc.h"
+#include "cli/supervisor/address/address.h"
+#include "cli/supervisor/postgres/admin/command.h"
+#include "cli/supervisor/postgres/postgres.h"
+#include "cli/supervisor/route/route.h"
+#include "cli/supervisor/update.h"
+#include "cli/ui/out.h"
+#include "proto/diagnose/verdict.h"
+#include "proto/service/network/exclusion.h"
+#include "proto/service/resource_list.h"
+
+#define DAEMON_MS 5000
+
+/* Tells the plan which other node holds the service. Returns false if that is unknown, as it is without the daemon. */
+static bool read_holder(struct cli *c, struct plan *p)
+{
+	struct view_service view;
+	bool is_known = update_fetch_view(c, p->name, &view);
+
+	if (view.holder_id && !view.holder) /* the holder is not among the candidates */
+		is_known = false;
+	/* A restored node learns of the lease only with a renewal, once it votes again. */
+	view_each_candidate (&view, other)
+		if (!view.holder_id && !other->is_self && other->is_online && other->token)
+			view.holder = other;
+	plan_set_holder(p, update_is_holder(&view) ? NULL : view.holder);
+	view_service_deinit(&view);
+	return is_known;
+}
+
+/* The second round is for a server that was set up at the same time, and has just taken the addresses. */
+int preflight_check_addresses(struct cli *c, struct plan *p)
+{
+	struct resource_error error = {0};
+	size_t i = 0;
+
+	while (i < p->policy.resource_count && p->policy.resources[i].kind != POLICY_ADDRESS)
+		i++;
+	for (int round = 0; round < 2; round++)
+		if (i == p->policy.resource_count || !read_holder(c, p) ||
+			address_check_unused(p->resources[i], &error))
+			return 0;
+	/* Without quorum, only the clients' network knows of a holder. */
+	return p->segment && !p->context.runs_elsewhere && segment_hears_owner(p->segment) ? 0 : plan_fail(c, &error);
+}
+
+int preflight_check_resources(struct cli *c, const struct plan *p)
+{
+	const struct definition *d = &p->definition;
+	size_t first = p->policy.resource_count - d->resource_count; /* after the watchdog */
+	struct resource_error error = {0};
+	int code = 0;
+
+	for (size_t i = 0; i < d->resource_count && !code; i++)
+		if (d->resources[i].kind == DEFINITION_POSTGRES)
+			code = postgres_check_unused(c, d->resources[i].argument, p->name, p->path);
+	for (size_t i = 0; i < d->resource_count && !code; i++) {
+		const struct definition_resource *r = &d->resources[i];
+
+		if (r->kind == DEFINITION_ROUTE && !route_check_unused(p->resources[first + i], &error))
+			code = plan_fail(c, &error);
+		else if (r->kind == DEFINITION_POSTGRES)
+			code = postgres_verify(c, r->argument, d, POSTGRES_ADD);
+		else if (r->kind == DEFINITION_COMMAND && r->argument[0] != '/' && strchr(r->argument, '/'))
+			code = out_fail(c, CLI_USAGE, plan_hint,
+				"the command '%s' needs an absolute path, because the "
+				"service does not run in this directory",
+				r->argument);
+	}
+	for (size_t k = 0; k < p->policy.check_count && !code; k++)
+		if (p->policy.checks[k].kind == POLICY_EVERYWHERE && plan_find_target(p, p->checks[k]))
+			out_note(c, "warning: the %s names the virtual IP, so it cannot test a standby; use 127.0.0.1",
+				p->policy.checks[k].label);
+	return code;
+}
+
+static bool defines_ip(const struct definition *d, const char *argument)
+{
+	const uint64_t key = resource_list_hash_address(argument);
+
+	for (size_t i = 0; i < d->resource_count; i++)
+		if (d->resources[i].kind == DEFINITION_ADDRESS &&
+			resource_list_hash_address(d->resources[i].argument) == key)
+			return true;
+	return false;
+}
+
+static bool refuses_overlap(
+	const struct cli *c, const struct definition *old, const struct view_candidate *other, const char *argument)
+{
+	if (c->yes)
+		return false;
+	if (defines_ip(old, argument)) /* the next run of a playbook must not fail */
+		return false;
+	return exclusion_is_in_subnet(other->address, argument); /* separate networks may use one address */
+}
+
+/* `other` is a candidate of another service. */
+static int check_overlap(struct cli *c, const struct definition *d, const struct definition *old, const char *service,
+	const struct view_candidate *other)
+{
+	const char *shared = NULL;
+
+	for (const struct definition_resource *r = d->resources; r < d->resources + d->resource_count; r++) {
+		if (r->kind != DEFINITION_ADDRESS || !view_has_address(&other->resources, r->argument))
+			continue;
+		if (refuses_overlap(c, old, other, r->argument))
+			return out_fail(c, CLI_CONFIG, NULL,
+				"service '%s' on %s also defines %s on this network; "
+				"remove the address from that service first, or add --yes",
+				service, view_name_candidate(other), r->argument);
+		if (!shared)
+			shared = r->argument;
+	}
+	if (shared)
+		out_note(c, "warning: service '%s' on %s also defines %s, so only one of them can run on a network",
+			service, view_name_candidate(other), shared);
+	return 0;
+}
+
+int preflight_check_overlaps(struct cli *c, const struct plan *p)
+{
+	struct view_services services = {0};
+	struct definition old = {0};
+	struct view_error error;
+	json_t *reply = NULL;
+	char reason[32], flaw[SERVICE_FILE_ERROR_SIZE];
+	int code = 0;
+
+	if (definition_count(&p->definition, DEFINITION_ADDRESS) == 0)
+		return 0;
+	(void)service_file_read(p->path, &old, flaw);
+	if (rpc_try(c, "service.list", NULL, DAEMON_MS, &reply, reason) == 0)
+		(void)view_decode_service_list(reply, &services, &error);
+	for (size_t i = 0; i < services.count; i++)
+		view_each_candidate (&services.at[i], other)
+			if (!code && !view_is_same(services.at[i].name, p->name))
+				code = check_overlap(c, &p->definition, &old, services.at[i].name, other);
+	view_services_deinit(&services);
+	definition_deinit(&old);
+	json_decref(reply);
+	return code;
+}
+
+void preflight_warn_of_two_voters(struct cli *c, const struct definition *d)
+{
+	bool allows_tiebreaker = definition_has_only_addresses(d) && !d->rank && !d->watchdog;
+	struct view_status status = {0};
+	struct view_error error;
+	json_t *reply = NULL;
+	char reason[32];
+
+	if (rpc_try(c, "node.status", NULL, DAEMON_MS, &reply, reason))
+		return;
+	if (view_decode_status(reply, &status, &error) == 0 && verdict_needs_witness(&status)) {
+		out_note(c, "warning: %s", allows_tiebreaker ? VERDICT_TIEBREAKER_PROBLEM : VERDICT_WITNESS_PROBLEM);
+		out_note(c, "%s", VERDICT_WITNESS_ADVICE);
+	}
+	view_status_deinit(&status);
+	json_decref(reply);
+}
+
+/* The plan is compared, because no supervisor may have reported it yet. */
+void preflight_warn_of_difference(struct cli *c, const struct plan *p)
+{
+	struct view_service view;
+	bool differs = false;
+
+	(void)update_fetch_view(c, p->name, &view);
+	view_each_candidate (&view, other)
+		if (!other->is_self && other->definition)
+			differs |= !view_is_same(other->definition, p->hash);
+	if (differs)
+		out_note(c, "warning: the definitions differ; make the same change on the other servers");
+	view_service_deinit(&view);
+}

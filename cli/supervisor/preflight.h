@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* preflight.h: what `service add` and `service set` verify beyond the plan, on this server and in the cluster. Each
+ * check returns 0, or the exit code of an error that has been printed. */
+#ifndef P2POS_SUPERVISOR_PREFLIGHT_H
+#define P2POS_SUPERVISOR_PREFLIGHT_H
+
+#include "cli/supervisor/plan.h"
+
+/* Does another service define one of the addresses? */
+int preflight_check_overlaps(struct cli *c, const struct plan *p);
+/* Does another machine use one of them? */
+int preflight_check_addresses(struct cli *c, struct plan *p);
+int preflight_check_resources(struct cli *c, const struct plan *p);
+
+void preflight_warn_of_two_voters(struct cli *c, const struct definition *d);
+void preflight_warn_of_difference(struct cli *c, const struct plan *p);
+
+#endif
