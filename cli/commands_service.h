@@ -9,11 +9,13 @@
 #define OPT_SERVICE_DIR {"dir", "DIR", "use DIR instead of /etc/p2pos/services, without systemd", 0, false}
 
 #define OPT_PREFIX_ANY            ""
+#define OPT_PREFIX_COMMAND        ""
+#define OPT_PREFIX_HOOK           ""
 #define OPT_PREFIX_POSTGRES       "PostgreSQL: "
 #define OPT_SUFFIX_NO_DEFAULT     ""
 #define OPT_SUFFIX_DEFAULT(text)  " (default " text ")"
 #define OPT_SUFFIX_COMPUTED(text) " (default " text ")"
-#define OPT_REPEATS_CHECKS        true
+#define OPT_REPEATS_TEXTS         true
 #define OPT_REPEATS_TEXT          false
 #define OPT_REPEATS_BOOL          false
 #define OPT_REPEATS_NUMBER        false

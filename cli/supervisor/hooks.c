@@ -2,8 +2,10 @@
 #include "cli/supervisor/hooks.h"
 
 #include <inttypes.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "proto/base/text.h"
 
@@ -22,6 +24,10 @@ struct hook_node hooks_describe_node(const struct view_candidate *c)
 
 void hooks_init_environment(const char *service, const char *socket)
 {
+	const struct passwd *user = getpwuid(geteuid());
+
+	if (user) /* systemd sets none for a unit without User=, and clients find their passwords through it */
+		(void)setenv("HOME", user->pw_dir, 0);
 	(void)setenv("P2POS_SERVICE", service, 1);
 	(void)setenv("P2POS_LEASE_NAME", service, 1);
 	(void)setenv("P2POS_SOCKET", socket ? socket : "", 1);

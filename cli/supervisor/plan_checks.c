@@ -27,7 +27,7 @@ const struct resource *plan_find_target(const struct plan *p, const struct check
 }
 
 static bool add_checks(
-	struct plan *p, const struct definition_checks *list, enum policy_check_kind kind, struct resource_error *ret)
+	struct plan *p, const struct definition_texts *list, enum policy_check_kind kind, struct resource_error *ret)
 {
 	bool is_precondition = kind == POLICY_READY || kind == POLICY_REQUIRED;
 	const char *option = "--check", *noun = "check";

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/address/address.h"
 #include "cli/supervisor/command/command.h"
+#include "cli/supervisor/command/launch.h"
 #include "cli/supervisor/ocf/ocf.h"
 #include "cli/supervisor/plan_private.h"
 #include "cli/supervisor/postgres/postgres.h"
@@ -42,8 +43,11 @@ static void find_container(struct resource *r, char *const *argv)
 static struct resource *make_command(struct plan *p, const struct cli *c, struct resource_error *ret)
 {
 	struct process_opts o = describe_process(p, c);
-	struct resource *r = command_new(&o, ret);
+	struct resource *r;
 
+	o.prepare = launch_prepare;
+	o.arg = &p->definition;
+	r = command_new(&o, plan_follows_work(p, p->policy.resource_count), ret);
 	if (r && !p->definition.no_fencing)
 		find_container(r, p->argv);
 	p->cgroup = r ? command_cgroup(r) : NULL;

@@ -57,7 +57,7 @@ static const char settings[] = "SupplementaryGroups=p2pos\n"
 			       "SystemCallFilter=@system-service\n"
 			       "SystemCallErrorNumber=EPERM\n";
 
-static bool are_network_checks(const struct definition_checks *list)
+static bool are_network_checks(const struct definition_texts *list)
 {
 	bool are_all = true;
 

@@ -166,15 +166,15 @@ static int read_text(const struct reader *r, const char *key, const json_t *v, c
 	return 0;
 }
 
-static int read_checks(const struct reader *r, const char *key, const json_t *v, struct definition_checks *ret)
+static int read_texts(const struct reader *r, const char *key, const json_t *v, struct definition_texts *ret)
 {
 	int err = 0;
 
 	if (!json_is_array(v) && !json_is_string(v))
 		return refuse(r, "%s must be a string or a list of strings", name_of(r, key).text);
 	ret->count = json_is_array(v) ? json_array_size(v) : 1;
-	if (ret->count > DEFINITION_CHECKS_MAX)
-		return refuse(r, "%s can have at most %d checks", name_of(r, key).text, DEFINITION_CHECKS_MAX);
+	if (ret->count > DEFINITION_TEXTS_MAX)
+		return refuse(r, "%s can have at most %d values", name_of(r, key).text, DEFINITION_TEXTS_MAX);
 	for (size_t i = 0; i < ret->count && !err; i++)
 		err = read_text(r, key, json_is_array(v) ? json_array_get(v, i) : v, &ret->at[i]);
 	return err;
@@ -262,7 +262,7 @@ static int read_field(struct reader *r, const struct field *f, const json_t *v)
 
 	switch (f->type) {
 	case FIELD_RESOURCES: return read_resources(r, v);
-	case FIELD_CHECKS: return read_checks(r, f->key, v, to);
+	case FIELD_TEXTS: return read_texts(r, f->key, v, to);
 	case FIELD_TEXT: return read_text(r, f->key, v, to);
 	case FIELD_DURATION: return read_duration(r, f, v, number);
 	case FIELD_BOOL:
@@ -356,6 +356,26 @@ static const struct definition_resource *find_unfenced(const struct definition *
 	return NULL;
 }
 
+/* Returns the key of what an option needs and the definition lacks, or NULL. */
+static const char *find_missing_need(const struct definition *d, enum field_needs needs)
+{
+	switch (needs) {
+	case NEEDS_POSTGRES: return definition_count(d, DEFINITION_POSTGRES) ? NULL : "postgres";
+	case NEEDS_COMMAND: return definition_count(d, DEFINITION_COMMAND) ? NULL : "command";
+	case NEEDS_HOOK: return d->on_change ? NULL : "on_change";
+	case NEEDS_ANY: break;
+	}
+	return NULL;
+}
+
+/* A variable of ours, such as the fencing token, must not be replaced. */
+static bool is_assignment(const char *text)
+{
+	const size_t len = strcspn(text, "= \t\n");
+
+	return len > 0 && text[len] == '=' && !bytes_starts(bytes_str(text), bytes_str("P2POS_"));
+}
+
 static int check_combinations(const struct reader *r)
 {
 	const struct definition *d = &r->d;
@@ -392,12 +412,18 @@ static int check_combinations(const struct reader *r)
 	if (databases && d->rank)
 		return refuse(r, "%s cannot be combined with %s, which ranks by replication position",
 			name_of(r, "rank").text, name_of(r, "postgres").text);
-	for (size_t i = 0; i < definition_field_count && !databases; i++) {
-		const struct field *f = &definition_fields[i];
+	for (const struct field *f = definition_fields; f < definition_fields + definition_field_count; f++) {
+		const char *missing = find_missing_need(d, f->needs);
 
-		if (f->needs == NEEDS_POSTGRES && json_object_get(d->json, f->key))
-			return refuse(r, "%s needs %s", name_of(r, f->key).text, name_of(r, "postgres").text);
+		if (missing && json_object_get(d->json, f->key))
+			return refuse(r, "%s needs %s", name_of(r, f->key).text, name_of(r, missing).text);
 	}
+	if (d->workdir && d->workdir[0] != '/')
+		return refuse(r, "%s must be an absolute path", name_of(r, "workdir").text);
+	for (size_t i = 0; i < d->env.count; i++)
+		if (!is_assignment(d->env.at[i]))
+			return refuse(r, "%s must have the form KEY=VALUE, and KEY may not begin with P2POS_",
+				name_of(r, "env").text);
 	if (d->async_fallback && d->synchronous != 1)
 		return refuse(r, "%s needs %s with one standby", name_of(r, "async_fallback").text,
 			name_of(r, "synchronous").text);
@@ -451,7 +477,7 @@ static void set_default(struct reader *r, const struct field *f)
 		*(int64_t *)((char *)&r->d + f->offset) = UNSET;
 	if (!f->default_text)
 		return;
-	assert(f->type != FIELD_TEXT && f->type != FIELD_CHECKS); /* they would point into `v` */
+	assert(f->type != FIELD_TEXT && f->type != FIELD_TEXTS); /* they would point into `v` */
 	v = f->type == FIELD_NUMBER ? convert_number(f->default_text) : json_string(f->default_text);
 	err = read_field(r, f, v);
 	assert(!err);
@@ -536,7 +562,7 @@ static void add_option(json_t *json, const struct definition_option *o)
 	f = find_field(key.text);
 	if (find_kind(o->name) != DEFINITION_KINDS) {
 		json_array_append_new(json_object_get(json, "resources"), json_pack("{s:s}", o->name, o->value));
-	} else if (f && f->type == FIELD_CHECKS) {
+	} else if (f && f->type == FIELD_TEXTS) {
 		if (!json_object_get(json, key.text))
 			json_object_set_new(json, key.text, json_array());
 		json_array_append_new(json_object_get(json, key.text), json_string(o->value));

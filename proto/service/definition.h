@@ -20,7 +20,7 @@
 #define DEFINITION_ADDRESSES_MAX 256
 #define DEFINITION_OTHERS_MAX    16 /* resources that are not addresses */
 #define DEFINITION_RESOURCES_MAX (DEFINITION_ADDRESSES_MAX + DEFINITION_OTHERS_MAX)
-#define DEFINITION_CHECKS_MAX    8    /* of each of "check", "ready" and "require" */
+#define DEFINITION_TEXTS_MAX     8    /* of an option that may be repeated, such as "check" */
 #define DEFINITION_WORDS_MAX     256  /* of a command */
 #define DEFINITION_TEXT_MAX      4096 /* bytes of one string */
 
@@ -35,12 +35,12 @@ struct definition_resource {
 	const json_t *words;  /* of a command: an array of strings */
 };
 
-struct definition_checks {
-	const char *at[DEFINITION_CHECKS_MAX];
+struct definition_texts {
+	const char *at[DEFINITION_TEXTS_MAX];
 	size_t count;
 };
 
-#define DEFINITION_MEMBER_CHECKS   struct definition_checks
+#define DEFINITION_MEMBER_TEXTS    struct definition_texts
 #define DEFINITION_MEMBER_TEXT     const char *
 #define DEFINITION_MEMBER_BOOL     bool
 #define DEFINITION_MEMBER_NUMBER   int64_t

@@ -43,7 +43,7 @@ static void put_resource(struct buf *b, const struct definition_resource *r)
 static void put_field(struct buf *b, const struct definition *d, const struct field *f)
 {
 	const void *at = (const char *)d + f->offset;
-	const struct definition_checks *checks = at;
+	const struct definition_texts *texts = at;
 	const char *const *text = at;
 
 	switch (f->type) {
@@ -51,9 +51,9 @@ static void put_field(struct buf *b, const struct definition *d, const struct fi
 		for (size_t i = 0; i < d->resource_count; i++)
 			put_resource(b, &d->resources[i]);
 		break;
-	case FIELD_CHECKS:
-		for (size_t i = 0; i < checks->count; i++)
-			put_setting(b, f->key, checks->at[i], strlen(checks->at[i]));
+	case FIELD_TEXTS:
+		for (size_t i = 0; i < texts->count; i++)
+			put_setting(b, f->key, texts->at[i], strlen(texts->at[i]));
 		break;
 	case FIELD_TEXT:
 		if (*text)
@@ -72,7 +72,7 @@ static bool is_set(const struct definition *d, const struct field *f)
 
 	switch (f->type) {
 	case FIELD_RESOURCES: break;
-	case FIELD_CHECKS: return ((const struct definition_checks *)at)->count > 0;
+	case FIELD_TEXTS: return ((const struct definition_texts *)at)->count > 0;
 	case FIELD_TEXT: return *(const char *const *)at != NULL;
 	case FIELD_BOOL: return *(const bool *)at;
 	case FIELD_NUMBER:

@@ -18,11 +18,11 @@
 /* X(flag, key, member, type, min, max, argument, fallback, scope, effect, needs, help)
  *
  * key       the field of the service file: the flag with underscores
- * type      CHECKS, TEXT, BOOL, NUMBER, DURATION (in milliseconds) or SIZE (in bytes)
+ * type      TEXT, TEXTS (it may be repeated), BOOL, NUMBER, DURATION (in milliseconds) or SIZE (in bytes)
  * min, max  of a NUMBER or a DURATION; definition.c defines the constants
  * argument  its name in the help; NULL for a BOOL; "=1" if it is optional, and 1 when it is left out
  * fallback  the value of an option that is not given:
- *             NO_DEFAULT        0, false, NULL or no checks
+ *             NO_DEFAULT        0, false, NULL or an empty list
  *             DEFAULT("2s")     of a NUMBER, a DURATION or a SIZE, as a user would type it
  *             COMPUTED("text")  definition.c computes it from other options, and the help shows the text
  * scope     what must be equal on all servers, and so enters the definition hash:
@@ -31,16 +31,16 @@
  *             SHARED_PRESENCE   whether a TEXT is given
  *             LOCAL             nothing
  * effect    how a running supervisor takes a change: AT_ONCE, AFTER_MOVE or RESTART (settings.h)
- * needs     ANY service, or one with POSTGRES
+ * needs     ANY service, or one with POSTGRES, a COMMAND or a HOOK
  *
  * The hashes follow the order of the rows, and must stay as released. So add a new option at the end, with
  * NO_DEFAULT, and with the scope SHARED_IF_SET or LOCAL. */
 #define DEFINITION_OPTIONS(X)                                                                                          \
-	X("check", "check", checks, CHECKS, 0, 0, "CHECK",                                                             \
+	X("check", "check", checks, TEXTS, 0, 0, "CHECK",                                                              \
 		NO_DEFAULT, SHARED, AT_ONCE, ANY, "check the service: a URL, tcp://HOST:PORT or a command")            \
-	X("ready", "ready", ready, CHECKS, 0, 0, "CHECK",                                                              \
+	X("ready", "ready", ready, TEXTS, 0, 0, "CHECK",                                                               \
 		NO_DEFAULT, SHARED, AT_ONCE, ANY, "take over only while this check passes")                            \
-	X("require", "require", required, CHECKS, 0, 0, "CHECK",                                                       \
+	X("require", "require", required, TEXTS, 0, 0, "CHECK",                                                        \
 		NO_DEFAULT, SHARED, AT_ONCE, ANY, "run only while this check passes, even if no other node can")       \
 	X("check-interval", "check_interval", check_interval_ms, DURATION, 10, HOUR_MS, "TIME",                        \
 		DEFAULT("500ms"), SHARED, AT_ONCE, ANY, "time between checks")                                         \
@@ -87,6 +87,12 @@
 	X("replication-address", "replication_address", replication_address, TEXT, 0, 0, "HOST",                       \
 		NO_DEFAULT, LOCAL, AT_ONCE, POSTGRES, "name or IP address at which the other copies reach this one") \
 	X("probe", "probe", probe, TEXT, 0, 0, "PORTS",                                                                \
-		NO_DEFAULT, SHARED_IF_SET, AT_ONCE, ANY, "ports that other servers test instead of those of --check; or 'off'")
+		NO_DEFAULT, SHARED_IF_SET, AT_ONCE, ANY, "ports that other servers test instead of those of --check; or 'off'") \
+	X("user", "user", user, TEXT, 0, 0, "USER",                                                                    \
+		NO_DEFAULT, SHARED_IF_SET, RESTART, COMMAND, "run the command as this user")                           \
+	X("workdir", "workdir", workdir, TEXT, 0, 0, "DIR",                                                            \
+		NO_DEFAULT, SHARED_IF_SET, RESTART, COMMAND, "run the command in this directory")                      \
+	X("env", "env", env, TEXTS, 0, 0, "KEY=VALUE",                                                                 \
+		NO_DEFAULT, SHARED_IF_SET, RESTART, COMMAND, "set a variable for the command")
 
 #endif

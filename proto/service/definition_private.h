@@ -9,10 +9,10 @@
 
 #define AT(member) offsetof(struct definition, member)
 
-enum field_type { FIELD_RESOURCES, FIELD_CHECKS, FIELD_TEXT, FIELD_BOOL, FIELD_NUMBER, FIELD_DURATION, FIELD_SIZE };
+enum field_type { FIELD_RESOURCES, FIELD_TEXTS, FIELD_TEXT, FIELD_BOOL, FIELD_NUMBER, FIELD_DURATION, FIELD_SIZE };
 
 enum field_scope { SCOPE_SHARED, SCOPE_SHARED_IF_SET, SCOPE_SHARED_PRESENCE, SCOPE_LOCAL };
-enum field_needs { NEEDS_ANY, NEEDS_POSTGRES };
+enum field_needs { NEEDS_ANY, NEEDS_POSTGRES, NEEDS_COMMAND, NEEDS_HOOK };
 
 struct field {
 	const char *key, *argument;

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
+#include "cli/supervisor/command/launch.h"
 #include "cli/supervisor/process/child.h"
 #include "proto/base/mem.h"
 
@@ -111,15 +112,14 @@ static void free_command(struct resource *r)
 	free(r);
 }
 
-static enum resource_validity assess_program(const struct process_opts *o, struct resource_error *ret)
+static enum resource_validity assess_program(
+	const struct process_opts *o, bool follows_work, struct resource_error *ret)
 {
 	*ret = (struct resource_error){.code = CLI_NOINPUT};
 	if (o->function)
 		return RESOURCE_VALID;
-	if (!process_finds_program(o->argv[0])) {
-		resource_format(ret->message, "the command '%.150s' was not found or is not executable", o->argv[0]);
+	if (!launch_validate(o->arg, o->argv[0], follows_work, ret))
 		return RESOURCE_REFUSED;
-	}
 	if (!strchr(o->argv[0], '/') || !resource_lacks_interpreter(o->argv[0]))
 		return RESOURCE_VALID;
 	resource_format(ret->message, "the interpreter in the first line of '%.150s' was not found", o->argv[0]);
@@ -128,12 +128,12 @@ static enum resource_validity assess_program(const struct process_opts *o, struc
 
 static enum resource_validity validate_command(struct resource *r, bool follows_work, struct resource_error *ret)
 {
-	const enum resource_validity validity = assess_program(&supervisor_of(r)->opts, ret);
+	const enum resource_validity validity = assess_program(&supervisor_of(r)->opts, follows_work, ret);
 
 	return validity == RESOURCE_REFUSED && follows_work ? RESOURCE_CANNOT_RESTART : validity;
 }
 
-struct resource *command_new(const struct process_opts *o, struct resource_error *ret)
+struct resource *command_new(const struct process_opts *o, bool follows_work, struct resource_error *ret)
 {
 	static const struct resource_ops ops = {.claim = claim_command,
 		.start = start_command,
@@ -143,7 +143,7 @@ struct resource *command_new(const struct process_opts *o, struct resource_error
 		.free = free_command,
 		.validate = validate_command};
 	struct resource_error error;
-	const enum resource_validity validity = assess_program(o, &error);
+	const enum resource_validity validity = assess_program(o, follows_work, &error);
 	struct command *c;
 
 	if (validity == RESOURCE_REFUSED) {

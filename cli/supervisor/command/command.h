@@ -6,8 +6,9 @@
 
 #include "cli/supervisor/resource.h"
 
-/* `o->argv` is borrowed. Returns NULL and fills `ret` if the program is not found. */
-struct resource *command_new(const struct process_opts *o, struct resource_error *ret);
+/* `o` has either a `function`, or launch_prepare(). `o->argv` is borrowed. Returns NULL and fills `ret` if the program
+ * cannot be launched. */
+struct resource *command_new(const struct process_opts *o, bool follows_work, struct resource_error *ret);
 
 /* Shortens the stop that has begun to at most `ns` from now. */
 void command_limit_stop(struct resource *r, int64_t ns);

@@ -405,7 +405,7 @@ struct resource *postgres_new(const struct resource_context *context, const stru
 	o.terminates_command_only = true;
 	/* Each copy has its own disk. A unit or an agent that provides a shared one confirms its own stop. */
 	o.trusts_kill = true;
-	p->command = command_new(&o, ret);
+	p->command = command_new(&o, false, ret);
 	return &p->r;
 }
 

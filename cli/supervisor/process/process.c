@@ -120,6 +120,8 @@ static void exec_command(const void *arg)
 	(void)signal(SIGPIPE, s->opts.ignores_sigpipe ? SIG_IGN : SIG_DFL);
 	(void)signal(SIGCHLD, s->ignores_sigchld ? SIG_IGN : SIG_DFL);
 	(void)sigprocmask(SIG_SETMASK, &s->opts.signal_mask, NULL);
+	if (s->opts.prepare && !s->opts.prepare(s->opts.arg))
+		_exit(126);
 	if (s->opts.function)
 		_exit(s->opts.function(s->opts.arg));
 	execvp(s->opts.argv[0], s->opts.argv);

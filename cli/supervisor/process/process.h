@@ -26,12 +26,18 @@
 
 #define PROCESS_STUCK_MS 2000 /* processes that survive SIGKILL for this long are reported */
 
+/* With this variable, `su -` stays in its cgroup. pam_systemd would otherwise move it into a login session. The class
+ * is documented since systemd 258; earlier releases reject it, which PAM tolerates because the module is optional. */
+#define PROCESS_NO_SESSION "XDG_SESSION_CLASS=none"
+
 struct process_opts {
 	const char *name;  /* part of the cgroup's name; NULL: use no cgroup */
 	char *const *argv; /* borrowed until process_deinit() */
 	/* If set, it runs in place of the program that `argv` then only names, and returns the exit code. */
 	int (*function)(const void *arg);
-	const void *arg;
+	/* If set, it runs first in the new process. It prints the reason when it returns false. */
+	bool (*prepare)(const void *arg);
+	const void *arg;   /* of both */
 	int64_t stop_ns;   /* the longest time between SIGTERM and SIGKILL */
 	/* SIGTERM goes to the command alone, which stops its own children in order. SIGKILL still goes to all.
 	 * Such a command may also adopt a server (adopt.h). */

@@ -11,6 +11,7 @@
 #define UNIT        {"unit", "app"}
 #define ADDRESS     {"address", "192.0.2.10/24@eth0"}
 #define POSTGRES    {"postgres", "/db"}
+#define COMMAND     {"--", "app"} /* only as the first option */
 
 /* The last option of a row is the one that it is about. */
 static const struct sample {
@@ -49,6 +50,9 @@ static const struct sample {
 	{"98433600ff8d9a7d", "1dcb419b405672f8734ea0bbfebd588c", {POSTGRES, {"no-sync", ""}}},
 	{"98433600ff8d9a7d", "ff1d6ce854d3deb57311af630b5ebae1", {POSTGRES, {"replication-address", "db1.example"}}},
 	{"2fffd1ffca541872", "130204a4ee2dcb7a46809f5e31dab167", {ADDRESS, {"probe", "443"}}},
+	{"b265d00377a797b8", "3306e71634e1827ddb784cdc64d90159", {COMMAND, {"user", "app"}}},
+	{"3bed30f7d9b8b6d6", "095497cae6caa92205376e93c5aa8bab", {COMMAND, {"workdir", "/srv"}}},
+	{"53fe74f6c6f26cc8", "8625e263237dc80c2dafa60517f7d63a", {COMMAND, {"env", "A=b"}}},
 	{"16511e554bb702aa", "51b44868b7c379261e5995643c731709",
 		{ADDRESS, {"tiebreaker", "192.0.2.1"}, {"term", "3s"}}},
 };
@@ -67,10 +71,11 @@ static size_t count_options(const struct sample *s)
 static struct definition apply(const struct definition *base, const struct definition_option *options, size_t count)
 {
 	struct definition_error error = {""};
+	const size_t words = strcmp(options->name, "--") == 0;
+	const struct definition_edit edit = {options + words, count - words, (char *const *)&options->value, words};
 	struct definition d = {0};
 
-	assert_that(definition_apply(base, &(struct definition_edit){options, count, NULL, 0}, &d, &error) == 0,
-		error.text);
+	assert_that(definition_apply(base, &edit, &d, &error) == 0, error.text);
 	return d;
 }
 
