@@ -7,6 +7,7 @@
 
 #include "cli/supervisor/resource.h"
 #include "cli/supervisor/unit/pin.h"
+#include "cli/supervisor/unit/session.h"
 #include "proto/base/text.h"
 
 bool unit_is_one_of(const char *word, const char *const *words)
@@ -86,29 +87,50 @@ static bool note_reply(struct unit_member *m, sd_bus_message *reply)
 	return !e;
 }
 
+/* Returns NULL if there is no room. */
+static struct unit_member *refer_to_member(struct unit_group *g, const char *name, sd_bus *bus)
+{
+	struct unit_member *m = unit_group_find(g, name);
+
+	if (!m && g->count == UNIT_GROUP_MAX) {
+		g->has_overflowed = true;
+		return NULL;
+	}
+	if (!m) {
+		m = &g->members[g->count++];
+		init_member(m, g, name);
+		g->has_changed = true;
+		request_properties(m, bus);
+	}
+	m->is_referenced = true;
+	return m;
+}
+
+struct session_search {
+	struct unit_group *group;
+	sd_bus *bus;
+};
+
+static void add_session(void *arg, const char *scope)
+{
+	const struct session_search *s = arg;
+
+	(void)refer_to_member(s->group, scope, s->bus);
+}
+
 static int read_dependents(struct unit_member *m, sd_bus_message *reply, const char *key)
 {
 	bool are_parts = strcmp(key, "ConsistsOf") == 0;
-	struct unit_group *g = m->group;
 	const char *name;
 	int err = sd_bus_message_enter_container(reply, 'v', "as");
 
 	if (err < 0 || (err = sd_bus_message_enter_container(reply, 'a', "s")) < 0)
 		return err;
 	while ((err = sd_bus_message_read(reply, "s", &name)) > 0) {
-		struct unit_member *other = unit_group_find(g, name);
+		struct unit_member *other = refer_to_member(m->group, name, sd_bus_message_get_bus(reply));
 
-		if (!other && g->count == UNIT_GROUP_MAX) {
-			g->has_overflowed = true;
+		if (!other)
 			continue;
-		}
-		if (!other) {
-			other = &g->members[g->count++];
-			init_member(other, g, name);
-			g->has_changed = true;
-			request_properties(other, sd_bus_message_get_bus(reply));
-		}
-		other->is_referenced = true;
 		other->is_part |= are_parts && m->is_part;
 		other->is_work |= (are_parts || strcmp(key, "Triggers") == 0) && m->is_work;
 	}
@@ -146,6 +168,8 @@ static int read_property(struct unit_member *m, sd_bus_message *reply, const cha
 		return read_text(reply, m->result, sizeof(m->result));
 	if (strcmp(key, "NRestarts") == 0)
 		return sd_bus_message_read(reply, "v", "u", &m->restarts);
+	if (strcmp(key, "MainPID") == 0)
+		return sd_bus_message_read(reply, "v", "u", &m->main_pid);
 	if (strcmp(key, "Before") == 0)
 		return unit_pin_read(m, reply);
 	if (unit_is_one_of(key, dependents))
@@ -198,6 +222,9 @@ static int on_properties(sd_bus_message *reply, void *arg, sd_bus_error *ret)
 			err = sd_bus_message_exit_container(reply);
 	if (err >= 0)
 		unit_proof_update(m);
+	if (err >= 0 && m->main_pid && m->group->has_sessions)
+		unit_find_sessions((pid_t)m->main_pid, add_session,
+			&(struct session_search){m->group, sd_bus_message_get_bus(reply)});
 	if (err < 0)
 		resource_format(m->group->error, "cannot read the state of %s: %s", m->name, strerror(-err));
 	else if (unit_member_is_down(m) && m->has_cgroup)

@@ -31,6 +31,7 @@ struct unit_member {
 	bool has_job, has_cgroup;
 	bool has_leftovers; /* it is inactive, and processes remain (KillMode=process) */
 	bool refuses_control, needs_reload;
+	uint32_t main_pid;
 	uint32_t restarts, restarts_before; /* automatic ones; the owner keeps the second */
 	struct unit_proof proof;
 };
@@ -45,6 +46,7 @@ struct unit_group {
 	char error[RESOURCE_TEXT_SIZE]; /* why the last reading failed; empty if it succeeded */
 	bool has_inherited_run;         /* an earlier supervisor started the members, and proved no stop */
 	uint64_t newest_change;         /* of the state of any unit that was signalled, on systemd's clock */
+	bool has_sessions;              /* those of session.h become members; the owner sets this */
 	bool has_overflowed;            /* the last reading found members for which there is no room */
 };
 

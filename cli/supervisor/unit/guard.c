@@ -96,7 +96,7 @@ static int replace_file(const char *path, const char *text)
 	return err;
 }
 
-int unit_guard_bind(const struct unit_guard *g, const char *member, bool is_permanent)
+int unit_guard_bind(const struct unit_guard *g, const char *member, bool is_permanent, bool is_fenced)
 {
 	char path[PATH_MAX], text[1024];
 	int len = snprintf(path, sizeof(path), "/%s/systemd/system/%s.d", is_permanent ? "etc" : "run", member), err;
@@ -108,8 +108,10 @@ int unit_guard_bind(const struct unit_guard *g, const char *member, bool is_perm
 	(void)snprintf(path + len, sizeof(path) - (size_t)len, "/p2pos-%s@%08" PRIx32 ".conf", g->service, g->hash);
 	(void)snprintf(text, sizeof(text),
 		"# Written by p2pos. This unit starts only while this node holds the service %s.\n"
-		"[Unit]\nAssertPathExists=/run/%s/held\n",
-		g->service, g->directory);
+		"[Unit]\nAssertPathExists=/run/%s/held\n%s",
+		g->service, g->directory,
+		is_fenced && fnmatch("*.service", member, 0) == 0 ? "[Service]\nEnvironment=" PROCESS_NO_SESSION "\n"
+								  : "");
 	if (has_content(path, text))
 		return 0;
 	err = replace_file(path, text);

@@ -585,9 +585,10 @@ static bool claim(struct resource *r, struct resource_error *ret)
 	bool needs_reload = false;
 
 	u->is_claimed = true;
+	u->group.has_sessions = !u->context->definition->no_fencing;
 	for (size_t i = 0; i < u->group.count; i++) {
 		const struct unit_member *m = &u->group.members[i];
-		int result = unit_guard_bind(&u->guard, m->name, u->context->is_installed);
+		int result = unit_guard_bind(&u->guard, m->name, u->context->is_installed, u->group.has_sessions);
 
 		if (result < 0) {
 			resource_refuse(ret, CLI_CANTCREAT, "--%s: cannot write a drop-in for %s: %s", r->label,

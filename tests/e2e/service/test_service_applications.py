@@ -60,3 +60,64 @@ class Launch(ResourceCase):
         self.wait_running()
         self.wait("the hook has run", (self.tmp / "seen").exists)
         self.stop()
+
+
+class Sessions(SystemdCase):
+    """The program holds /lock, and is no direct child of su, which would end that itself."""
+    PROGRAM = "su - app -c 'flock /lock sleep 600; true'"
+    FORKING = "su - app -c 'flock /lock sleep 600 &'"
+
+    @classmethod
+    def setUpClass(cls):
+        if not any(pathlib.Path("/usr/lib").glob("*/security/pam_systemd.so")):
+            raise unittest.SkipTest("needs libpam-systemd")
+        super().setUpClass()
+        cls.machine.do("systemctl start systemd-logind")
+
+    @classmethod
+    def prepare(cls, machine: Container) -> None:
+        pam = "auth sufficient pam_rootok.so\naccount required pam_permit.so\nsession required pam_permit.so\n"
+        machine.write("etc/pam.d/systemd-user", pam)
+        machine.write("etc/pam.d/su-l", pam + "session optional pam_systemd.so\n")  # as in Debian's common-session
+        machine.write("etc/passwd", (machine.root / "etc/passwd").read_text() + "app:x:1500:65534::/:/bin/sh\n")
+        machine.write("etc/systemd/system/direct.service", f"[Service]\nExecStart={cls.PROGRAM}\n")
+        machine.write("etc/systemd/system/forking.service", f"[Service]\nType=forking\nExecStart={cls.FORKING}\n")
+        machine.write("etc/systemd/system/cleared.service", f"[Service]\nExecStart=env -i /bin/{cls.PROGRAM}\n")
+        (machine.root / "lock").chmod(0o666)
+
+    def find_cgroup(self) -> str:
+        self.wait("the program has the lock", self.is_locked)
+        return self.machine.do("grep ^0: /proc/$(pgrep -u app -x flock)/cgroup")
+
+    def test_su_stays_in_the_cgroup_of_a_command(self):
+        self.add(f"--term 1m -- {self.PROGRAM}")
+        self.assertIn("/p2pos-lease-", self.find_cgroup())
+        self.machine.do(f"systemctl kill -s KILL {self.unit}; systemctl stop {self.unit}")
+        self.wait("the program has ended", lambda: not self.is_locked())
+
+    def test_su_stays_in_the_cgroup_of_a_unit(self):
+        for unit in "direct", "forking":
+            with self.subTest(unit):
+                self.add(f"--term 1m --unit {unit}")
+                self.assertIn(f"/{unit}.service", self.find_cgroup())
+                self.machine.do(f"systemctl stop {self.unit}")
+                self.assertFalse(self.is_locked())
+
+    def test_a_session_that_is_opened_anyway_stops_before_the_lease_moves(self):
+        rival = self.start_rival_of("cleared", "--term 1m")
+        self.assertIn("/session-", self.find_cgroup())
+        self.machine.do(f"systemctl stop {self.unit}")
+        self.assertEqual(rival(), "alone")
+
+    def test_the_guard_stops_such_a_session_too(self):
+        self.add("--term 1m --unit cleared")
+        self.machine.wait(f"grep -q session- /run/p2pos-guard-{self.name}-*/units")
+        self.assertIn("/session-", self.find_cgroup())
+        self.machine.do(f"systemctl kill -s KILL {self.unit}; systemctl stop {self.unit}")
+        self.wait("the program has ended", lambda: not self.is_locked())
+
+    def test_no_fencing_keeps_the_login_session(self):
+        self.add("--term 1m --no-fencing --unit direct")
+        self.assertIn("/session-", self.find_cgroup())
+        self.machine.do(f"systemctl stop {self.unit}; pkill -u app")
+        self.wait("the program has ended", lambda: not self.is_locked())
