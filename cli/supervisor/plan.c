@@ -42,6 +42,14 @@ const char *plan_find_notice(const struct plan *p)
 	return p->has_pending_timings ? "the term and the stop timings change after the next move" : NULL;
 }
 
+bool plan_is_interrupted(const struct plan *p)
+{
+	for (size_t i = 0; i < p->policy.resource_count; i++)
+		if (p->resources[i]->is_interrupted)
+			return true;
+	return false;
+}
+
 bool plan_is_stuck(const struct plan *p)
 {
 	for (size_t i = 0; i < p->policy.resource_count; i++)

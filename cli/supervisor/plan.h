@@ -66,6 +66,7 @@ void plan_unbind_removed(const struct plan *p);
 const char *plan_find_notice(const struct plan *p);
 /* The first resource that has a `risk`; NULL if there is none. */
 const struct resource *plan_find_risk(const struct plan *p);
+bool plan_is_interrupted(const struct plan *p);
 /* Has the stop of a resource failed? */
 bool plan_is_stuck(const struct plan *p);
 /* Have all resources passed their last deadlines on to whatever enforces them? */

@@ -97,6 +97,8 @@ static json_t *make_report(const struct reporter *r, const struct policy_status 
 		json_object_set_new(p, "details", json_copy(r->details));
 	if ((s->state == REPORT_NOT_READY || s->state == REPORT_STOPPED) && plan_is_stuck(plan))
 		(void)report_add_optional_detail(p, REPORT_STUCK_KEY, json_string("true"));
+	if (s->state == REPORT_RUNNING && plan_is_interrupted(plan))
+		(void)report_add_optional_detail(p, REPORT_INTERRUPTED_KEY, json_string("true"));
 	report_add_hook(p, r->hook);
 	if (plan->definition.replication_address)
 		(void)report_add_optional_detail(p, PG_HOST_KEY, json_string(plan->definition.replication_address));

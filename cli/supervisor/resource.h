@@ -115,6 +115,7 @@ struct resource {
 	char reason[RESOURCE_TEXT_SIZE]; /* why it has FAILED, is STUCK or is not ready */
 	char notice[RESOURCE_TEXT_SIZE]; /* a problem while it is RUNNING that is no reason to move; usually empty */
 	char risk[RESOURCE_TEXT_SIZE];   /* why work could outlast the lease, and the remedy; usually empty */
+	bool is_interrupted;             /* with a notice: it does not serve meanwhile */
 	bool was_restored;               /* after another program had removed it; the owner clears this */
 	bool lags_deadlines;             /* it could not pass its last deadlines on yet */
 	int fd;                          /* poll it for POLLIN; may be -1, and may change with any call */

@@ -172,7 +172,13 @@ static void describe_holder(const struct registry *r, const struct registry_serv
 	}
 	(void)registry_find_candidate(r, s->name, &v->holder, now, &c); /* a plain lease client counts as stopped */
 	switch (c.state) {
-	case REPORT_RUNNING: describe_running(v); break;
+	case REPORT_RUNNING:
+		describe_running(v);
+		if (!json_object_get(c.report->details, REPORT_INTERRUPTED_KEY))
+			break;
+		set_state(v, REGISTRY_STATE_RUNNING, "holds the service, but it is interrupted", c.reason);
+		v->level = REGISTRY_LEVEL_WARNING;
+		break;
 	case REPORT_STANDBY: /* its next report is on the way */
 	case REPORT_STARTING: set_state(v, REGISTRY_STATE_STARTING, "is starting the service", c.reason); break;
 	case REPORT_ELECTING: set_state(v, REGISTRY_STATE_STARTING, "is comparing the ranks of the candidates", NULL);

@@ -141,6 +141,8 @@ int64_t report_read_detection_ms(const struct report *r);
 bool report_is_stuck(const struct report *r);
 /* Present if the work could outlast the lease: the resource, the cause and the remedy. */
 #define REPORT_UNFENCED_KEY "unfenced"
+/* Present while a running service does not serve, for a reason that is no failure. */
+#define REPORT_INTERRUPTED_KEY "interrupted"
 /* Present until the --on-change command has succeeded for the node's present state. */
 #define REPORT_HOOK_KEY "hook"
 enum report_hook { REPORT_HOOK_CURRENT, REPORT_HOOK_PENDING, REPORT_HOOK_FAILED };

@@ -148,12 +148,38 @@ static int read_text(sd_bus_message *reply, char *ret, size_t size)
 	return err;
 }
 
+static int on_job_type(sd_bus_message *reply, void *arg, sd_bus_error *ret)
+{
+	struct unit_member *m = arg;
+
+	(void)ret;
+	m->group->pending--;
+	if (!sd_bus_message_get_error(reply)) /* otherwise the job has ended, which causes another reading */
+		(void)read_text(reply, m->job, sizeof(m->job));
+	return 0;
+}
+
+/* Until its type is known, a job is no sign of a failure. */
+static int read_job(struct unit_member *m, sd_bus_message *reply)
+{
+	const char *path = "";
+	uint32_t number = 0;
+	int err = sd_bus_message_read(reply, "v", "(uo)", &number, &path);
+
+	m->has_job = number != 0;
+	(void)text_copy(m->job, sizeof(m->job), bytes_str(m->has_job ? "restart" : ""));
+	if (m->has_job && m->is_part)
+		note_call(m, sd_bus_call_method_async(sd_bus_message_get_bus(reply), NULL, SYSTEMD_NAME, path,
+				     "org.freedesktop.DBus.Properties", "Get", on_job_type, m, "ss",
+				     SYSTEMD_NAME ".Job", "JobType"));
+	return err;
+}
+
 static int read_property(struct unit_member *m, sd_bus_message *reply, const char *key)
 {
 	static const char *const dependents[] = {
 		"ConsistsOf", "BoundBy", "RequiredBy", "RequisiteOf", "PropagatesStopTo", "Triggers", NULL};
 	const char *text = "";
-	uint32_t number = 0;
 	int err, flag = 0;
 
 	if (strcmp(key, "Id") == 0) /* replaces an alias, which signals do not use */
@@ -166,6 +192,8 @@ static int read_property(struct unit_member *m, sd_bus_message *reply, const cha
 		return read_text(reply, m->sub_state, sizeof(m->sub_state));
 	if (strcmp(key, "Result") == 0)
 		return read_text(reply, m->result, sizeof(m->result));
+	if (strcmp(key, "FreezerState") == 0)
+		return read_text(reply, m->freezer, sizeof(m->freezer));
 	if (strcmp(key, "NRestarts") == 0)
 		return sd_bus_message_read(reply, "v", "u", &m->restarts);
 	if (strcmp(key, "MainPID") == 0)
@@ -174,10 +202,9 @@ static int read_property(struct unit_member *m, sd_bus_message *reply, const cha
 		return unit_pin_read(m, reply);
 	if (unit_is_one_of(key, dependents))
 		return read_dependents(m, reply, key);
-	if (strcmp(key, "Job") == 0) {
-		err = sd_bus_message_read(reply, "v", "(uo)", &number, &text);
-		m->has_job = number != 0;
-	} else if (strcmp(key, "ControlGroup") == 0) {
+	if (strcmp(key, "Job") == 0)
+		return read_job(m, reply);
+	if (strcmp(key, "ControlGroup") == 0) {
 		err = sd_bus_message_read(reply, "v", "s", &text);
 		m->has_cgroup = text[0] != '\0';
 	} else if (strcmp(key, "RefuseManualStart") == 0 || strcmp(key, "RefuseManualStop") == 0) {

@@ -28,11 +28,18 @@ struct unit_member {
 	bool is_pinned;     /* in the last reading; see pin.h */
 
 	char load_state[UNIT_WORD_SIZE], state[UNIT_WORD_SIZE], sub_state[UNIT_WORD_SIZE], result[UNIT_WORD_SIZE];
+	char freezer[UNIT_WORD_SIZE];
+	char job[UNIT_WORD_SIZE]; /* its type; empty if there is none */
 	bool has_job, has_cgroup;
 	bool has_leftovers; /* it is inactive, and processes remain (KillMode=process) */
 	bool refuses_control, needs_reload;
 	uint32_t main_pid;
-	uint32_t restarts, restarts_before; /* automatic ones; the owner keeps the second */
+	uint32_t restarts; /* automatic ones */
+
+	/* Kept by watch.c. */
+	uint32_t restarts_before;
+	int64_t interrupted_at; /* 0: it is not */
+
 	struct unit_proof proof;
 };
 

@@ -11,6 +11,7 @@
 #include "cli/supervisor/unit/guard.h"
 #include "cli/supervisor/unit/pin.h"
 #include "cli/supervisor/unit/validate.h"
+#include "cli/supervisor/unit/watch.h"
 #include "proto/base/mem.h"
 #include "proto/service/definition.h"
 
@@ -199,29 +200,9 @@ static void start_members(struct unit *u)
 	CALL_MANAGER(u, on_start_reply, "StartUnit", "ss", u->group.members[0].name, "replace");
 }
 
-/* A restart by an administrator is no failure: the unit has a job meanwhile. */
-static void check_part(struct unit *u, const struct unit_member *m)
-{
-	char what[RESOURCE_TEXT_SIZE];
-
-	if (strncmp(m->sub_state, "auto-restart", strlen("auto-restart")) == 0)
-		resource_format(what, "%s ended, and systemd restarts it (result: %s)", m->name, m->result);
-	else if (strcmp(m->state, "failed") == 0 && !m->has_job)
-		resource_format(what, "%s failed (result: %s)", m->name, m->result);
-	else if (m == &u->group.members[0] && unit_member_is_down(m) && !m->has_job)
-		resource_format(what, "%s %s", m->name,
-			u->r.state == RESOURCE_RUNNING
-				? "has stopped"
-				: "is not active after its start: it has exited, or a dependency or condition failed");
-	else if (m->restarts > m->restarts_before && u->r.state == RESOURCE_RUNNING)
-		resource_format(what, "%s ended, and systemd restarted it", m->name);
-	else
-		return;
-	fail(u, what, "");
-}
-
 static void check_running(struct unit *u)
 {
+	char text[RESOURCE_TEXT_SIZE];
 	bool is_settled = true;
 
 	unit_pin_members(&u->group, u->bus);
@@ -232,8 +213,8 @@ static void check_running(struct unit *u)
 
 		if (!m->is_part)
 			continue;
-		check_part(u, m);
-		m->restarts_before = m->restarts;
+		if (!unit_watch_part(m, u->context, &u->r, text))
+			fail(u, text, "");
 		is_settled &= !m->has_job;
 	}
 	if (u->r.state == RESOURCE_STARTING && is_settled)
@@ -467,6 +448,7 @@ static void finish_reading(struct unit *u)
 		return;
 	}
 	u->r.notice[0] = '\0';
+	u->r.is_interrupted = false;
 	if (gap)
 		resource_format(u->r.notice, "%s is only partly supervised: %s", u->r.label, gap);
 	if (u->unreachable_since && u->phase == PHASE_STOPPING)
@@ -485,6 +467,8 @@ static void finish_reading(struct unit *u)
 	}
 	update_risk(u);
 	read_within(u, u->phase == PHASE_STOPPING || u->r.state == RESOURCE_STARTING ? READ_BUSY_NS : READ_IDLE_NS);
+	if (u->r.is_interrupted) /* that has a time limit */
+		read_within(u, READ_UNRELATED_NS);
 }
 
 static bool awaits_guard(const struct unit *u)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Applications as people start them: as another user, through su, and in every state of a systemd unit."""
+import fcntl
 import os
 import pathlib
 import pwd
@@ -121,3 +122,55 @@ class Sessions(SystemdCase):
         self.assertIn("/session-", self.find_cgroup())
         self.machine.do(f"systemctl stop {self.unit}; pkill -u app")
         self.wait("the program has ended", lambda: not self.is_locked())
+
+
+class UnitStates(SystemdCase):
+    @classmethod
+    def prepare(cls, machine: Container) -> None:
+        """The worker ignores SIGTERM until the gate opens."""
+        machine.write("worker", "(trap '' TERM; exec flock /stop-gate true) & exec sleep 600\n")
+        machine.write("etc/systemd/system/lingering.service", "[Service]\nExecStart=sh /worker\nTimeoutStopSec=1h\n")
+
+    def start_lingering(self, options: str = ""):
+        self.gate = self.enterContext(open(self.root / "stop-gate", "w"))
+        fcntl.flock(self.gate, fcntl.LOCK_EX)
+        self.add(f"--unit lingering --term 1m {options}")
+        self.wait_running()
+        self.machine.wait("pgrep -x flock")
+
+    def wait_reason(self, text: str):
+        self.wait(text, lambda: text in self.cluster[1].rpc("service.get", service=self.name)["reason"])
+
+    def test_a_unit_whose_main_process_was_killed_has_failed(self):
+        self.start_lingering()
+        self.machine.do("systemctl kill --kill-who=main -s KILL lingering")
+        self.wait_log("lingering.service failed (result: signal)")
+        self.assertEqual(self.state("lingering"), "deactivating")
+
+    def test_a_unit_whose_main_process_has_exited_has_stopped(self):
+        self.start_lingering()
+        self.machine.do("systemctl kill --kill-who=main -s TERM lingering")
+        self.wait_log("lingering.service has stopped")
+        self.assertEqual(self.state("lingering"), "deactivating")
+
+    def test_a_slow_stop_by_hand_is_noticed_at_once(self):
+        self.start_lingering()
+        self.machine.do("systemctl stop --no-block lingering")
+        self.wait_log("lingering.service has stopped")
+        self.assertEqual(self.state("lingering"), "deactivating")
+
+    def test_a_slow_restart_is_shown_and_fails_after_the_start_timeout(self):
+        self.start_lingering()
+        self.machine.do("systemctl restart --no-block lingering")
+        self.wait_reason("it is interrupted: lingering.service is being restarted")
+        self.machine.do(f"p2posctl service set {self.name} --start-timeout 100ms")
+        self.wait_log("lingering.service is still deactivating after the start timeout")
+
+    def test_a_frozen_unit_is_shown(self):
+        self.start_lingering()
+        self.machine.do("systemctl freeze lingering && systemctl daemon-reload")  # or the next reading shows it
+        self.addCleanup(self.machine.shell, "systemctl thaw lingering")
+        self.wait_reason("it is interrupted: lingering.service is frozen")
+        self.machine.do("systemctl thaw lingering")
+        self.wait_reason("no standby")
+        self.assertNotIn("failing", self.log())
