@@ -28,6 +28,7 @@
 #define ADDRESS_MARGIN_MS  10 /* the kernel silences an address on time, so no process needs time to react */
 #define SHORT_TERM_MS      (5 * SECOND_MS)
 #define SHORT_MARGIN_SHARE 30 /* percent of a short term */
+#define UNIT_MARGIN_MS     SECOND_MS /* the least in which systemd can stop and kill a unit */
 #define MARGIN_MS          (3 * SECOND_MS)
 #define POSTGRES_STOP_MS   (60 * SECOND_MS) /* for its shutdown checkpoint */
 #define UNSET              (-1)
@@ -432,6 +433,15 @@ static int check_combinations(const struct reader *r)
 	return check_replication_address(r);
 }
 
+static int64_t choose_short_margin(const struct definition *d)
+{
+	int64_t share_ms = d->term_ms * SHORT_MARGIN_SHARE / 100;
+
+	if (definition_count(d, DEFINITION_UNIT) && share_ms < UNIT_MARGIN_MS && UNIT_MARGIN_MS <= d->term_ms / 2)
+		return UNIT_MARGIN_MS;
+	return share_ms;
+}
+
 static int complete_times(struct reader *r)
 {
 	struct definition *d = &r->d;
@@ -446,7 +456,7 @@ static int complete_times(struct reader *r)
 	if (d->margin_ms == UNSET && is_kernel_fenced)
 		d->margin_ms = ADDRESS_MARGIN_MS;
 	else if (d->margin_ms == UNSET && d->term_ms < SHORT_TERM_MS)
-		d->margin_ms = d->term_ms * SHORT_MARGIN_SHARE / 100;
+		d->margin_ms = choose_short_margin(d);
 	else if (d->margin_ms == UNSET)
 		d->margin_ms = d->term_ms / 2 < MARGIN_MS ? d->term_ms / 2 : MARGIN_MS;
 	if (d->stop_timeout_ms == UNSET)

@@ -49,7 +49,9 @@ static void the_default_times_depend_on_the_resources(void **state)
 	expect_times("{" ROUTE("default via 192.0.2.1") ", \"tiebreaker\": \"192.0.2.1\"}", 1000, 10, 10);
 	expect_times("{" UNIT "}", 10000, 3000, 3000);
 	expect_times("{" UNIT ", \"term\": \"5s\"}", 5000, 2500, 2500);
-	expect_times("{" UNIT ", \"term\": \"2s\"}", 2000, 600, 600);
+	expect_times("{" UNIT ", \"term\": \"2s\"}", 2000, 1000, 1000);
+	expect_times("{" UNIT ", \"term\": \"4s\"}", 4000, 1200, 1200);
+	expect_times("{" ADDRESS ", \"watchdog\": \"/dev/watchdog\", \"term\": \"2s\"}", 2000, 600, 600);
 	expect_times("{\"resources\": [{\"postgres\": \"/db\"}]}", 10000, 3000, 60000);
 }
 
