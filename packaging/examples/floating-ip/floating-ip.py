@@ -24,6 +24,7 @@ from typing import Any, NoReturn, Protocol
 METADATA = os.environ.get("METADATA_URL", "http://169.254.169.254")
 TIMEOUT_S = 5
 RETRY_DELAYS_S = (1, 2, 4, 8, 8)  # then the operation fails
+QUICK_DELAYS_S = (0.5,) * 10 + RETRY_DELAYS_S  # a repair must notice its success before REPAIR_SECONDS are over
 SLOW_FACTOR = 3  # probes, and polls after an error, wait this many poll intervals
 PROBE_FALL = 2  # so many failed probes in a row make a server not ready
 LOSSES_MAX, LOSS_WINDOW_S = 2, 60  # with more, another program is competing for the address, and the unit fails
@@ -99,7 +100,7 @@ class Hetzner:
     def run_action(self, name: str, body: dict[str, int]) -> None:
         """An action that the API has accepted can still fail."""
         action = self.call(f"{self.path}/actions/{name}", "action", "id", body)
-        for delay in (0.5, *RETRY_DELAYS_S):
+        for delay in QUICK_DELAYS_S:
             time.sleep(delay)
             status = self.call(f"actions/{action}", "action", "status")
             if status != "running":
@@ -166,9 +167,9 @@ PROVIDERS: dict[str, type[Provider]] = {"hetzner": Hetzner, "aws": Aws}
 DELETED = ("not_found", "InvalidAllocationID.NotFound")
 
 
-def acquire(provider: Provider) -> None:
+def acquire(provider: Provider, delays_s: tuple[float, ...]) -> None:
     """Returns once the provider reports the address at this server."""
-    for delay in (0, *RETRY_DELAYS_S):
+    for delay in (0, *delays_s):
         time.sleep(delay)
         try:
             if provider.is_here():
@@ -200,7 +201,7 @@ def wait_for_loss(provider: Provider, poll_s: float) -> None:
 
 
 def hold(provider: Provider, poll_s: float, repair_s: float) -> NoReturn:
-    acquire(provider)
+    acquire(provider, RETRY_DELAYS_S)
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
         systemd.sendto(b"READY=1", re.sub("^@", "\0", os.environ["NOTIFY_SOCKET"]))
     signal.signal(signal.SIGALRM, lambda *_: sys.exit(f"the address has not returned within {repair_s:g} s"))
@@ -214,7 +215,7 @@ def hold(provider: Provider, poll_s: float, repair_s: float) -> NoReturn:
             sys.exit("the address keeps moving away; check whether another program assigns it")
         # p2pos reports the service as running meanwhile, so the deadline must also interrupt a slow request.
         signal.setitimer(signal.ITIMER_REAL, repair_s)
-        acquire(provider)
+        acquire(provider, QUICK_DELAYS_S)
         signal.setitimer(signal.ITIMER_REAL, 0)
 
 

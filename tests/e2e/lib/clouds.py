@@ -112,6 +112,7 @@ class HetznerCloud(Cloud):
     FIRST_ID = 40
     needs_unassign = False
     fails_actions = False
+    locked_requests = 0  # so many further requests for an action find another one in progress
 
     def route(self, host: str) -> None:
         run_ip(self.net.hub, f"route replace {ADDRESS} via {host}")
@@ -134,6 +135,9 @@ class HetznerCloud(Cloud):
                 return 200, json.dumps({"action": {"id": 13, "status": status}})
             case "POST", _ if request.sender in self.refused:
                 return self.make_error(*self.FORBIDDEN)
+            case "POST", _ if self.locked_requests:
+                self.locked_requests -= 1
+                return self.make_error(423, "locked")
             case "POST", "/floating_ips/4711/actions/unassign":
                 self.owner = None
             case "POST", "/floating_ips/4711/actions/assign" if request.headers["Content-Type"] == "application/json":

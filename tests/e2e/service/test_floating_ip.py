@@ -12,7 +12,7 @@ import unittest
 
 from lib.clouds import ADDRESS, GATEWAY, SECRET, AwsCloud, Cloud, HetznerCloud
 from lib.containers import Container
-from p2pos import PROGRAMS, ROOT, Cluster, Failed, Net, find_sanitizer_report, long_test, run, wait_until
+from p2pos import PROGRAMS, ROOT, Cluster, Failed, Net, find_sanitizer_report, long_test, run, timed, wait_until
 
 PAGE = ROOT / "docs/guides/floating-ip.md"
 SETTINGS = "/etc/p2pos/floating-ip-web.conf"
@@ -225,6 +225,25 @@ class Hetzner(Scenarios, CloudCase):
         self.cloud.assign(2)
         self.cloud.needs_unassign, self.cloud.fails_actions = True, False
         self.wait_served(0)
+
+    @long_test
+    @timed  # a repair has 5 s
+    def test_a_repair_that_meets_a_lock_or_a_slow_action_is_no_failure(self):
+        def wait_repairs(count: int) -> None:
+            wait_until("the repair ends", lambda: self.read_log(0).count("address is assigned") > count)
+            self.assertEqual(self.read_invocations(0), before)
+        self.add(0, "running", settings="POLL_SECONDS=0.1\n")
+        before = self.read_invocations(0)
+        self.cloud.locked_requests = 4
+        self.cloud.assign(2)
+        wait_repairs(1)
+        self.cloud.delayed.add(0)
+        self.cloud.assign(2)
+        wait_until("the request is accepted", lambda: self.cloud.pending)
+        self.wait_requests(0, 5)
+        self.cloud.assign(self.cloud.pending[0])
+        self.cloud.pending.clear()
+        wait_repairs(2)
 
     @long_test
     def test_a_server_with_a_wrong_setting_is_not_ready(self):
