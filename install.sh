@@ -989,7 +989,12 @@ purge() {
     "$CACHE" "$RUN" "$RUN-readers" "$RUN"-postgres-[0-9]* "$LOG" /etc/apt/preferences.d/p2pos-backports \
     /etc/apt/sources.list.d/p2pos-backports.list /etc/apt/sources.list.d/p2pos-backports.sources; do
     [ -e "$path" ] || [ -L "$path" ] || continue
-    run rm -rf "$path"
+    if [ ! -L "$path" ] && mountpoint -q "$path" 2>/dev/null; then # it can only be emptied
+      [ -n "$(ls -A "$path")" ] || continue
+      run find "$path" -mindepth 1 -delete
+    else
+      run rm -rf "$path"
+    fi
     CHANGED=yes
   done
   for user in p2pos p2pos-check p2pos-update; do

@@ -368,6 +368,15 @@ TEXT
   holds "nothing is left" diff <(echo "$clean") <(names)
 }
 
+@test "purge empties a state directory that is a mount point" {
+  shell "mkdir /var/lib/p2pos && mount -t tmpfs disk /var/lib/p2pos"
+  offline --init demo
+  run install_sh --uninstall --purge --yes
+  exits 0
+  holds "the disk is empty" test -z "$(inside ls -A /var/lib/p2pos)"
+  holds "the configuration is gone" inside test ! -e /etc/p2pos
+}
+
 @test "purge on a terminal asks for the cluster's id" {
   offline --init demo
   run shell 'echo other | script -qec "/mnt/install.sh --uninstall --purge" /dev/null'
