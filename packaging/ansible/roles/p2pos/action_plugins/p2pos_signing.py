@@ -5,6 +5,7 @@ A key is never a variable, an argument or a result, so Ansible cannot log it. It
 reads it from there.
 """
 import contextlib
+import ctypes
 import os
 import pathlib
 import shutil
@@ -14,6 +15,16 @@ from typing import Any
 from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.plugins.action import ActionBase
 from ansible.plugins.loader import lookup_loader
+
+MFD_CLOEXEC = 1
+
+
+def create_memory_file(name: str) -> int:
+    """Python has no os.memfd_create() if it was built for an old C library, as those of Conda and uv are."""
+    descriptor = ctypes.CDLL(None, use_errno=True).memfd_create(name.encode(), MFD_CLOEXEC)
+    if descriptor < 0:
+        raise AnsibleActionFail(f"cannot create a file in memory: {os.strerror(ctypes.get_errno())}")
+    return descriptor
 
 
 def check_agent(path: pathlib.Path, public_key: str) -> None:
@@ -44,7 +55,7 @@ class ActionModule(ActionBase):
         descriptors = []
         with contextlib.ExitStack() as stack:
             for option, text in files.items():
-                file = stack.enter_context(open(os.memfd_create(option), "w", encoding="utf-8"))
+                file = stack.enter_context(open(create_memory_file(option), "w", encoding="utf-8"))
                 os.fchmod(file.fileno(), 0o600)
                 print(text, file=file, flush=True)
                 descriptors.append(file.fileno())

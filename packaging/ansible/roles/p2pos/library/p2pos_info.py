@@ -61,6 +61,9 @@ def read_node(module: AnsibleModule) -> dict[str, Any]:
 
 def query_repository(module: AnsibleModule) -> str:
     """Verifies the repository and returns its newest version, without touching the server's package lists."""
+    version = module.run_command(["apt-get", "--version"])[1].split()[1]
+    if module.run_command(["dpkg", "--compare-versions", version, "lt", "2.3.10"])[0] == 0:  # it cannot embed a key
+        module.fail_json(msg=f"p2pos_repository needs APT 2.3.10, but this server has {version}: use p2pos_package")
     with tempfile.TemporaryDirectory() as directory:
         top = pathlib.Path(directory)
         top.chmod(0o755)  # apt downloads as its own user
