@@ -30,6 +30,7 @@
 
 #define OPTS_SERVICE_ADD                                                                                               \
 	OPTS_SERVICE,                                                                                                  \
+	{"disable-units", NULL, "disable the units that would start at boot, without asking", 0, false},               \
 	{                                                                                                              \
 		"dry-run", NULL, "validate, and show what would change", 0, false                                      \
 	}

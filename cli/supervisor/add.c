@@ -13,6 +13,7 @@
 #include "cli/rpc.h"
 #include "cli/supervisor/address/address.h"
 #include "cli/supervisor/commands.h"
+#include "cli/supervisor/first_checks.h"
 #include "cli/supervisor/plan.h"
 #include "cli/supervisor/postgres/admin/command.h"
 #include "cli/supervisor/postgres/postgres.h"
@@ -80,6 +81,7 @@ struct change {
 	bool is_changed; /* the file */
 	bool is_up;      /* the daemon */
 	enum update_kind kind;
+	size_t disabled; /* the number of enabled units that have been disabled */
 };
 
 /* `old` receives the text of the file, and stays empty if there is none. */
@@ -198,8 +200,12 @@ static void print_change(struct cli *c, json_t *r)
 {
 	bool is_dry = cli_given(c, "dry-run");
 	const char *wrote = is_dry ? "Would write" : "Wrote";
+	json_t *unit;
+	size_t i;
 
 	printf("Service %s: %s\n", out_text(r, "service"), out_text(r, "summary"));
+	json_array_foreach (json_object_get(r, "disabled_units"), i, unit)
+		printf("%s %s\n", is_dry ? "Would disable" : "Disabled", json_string_value(unit));
 	printf("%s %s\n", json_is_true(json_object_get(r, "changed")) ? wrote : "No change to", out_text(r, "file"));
 	if (json_is_true(json_object_get(r, "reloaded")))
 		printf("The supervisor %s the change without a restart.\n", is_dry ? "would apply" : "applied");
@@ -222,10 +228,34 @@ static void print_added(struct cli *c, json_t *r)
 			out_text(r, "service"));
 }
 
-static int apply_change(struct cli *c, const struct plan *p, const char *unit, const struct change *change)
+/* They keep running, because the supervisor stops them in order and proves the stop. */
+static int disable_units(struct cli *c, const struct plan *p, struct change *change)
 {
-	int code = change->is_changed ? write_file(c, p) : 0;
+	const json_t *units = p->context.enabled_units;
+	int code = 0;
 
+	while (!code && change->disabled < json_array_size(units))
+		code = run_systemctl(c, "disable", json_string_value(json_array_get(units, change->disabled++)), NULL);
+	return code;
+}
+
+/* Without a service file, nothing else would start them at the next boot. */
+static void restore_units(const struct plan *p, const struct change *change)
+{
+	struct buf text = BUF_WITH_MAX(DEFINITION_BYTES_MAX);
+	bool is_undone = file_read(p->path, &text, NULL) || bytes_eq(buf_bytes(&text), buf_bytes(&change->old));
+
+	for (size_t i = 0; i < change->disabled && is_undone; i++)
+		(void)try_systemctl("enable", json_string_value(json_array_get(p->context.enabled_units, i)), NULL);
+	buf_deinit(&text);
+}
+
+static int apply_change(struct cli *c, const struct plan *p, const char *unit, struct change *change)
+{
+	int code = disable_units(c, p, change);
+
+	if (!code && change->is_changed)
+		code = write_file(c, p);
 	if (!code && (change->kind == UPDATE_RELOAD || change->kind == UPDATE_DEFER))
 		code = update_reload(c, p);
 	if (!code && unit)
@@ -235,13 +265,36 @@ static int apply_change(struct cli *c, const struct plan *p, const char *unit, c
 	if (!code && !unit && (change->kind == UPDATE_RESTART || change->kind == UPDATE_DEFER))
 		out_note(c, "warning: the running supervisor keeps its %s until you restart it",
 			change->kind == UPDATE_DEFER ? "term and stop timings" : "definition");
+	if (code)
+		restore_units(p, change);
 	return code;
+}
+
+/* Whatever can refuse or ask comes before the first change. `ret_is_untested`: a --check could not run yet. */
+static int confirm_change(struct cli *c, const struct plan *p, enum plan_source source, const struct view_service *view,
+	const struct change *change, bool has_unit, bool *ret_is_untested)
+{
+	bool is_dry = cli_given(c, "dry-run"), is_holder = update_is_holder(view), protects_holder;
+	int code = 0;
+
+	/* Scripts rely on `service add` with options to replace the definition in any case. */
+	if (change->kind == UPDATE_RELOAD || change->kind == UPDATE_DEFER)
+		protects_holder = source == PLAN_SET || p->is_imported;
+	else
+		protects_holder = source == PLAN_SET && has_unit && !is_dry;
+	if (protects_holder && is_holder && !c->yes)
+		code = update_protect_holder(c, p, view, change->kind);
+	else if (!is_dry && (source == PLAN_ADD || change->kind != UPDATE_NOTHING))
+		*ret_is_untested = first_checks_run(c, p, view);
+	if (!code && has_unit && is_holder && change->kind == UPDATE_RESTART && !c->yes)
+		code = preflight_confirm_handover(c, p);
+	return code ? code : preflight_confirm_units(c, p, has_unit && !is_holder && change->kind != UPDATE_NOTHING);
 }
 
 static int install(struct cli *c, struct plan *p, enum plan_source source)
 {
 	struct change change = {.old = BUF_WITH_MAX(DEFINITION_BYTES_MAX)};
-	bool is_dry = cli_given(c, "dry-run"), protects_holder;
+	bool is_dry = cli_given(c, "dry-run"), is_untested = false;
 	char name[UNIT_SIZE];
 	const char *unit = manages_unit(c) ? name : NULL;
 	struct view_service view;
@@ -250,7 +303,9 @@ static int install(struct cli *c, struct plan *p, enum plan_source source)
 	change.is_up = update_fetch_view(c, p->name, &view);
 	code = compare_file(c, p, &change.old, &change.is_changed);
 	name_unit(p->name, name);
-	change.kind = update_choose(p, &view, change.is_changed, c->yes);
+	/* `service set` also applies what was edited in the file, where only the reload key may show it. */
+	change.kind = update_choose(
+		p, &view, change.is_changed || (source == PLAN_SET && view.self && view.self->reload_key), c->yes);
 	/* `service set` does not start a supervisor that an operator has stopped. */
 	if (unit && source == PLAN_SET && change.kind == UPDATE_START && try_systemctl("is-active", unit, NULL).code)
 		unit = NULL;
@@ -262,22 +317,19 @@ static int install(struct cli *c, struct plan *p, enum plan_source source)
 		code = preflight_check_addresses(c, p);
 	if (!code)
 		code = preflight_check_resources(c, p);
-	/* Scripts rely on `service add` with options to replace the definition in any case. */
-	if (change.kind == UPDATE_RELOAD || change.kind == UPDATE_DEFER)
-		protects_holder = source == PLAN_SET || p->is_imported;
-	else
-		protects_holder = source == PLAN_SET && unit && !is_dry;
-	if (!code && protects_holder && !c->yes)
-		code = update_protect_holder(c, p, &view, change.kind);
+	if (!code)
+		code = confirm_change(c, p, source, &view, &change, unit != NULL, &is_untested);
 	if (!code && !is_dry)
 		code = apply_change(c, p, unit, &change);
 	if (!code)
 		code = out_result(c,
-			json_pack("{s:s, s:s, s:s, s:b, s:s?, s:b, s:b, s:b}", "service", p->name, "summary", p->summary,
+			json_pack("{s:s, s:s, s:s, s:b, s:s?, s:b, s:b, s:b, s:O}", "service", p->name, "summary", p->summary,
 				"file", p->path, "changed", change.is_changed, "unit", unit, "reloaded",
 				change.kind == UPDATE_RELOAD, "restarted", unit && change.kind == UPDATE_RESTART,
-				"pending", change.kind == UPDATE_DEFER),
+				"pending", change.kind == UPDATE_DEFER, "disabled_units", p->context.enabled_units),
 			CLI_OK, source == PLAN_ADD && !is_dry ? print_added : print_change);
+	if (!code && is_untested && unit && change.is_up)
+		first_checks_follow_start(c, p);
 	if (!code && view.is_stopped)
 		out_note(c, "the service stays stopped until you start it");
 	view_service_deinit(&view);

@@ -171,6 +171,10 @@ int plan_init(struct plan *p, struct cli *c, enum plan_source source)
 		return code;
 	p->is_imported = origin == PLAN_FROM_IMPORT;
 	plan_init_context(p, origin == PLAN_FROM_FILE, origin == PLAN_FROM_FILE && !cli_given(c, "dir"));
+	if (source != PLAN_RUN) {
+		p->context.enabled_units = json_array();
+		p->context.active_units = json_array();
+	}
 	if (p->context.is_from_file)
 		definition_make_reload_key(d,
 			service_file_describe_installation(
@@ -246,6 +250,8 @@ void plan_deinit(struct plan *p)
 	view_resources_deinit(&p->context.holder_resources);
 	definition_deinit(&p->definition);
 	json_decref(p->first_json);
+	json_decref(p->context.enabled_units);
+	json_decref(p->context.active_units);
 	free(p->argv);
 	free(p->path);
 	*p = (struct plan){0};

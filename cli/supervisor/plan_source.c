@@ -34,6 +34,11 @@ int plan_find_file(struct cli *c, char **ret_path)
 	return 0;
 }
 
+static bool is_in_definition(const char *option)
+{
+	return strcmp(option, "dir") != 0 && strcmp(option, "dry-run") != 0 && strcmp(option, "disable-units") != 0;
+}
+
 /* Returns the number of options, which are sorted by their position on the command line. */
 static size_t collect_options(const struct cli *c, struct definition_option ret[OPTIONS_MAX])
 {
@@ -42,9 +47,7 @@ static size_t collect_options(const struct cli *c, struct definition_option ret[
 	size_t count = 0;
 
 	for (const struct cli_option *o = known; o < known + CLI_OPTIONS_MAX && o->name; o++)
-		for (int n = 0;
-			cli_value_at(c, o->name, n) && strcmp(o->name, "dir") != 0 && strcmp(o->name, "dry-run") != 0;
-			n++) {
+		for (int n = 0; is_in_definition(o->name) && cli_value_at(c, o->name, n); n++) {
 			int position = cli_position_at(c, o->name, n);
 			size_t at = count++;
 

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/preflight.h"
 
+#include <limits.h>
+#include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "cli/local/service_file.h"
 #include "cli/rpc.h"
@@ -16,6 +20,8 @@
 #include "proto/service/resource_list.h"
 
 #define DAEMON_MS 5000
+#define REPORT_MS 2000 /* for the report of a new holder to arrive; then its address counts as foreign */
+#define POLL_MS   50
 
 /* Tells the plan which other node holds the service. Returns false if that is unknown, as it is without the daemon. */
 static bool read_holder(struct cli *c, struct plan *p)
@@ -34,7 +40,20 @@ static bool read_holder(struct cli *c, struct plan *p)
 	return is_known;
 }
 
-/* The second round is for a server that was set up at the same time, and has just taken the addresses. */
+static bool wait_for_holder(struct cli *c, struct plan *p)
+{
+	const int64_t until_ms = cli_clock_ms() + REPORT_MS;
+
+	while (read_holder(c, p)) {
+		if (p->context.runs_elsewhere || cli_clock_ms() > until_ms)
+			return true;
+		cli_pause_ms(POLL_MS);
+	}
+	return false;
+}
+
+/* The second round is for a server that has just taken the addresses. It can answer for them before its report has
+ * arrived here. */
 int preflight_check_addresses(struct cli *c, struct plan *p)
 {
 	struct resource_error error = {0};
@@ -42,12 +61,33 @@ int preflight_check_addresses(struct cli *c, struct plan *p)
 
 	while (i < p->policy.resource_count && p->policy.resources[i].kind != POLICY_ADDRESS)
 		i++;
-	for (int round = 0; round < 2; round++)
-		if (i == p->policy.resource_count || !read_holder(c, p) ||
-			address_check_unused(p->resources[i], &error))
-			return 0;
+	if (i == p->policy.resource_count || !read_holder(c, p) || address_check_unused(p->resources[i], &error))
+		return 0;
+	if (!wait_for_holder(c, p) || address_check_unused(p->resources[i], &error))
+		return 0;
 	/* Without quorum, only the clients' network knows of a holder. */
 	return p->segment && !p->context.runs_elsewhere && segment_hears_owner(p->segment) ? 0 : plan_fail(c, &error);
+}
+
+/* It is no error, because the word may only happen to be the name of a file, or the unit may have WorkingDirectory=. */
+static void warn_of_relative_files(struct cli *c, const struct definition *d, const json_t *words)
+{
+	const char *workdir = d->workdir ? d->workdir : "/";
+	char path[PATH_MAX];
+	struct stat file;
+
+	for (size_t i = 1; i < json_array_size(words); i++) {
+		const char *word = json_string_value(json_array_get(words, i));
+
+		if (word[0] == '/' || stat(word, &file) != 0 || !S_ISREG(file.st_mode))
+			continue;
+		(void)snprintf(path, sizeof(path), "%s/%s", workdir, word);
+		if (access(path, F_OK) != 0)
+			out_note(c,
+				"warning: the command runs in %s, which has no '%s'; use an absolute path, or "
+				"--workdir",
+				workdir, word);
+	}
 }
 
 int preflight_check_resources(struct cli *c, const struct plan *p)
@@ -72,6 +112,8 @@ int preflight_check_resources(struct cli *c, const struct plan *p)
 				"the command '%s' needs an absolute path, because the "
 				"service does not run in this directory",
 				r->argument);
+		else if (r->kind == DEFINITION_COMMAND)
+			warn_of_relative_files(c, d, r->words);
 	}
 	for (size_t k = 0; k < p->policy.check_count && !code; k++)
 		if (p->policy.checks[k].kind == POLICY_EVERYWHERE && plan_find_target(p, p->checks[k]))
@@ -146,6 +188,36 @@ int preflight_check_overlaps(struct cli *c, const struct plan *p)
 	definition_deinit(&old);
 	json_decref(reply);
 	return code;
+}
+
+#define STARTS_AT_BOOT "%s starts at boot, but only the lease holder may start it"
+
+int preflight_confirm_units(struct cli *c, const struct plan *p, bool stops_units)
+{
+	const json_t *enabled = p->context.enabled_units, *active = p->context.active_units;
+	const char *first = json_string_value(json_array_get(enabled, 0));
+	bool needs_consent = first && !c->yes && !cli_given(c, "disable-units");
+	char hint[RESOURCE_TEXT_SIZE];
+
+	if (needs_consent && (!out_is_typed(c) || cli_given(c, "dry-run"))) {
+		resource_format(hint, "disable it: sudo systemctl disable %.200s; or add --disable-units", first);
+		return out_fail(c, CLI_CONFIG, hint, STARTS_AT_BOOT, first);
+	}
+	for (size_t i = 0; i < json_array_size(active) && stops_units; i++)
+		out_note(c, "%s is running, and will be stopped until this server holds the service",
+			json_string_value(json_array_get(active, i)));
+	if (!needs_consent)
+		return 0;
+	for (size_t i = 0; i < json_array_size(enabled); i++)
+		out_note(c, STARTS_AT_BOOT, json_string_value(json_array_get(enabled, i)));
+	return out_require_consent(c, json_array_size(enabled) > 1 ? "Disable them? [y/N]" : "Disable it? [y/N]");
+}
+
+int preflight_confirm_handover(struct cli *c, const struct plan *p)
+{
+	out_note(c, "warning: this change restarts the supervisor, which interrupts '%s'; change the holder last",
+		p->name);
+	return out_is_typed(c) && !cli_given(c, "dry-run") ? out_require_consent(c, "Continue? [y/N]") : 0;
 }
 
 void preflight_warn_of_two_voters(struct cli *c, const struct definition *d)

@@ -11,6 +11,11 @@ int preflight_check_overlaps(struct cli *c, const struct plan *p);
 /* Does another machine use one of them? */
 int preflight_check_addresses(struct cli *c, struct plan *p);
 int preflight_check_resources(struct cli *c, const struct plan *p);
+/* May the enabled units be disabled? Asks if a person has typed the command. `stops_units`: the change starts a
+ * supervisor, which stops those that run. */
+int preflight_confirm_units(struct cli *c, const struct plan *p, bool stops_units);
+/* Before a change that restarts the holder's supervisor. Asks likewise, and otherwise only warns. */
+int preflight_confirm_handover(struct cli *c, const struct plan *p);
 
 void preflight_warn_of_two_voters(struct cli *c, const struct definition *d);
 void preflight_warn_of_difference(struct cli *c, const struct plan *p);

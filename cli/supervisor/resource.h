@@ -44,6 +44,9 @@ struct resource_context {
 	bool holder_differs; /* with `runs_elsewhere`: the holder's definition is not ours */
 	struct view_resources holder_resources; /* empty unless `holder_differs` */
 	struct address_group *addresses;
+	/* Arrays of names that the constructor of a unit fills, if the command can disable units; otherwise NULL. A
+	 * unit in `enabled_units` is not refused for being enabled. */
+	json_t *enabled_units, *active_units;
 };
 
 /* Why a constructor refused. */

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/update.h"
 
-#include <poll.h>
 #include <string.h>
 
 #include "cli/reply.h"
 #include "cli/rpc.h"
-#include "cli/supervisor/hooks.h"
+#include "cli/supervisor/first_checks.h"
 #include "cli/ui/out.h"
 #include "proto/service/postgres/host.h"
 
@@ -63,16 +62,6 @@ enum update_kind update_choose(
 	return is_changed || !has_settings(self, p) ? UPDATE_RESTART : UPDATE_NOTHING;
 }
 
-static bool run_check(struct check *check)
-{
-	enum check_result result;
-
-	check_start(check, NULL);
-	while ((result = check_step(check)) == CHECK_NOTHING)
-		(void)poll(&(struct pollfd){check_fd(check), POLLIN, 0}, 1, POLL_MS);
-	return result == CHECK_PASSED;
-}
-
 int update_protect_holder(struct cli *c, const struct plan *p, const struct view_service *view, enum update_kind kind)
 {
 	/* The checks that it has now pass, so one that fails is new, wherever the definition comes from. */
@@ -85,14 +74,13 @@ int update_protect_holder(struct cli *c, const struct plan *p, const struct view
 			"this change restarts the supervisor, which interrupts '%s' on this server; move the service "
 			"first, or add --yes",
 			p->name);
-	hooks_init_environment(p->name, rpc_socket_path(c));
-	hooks_set_environment(&(struct hook_values){.state = HOOK_MASTER, .holder = hooks_describe_node(view->self)});
+	first_checks_set_environment(c, p, view);
 	for (size_t k = 0; k < p->policy.check_count; k++) {
 		enum policy_check_kind type = p->policy.checks[k].kind;
 
 		if (type != POLICY_READY &&
 			(is_healthy || cli_given(c, type == POLICY_REQUIRED ? "require" : "check")) &&
-			!run_check(p->checks[k]))
+			!first_checks_passes(p->checks[k]))
 			return out_fail(c, CLI_FAILED, NULL,
 				"the %s fails (%s), which would interrupt '%s' on this server; correct it, or add "
 				"--yes",

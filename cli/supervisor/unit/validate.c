@@ -77,7 +77,16 @@ static void add_ancestor(struct ancestors *a, const char *name, size_t child)
 	a->at[a->count++].child = child;
 }
 
-static void add_parents(struct ancestors *a, sd_bus *bus, size_t child)
+static void add_once(json_t *names, const char *name)
+{
+	for (size_t i = 0; i < json_array_size(names); i++)
+		if (strcmp(json_string_value(json_array_get(names, i)), name) == 0)
+			return;
+	json_array_append_new(names, json_string(name));
+}
+
+/* With `to_disable`, the child is added to that array in place of a parent that is a boot target. */
+static void add_parents(struct ancestors *a, sd_bus *bus, size_t child, json_t *to_disable)
 {
 	static const char *const keys[] = {"WantedBy", "RequiredBy", "BoundBy", "UpheldBy"};
 
@@ -85,7 +94,10 @@ static void add_parents(struct ancestors *a, sd_bus *bus, size_t child)
 		sd_bus_message *list = unit_get_names(bus, a->at[child].name, keys[k]);
 
 		for (const char *name; (name = unit_next_name(list));)
-			add_ancestor(a, name, child);
+			if (to_disable && unit_is_one_of(name, boot_targets))
+				add_once(to_disable, a->at[child].name);
+			else
+				add_ancestor(a, name, child);
 		sd_bus_message_unref(list);
 	}
 }
@@ -96,8 +108,20 @@ static void free_ancestors(struct ancestors *a)
 		free(a->at[i].name);
 }
 
-/* Finds the unit through which a boot starts a member. */
-static bool find_start_at_boot(const struct unit_group *g, sd_bus *bus, char ret[UNIT_NAME_SIZE])
+/* Would `systemctl disable` remove the links that start it? */
+static bool is_enabled(sd_bus *bus, const char *unit)
+{
+	sd_bus_message *reply = unit_get_property(bus, unit, SYSTEMD_NAME ".Unit", "UnitFileState", "s");
+	const char *state = unit_next_name(reply);
+	bool result = state && strcmp(state, "enabled") == 0;
+
+	sd_bus_message_unref(reply);
+	return result;
+}
+
+/* Finds the unit through which a boot starts a member. With `to_disable`, a member that is enabled for a boot target
+ * is added to that array instead. Other units are never disabled, because they are no part of the service. */
+static bool find_start_at_boot(const struct unit_group *g, sd_bus *bus, json_t *to_disable, char ret[UNIT_NAME_SIZE])
 {
 	struct ancestors a = {.count = 0};
 	bool found = false;
@@ -110,19 +134,21 @@ static bool find_start_at_boot(const struct unit_group *g, sd_bus *bus, char ret
 		found = unit_is_one_of(a.at[i].name, boot_targets);
 		if (found)
 			(void)text_copy(ret, UNIT_NAME_SIZE, bytes_str(a.at[a.at[i].child].name));
+		else if (to_disable && a.at[i].child == i && is_enabled(bus, a.at[i].name))
+			add_parents(&a, bus, i, to_disable);
 		else
-			add_parents(&a, bus, i);
+			add_parents(&a, bus, i, NULL);
 	}
 	free_ancestors(&a);
 	return found;
 }
 
-static bool check_boot(const struct unit_group *g, sd_bus *bus, struct resource_error *ret)
+static bool check_boot(const struct unit_group *g, sd_bus *bus, json_t *to_disable, struct resource_error *ret)
 {
 	const char *unit = g->members[0].name;
 	char enabled[UNIT_NAME_SIZE];
 
-	if (!find_start_at_boot(g, bus, enabled))
+	if (!find_start_at_boot(g, bus, to_disable, enabled))
 		return true;
 	if (strstr(enabled, ".mount")) {
 		resource_refuse(ret, CLI_CONFIG,
@@ -198,7 +224,9 @@ static bool connect_to_systemd(
 {
 	int err;
 
-	if (context->margin_ms < UNIT_GUARD_KILL_MS)
+	if (context->term_ms < 2 * UNIT_GUARD_KILL_MS) /* the margin is at most half of it */
+		resource_refuse(ret, CLI_USAGE, "--unit needs a --term of at least 2s");
+	else if (context->margin_ms < UNIT_GUARD_KILL_MS)
 		resource_refuse(ret, CLI_USAGE, "--unit needs a --stop-margin of at least 1s");
 	else if (access("/run/systemd/system", F_OK) != 0)
 		resource_refuse(ret, CLI_UNAVAILABLE, "--unit %s: this machine was not booted with systemd", name);
@@ -220,8 +248,10 @@ static enum resource_validity assess_group(struct unit_group *g, const struct re
 
 	if (!check_control(g, bus, ret))
 		return RESOURCE_REFUSED;
+	if (context->active_units && strcmp(g->members[0].state, "active") == 0)
+		add_once(context->active_units, g->members[0].name);
 	/* The permanent drop-in of an installed service keeps an enabled unit from starting without the lease. */
-	starts_at_boot = !check_boot(g, bus, ret);
+	starts_at_boot = !check_boot(g, bus, context->enabled_units, ret);
 	if (starts_at_boot && !context->is_installed)
 		return RESOURCE_REFUSED;
 	if (!follows_work && unit_group_find_need(g, bus, need)) {
@@ -276,7 +306,7 @@ static bool is_shared(sd_bus *bus, const char *unit)
 	for (size_t i = 0; i < a.count && !found; i++) {
 		found = unit_is_one_of(a.at[i].name, boot_targets) || is_p2pos_unit(a.at[i].name);
 		if (!found)
-			add_parents(&a, bus, i);
+			add_parents(&a, bus, i, NULL);
 	}
 	free_ancestors(&a);
 	return found;

@@ -366,19 +366,18 @@ class Units(SystemdCase):
                 (78, "each.socket has Accept=yes", "--unit each.socket"),
                 (78, "disk.mount needs --watchdog", "--unit disk.mount"),
                 (78, "lazy.mount has LazyUnmount=yes", "--unit lazy.mount --no-fencing"),
-                (64, "--stop-margin of at least 1s", "--unit app --term 1s")):
+                (64, "--term of at least 2s", "--unit app --term 1s"),
+                (64, "--stop-margin of at least 1s", "--unit app --stop-margin 900ms")):
             with self.subTest(options):
                 answer = self.machine.shell(f"p2posctl service add {self.name} {options}")
                 self.assertIn(text, answer.err)
                 self.assertEqual(answer.code, code)
 
-    @advice.runs("disable it: sudo systemctl disable %.200s")
     def test_a_unit_that_starts_at_boot_is_refused_until_it_is_disabled(self):
         self.machine.do("systemctl enable app && systemd-run -q -p After=multi-user.target -p RemainAfterExit=yes true")
         answer = self.machine.shell(f"p2posctl service add {self.name} --unit part")
         self.assertIn("app.service starts at boot", answer.err)
-        self.machine.do(answer.err[answer.err.index("sudo systemctl"):].splitlines()[0])
-        advice.mark_followed(answer.err)
+        self.machine.do(answer.err[answer.err.index("sudo systemctl"):].split(";")[0])
         self.add("--unit part")
         self.wait_running()
 

@@ -11,6 +11,7 @@ p2pos_listen: []
 p2pos_member_role: ""
 p2pos_services: {}
 p2pos_removed_services: []
+p2pos_disable_units: false
 p2pos_wait_for_services: true
 p2pos_postgres_primary: ""
 p2pos_postgres_networks: []

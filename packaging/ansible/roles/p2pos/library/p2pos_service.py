@@ -125,6 +125,8 @@ def hand_over(module: AnsibleModule, name: str) -> None:
 
 
 def add_service(module: AnsibleModule, name: str, *options: str) -> dict[str, Any]:
+    if module.params["disable_units"]:
+        options += ("--disable-units",)
     return run_ctl(module, f"p2pos_services.{name}", "service", "add", name, "-", *options,
                    document=module.params["definitions"][name])
 
@@ -147,7 +149,7 @@ def wait_for_holders(module: AnsibleModule, names: list[str]) -> None:
 
 def is_due(module: AnsibleModule, name: str) -> bool:
     effect = add_service(module, name, "--dry-run")
-    if any(effect.get(field) for field in ("changed", "reloaded", "restarted")):
+    if any(effect.get(field) for field in ("changed", "reloaded", "restarted", "disabled_units")):
         return True
     return any(module.run_command(["systemctl", query, f"p2pos-service@{name}"])[0] != 0
                for query in ("is-active", "is-enabled"))
@@ -206,6 +208,7 @@ def main() -> None:
         "step": {"choices": list(steps), "required": True},
         "names": {"type": "list", "elements": "str", "required": True},
         "definitions": {"type": "dict"},
+        "disable_units": {"type": "bool", "default": False},
         "wait": {"type": "bool"},
         "is_complete": {"type": "bool", "default": False},
         "timeout": {"type": "int", "required": True}})

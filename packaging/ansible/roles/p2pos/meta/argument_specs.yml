@@ -16,6 +16,7 @@ argument_specs:
       p2pos_member_role: {type: str, choices: ["", voting, non-voting], description: Whether the server counts for the quorum.}
       p2pos_services: {type: dict, description: The service definitions by name.}
       p2pos_removed_services: {type: list, elements: str, description: The services to remove.}
+      p2pos_disable_units: {type: bool, description: Disable the units of services that would start at boot.}
       p2pos_wait_for_services: {type: bool, description: Fail unless the services work.}
       p2pos_postgres_primary: {type: str, description: The IP address of the first PostgreSQL primary.}
       p2pos_postgres_networks: {type: list, elements: str, description: The subnets of the PostgreSQL servers.}

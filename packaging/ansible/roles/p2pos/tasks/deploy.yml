@@ -6,6 +6,7 @@
     step: deploy
     names: "{{ p2pos__turn.names }}"
     definitions: "{{ p2pos_services }}"
+    disable_units: "{{ p2pos_disable_units }}"
     wait: "{{ p2pos_wait_for_services }}"
     timeout: "{{ p2pos_timeout }}"
   when: inventory_hostname == p2pos__turn.host

@@ -30,6 +30,7 @@
     step: plan
     names: "{{ p2pos_services | reject('in', p2pos__unprepared) | list }}"
     definitions: "{{ p2pos_services }}"
+    disable_units: "{{ p2pos_disable_units }}"
     timeout: "{{ p2pos_timeout }}"
   vars:
     p2pos__unprepared: "{{ p2pos__existing_copies.pending | default([]) + p2pos__new_copies.pending | default([]) }}"
