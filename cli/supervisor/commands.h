@@ -10,6 +10,7 @@ struct definition;
 int cmd_service_run(struct cli *c);     /* loop.c */
 int cmd_service_add(struct cli *c);     /* add.c */
 int cmd_service_set(struct cli *c);     /* add.c */
+int cmd_service_reload(struct cli *c);  /* reload.c */
 int cmd_service_export(struct cli *c);  /* add.c */
 int cmd_service_remove(struct cli *c);  /* add.c */
 int cmd_service_sandbox(struct cli *c); /* sandbox.c */

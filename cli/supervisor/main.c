@@ -18,6 +18,7 @@ static const struct cli_command commands[] = {
 	COMMAND("run", 1, CLI_ARGS_MAX, cmd_service_run, OPTS_SERVICE),
 	COMMAND("add", 1, CLI_ARGS_MAX, cmd_service_add, OPTS_SERVICE_ADD),
 	COMMAND("set", 1, CLI_ARGS_MAX, cmd_service_set, OPTS_SERVICE_SET),
+	COMMAND("reload", 1, 1, cmd_service_reload, OPT_SERVICE_DIR),
 	COMMAND("export", 1, 1, cmd_service_export, OPT_SERVICE_DIR),
 	COMMAND("remove", 1, 1, cmd_service_remove, OPT_SERVICE_DIR),
 	COMMAND("sandbox", 1, 1, cmd_service_sandbox, {0}),
