@@ -286,3 +286,9 @@ class Hooks(unittest.TestCase):
                                     server.do("cat /root/mailed")), ["test", "missed"])
         posts = [line.removeprefix("/hooks/secret application/json ") for line in server.do("cat /root/posted").splitlines()]
         self.assertEqual([json.loads(post)["subject"] for post in posts], ["test", "missed"])
+
+        # What docs/guides/keepalived.md offers for smtp_alert.
+        server.do("p2posctl service add web --address 10.77.0.100/24 --require 'test ! -e /broken'")
+        server.wait("p2posctl health --lease web")
+        server.do("rm /root/mailed && touch /broken")
+        server.wait("grep '^Subject: .*web' /root/mailed | grep -w down")
