@@ -46,13 +46,20 @@ void hooks_set_environment(const struct hook_values *v)
 	(void)setenv("P2POS_LEASE_TOKEN", token, 1);
 }
 
+static const char *name_change(const struct hook_run *run)
+{
+	if (run->is_repetition)
+		return "none";
+	return run->is_new_state ? "state" : "holder";
+}
+
 void hooks_start(struct child *child, const char *command, const struct hook_run *run, int64_t timeout_ms)
 {
 	char state[32], change[32];
 	char *env[] = {state, change, NULL};
 
 	(void)snprintf(state, sizeof(state), "P2POS_SERVICE_STATE=%s", hook_state_name(run->values.state));
-	(void)snprintf(change, sizeof(change), "P2POS_CHANGE=%s", run->is_new_state ? "state" : "holder");
+	(void)snprintf(change, sizeof(change), "P2POS_CHANGE=%s", name_change(run));
 	hooks_set_environment(&run->values);
 	child_start(child,
 		&(struct child_opts){.shell = command, .env = env, .timeout_ms = timeout_ms, .may_daemonize = true});

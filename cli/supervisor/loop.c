@@ -124,6 +124,24 @@ static void note_restorations(struct run *r)
 		candidate_note_restoration(r->candidate, read_clock());
 }
 
+/* What the hook itself restarts is no reason to run it again, so its end renews the record of the listeners. */
+static void note_restarts(struct run *r, bool has_hook_ended)
+{
+	const struct plan *p = &r->plan;
+
+	for (size_t k = 0; k < p->policy.check_count && p->definition.on_change; k++) {
+		if (has_hook_ended)
+			check_forget_listener(p->checks[k]);
+		if (check_has_new_listener(p->checks[k]))
+			candidate_note_restart(r->candidate, read_clock(), read_clock());
+	}
+	for (size_t i = 0; i < p->policy.resource_count; i++) {
+		if (p->resources[i]->restarted_at)
+			candidate_note_restart(r->candidate, (mono_t){p->resources[i]->restarted_at}, read_clock());
+		p->resources[i]->restarted_at = 0;
+	}
+}
+
 static void step_parts(struct run *r)
 {
 	const struct plan *p = &r->plan;
@@ -173,15 +191,17 @@ static void update_environment(struct run *r)
 	hooks_set_environment(v);
 }
 
-static void step_hook(struct run *r)
+/* Returns whether a run has ended. */
+static bool step_hook(struct run *r)
 {
 	const char *error;
 
 	if (!child_step(&r->hook))
-		return;
+		return false;
 	error = r->hook.result.code == 0 ? NULL : r->hook.result.reason;
 	status_log_hook(&r->log, error);
 	candidate_finish_hook(r->candidate, error, read_clock());
+	return true;
 }
 
 static void start_rank(struct run *r, uint64_t token)
@@ -204,7 +224,8 @@ static struct candidate_opts make_options(const struct plan *p)
 	return (struct candidate_opts){.policy = &p->policy,
 		.service = p->name,
 		.has_tiebreaker = p->segment != NULL,
-		.hook = p->definition.on_change};
+		.hook = p->definition.on_change,
+		.repeat_hook_ms = p->definition.repeat_hook_ms};
 }
 
 static void reload(struct run *r)
@@ -237,7 +258,7 @@ static void read_parts(struct run *r)
 
 	step_parts(r);
 	note_restorations(r);
-	step_hook(r);
+	note_restarts(r, step_hook(r));
 	if (r->reporter.must_reload)
 		reload(r);
 	reporter_set_risk(&r->reporter, plan_find_risk(p));
@@ -259,7 +280,7 @@ static void apply_tiebreaker_status(struct run *r)
 static void apply_status(struct run *r)
 {
 	apply_tiebreaker_status(r);
-	reporter_set_hook(&r->reporter, r->status->hook, r->status->hook_error);
+	reporter_set_hook(&r->reporter, r->status);
 	r->has_news |= status_log_state(&r->log, r->status->policy, &r->notifier);
 	if (r->has_news || r->status->runs_elsewhere != r->plan.context.runs_elsewhere) {
 		update_environment(r);
@@ -347,7 +368,7 @@ static void pass_lease_event(struct run *r, enum candidate_lease_kind kind, cons
 		.is_unconfigured = e->lease.member_count == 0,
 		.is_daemon_stopping = e->lease.is_daemon_stopping,
 		.is_drained = e->notice.is_drained,
-		.has_successor = e->notice.successor_id != NULL};
+		.successor = e->notice.successor_id};
 
 	candidate_handle_lease(r->candidate, &event, read_clock());
 	perform_actions(r);

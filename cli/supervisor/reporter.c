@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/reporter.h"
 
+#include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli/reply.h"
@@ -100,6 +102,10 @@ static json_t *make_report(const struct reporter *r, const struct policy_status 
 	if (s->state == REPORT_RUNNING && plan_is_interrupted(plan))
 		(void)report_add_optional_detail(p, REPORT_INTERRUPTED_KEY, json_string("true"));
 	report_add_hook(p, r->hook);
+	if (r->is_leaving)
+		(void)report_add_optional_detail(p, REPORT_LEAVING_KEY, json_string("true"));
+	if (r->verified_token)
+		(void)report_add_optional_detail(p, REPORT_VERIFIED_KEY, json_sprintf("%" PRIu64, r->verified_token));
 	if (plan->definition.replication_address)
 		(void)report_add_optional_detail(p, PG_HOST_KEY, json_string(plan->definition.replication_address));
 	report_add_detection(p, s->detection_ms);
@@ -216,17 +222,20 @@ void reporter_set_tiebreaker_silent(struct reporter *r, bool is_silent)
 	r->is_tiebreaker_silent = is_silent;
 }
 
-void reporter_set_hook(struct reporter *r, enum report_hook hook, const char *error)
+void reporter_set_hook(struct reporter *r, const struct candidate_status *s)
 {
 	char reason[sizeof(r->hook_reason)] = "";
 
-	if (hook == REPORT_HOOK_PENDING)
+	if (s->hook == REPORT_HOOK_PENDING)
 		(void)snprintf(reason, sizeof(reason), "the --on-change command has not finished");
-	if (hook == REPORT_HOOK_FAILED)
-		(void)snprintf(reason, sizeof(reason), "the --on-change command failed: %.200s", error);
+	if (s->hook == REPORT_HOOK_FAILED)
+		(void)snprintf(reason, sizeof(reason), "the --on-change command failed: %.200s", s->hook_error);
 	r->has_sent &= strcmp(reason, r->hook_reason) == 0;
 	memcpy(r->hook_reason, reason, sizeof(reason));
-	r->hook = hook;
+	r->has_sent &= s->is_leaving == r->is_leaving && s->verified_token == r->verified_token;
+	r->hook = s->hook;
+	r->is_leaving = s->is_leaving;
+	r->verified_token = s->verified_token;
 }
 
 void reporter_set_exclusion(struct reporter *r, const struct report_exclusion *x)
@@ -434,6 +443,7 @@ static void read_peers(
 	ret->count = 0;
 	for (size_t i = 0; i < v->candidate_count && ret->count < POLICY_PEERS_MAX; i++) {
 		const struct view_candidate *c = &v->candidates[i];
+		const char *verified = view_find_detail(c, REPORT_VERIFIED_KEY);
 		struct policy_peer *to = &ret->peers[ret->count];
 
 		if (c->is_self || !c->is_online || c->has_unknown_state)
@@ -446,6 +456,8 @@ static void read_peers(
 			.lacks_resources = c->lacks != NULL,
 			.is_hook_behind = report_read_hook(c->details, c->state) != REPORT_HOOK_CURRENT,
 			.is_last_choice = c->is_last_choice,
+			.can_verify = c->has_evidence,
+			.verified_token = verified ? strtoull(verified, NULL, 10) : 0,
 			.token = c->token,
 			.rank = c->rank,
 			.rank_token = c->rank_token};
@@ -456,10 +468,13 @@ static void read_peers(
 
 void reporter_read_view(const struct reporter *r, mono_t now, struct candidate_view *ret)
 {
+	const struct view_candidate *holder = reporter_find_holder(r);
+
 	read_peers(r, now, &ret->policy, ret->claims);
 	ret->exclusion = r->view.exclusion;
 	ret->self = hooks_describe_node(r->view.self);
-	ret->holder = hooks_describe_node(reporter_find_holder(r));
+	ret->holder = hooks_describe_node(holder);
+	ret->is_holder_leaving = holder && view_find_detail(holder, REPORT_LEAVING_KEY);
 }
 
 const struct view_candidate *reporter_find_holder(const struct reporter *r)

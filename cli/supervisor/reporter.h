@@ -26,6 +26,8 @@ struct reporter {
 	char served_by[18], claim[TIEBREAKER_CLAIM_SIZE];
 	bool is_tiebreaker_silent;
 	enum report_hook hook;
+	bool is_leaving;
+	uint64_t verified_token;
 	char hook_reason[POLICY_TEXT_SIZE];
 	const struct resource *at_risk; /* may be NULL */
 	bool has_postgres;
@@ -52,7 +54,7 @@ void reporter_set_connected(struct reporter *r, bool is_connected);
 void reporter_set_served_by(struct reporter *r, const uint8_t *mac);
 void reporter_set_tiebreaker_silent(struct reporter *r, bool is_silent);
 /* It is also the reason of a status that has none. */
-void reporter_set_hook(struct reporter *r, enum report_hook hook, const char *error);
+void reporter_set_hook(struct reporter *r, const struct candidate_status *s);
 void reporter_set_exclusion(struct reporter *r, const struct report_exclusion *x);
 /* Has reporter_send() fetch the view again if it is older than that. */
 void reporter_refresh(struct reporter *r, int64_t age_ms);

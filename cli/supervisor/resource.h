@@ -120,6 +120,7 @@ struct resource {
 	char risk[RESOURCE_TEXT_SIZE];   /* why work could outlast the lease, and the remedy; usually empty */
 	bool is_interrupted;             /* with a notice: it does not serve meanwhile */
 	bool was_restored;               /* after another program had removed it; the owner clears this */
+	int64_t restarted_at;            /* when a restart began that was no failure; the owner clears this */
 	bool lags_deadlines;             /* it could not pass its last deadlines on yet */
 	int fd;                          /* poll it for POLLIN; may be -1, and may change with any call */
 	int64_t wakeup;                  /* INT64_MAX: none */

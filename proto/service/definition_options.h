@@ -93,6 +93,8 @@
 	X("workdir", "workdir", workdir, TEXT, 0, 0, "DIR",                                                            \
 		NO_DEFAULT, SHARED_IF_SET, RESTART, COMMAND, "run the command in this directory")                      \
 	X("env", "env", env, TEXTS, 0, 0, "KEY=VALUE",                                                                 \
-		NO_DEFAULT, SHARED_IF_SET, RESTART, COMMAND, "set a variable for the command")
+		NO_DEFAULT, SHARED_IF_SET, RESTART, COMMAND, "set a variable for the command") \
+	X("repeat-hook", "repeat_hook", repeat_hook_ms, DURATION, 100, HOUR_MS, "TIME",                                \
+		NO_DEFAULT, SHARED_IF_SET, AT_ONCE, HOOK, "repeat --on-change at this interval, and before a move")
 
 #endif

@@ -98,7 +98,8 @@ struct policy_peer {
 	bool lacks_resources; /* of the node that runs the service, or ran it last */
 	bool is_hook_behind;  /* its --on-change command has not succeeded for its present state */
 	bool is_last_choice;  /* it may be unable to serve clients (registry.h) */
-	uint64_t token, rank_token;
+	bool can_verify;      /* its role, with `verified_token` (candidate.h); an earlier release cannot */
+	uint64_t token, rank_token, verified_token;
 	int64_t rank;
 };
 

@@ -145,6 +145,9 @@ bool report_is_stuck(const struct report *r);
 #define REPORT_INTERRUPTED_KEY "interrupted"
 /* Present until the --on-change command has succeeded for the node's present state. */
 #define REPORT_HOOK_KEY "hook"
+/* Present during a planned move (candidate/handover.c). The second has the fencing token of the holder. */
+#define REPORT_LEAVING_KEY  "leaving"
+#define REPORT_VERIFIED_KEY "verified"
 enum report_hook { REPORT_HOOK_CURRENT, REPORT_HOOK_PENDING, REPORT_HOOK_FAILED };
 void report_add_hook(json_t *object, enum report_hook hook);
 /* `state` is the corrected one. The hook of a candidate that is offline or has no supervisor does not count. */

@@ -9,7 +9,7 @@ static void begin_run(struct hook_sim *h, struct lease_sim *s, unsigned i, const
 
 	if (h->is_running)
 		sim_fail(s, "two runs of the hook overlap on n%u", i);
-	if (!run->is_new_state && h->applied.state != run->values.state)
+	if (!run->is_new_state && !run->is_repetition && h->applied.state != run->values.state)
 		sim_fail(s, "n%u tells its hook that only the holder has changed", i);
 	if (run->values.state == HOOK_MASTER && sim_view(s, i, 0).state != LEASES_HELD)
 		sim_fail(s, "n%u runs its hook as the holder without the lease", i);
@@ -18,8 +18,10 @@ static void begin_run(struct hook_sim *h, struct lease_sim *s, unsigned i, const
 	h->is_running = true;
 	h->will_fail = sim_random(s, 100) < h->failure_percent;
 	h->run = *run;
+	h->restarts_seen = h->restarts;
 	h->ends_at = mono_add_ms(sim_mono(s, &s->nodes[i]), ms);
-	h->applied = (struct hook_values){.state = HOOK_INIT};
+	if (!run->is_repetition)
+		h->applied = (struct hook_values){.state = HOOK_INIT};
 }
 
 void hook_sim_perform(
@@ -37,8 +39,9 @@ void hook_sim_perform(
 	} else if (a->kind == CANDIDATE_READ_PARTS && h->is_running && mono_reached(h->ends_at, now)) {
 		sim_note(i, "the hook %s", h->will_fail ? "fails" : "succeeds");
 		h->is_running = false;
+		h->applied = h->will_fail ? (struct hook_values){.state = HOOK_INIT} : h->run.values;
 		if (!h->will_fail)
-			h->applied = h->run.values;
+			h->restarts_healed = h->restarts_seen;
 		candidate_finish_hook(c, h->will_fail ? "fault" : NULL, now);
 	}
 }

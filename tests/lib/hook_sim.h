@@ -13,6 +13,8 @@ struct hook_sim {
 
 	struct hook_values applied; /* HOOK_INIT if the application's role is unknown */
 	unsigned standby_runs;
+	unsigned restarts;                       /* of the application, which nothing shows; a fault */
+	unsigned restarts_seen, restarts_healed; /* by the last run that has begun, and that has succeeded */
 	bool is_running, will_fail;
 	struct hook_run run;
 	mono_t ends_at;

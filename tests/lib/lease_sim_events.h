@@ -32,7 +32,7 @@ static inline struct candidate_lease_event sim_describe_handover(const struct si
 {
 	return (struct candidate_lease_event){.kind = CANDIDATE_LEASE_WANTED,
 		.is_drained = is_drained,
-		.has_successor = !peer_id_is_none(&client->successor)};
+		.successor = peer_id_is_none(&client->successor) ? NULL : "named"};
 }
 
 #endif

@@ -28,7 +28,7 @@ static void move_service(struct pgs_cluster *s, struct pgs_node *to)
 	pgs_log(to, "operator: move here");
 	s->move_to = to;
 	candidate_handle_lease(s->holder->candidate,
-		&(struct candidate_lease_event){.kind = CANDIDATE_LEASE_WANTED, .has_successor = true},
+		&(struct candidate_lease_event){.kind = CANDIDATE_LEASE_WANTED, .successor = "named"},
 		mono_add_ms(MONO_ZERO, s->now_ms));
 }
 

@@ -59,6 +59,7 @@ struct cluster {
 	struct policy_opts opts;
 	struct server nodes[CANDIDATES];
 	const char *hook; /* may be NULL */
+	int64_t repeat_hook_ms;
 	bool is_paused;
 	bool releases_early; /* a seeded bug: a resource reports that it has stopped before it has */
 	unsigned starts, restarts, outages; /* a restart is on the node of the previous start */
@@ -112,8 +113,9 @@ static void power_on(struct cluster *c, unsigned i)
 		return;
 	c->opts.priority = c->nodes[i].priority;
 	c->nodes[i] = (struct server){.rank = c->nodes[i].rank, .priority = c->opts.priority};
-	c->nodes[i].candidate =
-		candidate_new(&(struct candidate_opts){.policy = &c->opts, .hook = c->hook}, read_clock(c, i));
+	c->nodes[i].candidate = candidate_new(
+		&(struct candidate_opts){.policy = &c->opts, .hook = c->hook, .repeat_hook_ms = c->repeat_hook_ms},
+		read_clock(c, i));
 	c->nodes[i].status = candidate_status(c->nodes[i].candidate)->policy;
 	for (size_t k = 0; k < RESOURCES; k++)
 		set_state(c, i, k, RESOURCE_STOPPED);
@@ -184,10 +186,13 @@ static void update_view(struct cluster *c, unsigned i)
 				.ready_since = s->state == n->seen[k].state ? n->seen[k].ready_since : read_clock(c, i),
 				.is_holder = s->token != 0,
 				.is_hook_behind = candidate_status(c->nodes[k].candidate)->hook != REPORT_HOOK_CURRENT,
+				.can_verify = true,
+				.verified_token = candidate_status(c->nodes[k].candidate)->verified_token,
 				.token = s->token,
 				.rank = s->rank,
 				.rank_token = s->rank_token};
 			n->seen_at[k] = c->s->now;
+			view.is_holder_leaving |= candidate_status(c->nodes[k].candidate)->is_leaving;
 		}
 		if (n->seen[k].id[0] && c->s->now - n->seen_at[k] < OFFLINE_MS * NS_PER_MS)
 			view.policy.peers[view.policy.count++] = n->seen[k];
@@ -587,6 +592,7 @@ static void start_random_cluster(struct cluster *c)
 		c->nodes[i].rank = (int64_t)sim_random(c->s, 3);
 	}
 	c->hook = sim_random(c->s, 2) ? "hook" : NULL;
+	c->repeat_hook_ms = c->hook && (bits & 64) ? 2000 : 0;
 	start_cluster(c, (struct options){bits & 1, bits & 2, bits & 4, !(bits & 24), !(bits & 96)});
 	for (unsigned i = 0; i < CANDIDATES; i++)
 		add_past_failures(c, i, sim_random(c->s, 2) * sim_random(c->s, 8));
@@ -636,7 +642,7 @@ static void check_calm_cluster(struct cluster *c)
 	for (unsigned i = 0; holder >= 0 && i < CANDIDATES; i++)
 		if (c->nodes[holder].seen[i].state == REPORT_STANDBY)
 			pass_event(c, (unsigned)holder, (struct candidate_lease_event){.kind = CANDIDATE_LEASE_WANTED});
-	run_for(c, 3000);
+	run_for(c, 3000 + (c->hook ? CANDIDATE_VERIFY_MS : 0));
 	if (c->restarts != restarts)
 		note_violation(c, "a working holder stops, and no other node takes over");
 }
@@ -789,6 +795,60 @@ static void a_standby_whose_hook_fails_is_the_last_choice(void **state)
 	}
 }
 
+/* The application of each standby restarts unseen, just before the request. */
+static void a_planned_move_goes_to_a_standby_whose_role_was_set_since_its_restart(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(40); seed++) {
+		struct cluster c = {.s = make_sim(seed), .hook = "hook", .repeat_hook_ms = 30000};
+		unsigned healed[CANDIDATES];
+		int holder, broken, next;
+
+		start_cluster(&c, (struct options){0});
+		run_for(&c, 20000 + (int64_t)sim_random(c.s, 30000));
+		holder = find_holder(&c, REPORT_RUNNING);
+		broken = seed & 2 ? (holder + 1 + (int)(seed & 1)) % CANDIDATES : -1;
+		for (int i = 0; i < CANDIDATES; i++) {
+			c.nodes[i].hook.restarts = i != holder;
+			c.nodes[i].hook.failure_percent = i == broken ? 100 : 0;
+		}
+		pass_event(&c, (unsigned)holder, (struct candidate_lease_event){.kind = CANDIDATE_LEASE_WANTED});
+		while (c.nodes[holder].status->state == REPORT_RUNNING)
+			run_for(&c, STEP_MS);
+		for (int i = 0; i < CANDIDATES; i++)
+			healed[i] = c.nodes[i].hook.restarts_healed;
+		next = await_holder(&c, REPORT_RUNNING);
+		assert_true(next >= 0 && next != holder && next != broken);
+		assert_int_equal(healed[next], 1);
+		end_cluster(&c);
+	}
+}
+
+static void a_planned_move_waits_only_briefly_for_a_hook_that_fails(void **state)
+{
+	const int64_t limits_ms[] = {CANDIDATE_VERIFY_MS, CANDIDATE_HURRY_MS};
+
+	(void)state;
+	for (size_t k = 0; k < 2; k++) {
+		struct cluster c = {.s = make_sim(seeds_first()), .hook = "hook"};
+		unsigned holder;
+
+		start_cluster(&c, (struct options){0});
+		for (unsigned i = 0; i < CANDIDATES; i++)
+			c.nodes[i].hook.failure_percent = 100;
+		run_for(&c, 20000);
+		holder = (unsigned)find_holder(&c, REPORT_RUNNING);
+		pass_event(&c, holder, (struct candidate_lease_event){.kind = CANDIDATE_LEASE_WANTED});
+		pass_event(&c, holder,
+			(struct candidate_lease_event){.kind = CANDIDATE_LEASE_WANTED, .is_daemon_stopping = k});
+		run_for(&c, limits_ms[k] * 9 / 10 - STEP_MS);
+		assert_int_equal(c.nodes[holder].status->state, REPORT_RUNNING);
+		run_for(&c, limits_ms[k] / 5 + 2 * STEP_MS);
+		assert_int_not_equal(c.nodes[holder].status->state, REPORT_RUNNING);
+		end_cluster(&c);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -799,6 +859,8 @@ int main(void)
 		cmocka_unit_test(the_highest_rank_takes_over_whatever_its_priority),
 		cmocka_unit_test(two_starts_that_hang_do_not_keep_the_service_from_a_third_node),
 		cmocka_unit_test(a_standby_whose_hook_fails_is_the_last_choice),
+		cmocka_unit_test(a_planned_move_goes_to_a_standby_whose_role_was_set_since_its_restart),
+		cmocka_unit_test(a_planned_move_waits_only_briefly_for_a_hook_that_fails),
 	};
 
 	return sim_run_tests(tests, NULL);

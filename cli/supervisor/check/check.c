@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "cli/supervisor/check/listener.h"
 #include "cli/supervisor/check/network.h"
 #include "proto/base/mem.h"
 #include "proto/base/normalize.h"
@@ -30,6 +31,7 @@ struct check {
 	uint32_t run;
 	int64_t wakeup;
 	char address[INET6_ADDRSTRLEN]; /* that the check has reached, or tried to */
+	uint64_t listener;              /* the last one that was seen there; 0: none */
 };
 
 /* ---- construction ---- */
@@ -160,6 +162,20 @@ bool check_targets_loopback(const struct check *c)
 uint16_t check_port(const struct check *c)
 {
 	return c->target.host.port;
+}
+
+bool check_has_new_listener(struct check *c)
+{
+	const uint64_t before = c->listener, present = c->is_network ? listener_identify(c->address, check_port(c)) : 0;
+
+	if (present)
+		c->listener = present;
+	return before && c->listener != before;
+}
+
+void check_forget_listener(struct check *c)
+{
+	c->listener = 0;
 }
 
 /* ---- runs ---- */

@@ -38,6 +38,10 @@ bool check_targets_address(const struct check *c, const char *address);
 bool check_targets_loopback(const struct check *c);
 uint16_t check_port(const struct check *c);
 
+/* Has another socket than at the last call taken the loopback port that it checks? The first one is not new. */
+bool check_has_new_listener(struct check *c);
+void check_forget_listener(struct check *c);
+
 /* Begins a run, and cancels one that is in progress. `env` is as in struct child_opts. */
 void check_start(struct check *c, char *const *env);
 void check_cancel(struct check *c);

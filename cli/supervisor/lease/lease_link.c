@@ -292,7 +292,7 @@ static void report_held(struct lease_link *l, const struct view_lease *lease, st
 
 	json_decref(l->held_reply);
 	l->held_reply = json_incref(l->reply.result);
-	l->held = *lease;
+	e->lease = l->held = *lease;
 	if (ms > progress_ms(l) / 3)
 		ms = progress_ms(l) / 3;
 	if (!has_short_term(l))

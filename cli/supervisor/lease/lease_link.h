@@ -41,7 +41,7 @@ enum lease_link_event_kind {
 struct lease_link_event {
 	enum lease_link_event_kind kind;
 	struct process_deadlines deadlines;
-	struct view_lease lease;        /* of LEASE_LINK_WAITING */
+	struct view_lease lease;        /* of LEASE_LINK_WAITING and LEASE_LINK_HELD */
 	struct view_lease_event notice; /* if `reply` is an event of this lease; otherwise zero */
 	const char *reason;             /* for people; may be NULL */
 	const struct rpc_reply *reply;

@@ -38,6 +38,7 @@ struct unit_member {
 
 	/* Kept by watch.c. */
 	uint32_t restarts_before;
+	uint64_t active_before_us;
 	int64_t interrupted_at; /* 0: it is not */
 
 	struct unit_proof proof;

@@ -2,6 +2,7 @@
 #include "cli/supervisor/unit/watch.h"
 
 #include <string.h>
+#include <time.h>
 
 #include "proto/base/clock.h"
 #include "proto/service/unit_state.h"
@@ -20,6 +21,15 @@ static void watch_interruption(struct unit_member *m, const struct resource_cont
 	resource_format(r->notice, "%s is being restarted", m->name);
 	if (process_now() - m->interrupted_at >= context->start_timeout_ms * NS_PER_MS)
 		resource_format(ret_failure, "%s is still %s after the start timeout", m->name, m->state);
+}
+
+/* systemd's clock stands still while the machine is suspended. */
+static int64_t convert_time(uint64_t monotonic_us)
+{
+	struct timespec t;
+
+	(void)clock_gettime(CLOCK_MONOTONIC, &t);
+	return process_now() - (t.tv_sec * NS_PER_SEC + t.tv_nsec) + (int64_t)monotonic_us * 1000;
 }
 
 bool unit_watch_part(struct unit_member *m, const struct resource_context *context, struct resource *r,
@@ -45,6 +55,10 @@ bool unit_watch_part(struct unit_member *m, const struct resource_context *conte
 		watch_interruption(m, context, r, ret_failure);
 	if (!is_running || condition != UNIT_INTERRUPTED)
 		m->interrupted_at = 0;
+	if (is_running && is_main && condition == UNIT_FINE && m->proof.active_us != m->active_before_us)
+		r->restarted_at = convert_time(m->proof.active_exit_us);
+	if (condition == UNIT_FINE)
+		m->active_before_us = m->proof.active_us;
 	m->restarts_before = m->restarts;
 	return !ret_failure[0];
 }

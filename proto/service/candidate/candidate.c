@@ -17,6 +17,7 @@ static void copy_options(struct candidate *c, const struct candidate_opts *o, mo
 	free(c->hook_command);
 	c->hook_command = o->hook ? xstrdup(o->hook) : NULL;
 	c->hook.is_defined = o->hook != NULL;
+	c->hook.repeat_ms = o->repeat_hook_ms;
 	c->hook.takeover_ms = o->policy->term_ms + o->policy->rank_timeout_ms + HOOK_TAKEOVER_MS;
 }
 
@@ -91,7 +92,7 @@ static void pass_to_policy(struct candidate *c, const struct candidate_lease_eve
 		candidate_queue_deadlines(c, &e->grant);
 		policy_lose_lease(c->policy, e->grant.kill_at, now);
 		break;
-	case CANDIDATE_LEASE_WANTED: policy_yield_lease(c->policy, find_yield_cause(e), e->has_successor); break;
+	case CANDIDATE_LEASE_WANTED: policy_yield_lease(c->policy, find_yield_cause(e), e->successor != NULL); break;
 	}
 }
 
@@ -119,8 +120,16 @@ static void pass_to_tiebreaker(struct candidate *c, const struct candidate_lease
 			(void)candidate_queue(c, CANDIDATE_CONFIRM_DEADLINES);
 		break;
 	case CANDIDATE_LEASE_LOST: tiebreaker_lose_lease(t, e->grant.kill_at, now); break;
-	case CANDIDATE_LEASE_WANTED: tiebreaker_yield_lease(t, find_yield_cause(e), e->has_successor); break;
+	case CANDIDATE_LEASE_WANTED: tiebreaker_yield_lease(t, find_yield_cause(e), e->successor != NULL); break;
 	}
+}
+
+void candidate_pass_lease_event(struct candidate *c, const struct candidate_lease_event *e, mono_t now)
+{
+	if (c->tiebreaker)
+		pass_to_tiebreaker(c, e, now);
+	else
+		pass_to_policy(c, e, now);
 }
 
 void candidate_handle_lease(struct candidate *c, const struct candidate_lease_event *e, mono_t now)
@@ -130,10 +139,8 @@ void candidate_handle_lease(struct candidate *c, const struct candidate_lease_ev
 		c->status.lacks_quorum = false;
 	if (e->kind == CANDIDATE_LEASE_DISCONNECTED)
 		exclusion_outdate_view(c->exclusion);
-	if (c->tiebreaker)
-		pass_to_tiebreaker(c, e, now);
-	else
-		pass_to_policy(c, e, now);
+	if (!candidate_delay_handover(c, e, now))
+		candidate_pass_lease_event(c, e, now);
 }
 
 void candidate_set_view(struct candidate *c, const struct candidate_view *v, mono_t now)
@@ -150,6 +157,7 @@ void candidate_set_view(struct candidate *c, const struct candidate_view *v, mon
 	c->self = v->self;
 	c->holder = v->holder;
 	c->is_holder_working = holder && (holder->state == REPORT_STARTING || holder->state == REPORT_RUNNING);
+	candidate_observe_handover(c, v, now);
 	candidate_update_environment(c); /* resources need it before the first turn */
 }
 

@@ -25,10 +25,14 @@
 #include "proto/service/network/exclusion.h"
 #include "proto/service/network/tiebreaker.h"
 
+#define CANDIDATE_VERIFY_MS 10000 /* the longest wait of a planned move for the role of its successor */
+#define CANDIDATE_HURRY_MS  500   /* the same while the daemon stops, which waits only briefly for the lease */
+
 struct candidate_opts {
 	const struct policy_opts *policy; /* borrowed for the call */
 	const char *service;              /* outlives the candidate */
 	const char *hook;                 /* its command, borrowed for the call; may be NULL */
+	int64_t repeat_hook_ms;           /* 0: never */
 	bool has_tiebreaker;
 };
 
@@ -60,10 +64,12 @@ struct candidate_lease_event {
 	/* Of CANDIDATE_LEASE_WAITING. */
 	enum leases_why why;
 	int64_t left_ms; /* of the local voter's promise to another node */
-	bool is_unconfigured, is_daemon_stopping;
+	bool is_unconfigured;
+	bool is_daemon_stopping; /* also of CANDIDATE_LEASE_HELD */
 
 	/* Of CANDIDATE_LEASE_WANTED. */
-	bool is_drained, has_successor;
+	bool is_drained;
+	const char *successor; /* NULL: any */
 };
 
 void candidate_handle_lease(struct candidate *c, const struct candidate_lease_event *e, mono_t now);
@@ -74,6 +80,7 @@ struct candidate_view {
 	struct exclusion_view exclusion;      /* its peers are borrowed until the next view */
 	struct hook_node self;
 	struct hook_node holder; /* another node that has the lease and is past its election; it may be offline */
+	bool is_holder_leaving;  /* as in its status */
 };
 
 void candidate_set_view(struct candidate *c, const struct candidate_view *v, mono_t now);
@@ -85,6 +92,8 @@ void candidate_set_resource(
 void candidate_set_probing(struct candidate *c, size_t index, bool is_probing);
 /* Resources are back after another program had removed them. Call it at most once in a turn. */
 void candidate_note_restoration(struct candidate *c, mono_t now);
+/* The application has restarted, too quickly for a failure. It went down at `at`. */
+void candidate_note_restart(struct candidate *c, mono_t at, mono_t now);
 /* `error` is NULL after a success, in the next three. With `tests_address`, the check connects to a virtual IP. */
 void candidate_finish_check(struct candidate *c, size_t index, bool tests_address, const char *error);
 void candidate_finish_rank(struct candidate *c, int64_t rank, const char *error, mono_t now);
@@ -149,6 +158,9 @@ struct candidate_status {
 	bool competes;       /* for the lease */
 	bool lacks_quorum;   /* and waits for the lease for that reason */
 	bool runs_elsewhere; /* with or without a lease */
+	/* For a planned move (handover.c). */
+	bool is_leaving;         /* the holder waits for its successor */
+	uint64_t verified_token; /* the answer of a standby; 0: none */
 };
 
 void candidate_begin_turn(struct candidate *c);

@@ -67,6 +67,21 @@ void hook_end_backoff(struct hook *h)
 	h->retry_ms = 0;
 }
 
+void hook_verify(struct hook *h)
+{
+	hook_end_backoff(h);
+	h->must_verify = h->repeat_ms != 0;
+}
+
+bool hook_is_verified(const struct hook *h)
+{
+	if (!h->is_defined)
+		return true;
+	if (h->must_verify || h->activity != HOOK_IDLE)
+		return false;
+	return hook_report(h) == REPORT_HOOK_CURRENT;
+}
+
 /* ---- events that the hook may have caused ---- */
 
 static bool follows_run(const struct hook *h, mono_t at)
@@ -172,16 +187,33 @@ static bool awaits_holder(const struct hook *h)
 	return h->values.state == HOOK_BACKUP || h->values.state == h->run.values.state;
 }
 
+static mono_t find_repetition(const struct hook *h)
+{
+	const mono_t last = mono_max(h->ended_at, h->repeated_at);
+
+	if (!h->repeat_ms || h->is_ending)
+		return MONO_NEVER;
+	if (h->values.state != HOOK_MASTER && h->values.state != HOOK_BACKUP)
+		return MONO_NEVER;
+	if (h->values.state == HOOK_BACKUP && !h->has_working_holder) /* it stays free to take over */
+		return MONO_NEVER;
+	return h->must_verify ? last : mono_add_ms(last, h->repeat_ms);
+}
+
 mono_t hook_deadline(const struct hook *h)
 {
 	mono_t at = mono_add_ms(h->ended_at, h->is_state_due ? h->damping_ms : 0);
 
-	if (!h->is_defined || !is_due(h))
+	if (!h->is_defined)
 		return MONO_NEVER;
+	if (h->activity == HOOK_REPEATING)
+		return mono_add_ms(h->repeated_at, HOOK_SLOW_MS);
 	if (h->activity != HOOK_IDLE)
 		return MONO_NEVER;
 	if (h->is_suspended)
 		return MONO_NEVER;
+	if (!is_due(h))
+		return find_repetition(h);
 	if (h->error[0]) /* a retry can be cancelled, so it need not wait for a holder */
 		return h->is_ending ? MONO_NEVER : mono_add_ms(h->ended_at, h->retry_ms);
 	if (has_new_role(h))
@@ -201,12 +233,22 @@ static bool must_cancel(const struct hook *h)
 
 enum hook_step hook_next(struct hook *h, mono_t now)
 {
+	if (h->activity == HOOK_REPEATING && mono_reached(hook_deadline(h), now))
+		h->activity = HOOK_RETRYING;
 	if (must_cancel(h)) {
 		h->activity = HOOK_CANCELLING;
 		return HOOK_STEP_CANCEL;
 	}
 	if (!mono_reached(hook_deadline(h), now))
 		return HOOK_STEP_NONE;
+	h->must_verify = false;
+	if (!is_due(h)) {
+		h->activity = HOOK_REPEATING;
+		h->run.is_new_state = h->has_refused_repeat = false;
+		h->run.is_repetition = true;
+		h->repeated_at = now;
+		return HOOK_STEP_RUN;
+	}
 	h->activity = h->error[0] ? HOOK_RETRYING : HOOK_RUNNING;
 	h->run = (struct hook_run){.values = h->values, .is_new_state = h->is_state_due};
 	h->is_state_due = false;
@@ -219,8 +261,11 @@ enum hook_step hook_next(struct hook *h, mono_t now)
 void hook_finish(struct hook *h, const char *error, mono_t now)
 {
 	assert(h->activity != HOOK_IDLE);
+	if (h->activity == HOOK_REPEATING && !error) /* otherwise every fault would seem to be its effect */
+		h->repeated_at = now;
+	else
+		h->ended_at = now;
 	h->activity = HOOK_IDLE;
-	h->ended_at = now;
 	if (!error) {
 		h->error[0] = '\0';
 		h->retry_ms = 0;
@@ -239,7 +284,9 @@ enum report_hook hook_report(const struct hook *h)
 		return REPORT_HOOK_CURRENT;
 	if (h->error[0] || h->has_refused_repeat)
 		return REPORT_HOOK_FAILED;
-	if (h->activity != HOOK_IDLE || h->is_state_due)
+	if (h->activity != HOOK_IDLE && h->activity != HOOK_REPEATING)
+		return REPORT_HOOK_PENDING;
+	if (h->is_state_due)
 		return REPORT_HOOK_PENDING;
 	/* The loss of the holder affects all standbys alike, and must not change their order. */
 	if (awaits_holder(h))

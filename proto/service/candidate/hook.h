@@ -6,7 +6,9 @@
  *
  * - After a failure, for a backoff. A change of the role cancels such a retry.
  * - While the service has no working holder, because this node may become that.
- * - While a standby keeps changing between BACKUP and FAULT, because the hook itself may be the cause. */
+ * - While a standby keeps changing between BACKUP and FAULT, because the hook itself may be the cause.
+ *
+ * With `repeat_ms`, a run that has succeeded is repeated. That changes no report, unless it fails or is slow. */
 #ifndef P2POS_SERVICE_CANDIDATE_HOOK_H
 #define P2POS_SERVICE_CANDIDATE_HOOK_H
 
@@ -18,6 +20,7 @@
 #define HOOK_TAKEOVER_MS    5000  /* added to the term and the rank's timeout: the longest wait for a holder */
 #define HOOK_EFFECT_MS      10000 /* a fault within this time after a run may be its effect */
 #define HOOK_REPEATS_MAX    5     /* of such effects in a row; a holder then only warns, and a standby backs off */
+#define HOOK_SLOW_MS        2000  /* a repetition that takes longer counts as a retry */
 #define HOOK_ADDRESS_SIZE   46
 
 /* The states of a VRRP instance in keepalived. */
@@ -45,9 +48,10 @@ struct hook_values {
 struct hook_run {
 	struct hook_values values;
 	bool is_new_state; /* otherwise only the holder differs from the last run, which has succeeded */
+	bool is_repetition; /* nothing differs from that run */
 };
 
-enum hook_activity { HOOK_IDLE, HOOK_RUNNING, HOOK_RETRYING, HOOK_CANCELLING };
+enum hook_activity { HOOK_IDLE, HOOK_RUNNING, HOOK_REPEATING, HOOK_RETRYING, HOOK_CANCELLING };
 
 struct hook {
 	/* Set by the owner. */
@@ -56,6 +60,7 @@ struct hook {
 	bool is_suspended;       /* the resources are stopping, so the role is about to change */
 	bool is_ending;          /* the supervisor exits, and waits for no retry */
 	int64_t takeover_ms;
+	int64_t repeat_ms; /* 0: never */
 
 	struct hook_run run; /* the present or last one; the owner may read it */
 
@@ -64,7 +69,9 @@ struct hook {
 	enum hook_activity activity;
 	bool has_run, is_state_due;
 	bool has_refused_repeat;
-	mono_t due_since, began_at, ended_at;
+	bool must_verify;                     /* no run has begun since hook_verify() */
+	mono_t due_since, began_at, ended_at; /* a repetition that succeeds counts for none of these */
+	mono_t repeated_at;                   /* when the last repetition began, or ended if it has */
 	int64_t retry_ms, damping_ms; /* both count from `ended_at` */
 	unsigned repeats;
 };
@@ -78,13 +85,16 @@ bool hook_note_restoration(struct hook *h, mono_t now);
 bool hook_note_recovery(struct hook *h, mono_t failed_at, mono_t now);
 /* The cause of a failure may be gone, so the retry does not wait. */
 void hook_end_backoff(struct hook *h);
+/* Brings a retry or a repetition forward. The second function says when that has succeeded, or none was needed. */
+void hook_verify(struct hook *h);
+bool hook_is_verified(const struct hook *h);
 
 enum hook_step { HOOK_STEP_NONE, HOOK_STEP_RUN, HOOK_STEP_CANCEL };
 enum hook_step hook_next(struct hook *h, mono_t now);
 /* Call it once for each run, also for a cancelled one. `error` is NULL after a success. */
 void hook_finish(struct hook *h, const char *error, mono_t now);
 
-/* When the next run begins; MONO_NEVER while one is in progress, or none is due. */
+/* When hook_next() has something to do next; MONO_NEVER if that depends on an event. */
 mono_t hook_deadline(const struct hook *h);
 enum report_hook hook_report(const struct hook *h);
 /* The reason for REPORT_HOOK_FAILED. */

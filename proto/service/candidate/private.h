@@ -8,6 +8,14 @@
 
 #define CANDIDATE_QUEUE_MAX 4 /* the most actions that follow from one lease event or one step of a turn */
 
+/* A request for the lease that waits. It is valid while `status.is_leaving`. */
+struct handover {
+	uint64_t token;
+	mono_t until;
+	bool is_drained;
+	char successor[POLICY_ID_SIZE]; /* empty: any */
+};
+
 struct candidate {
 	struct policy *policy;
 	struct tiebreaker *tiebreaker; /* may be NULL */
@@ -20,6 +28,9 @@ struct candidate {
 	struct hook_node self, holder;
 	struct policy_order order;
 	bool is_paused, is_holder_working;
+	uint64_t asked_token; /* of a holder that is leaving; 0: none is */
+
+	struct handover handover;
 
 	/* The status of the policy, as the hook has last seen it. */
 	enum report_state last_state;
@@ -37,6 +48,18 @@ struct candidate {
 	struct candidate_action queue[CANDIDATE_QUEUE_MAX];
 	size_t queued, taken;
 };
+
+/* ---- candidate.c ---- */
+
+void candidate_pass_lease_event(struct candidate *c, const struct candidate_lease_event *e, mono_t now);
+
+/* ---- handover.c ---- */
+
+/* Returns true if it keeps the event, which candidate_step_handover() passes on when its time has come. */
+bool candidate_delay_handover(struct candidate *c, const struct candidate_lease_event *e, mono_t now);
+mono_t candidate_find_handover_time(const struct candidate *c);
+void candidate_step_handover(struct candidate *c, mono_t now);
+void candidate_observe_handover(struct candidate *c, const struct candidate_view *v, mono_t now);
 
 /* ---- turn.c ---- */
 

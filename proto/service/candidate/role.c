@@ -61,6 +61,13 @@ static void follow_service(struct candidate *c, mono_t now)
 	c->last_start = s->start;
 }
 
+/* In the other states, the hook runs anyway when the service or its checks have come up. */
+void candidate_note_restart(struct candidate *c, mono_t at, mono_t now)
+{
+	if (c->status.policy->state == REPORT_RUNNING || c->status.environment.state == HOOK_BACKUP)
+		(void)hook_note_recovery(&c->hook, at, now); /* the report shows a refusal */
+}
+
 bool candidate_update_hook(struct candidate *c, mono_t now)
 {
 	enum report_hook previous = c->status.hook;
@@ -71,6 +78,7 @@ bool candidate_update_hook(struct candidate *c, mono_t now)
 	hook_set_values(&c->hook, &c->status.environment, now);
 	follow_service(c, now);
 	c->status.hook = hook_report(&c->hook);
+	c->status.verified_token = hook_is_verified(&c->hook) ? c->asked_token : 0;
 	c->status.hook_error = hook_describe_failure(&c->hook);
 	policy_set_hook_behind(c->policy, c->status.hook != REPORT_HOOK_CURRENT);
 	return c->status.hook != previous;

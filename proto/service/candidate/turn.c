@@ -153,6 +153,7 @@ static void step_stage(struct candidate *c, mono_t now)
 	switch ((enum stage)c->stage.state) {
 	case STAGE_IDLE: break;
 	case STAGE_GRANT:
+		candidate_step_handover(c, now);
 		if (step_tiebreaker(c, now))
 			break;
 		(void)candidate_queue(c, CANDIDATE_READ_PARTS);
@@ -205,5 +206,6 @@ mono_t candidate_deadline(const struct candidate *c)
 	mono_t at = mono_min(policy_deadline(c->policy), exclusion_deadline(c->exclusion));
 
 	at = mono_min(at, hook_deadline(&c->hook));
+	at = mono_min(at, candidate_find_handover_time(c));
 	return c->tiebreaker ? mono_min(at, tiebreaker_deadline(c->tiebreaker)) : at;
 }

@@ -6,8 +6,10 @@ import pathlib
 import pwd
 import unittest
 
+from lib.candidate import read_service
 from lib.containers import Container
 from lib.resources import ResourceCase, SystemdCase
+from lib.services import read_lines
 from p2pos import run
 
 
@@ -165,6 +167,16 @@ class UnitStates(SystemdCase):
         self.wait_reason("it is interrupted: lingering.service is being restarted")
         self.machine.do(f"p2posctl service set {self.name} --start-timeout 100ms")
         self.wait_log("lingering.service is still deactivating after the start timeout")
+
+    def test_the_hook_runs_after_a_restart_by_hand_but_not_after_its_own(self):
+        self.machine.write("hook", "[ $P2POS_ROLE = holder ] || exit 0\nuntil systemctl is-active job; do sleep 0.1; done\n"
+                                   "systemctl restart job && echo >>/runs\n")
+        self.add("--unit job --term 1m --on-change 'sh /hook'")
+        for runs in 1, 2:
+            self.wait("the hook has run", lambda n=runs: read_lines(self.root / "runs") == [[]] * n)
+            self.wait("the hook has ended", lambda: not read_service(self.cluster[0], self.name)["candidates"][0]["details"])
+            self.assertEqual(len(read_lines(self.root / "runs")), runs)
+            self.machine.do("systemctl restart job")
 
     def test_a_frozen_unit_is_shown(self):
         self.start_lingering()

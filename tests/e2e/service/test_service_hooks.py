@@ -2,6 +2,7 @@
 """--on-change with the examples of the manual and a real Redis, and what the views say until a hook has succeeded."""
 import os
 import re
+import shutil
 import socket
 import time
 import unittest
@@ -9,8 +10,10 @@ from collections.abc import Callable
 
 from lib.addresses import CIDR, LONG_TERM, V4, AddressCase
 from lib.candidate import read_service
+from lib.containers import Container, boot_cluster
 from lib.manual import read_example
 from lib.namespaces import open_socket
+from lib.resources import ResourceCase
 from lib.services import Service, read_lines
 from lib.sites import Process
 from p2pos import ROOT, Cluster, long_test, timed, wait_until
@@ -120,6 +123,117 @@ class Redis(RedisCase):
             self.wait_candidate(holder, "not_ready")
             redis[holder] = self.start_redis(holder)
         self.wait_keys(V4, "a", "b", "c")
+
+
+class Restarts(ResourceCase):
+    def setUp(self):
+        super().setUp()
+        self.runs = self.tmp / "runs"
+        self.hook = f"echo $P2POS_SERVICE_STATE $P2POS_CHANGE >>{self.runs}"
+
+    def wait_runs(self, count: int):
+        """Each run has ended, so that the next restart is not taken for its effect."""
+        self.wait(f"{count} runs", lambda: read_lines(self.runs).count(["MASTER", "state"]) == count)
+        self.wait("the hook has ended", lambda: not read_service(self.cluster[0], self.name)["candidates"][0]["details"])
+
+    def test_the_hook_runs_after_a_restart_that_no_check_has_failed_for(self):
+        for family, host, url in (socket.AF_INET, "127.0.0.1", "localhost"), (socket.AF_INET6, "::1", "[::1]"):
+            with self.subTest(host):
+                try:
+                    server = socket.create_server((host, 0), family=family)
+                except OSError:
+                    self.skipTest(f"needs {host}")
+                port = server.getsockname()[1]
+                self.runs.write_text("")
+                self.start("--require", f"tcp://{url}:{port}", "--fall", 100, "--on-change", self.hook, "--", "sleep", "600")
+                self.wait_runs(1)
+                server.close()
+                with socket.create_server((host, port), family=family):
+                    self.wait_runs(2)
+                    self.stop()
+                self.assertNotIn("none", self.runs.read_text())
+
+    def test_a_hook_that_restarts_the_application_runs_once(self):
+        server = socket.create_server(("127.0.0.1", 0))
+        address, fifo, checks = server.getsockname(), self.tmp / "fifo", self.tmp / "checks"
+        os.mkfifo(fifo)
+        self.start("--require", f"tcp://127.0.0.1:{address[1]}", "--check", f"echo >>{checks}", "--fall", 100,
+                   "--on-change", f"{self.hook}; [ $P2POS_ROLE != holder ] || cat {fifo}", "--", "sleep", "600")
+        with open(fifo, "w"):
+            server.close()
+            self.enterContext(socket.create_server(address))
+        self.wait_runs(1)
+        checks.write_text("")
+        self.wait("further checks", lambda: len(checks.read_text()) > 1)
+        self.wait_runs(1)
+        self.stop()
+
+    def test_a_repetition_is_marked_and_its_failure_is_reported(self):
+        self.assert_refused(64, "--repeat-hook needs --on-change", "--repeat-hook", "1s", "--", "true")
+        self.start("--on-change", f"{self.hook}; test ! -e {self.tmp}/wrong", "--repeat-hook", "100ms", "--", "sleep", "600")
+        self.wait("repetitions", lambda: read_lines(self.runs).count(["MASTER", "none"]) > 1)
+        (self.tmp / "wrong").touch()
+        self.wait_log("the --on-change command failed")
+        (self.tmp / "wrong").unlink()
+        self.wait_log("the --on-change command has succeeded")
+        self.stop()
+
+
+class Handover(unittest.TestCase):
+    def test_the_service_runs_until_its_successor_has_repeated_the_hook(self):
+        self.cluster = self.enterContext(Cluster(3)).form()
+        a, b, c = self.cluster
+        s = Service(self, "app")
+        options = ["--repeat-hook", "1h", "--on-change", "echo $NODE $P2POS_SERVICE_STATE $P2POS_CHANGE >>{dir}/runs"]
+        s.add(a, "running", *options)
+        s.add(b, "standby", *options)
+        for holder, standby, command in (a, b, ("service", "move", "app", b.peer_id)), (b, a, ("node", "drain")):
+            wait_until("the hooks have run", lambda: s.view(c)["level"] == "ok")
+            (s.dir / "runs").write_text("")
+            holder.ctl(*command)
+            wait_until("it has moved", lambda: len(read_lines(s.dir / "runs")) >= 3)
+            self.assertEqual(read_lines(s.dir / "runs")[0], [standby.name, "BACKUP", "none"])
+        s.wait_starts(a, b, a)
+
+    @timed
+    def test_a_daemon_that_stops_hands_over_although_the_hook_fails(self):
+        self.cluster = self.enterContext(Cluster(3)).form()
+        a, b, _ = self.cluster
+        s = Service(self, "app")
+        s.add(a, "running", "--on-change", "false", term="5m")
+        s.add(b, "standby", "--on-change", "false", term="5m")
+        a.stop()
+        s.wait_starts(a, b)
+
+
+class Guide(unittest.TestCase):
+    """The example as printed, with the units of Debian's Redis and our own."""
+
+    def boot(self) -> list[Container]:
+        servers = boot_cluster(self, 3)
+        page = (ROOT / "docs/guides/hooks.md").read_text().replace("192.0.2.10", "10.77.0.100")
+        script, command = re.findall(r"```\w*\n(.*?)```", page, re.S)[:2]
+        for server in servers[:2]:
+            server.write("etc/redis/redis.conf", 'bind *\nprotected-mode no\nsave ""\ndir /var/lib/redis\n')
+            server.write("local/bin/redis-role", script)
+            server.do("echo 'u redis -' | systemd-sysusers - && install -d -o redis /var/lib/redis && "
+                      "chmod +x /usr/local/bin/redis-role && systemctl start redis-server")
+            server.do(command)
+            server.wait("p2posctl service show redis --field state | grep -x running")
+        return servers
+
+    @unittest.skipUnless(shutil.which("redis-server"), "needs Redis")
+    def test_a_move_right_after_a_restart_of_the_replica_loses_no_write(self):
+        a, b, client = self.boot()
+        a.wait("p2posctl service show redis --field level | grep -x ok")
+        client.do("redis-cli -e -h 10.77.0.100 SET order 42")
+        b.do("systemctl restart redis-server && p2posctl service move redis")
+        b.wait("redis-cli ROLE | grep -x master")
+        self.assertEqual(client.do("redis-cli -e -h 10.77.0.100 GET order"), "42\n")
+
+        a.wait("p2posctl service show redis --field level | grep -x ok")
+        a.do("redis-cli -e REPLICAOF NO ONE")  # only a repetition can see this
+        a.wait("redis-cli ROLE | grep -x slave")
 
 
 # As in many published configurations, a standby waits for the new primary before it follows.

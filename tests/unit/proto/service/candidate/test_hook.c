@@ -169,6 +169,64 @@ static void a_last_resort_repeats_when_its_application_comes_up(void **state)
 	assert_int_equal(run(NULL), 0);
 }
 
+static void a_repetition_changes_no_report_unless_it_fails_or_is_slow(void **state)
+{
+	(void)state;
+	h.repeat_ms = 5000;
+	(void)run(NULL);
+	assert_int_equal(begin(), 5000);
+	assert_true(h.run.is_repetition);
+	assert_int_equal(hook_report(&h), REPORT_HOOK_CURRENT);
+	hook_finish(&h, NULL, now);
+	assert_int_equal(run("no"), 5000);
+	assert_int_equal(hook_report(&h), REPORT_HOOK_FAILED);
+	assert_int_equal(run(NULL), HOOK_BACKOFF_MS);
+	assert_false(h.run.is_repetition);
+
+	(void)begin();
+	set(HOOK_MASTER, 2);
+	assert_int_equal(hook_next(&h, now), HOOK_STEP_NONE);
+	now = mono_add_ms(now, HOOK_SLOW_MS);
+	assert_int_equal(hook_next(&h, now), HOOK_STEP_CANCEL);
+	hook_finish(&h, "killed", now);
+	assert_int_equal(run(NULL), 0);
+	(void)begin();
+	assert_int_equal(hook_next(&h, hook_deadline(&h)), HOOK_STEP_NONE);
+	assert_int_equal(hook_report(&h), REPORT_HOOK_PENDING);
+}
+
+static void only_a_role_is_repeated_and_no_fault_counts_as_its_effect(void **state)
+{
+	(void)state;
+	h.repeat_ms = 1000;
+	(void)run(NULL);
+	set(HOOK_FAULT, 1);
+	(void)run(NULL);
+	expect_no_run();
+	set(HOOK_MASTER, 2);
+	for (int fault = 0; fault <= 2 * HOOK_REPEATS_MAX; fault++) {
+		for (int i = 0; i <= HOOK_EFFECT_MS / 1000; i++)
+			(void)run(NULL);
+		assert_true(hook_note_recovery(&h, now, now));
+	}
+}
+
+static void a_verification_needs_a_run_that_began_after_the_request(void **state)
+{
+	(void)state;
+	(void)run(NULL);
+	hook_verify(&h);
+	assert_true(hook_is_verified(&h));
+	expect_no_run();
+	h.repeat_ms = 5000;
+	(void)begin();
+	hook_verify(&h);
+	hook_finish(&h, NULL, now);
+	assert_false(hook_is_verified(&h));
+	assert_int_equal(run(NULL), 0);
+	assert_true(hook_is_verified(&h));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -180,6 +238,9 @@ int main(void)
 		cmocka_unit_test_setup(a_standby_that_flaps_backs_off_but_takes_over_at_once, set_up),
 		cmocka_unit_test_setup(a_holder_repeats_after_a_fault_unless_the_hook_causes_it, set_up),
 		cmocka_unit_test_setup(a_last_resort_repeats_when_its_application_comes_up, set_up),
+		cmocka_unit_test_setup(a_repetition_changes_no_report_unless_it_fails_or_is_slow, set_up),
+		cmocka_unit_test_setup(only_a_role_is_repeated_and_no_fault_counts_as_its_effect, set_up),
+		cmocka_unit_test_setup(a_verification_needs_a_run_that_began_after_the_request, set_up),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
