@@ -233,6 +233,19 @@ class Changes(SetupCase):
         self.assertEqual(self.machine.do("ls -A /var/lib/p2pos"), "")
 
 
+class Standby(SetupCase):
+    NODES = 3
+
+    @long_test
+    def test_a_standby_takes_a_reloaded_term_by_itself(self):
+        self.spawn(self.command_line(1, "service", "run", self.name, *self.TERM, "--", "sleep", "600"))
+        self.wait("a holder", lambda: self.cluster[1].json("lease", "show", self.name)["here"] == "held")
+        self.add("--term 1m -- sleep 600")
+        self.wait_state("standby")
+        self.machine.do(f"sed -i s/1m/2m/ {self.file} && systemctl reload {self.unit}")
+        self.wait("the new term", lambda: self.read_own()["term_ms"] == 120000)
+
+
 class Warnings(unittest.TestCase):
     def setUp(self):
         self.cluster = self.enterContext(Cluster(1)).form()
