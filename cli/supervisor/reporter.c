@@ -23,17 +23,26 @@ static void add_detail(json_t *report, const char *key, const char *value)
 	json_object_set_new(json_object_get(report, "details"), key, json_string(value));
 }
 
-static void add_postgres(json_t *report, const struct pg_status *status)
+static bool add_status(json_t *report, const struct pg_status *status)
 {
-	struct pg_status shorter = *status;
 	char line[PG_STATUS_SIZE];
 
 	pg_status_encode(status, line);
-	if (report_add_optional_detail(report, PG_STATUS_KEY, json_string(line)))
+	return report_add_optional_detail(report, PG_STATUS_KEY, json_string(line));
+}
+
+/* If the report is full, the names for people go first, and then what the other copies compare. */
+static void add_postgres(json_t *report, const struct pg_status *status)
+{
+	struct pg_status shorter = *status;
+
+	if (add_status(report, status))
+		return;
+	shorter.software.differences[0] = shorter.software.collations[0] = '\0';
+	if (add_status(report, &shorter))
 		return;
 	shorter.software = (struct pg_software){0};
-	pg_status_encode(&shorter, line);
-	(void)report_add_optional_detail(report, PG_STATUS_KEY, json_string(line));
+	(void)add_status(report, &shorter);
 }
 
 static void add_risk(json_t *report, const struct resource *r)

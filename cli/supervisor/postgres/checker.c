@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/supervisor/postgres/compare.h"
 #include "cli/supervisor/postgres/in_place.h"
 #include "cli/supervisor/postgres/inspect.h"
 #include "cli/supervisor/postgres/inventory.h"
@@ -74,6 +75,18 @@ static int check_files(const void *arg)
 	return !in_place_has_replaced(s) && pg_find_obstacles(s, skip_harmless, NULL) ? FILES_GOOD : FILES_BAD;
 }
 
+static bool compare_with_primary(const struct job *j, struct pg_inventory *found)
+{
+	const struct view_candidate *holder = j->node->view.holder;
+	struct pg_name name = holder ? pg_name_of_peer(holder->peer_id) : (struct pg_name){0};
+	const struct pg_comparison c = {.own_address = j->checker->definition->replication_address,
+		.primary_host = holder ? pg_find_address(j->node, &name) : NULL,
+		.primary = &j->checker->primary,
+		.last = &j->checker->inventory};
+
+	return pg_compare_with_primary(&j->node->server, &c, found);
+}
+
 /* Prints a struct pg_inventory, or nothing. */
 static int scan_databases(const void *arg)
 {
@@ -84,6 +97,10 @@ static int scan_databases(const void *arg)
 	_Static_assert(sizeof(found) < CHILD_OUTPUT_SIZE, "the result would be cut");
 	s->session = s->checkpoint = NULL;
 	ok = pg_take_inventory(s, &found);
+	if (ok && !compare_with_primary(arg, &found)) {
+		found.is_incomplete = true;
+		ok = s->refusal != PG_REFUSAL_FULL;
+	}
 	pg_disconnect(s);
 	if (found.is_incomplete)
 		(void)dprintf(STDERR_FILENO, "%s", s->error);
@@ -108,8 +125,11 @@ static void collect_scan(struct pg_checker *c, int64_t now_ms)
 		return;
 	if (c->failed_scans == SCAN_FAILURES_MIN)
 		(void)dprintf(STDERR_FILENO, "cannot check a database: %s\n", r->code ? r->reason : r->errors);
+	else if (found.reported.differences[0] &&
+		 strcmp(found.reported.differences, c->inventory.reported.differences) != 0)
+		(void)dprintf(STDERR_FILENO, "differences from the primary: %s\n", r->errors);
 	c->inventory = found;
-	if (c->scan_due_ms != 0) /* otherwise the server has reloaded during the scan */
+	if (c->scan_due_ms != 0) /* otherwise this server or the primary has changed during the scan */
 		c->scan_due_ms = now_ms + SCAN_INTERVAL_MS + (int64_t)found.database_count * SCAN_DATABASE_MS;
 }
 
@@ -139,7 +159,10 @@ void pg_checker_step(struct pg_checker *c, struct pg_node *n, const struct pg_ma
 		return;
 	if (c->reloaded != c->checked_reload)
 		c->server_due_ms = c->scan_due_ms = 0;
+	if (c->primary.software.profile != c->checked_profile)
+		c->scan_due_ms = 0;
 	c->checked_reload = c->reloaded;
+	c->checked_profile = c->primary.software.profile;
 	if (!c->server_child.is_running && f->now_ms >= c->server_due_ms) {
 		c->server_due_ms = f->now_ms + INTERVAL_MS;
 		child_start(&c->server_child,
@@ -179,6 +202,7 @@ static struct pg_checks sum_up(const struct pg_checker *c, const struct pg_facts
 	checks.unmet |= pg_compare_checks(&checks, &c->primary.checks);
 	if (!c->primary.software.is_known) /* an earlier release does not report these as absent */
 		checks.unmet &= ~(PG_BIT(PG_NEED_WRITABLE) | PG_BIT(PG_NEED_COMMIT_TIMES));
+	checks.unmet = pg_apply_profiles(checks.unmet, &c->inventory.reported, &c->primary.software);
 	if (f->server.recovery.is_delayed)
 		checks.unmet |= PG_BIT(PG_NEED_NO_DELAY);
 	return checks;
@@ -239,6 +263,9 @@ void pg_checker_observe(struct pg_checker *c, const struct pg_node *n, struct pg
 		forget_primary(c, n, f->server.port);
 	else if (holder && pg_read_other_status(holder, &status) && status.role == PG_STATUS_PRIMARY)
 		c->primary = status;
+	if (c->primary.software.profile ==
+		0) /* an earlier release does not check them, so it may have the problem too */
+		c->primary.checks.unmet |= PG_BIT(PG_NEED_COLLATIONS);
 	unmet = sum_up(c, f).unmet;
 	if (f->server.program == PG_PROGRAM_RENEWABLE && (unmet & PG_BIT(PG_NEED_VALID_FILES)))
 		f->server.program = PG_PROGRAM_REPLACED;

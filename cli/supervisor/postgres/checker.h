@@ -19,6 +19,7 @@ struct pg_checker {
 	struct child server_child, files_child, scan_child;
 	int64_t server_due_ms, files_due_ms, scan_due_ms, held_ms;
 	uint64_t checked_reload, logged;
+	uint32_t checked_profile; /* the primary's, when the last scan became due */
 	struct pg_checks found;
 	struct pg_inventory inventory;
 	unsigned failed_scans; /* in a row */

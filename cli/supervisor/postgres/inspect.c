@@ -46,7 +46,7 @@ static bool log_in(struct pg_server *s, struct pg_checks *checks)
 	return pg_fail(s, "the role %s is not a superuser", s->user);
 }
 
-/* The rules for loopback and for replication may differ between the servers. A setting that waits for a restart has
+/* The hash of the rules serves only beside a copy of an earlier release. A setting that waits for a restart has
  * the same error in pg_file_settings as an invalid one. A rule that can never match has an error and a type. */
 static bool inspect_files(struct pg_server *s, struct pg_site *site, struct pg_checks *checks)
 {
@@ -57,9 +57,7 @@ static bool inspect_files(struct pg_server *s, struct pg_site *site, struct pg_c
 		"(select from pg_settings s where s.name = lower(f.name) and context = 'postmaster')), "
 		"(select " PG_HASH("string_agg((type, database, user_name, address, netmask, auth_method)::text, '')")
 		" from h where type <> 'local' and address not in ('127.0.0.1', '::1', 'localhost') and "
-		"database <> '{replication}' and not user_name <@ array(select rolname::text from pg_roles "
-		"where current_setting('primary_conninfo') || ' ' like any (array['%user=' || rolname || ' %', "
-		"'%user=''' || rolname || '''%'])))";
+		PG_IS_CLIENT_RULE ")";
 	enum { ERRORS, RULES, COLUMNS };
 	uint64_t row[COLUMNS];
 

@@ -6,10 +6,19 @@
 #include "cli/supervisor/postgres/obstacles.h"
 #include "proto/service/definition.h"
 #include "proto/service/postgres/prerequisites.h"
+#include "proto/service/postgres/profile.h"
 
 /* For pg_query_remote(). The result is "t" if the user may run pg_rewind. */
 #define PG_REWIND_QUERY "select bool_and(has_function_privilege(f, 'execute')) from " PG_REWIND_TABLE " f"
 #define PG_REWIND_TABLE "regexp_split_to_table('" PG_REWIND_FUNCTIONS "', '(?<=\\)), ')"
+
+/* A condition on pg_hba_file_rules. The rules for replication name other addresses on each server. */
+#define PG_IS_CLIENT_RULE                                                                                              \
+	"database <> '{replication}' and not user_name <@ array(select rolname::text from pg_roles "                   \
+	"where current_setting('primary_conninfo') || ' ' like any (array['%user=' || rolname || ' %', "               \
+	"'%user=''' || rolname || '''%']))"
+#define PG_ACCEPTED_SQL          "select current_setting('" PG_ACCEPT_SETTING "', true)"
+#define PG_COLLATION_VERSION_MIN 15 /* the first in which a database records the version of its collation */
 
 /* The result points into `d` and `ips`. */
 struct pg_site pg_describe_site(const struct definition *d, struct pg_virtual_ip ips[DEFINITION_RESOURCES_MAX]);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/supervisor/postgres/inspect.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
@@ -42,7 +43,7 @@ static const char items_sql[] =
 	"from preloads, " BASE_NAME("path") " n group by n having bool_or(origin ~ '^(session|command)') "
 	"or bool_or(origin = 'running') and bool_or(origin ~ '^shared') "
 
-	/* A setting that no loaded library defines belongs to the application. Its value may differ on purpose. */
+	/* A setting that no loaded library defines belongs to the application. */
 	"union select 'S', name not in (select lower(name) from pg_settings), name from conf where name like '%.%' "
 	"union select 'S', true, concat('=', current_setting('DateStyle'), "
 	"current_setting('standard_conforming_strings'), translate(coalesce(conf.setting, boot_val), ' \"', '')) "
@@ -57,7 +58,26 @@ static const char databases_sql[] =
 	"where datallowconn and datconnlimit <> -2 and oid not in (select objid from pg_locks "
 	"where classid = 'pg_database'::regclass and mode in ('ShareLock', 'AccessExclusiveLock')) order by oid";
 
-static bool scan_database(struct pg_server *s, const char *database, struct pg_inventory *own)
+/* A collation that no index uses has stored no order. */
+#define COLLATIONS_SQL                                                                                                 \
+	"select 1 from pg_collation where case when oid in (select unnest(indcollation) from pg_index) "               \
+	"then collversion <> pg_collation_actual_version(oid) end"
+#define DEFAULT_COLLATION_SQL                                                                                          \
+	" union select 1 from pg_database where case when datname = current_database() "                               \
+	"then datcollversion <> pg_database_collation_actual_version(oid) end"
+
+static bool check_collations(struct pg_server *s, const char *database, struct pg_inventory *own)
+{
+	bool has_default = strtol(s->version, NULL, 10) >= PG_COLLATION_VERSION_MIN;
+
+	if (!pg_query(s, has_default ? COLLATIONS_SQL DEFAULT_COLLATION_SQL : COLLATIONS_SQL, PG_QUERY_MS))
+		return false;
+	if (s->output.len > 0)
+		pg_note_collation(own, database);
+	return true;
+}
+
+static bool scan_database(struct pg_server *s, const char *database, bool skips_collations, struct pg_inventory *own)
 {
 	if (!pg_connect_to_database(s, database)) {
 		if (s->refusal == PG_REFUSAL_LOCALE)
@@ -72,20 +92,25 @@ static bool scan_database(struct pg_server *s, const char *database, struct pg_i
 		if (row[0] && row[1])
 			pg_inventory_add(own, (enum pg_item)row[0], row + 2, row[1] == '1');
 	}
-	return true;
+	return skips_collations || check_collations(s, database, own);
 }
 
 bool pg_take_inventory(struct pg_server *s, struct pg_inventory *own)
 {
+	bool is_accepted;
 	char *rows;
 
-	if (!pg_connect_to_database(s, "postgres") || !pg_query(s, databases_sql, PG_QUERY_MS))
+	if (!pg_connect_to_database(s, "postgres") || !pg_query(s, PG_ACCEPTED_SQL, PG_QUERY_MS))
+		return false;
+	is_accepted = pg_is_listed(buf_cstr(&s->output), PG_COLLATION);
+	if (!pg_query(s, databases_sql, PG_QUERY_MS))
 		return false;
 	rows = xstrdup(buf_cstr(&s->output));
 	for (char *rest = rows; rest && s->refusal != PG_REFUSAL_FULL; own->database_count++) {
 		struct buf name = BUF_INIT;
 
-		if (text_unhex(&name, bytes_str(strsep(&rest, "\n"))) || !scan_database(s, buf_cstr(&name), own))
+		if (text_unhex(&name, bytes_str(strsep(&rest, "\n"))) ||
+			!scan_database(s, buf_cstr(&name), is_accepted, own))
 			own->is_incomplete = true;
 		buf_deinit(&name);
 	}

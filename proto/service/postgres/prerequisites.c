@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "proto/service/postgres/profile.h"
 #include "proto/service/postgres/rules.h"
 
 #define RELOAD(assignment)  "ALTER SYSTEM SET " assignment "; SELECT pg_reload_conf();"
@@ -264,11 +265,17 @@ static const struct pg_prerequisite table[PG_NEEDS] = {
 		is_on,
 		.is_relative = true},
 	[PG_NEED_SAME_SETTINGS] = {.effect = PG_EFFECT_WARNING,
-		"search_path, DateStyle, standard_conforming_strings or a custom setting differs from the primary's",
-		"compare the view pg_file_settings with the primary's, copy the setting, and reload"},
+		"the configuration differs from the primary's",
+		"make it equal, and reload or restart PostgreSQL; or list all names that may differ, on the primary: "
+		"ALTER DATABASE postgres SET " PG_ACCEPT_SETTING " = 'NAME, NAME';"},
 	[PG_NEED_DATABASES] = {.effect = PG_EFFECT_WARNING,
 		"the service cannot check the extensions of every database",
 		"correct the error in the supervisor's log; the login needs in pg_hba.conf: local all OWNER peer"},
+	[PG_NEED_COLLATIONS] = {.effect = PG_EFFECT_LAST_RESORT,
+		"the indexes of a database were built with another collation version than this server has",
+		"install the same glibc and ICU on every server; after a change, REINDEX on the primary, and run "
+		"ALTER DATABASE NAME REFRESH COLLATION VERSION or ALTER COLLATION NAME REFRESH VERSION",
+		.may_be_intended = true},
 };
 
 const struct pg_prerequisite *pg_prerequisite(enum pg_need need)

@@ -26,6 +26,17 @@ static void append_text(char *to, size_t size, const char *text)
 	(void)text_copy(to + len, size - len, bytes_str(text));
 }
 
+/* The names are one word of the status line. */
+static void append_name(char *to, size_t size, const char *name)
+{
+	if (to[0])
+		append_text(to, size, ",");
+	append_text(to, size, name);
+	for (char *c = to; *c; c++)
+		if (*c <= ' ' || *c > '~')
+			*c = '?';
+}
+
 static size_t count_tags(const char *tags, enum pg_item kind)
 {
 	size_t count = 0;
@@ -46,15 +57,13 @@ void pg_inventory_add(struct pg_inventory *own, enum pg_item kind, const char *n
 	if (!is_needed || strstr(s->tags, tag) || count_tags(s->tags, kind) == PG_TAGS_MAX)
 		return;
 	append_text(s->tags, sizeof(s->tags), tag);
-	if (kind != PG_ITEM_MISSING)
-		return;
-	if (s->missing[0])
-		append_text(s->missing, sizeof(s->missing), ",");
-	append_text(s->missing, sizeof(s->missing), name);
-	/* The names are one word of the status line. */
-	for (char *c = s->missing; *c; c++)
-		if (*c <= ' ' || *c > '~')
-			*c = '?';
+	if (kind == PG_ITEM_MISSING)
+		append_name(s->missing, sizeof(s->missing), name);
+}
+
+void pg_note_collation(struct pg_inventory *own, const char *database)
+{
+	append_name(own->reported.collations, sizeof(own->reported.collations), database);
 }
 
 static bool is_subset(const char *part, const char *whole, enum pg_item kind)
@@ -87,6 +96,21 @@ uint64_t pg_inventory_check(const struct pg_inventory *own, const struct pg_soft
 	if (pg_inventory_lacks(own, primary, PG_ITEM_PRELOAD))
 		unmet |= PG_BIT(PG_NEED_PRELOAD);
 	if (pg_inventory_lacks(own, primary, PG_ITEM_SETTING))
+		unmet |= PG_BIT(PG_NEED_SAME_SETTINGS);
+	if (own->reported.collations[0])
+		unmet |= PG_BIT(PG_NEED_COLLATIONS);
+	return unmet;
+}
+
+uint64_t pg_apply_profiles(uint64_t unmet, const struct pg_software *own, const struct pg_software *primary)
+{
+	const uint64_t replaced = PG_BIT(PG_NEED_SAME_SETTINGS) | PG_BIT(PG_NEED_SAME_RULES) | PG_BIT(PG_NEED_LOGICAL) |
+				  PG_BIT(PG_NEED_ARCHIVING) | PG_BIT(PG_NEED_COMMIT_TIMES);
+
+	if (own->profile == 0 || primary->profile == 0)
+		return unmet;
+	unmet &= ~replaced;
+	if (own->profile != primary->profile && own->differences[0])
 		unmet |= PG_BIT(PG_NEED_SAME_SETTINGS);
 	return unmet;
 }

@@ -15,6 +15,9 @@
 #define MODE_KEY        " mode="
 #define SOFTWARE_KEY    " sw="
 #define MISSING_KEY     " miss="
+#define PROFILE_KEY     " pro="
+#define DIFFERENCES_KEY " diff="
+#define COLLATIONS_KEY  " coll="
 
 const char *const pg_status_settings[PG_STATUS_SETTINGS] = {"max_connections", "max_worker_processes",
 	"max_wal_senders", "max_prepared_transactions", "max_locks_per_transaction"};
@@ -135,6 +138,12 @@ void pg_status_encode(const struct pg_status *s, char to[PG_STATUS_SIZE])
 		(void)buf_printf(&line, SOFTWARE_KEY "%s", s->software.tags);
 	if (s->software.missing[0])
 		(void)buf_printf(&line, MISSING_KEY "%s", s->software.missing);
+	if (s->software.profile)
+		(void)buf_printf(&line, PROFILE_KEY "%" PRIu32, s->software.profile);
+	if (s->software.differences[0])
+		(void)buf_printf(&line, DIFFERENCES_KEY "%s", s->software.differences);
+	if (s->software.collations[0])
+		(void)buf_printf(&line, COLLATIONS_KEY "%s", s->software.collations);
 	for (size_t i = 0; i < s->unreachable_count; i++)
 		(void)buf_printf(&line, "%s%s", i ? "," : UNREACHABLE_KEY, s->unreachable[i]);
 	(void)snprintf(to, PG_STATUS_SIZE, "%s", buf_cstr(&line));
@@ -228,13 +237,14 @@ static bool read_mode(const char *line, struct pg_mode *ret)
 
 bool pg_status_decode(const char *text, struct pg_status *ret)
 {
-	uint64_t timeline = 0, sync = 0, bits = 0, port = 0, settings[PG_STATUS_SETTINGS] = {0};
+	uint64_t timeline = 0, sync = 0, bits = 0, port = 0, profile = 0, settings[PG_STATUS_SETTINGS] = {0};
 	struct pg_status s = {0};
 
 	if (!text || !read_role(text, &s.role) || !read_numbers(text, " t=", UINT32_MAX, &timeline, 1) ||
 		!read_numbers(text, " lag=", LAG_MAX, &s.lag, 1) || !read_numbers(text, " sync=", 1, &sync, 1) ||
 		!read_numbers(text, " p=", UINT32_MAX, &bits, 1) ||
 		!read_numbers(text, " port=", UINT16_MAX, &port, 1) ||
+		!read_numbers(text, PROFILE_KEY, UINT32_MAX, &profile, 1) ||
 		!read_numbers(text, " set=", UINT32_MAX, settings, PG_STATUS_SETTINGS))
 		return false;
 	if (!read_checks(text, &s.checks) || !read_mode(text, &s.mode))
@@ -252,6 +262,9 @@ bool pg_status_decode(const char *text, struct pg_status *ret)
 	read_unreachable(text, &s);
 	s.software.is_known = read_word(text, SOFTWARE_KEY, s.software.tags, sizeof(s.software.tags));
 	(void)read_word(text, MISSING_KEY, s.software.missing, sizeof(s.software.missing));
+	s.software.profile = (uint32_t)profile;
+	(void)read_word(text, DIFFERENCES_KEY, s.software.differences, sizeof(s.software.differences));
+	(void)read_word(text, COLLATIONS_KEY, s.software.collations, sizeof(s.software.collations));
 	*ret = s;
 	return true;
 }
@@ -308,11 +321,20 @@ static json_t *describe_problem(const struct pg_status *s, const struct pg_statu
 	return object;
 }
 
+static const char *find_names(const struct pg_software *s, enum pg_need need)
+{
+	if (need == PG_NEED_SAME_SETTINGS)
+		return s->differences;
+	if (need == PG_NEED_COLLATIONS)
+		return s->collations;
+	return need == PG_NEED_FILES || need == PG_NEED_SAME_FILES ? s->missing : "";
+}
+
 static void add_prerequisites(json_t *list, const struct pg_status *s)
 {
 	for (enum pg_need need = 0; need < PG_NEEDS; need++) {
 		const struct pg_prerequisite *p = pg_prerequisite(need);
-		const char *names = need == PG_NEED_FILES || need == PG_NEED_SAME_FILES ? s->software.missing : "";
+		const char *names = find_names(&s->software, need);
 
 		if (s->checks.unmet & PG_BIT(need))
 			json_array_append_new(list,

@@ -18,7 +18,7 @@
 #include "proto/service/postgres/software.h"
 
 #define PG_STATUS_KEY    "postgres"
-#define PG_STATUS_SIZE   488   /* of the longest line, with the NUL */
+#define PG_STATUS_SIZE   704   /* of the longest line, with the NUL */
 #define PG_STATUS_LAG_MS 10000 /* a new lag waits this long after the previous report */
 /* For the primary to report a new failover slot, and for the standbys to report that they lack it. */
 #define PG_STATUS_SLOTS_MS 2000

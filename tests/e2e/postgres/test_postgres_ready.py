@@ -92,6 +92,7 @@ class Software(PostgresCase):
         a.query("update pg_database set datctype = 'C'")
         rules = (b.dir / "pg_hba.conf").read_text()
         (b.dir / "pg_hba.conf").write_text(rules.replace("local all", "local postgres"))
+        a.query("alter database postgres set p2pos.may_differ = 'pg_hba.conf:local'")
         b.change_settings()
         fix, = self.wait_unmet(b, "cannot check the extensions")
         self.assertIn('database "template1"', b.log())
@@ -102,15 +103,16 @@ class Software(PostgresCase):
 
     @long_test
     @with_stack
-    def test_settings_count_only_if_the_application_needs_them(self):
+    def test_settings_stop_a_move_only_if_the_application_needs_them(self):
         a, b = self.make_site(2)
         a.stop_postgres()
         a.settings += PRELOAD + "pg_stat_statements.max = 200\nwork_mem = 9MB\napp.key = 1\ntrack_commit_timestamp = on\n"
         a.start_postgres()
         self.start_services()
-        self.wait_unmet(b, "track_commit_timestamp", "a custom setting")
+        self.wait_unmet(b, "app.key,pg_stat_statements.max,shared_preload_libraries,track_commit_timestamp")
         self.site.wait_state(b, "standby")
-        b.settings += "app.key = 2\ntrack_commit_timestamp = on\n"
+        a.query("alter database postgres set p2pos.may_differ = '*_libraries, pg_stat_statements.*'")
+        b.settings += "app.key = 1\ntrack_commit_timestamp = on\n"
         restart(b, "")
         self.wait_level("ok")
         a.query("create extension pg_stat_statements")

@@ -12,6 +12,7 @@
 #include "cli/supervisor/postgres/admin/command.h"
 #include "cli/supervisor/postgres/in_place.h"
 #include "cli/supervisor/postgres/inspect.h"
+#include "cli/supervisor/postgres/inventory.h"
 #include "cli/supervisor/postgres/server.h"
 #include "cli/supervisor/postgres/tree.h"
 #include "cli/ui/out.h"
@@ -102,11 +103,15 @@ static void check_stopped_server(struct verifier *v)
 static void verify_settings(struct verifier *v)
 {
 	struct pg_server *s = &v->server;
+	struct pg_inventory inventory = {0};
 
 	if (pg_find_postmaster(s).accepts_connections && !pg_inspect_server(s, &v->site, &v->checks))
 		report_need(v, PG_NEED_LOGIN, s->error);
 	if (!v->checks.is_known)
 		check_stopped_server(v);
+	else if (pg_take_inventory(s, &inventory) && inventory.reported.collations[0])
+		v->checks.unmet |= PG_BIT(PG_NEED_COLLATIONS);
+	pg_disconnect(s); /* the scan has ended in another database */
 	if (!pg_starts_manually(s))
 		v->checks.unmet |= PG_BIT(PG_NEED_MANUAL_START);
 	for (enum pg_need need = 0; need < PG_NEEDS; need++)

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include <string.h>
+
 #include "proto/service/postgres/profile.h"
+#include "proto/service/postgres/software.h"
 #include "tests/lib/p2ptest.h"
 
 static void only_listed_settings_may_differ(void **state)
@@ -21,11 +24,84 @@ static void commands_and_custom_texts_are_secret(void **state)
 	assert_int_equal(pg_classify_setting("app.key_file", true), PG_SCOPE_SECRET);
 }
 
+static void assert_differences(struct pg_profile *standby, const char *primary, const char *expected)
+{
+	struct buf names = BUF_INIT;
+
+	pg_list_differences(standby, primary, &names);
+	assert_string_equal(buf_cstr(&names), expected);
+	buf_deinit(&names);
+}
+
+static void each_demand_is_compared_in_its_own_way(void **state)
+{
+	struct pg_profile a = {0}, b = {0};
+
+	(void)state;
+	pg_profile_add(&a, PG_DEMAND_EQUAL, "Both", bytes_str("1"));
+	pg_profile_add(&b, PG_DEMAND_EQUAL, "both", bytes_str("2"));
+	pg_profile_add(&a, PG_DEMAND_EQUAL, "only a,", bytes_str(""));
+	pg_profile_add(&a, PG_DEMAND_PRESENT, "name", bytes_str(""));
+	pg_profile_add(&b, PG_DEMAND_NONE, "name", bytes_str(""));
+	pg_profile_add(&b, PG_DEMAND_PRESENT, "extra", bytes_str(""));
+	assert_differences(&b, buf_cstr(&a.text), "both,only?a?");
+	assert_differences(&a, buf_cstr(&b.text), "both,extra,only?a?");
+	pg_profile_accept(&a, "BOTH, only*");
+	assert_differences(&a, buf_cstr(&b.text), "extra");
+	assert_differences(&a, "\n=\n= \n? later\n= \033[2J,x", "?[2j?x");
+	pg_profile_deinit(&a);
+	pg_profile_deinit(&b);
+}
+
+static void a_digest_depends_on_the_key(void **state)
+{
+	struct pg_profile a = {0}, b = {0};
+
+	(void)state;
+	pg_profile_set_key(&a, bytes_str("one"));
+	pg_profile_set_key(&b, bytes_str("two"));
+	pg_profile_add(&a, PG_DEMAND_EQUAL, "app.key", bytes_str("secret"));
+	pg_profile_add(&b, PG_DEMAND_EQUAL, "app.key", bytes_str("secret"));
+	assert_differences(&b, buf_cstr(&a.text), "app.key");
+	pg_profile_deinit(&a);
+	pg_profile_deinit(&b);
+}
+
+static void a_long_list_ends_with_the_number_of_further_names(void **state)
+{
+	char list[16];
+
+	(void)state;
+	pg_shorten_list("abc,def,ghi,jkl", list, sizeof(list));
+	assert_string_equal(list, "abc,def,ghi,jkl");
+	pg_shorten_list("abc,def,ghi,jkl,m", list, sizeof(list));
+	assert_string_equal(list, "abc,+4");
+	pg_shorten_list("a_name_that_is_too_long", list, sizeof(list));
+	assert_string_equal(list, "+1");
+}
+
+static void profiles_replace_only_warnings_and_only_between_releases_that_have_them(void **state)
+{
+	const uint64_t unmet = PG_BIT(PG_NEED_SAME_RULES) | PG_BIT(PG_NEED_SSL);
+	struct pg_software own = {.profile = 1}, primary = {.profile = 3}, earlier = {0};
+
+	(void)state;
+	assert_int_equal(pg_apply_profiles(unmet, &own, &earlier), unmet);
+	assert_int_equal(pg_apply_profiles(unmet, &own, &primary), PG_BIT(PG_NEED_SSL));
+	strcpy(own.differences, "timezone");
+	assert_int_equal(pg_apply_profiles(0, &own, &primary), PG_BIT(PG_NEED_SAME_SETTINGS));
+	assert_int_equal(pg_select_unmet(PG_BIT(PG_NEED_SAME_SETTINGS), PG_EFFECT_NO_MOVE), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_listed_settings_may_differ),
 		cmocka_unit_test(commands_and_custom_texts_are_secret),
+		cmocka_unit_test(each_demand_is_compared_in_its_own_way),
+		cmocka_unit_test(a_digest_depends_on_the_key),
+		cmocka_unit_test(a_long_list_ends_with_the_number_of_further_names),
+		cmocka_unit_test(profiles_replace_only_warnings_and_only_between_releases_that_have_them),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -42,6 +42,9 @@ static void the_longest_line_fits(void **state)
 	s.software.is_known = true;
 	memset(s.software.tags, 'M', sizeof(s.software.tags) - 1);
 	memset(s.software.missing, 'x', sizeof(s.software.missing) - 1);
+	memset(s.software.differences, 'x', sizeof(s.software.differences) - 1);
+	memset(s.software.collations, 'x', sizeof(s.software.collations) - 1);
+	s.software.profile = UINT32_MAX;
 	memset(s.settings, 0xff, sizeof(s.settings));
 	s.has_problem[PG_PROBLEM_COUNT - 1] = true;
 	for (size_t i = 0; i <= PG_STATUS_UNREACHABLE_MAX; i++)
