@@ -24,6 +24,7 @@
 #include "cli/supervisor/process/cgroup.h"
 #include "cli/supervisor/reporter.h"
 #include "cli/supervisor/status_log.h"
+#include "cli/supervisor/stopper.h"
 #include "cli/supervisor/validator.h"
 #include "cli/ui/out.h"
 #include "proto/base/text.h"
@@ -31,7 +32,18 @@
 #include "proto/rpc/jsonrpc.h"
 
 /* The checks follow the resources. */
-enum { FD_SIGNALS, FD_TIMER, FD_DAEMON, FD_RANK, FD_SEGMENT, FD_HOOK, FD_VALIDATOR, FD_PROBER, FD_RESOURCES };
+enum {
+	FD_SIGNALS,
+	FD_TIMER,
+	FD_DAEMON,
+	FD_RANK,
+	FD_SEGMENT,
+	FD_HOOK,
+	FD_VALIDATOR,
+	FD_PROBER,
+	FD_STOPPER,
+	FD_RESOURCES
+};
 
 struct run {
 	struct cli *c;
@@ -42,6 +54,7 @@ struct run {
 	struct reporter reporter;
 	struct validator validator;
 	struct prober prober;
+	struct stopper stopper;
 	struct notifier notifier;
 	struct status_log log;
 	struct child rank, hook;
@@ -98,6 +111,7 @@ static struct process_deadlines read_deadlines(const struct policy_grant *g)
 
 static void set_deadlines(struct run *r, struct process_deadlines d)
 {
+	r->stopper.stop_at = d.term_at;
 	for (size_t i = 0; i < r->plan.policy.resource_count; i++)
 		if (r->plan.resources[i]->state != RESOURCE_STOPPED) {
 			r->plan.resources[i]->ops->set_deadlines(r->plan.resources[i], d);
@@ -147,7 +161,10 @@ static void step_parts(struct run *r)
 	const struct plan *p = &r->plan;
 	const struct pollfd *fd = &r->fds[FD_RESOURCES];
 	int64_t now = process_now(), rank = 0;
+	size_t stopped;
 
+	if (stopper_step(&r->stopper, &stopped))
+		note_resource(r, stopped);
 	for (size_t i = 0; i < p->policy.resource_count; i++, fd++)
 		if (fd->revents || p->resources[i]->wakeup <= now) {
 			p->resources[i]->ops->step(p->resources[i]);
@@ -305,7 +322,7 @@ static void perform_action(struct run *r, const struct candidate_action *a)
 		note_resource(r, a->index);
 		break;
 	case CANDIDATE_STOP:
-		p->resources[a->index]->ops->stop(p->resources[a->index]);
+		stopper_stop(&r->stopper, a->index, a->disconnect);
 		note_resource(r, a->index);
 		break;
 	case CANDIDATE_SET_DEADLINES: set_deadlines(r, read_deadlines(&a->grant)); break;
@@ -480,6 +497,7 @@ static void wait_for_events(struct run *r)
 	watch(r, FD_HOOK, r->hook.fd, r->hook.wakeup, &at);
 	watch(r, FD_VALIDATOR, r->validator.child.fd, validator_wakeup(&r->validator), &at);
 	watch(r, FD_PROBER, r->prober.fd, prober_wakeup(&r->prober), &at);
+	watch(r, FD_STOPPER, r->stopper.fd, stopper_wakeup(&r->stopper), &at);
 	for (size_t i = 0; i < p->policy.resource_count; i++)
 		watch(r, count++, p->resources[i]->fd, p->resources[i]->wakeup, &at);
 	for (size_t k = 0; k < p->policy.check_count; k++)
@@ -616,6 +634,7 @@ int cmd_service_run(struct cli *c)
 		.hook = CHILD_INIT,
 		.signal_fd = -1,
 		.timer_fd = -1,
+		.stopper = STOPPER_INIT(c, &r.plan),
 		.log = STATUS_LOG_INIT(c)};
 	int code;
 

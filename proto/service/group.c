@@ -287,6 +287,26 @@ void group_forget_stopped(struct group *g)
 			g->resources[i].order = GROUP_ORDER_NONE;
 }
 
+/* The addresses that stop with resource `i` are disconnected in one step. Those before an application wait until that
+ * has answered its clients, unless a route stops first, without which they might not reach them. */
+static struct policy_range take_connected(struct group *g, size_t i)
+{
+	struct policy_range range = {i + 1, i + 1};
+	bool has_route = false;
+
+	if (i >= g->connected)
+		return range;
+	for (; range.first > g->target; range.first--) {
+		const enum policy_resource_kind kind = g->o->resources[range.first - 1].kind;
+
+		has_route |= kind == POLICY_ROUTE;
+		if (kind != POLICY_ADDRESS && !has_route)
+			break;
+	}
+	g->connected = range.first;
+	return range;
+}
+
 bool group_stop_next(struct group *g, bool is_urgent, struct policy_decision *ret)
 {
 	bool is_blocked = false; /* a later resource has not stopped yet */
@@ -301,7 +321,9 @@ bool group_stop_next(struct group *g, bool is_urgent, struct policy_decision *re
 		is_blocked = true;
 		if (r->order != GROUP_ORDER_STOP && r->state != RESOURCE_STOPPING && r->state != RESOURCE_STUCK) {
 			r->order = GROUP_ORDER_STOP;
-			return decide(ret, POLICY_STOP, i);
+			(void)decide(ret, POLICY_STOP, i);
+			ret->disconnect = take_connected(g, i);
+			return true;
 		}
 	}
 	return false;
@@ -314,6 +336,7 @@ bool group_start_next(struct group *g, struct policy_decision *ret)
 	if (next == g->target || g->resources[next].order != GROUP_ORDER_NONE)
 		return false;
 	g->resources[next].order = GROUP_ORDER_START;
+	g->connected = next + 1;
 	return decide(ret, POLICY_START, next);
 }
 

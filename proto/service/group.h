@@ -38,6 +38,7 @@ struct group {
 
 	/* Private. */
 	const struct policy_opts *o;
+	size_t connected; /* from this resource on, no address has connections that must still be ended */
 	struct group_resource resources[POLICY_RESOURCES_MAX];
 	struct group_check checks[POLICY_CHECKS_MAX];
 };

@@ -131,11 +131,21 @@ static bool step_rank(struct policy *p, struct policy_decision *ret)
 	return true;
 }
 
+static bool step_stop(struct policy *p, struct policy_decision *ret)
+{
+	if (!group_stop_next(&p->group, policy_is_due(p, TIMER_URGENT_STOP), ret))
+		return false;
+	/* Nothing may delay the stop if the lease is ending, or if another service has the address. */
+	if (mono_reached(p->grant.stop_at, p->now) || p->conflict[0])
+		ret->disconnect.end = ret->disconnect.first;
+	return true;
+}
+
 static bool take_step(struct policy *p, struct policy_decision *ret)
 {
 	if (group_step_checks(&p->group, policy_is_in_maintenance(p), p->is_shutting_down, p->now, ret))
 		return true;
-	if (group_stop_next(&p->group, policy_is_due(p, TIMER_URGENT_STOP), ret))
+	if (step_stop(p, ret))
 		return true;
 	if (step_start(p, ret))
 		return true;

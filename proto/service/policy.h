@@ -158,9 +158,16 @@ enum policy_decision_kind {
 	POLICY_RELEASE,      /* nothing runs; apply `competes` of the status, then give the lease to `successor` */
 };
 
+/* The resources from `first` up to, but not including, `end`. */
+struct policy_range {
+	size_t first, end;
+};
+
 struct policy_decision {
 	enum policy_decision_kind kind;
 	size_t index;
+	/* Before a stop, the owner ends the connections of the addresses among these, until `stop_at` at most. */
+	struct policy_range disconnect;
 	uint64_t token;        /* of the election that the rank is for */
 	const char *successor; /* NULL: the lease chooses; valid until the next call */
 };

@@ -516,6 +516,11 @@ const char *address_text(const struct resource *r)
 	return ((const struct address *)r)->ip.text;
 }
 
+const struct vip *address_get_ip(const struct resource *r)
+{
+	return &((const struct address *)r)->ip;
+}
+
 bool address_check_unused(struct resource *r, struct resource_error *ret)
 {
 	struct address_group *g = ((struct address *)r)->group;

@@ -14,6 +14,8 @@
 
 #include "cli/supervisor/resource.h"
 
+struct vip;
+
 /* From this term on, the lifetime of the address ends before the lease does. It is the minimum without nftables. */
 #define ADDRESS_LIFETIME_TERM_MS 5000
 
@@ -23,6 +25,7 @@ struct resource *address_new(const struct resource_context *context, const char 
 
 /* The IP address without the prefix, as inet_ntop() writes it. */
 const char *address_text(const struct resource *r);
+const struct vip *address_get_ip(const struct resource *r);
 
 /* Probes all addresses of the service, which blocks for a fraction of a second. Returns false and fills `ret` if a
  * foreign host answers for one. The context must say whether the service runs elsewhere. */

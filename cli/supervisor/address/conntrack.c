@@ -18,6 +18,8 @@
 #define REQUEST_SIZE    512
 #define FLOWTABLE_GC_MS 1500 /* a flowtable looks for deleted connections once a second */
 #define LINE_SIZE       256
+/* The list of netlink sockets can skip one when another is closed meanwhile, as one is at the end of each stop. */
+#define SEARCHES_MAX 4
 /* Replication needs all three. Flow accounting, as by ulogd, normally leaves out the updates. */
 #define REPLICATED_EVENTS (NF_NETLINK_CONNTRACK_NEW | NF_NETLINK_CONNTRACK_UPDATE | NF_NETLINK_CONNTRACK_DESTROY)
 
@@ -30,8 +32,7 @@ struct deletion {
 	bool has_offloaded, has_failed;
 };
 
-/* A request would load the kernel's modules on a server that does not use them. */
-static bool has_connections(void)
+bool conntrack_has_connections(void)
 {
 	FILE *file = fopen("/proc/sys/net/netfilter/nf_conntrack_count", "re");
 	bool has_any;
@@ -72,7 +73,10 @@ static bool has_replicator(void)
 
 bool conntrack_should_keep(struct mnl_socket *nft)
 {
-	return has_replicator() && flowtables_are_absent(nft);
+	for (int i = 0; i < SEARCHES_MAX; i++)
+		if (has_replicator())
+			return flowtables_are_absent(nft);
+	return false;
 }
 
 static struct nlmsghdr *begin_request(char bytes[REQUEST_SIZE], uint16_t type, uint16_t flags, uint8_t family)
@@ -166,7 +170,7 @@ bool conntrack_delete_translated(
 	const struct nlmsghdr *h;
 	struct mnl_socket *dump;
 
-	if (count == 0 || !has_connections())
+	if (count == 0 || !conntrack_has_connections())
 		return true;
 	dump = nft_open();
 	if (!dump)
@@ -184,4 +188,45 @@ bool conntrack_delete_translated(
 	if (d.has_offloaded)
 		cli_pause_ms(FLOWTABLE_GC_MS);
 	return !d.has_failed;
+}
+
+struct lookup {
+	const struct conntrack_flow *flow;
+	struct vip *destination;
+};
+
+/* The kernel finds a connection by either direction, so this checks that the flow is its reply. */
+static int read_destination(const struct nlmsghdr *h, void *arg)
+{
+	const struct lookup *l = arg;
+	const bool is_ipv4 = l->flow->source.family == AF_INET;
+	const struct nlattr *original = nft_find_nested(nft_find_attribute(h, CTA_TUPLE_ORIG), CTA_TUPLE_IP);
+	const struct nlattr *reply = nft_find_nested(nft_find_attribute(h, CTA_TUPLE_REPLY), CTA_TUPLE_IP);
+	const struct nlattr *destination = nft_find_nested(original, is_ipv4 ? CTA_IP_V4_DST : CTA_IP_V6_DST);
+
+	if (destination &&
+		is_address(nft_find_nested(reply, is_ipv4 ? CTA_IP_V4_SRC : CTA_IP_V6_SRC), &l->flow->source))
+		memcpy(l->destination->bytes, mnl_attr_get_payload(destination), l->destination->size);
+	return MNL_CB_OK;
+}
+
+struct vip conntrack_find_destination(struct mnl_socket *s, const struct conntrack_flow *f)
+{
+	_Alignas(struct nlmsghdr) char bytes[REQUEST_SIZE] = {0};
+	struct nlmsghdr *h = begin_request(bytes, IPCTNL_MSG_CT_GET, 0, (uint8_t)f->source.family);
+	struct nlattr *tuple = mnl_attr_nest_start(h, CTA_TUPLE_REPLY), *nest = mnl_attr_nest_start(h, CTA_TUPLE_IP);
+	const bool is_ipv4 = f->source.family == AF_INET;
+	struct vip destination = {.family = f->source.family, .size = f->source.size};
+
+	mnl_attr_put(h, is_ipv4 ? CTA_IP_V4_SRC : CTA_IP_V6_SRC, f->source.size, f->source.bytes);
+	mnl_attr_put(h, is_ipv4 ? CTA_IP_V4_DST : CTA_IP_V6_DST, f->destination.size, f->destination.bytes);
+	mnl_attr_nest_end(h, nest);
+	nest = mnl_attr_nest_start(h, CTA_TUPLE_PROTO);
+	mnl_attr_put_u8(h, CTA_PROTO_NUM, IPPROTO_TCP);
+	mnl_attr_put_u16(h, CTA_PROTO_SRC_PORT, f->source_port);
+	mnl_attr_put_u16(h, CTA_PROTO_DST_PORT, f->destination_port);
+	mnl_attr_nest_end(h, nest);
+	mnl_attr_nest_end(h, tuple);
+	(void)nft_request(s, h, read_destination, &(struct lookup){f, &destination});
+	return destination;
 }

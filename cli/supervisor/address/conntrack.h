@@ -15,6 +15,17 @@ enum conntrack_scope {
 	CONNTRACK_INCOMING, /* those that were opened to the address, and have destination NAT */
 };
 
+/* The TCP packets that one socket sends. The ports are in network byte order. */
+struct conntrack_flow {
+	struct vip source, destination;
+	uint16_t source_port, destination_port;
+};
+
+/* Ask this first, because a request would load the kernel's modules on a server that does not use them. */
+bool conntrack_has_connections(void);
+/* The address to which the client of this server socket has connected, before any NAT. All zeros if unknown. */
+struct vip conntrack_find_destination(struct mnl_socket *s, const struct conntrack_flow *f);
+
 /* Whether a caller whose rules still cover the address should leave the connections. conntrackd would replicate the
  * deletions to the next holder, which needs the entries. A delay would not do, because conntrackd can write directly
  * to that server's kernel. Its own purge of a former holder is not replicated.

@@ -5,7 +5,6 @@
 #include <libmnl/libmnl.h>
 #include <linux/netfilter.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,6 +16,7 @@
 #include "cli/supervisor/address/leftovers.h"
 #include "cli/supervisor/address/nat.h"
 #include "cli/supervisor/address/owner.h"
+#include "cli/supervisor/address/thread.h"
 #include "cli/supervisor/process/process.h"
 #include "proto/base/clock.h"
 #include "proto/base/mem.h"
@@ -27,7 +27,6 @@
 #define SURVEY_MS       2000 /* a renewal looks for a missing owned copy at most this often */
 #define WATCH_MS        1000 /* a step looks for a changed ruleset at most this often, and at least half as often */
 #define RESTORE_POLL_MS 20
-#define THREAD_STACK    262144 /* the default would be 8 MB of locked memory */
 
 enum phase { PHASE_IDLE, PHASE_TICKET_SENT, PHASE_COMMAND_SENT };
 
@@ -72,22 +71,6 @@ struct fence {
 	int64_t wakeup;
 	int tries, send_error, error;
 };
-
-static int start_thread(pthread_t *ret, void *(*run)(void *), void *arg)
-{
-	pthread_attr_t attributes;
-	sigset_t all, before;
-	int error;
-
-	(void)pthread_attr_init(&attributes);
-	(void)pthread_attr_setstacksize(&attributes, THREAD_STACK);
-	sigfillset(&all);
-	(void)pthread_sigmask(SIG_SETMASK, &all, &before);
-	error = pthread_create(ret, &attributes, run, arg);
-	(void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-	(void)pthread_attr_destroy(&attributes);
-	return error;
-}
 
 /* Restoring missing copies */
 
@@ -138,7 +121,7 @@ static int begin_restoring(struct fence *f)
 		return f->error;
 	(void)nft_read_generation(f->control.queries, &generation);
 	r->deletes_connections = must_delete_connections(f);
-	error = start_thread(&r->thread, run_restorer, r);
+	error = thread_start(&r->thread, run_restorer, r);
 	if (error)
 		return error;
 	r->is_running = true;
@@ -473,7 +456,7 @@ static int share_copies(struct fence *f)
 		r->copies[r->family_count++] = copies_make(CONTROL_FORMAT, NFPROTO_ARP, f->owner.socket);
 	r->netdev = r->family_count;
 	r->copies[r->netdev] = copies_make(CONTROL_FORMAT, NFPROTO_NETDEV, f->owner.socket);
-	error = start_thread(&f->server, owner_serve, &f->owner);
+	error = thread_start(&f->server, owner_serve, &f->owner);
 	f->is_serving = !error;
 	return error;
 }

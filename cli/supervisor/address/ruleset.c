@@ -14,9 +14,8 @@
 #include <netinet/if_ether.h>
 #include <netinet/ip.h>
 #include <netinet/ip6.h>
-#include <stdio.h>
+#include <netinet/tcp.h>
 
-#define TABLE_NAME     RULESET_PREFIX "fence%d"
 #define SET_GC_MS      2000   /* expired elements with one key share a hash bucket, which must stay short */
 #define PRIORITY_FIRST (-350) /* before connection tracking and destination NAT */
 #define PRIORITY_DNAT  (-100) /* the kernel translates here, whatever the priority of a NAT chain */
@@ -48,43 +47,6 @@ struct builder {
 	const struct control_layout *at;
 	const char **devices; /* for the hooks of a netdev table; ends with NULL */
 };
-
-struct nft_table ruleset_name_table(enum control_format format, uint16_t family, enum ruleset_copy copy)
-{
-	static const char *const suffixes[RULESET_COPIES] = {"_c", "_a", "_b", ""};
-	struct nft_table t = {.family = family, .is_owned = copy != RULESET_ORDINARY};
-
-	(void)snprintf(t.name, sizeof(t.name), TABLE_NAME "%s ", (int)format, suffixes[copy]);
-	return t;
-}
-
-struct nft_table ruleset_name_loaded_table(enum control_format format, uint16_t family)
-{
-	struct nft_table t = {.family = family};
-
-	(void)snprintf(t.name, sizeof(t.name), TABLE_NAME, (int)format);
-	return t;
-}
-
-const char *ruleset_name_set(enum ruleset_set set, size_t size)
-{
-	if (set == RULESET_GUARDED)
-		return size == 4 ? "guarded4" : "guarded6";
-	return size == 4 ? "held4" : "held6";
-}
-
-bool ruleset_covers(uint16_t family, size_t size)
-{
-	return family != NFPROTO_ARP || size == 4;
-}
-
-int ruleset_list_guarded(struct mnl_socket *s, const struct nft_table *t,
-	void (*visit)(const void *address, size_t size, void *arg), void *arg)
-{
-	int error = nft_list_elements(s, t, ruleset_name_set(RULESET_GUARDED, 4), visit, arg);
-
-	return error ? error : nft_list_elements(s, t, ruleset_name_set(RULESET_GUARDED, 16), visit, arg);
-}
 
 /* Only an IPv4 address is in a field of the control packets that nft(8) knows. */
 static struct nftnl_set *new_set(const char *name, size_t key_size)
@@ -128,14 +90,19 @@ static struct nftnl_expr *add_expression(struct nftnl_rule *rule, const char *na
 	return e;
 }
 
-static void load_header(struct nftnl_rule *rule, size_t offset, size_t size)
+static void load_payload(struct nftnl_rule *rule, uint32_t base, size_t offset, size_t size)
 {
 	struct nftnl_expr *e = add_expression(rule, "payload");
 
-	nftnl_expr_set_u32(e, NFTNL_EXPR_PAYLOAD_BASE, NFT_PAYLOAD_NETWORK_HEADER);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_PAYLOAD_BASE, base);
 	nftnl_expr_set_u32(e, NFTNL_EXPR_PAYLOAD_OFFSET, (uint32_t)offset);
 	nftnl_expr_set_u32(e, NFTNL_EXPR_PAYLOAD_LEN, (uint32_t)size);
 	nftnl_expr_set_u32(e, NFTNL_EXPR_PAYLOAD_DREG, NFT_REG_1);
+}
+
+static void load_header(struct nftnl_rule *rule, size_t offset, size_t size)
+{
+	load_payload(rule, NFT_PAYLOAD_NETWORK_HEADER, offset, size);
 }
 
 static void load_meta(struct nftnl_rule *rule, uint32_t key)
@@ -645,14 +612,13 @@ void ruleset_put_device_hooks_removal(struct nft_batch *b, const struct nft_tabl
 	nft_put_chain_removal(b, t, RULESET_EGRESS);
 }
 
-static void put_retired_addresses(const struct builder *b, const struct vip *ips, size_t count, size_t size)
+static void put_listed_addresses(const struct builder *b, const struct vip *ips, size_t count, size_t size)
 {
 	struct nftnl_set *set = new_set(ruleset_name_set(RULESET_GUARDED, size), size);
 
 	nft_add_addresses(set, ips, count, size);
 	nft_put_set(b->batch, &b->table, set);
 	put_accept_unguarded(b, "prerouting", find_destination(size), size);
-	put_accept_unguarded(b, "postrouting", find_source(size), size);
 }
 
 static void put_accept_local(const struct builder *b, const char *hook, uint32_t fib_flags)
@@ -673,12 +639,48 @@ void ruleset_put_retired(struct nft_batch *batch, const struct nft_table *t, con
 	put_hook(&b, "prerouting", NF_INET_PRE_ROUTING, PRIORITY_FIRST);
 	put_hook(&b, "forward", NF_INET_FORWARD, PRIORITY_FIRST);
 	put_hook(&b, "postrouting", NF_INET_POST_ROUTING, PRIORITY_LAST);
-	put_retired_addresses(&b, ips, count, 4);
-	put_retired_addresses(&b, ips, count, 16);
+	put_listed_addresses(&b, ips, count, 4);
+	put_listed_addresses(&b, ips, count, 16);
+	put_accept_unguarded(&b, "postrouting", find_source(4), 4);
+	put_accept_unguarded(&b, "postrouting", find_source(16), 16);
 	put_accept_local(&b, "prerouting", NFTA_FIB_F_DADDR);
 	put_request_rules(&b, REQUEST_TAG(RULESET_COPIES));
 	put_accept_local(&b, "postrouting", NFTA_FIB_F_SADDR);
 	put_accept_loopback(&b);
 	put_forwarded_rules(&b, 4);
 	put_forwarded_rules(&b, 16);
+}
+
+static struct nftnl_rule *new_syn_rule(void)
+{
+	struct nftnl_rule *rule = new_rule("prerouting");
+	struct nftnl_expr *e;
+
+	load_meta(rule, NFT_META_L4PROTO);
+	match_value(rule, &(uint8_t){IPPROTO_TCP}, 1);
+	load_payload(rule, NFT_PAYLOAD_TRANSPORT_HEADER, offsetof(struct tcphdr, th_flags), 1);
+	e = add_expression(rule, "bitwise");
+	nftnl_expr_set_u32(e, NFTNL_EXPR_BITWISE_SREG, NFT_REG_1);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_BITWISE_DREG, NFT_REG_1);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_BITWISE_LEN, 1);
+	nftnl_expr_set(e, NFTNL_EXPR_BITWISE_MASK, &(uint8_t){TH_SYN | TH_ACK}, 1);
+	nftnl_expr_set(e, NFTNL_EXPR_BITWISE_XOR, &(uint8_t){0}, 1);
+	match_value(rule, &(uint8_t){TH_SYN}, 1);
+	return rule;
+}
+
+void ruleset_put_closing(struct nft_batch *batch, const struct nft_table *t, const struct vip *ips, size_t count)
+{
+	const struct builder b = {.batch = batch, .table = *t, .copy = RULESET_ORDINARY};
+
+	nft_put_table(batch, t);
+	put_hook(&b, "prerouting", NF_INET_PRE_ROUTING, PRIORITY_FIRST);
+	put_listed_addresses(&b, ips, count, 4);
+	put_listed_addresses(&b, ips, count, 16);
+	for (int has_vrf = 0; has_vrf <= 1; has_vrf++) {
+		struct nftnl_rule *rule = new_syn_rule();
+
+		match_local(rule, NFTA_FIB_F_DADDR | (has_vrf ? NFTA_FIB_F_IIF : 0));
+		put_rule(&b, rule, NF_DROP, NULL);
+	}
 }

@@ -89,5 +89,7 @@ void ruleset_put_device_hooks(
 void ruleset_put_device_hooks_removal(struct nft_batch *b, const struct nft_table *t);
 /* Creates the table of retired.h. It has the chains for traffic, but accepts an address that is local. */
 void ruleset_put_retired(struct nft_batch *b, const struct nft_table *t, const struct vip *ips, size_t count);
+/* Creates the table of connections.h. It drops requests for new TCP connections while an address is local. */
+void ruleset_put_closing(struct nft_batch *b, const struct nft_table *t, const struct vip *ips, size_t count);
 
 #endif

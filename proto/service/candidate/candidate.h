@@ -120,7 +120,7 @@ enum candidate_action_kind {
 
 	/* Report the state of the resources after these three. */
 	CANDIDATE_START,         /* the resource `index`, under `grant` */
-	CANDIDATE_STOP,          /* the resource `index` */
+	CANDIDATE_STOP,          /* the resource `index`, after `disconnect` as in policy.h */
 	CANDIDATE_SET_DEADLINES, /* of all resources, to those of `grant` */
 	CANDIDATE_ANNOUNCE,      /* the addresses again */
 
@@ -143,6 +143,7 @@ enum candidate_action_kind {
 struct candidate_action {
 	enum candidate_action_kind kind;
 	size_t index;
+	struct policy_range disconnect;
 	struct policy_grant grant;
 	const char *text;
 	const struct tiebreaker_decision *round;

@@ -85,6 +85,17 @@ static void queue_start(struct candidate *c, size_t index, mono_t now)
 	assert(a->grant.token == c->deadlines.token);
 }
 
+static void queue_stop(struct candidate *c, const struct policy_decision *d)
+{
+	struct candidate_action *a;
+
+	/* The other nodes learn why this one stops, even if it stops within this turn. */
+	(void)candidate_queue(c, CANDIDATE_REPORT);
+	a = candidate_queue(c, CANDIDATE_STOP);
+	a->index = d->index;
+	a->disconnect = d->disconnect;
+}
+
 static void queue_release(struct candidate *c, const char *successor, mono_t now)
 {
 	assert(c->status.environment.state != HOOK_MASTER);
@@ -98,11 +109,7 @@ static void queue_policy_decision(struct candidate *c, const struct policy_decis
 {
 	switch (d->kind) {
 	case POLICY_START: queue_start(c, d->index, now); break;
-	case POLICY_STOP:
-		/* The other nodes learn why this one stops, even if it stops within this turn. */
-		(void)candidate_queue(c, CANDIDATE_REPORT);
-		candidate_queue(c, CANDIDATE_STOP)->index = d->index;
-		break;
+	case POLICY_STOP: queue_stop(c, d); break;
 	case POLICY_RUN_CHECK:
 		c->checks[d->index].began_on_standby = !report_state_has_service(c->status.policy->state);
 		candidate_queue(c, CANDIDATE_RUN_CHECK)->index = d->index;

@@ -13,6 +13,7 @@ from collections.abc import Iterable
 from lib import sites
 from lib.abilities import needs
 from lib.candidate import read_service
+from lib.deny import deny_calls
 from lib.namespaces import Prober, mac_of, open_socket
 from lib.sites import Process, Server
 from p2pos import P2POSCTL, PATIENCE, Answer, Cluster, Net, run, wait_until
@@ -27,6 +28,8 @@ ANSWER_S = 0.05  # a missed answer only repeats a wait
 # Too many for a service's summary, of both families, and with V4 and V6 at the end.
 MANY = [*(f"10.77.1.{i}" for i in range(200)), *(f"fd00:77::1:{i}" for i in range(1, 55)), V4, V6]
 NETLINK_NETFILTER, NFT_GETGEN, NLM_F_REQUEST = 12, 10 << 8 | 16, 1
+NETLINK_SOCK_DIAG = 4
+WITHOUT_RESETS = deny_calls(f"socket,0={socket.AF_NETLINK:d},2={NETLINK_SOCK_DIAG}:EOPNOTSUPP")
 ETH_P_IP, FENCE_PROTOCOL, FENCE_BLOCK = 0x0800, 253, 0x8202  # see cli/supervisor/address/control.h
 
 

@@ -13,7 +13,7 @@ import unittest
 from collections.abc import Iterator
 
 from lib.abilities import needs
-from lib.addresses import ANSWER_S, BOTH, FENCE_BLOCK, LONG_TERM, SHORT_TERM, V4, V6, V6_IN_SET, AddressCase
+from lib.addresses import ANSWER_S, BOTH, FENCE_BLOCK, LONG_TERM, SHORT_TERM, V4, V6, V6_IN_SET, WITHOUT_RESETS, AddressCase
 from lib.candidate import read_service
 from lib.containers import Container
 from lib.namespaces import open_socket
@@ -180,7 +180,8 @@ class Fence(Case):
         def open_ipv6(netns: str, kind: int) -> socket.socket:
             return self.enterContext(open_socket(netns, socket.AF_INET6, kind))
         for kind in socket.SOCK_DGRAM, socket.SOCK_STREAM:
-            supervisor = self.start(*LONG_TERM)
+            supervisor = self.supervise(0, *BOTH, *LONG_TERM, through=WITHOUT_RESETS)
+            self.wait_served(0)
             sender, receiver = open_ipv6(self.net.names[0], kind), open_ipv6(self.client, kind)
             sender.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             sender.bind((V6, 0))

@@ -24,6 +24,7 @@ static struct rig {
 	bool fails[POLICY_CHECKS_MAX];
 	enum resource_state after_start[POLICY_RESOURCES_MAX], after_stop[POLICY_RESOURCES_MAX];
 	unsigned check_runs;
+	bool traces_disconnects;
 	struct buf trace;
 } rig;
 
@@ -38,6 +39,8 @@ static const struct policy_opts application = {.resources = {{POLICY_ADDRESS, "a
 
 static inline void execute(const struct policy_decision *d)
 {
+	if (rig.traces_disconnects && d->disconnect.first < d->disconnect.end)
+		(void)buf_printf(&rig.trace, " [%zu,%zu)", d->disconnect.first, d->disconnect.end);
 	switch (d->kind) {
 	case POLICY_START:
 	case POLICY_STOP:

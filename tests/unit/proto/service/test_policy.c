@@ -22,6 +22,61 @@ static void a_resource_waits_for_the_one_before_it(void **state)
 	assert_false(policy_status(rig.p)->competes);
 }
 
+/* `kinds` has a letter for each resource: Address, Route or Work. */
+static void begin_with_resources(const char *kinds)
+{
+	struct policy_opts o = application;
+
+	for (o.resource_count = 0; *kinds; kinds++) {
+		o.resources[o.resource_count].label = "resource";
+		o.resources[o.resource_count++].kind = *kinds == 'A'   ? POLICY_ADDRESS
+						       : *kinds == 'R' ? POLICY_ROUTE
+								       : POLICY_WORK;
+	}
+	begin(&o);
+	grant();
+	advance(1000);
+	buf_reset(&rig.trace);
+	rig.traces_disconnects = true;
+}
+
+static void each_address_is_disconnected_once_while_it_still_has_its_routes(void **state)
+{
+	static const char *const cases[][2] = {
+		{"W", "-0 >"},
+		{"WA", "[1,2) -1 -0 >"},
+		{"AAW", "-2 [0,2) -1 -0 >"},
+		{"AWA", "[2,3) -2 -1 [0,1) -0 >"},
+		{"ARA", "[0,3) -2 -1 -0 >"},
+		{"AWR", "[0,3) -2 -1 -0 >"},
+	};
+
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		if (i > 0)
+			(void)tear_down(state);
+		begin_with_resources(cases[i][0]);
+		policy_shut_down(rig.p);
+		EXPECT(0, cases[i][1], "stopped");
+	}
+}
+
+static void a_restart_keeps_the_connections_of_earlier_addresses(void **state)
+{
+	(void)state;
+	begin_with_resources("AWR");
+	policy_set_resource(rig.p, 1, RESOURCE_FAILED, true, "broken");
+	EXPECT(0, "[1,3) -2 -1", "failing");
+}
+
+static void no_disconnection_delays_the_stop_at_the_end_of_the_lease(void **state)
+{
+	(void)state;
+	begin_with_resources("WA");
+	rig.is_renewed = false;
+	advance(TERM_MS);
+	assert_string_equal(buf_cstr(&rig.trace), " -1 -0 >");
+}
+
 static void two_failures_in_a_row_hand_over_to_the_best_standby(void **state)
 {
 	(void)state;
@@ -179,6 +234,9 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(detection_counts_from_the_first_failure_after_the_last_success),
 		TEST(a_resource_waits_for_the_one_before_it),
+		TEST(each_address_is_disconnected_once_while_it_still_has_its_routes),
+		TEST(a_restart_keeps_the_connections_of_earlier_addresses),
+		TEST(no_disconnection_delays_the_stop_at_the_end_of_the_lease),
 		TEST(two_failures_in_a_row_hand_over_to_the_best_standby),
 		TEST(a_check_that_recovers_in_time_prevents_the_restart),
 		TEST(a_start_that_takes_too_long_is_handed_over),
