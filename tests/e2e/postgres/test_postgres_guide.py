@@ -103,8 +103,11 @@ class ByHand(GuideCase):
         follow("On every server: admit the application", d)
         wait_settled(a, 3)
         a.wait("p2posctl service show db --field level | grep -x ok")
+        d.do(f"systemd-run --unit client -E PGPASSWORD=secret psql -h {VIP} -U app shop -c 'select pg_sleep(3600)'")
+        wait_until("the query runs", lambda: query(a, "select 1 from pg_stat_activity where wait_event = 'PgSleep'"), pause=0.2)
         a.do("systemctl stop p2pos-service@db")
-        a.wait(f"PGPASSWORD=secret PGCONNECT_TIMEOUT=2 psql -h {VIP} -U app shop -c 'insert into orders values (1)'")
+        d.wait("systemctl is-failed client")
+        a.wait(f"PGPASSWORD=secret psql -h {VIP} -U app shop -c 'insert into orders values (1)'")
 
 
 @unittest.skipUnless(shutil.which("pg_createconfig_patroni") and shutil.which("etcd"), "needs Patroni and etcd")
