@@ -36,7 +36,7 @@ static const struct sample {
 	{"9b09237ef709fb88", "2107a059fdc100ec9c21f55dfc1b9096", {UNIT, {"failback", "3s"}}},
 	{"13a7f568441683ad", "2107a059fdc100ec9c21f55dfc1b9096", {UNIT, {"on-change", "true"}}},
 	{"4573b110f56b67ca", "63004f43ea7a0e8c3c4052e36ead9968", {ADDRESS, {"tiebreaker", "192.0.2.1"}}},
-	{"a0a4b39792c7d066", "d422ff2f873fb1a39c21f55dfc1b9096", {UNIT, {"term", "3s"}}},
+	{"a0a4b39792c7d066", "d422ff2f873fb1a39c21f55dfc1b9096", {UNIT, {"stop-margin", "900ms"}, {"term", "3s"}}},
 	{"932e8122e9f1a6ba", "7d8f6220342ded1d9c21f55dfc1b9096", {UNIT, {"stop-margin", "1s"}}},
 	{"9b236e34e62619a3", "08cc921ece6d63219c21f55dfc1b9096", {UNIT, {"stop-timeout", "9s"}}},
 	{"027af601a3b5a119", "6761d8a0e4bfb0fdee018608c3e684b2", {UNIT, {"watchdog", "/dev/w"}}},
