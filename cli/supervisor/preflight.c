@@ -107,7 +107,8 @@ int preflight_check_resources(struct cli *c, const struct plan *p)
 			code = plan_fail(c, &error);
 		else if (r->kind == DEFINITION_POSTGRES)
 			code = postgres_verify(c, r->argument, d, POSTGRES_ADD);
-		else if (r->kind == DEFINITION_COMMAND && !d->workdir && r->argument[0] != '/' && strchr(r->argument, '/'))
+		else if (r->kind == DEFINITION_COMMAND && !d->workdir && r->argument[0] != '/' &&
+			 strchr(r->argument, '/'))
 			code = out_fail(c, CLI_USAGE, plan_hint,
 				"the command '%s' needs an absolute path, because the "
 				"service does not run in this directory",

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* service reload, which is also the ExecReload= of p2pos-service@. It never restarts the supervisor, and calls no
- * systemctl, whose job would wait for this one. */
+/* service reload, which is also the ExecReload= of p2pos-service@. */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "cli/supervisor/commands.h"
 #include "cli/supervisor/first_checks.h"
 #include "cli/supervisor/preflight.h"
+#include "cli/supervisor/process/cgroup.h"
+#include "cli/supervisor/systemctl.h"
 #include "cli/supervisor/update.h"
 #include "cli/ui/out.h"
 
@@ -29,6 +31,17 @@ static int refuse_restart(struct cli *c, const struct plan *p, bool is_holder)
 		p->path, is_holder ? ", which interrupts the service on this server" : "");
 }
 
+/* `systemctl reload-or-restart` must apply every valid file. systemd merges the restart into the job of the reload,
+ * so its client waits for the new supervisor, and gets that result. */
+static int turn_into_restart(struct cli *c, const struct plan *p)
+{
+	char unit[RESOURCE_TEXT_SIZE];
+
+	resource_format(unit, "p2pos-service@%s.service", p->name);
+	out_note(c, "the change needs a restart of the supervisor");
+	return run_systemctl(c, "restart", unit, "--no-block");
+}
+
 static int reload(struct cli *c, const struct plan *p, const struct view_service *view)
 {
 	enum update_kind kind = update_choose(p, view, true, false);
@@ -40,6 +53,8 @@ static int reload(struct cli *c, const struct plan *p, const struct view_service
 			c, CLI_UNAVAILABLE, NULL, "p2posd knows of no supervisor of '%s' on this server", p->name);
 	/* A standby takes new timings by itself, as a holder does after a move. */
 	is_pending = view->self->reload_key && plan_find_effect(p, view->self->reload_key) == SETTINGS_AFTER_MOVE;
+	if (kind == UPDATE_RESTART && !is_pending && getenv("MAINPID") && cgroup_is_service_unit())
+		return turn_into_restart(c, p);
 	if (kind == UPDATE_RESTART && !is_pending)
 		return refuse_restart(c, p, update_is_holder(view));
 	if (update_is_holder(view) && !c->yes)

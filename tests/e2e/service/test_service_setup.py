@@ -160,8 +160,7 @@ class Changes(SetupCase):
         self.assertEqual(self.read_own()["priority"], 7)
         good = self.machine.do(f"cat {self.file}")
         for fields, reason in (({"prioirty": 8}, "prioirty"), ({"check": "tcp://127.0.0.1"}, "must have the form"),
-                               ({"check": "echo no database >&2; false"}, "no database"),
-                               ({"rank": "echo 1"}, "needs a restart of the supervisor, which interrupts")):
+                               ({"check": "echo no database >&2; false"}, "no database")):
             with self.subTest(fields):
                 self.edit(priority=8, **fields)
                 self.assert_reload_fails(reason)
@@ -186,11 +185,22 @@ class Changes(SetupCase):
         self.machine.do(f"systemctl reload {self.unit}")
         self.assertEqual(self.read_own()["priority"], 7)
         self.edit(resources=[{"address": f"{VIP}/24@eth0"}])
-        self.assert_reload_fails("apply it with a restart")
-        hint = re.search(r"apply it.*: (sudo .*)", self.log())
+        error = self.machine.shell(f"p2posctl service reload {self.name}").err
+        self.assertIn("needs a restart of the supervisor, which interrupts", error)
+        hint = re.search(r"apply it.*: (sudo .*)", error)
         self.assertIn("was restarted", self.machine.do(hint[1]))
         advice.mark_followed(hint[0])
         self.machine.do(f"systemctl reload {self.unit}")
+
+    def test_systemd_restarts_the_supervisor_for_an_edit_that_needs_it(self):
+        self.add(f"--address {VIP}/24 --term 1m")
+        for verb, resource in ("reload", {"command": ["sleep", "600"]}), ("reload-or-restart", {"address": f"{VIP}/24"}):
+            self.wait_state("running")
+            before = self.read_invocation(self.unit)
+            self.edit(resources=[resource])
+            self.machine.do(f"systemctl {verb} {self.unit}")
+            self.assertNotEqual(self.read_invocation(self.unit), before)
+            self.assertIn(next(iter(resource)), self.read_own()["summary"])
 
     def test_a_reload_repairs_the_check_of_a_service_that_does_not_come_up(self):
         self.machine.write(self.file, json.dumps({"resources": [{"unit": "shop"}], "term": "1m", "check": "false"}))
@@ -268,6 +278,7 @@ class Warnings(unittest.TestCase):
         (self.dir / "job.sh").touch()
         self.assertRegex(self.add("--", "sh", "job.sh"), "runs in /, which has no 'job.sh'.*--workdir")
         self.assertNotIn("job.sh", self.add("--workdir", self.dir, "--", "sh", "job.sh"))
+        self.assertNotIn("absolute", self.add("--workdir", "/bin", "--", "./sh", "-c", "true"))
         self.assertNotIn("job.sh", self.add("--", "sh", self.dir / "job.sh"))
 
 
