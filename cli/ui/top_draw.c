@@ -63,7 +63,7 @@ static unsigned style_of(const char *state)
 
 /* ---- verdict and problems ---- */
 
-static bool is_in_doubt(const struct top *t)
+static bool is_uncertain(const struct top *t)
 {
 	return t->daemon_error[0] || t->is_stale;
 }
@@ -71,7 +71,7 @@ static bool is_in_doubt(const struct top *t)
 static void draw_header(struct page *p, const json_t *verdict)
 {
 	const json_t *node = json_object_get(p->t->status, "node"), *cluster = json_object_get(p->t->status, "cluster");
-	const char *state = is_in_doubt(p->t) ? "unknown" : overview_get_label(verdict);
+	const char *state = is_uncertain(p->t) ? "unknown" : overview_get_label(verdict);
 	char text[128], right[128], at[RFC3339_SIZE], online[ROLES_TEXT_SIZE], age[32];
 	int width = p->c->width, col = canvas_put(p->c, p->row, 0, 24, CANVAS_BOLD, out_text(cluster, "id")) + 2, len;
 
@@ -599,7 +599,7 @@ void top_draw(struct top *t, struct canvas *c)
 		draw_cluster(&p);
 	else if (!is_hidden)
 		draw_member_page(&p);
-	for (int row = t->daemon_error[0] ? 2 : 1; is_in_doubt(t) && row < c->height - 1; row++)
+	for (int row = t->daemon_error[0] ? 2 : 1; is_uncertain(t) && row < c->height - 1; row++)
 		canvas_mark_row(c, row, CANVAS_FAINT);
 	draw_footer(&p);
 	json_decref(verdict);

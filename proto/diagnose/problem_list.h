@@ -210,7 +210,7 @@
 		.causes = "storage_failed") \
 	X(DATABASE_REPLACED, "database_replaced", WARNING, \
 		.summary = "the database was deleted or replaced while p2posd was running", \
-		.remedy = "move the original files back, or restart p2posd", .is_local = true) \
+		.remedy = "move the former files back, or restart p2posd", .is_local = true) \
 	X(RESTART_WOULD_FAIL, "restart_would_fail", WARNING, .summary = "p2posd would not start again on this server", \
 		.remedy = "correct that before the next restart or boot, and check the result: p2posctl can restart", \
 		.is_local = true) \
