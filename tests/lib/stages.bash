@@ -286,8 +286,8 @@ stage_upgrade() {
   use_full_deb trixie && tests/e2e/fleet-upgrade "$PREVIOUS_RELEASE" trixie
 }
 stage_guides() {
-  use_full_deb trixie && tests/e2e/fleet-postgres trixie && tests/e2e/fleet-provision trixie &&
-    tests/e2e/fleet-reboot trixie
+  use_full_deb trixie && tests/e2e/fleet-postgres trixie && tests/e2e/fleet-postgres --convert trixie &&
+    tests/e2e/fleet-provision trixie && tests/e2e/fleet-reboot trixie
 }
 stage_sabotage() { use_full_deb trixie && tests/e2e/fleet-sabotage trixie; }
 stage_slow_e2e() { build all build/libnomem.so && use_previous_release && use_checker && run_e2e --stage slow-e2e; }
@@ -366,7 +366,8 @@ stage_fleet() { tests/e2e/fleet --machines 3 --suite trixie; }
 # The combinations that the release gate leaves out.
 stage_long_debian() {
   LIBRARIES=system tests/packages --quick bookworm && tests/packages trixie || return 1
-  use_full_deb bookworm && tests/e2e/fleet-postgres bookworm && tests/e2e/fleet-provision bookworm &&
+  use_full_deb bookworm && tests/e2e/fleet-postgres bookworm && tests/e2e/fleet-postgres --convert bookworm &&
+    tests/e2e/fleet-provision bookworm &&
     tests/e2e/fleet-reboot bookworm && tests/e2e/fleet-sabotage bookworm && tests/e2e/fleet-ansible || return 1
   use_full_deb bullseye && tests/e2e/fleet-provision bullseye || return 1
   tests/fresh-machine --suite trixie --source archive --tests && tests/fresh-machine --suite bookworm --container-user &&

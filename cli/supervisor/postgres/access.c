@@ -14,7 +14,16 @@
 #define FAILURES_MIN 2  /* a single failure may be a restart that the standby has not reported yet */
 #define NAME_LEN_MAX 44 /* of a node in the reason; a longer name is cut */
 
-enum outcome { REACHABLE, UNREACHABLE, NO_FREE_SENDER, NO_FREE_SESSION, NO_REWIND_LOGIN, NO_REWIND_GRANT, NOT_TRIED };
+enum outcome {
+	REACHABLE,
+	UNREACHABLE,
+	WRONG_PASSWORD,
+	NO_FREE_SENDER,
+	NO_FREE_SESSION,
+	NO_REWIND_LOGIN,
+	NO_REWIND_GRANT,
+	NOT_TRIED
+};
 
 struct target {
 	struct pg_server *server;
@@ -59,6 +68,8 @@ static int try_connection(const void *arg)
 	(void)dprintf(STDOUT_FILENO, "%s", t->server->error);
 	if (t->server->refusal == PG_REFUSAL_FULL)
 		return NO_FREE_SENDER;
+	if (t->server->refusal == PG_REFUSAL_PASSWORD)
+		return WRONG_PASSWORD;
 	/* An error in the local configuration files says nothing about the standby. */
 	return pg_read_setting(t->server, "primary_conninfo") ? UNREACHABLE : NOT_TRIED;
 }
@@ -88,11 +99,11 @@ static void note_outcome(struct pg_access_probe *p, const char *node)
 	p->outcome = outcome;
 	if (outcome == REACHABLE && p->tries_rewind)
 		p->rewind_due_ms = cli_clock_ms() + REWIND_MS;
-	if (outcome != UNREACHABLE)
+	if (outcome != UNREACHABLE && outcome != WRONG_PASSWORD)
 		p->due_ms = cli_clock_ms() + INTERVAL_MS;
 	if (outcome == REACHABLE || ++p->failures != FAILURES_MIN)
 		return;
-	if (outcome == UNREACHABLE || outcome == NO_FREE_SENDER)
+	if (outcome == UNREACHABLE || outcome == WRONG_PASSWORD || outcome == NO_FREE_SENDER)
 		(void)dprintf(STDERR_FILENO, "cannot open a replication connection to the %s %s: %s\n",
 			p->role == PG_STATUS_PRIMARY ? "primary" : "standby", node, p->child.result.output);
 	if (outcome == NO_REWIND_LOGIN || outcome == NO_FREE_SESSION)
@@ -117,6 +128,8 @@ void pg_access_init(struct pg_access *a)
 
 void pg_access_step(struct pg_access *a, struct pg_node *n, struct pg_status *status)
 {
+	bool is_admitted = false;
+
 	status->unreachable_count = 0;
 	a->unmet = 0;
 	view_each_candidate (&n->view, candidate) {
@@ -142,17 +155,22 @@ void pg_access_step(struct pg_access *a, struct pg_node *n, struct pg_status *st
 		p->role = other.role;
 		step_probe(p, &(struct target){&n->server, host, other.port, false, named ? &name : NULL},
 			view_name_candidate(candidate));
+		is_admitted |= p->outcome == REACHABLE;
 		if (p->failures < FAILURES_MIN)
 			continue;
 		if (p->outcome == NO_FREE_SENDER || p->outcome == NO_FREE_SESSION)
 			a->unmet |= PG_BIT(PG_NEED_CONNECTIONS);
-		if (p->outcome == UNREACHABLE || p->outcome == NO_FREE_SENDER)
+		if (p->outcome == WRONG_PASSWORD)
+			a->unmet |= PG_BIT(PG_NEED_PASSWORD);
+		if (p->outcome == UNREACHABLE || p->outcome == WRONG_PASSWORD || p->outcome == NO_FREE_SENDER)
 			pg_status_add_unreachable(status, peer_id);
 		if (p->outcome == NO_REWIND_LOGIN)
 			a->unmet |= PG_BIT(PG_NEED_REWIND_LOGIN);
 		if (p->outcome == NO_REWIND_GRANT)
 			a->unmet |= PG_BIT(PG_NEED_REWIND_GRANT);
 	}
+	if (is_admitted) /* so the refusal is due to the other copy's rule */
+		a->unmet &= ~PG_BIT(PG_NEED_PASSWORD);
 	/* A copy that has stopped starts without failures when it returns. */
 	for (struct pg_access_probe *p = a->probes; p < a->probes + PG_ACCESS_PROBES_MAX; p++) {
 		if (!p->is_wanted) {
@@ -161,6 +179,22 @@ void pg_access_step(struct pg_access *a, struct pg_node *n, struct pg_status *st
 		}
 		p->is_wanted = false;
 	}
+}
+
+/* Roles are replicated, so a wrong password is the fault of the standby that has it. It keeps another standby from
+ * being ready only if too few copies could then acknowledge commits. */
+static bool can_do_without(const struct pg_node *n, const struct pg_status *refused)
+{
+	size_t followers = n->view.candidate_count - 1;
+	struct pg_status other;
+
+	if (refused->role == PG_STATUS_PRIMARY)
+		return false;
+	if (n->view.holder == n->view.self)
+		return true;
+	view_each_candidate (&n->view, candidate)
+		followers -= pg_read_other_status(candidate, &other) && (other.checks.unmet & PG_BIT(PG_NEED_PASSWORD));
+	return n->last && followers >= n->last->quorum;
 }
 
 uint64_t pg_access_find_failure(const struct pg_node *n, struct pg_reason *ret)
@@ -173,6 +207,13 @@ uint64_t pg_access_find_failure(const struct pg_node *n, struct pg_reason *ret)
 			continue;
 		if (!pg_status_is_unreachable(&other, n->view.self->peer_id))
 			continue;
+		if (other.checks.unmet & PG_BIT(PG_NEED_PASSWORD)) {
+			if (can_do_without(n, &other))
+				continue;
+			(void)snprintf(ret->text, sizeof(ret->text), "%.*s has the wrong replication password",
+				NAME_LEN_MAX, view_name_candidate(candidate));
+			return PG_BIT(PG_NEED_REPLICATION);
+		}
 		is_full = other.checks.unmet & PG_BIT(PG_NEED_CONNECTIONS);
 		(void)snprintf(ret->text, sizeof(ret->text), "%.*s cannot replicate from this copy; check %s",
 			NAME_LEN_MAX, view_name_candidate(candidate),

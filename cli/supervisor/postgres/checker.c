@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cli/supervisor/postgres/compare.h"
+#include "cli/supervisor/postgres/config_files.h"
 #include "cli/supervisor/postgres/in_place.h"
 #include "cli/supervisor/postgres/inspect.h"
 #include "cli/supervisor/postgres/inventory.h"
@@ -96,6 +97,7 @@ static int scan_databases(const void *arg)
 
 	_Static_assert(sizeof(found) < CHILD_OUTPUT_SIZE, "the result would be cut");
 	s->session = s->checkpoint = NULL;
+	(void)pg_export_config(s); /* `setup --from` reports a missing one */
 	ok = pg_take_inventory(s, &found);
 	if (ok && !compare_with_primary(arg, &found)) {
 		found.is_incomplete = true;

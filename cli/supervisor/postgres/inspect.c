@@ -77,6 +77,20 @@ static bool inspect_files(struct pg_server *s, struct pg_site *site, struct pg_c
 	return true;
 }
 
+/* The slot of a standby from before the service is left over, because the service gives it another. */
+static bool inspect_slots(struct pg_server *s, struct pg_checks *checks)
+{
+	static const char sql[] = "select 1 from pg_replication_slots where slot_type = 'physical' and not active and "
+				  "slot_name !~ '^" PG_NAME_PREFIX "' and case when not pg_is_in_recovery() then "
+				  "pg_current_wal_lsn() - restart_lsn > pg_size_bytes('64 MB') end";
+
+	if (!pg_query(s, sql, PG_QUERY_MS))
+		return false;
+	if (s->output.len)
+		checks->unmet |= PG_BIT(PG_NEED_NO_OLD_SLOT);
+	return true;
+}
+
 /* Two rows for each setting: its value now, and after a restart. A row without a name has a role's or a database's
  * synchronous_commit. With a syntax error, the files are not known in full. The service itself reads primary_conninfo
  * only from the files. */
@@ -108,7 +122,8 @@ bool pg_inspect_server(struct pg_server *s, const struct pg_site *site, struct p
 	uint32_t port = pg_find_postmaster(s).port;
 	struct pg_site here = *site;
 
-	if (!log_in(s, checks) || !inspect_files(s, &here, checks) || !list_settings(s, here.is_new))
+	if (!log_in(s, checks) || !inspect_files(s, &here, checks) || !inspect_slots(s, checks) ||
+		!list_settings(s, here.is_new))
 		return false;
 	for (char *rest = (char *)buf_cstr(&s->output); rest;) {
 		char *value = strsep(&rest, "\n");

@@ -10,7 +10,7 @@
 
 /* For pg_query_remote(). The result is "t" if the user may run pg_rewind. */
 #define PG_REWIND_QUERY "select bool_and(has_function_privilege(f, 'execute')) from " PG_REWIND_TABLE " f"
-#define PG_REWIND_TABLE "regexp_split_to_table('" PG_REWIND_FUNCTIONS "', '(?<=\\)), ')"
+#define PG_REWIND_TABLE "regexp_split_to_table('" PG_REWIND_FUNCTIONS "', '(?<=[)]), ')"
 
 /* A condition on pg_hba_file_rules. The rules for replication name other addresses on each server. */
 #define PG_IS_CLIENT_RULE                                                                                              \

@@ -34,8 +34,8 @@ struct pg_path {
 	char text[PATH_MAX];
 };
 
-/* Why a running server has refused a connection. */
-enum pg_refusal { PG_REFUSAL_OTHER, PG_REFUSAL_FULL, PG_REFUSAL_LOGIN, PG_REFUSAL_LOCALE };
+/* Why a running server has refused a connection. Only a remote query tells a wrong password from other logins. */
+enum pg_refusal { PG_REFUSAL_OTHER, PG_REFUSAL_FULL, PG_REFUSAL_LOGIN, PG_REFUSAL_LOCALE, PG_REFUSAL_PASSWORD };
 
 struct pg_server {
 	char datadir[PG_PATH_SIZE], statedir[PG_PATH_SIZE + 8], bindir[PG_PATH_SIZE];

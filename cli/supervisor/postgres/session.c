@@ -18,7 +18,7 @@
 /* These keep the operator's settings from changing or cancelling a query. A standby rejects serializable ones. */
 #define READ_OPTIONS "-csearch_path=pg_catalog -cstatement_timeout=0 -cdefault_transaction_isolation=read\\ committed"
 #define OPTIONS      READ_OPTIONS " -csynchronous_commit=local"
-#define REMOTE_FULL  "full" /* the output of a remote query that has found no free connection */
+#define REFUSAL      "refusal " /* and its number are the output of a remote query that has failed */
 /* clang-format off */
 #define FUNCTIONS(X) \
 	X(PQclear) X(PQconnectdb) X(PQconsumeInput) X(PQerrorMessage) X(PQexec) X(PQfinish) \
@@ -316,14 +316,18 @@ bool pg_poll_checkpoint(struct pg_server *s)
 
 /* Only a blocking connection applies connect_timeout to each address, and only its repetition can be verbose. A message
  * from the server has two spaces after its severity. */
-static bool is_remote_full(PGconn *conn)
+static enum pg_refusal classify_remote_refusal(PGconn *conn)
 {
+	if (pq.PQconnectionNeedsPassword(conn))
+		return PG_REFUSAL_PASSWORD;
 	if (pq.PQstatus(conn) == CONNECTION_OK || !strstr(pq.PQerrorMessage(conn), ":  "))
-		return false;
+		return PG_REFUSAL_OTHER;
 	(void)pq.PQsetErrorVerbosity(conn, PQERRORS_VERBOSE);
 	pq.PQreset(conn);
 	/* If it works now, a connection has become free. */
-	return pq.PQstatus(conn) == CONNECTION_OK || classify_refusal(conn) == PG_REFUSAL_FULL;
+	if (pq.PQstatus(conn) == CONNECTION_OK || classify_refusal(conn) == PG_REFUSAL_FULL)
+		return PG_REFUSAL_FULL;
+	return strstr(pq.PQerrorMessage(conn), " 28P01: ") ? PG_REFUSAL_PASSWORD : PG_REFUSAL_OTHER;
 }
 
 static int print_remote_rows(const char *const *argv)
@@ -333,8 +337,8 @@ static int print_remote_rows(const char *const *argv)
 	bool ok = pq.PQstatus(conn) == CONNECTION_OK && append_rows(&rows, pq.PQexec(conn, argv[2]));
 
 	(void)dprintf(ok ? STDOUT_FILENO : STDERR_FILENO, "%s", ok ? buf_cstr(&rows) : pq.PQerrorMessage(conn));
-	if (is_remote_full(conn))
-		(void)dprintf(STDOUT_FILENO, REMOTE_FULL);
+	if (!ok)
+		(void)dprintf(STDOUT_FILENO, REFUSAL "%d", (int)classify_remote_refusal(conn));
 	buf_deinit(&rows);
 	pq.PQfinish(conn);
 	return !ok;
@@ -353,7 +357,9 @@ bool pg_query_remote(struct pg_server *s, const char *host, uint32_t port, const
 	ok = ok && pg_run(s, &(struct pg_program){(const char *[]){"the query", buf_cstr(&conninfo), sql, NULL},
 				     .variables = bytes_of(variables, sizeof(variables)),
 				     .function = print_remote_rows, .timeout_ms = PG_QUERY_MS});
-	s->refusal = !ok && strcmp(buf_cstr(&s->output), REMOTE_FULL) == 0 ? PG_REFUSAL_FULL : PG_REFUSAL_OTHER;
+	s->refusal = PG_REFUSAL_OTHER;
+	if (!ok && strncmp(buf_cstr(&s->output), REFUSAL, strlen(REFUSAL)) == 0)
+		s->refusal = (enum pg_refusal)strtol(buf_cstr(&s->output) + strlen(REFUSAL), NULL, 10);
 	buf_deinit(&conninfo);
 	return ok;
 }

@@ -183,7 +183,9 @@ static const struct pg_prerequisite table[PG_NEEDS] = {
 		RELOAD("promote_trigger_file = ''"), "promote_trigger_file", is_empty, .may_be_intended = true},
 	[PG_NEED_NO_SLOT_NAME] = {.effect = PG_EFFECT_WARNING,
 		"primary_slot_name is set, but that slot does not move to a new primary",
-		RELOAD("primary_slot_name = ''"), "primary_slot_name", is_ours},
+		RELOAD("primary_slot_name = ''") " then drop that slot on the primary, or it keeps WAL",
+		"primary_slot_name",
+		is_ours},
 	[PG_NEED_CONNINFO] = {.effect = PG_EFFECT_WARNING,
 		"primary_conninfo must name the replication user as keyword=value pairs, on the primary too",
 		RELOAD("primary_conninfo = 'user=USER'") " and put the password into ~/.pgpass of OWNER",
@@ -275,6 +277,13 @@ static const struct pg_prerequisite table[PG_NEEDS] = {
 		"the indexes of a database were built with another collation version than this server has",
 		"install the same glibc and ICU on every server; after a change, REINDEX on the primary, and run "
 		"ALTER DATABASE NAME REFRESH COLLATION VERSION or ALTER COLLATION NAME REFRESH VERSION",
+		.may_be_intended = true},
+	[PG_NEED_PASSWORD] = {.effect = PG_EFFECT_WARNING,
+		"the other copies refuse this copy's replication password",
+		"correct it on this server, in the database owner's ~/.pgpass or in primary_conninfo"},
+	[PG_NEED_NO_OLD_SLOT] = {.effect = PG_EFFECT_WARNING,
+		"an unused physical replication slot keeps more than 64 MB of WAL",
+		"find it in the view pg_replication_slots, and run: SELECT pg_drop_replication_slot('NAME');",
 		.may_be_intended = true},
 };
 

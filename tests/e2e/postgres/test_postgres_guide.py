@@ -100,7 +100,6 @@ class ByHand(GuideCase):
         self.assertEqual(repeated.count("add to "), 2, repeated)
         type_commands(d, read_block("On each standby: prepare").replace("--from 10.77.0.1", f"--from {VIP}"))
         follow("On every server: the service", d)
-        follow("On every server: admit the application", d)
         wait_settled(a, 3)
         a.wait("p2posctl service show db --field level | grep -x ok")
         d.do(f"systemd-run --unit client -E PGPASSWORD=secret psql -h {VIP} -U app shop -c 'select pg_sleep(3600)'")

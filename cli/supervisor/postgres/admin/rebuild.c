@@ -42,6 +42,7 @@ struct rebuild {
 	struct pg_source from;
 	uint64_t source[FACTS], bytes;
 	struct buf conninfo; /* to the source, with the password */
+	const char *options; /* for the queries to the source; NULL: PATIENT_CONNECT */
 	struct staging staging;
 	int lock;
 	bool is_first, was_standby, keeps_old, was_running;
@@ -115,6 +116,12 @@ static bool explain_failed_query(struct pg_server *s)
 	return pg_fail(s, "cannot query the primary with the user of primary_conninfo: %s", error);
 }
 
+static bool query_source(struct rebuild *b, const char *sql)
+{
+	return pg_query_remote(
+		&b->node.server, b->from.host, b->from.port, b->options ? b->options : PATIENT_CONNECT, sql);
+}
+
 static bool read_source(struct rebuild *b)
 {
 	static const char sql[] =
@@ -125,7 +132,7 @@ static bool read_source(struct rebuild *b)
 	struct pg_server *s = &b->node.server;
 	const struct pg_record *r = b->node.last;
 
-	if (!pg_query_remote(s, b->from.host, b->from.port, PATIENT_CONNECT, sql))
+	if (!query_source(b, sql))
 		return explain_failed_query(s);
 	if (s->output.len == 0)
 		return pg_fail(s, "the server at %s is a standby, not the primary", b->from.host);
@@ -150,7 +157,7 @@ static bool measure_source(struct rebuild *b)
 				  "where d ~ '^[0-9]+$'";
 	struct pg_server *s = &b->node.server;
 
-	return pg_query_remote(s, b->from.host, b->from.port, PATIENT_CONNECT, sql) &&
+	return query_source(b, sql) &&
 	       pg_parse_numbers(s, buf_cstr(&s->output), &b->bytes, 1);
 }
 
@@ -438,6 +445,17 @@ bool postgres_undo_rebuild(struct pg_node *n)
 
 	if (lock >= 0)
 		close(lock);
+	return ok;
+}
+
+bool postgres_check_first_copy(struct pg_server *s, const struct pg_source *source, const char *options)
+{
+	struct rebuild b = {.node.server = *s, .from = *source, .conninfo = BUF_SECRET(0), .options = options};
+	bool ok = read_source(&b) && check_copy(&b) && measure_source(&b) &&
+		  staging_predict_space(&b.node.server, b.bytes);
+
+	*s = b.node.server;
+	buf_deinit(&b.conninfo);
 	return ok;
 }
 

@@ -82,6 +82,18 @@ static const char *name_replaced(char to[TEXT_SIZE])
 	return to;
 }
 
+static bool check_disks(struct pg_server *s, const char *wal, uint64_t bytes)
+{
+	return check_space(s, s->datadir, bytes + bytes / 10 + WAL_BYTES) &&
+	       (!wal[0] || check_space(s, wal, WAL_BYTES));
+}
+
+bool staging_predict_space(struct pg_server *s, uint64_t bytes)
+{
+	return pg_has_file(s->statedir, STAGING) || pg_has_file(s->datadir, IN_PLACE_STAGING) ||
+	       check_disks(s, find_separate_wal(s->datadir).text, bytes);
+}
+
 bool staging_init(struct staging *st, struct pg_server *s, uint64_t bytes)
 {
 	const char *wal = st->old_wal.text;
@@ -97,8 +109,7 @@ bool staging_init(struct staging *st, struct pg_server *s, uint64_t bytes)
 		return false;
 	pg_discard_kept_wal(s);
 	return pg_remove_tree(s, st->data.text) && pg_remove_tree(s, st->wal.text) &&
-	       check_space(s, s->datadir, bytes + bytes / 10 + WAL_BYTES) &&
-	       (!wal[0] || check_space(s, wal, WAL_BYTES));
+	       check_disks(s, wal, bytes);
 }
 
 void staging_discard(const struct staging *st)

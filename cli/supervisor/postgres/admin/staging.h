@@ -23,6 +23,8 @@ struct staging {
  * PG_REBUILDING_FILE stays. Needs the lock. */
 bool staging_roll_back(struct pg_server *s);
 
+/* Checks that `bytes` fit, unless staging_init() would first free some space. Changes nothing. */
+bool staging_predict_space(struct pg_server *s, uint64_t bytes);
 /* Deletes what an earlier run has left, and checks that `bytes` fit. Call staging_roll_back() first. */
 bool staging_init(struct staging *st, struct pg_server *s, uint64_t bytes);
 /* Deletes the new copy. Must not be called while the directories are exchanged. */

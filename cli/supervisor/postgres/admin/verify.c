@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "cli/supervisor/postgres/admin/command.h"
+#include "cli/supervisor/postgres/admin/login.h"
 #include "cli/supervisor/postgres/in_place.h"
 #include "cli/supervisor/postgres/inspect.h"
 #include "cli/supervisor/postgres/inventory.h"
@@ -29,7 +30,8 @@ struct verifier {
 	unsigned count, obstacles;
 	struct pg_site site;
 	struct pg_checks checks;
-	bool is_unreadable, can_set_up;
+	struct login *planned; /* may be NULL */
+	bool is_setup, is_unreadable, can_set_up;
 };
 
 __attribute__((format(printf, 3, 4))) static void add_problem(
@@ -112,7 +114,7 @@ static void verify_settings(struct verifier *v)
 	else if (pg_take_inventory(s, &inventory) && inventory.reported.collations[0])
 		v->checks.unmet |= PG_BIT(PG_NEED_COLLATIONS);
 	pg_disconnect(s); /* the scan has ended in another database */
-	if (!pg_starts_manually(s))
+	if (!v->is_setup && !pg_starts_manually(s))
 		v->checks.unmet |= PG_BIT(PG_NEED_MANUAL_START);
 	for (enum pg_need need = 0; need < PG_NEEDS; need++)
 		if (need != PG_NEED_LOGIN && (v->checks.unmet & PG_BIT(need)))
@@ -205,7 +207,8 @@ static void add_interfaces(struct addresses *a)
 
 static void list_addresses(struct verifier *v, struct addresses *ret)
 {
-	char *rest = (char *)get_setting(v, "listen_addresses"), *word;
+	char all[] = "*", *word;
+	char *rest = v->planned && v->planned->will_listen ? all : (char *)get_setting(v, "listen_addresses");
 
 	while (rest && rest[0] && (word = strsep(&rest, ", ")) && ret->count < ADDRESSES_MAX)
 		if (strcmp(word, "*") == 0 || strcmp(word, "0.0.0.0") == 0 || strcmp(word, "::") == 0)
@@ -283,6 +286,37 @@ static void report_address(struct verifier *v, const char *problem)
 		"with sslmode=verify-full, it must be in the server's certificate");
 }
 
+/* Reports the cause if no address allows the login. That of the first one is the most likely. */
+static bool report_login(struct verifier *v, struct login *l, const struct addresses *a, const char *database)
+{
+	for (size_t i = a->count; i-- > 0;)
+		if (login_check(&v->server, l, a->at[i], database))
+			return false;
+	if (!strstr(buf_cstr(&v->problems), v->server.error))
+		add_problem(v, v->server.error, "%s", l->fix);
+	return true;
+}
+
+/* PostgreSQL tells a client little about why it has refused the login. */
+static void explain_failure(struct verifier *v, const struct addresses *a, enum pg_need need)
+{
+	struct pg_server *s = &v->server;
+	struct login l = {.password = BUF_SECRET(0)};
+	enum pg_refusal refusal = s->refusal;
+	char error[sizeof(s->error)];
+	bool has_role;
+
+	memcpy(error, s->error, sizeof(error));
+	has_role = refusal != PG_REFUSAL_FULL && login_read_conninfo(s, &l);
+	login_read_password(s, &l, &l.password);
+	if (!has_role || !report_login(v, &l, a, need == PG_NEED_REPLICATION ? "replication" : "postgres")) {
+		s->refusal = refusal;
+		report_need(v, need, error);
+	}
+	v->can_set_up = true;
+	buf_deinit(&l.password);
+}
+
 static void verify_access(struct cli *c, struct verifier *v, const struct definition *d)
 {
 	struct pg_server *s = &v->server;
@@ -303,19 +337,56 @@ static void verify_access(struct cli *c, struct verifier *v, const struct defini
 		out_note(c, "PostgreSQL is not running, so its access rules were not checked");
 		return;
 	}
+	if (v->planned) {
+		(void)(report_login(v, v->planned, &addresses, "replication") ||
+			report_login(v, v->planned, &addresses, "postgres"));
+		return;
+	}
 	if (!try_access(v, &addresses, "replication=true", "IDENTIFY_SYSTEM")) {
 		if (is_address_error(s->error, &addresses)) {
 			report_address(v, s->error);
 			return;
 		}
-		report_need(v, PG_NEED_REPLICATION, s->error);
+		explain_failure(v, &addresses, PG_NEED_REPLICATION);
 	}
 	if (addresses.name && reaches_other_server(v, &addresses))
 		report_address(v, "another server answers at the replication address");
 	if (!try_access(v, &addresses, "", PG_REWIND_QUERY))
-		report_need(v, PG_NEED_REWIND_LOGIN, s->error);
+		explain_failure(v, &addresses, PG_NEED_REWIND_LOGIN);
 	else if (strcmp(buf_cstr(&s->output), "t") != 0)
 		report_need(v, PG_NEED_REWIND_GRANT, NULL);
+}
+
+static bool run_checks(struct verifier *v, const char *datadir, const struct definition *d, struct buf *error)
+{
+	bool is_open = pg_server_open(&v->server, datadir) && pg_read_setting(&v->server, "port");
+
+	if (is_open && !v->planned)
+		verify_settings(v);
+	if (is_open) {
+		verify_files(v);
+		verify_access(v->c, v, d);
+	}
+	if (is_open && !v->planned)
+		warn_of_unlogged_tables(v);
+	pg_server_close(&v->server);
+	if (!is_open || v->is_unreadable)
+		(void)buf_printf(error, "--postgres: %s", v->server.error);
+	else if (v->count)
+		(void)buf_printf(error, "--postgres: %s %s not meet %u prerequisite%s:%s", datadir,
+			v->planned ? "would" : "does", v->count, v->count == 1 ? "" : "s", buf_cstr(&v->problems));
+	buf_deinit(&v->problems);
+	return error->len == 0;
+}
+
+bool postgres_verify_setup(
+	struct cli *c, const char *datadir, const struct definition *d, struct login *planned, struct buf *error)
+{
+	struct pg_virtual_ip ips[DEFINITION_RESOURCES_MAX];
+	struct verifier v = {.c = c, .site = pg_describe_site(d, ips), .planned = planned, .is_setup = true};
+
+	v.site.is_new = true;
+	return run_checks(&v, datadir, d, error);
 }
 
 int postgres_verify(struct cli *c, const char *datadir, const struct definition *d, enum postgres_occasion occasion)
@@ -323,25 +394,16 @@ int postgres_verify(struct cli *c, const char *datadir, const struct definition 
 	char hint[HINT_SIZE] = "the setup is described in docs/guides/postgresql.md";
 	struct pg_virtual_ip ips[DEFINITION_RESOURCES_MAX];
 	struct verifier v = {.c = c, .site = pg_describe_site(d, ips)};
-	bool is_open = pg_server_open(&v.server, datadir) && pg_read_setting(&v.server, "port");
+	struct buf error = BUF_INIT;
 	int code = CLI_OK;
 
 	v.site.is_new = occasion != POSTGRES_VERIFY;
-	if (is_open) {
-		verify_settings(&v);
-		verify_files(&v);
-		verify_access(c, &v, d);
-		warn_of_unlogged_tables(&v);
+	if (!run_checks(&v, datadir, d, &error)) {
+		if (v.can_set_up)
+			(void)snprintf(hint, sizeof(hint), "prepare this server: p2posctl service postgres setup %s%s",
+				pg_quote_path(datadir).text, d->synchronous ? " --synchronous" : "");
+		code = out_fail(c, CLI_CONFIG, hint, "%s", buf_cstr(&error));
 	}
-	pg_server_close(&v.server);
-	if (v.can_set_up && occasion != POSTGRES_AFTER_SETUP)
-		(void)snprintf(hint, sizeof(hint), "prepare this server: p2posctl service postgres setup %s%s",
-			pg_quote_path(datadir).text, d->synchronous ? " --synchronous" : "");
-	if (!is_open || v.is_unreadable)
-		code = out_fail(c, CLI_CONFIG, hint, "--postgres: %s", v.server.error);
-	else if (v.count)
-		code = out_fail(c, CLI_CONFIG, hint, "--postgres: %s does not meet %u prerequisite%s:%s", datadir,
-			v.count, v.count == 1 ? "" : "s", buf_cstr(&v.problems));
-	buf_deinit(&v.problems);
+	buf_deinit(&error);
 	return code;
 }
