@@ -13,7 +13,7 @@ import tempfile
 from vm import ROOT, SERIES, Kernel
 
 TESTS = ("test_service_links", "test_service_route", "test_service_address", "test_service_fence.Fence",
-         "test_service_paths.IpvsAndFlowtable", "test_service_paths.Vrf")
+         "test_service_paths.IpvsAndFlowtable", "test_service_paths.Vrf", "test_service_clients.Moves")
 BUILD = pathlib.Path(os.environ.get("P2POS_BUILD", ROOT / "build")).resolve()
 SECONDS_MAX = 7200  # for one machine; this ends only one that hangs
 # While the guest computes, its clock advances by 4 ns per instruction. A slow or busy host therefore makes the run
