@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/tls/cert_names.h"
 
-#include <arpa/inet.h>
 #include <gnutls/x509.h>
 
 #include "proto/base/err.h"
+#include "proto/multi/ip.h"
 
 #define NAMES_MAX 128 /* further ones are ignored */
 #define TEXT_SIZE 1024
 
 static void list_names(gnutls_x509_crt_t crt, struct buf *out)
 {
-	char name[TEXT_SIZE], ip[INET6_ADDRSTRLEN];
+	char name[TEXT_SIZE];
 	size_t len;
 
 	for (unsigned i = 0; i < NAMES_MAX; i++) {
@@ -20,9 +20,14 @@ static void list_names(gnutls_x509_crt_t crt, struct buf *out)
 		len = sizeof(name);
 		kind = gnutls_x509_crt_get_subject_alt_name(crt, i, name, &len, NULL);
 		if (kind == GNUTLS_SAN_DNSNAME)
-			(void)buf_printf(out, "%.*s\n", (int)len, name);
-		if (kind == GNUTLS_SAN_IPADDRESS && (len == 4 || len == 16))
-			(void)buf_printf(out, "%s\n", inet_ntop(len == 4 ? AF_INET : AF_INET6, name, ip, sizeof(ip)));
+			(void)buf_put(out, bytes_of(name, len));
+		else if (kind == GNUTLS_SAN_IPADDRESS && len == 4)
+			(void)ip4_put(out, (const uint8_t *)name);
+		else if (kind == GNUTLS_SAN_IPADDRESS && len == 16)
+			(void)ip6_put(out, (const uint8_t *)name);
+		else
+			continue;
+		(void)buf_put_u8(out, '\n');
 	}
 	len = sizeof(name);
 	if (out->len == 0 && gnutls_x509_crt_get_dn_by_oid(crt, GNUTLS_OID_X520_COMMON_NAME, 0, 0, name, &len) == 0)

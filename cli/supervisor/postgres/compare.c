@@ -57,7 +57,7 @@ static const char maps_sql[] =
 /* Before version 15, there is no view of the maps, and a database does not record the version of its collation. */
 static const char old_maps_sql[] =
 	"select 'pg_ident.conf', " HEX("m") " from btrim(regexp_replace(pg_read_file(current_setting('ident_file')), "
-	"'(\\s|#[^\\n]*)+', ' ', 'g')) m where m <> ''";
+	"'(?n)([[:space:]]|#.*)+', ' ', 'g')) m where m <> ''";
 static const char old_collation_sql[] =
 	"select '" PG_COLLATION "', " HEX("pg_collation_actual_version(min(oid))") " from pg_collation "
 	"where collprovider = 'c' and collversion is not null "

@@ -21,7 +21,7 @@ SEED = int(os.environ.get("SEED", "1"))
 TEXTS = ["auto_explain", "Europe/Berlin", "German", "LATIN1", "C.UTF-8", "Australia", "pg_catalog.simple", "heap",
          "foreign-table", "inherit", "data", "all"]
 # These end the service's logins or the replication, which other checks report. They are changed in no round.
-DISRUPTIVE = {"db_user_namespace", "ssl", "bonjour", "pre_auth_delay", "post_auth_delay"}
+DISRUPTIVE = {"db_user_namespace", "ssl", "bonjour", "pre_auth_delay", "post_auth_delay", "local_preload_libraries"}
 
 
 def list_local_settings() -> list[str]:
@@ -67,7 +67,7 @@ class Compare(PostgresCase):
     SETTINGS = DURABLE
 
     def read_word(self, copy: Copy, key: str) -> str:
-        found = re.search(f" {key}=([^ ]*)", self.site.read_candidate(copy)["details"].get("postgres", ""))
+        found = re.search(f" {key}=([^ ]*)", self.site.read_candidate(copy).get("details", {}).get("postgres", ""))
         return found[1] if found else ""
 
     def wait_differences(self, standby: Copy, *names: str) -> None:
@@ -117,7 +117,8 @@ class Compare(PostgresCase):
         rows = dict(row.split(" ", 1) for row in a.query(
             "select lower(name) || ' ' || concat(vartype, '|', reset_val, '|', min_val, '|', max_val, '|', unit, '|', "
             "array_to_string(enumvals, ',')) from pg_settings where context <> 'internal' order by name"))
-        limits = self.site.read_candidate(a)["postgres"]["settings"]  # the problem settings_differ has these
+        # The problem settings_differ has these.
+        limits = wait_until("the limits are reported", lambda: self.site.read_candidate(a)["postgres"]["settings"])
         names = [name for name in rows if name not in DISRUPTIVE and name not in limits
                  and not any(fnmatch.fnmatch(name, pattern) for pattern in local)]
         rng.shuffle(names)
@@ -135,8 +136,9 @@ class Compare(PostgresCase):
                     else:
                         fixed.append(name)
                 session.query("select pg_reload_conf()")
-                self.wait_differences(b, *(name for name in batch if name not in fixed))
-                for name in batch:
+                changed = [name for name in batch if name not in fixed]
+                self.wait_differences(b, *changed)
+                for name in changed:
                     session.query(f"alter system reset {name}")
                 session.query("select pg_reload_conf()")
         self.assertLess(len(fixed), 10, f"this build accepts no other value for {fixed}")
@@ -170,7 +172,7 @@ class Compare(PostgresCase):
     @long_test
     @with_stack
     def test_login_rules_and_maps(self):
-        a, b = self.start_site(2)
+        a, b = self.start_site(2, settings="standard_conforming_strings = off\n")  # must not affect the queries
         append_line(a, "pg_hba.conf", "host replication all 192.0.2.1/32 trust\nhost all app 192.0.2.0/24 ident map=x")
         append_line(b, "pg_hba.conf", "host all app 192.0.2.0/24 ident map=y\nhost all app 127.0.0.1/32 md5")
         append_line(a, "pg_ident.conf", "x www app")
@@ -188,7 +190,7 @@ class Compare(PostgresCase):
     @with_stack
     def test_a_standby_needs_the_names_and_the_issuer_of_the_certificate(self):
         a, b = self.start_site(2)
-        shared = "DNS:shop.test,IP:192.0.2.9"
+        shared = "DNS:shop.test,IP:192.0.2.9,IP:2001:db8::9"
         for name, names, issuer in (("ca", "DNS:ca", ""), ("ssl-cert-snakeoil", "DNS:old", ""), ("pinned", shared, ""),
                                     ("a", f"{shared},DNS:{socket.gethostname()}.test", "ca"),
                                     ("b", f"{shared},DNS:more.test", "ca")):
@@ -196,7 +198,8 @@ class Compare(PostgresCase):
         make_certificate(a, "expired", shared, "ca", days=-1)
         use_certificate(a, "a")
         use_certificate(b, "ssl-cert-snakeoil")
-        self.wait_differences(b, *(f"certificate:{x}" for x in ("issuer", "validity", "shop.test", "192.0.2.9")))
+        lacking = "issuer", "validity", "shop.test", "192.0.2.9", "2001:db8::9"
+        self.wait_differences(b, *(f"certificate:{name}" for name in lacking))
         for name, differences in (("b", []), ("pinned", ["certificate:issuer"]), ("expired", ["certificate:validity"])):
             use_certificate(b, name)
             self.wait_differences(b, *differences)
@@ -211,6 +214,8 @@ class Compare(PostgresCase):
     @with_stack
     def test_another_collation_version_stops_a_move_unless_the_primary_has_it_too(self):
         a, b = self.start_site(2)
+        if not a.query("select 1 from pg_collation where collprovider = 'i' limit 1"):
+            self.skipTest("this PostgreSQL has no ICU")
         a.query("create database words template template0 encoding utf8")
         words = self.stack.enter_context(a.connect(b"database\0words\0"))
         words.query("create collation german (provider = icu, locale = de); create table t (x text collate german);"
@@ -231,6 +236,17 @@ class Compare(PostgresCase):
         self.wait_unmet(b, "than this server has: shop")
         a.query(fix.split("run ")[1].split(" or ")[0].replace("NAME", "shop"))
         self.wait_level("ok")
+
+    @long_test
+    @with_stack
+    def test_before_version_15_the_profile_has_the_version_of_glibc(self):
+        a, = self.make_site(1)
+        if int(a.query("show server_version_num")[0]) >= 150000:
+            self.skipTest("needs PostgreSQL 13 or 14")
+        a.query("update pg_database set datcollate = 'de_DE.UTF-8' where datname = 'template0'")
+        a.start_service(*self.OPTIONS)
+        wait_until("it has a profile", lambda: self.read_word(a, "pro"), pause=0.2)
+        self.assertIn("= collation ", (a.dir / "global/pgsql_tmp.p2pos-profile").read_text())
 
     @needs_older
     @long_test
