@@ -120,6 +120,19 @@ class Failures(SetupCase):
         fail("(?s)rejects connection.*undone, except:\n  until its next restart, PostgreSQL runs with the new .*max_wal_senders")
         self.assertEqual(a.query("select rolname from pg_roles where rolname = 'repl'; show wal_keep_size"), ["0"])
 
+    @long_test
+    @with_stack
+    def test_a_copy_that_does_not_start_is_undone(self):
+        for is_debian in False, True:
+            a, b = Server(self.stack), Server(self.stack, is_debian)
+            a.set_up(*a.list_options(), "--yes")
+            a.query("alter system set unix_socket_directories = '/only/there'")
+            b.query("create table orders as select 7")
+            before, answer = b.read_state(), b.set_up(*b.list_options(a), "--replace", "--yes", check=False)
+            self.assertIn("PostgreSQL was started again.\nThe changes were undone.", answer.err)
+            self.assertEqual({path.name for path, _ in before.items() ^ b.read_state().items()}, {"postmaster.pid"})
+            self.assertEqual(b.query("table orders"), ["7"])
+
 
 class Settings(SetupCase):
     @with_stack
