@@ -29,6 +29,8 @@ bool pgs_has(const struct pgs_node *n, enum pgs_fault fault)
 
 bool pgs_is_online(const struct pgs_node *n)
 {
+	if (n->lacks_service)
+		return false;
 	return !pgs_has(n, PGS_OFF) && !pgs_has(n, PGS_NO_QUORUM) && !pgs_has(n, PGS_NO_NETWORK);
 }
 
@@ -289,7 +291,7 @@ void pgs_tick(struct pgs_cluster *s)
 	}
 	pgs_require(s, writers <= 1, "two copies accept writes");
 	PGS_EACH (n, s) {
-		if (pgs_has(n, PGS_OFF))
+		if (pgs_has(n, PGS_OFF) || n->lacks_service)
 			continue;
 		tick_supervisor(n);
 		pgs_tick_driver(n);

@@ -127,6 +127,7 @@ struct pgs_node {
 	struct pgs_view view;
 	unsigned cuts; /* a bit for each node to which its PostgreSQL cannot connect */
 	bool is_drained;
+	bool lacks_service; /* the operator has not added it yet, so only PostgreSQL runs */
 	bool has_wal_disk; /* pg_wal is a mount point, so hard links fail */
 	int64_t silent_ms; /* for so long, it has neither streamed nor asked for a rebuild */
 	bool was_restored; /* the directory may lack what the record expects of this node */

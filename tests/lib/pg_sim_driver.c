@@ -48,6 +48,7 @@ static void observe_cluster(struct pgs_node *n, struct pg_cluster_facts *c, stru
 	PGS_EACH (other, s) {
 		const struct pgs_report *r = &n->view.reports[other - s->nodes];
 
+		c->other_count += other != n && !other->lacks_service;
 		c->is_holder_running |= r->is_online && other == n->view.holder && r->state == REPORT_RUNNING;
 		c->reaches_primary |= r->is_online && other == find_primary(n);
 		c->is_primary_opened |= r->is_online && other == find_primary(n) && r->is_opened;
@@ -188,7 +189,7 @@ static void describe_primary(struct pgs_node *n)
 		if (other->server.source == n && !pgs_has(other, PGS_HUNG))
 			working += pg_set_has(&loaded->standbys, other->name.text);
 	status->settings[0] = 1;
-	status->is_synchronous = loaded->quorum > 0;
+	status->is_synchronous = loaded->quorum > 0 && !status->has_problem[PG_PROBLEM_ALONE];
 	status->has_problem[PG_PROBLEM_COMMITS_BLOCKED] = working < loaded->quorum;
 }
 

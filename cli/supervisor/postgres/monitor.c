@@ -142,7 +142,7 @@ static void describe_primary(struct pg_monitor *m, struct pg_node *n)
 		row[IS_SYNCHRONOUS] && (!row[ACKNOWLEDGED] || (row[WAITING] && row[ACKNOWLEDGED] == m->acknowledged));
 	m->blocked_ticks = is_blocked ? m->blocked_ticks + 1 : 0;
 	m->acknowledged = row[ACKNOWLEDGED];
-	m->status.is_synchronous = row[IS_SYNCHRONOUS];
+	m->status.is_synchronous = row[IS_SYNCHRONOUS] && !m->status.has_problem[PG_PROBLEM_ALONE];
 	m->status.has_local_slots = row[LOGICAL] > (n->last && n->last->has_slots ? row[FAILOVER] : 0);
 	m->status.has_problem[PG_PROBLEM_COMMITS_BLOCKED] = m->blocked_ticks >= BLOCKED_TICKS;
 }

@@ -53,6 +53,7 @@ static void read_candidate(struct pg_observer *o, const struct view_candidate *c
 		c->holds_lease = candidate->is_holder;
 		return;
 	}
+	c->other_count++;
 	if (candidate->is_holder)
 		c->is_holder_running = is_running(candidate);
 	c->is_primary_opened |= is_opened_primary(c->record, candidate);

@@ -86,6 +86,7 @@ struct pg_cluster_facts {
 	bool is_holder_running;          /* another node does, is online and reports no failure */
 	bool reaches_primary;            /* the recorded primary is another node, and online */
 	bool is_primary_opened;          /* it also reports PG_PROBLEM_OPENED */
+	uint32_t other_count;            /* of the other candidates, online or not */
 	uint32_t used_timeline;          /* the highest that another copy reports */
 	const char *access_error;        /* another copy cannot replicate from this one; or NULL */
 	const struct pg_answer *answers; /* to `token` */

@@ -68,11 +68,13 @@ static const char *update_record(struct pg_machine *m, const struct pg_facts *f)
 		o.has_setting = false;
 	o.now_ms = m->now_ms;
 	o.may_be_alone = m->options.async_fallback;
+	if (m->record.is_new && f->cluster.other_count < m->record.quorum)
+		m->sync.alone_at_ms = m->now_ms; /* no wait could bring enough standbys */
 	pg_sync_step(&m->sync, &m->record, &o, m->options.max_lag);
 	m->record.port = f->server.port; /* a restart may have changed it */
 	if (m->record.position != before.position || m->record.port != before.port)
 		t->is_stored = false;
-	if (!is_same_set(&m->record.standbys, &before.standbys))
+	if (!is_same_set(&m->record.standbys, &before.standbys) || m->record.is_new != before.is_new)
 		t->is_stored = false;
 	if (m->record.quorum > 0 && !f->server.has_standbys)
 		t->must_set_standbys = true;
@@ -85,7 +87,9 @@ static const char *update_record(struct pg_machine *m, const struct pg_facts *f)
 	if (pg_is_alone(&before) == pg_is_alone(&m->record))
 		return "";
 	if (pg_is_alone(&before))
-		return "a standby has caught up, and commits are synchronous again";
+		return "a standby has caught up, and commits are synchronous now";
+	if (m->record.is_new)
+		return "too few standbys have the service yet; commits go on without one, and no failover is possible";
 	return "no standby is left; commits go on without one, and no failover is possible";
 }
 

@@ -104,6 +104,8 @@ void pg_record_encode(struct buf *out, const struct pg_record *r)
 		(void)buf_printf(out, ",\"clean\":%" PRIu32, r->clean);
 	if (r->is_empty)
 		(void)buf_put_str(out, ",\"empty\":true");
+	if (r->is_new)
+		(void)buf_put_str(out, ",\"new\":true");
 	if (r->time_ms)
 		(void)buf_printf(out, ",\"time\":%" PRId64, r->time_ms);
 	(void)buf_put_u8(out, '}');
@@ -172,6 +174,7 @@ int pg_record_decode(struct bytes text, struct pg_record *ret)
 		memcpy(r.unarchived, unarchived, PG_SEGMENT_SIZE);
 	r.has_slots = json_is_true(json_object_get(json, "slots"));
 	r.is_empty = json_is_true(json_object_get(json, "empty"));
+	r.is_new = json_is_true(json_object_get(json, "new"));
 	r.time_ms = json_integer_value(json_object_get(json, "time"));
 	r.system = strtoull(system, NULL, 10);
 	r.port = (uint32_t)port;

@@ -443,6 +443,8 @@ struct pg_record pg_record_promotion(const struct pg_record *r, const struct pg_
 	}
 	if (c->is_chosen)
 		next.chosen = next.timeline;
+	if (p->quorum > 0)
+		next.is_new = !r || (r->is_new && pg_name_eq(&c->name, &r->primary));
 	/* Otherwise a copy on the parent timeline could bring back what an operator has given up. */
 	if (r && !c->is_forced)
 		next.base = p->received > c->position ? p->received : c->position;

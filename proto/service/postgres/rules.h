@@ -16,7 +16,8 @@
  *    has written a record. Any N - W + 1 answers of recorded standbys include one with every acknowledged commit, and
  *    leave the old primary too few standbys to acknowledge another.
  * 5. A primary that commits without a standby first records itself as the only standby. Rule 4 then allows no other
- *    copy to win, and rule 3 says when the primary may be forgotten again.
+ *    copy to win, and rule 3 says when the primary may be forgotten again. It may do so with --async-fallback, and
+ *    while the service is new, because a standby can be recorded only once an operator has added the service there.
  * 6. The record names nodes, but the commits are in their data directories. A directory that has replaced a recorded
  *    one answers no election until it has all the WAL that the primary had written at some time after the replacement.
  * 7. A restored directory can continue a timeline with other WAL than the standbys have, which neither PostgreSQL nor
@@ -88,6 +89,7 @@ struct pg_record {
 	int64_t time_ms;  /* when it was stored, in Unix time on the primary's clock; it can only end a `force` */
 	uint64_t parent_fork; /* where `parent` itself begins; 0: it is not known */
 	bool is_empty;        /* with `is_stopped`: no transaction has ended on this timeline */
+	bool is_new;          /* this is the service's first primary, and W standbys have never followed it */
 	uint32_t clean;       /* bit N: timeline `timeline` - 1 - N was continued exactly at its clean shutdown */
 };
 

@@ -41,7 +41,7 @@ const char *pg_problem_fix(enum pg_problem problem)
 {
 	switch (problem) {
 	case PG_PROBLEM_COMMITS_BLOCKED:
-	case PG_PROBLEM_ALONE: return "start or repair a standby";
+	case PG_PROBLEM_ALONE: return "add the service on the standbys, or start or repair one";
 	case PG_PROBLEM_REPLAY_STOPPED:
 		return "raise the setting if PostgreSQL's log names one; then SELECT pg_wal_replay_resume();";
 	case PG_PROBLEM_WAL_MISSING:

@@ -89,6 +89,8 @@ void pg_update_status(struct pg_status *status, const struct pg_machine *machine
 	has_problem[PG_PROBLEM_OPENED] = r.is_opened;
 	has_problem[PG_PROBLEM_OUTDATED] = f->server.program != PG_PROGRAM_CURRENT;
 	has_problem[PG_PROBLEM_ALONE] = is_primary && pg_is_alone(&machine->record);
+	if (has_problem[PG_PROBLEM_ALONE])
+		status->is_synchronous = false;
 	status->has_lag = false;
 	if (role == PG_STATUS_STANDBY || f->server.startup.is_streaming)
 		describe_standby(status, f);

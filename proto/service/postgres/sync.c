@@ -135,7 +135,10 @@ static enum standbys choose_active(
 		s->active = healthy;
 		s->barrier = 0;
 	}
-	if (healthy.count > 0)
+	if (healthy.count >= r->quorum)
+		r->is_new = false;
+	/* With fewer than W, the commits of a new service would wait until the operator reaches the next server. */
+	if (healthy.count > 0 && !r->is_new)
 		return STANDBYS_WORKING;
 	return hung > 0 && hung >= s->active.count ? STANDBYS_HUNG : STANDBYS_NONE;
 }
@@ -173,7 +176,7 @@ void pg_sync_step(struct pg_sync *s, struct pg_record *r, const struct pg_observ
 			s->alone_at_ms = o->now_ms + PG_ALONE_MS;
 		break;
 	}
-	if (o->may_be_alone && o->now_ms >= s->alone_at_ms) {
+	if ((o->may_be_alone || r->is_new) && o->now_ms >= s->alone_at_ms) {
 		s->active.count = 0;
 		s->barrier = 0;
 		s->is_waived = true;
