@@ -10,6 +10,7 @@
 #include "cli/supervisor/postgres/in_place.h"
 #include "cli/supervisor/postgres/inspect.h"
 #include "cli/supervisor/postgres/inventory.h"
+#include "cli/supervisor/postgres/reload.h"
 #include "cli/ui/journal.h"
 
 #define INTERVAL_MS       4500 /* so every fifth tick */
@@ -35,7 +36,7 @@ void pg_checker_init(struct pg_checker *c, const struct definition *d)
 
 /* ---- in the children ---- */
 
-/* Prints a struct pg_checks, or nothing. */
+/* Prints a struct pg_checks, or nothing. With that, the exit code is that of pg_find_pending_changes(). */
 static int check_server(const void *arg)
 {
 	const struct job *j = arg;
@@ -43,11 +44,13 @@ static int check_server(const void *arg)
 	struct pg_site site = pg_describe_site(j->checker->definition, ips);
 	struct pg_server *s = &j->node->server;
 	struct pg_checks checks = {0};
+	unsigned pending;
 	bool ok;
 
 	s->session = s->checkpoint = NULL; /* their descriptors are closed here */
 	site.copy_count = j->node->view.candidate_count;
 	ok = pg_inspect_server(s, &site, &checks);
+	pending = ok ? pg_find_pending_changes(s) : 0;
 	pg_disconnect(s);
 	if (checks.unmet & PG_BIT(PG_NEED_LOGIN)) {
 		checks = j->checker->found;
@@ -60,7 +63,8 @@ static int check_server(const void *arg)
 		checks.unmet |= PG_BIT(PG_NEED_VALID_FILES);
 	if (!pg_starts_manually(s))
 		checks.unmet |= PG_BIT(PG_NEED_MANUAL_START);
-	return write(STDOUT_FILENO, &checks, sizeof(checks)) != sizeof(checks);
+	(void)!write(STDOUT_FILENO, &checks, sizeof(checks));
+	return (int)pending;
 }
 
 static bool skip_harmless(void *arg, const FTSENT *e, enum pg_obstacle kind)
@@ -137,8 +141,10 @@ static void collect_scan(struct pg_checker *c, int64_t now_ms)
 
 static void collect_results(struct pg_checker *c, int64_t now_ms)
 {
-	if (child_step(&c->server_child) && c->server_child.result.output_len == sizeof(c->found))
+	if (child_step(&c->server_child) && c->server_child.result.output_len == sizeof(c->found)) {
 		memcpy(&c->found, c->server_child.result.output, sizeof(c->found));
+		c->pending = c->server_child.result.code > 0 ? (unsigned)c->server_child.result.code : 0;
+	}
 	if (child_step(&c->scan_child))
 		collect_scan(c, now_ms);
 	if (child_step(&c->files_child)) {
@@ -295,4 +301,6 @@ void pg_checker_publish(
 	c->logged = unmet;
 	status->checks.unmet = unmet;
 	status->has_problem[PG_PROBLEM_PREREQUISITE] = status->checks.unmet != 0;
+	status->has_problem[PG_PROBLEM_NOT_RELOADED] = c->pending & PG_NEEDS_RELOAD;
+	status->has_problem[PG_PROBLEM_RESTART_PENDING] = c->pending & PG_NEEDS_RESTART;
 }

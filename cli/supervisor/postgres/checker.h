@@ -24,6 +24,7 @@ struct pg_checker {
 	struct pg_inventory inventory;
 	unsigned failed_scans; /* in a row */
 	uint64_t reported;     /* the unmet prerequisites that the reports of other copies show */
+	unsigned pending;      /* pg_find_pending_changes() */
 	bool has_obstacle;
 	struct pg_status primary; /* as last reported by another node */
 };

@@ -14,6 +14,7 @@
 #include "cli/supervisor/postgres/binding.h"
 #include "cli/supervisor/postgres/monitor.h"
 #include "cli/supervisor/postgres/rebuild.h"
+#include "cli/supervisor/postgres/reload.h"
 #include "cli/ui/journal.h"
 #include "proto/base/rng.h"
 
@@ -32,6 +33,7 @@ struct driver {
 	struct pg_node node;
 	bool is_open;     /* the server of `node` */
 	int primary_lock; /* -1: none */
+	bool forwards_reloads;
 	struct postmaster postmaster;
 	struct pg_observer observer;
 	struct pg_machine machine;
@@ -112,9 +114,13 @@ static bool open_server(struct driver *d)
 		return true;
 	pg_server_close(s);
 	d->is_open = pg_server_open(s, d->opts->datadir) && pg_create_statedir(s) && pg_bind_directory(&d->node);
-	if (d->is_open)
-		pg_load_addresses(&d->node);
-	return d->is_open;
+	if (!d->is_open)
+		return false;
+	pg_load_addresses(&d->node);
+	if (!d->forwards_reloads)
+		pg_forward_reloads(s, d->opts->service);
+	d->forwards_reloads = true;
+	return true;
 }
 
 /* A rebuild that waits for `lock` finds `primary` locked when it gets its turn. Returns `lock`, or -1. */

@@ -247,8 +247,12 @@ bool pg_block_start(struct pg_server *s)
 
 bool pg_unblock_start(struct pg_server *s)
 {
-	return replace_lines(
-		s, pg_path_in(s->datadir, AUTO_CONF), (const char *[]){BLOCK_LINE, NULL}, "", &(bool){false});
+	bool has_changed = false;
+	bool ok = replace_lines(s, pg_path_in(s->datadir, AUTO_CONF), (const char *[]){BLOCK_LINE, NULL}, "", &has_changed);
+
+	if (has_changed)
+		pg_reload(s); /* or the file would count as changed and not loaded (reload.h) */
+	return ok;
 }
 
 bool pg_is_start_blocked(struct pg_server *s)

@@ -61,6 +61,8 @@ const char *pg_problem_fix(enum pg_problem problem)
 		       "if the data is damaged, rebuild the copy";
 	case PG_PROBLEM_REWIND_STALLED: return "check the disk and the connection to the primary";
 	case PG_PROBLEM_REBUILD_STALLED: return "check the disk and the primary; repeat a rebuild that was interrupted";
+	case PG_PROBLEM_NOT_RELOADED: return "reload PostgreSQL on that server: SELECT pg_reload_conf();";
+	case PG_PROBLEM_RESTART_PENDING: return "restart that copy as in 'Maintenance' in the guide postgresql";
 	case PG_PROBLEM_PREREQUISITE: /* one that only a later release knows */
 	case PG_PROBLEM_COUNT: break;
 	}

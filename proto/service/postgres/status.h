@@ -51,7 +51,9 @@ enum pg_status_role {
 	X(START_STALLED, "start_stalled", "makes no progress in starting PostgreSQL")                                  \
 	X(CATCH_UP_STALLED, "catch_up_stalled", "makes no progress in catching up with the primary")                   \
 	X(REWIND_STALLED, "rewind_stalled", "makes no progress in rewinding its copy")                                 \
-	X(REBUILD_STALLED, "rebuild_stalled", "makes no progress in rebuilding its copy")
+	X(REBUILD_STALLED, "rebuild_stalled", "makes no progress in rebuilding its copy")                          \
+	X(NOT_RELOADED, "not_reloaded", "has changed configuration or certificate files that PostgreSQL has not loaded") \
+	X(RESTART_PENDING, "restart_pending", "has a changed setting that applies only after a restart")
 enum pg_problem {
 #define X(id, code, text) PG_PROBLEM_##id,
 	PG_PROBLEMS(X)

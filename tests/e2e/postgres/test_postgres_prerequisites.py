@@ -90,6 +90,9 @@ class Changes(PostgresCase):
         a.query("alter system reset full_page_writes")
         a.query("alter system set hot_standby = off")
         self.repair(a, "full_page_writes", "hot_standby")
+        self.assertEqual(self.list_problems(b), ["restart_pending"])  # two fixes differ from its running values
+        for sql in "alter system reset listen_addresses", "alter system reset max_wal_senders", "select pg_reload_conf()":
+            b.query(sql)
         self.wait_level("ok")
 
     @long_test
