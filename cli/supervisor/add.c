@@ -444,6 +444,8 @@ static void release_database(struct cli *c, const char *service, struct bytes ol
 	for (size_t i = 0; i < d.resource_count; i++)
 		if (d.resources[i].kind == DEFINITION_POSTGRES)
 			postgres_remove_leftovers(c, d.resources[i].argument, service);
+	if (definition_count(&d, DEFINITION_POSTGRES) > 0)
+		postgres_delete_record(c, service);
 	definition_deinit(&d);
 }
 

@@ -154,6 +154,8 @@ void postgres_remove_leftovers(struct cli *c, const char *datadir, const char *s
 
 	if (pg_server_enter(&s, datadir) && pg_has_file(s.datadir, "PG_VERSION"))
 		read_binding(&s, name);
+	if (strcmp(name, service) == 0 && !pg_write_file(&s, s.statedir, PG_LEFT_FILE, bytes_str("")))
+		out_note(c, "warning: %s", s.error);
 	if (strcmp(name, service) == 0 && !pg_write_setting(&s, PG_CRASH_SETTING, NULL))
 		out_note(c, "warning: cannot reset " PG_CRASH_SETTING ": %s", s.error);
 	pg_server_close(&s);

@@ -207,6 +207,8 @@ void pg_monitor_tick(struct pg_monitor *m, struct pg_node *n, struct postmaster 
 		m->is_disk_low = f->disk.is_full || pg_is_disk_low(&n->server, m->is_disk_low);
 	if (is_kept_wal_obsolete(machine, f))
 		pg_discard_kept_wal(&n->server);
+	if (f->disk.has_left && pg_has_rejoined(machine, f))
+		pg_remove_file(n->server.statedir, PG_LEFT_FILE);
 	tend_server(m, n, p, machine, f);
 	if (f->now_ms >= m->quiet_until_ms)
 		pg_checker_step(&m->checker, n, machine, f);

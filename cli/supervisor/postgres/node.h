@@ -8,6 +8,7 @@
  *   service        the name of the service
  *   addresses      where the other copies were reached (addresses.h)
  *   election       the token of the last election that this copy answered. It exists once the copy is managed.
+ *   left           written by `service remove`: the fact `has_left`
  *   identified     a data directory at this path has had an identity (identity.h)
  *   rebuild        locked for as long as `rebuild` runs; rebuild.h has a further file
  *   force          written by `force` and `adopt`
@@ -34,6 +35,7 @@
 
 #define PG_DETACHED_HOST "/p2pos-detached"
 #define PG_SERVICE_FILE  "service"
+#define PG_LEFT_FILE     "left"
 
 struct pg_node {
 	struct cli *c;

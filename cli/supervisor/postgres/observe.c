@@ -116,6 +116,7 @@ static void observe_disk(struct pg_node *n, const struct pg_machine *m, struct p
 	}
 	d->directory = PG_DIRECTORY_USABLE;
 	d->is_managed = pg_has_file(s->statedir, "election");
+	d->has_left = pg_has_file(s->statedir, PG_LEFT_FILE);
 	d->answered = pg_read_election(s);
 	d->is_marked = n->copy.was_opened && pg_is_marked_opened(s);
 	d->forced_ms = n->forced_ms;

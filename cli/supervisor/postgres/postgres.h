@@ -17,7 +17,10 @@ const struct cgroup *postgres_cgroup(const struct resource *r);
 
 /* For `service add`: refuses a directory of another service. `file` is the service file. Returns as above. */
 int postgres_check_unused(struct cli *c, const char *datadir, const char *service, const char *file);
-/* For `service remove`: resets restart_after_crash, which a primary that has failed leaves off. */
+/* For `service remove`: keeps the copy from being promoted by an outdated record, and resets restart_after_crash, which
+ * a primary that has failed leaves off. */
 void postgres_remove_leftovers(struct cli *c, const char *datadir, const char *service);
+/* Likewise: deletes the stored value if the service has no candidate left. */
+void postgres_delete_record(struct cli *c, const char *service);
 
 #endif

@@ -109,6 +109,7 @@ struct pg_disk_facts {
 	bool is_full;      /* there is too little space for a promotion */
 	bool needs_attach; /* PG_ATTACH has work to do, after ALTER SYSTEM for example */
 	bool is_marked;    /* PG_MARK_OPENED has taken effect */
+	bool has_left;     /* after `service remove`, it has neither been the primary nor followed a running one */
 	int64_t forced_ms; /* with `copy.is_forced`: the Unix time of the operator's command */
 	/* These two only with the lease, and while no server runs in custody. */
 	bool has_shut_down; /* cleanly, as a primary */
@@ -350,5 +351,7 @@ struct pg_readiness {
 };
 
 struct pg_readiness pg_machine_assess(const struct pg_machine *m, const struct pg_facts *f);
+/* Does the fact `has_left` end? */
+bool pg_has_rejoined(const struct pg_machine *m, const struct pg_facts *f);
 
 #endif

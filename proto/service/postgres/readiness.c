@@ -86,6 +86,20 @@ static bool is_standby_ready(const struct pg_machine *m, const struct pg_facts *
 	return is_fit_for_failover(f, ret_why);
 }
 
+bool pg_has_rejoined(const struct pg_machine *m, const struct pg_facts *f)
+{
+	return m->state == PG_PRIMARY || (m->state == PG_FOLLOWING && f->cluster.is_holder_running);
+}
+
+/* After `service remove`, an operator may have started any copy as a primary, and the record would not show it. */
+static bool may_miss_outside_primary(const struct pg_facts *f)
+{
+	if (!f->disk.has_left || f->cluster.is_holder_running)
+		return false;
+	/* This copy is that primary, or was until the service made it a standby for its promotion. */
+	return !f->copy.is_writable && !f->copy.is_adopting && !f->copy.was_opened;
+}
+
 static bool is_ready(const struct pg_machine *m, const struct pg_facts *f, struct pg_reason *ret_why)
 {
 	if (f->disk.directory != PG_DIRECTORY_USABLE)
@@ -99,6 +113,9 @@ static bool is_ready(const struct pg_machine *m, const struct pg_facts *f, struc
 	/* The takeover starts these itself. */
 	if (f->copy.is_forced)
 		return true;
+	if (may_miss_outside_primary(f))
+		return pg_refuse(ret_why, "this copy was removed from the service; add the service on the current "
+					  "primary, or force the last one if none runs");
 	if (f->copy.is_writable || !f->cluster.record)
 		return pg_is_ready(f->cluster.record, &f->copy, m->options.max_lag, ret_why);
 	return is_standby_ready(m, f, ret_why);

@@ -109,6 +109,84 @@ class ByHand(GuideCase):
         a.wait(f"PGPASSWORD=secret psql -h {VIP} -U app shop -c 'insert into orders values (1)'")
 
 
+class Habits(GuideCase):
+    """What an operator, a configuration tool or a package does to a server, without knowing of the service."""
+    CONF = f"/etc/postgresql/{VERSION}/main"
+    RENEW = (f"cd {CONF} && openssl req -config /dev/null -x509 -newkey rsa:2048 -nodes -subj /CN=db -set_serial {{0}} "
+             "-keyout {0}.key -out {0}.crt && chown postgres {0}.key && ln -sf {0}.key tls.key && ln -sf {0}.crt tls.crt")
+
+    def wait_ok(self, server: Container) -> None:
+        wait_until("the level is ok", lambda: server.do(
+            "p2posctl service show db --field level | grep -x ok || { p2posctl service show db; false; }"), pause=0.5)
+
+    def check_reload(self, *servers: Container) -> None:
+        for server in servers:
+            login = f"psql -w -h {self.addresses[server]} -U postgres template1 -c 'select 1'"
+            server.do(f"sed -i '1i host template1 postgres all trust' {self.CONF}/pg_hba.conf && systemctl reload postgresql")
+            server.wait(login)
+            server.do(f"sed -i 1d {self.CONF}/pg_hba.conf && systemctl reload postgresql")
+            server.wait(f"! {login}")
+
+    def check_renewal(self, primary: Container) -> None:
+        """As certbot, which points symbolic links at new files, and then runs its deploy hook."""
+        primary.do(self.RENEW.format(2))
+        primary.wait("p2posctl --json service show db | grep not_reloaded")
+        primary.do("systemctl reload postgresql")
+        primary.wait(f"openssl s_client -starttls postgres -connect {VIP}:5432 </dev/null | openssl x509 -noout -serial | "
+                     "grep -x serial=02")
+        primary.wait("! p2posctl --json service show db | grep not_reloaded")
+
+    def check_rotation(self, primary: Container) -> None:
+        """Debian's file for logrotate has copytruncate."""
+        log = f"/var/log/postgresql/postgresql-{VERSION}-main.log"
+        primary.do(f"cp {log} {log}.1 && truncate -s 0 {log}")
+        query(primary, "do $$ begin raise log 'rotated'; end $$")
+        primary.do(f"grep -I rotated {log}")  # a hole in the file would make it binary
+
+    def upgrade_package(self, server: Container) -> None:
+        """The steps of Debian's prerm and postinst."""
+        server.do(f"systemctl stop 'postgresql@{VERSION}-*' && cd {BIN} && cp postgres new && mv new postgres && "
+                  "systemctl daemon-reload && systemctl start postgresql")
+        server.wait(f"test /proc/$(head -n 1 ~postgres/{VERSION}/main/postmaster.pid)/exe -ef {BIN}/postgres")
+
+    @long_test
+    def test_a_reload_reaches_every_copy_and_the_service_can_be_removed(self):
+        a, b, c = servers = self.boot(3)
+        self.addresses = {server: f"10.77.0.{i}" for i, server in enumerate(servers, 1)}
+        for server in servers:
+            server.do(f"cp -a {BIN} /var/bin && mount --bind /var/bin {BIN} && systemctl start postgresql")
+            server.do(self.RENEW.format(1))
+            for name, value in ("ssl_cert_file", f"{self.CONF}/tls.crt"), ("ssl_key_file", f"{self.CONF}/tls.key"), ("ssl", "on"):
+                server.do(f"pg_conftool {VERSION} main set {name} {value}")
+            server.do("systemctl reload postgresql")
+        self.follow_setup(a, b, c)
+        query(a, "alter database postgres set p2pos.may_differ = 'certificate:issuer'")  # they are self-signed
+        self.check_reload(a, b, c)
+        self.check_rotation(a)
+
+        for server in servers:
+            self.upgrade_package(server)
+        wait_settled(a, 2)
+        self.wait_ok(a)
+        a.wait("p2posctl service move db db2")
+        wait_settled(b, 2)
+        c.do("systemctl restart p2pos-service@db")
+        self.check_reload(a, b, c)
+        self.wait_ok(b)
+        self.check_renewal(b)
+
+        follow("On the server that leaves", c)
+        self.wait_ok(b)
+        wait_settled(b, 1)
+        c.do("! systemctl list-units --all | grep p2pos-postgres")
+        follow("On every server: the service", c)
+        wait_settled(b, 2)
+        for standby in a, c:
+            standby.do("p2posctl service remove db")
+        self.assertIn("was deleted", follow("On the last primary", b))
+        query(b, "create table orders as select 7")
+
+
 @unittest.skipUnless(shutil.which("pg_createconfig_patroni") and shutil.which("etcd"), "needs Patroni and etcd")
 class FromPatroni(GuideCase):
     def start_patroni(self, servers: list[Container]) -> None:
