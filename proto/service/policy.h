@@ -70,7 +70,7 @@ struct policy_opts {
 	struct {
 		enum policy_resource_kind kind;
 		const char *label;
-		bool runs_on_standby; /* so its readiness is known, and a failed start says nothing about the next */
+		bool runs_on_standby; /* so it can refuse a start that another node may make, which is no fault */
 	} resources[POLICY_RESOURCES_MAX];
 	struct {
 		enum policy_check_kind kind;

@@ -68,13 +68,19 @@ static bool has_service_check(const struct policy *p)
 	return false;
 }
 
+/* Such a resource says that it is not ready if the fault is its own. */
+static bool has_only_lost_election(const struct policy *p, size_t resource)
+{
+	return p->o.resources[resource].runs_on_standby && p->group.resources[resource].is_ready;
+}
+
 static bool is_failed_start(const struct policy *p, const struct fault *f)
 {
 	if (f->restart_from == GROUP_NO_RESTART) /* a standby sees such a fault too, and its repair */
 		return false;
 	if (policy_is_in_maintenance(p))
 		return false;
-	if (f->cause == REPORT_CAUSE_RESOURCE_FAILED && p->o.resources[f->restart_from].runs_on_standby)
+	if (f->cause == REPORT_CAUSE_RESOURCE_FAILED && has_only_lost_election(p, f->restart_from))
 		return false;
 	if (policy_get_phase(p) == PHASE_STARTING)
 		return true;

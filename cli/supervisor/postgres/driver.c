@@ -220,6 +220,7 @@ static void report_health(struct driver *d, const struct pg_facts *f)
 	r->is_ready = false;
 	(void)pg_refuse(&r->reason, "the primary is stopping");
 	r->is_disk_full = f->disk.is_full;
+	r->has_failed_promotion = m->failure.text[0] && m->tenure.may_be_writable && !m->tenure.has_served;
 	r->healthy_until_ms = m->holder.healthy_until_ms;
 	if (m->state != PG_PRIMARY)
 		r->failure = m->failure;

@@ -38,6 +38,7 @@ struct driver_report {
 	int64_t healthy_until_ms; /* 0 until the copy is the primary */
 	struct pg_reason failure; /* applies after that time, or once the custodian has exited */
 	bool is_disk_full;
+	bool has_failed_promotion; /* the failure came after the election, and before the copy has served */
 
 	uint64_t ranking; /* the last one that has a result */
 	bool has_rank;

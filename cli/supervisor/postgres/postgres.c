@@ -228,8 +228,10 @@ static void update_state(struct postgres *p)
 		break;
 	case RESOURCE_FAILED:
 		end_custody(p);
-		if (report->run == p->order.run && report->failure.text[0])
-			resource_format(r->reason, "%s", report->failure.text);
+		if (report->run != p->order.run || !report->failure.text[0])
+			break;
+		resource_format(r->reason, "%s", report->failure.text);
+		r->is_ready = !report->has_failed_promotion;
 		break;
 	case RESOURCE_RUNNING: update_running(p); break;
 	case RESOURCE_STARTING:

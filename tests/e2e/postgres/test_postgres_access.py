@@ -97,4 +97,5 @@ class Access(unittest.TestCase):
         a.stop_service()
         self.site.wait_state(c, "running")
         self.assertIn("leaving the takeover to another standby", b.log())
+        self.assertNotIn("failed_start", self.site.read_candidate(b))
         self.assertEqual(c.query("delete from log returning x"), ["1"])

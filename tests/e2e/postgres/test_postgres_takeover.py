@@ -289,6 +289,7 @@ class Failures(TakeoverCase):
         (b.dir / "pg_wal").chmod(0o700)
         a.query("insert into log values (2)")
         self.wait_rows(b, 2)
+        self.assertIn("promotion", self.site.read_candidate(b)["failed_start"]["reason"])
         names = [f"{timeline:08X}.history" for timeline in range(2, self.site.read_record(a)["timeline"] + 1)]
         wait_until("a restore would find the new timeline", lambda: all((self.archive / name).exists() for name in names))
 
