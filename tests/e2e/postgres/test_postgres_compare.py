@@ -22,6 +22,7 @@ TEXTS = ["auto_explain", "Europe/Berlin", "German", "LATIN1", "C.UTF-8", "Austra
          "foreign-table", "inherit", "data", "all"]
 # These end the service's logins or the replication, which other checks report. They are changed in no round.
 DISRUPTIVE = {"db_user_namespace", "ssl", "bonjour", "pre_auth_delay", "post_auth_delay", "local_preload_libraries"}
+DISRUPTIVE.add("log_statement_stats")  # a reload rejects it beside log_parser_stats and the like
 
 
 def list_local_settings() -> list[str]:
