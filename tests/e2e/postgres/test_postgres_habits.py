@@ -2,7 +2,7 @@
 """An operator who takes time between the servers, forgets a reload, or removes the service and adds it again."""
 import signal
 
-from lib.postgres_case import DURABLE, PostgresCase, with_stack
+from lib.postgres_case import DURABLE, PostgresCase, shut_down, with_stack
 from lib.postgres_site import Copy
 from p2pos import Answer, Failed, long_test, wait_until
 
@@ -38,6 +38,13 @@ class Adding(HabitCase):
         self.wait_problems(a)
         self.assertNotIn("new", self.site.read_record(a))
         self.assertEqual(b.query("table log"), ["1"])
+
+        shut_down(b)
+        with a.connect() as session:
+            session.send("insert into log values (2)")
+            self.wait_problems(a, "commits_blocked")
+            b.start_service(*self.OPTIONS, "--synchronous")
+            session.read_rows()
 
 
 class Changes(HabitCase):

@@ -4,7 +4,6 @@ import contextlib
 import fcntl
 import os
 import pathlib
-import select
 import shutil
 import signal
 
@@ -360,13 +359,9 @@ class SynchronousFailover(PostgresCase):
         options = (*self.OPTIONS, "--synchronous")
         a.start_service(*options)
         self.site.wait_state(a, "running")
-        with a.connect() as session:  # no standby runs the service yet
-            session.send("insert into log values (1)")
-            wait_until("the commit blocks", lambda: a.query("select 1 from pg_stat_activity where wait_event = 'SyncRep'"))
-            self.assertFalse(select.select([session.socket], [], [], 0)[0])
-            for copy in (b, c):
-                copy.start_service(*options)
-            session.read_rows()
+        a.query("insert into log values (1)")  # no standby runs the service yet
+        for copy in (b, c):
+            copy.start_service(*options)
         self.site.wait_settled(a, [b, c], is_synchronous=True)
         self.assertCountEqual(self.site.read_record(b)["standbys"], [b.name, c.name])
 
