@@ -124,7 +124,8 @@ static unsigned add_everywhere(uint64_t seed, bool has_faults)
 	}
 	run_for(&site, PGS_START_MS);
 	if (!has_faults) {
-		pgs_require(s, site.was_synchronous, "commits do not become synchronous");
+		for (int64_t until = s->now_ms + PGS_SETTLE_MS; !site.was_synchronous; run_for(&site, PG_TICK_MS))
+			pgs_require(s, s->now_ms < until, "commits do not become synchronous");
 		site.has_faults = true;
 		PGS_EACH (n, s)
 			if (n != s->holder)
@@ -148,6 +149,7 @@ static void no_commit_is_less_safe_than_the_status_says(void **state)
 	unsigned alone_count = 0;
 
 	(void)state;
+	(void)add_everywhere(567, true); /* the primary loses its lease, and commits until it has stopped */
 	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS); seed++)
 		alone_count += add_everywhere(seed, true);
 	assert_true(alone_count > 0 || seeds_end(SEEDS) - seeds_first() < SEEDS / 10);

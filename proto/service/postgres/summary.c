@@ -69,12 +69,18 @@ static struct pg_mode describe_mode(const struct pg_machine *machine, const stru
 		.may_compete = may_compete(machine, f)};
 }
 
+static bool may_commit(const struct pg_machine *machine, const struct pg_facts *f)
+{
+	if (machine->state == PG_STOPPING)
+		return machine->tenure.has_served && f->server.is_in_custody;
+	return machine->state == PG_PRIMARY;
+}
+
 void pg_update_status(struct pg_status *status, const struct pg_machine *machine, const struct pg_facts *f)
 {
 	struct pg_readiness r =
 		pg_machine_has_lease(machine) ? (struct pg_readiness){0} : pg_machine_assess(machine, f);
 	enum pg_status_role role = choose_role(machine, f);
-	bool is_primary = machine->state == PG_PRIMARY;
 	bool *has_problem = status->has_problem;
 
 	if (role != status->role)
@@ -88,7 +94,7 @@ void pg_update_status(struct pg_status *status, const struct pg_machine *machine
 	has_problem[PG_PROBLEM_START_STALLED] = pg_is_crash_looping(machine);
 	has_problem[PG_PROBLEM_OPENED] = r.is_opened;
 	has_problem[PG_PROBLEM_OUTDATED] = f->server.program != PG_PROGRAM_CURRENT;
-	has_problem[PG_PROBLEM_ALONE] = is_primary && pg_is_alone(&machine->record);
+	has_problem[PG_PROBLEM_ALONE] = may_commit(machine, f) && pg_is_alone(&machine->record);
 	if (has_problem[PG_PROBLEM_ALONE])
 		status->is_synchronous = false;
 	status->has_lag = false;
