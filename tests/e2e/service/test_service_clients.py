@@ -9,6 +9,7 @@ import select
 import socket
 import subprocess
 import threading
+from collections.abc import Callable
 
 from lib.abilities import needs, needs_programs
 from lib.addresses import BOTH, LONG_TERM, MANY, V4, V6, WITHOUT_RESETS, AddressCase, name_addresses
@@ -102,7 +103,7 @@ class Moves(Case):
                 clients += [client for client, _ in pairs] + [self.dial(address, listener)]  # that is never accepted
         return clients
 
-    def check_event(self, cause_it):
+    def check_event(self, cause_it: Callable[[], object]):
         self.holder = self.start_holder(*BOTH)
         self.supervise(1, *LONG_TERM, *BOTH)
         wait_until("the holder knows the standby", lambda: self.cluster[0].rpc("service.get", service=self.service)["standbys"])

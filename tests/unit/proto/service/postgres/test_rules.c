@@ -45,7 +45,7 @@ static void the_largest_record_fits_and_reads_back(void **state)
 	struct pg_record r = {pg_name_of_peer("12D3KooWEyopABCDEFGH"), UINT64_MAX, 65535, 2000000000, 1999999999,
 				 UINT64_MAX, UINT64_MAX, true, 8, {.count = PG_STANDBYS_MAX}, true,
 				 "0000000100000000000000AF", UINT64_MAX, UINT32_MAX, 1999999998, 1999999999, INT64_MAX,
-				 UINT64_MAX, true, UINT32_MAX},
+				 UINT64_MAX, true, true, UINT32_MAX},
 			 back;
 	struct buf text = BUF_INIT;
 
@@ -60,7 +60,7 @@ static void the_largest_record_fits_and_reads_back(void **state)
 	assert_true(back.has_slots && back.is_empty && back.time_ms == r.time_ms && back.parent_fork == r.parent_fork);
 	assert_true(
 		back.base == r.base && back.origin == r.origin && back.adopted == r.adopted && back.chosen == r.chosen);
-	assert_true(back.clean == r.clean && strcmp(back.unarchived, r.unarchived) == 0);
+	assert_true(back.is_new && back.clean == r.clean && strcmp(back.unarchived, r.unarchived) == 0);
 	assert_memory_equal(&back.standbys, &r.standbys, sizeof(r.standbys));
 	buf_deinit(&text);
 }
