@@ -90,7 +90,7 @@ void first_checks_follow_start(struct cli *c, const struct plan *p)
 	if (view.self && (view.self->state == REPORT_FAILING || view.self->state == REPORT_BACKOFF)) {
 		out_note(c, "warning: the service has failed on this server: %s",
 			view.self->reason ? view.self->reason : "see its log");
-	} else if (!update_is_holder(&view)) {
+	} else if (!view.self || !update_is_holder(&view)) {
 		out_note(c, "--check is not tested until the service runs on this server");
 	} else if (view.self->state == REPORT_STARTING) {
 		first_checks_set_environment(c, p, &view);
