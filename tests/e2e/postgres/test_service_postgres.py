@@ -690,6 +690,6 @@ class Setup(PostgresCase):
 
         (a.dir / "pg_hba.conf").write_text("local all all trust\n")
         a.run_program("pg_ctl", "restart", "-s", "-D", a.dir, "-l", a.base / "restart.log")
-        self.assertRegex(ctl(*verify, check=False).err, "(?s)no pg_hba.conf entry.*host replication.*host postgres")
+        self.assertRegex(ctl(*verify, check=False).err, "(?s)no rule of pg_hba.conf admits.*'replication'.*'postgres'")
         mark_followed(error := ctl("service", "postgres", "verify", a.base, check=False).err)
         self.assertIn("not a PostgreSQL data directory", error)
