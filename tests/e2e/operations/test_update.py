@@ -367,7 +367,7 @@ class BadReleases(WithMachine):
         refused(69, "curl:", "http://127.0.0.1:4444/x")
         refused(69, "curl:", "cut", self.newer.name)
         refused(65, "exceeds the size limit", "endless", self.newer.name)
-        m.do(f"cp /mnt/{self.newer.name} /mnt/kept; printf x | dd of=/mnt/{self.newer.name} conv=notrunc bs=1 seek=5000 2>/dev/null")
+        m.do(f"cp /mnt/{self.newer.name} /mnt/kept; printf damaged | dd of=/mnt/{self.newer.name} conv=notrunc bs=1 seek=5000 2>/dev/null")
         refused(65, "does not match the checksum")
         m.do(f"mv /mnt/kept /mnt/{self.newer.name}")
         self.publish(site.manifest(self.new, NEW))  # the site has already announced NEWER
