@@ -143,7 +143,7 @@ class Compare(PostgresCase):
                     session.query(f"alter system reset {name}")
                 session.query("select pg_reload_conf()")
         self.assertLess(len(fixed), 10, f"this build accepts no other value for {fixed}")
-        b.change_settings("work_mem = '5MB'", "max_wal_size = '2GB'", "cluster_name = b", "log_filename = b")
+        b.change_settings("work_mem = '5MB'", "max_wal_size = '2GB'", "syslog_ident = b", "log_filename = b")
         self.wait_differences(b)
         self.wait_level("ok")
 

@@ -69,7 +69,11 @@ class NewServers(SetupCase):
             self.assert_refused(a, text, *usual)
             (a.dir / name).write_text(original)
         for option in ("--network", "192.0.2.0/24"), ("--address", "127.0.0.9"):
-            self.assertIn("listen_addresses = '*'", a.set_up(*usual, *option, "--network", "0.0.0.0/0", "--dry-run").out)
+            options = (*usual, *option, "--network", "0.0.0.0/0")
+            if run(["hostname", "-I"]).out.strip():
+                self.assertIn("listen_addresses = '*'", a.set_up(*options, "--dry-run").out)
+            else:  # the test's namespace has only loopback
+                self.assert_refused(a, "does not listen on an address", *options)
         keyboard, terminal = pty.openpty()
         for fd in keyboard, terminal:
             self.stack.callback(os.close, fd)
