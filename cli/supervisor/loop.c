@@ -64,6 +64,7 @@ struct run {
 	int64_t timer_at;
 	unsigned stop_signals;
 
+	bool is_hook_repeated; /* the present or last run is a repetition */
 	bool has_news; /* the environment and the resources may need an update */
 };
 
@@ -275,7 +276,7 @@ static void read_parts(struct run *r)
 
 	step_parts(r);
 	note_restorations(r);
-	note_restarts(r, step_hook(r));
+	note_restarts(r, step_hook(r) && !r->is_hook_repeated);
 	if (r->reporter.must_reload)
 		reload(r);
 	reporter_set_risk(&r->reporter, plan_find_risk(p));
@@ -331,6 +332,7 @@ static void perform_action(struct run *r, const struct candidate_action *a)
 	case CANDIDATE_CANCEL_CHECK: check_cancel(p->checks[a->index]); break;
 	case CANDIDATE_RUN_RANK: start_rank(r, a->grant.token); break;
 	case CANDIDATE_RUN_HOOK:
+		r->is_hook_repeated = a->hook->is_repetition;
 		hooks_start(&r->hook, p->definition.on_change, a->hook, p->definition.start_timeout_ms);
 		break;
 	case CANDIDATE_CANCEL_HOOK: child_abort(&r->hook); break;

@@ -134,7 +134,7 @@ static bool is_restart_by_hook(const struct hook *h, mono_t failed_at, mono_t no
 {
 	if (!mono_before(h->began_at, failed_at))
 		return false;
-	if (h->activity != HOOK_IDLE)
+	if (h->activity != HOOK_IDLE && h->activity != HOOK_REPEATING)
 		return true;
 	return mono_before(failed_at, h->ended_at) && follows_run(h, now);
 }
@@ -144,6 +144,16 @@ bool hook_note_recovery(struct hook *h, mono_t failed_at, mono_t now)
 	if (is_restart_by_hook(h, failed_at, now))
 		return true;
 	return repeat_run(h, follows_run(h, failed_at), now);
+}
+
+/* A hook that does not wait for its restart, as with `systemctl restart --no-block`, would cause one after each run. */
+void hook_note_restart(struct hook *h, mono_t at, mono_t now)
+{
+	if (is_restart_by_hook(h, at, now))
+		return;
+	if (h->follows_restart && mono_since_ms(at, h->ended_at) < HOOK_RESTART_MS)
+		return;
+	h->follows_restart = repeat_run(h, follows_run(h, at), now);
 }
 
 static void change_state(struct hook *h, enum hook_state state, mono_t now)
@@ -165,6 +175,8 @@ static void change_holder(struct hook *h, mono_t now)
 
 void hook_set_values(struct hook *h, const struct hook_values *v, mono_t now)
 {
+	if (v->state != h->values.state || is_new_holder(&h->values.holder, &v->holder))
+		h->follows_restart = false;
 	if (v->state != h->values.state)
 		change_state(h, v->state, now);
 	else if (is_new_holder(&h->values.holder, &v->holder))

@@ -21,6 +21,7 @@
 #define HOOK_EFFECT_MS      10000 /* a fault within this time after a run may be its effect */
 #define HOOK_REPEATS_MAX    5     /* of such effects in a row; a holder then only warns, and a standby backs off */
 #define HOOK_SLOW_MS        2000  /* a repetition that takes longer counts as a retry */
+#define HOOK_RESTART_MS     3000  /* a second restart within this time after a run is its effect */
 #define HOOK_ADDRESS_SIZE   46
 
 /* The states of a VRRP instance in keepalived. */
@@ -69,6 +70,7 @@ struct hook {
 	enum hook_activity activity;
 	bool has_run, is_state_due;
 	bool has_refused_repeat;
+	bool follows_restart;                 /* a restart of the application has caused the last run */
 	bool must_verify;                     /* no run has begun since hook_verify() */
 	mono_t due_since, began_at, ended_at; /* a repetition that succeeds counts for none of these */
 	mono_t repeated_at;                   /* when the last repetition began, or ended if it has */
@@ -83,6 +85,8 @@ void hook_request(struct hook *h, mono_t now);
 /* On a holder, these two request a run unless the hook itself keeps causing the event. They then return false. */
 bool hook_note_restoration(struct hook *h, mono_t now);
 bool hook_note_recovery(struct hook *h, mono_t failed_at, mono_t now);
+/* Likewise in any role, after a restart that no check has failed for. The application went down at `at`. */
+void hook_note_restart(struct hook *h, mono_t at, mono_t now);
 /* The cause of a failure may be gone, so the retry does not wait. */
 void hook_end_backoff(struct hook *h);
 /* Brings a retry or a repetition forward. The second function says when that has succeeded, or none was needed. */

@@ -65,7 +65,7 @@ static void follow_service(struct candidate *c, mono_t now)
 void candidate_note_restart(struct candidate *c, mono_t at, mono_t now)
 {
 	if (c->status.policy->state == REPORT_RUNNING || c->status.environment.state == HOOK_BACKUP)
-		(void)hook_note_recovery(&c->hook, at, now); /* the report shows a refusal */
+		hook_note_restart(&c->hook, at, now);
 }
 
 bool candidate_update_hook(struct candidate *c, mono_t now)

@@ -227,6 +227,35 @@ static void a_verification_needs_a_run_that_began_after_the_request(void **state
 	assert_true(hook_is_verified(&h));
 }
 
+static void a_hook_that_does_not_wait_for_its_restart_runs_twice(void **state)
+{
+	(void)state;
+	for (uint64_t token = 1; token <= 2; token++) {
+		set(HOOK_BACKUP, token);
+		(void)run(NULL);
+		hook_note_restart(&h, now, now);
+		assert_int_equal(run(NULL), 0);
+		hook_note_restart(&h, now, now);
+		expect_no_run();
+		assert_int_equal(hook_report(&h), REPORT_HOOK_CURRENT);
+	}
+	now = mono_add_ms(now, HOOK_RESTART_MS);
+	hook_note_restart(&h, now, now);
+	assert_int_equal(run(NULL), 0);
+}
+
+static void a_restart_during_a_repetition_is_not_its_effect(void **state)
+{
+	(void)state;
+	h.repeat_ms = 60000;
+	(void)run(NULL);
+	(void)begin();
+	hook_note_restart(&h, now, now);
+	hook_finish(&h, NULL, now);
+	assert_int_equal(run(NULL), 0);
+	assert_true(h.run.is_new_state);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -241,6 +270,8 @@ int main(void)
 		cmocka_unit_test_setup(a_repetition_changes_no_report_unless_it_fails_or_is_slow, set_up),
 		cmocka_unit_test_setup(only_a_role_is_repeated_and_no_fault_counts_as_its_effect, set_up),
 		cmocka_unit_test_setup(a_verification_needs_a_run_that_began_after_the_request, set_up),
+		cmocka_unit_test_setup(a_hook_that_does_not_wait_for_its_restart_runs_twice, set_up),
+		cmocka_unit_test_setup(a_restart_during_a_repetition_is_not_its_effect, set_up),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
