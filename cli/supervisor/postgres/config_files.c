@@ -157,7 +157,7 @@ static bool put_settings(struct pg_server *s, struct buf *out)
 		if (scope == PG_SCOPE_SHARED)
 			(void)buf_printf(
 				out, "%c%s=%s\n", is_altered ? PG_EXPORT_ALTERED : PG_EXPORT_SETTING, name, value);
-		else if (scope == PG_SCOPE_SECRET && !is_altered)
+		else if ((scope == PG_SCOPE_SECRET || pg_is_listed("*_command", name)) && !is_altered)
 			(void)buf_printf(out, "%c%s\n", PG_EXPORT_SECRET, name);
 		else if (!is_text && !is_altered)
 			(void)buf_printf(out, "%c%s=%s\n", PG_EXPORT_SIZE, name, value);

@@ -176,8 +176,11 @@ class Settings(SetupCase):
     @with_stack
     def test_what_would_not_work_here_is_left_out_or_refused(self):
         a, b = Server(self.stack), Server(self.stack)
-        append(a.dir / "postgresql.conf", certify(a.base))
+        append(a.dir / "postgresql.conf", f"{certify(a.base)}\nssl_passphrase_command = 'echo Hush'")
         a.set_up(*a.list_options(), "--yes")
+        self.assert_refused(b, "first set that here too", *b.list_options(a), "--yes")
+        append(b.dir / "postgresql.conf", "ssl_passphrase_command = 'echo Hush'")
+        self.assertIn("do not copy ssl_passphrase_command", b.set_up(*b.list_options(a), "--dry-run").out)
         b.prefix += ("sh", "-c", 'mount -t tmpfs -o mode=700 none "$0" && exec "$@"', a.base)
 
         def change(path: pathlib.Path, line: str) -> None:

@@ -21,6 +21,7 @@
 struct tls {
 	const char *certificate, *key;
 	bool is_altered; /* ALTER SYSTEM has set ssl */
+	bool has_passphrase;
 };
 
 struct setup_setting **setup_find_setting(struct setup *u, const char *name)
@@ -179,6 +180,13 @@ static bool has_own_file(struct pg_server *s, const char *name)
 	return pg_may_access(path[0] == '/' ? path : pg_path_in(s->datadir, path).text, R_OK);
 }
 
+static bool check_passphrase(struct pg_server *s)
+{
+	if (!pg_read_setting(s, "ssl_passphrase_command"))
+		return false;
+	return s->output.len > 0 || pg_fail(s, "the primary has an ssl_passphrase_command; first set that here too");
+}
+
 /* PostgreSQL does not start without a certificate, or with the key of another one. */
 static bool check_certificate(struct setup *u, const struct tls *theirs)
 {
@@ -189,7 +197,7 @@ static bool check_certificate(struct setup *u, const struct tls *theirs)
 		return true;
 	if (setup_has_files_of(u->server, "ssl_cert_file", certificate) &&
 		setup_has_files_of(u->server, "ssl_key_file", key))
-		return true;
+		return !theirs->has_passphrase || check_passphrase(u->server);
 	setup_drop_setting(u, "ssl_cert_file");
 	setup_drop_setting(u, "ssl_key_file");
 	if (has_own_file(u->server, "ssl_cert_file") && has_own_file(u->server, "ssl_key_file"))
@@ -214,6 +222,7 @@ static bool plan_line(struct setup *u, char *line, struct tls *theirs)
 		return buf_printf(kind == PG_EXPORT_RULE ? &u->rules : &u->maps, "%s\n", value) == 0;
 	name = strsep(&value, "=");
 	theirs->is_altered |= kind == PG_EXPORT_ALTERED && strcmp(name, "ssl") == 0;
+	theirs->has_passphrase |= strcmp(name, "ssl_passphrase_command") == 0;
 	theirs->certificate = strcmp(name, "ssl_cert_file") == 0 ? value : theirs->certificate;
 	theirs->key = strcmp(name, "ssl_key_file") == 0 ? value : theirs->key;
 	return plan_setting(u, kind, name, value ? value : "");
@@ -240,8 +249,9 @@ bool setup_plan_import(struct setup *u)
 	bool ok = check_locale(u) && fetch_export(u, &export);
 
 	if (ok && export.len == 0)
-		(void)setup_defer(
-			u, "do not copy the primary's settings and rules; for that, first repeat setup on the primary");
+		(void)setup_defer(u,
+			"do not copy the primary's settings and rules; for that, first repeat setup on the primary, "
+			"or upgrade its supervisor if it has the service");
 	else if (ok)
 		ok = pg_read_config(own, s->config.text) &&
 		     pg_read_config(own, pg_path_in(s->datadir, SETUP_AUTO_CONF).text);
