@@ -11,7 +11,7 @@ static void watch_interruption(struct unit_member *m, const struct resource_cont
 	char ret_failure[RESOURCE_TEXT_SIZE])
 {
 	r->is_interrupted = true;
-	/* Whoever has frozen it, as for a snapshot, also thaws it. systemd may refuse to stop it meanwhile. */
+	/* A freeze, as for a snapshot, has no time limit, because systemd may refuse to stop a frozen unit. */
 	if (strcmp(m->state, "active") == 0) {
 		resource_format(r->notice, "%s is %s", m->name, m->freezer);
 		return;
@@ -23,7 +23,7 @@ static void watch_interruption(struct unit_member *m, const struct resource_cont
 		resource_format(ret_failure, "%s is still %s after the start timeout", m->name, m->state);
 }
 
-/* systemd's clock stands still while the machine is suspended. */
+/* To the clock of process_now(). Unlike systemd's, that one includes the time for which the machine was suspended. */
 static int64_t convert_time(uint64_t monotonic_us)
 {
 	struct timespec t;
