@@ -107,24 +107,34 @@ class Container:
         wait_until(f"{self.name}$ {line}", lambda: self.shell(line).code == 0, pause=0.2)
 
 
-def boot_cluster(test: unittest.TestCase, count: int) -> list[Container]:
-    """Servers on 10.77.0.0/24 after `make install`, which have formed a cluster."""
-    net = test.enterContext(Net(count))
-    tmp = pathlib.Path(test.enterContext(tempfile.TemporaryDirectory(prefix="p2pos-guide-")))
+def install_into(tmp: pathlib.Path) -> pathlib.Path:
+    """Runs `make install` with the programs under test. Returns what a Container gets as /usr/local."""
     for program in PROGRAMS:
         (tmp / program.name).symlink_to(program)
     run(["make", "-s", "-C", ROOT, "-o", "all", "install", f"BUILD={tmp}", f"DESTDIR={tmp}", "PREFIX=/usr/local", "MAKE=true"])
-    servers = [test.enterContext(Container(f"web{i}", netns, tmp / f"web{i}", tmp / "usr/local"))
-               for i, netns in enumerate(net.names, 1)]
-    for server in servers:
-        server.wait_for_boot()
-        server.do("systemd-sysusers p2pos.conf && systemd-tmpfiles --create p2pos.conf")
+    return tmp / "usr/local"
+
+
+def form_cluster(servers: list[Container], first_address: str = "10.77.0.1") -> None:
     first, *others = servers
-    join = first.do("p2posctl init --cluster demo --listen 10.77.0.1:4100 --out admin --field join").strip()
+    join = first.do(f"p2posctl init --cluster demo --listen {first_address}:4100 --out admin --field join").strip()
     first.do("systemctl enable --now p2posd")
     for server in others:
         server.do(f"p2posctl join '{join}' && systemctl enable --now p2posd")
         peer_id = server.do("p2posctl node id --field peer_id").strip()
         first.wait(f"p2posctl member approve {peer_id} --admin-key @admin/admin.key --yes")
         server.wait("p2posctl health")
+
+
+def boot_cluster(test: unittest.TestCase, count: int) -> list[Container]:
+    """Servers on 10.77.0.0/24 after `make install`, which have formed a cluster."""
+    net = test.enterContext(Net(count))
+    tmp = pathlib.Path(test.enterContext(tempfile.TemporaryDirectory(prefix="p2pos-guide-")))
+    installed = install_into(tmp)
+    servers = [test.enterContext(Container(f"web{i}", netns, tmp / f"web{i}", installed))
+               for i, netns in enumerate(net.names, 1)]
+    for server in servers:
+        server.wait_for_boot()
+        server.do("systemd-sysusers p2pos.conf && systemd-tmpfiles --create p2pos.conf")
+    form_cluster(servers)
     return servers

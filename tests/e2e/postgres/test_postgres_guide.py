@@ -8,9 +8,9 @@ import shutil
 import tempfile
 import unittest
 
-from lib.containers import Container
+from lib.containers import Container, form_cluster, install_into
 from lib.postgres_site import BIN
-from p2pos import PATIENCE, PROGRAMS, ROOT, Answer, Net, long_test, run, wait_until
+from p2pos import PATIENCE, ROOT, Answer, Net, long_test, run, wait_until
 
 VERSION = BIN.parent.name if BIN else ""
 VIP = "10.77.0.100"
@@ -51,12 +51,9 @@ class GuideCase(unittest.TestCase):
     def boot(self, count: int, has_database: bool = True) -> list[Container]:
         net = self.enterContext(Net(count))
         self.tmp = tmp = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="p2pos-guide-")))
-        for program in PROGRAMS:
-            (tmp / program.name).symlink_to(program)
-        run(["make", "-s", "-C", ROOT, "-o", "all", "install", f"BUILD={tmp}", f"DESTDIR={tmp}", "PREFIX=/usr/local",
-             "MAKE=true"])
-        shutil.copy(ROOT / "tests/lib/answer-prompts", tmp / "usr/local/bin")
-        servers = [self.enterContext(Container(f"db{i}", netns, tmp / f"db{i}", tmp / "usr/local"))
+        installed = install_into(tmp)
+        shutil.copy(ROOT / "tests/lib/answer-prompts", installed / "bin")
+        servers = [self.enterContext(Container(f"db{i}", netns, tmp / f"db{i}", installed))
                    for i, netns in enumerate(net.names, 1)]
         for server in servers:
             server.wait_for_boot()
@@ -65,14 +62,7 @@ class GuideCase(unittest.TestCase):
             server.do(INSTALL)
             if has_database:
                 server.do(f"pg_createcluster --start {VERSION} main -- --no-sync")
-        first, *others = servers
-        join = first.do("p2posctl init --cluster demo --listen 10.77.0.1:4100 --out admin --field join").strip()
-        first.do("systemctl enable --now p2posd")
-        for server in others:
-            server.do(f"p2posctl join '{join}' && systemctl enable --now p2posd")
-            peer_id = server.do("p2posctl node id --field peer_id").strip()
-            first.wait(f"p2posctl member approve {peer_id} --admin-key @admin/admin.key --yes")
-            server.wait("p2posctl health")
+        form_cluster(servers)
         return servers
 
     def follow_setup(self, primary: Container, *standbys: Container) -> str:

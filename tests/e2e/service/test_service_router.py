@@ -14,12 +14,12 @@ import unittest
 
 from lib.abilities import needs, needs_programs
 from lib.addresses import ANSWER_S, ETH_P_IP, LONG_TERM, NETLINK_NETFILTER, NLM_F_REQUEST, AddressCase
-from lib.containers import Container
+from lib.containers import Container, form_cluster, install_into
 from lib.leases import wait_voter_set
 from lib.manual import read_example
 from lib.namespaces import mac_of, open_socket, run_ip
 from lib.sites import Process
-from p2pos import PATIENCE, PROGRAMS, ROOT, Net, long_test, run, timed, wait_until
+from p2pos import PATIENCE, ROOT, Net, long_test, run, timed, wait_until
 
 sys.path.append(str(ROOT / "packaging/portable"))
 import debian_tree  # noqa: E402
@@ -368,11 +368,8 @@ class AsPrinted(Survival, Network, BootedCase):
 
     def boot(self) -> list[Container]:
         tmp = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="p2pos-routers-")))
-        for program in PROGRAMS:
-            (tmp / program.name).symlink_to(program)
-        run(["make", "-s", "-C", ROOT, "-o", "all", "install", f"BUILD={tmp}", f"DESTDIR={tmp}", "PREFIX=/usr/local",
-             "MAKE=true"])
-        machines = [Container(f"r{i}", netns, tmp / f"r{i}", tmp / "usr/local") for i, netns in enumerate(self.net.names[:3])]
+        installed = install_into(tmp)
+        machines = [Container(f"r{i}", netns, tmp / f"r{i}", installed) for i, netns in enumerate(self.net.names[:3])]
         for machine in machines:
             machine.options = [f"--overlay-ro={self.TREE}/usr/{name}:/usr/{name}:/usr/{name}" for name in ("sbin", "lib", "share")]
             shutil.copytree(self.TREE / "etc", machine.root / "etc", dirs_exist_ok=True, symlinks=True)
@@ -382,14 +379,7 @@ class AsPrinted(Survival, Network, BootedCase):
             machine.wait_for_boot()
             machine.do("echo 'u dnsmasq -' | systemd-sysusers - && systemd-sysusers && systemd-tmpfiles --create p2pos.conf && "
                        "mkdir -p /var/lib/misc && systemctl start dbus")
-        first, *others = machines
-        join = first.do("p2posctl init --cluster demo --listen 10.0.0.1:4100 --out admin --field join").strip()
-        first.do("systemctl enable --now p2posd")
-        for machine in others:
-            machine.do(f"p2posctl join '{join}' && systemctl enable --now p2posd")
-            peer_id = machine.do("p2posctl node id --field peer_id").strip()
-            first.wait(f"p2posctl member approve {peer_id} --admin-key @admin/admin.key --yes")
-            machine.wait("p2posctl health")
+        form_cluster(machines, "10.0.0.1")
         return machines[:2]
 
     def follow_guide(self, machine: Container, is_second: bool):
