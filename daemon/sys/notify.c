@@ -65,20 +65,20 @@ void notify_close(void)
 	watchdog_ms = 0;
 }
 
-static void tell(const char *what, const char *status)
+static bool tell(const char *what, const char *status)
 {
 	char text[NOTIFY_STATUS_MAX + 128];
 	int n = snprintf(text, sizeof(text), "%s%s%.*s", what, status ? "STATUS=" : "",
 		NOTIFY_STATUS_MAX, status ? status : "");
 
 	if (notify_fd < 0)
-		return;
+		return false;
 	/* A status is one line; a newline in it would begin another assignment. */
 	for (char *c = text + strlen(what); *c; c++)
 		if ((unsigned char)*c < ' ')
 			*c = ' ';
-	(void)sendto(notify_fd, text, (size_t)n, MSG_DONTWAIT | MSG_NOSIGNAL,
-		(struct sockaddr *)&supervisor, supervisor_len); /* lost when it is full */
+	return sendto(notify_fd, text, (size_t)n, MSG_DONTWAIT | MSG_NOSIGNAL, (struct sockaddr *)&supervisor,
+		       supervisor_len) >= 0; /* lost when it is full */
 }
 
 void notify_ready(const char *status)
@@ -146,6 +146,5 @@ bool notify_watchdog(mono_t due, mono_t now, mono_t waiting_since)
 		return false;
 	if (!mono_is_never(waiting_since) && mono_since_ms(now, waiting_since) >= NOTIFY_COMMIT_MS)
 		return false;
-	tell("WATCHDOG=1", NULL);
-	return true;
+	return tell("WATCHDOG=1", NULL);
 }

@@ -38,7 +38,8 @@ void notify_drop_fd(const char *name);
 int64_t notify_watchdog_ms(void);
 /* Feeds it, if the node deserves it (R-64), and returns whether it did: the loop came round to this
  * at `now` when it was to at `due`, and what has waited longest for the disk has done so since
- * `waiting_since` (MONO_NEVER: nothing waits). After a refusal ask again in NOTIFY_AGAIN_MS. */
+ * `waiting_since` (MONO_NEVER: nothing waits). After a refusal, or if systemd's queue was full, ask
+ * again in NOTIFY_AGAIN_MS. */
 bool notify_watchdog(mono_t due, mono_t now, mono_t waiting_since);
 
 #endif

@@ -130,7 +130,9 @@ static void a_supervisor_that_does_not_read_is_not_waited_for(void **state)
 	assert_true(notify_open());
 	for (int i = 0; i < 5000; i++) /* a wait would hang the test */
 		notify_status("still here");
+	assert_false(notify_watchdog(MONO_ZERO, MONO_ZERO, MONO_NEVER)); /* so the caller repeats it soon */
 	assert_string_equal(told(), "STATUS=still here");
+	assert_true(notify_watchdog(MONO_ZERO, MONO_ZERO, MONO_NEVER));
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
