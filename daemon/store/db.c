@@ -107,7 +107,7 @@ static int set_journal(struct db *db)
 	sqlite3_finalize(st);
 	if (db_is_damage(rc))
 		return rc;
-	/* Some network file systems have no shared memory; the older journal works everywhere. */
+	/* Whether the file system can map the log's index shows only later, as SQLITE_IOERR_SHMMAP. */
 	return is_wal ? SQLITE_OK : db_exec(db, "PRAGMA journal_mode=DELETE");
 }
 

@@ -55,19 +55,42 @@ static int lock(struct store *s, char *why)
 	return 0;
 }
 
+/* The size alone proves nothing: on ZFS, posix_fallocate() succeeds and leaves a hole. */
+static bool is_reserve_allocated(const char *path)
+{
+	struct stat st;
+
+	return stat(path, &st) == 0 && st.st_size == STORE_RESERVE_BYTES && st.st_blocks >= STORE_RESERVE_BYTES / 512;
+}
+
+/* Random bytes can be neither compressed nor deduplicated. They are not synced, which would delay the start; after a
+ * crash, the next start writes them again. Returns an errno. */
+static int fill_reserve(int fd)
+{
+	uint8_t chunk[16384];
+
+	for (size_t done = 0; done < STORE_RESERVE_BYTES; done += sizeof(chunk)) {
+		randombytes_buf(chunk, sizeof(chunk));
+		if (write(fd, chunk, sizeof(chunk)) != sizeof(chunk))
+			return ENOSPC;
+	}
+	return 0;
+}
+
 bool open_make_reserve(struct store *s)
 {
 	char path[PATH_MAX];
-	struct stat st;
 	int fd, err;
 
 	open_path(s, STORE_RESERVE_NAME, path);
-	if (stat(path, &st) == 0 && st.st_size == STORE_RESERVE_BYTES)
+	if (is_reserve_allocated(path))
 		return true;
-	fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+	fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (fd < 0)
 		return false;
 	err = posix_fallocate(fd, 0, STORE_RESERVE_BYTES);
+	if (!err && !is_reserve_allocated(path))
+		err = fill_reserve(fd);
 	close(fd);
 	if (err)
 		(void)unlink(path); /* half a reserve only takes room */
@@ -193,6 +216,11 @@ int open_database(struct store *s, struct schema_result *ret, char moved_to[256]
 				"%s/" STORE_DB_NAME " has schema version %d, but this p2posd supports only up to %d: "
 				"run a newer p2posd, or move the file away and join the cluster again",
 				s->dir, version, DB_SCHEMA_VERSION);
+		else if (rc == SQLITE_IOERR_SHMMAP)
+			(void)fail(0, why,
+				"%s is on a file system that cannot map files into shared memory: "
+				"put the data directory on a local disk",
+				s->dir);
 		else
 			(void)fail(0, why, "%s/" STORE_DB_NAME " cannot be used: %s", s->dir,
 				sqlite3_errstr(rc));
