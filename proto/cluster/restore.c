@@ -5,6 +5,7 @@
 
 #include "proto/base/text.h"
 #include "proto/cluster/core_parts.h"
+#include "proto/membership/authority.h"
 #include "proto/p2pos/exchange.h"
 #include "proto/p2pos/quorum.h"
 
@@ -68,12 +69,6 @@ bool core_is_unconfirmed(const struct core *c)
 
 /* ---- newer snapshots ---- */
 
-/* The hash is left out, because the note lacks it. */
-static bool is_after(struct snapshot_stamp a, struct snapshot_stamp b)
-{
-	return a.reset != b.reset ? a.reset > b.reset : wall_cmp(a.issued_at, b.issued_at) > 0;
-}
-
 static bool is_voter(const struct peer *p)
 {
 	return p->is_member && !p->is_non_voting;
@@ -88,34 +83,18 @@ enum core_outdated restore_find_outdated(const struct core *c)
 {
 	if (c->restore.state == RESTORE_NONE)
 		return CORE_UP_TO_DATE;
-	if (!is_after(c->restore.newer, snapshot_stamp(&c->members.held)))
+	if (!authority_is_later(c->restore.newer, snapshot_stamp(&c->members.held)))
 		return CORE_UP_TO_DATE;
 	if (core_is_storing_snapshot(c))
 		return CORE_UP_TO_DATE;
 	return c->restore.newer.issued_at.sec == 0 ? CORE_OUTDATED_KEY : CORE_OUTDATED_PROOF;
 }
 
-/* Returns the stamp that the cluster has reached according to `s`, or zero. */
-static struct snapshot_stamp weigh_snapshot(const struct core *c, const struct peer *sender, const struct snapshot *s)
+static enum authority_sender classify_sender(const struct peer *p)
 {
-	const struct members *m = &c->members;
-	const struct snapshot_rules rules = {
-		.cluster_id = c->cluster_id, .system = members_select_system_key(m, s), .source = SNAPSHOT_STORED};
-	struct snapshot_stamp stamp = {0};
-	enum snapshot_reason reason;
-
-	(void)snapshot_check(s, &rules, &reason);
-	/* The old system key does not sign its successor, so any non-member could make this claim. */
-	if (reason == SNAPSHOT_PROOF_SIGNATURE && snapshot_is_later_generation(s, &m->held)) {
-		if (sender->is_member || sender->is_bootstrap)
-			stamp.reset = (reset_generation(m->held.reset.number) + 1) * RESET_GENERATION_SIZE;
-		return stamp;
-	}
-	if (reason != SNAPSHOT_OK) /* this includes an admin whom the snapshot's own reset revokes */
-		return stamp;
-	if (authority_is_revoked(m, s) && !sender->is_member) /* its thief could stop this node from outside */
-		return stamp;
-	return members_has_newer_basis(m, s) ? stamp : snapshot_stamp(s);
+	if (p->is_member)
+		return AUTHORITY_MEMBER;
+	return p->is_bootstrap ? AUTHORITY_BOOTSTRAP : AUTHORITY_STRANGER;
 }
 
 static bool may_have_newer(const struct core *c, const struct link *l)
@@ -130,7 +109,9 @@ static bool may_have_newer(const struct core *c, const struct link *l)
 		return false;
 	if (l->has_made_false_claim)
 		return false;
-	return theirs && is_after(*theirs, snapshot_stamp(&c->members.held)) && is_after(*theirs, c->restore.newer);
+	if (!theirs || !authority_is_later(*theirs, snapshot_stamp(&c->members.held)))
+		return false;
+	return authority_is_later(*theirs, c->restore.newer);
 }
 
 void restore_note_snapshot(struct core *c, struct link *l, enum snapshot_source source, struct bytes json, mono_t now)
@@ -146,9 +127,9 @@ void restore_note_snapshot(struct core *c, struct link *l, enum snapshot_source 
 	else
 		(void)pull_answer_parse(json, &answer, &reason);
 	if (answer.has_snapshot)
-		shown = weigh_snapshot(c, l->peer, &answer.snapshot);
+		shown = authority_weigh_claim(&c->members, c->cluster_id, &answer.snapshot, classify_sender(l->peer));
 	pull_answer_deinit(&answer);
-	l->has_made_false_claim = !is_after(shown, c->restore.newer);
+	l->has_made_false_claim = !authority_is_later(shown, c->restore.newer);
 	if (l->has_made_false_claim)
 		return;
 	c->restore.newer = shown;
@@ -240,7 +221,7 @@ static bool may_confirm(const struct core *c, mono_t now)
 
 	if (c->restore.is_searching && !is_overdue)
 		return false;
-	if (is_after(c->restore.newer, snapshot_stamp(&c->members.held)))
+	if (authority_is_later(c->restore.newer, snapshot_stamp(&c->members.held)))
 		return false;
 	if (core_is_storing_snapshot(c))
 		return false;

@@ -108,6 +108,36 @@ bool authority_survives_reset(const struct members *m, const struct snapshot *ou
 	return wall_cmp(ours->issued_at, wall_add_sec(wall, SNAPSHOT_FUTURE_SEC)) <= 0;
 }
 
+/* ---- claims ---- */
+
+bool authority_is_later(struct snapshot_stamp a, struct snapshot_stamp b)
+{
+	memcpy(a.hash, b.hash, sizeof(a.hash));
+	return snapshot_stamp_cmp(&a, &b) > 0;
+}
+
+struct snapshot_stamp authority_weigh_claim(
+	const struct members *m, const char *cluster_id, const struct snapshot *s, enum authority_sender sender)
+{
+	const struct snapshot_rules rules = {
+		.cluster_id = cluster_id, .system = members_select_system_key(m, s), .source = SNAPSHOT_STORED};
+	struct snapshot_stamp stamp = {0};
+	enum snapshot_reason reason;
+
+	(void)snapshot_check(s, &rules, &reason);
+	/* The old system key does not sign its successor, so any non-member could make this claim. */
+	if (reason == SNAPSHOT_PROOF_SIGNATURE && snapshot_is_later_generation(s, &m->held)) {
+		if (sender != AUTHORITY_STRANGER)
+			stamp.reset = (reset_generation(m->held.reset.number) + 1) * RESET_GENERATION_SIZE;
+		return stamp;
+	}
+	if (reason != SNAPSHOT_OK) /* this includes an admin whom the snapshot's own reset revokes */
+		return stamp;
+	if (authority_is_revoked(m, s) && sender != AUTHORITY_MEMBER) /* its thief could stop this node from outside */
+		return stamp;
+	return members_has_newer_basis(m, s) ? stamp : snapshot_stamp(s);
+}
+
 /* ---- asking the other members ---- */
 
 struct tally {

@@ -40,6 +40,19 @@ bool authority_prefers(const struct members *m, const struct snapshot *s, const 
 bool authority_survives_reset(
 	const struct members *m, const struct snapshot *ours, const struct snapshot *s, wall_t wall);
 
+/* ---- what a peer shows to a restored node, which may be unable to accept it ---- */
+
+enum authority_sender { AUTHORITY_STRANGER, AUTHORITY_BOOTSTRAP, AUTHORITY_MEMBER };
+
+/* The order of snapshot_stamp_cmp() without its tie-break by hash, which a stored claim lacks. */
+bool authority_is_later(struct snapshot_stamp a, struct snapshot_stamp b);
+/* Returns the stamp that the cluster has reached according to `s`, or zero if `s` is no evidence. The stamp has no date
+ * if this node lacks the system key, and therefore relies on the sender alone. */
+struct snapshot_stamp authority_weigh_claim(
+	const struct members *m, const char *cluster_id, const struct snapshot *s, enum authority_sender sender);
+
+/* ---- asking the other members ---- */
+
 struct snapshot_sources {
 	const struct membership_conn *conns; /* all open connections */
 	size_t count;
