@@ -165,6 +165,7 @@ int cmd_member_remove(struct cli *c);
 int cmd_member_role(struct cli *c);
 int cmd_member_set(struct cli *c);
 int cmd_member_rollback(struct cli *c);
+int cmd_member_re_sign(struct cli *c);
 int cmd_member_plan(struct cli *c);
 int cmd_member_publish(struct cli *c);
 /* cmd_member_log.c */

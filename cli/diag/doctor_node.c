@@ -63,7 +63,7 @@ static void ask_proof(struct doctor *d, const json_t *status)
 	const json_t *p = json_object_get(json_object_get(status, "cluster"), "admin_proof");
 	static const char fix[] =
 		"renew the proof: p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof; "
-		"then sign the membership again: p2posctl member rollback 0 --admin-key @admin.key";
+		"then sign the membership again: p2posctl member re-sign --admin-key @admin.key";
 	long long days = number(p, "days_left");
 
 	if (!json_is_object(p))

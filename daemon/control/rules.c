@@ -54,7 +54,7 @@ enum snapshot_reason rules_judge(const struct control_node *n, const struct snap
 const char *rules_cure(enum snapshot_reason reason)
 {
 	if (reason == SNAPSHOT_BASIS)
-		return "sign the membership as a full admin: p2posctl member rollback 0 --admin-key @admin.key";
+		return "sign the membership as a full admin: p2posctl member re-sign --admin-key @admin.key";
 	return reason == SNAPSHOT_ISSUER_REVOKED ? RPC_HINT_REVOKED : NULL;
 }
 

@@ -269,7 +269,7 @@ groups:
           severity: warning
         annotations:
           summary: "the admin proof expires in less than 14 days"
-          description: "An expired proof cannot sign membership changes. To renew it: p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof; then: p2posctl member rollback 0 --admin-key @admin.key"
+          description: "An expired proof cannot sign membership changes. To renew it: p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof; then: p2posctl member re-sign --admin-key @admin.key"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posadminproofends"
       - alert: P2posOtherAdminProofEnds
         expr: max by (job) (p2pos:problems{code=~"admin_proof_ends"}) unless on (job) (p2pos_admin_proof_expiry_timestamp_seconds > 0 and p2pos_admin_proof_expiry_timestamp_seconds - time() < 14 * 86400)

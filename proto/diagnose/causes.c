@@ -54,7 +54,7 @@ static const struct cause causes[CAUSE_COUNT] = {
 			"few members that this node knows confirm it",
 		.where = "on a member that is up to date, ",
 		.fix = "renew the proof: p2posctl admin proof renew @admin.proof --system-key @system.key --out "
-		       "admin.proof; then sign the membership again: p2posctl member rollback 0 --admin-key "
+		       "admin.proof; then sign the membership again: p2posctl member re-sign --admin-key "
 		       "@admin.key"},
 
 	/* A verified snapshot proves this node's cluster id and system key, so the other side must be wrong. */
@@ -82,7 +82,7 @@ static const struct cause causes[CAUSE_COUNT] = {
 		.text = "a snapshot was rejected because its admin proof expired at %t",
 		.where = ON_ADMIN,
 		.fix = "renew the proof: p2posctl admin proof renew @admin.proof --system-key @system.key --out "
-		       "admin.proof; then sign the membership again: p2posctl member rollback 0 --admin-key "
+		       "admin.proof; then sign the membership again: p2posctl member re-sign --admin-key "
 		       "@admin.key"},
 	[CAUSE_SIGNED_TOO_EARLY] = {.word = "proof_not_yet_valid",
 		.text = "a snapshot was rejected because its admin proof was not valid yet when it was signed: it is "
@@ -93,7 +93,7 @@ static const struct cause causes[CAUSE_COUNT] = {
 		.text = "a snapshot was rejected because it was signed after its admin proof expired at %t",
 		.where = ON_ADMIN,
 		.fix = "renew the proof: p2posctl admin proof renew @admin.proof --system-key @system.key --out "
-		       "admin.proof; then sign the membership again: p2posctl member rollback 0 --admin-key "
+		       "admin.proof; then sign the membership again: p2posctl member re-sign --admin-key "
 		       "@admin.key"},
 	[CAUSE_LIST_REFUSED] = {.word = "list_refused", .text = "a snapshot was rejected: %s"},
 	[CAUSE_PROOF_EXPIRED] = {.word = "proof_expired",
@@ -101,7 +101,7 @@ static const struct cause causes[CAUSE_COUNT] = {
 			"proof can no longer sign changes",
 		.where = ON_ADMIN,
 		.fix = "renew the proof: p2posctl admin proof renew @admin.proof --system-key @system.key --out "
-		       "admin.proof; then sign the membership again: p2posctl member rollback 0 --admin-key "
+		       "admin.proof; then sign the membership again: p2posctl member re-sign --admin-key "
 		       "@admin.key"},
 	[CAUSE_PROOF_NOT_YET_VALID] = {.word = "proof_not_yet_valid",
 		.text = "the admin proof of the current snapshot is not valid yet: it is valid from %t",

@@ -164,7 +164,7 @@
 			"--system-key @system.key --out approver/admin.proof", .is_local = true) \
 	X(APPROVER_NEEDS_SIGNATURE, "approver_needs_signature", WARNING, \
 		.summary = "an approver waits for a full admin's signature", \
-		.remedy = "sign the membership as a full admin: p2posctl member rollback 0 --admin-key @admin.key", \
+		.remedy = "sign the membership as a full admin: p2posctl member re-sign --admin-key @admin.key", \
 		.is_local = true) \
 	X(APPROVER_DOWN, "approver_down", WARNING, .summary = "an approver has exited, or cannot approve", \
 		.remedy = "read its log and restart it; or, if it was stopped on purpose: " \

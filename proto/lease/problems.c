@@ -51,7 +51,7 @@ const char *lease_problems_fix(const struct lease_problems *p, const struct leas
 	case LEASE_OUTAGE_BLOCKED:
 	case LEASE_OUTAGE_RECOVERING: /* a reset starts only on a node that is in one of these two phases */
 		return "bring the offline voters back; only if they are shut down for good, reset the voters from this "
-		       "node: p2posctl member rollback 0 --force --admin-key @admin.key";
+		       "node: p2posctl member re-sign --force --admin-key @admin.key";
 	case LEASE_OUTAGE_VOTERS_RECOVERING:
 		return "bring the offline voters back, or follow the fix shown on the node that lost its database";
 	case LEASE_OUTAGE_DISK: return "free disk space on the voters, or repair their disks";

@@ -126,8 +126,9 @@
 		 P(promote, TEXTS, MAY, "members that become voters")                              \
 		 P(demote, TEXTS, MAY, "members that become non-voting")                           \
 		 P(only_non_voting, BOOL, MAY, "with remove: keep the voters")                     \
-		 P(offline_for_ms, UINT, MAY, "with remove: keep members that have not been offline this long")), \
-		(E(UNCONFIGURED) E(SNAPSHOT_REJECTED) E(NOT_FOUND) E(STORAGE)))                    \
+		 P(offline_for_ms, UINT, MAY, "with remove: keep members that have not been offline this long") \
+		 P(snapshot, OBJECT, MAY, "a signed snapshot whose effect to show; other parameters are ignored")), \
+		(E(UNCONFIGURED) E(ADMIN_PROOF_INVALID) E(SNAPSHOT_STALE) E(SNAPSHOT_REJECTED) E(NOT_FOUND) E(STORAGE))) \
 	X(MEMBER_PUBLISH, "member.publish", ADMIN, "Apply a signed snapshot and distribute it to the members", \
 		(P(snapshot, OBJECT, MUST, "the signed snapshot (p2pos.md 3.5)")                   \
 		 P(force, BOOL, MAY, "publish even without quorum, or if the change would lock a member out") \

@@ -50,6 +50,7 @@ class EveryCommand(WithNode):
             "member reject": [strangers(1)[0]],
             "member add": [strangers(1)[0], "--dry-run"], "member remove": [self.other.peer_id, "--dry-run"],
             "member set": [f"@{members}", "--dry-run"], "member rollback": ["1", "--dry-run"],
+            "member re-sign": ["--dry-run"],
             "member plan": ["--add", strangers(1)[0]], "member diff": [draft],
             "member evidence": ["000000"],
             "member sign": [draft, "--admin-key", key], "member verify": [f"@{signed}"],

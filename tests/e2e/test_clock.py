@@ -156,7 +156,7 @@ class Clock(unittest.TestCase):
             # A reset that does not void the snapshot is not enough.
             revoked = desk.type(f"p2posctl admin revoke {strangers(1)[0]} --system-key @system.key --yes")
             self.assertIn("Not confirmed: another node has a future-dated snapshot", revoked.err)
-            change = "p2posctl member rollback 0 --admin-key @admin.key --yes"
+            change = "p2posctl member re-sign --admin-key @admin.key --yes"
             Desk(c[1], admin=c[0].dir / "admin").follow(said(AHEAD, desk.type(change, check=False)))
             self.assertNotIn("Not confirmed", desk.type(change).err)
             odd.start()  # by its clock, the date has arrived

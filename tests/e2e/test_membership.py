@@ -260,6 +260,12 @@ class Offline(unittest.TestCase):
             r = b.ctl("--json", "member", "publish", f"@{c.dir}/signed.json", "--expect-hash", wrong, check=False)
             self.assertEqual((r.code, r.json["error"]["reason"]), (75, "snapshot_stale"), r.out)
             base = json.loads(draft)["base_hash"]
+            dry_run = ("--json", "member", "publish", f"@{c.dir}/signed.json", "--dry-run")
+            self.assertEqual(b.ctl(*dry_run).json["added"], [new])
+            self.assertEqual(b.ctl(*dry_run, "--expect-hash", wrong, check=False).code, 75)
+            self.assertEqual(b.ctl(*dry_run, "--to", a.addr, check=False).code, 64)
+            forged = dict(json.loads(signed), issued_at=stamp(1))
+            self.assertEqual(publish(b, forged, "--dry-run").json["error"]["reason"], "snapshot_rejected")
             self.assertEqual(base, held(b))
             r = b.json("member", "publish", f"@{c.dir}/signed.json", "--expect-hash", base)
             self.assertTrue(r["changed"] and r["applied"])

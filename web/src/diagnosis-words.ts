@@ -262,7 +262,7 @@ export const diagnosesZh: DiagnosisWords = {
 		'p2posctl service show': '查看服务', 'p2posctl lease list': '查看租约', 'p2posctl once': '查看任务', 'p2posctl admin trust list': '查看系统公钥',
 		'p2posctl node reload': '重新加载配置', 'p2posctl config get': '查看配置', 'p2posctl bootstrap': '测试节点发现', 'p2posctl admin rotate': '更换管理员密钥',
 		'p2posctl admin proof': '续期证明', 'p2posctl member add': '在任一成员上添加', 'p2posctl member approve': '在任一成员上批准', 'p2posctl member recover': '取代该快照',
-		'p2posctl member rollback': '重新签署成员快照', 'p2posctl member merge': '重新应用变更', 'p2posctl member pending': '查看加入请求', 'p2posctl member remove': '移除已永久关机的成员',
+		'p2posctl member re-sign': '重新签署成员快照', 'p2posctl member rollback': '重新签署成员快照', 'p2posctl member merge': '重新应用变更', 'p2posctl member pending': '查看加入请求', 'p2posctl member remove': '移除已永久关机的成员',
 	},
 	original: '节点的原始报告（英文）',
 	offline: '离线成员',

@@ -357,7 +357,7 @@ static int check_renewal(struct run *r, const json_t *plan, const struct draft *
 	*ret = json_equal(r->superseded, find_base_hash(plan));
 	if (*ret || !has_key(r->c) || !is_rollback(r))
 		return 0;
-	/* `member rollback 0` puts the members under another proof. With --force, it resets blocked lease voters. */
+	/* `member re-sign` puts the members under another proof. With --force, it resets blocked lease voters. */
 	code = draft_read_admin(r->c, d, &r->change->admin);
 	*ret = cli_given(r->c, "force") || !d->has_snapshot ||
 	       memcmp(d->snapshot.proof.sig.at, proof->sig.at, sizeof(proof->sig.at)) != 0;
@@ -400,8 +400,8 @@ static int check_expected_hash(const struct run *r, const json_t *plan)
 
 	if (!expected || strcasecmp(expected, current ? current : "") == 0)
 		return 0;
-	if (!is_changed(plan) && !is_rollback(r)) /* nothing would be published */
-		return 0;
+	if (!is_changed(plan) && !is_rollback(r) && !json_object_get(r->params, "snapshot"))
+		return 0; /* nothing would be published */
 	return out_fail_error(r->c, RPC_ERR_SNAPSHOT_STALE, NULL, json_pack("{s:s?}", "current_hash", current),
 		"the current snapshot is not the expected one");
 }

@@ -125,7 +125,7 @@ static int give_proof(struct cli *c, const struct admin_proof *p, const char *ou
 	buf_deinit(&json);
 	if (!code)
 		out_note(c, "Sign the current membership with the renewed proof:\n"
-			"  p2posctl member rollback 0 --admin-key @admin.key --admin-proof @%s", out ? out : "FILE");
+			"  p2posctl member re-sign --admin-key @admin.key --admin-proof @%s", out ? out : "FILE");
 	return code;
 }
 

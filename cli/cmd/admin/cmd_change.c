@@ -290,8 +290,11 @@ int cmd_member_publish(struct cli *c)
 	struct buf text = BUF_WITH_MAX(SNAPSHOT_BYTES_MAX);
 	char flaw[JSON_FLAW_SIZE];
 	json_t *doc = NULL;
-	int code = secret_read(c, "the snapshot", c->argv[0], SECRET_PLAIN, &text);
+	int code;
 
+	if (cli_given(c, "to") && cli_given(c, "dry-run"))
+		return out_fail(c, CLI_USAGE, NULL, "--dry-run needs a daemon, so it cannot be combined with --to");
+	code = secret_read(c, "the snapshot", c->argv[0], SECRET_PLAIN, &text);
 	if (!code && cli_given(c, "to")) {
 		code = publish_straight(c, buf_bytes(&text), print_straight);
 		buf_deinit(&text);
@@ -316,6 +319,8 @@ int cmd_member_publish(struct cli *c)
 		json_decref(doc);
 		return code;
 	}
+	if (cli_given(c, "dry-run"))
+		return change_members(c, json_pack("{s:o}", "snapshot", doc));
 	return publish_list(c, doc, cli_value(c, "expect-hash"));
 }
 
@@ -527,12 +532,22 @@ static int rollback_to(struct cli *c, const char *which, json_t **ret_params)
 	return 0;
 }
 
-int cmd_member_rollback(struct cli *c)
+static int sign_again(struct cli *c, const char *which)
 {
 	json_t *params;
-	int code = rollback_to(c, c->argv[0], &params);
+	int code = rollback_to(c, which, &params);
 
 	return code ? code : change_members(c, params);
+}
+
+int cmd_member_rollback(struct cli *c)
+{
+	return sign_again(c, c->argv[0]);
+}
+
+int cmd_member_re_sign(struct cli *c)
+{
+	return sign_again(c, "0");
 }
 
 int cmd_member_plan(struct cli *c)

@@ -85,7 +85,7 @@ static void print_rotated(struct cli *c, json_t *r)
 	print_files(r);
 	hint_printf("The old proof (%s) is valid until %s; until then, nodes accept snapshots from both keys.\n"
 	       "Sign the current membership with the new key, then revoke the old key:\n"
-	       "  p2posctl member rollback 0 --admin-key @%s\n"
+	       "  p2posctl member re-sign --admin-key @%s\n"
 	       "  p2posctl admin revoke %s --system-key %s\n",
 		out_text(r, "old_peer_id"), out_text(r, "old_valid_to"),
 		out_text(json_object_get(r, "files"), "admin_key"), out_text(r, "old_peer_id"),

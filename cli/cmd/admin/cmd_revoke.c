@@ -386,7 +386,7 @@ static int publish_revocation(struct cli *c, const struct revoke_command *v, con
 static int fail_without_snapshot(struct cli *c, const char *which)
 {
 	return out_fail(c, CLI_FAILED,
-		"have another admin sign the membership first: p2posctl member rollback 0 --admin-key @admin.key",
+		"have another admin sign the membership first: p2posctl member re-sign --admin-key @admin.key",
 		"no valid snapshot would remain: the revocation would void every snapshot %s", which);
 }
 

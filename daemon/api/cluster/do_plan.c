@@ -379,6 +379,14 @@ static struct answer *rollback(struct call *c)
 	return answer;
 }
 
+static struct answer *plan_signed(struct call *c)
+{
+	struct member_list after;
+	struct answer *refused = read_signed_members(c, &after);
+
+	return refused ? refused : answer_plan(c, &after, NULL);
+}
+
 struct answer *do_MEMBER_PLAN(struct call *c)
 {
 	const struct snapshot *held = core_snapshot(call_node(c)->core);
@@ -389,6 +397,8 @@ struct answer *do_MEMBER_PLAN(struct call *c)
 	struct known known;
 	json_t *kept;
 
+	if (call_param(c, "snapshot"))
+		return plan_signed(c);
 	if (call_param(c, "rollback"))
 		return edits || call_param(c, "set")
 			       ? call_refuse_param(c, "rollback", "cannot be combined with other parameters")

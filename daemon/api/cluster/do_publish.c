@@ -277,6 +277,27 @@ static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
 	return NULL;
 }
 
+struct answer *read_signed_members(struct call *c, struct member_list *ret)
+{
+	const struct snapshot *held = core_snapshot(call_node(c)->core);
+	struct publish_facts facts = {.current = held, .is_forced = true};
+	enum snapshot_reason reason;
+	struct answer *refused;
+	struct snapshot s;
+
+	if (snapshot_from_json(call_param(c, "snapshot"), &s, &reason) != 0)
+		return refuse_rule(c, reason, NULL);
+	facts.next = &s;
+	reason = rules_judge(call_node(c), &s);
+	refused = reason == SNAPSHOT_OK ? check_roles(c, &s, held) : refuse_rule(c, reason, &s);
+	if (!refused && publish_check(&facts) == PUBLISH_STALE)
+		refused = refuse_stale(c, held, "the node already has a newer snapshot");
+	if (!refused)
+		member_list_from_snapshot(ret, &s, NULL);
+	snapshot_deinit(&s);
+	return refused;
+}
+
 json_t *publication_find_obstacle(const struct control_node *n, const struct snapshot *s)
 {
 	const struct key_public *key = core_select_system_key(n->core, s);

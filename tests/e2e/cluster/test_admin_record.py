@@ -32,7 +32,7 @@ class Record(unittest.TestCase):
             console = Console(c[0])
             admins = [Admin(console.dir), *(create_admin(console, name) for name in ("signer", "sender", "session"))]
             console.type("p2posctl member plan | p2posctl member sign - --admin-key @session/admin.key >stale.json")
-            console.type("p2posctl member rollback 0 --admin-key @signer/admin.key")
+            console.type("p2posctl member re-sign --admin-key @signer/admin.key")
             console.type(f"p2posctl msg send {c[1].peer_id} hello --wait delivered --admin-key @sender/admin.key")
             c[1].rpc("msg.get", id=c[1].json("msg", "list")["messages"][0]["id"])
             console.type(f"p2posctl member publish @stale.json --to {c[1].addr} --admin-key @session/admin.key", check=False)
@@ -99,7 +99,7 @@ class Record(unittest.TestCase):
             node, console = c[0], Console(c[0])
             restart_as_older(node)
             bob = create_admin(console, "bob")
-            console.type("for key in bob/admin.key admin.key; do p2posctl member rollback 0 --yes --admin-key @$key; done")
+            console.type("for key in bob/admin.key admin.key; do p2posctl member re-sign --yes --admin-key @$key; done")
             known = ("valid", bob.proof["valid_to"])
             self.assertEqual(read_record(node)[bob.peer_id],
                              ("unknown", None) if is_older_before("20270101-0600") else known)
@@ -141,7 +141,7 @@ class ManyChanges(unittest.TestCase):
             c[0].kill()
             self.assertEqual(read_record(c[0].start())[Admin(console.dir).peer_id][0], "valid")
             self.assertIn("no valid snapshot would remain", console.type(revoke, check=False).err)
-            console.type(f"p2posctl member rollback 0 --admin-key @admin.key && {revoke}")
+            console.type(f"p2posctl member re-sign --admin-key @admin.key && {revoke}")
             self.assertEqual(read_record(c[0])[thief.peer_id][0], "revoked")
 
 

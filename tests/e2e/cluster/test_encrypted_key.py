@@ -155,7 +155,7 @@ class Use(Case):
             self.assertEqual(refused.code, 65, refused.err)
             self.assertIn("the passphrase is wrong", refused.err)
             console.type(f"{line} {self.words}")
-        self.assertIn("only as a bundle", console.type("! p2posctl member rollback 0 --admin-key @system.key").err)
+        self.assertIn("only as a bundle", console.type("! p2posctl member re-sign --admin-key @system.key").err)
 
     @runs(ENCRYPT)
     def test_doctor_warns_until_the_key_is_encrypted_or_moved(self):

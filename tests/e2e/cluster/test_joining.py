@@ -48,8 +48,8 @@ class Requests(unittest.TestCase):
         here, there = (Console(n, admin=self.c.dir / "none") for n in (first, node))
         self.assertIn(f"Using the admin key {first.admin_key}", here.follow(printed)[0].err)
         node.wait_state("healthy")
-        mark_followed(find_hint(KEY_PATH, there.type("p2posctl member rollback 0 --admin-key @admin.key", check=False)))
-        there.type(f"p2posctl member rollback 0 --admin-key {self.c.admin_key}")
+        mark_followed(find_hint(KEY_PATH, there.type("p2posctl member re-sign --admin-key @admin.key", check=False)))
+        there.type(f"p2posctl member re-sign --admin-key {self.c.admin_key}")
 
     def test_a_name_that_looks_like_a_peer_id_is_not_taken_for_that_peer(self) -> None:
         name = f"12D3Koo..{strangers(1)[0][-7:]}"

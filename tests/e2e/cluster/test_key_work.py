@@ -15,7 +15,7 @@ from lib.keys import REKEY, add_key, make_key, remove_key
 from lib.members import invite, read_pending, start_joining, wait_same_snapshot
 from p2pos import P2POSCTL, ROOT, Cluster, Node, ctl, long_test, wait_until
 
-SIGN = "sign the membership as a full admin: p2posctl member rollback 0 --admin-key @admin.key"
+SIGN = "sign the membership as a full admin: p2posctl member re-sign --admin-key @admin.key"
 ROTATE = "install a new key for it: p2posctl admin rotate @approver/admin.proof --system-key @system.key --out DIR"
 RENEW = ("install a renewed proof for it: p2posctl admin proof renew @approver/admin.proof --system-key @system.key "
          "--out approver/admin.proof")
@@ -124,7 +124,7 @@ class KeyWork(Case):
 
     def revoke_last_admin(self) -> None:
         self.console.type(f"rm -rf bob; p2posctl admin new --cluster demo {SYSTEM} --out bob")
-        self.console.type("p2posctl member rollback 0 --admin-key @bob/admin.key --yes")
+        self.console.type("p2posctl member re-sign --admin-key @bob/admin.key --yes")
         self.await_worker(self.boot())
         starts = self.unit.starts
         self.revoke("bob")
@@ -145,7 +145,7 @@ class KeyWork(Case):
 
     def rotate_admin(self) -> None:
         self.console.type(f"p2posctl admin rotate @admin.proof {SYSTEM} --out rotated")
-        self.console.type("p2posctl member rollback 0 --admin-key @rotated/admin.key --yes")
+        self.console.type("p2posctl member re-sign --admin-key @rotated/admin.key --yes")
         self.revoke(".")
         self.console.type("mv rotated/* .")
         self.await_worker(self.boot())

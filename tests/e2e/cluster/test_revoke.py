@@ -14,7 +14,7 @@ from test_membership import held, publish, stamp
 
 OTHER_ADMIN = ("sign with another admin key; to create one: p2posctl admin new --cluster NAME --system-key @system.key "
                "--out DIR")
-SIGN_FIRST = "have another admin sign the membership first: p2posctl member rollback 0 --admin-key @admin.key"
+SIGN_FIRST = "have another admin sign the membership first: p2posctl member re-sign --admin-key @admin.key"
 SIGNED_OVER = "Another admin built on earlier snapshots of this admin, so those changes remain. Review them: p2posctl member log\n"
 REMOVE_SERVER = "to remove the server: p2posctl member remove %s --admin-key @admin.key"
 WHO_SIGNED = "give the full peer ID, or list the known admins: p2posctl admin list"
@@ -108,7 +108,7 @@ class StolenKey(unittest.TestCase):
             publish(c[2], self.thief.snapshot([c[2].peer_id, *strangers(3)], stamp()), "--force")
             self.assertEqual({held(n) for n in c.nodes[:2]}, {good})
             Console(c[0]).type("p2posctl admin new --cluster demo --system-key @system.key --out next && "
-                               "p2posctl member rollback 0 --admin-key @next/admin.key")
+                               "p2posctl member re-sign --admin-key @next/admin.key")
             wait_until("all have the new one", lambda: len({held(n) for n in c} - {good}) == 1 and len({held(n) for n in c}) == 1)
             c.wait_full()
 

@@ -28,7 +28,7 @@ ALERT_BEHIND = ("%s cannot accept the current membership until it is signed with
                 "p2posctl explain")
 FIX_KEY = "add the key that your admin names: sudo p2posctl admin trust add KEY"
 FIX_PROOF = ("renew the proof: p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof; "
-             "then sign the membership again: p2posctl member rollback 0 --admin-key @admin.key")
+             "then sign the membership again: p2posctl member re-sign --admin-key @admin.key")
 HINT_GAP = ("The node fetches missing snapshots from the members; if none has them, verify with older exports: "
             "p2posctl member log --verify FILES --system-pubkey KEY\n")
 
@@ -80,7 +80,7 @@ class Replacement(unittest.TestCase):
             self.assertNotIn(new, wait_until("n3 is told", lambda: find_alert(c[2], "system_key_new")))
             Console(c[2]).follow(find_hint(HINT_ADD, refused))
             wait_until("it is announced", lambda: count_trusting(c[0])[new] == 3)
-            for line, cause in {"p2posctl member rollback 0 --admin-key @next/admin.key": "current system key",
+            for line, cause in {"p2posctl member re-sign --admin-key @next/admin.key": "current system key",
                                 REKEY.replace("next/", ""): "not the new one",
                                 f"p2posctl config set system_pubkey {new}": "must keep the current key"}.items():
                 self.assertIn(cause, console.type(f"! {line}").err)
@@ -88,7 +88,7 @@ class Replacement(unittest.TestCase):
 
             console.follow(find_hint(HINT_REKEY, console.type(f"p2posctl admin trust remove {old}", check=False)))
             self.assertIn("nothing to change", console.type(REKEY).out)
-            self.assertIn("current system key", console.type("! p2posctl member rollback 0 --admin-key @admin.key").err)
+            self.assertIn("current system key", console.type("! p2posctl member re-sign --admin-key @admin.key").err)
             self.assertIn("system key not trusted", c[0].ctl("admin", "list").out)
             self.assertIn("has been replaced", console.type("! " + REKEY.replace("next/", "")).err)
             self.assertIn("proven: unbroken", c[1].ctl("member", "log", "--verify").out)
@@ -100,7 +100,7 @@ class Replacement(unittest.TestCase):
             self.assertFalse(c[2].json("admin", "trust", "remove", old)["changed"])
             self.assertIn("has been replaced", console.type(f"! p2posctl admin trust add {old}").err)
             console.follow(find_hint(HINT_RENEW, console.type(RENEW, check=False)), RENEW)
-            console.type("p2posctl member rollback 0 --admin-key @admin.bundle")
+            console.type("p2posctl member re-sign --admin-key @admin.bundle")
 
     @runs(ALERT_OUTDATED, FIX_KEY)
     def test_everything_survives_two_replacements_with_a_member_away(self):
@@ -140,7 +140,7 @@ class Replacement(unittest.TestCase):
             wait_until("the message arrives", lambda: "still here" in c[2].ctl("msg", "list").out)
             self.assertNotIn("again", c[3].ctl("once", "job", "--key", "k", "--", "echo", "again").out)
             console.type(f"{RENEW} --force")
-            self.assertIn("revoked", console.type(f"! p2posctl --socket {c[3].socket} member rollback 0 --admin-key @admin.key").err)
+            self.assertIn("revoked", console.type(f"! p2posctl --socket {c[3].socket} member re-sign --admin-key @admin.key").err)
 
     def test_a_field_of_a_new_key_is_not_its_secret(self):
         self.assertRegex(ctl("key", "generate", "--field", "peer_id").out, r"\A12D3KooW\w+\n\Z")

@@ -14,7 +14,7 @@ from p2pos import P2POSCTL, Cluster, Line, Node, wait_until
 REMOVE = ("bring the offline voters back; only if they are shut down for good, remove them all at once: "
           "p2posctl member remove ID --force --admin-key @admin.key")
 RESET = ("bring the offline voters back; only if they are shut down for good, reset the voters from this "
-         "node: p2posctl member rollback 0 --force --admin-key @admin.key")
+         "node: p2posctl member re-sign --force --admin-key @admin.key")
 DISMISS = "find the cause: p2posctl lease list; if its program has ended for good: p2posctl lease release %s"
 
 

@@ -27,9 +27,9 @@ START_AND_APPROVE = "\nStart the node, then approve it on a member that has the 
 PENDING = "%lld server%s to join:  p2posctl member pending\n"
 APPROVE = "Approve: p2posctl member approve %.20s --admin-key @admin.key\n"
 APPROVE_ELSEWHERE = "approve this node on an existing member: p2posctl member approve %s --admin-key @admin.key"
-RENEWED = "Sign the current membership with the renewed proof:\n  p2posctl member rollback 0 --admin-key @admin.key --admin-proof @%s"
+RENEWED = "Sign the current membership with the renewed proof:\n  p2posctl member re-sign --admin-key @admin.key --admin-proof @%s"
 ROTATED = ("The old proof (%s) is valid until %s; until then, nodes accept snapshots from both keys.\nSign the "
-           "current membership with the new key, then revoke the old key:\n  p2posctl member rollback 0 "
+           "current membership with the new key, then revoke the old key:\n  p2posctl member re-sign "
            "--admin-key @%s\n  p2posctl admin revoke %s --system-key %s\n")
 START_FIRST = "Start the node, unless install.sh does so:\n  systemctl enable --now p2posd\n"
 AHEAD = "correct the clock, or sign on another machine; to sign anyway: --force"
@@ -260,10 +260,10 @@ class Admins(unittest.TestCase):
             a = console.type("p2posctl admin rotate @admin.proof --system-key @system.key --out new")
             console.follow(find_hint(ROTATED, a))
             self.assertEqual(self.read_signer(n)[:2], (Admin(console.dir / "new").peer_id, False))
-            self.assertIn("has been revoked", console.type("p2posctl member rollback 0 --admin-key @admin.key", check=False).err)
+            self.assertIn("has been revoked", console.type("p2posctl member re-sign --admin-key @admin.key", check=False).err)
             # Repeating the command changes nothing.
             self.assertIn("nothing to change",
-                          console.type("p2posctl member rollback 0 --admin-key @new/admin.key").out)
+                          console.type("p2posctl member re-sign --admin-key @new/admin.key").out)
 
     @runs(AHEAD)
     def test_signing_with_a_skewed_clock_needs_force(self):

@@ -261,7 +261,7 @@ CLUSTER_ID = "correct cluster_id in the configuration, or correct init_connectio
 SYSTEM_KEY = "compare system_pubkey on %i and on a member: p2posctl config get system_pubkey"
 NO_KEY = "set it from the join string of any member: p2posctl join STRING\n"
 RENEW = ("renew the proof: p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof; "
-         "then sign the membership again: p2posctl member rollback 0 --admin-key @admin.key")
+         "then sign the membership again: p2posctl member re-sign --admin-key @admin.key")
 SIGN_AGAIN = "sign again after that time, or sign with a proof that is valid now"
 SET_CLOCK = ("correct the clock on the signing host or on %i; then supersede that snapshot: p2posctl member "
              "recover --force --system-key @system.key --admin-key @admin.key")

@@ -145,7 +145,7 @@ class System(unittest.TestCase):
             old.do(f"mkdir {wants} && ln -s /none {wants}/p2pos-service@web.service && ln -s ../hostname /etc/p2pos/link")
             old.script(f"{units}/p2pos-degraded.target.wants/p2pos-hook@degraded.service", "")
             old.do("chgrp -R p2pos /etc/p2pos/hooks.d && p2posctl node backup - >backup")
-            self.assertIn("/root/p2pos-demo/admin.key", old.do("p2posctl member rollback 0 --admin-key @admin.key"))
+            self.assertIn("/root/p2pos-demo/admin.key", old.do("p2posctl member re-sign --admin-key @admin.key"))
             old.do("""p2posctl rpc call service.report '{"service": "later", "state": "standby"}'""")
             site.wait("web2", "p2posctl service list | grep -q later")
             old.do("systemctl stop p2posd")

@@ -104,7 +104,7 @@ def a_stolen_key_signed(site: Site) -> None:
     site.form("demo", 3)
     web1, sign = site["web1"], "--admin-key @alice/admin.key --yes"
     web1.do("cd /root/p2pos-demo && p2posctl admin new --cluster demo --system-key @system.key --out alice")
-    web1.do(f"p2posctl member rollback 0 {sign} && cd /root")
+    web1.do(f"p2posctl member re-sign {sign} && cd /root")
     web1.do(site.fill_in(f"p2posctl member remove 12D3KooWweb3 {ADMIN} --yes"))
 
 

@@ -370,9 +370,9 @@ class Failures(WithSsh):
         preload = shlex.join(f"{name}={value}" for name, value in fault_library().items())
         for offset, text in ((3600, "behind"), (-3600, "ahead of")):
             with self.replaced("login", f"export {preload} P2POS_CLOCK_OFFSET_S={offset}"):
-                mark_followed(self.type(f"{CTL} member rollback 0 {SIGN}", 1, f"{text} the clock of web1").err)
+                mark_followed(self.type(f"{CTL} member re-sign {SIGN}", 1, f"{text} the clock of web1").err)
                 self.type(f"{CTL} health")
-        self.type(f"{CTL} member rollback 0 {SIGN} --dry-run")
+        self.type(f"{CTL} member re-sign {SIGN} --dry-run")
 
     @long_test
     def test_the_server_drops_a_silent_client_and_keeps_an_idle_one(self):
@@ -383,7 +383,7 @@ class Failures(WithSsh):
         wait_until("its ssh ends", lambda: "Z" in run(["ps", "-o", "state=", pid]).out, PATIENCE + 30, pause=1)
         silent.send_signal(signal.SIGCONT)
         self.expect(silent, 69)
-        self.type(f"{CTL} member rollback 0 {SIGN} --force")
+        self.type(f"{CTL} member re-sign {SIGN} --force")
         self.expect(idle)
 
 

@@ -275,7 +275,7 @@ class Page(unittest.TestCase):
         b.sees("td", "364 more days")
         b.js("await page.click('text=Create an admin')")
         console.type(self.shown_command())
-        console.type("p2posctl member rollback 0 --admin-key @alice/admin.key --yes")
+        console.type("p2posctl member re-sign --admin-key @alice/admin.key --yes")
         b.js("await page.click('nav >> text=Admins')")
         b.sees("h1", "2 admins can change the membership.")
         b.js("await page.click('tr:has-text(\"signed the current snapshot\") a')")

@@ -35,7 +35,7 @@ export function RenewPage({ status }: { status: Status | null }): JSX.Element {
 			{admin?.isRenewed ? null : (
 				<EquivalentCommand isOnly={!admin}>
 					<Command>p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof</Command>
-					<Command>{`p2posctl member rollback 0 --admin-key @admin.key${status && status.node.state !== 'healthy' ? ' --force' : ''}`}</Command>
+					<Command>{`p2posctl member re-sign --admin-key @admin.key${status && status.node.state !== 'healthy' ? ' --force' : ''}`}</Command>
 				</EquivalentCommand>
 			)}
 		</>

@@ -227,7 +227,7 @@ static void no_node_advises_a_reset_while_one_is_under_way(void **state)
 	run(STEP);
 	assert_true(advises(0, "wait"));
 	for (int64_t t = 0; t < SETTLE; t += STEP) {
-		assert_false(advises(0, "--force") || advises(1, "rollback"));
+		assert_false(advises(0, "--force") || advises(1, "re-sign"));
 		run(STEP);
 	}
 	assert_recovered(0);
@@ -243,7 +243,7 @@ static void a_blocked_change_is_reported_until_it_is_forced(void **state)
 	run(SETTLE);
 	assert_int_equal(seen[0].problems.outage, LEASE_OUTAGE_BLOCKED);
 	assert_int_equal(seen[3].problems.outage, LEASE_OUTAGE_BLOCKED);
-	assert_true(advises(0, "rollback"));
+	assert_true(advises(0, "re-sign"));
 	sim_publish(s, 0, NODE(0) | NODE(3), 0, true);
 	run(SETTLE);
 	assert_int_equal(sim_holder(s, DB), 0);
