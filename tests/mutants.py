@@ -51,7 +51,7 @@ MODULES = {
     "time": ["cluster/clocks", "liveness/skew"],
     "floor": ["membership/members"],
     "safety": ["lease/change", "lease/drain", "membership/change_check", "membership/publish_check",
-               "membership/recovery", "membership/revocation", "membership/snapshot_log", "diagnose/forecast",
+               "membership/recovery", "trust/revocation", "membership/snapshot_log", "diagnose/forecast",
                "diagnose/consequences", "diagnose/safe_drain"],
     "leases": ["lease/leases", "lease/voters/proposer", "lease/voters/rounds", "lease/voters/voters",
                "lease/grant/candidate", "lease/grant/holder", "lease/grant/import", "lease/grant/table",

@@ -35,12 +35,11 @@ static int verify(const struct accept *a, const struct snapshot *s, enum snapsho
 	enum snapshot_reason *ret_reason)
 {
 	struct snapshot_rules rules = {.cluster_id = a->o.cluster_id,
-		.system = members_select_system_key(a->o.members, s),
 		.insecure_accept_any_issuer = a->allows_any_issuer,
 		.source = source,
 		.now = wall};
 
-	return snapshot_check(s, &rules, ret_reason);
+	return key_policy_check_snapshot(members_key_policy(a->o.members), s, rules, ret_reason);
 }
 
 /* ---- verdicts ---- */
@@ -289,8 +288,7 @@ static void accept_reset(const struct accept *a, struct snapshot *s, enum snapsh
 	bool by_issuer = source == SNAPSHOT_LOCAL ||
 		(source == SNAPSHOT_PUSHED && from && peer_id_eq(from->peer, &s->issuer));
 
-	if (s->reset.number || !r->number || wall_cmp(s->issued_at, r->from) < 0 ||
-		reset_is_void(r, s->hash) || reset_refuses(r, &s->issuer, s->hash))
+	if (s->reset.number || !r->number || wall_cmp(s->issued_at, r->from) < 0 || key_policy_reset_rejects(r, s))
 		return;
 	/* With the reset, a member that has missed the new system key would seem ahead, and be sent nothing. */
 	if (is_member(from) && reset_generation(r->number) > 0 && key_policy_refuses_proof(members_key_policy(m), s))

@@ -35,7 +35,7 @@ bool authority_needs_reservation(const struct members *m, const struct snapshot 
 	if (has_ordered_prefix)
 		return true;
 	/* A full admin's plain push is an override, as in the Go implementation. A limited key has none. */
-	return s->basis && !reset_is_exempt(&s->reset, s->hash);
+	return s->basis && !key_policy_is_standing(s);
 }
 
 bool authority_is_revoked(const struct members *m, const struct snapshot *s)
@@ -45,15 +45,11 @@ bool authority_is_revoked(const struct members *m, const struct snapshot *s)
 
 bool authority_may_predate_revocation(const struct members *m, const struct snapshot *s)
 {
-	const struct snapshot *basis = snapshot_basis(s);
-
 	if (!m->has_held)
 		return false;
-	if (reset_is_exempt(&s->reset, s->hash))
+	if (key_policy_is_standing(s))
 		return true;
-	if (reset_is_void(&s->reset, basis->hash))
-		return false;
-	return !reset_refuses(&s->reset, &basis->issuer, basis->hash);
+	return !key_policy_reset_rejects(&s->reset, snapshot_basis(s));
 }
 
 bool authority_needs_quorum(const struct members *m, const struct snapshot *s)
@@ -69,9 +65,9 @@ bool authority_doubts_basis(const struct members *m, const struct snapshot *s, w
 		return false;
 	if (snapshot_has_same_voters(s, &m->held))
 		return false;
-	if (reset_is_exempt(&s->reset, s->hash))
+	if (key_policy_is_standing(s))
 		return false;
-	return snapshot_proof_now(s->basis, wall) != ADMIN_PROOF_OK;
+	return !key_policy_has_live_proof(s->basis, wall);
 }
 
 bool authority_needs_voters(const struct members *m, const struct snapshot *s, wall_t wall)
@@ -84,7 +80,7 @@ bool authority_needs_voters(const struct members *m, const struct snapshot *s, w
 		return false;
 	if (authority_doubts_basis(m, s, wall))
 		return true;
-	return m->system.count > 0 && snapshot_proof_now(s, wall) != ADMIN_PROOF_OK;
+	return m->system.count > 0 && !key_policy_has_live_proof(s, wall);
 }
 
 bool authority_survives_reset(const struct members *m, const struct snapshot *ours, const struct snapshot *s, wall_t wall)
@@ -95,11 +91,7 @@ bool authority_survives_reset(const struct members *m, const struct snapshot *ou
 		return false;
 	if (snapshot_is_later_generation(s, ours)) /* a reset is valid only with a proof from the same key */
 		return false;
-	if (reset_is_void(r, ours->hash))
-		return false;
-	if (key_policy_refuses_issuer(members_key_policy(m), ours, r))
-		return false;
-	if (members_refuses_basis(m, ours, r))
+	if (key_policy_refuses_under(members_key_policy(m), ours, r))
 		return false;
 	if (wall_cmp(ours->issued_at, r->until) <= 0)
 		return false;
@@ -119,12 +111,11 @@ bool authority_is_later(struct snapshot_stamp a, struct snapshot_stamp b)
 struct snapshot_stamp authority_weigh_claim(
 	const struct members *m, const char *cluster_id, const struct snapshot *s, enum authority_sender sender)
 {
-	const struct snapshot_rules rules = {
-		.cluster_id = cluster_id, .system = members_select_system_key(m, s), .source = SNAPSHOT_STORED};
+	const struct snapshot_rules rules = {.cluster_id = cluster_id, .source = SNAPSHOT_STORED};
 	struct snapshot_stamp stamp = {0};
 	enum snapshot_reason reason;
 
-	(void)snapshot_check(s, &rules, &reason);
+	(void)key_policy_check_snapshot(members_key_policy(m), s, rules, &reason);
 	/* The old system key does not sign its successor, so any non-member could make this claim. */
 	if (reason == SNAPSHOT_PROOF_SIGNATURE && snapshot_is_later_generation(s, &m->held)) {
 		if (sender != AUTHORITY_STRANGER)

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "proto/trust/key_policy.h"
+
 bool signing_allows_clock(const struct signing_facts *f)
 {
 	return f->is_forced || !f->has_clock_skew;
@@ -25,7 +27,7 @@ static bool is_stale(const struct snapshot *next, const struct snapshot *current
 /* Only a revocation can make an earlier snapshot current again. */
 static bool is_rollback(const struct snapshot *next, const struct snapshot *current)
 {
-	return reset_is_exempt(&next->reset, next->hash) && wall_cmp(next->issued_at, current->issued_at) < 0;
+	return key_policy_is_standing(next) && wall_cmp(next->issued_at, current->issued_at) < 0;
 }
 
 enum publish_verdict publish_check(const struct publish_facts *f)
@@ -45,7 +47,7 @@ enum publish_verdict publish_check(const struct publish_facts *f)
 
 bool publish_is_dated_ahead(const struct snapshot *next, wall_t wall, int64_t skew_ms)
 {
-	if (reset_is_exempt(&next->reset, next->hash)) /* a revocation signs no date */
+	if (key_policy_is_standing(next)) /* a revocation signs no date */
 		return false;
 	return wall_diff_ms(next->issued_at, wall) + skew_ms > SNAPSHOT_FUTURE_SEC * INT64_C(1000);
 }

@@ -65,14 +65,6 @@ struct older_snapshots {
 	bool has_link; /* any of them, lost or not, comes from a version that records its parent */
 };
 
-/* A reset has room to name only RESET_VOID_MAX of a revoked admin's snapshots. */
-static bool is_voided(const struct reset *reset, const struct snapshot *s)
-{
-	if (reset_is_void(reset, s->hash))
-		return true;
-	return wall_cmp(s->issued_at, reset->from) > 0 && reset_refuses(reset, &s->issuer, s->hash);
-}
-
 /* Marks the older snapshots that the one at `index` shows to be lost, and describes what remains. */
 static struct older_snapshots mark_lost(struct snapshot_log *log, size_t index)
 {
@@ -82,7 +74,7 @@ static struct older_snapshots mark_lost(struct snapshot_log *log, size_t index)
 	for (size_t i = index + 1; i < log->count; i++) {
 		struct snapshot_log_entry *e = &log->entries[i];
 
-		if (snapshot_left_out(s, &e->snapshot) || is_voided(&s->reset, &e->snapshot))
+		if (snapshot_left_out(s, &e->snapshot) || key_history_is_voided(&s->reset, &e->snapshot))
 			e->is_lost = true;
 	}
 	for (const struct snapshot_log_entry *e = log->entries; e < log->entries + log->count; e++) {

@@ -19,3 +19,11 @@ enum snapshot_reason key_history_verify(struct key_history *h, const char *clust
 	*h = next;
 	return SNAPSHOT_OK;
 }
+
+/* A reset has room to name only RESET_VOID_MAX of a revoked admin's snapshots. */
+bool key_history_is_voided(const struct reset *reset, const struct snapshot *s)
+{
+	if (reset_is_void(reset, s->hash))
+		return true;
+	return wall_cmp(s->issued_at, reset->from) > 0 && reset_refuses(reset, &s->issuer, s->hash);
+}

@@ -17,5 +17,7 @@ struct key_history {
 /* Verifies the newest snapshot at the first call, and then the parent of the last valid one. A failure changes
  * nothing. */
 enum snapshot_reason key_history_verify(struct key_history *h, const char *cluster_id, const struct snapshot *s);
+/* Has the reset undone this past snapshot? */
+bool key_history_is_voided(const struct reset *reset, const struct snapshot *s);
 
 #endif

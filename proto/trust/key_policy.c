@@ -99,6 +99,33 @@ bool key_policy_refuses_basis(struct key_policy p, const struct snapshot *s, con
 	return key_policy_refuses_issuer(p, s->basis, r);
 }
 
+bool key_policy_reset_rejects(const struct reset *r, const struct snapshot *s)
+{
+	return reset_is_void(r, s->hash) || reset_refuses(r, &s->issuer, s->hash);
+}
+
+bool key_policy_refuses_under(struct key_policy p, const struct snapshot *s, const struct reset *r)
+{
+	return reset_is_void(r, s->hash) || key_policy_refuses_issuer(p, s, r) || key_policy_refuses_basis(p, s, r);
+}
+
+bool key_policy_is_standing(const struct snapshot *s)
+{
+	return reset_is_exempt(&s->reset, s->hash);
+}
+
+bool key_policy_has_live_proof(const struct snapshot *s, wall_t wall)
+{
+	return snapshot_proof_now(s, wall) == ADMIN_PROOF_OK;
+}
+
+int key_policy_check_snapshot(
+	struct key_policy p, const struct snapshot *s, struct snapshot_rules rules, enum snapshot_reason *ret_reason)
+{
+	rules.system = key_policy_select_system_key(p, s);
+	return snapshot_check(s, &rules, ret_reason);
+}
+
 bool key_policy_shows_admin(struct key_policy p, const struct snapshot *s, const struct peer_id *peer)
 {
 	if (!peer_id_eq(peer, &s->issuer))

@@ -41,6 +41,18 @@ bool key_policy_is_revoked(struct key_policy p, const struct peer_id *admin);
 /* Does a revocation or the verified reset `r` invalidate the snapshot's issuer, or its basis? */
 bool key_policy_refuses_issuer(struct key_policy p, const struct snapshot *s, const struct reset *r);
 bool key_policy_refuses_basis(struct key_policy p, const struct snapshot *s, const struct reset *r);
+/* Does `r` by itself void the snapshot, or revoke its issuer? */
+bool key_policy_reset_rejects(const struct reset *r, const struct snapshot *s);
+/* Would the snapshot be invalid under `r`, for any of these three reasons? */
+bool key_policy_refuses_under(struct key_policy p, const struct snapshot *s, const struct reset *r);
+/* Has a revocation chosen this snapshot to stay valid? The system key then vouches for it instead of its admin. */
+bool key_policy_is_standing(const struct snapshot *s);
+/* Could its admin have signed it at this time? Otherwise it may be backdated. */
+bool key_policy_has_live_proof(const struct snapshot *s, wall_t wall);
+/* Verifies the snapshot as snapshot_check() does, against the key that this policy selects instead of `rules.system`.
+ */
+int key_policy_check_snapshot(
+	struct key_policy p, const struct snapshot *s, struct snapshot_rules rules, enum snapshot_reason *ret_reason);
 /* Does the verified snapshot show that the peer is a full admin? */
 bool key_policy_shows_admin(struct key_policy p, const struct snapshot *s, const struct peer_id *peer);
 

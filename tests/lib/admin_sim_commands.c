@@ -7,7 +7,7 @@
 #include "proto/base/mem.h"
 #include "proto/cluster/trust.h"
 #include "proto/membership/recovery.h"
-#include "proto/membership/revocation.h"
+#include "proto/trust/revocation.h"
 #include "proto/trust/key_change.h"
 
 #define DAY_SEC INT64_C(86400)

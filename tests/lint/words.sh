@@ -47,6 +47,9 @@ find_own_counts() {
   found "$(grep -lE '.' $src | xargs wc -l | awk '$2 != "total" && $1 > 700 { print $2 ": " $1 " lines" }')" 'look for the second idea'
 }
 found "$(find_own_counts)" 'count with proto/p2pos/quorum.h'
+found "$(echo "$src" | grep '^proto/membership/.*c$' |
+  xargs -r grep -HnE '\b(reset_(is_[a-z]+|refuses|verify)|admin_proof_(check|verify|period)|snapshot_(check|proof_now))\(')" \
+  'ask proto/trust'
 found "$(find_lookups)" 'decode the reply with proto/view'
 found "$(echo "$all" | grep -E '(^|/)(utils?|common|helpers?|manager|misc)\.[ch]$')" 'a name that says nothing'
 [ "$bad" -eq 0 ] && echo "words: nothing forbidden"

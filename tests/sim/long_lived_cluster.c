@@ -11,7 +11,7 @@
  * This follows the order of the guides. years_any_order.h has a second scenario, which does not.
  * WATCH=63 prints the operators' steps. */
 #include "proto/cluster/inspect.h"
-#include "proto/membership/revocation.h"
+#include "proto/trust/revocation.h"
 #include "proto/trust/key_change.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/long_lived_any_order.h"

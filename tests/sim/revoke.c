@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "proto/cluster/catch_up.h"
-#include "proto/membership/revocation.h"
+#include "proto/trust/revocation.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
 #include "tests/lib/town_parts.h"

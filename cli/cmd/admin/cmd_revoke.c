@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* admin list, admin revoke: list the known admins, and revoke an admin key before its proof expires.
  *
- * proto/membership/revocation.h selects the standing snapshot and signs the revocation. */
+ * proto/trust/revocation.h selects the standing snapshot and signs the revocation. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +20,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
-#include "proto/membership/revocation.h"
+#include "proto/trust/revocation.h"
 #include "proto/rpc/jsonrpc.h"
 #include "proto/trust/admin_record.h"
 #include "proto/view/operation.h"

@@ -4,7 +4,7 @@
 
 #include "proto/base/text.h"
 #include "proto/cluster/trust.h"
-#include "proto/membership/revocation.h"
+#include "proto/trust/revocation.h"
 #include "tests/unit/proto/cluster/accept_fixture.h"
 
 #define NODE    (CORE_SPEAKS_PULL | CORE_SPEAKS_PUSH | CORE_SPEAKS_HEARTBEAT)

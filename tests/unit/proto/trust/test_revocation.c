@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/membership/revocation.h"
+#include "proto/trust/revocation.h"
 
 #include <stdlib.h>
 #include <string.h>
