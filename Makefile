@@ -75,7 +75,7 @@ endif
 MINIMUMS := gnutls >= 3.7.3, sqlite3 >= 3.37
 ifneq ($(filter-out clean format units dist deb web web-update check-web lint-web check-web-unit,$(or $(MAKECMDGOALS),all)),)
 ifneq ($(shell $(PKG_CONFIG) --exists '$(MINIMUMS)' 2>/dev/null && echo yes),yes)
-$(error the build needs the development files of $(MINIMUMS); see docs/start/install.md)
+$(error the build needs the development files of $(MINIMUMS); see docs/reference/platforms.md)
 endif
 endif
 

@@ -9,7 +9,7 @@ import unittest
 from lib.leases import wait_voter_set
 from p2pos import ROOT, Cluster, Node, timed, wait_until
 
-EXAMPLE = re.findall(r"```python\n(.*?)```", (ROOT / "docs/reference/json-rpc.md").read_text(), re.DOTALL)[0]
+EXAMPLE = re.findall(r"## Leases\n.*?```python\n(.*?)```", (ROOT / "docs/reference/json-rpc.md").read_text(), re.DOTALL)[0]
 
 
 class Election(unittest.TestCase):

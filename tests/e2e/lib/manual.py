@@ -46,6 +46,10 @@ PRECONDITIONS = {
     ("operations.md", "sudo p2posctl peer ping fra1-b --count 1"): ("web1", "p2posctl --json member show fra1-b | grep -q '\"role\":\"db\"'"),
     ("membership.md", "sudo p2posctl invite reissue 48075a597e72"): ("web2", "p2posctl invite list | grep -q 48075a597e72"),
 }
+# Commands that the simulated servers cannot run, and what stands in for them. fleet-upgrade installs the package.
+STAND_INS = {
+    ("upgrades.md", "sudo apt-get install -y ./p2pos_*.deb"): "sudo systemctl restart p2posd",
+}
 
 
 class Command(NamedTuple):
@@ -170,6 +174,7 @@ class ManualCase(unittest.TestCase):
         for command in filter(is_run_here, section.commands):
             if precondition := PRECONDITIONS.get((section.page, command.line)):
                 site.wait(precondition[0], site.fill_in(precondition[1]))
+            command = command._replace(line=STAND_INS.get((section.page, command.line), command.line))
             fails = any(line.startswith("p2posctl: ") for line in command.answer)
             answer = site.type(command.server.replace("laptop", "web5"), as_reader_types(command), fails)
             self.assertIsNone(find_missing_line(command.answer, answer), f"{command.server}$ {command.line}\n{answer}")

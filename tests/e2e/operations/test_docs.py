@@ -218,7 +218,7 @@ STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
     ("services.md", "Add a service"): on_the_example_subnet,
     ("services.md", "Change a service"): a_service_is_defined,
     ("services.md", "Move, stop, pause and remove"): a_service_runs,
-    ("troubleshooting.md", "A node is not healthy"): two_were_killed,
+    ("troubleshooting.md", "Why is a node degraded?"): two_were_killed,
     ("troubleshooting.md", "Reconstruct an incident"): one_was_restarted,
     ("upgrades.md", "Rolling upgrade"): one_was_upgraded_before,
     ("witness.md", "Add the witness"): two_members,

@@ -4,6 +4,7 @@ import json
 import re
 import shutil
 import socket
+import sys
 import unittest
 from typing import Any
 
@@ -138,6 +139,12 @@ class HalfClosed(Formed):
         [example] = re.findall(r"^\$ (echo .* socat .*)$", page, re.MULTILINE)
         example = example.replace("sudo ", "").replace("/run/p2pos/p2posd.sock", str(self.node.socket))
         self.assertIn("result", run(["sh", "-c", example]).json)
+
+    def test_the_python_example_of_the_reference(self):
+        page = (ROOT / "docs/reference/json-rpc.md").read_text()
+        [example] = re.findall(r"## Call the API from Python\n.*?```python\n(.*?)```", page, re.DOTALL)
+        example = example.replace("/run/p2pos/p2posd.sock", str(self.node.socket))
+        self.assertEqual(run([sys.executable, "-c", example]).out, "healthy\n")
 
     def test_the_end_of_input_ends_leases_reports_and_subscriptions_but_not_a_wait(self):
         with Line(self.node) as line:

@@ -233,7 +233,7 @@ class Registry(unittest.TestCase):
 @timed
 class PlainLeases(unittest.TestCase):
     def test_the_documented_client_hands_over_and_a_dead_holder_stays_listed(self):
-        example = re.search(r"```python\n(.*?)```", (ROOT / "docs/reference/json-rpc.md").read_text(), re.DOTALL)[1]
+        example = re.search(r"## Leases\n.*?```python\n(.*?)```", (ROOT / "docs/reference/json-rpc.md").read_text(), re.S)[1]
         with Cluster(3) as c:
             c.form()
             a, b, witness = c.nodes
