@@ -65,7 +65,7 @@ void registry_set_members(struct registry *r, const struct registry_member *memb
 
 struct registry_lease {
 	struct peer_id holder; /* none if the lease module knows of no holder */
-	uint64_t token;        /* of the holder, or of the last one */
+	uint64_t token;        /* of the holder; without one, the newest that this node has seen */
 	int64_t left_ms;       /* until the lease ends, unless it is renewed; 0 if that is unknown */
 	int64_t lag_ms;        /* if this node hears no renewals: the last one was at most so long ago */
 	int64_t unsure_ms;     /* this node has just started, and may not hear of a holder for so long */

@@ -18,6 +18,29 @@ static bool has_quorum(const struct registry *r)
 	return quorum_of(r->voters_online, r->voter_count).is_reached;
 }
 
+/* A voter also remembers the token of a request that found no quorum. If it hears no renewals, that token stays above
+ * the holder's. So the token of a free lease counts only as far as a candidate has had it. */
+bool registry_is_superseded(const struct registry_entry *e)
+{
+	const struct registry_service *s = e->service;
+	const struct record *start = registry_find_record(s, RECORD_START, NULL);
+	const uint64_t token = e->record.report.token;
+
+	if (token >= s->lease.token)
+		return false;
+	if (!peer_id_is_none(&s->lease.holder))
+		return true;
+	if (start && start->token > token)
+		return true;
+	for (size_t i = 0; i < s->entry_count; i++) {
+		const struct report *other = &s->entries[i]->record.report;
+
+		if (registry_is_candidate(s->entries[i]) && (other->token > token || other->cause_token > token))
+			return true;
+	}
+	return false;
+}
+
 /* The report counts and not the lease, because a member may hear no renewals. A holder that loses the lease reports
  * that, or goes offline. */
 bool registry_reports_serving(const struct registry_entry *e)
@@ -27,7 +50,7 @@ bool registry_reports_serving(const struct registry_entry *e)
 
 	if (!registry_is_candidate(e) || report->state != REPORT_RUNNING)
 		return false;
-	if (report->token < e->service->lease.token)
+	if (registry_is_superseded(e))
 		return false;
 	if (report->cause == REPORT_CAUSE_STALLED && report->cause_token == report->token)
 		return false;

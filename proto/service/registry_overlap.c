@@ -52,7 +52,7 @@ static bool is_current(const struct registry *r, const struct registry_entry *e,
 		return true;
 	if (report->cause == REPORT_CAUSE_STALLED && report->cause_token == report->token)
 		return false;
-	return report->token >= lease->token;
+	return !registry_is_superseded(e);
 }
 
 /* Returns whether it has visited any. */

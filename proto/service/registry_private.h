@@ -199,6 +199,8 @@ mono_t registry_probe_deadline(const struct registry *r);
 
 /* ---- registry_outage.c ---- */
 
+/* Has the lease been granted anew since this candidate's report? */
+bool registry_is_superseded(const struct registry_entry *e);
 /* Does this record say that clients are served, provided that its author is online? */
 bool registry_reports_serving(const struct registry_entry *e);
 void registry_track_availability(struct registry_entry *e, const struct registry_candidate *c, mono_t now);

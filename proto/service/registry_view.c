@@ -203,7 +203,7 @@ static bool awaits_renewal(const struct registry_service *s, mono_t now)
 		const struct report *report = &s->entries[i]->record.report;
 
 		if (registry_is_candidate(s->entries[i]) && claims_lease(report->state) &&
-			report->token >= s->lease.token)
+			!registry_is_superseded(s->entries[i]))
 			return true;
 	}
 	return false;
@@ -219,7 +219,7 @@ static bool has_distant_holder(const struct registry *r, const struct registry_s
 
 		if (!registry_is_candidate(s->entries[i]) || !claims_lease(record->report.state))
 			continue;
-		if (record->report.token < s->lease.token)
+		if (registry_is_superseded(s->entries[i]))
 			continue;
 		if (!link || peer_id_eq(&record->peer, &r->self))
 			continue;
