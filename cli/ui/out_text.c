@@ -182,7 +182,7 @@ const char *out_color(const char *state)
 		{"OFFLINE", "\033[31m"}, {"unconfigured", "\033[33m"}, {"at risk", "\033[33m"},
 		{"critical", "\033[31m"}, {"running", "\033[32m"}, {"held", "\033[32m"}, {"starting", "\033[33m"},
 		{"paused", "\033[33m"}, {"NO HOLDER", "\033[31m"}, {"FAILING", "\033[31m"}, {"DOWN", "\033[31m"},
-		{"running without quorum", "\033[33m"},
+		{"running without quorum", "\033[33m"}, {"OK", "\033[32m"},
 	};
 
 	for (size_t i = 0; i < sizeof(colors) / sizeof(colors[0]); i++)

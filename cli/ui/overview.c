@@ -33,7 +33,7 @@ const char *overview_get_label(const json_t *verdict)
 	if (has_text(verdict, "code", "unconfigured"))
 		return "unconfigured";
 	if (has_text(verdict, "level", "ok"))
-		return "healthy";
+		return "OK";
 	return has_text(verdict, "level", "warning") ? "at risk" : "critical";
 }
 
@@ -46,7 +46,6 @@ void overview_print_verdict(struct cli *c, const json_t *verdict)
 	if (!json_is_object(verdict))
 		return;
 	if (!c->tty) {
-		/* The level is "ok" and not "healthy", because scripts search for that word to find the state. */
 		printf("Verdict   %s: %s\n", out_text(verdict, "level"), out_text(verdict, "text"));
 		return;
 	}

@@ -13,7 +13,7 @@
 /* Returns a new VERDICT (rpc-methods.md), also for a daemon that reports none. */
 json_t *overview_get_verdict(const struct top *t);
 
-/* "healthy", "at risk", "critical" or "unconfigured". */
+/* "OK", "at risk", "critical" or "unconfigured". Never "healthy", which is a state of the node. */
 const char *overview_get_label(const json_t *verdict);
 
 /* Prints the opening line of a view, for a terminal or a pipe. Prints nothing if `verdict` is NULL. */

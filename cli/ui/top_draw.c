@@ -54,7 +54,7 @@ static void put_line(struct page *p, int rows, unsigned style, struct buf *text)
 
 static unsigned style_of(const char *state)
 {
-	if (strcmp(state, "healthy") == 0 || strcmp(state, "online") == 0 || strcmp(state, "ok") == 0)
+	if (strcmp(state, "OK") == 0 || strcmp(state, "online") == 0 || strcmp(state, "ok") == 0)
 		return CANVAS_GREEN;
 	if (strcmp(state, "critical") == 0 || strcmp(state, "offline") == 0)
 		return CANVAS_RED | CANVAS_BOLD;

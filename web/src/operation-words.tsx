@@ -9,7 +9,7 @@ const s = (n: number): string => (n === 1 ? '' : 's');
 const seconds = (ms: number): string => (ms / 1000).toFixed(ms < 100 ? 2 : ms < 10_000 ? 1 : 0);
 
 export const operationsEn = {
-	levels: { ok: 'Healthy.', warning: 'At risk.', critical: 'Failing.' } satisfies Record<Level, string>,
+	levels: { ok: 'OK.', warning: 'At risk.', critical: 'Failing.' } satisfies Record<Level, string>,
 	/** The codes of a verdict that have a more exact label than their level. */
 	labels: { no_holder: 'No holder.', lease_vacant: 'No holder.', service_down: 'Down.', service_stopped: 'Stopped.' },
 	outdated: 'Outdated.',
@@ -21,7 +21,7 @@ export const operationsEn = {
 	unknownIfMayFail: (who: string, why: string): string => `Unknown whether ${who} may fail: ${why}.`,
 	moreNotSafe: (count: number): string => `${count} more ${count === 1 ? 'server is' : 'servers are'} not safe to lose.`,
 	noQuorum: 'This server has no quorum.',
-	noVerdict: 'This server runs an older release, which does not report whether the cluster is healthy.',
+	noVerdict: 'This server runs an older release, which reports no verdict on the cluster.',
 	wholeCluster: 'In the cluster:',
 	inState: {
 		running: (name) => `${name} is running.`,
@@ -246,7 +246,7 @@ export const operationsEn = {
 };
 
 export const operationsZh: typeof operationsEn = {
-	levels: { ok: '健康。', warning: '有风险。', critical: '故障。' },
+	levels: { ok: '正常。', warning: '有风险。', critical: '故障。' },
 	labels: { no_holder: '无持有者。', lease_vacant: '无持有者。', service_down: '服务中断。', service_stopped: '已停止。' },
 	outdated: '成员快照已过时。',
 	outdatedLead: '本服务器无法接受其他成员更新的成员快照。',
@@ -257,7 +257,7 @@ export const operationsZh: typeof operationsEn = {
 	unknownIfMayFail: (who, why) => `尚不清楚能否容忍 ${who}故障：${why}。`,
 	moreNotSafe: (count) => `另有 ${count} 台服务器的故障也有风险。`,
 	noQuorum: '本服务器不足法定人数。',
-	noVerdict: '本服务器运行的是旧版本，不报告集群是否健康。',
+	noVerdict: '本服务器运行的是旧版本，不报告集群的总体状况。',
 	wholeCluster: '集群：',
 	inState: {
 		running: (name) => `${name} 正在运行。`,

@@ -382,7 +382,7 @@ class Views(Case):
             for line in "members 200", "voting_members 3", "voting_members_online 3", f"node_voting {n is first:d}":
                 self.assertIn(f"\np2pos_{line}\n", metrics)
         screen = self.show("status")
-        self.assertRegex(screen, r"^Healthy: .*\n3 of 3 voters online, need 2: tolerates 1 more failure.\n"
+        self.assertRegex(screen, r"^OK: .*\n3 of 3 voters online, need 2: tolerates 1 more failure.\n"
                                  r"1 of 197 non-voting members online.\n\n")
         self.assertRegex(screen, r"ROLE\n(.* voting\n){3}(.* non-voting\n){9}and 188 more")
         self.assertEqual(first.ctl("member", "list").out.count(" non-voting\n"), 197)

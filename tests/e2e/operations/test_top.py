@@ -20,7 +20,7 @@ class Top(Formed):
     def test_the_view_shows_a_failure_and_the_recovery(self) -> None:
         a, _, c = self.cluster
         screen = top(a)
-        screen.wait("demo  healthy  3 of 3 servers online, need 2")
+        screen.wait("demo  OK  3 of 3 servers online, need 2")
         # A measured round-trip time and its plot, whose bars depend on the earlier samples.
         screen.wait(r"online +\d+ s +[\d.]+ ms +[▁-█][▁-█ ]* (quic|tcp) +127\.0\.0\.1:\d+")
         c.kill()
@@ -53,7 +53,7 @@ class Top(Formed):
     def test_a_stalled_or_stopped_daemon_is_waited_for(self) -> None:
         node = self.cluster[0]
         screen = top(node)
-        screen.wait("healthy")
+        screen.wait("  OK")
         node.freeze()
         screen.wait(r"demo  unknown .*\np2posd has not responded for \d+ s")
         screen.press("h")  # keys work while the daemon is unresponsive
@@ -62,7 +62,7 @@ class Top(Formed):
         if LONG:
             screen.wait(r"demo  unknown  last update 2\d s ago .*\np2posd has not responded.*\n+q quit")
         node.thaw()
-        screen.wait("demo  healthy")
+        screen.wait("demo  OK")
         # After the pause, the next change is still shown promptly.
         other = self.cluster[1]
         since = time.monotonic()
@@ -73,7 +73,7 @@ class Top(Formed):
         node.stop()
         screen.wait(r"demo  unknown  last update .*\np2posd has been down for \d+ s.*\n+q quit")
         node.start()
-        screen.wait("demo  healthy  3 of 3 servers online")
+        screen.wait("demo  OK  3 of 3 servers online")
         screen.press("q")
         self.assertEqual(screen.end(), 0)
 
@@ -81,7 +81,7 @@ class Top(Formed):
         node = self.cluster[0]
         for sig in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGSEGV, signal.SIGABRT):
             screen = top(node)
-            screen.wait("demo  healthy")
+            screen.wait("demo  OK")
             self.assertEqual((screen.page, screen.has_cursor), ("own", False))
             if sig == signal.SIGINT:
                 screen.press("\x03")
@@ -95,20 +95,20 @@ class Top(Formed):
 
     def test_it_exits_when_its_terminal_closes(self) -> None:
         screen = top(self.cluster[0])
-        screen.wait("demo  healthy")
+        screen.wait("demo  OK")
         screen.hang_up()
         self.assertEqual(screen.proc.wait(timeout=PATIENCE), 128 + signal.SIGHUP)
 
     def test_a_suspended_view_resumes(self) -> None:
         screen = top(self.cluster[0])
-        screen.wait("demo  healthy")
+        screen.wait("demo  OK")
         screen.press("\x1a")
         wait_until("the terminal is given back", lambda: screen.read(0) and screen.page == "main" and screen.has_cursor)
         # It stops itself after it has restored the terminal. An earlier SIGCONT would be lost.
         wait_until("it has stopped", lambda: os.waitid(os.P_PID, screen.proc.pid, os.WSTOPPED | os.WNOHANG))
         screen.proc.send_signal(signal.SIGCONT)
         wait_until("it is there again", lambda: screen.read(0) and screen.page == "own")
-        screen.wait("demo  healthy")
+        screen.wait("demo  OK")
         screen.press("q")
         self.assertEqual(screen.end(), 0)
 
@@ -139,7 +139,7 @@ class Top(Formed):
         for words, env, has_color in (((), {}, True), ((), {"NO_COLOR": "1"}, False), (("--color", "never"), {}, False),
                                       (("--color", "always"), {"NO_COLOR": "1"}, True)):
             screen = top(node, *words, "top", env=env)
-            screen.wait("healthy")
+            screen.wait("  OK")
             self.assertEqual("32" in screen.styles, has_color, (words, env))
             screen.press("q")
             self.assertEqual(screen.end(), 0)

@@ -79,7 +79,7 @@ class Servers(unittest.TestCase):
             c.wait_mesh()
             name_nodes(c)
             a, b, lost = c
-            self.assertRegex(show(a, "explain"), r"\AHealthy: the cluster has quorum.\n3 of 3 .* tolerates 1 more failure.\n")
+            self.assertRegex(show(a, "explain"), r"\AOK: the cluster has quorum.\n3 of 3 .* tolerates 1 more failure.\n")
             lost.kill()
             wait_until("the cause is known", lambda: a.json("explain")["finding"] == "peer_down")
             wait_until("both have noticed", lambda: b.members()[lost.peer_id] == "offline")
@@ -170,12 +170,12 @@ class Services(unittest.TestCase):
             self.assertNotIn("what is wrong with", str(remedies))
             Console(second).follow(remedies[-1])
             wait_service(c, "db", level="ok")
-            self.assertRegex(show(witness, "status"), r"\AHealthy: service db is running.\n.* tolerates 1 more failure.\n(.+\n)*\n"
+            self.assertRegex(show(witness, "status"), r"\AOK: service db is running.\n.* tolerates 1 more failure.\n(.+\n)*\n"
                              r"SERVICE +STATE +HOLDER +STANDBYS +SINCE\ndb +running +web1 +web2 .*\n\nNODE ")
             self.assertIn("ok    service        db is running on web1; standbys: web2\n", witness.ctl("doctor", check=False).out)
             screen = Terminal([P2POSCTL, "--socket", witness.socket, "top"])
             self.addCleanup(screen.proc.kill)
-            screen.wait(r"demo  healthy .*\nservice db is running; tolerates 1 more failure\n")
+            screen.wait(r"demo  OK .*\nservice db is running; tolerates 1 more failure\n")
 
             first.kill()
             holder.close()

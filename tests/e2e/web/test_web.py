@@ -164,7 +164,7 @@ class Page(unittest.TestCase):
 
     def test_a_server_failure_and_its_recovery_are_shown(self):
         b, offline = self.browser, self.cluster[2]
-        b.sees("h1", "Healthy. The cluster has quorum.")
+        b.sees("h1", "OK. The cluster has quorum.")
         b.sees(".lead", "All 3 members are online; quorum is 2. Tolerates 1 more failure.")
         b.sees(".matrix tbody tr", "fra1-b")
         b.sees("section", "All 3 responding servers have this snapshot.")
@@ -190,7 +190,7 @@ class Page(unittest.TestCase):
         self.assertEqual(set(re.findall(r"[A-Za-z][\w-]+", prose)), {"p2posd", "ams1-a", "fra1-a", "fra1-b"})
         b.js("await page.click('.language')")
         Console(offline).type(self.shown_command())
-        b.sees("h1", "Healthy.")
+        b.sees("h1", "OK.")
         b.js("await page.click('nav a')")
         b.js("await page.click('text=ams1-a')")
         b.sees("h1", "ams1-a is online.")
@@ -259,7 +259,7 @@ class Page(unittest.TestCase):
 
     def test_several_changes_have_one_command(self):
         b, first, other = self.browser, self.cluster[0], strangers(1)[0]
-        b.sees("h1", "Healthy.")
+        b.sees("h1", "OK.")
         for draft in f"+{other}/-{self.cluster[1].peer_id}", f"-{other}/+{self.cluster[1].peer_id}":
             b.js("await page.evaluate((to) => { location.hash = to }, to)", to=f"#/change/{draft}")
             b.sees("h1", "Apply these 2 changes?")
@@ -269,7 +269,7 @@ class Page(unittest.TestCase):
 
     def test_an_admin_is_created_and_revoked(self):
         b, console = self.browser, Console(self.cluster[0])
-        b.sees("h1", "Healthy.")
+        b.sees("h1", "OK.")
         b.js("await page.click('nav >> text=Admins')")
         b.sees("h1", "1 admin can change the membership.")
         b.sees("td", "364 more days")
@@ -319,7 +319,7 @@ class Page(unittest.TestCase):
 
     def test_the_command_in_each_footer_works(self):
         b, console, other = self.browser, Console(self.cluster[0]), self.cluster[1].peer_id
-        b.sees("h1", "Healthy.")
+        b.sees("h1", "OK.")
         for route, command in (("members", "member list"), ("", "status"), ("history", "member history"), ("admins", "admin list"), ("why", "explain"),
                                ("messages", "msg list"), (f"member/{other}", "explain 12D3"), ("group", "group list"), (f"talk/{other}", "--with")):
             b.go(route)
@@ -343,11 +343,11 @@ class Page(unittest.TestCase):
 
     def test_one_tab_gets_access_stores_nothing_and_contacts_no_other_host(self):
         b = self.browser
-        b.sees("h1", "Healthy.")
+        b.sees("h1", "OK.")
         print(f"\nfrom the address to the cluster: {b.js('return Date.now() - began')} ms")
         self.assertNotIn(self.web.address.partition("#")[2], b.js("return page.url()"))
         b.js("await page.reload()")
-        b.sees("h1", "Healthy.")
+        b.sees("h1", "OK.")
         b.js("await page.click('nav a >> nth=1')")
         b.sees("h1", "The cluster has 3 members.")  # the key is now stored in the new history entry
         b.js("await page.reload()")
@@ -363,10 +363,10 @@ class Page(unittest.TestCase):
 
     def test_it_can_be_used_by_keyboard_and_in_chinese(self):
         b = self.browser
-        b.sees("h1", "Healthy.")
+        b.sees("h1", "OK.")
         b.js("await page.keyboard.press('Tab'); await page.keyboard.press('Enter')")
-        b.sees("h1", "健康。 集群满足法定人数。")
-        b.sees("html[lang=zh]", "健康。")
+        b.sees("h1", "正常。 集群满足法定人数。")
+        b.sees("html[lang=zh]", "正常。")
         b.js("for (let i = 0; i < 2; i++) await page.keyboard.press('Tab'); await page.keyboard.press('Enter')")
         b.sees("h1", "集群共有 3 个成员。")
 
@@ -389,10 +389,10 @@ class Page(unittest.TestCase):
 
     def test_it_reports_an_unresponsive_daemon(self):
         b, first = self.browser, self.cluster[0]
-        b.sees("h1", "Healthy.")
+        b.sees("h1", "OK.")
         first.stop()
         b.sees("[role=alert]", "The daemon is not responding")
-        b.sees("h1", "Healthy.")  # the last known state stays visible for 20 s, dimmed
+        b.sees("h1", "OK.")  # the last known state stays visible for 20 s, dimmed
         first.start()
         b.misses("[role=alert]")
         self.web.proc.send_signal(signal.SIGINT)
@@ -417,13 +417,13 @@ class Page(unittest.TestCase):
         for freeze, thaw, wait, age in (
                 (lambda: web.send_signal(signal.SIGSTOP), lambda: web.send_signal(signal.SIGCONT), "fastForward(21000)", " s ago."),
                 (first.freeze, first.thaw, "setSystemTime(await page.evaluate('Date.now()') + 7230000)", "2 h ago.")):
-            b.sees("h1:visible", "Healthy.")
+            b.sees("h1:visible", "OK.")
             b.sees("header time", "updated ")
             freeze()
             b.js(f"await page.clock.{wait}")
             b.sees("h1:visible", age)
             self.assertRegex(b.text("main"), r"^Unknown\. The last update was [^.]+ ago\. The server is not responding")
-            self.assertNotRegex(b.text("body"), "Healthy|online")
+            self.assertNotRegex(b.text("body"), "OK|online")
             b.check_layout("stale")
             thaw()
             b.misses(".unknown")
@@ -431,7 +431,7 @@ class Page(unittest.TestCase):
     def test_it_recovers_from_requests_that_are_never_answered(self):
         b = self.browser
         self.open_wall_display()
-        b.sees("h1", "Healthy.")
+        b.sees("h1", "OK.")
         b.js("""globalThis.isLost = true;
             await new Promise((lost) => context.route('**/call', (route) => {
                 if (!isLost) return route.continue();
@@ -440,7 +440,7 @@ class Page(unittest.TestCase):
             await page.clock.fastForward(21000)""")
         b.sees("h1:visible", "Unknown.")
         b.js("globalThis.isLost = false; await page.clock.fastForward(15000)")
-        b.sees("h1:visible", "Healthy.")
+        b.sees("h1:visible", "OK.")
 
 
 class Services(unittest.TestCase):
@@ -473,7 +473,7 @@ class Services(unittest.TestCase):
         markup = "<img src=x onerror=alert(1)>"
         _, standby = self.start_candidates("db", term_ms=10000, summary=markup)
         self.open(witness, "--read-only", str(witness.dir / "token"), "--port", str(free_port()))
-        b.sees("h1", "Healthy. Service db is running.")
+        b.sees("h1", "OK. Service db is running.")
         b.sees(".services tr", markup)
         first.kill()
         b.sees("h1", "At risk. Service db has no ready standby.")
@@ -499,7 +499,7 @@ class Services(unittest.TestCase):
         holder, standby = self.start_candidates("web")
         self.open(witness)
         b.go("service/web")
-        b.sees("h1 .ok", "Healthy.")
+        b.sees("h1 .ok", "OK.")
         b.sees("tr:has-text('fra1-b') .last-run", "now")
         b.sees("tr:has-text('ams1-a') .last-run", "never")
         b.check_layout("service-untested")

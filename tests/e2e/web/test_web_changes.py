@@ -19,7 +19,7 @@ class Changes(WithStaticPage):
         first = self.cluster[0]
         self.open(make_bundle(first, first.addr))
         self.connect()
-        self.browser.sees("h1", "Healthy.")
+        self.browser.sees("h1", "OK.")
 
     def go(self, page: str) -> None:
         self.browser.go(page)
@@ -134,7 +134,7 @@ class Roles(WithStaticPage):
         first.ctl("member", "add", *strangers(196), "--non-voting", "--admin-key", f"@{keys}/admin.key", "--yes")
         self.open(make_bundle(first, first.addr))
         self.connect()
-        b.sees("h1", "Healthy.")
+        b.sees("h1", "OK.")
         b.sees(".lead", "3 of 3 voters online; quorum is 2. Tolerates 1 more failure. 0 of 196 non-voting members online.")
         b.misses(".missed")
         self.assertEqual(b.js("return page.locator('.members tbody td:nth-child(2)').allInnerTexts()"),

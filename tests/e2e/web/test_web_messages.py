@@ -29,7 +29,7 @@ class Messages(unittest.TestCase):
         self.browser = self.enterContext(Browser())
         self.browser.js("globalThis.wrong = []; page.on('console', (m) => wrong.push(m.text())); page.on('pageerror', (e) => wrong.push(e.message));"
                         "page.on('dialog', (d) => { wrong.push(d.message()); void d.dismiss(); }); await page.goto(address)", address=self.web.address)
-        self.browser.sees("h1", "Healthy.")
+        self.browser.sees("h1", "OK.")
 
     def tearDown(self) -> None:
         self.assertEqual(self.browser.js("return wrong"), [])

@@ -45,7 +45,7 @@ class Connection(WithStaticPage):
         b.sees("h1", "Open demo?")
         b.sees("dd", "valid for 364 more days")
         self.assertEqual(b.js("return asked"), [self.host.address])
-        took = b.js("const began = Date.now(); await page.click('.go'); await page.locator('h1', { hasText: 'Healthy.' }).waitFor(); return Date.now() - began")
+        took = b.js("const began = Date.now(); await page.click('.go'); await page.locator('h1', { hasText: 'OK.' }).waitFor(); return Date.now() - began")
         b.sees(".lead", "All 3 members are online; quorum is 2.")
         b.sees("header", "connected to fra1-a via libp2p")
         b.sees("section", "All 3 responding servers have this snapshot.")
@@ -69,7 +69,7 @@ class Connection(WithStaticPage):
         self.open(make_bundle(first, first.addr), PAGE.resolve().as_uri())
         self.connect()
         b.sees("header", "connected to fra1-a")
-        b.sees("h1", "Healthy.")
+        b.sees("h1", "OK.")
         first.kill()
         self.addCleanup(first.start)
         b.sees(".lead", "2 of 3 members are online")
@@ -124,7 +124,7 @@ class Connection(WithStaticPage):
         b.js("await page.fill('.secret', 'four words of it'); await page.click('.go')")
         b.sees("h1", "Open demo?")
         self.connect()
-        b.sees("h1", "Healthy.")
+        b.sees("h1", "OK.")
         self.assertEqual(b.js("return wrong"), [])
 
     def test_a_name_is_resolved_by_the_chosen_doh_server(self) -> None:
@@ -160,7 +160,7 @@ class Connection(WithStaticPage):
         b.sees("h1", "Cannot connect to any server of demo.")
         self.fill(place=first.addr)
         b.js("await page.click('text=Use this address')")
-        b.sees("h1", "Healthy.")
+        b.sees("h1", "OK.")
 
     def test_the_page_detects_forged_members_and_uses_another_server(self) -> None:
         b, first = self.browser, self.cluster[0]
@@ -181,7 +181,7 @@ class Connection(WithStaticPage):
             b.sees(".missed", "It reports members that are not in the signed snapshot.")
             self.fill(place=first.addr)
             b.js("await page.click('text=Use this address')")
-            b.sees("h1", "Healthy.")
+            b.sees("h1", "OK.")
             self.assertNotIn("mallory", b.js("return page.content()"))
             b.js("await page.click('text=Connection')")
             b.sees("td", "standby")
@@ -197,7 +197,7 @@ class Connection(WithStaticPage):
             b.sees("h1", "Cannot connect to any server of demo.")
             self.fill(place=first.addr)
             b.js("await page.click('text=Use this address')")
-            b.sees("h1", "Healthy.")
+            b.sees("h1", "OK.")
 
     def add_offline_member(self) -> None:
         """Adds a fourth, offline member until the end of the test."""
@@ -230,7 +230,7 @@ class Connection(WithStaticPage):
         b, (first, second, third) = self.browser, list(self.cluster)
         self.open(make_bundle(first, first.addr))
         self.connect()
-        b.sees("h1", "Healthy.")
+        b.sees("h1", "OK.")
         third.kill()
         self.add_offline_member()
         b.sees(".lead", "Only 2 of 4 members are online")
@@ -270,9 +270,9 @@ class Connection(WithStaticPage):
         b.js("await page.clock.install()")
         self.open(make_bundle(first, first.addr))
         self.connect()
-        b.sees("h1", "Healthy.")
+        b.sees("h1", "OK.")
         b.js("await page.clock.fastForward('14:00'); await page.keyboard.press('Tab'); await page.clock.fastForward('14:00')")
-        b.sees("h1", "Healthy.")
+        b.sees("h1", "OK.")
         b.js("await page.clock.fastForward('02:00')")
         b.sees("h1", "Open a cluster with an admin bundle.")
 
