@@ -34,6 +34,11 @@
 	{                                                                                                              \
 		"dry-run", NULL, "validate, and show what would change", 0, false                                      \
 	}
+#define OPTS_SERVICE_REMOVE                                                                                            \
+	OPT_SERVICE_DIR,                                                                                               \
+	{                                                                                                              \
+		"dry-run", NULL, "only show what would be removed, and the effect", 0, false                           \
+	}
 #define OPTS_SERVICE_SET                                                                                               \
 	OPTS_SERVICE_ADD,                                                                                              \
 	{                                                                                                              \

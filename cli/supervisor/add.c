@@ -449,19 +449,14 @@ static void release_database(struct cli *c, const char *service, struct bytes ol
 	definition_deinit(&d);
 }
 
-int cmd_service_remove(struct cli *c)
+static int remove_service(struct cli *c, const char *service, const char *path)
 {
-	const char *service = c->argv[0];
 	struct buf old = BUF_WITH_MAX(DEFINITION_BYTES_MAX);
-	char unit[UNIT_SIZE], *path = NULL;
+	char unit[UNIT_SIZE];
 	bool is_changed = false;
-	int code = plan_find_file(c, &path);
+	int code = edit_lock(c, path);
 
 	name_unit(service, unit);
-	if (!code && manages_unit(c) && geteuid() != 0)
-		code = fail_write(c, "remove", path, true, "");
-	if (!code)
-		code = edit_lock(c, path);
 	if (!code)
 		warn_of_handover(c, service);
 	if (!code && manages_unit(c))
@@ -485,6 +480,19 @@ int cmd_service_remove(struct cli *c)
 			json_pack("{s:s, s:s, s:b}", "service", service, "file", path, "changed", is_changed), CLI_OK,
 			print_removed);
 	buf_deinit(&old);
+	return code;
+}
+
+int cmd_service_remove(struct cli *c)
+{
+	char *path = NULL;
+	int code = plan_find_file(c, &path);
+
+	if (!code && manages_unit(c) && geteuid() != 0)
+		code = fail_write(c, "remove", path, true, "");
+	if (!code)
+		code = cli_given(c, "dry-run") ? removal_preview(c, c->argv[0], path)
+					       : remove_service(c, c->argv[0], path);
 	free(path);
 	return code;
 }

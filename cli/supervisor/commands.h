@@ -24,4 +24,7 @@ int sandbox_update(struct cli *c, const struct definition *d, bool *ret_is_chang
 bool sandbox_fits(const struct definition *d);
 bool sandbox_exists(const char *service);
 
+/* removal_preview.c: prints what cmd_service_remove() would do. Returns the exit code. */
+int removal_preview(struct cli *c, const char *service, const char *path);
+
 #endif

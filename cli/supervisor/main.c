@@ -20,7 +20,7 @@ static const struct cli_command commands[] = {
 	COMMAND("set", 1, CLI_ARGS_MAX, cmd_service_set, OPTS_SERVICE_SET),
 	COMMAND("reload", 1, 1, cmd_service_reload, OPT_SERVICE_DIR),
 	COMMAND("export", 1, 1, cmd_service_export, OPT_SERVICE_DIR),
-	COMMAND("remove", 1, 1, cmd_service_remove, OPT_SERVICE_DIR),
+	COMMAND("remove", 1, 1, cmd_service_remove, OPTS_SERVICE_REMOVE),
 	COMMAND("sandbox", 1, 1, cmd_service_sandbox, {0}),
 	COMMAND("postgres", 2, 2, cmd_service_postgres, OPTS_SERVICE_POSTGRES),
 };

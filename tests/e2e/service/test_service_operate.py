@@ -48,6 +48,27 @@ class Running(unittest.TestCase):
             wait_until("it is removed", lambda n=node: self.local(n, "remove", s.name, check=False).code == 0)
         wait_until("the service is gone", lambda: not any(n.rpc("service.list")["services"] for n in self.cluster))
 
+    def test_a_dry_run_of_the_removal_names_the_effect_and_changes_nothing(self):
+        a, b, witness = self.cluster
+
+        def preview(node: Node, name: str) -> str:
+            return " ".join(self.local(node, "remove", name, "--dry-run").out.split())
+
+        pair = self.deploy("pair", b)
+        pid = pair.wait_starts(a)
+        wait_service(self.cluster, "pair", level="ok")
+        self.assertRegex(preview(a, "pair"), "^Would stop service pair .* a standby starts it next dry run: nothing was changed$")
+        self.assertIn("the last ready standby", preview(b, "pair"))
+        self.assertEqual(preview(witness, "pair"), "Service pair is not defined on this server. dry run: nothing was changed")
+        pair.supervisors[1].end()
+        wait_service([a], "pair", level="warning")
+        self.assertIn("no standby is ready, so it goes down", preview(a, "pair"))
+        self.assertTrue(is_alive(pid))
+        self.assertEqual(len(a.rpc("service.get", service="pair")["candidates"]), 2)
+        self.assertTrue(self.local(b, "remove", "pair").out.startswith("Removed"))
+        wait_until("a is alone", lambda: "the last candidate" in preview(a, "pair"))
+        self.assertTrue((a.dir / "services/pair.json").exists())
+
     @runs(START_HINT, STOP_HINT)
     def test_a_witness_restarts_stops_and_starts_a_service(self):
         a, b, witness = self.cluster
