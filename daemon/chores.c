@@ -16,12 +16,15 @@
 #include "daemon/sys/metrics.h"
 #include "daemon/sys/metrics_named.h"
 #include "daemon/sys/notify.h"
+#include "proto/base/rfc3339.h"
+#include "proto/cluster/clocks.h"
 #include "proto/cluster/trust.h"
 #include "proto/diagnose/timeline_merge.h"
 
 #define MINUTE_MS             60000
 #define RETAIN_MINUTES        60
 #define CLOCK_JUMP_NS         (NS_PER_SEC / 2) /* less is slewed, or no matter */
+#define CLOCK_NOTE            "clock"
 #define AWAY_NAMED_MAX        5 /* in the status line; the rest is counted */
 #define CALM_MS               2000  /* no connection has come or gone for so long */
 #define CALM_MS_MAX           30000 /* or they never stop coming and going */
@@ -211,6 +214,26 @@ void chores_look_at_clock(struct node *n)
 	log_warn("NODE", "clock_jump", kv_text("by", text));
 }
 
+/* An earlier release has stored no reference, so the newest time that it has written stands in. */
+void chores_load_clock(struct node *n)
+{
+	wall_t stored = n->start.alive_at.sec > 0 ? n->start.alive_at : loop_wall(n->loop);
+
+	for (size_t i = 0; i < n->start.note_count; i++)
+		if (strcmp(n->start.notes[i].key, CLOCK_NOTE) == 0)
+			(void)rfc3339_parse(n->start.notes[i].value, &stored);
+	core_load_clock(n->core, stored, loop_now(n->loop));
+}
+
+static void store_clock(struct node *n)
+{
+	const wall_t reference = core_get_clock_reference(n->core, loop_wall(n->loop), loop_now(n->loop));
+	char text[RFC3339_SIZE];
+
+	store_put_note(
+		n->store, &(struct store_note){.key = CLOCK_NOTE, .value = bytes_str(rfc3339_text(reference, text))});
+}
+
 /* ---- once a minute ---- */
 
 static void on_minute(void *arg, mono_t now)
@@ -224,6 +247,7 @@ static void on_minute(void *arg, mono_t now)
 	features_notify(&n->face, ON_MINUTE, .number = n->chores.minutes);
 	problems_check(n);
 	drive_store_own_row(n->drive);
+	store_clock(n);
 	warn_of_expiry(n);
 	warn_of_other_admins(n);
 	if (n->config->insecure_accept_any_issuer && n->chores.minutes % RETAIN_MINUTES == 0)
@@ -266,6 +290,7 @@ void chores_start(struct node *n)
 	n->chores.watchdog = TIMER(on_watchdog, n);
 	n->chores.status = (struct turn_end){.run = write_status, .arg = n};
 	n->chores.calm = TIMER(on_calm, n);
+	store_clock(n);
 	chores_conns_changed(n); /* starting leaves something behind, too */
 	loop_timer_in_ms(n->loop, &n->chores.minute, MINUTE_MS);
 	if (notify_watchdog_ms() > 0)
@@ -277,6 +302,8 @@ void chores_start(struct node *n)
 
 void chores_stop(struct node *n)
 {
+	if (timer_is_armed(&n->chores.minute)) /* else the start has failed */
+		store_clock(n);
 	loop_timer_stop(n->loop, &n->chores.minute);
 	loop_timer_stop(n->loop, &n->chores.watchdog);
 	loop_timer_stop(n->loop, &n->chores.calm);

@@ -160,6 +160,8 @@ void chores_review(struct node *n);
 /* Writes down that this machine's clock was set. To be called before anything is dated that goes into the
  * history, so that what is dated differently stands on the right side. */
 void chores_look_at_clock(struct node *n);
+/* Gives the core the last time that an earlier run has trusted. */
+void chores_load_clock(struct node *n);
 /* The line that systemctl status shows is out of date. */
 void chores_status_changed(struct node *n);
 /* A connection is up, or gone. */

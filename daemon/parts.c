@@ -305,6 +305,7 @@ void node_build_cluster(struct node *n)
 	n->core = core_new(&opts, loop_wall(n->loop), loop_now(n->loop));
 	if (origin == LEASES_ORIGIN_LOST)
 		begin_restore(n);
+	chores_load_clock(n);
 	load_core(n);
 	(void)snprintf(n->kad_protocol, sizeof(n->kad_protocol), "/p2pos/%s/kad/1.0.0", n->config->cluster_id);
 	drive = (struct drive_opts){.kad_protocol = n->kad_protocol,

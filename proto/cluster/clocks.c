@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* clocks.c: collects the clock offsets of the online members for proto/liveness/skew.h, and raises its alerts. */
+/* clocks.c: collects the clock offsets of the online members for proto/liveness/skew.h and clock_trust.h, and raises
+ * the alerts about skew. */
+#include "proto/cluster/clocks.h"
+
 #include "proto/cluster/core_parts.h"
 
 /* Returns the number of members that the result is based on. */
@@ -27,6 +30,40 @@ wall_t clocks_next_ts(struct core *c, wall_t wall, mono_t now)
 	return skew_next_timestamp(&current, &c->me->beat_ts, wall, now);
 }
 
+static struct clock_witnesses describe_witnesses(const struct core *c, const struct skew *skew, size_t count)
+{
+	return (struct clock_witnesses){.count = count,
+		.median_sec = skew->median_ns / NS_PER_SEC,
+		.has_quorum = c->status.state == CORE_HEALTHY};
+}
+
+struct clock_range core_assess_clock(const struct core *c, wall_t wall, mono_t now)
+{
+	const struct clock_range range = clock_trust_assess(&c->clocks.trust, &c->clocks.witnesses, wall, now);
+	struct clock_witnesses witnesses;
+	struct skew skew = {0};
+	size_t count;
+
+	if (range.doubt == CLOCK_TRUSTED)
+		return range;
+	/* A heartbeat since the last review may have confirmed the clock. */
+	count = measure_skew(c, &skew, wall, now);
+	witnesses = describe_witnesses(c, &skew, count);
+	return clock_trust_assess(&c->clocks.trust, &witnesses, wall, now);
+}
+
+wall_t core_get_clock_reference(const struct core *c, wall_t wall, mono_t now)
+{
+	if (core_assess_clock(c, wall, now).doubt == CLOCK_TRUSTED)
+		return wall;
+	return clock_trust_get_reference(&c->clocks.trust, wall, now);
+}
+
+void core_load_clock(struct core *c, wall_t stored, mono_t now)
+{
+	clock_trust_load(&c->clocks.trust, stored, now);
+}
+
 static double abs_seconds(int64_t ms)
 {
 	return (double)(ms < 0 ? -ms : ms) / 1000.0;
@@ -36,6 +73,8 @@ void clocks_review(struct core *c, wall_t wall, mono_t now)
 {
 	size_t n = measure_skew(c, &c->clocks.skew, wall, now);
 
+	c->clocks.witnesses = describe_witnesses(c, &c->clocks.skew, n);
+	clock_trust_update(&c->clocks.trust, &c->clocks.witnesses, wall, now);
 	if (skew_take_own_alert(&c->clocks.skew))
 		news_alert(c, "clock_skew", &c->self, "this node's clock is %.1f s %s the median of %zu other%s",
 			abs_seconds(c->clocks.skew.own_ms), c->clocks.skew.own_ms < 0 ? "behind" : "ahead of", n,

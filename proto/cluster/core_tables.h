@@ -13,6 +13,7 @@
 #include "proto/cluster/restore.h"
 #include "proto/cluster/timer.h"
 #include "proto/liveness/challenges.h"
+#include "proto/liveness/clock_trust.h"
 #include "proto/liveness/detector.h"
 #include "proto/liveness/rotation.h"
 #include "proto/liveness/rtt.h"
@@ -272,6 +273,8 @@ struct survey_state {
 /* clocks.c */
 struct clock_state {
 	struct skew skew;
+	struct clock_trust trust;
+	struct clock_witnesses witnesses; /* as of the last review */
 	bool are_off; /* ours, or that of an online member */
 };
 
