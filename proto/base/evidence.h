@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* evidence.h: how often each fact of the forecast is confirmed, and the age at which it no longer counts.
- * docs/concepts/forecast.md lists the facts. */
+ * docs/reference/readiness.md lists the facts. */
 #ifndef P2POS_BASE_EVIDENCE_H
 #define P2POS_BASE_EVIDENCE_H
 

@@ -73,7 +73,7 @@ RESULT(lease.get,
 	INCLUDE(Lease)
 	FIELD(mine, bool, "this connection is the client of the lease on this node")
 	FIELD(waited_ms, uint, "how long the response was held back")
-	FIELD(unconfirmed, bool, "true for a [resumed lease](../guides/leases.md) until its client passes `confirm`")
+	FIELD(unconfirmed, bool, "true for a [resumed lease](lease-rules.md) until its client passes `confirm`")
 	OPTIONAL(stopping, bool, "true while the daemon shuts down")
 
 RESULT(lease.renewal, "A cheaper form of `lease.get` with `wait_ms`. The fields have the same meaning.")
@@ -88,7 +88,7 @@ RESULT_IS(lease.take, Changed,
 	"Events of type `lease` report the outcome. If the connection closes without `lease.leave`, the lease "
 	"expires. `busy` has `data.free_in_ms` if another client on this node has the lease, or `data.limit` if the "
 	"node has too many leases; also `data.queue_limit` if too many clients are queued. See [the lease "
-	"API](../guides/leases.md#the-lease-api).")
+	"API](lease-rules.md#the-lease-api).")
 RESULT_IS(lease.leave, Changed,
 	"`changed` is false if this connection did not have the lease. `stuck` raises the alert `lease_stuck`.")
 

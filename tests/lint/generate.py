@@ -223,7 +223,7 @@ def main() -> int:
     document = tables["openrpc"]
     check_references(document)
     methods, metrics = ROOT / "docs/reference/rpc-methods.md", ROOT / "docs/reference/metrics-and-logs.md"
-    prerequisites = ROOT / "docs/guides/postgresql-prerequisites.md"
+    prerequisites = ROOT / "docs/reference/postgresql-checks.md"
     problems = ROOT / "docs/reference/problems.md"
     if errors := list(problem_table.find_errors(tables["problems"])):
         sys.exit("\n".join(f"proto/diagnose/problem_list.h: {error}" for error in errors))

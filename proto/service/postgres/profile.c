@@ -13,7 +13,7 @@
 #define DIGEST_BYTES 16
 #define LINE_SIZE    (PG_ITEM_NAME_SIZE + 2 * DIGEST_BYTES + 4)
 
-/* docs/guides/postgresql-prerequisites.md has the same list, with the purpose of each group. */
+/* docs/reference/postgresql-checks.md has the same list, with the purpose of each group. */
 static const char local_settings[] =
 	"*_file *_directory *_directories *_dir krb_server_keyfile dynamic_library_path extension_control_path "
 	"extension_destdir ssl_passphrase_* "

@@ -14,7 +14,7 @@ from lib.postgres_case import DURABLE, PostgresCase, with_stack
 from lib.postgres_site import AS_POSTGRES, REWIND_GRANT, Copy
 from p2pos import OLDER, PATIENCE, ROOT, Failed, long_test, needs_older, run, skip_unless_older_has, wait_until
 
-GUIDE = ROOT / "docs/guides/postgresql-prerequisites.md"
+GUIDE = ROOT / "docs/reference/postgresql-checks.md"
 DIFFERS = "the configuration differs from the primary's"
 SEED = int(os.environ.get("SEED", "1"))
 # Each text setting accepts one of these.

@@ -218,7 +218,7 @@ class Settings(SetupCase):
         b.set_up(*b.list_options(a), "--yes")
         a.control("restart")
         sql = "select name || ' ' || setting from pg_settings where context <> 'internal'"
-        guide = (ROOT / "docs/guides/postgresql-prerequisites.md").read_text()
+        guide = (ROOT / "docs/reference/postgresql-checks.md").read_text()
         local = re.findall(r"`([\w*]+)`", guide.split("### What may differ")[1].split("\n\n")[1])
         patterns = "|".join(word.replace("*", ".*") for word in local)
         different = {row.split()[0] for row in set(a.query(sql)) ^ set(b.query(sql))}

@@ -20,7 +20,7 @@ import debian_tree  # noqa: E402
 
 TREE = ROOT / "build/platforms/managers"
 POLICY = TREE / "usr/share/polkit-1/actions/org.fedoraproject.FirewallD1"
-PAGES = "".join((ROOT / "docs/guides" / page).read_text() for page in ("production.md", "virtual-ip-setups.md"))
+PAGES = "".join((ROOT / "docs" / page).read_text() for page in ("guides/production.md", "reference/virtual-ip-rules.md"))
 TERM = ("--term", "5s")
 PROBED_PORT = 9  # of accepts_traffic()
 

@@ -306,7 +306,7 @@ class Addresses(AddressCase):
 
 
 class FromKeepalived(AddressCase):
-    """The section "Labels, init_fail and mail" of docs/guides/keepalived.md."""
+    """What docs/guides/keepalived.md says about `label` and `init_fail`."""
 
     def test_a_script_finds_the_holder_without_a_label(self):
         command = re.search(r"`p2posctl (health .*?) web`", (ROOT / "docs/guides/keepalived.md").read_text())[1].split()
