@@ -114,8 +114,13 @@ def one_is_offline(site: Site) -> None:
     site["web3"].do("systemctl stop p2posd")
 
 
-def two_members(site: Site) -> None:
-    site.form("demo", 2)
+def a_third_member_was_approved(site: Site) -> None:
+    joined = site.form("demo", 2)
+    site["web3"].do(f"p2posctl join '{joined}' && systemctl start p2posd")
+    site.wait("web1", "p2posctl member pending --field pending.0.peer_id")
+    site["web1"].do(site.fill_in(f"p2posctl member approve 12D3KooWweb3 {ADMIN} --yes"))
+    site["web3"].do("p2posctl health --wait-for healthy --timeout 60s")
+    site.settle()
 
 
 def two_without_a_cluster(site: Site) -> None:
@@ -221,7 +226,7 @@ STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
     ("troubleshooting.md", "Why is a node degraded?"): two_were_killed,
     ("troubleshooting.md", "Reconstruct an incident"): one_was_restarted,
     ("upgrades.md", "Rolling upgrade"): one_was_upgraded_before,
-    ("witness.md", "Add the witness"): two_members,
+    ("witness.md", "Add the witness"): a_third_member_was_approved,
 }
 
 
