@@ -151,6 +151,11 @@ $(call obj,$(shell grep -rl --include='*.c' config/revision.h daemon cli)): $(BU
 # So does the version, which they get by the command line.
 $(call obj,$(shell grep -rl --include='*.c' P2POS_VERSION proto config daemon cli tests)): VERSION
 
+# `p2posctl help WORD` searches the common tasks of the manual.
+$(BUILD)/gen/cli/tasks.inc: cli/tasks.awk docs/start/tasks.md docs/README.md
+	$(Q)mkdir -p $(@D) && awk -f $^ >$@.new && mv $@.new $@
+$(call obj,cli/help.c) lint-c compile_commands.json: $(BUILD)/gen/cli/tasks.inc
+
 # Unit tests spend their time in the code under test, so optimizing them costs more than it saves.
 $(BUILD)/obj/tests/unit/%.o: CFLAGS_ += -O0 -U_FORTIFY_SOURCE
 

@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/help.h"
 
+#include <libgen.h>
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
 #include "cli/guess.h"
 #include "cli/ui/out.h"
@@ -49,6 +53,13 @@ static const struct section {
 			      {"top, events, timeline", "Follow live events, or show past ones"},
 			      {"log, metrics, debug", "Read logs and metrics; create a support bundle"},
 			      {"version, help, completion", "Show versions, help or a completion script"}}},
+};
+
+/* `words` begins and ends with a space. A row without a title only names a page. */
+static const struct task {
+	const char *words, *title, *text, *commands, *page;
+} tasks[] = {
+#include "cli/tasks.inc"
 };
 
 #define SECTIONS (sizeof(sections) / sizeof(sections[0]))
@@ -167,7 +178,7 @@ static void show_overview(void)
 			print_row(r->words, r->about);
 	}
 	printf("\nMore help:\n");
-	print_row("p2posctl help WORD", "Show a command, or list a group or a heading");
+	print_row("p2posctl help WORD", "Show a command, a group, or a task such as backup");
 	print_row("p2posctl help options", "List --json, --field, --timeout, --yes and others");
 	print_row("p2posctl help --all", "List every command");
 	print_row("man p2pos", "Read an overview of p2pos");
@@ -212,6 +223,36 @@ static bool show_topic(const char *word)
 	return false;
 }
 
+/* A long word also matches as a prefix and without its last letter, so that "backups" finds "backup". */
+static bool mentions(const struct task *task, const char *word)
+{
+	char wanted[64];
+	int len = (int)strlen(word);
+
+	(void)snprintf(wanted, sizeof(wanted), " %.*s%s", len > 6 ? len - 1 : len, word, len > 3 ? "" : " ");
+	return len > 1 && strcasestr(task->words, wanted);
+}
+
+/* Prints the tasks that mention both words, or else the pages. Returns false if there is none. */
+static bool show_tasks(const char *first, const char *second)
+{
+	char self[PATH_MAX], docs[PATH_MAX + 32];
+	const struct task *shown = NULL;
+
+	(void)snprintf(docs, sizeof(docs), "%s/share/doc/p2pos/docs", dirname(dirname(realpath("/proc/self/exe", self))));
+	for (const struct task *t = tasks; t < tasks + sizeof(tasks) / sizeof(tasks[0]); t++) {
+		if (!mentions(t, first) || !mentions(t, second) || (shown && *shown->title && !*t->title))
+			continue;
+		if (*t->title) {
+			printf("%s%s:\n", shown ? "\n" : "", t->title);
+			print_wrapped("  ", t->text);
+		}
+		printf("%smanual: %s/%s\n", t->commands, access(docs, F_OK) == 0 ? docs : "docs", t->page);
+		shown = t;
+	}
+	return shown != NULL;
+}
+
 int help_unknown(struct cli *c, const char *first, const char *second)
 {
 	const char *noun = cli_is_noun(first) ? first : NULL, *word = noun ? second : first;
@@ -238,6 +279,8 @@ int help_about(struct cli *c, const char *first, const char *second)
 	const struct cli_command *cmd = cli_command_find(first, second);
 
 	if (!second && show_topic(first))
+		return CLI_OK;
+	if (!cmd && !cli_is_noun(first) && show_tasks(first, second ? second : first))
 		return CLI_OK;
 	if (!cmd && (second || !cli_is_noun(first)))
 		return help_unknown(c, first, second);

@@ -27,6 +27,8 @@ from p2pos import ROOT, ctl, strangers
 GENERATED = "p2posctl.md"
 POSTGRES = ("postgresql.md", "postgresql-restore.md")  # also need systemd: fleet-postgres
 NO_QUORUM = "postgresql-no-quorum.md"  # test_postgres_consent.py
+TASKS = "tasks.md"  # on shared clusters: the class TasksPage
+TASKS = "tasks.md"  # on one cluster: test_tasks.py
 PROVISIONING = "provisioning.md"  # needs systemd: fleet-provision
 INLINE = re.compile(r"`(?:sudo )?(p2posctl [^`]+)`")
 PLACEHOLDER = re.compile(r"[A-Z]{2,}|\b[A-Z]\b|…")
@@ -302,7 +304,7 @@ class InlineCommands(PageCase):
 
 def define_page_classes() -> None:
     """Defines a class for each page, so that pages run in parallel, and a test for each section."""
-    elsewhere = (TUTORIAL, FIRST_CLUSTER, *POSTGRES, NO_QUORUM, PROVISIONING, SYSTEM_KEY)
+    elsewhere = (TASKS, TUTORIAL, FIRST_CLUSTER, *POSTGRES, NO_QUORUM, PROVISIONING, SYSTEM_KEY, TASKS)
     for section in (s for path in pages() if path.name not in elsewhere for s in read_sections(path)):
         is_quick_start = section.page == "README.md" and section.title in QUICK_START
         if any(map(is_run_here, section.commands)) and not is_quick_start:
