@@ -9,6 +9,7 @@
 # make release        what is published               make deb          Debian packages
 # make web            the page of the Web Admin       make check-web    its types, rules and unit tests
 # make demo           a temporary cluster of three nodes on loopback, without root; needs dnsmasq and socat
+# make site           the manual with navigation and a search, in build/site; installs MkDocs there with pip
 # make generated      the references and the web UI's types, from the tables in the source
 # make format         formats the new C files, and the changed lines of the others
 # make compile_commands.json   for clangd and other editors' tools
@@ -73,7 +74,7 @@ endif
 
 # The database has STRICT tables, which an older SQLite would refuse only at run time.
 MINIMUMS := gnutls >= 3.7.3, sqlite3 >= 3.37
-ifneq ($(filter-out clean format units dist deb web web-update check-web lint-web check-web-unit,$(or $(MAKECMDGOALS),all)),)
+ifneq ($(filter-out clean format units dist deb site site-tools web web-update check-web lint-web check-web-unit,$(or $(MAKECMDGOALS),all)),)
 ifneq ($(shell $(PKG_CONFIG) --exists '$(MINIMUMS)' 2>/dev/null && echo yes),yes)
 $(error the build needs the development files of $(MINIMUMS); see docs/reference/platforms.md)
 endif
@@ -482,6 +483,15 @@ check-web-unit: $(WEB)
 	@cd web && npm run --silent test
 	@echo "web: the same page as the committed one ($$(wc -c <$(WEB)) bytes)"
 .PHONY: web web-update install-web check-web lint-web check-web-unit
+
+site-tools: $(BUILD)/mkdocs/requirements.txt
+$(BUILD)/mkdocs/requirements.txt: packaging/site/requirements.txt
+	@python3 -m pip --version >/dev/null 2>&1 || packaging/apt-packages.sh python3-pip
+	$(Q)rm -rf $(@D) && python3 -m pip install -q --root-user-action ignore --no-warn-conflicts --target $(@D) -r $< && cp $< $@
+site: site-tools
+	$(Q)PYTHONPATH=$(BUILD)/mkdocs python3 -m mkdocs build -f packaging/site/mkdocs.yml -d $(abspath $(BUILD))/site
+	@echo "open $(BUILD)/site/index.html"
+.PHONY: site site-tools
 
 clean:
 	rm -rf $(BUILD)

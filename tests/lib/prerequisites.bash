@@ -54,8 +54,8 @@ list_packages() { # stage
     fresh-container | long-debian) echo "$E2E_PACKAGES" podman runc ;;
     slow-e2e) echo "$E2E_PACKAGES" "$LONG_TEST_PACKAGES" ;;
     installer) echo "$E2E_PACKAGES" bats ;;
-    long-e2e) echo "$E2E_PACKAGES" "$LONG_TEST_PACKAGES" chromium ;;
-    web | slow-web) echo "$E2E_PACKAGES" chromium-headless-shell ;;
+    long-e2e) echo "$E2E_PACKAGES" "$LONG_TEST_PACKAGES" chromium python3-pip ;;
+    web | slow-web) echo "$E2E_PACKAGES" chromium-headless-shell python3-pip ;;
     timed | *interop) echo "$E2E_PACKAGES" chromium ;;
     *) echo "$E2E_PACKAGES" ;;
   esac
@@ -128,6 +128,9 @@ stage_download() {
   fi
   if wants lint web-lint web slow-web timed long-e2e; then
     install_node && use_node build/node 20.19 && make -s web/node_modules/.from-lock.json || return 1
+  fi
+  if wants web long-e2e; then
+    make -s site-tools || return 1
   fi
   if wants peers interop long-interop; then
     install_node && install_go && tests/interop/run --download || return 1
