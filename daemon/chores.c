@@ -254,7 +254,7 @@ static void on_minute(void *arg, mono_t now)
 		log_warn("MEMBERSHIP", "insecure_accept_any_issuer",
 			kv_text("text", "snapshots from ANY issuer are accepted"));
 	if (++n->chores.minutes % RETAIN_MINUTES == 0)
-		store_retain(n->store, loop_wall(n->loop));
+		store_retain(n->store, core_assess_clock(n->core, loop_wall(n->loop), now).earliest);
 	memory_give_back(); /* what a question on the control socket took for a moment; one that comes often pays for it once a minute */
 	loop_timer_in_ms(n->loop, &n->chores.minute, MINUTE_MS);
 }

@@ -12,6 +12,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/cluster/clocks.h"
 #include "proto/cluster/trust.h"
 #include "proto/membership/join_reports.h"
 #include "proto/p2pos/exchange.h"
@@ -50,6 +51,12 @@ struct request {
 static wall_t wall(const struct invite_drive *d)
 {
 	return loop_wall(d->o.loop);
+}
+
+/* The record of a used or revoked invitation must outlast a clock that is ahead, or it would be open again. */
+static wall_t earliest_time(const struct invite_drive *d)
+{
+	return core_assess_clock(d->o.core, wall(d), loop_now(d->o.loop)).earliest;
 }
 
 static bool is_member(const struct invite_drive *d)
@@ -531,7 +538,7 @@ static void pump(void *arg)
 	struct invite_drive *d = arg;
 	struct invites_action n;
 
-	while (invites_next(d->table, wall(d), &n)) {
+	while (invites_next(d->table, earliest_time(d), &n)) {
 		store_invite(d, &n);
 		if (n.tell != INVITES_NONE)
 			send_update(d, &n);
@@ -549,7 +556,7 @@ static void end_batch(void *arg, mono_t now)
 /* Returns whether the table has to catch up with those of the other members. */
 static bool apply_snapshot(struct invite_drive *d, const struct snapshot *s)
 {
-	if (!invites_set_membership(d->table, s, wall(d)))
+	if (!invites_set_membership(d->table, s, earliest_time(d)))
 		return false;
 	if (!is_member(d) || s->member_count == 1)
 		return false;

@@ -31,13 +31,13 @@ static void save_token(struct http *h, const char *name, struct bytes value)
 	store_put_note(h->o.store, &(struct store_note){key, value, .at_once = true});
 }
 
-int http_token_create(struct http *h, struct token *token, char ret_secret[TOKEN_SECRET_SIZE])
+int http_token_create(struct http *h, struct token *token, wall_t earliest, char ret_secret[TOKEN_SECRET_SIZE])
 {
 	uint8_t stored[TOKEN_BYTES];
 	const char *expired;
 	int err;
 
-	while ((expired = tokens_find_expired(&h->tokens, loop_wall(h->o.loop)))) {
+	while ((expired = tokens_find_expired(&h->tokens, earliest))) {
 		char name[TOKEN_NAME_SIZE];
 
 		memcpy(name, expired, sizeof(name));

@@ -70,8 +70,8 @@ void http_publish_event(struct http *h, enum event_type type, json_t *take_event
 
 /* --- tokens --- */
 
-/* Like tokens_create(), but first removes expired tokens, and stores the new one in the database. */
-int http_token_create(struct http *h, struct token *token, char ret_secret[TOKEN_SECRET_SIZE]);
+/* Like tokens_create(), but first removes the tokens that have expired at `earliest`, and stores the new one. */
+int http_token_create(struct http *h, struct token *token, wall_t earliest, char ret_secret[TOKEN_SECRET_SIZE]);
 bool http_token_revoke(struct http *h, const char *name);
 const struct tokens *http_tokens(const struct http *h);
 

@@ -55,7 +55,7 @@ int files_make_dir(const char *path)
 
 int64_t files_unix_ms(const struct files *f)
 {
-	return wall_to_ms(loop_wall(f->o.loop));
+	return messenger_unix_ms(f->o.messenger);
 }
 
 uint64_t files_find_member_conn(const struct files *f, const struct peer_id *peer)
@@ -249,7 +249,7 @@ static void process_offer(struct offer_scan *l, const struct message *m)
 
 	if (m->is_reply)
 		handle_reply(f, m);
-	else if (m->expires_ms <= files_unix_ms(f) && !download_exists(f, &m->id))
+	else if (m->expires_ms <= messenger_earliest_ms(f->o.messenger) && !download_exists(f, &m->id))
 		expire_offer(f, m, &offer);
 	else if (is_bad)
 		files_refuse(f, &m->id, &m->from, &offer, "its name or size is not allowed");

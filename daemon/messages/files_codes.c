@@ -71,7 +71,7 @@ static void delete_code(struct files *f, struct code *c)
 
 static void delete_expired_codes(struct files *f)
 {
-	int64_t now = files_unix_ms(f);
+	int64_t now = messenger_earliest_ms(f->o.messenger);
 
 	list_each(node, &f->codes->all)
 		if (list_entry(node, struct code, node)->expires_ms <= now)

@@ -187,7 +187,8 @@ static const struct messenger_topic *find_topic(const struct messenger *m, struc
 static struct acceptance_context describe_arrival(const struct messenger *m, const struct message *msg)
 {
 	return (struct acceptance_context){.self = swarm_self(m->o.swarm),
-		.now_ms = messenger_unix_ms(m),
+		.now_ms = messenger_earliest_ms(m),
+		.is_expiry_unknown = messenger_is_expiry_unknown(m, msg),
 		.is_from_member = core_is_member(m->o.core, &msg->from),
 		.is_from_participant = m->o.is_participant(m->o.arg, &msg->from, NULL),
 		.is_in_shared_group = msg->has_group && m->o.is_participant(m->o.arg, &msg->from, &msg->group),
@@ -267,7 +268,7 @@ enum message_refusal messenger_receive_unsealed(struct messenger *m, const struc
 	r = arrival_new(m, msg, raw.len);
 	r->then = then;
 	r->then_arg = then_arg;
-	store_message(m, msg, raw, order->expires_ms > messenger_unix_ms(m) ? &order->previous : NULL, r);
+	store_message(m, msg, raw, order->expires_ms > context.now_ms ? &order->previous : NULL, r);
 	return MESSAGE_NONE;
 }
 

@@ -8,6 +8,7 @@
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/cluster/clocks.h"
 #include "proto/p2pos/protocols.h"
 
 #define ANSWER_MS      15000 /* after that, the request is repeated on the next connection */
@@ -35,6 +36,12 @@ struct invitations {
 static int64_t unix_ms(const struct invitations *v)
 {
 	return wall_to_ms(loop_wall(v->o.loop));
+}
+
+/* An invitation is refused by the wall clock, but deleted only by this time. */
+static int64_t earliest_ms(const struct invitations *v)
+{
+	return wall_to_ms(core_assess_clock(v->o.core, loop_wall(v->o.loop), loop_now(v->o.loop)).earliest);
 }
 
 /* Deletes the record if the node takes no requests. */
@@ -181,7 +188,7 @@ void invitations_revoke(struct invitations *v, msgdb_fn *fn, void *arg)
 
 static void arm_expiry(struct invitations *v)
 {
-	const int64_t left_ms = v->table->open_until_ms - unix_ms(v);
+	const int64_t left_ms = v->table->open_until_ms - earliest_ms(v);
 
 	loop_timer_in_ms(v->o.loop, &v->expiry, left_ms < 0 ? 0 : left_ms < CLOCK_CHECK_MS ? left_ms : CLOCK_CHECK_MS);
 }
@@ -191,7 +198,7 @@ static void on_expiry(void *arg, mono_t now)
 	struct invitations *v = arg;
 
 	(void)now;
-	if (unix_ms(v) >= v->table->open_until_ms)
+	if (earliest_ms(v) >= v->table->open_until_ms)
 		invitations_revoke(v, NULL, NULL);
 	else
 		arm_expiry(v);
@@ -218,7 +225,7 @@ int invitations_create(struct invitations *v, struct contact_invite *invite, msg
 
 	rng_fill(swarm_rng(streams_swarm(v->o.streams)), invite->secret, sizeof(invite->secret));
 	open_table(v);
-	err = contact_invites_add(v->table, invite, unix_ms(v));
+	err = contact_invites_add(v->table, invite, earliest_ms(v));
 	if (err)
 		return err;
 	arm_expiry(v);
@@ -320,7 +327,7 @@ static void on_loaded(void *arg, const struct msgdb_result *a)
 	struct contact_invites stored;
 
 	if (!a->count || v->table || contact_invites_parse(a->rows[0].raw, &stored) ||
-		unix_ms(v) >= stored.open_until_ms)
+		earliest_ms(v) >= stored.open_until_ms)
 		return;
 	open_table(v);
 	*v->table = stored;

@@ -10,6 +10,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/cluster/clocks.h"
 #include "proto/messages/sealed_message.h"
 #include "proto/p2pos/protocols.h"
 
@@ -18,9 +19,26 @@
 #define QUOTA_QUIET_MS       60000  /* a busy queue can become full many times a second */
 #define SIGNED_AGE_MS_MAX    300000 /* the largest accepted age of a message that an admin has signed */
 
+static struct clock_range assess_clock(const struct messenger *m)
+{
+	return core_assess_clock(m->o.core, loop_wall(m->o.loop), loop_now(m->o.loop));
+}
+
 int64_t messenger_unix_ms(const struct messenger *m)
 {
-	return wall_to_ms(loop_wall(m->o.loop));
+	return wall_to_ms(assess_clock(m).latest);
+}
+
+int64_t messenger_earliest_ms(const struct messenger *m)
+{
+	return wall_to_ms(assess_clock(m).earliest);
+}
+
+bool messenger_is_expiry_unknown(const struct messenger *m, const struct message *msg)
+{
+	const struct clock_range range = assess_clock(m);
+
+	return wall_to_ms(range.earliest) < msg->expires_ms && msg->expires_ms <= wall_to_ms(range.latest);
 }
 
 void messenger_schedule_delivery(struct messenger *m)
@@ -275,7 +293,7 @@ int messenger_send_signed(struct messenger *m, struct bytes made, messenger_stor
 		return err;
 	if (!peer_id_eq(&msg.from, swarm_self(m->o.swarm)))
 		return P2P_ERR_MISMATCH;
-	if (llabs(msg.created_ms - messenger_unix_ms(m)) > SIGNED_AGE_MS_MAX)
+	if (llabs(msg.created_ms - wall_to_ms(loop_wall(m->o.loop))) > SIGNED_AGE_MS_MAX)
 		return P2P_ERR_STALE;
 	(void)buf_put(&raw, made); /* no maximum; checked above */
 	store_outgoing(m, &msg, &raw, false, on_stored, arg);
@@ -485,6 +503,11 @@ static void wake_thread(void *arg)
 	wake_send(m->wake);
 }
 
+static int64_t get_earliest_ms(void *arg)
+{
+	return messenger_earliest_ms(arg);
+}
+
 static void check_quotas(struct messenger *m)
 {
 	const size_t count = msgdb_list_full_quotas(m->msgdb, NULL, 0);
@@ -513,7 +536,8 @@ static void on_wake(void *arg)
 struct messenger *messenger_new(const struct messenger_opts *o)
 {
 	struct messenger *m = xcalloc(1, sizeof(*m));
-	const struct msgdb_opts db_opts = {.dir = o->dir, .limits = o->limits, .wake = wake_thread, .arg = m};
+	const struct msgdb_opts db_opts = {
+		.dir = o->dir, .limits = o->limits, .wake = wake_thread, .get_earliest_ms = get_earliest_ms, .arg = m};
 
 	if (wake_open(o->loop, on_wake, m, &m->wake)) {
 		free(m);

@@ -71,8 +71,12 @@ void messenger_on_disconnect(struct messenger *m, const struct peer_id *peer);
 /* Makes the queued messages to a removed member dead letters, which frees their quota and ends the waits for them. */
 void messenger_on_removed(struct messenger *m, const struct peer_id *peer);
 
-/* The wall clock in milliseconds since 1970. */
+/* The wall clock in milliseconds since 1970. While it may be wrong, these return the latest and the earliest time
+ * that it may be (proto/liveness/clock_trust.h). Only the second may cause a deletion or a rejection. */
 int64_t messenger_unix_ms(const struct messenger *m);
+int64_t messenger_earliest_ms(const struct messenger *m);
+/* Returns true if the message expires between those two. */
+bool messenger_is_expiry_unknown(const struct messenger *m, const struct message *msg);
 
 void messenger_new_id(const struct messenger *m, struct message_id *ret);
 

@@ -292,7 +292,7 @@ void secrets_supply(struct secrets *s)
 
 static size_t list_expired_keys(const struct secrets *s, struct seal_key ret[EXPIRED_MAX])
 {
-	int64_t now_ms = messenger_unix_ms(s->m);
+	int64_t now_ms = messenger_earliest_ms(s->m);
 	size_t count = 0;
 
 	for (const struct secret *k = s->all; k && count < EXPIRED_MAX; k = k->hh.next)

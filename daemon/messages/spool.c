@@ -215,7 +215,7 @@ static void mark_offer(struct sweep *w, const struct msgdb_row *row)
 
 	if (!row->is_out || message_parse(row->raw, &m) || m.is_reply || file_offer_parse(m.body, &offer))
 		return;
-	if (row->state < MSGDB_READ && m.expires_ms > files_unix_ms(w->f))
+	if (row->state < MSGDB_READ && m.expires_ms > messenger_earliest_ms(w->f->o.messenger))
 		(void)mark_file(w, &offer.root, false);
 	if (w->picture_bytes + offer.size <= PICTURES_BYTES_MAX && mark_file(w, &offer.root, true))
 		w->picture_bytes += offer.size;

@@ -193,8 +193,10 @@ static bool start_thread(struct msgdb *s)
 
 static void enqueue(struct msgdb *s, struct msgdb_job *take_j)
 {
+	const int64_t earliest_ms = s->o.get_earliest_ms ? s->o.get_earliest_ms(s->o.arg) : take_j->now_ms;
 	bool must_wake;
 
+	take_j->earliest_ms = earliest_ms < take_j->now_ms ? earliest_ms : take_j->now_ms;
 	s->submitted++;
 	/* Without the thread, and during shutdown, every job fails. */
 	if (!start_thread(s)) {
@@ -366,6 +368,7 @@ void msgdb_find(struct msgdb *s, const struct msgdb_query *q, msgdb_fn *fn, void
 	struct msgdb_job *j = job_new(MSGDB_JOB_FIND, fn, arg);
 
 	j->query = *q;
+	j->now_ms = q->now_ms;
 	if (q->topic)
 		(void)text_copy(j->topic, sizeof(j->topic), bytes_str(q->topic));
 	if (q->text)

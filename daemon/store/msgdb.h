@@ -136,6 +136,9 @@ struct msgdb_opts {
 	const char *dir; /* the data directory */
 	struct msgdb_limits limits;
 	void (*wake)(void *arg); /* called on the database thread when msgdb_dispatch() has work */
+	/* The present is not before this time, whatever the `now_ms` of a request says. It decides what has expired
+	 * (proto/liveness/clock_trust.h). NULL: `now_ms` decides. */
+	int64_t (*get_earliest_ms)(void *arg);
 	void *arg;
 };
 

@@ -130,7 +130,7 @@ static int64_t get_allowed_bytes(const struct msgdb_job *j, int64_t warned_ms)
 {
 	if (warned_ms == 0 || j->now_ms - warned_ms < MSGDB_GRACE_MS_MIN)
 		return INT64_MAX;
-	if (j->now_ms - warned_ms < MSGDB_GRACE_MS)
+	if (j->earliest_ms - warned_ms < MSGDB_GRACE_MS)
 		return 2 * j->limits->history_bytes;
 	return j->limits->history_bytes;
 }
@@ -171,8 +171,8 @@ static int delete_candidate(struct msgdb_conn *db, const struct msgdb_job *j, sq
 	b->bytes += sqlite3_column_int64(row, CANDIDATE_BYTES);
 	msgdb_clear_row_cache(db);
 	db->must_erase = true;
-	(void)sqlite3_bind_int64(msgdb_get_statement(db, MSGDB_SQL_ADD_TOMBSTONE), 3, MESSAGE_LIFE_MS_MAX);
-	rc = execute_with(db, MSGDB_SQL_ADD_TOMBSTONE, number, j->now_ms);
+	(void)sqlite3_bind_int64(msgdb_get_statement(db, MSGDB_SQL_ADD_TOMBSTONE), 3, j->now_ms + MESSAGE_LIFE_MS_MAX);
+	rc = execute_with(db, MSGDB_SQL_ADD_TOMBSTONE, number, j->earliest_ms);
 	db->has_tombstones |= sqlite3_changes(db->handle) > 0;
 	return rc == SQLITE_OK ? execute_with(db, MSGDB_SQL_DELETE_ROW, number, 0) : rc;
 }
@@ -180,7 +180,7 @@ static int delete_candidate(struct msgdb_conn *db, const struct msgdb_job *j, sq
 /* Deletes the oldest `excess` bytes, and the messages that have not changed for the retention time. */
 static int delete_oldest(struct msgdb_conn *db, struct msgdb_job *j, int64_t excess)
 {
-	const int64_t cutoff_ms = j->limits->retention_ms ? j->now_ms - j->limits->retention_ms : INT64_MIN;
+	const int64_t cutoff_ms = j->limits->retention_ms ? j->earliest_ms - j->limits->retention_ms : INT64_MIN;
 	struct batch b = {0};
 	sqlite3_stmt *row;
 	int rc = sqlite3_prepare_v2(db->handle, SELECT_CANDIDATES "1 ORDER BY number", -1, &row, NULL);
@@ -188,7 +188,7 @@ static int delete_oldest(struct msgdb_conn *db, struct msgdb_job *j, int64_t exc
 	if (rc != SQLITE_OK)
 		return rc;
 	(void)sqlite3_bind_int64(row, 1, db->trimmed_to);
-	(void)sqlite3_bind_int64(row, 2, j->now_ms);
+	(void)sqlite3_bind_int64(row, 2, j->earliest_ms);
 	while (rc == SQLITE_OK && !is_full(&b) && (rc = sqlite3_step(row)) == SQLITE_ROW) {
 		const int64_t stored_ms = sqlite3_column_int64(row, CANDIDATE_STORED_MS);
 		const bool needs_room = b.bytes < excess;
@@ -202,7 +202,7 @@ static int delete_oldest(struct msgdb_conn *db, struct msgdb_job *j, int64_t exc
 			continue;
 		if (!needs_room && sqlite3_column_int64(row, CANDIDATE_CHANGED_MS) >= cutoff_ms)
 			continue;
-		if (!hides_older_file(db, row, j->now_ms, &b))
+		if (!hides_older_file(db, row, j->earliest_ms, &b))
 			rc = delete_candidate(db, j, row, &b);
 	}
 	sqlite3_finalize(row);
@@ -245,7 +245,7 @@ int msgdb_skip_unread(struct msgdb_conn *db, const struct msgdb_backlog *t, stru
 	if (rc != SQLITE_OK)
 		return rc;
 	msgdb_bind_bytes(row, 1, peer_id_bytes(&j->peer));
-	(void)sqlite3_bind_int64(row, 2, j->now_ms - MSGDB_UNREAD_MS);
+	(void)sqlite3_bind_int64(row, 2, j->earliest_ms - MSGDB_UNREAD_MS);
 	(void)sqlite3_bind_int(row, 3, sizeof(skip.mark.id.at));
 	rc = msgdb_flush_rows(db);
 	while (rc == SQLITE_OK && !msgdb_has_room(t, (size_t)db->bytes, j) && (rc = sqlite3_step(row)) == SQLITE_ROW) {
@@ -277,7 +277,7 @@ int msgdb_delete_conversation_rows(struct msgdb_conn *db, struct msgdb_job *j)
 	if (rc != SQLITE_OK)
 		return rc;
 	(void)sqlite3_bind_int64(row, 1, q->after);
-	(void)sqlite3_bind_int64(row, 2, j->now_ms);
+	(void)sqlite3_bind_int64(row, 2, j->earliest_ms);
 	msgdb_bind_bytes(row, 3, q->in_group ? bytes_of(q->id.at, sizeof(q->id.at)) : peer_id_bytes(&q->peer));
 	while (rc == SQLITE_OK && !is_full(&b) && (rc = sqlite3_step(row)) == SQLITE_ROW) {
 		rc = SQLITE_OK;
@@ -285,7 +285,7 @@ int msgdb_delete_conversation_rows(struct msgdb_conn *db, struct msgdb_job *j)
 		b.rows++;
 		if (sqlite3_column_int64(row, CANDIDATE_STORED_MS) >= q->until_ms)
 			continue;
-		if (is_in_use(row) || hides_older_file(db, row, j->now_ms, &b))
+		if (is_in_use(row) || hides_older_file(db, row, j->earliest_ms, &b))
 			j->result.kept++;
 		else
 			rc = delete_candidate(db, j, row, &b);

@@ -511,7 +511,7 @@ static int run_query(struct msgdb_conn *db, struct msgdb_job *j)
 					      : q->what == MSGDB_FIND_OWN   ? MSGDB_SQL_OWN
 									    : MSGDB_SQL_HELD);
 		msgdb_bind_bytes(row, 1, peer_id_bytes(&q->peer));
-		(void)sqlite3_bind_int64(row, 2, q->now_ms);
+		(void)sqlite3_bind_int64(row, 2, j->earliest_ms);
 		(void)sqlite3_bind_int64(row, 3, (int64_t)q->limit + 1);
 		rc = msgdb_collect_rows(j, row, q->limit);
 		if (rc != SQLITE_OK)

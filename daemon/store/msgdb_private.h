@@ -50,7 +50,8 @@ struct msgdb_job {
 	bool is_lazy; /* it may wait for MSGDB_LAZY_MS */
 	msgdb_fn *fn; /* may be NULL */
 	void *arg;
-	int64_t now_ms;
+	int64_t now_ms;         /* dates the changes, and enforces the quotas */
+	int64_t earliest_ms;    /* decides what has expired; earlier than `now_ms` while the clock may be wrong */
 	struct msgdb_mark mark; /* for MSGDB_JOB_PUT, only its ID, direction and first state */
 	struct peer_id peer;    /* the sender or recipient */
 	char topic[MESSAGE_TOPIC_MAX + 1];
@@ -185,7 +186,7 @@ struct msgdb_peer {
 	/* Until an incoming message expires, only its row or its tombstone prevents a replay. */                      \
 	X(ADD_TOMBSTONES, "INSERT OR REPLACE INTO tombstones(id,expires) SELECT id,min(expires,?5) FROM messages "     \
 			  "WHERE " MSGDB_OLD_ROWS " AND out=0 AND expires>?4")                                         \
-	X(ADD_TOMBSTONE, "INSERT OR REPLACE INTO tombstones(id,expires) SELECT id,min(expires,?2+?3) FROM messages "   \
+	X(ADD_TOMBSTONE, "INSERT OR REPLACE INTO tombstones(id,expires) SELECT id,min(expires,?3) FROM messages "      \
 			 "WHERE number=?1 AND out=0 AND expires>?2")                                                   \
 	/* msg.start looks no further back. */                                                                         \
 	X(OLDER_FILE, "SELECT 1 FROM (SELECT number,out,changed,raw FROM messages WHERE topic='" FILE_TOPIC "' AND "   \

@@ -15,13 +15,13 @@ static bool exceeds_size(struct msgdb_conn *db, int64_t bytes)
 	return msgdb_read_integer(db, sql, &used) == SQLITE_OK && used > bytes;
 }
 
-/* Binds the parameters of MSGDB_OLD_ROWS. */
-static void bind_old_rows(const struct msgdb_conn *db, sqlite3_stmt *st, int64_t now_ms, bool large)
+/* Binds the parameters of MSGDB_OLD_ROWS. The size limit does not wait for a clock that may be wrong. */
+static void bind_old_rows(const struct msgdb_conn *db, sqlite3_stmt *st, const struct msgdb_job *j, bool large)
 {
-	(void)sqlite3_bind_int64(st, 1, now_ms - (large ? 0 : MSGDB_HISTORY_MS));
-	(void)sqlite3_bind_int64(st, 2, now_ms - (large ? MSGDB_HISTORY_MS_MIN : MSGDB_HISTORY_MS));
+	(void)sqlite3_bind_int64(st, 1, large ? j->now_ms : j->earliest_ms - MSGDB_HISTORY_MS);
+	(void)sqlite3_bind_int64(st, 2, large ? j->now_ms - MSGDB_HISTORY_MS_MIN : j->earliest_ms - MSGDB_HISTORY_MS);
 	(void)sqlite3_bind_int(st, 3, large ? RETENTION_ROWS_MAX : RETENTION_ROWS);
-	(void)sqlite3_bind_int64(st, 4, now_ms);
+	(void)sqlite3_bind_int64(st, 4, j->earliest_ms);
 	(void)sqlite3_bind_int64(st, 6, db->swept_to);
 }
 
@@ -32,13 +32,13 @@ static int update_tombstones(struct msgdb_conn *db, struct msgdb_job *j, bool la
 	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_ADD_TOMBSTONES);
 	int rc;
 
-	bind_old_rows(db, st, j->now_ms, large);
+	bind_old_rows(db, st, j, large);
 	(void)sqlite3_bind_int64(st, 5, j->now_ms + MESSAGE_LIFE_MS_MAX);
 	rc = msgdb_execute(st);
 	if (rc != SQLITE_OK)
 		return rc;
 	st = msgdb_get_statement(db, MSGDB_SQL_DELETE_TOMBSTONES);
-	(void)sqlite3_bind_int64(st, 1, j->now_ms);
+	(void)sqlite3_bind_int64(st, 1, j->earliest_ms);
 	(void)sqlite3_bind_int(st, 2, RETENTION_ROWS_MAX);
 	rc = msgdb_execute(st);
 	j->result.more |= sqlite3_changes(db->handle) > 0;
@@ -47,11 +47,11 @@ static int update_tombstones(struct msgdb_conn *db, struct msgdb_job *j, bool la
 }
 
 /* If a whole batch of old rows must stay, such as unread ones, the next run looks past it. Otherwise it starts over. */
-static int advance_sweep(struct msgdb_conn *db, int64_t now_ms, bool large)
+static int advance_sweep(struct msgdb_conn *db, const struct msgdb_job *j, bool large)
 {
 	sqlite3_stmt *row = msgdb_get_statement(db, MSGDB_SQL_END_OF_OLD);
 
-	bind_old_rows(db, row, now_ms, large);
+	bind_old_rows(db, row, j, large);
 	if (sqlite3_step(row) == SQLITE_ROW)
 		db->swept_to = sqlite3_column_int64(row, 0);
 	return sqlite3_reset(row);
@@ -66,16 +66,16 @@ static int delete_old_rows(struct msgdb_conn *db, struct msgdb_job *j)
 
 	if (rc != SQLITE_OK)
 		return rc;
-	bind_old_rows(db, st, j->now_ms, large);
+	bind_old_rows(db, st, j, large);
 	rc = msgdb_execute(st);
 	j->result.more |= sqlite3_changes(db->handle) > 0;
 	if (rc == SQLITE_OK && sqlite3_changes(db->handle) == 0)
-		rc = advance_sweep(db, j->now_ms, large);
+		rc = advance_sweep(db, j, large);
 	if (rc != SQLITE_OK)
 		return rc;
 	st = msgdb_get_statement(db, MSGDB_SQL_DELETE_OLD_DEAD);
 	(void)sqlite3_bind_int(st, 1, MSGDB_DEAD_MAX);
-	(void)sqlite3_bind_int64(st, 2, j->now_ms);
+	(void)sqlite3_bind_int64(st, 2, j->earliest_ms);
 	rc = msgdb_execute(st);
 	j->has_dropped_dead = sqlite3_changes(db->handle) > 0;
 	j->result.more |= j->has_dropped_dead;
@@ -88,7 +88,7 @@ int msgdb_apply_retention(struct msgdb_conn *db, struct msgdb_job *j)
 	bool is_classified = false;
 	int rc;
 
-	(void)sqlite3_bind_int64(st, 1, j->now_ms);
+	(void)sqlite3_bind_int64(st, 1, j->earliest_ms);
 	(void)sqlite3_bind_int(st, 2, MSGDB_ROWS_MAX + 1);
 	rc = msgdb_collect_rows(j, st, MSGDB_ROWS_MAX);
 	for (size_t i = 0; i < j->result.count && rc == SQLITE_OK; i++) {

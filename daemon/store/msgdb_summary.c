@@ -163,7 +163,7 @@ static int apply_entry(struct msgdb_conn *db, const struct msgdb_job *j, struct 
 		rc = read_wants_receipt(db, number, &sent.wants_receipt);
 	if (rc != SQLITE_OK)
 		return rc;
-	e->action = summary_decide(&sent, e->state, j->now_ms);
+	e->action = summary_decide(&sent, e->state, j->earliest_ms);
 	switch (e->action) {
 	case SUMMARY_WAIT:
 	case SUMMARY_MARK_CANCELLED: break;

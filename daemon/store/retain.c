@@ -12,9 +12,6 @@
 #define PRESENCE_ROWS_MAX 500000
 #define ROUTINE_ROWS_MAX  400000 /* a routine row is deleted when this many rows have followed it */
 #define MARK_DAYS         1 /* far beyond the 5 minutes in which a heartbeat could be replayed */
-/* Rows that one round deletes by age at most: a clock that jumps far ahead must not cost the whole
- * history before somebody notices. */
-#define ROWS_A_ROUND      5000
 #define SECONDS_A_DAY     86400
 
 static int delete_old(struct db *db, const char *table, wall_t before, int64_t rows_max)
@@ -22,10 +19,9 @@ static int delete_old(struct db *db, const char *table, wall_t before, int64_t r
 	char sql[512];
 
 	snprintf(sql, sizeof(sql),
-		"DELETE FROM %s WHERE id IN (SELECT id FROM %s WHERE at<%lld ORDER BY at LIMIT %d);"
+		"DELETE FROM %s WHERE at<%lld;"
 		"DELETE FROM %s WHERE id<=(SELECT id FROM %s ORDER BY id DESC LIMIT 1 OFFSET %lld)",
-		table, table, (long long)db_us(before), ROWS_A_ROUND, table, table,
-		(long long)rows_max);
+		table, (long long)db_us(before), table, table, (long long)rows_max);
 	return db_exec(db, sql);
 }
 

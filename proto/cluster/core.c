@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* core.c: creates and configures the core, loads its stored state, and runs its timers. */
+#include "proto/cluster/clocks.h"
 #include "proto/cluster/core_parts.h"
 
 #include <assert.h>
@@ -78,6 +79,7 @@ struct core *core_new(const struct core_opts *opts, wall_t wall, mono_t now)
 	core_arm(c, TIMER_BEAT, mono_add_ms(now, rng_jitter(c->rng, c->beat_ms, 10)));
 	core_arm(c, TIMER_SYNC, mono_add_ms(now, rng_jitter(c->rng, FIRST_SYNC_MS, 50)));
 	core_arm(c, TIMER_RESOLVE, now);
+	core_load_clock(c, wall, now);
 	core_arm(c, TIMER_REVIEW, mono_add_ms(now, REVIEW_MS));
 	return c;
 }
@@ -179,7 +181,7 @@ void core_load(struct core *c, const struct core_memory *m, wall_t wall, mono_t 
 		(void)record_learn(c, m->records[i], false, MADDR_REACH_LOOPBACK, now);
 	for (size_t i = 0; i < m->note_count; i++)
 		former_members_load(&c->former, m->notes[i].key, m->notes[i].value);
-	metadata_load(c, m->notes, m->note_count, wall, now);
+	metadata_load(c, m->notes, m->note_count, core_assess_clock(c, wall, now).earliest, now);
 	gaps_load(c);
 	mesh_plan_all(c, now);
 	core_settle(c, wall, now);
@@ -283,7 +285,7 @@ static void review(struct core *c, wall_t wall, mono_t now)
 {
 	core_arm(c, TIMER_REVIEW, mono_add_ms(now, REVIEW_MS));
 	clocks_review(c, wall, now);
-	gossip_review_names(&c->gossip, wall);
+	gossip_review_names(&c->gossip, core_assess_clock(c, wall, now).earliest);
 	news_from_membership(c);
 	state_review_proof(c, wall);
 	revocations_review(c, wall, now);

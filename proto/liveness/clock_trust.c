@@ -31,7 +31,7 @@ static enum clock_doubt find_doubt(
 	/* A single member cannot outvote this node, because either clock may be the wrong one. */
 	if (w->has_quorum && w->count >= 2 && is_contradicted(w, own_sec))
 		return CLOCK_OUTVOTED;
-	if (!t->has_reference || agree(own_sec, t->reference_sec))
+	if (agree(own_sec, t->reference_sec))
 		return CLOCK_TRUSTED;
 	if (has_waited(t, own_sec, now))
 		return CLOCK_TRUSTED;
@@ -55,8 +55,7 @@ void clock_trust_load(struct clock_trust *t, wall_t stored, mono_t now)
 {
 	const int64_t offset_sec = offset_of(stored, now);
 
-	*t = (struct clock_trust){
-		.has_reference = true, .reference_sec = offset_sec, .candidate_sec = offset_sec, .waits_since = now};
+	*t = (struct clock_trust){.reference_sec = offset_sec, .candidate_sec = offset_sec, .waits_since = now};
 }
 
 struct clock_range clock_trust_assess(
@@ -77,7 +76,7 @@ void clock_trust_update(struct clock_trust *t, const struct clock_witnesses *w, 
 	const int64_t own_sec = offset_of(wall, now);
 	const enum clock_doubt doubt = find_doubt(t, w, own_sec, now);
 
-	if (doubt == CLOCK_TRUSTED || !t->has_reference) {
+	if (doubt == CLOCK_TRUSTED) {
 		clock_trust_load(t, wall, now);
 		return;
 	}
@@ -97,5 +96,5 @@ void clock_trust_update(struct clock_trust *t, const struct clock_witnesses *w, 
 
 wall_t clock_trust_get_reference(const struct clock_trust *t, wall_t wall, mono_t now)
 {
-	return t->has_reference ? wall_add_sec(wall, t->reference_sec - offset_of(wall, now)) : wall;
+	return wall_add_sec(wall, t->reference_sec - offset_of(wall, now));
 }

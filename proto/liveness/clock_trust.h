@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* clock_trust.h: decides whether this node's wall clock may be wrong. Pure.
+/* clock_trust.h: decides whether this node's wall clock may be wrong (docs/reference/clocks.md). Pure.
  *
  * The *reference* is the last time that the node has trusted, advanced by the monotonic clock. It is stored, so it
  * survives a restart, and then lacks the downtime. While the wall clock may be wrong, the present is a range:
@@ -39,16 +39,14 @@ struct clock_witnesses {
 	bool has_quorum;
 };
 
-/* Zero means that there is no reference yet. */
 struct clock_trust {
-	bool has_reference;
 	int64_t reference_sec;
 	int64_t candidate_sec; /* the offset of the wall clock since its last step */
 	mono_t waits_since;
 	bool is_disputed; /* a member has contradicted the candidate */
 };
 
-/* Starts from the result of clock_trust_get_reference() in an earlier run. */
+/* Starts from the result of clock_trust_get_reference() in an earlier run, or else from the wall clock. */
 void clock_trust_load(struct clock_trust *t, wall_t stored, mono_t now);
 struct clock_range clock_trust_assess(
 	const struct clock_trust *t, const struct clock_witnesses *w, wall_t wall, mono_t now);

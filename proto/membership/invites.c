@@ -318,7 +318,6 @@ static bool make_room(struct invites *b, const struct invite *i, wall_t now)
 	struct entry *first = NULL;
 	size_t open = 0;
 
-	remove_expired(b, now);
 	for (size_t n = 0; n < b->count; n++) {
 		if (invites_state(&b->at[n].invite, now) == INVITES_OPEN)
 			open++;

@@ -12,6 +12,14 @@ static bool is_report(const struct message *m)
 	       (m->is_reply && bytes_eq(m->topic, BYTES_LIT(FILE_TOPIC)));
 }
 
+/* A control message acts at once, so the sender must repeat it. Any other is checked again before it starts. */
+static enum message_refusal check_expiry(const struct acceptance_context *c, const struct message *m)
+{
+	if (m->expires_ms <= c->now_ms)
+		return MESSAGE_EXPIRED;
+	return c->is_expiry_unknown && c->is_control ? MESSAGE_FULL : MESSAGE_NONE;
+}
+
 enum message_refusal acceptance_check_direct(
 	const struct acceptance_context *c, const struct message *m, const struct peer_id *peer)
 {
@@ -22,17 +30,15 @@ enum message_refusal acceptance_check_direct(
 	/* A contact may share a group with this node. The other control messages are for the cluster only. */
 	if (!c->is_from_member && c->is_control && !bytes_eq(m->topic, BYTES_LIT(GROUP_TOPIC)))
 		return MESSAGE_DENIED;
-	return m->expires_ms <= c->now_ms ? MESSAGE_EXPIRED : MESSAGE_NONE;
+	return check_expiry(c, m);
 }
 
 enum message_refusal acceptance_check_unsealed(const struct acceptance_context *c, const struct message *m)
 {
 	if (!c->is_from_member)
 		return MESSAGE_DENIED;
-	if (m->expires_ms <= c->now_ms)
-		return MESSAGE_EXPIRED;
 	/* Sealed messages must not be nested. */
-	return bytes_eq(m->topic, BYTES_LIT(SEALED_TOPIC)) ? MESSAGE_INVALID : MESSAGE_NONE;
+	return bytes_eq(m->topic, BYTES_LIT(SEALED_TOPIC)) ? MESSAGE_INVALID : check_expiry(c, m);
 }
 
 enum message_refusal acceptance_check_hold(const struct acceptance_hold *h)

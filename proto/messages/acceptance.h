@@ -9,7 +9,8 @@
 /* What this node knows when a message arrives. */
 struct acceptance_context {
 	const struct peer_id *self;
-	int64_t now_ms;      /* since 1970 */
+	int64_t now_ms;         /* since 1970; the earliest that it may be */
+	bool is_expiry_unknown; /* the clock may be wrong, and the message may have expired */
 	bool is_from_member; /* its `from` field names a member, and not a contact */
 	bool is_control;     /* the daemon handles its topic itself */
 	bool is_from_participant; /* the sender is neither a member nor a contact (group.h) */

@@ -103,6 +103,8 @@ enum command_verdict command_check_start(const struct command_facts *f)
 		return COMMAND_FINISHED;
 	if (f->is_node_stopping)
 		return COMMAND_NODE_STOPPING;
+	if (f->is_expiry_unknown)
+		return COMMAND_AWAITS_CLOCK;
 	if (f->now_ms >= f->expires_ms)
 		return COMMAND_EXPIRED;
 	if (is_superseded(f))

@@ -83,6 +83,7 @@ enum command_round { COMMAND_ROUND_NONE, COMMAND_ROUND_NO_QUORUM, COMMAND_ROUND_
 struct command_facts {
 	enum command_state state;
 	int64_t expires_ms, now_ms; /* Unix time */
+	bool is_expiry_unknown;     /* the clock may be wrong, and the command may have expired */
 	bool needs_admin, is_signed_by_admin;
 	bool needs_member, is_from_member;
 	bool is_node_stopping;
@@ -97,6 +98,7 @@ enum command_verdict {
 	COMMAND_MAY_START,
 	/* These leave the command as it is. */
 	COMMAND_MUST_CATCH_UP,
+	COMMAND_AWAITS_CLOCK,
 	COMMAND_AWAITS_QUORUM,
 	COMMAND_AWAITS_FILE,
 	COMMAND_AWAITS_SENDER, /* the commands of other senders may go first */

@@ -268,10 +268,9 @@ bool contact_invites_use(struct contact_invites *t, const uint8_t *secret, int64
 {
 	uint8_t hash[HASH_BYTES];
 
-	drop_expired(t, now_ms);
 	hash_secret(secret, hash);
 	for (size_t i = 0; i < t->unused_count; i++)
-		if (sodium_memcmp(t->unused[i].hash, hash, sizeof(hash)) == 0) {
+		if (sodium_memcmp(t->unused[i].hash, hash, sizeof(hash)) == 0 && t->unused[i].expires_ms > now_ms) {
 			t->unused[i] = t->unused[--t->unused_count];
 			return true;
 		}

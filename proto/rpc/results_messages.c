@@ -31,6 +31,7 @@ TYPE(MessageHeader, "")
 	FIELD(delivered_at, Time|null, "when this node learned of the delivery")
 	FIELD(read_at, Time|null, "when this node learned that it was read")
 	OPTIONAL(delayed, text, "`receiver_full` while the recipient's queue is full")
+	OPTIONAL(clocks_differ, bool, "it has expired by the recipient's clock, but had not by this node's")
 	OPTIONAL(result_id, text, "the ID of the message with its handler's last reply or report")
 	OPTIONAL(command, CommandStatus, "for a message with a topic; on the sender, as the recipient last reported it")
 
@@ -120,7 +121,7 @@ RESULT(msg.start,
 	"Takes up to 5 s to [check a command](../guides/messages.md#checks-before-each-attempt). Fails with "
 	"`not_found` if the command is rejected, and with `shutting_down` while p2posd stops.")
 	FIELD(attempt, uint, "counts from 1 and survives restarts; 0 if the command must not start yet")
-	OPTIONAL(waits_for, text, "if `attempt` is 0: `quorum`, `file`, or the offline `sender` of the file")
+	OPTIONAL(waits_for, text, "if `attempt` is 0: `quorum`, `clock`, `file`, or the offline `sender` of the file")
 	OPTIONAL(late, bool, "a newer command has already started")
 	FIELD(file, Attachment|null, "")
 

@@ -31,7 +31,7 @@ def shorten_heartbeats(cluster):
 
 
 def skewed(node):
-    return [a["text"] for a in node.status()["alerts"] if a["type"] == "clock_skew"]
+    return [a["text"] for a in node.status()["alerts"] if a["type"] == "clock_skew" and "deletions" not in a["text"]]
 
 
 class Clock(unittest.TestCase):

@@ -1331,6 +1331,8 @@ export interface MessageHeader {
 	read_at: Time | null;
 	/** `receiver_full` while the recipient's queue is full */
 	delayed?: string;
+	/** it has expired by the recipient's clock, but had not by this node's */
+	clocks_differ?: boolean;
 	/** the ID of the message with its handler's last reply or report */
 	result_id?: string;
 	/** for a message with a topic; on the sender, as the recipient last reported it */
@@ -1364,6 +1366,8 @@ export interface ListedMessage {
 	read_at: Time | null;
 	/** `receiver_full` while the recipient's queue is full */
 	delayed?: string;
+	/** it has expired by the recipient's clock, but had not by this node's */
+	clocks_differ?: boolean;
 	/** the ID of the message with its handler's last reply or report */
 	result_id?: string;
 	/** for a message with a topic; on the sender, as the recipient last reported it */
@@ -1399,6 +1403,8 @@ export interface WholeMessage {
 	read_at: Time | null;
 	/** `receiver_full` while the recipient's queue is full */
 	delayed?: string;
+	/** it has expired by the recipient's clock, but had not by this node's */
+	clocks_differ?: boolean;
 	/** the ID of the message with its handler's last reply or report */
 	result_id?: string;
 	/** for a message with a topic; on the sender, as the recipient last reported it */
@@ -1643,6 +1649,8 @@ export interface FileOffer {
 	read_at: Time | null;
 	/** `receiver_full` while the recipient's queue is full */
 	delayed?: string;
+	/** it has expired by the recipient's clock, but had not by this node's */
+	clocks_differ?: boolean;
 	/** the ID of the message with its handler's last reply or report */
 	result_id?: string;
 	/** for a message with a topic; on the sender, as the recipient last reported it */
@@ -2297,7 +2305,7 @@ export interface Results {
 	'msg.start': {
 		/** counts from 1 and survives restarts; 0 if the command must not start yet */
 		attempt: number;
-		/** if `attempt` is 0: `quorum`, `file`, or the offline `sender` of the file */
+		/** if `attempt` is 0: `quorum`, `clock`, `file`, or the offline `sender` of the file */
 		waits_for?: string;
 		/** a newer command has already started */
 		late?: boolean;

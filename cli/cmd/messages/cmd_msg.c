@@ -90,7 +90,7 @@ static const char *describe_state(const json_t *m, char to[MSG_COMMAND_TEXT_SIZE
 	if (json_object_get(m, "delayed"))
 		return out_text(m, "delayed");
 	if (json_is_string(json_object_get(m, "reason")))
-		return out_text(m, "reason");
+		return json_object_get(m, "clocks_differ") ? "expired (clocks differ)" : out_text(m, "reason");
 	return command ? command : out_text(m, "state");
 }
 
@@ -191,7 +191,7 @@ void msg_print(struct cli *c, const json_t *m)
 	printf("Created   %s\n", out_time(c, out_text(m, "created_at"), time));
 	printf("State     %s", out_text(m, "state"));
 	if (!json_is_null(json_object_get(m, "reason")))
-		printf(": %s", out_text(m, "reason"));
+		printf(": %s%s", out_text(m, "reason"), json_object_get(m, "clocks_differ") ? MSG_CLOCKS_DIFFER : "");
 	if (json_object_get(m, "delayed"))
 		printf(": the recipient's queue is full");
 	putchar('\n');

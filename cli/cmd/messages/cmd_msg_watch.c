@@ -240,6 +240,11 @@ static int start_attempt(struct job *j)
 			out_note(
 				j->c, "message %s waits for quorum (see --without-quorum)", j->message.id);
 		}
+		if (!has_warned && view_is_same(j->start.waits_for, "clock")) {
+			has_warned = true;
+			out_note(j->c, "message %s may have expired, and waits because this node's clock may be wrong",
+				j->message.id);
+		}
 		cli_pause_ms(ms);
 	}
 }

@@ -39,6 +39,8 @@ int msg_put_body(struct cli *c, json_t *params, struct bytes body);
 struct admin;
 int msg_send_signed(struct cli *c, const json_t *params, const struct admin *a, json_t **ret);
 
+#define MSG_CLOCKS_DIFFER " by the recipient's clock, which is ahead of the sender's; check both clocks"
+
 /* Says why messages for a peer wait. `queue` is the peer's entry in the result of msg.queue, or NULL. */
 const char *msg_explain_wait(const json_t *queue);
 

@@ -128,9 +128,14 @@ void msg_copy_command(struct cli *c, json_t *m)
 void msg_print_answer(struct cli *c, const json_t *m)
 {
 	struct buf text = BUF_INIT;
+	struct view_message stored;
+	json_t *reply = json_object_get(m, "reason") ? msg_fetch(c, out_text(m, "id"), &stored) : NULL;
 	char who[OUT_WHO_SIZE];
 
 	describe_result(m, &text);
+	if (reply && json_object_get(stored.json, "clocks_differ"))
+		(void)buf_put_str(&text, MSG_CLOCKS_DIFFER);
+	json_decref(reply);
 	printf("%s: %s\n", out_who(c, m, "peer_id", who), buf_cstr(&text));
 	(void)fflush(stdout);
 	if (msg_has_outcome(m, "ok") && json_object_get(m, "stderr")) {

@@ -8,6 +8,7 @@
 #include "daemon/http/feature.h"
 #include "proto/base/err.h"
 #include "proto/base/text.h"
+#include "proto/cluster/clocks.h"
 
 #define TTL_S (30 * 86400)
 
@@ -78,7 +79,8 @@ struct answer *do_HTTP_TOKEN_CREATE(struct call *c)
 			TOKEN_NAME_SIZE - 1);
 	t.made_at = (wall_t){loop_wall(n->loop).sec, 0};
 	t.until = wall_add_sec(t.made_at, (int64_t)ttl);
-	err = http_token_create(http_of(n), &t, text);
+	err = http_token_create(
+		http_of(n), &t, core_assess_clock(n->core, loop_wall(n->loop), loop_now(n->loop)).earliest, text);
 	if (err == P2P_ERR_INVALID)
 		return call_refuse_param(c, "name", "must be 1 to %d characters from A-Z a-z 0-9 . _ -",
 			TOKEN_NAME_SIZE - 1);

@@ -15,8 +15,11 @@
 #include "daemon/sys/metrics_named.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
+#include "proto/cluster/clocks.h"
 #include "proto/cluster/inspect.h"
 #include "proto/diagnose/verdict.h"
+
+#define CLOCK_SHOWN_SEC 300 /* every restart causes a shorter delay */
 
 #define OBSTACLES_NAMED_MAX 8 /* members that would not start again; further ones show it only themselves */
 
@@ -76,6 +79,23 @@ static void collect_node(struct node_status *s)
 	collect_members(s);
 }
 
+/* This is only a note, because a node that was off cannot tell that from a wrong clock. */
+static void add_clock_alert(const struct control_node *n, struct node_status *s)
+{
+	static const char *const causes[] = {[CLOCK_AHEAD] = "has moved forward since it was last trusted",
+		[CLOCK_BEHIND] = "has moved back since it was last trusted",
+		[CLOCK_OUTVOTED] = "differs from most members' clocks"};
+	const struct clock_range r = core_assess_clock(n->core, loop_wall(n->loop), loop_now(n->loop));
+	char earliest[RFC3339_SIZE];
+	json_t *text;
+
+	if (r.latest.sec - r.earliest.sec < CLOCK_SHOWN_SEC)
+		return;
+	text = json_sprintf("this node's clock %s, so deletions and expiries that are due after %s wait",
+		causes[r.doubt], rfc3339_text((wall_t){r.earliest.sec, 0}, earliest));
+	status_add_alert(s, "clock_skew", NULL, text)->is_informational = true;
+}
+
 /* One alert names the proof that expires first. */
 static void add_admin_alert(const struct control_node *n, struct node_status *s)
 {
@@ -126,6 +146,7 @@ void node_status_collect(struct control *c, json_t *reply, struct node_status *r
 	alerts_list(&c->alerts, &s->core, loop_wall(n->loop), &s->view.alerts);
 	around_look(c, &around);
 	s->findings = around_add_alerts(c, &s->core, &around, &s->view.alerts);
+	add_clock_alert(n, s);
 	add_admin_alert(n, s);
 	add_self_checks(n, s);
 	network_status_add(n, s);

@@ -20,7 +20,8 @@ enum command_verdict command_gate_check(const struct control_node *n, const stru
 	facts.state = row->command.state;
 	facts.is_late = row->is_late;
 	facts.expires_ms = m->expires_ms;
-	facts.now_ms = messenger_unix_ms(messages_of(n)->messenger);
+	facts.now_ms = messenger_earliest_ms(messages_of(n)->messenger);
+	facts.is_expiry_unknown = messenger_is_expiry_unknown(messages_of(n)->messenger, m);
 	facts.needs_admin = needs.admin;
 	facts.is_signed_by_admin = find_admin_signer(n, m, &signer);
 	facts.needs_member = needs.member;
@@ -49,6 +50,7 @@ void command_gate_reject(
 	switch (verdict) {
 	case COMMAND_MAY_START:
 	case COMMAND_MUST_CATCH_UP:
+	case COMMAND_AWAITS_CLOCK:
 	case COMMAND_AWAITS_QUORUM:
 	case COMMAND_AWAITS_FILE:
 	case COMMAND_AWAITS_SENDER:

@@ -189,7 +189,7 @@ static void add_file(json_t *list, const struct control_node *n, const struct ms
 		return;
 	state = state_name(n, row, m, why.len != 0, &received);
 	/* The recipient ends an expired offer only when it next examines its offers. */
-	if (strcmp(state, "offered") == 0 && m->expires_ms <= wall_to_ms(loop_wall(n->loop))) {
+	if (strcmp(state, "offered") == 0 && m->expires_ms <= messenger_earliest_ms(messages_of(n)->messenger)) {
 		state = "ended";
 		why = BYTES_LIT(FILES_EXPIRED);
 	}

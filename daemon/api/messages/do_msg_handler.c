@@ -174,6 +174,7 @@ static void on_command_to_check(void *arg, const struct msgdb_result *a)
 	switch (verdict) {
 	case COMMAND_MAY_START: count_attempt(h); break;
 	case COMMAND_MUST_CATCH_UP: command_gate_catch_up(h->control, on_caught_up, h); break;
+	case COMMAND_AWAITS_CLOCK: answer_start(h, 0, "clock"); break;
 	case COMMAND_AWAITS_QUORUM: answer_start(h, 0, "quorum"); break;
 	case COMMAND_AWAITS_FILE: answer_start(h, 0, "file"); break;
 	case COMMAND_AWAITS_SENDER: answer_start(h, 0, "sender"); break;

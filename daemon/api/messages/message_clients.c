@@ -246,6 +246,8 @@ static bool admit_message(struct take_call *k, const struct msgdb_row *row, cons
 		verdict = k->admins ? COMMAND_NO_ADMIN : COMMAND_WRONG_SENDER;
 	else if (is_gated(k))
 		verdict = command_gate_check(n, row, m, needs, k->facts);
+	if (verdict == COMMAND_AWAITS_CLOCK) /* since count_decidable(); the query has marked it as running */
+		messenger_apply_event(messages_of(n)->messenger, row->number, COMMAND_ON_INTERRUPT, NULL, NULL, NULL);
 	if (verdict != COMMAND_MAY_START) {
 		command_gate_reject(n, row->number, m, verdict);
 		return false;
@@ -324,6 +326,18 @@ static void on_caught_up(void *arg, enum command_round round)
 		loop_timer_in_ms(k->owner->node->loop, &k->timer, QUORUM_POLL_MS);
 }
 
+/* Returns the number of commands before the first one that waits for the clock. */
+static size_t count_decidable(const struct take_call *k, const struct msgdb_result *a)
+{
+	const struct messenger *messenger = messages_of(k->owner->node)->messenger;
+	struct message m;
+
+	for (size_t i = 0; i < a->count; i++)
+		if (message_parse(a->rows[i].raw, &m) == 0 && messenger_is_expiry_unknown(messenger, &m))
+			return i;
+	return a->count;
+}
+
 static void on_unread(void *arg, const struct msgdb_result *a)
 {
 	struct take_call *k = arg;
@@ -340,9 +354,13 @@ static void on_unread(void *arg, const struct msgdb_result *a)
 		return;
 	}
 	if (is_gated(k) && !k->is_taking && a->count > 0) {
+		k->cleared = count_decidable(k, a);
+		if (k->cleared == 0) {
+			wait_more(k);
+			return;
+		}
 		k->is_querying = true;
-		k->cleared = a->count;
-		for (k->unsigned_count = 0; k->unsigned_count < a->count; k->unsigned_count++)
+		for (k->unsigned_count = 0; k->unsigned_count < k->cleared; k->unsigned_count++)
 			if (message_parse(a->rows[k->unsigned_count].raw, &m) || m.is_signed)
 				break;
 		command_gate_catch_up(k->owner->node->control, on_caught_up, k);

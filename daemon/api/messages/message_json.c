@@ -125,6 +125,8 @@ static void put_message(struct buf *out, const struct message *m, const struct m
 	put_id(out, ",\"group\":", m->has_group ? &m->group : NULL);
 	put_time(out, ",\"delivered_at\":", row->delivered_ms);
 	put_time(out, ",\"read_at\":", row->read_ms);
+	if (row->is_out && row->state == MSGDB_DEAD && row->why == MESSAGE_EXPIRED && row->changed_ms < m->expires_ms)
+		(void)buf_put_str(out, ",\"clocks_differ\":true");
 	if (row->has_result)
 		put_id(out, ",\"result_id\":", &row->result);
 	if (row->command.state == COMMAND_UNKNOWN || !command_is_topic(m->topic))

@@ -8,8 +8,9 @@ from collections.abc import Collection, Iterator
 from typing import Any
 
 from lib.advice import find_hint, mark_followed, runs
+from lib.clock import Clock
 from lib.older import OLDER_RUNNER
-from p2pos import PATIENCE, Cluster, Line, Node, fault_library, needs_older, timed, wait_until
+from p2pos import PATIENCE, Cluster, Line, Node, needs_older, timed, wait_until
 
 ONE_TIME, STOCK, FALLBACK = 3, 5, 16  # enum msgdb_record_kind
 DAY_S = 86400
@@ -62,8 +63,9 @@ def envelopes(node: Node) -> list[bytes]:
 
 def restart_later(node: Node, days: int) -> None:
     node.stop()
-    node.extra_env = {**fault_library(), "P2POS_CLOCK_OFFSET_S": str(days * DAY_S)}
+    clock = Clock(node)
     node.start()
+    clock.suspend(days * DAY_S)
 
 
 class Mailbox(unittest.TestCase):

@@ -7,12 +7,12 @@ import datetime
 import pathlib
 import re
 import sqlite3
-import struct
 import tarfile
 import time
 import unittest
 from typing import Any
 
+from lib.clock import Clock
 from lib.terminal import Terminal
 from p2pos import P2POSCTL, Cluster, Line, Net, Node, ctl, fault_library, timed, wait_until
 
@@ -23,21 +23,6 @@ def parse_time(text: str) -> float:
     """Parses a timestamp into seconds. The strings cannot be compared, because they omit trailing zeros."""
     return datetime.datetime.fromisoformat(text.replace("Z", "+00:00") if "." not in text else
                                            text[:-1].ljust(26, "0") + "+00:00").timestamp()
-
-
-class Clock:
-    """Shifts the clock of a running node (see struct orders in fault.c)."""
-
-    def __init__(self, node: Node) -> None:
-        self.path = node.dir / "orders"
-        self.ahead_s = 0
-        self.set(0)
-        node.extra_env = {**fault_library(), "P2POS_FAULT_FILE": str(self.path)}
-
-    def set(self, ahead_s: int) -> None:
-        self.ahead_s = ahead_s
-        with self.path.open("r+b" if self.path.exists() else "wb") as f:
-            f.write(struct.pack("4Ii", 0, 0, 0, 0, ahead_s))
 
 
 class Timeline(unittest.TestCase):

@@ -35,6 +35,16 @@ static void a_message_expires_at_its_expiry_time(void **state)
 	assert_int_equal(acceptance_check_unsealed(&context, &message), MESSAGE_EXPIRED);
 }
 
+static void a_control_message_waits_if_it_may_have_expired(void **state)
+{
+	(void)state;
+	context.is_expiry_unknown = true;
+	assert_int_equal(acceptance_check_direct(&context, &message, &sender), MESSAGE_NONE);
+	context.is_control = true;
+	assert_int_equal(acceptance_check_direct(&context, &message, &sender), MESSAGE_FULL);
+	assert_int_equal(acceptance_check_unsealed(&context, &message), MESSAGE_FULL);
+}
+
 static void a_peer_cannot_send_in_the_name_of_another(void **state)
 {
 	(void)state;
@@ -126,6 +136,7 @@ int main(void)
 #define CASE(f) cmocka_unit_test_setup(f, set_up)
 	const struct CMUnitTest tests[] = {
 		CASE(a_message_expires_at_its_expiry_time),
+		CASE(a_control_message_waits_if_it_may_have_expired),
 		CASE(a_peer_cannot_send_in_the_name_of_another),
 		CASE(a_message_for_another_node_is_denied),
 		CASE(the_only_control_messages_of_a_contact_are_about_groups),
