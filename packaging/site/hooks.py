@@ -31,6 +31,7 @@ def make_anchor(heading: str, separator: str) -> str:
 def on_config(config: Any) -> None:
     """Derives the navigation from the index. A page goes into the first section whose table links to all of it."""
     config.mdx_configs["toc"]["slugify"] = make_anchor
+    config.theme.static_templates.discard("404.html")  # its links assume the root of a server
     config.nav, listed = [{"Overview": "README.md"}, {"Contents": INDEX}], []
     for title, table in re.findall(r"(?m)^## (.+)\n\n((?:\|.*\n)+)", (ROOT / INDEX).read_text()):
         linked = dict.fromkeys(resolve(INDEX, link) for link in re.findall(r"\]\(([^)#]+)\)", table))

@@ -7,4 +7,4 @@ strict: true
 validation: {anchors: warn, absolute_links: warn, unrecognized_links: warn, omitted_files: ignore}
 hooks: [hooks.py]
 markdown_extensions: [sane_lists, toc: {permalink: "#"}]
-theme: {name: readthedocs, custom_dir: theme, highlightjs: false, search_index_only: true, static_templates: []}
+theme: {name: readthedocs, custom_dir: theme, highlightjs: false, search_index_only: true, sticky_navigation: false}
