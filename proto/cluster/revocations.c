@@ -18,6 +18,9 @@ static void store_if_changed(struct core *c)
 	struct revocation_state *r = &c->revocations;
 	struct buf *text;
 
+	/* The mark is stored with the set, so it is set first. */
+	if (c->members.revoked.count >= RESET_REVOKED_MAX && !c->members.has_held)
+		r->is_partial = true;
 	if (r->is_storing)
 		return;
 	if (revoked_digest_eq(&r->stored, &c->members.revoked.digest))
@@ -196,8 +199,6 @@ void revocations_apply(struct core *c, wall_t wall, mono_t now)
 	if (revoked_digest_eq(&c->revocations.applied, &c->members.revoked.digest))
 		return;
 	c->revocations.applied = c->members.revoked.digest;
-	if (c->members.revoked.count >= RESET_REVOKED_MAX && !c->members.has_held)
-		c->revocations.is_partial = true;
 	while (revoked_keys_take_new(&c->members.revoked, &admin))
 		news_alert(c, "admin_revoked", &admin,
 			"admin %s was revoked with the system key and can no longer change the membership",

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A node gets its first snapshot, which names only the most recently revoked keys. */
+#include "proto/cluster/trust.h"
 #include "proto/trust/revocation_sync.h"
 #include "tests/unit/proto/cluster/accept_fixture.h"
 
@@ -136,9 +137,29 @@ static void a_node_that_has_lost_its_revocations_accepts_no_admin(void **state)
 	rig_end(&r);
 }
 
+static void a_set_that_an_admin_gives_to_a_node_without_a_snapshot_is_stored_as_partial(void **state)
+{
+	const struct reset reset = revoke_keys(THIEF + 1, RESET_REVOKED_MAX);
+	struct core_decision d;
+	unsigned writes = 0;
+	struct rig r;
+
+	(void)state;
+	rig_begin(&r, 0);
+	assert_ok(core_add_revocations(r.c, &reset, 1, r.wall, r.now));
+	while (core_next(r.c, &d))
+		if (d.kind == CORE_STORE_REVOCATIONS) {
+			assert_true(bytes_starts(d.json, BYTES_LIT("partial\n")));
+			writes++;
+		}
+	assert_int_equal(writes, 1);
+	rig_end(&r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_set_that_an_admin_gives_to_a_node_without_a_snapshot_is_stored_as_partial),
 		cmocka_unit_test(no_admin_is_accepted_before_a_voter_has_sent_the_older_keys),
 		cmocka_unit_test(a_quorum_of_an_earlier_release_ends_the_wait),
 		cmocka_unit_test(a_cluster_of_one_and_a_snapshot_with_fewer_keys_need_no_wait),
