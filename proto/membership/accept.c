@@ -224,7 +224,18 @@ static void note_refused(
 		a->refused.cluster_id, sizeof(a->refused.cluster_id), bytes_str(s->cluster_id));
 }
 
-static int check(struct accept *a, const struct snapshot *s, enum snapshot_source source,
+/* The date is checked first, so the signatures have not been verified yet. */
+static void note_premature(struct accept *a, struct snapshot *s, wall_t wall)
+{
+	struct members *m = a->o.members;
+
+	if (!m->has_held || premature_covers(&m->premature, s, &m->held))
+		return;
+	if (verify(a, s, SNAPSHOT_STORED, wall, NULL) == 0 && snapshot_check_chain(s))
+		premature_add(&m->premature, s, &m->held, a->o.events);
+}
+
+static int check(struct accept *a, struct snapshot *s, enum snapshot_source source,
 	const struct membership_conn *from, wall_t wall, mono_t now, enum snapshot_reason *ret_reason)
 {
 	int err = verify(a, s, source, wall, ret_reason);
@@ -243,6 +254,7 @@ static int check(struct accept *a, const struct snapshot *s, enum snapshot_sourc
 	if (*ret_reason == SNAPSHOT_FUTURE) {
 		char at[RFC3339_SIZE];
 
+		note_premature(a, s, wall);
 		membership_alert(a->o.events, "snapshot_from_future", &s->issuer,
 			"a snapshot is dated %s, more than 5 minutes ahead of this node's clock",
 			rfc3339_text(s->issued_at, at));
@@ -314,7 +326,7 @@ static void take_pulled(struct accept *a, struct judged *j, wall_t wall, mono_t 
 		membership_advance_timer(a->o.events, MEMBERSHIP_TIMER_JOIN, mono_add_ms(now, MEMBERS_JOIN_MS));
 		return;
 	}
-	if (authority_is_revoked(m, &j->s)) /* two of those could replace each other without end */
+	if (authority_doubts_date(m, &j->s)) /* two of those could replace each other without end */
 		return;
 	/* Who else has it? */
 	membership_advance_timer(a->o.events, MEMBERSHIP_TIMER_SYNC, now);
@@ -365,11 +377,14 @@ static enum snapshot_reason check_authority(struct accept *a, const struct snaps
 	const struct membership_conn *from, wall_t wall, mono_t now)
 {
 	const struct members *m = a->o.members;
-	const enum snapshot_reason refusal = members_refuses(m, s) ? SNAPSHOT_ISSUER_REVOKED : SNAPSHOT_BASIS;
+	enum snapshot_reason refusal = members_refuses(m, s) ? SNAPSHOT_ISSUER_REVOKED : SNAPSHOT_BASIS;
 
 	if (authority_is_revoked(m, s)) {
 		if (!authority_may_predate_revocation(m, s))
 			return refusal;
+	} else if (authority_is_superseded(m, s)) {
+		refusal = SNAPSHOT_STALE;
+		lost_change_report(a->o.lost, &m->held, s);
 	} else if (!authority_doubts_basis(m, s, wall)) {
 		return SNAPSHOT_OK;
 	}

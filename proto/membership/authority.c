@@ -12,9 +12,9 @@
 /* A limited key must not outbid a full admin's change of the voters with a later date. */
 bool authority_prefers(const struct members *m, const struct snapshot *s, const struct snapshot *other)
 {
-	if (authority_is_revoked(m, s)) /* its date proves nothing, so it must not keep others out */
+	if (authority_doubts_date(m, s)) /* it must not keep others out */
 		return false;
-	if (authority_is_revoked(m, other))
+	if (authority_doubts_date(m, other))
 		return true;
 	if (s->reset.number != other->reset.number)
 		return s->reset.number > other->reset.number;
@@ -52,9 +52,21 @@ bool authority_may_predate_revocation(const struct members *m, const struct snap
 	return !key_policy_reset_rejects(&s->reset, snapshot_basis(s));
 }
 
+bool authority_is_superseded(const struct members *m, const struct snapshot *s)
+{
+	if (!m->has_held || s->reset.number > m->held.reset.number) /* the system key has decided */
+		return false;
+	return premature_covers(&m->premature, s, &m->held) && snapshot_is_unaware(s, &m->held);
+}
+
+bool authority_doubts_date(const struct members *m, const struct snapshot *s)
+{
+	return authority_is_revoked(m, s) || authority_is_superseded(m, s);
+}
+
 bool authority_needs_quorum(const struct members *m, const struct snapshot *s)
 {
-	return members_has_newer_basis(m, s) || authority_is_revoked(m, s);
+	return members_has_newer_basis(m, s) || authority_doubts_date(m, s);
 }
 
 bool authority_doubts_basis(const struct members *m, const struct snapshot *s, wall_t wall)
@@ -72,7 +84,7 @@ bool authority_doubts_basis(const struct members *m, const struct snapshot *s, w
 
 bool authority_needs_voters(const struct members *m, const struct snapshot *s, wall_t wall)
 {
-	if (authority_is_revoked(m, s))
+	if (authority_doubts_date(m, s))
 		return true;
 	if (m->has_held && memcmp(s->hash, m->held.hash, sizeof(s->hash)) == 0) /* only its reset is new */
 		return false;

@@ -11,7 +11,8 @@
  *   that has a snapshot takes it if more than half of its connected voters hold it. A joining node takes it if all
  *   sources that responded in time hold it. A snapshot on an outdated basis needs a quorum of the voters, which shows
  *   that the newer basis was never confirmed. So does the snapshot of an admin who was revoked without a quorum,
- *   because the voters may have confirmed it before they knew that. */
+ *   because the voters may have confirmed it before they knew that, and one that was seen before its date and would
+ *   undo this node's snapshot. */
 #ifndef P2POS_MEMBERSHIP_AUTHORITY_H
 #define P2POS_MEMBERSHIP_AUTHORITY_H
 
@@ -30,6 +31,10 @@ bool authority_needs_voters(const struct members *m, const struct snapshot *s, w
 bool authority_is_revoked(const struct members *m, const struct snapshot *s);
 /* Could the voters have confirmed such a snapshot all the same? */
 bool authority_may_predate_revocation(const struct members *m, const struct snapshot *s);
+/* Was it seen before its date, and does it lack the change of the current snapshot? */
+bool authority_is_superseded(const struct members *m, const struct snapshot *s);
+/* For one of these two reasons, its date does not show that it is newer. */
+bool authority_doubts_date(const struct members *m, const struct snapshot *s);
 /* Does it need a quorum of the voters? A minority that has it is then no sign that this node is outdated. */
 bool authority_needs_quorum(const struct members *m, const struct snapshot *s);
 /* Is its basis outdated, or could a former admin have backdated it? */

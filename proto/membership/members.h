@@ -13,6 +13,7 @@
 #define P2POS_MEMBERSHIP_MEMBERS_H
 
 #include "proto/base/bucket.h"
+#include "proto/membership/premature.h"
 #include "proto/p2pos/snapshot.h"
 #include "proto/trust/key_policy.h"
 
@@ -43,6 +44,7 @@ struct members {
 	struct snapshot_stamp floor; /* all zero = none. Never falls */
 	bool single_source;          /* */
 	struct revoked_keys revoked; /* */
+	struct premature premature;
 	struct system_keys system;   /* */
 	size_t current_key;          /* index into `system`; without a snapshot, the newest key */
 	bool lacks_key;              /* a member has shown a snapshot of a later generation that no key verifies */

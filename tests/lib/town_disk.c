@@ -184,6 +184,8 @@ void town_remember(struct town *t, struct node *n, const struct core_decision *d
 
 	if (d->kind == CORE_STORE_NOTE && t->o.app && strncmp(d->text, FORMER_PREFIX, strlen(FORMER_PREFIX)) == 0)
 		store_former_member(&n->disk, d);
+	if (d->kind == CORE_STORE_NOTE)
+		premature_load(&n->disk.premature, d->text, d->json);
 	if (i < 0)
 		return;
 	if (d->kind == CORE_STORE_MARK) {
@@ -207,6 +209,7 @@ void town_wipe(struct town *t, unsigned node)
 	buf_reset(&d->snapshot);
 	d->floor = (struct snapshot_stamp){0};
 	d->unclean = false;
+	d->premature = (struct premature){0};
 	d->restore_note[0] = '\0';
 	for (unsigned i = 0; i < t->o.nodes; i++) {
 		d->marks[i] = (struct core_stored_mark){
@@ -306,8 +309,9 @@ void town_boot(struct town *t, struct node *n)
 		.marks = n->disk.marks,
 		.mark_count = t->o.nodes,
 		.notes = (struct core_note[]){{CORE_REVOCATIONS_NOTE, buf_bytes(&n->disk.revocations)},
+			{PREMATURE_NOTE, bytes_of(&n->disk.premature, sizeof(n->disk.premature))},
 			{RESTORE_NOTE, bytes_str(n->disk.restore_note)}},
-		.note_count = 2,
+		.note_count = 3,
 		.unclean = n->disk.unclean};
 	struct bytes *records = xcalloc(t->o.nodes, sizeof(*records));
 	struct core_note *notes = xcalloc(m.note_count + n->disk.row_count, sizeof(*notes));

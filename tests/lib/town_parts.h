@@ -4,6 +4,7 @@
 #define P2POS_TESTS_LIB_TOWN_PARTS_H
 
 #include "proto/base/list.h"
+#include "proto/membership/premature.h"
 #include "proto/yamux/churn.h"
 #include "tests/lib/town_app.h"
 
@@ -86,6 +87,7 @@ struct disk {
 	bool is_full;
 	struct buf snapshot, older; /* `older`: what was there when the node last started */
 	struct buf revocations;
+	struct premature premature;
 	char restore_note[64];
 	bool is_backup; /* until the next start */
 	struct snapshot_stamp floor, older_floor;
