@@ -364,9 +364,9 @@ enum core_outdated restore_find_outdated(const struct core *c);
 void trust_configure(struct core *c, const struct system_keys *keys, mono_t now);
 /* Another system key has become current. Call gate_review() afterwards. */
 void trust_note_new_key(struct core *c);
-/* Counts the online voters whose newer snapshot this node cannot accept. An outdated node that is not healthy also
- * counts those whose snapshot it does not know. */
-size_t trust_count_ahead(const struct core *c, enum core_outdated *ret_why);
+/* Counts the online voters whose newer snapshot this node cannot accept. A node that is not healthy also counts those
+ * with which it has not compared snapshots yet. */
+size_t trust_count_ahead(const struct core *c, mono_t now, enum core_outdated *ret_why);
 
 /* ---- revocations.c ------------------------------------------------------------------------ */
 

@@ -115,6 +115,10 @@ void snapshots_note_conn(struct core *c, struct link *l, mono_t now)
 {
 	struct membership_conn conn = describe_link(l);
 
+	/* Otherwise only the dialer pulls. This node needs the voter's snapshot in order to become healthy. */
+	if (c->status.state == CORE_DEGRADED && link_is_member(l) && !conn.is_non_voting &&
+		!spread_status(&l->spread).has)
+		spread_queue_pull(&c->spread, &conn);
 	spread_met(&c->spread, &conn, now);
 	news_from_membership(c);
 	snapshots_await_inclusion(c, l, now);

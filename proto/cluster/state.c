@@ -206,7 +206,7 @@ static void evaluate(struct core *c, wall_t wall, mono_t now)
 void state_update(struct core *c, wall_t wall, mono_t now)
 {
 	enum core_outdated outdated;
-	size_t ahead = trust_count_ahead(c, &outdated);
+	size_t ahead = trust_count_ahead(c, now, &outdated);
 
 	assert(ahead <= c->voters_online);
 	if (outdated == CORE_UP_TO_DATE)

@@ -4,6 +4,8 @@
 #include "proto/cluster/core_parts.h"
 #include "proto/p2pos/versions.h"
 
+#define COMPARE_MS 5000 /* a new connection has this long to show its snapshot; then the voter counts without it */
+
 struct key_policy core_key_policy(const struct core *c)
 {
 	return members_key_policy(&c->members);
@@ -112,8 +114,21 @@ static enum core_outdated compare_with(const struct core *c, const struct link *
 	return snapshot_stamp_cmp(theirs, &late) == 0 ? CORE_OUTDATED_PROOF : CORE_UP_TO_DATE;
 }
 
-/* Counts the online voters that have not shown their snapshot yet. */
-static size_t count_unknown(const struct core *c)
+/* Returns whether it is still open if this node can follow the peer's snapshot. */
+static bool is_comparing(const struct core *c, const struct link *l, mono_t now)
+{
+	const struct spread_status theirs = spread_status(&l->spread);
+	const struct snapshot_stamp ours = snapshot_stamp(&c->members.held);
+
+	if (theirs.has && snapshot_stamp_cmp(theirs.has, &ours) <= 0)
+		return false;
+	if (compare_with(c, l) != CORE_UP_TO_DATE)
+		return false;
+	return theirs.is_pulling || theirs.is_pull_queued || mono_since_ms(now, l->up) < COMPARE_MS;
+}
+
+/* Counts the online voters with which this node has not compared snapshots yet. */
+static size_t count_unknown(const struct core *c, mono_t now)
 {
 	size_t count = 0;
 
@@ -121,20 +136,22 @@ static size_t count_unknown(const struct core *c)
 		if (p->is_self || p->is_non_voting || !p->online)
 			continue;
 		if (p->link)
-			count += !spread_status(&p->link->spread).has;
+			count += !spread_status(&p->link->spread).has || is_comparing(c, p->link, now);
 		else
 			count += peer_is_meshed(c, p); /* the others may never connect */
 	}
 	return count;
 }
 
-size_t trust_count_ahead(const struct core *c, enum core_outdated *ret_why)
+size_t trust_count_ahead(const struct core *c, mono_t now, enum core_outdated *ret_why)
 {
-	bool knows_any_snapshot = false;
+	const bool may_be_outdated = c->members.late || c->members.lacks_key;
+	const bool lacks_quorum = c->configured && c->status.state != CORE_HEALTHY;
+	bool knows_any_snapshot = false, awaits_voter = false;
 	size_t count = 0, unknown;
 
 	*ret_why = CORE_UP_TO_DATE;
-	if (!c->members.late && !c->members.lacks_key) /* this runs after every event */
+	if (!may_be_outdated && !lacks_quorum) /* this runs after every event */
 		return 0;
 	list_each (node, &c->member_links) {
 		const struct link *l = list_entry(node, struct link, order);
@@ -144,6 +161,8 @@ size_t trust_count_ahead(const struct core *c, enum core_outdated *ret_why)
 			continue;
 		if (spread_status(&l->spread).has)
 			knows_any_snapshot = true;
+		if (l->peer->online && !l->peer->is_non_voting && is_comparing(c, l, now))
+			awaits_voter = true;
 		if (why == CORE_UP_TO_DATE)
 			continue;
 		*ret_why = why;
@@ -152,11 +171,19 @@ size_t trust_count_ahead(const struct core *c, enum core_outdated *ret_why)
 	if (c->status.state == CORE_HEALTHY) /* one member's claim must not end the quorum */
 		return count;
 
+	if (!may_be_outdated && !awaits_voter)
+		return 0;
+
 	/* A handshake alone must not make an outdated node healthy, even if it replaces the only connection. */
-	unknown = count_unknown(c);
-	if (unknown > 0 && !knows_any_snapshot)
+	unknown = count_unknown(c, now);
+	if (may_be_outdated && unknown > 0 && !knows_any_snapshot)
 		*ret_why = c->status.outdated;
-	if (*ret_why == CORE_UP_TO_DATE)
+	if (*ret_why == CORE_UP_TO_DATE && !awaits_voter)
 		return 0;
 	return count + unknown;
+}
+
+bool core_is_comparing_snapshots(const struct core *c)
+{
+	return c->status.ahead > 0 && c->status.outdated == CORE_UP_TO_DATE;
 }

@@ -35,5 +35,7 @@ bool core_blocks_roles(const struct core *c, const struct peer_id *peer);
 bool core_refuses_basis(const struct core *c, const struct snapshot *s);
 /* Returns whether a revoked admin has signed the current snapshot, or a member's newer one, without an exemption. */
 bool core_holds_revoked_snapshot(const struct core *c);
+/* Returns whether an online voter does not count yet, because its snapshot may be newer. */
+bool core_is_comparing_snapshots(const struct core *c);
 
 #endif

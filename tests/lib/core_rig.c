@@ -186,6 +186,11 @@ struct bytes rig_beat(struct buf *to, uint8_t who, wall_t ts)
 	return buf_bytes(to);
 }
 
+void rig_show_snapshot(struct rig *r, uint64_t conn)
+{
+	core_snapshot_in(r->c, 0, SNAPSHOT_PUSHED, conn, buf_bytes(&core_snapshot(r->c)->raw), r->wall, r->now);
+}
+
 enum snapshot_reason rig_push(struct rig *r, uint64_t conn, const struct snapshot *s)
 {
 	core_snapshot_in(r->c, 7, conn ? SNAPSHOT_PUSHED : SNAPSHOT_LOCAL, conn, buf_bytes(&s->raw), r->wall, r->now);

@@ -61,6 +61,9 @@ enum core_class rig_up_from(struct rig *r, uint64_t conn, uint8_t who, const cha
 /* From an address of its own kind: TCP, of a documentation network. */
 enum core_class rig_up(struct rig *r, uint64_t conn, uint8_t who);
 
+/* The peer shows the current snapshot. A core that is not healthy counts a voter only after that. */
+void rig_show_snapshot(struct rig *r, uint64_t conn);
+
 /* Connects as the dialling end. Returns the class of the connection. */
 enum core_class rig_up_dialled(struct rig *r, uint64_t conn, uint8_t who, const char *address);
 

@@ -2,6 +2,7 @@
 /* town_check.c: the invariants of reliability.md 3.4, looked at after every event. */
 #include "tests/lib/p2ptest.h"
 #include "proto/cluster/restore.h"
+#include "proto/cluster/trust.h"
 #include "tests/lib/seeds.h"
 #include "tests/lib/town_parts.h"
 
@@ -175,7 +176,7 @@ void town_check_node(struct town *t, struct node *n)
 	if (v.state == CORE_HEALTHY && (2 * v.voters_online <= v.voters || !v.is_member))
 		town_broken(t, n, "healthy with %zu of %zu", v.voters_online, v.voters);
 	if (v.state == CORE_DEGRADED && 2 * v.voters_online > v.voters && v.outdated == CORE_UP_TO_DATE &&
-		!core_is_unconfirmed(n->core))
+		!core_is_unconfirmed(n->core) && !core_is_comparing_snapshots(n->core))
 		town_broken(t, n, "degraded with %zu of %zu", v.voters_online, v.voters);
 	if (v.conns_guest > (t->o.guests ? t->o.guests : 16) || v.conns_admin > CORE_ADMINS_MAX ||
 		v.dials > CORE_DIALS_MAX || v.pending > JOIN_REQUESTS_MAX)

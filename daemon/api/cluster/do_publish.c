@@ -266,6 +266,9 @@ static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
 		return call_fail(c, RPC_ERR_UNCONFIGURED,
 			"this node is not in a cluster, and the snapshot does not include it");
 	case PUBLISH_NO_QUORUM:
+		if (core_is_comparing_snapshots(n->core))
+			return call_fail(c, RPC_ERR_NO_QUORUM,
+				"no quorum yet: this node is comparing snapshots with the voters");
 		if (view.voters_online >= view.needed && view.outdated == CORE_UP_TO_DATE)
 			return call_fail_with(
 				c, RPC_ERR_NO_QUORUM, NULL, "try again when the node is healthy", RESTORE_TEXT);

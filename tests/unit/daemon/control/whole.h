@@ -183,6 +183,9 @@ static void whole_on_up(void *arg, const struct swarm_conn *c)
 
 	(void)core_conn_up(w->core, c->id, &c->peer, c->side, &c->remote, 0, whole_now(w), &why, whole_wall(w),
 		whole_now(w));
+	if (core_is_member(w->core, &c->peer)) /* a voter counts once it has shown its snapshot */
+		core_snapshot_in(w->core, 0, SNAPSHOT_PUSHED, c->id, buf_bytes(&core_snapshot(w->core)->raw),
+			whole_wall(w), whole_now(w));
 	whole_pump(w);
 	if (w->rig.control)
 		control_hear_up(w->rig.control, c);

@@ -322,6 +322,7 @@ static void a_member_whose_snapshot_excludes_us_is_not_online(void **state)
 	member_list_deinit(&members);
 	rig_begin(&r, 3);
 	(void)rig_up(&r, 1, FRIEND);
+	rig_show_snapshot(&r, 1);
 	rig_look(&r);
 	assert_int_equal(r.state, CORE_HEALTHY);
 	core_snapshot_in(r.c, 7, SNAPSHOT_PUSHED, 1, buf_bytes(&with_us.raw), r.wall, r.now);

@@ -89,8 +89,10 @@ static void only_voters_count_for_healthy(void **state)
 {
 	(void)state;
 	assert_int_equal(rig_push(&r, 0, full(1, "nnnnvvv")), SNAPSHOT_OK);
-	for (unsigned i = 1; i <= 4; i++)
+	for (unsigned i = 1; i <= 4; i++) {
 		assert_int_equal(rig_up(&r, i, MEMBER(i)), CORE_MEMBER);
+		rig_show_snapshot(&r, i);
+	}
 	assert_int_equal(read_state(), CORE_DEGRADED);
 	assert_int_equal(rig_push(&r, 0, full(2, "nnnvvvnnnnnnnn")), SNAPSHOT_OK);
 	assert_int_equal(read_state(), CORE_HEALTHY);

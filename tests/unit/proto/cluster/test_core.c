@@ -25,6 +25,7 @@ static void members_strangers_and_ourselves_are_told_apart(void **state)
 	assert_int_equal(rig_up(&r, 3, GOLDEN_ADMIN_SEED), CORE_ADMIN); /* issued the list */
 	assert_int_equal(rig_up(&r, 4, SELF), CORE_REFUSED);
 	assert_string_equal(r.why, "self");
+	rig_show_snapshot(&r, 1);
 	rig_look(&r);
 	assert_int_equal(r.state, CORE_HEALTHY);
 	assert_string_equal(r.reason, "quorum");
@@ -492,11 +493,10 @@ static void a_guest_until_a_heartbeat(int64_t its_clock_sec, enum heartbeat_reas
 	core_sync_now(r.c, r.wall, r.now);
 	rig_look(&r);
 	assert_int_equal(r.said[CORE_PULL], 1);
-	assert_int_equal(r.state, CORE_HEALTHY);
 	core_pull_done(r.c, 1, BYTES_NONE, P2P_ERR_UNSUPPORTED, r.wall, r.now);
 	rig_look(&r);
 	assert_int_equal(r.said[CORE_PUSH], 1);
-	assert_int_equal(r.state, CORE_HEALTHY); /* perhaps it is only a moment behind */
+	assert_true(core_member_get(r.c, &friend, r.wall, r.now, &m) && m.online); /* it may be only a moment behind */
 	core_push_done(r.c, 1, BYTES_LIT("{\"applied\":false,\"error\":\"stale issued_at\"}"), 0, r.wall,
 		r.now);
 	rig_look(&r);
@@ -515,6 +515,8 @@ static void a_guest_until_a_heartbeat(int64_t its_clock_sec, enum heartbeat_reas
 	rig_pass(&r, 1);
 	assert_int_equal(core_heartbeat_in(r.c, 2, rig_beat(&beat, FRIEND, wall_add_sec(r.wall, its_clock_sec)), r.wall, r.now),
 		taken);
+	assert_true(rig_member(&r, FRIEND).online);
+	rig_show_snapshot(&r, 2);
 	rig_look(&r);
 	assert_int_equal(r.state, CORE_HEALTHY);
 	buf_deinit(&beat);

@@ -46,7 +46,11 @@ static void connect_friend(unsigned speaks)
 {
 	rig_begin(&r, 3);
 	core_sync_now(r.c, r.wall, r.now); /* so that the next regular pull is 30 s away */
+	/* THIRD makes this node healthy and leaves, so FRIEND counts before it has shown a snapshot. */
+	assert_int_equal(rig_up(&r, CONN + 100, THIRD), CORE_MEMBER);
+	rig_show_snapshot(&r, CONN + 100);
 	assert_int_equal(rig_up(&r, CONN, FRIEND), CORE_MEMBER);
+	core_conn_down(r.c, CONN + 100, CORE_DOWN_REMOTE, "remote_eof", r.wall, r.now);
 	core_protocols(r.c, CONN, speaks, r.wall, r.now);
 	rig_look(&r);
 	assert_int_equal(r.state, CORE_HEALTHY);
@@ -150,6 +154,8 @@ static void a_member_stops_counting_if_its_snapshot_cannot_be_stored(void **stat
 	core_stored(r.c, r.store_token, false, r.wall, r.now);
 	assert_excluded_in_time();
 	receive_heartbeat(); /* it has added this node again */
+	assert_true(rig_member(&r, FRIEND).online);
+	run_for(1000); /* the end of the wait for a snapshot that this node can store */
 	assert_stays_healthy();
 }
 
@@ -165,9 +171,9 @@ static void a_new_connection_does_not_extend_the_wait(void **state)
 	core_conn_down(r.c, CONN, CORE_DOWN_REMOTE, "remote_close", r.wall, r.now);
 	assert_int_equal(rig_up(&r, CONN + 1, FRIEND), CORE_MEMBER);
 	rig_look(&r);
-	assert_int_equal(r.state, CORE_DEGRADED);
+	assert_false(rig_member(&r, FRIEND).online);
 	receive_heartbeat_on(CONN + 1); /* it has added this node again */
-	assert_int_equal(r.state, CORE_HEALTHY);
+	assert_true(rig_member(&r, FRIEND).online);
 }
 
 static void repeating_the_snapshot_does_not_extend_the_wait(void **state)
@@ -307,9 +313,9 @@ static void a_member_that_refused_its_own_dial_counts_again_after_a_heartbeat(vo
 	core_conn_down(r.c, CONN, CORE_DOWN_REMOTE, "remote_gated", r.wall, r.now);
 	assert_int_equal(rig_up(&r, 2, FRIEND), CORE_MEMBER);
 	rig_look(&r);
-	assert_int_equal(r.state, CORE_DEGRADED);
+	assert_false(rig_member(&r, FRIEND).online);
 	receive_heartbeat_on(2);
-	assert_int_equal(r.state, CORE_HEALTHY);
+	assert_true(rig_member(&r, FRIEND).online);
 }
 
 /* ---- members that must keep counting ---- */
@@ -320,10 +326,10 @@ static void a_member_that_refuses_each_connection_counts_only_until_the_refusal(
 	rig_begin(&r, 3);
 	for (uint64_t conn = 1; conn <= 5; conn++) {
 		assert_int_equal(rig_up_dialled(&r, conn, FRIEND, "/ip4/192.0.2.2/tcp/4100"), CORE_MEMBER);
-		rig_look(&r);
-		assert_int_equal(r.state, CORE_HEALTHY);
+		assert_true(rig_member(&r, FRIEND).online);
 		core_conn_down(r.c, conn, CORE_DOWN_REMOTE, "remote_gated", r.wall, r.now);
 		rig_look(&r);
+		assert_false(rig_member(&r, FRIEND).online);
 		assert_int_equal(r.state, CORE_DEGRADED);
 		rig_pass(&r, 900);
 	}

@@ -624,6 +624,7 @@ static void a_member_that_announced_its_restart_is_not_missed(void **state)
 	(void)state;
 	rig_begin(&r, 3);
 	assert_int_equal(rig_up(&r, 1, FRIEND), CORE_MEMBER);
+	rig_show_snapshot(&r, 1);
 	rig_look(&r);
 	assert_ok(announce(&r, 1, FRIEND, 5000));
 	core_conn_down(r.c, 1, CORE_DOWN_REMOTE, "shutdown", r.wall, r.now);

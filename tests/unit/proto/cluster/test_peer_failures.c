@@ -52,7 +52,7 @@ static unsigned count_lost_snapshots(struct scenario s, enum ending ending)
 
 	rig_begin(&r, s.members);
 	assert_int_equal(rig_up(&r, 1, FRIEND), CORE_MEMBER);
-	core_protocols(r.c, 1, CORE_SPEAKS_PULL, r.wall, r.now);
+	core_protocols(r.c, 1, s.is_pulling ? CORE_SPEAKS_PULL : 0, r.wall, r.now);
 	if (s.is_pulling)
 		core_sync_now(r.c, r.wall, r.now);
 	rig_look(&r);

@@ -105,6 +105,7 @@ static void quorum_ends_4400_ms_after_the_last_proof(void **state)
 	(void)state;
 	rig_begin(&r, 2);
 	(void)rig_up(&r, 1, FRIEND);
+	rig_show_snapshot(&r, 1);
 	for (unsigned ms = 0; ms < 4399; ms++) {
 		rig_pass(&r, 1);
 		core_heard(r.c, 1, r.wall, r.now); /* data is no proof */

@@ -54,6 +54,8 @@ static void the_loss_that_ended_quorum_remains_the_reason(void **state)
 	assert_string_equal(r.reason, "too_few_online");
 	(void)rig_up(&r, 1, FRIEND);
 	(void)rig_up(&r, 2, THIRD);
+	rig_show_snapshot(&r, 1);
+	rig_show_snapshot(&r, 2);
 	rig_look(&r);
 	assert_string_equal(r.reason, "quorum");
 
@@ -137,8 +139,10 @@ static size_t count_missing(unsigned members)
 
 	rig_begin(&r, members);
 	(void)rig_up(&r, 999, 0xf0);
-	for (unsigned i = 1; i <= members / 2; i++)
+	for (unsigned i = 1; i <= members / 2; i++) {
 		(void)rig_up(&r, i, (uint8_t)(SELF + i));
+		rig_show_snapshot(&r, i);
+	}
 	rig_look(&r);
 	core_conn_down(r.c, 1, CORE_DOWN_REMOTE, "remote_eof", r.wall, r.now);
 	while (core_next(r.c, &d))

@@ -199,7 +199,9 @@ static void a_member_with_an_unacceptable_snapshot_does_not_count(void **state)
 
 		rig_begin(&r, 3);
 		ask(&r, peers);
-		assert_int_equal(get_view(&r).state, CORE_HEALTHY);
+		assert_int_equal(get_view(&r).state, CORE_DEGRADED); /* it has compared no snapshot yet */
+		if (peers == 2)
+			give(&r, 2, core_snapshot(r.c));
 		give(&r, 1, &s);
 		assert_string_equal(r.alerts, "");
 		assert_int_equal(get_view(&r).outdated, i % 2 ? CORE_OUTDATED_PROOF : CORE_OUTDATED_KEY);
@@ -223,6 +225,20 @@ static void an_outdated_node_says_so_also_without_a_majority(void **state)
 	give(&r, 1, &s);
 	assert_string_equal(get_view(&r).reason, "membership_outdated");
 	snapshot_deinit(&s);
+	rig_end(&r);
+}
+
+static void a_voter_that_shows_no_snapshot_counts_after_five_seconds(void **state)
+{
+	struct rig r;
+
+	(void)state;
+	rig_begin(&r, 3);
+	(void)rig_up(&r, 1, FRIEND);
+	rig_pass_responding(&r, 4000, 1);
+	assert_true(core_is_comparing_snapshots(r.c));
+	rig_pass_responding(&r, 2000, 1);
+	assert_int_equal(get_view(&r).state, CORE_HEALTHY);
 	rig_end(&r);
 }
 
@@ -357,6 +373,7 @@ int main(void)
 		cmocka_unit_test(all_revocations_are_signed_again_in_their_order),
 		cmocka_unit_test(no_key_follows_the_last_generation),
 		cmocka_unit_test(a_member_with_an_unacceptable_snapshot_does_not_count),
+		cmocka_unit_test(a_voter_that_shows_no_snapshot_counts_after_five_seconds),
 		cmocka_unit_test(an_outdated_node_says_so_also_without_a_majority),
 		cmocka_unit_test(an_outdated_node_counts_a_voter_only_when_it_knows_its_snapshot),
 		cmocka_unit_test(an_outdated_node_stays_degraded_while_connections_change),
