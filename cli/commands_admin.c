@@ -6,7 +6,9 @@
 #define OPT_PUBLIC_KEY  {"public-key", "@FILE", "use this Ed25519 key (OpenSSH, PEM or libp2p format)", 0, false}
 #define OPT_SIGNER      {"signer", "CMD", "sign with CMD, which reads the text and prints a base64 signature", 0, false}
 #define OPT_NEW_SYSTEM  {"force", NULL, "accept a system key that did not sign the old proof", 0, false}
-#define OPT_FORCE       {"force", NULL, "proceed despite lost quorum, a conflicting change or a lockout", 0, false}
+#define OPT_FORCE                                                                                                      \
+	{"force", NULL, "ignore lost quorum, a conflict or a lockout; risks lost changes and two lease holders", 0,    \
+		false}
 #define OPT_EXPECT      {"expect-hash", "HASH", "fail unless the current snapshot has this hash", 0, false}
 #define OPT_FILE        {"file", "FILE", "use this file instead of the running node's configuration", 0, false}
 #define OPT_DECRYPT     {"key-passphrase", "@FILE", "read the key's passphrase from FILE (default: prompt)", 0, false}
@@ -107,7 +109,10 @@ static const struct cli_command administration[] = {
 			"p2posctl member recover --system-key @system.key --admin-key @admin.key --yes"},
 		"p2posctl member list",
 		{OPT_SYSTEM_KEY, OPT_ADMIN_KEY, OPT_ADMIN_PROOF, OPT_VALID_AGAIN,
-			{"force", NULL, "proceed even if this node's snapshot is not future-dated, or most members have another", 0, false}},
+			{"force", NULL,
+				"proceed if no snapshot is future-dated, or most members differ; risks undoing their "
+				"changes",
+				0, false}},
 		.run = cmd_member_recover, .remote = REMOTE_RPC},
 	{"member plan", "", 0, 0, "member.plan", "Print an unsigned draft of a membership change, for review",
 		{"p2posctl member plan --add 12D3KooW... > draft.json",
@@ -223,7 +228,7 @@ static const struct cli_command administration[] = {
 			"p2posctl admin revoke 12D3KooW... --system-key @system.key --since 2h --dry-run"},
 		"p2posctl admin list",
 		{OPT_SYSTEM_KEY, {"since", "TIME", "also void its snapshots since this time (a timestamp, or 2h)", 0, false},
-			{"force", NULL, "revoke a server's key that is not a known admin; it stays a member", 0, false},
+			{"force", NULL, "with --since, risk undoing changes that this node has missed; or revoke a server's key", 0, false},
 			OPT_DRY_RUN},
 		.run = cmd_admin_revoke, .remote = REMOTE_RPC},
 	{"admin new", "", 0, 0, NULL, "Create an additional admin key and proof with the system key",

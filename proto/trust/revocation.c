@@ -85,6 +85,41 @@ enum revocation_verdict revocation_plan(struct revocation *r)
 	return REVOCATION_NEEDED;
 }
 
+bool revocation_keeps_snapshot(const struct revocation *r)
+{
+	return is_current(r, &r->history[r->standing]);
+}
+
+size_t revocation_find_first_undone(const struct revocation *r)
+{
+	size_t first = 0; /* the current one, if the plan voids none */
+
+	for (size_t i = 0; i < r->history_count; i++)
+		if (r->history[i].is_voided && wall_cmp(r->history[i].issued_at, r->history[first].issued_at) <= 0)
+			first = i;
+	return first;
+}
+
+static bool has_entry(const struct revocation *r, const uint8_t hash[SNAPSHOT_HASH_BYTES])
+{
+	for (size_t i = 0; i < r->history_count; i++)
+		if (memcmp(r->history[i].hash, hash, SNAPSHOT_HASH_BYTES) == 0)
+			return true;
+	return false;
+}
+
+bool revocation_has_evidence(const struct revocation *r, const struct revocation_evidence *e)
+{
+	const bool names_parent = e->chain.is_given && !e->chain.is_first;
+
+	if (names_parent && !has_entry(r, e->chain.prev))
+		return false;
+	if (e->was_healthy)
+		return true;
+	/* The snapshot may be a fork that was given to this node while it was cut off. */
+	return e->reaches_voters && (names_parent || e->was_published_here);
+}
+
 size_t revocation_get_limit(const struct revocation *r)
 {
 	return r->revoked ? REVOKED_KEYS_MAX : RESET_REVOKED_MAX;

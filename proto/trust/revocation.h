@@ -47,6 +47,22 @@ enum revocation_verdict {
 /* Selects the standing snapshot, and marks the snapshots that the revocation voids. */
 enum revocation_verdict revocation_plan(struct revocation *r);
 
+/* Does the plan keep the current snapshot? The voters can then order the revocation, so that it undoes nothing. */
+bool revocation_keeps_snapshot(const struct revocation *r);
+
+/* Any other plan overrides the voters, whom a thief may have replaced. It would undo every confirmed change that this
+ * node has missed after the standing snapshot, also one from before `since`. So the node needs evidence that it has
+ * missed none. All of it concerns the oldest snapshot that the plan undoes. */
+struct revocation_evidence {
+	struct chain chain;
+	bool was_healthy;        /* this node was, just before it applied that snapshot */
+	bool was_published_here; /* it replaced this node's own snapshot, whatever its chain says */
+	bool reaches_voters;     /* a quorum of the standing snapshot's voters is present now */
+};
+/* Returns the index of that snapshot in `history`. */
+size_t revocation_find_first_undone(const struct revocation *r);
+bool revocation_has_evidence(const struct revocation *r, const struct revocation_evidence *e);
+
 /* Returns how many admins can be revoked through this node. */
 size_t revocation_get_limit(const struct revocation *r);
 

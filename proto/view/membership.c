@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "proto/p2pos/history.h"
+
 int view_decode_trust(const json_t *report, struct view_trust *ret, struct view_error *ret_error)
 {
 	const struct view_reader r = view_open(report, ret_error);
@@ -40,6 +42,8 @@ static struct view_history_entry read_history_entry(struct view_reader r)
 {
 	return (struct view_history_entry){.issuer = view_read_text(&r, "issuer_peer_id", VIEW_REQUIRED),
 		.hash = view_read_text(&r, "hash", VIEW_REQUIRED),
+		.accepted_at = view_read_text(&r, "accepted_at", VIEW_OPTIONAL),
+		.is_local = view_is_same(view_read_text(&r, "source", VIEW_OPTIONAL), "local"),
 		.is_revoked = view_read_flag(&r, "revoked", VIEW_OPTIONAL)};
 }
 
@@ -63,6 +67,17 @@ int view_decode_history(const json_t *reply, struct view_history *ret, struct vi
 struct view_history_entry view_get_history_entry(const struct view_history *h, size_t i)
 {
 	return read_history_entry(view_open(json_array_get(h->snapshots, i), &(struct view_error){0}));
+}
+
+bool view_ends_healthy(const json_t *reply)
+{
+	const json_t *events = json_object_get(reply, "events");
+	struct history_event e;
+
+	for (size_t i = json_array_size(events); i-- > 0;)
+		if (history_event_read(json_array_get(events, i), &e) == 0 && e.kind == HISTORY_STATE)
+			return view_is_same(e.to, "healthy");
+	return false;
 }
 
 int view_decode_invite(json_t *reply, const char *prefix, struct view_invite *ret, struct view_error *ret_error)

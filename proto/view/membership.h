@@ -36,11 +36,14 @@ struct view_history {
 
 struct view_history_entry {
 	const char *issuer, *hash;
-	bool is_revoked;
+	const char *accepted_at; /* may be NULL */
+	bool is_revoked, is_local;
 };
 
 int view_decode_history(const json_t *reply, struct view_history *ret, struct view_error *ret_error);
 struct view_history_entry view_get_history_entry(const struct view_history *h, size_t i);
+/* From the reply to timeline.get, or NULL: was the node healthy after the last of its events? */
+bool view_ends_healthy(const json_t *reply);
 
 /* From the reply to invite.list: the last invitation whose ID starts with `prefix`. */
 struct view_invite {

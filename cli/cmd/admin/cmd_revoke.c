@@ -28,6 +28,7 @@
 
 #define ATTEMPTS_MAX 32 /* each is lost to one concurrent revocation; then the command fails */
 #define RETRY        (-1)
+#define EVENTS_MAX   1000 /* of the timeline; an earlier state counts as unknown */
 
 /* The state of one attempt. */
 struct revoke_command {
@@ -40,6 +41,7 @@ struct revoke_command {
 	json_t *voided;  /* the snapshots that the revocation voids */
 	json_t *plan;    /* the result of member.plan for the standing snapshot */
 	bool is_key_new; /* this attempt has added the key to the revoked ones */
+	bool is_ordered; /* by the voters; otherwise it overrides them */
 	bool is_key_stored, is_healthy;
 };
 
@@ -358,15 +360,13 @@ static int report_key_revoked(struct cli *c, const struct revoke_command *v)
 		CLI_OK, print_key_revoked);
 }
 
-/* Only --since overrides the voters, whom a thief may have replaced. */
 static int publish_revocation(struct cli *c, const struct revoke_command *v, const char *standing_hash)
 {
 	json_t *snapshot = json_loadb((const char *)v->standing.raw.data, v->standing.raw.len, 0, NULL);
-	const bool is_ordered = v->revocation.keeps_current;
 	struct rpc_reply reply;
 	int code = rpc_call_for_reply(c, "member.publish",
-		json_pack("{s:o,s:b,s:s*}", "snapshot", snapshot, "force", !is_ordered, "expect_hash",
-			is_ordered ? standing_hash : NULL),
+		json_pack("{s:o,s:b,s:s*}", "snapshot", snapshot, "force", !v->is_ordered, "expect_hash",
+			v->is_ordered ? standing_hash : NULL),
 		CHANGE_PUBLISH_MS, &reply);
 
 	if (code)
@@ -388,6 +388,45 @@ static int fail_without_snapshot(struct cli *c, const char *which)
 	return out_fail(c, CLI_FAILED,
 		"have another admin sign the membership first: p2posctl member re-sign --admin-key @admin.key",
 		"no valid snapshot would remain: the revocation would void every snapshot %s", which);
+}
+
+static bool was_healthy_before(struct cli *c, const char *time)
+{
+	char until[RFC3339_SIZE];
+	json_t *reply;
+	bool is_healthy;
+	wall_t at;
+
+	if (!time || rfc3339_parse(bytes_str(time), &at))
+		return false;
+	(void)rfc3339_text(wall_add_ns(at, -1), until);
+	reply = reply_try(c, "timeline.get", json_pack("{s:s,s:i}", "until", until, "limit", EVENTS_MAX));
+	is_healthy = view_ends_healthy(reply);
+	json_decref(reply);
+	return is_healthy;
+}
+
+static int check_evidence(struct cli *c, const struct revoke_command *v)
+{
+	const struct view_history_entry first =
+		view_get_history_entry(&v->history, revocation_find_first_undone(&v->revocation));
+	struct revocation_evidence evidence = {.was_healthy = was_healthy_before(c, first.accepted_at),
+		.was_published_here = first.is_local,
+		.reaches_voters = view_read_plan(v->plan).stays_healthy};
+	char at[RFC3339_SIZE];
+	struct snapshot s;
+	int code = history_fetch(c, first.hash, &s);
+
+	if (code)
+		return code;
+	evidence.chain = s.chain;
+	snapshot_deinit(&s);
+	if (revocation_has_evidence(&v->revocation, &evidence))
+		return 0;
+	return out_fail(c, CLI_FAILED, "revoke on a member that was healthy at that time; to risk it: --force",
+		"nothing was changed: this node may have missed confirmed changes between %s and the --since time, "
+		"and the revocation would undo them",
+		rfc3339_text(v->standing.issued_at, at));
 }
 
 static int revoke_admin(struct cli *c, struct revoke_command *v)
@@ -414,6 +453,10 @@ static int revoke_admin(struct cli *c, struct revoke_command *v)
 		return out_result(
 			c, json_pack("{s:b,s:s}", "changed", 0, "peer_id", id), CLI_OK, print_already_revoked);
 	code = rpc_call(c, "member.plan", json_pack("{s:s}", "rollback", hash), 0, &v->plan);
+	v->is_ordered =
+		v->revocation.keeps_current || (revocation_keeps_snapshot(&v->revocation) && !cli_given(c, "force"));
+	if (!code && !v->is_ordered && !cli_given(c, "force"))
+		code = check_evidence(c, v);
 	if (!code && cli_given(c, "dry-run")) {
 		if (!c->json) {
 			print_plan(stdout, v);
@@ -430,7 +473,7 @@ static int revoke_admin(struct cli *c, struct revoke_command *v)
 		code = confirm_revocation(c, v);
 	if (!code)
 		code = sign_revocation(c, v);
-	if (!code && v->revocation.keeps_current)
+	if (!code && v->is_ordered)
 		code = revoke_key(c, v);
 	if (v->is_key_stored && !v->is_healthy) /* an earlier release would publish it without the voters */
 		return report_key_revoked(c, v);

@@ -6,7 +6,7 @@ import re
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from lib.advice import Console, find_hint, runs
+from lib.advice import Console, find_hint, mark_followed, runs
 from lib.older import OLDER_RUNNER, restart_as_older
 from p2pos import Answer, Cluster, Formed, Node, ctl, needs_older, strangers, wait_until
 from signing import Admin, hash_of
@@ -17,6 +17,7 @@ OTHER_ADMIN = ("sign with another admin key; to create one: p2posctl admin new -
 SIGN_FIRST = "have another admin sign the membership first: p2posctl member re-sign --admin-key @admin.key"
 SIGNED_OVER = "Another admin built on earlier snapshots of this admin, so those changes remain. Review them: p2posctl member log\n"
 REMOVE_SERVER = "to remove the server: p2posctl member remove %s --admin-key @admin.key"
+REVOKE_ELSEWHERE = "revoke on a member that was healthy at that time; to risk it: --force"
 WHO_SIGNED = "give the full peer ID, or list the known admins: p2posctl admin list"
 
 
@@ -170,6 +171,29 @@ class Concurrent(unittest.TestCase):
             self.revoke(c, c[1], thief.peer_id, "--since", before)
             wait_until("the attacker's snapshot is gone", lambda: {held(n) for n in c} == {good})
 
+    @runs(REVOKE_ELSEWHERE)
+    def test_since_on_a_node_that_has_missed_an_earlier_change_needs_force(self) -> None:
+        with Cluster(3) as c:
+            c.form()
+            c.wait_voters()
+            first, second, laptop = c
+            thief, extra = Admin(first.dir / "admin"), strangers(1)[0]
+            old = held(laptop)
+            laptop.stop()
+            self.assertTrue(first.json("member", "add", "--non-voting", extra, "--admin-key", c.admin_key, "--yes")["confirmed"])
+            confirmed = held(first)
+            revoke = ("admin", "revoke", thief.peer_id, "--system-key", f"@{first.dir}/admin/system.key", "--yes", "--since", stamp())
+            evil = thief.snapshot([n.peer_id for n in c], stamp())
+            self.assertEqual(publish(first, evil, "--force").code, 0)
+            laptop.start()
+            wait_until("it has skipped the confirmed change", lambda: held(laptop) == hash_of(evil))
+            mark_followed(find_hint(REVOKE_ELSEWHERE, laptop.ctl(*revoke, check=False)))
+            self.assertEqual(list_revoked(laptop), set())
+            self.assertNotEqual(held(laptop), old)
+            self.assertEqual(laptop.ctl(*revoke, "--force", "--dry-run").code, 0)
+            first.ctl(*revoke)
+            wait_until("the change is back", lambda: {held(n) for n in (first, second, laptop)} == {confirmed})
+
     def test_a_revocation_without_quorum_undoes_nothing(self) -> None:
         with Cluster(4) as c:
             c.form()
@@ -188,6 +212,7 @@ class Concurrent(unittest.TestCase):
             for n in first, second, removed:
                 n.stop()
             laptop.start()
+            self.assertIn("run this command again on a healthy member", laptop.ctl(*revoke, "--since", stamp()).out)
             self.assertIn("run this command again on a healthy member", laptop.ctl(*revoke).out)
             laptop.kill()
             members = laptop, first, second

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/rng.h"
 #include "tests/lib/golden.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/people.h"
@@ -206,9 +207,94 @@ static void without_a_time_the_current_snapshot_stands_whoever_signed_it(void **
 	free(r.history);
 }
 
+#define CHANGES 8
+
+/* The voters confirm change number i at time i. The node applies those that it sees, and after an absence only the
+ * latest. While it is cut off, the thief may give it a fork instead, which ends the story. */
+struct story {
+	struct revocation_entry history[CHANGES];
+	struct revocation_evidence evidence[CHANGES]; /* with the same indices */
+	size_t count;
+	int last_confirmed;
+};
+
+static void apply_change(struct story *s, int number, char admin, struct revocation_evidence evidence)
+{
+	memmove(s->history + 1, s->history, s->count * sizeof(*s->history));
+	memmove(s->evidence + 1, s->evidence, s->count++ * sizeof(*s->evidence));
+	s->history[0] =
+		(struct revocation_entry){.issuer = admin_id(admin), .issued_at = time_of((char)('0' + number))};
+	s->history[0].hash[0] = (uint8_t)number;
+	s->evidence[0] = evidence;
+}
+
+static struct story draw_story(struct rng *rng)
+{
+	struct story s = {0};
+	bool was_online = true;
+
+	apply_change(&s, 0, 'A', (struct revocation_evidence){0});
+	for (int i = 1; i < CHANGES; i++) {
+		const bool is_online = rng_below(rng, 3) > 0, is_fork = !is_online && !was_online && rng_below(rng, 2);
+		struct revocation_evidence e = {.was_healthy = was_online && is_online};
+
+		e.chain.is_given = rng_below(rng, 4) > 0;
+		e.chain.prev[0] = is_fork ? s.history[0].hash[0] : (uint8_t)(i - 1);
+		e.was_published_here = is_fork;
+		if (is_fork) {
+			apply_change(&s, i, 'A', e);
+			return s;
+		}
+		s.last_confirmed = i;
+		if (is_online)
+			apply_change(&s, i, rng_below(rng, 4) ? 'A' : 'B', e);
+		was_online = is_online;
+	}
+	for (size_t i = 0; i < s.count; i++)
+		s.evidence[i].reaches_voters = was_online;
+	return s;
+}
+
+static void no_plan_without_force_undoes_a_change_from_before_its_time(void **state)
+{
+	unsigned allowed = 0, refused = 0;
+
+	(void)state;
+	for (uint64_t seed = 1; seed <= 2000; seed++) {
+		struct snapshot current = {0};
+		struct rng_seeded seeded;
+		struct revocation r = {.current = &current, .admin = admin_id('A')};
+		const struct revocation_evidence *e;
+		struct story s;
+		int since, must_stay;
+
+		rng_seed(&seeded, seed);
+		s = draw_story(&seeded.rng);
+		since = 1 + (int)rng_below(&seeded.rng, CHANGES);
+		must_stay = since - 1 < s.last_confirmed ? since - 1 : s.last_confirmed;
+		r.since = time_of((char)('0' + since));
+		r.history = s.history;
+		r.history_count = s.count;
+		current.hash[0] = s.history[0].hash[0];
+		assert_int_equal(revocation_plan(&r), REVOCATION_NEEDED);
+		if (revocation_keeps_snapshot(&r)) /* the voters order it */
+			continue;
+		e = &s.evidence[revocation_find_first_undone(&r)];
+		if (!revocation_has_evidence(&r, e)) {
+			assert_false(e->was_healthy);
+			refused++;
+			continue;
+		}
+		assert_true(s.history[r.standing].hash[0] >= must_stay);
+		allowed++;
+	}
+	assert_true(allowed > 100 && refused > 100);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(no_plan_without_force_undoes_a_change_from_before_its_time),
 		cmocka_unit_test(without_a_time_the_current_snapshot_stands_whoever_signed_it),
 		cmocka_unit_test(the_newest_snapshot_that_is_not_undone_stands),
 		cmocka_unit_test(a_revocation_that_would_void_every_snapshot_is_refused),
