@@ -103,7 +103,7 @@ def another_admin_published_first(site: Site) -> None:
 
 def a_stolen_key_signed(site: Site) -> None:
     """The first admin's key signs a change after another admin has signed."""
-    site.form("demo", 3)
+    keys_are_on_a_laptop(site, 3)
     web1, sign = site["web1"], "--admin-key @alice/admin.key --yes"
     web1.do("cd /root/p2pos-demo && p2posctl admin new --cluster demo --system-key @system.key --out alice")
     web1.do(f"p2posctl member re-sign {sign} && cd /root")
@@ -209,7 +209,9 @@ STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
     ("http.md", "Authentication"): http_api_is_enabled,
     ("install.md", "Three nodes on one machine, without root"): in_a_checkout,
     ("membership.md", "Add a server"): one_asks_to_join,
+    ("membership-rules.md", "Audit"): one_was_removed,
     ("membership.md", "Audit changes"): one_was_removed,
+    ("membership.md", "Roll back a change"): one_was_removed,
     ("membership.md", "Replace a server"): one_is_offline,
     ("membership.md", "Two admins"): another_admin_published_first,
     ("messages.md", "Files"): one_is_offline,

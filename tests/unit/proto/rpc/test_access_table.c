@@ -7,7 +7,7 @@
 #include "proto/rpc/methods.h"
 #include "tests/lib/p2ptest.h"
 
-#define PAGE "docs/concepts/trust.md"
+#define PAGE "docs/reference/access.md"
 
 enum column { VIEW, INSPECT, OPERATE, PUBLISH, MESSAGE, BOOTSTRAP, ADMINISTER, COLUMN_COUNT };
 
