@@ -54,7 +54,7 @@ static struct node_facts collect_cluster(const struct control_node *n, unsigned 
 
 	if (with & WITH_SERVICES)
 		from.registry = node_read_services(n);
-	if (leases_of(n) && leases_were_used(lease_drive_monitor(leases_of(n))->o.leases)) {
+	if (leases_of(n) && lease_monitor_is_relevant(lease_drive_monitor(leases_of(n)))) {
 		lease_drive_status(leases_of(n), &leases);
 		from.leases = &leases;
 	}

@@ -427,15 +427,16 @@ void lease_drive_notify(struct lease_drive *d, const struct core_decision *x)
 			follow_restore(d);
 		leases_list(d->leases, x->u.membership.snapshot, wall(d), now(d));
 		wake(d);
-	} else if (x->kind == CORE_STORE_NOTE) {
+	} else if (x->kind == CORE_STORE_NOTE) { /* the state of a restore, or the metadata of a member */
 		follow_restore(d);
+		lease_monitor_note_members(&d->monitor);
 	} else if (x->kind == CORE_DUPLICATE) {
 		leases_set_duplicate(d->leases, &x->peer, x->u.is_duplicate, wall(d), now(d));
 		wake(d);
 	} else if (x->kind == CORE_MEMBER_UP || x->kind == CORE_MEMBER_DOWN) {
 		if (x->kind == CORE_MEMBER_DOWN)
 			lease_drive_note_loss(d, &x->peer);
-		lease_monitor_notify(&d->monitor);
+		lease_monitor_note_members(&d->monitor);
 	}
 }
 

@@ -48,13 +48,19 @@ static void set_metrics(const struct lease_problems *p)
 	metric_set(M_LEASES_WITHOUT_HOLDER, (double)lease_problems_count_vacancies(p));
 }
 
+/* A new cluster also begins without voter state, which is no news. */
+static bool is_watched(const struct lease_monitor *m)
+{
+	return leases_were_used(m->o.leases) || leases_is_lost_voter(m->o.leases);
+}
+
 static bool is_recovering(const struct lease_monitor *m)
 {
 	struct leases_status status;
 	struct core_view view;
 
 	leases_status(m->o.leases, &status);
-	if (status.phase != LEASES_PHASE_RECOVERING)
+	if (status.phase != LEASES_PHASE_RECOVERING || !is_watched(m))
 		return false;
 	core_view(m->o.core, loop_wall(m->o.loop), loop_now(m->o.loop), &view);
 	return view.state != CORE_UNCONFIGURED && !view.is_non_voting;
@@ -69,21 +75,32 @@ static void check_recovery(struct lease_monitor *m)
 		m->o.on_recovery(m->o.arg);
 }
 
+static bool is_unusable(const struct lease_monitor *m, const struct peer_id *voter)
+{
+	struct metadata meta;
+
+	if (peer_id_eq(voter, swarm_self(m->o.swarm)))
+		return false;
+	return core_metadata(m->o.core, voter, &meta) && meta.cannot_vote;
+}
+
 static void check_problems(void *arg, mono_t now)
 {
 	struct lease_monitor *m = arg;
 	struct lease_problem_event e;
 	struct holder_change change;
 	struct peer_id voter;
-	size_t count = 0;
+	size_t count = 0, unusable = 0;
 	bool *is_online;
 
 	while (leases_voter_at(m->o.leases, count, &voter))
 		count++;
 	is_online = xcalloc(count + 1, sizeof(*is_online));
-	for (size_t i = 0; i < count; i++)
+	for (size_t i = 0; i < count; i++) {
 		(void)lease_monitor_voter_at(m, i, &voter, &is_online[i]);
-	lease_problems_update(&m->problems, m->o.leases, is_online, now);
+		unusable += is_online[i] && is_unusable(m, &voter);
+	}
+	lease_problems_update(&m->problems, m->o.leases, is_online, unusable, now);
 	free(is_online);
 	while (lease_problems_next(&m->problems, &e)) {
 		log_problem(&e);
@@ -110,19 +127,30 @@ static void log_voter_change(struct lease_monitor *m)
 		kv_uint("voters", status.voters->count));
 }
 
-void lease_monitor_notify(struct lease_monitor *m)
+void lease_monitor_note_members(struct lease_monitor *m)
 {
 	mono_t soon = mono_add_ms(loop_now(m->o.loop), COALESCE_MS);
 
-	log_voter_change(m);
-	if (leases_were_used(m->o.leases) && (!timer_is_armed(&m->timer) || mono_before(soon, timer_when(&m->timer))))
+	if (!timer_is_armed(&m->timer) || mono_before(soon, timer_when(&m->timer)))
 		loop_timer_set(m->o.loop, &m->timer, soon);
+}
+
+static void notify(struct lease_monitor *m)
+{
+	log_voter_change(m);
+	if (is_watched(m))
+		lease_monitor_note_members(m);
+}
+
+bool lease_monitor_is_relevant(const struct lease_monitor *m)
+{
+	return leases_were_used(m->o.leases) || m->problems.outage != LEASE_OUTAGE_NONE;
 }
 
 void lease_monitor_notify_or_check(struct lease_monitor *m)
 {
 	if (m->holders.count == 0 || m->holders.count > FEW_LEASES || m->problems.vacancy_count > 0) {
-		lease_monitor_notify(m);
+		notify(m);
 		return;
 	}
 	log_voter_change(m);

@@ -32,10 +32,12 @@ struct lease_monitor {
 void lease_monitor_init(struct lease_monitor *m, const struct lease_monitor_opts *o);
 void lease_monitor_deinit(struct lease_monitor *m);
 
-/* The lease state or the set of online members may have changed. */
-void lease_monitor_notify(struct lease_monitor *m);
-/* The same, for a caller that allows the callbacks to run before this returns. */
+/* The set of online members, or the metadata of one, may have changed. */
+void lease_monitor_note_members(struct lease_monitor *m);
+/* The lease state may have changed. The callbacks can run before this returns. */
 void lease_monitor_notify_or_check(struct lease_monitor *m);
+/* Do leases belong in the status? They do once they were used, and while they are unavailable. */
+bool lease_monitor_is_relevant(const struct lease_monitor *m);
 
 /* The voter number `i` of leases_voter_at(), and whether it is online. Returns false beyond the last. */
 bool lease_monitor_voter_at(const struct lease_monitor *m, size_t i, struct peer_id *ret, bool *ret_is_online);

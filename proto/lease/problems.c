@@ -54,6 +54,8 @@ const char *lease_problems_fix(const struct lease_problems *p, const struct leas
 		       "node: p2posctl member re-sign --force --admin-key @admin.key";
 	case LEASE_OUTAGE_VOTERS_RECOVERING:
 		return "bring the offline voters back, or follow the fix shown on the node that lost its database";
+	case LEASE_OUTAGE_VOTERS_UNUSABLE:
+		return "bring the offline voters back, or follow the fix shown on a voter that cannot grant leases";
 	case LEASE_OUTAGE_DISK: return "free disk space on the voters, or repair their disks";
 	case LEASE_OUTAGE_NONE:
 	case LEASE_OUTAGE_NOT_MEMBER:
@@ -68,6 +70,13 @@ bool leases_were_used(const struct leases *l)
 {
 	return table_count(l) > 0 || voter_get_floor(l) > 0 || wants_count(l) > 0 ||
 	       voters_have_heard_of_leases(l);
+}
+
+bool leases_is_lost_voter(const struct leases *l)
+{
+	if (voters_get_standing(l) != VOTER_LOST || voters_are_known(l))
+		return false;
+	return voter_set_has(&voters_get_config(l)->voters, &l->self);
 }
 
 bool leases_voter_at(const struct leases *l, size_t i, struct peer_id *ret)
@@ -164,14 +173,30 @@ static enum lease_outage find_outage_in_refusals(const struct lease_problems *p)
 	return LEASE_OUTAGE_NONE;
 }
 
-static enum lease_outage find_outage(
-	const struct lease_problems *p, const struct leases *l, const bool *is_online, mono_t now)
+/* A recovery normally ends with the first poll after the wait. */
+static bool is_recovery_overdue(const struct leases *l, mono_t now)
 {
+	return mono_reached(mono_add_ms(voter_waits_until(l), VOTERS_ROUND_MS), now);
+}
+
+static bool is_worth_reporting(const struct leases *l, size_t unusable, mono_t now)
+{
+	if (leases_were_used(l))
+		return true;
+	if (unusable > 0 && lease_is_member(l, &l->self))
+		return true;
+	return leases_is_lost_voter(l) && !voters_are_suspended(l) && is_recovery_overdue(l, now);
+}
+
+static enum lease_outage find_outage(
+	const struct lease_problems *p, const struct leases *l, const bool *is_online, size_t unusable, mono_t now)
+{
+	const enum lease_outage refused = find_outage_in_refusals(p);
 	struct electorate e = lease_electorate(l);
 	struct leases_status status;
 	size_t online = 0, others = 0;
 
-	if (!leases_were_used(l))
+	if (!is_worth_reporting(l, unusable, now))
 		return LEASE_OUTAGE_NONE;
 	if (!lease_is_member(l, &l->self))
 		return LEASE_OUTAGE_NOT_MEMBER;
@@ -190,21 +215,25 @@ static enum lease_outage find_outage(
 		return LEASE_OUTAGE_NO_QUORUM;
 	if (status.phase == LEASES_PHASE_RECOVERING && mirror_is_needed(l))
 		return LEASE_OUTAGE_VOTERS_RECOVERING;
-	/* A quorum of other voters grants leases during the wait, and the recovery normally ends with the next poll. */
-	if (status.phase == LEASES_PHASE_RECOVERING &&
-		(!lease_is_quorum(l, others) || mono_reached(mono_add_ms(voter_waits_until(l), VOTERS_ROUND_MS), now)))
+	/* A quorum of other voters grants leases during the wait. */
+	if (status.phase == LEASES_PHASE_RECOVERING && (!lease_is_quorum(l, others) || is_recovery_overdue(l, now)))
 		return LEASE_OUTAGE_RECOVERING;
-	return find_outage_in_refusals(p);
+	if (refused != LEASE_OUTAGE_NONE) /* it names the exact cause */
+		return refused;
+	return unusable < online && lease_is_quorum(l, online - unusable) ? LEASE_OUTAGE_NONE
+									  : LEASE_OUTAGE_VOTERS_UNUSABLE;
 }
 
 /* ---- reporting ---- */
 
-void lease_problems_update(struct lease_problems *p, const struct leases *l, const bool *is_online, mono_t now)
+void lease_problems_update(
+	struct lease_problems *p, const struct leases *l, const bool *is_online, size_t unusable, mono_t now)
 {
 	enum lease_outage before = p->found;
 
 	find_vacancies(p, l, now);
-	p->found = find_outage(p, l, is_online, now);
+	p->found = find_outage(p, l, is_online, unusable, now);
+	p->is_lost_voter = leases_is_lost_voter(l);
 	if (p->found != before)
 		p->found_at = now;
 	if (before == LEASE_OUTAGE_NONE)
@@ -220,7 +249,7 @@ void lease_problems_update(struct lease_problems *p, const struct leases *l, con
 
 mono_t lease_problems_deadline(const struct lease_problems *p)
 {
-	if (p->found == LEASE_OUTAGE_NONE && p->vacancy_count == 0)
+	if (p->found == LEASE_OUTAGE_NONE && p->vacancy_count == 0 && !p->is_lost_voter)
 		return MONO_NEVER;
 	return mono_add_ms(p->updated_at, RECHECK_MS);
 }

@@ -3,7 +3,8 @@
  *
  * There are two kinds of problem. An outage means that this node can get no lease at all. A vacancy is a lease that is
  * wanted and has no holder, as far as this node knows. Each is reported only after it has outlasted a normal start-up,
- * membership change or handover. A node that has never seen a lease reports nothing and needs no timer.
+ * membership change or handover. A node that has never seen a lease reports only that voters are unable to vote,
+ * because nothing else would show that. Otherwise it needs no timer.
  *
  * The module is pure and only reads the lease state. The owner calls lease_problems_update() soon after that state or
  * the set of online voters has changed, and at lease_problems_deadline(). Then it pulls lease_problems_next()
@@ -26,6 +27,7 @@
 	X(RECOVERING, "recovering", "this node has no voter state, and too few other voters answer to restore it")     \
 	X(VOTERS_RECOVERING, "voters_recovering", "other voters have lost their state, and cannot restore it yet")     \
 	X(DISK, "disk", "too many voters cannot write to their disks")                                                 \
+	X(VOTERS_UNUSABLE, "voters_unusable", "too many online voters have lost their state or have an unusable disk") \
 	X(TOO_LARGE, "too_large", "the cluster has more than 512 members")
 enum lease_outage {
 #define X(id, name, text) LEASE_OUTAGE_##id,
@@ -54,6 +56,7 @@ struct lease_problems {
 	/* Private. */
 	enum lease_outage found;
 	mono_t found_at, updated_at;
+	bool is_lost_voter;
 	size_t vacancy_count;
 	struct lease_vacancy *vacancies; /* owned; at most two for each name that the lease module knows */
 	struct {
@@ -66,13 +69,17 @@ void lease_problems_deinit(struct lease_problems *p);
 
 /* Has this node seen any sign of a lease, now or before its last start? */
 bool leases_were_used(const struct leases *l);
+/* Is this node an agreed voter that has lost its state, and has not recovered it yet? */
+bool leases_is_lost_voter(const struct leases *l);
 
 /* The voter number `i`, from 0, of the agreed set or else of the members. Returns false beyond the last. */
 bool leases_voter_at(const struct leases *l, size_t i, struct peer_id *ret);
 size_t leases_quorum(const struct leases *l);
 
-/* `is_online` has one entry for each voter of leases_voter_at(). */
-void lease_problems_update(struct lease_problems *p, const struct leases *l, const bool *is_online, mono_t now);
+/* `is_online` has one entry for each voter of leases_voter_at(). `unusable` counts the other online voters that have
+ * announced that they cannot vote. */
+void lease_problems_update(
+	struct lease_problems *p, const struct leases *l, const bool *is_online, size_t unusable, mono_t now);
 mono_t lease_problems_deadline(const struct lease_problems *p);
 
 enum lease_problem_kind {

@@ -136,7 +136,7 @@ json_t *lease_status_json(const struct control_node *n)
 		return json_null();
 	m = lease_drive_monitor(leases_of(n));
 	lease_drive_status(leases_of(n), &s);
-	return json_pack("{s:b, s:s, s:s, s:o, s:I, s:o, s:b, s:o, s:o, s:o}", "used", leases_were_used(m->o.leases),
+	return json_pack("{s:b, s:s, s:s, s:o, s:I, s:o, s:b, s:o, s:o, s:o}", "used", lease_monitor_is_relevant(m),
 		"phase", leases_phase_name(s.phase), "phase_text", leases_phase_text(s.phase), "voters", list_voters(m),
 		"quorum", (json_int_t)leases_quorum(m->o.leases), "old_node", shape_peer(&s.old_node), "disk_failed",
 		s.disk_failed, "problem", describe_outage(n), "without_holder", serialize_vacancies(n),
@@ -200,7 +200,7 @@ void lease_status_add(const struct control_node *n, struct node_status *s)
 	json_t *alone = list_without_standby(n);
 	struct leases_status voters;
 
-	v->is_used = leases_were_used(m->o.leases);
+	v->is_used = lease_monitor_is_relevant(m);
 	v->problem = m->problems.outage == LEASE_OUTAGE_NONE ? NULL : lease_outage_text(m->problems.outage);
 	v->vacant = (const char **)xcalloc(vacant.count + 1, sizeof(*v->vacant));
 	for (; v->vacant_count < vacant.count; v->vacant_count++)

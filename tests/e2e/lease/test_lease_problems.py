@@ -9,7 +9,7 @@ from typing import Any
 from lib.advice import Console, find_hint, runs
 from lib.events import read_events
 from lib.leases import wait_voter_set
-from p2pos import P2POSCTL, Cluster, Line, Node, wait_until
+from p2pos import P2POSCTL, Cluster, Line, Node, ctl, long_test, wait_until
 
 REMOVE = ("bring the offline voters back; only if they are shut down for good, remove them all at once: "
           "p2posctl member remove ID --force --admin-key @admin.key")
@@ -165,6 +165,7 @@ class Problems(unittest.TestCase):
             for file in wiped.dir.glob("p2pos.db*"):
                 file.unlink()
             wiped.start()
+            wait_until("it is reported without a request", lambda: outage(intact) == "voters_unusable")
             with wanting(intact):
                 wait_until("both nodes report it",
                            lambda: (outage(intact), outage(wiped)) == ("voters_recovering", "recovering"))
@@ -175,3 +176,28 @@ class Problems(unittest.TestCase):
                 console.follow(find_hint(RESET, console.type("p2posctl lease list")))
                 wait_held(intact)
                 wait_until("the outage has ended", lambda: not outage(intact) and not outage(wiped))
+
+    @long_test
+    @runs(RESET)
+    def test_with_one_voter_dead_and_one_restored_both_survivors_report_it_before_any_lease_is_requested(self) -> None:
+        with Cluster(3) as c:
+            intact, old, dead = c.form()
+            wait_voter_set(*c.nodes)
+            old.ctl("node", "backup", c.dir / "backup")
+            dead.kill()
+            old.stop()
+            restored = c.add(port=old.port)
+            ctl("node", "restore", c.dir / "backup", "--data-dir", restored.dir)
+            restored.start().wait_state("healthy")
+            wait_until("both nodes report it",
+                       lambda: (outage(intact), outage(restored)) == ("voters_unusable", "recovering"))
+            for node in intact, restored:
+                status = node.status()
+                self.assertEqual((status["verdict"]["level"], status["verdict"]["code"], status["forecast"]["serves"]),
+                                 ("critical", "leases_unavailable", False))
+            self.assertIn("follow the fix shown on a voter", intact.ctl("explain", check=False).out)
+            console = Console(restored)
+            console.follow(find_hint(RESET, console.type("p2posctl lease list")))
+            wait_until("the outage has ended", lambda: not outage(intact) and not outage(restored))
+            with wanting(intact):
+                wait_held(intact)

@@ -37,11 +37,17 @@ static void observe(unsigned node)
 	bool is_online[SIM_NODES] = {false};
 	struct lease_problem_event e;
 	struct peer_id voter;
+	size_t unusable = 0;
 
-	for (size_t i = 0; leases_voter_at(n->leases, i, &voter); i++)
-		for (unsigned k = 0; k < SIM_NODES; k++)
-			is_online[i] |= peer_id_eq(&s->nodes[k].id, &voter) && s->nodes[k].leases && !s->cut[node][k];
-	lease_problems_update(&seen[node].problems, n->leases, is_online, now);
+	for (size_t i = 0; leases_voter_at(n->leases, i, &voter); i++) {
+		for (unsigned k = 0; k < SIM_NODES; k++) {
+			if (!peer_id_eq(&s->nodes[k].id, &voter) || !s->nodes[k].leases || s->cut[node][k])
+				continue;
+			is_online[i] = true;
+			unusable += k != node && leases_is_lost_voter(s->nodes[k].leases); /* as its metadata says */
+		}
+	}
+	lease_problems_update(&seen[node].problems, n->leases, is_online, unusable, now);
 	while (lease_problems_next(&seen[node].problems, &e))
 		seen[node].events[e.kind]++;
 }
@@ -275,6 +281,36 @@ static void a_recovery_that_cannot_finish_is_reported_on_both_nodes(void **state
 	assert_recovered(1);
 }
 
+/* The reports come without any lease, and agree with what a request then gets. */
+static void with_dead_and_wiped_voters_all_report_an_outage_exactly_if_no_lease_is_granted(void **state)
+{
+	for (unsigned count = 3; count <= 5; count++) {
+		for (unsigned dead = 0; 2 * dead < count; dead++) {
+			for (unsigned wiped = 1; dead + wiped < count && wiped <= 2; wiped++) {
+				const unsigned online = count - dead;
+				bool is_reported[SIM_NODES];
+
+				form(count);
+				for (unsigned i = online; i < count; i++)
+					sim_power_off(s, i);
+				for (unsigned i = 1; i <= wiped; i++)
+					wipe(i);
+				run(SETTLE);
+				for (unsigned i = 0; i < online; i++)
+					is_reported[i] = seen[i].problems.outage != LEASE_OUTAGE_NONE;
+				sim_take(s, 0, DB, plain, true);
+				run(SETTLE);
+				for (unsigned i = 0; i < online; i++)
+					if (is_reported[i] == (sim_holder(s, DB) == 0))
+						fail_msg(
+							"%u voters, %u dead, %u wiped: node %u", count, dead, wiped, i);
+				(void)tear_down(state);
+			}
+		}
+	}
+	form(1); /* for the last teardown */
+}
+
 static void a_recovery_beside_a_working_quorum_is_not_reported(void **state)
 {
 	(void)state;
@@ -333,6 +369,7 @@ int main(void)
 		TEST(a_blocked_change_is_reported_until_it_is_forced),
 		TEST(a_recovery_that_cannot_finish_is_reported_on_both_nodes),
 		TEST(a_recovery_beside_a_working_quorum_is_not_reported),
+		TEST(with_dead_and_wiped_voters_all_report_an_outage_exactly_if_no_lease_is_granted),
 		TEST(failing_disks_are_reported_on_every_node),
 		TEST(a_duplicate_key_is_an_outage_and_its_vote_does_not_count),
 	};
