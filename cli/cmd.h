@@ -143,6 +143,7 @@ int cmd_node_join_string(struct cli *c);
 int cmd_node_stop(struct cli *c);
 int cmd_node_backup(struct cli *c);
 int cmd_node_restore(struct cli *c);
+int cmd_node_confirm(struct cli *c);
 int cmd_node_reload(struct cli *c);
 int cmd_log_level(struct cli *c);
 int cmd_metrics(struct cli *c);

@@ -2,9 +2,11 @@
 /* parts.c: how each part of a node is made from the configuration, and what is said when it cannot
  * be. In which order, and how it ends, is in node.c. */
 #include <grp.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "config/new_key.h"
 #include "config/proxy.h"
@@ -292,6 +294,15 @@ static void begin_restore(struct node *n)
 	buf_deinit(&first);
 }
 
+/* `node restore --sole-voter` has left the marker. It is deleted, so that it cannot apply to a later restore. */
+static void apply_confirmation(struct node *n)
+{
+	char path[PATH_MAX];
+
+	if (snprintf(path, sizeof(path), "%s/" RESTORE_MARKER, n->paths.data_dir) < PATH_MAX && unlink(path) == 0)
+		(void)core_confirm_sole_voter(n->core, loop_now(n->loop));
+}
+
 void node_build_cluster(struct node *n)
 {
 	const struct drive_watch watch = wiring_drive(n);
@@ -307,6 +318,7 @@ void node_build_cluster(struct node *n)
 		begin_restore(n);
 	chores_load_clock(n);
 	load_core(n);
+	apply_confirmation(n);
 	(void)snprintf(n->kad_protocol, sizeof(n->kad_protocol), "/p2pos/%s/kad/1.0.0", n->config->cluster_id);
 	drive = (struct drive_opts){.kad_protocol = n->kad_protocol,
 		.loop = n->loop, .core = n->core, .swarm = n->swarm, .streams = n->streams,

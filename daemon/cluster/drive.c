@@ -8,6 +8,7 @@
 #include "daemon/sys/metrics.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/cluster/restore.h"
 #include "proto/cluster/inventory.h"
 
 void drive_wake(struct drive *d)
@@ -181,6 +182,18 @@ void drive_addrs(struct drive *d, const struct peer_id *peer, const struct maddr
 void drive_bootstrap_now(struct drive *d)
 {
 	core_bootstrap_now(d->o.core, drive_wall(d), drive_now(d));
+	drive_wake(d);
+}
+
+bool drive_confirm_sole_voter(struct drive *d)
+{
+	drive_wake(d);
+	return core_confirm_sole_voter(d->o.core, drive_now(d));
+}
+
+void drive_note_backup(struct drive *d)
+{
+	core_note_backup(d->o.core);
 	drive_wake(d);
 }
 

@@ -92,6 +92,8 @@ void drive_addrs(struct drive *d, const struct peer_id *peer, const struct maddr
 	size_t count, enum core_addr_from from);
 void drive_bootstrap_now(struct drive *d);
 void drive_retry_dials(struct drive *d);
+bool drive_confirm_sole_voter(struct drive *d);
+void drive_note_backup(struct drive *d);
 /* Pulls from connected members now; returns how many are asked (the core chooses them). */
 unsigned drive_sync_now(struct drive *d);
 /* core_refresh_inventory() */

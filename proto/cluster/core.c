@@ -170,7 +170,7 @@ void core_load(struct core *c, const struct core_memory *m, wall_t wall, mono_t 
 	revocations_load(c, m->notes, m->note_count);
 	revocations_review_issuer(c);
 	for (size_t i = 0; i < m->note_count; i++)
-		restore_load(c, &m->notes[i]);
+		restore_load(c, &m->notes[i], now);
 	for (size_t i = 0; i < m->note_count; i++)
 		premature_load(&c->members.premature, m->notes[i].key, m->notes[i].value);
 	if (c->members.has_held)

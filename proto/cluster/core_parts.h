@@ -349,7 +349,7 @@ void snapshots_sync(struct core *c, bool force, mono_t now);      /* TIMER_SYNC;
 
 /* ---- restore.c ---------------------------------------------------------------------------- */
 
-void restore_load(struct core *c, const struct core_note *note);
+void restore_load(struct core *c, const struct core_note *note, mono_t now);
 /* The others do nothing on a node that was not restored. */
 void restore_start_round(struct core *c, mono_t now);
 void restore_ask(struct core *c, struct link *l, mono_t now);

@@ -307,7 +307,11 @@ struct restore {
 	bool is_searching; /* a round is in progress */
 	mono_t round_at, watch_until;
 	struct snapshot_stamp newer; /* the newest that a peer has shown; it has no date if its system key is unknown */
-	char note[64];
+	int64_t claimed_reset;       /* a non-voting member's claim of another system key; 0 = none */
+	mono_t claimed_at;
+	enum restore_witness witness;
+	enum restore_backup backup;
+	char note[96];
 };
 
 /* state.c */

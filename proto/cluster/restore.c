@@ -15,28 +15,44 @@
 
 /* ---- the state ---- */
 
+static void store_note(struct core *c, const char *key, const char *value)
+{
+	struct news *n = news_add(c, CORE_STORE_NOTE);
+
+	n->d.peer = c->self;
+	n->d.text = key;
+	(void)buf_put_str(&n->bytes, value); /* no maximum */
+}
+
+static void set_backup(struct core *c, enum restore_backup backup)
+{
+	c->restore.backup = backup;
+	store_note(c, RESTORE_BACKUP_NOTE, backup == RESTORE_BACKUP_CURRENT ? "current" : "outdated");
+}
+
 static void enter_state(struct core *c, enum restore_state state, mono_t now)
 {
 	struct restore *r = &c->restore;
-	struct news *n = news_add(c, CORE_STORE_NOTE);
 
 	if (r->state == RESTORE_UNCONFIRMED)
 		r->watch_until = mono_add_ms(now, HOUR_MS);
 	r->state = state;
-	(void)snprintf(r->note, sizeof(r->note), "%d %lld %lld %d", (int)state, (long long)r->newer.reset,
-		(long long)r->newer.issued_at.sec, (int)r->newer.issued_at.nsec);
-	n->d.peer = c->self;
-	n->d.text = RESTORE_NOTE;
-	(void)buf_put_str(&n->bytes, state == RESTORE_NONE ? "" : r->note); /* no maximum */
+	(void)snprintf(r->note, sizeof(r->note), "%d %lld %lld %d %d %lld", (int)state, (long long)r->newer.reset,
+		(long long)r->newer.issued_at.sec, (int)r->newer.issued_at.nsec, (int)r->witness,
+		(long long)r->claimed_reset);
+	store_note(c, RESTORE_NOTE, state == RESTORE_NONE ? "" : r->note);
 	core_arm(c, TIMER_RESTORE, now);
 	state_invalidate(c);
 }
 
-void restore_load(struct core *c, const struct core_note *note)
+void restore_load(struct core *c, const struct core_note *note, mono_t now)
 {
 	struct restore *r = &c->restore;
 	char *at = r->note;
 
+	if (strcmp(note->key, RESTORE_BACKUP_NOTE) == 0 && r->backup == RESTORE_BACKUP_UNKNOWN)
+		r->backup =
+			bytes_eq(note->value, BYTES_LIT("current")) ? RESTORE_BACKUP_CURRENT : RESTORE_BACKUP_OUTDATED;
 	if (r->state != RESTORE_NONE) /* the note is from an earlier restore */
 		return;
 	if (strcmp(note->key, RESTORE_NOTE) != 0 || note->value.len == 0)
@@ -46,11 +62,18 @@ void restore_load(struct core *c, const struct core_note *note)
 	r->newer.reset = strtoll(at, &at, 10);
 	r->newer.issued_at.sec = strtoll(at, &at, 10);
 	r->newer.issued_at.nsec = (int32_t)strtol(at, &at, 10);
+	r->witness = (enum restore_witness)strtol(at, &at, 10);
+	r->claimed_reset = strtoll(at, &at, 10);
+	r->claimed_at = now;
 }
 
 struct bytes core_begin_restore(struct core *c, enum restore_state state, mono_t now)
 {
 	assert(state != RESTORE_NONE && !c->members.has_held);
+	if (state == RESTORE_UNCONFIRMED) {
+		c->restore.witness = RESTORE_WITNESS_NONE;
+		set_backup(c, RESTORE_BACKUP_CURRENT); /* its note is about an earlier backup */
+	}
 	enter_state(c, state, now);
 	return bytes_str(c->restore.note);
 }
@@ -67,6 +90,21 @@ bool core_is_unconfirmed(const struct core *c)
 	return c->restore.state == RESTORE_UNCONFIRMED;
 }
 
+bool core_is_restored_alone(const struct core *c)
+{
+	return c->restore.state == RESTORE_WATCHING && c->restore.witness == RESTORE_WITNESS_NONE;
+}
+
+void core_note_backup(struct core *c)
+{
+	set_backup(c, RESTORE_BACKUP_CURRENT);
+}
+
+bool core_is_backup_outdated(const struct core *c)
+{
+	return c->restore.backup == RESTORE_BACKUP_OUTDATED;
+}
+
 /* ---- newer snapshots ---- */
 
 static bool is_voter(const struct peer *p)
@@ -79,15 +117,41 @@ static bool is_sole_voter(const struct core *c)
 	return is_voter(c->me) && snapshot_voter_count(&c->members.held) == 1;
 }
 
+static bool lacks_newer(const struct core *c)
+{
+	return authority_is_later(c->restore.newer, snapshot_stamp(&c->members.held));
+}
+
+static bool lacks_claimed_key(const struct core *c)
+{
+	return c->restore.claimed_reset > c->members.held.reset.number;
+}
+
 enum core_outdated restore_find_outdated(const struct core *c)
 {
 	if (c->restore.state == RESTORE_NONE)
 		return CORE_UP_TO_DATE;
-	if (!authority_is_later(c->restore.newer, snapshot_stamp(&c->members.held)))
-		return CORE_UP_TO_DATE;
 	if (core_is_storing_snapshot(c))
 		return CORE_UP_TO_DATE;
+	if (lacks_claimed_key(c))
+		return CORE_OUTDATED_KEY;
+	if (!lacks_newer(c))
+		return CORE_UP_TO_DATE;
 	return c->restore.newer.issued_at.sec == 0 ? CORE_OUTDATED_KEY : CORE_OUTDATED_PROOF;
+}
+
+bool core_confirm_sole_voter(struct core *c, mono_t now)
+{
+	if (!is_sole_voter(c))
+		return false;
+	if (c->restore.state == RESTORE_NONE)
+		return true;
+	if (lacks_newer(c))
+		return false;
+	c->restore.witness = RESTORE_WITNESS_OPERATOR;
+	c->restore.claimed_reset = 0;
+	enter_state(c, c->restore.state, now);
+	return true;
 }
 
 static enum authority_sender classify_sender(const struct peer *p)
@@ -114,6 +178,17 @@ static bool may_have_newer(const struct core *c, const struct link *l)
 	return authority_is_later(*theirs, c->restore.newer);
 }
 
+static void note_claimed_key(struct core *c, int64_t reset, mono_t now)
+{
+	if (c->restore.witness == RESTORE_WITNESS_OPERATOR)
+		return;
+	c->restore.claimed_at = now;
+	if (c->restore.claimed_reset == reset)
+		return;
+	c->restore.claimed_reset = reset;
+	enter_state(c, c->restore.state, now);
+}
+
 void restore_note_snapshot(struct core *c, struct link *l, enum snapshot_source source, struct bytes json, mono_t now)
 {
 	struct snapshot_stamp shown = {0};
@@ -132,6 +207,13 @@ void restore_note_snapshot(struct core *c, struct link *l, enum snapshot_source 
 	l->has_made_false_claim = !authority_is_later(shown, c->restore.newer);
 	if (l->has_made_false_claim)
 		return;
+	if (shown.issued_at.sec == 0 && l->peer->is_member && !is_voter(l->peer)) {
+		l->has_made_false_claim = true; /* once in a round is enough */
+		note_claimed_key(c, shown.reset, now);
+		return;
+	}
+	if (shown.reset >= c->restore.claimed_reset) /* better evidence replaces the claim */
+		c->restore.claimed_reset = 0;
 	c->restore.newer = shown;
 	enter_state(c, c->restore.state, now);
 }
@@ -150,6 +232,9 @@ static bool is_ordinary_change(const struct members *m, const struct snapshot *o
 
 void restore_note_change(struct core *c, const struct snapshot *old, wall_t wall, mono_t now)
 {
+	if (c->restore.backup == RESTORE_BACKUP_CURRENT && old->member_count > 0 &&
+		!snapshot_has_same_voters(&c->members.held, old))
+		set_backup(c, RESTORE_BACKUP_OUTDATED);
 	if (c->restore.state == RESTORE_NONE)
 		return;
 	if (!c->configured)
@@ -213,6 +298,11 @@ static bool is_awaited(const struct link *l, mono_t now)
 	return !l->identified || s.is_pull_queued || s.is_pulling || (l->side == CONN_DIALER && !s.has_answered_pull);
 }
 
+static bool has_same_snapshot(const struct core *c, const struct link *l)
+{
+	return link_is_member(l) && spread_has_current(&c->spread, &l->spread);
+}
+
 static bool may_confirm(const struct core *c, mono_t now)
 {
 	const bool is_overdue = mono_since_ms(now, c->born) >= RESTORE_WAIT_MS;
@@ -221,7 +311,7 @@ static bool may_confirm(const struct core *c, mono_t now)
 
 	if (c->restore.is_searching && !is_overdue)
 		return false;
-	if (authority_is_later(c->restore.newer, snapshot_stamp(&c->members.held)))
+	if (lacks_newer(c) || lacks_claimed_key(c))
 		return false;
 	if (core_is_storing_snapshot(c))
 		return false;
@@ -230,7 +320,7 @@ static bool may_confirm(const struct core *c, mono_t now)
 	for (const struct link *l = c->links; l; l = l->hh.next) {
 		if (l->closing)
 			continue;
-		if (link_is_member(l) && spread_has_current(&c->spread, &l->spread))
+		if (has_same_snapshot(c, l))
 			is_compared = true;
 		else if (is_awaited(l, now) && (is_voter(l->peer) || !is_overdue))
 			return false;
@@ -246,6 +336,23 @@ static bool has_watched_enough(const struct core *c, mono_t now)
 	return c->members.has_held && !is_sole_voter(c) && mono_reached(c->restore.watch_until, now);
 }
 
+static void review_witness(struct core *c, mono_t now)
+{
+	struct restore *r = &c->restore;
+
+	if (lacks_claimed_key(c) && mono_since_ms(now, r->claimed_at) >= RESTORE_CLAIM_MS) {
+		r->claimed_reset = 0;
+		r->witness = RESTORE_WITNESS_NONE; /* the claim may have been true */
+		enter_state(c, r->state, now);
+	}
+	for (const struct link *l = c->links; l && r->witness == RESTORE_WITNESS_NONE; l = l->hh.next) {
+		if (!has_same_snapshot(c, l))
+			continue;
+		r->witness = RESTORE_WITNESS_MEMBER;
+		enter_state(c, r->state, now);
+	}
+}
+
 void restore_review(struct core *c, mono_t now)
 {
 	struct restore *r = &c->restore;
@@ -254,6 +361,7 @@ void restore_review(struct core *c, mono_t now)
 	r->is_searching = r->state != RESTORE_NONE && age_ms < RESTORE_ROUND_MS;
 	if (r->state == RESTORE_NONE)
 		return;
+	review_witness(c, now);
 	if (r->state == RESTORE_WATCHING && restore_find_outdated(c) != CORE_UP_TO_DATE)
 		enter_state(c, RESTORE_UNCONFIRMED, now);
 	else if (r->state == RESTORE_UNCONFIRMED && may_confirm(c, now))
@@ -262,7 +370,7 @@ void restore_review(struct core *c, mono_t now)
 		enter_state(c, RESTORE_NONE, now);
 	else if (age_ms >= (core_is_unconfirmed(c) ? SCHEDULER_SEARCH_MS : WATCH_MS))
 		restore_start_round(c, now);
-	else if (r->is_searching || core_is_unconfirmed(c) || core_is_storing_snapshot(c))
+	else if (r->is_searching || core_is_unconfirmed(c) || core_is_restored_alone(c) || core_is_storing_snapshot(c))
 		core_arm(c, TIMER_RESTORE, mono_add_ms(now, REVIEW_MS));
 	else
 		core_arm(c, TIMER_RESTORE, mono_add_ms(r->round_at, WATCH_MS));

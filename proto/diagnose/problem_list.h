@@ -219,6 +219,10 @@
 	X(MEMBER_CANNOT_RESTART, "member_cannot_restart", WARNING, .noun = "member", \
 		.one = "would not return after a reboot", .many = "would not return after a reboot", \
 		.remedy = "find the cause on that server: p2posctl can restart", .wait_min = 15) \
+	X(RESTORED_ALONE, "restored_alone", WARNING, \
+		.summary = "this server was restored as the only voter, and no member has confirmed that", \
+		.remedy = "if voters were added after the backup, name one: p2posctl bootstrap add ADDR; " \
+			"if none were: p2posctl node confirm", .is_local = true) \
 	/* Add a warning above this line. The next four apply when nothing more specific is known. */ \
 	X(SERVICE_DEGRADED, "service_degraded", WARNING, .one = "needs attention", .many = "need attention", \
 		.remedy = REMEDY_SERVICE, .wait_min = 5) \
@@ -239,6 +243,8 @@
 		.remedy = "restart it there, which interrupts or moves its work: systemctl restart p2pos-service@%s") \
 	X(STILL_DRAINED, "still_drained", NOTE, .summary = "this server has been drained for a day or more", \
 		.remedy = "if its maintenance is over: p2posctl node undrain") \
+	X(BACKUP_OUTDATED, "backup_outdated", NOTE, .summary = "the voters have changed since the last backup", \
+		.remedy = "make a new backup, and delete the older ones: p2posctl node backup FILE") \
 	X(QUORUM_NEEDS_RELAY, "quorum_needs_relay", NOTE, .summary = "the quorum depends on one relay", \
 		.remedy = "make another member directly reachable") \
 	X(SYSTEM_KEY_NEW, "system_key_new", NOTE, .summary = "a new system key is not in use yet", \

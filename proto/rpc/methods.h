@@ -83,6 +83,8 @@
 		(E(NOT_FOUND)))                                                                    \
 	X(NODE_UNDRAIN, "node.undrain", ADMIN, "Return a drained node to service",                 \
 		(), (E(BUSY)))                                                                     \
+	X(NODE_CONFIRM, "node.confirm", ADMIN, "Confirm that a restored node is still the only voter", \
+		(), (E(UNSUPPORTED)))                                                               \
 	X(NODE_EXPLAIN, "node.explain", READER, "Explain the current state and what would change it", \
 		(P(peer, PEER, MAY, "explain the state of this member instead")),                  \
 		(E(NOT_FOUND)))                                                                    \
@@ -541,7 +543,8 @@
 		(P(path, TEXT, MAY,                                                                \
 			"absolute path of a new file, as the daemon sees it; if omitted, the response carries a " \
 			"file descriptor (SCM_RIGHTS)")                                            \
-			P(contacts, BOOL, MAY, "copy the contacts and groups of messages.db instead")), (E(STORAGE))) \
+			P(contacts, BOOL, MAY, "copy the contacts and groups of messages.db instead") \
+			P(saved, BOOL, MAY, "copy nothing, but record that the client has just saved a backup")), (E(STORAGE))) \
 	X(DB_COMPACT, "db.compact", ADMIN, "Reclaim unused space in the database", (), (E(STORAGE))) \
 	X(DEBUG_MEMORY, "debug.memory", ADMIN, "Show resource usage and limits", (), ())           \
 	X(DEBUG_STREAMS, "debug.streams", ADMIN, "List the open streams", (), ())                  \

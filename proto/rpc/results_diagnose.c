@@ -147,7 +147,7 @@ RESULT(db.check, "")
 
 RESULT(db.backup,
 	"Without `path`, the descriptor arrives before the response. `contacts` excludes `path`, and gives a "
-	"`messages.db` with only the contacts and groups.")
+	"`messages.db` with only the contacts and groups. `saved` ends the note `backup_outdated`.")
 	FIELD(changed, bool, "always true")
 	FIELD(path, text|null, "")
 	FIELD(bytes, uint|null, "")

@@ -278,6 +278,11 @@ RESULT(node.drain,
 	OPTIONAL(safe_to_stop, bool, "only with `safe`; false only with `background`")
 	OPTIONAL(reason, text, "only with `safe`: why the node is safe to stop, or what the drain waits for")
 
+RESULT(node.confirm,
+	"Ends the problem `restored_alone`. If voters were added after the backup, a lease can have two holders. Fails "
+	"with `unsupported` if the node has other voters, or has seen a newer membership.")
+	FIELD(confirmed, bool, "always true")
+
 RESULT_IS(node.undrain, Drained, "Takes up to 3 s.")
 
 ENUM(Severity, "info warning blocking", "")

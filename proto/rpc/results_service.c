@@ -53,7 +53,7 @@ TYPE(Vacancy,
 	FIELD(since, Time, "")
 
 TYPE(LeaseStatus, "")
-	FIELD(used, bool, "this node has seen a lease")
+	FIELD(used, bool, "this node has seen a lease, or has a `problem`")
 	FIELD(phase, VoterPhase, "")
 	FIELD(phase_text, text, "")
 	ADDED(voters, [Voter], "without an agreed set, the members")

@@ -88,7 +88,7 @@ struct disk {
 	struct buf snapshot, older; /* `older`: what was there when the node last started */
 	struct buf revocations;
 	struct premature premature;
-	char restore_note[64];
+	char restore_note[96];
 	bool is_backup; /* until the next start */
 	struct snapshot_stamp floor, older_floor;
 	struct core_stored_mark *marks; /* by node */

@@ -194,7 +194,7 @@ export interface Problem {
 }
 
 /** The first of the problems that applies. Later releases may add codes. */
-export type VerdictCode = 'unconfigured' | 'no_quorum' | 'leases_unavailable' | 'no_holder' | 'service_failing' | 'commits_blocked' | 'no_candidate' | 'service_down' | 'service_stuck' | 'lease_vacant' | 'holder_unknown' | 'holder_unreachable' | 'without_quorum' | 'service_starting' | 'tiebreaker_silent' | 'service_unfenced' | 'no_standby' | 'service_stopped' | 'service_paused' | 'definitions_differ' | 'copy_problem' | 'hook_failed' | 'job_failed' | 'network_down' | 'lease_lost_repeatedly' | 'lease_network_slow' | 'no_tolerance' | 'hook_pending' | 'identity_conflict' | 'disk_full' | 'storage_failed' | 'no_descriptors' | 'membership_outdated' | 'member_outdated' | 'equivocation' | 'change_lost' | 'member_invalid' | 'insecure_accept_any_issuer' | 'system_key_missing' | 'system_key_old' | 'admin_proof_expired' | 'admin_proof_ends' | 'certificate' | 'clock_skew' | 'message_queue_full' | 'candidate_broken' | 'voter_unusable' | 'approver_needs_key' | 'approver_needs_proof' | 'approver_needs_signature' | 'approver_down' | 'member_behind' | 'voters_stalled' | 'leave_stalled' | 'command_stalled' | 'command_expired' | 'file_stalled' | 'certificate_stalled' | 'issuer_revoked' | 'invitation_closed' | 'invitation_expiring' | 'notify_hook_failing' | 'service_unreachable' | 'last_choice' | 'precondition_unmet' | 'disk_unusable' | 'database_replaced' | 'restart_would_fail' | 'not_enabled' | 'member_cannot_restart' | 'service_degraded' | 'unknown_alert' | 'service_unconfirmed' | 'tolerance_unknown' | 'message_history_full' | 'ok';
+export type VerdictCode = 'unconfigured' | 'no_quorum' | 'leases_unavailable' | 'no_holder' | 'service_failing' | 'commits_blocked' | 'no_candidate' | 'service_down' | 'service_stuck' | 'lease_vacant' | 'holder_unknown' | 'holder_unreachable' | 'without_quorum' | 'service_starting' | 'tiebreaker_silent' | 'service_unfenced' | 'no_standby' | 'service_stopped' | 'service_paused' | 'definitions_differ' | 'copy_problem' | 'hook_failed' | 'job_failed' | 'network_down' | 'lease_lost_repeatedly' | 'lease_network_slow' | 'no_tolerance' | 'hook_pending' | 'identity_conflict' | 'disk_full' | 'storage_failed' | 'no_descriptors' | 'membership_outdated' | 'member_outdated' | 'equivocation' | 'change_lost' | 'member_invalid' | 'insecure_accept_any_issuer' | 'system_key_missing' | 'system_key_old' | 'admin_proof_expired' | 'admin_proof_ends' | 'certificate' | 'clock_skew' | 'message_queue_full' | 'candidate_broken' | 'voter_unusable' | 'approver_needs_key' | 'approver_needs_proof' | 'approver_needs_signature' | 'approver_down' | 'member_behind' | 'voters_stalled' | 'leave_stalled' | 'command_stalled' | 'command_expired' | 'file_stalled' | 'certificate_stalled' | 'issuer_revoked' | 'invitation_closed' | 'invitation_expiring' | 'notify_hook_failing' | 'service_unreachable' | 'last_choice' | 'precondition_unmet' | 'disk_unusable' | 'database_replaced' | 'restart_would_fail' | 'not_enabled' | 'member_cannot_restart' | 'restored_alone' | 'service_degraded' | 'unknown_alert' | 'service_unconfirmed' | 'tolerance_unknown' | 'message_history_full' | 'ok';
 
 /** Whether the services are running, and whether another server may fail. */
 export interface Verdict {
@@ -1085,7 +1085,7 @@ export interface Vacancy {
 }
 
 export interface LeaseStatus {
-	/** this node has seen a lease */
+	/** this node has seen a lease, or has a `problem` */
 	used: boolean;
 	phase: VoterPhase;
 	phase_text: string;
@@ -1955,6 +1955,10 @@ export interface Results {
 	};
 	'node.check': Check;
 	'node.undrain': Drained;
+	'node.confirm': {
+		/** always true */
+		confirmed: boolean;
+	};
 	'node.explain': Explanation;
 	'status.local': {
 		generated_at: Time;

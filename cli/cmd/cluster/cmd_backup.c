@@ -17,6 +17,7 @@
 #include "cli/local/backup.h"
 #include "cli/local/node_paths.h"
 #include "cli/local/secret.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "config/file.h"
@@ -298,6 +299,11 @@ void backup_print(const struct cli *c, const json_t *result)
 			out_note(c, "warning: the backup lacks %s; copy it separately", json_string_value(v));
 }
 
+void backup_report_saved(struct cli *c)
+{
+	json_decref(reply_try(c, "db.backup", json_pack("{s:b}", "saved", 1)));
+}
+
 static void print_written(struct cli *c, json_t *r)
 {
 	backup_print(c, r);
@@ -315,6 +321,7 @@ static int write_archive(struct cli *c, const struct backup *b, struct bytes arc
 			err == P2P_ERR_EXISTS ? "existing backups are never overwritten: choose another file name"
 					      : NULL,
 			"cannot create %s: %s", c->argv[0], strerror(err == P2P_ERR_EXISTS ? EEXIST : errno));
+	backup_report_saved(c);
 	r = backup_describe(b);
 	json_object_set_new(r, "path", json_string(c->argv[0]));
 	json_object_set_new(r, "bytes", json_integer((json_int_t)archive.len));
@@ -335,10 +342,10 @@ int cmd_node_backup(struct cli *c)
 	code = collect(&k);
 	if (!code && !backup_encode(&k.backup, cli_now().sec, &archive))
 		code = out_fail(c, CLI_DATAERR, NULL, "no backup was written: %s", k.backup.error);
-	if (!code && is_piped)
-		(void)fwrite(archive.data, 1, archive.len, stdout); /* out_finish() reports a failure */
-	else if (!code)
+	if (!code && !is_piped)
 		code = write_archive(c, &k.backup, buf_bytes(&archive));
+	else if (!code && fwrite(archive.data, 1, archive.len, stdout) == archive.len && fflush(stdout) == 0)
+		backup_report_saved(c); /* out_finish() reports a failure */
 	buf_deinit(&archive);
 	backup_deinit(&k.backup);
 	place_deinit(&k.place);

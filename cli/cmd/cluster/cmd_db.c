@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cli/cmd.h"
+#include "cli/cmd/cluster/backup_print.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
@@ -96,6 +97,7 @@ int cmd_db_backup(struct cli *c)
 		(void)unlink(path); /* half a copy would look like one */
 		return code;
 	}
+	backup_report_saved(c);
 	full = path[0] == '/' ? xstrdup(path) : realpath(path, NULL); /* one that was given whole stays as it is */
 	if (!full || json_object_set_new(r, "path", json_string(full)))
 		json_object_set_new(r, "path", json_string(path)); /* a directory above is in no UTF-8 */

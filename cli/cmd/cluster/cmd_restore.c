@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* node restore: installs the files of a backup (cli/local/backup.h).
+/* node restore: installs the files of a backup (cli/local/backup.h). node confirm: vouches for a restored sole voter.
  *
  * Everything is checked before the first write. No file is overwritten, so a failure is undone by deleting what was
  * created. Files that already have the right content are accepted, so an interrupted run can be repeated.
@@ -19,11 +19,13 @@
 #include "cli/local/backup.h"
 #include "cli/local/node_paths.h"
 #include "cli/local/secret.h"
+#include "cli/rpc.h"
 #include "cli/supervisor/process/child.h"
 #include "cli/ui/out.h"
 #include "config/file.h"
 #include "config/key_record.h"
 #include "proto/base/mem.h"
+#include "proto/cluster/restore.h"
 
 #define SYSTEMCTL_MS 60000
 
@@ -265,6 +267,18 @@ static void warn_of_sole_voter(struct cli *c, const struct backup *b)
 	out_note(c, "In that case, add a current member to init_connections in config.json before you start the node.");
 }
 
+static int add_confirmation(struct cli *c, struct backup *b)
+{
+	const json_int_t voters = json_integer_value(json_object_get(b->node, "voters"));
+
+	if (voters > 1)
+		return out_fail(
+			c, CLI_DATAERR, NULL, "--sole-voter does not apply: the backup shows %lld voters", voters);
+	if (!backup_is_generated(b))
+		(void)backup_add(b, BACKUP_STATE RESTORE_MARKER, 0600, PLACE_SERVICE_USER, PLACE_SERVICE_USER);
+	return 0;
+}
+
 static void print_valid(struct cli *c, json_t *r)
 {
 	backup_print(c, r);
@@ -331,7 +345,9 @@ int cmd_node_restore(struct cli *c)
 	if (!code && !backup_decode(&r.backup, buf_bytes(&archive)))
 		code = out_fail(c, CLI_DATAERR, NULL, "cannot restore %s: %s", c->argv[0], r.backup.error);
 	buf_deinit(&archive);
-	if (!code)
+	if (!code && cli_given(c, "sole-voter"))
+		code = add_confirmation(c, &r.backup);
+	else if (!code)
 		warn_of_sole_voter(c, &r.backup);
 	if (!code && cli_given(c, "dry-run"))
 		code = out_result(c, backup_describe(&r.backup), CLI_OK, print_valid);
@@ -343,4 +359,23 @@ int cmd_node_restore(struct cli *c)
 	backup_deinit(&r.backup);
 	place_deinit(&r.place);
 	return code;
+}
+
+static void print_confirmed(struct cli *c, json_t *r)
+{
+	(void)c;
+	(void)r;
+	printf("Confirmed: this node is the only voter.\n");
+}
+
+int cmd_node_confirm(struct cli *c)
+{
+	static const char question[] = "If voters were added after the backup, a lease can have two holders. Is this "
+				       "node still the only voter?";
+	json_t *r = NULL;
+	int code = c->yes ? 0 : out_require_consent(c, question);
+
+	if (!code)
+		code = rpc_call(c, "node.confirm", NULL, 0, &r);
+	return code ? code : out_result(c, r, CLI_OK, print_confirmed);
 }

@@ -172,6 +172,14 @@ struct answer *do_NODE_RESTARTING(struct call *c)
 	return later;
 }
 
+struct answer *do_NODE_CONFIRM(struct call *c)
+{
+	if (!drive_confirm_sole_voter(call_node(c)->drive))
+		return call_fail_with(c, RPC_ERR_UNSUPPORTED, NULL, "find out why: p2posctl explain",
+			"this node is not the only voter, or has seen a newer membership");
+	return call_ok(c, json_pack("{s:b}", "confirmed", 1));
+}
+
 /* ---- drain ---- */
 
 struct draining {

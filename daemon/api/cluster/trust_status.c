@@ -3,6 +3,7 @@
 #include "daemon/api/cluster/trust_status.h"
 
 #include "daemon/control/shape.h"
+#include "proto/cluster/restore.h"
 #include "proto/cluster/trust.h"
 
 #define NAMES_MAX 8  /* in a sentence; further members are counted */
@@ -206,6 +207,15 @@ static void add_alerts(
 	}
 	if (core_holds_revoked_snapshot(n->core))
 		add_alert(alerts, "issuer_revoked", json_string("a revoked admin has signed the current membership"));
+	if (core_is_restored_alone(n->core))
+		add_alert(alerts, "restored_alone",
+			json_string(
+				"this node was restored as the only voter, and has reached no member. If voters were "
+				"added after the backup, a lease can have two holders"));
+	if (core_is_backup_outdated(n->core))
+		add_alert(alerts, "backup_outdated",
+			json_string("the voters have changed since the last backup of this node. Restoring that backup "
+				    "could give a lease two holders"));
 	warn_of_members_behind(n, view, alerts);
 	if (s->lacking.count > 0)
 		warn_of_missing_key(alerts, format_names(n, &s->lacking), "current", core_system_key(n->core));

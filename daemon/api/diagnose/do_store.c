@@ -7,6 +7,7 @@
 
 #include "config/file.h"
 #include "daemon/api/dispatch.h"
+#include "daemon/cluster/drive.h"
 #include "daemon/cluster/history.h"
 #include "daemon/control/shape.h"
 #include "proto/base/err.h"
@@ -153,6 +154,12 @@ struct answer *do_DB_BACKUP(struct call *c)
 	struct answer *answer;
 	struct backup *b;
 
+	if (call_flag(c, "saved")) {
+		if (path || call_flag(c, "contacts"))
+			return call_refuse_param(c, "saved", "cannot be combined with other parameters");
+		drive_note_backup(call_node(c)->drive);
+		return call_ok(c, json_pack("{s:b, s:n, s:n}", "changed", 1, "path", "bytes"));
+	}
 	if (!path)
 		return hand_over_copy(c, call_flag(c, "contacts") ? STORE_COPY_CONTACTS : STORE_COPY);
 	if (call_flag(c, "contacts"))

@@ -64,6 +64,11 @@ def may_bind_low_ports(site: Site) -> None:
     site["web1"].script(path, text)
 
 
+def one_has_a_backup(site: Site) -> None:
+    site.form("demo", 3)
+    site["web2"].do("p2posctl node backup /root/web2.tar.gz")
+
+
 def two_were_killed(site: Site) -> None:
     site.form("demo", 3)
     for name in ("web2", "web3"):
@@ -199,6 +204,7 @@ STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
     ("admin-keys.md", "Sign with ssh-agent"): an_agent_has_a_key,
     ("admin-keys.md", "Renew an admin proof"): keys_are_on_a_laptop,
     ("admin-keys.md", "Rotate an admin key"): keys_are_on_a_laptop,
+    ("backup.md", "Restore a node"): one_has_a_backup,
     ("backup.md", "Recover from permanent loss of quorum"): two_were_killed,
     ("contacts.md", "Invite a contact"): lambda _: None,
     ("contacts.md", "Requests"): one_asks_to_be_a_contact,

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The first server is restored, at another address, from a time when it was the only voter."""
 import unittest
+from typing import Any
 
 from lib.abilities import needs
 from lib.advice import Console, find_hint, mark_followed, runs
@@ -8,6 +9,9 @@ from lib.leases import LONG_TERM, LeaseRunner, holding, read_voter_record, wait_
 from p2pos import Cluster, Net, Node, ctl, fault_library, long_test, strangers, wait_until
 
 CONFIRM = "let this restored node confirm its membership; for details: p2posctl explain"
+ALONE = ("if voters were added after the backup, name one: p2posctl bootstrap add ADDR; "
+         "if none were: p2posctl node confirm")
+BACK_UP = "make a new backup, and delete the older ones: p2posctl node backup FILE"
 RETRY = "try again when the node is healthy"
 WAIT = "wait: it asks the peers that it can find, which takes 10 to 30 seconds\n"
 
@@ -40,6 +44,58 @@ def read_reason(node: Node) -> str:
     return str(node.status()["node"]["state_reason"])
 
 
+def find_problem(node: Node, code: str) -> Any:
+    return next((p for p in node.ask("node.status")["problems"] if p["code"] == code), None)
+
+
+class Reports(unittest.TestCase):
+    @runs(BACK_UP)
+    def test_a_backup_that_predates_the_voters_is_a_note_until_a_new_one_is_saved(self) -> None:
+        with Cluster(3) as c:
+            grow(c)
+            self.assertIsNone(find_problem(c[1], "backup_outdated"))
+            self.assertNotEqual(c[0].ctl("node", "backup", c.dir / "backup", check=False).code, 0)  # the file exists
+            c[0].stop()
+            c[0].start()
+            note = find_problem(c[0], "backup_outdated")
+            self.assertEqual((note["level"], note["notifies"], note["actionable"]), ("note", False, False))
+            wait_until("the verdict is ok", lambda: c[0].status()["verdict"]["code"] == "ok")
+            self.assertIn("backup_outdated", c[0].ctl("status").out)
+            Console(c[0], FILE=c.dir / "second").follow(note["remedy"])
+            self.assertIsNone(find_problem(c[0], "backup_outdated"))
+            self.assertIn("shows 3 voters",
+                          ctl("node", "restore", c.dir / "second", "--dry-run", "--sole-voter", check=False).err)
+            self.assertIn("not the only voter", c[0].ctl("node", "confirm", "--yes", check=False).err)
+            c[0].ctl("member", "remove", c[2].peer_id, "--admin-key", c.admin_key, "--yes")
+            self.assertIsNotNone(find_problem(c[0], "backup_outdated"))
+            c[0].ctl("db", "backup", c.dir / "third")
+            self.assertIsNone(find_problem(c[0], "backup_outdated"))
+
+    @runs(ALONE)
+    def test_a_node_that_is_restored_alone_says_so_until_the_operator_confirms_it(self) -> None:
+        with Cluster(1) as c:
+            c.form()[0].ctl("node", "backup", c.dir / "backup")
+            node = restore(c, c.add()).start()
+            scripted = c.add()  # it has the same key, but the two never meet
+            ctl("node", "restore", c.dir / "backup", "--data-dir", scripted.dir, "--sole-voter")
+            scripted.configure(listen=[scripted.listen])
+            scripted.start()
+            for each in node, scripted:
+                each.wait_state("healthy")
+            self.assertIsNone(find_problem(scripted, "restored_alone"))
+            self.assertFalse((scripted.dir / "sole-voter").exists())
+            self.assertIn("--yes", node.ctl("node", "confirm", check=False).err)
+            node.stop()
+            problem = find_problem(node.start(), "restored_alone")
+            self.assertEqual((problem["level"], problem["notifies"]), ("warning", True))
+            scripted.stop()
+            stranger = f"/ip4/127.0.0.1/tcp/{scripted.port}/p2p/{strangers(1)[0]}"
+            Console(node, ADDR=stranger).follow(problem["remedy"])
+            self.assertIsNone(find_problem(node, "restored_alone"))
+            node.stop()
+            self.assertIsNone(find_problem(node.start(), "restored_alone"))
+
+
 class Founder(unittest.TestCase):
     @runs(CONFIRM, RETRY, WAIT)
     def test_it_grants_only_after_its_search_and_stops_when_it_finds_the_cluster(self) -> None:
@@ -57,6 +113,7 @@ class Founder(unittest.TestCase):
             mark_followed(find_hint(WAIT, node.start().ctl("explain", check=False)))
             with holding(node) as run:
                 self.assertEqual(node.state, "healthy")
+                self.assertIsNotNone(find_problem(node, "restored_alone"))
                 node.ctl("bootstrap", "add", c[1].addr)
                 wait_until("the work stops", lambda: not run.runs)
             self.assertEqual(read_reason(node), "membership_outdated")

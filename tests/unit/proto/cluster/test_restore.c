@@ -12,7 +12,7 @@
 #define LATER   "2026-06-01T12:30:00Z"
 #define WAIT_MS (RESTORE_ROUND_MS + 500)
 
-static char note[64];
+static char note[96], backup_note[96];
 
 /* Returns the number of dials, which all fail. Keeps the note. */
 static unsigned pass(struct rig *r, int64_t ms)
@@ -31,6 +31,8 @@ static unsigned pass(struct rig *r, int64_t ms)
 				core_pong(r->c, d.conn, 1000, r->wall, r->now);
 			else if (d.kind == CORE_STORE_NOTE && strcmp(d.text, RESTORE_NOTE) == 0)
 				assert_true(text_copy(note, sizeof(note), d.json));
+			else if (d.kind == CORE_STORE_NOTE && strcmp(d.text, RESTORE_BACKUP_NOTE) == 0)
+				assert_true(text_copy(backup_note, sizeof(backup_note), d.json));
 		}
 	}
 	core_check(r->c);
@@ -44,8 +46,9 @@ static void restart(struct rig *r, bool is_backup, const struct core_stored_mark
 	const struct core_memory m = {.snapshot = buf_bytes(&core_snapshot(old)->raw),
 		.marks = mark,
 		.mark_count = mark != NULL,
-		.notes = &(struct core_note){RESTORE_NOTE, bytes_str(note)},
-		.note_count = 1};
+		.notes = (struct core_note[]){{RESTORE_NOTE, bytes_str(note)},
+			{RESTORE_BACKUP_NOTE, bytes_str(backup_note)}},
+		.note_count = backup_note[0] ? 2 : 1};
 
 	r->c = core_new(&o, r->wall, r->now);
 	if (is_backup)
@@ -315,10 +318,215 @@ static void a_stranger_cannot_stop_it_with_a_revoked_key(void **state)
 	rig_end(&r);
 }
 
+/* ---- a sole voter with non-voting members ---- */
+
+/* The first `voters` of `count` members vote. */
+static struct snapshot sign_roles(wall_t issued_at, unsigned count, unsigned voters)
+{
+	const struct key_pair admin = person(GOLDEN_ADMIN_SEED);
+	struct snapshot all = snapshot_of(LATER, count), s;
+	struct member_list members;
+
+	member_list_from_snapshot(&members, &all, NULL);
+	for (unsigned i = voters; i < count; i++) {
+		const struct peer_id id = person_id(MEMBER(i));
+
+		assert_ok(member_list_set_voting(&members, &id, false));
+	}
+	assert_ok(snapshot_build(&s, "prod", issued_at, &members, &all.proof, &admin, NULL));
+	member_list_deinit(&members);
+	snapshot_deinit(&all);
+	return s;
+}
+
+static void publish_roles(struct rig *r, wall_t issued_at, unsigned count, unsigned voters)
+{
+	struct snapshot s = sign_roles(issued_at, count, voters);
+
+	push(r, 7, &s);
+	assert_true(r->said[CORE_STORE_SNAPSHOT]);
+	core_stored(r->c, r->store_token, true, r->wall, r->now);
+	(void)pass(r, 250);
+	snapshot_deinit(&s);
+}
+
+/* Unlike show(), this leaves the notes for pass(). */
+static void answer_pull(struct rig *r, uint8_t who, const struct snapshot *s)
+{
+	struct buf json = BUF_INIT;
+
+	meet(r, who);
+	core_sync_now(r->c, r->wall, r->now);
+	assert_ok(pull_answer_print(&json, s, NULL));
+	core_pull_done(r->c, who, buf_bytes(&json), 0, r->wall, r->now);
+	buf_deinit(&json);
+}
+
+static void restore_sole_voter(struct rig *r)
+{
+	rig_begin(r, 0);
+	publish_roles(r, at("2026-06-01T12:00:00Z"), 3, 1);
+	restart(r, true, NULL);
+}
+
+static void a_claim_of_a_non_voting_member_lasts_while_it_is_repeated_and_one_hour_more(void **state)
+{
+	struct snapshot claim = sign_with_unknown_key(RESET_GENERATION_SIZE);
+	struct rig r;
+
+	(void)state;
+	restore_sole_voter(&r);
+	(void)pass(&r, WAIT_MS);
+	for (int i = 0; i < 2; i++) {
+		answer_pull(&r, FRIEND, &claim);
+		(void)pass(&r, 250);
+		core_conn_down(r.c, FRIEND, CORE_DOWN_OURS, NULL, r.wall, r.now);
+		(void)pass(&r, RESTORE_CLAIM_MS - 60000);
+		assert_reason(&r, "membership_outdated");
+	}
+	restart(&r, false, NULL);
+	(void)pass(&r, RESTORE_CLAIM_MS - 1000);
+	assert_reason(&r, "membership_outdated");
+	(void)pass(&r, 1000 + WAIT_MS);
+	assert_reason(&r, "quorum");
+	assert_true(core_is_restored_alone(r.c));
+	snapshot_deinit(&claim);
+	rig_end(&r);
+}
+
+static void the_note_of_an_earlier_release_raises_no_problem(void **state)
+{
+	struct rig r;
+
+	(void)state;
+	rig_begin(&r, 1);
+	(void)snprintf(note, sizeof(note), "2 0 0 0");
+	restart(&r, false, NULL);
+	assert_reason(&r, "quorum");
+	assert_false(core_is_restored_alone(r.c));
+	rig_end(&r);
+}
+
+/* What has happened since the last restore. */
+struct evidence {
+	bool has_member, has_operator, has_claim, has_newer;
+};
+
+static void take_random_step(struct rig *r, struct rng *rng, struct evidence *e)
+{
+	const unsigned step = (unsigned)rng_below(rng, 12);
+	struct snapshot s = {0};
+
+	restart(r, step == 0, NULL); /* this also closes the connections */
+	if (step == 0) {
+		*e = (struct evidence){0};
+	} else if (step <= 2) {
+		answer_pull(r, FRIEND, core_snapshot(r->c));
+		e->has_member = true;
+	} else if (step == 3) { /* only a member counts */
+		answer_pull(r, STRANGER, core_snapshot(r->c));
+	} else if (step <= 5) {
+		assert_int_equal(core_confirm_sole_voter(r->c, r->now), !e->has_newer);
+		e->has_operator |= !e->has_newer;
+		e->has_claim &= e->has_newer;
+	} else if (step <= 7) {
+		s = sign_with_unknown_key(RESET_GENERATION_SIZE);
+		answer_pull(r, THIRD, &s);
+		e->has_claim = !e->has_operator;
+	} else if (step == 8) {
+		s = expired_of(LATER, 5);
+		answer_pull(r, STRANGER, &s);
+		e->has_newer = true;
+	} else if (step == 9 && e->has_claim) {
+		(void)pass(r, RESTORE_CLAIM_MS);
+		e->has_claim = e->has_member = false;
+	}
+	(void)pass(r, RESTORE_WAIT_MS);
+	snapshot_deinit(&s);
+}
+
+/* A restored sole voter votes unless it has evidence of a newer membership. While it votes, it reports that it is alone
+ * exactly if neither a member nor the operator has confirmed its membership. */
+static void a_restored_sole_voter_never_votes_in_silence_without_a_witness(void **state)
+{
+	unsigned alone = 0, confirmed = 0;
+
+	(void)state;
+	for (uint64_t seed = 1; seed <= 40; seed++) {
+		struct rng_seeded rng;
+		struct evidence e = {0};
+		struct rig r;
+
+		rng_seed(&rng, seed);
+		restore_sole_voter(&r);
+		(void)pass(&r, 250);
+		for (int i = 0; i < 15; i++) {
+			bool votes, has_witness;
+
+			take_random_step(&r, &rng.rng, &e);
+			votes = !e.has_claim && !e.has_newer;
+			has_witness = e.has_member || e.has_operator;
+			assert_reason(&r, votes ? "quorum" : "membership_outdated");
+			assert_int_equal(core_is_restored_alone(r.c), votes && !has_witness);
+			alone += votes && !has_witness;
+			confirmed += votes && has_witness;
+		}
+		rig_end(&r);
+	}
+	assert_true(alone > 50 && confirmed > 50);
+}
+
+/* A backup is reported exactly if the voters have changed since it was saved or restored. */
+static void the_last_backup_is_reported_exactly_if_the_voters_have_changed_since(void **state)
+{
+	unsigned reported = 0;
+
+	(void)state;
+	for (uint64_t seed = 1; seed <= 20; seed++) {
+		struct rng_seeded rng;
+		bool has_backup = false, is_outdated = false;
+		unsigned voters = 1;
+		struct rig r;
+
+		rng_seed(&rng, seed);
+		note[0] = backup_note[0] = '\0';
+		rig_begin(&r, 1);
+		for (int i = 0; i < 30; i++) {
+			const unsigned step = (unsigned)rng_below(&rng.rng, 12);
+
+			if (step < 6) {
+				const unsigned before = voters;
+
+				voters = 1 + (unsigned)rng_below(&rng.rng, 2);
+				publish_roles(&r, wall_add_sec(at(LATER), i), voters + (unsigned)rng_below(&rng.rng, 3),
+					voters);
+				is_outdated |= has_backup && voters != before;
+			} else if (step < 8) {
+				core_note_backup(r.c);
+			} else {
+				restart(&r, step == 8, NULL);
+			}
+			if (step >= 6 && step <= 8) {
+				has_backup = true;
+				is_outdated = false;
+			}
+			(void)pass(&r, 1000);
+			assert_int_equal(core_is_backup_outdated(r.c), is_outdated);
+			reported += is_outdated;
+		}
+		rig_end(&r);
+	}
+	assert_true(reported > 50);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_stranger_cannot_stop_it_with_a_revoked_key),
+		cmocka_unit_test(a_claim_of_a_non_voting_member_lasts_while_it_is_repeated_and_one_hour_more),
+		cmocka_unit_test(the_note_of_an_earlier_release_raises_no_problem),
+		cmocka_unit_test(a_restored_sole_voter_never_votes_in_silence_without_a_witness),
+		cmocka_unit_test(the_last_backup_is_reported_exactly_if_the_voters_have_changed_since),
 		cmocka_unit_test(a_cluster_of_one_waits_for_one_whole_round_and_only_once),
 		cmocka_unit_test(every_source_of_addresses_is_dialled_now_and_at_a_low_rate_later),
 		cmocka_unit_test(silent_guests_delay_it_only_up_to_the_limit),
