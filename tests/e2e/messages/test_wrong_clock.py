@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Deletions, rejections and expiries wait while a node's clock may be wrong (docs/reference/clocks.md)."""
+import contextlib
+import sqlite3
 import unittest
 from typing import Any
 
 from lib.clock import Clock
-from p2pos import Cluster, Line, Node, wait_until
+from p2pos import PATIENCE, Cluster, Line, Node, wait_until
 
 DAY_S = 86400
 YEAR_S = 365 * DAY_S
@@ -15,7 +17,13 @@ def find_notes(node: Node) -> list[str]:
 
 
 def list_states(node: Node) -> dict[str, str]:
-    return {m["preview"]: m["state"] for m in node.rpc("msg.list", limit=50)["messages"] if m["direction"] == "out"}
+    messages = node.rpc("msg.list", limit=50)["messages"]
+    return {m["preview"]: m["state"] for m in messages if m["direction"] == "out" and not m["topic"]}
+
+
+def read_one_time_keys(node: Node) -> set[bytes]:
+    with contextlib.closing(sqlite3.connect(node.dir / "messages.db", timeout=PATIENCE)) as db:
+        return {key for key, in db.execute("SELECT key FROM records WHERE kind=3")}  # MSGDB_RECORD_SECRET
 
 
 def send(node: Node, to: Node, body: str, **more: Any) -> str:
@@ -30,7 +38,10 @@ class WrongClock(unittest.TestCase):
             cluster.form()
             node.configure(msg={"retention_days": 30})
             node.ctl("msg", "send", other.peer_id, "old", "--wait", "delivered")
+            keys = wait_until("it has one-time keys", lambda: len(k := read_one_time_keys(node)) >= 100 and k)
             other.stop()
+            node.ctl("file", "send", node.dir / "config.json", other.peer_id, "--no-wait")
+            node.ctl("invite")
             send(node, other, "queued")
             send(node, other, "short", life_s=60)
             node.ctl("http", "token", "create", "first")
@@ -49,6 +60,9 @@ class WrongClock(unittest.TestCase):
 
             clock.set(0)
             self.assertEqual(find_notes(node), [])
+            self.assertLessEqual(keys, read_one_time_keys(node))
+            self.assertEqual(len(list((node.dir / "files").iterdir())), 1)
+            self.assertEqual([i["state"] for i in node.json("invite", "list")["invites"]], ["open"])
             self.assertEqual(node.rpc("contact.requests")["unused_invitations"], 1)
             self.assertEqual([t["state"] for t in node.json("http", "token", "list")["tokens"]], ["valid"] * 2)
 
@@ -60,6 +74,7 @@ class WrongClock(unittest.TestCase):
                 return "old" not in states and states.get("queued") != "pending"
 
             wait_until("the deletions resume", has_resumed, pause=0.2)
+            wait_until("the keys are deleted", lambda: not keys & read_one_time_keys(node))
             self.assertEqual(find_notes(node), [])
 
     def test_a_command_waits_for_the_clock_of_its_recipient(self) -> None:
