@@ -75,9 +75,17 @@ struct delivery *delivery_new(struct rng *rng)
 	return p;
 }
 
+static mono_t find_oldest_due(struct peer_queue *queue)
+{
+	const struct list *oldest = list_first(&queue->window);
+
+	return oldest ? list_entry(oldest, struct entry, node)->due : MONO_NEVER;
+}
+
 static void free_entry(struct delivery *p, struct entry *l)
 {
 	list_remove(&l->node);
+	p->due = mono_min(p->due, find_oldest_due(l->queue));
 	list_remove(&l->send_node);
 	l->queue->count--;
 	p->messages--;
@@ -413,6 +421,21 @@ static void handle_timeout(struct delivery *p, struct entry *l, mono_t now)
 	list_append(&p->to_send, &l->send_node);
 }
 
+/* Go-back-N: a retry replaces the stream, so it must repeat the whole window, or later messages would overtake. */
+static void retry_window(struct delivery *p, struct peer_queue *queue, mono_t now)
+{
+	if (queue->was_batch_refused) { /* the refused message has left the window, and the next fetch begins with it */
+		clear_window(p, queue);
+		return;
+	}
+	list_each (node, &queue->window) {
+		struct entry *l = list_entry(node, struct entry, node);
+
+		list_remove(&l->send_node);
+		handle_timeout(p, l, now);
+	}
+}
+
 void delivery_tick(struct delivery *p, mono_t now)
 {
 	struct peer_queue *queue, *next;
@@ -421,14 +444,9 @@ void delivery_tick(struct delivery *p, mono_t now)
 		return;
 	p->due = MONO_NEVER;
 	HASH_ITER(hh, p->queues, queue, next) {
-		list_each(node, &queue->window) {
-			struct entry *l = list_entry(node, struct entry, node);
-
-			if (mono_reached(l->due, now))
-				handle_timeout(p, l, now);
-			else
-				p->due = mono_min(p->due, l->due);
-		}
+		if (mono_reached(find_oldest_due(queue), now))
+			retry_window(p, queue, now);
+		p->due = mono_min(p->due, find_oldest_due(queue));
 		schedule_fetch(p, queue, now);
 	}
 }

@@ -179,6 +179,49 @@ static void gives_up_after_five_tries(void **state)
 	assert_true(mono_is_never(delivery_deadline(*state)));
 }
 
+static void run_to_deadline(struct delivery *p)
+{
+	now = delivery_deadline(p);
+	delivery_tick(p, now);
+}
+
+/* A retry opens a new stream, so whatever is not sent again at once is overtaken. */
+static void a_retry_repeats_all_messages_in_flight_in_order(void **state)
+{
+	const char *next = "";
+
+	delivery_set_reachable(*state, &bob, true, now);
+	for (unsigned first = 0; first < 300; first += 3) {
+		char expected[100];
+
+		for (unsigned n = first; n < first + 3; n++) {
+			stored(*state, n);
+			assert_memory_equal(decisions(*state), "send", 4);
+			now = mono_add_ms(now, first);
+		}
+		for (next = ""; !next[0]; next = decisions(*state))
+			run_to_deadline(*state);
+		snprintf(expected, sizeof(expected), "tried %u, tried %u, tried %u, send %u, send %u, send %u", first,
+			first + 1, first + 2, first, first + 1, first + 2);
+		assert_string_equal(next, expected);
+		for (unsigned n = first; n < first + 3; n++)
+			answered(*state, n, MESSAGE_NONE);
+		assert_memory_equal(decisions(*state), "done", 4);
+	}
+}
+
+static void a_retry_does_not_overtake_a_refused_message(void **state)
+{
+	delivery_set_reachable(*state, &bob, true, now);
+	stored(*state, 1);
+	stored(*state, 2);
+	assert_string_equal(decisions(*state), "send 1, send 2");
+	answered(*state, 1, MESSAGE_FULL);
+	now = mono_add_ms(now, 3000);
+	delivery_tick(*state, now);
+	assert_string_equal(decisions(*state), "fetch");
+}
+
 static void a_denial_fails_all_messages_in_flight(void **state)
 {
 	delivery_set_reachable(*state, &bob, true, now);
@@ -575,6 +618,8 @@ int main(void)
 		T(the_next_batch_follows_the_last_ack),
 		T(the_batch_grows_while_all_are_acknowledged),
 		T(gives_up_after_five_tries),
+		T(a_retry_repeats_all_messages_in_flight_in_order),
+		T(a_retry_does_not_overtake_a_refused_message),
 		T(a_mailbox_node_gets_one_message_at_a_time_from_the_oldest),
 		T(held_messages_stay_first_until_they_are_confirmed),
 		T(a_denial_fails_all_messages_in_flight),
