@@ -18,11 +18,11 @@
 #define OPTS_MSG_WATCH                                                                                                 \
 	{"topic", "NAME", "receive this topic (default: messages without a topic)", 0, false},                         \
 	{"exec", "CMD", "run CMD for each message, with the body as input; its output is the reply", 0, false},        \
-	{"from", "WHO", "accept only these senders ('admins': admin-signed); log and discard the rest", 0, true},      \
+	{"from", "WHO", "accept only these senders ('admins': admin-signed), and reject the rest", 0, true},           \
 	{"once", NULL, "exit after the first message", 0, false},                                                      \
 	{"attempts", "N", "give up on a message after CMD has failed N times (default 5)", 0, false},             \
 	{"exec-timeout", "TIME", "stop CMD after this time and count a failed attempt (default: no limit)", 0, false}, \
-	{"late", "ACTION", "run or reject a command after a newer one (default: reject it if it has a file)",            \
+	{"late", "ACTION", "after a newer command: run, reject or by-name (default: reject if it has a file)",          \
 		0, false},                                                                                             \
 	{"without-quorum", NULL, "run signed commands without quorum, although a revocation may be missing", 0, false},\
 	{"result-file", "PATH", "keep the result of CMD in this file until p2posd has stored it", 0, false}
@@ -72,7 +72,7 @@ static const struct cli_command messages[] = {
 	{"msg queue", "", 0, 0, "msg.queue", "Show undelivered and unread message counts for each node",
 		{"p2posctl msg queue", "p2posctl --json msg queue"}, "p2posctl msg dead", {{0}},
 		.run = cmd_msg_queue, .remote = REMOTE_RPC},
-	{"msg dead", "[list | retry NO... | drop NO... | export]", 0, MANY, "msg.list", "List, retry, drop or export messages that could not be delivered",
+	{"msg dead", "[list | retry NO... | drop NO... | export]", 0, MANY, "msg.list", "List, retry, drop or export undelivered messages and failed commands",
 		{"p2posctl msg dead retry 12", "p2posctl msg dead export >dead.jsonl"}, "p2posctl msg queue", {{0}},
 		.run = cmd_msg_dead, .remote = REMOTE_RPC},
 

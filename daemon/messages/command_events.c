@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "daemon/messages/messenger_private.h"
+#include "proto/cluster/clocks.h"
 
 struct change {
 	struct messenger *m;
@@ -21,18 +22,26 @@ static void on_changed(void *arg, const struct msgdb_result *a)
 		messenger_resume_sending(c->m, &command.from);
 	if (a->is_new && a->rows[0].command.state == COMMAND_DONE)
 		messenger_send_receipt(c->m, a);
+	if (a->is_new && a->rows[0].command.state == COMMAND_REJECTED)
+		messenger_recount_expired(c->m);
 	if (c->fn)
 		c->fn(c->arg, a);
 	buf_deinit(&c->text);
 	free(c);
 }
 
-void messenger_apply_event(struct messenger *m, int64_t number, enum command_event event, const struct outcome *outcome,
-	msgdb_fn *fn, void *arg)
+int64_t messenger_cluster_ms(const struct messenger *m)
 {
-	struct msgdb_event e = {.number = number, .event = event, .now_ms = messenger_unix_ms(m)};
+	return core_get_cluster_ms(m->o.core, loop_wall(m->o.loop), loop_now(m->o.loop));
+}
+
+void messenger_apply_event(struct messenger *m, struct msgdb_event e, msgdb_fn *fn, void *arg)
+{
+	const struct outcome *outcome = e.outcome;
 	struct change *c = xcalloc(1, sizeof(*c));
 
+	e.now_ms = messenger_unix_ms(m);
+	e.cluster_ms = messenger_cluster_ms(m);
 	*c = (struct change){.m = m, .text = BUF_INIT, .fn = fn, .arg = arg};
 	if (outcome) {
 		(void)buf_put(&c->text, outcome->output); /* the buffer has no maximum */

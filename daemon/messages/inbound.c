@@ -213,8 +213,12 @@ static void store_message(struct messenger *m, const struct message *msg, struct
 	struct message_id command;
 
 	/* This comes first, so that a client that sees the result also finds the state of its command. */
-	if (outcome_read_status(msg, &command, &status))
-		msgdb_note_command(m->msgdb, &msg->from, &command, status, messenger_unix_ms(m));
+	if (outcome_read_status(msg, &command, &status)) {
+		msgdb_note_command(m->msgdb, &msg->from, &command, status, (enum message_refusal)msg->rejection,
+			messenger_unix_ms(m));
+		if (status.state == COMMAND_REJECTED || m->expired_commands > 0)
+			messenger_recount_expired(m);
+	}
 	(void)buf_put(&copy, raw); /* no maximum; the parser has checked the length */
 	if (previous)
 		msgdb_put_after(m->msgdb, previous, msg, &copy, messenger_unix_ms(m), on_stored, r);

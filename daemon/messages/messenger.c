@@ -376,7 +376,8 @@ static void on_retry_found(void *arg, const struct msgdb_result *a)
 	if (!refusal.err)
 		refusal.err = message_parse(a->rows[0].raw, &msg);
 	if (!refusal.err && a->rows[0].is_out && a->rows[0].state == MSGDB_DEAD &&
-		(msg.expires_ms <= mark.now_ms || a->rows[0].why == MESSAGE_CANCELLED))
+		(msg.expires_ms <= mark.now_ms || a->rows[0].why == MESSAGE_CANCELLED ||
+			a->rows[0].command.state == COMMAND_REJECTED))
 		refusal.err = P2P_ERR_STALE;
 	if (refusal.err) {
 		r->fn(r->arg, &refusal);

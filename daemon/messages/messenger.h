@@ -101,10 +101,11 @@ void messenger_mark_read(struct messenger *m, const struct message_id *id, msgdb
 /* Queues a dead message again. P2P_ERR_STALE if it has expired or was cancelled, because it could never arrive. */
 void messenger_retry(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg);
 
-/* Applies an event to the received message `number`, as msgdb_apply_event() does, and sends the report and the receipt.
- * `outcome` is copied; without it, there is no report. `fn` may be NULL. */
-void messenger_apply_event(struct messenger *m, int64_t number, enum command_event event, const struct outcome *outcome,
-	msgdb_fn *fn, void *arg);
+/* Applies an event to a received message, as msgdb_apply_event() does, and sends the report and the receipt. It sets
+ * the times of `e`. Its `outcome` is copied; without it, there is no report. `fn` may be NULL. */
+void messenger_apply_event(struct messenger *m, struct msgdb_event e, msgdb_fn *fn, void *arg);
+/* The result of core_get_cluster_ms(). */
+int64_t messenger_cluster_ms(const struct messenger *m);
 
 #define MESSENGER_QUERY_MS  2000  /* a recipient must report states within this time */
 #define MESSENGER_RECALL_MS 10000 /* the same for a withdrawal, which it must write to disk */
@@ -154,7 +155,7 @@ void messenger_withdraw(
  * with the newest are left out. The object is borrowed, and may be NULL. */
 json_t *messenger_get_oldest_commands(const struct messenger *m);
 
-/* The number of dead letters that are expired commands. It is counted every minute, and on request. */
+/* The number of dead letters that are expired or rejected commands. It is counted every minute, and on request. */
 size_t messenger_get_expired_count(const struct messenger *m);
 void messenger_recount_expired(struct messenger *m);
 

@@ -69,7 +69,8 @@ static void on_recipient_answered(void *arg, enum messenger_query_result query)
 static void record_unsent(struct withdrawal *w)
 {
 	w->result.command.state = COMMAND_WITHDRAWN;
-	msgdb_note_command(w->m->msgdb, &w->result.to, &w->result.id, w->result.command, messenger_unix_ms(w->m));
+	msgdb_note_command(
+		w->m->msgdb, &w->result.to, &w->result.id, w->result.command, MESSAGE_NONE, messenger_unix_ms(w->m));
 	finish(w, 0);
 }
 

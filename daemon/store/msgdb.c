@@ -344,12 +344,13 @@ void msgdb_interrupt_commands(struct msgdb *s)
 }
 
 void msgdb_note_command(struct msgdb *s, const struct peer_id *peer, const struct message_id *id,
-	struct command_status status, int64_t now_ms)
+	struct command_status status, enum message_refusal why, int64_t now_ms)
 {
 	struct msgdb_job *j = new_peer_job(MSGDB_JOB_NOTE_COMMAND, peer, NULL, NULL, NULL);
 
 	j->is_lazy = true;
 	j->mark.id = *id;
+	j->mark.why = why;
 	j->reported = status;
 	j->now_ms = now_ms;
 	enqueue(s, j);

@@ -70,11 +70,11 @@ struct msgdb_row {
 	struct command_status command; /* of an outgoing message: as the recipient last reported it */
 	unsigned sent;                 /* enum msgdb_route */
 	bool is_late;                  /* for MSGDB_FIND_COMMAND and `takes`: see command_is_late() */
+	bool is_late_by_name;          /* likewise, but a file is compared only with the files of its name */
 	bool has_result;
 	struct message_id result; /* of a command: the message with its last result */
 	struct bytes raw;
 };
-struct command_stamp msgdb_get_stamp(const struct msgdb_row *row, const struct message *m);
 
 /* The unfinished messages of one peer. */
 struct msgdb_backlog {
@@ -211,16 +211,18 @@ void msgdb_mark(struct msgdb *s, const struct msgdb_mark *m, msgdb_fn *fn, void 
 struct msgdb_event {
 	int64_t number;
 	enum command_event event;
+	enum message_refusal why;      /* for COMMAND_ON_REJECT: if set, the message becomes a dead letter */
 	const struct outcome *outcome; /* NULL, or borrowed until `fn` is called; its ID and attempt are ignored */
 	struct message_id report_id;
-	int64_t now_ms;
+	int64_t now_ms, cluster_ms; /* see command_is_late() */
 };
 void msgdb_apply_event(struct msgdb *s, const struct msgdb_event *e, msgdb_fn *fn, void *arg);
 /* Marks all running commands as interrupted. Call it at startup. */
 void msgdb_interrupt_commands(struct msgdb *s);
-/* Stores the status that `peer` has reported for a command that was sent to it. */
+/* Stores the status that `peer` has reported for a command that was sent to it. A rejected command becomes a dead
+ * letter with the reason `why`, which may be MESSAGE_NONE. */
 void msgdb_note_command(struct msgdb *s, const struct peer_id *peer, const struct message_id *id,
-	struct command_status status, int64_t now_ms);
+	struct command_status status, enum message_refusal why, int64_t now_ms);
 
 /* Deletes a dead outgoing message. The result is P2P_ERR_NOT_FOUND if there is none. */
 void msgdb_delete_dead(struct msgdb *s, const struct message_id *id, msgdb_fn *fn, void *arg);
@@ -235,9 +237,9 @@ enum msgdb_query_kind {
 	MSGDB_FIND_DEAD,          /* likewise */
 	MSGDB_FIND_CONVERSATIONS, /* the newest message of each conversation with a peer or a group */
 	MSGDB_FIND_ONE,           /* by `id`, or by `before` as its number */
-	MSGDB_FIND_COMMAND,       /* likewise, and sets `is_late` as of `now_ms` */
+	MSGDB_FIND_COMMAND,       /* likewise, and sets `is_late` as of `cluster_ms` */
 	MSGDB_FIND_COPIES,        /* likewise, and the same message to its other recipients; sets only `number` */
-	MSGDB_FIND_EXPIRED,       /* no rows; `last` is the number of dead letters that are expired commands */
+	MSGDB_FIND_EXPIRED,       /* no rows; `last` is the number of expired and rejected commands */
 	MSGDB_FIND_OLDEST,        /* the oldest unread command of each topic; sets `number`, and `raw` to the topic */
 };
 struct msgdb_query {
@@ -252,7 +254,7 @@ struct msgdb_query {
 	bool in_group;    /* `id` is the ID of the group to which they were sent */
 	int64_t before;   /* 0: from the newest */
 	int64_t since_ms; /* created at or after this time; 0: any */
-	int64_t now_ms;
+	int64_t now_ms, cluster_ms;
 	size_t limit;        /* 1 to MSGDB_ROWS_MAX */
 	const int64_t *skip; /* for MSGDB_FIND_UNREAD: the numbers of the messages to omit */
 	size_t skip_count;
@@ -278,6 +280,7 @@ enum msgdb_record_kind {
 	MSGDB_RECORD_FALLBACK = 16, /* the secret of a fallback key of this node */
 	MSGDB_RECORD_INVITATIONS,   /* the invitations to become a contact of this node, in one record */
 	MSGDB_RECORD_NEWEST,        /* the newest command that has started; one for each topic that had a reader */
+	MSGDB_RECORD_NEWEST_FILE,   /* the same for each topic and file name, while an older command can arrive */
 };
 #define MSGDB_KEY_MAX 64
 /* Creates or replaces a record. An empty `value` deletes it, and `is_new` then says whether it existed. */

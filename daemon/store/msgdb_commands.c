@@ -7,7 +7,6 @@
 
 #include "daemon/store/msgdb_private.h"
 #include "proto/base/err.h"
-#include "proto/messages/scan.h"
 
 #define COPIES_SPAN 20000 /* more than the recipients of one call: all members and contacts */
 
@@ -18,7 +17,7 @@ static struct command_status derive_incoming(const struct msgdb_row *row, enum c
 {
 	struct command_status s = {stored, row->tries};
 
-	if (row->why == MESSAGE_EXPIRED)
+	if (message_refusal_is_rejection(row->why))
 		s.state = COMMAND_REJECTED;
 	if (s.state == COMMAND_UNKNOWN)
 		s.state = s.attempts ? COMMAND_INTERRUPTED : COMMAND_WAITING;
@@ -109,68 +108,6 @@ static int write_mark(struct msgdb_conn *db, const struct msgdb_mark *mark)
 	return rc == SQLITE_OK ? msgdb_flush_rows(db) : rc;
 }
 
-/* ---- the order of a topic ---- */
-
-struct command_stamp msgdb_get_stamp(const struct msgdb_row *row, const struct message *m)
-{
-	return (struct command_stamp){
-		row->number, m->created_ms < row->delivered_ms ? m->created_ms : row->delivered_ms};
-}
-
-/* The record outlasts the history. It has the time and the number in decimal. Without one, `ret` is zero. */
-static int read_newest(struct msgdb_conn *db, struct bytes topic, struct command_stamp *ret)
-{
-	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_GET_RECORD);
-	struct bytes value = BYTES_NONE;
-	uint64_t ms, number;
-	int rc;
-
-	(void)sqlite3_bind_int(st, 1, MSGDB_RECORD_NEWEST);
-	msgdb_bind_bytes(st, 2, topic);
-	rc = sqlite3_step(st);
-	if (rc == SQLITE_ROW)
-		value = bytes_of(sqlite3_column_blob(st, 0), (size_t)sqlite3_column_bytes(st, 0));
-	*ret = (struct command_stamp){0};
-	if (scan_number(&value, INT64_MAX, &ms) && scan_text(&value, " ") && scan_number(&value, INT64_MAX, &number))
-		*ret = (struct command_stamp){(int64_t)number, (int64_t)ms};
-	(void)sqlite3_reset(st);
-	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
-}
-
-static int update_newest(struct msgdb_conn *db, struct bytes topic, struct command_stamp started, int64_t now_ms)
-{
-	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_PUT_RECORD);
-	struct buf value = BUF_INIT; /* unbounded */
-	struct command_stamp newest;
-	int rc = read_newest(db, topic, &newest);
-
-	if (rc != SQLITE_OK || command_is_late(&started, &newest, now_ms))
-		return rc;
-	(void)buf_printf(&value, "%lld %lld", (long long)started.sent_ms, (long long)started.number);
-	(void)sqlite3_bind_int(st, 1, MSGDB_RECORD_NEWEST);
-	msgdb_bind_bytes(st, 2, topic);
-	msgdb_bind_bytes(st, 3, buf_bytes(&value));
-	rc = msgdb_execute(st);
-	buf_deinit(&value);
-	return rc;
-}
-
-int msgdb_check_order(struct msgdb_conn *db, struct msgdb_job *j)
-{
-	struct command_stamp stamp, newest;
-	struct message m;
-	int rc;
-
-	if (j->result.count == 0 || message_parse(j->rows[0].raw, &m) || !command_is_topic(m.topic))
-		return SQLITE_OK;
-	rc = read_newest(db, m.topic, &newest);
-	for (size_t i = 0; i < j->result.count && message_parse(j->rows[i].raw, &m) == 0; i++) {
-		stamp = msgdb_get_stamp(&j->rows[i], &m);
-		j->rows[i].is_late = command_is_late(&stamp, &newest, j->query.now_ms);
-	}
-	return rc;
-}
-
 /* ---- the recipient ---- */
 
 /* A withdrawn or stopped command is not a dead letter, so that no release can run it again. */
@@ -190,9 +127,9 @@ static struct msgdb_mark make_mark(const struct message *m, struct command_statu
 	return mark;
 }
 
-static int apply_event(
-	struct msgdb_conn *db, struct msgdb_job *j, const struct message *m, enum command_event event, int64_t now_ms)
+static int apply_event(struct msgdb_conn *db, struct msgdb_job *j, const struct message *m, const struct msgdb_event *e)
 {
+	const enum command_event event = e->event;
 	struct msgdb_row *row = &j->rows[0];
 	struct msgdb_mark mark;
 	struct command_status stored;
@@ -206,14 +143,14 @@ static int apply_event(
 		return SQLITE_OK;
 	j->result.is_new = true;
 	stored = row->command;
-	if (event == COMMAND_ON_EXPIRE)
+	if (e->why)
 		stored.state = COMMAND_FAILED; /* the only state of a dead letter that every release can retry */
-	mark = make_mark(m, stored, now_ms);
-	if (event == COMMAND_ON_EXPIRE)
-		mark.why = MESSAGE_EXPIRED;
+	mark = make_mark(m, stored, e->now_ms);
+	if (e->why)
+		mark.why = e->why;
 	rc = write_mark(db, &mark);
 	if (rc == SQLITE_OK && (event == COMMAND_ON_START || event == COMMAND_ON_TAKE || event == COMMAND_ON_SUCCESS))
-		rc = update_newest(db, m->topic, msgdb_get_stamp(row, m), now_ms);
+		rc = msgdb_record_start(db, row, m, e->cluster_ms);
 	return rc == SQLITE_OK ? write_status(db, row->number, stored) : rc;
 }
 
@@ -227,6 +164,7 @@ static int put_report(struct msgdb_conn *db, struct msgdb_job *j, const struct m
 	int rc;
 
 	outcome.id = command->id;
+	outcome.rejection = j->command.why;
 	if (j->rows[0].command.state == COMMAND_STOPPED)
 		outcome.state = OUTCOME_FAILED; /* the client may have planned another attempt */
 	outcome.attempt = j->rows[0].command.state == COMMAND_REJECTED ? 0 : j->rows[0].command.attempts;
@@ -259,9 +197,11 @@ int msgdb_change_command(struct msgdb_conn *db, struct msgdb_job *j)
 
 	if (rc != SQLITE_OK || j->result.err)
 		return rc;
-	rc = apply_event(db, j, &m, j->command.event, j->command.now_ms);
+	rc = apply_event(db, j, &m, &j->command);
 	if (rc != SQLITE_OK || !j->result.is_new)
 		return rc;
+	if (j->rows[0].has_result && j->rows[0].command.state == COMMAND_DONE)
+		m.wants_receipt = true; /* even a success without output must replace the report of a dead letter */
 	return j->command.outcome ? put_report(db, j, &m) : SQLITE_OK;
 }
 
@@ -282,10 +222,11 @@ int msgdb_fill_command(struct msgdb_conn *db, const struct msgdb_job *j, struct 
 	int rc = load_by_id(db, &one, &e->id, false, &m);
 
 	if (rc == SQLITE_OK && !one.result.err && peer_id_eq(&m.from, &j->peer) && command_is_topic(m.topic)) {
-		if (j->summary->stops)
-			rc = apply_event(db, &one, &m, COMMAND_ON_STOP, j->now_ms);
-		else if (j->summary->withdraws)
-			rc = apply_event(db, &one, &m, COMMAND_ON_WITHDRAW, j->now_ms);
+		const struct msgdb_event event = {
+			.event = j->summary->stops ? COMMAND_ON_STOP : COMMAND_ON_WITHDRAW, .now_ms = j->now_ms};
+
+		if (j->summary->stops || j->summary->withdraws)
+			rc = apply_event(db, &one, &m, &event);
 		e->command = one.rows[0].command;
 	}
 	release_row(&one);
@@ -350,22 +291,28 @@ int msgdb_mark_sent(struct msgdb_conn *db, struct msgdb_job *j, enum msgdb_route
 	return rc;
 }
 
-static int merge_status(struct msgdb_conn *db, const struct msgdb_row *row, const struct message_id *id,
-	struct command_status reported, int64_t now_ms)
+/* A rejected command is a dead letter on its sender too, until the recipient reports another end. */
+static int merge_status(struct msgdb_conn *db, const struct msgdb_job *j, const struct msgdb_row *row,
+	const struct message_id *id, struct command_status reported)
 {
 	const struct command_status s = command_merge(row->command, reported);
-	const struct msgdb_mark cancel = {.id = *id,
-		.is_out = true,
-		.only_from = row->state,
-		.state = MSGDB_DEAD,
-		.why = MESSAGE_CANCELLED,
-		.now_ms = now_ms};
+	const bool was_rejected = row->state == MSGDB_DEAD && row->command.state == COMMAND_REJECTED;
+	struct msgdb_mark mark = {
+		.id = *id, .is_out = true, .only_from = row->state, .state = MSGDB_DEAD, .now_ms = j->now_ms};
 	int rc;
 
-	if (s.state == row->command.state && s.attempts == row->command.attempts)
+	if (s.state == COMMAND_REJECTED && j->mark.why)
+		mark.why = j->mark.why;
+	else if (s.state == row->command.state && s.attempts == row->command.attempts)
 		return SQLITE_OK;
+	else if (s.state == COMMAND_REJECTED)
+		mark.why = was_rejected ? row->why : MESSAGE_REJECTED;
+	else if (s.state == COMMAND_WITHDRAWN)
+		mark.why = MESSAGE_CANCELLED;
+	else
+		mark.state = MSGDB_DELIVERED;
 	rc = write_status(db, row->number, s);
-	return rc == SQLITE_OK && s.state == COMMAND_WITHDRAWN ? write_mark(db, &cancel) : rc;
+	return rc == SQLITE_OK && (mark.why || was_rejected) ? write_mark(db, &mark) : rc;
 }
 
 int msgdb_store_reported(
@@ -376,7 +323,7 @@ int msgdb_store_reported(
 	int rc = load_by_id(db, &one, id, true, &m);
 
 	if (rc == SQLITE_OK && !one.result.err && peer_id_eq(&m.to, &j->peer))
-		rc = merge_status(db, &one.rows[0], id, reported, j->now_ms);
+		rc = merge_status(db, j, &one.rows[0], id, reported);
 	release_row(&one);
 	return rc;
 }
@@ -404,6 +351,7 @@ int msgdb_count_expired_commands(struct msgdb_conn *db, struct msgdb_job *j)
 	int rc;
 
 	(void)sqlite3_bind_int(st, 1, MESSAGE_EXPIRED);
+	(void)sqlite3_bind_int(st, 2, MESSAGE_REJECTED);
 	rc = sqlite3_step(st);
 	if (rc == SQLITE_ROW)
 		j->result.last = sqlite3_column_int64(st, 0);

@@ -599,7 +599,7 @@ static int run_one(struct msgdb_conn *db, struct msgdb_job *j)
 		return rc;
 	switch (j->kind) {
 	case MSGDB_JOB_PUT: return msgdb_put_row(db, j);
-	case MSGDB_JOB_MARK: return msgdb_mark_row(db, j);
+	case MSGDB_JOB_MARK: rc = msgdb_mark_row(db, j); return rc == SQLITE_OK ? msgdb_record_retry(db, j) : rc;
 	case MSGDB_JOB_DELETE_DEAD: return delete_dead(db, j);
 	case MSGDB_JOB_DELETE_CONVERSATION: return msgdb_delete_conversation_rows(db, j);
 	case MSGDB_JOB_FIND: return run_query(db, j);

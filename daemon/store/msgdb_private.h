@@ -139,7 +139,8 @@ struct msgdb_peer {
 	X(PUT_BODY, "INSERT INTO bodies(number,raw) VALUES(?1,?2)")                                                    \
 	X(FIND, "SELECT " MSGDB_ROW ",peer,size,topic FROM messages WHERE id=?1 AND out=?2")                           \
 	/* The time of delivery is in `changed` until the message moves on; only then is it copied. */                 \
-	X(SET_STATE, "UPDATE OR FAIL messages SET state=?3,tries=?4,why=?5,changed=?6,settled=NULL,"                   \
+	X(SET_STATE, "UPDATE OR FAIL messages SET state=?3,tries=?4,changed=?6,settled=NULL,"                          \
+		     "why=iif(out=0 AND state=4 AND ?3=3,why,?5)," /* a dropped command keeps its reason */            \
 		     "read=CASE WHEN ?7 THEN ?6 END,delivered=CASE WHEN ?3<2 THEN NULL ELSE coalesce(delivered,"       \
 		     "CASE WHEN state=2 THEN changed WHEN ?3=3 THEN ?6 END) END WHERE number BETWEEN ?1 AND ?2")       \
 	X(SET_COMMAND, "UPDATE messages SET command=?2,attempts=?3 WHERE number=?1")                                   \
@@ -149,7 +150,8 @@ struct msgdb_peer {
 	X(INTERRUPT, "UPDATE messages INDEXED BY messages_unread SET command=3 "                                       \
 	             "WHERE out=0 AND state=2 AND command=2")                                                          \
 	X(COUNT_DEAD_COMMANDS, "SELECT count(*) FROM messages INDEXED BY messages_dead "                               \
-			       "WHERE state=4 AND why=?1 AND topic<>'' AND " MSGDB_UNRESERVED)                         \
+			       "WHERE state=4 AND (why=?1 OR why>=?2) AND topic<>'' AND " MSGDB_UNRESERVED)            \
+	X(DELETE_OLD_STAMPS, "DELETE FROM records WHERE kind=?1 AND CAST(value AS INTEGER)<?2")                        \
 	X(MARK_SENT, "UPDATE messages SET sent=coalesce(sent,0)|?2 WHERE number=?1")                                   \
 	X(UNHOLD, "UPDATE messages SET state=0 WHERE out=1 AND state=1 AND peer=?1")                                   \
 	/* Of the dead messages, only those that expired or got no answer can have arrived. */                         \
@@ -301,6 +303,14 @@ size_t msgdb_usage_list_full(const struct msgdb_usage *u, struct msgdb_full_quot
 unsigned msgdb_usage_get_history_warning(const struct msgdb_usage *u);
 bool msgdb_is_history_large(const struct msgdb_limits *limits, int64_t bytes);
 
+/* msgdb_order.c */
+/* Sets `is_late` and `is_late_by_name` of the rows in the result of `j`, which have one topic. */
+int msgdb_check_order(struct msgdb_conn *db, struct msgdb_job *j);
+/* Records that the command `m` in `row` has started, unless it is late. */
+int msgdb_record_start(struct msgdb_conn *db, const struct msgdb_row *row, const struct message *m, int64_t cluster_ms);
+/* Call it after the mark `j`. If that has revived a superseded command, the command is no longer late. */
+int msgdb_record_retry(struct msgdb_conn *db, const struct msgdb_job *j);
+
 /* msgdb_commands.c */
 enum command_state msgdb_read_command_state(sqlite3_stmt *st, int column);
 /* Returns the status of `row`, whose columns `command` and `attempts` start at `column` of `st`. */
@@ -308,8 +318,6 @@ struct command_status msgdb_read_command(const struct msgdb_row *row, sqlite3_st
 int msgdb_change_command(struct msgdb_conn *db, struct msgdb_job *j);
 /* Replaces the one row in the result of `j` with the result of MSGDB_FIND_COPIES. */
 int msgdb_find_copies(struct msgdb_conn *db, struct msgdb_job *j);
-/* Sets `is_late` of the rows in the result of `j`, which have one topic. */
-int msgdb_check_order(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_count_expired_commands(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_find_oldest_commands(struct msgdb_conn *db, struct msgdb_job *j);
 /* These two change the rows in the result of `j`. */

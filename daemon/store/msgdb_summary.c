@@ -157,6 +157,8 @@ static int apply_entry(struct msgdb_conn *db, const struct msgdb_job *j, struct 
 		e->action = state == MSGDB_DELIVERED ? SUMMARY_MARK_CANCELLED : SUMMARY_SETTLE;
 		return SQLITE_OK;
 	}
+	if (e->command.state == COMMAND_REJECTED)
+		return settle_row(db, number); /* it stays a dead letter, although it has arrived */
 	if (state != MSGDB_DELIVERED && state != MSGDB_DEAD)
 		return rc; /* it was read, retried or deleted during the request */
 	if (e->state == SUMMARY_READ)

@@ -64,6 +64,25 @@ void core_load_clock(struct core *c, wall_t stored, mono_t now)
 	clock_trust_load(&c->clocks.trust, stored, now);
 }
 
+int64_t core_get_cluster_ms(const struct core *c, wall_t wall, mono_t now)
+{
+	const int64_t own_ms = wall_to_ms(core_assess_clock(c, wall, now).latest);
+	struct skew skew = {0};
+	struct skew_poll poll;
+	bool is_alone = true;
+
+	/* One known clock is enough here, because a wrong one can only make the result later. */
+	poll.members = poll.count = 0;
+	for (const struct peer *p = c->peers; p && poll.count < SKEW_PEERS_MAX; p = p->hh.next) {
+		is_alone &= !p->is_member || p->is_self;
+		if (p->is_member && !p->is_self && p->online && p->clock.is_known && !peer_is_peripheral(c, p))
+			(void)skew_poll_add(&poll, &p->clock);
+	}
+	if (skew_update(&skew, &poll, wall, now) == 0 && !is_alone)
+		return 0;
+	return wall_to_ms(wall) - skew.own_ms > own_ms ? wall_to_ms(wall) - skew.own_ms : own_ms;
+}
+
 static double abs_seconds(int64_t ms)
 {
 	return (double)(ms < 0 ? -ms : ms) / 1000.0;

@@ -180,8 +180,9 @@
 	X(COMMAND_STALLED, "command_stalled", WARNING, .summary = "a received command is not handled", \
 		.remedy = "start or repair its handler, or mark it as read; list the commands: " \
 			"p2posctl msg list --topic %s", .is_local = true) \
-	X(COMMAND_EXPIRED, "command_expired", WARNING, .summary = "a command has expired without being completed", \
-		.remedy = "send it again if it is needed, and drop the dead letter; list them: p2posctl msg dead", \
+	X(COMMAND_EXPIRED, "command_expired", WARNING, .summary = "a command has expired or was rejected", \
+		.remedy = "if it is needed, send it again or retry it on its recipient; otherwise drop the dead letter; " \
+			"list them: p2posctl msg dead", \
 		.is_local = true) \
 	X(FILE_STALLED, "file_stalled", WARNING, .summary = "a download makes no progress", \
 		.remedy = "check the disks of the inbox and of the sender", .is_local = true) \

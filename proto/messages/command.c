@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <limits.h>
+#include <string.h>
 
 #define RESERVED_PREFIX "p2pos."
 
@@ -12,7 +13,7 @@
 	[COMMAND_ON_TAKE] = COMMAND_RUNNING, [COMMAND_ON_START] = COMMAND_RUNNING,                                     \
 	[COMMAND_ON_SUCCESS] = COMMAND_DONE, [COMMAND_ON_FAILURE] = COMMAND_RETRYING,                                  \
 	[COMMAND_ON_LAST_FAILURE] = COMMAND_FAILED, [COMMAND_ON_REJECT] = COMMAND_REJECTED,                            \
-	[COMMAND_ON_READ] = COMMAND_DONE, [COMMAND_ON_EXPIRE] = COMMAND_REJECTED
+	[COMMAND_ON_READ] = COMMAND_DONE
 
 /* An event without an entry is refused. No entry leads back to COMMAND_WAITING, so a command that can be withdrawn
  * has never run. An interrupted command may still run, so only a result confirms that it has stopped. */
@@ -24,6 +25,7 @@ static const enum command_state transitions[COMMAND_STATE_COUNT][COMMAND_EVENT_C
 	[COMMAND_INTERRUPTED] = {WHILE_UNFINISHED, [COMMAND_ON_STOP] = COMMAND_STOPPING},
 	[COMMAND_RETRYING] = {WHILE_UNFINISHED, [COMMAND_ON_STOP] = COMMAND_STOPPED},
 	[COMMAND_FAILED] = {[COMMAND_ON_REVIVE] = COMMAND_RETRYING},
+	[COMMAND_REJECTED] = {[COMMAND_ON_REVIVE] = COMMAND_RETRYING},
 	[COMMAND_STOPPING] = {[COMMAND_ON_SUCCESS] = COMMAND_DONE, [COMMAND_ON_FAILURE] = COMMAND_STOPPED,
 		[COMMAND_ON_LAST_FAILURE] = COMMAND_STOPPED},
 };
@@ -75,25 +77,55 @@ bool command_is_final(enum command_state state)
 
 bool command_is_settled(enum command_state state)
 {
-	return command_is_final(state) && state != COMMAND_FAILED && state != COMMAND_STOPPING;
+	return command_is_final(state) && state != COMMAND_FAILED && state != COMMAND_REJECTED &&
+	       state != COMMAND_STOPPING;
 }
 
-bool command_is_late(const struct command_stamp *c, const struct command_stamp *newest, int64_t now_ms)
+static bool is_dated_ahead(int64_t ms, int64_t cluster_ms)
 {
-	if (newest->sent_ms > now_ms)
-		return false; /* this node's clock was ahead, which must not block the topic until that date */
-	if (c->sent_ms == newest->sent_ms)
-		return c->number < newest->number;
-	return c->sent_ms < newest->sent_ms;
+	return cluster_ms > 0 && ms - cluster_ms > COMMAND_AHEAD_MS;
+}
+
+struct command_stamp command_make_stamp(int64_t number, int64_t created_ms, int64_t arrived_ms, int64_t cluster_ms)
+{
+	struct command_stamp s = {number, created_ms, created_ms};
+
+	if (is_dated_ahead(created_ms, cluster_ms))
+		s.sent_ms = arrived_ms < cluster_ms ? arrived_ms : cluster_ms;
+	return s;
+}
+
+bool command_is_late(const struct command_stamp *c, const struct command_stamp *newest, int64_t cluster_ms)
+{
+	if (c->number == newest->number)
+		return false;
+	if (c->number < newest->number && c->sent_ms <= newest->created_ms)
+		return true; /* it has arrived first too */
+	if (is_dated_ahead(newest->sent_ms, cluster_ms))
+		return false; /* that was not known when it started */
+	return c->created_ms < newest->sent_ms;
+}
+
+bool command_parse_late_policy(const char *name, enum command_late_policy *ret)
+{
+	if (strcmp(name, "run") == 0)
+		*ret = COMMAND_LATE_RUN;
+	else if (strcmp(name, "reject") == 0)
+		*ret = COMMAND_LATE_REJECT;
+	else if (strcmp(name, "by-name") == 0)
+		*ret = COMMAND_LATE_BY_NAME;
+	else
+		return false;
+	return true;
 }
 
 static bool is_superseded(const struct command_facts *f)
 {
 	if (!f->is_late)
 		return false;
-	if (f->late_policy == COMMAND_LATE_REJECT_WITH_FILE)
-		return f->transfer != COMMAND_TRANSFER_NONE;
-	return f->late_policy == COMMAND_LATE_REJECT;
+	if (f->late_policy == COMMAND_LATE_RUN)
+		return false;
+	return f->late_policy == COMMAND_LATE_REJECT || f->transfer != COMMAND_TRANSFER_NONE;
 }
 
 enum command_verdict command_check_start(const struct command_facts *f)

@@ -3,7 +3,7 @@
  *
  * A command is a message with a topic. The recipient applies each event in one database transaction, and acts on it
  * only after the commit. Two events for one command therefore have an order, and the table decides which one wins.
- * docs/guides/messages.md, "States of a command", describes the guarantees. */
+ * docs/reference/message-rules.md, "States of a command", describes the guarantees. */
 #ifndef P2POS_MESSAGES_COMMAND_H
 #define P2POS_MESSAGES_COMMAND_H
 
@@ -37,9 +37,8 @@ enum command_event {
 	COMMAND_ON_READ,   /* msg.read */
 	COMMAND_ON_REVIVE, /* msg.retry */
 	COMMAND_ON_STOP,   /* a withdrawal that also ends a started command */
-	COMMAND_ON_EXPIRE, /* a rejection that is kept as a dead letter */
 };
-#define COMMAND_EVENT_COUNT (COMMAND_ON_EXPIRE + 1)
+#define COMMAND_EVENT_COUNT (COMMAND_ON_STOP + 1)
 
 struct command_status {
 	enum command_state state;
@@ -57,16 +56,32 @@ bool command_is_final(enum command_state state);
 /* Returns true if it is final, and neither the end of an attempt nor an operator's retry can follow. */
 bool command_is_settled(enum command_state state);
 
-/* A command's place in the order of its topic. */
+/* The order of commands. The senders' clocks decide it, so a wrong clock on the recipient changes nothing.
+ *
+ * `cluster_ms` serves only to recognize a command that is dated ahead, which must not block its topic until that date.
+ * It is the result of core_get_cluster_ms(), which one slow clock cannot set back. While it is 0, all dates are
+ * believed. */
+#define COMMAND_AHEAD_MS 10000 /* a command is dated ahead if it exceeds `cluster_ms` by more than this */
+
+/* A command's place in that order. The times are Unix times. */
 struct command_stamp {
-	int64_t number;  /* on this node; it orders commands with the same time */
-	int64_t sent_ms; /* Unix time, but not after its arrival: a fast clock must not make later commands late */
+	int64_t number;     /* the order of arrival on this node */
+	int64_t created_ms; /* by its sender's clock */
+	int64_t sent_ms;    /* the same, or the time of its arrival if it is dated ahead */
 };
 
-/* Returns true if `c` is older than `newest`, the newest command of the topic that has started. */
-bool command_is_late(const struct command_stamp *c, const struct command_stamp *newest, int64_t now_ms);
+struct command_stamp command_make_stamp(int64_t number, int64_t created_ms, int64_t arrived_ms, int64_t cluster_ms);
+/* Returns true if `c` is older than `newest`, the newest command that has started and replaces the same thing. */
+bool command_is_late(const struct command_stamp *c, const struct command_stamp *newest, int64_t cluster_ms);
 
-enum command_late_policy { COMMAND_LATE_REJECT_WITH_FILE, COMMAND_LATE_REJECT, COMMAND_LATE_RUN };
+enum command_late_policy {
+	COMMAND_LATE_REJECT_WITH_FILE,
+	COMMAND_LATE_BY_NAME, /* the same, but a file replaces only a file with its name */
+	COMMAND_LATE_REJECT,
+	COMMAND_LATE_RUN,
+};
+/* Parses the value of --late. Returns false if it is unknown. */
+bool command_parse_late_policy(const char *name, enum command_late_policy *ret);
 
 enum command_transfer {
 	COMMAND_TRANSFER_NONE, /* it has no file */
@@ -104,7 +119,7 @@ enum command_verdict {
 	COMMAND_AWAITS_SENDER, /* the commands of other senders may go first */
 	COMMAND_NODE_STOPPING,
 	COMMAND_FINISHED, /* or withdrawn */
-	/* These reject it for good. */
+	/* These make it a dead letter. */
 	COMMAND_EXPIRED,
 	COMMAND_SUPERSEDED,
 	COMMAND_FILE_LOST,

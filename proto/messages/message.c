@@ -21,6 +21,7 @@ enum {
 	FIELD_ATTEMPT,
 	FIELD_OUTPUT,
 	FIELD_ERRORS,
+	FIELD_REJECTION,
 };
 
 enum { SIGNATURE_PROOF = 1, SIGNATURE_SIG };
@@ -47,6 +48,11 @@ const char *message_refusal_text(enum message_refusal r)
 #undef X
 	}
 	return "unknown";
+}
+
+bool message_refusal_is_rejection(uint64_t r)
+{
+	return r == MESSAGE_EXPIRED || (r >= MESSAGE_REJECTED && r <= MESSAGE_WRONG_SENDER);
 }
 
 /* ---- ids ---- */
@@ -184,6 +190,8 @@ int message_encode(struct buf *out, const struct message *m)
 		PUT(FIELD_OUTPUT, m->output);
 	if (m->errors.len)
 		PUT(FIELD_ERRORS, m->errors);
+	if (m->rejection)
+		PUT_UINT(FIELD_REJECTION, m->rejection);
 #undef PUT
 #undef PUT_UINT
 	if (!err && out->len - before > MESSAGE_BYTES_MAX)
@@ -272,6 +280,9 @@ static int parse_field(const struct pb_field *f, struct message *m, bool *has_id
 		case FIELD_EXPIRES: return parse_time(f->value, &m->expires_ms);
 		case FIELD_WANTS_RECEIPT: m->wants_receipt = f->value != 0; return 0;
 		case FIELD_ATTEMPT: m->attempt = f->value <= INT32_MAX ? (unsigned)f->value : 0; return 0;
+		case FIELD_REJECTION:
+			m->rejection = message_refusal_is_rejection(f->value) ? (unsigned)f->value : 0;
+			return 0;
 		default: return 0;
 		}
 	if (f->wire != PB_BYTES)

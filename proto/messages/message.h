@@ -44,6 +44,7 @@ struct message {
 	struct bytes read;  /* in a read receipt, which has no body: the 16-byte IDs of the messages */
 	/* In the result of a handler (outcome.h). */
 	unsigned attempt;    /* 0: not stated */
+	unsigned rejection;  /* the enum message_refusal for which the command did not run; 0: not stated */
 	struct bytes output; /* its standard output, unless the body is exactly that */
 	struct bytes errors; /* its standard error */
 	bool is_signed;     /* by an admin; message_verify() checks the signature */
@@ -90,7 +91,13 @@ int message_parse(struct bytes raw, struct message *ret);
 	X(NO_ANSWER, 5, "no_answer", "the recipient was connected but did not respond")                                \
 	X(NOT_KEPT, 6, "not_kept", "it could not be stored: the queue or the disk is full")                            \
 	X(CANCELLED, 7, "cancelled", "the sender cancelled it")                                                        \
-	X(HANDLER_FAILED, 20, "handler_failed", "its handler failed in every attempt")
+	X(HANDLER_FAILED, 20, "handler_failed", "its handler failed in every attempt")                                 \
+	/* Like MESSAGE_EXPIRED, the following ones reject a command, and are sent in its report. */                   \
+	X(REJECTED, 21, "rejected", "the recipient has rejected the command")                                          \
+	X(SUPERSEDED, 22, "superseded", "a newer command has already started")                                         \
+	X(SENDER_REMOVED, 23, "sender_removed", "the sender was removed before its file arrived")                      \
+	X(NO_ADMIN, 24, "not_signed_by_an_admin", "the command is not signed by an admin")                             \
+	X(WRONG_SENDER, 25, "sender_not_wanted", "the handler does not accept this sender")
 
 enum message_refusal {
 #define X(id, number, name, text) MESSAGE_##id = (number),
@@ -99,6 +106,8 @@ enum message_refusal {
 };
 const char *message_refusal_name(enum message_refusal r); /* "" for MESSAGE_NONE */
 const char *message_refusal_text(enum message_refusal r);
+/* Returns true if a recipient gives this reason for a command that it has stored and will not run. */
+bool message_refusal_is_rejection(uint64_t r);
 
 /* The recipient's result for one message. */
 struct message_ack {

@@ -69,7 +69,7 @@ int outcome_parse(struct bytes body, struct outcome *ret)
 
 bool outcome_make_message(const struct message *command, const struct outcome *o, struct buf *body, struct message *ret)
 {
-	const bool is_dead_letter = o->state == OUTCOME_FAILED && o->attempt > 0;
+	const bool is_dead_letter = o->state == OUTCOME_FAILED && (o->attempt > 0 || o->rejection);
 
 	if (o->state == OUTCOME_OK && o->output.len) {
 		*ret = (struct message){.to = command->from,
@@ -88,6 +88,7 @@ bool outcome_make_message(const struct message *command, const struct outcome *o
 	*ret = (struct message){.to = command->from, .topic = BYTES_LIT(OUTCOME_TOPIC), .body = buf_bytes(body)};
 	if (o->state == OUTCOME_RETRYING)
 		return true;
+	ret->rejection = o->rejection;
 	ret->errors = keep_end(o->errors, OUTCOME_ERRORS_MAX);
 	if (o->errors.len || o->output.len > OUTCOME_OUTPUT_MAX)
 		ret->output = keep_end(o->output, OUTCOME_FAILURE_OUTPUT_MAX);

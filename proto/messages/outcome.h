@@ -31,6 +31,7 @@ struct outcome {
 	unsigned attempt;    /* from 1; 0 if the command was rejected before its first attempt */
 	struct bytes output; /* borrowed, like `errors` */
 	struct bytes errors; /* standard error, if the client has kept it apart from `output` */
+	enum message_refusal rejection; /* why the command was rejected; it is not part of the body */
 };
 
 /* The bytes of standard error that fit into a reply with `output_len` bytes of standard output. */
@@ -47,8 +48,8 @@ void outcome_print(struct buf *out, const struct outcome *o);
 int outcome_parse(struct bytes body, struct outcome *ret);
 
 /* Makes the message that tells the sender of `command` about `o`; it borrows from `o` and `body`. Returns false if
- * none is due. Output and final failures are always sent. Everything else is sent only if the sender asked for a
- * receipt, so commands that no client waits for cause no traffic. */
+ * none is due. Output, rejections and final failures are always sent. Everything else is sent only if the sender asked
+ * for a receipt, so commands that no client waits for cause no traffic. */
 bool outcome_make_message(
 	const struct message *command, const struct outcome *o, struct buf *body, struct message *ret);
 

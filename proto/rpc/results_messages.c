@@ -8,7 +8,7 @@ ENUM(MessageState, "pending held delivered read dead", "")
 
 ENUM(CommandState, "waiting running interrupted retrying done failed rejected withdrawn stopping stopped", "")
 
-TYPE(CommandStatus, "The [state of a command](../guides/messages.md#states-of-a-command) on its recipient.")
+TYPE(CommandStatus, "The [state of a command](../reference/message-rules.md#states-of-a-command) on its recipient.")
 	FIELD(state, CommandState, "")
 	FIELD(attempts, uint, "how often a handler was started")
 
@@ -118,7 +118,7 @@ TYPE(Attachment, "The [file that a message refers to](../guides/messages.md#comm
 	FIELD(inbox, text|null, "a path")
 
 RESULT(msg.start,
-	"Takes up to 5 s to [check a command](../guides/messages.md#checks-before-each-attempt). Fails with "
+	"Takes up to 5 s to [check a command](../reference/message-rules.md#checks-before-each-attempt). Fails with "
 	"`not_found` if the command is rejected, and with `shutting_down` while p2posd stops.")
 	FIELD(attempt, uint, "counts from 1 and survives restarts; 0 if the command must not start yet")
 	OPTIONAL(waits_for, text, "if `attempt` is 0: `quorum`, `clock`, `file`, or the offline `sender` of the file")

@@ -38,6 +38,8 @@ int view_decode_message(const json_t *message, struct view_message *ret, struct 
 		.preview = view_read_text(&r, "preview", VIEW_OPTIONAL),
 		.is_sent = view_is_same(direction, "out"),
 		.is_received = view_is_same(direction, "in"),
+		.has_result = view_read_text(&r, "result_id", VIEW_OPTIONAL) != NULL,
+		.is_unhandled = view_read_flag(&r, "unhandled", VIEW_OPTIONAL),
 		.attempts = view_read_number(&command, "attempts", VIEW_OPTIONAL),
 		.number = view_read_number(&r, "number", VIEW_REQUIRED),
 		.tries = view_read_number(&r, "tries", VIEW_REQUIRED),

@@ -22,6 +22,7 @@ struct view_message {
 	const char *id, *peer_id, *state, *type;
 	const char *topic, *in_reply_to, *reason, *signed_by, *preview; /* each may be NULL */
 	bool is_sent, is_received;                                      /* an unknown direction sets neither */
+	bool has_result, is_unhandled; /* only p2posctl sets the latter, from the reply to msg.refresh */
 	int64_t number, tries;
 	int64_t attempts; /* of its command */
 	enum command_state command;

@@ -207,7 +207,7 @@ export const diagnosesZh: DiagnosisWords = {
 		approver_needs_signature: '自动批准程序正在等待拥有完整权限的管理员重新签署成员快照。',
 		certificate: '证书不可用，或即将过期。',
 		certificate_stalled: 'AutoTLS 一直未能获取证书。',
-		command_expired: '有命令在完成之前已过期。',
+		command_expired: '有命令已过期或被拒绝。',
 		command_stalled: '收到的命令一直未被处理。',
 		file_stalled: '文件下载没有进展。请检查收件目录和发送方的磁盘。',
 		leave_stalled: '本服务器已请求退出集群，但尚未被移除。',

@@ -16,7 +16,6 @@
 #include "proto/base/err.h"
 #include "proto/base/text.h"
 #include "proto/messages/outcome.h"
-#include "proto/messages/scan.h"
 #include "proto/view/file.h"
 #include "proto/view/peer.h"
 
@@ -51,17 +50,6 @@ int msg_put_body(struct cli *c, json_t *params, struct bytes body)
 	(void)text_base64(&encoded, body); /* the buffer is unlimited, so this cannot fail */
 	json_object_set_new(params, "body_base64", json_stringn((const char *)encoded.data, encoded.len));
 	buf_deinit(&encoded);
-	return 0;
-}
-
-int msg_read_count(struct cli *c, const char *option, uint64_t max, uint64_t *ret)
-{
-	const char *value = cli_value(c, option);
-	struct bytes text = value ? bytes_str(value) : BYTES_NONE;
-
-	if (value && (!scan_number(&text, max, ret) || text.len || *ret == 0))
-		return out_fail(c, CLI_USAGE, NULL, "--%s must be a number from 1 to %llu", option,
-			(unsigned long long)max);
 	return 0;
 }
 
@@ -542,6 +530,8 @@ static int wait_for_recipients(struct delivery *s)
 	if (code && code != CLI_TEMPFAIL)
 		return code;
 	finish_remaining(s);
+	if (s->goal == GOAL_DELIVERED && cli_given(s->c, "topic"))
+		msg_report_rejections(s->c, s->sent.messages);
 	json_array_foreach (s->sent.messages, i, m)
 		succeeded += is_finished(s, m) && !has_failed(m);
 	return succeeded == i && json_array_size(s->sent.failed) == 0 ? CLI_OK : CLI_FAILED;

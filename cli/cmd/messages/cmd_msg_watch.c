@@ -21,6 +21,7 @@
 #include "proto/base/text.h"
 #include "proto/diagnose/reboot.h"
 #include "proto/messages/outcome.h"
+#include "proto/messages/scan.h"
 #include "proto/rpc/jsonrpc.h"
 #include "proto/view/operation.h"
 
@@ -546,6 +547,17 @@ static void warn_of_unknown_senders(struct cli *c)
 	}
 }
 
+int msg_read_count(struct cli *c, const char *option, uint64_t max, uint64_t *ret)
+{
+	const char *value = cli_value(c, option);
+	struct bytes text = value ? bytes_str(value) : BYTES_NONE;
+
+	if (value && (!scan_number(&text, max, ret) || text.len || *ret == 0))
+		return out_fail(
+			c, CLI_USAGE, NULL, "--%s must be a number from 1 to %llu", option, (unsigned long long)max);
+	return 0;
+}
+
 static int mark_read(struct cli *c, const json_t *m)
 {
 	return reply_require(c, "msg.read", json_pack("{s:[s]}", "ids", out_text(m, "id")));
@@ -567,8 +579,8 @@ int cmd_msg_watch(struct cli *c)
 			return out_fail(c, CLI_USAGE, NULL, "--%s requires --exec", exec_options[i]);
 	if (!code && timeout && (cli_duration_ms(timeout, &timeout_ms) || timeout_ms < 1 || timeout_ms > TIMEOUT_MS_MAX))
 		return out_fail(c, CLI_USAGE, NULL, "--exec-timeout must be between 1ms and 30d, not '%s'", timeout);
-	if (!code && late && strcmp(late, "run") != 0 && strcmp(late, "reject") != 0)
-		return out_fail(c, CLI_USAGE, NULL, "--late must be run or reject, not '%s'", late);
+	if (!code && late && !command_parse_late_policy(late, &(enum command_late_policy){0}))
+		return out_fail(c, CLI_USAGE, NULL, "--late must be run, reject or by-name, not '%s'", late);
 	if (!code && executes) {
 		open_handler_warn(c);
 		export_user_env();

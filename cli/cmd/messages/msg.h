@@ -62,6 +62,9 @@ json_t *msg_list_missed_events(struct cli *c, const json_t *m);
  * the caller should fetch them again. It sets `unhandled` in each command for whose topic no handler runs. With
  * `warns`, it names the recipients that did not respond. */
 bool msg_refresh_commands(struct cli *c, const json_t *messages, bool warns);
+/* Gives the handlers a moment to check the delivered commands among `messages`, the entries in the result of msg.send.
+ * A rejected one is printed, and gets the `outcome` "failed". */
+void msg_report_rejections(struct cli *c, const json_t *messages);
 void msg_note_unhandled(struct cli *c, const json_t *m, const char *topic);
 /* Returns the state of a command for people, as in "running (2 attempts)", or NULL if `m` has none. */
 #define MSG_COMMAND_TEXT_SIZE 64

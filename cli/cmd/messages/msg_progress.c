@@ -9,6 +9,9 @@
 #include "cli/ui/out.h"
 #include "proto/messages/summary.h"
 
+#define VERDICT_MS      1000 /* a handler that is busy for longer can reject a command after `--wait delivered` */
+#define VERDICT_POLL_MS 50
+
 #define RECONNECT_MS 200
 #define MISSED_MAX   100 /* of the newest messages from a recipient; an older reply is found only by `msg list` */
 
@@ -100,6 +103,48 @@ bool msg_refresh_commands(struct cli *c, const json_t *messages, bool warns)
 	json_decref(ids);
 	json_decref(r);
 	return has_asked;
+}
+
+/* Returns true while a handler is about to check the command, or the cause of its rejection is on its way. */
+static bool awaits_verdict(struct cli *c, const char *id)
+{
+	struct view_message stored = {0};
+	json_t *r = msg_fetch(c, id, &stored), *open = json_pack("[O*]", view_unwrap_message(r));
+	bool awaits = stored.command == COMMAND_REJECTED && !stored.has_result;
+
+	if (msg_refresh_commands(c, open, false) && !view_read_message(stored.json).is_unhandled) {
+		json_decref(r);
+		r = msg_fetch(c, id, &stored);
+		awaits = r && (stored.command == COMMAND_WAITING || stored.command == COMMAND_REJECTED);
+	}
+	json_decref(open);
+	json_decref(r);
+	return awaits;
+}
+
+void msg_report_rejections(struct cli *c, const json_t *messages)
+{
+	const int64_t until = cli_clock_ms() + VERDICT_MS, wait_ms = c->wait_ms;
+	json_t *m;
+	size_t i;
+
+	c->wait_ms = 0; /* the command may have stopped the daemon */
+	json_array_foreach (messages, i, m) {
+		struct view_message stored = {0};
+		json_t *r;
+
+		while (cli_clock_ms() < until && awaits_verdict(c, view_read_sent_id(m)))
+			cli_pause_ms(VERDICT_POLL_MS);
+		r = msg_fetch(c, view_read_sent_id(m), &stored);
+		if (r && stored.command == COMMAND_REJECTED) {
+			json_object_update_new(m, json_pack("{s:s, s:i}", "outcome", "failed", "attempts", 0));
+			json_object_update_new(m, msg_fetch_result(c, stored.json));
+			if (!c->json && !c->quiet && !c->field)
+				msg_print_answer(c, m);
+		}
+		json_decref(r);
+	}
+	c->wait_ms = wait_ms;
 }
 
 const char *msg_describe_command(const json_t *m, char to[MSG_COMMAND_TEXT_SIZE])

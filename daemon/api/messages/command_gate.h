@@ -18,7 +18,7 @@ enum command_verdict command_gate_check(const struct control_node *n, const stru
 
 /* If the verdict is a rejection, stores it, logs it and reports it to the sender. */
 void command_gate_reject(
-	const struct control_node *n, int64_t number, const struct message *m, enum command_verdict verdict);
+	const struct control_node *n, const struct msgdb_row *row, const struct message *m, enum command_verdict verdict);
 
 /* Calls `fn` once, after this has returned and within about CORE_CATCH_UP_MS. It gets COMMAND_ROUND_NONE if the
  * control socket closes first. Each wait belongs to one open RPC call, which limits their number. */

@@ -442,7 +442,8 @@ static void each_done(struct each_call *e)
 	else if (e->err == P2P_ERR_STALE)
 		ticket_fail_with(e->ticket, RPC_ERR_UNSUPPORTED, json_pack("{s:b}", "changed", e->changed),
 			"send its contents as a new message",
-			"cannot retry a message that has expired or was cancelled");
+			"cannot retry a message that has expired or was cancelled; "
+			"a rejected command can be retried only on its recipient");
 	else if (e->err)
 		ticket_fail(e->ticket, RPC_ERR_STORAGE, NULL);
 	else

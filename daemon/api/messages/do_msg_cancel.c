@@ -139,10 +139,12 @@ static struct verdict describe_withdrawal(const struct messenger_withdrawal *w, 
 	case COMMAND_STOPPED:
 		return (struct verdict){stops, "stopped", "stopped; the command is not running and will not run"};
 	case COMMAND_DONE: return (struct verdict){stops, "finished", "the command has already finished"};
-	case COMMAND_REJECTED: return (struct verdict){stops, "finished", "the command has already been rejected"};
+	case COMMAND_REJECTED:
 	case COMMAND_FAILED:
 		if (w->query != MESSENGER_QUERY_ANSWERED)
 			return describe_unconfirmed(w, stops); /* an operator may have retried it */
+		if (w->command.state == COMMAND_REJECTED)
+			return (struct verdict){stops, "finished", "the command has already been rejected"};
 		return (struct verdict){stops, "finished", "the command has already failed"};
 	case COMMAND_STOPPING:
 		return (struct verdict){false, "stopping",

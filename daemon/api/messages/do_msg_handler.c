@@ -127,13 +127,14 @@ static void on_attempt_counted(void *arg, const struct msgdb_result *a)
 /* The count is stored before the handler runs, so it also limits a handler that crashes or reboots the machine. */
 static void count_attempt(struct handling *h)
 {
-	messenger_apply_event(h->messenger, h->number, COMMAND_ON_START, NULL, on_attempt_counted, h);
+	messenger_apply_event(h->messenger, (struct msgdb_event){.number = h->number, .event = COMMAND_ON_START},
+		on_attempt_counted, h);
 }
 
 static void load_command(struct handling *h, msgdb_fn *fn)
 {
 	const struct msgdb_query q = {
-		.what = MSGDB_FIND_COMMAND, .before = h->number, .limit = 1, .now_ms = messenger_unix_ms(h->messenger)};
+		.what = MSGDB_FIND_COMMAND, .before = h->number, .limit = 1, .cluster_ms = messenger_cluster_ms(h->messenger)};
 
 	msgdb_find(messenger_db(h->messenger), &q, fn, h);
 }
@@ -165,12 +166,13 @@ static void on_command_to_check(void *arg, const struct msgdb_result *a)
 
 	if (end_if_refused(h, a, read_command(a, &m)))
 		return;
+	h->facts.is_late =
+		h->facts.late_policy == COMMAND_LATE_BY_NAME ? a->rows[0].is_late_by_name : a->rows[0].is_late;
 	if (command_is_topic(m.topic))
 		verdict = command_gate_check(h->control->node, &a->rows[0], &m,
 			message_clients_get_needs(messages_of(h->control->node)->clients, &m), h->facts);
 	else if (command_file_result(&h->file) == COMMAND_FILE_PENDING)
 		verdict = COMMAND_AWAITS_FILE;
-	h->facts.is_late = a->rows[0].is_late;
 	switch (verdict) {
 	case COMMAND_MAY_START: count_attempt(h); break;
 	case COMMAND_MUST_CATCH_UP: command_gate_catch_up(h->control, on_caught_up, h); break;
@@ -185,7 +187,7 @@ static void on_command_to_check(void *arg, const struct msgdb_result *a)
 	case COMMAND_FILE_LOST:
 	case COMMAND_NO_ADMIN:
 	case COMMAND_WRONG_SENDER:
-		command_gate_reject(h->control->node, h->number, &m, verdict);
+		command_gate_reject(h->control->node, &a->rows[0], &m, verdict);
 		(void)end_if_refused(h, a, P2P_ERR_NOT_FOUND);
 		break;
 	}
@@ -264,15 +266,15 @@ struct answer *do_MSG_START(struct call *c)
 	int64_t number;
 	struct answer *answer = read_number(c, &number);
 	const char *late = call_text(c, "late");
+	enum command_late_policy policy = COMMAND_LATE_REJECT_WITH_FILE;
 	struct handling *h;
 
-	if (!answer && late && strcmp(late, "run") != 0 && strcmp(late, "reject") != 0)
-		answer = call_refuse_param(c, "late", "must be run or reject");
+	if (!answer && late && !command_parse_late_policy(late, &policy))
+		answer = call_refuse_param(c, "late", "must be run, reject or by-name");
 	if (answer)
 		return answer;
 	h = handling_new(c, number);
-	if (late)
-		h->facts.late_policy = strcmp(late, "run") == 0 ? COMMAND_LATE_RUN : COMMAND_LATE_REJECT;
+	h->facts.late_policy = policy;
 	h->facts.may_lack_quorum = call_flag(c, "without_quorum");
 	answer = call_later(c, &h->ticket);
 	load_command(h, on_command_to_start);
@@ -321,7 +323,8 @@ static struct answer *store_result(struct call *c, int64_t number, struct outcom
 		o->state = call_flag(c, "retry") ? OUTCOME_RETRYING : OUTCOME_FAILED;
 		event = call_flag(c, "retry") ? COMMAND_ON_FAILURE : COMMAND_ON_LAST_FAILURE;
 	}
-	messenger_apply_event(h->messenger, number, event, o, on_finished, h);
+	messenger_apply_event(
+		h->messenger, (struct msgdb_event){.number = number, .event = event, .outcome = o}, on_finished, h);
 	return answer;
 }
 

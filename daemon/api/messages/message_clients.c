@@ -63,6 +63,7 @@ struct take_call {
 	size_t unsigned_count; /* those of them before the first signed one; they need no quorum */
 	struct command_facts facts; /* for command_gate_check() */
 	struct command_stamp newest; /* of the commands in the result */
+	int64_t cluster_ms;          /* at the time of the query */
 	struct claim *newest_claim;
 	struct timer timer;
 };
@@ -233,6 +234,12 @@ static bool is_gated(const struct take_call *k)
 	return k->admins && will_act_at_once(k);
 }
 
+static void interrupt_command(const struct message_clients *b, int64_t number)
+{
+	messenger_apply_event(messages_of(b->node)->messenger,
+		(struct msgdb_event){.number = number, .event = COMMAND_ON_INTERRUPT}, NULL, NULL);
+}
+
 /* Claims or rejects the message. Returns whether the client gets it. */
 static bool admit_message(struct take_call *k, const struct msgdb_row *row, const struct message *m)
 {
@@ -242,14 +249,15 @@ static bool admit_message(struct take_call *k, const struct msgdb_row *row, cons
 	const struct command_needs needs = {.admin = find_admin_signer(n, m, &signer), .member = !k->has_filter};
 	enum command_verdict verdict = COMMAND_MAY_START;
 
+	k->facts.is_late = row->is_late;
 	if (!accepts_sender(k, m, needs.admin))
 		verdict = k->admins ? COMMAND_NO_ADMIN : COMMAND_WRONG_SENDER;
 	else if (is_gated(k))
 		verdict = command_gate_check(n, row, m, needs, k->facts);
 	if (verdict == COMMAND_AWAITS_CLOCK) /* since count_decidable(); the query has marked it as running */
-		messenger_apply_event(messages_of(n)->messenger, row->number, COMMAND_ON_INTERRUPT, NULL, NULL, NULL);
+		interrupt_command(k->owner, row->number);
 	if (verdict != COMMAND_MAY_START) {
-		command_gate_reject(n, row->number, m, verdict);
+		command_gate_reject(n, row, m, verdict);
 		return false;
 	}
 	claim_message(k, m, row->number, needs);
@@ -260,9 +268,10 @@ static bool admit_message(struct take_call *k, const struct msgdb_row *row, cons
 static void write_message(struct take_call *k, struct msgdb_row row, const struct message *m, struct buf *out)
 {
 	const struct control_node *n = k->owner->node;
-	const struct command_stamp stamp = msgdb_get_stamp(&row, m);
+	const struct command_stamp stamp =
+		command_make_stamp(row.number, m->created_ms, row.delivered_ms, k->cluster_ms);
 
-	row.is_late |= command_is_late(&stamp, &k->newest, messenger_unix_ms(messages_of(n)->messenger));
+	row.is_late |= command_is_late(&stamp, &k->newest, k->cluster_ms);
 	if (row.is_late) {
 		log_warn("MESSAGE", "message_late", kv_peer("peer_id", &m->from), kv_text("topic", k->topic));
 	} else if (k->is_taking) {
@@ -270,11 +279,6 @@ static void write_message(struct take_call *k, struct msgdb_row row, const struc
 		k->newest_claim = find_claim(k->owner, &m->id);
 	}
 	message_json_write(out, n, &row);
-}
-
-static void interrupt_command(const struct message_clients *b, int64_t number)
-{
-	messenger_apply_event(messages_of(b->node)->messenger, number, COMMAND_ON_INTERRUPT, NULL, NULL, NULL);
 }
 
 /* The query has marked these commands as running, but its client is gone. */
@@ -409,7 +413,8 @@ static void query_unread(struct take_call *k)
 		if (!mono_reached(t->until, now(k->owner)))
 			taken[q.skip_count++] = t->number;
 	}
-	q.now_ms = messenger_unix_ms(messages_of(k->owner->node)->messenger);
+	if (k->topic[0])
+		q.cluster_ms = k->cluster_ms = messenger_cluster_ms(messages_of(k->owner->node)->messenger);
 	q.skip_senders = k->postponed;
 	q.skip_sender_count = k->postponed_count;
 	if (k->cleared > 0)
@@ -551,7 +556,8 @@ struct answer *do_MSG_READ(struct call *c)
 			msgdb_apply_event(messenger_db(messages_of(call_node(c))->messenger),
 				&(struct msgdb_event){.number = t->number,
 					.event = COMMAND_ON_TAKE,
-					.now_ms = messenger_unix_ms(messages_of(call_node(c))->messenger)},
+					.now_ms = messenger_unix_ms(messages_of(call_node(c))->messenger),
+					.cluster_ms = messenger_cluster_ms(messages_of(call_node(c))->messenger)},
 				NULL, NULL);
 	}
 	return call_for_each_message(c, messenger_mark_read);

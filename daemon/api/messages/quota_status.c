@@ -79,8 +79,8 @@ static void add_expired_alert(const struct control_node *n, struct view_alerts *
 
 	if (count == 0)
 		return;
-	text = json_sprintf(
-		"%zu %s expired without being completed", count, count == 1 ? "command has" : "commands have");
+	text = json_sprintf("%zu %s", count,
+		count == 1 ? "command has expired or was rejected" : "commands have expired or were rejected");
 	add_alert(alerts, "command_expired", text, false);
 	json_decref(text);
 }

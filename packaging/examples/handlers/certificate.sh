@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # /etc/p2pos/handlers.d/certificate: installs a PEM file (certificate and key) and reloads the web server. Send it
 # with `p2posctl msg send NODE... --topic certificate --file PATH`. P2POS_MSG_FILE is the verified copy in the inbox.
+# If you adapt it to keep one certificate for each P2POS_MSG_FILE_NAME, add `--late by-name` to the LIMITS of its unit.
 set -eu
 certificate=/etc/ssl/private/site.pem
 service=nginx

@@ -42,7 +42,7 @@ class Absent(HandlerCase):
             self.command(topic, b.peer_id, "--file", self.write("new", b"new"))
         c.start()
         for topic, (_, ran) in cases.items():
-            wait_until("all are handled", lambda t=topic: all(m["state"] == "read" for m in b.rpc("msg.list", topic=t)["messages"]))
+            wait_until("all are handled", lambda t=topic: all(m["state"] in ("read", "dead") for m in b.rpc("msg.list", topic=t)["messages"]))
             self.assertEqual((b.dir / topic).read_text(), ran)
         wait_until("the sender knows", lambda: [c.json("msg", "show", m)["message"].get("command", {}).get("state") for m in old]
                    == ["rejected", "done", "rejected"])

@@ -258,7 +258,7 @@ class Checks(unittest.TestCase):
             self.assertIn("error", watcher.ask("msg.start", number=number))
         self.assertEqual(self.state(command), "rejected")
 
-    @runs("send it again if it is needed, and drop the dead letter; list them: p2posctl msg dead")
+    @runs("if it is needed, send it again or retry it on its recipient; otherwise drop the dead letter; list them: p2posctl msg dead")
     def test_an_expired_command_does_not_start_and_raises_an_alert(self) -> None:
         a, b = self.cluster
 
@@ -279,10 +279,12 @@ class Checks(unittest.TestCase):
                 b.ctl("msg", "dead", "retry", command)
             b.ctl("msg", "watch", "--topic", "job", "--once", "--exec", "true")
             self.assertEqual(self.state(command), "rejected")
-        for node, message in ((b, command), (a, unsent)):
+        wait_until("its sender knows", lambda: a.rpc("msg.get", id=command)["message"]["reason"] == "expired")
+        for node, messages in ((b, [command]), (a, [unsent, command])):
             alert, = wait_until("it is reported", lambda n=node: find_alerts(n))
             self.assertIn("expired", Console(node).follow(alert["remedy"])[0].out)
-            node.ctl("msg", "dead", "drop", message)
+            wait_until("all are dead", lambda n=node, ids=messages: set(ids) <= {m["id"] for m in n.json("msg", "dead")["messages"]})
+            node.ctl("msg", "dead", "drop", *messages)
             wait_until("it is cleared", lambda n=node: not find_alerts(n))
 
     @timed  # the daemon must stop while the command waits

@@ -150,7 +150,7 @@ class Messages(unittest.TestCase):
         key = self.cluster.admin_key
         ran = b.dir / "ran"
         self.watch(b, "--topic", "deploy", "--from", "admins", "--exec", f"cat >>{ran}; echo $P2POS_MSG_SIGNED_BY")
-        a.ctl("msg", "send", b.peer_id, "by a member ", "--topic", "deploy", "--wait", "delivered")
+        a.ctl("msg", "send", b.peer_id, "by a member ", "--topic", "deploy")
         told = a.json("msg", "send", b.peer_id, "by an admin ", "--topic", "deploy", "--wait", "reply", "--admin-key", key)
         admin = a.json("member", "history")["snapshots"][0]["issuer_peer_id"]
         self.assertEqual((ran.read_text(), told["messages"][0]["answer"]), ("by an admin ", admin + "\n"))
@@ -158,7 +158,7 @@ class Messages(unittest.TestCase):
         # This admin key has no proof from the cluster's system key.
         foreign = Node(c.dir / "strange")
         foreign.init("demo")
-        a.ctl("msg", "send", b.peer_id, "by a stranger ", "--topic", "deploy", "--wait", "delivered", "--admin-key", f"@{foreign.admin_key}")
+        a.ctl("msg", "send", b.peer_id, "by a stranger ", "--topic", "deploy", "--admin-key", f"@{foreign.admin_key}")
         a.json("msg", "send", b.peer_id, "again ", "--topic", "deploy", "--wait", "reply", "--admin-key", key)
         self.assertEqual(ran.read_text(), "by an admin again ")
 

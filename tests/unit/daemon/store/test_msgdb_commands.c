@@ -285,9 +285,9 @@ static void the_sender_stores_the_route_before_sending_and_the_reported_state(vo
 	restart();
 	assert_int_equal(get_row(1).sent, MSGDB_SENT_DIRECTLY);
 	assert_ok(mark(1, true, MSGDB_DELIVERED));
-	msgdb_note_command(msgdb, &eve, &id, (struct command_status){COMMAND_DONE, 1}, NOW_MS);
+	msgdb_note_command(msgdb, &eve, &id, (struct command_status){COMMAND_DONE, 1}, MESSAGE_NONE, NOW_MS);
 	assert_int_equal(get_row(1).command.state, COMMAND_UNKNOWN);
-	msgdb_note_command(msgdb, &bob, &id, (struct command_status){COMMAND_WITHDRAWN, 0}, NOW_MS);
+	msgdb_note_command(msgdb, &bob, &id, (struct command_status){COMMAND_WITHDRAWN, 0}, MESSAGE_NONE, NOW_MS);
 	assert_int_equal(get_row(1).why, MESSAGE_CANCELLED);
 }
 
@@ -302,7 +302,7 @@ static void a_finished_command_is_not_sent_again_to_a_recipient_that_lost_it(voi
 		assert_ok(mark(n, true, MSGDB_DELIVERED));
 		summary.entries[n - 1] = (struct summary_entry){.id = id_of(n), .state = SUMMARY_MISSING};
 	}
-	msgdb_note_command(msgdb, &bob, &first, (struct command_status){COMMAND_DONE, 1}, NOW_MS);
+	msgdb_note_command(msgdb, &bob, &first, (struct command_status){COMMAND_DONE, 1}, MESSAGE_NONE, NOW_MS);
 	msgdb_apply_summary(msgdb, &bob, &summary, NOW_MS, on_answer, NULL);
 	await();
 	assert_int_equal(summary.entries[0].action, SUMMARY_SETTLE);
@@ -366,6 +366,7 @@ static void each_peer_can_stop_a_limited_number_of_unknown_commands(void **state
 
 #define SENDERS  3
 #define RELEASES 12
+#define MINUTE   INT64_C(60000)
 
 /* Release `n` is created at NOW_MS + n. Its file can be fetched while its sender is online. */
 struct rollout {
@@ -406,7 +407,7 @@ static void receive_next(struct rollout *r, unsigned sender)
 
 static void end_release(int64_t number, bool runs, int64_t now_ms)
 {
-	struct msgdb_event e = {.number = number, .event = COMMAND_ON_START, .now_ms = now_ms};
+	struct msgdb_event e = {.number = number, .event = COMMAND_ON_START, .now_ms = now_ms, .cluster_ms = now_ms};
 
 	if (runs)
 		msgdb_apply_event(msgdb, &e, NULL, NULL);
@@ -428,7 +429,8 @@ static void run_watcher(struct rollout *r)
 		struct command_facts f = {.state = COMMAND_WAITING, .expires_ms = 1, .round = COMMAND_ROUND_CONFIRMED};
 		enum command_verdict verdict;
 
-		ask((struct msgdb_query){.what = MSGDB_FIND_COMMAND, .before = number, .now_ms = NOW_MS + RELEASES});
+		ask((struct msgdb_query){
+			.what = MSGDB_FIND_COMMAND, .before = number, .cluster_ms = NOW_MS + RELEASES});
 		f.is_late = answer.rows[0].is_late;
 		f.transfer = r->is_offline[r->sender_of[n]] ? COMMAND_TRANSFER_SENDER_OFFLINE : COMMAND_TRANSFER_ENDED;
 		verdict = command_check_start(&f);
@@ -487,7 +489,7 @@ static bool run_release(unsigned sender, int64_t created_ms, int64_t now_ms)
 	receive_release("t", sender, NOW_MS + created_ms, NOW_MS + now_ms);
 	ask((struct msgdb_query){.what = MSGDB_FIND_UNREAD, .topic = "t"});
 	ask((struct msgdb_query){
-		.what = MSGDB_FIND_COMMAND, .before = answer.rows[0].number, .now_ms = NOW_MS + now_ms});
+		.what = MSGDB_FIND_COMMAND, .before = answer.rows[0].number, .cluster_ms = NOW_MS + now_ms});
 	row = answer.rows[0];
 	end_release(row.number, true, NOW_MS + now_ms);
 	return row.is_late;
@@ -496,13 +498,13 @@ static bool run_release(unsigned sender, int64_t created_ms, int64_t now_ms)
 static void a_wrong_clock_blocks_no_other_sender(void **state)
 {
 	(void)state;
-	assert_false(run_release(0, 25, 10)); /* the sender's clock is ahead */
-	assert_false(run_release(1, 20, 30));
-	assert_true(run_release(1, 5, 40)); /* it has stepped back, which looks like a retry */
-	assert_true(run_release(0, 15, 50));
-	assert_false(run_release(0, 9000, 9000)); /* both clocks are ahead */
-	assert_false(run_release(1, 60, 60));
-	assert_true(run_release(0, 55, 70));
+	assert_false(run_release(0, 25 * MINUTE, 10 * MINUTE)); /* the sender's clock is ahead */
+	assert_false(run_release(1, 20 * MINUTE, 21 * MINUTE));
+	assert_true(run_release(1, 5 * MINUTE, 40 * MINUTE)); /* it has stepped back, which looks like a retry */
+	assert_true(run_release(0, 15 * MINUTE, 50 * MINUTE));
+	assert_false(run_release(0, 9000 * MINUTE, 9000 * MINUTE)); /* all clocks are ahead */
+	assert_false(run_release(1, 60 * MINUTE, 60 * MINUTE));
+	assert_true(run_release(0, 55 * MINUTE, 70 * MINUTE));
 }
 
 static void a_retried_release_is_late_after_a_newer_one_of_its_sender(void **state)
@@ -511,9 +513,138 @@ static void a_retried_release_is_late_after_a_newer_one_of_its_sender(void **sta
 	receive_release("t", 0, NOW_MS + 10, NOW_MS + 10);
 	assert_true(apply(1, 1, COMMAND_ON_LAST_FAILURE));
 	assert_false(run_release(0, 10, 10));
-	ask((struct msgdb_query){.what = MSGDB_FIND_COMMAND, .before = 1, .now_ms = NOW_MS + 20});
+	ask((struct msgdb_query){.what = MSGDB_FIND_COMMAND, .before = 1, .cluster_ms = NOW_MS + 20});
 	assert_true(answer.rows[0].is_late);
 	assert_true(run_release(0, 5, 30)); /* it was a dead letter on the sender */
+}
+
+static int64_t count_alerts(void)
+{
+	ask((struct msgdb_query){.what = MSGDB_FIND_EXPIRED});
+	return answer.last;
+}
+
+static void change_dead_letter(unsigned n, enum msgdb_state state)
+{
+	const struct msgdb_mark m = {.id = id_of(n), .only_from = MSGDB_DEAD, .state = state, .now_ms = NOW_MS};
+
+	msgdb_mark(msgdb, &m, on_answer, NULL);
+	await();
+	assert_true(answer.is_new);
+}
+
+static void reject(unsigned n, enum message_refusal why)
+{
+	static const struct outcome not_run = {.state = OUTCOME_FAILED, .exit_code = OUTCOME_NOT_RUN};
+	const struct msgdb_event e = {.number = get_row(n).number,
+		.event = COMMAND_ON_REJECT,
+		.why = why,
+		.outcome = &not_run,
+		.report_id = id_of(100 + n),
+		.now_ms = NOW_MS};
+
+	msgdb_apply_event(msgdb, &e, on_answer, NULL);
+	await();
+	assert_true(answer.is_new);
+}
+
+static bool is_late(unsigned n)
+{
+	ask((struct msgdb_query){.what = MSGDB_FIND_COMMAND, .id = id_of(n), .has_id = true, .cluster_ms = NOW_MS});
+	return answer.rows[0].is_late;
+}
+
+static void every_rejection_is_a_reported_dead_letter_that_can_be_retried_or_dropped(void **state)
+{
+	static const enum message_refusal reasons[] = {
+		MESSAGE_EXPIRED, MESSAGE_SUPERSEDED, MESSAGE_SENDER_REMOVED, MESSAGE_NO_ADMIN, MESSAGE_WRONG_SENDER};
+
+	(void)state;
+	for (unsigned n = 0; n < sizeof(reasons) / sizeof(reasons[0]); n++) {
+		receive(n);
+		reject(n, reasons[n]);
+		restart();
+		assert_true(has_report(n));
+		assert_int_equal(get_row(n).state, MSGDB_DEAD);
+		assert_int_equal(get_row(n).why, reasons[n]);
+		assert_int_equal(count_alerts(), 1);
+		change_dead_letter(n, MSGDB_DELIVERED);
+		assert_int_equal(get_row(n).command.state, COMMAND_RETRYING);
+		assert_int_equal(count_alerts(), 0);
+		reject(n, reasons[n]);
+		change_dead_letter(n, MSGDB_READ);
+		assert_int_equal(get_row(n).command.state, COMMAND_REJECTED);
+		assert_int_equal(count_alerts(), 0);
+	}
+}
+
+static void a_retry_overrules_the_order_for_one_command_until_a_newer_one_starts(void **state)
+{
+	(void)state;
+	assert_true(apply(3, receive(3).number, COMMAND_ON_SUCCESS));
+	receive(1);
+	receive(2);
+	assert_true(is_late(1));
+	reject(1, MESSAGE_SUPERSEDED);
+	change_dead_letter(1, MSGDB_DELIVERED);
+	assert_false(is_late(1));
+	assert_true(apply(1, get_row(1).number, COMMAND_ON_START));
+	assert_true(apply(1, get_row(1).number, COMMAND_ON_FAILURE));
+	assert_false(is_late(1));
+	assert_true(is_late(2));
+	assert_true(apply(4, receive(4).number, COMMAND_ON_START));
+	assert_true(is_late(1));
+}
+
+static void the_record_of_an_earlier_release_keeps_its_order(void **state)
+{
+	char value[64];
+
+	(void)state;
+	(void)snprintf(value, sizeof(value), "%lld 70", (long long)NOW_MS + 2);
+	msgdb_put_record(msgdb, MSGDB_RECORD_NEWEST, BYTES_LIT("job"), bytes_str(value), on_answer, NULL);
+	await();
+	receive(1);
+	receive(3);
+	assert_true(is_late(1));
+	assert_false(is_late(3));
+}
+
+/* The report, the comparison and the acknowledgement can reach the sender in any order, and more than once. */
+static void the_sender_has_a_dead_letter_from_the_rejection_until_the_command_has_run(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(30); seed++) {
+		const unsigned n = (unsigned)seed;
+		const struct message_id id = id_of(n);
+		bool is_known = false, has_cause = false, has_run = false;
+		struct rng_seeded rng;
+
+		rng_seed(&rng, seed);
+		assert_ok(put(n, true, &bob, "job"));
+		for (int step = 0; step < 8; step++) {
+			const uint64_t choice = rng_below(&rng.rng, 7);
+			const struct command_status told = {choice == 6 ? COMMAND_DONE : COMMAND_REJECTED, choice == 6};
+
+			summary = (struct summary){
+				.count = 1, .entries = {{.id = id, .state = SUMMARY_CLOSED, .command = told}}};
+			if (choice < 2) {
+				assert_ok(mark(n, true, MSGDB_DELIVERED));
+			} else if (choice < 4) {
+				msgdb_apply_summary(msgdb, &bob, &summary, NOW_MS, on_answer, NULL);
+				await();
+			} else {
+				msgdb_note_command(
+					msgdb, &bob, &id, told, choice < 6 ? MESSAGE_NO_ADMIN : MESSAGE_NONE, NOW_MS);
+			}
+			is_known |= choice >= 2;
+			has_cause |= choice >= 4;
+			has_run |= choice == 6;
+			assert_int_equal(get_row(n).state == MSGDB_DEAD, is_known && !has_run);
+			if (is_known && !has_run)
+				assert_int_equal(get_row(n).why, has_cause ? MESSAGE_NO_ADMIN : MESSAGE_REJECTED);
+		}
+	}
 }
 
 int main(void)
@@ -524,6 +655,10 @@ int main(void)
 		TEST(offline_senders_block_no_release_and_an_older_one_never_follows_a_newer_one),
 		TEST(a_retried_release_is_late_after_a_newer_one_of_its_sender),
 		TEST(a_wrong_clock_blocks_no_other_sender),
+		TEST(every_rejection_is_a_reported_dead_letter_that_can_be_retried_or_dropped),
+		TEST(a_retry_overrules_the_order_for_one_command_until_a_newer_one_starts),
+		TEST(the_record_of_an_earlier_release_keeps_its_order),
+		TEST(the_sender_has_a_dead_letter_from_the_rejection_until_the_command_has_run),
 		TEST(only_the_sender_withdraws_and_only_a_command),
 		TEST(only_the_sender_stops_a_command_and_only_a_result_confirms_it),
 		TEST(a_copy_that_arrives_after_its_senders_stop_is_discarded),

@@ -29,9 +29,9 @@ static void a_finished_command_never_starts_and_a_withdrawn_one_never_ran(void *
 			assert_int_equal(has_failed, event == COMMAND_ON_REVIVE);
 			assert_false(event == COMMAND_ON_WITHDRAW && has_run);
 			has_run = true;
-			has_failed = event == COMMAND_ON_LAST_FAILURE;
-			is_over = event == COMMAND_ON_SUCCESS || event == COMMAND_ON_READ ||
-				  event == COMMAND_ON_REJECT || event == COMMAND_ON_WITHDRAW;
+			has_failed = event == COMMAND_ON_LAST_FAILURE || event == COMMAND_ON_REJECT;
+			is_over =
+				event == COMMAND_ON_SUCCESS || event == COMMAND_ON_READ || event == COMMAND_ON_WITHDRAW;
 			starts += event == COMMAND_ON_START;
 			assert_in_range(s.attempts, starts, starts + 1);
 			assert_int_equal(command_is_final(s.state), is_over || has_failed);
@@ -58,7 +58,7 @@ static void a_stopped_command_is_not_running_and_never_starts(void **state)
 			if (event == COMMAND_ON_TAKE || event == COMMAND_ON_START)
 				has_run = is_running = true;
 			if (event == COMMAND_ON_SUCCESS || event == COMMAND_ON_FAILURE ||
-				event == COMMAND_ON_LAST_FAILURE)
+				event == COMMAND_ON_LAST_FAILURE || event == COMMAND_ON_REJECT)
 				is_running = false;
 			was_stopped |= event == COMMAND_ON_STOP;
 			if (!was_stopped)
