@@ -67,6 +67,8 @@ static json_t *tree_of(const struct message *m, const struct msgdb_row *row)
 
 	json_object_set_new(o, "delivered_at", time_of(row->delivered_ms));
 	json_object_set_new(o, "read_at", json_null());
+	if (row->is_out && row->state == MSGDB_DEAD) /* each one here is refused as expired before its time */
+		json_object_set_new(o, "clocks_differ", json_true());
 	if (text_is_utf8(m->body) && !(m->body.len && memchr(m->body.at, '\0', m->body.len))) {
 		json_object_set_new(
 			o, "body", m->body.len ? json_stringn((const char *)m->body.at, m->body.len) : json_string(""));
