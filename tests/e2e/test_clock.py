@@ -108,6 +108,35 @@ class Clock(unittest.TestCase):
                 n.start()
                 self.assertEqual(len(n.members()), 4)
 
+    def test_a_forced_future_snapshot_undoes_no_change_at_its_date(self) -> None:
+        with Cluster(3) as c:
+            c.form()
+            c.wait_voters()
+            first, second, odd = c
+            for n in c:
+                n.stop()
+            with unittest.mock.patch.dict(os.environ, an_hour_ahead()):
+                odd.start()
+                odd.ctl("member", "add", strangers(1)[0], "--admin-key", c.admin_key, "--yes", "--force")
+                odd.stop()
+            first.start()
+            second.start()
+            c.wait_full([first, second])
+            first.json("member", "re-sign", "--admin-key", c.admin_key, "--yes", "--force")
+            odd.start()
+            for n in first, second:
+                wait_until(f"{n.name} has rejected it", lambda n=n: "snapshot_from_future" in n.log())
+            for n in c:
+                n.stop()
+            with unittest.mock.patch.dict(os.environ, an_hour_ahead()):
+                for n in c:
+                    n.start()
+                for n in first, second:
+                    wait_until(f"{n.name} reports it", lambda n=n: n.json("member", "history")["lost"])
+                    self.assertEqual(len(n.members()), 3)
+                first.json("member", "merge", "--admin-key", c.admin_key, "--yes", "--force")
+                wait_until("all agree", lambda: len({n.ask("member.export")["hash"] for n in c}) == 1)
+
     @runs(OTHERS)
     def test_who_published_ahead_alone_follows_the_others_again(self):
         with Cluster(3) as c:
