@@ -71,7 +71,7 @@ static int open_copy(const struct stored_file *r, int64_t copy, struct file_sour
 	char stored[FILE_STORED_MAX + 1], path[PATH_MAX + FILE_STORED_MAX + 1];
 	int fd;
 
-	(void)file_copy_name(r->name, (unsigned)copy, stored);
+	(void)file_candidate_name(r->name, (unsigned)copy, stored);
 	(void)snprintf(path, sizeof(path), "%s/%s", r->dir, stored);
 	fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 	if (fd < 0)
@@ -103,7 +103,7 @@ int download_find(struct cli *c, struct ui_link *link, bool *ret_is_image)
 
 	if (err)
 		return err;
-	for (link->copy = FILE_COPIES_MAX; link->copy > 0; link->copy--) {
+	for (link->copy = FILE_CANDIDATES_MAX; link->copy > 0; link->copy--) {
 		struct file_source s;
 		bool is_found;
 

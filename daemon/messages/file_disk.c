@@ -246,8 +246,8 @@ static void find_link(int dir, const struct stat *file, const char *name, char r
 {
 	struct stat st;
 
-	for (unsigned i = 1; i <= FILE_COPIES_MAX; i++)
-		if (fstatat(dir, file_copy_name(name, i, ret_name), &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+	for (unsigned i = 1; i <= FILE_CANDIDATES_MAX; i++)
+		if (fstatat(dir, file_candidate_name(name, i, ret_name), &st, AT_SYMLINK_NOFOLLOW) == 0 &&
 			st.st_ino == file->st_ino)
 			return;
 	(void)file_copy_name(name, 1, ret_name);

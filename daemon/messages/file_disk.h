@@ -40,7 +40,7 @@ int file_disk_read_part(
 int file_disk_put(int fd, uint32_t piece, struct bytes data, const struct file_hash *hash);
 /* Copies the whole content of the spooled file `kept` to `fd`. */
 int file_disk_copy(const char *kept, int fd, uint64_t size);
-/* Gives the complete file at `path` its attributes and its name in the same directory, or "NAME.2" if that is taken.
+/* Gives the complete file at `path` its attributes and its name in the same directory, or a copy's name if taken.
  * It keeps its old name too, so that a call after a restart finds the name instead of storing a second copy.
  * `ret_path` has `room` bytes. P2P_ERR_EXISTS if FILE_COPIES_MAX names are taken. */
 int file_disk_publish(int fd, const char *path, const struct file_offer *offer, char *ret_path, size_t room);

@@ -176,7 +176,7 @@ static int rename_staging(struct unpacking *u, const char *name)
 	for (unsigned i = 1; i <= FILE_COPIES_MAX; i++) {
 		struct stat st;
 
-		if (fstatat(u->inbox, file_copy_name(name, i, u->name), &st, AT_SYMLINK_NOFOLLOW) == 0)
+		if (fstatat(u->inbox, file_number_name(name, i, u->name), &st, AT_SYMLINK_NOFOLLOW) == 0)
 			continue;
 		(void)unlink(u->marker);
 		if (symlink(u->name, u->marker) != 0 || fsync(u->inbox) != 0)

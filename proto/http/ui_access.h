@@ -50,7 +50,7 @@ enum ui_request_kind {
 /* What a link permits. */
 struct ui_link {
 	int64_t number;     /* of the offer */
-	int64_t copy;       /* for file_copy_name() */
+	int64_t copy;       /* for file_candidate_name() */
 	int64_t expires_ms; /* on the caller's clock; the caller checks it */
 };
 #define UI_LINK_SIZE 119 /* "/file/", the struct and its MAC in hex, and a NUL */

@@ -203,13 +203,41 @@ char *file_offer_inbox_name(const struct file_offer *o, char to[FILE_NAME_MAX + 
 	return to;
 }
 
-char *file_copy_name(const char *name, unsigned number, char to[FILE_STORED_MAX + 1])
+char *file_number_name(const char *name, unsigned number, char to[FILE_STORED_MAX + 1])
 {
 	if (number > 1)
 		(void)snprintf(to, FILE_STORED_MAX + 1, "%s.%u", name, number);
 	else
 		(void)snprintf(to, FILE_STORED_MAX + 1, "%s", name);
 	return to;
+}
+
+/* Returns the length of `name` without an extension such as ".jpg" or ".tar.gz". A version number is none. */
+static size_t measure_stem(const char *name)
+{
+	const char *dot = strrchr(name, '.');
+
+	if (!dot || dot[1 + strspn(dot + 1, "0123456789")] == '\0')
+		return strlen(name);
+	return (size_t)(dot - name) - (dot - name > 4 && strncmp(dot - 4, ".tar", 4) == 0 ? 4 : 0);
+}
+
+char *file_copy_name(const char *name, unsigned number, char to[FILE_STORED_MAX + 1])
+{
+	const size_t stem = measure_stem(name);
+
+	/* file_stored_parse() of every release accepts a longer name only if it ends in the number. */
+	if (number == 1 || name[stem] == '\0' || strlen(name) + strlen(".copy1000") > FILE_NAME_MAX)
+		return file_number_name(name, number, to);
+	/* A bare number would turn app-1.5.tar.gz into what looks like version 1.5.2. */
+	(void)snprintf(to, FILE_STORED_MAX + 1, "%.*s.copy%u%s", (int)stem, name, number, name + stem);
+	return to;
+}
+
+char *file_candidate_name(const char *name, unsigned index, char to[FILE_STORED_MAX + 1])
+{
+	return index > FILE_COPIES_MAX ? file_copy_name(name, index - FILE_COPIES_MAX, to)
+				       : file_number_name(name, index, to);
 }
 
 void file_stored_print(struct buf *out, const struct message_id *offer, const char *name)

@@ -92,8 +92,13 @@ bool file_name_fits_kind(const char *name, enum file_kind kind);
 int file_offer_read(const struct message *m, struct file_offer *ret);
 /* The name that the file or directory gets in the inbox, if that name is free. Returns `to`. */
 char *file_offer_inbox_name(const struct file_offer *o, char to[FILE_NAME_MAX + 1]);
-/* The name of copy `number`, from 1: NAME, NAME.2, and so on. Returns `to`. */
+/* The name of copy `number`, from 1, of a directory: NAME, NAME.2, and so on. Returns `to`. */
+char *file_number_name(const char *name, unsigned number, char to[FILE_STORED_MAX + 1]);
+/* The same for a file, which keeps its extension: a.jpg, a.copy2.jpg, and so on. */
 char *file_copy_name(const char *name, unsigned number, char to[FILE_STORED_MAX + 1]);
+/* Lists both forms for a search, from 1. Earlier releases have stored files under the first. */
+#define FILE_CANDIDATES_MAX (2 * FILE_COPIES_MAX)
+char *file_candidate_name(const char *name, unsigned index, char to[FILE_STORED_MAX + 1]);
 
 /* The body of a FILE_STORED_TOPIC message, "OFFER-ID NAME". Parsing returns 0 or P2P_ERR_INVALID; `ret_name` borrows
  * from `body`. */

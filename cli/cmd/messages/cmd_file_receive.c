@@ -124,7 +124,8 @@ static int rename_to_free_name(
 	char copy_name[FILE_STORED_MAX + 1];
 
 	for (unsigned i = 1; i <= FILE_COPIES_MAX; i++) {
-		(void)snprintf(to, PATH_BYTES, "%s/%s", dir, file_copy_name(name, i, copy_name));
+		(void)snprintf(to, PATH_BYTES, "%s/%s", dir,
+			is_directory ? file_number_name(name, i, copy_name) : file_copy_name(name, i, copy_name));
 		/* An empty directory reserves the name, and rename() replaces it. */
 		if (is_directory ? mkdir(to, 0700) == 0 : link(part, to) == 0)
 			return (is_directory ? rename(part, to) : unlink(part)) == 0 ? 0 : errno;

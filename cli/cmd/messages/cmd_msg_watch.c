@@ -189,9 +189,9 @@ static const char *find_file(struct job *j, const struct view_attachment *file)
 		return "several nodes have sent a file with this name, or the history is too long to rule that out";
 	/* The second round accepts another executable bit: an earlier release may have stored the file. */
 	for (int round = 0; file->inbox && round < (is_directory ? 1 : 2); round++)
-		for (unsigned i = FILE_COPIES_MAX; i > 0; i--) {
+		for (unsigned i = FILE_CANDIDATES_MAX; i > 0; i--) {
 			(void)snprintf(j->file_path, sizeof(j->file_path), "%s/%s", file->inbox,
-				file_copy_name(file->name, i, name));
+				file_candidate_name(file->name, i, name));
 			if (has_content(j, file, round == 0))
 				return NULL;
 		}

@@ -353,7 +353,7 @@ class Contacts(unittest.TestCase):
         landed = a.dir / "inbox" / path.name
         wait_until("it is there", landed.exists)
         self.assertEqual(landed.read_bytes(), path.read_bytes())
-        self.assertRegex(b.ctl("file", "send", path, "alice").out, "^alice.*: received as holiday.jpg.2\n$")
+        self.assertRegex(b.ctl("file", "send", path, "alice").out, "^alice.*: received as holiday.copy2.jpg\n$")
         a.ctl("config", "set", "file.accept", "ask")
         b.ctl("file", "send", path, "alice", "--name", "asked", "--no-wait")
         asked = wait_until("it is offered", lambda: [m for m in a.json("file", "list")["messages"] if m["file"]["state"] == "offered"])

@@ -321,8 +321,9 @@ class Files(HandlerCase):
         self.watch(b, "deploy", str(self.write("deploy", script.encode(), 0o755)), "--attempts", "1")
         current = b.dir / "releases/current"
         a.ctl("file", "send", self.release(b"broken"), b.peer_id)
-        self.assertIn(": received as app.tar.gz.2\n", a.ctl("file", "send", self.release(b"mended"), b.peer_id).out)
-        self.assertEqual(a.json("file", "list")["messages"][0]["file"]["stored_as"], "app.tar.gz.2")
+        self.assertIn(": received as app.copy2.tar.gz\n", a.ctl("file", "send", self.release(b"mended"), b.peer_id).out)
+        self.assertEqual(a.json("file", "list")["messages"][0]["file"]["stored_as"], "app.copy2.tar.gz")
+        (b.dir / "inbox/app.copy2.tar.gz").rename(b.dir / "inbox/app.tar.gz.2")  # as an earlier release has stored it
         self.command("deploy", b.peer_id, "app.tar.gz")
         # The handler has removed the mended archive, and the broken one is still there.
         self.assertIn("not in the inbox", self.command("deploy", b.peer_id, "app.tar.gz", code=1)[0]["answer"])
@@ -342,7 +343,7 @@ class Files(HandlerCase):
         self.command("deploy", b.peer_id, "lost.tar.gz", "--admin-key", self.cluster.admin_key)
         c.ctl("file", "send", self.release(b"foreign"), b.peer_id)
         self.assertIn("several nodes", self.command("deploy", b.peer_id, "app.tar.gz", code=1)[0]["answer"])
-        self.command("deploy", b.peer_id, "app.tar.gz.2", code=1)
+        self.command("deploy", b.peer_id, "app.copy2.tar.gz", code=1)
         self.assertEqual((current / "version").read_bytes(), b"mended")
         self.command("deploy", b.peer_id, "--file", self.release(b"pinned"), "--admin-key", self.cluster.admin_key)
         self.assertEqual((current / "version").read_bytes(), b"pinned")

@@ -129,6 +129,40 @@ static void requests_and_responses_survive_encoding(void **state)
 	buf_deinit(&raw);
 }
 
+static void a_copy_keeps_its_extension(void **state)
+{
+	static const char *const cases[][2] = {{"IMG_1.jpg", "IMG_1.copy2.jpg"},
+		{"app-1.5.tar.gz", "app-1.5.copy2.tar.gz"}, {"a.tar", "a.copy2.tar"}, {"tar.gz", "tar.copy2.gz"},
+		{"a.7z", "a.copy2.7z"}, {"app", "app.2"}, {"app-1.5", "app-1.5.2"}, {"a.", "a..2"}};
+	char to[FILE_STORED_MAX + 1];
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		assert_string_equal(file_copy_name(cases[i][0], 1, to), cases[i][0]);
+		assert_string_equal(file_copy_name(cases[i][0], 2, to), cases[i][1]);
+		assert_string_equal(file_candidate_name(cases[i][0], FILE_COPIES_MAX + 2, to), cases[i][1]);
+	}
+	assert_string_equal(file_candidate_name("IMG_1.jpg", 2, to), "IMG_1.jpg.2");
+}
+
+static void the_name_of_every_copy_can_be_reported(void **state)
+{
+	char name[FILE_NAME_MAX + 1], to[FILE_STORED_MAX + 1];
+	struct message_id id = {{1}};
+	struct buf report = BUF_INIT;
+	struct bytes stored;
+
+	(void)state;
+	for (int digits = 1; digits + 4 <= FILE_NAME_MAX; digits++) {
+		(void)snprintf(name, sizeof(name), "%0*d.jpg", digits, 0);
+		buf_reset(&report);
+		file_stored_print(&report, &id, file_copy_name(name, FILE_COPIES_MAX, to));
+		assert_non_null(strstr(to, "1000"));
+		assert_ok(file_stored_parse(buf_bytes(&report), &id, &stored));
+	}
+	buf_deinit(&report);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -137,6 +171,8 @@ int main(void)
 		cmocka_unit_test(the_root_hash_matches_the_specification),
 		cmocka_unit_test(an_offer_survives_encoding),
 		cmocka_unit_test(malformed_offers_are_rejected),
+		cmocka_unit_test(a_copy_keeps_its_extension),
+		cmocka_unit_test(the_name_of_every_copy_can_be_reported),
 		cmocka_unit_test(requests_and_responses_survive_encoding),
 	};
 
