@@ -3,6 +3,7 @@
  *
  * After a restart, the part file is verified and only the missing pieces are requested. Other recipients of the same
  * file can fetch the pieces that are already stored. */
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -15,6 +16,7 @@
 #define RETRY_MS_MAX 60000
 #define FAILURES_MAX 8      /* in a row while the sender is connected; then the download fails */
 #define FINISHED_MAX 4      /* finished downloads that still serve pieces; the oldest is dropped */
+#define INBOX_MS     3000   /* until an inbox that was not writable is tried again */
 #define FINISHED_MS  600000 /* how long a finished download serves pieces */
 
 /* A piece that is being written to disk. */
@@ -95,7 +97,7 @@ void download_refuse(struct download *c, const char *why)
 
 static void refuse_for_disk_error(struct download *c, int err)
 {
-	const char *why = FILES_UNWRITABLE;
+	const char *why = "the recipient cannot write it to disk; it must be able to write to its msg.inbox";
 
 	if (err == P2P_ERR_FULL)
 		why = "not enough disk space; the recipient can free some, or lower its file.reserve";
@@ -466,8 +468,14 @@ static void on_retry(void *arg, mono_t now)
 static void open_part_file(void *arg)
 {
 	struct download *c = arg;
+	char inbox[FILES_PATH_MAX];
 
-	c->err = file_disk_open(c->part, c->offer.size, c->reserve_max, &c->fd, &c->found);
+	/* With the final slash, a file in its place is an error. */
+	(void)snprintf(inbox, sizeof(inbox), "%.*s", (int)(strrchr(c->part, '/') + 1 - c->part), c->part);
+	if (files_make_dir(inbox) || access(inbox, R_OK | W_OK | X_OK) != 0)
+		c->inbox_errno = errno;
+	else
+		c->err = file_disk_open(c->part, c->offer.size, c->reserve_max, &c->fd, &c->found);
 }
 
 static void on_open(void *arg)
@@ -477,7 +485,11 @@ static void on_open(void *arg)
 	if (!finish_job(c))
 		return;
 	c->is_busy = false;
-	if (c->err)
+	c->f->inbox_errno = c->inbox_errno;
+	if (c->inbox_errno) {
+		loop_timer_in_ms(c->f->o.loop, &c->f->inbox_timer, INBOX_MS);
+		download_close(c); /* its offer stays open */
+	} else if (c->err)
 		refuse_for_disk_error(c, c->err);
 	else if (c->found == FILE_PUBLISHED)
 		start_job(c, publish_file, on_published);

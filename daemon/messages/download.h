@@ -58,6 +58,7 @@ struct download {
 	char final_path[FILES_PATH_MAX];
 	bool is_published; /* other recipients can still fetch its pieces */
 	int err;           /* the result of the job on the whole file */
+	int inbox_errno;
 };
 
 static inline const struct peer_id *download_sender(const struct download *c)

@@ -349,6 +349,10 @@ static void status(void *state, struct node_status *s)
 	oldest = messenger_get_oldest_commands(f->messenger);
 	json_object_foreach (oldest, topic, number)
 		stalls_observe(s->stalls, STALL_COMMAND, topic, json_integer_value(number), now);
+	if (files_get_inbox_errno(f->files))
+		view_add_alert(&s->view.alerts, "file_stalled", NULL,
+			json_sprintf("files wait because p2posd cannot write to msg.inbox: %s",
+				strerror(files_get_inbox_errno(f->files))));
 	for (size_t i = 0; files_download_at(f->files, i, &id, &stored); i++)
 		stalls_observe(s->stalls, STALL_FILE, message_id_text(&id, text), (int64_t)stored, now);
 }

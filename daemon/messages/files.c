@@ -262,12 +262,10 @@ static void process_offer(struct offer_scan *l, const struct message *m)
 			"the recipient does not accept files; it can set file.accept to members, contacts or ask");
 	else if (needs_approval(f, &m->from) && !is_accepted)
 		hold_for_approval(l, m, &offer);
-	else if (f->download_count >= FILES_DOWNLOADS_MAX)
+	else if (f->download_count >= FILES_DOWNLOADS_MAX || timer_is_armed(&f->inbox_timer))
 		return; /* a later scan starts it */
 	else if (!swarm_find(f->o.swarm, &m->from) && !is_ours)
 		f->o.on_wanted(f->o.arg, &m->from);
-	else if (files_make_dir(f->inbox))
-		files_refuse(f, &m->id, &m->from, &offer, FILES_UNWRITABLE);
 	else
 		download_start(f, &m->id, &m->from, &offer);
 }
@@ -287,6 +285,8 @@ static void on_offers(void *arg, const struct msgdb_result *a)
 		if (message_parse(a->rows[i].raw, &m) == 0)
 			process_offer(l, &m);
 	free(l);
+	if (f->download_count == 0 && !timer_is_armed(&f->inbox_timer))
+		f->inbox_errno = 0; /* no offer waits for it any more */
 	if (f->must_query_again)
 		files_process_offers(f);
 }
@@ -301,6 +301,17 @@ void files_process_offers(struct files *f)
 	f->is_querying = true;
 	f->jobs++;
 	msgdb_find(messenger_db(f->o.messenger), &q, on_offers, f);
+}
+
+static void on_inbox_retry(void *arg, mono_t now)
+{
+	(void)now;
+	files_process_offers(arg);
+}
+
+int files_get_inbox_errno(const struct files *f)
+{
+	return f->inbox_errno;
 }
 
 /* ---- decisions of the user ---- */
@@ -397,6 +408,7 @@ struct files *files_new(const struct files_opts *o)
 	struct files *f = xcalloc(1, sizeof(*f));
 
 	f->o = *o;
+	f->inbox_timer = TIMER(on_inbox_retry, f);
 	list_init(&f->downloads);
 	list_init(&f->finished);
 	list_init(&f->availability);
@@ -417,6 +429,7 @@ void files_free(struct files *f)
 	if (!f)
 		return;
 	loop_timer_stop(f->o.loop, &f->cleanup_timer);
+	loop_timer_stop(f->o.loop, &f->inbox_timer);
 	codes_free(f);
 	downloads_free(f);
 	uploaders_free(f);

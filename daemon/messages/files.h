@@ -125,6 +125,8 @@ enum files_stage {
 	FILES_ACTIVE,
 };
 enum files_stage files_stage(const struct files *f, const struct message *offer, uint64_t *ret_stored);
+/* Why accepted offers wait for the inbox, or 0. */
+int files_get_inbox_errno(const struct files *f);
 /* The active download number `i`, from 0. Returns false beyond the last. */
 bool files_download_at(const struct files *f, size_t i, struct message_id *ret_id, uint64_t *ret_stored);
 

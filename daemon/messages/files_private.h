@@ -11,7 +11,6 @@
 #define FILES_SPOOL_DIR   "files"
 #define FILES_PROGRESS_MS 200 /* the minimum interval between progress events */
 #define FILES_PATH_MAX    (PATH_MAX + 300)
-#define FILES_UNWRITABLE  "the recipient cannot write it to disk; it must be able to write to its msg.inbox"
 
 struct files {
 	struct files_opts o;
@@ -26,6 +25,8 @@ struct files {
 	size_t uploader_count, held;
 	enum file_accept accept;
 	char inbox[PATH_MAX];
+	int inbox_errno;             /* why offers wait for the inbox, or 0 */
+	struct timer inbox_timer;    /* no download starts while it is armed */
 	uint64_t reserve_max;        /* for file_fits_disk() */
 	struct message_id *accepted; /* offers that a user has accepted, regardless of `accept` */
 	size_t accepted_count;

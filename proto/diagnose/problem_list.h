@@ -185,7 +185,7 @@
 			"list them: p2posctl msg dead", \
 		.is_local = true) \
 	X(FILE_STALLED, "file_stalled", WARNING, .summary = "a download makes no progress", \
-		.remedy = "check the disks of the inbox and of the sender", .is_local = true) \
+		.remedy = "check that p2posd can write to its inbox, and the disks of both nodes", .is_local = true) \
 	X(CERTIFICATE_STALLED, "certificate_stalled", WARNING, .summary = "AutoTLS does not obtain a certificate", \
 		.remedy = "find the step that fails: p2posctl autotls status", .is_local = true) \
 	X(ISSUER_REVOKED, "issuer_revoked", WARNING, .summary = "a revoked admin has signed the current membership", \

@@ -254,7 +254,7 @@ static int wait_for_recipients(struct transfer *s)
 			finish_recipient(s, m, "delivered",
 				out_number(m, "bytes") > 0
 					? "transfer incomplete; it continues in the background"
-					: "offered, but not downloaded yet; the recipient may have to accept it");
+					: "offered, but not downloaded yet; the recipient may have to accept it, or to repair its inbox");
 		all_ok &= strcmp(out_text(m, "state"), "read") == 0 || strcmp(out_text(m, "state"), "pending") == 0;
 	}
 	return all_ok ? CLI_OK : CLI_FAILED;

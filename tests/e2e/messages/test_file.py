@@ -46,6 +46,17 @@ class Files(unittest.TestCase):
         self.assertEqual(read_inbox(b)["more.2"], again.read_bytes())
         self.assertEqual(len(read_inbox(b)["more"]), 9 * PIECE + 1)
 
+    def test_a_file_waits_for_the_repair_of_the_inbox(self) -> None:
+        a, b, _ = self.cluster
+        path = self.make("late", 5)
+        (b.dir / "inbox").touch()  # permissions would not stop root
+        a.ctl("file", "send", path, b.peer_id, "--no-wait")
+        wait_until("it is reported", lambda: b.status()["verdict"]["code"] == "file_stalled")
+        self.assertIn("cannot write to msg.inbox: Not a directory", b.ctl("status", check=False).out)
+        (b.dir / "inbox").unlink()
+        wait_until("it arrives", (b.dir / "inbox/late").exists)
+        wait_until("the problem ends", lambda: b.status()["verdict"]["level"] == "ok")
+
     def test_an_offline_recipient_gets_the_file_later(self) -> None:
         a, b, c = self.cluster
         c.stop()
