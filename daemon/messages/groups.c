@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "daemon/messages/groups.h"
 
+#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -25,6 +26,7 @@ struct groups {
 	struct peer_id self;
 	struct stored_group *all;
 	size_t count;
+	json_t *former; /* the names of former groups by their IDs, oldest first; the last GROUPS_MAX are kept */
 	bool is_loaded;
 };
 
@@ -207,6 +209,45 @@ void groups_review(struct groups *g, const struct peer_id *changed)
 
 /* ---- storage ---- */
 
+static void add_former(struct groups *g, const struct group_list *group)
+{
+	char id[MESSAGE_ID_TEXT_SIZE], *text;
+
+	json_object_set_new(g->former, message_id_text(&group->id, id), json_string(group->name));
+	if (json_object_size(g->former) > GROUPS_MAX)
+		json_object_del(g->former, json_object_iter_key(json_object_iter(g->former)));
+	text = json_dumps(g->former, JSON_COMPACT);
+	msgdb_put_record(
+		messenger_db(g->messenger), MSGDB_RECORD_FORMER_GROUPS, BYTES_LIT("all"), bytes_str(text), NULL, NULL);
+	free(text);
+}
+
+static void on_former_loaded(void *arg, const struct msgdb_result *a)
+{
+	struct groups *g = arg;
+
+	if (a->count > 0)
+		json_object_update_new(
+			g->former, json_loadb((const char *)a->rows[0].raw.at, a->rows[0].raw.len, 0, NULL));
+}
+
+const char *groups_get_former_name(const struct groups *g, const char *id)
+{
+	return json_string_value(json_object_get(g->former, id));
+}
+
+bool groups_find_former(const struct groups *g, struct bytes name, struct message_id *ret)
+{
+	bool is_found = false;
+	const char *id;
+	json_t *former;
+
+	json_object_foreach (g->former, id, former)
+		if (unicode_equals(bytes_of(json_string_value(former), json_string_length(former)), name))
+			is_found |= message_id_parse(bytes_str(id), ret) == 0;
+	return is_found;
+}
+
 static void store_group(struct groups *g, const struct stored_group *h, msgdb_fn *fn, void *arg)
 {
 	struct buf record = BUF_INIT;
@@ -237,6 +278,7 @@ static struct stored_group *set_group(struct groups *g, const struct group_list 
 
 static void delete_group(struct groups *g, struct stored_group *h, msgdb_fn *fn, void *arg)
 {
+	add_former(g, &h->group);
 	msgdb_put_record(messenger_db(g->messenger), MSGDB_RECORD_GROUP,
 		bytes_of(h->group.id.at, sizeof(h->group.id.at)), BYTES_NONE, fn, arg);
 	buf_deinit(&h->list);
@@ -465,8 +507,11 @@ struct groups *groups_new(struct messenger *messenger, const struct key_pair *id
 	key_pair_peer_id(identity, &g->self);
 	messenger_register_topic(messenger, GROUP_TOPIC, handle_message, g);
 	g->is_loaded = !msgdb_exists(messenger_db(messenger));
-	if (!g->is_loaded)
+	g->former = json_object();
+	if (!g->is_loaded) {
+		msgdb_list_records(messenger_db(messenger), MSGDB_RECORD_FORMER_GROUPS, on_former_loaded, g);
 		msgdb_list_records(messenger_db(messenger), MSGDB_RECORD_GROUP, on_loaded, g);
+	}
 	return g;
 }
 
@@ -477,6 +522,7 @@ void groups_free(struct groups *g)
 	for (size_t i = 0; i < g->count; i++)
 		buf_deinit(&g->all[i].list);
 	contacts_free(g->participants);
+	json_decref(g->former);
 	free(g->all);
 	free(g);
 }

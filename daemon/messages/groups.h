@@ -39,6 +39,9 @@ void groups_free(struct groups *g);
 const struct group_list *groups_at(const struct groups *g, size_t i);
 /* Finds a group by its ID or name. Returns 0, P2P_ERR_NOT_FOUND, or P2P_ERR_EXISTS if the name is ambiguous. */
 int groups_find(const struct groups *g, struct bytes word, const struct group_list **ret);
+/* A group that this node has left keeps its name. Of several with one name, groups_find_former() finds the last. */
+const char *groups_get_former_name(const struct groups *g, const char *id);
+bool groups_find_former(const struct groups *g, struct bytes name, struct message_id *ret);
 
 /* The functions below call `fn` when the change is on disk, unless they return an error. The other members learn of
  * the change as soon as they are reachable. */

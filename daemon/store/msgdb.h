@@ -263,6 +263,7 @@ struct msgdb_query {
 	bool takes; /* for MSGDB_FIND_UNREAD: applies COMMAND_ON_TAKE to the results */
 
 	int64_t after, until_ms; /* for msgdb_delete_conversation() */
+	bool deletes_unread;     /* likewise; not the offers of files */
 };
 void msgdb_find(struct msgdb *s, const struct msgdb_query *q, msgdb_fn *fn, void *arg);
 
@@ -281,6 +282,7 @@ enum msgdb_record_kind {
 	MSGDB_RECORD_INVITATIONS,   /* the invitations to become a contact of this node, in one record */
 	MSGDB_RECORD_NEWEST,        /* the newest command that has started; one for each topic that had a reader */
 	MSGDB_RECORD_NEWEST_FILE,   /* the same for each topic and file name, while an older command can arrive */
+	MSGDB_RECORD_FORMER_GROUPS, /* the names of the groups that this node was in, in one record */
 };
 #define MSGDB_KEY_MAX 64
 /* Creates or replaces a record. An empty `value` deletes it, and `is_new` then says whether it existed. */

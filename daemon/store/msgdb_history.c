@@ -35,7 +35,8 @@ _Static_assert(MSGDB_HISTORY_MS == 2592000000, "commands refer to the files of t
 #define SELECT_CANDIDATES                                                                                              \
 	"SELECT number,size+" ROW_BYTES ",iif(out,at,coalesce(delivered,changed)),changed,number IN transient,"        \
 	"iif(out=1 AND state=2 AND topic='" FILE_TOPIC "' AND expires>?2," MSGDB_RAW ",NULL)," IS_IN_USE               \
-	",iif(" IS_RECENT_FILE "," MSGDB_RAW ",NULL) FROM messages WHERE number>?1 AND "
+	",iif(" IS_RECENT_FILE "," MSGDB_RAW ",NULL),out=0 AND state=2 AND topic='',peer,size "                        \
+	"FROM messages WHERE number>?1 AND "
 enum {
 	CANDIDATE_NUMBER,
 	CANDIDATE_BYTES,
@@ -45,6 +46,9 @@ enum {
 	CANDIDATE_OPEN_OFFER, /* or a refusal, which has the same topic */
 	CANDIDATE_IS_IN_USE,
 	CANDIDATE_RECENT_FILE,
+	CANDIDATE_IS_UNREAD_TEXT,
+	CANDIDATE_PEER,
+	CANDIDATE_SIZE,
 };
 
 /* The work of one transaction, which is limited because deliveries wait for it. */
@@ -285,7 +289,13 @@ int msgdb_delete_conversation_rows(struct msgdb_conn *db, struct msgdb_job *j)
 		b.rows++;
 		if (sqlite3_column_int64(row, CANDIDATE_STORED_MS) >= q->until_ms)
 			continue;
-		if (is_in_use(row) || hides_older_file(db, row, j->earliest_ms, &b))
+		if (q->deletes_unread && sqlite3_column_int(row, CANDIDATE_IS_UNREAD_TEXT)) {
+			const struct peer_id sender = msgdb_read_peer(row, CANDIDATE_PEER);
+
+			msgdb_update_backlog(db, msgdb_get_backlog(db, &sender), false, false, MSGDB_DELIVERED,
+				sqlite3_column_int64(row, CANDIDATE_SIZE), -1);
+			rc = delete_candidate(db, j, row, &b);
+		} else if (is_in_use(row) || hides_older_file(db, row, j->earliest_ms, &b))
 			j->result.kept++;
 		else
 			rc = delete_candidate(db, j, row, &b);
@@ -293,5 +303,7 @@ int msgdb_delete_conversation_rows(struct msgdb_conn *db, struct msgdb_job *j)
 	sqlite3_finalize(row);
 	j->result.more = is_full(&b);
 	j->result.deleted = b.deletions;
-	return rc == SQLITE_OK || rc == SQLITE_DONE ? measure_history(db, j, &warned_ms) : rc;
+	if (rc == SQLITE_OK || rc == SQLITE_DONE) /* shrinks the file by up to twice BATCH_BYTES */
+		rc = sqlite3_exec(db->handle, "PRAGMA incremental_vacuum(4096)", NULL, NULL, NULL);
+	return rc == SQLITE_OK ? measure_history(db, j, &warned_ms) : rc;
 }

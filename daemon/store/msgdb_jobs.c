@@ -9,6 +9,7 @@
 #include "proto/base/err.h"
 
 #define SCHEMA_VERSION   2
+#define SHRINKABLE       "PRAGMA auto_vacuum=INCREMENTAL;"
 #define CACHE_KIB        2048
 #define PAGE_BYTES       8192
 #define CHECKPOINT_BYTES (16 * 1024 * 1024) /* the write-ahead log is checkpointed at this size */
@@ -220,16 +221,18 @@ static bool has_log(const char *path)
 
 static int try_open(struct msgdb_conn *db, const char *path)
 {
-	char settings[256];
+	char settings[320];
 	bool has_crashed = has_log(path);
+	/* Only a new file takes this setting. On others, it would be a write, which fails on a full disk. */
+	const char *vacuum = stat(path, &(struct stat){0}) != 0 ? SHRINKABLE : "";
 	int64_t version = 0;
 	int rc = sqlite3_open_v2(
 		path, &db->handle, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, NULL);
 
 	(void)snprintf(settings, sizeof(settings),
-		"PRAGMA page_size=%d;PRAGMA journal_mode=WAL;PRAGMA cache_size=-%d;PRAGMA wal_autocheckpoint=%d;PRAGMA journal_size_limit=%d;"
-		"PRAGMA synchronous=FULL;PRAGMA secure_delete=ON;PRAGMA temp_store=MEMORY",
-		PAGE_BYTES, CACHE_KIB, CHECKPOINT_BYTES / PAGE_BYTES, CHECKPOINT_BYTES);
+		"PRAGMA page_size=%d;%sPRAGMA journal_mode=WAL;PRAGMA cache_size=-%d;PRAGMA wal_autocheckpoint=%d;"
+		"PRAGMA journal_size_limit=%d;PRAGMA synchronous=FULL;PRAGMA secure_delete=ON;PRAGMA temp_store=MEMORY",
+		PAGE_BYTES, vacuum, CACHE_KIB, CHECKPOINT_BYTES / PAGE_BYTES, CHECKPOINT_BYTES);
 	if (rc == SQLITE_OK)
 		rc = sqlite3_busy_timeout(db->handle, MSGDB_BUSY_MS);
 	if (rc == SQLITE_OK)
@@ -296,7 +299,8 @@ int msgdb_copy_contacts(const char *from, const char *to)
 				"WHERE kind IN(%d,%d)",
 			from, MSGDB_RECORD_CONTACT, MSGDB_RECORD_GROUP);
 	char *create = sqlite3_mprintf(
-		"PRAGMA page_size=%d;PRAGMA journal_mode=OFF;PRAGMA synchronous=OFF;" CREATE_RECORDS, PAGE_BYTES);
+		"PRAGMA page_size=%d;PRAGMA journal_mode=OFF;PRAGMA synchronous=OFF;" SHRINKABLE CREATE_RECORDS,
+		PAGE_BYTES);
 	sqlite3 *db = NULL;
 	struct stat st;
 	int rc = copy && create ? sqlite3_open(to, &db) : SQLITE_NOMEM;

@@ -399,7 +399,8 @@
 	X(MSG_DELETE, "msg.delete", ADMIN, "Delete a conversation from this node",                 \
 		(P(peer, PEER, MAY, "the conversation with this node")                             \
 		 P(group, TEXT, MAY, "or the conversation of this group")                          \
-		 P(until, TIME, MAY, "only messages that were sent or received before this time")), \
+		 P(until, TIME, MAY, "only messages that were sent or received before this time")  \
+		 P(unread, BOOL, MAY, "also delete unread messages, without a read receipt")),     \
 		(E(NOT_FOUND) E(STORAGE)))                                                         \
 	X(CONTACT_ADD, "contact.add", ADMIN,                                                       \
 		"Add a contact: a node outside the cluster that can exchange messages with this one", \

@@ -90,6 +90,7 @@ TYPE(Conversation, "The messages with one group or one peer.")
 	FIELD(group, text|null, "")
 	FIELD(unread, uint, "")
 	FIELD(last, ListedMessage, "")
+	OPTIONAL(former_name, text, "the name of the group, if this node has left it")
 
 RESULT(msg.talks, "Excludes messages with a topic, except for files.")
 	FIELD(talks, [Conversation], "")

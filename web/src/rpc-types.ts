@@ -1463,6 +1463,8 @@ export interface Conversation {
 	group: string | null;
 	unread: number;
 	last: ListedMessage;
+	/** the name of the group, if this node has left it */
+	former_name?: string;
 	name?: string;
 }
 

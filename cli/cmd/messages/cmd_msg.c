@@ -296,10 +296,10 @@ static void print_deleted(struct cli *c, json_t *r)
 {
 	const long long deleted = out_number(r, "deleted"), kept = out_number(r, "kept");
 
-	(void)c;
 	printf("deleted %lld message%s\n", deleted, deleted == 1 ? "" : "s");
 	if (kept)
-		printf("kept %lld: unread, undelivered, or needed by a file transfer or a command\n", kept);
+		printf("kept %lld: %sundelivered, or needed by a file transfer or a command\n", kept,
+			cli_given(c, "unread") ? "" : "unread (see --unread), ");
 }
 
 int cmd_msg_delete(struct cli *c)
@@ -315,6 +315,8 @@ int cmd_msg_delete(struct cli *c)
 		return code;
 	params = json_pack("{s:s, s:s*}", c->argv[0][0] == '%' ? "group" : "peer", c->argv[0], "until",
 		cli_given(c, "until") ? rfc3339_text(until, text) : NULL);
+	if (cli_given(c, "unread"))
+		json_object_set_new(params, "unread", json_true());
 	code = rpc_call(c, "msg.delete", params, DELETE_MS, &r);
 	return code ? code : out_result(c, r, view_is_deleted(r) ? CLI_OK : CLI_FAILED, print_deleted);
 }

@@ -259,10 +259,12 @@ static void on_conversations(void *arg, const struct msgdb_result *a)
 
 	for (size_t i = 0; i < a->count; i++) {
 		json_t *last = message_json(ticket_node(t), &a->rows[i], MESSAGE_JSON_PREVIEW);
+		json_t *group = json_object_get(last, "group");
 
 		json_array_append_new(talks,
-			json_pack("{s:O?, s:O?, s:I, s:o}", "peer_id", json_object_get(last, "peer_id"), "group",
-				json_object_get(last, "group"), "unread", (json_int_t)a->rows[i].unread, "last", last));
+			json_pack("{s:O?, s:O?, s:I, s:o, s:s*}", "peer_id", json_object_get(last, "peer_id"), "group",
+				group, "unread", (json_int_t)a->rows[i].unread, "last", last, "former_name",
+				groups_get_former_name(messages_of(ticket_node(t))->groups, json_string_value(group))));
 	}
 	if (a->err) {
 		json_decref(talks);

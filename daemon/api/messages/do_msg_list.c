@@ -6,6 +6,7 @@
 #include "daemon/api/dispatch.h"
 #include "daemon/api/messages/message_clients.h"
 #include "daemon/control/known.h"
+#include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
@@ -42,15 +43,42 @@ static void on_list(void *arg, const struct msgdb_result *a)
 	free(l);
 }
 
-/* A group ID may also name a group that this node has left, because its messages remain in the history. */
+/* The messages of a removed member or contact remain, so its name counts unless it now means another node. */
+static struct answer *read_peer_param(struct call *c, struct peer_id *ret)
+{
+	const struct control_node *n = call_node(c);
+	const char *word = call_text(c, "peer");
+	const struct contact *removed = contacts_find_by_name(messages_of(n)->contacts, bytes_str(word));
+	struct known_choice choice;
+	struct known known;
+	bool is_unused;
+
+	known_init(&known, n);
+	known_choose(&known, word, &choice);
+	is_unused = choice.count == 0;
+	known_choice_deinit(&choice);
+	known_deinit(&known);
+	if (is_unused && core_name_owner(n->core, bytes_str(word), loop_wall(n->loop), ret))
+		return NULL;
+	if (!is_unused || !removed)
+		return call_peer(c, "peer", ret);
+	*ret = removed->peer;
+	return NULL;
+}
+
+/* Likewise for a group that this node has left. */
 static struct answer *read_group_param(struct call *c, struct msgdb_query *q)
 {
-	const char *word = call_text(c, "group");
+	const struct groups *groups = messages_of(call_node(c))->groups;
+	const char *typed = call_text(c, "group");
+	const struct bytes word = bytes_str(typed + (typed[0] == '%'));
 	const struct group_list *g;
 	struct answer *refused;
 
 	q->in_group = true;
-	if (message_id_parse(bytes_str(word + (word[0] == '%')), &q->id) == 0)
+	if (message_id_parse(word, &q->id) == 0)
+		return NULL;
+	if (groups_find(groups, word, &g) == P2P_ERR_NOT_FOUND && groups_find_former(groups, word, &q->id))
 		return NULL;
 	refused = call_group(c, "group", &g);
 	if (!refused)
@@ -79,7 +107,7 @@ struct answer *do_MSG_LIST(struct call *c)
 	if (!answer)
 		answer = call_time(c, "since", &since);
 	if (!answer && call_text(c, "peer"))
-		answer = call_peer(c, "peer", &q.peer);
+		answer = read_peer_param(c, &q.peer);
 	if (!answer && call_text(c, "group"))
 		answer = read_group_param(c, &q);
 	if (!answer && q.text && strlen(q.text) > MSGDB_TEXT_MAX)
@@ -137,14 +165,14 @@ static void on_deleted(void *arg, const struct msgdb_result *a)
 struct answer *do_MSG_DELETE(struct call *c)
 {
 	struct answer *answer = call_require_messaging(c);
-	struct msgdb_query q = {0};
+	struct msgdb_query q = {.deletes_unread = call_flag(c, "unread")};
 	struct deletion *d;
 	wall_t until = WALL_ZERO;
 
 	if (!answer && !call_text(c, "peer") == !call_text(c, "group"))
 		answer = call_refuse_param(c, "peer", "give either peer or group");
 	if (!answer)
-		answer = call_text(c, "peer") ? call_peer(c, "peer", &q.peer) : read_group_param(c, &q);
+		answer = call_text(c, "peer") ? read_peer_param(c, &q.peer) : read_group_param(c, &q);
 	if (!answer)
 		answer = call_time(c, "until", &until);
 	if (answer)

@@ -4,7 +4,7 @@ import contextlib
 import sqlite3
 import unittest
 
-from p2pos import Cluster, Line, Node, wait_until
+from p2pos import Cluster, Line, Node, strangers, wait_until
 
 
 def list_bodies(node: Node) -> list[str]:
@@ -48,6 +48,38 @@ class History(unittest.TestCase):
         unread = b.ctl("msg", "delete", a.peer_id, "--yes", check=False)
         self.assertEqual(unread.code, 1)
         self.assertIn("kept 5: unread", unread.out)
+        self.assertEqual(b.ctl("msg", "delete", a.peer_id, "--unread", "--yes").out, "deleted 5 messages\n")
+        self.assertEqual(list_bodies(b), ["all", "go"])
+        wait_until("the space is returned", lambda: sum(p.stat().st_size for p in b.dir.glob("messages.db*")) < 900_000)
+        a.ctl("msg", "send", b.peer_id, "later", "--wait", "delivered")
+
+    def test_an_ended_conversation_keeps_its_name(self) -> None:
+        cluster = self.enterContext(Cluster(2))
+        a, b = cluster.form()
+        b.ctl("config", "set", "node.name", "web2")
+        wait_until("its name is known", lambda: "web2" in a.ctl("member", "list").out)
+        a.ctl("contact", "add", f"/p2p/{strangers(1)[0]}", "--name", "bob")
+        a.ctl("group", "create", "family", "web2")
+        for to in "web2", "%family":
+            a.ctl("msg", "send", to, to, "--wait", "delivered")
+        a.ctl("msg", "cancel", a.json("msg", "send", "bob", "bob")["messages"][0]["id"])
+        a.ctl("group", "leave", "family", "--yes")
+        wait_until("the group is dissolved", lambda: not b.ask("group.list")["groups"])
+        self.assertEqual(b.json("msg", "delete", "%family", "--unread", "--yes")["deleted"], 1)
+        a.ctl("contact", "remove", "bob", "--yes")
+        a.ctl("member", "remove", "web2", "--admin-key", cluster.admin_key, "--yes", "--force")
+        a.stop()
+        a.start()
+        self.assertEqual([t.get("former_name") for t in a.ask("msg.talks")["talks"]], [None, "family", None])
+        self.assertEqual([m["preview"] for m in a.rpc("msg.list", peer="bob")["messages"]], ["bob"])
+
+        a.ctl("contact", "add", f"/p2p/{strangers(2)[1]}", "--name", "web2")
+        self.assertEqual(a.json("msg", "delete", "web2", "--yes")["deleted"], 0, "a present name comes first")
+        a.ctl("contact", "remove", "web2", "--yes")
+        for name in "%Family", "bob", "web2":
+            self.assertEqual(a.json("msg", "delete", name, "--yes")["deleted"], 1, name)
+        self.assertEqual(a.ask("msg.talks")["talks"], [])
+        self.assertIn("not in a group", a.ctl("msg", "delete", "%other", "--yes", check=False).err)
 
     def test_a_deletion_exposes_no_older_file_with_the_same_name(self) -> None:
         cluster = self.enterContext(Cluster(3))

@@ -181,6 +181,44 @@ static void a_deletion_spares_what_is_in_use_and_is_final(void **state)
 	assert_true(!is_stored(6) && is_stored(7));
 }
 
+static struct msgdb_backlog read_backlog(void)
+{
+	answer.backlog = (struct msgdb_backlog){0};
+	msgdb_get_backlogs(msgdb, on_answer, NULL);
+	await();
+	return answer.backlog;
+}
+
+static void deleting_unread_messages_frees_their_quota_and_spares_the_rest(void **state)
+{
+	const struct msgdb_query q = {.peer = bob, .until_ms = INT64_MAX, .now_ms = NOW_MS, .deletes_unread = true};
+	unsigned seed = 1;
+	struct msgdb_backlog counted;
+	enum kind kinds[200];
+
+	(void)state;
+	for (unsigned n = 0; n < 200; n++) {
+		kinds[n] = (enum kind)(rand_r(&seed) % KINDS);
+		store(n + 1, kinds[n], n % 5 == 0, n % 5 == 0 ? MSGDB_HELD : MSGDB_DELIVERED, NOW_MS);
+		if (n == 100)
+			run_retention(NOW_MS);
+	}
+	msgdb_delete_conversation(msgdb, &q, on_answer, NULL);
+	await();
+	assert_ok(answer.err);
+	counted = read_backlog();
+	restart();
+	assert_int_equal(counted.in, read_backlog().in);
+	assert_int_equal(counted.in_bytes, read_backlog().in_bytes);
+	for (unsigned n = 0; n < 200; n++) {
+		if (n % 5 != 0)
+			store(n + 1, kinds[n], false, MSGDB_DELIVERED, NOW_MS); /* a replay */
+		assert_int_equal(is_stored(n + 1), n % 5 == 0 || (kinds[n] != TEXT && kinds[n] != RESULT));
+	}
+	run_retention(NOW_MS);
+	assert_size_is_exact();
+}
+
 static void the_number_of_a_deleted_message_is_not_used_again(void **state)
 {
 	(void)state;
@@ -317,6 +355,7 @@ int main(void)
 		TEST(a_retention_time_starts_when_a_message_is_read),
 		TEST(the_limit_warns_first_and_refuses_nothing),
 		TEST(a_deletion_spares_what_is_in_use_and_is_final),
+		TEST(deleting_unread_messages_frees_their_quota_and_spares_the_rest),
 		TEST(the_number_of_a_deleted_message_is_not_used_again),
 		TEST(unfinished_messages_displace_no_history),
 		TEST(old_unread_rows_do_not_keep_finished_commands),
