@@ -62,7 +62,7 @@ def capture(browser: Browser, route: str, path: pathlib.Path, width: int = 1280,
 
 def capture_all(browser: Browser, folder: pathlib.Path, views: dict[str, str]) -> None:
     for name, route in views.items():
-        for width in 1280, 380:
+        for width in 1280, 375:
             for theme in "light", "dark":
                 capture(browser, route, folder / f"{name}-{width}-{theme}.png", width, theme)
 

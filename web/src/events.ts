@@ -55,6 +55,7 @@ export function mergeEvents(nodes: Pick<Node, 'peer_id' | 'clock_ahead_ms' | 'ev
 		const id = identify(e), known = id && latest.get(id.subject);
 		if (id && known?.outcome === id.outcome && !known.event.by.some((by) => e.by.includes(by)) && (e.kind === 'snapshot' || e.time - known.event.time < SAME_MS)) {
 			known.event.by.push(...e.by);
+			if (e.what === 'stopped' || e.what === 'started') Object.assign(known.event, { what: e.what, reason: e.reason }); // the others see only a connection
 			if (e.routine) known.event.routine = true; // an older server does not mark it
 			continue;
 		}

@@ -6,7 +6,7 @@ import { App } from './app';
 import { BackendContext } from './polling';
 import { type Backend, Refused } from './backend';
 import { isLocal, isReadOnly, openLocal } from './local';
-import { keep, kept } from './route';
+import { followLink, keep, kept } from './route';
 import { RemoteApp } from './remote-app';
 import './style.css';
 import { languages, WordsContext } from './words';
@@ -36,5 +36,6 @@ function Start(): JSX.Element {
 	);
 }
 
+document.addEventListener('click', followLink);
 const root = document.getElementById('app');
 if (root) render(<Start />, root);

@@ -135,6 +135,7 @@ export class Messaging {
 			this.asking = new Map((await this.wire.ask('file.list')).messages.filter((m) => m.direction === 'in' && m.file.state === 'offered').map((m) => [m.id, m]));
 			this.talks = talks;
 			this.refused = null;
+			learn(talks.map((t) => ({ peer_id: sideOf(t), name: t.former_name ? `%${t.former_name}` : null })));
 			learn(talks.filter((t) => !t.group));
 			learn(this.contacts);
 			learn(this.groups.map((g) => ({ peer_id: g.id, name: `%${g.name}` })));

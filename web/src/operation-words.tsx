@@ -9,7 +9,7 @@ const s = (n: number): string => (n === 1 ? '' : 's');
 const seconds = (ms: number): string => (ms / 1000).toFixed(ms < 100 ? 2 : ms < 10_000 ? 1 : 0);
 
 export const operationsEn = {
-	levels: { ok: 'OK.', warning: 'At risk.', critical: 'Failing.' } satisfies Record<Level, string>,
+	levels: { ok: 'OK.', warning: 'At risk.', critical: 'Critical.' } satisfies Record<Level, string>,
 	/** The codes of a verdict that have a more exact label than their level. */
 	labels: { no_holder: 'No holder.', lease_vacant: 'No holder.', service_down: 'Down.', service_stopped: 'Stopped.' },
 	outdated: 'Outdated.',

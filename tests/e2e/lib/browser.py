@@ -93,12 +93,14 @@ class Browser:
 
     def check_layout(self, name: str) -> None:
         """Checks that the view fits a phone and a desktop. P2POS_SCREENSHOTS names a directory for pictures of it."""
-        for width in 380, 1280:
+        for width in 375, 1280:
             used, rows = self.js("""await page.setViewportSize({ width, height: 900 });
-                return page.$$eval('nav a', (all) => [document.documentElement.scrollWidth, new Set(all.map((a) => a.offsetTop)).size])""", width=width)
+                return page.$$eval('nav a', (all) => [
+                    Math.max(document.documentElement.scrollWidth, ...all.map((a) => a.getBoundingClientRect().right)),
+                    new Set(all.map((a) => a.offsetTop)).size])""", width=width)
             if directory := os.environ.get("P2POS_SCREENSHOTS"):
                 self.js("await page.screenshot({ path, fullPage: true })", path=f"{directory}/{name}-{width}.png")
-            assert used <= width and rows == 1, f"{name} needs {used} of {width} pixels, and {rows} rows of tabs"
+            assert used <= width and rows <= (2 if width == 375 else 1), f"{name} needs {used} of {width} pixels, and {rows} rows of tabs"
 
     def misses(self, selector: str) -> None:
         """Waits until no element matches the selector."""

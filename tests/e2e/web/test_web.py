@@ -346,12 +346,15 @@ class Page(unittest.TestCase):
         b.sees("h1", "OK.")
         print(f"\nfrom the address to the cluster: {b.js('return Date.now() - began')} ms")
         self.assertNotIn(self.web.address.partition("#")[2], b.js("return page.url()"))
+        b.js("await page.addInitScript(() => addEventListener('hashchange', (e) => window.isBusy && e.stopImmediatePropagation()))")
         b.js("await page.reload()")
         b.sees("h1", "OK.")
-        b.js("await page.click('nav a >> nth=1')")
-        b.sees("h1", "The cluster has 3 members.")  # the key is now stored in the new history entry
-        b.js("await page.reload()")
+        b.js("""const loaded = page.waitForEvent('load');
+            await page.$eval('nav a >> nth=1', (a) => { window.isBusy = true; a.click(); location.reload(); });
+            await loaded""")  # the reload comes before the page has reacted
         b.sees("h1", "The cluster has 3 members.")
+        b.js("await page.goBack()")
+        b.sees("nav [aria-current]", "Cluster")
         for address in self.web.address, self.web.address.partition("#")[0]:  # without the secret, it does not ask for a bundle
             b.js("const second = await context.newPage(); await second.goto(address);"
                  "await second.locator('main', { hasText: 'one-time link has already been used' }).waitFor(); await second.close()", address=address)

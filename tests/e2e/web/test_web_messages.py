@@ -125,6 +125,28 @@ class Messages(unittest.TestCase):
         self.assertEqual(b.js("return page.inputValue('textarea')"), "")
         b.sees(self.states("only once"), "delivered")
 
+    def test_a_pasted_picture_is_sent_after_a_confirmation(self) -> None:
+        b, (first, other, third) = self.browser, self.cluster
+        for _ in range(12):  # their count widens the tabs
+            third.rpc("msg.send", to=[first.peer_id], body="unread")
+        self.open(other)
+        paste = """await page.$eval('textarea', (field, [name, text]) => {
+            const clipboardData = new DataTransfer();
+            clipboardData.items.add(new File(['pixels'], name, { type: 'image/png' }));
+            if (text) clipboardData.setData('text/plain', text);
+            field.dispatchEvent(new ClipboardEvent('paste', { clipboardData, bubbles: true }));
+        }, [name, text])"""
+        b.js(paste, name="mistake.png", text="")
+        b.js("await page.click('.upload >> text=Cancel')")
+        b.js(paste, name="image.png", text="")
+        b.js(paste, name="cells.png", text="a spreadsheet offers both")
+        b.sees(".upload", "image.png")
+        b.sees("nav .count", "12")
+        b.check_layout("pasted")
+        b.js("await page.click('.upload >> text=Send')")
+        wait_until("it arrives", (other.dir / "inbox/image.png").exists)
+        self.assertEqual([m["file"]["name"] for m in first.ask("file.list")["messages"] if m["file"]["name"].endswith(".png")], ["image.png"])
+
     def test_a_group_is_created_used_and_left(self) -> None:
         b = self.browser
         first, here, offline = self.cluster
@@ -154,7 +176,8 @@ class Messages(unittest.TestCase):
         b.sees(".ask", "This server created the group, so leaving deletes it for all members.")
         b.js("await page.click('text=Leave now')")
         wait_until("it is over", lambda: not first.json("group", "list")["groups"] + here.json("group", "list")["groups"])
-        b.js("await page.click('th a[href*=\"-\"]')")  # the conversation is kept
+        b.sees("main a", "New group…")
+        b.js("await page.reload(); await page.click('th >> text=%Смена-值班')")  # the conversation and its name are kept
         b.sees(".lead", "This server is no longer in this group.")
         b.sees(".pane li", "with me, too")
 

@@ -16,6 +16,7 @@ import { short } from '../names';
 import { Action, EquivalentCommand, Command } from '../parts';
 import { type PreparedRevocation, prepareRevocation, revoke } from '../publish';
 import { compareRoles } from '../roles';
+import { navigate } from '../route';
 import { canonical, peersOf } from '../signed';
 import { isOutdated } from '../verdict';
 import { faultText, useWords } from '../words';
@@ -36,7 +37,7 @@ function RevokeById(): JSX.Element {
 	const submit = (e: Event): void => {
 		e.preventDefault();
 		const id = canonical(text.trim());
-		if (id) location.hash = `#/revoke/${id}`;
+		if (id) navigate(`#/revoke/${id}`);
 		setWrong(!id);
 	};
 	return (

@@ -8,6 +8,7 @@ import { BackendContext, usePolling } from '../polling';
 import { isGroup, type Messaging, sideOf, type Upload, useMessaging, selectorFor } from '../messaging';
 import { nameOf } from '../names';
 import { focus } from '../parts';
+import { navigate } from '../route';
 import { amount, deliveryStateOf, deliveryStatesOf, FILE_BYTES_MAX, type Held, isSafeName, isTooLong, isWhole, type Line, linesOf, offerOf, plain, splitLinks, withEarlier, withNewest, withEvent } from '../conversation';
 import { faultText, useWords, type Words } from '../words';
 import { Download, Picture } from './received';
@@ -144,6 +145,7 @@ const drafts = new Map<Id, string>();
 function Write({ id, messaging }: { id: Id; messaging: Messaging }): JSX.Element {
 	const w = useWords(), name = nameOf(id);
 	const [text, setText] = useState(drafts.get(id) ?? ''), [isBusy, setBusy] = useState(false), [wrong, setWrong] = useState('');
+	const [pasted, setPasted] = useState<File[]>([]);
 	const type = (next: string): void => {
 		drafts.set(id, next);
 		setText(next);
@@ -167,17 +169,28 @@ function Write({ id, messaging }: { id: Id; messaging: Messaging }): JSX.Element
 		}
 		setBusy(false);
 	};
-	const sendFiles = (files: FileList | null | undefined): void => {
+	const sendFiles = (files: FileList | File[] | null | undefined): void => {
 		const all = [...(files ?? [])];
 		setWrong(all.some((f) => f.size > FILE_BYTES_MAX) ? w.talk.tooLarge : all.some((f) => !isSafeName(f.name)) ? w.talk.badName : '');
 		messaging.send(all.filter((f) => f.size <= FILE_BYTES_MAX && isSafeName(f.name)), id);
+	};
+	/** The user cannot see the clipboard, so its files need a confirmation. Office programs add a picture to copied text. */
+	const paste = (e: ClipboardEvent): void => {
+		if (e.clipboardData?.files.length && !e.clipboardData.getData('text/plain')) setPasted([...e.clipboardData.files]);
 	};
 	return (
 		<form class="write" onSubmit={(e) => { e.preventDefault(); void send(); }} onDragOver={(e) => { e.preventDefault(); }}
 			onDrop={(e) => { e.preventDefault(); sendFiles(e.dataTransfer?.files); }}>
 			{wrong ? <p class="alert" role="alert">{wrong}</p> : null}
 			<Uploads messaging={messaging} to={id} />
-			<textarea rows={1} ref={focus} aria-label={w.talk.write(name)} placeholder={w.talk.write(name)} title={w.talk.enter} value={text}
+			{pasted.length ? (
+				<p class="upload">
+					<span>{pasted.map((f) => `${plain(f.name)} (${amount(f.size)})`).join(', ')}</span>
+					<button type="button" class="small" onClick={() => { sendFiles(pasted); setPasted([]); }}>{w.talk.send}</button>
+					<button type="button" class="small" onClick={() => { setPasted([]); }}>{w.ops.cancel}</button>
+				</p>
+			) : null}
+			<textarea rows={1} ref={focus} onPaste={paste} aria-label={w.talk.write(name)} placeholder={w.talk.write(name)} title={w.talk.enter} value={text}
 				onInput={(e) => { type(e.currentTarget.value); }}
 				onKeyDown={(e) => {
 					if (e.key !== 'Enter' || e.shiftKey || e.isComposing) return; // with an input method, such as for Chinese, Enter selects a candidate
@@ -280,7 +293,7 @@ function DeleteConversation({ id, messaging, onChange }: { id: Id; messaging: Me
 		try {
 			const { kept } = await messaging.wire.ask('msg.delete', paramsFor(id));
 			if (kept) setNote(w.talk.keptMessages(kept));
-			else location.hash = '#/messages';
+			else navigate('#/messages');
 			onChange();
 		} catch (e) {
 			setNote(faultText(w, e));

@@ -6,6 +6,7 @@ import type { Id, Status } from '../answers';
 import { useMessaging } from '../messaging';
 import { displayName, nameOf } from '../names';
 import { focus } from '../parts';
+import { navigate } from '../route';
 import { compareText } from '../servers';
 import { faultText, useWords } from '../words';
 
@@ -19,7 +20,7 @@ export function GroupPage({ status, id }: { status: Status; id: Id }): JSX.Eleme
 
 	const act = async (deed: () => Promise<string>): Promise<void> => {
 		try {
-			location.hash = await deed();
+			navigate(await deed());
 		} catch (e) {
 			setWrong(faultText(w, e));
 		}

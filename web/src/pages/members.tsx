@@ -9,6 +9,7 @@ import { useHistory } from '../histories';
 import { displayName, nameOf, short } from '../names';
 import { Action, Axis, Band, Section, seen, PeerName } from '../parts';
 import { hasRoles } from '../roles';
+import { navigate } from '../route';
 import { endpoint, isMissed, tagsOf } from '../servers';
 import { canonical } from '../signed';
 import { ms } from '../time';
@@ -50,7 +51,7 @@ function AddById({ draft }: { draft: Draft }): JSX.Element {
 	const add = (e: Event): void => {
 		e.preventDefault();
 		const id = canonical(text.trim());
-		if (id) location.hash = draftLink(draft.add.includes(id) ? draft : toggled(draft, 'add', id));
+		if (id) navigate(draftLink(draft.add.includes(id) ? draft : toggled(draft, 'add', id)));
 		setWrong(!id);
 	};
 	return (

@@ -9,6 +9,7 @@ import { displayName, nameOf } from '../names';
 import { focus, Section } from '../parts';
 import { amount, around, FILE_TOPIC, linesOf, offerOf, plain } from '../conversation';
 import { useRequests } from '../requests';
+import { navigate } from '../route';
 import { compareText } from '../servers';
 import { faultText, useWords, type Words } from '../words';
 import { Preview, DeliveryStatus } from './conversation';
@@ -24,7 +25,7 @@ function Find({ text = '' }: { text?: string }): JSX.Element {
 	const [typed, setTyped] = useState(text);
 	const find = (e: Event): void => {
 		e.preventDefault();
-		location.hash = typed.trim() ? `#/messages/${encodeURIComponent(typed.trim())}` : '#/messages';
+		navigate(typed.trim() ? `#/messages/${encodeURIComponent(typed.trim())}` : '#/messages');
 	};
 	return (
 		<form class="find" role="search" onSubmit={find}>

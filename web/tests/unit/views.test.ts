@@ -25,7 +25,7 @@ const service = (name: string, more: Partial<Service> = {}): Service =>
 
 test('the level, text and tolerance are those of the daemon, also for an unknown code', () => {
 	const verdict = { level: 'critical', code: 'on_fire', subject: 'db', count: 2, tolerates: 0, text: 'service db is on fire', tolerance_text: 'tolerates no more failures' };
-	assert.deepEqual(describeVerdict(en, status(3, { verdict })), { level: 'critical', label: 'Failing.', text: 'Service db is on fire.', tolerance: 'Tolerates no more failures.' });
+	assert.deepEqual(describeVerdict(en, status(3, { verdict })), { level: 'critical', label: 'Critical.', text: 'Service db is on fire.', tolerance: 'Tolerates no more failures.' });
 	assert.deepEqual(describeVerdict(zh, status(3, { verdict })), { level: 'critical', label: '故障。', text: 'Service db is on fire.', tolerance: '不能再容忍故障。' });
 	assert.equal(describeVerdict(zh, status(3, { verdict: { ...verdict, code: 'service_failing' } })).text, '服务 db 等 2 个出现故障。');
 });
@@ -105,6 +105,17 @@ test('an event that several servers recorded appears once, and a repeated one tw
 		{ peer_id: 'c', clock_ahead_ms: 0, events: [at(110, 'started', 'c'), at(111, 'up', 'a')] },
 	], []);
 	assert.deepEqual(merged.map((e) => `${e.time / 1000} ${e.what ?? ''} ${e.by.join('')}`), ['100 down ab', '101 lease_moved ab', '110 started ca', '120 down a']);
+});
+
+test('a clean restart reads the same whichever server records it first', () => {
+	const at = (ms: number, what: string): Event => ({ at: new Date(ms).toISOString(), kind: 'presence', what, peer_id: 'b' });
+	for (const lead of [-5, 5]) {
+		const merged = mergeEvents([
+			{ peer_id: 'a', clock_ahead_ms: 0, events: [at(1000 + lead, 'down'), at(3000 + lead, 'up')] },
+			{ peer_id: 'b', clock_ahead_ms: 0, events: [at(1000, 'stopped'), at(3000, 'started')] },
+		], []);
+		assert.deepEqual(merged.map((e) => e.what), ['stopped', 'started']);
+	}
 });
 
 test('routine events fill the free lines and a quarter of all, and push out nothing else', () => {
