@@ -293,9 +293,8 @@ static const struct step {
 #define STEP_KINDS      (sizeof(steps) / sizeof(steps[0]))
 #define STEP_WEIGHT_MAX 8
 
-static unsigned select_steps(void)
+static unsigned select_steps(const char *names)
 {
-	const char *names = getenv("STEPS");
 	unsigned selected = 0;
 
 	for (unsigned i = 0; i < STEP_KINDS; i++) {
@@ -352,16 +351,21 @@ static int end_any_order(void **state)
 	return 0;
 }
 
-static void run_any_order(uint64_t seed)
+static void run_named_steps(uint64_t seed, const char *names)
 {
 	unsigned selected;
 
 	start_any_order(seed);
-	selected = select_steps();
+	selected = select_steps(names);
 	for (unsigned i = 0; i < ANY_ORDER_STEPS; i++)
 		run_step(selected);
 	settle_cluster();
 	(void)end_any_order(NULL);
+}
+
+static void run_any_order(uint64_t seed)
+{
+	run_named_steps(seed, getenv("STEPS"));
 }
 
 static void any_order_of_commands_is_safe(void **state)
@@ -381,6 +385,8 @@ static void any_order_of_commands_is_safe(void **state)
 	run_any_order(802193); /* both former voters are restored, and are added again later */
 	run_any_order(803220); /* a member is removed and added again without its knowledge */
 	run_any_order(803524); /* one of two voters is wiped before the other has imported its promises */
+	/* Two successive sole voters are restored, the second to a time when it was no member. */
+	run_named_steps(930026, "restore,change,rekey,cut,expire");
 }
 
 #endif

@@ -50,6 +50,9 @@ void founding_note_members(struct leases *l)
 		v->is_unused_key = false;
 		voters_mark_changed(l);
 	}
+	/* It has recovered under an older snapshot, so founding_note_recovery() has looked at the wrong members. */
+	if (v->standing == VOTER_LOST && voters_are_members(l) && voters_must_import(l))
+		v->is_recovered = false;
 	if (v->is_founder && !lease_is_voting(l, &l->self)) {
 		v->is_founder = false;
 		voters_mark_changed(l);
