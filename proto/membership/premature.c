@@ -18,6 +18,14 @@ bool premature_covers(const struct premature *p, const struct snapshot *s, const
 	return false;
 }
 
+bool premature_contains(const struct premature *p, const struct snapshot *s)
+{
+	for (size_t i = 0; i < PREMATURE_MAX; i++)
+		if (memcmp(p->hashes[i], s->hash, SNAPSHOT_HASH_BYTES) == 0)
+			return true;
+	return false;
+}
+
 void premature_add(
 	struct premature *p, const struct snapshot *s, const struct snapshot *current, struct membership_events *events)
 {
