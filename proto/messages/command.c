@@ -101,6 +101,8 @@ bool command_is_late(const struct command_stamp *c, const struct command_stamp *
 		return false;
 	if (c->number < newest->number && c->sent_ms <= newest->created_ms)
 		return true; /* it has arrived first too */
+	if (is_dated_ahead(c->created_ms, cluster_ms) && c->created_ms < newest->created_ms)
+		return true; /* both are dated ahead, probably by the same clock */
 	if (is_dated_ahead(newest->sent_ms, cluster_ms))
 		return false; /* that was not known when it started */
 	return c->created_ms < newest->sent_ms;

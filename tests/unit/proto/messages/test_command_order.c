@@ -100,7 +100,7 @@ static void the_recipients_clock_never_changes_which_command_is_late(void **stat
 	}
 }
 
-static void a_sender_whose_clock_is_ahead_blocks_no_later_command(void **state)
+static void a_sender_whose_clock_is_ahead_blocks_no_sender_with_the_right_time(void **state)
 {
 	unsigned checked = 0;
 
@@ -111,7 +111,8 @@ static void a_sender_whose_clock_is_ahead_blocks_no_later_command(void **state)
 		rng_seed(&w.rng, seed);
 		for (int step = 0; step < 200; step++) {
 			const struct release *r = advance(&w), *before = w.deployed;
-			const bool is_later = r && before && r->true_ms > before->true_arrival_ms;
+			const bool has_right_date = r && r->created_ms == r->true_ms;
+			const bool is_later = has_right_date && before && r->true_ms > before->true_arrival_ms;
 
 			if (r && !try_to_deploy(&w, r) && w.knows_members)
 				assert_false(is_later);
@@ -158,11 +159,23 @@ static void a_command_that_is_dated_ahead_does_not_follow_one_that_arrived_later
 	assert_true(command_is_late(&ahead, &newest, START_MS + 9));
 }
 
+static void two_commands_of_a_fast_signer_keep_their_order(void **state)
+{
+	const struct command_stamp second = command_make_stamp(1, START_MS + DAY_MS + 1, START_MS, START_MS);
+	const struct command_stamp first = command_make_stamp(2, START_MS + DAY_MS, START_MS + 5, START_MS + 5);
+	const struct command_stamp third = command_make_stamp(3, START_MS + DAY_MS + 2, START_MS + 9, START_MS + 9);
+
+	(void)state;
+	assert_true(command_is_late(&first, &second, START_MS + 5));
+	assert_false(command_is_late(&third, &second, START_MS + 9));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(two_commands_of_a_fast_signer_keep_their_order),
 		cmocka_unit_test(the_recipients_clock_never_changes_which_command_is_late),
-		cmocka_unit_test(a_sender_whose_clock_is_ahead_blocks_no_later_command),
+		cmocka_unit_test(a_sender_whose_clock_is_ahead_blocks_no_sender_with_the_right_time),
 		cmocka_unit_test(commands_that_are_further_apart_than_the_senders_errors_keep_their_order),
 		cmocka_unit_test(a_command_that_is_dated_ahead_does_not_follow_one_that_arrived_later),
 	};
