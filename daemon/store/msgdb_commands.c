@@ -303,6 +303,9 @@ static int merge_status(struct msgdb_conn *db, const struct msgdb_job *j, const 
 
 	if (s.state == COMMAND_REJECTED && j->mark.why)
 		mark.why = j->mark.why;
+	else if (s.state == COMMAND_REJECTED &&
+		 row->state == MSGDB_DELIVERED) /* a late acknowledgement can revive it */
+		mark.why = MESSAGE_REJECTED;
 	else if (s.state == row->command.state && s.attempts == row->command.attempts)
 		return SQLITE_OK;
 	else if (s.state == COMMAND_REJECTED)

@@ -28,6 +28,15 @@ static size_t list_keys(const struct message *m, struct order_key ret[2])
 	return 2;
 }
 
+/* The key under which a retry is recorded. No topic begins with a slash. */
+static struct order_key make_retry_key(const struct message *m)
+{
+	struct order_key key = {MSGDB_RECORD_NEWEST_FILE, "/"};
+
+	(void)message_id_text(&m->id, key.text + 1);
+	return key;
+}
+
 /* Without a record, `ret` is zero. */
 static int read_newest(struct msgdb_conn *db, const struct order_key *key, struct command_stamp *ret)
 {
@@ -75,9 +84,7 @@ int msgdb_record_start(struct msgdb_conn *db, const struct msgdb_row *row, const
 
 	for (size_t i = 0; i < count && rc == SQLITE_OK; i++) {
 		rc = read_newest(db, &keys[i], &newest);
-		if (rc != SQLITE_OK || command_is_late(&stamp, &newest, cluster_ms))
-			continue;
-		if (stamp.number != newest.number) /* a retried command has the time of the one that superseded it */
+		if (rc == SQLITE_OK && stamp.number != newest.number && !command_is_late(&stamp, &newest, cluster_ms))
 			rc = write_newest(db, &keys[i], stamp);
 	}
 	if (rc != SQLITE_OK || count == 1 || cluster_ms == 0)
@@ -88,32 +95,43 @@ int msgdb_record_start(struct msgdb_conn *db, const struct msgdb_row *row, const
 	return msgdb_execute(st);
 }
 
-/* The records keep their times, so every other command that was late stays late. */
+/* A retry overrides the command that was the newest of the topic at that time, and no later one. */
 int msgdb_record_retry(struct msgdb_conn *db, const struct msgdb_job *j)
 {
 	struct command_stamp newest;
-	struct order_key keys[2];
+	struct order_key keys[2], retry;
 	struct message m;
-	int rc = SQLITE_OK;
+	int rc;
 
 	if (!j->result.is_new || j->result.count == 0 || j->mark.is_out || j->mark.state != MSGDB_DELIVERED)
 		return SQLITE_OK;
 	if (j->rows[0].why != MESSAGE_SUPERSEDED || message_parse(j->rows[0].raw, &m))
 		return SQLITE_OK;
-	for (size_t i = list_keys(&m, keys); i > 0 && rc == SQLITE_OK; i--) {
-		rc = read_newest(db, &keys[i - 1], &newest);
-		if (rc != SQLITE_OK || newest.number == 0)
-			continue;
-		newest.number = j->rows[0].number;
-		rc = write_newest(db, &keys[i - 1], newest);
-	}
+	(void)list_keys(&m, keys);
+	retry = make_retry_key(&m);
+	rc = read_newest(db, &keys[0], &newest);
+	return rc == SQLITE_OK ? write_newest(db, &retry, newest) : rc;
+}
+
+static int is_superseded(struct msgdb_conn *db, const struct message *m, const struct command_stamp *stamp,
+	const struct order_key *key, int64_t cluster_ms, bool *ret)
+{
+	const struct order_key retry = make_retry_key(m);
+	struct command_stamp newest, overridden;
+	int rc = read_newest(db, key, &newest);
+
+	*ret = command_is_late(stamp, &newest, cluster_ms);
+	if (rc != SQLITE_OK || !*ret)
+		return rc;
+	rc = read_newest(db, &retry, &overridden);
+	*ret = overridden.number == 0 || newest.sent_ms > overridden.sent_ms;
 	return rc;
 }
 
 int msgdb_check_order(struct msgdb_conn *db, struct msgdb_job *j)
 {
 	const int64_t cluster_ms = j->query.cluster_ms;
-	struct command_stamp stamp, newest;
+	struct command_stamp stamp;
 	struct order_key keys[2];
 	struct message m;
 	int rc = SQLITE_OK;
@@ -126,11 +144,9 @@ int msgdb_check_order(struct msgdb_conn *db, struct msgdb_job *j)
 			continue;
 		stamp = command_make_stamp(row->number, m.created_ms, row->delivered_ms, cluster_ms);
 		count = list_keys(&m, keys);
-		rc = read_newest(db, &keys[0], &newest);
-		row->is_late = command_is_late(&stamp, &newest, cluster_ms);
-		if (rc == SQLITE_OK && count == 2)
-			rc = read_newest(db, &keys[1], &newest);
-		row->is_late_by_name = command_is_late(&stamp, &newest, cluster_ms);
+		rc = is_superseded(db, &m, &stamp, &keys[0], cluster_ms, &row->is_late);
+		if (rc == SQLITE_OK)
+			rc = is_superseded(db, &m, &stamp, &keys[count - 1], cluster_ms, &row->is_late_by_name);
 	}
 	return rc;
 }

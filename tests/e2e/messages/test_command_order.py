@@ -84,6 +84,12 @@ class Order(HandlerCase):
             self.assertEqual(log.read_text(), "release hotfix ")
             self.assertEqual(self.dead(c, "fix"), [])
 
+        with self.subTest("one retry can name several"):
+            ids = [self.send(c, "fix", name, code=1, is_slow=True)["id"] for name in ("one", "two")]
+            b.ctl("msg", "dead", "retry", *ids)
+            wait_until("both have run", lambda: log.read_text() == "release hotfix one two ")
+            wait_until("the alerts end", lambda: not has_alert(b) and not has_alert(c))
+
         with self.subTest("with --late by-name, only a file with the same name makes another one late"):
             log = self.deploy_to("certificate", "--late", "by-name")
             self.send(a, "certificate", "www.pem")
