@@ -143,15 +143,21 @@ static size_t count_unknown(const struct core *c, mono_t now)
 	return count;
 }
 
+static bool may_become_healthy(const struct core *c)
+{
+	if (!c->configured || c->status.state == CORE_HEALTHY)
+		return false;
+	return c->voters_online >= snapshot_quorum(&c->members.held);
+}
+
 size_t trust_count_ahead(const struct core *c, mono_t now, enum core_outdated *ret_why)
 {
 	const bool may_be_outdated = c->members.late || c->members.lacks_key;
-	const bool lacks_quorum = c->configured && c->status.state != CORE_HEALTHY;
 	bool knows_any_snapshot = false, awaits_voter = false;
 	size_t count = 0, unknown;
 
 	*ret_why = CORE_UP_TO_DATE;
-	if (!may_be_outdated && !lacks_quorum) /* this runs after every event */
+	if (!may_be_outdated && !may_become_healthy(c)) /* this runs after every event */
 		return 0;
 	list_each (node, &c->member_links) {
 		const struct link *l = list_entry(node, struct link, order);

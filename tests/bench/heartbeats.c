@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "proto/base/err.h"
 #include "proto/cluster/core.h"
 #include "tests/bench/bench.h"
 #include "tests/lib/golden.h"
@@ -49,6 +50,8 @@ static void pull_decisions(struct yard *y)
 			core_pong(y->core, d.conn, 500000, y->wall, y->now);
 		else if (d.kind == CORE_STORE_SNAPSHOT)
 			core_stored(y->core, d.u.store.token, true, y->wall, y->now);
+		else if (d.kind == CORE_PULL) /* the node is healthy only after it has compared snapshots */
+			core_pull_done(y->core, d.conn, BYTES_NONE, P2P_ERR_UNSUPPORTED, y->wall, y->now);
 		bench_need(d.kind != CORE_CLOSE);
 	}
 }
