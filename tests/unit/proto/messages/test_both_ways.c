@@ -208,12 +208,13 @@ static void message(struct rng *rng, struct texts *t)
 	else
 		v.read = bytes_of(ids, sizeof(ids));
 	v.attempt = 1 + (unsigned)rng_below(rng, 1000);
+	v.rejection = MESSAGE_REJECTED + (unsigned)rng_below(rng, MESSAGE_WRONG_SENDER - MESSAGE_REJECTED + 1);
 	v.output = bytes_of(body, 1 + rng_below(rng, sizeof(body)));
 	v.errors = bytes_of(ids, 1 + rng_below(rng, sizeof(ids)));
 	/* message_sign() appends the signature later; test_message.c covers it. */
 	assert_filled(v, FIELD(id), FIELD(from), FIELD(to), FIELD(topic), FIELD(type), FIELD(body),
 		FIELD(created_ms), FIELD(expires_ms), FIELD(has_group), FIELD(group), FIELD(is_reply),
-		FIELD(in_reply_to), FIELD(wants_receipt), FIELD(read), FIELD(attempt), FIELD(output), FIELD(errors),
+		FIELD(in_reply_to), FIELD(wants_receipt), FIELD(read), FIELD(attempt), FIELD(rejection), FIELD(output), FIELD(errors),
 		LOCAL_FIELD(is_signed), LOCAL_FIELD(before_signature), LOCAL_FIELD(proof), LOCAL_FIELD(sig));
 	assert_ok(message_encode(&t->meant, &v));
 	assert_ok(message_parse(buf_bytes(&t->meant), &w));
@@ -221,6 +222,7 @@ static void message(struct rng *rng, struct texts *t)
 	assert_true(v.created_ms == w.created_ms && v.expires_ms == w.expires_ms && v.wants_receipt == w.wants_receipt);
 	assert_true(v.has_group == w.has_group && message_id_eq(&v.group, &w.group));
 	assert_true(v.is_reply == w.is_reply && message_id_eq(&v.in_reply_to, &w.in_reply_to));
+	assert_int_equal(v.rejection, w.rejection);
 	assert_bytes(v.topic, w.topic);
 	assert_bytes(v.type, w.type);
 	assert_bytes(v.body, w.body);
