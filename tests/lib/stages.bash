@@ -301,6 +301,9 @@ stage_postgres_versions() {
     tests/with-postgres "$prefix/18" python3 tests/e2e/run.py --parallel service_postgres postgres_takeover \
       postgres_copies.Copies.test_a_failover_slot_survives_two_moves \
       postgres_prerequisites.Changes.test_a_move_is_refused_until_a_new_failover_slot_is_synchronized || code=1
+  micromamba create -qy -p "$prefix/14" --override-channels -c conda-forge postgresql=14 &&
+    tests/with-postgres "$prefix/14" python3 tests/e2e/run.py --parallel \
+      postgres_compare.Compare.test_before_version_15_the_profile_has_the_version_of_glibc || code=1
   rm -rf "$prefix"
   return "$code"
 }
