@@ -171,7 +171,6 @@ void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t 
 	add_members(c, &d, now);
 	remove_members(c, old, &d, wall);
 	c->configured = c->me->is_member;
-	c->members.is_removed = !c->configured;
 	if (d.added_count > 0 && c->members.held_source != SNAPSHOT_STORED)
 		c->grown = now;
 	state_note_snapshot(c, was_configured && !c->configured);

@@ -231,6 +231,8 @@ static void note_premature(struct accept *a, struct snapshot *s, wall_t wall)
 
 	if (!m->has_held || premature_covers(&m->premature, s, &m->held))
 		return;
+	if (wall_cmp(wall_add_sec(wall, SNAPSHOT_FUTURE_SEC), m->held.issued_at) < 0) /* this clock may be behind */
+		return;
 	if (verify(a, s, SNAPSHOT_STORED, wall, NULL) == 0 && snapshot_check_chain(s))
 		premature_add(&m->premature, s, &m->held, a->o.events);
 }

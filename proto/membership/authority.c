@@ -56,8 +56,8 @@ bool authority_is_superseded(const struct members *m, const struct snapshot *s)
 {
 	if (!m->has_held || s->reset.number > m->held.reset.number) /* the system key has decided */
 		return false;
-	/* A removed node cannot ask the voters, and the date of its removal is no better. */
-	if (m->is_removed && premature_contains(&m->premature, &m->held))
+	/* Otherwise the nodes that have taken either of two such snapshots would stay apart. */
+	if (premature_contains(&m->premature, &m->held))
 		return false;
 	return premature_covers(&m->premature, s, &m->held) && snapshot_is_unaware(s, &m->held);
 }

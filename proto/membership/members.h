@@ -37,7 +37,6 @@ struct judged {
 struct members {
 	bool has_held;
 	struct snapshot held;
-	bool is_removed;        /* `held` does not list this node */
 	struct snapshot before; /* in force until then, without its `raw`; zero = none in this run */
 	enum snapshot_source held_source;
 	struct peer_id held_from;
