@@ -253,7 +253,7 @@ class Compare(PostgresCase):
     @long_test
     @with_stack
     def test_an_earlier_release_keeps_its_comparison(self):
-        skip_unless_older_has("--no-promote")
+        skip_unless_older_has("service postgres setup")
         a, b = self.make_site(2, "wal_level = logical\narchive_mode = on\narchive_command = 'true'\n")
         a.start_service(*self.OPTIONS, program=(f"{OLDER}/p2posctl",))
         b.start_service(*self.OPTIONS)
