@@ -2,6 +2,7 @@
 #include "proto/cluster/trust.h"
 
 #include "proto/cluster/core_parts.h"
+#include "proto/p2pos/quorum.h"
 #include "proto/p2pos/versions.h"
 
 #define COMPARE_MS 5000 /* a new connection has this long to show its snapshot; then the voter counts without it */
@@ -147,7 +148,7 @@ static bool may_become_healthy(const struct core *c)
 {
 	if (!c->configured || c->status.state == CORE_HEALTHY)
 		return false;
-	return c->voters_online >= snapshot_quorum(&c->members.held);
+	return quorum_of(c->voters_online, snapshot_voter_count(&c->members.held)).is_reached;
 }
 
 size_t trust_count_ahead(const struct core *c, mono_t now, enum core_outdated *ret_why)
