@@ -16,7 +16,7 @@ from lib.candidate import read_service
 from lib.deny import deny_calls
 from lib.namespaces import Prober, mac_of, open_socket
 from lib.sites import Process, Server
-from p2pos import P2POSCTL, PATIENCE, Answer, Cluster, Net, run, wait_until
+from p2pos import P2POSCTL, PATIENCE, Answer, Cluster, Failed, Net, run, wait_until
 
 V4, V6 = "10.77.0.100", "fd00:77::100"
 V6_IN_SET = "0xfd000077000000000000000000000100"  # as nft prints it in the fence
@@ -105,7 +105,13 @@ class AddressCase(unittest.TestCase):
         def matches() -> bool:
             own = [c for c in read_service(node, self.service)["candidates"] if c["self"]]
             return bool(own) and own[0]["state"] == state and reason in (own[0]["reason"] or "")
-        wait_until(f"{node.name} is {state}: {reason}", matches, pause=0.1)
+        try:
+            wait_until(f"{node.name} is {state}: {reason}", matches, pause=0.1)
+        except Failed as failure:
+            failure.add_note(f"{read_service(node, self.service)}")
+            for i, other in enumerate(self.cluster):
+                failure.add_note(f"the supervisor of {other.name}:\n{self.log(i)[-2000:]}")
+            raise
 
     def answerers(self, address: str) -> list[int]:
         """The servers that answer the client's ARP request or neighbor solicitation."""
