@@ -44,7 +44,7 @@ struct clock_range core_assess_clock(const struct core *c, wall_t wall, mono_t n
 	struct skew skew = {0};
 	size_t count;
 
-	if (range.doubt == CLOCK_TRUSTED)
+	if (range.state == CLOCK_TRUSTED)
 		return range;
 	/* A heartbeat since the last review may have confirmed the clock. */
 	count = measure_skew(c, &skew, wall, now);
@@ -54,7 +54,7 @@ struct clock_range core_assess_clock(const struct core *c, wall_t wall, mono_t n
 
 wall_t core_get_clock_reference(const struct core *c, wall_t wall, mono_t now)
 {
-	if (core_assess_clock(c, wall, now).doubt == CLOCK_TRUSTED)
+	if (core_assess_clock(c, wall, now).state == CLOCK_TRUSTED)
 		return wall;
 	return clock_trust_get_reference(&c->clocks.trust, wall, now);
 }

@@ -158,7 +158,7 @@ static enum authority_sender classify_sender(const struct peer *p)
 {
 	if (p->is_member)
 		return AUTHORITY_MEMBER;
-	return p->is_bootstrap ? AUTHORITY_BOOTSTRAP : AUTHORITY_STRANGER;
+	return p->is_bootstrap ? AUTHORITY_BOOTSTRAP : AUTHORITY_NON_MEMBER;
 }
 
 static bool may_have_newer(const struct core *c, const struct link *l)

@@ -25,7 +25,7 @@ static bool has_waited(const struct clock_trust *t, int64_t own_sec, mono_t now)
 	return agree(own_sec, t->candidate_sec) && mono_since_ms(now, t->waits_since) >= wait_sec * 1000;
 }
 
-static enum clock_doubt find_doubt(
+static enum clock_trust_state find_state(
 	const struct clock_trust *t, const struct clock_witnesses *w, int64_t own_sec, mono_t now)
 {
 	/* A single member cannot outvote this node, because either clock may be the wrong one. */
@@ -62,11 +62,11 @@ struct clock_range clock_trust_assess(
 	const struct clock_trust *t, const struct clock_witnesses *w, wall_t wall, mono_t now)
 {
 	const int64_t own_sec = offset_of(wall, now);
-	struct clock_range r = {.doubt = find_doubt(t, w, own_sec, now), .earliest = wall, .latest = wall};
+	struct clock_range r = {.state = find_state(t, w, own_sec, now), .earliest = wall, .latest = wall};
 
-	if (r.doubt != CLOCK_TRUSTED)
+	if (r.state != CLOCK_TRUSTED)
 		widen_range(&r, clock_trust_get_reference(t, wall, now));
-	if (r.doubt == CLOCK_OUTVOTED)
+	if (r.state == CLOCK_OUTVOTED)
 		widen_range(&r, wall_add_sec(wall, w->median_sec - own_sec));
 	return r;
 }
@@ -74,9 +74,9 @@ struct clock_range clock_trust_assess(
 void clock_trust_update(struct clock_trust *t, const struct clock_witnesses *w, wall_t wall, mono_t now)
 {
 	const int64_t own_sec = offset_of(wall, now);
-	const enum clock_doubt doubt = find_doubt(t, w, own_sec, now);
+	const enum clock_trust_state state = find_state(t, w, own_sec, now);
 
-	if (doubt == CLOCK_TRUSTED) {
+	if (state == CLOCK_TRUSTED) {
 		clock_trust_load(t, wall, now);
 		return;
 	}
@@ -86,7 +86,7 @@ void clock_trust_update(struct clock_trust *t, const struct clock_witnesses *w, 
 		t->is_disputed = false;
 	}
 	t->is_disputed |= is_contradicted(w, own_sec);
-	if (doubt != CLOCK_OUTVOTED)
+	if (state != CLOCK_OUTVOTED)
 		return;
 	t->waits_since = now;
 	/* The reference came from this clock. It must not vouch for the clock when the members go offline. */

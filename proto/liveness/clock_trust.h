@@ -19,7 +19,7 @@
 #define CLOCK_WAIT_SEC      3600  /* a clock that has run this long without a step is trusted */
 #define CLOCK_DISPUTE_SEC   86400 /* the same, if a member has contradicted it */
 
-enum clock_doubt {
+enum clock_trust_state {
 	CLOCK_TRUSTED,
 	CLOCK_AHEAD,    /* of the reference: it was set forward, or the node was off */
 	CLOCK_BEHIND,   /* the reference: it was set back, or has lost the time */
@@ -28,7 +28,7 @@ enum clock_doubt {
 
 /* `earliest` and `latest` include the wall clock, and equal it if it is trusted. */
 struct clock_range {
-	enum clock_doubt doubt;
+	enum clock_trust_state state;
 	wall_t earliest, latest;
 };
 

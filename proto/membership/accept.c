@@ -328,7 +328,7 @@ static void take_pulled(struct accept *a, struct judged *j, wall_t wall, mono_t 
 		membership_advance_timer(a->o.events, MEMBERSHIP_TIMER_JOIN, mono_add_ms(now, MEMBERS_JOIN_MS));
 		return;
 	}
-	if (authority_doubts_date(m, &j->s)) /* two of those could replace each other without end */
+	if (authority_distrusts_date(m, &j->s)) /* two of those could replace each other without end */
 		return;
 	/* Who else has it? */
 	membership_advance_timer(a->o.events, MEMBERSHIP_TIMER_SYNC, now);

@@ -12,9 +12,9 @@
 /* A limited key must not outbid a full admin's change of the voters with a later date. */
 bool authority_prefers(const struct members *m, const struct snapshot *s, const struct snapshot *other)
 {
-	if (authority_doubts_date(m, s)) /* it must not keep others out */
+	if (authority_distrusts_date(m, s)) /* it must not keep others out */
 		return false;
-	if (authority_doubts_date(m, other))
+	if (authority_distrusts_date(m, other))
 		return true;
 	if (s->reset.number != other->reset.number)
 		return s->reset.number > other->reset.number;
@@ -62,14 +62,14 @@ bool authority_is_superseded(const struct members *m, const struct snapshot *s)
 	return premature_covers(&m->premature, s, &m->held) && snapshot_is_unaware(s, &m->held);
 }
 
-bool authority_doubts_date(const struct members *m, const struct snapshot *s)
+bool authority_distrusts_date(const struct members *m, const struct snapshot *s)
 {
 	return authority_is_revoked(m, s) || authority_is_superseded(m, s);
 }
 
 bool authority_needs_quorum(const struct members *m, const struct snapshot *s)
 {
-	return members_has_newer_basis(m, s) || authority_doubts_date(m, s);
+	return members_has_newer_basis(m, s) || authority_distrusts_date(m, s);
 }
 
 bool authority_doubts_basis(const struct members *m, const struct snapshot *s, wall_t wall)
@@ -87,7 +87,7 @@ bool authority_doubts_basis(const struct members *m, const struct snapshot *s, w
 
 bool authority_needs_voters(const struct members *m, const struct snapshot *s, wall_t wall)
 {
-	if (authority_doubts_date(m, s))
+	if (authority_distrusts_date(m, s))
 		return true;
 	if (m->has_held && memcmp(s->hash, m->held.hash, sizeof(s->hash)) == 0) /* only its reset is new */
 		return false;
@@ -133,7 +133,7 @@ struct snapshot_stamp authority_weigh_claim(
 	(void)key_policy_check_snapshot(members_key_policy(m), s, rules, &reason);
 	/* The old system key does not sign its successor, so any non-member could make this claim. */
 	if (reason == SNAPSHOT_PROOF_SIGNATURE && snapshot_is_later_generation(s, &m->held)) {
-		if (sender != AUTHORITY_STRANGER)
+		if (sender != AUTHORITY_NON_MEMBER)
 			stamp.reset = (reset_generation(m->held.reset.number) + 1) * RESET_GENERATION_SIZE;
 		return stamp;
 	}

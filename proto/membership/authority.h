@@ -34,7 +34,7 @@ bool authority_may_predate_revocation(const struct members *m, const struct snap
 /* Was it seen before its date, and does it lack the change of the current snapshot? */
 bool authority_is_superseded(const struct members *m, const struct snapshot *s);
 /* For one of these two reasons, its date does not show that it is newer. */
-bool authority_doubts_date(const struct members *m, const struct snapshot *s);
+bool authority_distrusts_date(const struct members *m, const struct snapshot *s);
 /* Does it need a quorum of the voters? A minority that has it is then no sign that this node is outdated. */
 bool authority_needs_quorum(const struct members *m, const struct snapshot *s);
 /* Is its basis outdated, or could a former admin have backdated it? */
@@ -47,7 +47,7 @@ bool authority_survives_reset(
 
 /* ---- what a peer shows to a restored node, which may be unable to accept it ---- */
 
-enum authority_sender { AUTHORITY_STRANGER, AUTHORITY_BOOTSTRAP, AUTHORITY_MEMBER };
+enum authority_sender { AUTHORITY_NON_MEMBER, AUTHORITY_BOOTSTRAP, AUTHORITY_MEMBER };
 
 /* The order of snapshot_stamp_cmp() without its tie-break by hash, which a stored claim lacks. */
 bool authority_is_later(struct snapshot_stamp a, struct snapshot_stamp b);

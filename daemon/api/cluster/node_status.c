@@ -92,7 +92,7 @@ static void add_clock_alert(const struct control_node *n, struct node_status *s)
 	if (r.latest.sec - r.earliest.sec < CLOCK_SHOWN_SEC)
 		return;
 	text = json_sprintf("this node's clock %s, so deletions and expiries that are due after %s wait",
-		causes[r.doubt], rfc3339_text((wall_t){r.earliest.sec, 0}, earliest));
+		causes[r.state], rfc3339_text((wall_t){r.earliest.sec, 0}, earliest));
 	status_add_alert(s, "clock_skew", NULL, text)->is_informational = true;
 }
 

@@ -22,6 +22,6 @@ class Clock:
             f.write(struct.pack("4I2i", 0, 0, 0, 0, ahead_s + self.slept_s, self.slept_s))
 
     def suspend(self, seconds: int) -> None:
-        """Lets time pass on the wall clock and on the monotonic clock, so that the node has no reason to doubt it."""
+        """Lets time pass on the wall clock and on the monotonic clock, so that the node has no reason to distrust it."""
         self.slept_s += seconds
         self.set(self.ahead_s)

@@ -2,7 +2,7 @@
 /* A node boots with random times and has its clock stepped, while it sends and receives messages. Nothing is deleted,
  * rejected or expired early, no expired command starts, and with a right clock everything happens in the end.
  *
- * A wrong clock is corrected within the time for which clock_trust.h doubts it. The only excuse is `lag_ms`: a node
+ * A wrong clock is corrected within the time for which clock_trust.h distrusts it. The only excuse is `lag_ms`: a node
  * whose clock is behind cannot know how long it was off. */
 #include "proto/base/rng.h"
 #include "proto/liveness/clock_trust.h"
@@ -32,7 +32,7 @@ static struct clock_trust trust;
 static int64_t true_sec, booted_sec, error_sec;
 static int64_t unknown_downtime_sec; /* since the node last trusted a right clock */
 static size_t other_members;         /* their clocks are right */
-static unsigned waits;               /* for how many commands the clock was in doubt */
+static unsigned waits;               /* for how many commands the clock was not trusted */
 
 #define check(condition)                                                                                               \
 	do {                                                                                                           \
@@ -92,7 +92,7 @@ static void pass_time(int64_t sec)
 		const struct clock_witnesses w = get_witnesses();
 
 		clock_trust_update(&trust, &w, get_wall(), get_mono());
-		if (error_sec == 0 && assess().doubt == CLOCK_TRUSTED)
+		if (error_sec == 0 && assess().state == CLOCK_TRUSTED)
 			unknown_downtime_sec = 0;
 	}
 }
@@ -256,7 +256,7 @@ static void the_history_is_limited_while_deletions_wait(void **state)
 	error_sec = -true_sec;
 	run_retention(get_latest_ms());
 	pass_time(2 * MSGDB_GRACE_MS / 1000);
-	assert_int_equal(assess().doubt, CLOCK_OUTVOTED);
+	assert_int_equal(assess().state, CLOCK_OUTVOTED);
 	run_retention(get_latest_ms());
 	kept = count_messages();
 	assert_in_range(kept, 1, count - 1);

@@ -37,7 +37,7 @@ static struct clock_range run(int64_t off_sec, int64_t sec)
 	}
 }
 
-static void a_doubtful_clock_is_trusted_after_the_stated_time(void **state)
+static void an_untrusted_clock_is_trusted_after_the_stated_time(void **state)
 {
 	static const struct {
 		const char *name;
@@ -45,7 +45,7 @@ static void a_doubtful_clock_is_trusted_after_the_stated_time(void **state)
 		size_t others;
 		bool has_quorum;
 		int64_t others_sec;
-		enum clock_doubt doubt;
+		enum clock_trust_state state;
 		int64_t wait_sec;
 	} rows[] = {
 		{"a quick restart", CLOCK_TOLERANCE_SEC, 0, true, 0, CLOCK_TRUSTED, 0},
@@ -64,10 +64,10 @@ static void a_doubtful_clock_is_trusted_after_the_stated_time(void **state)
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		start();
 		meet(rows[i].others, rows[i].has_quorum, rows[i].others_sec);
-		assert_that(run(rows[i].own_sec, 0).doubt == rows[i].doubt, rows[i].name);
+		assert_that(run(rows[i].own_sec, 0).state == rows[i].state, rows[i].name);
 		if (rows[i].wait_sec)
-			assert_that(run(rows[i].own_sec, rows[i].wait_sec - 15).doubt == rows[i].doubt, rows[i].name);
-		assert_that(run(rows[i].own_sec, 15).doubt == CLOCK_TRUSTED, rows[i].name);
+			assert_that(run(rows[i].own_sec, rows[i].wait_sec - 15).state == rows[i].state, rows[i].name);
+		assert_that(run(rows[i].own_sec, 15).state == CLOCK_TRUSTED, rows[i].name);
 	}
 }
 
@@ -75,9 +75,9 @@ static void each_step_begins_a_new_wait(void **state)
 {
 	(void)state;
 	start();
-	assert_int_equal(run(YEAR_SEC, CLOCK_WAIT_SEC - 15).doubt, CLOCK_AHEAD);
-	assert_int_equal(run(2 * YEAR_SEC, CLOCK_WAIT_SEC - 15).doubt, CLOCK_AHEAD);
-	assert_int_equal(run(0, 0).doubt, CLOCK_TRUSTED);
+	assert_int_equal(run(YEAR_SEC, CLOCK_WAIT_SEC - 15).state, CLOCK_AHEAD);
+	assert_int_equal(run(2 * YEAR_SEC, CLOCK_WAIT_SEC - 15).state, CLOCK_AHEAD);
+	assert_int_equal(run(0, 0).state, CLOCK_TRUSTED);
 }
 
 static void the_members_outvote_a_stored_time_that_was_wrong(void **state)
@@ -88,19 +88,19 @@ static void the_members_outvote_a_stored_time_that_was_wrong(void **state)
 	start();
 	meet(2, true, -YEAR_SEC);
 	r = run(0, 2 * CLOCK_DISPUTE_SEC);
-	assert_int_equal(r.doubt, CLOCK_OUTVOTED);
+	assert_int_equal(r.state, CLOCK_OUTVOTED);
 	assert_int_equal(r.earliest.sec, STORED_SEC - YEAR_SEC + uptime_sec);
 	assert_int_equal(r.latest.sec, STORED_SEC + uptime_sec);
 	meet(0, false, 0);
 	assert_int_equal(
 		run(0, CLOCK_DISPUTE_SEC - 15).earliest.sec, STORED_SEC - YEAR_SEC + CLOCK_DISPUTE_SEC * 3 - 15);
-	assert_int_equal(run(-YEAR_SEC, 0).doubt, CLOCK_TRUSTED);
+	assert_int_equal(run(-YEAR_SEC, 0).state, CLOCK_TRUSTED);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_doubtful_clock_is_trusted_after_the_stated_time),
+		cmocka_unit_test(an_untrusted_clock_is_trusted_after_the_stated_time),
 		cmocka_unit_test(each_step_begins_a_new_wait),
 		cmocka_unit_test(the_members_outvote_a_stored_time_that_was_wrong),
 	};
