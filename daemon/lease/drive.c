@@ -582,7 +582,12 @@ void lease_drive_drain(struct lease_drive *d, bool on)
 
 bool lease_drive_is_drained(const struct lease_drive *d)
 {
-	return leases_held(d->leases) == 0 && list_is_empty(&d->requests) && lease_transport_is_idle(d->transport);
+	if (leases_held(d->leases) > 0)
+		return false;
+	/* A release of this turn becomes a request only at the end of the turn. */
+	if (list_is_linked(&d->pump.node))
+		return false;
+	return list_is_empty(&d->requests) && lease_transport_is_idle(d->transport);
 }
 
 /* Returns false if there is a direct connection to `to`, or none to any other voter. */
