@@ -192,8 +192,10 @@ static void track_facts(struct pg_machine *m, const struct pg_facts *f)
 		m->progress_ms = f->now_ms;
 		return;
 	}
-	if (f->cluster.is_holder_running && f->server.recovery.is_streaming)
+	if (f->cluster.is_holder_running && f->server.recovery.is_streaming) {
 		m->is_unreachable = f->cluster.access_error != NULL;
+		m->streamed_ms = f->now_ms;
+	}
 	if (f->copy.position != m->end.position || f->server.recovery.replayed != m->replayed)
 		m->progress_ms = f->now_ms;
 	m->end = (struct pg_point){f->copy.timeline, f->copy.position};

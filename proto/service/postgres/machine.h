@@ -318,6 +318,7 @@ struct pg_machine {
 	int64_t now_ms, entered_ms, acted_ms, retry_ms, record_ms;
 	uint64_t lease_token, detached_token;
 	int64_t lease_ms; /* when that token was first seen */
+	int64_t streamed_ms; /* when it was last seen streaming from a running holder; 0 if never */
 	bool has_no_targets;
 	bool starts_detached; /* PG_DETACH has prepared the next start */
 	bool is_unreachable; /* `access_error` was set when it last streamed; without a primary, no copy reports that */

@@ -6,6 +6,7 @@
 #include "proto/service/postgres/steps.h"
 
 #define RECORD_VALID_MS 3000 /* a read of the record that fails once must not cost a copy its turn */
+#define STREAM_VALID_MS 3000 /* in a move, the stream can end before the holder's report of its stop arrives */
 
 static enum pg_defect find_defect(const struct pg_machine *m, const struct pg_facts *f, struct pg_reason *ret_why)
 {
@@ -29,8 +30,13 @@ static enum pg_defect find_defect(const struct pg_machine *m, const struct pg_fa
 	return PG_DEFECT_HISTORY;
 }
 
+static bool has_streamed_lately(const struct pg_machine *m)
+{
+	return m->streamed_ms != 0 && m->now_ms - m->streamed_ms <= STREAM_VALID_MS;
+}
+
 /* A primary that works is not stopped for such a copy. Without one, the copy is better than none. */
-static bool is_fit_for_move(const struct pg_facts *f, struct pg_reason *ret_why)
+static bool is_fit_for_move(const struct pg_machine *m, const struct pg_facts *f, struct pg_reason *ret_why)
 {
 	const struct pg_recovery *r = &f->server.recovery;
 
@@ -38,7 +44,7 @@ static bool is_fit_for_move(const struct pg_facts *f, struct pg_reason *ret_why)
 		return pg_refuse(ret_why, "replay is paused, by hand or by a setting that is lower than the primary's");
 	if (r->link != PG_LINK_PRIMARY || f->copy.timeline != f->cluster.record->timeline)
 		return pg_refuse(ret_why, "this copy does not follow the primary yet");
-	if (!r->is_streaming)
+	if (!r->is_streaming && !has_streamed_lately(m))
 		return pg_refuse(ret_why, "this copy does not stream from the primary");
 	if (r->pinned || r->has_target)
 		return pg_refuse(ret_why, "this copy was started with a recovery target, and needs a restart");
@@ -82,7 +88,7 @@ static bool is_standby_ready(const struct pg_machine *m, const struct pg_facts *
 	if (m->options.no_promote && !pg_is_recorded_primary(f->cluster.record, &f->copy))
 		return pg_refuse(ret_why, "this server has --no-promote");
 	if (f->cluster.is_holder_running && f->cluster.record)
-		return is_fit_for_move(f, ret_why);
+		return is_fit_for_move(m, f, ret_why);
 	return is_fit_for_failover(f, ret_why);
 }
 

@@ -64,6 +64,27 @@ static void a_backlog_prevents_a_move_but_not_a_failover(void **state)
 	assert_true(pg_machine_assess(&m, &f).is_ready);
 }
 
+static void a_stream_that_ends_prevents_a_move_only_after_3_s(void **state)
+{
+	struct pg_machine m = fresh;
+	struct pg_facts f = detached;
+
+	(void)state;
+	f.cluster.is_holder_running = f.cluster.reaches_primary = true;
+	f.server.recovery.link = PG_LINK_PRIMARY;
+	expect_action(&m, &f, PG_ATTACH, PG_DONE);
+	assert_false(pg_machine_assess(&m, &f).is_ready);
+	f.server.recovery.is_streaming = true;
+	(void)pg_machine_step(&m, &f);
+	f.server.recovery.is_streaming = false;
+	f.now_ms += 3000;
+	(void)pg_machine_step(&m, &f);
+	assert_true(pg_machine_assess(&m, &f).is_ready);
+	f.now_ms++;
+	(void)pg_machine_step(&m, &f);
+	assert_string_equal(pg_machine_assess(&m, &f).reason.text, "this copy does not stream from the primary");
+}
+
 static void only_a_copy_that_would_fail_its_clients_leaves_a_failover_to_another(void **state)
 {
 	struct pg_machine m = fresh;
@@ -352,6 +373,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_backlog_prevents_a_move_but_not_a_failover),
+		cmocka_unit_test(a_stream_that_ends_prevents_a_move_only_after_3_s),
 		cmocka_unit_test(only_a_copy_that_would_fail_its_clients_leaves_a_failover_to_another),
 		cmocka_unit_test(changed_standbys_block_commits_without_a_quorum_and_with_a_full_record),
 		cmocka_unit_test(an_election_waits_for_answers_until_its_limit),
