@@ -364,6 +364,9 @@ static bool needs_base_on_quorum(const struct sequencer *s)
 	/* The revoked admin may have signed the base, which the reset would make valid on every node. */
 	if (s->change.mode == SEQUENCER_RESETTING)
 		return memcmp(s->change.base.hash, s->record.confirmed.hash, SNAPSHOT_HASH_BYTES) != 0;
+	/* The other members still revoke with the former system key, which this node no longer accepts. */
+	if (reset_generation(s->change.base.reset) > reset_generation(s->record.confirmed.reset))
+		return true;
 	/* A voter that has a full admin's reserved snapshot would reject this one for its older basis. */
 	return s->change.is_limited && is_newer(&s->record.reserved, &s->change.base);
 }

@@ -387,6 +387,8 @@ static void any_order_of_commands_is_safe(void **state)
 	run_any_order(803524); /* one of two voters is wiped before the other has imported its promises */
 	run_any_order(940304); /* one future-dated snapshot removes a node, and the others continue from another */
 	run_any_order(7700601); /* of two future-dated snapshots, one removes all the other nodes */
+	run_any_order(
+		8100895); /* a node builds on a new system key that only it has, with a key that the others revoke */
 	/* Two successive sole voters are restored, the second to a time when it was no member. */
 	run_named_steps(930026, "restore,change,rekey,cut,expire");
 }
