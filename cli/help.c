@@ -292,8 +292,13 @@ static void reference_option(const struct cli_option *o)
 {
 	const char *v = o->value;
 
-	printf("| `--%s%s%s%s` | %s |\n", o->name, v ? (v[0] == '=' ? "[" : " ") : "", v ? v : "",
-		v && v[0] == '=' ? "]" : "", o->about);
+	printf("| `--%s%s", o->name, v ? (v[0] == '=' ? "[" : " ") : "");
+	for (const char *at = v; at && *at; at++) {
+		if (*at == '|') /* it would end the cell */
+			putchar('\\');
+		putchar(*at);
+	}
+	printf("%s` | %s |\n", v && v[0] == '=' ? "]" : "", o->about);
 }
 
 void help_reference(void)
