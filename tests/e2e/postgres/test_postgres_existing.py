@@ -5,6 +5,7 @@ import pathlib
 import random
 import re
 import shutil
+import subprocess
 
 from lib.advice import mark_followed, runs
 from lib.postgres_case import DURABLE, PostgresCase, with_stack
@@ -243,8 +244,15 @@ class Standbys(SetupCase):
         wait_until("it streams", lambda: a.query("select 1 from pg_stat_replication"))
         self.assertIn("a standby replicates as mirror", a.set_up(*a.list_options(), "--yes").err)
         self.assert_refused(b, "with --user mirror", *b.list_options(a), "--yes")
+        b.query("select pg_wal_replay_pause()")
         a.set_up(*a.list_options(), "--user", "mirror", "--yes")
-        self.assertNotIn("copy of the primary", b.set_up(*b.list_options(a), "--yes").out)
+        with subprocess.Popen([str(word) for word in b.make_command(*b.list_options(a), "--yes")], text=True,
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as setup:
+            self.assertTrue(any("waiting until this standby has replayed" in line for line in setup.stdout))
+            b.query("select pg_wal_replay_resume()")
+            screen = setup.stdout.read()
+        self.assertEqual(setup.returncode, 0, screen)
+        self.assertNotIn("copy of the primary", screen)
 
         b.control("stop")
         for i in range(5):

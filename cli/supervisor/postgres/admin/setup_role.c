@@ -9,6 +9,8 @@
 
 #define DEFAULT_ROLE "repl"
 #define NOT_SET_UP   "the role %s lacks the privileges that pg_rewind needs; run setup on the primary with --user %s"
+#define REPLAY_MS    60000
+#define POLL_MS      100
 #define WRITABLE     "set transaction read write; " /* despite default_transaction_read_only */
 /* The server gets only a hash of the password, but that would allow a dictionary attack. */
 #define STOP_LOGGING                                                                                                   \
@@ -104,12 +106,45 @@ static bool grant_privileges(struct setup *u)
 	return ok;
 }
 
+enum role_column { IS_STANDBY, EXISTS, MAY_REPLICATE, MAY_REWIND, COLUMNS };
+
+static bool read_role(struct setup *u, uint64_t ret_row[COLUMNS])
+{
+	struct pg_server *s = u->server;
+	char sql[1024];
+
+	(void)snprintf(sql, sizeof(sql),
+		"select pg_is_in_recovery()::int, count(*), "
+		"count(*) filter (where rolcanlogin and (rolreplication or rolsuper)), "
+		"coalesce(bool_and(has_function_privilege(oid, f, 'execute') and "
+		"has_database_privilege(oid, 'postgres', 'connect'))::int, 0) "
+		"from pg_roles, " PG_REWIND_TABLE " f where rolname = '%s'",
+		u->login.role);
+	return pg_query(s, sql, PG_QUERY_MS) && pg_parse_numbers(s, buf_cstr(&s->output), ret_row, COLUMNS);
+}
+
+/* With --from, the primary is known to have the role. A script may have set it up only a moment ago. */
+static bool await_role(struct setup *u)
+{
+	const char *role = u->login.role;
+	uint64_t row[COLUMNS];
+
+	if (!u->source.host[0])
+		return pg_fail(u->server, NOT_SET_UP, role, role);
+	out_note(u->c, "waiting until this standby has replayed the role %s", role);
+	for (int64_t until = cli_clock_ms() + REPLAY_MS; cli_clock_ms() < until; cli_pause_ms(POLL_MS)) {
+		if (!read_role(u, row))
+			return false;
+		if (row[MAY_REWIND])
+			return true;
+	}
+	return pg_fail(u->server, "this standby has not replayed the role %s; it must follow the primary first", role);
+}
+
 bool setup_create_role(struct setup *u)
 {
-	enum { IS_STANDBY, EXISTS, MAY_REPLICATE, MAY_REWIND, COLUMNS };
 	struct pg_server *s = u->server;
 	uint64_t row[COLUMNS];
-	char sql[1024];
 
 	if (u->needs_copy)
 		return true;
@@ -119,17 +154,10 @@ bool setup_create_role(struct setup *u)
 		if (setup_defer(u, "create the role %s for replication and pg_rewind, unless it exists", u->login.role))
 			return true;
 	}
-	(void)snprintf(sql, sizeof(sql),
-		"select pg_is_in_recovery()::int, count(*), "
-		"count(*) filter (where rolcanlogin and (rolreplication or rolsuper)), "
-		"coalesce(bool_and(has_function_privilege(oid, f, 'execute') and "
-		"has_database_privilege(oid, 'postgres', 'connect'))::int, 0) "
-		"from pg_roles, " PG_REWIND_TABLE " f where rolname = '%s'",
-		u->login.role);
-	if (!pg_query(s, sql, PG_QUERY_MS) || !pg_parse_numbers(s, buf_cstr(&s->output), row, COLUMNS))
+	if (!read_role(u, row))
 		return false;
 	if (row[IS_STANDBY])
-		return row[MAY_REWIND] || pg_fail(s, NOT_SET_UP, u->login.role, u->login.role);
+		return row[MAY_REWIND] || await_role(u);
 	/* It may be an application's role, which must not get to read every file. */
 	if (row[EXISTS] && !row[MAY_REPLICATE])
 		return pg_fail(
