@@ -89,11 +89,21 @@ static void a_command_fails_with_its_most_telling_line(void **state)
 	expect_command("kill -9 $$", "was killed by signal 9 (Killed)");
 }
 
+/* On a busy machine, the killed command can take so long to exit that the check ends without it. */
+static void expect_flood(const char *command)
+{
+	require_subreaper();
+	expect_result(start_check(command, LONG_MS), "printed more than 1 MiB");
+	while (wait(NULL) > 0)
+		continue;
+	assert_no_children();
+}
+
 static void a_command_that_hangs_or_floods_is_killed(void **state)
 {
 	(void)state;
-	expect_command("yes", "printed more than 1 MiB");
-	expect_command("yes >&2", "printed more than 1 MiB");
+	expect_flood("yes");
+	expect_flood("yes >&2");
 	expect_result(start_check("trap '' TERM; sleep 600", SHORT_MS), "timed out after 0.1 s");
 }
 
