@@ -133,6 +133,8 @@ class Engines(SystemdCase):
         for fault in random.sample(faults, len(faults)):
             wait_for_container()
             rival = self.start_rival(f"flock -n {self.root}/lock echo alone || echo overlap")
+            # Just after a thaw, the holder may not know of the rival, and a restarted supervisor would be faster.
+            self.wait("the holder knows the rival", lambda: self.cluster[0].json("lease", "show", self.name)["waiting"])
             frozen = " ".join((self.unit, *freeze_engine))
             if fault == "no renewal":
                 self.cluster[0].freeze()
