@@ -402,8 +402,9 @@ static void check_totals(void)
 	}
 	for (unsigned trait = 0; trait < TRAIT_COUNT; trait++)
 		assert_true(totals.traits[trait] > 0);
+	/* The databases of these clusters hold no elections. postgres_forecast.c requires that reason. */
 	for (size_t reason = FORECAST_REASON_NONE + 1; reason < REASON_COUNT; reason++)
-		assert_true(totals.reasons[reason] > 0);
+		assert_true(totals.reasons[reason] > 0 || reason == FORECAST_REASON_NO_PROMOTION);
 }
 
 static void what_the_nodes_predict_is_what_happens(void **state)

@@ -10,6 +10,8 @@
 #define SEEDS         40
 #define RATE_CASES    10000 /* fewer say too little about a rate of 1 % */
 #define FAILOVER_RUNS 4
+
+static unsigned refused_promotions; /* that were predicted, in all seeds */
 #define WARNING_RUNS  12
 #define WITNESSES     6 /* as in the model, the quorum does not depend on the copies */
 #define FOREVER_MS    (INT64_MAX / 2)
@@ -170,6 +172,7 @@ static enum forecast_answer predict(struct pgs_cluster *s, size_t server, enum p
 	presence[server] = how;
 	forecast = forecast_run(&f, presence);
 	answer = forecast.services[0].answer;
+	refused_promotions += forecast.services[0].reason == FORECAST_REASON_NO_PROMOTION;
 	forecast_deinit(&forecast);
 	node_facts_deinit(&f);
 	return answer;
@@ -211,6 +214,7 @@ static void the_forecast_says_whether_clients_commit_without_a_server(void **sta
 	}
 	printf("%u cases: %u times \"commits\", all right; %u warnings, %u needless\n", counts.cases,
 		counts.cases - counts.warnings, counts.warnings, counts.needless);
+	assert_true(refused_promotions > 0 || counts.cases < RATE_CASES);
 	if (counts.cases >= RATE_CASES)
 		assert_true(100 * counts.needless < counts.cases);
 	else if (!getenv("SEED"))
