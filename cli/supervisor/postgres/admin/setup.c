@@ -338,8 +338,10 @@ static int run_and_verify(struct setup *u, const struct definition *d)
 /* Neither is a prerequisite. A service does both itself. */
 static void finish_setup(struct setup *u)
 {
-	static const char sql[] = "select 1 from pg_stat_wal_receiver where status = 'streaming' having count(*) = 0 "
-				  "and pg_is_in_recovery()";
+	/* A receiver also streams for a moment before it learns that the primary has removed the WAL. */
+	static const char sql[] = "select 1 from pg_stat_wal_receiver join pg_stat_activity using (pid) "
+				  "where status = 'streaming' and (latest_end_lsn is not null or "
+				  "backend_start < now() - interval '1 s') having count(*) = 0 and pg_is_in_recovery()";
 	struct pg_server *s = u->server;
 
 	if (u->is_managed)
