@@ -176,6 +176,9 @@ static enum pg_outlook predict_in_mode(const struct scenario *s, const struct pg
 {
 	struct scenario rival = *s;
 
+	/* A new service commits alone even without --async-fallback. */
+	if (s->primary == s->holder && get_status(s->holder)->has_problem[PG_PROBLEM_ALONE])
+		return PG_OUTLOOK_COMMITS;
 	if (s->primary == s->holder)
 		return has_enough_standbys(s, mode) ? PG_OUTLOOK_COMMITS : PG_OUTLOOK_BLOCKS;
 	if (!wins_election(s, mode))

@@ -36,6 +36,7 @@ static void one_upgraded_copy_states_the_mode_for_all(void **state)
 	EXPECT(COMMITS, "FLR", OLD_PRIMARY, OLD_STANDBY, STANDBY);
 	EXPECT(COMMITS, "LRF", OLD_PRIMARY, OLD_STANDBY, STANDBY);
 	EXPECT(COMMITS, "FLR", PRIMARY, OLD_STANDBY, OLD_STANDBY);
+	EXPECT(COMMITS, "LF", "primary t=2 p=16 mode=2,0,0,2,1,0,0", "standby t=2");
 	EXPECT(BLOCKS, "LRF", OLD_PRIMARY, OLD_STANDBY, OLD_STANDBY " mode=2,0,0,2,2,1,0");
 }
 
