@@ -91,8 +91,26 @@ static bool sync_directory(const char *dir)
 	return ok;
 }
 
+/* A missing file counts as empty. */
+static bool has_content(const char *path, struct bytes expected)
+{
+	struct buf text = BUF_SECRET(0);
+	int err = read_path(path, &text);
+	bool is_same = err ? expected.len == 0 : bytes_eq(buf_bytes(&text), expected);
+
+	buf_deinit(&text);
+	return is_same;
+}
+
 bool pg_write_file(struct pg_server *s, const char *dir, const char *name, struct bytes content)
 {
+	return pg_swap_file(s, dir, name, NULL, content) == PG_SWAP_DONE;
+}
+
+enum pg_swap pg_swap_file(
+	struct pg_server *s, const char *dir, const char *name, const struct bytes *expected, struct bytes content)
+{
+	const struct pg_path path = pg_path_in(dir, name);
 	struct pg_path draft;
 	bool ok;
 	int fd;
@@ -103,12 +121,19 @@ bool pg_write_file(struct pg_server *s, const char *dir, const char *name, struc
 	if (fd >= 0)
 		errno = ENOSPC; /* the cause of a short write */
 	ok = fd >= 0 && (content.len == 0 || write(fd, content.at, content.len) == (ssize_t)content.len) &&
-	     fsync(fd) == 0 && rename(draft.text, pg_path_in(dir, name).text) == 0 && sync_directory(dir);
+	     fsync(fd) == 0;
+	if (ok && expected && !has_content(path.text, *expected)) {
+		close(fd);
+		(void)unlink(draft.text);
+		(void)pg_fail(s, "cannot write %s: another program is changing it", path.text);
+		return PG_SWAP_CONFLICT;
+	}
+	ok = ok && rename(draft.text, path.text) == 0 && sync_directory(dir);
 	if (!ok)
 		(void)pg_fail(s, "cannot write %s/%s: %s", dir, name, strerror(errno));
 	if (fd >= 0)
 		close(fd);
-	return ok;
+	return ok ? PG_SWAP_DONE : PG_SWAP_FAILED;
 }
 
 void pg_remove_file(const char *dir, const char *name)

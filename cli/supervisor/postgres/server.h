@@ -75,6 +75,10 @@ bool pg_is_same_file(const char *a, const char *b);
 bool pg_read_file(struct pg_server *s, const char *dir, const char *name, struct buf *ret);
 /* Atomic, and on disk when it returns. */
 bool pg_write_file(struct pg_server *s, const char *dir, const char *name, struct bytes content);
+/* The same, unless the file no longer has the `expected` content when the new one is ready. NULL expects nothing. */
+enum pg_swap { PG_SWAP_DONE, PG_SWAP_CONFLICT, PG_SWAP_FAILED };
+enum pg_swap pg_swap_file(
+	struct pg_server *s, const char *dir, const char *name, const struct bytes *expected, struct bytes content);
 void pg_remove_file(const char *dir, const char *name);
 bool pg_create_statedir(struct pg_server *s);
 

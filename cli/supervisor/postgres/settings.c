@@ -22,6 +22,8 @@
 /* PostgreSQL exits with an error that quotes the path. */
 #define BLOCK_LINE "hba_file = '/only p2pos may start this server'"
 
+#define EDIT_ATTEMPTS 5 /* then the step fails, and the service repeats it */
+
 #define NO_ARCHIVE_LINE "restore_command = '" PG_NO_ARCHIVE "'"
 
 bool pg_read_reloadable(struct pg_server *s, const char *name)
@@ -54,34 +56,53 @@ static bool begins_with_any(const char *line, const char *const *names)
 	return false;
 }
 
-/* Replaces the lines that begin with one of `names` by `lines`. Sets `has_changed` if they differed. */
+static enum pg_swap try_replacing(struct pg_server *s, const char *dir, const char *file, const char *const *names,
+	const char *lines, bool *has_changed)
+{
+	struct buf before = BUF_SECRET(0), split = BUF_SECRET(0), kept = BUF_SECRET(0), replaced = BUF_SECRET(0);
+	enum pg_swap result = PG_SWAP_DONE;
+	char *rest, *line;
+
+	if (pg_has_file(dir, file) && !pg_read_file(s, dir, file, &before))
+		result = PG_SWAP_FAILED;
+	(void)buf_put(&split, buf_bytes(&before));
+	rest = (char *)buf_cstr(&split);
+	while (split.len && (line = strsep(&rest, "\n")))
+		if (line[0])
+			(void)buf_printf(begins_with_any(line, names) ? &replaced : &kept, "%s\n", line);
+	if (result == PG_SWAP_DONE && strcmp(buf_cstr(&replaced), lines) != 0) {
+		const struct bytes expected = buf_bytes(&before);
+
+		(void)buf_put_str(&kept, lines);
+		result = pg_swap_file(s, dir, file, &expected, buf_bytes(&kept));
+		*has_changed = true;
+	}
+	buf_deinit(&before);
+	buf_deinit(&split);
+	buf_deinit(&kept);
+	buf_deinit(&replaced);
+	return result;
+}
+
+/* Replaces the lines that begin with one of `names` by `lines`. Sets `has_changed` if they differed. ALTER SYSTEM takes
+ * no lock that another program could share, so an edit that it has overtaken begins again. */
 static bool replace_lines(
 	struct pg_server *s, struct pg_path path, const char *const *names, const char *lines, bool *has_changed)
 {
 	char *file = strrchr(path.text, '/');
-	struct buf before = BUF_SECRET(0), kept = BUF_SECRET(0), replaced = BUF_SECRET(0);
 	int lock = open(pg_path_in(s->datadir, "PG_VERSION").text, O_RDWR | O_CLOEXEC); /* against a rebuild */
-	char *rest, *line;
-	bool ok;
+	enum pg_swap result = PG_SWAP_CONFLICT;
 
 	*file++ = '\0';
-	ok = ((lock >= 0 && flock(lock, LOCK_EX) == 0) || pg_fail(s, "cannot lock %s/PG_VERSION", s->datadir)) &&
-	     (!pg_has_file(path.text, file) || pg_read_file(s, path.text, file, &before));
-	rest = (char *)buf_cstr(&before);
-	while (before.len && (line = strsep(&rest, "\n")))
-		if (line[0])
-			(void)buf_printf(begins_with_any(line, names) ? &replaced : &kept, "%s\n", line);
-	if (ok && strcmp(buf_cstr(&replaced), lines) != 0) {
-		(void)buf_put_str(&kept, lines);
-		ok = pg_write_file(s, path.text, file, buf_bytes(&kept));
-		*has_changed = true;
+	if (lock < 0 || flock(lock, LOCK_EX) != 0) {
+		(void)pg_fail(s, "cannot lock %s/PG_VERSION", s->datadir);
+		result = PG_SWAP_FAILED;
 	}
+	for (int attempt = 0; attempt < EDIT_ATTEMPTS && result == PG_SWAP_CONFLICT; attempt++)
+		result = try_replacing(s, path.text, file, names, lines, has_changed);
 	if (lock >= 0)
 		close(lock);
-	buf_deinit(&before);
-	buf_deinit(&kept);
-	buf_deinit(&replaced);
-	return ok;
+	return result == PG_SWAP_DONE;
 }
 
 bool pg_write_setting(struct pg_server *s, const char *name, const char *value)
