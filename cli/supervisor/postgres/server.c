@@ -102,6 +102,22 @@ static bool has_content(const char *path, struct bytes expected)
 	return is_same;
 }
 
+static enum pg_swap install_draft(const char *draft, const char *path, const struct bytes *expected)
+{
+	if (expected && !has_content(path, *expected)) {
+		(void)unlink(draft);
+		return PG_SWAP_CONFLICT;
+	}
+	/* The exchange fails for a new file, and on some file systems. */
+	if (!expected || renameat2(AT_FDCWD, draft, AT_FDCWD, path, RENAME_EXCHANGE) != 0)
+		return rename(draft, path) == 0 ? PG_SWAP_DONE : PG_SWAP_FAILED;
+	/* It shows a version that has appeared since the check. */
+	if (!has_content(draft, *expected))
+		return rename(draft, path) == 0 ? PG_SWAP_CONFLICT : PG_SWAP_FAILED;
+	(void)unlink(draft);
+	return PG_SWAP_DONE;
+}
+
 bool pg_write_file(struct pg_server *s, const char *dir, const char *name, struct bytes content)
 {
 	return pg_swap_file(s, dir, name, NULL, content) == PG_SWAP_DONE;
@@ -111,6 +127,7 @@ enum pg_swap pg_swap_file(
 	struct pg_server *s, const char *dir, const char *name, const struct bytes *expected, struct bytes content)
 {
 	const struct pg_path path = pg_path_in(dir, name);
+	enum pg_swap result = PG_SWAP_FAILED;
 	struct pg_path draft;
 	bool ok;
 	int fd;
@@ -122,18 +139,17 @@ enum pg_swap pg_swap_file(
 		errno = ENOSPC; /* the cause of a short write */
 	ok = fd >= 0 && (content.len == 0 || write(fd, content.at, content.len) == (ssize_t)content.len) &&
 	     fsync(fd) == 0;
-	if (ok && expected && !has_content(path.text, *expected)) {
-		close(fd);
-		(void)unlink(draft.text);
+	if (ok)
+		result = install_draft(draft.text, path.text, expected);
+	if (result == PG_SWAP_DONE && !sync_directory(dir))
+		result = PG_SWAP_FAILED;
+	if (result == PG_SWAP_CONFLICT)
 		(void)pg_fail(s, "cannot write %s: another program is changing it", path.text);
-		return PG_SWAP_CONFLICT;
-	}
-	ok = ok && rename(draft.text, path.text) == 0 && sync_directory(dir);
-	if (!ok)
-		(void)pg_fail(s, "cannot write %s/%s: %s", dir, name, strerror(errno));
+	if (result == PG_SWAP_FAILED)
+		(void)pg_fail(s, "cannot write %s: %s", path.text, strerror(errno));
 	if (fd >= 0)
 		close(fd);
-	return ok ? PG_SWAP_DONE : PG_SWAP_FAILED;
+	return result;
 }
 
 void pg_remove_file(const char *dir, const char *name)

@@ -3,6 +3,7 @@
 import contextlib
 import fnmatch
 import hashlib
+import itertools
 import os
 import random
 import re
@@ -146,6 +147,27 @@ class Compare(PostgresCase):
         b.change_settings("work_mem = '5MB'", "max_wal_size = '2GB'", "syslog_ident = b", "log_filename = b")
         self.wait_differences(b)
         self.wait_level("ok")
+
+    @long_test
+    @with_stack
+    def test_the_service_undoes_no_alter_system_on_a_standby(self):
+        """The first statement drops a line of the file, which the service puts back while the others run."""
+        _, b = self.start_site(2)
+        file, values = b.dir / "postgresql.auto.conf", itertools.count(1000)
+        names = ("work_mem", "temp_buffers", "log_temp_files", "temp_file_limit", "gin_pending_list_limit")
+        expected: dict[str, int] = {}
+
+        def alter_until_the_line_is_back() -> bool:
+            text = file.read_text()
+            for name, value in expected.items():
+                self.assertIn(f"{name} = '{value}'", text)
+            for name in names:
+                expected[name] = next(values)
+                session.query(f"alter system set {name} = {expected[name]}")
+            return "include_if_exists" in text
+        with b.connect() as session:
+            for _ in range(20):
+                wait_until("the service has edited the file", alter_until_the_line_is_back, pause=0.01)
 
     @long_test
     @with_stack
