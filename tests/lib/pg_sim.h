@@ -77,6 +77,7 @@ struct pgs_driver {
 	struct pg_machine machine;
 	struct pg_step step; /* it takes effect at `due_ms` */
 	int64_t due_ms;
+	bool was_chosen; /* when it began the step; `adopt` cannot recall a write that is under way */
 	uint64_t token, next_token, election; /* a new run begins only after the last one has ended */
 	struct pg_record record;              /* as last read */
 	uint64_t record_token;

@@ -238,6 +238,7 @@ static void choose_step(struct pgs_node *n)
 	if (f.server.runs == PG_RUNS_PRIMARY)
 		observe_primary(n, &f, senders);
 	d->machine.options = n->options;
+	d->was_chosen = n->is_chosen;
 	d->step = pg_machine_step(&d->machine, &f);
 	d->readiness =
 		pg_machine_has_lease(&d->machine) ? (struct pg_readiness){0} : pg_machine_assess(&d->machine, &f);
@@ -391,7 +392,7 @@ static enum pg_outcome store_record(struct pgs_node *n)
 {
 	struct pgs_cluster *s = n->cluster;
 	const struct pg_machine *m = &n->driver.machine;
-	bool was_named = n->is_chosen || (n->is_forced && n->may_lose_commits) || !s->recorded;
+	bool was_named = n->driver.was_chosen || (n->is_forced && n->may_lose_commits) || !s->recorded;
 	struct buf text = BUF_INIT;
 
 	if (!pgs_is_online(n) || s->holder != n || s->token != m->token)

@@ -372,6 +372,7 @@ static void the_invariants_hold_under_faults_and_restores(void **state)
 		run_faults_and_restores(seed);
 	if (seeds_end(SEEDS) - seeds_first() < SEEDS / 4)
 		return;
+	run_faults_and_restores(94380629); /* `adopt` times out while the record cannot be stored */
 	for (int i = 0; i < PG_STATES; i++)
 		assert_that(coverage.states[i] > 0, pg_state_name((enum pg_state)i));
 	for (int i = 0; i <= PG_RELEASE; i++)

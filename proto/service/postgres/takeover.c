@@ -369,6 +369,9 @@ struct pg_step pg_step_recording(struct pg_machine *m, const struct pg_facts *f)
 	if (!is_open_standby(m, f, &step))
 		return step;
 	if (!m->tenure.is_stored) {
+		/* Storing can take long. The operator's consent to the loss of commits ends with the command. */
+		if (m->record.chosen == m->record.timeline && !f->copy.is_chosen)
+			return pg_give_up(m, "`adopt` has ended before this copy was recorded as the primary");
 		m->record.has_slots = f->server.has_slots;
 		return pg_act(PG_STORE, "storing timeline %" PRIu32 ", which begins at %s", m->record.timeline,
 			pg_lsn_print(m->record.fork, fork));

@@ -120,6 +120,22 @@ static void changed_standbys_block_commits_without_a_quorum_and_with_a_full_reco
 	expect_action(&m, &f, PG_SET_STANDBYS, PG_DONE);
 }
 
+static void an_adopted_copy_is_recorded_only_while_adopt_runs(void **state)
+{
+	struct pg_machine m = {.options = fresh.options, .state = PG_RECORDING, .token = 2, .record = record};
+	struct pg_facts f = detached;
+
+	(void)state;
+	m.record.chosen = m.record.timeline;
+	f.token = 2;
+	f.server.is_in_custody = f.copy.is_forced = f.copy.is_chosen = true;
+	expect_action(&m, &f, PG_STORE, PG_LATER);
+	f.copy.is_forced = f.copy.is_chosen = false;
+	f.now_ms += PG_TICK_MS;
+	assert_int_not_equal(pg_machine_step(&m, &f).action, PG_STORE);
+	assert_non_null(strstr(m.failure.text, "`adopt` has ended"));
+}
+
 static void an_election_waits_for_answers_until_its_limit(void **state)
 {
 	struct pg_machine m;
@@ -376,6 +392,7 @@ int main(void)
 		cmocka_unit_test(a_stream_that_ends_prevents_a_move_only_after_3_s),
 		cmocka_unit_test(only_a_copy_that_would_fail_its_clients_leaves_a_failover_to_another),
 		cmocka_unit_test(changed_standbys_block_commits_without_a_quorum_and_with_a_full_record),
+		cmocka_unit_test(an_adopted_copy_is_recorded_only_while_adopt_runs),
 		cmocka_unit_test(an_election_waits_for_answers_until_its_limit),
 		cmocka_unit_test(a_takeover_ends_at_the_start_timeout),
 		cmocka_unit_test(a_takeover_goes_on_without_an_archive_that_hangs),
