@@ -692,6 +692,15 @@ static void it_runs_on_one_node_and_within_the_stated_time(void **state)
 	assert_true(starts >= clusters);
 }
 
+static void a_handover_waits_no_longer_once_the_service_stops(void **state)
+{
+	struct cluster c = {0};
+
+	(void)state;
+	run_cluster(&c, 94320616);
+	assert_null(c.violation);
+}
+
 static void two_short_runs_in_a_row_do_not_end_an_outage(void **state)
 {
 	struct cluster c = {0};
@@ -853,6 +862,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(it_runs_on_one_node_and_within_the_stated_time),
+		cmocka_unit_test(a_handover_waits_no_longer_once_the_service_stops),
 		cmocka_unit_test(two_short_runs_in_a_row_do_not_end_an_outage),
 		cmocka_unit_test(a_release_before_the_stop_is_found),
 		cmocka_unit_test(an_address_stays_up_although_every_check_fails),

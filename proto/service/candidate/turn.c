@@ -16,7 +16,7 @@ static const struct sm_state stages[] = {
 	[STAGE_POLICY] = {"policy", SM_TO(STAGE_EXCLUSION)},
 	[STAGE_EXCLUSION] = {"exclusion", SM_TO(STAGE_POLICY) | SM_TO(STAGE_TIEBREAKER)},
 	[STAGE_TIEBREAKER] = {"tiebreaker", SM_TO(STAGE_POLICY) | SM_TO(STAGE_HOOK)},
-	[STAGE_HOOK] = {"hook", SM_TO(STAGE_POLICY) | SM_TO(STAGE_IDLE)},
+	[STAGE_HOOK] = {"hook", SM_TO(STAGE_GRANT) | SM_TO(STAGE_POLICY) | SM_TO(STAGE_IDLE)},
 };
 
 void candidate_init_stage(struct candidate *c)
@@ -182,7 +182,12 @@ static void step_stage(struct candidate *c, mono_t now)
 		break;
 	case STAGE_HOOK:
 		step_hook(c, now);
-		sm_move(&c->stage, hook_report(&c->hook) != c->status.hook ? STAGE_POLICY : STAGE_IDLE);
+		if (hook_report(&c->hook) != c->status.hook)
+			sm_move(&c->stage, STAGE_POLICY);
+		else if (mono_reached(candidate_find_handover_time(c), now)) /* the service has just stopped running */
+			sm_move(&c->stage, STAGE_GRANT);
+		else
+			sm_move(&c->stage, STAGE_IDLE);
 		break;
 	}
 }
