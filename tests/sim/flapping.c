@@ -16,6 +16,12 @@ static bool all_linked(struct town *t, void *of)
 	return true;
 }
 
+static bool all_healthy(struct town *t, void *of)
+{
+	(void)of;
+	return town_all(t, CORE_HEALTHY);
+}
+
 static void run_storm(uint64_t seed)
 {
 	unsigned n = 4 + (unsigned)(seed % 5);
@@ -52,7 +58,8 @@ static void run_storm(uint64_t seed)
 			town_start(t, i);
 	}
 	assert_true(town_run_until(t, all_linked, &n, 90000));
-	assert_true(town_all(t, CORE_HEALTHY));
+	/* A node that has just started first compares its snapshot with those of the voters. */
+	assert_true(town_run_until(t, all_healthy, NULL, 2000));
 	town_free(t);
 }
 
@@ -68,6 +75,12 @@ static void a_delayed_response_counts_from_its_ping(void **state)
 {
 	(void)state;
 	run_storm(7110010);
+}
+
+static void a_node_that_starts_last_is_healthy_soon_after_its_last_link(void **state)
+{
+	(void)state;
+	run_storm(94340587);
 }
 
 /* Two of five restart and are cut off while they connect. The simulator checks the limit on `healthy`. */
@@ -178,6 +191,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(after_any_storm_the_mesh_is_whole_again),
 		cmocka_unit_test(a_delayed_response_counts_from_its_ping),
+		cmocka_unit_test(a_node_that_starts_last_is_healthy_soon_after_its_last_link),
 		cmocka_unit_test(a_partition_just_after_a_start_is_noticed_in_time),
 		cmocka_unit_test(all_restart_at_once_and_mesh_in_fifteen_seconds),
 		cmocka_unit_test(repeated_short_partitions_mark_no_duplicate),
