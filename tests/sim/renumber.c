@@ -125,6 +125,19 @@ static bool has_replaced_all_conns(struct town *t, void *of)
 	return true;
 }
 
+/* town_renumber() also cuts such connections, as if both networks had failed. */
+static unsigned count_spare_conns(struct town *t, unsigned who)
+{
+	struct peer_id id = town_id(t, who);
+	struct core_member m;
+	unsigned count = 0;
+
+	for (unsigned i = 0; i < DUAL_HOMED; i++)
+		if (i != who && core_member_get(town_core(t, i), &id, town_wall(t, i), town_now(t), &m))
+			count += town_is_spare(&m.addr);
+	return count;
+}
+
 /* A host in two networks loses the one that its connections use. */
 static void check_network_loss(bool quic, int64_t mean_max, int64_t worst_max)
 {
@@ -136,10 +149,12 @@ static void check_network_loss(bool quic, int64_t mean_max, int64_t worst_max)
 		unsigned who = (unsigned)(seed % DUAL_HOMED);
 		struct network_loss loss = {.who = who};
 		struct town_count before;
+		unsigned spare_conns;
 		mono_t from;
 		int64_t ms;
 
 		town_run(t, 30000 + (int64_t)rng_below(net_rng(town_net(t)), 5000));
+		spare_conns = count_spare_conns(t, who);
 		before = town_count(t);
 		from = town_now(t);
 		for (unsigned i = 0; i < DUAL_HOMED; i++)
@@ -150,7 +165,7 @@ static void check_network_loss(bool quic, int64_t mean_max, int64_t worst_max)
 		sum += ms;
 		worst = ms > worst ? ms : worst;
 		town_run(t, 10000);
-		assert_int_equal(town_count(t).downs, before.downs);
+		assert_in_range(town_count(t).downs - before.downs, 0, 2 * spare_conns);
 		assert_false(town_alerted(t, !who, "identity_conflict"));
 		town_free(t);
 	}
