@@ -41,6 +41,7 @@ struct town_reach {
 	mono_t updated_at;
 	mono_t *deadlines;       /* for each node, the time after which it must not be healthy */
 	mono_t first_deadline;
+	mono_t *relied_until; /* for each node, when it last relied on forwarded heartbeats; MONO_NEVER if it does */
 	mono_t *times; /* scratch space for sorting */
 };
 
@@ -54,8 +55,11 @@ void town_reach_begin(struct town *t)
 	r->transitive = xcalloc(n, sizeof(*r->transitive));
 	r->updated_at = NEVER_REACHED;
 	r->deadlines = xcalloc(n, sizeof(*r->deadlines));
+	r->relied_until = xcalloc(n, sizeof(*r->relied_until));
 	r->times = xcalloc(n, sizeof(*r->times));
 	r->dirty = true;
+	for (size_t i = 0; i < n; i++)
+		r->relied_until[i] = NEVER_REACHED;
 	for (size_t i = 0; i < n * n; i++)
 		r->pairs[i].until = r->pairs[i].queued_until = NEVER_REACHED;
 	t->reach = r;
@@ -67,6 +71,7 @@ void town_reach_end(struct town *t)
 	free(t->reach->direct);
 	free(t->reach->transitive);
 	free(t->reach->deadlines);
+	free(t->reach->relied_until);
 	free(t->reach->times);
 	free(t->reach);
 }
@@ -275,12 +280,15 @@ static mono_t pair_deadline(const struct town *t, unsigned a, unsigned b, bool d
 {
 	const struct pair *p = &t->reach->pairs[a * t->o.nodes + b];
 	int64_t ms = digests ? DIGEST_MS : p->killed ? KILLED_MS : SILENT_MS;
+	/* A frozen node reports no state, so the time counts from when it resumed. */
+	mono_t deadline = mono_add_ms(mono_max(p->until, t->nodes[a].thawed), ms);
 
 	if (a == b || p->reach)
 		return MONO_NEVER;
-	/* A frozen node reports no state, so the time counts from when it resumed. */
-	return mono_add_ms(
-		mono_max(p->until, t->nodes[a].thawed), ms + SLACK_MS + net_slowest_ms(t->net));
+	/* A node that has just been promoted needs that time to try the voters itself. */
+	if (!digests && !mono_is_never(t->reach->relied_until[a]))
+		deadline = mono_max(deadline, mono_add_ms(t->reach->relied_until[a], SILENT_MS));
+	return mono_add_ms(deadline, SLACK_MS + net_slowest_ms(t->net));
 }
 
 /* Whether the node counts voters because of forwarded heartbeats. */
@@ -298,6 +306,10 @@ static mono_t healthy_deadline(struct town *t, unsigned node)
 	const struct snapshot *s = core_snapshot(t->nodes[node].core);
 	size_t count = 0;
 
+	if (s && relies_on_heartbeats(t, node, s))
+		t->reach->relied_until[node] = MONO_NEVER;
+	else if (mono_is_never(t->reach->relied_until[node]))
+		t->reach->relied_until[node] = town_now(t);
 	for (size_t i = 0; s && i < s->member_count; i++) {
 		int other = town_index_of(t, &s->members[i].peer);
 

@@ -643,28 +643,33 @@ static void inject_fault(struct town *t, struct rng *rng)
 	}
 }
 
+static void run_random_faults(uint64_t seed)
+{
+	const struct shape shape = seed % 3 ? (struct shape){12, VOTERS, 0, 0, 0} : (struct shape){25, VOTERS, 6, 5, 0};
+	struct town *t = form_cluster(&shape, seed, NULL);
+	struct rng_seeded rng;
+
+	rng_seed(&rng, ~seed);
+	for (unsigned i = 0; i < 25; i++) {
+		inject_fault(t, &rng.rng);
+		town_run(t, 1 + (int64_t)rng_below(&rng.rng, 8000));
+		town_tidy(t);
+	}
+	town_heal(t);
+	for (unsigned i = 0; i < shape.nodes; i++)
+		if (!town_is_up(t, i))
+			town_start(t, i);
+	AWAIT(t, 70000, town_all(t, CORE_HEALTHY) && all_count(t, shape.nodes));
+	town_free(t);
+}
+
 static void the_cluster_recovers_from_random_faults_and_changes_of_roles(void **state)
 {
 	(void)state;
-	for (uint64_t seed = seeds_first(); seed < seeds_end(12); seed++) {
-		const struct shape shape =
-			seed % 3 ? (struct shape){12, VOTERS, 0, 0, 0} : (struct shape){25, VOTERS, 6, 5, 0};
-		struct town *t = form_cluster(&shape, seed, NULL);
-		struct rng_seeded rng;
-
-		rng_seed(&rng, ~seed);
-		for (unsigned i = 0; i < 25; i++) {
-			inject_fault(t, &rng.rng);
-			town_run(t, 1 + (int64_t)rng_below(&rng.rng, 8000));
-			town_tidy(t);
-		}
-		town_heal(t);
-		for (unsigned i = 0; i < shape.nodes; i++)
-			if (!town_is_up(t, i))
-				town_start(t, i);
-		AWAIT(t, 70000, town_all(t, CORE_HEALTHY) && all_count(t, shape.nodes));
-		town_free(t);
-	}
+	for (uint64_t seed = seeds_first(); seed < seeds_end(12); seed++)
+		run_random_faults(seed);
+	if (!getenv("SEED"))
+		run_random_faults(94310577); /* a member that is cut off from the voters promotes itself */
 }
 
 static bool all_views_are_true(struct town *t)
