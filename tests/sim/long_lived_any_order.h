@@ -219,6 +219,17 @@ static bool may_be_sole_voter(unsigned node)
 	return is_sole_voter_since(node, a->confirmed);
 }
 
+/* Is it the only voter that a change under way keeps as a member? A restored node trusts no removed one. */
+static bool may_be_last_informed_member(unsigned node)
+{
+	const struct admin_sim *a = any.a;
+
+	for (int change = a->confirmed + 1; change < a->change_count; change++)
+		if ((get_roles(a->confirmed).voters & get_roles(change).members) == 1u << node)
+			return true;
+	return false;
+}
+
 static bool has_quorum_without(unsigned node)
 {
 	const unsigned voters = get_roles(any.a->confirmed).voters;
@@ -228,7 +239,8 @@ static bool has_quorum_without(unsigned node)
 
 /* The preconditions leave out what no node can know:
  * 1. A decision is lost with the disks of all voters that took part. So one server is restored at a time, and a sole
- *    voter only after its decisions have reached the other members or, without any, its backup.
+ *    voter only after its decisions have reached the other members or, without any, its backup. The same holds while
+ *    all other voters are being removed.
  * 2. A server that is the sole voter in its backup, or in the snapshot of an outdated peer, cannot know of later
  * changes unless it reaches a member. So there is no fault until it has caught up.
  * 3. A server cannot tell a snapshot with an expired proof from a backdated one, unless its own voters confirm it. So
@@ -239,7 +251,7 @@ static void step_restore(unsigned node)
 	struct admin_backup *b = &any.backups[node][pick(BACKUPS)];
 	bool needs_peers = is_sole_voter_since(node, b->held);
 
-	if (needs_peers || any.restored & ~(1u << node) || may_be_sole_voter(node))
+	if (needs_peers || any.restored & ~(1u << node) || may_be_sole_voter(node) || may_be_last_informed_member(node))
 		settle_cluster();
 	if (has_quorum_without(node)) {
 		if (needs_peers && pick(2))
@@ -389,6 +401,7 @@ static void any_order_of_commands_is_safe(void **state)
 	run_any_order(7700601); /* of two future-dated snapshots, one removes all the other nodes */
 	run_any_order(
 		8100895); /* a node builds on a new system key that only it has, with a key that the others revoke */
+	run_any_order(94320592); /* a voter is restored right after the removal of the other */
 	/* Two successive sole voters are restored, the second to a time when it was no member. */
 	run_named_steps(930026, "restore,change,rekey,cut,expire");
 }
