@@ -74,7 +74,10 @@ class Compare(PostgresCase):
 
     def wait_differences(self, standby: Copy, *names: str) -> None:
         def is_shown() -> bool:
-            texts = [p["text"] for p in self.site.read_candidate(standby)["postgres"]["problems"]]
+            candidate = self.site.read_candidate(standby)
+            if "postgres" not in candidate:  # its supervisor has not reported yet
+                return False
+            texts = [p["text"] for p in candidate["postgres"]["problems"]]
             shown = [name for text in texts if DIFFERS in text for name in text.partition("'s: ")[2].split(",")]
             if shown and shown[-1].startswith("+"):
                 shown = re.findall("differences from the primary: (.*)", standby.log())[-1].split(",")
