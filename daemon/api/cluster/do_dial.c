@@ -8,6 +8,7 @@
 #include "daemon/control/shape.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/mesh/close_reason.h"
 
 struct dial_call {
 	struct wait wait; /* for on_close alone */
@@ -83,12 +84,20 @@ static bool is_step(enum dial_stage stage)
 	return stage != DIAL_WAITING && stage != DIAL_DONE;
 }
 
+/* The address works, but this node keeps another connection to the same peer. */
+static bool is_duplicate(int err, const char *why)
+{
+	return err == P2P_ERR_DENIED && why && close_reason_parse(why) == CLOSE_DUPLICATE;
+}
+
 /* The stages that one attempt went through. ADMIT is ours; it is shown only when it failed. */
 static void add_steps(json_t *list, const struct dial_attempt *a)
 {
+	bool has_failed = a->err != 0 && !is_duplicate(a->err, a->why);
+
 	for (unsigned i = 0; i < DIAL_STAGE_COUNT; i++) {
 		enum dial_stage stage = (enum dial_stage)i;
-		bool failed = a->err != 0 && stage == a->stage;
+		bool failed = has_failed && stage == a->stage;
 
 		if (!is_step(stage) || (a->ns[i] == 0 && !failed) ||
 			(stage == DIAL_ADMIT && !failed))
@@ -99,7 +108,7 @@ static void add_steps(json_t *list, const struct dial_attempt *a)
 				(double)(a->ns[i] / 1000) / 1000.0, "detail", "error",
 				failed ? told(a->err, a->why) : json_null()));
 	}
-	if (a->err != 0 && !is_step(a->stage))
+	if (has_failed && !is_step(a->stage))
 		json_array_append_new(list,
 			json_pack("{s:s, s:o, s:b, s:f, s:n, s:o}", "step", "connect", "address",
 				shape_addr(&a->addr), "ok", 0, "ms", 0.0, "detail", "error",
@@ -109,11 +118,12 @@ static void add_steps(json_t *list, const struct dial_attempt *a)
 static void on_traced(void *arg, const struct dial_result *r)
 {
 	struct dial_call *d = arg;
+	bool is_ok = r->err == 0 || is_duplicate(r->err, r->why);
 	json_t *steps = json_array();
 
 	for (size_t i = 0; i < r->attempt_count; i++)
 		add_steps(steps, &r->attempts[i]);
-	ticket_ok(d->t, json_pack("{s:b, s:o, s:o}", "ok", r->err ? 0 : 1, "peer_id",
+	ticket_ok(d->t, json_pack("{s:b, s:o, s:o}", "ok", is_ok ? 1 : 0, "peer_id",
 				shape_peer(&r->peer), "steps", steps));
 	dial_call_free(d);
 }
