@@ -375,6 +375,7 @@ static void pump(void *arg)
 		}
 	lease_transport_flush(d->transport);
 	core_keep_removed_voters(d->o.core, leases_need_removed_voters(d->leases));
+	core_set_agreed_voters(d->o.core, leases_get_voters(d->leases)->ids, leases_get_voters(d->leases)->count);
 	loop_timer_set(d->o.loop, &d->timer, leases_deadline(d->leases));
 	d->o.on_renewal(d->o.arg);
 	lease_monitor_notify_or_check(&d->monitor);

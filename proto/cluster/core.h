@@ -142,6 +142,8 @@ void core_conn_idle(struct core *c, uint64_t conn, wall_t wall, mono_t now);
  * (L-08, L-09). So this node dials them and keeps their connections meanwhile, with the rights of a guest. */
 void core_keep_removed_voters(struct core *c, bool is_needed);
 #define CORE_REMOVED_VOTER_MS 10000 /* after the removal; the connection is then closed in any case */
+/* Reports the agreed voter set, or an empty one. It decides between two future-dated snapshots. */
+void core_set_agreed_voters(struct core *c, const struct peer_id *voters, size_t count);
 
 /* What the peer's identify lists. Nothing optional is sent before. */
 #define CORE_SPEAKS_PULL      (1u << 0)

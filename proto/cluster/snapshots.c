@@ -166,6 +166,13 @@ void snapshots_note_mark(struct core *c, struct link *l, uint32_t mark)
 
 /* ---- receiving and applying ---- */
 
+void core_set_agreed_voters(struct core *c, const struct peer_id *voters, size_t count)
+{
+	assert(count <= MEMBERS_AGREED_MAX);
+	memcpy(c->members.agreed, voters, count * sizeof(*voters));
+	c->members.agreed_count = count;
+}
+
 void snapshots_review(struct core *c, bool time_is_up, mono_t now)
 {
 	/* Without a snapshot, the table keeps only peers that have a connection or an address, and this node. */

@@ -288,6 +288,8 @@ struct leases_status {
 	bool disk_failed;               /* this voter's last write failed */
 };
 void leases_status(const struct leases *l, struct leases_status *ret);
+/* Only the field `voters` of the status, which costs less. */
+const struct voter_set *leases_get_voters(const struct leases *l);
 
 /* Is this peer a present or previous voter? It must be able to reach this node even if it is no longer a member. */
 bool leases_is_voter(const struct leases *l, const struct peer_id *peer);

@@ -374,6 +374,14 @@ static int64_t learn_revocations(
 	return 0;
 }
 
+/* An agreed voter counts as a source of a superseded snapshot, even if the current one has removed it. */
+static bool may_vouch(const struct members *m, const struct snapshot *s, const struct membership_conn *from)
+{
+	if (is_member(from))
+		return true;
+	return from && authority_is_superseded(m, s) && members_is_agreed_voter(m, from->peer);
+}
+
 /* Returns why the verified snapshot cannot be taken from this sender, or SNAPSHOT_OK. */
 static enum snapshot_reason check_authority(struct accept *a, const struct snapshot *s, enum snapshot_source source,
 	const struct membership_conn *from, wall_t wall, mono_t now)
@@ -392,7 +400,7 @@ static enum snapshot_reason check_authority(struct accept *a, const struct snaps
 	}
 	if (source == SNAPSHOT_PULLED) /* take_pulled() asks for confirmation */
 		return SNAPSHOT_OK;
-	if (is_member(from)) {
+	if (may_vouch(m, s, from)) {
 		spread_queue_pull(a->o.spread, from);
 		spread_pulls(a->o.spread, now);
 	}

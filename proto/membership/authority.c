@@ -204,6 +204,42 @@ static struct judged *take_first(struct members *m, const struct snapshot_source
 	return take_from(best);
 }
 
+struct holders {
+	const struct snapshot_sources *from;
+	struct snapshot_stamp stamp;
+};
+
+static bool is_holder(const void *arg, const struct peer_id *voter)
+{
+	const struct holders *h = arg;
+
+	for (size_t i = 0; i < h->from->count; i++) {
+		const struct membership_conn *l = &h->from->conns[i];
+		const struct snapshot_stamp *has = spread_status(l->spread).has;
+
+		if (peer_id_eq(l->peer, voter) && has && snapshot_stamp_cmp(has, &h->stamp) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* This node cannot tell whether its own snapshot was dated in the future too. Such a snapshot may name voters that
+ * never took over, and waiting for those would keep this node apart for good. */
+static bool have_agreed_voters_chosen(const struct members *m, const struct snapshot_sources *from)
+{
+	const struct snapshot *s = &m->late->s;
+	const struct holders holders = {from, snapshot_stamp(s)};
+
+	if (!authority_is_superseded(m, s))
+		return false;
+	/* A removed voter must not overrule a revocation or a newer basis. */
+	if (authority_is_revoked(m, s))
+		return false;
+	if (members_has_newer_basis(m, s))
+		return false;
+	return quorum_count(m->agreed, m->agreed_count, is_holder, &holders).is_reached;
+}
+
 static struct judged *take_late(struct members *m, const struct snapshot_sources *from, mono_t now)
 {
 	size_t least = snapshot_voter_count(&m->held) <= 2 ? 1 : SOURCES_WANTED;
@@ -211,6 +247,8 @@ static struct judged *take_late(struct members *m, const struct snapshot_sources
 
 	if (!m->late)
 		return NULL;
+	if (have_agreed_voters_chosen(m, from))
+		return take_from(&m->late);
 	n = count_sources(from, m->late, now);
 	if (authority_needs_quorum(m, &m->late->s) &&
 		!quorum_of(n.members_agreeing, snapshot_voter_count(&m->held)).is_reached)

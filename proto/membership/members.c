@@ -50,6 +50,14 @@ void members_deinit(struct members *m)
 	*m = (struct members){0};
 }
 
+bool members_is_agreed_voter(const struct members *m, const struct peer_id *peer)
+{
+	for (size_t i = 0; i < m->agreed_count; i++)
+		if (peer_id_eq(&m->agreed[i], peer))
+			return true;
+	return false;
+}
+
 static int order(const struct snapshot_stamp *s, const struct judged *j)
 {
 	struct snapshot_stamp other = snapshot_stamp(&j->s);

@@ -20,6 +20,7 @@
 #define MEMBERS_TOKENS_MAX    64 /* askers about one snapshot; further ones are told to come again */
 #define MEMBERS_ISSUERS_MAX   8  /* issuers with a rate of their own; the longest idle makes room */
 #define MEMBERS_CONFLICTS_MAX 16 /* losers already told about; the oldest makes room */
+#define MEMBERS_AGREED_MAX    128 /* with more voters there is no agreed set */
 #define MEMBERS_APPLY_BURST   32 /* lists of one issuer at once, then one in each … */
 #define MEMBERS_APPLY_MS      1000 /* … of these; in between the newest waits */
 #define MEMBERS_JOIN_FROM     3  /* sources that are asked at once while no list is held */
@@ -48,6 +49,9 @@ struct members {
 	struct system_keys system;   /* */
 	size_t current_key;          /* index into `system`; without a snapshot, the newest key */
 	bool lacks_key;              /* a member has shown a snapshot of a later generation that no key verifies */
+	/* The voters on which the lease protocol has agreed. They can differ from those of `held`. */
+	size_t agreed_count;
+	struct peer_id agreed[MEMBERS_AGREED_MAX];
 
 	struct judged *join, *late, *waiting, *storing; /* owned, NULL = empty */
 	uint64_t store_token;
@@ -64,6 +68,7 @@ struct members {
 void members_deinit(struct members *m);
 /* Asserts the invariants; for tests. */
 void members_check(const struct members *m);
+bool members_is_agreed_voter(const struct members *m, const struct peer_id *peer);
 
 struct judged *judged_new(struct snapshot *take_s, enum snapshot_source source,
 	const struct peer_id *from, uint64_t token);

@@ -137,6 +137,31 @@ class Clock(unittest.TestCase):
                 first.json("member", "merge", "--admin-key", c.admin_key, "--yes", "--force")
                 wait_until("all agree", lambda: len({n.ask("member.export")["hash"] for n in c}) == 1)
 
+    def test_of_two_forced_future_snapshots_all_follow_the_one_that_the_voters_have(self) -> None:
+        with Cluster(3) as c:
+            c.form()
+            c.wait_voters()
+            bystander, early, late = c
+            for n in c:
+                n.stop()
+            two_hours_ahead = an_hour_ahead() | {"P2POS_CLOCK_OFFSET_S": "7200"}
+            with unittest.mock.patch.dict(os.environ, two_hours_ahead):
+                late.start()
+                late.ctl("member", "re-sign", "--admin-key", c.admin_key, "--yes", "--force")
+                late.stop()
+            with unittest.mock.patch.dict(os.environ, an_hour_ahead()):
+                early.start()
+                early.ctl("member", "remove", late.peer_id, "--admin-key", c.admin_key, "--yes", "--force")
+            with unittest.mock.patch.dict(os.environ, two_hours_ahead):
+                late.start()
+                wait_until("it has rejected the later one", lambda: "snapshot_from_future" in early.log())
+                early.stop()
+                bystander.start()
+                wanted = late.ask("member.export")["hash"]
+                wait_until("a quorum has the later one", lambda: bystander.ask("member.export")["hash"] == wanted)
+                early.start()
+                wait_until("it follows them", lambda: early.ask("member.export")["hash"] == wanted)
+
     @runs(OTHERS)
     def test_who_published_ahead_alone_follows_the_others_again(self):
         with Cluster(3) as c:

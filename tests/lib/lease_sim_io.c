@@ -327,6 +327,8 @@ void sim_pump(struct lease_sim *s, unsigned node)
 	if (!s->has_cores)
 		return;
 	core_keep_removed_voters(town_core(s->town, node), leases_need_removed_voters(n->leases));
+	core_set_agreed_voters(
+		town_core(s->town, node), leases_get_voters(n->leases)->ids, leases_get_voters(n->leases)->count);
 	if (n->is_registry_due) {
 		sim_pump_registry(s, node);
 		arm_timer(s, node, TIMER_REGISTRY, registry_deadline(n->registry));

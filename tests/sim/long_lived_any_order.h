@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* long_lived_any_order.h: the scenario of years.c that runs any command on any node in any order. tests/lib/admin_sim.h has
+/* long_lived_any_order.h: the scenario that runs any command on any node in any order. tests/lib/admin_sim.h has
  * the invariants. Each seed uses a random subset of the steps, and STEPS=change,revoke,cut selects them by name. */
 #ifndef P2POS_TESTS_SIM_LONG_LIVED_ANY_ORDER_H
 #define P2POS_TESTS_SIM_LONG_LIVED_ANY_ORDER_H
@@ -404,6 +404,10 @@ static void any_order_of_commands_is_safe(void **state)
 	run_any_order(94320592); /* a voter is restored right after the removal of the other */
 	/* Two successive sole voters are restored, the second to a time when it was no member. */
 	run_named_steps(930026, "restore,change,rekey,cut,expire");
+	/* A node has one future-dated snapshot, and has rejected the later one that the voters take. */
+	run_named_steps(48, "future");  /* its own has two voters */
+	run_named_steps(178, "future"); /* its own removes it */
+	run_named_steps(968, "future"); /* its own removes all the others */
 }
 
 #endif

@@ -102,3 +102,8 @@ void leases_status(const struct leases *l, struct leases_status *ret)
 		.old_node = v->old_node,
 		.disk_failed = voter_has_failed_disk(l)};
 }
+
+const struct voter_set *leases_get_voters(const struct leases *l)
+{
+	return &l->voters->config.voters;
+}

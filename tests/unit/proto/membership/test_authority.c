@@ -90,10 +90,52 @@ static void a_snapshot_is_taken_when_enough_sources_agree(void **state)
 		check_row(&rows[i]);
 }
 
+/* The agreed voters are the persons from 1, and none is a member. Each digit of `holders` is a connection to one
+ * of them, or to person 9, that has the waiting snapshot. */
+static bool follows_agreed_voters(size_t voter_count, const char *holders, bool is_superseded)
+{
+	struct members m = {.late = pulled("2026-06-01T12:02:00Z"), .has_held = true, .agreed_count = voter_count};
+	struct spread_conn state = {.has_stamp = true, .has = snapshot_stamp(&m.late->s)};
+	struct peer_id peers[CONNS_MAX];
+	struct membership_conn conns[CONNS_MAX];
+	struct snapshot_sources from = {.conns = conns, .count = strlen(holders)};
+	struct judged *taken;
+	bool follows;
+
+	m.held = snapshot_of("2026-06-01T12:00:00Z", 2);
+	m.late->s.chain = chain_after(NULL, NULL);
+	if (is_superseded)
+		memcpy(m.premature.hashes[0], m.late->s.hash, SNAPSHOT_HASH_BYTES);
+	for (size_t i = 0; i < voter_count; i++)
+		m.agreed[i] = person_id((uint8_t)(1 + i));
+	for (size_t i = 0; i < from.count; i++) {
+		peers[i] = person_id((uint8_t)(holders[i] - '0'));
+		conns[i] = (struct membership_conn){.peer = &peers[i], .spread = &state, .role = MEMBERSHIP_ROLE_GUEST};
+	}
+	taken = authority_take(&m, &from, false, t0);
+	follows = taken != NULL;
+	judged_free(taken);
+	members_deinit(&m);
+	return follows;
+}
+
+static void a_quorum_of_the_agreed_voters_settles_a_superseded_snapshot(void **state)
+{
+	(void)state;
+	assert_true(follows_agreed_voters(3, "13", true));
+	assert_true(follows_agreed_voters(1, "1", true));
+	assert_false(follows_agreed_voters(4, "13", true));
+	assert_false(follows_agreed_voters(3, "11", true)); /* two connections to one voter */
+	assert_false(follows_agreed_voters(3, "19", true));
+	assert_false(follows_agreed_voters(0, "123", true));
+	assert_false(follows_agreed_voters(3, "123", false)); /* it waits for another reason */
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_snapshot_is_taken_when_enough_sources_agree),
+		cmocka_unit_test(a_quorum_of_the_agreed_voters_settles_a_superseded_snapshot),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
