@@ -57,7 +57,7 @@ bool authority_is_superseded(const struct members *m, const struct snapshot *s)
 	if (!m->has_held || s->reset.number > m->held.reset.number) /* the system key has decided */
 		return false;
 	/* Otherwise the nodes that have taken either of two such snapshots would stay apart. */
-	if (premature_contains(&m->premature, &m->held))
+	if (premature_contains(&m->premature, m->held.hash))
 		return false;
 	return premature_covers(&m->premature, s, &m->held) && snapshot_is_unaware(s, &m->held);
 }

@@ -18,10 +18,10 @@ bool premature_covers(const struct premature *p, const struct snapshot *s, const
 	return false;
 }
 
-bool premature_contains(const struct premature *p, const struct snapshot *s)
+bool premature_contains(const struct premature *p, const uint8_t hash[SNAPSHOT_HASH_BYTES])
 {
 	for (size_t i = 0; i < PREMATURE_MAX; i++)
-		if (memcmp(p->hashes[i], s->hash, SNAPSHOT_HASH_BYTES) == 0)
+		if (memcmp(p->hashes[i], hash, SNAPSHOT_HASH_BYTES) == 0)
 			return true;
 	return false;
 }

@@ -19,7 +19,7 @@ struct premature {
 
 /* Is `s` one of these snapshots, or derived from one, that `current` does not include? */
 bool premature_covers(const struct premature *p, const struct snapshot *s, const struct snapshot *current);
-bool premature_contains(const struct premature *p, const struct snapshot *s);
+bool premature_contains(const struct premature *p, const uint8_t hash[SNAPSHOT_HASH_BYTES]);
 /* Adds a snapshot whose signatures and chain have been verified, and asks the owner to store the set. */
 void premature_add(struct premature *p, const struct snapshot *s, const struct snapshot *current,
 	struct membership_events *events);

@@ -60,6 +60,19 @@ static bool has_at_least(const struct spread_conn *l, const struct snapshot_stam
 	return l->has_stamp && snapshot_stamp_cmp(&l->has, stamp) >= 0;
 }
 
+/* A removed node still responds to pings. A peer whose later snapshot it has rejected would therefore go on counting
+ * it, unless that peer is shown the removal. */
+static bool needs_ours(const struct spread *s, const struct spread_conn *l)
+{
+	const struct snapshot_stamp mine = snapshot_stamp(&s->members->held);
+
+	if (!has_at_least(l, &mine))
+		return true;
+	if (snapshot_stamp_cmp(&l->has, &mine) == 0)
+		return false;
+	return !is_configured(s) && premature_contains(&s->members->premature, l->has.hash);
+}
+
 /* ---- the queues ---- */
 
 void spread_queue_pull(struct spread *s, const struct membership_conn *l)
@@ -118,7 +131,7 @@ static void want_push(struct spread *s, const struct membership_conn *l)
 	if (!is_member(l) && !l->is_leaving && !l->was_member)
 		return;
 	mine = snapshot_stamp(&s->members->held);
-	if (has_at_least(t, &mine) || snapshot_stamp_cmp(&t->offered, &mine) >= 0)
+	if (!needs_ours(s, t) || snapshot_stamp_cmp(&t->offered, &mine) >= 0)
 		return;
 	t->id = l->id;
 	t->push_wanted = true;
@@ -134,7 +147,7 @@ static void begin_pushes(struct spread *s)
 		assert(s->members->has_held && l->push_wanted && !l->pushing);
 		list_remove(&l->transfer);
 		l->push_wanted = false;
-		if (has_at_least(l, &mine))
+		if (!needs_ours(s, l))
 			continue; /* it said so meanwhile */
 		l->pushing = true;
 		l->offered = mine;

@@ -408,6 +408,8 @@ static void any_order_of_commands_is_safe(void **state)
 	run_named_steps(48, "future");  /* its own has two voters */
 	run_named_steps(178, "future"); /* its own removes it */
 	run_named_steps(968, "future"); /* its own removes all the others */
+	/* A removed node has rejected the later snapshot of a peer that counts it. */
+	run_named_steps(727, "future");
 }
 
 #endif
