@@ -230,6 +230,11 @@ def check_seeded_bugs(wanted: list[str]) -> int:
         head, before, after = text.splitlines()
         file, seeds, *setting = head.split()
         source = (ROOT / file).read_text()
+        # No other run uses these steps, so a defect of the product could pass for the seeded bug.
+        if "STEPS=" in head and (failure := run_simulator(file, source, seeds, *setting)):
+            print(f"{name}\n    the simulator fails without it: {failure}", flush=True)
+            missed += 1
+            continue
         failure = run_simulator(file, source.replace(before[2:], after[2:]), seeds, *setting)
         if failure and EXPECTED.search(name)[1] not in failure:
             print(f"{name}\n    NOT the expected failure: {failure}", flush=True)
