@@ -8,7 +8,7 @@
  * - a member that cannot catch up says so, and does after the documented remedy;
  * - connected members end with the same membership, and the audit of each reaches the first snapshot.
  *
- * This follows the order of the guides. years_any_order.h has a second scenario, which does not.
+ * This follows the order of the guides. long_lived_any_order.h has a second scenario, which does not.
  * WATCH=63 prints the operators' steps. */
 #include "proto/cluster/inspect.h"
 #include "proto/trust/revocation.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* long_lived_fixture.h: the servers of years.c, with their backups and faults. */
+/* long_lived_fixture.h: the servers of long_lived_cluster.c, with their backups and faults. */
 #ifndef P2POS_TESTS_SIM_LONG_LIVED_FIXTURE_H
 #define P2POS_TESTS_SIM_LONG_LIVED_FIXTURE_H
 
