@@ -138,9 +138,6 @@ stage_download() {
   if wants e2e long-e2e; then
     install_node && (cd tests/e2e/openrpc && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error) || return 1
   fi
-  if wants slow-e2e long-e2e; then
-    python3 tests/e2e/run.py --stage slow-e2e --download || return 1
-  fi
   if wants e2e timed slow-e2e long-e2e; then
     tests/lib/prometheus build || return 1
     has go || tests/lib/install-packages golang-go || return 1

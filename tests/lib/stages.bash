@@ -290,7 +290,11 @@ stage_guides() {
     tests/e2e/fleet-provision trixie && tests/e2e/fleet-reboot trixie
 }
 stage_sabotage() { use_full_deb trixie && tests/e2e/fleet-sabotage trixie; }
-stage_slow_e2e() { build all build/libnomem.so && use_previous_release && use_checker && run_e2e --stage slow-e2e; }
+# The stage download cannot do this: it runs beside the build, and some test files call the programs when they are loaded.
+download_test_files() { python3 tests/e2e/run.py --stage slow-e2e --download; }
+stage_slow_e2e() {
+  build all build/libnomem.so && download_test_files && use_previous_release && use_checker && run_e2e --stage slow-e2e
+}
 stage_slow_web() { run_browser_tests slow-web; }
 stage_postgres_versions() {
   local prefix code=0
@@ -351,7 +355,7 @@ stage_postgres() {
 }
 # The long variants measure time and need the CPU, so one class runs at a time.
 stage_long_e2e() {
-  build all build/libnomem.so && use_previous_release && use_checker && use_page &&
+  build all build/libnomem.so && download_test_files && use_previous_release && use_checker && use_page &&
     P2POS_LONG=1 P2POS_JOBS=1 run_e2e @e2e @faults @web
 }
 stage_asan_timed() { use_sanitizers && use_previous_release && P2POS_JOBS=1 run_e2e --stage timed @e2e; }
