@@ -75,7 +75,7 @@ class Compare(PostgresCase):
     def wait_differences(self, standby: Copy, *names: str) -> None:
         def is_shown() -> bool:
             candidate = self.site.read_candidate(standby)
-            if "postgres" not in candidate:  # its supervisor has not reported yet
+            if not candidate.get("postgres"):  # its supervisor has not reported since it was started
                 return False
             texts = [p["text"] for p in candidate["postgres"]["problems"]]
             shown = [name for text in texts if DIFFERS in text for name in text.partition("'s: ")[2].split(",")]
