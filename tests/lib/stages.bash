@@ -32,8 +32,8 @@ PHASES=(
   "release-files,sabotage fresh-booted,fresh-container,fresh-unstable,fresh-ubuntu"
 )
 
-PREVIOUS_RELEASE=15270382
-OLDER_RELEASES="90f2dce1 98cdce4c 115e4a88 391946e4 96d1df0" # a cluster can also be upgraded from these, one node at a time
+PREVIOUS_RELEASE=09cbd14e
+OLDER_RELEASES="15270382 90f2dce1 98cdce4c 115e4a88 391946e4 96d1df0" # a cluster can also be upgraded from these, one node at a time
 
 build() { echo "make $*" && make -rs -j "$(nproc)" ${P2POS_CC:+"CC=$P2POS_CC"} "$@"; }
 record() { python3 tests/lib/record.py "$@"; }
