@@ -398,6 +398,7 @@ install: all units
 	install -m 0755 packaging/lifecycle.sh $(DESTDIR)$(LIBEXECDIR)/p2pos-lifecycle
 	install -m 0755 install.sh $(DESTDIR)$(LIBEXECDIR)
 	install -m 0644 $(addprefix $(BUILD)/units/,$(UNITS)) $(DESTDIR)$(UNITDIR)
+	install -D -m 0644 -t $(DESTDIR)$(dir $(UNITDIR:/=))system-preset packaging/systemd/80-p2pos.preset
 	install -m 0644 packaging/sysusers.d/p2pos.conf $(DESTDIR)$(PREFIX)/lib/sysusers.d
 	install -m 0644 packaging/tmpfiles.d/p2pos.conf $(DESTDIR)$(PREFIX)/lib/tmpfiles.d
 	install -m 0644 packaging/sysctl.d/00-p2pos.conf $(DESTDIR)$(PREFIX)/lib/sysctl.d

@@ -39,7 +39,8 @@ void doctor_ask_node(struct doctor *d);
 void doctor_check_services(struct doctor *d);
 /* Processes of this installation whose program an upgrade has replaced. Only root sees all of them. */
 void doctor_check_programs(struct doctor *d);
-/* Running handlers that need no signature, and outdated copies of the shell handler. Only root sees all of them. */
+/* Running handlers that need no signature, outdated copies of the shell handler, and a shell that was enabled unasked.
+ * Only root sees all of them. */
 void doctor_check_handlers(struct doctor *d);
 /* `hello` is the daemon's result of rpc.hello. */
 void doctor_check_daemon_version(struct doctor *d, const json_t *hello);

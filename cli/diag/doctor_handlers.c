@@ -4,6 +4,7 @@
 #include <glob.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -14,6 +15,8 @@
 #include "proto/messages/outcome.h"
 
 #define TEXT_BYTES_MAX 65536 /* of a command line, an environment or a script; the rest is not inspected */
+#define BOOT_LINKS     "/etc/systemd/system/multi-user.target.wants/"
+#define TIMER_LINKS    "/etc/systemd/system/timers.target.wants/"
 
 /* Strings that each end with a NUL. */
 struct strings {
@@ -123,9 +126,45 @@ static void check_each(struct doctor *d, const char *pattern, void (*check)(stru
 	globfree(&found);
 }
 
+static bool is_enabled_with(const struct stat *shell, const char *link)
+{
+	struct stat st;
+
+	return lstat(link, &st) == 0 && llabs((long long)st.st_mtime - shell->st_mtime) <= 1;
+}
+
+/* Earlier releases had no preset file, so the first boot of a machine image enabled all optional units at once. The
+ * operator may have enabled one of them before, or disabled one since. */
+static void check_first_boot(struct doctor *d)
+{
+	struct stat shell;
+	bool has_reboot, has_web, has_state, has_update;
+	char fix[256];
+
+	if (lstat(BOOT_LINKS "p2pos-shell.service", &shell) != 0)
+		return;
+	has_reboot = is_enabled_with(&shell, BOOT_LINKS "p2pos-reboot.service");
+	has_web = is_enabled_with(&shell, BOOT_LINKS "p2pos-web.service");
+	has_state = is_enabled_with(&shell, BOOT_LINKS "p2pos-state.service");
+	has_update = is_enabled_with(&shell, TIMER_LINKS "p2pos-update.timer");
+	if (has_reboot + has_web + has_state + has_update < 2)
+		return;
+	/* p2pos-state grants nothing, and stopping it would stop the units that are bound to a state. */
+	(void)snprintf(fix, sizeof(fix),
+		"unless you chose them: systemctl disable --now p2pos-shell%s%s%s; "
+		"to keep the shell: systemctl reenable p2pos-shell",
+		has_reboot ? " p2pos-reboot" : "", has_web ? " p2pos-web" : "",
+		has_update ? " p2pos-update.timer" : "");
+	doctor_say(d, DOCTOR_WARN, "root shell", fix,
+		"p2pos-shell gives every admin a root shell here; it was enabled together with other optional units, "
+		"as the first boot of a machine image did with earlier releases");
+}
+
 void doctor_check_handlers(struct doctor *d)
 {
 	check_each(d, "/proc/[0-9]*", check_process);
-	if (strcmp(d->data_dir, CLI_STATE_DEFAULT) == 0)
-		check_each(d, "/etc/p2pos/handlers.d/*", check_script);
+	if (strcmp(d->data_dir, CLI_STATE_DEFAULT) != 0)
+		return;
+	check_each(d, "/etc/p2pos/handlers.d/*", check_script);
+	check_first_boot(d);
 }
