@@ -22,7 +22,10 @@
 #define UDP_BUFFER_WANTED   7340032              /* what QUIC asks the kernel for (spec quic.md) */
 #define DISK_BYTES_FAIL     (64ull * 1024 * 1024)  /* history stops soon */
 #define DISK_BYTES_WARN     (512ull * 1024 * 1024)
-#define CLOCK_ERROR_US_WARN 500000               /* the kernel's own estimate */
+/* The kernel adds 0.5 ms to its maximum error each second, until the NTP client resets it. With the longest poll
+ * interval of systemd-timesyncd, 2,048 s, a healthy clock reaches 1 s. */
+#define CLOCK_ERROR_US_WARN  2000000
+#define CLOCK_ERROR_US_UNSET 16000000 /* where the kernel starts and stops counting */
 
 static void look_at_config(struct doctor *d)
 {
@@ -129,15 +132,15 @@ static void check_system_key(struct doctor *d)
 	place_deinit(&p);
 }
 
+/* STA_UNSYNC is ignored, because an NTP client leaves it set to keep the kernel from writing the hardware clock. */
 static void look_at_clock(struct doctor *d)
 {
 	struct timex t = {0};
-	int state = adjtimex(&t);
 
-	if (state < 0)
+	if (adjtimex(&t) < 0)
 		doctor_say(d, DOCTOR_WARN, "clock", NULL, "cannot read the clock status from the kernel: %s",
 			strerror(errno));
-	else if (state == TIME_ERROR || t.status & STA_UNSYNC)
+	else if (t.maxerror >= CLOCK_ERROR_US_UNSET)
 		doctor_say(d, DOCTOR_WARN, "clock", "timedatectl set-ntp true  (or install chrony)",
 			"not synchronised by NTP; heartbeats tolerate 5 min of skew, but signing should be within 2 s");
 	else if (t.maxerror > CLOCK_ERROR_US_WARN)

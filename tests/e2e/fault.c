@@ -188,7 +188,7 @@ int rename(const char *from, const char *to)
 		       : (int)syscall(SYS_renameat2, AT_FDCWD, from, AT_FDCWD, to, 0);
 }
 
-/* P2POS_NTP: "off", nobody keeps the clock; "rough", somebody does, from far away. */
+/* P2POS_NTP: the clock's maximum error in microseconds. STA_UNSYNC is set, as with chrony without rtcsync. */
 int adjtimex(struct timex *t)
 {
 	const char *ntp = getenv("P2POS_NTP");
@@ -196,9 +196,9 @@ int adjtimex(struct timex *t)
 
 	if (!ntp)
 		return state;
-	t->status = strcmp(ntp, "off") == 0 ? STA_UNSYNC : 0;
-	t->maxerror = 900000;
-	return t->status ? TIME_ERROR : TIME_OK;
+	t->status = STA_UNSYNC;
+	t->maxerror = strtol(ntp, NULL, 10);
+	return TIME_ERROR;
 }
 
 /* P2POS_CLOCK_STALLS: after a datagram, the thread stalls once before it reads UTC, as on a busy machine. */

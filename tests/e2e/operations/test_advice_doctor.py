@@ -23,8 +23,9 @@ SMALL = "unshare --mount sh -c 'echo 212992 > small; mount --bind small /proc/sy
 
 CHECKS = [
     Row("chmod %04o %s", "chmod 644 $NODE/node.key; p2posctl doctor", "p2posctl doctor | grep 'ok *node key'"),
-    Row("timedatectl set-ntp true  (or install chrony)", "env PRELOAD P2POS_NTP=off p2posctl doctor"),
-    Row("chronyc tracking  (or timedatectl timesync-status)", "env PRELOAD P2POS_NTP=rough p2posctl doctor"),
+    Row("timedatectl set-ntp true  (or install chrony)", "env PRELOAD P2POS_NTP=16000000 p2posctl doctor"),
+    Row("chronyc tracking  (or timedatectl timesync-status)", "env PRELOAD P2POS_NTP=2100000 p2posctl doctor",
+        "env PRELOAD P2POS_NTP=1100000 p2posctl doctor | grep 'ok *clock'"),
     Row("show the errors: p2posctl config check", "cp $NODE/config.json good; echo '{' > $NODE/config.json; p2posctl doctor",
         "cat good > $NODE/config.json; p2posctl doctor | grep 'ok *config'", codes=(78,)),
     Row("use a multiaddr such as /ip4/192.0.2.7/tcp/4100/p2p/12D3KooW…", "p2posctl doctor --peer there", "p2posctl doctor --peer ADDR | grep 'ok *peer'"),
