@@ -342,16 +342,6 @@ static bool is_known_source(void *arg, const struct maddr_ip *ip)
 	return core_is_known_source(n->core, ip, loop_wall(n->loop));
 }
 
-/* IPv6 may be switched off; then the default "[::]:4100" is no reason not to start. */
-static bool may_be_missing(const struct node *n, const struct maddr_ip *ip, int err)
-{
-	static const uint8_t any[16];
-
-	return err == P2P_ERR_UNREACHABLE && ip->family == 6 && n->config->listen_count > 1 &&
-	       memcmp(ip->ip, any, sizeof(any)) == 0;
-}
-
-/* Said once a start; never changed by us (features.md P-032). */
 static void warn_of_small_buffer(const struct node *n)
 {
 	struct quic_ports_stats st;
@@ -367,24 +357,21 @@ int node_open_listener(struct node *n)
 {
 	const struct listener_opts opts = {.swarm = n->swarm, .ports = n->ports,
 		.no_tcp = !config_has_transport(n->config, NET_TCP), .is_known_source = is_known_source, .arg = n};
-	char what[CONFIG_ENDPOINT_SIZE + 16];
+	const size_t count = config_count_listeners(n->config);
+	char text[CONFIG_ENDPOINT_SIZE], what[CONFIG_ENDPOINT_SIZE + 16];
+	struct maddr_ip failed;
+	int err;
 
 	n->face.listener = listener_new(&opts);
-	for (size_t i = 0; i < config_count_listeners(n->config); i++) {
-		const struct maddr_ip *ip = &n->config->listen[i];
-		int err = listener_open(n->face.listener, ip);
-		char text[CONFIG_ENDPOINT_SIZE];
-
-		if (!err)
-			continue;
-		config_endpoint_text(ip, text);
-		if (may_be_missing(n, ip, err)) {
-			log_warn("NETWORK", "listen_skipped", kv_text("address", text), kv_err("reason", err));
-			continue;
-		}
-		snprintf(what, sizeof(what), "listen %s", text);
+	err = listener_set(n->face.listener, n->config->listen, count, &failed);
+	if (err) {
+		snprintf(what, sizeof(what), "listen %s", config_endpoint_text(&failed, text));
 		return node_fail(NODE_EXIT_UNAVAILABLE, what, listener_error_text(err));
 	}
+	for (const struct maddr_ip *ip = n->config->listen; ip < n->config->listen + count; ip++)
+		if (!listener_is_open(n->face.listener, ip))
+			log_warn("NETWORK", "listen_skipped", kv_text("address", config_endpoint_text(ip, text)),
+				kv_err("reason", P2P_ERR_UNREACHABLE));
 	warn_of_small_buffer(n);
 	node_announce(n);
 	return 0;

@@ -10,6 +10,7 @@
 
 #include "daemon/io/inherited.h"
 #include "daemon/io/loop_private.h"
+#include "daemon/io/retiring.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
@@ -134,10 +135,12 @@ static int listening_socket(const struct maddr_ip *addr, int *ret_fd)
 		(addr->family == 6 &&
 			setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on)) != 0))
 		err = io_error(-errno);
+	retiring_share_port(fd, addr, true);
 	if (!err)
 		err = ip_bind(fd, addr);
 	if (!err && listen(fd, TCP_BACKLOG) != 0)
 		err = io_error(-errno);
+	retiring_share_port(fd, addr, false);
 	if (err) {
 		close(fd);
 		return err;
@@ -172,11 +175,17 @@ void tcp_listener_addr(const struct tcp_listener *t, struct maddr_ip *ret)
 	*ret = t->addr;
 }
 
+void tcp_listener_retire(struct tcp_listener *t, bool is_retiring)
+{
+	retiring_set(door_fd(t->door), is_retiring);
+}
+
 void tcp_listener_close(struct tcp_listener *t)
 {
 	if (!t)
 		return;
 	inherited_forget_ip(SOCK_STREAM, &t->addr);
+	tcp_listener_retire(t, false);
 	door_close(t->door);
 	free(t);
 }

@@ -36,6 +36,9 @@ int tcp_listen(struct loop *l, const struct maddr_ip *addr, const struct tcp_lis
 /* The address it really has (the port where 0 was asked for). */
 void tcp_listener_addr(const struct tcp_listener *t, struct maddr_ip *ret);
 
+/* See retiring.h. */
+void tcp_listener_retire(struct tcp_listener *t, bool is_retiring);
+
 /* NULL is fine. The pointer is dead afterwards. */
 void tcp_listener_close(struct tcp_listener *t);
 

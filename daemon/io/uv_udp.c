@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "daemon/io/inherited.h"
+#include "daemon/io/retiring.h"
 #include "daemon/io/udp_private.h"
 #include "proto/base/mem.h"
 
@@ -99,7 +100,9 @@ static int open_descriptor(struct udp_socket *u)
 			SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (u->fd < 0 || !set_musts(u))
 		return io_error(-errno);
+	retiring_share_port(u->fd, &u->addr, true);
 	err = is_bound ? 0 : ip_bind(u->fd, &u->addr);
+	retiring_share_port(u->fd, &u->addr, false);
 	if (err)
 		return err;
 	inherited_keep_ip(SOCK_DGRAM, &u->addr, u->fd);
@@ -158,10 +161,16 @@ static void on_closed(uv_handle_t *h)
 	free(u);
 }
 
+void udp_retire(struct udp_socket *u, bool is_retiring)
+{
+	retiring_set(u->fd, is_retiring);
+}
+
 void udp_close(struct udp_socket *u)
 {
 	if (!u)
 		return;
+	udp_retire(u, false);
 	inherited_forget_ip(SOCK_DGRAM, &u->addr);
 	buf_deinit(&u->kept);
 	uv_close((uv_handle_t *)&u->uv, on_closed);

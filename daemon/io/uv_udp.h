@@ -48,6 +48,9 @@ int udp_open(struct loop *l, const struct maddr_ip *addr, const struct udp_handl
  * called from inside a callback of the socket). */
 void udp_close(struct udp_socket *u);
 
+/* See retiring.h. */
+void udp_retire(struct udp_socket *u, bool is_retiring);
+
 /* The address it really has (the port where 0 was asked for). */
 void udp_addr(const struct udp_socket *u, struct maddr_ip *ret);
 

@@ -243,32 +243,13 @@ static int open_both(struct listener *l, const struct maddr_ip *addr, struct doo
 	return err;
 }
 
-static size_t doors_of(const struct listener *l, bool is_wss)
+static int open_door(struct listener *l, const struct maddr_ip *addr, bool is_wss, struct door *ret)
 {
-	size_t n = 0;
+	int err = P2P_ERR_BUSY;
 
-	for (size_t i = 0; i < l->door_count; i++)
-		n += l->door[i].is_wss == is_wss;
-	return n;
-}
-
-static int open_door(struct listener *l, const struct maddr_ip *addr, bool is_wss)
-{
-	int err = P2P_ERR_FULL;
-
-	for (int i = 0; i < ANY_PORT_TRIES && doors_of(l, is_wss) < LISTEN_ADDRS_MAX; i++) {
-		err = (is_wss ? open_wss : open_both)(l, addr, &l->door[l->door_count]);
-		if (err != P2P_ERR_BUSY || addr->port)
-			break;
-	}
-	if (!err)
-		l->door_count++;
+	for (int i = 0; i < (addr->port ? 1 : ANY_PORT_TRIES) && err == P2P_ERR_BUSY; i++)
+		err = (is_wss ? open_wss : open_both)(l, addr, ret);
 	return err;
-}
-
-int listener_open(struct listener *l, const struct maddr_ip *addr)
-{
-	return open_door(l, addr, false);
 }
 
 static bool is_same(const struct maddr_ip *a, const struct maddr_ip *b)
@@ -292,47 +273,85 @@ static bool is_among(const struct maddr_ip *addrs, size_t count, const struct ma
 	return false;
 }
 
-/* Opens those of `addrs` that are not open yet; on an error the new ones are closed again. */
-static int open_missing(struct listener *l, bool is_wss, const struct maddr_ip *addrs, size_t count,
-	struct maddr_ip *ret_failed)
+static bool is_unwanted(const struct door *d, bool is_wss, const struct maddr_ip *addrs, size_t count)
 {
-	size_t before = l->door_count;
-
-	for (size_t i = 0; i < count; i++) {
-		int err;
-
-		if (is_open(l, &addrs[i], is_wss))
-			continue;
-		err = open_door(l, &addrs[i], is_wss);
-		if (!err)
-			continue;
-		while (l->door_count > before)
-			close_door(l, l->door_count - 1);
-		if (ret_failed)
-			*ret_failed = addrs[i];
-		return err;
-	}
-	return 0;
+	return d->is_wss == is_wss && !is_among(addrs, count, &d->asked);
 }
 
+static void retire(const struct door *d, bool is_retiring)
+{
+	if (d->tcp)
+		tcp_listener_retire(d->tcp, is_retiring);
+	if (d->quic)
+		quic_port_retire(d->quic, is_retiring);
+}
+
+/* IPv6 may be switched off. The default "[::]:4100" is then no reason to fail. */
+static bool may_be_missing(const struct maddr_ip *addr, size_t count)
+{
+	static const uint8_t any[16];
+
+	return addr->family == 6 && count > 1 && memcmp(addr->ip, any, sizeof(any)) == 0;
+}
+
+/* The new sockets are opened before any old one is closed, so a failure changes nothing. */
 static int set(struct listener *l, bool is_wss, const struct maddr_ip *addrs, size_t count,
 	struct maddr_ip *ret_failed)
 {
-	struct maddr_ip before[LISTEN_ADDRS_MAX];
-	size_t before_count = 0;
-	int err;
+	struct door opened[LISTEN_ADDRS_MAX];
+	size_t opened_count = 0;
+	int err = 0;
 
-	/* Old doors go first: "any" and one address of the same port cannot be open together. */
+	if (count > LISTEN_ADDRS_MAX)
+		return P2P_ERR_FULL;
 	for (size_t i = 0; i < l->door_count; i++)
-		if (l->door[i].is_wss == is_wss)
-			before[before_count++] = l->door[i].asked;
-	for (size_t i = l->door_count; i-- > 0;)
-		if (l->door[i].is_wss == is_wss && !is_among(addrs, count, &l->door[i].asked))
+		retire(&l->door[i], is_unwanted(&l->door[i], is_wss, addrs, count));
+	for (size_t i = 0; i < count && !err; i++) {
+		if (is_open(l, &addrs[i], is_wss) || is_among(addrs, i, &addrs[i]))
+			continue;
+		err = open_door(l, &addrs[i], is_wss, &opened[opened_count]);
+		if (!err)
+			opened_count++;
+		else if (err == P2P_ERR_UNREACHABLE && may_be_missing(&addrs[i], count))
+			err = 0;
+		else if (ret_failed)
+			*ret_failed = addrs[i];
+	}
+	for (size_t i = l->door_count; i-- > 0;) {
+		retire(&l->door[i], false);
+		if (!err && is_unwanted(&l->door[i], is_wss, addrs, count))
 			close_door(l, i);
-	err = open_missing(l, is_wss, addrs, count, ret_failed);
-	if (err)
-		(void)open_missing(l, is_wss, before, before_count, NULL); /* they were free a moment ago */
+	}
+	for (size_t i = 0; i < opened_count; i++) {
+		if (err)
+			shut(&opened[i]);
+		else
+			l->door[l->door_count++] = opened[i];
+	}
 	return err;
+}
+
+bool listener_is_open(const struct listener *l, const struct maddr_ip *addr)
+{
+	return is_open(l, addr, false);
+}
+
+bool listener_find_difference(
+	const struct listener *l, const struct maddr_ip *addrs, size_t count, struct maddr_ip *ret)
+{
+	for (size_t i = 0; i < count; i++) {
+		if (is_open(l, &addrs[i], false) || may_be_missing(&addrs[i], count))
+			continue;
+		*ret = addrs[i];
+		return true;
+	}
+	for (size_t i = 0; i < l->door_count; i++) {
+		if (!is_unwanted(&l->door[i], false, addrs, count))
+			continue;
+		*ret = l->door[i].asked;
+		return true;
+	}
+	return false;
 }
 
 int listener_set(struct listener *l, const struct maddr_ip *addrs, size_t count,

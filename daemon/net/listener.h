@@ -41,14 +41,15 @@ struct listener *listener_new(const struct listener_opts *opts);
 /* Closes every door. NULL is fine. */
 void listener_free(struct listener *l);
 
-/* Opens one door. Errors as tcp_listen() and udp_open(), P2P_ERR_FULL; nothing is open then. */
-int listener_open(struct listener *l, const struct maddr_ip *addr);
-
-/* Makes the doors exactly these: closes what is not among them, opens what is missing, leaves the
- * others alone. On an error the earlier ones are open again and `ret_failed` (may be NULL) is the
- * address that could not be opened. Connections are not touched either way. */
+/* Listens on exactly these addresses, except on [::] among others if IPv6 is off. Connections are not touched. Errors
+ * as tcp_listen() and udp_open(), and P2P_ERR_FULL; nothing has changed then, and `ret_failed` (may be NULL) is the
+ * address that could not be opened. */
 int listener_set(struct listener *l, const struct maddr_ip *addrs, size_t count,
 	struct maddr_ip *ret_failed);
+bool listener_is_open(const struct listener *l, const struct maddr_ip *addr);
+/* Finds an address that listener_set() would open or close. */
+bool listener_find_difference(
+	const struct listener *l, const struct maddr_ip *addrs, size_t count, struct maddr_ip *ret);
 
 /* The same for the doors of secure WebSocket, which show `cert` from now on; it is held. NULL: they are all
  * closed. */

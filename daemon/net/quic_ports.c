@@ -24,6 +24,7 @@ struct quic_port {
 	void *door_arg;
 	struct maddr_ip reserved_for; /* family 0: not reserved */
 	uint8_t family;
+	bool is_shut;  /* it has listened, and only its connections keep it open */
 	unsigned held; /* connections that live here */
 };
 
@@ -31,7 +32,7 @@ struct quic_ports {
 	struct quic_ports_opts opts;
 	struct list ports;
 	struct backlog *backlog;
-	unsigned count;
+	unsigned count, shut_count;
 	uint64_t unreachable;
 	struct quic_ports_stats gone; /* what closed ports have counted */
 	struct buf answer;            /* to a stranger */
@@ -82,6 +83,7 @@ static void close_port(struct quic_port *port)
 	quic_endpoint_free(port->endpoint);
 	list_remove(&port->node);
 	p->count--;
+	p->shut_count -= port->is_shut;
 	free(port);
 }
 
@@ -170,6 +172,53 @@ static void process_deferred(void *port, const struct datagram *in)
 	dispatch(port, in, false);
 }
 
+static bool is_any(const struct maddr_ip *ip)
+{
+	static const uint8_t zero[16];
+
+	return memcmp(ip->ip, zero, sizeof(zero)) == 0;
+}
+
+/* Could datagrams from `source` leave from here? */
+static bool fits(const struct quic_port *port, const struct maddr_ip *source)
+{
+	struct maddr_ip bound;
+
+	if (port->family != source->family)
+		return false;
+	udp_addr(port->udp, &bound);
+	return is_any(&bound) || memcmp(bound.ip, source->ip, sizeof(bound.ip)) == 0;
+}
+
+static bool receives_at(const struct quic_port *port, const struct maddr_ip *local)
+{
+	struct maddr_ip bound;
+
+	udp_addr(port->udp, &bound);
+	return bound.port == local->port && fits(port, local);
+}
+
+/* After a change of the listening addresses, a shut port can overlap with its successor, and the kernel gives every
+ * datagram to the more specific socket. It belongs to the port of its connection, or else to the one that listens. */
+static struct quic_port *find_owner(struct quic_port *arrived, const struct datagram *in)
+{
+	struct quic_port *owner = arrived;
+
+	if (arrived->ports->shut_count == 0)
+		return arrived;
+	list_each (node, &arrived->ports->ports) {
+		struct quic_port *port = list_entry(node, struct quic_port, node);
+
+		if (!receives_at(port, &in->path.local))
+			continue;
+		if (quic_find_conn(port->endpoint, in->data))
+			return port;
+		if (port->door)
+			owner = port;
+	}
+	return owner;
+}
+
 static void on_datagram(void *arg, const struct datagram *in)
 {
 	struct quic_port *port = arg;
@@ -184,7 +233,7 @@ static void on_datagram(void *arg, const struct datagram *in)
 	if (routed)
 		swarm_datagram(routed, in);
 	else
-		dispatch(port, in, true);
+		dispatch(find_owner(port, in), in, true);
 }
 
 static void on_room(void *arg)
@@ -260,21 +309,50 @@ bool quic_ports_are_on(const struct quic_ports *p)
 	return p && p->opts.tls;
 }
 
+static void set_shut(struct quic_port *port, bool is_shut)
+{
+	port->ports->shut_count += (unsigned)(is_shut - port->is_shut);
+	port->is_shut = is_shut;
+	quic_port_retire(port, is_shut);
+}
+
+static struct quic_port *find_shut(const struct quic_ports *p, const struct maddr_ip *addr)
+{
+	list_each (node, &p->ports) {
+		struct quic_port *port = list_entry(node, struct quic_port, node);
+		struct maddr_ip bound;
+
+		udp_addr(port->udp, &bound);
+		if (port->is_shut && bound.port == addr->port && subnet_is_same_ip(&bound, addr))
+			return port;
+	}
+	return NULL;
+}
+
 int quic_port_listen(struct quic_ports *p, const struct maddr_ip *addr, const struct quic_door *door,
 	void *arg, struct quic_port **ret)
 {
-	int err = open_port(p, addr, ret);
+	struct quic_port *port = find_shut(p, addr);
+	int err = port ? 0 : open_port(p, addr, &port);
 
 	if (err)
 		return err;
-	(*ret)->door = door;
-	(*ret)->door_arg = arg;
+	set_shut(port, false);
+	port->door = door;
+	port->door_arg = arg;
+	*ret = port;
 	return 0;
+}
+
+void quic_port_retire(struct quic_port *port, bool is_retiring)
+{
+	udp_retire(port->udp, is_retiring);
 }
 
 void quic_port_shut(struct quic_port *port)
 {
 	port->door = NULL;
+	set_shut(port, true);
 	port->reserved_for = (struct maddr_ip){0};
 	if (!port->held)
 		close_port(port);
@@ -317,32 +395,12 @@ bool quic_port_is_blocked(const struct quic_port *port)
 
 /* ---- dialling ---- */
 
-static bool is_any(const struct maddr_ip *ip)
-{
-	static const uint8_t zero[16];
-
-	return memcmp(ip->ip, zero, sizeof(zero)) == 0;
-}
-
-/* Could datagrams from `source` leave from here? */
-static bool fits(const struct quic_port *port, const struct maddr_ip *source)
-{
-	struct maddr_ip bound;
-
-	if (port->family != source->family)
-		return false;
-	udp_addr(port->udp, &bound);
-	return is_any(&bound) || memcmp(bound.ip, source->ip, sizeof(bound.ip)) == 0;
-}
-
 static struct quic_port *find_port(const struct quic_ports *p, const struct maddr_ip *local)
 {
 	list_each(node, &p->ports) {
 		struct quic_port *port = list_entry(node, struct quic_port, node);
-		struct maddr_ip bound;
 
-		udp_addr(port->udp, &bound);
-		if (bound.port == local->port && fits(port, local))
+		if (receives_at(port, local))
 			return port;
 	}
 	return NULL;

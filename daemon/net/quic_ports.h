@@ -54,6 +54,8 @@ bool quic_ports_are_on(const struct quic_ports *p);
 /* Opens a listening port; errors as udp_open(), P2P_ERR_FULL. `door` is static. */
 int quic_port_listen(struct quic_ports *p, const struct maddr_ip *addr, const struct quic_door *door,
 	void *arg, struct quic_port **ret);
+/* See daemon/io/retiring.h. A port that is shut is retiring until it closes or listens again. */
+void quic_port_retire(struct quic_port *port, bool is_retiring);
 void quic_port_shut(struct quic_port *port);
 void quic_port_addr(const struct quic_port *port, struct maddr_ip *ret);
 

@@ -81,6 +81,16 @@ void handover_close(void)
 	memset(&the, 0, sizeof(the));
 }
 
+bool handover_next_untaken(size_t *at, int *ret_fd)
+{
+	while (*at < the.inherited_count && the.inherited[*at].fd < 0)
+		++*at;
+	if (*at == the.inherited_count)
+		return false;
+	*ret_fd = the.inherited[(*at)++].fd;
+	return true;
+}
+
 int handover_take(const char *name)
 {
 	for (size_t i = 0; i < the.inherited_count; i++) {

@@ -30,6 +30,8 @@ void handover_close(void);
 
 /* The inherited descriptor of that name, the caller's from now on; -1 when there is none. */
 int handover_take(const char *name);
+/* Iterates over the inherited descriptors that have not been taken. `*at` starts at 0. */
+bool handover_next_untaken(size_t *at, int *ret_fd);
 
 /* Asks for `fd` to be kept under `name`; once more changes nothing. */
 void handover_keep(const char *name, int fd);

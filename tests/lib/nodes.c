@@ -135,7 +135,7 @@ void node_init(struct node *n, struct loop *l, uint8_t seed)
 	n->listener = listener_new(&(struct listener_opts){
 		.swarm = n->swarm, .ports = n->ports, .is_known_source = is_known_source, .arg = n});
 	n->addr = (struct maddr_ip){.family = 4, .ip = {127, 0, 0, 1}};
-	assert_ok(listener_open(n->listener, &n->addr));
+	assert_ok(listener_set(n->listener, &n->addr, 1, NULL));
 	assert_int_equal(listener_doors(n->listener, &door, 1), 1);
 	assert_true(door.has_tcp && door.has_quic);
 	n->addr = door.ip;

@@ -12,6 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "daemon/io/uv_tcp.h"
+#include "daemon/io/uv_udp.h"
 #include "daemon/sys/handover.h"
 #include "tests/lib/abilities.h"
 #include "tests/lib/p2ptest.h"
@@ -165,10 +167,35 @@ static void a_control_socket_without_its_file_is_of_no_use(void **state)
 	tempdir_remove(&d);
 }
 
+static int binds_wildcard(void)
+{
+	const struct maddr_ip any = {.family = 4, .port = addr.port};
+	struct tcp_listener *tcp = NULL;
+	struct udp_socket *udp = NULL;
+	struct loop *l;
+
+	if (loop_new(&l) || tcp_listen(l, &any, &(struct tcp_listen_handler){0}, NULL, &tcp))
+		return 1;
+	return udp_open(l, &any, &(struct udp_handler){0}, NULL, &udp) ? 2 : 0;
+}
+
+/* The parent keeps its copy open, as systemd does. */
+static void a_socket_of_an_earlier_configuration_does_not_block_its_port(void **state)
+{
+	int fd;
+
+	(void)state;
+	fd = bound(AF_INET, SOCK_STREAM, false);
+	assert_int_equal(inheriting(fd, named("tcp", "127.0.0.1"), binds_wildcard), 0);
+	fd = bound(AF_INET, SOCK_DGRAM, false);
+	assert_int_equal(inheriting(fd, named("udp", "127.0.0.1"), binds_wildcard), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(sockets_are_found_again),
+		cmocka_unit_test(a_socket_of_an_earlier_configuration_does_not_block_its_port),
 		cmocka_unit_test(an_ipv6_socket_is_taken_only_if_it_excludes_ipv4),
 		cmocka_unit_test(what_is_not_what_its_name_says_is_closed),
 		cmocka_unit_test(a_control_socket_without_its_file_is_of_no_use),

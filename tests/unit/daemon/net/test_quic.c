@@ -368,6 +368,56 @@ static void a_shut_door_keeps_its_connections(void **state)
 	assert_int_equal(st.ports, 0);
 }
 
+/* Bit 0 of a set stands for 0.0.0.0, and bit N for 127.0.0.N. A refused change also names a port of another program. */
+static void a_change_of_addresses_is_applied_or_changes_nothing_and_keeps_connections(void **state)
+{
+	static const unsigned sets[] = {1, 2, 2 | 4};
+	const struct maddr first = node_quic_maddr(&b);
+	const uint64_t conn = nodes_connect_to(&a, &b, &first);
+	const int rival = socket(AF_INET, SOCK_DGRAM, 0);
+	struct sockaddr_in taken = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+	socklen_t len = sizeof(taken);
+	struct maddr_ip at, current[2], wanted[3], ip;
+	size_t current_count = 0;
+	struct rng_seeded rng;
+
+	(void)state;
+	rng_seed(&rng, 1);
+	assert_ok(maddr_to_ip(&first, &at));
+	assert_int_equal(bind(rival, (struct sockaddr *)&taken, len), 0);
+	assert_int_equal(getsockname(rival, (struct sockaddr *)&taken, &len), 0);
+	for (unsigned step = 0; step < 40; step++) {
+		const unsigned set = sets[rng_below(&rng.rng, 3)];
+		const bool is_refused = step > 0 && rng_below(&rng.rng, 3) == 0;
+		size_t count = 0;
+
+		for (uint8_t host = 0; host < 3; host++)
+			if (set & 1u << host)
+				wanted[count++] = (struct maddr_ip){
+					.family = 4, .ip = {host ? 127 : 0, 0, 0, host}, .port = at.port};
+		wanted[count] = (struct maddr_ip){.family = 4, .ip = {127, 0, 0, 1}, .port = ntohs(taken.sin_port)};
+		assert_int_equal(
+			listener_set(b.listener, wanted, count + is_refused, NULL), is_refused ? P2P_ERR_BUSY : 0);
+		if (!is_refused) {
+			memcpy(current, wanted, count * sizeof(*wanted));
+			current_count = count;
+		}
+		assert_false(listener_find_difference(b.listener, current, current_count, &ip));
+		assert_true(listener_find_difference(b.listener, wanted, count + 1, &ip));
+		swarm_ping(a.swarm, conn);
+		turn_until(l, a.pongs == (int)step + 1);
+		for (int is_quic = 0; is_quic < 2; is_quic++) {
+			const struct maddr to = is_quic ? first : node_maddr(&b);
+			const int gone = b.gones;
+
+			swarm_close(c.swarm, nodes_connect_to(&c, &b, &to), "idle");
+			turn_until(l, b.gones == gone + 1);
+		}
+		loop_skip_ms(l, 1000); /* for the rate limit of the source */
+	}
+	close(rival);
+}
+
 /* ---- nobody is there any more ---- */
 
 /* As kill -9 leaves it: the socket is closed, and no goodbye was said. */
@@ -492,6 +542,7 @@ int main(void)
 		TEST(who_comes_too_fast_must_prove_its_address),
 		TEST(strangers_that_never_finish_hold_few_slots),
 		TEST(a_shut_door_keeps_its_connections),
+		TEST(a_change_of_addresses_is_applied_or_changes_nothing_and_keeps_connections),
 		TEST(a_killed_peer_is_noticed_by_the_next_question),
 		TEST(a_killed_peer_is_noticed_by_the_next_poke_likewise),
 		TEST(a_living_peer_ignores_a_poke),
