@@ -48,6 +48,7 @@ static int apply(struct node *n, struct config *fresh, const struct proxy_creden
 		return P2P_ERR_CONFIG;
 	}
 	*n->config = *fresh;
+	self_checker_note_reload(n->checker);
 	key_record_add(n->paths.data_dir, &fresh->system_keys);
 	is_new_proxy = proxy_configure(n->proxy, &fresh->proxy.settings, credentials);
 	node_core_opts(n, &opts);

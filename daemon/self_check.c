@@ -42,6 +42,7 @@ struct self_checker {
 	struct waiter waiters[WAITERS_MAX];
 	size_t waiter_count;
 	size_t served_count; /* the first so many came before the running check began */
+	bool has_reloaded;   /* since the running check began, which may have read the earlier file */
 	bool is_stopped;
 };
 
@@ -201,7 +202,32 @@ static void check_start(struct self_checker *c)
 	if (c->start_run.is_running)
 		return;
 	c->served_count = c->waiter_count;
+	c->has_reloaded = false;
 	begin_run(c, &c->start_run);
+}
+
+static void compare_sockets(struct self_checker *c)
+{
+	const struct node *n = c->node;
+	char text[CONFIG_ENDPOINT_SIZE];
+	struct maddr_ip addr;
+
+	c->result.unapplied_listen[0] = '\0';
+	if (c->is_stopped || c->has_reloaded || c->start.obstacle == START_CONFIG)
+		return;
+	if (n->config->proxy.settings.hides_addresses) /* it ignores the setting */
+		return;
+	if (listener_find_difference(n->face.listener, c->start.listen, c->start.listen_count, &addr))
+		(void)snprintf(c->result.unapplied_listen, sizeof(c->result.unapplied_listen), "%s",
+			config_endpoint_text(&addr, text));
+}
+
+void self_checker_note_reload(struct self_checker *c)
+{
+	if (!c)
+		return;
+	c->has_reloaded = true;
+	c->result.unapplied_listen[0] = '\0';
 }
 
 static void finish_start_check(struct self_checker *c)
@@ -209,6 +235,7 @@ static void finish_start_check(struct self_checker *c)
 	const char *loss = c->start.obstacle == START_CONFIG ? NULL : find_lost_membership(c);
 
 	set_start_result(c, loss ? START_CONFIG : c->start.obstacle, loss ? loss : c->start.why);
+	compare_sockets(c);
 	answer_waiters(c, c->served_count);
 	if (c->waiter_count > 0)
 		check_start(c);

@@ -16,6 +16,8 @@ int self_checker_open(struct node *n, struct self_checker **ret);
 const struct self_check *self_checker_result(const struct self_checker *c);
 /* See control_node.check_start. */
 bool self_checker_refresh(struct self_checker *c, void (*on_done)(void *arg), void *arg);
+/* The configuration file has been applied. Accepts NULL. */
+void self_checker_note_reload(struct self_checker *c);
 /* Answers the callers that wait. Both accept NULL. */
 void self_checker_stop(struct self_checker *c);
 /* Waits for the checks that are running. Call it before the store is closed. */
@@ -33,6 +35,8 @@ struct start_check {
 	char why[SELF_CHECK_TEXT_SIZE];
 	char cluster_id[CONFIG_CLUSTER_ID_MAX + 1]; /* of the file, like `system_keys`; not after START_CONFIG */
 	struct system_keys system_keys;
+	struct maddr_ip listen[CONFIG_LISTEN_MAX];
+	size_t listen_count;
 };
 
 /* Blocks. May run on any thread. */

@@ -80,6 +80,8 @@ static enum start_obstacle find_obstacle(struct start_check *c, struct config *c
 		return START_CONFIG;
 	memcpy(c->cluster_id, cfg->cluster_id, sizeof(c->cluster_id));
 	c->system_keys = cfg->system_keys;
+	memcpy(c->listen, cfg->listen, sizeof(c->listen));
+	c->listen_count = cfg->listen_count;
 	if (!check_references(c, cfg))
 		return START_CONFIG;
 	if (!check_key(c, cfg))

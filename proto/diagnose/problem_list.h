@@ -224,6 +224,9 @@
 		.summary = "this server was restored as the only voter, and no member has confirmed that", \
 		.remedy = "if voters were added after the backup, name one: p2posctl bootstrap add ADDR; " \
 			"if none were: p2posctl node confirm", .is_local = true) \
+	X(LISTEN_DIFFERS, "listen_differs", WARNING, .summary = "the open sockets differ from the setting listen", \
+		.remedy = "apply the configuration file, or find out why that fails: p2posctl node reload", \
+		.wait_min = 5, .is_local = true) \
 	/* Add a warning above this line. The next four apply when nothing more specific is known. */ \
 	X(SERVICE_DEGRADED, "service_degraded", WARNING, .one = "needs attention", .many = "need attention", \
 		.remedy = REMEDY_SERVICE, .wait_min = 5) \

@@ -14,6 +14,9 @@ void self_check_add_alerts(const struct self_check *c, struct view_alerts *alert
 	if (c->is_database_replaced)
 		view_add_alert(alerts, "database_replaced", NULL,
 			json_string("the database was deleted or replaced while p2posd was running"));
+	if (c->unapplied_listen[0])
+		view_add_alert(alerts, "listen_differs", NULL,
+			json_sprintf("the open sockets differ from the setting listen, for %s", c->unapplied_listen));
 	if (c->obstacle == START_NOT_ENABLED)
 		view_add_alert(alerts, "not_enabled", NULL,
 			json_string("p2posd is not enabled, so it would not start at boot"));

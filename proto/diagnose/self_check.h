@@ -24,6 +24,7 @@ struct self_check {
 	enum start_obstacle obstacle;
 	char start_error[SELF_CHECK_TEXT_SIZE]; /* its cause and remedy */
 	const char *disk_error;                 /* static: why a commit would fail; may be NULL */
+	char unapplied_listen[64];              /* an address that is in the file or open, but not both; may be empty */
 	bool is_disk_full, is_database_replaced;
 };
 

@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import shutil
+import socket
 import tempfile
 import unittest
 
@@ -17,6 +18,7 @@ from test_durability import EIO, SYNC, WRITE, Faults
 LAG, HANG = 7, 8  # in fault.c
 CHECK_AGAIN = "correct that before the next restart or boot, and check the result: p2posctl can restart"
 FIND_CAUSE = "find the cause on that server: p2posctl can restart"
+RELOAD = "apply the configuration file, or find out why that fails: p2posctl node reload"
 ENABLE = "enable it: systemctl enable p2posd"
 NOT_ENABLED = " is not enabled; run: systemctl enable p2posd"
 MASKED = " is masked; run: systemctl unmask %sp2posd"
@@ -64,6 +66,27 @@ class Voter(unittest.TestCase):
         for node in cluster:
             wait_until("all count again", lambda node=node: not problems(node), pause=0.5)
             self.assertEqual(node.status()["verdict"]["tolerates"], 2)
+
+
+class Sockets(unittest.TestCase):
+    @runs(RELOAD)
+    def test_a_change_of_listen_is_applied_or_reported_and_keeps_the_connections(self) -> None:
+        node, other = self.enterContext(Cluster(2)).form()
+        for listen in f"0.0.0.0:{node.port}", node.listen:
+            node.ctl("config", "set", "listen", json.dumps([listen]))
+            other.ctl("peer", "ping", node.peer_id, "--count", "1")
+        before = node.status()["node"]["listen"]
+        with socket.create_server(("127.0.0.1", 0)) as rival:
+            wanted = f"127.0.0.1:{rival.getsockname()[1]}"
+            node.configure(listen=[f"0.0.0.0:{node.port}", wanted])
+            self.assertIn("in use by another program", node.ctl("node", "reload", check=False).err)
+            self.assertEqual(node.status()["node"]["listen"], before)
+            node.ctl("can", "restart", check=False)  # runs the check at once
+            self.assertEqual(node.status()["verdict"]["level"], "warning")
+            self.assertIn("listen_differs", problems(node))
+        Console(node).follow(RELOAD)
+        self.assertNotIn("listen_differs", problems(node))
+        self.assertEqual(node.state, "healthy")
 
 
 class NextStart(unittest.TestCase):
