@@ -65,6 +65,8 @@ void restore_load(struct core *c, const struct core_note *note, mono_t now)
 	r->witness = (enum restore_witness)strtol(at, &at, 10);
 	r->claimed_reset = strtoll(at, &at, 10);
 	r->claimed_at = now;
+	if (r->witness == RESTORE_WITNESS_NONE) /* 20270104-2200 watched without one */
+		r->state = RESTORE_UNCONFIRMED;
 }
 
 struct bytes core_begin_restore(struct core *c, enum restore_state state, mono_t now)
@@ -90,11 +92,6 @@ bool core_is_unconfirmed(const struct core *c)
 	return c->restore.state == RESTORE_UNCONFIRMED;
 }
 
-bool core_is_restored_alone(const struct core *c)
-{
-	return c->restore.state == RESTORE_WATCHING && c->restore.witness == RESTORE_WITNESS_NONE;
-}
-
 void core_note_backup(struct core *c)
 {
 	set_backup(c, RESTORE_BACKUP_CURRENT);
@@ -115,6 +112,11 @@ static bool is_voter(const struct peer *p)
 static bool is_sole_voter(const struct core *c)
 {
 	return is_voter(c->me) && snapshot_voter_count(&c->members.held) == 1;
+}
+
+bool core_is_restored_alone(const struct core *c)
+{
+	return core_is_unconfirmed(c) && c->restore.witness == RESTORE_WITNESS_NONE && is_sole_voter(c);
 }
 
 static bool lacks_newer(const struct core *c)
@@ -309,6 +311,8 @@ static bool may_confirm(const struct core *c, mono_t now)
 	const size_t voters = snapshot_voter_count(&c->members.held);
 	bool is_compared = is_sole_voter(c);
 
+	if (c->restore.witness == RESTORE_WITNESS_NONE)
+		return false;
 	if (c->restore.is_searching && !is_overdue)
 		return false;
 	if (lacks_newer(c) || lacks_claimed_key(c))
@@ -370,7 +374,7 @@ void restore_review(struct core *c, mono_t now)
 		enter_state(c, RESTORE_NONE, now);
 	else if (age_ms >= (core_is_unconfirmed(c) ? SCHEDULER_SEARCH_MS : WATCH_MS))
 		restore_start_round(c, now);
-	else if (r->is_searching || core_is_unconfirmed(c) || core_is_restored_alone(c) || core_is_storing_snapshot(c))
+	else if (r->is_searching || core_is_unconfirmed(c) || core_is_storing_snapshot(c))
 		core_arm(c, TIMER_RESTORE, mono_add_ms(now, REVIEW_MS));
 	else
 		core_arm(c, TIMER_RESTORE, mono_add_ms(r->round_at, WATCH_MS));

@@ -13,8 +13,8 @@
  * forced change, or the removal of this node, leads to NONE from both states. The state survives a restart.
  * Only a sole voter watches for more than an hour, or for more than one round after a restart.
  *
- * A sole voter is its own quorum, so it can reach WATCHING without any evidence. It is then *alone*, and reports that
- * until a member shows the same snapshot, the operator confirms it, or the watch ends.
+ * A sole voter is its own quorum, so that quorum is no evidence. It is *alone*, and stays UNCONFIRMED, until a member
+ * shows the same snapshot or the operator confirms it.
  *
  * A non-voting member's claim of another system key cannot be verified, and an approver key can add such members. That
  * claim therefore expires unless it is repeated, and does not count after the operator's confirmation. */

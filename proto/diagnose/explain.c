@@ -295,7 +295,11 @@ static void explain_configured(
 	if (core_is_unconfirmed(c) && v->voters_online >= v->needed) {
 		e->cause = "restored";
 		NOTE(e, RESTORE_TEXT "\n");
-		ADVISE(e, "wait: it asks the peers that it can find, which takes 10 to 30 seconds\n");
+		if (core_is_restored_alone(c))
+			ADVISE(e, "if voters were added after the backup, name one: p2posctl bootstrap add ADDR; "
+				  "if none were: p2posctl node confirm\n");
+		else
+			ADVISE(e, "wait: it asks the peers that it can find, which takes 10 to 30 seconds\n");
 	} else if (v->state == CORE_DEGRADED)
 		ADVISE(e, "the node becomes healthy when %zu more %s%s online\n", v->needed - v->voters_online,
 			name_voter(v), v->needed - v->voters_online == 1 ? " is" : "s are");

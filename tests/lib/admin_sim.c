@@ -246,6 +246,7 @@ void admin_sim_restore(struct admin_sim *a, unsigned node, const struct admin_ba
 	copy_rows(&n->disk, &b->rows);
 	n->disk.floor = b->floor;
 	n->disk.is_backup = true;
+	n->disk.is_confirmed = a->changes[a->confirmed].snapshot.member_count == 1; /* no member can confirm it */
 	n->system_keys = b->keys;
 	a->servers[node].held = b->held;
 	memset(a->servers[node].revoked, 0, sizeof(a->servers[node].revoked)); /* they may not have left the server */

@@ -337,6 +337,9 @@ void town_boot(struct town *t, struct node *n)
 		(void)core_begin_restore(n->core, RESTORE_UNCONFIRMED, town_now(t));
 	n->disk.is_backup = false;
 	core_load(n->core, &m, NOW(t, n));
+	if (n->disk.is_confirmed)
+		(void)core_confirm_sole_voter(n->core, town_now(t));
+	n->disk.is_confirmed = false;
 	free(records);
 	free(notes);
 	n->disk.unclean = true; /* until it ends cleanly, as only town_restart() does */

@@ -90,6 +90,7 @@ struct disk {
 	struct premature premature;
 	char restore_note[96];
 	bool is_backup; /* until the next start */
+	bool is_confirmed; /* that backup was restored with --sole-voter */
 	struct snapshot_stamp floor, older_floor;
 	struct core_stored_mark *marks; /* by node */
 	struct buf *records;            /* by node */

@@ -260,11 +260,9 @@ static void warn_of_sole_voter(struct cli *c, const struct backup *b)
 
 	if (backup_is_generated(b) || (voters && json_integer_value(voters) != 1))
 		return;
-	out_note(c,
-		"warning: %s. If voters were added later and this node reaches no current member, a lease can have two "
-		"holders.",
-		voters ? "the backup shows a single voter" : "the backup may show a single voter");
-	out_note(c, "In that case, add a current member to init_connections in config.json before you start the node.");
+	out_note(c, "note: the backup %s a single voter, so the node stays degraded until it reaches a member.",
+		voters ? "shows" : "may show");
+	out_note(c, "If it is still the only voter, confirm that after the start: p2posctl node confirm");
 }
 
 static int add_confirmation(struct cli *c, struct backup *b)

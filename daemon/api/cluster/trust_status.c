@@ -210,12 +210,11 @@ static void add_alerts(
 	if (core_is_restored_alone(n->core))
 		add_alert(alerts, "restored_alone",
 			json_string(
-				"this node was restored as the only voter, and has reached no member. If voters were "
-				"added after the backup, a lease can have two holders"));
+				"this node was restored as the only voter, and grants no lease until a member or an "
+				"operator confirms that"));
 	if (core_is_backup_outdated(n->core))
 		add_alert(alerts, "backup_outdated",
-			json_string("the voters have changed since the last backup of this node. Restoring that backup "
-				    "could give a lease two holders"));
+			json_string("the voters have changed since the last backup of this node"));
 	warn_of_members_behind(n, view, alerts);
 	if (s->lacking.count > 0)
 		warn_of_missing_key(alerts, format_names(n, &s->lacking), "current", core_system_key(n->core));

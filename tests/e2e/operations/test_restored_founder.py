@@ -12,6 +12,7 @@ CONFIRM = "let this restored node confirm its membership; for details: p2posctl 
 ALONE = ("if voters were added after the backup, name one: p2posctl bootstrap add ADDR; "
          "if none were: p2posctl node confirm")
 BACK_UP = "make a new backup, and delete the older ones: p2posctl node backup FILE"
+AFTER_START = "If it is still the only voter, confirm that after the start: p2posctl node confirm"
 RETRY = "try again when the node is healthy"
 WAIT = "wait: it asks the peers that it can find, which takes 10 to 30 seconds\n"
 
@@ -32,9 +33,10 @@ def grow(c: Cluster, mdns: str = "off") -> None:
     c.wait_mesh(c.nodes[:3])
 
 
-def restore(c: Cluster, node: Node) -> Node:
+def restore(c: Cluster, node: Node, *options: str) -> Node:
     c[0].stop()
-    assert "the backup shows a single voter" in ctl("node", "restore", c.dir / "backup", "--data-dir", node.dir).err
+    restored = ctl("node", "restore", c.dir / "backup", "--data-dir", node.dir, *options)
+    assert options or find_hint(AFTER_START, restored)
     node.peer_id = c[0].peer_id
     node.configure(listen=[node.listen])
     return node
@@ -71,8 +73,8 @@ class Reports(unittest.TestCase):
             c[0].ctl("db", "backup", c.dir / "third")
             self.assertIsNone(find_problem(c[0], "backup_outdated"))
 
-    @runs(ALONE)
-    def test_a_node_that_is_restored_alone_says_so_until_the_operator_confirms_it(self) -> None:
+    @runs(ALONE, ALONE + "\n", AFTER_START)
+    def test_a_node_that_is_restored_alone_grants_nothing_until_the_operator_confirms_it(self) -> None:
         with Cluster(1) as c:
             c.form()[0].ctl("node", "backup", c.dir / "backup")
             node = restore(c, c.add()).start()
@@ -80,18 +82,22 @@ class Reports(unittest.TestCase):
             ctl("node", "restore", c.dir / "backup", "--data-dir", scripted.dir, "--sole-voter")
             scripted.configure(listen=[scripted.listen])
             scripted.start()
-            for each in node, scripted:
-                each.wait_state("healthy")
+            scripted.wait_state("healthy")  # so the other node has finished its search too
+            self.assertEqual(read_reason(node), "restored")
+            self.assertEqual(node.ctl("lease", "run", "db", "--timeout", "1s", "--", "true", check=False).code, 75)
+            mark_followed(find_hint(ALONE + "\n", node.ctl("explain", check=False)))
             self.assertIsNone(find_problem(scripted, "restored_alone"))
             self.assertFalse((scripted.dir / "sole-voter").exists())
             self.assertIn("--yes", node.ctl("node", "confirm", check=False).err)
             node.stop()
             problem = find_problem(node.start(), "restored_alone")
+            mark_followed(AFTER_START)  # the remedy has the same command
             self.assertEqual((problem["level"], problem["notifies"]), ("warning", True))
             scripted.stop()
             stranger = f"/ip4/127.0.0.1/tcp/{scripted.port}/p2p/{strangers(1)[0]}"
             Console(node, ADDR=stranger).follow(problem["remedy"])
             self.assertIsNone(find_problem(node, "restored_alone"))
+            node.ctl("lease", "run", "db", "--", "true")
             node.stop()
             self.assertIsNone(find_problem(node.start(), "restored_alone"))
 
@@ -102,7 +108,7 @@ class Founder(unittest.TestCase):
         with Cluster(3) as c:
             grow(c)
             c[1].ctl("member", "remove", c[0].peer_id, "--admin-key", c.admin_key, "--yes")
-            node = restore(c, c.add()).start()
+            node = restore(c, c.add(), "--sole-voter").start()  # the operator is wrong
             change = node.ctl("member", "add", "--non-voting", c[1].peer_id, "--admin-key", c.admin_key, "--yes",
                               check=False)
             self.assertIn("restored from a backup", change.err)
@@ -113,7 +119,6 @@ class Founder(unittest.TestCase):
             mark_followed(find_hint(WAIT, node.start().ctl("explain", check=False)))
             with holding(node) as run:
                 self.assertEqual(node.state, "healthy")
-                self.assertIsNotNone(find_problem(node, "restored_alone"))
                 node.ctl("bootstrap", "add", c[1].addr)
                 wait_until("the work stops", lambda: not run.runs)
             self.assertEqual(read_reason(node), "membership_outdated")
@@ -128,7 +133,7 @@ class Founder(unittest.TestCase):
     def test_a_cluster_of_one_can_be_changed_once_it_is_healthy(self) -> None:
         with Cluster(1) as c:
             c.form()[0].ctl("node", "backup", c.dir / "backup")
-            node = restore(c, c.add()).start()
+            node = restore(c, c.add(), "--sole-voter").start()
             node.ctl("health", "--wait-for", "healthy", "--timeout", "60s")
             node.ctl("member", "add", "--non-voting", strangers(1)[0], "--admin-key", c.admin_key, "--yes")
             self.assertEqual(len(node.members()), 2)

@@ -156,7 +156,7 @@ class Stored(unittest.TestCase):
     def test_a_backup_of_release_20261228_is_restored(self) -> None:
         with Cluster() as c:
             expected, node = unpack("format3-20261228", c.dir), c.add()
-            ctl("node", "restore", c.dir / "backup.tar.gz", "--data-dir", node.dir)
+            ctl("node", "restore", c.dir / "backup.tar.gz", "--data-dir", node.dir, "--sole-voter")
             self.start(node, expected)
             self.check_stopped_service(node, expected)
 
@@ -177,7 +177,7 @@ class Stored(unittest.TestCase):
     def restore(self, c: Cluster, archive: str, expected: dict[str, Any]) -> Node:
         node = c.add()
         clock = {**fault_library(), "P2POS_CLOCK_OFFSET_S": str(expected["made_at"] - int(time.time()))}
-        ctl("node", "restore", c.dir / archive, "--data-dir", node.dir, env=clock)
+        ctl("node", "restore", c.dir / archive, "--data-dir", node.dir, "--sole-voter", env=clock)
         self.start(node, expected)
         return node
 
@@ -224,6 +224,26 @@ class Stored(unittest.TestCase):
             expected = unpack("format3-20270102", c.dir)
             node = self.restore(c, "backup.tar.gz", expected)
             self.assertEqual((node.dir / "system-keys").read_bytes(), (c.dir / "system-keys").read_bytes())
+
+    def test_release_20270104_keeps_jobs_service_files_and_an_encrypted_key(self) -> None:
+        with Cluster() as c:
+            node, expected = self.open(c, "format3-20270104")
+            self.assert_contains({job["job"]: job for job in node.json("once", "--list")["jobs"]},
+                                 {job["job"]: pick(job, "node outcome started exit_code") for job in expected["jobs"]})
+            for args in ("invoices", "--key", "month-10"), ("backup", "--within", "3650d"):
+                self.assertEqual(node.ctl("once", *args, "--", "echo", "ran again", env=node.extra_env).out, "")
+            self.assertEqual(node.rpc("service.get", service="broken")["candidates"][0]["failed_start"],
+                             expected["failed_start"])
+            self.assertFalse(node.json("service", "add", "app", "--dir", node.dir / "services",
+                                       *expected["service_options"])["changed"])
+            ctl("admin", "proof", "renew", f"@{node.dir}/admin/admin.proof", "--out", c.dir / "renewed",
+                "--system-key", f"@{node.dir}/admin/system.key", "--key-passphrase", f"@{node.dir}/passphrase")
+
+    def test_a_backup_of_release_20270104_is_restored(self) -> None:
+        with Cluster() as c:
+            expected = unpack("format3-20270104", c.dir)
+            node = self.restore(c, "backup.tar.gz", expected)
+            self.assertEqual(len(node.json("once", "--list")["jobs"]), len(expected["jobs"]))
 
     def check_roles(self, node: Node, expected: dict[str, Any]) -> None:
         self.assertEqual({m["peer_id"]: m["voting"] for m in node.json("member", "list")["members"]},

@@ -61,6 +61,7 @@ static void restore(struct rig *r, unsigned members)
 {
 	rig_begin(r, members);
 	restart(r, true, NULL);
+	assert_int_equal(core_confirm_sole_voter(r->c, r->now), members == 1); /* as with --sole-voter */
 }
 
 static void assert_reason(const struct rig *r, const char *reason)
@@ -131,6 +132,7 @@ static void every_source_of_addresses_is_dialled_now_and_at_a_low_rate_later(voi
 
 		rig_begin(&r, 1);
 		restart(&r, true, source == STORED ? &mark : NULL);
+		assert_true(core_confirm_sole_voter(r.c, r.now));
 		if (source == MDNS)
 			core_note_announcement(r.c, &mark.peer, r.now);
 		if (source != STORED)
@@ -388,13 +390,13 @@ static void a_claim_of_a_non_voting_member_lasts_while_it_is_repeated_and_one_ho
 	(void)pass(&r, RESTORE_CLAIM_MS - 1000);
 	assert_reason(&r, "membership_outdated");
 	(void)pass(&r, 1000 + WAIT_MS);
-	assert_reason(&r, "quorum");
+	assert_reason(&r, "restored");
 	assert_true(core_is_restored_alone(r.c));
 	snapshot_deinit(&claim);
 	rig_end(&r);
 }
 
-static void the_note_of_an_earlier_release_raises_no_problem(void **state)
+static void the_notes_of_earlier_releases_are_read(void **state)
 {
 	struct rig r;
 
@@ -404,6 +406,10 @@ static void the_note_of_an_earlier_release_raises_no_problem(void **state)
 	restart(&r, false, NULL);
 	assert_reason(&r, "quorum");
 	assert_false(core_is_restored_alone(r.c));
+	(void)snprintf(note, sizeof(note), "2 0 0 0 1 0"); /* it voted without a witness */
+	restart(&r, false, NULL);
+	assert_reason(&r, "restored");
+	assert_true(core_is_restored_alone(r.c));
 	rig_end(&r);
 }
 
@@ -445,9 +451,9 @@ static void take_random_step(struct rig *r, struct rng *rng, struct evidence *e)
 	snapshot_deinit(&s);
 }
 
-/* A restored sole voter votes unless it has evidence of a newer membership. While it votes, it reports that it is alone
- * exactly if neither a member nor the operator has confirmed its membership. */
-static void a_restored_sole_voter_never_votes_in_silence_without_a_witness(void **state)
+/* A restored sole voter votes exactly if a member or the operator has confirmed its membership, and it has no evidence
+ * of a newer one. */
+static void a_restored_sole_voter_never_votes_without_a_witness(void **state)
 {
 	unsigned alone = 0, confirmed = 0;
 
@@ -461,15 +467,15 @@ static void a_restored_sole_voter_never_votes_in_silence_without_a_witness(void 
 		restore_sole_voter(&r);
 		(void)pass(&r, 250);
 		for (int i = 0; i < 15; i++) {
-			bool votes, has_witness;
+			bool is_current, has_witness;
 
 			take_random_step(&r, &rng.rng, &e);
-			votes = !e.has_claim && !e.has_newer;
+			is_current = !e.has_claim && !e.has_newer;
 			has_witness = e.has_member || e.has_operator;
-			assert_reason(&r, votes ? "quorum" : "membership_outdated");
-			assert_int_equal(core_is_restored_alone(r.c), votes && !has_witness);
-			alone += votes && !has_witness;
-			confirmed += votes && has_witness;
+			assert_reason(&r, !is_current ? "membership_outdated" : has_witness ? "quorum" : "restored");
+			assert_int_equal(core_is_restored_alone(r.c), !has_witness);
+			alone += is_current && !has_witness;
+			confirmed += is_current && has_witness;
 		}
 		rig_end(&r);
 	}
@@ -524,8 +530,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_stranger_cannot_stop_it_with_a_revoked_key),
 		cmocka_unit_test(a_claim_of_a_non_voting_member_lasts_while_it_is_repeated_and_one_hour_more),
-		cmocka_unit_test(the_note_of_an_earlier_release_raises_no_problem),
-		cmocka_unit_test(a_restored_sole_voter_never_votes_in_silence_without_a_witness),
+		cmocka_unit_test(the_notes_of_earlier_releases_are_read),
+		cmocka_unit_test(a_restored_sole_voter_never_votes_without_a_witness),
 		cmocka_unit_test(the_last_backup_is_reported_exactly_if_the_voters_have_changed_since),
 		cmocka_unit_test(a_cluster_of_one_waits_for_one_whole_round_and_only_once),
 		cmocka_unit_test(every_source_of_addresses_is_dialled_now_and_at_a_low_rate_later),
