@@ -135,18 +135,25 @@ start_supervisor() { # node
 
 configure() { p2posctl -q config set "$2" "$3" --file "$1/config.json"; } # node, key, value
 
-create_nodes() { # port of the name server
+configure_node() { # node, port of the name server
+  configure "$1" node.name "$1"
+  configure "$1" dns.servers "[\"127.0.0.1:$2\"]"
+  # The invitation also has addresses. Without them, only DNS can lead to the cluster.
+  configure "$1" init_connections "[{\"type\":\"dns\",\"address\":\"$DOMAIN\"}]"
+}
+
+start_nodes() { # port of the name server
   p2posctl init --cluster demo --dns "$DOMAIN" --data-dir web1 --out keys --listen "127.0.0.1:$(find_free_port)" >init.txt
+  configure_node web1 "$1"
+  start_name_server "$1"
+  start_daemon web1
+  ctl web1 --field join invite --uses 2 >invitation
   for node in web2 web3; do
-    p2posctl -q join "$(grep -o "p2pos-join://[^']*" init.txt)" --data-dir "$node" --listen "127.0.0.1:$(find_free_port)"
-  done
-  for node in $NODES; do
-    configure "$node" node.name "$node"
-    configure "$node" dns.servers "[\"127.0.0.1:$1\"]"
-    # The join string also has addresses. Without them, only DNS can lead to the cluster.
-    configure "$node" init_connections "[{\"type\":\"dns\",\"address\":\"$DOMAIN\"}]"
+    p2posctl -q join - --data-dir "$node" --listen "127.0.0.1:$(find_free_port)" <invitation
+    configure_node "$node" "$1"
   done
   configure web3 net.transports '["tcp"]'
+  for node in web2 web3; do start_daemon "$node"; done
 }
 
 # Serves the records that `init` has printed.
@@ -160,11 +167,8 @@ start_name_server() { # port
 show_discovery() {
   say "1. Three nodes find each other through DNS, over QUIC and TCP"
   echo "They run on 127.0.0.1 and know only the name $DOMAIN. web3 uses only TCP."
-  dns_port=$(find_free_port)
-  create_nodes "$dns_port"
-  start_name_server "$dns_port"
-  for node in $NODES; do start_daemon "$node"; done
-  wait_for "the join requests" ctl web1 --field pending.1 member pending
+  start_nodes "$(find_free_port)"
+  wait_for "the join requests" ctl web1 --field invites.0.pending.1 invite list
   show web2 "p2posctl bootstrap resolve $DOMAIN"
   expect_output "dnsaddr=/ip4/127.0.0.1/"
   show web1 "p2posctl peer list"

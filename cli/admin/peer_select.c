@@ -177,6 +177,21 @@ static bool is_unknown_name(const json_t *members, const char *arg)
 	return is_unknown;
 }
 
+static void note_name(struct cli *c, const char *name, const char *id, const json_t *requests)
+{
+	const char *invitation = NULL;
+	const json_t *p;
+	size_t i;
+
+	json_array_foreach (requests, i, p)
+		if (strcmp(view_read_peer(p).id, id) == 0)
+			invitation = view_read_peer(p).invitation;
+	if (invitation)
+		out_note(c, "%s is %s (invited)", name, id);
+	else
+		out_note(c, "%s is %s (the name is not verified)", name, id);
+}
+
 static int resolve_request(struct cli *c, const char *arg, const json_t *requests, const json_t *members, json_t *to)
 {
 	char text[PEER_SELECT_HINT_SIZE];
@@ -195,8 +210,7 @@ static int resolve_request(struct cli *c, const char *arg, const json_t *request
 	} else if (find_named(requests, arg, found)) {
 		(void)find_named(members, arg, found);
 		if (json_array_size(found) == 1)
-			out_note(c, "%s is %s (the name is not verified)", arg,
-				json_string_value(json_array_get(found, 0)));
+			note_name(c, arg, json_string_value(json_array_get(found, 0)), requests);
 	}
 	if (json_array_size(found) > 1)
 		return refuse_ambiguous(c, arg, found, advice);

@@ -48,6 +48,14 @@ bool short_id_fits(const struct short_id *s, const char *peer_id)
 	       bytes_eq(bytes_from(id, id.len - s->tail.len), s->tail);
 }
 
+bool short_id_identifies(struct bytes typed, const char *peer_id)
+{
+	struct short_id s;
+
+	return short_id_parse(typed, &s) == 0 && s.head.len + s.tail.len >= HEAD + TAIL &&
+	       s.head.len >= SHORT_ID_HEAD_MIN && short_id_fits(&s, peer_id);
+}
+
 size_t short_id_first(const struct short_id *s, const void *texts, size_t count, size_t stride)
 {
 	size_t low = 0;

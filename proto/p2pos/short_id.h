@@ -23,6 +23,10 @@ int short_id_parse(struct bytes typed, struct short_id *ret);
 
 bool short_id_fits(const struct short_id *s, const char *peer_id);
 
+/* Returns whether `typed` fits the id, and has at least as many of its characters as tables show. Those hold more than
+ * 60 bits, so another peer cannot generate a key that fits too. */
+bool short_id_identifies(struct bytes typed, const char *peer_id);
+
 /* Searches `count` sorted strings and returns the index of the first that could start with the prefix. All matches are
  * consecutive from there. The strings are `const char *` pointers that are `stride` bytes apart. */
 size_t short_id_first(const struct short_id *s, const void *texts, size_t count, size_t stride);

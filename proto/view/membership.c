@@ -106,6 +106,24 @@ int view_decode_invite(json_t *reply, const char *prefix, struct view_invite *re
 	return VIEW_FINISH(&r, ret, v);
 }
 
+json_t *view_list_invited(const json_t *reply)
+{
+	const struct view_reader r = view_open(reply, &(struct view_error){0});
+	json_t *peers = json_array();
+
+	for (size_t i = 0; i < view_read_count(&r, "invites", VIEW_REQUIRED); i++) {
+		const struct view_reader entry = view_open_item(&r, "invites", i);
+		json_t *pending = view_read_texts(&entry, "pending", VIEW_REQUIRED);
+		const int64_t uses = view_read_number(&entry, "uses", VIEW_REQUIRED);
+		const int64_t used = view_read_number(&entry, "used", VIEW_REQUIRED);
+
+		if (view_has_value(&entry, "used") && uses > used &&
+			json_array_size(pending) <= (size_t)uses - (size_t)used)
+			json_array_extend(peers, pending);
+	}
+	return peers;
+}
+
 static struct view_request read_request(struct view_reader r)
 {
 	return (struct view_request){.peer_id = view_read_text(&r, "peer_id", VIEW_REQUIRED),

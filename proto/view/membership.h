@@ -59,6 +59,9 @@ struct view_invite {
 };
 
 int view_decode_invite(json_t *reply, const char *prefix, struct view_invite *ret, struct view_error *ret_error);
+/* From the same reply, or NULL: a new array of the peers that wait with an invitation. An invitation with more requests
+ * than uses may have been stolen, so its peers are left out. */
+json_t *view_list_invited(const json_t *reply);
 
 /* The reply to member.pending. */
 struct view_requests {

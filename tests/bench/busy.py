@@ -98,7 +98,8 @@ def start_p2pos(servers: list[Container], addresses: list[str]) -> None:
     for server in others:
         server.do(f"p2posctl join '{first.do('p2posctl node join-string').strip()}' && systemctl start p2posd")
         first.wait(f"p2posctl member pending | grep -w {server.name}")
-    first.do(f"p2posctl member approve {' '.join(s.name for s in others)} --admin-key @/root/p2pos-demo/admin.key --yes")
+    ids = " ".join(server.do("p2posctl node id --field peer_id").strip() for server in others)
+    first.do(f"p2posctl member approve {ids} --admin-key @/root/p2pos-demo/admin.key --yes")
     for server in servers:
         server.wait("p2posctl health && p2posctl status --field lease_status.phase | grep -x agreed")
     for server in servers:

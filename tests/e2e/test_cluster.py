@@ -111,7 +111,7 @@ class Cluster3(unittest.TestCase):
             self.assertEqual(len(knocks), 1)
             self.assertEqual(late.state, "unconfigured")
             self.assertEqual(c[0].status()["pending"], 1)
-            a = c[0].json("member", "approve", late.peer_id[:16], "--admin-key", c.admin_key, "--yes")
+            a = c[0].json("member", "approve", late.peer_id[:20], "--admin-key", c.admin_key, "--yes")
             self.assertEqual((a["changed"], a["snapshot"]["members"]), (True, 3))
             c.wait_full()
             self.assertEqual(c[0].json("member", "pending")["pending"], [])

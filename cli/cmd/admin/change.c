@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cli/admin/unverified.h"
 #include "cli/cmd/admin/sign.h"
 #include "cli/query.h"
 #include "cli/rpc.h"
@@ -340,7 +341,9 @@ static int review(struct run *r, json_t *plan)
 			"signing requires the admin key");
 	if (change_is_lockout(r->c, plan) && is_settling(r))
 		return RETRY;
-	code = change_review(r->c, plan, is_approved);
+	code = r->change->typed && !is_approved ? unverified_refuse(r->c, r->change->typed, plan) : 0;
+	if (!code)
+		code = change_review(r->c, plan, is_approved);
 	if (!code && !is_approved) {
 		json_decref(r->approved);
 		r->approved = json_incref(plan);
@@ -460,6 +463,7 @@ int change_apply(struct cli *c, struct change *change, json_t **ret_result)
 void change_deinit(struct change *change)
 {
 	json_decref(change->params);
+	json_decref(change->typed);
 	admin_deinit(&change->admin);
 	forget_peers(change);
 }

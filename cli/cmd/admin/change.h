@@ -16,6 +16,7 @@ struct change {
 	/* Either the parameters of member.plan, or a function that chooses them anew for each attempt. */
 	json_t *params;
 	int (*choose_params)(struct cli *c, json_t **ret_params);
+	json_t *typed; /* owned: the operator's words for the new members; NULL if the command selects them itself */
 
 	/* The key is read at its first use and kept, because it may come from a pipe or need a passphrase. */
 	struct admin admin;

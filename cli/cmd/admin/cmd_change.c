@@ -11,6 +11,7 @@
 #include "cli/admin/peer_select.h"
 #include "cli/admin/publish.h"
 #include "cli/admin/replacement.h"
+#include "cli/admin/unverified.h"
 #include "cli/cmd.h"
 #include "cli/cmd/admin/change.h"
 #include "cli/cmd/admin/invite.h"
@@ -424,7 +425,7 @@ const char *change_name_add_param(bool is_non_voting)
 static int approve_peers(struct cli *c, json_t *take_ids, bool is_non_voting, json_t *take_params)
 {
 	json_object_set_new(take_params, change_name_add_param(is_non_voting), take_ids);
-	return approve(c, take_ids, &(struct change){.params = take_params});
+	return approve(c, take_ids, &(struct change){.params = take_params, .typed = words(c->argc, c->argv)});
 }
 
 static int approve_invited(struct cli *c)
@@ -440,8 +441,10 @@ static int approve_invited(struct cli *c)
 
 int cmd_member_add(struct cli *c)
 {
-	return change_members(
-		c, json_pack("{s:o}", change_name_add_param(cli_given(c, "non-voting")), words(c->argc, c->argv)));
+	json_t *typed = words(c->argc, c->argv);
+	json_t *params = json_pack("{s:O}", change_name_add_param(cli_given(c, "non-voting")), typed);
+
+	return run_change(c, &(struct change){.params = params, .typed = typed});
 }
 
 int cmd_member_approve(struct cli *c)
@@ -517,7 +520,7 @@ int cmd_member_set(struct cli *c)
 	json_t *ids;
 	int code = member_file_read(c, c->argv[0], &ids);
 
-	return code ? code : change_members(c, json_pack("{s:o}", "set", ids));
+	return code ? code : run_change(c, &(struct change){.params = json_pack("{s:O}", "set", ids), .typed = ids});
 }
 
 static int rollback_to(struct cli *c, const char *which, json_t **ret_params)
@@ -550,6 +553,21 @@ int cmd_member_re_sign(struct cli *c)
 	return sign_again(c, "0");
 }
 
+/* A script may sign the draft unread. Returns 0 with the plan, or the exit code. */
+static int request_draft(struct cli *c, json_t *take_params, json_t **ret_plan)
+{
+	json_t *typed = json_array();
+	int code;
+
+	(void)json_array_extend(typed, json_object_get(take_params, "add")); /* either may be missing */
+	(void)json_array_extend(typed, json_object_get(take_params, "set"));
+	code = rpc_call(c, "member.plan", take_params, 0, ret_plan);
+	if (!code && json_array_size(typed) > 0 && (code = unverified_refuse(c, typed, *ret_plan)))
+		json_decref(*ret_plan);
+	json_decref(typed);
+	return code;
+}
+
 int cmd_member_plan(struct cli *c)
 {
 	static const char *const lists[] = {"add", "remove", "promote", "demote"};
@@ -577,7 +595,7 @@ int cmd_member_plan(struct cli *c)
 		code = rollback_to(c, cli_value(c, "rollback"), &params);
 	}
 	if (!code)
-		code = rpc_call(c, "member.plan", params, 0, &plan);
+		code = request_draft(c, params, &plan);
 	if (code)
 		return code;
 	if (c->json || c->field)

@@ -11,7 +11,7 @@ import unittest
 
 from lib.advice import Console, runs
 from lib.containers import Container
-from lib.members import approve, ask_to_join, set_name_and_tags
+from lib.members import approve, ask_to_join, invite, set_name_and_tags
 from p2pos import P2POSCTL, PATIENCE, PROGRAMS, ROOT, Cluster, Line, Net, Node, run, wait_until
 
 # Records its input. The files "hold" and "fail" make it wait and fail.
@@ -94,9 +94,9 @@ class Inventory(unittest.TestCase):
 
         new = ask_to_join(self.c, "web4.shop.test")
         set_name_and_tags(c, a, "web4.blog.test")
-        self.assertEqual(approve(self.c, "web4").code, 64)
+        self.assertIn("several", approve(self.c, "web4").err)
         set_name_and_tags(c, a, "web2.blog.test")
-        self.assertEqual(approve(self.c, "web4").code, 0)
+        Console(a).type("p2posctl member approve web4 --admin-key @admin.key")
         self.assertIn(new.peer_id, a.members())
         for command in "member show web2", "member remove web2 --dry-run", "timeline --peer web2":
             self.assertIn("several", a.ctl(*command.split(), check=False).err)
@@ -208,7 +208,7 @@ class Recipe(unittest.TestCase):
                   sys.executable, "-m", "http.server", "-d", n.dir / "www", "8080")
         set_name_and_tags(a, a, "a", role="web")
         balancer = self.boot_balancer(net.names[2], c.dir)
-        balancer.do(f"p2posctl join {c.join_string} && systemctl start p2posd")
+        balancer.do(f"p2posctl join {invite(a)[0]} && systemctl start p2posd")
         wait_until("the balancer is approved", lambda: approve(c, "lb").code == 0, pause=0.3)
         guide = (ROOT / "docs/guides/load-balancers.md").read_text()
         balancer.do("set -e\n" + re.search(r"```bash\n(.*?)```", guide, re.DOTALL)[1])

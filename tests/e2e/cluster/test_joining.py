@@ -6,11 +6,13 @@ import unittest
 from lib.abilities import needs
 from lib.advice import Console, find_hint, mark_followed, runs
 from lib.leases import wait_voter_set
-from lib.members import approve, ask_to_join, list_join_requests
+from lib.members import approve, ask_to_join, invite, list_join_requests, wait_pending
 from p2pos import Cluster, Line, Net, Node, join_string, strangers, wait_until
 
 KEY_PATH = "give its full path, on a server that has it; init wrote it to /root/p2pos-CLUSTER on the first one"
 REPLACE = "to replace the offline member: p2posctl member replace %s --admin-key @admin.key"
+
+BY_ID = "if each new server has printed the ID shown here: p2posctl %s --yes%s --admin-key @admin.key"
 
 
 def rename(c: Cluster, node: Node, name: str) -> None:
@@ -34,12 +36,46 @@ class Requests(unittest.TestCase):
         self.assertIn(other.peer_id, refused.err)
         other.stop()
         self.assertIn(other.peer_id, c[0].ctl("member", "reject", other.peer_id[:20]).out)
-        self.assertIn(f"web2 is {real.peer_id}", approve(c, "web2").err)
+        self.assertIn(f"web2 is {real.peer_id}", Console(c[0]).type("p2posctl member approve web2 --admin-key @admin.key").err)
         real.wait_state("healthy")
         wait_until("its name is known", lambda: c[0].json("member", "show", real.peer_id)["member"]["name"] == "web2")
         ask_to_join(c, "web2")
-        self.assertEqual(approve(c, "web2").code, 64, "a member already has this name")
+        self.assertIn("several peers", approve(c, "web2").err, "a member already has this name")
         self.assertEqual(set(c[0].members()), {c[0].peer_id, real.peer_id})
+
+    @runs(BY_ID)
+    def test_a_claim_admits_no_server_unattended(self) -> None:
+        c = self.c
+        node, console = ask_to_join(c, "web2"), Console(c[0])
+        prefix, key = node.peer_id[:18], "--admin-key @admin.key"
+        console.type(f"printf '%s\\n' {c[0].peer_id} {prefix} >list")
+        for words in (f"plan --add {prefix} </dev/null", "plan --set @list --json", f"set @list {key} --yes",
+                      f"add {prefix} {key} --yes", f"approve {prefix} {key} --yes", f"approve web2 {key} --yes --force",
+                      f"approve web2 {key} </dev/null", f"approve web2 {key} --quiet", f"approve web2 {key} --json",
+                      f"approve web2 --non-voting {key} --yes"):
+            with self.subTest(words):
+                refused = console.type(f"p2posctl member {words}", check=False)
+                self.assertEqual(refused.code, 64)
+                self.assertIn(f"{node.peer_id} has no valid invitation", refused.err + refused.out)
+        self.assertEqual(set(c[0].members()), {c[0].peer_id})
+        console.follow(find_hint(BY_ID, refused))
+        self.assertFalse(c[0].json("member", "show", node.peer_id)["member"]["voting"])
+
+    def test_a_name_is_approved_unattended_only_with_a_valid_invitation(self) -> None:
+        c = self.c
+        ask_to_join(c, "uninvited")
+        c.join_string, leaked = invite(c[0])
+        surplus = [ask_to_join(c, name) for name in ("one", "two")]
+        wait_pending([c[0]], surplus, leaked)
+        self.assertIn("has no valid invitation", approve(c, "one").err, "there are more requests than uses")
+        c[0].ctl("member", "reject", "two")
+        c[0].ctl("invite", "revoke", leaked)
+        self.assertNotEqual(approve(c, "one").code, 0)
+        c.join_string, invitation = invite(c[0])
+        node = ask_to_join(c, "web2")
+        wait_pending([c[0]], [node], invitation)
+        self.assertIn("has no valid invitation", approve(c, "web2", "uninvited").err)
+        self.assertEqual([approve(c, "web2").code, set(c[0].members())], [0, {c[0].peer_id, node.peer_id}])
 
     @runs(KEY_PATH)
     def test_the_printed_approval_works_in_a_directory_without_the_key(self) -> None:
@@ -99,7 +135,7 @@ class OtherMembers(unittest.TestCase):
             first.stop()
             first.start().wait_state("healthy")
             wait_until("a restarted member is told", lambda: node.peer_id in list_join_requests(first))
-            self.assertEqual(approve(c, "web4").code, 0)
+            Console(first).type("p2posctl member approve web4 --admin-key @admin.key")
             c.wait_full([first, second, node])
             self.assertEqual([node.peer_id in list_join_requests(n) for n in (first, second)], [False, False])
 
@@ -136,6 +172,8 @@ class Replacement(unittest.TestCase):
             rename(c, new, "web3")
             advice = find_hint(REPLACE, approve(c, "web3"))
             self.assertIn(advice, first.ctl("member", "pending").out)
+            unattended = console.type("p2posctl member replace web3 --admin-key @admin.key --yes", check=False)
+            self.assertIn(f"p2posctl member replace --yes {old.peer_id} {new.peer_id} --admin-key", unattended.err)
             self.assertIn("Members 3 -> 3, quorum 2 -> 2", console.follow(advice)[0].err)
             wait_name(new, first, holder, new)
             wait_voter_set(first, holder, new)
@@ -156,7 +194,7 @@ class Restore(unittest.TestCase):
             c.form()
             first = c[0]
             second = ask_to_join(c, "web2", host=net.hosts[1], netns=net.names[1])
-            self.assertIn("init_connections", approve(c, "web2").err)
+            self.assertIn("init_connections", approve(c, second.peer_id).err)
             second.wait_state("healthy")
             self.assertEqual(first.json("config", "diff")["changes"], [])
             first.kill()

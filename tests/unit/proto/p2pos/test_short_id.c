@@ -57,11 +57,24 @@ static void a_prefix_may_match_several_ids(void **state)
 	assert_int_equal(count_matches("", &found), 0);
 }
 
+static void only_a_long_abbreviation_identifies_a_peer(void **state)
+{
+	char text[SHORT_ID_SIZE];
+
+	(void)state;
+	for (size_t len = 0; len <= strlen(ids[0]); len++)
+		assert_int_equal(short_id_identifies(bytes_of(ids[0], len), ids[0]), len >= 19);
+	assert_true(short_id_identifies(bytes_str(short_id_text(ids[0], text)), ids[0]));
+	assert_false(short_id_identifies(bytes_str(text), ids[1]));
+	assert_false(short_id_identifies(BYTES_LIT("12D3KooWDpJ7..x6nXTN"), ids[0]));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_abbreviation_resolves_to_its_id),
 		cmocka_unit_test(a_prefix_may_match_several_ids),
+		cmocka_unit_test(only_a_long_abbreviation_identifies_a_peer),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
