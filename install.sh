@@ -25,6 +25,7 @@ ANNOUNCE=
 SHOW_BUNDLE=
 JOIN=
 JOIN_TEXT=
+INVITES= # yes if --init ends with an invitation
 START=yes
 DRY_RUN=no
 YES=no
@@ -70,10 +71,10 @@ usage: sudo ./install.sh [--init ID [--dns NAME] | --join STRING|@FILE|-] [OPTIO
 
 Install p2posd and p2posctl, and optionally create or join a cluster. It is safe to run again.
 
-  --init ID        Create the cluster ID with this machine as its first node
+  --init ID        Create the cluster ID with this machine as its first node, and invite two more
   --dns NAME       With --init: set the DNS name through which nodes find each other
   --show-bundle    With --init: print the admin bundle for the web UI, which is a secret
-  --join STRING    Ask to join the cluster that the join string names (@FILE reads a file, - stdin)
+  --join STRING    Ask to join a cluster with an invitation or a join string (@FILE reads a file, - stdin)
   --announce ADDR  With --init or --join: set the public IP address or host name of a server behind NAT
   --no-start       Install without starting the daemon
   --offline DIR    Install without a network, from a directory made by packaging/offline.sh
@@ -770,6 +771,13 @@ check_secrets() {
     die 77 "$CONFIG is $(stat -c '%U:%G with mode %a' "$CONFIG"): set its owner to root:p2pos and its mode to 640"
 }
 
+# An invitation is a secret, and each is new. So --json and a cluster that has formed get the plain join string.
+needs_invitation() {
+  [ "$JSON$START" = noyes ] || return 1
+  members=$("$PREFIX/bin/p2posctl" --field members health 2>/dev/null) || true
+  [ "${members:-1}" = 1 ]
+}
+
 make_identity() {
   STEP="configuring the node"
   check_secrets
@@ -777,8 +785,10 @@ make_identity() {
   [ -f "$CONFIG" ] || { CHANGED=yes RESTART=yes; }
   if [ -n "$INIT_ID" ]; then
     set -- init --cluster "$INIT_ID" ${DNS:+--dns "$DNS"} ${SHOW_BUNDLE:+"$SHOW_BUNDLE"}
+    ! needs_invitation || export P2POS_INSTALLER_INVITES="${INVITES:=yes}" # so that init prints no second string
   else
-    set -- join "$JOIN_TEXT"
+    printf '%s\n' "$JOIN_TEXT" >"$TMP/join" # ps would show an invitation among the arguments
+    set -- join "@$TMP/join"
   fi
   set -f # [IPV6]:PORT is not a pattern
   # shellcheck disable=SC2086 # a list of words
@@ -885,6 +895,26 @@ show_status() {
       die $? "the node is running but not healthy: see 'p2posctl explain'"
   fi
   run "$PREFIX/bin/p2posctl" --wait=30s status || die $? "p2posd is not responding: see 'journalctl -u p2posd' or $LOG"
+}
+
+# A repeated run leaves the earlier invitations valid, because a server may still be compiling with one.
+show_invitation() {
+  STEP="creating an invitation"
+  [ -n "$INVITES" ] || return 0
+  set -- "$PREFIX/bin/p2posctl" --field join invite --uses 2 --ttl 24h
+  [ "$DRY_RUN" = no ] || { run "$@"; return; }
+  invitation=$("$@" </dev/null) || leave $?
+  cat <<TEXT
+
+Run this on two more servers within 24 hours. The invitation in it is a secret:
+  echo '$invitation' | sudo ${OFFLINE:-.}/install.sh ${OFFLINE:+--offline $OFFLINE }--join -
+
+When they have finished, approve them here by their host names:
+  sudo p2posctl member approve NAME NAME --admin-key @admin.key --yes
+
+For further servers, or after 24 hours, create another invitation:
+  sudo p2posctl invite --uses N
+TEXT
 }
 
 show_path() {
@@ -1083,6 +1113,7 @@ main() {
     start_enabled_units
     restart_standbys
     show_status
+    show_invitation
     show_path
   fi
   report

@@ -17,6 +17,9 @@ join_string() {
     ./bin/p2posctl --field join init --cluster prod --data-dir /tmp/other --listen 127.0.0.1:4199'
 }
 
+find_invitation() { grep -o "p2pos-join://[^']*" <<<"$output"; }
+decode_invitation() { find_invitation | cut -d/ -f3 | tr _- /+ | base64 -d 2>/dev/null; }
+
 @test "init makes a node that is healthy, and says so in one line of JSON" {
   run --separate-stderr offline --init demo --json
   exits 0
@@ -44,19 +47,44 @@ join_string() {
   holds "the key is encrypted" inside grep -q '^{"encrypted_key"' /root/p2pos-demo/system.key
 }
 
-@test "without --json it shows the secrets' places, the join string and the status" {
+@test "without --json it shows the secrets' places, an invitation and the status" {
   run offline --init demo --dns init.example.org
   exits 0
   says "/root/p2pos-demo/system.key"
-  says "p2posctl join 'p2pos-join://"
+  holds "one string" test "$(grep -c p2pos-join:// <<<"$output")" = 1
+  holds "the DNS name is in it" grep -q '"init.example.org"' <<<"$(decode_invitation)"
   says "_dnsaddr.init.example.org. IN TXT"
   says "healthy  (1 of 1 members online"
   says_not "Admin bundle"
   run offline --init demo --show-bundle --announce 127.0.0.7 --announce '[::1]:4107'
   exits 0
   says "dnsaddr=/ip6/::1/tcp/4107/"
+  holds "the address is in the invitation" grep -q /ip4/127.0.0.7/ <<<"$(decode_invitation)"
   holds "the running node announces it" grep -q /ip4/127.0.0.7/tcp/4100 <<<"$(inside p2posctl node addresses)"
   says "Admin bundle for the web UI (a secret):"
+}
+
+@test "the printed invitation gets a server approved by name, also after a second run" {
+  run offline --init demo --announce 127.0.0.1
+  says "' | sudo /mnt/install.sh --offline /mnt --join -"
+  invitation=$(find_invitation)
+  offline --init demo
+  shell 'p2posctl -q join "$1" --data-dir /tmp/web2 --listen 127.0.0.1:4102
+    p2posctl -q config set node.name web2 --file /tmp/web2/config.json
+    p2posd --data-dir /tmp/web2 >/dev/null 2>&1 &
+    timeout "$2" sh -c "until p2posctl member approve web2 --admin-key @admin.key --yes; do sleep 0.1; done"' "$invitation" "$patience"
+  run offline --init demo
+  exits 0
+  says "the join string contains no secret"
+  holds "a formed cluster gets no further invitation" test "$(inside p2posctl invite list | grep -c open)" = 2
+  holds "open invitations are no problem" test -z "$(inside p2posctl --field problems status | grep invitation)"
+}
+
+@test "the join string is not passed as an argument" {
+  run offline --join "$(join_string)" --dry-run
+  exits 0
+  says "p2posctl join @"
+  says_not p2pos-join://
 }
 
 @test "the web UI, the examples, the rules for needrestart and handlers.d are installed" {

@@ -67,9 +67,11 @@ static void print_init(struct cli *c, json_t *r)
 		printf("Secrets   %s\n", out_text(files, "admin_key"));
 	printf("Config    %s\n\n", out_text(files, "config"));
 	print_start(c);
-	putchar('\n');
-	printf("To add a server, run this on it (the join string contains no secret):\n  p2posctl join '%s'\n",
-		out_text(r, "join"));
+	if (!getenv("P2POS_INSTALLER_INVITES")) { /* install.sh prints an invitation once the node runs */
+		putchar('\n');
+		printf("To add a server, run this on it (the join string contains no secret):\n  p2posctl join '%s'\n",
+			out_text(r, "join"));
+	}
 	place_say_left_out(c, r);
 	place_print_records(r);
 	if (json_object_get(r, "bundle"))

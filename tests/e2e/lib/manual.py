@@ -21,7 +21,7 @@ SYSTEM_KEY = "system-key.md"  # with a virtual IP: test_system_key.py
 ELSEWHERE = {
     "./install.sh --init": "tests/fresh-machine",
     "./install.sh --demo": "tests/e2e/operations/test_demo.py",
-    "./install.sh --join": "tests/bats/install.bats",
+    "echo 'p2pos-join://…' | sudo ./install.sh --join": "tests/bats/install.bats",
     "./tests/run": "tests/fresh-machine",
     "packaging/offline.sh": "tests/e2e/fleet",
     "docker compose": "tests/platforms/image",

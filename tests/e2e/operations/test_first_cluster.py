@@ -12,7 +12,8 @@ from p2pos import ROOT
 
 SERVERS = ("web1", "web2", "web3")
 REPLACED = {
-    r"\./install\.sh --init (.+)": r"p2posctl init --cluster \1 && systemctl start p2posd",
+    r"\./install\.sh --init (.+)": r"env P2POS_INSTALLER_INVITES=yes p2posctl init --cluster \1 && systemctl start p2posd"
+                                    " && p2posctl invite --uses 2",
     r"\./install\.sh --join (.+)": r"p2posctl join \1 && systemctl start p2posd",
     r"apt-get install .+": "true",
 }
@@ -46,3 +47,5 @@ class FirstCluster(ManualCase):
         self.site["web1"].do("systemctl stop p2posd")
         self.type("web4", "./install.sh --join 'p2pos-join://…'")
         self.site.wait("web3", "p2posctl member pending | grep -w web4")
+        refused = self.site["web3"].do("p2posctl member approve web4 --admin-key @admin.key --yes", fails=True)
+        self.assertIn("has no valid invitation", refused, "two servers have used it up")

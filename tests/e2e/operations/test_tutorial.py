@@ -2,8 +2,8 @@
 """Follows docs/start/first-failover.md and the README on three containers with systemd, the shipped units and nginx.
 
 The commands are read from the page. The containers share this machine's /usr read-only and have no
-route out, so two commands are replaced: install.sh (covered by tests/bats) by `make install` and `p2posctl init` or
-`join`, and apt-get by starting the nginx of this machine. Needs root.
+route out, so two commands are replaced: install.sh (covered by tests/bats) by `make install` and `p2posctl init` and
+`invite`, or `join`, and apt-get by starting the nginx of this machine. Needs root.
 """
 import json
 import pathlib
@@ -21,7 +21,7 @@ SERVERS = ("web1", "web2", "web3")
 VIP = "10.77.0.100"
 UNIT = "p2pos-service@web"
 REPLACED = {
-    r"\./install\.sh --init (\w+)": r"p2posctl init --cluster \1 && systemctl enable --now p2posd",
+    r"\./install\.sh --init (\w+)": r"p2posctl -q init --cluster \1 && systemctl enable --now p2posd && p2posctl invite --uses 2",
     r"\./install\.sh --join (\S+)": r"p2posctl join \1 && systemctl enable --now p2posd",
     r"apt-get install .*": "systemctl start nginx",
 }
@@ -48,10 +48,10 @@ class ReaderCase(unittest.TestCase):
         line = line.replace("p2pos-join://…", self.join_string)
         if "member approve" in line:  # a join request arrives some time after its daemon has started
             for other in SERVERS[1:]:
-                self.servers[name].wait(f"p2posctl member pending | grep -w {other}")
+                self.servers[name].wait(f"p2posctl member pending | grep -E ' {other} +[0-9a-f]{{12}}'")
         output = self.servers[name].do(line)
-        if found := re.search(r"p2pos-join://[\w-]+", output):
-            self.join_string = found[0]
+        if found := re.findall(r"p2pos-join://[\w-]+", output):
+            self.join_string = found[-1]
         return output
 
     def owners(self) -> list[str]:
