@@ -60,7 +60,8 @@ static const char *const type_names[] = {
 bool consequence_is_outage(const char *type)
 {
 	static const enum consequence_type outages[] = {CONSEQUENCE_LOCKS_OUT_QUORUM, CONSEQUENCE_NO_STANDBY,
-		CONSEQUENCE_SERVICE_CUT_OFF, CONSEQUENCE_COMMITS_BLOCKED, CONSEQUENCE_LOSES_RESOURCES};
+		CONSEQUENCE_SERVICE_CUT_OFF, CONSEQUENCE_COMMITS_BLOCKED, CONSEQUENCE_LOSES_RESOURCES,
+		CONSEQUENCE_SERVICE_STOPS};
 
 	for (size_t i = 0; i < sizeof(outages) / sizeof(outages[0]); i++)
 		if (strcmp(type, type_names[outages[i]]) == 0)
@@ -305,7 +306,7 @@ struct consequences consequences_predict(const struct operation *op, const struc
 	case OPERATION_DRAIN:
 	case OPERATION_STOP:
 	case OPERATION_UPGRADE:
-	case OPERATION_LEAVE: consequences_predict_stop(&list, op->kind, f); break;
+	case OPERATION_LEAVE: consequences_predict_stop(&list, op, f); break;
 	case OPERATION_STOP_SERVICE: predict_service_stop(&list, op, node_facts_find_service(f, op->name)); break;
 	case OPERATION_MOVE: predict_move(&list, op, node_facts_find_service(f, op->name)); break;
 	case OPERATION_RELEASE: predict_release(&list, op, f); break;

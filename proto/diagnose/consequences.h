@@ -76,6 +76,7 @@ struct operation {
 	const struct operation_candidate *candidates;
 	size_t candidate_count;
 	struct operation_change change; /* to publish */
+	bool is_forced;                 /* the operator accepts that a service without another candidate goes down */
 };
 
 /* ---- the result ---- */
@@ -152,6 +153,10 @@ void consequences_deinit(struct consequences *list);
 
 /* Returns the first that is SEVERITY_BLOCKING, or NULL if the operation is safe. */
 const struct consequence *consequences_find_blocker(const struct consequences *list);
+/* Returns why the drain `op`, which has these consequences, is refused at once; or NULL. A drain that waits is refused
+ * only for an outage that waiting cannot prevent. */
+const struct consequence *consequences_find_drain_refusal(
+	const struct consequences *list, const struct operation *op, const struct node_facts *facts, bool waits);
 /* Returns the first of that type, or NULL. */
 const struct consequence *consequences_find(const struct consequences *list, enum consequence_type type);
 
@@ -160,7 +165,7 @@ struct quorum_forecast consequences_forecast_stop(const struct node_facts *facts
 /* States how many members stay if this node stops. Returns `to`. */
 const char *consequences_describe_quorum(const struct node_facts *facts, char to[CONSEQUENCES_QUORUM_SIZE]);
 
-/* Does a warning of a membership plan with this `type` predict the loss of the quorum, or an avoidable outage? */
+/* Does a warning of a membership plan with this `type` predict the loss of the quorum, or an outage? */
 bool consequence_is_outage(const char *type);
 
 /* A new array of {type, severity, subject, text}, with the most severe first. */
@@ -183,7 +188,7 @@ void consequences_predict_loss(
 	struct consequences *list, enum consequence_severity severity, const struct service_facts *s);
 bool consequences_is_plain_lease(const struct node_facts *facts, const struct lease_facts *l);
 void consequences_predict_plain_lease(struct consequences *list, const struct lease_facts *l);
-void consequences_predict_stop(struct consequences *list, enum operation_kind kind, const struct node_facts *facts);
+void consequences_predict_stop(struct consequences *list, const struct operation *op, const struct node_facts *facts);
 void consequences_predict_restart(struct consequences *list, enum operation_kind kind, const struct node_facts *facts);
 void consequences_predict_change(struct consequences *list, const struct operation_change *change,
 	const struct node_facts *facts);

@@ -219,13 +219,14 @@ static bool has_named_loss(const struct service_facts *s, const struct service_f
 	return s->lacking_count == s->standby_count || s->has_ranks;
 }
 
-static void predict_held_service(
-	struct consequences *list, const struct service_facts *s, const struct service_forecast *outcome)
+static void predict_held_service(struct consequences *list, const struct operation *op, const struct service_facts *s,
+	const struct service_forecast *outcome)
 {
-	/* It can never be handed over, so waiting for a standby would be pointless. */
 	if (is_only_candidate(s)) {
-		consequences_add(list, CONSEQUENCE_SERVICE_STOPS, SEVERITY_WARNING, s->name,
-			"service '%s' runs on this node and has no other candidate, so it goes down", s->name);
+		const bool is_accepted = op->is_forced || s->is_stopped;
+
+		consequences_add(list, CONSEQUENCE_SERVICE_STOPS, is_accepted ? SEVERITY_WARNING : SEVERITY_BLOCKING,
+			s->name, "service '%s' runs on this node and has no other candidate, so it goes down", s->name);
 		return;
 	}
 	if (outcome->reason == FORECAST_REASON_NO_STANDBY && s->last_choice_count > 0) {
@@ -334,24 +335,24 @@ static void predict_other_service(
 			"service '%s' loses its last ready standby", s->name);
 }
 
-static void predict_service(struct consequences *list, enum operation_kind kind, const struct service_facts *s,
+static void predict_service(struct consequences *list, const struct operation *op, const struct service_facts *s,
 	const struct service_forecast *outcomes)
 {
 	const struct service_forecast *harm = find_harm(s, outcomes);
 
-	if (kind == OPERATION_UPGRADE) { /* this node's services and copies keep running, but it forwards nothing */
+	if (op->kind == OPERATION_UPGRADE) { /* this node's services and copies keep running, but it forwards nothing */
 		if (harm && harm->is_holder_cut_off)
 			add_harm(list, s, harm);
 	} else if (s->is_holder) {
-		predict_held_service(list, s, &outcomes[ABSENT_BOTH]);
+		predict_held_service(list, op, s, &outcomes[ABSENT_BOTH]);
 	} else {
 		predict_other_service(list, s, harm);
 	}
 }
 
 /* `after` differs from `f` if this node is also removed. */
-static void predict_services(
-	struct consequences *list, enum operation_kind kind, const struct node_facts *f, const struct node_facts *after)
+static void predict_services(struct consequences *list, const struct operation *op, const struct node_facts *f,
+	const struct node_facts *after)
 {
 	struct service_forecast outcomes[ABSENT_COUNT];
 	struct forecast forecasts[ABSENT_COUNT];
@@ -370,14 +371,14 @@ static void predict_services(
 		if (streams_from_offline_primary(f, &f->services[i]))
 			outcomes[ABSENT_BOTH] = (struct service_forecast){
 				.answer = FORECAST_NO, .reason = FORECAST_REASON_COMMITS_BLOCKED};
-		predict_service(list, kind, &f->services[i], outcomes);
+		predict_service(list, op, &f->services[i], outcomes);
 	}
 	for (enum absent absent = 0; absent < ABSENT_COUNT; absent++)
 		forecast_deinit(&forecasts[absent]);
 }
 
 /* The node keeps voting until its removal, which has its own check and may remove others too. So this only warns. */
-static void predict_leave(struct consequences *list, const struct node_facts *f)
+static void predict_leave(struct consequences *list, const struct operation *op, const struct node_facts *f)
 {
 	struct node_facts after = node_facts_begin_change(f);
 	const size_t self = node_facts_find_self(f);
@@ -391,22 +392,53 @@ static void predict_leave(struct consequences *list, const struct node_facts *f)
 		consequences_add(list, CONSEQUENCE_LOSES_QUORUM, SEVERITY_WARNING, NULL,
 			"removing only this node would leave no quorum: %s",
 			consequences_describe_quorum(&after, quorum));
-	predict_services(list, OPERATION_LEAVE, f, &after);
+	predict_services(list, op, f, &after);
 	free(after.servers);
 }
 
-void consequences_predict_stop(struct consequences *list, enum operation_kind kind, const struct node_facts *f)
+void consequences_predict_stop(struct consequences *list, const struct operation *op, const struct node_facts *f)
 {
-	if (kind == OPERATION_LEAVE) {
-		predict_leave(list, f);
+	if (op->kind == OPERATION_LEAVE) {
+		predict_leave(list, op, f);
 	} else {
 		predict_quorum(list, f);
-		predict_services(list, kind, f, f);
-		consequences_predict_restart(list, kind, f);
+		predict_services(list, op, f, f);
+		consequences_predict_restart(list, op->kind, f);
 	}
-	if (kind == OPERATION_UPGRADE)
+	if (op->kind == OPERATION_UPGRADE)
 		return;
 	for (size_t i = 0; i < f->lease_count; i++)
 		if (consequences_is_plain_lease(f, &f->leases[i]) && lease_facts_is_held_here(&f->leases[i]))
 			consequences_predict_plain_lease(list, &f->leases[i]);
+}
+
+/* A drained node still votes, relays and replicates, so the drain alone harms only a service that must run here. */
+static bool follows_from_drain(const struct consequence *c, const struct node_facts *f)
+{
+	const struct service_facts *s = node_facts_find_service(f, c->subject);
+
+	if (!s)
+		return false;
+	if (c->type == CONSEQUENCE_LOSES_QUORUM)
+		return false;
+	return s->is_holder || c->type == CONSEQUENCE_NO_STANDBY;
+}
+
+const struct consequence *consequences_find_drain_refusal(
+	const struct consequences *list, const struct operation *op, const struct node_facts *f, bool waits)
+{
+	assert(op->kind == OPERATION_DRAIN || op->kind == OPERATION_LEAVE);
+	if (op->is_forced)
+		return NULL;
+	for (size_t i = 0; i < list->count; i++) {
+		const struct consequence *c = &list->all[i];
+
+		if (c->severity != SEVERITY_BLOCKING)
+			continue;
+		if (c->type == CONSEQUENCE_SERVICE_STOPS)
+			return c;
+		if (!waits && follows_from_drain(c, f))
+			return c;
+	}
+	return NULL;
 }

@@ -13,24 +13,25 @@
 
 json_t *reboot_encode_request(const struct reboot_request *r)
 {
-	return json_pack("{s:s, s:s, s:b, s:I, s:I}", "action", "reboot", "boot_id", r->boot_id, "drained",
-		r->was_drained, "start_by_ms", (json_int_t)r->start_by_ms, "ready_by_ms", (json_int_t)r->ready_by_ms);
+	return json_pack("{s:s, s:s, s:b, s:I, s:I, s:o*}", "action", "reboot", "boot_id", r->boot_id, "drained",
+		r->was_drained, "start_by_ms", (json_int_t)r->start_by_ms, "ready_by_ms", (json_int_t)r->ready_by_ms,
+		"force", r->is_forced ? json_true() : NULL);
 }
 
 bool reboot_decode_request(json_t *json, struct reboot_request *ret)
 {
 	json_int_t start_by_ms, ready_by_ms;
 	const char *action, *boot_id;
-	int was_drained;
+	int was_drained, is_forced = 0;
 
-	if (json_unpack(json, "{s:s, s:s, s:b, s:I, s:I !}", "action", &action, "boot_id", &boot_id, "drained",
-		    &was_drained, "start_by_ms", &start_by_ms, "ready_by_ms", &ready_by_ms) != 0)
+	if (json_unpack(json, "{s:s, s:s, s:b, s:I, s:I, s?b !}", "action", &action, "boot_id", &boot_id, "drained",
+		    &was_drained, "start_by_ms", &start_by_ms, "ready_by_ms", &ready_by_ms, "force", &is_forced) != 0)
 		return false;
 	if (strcmp(action, "reboot") != 0)
 		return false;
 	if (start_by_ms < 0 || ready_by_ms < start_by_ms)
 		return false;
-	*ret = (struct reboot_request){boot_id, was_drained != 0, start_by_ms, ready_by_ms};
+	*ret = (struct reboot_request){boot_id, was_drained != 0, start_by_ms, ready_by_ms, is_forced != 0};
 	return true;
 }
 
@@ -46,6 +47,7 @@ struct reboot_reply reboot_decode_reply(const json_t *json, bool is_check)
 		reply.boot_id = view_read_text(&r, "boot_id", VIEW_REQUIRED);
 		reply.is_drained = view_read_flag(&r, "drained", VIEW_REQUIRED);
 		reply.is_holder = view_read_flag(&r, "holder", VIEW_REQUIRED);
+		reply.is_forced = view_read_flag(&r, "force", VIEW_OPTIONAL);
 	}
 	return view_check(&r) ? (struct reboot_reply){.failure = "its reply is invalid"} : reply;
 }

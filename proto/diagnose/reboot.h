@@ -25,6 +25,7 @@ struct reboot_request {
 	bool was_drained;    /* by an operator, so the server stays drained */
 	int64_t start_by_ms; /* the server does not begin to reboot later */
 	int64_t ready_by_ms;
+	bool is_forced; /* a service without another candidate may go down */
 };
 
 json_t *reboot_encode_request(const struct reboot_request *r);
@@ -38,6 +39,7 @@ struct reboot_reply {
 	/* Only after a check that has succeeded. */
 	const char *boot_id;
 	bool is_drained, is_holder;
+	bool is_forced; /* the handler knows that field of a request, and the check had it */
 };
 
 /* An invalid reply reads as a failure. */

@@ -225,7 +225,7 @@ static bool pass_services(struct safe_drain *d, const struct node_facts *f)
 static void prepare(struct safe_drain *d, const struct node_facts *f, int64_t now_ms)
 {
 	consequences_deinit(&d->accepted);
-	d->accepted = consequences_predict(&(struct operation){.kind = d->kind}, f);
+	d->accepted = consequences_predict(&(struct operation){.kind = d->kind, .is_forced = d->is_forced}, f);
 	/* A node that cannot drain must not keep the others from it. */
 	d->wants_restart_lease = false;
 	if (!pass_check(d, &d->accepted))
@@ -245,7 +245,8 @@ static void prepare(struct safe_drain *d, const struct node_facts *f, int64_t no
 /* A member may have failed since the announcement. */
 static void finish(struct safe_drain *d, const struct node_facts *f)
 {
-	struct consequences list = consequences_predict(&(struct operation){.kind = d->kind}, f);
+	const struct operation op = {.kind = d->kind, .is_forced = d->is_forced};
+	struct consequences list = consequences_predict(&op, f);
 	const struct consequence *tiebreak = consequences_find(&list, CONSEQUENCE_TIEBREAKER_DECIDES);
 	char quorum[CONSEQUENCES_QUORUM_SIZE];
 

@@ -44,9 +44,10 @@ struct safe_drain_service {
 	int64_t stranded_since_ms;
 };
 
-/* The owner may read the fields. */
+/* The owner may read the fields, and set `is_forced`. */
 struct safe_drain {
 	enum operation_kind kind; /* OPERATION_DRAIN, or OPERATION_LEAVE, which needs no quorum and no restart lease */
+	bool is_forced;           /* as in struct operation */
 	enum safe_drain_step step;
 	char reason[SAFE_DRAIN_REASON_SIZE]; /* what it waits for, why it has failed, or why the node is safe to stop */
 	bool wants_restart_lease;

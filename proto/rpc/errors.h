@@ -61,6 +61,8 @@
 		"change fewer members at a time; to proceed anyway: --force")                      \
 	X(UNCONFIRMED, 1108, "unconfirmed", 75, "the membership change could not be confirmed",    \
 		"run the command again; to see which members are offline: p2posctl explain")       \
+	X(OUTAGE, 1109, "outage", 1, "a service would go down",                                    \
+		"add or repair a standby, or stop the service; to accept the outage: --force")     \
 	X(CONFIG_INVALID, 1200, "config_invalid", 78, "the configuration is invalid",              \
 		"show the errors: p2posctl config check")                                                \
 	X(RESTART_REQUIRED, 1201, "restart_required", 1, "this change takes effect only after a restart", \

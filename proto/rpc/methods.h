@@ -72,11 +72,14 @@
 		 P(timeout_ms, UINT, MAY, "with safe: undo the drain after this time; default: no limit") \
 		 P(background, BOOL, MAY,                                                          \
 			"with safe: return at once, and report through node.check; the default timeout is 5 minutes") \
-		 P(permanent, BOOL, MAY, "with safe: the node will be removed, so do not check quorum")), \
-		(E(BUSY) E(TIMEOUT)))                                                              \
+		 P(permanent, BOOL, MAY, "with safe: the node will be removed, so do not check quorum") \
+		 P(force, BOOL, MAY,                                                               \
+			"drain even if a service goes down; with safe, only one that has no other candidate")), \
+		(E(BUSY) E(TIMEOUT) E(OUTAGE)))                                                    \
 	X(NODE_CHECK, "node.check", READER, "Predict what an operation would interrupt or put at risk", \
 		(P(operation, TEXT, MUST, "drain, stop, upgrade, move, release or publish")        \
 		 P(service, TEXT, MAY, "the service to move or stop")                              \
+		 P(force, BOOL, MAY, "accept that a service without another candidate goes down")  \
 		 P(lease, TEXT, MAY, "the lease to release")                                       \
 		 P(peer, PEER, MAY, "the target of the move or release")                           \
 		 P(members, TEXTS, MAY, "all members after the change to publish, as a draft lists them")), \

@@ -10,20 +10,6 @@ enum view_change view_read_change(const json_t *reply)
 	return json_is_true(changed) ? VIEW_CHANGED : VIEW_UNCHANGED;
 }
 
-static bool harms_service(const struct view_reader *consequence)
-{
-	const char *type = view_read_text(consequence, "type", VIEW_REQUIRED);
-	const char *severity = view_read_text(consequence, "severity", VIEW_REQUIRED);
-
-	if (view_is_same(severity, "info"))
-		return false;
-	if (view_is_same(severity, "warning"))
-		return view_is_same(type, "service_stops");
-	if (view_is_same(type, "loses_quorum")) /* a drained node still votes */
-		return false;
-	return view_has_value(consequence, "subject");
-}
-
 int view_decode_safety(const json_t *reply, struct view_safety *ret, struct view_error *ret_error)
 {
 	struct view_reader r = view_open(reply, ret_error);
@@ -31,9 +17,12 @@ int view_decode_safety(const json_t *reply, struct view_safety *ret, struct view
 	struct view_safety s = {0};
 
 	for (size_t i = 0; i < count; i++) {
-		const struct view_reader consequence = view_open_item(&r, "consequences", i);
+		const struct view_reader item = view_open_item(&r, "consequences", i);
+		const char *type = view_read_text(&item, "type", VIEW_REQUIRED);
+		const char *severity = view_read_text(&item, "severity", VIEW_REQUIRED);
 
-		s.harms_service |= harms_service(&consequence);
+		if (view_is_same(type, "service_stops") && view_is_same(severity, "blocking"))
+			s.outage = view_read_text(&item, "text", VIEW_REQUIRED);
 	}
 	s.is_safe = view_read_flag(&r, "safe", VIEW_REQUIRED);
 	s.reason = view_read_text(&r, "reason", VIEW_REQUIRED);
@@ -96,8 +85,9 @@ const json_t *view_read_consequences(const json_t *reply)
 	return json_object_get(reply, "consequences");
 }
 
-bool view_is_reboot_check(const json_t *request)
+bool view_is_reboot_check(const json_t *request, bool *ret_is_forced)
 {
+	*ret_is_forced = json_is_true(json_object_get(request, "force"));
 	return view_is_same(json_string_value(json_object_get(request, "action")), "check");
 }
 

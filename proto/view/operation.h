@@ -15,8 +15,8 @@ enum view_change view_read_change(const json_t *reply);
 /* The reply to node.check. */
 struct view_safety {
 	bool is_safe;
-	bool harms_service; /* as a side effect, a service goes down wholly or in part; this need not block */
 	const char *reason;
+	const char *outage; /* NULL, or the text of a blocking consequence that only `force` overrides */
 };
 
 int view_decode_safety(const json_t *reply, struct view_safety *ret, struct view_error *ret_error);
@@ -55,7 +55,7 @@ struct view_warning view_read_warning(const json_t *entry);
 /* From the reply to node.check; may be NULL. */
 const json_t *view_read_consequences(const json_t *reply);
 /* Does this request to the reboot handler ask only for a check? */
-bool view_is_reboot_check(const json_t *request);
+bool view_is_reboot_check(const json_t *request, bool *ret_is_forced);
 /* From the reply to config.effective; NULL unless the value is a string. */
 const char *view_read_config_text(const json_t *reply);
 

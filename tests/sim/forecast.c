@@ -275,7 +275,8 @@ static void try_several_failures(void)
 /* A refusal predicts no outage: it also protects the last standby, and does not rely on drained voters. */
 static void try_stop(const struct respondent *w)
 {
-	struct consequences list = consequences_predict(&(struct operation){.kind = OPERATION_STOP}, &w->facts);
+	const struct operation op = {.kind = OPERATION_STOP, .is_forced = true}; /* to test the warned outages too */
+	struct consequences list = consequences_predict(&op, &w->facts);
 	const unsigned waived = consequences_find(&list, CONSEQUENCE_TIEBREAKER_DECIDES) ? QUORUM : 0;
 	const bool is_refused = consequences_find_blocker(&list) != NULL;
 	const bool is_unknown = consequences_find(&list, CONSEQUENCE_OUTCOME_UNKNOWN) != NULL;

@@ -256,7 +256,7 @@ export const diagnosesZh: DiagnosisWords = {
 		admin_key_missing: '签名需要管理员密钥', admin_proof_invalid: '管理员证明无效', snapshot_stale: '节点已有更新的快照', snapshot_rejected: '快照被拒绝',
 		would_lock_out: '此变更会将成员排除在集群之外', leases_at_risk: '同一个租约可能有两个持有者', config_invalid: '配置无效', restart_required: '此变更在重启后才生效',
 		dial_failed: '无法连接到该节点的任何地址', protocol_unsupported: '对方不支持该协议', peer_id_mismatch: '该地址上节点的 ID 不同', not_connected: '未连接到该节点',
-		autotls_failed: '无法获取证书', storage: '数据库错误', queue_full: '该收件人的队列已满', unconfirmed: '成员变更未能得到确认',
+		autotls_failed: '无法获取证书', storage: '数据库错误', queue_full: '该收件人的队列已满', unconfirmed: '成员变更未能得到确认', outage: '有服务将会停止',
 	},
 	commands: {
 		'p2posctl config set': '修改配置', 'systemctl restart': '在该主机上重启', 'p2posctl admin trust add': '添加系统公钥',

@@ -42,8 +42,9 @@ static int ask_daemon(struct cli *c, json_t **ret_check)
 		return code;
 	if (is_older)
 		return older_daemon_check(c, is_upgrade ? OPERATION_UPGRADE : OPERATION_STOP, ret_check);
-	return rpc_call(c, "node.check", json_pack("{s:s}", "operation", is_upgrade ? "upgrade" : "stop"), 0,
-		ret_check);
+	return rpc_call(c, "node.check",
+		json_pack("{s:s, s:o*}", "operation", is_upgrade ? "upgrade" : "stop", "force", older_daemon_force(c)),
+		0, ret_check);
 }
 
 static bool is_safe(const json_t *check)
@@ -58,8 +59,11 @@ static bool is_safe(const json_t *check)
 static int show_check(struct cli *c, json_t *take_check)
 {
 	json_t *warnings = json_array(), *r;
+	struct view_safety safety = {0};
+	struct view_error error;
 	const json_t *x;
 	size_t i;
+	int code;
 
 	json_array_foreach(json_object_get(take_check, "consequences"), i, x) {
 		if (strcmp(out_text(x, "severity"), "info") == 0)
@@ -71,8 +75,11 @@ static int show_check(struct cli *c, json_t *take_check)
 	}
 	r = json_pack("{s:b, s:s, s:o}", "can", is_safe(take_check), "reason", out_text(take_check, "reason"),
 		"warnings", warnings);
+	code = out_result(c, r, is_safe(take_check) ? CLI_OK : CLI_FAILED, print_answer);
+	if (view_decode_safety(take_check, &safety, &error) == 0 && safety.outage)
+		out_note(c, "%s", rpc_error_find(RPC_ERR_OUTAGE)->hint);
 	json_decref(take_check);
-	return out_result(c, r, json_is_true(json_object_get(r, "can")) ? CLI_OK : CLI_FAILED, print_answer);
+	return code;
 }
 
 /* Names the holder of the restart lease in `reason`, which is empty if the lease is free. */

@@ -23,8 +23,8 @@ int drain_safely(struct cli *c, bool is_permanent, int64_t timeout_ms, json_t **
 	if (is_older)
 		return older_daemon_drain(c, is_permanent ? OPERATION_LEAVE : OPERATION_DRAIN, timeout_ms, ret_result);
 	return rpc_call(c, "node.drain",
-		json_pack("{s:b, s:b, s:I}", "safe", 1, "permanent", is_permanent, "timeout_ms",
-			(json_int_t)timeout_ms),
+		json_pack("{s:b, s:b, s:I, s:o*}", "safe", 1, "permanent", is_permanent, "timeout_ms",
+			(json_int_t)timeout_ms, "force", older_daemon_force(c)),
 		timeout_ms ? timeout_ms + UNDO_MS : SAFE_DRAIN_TIMEOUT_MS_MAX, ret_result);
 }
 
@@ -37,7 +37,8 @@ static int drain_at_once(struct cli *c, json_t **ret_result)
 	if (!code && is_older)
 		code = older_daemon_check(c, OPERATION_DRAIN, &check);
 	if (!code)
-		code = rpc_call(c, "node.drain", NULL, 0, ret_result);
+		code = rpc_call(c, "node.drain", is_older ? NULL : json_pack("{s:o*}", "force", older_daemon_force(c)),
+			0, ret_result);
 	if (!code && check)
 		json_object_set(*ret_result, "warnings", json_object_get(check, "warnings"));
 	json_decref(check);
@@ -66,9 +67,7 @@ int cmd_node_drain(struct cli *c)
 		c->timeout_ms = 0; /* --timeout limits the whole drain, not each request */
 		code = drain_safely(c, false, timeout_ms, &r);
 	} else {
-		code = preview_confirm_drain(c);
-		if (!code)
-			code = drain_at_once(c, &r);
+		code = drain_at_once(c, &r);
 	}
 	return code ? code : out_result(c, r, CLI_OK, print_drained);
 }

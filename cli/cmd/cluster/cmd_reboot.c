@@ -7,6 +7,7 @@
 
 #include "cli/admin/signer.h"
 #include "cli/cmd.h"
+#include "cli/cmd/cluster/older_daemon.h"
 #include "cli/cmd/cluster/reboot_handler.h"
 #include "cli/cmd/messages/msg.h"
 #include "cli/query.h"
@@ -234,7 +235,8 @@ static int check_servers(struct rollout *r)
 		if (!r->servers[i].member->is_online)
 			fail_server(r, &r->servers[i], "it is offline");
 	for (size_t i = 0; i < r->count && !code && !r->has_failed; i++)
-		code = send_request(r, &r->servers[i], json_pack("{s:s}", "action", "check"), CHECK_LIFE_S);
+		code = send_request(r, &r->servers[i],
+			json_pack("{s:s, s:o*}", "action", "check", "force", older_daemon_force(r->c)), CHECK_LIFE_S);
 	until = cli_clock_ms() + (r->timeout_ms < CHECK_MS ? r->timeout_ms : CHECK_MS);
 	for (size_t i = 0; i < r->count && !code; i++)
 		if (r->servers[i].sent)
@@ -276,6 +278,7 @@ static int reboot_server(struct rollout *r, struct server *s)
 	const int64_t now_ms = wall_to_ms(cli_now()), began = cli_clock_ms();
 	const struct reboot_request request = {.boot_id = s->state.boot_id,
 		.was_drained = s->state.is_drained,
+		.is_forced = s->state.is_forced,
 		.start_by_ms = now_ms + (r->timeout_ms / 2 < START_MS_MAX ? r->timeout_ms / 2 : START_MS_MAX),
 		.ready_by_ms = now_ms + r->timeout_ms};
 	const int code = send_request(r, s, reboot_encode_request(&request), REBOOT_LIFE_S);

@@ -38,6 +38,11 @@ int older_daemon_detect(struct cli *c, bool *ret_is_older)
 	return code;
 }
 
+json_t *older_daemon_force(const struct cli *c)
+{
+	return cli_given(c, "force") ? json_true() : NULL;
+}
+
 /* ---- facts ---- */
 
 static int collect_members(struct cli *c, struct node_facts *f)
@@ -133,7 +138,8 @@ int older_daemon_check(struct cli *c, enum operation_kind kind, json_t **ret_res
 	if (!code)
 		code = collect_facts(c, has_services, &facts);
 	if (!code) {
-		struct consequences list = consequences_predict(&(struct operation){.kind = kind}, &facts);
+		const struct operation op = {.kind = kind, .is_forced = cli_given(c, "force")};
+		struct consequences list = consequences_predict(&op, &facts);
 		const struct consequence *blocker = consequences_find_blocker(&list);
 		char quorum[CONSEQUENCES_QUORUM_SIZE];
 
@@ -283,6 +289,7 @@ int older_daemon_drain(struct cli *c, enum operation_kind kind, int64_t timeout_
 		return out_fail(c, CLI_USAGE, "run it directly on the machine where it should take effect",
 			"node drain --wait does not accept --host: p2posd on %s is of an earlier release", c->host);
 	safe_drain_init(&d.rules, kind);
+	d.rules.is_forced = cli_given(c, "force");
 	code = find_method(c, "service.list", &d.has_services);
 	if (!code)
 		code = run_drain(&d, timeout_ms ? cli_clock_ms() + timeout_ms : INT64_MAX);

@@ -14,6 +14,10 @@
 
 int older_daemon_detect(struct cli *c, bool *ret_is_older);
 
+/* The parameter `force` for --force. Without the option it is NULL, because an earlier release refuses the parameter.
+ */
+json_t *older_daemon_force(const struct cli *c);
+
 /* Returns a new object with the fields `safe`, `reason` and `consequences` of node.check, and with `warnings`. */
 int older_daemon_check(struct cli *c, enum operation_kind kind, json_t **ret_result);
 

@@ -2,7 +2,6 @@
 /* Shows what an operation would interrupt, before it is carried out. */
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "cli/cmd.h"
 #include "cli/cmd/cluster/older_daemon.h"
@@ -26,8 +25,9 @@ static int fetch_check(struct cli *c, const char *operation, json_t **reply, str
 		code = older_daemon_check(c, OPERATION_DRAIN, reply);
 	else
 		code = rpc_call(c, "node.check",
-			json_pack("{s:s, s:s*, s:s*}", "operation", operation, "service", service, "peer", peer), 0,
-			reply);
+			json_pack("{s:s, s:s*, s:s*, s:o*}", "operation", operation, "service", service, "peer", peer,
+				"force", older_daemon_force(c)),
+			0, reply);
 	if (!code && view_decode_safety(*reply, ret, &error))
 		code = reply_fail(c, "node.check", &error);
 	return code;
@@ -38,11 +38,10 @@ static void print_consequences(struct cli *c, json_t *check)
 	const json_t *x;
 	size_t i;
 
+	(void)c;
 	json_array_foreach (json_object_get(check, "consequences"), i, x)
 		wrap_print(strcmp(out_text(x, "severity"), "info") == 0 ? "  " : "! ", out_text(x, "text"));
-	if (cli_given(c, "dry-run"))
-		puts("dry run: nothing was changed");
-	(void)fflush(stdout);
+	puts("dry run: nothing was changed");
 }
 
 int preview_show(struct cli *c, const char *operation)
@@ -50,26 +49,10 @@ int preview_show(struct cli *c, const char *operation)
 	struct view_safety safety = {0};
 	json_t *reply = NULL;
 	int code = fetch_check(c, operation, &reply, &safety);
-	const bool is_safe = safety.is_safe && !safety.harms_service;
 
 	if (code) {
 		json_decref(reply);
 		return code;
 	}
-	json_object_set_new(reply, "safe", json_boolean(is_safe));
-	return out_result(c, reply, is_safe ? CLI_OK : CLI_FAILED, print_consequences);
-}
-
-int preview_confirm_drain(struct cli *c)
-{
-	struct view_safety safety = {0};
-	json_t *reply = NULL;
-	int code = out_is_typed(c) ? fetch_check(c, "drain", &reply, &safety) : 0;
-
-	if (!code && safety.harms_service) {
-		print_consequences(c, reply);
-		code = out_require_consent(c, "Drain anyway? [y/N]");
-	}
-	json_decref(reply);
-	return code;
+	return out_result(c, reply, safety.is_safe ? CLI_OK : CLI_FAILED, print_consequences);
 }

@@ -235,6 +235,11 @@ static enum step_result check_older_release(struct handler *h, const struct rebo
 		s->view->name);
 }
 
+static json_t *encode_force(const struct handler *h)
+{
+	return h->request.is_forced ? json_true() : NULL;
+}
+
 /* After STEP_DONE, `result` is that of node.check. */
 static enum step_result check_safety(struct handler *h)
 {
@@ -243,10 +248,12 @@ static enum step_result check_safety(struct handler *h)
 
 	if (result != STEP_DONE)
 		return result;
-	if (!call_daemon(h, "node.check", json_pack("{s:s}", "operation", "stop")))
+	if (!call_daemon(h, "node.check", json_pack("{s:s, s:o*}", "operation", "stop", "force", encode_force(h))))
 		return STEP_WAITING;
 	if (view_decode_safety(h->result, &safety, &h->error))
 		return reject_reply(h, "node.check");
+	if (safety.outage)
+		return set_reason(h, STEP_FAILED, "%s; %s", safety.outage, rpc_error_find(RPC_ERR_OUTAGE)->hint);
 	return safety.is_safe ? STEP_DONE : set_reason(h, STEP_WAITING, "%s", safety.reason);
 }
 
@@ -471,7 +478,7 @@ static enum step_result drain_node(struct handler *h)
 	if (h->is_first_attempt && h->is_drained != h->request.was_drained)
 		return set_reason(h, STEP_FAILED, "it was %s during this run", h->is_drained ? "drained" : "undrained");
 	h->may_have_drained = true;
-	params = json_pack("{s:b, s:I}", "safe", 1, "timeout_ms", (json_int_t)left_ms);
+	params = json_pack("{s:b, s:I, s:o*}", "safe", 1, "timeout_ms", (json_int_t)left_ms, "force", encode_force(h));
 	return call_with_limit(h, "node.drain", params, left_ms + UNDO_MS) ? STEP_DONE : STEP_FAILED;
 }
 
@@ -610,15 +617,15 @@ static json_t *answer_check(struct handler *h)
 	/* The lock may be released before this server's turn. */
 	if (check_inhibitors(h) != STEP_DONE)
 		json_array_append_new(warnings, json_string(h->reason));
-	return json_pack("{s:b, s:s, s:b, s:b, s:o}", "ok", 1, "boot_id", h->boot_id, "drained", h->is_drained,
-		"holder", h->is_holder, "warnings", warnings);
+	return json_pack("{s:b, s:s, s:b, s:b, s:o, s:o*}", "ok", 1, "boot_id", h->boot_id, "drained", h->is_drained,
+		"holder", h->is_holder, "warnings", warnings, "force", encode_force(h));
 }
 
 static json_t *answer_request(struct handler *h, json_t *request)
 {
 	if (!read_boot_id(h) || !repeat_step(h, read_status, read_wall_ms() + UNDO_MS))
 		return encode_failure("", h->reason);
-	if (view_is_reboot_check(request))
+	if (view_is_reboot_check(request, &h->request.is_forced))
 		return answer_check(h);
 	if (!reboot_decode_request(request, &h->request))
 		return encode_failure("", "the request is invalid, or needs a later release");

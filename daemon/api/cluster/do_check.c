@@ -16,7 +16,7 @@
 /* A node.check that waits for the start check. */
 struct pending_check {
 	struct ticket *ticket;
-	enum operation_kind kind;
+	struct operation op;
 };
 
 static json_t *encode_check(
@@ -36,10 +36,10 @@ static struct answer *answer_check(struct call *c, struct consequences take_list
 	return call_ok(c, encode_check(call_client(c)->control, call_text(c, "operation"), take_list, reason_if_safe));
 }
 
-static json_t *predict_node(const struct control *control, const char *operation, enum operation_kind kind)
+static json_t *predict_node(const struct control *control, const char *operation, const struct operation *op)
 {
 	struct node_facts facts = facts_collect(control->node);
-	struct consequences list = consequences_predict(&(struct operation){.kind = kind}, &facts);
+	struct consequences list = consequences_predict(op, &facts);
 	char quorum[CONSEQUENCES_QUORUM_SIZE];
 
 	(void)consequences_describe_quorum(&facts, quorum);
@@ -49,16 +49,18 @@ static json_t *predict_node(const struct control *control, const char *operation
 
 static struct answer *check_node(struct call *c, enum operation_kind kind)
 {
-	return call_ok(c, predict_node(call_client(c)->control, call_text(c, "operation"), kind));
+	const struct operation op = {.kind = kind, .is_forced = call_flag(c, "force")};
+
+	return call_ok(c, predict_node(call_client(c)->control, call_text(c, "operation"), &op));
 }
 
 static void on_start_checked(void *arg)
 {
 	struct pending_check *p = arg;
 	const struct client *client = ticket_client(p->ticket);
-	const char *operation = p->kind == OPERATION_UPGRADE ? "upgrade" : "stop";
+	const char *operation = p->op.kind == OPERATION_UPGRADE ? "upgrade" : "stop";
 
-	ticket_ok(p->ticket, client ? predict_node(client->control, operation, p->kind) : json_object());
+	ticket_ok(p->ticket, client ? predict_node(client->control, operation, &p->op) : json_object());
 	free(p);
 }
 
@@ -68,7 +70,7 @@ static struct answer *check_restart(struct call *c, enum operation_kind kind)
 	const struct control_node *n = call_node(c);
 	struct pending_check *p = xcalloc(1, sizeof(*p));
 
-	p->kind = kind;
+	p->op = (struct operation){.kind = kind, .is_forced = call_flag(c, "force")};
 	if (n->check_start && n->check_start(n->arg, on_start_checked, p))
 		return call_later(c, &p->ticket);
 	free(p);

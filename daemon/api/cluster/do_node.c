@@ -218,17 +218,35 @@ static struct answer *drain(struct call *c, bool on)
 	return later;
 }
 
+static struct answer *refuse_outage(struct call *c, bool waits)
+{
+	const struct operation op = {.kind = call_flag(c, "permanent") ? OPERATION_LEAVE : OPERATION_DRAIN,
+		.is_forced = call_flag(c, "force")};
+	struct node_facts facts = facts_collect(call_node(c));
+	struct consequences list = consequences_predict(&op, &facts);
+	const struct consequence *outage = consequences_find_drain_refusal(&list, &op, &facts, waits);
+	struct answer *refused = outage ? call_fail(c, RPC_ERR_OUTAGE, "not drained: %s", outage->text) : NULL;
+
+	consequences_deinit(&list);
+	node_facts_deinit(&facts);
+	return refused;
+}
+
 struct answer *do_NODE_DRAIN(struct call *c)
 {
 	static const char *const needs_safe[] = {"timeout_ms", "background", "permanent"};
+	const struct control_node *n = call_node(c);
+	const bool waits = call_flag(c, "safe");
+	struct answer *refused;
 
-	if (call_flag(c, "safe"))
-		return drain_run_join(c);
 	/* A caller that sets one of these expects the checks. */
-	for (size_t i = 0; i < sizeof(needs_safe) / sizeof(needs_safe[0]); i++)
+	for (size_t i = 0; !waits && i < sizeof(needs_safe) / sizeof(needs_safe[0]); i++)
 		if (call_param(c, needs_safe[i]))
 			return call_refuse_param(c, needs_safe[i], "requires the parameter safe");
-	return drain(c, true);
+	refused = wall_is_zero(n->drained_at(n->arg)) ? refuse_outage(c, waits) : NULL;
+	if (refused)
+		return refused;
+	return waits ? drain_run_join(c) : drain(c, true);
 }
 
 struct answer *do_NODE_UNDRAIN(struct call *c)

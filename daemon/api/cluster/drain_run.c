@@ -433,6 +433,7 @@ struct answer *drain_run_join(struct call *c)
 	refused = refuse_join(c, r, kind);
 	if (refused)
 		return refused;
+	r->rules.is_forced |= call_flag(c, "force");
 	if (call_flag(c, "background")) {
 		r->background_until = mono_max(r->background_until, choose_deadline(c, (int64_t)timeout_ms));
 		return call_ok(c, encode_result(r, false));

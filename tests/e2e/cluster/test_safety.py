@@ -4,10 +4,10 @@ import subprocess
 import unittest
 from typing import Any
 
+from lib.advice import mark_followed, runs
 from lib.candidate import Candidate, wait_service
 from lib.leases import wait_voter_set
 from lib.older import OLDER_RUNNER
-from lib.terminal import Terminal
 from p2pos import BUILD, PATIENCE, Cluster, Line, Node, ctl, needs_older, wait_until
 from test_durability import ENOSPC, Faults
 
@@ -103,41 +103,40 @@ class Matrix(Trio):
             release()
             wait_until("a takes it again", lambda token=token: self.holder.token not in (None, token))
             self.wait(state="running", token=self.holder.token)
-        self.assert_plain_drain_warns(cause)
+        refused = self.a.ctl("node", "drain", "--yes", check=False)
+        self.assertEqual((refused.code, cause in refused.err, is_drained(self.a)), (1, True, False))
+        self.assertEqual(self.a.ctl("node", "drain", "--wait", "--force", "--timeout", "1ms", check=False).code, 75)
+        self.assertIn(f"Warning: {cause}", self.a.ctl("node", "drain", "--force").err)
+        self.assertTrue(is_drained(self.a))
 
-    def drain_on_terminal(self, *options: str, through: tuple[str, ...] = (), answer: str = "", ahead: str = "") -> bool:
-        """Returns whether the node is drained. Without `answer`, a question fails the test."""
-        terminal = Terminal([*through, BUILD / "p2posctl", "--socket", self.a.socket, "node", "drain", *options], width=200)
-        terminal.press(ahead)
-        if answer:
-            terminal.wait(r"service 'web' .* goes down\nDrain anyway\? \[y/N\]")
-            terminal.press(answer)
-        self.assertEqual(terminal.end() == 0, is_drained(self.a), terminal.text)
-        return is_drained(self.a)
+    @runs("add or repair a standby, or stop the service; to accept the outage: --force")
+    def test_a_single_candidate(self) -> None:
+        self.enterContext(Candidate(self.c, "billing", term_ms=TERM_MS))
+        wait_service(self.cluster, "billing", state="running")
+        for command in "can restart", "node drain", "node drain --wait", "member leave --wait":
+            refused = self.c.ctl(*command.split(), check=False)
+            self.assertEqual((refused.code, is_drained(self.c)), (1, False), command)
+            self.assertIn("service 'billing' runs on this node and has no other candidate", refused.out + refused.err)
+            self.assertIn("--force", refused.err)
+        with Line(self.c) as line:
+            for params in {}, {"safe": True, "background": True}:
+                self.assertEqual(line.ask("node.drain", **params)["error"]["data"]["reason"], "outage")
+        self.assertEqual(self.a.ctl("can", "remove", self.c.peer_id, check=False).code, 1)
+        self.assertEqual(self.c.ctl("node", "drain", "--dry-run", check=False).code, 1)
+        for command in "can upgrade", "can restart --force", "node drain --dry-run --force":
+            self.c.ctl(*command.split())
+        hint = self.c.ctl("node", "drain", "--wait", check=False).err
+        self.assertIn("Warning: service 'billing'", self.c.ctl("node", "drain", "--wait", "--force").err)
+        mark_followed(hint)
+        self.assertTrue(is_drained(self.c))
 
-    def test_a_typed_drain_asks_before_an_outage_and_a_dry_run_predicts_it(self) -> None:
+    def test_a_dry_run_predicts_an_outage(self) -> None:
         self.assertIn("moves to a standby", self.a.ctl("node", "drain", "--wait", "--dry-run").out)
         self.assertIn("moves to", self.a.ctl("service", "move", "web", self.b.peer_id, "--dry-run").out)
         self.assertIn("stops on all nodes", self.a.ctl("service", "stop", "web", "--dry-run", check=False).out)
         self.assertEqual((is_drained(self.a), self.standby.token), (False, None))
         self.lose_standby()
         self.assertEqual(self.a.ctl("node", "drain", "--dry-run", check=False).code, 1)
-        (self.cluster.dir / "sudo").symlink_to("/bin/sh")
-        script = ("sh", "-c", '"$@"; exit $?', "sh")
-        sudo = (str(self.cluster.dir / "sudo"), *script[1:])
-        shell = ("sh", "-mc", 'read -r line; "$@"; exit $?', "sh")  # job control, as in an interactive shell
-        self.assertFalse(self.drain_on_terminal(through=shell, ahead="\n", answer="\n"))
-        self.assertFalse(self.drain_on_terminal(through=shell + sudo, ahead="\n", answer="n\n"))
-        for options, through, ahead, answer in (
-                ((), shell, "\n", "y\n"), (("--yes",), shell, "\n", ""), ((), shell, "\nthe next command\n", ""),
-                ((), shell + script, "\n", ""), ((), shell + script + sudo, "\n", ""),
-                ((), (), "", ""), ((), sudo, "", "")):  # the last two are what `ssh -t` does
-            token = self.holder.token
-            self.assertTrue(self.drain_on_terminal(*options, through=through, ahead=ahead, answer=answer))
-            wait_until("a gives it up", lambda token=token: self.holder.token != token)
-            self.a.ctl("node", "undrain")
-            wait_until("a takes it again", lambda: self.holder.token)
-            self.wait(state="running", token=self.holder.token)
 
     def test_a_pause(self) -> None:
         self.c.rpc("service.pause", service="web")

@@ -111,7 +111,7 @@ class Fleet(unittest.TestCase):
         service.wait_starts(second)
         first.ctl("node", "undrain")
         fails("--wait", "no other node could start service 'web'")
-        second.ctl("node", "drain", "--yes")  # as a killed command leaves it
+        second.ctl("node", "drain", "--force")  # as a killed command leaves it
         service.wait(second, "not_ready")
         self.assertIn("no other node could start", second.ctl("member", "leave", "--wait", check=False).err)
         broken.end()

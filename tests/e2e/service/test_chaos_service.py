@@ -91,7 +91,7 @@ def take_away(node: Node, fault: str) -> Iterator[Node | None]:
     if fault == "none":
         yield None
         return
-    begin, end = {"drain": (lambda: node.ctl("node", "drain"), lambda: node.ctl("node", "undrain")),
+    begin, end = {"drain": (lambda: node.ctl("node", "drain", "--force"), lambda: node.ctl("node", "undrain")),
                   "kill_daemon": (node.kill, node.start), "freeze_daemon": (node.freeze, node.thaw)}[fault]
     begin()
     try:

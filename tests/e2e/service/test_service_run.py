@@ -131,7 +131,7 @@ class Failover(unittest.TestCase):
         s.add(self.a, "running")
         s.add(self.b, "standby")
         self.addCleanup(self.a.ctl, "node", "undrain")
-        self.a.ctl("node", "drain", "--yes")
+        self.a.ctl("node", "drain", "--force")
         s.wait_starts(self.a, self.b)
         s.wait_cause(self.c, "drained")
         wait_until("it says why", lambda: any(c["self"] and c["reason"] == "this node is drained"

@@ -52,8 +52,8 @@ export function DrainPage({ status, id }: { status: Status; id: Id }): JSX.Eleme
 	);
 
 	const safely: Operation = { label: current?.safe === false ? text.whenSafe : text.label, ...SAFE_DRAIN, isDisabled: !current };
-	const anyway: Operation = { label: text.anyway, method: 'node.drain', isSecondary: true };
 	const isOlder = check.refused?.reason === 'method_not_found';
+	const anyway: Operation = { label: text.anyway, method: 'node.drain', params: isOlder ? {} : { force: true }, isSecondary: true };
 	return (
 		<>
 			<h1>{text.question(name)}</h1>

@@ -39,7 +39,7 @@ static void each_operation_meets_each_hazard(void **state)
 		{"oo", "Hs", false, "service_moves", "", "service_moves", "service_moves"},
 		{"oo", "Hn", false, "!no_standby", "", "!no_standby", "!no_standby"},
 		{"oo", "Hx", false, "!no_standby", "", "!no_standby", "!no_standby"},
-		{"oo", "H", false, "service_stops", "", "service_stops", "!no_standby"},
+		{"oo", "H", false, "!service_stops", "", "!service_stops", "!no_standby"},
 		{"oo", "Hs", true, "paused", "", "paused", "!paused"},
 		{"oo", "Hn", true, "!no_standby", "", "!no_standby", "!paused !no_standby"},
 		{"oo", "sH", false, "last_standby", "", "last_standby", "service_moves"},
@@ -66,6 +66,43 @@ static void each_operation_meets_each_hazard(void **state)
 		check_types(&(struct operation){.kind = OPERATION_LEAVE}, &f, cases[i].leave);
 		check_types(&(struct operation){.kind = OPERATION_MOVE, .name = "web"}, &f, cases[i].move);
 		check_types(&(struct operation){.kind = OPERATION_RELEASE, .name = "web"}, &f, cases[i].move);
+		node_facts_deinit(&f);
+	}
+}
+
+static void a_drain_is_refused_for_an_outage_unless_forced(void **state)
+{
+	static const struct {
+		const char *others, *roles;
+		bool refuses_plain, refuses_waiting, waits_if_forced;
+	} cases[] = {
+		{"oo", "H", true, true, false},
+		{"ox", "H", true, true, true},
+		{"oo", "Hn", true, false, true},
+		{"oo", "Hx", true, false, true},
+		{"oo", "sn", true, false, true},
+		{"oo", "Hs", false, false, false},
+		{"oo", "sH", false, false, false},
+		{"oo", "-H", false, false, false},
+		{"ox", "Hs", false, false, true},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < 2 * COUNT(cases); i++) {
+		const struct operation op = {.kind = OPERATION_DRAIN, .is_forced = i % 2};
+		struct node_facts f = {0};
+		struct consequences list;
+
+		made_add_members(&f, cases[i / 2].others);
+		(void)made_add_service(&f, "web", cases[i / 2].roles, false);
+		list = consequences_predict(&op, &f);
+		assert_int_equal(consequences_find_drain_refusal(&list, &op, &f, false) != NULL,
+			cases[i / 2].refuses_plain && !op.is_forced);
+		assert_int_equal(consequences_find_drain_refusal(&list, &op, &f, true) != NULL,
+			cases[i / 2].refuses_waiting && !op.is_forced);
+		if (op.is_forced)
+			assert_int_equal(consequences_find_blocker(&list) != NULL, cases[i / 2].waits_if_forced);
+		consequences_deinit(&list);
 		node_facts_deinit(&f);
 	}
 }
@@ -196,6 +233,7 @@ static bool check_random_stop(struct rng *rng)
 {
 	char others[5], roles[3][6], names[3][8];
 	size_t service_count = rng_below(rng, 4), staying = 0;
+	const bool is_forced = rng_below(rng, 2);
 	bool has_tiebreaker[3], loses_standby = false, survives_without_quorum = service_count > 0, is_safe;
 	struct node_facts f = {0};
 	struct consequences list;
@@ -219,13 +257,13 @@ static bool check_random_stop(struct rng *rng)
 		made_add_service(&f, (char[]){'s', names[i][2], '\0'}, roles[i], has_tiebreaker[i])->is_paused =
 			draw(rng, 4);
 	}
-	list = consequences_predict(&(struct operation){.kind = OPERATION_STOP}, &f);
+	list = consequences_predict(&(struct operation){.kind = OPERATION_STOP, .is_forced = is_forced}, &f);
 	for (size_t i = 0; i < service_count; i++) {
 		bool runs_here = roles[i][0] == 'H', goes_down = runs_here && !strchr(roles[i], 's');
 
 		if (goes_down || (runs_here && f.services[i].is_paused))
 			assert_true(is_named(&list, names[i]));
-		loses_standby |= goes_down && strlen(roles[i]) > 1;
+		loses_standby |= goes_down && (!is_forced || strlen(roles[i]) > 1);
 		survives_without_quorum &= has_tiebreaker[i] && strcmp(others, "o") == 0;
 	}
 	for (const char *m = others; *m; m++)
@@ -497,6 +535,7 @@ int main(void)
 		cmocka_unit_test(no_copy_of_a_database_may_stop_during_a_promotion),
 		cmocka_unit_test(a_standby_whose_hook_is_behind_is_a_warning),
 		cmocka_unit_test(each_operation_meets_each_hazard),
+		cmocka_unit_test(a_drain_is_refused_for_an_outage_unless_forced),
 		cmocka_unit_test(a_move_needs_a_ready_target),
 		cmocka_unit_test(a_pair_may_lose_quorum_only_if_nothing_needs_it),
 		cmocka_unit_test(the_stop_of_a_service_needs_candidates_that_obey),

@@ -8,7 +8,7 @@ static const struct view_copy standby = {.is_known = true, .role = PG_STATUS_STA
 
 static void a_request_reboots_only_its_own_boot_and_only_in_time(void **state)
 {
-	const struct reboot_request r = {"old", false, 100, 200};
+	const struct reboot_request r = {"old", false, 100, 200, false};
 
 	(void)state;
 	for (int is_first = 0; is_first < 2; is_first++) {
@@ -22,7 +22,7 @@ static void a_request_reboots_only_its_own_boot_and_only_in_time(void **state)
 
 static void a_request_with_an_unknown_field_is_refused(void **state)
 {
-	json_t *json = reboot_encode_request(&(struct reboot_request){"old", true, 100, 200});
+	json_t *json = reboot_encode_request(&(struct reboot_request){"old", true, 100, 200, false});
 	struct reboot_request r;
 
 	(void)state;

@@ -47,7 +47,7 @@ static void a_missing_field_confirms_nothing(void **state)
 	assert_false(view_is_cancelled(empty));
 	assert_false(view_is_withdrawn(empty));
 	assert_false(view_is_withdrawn(parse(state, "{'recipients':[{'ok':true},{}]}")));
-	assert_false(view_is_reboot_check(empty));
+	assert_false(view_is_reboot_check(empty, &(bool){0}));
 	assert_false(view_read_plan(empty).stays_healthy);
 	assert_false(view_read_recipient(empty).is_unreached);
 	assert_false(view_read_peer(empty).is_offline);
@@ -80,7 +80,7 @@ static void present_fields_are_read(void **state)
 
 	assert_true(view_find_timeline(parse(state, "{'nodes':[{'seen':'online'}]}"), 0, &t) && t.is_remote);
 	assert_true(view_is_open_command(parse(state, "{'direction':'out','state':'delivered','topic':'a'}")));
-	assert_true(view_is_reboot_check(parse(state, "{'action':'check'}")));
+	assert_true(view_is_reboot_check(parse(state, "{'action':'check'}"), &(bool){0}));
 	assert_true(view_read_recipient(parse(state, "{'reached':false}")).is_unreached);
 	assert_true(view_read_download(parse(state, "{'type':'file.done'}")).is_done);
 	assert_string_equal(view_read_peer(parse(state, "{'name':'a'}")).name, "a");

@@ -56,6 +56,7 @@ def read_node(module: AnsibleModule) -> dict[str, Any]:
         "members": [{key: member[key] for key in ("peer_id", "name", "state")} | {"voting": member.get("voting", True)}
                     for member in status.get("members", [])],
         "held": [s["service"] for s in services if s["holder"] == node.get("peer_id")],
+        "is_only_candidate": any(s["holder"] == node.get("peer_id") and len(s["candidates"]) == 1 for s in services),
     }
 
 

@@ -18,7 +18,21 @@
       ansible.builtin.command: p2posctl node drain --wait --timeout {{ p2pos_timeout }}s
       register: p2pos__drain
       changed_when: not p2pos__server.is_drained
-      when: p2pos__members | p2pos_can_spare_self
+      when:
+        - p2pos__members | p2pos_can_spare_self
+        - not p2pos__server.is_only_candidate
+
+    # A drain would stop a service that has no other candidate. The upgrade alone does not.
+    - name: Wait until p2posd may restart
+      ansible.builtin.command: p2posctl can upgrade
+      register: p2pos__permit
+      changed_when: false
+      until: p2pos__permit.rc == 0
+      retries: "{{ p2pos_timeout }}"
+      delay: 1
+      when:
+        - p2pos__members | p2pos_can_spare_self
+        - p2pos__server.is_only_candidate
 
     - name: Record the drain for a run that resumes this one
       ansible.builtin.file:
