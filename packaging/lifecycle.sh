@@ -57,7 +57,7 @@ replace() {
   say "replacing the programs that install.sh put in $old; the node keeps its identity, data and services"
   : >"$INSTALLING"
   stop_units
-  ! grep -qs /p2pos-next/ "$TRIAL_UNIT" || rm "$TRIAL_UNIT"
+  ! grep -qs /p2pos-next/ "$TRIAL_UNIT" || rm -f "$TRIAL_UNIT" "$TRIAL_UNIT.d/zz-p2pos-next.conf"
   rm -rf "$old/libexec/p2pos-next" /var/lib/p2pos-update/trying /var/lib/p2pos-update/installing
   directories=$(sed -n 's|/$||p' "$list" | sort -r)
   list_replaced_files "$old" | xargs -r -d '\n' rm -f

@@ -21,6 +21,7 @@ STATE=/var/lib/p2pos-update
 CONFIG=/etc/p2pos/config.json
 DATA=/var/lib/p2pos
 UNIT=/run/systemd/system/p2posd.service # overrides the installed unit
+DROP_IN=$UNIT.d/zz-p2pos-next.conf      # overrides an administrator's ExecStart=
 PROBATION=${PROBATION:-60}              # seconds
 STARTS=3
 MANIFEST_MAX=16384
@@ -81,6 +82,28 @@ check_machine() {
   (umask 077 && : >>"$STATE/lock")
   exec 9>"$STATE/lock"
   flock -n 9 || die 75 "another update is in progress"
+}
+
+# A daemon that has crashed is not stopped, because another version may be the repair.
+is_stopped() {
+  case $(systemctl show -p ActiveState --value p2posd.service) in
+    inactive | deactivating) return 0 ;;
+    failed) ! systemctl -q is-enabled p2posd.service ;;
+    *) return 1 ;;
+  esac
+}
+
+# Prints the ExecStart= that is in effect, on one line.
+read_start_command() {
+  systemctl cat p2posd.service | sed -n ':more; /\\$/{N; s/\\\n/ /; b more;}; s/^\s*ExecStart\s*=//p' | tail -n 1
+}
+
+# A trial run that cannot work says nothing about the release.
+check_unit() {
+  [ -d /run/systemd/system ] || die 69 "cannot start $VERSION because systemd is not running: update with install.sh"
+  ! is_stopped || die 75 "not now: p2posd is stopped, and $VERSION needs a trial run; start p2posd, or update with install.sh --no-start"
+  read_start_command | grep -qF "$BIN/p2posd" ||
+    die 1 "cannot try $VERSION because ExecStart= of p2posd.service does not name $BIN/p2posd; see: systemctl cat p2posd"
 }
 
 # ---- downloading from the release site
@@ -180,7 +203,6 @@ may_restart() { # options of `can upgrade`
 
 # Unpacks the archive in $STATE/new to $NEXT, and checks that its daemon runs on this machine.
 unpack() {
-  [ -d /run/systemd/system ] || die 69 "cannot start $VERSION because systemd is not running: update with install.sh"
   rm -rf "$NEXT"
   mkdir -p "$NEXT"
   tar -xzf "$STATE/new/p2pos-$VERSION-$SYSTEM.tar.gz" -C "$NEXT" --no-same-owner || die 1 "$VERSION cannot be unpacked to $NEXT"
@@ -193,14 +215,29 @@ has_started() { # the state before the update
   case $(state) in healthy | "$1") ;; *) return 1 ;; esac
 }
 
+add_trial_unit() {
+  sed "s|$PREFIX/|@next@/|g; s|/usr/local/|@next@/|g; s|@next@|$NEXT|g" "$NEXT/lib/systemd/system/p2posd.service" >"$UNIT.new"
+  mv "$UNIT.new" "$UNIT"
+  systemctl daemon-reload
+  # What `systemctl edit` has written takes precedence over that unit, and will also apply to the new version.
+  command=$(read_start_command | grep -F "$BIN/p2posd") || return 0
+  mkdir -p "$UNIT.d"
+  printf '[Service]\nExecPaths=%s\nExecStart=\nExecStart=%s\n' "$NEXT/bin" "$command" | sed "s|$BIN/p2posd|$NEXT/bin/p2posd|" >"$DROP_IN"
+  systemctl daemon-reload
+}
+
+remove_trial_unit() {
+  rm -f "$DROP_IN" "$UNIT"
+  rmdir "$UNIT.d" 2>/dev/null || true
+  systemctl daemon-reload
+}
+
 probation() {
   was=$(state)
   end=$(($(now) + PROBATION))
   say "starting $VERSION for a trial run"
   keep trying "$VERSION"
-  sed "s|$PREFIX/|@next@/|g; s|/usr/local/|@next@/|g; s|@next@|$NEXT|g" "$NEXT/lib/systemd/system/p2posd.service" >"$UNIT.new"
-  mv "$UNIT.new" "$UNIT"
-  systemctl daemon-reload
+  add_trial_unit
   systemctl reset-failed p2posd.service # resets the restart counter
   systemctl restart --no-block p2posd.service
   until has_started "$was"; do
@@ -211,10 +248,9 @@ probation() {
 }
 
 # Returns to the installed version, whose files are unchanged.
-abort_trial() {
-  rm -f "$UNIT"
-  systemctl daemon-reload
-  systemctl restart --no-block p2posd.service
+abort_trial() { # restart or try-restart
+  remove_trial_unit
+  systemctl "$1" --no-block p2posd.service
   rm -rf "$NEXT"
 }
 
@@ -235,9 +271,9 @@ install_permanently() {
   "$NEXT/libexec/p2pos/install.sh" --offline "$STATE/new" --method tarball --version "$VERSION" --prefix "$PREFIX" --no-start >&2 ||
     die 1 "$VERSION is running, but its installation is incomplete: the next update run resumes it"
   sync
-  rm -f "$STATE/trying" "$UNIT"
-  systemctl daemon-reload
-  if [ "$(running)" != "$VERSION" ]; then # the machine rebooted in the meantime
+  rm -f "$STATE/trying"
+  remove_trial_unit
+  if [ "$(running)" != "$VERSION" ] && ! is_stopped; then # the machine rebooted in the meantime
     may_restart
     systemctl restart p2posd.service
   fi
@@ -253,7 +289,7 @@ finish() {
     install_permanently
   elif [ -e "$UNIT" ]; then
     say "an earlier update was interrupted during its trial run: rolling back"
-    abort_trial
+    if is_stopped; then abort_trial try-restart; else abort_trial restart; fi
   fi
 }
 
@@ -262,7 +298,7 @@ change() {
   # The hold is short, because a restarted voter waits for the longest term before it votes again. If the update takes
   # longer, other nodes see this member as offline, which also keeps them from restarting.
   may_restart --hold 30s
-  trap 'abort_trial; exit 1' EXIT
+  trap 'abort_trial restart; exit 1' EXIT
   trap 'exit 1' INT TERM HUP
   if ! probation; then
     printf '%s\n' "$VERSION" >>"$STATE/refused"
@@ -284,6 +320,7 @@ apply() {
     say "skipping $VERSION, which failed to start or was rolled back: waiting for a newer version; to try it again: rm $STATE/refused"
     return 0
   fi
+  check_unit
   may_restart
   download
   change
@@ -292,6 +329,7 @@ apply() {
 rollback() {
   VERSION=$(version_before)
   [ -n "$VERSION" ] || die 66 "there is no previous version to roll back to"
+  check_unit
   now=$(installed)
   rm -rf "$STATE/new"
   cp -r "$STATE/before" "$STATE/new"

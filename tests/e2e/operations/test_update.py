@@ -32,14 +32,14 @@ SITE = "https://127.0.0.1:4443"
 SYSTEMCTL = """#!/bin/bash
 # Runs the effective unit: its user, its ExecStartPre and ExecStop, and restarts after a failure.
 run=/run/service
-unit=/run/systemd/system/p2posd.service
-[ -e $unit ] || unit=/usr/local/lib/systemd/system/p2posd.service
-line() { sed -n "s|^$1=[-+]*||p" $unit; }
+for unit in {/etc,/run,/usr/local/lib}/systemd/system/p2posd.service; do [ ! -e $unit ] || break; done
+text=$(cat $unit {/etc,/run}/systemd/system/p2posd.service.d/*.conf 2>/dev/null)
+line() { sed -n "s|^$1=[-+]*||p" <<<"$text"; }
 serve() {
   for n in 0 1 2 3 4 5; do
     echo $n >$run/restarts
     $(line ExecStartPre | grep p2pos-update)
-    setpriv --reuid=p2pos --regid=p2pos --init-groups $(line ExecStart) >>$run/log 2>&1 &
+    setpriv --reuid=p2pos --regid=p2pos --init-groups $(line ExecStart | tail -n 1) >>$run/log 2>&1 &
     echo $! >$run/main
     wait $! && break
     sleep 0.1
@@ -54,6 +54,9 @@ stop() {
 mkdir -p $run
 case "$*" in
   *NRestarts*) cat $run/restarts ;; # first, because the next pattern matches this query too
+  *ActiveState*) [ -e $run/pid ] && echo active || echo inactive ;;
+  cat*) echo "$text" ;;
+  try-restart*) [ ! -e $run/pid ] || "$0" restart "${@:2}" ;;
   *restart*p2posd* | *start*p2posd*)
     [ "$1" != restart ] || eval "$(line ExecStop | sed s/%n/p2posd.service/)" 2>/dev/null
     stop
@@ -331,6 +334,28 @@ class Updates(WithMachine):
         wait_until("its supervisor is back", lambda: m.do("p2posctl service show job --field state") == "running\n")
         self.assertEqual(m.do("test -e /proc/$(head -n 1 job)/exe && cat job"), work)
         self.assertEqual(m.do("p2posctl lease show restart --field holder || true").strip(), "", "others may go now")
+
+
+class LocalChanges(WithMachine):
+    def test_an_edited_unit_is_tried_with_the_new_version(self) -> None:
+        m, unit = self.machine, "/etc/systemd/system/p2posd.service"
+        self.publish(self.publisher.manifest(self.new, NEW))
+        m.do(f"mkdir -p {unit}.d; cp /usr/local/lib/systemd/system/p2posd.service {unit}")
+        m.write(f"{unit}.d/override.conf", "[Service]\nExecStart=\nExecStart=/opt/wrapper\n")
+        answer = m.update("apply --force")
+        self.assertEqual((answer.code, "does not name" in answer.err, m.status()["refused"]), (1, True, None), answer.err)
+        m.do(f"rm {unit}.d/override.conf && p2posctl update apply --force")
+        self.assert_version(NEW)
+
+    def test_a_stopped_daemon_stays_stopped(self) -> None:
+        m = self.machine
+        self.publish(self.publisher.manifest(self.new, NEW))
+        m.do("systemctl stop p2posd; touch /run/systemd/system/p2posd.service")  # as after an interrupted trial
+        for options in ("", "--force"):
+            answer = m.update(f"apply {options}")
+            self.assertEqual((answer.code, "p2posd is stopped" in answer.err), (75, True), answer.err)
+        self.assertEqual(m.do("systemctl show -p ActiveState --value p2posd"), "inactive\n")
+        self.assertEqual([m.status()[key] for key in ("installed", "refused")], [CURRENT, None])
 
 
 class BadReleases(WithMachine):
