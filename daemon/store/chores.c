@@ -80,7 +80,7 @@ static void compact(struct store *s, struct job *j)
 {
 	uint64_t before = retain_bytes_used(s), after;
 	char done[128];
-	int rc = db_exec(&s->db, "VACUUM");
+	int rc = db_exec(&s->db, "PRAGMA incremental_vacuum"); /* VACUUM would copy the database into memory */
 
 	if (rc == SQLITE_OK)
 		rc = db_exec(&s->db, "PRAGMA wal_checkpoint(TRUNCATE)");
