@@ -101,6 +101,9 @@ def is_upgrade(module: AnsibleModule, offered: str) -> bool:
     if code != 0 or not installed:
         module.fail_json(msg="p2pos_upgrade: p2pos was not installed from a package here; upgrade it with install.sh, "
                          "or install the package once with apt, which keeps the node")
+    if module.run_command(["dpkg", "--compare-versions", offered, "lt", installed])[0] == 0:
+        module.fail_json(msg=f"p2pos_upgrade: the offered version {offered} is older than the installed {installed}, "
+                         "and the role does not downgrade; see 'Downgrade' in docs/guides/older-versions.md")
     return module.run_command(["dpkg", "--compare-versions", offered, "gt", installed])[0] == 0
 
 

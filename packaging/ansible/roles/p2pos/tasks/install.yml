@@ -33,6 +33,21 @@
       failed_when: false
       when: p2pos__simulation.stdout_lines | default([]) | select('match', 'Inst ') | list | length != 1
 
+    # An upgrade would find this out only after the drain.
+    - name: Check that the package file suits this server # noqa: command-instead-of-module
+      ansible.builtin.command: apt-get install --simulate --no-remove --no-install-recommends {{ p2pos__package_file }}
+      register: p2pos__simulation
+      changed_when: false
+      failed_when: false
+      when: p2pos_package | length > 0
+
+    - name: Refuse a package file that does not suit this server
+      ansible.builtin.fail:
+        msg: >-
+          cannot install p2pos_package here; if it was built on another release, build it with LIBRARIES=bundled:
+          {{ p2pos__simulation.stdout }} {{ p2pos__simulation.stderr }}
+      when: p2pos__simulation.rc | default(0) != 0
+
     - name: Install the package on a new server
       ansible.builtin.import_tasks: package.yml
       when: not p2pos__server.version
