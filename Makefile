@@ -448,7 +448,7 @@ $(BUILD)/$(DIST).tar.xz: FORCE
 	@echo $@
 
 # Debian packages of what is committed, with debhelper. DEB_BUILD_OPTIONS= runs the unit tests, too.
-# LIBRARIES=system links this distribution's shared libraries instead of bundling them.
+# They use this distribution's shared libraries. LIBRARIES=bundled builds a portable package instead.
 DEB_BUILD_OPTIONS ?= nocheck
 deb: dist
 	@DEB_BUILD_OPTIONS="$(DEB_BUILD_OPTIONS)" packaging/build-deb.sh $(BUILD)/$(DIST).tar.xz $(BUILD)/deb

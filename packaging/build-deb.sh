@@ -3,8 +3,8 @@
 # build-deb.sh TARBALL DIR [ARCHITECTURE]: Debian packages (source and binary) of a tarball that `make dist`
 # made, into DIR, which is emptied first. What it takes to build them is installed by root, and named for others.
 #
-# The programs are portable (packaging/portable). With LIBRARIES=system, they use this machine's shared libraries
-# instead, and so suit only its distribution. That is also the default on processors other than amd64 and arm64.
+# The programs use this machine's shared libraries, which get its security updates, and so suit only its distribution.
+# With LIBRARIES=bundled, they are portable instead (packaging/portable).
 #
 # For another architecture than this machine's, P2POSCTL is a program that runs here, for the pages that p2posctl prints.
 #
@@ -23,10 +23,7 @@ tarball=$(realpath "$1")
 here=$(cd "$(dirname "$0")" && pwd)
 own=$(dpkg --print-architecture)
 architecture=${3:-$own}
-case $architecture in
-  amd64 | arm64) libraries=${LIBRARIES:-bundled} ;;
-  *) libraries=${LIBRARIES:-system} ;;
-esac
+libraries=${LIBRARIES:-system}
 case $libraries:$architecture in
   "system:$own")
     needs="libngtcp2-dev libngtcp2-crypto-gnutls-dev $(sed -n 's/^ \([a-z0-9-]*-dev\) .*/\1/p' "$here/debian/control")"
@@ -41,7 +38,7 @@ case $libraries:$architecture in
     needs="debian-archive-keyring python3 crossbuild-essential-$architecture"
     set -- "$1" "$2" -d "-a$architecture" -Ppkg.p2pos.portable,cross,nocheck
     ;;
-  system:*) die "a package with the system's libraries can only be built for $own" ;;
+  system:*) die "a package with the system's libraries can only be built for $own; use LIBRARIES=bundled" ;;
   *) die "LIBRARIES must be bundled or system, not '$libraries'" ;;
 esac
 # shellcheck disable=SC2086 # a list of words; virtual ones come with debhelper

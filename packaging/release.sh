@@ -7,8 +7,8 @@
 # TRUST is the trust file for servers that install this release, with a line `url https://…` and lines `key PUBLIC-KEY`.
 # It may be "". With APT_KEY in the environment, DIR also becomes an APT repository that is signed with this gpg key.
 #
-# Each architecture is compiled once, by build-deb.sh, and all its packages contain the same programs. Timestamps are
-# taken from the version, so the same tarball gives the same bytes.
+# Each architecture is compiled once, by build-deb.sh, and all its packages contain the same programs, which are portable
+# on amd64 and arm64. Timestamps are taken from the version, so the same tarball gives the same bytes.
 set -eu
 umask 022
 
@@ -85,7 +85,8 @@ P2POSCTL=$(realpath "${P2POSCTL:-$here/../build/p2posctl}")
 export P2POSCTL
 for architecture in $architectures; do
   say "$architecture: compiling"
-  "$here/build-deb.sh" "$tarball" "$tmp/deb" "$architecture" >"$tmp/log" 2>&1 || {
+  case $architecture in amd64 | arm64) libraries=${LIBRARIES:-bundled} ;; *) libraries=${LIBRARIES:-system} ;; esac
+  LIBRARIES=$libraries "$here/build-deb.sh" "$tarball" "$tmp/deb" "$architecture" >"$tmp/log" 2>&1 || {
     tail -n 30 "$tmp/log" >&2
     die "could not build the package for $architecture (see above)"
   }

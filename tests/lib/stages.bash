@@ -121,7 +121,8 @@ run_restricted() { # kinds
 }
 stage_restricted() { run_restricted "docker user"; }
 
-stage_deb() { tests/packages --build trixie; }
+# The portable package, because it fails to link if the code calls a function that an older system lacks.
+stage_deb() { LIBRARIES=bundled tests/packages --build trixie; }
 stage_packages() {
   [ -d "$results_dir/$round/deb" ] || stage_deb || return 1
   tests/packages --install trixie && tests/lifecycle trixie && tests/e2e/fleet-postgres --setup-only trixie
@@ -270,9 +271,11 @@ stage_fuzz() {
   lower_priority && build fuzz-build && FUZZ_SEED=$(choose_seed) FUZZ_RUNS=-1 FUZZ_SECONDS=5 make -s fuzz-smoke
 }
 
-# One package serves every Debian release. Other stages overwrite SUITE.deb, so the copy is named after its commit.
+# The portable package serves every Debian release. Other stages overwrite SUITE.deb, so the copy is named after its commit.
 name_full_deb() { echo "build/machines/$(find_tested_commit full-deb).deb"; }
-stage_full_deb() (lower_priority 7 && tests/packages --full-build bookworm && mv build/machines/bookworm.deb "$(name_full_deb)")
+stage_full_deb() (
+  lower_priority 7 && LIBRARIES=bundled tests/packages --full-build bookworm && mv build/machines/bookworm.deb "$(name_full_deb)"
+)
 use_full_deb() { # suite
   ! has_failed full-deb || { echo "the stage full-deb has failed" && return 1; }
   [ -f "$(name_full_deb)" ] || stage_full_deb || return 1
@@ -280,9 +283,11 @@ use_full_deb() { # suite
 }
 stage_debian_11() { use_full_deb bullseye && tests/packages --install bullseye; }
 stage_debian_12() { use_full_deb bookworm && tests/packages --install bookworm; }
-stage_debian_13() { use_full_deb trixie && tests/packages --install trixie; }
+# The default package. The stages packages, upgrade and guides run the portable one on Debian 13.
+stage_debian_13() { tests/packages --quick trixie; }
 stage_upgrade() {
-  [ -f "build/machines/release-$PREVIOUS_RELEASE.deb" ] || tests/packages --release "$PREVIOUS_RELEASE" trixie || return 1
+  [ -f "build/machines/release-$PREVIOUS_RELEASE.deb" ] ||
+    LIBRARIES=bundled tests/packages --release "$PREVIOUS_RELEASE" trixie || return 1
   use_full_deb trixie && tests/e2e/fleet-upgrade "$PREVIOUS_RELEASE" trixie
 }
 stage_guides() {
@@ -372,7 +377,7 @@ stage_image() { tests/platforms/image; }
 stage_fleet() { tests/e2e/fleet --machines 3 --suite trixie; }
 # The combinations that the release gate leaves out.
 stage_long_debian() {
-  LIBRARIES=system tests/packages --quick bookworm && tests/packages trixie || return 1
+  tests/packages --quick bookworm && LIBRARIES=bundled tests/packages trixie || return 1
   use_full_deb bookworm && tests/e2e/fleet-postgres bookworm && tests/e2e/fleet-postgres --convert bookworm &&
     tests/e2e/fleet-provision bookworm &&
     tests/e2e/fleet-reboot bookworm && tests/e2e/fleet-sabotage bookworm && tests/e2e/fleet-ansible || return 1

@@ -14,6 +14,7 @@ from p2pos import P2POSCTL, ROOT, Answer, run
 
 VERSION = "20260101-0000"
 BUILD_DEB = """#!/bin/sh
+[ "$LIBRARIES" = bundled ] || exit
 mkdir -p "$2/tree/DEBIAN" "$2/tree/usr/bin" "$2/tree/usr/libexec/p2pos" "$2/tree/usr/share/p2pos" "$2/tree/lib/systemd/system"
 install -D -m 0644 /dev/null "$2/tree/etc/needrestart/conf.d/p2pos.conf"
 for name in p2posd p2posctl; do strip -o "$2/tree/usr/bin/$name" {program}; done
