@@ -13,6 +13,7 @@
 
 #include "cli/supervisor/netlink/name_lock.h"
 #include "cli/supervisor/route/fib.h"
+#include "cli/supervisor/route/guard.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
@@ -28,6 +29,8 @@ struct route {
 	bool needs_gateway, needs_source; /* the server must provide them, because no earlier resource does */
 	struct mnl_socket *requests, *events;
 	int lock;
+	struct route_guard guard;
+	int64_t kill_at;
 
 	struct fib_link link;
 	bool has_conflict;
@@ -129,7 +132,7 @@ static void update_route(struct route *t)
 	/* IPv6 keeps such a route, but without its source. */
 	if (e.has_lost_source && t->spec.source.family == AF_INET6)
 		(void)remove_route(t);
-	if (t->base.state == RESOURCE_RUNNING)
+	if (t->base.state == RESOURCE_RUNNING && process_now() < t->kill_at)
 		add_route(t);
 	if (t->is_stale && fib_survey(t->requests, &t->spec, &found) == 0) {
 		t->has_conflict = found.has_foreign;
@@ -201,6 +204,8 @@ static bool claim_route(struct resource *r, struct resource_error *ret)
 		t->events = fib_open_events(&t->spec);
 		error = t->events ? remove_leftover(t) : errno;
 	}
+	if (!error) /* so that a failover does not wait for the fork */
+		error = route_guard_arm(&t->guard, &t->spec, INT64_MAX);
 	if (error)
 		return refuse_error(t, error, ret);
 	r->fd = mnl_socket_get_fd(t->events);
@@ -209,25 +214,34 @@ static bool claim_route(struct resource *r, struct resource_error *ret)
 	return true;
 }
 
+static void set_deadlines(struct resource *r, struct process_deadlines d)
+{
+	struct route *t = (struct route *)r;
+	int error = route_guard_arm(&t->guard, &t->spec, d.kill_at);
+
+	if (process_now() >= t->kill_at) /* the guard has removed the route */
+		r->wakeup = 0;
+	t->kill_at = d.kill_at;
+	if (!error || r->state != RESOURCE_RUNNING)
+		return;
+	(void)remove_route(t); /* the stop tries again */
+	r->state = RESOURCE_FAILED;
+	resource_format(r->reason, "cannot start its guard: %s", strerror(error));
+}
+
 static void start_route(struct resource *r, uint64_t token, struct process_deadlines d)
 {
 	struct route *t = (struct route *)r;
 
 	(void)token;
-	(void)d;
 	r->state = RESOURCE_RUNNING;
+	set_deadlines(r, d);
 	update_route(t);
 	if (t->error) {
 		r->state = RESOURCE_FAILED;
 		(void)find_obstacle(t, r->reason);
 	}
 	publish_state(t);
-}
-
-static void ignore_deadlines(struct resource *r, struct process_deadlines d)
-{
-	(void)r;
-	(void)d;
 }
 
 static void stop_route(struct resource *r)
@@ -240,6 +254,8 @@ static void stop_route(struct resource *r)
 	r->state = error ? RESOURCE_STUCK : RESOURCE_STOPPED;
 	if (error)
 		resource_format(r->reason, "cannot remove it: %s", strerror(error));
+	else
+		(void)route_guard_arm(&t->guard, &t->spec, INT64_MAX);
 	publish_state(t);
 }
 
@@ -259,6 +275,7 @@ static void free_route(struct resource *r)
 	struct route *t = (struct route *)r;
 
 	(void)remove_route(t);
+	route_guard_deinit(&t->guard);
 	if (t->lock >= 0)
 		close(t->lock);
 	if (t->events)
@@ -271,7 +288,7 @@ static void free_route(struct resource *r)
 static const struct resource_ops route_ops = {
 	.claim = claim_route,
 	.start = start_route,
-	.set_deadlines = ignore_deadlines,
+	.set_deadlines = set_deadlines,
 	.stop = stop_route,
 	.step = step_route,
 	.free = free_route,
@@ -285,6 +302,7 @@ static struct route *open_route(const char *argument, struct resource_error *ret
 	char flaw[RESOURCE_TEXT_SIZE];
 
 	*t = (struct route){.base = {.ops = &route_ops, .fd = -1, .wakeup = INT64_MAX}, .lock = -1};
+	t->guard = ROUTE_GUARD_INIT;
 	resource_format(t->base.label, "route %s", argument);
 	t->requests = fib_open();
 	if (!t->requests)

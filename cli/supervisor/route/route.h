@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* route.h: a route as a resource of a service. It follows the virtual IPs before it.
  *
- * It starts and stops within the call. While it runs, it is restored if something removes it. It has no deadline of
- * its own: a route claims nothing on the network, and the fence silences the virtual IP that draws traffic to it.
+ * It starts and stops within the call. While it runs, it is restored if something removes it. It ends with the lease,
+ * also if the supervisor is frozen or killed (guard.h).
  *
  * It is ready if its interface has a carrier, its gateway and source are or will be available, and no other program
  * has a route with the same destination, metric and table. Such a route is never replaced or removed. */
