@@ -472,6 +472,11 @@ const struct lease_monitor *lease_drive_monitor(const struct lease_drive *d)
 	return &d->monitor;
 }
 
+void lease_drive_set_order(struct lease_drive *d, const char *name, struct leases_order order)
+{
+	leases_set_order(d->leases, name, order);
+}
+
 void lease_drive_dismiss(struct lease_drive *d, const char *name, uint64_t token)
 {
 	lease_holders_dismiss(&d->monitor.holders, name, token);

@@ -89,6 +89,9 @@ void lease_drive_dismiss(struct lease_drive *d, const char *name, uint64_t token
 void lease_drive_extend(struct lease_drive *d);
 void lease_drive_confirm(struct lease_drive *d, const char *name);
 
+/* See leases_set_order(). */
+void lease_drive_set_order(struct lease_drive *d, const char *name, struct leases_order order);
+
 /* See leases_drain(). */
 void lease_drive_drain(struct lease_drive *d, bool on);
 /* Has this node released all its leases, and has every request to the voters ended? */

@@ -11,6 +11,7 @@
 #include "proto/base/mem.h"
 #include "proto/p2pos/history.h"
 #include "proto/p2pos/protocols.h"
+#include "proto/service/order.h"
 
 #define ANSWER_MS   3000       /* a member that takes longer gets the records again */
 #define NOTE_PREFIX "service:" /* of the keys in the store */
@@ -220,7 +221,7 @@ static void execute(struct service_drive *d, const struct registry_decision *x)
 	case REGISTRY_SEND: send_records(d, x); return;
 	case REGISTRY_STORE: store_record(d, x); return;
 	case REGISTRY_DISMISSED: lease_drive_dismiss(d->o.leases, x->name, f->token); return;
-	case REGISTRY_CHANGED: break;
+	case REGISTRY_CHANGED: lease_drive_set_order(d->o.leases, x->name, order_describe(d->registry, x->name)); break;
 	case REGISTRY_STARTED:
 		log_info("SERVICE", "service_started", kv_text("service", x->name), kv_peer("peer_id", &f->to),
 			kv_uint("token", f->token));

@@ -65,6 +65,12 @@ struct leases {
 	size_t duplicate_count;
 	struct peer_id duplicates[LEASES_CONFLICTS_MAX];
 
+	size_t order_count;
+	struct {
+		char name[LEASE_NAME_SIZE];
+		struct leases_order order;
+	} orders[LEASES_NAMES_MAX];
+
 	/* Owned. All exist before any of them is loaded, because they call each other. */
 	struct voter *voter;
 	struct wants *wants;
@@ -89,6 +95,10 @@ struct leases_decision *queue_answer(struct leases *l, enum leases_decision_kind
 /* Gives the decision a copy of `text`. */
 void decision_set_text(struct leases_decision *d, struct bytes text);
 void decision_set_value_message(struct leases_decision *d, const struct value_message *m);
+
+/* ---- grant/orders.c ---- */
+
+struct leases_order lease_find_order(const struct leases *l, const char *name);
 
 /* ---- roles.c ---- */
 

@@ -109,7 +109,7 @@ int lease_ask_print(struct buf *out, const struct lease_ask *a)
 		field_put_number(out, "client", a->client) || field_put_flag(out, "holding", a->holding) ||
 		field_put_flag(out, "resumed", a->resumed) || field_put_flag(out, "pinned", a->pinned) ||
 		field_put_flag(out, "shorten", a->shorten) || field_put_number(out, "priority", a->priority) ||
-		field_put_flag(out, "adaptive", a->adaptive) ||
+		field_put_flag(out, "adaptive", a->adaptive) || field_put_number(out, "order", a->order) ||
 		(a->why != LEASES_WHY_NONE && buf_printf(out, ",\"why\":\"%s\"", why_names[a->why])) ||
 		field_put_peer(out, "to", &a->to) || field_put_peer(out, "origin", &a->origin) ||
 		buf_put_str(out, "}\n")) {
@@ -187,7 +187,7 @@ static int read_ask(const json_t *o, struct lease_ask *a)
 		message_bool(o, "resumed", false, &a->resumed) || message_bool(o, "adaptive", false, &a->adaptive) ||
 		message_bool(o, "shorten", false, &a->shorten) || message_bool(o, "pinned", false, &a->pinned) ||
 		get_count(o, "priority", LEASE_PRIORITY_MAX, &a->priority) || message_peer(o, "to", &a->to) ||
-		message_peer(o, "origin", &a->origin))
+		message_peer(o, "origin", &a->origin) || field_get_number(o, "order", &a->order))
 		return P2P_ERR_INVALID;
 	a->what = (enum lease_do)what;
 	a->why = field_get_why(o);

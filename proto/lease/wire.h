@@ -107,6 +107,7 @@ struct lease_ask {
 	bool shorten;          /* of a renewal: the sender no longer relies on more than `term_ms` */
 	bool adaptive;         /* of a candidate: a holder of this lease may use LEASE_SLOW_TERM_MS */
 	unsigned priority;     /* of a look: the highest comes first in the queue */
+	uint64_t order;        /* of a candidate: leases_order.seen */
 	bool pinned;           /* of a give: an operator chose `next` */
 	enum leases_why why;   /* of a look: why the sender is still waiting */
 	struct peer_id to;     /* the receiver is to forward the request to this voter */

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "proto/service/registry_private.h"
+
 static const struct move_outcome pending = {.is_pending = true, .detail = ""}, done = {.detail = ""};
 static const char too_old[] = "runs an earlier release, which would ignore that; upgrade it and restart its supervisor";
 
@@ -45,6 +47,19 @@ struct move_outcome order_validate(const struct order *o, const struct registry 
 	return pending;
 }
 
+struct leases_order order_describe(const struct registry *r, const char *name)
+{
+	const struct registry_service *s = registry_find_service(r, name);
+	const struct record *order = registry_find_record(s, RECORD_ORDER, NULL);
+	const struct record *own = registry_find_record(s, RECORD_CANDIDATE, &r->self);
+
+	if (!order || !registry_is_listed(s))
+		return (struct leases_order){0};
+	/* A supervisor learns of an order later than its daemon. */
+	return (struct leases_order){.stop = order->is_stopped ? order->seq : 0,
+		.seen = own && own->report.state != REPORT_STOPPED ? own->report.order : order->seq};
+}
+
 static bool has_seen(const struct order *o, const struct registry_candidate *c)
 {
 	return c->report->order >= o->number;
@@ -67,6 +82,8 @@ static struct move_outcome check_stop(
 				"it stays stopped on the reachable servers");
 		if (c.state != REPORT_STOPPED)
 			is_pending |= !has_seen(o, &c) || c.report->state != REPORT_NOT_READY;
+		else if (has_quorum) /* the voters have to keep it from starting when it returns */
+			is_pending |= !registry_has_spread_order(r, o->name);
 	}
 	return is_pending || (has_quorum && outcome.problem) ? pending : outcome;
 }

@@ -6,6 +6,7 @@
 #ifndef P2POS_SERVICE_ORDER_H
 #define P2POS_SERVICE_ORDER_H
 
+#include "proto/lease/leases.h"
 #include "proto/service/move.h"
 
 enum order_kind { ORDER_STOP, ORDER_START, ORDER_RESTART };
@@ -25,5 +26,7 @@ struct order order_begin(const struct registry_view *v, enum order_kind kind);
 /* The order may be published if the outcome is pending. proto/diagnose/consequences.h judges a stop. */
 struct move_outcome order_validate(const struct order *o, const struct registry *r, mono_t now);
 struct move_outcome order_check(const struct order *o, const struct registry *r, bool has_quorum, mono_t now);
+/* For leases_set_order(), at each REGISTRY_CHANGED. */
+struct leases_order order_describe(const struct registry *r, const char *name);
 
 #endif

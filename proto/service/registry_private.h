@@ -156,6 +156,8 @@ void registry_drop_obsolete_orphan(struct registry *r, struct registry_service *
 /* ---- registry_sync.c ---- */
 
 struct registry_link *registry_find_link(const struct registry *r, const struct peer_id *peer);
+/* Does a quorum of the voters have the last order? */
+bool registry_has_spread_order(const struct registry *r, const char *name);
 void registry_mark_changed(struct registry *r, const struct peer_id *peer);
 bool registry_next_send(struct registry *r, mono_t now, struct registry_decision *ret);
 mono_t registry_send_deadline(const struct registry *r);

@@ -285,6 +285,40 @@ void registry_read_answer(struct registry *r, uint64_t conn, struct bytes answer
 	}
 }
 
+bool registry_has_spread_order(const struct registry *r, const char *name)
+{
+	const struct registry_entry *e = registry_find_entry(registry_find_service(r, name), RECORD_ORDER, NULL);
+	size_t informed = 0, connected = 0;
+	bool is_owed = false, is_non_voting = false;
+
+	for (size_t i = 0; e && i < r->link_count; i++) {
+		const struct registry_link *link = &r->links[i];
+		const bool is_self = peer_id_eq(&link->member.peer, &r->self);
+		const bool is_source = link->member.conn && link->member.conn == e->source;
+		const bool has_order = is_self || is_source || link->acknowledged >= e->change;
+
+		is_owed |= link->member.conn && !has_order;
+		is_non_voting |= is_self && link->member.is_non_voting;
+		informed += !link->member.is_non_voting && has_order;
+		connected += !link->member.is_non_voting && link->member.conn;
+	}
+	/* In a large cluster, a non-voting member has only its neighbours, which pass the order on. */
+	if (is_non_voting && !quorum_of(connected, r->voter_count).is_reached)
+		return !is_owed;
+	return quorum_of(informed, r->voter_count).is_reached;
+}
+
+/* An operator's stop may be waiting for this acknowledgement. */
+static void mark_acknowledged_orders(const struct registry *r, const struct registry_link *link)
+{
+	for (const struct list *node = find_unacknowledged(r, link); node != &r->changes; node = node->next) {
+		const struct registry_entry *e = entry_of(node);
+
+		if (e->record.is_stopped && peer_id_eq(&e->record.peer, &r->self))
+			e->service->has_changed = true;
+	}
+}
+
 void registry_sent(struct registry *r, uint64_t conn, bool ok, mono_t now)
 {
 	for (size_t i = 0; i < r->link_count; i++) {
@@ -294,6 +328,7 @@ void registry_sent(struct registry *r, uint64_t conn, bool ok, mono_t now)
 			continue;
 		link->is_busy = false;
 		if (ok) {
+			mark_acknowledged_orders(r, link);
 			link->acknowledged = link->sending;
 			link->backoff_ms = 0;
 			if (link->sees_probed)

@@ -68,6 +68,7 @@ struct sim_node {
 	int64_t mono_offset; /* ns */
 	int64_t wall_offset; /* fault: ns */
 	bool is_frozen;      /* fault: it handles nothing, and its clocks go on */
+	bool misses_records; /* fault: no record of the registry reaches it */
 	bool disk_fails;     /* fault: it is full */
 	int64_t disk_delay_ms; /* fault: added to each write */
 	bool is_old;         /* it sends and understands only wire version 1; set it while the daemon is down */

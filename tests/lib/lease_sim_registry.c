@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "proto/base/err.h"
+#include "proto/service/order.h"
 #include "tests/lib/p2ptest.h"
 
 static void update_members(struct lease_sim *s, unsigned node)
@@ -78,6 +79,7 @@ void sim_pump_registry(struct lease_sim *s, unsigned node)
 			(void)snprintf(key, sizeof(key), ROW_SERVICE "%s", d.key);
 			town_write_row(s->town, node, key, d.text, 0);
 		} else if (d.kind == REGISTRY_CHANGED) {
+			leases_set_order(n->leases, d.name, order_describe(n->registry, d.name));
 			n->has_registry_changed = true;
 		}
 }
@@ -86,6 +88,10 @@ void sim_receive_records(struct lease_sim *s, unsigned node, const struct town_r
 {
 	struct sim_node *n = &s->nodes[node];
 
+	if (n->misses_records) {
+		town_respond(s->town, node, r->id, P2P_ERR_CLOSED, BYTES_NONE);
+		return;
+	}
 	update_members(s, node);
 	assert_ok(registry_receive(n->registry, &s->nodes[r->peer].id, r->conn, r->text, CLOCKS(s, n)));
 	town_respond(s->town, node, r->id, 0, registry_answer(n->registry));

@@ -2,7 +2,7 @@
 /* failover.c: membership, failure detection, leases, the service registry and the failover policy together, on one
  * network with the daemon's stream limits. A service never runs on two nodes at once. When the faults are over, it runs
  * again and every member names its holder. Every member with quorum reports an outage within the time that
- * docs/guides/monitoring.md states, and none reports one of a service that works.
+ * docs/guides/monitoring.md states, and none reports one of a service that works. A stopped service stays stopped.
  *
  * Every machine is a candidate for every service. */
 #include <stdio.h>
@@ -10,6 +10,7 @@
 
 #include "daemon/cluster/drive.h"
 #include "proto/base/mem.h"
+#include "proto/service/order.h"
 #include "proto/yamux/churn.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
@@ -379,6 +380,69 @@ static void expect_starts(unsigned count)
 		sim_fail(c->s, "the services have started %u times instead of %u", c->services.starts, count);
 }
 
+/* Returns once the order has succeeded, as the command does. */
+static void give_order(unsigned node, unsigned name, enum order_kind kind)
+{
+	struct registry *r = c->s->nodes[node].registry;
+	struct registry_view view;
+	struct order o;
+
+	assert_ok(registry_order(
+		r, sim_names[name], kind == ORDER_STOP, 0, sim_wall(c->s, &c->s->nodes[node]), read_clock(node)));
+	assert_true(registry_get(sim_read_registry(c->s, node), sim_names[name], read_clock(node), &view));
+	o = order_begin(&view, kind);
+	o.number = view.order;
+	for (int64_t ms = 0; order_check(&o, r, true, read_clock(node)).is_pending; ms += STEP_MS) {
+		if (ms > RECOVERY_MS)
+			sim_fail(c->s, "the %s does not end", order_kind_name(kind));
+		service_sim_step(&c->services);
+	}
+	assert_null(order_check(&o, r, true, read_clock(node)).problem);
+}
+
+/* The returning node has crashed, was cut off, or has lost its database. The other two then fail in turn. */
+static void a_candidate_that_never_hears_of_a_stop_does_not_start_the_service(void **state)
+{
+	const uint64_t first = seeds_first();
+
+	for (uint64_t seed = first; seed < first + 6; seed++) {
+		unsigned absent, operator, starts;
+
+		start_cluster(seed, 2);
+		await_services(NODE(3) - 1, 15000);
+		absent = (unsigned)sim_random(c->s, 3);
+		operator = (absent + 1 + (unsigned)sim_random(c->s, 2)) % 3;
+		if (seed % 3 == 0)
+			sim_partition(c->s, NODE(absent));
+		else
+			power_off(absent);
+		if (seed % 3 == 1)
+			sim_wipe(c->s, absent);
+		c->s->nodes[absent].misses_records = true;
+		run_for((int64_t)sim_random(c->s, 12000));
+		for (unsigned name = 0; name < 2; name++)
+			give_order(operator, name, ORDER_STOP);
+		starts = c->services.starts;
+		sim_heal(c->s);
+		power_on(absent);
+		for (int64_t ms = 0; ms < 60000; ms += STEP_MS) {
+			const unsigned other = (absent + 1 + (unsigned)(ms / 15000 % 2)) % 3;
+
+			if (ms % 15000 == 10000)
+				power_off(other);
+			if (ms % 15000 == 14000)
+				power_on(other);
+			service_sim_step(&c->services);
+			expect_starts(starts);
+		}
+		c->s->nodes[absent].misses_records = false;
+		for (unsigned name = 0; name < 2; name++)
+			give_order(operator, name, ORDER_START);
+		expect_starts(starts + 2);
+		(void)end_cluster(state);
+	}
+}
+
 static void a_dead_holder_is_replaced_and_its_replacement_takes_over(void **state)
 {
 	unsigned first, second, third, starts;
@@ -569,6 +633,8 @@ int main(void)
 		cmocka_unit_test_teardown(rare_faults_cause_no_false_outage, end_cluster),
 		cmocka_unit_test_teardown(a_holder_that_wakes_does_not_end_the_outage_that_it_caused, end_cluster),
 		cmocka_unit_test_teardown(a_member_that_is_added_again_while_its_disk_is_full_catches_up, end_cluster),
+		cmocka_unit_test_teardown(
+			a_candidate_that_never_hears_of_a_stop_does_not_start_the_service, end_cluster),
 		cmocka_unit_test_teardown(a_dead_holder_is_replaced_and_its_replacement_takes_over, end_cluster),
 		cmocka_unit_test_teardown(the_holder_continues_while_the_cluster_shrinks_to_one_member, end_cluster),
 		cmocka_unit_test_teardown(the_holder_continues_when_any_other_members_are_removed, end_cluster),

@@ -96,6 +96,7 @@ static struct leases_decision *queue_ask(
 		.client = w->client,
 		.holding = w->was_granted,
 		.adaptive = w->was_granted ? false : w->how.is_adaptive,
+		.order = w->was_granted ? 0 : lease_find_order(l, w->name).seen,
 		.to = forwarder ? v->peer : PEER_ID_NONE};
 	memcpy(d->ask.name, w->name, sizeof(w->name));
 	memcpy(d->name, w->name, sizeof(w->name));

@@ -101,6 +101,7 @@ mono_t voter_admits_at(const struct leases *l, const struct lease_name *n, int64
 	X(WITHDRAWN, TOKEN, "L-05: the candidate has given this token back")                                           \
 	X(OUTBID, TOKEN, "L-05: a larger token has been promised")                                                     \
 	X(TOKEN_USED, TOKEN, "L-05: this token may have been promised to another client")                              \
+	X(MISSED_STOP, BUSY, "L-30: the sender has not heard that the service is stopped")                             \
 	X(WRITING, BUSY, "L-01: the promise is not on disk yet")                                                       \
 	X(WRITE_FAILED, BUSY, "L-01: the promise could not be written")                                                \
 	X(TOO_MANY_WRITES, BUSY, "too many answers wait for the disk")
@@ -274,6 +275,16 @@ static int64_t hold_off_ms(const struct lease_ask *a)
 	return a->adaptive ? max_ms(term_ms, LEASE_SLOW_TERM_MS) : term_ms;
 }
 
+/* L-30. A holder has to keep its lease until its work has stopped. */
+static bool has_missed_stop(const struct leases *l, const struct lease_ask *a)
+{
+	if (a->holding)
+		return false;
+	if (a->resumed)
+		return false;
+	return a->order < lease_find_order(l, a->name).stop;
+}
+
 static enum refusal check_free(const struct leases *l, const struct lease_name *n, struct request *r)
 {
 	const struct lease_ask *a = r->ask;
@@ -285,6 +296,8 @@ static enum refusal check_free(const struct leases *l, const struct lease_name *
 	case PROMISE_BEATEN:
 	case PROMISE_ENDED: break;
 	}
+	if (has_missed_stop(l, a))
+		return REFUSAL_MISSED_STOP;
 	if (a->holding) /* the hold-off protects a forgotten holder, and this is the holder */
 		admits_at = l->voter->wait_until;
 	if (mono_before(r->now, admits_at))

@@ -234,6 +234,31 @@ static void a_stop_needs_every_running_candidate_and_survives_a_restart(void **s
 	assert_false(registry_is_catching_up(nodes[2].r));
 }
 
+static void a_stop_beside_an_absent_candidate_waits_for_a_quorum_of_the_voters(void **state)
+{
+	struct order o = {.kind = ORDER_STOP, .name = "web"};
+	unsigned events;
+
+	(void)state;
+	link_nodes(0, 1);
+	REPORT(0, .state = REPORT_STOPPED);
+	set_lease(NODES, 10, 0);
+	assert_ok(registry_order(nodes[0].r, "web", true, 0, wall_of(0), now));
+	o.number = view_at(0).order;
+	run_for(10000);
+	assert_true(order_check(&o, nodes[0].r, true, now).is_pending);
+	assert_int_equal(order_describe(nodes[1].r, "web").stop, o.number);
+	events = nodes[0].events[REGISTRY_CHANGED];
+	link_nodes(0, 2);
+	run_for(1000);
+	assert_false(order_check(&o, nodes[0].r, true, now).is_pending);
+	assert_true(nodes[0].events[REGISTRY_CHANGED] > events); /* the daemon checks again only then */
+	/* A plain client may take the lease, but no supervisor that has yet to see the order. */
+	assert_int_equal(order_describe(nodes[2].r, "web").seen, o.number);
+	REPORT(2, .state = REPORT_STANDBY, .takes_orders = true);
+	assert_int_equal(order_describe(nodes[2].r, "web").seen, 0);
+}
+
 static void only_voters_confirm_an_announcement_and_end_a_catch_up(void **state)
 {
 	struct registry_decision d;
@@ -632,6 +657,7 @@ int main(void)
 		TEST(a_node_that_was_down_learns_each_failover_once),
 		TEST(a_report_that_overtakes_the_membership_is_asked_for_again),
 		TEST(a_stop_needs_every_running_candidate_and_survives_a_restart),
+		TEST(a_stop_beside_an_absent_candidate_waits_for_a_quorum_of_the_voters),
 		TEST(only_voters_confirm_an_announcement_and_end_a_catch_up),
 		TEST(a_start_elsewhere_after_a_stop_is_no_failover),
 		TEST(a_service_ends_with_its_last_candidate),
