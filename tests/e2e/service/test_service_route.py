@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """What follows a virtual IP: its routes and its hook. Needs root."""
+import os
 import signal
 from collections.abc import Iterable
 
 from lib.abilities import needs
 from lib.addresses import BOTH, CIDR, V4, V6, AddressCase
 from lib.manual import read_example
+from lib.sites import Process
 from p2pos import run, wait_until
 
 TERM = ("--term", "5m")  # only an event can restore anything in time
@@ -150,6 +152,27 @@ class Routes(AddressCase):
             self.assertEqual((self.list_routes(), self.list_routes("proto static")), ([], before))
             self.ip(0, f"route del {foreign} proto static")
 
+    def find_guards(self, supervisor: Process) -> list[int]:
+        return [int(pid) for pid in run(["pgrep", "-P", supervisor.pid, "-x", "p2pos-route"], check=False).out.split()]
+
+    def test_routes_end_with_the_lease_of_a_frozen_supervisor(self):
+        routes = (*LAN_ROUTES, "blackhole 10.3.0.0/16", "10.2.0.0/16 via 10.77.0.9 table 1000", "unreachable fd00:2::/32")
+        supervisor = self.supervise(0, *BOTH, *as_options(routes), "--term", "3s")
+        wait_until("it has the routes", lambda: len(self.list_routes()) == len(routes))
+        first = self.find_guards(supervisor)[0]
+        os.kill(first, signal.SIGKILL)
+        wait_until("the guard is replaced", lambda: len(set(self.find_guards(supervisor)) - {first}) == len(routes))
+        self.freeze(supervisor)
+        self.wait_routes([])
+        supervisor.send_signal(signal.SIGCONT)
+        wait_until("it has the routes again", lambda: len(self.list_routes()) == len(routes))
+
+    def test_routes_end_with_a_killed_supervisor(self):
+        supervisor = self.supervise(0, *WAN, *as_options(ROUTES), *TERM)
+        self.wait_routes(ROUTES.values())
+        self.kill(supervisor)
+        self.wait_routes([])
+
     def test_only_the_routes_of_a_killed_supervisor_are_leftovers(self):
         options = (*BOTH, *as_options(LAN_ROUTES), *TERM)
         self.edit("add", *options)
@@ -159,6 +182,9 @@ class Routes(AddressCase):
                     check=False)
         self.assertEqual(other.code, 75, other.err)
         self.assertIn("another service on this server already manages this route", other.err)
+        self.freeze(supervisor)
+        for guard in self.find_guards(supervisor):
+            os.kill(guard, signal.SIGKILL)
         self.kill(supervisor)
         self.assertEqual(len(self.list_routes()), 2)
         self.wait_candidate(0, "stopped")
