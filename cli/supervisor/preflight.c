@@ -123,42 +123,73 @@ int preflight_check_resources(struct cli *c, const struct plan *p)
 	return code;
 }
 
-static bool defines_ip(const struct definition *d, const char *argument)
+static uint64_t find_key(const struct definition_resource *r)
 {
-	const uint64_t key = resource_list_hash_address(argument);
+	return resource_list_hash(r->kind, r->argument);
+}
 
+static bool defines(const struct definition *d, const struct definition_resource *r)
+{
 	for (size_t i = 0; i < d->resource_count; i++)
-		if (d->resources[i].kind == DEFINITION_ADDRESS &&
-			resource_list_hash_address(d->resources[i].argument) == key)
+		if (find_key(&d->resources[i]) == find_key(r))
 			return true;
 	return false;
 }
 
-static bool refuses_overlap(
-	const struct cli *c, const struct definition *old, const struct view_candidate *other, const char *argument)
+static bool is_shared(const struct definition_resource *r, const struct view_candidate *other)
+{
+	if (r->kind == DEFINITION_UNIT && other->is_self) /* unit/owner.h decides that */
+		return false;
+	if (r->kind != DEFINITION_UNIT && r->kind != DEFINITION_ADDRESS)
+		return false;
+	return resource_list_has(&other->resources.keys, find_key(r));
+}
+
+/* What the service has before the change. */
+struct existing {
+	struct definition file;
+	const struct view_service *service; /* may be NULL */
+};
+
+static bool has_unit_elsewhere(const struct existing *old, const struct definition_resource *r)
+{
+	if (!old->service)
+		return false;
+	view_each_candidate (old->service, other)
+		if (is_shared(r, other))
+			return true;
+	return false;
+}
+
+static bool refuses_overlap(const struct cli *c, const struct existing *old, const struct view_candidate *other,
+	const struct definition_resource *r)
 {
 	if (c->yes)
 		return false;
-	if (defines_ip(old, argument)) /* the next run of a playbook must not fail */
+	if (defines(&old->file, r)) /* the next run of a playbook must not fail */
 		return false;
-	return exclusion_is_in_subnet(other->address, argument); /* separate networks may use one address */
+	if (r->kind == DEFINITION_UNIT) /* a further candidate does not make it run once more */
+		return !has_unit_elsewhere(old, r);
+	return exclusion_is_in_subnet(other->address, r->argument); /* separate networks may use one address */
 }
 
 /* `other` is a candidate of another service. */
-static int check_overlap(struct cli *c, const struct definition *d, const struct definition *old, const char *service,
+static int check_overlap(struct cli *c, const struct definition *d, const struct existing *old, const char *service,
 	const struct view_candidate *other)
 {
 	const char *shared = NULL;
 
 	for (const struct definition_resource *r = d->resources; r < d->resources + d->resource_count; r++) {
-		if (r->kind != DEFINITION_ADDRESS || !view_has_address(&other->resources, r->argument))
+		const bool is_unit = r->kind == DEFINITION_UNIT;
+
+		if (!is_shared(r, other))
 			continue;
-		if (refuses_overlap(c, old, other, r->argument))
+		if (refuses_overlap(c, old, other, r))
 			return out_fail(c, CLI_CONFIG, NULL,
-				"service '%s' on %s also defines %s on this network; "
-				"remove the address from that service first, or add --yes",
-				service, view_name_candidate(other), r->argument);
-		if (!shared)
+				"service '%s' on %s also defines %s%s; remove the %s from that service first, or add --yes",
+				service, view_name_candidate(other), r->argument,
+				is_unit ? ", so it would run twice" : " on this network", definition_kind_name(r->kind));
+		if (!shared && !is_unit)
 			shared = r->argument;
 	}
 	if (shared)
@@ -170,23 +201,26 @@ static int check_overlap(struct cli *c, const struct definition *d, const struct
 int preflight_check_overlaps(struct cli *c, const struct plan *p)
 {
 	struct view_services services = {0};
-	struct definition old = {0};
+	struct existing old = {0};
 	struct view_error error;
 	json_t *reply = NULL;
 	char reason[32], flaw[SERVICE_FILE_ERROR_SIZE];
 	int code = 0;
 
-	if (definition_count(&p->definition, DEFINITION_ADDRESS) == 0)
+	if (definition_count(&p->definition, DEFINITION_ADDRESS) + definition_count(&p->definition, DEFINITION_UNIT) == 0)
 		return 0;
-	(void)service_file_read(p->path, &old, flaw);
+	(void)service_file_read(p->path, &old.file, flaw);
 	if (rpc_try(c, "service.list", NULL, DAEMON_MS, &reply, reason) == 0)
 		(void)view_decode_service_list(reply, &services, &error);
+	for (size_t i = 0; i < services.count; i++)
+		if (view_is_same(services.at[i].name, p->name))
+			old.service = &services.at[i];
 	for (size_t i = 0; i < services.count; i++)
 		view_each_candidate (&services.at[i], other)
 			if (!code && !view_is_same(services.at[i].name, p->name))
 				code = check_overlap(c, &p->definition, &old, services.at[i].name, other);
 	view_services_deinit(&services);
-	definition_deinit(&old);
+	definition_deinit(&old.file);
 	json_decref(reply);
 	return code;
 }

@@ -61,7 +61,7 @@ static bool ends_with(const char *text, const char *end)
 	return strlen(text) >= strlen(end) && strcmp(text + strlen(text) - strlen(end), end) == 0;
 }
 
-static uint64_t hash_resource(enum definition_kind kind, const char *argument)
+uint64_t resource_list_hash(enum definition_kind kind, const char *argument)
 {
 	const struct definition_properties *properties = definition_kind_properties(kind);
 	struct buf b = BUF_INIT;
@@ -104,7 +104,7 @@ static bool read_entry(const char **at, struct entry *ret)
 	if (e.is_cut)
 		return false;
 	argument = xstrndup((const char *)e.argument.at, e.argument.len);
-	*ret = (struct entry){.text = e.text, .key = hash_resource(e.kind, argument)};
+	*ret = (struct entry){.text = e.text, .key = resource_list_hash(e.kind, argument)};
 	free(argument);
 	for (const char *next = *at; resource_summary_read_entry(&next, &e) && e.kind == DEFINITION_KINDS;)
 		*at = next;

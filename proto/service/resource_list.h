@@ -8,6 +8,7 @@
 #define P2POS_SERVICE_RESOURCE_LIST_H
 
 #include "proto/base/buf.h"
+#include "proto/service/definition_kinds.h"
 
 #define RESOURCE_LIST_MAX       272 /* those of a definition; further ones are ignored */
 #define RESOURCE_LIST_TEXT_MAX  ((size_t)8 * RESOURCE_LIST_MAX)
@@ -27,6 +28,7 @@ void resource_list_encode(struct buf *out, const struct resource_list *l);
 
 /* `argument` is that of --address. */
 uint64_t resource_list_hash_address(const char *argument);
+uint64_t resource_list_hash(enum definition_kind kind, const char *argument);
 bool resource_list_has(const struct resource_list *l, uint64_t key);
 /* Do both have one of the same addresses? Appends the keys of all of those to `out`, unless that is NULL. */
 bool resource_list_overlaps(const struct resource_list *a, const struct resource_list *b, struct buf *out);

@@ -118,6 +118,24 @@ int unit_guard_bind(const struct unit_guard *g, const char *member, bool is_perm
 	return err ? -err : 1;
 }
 
+bool unit_guard_find_drop_in(const struct unit_guard *g, const char *unit, bool is_own, char ret[RESOURCE_TEXT_SIZE])
+{
+	char pattern[PATH_MAX];
+	bool is_found = false;
+	glob_t found = {0};
+
+	(void)snprintf(pattern, sizeof(pattern), "/{etc,run}/systemd/system/%s.d/p2pos-?*@????????.conf", unit);
+	(void)glob(pattern, GLOB_BRACE | GLOB_NOESCAPE, NULL, &found);
+	for (size_t i = 0; i < found.gl_pathc && !is_found; i++) {
+		const char *service = strrchr(found.gl_pathv[i], '/') + strlen("/p2pos-");
+
+		resource_format(ret, "%.*s", (int)strcspn(service, "@"), service);
+		is_found = (strcmp(ret, g->service) == 0) == is_own;
+	}
+	globfree(&found);
+	return is_found;
+}
+
 bool unit_guard_unbind(const char *service, bool (*should_remove)(uint32_t hash, const void *arg), const void *arg)
 {
 	char pattern[PATH_MAX];

@@ -36,6 +36,8 @@ void unit_guard_init(struct unit_guard *g, const char *service, const char *argu
 
 /* Writes the drop-in of a member, below /etc or /run. Returns 1 if it changed, 0, or a negative errno value. */
 int unit_guard_bind(const struct unit_guard *g, const char *member, bool is_permanent, bool is_fenced);
+/* Whether the unit has a drop-in of this service if `is_own`, and otherwise of another. `ret` gets the service. */
+bool unit_guard_find_drop_in(const struct unit_guard *g, const char *unit, bool is_own, char ret[RESOURCE_TEXT_SIZE]);
 /* Removes the drop-ins of a service whose hash `should_remove` selects. Returns whether there were any. */
 bool unit_guard_unbind(const char *service, bool (*should_remove)(uint32_t hash, const void *arg), const void *arg);
 

@@ -9,6 +9,7 @@
 
 #include "cli/supervisor/resource.h"
 #include "cli/supervisor/unit/guard.h"
+#include "cli/supervisor/unit/owner.h"
 #include "cli/supervisor/unit/pin.h"
 #include "cli/supervisor/unit/validate.h"
 #include "cli/supervisor/unit/watch.h"
@@ -568,19 +569,10 @@ static bool claim(struct resource *r, struct resource_error *ret)
 	struct unit *u = (struct unit *)r;
 	bool needs_reload = false;
 
-	u->is_claimed = true;
 	u->group.has_sessions = !u->context->definition->no_fencing;
-	for (size_t i = 0; i < u->group.count; i++) {
-		const struct unit_member *m = &u->group.members[i];
-		int result = unit_guard_bind(&u->guard, m->name, u->context->is_installed, u->group.has_sessions);
-
-		if (result < 0) {
-			resource_refuse(ret, CLI_CANTCREAT, "--%s: cannot write a drop-in for %s: %s", r->label,
-				m->name, strerror(-result));
-			return false;
-		}
-		needs_reload |= result > 0 || m->needs_reload;
-	}
+	if (!unit_owner_claim(&u->guard, &u->group, u->context->is_installed, &needs_reload, ret))
+		return false;
+	u->is_claimed = true;
 	subscribe(u);
 	if (needs_reload)
 		CALL_MANAGER(u, ignore_reply, "Reload", "");
@@ -625,6 +617,21 @@ void unit_unbind(const char *service, const struct definition *keep)
 
 /* ---- construction ---- */
 
+static enum resource_validity validate(struct unit *u, bool follows_work, struct resource_error *ret)
+{
+	enum resource_validity validity = unit_group_validate(&u->group, u->context, follows_work, &u->bus, ret);
+	struct resource_error shared;
+	enum resource_validity ownership;
+
+	if (validity == RESOURCE_REFUSED)
+		return validity;
+	ownership = unit_owner_check(&u->guard, &u->group, u->bus, &shared);
+	if (ownership <= validity)
+		return validity;
+	*ret = shared;
+	return ownership;
+}
+
 /* The connection and the group belong to the parent process. */
 static enum resource_validity validate_again(struct resource *r, bool follows_work, struct resource_error *ret)
 {
@@ -633,7 +640,7 @@ static enum resource_validity validate_again(struct resource *r, bool follows_wo
 
 	memcpy(name, u->group.members[0].name, sizeof(name));
 	unit_group_init(&u->group, name, u->guard.name, u->guard.order_name);
-	return unit_group_validate(&u->group, u->context, follows_work, &u->bus, ret);
+	return validate(u, follows_work, ret);
 }
 
 struct resource *unit_new(
@@ -659,7 +666,7 @@ struct resource *unit_new(
 	unit_guard_init(&u->guard, context->service, argument);
 	unit_group_init(&u->group, name, u->guard.name, u->guard.order_name);
 	u->group.has_inherited_run = unit_guard_has_open_run(&u->guard);
-	validity = unit_group_validate(&u->group, context, follows_work, &u->bus, &error);
+	validity = validate(u, follows_work, &error);
 	if (validity == RESOURCE_REFUSED) {
 		*ret = error;
 		free_unit(&u->r);

@@ -73,6 +73,57 @@ class SetupCase(SystemdCase):
         self.wait(state, lambda: self.read_own()["state"] == state)
 
 
+class SharedUnits(SetupCase):
+    NODES = 2
+
+    def setUp(self):
+        super().setUp()
+        self.addCleanup(self.machine.shell, "p2posctl service remove second")
+
+    def test_a_second_service_never_stops_the_unit(self):
+        self.machine.do("ln -s shop.service /etc/systemd/system/store.service && systemctl daemon-reload")
+        self.add("--unit shop --term 1m")
+        self.wait_state("running")
+        self.machine.do("systemctl start cart")
+        before = self.read_invocation("shop cart")
+        for line in ("add second --unit shop.service --yes", "add second --unit store", "add second --unit cart",
+                     "run second --unit shop"):
+            refused = self.machine.shell(f"p2posctl service {line}")
+            self.assertEqual(refused.code, 78, refused.err)
+            self.assertIn(f"belongs to service '{self.name}'", refused.err)
+        self.machine.do("p2posctl service add second -- sleep 600")
+        self.assertEqual(self.machine.shell("p2posctl service set second --unit shop --yes").code, 78)
+        self.machine.do("""echo '{"resources": [{"unit": "shop"}]}' >/etc/p2pos/services/second.json""")
+        self.assertEqual(self.machine.shell("p2posctl service reload second").code, 78)
+        self.assertNotEqual(self.machine.shell("systemctl restart p2pos-service@second").code, 0)
+        self.assertEqual(self.read_invocation("shop cart"), before)
+
+    def test_one_of_two_parallel_adds_succeeds(self):
+        add = "p2posctl -q service add $name --unit shop --term 1m >/dev/null 2>&1 && echo $name"
+        winners = self.machine.do(f"for name in {self.name} second; do {add} & done; wait").split()
+        self.assertEqual(len(winners), 1)
+        self.assertEqual(self.machine.do("ls /etc/p2pos/services"), f"{winners[0]}.json\n")
+        self.machine.wait("systemctl is-active shop")
+
+    def test_services_that_already_share_a_unit_still_start(self):
+        self.add("--unit shop --term 1m")
+        self.machine.do("touch /etc/systemd/system/shop.service.d/p2pos-second@00000000.conf")
+        self.machine.do(f"systemctl restart {self.unit}")
+        self.wait_state("running")
+        self.assertIn("warning: --unit shop.service: it already belongs to service 'second'", self.log())
+
+    def test_the_unit_of_a_service_on_another_server_needs_consent(self):
+        other = self.cluster[1]
+        other.rpc("service.report", service="far", state="stopped", summary="unit shop.service")
+        self.addCleanup(other.ctl, "service", "remove", "far", "--dir", self.tmp)
+        self.wait("the report has spread", lambda: "far" in self.machine.do("p2posctl service list"))
+        refused = self.try_add("--unit shop")
+        self.assertEqual(refused.code, 78, refused.err)
+        self.assertIn("also defines shop, so it would run twice", refused.err)
+        self.add("--unit shop --yes")
+        self.add("--unit shop")
+
+
 class EnabledUnits(SetupCase):
     def test_a_person_is_asked_and_a_refusal_changes_nothing(self):
         self.machine.do("systemctl enable --now shop cart")

@@ -147,7 +147,18 @@ def wait_for_holders(module: AnsibleModule, names: list[str]) -> None:
             time.sleep(POLL_S)
 
 
+def replaces_removed(module: AnsibleModule, name: str) -> bool:
+    """A renamed service is refused until the old one, which has its unit or address, is removed."""
+    if not module.params["removed"]:
+        return False
+    code, _, error = module.run_command(["p2posctl", "service", "add", name, "-", "--dry-run"],
+                                        data=json.dumps(module.params["definitions"][name]))
+    return code != 0 and any(f"service '{old}'" in error for old in module.params["removed"])
+
+
 def is_due(module: AnsibleModule, name: str) -> bool:
+    if replaces_removed(module, name):
+        return True
     effect = add_service(module, name, "--dry-run")
     if any(effect.get(field) for field in ("changed", "reloaded", "restarted", "disabled_units")):
         return True
@@ -208,6 +219,7 @@ def main() -> None:
         "step": {"choices": list(steps), "required": True},
         "names": {"type": "list", "elements": "str", "required": True},
         "definitions": {"type": "dict"},
+        "removed": {"type": "list", "elements": "str", "default": []},
         "disable_units": {"type": "bool", "default": False},
         "wait": {"type": "bool"},
         "is_complete": {"type": "bool", "default": False},

@@ -29,6 +29,7 @@
   p2pos_service:
     step: plan
     names: "{{ p2pos_services | reject('in', p2pos__unprepared) | list }}"
+    removed: "{{ p2pos_removed_services }}"
     definitions: "{{ p2pos_services }}"
     disable_units: "{{ p2pos_disable_units }}"
     timeout: "{{ p2pos_timeout }}"
