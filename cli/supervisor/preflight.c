@@ -186,9 +186,11 @@ static int check_overlap(struct cli *c, const struct definition *d, const struct
 			continue;
 		if (refuses_overlap(c, old, other, r))
 			return out_fail(c, CLI_CONFIG, NULL,
-				"service '%s' on %s also defines %s%s; remove the %s from that service first, or add --yes",
+				"service '%s' on %s also defines %s%s; remove the %s from that service first, or add "
+				"--yes",
 				service, view_name_candidate(other), r->argument,
-				is_unit ? ", so it would run twice" : " on this network", definition_kind_name(r->kind));
+				is_unit ? ", so it would run twice" : " on this network",
+				definition_kind_name(r->kind));
 		if (!shared && !is_unit)
 			shared = r->argument;
 	}
@@ -207,7 +209,8 @@ int preflight_check_overlaps(struct cli *c, const struct plan *p)
 	char reason[32], flaw[SERVICE_FILE_ERROR_SIZE];
 	int code = 0;
 
-	if (definition_count(&p->definition, DEFINITION_ADDRESS) + definition_count(&p->definition, DEFINITION_UNIT) == 0)
+	if (definition_count(&p->definition, DEFINITION_ADDRESS) + definition_count(&p->definition, DEFINITION_UNIT) ==
+		0)
 		return 0;
 	(void)service_file_read(p->path, &old.file, flaw);
 	if (rpc_try(c, "service.list", NULL, DAEMON_MS, &reply, reason) == 0)

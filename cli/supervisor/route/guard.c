@@ -61,7 +61,8 @@ int route_guard_arm(struct route_guard *g, const struct route_spec *spec, int64_
 		g->timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC);
 	if (g->timer < 0)
 		return errno;
-	if (timerfd_settime(g->timer, TFD_TIMER_ABSTIME, remove_at == INT64_MAX ? &(struct itimerspec){0} : &time, NULL))
+	if (timerfd_settime(
+		    g->timer, TFD_TIMER_ABSTIME, remove_at == INT64_MAX ? &(struct itimerspec){0} : &time, NULL))
 		return errno;
 	if (g->fd < 0)
 		return start_guard(g, spec);
