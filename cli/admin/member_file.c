@@ -97,10 +97,13 @@ int member_file_read(struct cli *c, const char *where, json_t **ret)
 {
 	struct buf text = BUF_WITH_MAX(BYTES_MAX);
 	json_t *doc = NULL, *members;
+	json_error_t error;
 	int code = secret_read(c, "the member list", where, SECRET_PLAIN, &text);
 
 	if (!code)
-		doc = json_loadb((const char *)text.data, text.len, 0, NULL);
+		doc = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, &error);
+	if (!code && !doc && json_error_code(&error) == json_error_duplicate_key)
+		code = out_fail(c, CLI_DATAERR, NULL, "%s: line %d: %s", where, error.line, error.text);
 	members = json_is_object(doc) ? json_object_get(doc, "members") : doc;
 	if (json_is_array(members)) {
 		*ret = json_incref(members);

@@ -47,9 +47,13 @@ static int read_text(struct cli *c, struct snapshot_log *log, const char *where,
 	char flaw[JSON_FLAW_SIZE];
 	int code = 0;
 
+	if (!left.len) /* the output of a failed export; with no snapshot at all, the error would blame the node */
+		return out_fail(c, CLI_DATAERR, "export the signed snapshots: p2posctl member export --all",
+			"%s is empty", where);
 	while (!code && left.len) {
 		json_error_t e;
-		json_t *doc = json_loadb((const char *)left.at, left.len, JSON_DISABLE_EOF_CHECK, &e);
+		json_t *doc = json_loadb(
+			(const char *)left.at, left.len, JSON_DISABLE_EOF_CHECK | JSON_REJECT_DUPLICATES, &e);
 
 		code = doc ? add_snapshot(c, log, doc, where)
 			   : out_fail(c, CLI_DATAERR, "export the signed snapshots: p2posctl member export --all",
@@ -62,11 +66,23 @@ static int read_text(struct cli *c, struct snapshot_log *log, const char *where,
 	return code;
 }
 
+/* Returns nothing if the archive has no such file. */
+static struct bytes find_snapshots(struct bytes archive)
+{
+	const size_t suffix = strlen(BUNDLE_LISTS);
+	char path[TAR_NAME_MAX + 1];
+	struct bytes content;
+
+	while (tar_next(&archive, path, &content))
+		if (strlen(path) >= suffix && strcmp(path + strlen(path) - suffix, BUNDLE_LISTS) == 0)
+			return content;
+	return BYTES_NONE;
+}
+
 static int read_bundle(struct cli *c, struct snapshot_log *log, const char *where, struct bytes packed)
 {
 	struct buf archive = BUF_WITH_MAX(FILE_BYTES_MAX);
-	char path[TAR_NAME_MAX + 1];
-	struct bytes left, content;
+	struct bytes content;
 	int code;
 
 	if (tar_unzip(packed, &archive)) {
@@ -74,13 +90,7 @@ static int read_bundle(struct cli *c, struct snapshot_log *log, const char *wher
 		return out_fail(c, CLI_DATAERR, "create a support bundle: p2posctl debug bundle",
 			"%s: the archive is damaged, or larger than %d bytes when decompressed", where, FILE_BYTES_MAX);
 	}
-	left = buf_bytes(&archive);
-	while (tar_next(&left, path, &content))
-		if (strlen(path) >= strlen(BUNDLE_LISTS) &&
-			strcmp(path + strlen(path) - strlen(BUNDLE_LISTS), BUNDLE_LISTS) == 0)
-			break;
-		else
-			content = BYTES_NONE;
+	content = find_snapshots(buf_bytes(&archive));
 	code = content.len ? read_text(c, log, where, text_trim(content))
 			   : out_fail(c, CLI_DATAERR,
 			"create a bundle that includes them: p2posctl debug bundle --lists",

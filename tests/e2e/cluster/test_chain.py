@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Concurrent membership changes by two admins: how a lost change is reported and restored."""
 import contextlib
+import gzip
 import json
 import sqlite3
 import subprocess
@@ -171,7 +172,14 @@ class TwoAdmins(WithTwoAdmins):
         r = proof(upgraded)
         self.assertEqual((r["valid"], r["complete"], r["proven"], r["silent"]), (True, False, len(texts) - 1, 1), r)
 
+        forged = '{"members":["%s"],%s' % (strangers(1)[0], texts[-1][1:])
+        refused = ctl(*nowhere, "member", "log", "--verify", "-", *key, stdin="\n".join([forged, *texts[:-1]]), check=False)
+        self.assertEqual((refused.code, "duplicate" in refused.err), (65, True), refused.err)
+
         bundle = self.cluster.dir / "bundle.tar.gz"
+        for content in b"", b"no archive":
+            bundle.write_bytes(gzip.compress(content))
+            self.assertIn("no signed snapshots", ctl(*nowhere, "member", "log", bundle, check=False).err)
         n.json("debug", "bundle", "--out", bundle)
         printed = find_hint("create a bundle that includes them: p2posctl debug bundle --lists", ctl(
             *nowhere, "member", "log", "--verify", bundle, *key, check=False))
