@@ -55,14 +55,31 @@ static int parse_month_and_day(const char *text, const char *today, wall_t *ret)
 	return timestamp_parse(date, ret);
 }
 
-int timestamp_parse_past(const char *text, wall_t now, wall_t *ret)
+static bool parse_age(const char *text, int64_t *ret_ms)
 {
 	const char *last_word = strrchr(text, ' ');
 	size_t age_len = last_word && strcmp(last_word, " ago") == 0 ? (size_t)(last_word - text) : strlen(text);
-	char age[TEXT_SIZE], today[RFC3339_SIZE];
+	char age[TEXT_SIZE];
+
+	return text_copy(age, sizeof(age), bytes_of(text, age_len)) && quantity_parse_ms(age, ret_ms) == 0;
+}
+
+bool timestamp_is_unambiguous(const char *text)
+{
+	const char *time = strchr(text, ':');
 	int64_t ms;
 
-	if (text_copy(age, sizeof(age), bytes_of(text, age_len)) && quantity_parse_ms(age, &ms) == 0) {
+	if (parse_age(text, &ms))
+		return true;
+	return time && time[strspn(time, "0123456789:. ")] != '\0'; /* only a zone can follow */
+}
+
+int timestamp_parse_past(const char *text, wall_t now, wall_t *ret)
+{
+	char today[RFC3339_SIZE];
+	int64_t ms;
+
+	if (parse_age(text, &ms)) {
 		*ret = wall_add_ns(wall_add_sec(now, -(ms / 1000)), -(ms % 1000) * NS_PER_MS);
 		return 0;
 	}

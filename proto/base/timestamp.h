@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* timestamp.h: points in time as people type them, and as p2posctl prints them. A time without a zone is in UTC.
- * Signed and stored times use the strict rfc3339.h. Both functions return 0 or P2P_ERR_INVALID. */
+ * Signed and stored times use the strict rfc3339.h. The parsers return 0 or P2P_ERR_INVALID. */
 #ifndef P2POS_BASE_TIMESTAMP_H
 #define P2POS_BASE_TIMESTAMP_H
 
@@ -10,5 +10,7 @@
 int timestamp_parse(const char *text, wall_t *ret);
 /* Also accepts an age ("2h", "5 min ago"), and the last "09:44:03" or "Jan 02" that is not after `now`. */
 int timestamp_parse_past(const char *text, wall_t now, wall_t *ret);
+/* For a text that timestamp_parse_past() accepts: does it mean the same instant in every time zone? */
+bool timestamp_is_unambiguous(const char *text);
 
 #endif

@@ -55,7 +55,7 @@ bool revocation_keeps_snapshot(const struct revocation *r);
  * missed none. All of it concerns the oldest snapshot that the plan undoes. */
 struct revocation_evidence {
 	struct chain chain;
-	bool was_healthy;        /* this node was, just before it applied that snapshot */
+	bool was_healthy;        /* this node was, from the date of that snapshot until it applied it */
 	bool was_published_here; /* it replaced this node's own snapshot, whatever its chain says */
 	bool reaches_voters;     /* a quorum of the standing snapshot's voters is present now */
 };

@@ -201,3 +201,9 @@ struct view_approver_alert view_read_approver_alert(const json_t *reply)
 	return (struct view_approver_alert){
 		json_string_value(json_object_get(alert, "type")), json_string_value(json_object_get(alert, "text"))};
 }
+
+struct view_confirmation view_read_confirmation(const json_t *reply)
+{
+	return (struct view_confirmation){.is_confirmed = json_is_true(json_object_get(reply, "confirmed")),
+		.why_not = json_string_value(json_object_get(reply, "unconfirmed_because"))};
+}

@@ -102,4 +102,13 @@ struct view_approver_alert {
 };
 struct view_approver_alert view_read_approver_alert(const json_t *reply);
 
+/* The reply to member.publish or member.confirm. */
+struct view_confirmation {
+	bool is_confirmed;
+	const char *why_not; /* may be NULL */
+};
+
+/* `reply` may be NULL. */
+struct view_confirmation view_read_confirmation(const json_t *reply);
+
 #endif

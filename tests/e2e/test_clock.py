@@ -208,8 +208,8 @@ class Clock(unittest.TestCase):
                 wait_until("it has reserved and applied it", lambda: len(odd.members()) == 4)
                 odd.stop()
             # A reset that does not void the snapshot is not enough.
-            revoked = desk.type(f"p2posctl admin revoke {strangers(1)[0]} --system-key @system.key --yes")
-            self.assertIn("Not confirmed: another node has a future-dated snapshot", revoked.err)
+            revoked = desk.type(f"p2posctl admin revoke {strangers(1)[0]} --system-key @system.key --yes", check=False)
+            self.assertEqual((revoked.code, "another node has a future-dated snapshot" in revoked.err), (75, True))
             change = "p2posctl member re-sign --admin-key @admin.key --yes"
             Desk(c[1], admin=c[0].dir / "admin").follow(said(AHEAD, desk.type(change, check=False)))
             self.assertNotIn("Not confirmed", desk.type(change).err)

@@ -13,6 +13,7 @@
 #include "cli/admin/trust.h"
 #include "cli/cmd.h"
 #include "cli/cmd/admin/change.h"
+#include "cli/cmd/admin/confirm.h"
 #include "cli/cmd/admin/sign.h"
 #include "cli/commands.h"
 #include "cli/reply.h"
@@ -263,6 +264,8 @@ static int publish_snapshot(struct cli *c, json_t *base, json_t *snapshot, json_
 
 	if (!code)
 		code = add_revocations(c, resets);
+	if (!code)
+		code = confirm_require(c, "the new system key", result);
 	if (!code)
 		return publish_show_result(c, result);
 	json_decref(result);

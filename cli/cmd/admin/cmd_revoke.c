@@ -5,12 +5,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "cli/admin/history.h"
 #include "cli/admin/peer_select.h"
 #include "cli/admin/trust.h"
 #include "cli/cmd.h"
 #include "cli/cmd/admin/change.h"
+#include "cli/cmd/admin/confirm.h"
 #include "cli/cmd/admin/sign.h"
 #include "cli/local/secret.h"
 #include "cli/reply.h"
@@ -20,6 +22,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
+#include "proto/base/timestamp.h"
 #include "proto/trust/revocation.h"
 #include "proto/rpc/jsonrpc.h"
 #include "proto/trust/admin_record.h"
@@ -29,6 +32,8 @@
 #define ATTEMPTS_MAX 32 /* each is lost to one concurrent revocation; then the command fails */
 #define RETRY        (-1)
 #define EVENTS_MAX   1000 /* of the timeline; an earlier state counts as unknown */
+#define ZONE_AHEAD_MAX_MS (INT64_C(14) * 3600000) /* no time zone is further ahead of UTC */
+#define CHANGE_NAME       "the revocation"
 
 /* The state of one attempt. */
 struct revoke_command {
@@ -40,7 +45,6 @@ struct revoke_command {
 	struct peer_id *revoked_ids;
 	json_t *voided;  /* the snapshots that the revocation voids */
 	json_t *plan;    /* the result of member.plan for the standing snapshot */
-	bool is_key_new; /* this attempt has added the key to the revoked ones */
 	bool is_ordered; /* by the voters; otherwise it overrides them */
 	bool is_key_stored, is_healthy;
 };
@@ -293,11 +297,10 @@ static void print_plan(FILE *to, const struct revoke_command *v)
 
 static int confirm_revocation(struct cli *c, const struct revoke_command *v)
 {
-	if (c->yes)
-		return 0;
-	if (!c->json && !c->quiet)
+	/* Even with --yes, the operator must see how much of the thief's work --since undoes. */
+	if (!c->json && !c->quiet && (!c->yes || cli_given(c, "since")))
 		print_plan(stderr, v);
-	return out_require_consent(c, "Revoke? [y/N]");
+	return c->yes ? 0 : out_require_consent(c, "Revoke? [y/N]");
 }
 
 static void print_already_revoked(struct cli *c, json_t *r)
@@ -334,30 +337,29 @@ static int revoke_key(struct cli *c, struct revoke_command *v)
 		CHANGE_PUBLISH_MS, &reply);
 	if (code)
 		return code;
-	if (reply.kind == RPC_REPLY_RESULT) {
-		v->is_key_new = view_read_change(reply.result) == VIEW_CHANGED;
-		v->is_key_stored = v->is_key_new || revocation_is_known(&v->revocation);
-	} else if (reply.code != RPC_ERR_METHOD) { /* such a release keeps revocations only in its snapshot */
+	if (reply.kind == RPC_REPLY_RESULT)
+		v->is_key_stored =
+			view_read_change(reply.result) == VIEW_CHANGED || revocation_is_known(&v->revocation);
+	else if (reply.code != RPC_ERR_METHOD) /* such a release keeps revocations only in its snapshot */
 		code = rpc_fail(c, &reply);
-	}
 	rpc_reply_deinit(&reply);
 	return code;
 }
 
-static void print_key_revoked(struct cli *c, json_t *r)
+static int report_published(struct cli *c, json_t *result)
 {
-	change_note_unconfirmed(c, r);
-	printf("The key is revoked on this node, and on every member that connects to it.\n"
-	       "To complete the revocation, run this command again on a healthy member.\n");
+	int code = confirm_require(c, CHANGE_NAME, result);
+
+	return code ? code : publish_show_result(c, json_incref(result));
 }
 
-static int report_key_revoked(struct cli *c, const struct revoke_command *v)
+/* An earlier run may have ended without a confirmation. */
+static int report_already_revoked(struct cli *c, const char *id)
 {
-	return out_result(c,
-		json_pack("{s:b,s:b,s:b,s:s,s:O,s:[],s:[],s:[]}", "changed", v->is_key_new, "applied", 1, "confirmed", 0,
-			"unconfirmed_because", "the voters have not agreed which snapshot stays valid", "snapshot",
-			json_array_get(v->history.snapshots, v->revocation.standing), "pushed", "failed", "warnings"),
-		CLI_OK, print_key_revoked);
+	int code = cli_given(c, "dry-run") ? 0 : confirm_require(c, CHANGE_NAME, NULL);
+
+	return code ? code
+		    : out_result(c, json_pack("{s:b,s:s}", "changed", 0, "peer_id", id), CLI_OK, print_already_revoked);
 }
 
 static int publish_revocation(struct cli *c, const struct revoke_command *v, const char *standing_hash)
@@ -374,9 +376,9 @@ static int publish_revocation(struct cli *c, const struct revoke_command *v, con
 	if (was_overtaken(&reply))
 		code = RETRY;
 	else if (reply.kind == RPC_REPLY_RESULT)
-		code = publish_show_result(c, json_incref(reply.result));
+		code = report_published(c, reply.result);
 	else if (reply.code == RPC_ERR_UNCONFIRMED && v->is_key_stored)
-		code = report_key_revoked(c, v);
+		code = confirm_fail(c, CHANGE_NAME, view_read_publish_error(reply.data).detail, reply.message);
 	else
 		code = rpc_fail(c, &reply);
 	rpc_reply_deinit(&reply);
@@ -390,27 +392,35 @@ static int fail_without_snapshot(struct cli *c, const char *which)
 		"no valid snapshot would remain: the revocation would void every snapshot %s", which);
 }
 
-static bool was_healthy_before(struct cli *c, const char *time)
+/* Is the last change of state in that period one to healthy? `since` may be NULL. */
+static bool became_healthy(struct cli *c, const char *since, const char *until)
 {
-	char until[RFC3339_SIZE];
-	json_t *reply;
-	bool is_healthy;
-	wall_t at;
+	json_t *reply = reply_try(
+		c, "timeline.get", json_pack("{s:s*,s:s,s:i}", "since", since, "until", until, "limit", EVENTS_MAX));
+	const bool is_healthy = view_ends_healthy(reply);
 
-	if (!time || rfc3339_parse(bytes_str(time), &at))
-		return false;
-	(void)rfc3339_text(wall_add_ns(at, -1), until);
-	reply = reply_try(c, "timeline.get", json_pack("{s:s,s:i}", "until", until, "limit", EVENTS_MAX));
-	is_healthy = view_ends_healthy(reply);
 	json_decref(reply);
 	return is_healthy;
 }
 
+/* A node that returns is healthy just before it fetches the newest snapshot, although it has missed the others. */
+static bool was_healthy_throughout(struct cli *c, wall_t issued_at, const char *accepted_at)
+{
+	char since[RFC3339_SIZE], until[RFC3339_SIZE];
+	wall_t at;
+
+	if (!accepted_at || rfc3339_parse(bytes_str(accepted_at), &at))
+		return false;
+	(void)rfc3339_text(wall_add_ns(at, -1), until);
+	return became_healthy(c, NULL, until) && !became_healthy(c, rfc3339_text(issued_at, since), until);
+}
+
 static int check_evidence(struct cli *c, const struct revoke_command *v)
 {
-	const struct view_history_entry first =
-		view_get_history_entry(&v->history, revocation_find_first_undone(&v->revocation));
-	struct revocation_evidence evidence = {.was_healthy = was_healthy_before(c, first.accepted_at),
+	const size_t index = revocation_find_first_undone(&v->revocation);
+	const struct view_history_entry first = view_get_history_entry(&v->history, index);
+	struct revocation_evidence evidence = {
+		.was_healthy = was_healthy_throughout(c, v->revocation.history[index].issued_at, first.accepted_at),
 		.was_published_here = first.is_local,
 		.reaches_voters = view_read_plan(v->plan).stays_healthy};
 	char at[RFC3339_SIZE];
@@ -429,6 +439,41 @@ static int check_evidence(struct cli *c, const struct revoke_command *v)
 		rfc3339_text(v->standing.issued_at, at));
 }
 
+static int refuse_since(struct cli *c, wall_t since, const char *why)
+{
+	char read[RFC3339_SIZE], now[RFC3339_SIZE];
+
+	return out_fail(c, CLI_USAGE,
+		"give an age such as 2h, or a past time with its zone such as 2026-11-20T02:00+01:00",
+		"nothing was changed: --since '%s' %s; it was read as %s, and it is now %s", cli_value(c, "since"), why,
+		rfc3339_text(since, read), rfc3339_text((wall_t){cli_now().sec, 0}, now));
+}
+
+/* A time without a zone is read as UTC, but the user may have read it from a clock in any zone. */
+static int check_zone(struct cli *c, const struct revocation *r)
+{
+	const char *given = cli_value(c, "since");
+	const time_t seconds = (time_t)r->since.sec;
+	struct tm local = {0};
+	bool is_doubtful;
+	wall_t dated;
+
+	if (!given || timestamp_is_unambiguous(given))
+		return 0;
+	(void)localtime_r(&seconds, &local); /* it fails only beyond the years that the parser accepts */
+	is_doubtful = local.tm_gmtoff != 0;
+	is_doubtful |= timestamp_parse(given, &dated) != 0; /* a time that is still to come today was moved back */
+	for (size_t i = 0; i < r->history_count; i++) {
+		const int64_t before_ms = wall_diff_ms(r->since, r->history[i].issued_at);
+
+		if (peer_id_eq(&r->history[i].issuer, &r->admin))
+			is_doubtful |= before_ms > 0 && before_ms <= ZONE_AHEAD_MAX_MS;
+	}
+	if (!is_doubtful)
+		return 0;
+	return refuse_since(c, r->since, "has no time zone, which may change what is undone");
+}
+
 static int revoke_admin(struct cli *c, struct revoke_command *v)
 {
 	char id[PEER_ID_TEXT_SIZE];
@@ -438,6 +483,9 @@ static int revoke_admin(struct cli *c, struct revoke_command *v)
 
 	parse_history(v);
 	parse_revoked(v);
+	code = check_zone(c, &v->revocation);
+	if (code)
+		return code;
 	verdict = revocation_plan(&v->revocation);
 	if (verdict == REVOCATION_LEAVES_NO_SNAPSHOT)
 		return fail_without_snapshot(c, "that this node has");
@@ -450,8 +498,7 @@ static int revoke_admin(struct cli *c, struct revoke_command *v)
 		return fail_without_snapshot(c, "since the system key was replaced");
 	(void)peer_id_text(&v->revocation.admin, id);
 	if (verdict == REVOCATION_ALREADY_DONE)
-		return out_result(
-			c, json_pack("{s:b,s:s}", "changed", 0, "peer_id", id), CLI_OK, print_already_revoked);
+		return report_already_revoked(c, id);
 	code = rpc_call(c, "member.plan", json_pack("{s:s}", "rollback", hash), 0, &v->plan);
 	v->is_ordered =
 		v->revocation.keeps_current || (revocation_keeps_snapshot(&v->revocation) && !cli_given(c, "force"));
@@ -476,7 +523,7 @@ static int revoke_admin(struct cli *c, struct revoke_command *v)
 	if (!code && v->is_ordered)
 		code = revoke_key(c, v);
 	if (v->is_key_stored && !v->is_healthy) /* an earlier release would publish it without the voters */
-		return report_key_revoked(c, v);
+		return confirm_fail(c, CHANGE_NAME, "no_quorum", "this node is not healthy");
 	if (!code)
 		code = publish_revocation(c, v, hash);
 	return code;
@@ -536,6 +583,8 @@ int cmd_admin_revoke(struct cli *c)
 	wall_t since = cli_now();
 	int code = cli_time(c, "since", &since);
 
+	if (!code && cli_given(c, "since") && wall_cmp(since, cli_now()) > 0)
+		code = refuse_since(c, since, "is in the future");
 	if (!code)
 		code = secret_read_system_key(c, &system);
 	if (!code)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Revoking a stolen admin key with the system key voids its snapshots on every node (P-078, R-16)."""
+import datetime
 import json
 import pathlib
 import re
@@ -7,6 +8,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from lib.advice import Console, find_hint, mark_followed, runs
+from lib.keys import create_admin
 from lib.older import OLDER_RUNNER, restart_as_older
 from p2pos import Answer, Cluster, Formed, Node, ctl, needs_older, strangers, wait_until
 from signing import Admin, hash_of
@@ -18,6 +20,7 @@ SIGN_FIRST = "have another admin sign the membership first: p2posctl member re-s
 SIGNED_OVER = "Another admin built on earlier snapshots of this admin, so those changes remain. Review them: p2posctl member log\n"
 REMOVE_SERVER = "to remove the server: p2posctl member remove %s --admin-key @admin.key"
 REVOKE_ELSEWHERE = "revoke on a member that was healthy at that time; to risk it: --force"
+GIVE_ZONE = "give an age such as 2h, or a past time with its zone such as 2026-11-20T02:00+01:00"
 WHO_SIGNED = "give the full peer ID, or list the known admins: p2posctl admin list"
 
 
@@ -137,8 +140,9 @@ def list_revoked(node: Node) -> set[str]:
 
 
 class Concurrent(unittest.TestCase):
-    def revoke(self, c: Cluster, node: Node, who: str, *more: str) -> None:
-        node.ctl("admin", "revoke", who, "--system-key", f"@{c[0].dir}/admin/system.key", "--yes", *more)
+    def revoke(self, c: Cluster, node: Node, who: str, *more: str, code: int = 0) -> None:
+        answer = node.ctl("admin", "revoke", who, "--system-key", f"@{c[0].dir}/admin/system.key", "--yes", *more, check=False)
+        self.assertEqual(answer.code, code, answer.err)
 
     @needs_older
     def test_parallel_revocations_all_hold_also_on_an_older_version(self) -> None:
@@ -160,10 +164,10 @@ class Concurrent(unittest.TestCase):
             c[0].stop()
             self.assertEqual(publish(c[1], thief.snapshot([*c[1].members(), added], stamp()), "--force").code, 0)
             for who in others:
-                self.revoke(c, c[1], who)
+                self.revoke(c, c[1], who, code=75)
             c[1].stop()
             c[0].start()
-            self.revoke(c, c[0], thief.peer_id)
+            self.revoke(c, c[0], thief.peer_id, code=75)
             c[1].start()
             wait_until("both know all", lambda: all(list_revoked(n) == {thief.peer_id, *others} for n in c))
             self.assertEqual(held(c[0]), good)
@@ -212,8 +216,9 @@ class Concurrent(unittest.TestCase):
             for n in first, second, removed:
                 n.stop()
             laptop.start()
-            self.assertIn("run this command again on a healthy member", laptop.ctl(*revoke, "--since", stamp()).out)
-            self.assertIn("run this command again on a healthy member", laptop.ctl(*revoke).out)
+            for more in ("--since", stamp()), ():
+                answer = laptop.ctl("--json", *revoke, *more, check=False)
+                self.assertEqual((answer.code, answer.json["error"]["reason"]), (75, "unconfirmed"))
             laptop.kill()
             members = laptop, first, second
             for n in members:
@@ -221,10 +226,52 @@ class Concurrent(unittest.TestCase):
             wait_until("all reject the key", lambda: all(list_revoked(n) == {admin.peer_id} for n in members))
             wait_until("the laptop follows the voters", lambda: held(laptop) == confirmed)
             self.assertIn("issuer_revoked", str(first.status()["alerts"]))
-            wait_until("it is complete", lambda: first.json(*revoke).get("confirmed", True))
+            wait_until("it is complete", lambda: first.ctl(*revoke, check=False).code == 0)
             wait_until("the alert ends", lambda: not any("issuer_revoked" in str(n.status()["alerts"]) for n in members))
             self.assertEqual({held(n) for n in members}, {confirmed})
             self.assertIn("proven:", laptop.ctl("member", "log", "--verify").out)
+
+    def test_a_rollback_without_quorum_exits_with_75_until_it_is_confirmed(self) -> None:
+        with Cluster(2) as c:
+            c.form()
+            c.wait_voters()
+            good, thief, since = held(c[0]), Admin(c[0].dir / "admin"), ("--since", stamp(), "--force")
+            c[1].stop()
+            self.assertEqual(publish(c[0], thief.snapshot([*c[0].members(), *strangers(1)], stamp()), "--force").code, 0)
+            for _ in range(2):
+                self.revoke(c, c[0], thief.peer_id, *since, code=75)
+                self.assertEqual(held(c[0]), good)
+            c[1].start()
+            c.wait_full()
+            self.revoke(c, c[0], thief.peer_id, *since)
+            self.assertEqual(list_revoked(c[1]), {thief.peer_id})
+
+
+class Since(Formed):
+    @runs(GIVE_ZONE)
+    def test_a_time_that_may_undo_something_else_is_refused(self) -> None:
+        console, now = Console(self.node), datetime.datetime.now(datetime.timezone.utc)
+        owner, thief = Admin(self.node.dir / "admin").peer_id, create_admin(console, "thief").peer_id
+        console.type("p2posctl member re-sign --admin-key @thief/admin.key --yes")
+
+        def revoke(who: str, zone: str, since: str) -> Answer:
+            return console.type(f"TZ={zone} p2posctl admin revoke {who} --system-key @system.key --dry-run --since '{since}'",
+                                check=False)
+
+        soon, earlier, plain = now + datetime.timedelta(hours=1), now - datetime.timedelta(hours=1), "%Y-%m-%d %H:%M:%S"
+        for who, zone, since, cause in ((thief, "CET-1", f"{soon:{plain}}", "in the future"),
+                                        (thief, "UTC0", f"{soon:{plain}}Z", "in the future"),
+                                        (thief, "CET-1", f"{earlier:{plain}}", "no time zone"),
+                                        (thief, "EST5", f"{earlier:%Y-%m-%d}", "no time zone"),
+                                        (thief, "UTC0", f"{soon:%H:%M}", "no time zone"),
+                                        (owner, "UTC0", stamp()[:-1], "no time zone")):
+            refused = revoke(who, zone, since)
+            self.assertEqual(refused.code, 64, since)
+            self.assertRegex(refused.err, rf"{cause}.*read as \d{{4}}-\S+Z, and it is now \d{{4}}-\S+Z")
+        for zone, since in (("UTC0", f"{earlier:{plain}}"), ("CET-1", "1h"), ("CET-1", f"{now:{plain}} +01:00"),
+                            ("EST5", f"{earlier:%H:%M} UTC")):
+            self.assertIn("  void ", revoke(thief, zone, since).out, since)
+        mark_followed(find_hint(GIVE_ZONE, refused))
 
 
 class Limits(Formed):

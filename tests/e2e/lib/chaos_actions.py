@@ -290,7 +290,8 @@ class Operations:
         site.change_members(at, "rollback", 0)
         if self.rotations <= REVOCATIONS_MAX:
             admin = ctl("key", "show-id", f"@{old}/admin.key", "--field", "peer_id").out.strip()
-            at.ctl("admin", "revoke", admin, "--system-key", site.system_key, "--yes")
+            site.wait(f"{at} confirms the revocation",
+                      lambda: at.ctl("admin", "revoke", admin, "--system-key", site.system_key, "--yes"), 0.3)
 
     def recover(self, healthy: list[Machine]) -> None:
         self.site.change_members(self.rng.choice(healthy), "recover", "--system-key", self.site.system_key, "--force")
