@@ -237,7 +237,7 @@ int place_hand_over_config(struct cli *c, const struct place *p)
 int place_write_config(struct cli *c, const struct place *p, json_t *take_config)
 {
 	char *text = json_dumps(take_config, JSON_INDENT(2));
-	int code = secret_write_line(c, p->config, text);
+	int code = secret_rewrite_line(c, p->config, text);
 
 	free(text);
 	json_decref(take_config);

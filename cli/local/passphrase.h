@@ -16,7 +16,10 @@
 int passphrase_new(struct cli *c, const char *where, const char *prompt, struct buf *out);
 /* The same on a terminal, where an empty line declines. */
 int passphrase_offer(struct cli *c, const char *prompt, struct buf *out);
-/* The same for a password of any strength. */
+/* Reduces a new passphrase to what the user would type: no byte order mark, and no white space around it. Several lines
+ * or another encoding than UTF-8 are an error. Call this before encrypting, and never before decrypting. */
+int passphrase_normalize(struct cli *c, struct buf *passphrase);
+/* Like passphrase_new(), for a password of any strength. */
 int passphrase_read(struct cli *c, const char *where, const char *prompt, struct buf *out);
 /* Reads one line from the terminal, without echo, and keeps its line ending. */
 int passphrase_prompt(struct cli *c, const char *prompt, struct buf *out);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "cli/local/edit.h"
+#include "cli/local/key_file.h"
 #include "cli/local/passphrase.h"
 #include "cli/local/node_paths.h"
 #include "cli/local/public_key.h"
@@ -237,7 +238,27 @@ static int refuse_write(struct cli *c, const char *path)
 		"cannot write %s: %s", path, strerror(errno));
 }
 
+static int refuse_existing(struct cli *c, const char *path, const char *why)
+{
+	return out_fail(c, CLI_CANTCREAT, "nothing was changed; choose another path, or move the existing file away",
+		"%s %s", path, why);
+}
+
+int secret_check_output(struct cli *c, const char *path, struct bytes content, struct bytes passphrase)
+{
+	const char *why = key_file_forbid_replacement(path, content, passphrase);
+
+	return why ? refuse_existing(c, path, why) : 0;
+}
+
 int secret_write(struct cli *c, const char *path, struct bytes content)
+{
+	int code = secret_check_output(c, path, content, BYTES_NONE);
+
+	return code ? code : secret_rewrite(c, path, content);
+}
+
+int secret_rewrite(struct cli *c, const char *path, struct bytes content)
 {
 	if (close_to_others(path) && (holds(path, content) || edit_replace(path, content, 0600) == 0))
 		return 0;
@@ -253,9 +274,7 @@ int secret_create(struct cli *c, const char *path, struct bytes content)
 	else if (!close_to_others(path))
 		err = P2P_ERR_DENIED;
 	if (err == P2P_ERR_EXISTS)
-		return out_fail(c, CLI_CANTCREAT,
-			"nothing was changed; choose another path, or move the existing file away",
-			"%s already exists, and keys are never overwritten", path);
+		return refuse_existing(c, path, "already exists, and keys are never overwritten");
 	return err ? refuse_write(c, path) : 0;
 }
 
@@ -275,6 +294,11 @@ static int put_line(struct cli *c, const char *path, const char *line,
 int secret_write_line(struct cli *c, const char *path, const char *line)
 {
 	return put_line(c, path, line, secret_write);
+}
+
+int secret_rewrite_line(struct cli *c, const char *path, const char *line)
+{
+	return put_line(c, path, line, secret_rewrite);
 }
 
 int secret_create_line(struct cli *c, const char *path, const char *line)
@@ -320,18 +344,17 @@ static int read_proof(struct cli *c, const char *where, struct admin_proof *ret)
 	return code;
 }
 
-/* "@/root/x/admin.key" has its proof in "/root/x/admin.proof". */
-static char *proof_beside(const char *key_where)
+char *admin_find_proof_beside(const char *key_path)
 {
-	size_t len = strlen(key_where);
+	size_t len = strlen(key_path);
 	char *path;
 
-	if (key_where[0] != '@' || len < 6)
+	if (len < 5)
 		return NULL;
-	if (strcmp(key_where + len - 4, ".key") != 0 && strcmp(key_where + len - 4, ".pub") != 0)
+	if (strcmp(key_path + len - 4, ".key") != 0 && strcmp(key_path + len - 4, ".pub") != 0)
 		return NULL;
 	path = xmalloc(len + 8);
-	snprintf(path, len + 8, "%.*s.proof", (int)(len - 5), key_where + 1);
+	snprintf(path, len + 8, "%.*s.proof", (int)(len - 4), key_path);
 	if (access(path, R_OK) == 0)
 		return path;
 	free(path);
@@ -399,7 +422,7 @@ static int read_admin_at(struct cli *c, const char *where, const struct admin_pr
 	code = admin_read_key(c, where, ret);
 	if (code)
 		return code;
-	beside = proof ? NULL : proof_beside(where);
+	beside = proof ? NULL : admin_find_proof_beside(where + 1);
 	if (proof || beside) {
 		code = read_proof(c, proof ? proof : beside, &ret->proof);
 		ret->has_proof = code == 0;
@@ -512,6 +535,8 @@ static int write_files(struct cli *c, const char *dir, const char *key, const st
 	struct buf json = BUF_INIT;
 	int code = secret_mkdir(c, dir);
 
+	if (!code)
+		code = secret_check_output(c, proof_path, BYTES_NONE, BYTES_NONE);
 	if (!code)
 		code = secret_create_line(c, key_path, key);
 	(void)admin_proof_print(&json, proof);
@@ -642,7 +667,7 @@ int admin_create(struct cli *c, const struct key_pair *system, const char *clust
 int admin_renew_proof(struct cli *c, const struct key_pair *system, const char *cluster_id, struct admin *a)
 {
 	const char *named = cli_value(c, "admin-proof");
-	char *beside = named ? NULL : proof_beside(cli_value(c, "admin-key"));
+	char *beside = named ? NULL : admin_find_proof_beside(cli_value(c, "admin-key") + 1);
 	int code = admin_set_period(c, cli_value(c, "ttl"), &a->proof, &a->proof);
 	struct buf json = BUF_INIT;
 

@@ -43,11 +43,15 @@ int secret_read_node_credential(struct cli *c, struct key_pair *ret, bool *ret_f
 /* Prints a warning if `where` names a file that another user can read or replace (config/key_access.h). */
 void secret_warn_if_exposed(struct cli *c, const char *what, const char *where);
 
-/* Writes a file of mode 0600, whole or not at all (a temporary name, synced, renamed). An existing
- * one is replaced, and closed to others. */
+/* Writes an output file of mode 0600, whole or not at all (a temporary name, synced, renamed). An existing one is
+ * replaced, and closed to others, unless it contains a private key (key_file.h): that is CLI_CANTCREAT. */
 int secret_write(struct cli *c, const char *path, struct bytes content);
 /* The same with a newline behind. */
 int secret_write_line(struct cli *c, const char *path, const char *line);
+/* The two steps of secret_write(). The second alone is only for a file that the command has read, and now edits. */
+int secret_check_output(struct cli *c, const char *path, struct bytes content, struct bytes passphrase);
+int secret_rewrite(struct cli *c, const char *path, struct bytes content);
+int secret_rewrite_line(struct cli *c, const char *path, const char *line);
 /* For keys, which nobody can make again: the same, but a file that holds anything else stays as it is,
  * and that is CLI_CANTCREAT. */
 int secret_create(struct cli *c, const char *path, struct bytes content);
@@ -73,6 +77,8 @@ struct admin {
 	bool has_proof;
 };
 
+/* "x/admin.key" has its proof in "x/admin.proof". Returns that path, to be freed, or NULL if it is unreadable. */
+char *admin_find_proof_beside(const char *key_path);
 /* Reads a private key, a bundle, or an OpenSSH public key, whose private key ssh-agent must have. `ret` is zeroed by
  * the caller. Returns 0 or the exit code. */
 int admin_read_key(struct cli *c, const char *where, struct admin *ret);

@@ -58,7 +58,7 @@ int system_key_keep(struct cli *c, const char *path, struct bytes passphrase, st
 	if (!code)
 		code = passphrase_encrypt_key(c, ret, passphrase, &encrypted);
 	if (!code)
-		code = (exists ? secret_write : secret_create)(c, path, buf_bytes(&encrypted));
+		code = (exists ? secret_rewrite : secret_create)(c, path, buf_bytes(&encrypted));
 	buf_deinit(&encrypted);
 	return code;
 }

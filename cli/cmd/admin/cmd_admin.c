@@ -131,7 +131,7 @@ static int give_proof(struct cli *c, const struct admin_proof *p, const char *ou
 
 static int renew_proof(struct cli *c, const struct admin_proof *old)
 {
-	const char *valid = cli_value(c, "ttl");
+	const char *valid = cli_value(c, "ttl"), *out = cli_value(c, "out");
 	struct key_pair system;
 	struct admin_proof p = *old;
 	int64_t ms = 0;
@@ -140,7 +140,9 @@ static int renew_proof(struct cli *c, const struct admin_proof *old)
 	if (valid && cli_duration_ms(valid, &ms))
 		return out_fail(c, CLI_USAGE, "use a duration such as 365d",
 			"--ttl: '%s' is not a valid duration", valid);
-	code = secret_read_system_key(c, &system);
+	code = out ? secret_check_output(c, out, BYTES_NONE, BYTES_NONE) : 0; /* before the bundle is renewed */
+	if (!code)
+		code = secret_read_system_key(c, &system);
 	if (code)
 		return code;
 	(void)admin_set_period(c, NULL, old, &p); /* the default is valid */
@@ -150,9 +152,9 @@ static int renew_proof(struct cli *c, const struct admin_proof *old)
 	if (!code && admin_proof_sign(&p, &system))
 		code = out_fail(c, CLI_DATAERR, NULL, "this proof cannot be renewed");
 	if (!code)
-		code = bundle_renew(c, cli_value(c, "out"), &p, &system);
+		code = bundle_renew(c, out, &p, &system);
 	key_pair_deinit(&system);
-	return code ? code : give_proof(c, &p, cli_value(c, "out"));
+	return code ? code : give_proof(c, &p, out);
 }
 
 int cmd_admin_proof(struct cli *c)
@@ -212,15 +214,15 @@ static int fill_bundle(struct cli *c, struct admin_bundle *b)
 }
 
 /* The text of the bundle, under a passphrase where one was asked for. */
-static int print_text(struct cli *c, const struct admin_bundle *b, struct buf *text)
+static int print_text(struct cli *c, const struct admin_bundle *b, struct buf *words, struct buf *text)
 {
 	const char *where = cli_value(c, "passphrase");
-	struct buf words = BUF_SECRET(PASSPHRASE_TEXT_MAX);
-	int code = where ? passphrase_new(c, where, "New passphrase for the bundle", &words) : 0, err = 0;
+	int code = where ? passphrase_new(c, where, "New passphrase for the bundle", words) : 0, err = 0;
 
+	if (!code && where)
+		code = passphrase_normalize(c, words);
 	if (!code)
-		err = where ? admin_bundle_seal(text, b, buf_bytes(&words), c->rng) : admin_bundle_print(text, b);
-	buf_deinit(&words);
+		err = where ? admin_bundle_seal(text, b, buf_bytes(words), c->rng) : admin_bundle_print(text, b);
 	if (err == P2P_ERR_FULL)
 		return out_fail(c, CLI_TEMPFAIL, NULL, "not enough memory: encrypting with a passphrase needs 64 MiB");
 	return err ? out_fail(c, CLI_DATAERR, NULL, "the admin key does not match the admin proof") : code;
@@ -229,7 +231,7 @@ static int print_text(struct cli *c, const struct admin_bundle *b, struct buf *t
 int cmd_admin_bundle(struct cli *c)
 {
 	const char *out = cli_value(c, "out");
-	struct buf text = BUF_SECRET(0);
+	struct buf text = BUF_SECRET(0), words = BUF_SECRET(PASSPHRASE_TEXT_MAX);
 	struct admin_bundle b = {0};
 	json_t *r;
 	int code;
@@ -239,11 +241,13 @@ int cmd_admin_bundle(struct cli *c)
 			"the bundle contains the admin key: use --out FILE to save it, or --show-bundle to print it");
 	code = fill_bundle(c, &b);
 	if (!code)
-		code = print_text(c, &b, &text);
+		code = print_text(c, &b, &words, &text);
 	if (!code && out) /* a concurrent renewal would write the old bundle back */
 		code = edit_lock(c, out);
 	if (!code && out)
-		code = secret_write_line(c, out, buf_cstr(&text));
+		code = secret_check_output(c, out, buf_bytes(&text), buf_bytes(&words));
+	if (!code && out)
+		code = secret_rewrite_line(c, out, buf_cstr(&text));
 	if (!code) {
 		r = out ? json_pack("{s:s}", "file", out) : json_object();
 		if (cli_given(c, "show-bundle"))
@@ -251,6 +255,7 @@ int cmd_admin_bundle(struct cli *c)
 		code = out_result(c, r, CLI_OK, print_bundle);
 	}
 	admin_bundle_deinit(&b);
+	buf_deinit(&words);
 	buf_deinit(&text);
 	return code;
 }

@@ -10,6 +10,8 @@
 #include "cli/local/passphrase.h"
 #include "cli/local/secret.h"
 #include "cli/ui/out.h"
+#include "config/key_access.h"
+#include "config/node_key.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/normalize.h"
@@ -177,6 +179,34 @@ static void print_done(struct cli *c, json_t *r)
 	printf("File      %s\nPeer ID   %s\n", out_text(r, "file"), out_text(r, "peer_id"));
 }
 
+/* Only the name and place of a key file show its purpose. Returns why it must stay in base64, or NULL. */
+static const char *find_use(const char *path)
+{
+	const char *name = basename(path);
+	char *proof = admin_find_proof_beside(path);
+	const bool has_proof = proof != NULL;
+
+	free(proof);
+	if (strcmp(name, NODE_KEY_FILE_NAME) == 0 || strcmp(name, NODE_KEY_CREDENTIAL_NAME) == 0)
+		return "a node key, which p2posd reads only as plain base64";
+	if (has_proof || strcmp(name, "admin.key") == 0)
+		return "an admin key, which must be plain base64, and can be encrypted only as a bundle";
+	return NULL;
+}
+
+static int check_stays_usable(struct cli *c, const char *path)
+{
+	char *real = realpath(path, NULL);
+	const char *use = find_use(path);
+
+	if (!use && real)
+		use = find_use(real);
+	free(real);
+	return use ? out_fail(c, CLI_USAGE, NULL, "%s is %s; to convert a copy, use --out instead of --in-place", path,
+			     use)
+		   : 0;
+}
+
 static int put_out(struct cli *c, const struct key_pair *k, struct buf *text)
 {
 	const bool is_in_place = cli_given(c, "in-place");
@@ -188,7 +218,7 @@ static int put_out(struct cli *c, const struct key_pair *k, struct buf *text)
 	key_pair_peer_id(k, &peer);
 	peer_id_text(&peer, id);
 	if (out) {
-		code = (is_in_place ? secret_write : secret_create)(c, out, buf_bytes(text));
+		code = (is_in_place ? secret_rewrite : secret_create)(c, out, buf_bytes(text));
 		return code ? code : out_result(c, json_pack("{s:b,s:s,s:s}", "changed", 1, "file", out, "peer_id", id),
 				CLI_OK, print_done);
 	}
@@ -217,6 +247,8 @@ int cmd_key_convert(struct cli *c)
 	if (cli_given(c, "in-place") && (!to || c->argv[0][0] != '@' || cli_given(c, "out")))
 		return out_fail(c, CLI_USAGE, NULL, "--in-place needs @FILE and --to, and excludes --out");
 	code = cli_given(c, "in-place") ? edit_lock(c, c->argv[0] + 1) : 0;
+	if (!code && cli_given(c, "in-place") && forms[form].print != print_base64)
+		code = check_stays_usable(c, c->argv[0] + 1);
 	if (!code)
 		code = read_key(c, &k);
 	if (!code && forms[form].print)

@@ -214,6 +214,8 @@ static int apply(struct cli *c, struct edit *e, bool asks)
 	/* A broken file may be replaced by a good one: everything differs from the defaults then. */
 	has_old = config_parse(buf_bytes(&e->before), old, &ignored) == 0;
 	code = config_parse(buf_bytes(&e->after), new, report) ? fail_faults(c, "the new configuration", report) : 0;
+	if (!code && !has_old && !e->of_node && cli_given(c, "file"))
+		code = secret_check_output(c, e->path, BYTES_NONE, BYTES_NONE);
 	if (!code) {
 		changes = changes_of(old, new);
 		warnings = warnings_of(changes, report);
