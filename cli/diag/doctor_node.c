@@ -335,6 +335,10 @@ static void judge_name(struct doctor *d, const json_t *n, const json_t *addresse
 	else if (https)
 		doctor_say(d, DOCTOR_WARN, "dns", NULL, "%s resolves only through plain DNS; over HTTPS: %s", name,
 			https);
+	else if (json_is_string(json_object_get(n, "txt_error")))
+		doctor_say(d, d->is_first ? DOCTOR_FAIL : DOCTOR_WARN, "dns", "check dns.servers and /etc/resolv.conf",
+			"the lookup of _dnsaddr.%s failed, so the name is tried as a host: %s", name,
+			out_text(n, "txt_error"));
 	else if (json_is_true(json_object_get(n, "host_only")))
 		doctor_say(d, d->is_first ? DOCTOR_FAIL : DOCTOR_WARN, "dns", add,
 			"_dnsaddr.%s has no record, so the name is tried as a host; " DNSADDR_CACHE_NOTE, name);

@@ -57,6 +57,7 @@ struct control_lookup {
 	const struct maddr *found; /* all addresses in the end, each once */
 	const char *doh_fault;     /* why the last question over HTTPS failed; "" when it did not */
 	bool was_host;             /* as in struct control_seed */
+	int txt_err;               /* with was_host: why the TXT lookup failed, or 0 */
 };
 
 /* Something that the node will do. */

@@ -92,13 +92,15 @@ static void tell_gone(const struct entry *e);
 static void use_result(struct entry *e, const struct resolved *r)
 {
 	char text[MADDR_TEXT_MAX + 1];
-	bool is_repeated = e->err == r->err; /* an isolated node retries every few seconds */
+	/* The host's addresses may be those of a web server, so they replace known records only if those are gone. */
+	const int err = r->txt_err && e->count && !e->was_host ? r->txt_err : r->err;
+	bool is_repeated = e->err == err; /* an isolated node retries every few seconds */
 
-	e->err = r->err;
-	if (r->err) {
+	e->err = err;
+	if (err) {
 		if (!is_repeated)
 			log_info("BOOTSTRAP", "bootstrap_failed", kv_text("entry", entry_text(&e->config, text)),
-				kv_err("reason", r->err));
+				kv_err("reason", err));
 		/* What was known before is still the best guess. */
 		tell_all(e);
 		return;

@@ -270,8 +270,14 @@ static void on_host_answer(void *arg, int err, const struct dns_answer *a)
 	report_partial(r);
 }
 
+/* A lookup that was not possible at all has not failed. */
+static bool has_lookup_failed(const struct resolution *r)
+{
+	return r->first_err && r->first_err != P2P_ERR_NOT_FOUND && r->first_err != P2P_ERR_UNSUPPORTED;
+}
+
 /* Only the proxy can tell whether the host exists. A failed TXT lookup is reported instead, because the name may well
- * have records; a lookup that was not possible at all is not. */
+ * have records. */
 static void add_unresolved_host(struct resolution *r)
 {
 	char text[DNSADDR_NAME_SIZE + 32];
@@ -280,7 +286,7 @@ static void add_unresolved_host(struct resolution *r)
 	if (r->open)
 		return;
 	r->has_host_result = true;
-	if (r->first_err && r->first_err != P2P_ERR_NOT_FOUND && r->first_err != P2P_ERR_UNSUPPORTED)
+	if (has_lookup_failed(r))
 		return;
 	(void)snprintf(text, sizeof(text), "/dns/%s/tcp/%d", r->host, RESOLVE_PORT);
 	if (maddr_parse(bytes_str(text), &m))
@@ -391,6 +397,8 @@ static void finish(void *arg, mono_t now)
 	note_error(r, r->is_over ? P2P_ERR_NOT_FOUND : P2P_ERR_TIMEOUT);
 	if (r->addr_count == 0)
 		out.err = r->first_err;
+	if (r->was_host && has_lookup_failed(r))
+		out.txt_err = r->first_err;
 	r->on_done(r->arg, &out);
 	resolve_cancel(r);
 }

@@ -35,6 +35,7 @@ struct resolved {
 	uint32_t ttl_sec;           /* for how long it may be kept, clamped */
 	bool was_cut;               /* a limit dropped something */
 	bool was_host;              /* no record: these are a host's addresses, with the default port */
+	int txt_err;                /* with was_host: why the TXT lookup failed, so that records may exist; or 0 */
 };
 typedef void resolved_fn(void *arg, const struct resolved *r);
 

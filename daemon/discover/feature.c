@@ -168,7 +168,8 @@ static void on_looked_up(void *arg, const struct resolved *r)
 		.found_count = r->addr_count,
 		.found = r->addrs,
 		.doh_fault = dns_doh_error(call->node->dns),
-		.was_host = r->was_host};
+		.was_host = r->was_host,
+		.txt_err = r->txt_err};
 
 	call->on_done(call->arg, r->err, &out);
 	free(call);

@@ -149,7 +149,7 @@ static const struct cause causes[CAUSE_COUNT] = {
 	[CAUSE_DNS_HOST] = {.word = "dns_host",
 		.symptoms = SYMPTOM_FROM_HOST,
 		.against = INSIDE,
-		.text = "%q has no TXT record with a node address, and connecting to the host itself at %a failed: %s",
+		.text = "the TXT lookup of %q gave no node address, and connecting to the host at %a failed: %s",
 		.fix = "start p2posd on %q, or specify its port in init_connections on %i: "
 		       "{\"type\":\"multiaddr\",\"address\":\"/dns/%q/tcp/PORT\"}"},
 	/* The record may be correct: a firewall or a router without hairpin NAT causes the same symptoms. */

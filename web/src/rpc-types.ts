@@ -973,6 +973,8 @@ export interface ResolvedName {
 	name: string;
 	/** no TXT record has an address, so the name was looked up as a host */
 	host_only?: boolean;
+	/** with `host_only`: why the TXT lookup failed, so that records may exist */
+	txt_error?: string | null;
 	records: DnsRecord[];
 	addresses: Address[];
 	error: string | null;

@@ -337,6 +337,11 @@ static void print_resolved(struct cli *c, json_t *r)
 				json_is_string(json_object_get(rec, "error")) ? "   <- " : "",
 				json_is_string(json_object_get(rec, "error")) ? out_text(rec, "error") : "");
 		print_texts("  addresses", json_object_get(n, "addresses"));
+		if (json_is_string(json_object_get(n, "txt_error"))) {
+			printf("  The TXT lookup failed: %s. These are only the name's host addresses.\n",
+				out_text(n, "txt_error"));
+			continue;
+		}
 		if (json_is_true(json_object_get(n, "host_only")))
 			printf("  No TXT record was found. These are only the name's host addresses.\n");
 		if (json_is_true(json_object_get(n, "host_only")) || strcmp(out_text(n, "error"), not_found) == 0)

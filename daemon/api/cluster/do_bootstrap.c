@@ -174,7 +174,8 @@ static void on_lookup(void *arg, int err, const struct control_lookup *found)
 	struct resolve *r = one->of;
 
 	json_array_set_new(r->names, one->index,
-		json_pack("{s:s, s:b, s:o, s:o, s:o, s:o}", "name", one->name, "host_only", found && found->was_host,
+		json_pack("{s:s, s:b, s:o, s:o, s:o, s:o, s:o}", "name", one->name, "host_only",
+			found && found->was_host, "txt_error", shape_err(found ? found->txt_err : 0),
 			"records", found ? records_of(r, found) : json_array(), "addresses",
 			found ? shape_addrs(found->found, found->found_count) : json_array(),
 			"error", shape_err(err), "doh_error",

@@ -130,6 +130,18 @@ class Joining(Site):
         self.server.ignored = set()
         wait_until("the record's address", lambda: self.entry()["resolved"] == [self.first.addr])
 
+    def test_a_failed_txt_lookup_is_not_taken_for_missing_records(self):
+        self.server.records = {("c.test", A): "127.1.0.1", ("_dnsaddr.c.test", TXT): f"dnsaddr={self.first.addr}"}
+        self.start("c.test")
+        wait_until("the record's address", lambda: self.entry()["resolved"] == [self.first.addr])
+        self.server.failing = ("_dnsaddr.c.test",)
+        for command, wanted in (("bootstrap resolve", "The TXT lookup failed"), ("doctor", "lookup of _dnsaddr.c.test failed")):
+            printed = self.node.ctl(*command.split(), check=False).out
+            self.assertIn(wanted, printed)
+            self.assertNotRegex(printed, "No TXT record|has no record")
+        wait_until("the failure", lambda: self.node.ctl("bootstrap", "run") and self.entry()["error"])
+        self.assertEqual(self.entry()["resolved"], [self.first.addr])
+
     def test_a_record_does_not_wait_for_a_silent_name_in_another_record(self):
         self.server.records = {("_dnsaddr.c.test", TXT): f"dnsaddr=/dns4/gone.test/tcp/1 dnsaddr={self.first.addr}"}
         self.server.ignored = {A}
