@@ -8,7 +8,7 @@ import unittest
 from lib.abilities import needs, needs_programs
 from lib.advice import Console, find_hint, runs
 from lib.containers import install_into
-from p2pos import BUILD, Cluster, run
+from p2pos import BUILD, Answer, Cluster, run
 
 FIRST_BOOT = "--preset-mode=enable-only"
 DISABLE = "unless you chose them: systemctl disable --now p2pos-shell%s%s%s; to keep the shell: systemctl reenable p2pos-shell"
@@ -49,7 +49,7 @@ class FirstBoot(unittest.TestCase):
             f'#!/bin/sh\nexec /bin/systemctl --root={self.root} $(echo "$@" | sed s/--now//)\n')
         (self.systemd / "system-preset/80-p2pos.preset").unlink()
 
-        def examine():
+        def examine() -> Answer:
             return console.type(f"{BUILD}/p2posctl --socket /run/p2pos/p2posd.sock doctor", check=False)
 
         def boot():
