@@ -5,7 +5,7 @@ import pathlib
 from lib.files import wait_identified
 from lib.handlers import HandlerCase
 from lib.older import restart_as_older
-from p2pos import Node, fault_library, needs_older, skip_unless_older_has, timed, wait_until
+from p2pos import Node, fault_library, is_older_before, needs_older, skip_unless_older_has, timed, wait_until
 
 
 def has_alert(node: Node) -> bool:
@@ -138,7 +138,8 @@ class Mixed(HandlerCase):
 
         self.watch(b, "signed", "true", "--from", "admins")
         self.command("signed", b.peer_id, "x", code=1)
-        self.assertEqual([m["reason"] for m in self.dead(a, "signed")], ["rejected"])
+        self.assertEqual([m["reason"] for m in self.dead(a, "signed")],
+                         ["rejected" if is_older_before("20270104-2200") else "not_signed_by_an_admin"])
         self.watch(a, "back", "true", "--from", "admins")
         answer = b.ctl("msg", "send", a.peer_id, "x", "--topic", "back", "--wait", "reply", check=False)
         self.assertEqual((answer.code, "not signed by an admin" in answer.out), (1, True))

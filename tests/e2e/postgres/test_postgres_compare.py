@@ -11,6 +11,7 @@ import shutil
 import socket
 import unittest
 
+from lib.older import skip_unless_older_is_before
 from lib.postgres_case import DURABLE, PostgresCase, with_stack
 from lib.postgres_site import AS_POSTGRES, REWIND_GRANT, Copy
 from p2pos import OLDER, PATIENCE, ROOT, Failed, long_test, needs_older, run, skip_unless_older_has, wait_until
@@ -279,6 +280,7 @@ class Compare(PostgresCase):
     @with_stack
     def test_an_earlier_release_keeps_its_comparison(self):
         skip_unless_older_has("service postgres setup")
+        skip_unless_older_is_before("20270104-2200")  # since then, the copies compare their whole configuration
         a, b = self.make_site(2, "wal_level = logical\narchive_mode = on\narchive_command = 'true'\n")
         a.start_service(*self.OPTIONS, program=(f"{OLDER}/p2posctl",))
         b.start_service(*self.OPTIONS)
