@@ -279,7 +279,7 @@ RESULT(node.drain,
 	OPTIONAL(reason, text, "only with `safe`: why the node is safe to stop, or what the drain waits for")
 
 RESULT(node.confirm,
-	"Ends the problem `restored_alone`. If voters were added after the backup, a lease can have two holders. Fails "
+	"Lets a restored sole voter grant leases. If voters were added after the backup, a lease can have two holders. Fails "
 	"with `unsupported` if the node has other voters, or has seen a newer membership.")
 	FIELD(confirmed, bool, "always true")
 
