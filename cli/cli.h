@@ -65,6 +65,7 @@ struct cli {
 
 	struct rpc_client *client; /* NULL until the first call */
 	struct rng *rng;
+	bool is_plugin; /* `status --check`: errors too follow cli/ui/plugin.h */
 	bool tty; /* standard output is a terminal */
 
 	/* As inherited, before main() changed them. `lease run` passes them on to its command. */

@@ -24,7 +24,11 @@ static const struct cli_command operation[] = {
 		{"p2posctl status --cluster", "p2posctl status --field node.state"},
 		"p2posctl explain",
 		{{"watch", "=2s", "refresh at this interval", 0, false},
-			{"cluster", NULL, "query every member for its state, version and snapshot", 0, false}},
+			{"cluster", NULL, "query every member for its state, version and snapshot", 0, false},
+			{"check", NULL,
+				"print one line, and exit like a monitoring plugin: 0 OK, 1 warning, 2 critical, 3 "
+				"unknown",
+				0, false}},
 		.run = cmd_status, .remote = REMOTE_RPC, .is_about_node = true},
 	{"top", "", 0, 0, "node.status", "Show a live view of members, leases and events",
 		{"p2posctl top", "ssh -t web1 p2posctl top"}, "p2posctl explain", {{0}},

@@ -77,6 +77,9 @@ int cli_parse(struct cli *c, int argc, char **argv)
 		c->command = cli_command_find("version", NULL);
 	else if (!words[0] && c->tty)
 		c->command = cli_command_find("status", NULL);
+	/* Before the options are read, because an error in them must not look like another state. */
+	c->is_plugin =
+		c->command && strcmp(c->command->words, "status") == 0 && wants(argc, argv, "--check", "--check");
 	err = cli_read_arguments(c, argc, argv, words[0] != NULL);
 	if (!err && c->host)
 		keep_host_in_hints(c);

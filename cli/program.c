@@ -12,6 +12,7 @@
 #include "cli/remote.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
+#include "cli/ui/plugin.h"
 #include "proto/base/mem.h"
 
 static void fill_random(struct rng *r, void *out, size_t len)
@@ -64,5 +65,6 @@ int cli_main(int argc, char **argv, int (*parse)(struct cli *c, int argc, char *
 		free(copies[i]);
 	free(copies);
 	free(words);
-	return out_finish(code < 0 ? CLI_OK : code);
+	code = out_finish(code < 0 ? CLI_OK : code);
+	return code >= CLI_USAGE && c.is_plugin ? (int)plugin_classify_error(code) : code;
 }

@@ -11,6 +11,7 @@
 #include "cli/ui/hint.h"
 #include "cli/ui/journal.h"
 #include "cli/ui/out.h"
+#include "cli/ui/plugin.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
@@ -151,6 +152,10 @@ static void print_error(struct cli *c, int code, long number, const char *reason
 	struct buf extended = BUF_INIT;
 	json_t *e;
 
+	if (c->is_plugin) {
+		plugin_print(plugin_classify_error(code), message);
+		return;
+	}
 	if (!hint || !*hint)
 		hint = hint_of(code);
 	hint = hint_put(&extended, hint);

@@ -13,6 +13,7 @@
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
+#include "cli/ui/plugin.h"
 #include "cli/ui/risks.h"
 #include "cli/ui/roles.h"
 #include "cli/ui/top.h"
@@ -316,12 +317,46 @@ static int show_status(struct cli *c)
 	return code ? code : out_result(c, r, CLI_OK, print_status);
 }
 
+static void print_check(enum plugin_state state, const json_t *status)
+{
+	const char *text = out_text(json_object_get(status, "verdict"), "text");
+
+	plugin_print(state, state == PLUGIN_UNKNOWN ? "the reply of p2posd has no valid verdict" : text);
+}
+
+static int check_status(struct cli *c)
+{
+	static const enum plugin_state states[] = {[REGISTRY_LEVEL_OK] = PLUGIN_OK,
+		[REGISTRY_LEVEL_WARNING] = PLUGIN_WARNING,
+		[REGISTRY_LEVEL_CRITICAL] = PLUGIN_CRITICAL};
+	enum plugin_state state = PLUGIN_UNKNOWN;
+	struct view_status status = {0};
+	struct view_error error;
+	json_t *r;
+	int code;
+
+	if (c->json || c->field || cli_given(c, "watch") || cli_given(c, "cluster"))
+		return out_fail(
+			c, CLI_USAGE, NULL, "--check cannot be combined with --json, --field, --watch or --cluster");
+	code = rpc_call(c, "node.status", NULL, 0, &r);
+	if (code)
+		return (int)plugin_classify_error(code);
+	if (view_decode_status(r, &status, &error) == 0 && status.verdict.code)
+		state = states[status.verdict.level];
+	print_check(state, r);
+	view_status_deinit(&status);
+	json_decref(r);
+	return (int)state;
+}
+
 int cmd_status(struct cli *c)
 {
 	const char *every = cli_value(c, "watch");
 	int64_t ms = 2000;
 	int code;
 
+	if (cli_given(c, "check"))
+		return check_status(c);
 	if (!every)
 		return show_status(c);
 	if (*every && (cli_duration_ms(every, &ms) || ms < 100))
