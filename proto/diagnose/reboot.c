@@ -9,7 +9,14 @@
 #include "proto/messages/scan.h"
 #include "proto/service/postgres/forecast.h"
 
-#define TURN_PREFIX "reboot "
+#define TURN_PREFIX  "reboot "
+#define START_MS_MAX 300000 /* a reboot begins within this time, and within half of the timeout */
+
+void reboot_set_deadlines(struct reboot_request *r, int64_t now_ms, int64_t timeout_ms)
+{
+	r->start_by_ms = now_ms + (timeout_ms / 2 < START_MS_MAX ? timeout_ms / 2 : START_MS_MAX);
+	r->ready_by_ms = now_ms + timeout_ms;
+}
 
 json_t *reboot_encode_request(const struct reboot_request *r)
 {

@@ -28,6 +28,7 @@ struct reboot_request {
 	bool is_forced; /* a service without another candidate may go down */
 };
 
+void reboot_set_deadlines(struct reboot_request *r, int64_t now_ms, int64_t timeout_ms);
 json_t *reboot_encode_request(const struct reboot_request *r);
 /* Refuses unknown fields, because they could be conditions. The result borrows from `json`. */
 bool reboot_decode_request(json_t *json, struct reboot_request *ret);

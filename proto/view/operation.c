@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/view/operation.h"
 
+#include "proto/base/rfc3339.h"
+
 enum view_change view_read_change(const json_t *reply)
 {
 	const json_t *changed = json_object_get(reply, "changed");
@@ -8,6 +10,14 @@ enum view_change view_read_change(const json_t *reply)
 	if (!json_is_boolean(changed))
 		return VIEW_CHANGE_UNKNOWN;
 	return json_is_true(changed) ? VIEW_CHANGED : VIEW_UNCHANGED;
+}
+
+int64_t view_read_drained_sec(const json_t *reply)
+{
+	const char *text = json_string_value(json_object_get(json_object_get(reply, "node"), "drained_at"));
+	wall_t at;
+
+	return text && rfc3339_parse(bytes_str(text), &at) == 0 ? at.sec : 0;
 }
 
 int view_decode_safety(const json_t *reply, struct view_safety *ret, struct view_error *ret_error)

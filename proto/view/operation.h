@@ -12,6 +12,9 @@ enum view_change { VIEW_CHANGE_UNKNOWN, VIEW_UNCHANGED, VIEW_CHANGED };
 /* `reply` may be NULL. */
 enum view_change view_read_change(const json_t *reply);
 
+/* From the reply to node.status: when the node was drained (Unix time), or 0. */
+int64_t view_read_drained_sec(const json_t *reply);
+
 /* The reply to node.check. */
 struct view_safety {
 	bool is_safe;

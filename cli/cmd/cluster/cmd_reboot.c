@@ -21,7 +21,6 @@
 #include "proto/messages/command.h"
 
 #define TIMEOUT_MS_DEFAULT 900000 /* for each server */
-#define START_MS_MAX       300000 /* a reboot begins within this time, and within half of the timeout */
 #define CHECK_MS           30000  /* for the replies to the check */
 #define REPLY_MS           5000   /* after the timeout, for the reply that explains it */
 #define CHECK_LIFE_S       600
@@ -275,17 +274,16 @@ static void show_plan(struct rollout *r)
 
 static int reboot_server(struct rollout *r, struct server *s)
 {
-	const int64_t now_ms = wall_to_ms(cli_now()), began = cli_clock_ms();
-	const struct reboot_request request = {.boot_id = s->state.boot_id,
-		.was_drained = s->state.is_drained,
-		.is_forced = s->state.is_forced,
-		.start_by_ms = now_ms + (r->timeout_ms / 2 < START_MS_MAX ? r->timeout_ms / 2 : START_MS_MAX),
-		.ready_by_ms = now_ms + r->timeout_ms};
-	const int code = send_request(r, s, reboot_encode_request(&request), REBOOT_LIFE_S);
+	const int64_t began = cli_clock_ms();
+	struct reboot_request request = {
+		.boot_id = s->state.boot_id, .was_drained = s->state.is_drained, .is_forced = s->state.is_forced};
 	const char *failure;
 	char span[32];
 	json_t *reply;
+	int code;
 
+	reboot_set_deadlines(&request, wall_to_ms(cli_now()), r->timeout_ms);
+	code = send_request(r, s, reboot_encode_request(&request), REBOOT_LIFE_S);
 	if (!s->sent)
 		return code;
 	out_note(r->c, "%s: draining and rebooting", name_server(s));
@@ -347,15 +345,21 @@ int cmd_node_reboot(struct cli *c)
 	json_t *rows;
 	int code;
 
-	if (cli_given(c, "handler") && (c->argc > 0 || cli_given(c, "dry-run")))
-		return out_fail(c, CLI_USAGE, NULL, "--handler cannot be combined with servers or --dry-run");
+	if ((cli_given(c, "handler") || cli_given(c, "resume")) && (c->argc > 0 || cli_given(c, "dry-run")))
+		return out_fail(
+			c, CLI_USAGE, NULL, "--handler and --resume cannot be combined with servers or --dry-run");
+	if (cli_given(c, "resume"))
+		return reboot_local_resume(c);
 	if (cli_given(c, "handler"))
 		return reboot_handler_run(c, cli_value(c, "handler"));
-	if (c->argc == 0)
+	/* An empty list of servers in a script must not reboot the admin's own server. */
+	if (c->argc == 0 && (cli_given(c, "admin-key") || cli_given(c, "admin-proof")))
 		return out_fail(c, CLI_USAGE, NULL, "name the servers to reboot, such as web2, role=web or @all");
 	if (r.timeout_ms > REBOOT_TIMEOUT_MS_MAX)
 		return out_fail(c, CLI_USAGE, NULL, "--timeout must be at most 24h");
 	c->timeout_ms = 0; /* it limits each server, not each request */
+	if (c->argc == 0)
+		return reboot_local_run(c, r.timeout_ms);
 	code = admin_read(c, NULL, &r.admin);
 	if (code)
 		return code;

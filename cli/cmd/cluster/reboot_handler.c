@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cli/cmd/cluster/reboot_steps.h"
 #include "cli/cmd/messages/msg.h"
 #include "cli/local/service_file.h"
 #include "cli/reply.h"
@@ -31,28 +32,8 @@
 #define LEASE_POLL_MS 50
 #define LEASE_WAIT_MS 3000  /* for the restart lease; then the turn is read again */
 #define UNDO_MS       15000 /* for each step that returns the server to service, also after the deadline */
-#define REASON_SIZE   512
 #define LOGIND_MS     15000 /* then logind counts as absent */
 #define LOCK_TEXT_MAX 100   /* bytes of a lock's owner, and of its reason; the rest is cut */
-
-/* STEP_WAITING and STEP_FAILED come with a reason. */
-enum step_result { STEP_DONE, STEP_WAITING, STEP_FAILED };
-
-struct handler {
-	struct cli *c;
-	const char *command;
-	struct reboot_request request;
-	char boot_id[64], self_id[PEER_ID_TEXT_SIZE];
-	bool is_first_attempt;
-	bool is_drained, is_healthy; /* as of the last read_status() */
-	bool has_forecast;           /* likewise; false for a daemon of an earlier release */
-	bool is_holder;              /* of any service */
-	bool may_have_drained, may_have_turn;
-	bool has_waited_for_turn;
-	json_t *result; /* of the last call; the next call frees it */
-	struct view_error error;
-	char reason[REASON_SIZE];
-};
 
 static volatile sig_atomic_t is_terminated, request_fd = -1;
 
@@ -63,6 +44,15 @@ static void on_sigterm(int signum)
 	is_terminated = 1;
 	if (request_fd >= 0)
 		(void)shutdown(request_fd, SHUT_RDWR);
+}
+
+static void handle_signals(const struct handler *h, void (*action)(int signum))
+{
+	(void)signal(SIGTERM, action);
+	if (!h->local_timeout_ms)
+		return;
+	(void)signal(SIGINT, action);
+	(void)signal(SIGHUP, action);
 }
 
 static int64_t read_wall_ms(void)
@@ -172,6 +162,7 @@ static enum step_result read_status(struct handler *h)
 		return reject_reply(h, "node.status");
 	(void)snprintf(h->self_id, sizeof(h->self_id), "%s", status.peer_id);
 	h->is_drained = status.is_drained;
+	h->drained_sec = view_read_drained_sec(h->result);
 	h->has_forecast = status.forecast.is_present;
 	h->is_healthy = status.state == VIEW_NODE_HEALTHY;
 	view_status_deinit(&status);
@@ -383,6 +374,8 @@ static enum step_result check_turn(struct handler *h)
 		turn = REBOOT_TURN_EXPIRED;
 	if (turn == REBOOT_TURN_TAKEN) {
 		h->has_waited_for_turn = true;
+		if (h->local_timeout_ms) /* any number of servers may be ahead, and each turn expires */
+			reboot_set_deadlines(&h->request, read_wall_ms(), h->local_timeout_ms);
 		return set_reason(h, STEP_WAITING, "another run is rebooting %s", owner);
 	}
 	if (turn == REBOOT_TURN_EXPIRED && h->has_waited_for_turn)
@@ -451,6 +444,13 @@ static enum step_result take_turn(struct handler *h)
 	return result == STEP_DONE ? update_turn(h, write_own_turn) : result;
 }
 
+static enum step_result await_turn(struct handler *h)
+{
+	const enum step_result result = take_turn(h);
+
+	return result == STEP_WAITING && read_wall_ms() >= h->request.start_by_ms ? STEP_FAILED : result;
+}
+
 static enum step_result release_turn(struct handler *h)
 {
 	return update_turn(h, delete_own_turn);
@@ -502,8 +502,10 @@ static enum step_result run_reboot_command(struct handler *h)
 		.shell = h->command, .timeout_ms = h->request.ready_by_ms - read_wall_ms(), .may_daemonize = true};
 	struct child child = CHILD_INIT;
 
+	if (h->record_drain && !h->record_drain(h))
+		return STEP_FAILED;
 	/* From here on the server may go down at any time, so it stays drained and keeps the turn. */
-	(void)signal(SIGTERM, SIG_DFL);
+	handle_signals(h, SIG_DFL);
 	if (is_terminated)
 		return STEP_FAILED;
 	out_note(h->c, "rebooting");
@@ -528,12 +530,14 @@ static json_t *encode_failure(const char *lead, const char *reason)
 	return json_pack("{s:b, s:o}", "ok", 0, "reason", msg_output_to_json(bytes_str(text)));
 }
 
-/* Returns only if the sender has stopped the request. After any other SIGTERM, the next attempt continues it. */
+/* Returns only if the reboot is local, or the sender has stopped the request.
+ * After any other SIGTERM, the next attempt continues it. */
 static void exit_unless_stopped(struct handler *h)
 {
 	rpc_close(h->c);
-	(void)call_daemon(h, "msg.get", json_pack("{s:s*}", "id", getenv("P2POS_MSG_ID")));
-	if (view_read_command_state(view_unwrap_message(h->result)) != COMMAND_STOPPING) {
+	if (!h->local_timeout_ms)
+		(void)call_daemon(h, "msg.get", json_pack("{s:s*}", "id", getenv("P2POS_MSG_ID")));
+	if (!h->local_timeout_ms && view_read_command_state(view_unwrap_message(h->result)) != COMMAND_STOPPING) {
 		(void)signal(SIGTERM, SIG_DFL);
 		(void)raise(SIGTERM);
 	}
@@ -546,7 +550,7 @@ static json_t *abandon_reboot(struct handler *h)
 	const char *lead = "not rebooted: ";
 	char reason[REASON_SIZE];
 
-	(void)signal(SIGTERM, SIG_IGN);
+	handle_signals(h, SIG_IGN);
 	if (is_terminated)
 		exit_unless_stopped(h);
 	memcpy(reason, h->reason, sizeof(reason));
@@ -557,21 +561,23 @@ static json_t *abandon_reboot(struct handler *h)
 	return encode_failure(lead, reason);
 }
 
-/* The shutdown ends this process, so it returns only after a failure. */
-static json_t *begin_reboot(struct handler *h)
+json_t *reboot_begin(struct handler *h)
 {
 	/* The second safety check waits until the PostgreSQL standbys follow the new primary. */
-	static enum step_result (*const steps[])(struct handler *h) = {take_turn, check_inhibitors, check_safety,
+	static enum step_result (*const steps[])(struct handler *h) = {check_inhibitors, check_safety,
 		drain_node, check_safety, check_still_uninhibited, check_still_drained, check_start_time,
 		run_reboot_command};
 
-	(void)signal(SIGTERM, on_sigterm);
+	handle_signals(h, on_sigterm);
+	if (!repeat_step(h, await_turn, INT64_MAX))
+		return abandon_reboot(h);
 	for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++)
 		if (!repeat_step(h, steps[i], h->request.start_by_ms))
 			return abandon_reboot(h);
 	while (read_wall_ms() < h->request.ready_by_ms)
 		cli_pause_ms(POLL_MS);
-	return encode_failure("not rebooted: ", "the reboot command has had no effect yet; the server stays drained");
+	(void)set_reason(h, STEP_FAILED, "the reboot command has had no effect");
+	return abandon_reboot(h);
 }
 
 static json_t *confirm_reboot(struct handler *h)
@@ -583,24 +589,28 @@ static json_t *confirm_reboot(struct handler *h)
 	return json_pack("{s:b}", "ok", 1);
 }
 
+json_t *reboot_resume(struct handler *h)
+{
+	if (!repeat_step(h, undrain_node, read_wall_ms() + UNDO_MS))
+		return encode_failure("rebooted, but it is still drained: ", h->reason);
+	return confirm_reboot(h);
+}
+
 static json_t *answer_reboot(struct handler *h)
 {
 	h->may_have_drained = h->may_have_turn = !h->is_first_attempt;
 	switch (reboot_choose_action(&h->request, h->boot_id, h->is_first_attempt, read_wall_ms())) {
-	case REBOOT_BEGIN: return begin_reboot(h);
+	case REBOOT_BEGIN: return reboot_begin(h);
 	case REBOOT_TOO_LATE:
 		(void)set_reason(h, STEP_FAILED, "the request arrived too late");
 		return abandon_reboot(h);
-	case REBOOT_RESUME:
-		if (!repeat_step(h, undrain_node, read_wall_ms() + UNDO_MS))
-			return encode_failure("rebooted, but it is still drained: ", h->reason);
-		break;
+	case REBOOT_RESUME: return reboot_resume(h);
 	case REBOOT_CONFIRM: break;
 	}
 	return confirm_reboot(h);
 }
 
-static json_t *answer_check(struct handler *h)
+json_t *reboot_check(struct handler *h)
 {
 	json_t *warnings, *x;
 	size_t i;
@@ -621,12 +631,17 @@ static json_t *answer_check(struct handler *h)
 		"holder", h->is_holder, "warnings", warnings, "force", encode_force(h));
 }
 
+bool reboot_read_state(struct handler *h)
+{
+	return read_boot_id(h) && repeat_step(h, read_status, read_wall_ms() + UNDO_MS);
+}
+
 static json_t *answer_request(struct handler *h, json_t *request)
 {
-	if (!read_boot_id(h) || !repeat_step(h, read_status, read_wall_ms() + UNDO_MS))
+	if (!reboot_read_state(h))
 		return encode_failure("", h->reason);
 	if (view_is_reboot_check(request, &h->request.is_forced))
-		return answer_check(h);
+		return reboot_check(h);
 	if (!reboot_decode_request(request, &h->request))
 		return encode_failure("", "the request is invalid, or needs a later release");
 	return answer_reboot(h);

@@ -16,4 +16,8 @@
 /* `command` is the shell command that reboots this machine. Returns the exit code. */
 int reboot_handler_run(struct cli *c, const char *command);
 
+/* reboot_local.c: `node reboot` without servers, and `node reboot --resume`. Both return the exit code. */
+int reboot_local_run(struct cli *c, int64_t timeout_ms);
+int reboot_local_resume(struct cli *c);
+
 #endif

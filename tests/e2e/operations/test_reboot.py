@@ -3,6 +3,7 @@
 import json
 import os
 import random
+import re
 import signal
 import subprocess
 import time
@@ -12,13 +13,18 @@ from typing import Any
 
 from lib.abilities import needs
 from lib.candidate import read_service
+from lib.containers import boot_cluster
 from lib.older import OLDER_RUNNER
 from lib.services import Supervisor
-from p2pos import (P2POSCTL, PATIENCE, Cluster, Line, Node, find_sanitizer_report, is_older_before, long_test, needs_older,
-                   wait_until)
+from p2pos import (P2POSCTL, PATIENCE, ROOT, Cluster, Line, Node, find_sanitizer_report, is_older_before, long_test,
+                   needs_older, wait_until)
 
 Run = subprocess.Popen[str]
 WITH_BOOT_ID = 'mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"'
+# The server's own /run and /var/lib, and a stub in place of every systemctl.
+AS_ROOT = """set -e; mount --bind "$0/boot_id" /proc/sys/kernel/random/boot_id; mount --bind "$0/bin/systemctl" /usr/bin/systemctl
+mount --bind "$0/run" /run; mount --bind "$0/lib" /var/lib; eval "$1"
+"""
 BACKUP_LOCK = ["shutdown:sleep", "backup\a", "nightly", "block", 34, 4242]
 INHIBITED = "(PID 4242, UID 34): nightly"
 
@@ -213,6 +219,126 @@ class Rolling(WithServers):
                                            "--wait", "reply", *signing, check=False).out)
 
 
+class Local(WithServers):
+    """`node reboot` without servers. The test runs the command of p2pos-resume.service after each boot."""
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        for s in cls.servers:
+            top = s.node.dir
+            for folder in "run/p2pos", "lib":
+                (top / folder).mkdir(parents=True)
+            (top / "run/p2pos/p2posd.sock").symlink_to(s.node.socket)
+            (top / "bin/p2posctl").symlink_to(P2POSCTL)
+            (top / "bin/systemctl").write_text(f"""#!/bin/sh
+[ $1 = reboot ] || exec grep ^Wants= {ROOT}/packaging/systemd/p2posd.service.in
+test ! -e {s.inhibited} && touch {s.asked}
+""")
+            (top / "bin/systemctl").chmod(0o755)
+
+    def type(self, s: Server, line: str) -> Run:
+        with s.log.open("ab") as log:
+            run = self.enterContext(subprocess.Popen(
+                ["unshare", "--mount", "sh", "-c", AS_ROOT, s.node.dir, line], text=True,
+                stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
+                env={**os.environ, "PATH": f"{s.busctl.parent}:/usr/bin:/bin"}))
+        self.addCleanup(self.end, run)
+        return run
+
+    def end(self, run: Run) -> None:
+        if run.poll() is None:
+            os.killpg(run.pid, signal.SIGKILL)
+            run.wait()
+
+    def resume(self, s: Server) -> Run:
+        unit = (ROOT / "packaging/systemd/p2pos-resume.service.in").read_text()
+        return self.type(s, unit.partition("ExecStart=@bindir@/")[2])
+
+    def reboot(self, s: Server, run: Run) -> None:
+        s.shut_down()
+        self.end(run)
+        s.boot()
+
+    def assert_fails(self, s: Server, run: Run, code: int, text: str) -> None:
+        self.assertEqual(run.wait(PATIENCE), code, s.log.read_text())
+        self.assertIn(text, s.log.read_text())
+
+    def test_servers_that_run_the_cron_line_of_the_guide_take_turns(self):
+        [line] = re.findall(r"^30 4 .* root (.*)", (ROOT / "docs/guides/operations.md").read_text(), re.M)
+        a, b, c = self.servers
+        self.assertEqual(self.type(c, line).wait(PATIENCE), 0)
+        for s in a, b:
+            (s.node.dir / "run/reboot-required").touch()
+        runs = {s: self.type(s, line) for s in (a, b)}
+        first = self.wait_next()
+        self.assert_fails(first, self.type(first, line), 1, "a reboot of this server is in progress")
+        first.broken.touch()
+        self.reboot(first, runs.pop(first))
+        resumed = self.resume(first)
+        first.wait_log("service 'web' is not ready")
+        self.assertEqual(self.list_drained(), [])
+        first.broken.unlink()
+        self.assertEqual(resumed.wait(PATIENCE), 0)
+        [(second, run)] = runs.items()
+        self.reboot(second, run)
+        self.assertEqual(self.resume(second).wait(PATIENCE), 0)
+        self.assertEqual((self.list_drained(), list((second.node.dir / "lib").iterdir())), ([], []))
+        self.assertIsNone(c.node.rpc("lease.value", lease="restart")["value"])
+
+    def test_the_drain_of_an_operator_survives(self):
+        b = self.servers[1]
+        b.node.ctl("node", "drain", "--wait")
+        self.addCleanup(b.node.ctl, "node", "undrain")
+        self.reboot(b, self.type(b, "p2posctl node reboot --yes"))
+        self.assertEqual(self.resume(b).wait(PATIENCE), 0)
+        self.assertEqual(self.list_drained(), [b])
+
+    def test_a_reboot_that_does_not_happen_leaves_no_drain(self):
+        a, b, _ = self.servers
+        for options, text in (("", "--yes"), ("--yes --admin-key @admin.key", "name the servers"),
+                              ("--yes --socket /run/other", "name the servers")):
+            self.assert_fails(b, self.type(b, f"p2posctl node reboot {options}"), 64, text)
+        self.assertEqual(self.type(b, "p2posctl node reboot --dry-run").wait(PATIENCE), 0)
+        b.inhibited.touch()
+        self.addCleanup(b.inhibited.unlink)
+        self.assert_fails(b, self.type(b, "p2posctl node reboot --yes"), 1, "the reboot command exited with code 1")
+        self.assertEqual((self.list_drained(), list((b.node.dir / "lib").iterdir())), ([], []))
+        b.replace_busctl("p2posctl rpc call node.status --field node.drained_at | grep -q Z && kill -HUP $(cat /run/pid); exit 1")
+        self.addCleanup(b.replace_busctl)
+        self.assert_fails(b, self.type(b, "p2posctl node reboot --yes & echo $! >/run/pid; wait $!"), 1, "was stopped")
+        self.assertEqual(self.list_drained(), [])
+        self.assertIsNone(a.node.rpc("lease.value", lease="restart")["value"])
+
+    def test_the_only_candidate_of_a_service_needs_force(self):
+        b = self.servers[1]
+        billing = Supervisor(b.node, "billing", ["--", "sleep", "1000"])
+        self.addCleanup(b.node.ctl, "service", "remove", "billing", "--yes", check=False)
+        self.addCleanup(billing.end)
+        wait_until("it runs", lambda: (read_service(b.node, "billing") or {}).get("state") == "running")
+        self.assert_fails(b, self.type(b, "p2posctl node reboot --yes"), 1, "service 'billing' runs on this node")
+        self.finish(self.start(b.id), "failed", reason="--force")
+        b.inhibited.touch()
+        self.addCleanup(b.inhibited.unlink)
+        self.assert_fails(b, self.type(b, "p2posctl node reboot --yes --force"), 1, "the reboot command exited with code 1")
+        self.finish(self.start(b.id, "--force"), "failed", reason="the reboot command exited with code 1")
+
+
+@long_test
+class Booted(unittest.TestCase):
+    def test_a_container_that_reboots_itself_returns_to_service(self):
+        witness, _, server = boot_cluster(self, 3)
+        server.do("systemctl add-wants tutorial.target p2posd.service")
+        server.do("systemd-run p2posctl node reboot --yes")
+        self.assertEqual(server.nspawn.wait(PATIENCE), 133)  # it asks to be started again
+        witness.wait("p2posctl member list --state away | grep web3")
+        server.__exit__()
+        server.__enter__().wait_for_boot()
+        server.wait("journalctl -b -u p2pos-resume | grep 'rebooted and ready'")
+        server.do("test ! -e /var/lib/p2pos-reboot.json")
+        self.assertEqual(server.do("p2posctl node undrain --field changed"), "false\n")
+
+
 @long_test
 class Faults(WithServers):
     def test_nothing_reboots_without_consent(self):
@@ -276,10 +402,10 @@ class Faults(WithServers):
         b = self.servers[1]
         run = self.start(b.id, "--timeout", "15s")
         self.wait_next().asked.unlink()
-        self.addCleanup(b.node.ctl, "node", "undrain")
         b.node.stop()
         b.node.start()
         self.finish(run, "failed", reason="has had no effect")
+        self.assertEqual(self.list_drained(), [])
 
 
 @long_test
