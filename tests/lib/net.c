@@ -247,7 +247,8 @@ void net_renumber(struct net *n, unsigned host)
 	list_each (node, &n->pipes) {
 		struct net_pipe *p = list_entry(node, struct net_pipe, node);
 
-		p->stranded |= p->end[0].host == host || p->end[1].host == host;
+		if (!p->is_spare)
+			p->stranded |= p->end[0].host == host || p->end[1].host == host;
 	}
 }
 
@@ -327,6 +328,11 @@ void net_send(struct net_pipe *p, unsigned end, struct bytes m)
 	p->net->messages++;
 	p->net->bytes += m.len;
 	net_queue(p, end, m, false);
+}
+
+void net_use_spare(struct net_pipe *p)
+{
+	p->is_spare = true;
 }
 
 void net_is_quic(struct net_pipe *p)

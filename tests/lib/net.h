@@ -95,6 +95,8 @@ void net_send(struct net_pipe *p, unsigned end, struct bytes m);
 void net_poke(struct net_pipe *p, unsigned end);
 /* QUIC pipes then repeat a lost packet every 100 ms for 10 s, as the daemon does on connections that carry leases. */
 void net_repeat_quic(struct net *n);
+/* The pipe runs in a second network, which net_renumber() does not affect. */
+void net_use_spare(struct net_pipe *p);
 void net_is_quic(struct net_pipe *p); /* from now on */
 /* Closes; nothing more is told to this end. */
 void net_close(struct net_pipe *p, unsigned end);

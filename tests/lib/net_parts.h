@@ -38,6 +38,7 @@ struct net_pipe {
 	uint64_t ref;
 	bool established, failed;
 	bool is_quic;
+	bool is_spare; /* see net_use_spare() */
 	bool stranded; /* one of its addresses is gone */
 	unsigned relay; /* NET_NOWHERE if it is direct */
 	unsigned syn_tries;

@@ -77,6 +77,8 @@ bool town_start_attempt(struct town *t, const struct node *n, const struct plan 
 	bool is_circuit = maddr_kind(&p->addrs[p->at]) == MADDR_CIRCUIT;
 	struct net_pipe *attempt = is_circuit ? dial_circuit(t, n, p) : dial_directly(t, n, p);
 
+	if (attempt && !is_circuit && town_is_spare(&p->addrs[p->at]))
+		net_use_spare(attempt);
 	/* The daemon overlaps its attempts. Here they follow each other, so an unanswered one must end early. */
 	if (attempt && t->has_relays)
 		net_limit_connect(attempt, p->at + 1 < p->count ? DIAL_LANE_MS : DIAL_CONNECT_MS);

@@ -99,76 +99,71 @@ static void members_find_each_other_through_a_hub_without_peer_records(void **st
 
 struct network_loss {
 	unsigned who;
-	uint64_t old_conns[DUAL_HOMED];
+	struct core_member before[DUAL_HOMED]; /* as each node saw that host */
 };
 
-static uint64_t find_conn(struct town *t, unsigned node, unsigned other)
+static struct core_member find_member(struct town *t, unsigned node, unsigned other)
 {
 	struct peer_id id = town_id(t, other);
 	struct core_member m;
 
 	assert_true(core_member_get(town_core(t, node), &id, town_wall(t, node), town_now(t), &m));
-	return m.conn;
+	return m;
 }
 
-/* A connection may have begun in either network, so the address of its replacement proves nothing. */
-static bool has_replaced_all_conns(struct town *t, void *of)
+/* A connection that began in the second network needs no replacement. */
+static bool has_replaced_cut_conns(struct town *t, void *of)
 {
 	const struct network_loss *loss = of;
 
 	for (unsigned i = 0; i < DUAL_HOMED; i++) {
-		uint64_t conn = find_conn(t, i, loss->who);
+		uint64_t conn = find_member(t, i, loss->who).conn;
 
-		if (i != loss->who && (!conn || conn == loss->old_conns[i]))
+		if (i == loss->who || town_is_spare(&loss->before[i].addr))
+			continue;
+		if (!conn || conn == loss->before[i].conn)
 			return false;
 	}
 	return true;
 }
 
-/* town_renumber() also cuts such connections, as if both networks had failed. */
-static unsigned count_spare_conns(struct town *t, unsigned who)
+/* A host in two networks loses the first one. Returns the time until the second has taken over. */
+static int64_t lose_network(uint64_t seed, bool quic)
 {
-	struct peer_id id = town_id(t, who);
-	struct core_member m;
-	unsigned count = 0;
+	struct town *t = town_new(&(struct town_opts){
+		.nodes = DUAL_HOMED, .members = DUAL_HOMED, .seed = seed, .quic = quic, .spare = true});
+	struct network_loss loss = {.who = (unsigned)(seed % DUAL_HOMED)};
+	struct town_count before;
+	mono_t from;
+	int64_t ms;
 
+	town_run(t, 30000 + (int64_t)rng_below(net_rng(town_net(t)), 5000));
+	before = town_count(t);
+	from = town_now(t);
 	for (unsigned i = 0; i < DUAL_HOMED; i++)
-		if (i != who && core_member_get(town_core(t, i), &id, town_wall(t, i), town_now(t), &m))
-			count += town_is_spare(&m.addr);
-	return count;
+		loss.before[i] = find_member(t, i, loss.who);
+	town_renumber(t, loss.who);
+	assert_true(town_run_until(t, has_replaced_cut_conns, &loss, 20000));
+	ms = mono_since_ms(town_now(t), from);
+	town_run(t, 10000);
+	assert_int_equal(town_count(t).downs, before.downs);
+	assert_false(town_alerted(t, !loss.who, "identity_conflict"));
+	town_free(t);
+	return ms;
 }
 
-/* A host in two networks loses the one that its connections use. */
 static void check_network_loss(bool quic, int64_t mean_max, int64_t worst_max)
 {
 	int64_t sum = 0, worst = 0, runs = 0, mean;
 
 	for (uint64_t seed = seeds_first(); seed < seeds_end(50); seed++, runs++) {
-		struct town *t = town_new(&(struct town_opts){
-			.nodes = DUAL_HOMED, .members = DUAL_HOMED, .seed = seed, .quic = quic, .spare = true});
-		unsigned who = (unsigned)(seed % DUAL_HOMED);
-		struct network_loss loss = {.who = who};
-		struct town_count before;
-		unsigned spare_conns;
-		mono_t from;
-		int64_t ms;
+		const int64_t ms = lose_network(seed, quic);
 
-		town_run(t, 30000 + (int64_t)rng_below(net_rng(town_net(t)), 5000));
-		spare_conns = count_spare_conns(t, who);
-		before = town_count(t);
-		from = town_now(t);
-		for (unsigned i = 0; i < DUAL_HOMED; i++)
-			loss.old_conns[i] = find_conn(t, i, who);
-		town_renumber(t, who);
-		assert_true(town_run_until(t, has_replaced_all_conns, &loss, 20000));
-		ms = mono_since_ms(town_now(t), from);
 		sum += ms;
 		worst = ms > worst ? ms : worst;
-		town_run(t, 10000);
-		assert_in_range(town_count(t).downs - before.downs, 0, 2 * spare_conns);
-		assert_false(town_alerted(t, !who, "identity_conflict"));
-		town_free(t);
 	}
+	/* One of the connections is in the second network from the start. */
+	assert_in_range(lose_network(94340616, quic), 1, worst_max);
 	mean = runs ? sum / runs : 0;
 	print_message("%s: the second network takes over after %lld ms on average, %lld ms at worst\n",
 		quic ? "QUIC" : "TCP", (long long)mean, (long long)worst);
