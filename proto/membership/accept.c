@@ -382,15 +382,21 @@ static bool may_vouch(const struct members *m, const struct snapshot *s, const s
 	return from && authority_is_superseded(m, s) && members_is_agreed_voter(m, from->peer);
 }
 
-/* Returns why the verified snapshot cannot be taken from this sender, or SNAPSHOT_OK. */
-static enum snapshot_reason check_authority(struct accept *a, const struct snapshot *s, enum snapshot_source source,
-	const struct membership_conn *from, wall_t wall, mono_t now)
+/* Returns whether no number of voters could make up for a revocation. */
+static bool is_beyond_confirmation(const struct members *m, const struct snapshot *s)
+{
+	return authority_is_revoked(m, s) && !authority_may_predate_revocation(m, s);
+}
+
+/* Returns why the verified snapshot cannot be taken from this source, or SNAPSHOT_OK. */
+static enum snapshot_reason check_authority(
+	struct accept *a, const struct snapshot *s, enum snapshot_source source, wall_t wall)
 {
 	const struct members *m = a->o.members;
 	enum snapshot_reason refusal = members_refuses(m, s) ? SNAPSHOT_ISSUER_REVOKED : SNAPSHOT_BASIS;
 
 	if (authority_is_revoked(m, s)) {
-		if (!authority_may_predate_revocation(m, s))
+		if (is_beyond_confirmation(m, s))
 			return refusal;
 	} else if (authority_is_superseded(m, s)) {
 		refusal = SNAPSHOT_STALE;
@@ -398,13 +404,27 @@ static enum snapshot_reason check_authority(struct accept *a, const struct snaps
 	} else if (!authority_doubts_basis(m, s, wall)) {
 		return SNAPSHOT_OK;
 	}
-	if (source == SNAPSHOT_PULLED) /* take_pulled() asks for confirmation */
-		return SNAPSHOT_OK;
-	if (may_vouch(m, s, from)) {
-		spread_queue_pull(a->o.spread, from);
-		spread_pulls(a->o.spread, now);
-	}
-	return refusal;
+	return source == SNAPSHOT_PULLED ? SNAPSHOT_OK : refusal; /* take_pulled() asks for confirmation */
+}
+
+/* Lets a snapshot that check_authority() has refused wait for the voters, by pulling it. A peer refuses the pulls of a
+ * node that it has removed, so its push then counts as the response. May take over `s`. */
+static void seek_confirmation(
+	struct accept *a, struct snapshot *s, const struct membership_conn *from, wall_t wall, mono_t now)
+{
+	const struct members *m = a->o.members;
+
+	if (is_beyond_confirmation(m, s))
+		return;
+	if (!may_vouch(m, s, from))
+		return;
+	spread_queue_pull(a->o.spread, from);
+	spread_pulls(a->o.spread, now);
+	if (spread_is_listed(a->o.spread, s))
+		return;
+	if (m->late && snapshot_cmp(&m->late->s, s) == 0)
+		return;
+	take_pulled(a, judged_new(s, SNAPSHOT_PULLED, from->peer, 0), wall, now);
 }
 
 static enum accept_result accept_offer(struct accept *a, struct snapshot *take_s, enum snapshot_source source,
@@ -462,14 +482,16 @@ static enum accept_result accept_offer(struct accept *a, struct snapshot *take_s
 		membership_emit_on(a->o.events, MEMBERSHIP_SENDER_IS_ADMIN, from->id)->u.since = now;
 	keep_held(a, take_s, wall);
 	/* Only now, because a newer reset is adopted even from a revoked admin's snapshot. */
-	reason = check_authority(a, take_s, source, from, wall, now);
-	/* A removed node cannot pull the snapshot, so nothing else would show that it differs. */
-	if (reason != SNAPSHOT_OK && from && spread_left_out(a->o.spread, from, take_s))
-		note_refused(a, take_s, reason, wall);
-	if (reason == SNAPSHOT_OK && needs_reservation) /* the owner submits it to the voters */
-		reason = SNAPSHOT_UNCONFIRMED;
+	reason = check_authority(a, take_s, source, wall);
 	if (reason != SNAPSHOT_OK) {
+		if (from && spread_left_out(a->o.spread, from, take_s))
+			note_refused(a, take_s, reason, wall);
 		reject(a, token, source, from, reason);
+		seek_confirmation(a, take_s, from, wall, now);
+		goto out;
+	}
+	if (needs_reservation) { /* the owner submits it to the voters */
+		reject(a, token, source, from, SNAPSHOT_UNCONFIRMED);
 		goto out;
 	}
 	j = judged_new(take_s, source, from ? from->peer : NULL, token);

@@ -150,7 +150,6 @@ struct tally {
 	size_t with_snapshot; /* connections that have answered a pull and hold any snapshot */
 	size_t agreeing;      /* connections that hold this one */
 	size_t open;          /* dials and connections from which a response is still expected */
-	size_t members, members_agreeing; /* voters only, because a limited key can add any number of other members */
 };
 
 static struct tally count_sources(const struct snapshot_sources *from, const struct judged *j, mono_t now)
@@ -162,14 +161,11 @@ static struct tally count_sources(const struct snapshot_sources *from, const str
 		const struct membership_conn *l = &from->conns[i];
 		struct spread_status t = spread_status(l->spread);
 		bool agrees = t.has && snapshot_stamp_cmp(t.has, &s) == 0;
-		bool is_member = l->role == MEMBERSHIP_ROLE_MEMBER && !l->is_non_voting;
 
 		n.open += t.is_pulling || t.is_pull_queued ||
 			  (!l->is_identified && mono_since_ms(now, l->up) < MEMBERS_JOIN_MS);
 		n.with_snapshot += t.has_answered_pull && t.has;
 		n.agreeing += agrees;
-		n.members += is_member;
-		n.members_agreeing += is_member && agrees;
 	}
 	return n;
 }
@@ -240,25 +236,41 @@ static bool have_agreed_voters_chosen(const struct members *m, const struct snap
 	return quorum_count(m->agreed, m->agreed_count, is_holder, &holders).is_reached;
 }
 
-static struct judged *take_late(struct members *m, const struct snapshot_sources *from, mono_t now)
+static bool is_first_conn(const struct snapshot_sources *from, size_t index)
 {
-	size_t least = snapshot_voter_count(&m->held) <= 2 ? 1 : SOURCES_WANTED;
-	struct tally n;
+	for (size_t i = 0; i < index; i++)
+		if (peer_id_eq(from->conns[i].peer, from->conns[index].peer))
+			return false;
+	return true;
+}
+
+/* Only voters count, because a limited key can add any number of other members. The snapshot names them and not the
+ * role of the connection, so that a removed node can follow too. */
+static struct judged *take_late(struct members *m, const struct snapshot_sources *from)
+{
+	const size_t voters = snapshot_voter_count(&m->held), least = voters <= 2 ? 1 : SOURCES_WANTED;
+	struct holders holders = {.from = from};
+	size_t connected = 0, agreeing = 0;
 
 	if (!m->late)
 		return NULL;
 	if (have_agreed_voters_chosen(m, from))
 		return take_from(&m->late);
-	n = count_sources(from, m->late, now);
-	if (authority_needs_quorum(m, &m->late->s) &&
-		!quorum_of(n.members_agreeing, snapshot_voter_count(&m->held)).is_reached)
+	holders.stamp = snapshot_stamp(&m->late->s);
+	for (size_t i = 0; i < from->count; i++) {
+		if (!snapshot_is_voter(&m->held, from->conns[i].peer) || !is_first_conn(from, i))
+			continue;
+		connected++;
+		agreeing += is_holder(&holders, from->conns[i].peer);
+	}
+	if (authority_needs_quorum(m, &m->late->s) && !quorum_of(agreeing, voters).is_reached)
 		return NULL;
-	if (2 * n.members_agreeing <= n.members || n.members_agreeing < least)
+	if (2 * agreeing <= connected || agreeing < least)
 		return NULL;
 	return take_from(&m->late);
 }
 
 struct judged *authority_take(struct members *m, const struct snapshot_sources *from, bool time_is_up, mono_t now)
 {
-	return m->has_held ? take_late(m, from, now) : take_first(m, from, time_is_up, now);
+	return m->has_held ? take_late(m, from) : take_first(m, from, time_is_up, now);
 }

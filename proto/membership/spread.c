@@ -50,9 +50,14 @@ static bool is_member(const struct membership_conn *l)
 	return l->role == MEMBERSHIP_ROLE_MEMBER;
 }
 
+bool spread_is_listed(const struct spread *s, const struct snapshot *in)
+{
+	return snapshot_has_member(in, &s->self);
+}
+
 static bool is_configured(const struct spread *s)
 {
-	return snapshot_has_member(&s->members->held, &s->self);
+	return spread_is_listed(s, &s->members->held);
 }
 
 static bool has_at_least(const struct spread_conn *l, const struct snapshot_stamp *stamp)

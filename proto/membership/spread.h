@@ -128,6 +128,8 @@ struct spread_status spread_status(const struct spread_conn *l);
 bool spread_has_current(const struct spread *s, const struct spread_conn *l);
 /* The same, but the peer has sent or announced that snapshot. It also accepts a push from which it takes only the reset. */
 bool spread_has_shown_current(const struct spread *s, const struct spread_conn *l);
+/* Is this node a member in that snapshot? */
+bool spread_is_listed(const struct spread *s, const struct snapshot *in);
 size_t spread_count_pulls(const struct spread *s); /* in progress */
 
 #endif

@@ -238,6 +238,7 @@ static void an_expired_proof_needs_most_connected_members(void **state)
 	start_node(&n, MEMBERSHIP_ROLE_MEMBER);
 	load(&n, FIRST, 4, FIRST);
 	n.wall = at("2027-06-01T00:00:00Z");
+	n.peer[2] = person_id(1);
 	n.conn[2].role = MEMBERSHIP_ROLE_GUEST;
 	pull(&n, 0, SECOND);
 	pull(&n, 2, SECOND);

@@ -56,6 +56,7 @@ static void check_row(const struct row *r)
 	struct members m = {.join = join, .late = late, .has_held = r->held_members > 0};
 	struct spread_conn state[CONNS_MAX] = {0};
 	struct membership_conn conns[CONNS_MAX];
+	struct peer_id peers[CONNS_MAX];
 	struct snapshot_sources from = {.conns = conns, .count = strlen(r->conns), .known = r->known};
 	struct judged *taken;
 
@@ -70,7 +71,9 @@ static void check_row(const struct row *r)
 		state[i].pull_done = state[i].has_stamp || letter == 'n';
 		if (has)
 			state[i].has = snapshot_stamp(&has->s);
-		conns[i] = (struct membership_conn){.spread = &state[i],
+		peers[i] = person_id((uint8_t)(letter == r->conns[i] ? 1 + i : 0x11 + i));
+		conns[i] = (struct membership_conn){.peer = &peers[i],
+			.spread = &state[i],
 			.role = letter == r->conns[i] ? MEMBERSHIP_ROLE_GUEST : MEMBERSHIP_ROLE_MEMBER,
 			.is_identified = letter != 'u' && letter != 't',
 			.up = letter == 't' ? mono_add_ms(t0, -MEMBERS_JOIN_MS) : t0};
@@ -90,8 +93,8 @@ static void a_snapshot_is_taken_when_enough_sources_agree(void **state)
 		check_row(&rows[i]);
 }
 
-/* The agreed voters are the persons from 1, and none is a member. Each digit of `holders` is a connection to one
- * of them, or to person 9, that has the waiting snapshot. */
+/* The agreed voters are the persons from 1, and none is a member. The three voters of the current snapshot are A to C.
+ * Each character of `holders` is a connection to one of those, or to person 9, that has the waiting snapshot. */
 static bool follows_agreed_voters(size_t voter_count, const char *holders, bool is_superseded)
 {
 	struct members m = {.late = pulled("2026-06-01T12:02:00Z"), .has_held = true, .agreed_count = voter_count};
@@ -102,7 +105,7 @@ static bool follows_agreed_voters(size_t voter_count, const char *holders, bool 
 	struct judged *taken;
 	bool follows;
 
-	m.held = snapshot_of("2026-06-01T12:00:00Z", 2);
+	m.held = snapshot_of("2026-06-01T12:00:00Z", 3);
 	m.late->s.chain = chain_after(NULL, NULL);
 	if (is_superseded)
 		memcpy(m.premature.hashes[0], m.late->s.hash, SNAPSHOT_HASH_BYTES);
@@ -131,11 +134,20 @@ static void a_quorum_of_the_agreed_voters_settles_a_superseded_snapshot(void **s
 	assert_false(follows_agreed_voters(3, "123", false)); /* it waits for another reason */
 }
 
+static void each_voter_counts_once_whatever_the_role_of_its_connection(void **state)
+{
+	(void)state;
+	assert_true(follows_agreed_voters(0, "AB", true));
+	assert_false(follows_agreed_voters(0, "AA", true));
+	assert_false(follows_agreed_voters(0, "A9", true));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_snapshot_is_taken_when_enough_sources_agree),
 		cmocka_unit_test(a_quorum_of_the_agreed_voters_settles_a_superseded_snapshot),
+		cmocka_unit_test(each_voter_counts_once_whatever_the_role_of_its_connection),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
