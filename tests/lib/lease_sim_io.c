@@ -116,6 +116,10 @@ static void send_request(struct lease_sim *s, unsigned node, const struct leases
 	struct buf text = BUF_INIT;
 	int err;
 
+	/* As daemon/lease/drive.c does. Two voters that are being demoted have no connection otherwise. */
+	if (s->has_cores && d->kind == LEASES_VOTERS_ASK &&
+		leases_need_conn(s->nodes[node].leases, &d->peer, sim_mono(s, &s->nodes[node])))
+		core_request_conn(town_core(s->town, node), &d->peer, town_now(s->town));
 	if (send_on_channel(s, node, d))
 		return;
 	if (s->nodes[node].is_old || s->nodes[r.peer].is_old)
