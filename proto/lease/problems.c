@@ -40,6 +40,9 @@ const char *lease_problems_fix(const struct lease_problems *p, const struct leas
 		return "wait: the forced change is resetting the voters";
 	if (p->outage == LEASE_OUTAGE_RECOVERING && voters_are_suspended(l)) /* a reset could cause a split brain */
 		return "let this restored node confirm its membership; for details: p2posctl explain";
+	if (p->outage == LEASE_OUTAGE_RECOVERING && voters_are_unknown_to_all(l))
+		return "shut down the removed servers, which may still be the voters; then reset the voters from this "
+		       "node: p2posctl member re-sign --force --admin-key @admin.key";
 	/* The change may have been forced on another node, whose reset takes a few seconds. */
 	if (p->outage == LEASE_OUTAGE_BLOCKED && mono_since_ms(p->updated_at, p->found_at) < LEASE_OUTAGE_AFTER_MS)
 		return NULL;
@@ -74,6 +77,8 @@ bool leases_were_used(const struct leases *l)
 
 bool leases_is_lost_voter(const struct leases *l)
 {
+	if (voters_are_unknown_to_all(l))
+		return true;
 	if (voters_get_standing(l) != VOTER_LOST || voters_are_known(l))
 		return false;
 	return voter_set_has(&voters_get_config(l)->voters, &l->self);

@@ -69,7 +69,8 @@ void lease_problems_deinit(struct lease_problems *p);
 
 /* Has this node seen any sign of a lease, now or before its last start? */
 bool leases_were_used(const struct leases *l);
-/* Is this node an agreed voter that has lost its state, and has not recovered it yet? */
+/* Is this node an agreed voter that has lost its state and has not recovered it yet, or a voting member of a cluster in
+ * which no member knows the voters? */
 bool leases_is_lost_voter(const struct leases *l);
 
 /* The voter number `i`, from 0, of the agreed set or else of the members. Returns false beyond the last. */

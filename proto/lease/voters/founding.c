@@ -44,7 +44,7 @@ void founding_note_members(struct leases *l)
 {
 	struct voters *v = l->voters;
 
-	v->is_stranded = v->has_own_list = v->has_seen_lost_link = v->are_all_lost = false;
+	v->is_stranded = v->are_unknown = v->has_own_list = v->has_seen_lost_link = v->are_all_lost = false;
 	if (must_doubt_legacy(l)) {
 		v->standing = VOTER_NEW;
 		v->is_unused_key = false;
@@ -59,6 +59,15 @@ void founding_note_members(struct leases *l)
 	}
 }
 
+/* Links are not signed, so a removed server could name any voters. Only an operator can rule out that others still grant
+ * leases. */
+static bool has_no_informant(const struct leases *l)
+{
+	const size_t answers = count_voting(l, knows_no_link).votes + count_non_voting(l, knows_no_link);
+
+	return answers == l->member_count + l->non_voting_count && founding_may_miss_voters(l);
+}
+
 void founding_note_poll(struct leases *l)
 {
 	struct voters *v = l->voters;
@@ -67,7 +76,7 @@ void founding_note_poll(struct leases *l)
 	v->is_quorum_lost = round_count(&v->round, link->ids, link->count, round_has_lost_state).is_reached;
 	v->has_foreign_member = round_find_outcome(l, PEER_FOREIGN) != NULL;
 	v->are_all_lost = count_voting(l, round_has_lost_state).votes == l->member_count;
-	v->is_stranded = false;
+	v->is_stranded = v->are_unknown = false;
 	if (v->config.epoch > 0)
 		return;
 	if (!count_voting(l, knows_no_link).is_reached)
@@ -79,6 +88,7 @@ void founding_note_poll(struct leases *l)
 		v->is_founder = true;
 		voters_mark_changed(l);
 	}
+	v->are_unknown = has_no_informant(l);
 }
 
 bool founding_has_restored_link(const struct leases *l)

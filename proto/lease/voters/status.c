@@ -32,6 +32,11 @@ bool voters_are_known(const struct leases *l)
 	return l->voters->standing == VOTER_KNOWN || l->voters->is_recovered;
 }
 
+bool voters_are_unknown_to_all(const struct leases *l)
+{
+	return l->voters->are_unknown && !voters_are_agreed(l) && !voters_are_known(l);
+}
+
 bool voters_may_be_reset(const struct leases *l)
 {
 	return l->voters->is_forced;

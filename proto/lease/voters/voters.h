@@ -109,6 +109,8 @@ uint64_t voters_get_imported_epoch(const struct leases *l);
 mono_t voters_get_adoption_time(const struct leases *l);
 /* Has this node kept its state, or learned the chain again after losing it (L-10)? */
 bool voters_are_known(const struct leases *l);
+/* Have all members answered without a link, although there may be voters (L-22)? Only a reset ends that. */
+bool voters_are_unknown_to_all(const struct leases *l);
 bool voters_may_be_reset(const struct leases *l);
 bool voters_have_heard_of_leases(const struct leases *l);
 

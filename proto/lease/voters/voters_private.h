@@ -35,6 +35,7 @@ struct voters {
 	bool is_importing;  /* the promises have been fetched and are being written */
 	bool is_blocked;    /* in the last poll, no quorum of the present voters could take part */
 	bool is_stranded;   /* in the last poll, a quorum of the members knew of no voter set at all */
+	bool are_unknown;   /* all members have answered it, and only removed servers could know the voters */
 	bool has_own_list;  /* an operator gave it the membership when it had none, and that may be the first */
 	bool has_seen_lost_link; /* a non-voting member has shown that the members are the voters */
 	bool has_foreign_member; /* in the last poll, a voting member spoke no lease protocol */

@@ -15,6 +15,8 @@ REMOVE = ("bring the offline voters back; only if they are shut down for good, r
           "p2posctl member remove ID --force --admin-key @admin.key")
 RESET = ("bring the offline voters back; only if they are shut down for good, reset the voters from this "
          "node: p2posctl member re-sign --force --admin-key @admin.key")
+UNKNOWN = ("shut down the removed servers, which may still be the voters; then reset the voters from this "
+           "node: p2posctl member re-sign --force --admin-key @admin.key")
 DISMISS = "find the cause: p2posctl lease list; if its program has ended for good: p2posctl lease release %s"
 
 
@@ -176,6 +178,31 @@ class Problems(unittest.TestCase):
                 console.follow(find_hint(RESET, console.type("p2posctl lease list")))
                 wait_held(intact)
                 wait_until("the outage has ended", lambda: not outage(intact) and not outage(wiped))
+
+    @long_test
+    @runs(UNKNOWN)
+    def test_members_that_know_no_voters_wait_for_a_reset_and_say_so(self) -> None:
+        with Cluster(2) as c:
+            removed, wiped = c.form()
+            wait_voter_set(removed, wiped)
+            new = c.add()
+            new.join(c.join_string)
+            new.configure(init_connections=[{"type": "multiaddr", "address": wiped.addr}])
+            wiped.stop()
+            for file in wiped.dir.glob("p2pos.db*"):
+                file.unlink()
+            (c.dir / "members").write_text(f"{wiped.peer_id}\n{new.peer_id}\n")
+            removed.ctl("member", "set", f"@{c.dir}/members", "--admin-key", c.admin_key, "--yes", "--force")
+            wiped.start()
+            new.start()
+            wait_until("both report it without a request", lambda: outage(wiped) == outage(new) == "recovering")
+            self.assertEqual(wiped.status()["verdict"]["code"], "leases_unavailable")
+            removed.stop()
+            console = Console(wiped)
+            console.follow(find_hint(UNKNOWN, console.type("p2posctl lease list")))
+            with wanting(new):
+                wait_held(new)
+            wait_until("the outage has ended", lambda: not outage(wiped) and not outage(new))
 
     @long_test
     @runs(RESET)

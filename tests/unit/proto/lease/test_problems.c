@@ -281,6 +281,32 @@ static void a_recovery_that_cannot_finish_is_reported_on_both_nodes(void **state
 	assert_recovered(1);
 }
 
+/* Node 1 loses its state while the only other voter is being replaced by node 2. */
+static void members_that_know_no_voters_ask_for_a_reset_without_any_lease(void **state)
+{
+	(void)state;
+	form(2);
+	sim_power_off(s, 1);
+	sim_power_off(s, 2);
+	sim_publish(s, 0, NODE(1) | NODE(2), 0, false);
+	sim_power_off(s, 0);
+	sim_wipe(s, 1);
+	s->nodes[1].list = s->nodes[2].list = s->list_count - 1;
+	sim_start(s, 1);
+	sim_start(s, 2);
+	run(SETTLE);
+	for (unsigned node = 1; node <= 2; node++) {
+		assert_int_equal(seen[node].problems.outage, LEASE_OUTAGE_RECOVERING);
+		assert_true(advises(node, "shut down the removed servers"));
+	}
+	sim_publish(s, 1, NODE(1) | NODE(2), 0, true);
+	run(SETTLE);
+	for (unsigned node = 1; node <= 2; node++) {
+		assert_int_equal(seen[node].problems.outage, LEASE_OUTAGE_NONE);
+		assert_int_equal(sim_phase(s, node), LEASES_PHASE_AGREED);
+	}
+}
+
 /* The reports come without any lease, and agree with what a request then gets. */
 static void with_dead_and_wiped_voters_all_report_an_outage_exactly_if_no_lease_is_granted(void **state)
 {
@@ -368,6 +394,7 @@ int main(void)
 		TEST(no_node_advises_a_reset_while_one_is_under_way),
 		TEST(a_blocked_change_is_reported_until_it_is_forced),
 		TEST(a_recovery_that_cannot_finish_is_reported_on_both_nodes),
+		TEST(members_that_know_no_voters_ask_for_a_reset_without_any_lease),
 		TEST(a_recovery_beside_a_working_quorum_is_not_reported),
 		TEST(with_dead_and_wiped_voters_all_report_an_outage_exactly_if_no_lease_is_granted),
 		TEST(failing_disks_are_reported_on_every_node),
