@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* admin_sim.h: a cluster of lease_sim.h on which admins run any command on any node, without --force or --since.
+ * The exception is a reset of the voters, once no member knows them and the status asks for it.
  *
  * While time passes, it checks that no node undoes a confirmed change, that the voter sets form one chain, and that a
  * lease has one holder. admin_sim_settle() checks the outcome once all servers run and are connected.
@@ -62,7 +63,8 @@ struct admin_sim {
 
 	uint64_t first_epoch; /* of the chain of voter sets */
 	unsigned voter_sets[ADMIN_SIM_EPOCHS], epoch_count;
-	bool may_start_chain; /* no voter has any state */
+	bool may_start_chain; /* no voter has any state, or the operator has reset the voters */
+	unsigned resets;      /* by the operator, after a stall */
 };
 
 /* Zero is empty. */
@@ -117,6 +119,8 @@ void admin_sim_revoke(struct admin_sim *a, unsigned node, unsigned admin);
 void admin_sim_recover(struct admin_sim *a, unsigned node, unsigned admin);
 /* Makes the newest system key current. */
 void admin_sim_rekey(struct admin_sim *a, unsigned node, unsigned admin);
+/* `member re-sign --force` */
+void admin_sim_reset_voters(struct admin_sim *a, unsigned node, unsigned admin);
 /* A stolen key signs on any base, and pushes the snapshot. The daemon orders it like any other. */
 void admin_sim_push(struct admin_sim *a, unsigned node, int base, const struct admin_order *order);
 

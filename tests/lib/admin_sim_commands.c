@@ -136,6 +136,21 @@ void admin_sim_change(struct admin_sim *a, unsigned node, const struct admin_ord
 	publish(a, node, &sign_change(a, node, a->servers[node].held, order, admin_sim_find_key(a, node))->snapshot);
 }
 
+void admin_sim_reset_voters(struct admin_sim *a, unsigned node, unsigned admin)
+{
+	const int base = a->servers[node].held;
+	const struct admin_order order = {.admin = admin, .roles = a->changes[base].roles};
+	struct sim_node *n = &a->s->nodes[node];
+
+	(void)town_publish(a->t, node, &sign_change(a, node, base, &order, admin_sim_find_key(a, node))->snapshot);
+	admin_sim_run(a, SYNC_MS);
+	ADMIN_TRACE(a, "reset the voters on %u", node);
+	leases_force(n->leases, sim_wall(a->s, n), sim_mono(a->s, n));
+	town_drain(a->t, &a->t->nodes[node]);
+	a->may_start_chain = true;
+	a->resets++;
+}
+
 void admin_sim_confirm(struct admin_sim *a, unsigned node)
 {
 	ADMIN_TRACE(a, "confirm on %u", node);

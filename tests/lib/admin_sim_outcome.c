@@ -4,8 +4,10 @@
 
 #include "proto/cluster/inspect.h"
 #include "proto/cluster/trust.h"
+#include "proto/lease/problems.h"
 
 #define SETTLE_MS    180000
+#define STALL_MS     60000
 #define POLL_MS      200
 #define ATTEMPTS_MAX 40
 #define PROBE_LEASE  1
@@ -117,12 +119,18 @@ static bool is_common(struct admin_sim *a, int change)
 	return true;
 }
 
-static bool have_converged(struct admin_sim *a)
+/* Returns -1 if the servers differ. */
+static int find_common_change(struct admin_sim *a)
 {
 	for (unsigned node = 0; node < a->size; node++)
 		if (is_common(a, a->servers[node].held))
-			return true;
-	return false;
+			return a->servers[node].held;
+	return -1;
+}
+
+static bool have_converged(struct admin_sim *a)
+{
+	return find_common_change(a) >= 0;
 }
 
 static bool is_voter_ready(const struct admin_sim *a, unsigned node)
@@ -203,10 +211,76 @@ static bool is_probe_granted(struct admin_sim *a)
 	return sim_holder(a->s, PROBE_LEASE) >= 0;
 }
 
+/* A restore can erase the last member's record of voters that a change has removed. A removed server could name any
+ * voters, while the true ones still renew a lease behind a partition. So the members must wait for the operator. */
+static bool do_only_removed_servers_know_voters(struct admin_sim *a)
+{
+	const int change = find_common_change(a);
+	struct leases_status status;
+
+	if (change < 0 || a->epoch_count == 0)
+		return false;
+	if (!(a->voter_sets[a->epoch_count - 1] & ~a->changes[change].roles.members))
+		return false;
+	for (unsigned node = 0; node < a->size; node++) {
+		leases_status(a->s->nodes[node].leases, &status);
+		if (a->changes[change].roles.members >> node & 1 && status.epoch >= a->first_epoch)
+			return false;
+	}
+	return true;
+}
+
+static bool is_probe_granted_or_impossible(struct admin_sim *a)
+{
+	return is_probe_granted(a) || do_only_removed_servers_know_voters(a);
+}
+
+static bool asks_for_reset(struct admin_sim *a, unsigned node)
+{
+	const struct sim_node *n = &a->s->nodes[node];
+	struct lease_problems problems = {0};
+	struct lease_problem_event event;
+	bool is_online[SIM_NODES];
+	const char *fix;
+
+	memset(is_online, true, sizeof(is_online));
+	for (int i = 0; i < 2; i++) {
+		lease_problems_update(&problems, n->leases, is_online, 0, sim_mono(a->s, n));
+		while (lease_problems_next(&problems, &event))
+			continue;
+		admin_sim_run(a, LEASE_OUTAGE_AFTER_MS + POLL_MS);
+	}
+	fix = lease_problems_fix(&problems, n->leases);
+	lease_problems_deinit(&problems);
+	return fix && strstr(fix, "shut down the removed servers") && strstr(fix, "member re-sign --force");
+}
+
+/* The invariants are checked throughout. The removed servers return afterwards, which must do no harm. */
+static void end_stall(struct admin_sim *a)
+{
+	const struct roles roles = a->changes[find_common_change(a)].roles;
+
+	ADMIN_TRACE(a, "%s", "only removed servers know the voters");
+	for (unsigned node = 0; node < a->size; node++)
+		if (roles.voters >> node & 1 && !asks_for_reset(a, node))
+			fail_outcome(a, "no member knows the voters, and the status does not ask for a reset");
+	for (unsigned node = 0; node < a->size; node++)
+		if (!(roles.members >> node & 1))
+			admin_sim_power_off(a, node);
+	admin_sim_reset_voters(a, admin_sim_draw_node(a, roles.voters), admin_sim_add_admin(a, false));
+	admin_sim_run(a, STALL_MS);
+	admin_sim_end_faults(a);
+}
+
 static void probe_leases(struct admin_sim *a)
 {
 	for (unsigned node = 0; node < a->size; node++)
 		sim_take(a->s, node, PROBE_LEASE, (struct leases_want){.term_ms = 5000, .margin_ms = 500}, true);
+	await(a, is_probe_granted_or_impossible, "leases are unavailable");
+	if (!is_probe_granted(a))
+		admin_sim_run(a, STALL_MS);
+	if (!is_probe_granted(a) && do_only_removed_servers_know_voters(a))
+		end_stall(a);
 	await(a, is_probe_granted, "leases are unavailable");
 	for (unsigned node = 0; node < a->size; node++)
 		sim_leave(a->s, node, PROBE_LEASE);

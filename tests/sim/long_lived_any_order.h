@@ -9,6 +9,8 @@
 
 #define ANY_ORDER_SEEDS 60
 #define ANY_ORDER_STEPS 40
+#define RESTORE_SEEDS   10
+#define RESTORE_ROUNDS  8
 #define BACKUPS         3 /* of each server; the first is made at its first start */
 
 static struct scenario {
@@ -219,17 +221,6 @@ static bool may_be_sole_voter(unsigned node)
 	return is_sole_voter_since(node, a->confirmed);
 }
 
-/* Is it the only voter that a change under way keeps as a member? A restored node trusts no removed one. */
-static bool may_be_last_informed_member(unsigned node)
-{
-	const struct admin_sim *a = any.a;
-
-	for (int change = a->confirmed + 1; change < a->change_count; change++)
-		if ((get_roles(a->confirmed).voters & get_roles(change).members) == 1u << node)
-			return true;
-	return false;
-}
-
 static bool has_quorum_without(unsigned node)
 {
 	const unsigned voters = get_roles(any.a->confirmed).voters;
@@ -239,8 +230,7 @@ static bool has_quorum_without(unsigned node)
 
 /* The preconditions leave out what no node can know:
  * 1. A decision is lost with the disks of all voters that took part. So one server is restored at a time, and a sole
- *    voter only after its decisions have reached the other members or, without any, its backup. The same holds while
- *    all other voters are being removed.
+ *    voter only after its decisions have reached the other members or, without any, its backup.
  * 2. A server that is the sole voter in its backup, or in the snapshot of an outdated peer, cannot know of later
  * changes unless it reaches a member. So there is no fault until it has caught up.
  * 3. A server cannot tell a snapshot with an expired proof from a backdated one, unless its own voters confirm it. So
@@ -251,7 +241,7 @@ static void step_restore(unsigned node)
 	struct admin_backup *b = &any.backups[node][pick(BACKUPS)];
 	bool needs_peers = is_sole_voter_since(node, b->held);
 
-	if (needs_peers || any.restored & ~(1u << node) || may_be_sole_voter(node) || may_be_last_informed_member(node))
+	if (needs_peers || any.restored & ~(1u << node) || may_be_sole_voter(node))
 		settle_cluster();
 	if (has_quorum_without(node)) {
 		if (needs_peers && pick(2))
@@ -363,16 +353,19 @@ static int end_any_order(void **state)
 	return 0;
 }
 
-static void run_named_steps(uint64_t seed, const char *names)
+/* Returns how often the operator had to reset the voters. */
+static unsigned run_named_steps(uint64_t seed, const char *names)
 {
-	unsigned selected;
+	unsigned selected, resets;
 
 	start_any_order(seed);
 	selected = select_steps(names);
 	for (unsigned i = 0; i < ANY_ORDER_STEPS; i++)
 		run_step(selected);
 	settle_cluster();
+	resets = any.a->resets;
 	(void)end_any_order(NULL);
+	return resets;
 }
 
 static void run_any_order(uint64_t seed)
@@ -401,7 +394,8 @@ static void any_order_of_commands_is_safe(void **state)
 	run_any_order(7700601); /* of two future-dated snapshots, one removes all the other nodes */
 	run_any_order(
 		8100895); /* a node builds on a new system key that only it has, with a key that the others revoke */
-	run_any_order(94320592); /* a voter is restored right after the removal of the other */
+	/* A voter is restored right after the removal of the other, so that no member knows the voters. */
+	assert_int_equal(run_named_steps(94320592, NULL), 1);
 	/* Two successive sole voters are restored, the second to a time when it was no member. */
 	run_named_steps(930026, "restore,change,rekey,cut,expire");
 	/* A node has one future-dated snapshot, and has rejected the later one that the voters take. */
@@ -410,6 +404,30 @@ static void any_order_of_commands_is_safe(void **state)
 	run_named_steps(968, "future"); /* its own removes all the others */
 	/* A removed node has rejected the later snapshot of a peer that counts it. */
 	run_named_steps(727, "future");
+	/* A node cannot pull the future-dated snapshot that removes it. */
+	run_named_steps(1432, "future"); /* its own removes the sender */
+	run_named_steps(653, "change,future,revoke,rekey,cut,recover"); /* its admin is revoked afterwards */
+}
+
+/* The scenario above rarely meets the few milliseconds in which a change is applied, but the voters have not moved. */
+static void a_restore_during_a_change_is_safe(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(RESTORE_SEEDS); seed++) {
+		start_any_order(seed);
+		for (unsigned round = 0; round < RESTORE_ROUNDS; round++) {
+			const unsigned node = admin_sim_draw_node(any.a, get_roles(any.a->confirmed).voters);
+
+			if (pick(2))
+				admin_sim_back_up(any.a, node, &any.backups[node][1 + pick(BACKUPS - 1)]);
+			step_change(node);
+			admin_sim_run(any.a, 20 + pick(40));
+			if (pick(2))
+				step_restore(node);
+			settle_cluster();
+		}
+		(void)end_any_order(NULL);
+	}
 }
 
 #endif

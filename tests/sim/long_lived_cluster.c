@@ -458,6 +458,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_teardown(any_order_of_commands_is_safe, end_any_order),
+		cmocka_unit_test_teardown(a_restore_during_a_change_is_safe, end_any_order),
 		cmocka_unit_test_teardown(trust_lasts_for_ten_years, end_cluster),
 	};
 
