@@ -93,17 +93,21 @@ struct answer *do_INVITE_WATCH(struct call *c)
 	struct control *control = call_client(c)->control;
 	char id[INVITE_ID_SIZE];
 	const struct invite *i;
-	struct answer *refused = find_invite(c, "id", &i);
+	struct answer *refused;
 	const json_t *given = call_param(c, "proof");
 	struct admin_proof proof;
 	bool changed;
 
+	/* An approver is expected for longer than its invitation is kept. */
+	if (call_flag(c, "retire") && stall_status_retire_approver(control, call_text(c, "id")))
+		return call_ok(c, json_pack("{s:b, s:n, s:n}", "changed", 1, "problem", "alert"));
+	refused = find_invite(c, "id", &i);
 	if (refused)
 		return refused;
 	if (given && admin_proof_from_json(given, &proof))
 		return call_refuse_param(c, "proof", "is not an admin proof");
 	invite_id(&i->key, id);
-	if (call_flag(c, "retire"))
+	if (call_flag(c, "retire") || i->revoked)
 		changed = stall_status_retire_approver(control, id);
 	else
 		changed = stall_status_expect_approver(control, id, given, call_flag(c, "working"));

@@ -20,7 +20,7 @@
 
 struct stall_status {
 	struct stalls stalls;
-	json_t *approvers; /* by invitation, so at most INVITES_STORED_MAX: when it last worked, as a mono_t */
+	json_t *approvers; /* by invitation, at most INVITES_STORED_MAX: when it last worked, as a mono_t */
 	json_t *proofs;    /* likewise: the admin proof that it has last shown */
 	json_t *hooks;     /* the failing ones, CLAIMS_HOOKS_MAX at most: when that was last reported */
 };
@@ -75,6 +75,8 @@ bool stall_status_expect_approver(struct control *c, const char *invitation, con
 {
 	const bool is_new = !json_object_get(c->stall_status->approvers, invitation);
 
+	if (is_new && json_object_size(c->stall_status->approvers) >= INVITES_STORED_MAX)
+		return false; /* it is not monitored until another is retired */
 	if (proof)
 		json_object_set_new(c->stall_status->proofs, invitation, json_deep_copy(proof));
 	if (is_new || is_working)
@@ -86,9 +88,12 @@ bool stall_status_expect_approver(struct control *c, const char *invitation, con
 
 bool stall_status_retire_approver(struct control *c, const char *invitation)
 {
+	if (!json_object_get(c->stall_status->approvers, invitation))
+		return false;
 	store_approver(c, invitation, BYTES_NONE);
 	json_object_del(c->stall_status->proofs, invitation);
-	return json_object_del(c->stall_status->approvers, invitation) == 0;
+	json_object_del(c->stall_status->approvers, invitation);
+	return true;
 }
 
 const char *stall_status_check_approver(const struct control *c, const char *invitation, struct view_alerts *alerts)
@@ -157,8 +162,6 @@ static const struct invite *find_invite(const struct invites *table, const char 
 /* A closed invitation needs its approver for as long as one of its servers may join or leave. */
 static bool needs_approver(const struct control_node *n, const struct invite *invite)
 {
-	if (invite->revoked)
-		return false;
 	if (invites_state(invite, loop_wall(n->loop)) == INVITES_OPEN)
 		return true;
 	for (size_t i = 0; i < invite->request_count; i++) {
@@ -182,7 +185,11 @@ static void observe_approvers(struct control *c, struct view_alerts *alerts)
 		const mono_t worked_at = {json_integer_value(heartbeat)};
 		json_t *alert;
 
-		if (!invite) {
+		if (!invite) { /* it has expired and been forgotten, so its approver has exited */
+			stalls_observe(&c->stall_status->stalls, STALL_APPROVER, id, worked_at.ns, worked_at);
+			continue;
+		}
+		if (invite->revoked) {
 			(void)stall_status_retire_approver(c, id);
 			continue;
 		}

@@ -10,7 +10,7 @@ from lib.advice import Console, runs
 from lib.older import restart_as_older, skip_unless_older_is_before
 from lib.services import Service
 from lib.terminal import Terminal, show
-from p2pos import (OLDER, P2POSCTL, Cluster, Line, Node, fault_library, free_port, long_test, needs_older,
+from p2pos import (OLDER, P2POSCTL, PATIENCE, Cluster, Line, Node, fault_library, free_port, long_test, needs_older,
                    skip_unless_older_has, wait_until, without_dns)
 
 END_SERVICE = "add it on another server; or end it for good: p2posctl service remove %s"
@@ -144,6 +144,19 @@ class Waits(unittest.TestCase):
         self.assertIsNone(find_problem(node, "invitation_expiring"))
         Console(node).follow(remedy)
         self.assertIsNone(find_problem(node, "invitation_closed"))
+
+    def test_an_approver_is_still_missed_when_its_invitation_is_forgotten(self):
+        node = self.form(1)
+        _, approver = self.watch_invitation(node, "--ttl", "1h")
+        revoked, other = self.watch_invitation(node, "--ttl", "1h")
+        node.ctl("invite", "revoke", revoked["invite"]["id"])
+        self.assertIsNone(find_problem(node, "approver_down"))
+        self.machine.skipped = 8 * 86400
+        self.machine.write(16, self.machine.skipped, self.machine.skipped)  # nothing expires by the wall clock alone
+        node.ctl("invite")  # the table is cleaned when it changes
+        self.assertEqual([approver.wait(PATIENCE), other.wait(PATIENCE)], [1, 1])
+        Console(node).follow(self.machine.find_after(30, "approver_down")["remedy"])
+        self.assertIsNone(self.machine.find_after(30, "approver_down"))
 
     @runs(COMMANDS, LEAVE, UNDRAIN, CERTIFICATE)
     def test_the_waits_of_one_server(self):
