@@ -17,28 +17,41 @@
 
 #define BYTES_MAX  ((size_t)1 << 20) /* a larger file is refused */
 #define FIELD_SIZE 200               /* a longer address leaves no room for a peer ID in a multiaddr */
-#define FIELDS_MAX 6                 /* three headings of two words; a line with more is refused */
-#define SEPARATORS " \t,;"
+#define FIELDS_MAX 64                /* a line with more is refused */
+#define ABSENT     FIELDS_MAX        /* the position of a field that is always empty */
+#define DELIMITERS "\t,;"
+#define SEPARATORS " " DELIMITERS
+
+/* These may precede the words of a heading, as in "Public IP". */
+#define QUALIFIERS      " public private internal external primary instance machine vm host server node "
+#define UNREAD_HEADINGS " port vote votes voter voting non-voting " /* ignoring these would give a wrong cluster */
+#define OTHER_COLUMNS   "to have a column ignored, give it its own heading, as in Name,IP,Notes"
 
 enum column { COLUMN_NAME, COLUMN_ADDRESS, COLUMN_ROLE, COLUMNS };
 
 static const char *const headings[COLUMNS] = {
-	[COLUMN_NAME] = " name host hostname host_name server node ",
-	[COLUMN_ADDRESS] = " address addr ip ip_address ipv4 ipv6 ",
+	[COLUMN_NAME] = " name host hostname server node ",
+	[COLUMN_ADDRESS] = " address addr ip ipaddress ipv4 ipv6 ",
 	[COLUMN_ROLE] = " role ",
 };
 
 struct fields {
-	char at[FIELDS_MAX][FIELD_SIZE];
+	char at[FIELDS_MAX + 1][FIELD_SIZE];
 	size_t count;
+};
+
+struct header {
+	size_t count; /* of its columns; 0 if the list has no header */
+	size_t position[COLUMNS];
+	bool is_ignored[FIELDS_MAX], has_ignored;
+	char delimiter; /* NUL for spaces */
 };
 
 struct reader {
 	struct cli *c;
 	const char *file;
 	size_t line;
-	bool has_header;
-	size_t position[COLUMNS]; /* of each column, according to the header */
+	struct header header;
 	struct host_list list;
 };
 
@@ -166,55 +179,155 @@ static int add_host(struct reader *r, const struct listed_host *h)
 	return 0;
 }
 
-/* `line` is modified. */
-static int split_line(const struct reader *r, char *line, struct fields *f)
+static int add_field(const struct reader *r, struct fields *f, struct bytes text)
 {
-	while (line) {
-		struct bytes field;
-
-		if (plain_word(bytes_str(strsep(&line, SEPARATORS "\"")), &field)) /* it is empty; spreadsheets add quotes */
-			continue;
-		if (f->count == FIELDS_MAX)
-			return refuse_line(r, "unexpected fourth field '%s'", f->at[3]);
-		if (!text_copy(f->at[f->count++], FIELD_SIZE, field))
-			return refuse_line(r, "a field is longer than %d characters", FIELD_SIZE - 1);
-	}
+	if (f->count == FIELDS_MAX)
+		return refuse_line(r, "the line has more than %d fields", FIELDS_MAX);
+	if (!text_copy(f->at[f->count++], FIELD_SIZE, text))
+		return refuse_line(r, "a field is longer than %d characters", FIELD_SIZE - 1);
 	return 0;
 }
 
-/* Returns COLUMNS if the word is not a heading. */
-static enum column find_heading(const char *word)
+/* Splits at every separator, and skips empty fields. */
+static int split_words(const struct reader *r, const char *line, struct fields *f)
+{
+	int code = 0;
+
+	*f = (struct fields){0};
+	while (!code && *line && *line != '#') {
+		const size_t len = strcspn(line, SEPARATORS "\"#"); /* spreadsheets add quotes */
+		struct bytes word;
+
+		if (plain_word(bytes_of(line, len), &word) == 0)
+			code = add_field(r, f, word);
+		line += len ? len : 1;
+	}
+	return code;
+}
+
+/* Splits a line of CSV. The cell of an ignored column may have any text, including #. */
+static int split_cells(const struct reader *r, const char *line, char delimiter, struct fields *f)
+{
+	*f = (struct fields){0};
+	for (;; line++) {
+		const bool is_ignored = f->count < r->header.count && r->header.is_ignored[f->count];
+		const char *start = line + strspn(line, " ");
+		bool is_quoted = false;
+		struct bytes cell;
+		int code;
+
+		for (line = start; *line && (is_quoted || (*line != delimiter && (is_ignored || *line != '#'))); line++)
+			is_quoted ^= *start == '"' && *line == '"';
+		if (is_quoted)
+			return refuse_line(r, "a quoted field does not end in this line");
+		cell = text_trim(bytes_of(start, (size_t)(line - start)));
+		if (*start == '"' && cell.at[cell.len - 1] == '"')
+			cell = bytes_of(start + 1, cell.len - 2);
+		if (plain_word(cell, &cell) || (is_ignored && cell.len >= FIELD_SIZE))
+			cell = BYTES_LIT("");
+		code = add_field(r, f, cell);
+		if (code || *line != delimiter)
+			return code;
+	}
+}
+
+/* ---- the header ---- */
+
+static bool is_listed(const char *list, const char *word)
 {
 	char padded[FIELD_SIZE + 2];
-	enum column column = COLUMN_NAME;
 
 	(void)snprintf(padded, sizeof(padded), " %s ", word);
-	while (column < COLUMNS && !strcasestr(headings[column], padded))
-		column++;
-	return column;
+	return strcasestr(list, padded) != NULL;
 }
 
-/* Returns false unless the line is a header. Adjacent words for one column, as in "IP address", are one heading. */
-static bool read_header(struct reader *r, const struct fields *f)
+/* Returns the column of which every word of the heading is a name, or COLUMNS. */
+static enum column find_column(const char *heading)
 {
-	bool is_present[COLUMNS] = {0};
+	for (enum column column = COLUMN_NAME; column < COLUMNS; column++) {
+		char copy[FIELD_SIZE], *rest = copy, *word;
+		bool fits = true;
+
+		(void)text_copy(copy, sizeof(copy), bytes_str(heading)); /* it is a field */
+		while ((word = strsep(&rest, " _-")))
+			fits &= is_listed(headings[column], word) || (rest && is_listed(QUALIFIERS, word));
+		if (fits)
+			return column;
+	}
+	return COLUMNS;
+}
+
+static bool is_one_heading(const char *first, const char *both)
+{
+	return find_column(both) < COLUMNS && (find_column(first) == COLUMNS || find_column(first) == find_column(both));
+}
+
+/* Without a delimiter, adjacent words for one column, as in "IP address", are one heading. */
+static void join_headings(struct fields *f)
+{
 	size_t count = 0;
 
-	r->position[COLUMN_ROLE] = 2;
 	for (size_t i = 0; i < f->count; i++) {
-		const enum column column = find_heading(f->at[i]);
+		char both[2 * FIELD_SIZE];
 
-		if (column == COLUMNS)
-			return false;
-		if (is_present[column] && r->position[column] + 1 != count)
-			return false;
-		if (!is_present[column])
-			r->position[column] = count++;
-		is_present[column] = true;
+		(void)snprintf(both, sizeof(both), "%s %s", count ? f->at[count - 1] : "", f->at[i]);
+		if (count > 0 && strlen(both) < FIELD_SIZE && is_one_heading(f->at[count - 1], both))
+			memcpy(f->at[count - 1], both, FIELD_SIZE);
+		else
+			memmove(f->at[count++], f->at[i], FIELD_SIZE);
 	}
-	r->has_header = is_present[COLUMN_NAME] && is_present[COLUMN_ADDRESS];
-	return r->has_header;
+	f->count = count;
 }
+
+static bool is_header(const struct fields *f)
+{
+	bool is_present[COLUMNS + 1] = {0};
+
+	for (size_t i = 0; i < f->count; i++) {
+		if (is_ip_address(f->at[i]))
+			return false;
+		is_present[find_column(f->at[i])] = true;
+	}
+	return is_present[COLUMN_NAME] && is_present[COLUMN_ADDRESS];
+}
+
+static int read_header(struct reader *r, const struct fields *f, char delimiter)
+{
+	struct header h = {.count = f->count, .delimiter = delimiter, .position = {ABSENT, ABSENT, ABSENT}};
+
+	for (size_t i = 0; i < f->count; i++) {
+		const enum column column = find_column(f->at[i]);
+
+		if (is_listed(UNREAD_HEADINGS, f->at[i]))
+			return refuse_line(r, "the column '%s' is not read: use ADDRESS:PORT and a column Role, or rename it",
+				f->at[i]);
+		if (column < COLUMNS && h.position[column] != ABSENT)
+			return refuse_line(r, "either column '%s' or '%s' could be meant: delete or rename the other",
+				f->at[h.position[column]], f->at[i]);
+		if (column < COLUMNS)
+			h.position[column] = i;
+		h.is_ignored[i] = column == COLUMNS;
+		h.has_ignored |= h.is_ignored[i];
+	}
+	if (h.position[COLUMN_ROLE] == ABSENT && !h.has_ignored) /* a role may follow all the same */
+		h.position[COLUMN_ROLE] = h.count++;
+	r->header = h;
+	return 0;
+}
+
+/* Leaves the reader as it is unless the line is a header. */
+static int try_header(struct reader *r, const char *line)
+{
+	const char delimiter = line[strcspn(line, DELIMITERS)];
+	struct fields f;
+	int code = delimiter ? split_cells(r, line, delimiter, &f) : split_words(r, line, &f);
+
+	if (!code && !delimiter)
+		join_headings(&f);
+	return code || !is_header(&f) ? code : read_header(r, &f, delimiter);
+}
+
+/* ---- servers ---- */
 
 /* /etc/hosts lists the short name after the full one. The short one is what `hostname` prints. */
 static void remove_full_name(struct fields *f)
@@ -227,44 +340,79 @@ static void remove_full_name(struct fields *f)
 	f->count--;
 }
 
-static int read_host(struct reader *r, struct fields *f)
+static int read_host(struct reader *r, const struct fields *f, const size_t position[COLUMNS])
 {
-	const bool is_address_first = !r->has_header && is_ip_address(f->at[0]);
-	const size_t by_content[COLUMNS] = {is_address_first, !is_address_first, 2};
-	const size_t *position = r->has_header ? r->position : by_content;
-	const char *role = f->at[position[COLUMN_ROLE]];
+	const char *name = f->at[position[COLUMN_NAME]], *role = f->at[position[COLUMN_ROLE]];
 	struct listed_host h = {.line = r->line};
+	char address[FIELD_SIZE];
 	int code;
 
-	if (is_address_first)
-		remove_full_name(f);
-	if (f->count > COLUMNS)
-		return refuse_line(r, "unexpected fourth field '%s'", f->at[3]);
-	if (position[COLUMN_NAME] >= f->count)
-		return refuse_line(r, "'%s' has no name", f->at[0]);
-	code = read_name(r, f->at[position[COLUMN_NAME]], &h);
+	memcpy(address, f->at[position[COLUMN_ADDRESS]], FIELD_SIZE);
+	if (!*name)
+		return refuse_line(r, "'%s' has no name", *address ? address : "the server");
+	code = read_name(r, name, &h);
 	if (code)
 		return code;
-	if (position[COLUMN_ADDRESS] >= f->count)
+	if (!*address)
 		return refuse_line(r, "%s has no address", h.name);
 	h.is_non_voting = strcasecmp(role, "non-voting") == 0;
 	if (*role && !h.is_non_voting && strcasecmp(role, "voting") != 0)
-		return refuse_line(r, "unexpected field '%s': the role must be voting or non-voting", role);
-	code = read_address(r, f->at[position[COLUMN_ADDRESS]], &h);
+		return refuse_line(r, "unexpected field '%s': the role must be voting or non-voting; " OTHER_COLUMNS, role);
+	code = read_address(r, address, &h);
 	return code ? code : add_host(r, &h);
 }
 
-/* `line` has no comment, and is modified. */
-static int read_line(struct reader *r, char *line)
+static int read_plain_row(struct reader *r, struct fields *words)
 {
-	struct fields f = {0};
-	int code = split_line(r, line, &f);
+	const bool is_address_first = is_ip_address(words->at[0]);
 
-	if (code || f.count == 0)
+	if (is_address_first)
+		remove_full_name(words);
+	if (words->count > COLUMNS)
+		return refuse_line(r, "unexpected fourth field '%s'; " OTHER_COLUMNS, words->at[3]);
+	return read_host(r, words, (const size_t[COLUMNS]){is_address_first, !is_address_first, 2});
+}
+
+/* A list that was typed may align its columns with any separators. That is unambiguous only without ignored columns. */
+static int read_row(struct reader *r, const char *line)
+{
+	const struct header *h = &r->header;
+	struct fields f = {0};
+	int code = h->delimiter ? split_cells(r, line, h->delimiter, &f) : 0;
+	const bool is_complete = *f.at[h->position[COLUMN_NAME]] && *f.at[h->position[COLUMN_ADDRESS]];
+	const bool has_cells = h->delimiter && (is_complete || h->has_ignored);
+
+	if (!code && !has_cells)
+		code = split_words(r, line, &f);
+	if (code)
 		return code;
-	if (r->list.count == 0 && !r->has_header && read_header(r, &f))
+	while (f.count > h->count && !*f.at[f.count - 1])
+		f.count--;
+	if (f.count > h->count)
+		return refuse_line(r, "the field '%s' has no heading", f.at[f.count - 1]);
+	if (!has_cells && h->has_ignored && f.count < h->count)
+		return refuse_line(r, "the line has fewer fields than the header: separate the columns with commas");
+	for (size_t i = 0; i < f.count; i++)
+		if (h->is_ignored[i] && strncasecmp(f.at[i], "non", 3) == 0 && strcasestr(f.at[i], "vot"))
+			return refuse_line(r, "'%s' is in a column that is not read: give it the heading Role", f.at[i]);
+	return read_host(r, &f, h->position);
+}
+
+static int read_line(struct reader *r, const char *line)
+{
+	const char *start = line + strspn(line, SEPARATORS "\"");
+	struct fields words;
+	int code;
+
+	if (plain_word(bytes_of(start, strcspn(start, "#")), &(struct bytes){0})) /* it is empty, or a comment */
 		return 0;
-	return read_host(r, &f);
+	if (r->header.count > 0)
+		return read_row(r, line);
+	code = r->list.count == 0 ? try_header(r, line) : 0;
+	if (code || r->header.count > 0)
+		return code;
+	code = split_words(r, line, &words);
+	return code ? code : read_plain_row(r, &words);
 }
 
 static int read_lines(struct reader *r, const char *text)
@@ -272,7 +420,7 @@ static int read_lines(struct reader *r, const char *text)
 	int code = 0;
 
 	for (r->line = 1; !code && *text; r->line++) {
-		char *line = xstrndup(text, strcspn(text, "#\r\n"));
+		char *line = xstrndup(text, strcspn(text, "\r\n"));
 
 		code = read_line(r, line);
 		free(line);

@@ -9,7 +9,7 @@
  *   web3  web3.example.org  non-voting
  *
  * An IP address may have a prefix length, and may come first, as in /etc/hosts. A header such as "Hostname,IP,Role"
- * sets the order of the columns.
+ * sets the order of the columns, and those with other headings are ignored.
  *
  * A DNS name must contain a dot, or equal the name of the server. Otherwise an unknown heading would become a member
  * that never starts. */

@@ -56,7 +56,7 @@ class Files(unittest.TestCase):
                             ("10.0.0.4 10.0.0.5", "'10.0.0.5' is an address, but a name is expected"),
                             ("10.0.0.4", "'10.0.0.4' has no name"),
                             ("10.0.0.4 db nonvoting", "unexpected field 'nonvoting'"),
-                            ("db 10.0.0.4 voting Debian", "unexpected fourth field 'Debian'"),
+                            ("db 10.0.0.4 voting Debian", "unexpected fourth field 'Debian'; to have a column ignored"),
                             ("db 10.0.0.4 voting a b c d", "unexpected fourth field 'a'"),
                             ("../db 10.0.0.4", "'../db' is not a valid name"),
                             ("db 10.0.0.256", "'10.0.0.256' is neither"),
@@ -78,19 +78,36 @@ class Files(unittest.TestCase):
         self.assert_refused(64, "cannot be combined with --listen", generate, self.out, HOSTS, "--listen", "4100")
         self.assertEqual(len(generate(self.out, f"{HOSTS}db {'a.' * 98}org # the longest\n").json["servers"]), 4)
 
+    def test_an_ambiguous_table_is_refused_with_its_cause(self):
+        for text, cause in (("Name,Public IP,Private IP\nweb1,192.0.2.1,10.0.0.1", "column 'Public IP' or 'Private IP'"),
+                            ("Name,IP,Port\nweb1,10.0.0.1,4200", "the column 'Port' is not read"),
+                            ("Name,IP,Type\nweb1,10.0.0.1,non-voting", "give it the heading Role"),
+                            ("Name,Public IP,Role\nweb1,10.0.0.1,web", "'web': the role must be voting or non-voting"),
+                            ("Name,IP,OS\nweb1,,Debian", "web1 has no address"),
+                            ("Name,IP,OS\nweb1,10.0.0.1,Debian,12", "'12' has no heading"),
+                            ('Name,IP,OS\nweb1,10.0.0.1,"Debian\n12"', "a quoted field does not end"),
+                            ("Name IP OS Role\nweb1 10.0.0.1 non-voting", "fewer fields than the header")):
+            with self.subTest(text):
+                self.assert_refused(65, cause, generate, self.out, text)
+
     def test_every_exported_form_gives_the_servers_of_the_plain_list(self):
         """A second run changes nothing only if it has read the same names, addresses and roles."""
         rows = [{"name": "web1", "address": "10.0.0.1", "role": "voting"},
                 {"name": "web2", "address": "fd00::2", "role": "voting"},
                 {"name": "server", "address": "10.0.0.3", "role": "non-voting"}]
         generate(self.out, "".join("{name} {address} {role}\n".format(**row) for row in rows))
-        headings = {"name": ["name", "Hostname", "Host name"], "address": ["IP", "IP Address", "address"], "role": ["Role"]}
-        for seed in range(40):
+        headings = {"name": ["name", "Hostname", "Host name", "Host"], "address": ["IP", "IP Address", "address", "Public IP"], "role": ["Role"]}
+        for seed in range(60):
             rng = random.Random(seed)
             has_header, separator, quote = rng.random() < 0.5, rng.choice(" \t,;"), rng.choice(["", '"'])
             order = rng.sample(list(headings), 3) if has_header else [*rng.sample(["name", "address"], 2), "role"]
             table = [[row[key] + (rng.choice(["", "/24", "/31"]) if key == "address" else "") for key in order] for row in rows]
             table[:0] = [[rng.choice(headings[key]) for key in order]] * has_header
+            if has_header and separator != " " and rng.random() < 0.7:
+                at = rng.randrange(4)
+                notes = ["", "rack #3", "10.9.9.9", "x" * 300] + ['19"", a;b'] * bool(quote)
+                for line in table:
+                    line.insert(at, rng.choice(notes) if line is not table[0] else rng.choice(["OS name", "Notes", ""]))
             text = "".join(separator.join(quote + field + quote for field in line) + "\r\n" for line in table)
             with self.subTest(text):
                 self.assertFalse(generate(self.out, text).json["changed"])
