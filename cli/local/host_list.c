@@ -52,6 +52,7 @@ struct reader {
 	const char *file;
 	size_t line;
 	struct header header;
+	bool may_be_title; /* the line is the first with text, and has no IP address */
 	struct host_list list;
 };
 
@@ -68,8 +69,8 @@ __attribute__((format(printf, 2, 3))) static int refuse_line(const struct reader
 	(void)text_escape(&escaped, bytes_str(cause), sizeof(cause)); /* the cause may be an invisible character */
 	code = out_fail_reason(r->c, CLI_DATAERR, 0, "data_invalid",
 		"write one server per line, as NAME ADDRESS or NAME ADDRESS:PORT; # starts a comment",
-		json_pack("{s:I}", "line", (json_int_t)r->line), "%s: line %zu: %s", r->file, r->line,
-		buf_cstr(&escaped));
+		json_pack("{s:I}", "line", (json_int_t)r->line), "%s: line %zu: %s%s", r->file, r->line,
+		buf_cstr(&escaped), r->may_be_title ? "; if this line is a title or a header, start it with #" : "");
 	buf_deinit(&escaped);
 	return code;
 }
@@ -412,6 +413,7 @@ static int read_line(struct reader *r, const char *line)
 	if (code || r->header.count > 0)
 		return code;
 	code = split_words(r, line, &words);
+	r->may_be_title = r->list.count == 0 && !is_ip_address(words.at[0]) && !is_ip_address(words.at[1]);
 	return code ? code : read_plain_row(r, &words);
 }
 

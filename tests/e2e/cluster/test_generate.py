@@ -80,6 +80,7 @@ class Files(unittest.TestCase):
 
     def test_an_ambiguous_table_is_refused_with_its_cause(self):
         for text, cause in (("Name,Public IP,Private IP\nweb1,192.0.2.1,10.0.0.1", "column 'Public IP' or 'Private IP'"),
+                            ("Server report\nName,IP\nweb1,10.0.0.1", "if this line is a title"),
                             ("Name,IP,Port\nweb1,10.0.0.1,4200", "the column 'Port' is not read"),
                             ("Name,IP,Type\nweb1,10.0.0.1,non-voting", "give it the heading Role"),
                             ("Name,Public IP,Role\nweb1,10.0.0.1,web", "'web': the role must be voting or non-voting"),
