@@ -35,10 +35,10 @@ static bool may_be_id(struct bytes word)
 	return true;
 }
 
-static int refuse_line(struct cli *c, const char *where, size_t line, struct bytes text)
+static int refuse_line(struct cli *c, const char *where, size_t line, const char *cause, struct bytes text)
 {
 	return out_fail_reason(c, CLI_DATAERR, 0, "data_invalid", "write one peer ID per line; # starts a comment",
-		json_pack("{s:I}", "line", (json_int_t)line), "%s: line %zu is not a peer ID: %.*s", where, line,
+		json_pack("{s:I}", "line", (json_int_t)line), "%s: line %zu %s: %.*s", where, line, cause,
 		(int)text.len, (const char *)text.at);
 }
 
@@ -57,20 +57,25 @@ static struct bytes next_line(struct bytes *rest)
 	return line;
 }
 
-/* Removes the role from a line such as "ID non-voting", as a host list has it. Returns whether it was there. */
-static bool cut_non_voting(struct bytes *line)
+/* Removes the first field from `rest` and returns it, without the quotes that spreadsheets add. */
+static struct bytes next_field(struct bytes *rest)
 {
-	const struct bytes role = BYTES_LIT("non-voting");
-	size_t end;
+	struct bytes field = BYTES_NONE;
 
-	if (line->len <= role.len + 1)
-		return false;
-	end = line->len - role.len - 1;
-	if (!strchr(" \t,", line->at[end]) ||
-		strncasecmp((const char *)line->at + end + 1, "non-voting", role.len) != 0)
-		return false;
-	*line = text_trim(bytes_of(line->at, end));
-	return true;
+	while (rest->len && !field.len) {
+		size_t n = 0;
+
+		while (n < rest->len && !strchr(" \t,;\"", rest->at[n]))
+			n++;
+		field = text_trim(bytes_head(*rest, n));
+		*rest = bytes_from(*rest, n < rest->len ? n + 1 : n);
+	}
+	return field;
+}
+
+static bool is_role(struct bytes field, const char *role)
+{
+	return field.len == strlen(role) && strncasecmp((const char *)field.at, role, field.len) == 0;
 }
 
 static int read_lines(struct cli *c, const char *where, struct bytes text, json_t *to)
@@ -78,17 +83,22 @@ static int read_lines(struct cli *c, const char *where, struct bytes text, json_
 	for (size_t line = 1; text.len; line++) {
 		struct bytes one = next_line(&text);
 		const uint8_t *comment = memchr(one.at, '#', one.len);
-		struct bytes id = BYTES_NONE;
-		const char *prefix;
+		struct bytes rest = BYTES_NONE, id, role;
 
 		if (comment)
 			one.len = (size_t)(comment - one.at);
-		if (plain_word(one, &id)) /* empty line */
+		(void)plain_word(one, &rest); /* it stays empty for an empty line */
+		id = next_field(&rest);
+		role = next_field(&rest);
+		if (!id.len)
 			continue;
-		prefix = cut_non_voting(&id) ? MEMBER_NON_VOTING : "";
 		if (!may_be_id(id))
-			return refuse_line(c, where, line, id);
-		json_array_append_new(to, json_sprintf("%s%.*s", prefix, (int)id.len, (const char *)id.at));
+			return refuse_line(c, where, line, "is not a peer ID", one);
+		if ((role.len && !is_role(role, "non-voting")) || next_field(&rest).len)
+			return refuse_line(
+				c, where, line, "has something other than non-voting after the peer ID", one);
+		json_array_append_new(to,
+			json_sprintf("%s%.*s", role.len ? MEMBER_NON_VOTING : "", (int)id.len, (const char *)id.at));
 	}
 	return 0;
 }
@@ -102,7 +112,7 @@ int member_file_read(struct cli *c, const char *where, json_t **ret)
 
 	if (!code)
 		doc = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, &error);
-	if (!code && !doc && json_error_code(&error) == json_error_duplicate_key)
+	if (!code && !doc && strchr("{[", buf_cstr(&text)[strspn(buf_cstr(&text), " \t\r\n")]))
 		code = out_fail(c, CLI_DATAERR, NULL, "%s: line %d: %s", where, error.line, error.text);
 	members = json_is_object(doc) ? json_object_get(doc, "members") : doc;
 	if (json_is_array(members)) {

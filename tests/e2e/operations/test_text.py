@@ -31,6 +31,7 @@ class MemberFiles(Formed):
         good = {
             "bom": BOM + plain, "crlf": plain.replace(b"\n", b"\r\n"), "no-break": plain.replace(b"\n", b"\xc2\xa0\n"),
             "comments": b"# Z\xc3\xbcrich\n\n" + plain.replace(b"\n", b" # one\n", 1),
+            "csv": "".join(f'"{peer}",\r\n,\r\n' for peer in ids).encode(),
             "json": BOM + json.dumps(ids).encode(), "snapshot": json.dumps({"members": ids}).encode(),
         }
         for name, data in good.items():
