@@ -191,9 +191,9 @@ bool drive_confirm_sole_voter(struct drive *d)
 	return core_confirm_sole_voter(d->o.core, drive_now(d));
 }
 
-void drive_note_backup(struct drive *d)
+void drive_note_backup(struct drive *d, bool is_saved)
 {
-	core_note_backup(d->o.core);
+	core_note_backup(d->o.core, is_saved ? RESTORE_BACKUP_SAVED : RESTORE_BACKUP_BEGUN);
 	drive_wake(d);
 }
 

@@ -93,7 +93,7 @@ void drive_addrs(struct drive *d, const struct peer_id *peer, const struct maddr
 void drive_bootstrap_now(struct drive *d);
 void drive_retry_dials(struct drive *d);
 bool drive_confirm_sole_voter(struct drive *d);
-void drive_note_backup(struct drive *d);
+void drive_note_backup(struct drive *d, bool is_saved);
 /* Pulls from connected members now; returns how many are asked (the core chooses them). */
 unsigned drive_sync_now(struct drive *d);
 /* core_refresh_inventory() */

@@ -310,7 +310,9 @@ struct restore {
 	int64_t claimed_reset;       /* a non-voting member's claim of another system key; 0 = none */
 	mono_t claimed_at;
 	enum restore_witness witness;
-	enum restore_backup backup;
+	/* Digests of the voters; 0 = none. */
+	uint64_t saved_voters, copied_voters; /* in the last saved backup; in the last copy of the database */
+	bool has_backup_of_stored;            /* saved_voters is that of the snapshot that core_load() applies */
 	char note[96];
 };
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/cluster/restore.h"
 
+#include <inttypes.h>
+#include <sodium.h>
 #include <stdio.h>
 
 #include "proto/base/text.h"
@@ -24,10 +26,42 @@ static void store_note(struct core *c, const char *key, const char *value)
 	(void)buf_put_str(&n->bytes, value); /* no maximum */
 }
 
-static void set_backup(struct core *c, enum restore_backup backup)
+/* Never 0. */
+static uint64_t digest_voters(const struct snapshot *s)
 {
-	c->restore.backup = backup;
-	store_note(c, RESTORE_BACKUP_NOTE, backup == RESTORE_BACKUP_CURRENT ? "current" : "outdated");
+	uint8_t hash[crypto_hash_sha256_BYTES];
+	crypto_hash_sha256_state state;
+	uint64_t digest = 0;
+
+	crypto_hash_sha256_init(&state);
+	for (size_t i = 0; i < s->member_count; i++)
+		if (!s->members[i].is_non_voting)
+			crypto_hash_sha256_update(
+				&state, (const uint8_t *)s->members[i].text, strlen(s->members[i].text) + 1);
+	crypto_hash_sha256_final(&state, hash);
+	for (size_t i = 0; i < sizeof(digest); i++)
+		digest = digest << 8 | hash[i];
+	return digest | 1;
+}
+
+static void set_saved_voters(struct core *c, uint64_t digest)
+{
+	char text[2 * sizeof(digest) + 1];
+
+	c->restore.saved_voters = digest;
+	c->restore.has_backup_of_stored = false;
+	(void)snprintf(text, sizeof(text), "%016" PRIx64, digest);
+	store_note(c, RESTORE_BACKUP_NOTE, text);
+}
+
+/* 20270104-2200 stored "current" or "outdated". */
+static void load_saved_voters(struct restore *r, struct bytes value)
+{
+	char text[2 * sizeof(r->saved_voters) + 1] = "";
+
+	(void)text_copy(text, sizeof(text), value);
+	r->has_backup_of_stored |= strcmp(text, "current") == 0;
+	r->saved_voters = strtoull(text, NULL, 16) | 1;
 }
 
 static void enter_state(struct core *c, enum restore_state state, mono_t now)
@@ -50,9 +84,8 @@ void restore_load(struct core *c, const struct core_note *note, mono_t now)
 	struct restore *r = &c->restore;
 	char *at = r->note;
 
-	if (strcmp(note->key, RESTORE_BACKUP_NOTE) == 0 && r->backup == RESTORE_BACKUP_UNKNOWN)
-		r->backup =
-			bytes_eq(note->value, BYTES_LIT("current")) ? RESTORE_BACKUP_CURRENT : RESTORE_BACKUP_OUTDATED;
+	if (strcmp(note->key, RESTORE_BACKUP_NOTE) == 0)
+		load_saved_voters(r, note->value);
 	if (r->state != RESTORE_NONE) /* the note is from an earlier restore */
 		return;
 	if (strcmp(note->key, RESTORE_NOTE) != 0 || note->value.len == 0)
@@ -74,7 +107,7 @@ struct bytes core_begin_restore(struct core *c, enum restore_state state, mono_t
 	assert(state != RESTORE_NONE && !c->members.has_held);
 	if (state == RESTORE_UNCONFIRMED) {
 		c->restore.witness = RESTORE_WITNESS_NONE;
-		set_backup(c, RESTORE_BACKUP_CURRENT); /* its note is about an earlier backup */
+		c->restore.has_backup_of_stored = true; /* its note is about an earlier backup */
 	}
 	enter_state(c, state, now);
 	return bytes_str(c->restore.note);
@@ -92,14 +125,24 @@ bool core_is_unconfirmed(const struct core *c)
 	return c->restore.state == RESTORE_UNCONFIRMED;
 }
 
-void core_note_backup(struct core *c)
+void core_note_backup(struct core *c, enum restore_backup_step step)
 {
-	set_backup(c, RESTORE_BACKUP_CURRENT);
+	struct restore *r = &c->restore;
+
+	if (step == RESTORE_BACKUP_BEGUN)
+		r->copied_voters = c->members.has_held ? digest_voters(&c->members.held) : 0;
+	if (r->copied_voters == 0)
+		return;
+	/* A backup that went into a pipe may never be reported as saved, and must be found outdated all the same. */
+	if (step == RESTORE_BACKUP_SAVED || r->saved_voters == 0)
+		set_saved_voters(c, r->copied_voters);
 }
 
 bool core_is_backup_outdated(const struct core *c)
 {
-	return c->restore.backup == RESTORE_BACKUP_OUTDATED;
+	if (c->restore.saved_voters == 0 || !c->members.has_held)
+		return false;
+	return c->restore.saved_voters != digest_voters(&c->members.held);
 }
 
 /* ---- newer snapshots ---- */
@@ -234,9 +277,8 @@ static bool is_ordinary_change(const struct members *m, const struct snapshot *o
 
 void restore_note_change(struct core *c, const struct snapshot *old, wall_t wall, mono_t now)
 {
-	if (c->restore.backup == RESTORE_BACKUP_CURRENT && old->member_count > 0 &&
-		!snapshot_has_same_voters(&c->members.held, old))
-		set_backup(c, RESTORE_BACKUP_OUTDATED);
+	if (c->restore.has_backup_of_stored)
+		set_saved_voters(c, digest_voters(&c->members.held));
 	if (c->restore.state == RESTORE_NONE)
 		return;
 	if (!c->configured)

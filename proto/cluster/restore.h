@@ -24,7 +24,7 @@
 #include "proto/cluster/core.h"
 
 #define RESTORE_NOTE     "restore" /* the key of the stored state */
-#define RESTORE_BACKUP_NOTE "backup"  /* the key of enum restore_backup */
+#define RESTORE_BACKUP_NOTE "backup"  /* the key of the voters' digest in the last backup */
 #define RESTORE_MARKER   "sole-voter" /* a file in the data directory, with the effect of core_confirm_sole_voter() */
 #define RESTORE_ROUND_MS 10000
 #define RESTORE_WAIT_MS  30000 /* after the start, non-members can prolong the first round only up to this time */
@@ -34,8 +34,6 @@
 enum restore_state { RESTORE_NONE, RESTORE_UNCONFIRMED, RESTORE_WATCHING }; /* the numbers are stored */
 /* Who has vouched for the membership? The numbers are stored, and the note of an earlier release reads as 0. */
 enum restore_witness { RESTORE_WITNESS_MEMBER, RESTORE_WITNESS_NONE, RESTORE_WITNESS_OPERATOR };
-/* Have the voters changed since this node's last backup? */
-enum restore_backup { RESTORE_BACKUP_UNKNOWN, RESTORE_BACKUP_CURRENT, RESTORE_BACKUP_OUTDATED };
 
 /* Call this before core_load() if the node has lost its voter state. Returns the note, which must reach the disk before
  * the new voter state does. It is borrowed until the core changes. */
@@ -46,8 +44,10 @@ void core_end_restore(struct core *c, wall_t wall, mono_t now);
  * if the node knows better. */
 bool core_confirm_sole_voter(struct core *c, mono_t now);
 bool core_is_restored_alone(const struct core *c);
-/* An operator has saved a backup of this node. */
-void core_note_backup(struct core *c);
+/* A backup has the voters of the moment when its copy of the database began, however much later it is saved. */
+enum restore_backup_step { RESTORE_BACKUP_BEGUN, RESTORE_BACKUP_SAVED };
+void core_note_backup(struct core *c, enum restore_backup_step step);
+/* Do the voters differ from those in the last saved backup? */
 bool core_is_backup_outdated(const struct core *c);
 /* The argument for leases_suspend(). Each change comes with a decision. */
 bool core_is_unconfirmed(const struct core *c);

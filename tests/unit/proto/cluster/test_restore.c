@@ -482,47 +482,65 @@ static void a_restored_sole_voter_never_votes_without_a_witness(void **state)
 	assert_true(alone > 50 && confirmed > 50);
 }
 
-/* A backup is reported exactly if the voters have changed since it was saved or restored. */
-static void the_last_backup_is_reported_exactly_if_the_voters_have_changed_since(void **state)
+/* The voters can change between the copy and its saving, and a restart can lose the notes since the last pass(). */
+static void the_last_backup_is_reported_exactly_if_it_has_other_voters(void **state)
 {
 	unsigned reported = 0;
 
 	(void)state;
 	for (uint64_t seed = 1; seed <= 20; seed++) {
+		unsigned voters = 1, copied = 0, saved = 0;
 		struct rng_seeded rng;
-		bool has_backup = false, is_outdated = false;
-		unsigned voters = 1;
 		struct rig r;
 
 		rng_seed(&rng, seed);
 		note[0] = backup_note[0] = '\0';
 		rig_begin(&r, 1);
 		for (int i = 0; i < 30; i++) {
-			const unsigned step = (unsigned)rng_below(&rng.rng, 12);
+			const unsigned step = (unsigned)rng_below(&rng.rng, 14);
 
 			if (step < 6) {
-				const unsigned before = voters;
-
 				voters = 1 + (unsigned)rng_below(&rng.rng, 2);
 				publish_roles(&r, wall_add_sec(at(LATER), i), voters + (unsigned)rng_below(&rng.rng, 3),
 					voters);
-				is_outdated |= has_backup && voters != before;
 			} else if (step < 8) {
-				core_note_backup(r.c);
-			} else {
-				restart(&r, step == 8, NULL);
+				core_note_backup(r.c, RESTORE_BACKUP_BEGUN);
+				copied = voters;
+				saved = saved ? saved : copied;
+			} else if (step < 10) {
+				core_note_backup(r.c, RESTORE_BACKUP_SAVED);
+				saved = copied ? copied : saved;
 			}
-			if (step >= 6 && step <= 8) {
-				has_backup = true;
-				is_outdated = false;
+			if (step == 0 || step >= 10) {
+				restart(&r, step == 10, NULL);
+				saved = step == 10 ? voters : saved;
+				copied = 0;
 			}
 			(void)pass(&r, 1000);
-			assert_int_equal(core_is_backup_outdated(r.c), is_outdated);
-			reported += is_outdated;
+			assert_int_equal(core_is_backup_outdated(r.c), saved && saved != voters);
+			reported += saved && saved != voters;
 		}
 		rig_end(&r);
 	}
 	assert_true(reported > 50);
+}
+
+static void the_backup_note_of_an_earlier_release_keeps_its_meaning(void **state)
+{
+	(void)state;
+	for (int is_outdated = 0; is_outdated < 2; is_outdated++) {
+		struct rig r;
+
+		note[0] = '\0';
+		rig_begin(&r, 1);
+		assert_true(
+			text_copy(backup_note, sizeof(backup_note), bytes_str(is_outdated ? "outdated" : "current")));
+		restart(&r, false, NULL);
+		assert_int_equal(core_is_backup_outdated(r.c), is_outdated);
+		publish_roles(&r, at(LATER), 2, 2);
+		assert_true(core_is_backup_outdated(r.c));
+		rig_end(&r);
+	}
 }
 
 int main(void)
@@ -532,7 +550,8 @@ int main(void)
 		cmocka_unit_test(a_claim_of_a_non_voting_member_lasts_while_it_is_repeated_and_one_hour_more),
 		cmocka_unit_test(the_notes_of_earlier_releases_are_read),
 		cmocka_unit_test(a_restored_sole_voter_never_votes_without_a_witness),
-		cmocka_unit_test(the_last_backup_is_reported_exactly_if_the_voters_have_changed_since),
+		cmocka_unit_test(the_last_backup_is_reported_exactly_if_it_has_other_voters),
+		cmocka_unit_test(the_backup_note_of_an_earlier_release_keeps_its_meaning),
 		cmocka_unit_test(a_cluster_of_one_waits_for_one_whole_round_and_only_once),
 		cmocka_unit_test(every_source_of_addresses_is_dialled_now_and_at_a_low_rate_later),
 		cmocka_unit_test(silent_guests_delay_it_only_up_to_the_limit),
