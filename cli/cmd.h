@@ -215,8 +215,9 @@ int cmd_config_check(struct cli *c);
 int cmd_config_show(struct cli *c);
 int cmd_config_get(struct cli *c);
 int cmd_config_set(struct cli *c);
-/* Sets a key of the running node for another command, and prints only errors. Returns 0 or the exit code. */
-int config_set_silently(struct cli *c, const char *key, const char *value);
+/* Sets a key of the running node for another command, and prints only errors. Returns 0 or the exit code.
+ * `expect` may be NULL. It is the effective value on which `value` depends, for a file that cannot be locked here. */
+int config_set_silently(struct cli *c, const char *key, const char *value, const char *expect);
 /* Locks the file before that call, if the value depends on the current one. Returns 0 or the exit code. */
 int config_lock(struct cli *c);
 /* The same for an optional change. Returns false unless the node responds and its file is visible. */

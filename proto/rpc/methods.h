@@ -496,7 +496,8 @@
 		(P(text, TEXT, MAY, "the configuration text; default: this node's file")), (E(NOT_FOUND))) \
 	X(CONFIG_SET, "config.set", ADMIN, "Change one key in the configuration file and reload it", \
 		(P(key, TEXT, MUST, "a dotted key, such as log.level")                             \
-		 P(value, TEXT, MUST, "a JSON value; other text is treated as a string")),         \
+		 P(value, TEXT, MUST, "a JSON value; other text is treated as a string")           \
+		 P(expect, TEXT, MAY, "fail with busy unless the key is in effect with exactly this string")), \
 		(E(CONFIG_INVALID) E(NOT_FOUND) E(STORAGE)))                                       \
 	X(CONFIG_APPLY, "config.apply", ADMIN, "Replace the configuration file and reload it",     \
 		(P(text, TEXT, MUST, "the complete content of the new file")), (E(CONFIG_INVALID) E(STORAGE))) \

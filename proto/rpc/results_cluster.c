@@ -249,8 +249,8 @@ TYPE(Publication, "")
 	FIELD(changed, bool, "false if the snapshot is already current; nothing is pushed then")
 	FIELD(applied, bool, "this node has committed the snapshot to disk")
 	FIELD(confirmed, bool,
-		"a quorum has [confirmed](../guides/membership.md#concurrent-changes) it; false only with `force`, or "
-		"where changes cannot be ordered")
+		"a quorum has [confirmed](../guides/membership.md#concurrent-changes) it; false only with `force`, "
+		"where changes cannot be ordered, or for a revocation or a recovery, which `member.confirm` completes")
 	FIELD(unconfirmed_because, text|null, "")
 	FIELD(snapshot, SnapshotInfo, "")
 	FIELD(pushed, [Push], "the members that responded within 10 s")

@@ -812,7 +812,10 @@ export interface Publication {
 	changed: boolean;
 	/** this node has committed the snapshot to disk */
 	applied: boolean;
-	/** a quorum has confirmed it; false only with `force`, or where changes cannot be ordered */
+	/**
+	 * a quorum has confirmed it; false only with `force`, where changes cannot be ordered, or for a revocation or a
+	 * recovery, which `member.confirm` completes
+	 */
 	confirmed: boolean;
 	unconfirmed_because: string | null;
 	snapshot: SnapshotInfo;

@@ -71,7 +71,7 @@ static int show_keys(struct cli *c, json_t *take_changed)
 
 static int edit_keys(struct cli *c, int (*edit)(struct cli *, struct trust *, const struct key_public *))
 {
-	char text[SYSTEM_KEYS_TEXT_SIZE];
+	char text[SYSTEM_KEYS_TEXT_SIZE], before[SYSTEM_KEYS_TEXT_SIZE];
 	struct key_public key;
 	struct trust t;
 	size_t count;
@@ -85,9 +85,10 @@ static int edit_keys(struct cli *c, int (*edit)(struct cli *, struct trust *, co
 		return code;
 	json_decref(t.report);
 	count = t.view.keys.count;
+	(void)system_keys_text(&t.view.keys, before);
 	code = edit(c, &t, &key);
 	if (!code && t.view.keys.count != count)
-		code = config_set_silently(c, "system_pubkey", system_keys_text(&t.view.keys, text));
+		code = config_set_silently(c, "system_pubkey", system_keys_text(&t.view.keys, text), before);
 	return code ? code : show_keys(c, json_boolean(t.view.keys.count != count));
 }
 

@@ -329,7 +329,7 @@ int cmd_config_set(struct cli *c)
 	return code;
 }
 
-int config_set_silently(struct cli *c, const char *key, const char *value)
+int config_set_silently(struct cli *c, const char *key, const char *value, const char *expect)
 {
 	struct config_report *report;
 	bool reloaded;
@@ -338,7 +338,8 @@ int config_set_silently(struct cli *c, const char *key, const char *value)
 	int code;
 
 	if (config_is_elsewhere(c)) {
-		code = rpc_call(c, "config.set", json_pack("{s:s,s:s}", "key", key, "value", value), 0, &r);
+		code = rpc_call(c, "config.set",
+			json_pack("{s:s,s:s,s:s*}", "key", key, "value", value, "expect", expect), 0, &r);
 		json_decref(r);
 		return code;
 	}

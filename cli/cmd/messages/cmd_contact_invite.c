@@ -19,7 +19,7 @@ static int set_relay(struct cli *c, const char *address)
 {
 	json_t *list = json_pack("[s]", address);
 	char *value = list ? json_dumps(list, JSON_COMPACT) : NULL;
-	int code = value ? config_set_silently(c, "relay.via", value)
+	int code = value ? config_set_silently(c, "relay.via", value, NULL)
 			 : out_fail(c, CLI_USAGE, NULL, "the relay's address is not valid UTF-8");
 
 	free(value);

@@ -295,8 +295,25 @@ static struct answer *edit_file(struct call *c, struct answer *(*edit)(struct ca
 	return answer;
 }
 
+static bool has_expected_value(struct call *c)
+{
+	json_t *value = NULL;
+	struct buf text = BUF_INIT;
+	bool is_same;
+
+	if (config_get(call_node(c)->config, call_text(c, "key"), &text) == 0)
+		value = loaded(&text);
+	is_same = json_equal(value, call_param(c, "expect"));
+	json_decref(value);
+	buf_deinit(&text);
+	return is_same;
+}
+
 struct answer *do_CONFIG_SET(struct call *c)
 {
+	if (call_text(c, "expect") && !has_expected_value(c))
+		return call_fail(c, RPC_ERR_BUSY, "nothing was changed: another command has just changed %.64s",
+			call_text(c, "key"));
 	return edit_file(c, set_key);
 }
 

@@ -6,10 +6,12 @@ import fcntl
 import json
 import os
 import pathlib
+import unittest
 from collections.abc import Iterator, Sequence
 
+from lib.abilities import needs
 from lib.advice import Console, find_hint, mark_followed, runs
-from p2pos import Answer, Formed, Line, ctl, wait_until
+from p2pos import Answer, Cluster, Formed, Line, ctl, wait_until
 
 LOCKED = "repeat the command when that process has ended; lslocks shows its PID"
 
@@ -22,6 +24,25 @@ def hold_lock(path: pathlib.Path) -> Iterator[None]:
         yield
     finally:
         os.close(fd)
+
+
+class InContainer(unittest.TestCase):
+    @needs("mounts", "users")
+    def test_a_key_is_trusted_exactly_if_its_command_has_succeeded(self):
+        with Cluster(1) as c, concurrent.futures.ThreadPoolExecutor(3) as pool:
+            node = c.form()[0]
+            node.stop()
+            node.runner = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /mnt && exec "$@"', str(node.dir)]
+            node.start(args=("--config", "/mnt/config.json"))
+            current = node.config["system_pubkey"]
+            keys = [ctl("key", "generate", "--field", "public_key").out.strip() for _ in range(3)]
+            for _ in range(5):
+                codes = list(pool.map(lambda key: node.ctl("admin", "trust", "add", key, check=False).code, keys))
+                added = [key for key, code in zip(keys, codes) if code == 0]
+                self.assertIn(set(codes), ({0}, {0, 75}))
+                self.assertCountEqual(node.config["system_pubkey"].split(","), [current, *added])
+                for key in added:
+                    node.ctl("admin", "trust", "remove", key)
 
 
 class ParallelEdits(Formed):
@@ -63,6 +84,16 @@ class ParallelEdits(Formed):
         self.assertCountEqual(self.node.config["system_pubkey"].split(","), [current, *keys])
         self.run_together(*(["admin", "trust", "remove", key] for key in keys))
         self.assertEqual(self.node.config["system_pubkey"], current)
+
+    def test_the_daemon_sets_a_key_only_from_the_expected_value(self):
+        """From outside a container, `admin trust` cannot lock the file, and relies on this."""
+        current, keys = self.node.config["system_pubkey"], [self.make_public_key() for _ in range(2)]
+        with Line(self.node) as line:
+            first, second = (line.ask("config.set", key="system_pubkey", value=f"{current},{key}", expect=current)
+                             for key in keys)
+        self.assertEqual((first["result"]["changed"], second["error"]["data"]["reason"]), (True, "busy"))
+        self.assertEqual(self.node.config["system_pubkey"], f"{current},{keys[0]}")
+        self.node.ctl("admin", "trust", "remove", keys[0])
 
     def test_every_change_of_a_service_reaches_its_file(self):
         where = ["--dir", self.cluster.dir / "services"]
