@@ -30,6 +30,8 @@ static bool is_allowed(const struct rpc_method *m, const struct rpc_request *q)
 {
 	if (m->id == METHOD_MEMBER_PUBLISH)
 		return !json_object_get(q->params, "force");
+	if (m->id == METHOD_MEMBER_CONFIRM)
+		return true;
 	return rpc_method_is_for_pages(m) || rpc_method_is_for_operators(m);
 }
 

@@ -2,7 +2,8 @@
 /* web_rpc.h: JSON-RPC over libp2p for the web UI (/p2pos/ask/1.0.0; p2pos.md 3.10).
  *
  * The peer must have presented an admin proof on its connection, and the proof must still be valid. Only the methods of
- * rpc_method_is_for_pages() and rpc_method_is_for_operators() are allowed, and member.publish without `force`. */
+ * rpc_method_is_for_pages() and rpc_method_is_for_operators() are allowed, member.confirm, and member.publish
+ * without `force`. */
 #ifndef P2POS_CONTROL_WEB_RPC_H
 #define P2POS_CONTROL_WEB_RPC_H
 

@@ -91,6 +91,19 @@ class Keys(unittest.TestCase):
             b.sees(".lead", "还可容忍 1 个故障")
             b.sees("section", "p2posctl admin trust list")
 
+    @long_test
+    def test_a_revocation_is_shown_as_unconfirmed_until_a_quorum_has_it(self):
+        other = create_admin(self.console, "other").peer_id
+        self.connect(make_bundle(self.node, self.node.addr))
+        for node in self.cluster[1:]:
+            node.stop()
+        self.choose_revocation(other, 0)
+        self.sign_revocation("system.key")
+        self.browser.sees("[role=alert]", "No quorum has confirmed the revocation")
+        self.cluster[1].start()
+        self.browser.misses("text=No quorum has confirmed")
+        self.assertEqual(self.cluster[1].rpc("member.history")["revoked_admins"], [other])
+
     def revoke_after(self, changes: int) -> None:
         b, console, before = self.browser, self.console, self.node.status()["cluster"]["snapshot"]["hash"]
         other, extra = create_admin(console, "other").peer_id, strangers(1)[0]

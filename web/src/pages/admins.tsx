@@ -116,6 +116,16 @@ export function AdminsPage({ status }: { status: Status }): JSX.Element {
 
 /* ---- revocation ---- */
 
+/** The server knows of the revocation at once, also if it is cut off from the members that still accept the key. */
+function Unconfirmed({ id, status }: { id: Id; status: Status }): JSX.Element | null {
+	const w = useWords();
+	const hasAdmin = Boolean(useContext(BackendContext)?.admin), [isConfirmed, setConfirmed] = useState(false);
+	const { data, refused } = usePolling('member.confirm', 2000, hasAdmin && !isConfirmed ? {} : null);
+	useEffect(() => { if (data) setConfirmed(true); }, [data]);
+	if (isConfirmed || (!refused && status.node.state === 'healthy')) return null;
+	return <><p class="alert" role="alert">{w.revokeUnconfirmed}</p><Command>{`p2posctl admin revoke ${quote(id)} --system-key @system.key`}</Command></>;
+}
+
 export function RevokePage({ id, status }: { id: Id; status: Status }): JSX.Element {
 	const w = useWords();
 	const backend = useContext(BackendContext), admin = backend?.admin;
@@ -124,7 +134,7 @@ export function RevokePage({ id, status }: { id: Id; status: Status }): JSX.Elem
 	if (canonical(id) !== id) return <h1>{w.ops.badAdminId}</h1>;
 	if (!lists || !held) return <Waiting failure={refused} />;
 	const line = adminsOf(lists, held, [], history.revoked_admins).find((a) => a.id === id), at = Date.parse(status.generated_at);
-	if (line?.isRevoked) return <><h1>{w.isRevoked(short(id))}</h1><p class="lead">{w.isRevokedLead}</p><p><a class="button" href="#/admins">{w.nav.admins}</a></p></>;
+	if (line?.isRevoked) return <><h1>{w.isRevoked(short(id))}</h1><p class="lead">{w.isRevokedLead}</p><Unconfirmed id={id} status={status} /><p><a class="button" href="#/admins">{w.nav.admins}</a></p></>;
 	return (
 		<>
 			<h1>{w.revokeHead(short(id))}</h1>

@@ -114,7 +114,9 @@ static bool local_page_may_call(const struct rpc_method *m)
 /* As is_allowed() in daemon/control/web_rpc.c. */
 static bool remote_page_may_call(const struct rpc_method *m)
 {
-	return rpc_method_is_for_pages(m) || rpc_method_is_for_operators(m) || m->id == METHOD_MEMBER_PUBLISH;
+	if (m->id == METHOD_MEMBER_PUBLISH || m->id == METHOD_MEMBER_CONFIRM)
+		return true;
+	return rpc_method_is_for_pages(m) || rpc_method_is_for_operators(m);
 }
 
 static void each_interface_allows_what_its_row_says(void **state)
