@@ -97,6 +97,7 @@ struct operation {
 	X(HOOK_BEHIND, "hook_behind")                                                                                  \
 	X(LEASE_VACANT, "lease_vacant")                                                                                \
 	X(LEASE_MOVES, "lease_moves")                                                                                  \
+	X(JOB_RUNNING, "job_running")                                                                                  \
 	X(RESTART_WOULD_FAIL, "restart_would_fail")                                                                    \
 	X(PAUSED, "paused")                                                                                            \
 	X(STOPPED, "stopped")                                                                                          \

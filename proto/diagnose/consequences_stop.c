@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "proto/diagnose/consequences.h"
+#include "proto/service/job.h"
 
 enum absent {
 	ABSENT_NONE = 0,
@@ -396,6 +397,19 @@ static void predict_leave(struct consequences *list, const struct operation *op,
 	free(after.servers);
 }
 
+/* A drain does not wait for a job before its announcement, which keeps further jobs from starting. */
+static void predict_held_lease(struct consequences *list, const struct operation *op, const struct lease_facts *l)
+{
+	const char *job = job_name_of(l->name);
+
+	if (job)
+		consequences_add(list, CONSEQUENCE_JOB_RUNNING,
+			op->kind == OPERATION_STOP ? SEVERITY_BLOCKING : SEVERITY_WARNING, l->name,
+			"job '%s' is still running on this node, which must not stop before it has ended", job);
+	else
+		consequences_predict_plain_lease(list, l);
+}
+
 void consequences_predict_stop(struct consequences *list, const struct operation *op, const struct node_facts *f)
 {
 	if (op->kind == OPERATION_LEAVE) {
@@ -409,7 +423,7 @@ void consequences_predict_stop(struct consequences *list, const struct operation
 		return;
 	for (size_t i = 0; i < f->lease_count; i++)
 		if (consequences_is_plain_lease(f, &f->leases[i]) && lease_facts_is_held_here(&f->leases[i]))
-			consequences_predict_plain_lease(list, &f->leases[i]);
+			predict_held_lease(list, op, &f->leases[i]);
 }
 
 /* A drained node still votes, relays and replicates, so the drain alone harms only a service that must run here. */

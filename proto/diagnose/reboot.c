@@ -10,11 +10,15 @@
 #include "proto/service/postgres/forecast.h"
 
 #define TURN_PREFIX  "reboot "
-#define START_MS_MAX 300000 /* a reboot begins within this time, and within half of the timeout */
+#define START_MS     300000 /* a reboot begins within this time, and within half of the timeout */
+#define BOOT_MS      600000 /* what a longer timeout has beyond this is for the drain, which may wait for a job */
 
 void reboot_set_deadlines(struct reboot_request *r, int64_t now_ms, int64_t timeout_ms)
 {
-	r->start_by_ms = now_ms + (timeout_ms / 2 < START_MS_MAX ? timeout_ms / 2 : START_MS_MAX);
+	if (timeout_ms > START_MS + BOOT_MS)
+		r->start_by_ms = now_ms + timeout_ms - BOOT_MS;
+	else
+		r->start_by_ms = now_ms + (timeout_ms / 2 < START_MS ? timeout_ms / 2 : START_MS);
 	r->ready_by_ms = now_ms + timeout_ms;
 }
 

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "proto/base/mem.h"
+#include "proto/service/job.h"
 
 const char *safe_drain_step_name(enum safe_drain_step step)
 {
@@ -141,6 +142,20 @@ static bool pass_leases(struct safe_drain *d)
 	return false;
 }
 
+/* A job keeps its lease until it has recorded its result. */
+static bool pass_jobs(struct safe_drain *d, const struct node_facts *f)
+{
+	for (size_t i = 0; i < f->lease_count; i++) {
+		const char *job = job_name_of(f->leases[i].name);
+
+		if (!job || !lease_facts_is_held_here(&f->leases[i]))
+			continue;
+		enter_step(d, SAFE_DRAIN_LEASES, "job '%s' is still running on this node", job);
+		return false;
+	}
+	return true;
+}
+
 /* A removed holder cannot hand its leases over, so they would have to expire. */
 static bool pass_release(struct safe_drain *d, const struct node_facts *f)
 {
@@ -226,6 +241,9 @@ static void prepare(struct safe_drain *d, const struct node_facts *f, int64_t no
 {
 	consequences_deinit(&d->accepted);
 	d->accepted = consequences_predict(&(struct operation){.kind = d->kind, .is_forced = d->is_forced}, f);
+	for (size_t i = 0; i < d->accepted.count; i++)
+		if (d->accepted.all[i].type == CONSEQUENCE_JOB_RUNNING) /* it will have ended */
+			d->accepted.all[i].severity = SEVERITY_INFO;
 	/* A node that cannot drain must not keep the others from it. */
 	d->wants_restart_lease = false;
 	if (!pass_check(d, &d->accepted))
@@ -266,6 +284,8 @@ static void hand_over(struct safe_drain *d, const struct node_facts *f, int64_t 
 	if (d->kind == OPERATION_DRAIN)
 		observe_leases(d, f, now_ms);
 	if (!pass_stranded(d, f, now_ms))
+		return;
+	if (!pass_jobs(d, f))
 		return;
 	if (d->kind == OPERATION_LEAVE && !pass_release(d, f))
 		return;

@@ -2,7 +2,8 @@
 /* safe_drain.h: takes one node at a time out of service, for `node drain --wait` and `member leave --wait`.
  *
  * The lease LEASE_RESTART serializes the nodes. Its holder checks that the drain is safe (consequences.h), announces
- * that it is drained, waits until its leases and services have successors, and only then lets the next node go ahead.
+ * that it is drained, waits until its jobs have ended and its leases and services have successors, and only then lets
+ * the next node go ahead.
  *
  * The module is pure and level-triggered. The owner repeats these steps until the drain is done or has failed:
  *   1. It calls safe_drain_advance() with fresh facts.

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "proto/base/mem.h"
+#include "proto/lease/holders.h"
 #include "proto/p2pos/history.h"
 
 void drain_handovers_deinit(struct drain_handovers *h)
@@ -17,7 +18,7 @@ void drain_handovers_deinit(struct drain_handovers *h)
 
 void drain_track_lease(struct drain_handovers *h, const char *name)
 {
-	if (strcmp(name, LEASE_RESTART) == 0)
+	if (lease_is_transient(name))
 		return;
 	for (size_t i = 0; i < h->count; i++)
 		if (strcmp(h->entries[i].lease, name) == 0)

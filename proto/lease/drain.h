@@ -40,7 +40,7 @@ struct drain_handovers {
 
 void drain_handovers_deinit(struct drain_handovers *h);
 
-/* Adds an entry for the lease unless it has one. LEASE_RESTART is ignored, because the drain itself holds it. */
+/* Adds an entry for the lease unless it has one. LEASE_RESTART and the leases of jobs need no successor. */
 void drain_track_lease(struct drain_handovers *h, const char *name);
 
 /* Records one observation for each entry, in the order of the entries. Removes the entries whose lease has a successor

@@ -145,7 +145,8 @@ void leases_abandon(struct leases *l, const char *name, wall_t wall, mono_t now)
  * Returns P2P_ERR_NOT_FOUND if it is not held here. */
 int leases_move(struct leases *l, const char *name, const struct peer_id *next);
 
-/* A drained node hands over what it holds (LEASES_WANTED follows for each) and takes nothing except LEASE_RESTART. */
+/* A drained node hands over what it holds (LEASES_WANTED follows for each) and takes nothing except LEASE_RESTART.
+ * A job keeps its lease until it ends. */
 void leases_drain(struct leases *l, bool on, wall_t wall, mono_t now);
 /* The number of leases that this node would still have to hand over to be drained. */
 size_t leases_held(const struct leases *l);

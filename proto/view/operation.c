@@ -25,17 +25,26 @@ int view_decode_safety(const json_t *reply, struct view_safety *ret, struct view
 	struct view_reader r = view_open(reply, ret_error);
 	const size_t count = view_read_count(&r, "consequences", VIEW_REQUIRED);
 	struct view_safety s = {0};
+	bool has_job = false;
 
 	for (size_t i = 0; i < count; i++) {
 		const struct view_reader item = view_open_item(&r, "consequences", i);
 		const char *type = view_read_text(&item, "type", VIEW_REQUIRED);
 		const char *severity = view_read_text(&item, "severity", VIEW_REQUIRED);
 
-		if (view_is_same(type, "service_stops") && view_is_same(severity, "blocking"))
+		if (!view_is_same(severity, "blocking"))
+			continue;
+		if (view_is_same(type, "job_running"))
+			has_job = true;
+		else if (!s.blocker)
+			s.blocker = view_read_text(&item, "text", VIEW_REQUIRED);
+		if (view_is_same(type, "service_stops"))
 			s.outage = view_read_text(&item, "text", VIEW_REQUIRED);
 	}
 	s.is_safe = view_read_flag(&r, "safe", VIEW_REQUIRED);
 	s.reason = view_read_text(&r, "reason", VIEW_REQUIRED);
+	if (!s.is_safe && !has_job)
+		s.blocker = s.reason;
 	return VIEW_FINISH(&r, ret, s);
 }
 

@@ -19,6 +19,7 @@ int64_t view_read_drained_sec(const json_t *reply);
 struct view_safety {
 	bool is_safe;
 	const char *reason;
+	const char *blocker; /* NULL, or the first blocking consequence other than a job, for which a drain waits */
 	const char *outage; /* NULL, or the text of a blocking consequence that only `force` overrides */
 };
 

@@ -125,6 +125,7 @@ export const diagnosesZh: DiagnosisWords = {
 		restart_would_fail: () => '该服务器上的 p2posd 或某个服务的监管进程停止后将无法再次启动。',
 		hook_behind: (name) => `备用服务器上的 --on-change 命令尚未成功，服务 ${name} 迁移过去后可能丢失数据。`,
 		loses_resources: (name) => `备用服务器上的定义不同，服务 ${name} 迁移过去后将缺少部分资源。`,
+		job_running: (name) => `任务 ${name} 仍在该服务器上运行，结束之前不能停止该服务器。`,
 		lease_moves: (name) => `租约 ${name} 将转交给正在等待的服务器。`,
 		stopped: (name) => `服务 ${name} 已被运维人员停止。`,
 		without_quorum: (name) => `服务 ${name} 正在不足法定人数的情况下运行，无法迁移。`,

@@ -245,7 +245,7 @@ static enum step_result check_safety(struct handler *h)
 		return reject_reply(h, "node.check");
 	if (safety.outage)
 		return set_reason(h, STEP_FAILED, "%s; %s", safety.outage, rpc_error_find(RPC_ERR_OUTAGE)->hint);
-	return safety.is_safe ? STEP_DONE : set_reason(h, STEP_WAITING, "%s", safety.reason);
+	return safety.blocker ? set_reason(h, STEP_WAITING, "%s", safety.blocker) : STEP_DONE;
 }
 
 static enum step_result check_service_ready(struct handler *h, const struct reboot_service *s)

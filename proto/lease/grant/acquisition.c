@@ -124,11 +124,21 @@ struct want *want_find_after(const struct leases *l, const char *name)
 	return i < l->wants->count ? l->wants->by_name[i] : NULL;
 }
 
+/* No other node can continue a job, so it keeps its lease until it ends, also across a restart of the daemon. */
+static bool runs_job(const struct want *w)
+{
+	if (strncmp(w->name, LEASE_JOB_PREFIX, strlen(LEASE_JOB_PREFIX)) != 0)
+		return false;
+	return want_is_held(w) || want_is_resuming(w);
+}
+
 bool want_is_drained(const struct leases *l, const struct want *w)
 {
 	if (!l->wants->is_drained)
 		return false;
 	if (strcmp(w->name, LEASE_RESTART) == 0)
+		return false;
+	if (runs_job(w))
 		return false;
 	return !extension_is_granted(l, w);
 }

@@ -164,6 +164,23 @@ class Rolling(WithServers):
         self.finish(run, "rebooted", "rebooted")
         self.assertEqual(self.list_drained(), [])
 
+    def test_a_reboot_waits_for_a_running_job(self):
+        a, b, _ = self.servers
+        started, gate = b.node.dir / "started", b.node.dir / "gate"
+        job = self.enterContext(subprocess.Popen([P2POSCTL, "--socket", b.node.socket, "once", "backup", "--key", "1", "--",
+                                                  "sh", "-c", f"touch {started}; until test -e {gate}; do sleep 0.05; done"]))
+        self.addCleanup(job.kill)
+        wait_until("the job runs", started.exists)
+        run = self.start(b.id)
+        wait_until("the drain waits for the job", lambda: "job 'backup'" in (
+            b.node.rpc("node.check", operation="drain")["drain"] or {}).get("reason", ""))
+        self.assertFalse(b.asked.exists())
+        gate.touch()
+        b.shut_down()
+        b.boot()
+        self.finish(run, "rebooted")
+        self.assertEqual((job.wait(PATIENCE), a.node.json("once", "--list")["jobs"][0]["outcome"]), (0, "succeeded"))
+
     def test_a_failed_reboot_command_undrains_and_ends_the_run(self):
         a, b, _ = self.servers
         b.inhibited.touch()

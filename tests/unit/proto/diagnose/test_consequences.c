@@ -205,6 +205,12 @@ static void a_plain_lease_needs_a_waiter(void **state)
 	check_types(&(struct operation){.kind = OPERATION_DRAIN}, &f, "lease_vacant");
 	l->waiter_count = 1;
 	check_types(&(struct operation){.kind = OPERATION_DRAIN}, &f, "lease_moves");
+	l->here = LEASES_NOT_WANTED;
+	node_facts_add_lease(&f, "job.backup")->here = LEASES_HELD;
+	check_types(&(struct operation){.kind = OPERATION_DRAIN}, &f, "job_running");
+	check_types(&(struct operation){.kind = OPERATION_UPGRADE}, &f, "");
+	made_add_members(&f, "o");
+	check_types(&(struct operation){.kind = OPERATION_STOP}, &f, "!job_running");
 	node_facts_deinit(&f);
 }
 
