@@ -25,31 +25,18 @@ static struct process_opts describe_process(const struct plan *p, const struct c
 	return o;
 }
 
-/* A watchdog does not help: it is disarmed as soon as the command itself has ended. */
-static void find_container(struct resource *r, char *const *argv)
-{
-	struct container found = {0};
-	struct buf line = BUF_INIT;
-
-	for (; *argv; argv++)
-		(void)buf_printf(&line, "%s ", *argv);
-	container_scan(&found, buf_cstr(&line));
-	buf_deinit(&line);
-	if (found.place > CONTAINER_INSIDE)
-		resource_format(r->risk,
-			"its container would outlast a lost lease; run it in a --unit; --no-fencing accepts the risk");
-}
-
 static struct resource *make_command(struct plan *p, const struct cli *c, struct resource_error *ret)
 {
 	struct process_opts o = describe_process(p, c);
+	const char *escape = container_find_escape(p->argv);
 	struct resource *r;
 
 	o.prepare = launch_prepare;
 	o.arg = &p->definition;
 	r = command_new(&o, plan_follows_work(p, p->policy.resource_count), ret);
-	if (r && !p->definition.no_fencing)
-		find_container(r, p->argv);
+	/* A watchdog does not help: it is disarmed as soon as the command itself has ended. */
+	if (r && escape && !p->definition.no_fencing)
+		resource_format(r->risk, "%s; run it in a --unit; --no-fencing accepts the risk", escape);
 	p->cgroup = r ? command_cgroup(r) : NULL;
 	return r;
 }

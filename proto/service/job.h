@@ -3,23 +3,29 @@
  *
  * The last runs of the job NAME are the stored value of the lease job.NAME, one line each, newest first:
  *
- *   KEY STARTED_MS STATE DURATION_MS EXIT_CODE FAILURES NODE [r]
+ *   KEY STARTED_MS STATE DURATION_MS EXIT_CODE FAILURES NODE [r] [d] [zMINUTES] [hTEXT] [fBASE64]
  *
- * The "r" marks a failure that will be retried. Earlier releases ignore it. */
+ * Each optional field begins with a letter: `will_retry`, `is_dismissed`, `zone_min`, and on the first line the two
+ * parts of the history. Earlier releases know at most the first, and drop the others when they write.
+ *
+ * The history remembers every key in constant space. A key that is not listed has certainly not run if it is higher
+ * than every key so far, or is missing from a Bloom filter of the evicted keys. Any other key is refused. So keys that
+ * ascend have no limit. Of other new keys, about 1 in 100 is refused after 100 keys, and 1 in 8 after 200. */
 #ifndef P2POS_SERVICE_JOB_H
 #define P2POS_SERVICE_JOB_H
 
 #include "proto/lease/value_wire.h"
 
-#define JOB_RUNS_MAX     8
+#define JOB_RUNS_MAX     8 /* fewer if their lines are unusually long */
 #define JOB_RETRIES_MAX  100
 #define JOB_KEY_SIZE     17 /* a hash of --key in hex, or "-" for --within */
-#define JOB_PROMPT_MS    5000 /* a first read within this time shows the runs as they were at the invocation */
+#define JOB_RANK_SIZE    33 /* the start of --key, by which keys are ordered: first by length, then by bytes */
+#define JOB_FILTER_BYTES 120
 
 enum job_state {
 	JOB_STARTED, /* if the lease is free, its runner has died */
 	JOB_ENDED,
-	JOB_UNKNOWN, /* its runner died, and it is not repeated */
+	JOB_UNKNOWN, /* its runner died, and it is repeated only on request */
 };
 
 struct job_run {
@@ -30,24 +36,33 @@ struct job_run {
 	int exit_code, failures;
 	struct peer_id node;
 	bool will_retry;
+	bool is_dismissed; /* an operator has accepted its failure */
+	bool has_zone;
+	int zone_min; /* how far the local time of its first attempt was ahead of UTC */
 };
 
 struct job_runs {
 	size_t count;
 	struct job_run at[JOB_RUNS_MAX];
+	char highest[JOB_RANK_SIZE]; /* empty if there is no history */
+	uint8_t filter[JOB_FILTER_BYTES];
 };
 
 struct job_invocation {
-	char key[JOB_KEY_SIZE];
+	char key[JOB_KEY_SIZE], rank[JOB_RANK_SIZE];
 	int64_t invoked_ms, within_ms;
+	int zone_min;
 	int retries;
-	bool is_at_most_once;
+	bool is_at_least_once;
+	bool is_rerun; /* it replaces its run, whatever the outcome */
+	/* An attempt that this invocation may have recorded, but whose command it has not started; otherwise zeros. */
+	struct job_run unused_start;
 };
 
 /* What a waiting invocation remembers of its last read of the runs. It begins as all zeros. */
 struct job_watch {
-	bool has_read, has_seen_key;
-	struct job_run newest; /* its key is empty if there were no runs */
+	bool was_new;          /* its key had certainly not run */
+	struct job_run anchor; /* the newest successful run; its key is empty if there was none */
 };
 
 enum job_verdict {
@@ -60,8 +75,8 @@ enum job_verdict {
 /* The name of the job that has this lease; NULL for any other lease. */
 const char *job_name_of(const char *lease);
 
-/* NULL gives the key of --within. */
-void job_make_key(const char *text, char ret[JOB_KEY_SIZE]);
+/* Sets `key` and `rank`. NULL gives the key of --within. */
+void job_set_key(struct job_invocation *i, const char *text);
 
 /* Empty text has no runs. Returns false if the text is something else. */
 bool job_runs_parse(struct bytes text, struct job_runs *ret);
@@ -70,24 +85,36 @@ void job_runs_print(struct buf *out, const struct job_runs *runs);
 
 /* The run that the invocation belongs to; NULL if it needs a new one. */
 struct job_run *job_find_run(struct job_runs *runs, const struct job_invocation *i, int64_t now_ms);
+/* Whether the invocation belongs to its run only because both came at the same local time, in different time zones. */
+bool job_is_in_other_zone(const struct job_run *run, const struct job_invocation *i);
 /* Whether the invocation came just before the window of its run closed. It is then probably the next scheduled one,
  * because those of the other servers come at the start of the window. */
 bool job_is_at_window_end(const struct job_run *run, const struct job_invocation *i);
-/* Call it after every read of the runs. Returns true if a run of the invocation's key may have been evicted since the
- * invocation was made. The invocation must then end without running the command. */
-bool job_may_have_missed_run(
-	struct job_watch *w, const struct job_runs *runs, const struct job_invocation *i, int64_t now_ms);
+/* Call it after every read of the runs. Returns true if a run of the invocation's key may have been evicted. The
+ * invocation must then end without running the command. */
+bool job_may_be_evicted(struct job_watch *w, const struct job_runs *runs, const struct job_invocation *i);
 /* `run` may be NULL. Only the holder of the lease can tell that a started run has died. */
 enum job_verdict job_decide(const struct job_run *run, const struct job_invocation *i);
-/* Records an attempt in `run`, or in a new run if that is NULL. Returns the run. */
+/* The functions that change the runs are for the holder of the lease.
+ *
+ * Records an attempt of `run`, or of a new run if that is NULL. Returns the run, which may have moved. */
 struct job_run *job_start(struct job_runs *runs, struct job_run *run, const struct job_invocation *i,
 	const struct peer_id *node, int64_t now_ms);
 void job_end(struct job_run *run, int exit_code, int64_t duration_ms);
+/* Marks every started run as JOB_UNKNOWN. */
+void job_abandon(struct job_runs *runs);
+/* Accepts every failure and unknown outcome. The runs stay recorded. */
+void job_dismiss(struct job_runs *runs);
+
+bool job_is_same_attempt(const struct job_run *a, const struct job_run *b);
+/* A later run does not make up for a key whose outcome is unknown. Such a run stays a problem, and is evicted last. */
+bool job_is_unresolved(const struct job_run *run);
 
 /* For monitoring. A time is 0 if there is no such run. */
 struct job_summary {
 	int64_t succeeded_ms; /* the end of the last successful run; too early if that run was retried */
-	/* The start of the last failed run, so that an outdated copy never dates its failure after its success. */
+	/* The start of the last failed run, so that an outdated copy never dates its failure after its success.
+	 * While a run is unresolved, it is later than `succeeded_ms`. */
 	int64_t failed_ms;
 	int64_t longest_gap_ms; /* between two starts; 0 with fewer than three runs, or with keys */
 };

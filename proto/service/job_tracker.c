@@ -1,17 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/service/job_tracker.h"
 
-#include <string.h>
-
 static bool is_open(const struct job_run *r)
 {
 	return r->state == JOB_STARTED || r->will_retry;
-}
-
-static bool is_same_attempt(const struct job_run *a, const struct job_run *b)
-{
-	return a->started_ms == b->started_ms && strcmp(a->key, b->key) == 0 && a->failures == b->failures &&
-	       a->exit_code == b->exit_code && peer_id_eq(&a->node, &b->node);
 }
 
 static bool awaits_result(const struct job_tracker *t)
@@ -36,7 +28,7 @@ static bool was_reported(const struct job_tracker *t, const struct job_run *r)
 	for (size_t i = 0; i < t->runs.count; i++) {
 		const struct job_run *old = &t->runs.at[i];
 
-		if (is_same_attempt(old, r))
+		if (job_is_same_attempt(old, r))
 			return old->state == r->state || (i == 0 && t->is_abandoned && r->state == JOB_UNKNOWN);
 	}
 	return false;
@@ -48,7 +40,7 @@ void job_tracker_update(struct job_tracker *t, const struct job_runs *runs, mono
 	for (size_t i = runs->count; i-- > 0;)
 		if (!is_open(&runs->at[i]) && !was_reported(t, &runs->at[i]))
 			ret_results->at[ret_results->count++] = runs->at[i];
-	if (!is_same_attempt(&t->runs.at[0], &runs->at[0])) {
+	if (!job_is_same_attempt(&t->runs.at[0], &runs->at[0])) {
 		t->is_abandoned = t->is_inherited = false;
 		t->abandoned_at = mono_add_ms(now, LEASE_TERM_MS_MAX);
 	}
@@ -83,5 +75,10 @@ const struct job_run *job_tracker_find_failure(const struct job_tracker *t)
 	size_t last = awaits_result(t) ? 1 : 0;
 	const struct job_run *r = &t->runs.at[last];
 
-	return last < t->runs.count && (r->state != JOB_ENDED || r->exit_code != 0) ? r : NULL;
+	if (last < t->runs.count && !r->is_dismissed && (r->state != JOB_ENDED || r->exit_code != 0))
+		return r;
+	for (r = t->runs.at; r < t->runs.at + t->runs.count; r++)
+		if (job_is_unresolved(r))
+			return r;
+	return NULL;
 }

@@ -34,7 +34,7 @@ bool job_tracker_poll(struct job_tracker *t, bool has_holder, mono_t now);
 /* Returns true if the newest run is to be reported as abandoned. */
 bool job_tracker_confirm(struct job_tracker *t, mono_t now);
 
-/* The last run that is over, unless it succeeded; otherwise NULL. */
+/* The last run that is over, unless it succeeded or was dismissed; otherwise an unresolved one, or NULL. */
 const struct job_run *job_tracker_find_failure(const struct job_tracker *t);
 
 #endif

@@ -4,9 +4,13 @@
  * Each invocation follows the stored value while it waits for the job's lease, and ends when its run has a result. If
  * it gets the lease first, it starts the run, or finds it abandoned.
  * proto/service/job.h has the decisions, and cmd_once_list.c the listing. */
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
 
 #include "cli/cmd.h"
 #include "cli/reply.h"
@@ -22,6 +26,7 @@
 #define FAULTS_MAX    10    /* failed calls before the command starts; the next one ends the invocation */
 #define PAUSE_MS      200   /* after each of them */
 #define RESTART_MS    60000 /* the daemon gets this long to come back between two attempts */
+#define REDIRECT_MS   500   /* from a shell's redirection to the start of this program */
 #define WITHIN_MS_MAX (INT64_C(3650) * 24 * 3600 * 1000)
 
 struct once {
@@ -99,24 +104,56 @@ static int store_runs(struct once *o)
 
 /* ---- the lease ---- */
 
+enum output {
+	OUTPUT_OTHER,   /* a pipe, a device, or a file that is appended to or has content */
+	OUTPUT_LOG,     /* an empty file that also takes the errors, or that a calling script has opened earlier */
+	OUTPUT_PRODUCT, /* `once ... > FILE`: the shell has just emptied it for this invocation */
+};
+
+static enum output classify_output(int64_t invoked_ms)
+{
+	struct stat out, err;
+
+	if (fstat(STDOUT_FILENO, &out) != 0 || !S_ISREG(out.st_mode) || out.st_size > 0)
+		return OUTPUT_OTHER;
+	if (fcntl(STDOUT_FILENO, F_GETFL) & O_APPEND)
+		return OUTPUT_OTHER;
+	if (fstat(STDERR_FILENO, &err) == 0 && err.st_dev == out.st_dev && err.st_ino == out.st_ino)
+		return OUTPUT_LOG;
+	if ((int64_t)out.st_mtim.tv_sec * 1000 + out.st_mtim.tv_nsec / NS_PER_MS < invoked_ms - REDIRECT_MS)
+		return OUTPUT_LOG;
+	return OUTPUT_PRODUCT;
+}
+
 /* Success prints nothing, so that cron sends no mail. */
 static int report_outcome(struct once *o, enum job_verdict verdict, const struct job_run *run)
 {
-	char node[OUT_WHO_SIZE];
+	char node[OUT_WHO_SIZE], hint[200];
+	const enum output output = classify_output(o->invocation.invoked_ms);
 
 	(void)once_describe_node(&o->store, &run->node, node);
+	(void)snprintf(hint, sizeof(hint), "to run it again: --rerun; to accept the outcome: p2posctl once %s --dismiss",
+		o->name);
 	if (verdict == JOB_OUTCOME_UNKNOWN)
-		return out_fail(o->c, CLI_FAILED, LIST_HINT,
+		return out_fail(o->c, CLI_FAILED, hint,
 			"job '%s': outcome unknown; it started on %s, which recorded no result", o->name, node);
 	if (verdict == JOB_FAILED)
 		return out_fail(o->c, run->exit_code, LIST_HINT, "job '%s' failed on %s with exit code %d", o->name, node,
 			run->exit_code);
-	if (job_is_at_window_end(run, &o->invocation))
+	if (output == OUTPUT_PRODUCT)
+		return out_fail(o->c, CLI_CANTCREAT, "put the redirection inside the job: sh -c 'COMMAND > FILE'",
+			"job '%s' has already run on %s, so the file that takes its output here is empty", o->name, node);
+	if (job_is_in_other_zone(run, &o->invocation))
+		out_note(o->c,
+			"warning: job '%s' was skipped, because it started on %s at the same local time; "
+			"give all servers the same time zone",
+			o->name, node);
+	else if (job_is_at_window_end(run, &o->invocation))
 		out_note(o->c,
 			"warning: job '%s' was skipped, because it started on %s just under %s earlier; "
 			"set --within to half of the job's interval",
 			o->name, node, cli_value(o->c, "within"));
-	else if (o->c->tty)
+	else if (o->c->tty || output == OUTPUT_LOG)
 		out_note(o->c, "job '%s' has already run on %s", o->name, node);
 	return CLI_OK;
 }
@@ -125,13 +162,17 @@ static int report_outcome(struct once *o, enum job_verdict verdict, const struct
 static int find_run(struct once *o)
 {
 	o->run = job_find_run(&o->runs, &o->invocation, wall_ms());
-	if (!job_may_have_missed_run(&o->watch, &o->runs, &o->invocation, wall_ms()))
+	if (!job_may_be_evicted(&o->watch, &o->runs, &o->invocation))
 		return 0;
-	return out_fail(o->c, CLI_FAILED, LIST_HINT,
-		"job '%s': outcome unknown; the command was not run, because key '%s' may have run while this "
-		"invocation "
-		"waited, and only the last %d runs are recorded",
-		o->name, cli_value(o->c, "key"), JOB_RUNS_MAX);
+	return out_fail(o->c, CLI_FAILED, "to run the command anyway: --rerun",
+		"job '%s': outcome unknown; the command was not run, because key '%s' has probably run before. "
+		"Only a key that sorts after all earlier ones is certain to be new",
+		o->name, cli_value(o->c, "key"));
+}
+
+static bool only_edits_runs(const struct cli *c)
+{
+	return cli_given(c, "forget") || cli_given(c, "dismiss");
 }
 
 static int on_value(void *arg, const char *value)
@@ -140,7 +181,7 @@ static int on_value(void *arg, const char *value)
 	enum job_verdict verdict;
 	int code;
 
-	if (cli_given(o->c, "forget") || !job_runs_parse(bytes_str(value), &o->runs))
+	if (only_edits_runs(o->c) || !job_runs_parse(bytes_str(value), &o->runs))
 		return LEASE_RUN_GO_ON;
 	code = find_run(o);
 	if (code)
@@ -149,6 +190,14 @@ static int on_value(void *arg, const char *value)
 	if (verdict == JOB_RUN || o->run->state == JOB_STARTED)
 		return LEASE_RUN_GO_ON;
 	return report_outcome(o, verdict, o->run);
+}
+
+static int dismiss_runs(struct once *o)
+{
+	if (o->runs.count == 0)
+		return out_fail(o->c, CLI_FAILED, LIST_HINT, "job '%s' has no recorded runs", o->name);
+	job_dismiss(&o->runs);
+	return store_runs(o);
 }
 
 static int on_granted(void *arg, uint64_t token)
@@ -161,38 +210,48 @@ static int on_granted(void *arg, uint64_t token)
 	if (cli_given(o->c, "forget"))
 		return store_runs(o);
 	code = read_runs(o);
+	if (!code && cli_given(o->c, "dismiss"))
+		return dismiss_runs(o);
 	if (!code)
 		code = find_run(o);
 	if (code)
 		return code;
 	verdict = job_decide(o->run, &o->invocation);
 	if (verdict == JOB_OUTCOME_UNKNOWN && o->run->state == JOB_STARTED) {
-		o->run->state = JOB_UNKNOWN;
+		job_abandon(&o->runs);
 		(void)store_runs(o); /* for monitoring; the next invocation comes to the same verdict without it */
 		o->must_retry = false;
 	}
 	if (verdict != JOB_RUN)
 		return report_outcome(o, verdict, o->run);
 	o->run = job_start(&o->runs, o->run, &o->invocation, &o->self, wall_ms());
+	o->invocation.unused_start = *o->run;
 	code = store_runs(o);
 	o->began_ms = cli_clock_ms();
 	return code ? code : LEASE_RUN_GO_ON;
 }
 
-static int on_ended(void *arg, int code, bool was_interrupted)
+/* A result that is not stored makes the outcome unknown, so the write is repeated while p2posd restarts. */
+static int on_ended(void *arg, int code, bool was_interrupted, bool is_last_call)
 {
 	struct once *o = arg;
-	bool is_stored;
 
-	/* Nothing is recorded, so another invocation takes over. A command may exit with 0 on SIGTERM. */
-	if (was_interrupted)
-		return code ? code : CLI_TEMPFAIL;
-	job_end(o->run, code, cli_clock_ms() - o->began_ms);
+	o->invocation.unused_start = (struct job_run){0};
+	o->invocation.is_rerun = false;
+	if (was_interrupted) /* a command may exit with 0 on SIGTERM */
+		return out_fail(o->c, code ? code : CLI_TEMPFAIL, LIST_HINT, "job '%s' was interrupted", o->name);
+	if (o->run->state == JOB_STARTED)
+		job_end(o->run, code, cli_clock_ms() - o->began_ms);
 	o->run->will_retry = job_decide(o->run, &o->invocation) == JOB_RUN;
-	is_stored = store_runs(o) == 0;
-	if (!is_stored)
-		out_note(o->c, "warning: the result of job '%s' was not recorded, so it may run again", o->name);
-	o->must_retry = is_stored && o->run->will_retry;
+	o->faults_left += o->faults_left == 0; /* a failure is not printed, and ends nothing */
+	if (store_runs(o) == 0) {
+		o->must_retry = o->run->will_retry;
+		return code;
+	}
+	o->must_retry = false;
+	if (!is_last_call)
+		return LEASE_RUN_GO_ON;
+	out_note(o->c, "warning: the result of job '%s' was not recorded, so its outcome counts as unknown", o->name);
 	return code;
 }
 
@@ -235,11 +294,21 @@ static int parse_retries(struct cli *c, int *ret)
 static int parse_invocation(struct cli *c, struct job_invocation *ret)
 {
 	const char *within = cli_value(c, "within"), *key = cli_value(c, "key");
+	const time_t now = (time_t)cli_now().sec;
+	struct tm local = {0};
 
-	*ret = (struct job_invocation){.invoked_ms = wall_ms(), .is_at_most_once = cli_given(c, "at-most-once")};
-	job_make_key(key, ret->key);
-	if (cli_given(c, "forget"))
-		return c->argc == 1 ? 0 : out_fail(c, CLI_USAGE, OPTIONS_HINT, "--forget takes no command");
+	(void)localtime_r(&now, &local);
+	*ret = (struct job_invocation){.invoked_ms = wall_ms(),
+		.zone_min = (int)(local.tm_gmtoff / 60),
+		.is_at_least_once = cli_given(c, "at-least-once"),
+		.is_rerun = cli_given(c, "rerun")};
+	job_set_key(ret, key);
+	if (only_edits_runs(c) && (c->argc > 1 || key || within || cli_given(c, "forget") == cli_given(c, "dismiss")))
+		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "--forget and --dismiss take only the name of the job");
+	if (only_edits_runs(c))
+		return 0;
+	if (ret->is_at_least_once && cli_given(c, "at-most-once"))
+		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "give either --at-least-once or --at-most-once");
 	if (c->argc < 2)
 		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "the command is missing; put it after --");
 	if (!within == !key)
@@ -293,6 +362,7 @@ int cmd_once(struct cli *c)
 		code = out_fail(c, CLI_USAGE, OPTIONS_HINT, "--term must be at least 5s for a job");
 	if (!code)
 		code = read_own_id(&o);
+	o.store.wait_ms = 0; /* from here on, the link to the lease waits for the daemon */
 	if (!code)
 		code = run_attempts(&o, &opts);
 	rpc_close(&o.store);

@@ -64,8 +64,17 @@ static json_t *describe_run(struct cli *c, const char *lease, const struct job_r
 	return job;
 }
 
+static void warn_of_unknown_outcome(json_t *warnings, const json_t *job)
+{
+	json_array_append_new(warnings,
+		json_pack("{s:s, s:o}", "type", "outcome_unknown", "text",
+			json_sprintf("job '%s': the run of %s has an unknown outcome. To run it again, add --rerun to its "
+				     "command line; to accept the outcome: p2posctl once %s --dismiss",
+				out_text(job, "job"), out_text(job, "started"), out_text(job, "job"))));
+}
+
 /* This node's own copy may be outdated, so the value is read again from a quorum. */
-static int add_job(struct cli *c, const char *lease, json_t *jobs)
+static int add_job(struct cli *c, const char *lease, json_t *jobs, json_t *warnings)
 {
 	struct job_runs runs;
 	json_t *r;
@@ -73,9 +82,19 @@ static int add_job(struct cli *c, const char *lease, json_t *jobs)
 
 	if (code)
 		return code;
-	if (job_runs_parse(bytes_str(out_text(r, "value")), &runs))
-		for (size_t i = 0; i < runs.count && (i == 0 || c->argc > 0); i++)
-			json_array_append_new(jobs, describe_run(c, lease, &runs.at[i], i == 0));
+	if (!job_runs_parse(bytes_str(out_text(r, "value")), &runs))
+		runs.count = 0;
+	for (size_t i = 0; i < runs.count; i++) {
+		const bool is_shown = i == 0 || c->argc > 0;
+		const bool is_open = i == 0 ? !runs.at[i].is_dismissed : job_is_unresolved(&runs.at[i]);
+		json_t *job = is_shown || is_open ? describe_run(c, lease, &runs.at[i], i == 0) : NULL;
+
+		if (is_open && strcmp(out_text(job, "outcome"), "unknown") == 0)
+			warn_of_unknown_outcome(warnings, job);
+		if (is_shown)
+			json_array_append(jobs, job);
+		json_decref(job);
+	}
 	json_decref(r);
 	return 0;
 }
@@ -104,6 +123,7 @@ static void print_jobs(struct cli *c, json_t *r)
 		out_table_row(t, cells);
 	}
 	out_table_print(t);
+	out_warnings(c, r);
 }
 
 static bool is_selected(const struct cli *c, const char *job)
@@ -113,20 +133,21 @@ static bool is_selected(const struct cli *c, const char *job)
 
 int once_list(struct cli *c)
 {
-	json_t *copies = NULL, *jobs = json_array(), *copy;
+	json_t *copies = NULL, *jobs = json_array(), *warnings = json_array(), *copy;
 	int code = rpc_call(c, "lease.values", NULL, 0, &copies);
 	size_t i;
 
 	json_array_foreach(json_object_get(copies, "values"), i, copy)
 		if (!code && is_selected(c, job_name_of(out_text(copy, "lease"))))
-			code = add_job(c, out_text(copy, "lease"), jobs);
+			code = add_job(c, out_text(copy, "lease"), jobs, warnings);
 	json_decref(copies);
 	if (!code && c->argc > 0 && json_array_size(jobs) == 0)
 		code = out_fail(c, CLI_FAILED, "list the jobs: p2posctl once --list", "job '%s' has no recorded runs",
 			c->argv[0]);
 	if (code) {
 		json_decref(jobs);
+		json_decref(warnings);
 		return code;
 	}
-	return out_result(c, json_pack("{s:o}", "jobs", jobs), CLI_OK, print_jobs);
+	return out_result(c, json_pack("{s:o, s:o}", "jobs", jobs, "warnings", warnings), CLI_OK, print_jobs);
 }

@@ -15,6 +15,7 @@
 #include "cli/cmd.h"
 #include "cli/commands.h"
 #include "cli/supervisor/lease/lease_link.h"
+#include "cli/supervisor/process/container.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
 #include "proto/lease/wire.h"
@@ -36,7 +37,8 @@ struct run {
 	long long value_request; /* the id of the lease.value that awaits its reply; 0: none */
 	int64_t read_value_at;
 
-	bool has_started;
+	int64_t held_until;
+	bool has_started, has_ended;
 	bool was_interrupted; /* by Ctrl-C */
 	bool was_signalled, is_wanted, warned_of_limit;
 	char reason[320]; /* why this client is waiting */
@@ -49,7 +51,7 @@ static void set_reason(struct run *r, const char *text)
 	if (strncmp(text, r->reason, sizeof(r->reason) - 1) == 0)
 		return;
 	(void)snprintf(r->reason, sizeof(r->reason), "%s", text);
-	if (!r->supervisor.is_running && !r->try_once && isatty(STDERR_FILENO))
+	if (!r->has_started && !r->try_once && isatty(STDERR_FILENO))
 		out_note(r->c, "waiting for lease '%s': %s", r->o->lease, text);
 }
 
@@ -162,6 +164,12 @@ static int start_command(struct run *r, struct process_deadlines d)
 	return err ? fail_start(r, err) : LEASE_RUN_GO_ON;
 }
 
+/* For a command that has ended by itself. */
+static int report_end(struct run *r, bool is_last_call)
+{
+	return r->o->on_ended(r->o->arg, process_exit_code(&r->supervisor), false, is_last_call);
+}
+
 static int handle_link_event(struct run *r, const struct lease_link_event *e)
 {
 	switch (e->kind) {
@@ -181,14 +189,18 @@ static int handle_link_event(struct run *r, const struct lease_link_event *e)
 		break;
 	case LEASE_LINK_HELD:
 	case LEASE_LINK_LOST:
+		r->held_until = e->deadlines.kill_at;
 		if (!r->has_started)
 			return start_command(r, e->deadlines);
+		if (r->has_ended)
+			return report_end(r, e->kind == LEASE_LINK_LOST);
 		process_set_deadlines(&r->supervisor, e->deadlines);
 		lease_link_confirm_deadlines(r->link);
 		break;
 	case LEASE_LINK_WANTED:
 		r->is_wanted = true;
-		process_stop(&r->supervisor);
+		if (!r->has_ended)
+			process_stop(&r->supervisor);
 		break;
 	}
 	return LEASE_RUN_GO_ON;
@@ -270,7 +282,11 @@ static int finish_command(struct run *r)
 		out_note(r->c, "the command was killed; lease '%s' will expire", r->o->lease);
 	if (!r->o->on_ended)
 		return code;
-	return r->o->on_ended(r->o->arg, code, is_lost || result->was_stopped || result->helper_died);
+	if (is_lost || result->was_stopped || result->helper_died)
+		return r->o->on_ended(r->o->arg, code, true, true);
+	r->has_ended = true;
+	r->give_up_at = r->held_until;
+	return report_end(r, false);
 }
 
 static int read_supervisor(struct run *r)
@@ -312,18 +328,18 @@ static int run_turn(struct run *r)
 
 	(void)poll(p, 3, poll_timeout_ms(r));
 	code = read_signals(r);
-	if (code == LEASE_RUN_GO_ON)
+	if (code == LEASE_RUN_GO_ON && !r->has_ended)
 		code = read_supervisor(r);
 	if (code == LEASE_RUN_GO_ON)
 		code = read_link(r);
 	if (code == LEASE_RUN_GO_ON && !r->supervisor.is_running && process_now() >= r->give_up_at)
-		return fail_timeout(r);
+		return r->has_ended ? report_end(r, true) : fail_timeout(r);
 	return code;
 }
 
 static int supervise(struct run *r, struct process_opts *o)
 {
-	const char *obstacle;
+	const char *escape = cli_given(r->c, "no-fencing") ? NULL : container_find_escape(o->argv), *obstacle;
 	int code;
 
 	r->signal_fd = watch_signals(&o->signal_mask);
@@ -337,6 +353,9 @@ static int supervise(struct run *r, struct process_opts *o)
 		code = out_fail(r->c, CLI_NOPERM, NULL,
 			"refusing to run %s, because it could not be killed when the lease is lost: %s. "
 			"Run '%s' itself as root or as that user", o->argv[0], obstacle, r->c->command->words);
+	} else if (escape) {
+		code = out_fail(r->c, CLI_CONFIG, "to accept that it may run on two servers: --no-fencing",
+			"refusing to run %s: %s", o->argv[0], escape);
 	} else {
 		lease_link_compete(r->link, true);
 		while ((code = run_turn(r)) == LEASE_RUN_GO_ON)

@@ -22,8 +22,9 @@ struct lease_run_opts {
 	/* The lease has been granted. Returns LEASE_RUN_GO_ON to start the command, or an exit code. */
 	int (*on_granted)(void *arg, uint64_t token);
 	/* The command has ended with `code`, and the lease has not been given back yet. `was_interrupted` means that it
-	 * was stopped from outside. Returns the exit code. */
-	int (*on_ended)(void *arg, int code, bool was_interrupted);
+	 * was stopped from outside. Returns the exit code. Unless `is_last_call`, it may return LEASE_RUN_GO_ON, and is then
+	 * called again after the next renewal, or when the lease would have expired. */
+	int (*on_ended)(void *arg, int code, bool was_interrupted, bool is_last_call);
 };
 
 /* Reads --term, --stop-margin and --stop-timeout. Returns 0, or the exit code of an error that has been printed. */

@@ -122,6 +122,18 @@ void container_scan(struct container *c, const char *line)
 	}
 }
 
+const char *container_find_escape(char *const *argv)
+{
+	struct container found = {0};
+	struct buf line = BUF_INIT;
+
+	for (; *argv; argv++)
+		(void)buf_printf(&line, "%s ", *argv);
+	container_scan(&found, buf_cstr(&line));
+	buf_deinit(&line);
+	return found.place > CONTAINER_INSIDE ? "its container would outlast a lost lease" : NULL;
+}
+
 bool container_is_podman_command(const char *line)
 {
 	return is_word(strip_directory(next_word(&line)), "podman");

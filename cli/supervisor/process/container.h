@@ -28,6 +28,10 @@ struct container {
 /* Adds the containers that a command starts. `line` has its words, separated by blanks. */
 void container_scan(struct container *c, const char *line);
 
+/* Returns why the work of a command could not be stopped with it, as static text, or NULL. `argv` ends with NULL.
+ * Services, `lease run` and `once` refuse such a command without --no-fencing. */
+const char *container_find_escape(char *const *argv);
+
 /* Is the program of this command Podman itself? */
 bool container_is_podman_command(const char *line);
 /* Is it a shell, or another program that runs its arguments? */

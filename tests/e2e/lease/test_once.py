@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """`p2posctl once`: the same line on every node runs the job on one of them. tests/e2e/fleet has systemd timers."""
 import contextlib
+import os
 import pathlib
 import re
 import shutil
@@ -11,9 +12,10 @@ import unittest
 from typing import Any
 
 from lib.abilities import needs
-from lib.advice import Console, runs
+from lib.advice import Console, mark_followed, runs
 from lib.leases import LONG_TERM, wait_voter_set
-from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Line, Node, parse_time, timed, wait_until
+from p2pos import (OLDER, P2POSCTL, PATIENCE, ROOT, Cluster, Line, Node, needs_older, parse_time, run,
+                   skip_unless_older_has, timed, wait_until)
 
 
 class Once(unittest.TestCase):
@@ -103,7 +105,7 @@ class Once(unittest.TestCase):
 
     @timed
     def test_another_node_takes_over_from_a_dead_runner(self):
-        options = "--within", "1h", "--term", "5s", "--stop-margin", "500ms"
+        options = "--within", "1h", "--at-least-once", "--term", "5s", "--stop-margin", "500ms"
         self.assertEqual(self.finish(*self.interrupt(signal.SIGKILL, *options))[0], [-9, 0, 0])
         self.assertEqual(len(set(self.runners())), 2)
 
@@ -118,11 +120,138 @@ class Once(unittest.TestCase):
         runner.terminate()
         wait_until("another node counts the run as failed", lambda: any(map(failed, self.cluster[1:])))
 
-    def test_at_most_once_reports_an_unknown_outcome(self):
-        codes, texts = self.finish(*self.interrupt(signal.SIGTERM, "--key", "a", "--at-most-once"))
+    def wait_failed(self, expected: bool) -> None:
+        for node in self.cluster:
+            wait_until(f"the job is a problem: {expected}", lambda node=node: (self.job in node.status()["failed_jobs"]) == expected)
+
+    def start_gated(self, node: Node, *options: str) -> subprocess.Popen[str]:
+        """Returns a job that runs until `self.gate` exists."""
+        self.gate = pathlib.Path(f"{self.log}.gate")
+        runner = self.start(node, *options, then=f"until test -e {self.gate}; do sleep 0.05; done; echo done >>{self.log}")
+        wait_until("the job runs", self.runners)
+        return runner
+
+    @runs("to run it again: --rerun; to accept the outcome: p2posctl once %s --dismiss")
+    def test_an_interrupted_run_is_not_repeated(self):
+        first, second, _ = self.cluster
+        codes, texts = self.finish(*self.interrupt(signal.SIGTERM, "--key", "a"))
         self.assertEqual(codes, [75, 1, 1], "a stopped command has not succeeded, although it exits with 0")
         self.assertIn("outcome unknown", texts[1])
-        self.assertEqual((self.runners(), self.listed()["outcome"]), ([self.cluster[0].name], "unknown"))
+        self.assertEqual((self.runners(), self.listed()["outcome"]), ([first.name], "unknown"))
+        self.assertEqual(self.finish(self.start(second, "--key", "b"))[0], [0])
+        self.wait_failed(True)
+        second.ctl(*texts[1].split("p2posctl ")[-1].split())
+        self.wait_failed(False)
+        self.assertEqual(self.finish(self.start(second, "--key", "a"))[0], [1])
+        self.assertEqual(self.finish(self.start(second, "--key", "a", "--rerun"))[0], [0])
+        self.assertEqual(self.runners(), [first.name, second.name, second.name])
+        mark_followed(texts[1])
+
+    @runs("job '%s': the run of %s has an unknown outcome. To run it again, add --rerun to its command line; "
+          "to accept the outcome: p2posctl once %s --dismiss")
+    def test_the_list_says_how_to_end_an_unknown_outcome(self):
+        node = self.cluster[0]
+        runner = self.start_gated(node, "--key", "a")
+        runner.terminate()
+        self.finish(runner)
+        wait_until("the run has no holder", lambda: node.json("once", self.job, "--list")["warnings"])
+        Console(node).follow(node.ctl("once", self.job, "--list").err)
+        self.assertEqual(node.json("once", self.job, "--list")["warnings"], [])
+
+    def test_a_drain_waits_for_the_job(self):
+        first, second, _ = self.cluster
+        runner = self.start_gated(first, "--key", "a")
+        waiting = self.start(second, "--key", "a")
+        self.addCleanup(first.ctl, "node", "undrain")
+        self.assertIn(f"job '{self.job}'", first.ctl("can", "restart", check=False).out)
+        answer = first.ctl("node", "drain", "--wait", "--timeout", "3s", check=False)
+        self.assertEqual(answer.code, 75, answer.err)
+        self.assertIn(f"job '{self.job}' is still running", first.ctl("node", "drain").err)
+        drain = subprocess.Popen([P2POSCTL, "--socket", first.socket, "node", "drain", "--wait"],
+                                 stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+        self.addCleanup(drain.kill)
+        wait_until("the drain names the job",
+                   lambda: self.job in (first.rpc("node.check", operation="drain")["drain"] or {}).get("reason", ""))
+        self.gate.touch()
+        self.assertNotIn("Warning", drain.communicate(timeout=PATIENCE)[1])
+        self.assertEqual(drain.returncode, 0)
+        self.assertEqual(self.listed()["outcome"], "succeeded")
+        self.assertEqual((self.finish(runner, waiting)[0], self.runners()), ([0, 0], [first.name, "done"]))
+
+    def test_a_job_that_ends_while_its_drained_daemon_restarts_has_a_result(self):
+        first, second, _ = self.cluster
+        runner = self.start_gated(first, "--key", "a")
+        waiting = self.start(second, "--key", "a")
+        first.ctl("node", "drain")
+        self.addCleanup(first.ctl, "node", "undrain")
+        first.rpc("node.restarting")
+        first.stop()
+        self.gate.touch()
+        wait_until("the command has ended", lambda: "done" in self.runners())
+        first.start()
+        self.assertEqual(self.finish(runner, waiting), ([0, 0], ["", ""]))
+        self.assertEqual(self.runners(), [first.name, "done"])
+
+    @needs_older
+    def test_an_earlier_release_shares_the_record(self):
+        def invoke(program: object, key: int) -> str:
+            return run([program, "--socket", self.cluster[0].socket, "once", self.job, "--key", key, "--", "echo", "ran"]).out
+
+        skip_unless_older_has("--at-most-once")
+        older = f"{OLDER}/p2posctl"
+        for key in range(12):
+            first, second = (older, P2POSCTL) if key in (0, 1, 11) else (P2POSCTL, older)
+            self.assertEqual((invoke(first, key), invoke(second, key)), ("ran\n", ""))
+
+    @runs("to run the command anyway: --rerun")
+    def test_an_old_key_is_refused(self):
+        node = self.cluster[0]
+        for key in range(9):
+            self.assertEqual(self.finish(self.start(node, "--key", str(key)))[0], [0])
+        [code], [text] = self.finish(self.start(node, "--key", "0"))
+        self.assertEqual((code, len(self.runners())), (1, 9), text)
+        self.assertEqual((self.finish(self.start(node, "--key", "0", "--rerun"))[0], len(self.runners())), ([0], 10))
+        mark_followed(text)
+
+    def test_the_same_local_time_further_west_is_the_same_run(self):
+        node, lease = self.cluster[0], f"job.{self.job}"
+        node.ctl("once", self.job, "--within", "1h", "--", "true", env={"TZ": "EAST-2"})
+        key, started, rest = node.rpc("lease.value", lease=lease)["value"].split(" ", 2)
+        node.ctl("lease", "run", lease, *LONG_TERM, "--", P2POSCTL, "--socket", node.socket, "lease", "value", lease,
+                 "--set", f"{key} {int(started) - 7 * 3600 * 1000} {rest}\n")
+        answer = node.ctl("once", self.job, "--within", "1h", "--", "echo", "ran", env={"TZ": "WEST+5"})
+        self.assertEqual(answer.out, "")
+        self.assertIn("at the same local time", answer.err)
+
+    @runs("put the redirection inside the job: sh -c 'COMMAND > FILE'")
+    def test_a_skip_that_leaves_an_emptied_file_fails(self):
+        def invoke(command: str, key: str = "a", stdout: Any = subprocess.PIPE) -> subprocess.CompletedProcess[str]:
+            return subprocess.run(f"{P2POSCTL} --socket {self.cluster[0].socket} once {self.job} --key {key} -- {command}",
+                                  shell=True, stdout=stdout, stderr=subprocess.PIPE, text=True, check=False, timeout=PATIENCE)
+
+        self.assertEqual((invoke(f"echo ran >{self.log}").returncode, self.runners()), (0, ["ran"]))
+        for age, code in (3600, 0), (-3600, 73):  # a calling script's file, and one that was just emptied
+            with self.log.open("w") as output:
+                os.utime(self.log, (0, time.time() - age))
+                skipped = invoke("echo ran", stdout=output)
+            self.assertEqual((skipped.returncode, "has already run" in skipped.stderr), (code, True))
+        for redirection in f">>{self.log}", f">{os.devnull}", "", f">{self.log} 2>&1":
+            self.assertEqual(invoke(f"echo ran {redirection}").returncode, 0, redirection)
+        self.assertIn("has already run", self.log.read_text())
+        for _ in range(2):
+            self.assertEqual((invoke(f"sh -c 'echo ran >{self.log}'", "b").returncode, self.runners()), (0, ["ran"]))
+        mark_followed(skipped.stderr)
+
+    @runs("to accept that it may run on two servers: --no-fencing")
+    def test_a_container_needs_no_fencing(self):
+        docker = self.cluster.dir / "docker"
+        docker.write_text("#!/bin/sh\necho started\n")
+        docker.chmod(0o755)
+        for command in ["once", self.job, "--key", "a"], ["lease", "run", self.job]:
+            answer = self.cluster[0].ctl(*command, "--", docker, "run", "app", check=False)
+            self.assertEqual((answer.code, answer.out), (78, ""), answer.err)
+            self.assertEqual(self.cluster[0].ctl(*command, "--no-fencing", "--", docker, "run", "app").out, "started\n")
+        mark_followed(answer.err)
 
     def test_a_drained_node_does_not_repeat_evicted_keys(self):
         def queued() -> int:
@@ -189,6 +318,8 @@ class Once(unittest.TestCase):
                                  (["x", "--key", "a", "--retries", "101", *command], 64, "--retries must be a number"),
                                  (["x" * 61, "--key", "a", *command], 64, "a job name must be"),
                                  (["x", "--key", "a", "--term", "1s", *command], 64, "--term must be at least 5s"),
+                                 (["x", "--key", "a", "--at-least-once", "--at-most-once", *command], 64, "give either"),
+                                 (["x", "--key", "a", "--forget"], 64, "take only the name"),
                                  (["x", "--key", "a"], 64, "the command is missing"),
                                  (["taken", "--key", "a", *command], 65, "is not a list of runs")):
             answer = node.ctl("once", *args, check=False)

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
+#include <string.h>
 
+#include "proto/base/rng.h"
 #include "proto/service/job.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/people.h"
@@ -28,7 +30,7 @@ static struct job_invocation with_key(int number)
 	char text[16];
 
 	(void)snprintf(text, sizeof(text), "%d", number);
-	job_make_key(text, i.key);
+	job_set_key(&i, text);
 	return i;
 }
 
@@ -69,69 +71,175 @@ static void a_run_from_the_far_future_suppresses_nothing(void **state)
 	assert_int_equal(invoke(within_an_hour(NIGHT - 60000), NIGHT - 60000, 0), JOB_SUCCEEDED); /* a slow clock */
 }
 
-static void the_last_eight_keys_are_remembered(void **state)
+static bool is_refused(struct job_invocation i)
 {
-	(void)state;
-	for (int k = 0; k <= JOB_RUNS_MAX; k++)
-		assert_int_equal(invoke(with_key(k), NIGHT, 255), JOB_RUN);
-	assert_int_equal(runs.count, JOB_RUNS_MAX);
-	assert_int_equal(invoke(with_key(1), NIGHT + 9000 * HOUR, 0), JOB_FAILED);
-	assert_int_equal(invoke(with_key(0), NIGHT, 0), JOB_RUN);
+	return job_may_be_evicted(&(struct job_watch){0}, &runs, &i);
 }
 
 static void run_keys(int first, int count, int64_t now_ms)
 {
-	for (int k = first; k < first + count; k++)
-		assert_int_equal(invoke(with_key(k), now_ms, 0), JOB_RUN);
-}
-
-static void a_waiting_key_may_run_only_if_it_has_seen_every_run(void **state)
-{
-	const struct job_invocation i = with_key(0), unkeyed = within_an_hour(NIGHT);
-	struct job_watch w = {0}, other = {0};
-
-	(void)state;
-	assert_false(job_may_have_missed_run(&w, &runs, &i, NIGHT));
-	assert_false(job_may_have_missed_run(&other, &runs, &unkeyed, NIGHT));
-	for (int round = 1; round <= 3; round++) {
-		run_keys(10 * round, JOB_RUNS_MAX - 1, NIGHT);
-		assert_false(job_may_have_missed_run(&w, &runs, &i, NIGHT + HOUR));
+	for (int k = first; k < first + count; k++) {
+		assert_false(is_refused(with_key(k)));
+		assert_int_equal(invoke(with_key(k), now_ms + k, 0), JOB_RUN);
 	}
-	run_keys(100, JOB_RUNS_MAX, NIGHT);
-	assert_true(job_may_have_missed_run(&w, &runs, &i, NIGHT + HOUR));
-	assert_false(job_may_have_missed_run(&other, &runs, &unkeyed, NIGHT + HOUR));
 }
 
-static void a_key_that_was_listed_and_then_evicted_does_not_run(void **state)
+static void ascending_keys_have_no_limit_and_never_run_again(void **state)
 {
-	const struct job_invocation i = with_key(0);
-	struct job_watch w = {0}, copy;
-
 	(void)state;
-	(void)invoke(i, NIGHT, -1);
-	run_keys(1, JOB_RUNS_MAX - 1, NIGHT);
-	assert_false(job_may_have_missed_run(&w, &runs, &i, NIGHT));
-	copy = w;
-	assert_false(job_may_have_missed_run(&copy, &(struct job_runs){0}, &i, NIGHT)); /* --forget */
-	run_keys(100, 1, NIGHT);
-	assert_true(job_may_have_missed_run(&w, &runs, &i, NIGHT));
+	run_keys(0, 2000, NIGHT);
+	assert_int_equal(runs.count, JOB_RUNS_MAX);
+	for (int k = 0; k < 2000; k++)
+		assert_true(is_refused(with_key(k)) != (k >= 2000 - (int)runs.count));
 }
 
-static void a_late_first_read_is_judged_by_the_clocks(void **state)
+static void a_run_that_does_not_fit_enters_the_history(void **state)
 {
-	const int64_t prompt = NIGHT + JOB_PROMPT_MS, late = prompt + 1;
-	struct job_invocation plain = with_key(0), strict = with_key(0);
+	struct job_invocation i = with_key(0);
 
 	(void)state;
-	strict.is_at_most_once = true;
-	run_keys(10, JOB_RUNS_MAX, NIGHT - 1);
-	assert_false(job_may_have_missed_run(&(struct job_watch){0}, &runs, &strict, late));
-	run_keys(20, JOB_RUNS_MAX - 1, NIGHT);
-	assert_true(job_may_have_missed_run(&(struct job_watch){0}, &runs, &strict, late));
-	assert_false(job_may_have_missed_run(&(struct job_watch){0}, &runs, &strict, prompt));
-	assert_false(job_may_have_missed_run(&(struct job_watch){0}, &runs, &plain, late));
-	run_keys(30, 1, NIGHT);
-	assert_true(job_may_have_missed_run(&(struct job_watch){0}, &runs, &plain, late));
+	run_keys(0, 20, NIGHT);
+	for (size_t k = 0; k < runs.count; k++)
+		runs.at[k].duration_ms = NIGHT;
+	job_set_key(&i, "a key that is longer than the part of it that is stored");
+	assert_int_equal(invoke(i, NIGHT + HOUR, 0), JOB_RUN);
+	assert_int_equal(runs.count, JOB_RUNS_MAX - 1);
+	assert_true(is_refused(with_key(13)));
+}
+
+static void keys_without_order_are_rarely_refused_within_the_limit(void **state)
+{
+	int refused = 0;
+
+	(void)state;
+	for (int k = 0; k < 100; k++)
+		(void)invoke(with_key(900000 - k), NIGHT, 0);
+	for (int k = 0; k < 5000; k++)
+		refused += is_refused(with_key(k));
+	assert_in_range(refused, 1, 75);
+}
+
+/* Invocations wait with their own watch, runners die, and the operator dismisses failures. */
+static void no_key_runs_twice_in_any_order(void **state)
+{
+	enum { KEYS = 400, WAITERS = 6 };
+	int started = 0;
+
+	(void)state;
+	for (uint64_t seed = 0; seed < 20; seed++) {
+		struct job_watch watches[WAITERS] = {0};
+		int keys[WAITERS] = {0};
+		bool has_run[KEYS] = {0};
+		struct rng_seeded seeded;
+		struct rng *rng = &seeded.rng;
+
+		rng_seed(&seeded, seed);
+		runs = (struct job_runs){0};
+		for (int step = 0; step < 2000; step++) {
+			const size_t k = rng_below(rng, 1 + rng_below(rng, WAITERS));
+			const struct job_invocation i = with_key(keys[k]);
+			const bool is_evicted = job_may_be_evicted(&watches[k], &runs, &i);
+
+			if (rng_below(rng, 30) == 0)
+				job_dismiss(&runs);
+			if (!is_evicted && rng_below(rng, 2) == 0)
+				continue;
+			if (!is_evicted && invoke(i, NIGHT + step, (int)rng_below(rng, 3) - 1) == JOB_RUN) {
+				assert_false(has_run[keys[k]]);
+				has_run[keys[k]] = true;
+				started++;
+			}
+			keys[k] = (int)rng_below(rng, 10 + (uint64_t)step * (KEYS - 10) / 2000);
+			watches[k] = (struct job_watch){0};
+		}
+	}
+	assert_true(started > 20 * 100);
+}
+
+static void a_waiting_key_runs_after_a_higher_one_if_it_has_seen_every_run(void **state)
+{
+	const struct job_invocation i = with_key(2000);
+	struct job_watch w = {0};
+
+	(void)state;
+	run_keys(0, 2000, NIGHT);
+	assert_false(job_may_be_evicted(&w, &runs, &i));
+	run_keys(2001, 3, NIGHT);
+	assert_true(is_refused(i));
+	assert_false(job_may_be_evicted(&w, &runs, &i));
+	run_keys(2010, JOB_RUNS_MAX, NIGHT);
+	assert_true(job_may_be_evicted(&w, &runs, &i));
+}
+
+static void the_keys_in_a_record_without_history_enter_it(void **state)
+{
+	struct job_invocation late = with_key(1);
+
+	(void)state;
+	run_keys(500, JOB_RUNS_MAX, NIGHT);
+	runs.highest[0] = '\0';
+	assert_true(is_refused(late)); /* all of them have started since */
+	late.invoked_ms = NIGHT + HOUR;
+	assert_false(is_refused(late));
+	assert_int_equal(invoke(late, NIGHT + HOUR, 0), JOB_RUN);
+	assert_true(is_refused(with_key(500)));
+}
+
+static struct job_invocation in_zone(int64_t local_ms, int zone_min, int64_t within_ms)
+{
+	return (struct job_invocation){
+		.key = "-", .invoked_ms = local_ms - zone_min * INT64_C(60000), .within_ms = within_ms, .zone_min = zone_min};
+}
+
+/* Two servers invoke a job at each multiple of `interval_ms` in their local time. Returns the runs of five days. */
+static int count_runs(int64_t interval_ms, int east_min, int west_min)
+{
+	int count = 0;
+
+	runs = (struct job_runs){0};
+	for (int64_t utc = NIGHT; utc < NIGHT + 7 * 24 * HOUR; utc += HOUR / 4)
+		for (int k = 0; k < 2; k++) {
+			const int zone_min = k ? east_min : west_min;
+			const int64_t local = utc + zone_min * INT64_C(60000);
+
+			if (local % interval_ms == 0 && invoke(in_zone(local, zone_min, HOUR / 8), utc + 700, 0) == JOB_RUN)
+				count += utc >= NIGHT + 2 * 24 * HOUR;
+		}
+	return count;
+}
+
+static void a_job_runs_once_in_all_time_zones(void **state)
+{
+	static const int zones[] = {-480, -300, 0, 60, 120, 330, 480}, hours[] = {24, 12, 6, 2};
+
+	(void)state;
+	for (size_t west = 0; west < 7; west++)
+		for (size_t east = west; east < 7; east++) {
+			const int shift_min = zones[east] - zones[west];
+
+			for (size_t k = 0; k < 4; k++)
+				if (shift_min < JOB_RUNS_MAX / 2 * hours[k] * 60)
+					assert_int_equal(count_runs(hours[k] * HOUR, zones[east], zones[west]), 120 / hours[k]);
+			if (shift_min % 60 == 0)
+				assert_int_equal(count_runs(HOUR, zones[east], zones[west]), 120);
+		}
+}
+
+static void a_change_of_the_zone_loses_no_run(void **state)
+{
+	static const int64_t intervals[] = {HOUR / 2, HOUR, 24 * HOUR};
+
+	(void)state;
+	for (size_t k = 0; k < 3; k++) {
+		runs = (struct job_runs){0};
+		for (int n = 0; n < 12; n++) { /* daylight saving time ends, and begins again */
+			const int zone_min = n / 4 == 1 ? 60 : 120;
+			const int64_t local = NIGHT + n * intervals[k] + (k < 2 ? zone_min * 60000 : 0);
+			const struct job_invocation i = in_zone(local, zone_min, HOUR / 4);
+
+			assert_int_equal(invoke(i, i.invoked_ms, 0), JOB_RUN);
+		}
+	}
 }
 
 static void failures_use_up_the_retries_and_deaths_do_not(void **state)
@@ -140,6 +248,7 @@ static void failures_use_up_the_retries_and_deaths_do_not(void **state)
 
 	(void)state;
 	i.retries = 1;
+	i.is_at_least_once = true;
 	assert_int_equal(invoke(i, NIGHT, 1), JOB_RUN);
 	assert_int_equal(invoke(i, NIGHT + 1, -1), JOB_RUN);
 	assert_int_equal(invoke(i, NIGHT + 2, 1), JOB_RUN);
@@ -147,16 +256,31 @@ static void failures_use_up_the_retries_and_deaths_do_not(void **state)
 	assert_int_equal(runs.at[0].started_ms, NIGHT);
 }
 
-static void at_most_once_does_not_repeat_an_abandoned_run(void **state)
+static void an_abandoned_run_is_repeated_only_on_request(void **state)
 {
 	struct job_invocation i = with_key(1);
 
 	(void)state;
-	i.is_at_most_once = true;
 	assert_int_equal(invoke(i, NIGHT, -1), JOB_RUN);
 	assert_int_equal(invoke(i, NIGHT, 0), JOB_OUTCOME_UNKNOWN);
-	runs.at[0].state = JOB_UNKNOWN;
-	assert_int_equal(invoke(with_key(1), NIGHT, 0), JOB_OUTCOME_UNKNOWN);
+	run_keys(2, 3 * JOB_RUNS_MAX, NIGHT);
+	assert_int_equal(invoke(i, NIGHT, 0), JOB_OUTCOME_UNKNOWN);
+	assert_true(job_summarize(&runs, NULL).failed_ms > job_summarize(&runs, NULL).succeeded_ms);
+	i.is_rerun = true;
+	assert_int_equal(invoke(i, NIGHT + HOUR, 0), JOB_RUN);
+	assert_int_equal(invoke(with_key(1), NIGHT + HOUR, 0), JOB_SUCCEEDED);
+	assert_int_equal(job_summarize(&runs, NULL).failed_ms, 0);
+}
+
+static void a_start_that_was_recorded_but_not_used_is_no_abandoned_run(void **state)
+{
+	struct job_invocation i = with_key(1);
+
+	(void)state;
+	(void)invoke(i, NIGHT, -1);
+	i.unused_start = runs.at[0];
+	job_abandon(&runs);
+	assert_int_equal(invoke(i, NIGHT + 1, 0), JOB_RUN);
 }
 
 static void the_summary_has_the_last_outcomes_and_the_longest_gap(void **state)
@@ -246,12 +370,17 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(the_window_counts_from_the_start_and_is_compared_with_the_invocation),
 		TEST(a_run_from_the_far_future_suppresses_nothing),
-		TEST(the_last_eight_keys_are_remembered),
-		TEST(a_waiting_key_may_run_only_if_it_has_seen_every_run),
-		TEST(a_key_that_was_listed_and_then_evicted_does_not_run),
-		TEST(a_late_first_read_is_judged_by_the_clocks),
+		TEST(ascending_keys_have_no_limit_and_never_run_again),
+		TEST(a_run_that_does_not_fit_enters_the_history),
+		TEST(keys_without_order_are_rarely_refused_within_the_limit),
+		TEST(no_key_runs_twice_in_any_order),
+		TEST(a_waiting_key_runs_after_a_higher_one_if_it_has_seen_every_run),
+		TEST(the_keys_in_a_record_without_history_enter_it),
+		TEST(a_job_runs_once_in_all_time_zones),
+		TEST(a_change_of_the_zone_loses_no_run),
 		TEST(failures_use_up_the_retries_and_deaths_do_not),
-		TEST(at_most_once_does_not_repeat_an_abandoned_run),
+		TEST(an_abandoned_run_is_repeated_only_on_request),
+		TEST(a_start_that_was_recorded_but_not_used_is_no_abandoned_run),
 		TEST(the_summary_has_the_last_outcomes_and_the_longest_gap),
 		TEST(a_started_run_has_failed_once_its_node_has_lost_the_lease),
 		TEST(an_outdated_copy_shows_no_failure_after_the_success),

@@ -101,6 +101,22 @@ static void a_node_that_was_cut_off_waits_for_the_longest_term(void **state)
 	assert_true(is_reported_after(1, false));
 }
 
+static void an_interrupted_key_is_a_failure_until_it_is_dismissed(void **state)
+{
+	const struct peer_id node = person_id(0);
+
+	(void)state;
+	begin();
+	(void)job_start(&runs, NULL, &(struct job_invocation){.key = "a"}, &node, 1);
+	assert_int_equal(store(), 0);
+	job_end(job_start(&runs, NULL, &(struct job_invocation){.key = "b"}, &node, 2), 0, 10);
+	assert_int_equal(store(), 2);
+	assert_string_equal(job_tracker_find_failure(&tracker)->key, "a");
+	job_dismiss(&runs);
+	assert_int_equal(store(), 0);
+	assert_null(job_tracker_find_failure(&tracker));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -108,6 +124,7 @@ int main(void)
 		cmocka_unit_test(a_restarted_node_reports_only_the_runs_that_it_has_missed),
 		cmocka_unit_test(a_run_is_abandoned_once_after_its_lease_has_ended),
 		cmocka_unit_test(a_node_that_was_cut_off_waits_for_the_longest_term),
+		cmocka_unit_test(an_interrupted_key_is_a_failure_until_it_is_dismissed),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
