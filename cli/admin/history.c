@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/query.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
@@ -70,6 +71,27 @@ static int list_with(struct cli *c, const char *which, size_t at, json_t **ret_l
 	return fail_unknown(c, which);
 }
 
+int history_fetch_current(struct cli *c, struct snapshot *ret)
+{
+	json_t *r = NULL;
+	int code = rpc_call(c, "member.export", NULL, 0, &r);
+
+	return code ? code : history_parse(c, r, ret);
+}
+
+static int fetch_current_hash(struct cli *c, char **ret)
+{
+	struct view_export current;
+	json_t *r = NULL;
+	int code = query_export(c, &r, &current);
+
+	if (code)
+		return code;
+	*ret = xstrdup(current.hash);
+	json_decref(r);
+	return 0;
+}
+
 int history_hash(struct cli *c, const char *which, char **ret)
 {
 	json_t *list;
@@ -80,6 +102,8 @@ int history_hash(struct cli *c, const char *which, char **ret)
 		*ret = xstrdup(which);
 		return 0;
 	}
+	if (at == 0)
+		return fetch_current_hash(c, ret);
 	code = list_with(c, which, at, &list);
 	if (code)
 		return code;

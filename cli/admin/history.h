@@ -14,6 +14,9 @@
 /* Calls member.history for every stored snapshot. Returns 0 with its result, or the exit code. */
 int history_list_all(struct cli *c, bool with_admins, json_t **ret);
 
+/* The snapshot that the daemon applies; the stored history is not consulted. 0 with `ret`, or the exit code. */
+int history_fetch_current(struct cli *c, struct snapshot *ret);
+
 /* The hash of a place; anything that is no place is taken for a hash, or the beginning of one. 0 with
  * `ret` (owned by the caller), or the exit code. */
 int history_hash(struct cli *c, const char *which, char **ret);

@@ -32,6 +32,7 @@
 	X(SNAP_PUT, "INSERT INTO "                                                                 \
 		"snapshots(kind,issued_at,hash,issuer,source,received_at,members,raw,sum) "        \
 		"VALUES('current',?1,?2,?3,?4,?5,?6,?7,?8) ON CONFLICT(hash) DO UPDATE SET "       \
+		"id=CASE kind WHEN 'current' THEN id ELSE (SELECT max(id)+1 FROM snapshots) END,"  \
 		"received_at=CASE kind WHEN 'current' THEN received_at ELSE excluded.received_at END," \
 		"source=CASE source WHEN 'ancestor' THEN excluded.source ELSE source END,"         \
 		"kind='current',raw=excluded.raw,sum=excluded.sum")                                \

@@ -22,11 +22,17 @@ static const char presence_sql[] = PRESENCE_SELECT "FROM presence_events WHERE a
 static const char routine_sql[] = PRESENCE_SELECT
 	"FROM presence_events NOT INDEXED WHERE id>(SELECT max(id) FROM presence_events)-?6 "
 	"AND at>=?1 AND at<=?2 AND " SCHEMA_IS_ROUTINE;
-static const char snapshots_sql[] =
-	"SELECT CASE kind WHEN 'evidence' THEN 3 ELSE 2 END,id,received_at,'','',0,members,'',"
-	"issuer,CASE source WHEN 'disk' THEN 'stored' WHEN 'ancestor' THEN 'sync' ELSE source END,"
-	"'',NULL,'',issued_at,hash,kind='current',CASE WHEN ?5 THEN raw END "
-	"FROM snapshots WHERE received_at>=?1 AND received_at<=?2";
+#define SNAPSHOTS_SELECT                                                                                               \
+	"SELECT CASE kind WHEN 'evidence' THEN 3 ELSE 2 END,id,received_at,'','',0,members,'',"                        \
+	"issuer,CASE source WHEN 'disk' THEN 'stored' WHEN 'ancestor' THEN 'sync' ELSE source END,"                    \
+	"'',NULL,'',issued_at,hash,kind='current',CASE WHEN ?5 THEN raw END FROM snapshots "
+static const char snapshots_sql[] = SNAPSHOTS_SELECT "WHERE received_at>=?1 AND received_at<=?2";
+/* The clock may have been wrong, so the order in which the snapshots applied is that of their ids. An ancestor is
+ * stored later, with a time just before that of its child, and shares the place of that child. */
+static const char succession_sql[] = SNAPSHOTS_SELECT
+	"JOIN (SELECT id,first_value(id) OVER (PARTITION BY family ORDER BY received_at DESC) AS place "
+	"FROM (SELECT id,received_at,sum(source<>'ancestor') OVER (ORDER BY received_at DESC,id DESC) AS family "
+	"FROM snapshots)) USING(id) WHERE received_at>=?1 AND received_at<=?2";
 
 static void add_part(struct buf *sql, const char *part, const char *extra)
 {
@@ -50,6 +56,7 @@ static void add_presence(struct buf *sql, const struct store_query *q)
 
 static int prepare(struct db *db, const struct store_query *q, sqlite3_stmt **ret)
 {
+	const bool is_succession = q->snapshots && q->newest_first && !q->states && !q->presence;
 	struct buf sql = BUF_INIT;
 	int rc;
 
@@ -58,7 +65,7 @@ static int prepare(struct db *db, const struct store_query *q, sqlite3_stmt **re
 	if (q->presence)
 		add_presence(&sql, q);
 	if (q->snapshots)
-		add_part(&sql, snapshots_sql,
+		add_part(&sql, is_succession ? succession_sql : snapshots_sql,
 			q->has_hash     ? " AND hash=?4"
 			: q->peer.len ? " AND issuer=?3"
 				      : "");
@@ -66,7 +73,10 @@ static int prepare(struct db *db, const struct store_query *q, sqlite3_stmt **re
 		(void)buf_put_str(&sql, " AND source<>'ancestor'");
 	if (!sql.len)
 		add_part(&sql, states_sql, " AND 0"); /* nothing asked for, nothing found */
-	(void)buf_put_str(&sql, q->newest_first ? " ORDER BY 3 DESC,2 DESC" : " ORDER BY 3,2");
+	if (is_succession)
+		(void)buf_put_str(&sql, " ORDER BY kind='current' DESC,place DESC,received_at DESC");
+	else
+		(void)buf_put_str(&sql, q->newest_first ? " ORDER BY 3 DESC,2 DESC" : " ORDER BY 3,2");
 	(void)buf_printf(&sql, " LIMIT %zu", q->limit);
 	rc = sqlite3_prepare_v2(db->handle, buf_cstr(&sql), -1, ret, NULL);
 	buf_deinit(&sql);

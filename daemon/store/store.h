@@ -317,7 +317,8 @@ struct store_query {
 	size_t limit;           /* 1 .. STORE_QUERY_ROWS_MAX */
 };
 
-/* Rows are borrowed during the call; in order of time. */
+/* Rows are borrowed during the call; in order of time. Snapshots alone, newest first, are in the order in which they
+ * applied, whatever the clock showed. */
 typedef void store_rows_fn(void *arg, int err, const struct store_row *rows, size_t count);
 
 /* P2P_ERR_FULL when the queue is full, P2P_ERR_INVALID for a limit out of range; then `fn` is not

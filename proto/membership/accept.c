@@ -39,6 +39,9 @@ static int verify(const struct accept *a, const struct snapshot *s, enum snapsho
 		.source = source,
 		.now = wall};
 
+	/* The clock may have been corrected since `init`. A refusal would leave no membership that an admin could repair. */
+	if (source == SNAPSHOT_LOCAL && !a->o.members->has_held && a->o.members->floor.issued_at.sec == 0)
+		rules.source = SNAPSHOT_STORED;
 	return key_policy_check_snapshot(members_key_policy(a->o.members), s, rules, ret_reason);
 }
 

@@ -126,7 +126,7 @@ static bool has_attempts_left(const struct run *r)
 
 static bool is_rollback(const struct run *r)
 {
-	return json_object_get(r->change->params, "rollback") != NULL;
+	return r->change->is_renewal || json_object_get(r->change->params, "rollback") != NULL;
 }
 
 static bool may_retry(const struct run *r)

@@ -17,6 +17,7 @@ struct change {
 	json_t *params;
 	int (*choose_params)(struct cli *c, json_t **ret_params);
 	json_t *typed; /* owned: the operator's words for the new members; NULL if the command selects them itself */
+	bool is_renewal; /* signs the members of the current snapshot again, whichever that is when it plans */
 
 	/* The key is read at its first use and kept, because it may come from a pipe or need a passphrase. */
 	struct admin admin;

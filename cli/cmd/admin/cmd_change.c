@@ -535,22 +535,17 @@ static int rollback_to(struct cli *c, const char *which, json_t **ret_params)
 	return 0;
 }
 
-static int sign_again(struct cli *c, const char *which)
+int cmd_member_rollback(struct cli *c)
 {
 	json_t *params;
-	int code = rollback_to(c, which, &params);
+	int code = rollback_to(c, c->argv[0], &params);
 
 	return code ? code : change_members(c, params);
 }
 
-int cmd_member_rollback(struct cli *c)
-{
-	return sign_again(c, c->argv[0]);
-}
-
 int cmd_member_re_sign(struct cli *c)
 {
-	return sign_again(c, "0");
+	return run_change(c, &(struct change){.params = json_object(), .is_renewal = true});
 }
 
 /* A script may sign the draft unread. Returns 0 with the plan, or the exit code. */

@@ -161,7 +161,7 @@ int cmd_member_merge(struct cli *c)
 							      : history_fetch(c, which, &change);
 
 	if (!code)
-		code = history_fetch(c, "0", &current);
+		code = history_fetch_current(c, &current);
 	if (!code)
 		code = find_base(c, &change, &current, &base);
 	if (!code && !base.member_count)

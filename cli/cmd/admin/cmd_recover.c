@@ -29,20 +29,6 @@ struct recover_command {
 	struct recovery recovery;
 };
 
-static int fetch_current(struct cli *c, struct snapshot *ret)
-{
-	json_t *r;
-	struct view_export current;
-	int code = query_export(c, &r, &current);
-
-	if (code)
-		return code;
-	if (snapshot_from_json(current.snapshot, ret, NULL))
-		code = out_fail(c, CLI_PROTOCOL, NULL, "the daemon's response contains no valid snapshot");
-	json_decref(r);
-	return code;
-}
-
 /* Leaves `ret` unchanged if the node knows of no reservation that blocks changes. */
 static int fetch_reserved(struct cli *c, bool asks_voters, struct snapshot_stamp *ret)
 {
@@ -173,13 +159,13 @@ static void print_nothing_to_do(struct cli *c, json_t *r)
 static int recover(struct cli *c, struct recover_command *y)
 {
 	char at[RFC3339_SIZE];
-	int code = fetch_current(c, &y->current);
+	int code = history_fetch_current(c, &y->current);
 
 	if (!code) {
 		code = fetch_reserved(c, !recovery_is_needed(&y->recovery), &y->recovery.reserved);
 		snapshot_deinit(&y->current); /* the node may have received a newer one meanwhile */
 		if (!code)
-			code = fetch_current(c, &y->current);
+			code = history_fetch_current(c, &y->current);
 	}
 	if (code)
 		return code;

@@ -286,6 +286,58 @@ static void one_that_comes_back_in_force_is_the_newest(void **state)
 	assert_int_equal(b.rows[0].at.sec, 1650000009);
 }
 
+static void put_at(unsigned n, int64_t reset, wall_t at, bool is_ancestor)
+{
+	struct store_snapshot row = {.raw = BYTES_LIT("{}"),
+		.stamp = bench_stamp(n),
+		.issuer = bench_peer(0),
+		.source = "push",
+		.received_at = at};
+
+	row.stamp.reset = reset;
+	assert_ok((is_ancestor ? store_put_ancestor : store_put_snapshot)(b.store, &row, bench_done, &b));
+	bench_wait(&b, 1);
+	assert_ok(b.last_err);
+}
+
+/* Snapshots apply, are fetched as ancestors, or return with a reset, while the clock jumps in both directions. */
+static void snapshots_are_listed_as_they_applied_whatever_the_clock_showed(void **state)
+{
+	const struct store_query q = {
+		.snapshots = true, .newest_first = true, .limit = 32, .since = WALL_ZERO, .until = WALL_ZERO};
+	unsigned order[200], count = 0, seed = 1, n = 0, missed_before = 0; /* oldest first */
+	int64_t reset = 0;
+
+	(void)state;
+	assert_ok(bench_open(&b));
+	for (unsigned step = 0; step < 40; step++) {
+		const wall_t at = {1650000000 + rand_r(&seed) % 1000 * 100 + step, 0};
+		const unsigned missed = (unsigned)rand_r(&seed) % 3, last = missed_before ? 0 : n;
+
+		for (unsigned i = 0; i <= missed; i++)
+			order[count++] = ++n;
+		put_at(n, reset, at, false);
+		if (last && !missed && rand_r(&seed) % 2) { /* a revocation undoes it */
+			order[count - 2] = n;
+			order[count - 1] = last;
+			put_at(last, ++reset, wall_add_sec(at, -50), false);
+			order[count++] = ++n;
+			put_at(n, reset, wall_add_sec(at, -200000), false);
+		}
+		for (unsigned i = 1; i <= missed; i++)
+			put_at(n - i, reset, wall_add_ns(at, -1000 * (int64_t)i), true);
+		missed_before = missed;
+		assert_ok(bench_query(&b, &q));
+		assert_int_equal(b.row_count, count < q.limit ? count : q.limit);
+		for (unsigned i = 0; i < b.row_count; i++) {
+			const struct snapshot_stamp expected = bench_stamp(order[count - 1 - i]);
+
+			assert_memory_equal(b.rows[i].stamp.hash, expected.hash, sizeof(expected.hash));
+		}
+	}
+	assert_true(reset > 0);
+}
+
 static void eight_hundred_snapshots_are_kept_and_evidence_apart(void **state)
 {
 	struct store_snapshot loser = {.raw = BYTES_LIT("{\"loser\":1}"), .stamp = bench_stamp(69),
@@ -665,6 +717,7 @@ int main(void)
 		TEST(the_timeline_is_in_order_and_filtered),
 		TEST(snapshots_can_be_read_back_by_hash),
 		TEST(one_that_comes_back_in_force_is_the_newest),
+		TEST(snapshots_are_listed_as_they_applied_whatever_the_clock_showed),
 		TEST(eight_hundred_snapshots_are_kept_and_evidence_apart),
 		TEST(large_snapshots_are_kept_up_to_64_mib),
 		TEST(observations_that_the_disk_does_not_take_are_waiting),
