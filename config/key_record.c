@@ -6,7 +6,7 @@
 
 #include "config/file.h"
 
-#define PATH_FORMAT "%s/system-keys"
+#define PATH_FORMAT "%s/" KEY_RECORD_FILE
 #define BYTES_MAX   65536 /* over 600 replacements; a larger file counts as empty */
 
 static bool is_recorded(const char *data_dir, const char *text)
@@ -47,4 +47,12 @@ bool key_record_is_related(const char *data_dir, const struct system_keys *confi
 	if (configured->count == 0 || !is_recorded(data_dir, key_public_text(&configured->at[0], text)))
 		return false;
 	return is_recorded(data_dir, key_public_text(key, text));
+}
+
+bool key_record_is_replaced(const char *data_dir, const struct key_public *key)
+{
+	char text[KEY_TEXT_SIZE], listed[KEY_TEXT_SIZE + 1];
+
+	(void)snprintf(listed, sizeof(listed), "%s,", key_public_text(key, text));
+	return is_recorded(data_dir, listed);
 }

@@ -8,9 +8,15 @@
 
 #include "proto/trust/system_keys.h"
 
+#define KEY_RECORD_FILE "system-keys"
+/* An empty file in the data directory: a command has written the configuration anew since the last start. */
+#define SETUP_MARKER "set-up-anew"
+
 /* Records a list of several keys. It does not wait for the disk, and ignores errors. */
 void key_record_add(const char *data_dir, const struct system_keys *keys);
 /* Returns whether `key` is one of the `configured` keys, or is recorded as well as one of them. */
 bool key_record_is_related(const char *data_dir, const struct system_keys *configured, const struct key_public *key);
+/* Returns whether another key has been listed after `key`. */
+bool key_record_is_replaced(const char *data_dir, const struct key_public *key);
 
 #endif

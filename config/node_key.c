@@ -68,20 +68,19 @@ static int load_file(
 int node_key_find(const struct secrets_opts *o, uid_t user, struct key_pair *ret, enum node_key_source *ret_source,
 	char why[SECRETS_WHY_SIZE])
 {
-	enum node_key_source source = NODE_KEY_CREDENTIAL;
 	int err = P2P_ERR_NOT_FOUND;
 
+	*ret_source = NODE_KEY_CREDENTIAL;
 	if (o->credentials_dir && *o->credentials_dir)
 		err = load_file(o->credentials_dir, NODE_KEY_CREDENTIAL_NAME, KEY_CREDENTIAL, user, ret, why);
 	if (err == P2P_ERR_NOT_FOUND && o->config_key && *o->config_key) {
-		source = NODE_KEY_CONFIG;
+		*ret_source = NODE_KEY_CONFIG;
 		err = parse_key(bytes_str(o->config_key), "node_private_key in the configuration", ret, why);
 	}
-	if (err == P2P_ERR_NOT_FOUND && o->data_dir) {
-		source = NODE_KEY_FILE;
+	if (err != P2P_ERR_NOT_FOUND)
+		return err;
+	*ret_source = NODE_KEY_FILE;
+	if (o->data_dir)
 		err = load_file(o->data_dir, NODE_KEY_FILE_NAME, KEY_OWN_FILE, user, ret, why);
-	}
-	if (!err)
-		*ret_source = source;
 	return err;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* node_key.h: finds and validates the node key, for p2posd and for `config check` (daemon/sys/secrets.h). */
+/* node_key.h: finds and validates the node key, for p2posd (daemon/sys/secrets.h) and for every command. */
 #ifndef P2POS_CONFIG_NODE_KEY_H
 #define P2POS_CONFIG_NODE_KEY_H
 
@@ -25,7 +25,7 @@ struct secrets_opts {
 #define SECRETS_WHY_SIZE 512
 
 /* Reads the key with which p2posd would start as `user`. Returns P2P_ERR_NOT_FOUND if it would create one, and
- * P2P_ERR_CONFIG with the reason in `why` if it would refuse to start. */
+ * P2P_ERR_CONFIG with the reason in `why` if it would refuse to start. `ret_source` is always written. */
 int node_key_find(const struct secrets_opts *o, uid_t user, struct key_pair *ret, enum node_key_source *ret_source,
 	char why[SECRETS_WHY_SIZE]);
 

@@ -238,6 +238,8 @@ static int build(struct node *n)
 	if (!code)
 		code = node_open_store(n);
 	if (!code)
+		code = node_check_data_owner(n);
+	if (!code)
 		code = node_open_proxy(n);
 	if (!code)
 		code = node_open_dns(n);

@@ -122,6 +122,9 @@ struct web_cert *node_authorities(void *arg);
 int node_fail(int code, const char *what, const char *why);
 void node_core_opts(const struct node *n, struct core_opts *ret);
 
+/* data_owner.c: after node_open_store(), which it may repeat. Returns 0 or the exit code. */
+int node_check_data_owner(struct node *n);
+
 /* reload.c */
 /* Reads the file again; see control_node.reload. */
 int node_reload(struct node *n, struct config_report *report, struct config_change *ret_changes,

@@ -175,6 +175,21 @@ static void on_start_limit(void *arg, mono_t now)
 	answer_waiters(c, c->waiter_count);
 }
 
+/* Without SETUP_MARKER, a member would not start in another cluster, which find_lost_membership() reports. */
+static bool awaits_other_cluster(const struct self_checker *c)
+{
+	const struct node *n = c->node;
+	const struct key_public *running = core_system_key(n->core);
+
+	if (c->start.obstacle == START_CONFIG)
+		return false;
+	if (core_is_member(n->core, &n->key.id) && !c->start.is_set_up_anew)
+		return false;
+	if (strcmp(c->start.cluster_id, n->config->cluster_id) != 0)
+		return true;
+	return running ? !system_keys_has(&c->start.system_keys, running) : c->start.system_keys.count > 0;
+}
+
 /* A valid file may still take a member out of its cluster. Returns NULL if it does not. */
 static const char *find_lost_membership(const struct self_checker *c)
 {
@@ -232,8 +247,10 @@ void self_checker_note_reload(struct self_checker *c)
 
 static void finish_start_check(struct self_checker *c)
 {
-	const char *loss = c->start.obstacle == START_CONFIG ? NULL : find_lost_membership(c);
+	const bool differs = awaits_other_cluster(c);
+	const char *loss = c->start.obstacle == START_CONFIG || differs ? NULL : find_lost_membership(c);
 
+	c->result.is_cluster_different = differs;
 	set_start_result(c, loss ? START_CONFIG : c->start.obstacle, loss ? loss : c->start.why);
 	compare_sockets(c);
 	answer_waiters(c, c->served_count);

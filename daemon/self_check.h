@@ -35,6 +35,7 @@ struct start_check {
 	char why[SELF_CHECK_TEXT_SIZE];
 	char cluster_id[CONFIG_CLUSTER_ID_MAX + 1]; /* of the file, like `system_keys`; not after START_CONFIG */
 	struct system_keys system_keys;
+	bool is_set_up_anew; /* SETUP_MARKER exists */
 	struct maddr_ip listen[CONFIG_LISTEN_MAX];
 	size_t listen_count;
 };

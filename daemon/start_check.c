@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "config/key_record.h"
 #include "config/proxy.h"
 #include "daemon/self_check.h"
 #include "daemon/sys/own_unit.h"
@@ -92,8 +93,12 @@ static enum start_obstacle find_obstacle(struct start_check *c, struct config *c
 void start_check_run(struct start_check *c)
 {
 	struct config *cfg = xcalloc(1, sizeof(*cfg));
+	struct buf marker = BUF_INIT;
 
 	c->obstacle = find_obstacle(c, cfg);
+	(void)buf_printf(&marker, "%s/" SETUP_MARKER, c->data_dir);
+	c->is_set_up_anew = access(buf_cstr(&marker), F_OK) == 0;
+	buf_deinit(&marker);
 	config_deinit(cfg);
 	free(cfg);
 }

@@ -19,7 +19,6 @@
 #include "config/config.h"
 #include "config/file.h"
 #include "config/lan_address.h"
-#include "config/new_key.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/normalize.h"
@@ -170,26 +169,6 @@ int place_hand_over(struct cli *c, const struct place *p, const char *path)
 		PLACE_SERVICE_USER, strerror(errno));
 }
 
-int place_node_key(struct cli *c, const struct place *p, struct key_pair *ret)
-{
-	bool is_new = access(p->node_key, F_OK) != 0;
-	bool has_credential;
-	int code = secret_read_node_credential(c, ret, &has_credential);
-	struct peer_id id;
-
-	/* p2posd prefers the credential, so a join request for any other key would be useless. */
-	if (has_credential)
-		return code;
-	code = secret_keep_key(c, p->node_key, ret);
-	if (!code && is_new) {
-		key_pair_peer_id(ret, &id);
-		new_key_mark(p->dir, &id);
-	}
-
-	/* Also one that is there: the run that made it may have ended before it was handed over. */
-	return code ? code : place_hand_over(c, p, p->node_key);
-}
-
 int place_refuse_json(struct cli *c, const char *path)
 {
 	struct buf hint = BUF_INIT;
@@ -224,11 +203,20 @@ int place_read_config(struct cli *c, const struct place *p, json_t **ret)
 int place_hand_over_config(struct cli *c, const struct place *p)
 {
 	const struct passwd *user;
+	json_t *config;
+	bool has_key;
+	int code;
 
 	if (!p->is_system || geteuid() != 0)
 		return 0;
+	code = place_read_config(c, p, &config);
+	if (code)
+		return code;
+	has_key = json_string_length(json_object_get(config, "node_private_key")) > 0;
+	json_decref(config);
 	user = getpwnam(PLACE_SERVICE_USER);
-	if (user && chown(p->config, 0, user->pw_gid) == 0 && chmod(p->config, 0640) == 0)
+	if (user && chown(p->config, has_key ? user->pw_uid : 0, user->pw_gid) == 0 &&
+		chmod(p->config, has_key ? 0600 : 0640) == 0)
 		return 0;
 	return out_fail(c, CLI_CANTCREAT, NULL, "cannot change the group of %s to %s: %s", p->config,
 		PLACE_SERVICE_USER, user ? strerror(errno) : "no such user");
@@ -268,11 +256,13 @@ int place_extend_config(struct cli *c, const struct place *p, json_t *take_confi
 	/* The file that p2posd writes has every key, with an empty system_pubkey. Keeping it would pin the defaults. */
 	if (!json_is_object(kept) || json_object_get(kept, "system_pubkey")) {
 		keep_proxy(kept, take_config);
+		if (json_string_length(json_object_get(kept, "node_private_key")) > 0)
+			(void)json_object_set(
+				take_config, "node_private_key", json_object_get(kept, "node_private_key"));
 		json_decref(kept);
 		kept = take_config;
 	} else {
-		/* The cluster knows this node by the key in node.key, and an earlier proof is of another cluster. */
-		(void)json_object_del(kept, "node_private_key");
+		/* An earlier proof is of another cluster. */
 		(void)json_object_del(kept, "admin_proof");
 		(void)json_object_update_recursive(kept, take_config);
 		json_decref(take_config);

@@ -49,9 +49,6 @@ char *place_keys_dir(const struct place *p, const char *cluster_id);
  * caller frees it. */
 char *place_find_admin_key(const struct cli *c);
 
-/* This node's key: the one that is there, else a fresh one, written; the service's from now on. */
-int place_node_key(struct cli *c, const struct place *p, struct key_pair *ret);
-
 /* What an existing configuration says, so that a second run can tell whether it is the same node:
  * 0 with `ret` (owned by the caller), or NULL there when no file exists; else the exit code. */
 int place_read_config(struct cli *c, const struct place *p, json_t **ret);
@@ -65,7 +62,8 @@ int place_write_config(struct cli *c, const struct place *p, json_t *take_config
 /* As place_write_config(), but keeps the other keys of a configuration that belongs to no cluster. */
 int place_extend_config(struct cli *c, const struct place *p, json_t *take_config);
 
-/* root:p2pos 0640 for the service, which may read but not change it; 0600 for a node of one's own.
+/* root:p2pos 0640 for the service, which may read but not change it; 0600 for a node of one's own, and
+ * p2pos:p2pos 0600 if it contains the node key.
  * Does no harm twice: an earlier run may have ended just before it. */
 int place_hand_over_config(struct cli *c, const struct place *p);
 

@@ -166,12 +166,12 @@ static int refuse_open_key(struct cli *c, const char *path)
 	return out_fail(c, CLI_CONFIG, hint, "%s is readable by other users", path);
 }
 
-static int load_key(struct cli *c, const char *path, enum key_origin origin, struct key_pair *ret, bool *ret_found)
+static int load_key(struct cli *c, const char *path, struct key_pair *ret, bool *ret_found)
 {
 	struct buf text = BUF_SECRET(KEY_FILE_BYTES_MAX);
 	struct key_access access;
 	struct bytes word;
-	int err = key_access_read(path, origin, geteuid(), &text, &access);
+	int err = key_access_read(path, KEY_ANY_FILE, geteuid(), &text, &access);
 
 	if (!err && (plain_word(buf_bytes(&text), &word) || key_private_parse_text(word, ret)))
 		err = P2P_ERR_INVALID;
@@ -185,26 +185,11 @@ static int load_key(struct cli *c, const char *path, enum key_origin origin, str
 	return err && *ret_found ? refuse_key_file(c, path, err) : 0;
 }
 
-int secret_read_node_credential(struct cli *c, struct key_pair *ret, bool *ret_found)
-{
-	const char *dir = getenv("CREDENTIALS_DIRECTORY");
-	char *path;
-	int code;
-
-	*ret_found = false;
-	if (!dir || !*dir)
-		return 0;
-	path = secret_path(dir, NODE_KEY_CREDENTIAL_NAME);
-	code = load_key(c, path, KEY_CREDENTIAL, ret, ret_found);
-	free(path);
-	return code;
-}
-
 int secret_keep_key(struct cli *c, const char *path, struct key_pair *ret)
 {
 	char line[KEY_TEXT_SIZE];
 	bool found;
-	int code = load_key(c, path, KEY_ANY_FILE, ret, &found);
+	int code = load_key(c, path, ret, &found);
 
 	if (found)
 		return code;

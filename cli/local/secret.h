@@ -38,8 +38,6 @@ int secret_read_system_key(struct cli *c, struct key_pair *ret);
 /* The key in a file of this machine, else a fresh one, written there. What is there is never replaced:
  * a file that holds no key, or that others can read, is CLI_CONFIG. */
 int secret_keep_key(struct cli *c, const char *path, struct key_pair *ret);
-/* Reads the node key that p2posd would take from $CREDENTIALS_DIRECTORY, if any. Returns 0 or the exit code. */
-int secret_read_node_credential(struct cli *c, struct key_pair *ret, bool *ret_found);
 /* Prints a warning if `where` names a file that another user can read or replace (config/key_access.h). */
 void secret_warn_if_exposed(struct cli *c, const char *what, const char *where);
 

@@ -146,6 +146,7 @@
 	X(database_migrated, ALWAYS, "")                                                           \
 	X(database_damaged, ALWAYS, "")                                                            \
 	X(database_below_floor, ALWAYS, "")                                                        \
+	X(data_set_aside, ALWAYS, "")                                                              \
 	X(store_news, FLOOD, "")                                                                   \
 	X(write_failed, FLOOD, "")                                                                 \
 	/* control socket */                                                                       \

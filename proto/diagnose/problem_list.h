@@ -227,6 +227,9 @@
 	X(LISTEN_DIFFERS, "listen_differs", WARNING, .summary = "the open sockets differ from the setting listen", \
 		.remedy = "apply the configuration file, or find out why that fails: p2posctl node reload", \
 		.wait_min = 5, .is_local = true) \
+	X(CLUSTER_DIFFERS, "cluster_differs", WARNING, \
+		.summary = "the configuration names another cluster than the one with which p2posd runs", \
+		.remedy = "restart p2posd, or restore the former configuration", .wait_min = 5, .is_local = true) \
 	/* Add a warning above this line. The next four apply when nothing more specific is known. */ \
 	X(SERVICE_DEGRADED, "service_degraded", WARNING, .one = "needs attention", .many = "need attention", \
 		.remedy = REMEDY_SERVICE, .wait_min = 5) \

@@ -17,6 +17,9 @@ void self_check_add_alerts(const struct self_check *c, struct view_alerts *alert
 	if (c->unapplied_listen[0])
 		view_add_alert(alerts, "listen_differs", NULL,
 			json_sprintf("the open sockets differ from the setting listen, for %s", c->unapplied_listen));
+	if (c->is_cluster_different)
+		view_add_alert(alerts, "cluster_differs", NULL,
+			json_string("the configuration names another cluster than the one with which p2posd runs"));
 	if (c->obstacle == START_NOT_ENABLED)
 		view_add_alert(alerts, "not_enabled", NULL,
 			json_string("p2posd is not enabled, so it would not start at boot"));

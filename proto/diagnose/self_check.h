@@ -26,6 +26,7 @@ struct self_check {
 	const char *disk_error;                 /* static: why a commit would fail; may be NULL */
 	char unapplied_listen[64];              /* an address that is in the file or open, but not both; may be empty */
 	bool is_disk_full, is_database_replaced;
+	bool is_cluster_different; /* the configuration file names another one, which a restart would apply */
 };
 
 bool self_check_allows_vote(const struct self_check *c);

@@ -15,7 +15,7 @@
 #include "cli/cmd.h"
 #include "cli/cmd/cluster/backup_print.h"
 #include "cli/local/backup.h"
-#include "cli/local/node_paths.h"
+#include "cli/local/identity.h"
 #include "cli/local/secret.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
@@ -230,9 +230,20 @@ static void note_left_out(struct collection *k, const json_t *config)
 			json_array_append_new(files, json_string(file));
 	}
 	json_object_set_new(k->backup.node, "left_out", files);
+}
+
+/* Beside a credential, node.key may be left over from an earlier identity. */
+static int add_key(struct collection *k)
+{
+	enum node_key_source source;
+	struct peer_id id;
+	int code = identity_find_peer(k->c, &k->place, &id, &source);
+
+	if (!code && (source == NODE_KEY_FILE || identity_is_in_key_file(&k->place, &id)))
+		code = add_state_file(k, BACKUP_KEY);
 	json_object_set_new(k->backup.node, "external_key",
-		json_boolean(!backup_find(&k->backup, BACKUP_KEY) &&
-			     json_string_length(json_object_get(config, "node_private_key")) == 0));
+		json_boolean(source != NODE_KEY_CONFIG && !backup_find(&k->backup, BACKUP_KEY)));
+	return code;
 }
 
 static int describe_node(struct collection *k)
@@ -264,10 +275,12 @@ static int describe_node(struct collection *k)
 static int collect(struct collection *k)
 {
 	/* The floor is read before the database, so that it is not the newer of the two. */
-	static const char *const files[] = {BACKUP_KEY, BACKUP_FLOOR, BACKUP_INVITATION, BACKUP_KEY_RECORD};
+	static const char *const files[] = {BACKUP_FLOOR, BACKUP_INVITATION, BACKUP_KEY_RECORD};
 	json_t *config = NULL;
 	int code = describe_node(k);
 
+	if (!code)
+		code = add_key(k);
 	for (size_t i = 0; !code && i < sizeof(files) / sizeof(files[0]); i++)
 		code = add_state_file(k, files[i]);
 	if (!code)

@@ -13,13 +13,11 @@
 #include "cli/cmd.h"
 #include "cli/commands.h"
 #include "cli/local/edit.h"
-#include "cli/local/node_paths.h"
+#include "cli/local/identity.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "config/config.h"
-#include "config/key_access.h"
-#include "config/node_key.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/p2pos/admin_proof.h"
@@ -181,46 +179,24 @@ static void print_check(struct cli *c, json_t *r)
 	printf("%s: %s\n", out_text(r, "file"), json_is_true(json_object_get(r, "valid")) ? "ok" : "invalid");
 }
 
-/* The directory from which systemd passes the key to the service. */
-static const char *find_credential_store(void)
-{
-	static const char *const stores[] = {
-		"/etc/credstore", "/run/credstore", "/usr/local/lib/credstore", "/usr/lib/credstore"};
-	char path[64];
-
-	for (size_t i = 0; i < sizeof(stores) / sizeof(stores[0]); i++) {
-		snprintf(path, sizeof(path), "%s/" NODE_KEY_CREDENTIAL_NAME, stores[i]);
-		if (access(path, F_OK) == 0)
-			return stores[i];
-	}
-	return NULL;
-}
-
-/* Sets `ret_own` if the key of the node with this file is known. Only a config.json has a data directory, and only
- * root and the node's user can judge the key in it. */
+/* Sets `ret_own` if the key of the node with this file is known. Only a config.json has a data directory. */
 static void review_key(const char *path, const struct config *cfg, struct config_report *r, struct peer_id *ret_own)
 {
-	struct secrets_opts opts = {getenv("CREDENTIALS_DIRECTORY"), cfg->node_private_key, NULL};
 	char why[SECRETS_WHY_SIZE], id[CONFIG_FILE_ID_SIZE], system_id[CONFIG_FILE_ID_SIZE], *copy = xstrdup(path);
 	const char *slash = strrchr(path, '/');
 	enum node_key_source source;
-	uid_t user = geteuid();
+	struct place p = {0};
 	struct key_pair key;
 	struct stat st, system;
 	int err;
 
 	if (stat(path, &st) == 0 && stat(CLI_CONFIG_DEFAULT, &system) == 0 &&
-		strcmp(config_file_id(&st, id), config_file_id(&system, system_id)) == 0) {
-		opts.data_dir = CLI_STATE_DEFAULT;
-		opts.credentials_dir = opts.credentials_dir ? opts.credentials_dir : find_credential_store();
-	} else if (strcmp(slash ? slash + 1 : path, "config.json") == 0) {
-		opts.data_dir = dirname(copy);
-	}
-	if (opts.data_dir && (access(opts.data_dir, W_OK) != 0 || stat(opts.data_dir, &st) != 0))
-		opts.data_dir = NULL;
-	if (opts.data_dir && user == 0)
-		user = st.st_uid;
-	err = node_key_find(&opts, user, &key, &source, why);
+		strcmp(config_file_id(&st, id), config_file_id(&system, system_id)) == 0)
+		place_init(&p, NULL);
+	else if (strcmp(slash ? slash + 1 : path, "config.json") == 0)
+		place_init(&p, dirname(copy));
+	err = identity_find_key(p.dir ? &p : NULL, cfg->node_private_key, &key, &source, why);
+	place_deinit(&p);
 	if (!err)
 		key_pair_peer_id(&key, ret_own);
 	else if (err != P2P_ERR_NOT_FOUND)

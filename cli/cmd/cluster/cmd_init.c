@@ -11,7 +11,7 @@
 #include "cli/cmd.h"
 #include "cli/cmd/cluster/init_hosts.h"
 #include "cli/local/browser_address.h"
-#include "cli/local/node_paths.h"
+#include "cli/local/identity.h"
 #include "cli/local/secret.h"
 #include "cli/local/system_key.h"
 #include "cli/ui/out.h"
@@ -88,7 +88,7 @@ static int make_keys(struct cli *c, struct founding *f)
 	if (!code)
 		code = secret_keep_key(c, admin, &f->admin);
 	if (!code)
-		code = place_node_key(c, &f->place, &f->node);
+		code = identity_keep_key(c, &f->place, &f->node);
 	free(admin);
 	key_public_of(&f->system, &f->system_pub);
 	key_pair_peer_id(&f->node, &f->node_id);
@@ -154,16 +154,18 @@ static int write_config(struct cli *c, struct founding *f)
 
 /* Has the system key of that configuration signed for the admin whose files are in `out`? So it has on
  * the machine that founded the cluster, also after system.key was moved away; makes nothing. */
-static bool out_belongs_to(const struct founding *f, const char *system_pubkey)
+static bool out_belongs_to(const struct founding *f, const struct system_keys *keys, struct key_public *ret_signer)
 {
 	char *path = secret_path(f->out, "admin.proof");
 	struct buf text = BUF_WITH_MAX(ADMIN_PROOF_BYTES_MAX);
 	struct admin_proof proof;
-	struct key_public system;
-	bool is = key_public_parse_text(bytes_str(system_pubkey), &system) == 0 &&
-		  file_read(path, &text, NULL) == 0 && admin_proof_parse(text_trim(buf_bytes(&text)), &proof) == 0 &&
-		  strcmp(proof.cluster_id, f->cluster_id) == 0 && admin_proof_verify(&proof, &system) == 0;
+	bool is = keys->count > 0 && file_read(path, &text, NULL) == 0 &&
+		  admin_proof_parse(text_trim(buf_bytes(&text)), &proof) == 0 &&
+		  strcmp(proof.cluster_id, f->cluster_id) == 0;
 
+	if (is)
+		*ret_signer = *system_keys_select(keys, 0, &proof);
+	is = is && admin_proof_verify(&proof, ret_signer) == 0;
 	buf_deinit(&text);
 	free(path);
 	return is;
@@ -182,37 +184,34 @@ static bool has_file(const char *dir, const char *name)
 static int check_existing(struct cli *c, struct founding *f, bool *ret_done)
 {
 	json_t *config;
-	const char *system;
 	int code = place_read_config(c, &f->place, &config);
+	const struct cluster_identity cluster = identity_get_cluster(config);
 
+	json_decref(config);
 	*ret_done = false;
-	if (code || !config)
+	if (code || !cluster.is_set)
 		return code;
-	system = out_text(config, "system_pubkey");
+	if (strcmp(cluster.id, f->cluster_id) != 0)
+		return identity_refuse_cluster(c, &f->place);
 	f->lacks_keys = (cli_given(c, "dns") || cli_given(c, "announce")) && !cli_given(c, "show-bundle") &&
 			!has_file(f->out, "admin.proof") && has_file(f->place.dir, PLACE_FIRST_SNAPSHOT) &&
-			key_public_parse_text(bytes_str(system), &f->system_pub) == 0;
-	if (strcmp(system, "-") == 0)
-		; /* a file of defaults, as p2posd writes one when there is none */
-	else if (strcmp(out_text(config, "cluster_id"), f->cluster_id) != 0)
-		code = out_fail(c, CLI_CANTCREAT, "nothing was changed; to start over, move that file away",
-			"%s already belongs to a node of another cluster", f->place.config);
-	else if (!f->lacks_keys && !out_belongs_to(f, system))
-		code = out_fail(c, CLI_CANTCREAT,
+			cluster.keys.count == 1;
+	if (f->lacks_keys)
+		f->system_pub = cluster.keys.at[0];
+	else if (!out_belongs_to(f, &cluster.keys, &f->system_pub))
+		return out_fail(c, CLI_CANTCREAT,
 			"nothing was changed; specify the directory with that cluster's keys: --out DIR",
 			"%s already belongs to a cluster with this name, but its admin proof is not in %s",
 			f->place.config, f->out);
-	else
-		*ret_done = key_public_parse_text(bytes_str(system), &f->system_pub) == 0;
-	json_decref(config);
-	return code;
+	*ret_done = true;
+	return 0;
 }
 
 /* A second run: whatever the first one may have left undone. */
 static int find_again(struct cli *c, struct founding *f)
 {
 	struct admin a = {0};
-	int code = place_node_key(c, &f->place, &f->node);
+	int code = identity_keep_key(c, &f->place, &f->node);
 
 	if (!code)
 		code = place_hand_over_config(c, &f->place);
@@ -364,17 +363,16 @@ static int report(struct cli *c, struct founding *f, bool changed)
 
 /* A second first snapshot is newer than the cluster's membership, and the members accept it from a node that they know.
  */
-static bool may_replace_cluster(const struct founding *f)
+static bool has_founded(const struct founding *f)
 {
-	char key[KEY_TEXT_SIZE];
+	const struct system_keys keys = system_keys_of(&f->system_pub);
+	struct key_public signer;
 
 	if (!has_file(f->out, "admin.bundle")) /* no earlier run has finished */
 		return false;
 	if (has_file(f->place.dir, NEW_KEY_MARKER))
 		return false;
-	if (has_file(f->place.dir, "p2pos.floor")) /* the daemon then ignores the first snapshot */
-		return false;
-	return out_belongs_to(f, key_public_text(&f->system_pub, key));
+	return out_belongs_to(f, &keys, &signer);
 }
 
 static int found(struct cli *c, struct founding *f)
@@ -392,8 +390,11 @@ static int found(struct cli *c, struct founding *f)
 		if (!code)
 			code = place_update_addresses(c, &f->place, cli_value(c, "dns"), &f->needs_reload);
 	} else {
+		bool is_repair; /* only the configuration was lost */
+
 		code = make_keys(c, f);
-		if (!code && may_replace_cluster(f))
+		is_repair = !code && has_founded(f);
+		if (is_repair && !identity_has_had_membership(&f->place))
 			code = out_fail(c, CLI_CANTCREAT,
 				"join that cluster instead, or create another one with new keys: --out DIR",
 				"the keys in %s have already founded this cluster; doing so again would replace its "
@@ -402,6 +403,8 @@ static int found(struct cli *c, struct founding *f)
 		if (!code)
 			code = write_proof(c, f);
 		if (!code)
+			code = identity_begin_setup(c, &f->place);
+		if (!code && !is_repair)
 			code = write_first_snapshot(c, f);
 		if (!code)
 			system_key_record_path(&f->place, f->cluster_id, f->system_path);
@@ -472,7 +475,7 @@ static int set_up_standalone(struct cli *c, struct founding *f)
 	char id[PEER_ID_TEXT_SIZE];
 	json_t *config;
 	int code = place_read_config(c, &f->place, &config);
-	bool has_cluster = json_is_string(json_object_get(config, "system_pubkey")), changed;
+	bool has_cluster = identity_get_cluster(config).is_set, is_new = !config, changed;
 	json_t *next = config ? json_copy(config) : json_object();
 
 	(void)json_object_update(next, f->addresses);
@@ -481,10 +484,11 @@ static int set_up_standalone(struct cli *c, struct founding *f)
 	changed = !json_equal(config, next);
 	json_decref(config);
 	if (!code && has_cluster)
-		code = out_fail(c, CLI_CANTCREAT, "nothing was changed; to start over, move that file away",
-			"%s already belongs to a node of a cluster", f->place.config);
+		code = identity_refuse_cluster(c, &f->place);
 	if (!code)
-		code = place_node_key(c, &f->place, &f->node);
+		code = identity_keep_key(c, &f->place, &f->node);
+	if (!code && is_new)
+		code = identity_begin_setup(c, &f->place);
 	if (!code)
 		code = changed ? place_write_config(c, &f->place, json_incref(next))
 			       : place_hand_over_config(c, &f->place);

@@ -7,9 +7,8 @@
 #include <unistd.h>
 
 #include "cli/admin/discovery.h"
-#include "cli/admin/trust.h"
 #include "cli/cmd.h"
-#include "cli/local/node_paths.h"
+#include "cli/local/identity.h"
 #include "cli/local/secret.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
@@ -24,12 +23,13 @@
 #include "proto/base/normalize.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
+#include "proto/messages/contact.h"
 #include "proto/p2pos/tokens.h"
 
 #define APPROVAL_MS  300000 /* the default of --timeout with --wait */
 #define WAIT_STEP_MS 250
 #define RELOAD_MS    5000
-#define FILE_BYTES   4096 /* a larger floor or invitation counts as unreadable */
+#define FILE_BYTES   4096 /* a larger invitation counts as unreadable */
 #define CLOCK_SEC    300 /* so much may clocks differ */
 #define REFUSAL_MS   2000 /* an approval consumes the invitation a moment before this node learns of the approval */
 
@@ -95,7 +95,7 @@ static int refuse_time(struct cli *c, const struct join_token *t)
 		return out_fail_reason(c, CLI_DATAERR, 0, "expired",
 			advise_invitation(t), NULL,
 			"the invitation expired at %s; this machine's clock shows %s", until, here);
-	return out_fail_reason(c, CLI_DATAERR, 0, "clock", "correct this machine's clock, then join again", NULL,
+	return out_fail_reason(c, CLI_TEMPFAIL, 0, "clock", "correct this machine's clock, then join again", NULL,
 		"the clocks differ: the invitation was created at %s, but this machine's clock shows %s", made, here);
 }
 
@@ -184,21 +184,6 @@ static json_t *config_of(const struct join_token *t)
 	return config;
 }
 
-/* The daemon fills the floor file with zeros, and writes to it when it accepts a snapshot. */
-static bool has_had_membership(const struct place *p)
-{
-	char *path = secret_path(p->dir, "p2pos.floor");
-	struct buf floor = BUF_WITH_MAX(FILE_BYTES);
-	int err = file_read(path, &floor, NULL);
-	bool has_had = err && err != P2P_ERR_NOT_FOUND;
-
-	for (size_t i = 0; i < floor.len; i++)
-		has_had |= floor.data[i] != 0;
-	buf_deinit(&floor);
-	free(path);
-	return has_had;
-}
-
 static json_t *read_previous_tags(const struct place *p)
 {
 	char *path = secret_path(p->dir, PLACE_INVITATION);
@@ -247,7 +232,7 @@ static int learn(struct cli *c, const struct place *p, const struct join_token *
 	before = json_deep_copy(config);
 	(void)add_entries(t, entries);
 	(void)json_object_update_recursive(config, proxy);
-	if (t->is_invitation && !has_had_membership(p))
+	if (t->is_invitation && !identity_has_had_membership(p))
 		replace_tags(p, t, config);
 	*ret_changed = !json_equal(config, before);
 	json_decref(before);
@@ -255,28 +240,6 @@ static int learn(struct cli *c, const struct place *p, const struct join_token *
 		return place_write_config(c, p, config);
 	json_decref(config);
 	return place_hand_over_config(c, p);
-}
-
-/* Whether the configuration that is there belongs to the same cluster. */
-static int check_existing(struct cli *c, const struct place *p, const struct join_token *t, bool *ret_done)
-{
-	json_t *config;
-	struct system_keys keys;
-	int code = place_read_config(c, p, &config);
-
-	*ret_done = false;
-	if (code || !config)
-		return code;
-	if (strcmp(out_text(config, "system_pubkey"), "-") == 0) {
-		json_decref(config); /* a file of defaults */
-		return 0;
-	}
-	*ret_done = strcmp(out_text(config, "cluster_id"), t->cluster_id) == 0 &&
-		    trust_parse_keys(out_text(config, "system_pubkey"), &keys) &&
-		    key_record_is_related(p->dir, &keys, &t->system);
-	json_decref(config);
-	return *ret_done ? 0 : out_fail(c, CLI_CANTCREAT, "nothing was changed; to start over, move that file away",
-		"%s already belongs to a node of another cluster", p->config);
 }
 
 /* Does it make sense to wait on? 0, or the exit code: members refuse its invitation, or, when the time is over,
@@ -309,11 +272,11 @@ static int judge_wait(struct cli *c, const struct join_token *t, bool is_over, i
 	if (strcmp(reason, "system_key") == 0)
 		return out_fail_reason(c, CLI_DATAERR, 0, reason,
 			"add the key that your admin names: sudo p2posctl admin trust add KEY", NULL, "%s", why);
+	if (strcmp(reason, "clock") == 0)
+		return out_fail_reason(
+			c, CLI_TEMPFAIL, 0, reason, "correct this machine's clock, then join again", NULL, "%s", why);
 	if (refused)
-		return out_fail_reason(c, CLI_DATAERR, 0, reason,
-			strcmp(reason, "clock") == 0 ? "correct this machine's clock, then join again"
-						     : advise_invitation(t),
-			NULL, "%s", why);
+		return out_fail_reason(c, CLI_DATAERR, 0, reason, advise_invitation(t), NULL, "%s", why);
 	if (is_over && nobody)
 		return out_fail(c, CLI_UNAVAILABLE,
 			"see which addresses were tried and why they failed: p2posctl explain",
@@ -351,10 +314,49 @@ static int wait_for_daemon(struct cli *c, const struct place *p, int64_t ms)
 	return code == CLI_UNAVAILABLE ? code : 0; /* the next request reports any other error */
 }
 
+/* The daemon may have started before its files were changed. `running` is its reply to node.id. */
+static bool is_joining_node(const struct place *p, const struct join_token *t, const char *id, const json_t *running)
+{
+	char fingerprint[CONTACT_GROUPS_SIZE], words[CONTACT_WORDS_SIZE];
+	struct peer_id system;
+
+	if (strcmp(out_text(running, "peer_id"), id) != 0)
+		return false;
+	if (strcmp(out_text(running, "cluster_id"), t->cluster_id) != 0)
+		return false;
+	key_peer_id(&t->system, &system);
+	contact_fingerprint(&system, fingerprint, words);
+	return strcmp(out_text(running, "cluster_fingerprint"), fingerprint) == 0 ||
+	       key_record_is_replaced(p->dir, &t->system);
+}
+
+static int wait_for_restart(struct cli *c, const struct place *p, const struct join_token *t, const char *id, int64_t until)
+{
+	for (bool has_warned = false;; has_warned = true) {
+		json_t *running = NULL;
+		bool is_joining;
+		int code;
+
+		c->wait_ms = until - cli_clock_ms();
+		code = rpc_call(c, "node.id", NULL, 0, &running);
+		is_joining = !code && is_joining_node(p, t, id, running);
+		json_decref(running);
+		if (code || is_joining)
+			return code;
+		if (cli_clock_ms() >= until)
+			return out_fail(c, CLI_TEMPFAIL, NULL,
+				"p2posd still runs with another node key or cluster; restart it, and repeat this command");
+		if (!has_warned)
+			out_note(c, "waiting for p2posd, which runs with another node key or cluster; restart it");
+		cli_pause_ms(WAIT_STEP_MS);
+	}
+}
+
 /* Until the daemon says that it is in; the daemon itself may still have to be started. */
 static int wait_for_admission(
 	struct cli *c, const struct place *p, const struct join_token *t, int64_t ms, json_t *result)
 {
+	const char *id = out_text(json_object_get(result, "node"), "peer_id");
 	int64_t unrefused_at_ms = cli_clock_ms(), until = unrefused_at_ms + ms;
 	int code = wait_for_daemon(c, p, ms);
 
@@ -364,8 +366,9 @@ static int wait_for_admission(
 		struct view_health h = {0};
 		bool in;
 
-		c->wait_ms = until - cli_clock_ms(); /* the daemon may restart */
-		code = rpc_call(c, "node.health", NULL, 0, &health);
+		code = wait_for_restart(c, p, t, id, until);
+		if (!code)
+			code = rpc_call(c, "node.health", NULL, 0, &health);
 		if (!code && view_decode_health(health, &h, &error))
 			code = reply_fail(c, "node.health", &error);
 		in = !code && h.state != VIEW_NODE_UNCONFIGURED;
@@ -451,16 +454,19 @@ static int write_files(struct cli *c, const struct place *p, const struct join_t
 {
 	struct key_pair node = {0};
 	json_t *config;
-	int code = check_existing(c, p, t, ret_was_set_up);
+	int code = identity_check_cluster(c, p, t->cluster_id, &t->system, ret_was_set_up);
 
 	if (!code)
-		code = place_node_key(c, p, &node);
+		code = identity_keep_key(c, p, &node);
 	key_pair_peer_id(&node, ret_id);
 	key_pair_deinit(&node);
 	*ret_changed = w->is_valid_now;
 	if (code || !w->is_valid_now)
 		return code;
 	if (!*ret_was_set_up) {
+		code = identity_begin_setup(c, p);
+		if (code)
+			return code;
 		config = config_of(t);
 		json_object_update(config, w->addresses);
 		json_object_update(config, w->proxy);
@@ -478,19 +484,18 @@ static int write_files(struct cli *c, const struct place *p, const struct join_t
 /* An expired join string is an error only on a server that still needs it. This check creates nothing. */
 static int require_set_up(struct cli *c, const struct join_token *t)
 {
-	struct key_pair credential = {0};
+	enum node_key_source source;
+	struct peer_id id;
 	struct place p;
-	bool done, has_key = false;
+	bool done;
 	int code;
 
 	place_init(&p, cli_value(c, "data-dir"));
-	code = check_existing(c, &p, t, &done);
+	code = identity_check_cluster(c, &p, t->cluster_id, &t->system, &done);
 	if (!code)
-		code = secret_read_node_credential(c, &credential, &has_key);
-	has_key = has_key || access(p.node_key, F_OK) == 0;
-	if (!code && (!done || !has_key))
+		code = identity_find_peer(c, &p, &id, &source);
+	if (!code && (!done || peer_id_is_none(&id)))
 		code = refuse_time(c, t);
-	key_pair_deinit(&credential);
 	place_deinit(&p);
 	return code;
 }
@@ -517,7 +522,7 @@ static int join(struct cli *c, const struct place *p, const struct join_token *t
 	socket = p->is_system ? NULL : secret_path(p->dir, "p2posd.sock");
 	if (!c->socket)
 		c->socket = socket;
-	if (was_set_up && changed && cli_given(c, "announce"))
+	if (was_set_up && changed)
 		join_reload_node(c, p);
 	else if (was_set_up && w->is_valid_now && t->is_invitation)
 		reload_non_member(c);

@@ -17,7 +17,7 @@
 #include "cli/admin/signer.h"
 #include "cli/cmd.h"
 #include "cli/local/edit.h"
-#include "cli/local/node_paths.h"
+#include "cli/local/identity.h"
 #include "cli/local/secret.h"
 #include "cli/ui/out.h"
 #include "config/file.h"
@@ -221,31 +221,17 @@ static int import_database(struct migration *m)
 
 /* ---- identity and configuration ---- */
 
-static int check_existing(struct migration *m, bool *ret_done)
-{
-	char key[KEY_TEXT_SIZE];
-	json_t *existing;
-	int code = place_read_config(m->c, &m->place, &existing);
-
-	*ret_done = false;
-	if (code || !existing || strcmp(out_text(existing, "system_pubkey"), "-") == 0) {
-		json_decref(existing); /* no file, or one with only defaults */
-		return code;
-	}
-	*ret_done = strcmp(out_text(existing, "cluster_id"), m->cfg->cluster_id) == 0 &&
-		    strcmp(out_text(existing, "system_pubkey"), key_public_text(&m->cfg->system_keys.at[0], key)) == 0;
-	json_decref(existing);
-	return *ret_done ? 0 : out_fail(m->c, CLI_CANTCREAT, "nothing was changed; to start over, move that file away",
-		"%s already belongs to a node of another cluster", m->place.config);
-}
-
 static int write_key(struct migration *m)
 {
 	char text[KEY_TEXT_SIZE];
 	int code = secret_create_line(m->c, m->place.node_key, key_private_text(&m->node, text));
+	struct peer_id id;
 
 	mem_wipe(text, sizeof(text));
-	return code ? code : place_hand_over(m->c, &m->place, m->place.node_key);
+	key_pair_peer_id(&m->node, &id);
+	if (!code)
+		code = place_hand_over(m->c, &m->place, m->place.node_key);
+	return code ? code : identity_require_peer(m->c, &m->place, &id);
 }
 
 /* The database may contain only ephemeral ports of the members, so an address that worked is added to
@@ -405,7 +391,9 @@ static int migrate(struct migration *m)
 	if (!code)
 		code = edit_lock(m->c, m->place.config);
 	if (!code)
-		code = check_existing(m, &done);
+		code = identity_check_cluster(m->c, &m->place, m->cfg->cluster_id, &m->cfg->system_keys.at[0], &done);
+	if (!code && !done)
+		code = identity_begin_setup(m->c, &m->place);
 	if (!code)
 		code = import_database(m);
 	if (!code)

@@ -17,13 +17,12 @@
 #include "cli/cmd.h"
 #include "cli/cmd/cluster/backup_print.h"
 #include "cli/local/backup.h"
-#include "cli/local/node_paths.h"
+#include "cli/local/identity.h"
 #include "cli/local/secret.h"
 #include "cli/rpc.h"
 #include "cli/supervisor/process/child.h"
 #include "cli/ui/out.h"
 #include "config/file.h"
-#include "config/key_record.h"
 #include "proto/base/mem.h"
 #include "proto/cluster/restore.h"
 
@@ -128,38 +127,41 @@ static bool is_installed(const struct restore *r)
 {
 	const struct target key = {.entry = backup_find(&r->backup, BACKUP_KEY), .file = r->place.node_key};
 	const struct buf *text = &backup_find(&r->backup, BACKUP_CONFIG)->content;
-	struct system_keys first, keys;
+	struct cluster_identity first, now;
 	json_t *generated, *current;
-	bool is_same_cluster;
 
 	if (!has_same_content(&key))
 		return false;
 	generated = json_loadb((const char *)text->data, text->len, 0, NULL);
 	current = json_load_file(r->place.config, 0, NULL);
-	is_same_cluster =
-		json_equal(json_object_get(generated, "cluster_id"), json_object_get(current, "cluster_id")) &&
-		system_keys_parse(bytes_str(out_text(generated, "system_pubkey")), &first) == 0 &&
-		system_keys_parse(bytes_str(out_text(current, "system_pubkey")), &keys) == 0 &&
-		key_record_is_related(r->place.dir, &keys, &first.at[0]);
+	first = identity_get_cluster(generated);
+	now = identity_get_cluster(current);
 	json_decref(generated);
 	json_decref(current);
-	return is_same_cluster;
+	return first.keys.count > 0 && identity_is_cluster(&r->place, &now, first.id, &first.keys.at[0]);
 }
 
 static int plan_targets(struct restore *r)
 {
 	const struct backup_entry *config = backup_find(&r->backup, BACKUP_CONFIG);
-	int code = 0;
+	struct peer_id node = PEER_ID_NONE;
+	int code;
 
+	(void)peer_id_parse(bytes_str(out_text(r->backup.node, "peer_id")), &node); /* backup_decode() has checked it */
+	code = identity_require_peer(r->c, &r->place, &node);
+	if (code)
+		return code;
 	if (backup_is_generated(&r->backup)) {
-		if (is_installed(r)) /* an interrupted run may lack only this last step */
-			return place_hand_over_config(r->c, &r->place);
-		if (has_file(&r->place, "p2pos.db"))
+		if (is_installed(r))
+			return 0;
+		if (has_file(&r->place, "p2pos.db") || identity_has_had_membership(&r->place))
 			return refuse_existing(r->c, r->place.dir, "already has a node's database");
 	}
 	/* A running daemon has these files. SQLite would also apply a stale one to the restored database. */
 	if (has_file(&r->place, "p2pos.db-wal") || has_file(&r->place, "messages.db-wal"))
 		return refuse_existing(r->c, r->place.dir, "already has a node's database");
+	if (has_file(&r->place, "messages.db") && !backup_find(&r->backup, BACKUP_CONTACTS))
+		return refuse_existing(r->c, r->place.dir, "already has another node's messages");
 	r->targets = xcalloc(r->backup.count, sizeof(*r->targets));
 	for (size_t i = 0; !code && i < r->backup.count; i++)
 		if (&r->backup.entries[i] != config)
@@ -210,6 +212,8 @@ static int install_files(struct restore *r)
 		code = plan_targets(r);
 	if (!code)
 		code = write_targets(r);
+	if (!code)
+		code = place_hand_over_config(r->c, &r->place);
 	place_unlock(lock);
 	if (code && has_made_dir)
 		(void)rmdir(r->place.dir);

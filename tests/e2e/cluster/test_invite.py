@@ -257,7 +257,7 @@ class Invitations(Formed):
             n = self.fresh()
             slow = {**fault_library(), "P2POS_CLOCK_OFFSET_S": "-3600"}
             a = ctl("--json", "join", join, "--data-dir", n.dir, check=False, env=slow)
-            self.assert_refused(a, 65, "clock")
+            self.assert_refused(a, 75, "clock")
             c[0].stop()
             self.assertEqual(ctl("join", join, "--data-dir", n.dir, "--listen", n.listen).code, 0)
             mark_followed(find_hint(CLOCK, a))  # the join succeeded with a correct clock

@@ -12,7 +12,7 @@ from lib.keys import REKEY, add_key, count_trusting, make_key, remove_key
 from lib.manual import SYSTEM_KEY, ManualCase, keys_are_on_a_laptop, read_sections
 from lib.older import restart_as_older, skip_unless_older_is_before
 from lib.servers import ManualSite
-from p2pos import ROOT, Cluster, Formed, Node, ctl, fault_library, long_test, needs_older, strangers, wait_until
+from p2pos import PATIENCE, ROOT, Cluster, Formed, Node, ctl, fault_library, long_test, needs_older, strangers, wait_until
 from test_membership import held
 
 RENEW = "p2posctl admin proof renew @admin.proof --system-key @next/system.key --out admin.proof"
@@ -162,14 +162,14 @@ class Replacement(unittest.TestCase):
             signer = c[0].status()["cluster"]["admin_proof"]["peer_id"]
             self.assertIn("since the system key was replaced",
                           console.type(f"! p2posctl admin revoke {signer} --system-key @next/system.key --since 1h").err)
-            # Only a reload checks the order, but a start with the wrong key loses nothing.
+            # A start without the current key is refused, and loses nothing.
             keys = c[0].config["system_pubkey"]
             c[1].stop()
-            for listed, state in (keys.split(",")[0], "unconfigured"), (keys, "degraded"):
-                c[0].stop()
-                c[0].configure(system_pubkey=listed)
-                c[0].start()
-                self.assertEqual(c[0].state, state)
+            c[0].stop()
+            c[0].configure(system_pubkey=keys.split(",")[0])
+            self.assertEqual(c[0].start(wait=False).proc.wait(PATIENCE), 78)
+            c[0].configure(system_pubkey=keys)
+            self.assertEqual(c[0].start().state, "degraded")
 
     @needs_older
     def test_a_member_of_an_earlier_release_must_be_upgraded_first(self):

@@ -34,7 +34,8 @@ REFUSALS = [
     Row("use the admin bundle that the installer of the Go implementation printed for this cluster",
         "p2posctl migrate OLD --data-dir n --admin-key @other/admin.key",
         "p2posctl migrate OLD --data-dir ok5 --admin-key @admin.bundle"),
-    Row("nothing was changed; to start over, move that file away", "p2posctl migrate OLD --data-dir other",
+    Row("nothing was changed; to start over, stop p2posd, move that file away and repeat this command",
+        "p2posctl migrate OLD --data-dir other",
         "mv other away && p2posctl migrate OLD --data-dir other"),
 ]
 

@@ -1,0 +1,150 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which key a node runs with, which cluster its directory belongs to, and which snapshot is current."""
+import json
+import struct
+import tarfile
+import unittest
+
+from lib.advice import Console
+from p2pos import P2POSD, Cluster, Node, ctl, fault_library, run
+
+RENEW = "p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof"
+
+
+def list_former(node: Node) -> list[str]:
+    return sorted(file.name for file in node.dir.glob("former-cluster-*/*"))
+
+
+class StartOver(unittest.TestCase):
+    def setUp(self) -> None:
+        self.old, self.new = self.enterContext(Cluster(1)).form(), self.enterContext(Cluster(1)).form()
+        self.node = self.old[0]
+        self.config = self.node.dir / "config.json"
+
+    def join_and_wait(self, timeout: str) -> int:
+        return ctl("join", self.new.join_string, "--data-dir", self.node.dir, "--listen", self.node.listen, "--wait",
+                   "--timeout", timeout, check=False).code
+
+    def test_join_sets_the_data_of_a_cluster_with_the_same_name_aside(self) -> None:
+        node, ran = self.node, self.node.dir / "ran"
+        node.ctl("once", "migrate", "--key", "v1", "--", "true")
+        self.assertEqual(self.join_and_wait("1s"), 73)
+        self.config.rename(node.dir / "config.old")
+        self.assertEqual(self.join_and_wait("1s"), 75)  # the daemon is still a member of the old cluster
+        node.ctl("can", "restart", check=False)
+        self.assertIn("cluster_differs", [p["code"] for p in node.status()["problems"]])
+        node.stop()
+        node.start()
+        self.assertLessEqual({"p2pos.db", "p2pos.floor"}, set(list_former(node)))
+        self.new.approve(node.peer_id)
+        self.assertEqual(self.join_and_wait("2m"), 0)
+        node.ctl("once", "migrate", "--key", "v1", "--", "touch", ran)
+        self.assertTrue(ran.exists())
+        node.ctl("member", "log", "--verify")
+
+    def test_init_sets_it_aside_also_without_the_database(self) -> None:
+        node = self.node
+        node.stop()
+        for cluster_id, removed in ("other", ["config.json"]), ("third", ["config.json", "p2pos.db"]):
+            for name in removed:
+                (node.dir / name).unlink()
+            node.init(cluster_id)
+            node.start().wait_state("healthy")
+            self.assertEqual(len(node.json("member", "history")["snapshots"]), 1)
+            node.stop()
+        self.assertEqual(list_former(node).count("p2pos.floor"), 2)
+
+    def test_an_edited_configuration_does_not_start_and_loses_nothing(self) -> None:
+        node, good = self.node, self.config.read_text()
+        node.stop()
+        for change in {"system_pubkey": self.new[0].config["system_pubkey"]}, {"cluster_id": "other"}:
+            node.configure(**change)
+            answer = run([P2POSD, "--data-dir", node.dir], check=False)
+            self.assertEqual(answer.code, 78, answer.err)
+            self.assertIn("its data belongs to another", answer.err)
+            self.config.write_text(good)
+        node.start().wait_state("healthy")
+        self.assertEqual(list_former(node), [])
+
+    def test_a_lost_configuration_is_replaced_without_losing_the_data(self) -> None:
+        node = self.node
+        for repair in node.init, lambda: node.join(self.old.join_string):
+            node.stop()
+            self.config.unlink()
+            repair()
+            node.start().wait_state("healthy")
+            self.assertEqual(list_former(node), [])
+
+
+class Key(unittest.TestCase):
+    def test_join_keeps_the_key_of_the_configuration(self) -> None:
+        with Cluster(2) as c:
+            join, node = c[0].init()["join"], c[1]
+            keys = dict(line.split("=", 1) for line in ctl("keygen").out.split())
+            node.dir.mkdir(exist_ok=True)
+            (node.dir / "config.json").touch(0o600)
+            (node.dir / "config.json").write_text(json.dumps({"system_pubkey": "", "node_private_key": keys["NODE_PRIV_B64"]}))
+            for _ in range(2):
+                self.assertEqual(node.join(join)["node"]["peer_id"], keys["NODE_PEER_ID"])
+            self.assertEqual(node.start().json("node", "id")["peer_id"], keys["NODE_PEER_ID"])
+            self.assertFalse((node.dir / "node.key").exists())
+
+    def test_backup_and_restore_know_the_credential(self) -> None:
+        with Cluster(1) as c:
+            node, env = c.form()[0], {"CREDENTIALS_DIRECTORY": str(c.dir)}
+            key, credential, archive = node.dir / "node.key", c.dir / "p2pos.node-key", c.dir / "backup.tar.gz"
+            key.rename(credential)
+            ctl("key", "generate", "--out", key)  # unused beside the credential
+            self.assertIn("lacks the node key", node.ctl("node", "backup", archive, env=env).err)
+            with tarfile.open(archive) as tar:
+                self.assertNotIn("state/node.key", tar.getnames())
+            key.replace(credential)
+            refused = ctl("node", "restore", archive, "--data-dir", c.dir / "restored", env=env, check=False)
+            self.assertEqual((refused.code, (c.dir / "restored").exists()), (78, False), refused.err)
+
+
+class RunningNode(unittest.TestCase):
+    def test_a_repeated_join_applies_a_proxy(self) -> None:
+        with Cluster(2) as c:
+            join, url = c[0].init()["join"], "socks5://127.0.0.1:1"
+            c[1].join(join)
+            c[1].start()
+            c[1].join(join, "--proxy", url)
+            self.assertEqual(c[1].rpc("config.effective", key="proxy.url")["value"], url)
+
+
+class WrongClock(unittest.TestCase):
+    def test_the_current_snapshot_is_not_the_last_received(self) -> None:
+        with Cluster(1) as c:
+            node, clock = c[0], c.dir / "clock"
+
+            def set_clock(seconds: int) -> None:
+                with clock.open("r+b") as f:
+                    f.write(struct.pack("16xi", seconds))
+
+            clock.write_bytes(bytes(24))
+            node.extra_env = {**fault_library(), "P2POS_FAULT_FILE": str(clock)}
+            c.form()
+            console, worker = Console(node), c.add().join(c.join_string)["node"]["peer_id"]
+            set_clock(7200)
+            console.type(f"p2posctl member add {worker} --non-voting --admin-key @admin.key --yes --force")
+            set_clock(0)
+            console.type(f"p2posctl member remove {worker} --admin-key @admin.key --yes")
+            self.assertEqual([(s["members"], s["current"]) for s in node.json("member", "history")["snapshots"]],
+                             [(1, True), (2, False), (1, False)])
+            self.assertEqual(node.json("member", "diff")["removed"], [worker])
+            console.type(f"{RENEW} && p2posctl member re-sign --admin-key @admin.key --yes")
+            self.assertEqual(list(node.members()), [node.peer_id])
+
+    def test_a_clock_that_is_corrected_before_the_first_start(self) -> None:
+        recover = "p2posctl member recover --force --system-key @system.key --admin-key @admin.key --yes"
+        re_sign = f"{RENEW} && p2posctl member re-sign --admin-key @admin.key --yes"
+        for offset, repair in (7200, recover), (-10 * 365 * 86400, re_sign):
+            with self.subTest(offset), Cluster(1) as c:
+                node = c[0]
+                ctl("init", "--cluster", "demo", "--data-dir", node.dir, "--listen", node.listen,
+                    env={**fault_library(), "P2POS_CLOCK_OFFSET_S": str(offset)})
+                node.admin_key = node.dir / "admin" / "admin.key"
+                self.assertEqual(len(node.start().members()), 1)
+                Console(node).type(repair)
+                node.wait_state("healthy")
