@@ -11,6 +11,7 @@
 #include "cli/commands.h"
 #include "cli/remote.h"
 #include "cli/rpc.h"
+#include "cli/ui/field.h"
 #include "cli/ui/out.h"
 #include "cli/ui/plugin.h"
 #include "proto/base/mem.h"
@@ -56,6 +57,8 @@ int cli_main(int argc, char **argv, int (*parse)(struct cli *c, int argc, char *
 	for (int i = 0; i < argc; i++)
 		copies[i] = words[i] = xstrdup(argv[i]);
 	code = parse(&c, argc, words);
+	if (code == 0 && c.field)
+		code = field_check(&c, c.command->words);
 	if (code == 0 && c.host)
 		code = remote_begin(&c);
 	if (code == 0)

@@ -15,7 +15,7 @@
 /* Prints for people. The result is borrowed. */
 typedef void out_printer(struct cli *c, json_t *result);
 
-/* Prints and returns `code` (or CLI_FAILED when --field names nothing). Whether all of it was taken,
+/* Prints and returns `code` (for an unknown --field, see field.h). Whether all of it was taken,
  * out_finish() finds out. `take_result` is owned from now on. */
 int out_result(struct cli *c, json_t *take_result, int code, out_printer *print);
 

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cli/ui/escape.h"
+#include "cli/ui/field.h"
 #include "cli/ui/hint.h"
 #include "cli/ui/journal.h"
 #include "cli/ui/out.h"
@@ -57,29 +58,26 @@ static const json_t *value_at(const json_t *v, const char *path)
 	return v;
 }
 
-static int print_field(struct cli *c, const json_t *result)
+static int print_field(struct cli *c, const json_t *result, int code)
 {
 	const json_t *v = value_at(result, c->field);
 
 	if (!v)
-		return out_fail(c, CLI_FAILED, "use --json instead of --field to see all fields",
-			"the result has no field '%s'", c->field);
+		return field_report_missing(c, result, code);
 	if (json_is_string(v))
 		puts(json_string_value(v));
 	else if (!json_is_null(v))
 		print_document(v);
-	return 0;
+	return code;
 }
 
 int out_result(struct cli *c, json_t *take_result, int code, out_printer *print)
 {
-	int err = 0;
-
 	if (!take_result) /* jansson makes nothing out of a text that is no UTF-8, such as a path */
 		return out_fail(c, CLI_DATAERR, NULL, "the command completed, but its result contains a name that is "
 			"not valid UTF-8 and cannot be printed");
 	if (c->field) {
-		err = print_field(c, take_result);
+		code = print_field(c, take_result, code);
 	} else if (c->json) {
 		json_t *doc = json_object();
 
@@ -91,7 +89,7 @@ int out_result(struct cli *c, json_t *take_result, int code, out_printer *print)
 		print(c, take_result);
 	}
 	json_decref(take_result);
-	return err ? err : code;
+	return code;
 }
 
 bool out_line(struct cli *c, json_t *doc, out_printer *print)

@@ -280,6 +280,27 @@ class Errors(WithNode):
         self.assertIn("line 2, column 1: JSON does not allow a comment",
                       self.node.ctl("member", "verify", "-", stdin="{\n// note\n}", check=False).err)
 
+    def test_a_mistyped_field_prevents_a_change_or_does_not_fail_it(self):
+        n, key = self.node, self.cluster.dir / "field.key"
+        before = n.json("invite", "list")["invites"]
+        self.assertEqual(n.ctl("invite", "--field", "jion", check=False).code, 64)
+        self.assertEqual(n.json("invite", "list")["invites"], before)
+        self.assertEqual(n.ctl("http", "token", "create", "--field", "secert", check=False).code, 64)
+        self.assertEqual(n.ctl("http", "token", "list", "--field", "secert", check=False).code, 1)
+        self.assertEqual(n.ctl("node", "undrain", "--field", "changed").out, "false\n")
+        for args in (["key", "generate", "--out", key], ["config", "set", "log.level", "info"]):
+            a = n.ctl(*args, "--field", "typo")
+            self.assertEqual((a.out, "has no field 'typo'" in a.err), ("", True), a.err)
+        self.assertTrue(key.exists())
+
+    def test_every_row_for_field_names_a_command_and_a_method(self):
+        rows = re.findall(r'\{"([a-z -]+)", (NULL|"[a-z._]+"), (?:NULL|"(.*?)")\}', (ERRORS_H.parents[2] / "cli/ui/field.c").read_text())
+        self.assertLessEqual({"invite", "update"}, {words for words, _, _ in rows})
+        methods = self.node.ctl("rpc", "list").out.split()
+        for words, method, verb in rows:
+            self.assertIn(verb, ctl(*words.split(), "--help").out)
+            self.assertIn(method.strip('"'), ["NULL", *methods])
+
     def test_a_wrong_option_or_argument_is_not_answered_with_a_change(self):
         for args in (["node", "stop", "--forc"], ["node", "stop", "--ye"], ["node", "stop", "-f"], ["service", "stop", "db", "web2"]):
             self.assertIn(f"list the options: p2posctl {args[0]} stop --help\n", self.node.ctl(*args, check=False).err)
