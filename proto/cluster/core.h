@@ -461,6 +461,7 @@ enum core_outdated {
 	CORE_UP_TO_DATE,
 	CORE_OUTDATED_PROOF, /* its admin proof has expired, and too few members confirm it */
 	CORE_OUTDATED_KEY,   /* the system key has been replaced */
+	CORE_OUTDATED_DATE,  /* it is dated in the future, and too few voters for a quorum lack it */
 };
 
 struct core_view {

@@ -367,6 +367,8 @@ void trust_note_new_key(struct core *c);
 /* Counts the online voters whose newer snapshot this node cannot accept. A node that is not healthy also counts those
  * with which it has not compared snapshots yet. */
 size_t trust_count_ahead(const struct core *c, mono_t now, enum core_outdated *ret_why);
+/* Do online voters have a newer snapshot that is dated in the future, and are the others no quorum? */
+bool trust_needs_voters_from_future(const struct core *c, wall_t wall);
 
 /* ---- revocations.c ------------------------------------------------------------------------ */
 

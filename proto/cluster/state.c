@@ -209,6 +209,10 @@ void state_update(struct core *c, wall_t wall, mono_t now)
 	size_t ahead = trust_count_ahead(c, now, &outdated);
 
 	assert(ahead <= c->voters_online);
+	if (outdated == CORE_UP_TO_DATE && trust_needs_voters_from_future(c, wall)) {
+		outdated = CORE_OUTDATED_DATE;
+		ahead = c->voters_online;
+	}
 	if (outdated == CORE_UP_TO_DATE)
 		outdated = restore_find_outdated(c);
 	if (!c->status.is_dirty && ahead == c->status.ahead && outdated == c->status.outdated)

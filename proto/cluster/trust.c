@@ -190,6 +190,32 @@ size_t trust_count_ahead(const struct core *c, mono_t now, enum core_outdated *r
 	return count + unknown;
 }
 
+static bool is_future(wall_t date, wall_t wall)
+{
+	return wall_cmp(date, wall_add_sec(wall, SNAPSHOT_FUTURE_SEC)) > 0;
+}
+
+/* Either clock may be the wrong one. While a quorum agrees with this node, it is taken to be that of the others. */
+bool trust_needs_voters_from_future(const struct core *c, wall_t wall)
+{
+	const struct snapshot_stamp ours = snapshot_stamp(&c->members.held);
+	size_t count = 0;
+
+	if (!is_future(accept_last_rejection(&c->accept)->issued_at, wall)) /* this runs after every event */
+		return false;
+	list_each (node, &c->member_links) {
+		const struct link *l = list_entry(node, struct link, order);
+		const struct snapshot_stamp *theirs = spread_status(&l->spread).has;
+
+		if (l->peer->link != l || !l->peer->online || l->peer->is_non_voting)
+			continue;
+		count += theirs && snapshot_stamp_cmp(theirs, &ours) > 0 && is_future(theirs->issued_at, wall);
+	}
+	if (count == 0)
+		return false;
+	return !quorum_of(c->voters_online - count, snapshot_voter_count(&c->members.held)).is_reached;
+}
+
 bool core_is_comparing_snapshots(const struct core *c)
 {
 	return c->status.ahead > 0 && c->status.outdated == CORE_UP_TO_DATE;

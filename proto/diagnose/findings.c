@@ -177,6 +177,7 @@ static void look_at_membership(
 	switch (v->outdated) {
 	case CORE_OUTDATED_KEY: finding_name(f, CAUSE_OUTDATED_KEY, signs, &(struct cause_args){0}); break;
 	case CORE_OUTDATED_PROOF: finding_name(f, CAUSE_OUTDATED_PROOF, signs, &(struct cause_args){0}); break;
+	case CORE_OUTDATED_DATE: look_at_refused(d, v, signs, wall, f); break;
 	case CORE_UP_TO_DATE:
 		look_at_refused(d, v, signs, wall, f);
 		look_at_proof(d, v, signs, f);

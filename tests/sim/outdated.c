@@ -130,11 +130,42 @@ static void a_returning_member_is_healthy_only_with_the_current_snapshot(void **
 	}
 }
 
+/* It rejects every change. With a fast clock it forces a change of its own instead, which costs the others no quorum. */
+static void a_member_with_a_slow_clock_is_not_healthy_with_an_old_snapshot(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(8); seed++) {
+		struct town *t = town_new(&(struct town_opts){.nodes = 5, .members = 5, .seed = seed});
+		const int64_t skew_ms = (10 + draw(t, 600)) * MINUTE_MS;
+		struct snapshot last = {0};
+
+		town_run(t, 10000);
+		town_skew(t, AWAY, -skew_ms);
+		town_run(t, MINUTE_MS);
+		assert_true(town_all(t, CORE_HEALTHY));
+		change_on(t, draw(t, AWAY), ALL, 0, &last);
+		assert_int_equal(town_state(t, AWAY), CORE_DEGRADED);
+		assert_string_equal(t->nodes[AWAY].reason, "membership_outdated");
+		town_skew(t, AWAY, 0);
+		town_run(t, MINUTE_MS);
+		assert_int_equal(town_count_holding(t, &last), 5);
+		assert_true(town_all(t, CORE_HEALTHY));
+
+		town_skew(t, AWAY, skew_ms);
+		change_on(t, AWAY, ALL, skew_ms, &last);
+		for (unsigned node = 0; node < AWAY; node++)
+			assert_int_equal(town_state(t, node), CORE_HEALTHY);
+		snapshot_deinit(&last);
+		town_free(t);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_future_dated_snapshot_undoes_no_change_at_its_date),
 		cmocka_unit_test(a_returning_member_is_healthy_only_with_the_current_snapshot),
+		cmocka_unit_test(a_member_with_a_slow_clock_is_not_healthy_with_an_old_snapshot),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
