@@ -84,6 +84,7 @@ static void keep_least_safe(struct container *c, struct container found)
 {
 	if (found.place == CONTAINER_IN_SLICE && c->place == CONTAINER_IN_SLICE && strcmp(found.slice, c->slice) != 0)
 		found.place = CONTAINER_OUTSIDE; /* only one slice is tracked */
+	found.opens_session = c->opens_session;
 	if (found.place > c->place)
 		*c = found;
 }
@@ -102,6 +103,18 @@ static void scan_engine(struct container *c, struct bytes engine, const char *at
 	keep_least_safe(c, found);
 }
 
+static bool has_sudo_su(const char *at)
+{
+	bool follows_sudo = false;
+
+	for (struct bytes word; (word = strip_directory(next_word(&at))).len > 0 || *at;) {
+		if (follows_sudo && is_word(word, "su"))
+			return true;
+		follows_sudo = is_word(word, "sudo") || (follows_sudo && bytes_starts(word, bytes_str("-")));
+	}
+	return false;
+}
+
 void container_scan(struct container *c, const char *line)
 {
 	const char *at = line;
@@ -111,6 +124,7 @@ void container_scan(struct container *c, const char *line)
 		scan_engine(c, program, at, at + strlen(at));
 	if (!is_listed(program, wrappers))
 		return;
+	c->opens_session |= has_sudo_su(line);
 	for (struct bytes word; (word = next_word(&at)).len > 0;) {
 		const char *end;
 
@@ -131,7 +145,9 @@ const char *container_find_escape(char *const *argv)
 		(void)buf_printf(&line, "%s ", *argv);
 	container_scan(&found, buf_cstr(&line));
 	buf_deinit(&line);
-	return found.place > CONTAINER_INSIDE ? "its container would outlast a lost lease" : NULL;
+	if (found.place > CONTAINER_INSIDE)
+		return "its container would outlast a lost lease";
+	return found.opens_session ? "it runs su through sudo, so its work could outlast a lost lease; su alone is safe" : NULL;
 }
 
 bool container_is_podman_command(const char *line)

@@ -22,6 +22,7 @@ enum container_place {
 struct container {
 	enum container_place place;
 	bool is_podman;
+	bool opens_session; /* one of the commands has `sudo su`, which also leaves the cgroup */
 	char slice[CONTAINER_SLICE_SIZE];
 };
 

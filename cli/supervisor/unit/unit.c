@@ -674,7 +674,7 @@ struct resource *unit_new(
 	}
 	if (validity != RESOURCE_VALID)
 		resource_format(u->r.warning, "%s", error.message);
-	u->has_escape = unit_group_find_escape(&u->group, u->bus, context->has_fencing, u->r.risk);
+	u->has_escape = unit_group_find_escape(&u->group, u->bus, context, u->r.risk);
 	update_risk(u);
 	return &u->r;
 }

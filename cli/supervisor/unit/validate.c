@@ -334,8 +334,30 @@ static bool find_loose_unit(
 	return found;
 }
 
+/* session.h finds a login session only through the main process, which systemd then does not know. */
+static bool loses_session(const struct unit_member *m, sd_bus *bus)
+{
+	sd_bus_message *type, *pid_file;
+	const char *word, *path;
+	bool is_lost;
+
+	if (!m->proof.container.opens_session)
+		return false;
+	type = unit_get_property(bus, m->name, SYSTEMD_NAME ".Service", "Type", "s");
+	pid_file = unit_get_property(bus, m->name, SYSTEMD_NAME ".Service", "PIDFile", "s");
+	word = unit_next_name(type);
+	path = unit_next_name(pid_file);
+	if (word && strcmp(word, "forking") == 0)
+		is_lost = !path || !path[0];
+	else
+		is_lost = m->proof.remains_after_exit;
+	sd_bus_message_unref(type);
+	sd_bus_message_unref(pid_file);
+	return is_lost;
+}
+
 bool unit_group_find_escape(
-	const struct unit_group *g, sd_bus *bus, bool has_fencing, char ret_reason[RESOURCE_TEXT_SIZE])
+	const struct unit_group *g, sd_bus *bus, const struct resource_context *context, char ret_reason[RESOURCE_TEXT_SIZE])
 {
 	char loose[UNIT_NAME_SIZE];
 
@@ -352,10 +374,15 @@ bool unit_group_find_escape(
 		else if (has_type(name, ".mount") && unit_has_flag(bus, name, SYSTEMD_NAME ".Mount", "LazyUnmount"))
 			resource_format(
 				ret_reason, "%s has LazyUnmount=yes, so it could stay in use after a stop", name);
-		else if ((has_type(name, ".mount") || has_type(name, ".swap")) && !has_fencing)
+		else if ((has_type(name, ".mount") || has_type(name, ".swap")) && !context->has_fencing)
 			resource_format(ret_reason,
 				"%s needs --watchdog, because a device that is busy cannot be released in time; "
 				"--no-fencing accepts the risk of two active nodes",
+				name);
+		else if (!context->definition->no_fencing && loses_session(&g->members[i], bus))
+			resource_format(ret_reason,
+				"%s runs su through sudo, so its work would outlast a stop; use User= or PIDFile=; "
+				"--no-fencing accepts the risk",
 				name);
 		else
 			continue;

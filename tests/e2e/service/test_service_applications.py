@@ -86,6 +86,8 @@ class Sessions(SystemdCase):
         machine.write("etc/systemd/system/direct.service", f"[Service]\nExecStart={cls.PROGRAM}\n")
         machine.write("etc/systemd/system/forking.service", f"[Service]\nType=forking\nExecStart={cls.FORKING}\n")
         machine.write("etc/systemd/system/cleared.service", f"[Service]\nExecStart=env -i /bin/{cls.PROGRAM}\n")
+        machine.write("etc/systemd/system/detached.service", f"[Service]\nType=forking\nExecStart=sudo {cls.FORKING}\n")
+        machine.write("etc/systemd/system/attached.service", f"[Service]\nExecStart=sudo {cls.PROGRAM}\n")
         (machine.root / "lock").chmod(0o666)
 
     def find_cgroup(self) -> str:
@@ -118,6 +120,15 @@ class Sessions(SystemdCase):
         self.assertIn("/session-", self.find_cgroup())
         self.machine.do(f"systemctl kill -s KILL {self.unit}; systemctl stop {self.unit}")
         self.wait("the program has ended", lambda: not self.is_locked())
+
+    def test_a_session_that_could_not_be_stopped_is_refused(self):
+        add = f"p2posctl service add {self.name} --dry-run"
+        for work in "--unit detached", f'-- sh -c "sudo {self.PROGRAM}"':
+            refused = self.machine.shell(f"{add} {work}")
+            self.assertEqual(refused.code, 78, refused.err)
+            self.assertIn("su through sudo", refused.err)
+            self.machine.do(f"{add} --no-fencing {work}")
+        self.machine.do(f"{add} --unit attached")
 
     def test_no_fencing_keeps_the_login_session(self):
         self.add("--term 1m --no-fencing --unit direct")
