@@ -56,6 +56,13 @@ static bool has_address(const struct definition *d, const char *argument)
 	return false;
 }
 
+static void remove_routes(const struct definition *d)
+{
+	for (size_t i = 0; i < d->resource_count; i++)
+		if (d->resources[i].kind == DEFINITION_ROUTE)
+			route_remove_leftovers(d->resources[i].argument);
+}
+
 /* The fence of a killed supervisor would go on dropping an address that no later supervisor claims. `old` is the text
  * of a service file, and `keep` may be NULL. */
 static void remove_old_addresses(struct bytes old, const struct definition *keep)
@@ -65,9 +72,7 @@ static void remove_old_addresses(struct bytes old, const struct definition *keep
 
 	if (old.len == 0 || definition_parse(old, &d, &error))
 		return;
-	for (size_t i = 0; i < d.resource_count; i++)
-		if (d.resources[i].kind == DEFINITION_ROUTE)
-			route_remove_leftovers(d.resources[i].argument);
+	remove_routes(&d);
 	for (size_t i = 0; i < d.resource_count; i++)
 		if (d.resources[i].kind == DEFINITION_ADDRESS && !has_address(keep, d.resources[i].argument))
 			address_remove_leftovers(d.resources[i].argument);
@@ -384,6 +389,24 @@ int cmd_service_export(struct cli *c)
 	else if (!code && definition_print(&text, &d) == 0)
 		(void)fputs(buf_cstr(&text), stdout);
 	buf_deinit(&text);
+	definition_deinit(&d);
+	free(path);
+	return code;
+}
+
+/* ---- cleanup ---- */
+
+/* The ExecStopPost= of p2pos-service@, because systemd kills the guards of the routes together with the supervisor. */
+int cmd_service_cleanup(struct cli *c)
+{
+	struct definition d = {0};
+	char *path = NULL;
+	int code = plan_find_file(c, &path);
+
+	if (!code)
+		code = plan_read_file(c, path, &d);
+	if (!code)
+		remove_routes(&d);
 	definition_deinit(&d);
 	free(path);
 	return code;

@@ -13,6 +13,7 @@ int cmd_service_set(struct cli *c);     /* add.c */
 int cmd_service_reload(struct cli *c);  /* reload.c */
 int cmd_service_export(struct cli *c);  /* add.c */
 int cmd_service_remove(struct cli *c);  /* add.c */
+int cmd_service_cleanup(struct cli *c); /* add.c */
 int cmd_service_sandbox(struct cli *c); /* sandbox.c */
 
 /* Steps that they share. Each returns 0, or the exit code of an error that has been printed. */

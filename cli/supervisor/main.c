@@ -22,6 +22,7 @@ static const struct cli_command commands[] = {
 	COMMAND("export", 1, 1, cmd_service_export, OPT_SERVICE_DIR),
 	COMMAND("remove", 1, 1, cmd_service_remove, OPTS_SERVICE_REMOVE),
 	COMMAND("sandbox", 1, 1, cmd_service_sandbox, {0}),
+	COMMAND("cleanup", 1, 1, cmd_service_cleanup, {0}),
 	COMMAND("postgres", 2, 2, cmd_service_postgres, OPTS_SERVICE_POSTGRES),
 };
 

@@ -73,6 +73,14 @@ class SetupCase(SystemdCase):
         self.wait(state, lambda: self.read_own()["state"] == state)
 
 
+class KilledUnit(SetupCase):
+    def test_a_route_ends_when_all_processes_of_the_unit_are_killed(self):
+        self.add(f"--address {VIP}/24 --route 'blackhole 203.0.113.0/24' --term 1m")
+        self.machine.wait("ip route | grep -q blackhole")
+        self.machine.do(f"systemctl kill -s STOP {self.unit}; systemctl kill -s KILL {self.unit}; systemctl stop {self.unit}")
+        self.assertNotIn("blackhole", self.machine.do("ip route"))
+
+
 class SharedUnits(SetupCase):
     NODES = 2
 
@@ -393,6 +401,18 @@ from p2pos_signing import ActionModule
 action = types.SimpleNamespace(variables={"p2pos__settings": {"ctl": "sh"}})
 print(ActionModule.try_locally(action, "-c", 'cat "${0#*@}"', admin_key="secret").stdout, end="")
 """), "secret\n")
+
+    def test_a_renamed_service_is_tried_only_after_the_old_one_is_removed(self):
+        self.assertEqual(self.run_python(ROLE / "library", f"""
+import types, ansible.module_utils
+ansible.module_utils.__path__.append("{ROLE}/module_utils")
+from p2pos_service import is_due
+for removed in ["worker"], ["work"]:
+    print(is_due(types.SimpleNamespace(
+        params=dict(removed=removed, definitions=dict(jobs={{}}), disable_units=False, timeout=1),
+        run_command=lambda argv, data: (78, "", "it already belongs to service 'worker'"),
+        fail_json=lambda msg: sys.exit(print("refused"))), "jobs"))
+"""), "True\nrefused\n")
 
     def test_a_repository_is_refused_with_the_apt_of_debian_11(self):
         self.assertIn("needs APT 2.3.10, but this server has 2.2.4", self.run_python(ROLE / "library", f"""

@@ -31,7 +31,7 @@ static int parse(const char *line)
 static void every_command_is_either_remote_or_refused(void **state)
 {
 	static const char *const local[] = {"web", "init", "join", "migrate", "node backup", "node restore",
-		"can", "service run",
+		"can", "service run", "service cleanup",
 		"service sandbox", "service postgres", "once", "lease run", "msg watch", "msg chat", "contact invite",
 		"contact accept", "file send", "file get", "file accept", "member sign", "admin new", "admin import",
 		"key generate", "key show-id", "key convert", "keygen",
