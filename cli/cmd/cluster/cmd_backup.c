@@ -6,9 +6,11 @@
 #include <glob.h>
 #include <grp.h>
 #include <libgen.h>
+#include <poll.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -26,6 +28,7 @@
 #include "proto/base/rfc3339.h"
 
 #define COPY_MS (INT64_C(11) * 60000) /* the daemon gives up after ten minutes */
+#define READ_MS 10000                 /* for the reader of a pipe, which may also wait for this program to end */
 
 struct collection {
 	struct cli *c;
@@ -341,6 +344,27 @@ static int write_archive(struct cli *c, const struct backup *b, struct bytes arc
 	return out_result(c, r, CLI_OK, print_written);
 }
 
+/* A small archive fits into the pipe, so the write succeeds although an upload fails before it has read a byte. */
+static int pipe_archive(struct cli *c, struct bytes archive)
+{
+	const int64_t until_ms = cli_clock_ms() + READ_MS;
+	struct pollfd out = {.fd = STDOUT_FILENO};
+	struct stat st;
+	int unread;
+
+	if (fwrite(archive.at, 1, archive.len, stdout) != archive.len || fflush(stdout) != 0)
+		return out_fail(c, CLI_IOERR, NULL, "the backup was not saved: %s", strerror(errno));
+	while (fstat(out.fd, &st) == 0 && S_ISFIFO(st.st_mode) && ioctl(out.fd, FIONREAD, &unread) == 0 && unread > 0) {
+		if (out.revents & POLLERR)
+			return out_fail(c, CLI_IOERR, NULL, "the backup was not saved: %s", strerror(EPIPE));
+		if (cli_clock_ms() >= until_ms)
+			return 0;
+		(void)poll(&out, 1, 10);
+	}
+	backup_report_saved(c);
+	return 0;
+}
+
 int cmd_node_backup(struct cli *c)
 {
 	struct buf archive = BUF_SECRET(BACKUP_BYTES_MAX);
@@ -357,8 +381,8 @@ int cmd_node_backup(struct cli *c)
 		code = out_fail(c, CLI_DATAERR, NULL, "no backup was written: %s", k.backup.error);
 	if (!code && !is_piped)
 		code = write_archive(c, &k.backup, buf_bytes(&archive));
-	else if (!code && fwrite(archive.data, 1, archive.len, stdout) == archive.len && fflush(stdout) == 0)
-		backup_report_saved(c); /* out_finish() reports a failure */
+	else if (!code)
+		code = pipe_archive(c, buf_bytes(&archive));
 	buf_deinit(&archive);
 	backup_deinit(&k.backup);
 	place_deinit(&k.place);

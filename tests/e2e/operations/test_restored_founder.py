@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """The first server is restored, at another address, from a time when it was the only voter."""
+import subprocess
 import unittest
 from typing import Any
 
 from lib.abilities import needs
 from lib.advice import Console, find_hint, mark_followed, runs
 from lib.leases import LONG_TERM, LeaseRunner, holding, read_voter_record, wait_shown, wait_voter_set
-from p2pos import Cluster, Net, Node, ctl, fault_library, long_test, strangers, wait_until
+from p2pos import P2POSCTL, Cluster, Net, Node, ctl, fault_library, long_test, strangers, wait_until
 
 CONFIRM = "let this restored node confirm its membership; for details: p2posctl explain"
 ALONE = ("if voters were added after the backup, name one: p2posctl bootstrap add ADDR; "
@@ -72,6 +73,16 @@ class Reports(unittest.TestCase):
             self.assertIsNotNone(find_problem(c[0], "backup_outdated"))
             c[0].ctl("db", "backup", c.dir / "third")
             self.assertIsNone(find_problem(c[0], "backup_outdated"))
+
+    def test_a_backup_to_a_pipe_counts_only_if_it_was_read(self) -> None:
+        with Cluster(3) as c:
+            grow(c)
+            for count, code in (1, 74), (-1, 0):
+                command = [P2POSCTL, "--socket", c[0].socket, "node", "backup", "-"]
+                with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, bufsize=0) as backup:
+                    backup.stdout.read(count)
+                self.assertEqual(backup.returncode, code)
+                self.assertEqual(find_problem(c[0], "backup_outdated") is None, code == 0)
 
     @runs(ALONE, ALONE + "\n", AFTER_START)
     def test_a_node_that_is_restored_alone_grants_nothing_until_the_operator_confirms_it(self) -> None:
