@@ -130,7 +130,8 @@ static void a_returning_member_is_healthy_only_with_the_current_snapshot(void **
 	}
 }
 
-/* It rejects every change. With a fast clock it forces a change of its own instead, which costs the others no quorum. */
+/* It rejects every change. With a fast clock it forces a change of its own instead, which costs the others no quorum.
+ */
 static void a_member_with_a_slow_clock_is_not_healthy_with_an_old_snapshot(void **state)
 {
 	(void)state;

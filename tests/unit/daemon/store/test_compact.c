@@ -35,8 +35,8 @@ static void compacting_frees_the_deleted_rows_in_bounded_memory(void **state)
 	bench_wait(&b, 1);
 	assert_ok(b.last_err);
 	assert_in_range(sqlite3_memory_highwater(0) - memory, 0, MIB);
-	assert_in_range(bench_sql_int(&b, "PRAGMA page_count") * bench_sql_int(&b, "PRAGMA page_size"), 7 * MIB,
-		9 * MIB);
+	assert_in_range(
+		bench_sql_int(&b, "PRAGMA page_count") * bench_sql_int(&b, "PRAGMA page_size"), 7 * MIB, 9 * MIB);
 	assert_int_equal(bench_sql_int(&b, "SELECT count(*) FROM ballast"), 8000);
 	bench_remove(&b);
 }
