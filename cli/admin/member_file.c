@@ -112,7 +112,7 @@ int member_file_read(struct cli *c, const char *where, json_t **ret)
 
 	if (!code)
 		doc = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, &error);
-	if (!code && !doc && strchr("{[", buf_cstr(&text)[strspn(buf_cstr(&text), " \t\r\n")]))
+	if (!code && !doc && strspn(buf_cstr(&text) + strspn(buf_cstr(&text), " \t\r\n"), "{[") > 0)
 		code = out_fail(c, CLI_DATAERR, NULL, "%s: line %d: %s", where, error.line, error.text);
 	members = json_is_object(doc) ? json_object_get(doc, "members") : doc;
 	if (json_is_array(members)) {

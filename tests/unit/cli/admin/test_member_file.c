@@ -64,7 +64,7 @@ static void one_invalid_line_refuses_the_file(void **state)
 	(void)state;
 	assert_reads(WEB1 "\n" WEB2 "x\n", NULL);
 	assert_reads(WEB1 " " WEB2 "\n", NULL);
-	assert_reads("12D3KooWFb5B,\n", NULL);
+	assert_reads("12D3KooWFb5B,voting\n", NULL);
 }
 
 int main(void)
