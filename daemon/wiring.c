@@ -308,6 +308,13 @@ static void face_publish(void *arg, struct bytes json,
 	drive_publish(n->drive, json, on_verdict, verdict_arg);
 }
 
+static void face_note_backup(void *arg, bool is_saved)
+{
+	struct node *n = arg;
+
+	drive_note_backup(n->drive, is_saved);
+}
+
 static unsigned face_sync(void *arg)
 {
 	struct node *n = arg;
@@ -431,7 +438,7 @@ void wiring_face(struct node *n)
 		.announce = face_announce, .authorities = node_authorities,
 		.reload = face_reload, .publish = face_publish, .sync = face_sync, .catch_up = face_catch_up,
 		.status_local = face_status_local, .status_cluster = face_status_cluster, .history = face_history,
-		.add_revocations = face_add_revocations,
+		.add_revocations = face_add_revocations, .note_backup = face_note_backup,
 		.refresh_inventory = face_refresh_inventory, .request_conn = face_request_conn,
 		.accept_name = face_accept_name, .set_claims = face_set_claims, .timer_at = face_timer_at,
 		.self_check = self_checker_result(n->checker), .check_start = face_check_start,

@@ -198,6 +198,8 @@ struct control_node {
 
 	/* core_sync_now(). Returns how many members were asked; control_hear_pull() tells of each. */
 	unsigned (*sync)(void *arg);
+	/* drive_note_backup(). */
+	void (*note_backup)(void *arg, bool is_saved);
 	/* core_begin_catch_up(). */
 	struct core_round (*catch_up)(void *arg);
 	/* core_refresh_inventory(). */

@@ -157,11 +157,11 @@ struct answer *do_DB_BACKUP(struct call *c)
 	if (call_flag(c, "saved")) {
 		if (path || call_flag(c, "contacts"))
 			return call_refuse_param(c, "saved", "cannot be combined with other parameters");
-		drive_note_backup(call_node(c)->drive, true);
+		call_node(c)->note_backup(call_node(c)->arg, true);
 		return call_ok(c, json_pack("{s:b, s:n, s:n}", "changed", 1, "path", "bytes"));
 	}
 	if (!call_flag(c, "contacts"))
-		drive_note_backup(call_node(c)->drive, false);
+		call_node(c)->note_backup(call_node(c)->arg, false);
 	if (!path)
 		return hand_over_copy(c, call_flag(c, "contacts") ? STORE_COPY_CONTACTS : STORE_COPY);
 	if (call_flag(c, "contacts"))

@@ -7,6 +7,7 @@
 
 #include "daemon/control/known.h"
 #include "daemon/control/shape.h"
+#include "proto/cluster/restore.h"
 #include "proto/p2pos/draft.h"
 #include "tests/lib/golden.h"
 #include "tests/lib/nodes.h"
@@ -75,6 +76,11 @@ static void whole_publish(void *arg, struct bytes json,
 	w->verdict_arg = verdict_arg;
 	core_snapshot_in(w->core, 77, SNAPSHOT_LOCAL, 0, json, whole_wall(w), whole_now(w));
 	whole_pump(w);
+}
+
+static void whole_note_backup(void *arg, bool is_saved)
+{
+	core_note_backup(((struct whole *)arg)->core, is_saved ? RESTORE_BACKUP_SAVED : RESTORE_BACKUP_BEGUN);
 }
 
 static unsigned whole_sync(void *arg)
@@ -330,6 +336,7 @@ static inline void whole_init(struct whole *w)
 	w->rig.node.arg = w;
 	w->rig.node.publish = whole_publish;
 	w->rig.node.sync = whole_sync;
+	w->rig.node.note_backup = whole_note_backup;
 	w->rig.node.status_local = whole_status_local;
 	w->rig.node.status_cluster = whole_status_cluster;
 	w->rig.node.history = whole_history;
