@@ -230,6 +230,8 @@ static void compare_sockets(struct self_checker *c)
 	c->result.unapplied_listen[0] = '\0';
 	if (c->is_stopped || c->has_reloaded || c->start.obstacle == START_CONFIG)
 		return;
+	if (!n->face.listener) /* a shutdown has closed it */
+		return;
 	if (n->config->proxy.settings.hides_addresses) /* it ignores the setting */
 		return;
 	if (listener_find_difference(n->face.listener, c->start.listen, c->start.listen_count, &addr))
