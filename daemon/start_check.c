@@ -8,6 +8,7 @@
 
 #include "config/key_record.h"
 #include "config/proxy.h"
+#include "daemon/io/uv_tcp.h"
 #include "daemon/self_check.h"
 #include "daemon/sys/own_unit.h"
 #include "proto/base/err.h"
@@ -75,6 +76,18 @@ static bool check_key(struct start_check *c, const struct config *cfg)
 	return peer_id_eq(&id, &c->self);
 }
 
+/* p2posd listens on an address before it exists, so a typo would show only when the present connections end. */
+static bool check_listen(struct start_check *c, const struct config *cfg)
+{
+	if (cfg->listen_count == 0 || cfg->proxy.settings.hides_addresses)
+		return true;
+	for (size_t i = 0; i < cfg->listen_count; i++)
+		if (!ip_is_foreign(&cfg->listen[i]))
+			return true;
+	EXPLAIN(c, "this host has none of the addresses in the setting listen; correct it");
+	return false;
+}
+
 static enum start_obstacle find_obstacle(struct start_check *c, struct config *cfg)
 {
 	if (!load_config(c, cfg))
@@ -84,6 +97,8 @@ static enum start_obstacle find_obstacle(struct start_check *c, struct config *c
 	memcpy(c->listen, cfg->listen, sizeof(c->listen));
 	c->listen_count = cfg->listen_count;
 	if (!check_references(c, cfg))
+		return START_CONFIG;
+	if (!check_listen(c, cfg))
 		return START_CONFIG;
 	if (!check_key(c, cfg))
 		return START_KEY;

@@ -56,6 +56,24 @@ bool ip_from_sockaddr(const struct sockaddr *sa, struct maddr_ip *ret)
 	return true;
 }
 
+bool ip_is_foreign(const struct maddr_ip *addr)
+{
+	struct maddr_ip any_port = *addr;
+	struct sockaddr_storage sa;
+	socklen_t len;
+	bool is_foreign;
+	int fd;
+
+	any_port.port = 0;
+	len = ip_to_sockaddr(&any_port, &sa);
+	fd = socket(sa.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	if (fd < 0)
+		return false;
+	is_foreign = bind(fd, (struct sockaddr *)&sa, len) != 0 && errno == EADDRNOTAVAIL;
+	close(fd);
+	return is_foreign;
+}
+
 /* The network may be slower than we are (DHCP, VPN, the check for duplicates of IPv6), and an
  * address may move from machine to machine: the socket works from the moment that the address is
  * here. */
