@@ -19,6 +19,7 @@
 
 #define CANDIDATES_MAX 8      /* listed in the error for an ambiguous argument */
 #define ID_START      "12D3" /* of every Ed25519 peer ID */
+#define MISTYPED       "'%s' is mistyped; the known peer ID is %s"
 #define LIST_REQUESTS "list the join requests: p2posctl member pending"
 
 static int by_text(const void *a, const void *b)
@@ -40,6 +41,22 @@ static int refuse_ambiguous(struct cli *c, const char *arg, json_t *take_found, 
 		json_pack("{s:o}", "candidates", take_found), "'%s' matches several peers: %s", arg, buf_cstr(&names));
 	buf_deinit(&names);
 	return code;
+}
+
+/* A mistyped ID would otherwise count as a peer that is not there, or not there yet. */
+static int refuse_typo(struct cli *c, const char *arg, const json_t *peers)
+{
+	const char *meant = NULL;
+
+	for (size_t i = 0; i < json_array_size(peers); i++) {
+		const char *id = view_read_peer(json_array_get(peers, i)).id;
+
+		if (strcmp(id, arg) == 0)
+			return 0;
+		if (short_id_is_mistyped(bytes_str(arg), id))
+			meant = id;
+	}
+	return meant ? out_fail(c, CLI_USAGE, NULL, MISTYPED, arg, meant) : 0;
 }
 
 /* `ids` are sorted. */
@@ -106,7 +123,7 @@ int peer_select_from(struct cli *c, const json_t *peers, json_t **ret)
 	for (int k = 0; k < c->argc && !code; k++)
 		if (is_name(peers, c->argv[k]))
 			json_array_append_new(full, json_string(c->argv[k]));
-		else
+		else if ((code = refuse_typo(c, c->argv[k], peers)) == 0)
 			code = expand_id(c, c->argv[k], ids, count, full);
 	free(ids);
 	if (code)
@@ -196,10 +213,16 @@ static int resolve_request(struct cli *c, const char *arg, const json_t *request
 {
 	char text[PEER_SELECT_HINT_SIZE];
 	const char *advice = peer_select_advise_replacement(members, arg, text);
-	json_t *found = json_array();
+	int code = refuse_typo(c, arg, requests);
 	const json_t *p;
+	json_t *found;
 	size_t i;
 
+	if (!code)
+		code = refuse_typo(c, arg, members);
+	if (code)
+		return code;
+	found = json_array();
 	/* A peer must not get itself approved by taking a shortened form of another peer's ID as its name. */
 	if (strncmp(arg, ID_START, strlen(ID_START)) == 0 || strstr(arg, "..")) {
 		struct short_id s;
@@ -319,6 +342,8 @@ static int find_successor(struct cli *c, const struct view_member *old, const ch
 	if (code)
 		return code;
 	id = json_string_value(json_array_get(to, 0));
+	if (id && short_id_is_mistyped(bytes_str(id), old->peer_id))
+		return out_fail(c, CLI_USAGE, NULL, MISTYPED, id, old->peer_id);
 	if (id && c->argc > 1 && rpc_try(c, "member.get", json_pack("{s:s}", "peer", id), 0, &member, reason) == 0)
 		return refuse_member(c, old, member);
 	if (!id || peer_id_parse(bytes_str(id), &peer))

@@ -9,6 +9,7 @@
 #define HEAD 12
 #define TAIL 7
 _Static_assert(SHORT_ID_SIZE > HEAD + 2 + TAIL, "head, two points, tail and a NUL");
+#define TYPOS_MAX 4
 #define LONGEST 60 /* a peer id has up to 52 characters in base58 */
 
 char *short_id_text(const char *peer_id, char *to)
@@ -54,6 +55,17 @@ bool short_id_identifies(struct bytes typed, const char *peer_id)
 
 	return short_id_parse(typed, &s) == 0 && s.head.len + s.tail.len >= HEAD + TAIL &&
 	       s.head.len >= SHORT_ID_HEAD_MIN && short_id_fits(&s, peer_id);
+}
+
+bool short_id_is_mistyped(struct bytes typed, const char *peer_id)
+{
+	size_t wrong = 0;
+
+	if (plain_word(typed, &typed) || typed.len != strlen(peer_id))
+		return false;
+	for (size_t i = 0; i < typed.len; i++)
+		wrong += typed.at[i] != (uint8_t)peer_id[i];
+	return wrong > 0 && wrong <= TYPOS_MAX;
 }
 
 size_t short_id_first(const struct short_id *s, const void *texts, size_t count, size_t stride)

@@ -27,6 +27,10 @@ bool short_id_fits(const struct short_id *s, const char *peer_id);
  * 60 bits, so another peer cannot generate a key that fits too. */
 bool short_id_identifies(struct bytes typed, const char *peer_id);
 
+/* Returns whether `typed` is the full id with a few wrong characters. An id has no checksum, so that is usually a valid
+ * id too, but never that of a real key. */
+bool short_id_is_mistyped(struct bytes typed, const char *peer_id);
+
 /* Searches `count` sorted strings and returns the index of the first that could start with the prefix. All matches are
  * consecutive from there. The strings are `const char *` pointers that are `stride` bytes apart. */
 size_t short_id_first(const struct short_id *s, const void *texts, size_t count, size_t stride);

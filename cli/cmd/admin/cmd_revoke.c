@@ -188,12 +188,15 @@ static int select_admin(struct cli *c, struct revoke_command *v)
 {
 	json_t *admins = collect_admins(v), *ids = NULL;
 	int code = peer_select_from(c, admins, &ids);
+	char id[PEER_ID_TEXT_SIZE];
 
 	if (!code && peer_id_parse(bytes_str(json_string_value(json_array_get(ids, 0))), &v->revocation.admin))
 		code = out_fail(c, CLI_USAGE, "give the full peer ID, or list the known admins: p2posctl admin list",
 			"'%s' is not an admin known to this node", c->argv[0]);
 	if (!code && snapshot_has_member(&v->current, &v->revocation.admin))
 		code = check_member(c, admins, &v->revocation.admin);
+	else if (!code && !is_listed(admins, peer_id_text(&v->revocation.admin, id)))
+		out_note(c, "warning: this node has never seen the admin %s; check that it is the right ID", id);
 	json_decref(ids);
 	json_decref(admins);
 	return code;

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+
 #include "proto/p2pos/short_id.h"
 #include "tests/lib/p2ptest.h"
 
@@ -69,10 +71,24 @@ static void only_a_long_abbreviation_identifies_a_peer(void **state)
 	assert_false(short_id_identifies(BYTES_LIT("12D3KooWDpJ7..x6nXTN"), ids[0]));
 }
 
+static void up_to_four_wrong_characters_are_a_typo(void **state)
+{
+	char typed[64];
+
+	(void)state;
+	(void)snprintf(typed, sizeof(typed), "%s", ids[0]);
+	for (size_t wrong = 0; wrong <= 5; wrong++) {
+		assert_int_equal(short_id_is_mistyped(bytes_str(typed), ids[0]), wrong >= 1 && wrong <= 4);
+		typed[8 + 3 * wrong] = '0';
+	}
+	assert_false(short_id_is_mistyped(bytes_of(ids[0], strlen(ids[0]) - 1), ids[0]));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_abbreviation_resolves_to_its_id),
+		cmocka_unit_test(up_to_four_wrong_characters_are_a_typo),
 		cmocka_unit_test(a_prefix_may_match_several_ids),
 		cmocka_unit_test(only_a_long_abbreviation_identifies_a_peer),
 	};
