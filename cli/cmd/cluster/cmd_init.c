@@ -370,7 +370,8 @@ static bool has_founded(const struct founding *f)
 
 	if (!has_file(f->out, "admin.bundle")) /* no earlier run has finished */
 		return false;
-	if (has_file(f->place.dir, NEW_KEY_MARKER))
+	/* That run was here, and its node has never started. A rebuilt server has a new key too. */
+	if (has_file(f->place.dir, NEW_KEY_MARKER) && has_file(f->place.dir, PLACE_FIRST_SNAPSHOT))
 		return false;
 	return out_belongs_to(f, &keys, &signer);
 }
