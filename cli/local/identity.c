@@ -110,6 +110,20 @@ int identity_require_peer(struct cli *c, const struct place *p, const struct pee
 		opts.credentials_dir);
 }
 
+int identity_move_key(struct cli *c, const struct place *p, const char *config_key)
+{
+	const struct peer_id id = find_peer_with(NULL, (struct secrets_opts){NULL, config_key, NULL});
+	const struct peer_id next = find_peer_with(p, (struct secrets_opts){find_credentials_dir(p), NULL, NULL});
+	int code;
+
+	if (peer_id_eq(&id, &next))
+		return 0;
+	code = secret_create_line(c, p->node_key, config_key);
+	if (!code)
+		out_note(c, "the node key is now in %s", p->node_key);
+	return code ? code : place_hand_over(c, p, p->node_key);
+}
+
 int identity_keep_key(struct cli *c, const struct place *p, struct key_pair *ret)
 {
 	char why[SECRETS_WHY_SIZE];

@@ -19,6 +19,9 @@ int identity_find_peer(struct cli *c, const struct place *p, struct peer_id *ret
 bool identity_is_in_key_file(const struct place *p, const struct peer_id *id);
 /* Returns 0, or the exit code if a credential would make the node run with another key than that of `id`. */
 int identity_require_peer(struct cli *c, const struct place *p, const struct peer_id *id);
+/* Call it before the configuration of `p` loses `config_key`. Saves it as node.key, unless the node would find it
+ * anyway. Returns 0 or the exit code. */
+int identity_move_key(struct cli *c, const struct place *p, const char *config_key);
 /* Reads the key, or creates node.key if there is none. Returns 0 or the exit code. */
 int identity_keep_key(struct cli *c, const struct place *p, struct key_pair *ret);
 

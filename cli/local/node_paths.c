@@ -169,6 +169,22 @@ int place_hand_over(struct cli *c, const struct place *p, const char *path)
 		PLACE_SERVICE_USER, strerror(errno));
 }
 
+bool place_init_from_config(struct place *p, const char *path)
+{
+	char id[CONFIG_FILE_ID_SIZE], system_id[CONFIG_FILE_ID_SIZE], *copy = xstrdup(path);
+	const char *slash = strrchr(path, '/');
+	struct stat st, system;
+
+	*p = (struct place){0};
+	if (stat(path, &st) == 0 && stat(CLI_CONFIG_DEFAULT, &system) == 0 &&
+		strcmp(config_file_id(&st, id), config_file_id(&system, system_id)) == 0)
+		place_init(p, NULL);
+	else if (strcmp(slash ? slash + 1 : path, "config.json") == 0)
+		place_init(p, dirname(copy));
+	free(copy);
+	return p->dir != NULL;
+}
+
 int place_refuse_json(struct cli *c, const char *path)
 {
 	struct buf hint = BUF_INIT;
@@ -369,8 +385,10 @@ int place_update_addresses(struct cli *c, const struct place *p, const char *dns
 	int code = place_read_config(c, p, &old);
 	json_t *config = json_deep_copy(old);
 
+	if (config && cli_given(c, "listen"))
+		(void)json_object_del(config, "listen");
 	if (config)
-		code = place_set_announce(c, config);
+		code = place_add_addresses(c, config);
 	if (!code && config && dns)
 		code = add_domain(c, config, dns);
 	if (!code && config && !json_equal(old, config)) {

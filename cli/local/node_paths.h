@@ -49,6 +49,10 @@ char *place_keys_dir(const struct place *p, const char *cluster_id);
  * caller frees it. */
 char *place_find_admin_key(const struct cli *c);
 
+/* The place of a configuration file. Returns false unless that is a config.json, which has a data directory. Call
+ * place_deinit() either way. */
+bool place_init_from_config(struct place *p, const char *path);
+
 /* What an existing configuration says, so that a second run can tell whether it is the same node:
  * 0 with `ret` (owned by the caller), or NULL there when no file exists; else the exit code. */
 int place_read_config(struct cli *c, const struct place *p, json_t **ret);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "cli/admin/bundle_addresses.h"
 #include "cli/admin/bundle_renewal.h"
@@ -13,6 +14,7 @@
 #include "cli/local/passphrase.h"
 #include "cli/local/secret.h"
 #include "cli/ui/out.h"
+#include "config/file.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
@@ -129,6 +131,21 @@ static int give_proof(struct cli *c, const struct admin_proof *p, const char *ou
 	return code;
 }
 
+static int check_proof_output(struct cli *c, const char *out, const struct admin_proof *renewed)
+{
+	struct buf text = BUF_WITH_MAX(ADMIN_PROOF_BYTES_MAX);
+	struct admin_proof there;
+	struct stat st;
+	const bool is_other = stat(out, &st) == 0 && S_ISREG(st.st_mode) && file_read(out, &text, NULL) == 0 &&
+			      admin_proof_parse(text_trim(buf_bytes(&text)), &there) == 0 &&
+			      !peer_id_eq(&there.peer, &renewed->peer);
+
+	buf_deinit(&text);
+	if (is_other)
+		return out_fail(c, CLI_CANTCREAT, NULL, "%s has the proof of another admin, and was not replaced", out);
+	return secret_check_output(c, out, BYTES_NONE, BYTES_NONE);
+}
+
 static int renew_proof(struct cli *c, const struct admin_proof *old)
 {
 	const char *valid = cli_value(c, "ttl"), *out = cli_value(c, "out");
@@ -140,7 +157,7 @@ static int renew_proof(struct cli *c, const struct admin_proof *old)
 	if (valid && cli_duration_ms(valid, &ms))
 		return out_fail(c, CLI_USAGE, "use a duration such as 365d",
 			"--ttl: '%s' is not a valid duration", valid);
-	code = out ? secret_check_output(c, out, BYTES_NONE, BYTES_NONE) : 0; /* before the bundle is renewed */
+	code = out ? check_proof_output(c, out, old) : 0; /* before the bundle is renewed */
 	if (!code)
 		code = secret_read_system_key(c, &system);
 	if (code)

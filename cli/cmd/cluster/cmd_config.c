@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds and locks the configuration file of a node, and validates it with the daemon's own parser (config check). */
 #include <errno.h>
-#include <libgen.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -179,30 +178,22 @@ static void print_check(struct cli *c, json_t *r)
 	printf("%s: %s\n", out_text(r, "file"), json_is_true(json_object_get(r, "valid")) ? "ok" : "invalid");
 }
 
-/* Sets `ret_own` if the key of the node with this file is known. Only a config.json has a data directory. */
+/* Sets `ret_own` if the key of the node with this file is known. */
 static void review_key(const char *path, const struct config *cfg, struct config_report *r, struct peer_id *ret_own)
 {
-	char why[SECRETS_WHY_SIZE], id[CONFIG_FILE_ID_SIZE], system_id[CONFIG_FILE_ID_SIZE], *copy = xstrdup(path);
-	const char *slash = strrchr(path, '/');
+	char why[SECRETS_WHY_SIZE];
 	enum node_key_source source;
-	struct place p = {0};
 	struct key_pair key;
-	struct stat st, system;
-	int err;
+	struct place p;
+	int err = identity_find_key(
+		place_init_from_config(&p, path) ? &p : NULL, cfg->node_private_key, &key, &source, why);
 
-	if (stat(path, &st) == 0 && stat(CLI_CONFIG_DEFAULT, &system) == 0 &&
-		strcmp(config_file_id(&st, id), config_file_id(&system, system_id)) == 0)
-		place_init(&p, NULL);
-	else if (strcmp(slash ? slash + 1 : path, "config.json") == 0)
-		place_init(&p, dirname(copy));
-	err = identity_find_key(p.dir ? &p : NULL, cfg->node_private_key, &key, &source, why);
 	place_deinit(&p);
 	if (!err)
 		key_pair_peer_id(&key, ret_own);
 	else if (err != P2P_ERR_NOT_FOUND)
 		config_warning(r, "", "p2posd cannot start: %s", why);
 	key_pair_deinit(&key);
-	free(copy);
 }
 
 /* A proof that is of no use stops no daemon (P-166), so it is a warning. */

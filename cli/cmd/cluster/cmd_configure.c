@@ -10,7 +10,7 @@
 #include "cli/cmd.h"
 #include "cli/commands.h"
 #include "cli/local/edit.h"
-#include "cli/local/node_paths.h"
+#include "cli/local/identity.h"
 #include "cli/local/secret.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
@@ -200,6 +200,23 @@ static json_t *warnings_of(const json_t *changes, const struct config_report *r)
 	return list;
 }
 
+/* The file may have the only copy of the node key. */
+static int keep_node_key(struct cli *c, const struct edit *e, const struct config *old, const struct config *new)
+{
+	struct place p;
+	int code = 0;
+
+	if (!old->node_private_key[0] || strcmp(old->node_private_key, new->node_private_key) == 0)
+		return 0;
+	if (place_init_from_config(&p, e->path) && !new->node_private_key[0])
+		code = identity_move_key(c, &p, old->node_private_key);
+	else if (p.dir || e->of_node)
+		code = out_fail(c, CLI_CANTCREAT, NULL,
+			"nothing was changed: the node would lose its key, which is node_private_key in %s", e->path);
+	place_deinit(&p);
+	return code;
+}
+
 /* From e->before to e->after: shown, asked about where `asks` is set, written. */
 static int apply(struct cli *c, struct edit *e, bool asks)
 {
@@ -231,6 +248,8 @@ static int apply(struct cli *c, struct edit *e, bool asks)
 					     : out_fail(c, CLI_USAGE, "run it on a terminal, or add --yes",
 						       "confirmation is required, but prompting is not possible");
 		}
+		if (!code)
+			code = keep_node_key(c, e, old, new);
 		if (!code)
 			code = commit(c, e, &reloaded);
 	}

@@ -313,6 +313,21 @@ static void print_restored(struct cli *c, json_t *r)
 	buf_deinit(&units);
 }
 
+/* Without the key, p2posd would create another one, and not be a member. */
+static int require_key(struct restore *r)
+{
+	enum node_key_source source;
+	struct peer_id id;
+	const int code = identity_find_peer(r->c, &r->place, &id, &source);
+
+	if (code || !peer_id_is_none(&id))
+		return code;
+	return out_fail(r->c, CLI_CONFIG, NULL,
+		"the files are restored, but the backup lacks the node key; put it back as the credential "
+		"p2pos.node-key or as %s, and repeat this command",
+		r->place.node_key);
+}
+
 static int restore_files(struct restore *r)
 {
 	bool is_changed = false;
@@ -325,6 +340,8 @@ static int restore_files(struct restore *r)
 		code = place_open(r->c, &r->place);
 	if (!code)
 		code = install_files(r);
+	if (!code && json_is_true(json_object_get(r->backup.node, "external_key")))
+		code = require_key(r);
 	if (code)
 		return code;
 	for (size_t i = 0; i < r->count; i++)

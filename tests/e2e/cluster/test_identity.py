@@ -76,6 +76,56 @@ class StartOver(unittest.TestCase):
             self.assertEqual(list_former(node), [])
 
 
+class Mistakes(unittest.TestCase):
+    def test_a_rebuilt_first_server_does_not_found_its_cluster_again(self) -> None:
+        with Cluster(1) as c:
+            keys = c.form()[0].dir / "admin"
+            for _ in range(2):  # the first attempt leaves a new node key
+                answer = ctl("init", "--cluster", "demo", "--data-dir", c.dir / "rebuilt", "--out", keys, check=False)
+                self.assertEqual((answer.code, "already founded" in answer.err), (73, True), answer.err)
+
+    def test_a_mistyped_peer_id_changes_nothing(self) -> None:
+        def mistype(peer: str) -> str:
+            return peer[:-1] + ("x" if peer[-1] != "x" else "y")
+
+        with Cluster(2) as c:
+            node, typo = c.form()[0], mistype(c[1].peer_id)
+            admin = node.json("admin", "list")["admins"][0]["peer_id"]
+            sign, revoke = ("--admin-key", c.admin_key), ("--system-key", f"@{node.dir}/admin/system.key")
+            for args in (("member", "remove", typo, *sign), ("member", "approve", typo, *sign),
+                         ("member", "replace", c[1].peer_id, typo, *sign), ("admin", "revoke", mistype(admin), *revoke)):
+                answer = node.ctl(*args, "--yes", check=False)
+                self.assertEqual((answer.code, "is mistyped" in answer.err), (64, True), answer.err)
+            unknown = ctl("key", "generate", "--out", c.dir / "unknown.key", "--field", "peer_id").out.strip()
+            self.assertIn("never seen", node.ctl("admin", "revoke", unknown, *revoke, "--yes").err)
+
+    def test_a_renewal_does_not_replace_the_proof_of_another_admin(self) -> None:
+        with Cluster(1) as c:
+            c[0].init()
+            keys = c[0].dir / "admin"
+            system, before = ("--system-key", f"@{keys}/system.key"), (keys / "admin.proof").read_text()
+            ctl("admin", "new", "--cluster", "demo", *system, "--out", c.dir / "alice")
+            answer = ctl("admin", "proof", "renew", f"@{c.dir}/alice/admin.proof", *system, "--out", keys / "admin.proof",
+                         check=False)
+            self.assertEqual((answer.code, (keys / "admin.proof").read_text()), (73, before), answer.err)
+
+    def test_listening_only_on_an_absent_address_is_a_problem(self) -> None:
+        with Cluster(1) as c:
+            node = c.form()[0]
+            absent = "192.0.2.77:" + node.listen.split(":")[-1]
+            for listen, is_problem in ([absent], True), ([absent, node.listen], False):
+                node.ctl("config", "set", "listen", json.dumps(listen))
+                node.ctl("can", "restart", check=False)  # repeats the check
+                self.assertEqual("restart_would_fail" in [p["code"] for p in node.status()["problems"]], is_problem)
+
+    def test_a_repeated_join_applies_listen(self) -> None:
+        with Cluster(2) as c:
+            join, node = c[0].init()["join"], c[1]
+            node.join(join)
+            ctl("join", join, "--data-dir", node.dir, "--listen", "127.0.0.1:4200")
+            self.assertEqual(node.config["listen"], ["127.0.0.1:4200"])
+
+
 class Key(unittest.TestCase):
     def test_join_keeps_the_key_of_the_configuration(self) -> None:
         with Cluster(2) as c:
@@ -88,6 +138,11 @@ class Key(unittest.TestCase):
                 self.assertEqual(node.join(join)["node"]["peer_id"], keys["NODE_PEER_ID"])
             self.assertEqual(node.start().json("node", "id")["peer_id"], keys["NODE_PEER_ID"])
             self.assertFalse((node.dir / "node.key").exists())
+            ctl("key", "generate", "--out", c.dir / "other.key")
+            self.assertEqual(node.ctl("config", "set", "node_private_key", f"@{c.dir}/other.key", check=False).code, 73)
+            node.ctl("config", "unset", "node_private_key")
+            node.stop()
+            self.assertEqual(node.start().json("node", "id")["peer_id"], keys["NODE_PEER_ID"])
 
     def test_backup_and_restore_know_the_credential(self) -> None:
         with Cluster(1) as c:
@@ -98,6 +153,9 @@ class Key(unittest.TestCase):
             self.assertIn("lacks the node key", node.ctl("node", "backup", archive, env=env).err)
             with tarfile.open(archive) as tar:
                 self.assertNotIn("state/node.key", tar.getnames())
+            restore = "node", "restore", archive, "--data-dir", c.dir / "keyless"
+            self.assertEqual(ctl(*restore, check=False).code, 78)
+            ctl(*restore, env=env)
             key.replace(credential)
             refused = ctl("node", "restore", archive, "--data-dir", c.dir / "restored", env=env, check=False)
             self.assertEqual((refused.code, (c.dir / "restored").exists()), (78, False), refused.err)
