@@ -193,7 +193,7 @@ static const struct cli_command operation[] = {
 		{"p2posctl node reboot @all --admin-key @admin.key",
 			"p2posctl node reboot web2 web3 --dry-run --admin-key @admin.key"}, "p2posctl status",
 		{OPT_ADMIN_KEY, OPT_ADMIN_PROOF, {"dry-run", NULL, "only check the servers and show their order", 0, false},
-			{"force", NULL, "accept that a service without another candidate goes down", 0, false},
+			{"force", NULL, "accept that a service or a lease without a successor stops", 0, false},
 			{"handler", "CMD", "handle one request, and reboot with CMD (for p2pos-reboot.service)", 0,
 				false},
 			{"resume", NULL, "return this server to service after its reboot (for p2pos-resume.service)", 0,
@@ -208,7 +208,7 @@ static const struct cli_command operation[] = {
 		"p2posctl explain",
 		{{"hold", "TIME", "also hold the lease 'restart' for this long, so that other nodes must wait", 0,
 			 false},
-			{"force", NULL, "with restart, accept that a service without another candidate goes down", 0,
+			{"force", NULL, "with restart, accept that a service or a lease without a successor stops", 0,
 				false}},
 		.run = cmd_can, .choices = "restart upgrade remove", .exits = "0 safe, 1 not safe, 69 no daemon"},
 

@@ -61,7 +61,7 @@ bool consequence_is_outage(const char *type)
 {
 	static const enum consequence_type outages[] = {CONSEQUENCE_LOCKS_OUT_QUORUM, CONSEQUENCE_NO_STANDBY,
 		CONSEQUENCE_SERVICE_CUT_OFF, CONSEQUENCE_COMMITS_BLOCKED, CONSEQUENCE_LOSES_RESOURCES,
-		CONSEQUENCE_SERVICE_STOPS};
+		CONSEQUENCE_SERVICE_STOPS, CONSEQUENCE_JOB_RUNNING};
 
 	for (size_t i = 0; i < sizeof(outages) / sizeof(outages[0]); i++)
 		if (strcmp(type, type_names[outages[i]]) == 0)
@@ -177,11 +177,12 @@ bool consequences_is_plain_lease(const struct node_facts *f, const struct lease_
 	return strcmp(l->name, LEASE_RESTART) != 0 && !node_facts_find_service(f, l->name);
 }
 
-void consequences_predict_plain_lease(struct consequences *list, const struct lease_facts *l)
+void consequences_predict_plain_lease(struct consequences *list, const struct lease_facts *l, bool may_stop)
 {
 	if (l->waiter_count == 0)
-		consequences_add(list, CONSEQUENCE_LEASE_VACANT, SEVERITY_WARNING, l->name,
-			"no other node waits for lease '%s', so its work stops", l->name);
+		consequences_add(list, CONSEQUENCE_LEASE_VACANT, may_stop ? SEVERITY_WARNING : SEVERITY_BLOCKING,
+			l->name, "no other node waits for lease '%s', so its work stops%s", l->name,
+			may_stop ? "" : " unless it ends first");
 	else
 		consequences_add(list, CONSEQUENCE_LEASE_MOVES, SEVERITY_INFO, l->name,
 			"lease '%s' moves to a waiting node", l->name);
@@ -264,7 +265,7 @@ static void predict_release(struct consequences *list, const struct operation *o
 	if (s)
 		predict_move(list, op, s);
 	else if (consequences_is_plain_lease(f, l))
-		consequences_predict_plain_lease(list, l);
+		consequences_predict_plain_lease(list, l, true);
 }
 
 /* ---- stopping a service ---- */

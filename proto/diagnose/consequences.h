@@ -188,7 +188,7 @@ void consequences_add_outage(struct consequences *list, enum consequence_severit
 void consequences_predict_loss(
 	struct consequences *list, enum consequence_severity severity, const struct service_facts *s);
 bool consequences_is_plain_lease(const struct node_facts *facts, const struct lease_facts *l);
-void consequences_predict_plain_lease(struct consequences *list, const struct lease_facts *l);
+void consequences_predict_plain_lease(struct consequences *list, const struct lease_facts *l, bool may_stop);
 void consequences_predict_stop(struct consequences *list, const struct operation *op, const struct node_facts *facts);
 void consequences_predict_restart(struct consequences *list, enum operation_kind kind, const struct node_facts *facts);
 void consequences_predict_change(struct consequences *list, const struct operation_change *change,

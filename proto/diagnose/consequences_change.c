@@ -7,6 +7,7 @@
 #include "proto/base/mem.h"
 #include "proto/diagnose/consequences.h"
 #include "proto/diagnose/tolerance.h"
+#include "proto/service/job.h"
 
 static int compare_ids(const void *a, const void *b)
 {
@@ -215,6 +216,9 @@ static void predict_removed_holders(struct consequences *list, const struct oper
 
 		if (!removes_holder(ch, l))
 			continue;
+		if (ch->is_plan && job_name_of(l->name))
+			consequences_add(list, CONSEQUENCE_JOB_RUNNING, SEVERITY_BLOCKING, l->name,
+				"job '%s' is still running on %s", job_name_of(l->name), l->holder_name);
 		if (++found <= CONSEQUENCES_HOLDERS_NAMED)
 			(void)buf_printf(&text, "%s%s holds %s '%s'", found > 1 ? ", " : "", l->holder_name,
 				node_facts_find_service(f, l->name) ? "service" : "lease", l->name);

@@ -407,7 +407,7 @@ static void predict_held_lease(struct consequences *list, const struct operation
 			op->kind == OPERATION_STOP ? SEVERITY_BLOCKING : SEVERITY_WARNING, l->name,
 			"job '%s' is still running on this node, which must not stop before it has ended", job);
 	else
-		consequences_predict_plain_lease(list, l);
+		consequences_predict_plain_lease(list, l, op->is_forced);
 }
 
 void consequences_predict_stop(struct consequences *list, const struct operation *op, const struct node_facts *f)
@@ -426,13 +426,13 @@ void consequences_predict_stop(struct consequences *list, const struct operation
 			predict_held_lease(list, op, &f->leases[i]);
 }
 
-/* A drained node still votes, relays and replicates, so the drain alone harms only a service that must run here. */
+/* A drained node still votes, relays and replicates, so the drain alone harms only work that must run here. */
 static bool follows_from_drain(const struct consequence *c, const struct node_facts *f)
 {
 	const struct service_facts *s = node_facts_find_service(f, c->subject);
 
 	if (!s)
-		return false;
+		return c->type == CONSEQUENCE_LEASE_VACANT;
 	if (c->type == CONSEQUENCE_LOSES_QUORUM)
 		return false;
 	return s->is_holder || c->type == CONSEQUENCE_NO_STANDBY;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* node drain, node undrain: take this node out of service, and return it to service. */
+#include <signal.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "cli/cmd.h"
 #include "cli/cmd/cluster/older_daemon.h"
@@ -55,6 +57,15 @@ static void print_drained(struct cli *c, json_t *r)
 	hint_printf("to return it to service: p2posctl node undrain\n");
 }
 
+/* The daemon keeps the drain of a caller that has gone, because the drain itself can end the caller's SSH session. */
+static void on_interrupt(int signum)
+{
+	static const char text[] = "\ninterrupted; this node may stay drained until you undrain it\n";
+
+	(void)!write(STDERR_FILENO, text, sizeof(text) - 1);
+	(void)raise(signum);
+}
+
 int cmd_node_drain(struct cli *c)
 {
 	int64_t timeout_ms = c->timeout_ms;
@@ -65,6 +76,9 @@ int cmd_node_drain(struct cli *c)
 		return preview_show(c, "drain");
 	if (cli_given(c, "wait")) {
 		c->timeout_ms = 0; /* --timeout limits the whole drain, not each request */
+		if (signal(SIGINT, SIG_IGN) != SIG_IGN)
+			(void)sigaction(SIGINT,
+				&(struct sigaction){.sa_handler = on_interrupt, .sa_flags = (int)SA_RESETHAND}, NULL);
 		code = drain_safely(c, false, timeout_ms, &r);
 	} else {
 		code = drain_at_once(c, &r);

@@ -23,6 +23,8 @@ static void print_leave(struct cli *c, json_t *r)
 	else if (json_is_true(json_object_get(r, "leaving")))
 		hint_printf("This node has requested to leave. It stays a member until an admin removes it:\n"
 			"  p2posctl member remove %s --admin-key @admin.key\n", out_text(r, "peer_id"));
+	else if (json_is_true(json_object_get(r, "changed")))
+		printf("The request to leave has been withdrawn.\n");
 	else
 		printf("This node has no pending request to leave.\n");
 }

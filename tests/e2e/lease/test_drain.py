@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Draining a node: its leases move, quorum is preserved, and its absence raises no alert."""
 import signal
+import subprocess
 import threading
 import time
 import unittest
@@ -9,7 +10,7 @@ from lib.abilities import needs
 from lib.advice import Console, runs
 from lib.leases import LONG_TERM, LeaseRunner, read_leases, wait_settled, wait_shown
 from lib.nat import SYMMETRIC, World
-from p2pos import Cluster, Line, Node, timed, wait_until
+from p2pos import P2POSCTL, PATIENCE, Cluster, Line, Node, timed, wait_until
 
 SIZE = 5
 REBOOT_S = 0.5
@@ -41,6 +42,25 @@ class Drain(unittest.TestCase):
         self.addCleanup(lambda: run.proc.poll() is None and run.end())
         return run
 
+    def test_a_command_without_a_successor_is_stopped_only_with_force_and_then_fails(self) -> None:
+        node, begun = self.cluster[0], self.cluster.dir / "begun"
+        run = subprocess.Popen([P2POSCTL, "--socket", node.socket, "lease", "run", "migrate", *LONG_TERM, "--", "sh", "-c",
+                                f"trap 'exit 0' TERM; touch {begun}; sleep 1000 & wait"], stderr=subprocess.DEVNULL)
+        self.addCleanup(run.kill)
+        self.addCleanup(node.ctl, "node", "undrain")
+        wait_until("the command runs", begun.exists)
+        for args, code in (("can", "restart"), 1), (("node", "drain"), 1), (("node", "drain", "--wait", "--timeout", "1s"), 75):
+            answer = node.ctl(*args, check=False)
+            self.assertEqual((answer.code, "lease 'migrate'" in answer.out + answer.err), (code, True), answer.err)
+        with subprocess.Popen([P2POSCTL, "--socket", node.socket, "node", "drain", "--wait"], stderr=subprocess.PIPE,
+                              text=True, preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)) as drain:
+            self.assertIn("lease 'migrate'", drain.stderr.readline())
+            drain.send_signal(signal.SIGINT)
+            self.assertIn("may stay drained", drain.stderr.read())
+        self.assertEqual((drain.returncode, run.poll()), (-signal.SIGINT, None))
+        node.ctl("node", "drain", "--wait", "--force")
+        self.assertEqual(run.wait(PATIENCE), 75)
+
     @timed
     def test_five_concurrent_restarts_never_lose_quorum(self) -> None:
         lock, down, most = threading.Lock(), 0, 0
@@ -48,7 +68,7 @@ class Drain(unittest.TestCase):
 
         def restart(node: Node) -> None:
             nonlocal down, most
-            node.ctl("node", "drain", "--wait")
+            node.ctl("node", "drain", "--wait", "--force")
             with lock:
                 down += 1
                 most = max(most, down)
@@ -86,7 +106,7 @@ class Drain(unittest.TestCase):
         second.wait_held()
         self.assertEqual(first.end(0), 143)
         wait_until("all know it", lambda: all(rows(n)[a.peer_id] == "drained" for n in self.cluster[1:]))
-        wait_until("b may restart", lambda: b.ctl("can", "restart", check=False).code == 0)  # quorum holds even if both a and b stop
+        wait_until("b may restart", lambda: b.ctl("can", "restart", "--force", check=False).code == 0)  # two may stop
         a.stop()
         wait_until("c sees it go", lambda: rows(c)[a.peer_id] == "away")
         since = answer["drained_at"].rstrip("Z").split(".")[0]

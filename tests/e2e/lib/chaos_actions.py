@@ -341,7 +341,7 @@ class Operations:
         self.site.judge.is_handing_over = True
         for m in self.rng.sample(healthy, len(healthy)):
             with expose(self.site, [m], stops_voting=False):
-                m.ctl("node", "drain", "--wait")
+                m.ctl("node", "drain", "--wait", "--force")  # a lease may have no waiter just now
                 self.restart(m, healthy)
                 m.ctl("node", "undrain")
         self.site.wait_held()

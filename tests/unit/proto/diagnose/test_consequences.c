@@ -202,7 +202,8 @@ static void a_plain_lease_needs_a_waiter(void **state)
 	check_types(&(struct operation){.kind = OPERATION_DRAIN}, &f, "");
 	check_types(&(struct operation){.kind = OPERATION_RELEASE, .name = "cron"}, &f, "lease_vacant");
 	l->here = LEASES_HELD;
-	check_types(&(struct operation){.kind = OPERATION_DRAIN}, &f, "lease_vacant");
+	check_types(&(struct operation){.kind = OPERATION_DRAIN}, &f, "!lease_vacant");
+	check_types(&(struct operation){.kind = OPERATION_DRAIN, .is_forced = true}, &f, "lease_vacant");
 	l->waiter_count = 1;
 	check_types(&(struct operation){.kind = OPERATION_DRAIN}, &f, "lease_moves");
 	l->here = LEASES_NOT_WANTED;
