@@ -40,6 +40,15 @@ void job_set_key(struct job_invocation *i, const char *text)
 		i->rank[k] = (char)(text[k] > ' ' && text[k] <= '~' ? text[k] : '?');
 }
 
+void job_set_command(struct job_invocation *i, char *const *argv, size_t count)
+{
+	uint8_t hash[crypto_generichash_BYTES] = {0};
+
+	for (size_t k = 0; k < count; k++)
+		crypto_generichash(hash, sizeof(hash), (const uint8_t *)argv[k], strlen(argv[k]), hash, sizeof(hash));
+	sodium_bin2hex(i->command, JOB_COMMAND_SIZE, hash, JOB_COMMAND_SIZE / 2);
+}
+
 static bool has_key(const char key[JOB_KEY_SIZE])
 {
 	return strcmp(key, "-") != 0;
@@ -177,6 +186,8 @@ static bool parse_optional_field(struct bytes field, struct job_run *run, struct
 	run->is_dismissed |= bytes_eq(field, BYTES_LIT("d"));
 	if (bytes_starts(field, BYTES_LIT("z")))
 		return parse_zone(bytes_from(field, 1), run);
+	if (bytes_starts(field, BYTES_LIT("c")))
+		return text_copy(runs->command, JOB_COMMAND_SIZE, bytes_from(field, 1));
 	if (bytes_starts(field, BYTES_LIT("h")))
 		return text_copy(runs->highest, JOB_RANK_SIZE, bytes_from(field, 1));
 	if (bytes_starts(field, BYTES_LIT("f")))
@@ -220,6 +231,8 @@ bool job_runs_parse(struct bytes text, struct job_runs *ret)
 
 static void print_history(struct buf *out, const struct job_runs *runs)
 {
+	if (runs->command[0])
+		(void)buf_printf(out, " c%s", runs->command);
 	if (runs->highest[0])
 		(void)buf_printf(out, " h%s", runs->highest);
 	if (count_filter_bits(runs) == 0)
@@ -284,8 +297,8 @@ static bool is_same_local_time(const struct job_runs *runs, const struct job_run
 		return false;
 	if (distance_ms >= i->within_ms || distance_ms >= ZONE_SLACK_MS)
 		return false;
-	if (interval_min < 0)
-		return true;
+	if (interval_min < 0) /* on the same node, daylight saving time has ended */
+		return !peer_id_eq(&r->node, &i->node);
 	/* Otherwise both zones invoke the job at the same moments, as with an hourly job, and a new run is due. That also
 	 * applies to the hour that repeats at the end of daylight saving time. */
 	return interval_min > 0 && shift_min % interval_min != 0;
@@ -332,7 +345,7 @@ bool job_may_be_evicted(struct job_watch *w, const struct job_runs *runs, const 
 	const struct job_watch last = *w;
 	bool is_listed = false, has_anchor = false;
 
-	*w = (struct job_watch){0};
+	*w = (struct job_watch){.has_read = last.has_read, .first = last.first};
 	for (size_t k = runs->count; k-- > 0;) {
 		is_listed |= strcmp(runs->at[k].key, i->key) == 0;
 		has_anchor |= job_is_same_attempt(&runs->at[k], &last.anchor);
@@ -348,6 +361,26 @@ bool job_may_be_evicted(struct job_watch *w, const struct job_runs *runs, const 
 	else
 		w->was_new = !may_be_in_history(runs, i);
 	return !w->was_new;
+}
+
+void job_join_rerun(struct job_watch *w, const struct job_run *run, struct job_invocation *i)
+{
+	if (!w->has_read && run)
+		w->first = *run;
+	w->has_read = true;
+	if (!run)
+		return;
+	if (run->started_ms != w->first.started_ms)
+		i->is_rerun = false;
+	if (run->state == JOB_ENDED && w->first.state == JOB_STARTED)
+		i->is_rerun = false;
+}
+
+bool job_has_other_command(const struct job_runs *runs, const struct job_run *run, const struct job_invocation *i)
+{
+	if (run != &runs->at[0] || !runs->command[0])
+		return false;
+	return peer_id_eq(&run->node, &i->node) && strcmp(runs->command, i->command) != 0;
 }
 
 enum job_verdict job_decide(const struct job_run *run, const struct job_invocation *i)
@@ -398,6 +431,8 @@ struct job_run *job_start(struct job_runs *runs, struct job_run *run, const stru
 		memmove(&runs->at[1], &runs->at[0], runs->count++ * sizeof(runs->at[0]));
 		run = &runs->at[0];
 	}
+	if (run == &runs->at[0])
+		memcpy(runs->command, i->command, sizeof(runs->command));
 	if (is_higher(i->rank, runs->highest))
 		memcpy(runs->highest, i->rank, sizeof(runs->highest));
 	next.state = JOB_STARTED;

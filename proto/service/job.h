@@ -3,10 +3,11 @@
  *
  * The last runs of the job NAME are the stored value of the lease job.NAME, one line each, newest first:
  *
- *   KEY STARTED_MS STATE DURATION_MS EXIT_CODE FAILURES NODE [r] [d] [zMINUTES] [hTEXT] [fBASE64]
+ *   KEY STARTED_MS STATE DURATION_MS EXIT_CODE FAILURES NODE [r] [d] [zMINUTES] [cHASH] [hTEXT] [fBASE64]
  *
- * Each optional field begins with a letter: `will_retry`, `is_dismissed`, `zone_min`, and on the first line the two
- * parts of the history. Earlier releases know at most the first, and drop the others when they write.
+ * Each optional field begins with a letter: `will_retry`, `is_dismissed`, `zone_min`, and on the first line
+ * `command` and the two parts of the history. Earlier releases know at most the first, and drop the others when
+ * they write.
  *
  * The history remembers every key in constant space. A key that is not listed has certainly not run if it is higher
  * than every key so far, or is missing from a Bloom filter of the evicted keys. Any other key is refused. So keys that
@@ -20,6 +21,7 @@
 #define JOB_RETRIES_MAX  100
 #define JOB_KEY_SIZE     17 /* a hash of --key in hex, or "-" for --within */
 #define JOB_RANK_SIZE    33 /* the start of --key, by which keys are ordered: first by length, then by bytes */
+#define JOB_COMMAND_SIZE 7  /* a hash of the command line in hex */
 #define JOB_FILTER_BYTES 120
 
 enum job_state {
@@ -44,12 +46,14 @@ struct job_run {
 struct job_runs {
 	size_t count;
 	struct job_run at[JOB_RUNS_MAX];
+	char command[JOB_COMMAND_SIZE]; /* of the newest run; empty if it is unknown */
 	char highest[JOB_RANK_SIZE]; /* empty if there is no history */
 	uint8_t filter[JOB_FILTER_BYTES];
 };
 
 struct job_invocation {
-	char key[JOB_KEY_SIZE], rank[JOB_RANK_SIZE];
+	char key[JOB_KEY_SIZE], rank[JOB_RANK_SIZE], command[JOB_COMMAND_SIZE];
+	struct peer_id node;
 	int64_t invoked_ms, within_ms;
 	int zone_min;
 	int retries;
@@ -62,6 +66,8 @@ struct job_invocation {
 /* What a waiting invocation remembers of its last read of the runs. It begins as all zeros. */
 struct job_watch {
 	bool was_new;          /* its key had certainly not run */
+	bool has_read;
+	struct job_run first;  /* its run at the first read; zeros if there was none */
 	struct job_run anchor; /* the newest successful run; its key is empty if there was none */
 };
 
@@ -78,6 +84,8 @@ const char *job_name_of(const char *lease);
 /* Sets `key` and `rank`. NULL gives the key of --within. */
 void job_set_key(struct job_invocation *i, const char *text);
 
+void job_set_command(struct job_invocation *i, char *const *argv, size_t count);
+
 /* Empty text has no runs. Returns false if the text is something else. */
 bool job_runs_parse(struct bytes text, struct job_runs *ret);
 /* The text always fits into a stored value. */
@@ -93,6 +101,12 @@ bool job_is_at_window_end(const struct job_run *run, const struct job_invocation
 /* Call it after every read of the runs. Returns true if a run of the invocation's key may have been evicted. The
  * invocation must then end without running the command. */
 bool job_may_be_evicted(struct job_watch *w, const struct job_runs *runs, const struct job_invocation *i);
+/* Call it after every read too. An invocation with `is_rerun` loses that flag when another one has run the job since
+ * its first read, so that several servers can be asked at once. `run` may be NULL. */
+void job_join_rerun(struct job_watch *w, const struct job_run *run, struct job_invocation *i);
+/* Whether the invocation's own node has run another command as `run`. Two jobs then have the same name. On different
+ * nodes, the arguments of one job may differ. */
+bool job_has_other_command(const struct job_runs *runs, const struct job_run *run, const struct job_invocation *i);
 /* `run` may be NULL. Only the holder of the lease can tell that a started run has died. */
 enum job_verdict job_decide(const struct job_run *run, const struct job_invocation *i);
 /* The functions that change the runs are for the holder of the lease.

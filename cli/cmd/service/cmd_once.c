@@ -5,6 +5,7 @@
  * it gets the lease first, it starts the run, or finds it abandoned.
  * proto/service/job.h has the decisions, and cmd_once_list.c the listing. */
 #include <fcntl.h>
+#include <glob.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -35,7 +36,6 @@ struct once {
 	const char *name;
 	char lease[LEASE_NAME_SIZE];
 	struct job_invocation invocation;
-	struct peer_id self;
 
 	uint64_t token;
 	struct job_runs runs;
@@ -105,20 +105,50 @@ static int store_runs(struct once *o)
 /* ---- the lease ---- */
 
 enum output {
-	OUTPUT_OTHER,   /* a pipe, a device, or a file that is appended to or has content */
+	OUTPUT_OTHER,   /* a device, a caller's pipe, or a file that is appended to or has content */
 	OUTPUT_LOG,     /* an empty file that also takes the errors, or that a calling script has opened earlier */
-	OUTPUT_PRODUCT, /* `once ... > FILE`: the shell has just emptied it for this invocation */
+	OUTPUT_PRODUCT, /* `once ... | gzip`, or `once ... > FILE`, which the shell has just emptied */
 };
+
+static bool is_same_file(const struct stat *a, const struct stat *b)
+{
+	return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
+}
+
+/* Cron, ssh and other callers read a pipe too, but not as their standard input. */
+static bool feeds_pipeline(const struct stat *out)
+{
+	bool is_found = false;
+	struct stat in, outer;
+	char path[40];
+	glob_t inputs;
+
+	(void)snprintf(path, sizeof(path), "/proc/%d/fd/1", (int)getppid());
+	if (stat(path, &outer) != 0 || is_same_file(&outer, out)) /* the log of a calling script */
+		return false;
+	if (glob("/proc/[0-9]*/fd/0", GLOB_NOSORT, NULL, &inputs) != 0)
+		return false;
+	for (size_t i = 0; i < inputs.gl_pathc && !is_found; i++)
+		is_found = stat(inputs.gl_pathv[i], &in) == 0 && is_same_file(&in, out);
+	globfree(&inputs);
+	return is_found;
+}
 
 static enum output classify_output(int64_t invoked_ms)
 {
 	struct stat out, err;
+	bool takes_errors;
 
-	if (fstat(STDOUT_FILENO, &out) != 0 || !S_ISREG(out.st_mode) || out.st_size > 0)
+	if (fstat(STDOUT_FILENO, &out) != 0)
+		return OUTPUT_OTHER;
+	takes_errors = fstat(STDERR_FILENO, &err) == 0 && is_same_file(&err, &out);
+	if (S_ISFIFO(out.st_mode))
+		return !takes_errors && feeds_pipeline(&out) ? OUTPUT_PRODUCT : OUTPUT_OTHER;
+	if (!S_ISREG(out.st_mode) || out.st_size > 0)
 		return OUTPUT_OTHER;
 	if (fcntl(STDOUT_FILENO, F_GETFL) & O_APPEND)
 		return OUTPUT_OTHER;
-	if (fstat(STDERR_FILENO, &err) == 0 && err.st_dev == out.st_dev && err.st_ino == out.st_ino)
+	if (takes_errors)
 		return OUTPUT_LOG;
 	if ((int64_t)out.st_mtim.tv_sec * 1000 + out.st_mtim.tv_nsec / NS_PER_MS < invoked_ms - REDIRECT_MS)
 		return OUTPUT_LOG;
@@ -135,14 +165,20 @@ static int report_outcome(struct once *o, enum job_verdict verdict, const struct
 	(void)snprintf(hint, sizeof(hint), "to run it again: --rerun; to accept the outcome: p2posctl once %s --dismiss",
 		o->name);
 	if (verdict == JOB_OUTCOME_UNKNOWN)
-		return out_fail(o->c, CLI_FAILED, hint,
+		return out_fail(o->c, CLI_FAILED, run->is_dismissed ? "to run the command anyway: --rerun" : hint,
 			"job '%s': outcome unknown; it started on %s, which recorded no result", o->name, node);
 	if (verdict == JOB_FAILED)
 		return out_fail(o->c, run->exit_code, LIST_HINT, "job '%s' failed on %s with exit code %d", o->name, node,
 			run->exit_code);
+	if (job_has_other_command(&o->runs, run, &o->invocation))
+		return out_fail(o->c, CLI_FAILED, NULL,
+			"the command was not run, because job '%s' has already run on this node with another command "
+			"line; give each job its own name",
+			o->name);
 	if (output == OUTPUT_PRODUCT)
-		return out_fail(o->c, CLI_CANTCREAT, "put the redirection inside the job: sh -c 'COMMAND > FILE'",
-			"job '%s' has already run on %s, so the file that takes its output here is empty", o->name, node);
+		return out_fail(o->c, CLI_CANTCREAT,
+			"put the pipe or the redirection inside the job: sh -c 'COMMAND > FILE'",
+			"job '%s' has already run on %s, so its output here is empty", o->name, node);
 	if (job_is_in_other_zone(run, &o->invocation))
 		out_note(o->c,
 			"warning: job '%s' was skipped, because it started on %s at the same local time; "
@@ -162,6 +198,7 @@ static int report_outcome(struct once *o, enum job_verdict verdict, const struct
 static int find_run(struct once *o)
 {
 	o->run = job_find_run(&o->runs, &o->invocation, wall_ms());
+	job_join_rerun(&o->watch, o->run, &o->invocation);
 	if (!job_may_be_evicted(&o->watch, &o->runs, &o->invocation))
 		return 0;
 	return out_fail(o->c, CLI_FAILED, "to run the command anyway: --rerun",
@@ -192,6 +229,19 @@ static int on_value(void *arg, const char *value)
 	return report_outcome(o, verdict, o->run);
 }
 
+/* It also deletes a value that is not a list of runs. A script may repeat it. */
+static int forget_runs(struct once *o)
+{
+	json_t *r = reply_try(&o->store, "lease.value", json_pack("{s:s}", "lease", o->lease));
+	struct view_lease_value stored;
+	struct view_error error;
+
+	if (r && view_decode_lease_value(r, &stored, &error) == 0 && !stored.value)
+		out_note(o->c, "warning: job '%s' has no recorded runs", o->name);
+	json_decref(r);
+	return store_runs(o);
+}
+
 static int dismiss_runs(struct once *o)
 {
 	if (o->runs.count == 0)
@@ -208,7 +258,7 @@ static int on_granted(void *arg, uint64_t token)
 
 	o->token = token;
 	if (cli_given(o->c, "forget"))
-		return store_runs(o);
+		return forget_runs(o);
 	code = read_runs(o);
 	if (!code && cli_given(o->c, "dismiss"))
 		return dismiss_runs(o);
@@ -224,7 +274,7 @@ static int on_granted(void *arg, uint64_t token)
 	}
 	if (verdict != JOB_RUN)
 		return report_outcome(o, verdict, o->run);
-	o->run = job_start(&o->runs, o->run, &o->invocation, &o->self, wall_ms());
+	o->run = job_start(&o->runs, o->run, &o->invocation, &o->invocation.node, wall_ms());
 	o->invocation.unused_start = *o->run;
 	code = store_runs(o);
 	o->began_ms = cli_clock_ms();
@@ -311,6 +361,7 @@ static int parse_invocation(struct cli *c, struct job_invocation *ret)
 		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "give either --at-least-once or --at-most-once");
 	if (c->argc < 2)
 		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "the command is missing; put it after --");
+	job_set_command(ret, c->argv + 1, (size_t)c->argc - 1);
 	if (!within == !key)
 		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "give either --within or --key, to say what counts as one run");
 	if (key && !*key)
@@ -329,7 +380,7 @@ static int read_own_id(struct once *o)
 	if (code)
 		return code;
 	id = view_read_identity(r).peer_id;
-	if (!id || peer_id_parse(bytes_str(id), &o->self) != 0)
+	if (!id || peer_id_parse(bytes_str(id), &o->invocation.node) != 0)
 		code = out_fail(o->c, CLI_PROTOCOL, NULL, "p2posd did not report its peer id");
 	json_decref(r);
 	rpc_close(&o->store);

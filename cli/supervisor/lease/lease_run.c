@@ -40,6 +40,7 @@ struct run {
 	int64_t held_until;
 	bool has_started, has_ended;
 	bool was_interrupted; /* by Ctrl-C */
+	bool was_asked_to_end; /* by a signal that has been forwarded */
 	bool was_signalled, is_wanted, warned_of_limit;
 	char reason[320]; /* why this client is waiting */
 };
@@ -260,6 +261,7 @@ static int read_signals(struct run *r)
 			r->was_signalled = true;
 			process_stop(&r->supervisor);
 		} else {
+			r->was_asked_to_end |= ends_waiting(signum);
 			process_forward(&r->supervisor, signum, info.ssi_code);
 		}
 	}
@@ -280,9 +282,15 @@ static int finish_command(struct run *r)
 		out_note(r->c, "the lease '%s' was lost, so the command was stopped", r->o->lease);
 	else if (result->was_killed)
 		out_note(r->c, "the command was killed; lease '%s' will expire", r->o->lease);
+	/* A command may exit with 0 on a signal, although it has not done its work. */
+	if (!r->o->on_ended && code == 0 && is_lost)
+		return CLI_TEMPFAIL;
+	if (!r->o->on_ended && code == 0 && result->was_stopped && !r->was_signalled)
+		return out_fail(r->c, CLI_TEMPFAIL, NULL, "lease '%s' was handed over, so the command was stopped",
+			r->o->lease);
 	if (!r->o->on_ended)
 		return code;
-	if (is_lost || result->was_stopped || result->helper_died)
+	if (is_lost || result->was_stopped || result->helper_died || (r->was_asked_to_end && code == 0))
 		return r->o->on_ended(r->o->arg, code, true, true);
 	r->has_ended = true;
 	r->give_up_at = r->held_until;

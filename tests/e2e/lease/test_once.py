@@ -158,12 +158,32 @@ class Once(unittest.TestCase):
         Console(node).follow(node.ctl("once", self.job, "--list").err)
         self.assertEqual(node.json("once", self.job, "--list")["warnings"], [])
 
+    def test_a_job_that_exits_with_0_on_a_signal_has_not_succeeded(self):
+        for number, sig in enumerate((signal.SIGHUP, signal.SIGALRM), 1):
+            runner = self.start(self.cluster[0], "--key", sig.name, before="trap 'exit 0' HUP ALRM", then="sleep 1000 & wait")
+            wait_until("the job runs", lambda number=number: len(self.runners()) == number)
+            runner.send_signal(sig)
+            self.assertEqual(self.finish(runner)[0], [75])
+            self.assertEqual(self.finish(self.start(self.cluster[1], "--key", sig.name))[0], [1])
+        self.cluster[0].ctl("once", self.job, "--dismiss")
+        self.assertNotIn("--dismiss", self.finish(self.start(self.cluster[1], "--key", "SIGHUP"))[1][0])
+
+    def test_two_jobs_with_one_name_are_noticed(self):
+        first, second, _ = self.cluster
+        for node, word, code in (first, "a", 0), (first, "a", 0), (second, "b", 0), (first, "b", 1):
+            answer = node.ctl("once", self.job, "--within", "1h", "--", "echo", word, check=False)
+            self.assertEqual(answer.code, code, answer.err)
+        self.assertIn("another command line", answer.err)
+        self.assertEqual(["no recorded runs" in first.ctl("once", self.job, "--forget").err for _ in range(2)], [False, True])
+
     def test_a_drain_waits_for_the_job(self):
         first, second, _ = self.cluster
         runner = self.start_gated(first, "--key", "a")
         waiting = self.start(second, "--key", "a")
         self.addCleanup(first.ctl, "node", "undrain")
         self.assertIn(f"job '{self.job}'", first.ctl("can", "restart", check=False).out)
+        wait_until("the job keeps its server a member",
+                   lambda: f"job '{self.job}'" in second.ctl("can", "remove", first.peer_id, check=False).out)
         answer = first.ctl("node", "drain", "--wait", "--timeout", "3s", check=False)
         self.assertEqual(answer.code, 75, answer.err)
         self.assertIn(f"job '{self.job}' is still running", first.ctl("node", "drain").err)
@@ -219,11 +239,13 @@ class Once(unittest.TestCase):
         key, started, rest = node.rpc("lease.value", lease=lease)["value"].split(" ", 2)
         node.ctl("lease", "run", lease, *LONG_TERM, "--", P2POSCTL, "--socket", node.socket, "lease", "value", lease,
                  "--set", f"{key} {int(started) - 7 * 3600 * 1000} {rest}\n")
-        answer = node.ctl("once", self.job, "--within", "1h", "--", "echo", "ran", env={"TZ": "WEST+5"})
+        again = "once", self.job, "--within", "1h", "--", "echo", "ran"
+        answer = self.cluster[1].ctl(*again, env={"TZ": "WEST+5"})
         self.assertEqual(answer.out, "")
         self.assertIn("at the same local time", answer.err)
+        self.assertEqual(node.ctl(*again, env={"TZ": "WEST+5"}).out, "ran\n", "as when daylight saving time ends")
 
-    @runs("put the redirection inside the job: sh -c 'COMMAND > FILE'")
+    @runs("put the pipe or the redirection inside the job: sh -c 'COMMAND > FILE'")
     def test_a_skip_that_leaves_an_emptied_file_fails(self):
         def invoke(command: str, key: str = "a", stdout: Any = subprocess.PIPE) -> subprocess.CompletedProcess[str]:
             return subprocess.run(f"{P2POSCTL} --socket {self.cluster[0].socket} once {self.job} --key {key} -- {command}",
@@ -238,6 +260,10 @@ class Once(unittest.TestCase):
         for redirection in f">>{self.log}", f">{os.devnull}", "", f">{self.log} 2>&1":
             self.assertEqual(invoke(f"echo ran {redirection}").returncode, 0, redirection)
         self.assertIn("has already run", self.log.read_text())
+        self.assertIn("its output here is empty", invoke("echo ran | cat").stderr)
+        self.assertEqual(invoke("echo ran 2>&1 | cat").stdout, "")
+        script = f"{P2POSCTL} --socket {self.cluster[0].socket} once {self.job} --key a -- echo ran; echo $?"
+        self.assertEqual(run(["sh", "-c", f"sh -c '{script}' | cat"]).out, "0\n")
         for _ in range(2):
             self.assertEqual((invoke(f"sh -c 'echo ran >{self.log}'", "b").returncode, self.runners()), (0, ["ran"]))
         mark_followed(skipped.stderr)

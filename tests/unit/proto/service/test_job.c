@@ -330,6 +330,28 @@ static void an_outdated_copy_shows_no_failure_after_the_success(void **state)
 	assert_true(failed_ms <= job_summarize(&runs, &PEER_ID_NONE).succeeded_ms);
 }
 
+static void reruns_that_overlap_are_one_run(void **state)
+{
+	struct job_invocation first = with_key(1), early, late, after;
+	struct job_watch early_watch = {0}, late_watch = {0}, after_watch = {0};
+
+	(void)state;
+	assert_int_equal(invoke(first, NIGHT, 1), JOB_RUN);
+	first.is_rerun = true;
+	early = late = after = first;
+	job_join_rerun(&early_watch, &runs.at[0], &early);
+	assert_int_equal(invoke(first, NIGHT + HOUR, -1), JOB_RUN);
+	job_join_rerun(&late_watch, &runs.at[0], &late);
+	assert_true(late.is_rerun); /* the runner may have died */
+	job_end(&runs.at[0], 0, 1);
+	job_join_rerun(&early_watch, &runs.at[0], &early);
+	job_join_rerun(&late_watch, &runs.at[0], &late);
+	job_join_rerun(&after_watch, &runs.at[0], &after);
+	assert_int_equal(job_decide(&runs.at[0], &early), JOB_SUCCEEDED);
+	assert_int_equal(job_decide(&runs.at[0], &late), JOB_SUCCEEDED);
+	assert_int_equal(job_decide(&runs.at[0], &after), JOB_RUN);
+}
+
 static void other_text_is_refused(void **state)
 {
 	static const char *const heads[] = {"- 1 done 1 0 0", "- -1 ended 1 0 0", "- 1 ended 1 256 0", "- 1 ended 1 0",
@@ -384,6 +406,7 @@ int main(void)
 		TEST(the_summary_has_the_last_outcomes_and_the_longest_gap),
 		TEST(a_started_run_has_failed_once_its_node_has_lost_the_lease),
 		TEST(an_outdated_copy_shows_no_failure_after_the_success),
+		TEST(reruns_that_overlap_are_one_run),
 		TEST(other_text_is_refused),
 		TEST(only_the_end_of_the_window_suggests_a_skipped_run),
 	};
