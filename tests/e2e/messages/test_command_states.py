@@ -208,8 +208,10 @@ class Checks(unittest.TestCase):
     def send_signed(self, topic: str) -> str:
         return self.send(topic, "--admin-key", f"@{self.keys}/admin.key")
 
-    def revoke(self) -> None:
-        self.cluster[0].ctl("admin", "revoke", Admin(self.keys).peer_id, "--system-key", f"@{self.keys}/system.key", "--yes")
+    def revoke(self, code: int = 0) -> None:
+        answer = self.cluster[0].ctl("admin", "revoke", Admin(self.keys).peer_id, "--system-key", f"@{self.keys}/system.key",
+                                     "--yes", check=False)
+        self.assertEqual(answer.code, code, answer.err)
 
     def take(self, watcher: Line, topic: str) -> int:
         return watcher.ask("msg.take", topic=topic, defer_start=True, hold=True)["result"]["messages"][0]["number"]
@@ -222,7 +224,7 @@ class Checks(unittest.TestCase):
         a, b = self.cluster
         commands = [self.send_signed(topic) for topic in ("started", "taken")]
         b.stop()
-        self.revoke()
+        self.revoke(75)  # there is no quorum to confirm it
         a.freeze()
         b.start()
         with Line(b) as watcher, Line(b) as reader:

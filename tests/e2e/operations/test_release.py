@@ -84,7 +84,8 @@ class Releases(unittest.TestCase):
         self.make("site", APT_KEY="p2pos releases", **env)
         self.assertEqual(self.download("stable", "arm64").out, "p2pos_20260101.0000-1_arm64.deb\n")
 
-        run(["sh", "-c", BUILD_DEB.format(program=shutil.which("true")).replace("0101.0000", "0202.0000~dev"), "sh", "", site, "amd64"])
+        run(["sh", "-c", BUILD_DEB.format(program=shutil.which("true")).replace("0101.0000", "0202.0000~dev"), "sh", "", site, "amd64"],
+            env={"LIBRARIES": "bundled"})
         script = self.dir / "packaging/apt-repository.sh"
         self.assertIn("cannot sign with the key 'unknown'", run([script, site, "unknown"], env=env, check=False).err)
         run([script, site, "p2pos releases"], env=env)

@@ -125,6 +125,7 @@ class Founder(unittest.TestCase):
             self.assertIn("restored from a backup", change.err)
             mark_followed(find_hint(RETRY, change))
             wait_until("the loss is on record", lambda: read_voter_record(node).get("standing") == "lost")
+            node.ctl("db", "check")  # it follows the write of the confirmation
             node.kill()
             node.extra_env = {**fault_library(), "P2POS_CLOCK_OFFSET_S": str(400 * 86400)}  # the proof has expired
             mark_followed(find_hint(WAIT, node.start().ctl("explain", check=False)))

@@ -313,6 +313,7 @@ static void a_member_whose_snapshot_excludes_us_is_not_online(void **state)
 	struct peer_id friend = person_id(FRIEND), third = person_id(THIRD);
 	struct member_list members = {0};
 	struct snapshot with_us = snapshot_of("2026-06-01T14:00:00Z", 3), without;
+	struct core_view view;
 	struct rig r;
 
 	(void)state;
@@ -328,7 +329,9 @@ static void a_member_whose_snapshot_excludes_us_is_not_online(void **state)
 	core_snapshot_in(r.c, 7, SNAPSHOT_PUSHED, 1, buf_bytes(&with_us.raw), r.wall, r.now);
 	rig_look(&r);
 	assert_int_equal(r.verdict.reason, SNAPSHOT_FUTURE);
-	assert_int_equal(r.state, CORE_HEALTHY);
+	core_view(r.c, r.wall, r.now, &view);
+	assert_int_equal(view.online, 2);
+	assert_int_equal(view.outdated, CORE_OUTDATED_DATE); /* without the friend, there is no quorum */
 	core_snapshot_in(r.c, 8, SNAPSHOT_PUSHED, 1, buf_bytes(&without.raw), r.wall, r.now);
 	rig_look(&r);
 	assert_int_equal(r.verdict.reason, SNAPSHOT_FUTURE);
@@ -336,6 +339,8 @@ static void a_member_whose_snapshot_excludes_us_is_not_online(void **state)
 	core_heard(r.c, 1, r.wall, r.now);
 	rig_look(&r);
 	assert_int_equal(r.state, CORE_DEGRADED);
+	core_view(r.c, r.wall, r.now, &view);
+	assert_int_equal(view.online, 1);
 	snapshot_deinit(&with_us);
 	snapshot_deinit(&without);
 	rig_end(&r);
