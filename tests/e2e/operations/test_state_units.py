@@ -20,9 +20,12 @@ class StateUnits(unittest.TestCase):
         cls.server.wait_for_boot()
         cls.server.do("mkdir /run/p2pos-state && systemctl start p2pos-state@healthy.path p2pos-state@degraded.path")
 
-    def enter(self, state: str) -> None:
+    def leave(self) -> None:
         self.server.do("rm -f /run/p2pos-state/*")
         self.server.wait("! systemctl is-active p2pos-healthy.target p2pos-degraded.target")
+
+    def enter(self, state: str) -> None:
+        self.leave()
         self.server.do(f"touch /run/p2pos-state/{state}")
         self.server.wait(f"systemctl is-active p2pos-{state}.target")
 
@@ -42,7 +45,7 @@ class StateUnits(unittest.TestCase):
 
     def test_hooks_finish_in_order_across_state_changes_and_leftovers_do_not_run(self) -> None:
         s = self.server
-        self.enter("degraded")
+        self.leave()  # enabling a hook reloads systemd, which can run it for the present state
         s.write(f"{HOOKS}/1-slow", "#!/bin/sh\nflock /root/gate echo slow $1 >>/root/log\nexit 1\n")
         for name in "2-note.sh", "2-note.sh~", "2-note.sh.dpkg-old", "2-note.sh.rpmsave":
             s.write(f"{HOOKS}/{name}", "#!/bin/sh\necho ${0##*/} $1 >>/root/log\n")
