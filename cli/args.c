@@ -391,6 +391,12 @@ static int check_counts(struct cli *c)
 	return 0;
 }
 
+/* `once` and `lease run` take their second argument for the command, also without "--". */
+static bool has_begun_command(const struct cli *c)
+{
+	return c->command && c->argc > 1 && strcmp(c->command->args, "NAME -- CMD...") == 0;
+}
+
 int cli_read_arguments(struct cli *c, int argc, char **argv, bool has_words)
 {
 	const char *not_utf8 = NULL;
@@ -404,6 +410,10 @@ int cli_read_arguments(struct cli *c, int argc, char **argv, bool has_words)
 		if (options && strcmp(argv[i], "--") == 0) {
 			options = false;
 		} else if (options && argv[i][0] == '-' && argv[i][1]) {
+			if (has_begun_command(c))
+				return out_fail(c, CLI_USAGE, NULL,
+					"%s: put -- before the command '%s', whose options would be lost",
+					c->command->words, argv[2]);
 			err = parse_option(c, argv, argc, &i);
 			not_utf8 = not_utf8 ? not_utf8 : check_option(c, argv, first, i);
 		} else if (skip > 0) {
