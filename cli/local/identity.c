@@ -21,11 +21,12 @@
 
 /* ---- the key ---- */
 
-/* systemd passes the key to the service from the first of these directories that has it. */
+/* systemd passes the key to the service from the first of these directories that has it. The last one has the key
+ * of a running service whose unit names another source. */
 static const char *find_credentials_dir(const struct place *p)
 {
-	static const char *const stores[] = {
-		"/etc/credstore", "/run/credstore", "/usr/local/lib/credstore", "/usr/lib/credstore"};
+	static const char *const stores[] = {"/etc/credstore", "/run/credstore", "/usr/local/lib/credstore",
+		"/usr/lib/credstore", "/run/credentials/p2posd.service"};
 	const char *given = getenv("CREDENTIALS_DIRECTORY");
 	char path[64];
 

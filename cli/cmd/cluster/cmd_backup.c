@@ -242,6 +242,10 @@ static int add_key(struct collection *k)
 	struct peer_id id;
 	int code = identity_find_peer(k->c, &k->place, &id, &source);
 
+	if (!code && source == NODE_KEY_FILE && peer_id_is_none(&id) && access(k->place.node_key, F_OK) != 0)
+		return out_fail(k->c, CLI_NOINPUT, NULL,
+			"no backup was written: %s is missing, and CREDENTIALS_DIRECTORY names no other node key",
+			k->place.node_key);
 	if (!code && (source == NODE_KEY_FILE || identity_is_in_key_file(&k->place, &id)))
 		code = add_state_file(k, BACKUP_KEY);
 	json_object_set_new(k->backup.node, "external_key",
