@@ -303,6 +303,34 @@ int peer_select_requests(struct cli *c, json_t **ret)
 	return code;
 }
 
+int peer_select_refuse_rebuilt(struct cli *c, const json_t *ids)
+{
+	json_t *pending = NULL, *request, *id;
+	char text[PEER_SELECT_HINT_SIZE];
+	struct view_requests requests;
+	struct view_members members;
+	size_t i, k;
+	int code = reply_fetch_members(c, &members);
+
+	if (code)
+		return code;
+	code = query_requests(c, &pending, &requests);
+	json_array_foreach (code ? NULL : requests.joining, i, request) {
+		const struct view_peer peer = view_read_peer(request);
+
+		json_array_foreach (ids, k, id)
+			if (!code && peer.name && strcmp(peer.id, json_string_value(id)) == 0 &&
+				peer_select_advise_replacement(members.json, peer.name, text))
+				code = out_fail(c, CLI_FAILED, text,
+					"the new server %s has the name of an offline member; to keep both, approve it "
+					"by its ID",
+					peer.id);
+	}
+	json_decref(pending);
+	view_members_deinit(&members);
+	return code;
+}
+
 static int refuse_member(struct cli *c, const struct view_member *old, json_t *take_reply)
 {
 	struct view_member_details found;

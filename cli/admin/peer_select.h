@@ -18,6 +18,9 @@ int peer_select_from(struct cli *c, const json_t *peers, json_t **ret);
  * claim, so the ID that it stands for is printed. A name that matches several requests, or also a member, is
  * refused. */
 int peer_select_requests(struct cli *c, json_t **ret);
+/* Returns 0, or the exit code if one of the `ids` asks to join under the name of an offline member, which would stay.
+ */
+int peer_select_refuse_rebuilt(struct cli *c, const json_t *ids);
 /* Resolves the arguments of `member replace` to two arrays of one ID each. Without a second argument, the member must
  * be offline, and exactly one join request must have its name. */
 int peer_select_replacement(struct cli *c, json_t **ret_removed, json_t **ret_added, bool *ret_is_non_voting);

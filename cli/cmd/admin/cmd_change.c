@@ -129,21 +129,21 @@ static int refuse_lock_out(struct cli *c, const json_t *warning)
 		"the change would cause a lockout: %s", out_text(warning, "text"));
 }
 
-/* Returns the warning that the daemon's clock, which is also ours, differs from the other members'; NULL if none. */
-static const json_t *find_skew_warning(const json_t *plan)
+/* Returns NULL if the plan has none of that type. */
+static const json_t *find_warning(const json_t *plan, const char *type)
 {
 	const json_t *w;
 	size_t i;
 
 	json_array_foreach(json_object_get(plan, "warnings"), i, w)
-		if (strcmp(out_text(w, "type"), "clock_skew") == 0)
+		if (strcmp(out_text(w, "type"), type) == 0)
 			return w;
 	return NULL;
 }
 
 static struct signing_facts collect_signing_facts(struct cli *c, const json_t *plan)
 {
-	return (struct signing_facts){.has_clock_skew = find_skew_warning(plan) != NULL,
+	return (struct signing_facts){.has_clock_skew = find_warning(plan, "clock_skew") != NULL,
 		.locks_out = locks_out(plan) != NULL,
 		.is_forced = cli_given(c, "force"),
 		.is_confirmed = c->yes};
@@ -157,7 +157,7 @@ static int check_clock(struct cli *c, const json_t *plan)
 		return CLI_OK;
 	return out_fail_reason(c, CLI_FAILED, 0, "clock_skew",
 		"correct the clock, or sign on another machine; to sign anyway: --force",
-		NULL, "nothing was signed: %s", out_text(find_skew_warning(plan), "text"));
+		NULL, "nothing was signed: %s", out_text(find_warning(plan, "clock_skew"), "text"));
 }
 
 /* Confirmed in proportion: y for a change, the cluster's name for one that could lock people out. */
@@ -197,10 +197,24 @@ bool change_is_lockout(struct cli *c, const json_t *plan)
 	return locks_out(plan) && !cli_given(c, "force");
 }
 
+/* Without a prompt, the warnings come too late. A service whose holder is already dead loses nothing. */
+static int check_running_work(struct cli *c, const json_t *plan)
+{
+	const json_t *warning = find_warning(plan, "job_running");
+
+	if (!warning && find_warning(plan, "removes_lease_holder"))
+		warning = find_warning(plan, "service_stops");
+	if (!warning || !c->yes || cli_given(c, "force"))
+		return CLI_OK;
+	return out_fail_error(c, RPC_ERR_OUTAGE, NULL, NULL, "nothing was changed: %s", out_text(warning, "text"));
+}
+
 int change_review(struct cli *c, const json_t *plan, bool is_approved)
 {
 	int code = check_clock(c, plan);
 
+	if (!code)
+		code = check_running_work(c, plan);
 	if (code)
 		return code;
 	return is_approved && !change_is_lockout(c, plan) ? CLI_OK : confirm(c, plan);
@@ -433,6 +447,8 @@ static int approve_invited(struct cli *c)
 	struct view_invite invite;
 	int code = invite_fetch(c, &invite);
 
+	if (!code && !invite.is_non_voting)
+		code = peer_select_refuse_rebuilt(c, invite.pending);
 	if (!code)
 		code = approve(c, invite.pending, &(struct change){.choose_params = invite_choose_requests});
 	invite_view_deinit(&invite);

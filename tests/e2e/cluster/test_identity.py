@@ -6,7 +6,7 @@ import tarfile
 import unittest
 
 from lib.advice import Console
-from p2pos import P2POSD, Cluster, Node, ctl, fault_library, run
+from p2pos import P2POSD, Cluster, Node, ctl, fault_library, run, wait_until
 
 RENEW = "p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof"
 
@@ -99,6 +99,20 @@ class Mistakes(unittest.TestCase):
             unknown = ctl("key", "generate", "--out", c.dir / "unknown.key", "--field", "peer_id").out.strip()
             self.assertIn("never seen", node.ctl("admin", "revoke", unknown, *revoke, "--yes").err)
 
+    def test_an_invited_server_does_not_join_beside_its_dead_predecessor(self) -> None:
+        with Cluster(3) as c:
+            node, invitation, rebuilt = c.form()[0], c[0].json("invite"), c.add()
+            name = wait_until("the name is known", lambda: node.json("member", "show", c[2].peer_id)["member"].get("name"))
+            c[2].stop()
+            rebuilt.join(invitation["join"])
+            rebuilt.configure(node={"name": name})
+            rebuilt.start()
+            sign = "--admin-key", c.admin_key, "--yes"
+            wait_until("it is refused", lambda: f"member replace {name}" in node.ctl(
+                "member", "approve", "--invite", node.json("invite", "list")["invites"][0]["id"], *sign, "--dry-run", check=False).err)
+            node.ctl("member", "replace", name, *sign)
+            self.assertEqual(set(node.members()), {node.peer_id, c[1].peer_id, rebuilt.peer_id})
+
     def test_a_renewal_does_not_replace_the_proof_of_another_admin(self) -> None:
         with Cluster(1) as c:
             c[0].init()
@@ -149,6 +163,7 @@ class Key(unittest.TestCase):
             node, env = c.form()[0], {"CREDENTIALS_DIRECTORY": str(c.dir)}
             key, credential, archive = node.dir / "node.key", c.dir / "p2pos.node-key", c.dir / "backup.tar.gz"
             key.rename(credential)
+            self.assertEqual(node.ctl("node", "backup", archive, check=False).code, 66)
             ctl("key", "generate", "--out", key)  # unused beside the credential
             self.assertIn("lacks the node key", node.ctl("node", "backup", archive, env=env).err)
             with tarfile.open(archive) as tar:
