@@ -184,8 +184,8 @@ void consequences_predict_plain_lease(struct consequences *list, const struct le
 			l->name, "no other node waits for lease '%s', so its work stops%s", l->name,
 			may_stop ? "" : " unless it ends first");
 	else
-		consequences_add(list, CONSEQUENCE_LEASE_MOVES, SEVERITY_INFO, l->name,
-			"lease '%s' moves to a waiting node", l->name);
+		consequences_add(list, CONSEQUENCE_LEASE_MOVES, may_stop ? SEVERITY_INFO : SEVERITY_WARNING, l->name,
+			"lease '%s' moves to a waiting node, so its command on the holder is stopped", l->name);
 }
 
 /* ---- moving a service ---- */
