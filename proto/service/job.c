@@ -380,7 +380,7 @@ bool job_has_other_command(const struct job_runs *runs, const struct job_run *ru
 {
 	if (run != &runs->at[0] || !runs->command[0])
 		return false;
-	return peer_id_eq(&run->node, &i->node) && strcmp(runs->command, i->command) != 0;
+	return strcmp(runs->command, i->command) != 0;
 }
 
 enum job_verdict job_decide(const struct job_run *run, const struct job_invocation *i)

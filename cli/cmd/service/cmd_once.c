@@ -4,16 +4,13 @@
  * Each invocation follows the stored value while it waits for the job's lease, and ends when its run has a result. If
  * it gets the lease first, it starts the run, or finds it abandoned.
  * proto/service/job.h has the decisions, and cmd_once_list.c the listing. */
-#include <fcntl.h>
-#include <glob.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "cli/cmd.h"
+#include "cli/cmd/service/job_output.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/supervisor/lease/lease_run.h"
@@ -27,7 +24,6 @@
 #define FAULTS_MAX    10    /* failed calls before the command starts; the next one ends the invocation */
 #define PAUSE_MS      200   /* after each of them */
 #define RESTART_MS    60000 /* the daemon gets this long to come back between two attempts */
-#define REDIRECT_MS   500   /* from a shell's redirection to the start of this program */
 #define WITHIN_MS_MAX (INT64_C(3650) * 24 * 3600 * 1000)
 
 struct once {
@@ -104,62 +100,12 @@ static int store_runs(struct once *o)
 
 /* ---- the lease ---- */
 
-enum output {
-	OUTPUT_OTHER,   /* a device, a caller's pipe, or a file that is appended to or has content */
-	OUTPUT_LOG,     /* an empty file that also takes the errors, or that a calling script has opened earlier */
-	OUTPUT_PRODUCT, /* `once ... | gzip`, or `once ... > FILE`, which the shell has just emptied */
-};
-
-static bool is_same_file(const struct stat *a, const struct stat *b)
-{
-	return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
-}
-
-/* Cron, ssh and other callers read a pipe too, but not as their standard input. */
-static bool feeds_pipeline(const struct stat *out)
-{
-	bool is_found = false;
-	struct stat in, outer;
-	char path[40];
-	glob_t inputs;
-
-	(void)snprintf(path, sizeof(path), "/proc/%d/fd/1", (int)getppid());
-	if (stat(path, &outer) != 0 || is_same_file(&outer, out)) /* the log of a calling script */
-		return false;
-	if (glob("/proc/[0-9]*/fd/0", GLOB_NOSORT, NULL, &inputs) != 0)
-		return false;
-	for (size_t i = 0; i < inputs.gl_pathc && !is_found; i++)
-		is_found = stat(inputs.gl_pathv[i], &in) == 0 && is_same_file(&in, out);
-	globfree(&inputs);
-	return is_found;
-}
-
-static enum output classify_output(int64_t invoked_ms)
-{
-	struct stat out, err;
-	bool takes_errors;
-
-	if (fstat(STDOUT_FILENO, &out) != 0)
-		return OUTPUT_OTHER;
-	takes_errors = fstat(STDERR_FILENO, &err) == 0 && is_same_file(&err, &out);
-	if (S_ISFIFO(out.st_mode))
-		return !takes_errors && feeds_pipeline(&out) ? OUTPUT_PRODUCT : OUTPUT_OTHER;
-	if (!S_ISREG(out.st_mode) || out.st_size > 0)
-		return OUTPUT_OTHER;
-	if (fcntl(STDOUT_FILENO, F_GETFL) & O_APPEND)
-		return OUTPUT_OTHER;
-	if (takes_errors)
-		return OUTPUT_LOG;
-	if ((int64_t)out.st_mtim.tv_sec * 1000 + out.st_mtim.tv_nsec / NS_PER_MS < invoked_ms - REDIRECT_MS)
-		return OUTPUT_LOG;
-	return OUTPUT_PRODUCT;
-}
-
 /* Success prints nothing, so that cron sends no mail. */
 static int report_outcome(struct once *o, enum job_verdict verdict, const struct job_run *run)
 {
 	char node[OUT_WHO_SIZE], hint[200];
-	const enum output output = classify_output(o->invocation.invoked_ms);
+	const bool has_other_command = job_has_other_command(&o->runs, run, &o->invocation);
+	const enum job_output output = job_output_classify(o->invocation.invoked_ms);
 
 	(void)once_describe_node(&o->store, &run->node, node);
 	(void)snprintf(hint, sizeof(hint), "to run it again: --rerun; to accept the outcome: p2posctl once %s --dismiss",
@@ -168,18 +114,21 @@ static int report_outcome(struct once *o, enum job_verdict verdict, const struct
 		return out_fail(o->c, CLI_FAILED, run->is_dismissed ? "to run the command anyway: --rerun" : hint,
 			"job '%s': outcome unknown; it started on %s, which recorded no result", o->name, node);
 	if (verdict == JOB_FAILED)
-		return out_fail(o->c, run->exit_code, LIST_HINT, "job '%s' failed on %s with exit code %d", o->name, node,
+		return out_fail(o->c, run->exit_code, "to run it again: --rerun", "job '%s' failed on %s with exit code %d", o->name, node,
 			run->exit_code);
-	if (job_has_other_command(&o->runs, run, &o->invocation))
+	if (has_other_command && peer_id_eq(&run->node, &o->invocation.node))
 		return out_fail(o->c, CLI_FAILED, NULL,
 			"the command was not run, because job '%s' has already run on this node with another command "
 			"line; give each job its own name",
 			o->name);
-	if (output == OUTPUT_PRODUCT)
+	if (output == JOB_OUTPUT_PRODUCT)
 		return out_fail(o->c, CLI_CANTCREAT,
 			"put the pipe or the redirection inside the job: sh -c 'COMMAND > FILE'",
-			"job '%s' has already run on %s, so its output here is empty", o->name, node);
-	if (job_is_in_other_zone(run, &o->invocation))
+			"job '%s' has already run on %s, so its output here is empty; a log needs '2>&1' or '>>'",
+			o->name, node);
+	if (has_other_command) /* the arguments of one job may name the server, or the time */
+		out_note(o->c, "warning: job '%s' has already run on %s, but with another command line", o->name, node);
+	else if (job_is_in_other_zone(run, &o->invocation))
 		out_note(o->c,
 			"warning: job '%s' was skipped, because it started on %s at the same local time; "
 			"give all servers the same time zone",
@@ -189,7 +138,7 @@ static int report_outcome(struct once *o, enum job_verdict verdict, const struct
 			"warning: job '%s' was skipped, because it started on %s just under %s earlier; "
 			"set --within to half of the job's interval",
 			o->name, node, cli_value(o->c, "within"));
-	else if (o->c->tty || output == OUTPUT_LOG)
+	else if (o->c->tty || output == JOB_OUTPUT_LOG)
 		out_note(o->c, "job '%s' has already run on %s", o->name, node);
 	return CLI_OK;
 }

@@ -23,6 +23,7 @@
 
 #define STOP_MS_MAX (24 * 3600 * INT64_C(1000))
 #define TRY_ONCE_MS 5000 /* --timeout 0: the longest wait for the first vote */
+#define NOTE_MS     5000 /* by then, the other servers have invoked a scheduled job */
 #define VALUE_MS    1000 /* between two reads of the stored value, if no event prompts one */
 
 struct run {
@@ -36,6 +37,9 @@ struct run {
 	uint64_t approved_token; /* for which on_granted has been called */
 	long long value_request; /* the id of the lease.value that awaits its reply; 0: none */
 	int64_t read_value_at;
+
+	bool is_excluded; /* no node holds the lease, and this one cannot get it */
+	int64_t note_at;  /* when to say that without a terminal; INT64_MAX: never */
 
 	int64_t held_until;
 	bool has_started, has_ended;
@@ -70,6 +74,8 @@ static int fail_timeout(struct run *r)
 
 static int keep_waiting(struct run *r, const struct lease_link_event *e)
 {
+	r->is_excluded =
+		!e->lease.holder_id && (e->lease.why == LEASES_WHY_DRAINED || e->lease.why == LEASES_WHY_NO_VOTE);
 	if (!e->reason)
 		return LEASE_RUN_GO_ON;
 	set_reason(r, e->reason);
@@ -262,6 +268,8 @@ static int read_signals(struct run *r)
 			process_stop(&r->supervisor);
 		} else {
 			r->was_asked_to_end |= ends_waiting(signum);
+			if (r->was_asked_to_end)
+				process_abandon_background(&r->supervisor);
 			process_forward(&r->supervisor, signum, info.ssi_code);
 		}
 	}
@@ -317,12 +325,19 @@ static int read_supervisor(struct run *r)
 
 /* ---- the loop ---- */
 
+static int64_t next_note_at(const struct run *r)
+{
+	return r->is_excluded && !r->has_started ? r->note_at : INT64_MAX;
+}
+
 static int poll_timeout_ms(const struct run *r)
 {
 	int64_t at = r->supervisor.is_running ? process_wakeup(&r->supervisor) : r->give_up_at, ms;
 
 	if (lease_link_wakeup(r->link) < at)
 		at = lease_link_wakeup(r->link);
+	if (next_note_at(r) < at)
+		at = next_note_at(r);
 	if (next_value_read_at(r) < at)
 		at = next_value_read_at(r);
 	ms = (at - process_now()) / NS_PER_MS + 1;
@@ -340,6 +355,10 @@ static int run_turn(struct run *r)
 		code = read_supervisor(r);
 	if (code == LEASE_RUN_GO_ON)
 		code = read_link(r);
+	if (code == LEASE_RUN_GO_ON && process_now() >= next_note_at(r)) {
+		out_note(r->c, "waiting for lease '%s': %s", r->o->lease, r->reason);
+		r->note_at = INT64_MAX;
+	}
 	if (code == LEASE_RUN_GO_ON && !r->supervisor.is_running && process_now() >= r->give_up_at)
 		return r->has_ended ? report_end(r, true) : fail_timeout(r);
 	return code;
@@ -394,12 +413,13 @@ int lease_run(struct cli *c, const struct lease_run_opts *o)
 	const struct lease_link_opts link = {.c = c, .lease = o->lease, .term_ms = o->term_ms, .margin_ms = o->margin_ms,
 		.prefer = o->prefer, .cgroup = &r.supervisor.cgroup, .accepted_by_ms = rpc_get_deadline_ms(c, -1)};
 	struct process_opts supervisor = {.name = o->lease, .stop_ns = o->stop_ms * NS_PER_MS,
-		.umask = c->caller_umask, .ignores_sigpipe = c->caller_ignores_sigpipe};
+		.awaits_background = o->on_ended != NULL, .umask = c->caller_umask, .ignores_sigpipe = c->caller_ignores_sigpipe};
 	int64_t timeout_ms = r.try_once ? TRY_ONCE_MS : c->timeout_ms, began = process_now();
 	size_t count = (size_t)(c->argc - o->first_argument);
 	char **argv;
 	int code;
 
+	r.note_at = isatty(STDERR_FILENO) ? INT64_MAX : began + NOTE_MS * NS_PER_MS;
 	c->timeout_ms = 0; /* --timeout limits the wait for the lease, not each request */
 	code = lease_link_open(&link, &r.link);
 	if (code)

@@ -140,6 +140,7 @@ int process_start(struct process *s, struct process_deadlines d)
 		.cgroup = s->cgroup,
 		.shares_group = s->shares_group,
 		.trusts_kill = s->opts.trusts_kill,
+		.awaits_background = s->opts.awaits_background,
 		.terminates_command_only = s->opts.terminates_command_only};
 	struct helper_report report = {0};
 	int fd;
@@ -176,6 +177,7 @@ static void send_order(const struct process *s, int signum)
 	memset(&order, 0, sizeof(order));
 	order.deadlines = s->deadlines;
 	order.signum = signum;
+	order.awaits_background = s->opts.awaits_background;
 	if (s->stop_by != INT64_MAX)
 		order.deadlines.term_at = 0;
 	if (s->kill_by < order.deadlines.kill_at)
@@ -197,6 +199,12 @@ void process_stop(struct process *s)
 {
 	if (s->stop_by == INT64_MAX)
 		s->stop_by = process_now() + s->opts.stop_ns;
+	send_order(s, 0);
+}
+
+void process_abandon_background(struct process *s)
+{
+	s->opts.awaits_background = false;
 	send_order(s, 0);
 }
 

@@ -42,6 +42,7 @@ struct process_opts {
 	/* SIGTERM goes to the command alone, which stops its own children in order. SIGKILL still goes to all.
 	 * Such a command may also adopt a server (adopt.h). */
 	bool terminates_command_only;
+	bool awaits_background; /* what a successful command has started with & counts as the command */
 	/* Processes that are blocked in the kernel after SIGKILL count as ended, and are not reported as
 	 * stuck. They run no further instruction, but may complete a write. Only for a command that shares no storage.
 	 */
@@ -112,6 +113,8 @@ int process_start(struct process *s, struct process_deadlines d);
 void process_set_deadlines(struct process *s, struct process_deadlines d);
 /* Begins the stop now. */
 void process_stop(struct process *s);
+/* Ends `awaits_background`: that work is stopped as soon as the command has ended. */
+void process_abandon_background(struct process *s);
 /* Shortens the stop that has begun to at most `ns` from now. */
 void process_limit_stop(struct process *s, int64_t ns);
 /* Passes on a signal that the caller received, unless the terminal sent it to the command too. `code` is si_code. */

@@ -24,6 +24,7 @@
 #define OWN_FILES_MAX 128 /* more than any caller has open at once */
 /* For what is left after a command that should have stopped its own processes. */
 #define ORPHANS_NS (500 * NS_PER_MS)
+#define BACKGROUND_NS (500 * NS_PER_MS) /* no signal announces that a process has left the session */
 
 struct helper {
 	struct helper_opts o;
@@ -31,6 +32,7 @@ struct helper {
 	bool is_abandoned; /* the caller has died, or has shut its socket down */
 	pid_t command;     /* 0 once it is reaped */
 	pid_t group;       /* the command's own process group; 0 if it has none, or its number may be reused */
+	pid_t session;     /* the command's; 0 also if its leader is outside this PID namespace */
 	int64_t stop_by;   /* SIGKILL is due; INT64_MAX until the stop begins */
 	int64_t killed_at; /* first SIGKILL; 0: none yet */
 	bool is_stuck;
@@ -74,6 +76,7 @@ static int start_command(struct helper *h)
 	}
 	if (!h->o.shares_group && setpgid(h->command, h->command) == 0)
 		h->group = h->command;
+	h->session = getsid(0);
 	(void)setsid();
 	(void)prctl(PR_SET_NAME, "p2pos-helper");
 	err = cgroup_add(&h->o.cgroup, h->command);
@@ -154,6 +157,7 @@ static void read_orders(struct helper *h)
 			return;
 		}
 		h->o.deadlines = order.deadlines;
+		h->o.awaits_background = order.awaits_background;
 		if (order.signum)
 			forward_signal(h, order.signum);
 	}
@@ -196,15 +200,30 @@ static void signal_all(const struct helper *h, const struct tree *t, int signum)
 		(void)kill(h->command, signum);
 }
 
+/* Work that was started with & stays in the session. An agent or a daemon leaves it, and would never end. */
+static bool has_background_work(const struct helper *h)
+{
+	bool has_work = false;
+	struct tree t;
+
+	if (!h->o.awaits_background || h->report.result.status != 0)
+		return false;
+	t = tree_scan(NULL);
+	for (size_t i = 0; i < t.count; i++)
+		has_work |= getsid(t.at[i].pid) == h->session;
+	tree_deinit(&t);
+	return has_work;
+}
+
 static void begin_stop(struct helper *h, int64_t now)
 {
 	struct tree t = tree_scan(NULL);
 
 	h->stop_by = now + h->o.stop_ns;
-	h->report.result.was_stopped = h->command != 0;
+	h->report.result.was_stopped = h->command != 0 || has_background_work(h);
 	if (!h->command && h->o.captures_output)
 		h->report.output.leftover = leftover_identify(&t);
-	if (!h->command && t.count > 0 && WIFEXITED(h->report.result.status))
+	if (!h->report.result.was_stopped && t.count > 0 && WIFEXITED(h->report.result.status))
 		send_report(h, HELPER_LEFTOVERS);
 	if (now < h->o.deadlines.kill_at) {
 		if (h->command && h->o.terminates_command_only)
@@ -243,6 +262,8 @@ static int64_t enforce_deadlines(struct helper *h)
 	if (h->stop_by == INT64_MAX) {
 		if (h->command && now < term_at)
 			return term_at;
+		if (now < term_at && has_background_work(h))
+			return term_at < now + BACKGROUND_NS ? term_at : now + BACKGROUND_NS;
 		begin_stop(h, now);
 	}
 	if (!h->command && h->o.terminates_command_only && h->stop_by > now + ORPHANS_NS)

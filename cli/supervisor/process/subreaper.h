@@ -20,7 +20,7 @@ struct helper_opts {
 	int64_t stop_ns;      /* the longest time between SIGTERM and SIGKILL */
 	int64_t stuck_ns;     /* processes that survive SIGKILL for this long are reported */
 	struct cgroup cgroup; /* may be CGROUP_NONE */
-	bool shares_group, terminates_command_only, trusts_kill;
+	bool shares_group, terminates_command_only, awaits_background, trusts_kill;
 	bool captures_output; /* the command gets no descriptor of the caller, and the start is not reported */
 	bool may_daemonize;   /* as in struct child_opts */
 };
@@ -28,6 +28,7 @@ struct helper_opts {
 struct helper_order {
 	struct process_deadlines deadlines;
 	int signum; /* to forward; 0: none */
+	bool awaits_background;
 };
 
 struct helper_report {

@@ -32,8 +32,9 @@ class Once(unittest.TestCase):
     def start(self, node: Node, *options: str, before: str = "true", then: str = "true") -> subprocess.Popen[str]:
         term = () if "--term" in options else LONG_TERM
         argv = [P2POSCTL, "--socket", node.socket, "once", self.job, *term, *options, "--", "sh", "-c",
-                f"{before}; echo {node.name} >>{self.log}; {then}"]
-        proc = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+                'eval "$WORK"']
+        proc = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                                env={**os.environ, "WORK": f"{before}; echo {node.name} >>{self.log}; {then}"})
         self.addCleanup(proc.communicate)
         self.addCleanup(proc.kill)
         return proc
@@ -91,7 +92,8 @@ class Once(unittest.TestCase):
         codes, texts = self.finish(*[self.start(n, "--key", "a", then="exit 7") for n in self.cluster])
         self.assertEqual((codes, len(self.runners())), ([7] * 3, 1))
         self.assertRegex(max(texts), r"failed on \S+ \(\S+\) with exit code 7")
-        self.assertRegex(Console(self.cluster[0]).follow(max(texts).splitlines()[-1])[0].out, r"\s7\s+failed")
+        unknown = self.cluster[0].ctl("once", "unknown", "--dismiss", check=False)
+        self.assertRegex(Console(self.cluster[0]).follow(unknown.err.splitlines()[-1])[0].out, r"\s7\s+failed")
 
         codes, _ = self.finish(*[self.start(n, "--key", "b", "--retries", "4", then="exit 7") for n in self.cluster])
         self.assertEqual((codes, len(self.runners())), ([7] * 3, 6))
@@ -173,8 +175,46 @@ class Once(unittest.TestCase):
         for node, word, code in (first, "a", 0), (first, "a", 0), (second, "b", 0), (first, "b", 1):
             answer = node.ctl("once", self.job, "--within", "1h", "--", "echo", word, check=False)
             self.assertEqual(answer.code, code, answer.err)
-        self.assertIn("another command line", answer.err)
+            self.assertEqual("another command line" in answer.err, word == "b")
         self.assertEqual(["no recorded runs" in first.ctl("once", self.job, "--forget").err for _ in range(2)], [False, True])
+
+    def test_background_work_is_part_of_the_job_but_a_daemon_is_not(self):
+        node, gate = self.cluster[0], self.cluster.dir / "background"
+        os.mkfifo(gate)
+        for key, code in ("stopped", 75), ("done", 0):
+            runner = self.start(node, "--key", key, then=f"(read line <{gate}; echo $line >>{self.log}) & echo $$ >{gate}.{key}")
+            shell = wait_until("the command runs", lambda key=key: run(["cat", f"{gate}.{key}"], check=False).out.strip())
+            wait_until("it has ended", lambda shell=shell: not os.path.exists(f"/proc/{shell}"))
+            if code:
+                runner.terminate()
+            else:
+                gate.write_text("late\n")
+            self.assertEqual(self.finish(runner)[0], [code])
+        self.assertEqual(self.runners()[-1], "late")
+        self.assertEqual(self.finish(self.start(node, "--key", "agent", then="setsid sleep 1000 &"))[0], [0])
+        node.ctl("once", self.job, "--dismiss")
+
+    def test_an_option_of_the_command_is_not_taken_away(self):
+        for command in ["once", self.job, "--key", "a"], ["lease", "run", self.job]:
+            answer = self.cluster[0].ctl(*command, "echo", "upgrade", "--yes", check=False)
+            self.assertEqual((answer.code, answer.out), (64, ""), answer.err)
+
+    def test_a_drained_node_says_why_it_waits(self):
+        node = self.cluster[0]
+        self.addCleanup(node.ctl, "node", "undrain")
+        node.ctl("node", "drain")
+        waiting = self.start(node, "--key", "a")
+        self.assertIn("this node is drained", waiting.stdout.readline())
+        node.ctl("node", "undrain")
+        self.assertEqual(self.finish(waiting)[0], [0])
+
+    @runs("to run it again: --rerun")
+    def test_a_failed_job_says_how_to_repeat_it(self):
+        command = "once", self.job, "--key", "a"
+        self.cluster[0].ctl(*command, "--", "false", check=False)
+        refused = self.cluster[0].ctl(*command, "--", "true", check=False)
+        self.assertEqual(self.cluster[0].ctl(*command, refused.err.split()[-1], "--", "echo", "ran").out, "ran\n")
+        mark_followed(refused.err)
 
     def test_a_drain_waits_for_the_job(self):
         first, second, _ = self.cluster
@@ -184,6 +224,8 @@ class Once(unittest.TestCase):
         self.assertIn(f"job '{self.job}'", first.ctl("can", "restart", check=False).out)
         wait_until("the job keeps its server a member",
                    lambda: f"job '{self.job}'" in second.ctl("can", "remove", first.peer_id, check=False).out)
+        removal = second.ctl("member", "remove", first.peer_id, "--admin-key", self.cluster.admin_key, "--yes", check=False)
+        self.assertEqual((removal.code, len(second.members())), (1, 3), removal.err)
         answer = first.ctl("node", "drain", "--wait", "--timeout", "3s", check=False)
         self.assertEqual(answer.code, 75, answer.err)
         self.assertIn(f"job '{self.job}' is still running", first.ctl("node", "drain").err)
@@ -235,7 +277,7 @@ class Once(unittest.TestCase):
 
     def test_the_same_local_time_further_west_is_the_same_run(self):
         node, lease = self.cluster[0], f"job.{self.job}"
-        node.ctl("once", self.job, "--within", "1h", "--", "true", env={"TZ": "EAST-2"})
+        node.ctl("once", self.job, "--within", "1h", "--", "echo", "ran", env={"TZ": "EAST-2"})
         key, started, rest = node.rpc("lease.value", lease=lease)["value"].split(" ", 2)
         node.ctl("lease", "run", lease, *LONG_TERM, "--", P2POSCTL, "--socket", node.socket, "lease", "value", lease,
                  "--set", f"{key} {int(started) - 7 * 3600 * 1000} {rest}\n")
@@ -264,6 +306,8 @@ class Once(unittest.TestCase):
         self.assertEqual(invoke("echo ran 2>&1 | cat").stdout, "")
         script = f"{P2POSCTL} --socket {self.cluster[0].socket} once {self.job} --key a -- echo ran; echo $?"
         self.assertEqual(run(["sh", "-c", f"sh -c '{script}' | cat"]).out, "0\n")
+        wrapped = run(["sh", "-c", f"timeout 1h flock {self.log} {script.partition(';')[0]} | cat"])
+        self.assertIn("its output here is empty", wrapped.err)
         for _ in range(2):
             self.assertEqual((invoke(f"sh -c 'echo ran >{self.log}'", "b").returncode, self.runners()), (0, ["ran"]))
         mark_followed(skipped.stderr)
