@@ -164,7 +164,7 @@ static void receive_response(
 	const struct mdns_socket *d, const struct ifaddrs *own, struct discovered_clusters *all, struct mdns_packet *p)
 {
 	uint8_t datagram[MDNS_PACKET_MAX + 1];
-	struct sockaddr_storage from = {0};
+	struct sockaddr_in6 from = {0}; /* large enough for both families */
 	socklen_t len = sizeof(from);
 	ssize_t n = recvfrom(d->fd, datagram, sizeof(datagram), 0, (struct sockaddr *)&from, &len);
 	struct discovered_cluster *c;
