@@ -167,16 +167,22 @@ static void a_control_socket_without_its_file_is_of_no_use(void **state)
 	tempdir_remove(&d);
 }
 
-static int binds_wildcard(void)
+static int binds_wildcard_stream(void)
 {
 	const struct maddr_ip any = {.family = 4, .port = addr.port};
 	struct tcp_listener *tcp = NULL;
+	struct loop *l;
+
+	return loop_new(&l) || tcp_listen(l, &any, &(struct tcp_listen_handler){0}, NULL, &tcp);
+}
+
+static int binds_wildcard_datagram(void)
+{
+	const struct maddr_ip any = {.family = 4, .port = addr.port};
 	struct udp_socket *udp = NULL;
 	struct loop *l;
 
-	if (loop_new(&l) || tcp_listen(l, &any, &(struct tcp_listen_handler){0}, NULL, &tcp))
-		return 1;
-	return udp_open(l, &any, &(struct udp_handler){0}, NULL, &udp) ? 2 : 0;
+	return loop_new(&l) || udp_open(l, &any, &(struct udp_handler){0}, NULL, &udp);
 }
 
 /* The parent keeps its copy open, as systemd does. */
@@ -186,9 +192,9 @@ static void a_socket_of_an_earlier_configuration_does_not_block_its_port(void **
 
 	(void)state;
 	fd = bound(AF_INET, SOCK_STREAM, false);
-	assert_int_equal(inheriting(fd, named("tcp", "127.0.0.1"), binds_wildcard), 0);
+	assert_int_equal(inheriting(fd, named("tcp", "127.0.0.1"), binds_wildcard_stream), 0);
 	fd = bound(AF_INET, SOCK_DGRAM, false);
-	assert_int_equal(inheriting(fd, named("udp", "127.0.0.1"), binds_wildcard), 0);
+	assert_int_equal(inheriting(fd, named("udp", "127.0.0.1"), binds_wildcard_datagram), 0);
 }
 
 int main(void)
