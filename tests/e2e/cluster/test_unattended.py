@@ -45,9 +45,9 @@ class Fleet(unittest.TestCase):
     def await_requests(self, count: int) -> None:
         wait_until("the requests", lambda: len(self.cluster[0].ask("invite.list")["invites"][0]["pending"]) == count)
 
-    def leave_and_die(self, nodes: list[Node]) -> None:
+    def leave_and_die(self, nodes: list[Node], *options: str) -> None:
         def leave(node: Node) -> None:
-            self.assertTrue(node.json("member", "leave", "--wait")["removed"])
+            self.assertTrue(node.json("member", "leave", "--wait", *options)["removed"])
             node.kill()
 
         with concurrent.futures.ThreadPoolExecutor(len(nodes)) as pool:
@@ -81,7 +81,7 @@ class Fleet(unittest.TestCase):
         self.cluster.wait_full()
         self.background(second, "lease", "run", "vip", "--term", "5s", "--", "sleep", "infinity", stderr=subprocess.DEVNULL)
         wait_until("it is held", lambda: second.rpc("lease.get", lease="vip")["here"] == "held")
-        self.leave_and_die([second])
+        self.leave_and_die([second], "--force")  # no other node waits for the lease
         self.assertIn("lease_given", second.log())
         self.assertNotIn("lease_lost", second.log())
         first.ctl("lease", "run", "job", "--term", "5s", "--", "true")
