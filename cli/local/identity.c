@@ -21,12 +21,11 @@
 
 /* ---- the key ---- */
 
-/* systemd passes the key to the service from the first of these directories that has it. The last one has the key
- * of a running service whose unit names another source. */
+/* systemd passes the key to the service from the first of these directories that has it. */
 static const char *find_credentials_dir(const struct place *p)
 {
-	static const char *const stores[] = {"/etc/credstore", "/run/credstore", "/usr/local/lib/credstore",
-		"/usr/lib/credstore", "/run/credentials/p2posd.service"};
+	static const char *const stores[] = {
+		"/etc/credstore", "/run/credstore", "/usr/local/lib/credstore", "/usr/lib/credstore"};
 	const char *given = getenv("CREDENTIALS_DIRECTORY");
 	char path[64];
 
@@ -77,6 +76,11 @@ int identity_find_peer(struct cli *c, const struct place *p, struct peer_id *ret
 	key_pair_deinit(&key);
 	json_decref(config);
 	return code;
+}
+
+bool identity_runs_with_credential(const struct place *p)
+{
+	return p->is_system && access("/run/credentials/p2posd.service/" NODE_KEY_CREDENTIAL_NAME, F_OK) == 0;
 }
 
 static struct peer_id find_peer_with(const struct place *p, struct secrets_opts opts)

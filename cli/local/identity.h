@@ -15,6 +15,8 @@ int identity_find_key(const struct place *p, const char *config_key, struct key_
 	enum node_key_source *ret_source, char why[SECRETS_WHY_SIZE]);
 /* Gets the peer ID of that key; none if there is no usable key. Returns 0 or the exit code. */
 int identity_find_peer(struct cli *c, const struct place *p, struct peer_id *ret, enum node_key_source *ret_source);
+/* Returns whether systemd has passed a key to the running service, from whichever source. Only root can tell. */
+bool identity_runs_with_credential(const struct place *p);
 /* Returns whether node.key has the key of `id`, whichever key the node runs with. */
 bool identity_is_in_key_file(const struct place *p, const struct peer_id *id);
 /* Returns 0, or the exit code if a credential would make the node run with another key than that of `id`. */

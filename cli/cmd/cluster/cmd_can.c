@@ -9,8 +9,11 @@
 
 #include "cli/cmd.h"
 #include "cli/cmd/cluster/older_daemon.h"
+#include "cli/local/identity.h"
 #include "cli/query.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
+#include "cli/supervisor/process/child.h"
 #include "cli/ui/out.h"
 #include "cli/ui/roles.h"
 #include "proto/lease/wire.h"
@@ -82,23 +85,39 @@ static int show_check(struct cli *c, json_t *take_check)
 	return code;
 }
 
-/* Names the holder of the restart lease in `reason`, which is empty if the lease is free. */
-static int describe_restart_holder(struct cli *c, char *reason, size_t size)
+/* Returns whether the restart lease is in the way, and then names its holder in `reason`. It is this node's turn if it
+ * holds the lease, but it cannot take it twice. */
+static bool describe_restart_holder(struct cli *c, char *reason, size_t size)
 {
-	json_t *r;
-	int code = rpc_call(c, "lease.get", json_pack("{s:s}", "lease", LEASE_RESTART), 0, &r);
-	const char *holder;
+	json_t *r = reply_try(c, "lease.get", json_pack("{s:s}", "lease", LEASE_RESTART));
+	const bool is_own_turn = strcmp(out_text(r, "here"), "held") == 0 && !cli_given(c, "hold");
+	const bool is_held = strcmp(out_text(r, "holder"), "-") != 0 && !is_own_turn;
 	char peer[OUT_WHO_SIZE];
 
-	reason[0] = '\0';
-	if (code)
-		return code;
-	holder = out_text(r, "holder");
-	if (strcmp(holder, "-") != 0)
+	if (is_held)
 		(void)snprintf(reason, size, "%s holds the restart lease for another %lld s",
 			out_who(c, r, "holder", peer), (out_number(r, "left_ms") + 999) / 1000);
 	json_decref(r);
-	return 0;
+	return is_held;
+}
+
+/* p2posd sees only its copy of a credential, and not the store from which systemd would take the next one. */
+static bool has_lost_credential(struct cli *c)
+{
+	char *const names_source[] = {"sh", "-c",
+		"\"$0\" cat p2posd.service | grep -Eq '^LoadCredential(Encrypted|=.*:)'", "systemctl", NULL};
+	enum node_key_source source;
+	struct peer_id id;
+	struct place p;
+	bool is_lost;
+
+	if (strcmp(rpc_socket_path(c), CLI_SOCKET_DEFAULT) != 0)
+		return false;
+	place_init(&p, NULL);
+	is_lost = identity_runs_with_credential(&p) && identity_find_peer(c, &p, &id, &source) == 0 &&
+		  peer_id_is_none(&id) && child_run(names_source, RPC_TIMEOUT_MS_DEFAULT).code == 1;
+	place_deinit(&p);
+	return is_lost;
 }
 
 /* Starts a background process that holds the restart lease for the duration `hold`. The command under the lease writes
@@ -146,15 +165,19 @@ static int check_restart(struct cli *c)
 	if (hold && (cli_duration_ms(hold, &ms) || ms < HOLD_MIN_MS || ms > HOLD_MAX_MS))
 		return out_fail(c, CLI_USAGE, "write it like 2m, from 5s to 5m",
 			"--hold must be a duration between 5s and 5m, not '%s'", hold);
+	if (has_lost_credential(c))
+		return show_refusal(c, "p2posd would not start again as this member: the credential p2pos.node-key is "
+				       "gone; copy it back from /run/credentials/p2posd.service");
 	code = ask_daemon(c, &check);
 	if (code)
 		return code;
+	if (is_safe(check) && describe_restart_holder(c, reason, sizeof(reason))) {
+		json_decref(check);
+		return show_refusal(c, reason);
+	}
 	if (!hold || !is_safe(check))
 		return show_check(c, check);
 	json_decref(check);
-	code = describe_restart_holder(c, reason, sizeof(reason));
-	if (code || *reason)
-		return code ? code : show_refusal(c, reason);
 	code = hold_restart_lease(c, hold, &held);
 	if (code)
 		return code;

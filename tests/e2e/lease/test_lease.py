@@ -211,6 +211,7 @@ class Leases(unittest.TestCase):
         wait_shown(b, "restart", a)
         refused = b.ctl("--json", "can", "upgrade", "--hold", "5s", check=False)
         self.assertEqual((refused.code, refused.json["can"]), (1, False))
+        self.assertEqual([node.ctl("can", "restart", check=False).code for node in (a, b)], [0, 1])
         a.ctl("lease", "release", "restart")
         c.kill()
         wait_until("one less", lambda: a.json("member", "list")["online"] == 2)
