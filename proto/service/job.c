@@ -376,6 +376,11 @@ void job_join_rerun(struct job_watch *w, const struct job_run *run, struct job_i
 		i->is_rerun = false;
 }
 
+bool job_is_superseded(const struct job_runs *runs, const struct job_run *run, const struct job_invocation *i)
+{
+	return has_key(i->key) && run != &runs->at[0] && runs->at[0].started_ms <= i->invoked_ms;
+}
+
 bool job_has_other_command(const struct job_runs *runs, const struct job_run *run, const struct job_invocation *i)
 {
 	if (run != &runs->at[0] || !runs->command[0])

@@ -104,6 +104,9 @@ bool job_may_be_evicted(struct job_watch *w, const struct job_runs *runs, const 
 /* Call it after every read too. An invocation with `is_rerun` loses that flag when another one has run the job since
  * its first read, so that several servers can be asked at once. `run` may be NULL. */
 void job_join_rerun(struct job_watch *w, const struct job_run *run, struct job_invocation *i);
+/* Whether another key had started after `run` when the invocation came. Going back to an old release looks like that.
+ */
+bool job_is_superseded(const struct job_runs *runs, const struct job_run *run, const struct job_invocation *i);
 /* Whether `run` is known to have had another command line. Two jobs may then have the same name. */
 bool job_has_other_command(const struct job_runs *runs, const struct job_run *run, const struct job_invocation *i);
 /* `run` may be NULL. Only the holder of the lease can tell that a started run has died. */

@@ -117,15 +117,19 @@ static int report_outcome(struct once *o, enum job_verdict verdict, const struct
 		return out_fail(o->c, run->exit_code, "to run it again: --rerun", "job '%s' failed on %s with exit code %d", o->name, node,
 			run->exit_code);
 	if (has_other_command && peer_id_eq(&run->node, &o->invocation.node))
-		return out_fail(o->c, CLI_FAILED, NULL,
-			"the command was not run, because job '%s' has already run on this node with another command "
-			"line; give each job its own name",
+		return out_fail(o->c, CLI_FAILED, "give each job its own name",
+			"the command was not run: job '%s' has already run on this node with another command line",
 			o->name);
 	if (output == JOB_OUTPUT_PRODUCT)
 		return out_fail(o->c, CLI_CANTCREAT,
 			"put the pipe or the redirection inside the job: sh -c 'COMMAND > FILE'",
 			"job '%s' has already run on %s, so its output here is empty; a log needs '2>&1' or '>>'",
 			o->name, node);
+	if (job_is_at_window_end(run, &o->invocation) && !job_is_in_other_zone(run, &o->invocation))
+		return out_fail(o->c, CLI_FAILED, OPTIONS_HINT,
+			"job '%s' was skipped, because it started on %s just under %s earlier; "
+			"set --within to half of the job's interval",
+			o->name, node, cli_value(o->c, "within"));
 	if (has_other_command) /* the arguments of one job may name the server, or the time */
 		out_note(o->c, "warning: job '%s' has already run on %s, but with another command line", o->name, node);
 	else if (job_is_in_other_zone(run, &o->invocation))
@@ -133,11 +137,9 @@ static int report_outcome(struct once *o, enum job_verdict verdict, const struct
 			"warning: job '%s' was skipped, because it started on %s at the same local time; "
 			"give all servers the same time zone",
 			o->name, node);
-	else if (job_is_at_window_end(run, &o->invocation))
-		out_note(o->c,
-			"warning: job '%s' was skipped, because it started on %s just under %s earlier; "
-			"set --within to half of the job's interval",
-			o->name, node, cli_value(o->c, "within"));
+	else if (job_is_superseded(&o->runs, run, &o->invocation))
+		out_note(o->c, "warning: job '%s' was skipped, because key '%s' has run on %s before the last key",
+			o->name, cli_value(o->c, "key"), node);
 	else if (o->c->tty || output == JOB_OUTPUT_LOG)
 		out_note(o->c, "job '%s' has already run on %s", o->name, node);
 	return CLI_OK;

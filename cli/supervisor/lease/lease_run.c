@@ -290,14 +290,11 @@ static int finish_command(struct run *r)
 		out_note(r->c, "the lease '%s' was lost, so the command was stopped", r->o->lease);
 	else if (result->was_killed)
 		out_note(r->c, "the command was killed; lease '%s' will expire", r->o->lease);
+	else if (result->was_stopped && !r->was_signalled && code == 0 && !r->o->on_ended)
+		out_note(r->c, "lease '%s' was handed over, so the command was stopped", r->o->lease);
 	/* A command may exit with 0 on a signal, although it has not done its work. */
-	if (!r->o->on_ended && code == 0 && is_lost)
-		return CLI_TEMPFAIL;
-	if (!r->o->on_ended && code == 0 && result->was_stopped && !r->was_signalled)
-		return out_fail(r->c, CLI_TEMPFAIL, NULL, "lease '%s' was handed over, so the command was stopped",
-			r->o->lease);
 	if (!r->o->on_ended)
-		return code;
+		return code == 0 && result->was_stopped && !r->was_signalled ? CLI_TEMPFAIL : code;
 	if (is_lost || result->was_stopped || result->helper_died || (r->was_asked_to_end && code == 0))
 		return r->o->on_ended(r->o->arg, code, true, true);
 	r->has_ended = true;

@@ -75,15 +75,15 @@ class Once(unittest.TestCase):
         late.ctl("once", self.job, "--forget")
         self.assertIsNone(self.listed())
 
-    def test_a_skip_at_the_end_of_the_window_warns(self):
+    def test_a_skip_at_the_end_of_the_window_fails(self):
         first, second, _ = self.cluster
         lease = f"job.{self.job}"
         record = f"- {int(time.time() - 3600 + 89) * 1000} ended 0 0 0 {first.peer_id}\n"
         first.ctl("lease", "run", lease, *LONG_TERM, "--",
                   P2POSCTL, "--socket", first.socket, "lease", "value", lease, "--set", record)
         codes, [text] = self.finish(self.start(second, "--within", "1h"))
-        self.assertEqual((codes, self.runners()), ([0], []), text)
-        self.assertRegex(text, "warning: .* was skipped, .* set --within to half")
+        self.assertEqual((codes, self.runners()), ([1], []), text)
+        self.assertRegex(text, "was skipped, .* set --within to half")
         self.assertEqual(self.finish(self.start(second, "--within", "30m")), ([0], [""]))
         self.assertEqual(self.runners(), [second.name])
 
@@ -170,12 +170,20 @@ class Once(unittest.TestCase):
         self.cluster[0].ctl("once", self.job, "--dismiss")
         self.assertNotIn("--dismiss", self.finish(self.start(self.cluster[1], "--key", "SIGHUP"))[1][0])
 
+    def test_going_back_to_an_earlier_key_is_not_silent(self):
+        answers = [self.cluster[0].ctl("once", self.job, "--key", key, "--", "echo", key) for key in ("v1", "v2", "v2", "v1")]
+        self.assertEqual([(a.out, "was skipped" in a.err) for a in answers],
+                         [("v1\n", False), ("v2\n", False), ("", False), ("", True)])
+
+    @runs("give each job its own name")
     def test_two_jobs_with_one_name_are_noticed(self):
         first, second, _ = self.cluster
         for node, word, code in (first, "a", 0), (first, "a", 0), (second, "b", 0), (first, "b", 1):
             answer = node.ctl("once", self.job, "--within", "1h", "--", "echo", word, check=False)
             self.assertEqual(answer.code, code, answer.err)
             self.assertEqual("another command line" in answer.err, word == "b")
+        self.assertEqual(first.ctl("once", f"{self.job}2", "--within", "1h", "--", "echo", "b").out, "b\n")
+        mark_followed(answer.err)
         self.assertEqual(["no recorded runs" in first.ctl("once", self.job, "--forget").err for _ in range(2)], [False, True])
 
     def test_background_work_is_part_of_the_job_but_a_daemon_is_not(self):
