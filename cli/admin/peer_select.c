@@ -56,7 +56,7 @@ static int refuse_typo(struct cli *c, const char *arg, const json_t *peers)
 		if (short_id_is_mistyped(bytes_str(arg), id))
 			meant = id;
 	}
-	return meant ? out_fail(c, CLI_USAGE, NULL, MISTYPED, arg, meant) : 0;
+	return meant ? out_fail(c, CLI_USAGE, "copy the ID again", MISTYPED, arg, meant) : 0;
 }
 
 /* `ids` are sorted. */
@@ -371,7 +371,7 @@ static int find_successor(struct cli *c, const struct view_member *old, const ch
 		return code;
 	id = json_string_value(json_array_get(to, 0));
 	if (id && short_id_is_mistyped(bytes_str(id), old->peer_id))
-		return out_fail(c, CLI_USAGE, NULL, MISTYPED, id, old->peer_id);
+		return out_fail(c, CLI_USAGE, "copy the ID again", MISTYPED, id, old->peer_id);
 	if (id && c->argc > 1 && rpc_try(c, "member.get", json_pack("{s:s}", "peer", id), 0, &member, reason) == 0)
 		return refuse_member(c, old, member);
 	if (!id || peer_id_parse(bytes_str(id), &peer))

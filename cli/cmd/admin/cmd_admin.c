@@ -142,7 +142,8 @@ static int check_proof_output(struct cli *c, const char *out, const struct admin
 
 	buf_deinit(&text);
 	if (is_other)
-		return out_fail(c, CLI_CANTCREAT, NULL, "%s has the proof of another admin, and was not replaced", out);
+		return out_fail(c, CLI_CANTCREAT, "choose another file",
+			"%s has the proof of another admin, and was not replaced", out);
 	return secret_check_output(c, out, BYTES_NONE, BYTES_NONE);
 }
 

@@ -242,9 +242,10 @@ static int add_key(struct collection *k)
 	struct peer_id id;
 	int code = identity_find_peer(k->c, &k->place, &id, &source);
 
-	if (!code && source == NODE_KEY_FILE && peer_id_is_none(&id) && access(k->place.node_key, F_OK) != 0)
-		return out_fail(k->c, CLI_NOINPUT, NULL,
-			"no backup was written: %s is missing, and CREDENTIALS_DIRECTORY names no other node key",
+	if (!code && source == NODE_KEY_FILE && access(k->place.node_key, F_OK) != 0 &&
+		!identity_runs_with_credential(&k->place))
+		return out_fail(k->c, CLI_FAILED, "put it back, or set CREDENTIALS_DIRECTORY as for p2posd",
+			"no backup was written: %s is missing",
 			k->place.node_key);
 	if (!code && (source == NODE_KEY_FILE || identity_is_in_key_file(&k->place, &id)))
 		code = add_state_file(k, BACKUP_KEY);
@@ -353,18 +354,20 @@ static int pipe_archive(struct cli *c, struct bytes archive)
 {
 	const int64_t until_ms = cli_clock_ms() + READ_MS;
 	struct pollfd out = {.fd = STDOUT_FILENO};
+	int unread, err = fwrite(archive.at, 1, archive.len, stdout) == archive.len && fflush(stdout) == 0 ? 0 : errno;
 	struct stat st;
-	int unread;
+	const bool is_pipe = fstat(out.fd, &st) == 0 && S_ISFIFO(st.st_mode);
 
-	if (fwrite(archive.at, 1, archive.len, stdout) != archive.len || fflush(stdout) != 0)
-		return out_fail(c, CLI_IOERR, NULL, "the backup was not saved: %s", strerror(errno));
-	while (fstat(out.fd, &st) == 0 && S_ISFIFO(st.st_mode) && ioctl(out.fd, FIONREAD, &unread) == 0 && unread > 0) {
-		if (out.revents & POLLERR)
-			return out_fail(c, CLI_IOERR, NULL, "the backup was not saved: %s", strerror(EPIPE));
+	while (!err && is_pipe && ioctl(out.fd, FIONREAD, &unread) == 0 && unread > 0) {
 		if (cli_clock_ms() >= until_ms)
 			return 0;
+		err = out.revents & POLLERR ? EPIPE
+					    : 0; /* as of the last turn, so the reader has left with bytes unread */
 		(void)poll(&out, 1, 10);
 	}
+	if (err)
+		return out_fail(c, CLI_IOERR, is_pipe ? "check the program that reads the pipe" : NULL,
+			"the backup was not saved: %s", strerror(err));
 	backup_report_saved(c);
 	return 0;
 }

@@ -211,7 +211,7 @@ static int keep_node_key(struct cli *c, const struct edit *e, const struct confi
 	if (place_init_from_config(&p, e->path) && !new->node_private_key[0])
 		code = identity_move_key(c, &p, old->node_private_key);
 	else if (p.dir || e->of_node)
-		code = out_fail(c, CLI_CANTCREAT, NULL,
+		code = out_fail(c, CLI_CANTCREAT, "keep that key in the new configuration",
 			"nothing was changed: the node would lose its key, which is node_private_key in %s", e->path);
 	place_deinit(&p);
 	return code;

@@ -322,9 +322,8 @@ static int require_key(struct restore *r)
 
 	if (code || !peer_id_is_none(&id))
 		return code;
-	return out_fail(r->c, CLI_CONFIG, NULL,
-		"the files are restored, but the backup lacks the node key; put it back as the credential "
-		"p2pos.node-key or as %s, and repeat this command",
+	return out_fail(r->c, CLI_CONFIG, "put it back, and repeat this command",
+		"the files are restored, but the node key is missing: the credential p2pos.node-key, or %s",
 		r->place.node_key);
 }
 

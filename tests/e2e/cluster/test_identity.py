@@ -1,12 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Which key a node runs with, which cluster its directory belongs to, and which snapshot is current."""
 import json
+import pathlib
 import struct
 import tarfile
+import tempfile
 import unittest
 
-from lib.advice import Console
-from p2pos import P2POSD, Cluster, Node, ctl, fault_library, run, wait_until
+from lib.advice import Console, mark_followed, runs
+from lib.containers import Container, install_into
+from p2pos import P2POSD, Cluster, Net, Node, ctl, fault_library, run, wait_until
 
 RENEW = "p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof"
 
@@ -84,6 +87,7 @@ class Mistakes(unittest.TestCase):
                 answer = ctl("init", "--cluster", "demo", "--data-dir", c.dir / "rebuilt", "--out", keys, check=False)
                 self.assertEqual((answer.code, "already founded" in answer.err), (73, True), answer.err)
 
+    @runs("copy the ID again")
     def test_a_mistyped_peer_id_changes_nothing(self) -> None:
         def mistype(peer: str) -> str:
             return peer[:-1] + ("x" if peer[-1] != "x" else "y")
@@ -96,6 +100,8 @@ class Mistakes(unittest.TestCase):
                          ("member", "replace", c[1].peer_id, typo, *sign), ("admin", "revoke", mistype(admin), *revoke)):
                 answer = node.ctl(*args, "--yes", check=False)
                 self.assertEqual((answer.code, "is mistyped" in answer.err), (64, True), answer.err)
+            node.ctl("admin", "revoke", admin, *revoke, "--dry-run")
+            mark_followed(answer.err)
             unknown = ctl("key", "generate", "--out", c.dir / "unknown.key", "--field", "peer_id").out.strip()
             self.assertIn("never seen", node.ctl("admin", "revoke", unknown, *revoke, "--yes").err)
 
@@ -113,6 +119,7 @@ class Mistakes(unittest.TestCase):
             node.ctl("member", "replace", name, *sign)
             self.assertEqual(set(node.members()), {node.peer_id, c[1].peer_id, rebuilt.peer_id})
 
+    @runs("choose another file")
     def test_a_renewal_does_not_replace_the_proof_of_another_admin(self) -> None:
         with Cluster(1) as c:
             c[0].init()
@@ -122,6 +129,8 @@ class Mistakes(unittest.TestCase):
             answer = ctl("admin", "proof", "renew", f"@{c.dir}/alice/admin.proof", *system, "--out", keys / "admin.proof",
                          check=False)
             self.assertEqual((answer.code, (keys / "admin.proof").read_text()), (73, before), answer.err)
+            ctl("admin", "proof", "renew", f"@{c.dir}/alice/admin.proof", *system, "--out", c.dir / "other.proof")
+            mark_followed(answer.err)
 
     def test_listening_only_on_an_absent_address_is_a_problem(self) -> None:
         with Cluster(1) as c:
@@ -141,6 +150,7 @@ class Mistakes(unittest.TestCase):
 
 
 class Key(unittest.TestCase):
+    @runs("keep that key in the new configuration")
     def test_join_keeps_the_key_of_the_configuration(self) -> None:
         with Cluster(2) as c:
             join, node = c[0].init()["join"], c[1]
@@ -153,27 +163,47 @@ class Key(unittest.TestCase):
             self.assertEqual(node.start().json("node", "id")["peer_id"], keys["NODE_PEER_ID"])
             self.assertFalse((node.dir / "node.key").exists())
             ctl("key", "generate", "--out", c.dir / "other.key")
-            self.assertEqual(node.ctl("config", "set", "node_private_key", f"@{c.dir}/other.key", check=False).code, 73)
+            refused = node.ctl("config", "set", "node_private_key", f"@{c.dir}/other.key", check=False)
+            self.assertEqual(refused.code, 73)
+            node.ctl("config", "set", "node_private_key", "-", stdin=keys["NODE_PRIV_B64"])
+            mark_followed(refused.err)
             node.ctl("config", "unset", "node_private_key")
             node.stop()
             self.assertEqual(node.start().json("node", "id")["peer_id"], keys["NODE_PEER_ID"])
 
+    @runs("put it back, or set CREDENTIALS_DIRECTORY as for p2posd", "put it back, and repeat this command")
     def test_backup_and_restore_know_the_credential(self) -> None:
         with Cluster(1) as c:
             node, env = c.form()[0], {"CREDENTIALS_DIRECTORY": str(c.dir)}
             key, credential, archive = node.dir / "node.key", c.dir / "p2pos.node-key", c.dir / "backup.tar.gz"
             key.rename(credential)
-            self.assertEqual(node.ctl("node", "backup", archive, check=False).code, 66)
+            refused = node.ctl("node", "backup", archive, check=False)
+            self.assertEqual(refused.code, 1)
+            mark_followed(refused.err)
             ctl("key", "generate", "--out", key)  # unused beside the credential
             self.assertIn("lacks the node key", node.ctl("node", "backup", archive, env=env).err)
             with tarfile.open(archive) as tar:
                 self.assertNotIn("state/node.key", tar.getnames())
             restore = "node", "restore", archive, "--data-dir", c.dir / "keyless"
-            self.assertEqual(ctl(*restore, check=False).code, 78)
+            refused = ctl(*restore, check=False)
+            self.assertEqual(refused.code, 78)
             ctl(*restore, env=env)
+            mark_followed(refused.err)
             key.replace(credential)
             refused = ctl("node", "restore", archive, "--data-dir", c.dir / "restored", env=env, check=False)
             self.assertEqual((refused.code, (c.dir / "restored").exists()), (78, False), refused.err)
+
+
+class Credential(unittest.TestCase):
+    def test_a_restart_is_refused_while_the_credential_store_lacks_the_key(self) -> None:
+        net, tmp = self.enterContext(Net(1)), pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        server = self.enterContext(Container("web1", net.names[0], tmp / "web1", install_into(tmp)))
+        server.wait_for_boot()
+        server.do("p2posctl init --cluster demo && mkdir -p /etc/credstore && "
+                  "mv /var/lib/p2pos/node.key /etc/credstore/p2pos.node-key && systemctl start p2posd")
+        server.do("! p2posctl can upgrade | grep credential && rm /etc/credstore/p2pos.node-key")
+        server.do("p2posctl can upgrade | grep 'p2pos.node-key is gone' && p2posctl node backup /root/backup")
+        server.do("cp /run/credentials/p2posd.service/p2pos.node-key /etc/credstore && ! p2posctl can upgrade | grep credential")
 
 
 class RunningNode(unittest.TestCase):

@@ -101,9 +101,10 @@ class Archives(Formed):
             os.truncate(services / "web.json", (1 << 30) + 1)
             self.assertIn("exceeds the limit", node.ctl("node", "backup", archive, check=False).err)
             (services / "web.json").write_text(DEFINITION)
-            (node.dir / "node.key").unlink()
+            (node.dir / "node.key").rename(node.dir / "p2pos.node-key")
             node.configure(wss={"cert": "site.crt", "key": "site.key"})
-            self.assertRegex(node.ctl("node", "backup", archive).err, r"(?s)lacks the node key.*lacks site\.crt")
+            self.assertRegex(node.ctl("node", "backup", archive, env={"CREDENTIALS_DIRECTORY": str(node.dir)}).err,
+                             r"(?s)lacks the node key.*lacks site\.crt")
 
 
 class Voter(unittest.TestCase):

@@ -74,13 +74,16 @@ class Reports(unittest.TestCase):
             c[0].ctl("db", "backup", c.dir / "third")
             self.assertIsNone(find_problem(c[0], "backup_outdated"))
 
+    @runs("check the program that reads the pipe")
     def test_a_backup_to_a_pipe_counts_only_if_it_was_read(self) -> None:
         with Cluster(3) as c:
             grow(c)
             for count, code in (1, 74), (-1, 0):
                 command = [P2POSCTL, "--socket", c[0].socket, "node", "backup", "-"]
-                with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, bufsize=0) as backup:
+                with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0) as backup:
                     backup.stdout.read(count)
+                    backup.stdout.close()
+                    mark_followed(backup.stderr.read().decode())
                 self.assertEqual(backup.returncode, code)
                 self.assertEqual(find_problem(c[0], "backup_outdated") is None, code == 0)
 
