@@ -1016,7 +1016,8 @@ purge() {
     /etc/needrestart/conf.d/p2pos.conf.rpmnew /etc/needrestart/conf.d/p2pos.conf.rpmsave \
     $(find /etc/systemd/system -name 'p2pos[d-]*' -xtype l 2>/dev/null) \
     $(find /var/lib/systemd/deb-systemd-helper-enabled -name 'p2pos[d-]*' 2>/dev/null) \
-    "$CACHE" "$RUN" "$RUN-readers" "$RUN"-postgres-[0-9]* "$LOG" /etc/apt/preferences.d/p2pos-backports \
+    "$CACHE" "$RUN" "$RUN-readers" "$RUN"-postgres-[0-9]* "$RUN"-units.lock "$RUN"-reboot.lock \
+    /var/lib/p2pos-reboot.json "$LOG" /etc/apt/preferences.d/p2pos-backports \
     /etc/apt/sources.list.d/p2pos-backports.list /etc/apt/sources.list.d/p2pos-backports.sources; do
     [ -e "$path" ] || [ -L "$path" ] || continue
     if [ ! -L "$path" ] && mountpoint -q "$path" 2>/dev/null; then # it can only be emptied
