@@ -186,6 +186,8 @@ static bool parse_optional_field(struct bytes field, struct job_run *run, struct
 	run->is_dismissed |= bytes_eq(field, BYTES_LIT("d"));
 	if (bytes_starts(field, BYTES_LIT("z")))
 		return parse_zone(bytes_from(field, 1), run);
+	if (bytes_starts(field, BYTES_LIT("l")))
+		return parse_number(bytes_from(field, 1), TIME_MS_MAX, &run->late_ms);
 	if (bytes_starts(field, BYTES_LIT("c")))
 		return text_copy(runs->command, JOB_COMMAND_SIZE, bytes_from(field, 1));
 	if (bytes_starts(field, BYTES_LIT("h")))
@@ -252,6 +254,8 @@ static void print_runs(struct buf *out, const struct job_runs *runs)
 			peer_id_text(&r->node, node), r->will_retry ? " r" : "", r->is_dismissed ? " d" : "");
 		if (r->has_zone)
 			(void)buf_printf(out, " z%d", r->zone_min);
+		if (r->late_ms > 0)
+			(void)buf_printf(out, " l%lld", (long long)r->late_ms);
 		if (i == 0)
 			print_history(out, runs);
 	}
@@ -304,6 +308,28 @@ static bool is_same_local_time(const struct job_runs *runs, const struct job_run
 	return interval_min > 0 && shift_min % interval_min != 0;
 }
 
+/* A run that started late, or a rerun, must not swallow the next scheduled one. But it serves those that waited for it.
+ */
+static int64_t find_window_end_ms(const struct job_run *r, const struct job_invocation *i)
+{
+	const int64_t late_ms = i->is_rerun ? 0 : r->late_ms;
+
+	return r->started_ms + (late_ms < i->within_ms ? i->within_ms - late_ms : 0);
+}
+
+static int64_t measure_lateness_ms(const struct job_run *replaced, const struct job_invocation *i, int64_t now_ms)
+{
+	const int64_t waited_ms = now_ms - i->invoked_ms;
+
+	if (has_key(i->key))
+		return 0;
+	if (i->is_rerun && replaced && replaced->started_ms <= now_ms)
+		return now_ms - replaced->started_ms + replaced->late_ms;
+	if (i->is_rerun)
+		return i->within_ms;
+	return waited_ms > JITTER_MS || waited_ms > i->within_ms / 2 ? waited_ms : 0;
+}
+
 /* An invocation that has waited joins the first run whose window had not closed when it was made. A run that a wrong
  * clock has dated beyond the window is ignored, or it would suppress the job until that date. */
 struct job_run *job_find_run(struct job_runs *runs, const struct job_invocation *i, int64_t now_ms)
@@ -316,7 +342,7 @@ struct job_run *job_find_run(struct job_runs *runs, const struct job_invocation 
 		if (strcmp(r->key, i->key) != 0)
 			continue;
 		if (has_key(i->key) ||
-			(i->invoked_ms < r->started_ms + i->within_ms && r->started_ms <= now_ms + i->within_ms))
+			(i->invoked_ms < find_window_end_ms(r, i) && r->started_ms <= now_ms + i->within_ms))
 			return r;
 		if (is_same_local_time(runs, r, i))
 			in_other_zone = r;
@@ -333,9 +359,10 @@ bool job_is_in_other_zone(const struct job_run *run, const struct job_invocation
 
 bool job_is_at_window_end(const struct job_run *run, const struct job_invocation *i)
 {
-	int64_t left_ms = run->started_ms + i->within_ms - i->invoked_ms;
+	int64_t left_ms = find_window_end_ms(run, i) - i->invoked_ms;
 
-	return !has_key(i->key) && left_ms <= i->within_ms / 4 && left_ms <= JITTER_MS;
+	return !has_key(i->key) && i->invoked_ms > run->started_ms && left_ms <= i->within_ms / 4 &&
+	       left_ms <= JITTER_MS;
 }
 
 /* Runs are evicted in order. So if the anchor is still listed, so is every run that has started since the last read.
@@ -424,6 +451,7 @@ struct job_run *job_start(struct job_runs *runs, struct job_run *run, const stru
 	struct job_run next = {.started_ms = now_ms > 0 ? now_ms : 0, .has_zone = !has_key(i->key)};
 
 	memcpy(next.key, i->key, sizeof(next.key));
+	next.late_ms = measure_lateness_ms(run, i, now_ms);
 	next.zone_min = next.has_zone ? i->zone_min : 0;
 	job_abandon(runs);
 	if (run && !i->is_rerun)

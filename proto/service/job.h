@@ -3,10 +3,10 @@
  *
  * The last runs of the job NAME are the stored value of the lease job.NAME, one line each, newest first:
  *
- *   KEY STARTED_MS STATE DURATION_MS EXIT_CODE FAILURES NODE [r] [d] [zMINUTES] [cHASH] [hTEXT] [fBASE64]
+ *   KEY STARTED_MS STATE DURATION_MS EXIT_CODE FAILURES NODE [r] [d] [zMINUTES] [lMS] [cHASH] [hTEXT] [fBASE64]
  *
- * Each optional field begins with a letter: `will_retry`, `is_dismissed`, `zone_min`, and on the first line
- * `command` and the two parts of the history. Earlier releases know at most the first, and drop the others when
+ * Each optional field begins with a letter: `will_retry`, `is_dismissed`, `zone_min`, `late_ms`, and on the first
+ * line `command` and the two parts of the history. Earlier releases know at most the first, and drop the others when
  * they write.
  *
  * The history remembers every key in constant space. A key that is not listed has certainly not run if it is higher
@@ -33,6 +33,7 @@ enum job_state {
 struct job_run {
 	char key[JOB_KEY_SIZE];
 	int64_t started_ms; /* of its first attempt, on the wall clock */
+	int64_t late_ms;    /* by so much, that start followed the invocation from which its window counts; often 0 */
 	enum job_state state;
 	int64_t duration_ms; /* of its last attempt */
 	int exit_code, failures;

@@ -352,6 +352,23 @@ static void reruns_that_overlap_are_one_run(void **state)
 	assert_int_equal(job_decide(&runs.at[0], &after), JOB_RUN);
 }
 
+static void a_late_run_or_a_rerun_does_not_swallow_the_next_one(void **state)
+{
+	struct job_invocation rerun = within_an_hour(NIGHT + 47 * HOUR + HOUR / 2);
+
+	(void)state;
+	assert_int_equal(invoke(within_an_hour(NIGHT), NIGHT + 23 * HOUR + HOUR / 2, 0), JOB_RUN);
+	assert_int_equal(invoke(within_an_hour(NIGHT + 1), NIGHT + 24 * HOUR, 0), JOB_SUCCEEDED);
+	assert_int_equal(invoke(within_an_hour(NIGHT + 24 * HOUR), NIGHT + 24 * HOUR, 1), JOB_RUN);
+	rerun.is_rerun = true;
+	assert_int_equal(invoke(rerun, rerun.invoked_ms, 0), JOB_RUN);
+	assert_int_equal(invoke(within_an_hour(NIGHT + 48 * HOUR), NIGHT + 48 * HOUR, 1), JOB_RUN);
+	rerun.invoked_ms = NIGHT + 48 * HOUR + HOUR / 2; /* within the window, which stays as it is */
+	assert_int_equal(invoke(rerun, rerun.invoked_ms, 0), JOB_RUN);
+	assert_int_equal(invoke(within_an_hour(NIGHT + 49 * HOUR - 1), NIGHT + 49 * HOUR, 0), JOB_SUCCEEDED);
+	assert_int_equal(invoke(within_an_hour(NIGHT + 49 * HOUR), NIGHT + 49 * HOUR, 0), JOB_RUN);
+}
+
 static void other_text_is_refused(void **state)
 {
 	static const char *const heads[] = {"- 1 done 1 0 0", "- -1 ended 1 0 0", "- 1 ended 1 256 0", "- 1 ended 1 0",
@@ -407,6 +424,7 @@ int main(void)
 		TEST(a_started_run_has_failed_once_its_node_has_lost_the_lease),
 		TEST(an_outdated_copy_shows_no_failure_after_the_success),
 		TEST(reruns_that_overlap_are_one_run),
+		TEST(a_late_run_or_a_rerun_does_not_swallow_the_next_one),
 		TEST(other_text_is_refused),
 		TEST(only_the_end_of_the_window_suggests_a_skipped_run),
 	};
