@@ -61,7 +61,7 @@ bool consequence_is_outage(const char *type)
 {
 	static const enum consequence_type outages[] = {CONSEQUENCE_LOCKS_OUT_QUORUM, CONSEQUENCE_NO_STANDBY,
 		CONSEQUENCE_SERVICE_CUT_OFF, CONSEQUENCE_COMMITS_BLOCKED, CONSEQUENCE_LOSES_RESOURCES,
-		CONSEQUENCE_SERVICE_STOPS, CONSEQUENCE_JOB_RUNNING};
+		CONSEQUENCE_SERVICE_STOPS, CONSEQUENCE_JOB_RUNNING, CONSEQUENCE_LOSES_QUORUM};
 
 	for (size_t i = 0; i < sizeof(outages) / sizeof(outages[0]); i++)
 		if (strcmp(type, type_names[outages[i]]) == 0)

@@ -92,6 +92,28 @@ static void predict_unusable_voters(
 	free(after.servers);
 }
 
+static bool has_quorum_without_drained(const struct node_facts *f)
+{
+	size_t available = 0;
+
+	for (size_t i = 0; i < f->server_count; i++)
+		available +=
+			f->servers[i].votes[ELECTORATE_MEMBERS] && f->servers[i].is_online && !f->servers[i].is_drained;
+	return available >= node_facts_quorum(f, ELECTORATE_MEMBERS);
+}
+
+/* A drained voter has been told that it may stop at any time. */
+static void predict_drained_voters(
+	struct consequences *list, const struct operation_change *ch, const struct node_facts *f)
+{
+	struct node_facts after = apply_change(&ch->members, f);
+
+	if (has_quorum_without_drained(f) && !has_quorum_without_drained(&after))
+		consequences_add(list, CONSEQUENCE_LOSES_QUORUM, SEVERITY_WARNING, NULL,
+			"the quorum would depend on a drained voter, which may stop at any time");
+	free(after.servers);
+}
+
 static struct service_forecast forecast_present(const struct node_facts *f, const struct service_facts *s)
 {
 	enum presence *presence = forecast_new_presence(f);
@@ -248,6 +270,8 @@ void consequences_predict_change(struct consequences *list, const struct operati
 			"them first, and remove the old voters in a second change");
 	if (e->quorum.is_kept && f->voter_count[ELECTORATE_LEASES] > 0)
 		predict_unusable_voters(list, ch, f);
+	if (e->quorum.is_kept)
+		predict_drained_voters(list, ch, f);
 	if (e->quorum.cut_off)
 		consequences_add(list, CONSEQUENCE_REMOVES_ONLY_RELAY, SEVERITY_WARNING, NULL,
 			"%zu member%s would be cut off from the others, with no relay between them", e->quorum.cut_off,

@@ -202,11 +202,14 @@ static int check_running_work(struct cli *c, const json_t *plan)
 {
 	const json_t *warning = find_warning(plan, "job_running");
 
+	if (!warning)
+		warning = find_warning(plan, "loses_quorum");
 	if (!warning && find_warning(plan, "removes_lease_holder"))
 		warning = find_warning(plan, "service_stops");
 	if (!warning || !c->yes || cli_given(c, "force"))
 		return CLI_OK;
-	return out_fail_error(c, RPC_ERR_OUTAGE, NULL, NULL, "nothing was changed: %s", out_text(warning, "text"));
+	return out_fail_error(c, RPC_ERR_OUTAGE, rpc_error_find(RPC_ERR_OUTAGE)->hint, NULL, "nothing was changed: %s",
+		out_text(warning, "text"));
 }
 
 int change_review(struct cli *c, const json_t *plan, bool is_approved)
