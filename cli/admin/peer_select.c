@@ -237,9 +237,12 @@ static int resolve_request(struct cli *c, const char *arg, const json_t *request
 	}
 	if (json_array_size(found) > 1)
 		return refuse_ambiguous(c, arg, found, advice);
-	if (advice && !json_array_size(found))
-		out_note(c, "%s is a member, and no new server has asked to join under that name yet; %s", arg, advice);
-	else if (members && !json_array_size(found) && is_unknown_name(members, arg))
+	if (advice && !json_array_size(found)) {
+		json_decref(found);
+		return out_fail(c, CLI_TEMPFAIL, advice,
+			"%s is a member, and no new server has asked to join under that name yet", arg);
+	}
+	if (members && !json_array_size(found) && is_unknown_name(members, arg))
 		out_note(c, "no server has asked to join as %s; %s", arg, LIST_REQUESTS);
 	json_array_append_new(to, json_array_size(found) ? json_incref(json_array_get(found, 0)) : json_string(arg));
 	json_decref(found);

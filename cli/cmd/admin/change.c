@@ -363,7 +363,8 @@ static int check_renewal(struct run *r, const json_t *plan, const struct draft *
 	/* `member re-sign` puts the members under another proof. With --force, it resets blocked lease voters. */
 	code = draft_read_admin(r->c, d, &r->change->admin);
 	*ret = cli_given(r->c, "force") || !d->has_snapshot ||
-	       memcmp(d->snapshot.proof.sig.at, proof->sig.at, sizeof(proof->sig.at)) != 0;
+	       memcmp(d->snapshot.proof.sig.at, proof->sig.at, sizeof(proof->sig.at)) != 0 ||
+	       reset_is_revoked(&d->snapshot.reset, &proof->peer); /* the signing step refuses that */
 	return code;
 }
 

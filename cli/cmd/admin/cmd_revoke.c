@@ -189,10 +189,15 @@ static int select_admin(struct cli *c, struct revoke_command *v)
 	json_t *admins = collect_admins(v), *ids = NULL;
 	int code = peer_select_from(c, admins, &ids);
 	char id[PEER_ID_TEXT_SIZE];
+	struct peer_id system;
 
 	if (!code && peer_id_parse(bytes_str(json_string_value(json_array_get(ids, 0))), &v->revocation.admin))
 		code = out_fail(c, CLI_USAGE, "give the full peer ID, or list the known admins: p2posctl admin list",
 			"'%s' is not an admin known to this node", c->argv[0]);
+	key_pair_peer_id(v->system, &system);
+	if (!code && peer_id_eq(&system, &v->revocation.admin) && !is_listed(admins, peer_id_text(&system, id)))
+		code = out_fail(c, CLI_USAGE, "give the full peer ID, or list the known admins: p2posctl admin list",
+			"'%s' is the system key, not an admin", c->argv[0]);
 	if (!code && snapshot_has_member(&v->current, &v->revocation.admin))
 		code = check_member(c, admins, &v->revocation.admin);
 	else if (!code && !is_listed(admins, peer_id_text(&v->revocation.admin, id)))

@@ -39,6 +39,7 @@ class StartOver(unittest.TestCase):
         node.stop()
         node.start()
         self.assertLessEqual({"p2pos.db", "p2pos.floor"}, set(list_former(node)))
+        wait_until("it asks to join", lambda: node.peer_id in self.new[0].ctl("--json", "member", "pending").out)
         self.new.approve(node.peer_id)
         self.assertEqual(self.join_and_wait("2m"), 0)
         node.ctl("once", "migrate", "--key", "v1", "--", "touch", ran)
@@ -102,8 +103,12 @@ class Mistakes(unittest.TestCase):
                 self.assertEqual((answer.code, "is mistyped" in answer.err), (64, True), answer.err)
             node.ctl("admin", "revoke", admin, *revoke, "--dry-run")
             mark_followed(answer.err)
+            system = ctl("key", "show-id", revoke[1], "--field", "peer_id").out.strip()
+            self.assertIn("is the system key", node.ctl("admin", "revoke", system, *revoke, "--yes", check=False).err)
             unknown = ctl("key", "generate", "--out", c.dir / "unknown.key", "--field", "peer_id").out.strip()
             self.assertIn("never seen", node.ctl("admin", "revoke", unknown, *revoke, "--yes").err)
+            node.ctl("admin", "revoke", admin, *revoke, "--yes")
+            self.assertEqual(node.ctl("member", "re-sign", *sign, "--yes", check=False).code, 65)
 
     def test_an_invited_server_does_not_join_beside_its_dead_predecessor(self) -> None:
         with Cluster(3) as c:
@@ -118,6 +123,15 @@ class Mistakes(unittest.TestCase):
                 "member", "approve", "--invite", node.json("invite", "list")["invites"][0]["id"], *sign, "--dry-run", check=False).err)
             node.ctl("member", "replace", name, *sign)
             self.assertEqual(set(node.members()), {node.peer_id, c[1].peer_id, rebuilt.peer_id})
+
+    def test_a_removal_does_not_count_on_a_drained_voter(self) -> None:
+        with Cluster(3) as c:
+            drained, node, removed = c.form()
+            drained.ctl("node", "drain")
+            self.assertIn("a drained voter", node.ctl("can", "remove", removed.peer_id, check=False).out)
+            remove = "member", "remove", "--admin-key", c.admin_key, "--yes"
+            self.assertEqual(node.ctl(*remove, removed.peer_id, check=False).code, 1)
+            node.ctl(*remove, drained.peer_id)
 
     @runs("choose another file")
     def test_a_renewal_does_not_replace_the_proof_of_another_admin(self) -> None:

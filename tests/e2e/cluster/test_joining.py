@@ -165,7 +165,8 @@ class Replacement(unittest.TestCase):
             self.assertIn("no server has asked to join as web3", refuse("replace web3"))
             self.assertIn("is already a member", refuse(f"replace web3 {holder.peer_id}"))
             self.assertIn("would cause a lockout", refuse(f"add {strangers(1)[0]}"), "--yes never prompts")
-            self.assertIn("no new server has asked", approve(c, "web3").err)
+            early = approve(c, "web3")
+            self.assertEqual((early.code, "no new server has asked" in early.err), (75, True))
 
             c.join_string = holder.json("node", "join-string")["join"]
             new = ask_to_join(c, "spare")

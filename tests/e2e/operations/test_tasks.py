@@ -36,7 +36,7 @@ def start_supervisors(site: Site) -> None:
 
 
 def move_the_backup(site: Site) -> None:
-    site["web1"].do("systemctl stop p2posd")
+    site["web1"].do("systemctl stop p2posd; mv /root/node-*.tar.gz /root/node.tar.gz")
     site["web5"].do("scp web1:/root/node.tar.gz /root")
 
 
