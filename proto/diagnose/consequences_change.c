@@ -7,6 +7,7 @@
 #include "proto/base/mem.h"
 #include "proto/diagnose/consequences.h"
 #include "proto/diagnose/tolerance.h"
+#include "proto/p2pos/quorum.h"
 #include "proto/service/job.h"
 
 static int compare_ids(const void *a, const void *b)
@@ -99,7 +100,7 @@ static bool has_quorum_without_drained(const struct node_facts *f)
 	for (size_t i = 0; i < f->server_count; i++)
 		available +=
 			f->servers[i].votes[ELECTORATE_MEMBERS] && f->servers[i].is_online && !f->servers[i].is_drained;
-	return available >= node_facts_quorum(f, ELECTORATE_MEMBERS);
+	return quorum_of(available, f->voter_count[ELECTORATE_MEMBERS]).is_reached;
 }
 
 /* A drained voter has been told that it may stop at any time. */
