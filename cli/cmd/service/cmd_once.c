@@ -314,6 +314,9 @@ static int parse_invocation(struct cli *c, struct job_invocation *ret)
 		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "give either --within or --key, to say what counts as one run");
 	if (key && !*key)
 		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "--key is empty, so the job would never run again");
+	if (within &&
+		within[strspn(within, "0123456789.")] == '\0') /* seconds, where hours were meant, repeat the job */
+		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "--within must be a duration with a unit, such as 1h");
 	if (within && (cli_duration_ms(within, &ret->within_ms) || ret->within_ms < 1000 || ret->within_ms > WITHIN_MS_MAX))
 		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "--within must be a duration from 1s to 3650d, such as 1h");
 	return parse_retries(c, &ret->retries);

@@ -393,6 +393,7 @@ class Once(unittest.TestCase):
                                  (["x", "--within", "1h", "--key", "a", *command], 64, "either --within or --key"),
                                  (["x", "--key", "", *command], 64, "--key is empty"),
                                  (["x", "--within", "soon", *command], 64, "--within must be a duration"),
+                                 (["x", "--within", "12", *command], 64, "with a unit"),
                                  (["x", "--key", "a", "--retries", "101", *command], 64, "--retries must be a number"),
                                  (["x" * 61, "--key", "a", *command], 64, "a job name must be"),
                                  (["x", "--key", "a", "--term", "1s", *command], 64, "--term must be at least 5s"),
