@@ -104,6 +104,7 @@ static int store_runs(struct once *o)
 static int report_outcome(struct once *o, enum job_verdict verdict, const struct job_run *run)
 {
 	char node[OUT_WHO_SIZE], hint[200];
+	const bool has_other_command = job_has_other_command(&o->runs, run, &o->invocation);
 	const enum job_output output = job_output_classify(o->invocation.invoked_ms);
 
 	(void)once_describe_node(&o->store, &run->node, node);
@@ -115,7 +116,7 @@ static int report_outcome(struct once *o, enum job_verdict verdict, const struct
 	if (verdict == JOB_FAILED)
 		return out_fail(o->c, run->exit_code, "to run it again: --rerun", "job '%s' failed on %s with exit code %d", o->name, node,
 			run->exit_code);
-	if (job_has_other_command(&o->runs, run, &o->invocation))
+	if (has_other_command && peer_id_eq(&run->node, &o->invocation.node))
 		return out_fail(o->c, CLI_FAILED, "give each job its own name",
 			"the command was not run: job '%s' has already run on %s with another command line", o->name,
 			node);
@@ -129,7 +130,9 @@ static int report_outcome(struct once *o, enum job_verdict verdict, const struct
 			"job '%s' was skipped, because it started on %s just under %s earlier; "
 			"set --within to half of the job's interval",
 			o->name, node, cli_value(o->c, "within"));
-	if (job_is_in_other_zone(run, &o->invocation))
+	if (has_other_command) /* the arguments of one job may name the server, or the time */
+		out_note(o->c, "warning: job '%s' has already run on %s, but with another command line", o->name, node);
+	else if (job_is_in_other_zone(run, &o->invocation))
 		out_note(o->c,
 			"warning: job '%s' was skipped, because it started on %s at the same local time; "
 			"give all servers the same time zone",

@@ -178,7 +178,7 @@ class Once(unittest.TestCase):
     @runs("give each job its own name")
     def test_two_jobs_with_one_name_are_noticed(self):
         first, second, _ = self.cluster
-        for node, word, code in (first, "a", 0), (first, "a", 0), (second, "b", 1), (first, "b", 1):
+        for node, word, code in (first, "a", 0), (first, "a", 0), (second, "b", 0), (first, "b", 1):
             answer = node.ctl("once", self.job, "--within", "1h", "--", "echo", word, check=False)
             self.assertEqual(answer.code, code, answer.err)
             self.assertEqual("another command line" in answer.err, word == "b")
