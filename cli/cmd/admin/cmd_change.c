@@ -202,10 +202,14 @@ static int check_running_work(struct cli *c, const json_t *plan)
 {
 	const json_t *warning = find_warning(plan, "job_running");
 
-	if (!warning)
-		warning = find_warning(plan, "loses_quorum");
 	if (!warning && find_warning(plan, "removes_lease_holder"))
 		warning = find_warning(plan, "service_stops");
+	/* The lease of a dead server is known until it expires. */
+	if (json_array_size(json_object_get(plan, "added")) == 0 &&
+		at(plan, "online", "after") == at(plan, "online", "before"))
+		warning = NULL;
+	if (!warning)
+		warning = find_warning(plan, "loses_quorum");
 	if (!warning || !c->yes || cli_given(c, "force"))
 		return CLI_OK;
 	return out_fail_error(c, RPC_ERR_OUTAGE, rpc_error_find(RPC_ERR_OUTAGE)->hint, NULL, "nothing was changed: %s",

@@ -202,6 +202,7 @@ class Waits(unittest.TestCase):
         self.assertIsNone(find_problem(worker, "supervisor_outdated"))
         supervisor.end()
         worker.stop()
+        wait_until("it is offline", lambda: first.members()[worker.peer_id] == "offline")
 
         self.remove(worker)
         second.stop()
