@@ -206,7 +206,7 @@ static int check_running_work(struct cli *c, const json_t *plan)
 		warning = find_warning(plan, "service_stops");
 	/* The lease of a dead server is known until it expires. */
 	if (json_array_size(json_object_get(plan, "added")) == 0 &&
-		at(plan, "online", "after") == at(plan, "online", "before"))
+		at(plan, "online", "after") == at(plan, "online", "now"))
 		warning = NULL;
 	if (!warning)
 		warning = find_warning(plan, "loses_quorum");

@@ -3,13 +3,14 @@
 import json
 import pathlib
 import struct
+import subprocess
 import tarfile
 import tempfile
 import unittest
 
 from lib.advice import Console, mark_followed, runs
 from lib.containers import Container, install_into
-from p2pos import P2POSD, Cluster, Net, Node, ctl, fault_library, run, wait_until
+from p2pos import P2POSCTL, P2POSD, Cluster, Net, Node, ctl, fault_library, run, wait_until
 
 RENEW = "p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof"
 
@@ -123,6 +124,20 @@ class Mistakes(unittest.TestCase):
                 "member", "approve", "--invite", node.json("invite", "list")["invites"][0]["id"], *sign, "--dry-run", check=False).err)
             node.ctl("member", "replace", name, *sign)
             self.assertEqual(set(node.members()), {node.peer_id, c[1].peer_id, rebuilt.peer_id})
+
+    def test_only_a_live_runner_of_a_job_needs_force_to_be_removed(self) -> None:
+        with Cluster(3) as c:
+            node, _, runner = c.form()
+            job = subprocess.Popen([P2POSCTL, "--socket", runner.socket, "once", "long", "--key", "a", "--term", "5m", "--",
+                                    "sleep", "infinity"], stderr=subprocess.DEVNULL)
+            self.addCleanup(job.wait)
+            self.addCleanup(job.kill)
+            wait_until("it runs", lambda: "job 'long'" in node.ctl("can", "remove", runner.peer_id, check=False).out)
+            remove = "member", "remove", runner.peer_id, "--admin-key", c.admin_key, "--yes"
+            self.assertEqual(node.ctl(*remove, check=False).code, 1)
+            runner.kill()
+            wait_until("it is offline", lambda: node.members()[runner.peer_id] == "offline")
+            self.assertIn("holds lease 'job.long'", node.ctl(*remove).out)
 
     def test_a_removal_does_not_count_on_a_drained_voter(self) -> None:
         with Cluster(3) as c:
