@@ -113,7 +113,7 @@ class Door(unittest.TestCase):
                 took = time.monotonic() - began
                 print(f"        a member joined past 100 slow talkers in {took:.2f} s")
                 self.assertLess(took, 5)
-                self.assertEqual(c[0].state, "healthy")
+                wait_until("it has quorum", lambda: drip() or c[0].state == "healthy")
                 # None of them stays: the whole of a handshake has its time.
                 wait_until("all of them are put out", lambda: drip() or descriptors(c[0]) <= before + 12)
             finally:

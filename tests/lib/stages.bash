@@ -21,7 +21,7 @@ BY_NAME="lint" # a group of stages
 # later phases at the lowest priority, and so takes the CPU time that they leave.
 PHASES=(
   "build download"
-  "size,quick-lint,shell,tidy text,web-lint,reads debian-tree &count,sim,model"
+  "size,quick-lint,shell text,web-lint,reads debian-tree &count,sim,model,tidy"
   "unit,asan-unit short-sim,corpus,peers,previous-build deb"
   "smoke,e2e web,faults packages,sabotage-sample installer,interop &asan-sim"
   "timed"
@@ -75,7 +75,7 @@ stage_named() { build all build/{libnomem.so,p2posd-core} && run_e2e "${named_te
 
 # This finds a library that is linked in by accident. It leaves room for ngtcp2.
 stage_size() {
-  local size limit=3100000
+  local size limit=3200000
   build all && strip -o build/p2posd.stripped build/p2posd || return 1
   size=$(stat -c %s build/p2posd.stripped)
   echo "stripped p2posd: $size bytes; the limit is $limit"

@@ -109,11 +109,15 @@ class PostgresCase(unittest.TestCase):
         self.assertIn(reason, answer.err)
         self.assertEqual(primary.query("select pg_is_in_recovery()"), ["f"])
 
+    def find_sender(self, primary: Copy, standby: Copy) -> int:
+        """The supervisors' access probes are in pg_stat_replication too."""
+        pid, = primary.query(f"select pid from pg_stat_replication where application_name = '{standby.name}'")
+        return int(pid)
+
     def stall(self, primary: Copy, *standbys: Copy) -> None:
         """The standbys stay connected and receive nothing more."""
         for standby in standbys:
-            pid, = primary.query(f"select pid from pg_stat_replication where application_name = '{standby.name}'")
-            os.kill(int(pid), signal.SIGSTOP)
+            os.kill(self.find_sender(primary, standby), signal.SIGSTOP)
 
     def fail_after_commit(self, a: Copy, b: Copy, c: Copy, row: int = 1) -> None:
         """Only a and c have the row, the record does not show it, and b waits for the answer of c."""

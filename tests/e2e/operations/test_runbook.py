@@ -108,6 +108,7 @@ class Incidents(unittest.TestCase):
         wait_metric(a, 'service_standbys{service="web"} 1')
 
         a.ctl("service", "pause", "web")
+        wait_until("the supervisor knows", lambda: "paused: checks" in (a.dir / "web.log").read_text())
         os.kill(int((a.dir.parent / "web.pid").read_text()), signal.SIGKILL)
         for metric in 'up{service="web"} 0', 'paused{service="web"} 1', 'has_holder{service="web"} 1', 'stopped{service="web"} 0':
             wait_metric(a, f"service_{metric}")

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from lib import postgres_servers as servers
 from lib.postgres_case import DURABLE, LONG_TERM, SMALL, PostgresCase, rebuild, wait_rows, with_stack
 from lib.postgres_site import AS_POSTGRES, BIN, Copy, PostgresSite, Writer, make_directory
-from p2pos import OLDER, P2POSCTL, Answer, Cluster, Net, long_test, needs_older, run, skip_unless_older_has, wait_until
+from p2pos import OLDER, P2POSCTL, Answer, Cluster, Failed, Net, long_test, needs_older, run, skip_unless_older_has, wait_until
 
 OPTIONS = (*LONG_TERM, "--synchronous")
 
@@ -24,7 +24,15 @@ def ctl(copy: Copy, *args: object, check: bool = True) -> Answer:
 
 
 def define(copy: Copy, verb: str, name: str, *options: object, check: bool = True) -> Answer:
-    return ctl(copy, "service", verb, name, "--dir", copy.node.dir / "services", *options, check=check)
+    def attempt() -> Answer | None:
+        """The checks give a connection 3 s, which a stalled test host can exceed. A refusal has changed nothing."""
+        answer = ctl(copy, "service", verb, name, "--dir", copy.node.dir / "services", *options, check=False)
+        return None if check and answer.code and "timeout expired" in answer.err else answer
+
+    answer = wait_until("PostgreSQL responds in time", attempt)
+    if check and answer.code:
+        raise Failed(f"service {verb} {name} -> exit {answer.code}\n{answer.out}{answer.err}")
+    return answer
 
 
 def start_from_file(copy: Copy) -> None:

@@ -91,8 +91,9 @@ class Sessions(SystemdCase):
         (machine.root / "lock").chmod(0o666)
 
     def find_cgroup(self) -> str:
-        self.wait("the program has the lock", self.is_locked)
-        return self.machine.do("grep ^0: /proc/$(pgrep -u app -x flock)/cgroup")
+        self.addCleanup(self.machine.shell, "systemctl stop user-1500.slice")  # a failed test leaves no session to the next
+        self.machine.wait("pgrep -u app -x sleep")  # until its exec, this child is a second flock
+        return self.machine.do("grep ^0: /proc/$(pgrep -u app -x sleep)/cgroup")
 
     def test_su_stays_in_the_cgroup_of_a_command(self):
         self.add(f"--term 1m -- {self.PROGRAM}")

@@ -54,6 +54,13 @@ def read_file(path: str) -> str:
     return re.search(rf"Write `{path}`.*?```\n(.*?)```", GUIDE, re.DOTALL)[1]
 
 
+def has_received(end: socket.socket, mark: bytes) -> bool:
+    while select.select([end], [], [], ANSWER_S)[0]:
+        if mark in end.recv(1500):
+            return True
+    return False
+
+
 class Network:
     """The first two servers are routers. Their own addresses on `lan` and `wan` are in other subnets."""
 
@@ -182,7 +189,10 @@ class OneRouter(Case):
                 sender.sendto(b"x", (PROVIDER, 8080))
                 caller.settimeout(ANSWER_S)
                 caller.connect_ex((PUBLIC, 8080))
-                return {name for name, end in ends.items() if select.select([end], [], [], ANSWER_S)[0]}
+                # The client also gets other packets, such as errors about the connections of earlier tests.
+                marks = {"outgoing": b"x", "incoming": socket.inet_aton(PROVIDER) + socket.inet_aton(CLIENT)
+                         + struct.pack("!HH", caller.getsockname()[1], 8080)}
+                return {name for name, end in ends.items() if has_received(end, marks[name])}
         router = self.routers[0]
         for netns, link, vip, host in (self.client, "lan", GATEWAY, CLIENT), (self.provider, "wan", PUBLIC, PROVIDER):
             run_ip(netns, f"neighbor replace {vip} lladdr {mac_of(router, link)} nud permanent dev {link}")

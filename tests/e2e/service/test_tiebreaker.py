@@ -47,8 +47,10 @@ class IPv4(PairCase):
         self.b.restore_power()
         self.b.node.start()
         self.supervise(self.b, "--priority", "10")
-        view = self.wait_view(self.b, state="running", without_quorum=False, standbys=1, holder=self.a.node.peer_id)
-        self.assertGreater(view["token"], before)
+        # A voter can know of the holder a moment before it knows the token.
+        token = wait_until("the token is known", lambda: self.wait_view(
+            self.b, state="running", without_quorum=False, standbys=1, holder=self.a.node.peer_id)["token"])
+        self.assertGreater(token, before)
         self.assert_only_a_has_served_without_a_gap()
 
     @timed
