@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/ui/document.h"
 #include "cli/ui/escape.h"
 #include "cli/ui/field.h"
 #include "cli/ui/hint.h"
@@ -31,11 +32,20 @@ static bool is_reader_gone(void)
 
 static void print_document(const json_t *doc)
 {
-	char *text = json_dumps(doc, JSON_COMPACT | JSON_ENCODE_ANY | JSON_REAL_PRECISION(6));
+	(void)document_print(doc, JSON_COMPACT | JSON_ENCODE_ANY | JSON_REAL_PRECISION(6)); /* see out_finish() */
+}
 
-	if (text)
-		puts(text);
-	free(text);
+/* A script gets the text unchanged. */
+static void print_text(const char *text)
+{
+	struct buf safe = BUF_INIT;
+
+	if (isatty(STDOUT_FILENO)) {
+		escape_text(&safe, bytes_str(text), true);
+		text = buf_cstr(&safe);
+	}
+	puts(text);
+	buf_deinit(&safe);
 }
 
 /* "members.0.peer_id": names and array indexes, joined by dots. */
@@ -65,7 +75,7 @@ static int print_field(struct cli *c, const json_t *result, int code)
 	if (!v)
 		return field_report_missing(c, result, code);
 	if (json_is_string(v))
-		puts(json_string_value(v));
+		print_text(json_string_value(v));
 	else if (!json_is_null(v))
 		print_document(v);
 	return code;

@@ -8,6 +8,7 @@
 #include "cli/local/secret.h"
 #include "cli/man.h"
 #include "cli/rpc.h"
+#include "cli/ui/document.h"
 #include "cli/ui/out.h"
 #include "proto/base/jsontext.h"
 #include "proto/rpc/jsonrpc.h"
@@ -37,8 +38,7 @@ int cmd_rpc_list(struct cli *c)
 static void print_indented(struct cli *c, json_t *r)
 {
 	(void)c;
-	json_dumpf(r, stdout, JSON_INDENT(2) | JSON_REAL_PRECISION(6));
-	putchar('\n');
+	(void)document_print(r, JSON_INDENT(2) | JSON_REAL_PRECISION(6)); /* out_finish() reports an error */
 }
 
 int cmd_rpc_call(struct cli *c)

@@ -8,6 +8,7 @@
 #include "cli/cmd/messages/msg.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
+#include "cli/ui/document.h"
 #include "cli/ui/escape.h"
 #include "cli/ui/out.h"
 #include "proto/base/rfc3339.h"
@@ -397,7 +398,7 @@ static int export_dead(struct cli *c)
 			code = rpc_call(c, "msg.get", json_pack("{s:s}", "id", view_read_message(m).id), 0, &one);
 			if (code)
 				break;
-			if (json_dumpf(view_unwrap_message(one), stdout, JSON_COMPACT) || putchar('\n') == EOF)
+			if (!document_print(view_unwrap_message(one), JSON_COMPACT))
 				code = out_fail(c, CLI_IOERR, NULL, "cannot write to standard output");
 			json_decref(one);
 		}

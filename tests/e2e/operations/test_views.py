@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The layouts of status, explain, timeline, doctor and the tables on an 80-column terminal, and that pipes keep theirs."""
+import json
 import re
 import socket
 import unittest
@@ -8,7 +9,7 @@ from lib.abilities import needs
 from lib.advice import Console, find_hint, runs
 from lib.candidate import Candidate, wait_service
 from lib.older import OLDER_RUNNER
-from lib.terminal import Terminal, show, unwrap
+from lib.terminal import Terminal, on_terminal, show, unwrap
 from p2pos import P2POSCTL, PATIENCE, Cluster, Formed, long_test, needs_older, strangers, timed, wait_until
 
 MORE = "and %zu more; to list all: p2posctl member list\n"
@@ -46,6 +47,24 @@ class Tables(Formed):
         self.assertIn(r"\xd0\x9f", show(self.node, "msg", "list", "--topic", "scripts", locale="C"))
         self.assertRegex(self.node.ctl("msg", "list").out,
                          rf"\ANO +AGE +NODE +STATE +TOPIC +TEXT +NAME\n\d+ .* {self.cluster[1].peer_id} .* web2\n")
+
+    def test_fields_and_json_cannot_control_a_terminal(self) -> None:
+        text = "a\u202eb\x1b[31m\x9b\x7f\\\n你好"
+        sent = self.node.json("msg", "send", "web2", "--topic", "controls", text, "--wait", "delivered")["messages"][0]
+        other = self.cluster[1]
+
+        def print_both(*words: str) -> tuple[str, str]:
+            return "\n".join(on_terminal(80, P2POSCTL, "--socket", other.socket, *words)), other.ctl(*words).out
+        listing = ("msg", "list", "--topic", "controls")
+        self.assertEqual(print_both(*listing, "--field", "messages.0.preview"),
+                         ("a<202E>b<1B>[31m<9B><7F>\\\n你好", text + "\n"))
+        for words in ((*listing, "--json"), (*listing, "--field", "messages"),
+                      ("rpc", "call", "msg.get", json.dumps({"id": sent["id"]}))):
+            with self.subTest(words=words):
+                shown, piped = print_both(*words)
+                self.assertIn(r"a\u202Eb\u001B[31m\u009B\u007F\\\n你好", shown)
+                self.assertIn("a\u202eb", piped)
+                self.assertEqual(json.loads(shown), json.loads(piped))
 
     def test_a_file_keeps_its_name_and_wide_text_wraps_in_its_column(self) -> None:
         name = "отчёт " + "报告" * 30 + "\u202e.txt"
