@@ -287,7 +287,7 @@ static int parse_option(struct cli *c, char **argv, int argc, int *at)
 	if (!o->value && value && !takes_time)
 		return out_fail(c, CLI_USAGE, NULL, "--%s takes no value", o->name);
 	if (o->value && !value && o->value[0] != '=') {
-		if (*at + 1 >= argc)
+		if (*at + 1 >= argc || strcmp(argv[*at + 1], "--") == 0) /* as after `--key $UNSET` */
 			return out_fail(c, CLI_USAGE, NULL, "--%s needs a value: %s", o->name, o->value);
 		value = argv[++*at];
 	}

@@ -8,6 +8,7 @@
 #include "cli/remote.h"
 #include "cli/ssh.h"
 #include "cli/ui/hint.h"
+#include "cli/ui/out.h"
 
 static bool wants(int argc, char **argv, const char *name, const char *letter)
 {
@@ -57,6 +58,23 @@ static bool has_unknown_verb(const struct cli_command *command, char **argv, con
 	return argv[1] == words[1];
 }
 
+/* In `once job df -h`, the help and exit code 0 would stand for a command that has not run. */
+static bool has_help_after_text(const struct cli_command *command, int argc, char **argv, const char *words[2])
+{
+	const char *last_word;
+
+	if (!command || !(strstr(command->args, "CMD...") || strstr(command->args, "[TEXT")))
+		return false;
+	last_word = words[strchr(command->words, ' ') != NULL];
+	for (int i = 1, given = -1; i < argc && strcmp(argv[i], "--") != 0; i++) {
+		if (strcmp(argv[i], "-h") == 0)
+			return given > 1;
+		if (argv[i] == last_word || (given >= 0 && argv[i][0] != '-'))
+			given++;
+	}
+	return false;
+}
+
 int cli_parse(struct cli *c, int argc, char **argv)
 {
 	const char *words[2] = {NULL, NULL};
@@ -67,6 +85,9 @@ int cli_parse(struct cli *c, int argc, char **argv)
 		c->command = cli_command_find(words[0], words[1]);
 	if (has_unknown_verb(c->command, argv, words))
 		c->command = NULL;
+	if (has_help_after_text(c->command, argc, argv, words))
+		return out_fail(c, CLI_USAGE, NULL, "%s: -h may belong to your command, which needs %s; for the help, use --help",
+			c->command->words, strstr(c->command->args, "CMD") ? "-- before it" : "quotes");
 	if (wants(argc, argv, "--help", "-h")) {
 		if (words[0] && !c->command && (words[1] || !cli_is_noun(words[0])))
 			return help_unknown(c, words[0], words[1]);

@@ -97,6 +97,15 @@ class EveryCommand(WithNode):
                 self.assertEqual(a.err, "")
 
 
+class HelpOption(unittest.TestCase):
+    def test_it_does_not_stand_in_for_a_command_that_has_that_option(self):
+        for line in ("once job df -h", "lease run job df -h", "msg send web2 df -h --topic shell", "service run s df -h"):
+            answer = ctl(*line.split(), check=False)
+            self.assertEqual((answer.code, answer.out, "-h may belong" in answer.err), (64, "", True), line)
+        for line in ("once -h", "once job -h", "msg send web2 -h", "-h msg send a b", "once job df --help", "member add a b -h"):
+            self.assertIn("p2posctl", ctl(*line.split()).out)
+
+
 class Help(unittest.TestCase):
     def listed(self, *args):
         """Returns the commands that a help page lists, and checks its width."""

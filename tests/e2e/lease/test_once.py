@@ -392,6 +392,7 @@ class Once(unittest.TestCase):
         for args, code, text in ((["x", *command], 64, "either --within or --key"),
                                  (["x", "--within", "1h", "--key", "a", *command], 64, "either --within or --key"),
                                  (["x", "--key", "", *command], 64, "--key is empty"),
+                                 (["x", "--key", "--", "true"], 64, "--key needs a value"),
                                  (["x", "--within", "soon", *command], 64, "--within must be a duration"),
                                  (["x", "--within", "12", *command], 64, "with a unit"),
                                  (["x", "--key", "a", "--retries", "101", *command], 64, "--retries must be a number"),
