@@ -212,12 +212,24 @@ static void run_start_check(struct self_checker *c)
 	start_check_run(&c->start);
 }
 
+static bool has_remote_member(const struct node *n)
+{
+	struct swarm_conn conn;
+
+	for (uint64_t id = 0; (id = swarm_next(n->swarm, id)) && swarm_get(n->swarm, id, &conn);)
+		if (conn.is_up && maddr_reach(&conn.remote) > MADDR_REACH_LOOPBACK &&
+			core_is_member(n->core, &conn.peer))
+			return true;
+	return false;
+}
+
 static void check_start(struct self_checker *c)
 {
 	if (c->start_run.is_running)
 		return;
 	c->served_count = c->waiter_count;
 	c->has_reloaded = false;
+	c->start.has_remote_member = !c->is_stopped && has_remote_member(c->node);
 	begin_run(c, &c->start_run);
 }
 
@@ -316,7 +328,8 @@ int self_checker_open(struct node *n, struct self_checker **ret)
 		.data_dir = n->paths.data_dir,
 		.credentials_dir = getenv("CREDENTIALS_DIRECTORY"),
 		.self = n->key.id,
-		.is_unit = own_unit_is_running()};
+		.is_unit = own_unit_is_running(),
+		.open_ports = {n->config->http.listen.at.port, n->config->metrics.listen.at.port}};
 	if (disk_err || start_err || wake_open(n->loop, on_wake, c, &c->wake)) {
 		self_checker_free(c);
 		return P2P_ERR_IO;

@@ -28,7 +28,9 @@ void self_checker_free(struct self_checker *c);
 struct start_check {
 	const char *config_path, *data_dir, *credentials_dir;
 	struct peer_id self;
-	bool is_unit; /* own_unit_is_running() */
+	bool is_unit;           /* own_unit_is_running() */
+	bool has_remote_member; /* one is connected from another host */
+	uint16_t open_ports[2]; /* of http.listen and metrics.listen when p2posd started; 0: none */
 
 	/* The result. */
 	enum start_obstacle obstacle;

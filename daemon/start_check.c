@@ -8,6 +8,7 @@
 
 #include "config/key_record.h"
 #include "config/proxy.h"
+#include "daemon/io/interfaces.h"
 #include "daemon/io/uv_tcp.h"
 #include "daemon/self_check.h"
 #include "daemon/sys/own_unit.h"
@@ -76,16 +77,66 @@ static bool check_key(struct start_check *c, const struct config *cfg)
 	return peer_id_eq(&id, &c->self);
 }
 
-/* p2posd listens on an address before it exists, so a typo would show only when the present connections end. */
+/* Is it the wildcard of one IP version, while other hosts can reach this one only by the other version? */
+static bool is_unreachable_wildcard(const struct maddr_ip *listen)
+{
+	static const uint8_t wildcard[sizeof(listen->ip)];
+	struct maddr_ip own[INTERFACE_IPS_MAX];
+	bool has_other_version = false;
+	size_t count;
+
+	if (memcmp(listen->ip, wildcard, sizeof(wildcard)) != 0)
+		return false;
+	count = interface_ips(own, INTERFACE_IPS_MAX);
+	for (size_t i = 0; i < count; i++) {
+		own[i].port = 1; /* port 0 has no reach */
+		if (maddr_ip_reach(&own[i]) == MADDR_REACH_LOOPBACK || maddr_ip_reach(&own[i]) == MADDR_REACH_LINK)
+			continue;
+		if (own[i].family == listen->family)
+			return false;
+		has_other_version = true;
+	}
+	return has_other_version && count < INTERFACE_IPS_MAX;
+}
+
+/* p2posd listens on an address before it exists, so a typo would show only when the present connections end. So would
+ * loopback, unless `announce` names something that forwards to it. */
 static bool check_listen(struct start_check *c, const struct config *cfg)
 {
+	const bool may_be_loopback = !c->has_remote_member || cfg->announce_count > 0;
+	bool has_loopback = false, has_wildcard = false;
+
 	if (cfg->listen_count == 0 || cfg->proxy.settings.hides_addresses)
 		return true;
-	for (size_t i = 0; i < cfg->listen_count; i++)
-		if (!ip_is_foreign(&cfg->listen[i]))
+	for (size_t i = 0; i < cfg->listen_count; i++) {
+		if (!may_be_loopback && maddr_ip_reach(&cfg->listen[i]) == MADDR_REACH_LOOPBACK)
+			has_loopback = true;
+		else if (!may_be_loopback && is_unreachable_wildcard(&cfg->listen[i]))
+			has_wildcard = true;
+		else if (!ip_is_foreign(&cfg->listen[i]))
 			return true;
-	EXPLAIN(c, "this host has none of the addresses in the setting listen; correct it");
+	}
+	if (has_wildcard)
+		EXPLAIN(c, "the setting listen lacks the IP version of this host; list both 0.0.0.0 and [::]");
+	else if (has_loopback)
+		EXPLAIN(c, "the other servers cannot reach loopback, which is all that the setting listen has; correct "
+			   "it");
+	else
+		EXPLAIN(c, "this host has none of the addresses in the setting listen; correct it");
 	return false;
+}
+
+/* These settings apply only at the start, which fails if it cannot open the port. */
+static bool check_new_port(struct start_check *c, const char *key, const struct config_endpoint *e)
+{
+	int err;
+
+	if (!e->is_set || e->at.port == c->open_ports[0] || e->at.port == c->open_ports[1])
+		return true;
+	err = tcp_try_bind(&e->at);
+	if (err)
+		EXPLAIN(c, "it cannot open port %u of the setting %s: %s; correct it", e->at.port, key, err_text(err));
+	return !err;
 }
 
 static enum start_obstacle find_obstacle(struct start_check *c, struct config *cfg)
@@ -99,6 +150,10 @@ static enum start_obstacle find_obstacle(struct start_check *c, struct config *c
 	if (!check_references(c, cfg))
 		return START_CONFIG;
 	if (!check_listen(c, cfg))
+		return START_CONFIG;
+	if (!check_new_port(c, "http.listen", &cfg->http.listen))
+		return START_CONFIG;
+	if (!check_new_port(c, "metrics.listen", &cfg->metrics.listen))
 		return START_CONFIG;
 	if (!check_key(c, cfg))
 		return START_KEY;

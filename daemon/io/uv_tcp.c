@@ -140,22 +140,41 @@ static void on_starved(void *arg)
 
 static const struct door_handler door_handler = {on_fd, on_starved};
 
-static int listening_socket(const struct maddr_ip *addr, int *ret_fd)
+/* Returns the descriptor, or an error. */
+static int open_server_socket(const struct maddr_ip *addr)
 {
-	int on = 1, err = 0;
+	int on = 1, err;
 	int fd = socket(addr->family == 4 ? AF_INET : AF_INET6,
 		SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
 	if (fd < 0)
 		return io_error(-errno);
 	/* Without it a restart would wait for the old connections' minute in TIME_WAIT. */
-	if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0 ||
-		(addr->family == 6 &&
-			setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on)) != 0))
-		err = io_error(-errno);
+	if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
+		(addr->family != 6 || setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on)) == 0))
+		return fd;
+	err = io_error(-errno);
+	close(fd);
+	return err;
+}
+
+int tcp_try_bind(const struct maddr_ip *addr)
+{
+	const int fd = open_server_socket(addr), err = fd < 0 ? fd : ip_bind(fd, addr);
+
+	if (fd >= 0)
+		close(fd);
+	return err;
+}
+
+static int listening_socket(const struct maddr_ip *addr, int *ret_fd)
+{
+	int fd = open_server_socket(addr), err;
+
+	if (fd < 0)
+		return fd;
 	retiring_share_port(fd, addr, true);
-	if (!err)
-		err = ip_bind(fd, addr);
+	err = ip_bind(fd, addr);
 	if (!err && listen(fd, TCP_BACKLOG) != 0)
 		err = io_error(-errno);
 	retiring_share_port(fd, addr, false);

@@ -12,6 +12,7 @@
 #include "cli/local/edit.h"
 #include "cli/local/identity.h"
 #include "cli/local/secret.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "config/config.h"
@@ -19,6 +20,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/normalize.h"
+#include "proto/view/operation.h"
 
 #define FILE_MODE 0600 /* of a file that was not there */
 
@@ -155,8 +157,21 @@ static int write_back(struct cli *c, const struct edit *e, struct bytes text)
 	if (!err)
 		return 0;
 	return out_fail(c, err == P2P_ERR_DENIED ? CLI_NOPERM : CLI_CANTCREAT,
-		"use sudo: the configuration is owned by root; also check that the file system is writable",
+		err == P2P_ERR_DENIED ? "use sudo: the configuration is owned by root"
+				      : "check that the directory exists, is writable and has free space",
 		"cannot write %s: %s", e->path, err_text(err));
+}
+
+/* Only the node can tell, for example, that its host has none of the addresses in `listen`. */
+static void warn_of_next_start(struct cli *c)
+{
+	json_t *check = reply_try(c, "node.check", json_pack("{s:s}", "operation", "upgrade")), *entry;
+	size_t i;
+
+	json_array_foreach (view_read_consequences(check), i, entry)
+		if (view_is_same(view_read_warning(entry).type, "restart_would_fail"))
+			out_note(c, "warning: %s", view_read_warning(entry).text);
+	json_decref(check);
 }
 
 /* Writes and lets the node read it; when the node refuses, the old text is put back. */
@@ -252,6 +267,8 @@ static int apply(struct cli *c, struct edit *e, bool asks)
 			code = keep_node_key(c, e, old, new);
 		if (!code)
 			code = commit(c, e, &reloaded);
+		if (reloaded)
+			warn_of_next_start(c);
 	}
 	config_deinit(old);
 	config_deinit(new);
@@ -302,6 +319,8 @@ static int set_through_node(struct cli *c, const char *key, const struct buf *va
 			value->len ? (const char *)value->data : "", value->len), 0, &r);
 	if (!code)
 		code = rpc_call(c, "config.effective", json_pack("{s:s}", "key", key), 0, &after);
+	if (!code)
+		warn_of_next_start(c);
 	if (!code && json_is_true(json_object_get(r, "changed")))
 		json_array_append_new(changes, json_pack("{s:s,s:O,s:O,s:b}", "key", key, "before",
 			json_object_get(before, "value"), "after", json_object_get(after, "value"), "needs_restart",

@@ -2,6 +2,7 @@
 """Which key a node runs with, which cluster its directory belongs to, and which snapshot is current."""
 import json
 import pathlib
+import socket
 import struct
 import subprocess
 import tarfile
@@ -166,9 +167,51 @@ class Mistakes(unittest.TestCase):
             node = c.form()[0]
             absent = "192.0.2.77:" + node.listen.split(":")[-1]
             for listen, is_problem in ([absent], True), ([absent, node.listen], False):
-                node.ctl("config", "set", "listen", json.dumps(listen))
+                self.assertEqual("none of the addresses" in node.ctl("config", "set", "listen", json.dumps(listen)).err, is_problem)
                 node.ctl("can", "restart", check=False)  # repeats the check
                 self.assertEqual("restart_would_fail" in [p["code"] for p in node.status()["problems"]], is_problem)
+
+    @needs("netns")
+    def test_listening_only_on_loopback_is_a_problem_beside_other_servers(self) -> None:
+        with Net(2) as net, Cluster(2, hosts=net.hosts, netns=net.names) as c:
+            node = c.form()[0]
+            for listen, is_problem in (["127.0.0.1:4100"], True), (["127.0.0.1:4100", node.listen], False):
+                self.assertEqual("cannot reach loopback" in node.ctl("config", "set", "listen", json.dumps(listen)).err, is_problem)
+                answer = node.ctl("--json", "can", "upgrade", check=False)
+                self.assertEqual("cannot reach loopback" in answer.out, is_problem, answer.out)
+                self.assertEqual("restart_would_fail" in [p["code"] for p in node.status()["problems"]], is_problem)
+
+    @needs("netns")
+    def test_listening_only_on_the_other_ip_version_is_a_problem(self) -> None:
+        with Net(2) as net, Cluster(2, hosts=net.hosts, netns=net.names) as c:
+            node = c.form()[0]
+            for listen, is_problem in (["[::]:4100"], True), (["[::]:4100", "0.0.0.0:4100"], False):
+                node.configure(listen=listen)
+                answer = node.ctl("--json", "can", "upgrade", check=False)
+                self.assertEqual("lacks the IP version" in answer.out, is_problem, answer.out)
+                self.assertEqual("restart_would_fail" in [p["code"] for p in node.status()["problems"]], is_problem)
+
+    def test_a_new_http_port_that_is_in_use_is_a_problem_before_the_restart(self) -> None:
+        def would_fail() -> bool:
+            answer = node.ctl("--json", "can", "upgrade", check=False)
+            self.assertEqual("cannot open port" in answer.out, "restart_would_fail" in [p["code"] for p in node.status()["problems"]])
+            return "cannot open port" in answer.out
+
+        with Cluster(1) as c:
+            node = c.form()[0]
+            for key in "metrics.listen", "http.listen":
+                with socket.create_server(("127.0.0.1", free_port())) as other:
+                    self.assertIn(key, node.ctl("config", "set", key, f"127.0.0.1:{other.getsockname()[1]}").err)
+                    self.assertTrue(would_fail())
+                self.assertFalse(would_fail())
+                node.stop()
+                node.start()
+                self.assertFalse(would_fail(), "its own port is no obstacle")
+
+    def test_a_repeated_join_on_a_member_advises_no_approval(self) -> None:
+        with Cluster(2) as c:
+            node = c.form()[1]
+            self.assertNotIn("approve", ctl("join", c.join_string, "--data-dir", node.dir).out)
 
     def test_a_repeated_join_applies_listen(self) -> None:
         with Cluster(2) as c:

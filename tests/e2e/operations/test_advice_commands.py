@@ -287,8 +287,7 @@ UNPRIVILEGED = [
     Row("use sudo, or add your user to the p2pos group: usermod -aG p2pos YOU", "nobody p2posctl status", words={"YOU": "me"}),
     Row("use sudo, or run this as a user with read access", "nobody p2posctl key show-id @$NODE/node.key"),
     Row("use sudo: the configuration is owned by root", "nobody p2posctl config set log.level debug --file $NODE/config.json"),
-    Row("use sudo: the configuration is owned by root; also check that the file system is writable",
-        "nobody p2posctl config set log.level debug --file OPEN/config.json"),
+    Row("use sudo: the configuration is owned by root", "nobody p2posctl config set log.level debug --file OPEN/config.json"),
 ]
 
 
