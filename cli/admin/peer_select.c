@@ -188,8 +188,8 @@ static bool is_unknown_name(const json_t *members, const char *arg)
 	bool is_unknown;
 
 	(void)find_named(members, arg, found);
-	is_unknown = !json_array_size(found) && metadata_name_is_valid(bytes_str(arg)) &&
-		     peer_id_parse(bytes_str(arg), &peer) != 0;
+	is_unknown = !json_array_size(found) && strncmp(arg, ID_START, strlen(ID_START)) != 0 &&
+		     metadata_name_is_valid(bytes_str(arg)) && peer_id_parse(bytes_str(arg), &peer) != 0;
 	json_decref(found);
 	return is_unknown;
 }
@@ -242,8 +242,10 @@ static int resolve_request(struct cli *c, const char *arg, const json_t *request
 		return out_fail(c, CLI_TEMPFAIL, advice,
 			"%s is a member, and no new server has asked to join under that name yet", arg);
 	}
-	if (members && !json_array_size(found) && is_unknown_name(members, arg))
-		out_note(c, "no server has asked to join as %s; %s", arg, LIST_REQUESTS);
+	if (members && !json_array_size(found) && is_unknown_name(members, arg)) {
+		json_decref(found);
+		return out_fail(c, CLI_DATAERR, LIST_REQUESTS, "no server has asked to join as %s", arg);
+	}
 	json_array_append_new(to, json_array_size(found) ? json_incref(json_array_get(found, 0)) : json_string(arg));
 	json_decref(found);
 	return 0;

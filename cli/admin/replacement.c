@@ -93,20 +93,26 @@ json_t *replacement_find_done(struct cli *c)
 	return params;
 }
 
-bool replacement_needs_promotion(struct cli *c, json_t *added)
+int replacement_keep_vote(struct cli *c, json_t *added, json_t **ret_promoted)
 {
 	json_t *plan = reply_try(c, "member.plan", json_pack("{s:O}", "add", added));
 	json_t *requests = reply_try(c, "member.pending", NULL), *entry;
 	bool is_needed = json_array_size(view_read_plan(plan).added_non_voting) > 0;
+	const char *id = json_string_value(json_array_get(added, 0));
 	struct view_requests pending = {0};
+	bool may_be_invited = view_decode_requests(requests, &pending, &(struct view_error){0}) != 0;
 	size_t i;
 
-	if (requests && view_decode_requests(requests, &pending, &(struct view_error){0}))
-		is_needed = false;
 	json_array_foreach (pending.joining, i, entry)
-		if (view_is_same(view_read_peer(entry).id, json_string_value(json_array_get(added, 0))))
-			is_needed &= !view_read_peer(entry).invitation;
+		if (view_is_same(view_read_peer(entry).id, id))
+			may_be_invited |= view_read_peer(entry).invitation != NULL;
 	json_decref(plan);
 	json_decref(requests);
-	return is_needed;
+	/* Such an invitation is often kept in an image, so it does not vouch for a voter. Only the operator can. */
+	if (is_needed && may_be_invited && !view_is_same(c->argv[c->argc - 1], id))
+		return out_fail(c, CLI_FAILED, "to give it the vote, pass its full peer ID as the second argument",
+			"nothing was changed: %s is a voter, but %s has joined with a non-voting invitation",
+			c->argv[0], id);
+	*ret_promoted = is_needed ? added : NULL;
+	return 0;
 }

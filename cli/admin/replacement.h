@@ -9,7 +9,8 @@
 
 /* Returns the end state as parameters of member.plan, which the caller owns, or NULL if it has not been reached. */
 json_t *replacement_find_done(struct cli *c);
-/* Returns whether the successor, the one ID in `added`, would get no vote although it has no pending invitation. */
-bool replacement_needs_promotion(struct cli *c, json_t *added);
+/* For the successor of a voter, the one ID in `added`: sets `*ret_promoted` to `added` if it would get no vote
+ * otherwise. Returns 0, or the exit code of a refusal that has been printed. */
+int replacement_keep_vote(struct cli *c, json_t *added, json_t **ret_promoted);
 
 #endif

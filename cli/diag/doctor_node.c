@@ -68,7 +68,11 @@ static void ask_proof(struct doctor *d, const json_t *status)
 
 	if (!json_is_object(p))
 		return;
-	if (days < 0)
+	if (json_is_true(json_object_get(p, "revoked")))
+		doctor_say(d, DOCTOR_WARN, "admin proof",
+			"sign the membership as another admin; create one if none is left",
+			"the admin that signed the membership is revoked");
+	else if (days < 0)
 		doctor_say(d, DOCTOR_FAIL, "admin proof", fix, "expired %lld days ago", -days);
 	else
 		doctor_say(d, days < PROOF_DAYS_WARN ? DOCTOR_WARN : DOCTOR_OK, "admin proof",

@@ -43,6 +43,7 @@ TYPE(AdminProof, "")
 	FIELD(peer_id, Id, "")
 	FIELD(valid_to, Time, "")
 	FIELD(days_left, int, "")
+	ADDED(revoked, bool, "its admin can sign no further change")
 
 TYPE(VoterCounts, "`quorum` refers to these counts. Without them, all members vote.")
 	ADDED(voters, uint, "the voting members")

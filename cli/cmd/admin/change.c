@@ -358,6 +358,7 @@ static int check_renewal(struct run *r, const json_t *plan, const struct draft *
 	int code;
 
 	*ret = json_equal(r->superseded, find_base_hash(plan));
+	*ret |= r->change->is_renewal && !has_key(r->c); /* only the key can tell; the review asks for it */
 	if (*ret || !has_key(r->c) || !is_rollback(r))
 		return 0;
 	/* `member re-sign` puts the members under another proof. With --force, it resets blocked lease voters. */

@@ -116,6 +116,7 @@ static int verify_proof(struct cli *c, const struct admin_proof *p)
  * with it; until then the old one keeps its end, and the warning of it. */
 static int give_proof(struct cli *c, const struct admin_proof *p, const char *out)
 {
+	const char *slash = out ? strrchr(out, '/') : NULL; /* the key is beside its proof */
 	struct buf json = BUF_INIT;
 	int code = 0;
 
@@ -127,7 +128,8 @@ static int give_proof(struct cli *c, const struct admin_proof *p, const char *ou
 	buf_deinit(&json);
 	if (!code)
 		out_note(c, "Sign the current membership with the renewed proof:\n"
-			"  p2posctl member re-sign --admin-key @admin.key --admin-proof @%s", out ? out : "FILE");
+			"  p2posctl member re-sign --admin-key @%.*sadmin.key --admin-proof @%s",
+			slash ? (int)(slash + 1 - out) : 0, slash ? out : "", out ? out : "FILE");
 	return code;
 }
 

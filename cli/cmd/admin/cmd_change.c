@@ -495,7 +495,7 @@ int cmd_member_approve(struct cli *c)
 /* One snapshot makes both changes, so the quorum does not grow while the old member is offline. */
 int cmd_member_replace(struct cli *c)
 {
-	json_t *done = replacement_find_done(c), *removed, *added, *promoted;
+	json_t *done = replacement_find_done(c), *removed, *added, *promoted = NULL;
 	bool is_non_voting;
 	int code;
 
@@ -504,7 +504,12 @@ int cmd_member_replace(struct cli *c)
 	code = peer_select_replacement(c, &removed, &added, &is_non_voting);
 	if (code)
 		return code;
-	promoted = !is_non_voting && replacement_needs_promotion(c, added) ? added : NULL;
+	code = is_non_voting ? 0 : replacement_keep_vote(c, added, &promoted);
+	if (code) {
+		json_decref(removed);
+		json_decref(added);
+		return code;
+	}
 	return approve_peers(c, added, is_non_voting, json_pack("{s:o, s:O*}", "remove", removed, "promote", promoted));
 }
 

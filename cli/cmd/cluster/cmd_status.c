@@ -216,7 +216,9 @@ void status_print_node(struct cli *c, const json_t *r)
 			out_who(c, snap, "issuer_peer_id", peer), out_age(out_text(snap, "issued_at"), age));
 	else
 		printf("Members   no snapshot yet\n");
-	if (json_is_object(proof))
+	if (json_is_true(json_object_get(proof, "revoked")))
+		printf("Admin     revoked; the next change needs another admin\n");
+	else if (json_is_object(proof))
 		printf("Admin     proof valid until %.10s (%lld d)\n", out_text(proof, "valid_to"),
 			out_number(proof, "days_left"));
 	print_lease_voters(c, json_object_get(r, "lease_status"));

@@ -17,14 +17,21 @@ static json_t *node_part(const struct control_node *n, const struct core_view *v
 		"network_mode", network_mode_name(n->network_mode), "listen", shape_announced(n));
 }
 
-static json_t *proof_part(const struct core_view *view, wall_t now)
+static json_t *proof_part(const struct control_node *n, const struct core_view *view)
 {
 	const struct admin_proof *p = view->snapshot ? &view->snapshot->proof : NULL;
+	int64_t left_sec, days;
+	bool is_revoked;
 
 	if (!p || admin_proof_is_empty(p))
 		return json_null();
-	return json_pack("{s:o, s:o, s:I}", "peer_id", shape_peer(&p->peer), "valid_to", shape_stamp(p->valid_to),
-		"days_left", (json_int_t)((p->valid_to.sec - now.sec) / DAY_SEC));
+	is_revoked = revoked_keys_has(core_revoked_keys(n->core), &p->peer);
+	left_sec = p->valid_to.sec - loop_wall(n->loop).sec;
+	days = left_sec / DAY_SEC;
+	if (days >= 0 && (is_revoked || left_sec < 0)) /* clients call any other number valid */
+		days = -1;
+	return json_pack("{s:o, s:o, s:I, s:b}", "peer_id", shape_peer(&p->peer), "valid_to", shape_stamp(p->valid_to),
+		"days_left", (json_int_t)days, "revoked", is_revoked);
 }
 
 static json_t *cluster_part(const struct control_node *n, const struct core_view *view)
@@ -32,7 +39,7 @@ static json_t *cluster_part(const struct control_node *n, const struct core_view
 	return json_pack("{s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "id", n->config->cluster_id, "members",
 		(json_int_t)view->members, "online", (json_int_t)view->online, "relayed", (json_int_t)view->relayed,
 		"relayed_age_ms", (json_int_t)view->relayed_age_ms, "quorum", (json_int_t)view->needed, "snapshot",
-		shape_snapinfo_now(view), "admin_proof", proof_part(view, loop_wall(n->loop)));
+		shape_snapinfo_now(view), "admin_proof", proof_part(n, view));
 }
 
 static json_t *serialize_proxy(const struct control_node *n)

@@ -109,6 +109,7 @@ class Mistakes(unittest.TestCase):
             self.assertIn("is the system key", node.ctl("admin", "revoke", system, *revoke, "--yes", check=False).err)
             unknown = ctl("key", "generate", "--out", c.dir / "unknown.key", "--field", "peer_id").out.strip()
             self.assertIn("never seen", node.ctl("admin", "revoke", unknown, *revoke, "--yes").err)
+            self.assertIn("signing requires the admin key", node.ctl("member", "re-sign", "--force", "--yes", check=False).err)
             node.ctl("admin", "revoke", admin, *revoke, "--yes")
             self.assertEqual(node.ctl("member", "re-sign", *sign, "--yes", check=False).code, 65)
 
@@ -125,6 +126,21 @@ class Mistakes(unittest.TestCase):
                 "member", "approve", "--invite", node.json("invite", "list")["invites"][0]["id"], *sign, "--dry-run", check=False).err)
             node.ctl("member", "replace", name, *sign)
             self.assertEqual(set(node.members()), {node.peer_id, c[1].peer_id, rebuilt.peer_id})
+
+    @runs("sign the membership as another admin; create one if none is left")
+    def test_the_proof_of_a_revoked_admin_is_not_called_valid(self) -> None:
+        with Cluster(1) as c:
+            node = c.form()[0]
+            system = "--system-key", f"@{node.dir}/admin/system.key"
+            node.ctl("admin", "revoke", node.json("admin", "list")["admins"][0]["peer_id"], *system, "--yes")
+            self.assertIn("Admin     revoked", node.ctl("status").out)
+            self.assertLess(node.status()["cluster"]["admin_proof"]["days_left"], 0)  # the web UI reads only this
+            report = node.ctl("doctor", check=False).out
+            self.assertRegex(report, "admin proof .* is revoked")
+            made = ctl("--json", "admin", "new", "--cluster", "demo", *system, "--out", c.dir / "next").json
+            node.ctl("member", "re-sign", "--admin-key", f"@{made['files']['admin_key']}", "--yes")
+            self.assertIn("proof valid", node.ctl("status").out)
+            mark_followed(report)
 
     def test_only_a_live_runner_of_a_job_needs_force_to_be_removed(self) -> None:
         with Cluster(3) as c:

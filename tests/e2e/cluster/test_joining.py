@@ -27,7 +27,7 @@ class Requests(unittest.TestCase):
 
     def test_a_request_is_approved_by_a_name_only_if_the_name_is_unique(self) -> None:
         c = self.c
-        self.assertIn("no server has asked to join as web2", approve(c, "web2").err)
+        self.assertIn("p2posctl: no server has asked to join as web2\n", approve(c, "web2").err)
         real, other = ask_to_join(c, "web2"), ask_to_join(c, "WEB2")
         self.assertRegex(c[0].ctl("member", "pending").out, rf"{real.peer_id} +/ip4/127.0.0.1/.* web2\n")
         refused = approve(c, "web2")

@@ -69,6 +69,18 @@ class Case(unittest.TestCase):
 
 
 class Joining(Case):
+    @runs("to give it the vote, pass its full peer ID as the second argument")
+    def test_the_successor_of_a_voter_never_loses_the_vote(self):
+        first, old = self.form(3), self.cluster[2]
+        old.stop()
+        join, invitation = invite(first, "--non-voting")
+        new, = start_joining(self.cluster, join)
+        wait_pending([first], [new], invitation)
+        refused = self.assert_refused("non-voting invitation", "replace", old.peer_id, new.peer_id[:20])
+        self.change("replace", old.peer_id, new.peer_id)
+        self.assertTrue(read_roles(first)[new.peer_id])
+        mark_followed(refused.err)
+
     def test_the_role_of_an_invitation_holds_however_the_server_is_approved(self):
         first = self.form(1)
         _, old = invite(first, "--non-voting", "--uses", "2")

@@ -27,7 +27,7 @@ START_AND_APPROVE = "\nStart the node, then approve it on a member that has the 
 PENDING = "%lld server%s to join:  p2posctl member pending\n"
 APPROVE = "Approve: p2posctl member approve %.20s --admin-key @admin.key\n"
 APPROVE_ELSEWHERE = "approve this node on an existing member: p2posctl member approve %s --admin-key @admin.key"
-RENEWED = "Sign the current membership with the renewed proof:\n  p2posctl member re-sign --admin-key @admin.key --admin-proof @%s"
+RENEWED = "Sign the current membership with the renewed proof:\n  p2posctl member re-sign --admin-key @%.*sadmin.key --admin-proof @%s"
 ROTATED = ("The old proof (%s) is valid until %s; until then, nodes accept snapshots from both keys.\nSign the "
            "current membership with the new key, then revoke the old key:\n  p2posctl member re-sign "
            "--admin-key @%s\n  p2posctl admin revoke %s --system-key %s\n")
