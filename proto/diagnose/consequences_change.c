@@ -218,7 +218,8 @@ static void predict_lease_risks(struct consequences *list, const struct operatio
 	if (ch->lease_risks.needs_reset && ch->uses_leases)
 		consequences_add(list, CONSEQUENCE_LEASES_RESET, SEVERITY_WARNING, NULL,
 			"no quorum of the lease voters is online: --force resets them, and two nodes could hold one "
-			"lease if the offline members are still running");
+			"lease if the offline members are still running; jobs and service stops that only they know of "
+			"are forgotten");
 }
 
 static bool removes_holder(const struct operation_change *ch, const struct lease_facts *l)

@@ -209,12 +209,16 @@ static int add_databases(struct collection *k)
 
 static json_t *list_enabled_units(const struct place *p)
 {
-	json_t *units = json_array();
+	json_t *units = json_array(), *seen = json_object(), *v;
 	glob_t found = {0};
+	const char *name;
 
 	if (p->is_system && glob(BACKUP_SYSTEMD_DIR "/*.wants/p2pos*", 0, NULL, &found) == 0)
 		for (size_t i = 0; i < found.gl_pathc; i++)
-			json_array_append_new(units, json_string(strrchr(found.gl_pathv[i], '/') + 1));
+			json_object_set_new(seen, strrchr(found.gl_pathv[i], '/') + 1, json_true());
+	json_object_foreach (seen, name, v) /* several units may want the same one */
+		json_array_append_new(units, json_string(name));
+	json_decref(seen);
 	globfree(&found);
 	return units;
 }
@@ -256,8 +260,11 @@ static int add_key(struct collection *k)
 
 static int describe_node(struct collection *k)
 {
-	json_t *id = NULL, *hello = NULL, *list = NULL, *member;
-	size_t i, voters = 0;
+	json_t *id = NULL, *hello = NULL, *list = NULL;
+	struct view_members members = {0};
+	struct view_error error;
+	bool is_drained = false;
+	size_t voters = 0;
 	char now[RFC3339_SIZE];
 	int code = rpc_call(k->c, "node.id", NULL, 0, &id);
 	const char *name = out_name(id, "peer_id");
@@ -266,14 +273,19 @@ static int describe_node(struct collection *k)
 		code = rpc_call(k->c, "rpc.hello", NULL, 0, &hello);
 	if (!code)
 		code = rpc_call(k->c, "member.list", NULL, 0, &list);
-	json_array_foreach (json_object_get(list, "members"), i, member)
-		voters += !json_is_false(json_object_get(member, "voting"));
+	if (!code && view_decode_members(list, &members, &error))
+		code = reply_fail(k->c, "member.list", &error);
+	for (size_t i = 0; i < members.count; i++) {
+		voters += !members.at[i].is_non_voting;
+		is_drained |= members.at[i].is_self && members.at[i].is_drained;
+	}
+	view_members_deinit(&members);
 	if (!code) /* a contested name ends in a question mark */
-		k->backup.node = json_pack("{s:s, s:o?, s:s, s:I, s:o, s:I}", "peer_id", out_text(id, "peer_id"), "name",
+		k->backup.node = json_pack("{s:s, s:o?, s:s, s:I, s:o, s:I, s:b}", "peer_id", out_text(id, "peer_id"), "name",
 			name ? json_stringn(name, strcspn(name, "?")) : NULL, "created_at",
 			rfc3339_text((wall_t){cli_now().sec, 0}, now), "data_format",
 			(json_int_t)out_number(hello, "data_format"), "units", list_enabled_units(&k->place), "voters",
-			(json_int_t)voters);
+			(json_int_t)voters, "drained", is_drained);
 	json_decref(list);
 	json_decref(id);
 	json_decref(hello);
@@ -313,6 +325,9 @@ void backup_print(const struct cli *c, const json_t *result)
 	json_array_foreach (services, i, v)
 		printf("%s%s", i ? ", " : "", json_string_value(v));
 	putchar('\n');
+	if (json_is_true(json_object_get(result, "drained")))
+		out_note(c, "warning: the backup was made during a drain, so a restored node is drained until you "
+			    "undrain it");
 	if (json_is_true(json_object_get(result, "external_key")))
 		out_note(c, "warning: the backup lacks the node key; copy the credential p2pos.node-key separately");
 	json_array_foreach (json_object_get(result, "left_out"), i, v)

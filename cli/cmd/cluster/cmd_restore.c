@@ -345,6 +345,9 @@ static int restore_files(struct restore *r)
 		return code;
 	for (size_t i = 0; i < r->count; i++)
 		is_changed |= r->targets[i].is_created;
+	if (!backup_is_generated(&r->backup)) /* only the running voters can tell whether this applies */
+		out_note(r->c, "note: if no other voter has kept its data, jobs that ran after the backup can run "
+			       "again, and services that were stopped after it start.");
 	failed = enable_units(r);
 	code = json_array_size(failed) ? CLI_FAILED : CLI_OK;
 	result = backup_describe(&r->backup);

@@ -77,6 +77,14 @@ class Archives(Formed):
                 self.assertIn(cause, answer.err)
                 self.assertEqual((answer.code, self.target.exists()), (73 if cause == "cannot write" else 65, False))
 
+    def test_a_restore_says_that_the_node_is_drained(self) -> None:
+        self.assertNotIn("drain", ctl("node", "restore", self.archive, "--dry-run").err)
+        self.archive.unlink()
+        self.node.ctl("node", "drain")
+        self.addCleanup(self.node.ctl, "node", "undrain")
+        self.node.ctl("node", "backup", self.archive)
+        self.assertIn("is drained", ctl("node", "restore", self.archive, "--data-dir", self.target).err)
+
     @runs(MOVE_AWAY)
     def test_no_file_is_overwritten(self) -> None:
         self.assertEqual(self.archive.stat().st_mode & 0o777, 0o600)
@@ -120,7 +128,7 @@ class Voter(unittest.TestCase):
             old.stop()
             other.stop()
             new = c.add(port=old.port)
-            ctl("node", "restore", c.dir / "backup", "--data-dir", new.dir)
+            self.assertIn("can run again", ctl("node", "restore", c.dir / "backup", "--data-dir", new.dir).err)
             new.start().wait_state("degraded")
             status = new.status()
             self.assertEqual((status["node"]["peer_id"], status["lease_status"]["phase"]), (old.peer_id, "recovering"))
