@@ -2,6 +2,7 @@
 #include "cli/local/identity.h"
 
 #include <errno.h>
+#include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -204,7 +205,20 @@ bool identity_has_had_membership(const struct place *p)
 	return has_had;
 }
 
-int identity_begin_setup(struct cli *c, const struct place *p)
+/* Another cluster would grant their leases anew, while the former one still runs them. */
+static int refuse_services(struct cli *c)
+{
+	glob_t found;
+	int code = 0;
+
+	if (glob(CLI_SERVICES_DEFAULT "/*.json", 0, NULL, &found) == 0)
+		code = out_fail(c, CLI_CANTCREAT, "remove each service first: p2posctl service remove NAME",
+			"%s is a service of this server's former cluster, and could run twice", found.gl_pathv[0]);
+	globfree(&found);
+	return code;
+}
+
+static int withdraw_setup(struct cli *c, const struct place *p)
 {
 	char *invitation = secret_path(p->dir, PLACE_INVITATION), *marker = secret_path(p->dir, SETUP_MARKER);
 	char *database = secret_path(p->dir, "p2pos.db");
@@ -224,4 +238,11 @@ int identity_begin_setup(struct cli *c, const struct place *p)
 	free(marker);
 	free(invitation);
 	return code;
+}
+
+int identity_begin_setup(struct cli *c, const struct place *p)
+{
+	const int code = p->is_system && identity_has_had_membership(p) ? refuse_services(c) : 0;
+
+	return code ? code : withdraw_setup(c, p);
 }

@@ -47,7 +47,8 @@ int identity_refuse_cluster(struct cli *c, const struct place *p);
 /* Returns whether p2posd has ever accepted a snapshot in this place. */
 bool identity_has_had_membership(const struct place *p);
 /* Call it before a place gets a cluster's files anew. It withdraws an earlier first snapshot and invitation, and lets
- * p2posd set the data of another cluster aside. Returns 0 or the exit code. */
+ * p2posd set the data of another cluster aside. It refuses while a former member has services. Returns 0 or the exit
+ * code. */
 int identity_begin_setup(struct cli *c, const struct place *p);
 
 #endif

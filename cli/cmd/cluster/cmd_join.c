@@ -384,21 +384,26 @@ static int wait_for_admission(
 	return code;
 }
 
-/* A running non-member would present a new invitation only on its next connection. Errors are ignored for that reason,
- * and because the daemon has usually not been started yet. */
-static void reload_non_member(struct cli *c)
+/* A member needs no approval, so `result` gets its state. A running non-member would present a new invitation only on
+ * its next connection. Errors are ignored for that reason, and because the daemon has usually not been started yet. */
+static void update_running_node(struct cli *c, const struct place *p, const struct join_token *t, const char *id,
+	bool must_reload, json_t *result)
 {
-	json_t *health = NULL, *reloaded = NULL;
+	json_t *health, *running;
 	struct view_error error;
 	struct view_health h;
-	char reason[32];
 
 	c->wait_ms = 0;
-	if (!rpc_try(c, "node.health", NULL, RELOAD_MS, &health, reason) && !view_decode_health(health, &h, &error) &&
-		h.state == VIEW_NODE_UNCONFIGURED)
-		(void)rpc_try(c, "config.reload", NULL, RELOAD_MS, &reloaded, reason);
+	health = reply_try(c, "node.health", NULL);
+	running = health ? reply_try(c, "node.id", NULL) : NULL;
+	if (running && !view_decode_health(health, &h, &error)) {
+		if (h.state == VIEW_NODE_UNCONFIGURED && must_reload)
+			json_decref(reply_try(c, "config.reload", NULL));
+		if (h.state != VIEW_NODE_UNCONFIGURED && is_joining_node(p, t, id, running))
+			json_object_set_new(result, "state", json_string(h.state_name));
+	}
 	json_decref(health);
-	json_decref(reloaded);
+	json_decref(running);
 }
 
 void join_reload_node(struct cli *c, const struct place *p)
@@ -524,8 +529,8 @@ static int join(struct cli *c, const struct place *p, const struct join_token *t
 		c->socket = socket;
 	if (was_set_up && changed)
 		join_reload_node(c, p);
-	else if (was_set_up && w->is_valid_now && t->is_invitation)
-		reload_non_member(c);
+	if (was_set_up && w->is_valid_now)
+		update_running_node(c, p, t, text, t->is_invitation && !changed, result);
 	if (w->wait_ms >= 0)
 		code = wait_for_admission(c, p, t, w->wait_ms, result);
 	if (c->socket == socket)

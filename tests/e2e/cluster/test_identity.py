@@ -9,15 +9,27 @@ import tarfile
 import tempfile
 import unittest
 
+from lib.abilities import needs
 from lib.advice import Console, mark_followed, runs
-from lib.containers import Container, install_into
-from p2pos import P2POSCTL, P2POSD, Cluster, Net, Node, ctl, fault_library, run, wait_until
+from lib.containers import Container, boot_cluster, install_into
+from p2pos import P2POSCTL, P2POSD, Cluster, Net, Node, ctl, fault_library, free_port, run, wait_until
 
 RENEW = "p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof"
 
 
 def list_former(node: Node) -> list[str]:
     return sorted(file.name for file in node.dir.glob("former-cluster-*/*"))
+
+
+class FormerServices(unittest.TestCase):
+    @runs("remove each service first: p2posctl service remove NAME")
+    def test_a_server_does_not_take_its_services_into_another_cluster(self) -> None:
+        server = boot_cluster(self, 1)[0]
+        server.do("p2posctl service add worker -- sleep infinity && systemctl stop p2posd && mv /etc/p2pos/config.json /root")
+        refused = server.shell("p2posctl init --cluster other; echo exit $?")
+        self.assertIn("exit 73", refused.out)
+        server.do("p2posctl service remove worker && ! systemctl is-active p2pos-service@worker && p2posctl init --cluster other")
+        mark_followed(refused.out + refused.err)
 
 
 class StartOver(unittest.TestCase):
