@@ -50,13 +50,19 @@ class StateUnits(unittest.TestCase):
         for name in "2-note.sh", "2-note.sh~", "2-note.sh.dpkg-old", "2-note.sh.rpmsave":
             s.write(f"{HOOKS}/{name}", "#!/bin/sh\necho ${0##*/} $1 >>/root/log\n")
         s.do(f"chmod +x {HOOKS}/* && systemctl enable p2pos-hook@healthy p2pos-hook@degraded")
-        s.do("systemd-run --unit gate flock /root/gate sleep infinity")
-        s.wait("! flock -n /root/gate true")
-        for state in "healthy", "degraded":
-            self.enter(state)
-            s.wait(f"pgrep -f '^flock .*hooks.d .* {state} '")
-        self.enter("healthy")
-        s.do("systemctl stop gate")
-        s.wait("test $(wc -l </root/log) -ge 6 && systemctl is-failed p2pos-hook@healthy")
-        self.assertEqual(s.do("cat /root/log").splitlines(),
-                         [f"{hook} {state}" for state in ("healthy", "degraded", "healthy") for hook in ("slow", "2-note.sh")])
+
+        def change_during_slow_hook(*states: str) -> None:
+            s.do("systemd-run --collect --unit gate flock /root/gate sleep infinity && : >/root/log")
+            s.wait("! flock -n /root/gate true")
+            self.enter("healthy")
+            s.wait("pgrep -f '^flock /root/gate echo slow healthy'")
+            for state in states:
+                self.enter(state)
+                s.wait(f"pgrep -f '^flock .*hooks.d .* {state} '")
+            s.do("systemctl stop gate")
+            s.wait(f"test $(wc -l </root/log) -ge 4 && systemctl is-failed p2pos-hook@{states[-1]} && ! pgrep -x flock")
+            self.assertEqual(s.do("cat /root/log").splitlines(),
+                             [f"{hook} {state}" for state in ("healthy", states[-1]) for hook in ("slow", "2-note.sh")])
+
+        change_during_slow_hook("degraded")
+        change_during_slow_hook("degraded", "healthy")
