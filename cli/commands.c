@@ -308,7 +308,7 @@ static const struct cli_command operation[] = {
 
 	{"lease run", "NAME -- CMD...", 2, MANY, "lease.take", "Run a command on one node at a time, holding a lease until it exits",
 		{"p2posctl lease run db-primary -- /usr/local/bin/server",
-			"p2posctl lease run report --timeout 0 -- /usr/local/bin/report"},
+			"p2posctl lease run poller --timeout 0 -- /usr/local/bin/poller"},
 		"p2posctl lease list",
 		{{"term", "TIME", "failover time if the holder dies: 300ms to 5m (default 10s)", 0, false},
 			{"stop-margin", "TIME", "time from SIGTERM to SIGKILL (default 3s, less for a short term)", 0, false},

@@ -290,7 +290,7 @@ static int finish_command(struct run *r)
 		out_note(r->c, "the lease '%s' was lost, so the command was stopped", r->o->lease);
 	else if (result->was_killed)
 		out_note(r->c, "the command was killed; lease '%s' will expire", r->o->lease);
-	else if (result->was_stopped && !r->was_signalled && code == 0 && !r->o->on_ended)
+	else if (result->was_stopped && !r->was_signalled && !r->o->on_ended)
 		out_note(r->c, "lease '%s' was handed over, so the command was stopped", r->o->lease);
 	/* A command may exit with 0 on a signal, although it has not done its work. */
 	if (!r->o->on_ended)
@@ -410,7 +410,7 @@ int lease_run(struct cli *c, const struct lease_run_opts *o)
 	const struct lease_link_opts link = {.c = c, .lease = o->lease, .term_ms = o->term_ms, .margin_ms = o->margin_ms,
 		.prefer = o->prefer, .cgroup = &r.supervisor.cgroup, .accepted_by_ms = rpc_get_deadline_ms(c, -1)};
 	struct process_opts supervisor = {.name = o->lease, .stop_ns = o->stop_ms * NS_PER_MS,
-		.awaits_background = o->on_ended != NULL, .umask = c->caller_umask, .ignores_sigpipe = c->caller_ignores_sigpipe};
+		.awaits_background = true, .umask = c->caller_umask, .ignores_sigpipe = c->caller_ignores_sigpipe};
 	int64_t timeout_ms = r.try_once ? TRY_ONCE_MS : c->timeout_ms, began = process_now();
 	size_t count = (size_t)(c->argc - o->first_argument);
 	char **argv;

@@ -3,7 +3,10 @@
 
 #include <string.h>
 
+#include "cli/supervisor/process/child.h"
 #include "proto/base/text.h"
+
+#define SYSTEMCTL_MS 5000
 
 /* With these, the script of `sh -c` and both forms of an option's value become words too. */
 #define SEPARATORS " \t\n'\"`();&|="
@@ -136,17 +139,79 @@ void container_scan(struct container *c, const char *line)
 	}
 }
 
+/* Returns true if `verb` comes before the other known verbs of the command at `at`. */
+static bool has_verb(const char *at, const char *verb)
+{
+	const char *end = at + strcspn(at, ";&|\n");
+
+	for (struct bytes word; (word = next_word(&at)).len > 0 && at <= end;)
+		if (is_listed(word, start_verbs) || is_listed(word, other_verbs))
+			return is_word(word, verb);
+	return false;
+}
+
+static bool is_oneshot_unit(struct bytes word)
+{
+	char unit[CONTAINER_SLICE_SIZE];
+	const char *const argv[] = {"systemctl", "show", "--property=Type", "--value", "--", unit, NULL};
+
+	if (!text_copy(unit, sizeof(unit), word) || unit[0] == '-')
+		return false;
+	return strcmp(child_run((char *const *)argv, SYSTEMCTL_MS).output, "oneshot\n") == 0;
+}
+
+/* `at` has the arguments of `systemctl` or `service`. */
+static bool starts_oneshot_unit(const char *at)
+{
+	const char *end = at + strcspn(at, ";&|\n");
+
+	if (!has_verb(at, "start") && !has_verb(at, "restart"))
+		return false;
+	for (struct bytes word; (word = next_word(&at)).len > 0 && at <= end;)
+		if (!is_listed(word, start_verbs) && is_oneshot_unit(word))
+			return true;
+	return false;
+}
+
+/* Does the command ask a manager to do its work? A daemon that it restarts, or starts among other steps, is meant to
+ * stay, as after an upgrade. */
+static bool delegates_work(const char *line)
+{
+	const bool is_single = strpbrk(line, ";&|\n") == NULL;
+	const char *at = line;
+
+	for (struct bytes word; (word = strip_directory(next_word(&at))).len > 0 || *at;) {
+		const bool controls_units = is_word(word, "systemctl") || is_word(word, "service");
+
+		if (is_listed(word, engines) && has_verb(at, "exec"))
+			return true;
+		if (is_word(word, "systemd-run"))
+			return true;
+		if (controls_units && is_single && has_verb(at, "start"))
+			return true;
+		if (controls_units && starts_oneshot_unit(at))
+			return true;
+		if (!container_is_wrapper_command(line))
+			break;
+	}
+	return false;
+}
+
 const char *container_find_escape(char *const *argv)
 {
 	struct container found = {0};
 	struct buf line = BUF_INIT;
+	bool is_delegated;
 
 	for (; *argv; argv++)
 		(void)buf_printf(&line, "%s ", *argv);
 	container_scan(&found, buf_cstr(&line));
+	is_delegated = delegates_work(buf_cstr(&line));
 	buf_deinit(&line);
 	if (found.place > CONTAINER_INSIDE)
 		return "its container would outlast a lost lease";
+	if (is_delegated)
+		return "systemd or a container engine would do its work, which would outlast a lost lease";
 	return found.opens_session ? "it runs su through sudo, so its work could outlast a lost lease; su alone is safe" : NULL;
 }
 

@@ -61,6 +61,57 @@ class Drain(unittest.TestCase):
         node.ctl("node", "drain", "--wait", "--force")
         self.assertEqual(run.wait(PATIENCE), 75)
 
+    def test_a_command_that_is_stopped_for_a_successor_says_so_and_fails(self) -> None:
+        a, b = self.cluster[:2]
+        self.addCleanup(a.ctl, "node", "undrain")
+        for lease, trap, code in ("obeys", "trap 'exit 0' TERM", 75), ("dies", "true", 143):
+            begun = self.cluster.dir / lease
+            first = LeaseRunner(a, lease, *LONG_TERM, command=f"{trap}; touch {begun}; sleep 1000 & wait")
+            self.addCleanup(first.proc.kill)
+            wait_until("the command runs", begun.exists)
+            second = self.run_lease(b, lease, *LONG_TERM)
+            wait_shown(a, lease, a, b)
+            a.ctl("node", "drain", "--wait")
+            self.assertIn("was handed over, so the command was stopped", first.proc.communicate(timeout=PATIENCE)[1])
+            self.assertEqual(first.proc.returncode, code)
+            second.end()
+            a.ctl("node", "undrain")
+
+    def test_an_interrupt_undoes_only_the_drain_that_the_command_began(self) -> None:
+        node = self.cluster[0]
+        self.addCleanup(node.ctl, "node", "undrain")
+        self.run_lease(node, "job.long", *LONG_TERM).wait_held()
+        for sig, was_drained in (signal.SIGINT, False), (signal.SIGTERM, False), (signal.SIGHUP, False), (signal.SIGINT, True):
+            if was_drained:
+                node.ctl("node", "drain", "--force")
+            drain = self.enterContext(subprocess.Popen(
+                [P2POSCTL, "--socket", node.socket, "node", "drain", "--wait"], stderr=subprocess.PIPE, text=True,
+                preexec_fn=functools.partial(signal.signal, sig, signal.SIG_DFL)))
+            self.addCleanup(drain.kill)
+            self.assertTrue(any("job 'long'" in line for line in drain.stderr))
+            drain.send_signal(sig)
+            self.assertIn("stays drained" if was_drained else "the drain is undone", drain.stderr.read())
+            self.assertEqual((drain.wait(PATIENCE), bool(node.status()["node"]["drained_at"])), (-sig, was_drained))
+
+    @runs(BY_ITSELF)
+    def test_a_drain_inside_a_job_or_a_lease_does_not_wait_for_itself(self) -> None:
+        a, b = self.cluster[:2]
+        self.addCleanup(a.ctl, "once", "roll", "--forget")  # a drained node could not
+        self.addCleanup(a.ctl, "node", "undrain")
+        self.addCleanup(b.ctl, "node", "undrain")
+        here, there = (("--", str(P2POSCTL), "--socket", str(n.socket), "node") for n in (a, b))
+        for args, cause in ((("once", "roll", "--key", "1", *LONG_TERM, *here, "drain", "--wait"), "job 'roll'"),
+                            (("lease", "run", "roll", *LONG_TERM, *here, "drain", "--wait"), "lease 'roll'"),
+                            (("lease", "run", "roll", *LONG_TERM, *here, "reboot", a.peer_id, "--dry-run", "--admin-key",
+                              self.cluster.admin_key), "lease 'roll'")):
+            refused = a.ctl(*args, check=False)
+            self.assertEqual((refused.code, a.status()["node"]["drained_at"]), (1, None), refused.err)
+            self.assertIn(f"this command runs under {cause}", refused.err)
+        a.ctl("lease", "run", "roll", *LONG_TERM, *there, "drain", "--wait")
+        b.ctl("node", "undrain")
+        a.ctl("node", "drain", "--wait")
+        mark_followed(find_hint(BY_ITSELF, refused))
+
     @timed
     def test_five_concurrent_restarts_never_lose_quorum(self) -> None:
         lock, down, most = threading.Lock(), 0, 0

@@ -118,8 +118,10 @@ class LeaseRun(Case):
         self.assertEqual(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]), -signal.SIGINT)
         self.assertEqual(self.a.json("lease", "show", "tty")["here"], "none")
 
-    def test_leftover_processes_get_a_warning_and_are_stopped(self) -> None:
-        answer = self.a.ctl("lease", "run", "left", "--", "sh", "-c", "sleep 1000 & echo $!")
+    def test_background_work_is_awaited_and_a_daemon_is_stopped(self) -> None:
+        work = "(while kill -0 $$ 2>/dev/null; do sleep 0.01; done; echo done) &"
+        self.assertEqual(self.a.ctl("lease", "run", "left", "--", "sh", "-c", work).out, "done\n")
+        answer = self.a.ctl("lease", "run", "left", "--", "sh", "-c", "setsid -f sh -c 'echo $$; exec sleep 1000 >/dev/null' | head -n 1")
         self.assertIn("left processes running", answer.err)
         self.assertFalse(is_alive(int(answer.out)))
 

@@ -322,6 +322,12 @@ class Once(unittest.TestCase):
 
     @runs("to accept that it may run on two servers: --no-fencing")
     def test_a_container_needs_no_fencing(self):
+        systemctl = self.cluster.dir / "systemctl"
+        systemctl.write_text('#!/bin/sh\ncase $* in show*backup) echo oneshot ;; show*) echo simple ;; esac\n')
+        systemctl.chmod(0o755)
+        for line, code in (("cd / && systemctl start backup", 78), ("systemctl restart backup", 78), ("systemctl restart web", 0)):
+            self.assertEqual(self.cluster[0].ctl("lease", "run", self.job, "--", "sh", "-c", line, check=False,
+                                                 env={"PATH": f"{self.cluster.dir}:{os.environ['PATH']}"}).code, code)
         docker = self.cluster.dir / "docker"
         docker.write_text("#!/bin/sh\necho started\n")
         docker.chmod(0o755)

@@ -64,9 +64,35 @@ static void no_command_of_a_shell_script_hides_an_unsafe_one(void **state)
 		}
 }
 
+static void work_that_a_manager_does_escapes(void **state)
+{
+	static const struct {
+		bool escapes;
+		char *argv[5];
+	} cases[] = {
+		{true, {"systemctl", "start", "backup.service"}},
+		{true, {"/bin/systemctl", "--wait", "start", "backup"}},
+		{true, {"sudo", "systemctl", "start", "backup"}},
+		{true, {"service", "backup", "start"}},
+		{true, {"systemd-run", "--wait", "backup"}},
+		{true, {"docker", "exec", "db", "pg_dump"}},
+		{true, {"sh", "-c", "docker compose exec db pg_dump | gzip"}},
+		{false, {"systemctl", "restart", "start"}},
+		{false, {"systemctl", "reboot"}},
+		{false, {"sh", "-c", "systemctl stop app; upgrade; systemctl start app"}},
+		{false, {"sh", "-c", "docker ps; exec backup"}},
+		{false, {"echo", "systemd-run"}},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+		assert_int_equal(container_find_escape(cases[i].argv) != NULL, cases[i].escapes);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(work_that_a_manager_does_escapes),
 		cmocka_unit_test(the_least_safe_container_of_any_two_commands_counts),
 		cmocka_unit_test(no_command_of_a_shell_script_hides_an_unsafe_one),
 	};
