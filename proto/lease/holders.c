@@ -8,7 +8,7 @@
 
 bool lease_is_transient(const char *name)
 {
-	return strcmp(name, LEASE_RESTART) == 0 || strncmp(name, LEASE_JOB_PREFIX, strlen(LEASE_JOB_PREFIX)) == 0;
+	return strcmp(name, LEASE_RESTART) == 0 || job_name_of(name);
 }
 
 static struct lease_holder *find_holder(const struct lease_holders *h, const char *name)

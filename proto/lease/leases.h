@@ -146,6 +146,7 @@ void leases_abandon(struct leases *l, const char *name, wall_t wall, mono_t now)
 int leases_move(struct leases *l, const char *name, const struct peer_id *next);
 
 /* A drained node hands over what it holds (LEASES_WANTED follows for each) and takes nothing except LEASE_RESTART.
+ * The holder of that lease takes no lease of a job either.
  * A job keeps its lease until it ends. */
 void leases_drain(struct leases *l, bool on, wall_t wall, mono_t now);
 /* The number of leases that this node would still have to hand over to be drained. */

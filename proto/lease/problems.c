@@ -112,6 +112,10 @@ static bool is_vacant(const struct leases *l, const char *name, mono_t now, enum
 	/* The holder may be out of this voter's reach, or may not have renewed since this voter started. */
 	if (v.state != LEASES_WAITING && (!first || first->why == LEASES_WHY_HELD))
 		return false;
+	if (job_name_of(name) && v.why == LEASES_WHY_FRESH) /* the job only starts up to one term later */
+		return false;
+	if (strcmp(name, LEASE_RESTART) == 0 && v.why == LEASES_WHY_FRESH) /* likewise, and no work depends on it */
+		return false;
 	*ret_why = v.why;
 	return true;
 }

@@ -34,6 +34,11 @@ static const char *const why_texts[] = {
 
 _Static_assert(sizeof(struct lease_promise) == LEASE_PROMISE_BYTES, "compared byte by byte, without padding");
 
+const char *job_name_of(const char *lease)
+{
+	return bytes_starts(bytes_str(lease), BYTES_LIT(LEASE_JOB_PREFIX)) ? lease + strlen(LEASE_JOB_PREFIX) : NULL;
+}
+
 const char *lease_vote_name(enum lease_vote v)
 {
 	return v < LEASE_VOTE_COUNT ? vote_names[v] : "no_vote";

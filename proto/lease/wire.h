@@ -25,6 +25,9 @@
 #define LEASE_RESTART       "restart"          /* held by a node that goes down, so that only one does at a time */
 #define LEASE_JOB_PREFIX    "job."             /* of the leases of `p2posctl once` */
 
+/* The name of the job that has this lease; NULL for any other lease. */
+const char *job_name_of(const char *lease);
+
 static inline bool lease_term_is_short(int64_t term_ms)
 {
 	return term_ms < LEASE_TERM_MS_SHORT;

@@ -19,12 +19,6 @@
 
 static const char *const state_names[] = {[JOB_STARTED] = "started", [JOB_ENDED] = "ended", [JOB_UNKNOWN] = "unknown"};
 
-const char *job_name_of(const char *lease)
-{
-	return strncmp(lease, LEASE_JOB_PREFIX, strlen(LEASE_JOB_PREFIX)) == 0 ? lease + strlen(LEASE_JOB_PREFIX)
-									       : NULL;
-}
-
 void job_set_key(struct job_invocation *i, const char *text)
 {
 	uint8_t hash[crypto_generichash_BYTES];

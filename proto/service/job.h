@@ -79,9 +79,6 @@ enum job_verdict {
 	JOB_OUTCOME_UNKNOWN,
 };
 
-/* The name of the job that has this lease; NULL for any other lease. */
-const char *job_name_of(const char *lease);
-
 /* Sets `key` and `rank`. NULL gives the key of --within. */
 void job_set_key(struct job_invocation *i, const char *text);
 

@@ -78,7 +78,10 @@ static int keep_waiting(struct run *r, const struct lease_link_event *e)
 		!e->lease.holder_id && (e->lease.why == LEASES_WHY_DRAINED || e->lease.why == LEASES_WHY_NO_VOTE);
 	if (!e->reason)
 		return LEASE_RUN_GO_ON;
-	set_reason(r, e->reason);
+	if (e->lease.why == LEASES_WHY_DRAINED && job_name_of(r->o->lease))
+		set_reason(r, "this node is drained, or holds the lease '" LEASE_RESTART "'");
+	else
+		set_reason(r, e->reason);
 	/* With "busy", several candidates asked at once. If all of them gave up, none would run. */
 	return r->try_once && e->lease.why != LEASES_WHY_BUSY ? fail_timeout(r) : LEASE_RUN_GO_ON;
 }

@@ -124,23 +124,22 @@ struct want *want_find_after(const struct leases *l, const char *name)
 	return i < l->wants->count ? l->wants->by_name[i] : NULL;
 }
 
-/* No other node can continue a job, so it keeps its lease until it ends, also across a restart of the daemon. */
-static bool runs_job(const struct want *w)
+/* The client's work also runs across a restart of the daemon. `w` may be NULL. */
+static bool has_work(const struct want *w)
 {
-	if (strncmp(w->name, LEASE_JOB_PREFIX, strlen(LEASE_JOB_PREFIX)) != 0)
-		return false;
-	return want_is_held(w) || want_is_resuming(w);
+	return w && (want_is_held(w) || want_is_resuming(w));
 }
 
+/* No other node can continue a job. So it keeps its lease, and none starts on a node that may stop at any time. */
 bool want_is_drained(const struct leases *l, const struct want *w)
 {
-	if (!l->wants->is_drained)
-		return false;
 	if (strcmp(w->name, LEASE_RESTART) == 0)
 		return false;
-	if (runs_job(w))
+	if (!job_name_of(w->name))
+		return l->wants->is_drained && !extension_is_granted(l, w);
+	if (has_work(w))
 		return false;
-	return !extension_is_granted(l, w);
+	return l->wants->is_drained || has_work(want_find(l, LEASE_RESTART));
 }
 
 bool want_is_held(const struct want *w)
@@ -288,7 +287,7 @@ void want_leave(struct leases *l, struct want *w, const struct peer_id *next, mo
 void want_abandon(struct leases *l, struct want *w, mono_t now)
 {
 	/* The work of a client that was resuming may be running too. */
-	if (!want_is_held(w) && !want_is_resuming(w)) {
+	if (!has_work(w)) {
 		want_leave(l, w, NULL, now);
 		return;
 	}
@@ -315,7 +314,7 @@ void wants_drain(struct leases *l, bool on, mono_t now)
 		struct want *w = list_entry(node, struct want, node);
 
 		w->was_asked_to_go = false;
-		if (want_is_drained(l, w) && !want_is_held(w) && !want_is_resuming(w))
+		if (want_is_drained(l, w) && !has_work(w))
 			candidate_withdraw(l, w, now);
 		else if (w->state == WANT_READY || w->state == WANT_YIELDING)
 			w->at = now;

@@ -107,7 +107,8 @@ void candidate_withdraw(struct leases *l, struct want *w, mono_t now)
 	if (w->state != WANT_TAKING)
 		w->token = 1; /* no promise has this token, so the request only leaves the queue */
 	want_give_back(l, w, NULL, now);
-	wait_until(w, MONO_NEVER);
+	/* An undrain wakes the candidate, but the end of the restart lease does not. */
+	wait_until(w, l->wants->is_drained ? MONO_NEVER : mono_add_ms(now, want_retry_ms(w)));
 	w->holder = PEER_ID_NONE;
 	w->why = LEASES_WHY_DRAINED;
 	if (want_is_drained(l, w))
@@ -467,7 +468,9 @@ static void start_looking(struct leases *l, struct want *w, mono_t now)
 void candidate_tick(struct leases *l, struct want *w, wall_t wall, mono_t now)
 {
 	assert(!want_is_held(w));
-	if (w->state == WANT_TAKING) {
+	if (w->state == WANT_TAKING && want_is_drained(l, w) && !want_is_resuming(w)) {
+		candidate_withdraw(l, w, now); /* this node has won the restart lease first */
+	} else if (w->state == WANT_TAKING) {
 		check_promises(l, w, now);
 	} else if (w->state == WANT_LOOKING) {
 		check_answers(l, w, wall, now);

@@ -3,6 +3,7 @@
  * tests/sim/leases.c checks safety under faults. */
 #include "proto/lease/leases.h"
 
+#include "proto/lease/problems.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/people.h"
 
@@ -406,6 +407,76 @@ static void a_drained_node_can_acquire_the_restart_lease(void **state)
 	assert_int_equal(leases_held(nodes[0].l), 0);
 }
 
+static void a_job_does_not_start_beside_the_restart_lease(void **state)
+{
+	const struct leases_want w = {.term_ms = LEASE_TERM_MS, .margin_ms = 3000};
+
+	(void)state;
+	pass(LEASE_TERM_MS + 300);
+	assert_ok(leases_take(nodes[0].l, LEASE_RESTART, &w, wall(), now()));
+	assert_ok(leases_take(nodes[0].l, "job.a", &w, wall(), now()));
+	pump(0);
+	pass(3000);
+	assert_true(leases_holds(nodes[0].l, LEASE_RESTART, now()));
+	assert_false(leases_holds(nodes[0].l, "job.a", now()));
+	assert_ok(leases_leave(nodes[0].l, LEASE_RESTART, NULL, wall(), now()));
+	pump(0);
+	pass(3000);
+	assert_true(leases_holds(nodes[0].l, "job.a", now()));
+	/* A running job is not affected. */
+	assert_ok(leases_take(nodes[0].l, LEASE_RESTART, &w, wall(), now()));
+	pump(0);
+	pass(LEASE_TERM_MS);
+	assert_true(leases_holds(nodes[0].l, LEASE_RESTART, now()) && leases_holds(nodes[0].l, "job.a", now()));
+	assert_int_equal(nodes[0].told, LEASES_TAKEN);
+}
+
+static void a_job_or_restart_that_waits_out_the_first_term_is_no_vacancy(void **state)
+{
+	const struct leases_want w = {.term_ms = LEASE_TERM_MS, .margin_ms = 3000};
+	const bool is_online[NODES] = {true, true, true};
+	struct lease_problems p[2] = {0};
+
+	(void)state;
+	assert_ok(leases_take(nodes[0].l, "job.a", &w, wall(), now()));
+	assert_ok(leases_take(nodes[0].l, LEASE_RESTART, &w, wall(), now()));
+	assert_ok(leases_take(nodes[0].l, "plain", &w, wall(), now()));
+	pump(0);
+	for (size_t step = 0; step < 50; step++) {
+		pass(100);
+		lease_problems_update(&p[step % 2], nodes[step % 2].l, is_online, 0, now());
+		while (lease_problems_next(&p[step % 2], &(struct lease_problem_event){0}))
+			;
+	}
+	for (size_t i = 0; i < 2; i++) {
+		assert_int_equal(lease_problems_count_vacancies(&p[i]), 1);
+		assert_string_equal(lease_problems_vacancy_at(&p[i], 0)->name, "plain");
+		lease_problems_deinit(&p[i]);
+	}
+}
+
+static void a_job_that_waits_only_on_a_drained_node_is_a_vacancy(void **state)
+{
+	const struct leases_want w = {.term_ms = LEASE_TERM_MS, .margin_ms = 3000};
+	const bool is_online[NODES] = {true, true, true};
+	struct lease_problems p = {0};
+
+	(void)state;
+	pass(LEASE_TERM_MS + 300);
+	leases_drain(nodes[0].l, true, wall(), now());
+	assert_ok(leases_take(nodes[0].l, "job.a", &w, wall(), now()));
+	pump(0);
+	for (size_t step = 0; step < 50; step++) {
+		pass(100);
+		lease_problems_update(&p, nodes[0].l, is_online, 0, now());
+		while (lease_problems_next(&p, &(struct lease_problem_event){0}))
+			;
+	}
+	assert_int_equal(lease_problems_count_vacancies(&p), 1);
+	assert_string_equal(lease_problems_vacancy_at(&p, 0)->name, "job.a");
+	lease_problems_deinit(&p);
+}
+
 static void an_abandoned_lease_is_free_after_its_term(void **state)
 {
 	const struct leases_want w = {.term_ms = LEASE_TERM_MS};
@@ -517,6 +588,9 @@ int main(void)
 		TEST(a_withdrawn_waiter_delays_no_other),
 		TEST(a_drained_node_releases_its_leases_and_acquires_none),
 		TEST(a_drained_node_can_acquire_the_restart_lease),
+		TEST(a_job_or_restart_that_waits_out_the_first_term_is_no_vacancy),
+		TEST(a_job_that_waits_only_on_a_drained_node_is_a_vacancy),
+		TEST(a_job_does_not_start_beside_the_restart_lease),
 		TEST(an_abandoned_lease_is_free_after_its_term),
 		TEST(votes_of_a_duplicate_identity_do_not_count),
 		TEST(a_minority_acquires_no_lease),
