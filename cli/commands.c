@@ -302,7 +302,7 @@ static const struct cli_command operation[] = {
 			{"stop-margin", "TIME", "time from SIGTERM to SIGKILL (default 3s)", 0, false},
 			{"stop-timeout", "TIME", "allow a longer stop while the lease is still held", 0, false},
 			{"list", NULL, "show the last run of each job, or the recent runs of NAME", 0, false},
-			{"dismiss", NULL, "accept the failures and unknown outcomes of NAME", 0, false},
+			{"dismiss", NULL, "accept the failed, unknown and missed runs of NAME", 0, false},
 			{"forget", NULL, "delete the recorded runs of NAME, so that every key can run again", 0, false}},
 		.run = cmd_once, .timeout = "limit the wait for the lease; 0 tries once (default: no limit)",
 		.exits = "that of CMD once it has run; otherwise 0 already done, 1 outcome unknown, 69 no daemon, 75 timed out"},

@@ -100,7 +100,7 @@ static void check_jobs(struct doctor *d, const json_t *status)
 static bool needs_own_line(enum problem_id id)
 {
 	return id == PROBLEM_CANDIDATE_BROKEN || id == PROBLEM_HOOK_FAILED || id == PROBLEM_MESSAGE_QUEUE_FULL ||
-	       id == PROBLEM_COMMAND_STALLED;
+	       id == PROBLEM_COMMAND_STALLED || id == PROBLEM_JOB_OVERDUE;
 }
 
 static void check_problems(struct doctor *d, const json_t *status)

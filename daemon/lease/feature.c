@@ -282,8 +282,11 @@ static void start(void *state, struct control_node *n)
 		.on_change = on_lease_change,
 		.on_value = on_lease_value});
 	lease_drive_set_membership(f->drive, core_snapshot(n->core));
-	f->jobs = job_drive_new(
-		&(struct job_opts){.loop = n->loop, .leases = f->drive, .on_result = on_job_result, .arg = f});
+	f->jobs = job_drive_new(&(struct job_opts){.loop = n->loop,
+		.leases = f->drive,
+		.self = *swarm_self(n->swarm),
+		.on_result = on_job_result,
+		.arg = f});
 }
 
 /* A voter writes only when a lease changes hands, which is too late to find out that its disk is slow. */

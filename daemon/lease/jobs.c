@@ -101,8 +101,8 @@ static void on_read(void *arg, const struct leases_decision *done)
 		return;
 	job_drive_note_value(d, j->lease);
 	if (done->outcome != LEASES_VALUE_OK)
-		job_tracker_distrust(&j->tracker, loop_now(d->o.loop));
-	else if (job_tracker_confirm(&j->tracker, loop_now(d->o.loop)))
+		job_tracker_distrust(&j->tracker, &d->o.self, loop_now(d->o.loop));
+	else if (job_tracker_confirm(&j->tracker, loop_wall(d->o.loop), loop_now(d->o.loop)))
 		d->o.on_result(d->o.arg, job_name_of(j->lease), &j->tracker.runs.at[0], loop_wall(d->o.loop));
 	schedule_poll(j);
 }
@@ -127,7 +127,7 @@ static void poll_jobs(void *arg, mono_t now)
 void job_drive_catch_up(struct job_drive *d)
 {
 	for (size_t i = 0; i < d->count; i++) {
-		job_tracker_distrust(&d->jobs[i]->tracker, loop_now(d->o.loop));
+		job_tracker_distrust(&d->jobs[i]->tracker, &d->o.self, loop_now(d->o.loop));
 		schedule_poll(d->jobs[i]);
 	}
 }
@@ -138,6 +138,18 @@ const char *job_drive_at(const struct job_drive *d, size_t i, const struct job_r
 		return NULL;
 	*ret_failure = job_tracker_find_failure(&d->jobs[i]->tracker);
 	return job_name_of(d->jobs[i]->lease);
+}
+
+const struct job_run *job_drive_check_overdue(struct job_drive *d, size_t i, bool has_queue, bool *ret_is_running)
+{
+	struct tracked_job *j = d->jobs[i];
+	const struct job_run *newest = &j->tracker.runs.at[0];
+	const bool is_running = newest->state == JOB_STARTED && has_holder(j);
+	const bool is_overdue = job_tracker_check_overdue(&j->tracker, has_queue && is_running, loop_wall(d->o.loop));
+
+	schedule_poll(j);
+	*ret_is_running = is_running;
+	return is_overdue ? newest : NULL;
 }
 
 struct job_drive *job_drive_new(const struct job_opts *o)

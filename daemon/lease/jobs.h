@@ -12,6 +12,7 @@ struct job_drive;
 struct job_opts {
 	struct loop *loop; /* both borrowed */
 	struct lease_drive *leases;
+	struct peer_id self;
 	/* A run was over at `at`. Its outcome is unknown unless its state is JOB_ENDED. */
 	void (*on_result)(void *arg, const char *job, const struct job_run *run, wall_t at);
 	void *arg;
@@ -28,5 +29,8 @@ void job_drive_catch_up(struct job_drive *d);
 
 /* The name of job number `i`, or NULL beyond the last. `ret_failure` is as from job_tracker_find_failure(). */
 const char *job_drive_at(const struct job_drive *d, size_t i, const struct job_run **ret_failure);
+/* The newest run of job number `i` if the next one is overdue; otherwise NULL. The first call after the deadline only
+ * starts a read from a quorum. `has_queue`: an invocation on this node waits behind another one on this node. */
+const struct job_run *job_drive_check_overdue(struct job_drive *d, size_t i, bool has_queue, bool *ret_is_running);
 
 #endif

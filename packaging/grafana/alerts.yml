@@ -228,12 +228,12 @@ groups:
           description: "To see its node and exit code: p2posctl once --list"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posjobfailed"
       - alert: P2posJobOverdue
-        expr: time() - max by (job, name) (p2pos_job_last_success_timestamp_seconds) > 1.5 * max by (job, name) (p2pos_job_longest_interval_seconds) unless max by (job, name) (p2pos_job_last_failure_timestamp_seconds) > max by (job, name) (p2pos_job_last_success_timestamp_seconds)
+        expr: max by (job, name) (label_replace(p2pos:problems{code=~"job_overdue"}, "name", "$1", "subject", "(.*)"))
         for: 2m
         labels:
           severity: warning
         annotations:
-          summary: "job {{ $labels.name }} has not succeeded for longer than usual"
+          summary: "job {{ $labels.name }} has missed a run"
           description: "To see its last run: p2posctl once --list"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posjoboverdue"
       - alert: P2posMemberDown
@@ -255,7 +255,7 @@ groups:
           description: "To find the servers that must not fail: p2posctl status"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posnosparemember"
       - alert: P2posProblem
-        expr: p2pos:problems{code!~"no_quorum|leases_unavailable|no_holder|service_failing|commits_blocked|no_candidate|service_down|lease_vacant|without_quorum|service_starting|no_standby|definitions_differ|hook_failed|job_failed|network_down|lease_lost_repeatedly|lease_network_slow|no_tolerance|hook_pending|disk_full|storage_failed|membership_outdated|member_outdated|admin_proof_expired|admin_proof_ends|certificate|message_queue_full|member_behind|member_offline|keeps_ending"} unless (p2pos:problems{code="copy_problem"} and on (job) (p2pos_postgres_replay_stopped + p2pos_postgres_needs_rebuild > 0 or p2pos_postgres_unmet_prerequisites > 0)) unless (p2pos:problems{code="voter_unusable"} and on (job) p2pos:problems{code="disk_full"}) unless (p2pos:problems{code=~"member_cannot_restart|service_unconfirmed"} unless p2pos:problems offset 10m) unless (p2pos:problems{code=~"system_key_missing|system_key_old|tolerance_unknown"} unless p2pos:problems offset 55m)
+        expr: p2pos:problems{code!~"no_quorum|leases_unavailable|no_holder|service_failing|commits_blocked|no_candidate|service_down|lease_vacant|without_quorum|service_starting|no_standby|definitions_differ|hook_failed|job_failed|network_down|lease_lost_repeatedly|lease_network_slow|no_tolerance|hook_pending|disk_full|storage_failed|membership_outdated|member_outdated|admin_proof_expired|admin_proof_ends|certificate|message_queue_full|member_behind|job_overdue|member_offline|keeps_ending"} unless (p2pos:problems{code="copy_problem"} and on (job) (p2pos_postgres_replay_stopped + p2pos_postgres_needs_rebuild > 0 or p2pos_postgres_unmet_prerequisites > 0)) unless (p2pos:problems{code="voter_unusable"} and on (job) p2pos:problems{code="disk_full"}) unless (p2pos:problems{code=~"member_cannot_restart|service_unconfirmed"} unless p2pos:problems offset 10m) unless (p2pos:problems{code=~"system_key_missing|system_key_old|tolerance_unknown"} unless p2pos:problems offset 55m)
         for: 5m
         labels:
           severity: "{{ $labels.level }}"

@@ -243,6 +243,9 @@
 		.wait_min = 60) \
 	X(MESSAGE_HISTORY_FULL, "message_history_full", WARNING, .summary = "the message history is nearly full", \
 		.remedy = "delete conversations, or raise msg.limits.history", .is_local = true) \
+	X(JOB_OVERDUE, "job_overdue", WARNING, .noun = "job", .one = "is overdue", .many = "are overdue", \
+		.remedy = "check its cron entry or timer, or end a run that hangs; if it is retired: p2posctl once %s --forget", \
+		.rules = "P2posJobOverdue") \
 	X(MEMBER_OFFLINE, "member_offline", NOTE, .noun = "voter", .one = "is offline", .many = "are offline", \
 		.remedy = REMEDY_EXPLAIN, .rules = "P2posMemberDown", .event = "member_lost", \
 		.causes = "no_standby no_tolerance network_down voters_stalled") \
@@ -326,8 +329,6 @@
 	X(PAUSE_FORGOTTEN, "pause_forgotten", EXTERNAL, .summary = "a service has been paused for a long time", \
 		.remedy = "resume the service when its maintenance is over", \
 		.rules = "P2posPausedServiceDown P2posServicePausedLong") \
-	X(JOB_OVERDUE, "job_overdue", EXTERNAL, .summary = "a job has not succeeded for longer than usual", \
-		.remedy = "check its timer", .rules = "P2posJobOverdue") \
 	X(LOOP_LAG, "loop_lag", EXTERNAL, .summary = "the event loop of p2posd lags", \
 		.remedy = "reduce the load of the host", .rules = "P2posLoopLag") \
 	X(UDP_BUFFER_SMALL, "udp_buffer_small", EXTERNAL, .summary = "the UDP receive buffer is small", \

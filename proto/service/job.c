@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "proto/base/text.h"
+#include "proto/service/job_schedule.h"
 
 #define TIME_MS_MAX   INT64_C(99999999999999)
 #define FIELDS        7
@@ -16,6 +17,7 @@
 #define ZONE_SLACK_MS (30 * MINUTE_MS) /* starts that differ by more were not scheduled for the same local time */
 #define FILTER_BITS   (JOB_FILTER_BYTES * 8)
 #define FILTER_PROBES 6
+#define PROGRAM_DIGITS (JOB_COMMAND_SIZE / 2)
 
 static const char *const state_names[] = {[JOB_STARTED] = "started", [JOB_ENDED] = "ended", [JOB_UNKNOWN] = "unknown"};
 
@@ -34,13 +36,30 @@ void job_set_key(struct job_invocation *i, const char *text)
 		i->rank[k] = (char)(text[k] > ' ' && text[k] <= '~' ? text[k] : '?');
 }
 
+/* Returns the program's file name. That of `sh -c` is the first word of the script. */
+static struct bytes find_program(char *const *argv, size_t count)
+{
+	const char *word = argv[0], *slash;
+	size_t len = strlen(word);
+
+	if (count > 2 && len >= 2 && strcmp(word + len - 2, "sh") == 0 && argv[1][0] == '-' && strchr(argv[1], 'c')) {
+		word = argv[2] + strspn(argv[2], " \t\n");
+		len = strcspn(word, " \t\n=;|&<>");
+	}
+	slash = memrchr(word, '/', len);
+	return bytes_from(bytes_of(word, len), slash ? (size_t)(slash + 1 - word) : 0);
+}
+
 void job_set_command(struct job_invocation *i, char *const *argv, size_t count)
 {
-	uint8_t hash[crypto_generichash_BYTES] = {0};
+	const struct bytes program = find_program(argv, count);
+	uint8_t hash[crypto_generichash_BYTES];
 
+	crypto_generichash(hash, sizeof(hash), program.at, program.len, NULL, 0);
+	sodium_bin2hex(i->command, JOB_COMMAND_SIZE, hash, PROGRAM_DIGITS / 2);
 	for (size_t k = 0; k < count; k++)
 		crypto_generichash(hash, sizeof(hash), (const uint8_t *)argv[k], strlen(argv[k]), hash, sizeof(hash));
-	sodium_bin2hex(i->command, JOB_COMMAND_SIZE, hash, JOB_COMMAND_SIZE / 2);
+	sodium_bin2hex(i->command + PROGRAM_DIGITS, JOB_COMMAND_SIZE - PROGRAM_DIGITS, hash, PROGRAM_DIGITS / 2);
 }
 
 static bool has_key(const char key[JOB_KEY_SIZE])
@@ -57,6 +76,13 @@ bool job_is_same_attempt(const struct job_run *a, const struct job_run *b)
 {
 	return a->started_ms == b->started_ms && strcmp(a->key, b->key) == 0 && a->failures == b->failures &&
 	       a->exit_code == b->exit_code && peer_id_eq(&a->node, &b->node);
+}
+
+bool job_is_open_key(const struct job_run *run)
+{
+	if (run->state == JOB_ENDED && run->exit_code != 0 && !run->will_retry)
+		return has_key(run->key) && !run->is_dismissed;
+	return job_is_unresolved(run);
 }
 
 bool job_is_unresolved(const struct job_run *run)
@@ -178,6 +204,15 @@ static bool parse_optional_field(struct bytes field, struct job_run *run, struct
 {
 	run->will_retry |= bytes_eq(field, BYTES_LIT("r"));
 	run->is_dismissed |= bytes_eq(field, BYTES_LIT("d"));
+	runs->schedule.is_dismissed |= bytes_eq(field, BYTES_LIT("o"));
+	if (bytes_starts(field, BYTES_LIT("s")))
+		return parse_number(bytes_from(field, 1), TIME_MS_MAX, &runs->schedule.started_ms);
+	if (bytes_starts(field, BYTES_LIT("g")))
+		return parse_number(bytes_from(field, 1), TIME_MS_MAX, &runs->schedule.gap_ms);
+	if (bytes_starts(field, BYTES_LIT("p")))
+		return parse_number(bytes_from(field, 1), TIME_MS_MAX, &runs->schedule.previous_gap_ms);
+	if (bytes_starts(field, BYTES_LIT("w")))
+		return parse_number(bytes_from(field, 1), TIME_MS_MAX, &runs->schedule.within_ms);
 	if (bytes_starts(field, BYTES_LIT("z")))
 		return parse_zone(bytes_from(field, 1), run);
 	if (bytes_starts(field, BYTES_LIT("l")))
@@ -227,6 +262,13 @@ bool job_runs_parse(struct bytes text, struct job_runs *ret)
 
 static void print_history(struct buf *out, const struct job_runs *runs)
 {
+	const struct job_schedule *s = &runs->schedule;
+
+	if (s->within_ms > 0)
+		(void)buf_printf(out, " s%lld g%lld p%lld w%lld", (long long)s->started_ms, (long long)s->gap_ms,
+			(long long)s->previous_gap_ms, (long long)s->within_ms);
+	if (s->is_dismissed)
+		(void)buf_printf(out, " o");
 	if (runs->command[0])
 		(void)buf_printf(out, " c%s", runs->command);
 	if (runs->highest[0])
@@ -409,6 +451,13 @@ bool job_has_other_command(const struct job_runs *runs, const struct job_run *ru
 	return strcmp(runs->command, i->command) != 0;
 }
 
+bool job_is_other_job(const struct job_runs *runs, const struct job_run *run, const struct job_invocation *i)
+{
+	if (!job_has_other_command(runs, run, i))
+		return false;
+	return peer_id_eq(&run->node, &i->node) || strncmp(runs->command, i->command, PROGRAM_DIGITS) != 0;
+}
+
 enum job_verdict job_decide(const struct job_run *run, const struct job_invocation *i)
 {
 	if (!run || i->is_rerun)
@@ -429,8 +478,9 @@ void job_abandon(struct job_runs *runs)
 			r->state = JOB_UNKNOWN;
 }
 
-void job_dismiss(struct job_runs *runs)
+void job_dismiss(struct job_runs *runs, int64_t now_ms)
 {
+	runs->schedule.is_dismissed |= job_schedule_find_deadline_ms(runs, false) <= now_ms;
 	job_abandon(runs);
 	for (struct job_run *r = runs->at; r < runs->at + runs->count; r++) {
 		r->is_dismissed = !has_succeeded(r);
@@ -439,8 +489,7 @@ void job_dismiss(struct job_runs *runs)
 }
 
 /* The tracker follows only the newest run, so a key moves to the front. Runs without a key stay ordered by time. */
-struct job_run *job_start(struct job_runs *runs, struct job_run *run, const struct job_invocation *i,
-	const struct peer_id *node, int64_t now_ms)
+struct job_run *job_start(struct job_runs *runs, struct job_run *run, const struct job_invocation *i, int64_t now_ms)
 {
 	struct job_run next = {.started_ms = now_ms > 0 ? now_ms : 0, .has_zone = !has_key(i->key)};
 
@@ -448,6 +497,10 @@ struct job_run *job_start(struct job_runs *runs, struct job_run *run, const stru
 	next.late_ms = measure_lateness_ms(run, i, now_ms);
 	next.zone_min = next.has_zone ? i->zone_min : 0;
 	job_abandon(runs);
+	if (has_key(i->key))
+		runs->schedule = (struct job_schedule){0};
+	else if (!run || i->is_rerun)
+		job_schedule_note_start(&runs->schedule, i, next.started_ms);
 	if (run && !i->is_rerun)
 		next = *run;
 	if (!run || i->is_rerun || has_key(i->key)) {
@@ -463,7 +516,7 @@ struct job_run *job_start(struct job_runs *runs, struct job_run *run, const stru
 	if (is_higher(i->rank, runs->highest))
 		memcpy(runs->highest, i->rank, sizeof(runs->highest));
 	next.state = JOB_STARTED;
-	next.node = *node;
+	next.node = i->node;
 	next.will_retry = next.is_dismissed = false;
 	*run = next;
 	return run;
@@ -475,6 +528,17 @@ void job_end(struct job_run *run, int exit_code, int64_t duration_ms)
 	run->exit_code = exit_code;
 	run->duration_ms = duration_ms;
 	run->failures += exit_code != 0;
+}
+
+void job_refuse(
+	struct job_runs *runs, struct job_run *run, const struct job_invocation *i, int exit_code, int64_t now_ms)
+{
+	assert(exit_code != 0);
+	if (run && !(run->state == JOB_ENDED && run->exit_code != 0 && run->failures == 0))
+		return;
+	run = job_start(runs, run, i, now_ms);
+	job_end(run, exit_code, 0);
+	run->failures = 0;
 }
 
 /* The holder executes one run at a time. Its older runs without a result were abandoned. */
@@ -502,7 +566,7 @@ struct job_summary job_summarize(const struct job_runs *runs, const struct peer_
 		if (i + 1 < runs->count && r->started_ms - r[1].started_ms > s.longest_gap_ms)
 			s.longest_gap_ms = r->started_ms - r[1].started_ms;
 		is_scheduled &= !has_key(r->key);
-		is_unresolved |= job_is_unresolved(r);
+		is_unresolved |= job_is_open_key(r);
 	}
 	if (is_unresolved && s.failed_ms <= s.succeeded_ms)
 		s.failed_ms = s.succeeded_ms + 1000;

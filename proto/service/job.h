@@ -4,10 +4,11 @@
  * The last runs of the job NAME are the stored value of the lease job.NAME, one line each, newest first:
  *
  *   KEY STARTED_MS STATE DURATION_MS EXIT_CODE FAILURES NODE [r] [d] [zMINUTES] [lMS] [cHASH] [hTEXT] [fBASE64]
+ *       [sMS] [gMS] [pMS] [wMS] [o]
  *
  * Each optional field begins with a letter: `will_retry`, `is_dismissed`, `zone_min`, `late_ms`, and on the first
- * line `command` and the two parts of the history. Earlier releases know at most the first, and drop the others when
- * they write.
+ * line `command`, the two parts of the history and the members of `schedule`. Earlier releases know only some of
+ * them, and drop the others when they write.
  *
  * The history remembers every key in constant space. A key that is not listed has certainly not run if it is higher
  * than every key so far, or is missing from a Bloom filter of the evicted keys. Any other key is refused. So keys that
@@ -21,7 +22,7 @@
 #define JOB_RETRIES_MAX  100
 #define JOB_KEY_SIZE     17 /* a hash of --key in hex, or "-" for --within */
 #define JOB_RANK_SIZE    33 /* the start of --key, by which keys are ordered: first by length, then by bytes */
-#define JOB_COMMAND_SIZE 7  /* a hash of the command line in hex */
+#define JOB_COMMAND_SIZE 9  /* a hash of the command line, in hex */
 #define JOB_FILTER_BYTES 120
 
 enum job_state {
@@ -44,12 +45,22 @@ struct job_run {
 	int zone_min; /* how far the local time of its first attempt was ahead of UTC */
 };
 
+/* See job_schedule.h. All zeros if the newest run has a key. */
+struct job_schedule {
+	int64_t started_ms;      /* of the newest run without --rerun */
+	int64_t gap_ms;          /* the longest gap between two such starts that ended in the week of `started_ms` */
+	int64_t previous_gap_ms; /* the same for the last earlier week that had a run */
+	int64_t within_ms;       /* of the newest run */
+	bool is_dismissed;       /* an operator has accepted that the next run is overdue */
+};
+
 struct job_runs {
 	size_t count;
 	struct job_run at[JOB_RUNS_MAX];
 	char command[JOB_COMMAND_SIZE]; /* of the newest run; empty if it is unknown */
 	char highest[JOB_RANK_SIZE]; /* empty if there is no history */
 	uint8_t filter[JOB_FILTER_BYTES];
+	struct job_schedule schedule;
 };
 
 struct job_invocation {
@@ -107,22 +118,29 @@ void job_join_rerun(struct job_watch *w, const struct job_run *run, struct job_i
 bool job_is_superseded(const struct job_runs *runs, const struct job_run *run, const struct job_invocation *i);
 /* Whether `run` is known to have had another command line. Two jobs may then have the same name. */
 bool job_has_other_command(const struct job_runs *runs, const struct job_run *run, const struct job_invocation *i);
+/* Whether they certainly do. The arguments of one job may differ between servers, but not its program. */
+bool job_is_other_job(const struct job_runs *runs, const struct job_run *run, const struct job_invocation *i);
 /* `run` may be NULL. Only the holder of the lease can tell that a started run has died. */
 enum job_verdict job_decide(const struct job_run *run, const struct job_invocation *i);
 /* The functions that change the runs are for the holder of the lease.
  *
  * Records an attempt of `run`, or of a new run if that is NULL. Returns the run, which may have moved. */
-struct job_run *job_start(struct job_runs *runs, struct job_run *run, const struct job_invocation *i,
-	const struct peer_id *node, int64_t now_ms);
+struct job_run *job_start(struct job_runs *runs, struct job_run *run, const struct job_invocation *i, int64_t now_ms);
 void job_end(struct job_run *run, int exit_code, int64_t duration_ms);
+/* Records that the invocation was refused before its command could start, unless `run` has had a real attempt. That is
+ * a failure for monitoring, but a corrected invocation still runs. */
+void job_refuse(
+	struct job_runs *runs, struct job_run *run, const struct job_invocation *i, int exit_code, int64_t now_ms);
 /* Marks every started run as JOB_UNKNOWN. */
 void job_abandon(struct job_runs *runs);
-/* Accepts every failure and unknown outcome. The runs stay recorded. */
-void job_dismiss(struct job_runs *runs);
+/* Accepts every failure and unknown outcome, and a run that is overdue by now. The runs stay recorded. */
+void job_dismiss(struct job_runs *runs, int64_t now_ms);
 
 bool job_is_same_attempt(const struct job_run *a, const struct job_run *b);
 /* A later run does not make up for a key whose outcome is unknown. Such a run stays a problem, and is evicted last. */
 bool job_is_unresolved(const struct job_run *run);
+/* Nor does it for a key that has failed, which is a problem for as long as it is among the runs. */
+bool job_is_open_key(const struct job_run *run);
 
 /* For monitoring. A time is 0 if there is no such run. */
 struct job_summary {

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/service/job_tracker.h"
 
+#include "proto/service/job_schedule.h"
+
 static bool is_open(const struct job_run *r)
 {
 	return r->state == JOB_STARTED || r->will_retry;
@@ -14,13 +16,15 @@ static bool awaits_result(const struct job_tracker *t)
 void job_tracker_init(struct job_tracker *t, const struct job_runs *stored, mono_t now)
 {
 	*t = (struct job_tracker){.runs = *stored, .is_inherited = true};
-	job_tracker_distrust(t, now);
+	job_tracker_distrust(t, &PEER_ID_NONE, now);
 }
 
-void job_tracker_distrust(struct job_tracker *t, mono_t now)
+void job_tracker_distrust(struct job_tracker *t, const struct peer_id *self, mono_t now)
 {
+	const bool is_own = !t->is_inherited && peer_id_eq(&t->runs.at[0].node, self);
+
 	t->is_confirmed = t->runs.count == 0;
-	t->abandoned_at = mono_add_ms(now, LEASE_TERM_MS_MAX);
+	t->abandoned_at = mono_add_ms(now, is_own ? JOB_ABANDONED_MS : LEASE_TERM_MS_MAX);
 }
 
 static bool was_reported(const struct job_tracker *t, const struct job_run *r)
@@ -49,7 +53,7 @@ void job_tracker_update(struct job_tracker *t, const struct job_runs *runs, mono
 
 bool job_tracker_is_unsettled(const struct job_tracker *t)
 {
-	return !t->is_confirmed || awaits_result(t);
+	return !t->is_confirmed || t->needs_read || awaits_result(t);
 }
 
 bool job_tracker_poll(struct job_tracker *t, bool has_holder, mono_t now)
@@ -58,16 +62,28 @@ bool job_tracker_poll(struct job_tracker *t, bool has_holder, mono_t now)
 		t->abandoned_at = MONO_NEVER;
 	else if (mono_is_never(t->abandoned_at))
 		t->abandoned_at = mono_add_ms(now, JOB_ABANDONED_MS);
-	return !t->is_confirmed || (awaits_result(t) && mono_reached(t->abandoned_at, now));
+	return !t->is_confirmed || t->needs_read || (awaits_result(t) && mono_reached(t->abandoned_at, now));
 }
 
-bool job_tracker_confirm(struct job_tracker *t, mono_t now)
+bool job_tracker_confirm(struct job_tracker *t, wall_t wall, mono_t now)
 {
 	t->is_confirmed = true;
+	t->needs_read = false;
+	t->confirmed_ms = wall_to_ms(wall);
 	if (!awaits_result(t) || !mono_reached(t->abandoned_at, now))
 		return false;
 	t->is_abandoned = true;
 	return !t->is_inherited;
+}
+
+bool job_tracker_check_overdue(struct job_tracker *t, bool is_queued, wall_t wall)
+{
+	const int64_t deadline_ms = job_schedule_find_deadline_ms(&t->runs, is_queued), now_ms = wall_to_ms(wall);
+
+	if (now_ms < deadline_ms)
+		return false;
+	t->needs_read = t->confirmed_ms < deadline_ms || t->confirmed_ms > now_ms;
+	return t->is_confirmed && !t->needs_read;
 }
 
 const struct job_run *job_tracker_find_failure(const struct job_tracker *t)
@@ -78,7 +94,7 @@ const struct job_run *job_tracker_find_failure(const struct job_tracker *t)
 	if (last < t->runs.count && !r->is_dismissed && (r->state != JOB_ENDED || r->exit_code != 0))
 		return r;
 	for (r = t->runs.at; r < t->runs.at + t->runs.count; r++)
-		if (job_is_unresolved(r))
+		if (job_is_open_key(r))
 			return r;
 	return NULL;
 }

@@ -8,21 +8,27 @@
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "cli/cmd.h"
 #include "cli/cmd/service/job_output.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/supervisor/lease/lease_run.h"
+#include "cli/supervisor/process/process.h"
+#include "cli/supervisor/resource.h"
 #include "cli/ui/out.h"
 #include "proto/service/job.h"
 #include "proto/view/lease.h"
+#include "proto/view/node.h"
 #include "proto/view/peer.h"
 
 #define OPTIONS_HINT  "see the options: p2posctl once --help"
 #define LIST_HINT     "list the jobs: p2posctl once --list"
 #define FAULTS_MAX    10    /* failed calls before the command starts; the next one ends the invocation */
 #define PAUSE_MS      200   /* after each of them */
+#define YIELD_MS      10000 /* a server that lacks the program lets the others go first */
+#define SKEW_MS       1000  /* between the clocks of two servers */
 #define RESTART_MS    60000 /* the daemon gets this long to come back between two attempts */
 #define WITHIN_MS_MAX (INT64_C(3650) * 24 * 3600 * 1000)
 
@@ -32,6 +38,8 @@ struct once {
 	const char *name;
 	char lease[LEASE_NAME_SIZE];
 	struct job_invocation invocation;
+	enum job_output output;
+	int refusal; /* the exit code of a refusal that is being recorded, or 0 */
 
 	uint64_t token;
 	struct job_runs runs;
@@ -100,13 +108,31 @@ static int store_runs(struct once *o)
 
 /* ---- the lease ---- */
 
+/* Under cron, the message is easily lost, and a pipe hides the exit code. So the verdict must show the refusal. */
+static void on_refused(void *arg, int code)
+{
+	struct once *o = arg;
+
+	o->must_retry = !o->refusal && !isatty(STDERR_FILENO);
+	o->refusal = code;
+}
+
+/* Every server refuses it. If one ran the job, the empty output of the others could replace its result. */
+static int refuse_output(const struct once *o)
+{
+	return out_fail(o->c, CLI_CANTCREAT, "put the pipe or the redirection inside the job: sh -c 'COMMAND > FILE'",
+		"job '%s' was not run here, because its output would be empty on the servers that skip it; "
+		"a log needs '2>&1' or '>>'",
+		o->name);
+}
+
 /* Success prints nothing, so that cron sends no mail. */
 static int report_outcome(struct once *o, enum job_verdict verdict, const struct job_run *run)
 {
 	char node[OUT_WHO_SIZE], hint[200];
-	const bool has_other_command = job_has_other_command(&o->runs, run, &o->invocation);
-	const enum job_output output = job_output_classify(o->invocation.invoked_ms);
 
+	if (o->refusal)
+		return o->refusal;
 	(void)once_describe_node(&o->store, &run->node, node);
 	(void)snprintf(hint, sizeof(hint), "to run it again: --rerun; to accept the outcome: p2posctl once %s --dismiss",
 		o->name);
@@ -116,31 +142,27 @@ static int report_outcome(struct once *o, enum job_verdict verdict, const struct
 	if (verdict == JOB_FAILED)
 		return out_fail(o->c, run->exit_code, "to run it again: --rerun", "job '%s' failed on %s with exit code %d", o->name, node,
 			run->exit_code);
-	if (has_other_command && peer_id_eq(&run->node, &o->invocation.node))
+	if (job_is_other_job(&o->runs, run, &o->invocation))
 		return out_fail(o->c, CLI_FAILED, "give each job its own name",
 			"the command was not run: job '%s' has already run on %s with another command line", o->name,
 			node);
-	if (output == JOB_OUTPUT_PRODUCT)
-		return out_fail(o->c, CLI_CANTCREAT,
-			"put the pipe or the redirection inside the job: sh -c 'COMMAND > FILE'",
-			"job '%s' has already run on %s, so its output here is empty; a log needs '2>&1' or '>>'",
-			o->name, node);
+	if (job_is_superseded(&o->runs, run, &o->invocation))
+		return out_fail(o->c, CLI_FAILED, "to run it again: --rerun",
+			"job '%s' was skipped, because key '%s' has run on %s before the last key", o->name,
+			cli_value(o->c, "key"), node);
 	if (job_is_at_window_end(run, &o->invocation) && !job_is_in_other_zone(run, &o->invocation))
 		return out_fail(o->c, CLI_FAILED, OPTIONS_HINT,
 			"job '%s' was skipped, because it started on %s just under %s earlier; "
 			"set --within to half of the job's interval",
 			o->name, node, cli_value(o->c, "within"));
-	if (has_other_command) /* the arguments of one job may name the server, or the time */
-		out_note(o->c, "warning: job '%s' has already run on %s, but with another command line", o->name, node);
+	if (job_has_other_command(&o->runs, run, &o->invocation)) /* they may name the server, or the time */
+		out_note(o->c, "warning: job '%s' has already run on %s, but with other arguments", o->name, node);
 	else if (job_is_in_other_zone(run, &o->invocation))
 		out_note(o->c,
 			"warning: job '%s' was skipped, because it started on %s at the same local time; "
 			"give all servers the same time zone",
 			o->name, node);
-	else if (job_is_superseded(&o->runs, run, &o->invocation))
-		out_note(o->c, "warning: job '%s' was skipped, because key '%s' has run on %s before the last key",
-			o->name, cli_value(o->c, "key"), node);
-	else if (o->c->tty || output == JOB_OUTPUT_LOG)
+	else if (o->c->tty || o->output == JOB_OUTPUT_LOG)
 		out_note(o->c, "job '%s' has already run on %s", o->name, node);
 	return CLI_OK;
 }
@@ -180,16 +202,37 @@ static int on_value(void *arg, const char *value)
 	return report_outcome(o, verdict, o->run);
 }
 
+/* Other servers may still wait for the result of such a run, and would repeat it. A later date is a wrong clock. */
+static bool has_run_meanwhile(const struct once *o, const char *value)
+{
+	struct job_runs runs = {0};
+
+	if (!value || !job_runs_parse(bytes_str(value), &runs))
+		return false;
+	for (size_t i = 0; i < runs.count; i++) {
+		const int64_t ended_ms = runs.at[i].started_ms + runs.at[i].duration_ms;
+
+		if (ended_ms > o->invocation.invoked_ms && ended_ms <= wall_ms() + SKEW_MS)
+			return true;
+	}
+	return false;
+}
+
 /* It also deletes a value that is not a list of runs. A script may repeat it. */
 static int forget_runs(struct once *o)
 {
 	json_t *r = reply_try(&o->store, "lease.value", json_pack("{s:s}", "lease", o->lease));
 	struct view_lease_value stored;
 	struct view_error error;
+	const bool is_known = r && view_decode_lease_value(r, &stored, &error) == 0;
+	const bool has_run = is_known && has_run_meanwhile(o, stored.value);
 
-	if (r && view_decode_lease_value(r, &stored, &error) == 0 && !stored.value)
+	if (is_known && !stored.value)
 		out_note(o->c, "warning: job '%s' has no recorded runs", o->name);
 	json_decref(r);
+	if (has_run)
+		return out_fail(o->c, CLI_TEMPFAIL, NULL,
+			"job '%s' was running, and is not forgotten; try again when no server invokes it", o->name);
 	return store_runs(o);
 }
 
@@ -197,7 +240,7 @@ static int dismiss_runs(struct once *o)
 {
 	if (o->runs.count == 0)
 		return out_fail(o->c, CLI_FAILED, LIST_HINT, "job '%s' has no recorded runs", o->name);
-	job_dismiss(&o->runs);
+	job_dismiss(&o->runs, wall_ms());
 	return store_runs(o);
 }
 
@@ -225,7 +268,12 @@ static int on_granted(void *arg, uint64_t token)
 	}
 	if (verdict != JOB_RUN)
 		return report_outcome(o, verdict, o->run);
-	o->run = job_start(&o->runs, o->run, &o->invocation, &o->invocation.node, wall_ms());
+	if (o->refusal) {
+		job_refuse(&o->runs, o->run, &o->invocation, o->refusal, wall_ms());
+		(void)store_runs(o); /* it prints its error, or asks for another try */
+		return o->refusal;
+	}
+	o->run = job_start(&o->runs, o->run, &o->invocation, wall_ms());
 	o->invocation.unused_start = *o->run;
 	code = store_runs(o);
 	o->began_ms = cli_clock_ms();
@@ -257,7 +305,7 @@ static int on_ended(void *arg, int code, bool was_interrupted, bool is_last_call
 }
 
 /* The lease is given back between two attempts, so that a retry can go to another node. */
-static int run_attempts(struct once *o, const struct lease_run_opts *opts)
+static int run_attempts(struct once *o, struct lease_run_opts *opts)
 {
 	int64_t timeout_ms = o->c->timeout_ms;
 	sigset_t mask;
@@ -266,9 +314,11 @@ static int run_attempts(struct once *o, const struct lease_run_opts *opts)
 	(void)sigprocmask(SIG_BLOCK, NULL, &mask);
 	for (;;) {
 		o->must_retry = false;
+		if (o->refusal) /* only the lease is needed */
+			opts->first_argument = o->c->argc;
 		code = lease_run(o->c, opts);
 		if (!o->must_retry)
-			return code;
+			return o->refusal ? o->refusal : code;
 		(void)sigprocmask(SIG_SETMASK, &mask, NULL);
 		rpc_close(o->c);
 		rpc_close(&o->store);
@@ -325,6 +375,35 @@ static int parse_invocation(struct cli *c, struct job_invocation *ret)
 	return parse_retries(c, &ret->retries);
 }
 
+/* A failed start uses up the run, so the other servers go first. If none of them runs the job, it fails here, and is
+ * reported like any other failure. */
+static void yield_without_program(struct once *o, const char *program)
+{
+	if (process_finds_program(program) && !(strchr(program, '/') && resource_lacks_interpreter(program)))
+		return;
+	out_note(o->c, "warning: %s cannot be started here; leaving job '%s' to the other servers for %d s", program,
+		o->name, YIELD_MS / 1000);
+	cli_pause_ms(YIELD_MS);
+}
+
+/* A server that has yet to join may wait for the lease. One that was removed would wait for ever. After a restart,
+ * it knows only that it is missing from its snapshot. */
+static int refuse_if_removed(struct once *o)
+{
+	json_t *r = reply_try(&o->store, "node.health", NULL);
+	struct view_health health;
+	struct view_error error;
+	int code = 0;
+
+	if (r && view_decode_health(r, &health, &error) == 0 && health.reason &&
+		(bytes_starts(bytes_str(health.reason), BYTES_LIT("removed_by")) ||
+			strcmp(health.reason, "not_a_member") == 0))
+		code = out_fail(o->c, CLI_CONFIG, "list the members: p2posctl member list",
+			"job '%s' cannot run here, because this server is not in the cluster's membership", o->name);
+	json_decref(r);
+	return code;
+}
+
 static int read_own_id(struct once *o)
 {
 	const char *id;
@@ -337,6 +416,8 @@ static int read_own_id(struct once *o)
 	if (!id || peer_id_parse(bytes_str(id), &o->invocation.node) != 0)
 		code = out_fail(o->c, CLI_PROTOCOL, NULL, "p2posd did not report its peer id");
 	json_decref(r);
+	if (!code)
+		code = refuse_if_removed(o);
 	rpc_close(&o->store);
 	return code;
 }
@@ -348,6 +429,7 @@ int cmd_once(struct cli *c)
 		.first_argument = 1,
 		.arg = &o,
 		.on_value = on_value,
+		.on_refused = on_refused,
 		.on_granted = on_granted,
 		.on_ended = on_ended};
 	int code;
@@ -365,6 +447,13 @@ int cmd_once(struct cli *c)
 	/* The lease is not renewed for long while this process waits for the stored value. */
 	if (!code && lease_term_is_short(opts.term_ms))
 		code = out_fail(c, CLI_USAGE, OPTIONS_HINT, "--term must be at least 5s for a job");
+	o.output = only_edits_runs(c) ? JOB_OUTPUT_OTHER : job_output_classify(o.invocation.invoked_ms);
+	if (!code && o.output == JOB_OUTPUT_PRODUCT)
+		on_refused(&o, refuse_output(&o));
+	if (o.refusal && !o.must_retry)
+		return o.refusal;
+	if (!code && !only_edits_runs(c))
+		yield_without_program(&o, c->argv[1]);
 	if (!code)
 		code = read_own_id(&o);
 	o.store.wait_ms = 0; /* from here on, the link to the lease waits for the daemon */

@@ -7,7 +7,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/rfc3339.h"
-#include "proto/service/job.h"
+#include "proto/service/job_schedule.h"
 #include "proto/view/lease.h"
 
 /* Returns an object with `node` and, if this node knows it, `node_name`. */
@@ -95,6 +95,10 @@ static int add_job(struct cli *c, const char *lease, json_t *jobs, json_t *warni
 			json_array_append(jobs, job);
 		json_decref(job);
 	}
+	if (job_schedule_find_deadline_ms(&runs, false) <= wall_to_ms(cli_now()))
+		json_array_append_new(warnings,
+			json_pack("{s:s, s:o}", "type", "job_overdue", "text",
+				json_sprintf("job '%s' is overdue: its next run has not started", job_name_of(lease))));
 	json_decref(r);
 	return 0;
 }

@@ -9,10 +9,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/cli.h"
+#include "cli/supervisor/process/tree.h"
 #include "config/file.h"
 
 #define REDIRECT_MS    500     /* from a shell's redirection to the start of this program */
 #define PROC_BYTES_MAX 4194304 /* a longer command line counts as that of a script */
+#define READER_MS      2000    /* for the shell to start the next program of a pipeline; `$(once)` has none */
+#define READER_POLL_MS 10
 #define PATH_SIZE      48
 
 static bool is_same_file(const struct stat *a, const struct stat *b)
@@ -20,48 +24,115 @@ static bool is_same_file(const struct stat *a, const struct stat *b)
 	return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
 }
 
-/* Returns what follows `mark` in a file of the process, as a number; -1 if `mark` is not there. */
-static long read_after(long pid, const char *name, struct bytes mark)
+/* The text is empty if the file cannot be read. */
+static struct buf read_process_file(long pid, const char *name)
 {
 	struct buf text = BUF_WITH_MAX(PROC_BYTES_MAX);
-	const char *found = NULL;
 	char path[PATH_SIZE];
-	long number;
 
 	(void)snprintf(path, sizeof(path), "/proc/%ld/%s", pid, name);
-	if (file_read(path, &text, NULL) == 0 && text.len > 0)
-		found = memmem(buf_cstr(&text), text.len, mark.at, mark.len);
-	number = found ? strtol(found + mark.len, NULL, 10) : -1;
-	buf_deinit(&text);
-	return number;
+	if (file_read(path, &text, NULL) != 0)
+		buf_reset(&text);
+	return text;
 }
 
-/* Is it the output of a whole script? A wrapper such as sudo shares it too, but has this command's words. */
-static bool is_from_script(const struct stat *out)
+/* Skips wrappers such as sudo, which have this command's words, and subshells, which have those of their parent. */
+static long find_caller(long pid)
 {
-	long pid = getppid();
+	struct buf status = read_process_file(pid, "status"), words = read_process_file(pid, "cmdline");
+	const char *field = strstr(buf_cstr(&status), "\nPPid:");
+	const long parent = field ? strtol(field + strlen("\nPPid:"), NULL, 10) : 0;
+	struct buf parent_words = read_process_file(parent, "cmdline");
+	const bool is_skipped = words.len > 0 && (memmem(words.data, words.len, "\0once", sizeof("\0once")) ||
+							 bytes_eq(buf_bytes(&words), buf_bytes(&parent_words)));
+
+	buf_deinit(&status);
+	buf_deinit(&words);
+	buf_deinit(&parent_words);
+	return is_skipped ? find_caller(parent) : pid;
+}
+
+static bool is_shell(long pid)
+{
+	struct stat program, shell;
 	char path[PATH_SIZE];
-	struct stat outer;
+	const char *name;
 
-	while (read_after(pid, "cmdline", BYTES_LIT("\0once\0")) != -1)
-		pid = read_after(pid, "status", BYTES_LIT("\nPPid:"));
-	(void)snprintf(path, sizeof(path), "/proc/%ld/fd/1", pid);
-	return stat(path, &outer) != 0 || is_same_file(&outer, out);
+	(void)snprintf(path, sizeof(path), "/proc/%ld/exe", pid);
+	if (stat(path, &program) != 0)
+		return false;
+	setusershell();
+	while ((name = getusershell()) && !(stat(name, &shell) == 0 && is_same_file(&shell, &program)))
+		;
+	endusershell();
+	return name != NULL;
 }
 
-/* Cron, ssh and other callers read a pipe too, but not as their standard input. */
-static bool feeds_pipeline(const struct stat *out)
+/* The mode of the link shows how the file was opened. */
+static bool writes_to(long pid, const struct stat *out)
 {
+	char pattern[PATH_SIZE];
 	bool is_found = false;
-	struct stat in;
-	glob_t inputs;
+	struct stat file;
+	glob_t links;
 
-	if (is_from_script(out) || glob("/proc/[0-9]*/fd/0", GLOB_NOSORT, NULL, &inputs) != 0)
+	(void)snprintf(pattern, sizeof(pattern), "/proc/%ld/fd/*", pid);
+	if (glob(pattern, GLOB_NOSORT, NULL, &links) != 0)
 		return false;
-	for (size_t i = 0; i < inputs.gl_pathc && !is_found; i++)
-		is_found = stat(inputs.gl_pathv[i], &in) == 0 && is_same_file(&in, out);
-	globfree(&inputs);
+	for (size_t i = 0; i < links.gl_pathc && !is_found; i++)
+		is_found = stat(links.gl_pathv[i], &file) == 0 && is_same_file(&file, out) &&
+			   lstat(links.gl_pathv[i], &file) == 0 && (file.st_mode & S_IWUSR);
+	globfree(&links);
 	return is_found;
+}
+
+/* Returns the command line of the program below `shell` that reads the pipe, or nothing. */
+static struct buf find_reader(long shell, const struct stat *pipe)
+{
+	struct tree below = tree_scan_below((pid_t)shell);
+	struct buf words = BUF_INIT;
+	char path[PATH_SIZE];
+	struct stat in;
+
+	for (size_t i = 0; i < below.count && words.len == 0; i++) {
+		(void)snprintf(path, sizeof(path), "/proc/%ld/fd/0", (long)below.at[i].pid);
+		if (stat(path, &in) != 0 || !is_same_file(&in, pipe) || is_shell(below.at[i].pid))
+			continue;
+		buf_deinit(&words);
+		words = read_process_file(below.at[i].pid, "cmdline");
+	}
+	tree_deinit(&below);
+	return words;
+}
+
+/* An empty input does no harm to these. */
+static bool is_logger(struct buf *words)
+{
+	const char *first = buf_cstr(words), *name = strrchr(first, '/') ? strrchr(first, '/') + 1 : first;
+
+	if (strcmp(name, "tee") == 0)
+		return memmem(first, words->len, "\0-a", sizeof("\0-a")) != NULL;
+	return strcmp(name, "logger") == 0 || strcmp(name, "systemd-cat") == 0;
+}
+
+/* Has the calling shell made the pipe for this command's data, as for `once | gzip` or `$(once)`? Cron, ssh and Ansible
+ * are no shells, and a shell that they start writes to their pipe itself. */
+static bool is_data_pipe(const struct stat *out)
+{
+	const long caller = find_caller(getppid());
+	const int64_t until = cli_clock_ms() + READER_MS;
+	struct buf reader;
+	bool is_log;
+
+	if (!is_shell(caller) || writes_to(caller, out))
+		return false;
+	while ((reader = find_reader(caller, out)).len == 0 && cli_clock_ms() < until) {
+		buf_deinit(&reader);
+		cli_pause_ms(READER_POLL_MS);
+	}
+	is_log = is_logger(&reader);
+	buf_deinit(&reader);
+	return !is_log;
 }
 
 enum job_output job_output_classify(int64_t invoked_ms)
@@ -73,8 +144,10 @@ enum job_output job_output_classify(int64_t invoked_ms)
 		return JOB_OUTPUT_OTHER;
 	takes_errors = fstat(STDERR_FILENO, &err) == 0 && is_same_file(&err, &out);
 	if (S_ISFIFO(out.st_mode))
-		return !takes_errors && feeds_pipeline(&out) ? JOB_OUTPUT_PRODUCT : JOB_OUTPUT_OTHER;
+		return !takes_errors && is_data_pipe(&out) ? JOB_OUTPUT_PRODUCT : JOB_OUTPUT_OTHER;
 	if (!S_ISREG(out.st_mode) || out.st_size > 0)
+		return JOB_OUTPUT_OTHER;
+	if (out.st_nlink == 0) /* Debian's cron collects the text of its mail in such a file */
 		return JOB_OUTPUT_OTHER;
 	if (fcntl(STDOUT_FILENO, F_GETFL) & O_APPEND)
 		return JOB_OUTPUT_OTHER;

@@ -6,9 +6,9 @@
 #include <stdint.h>
 
 enum job_output {
-	JOB_OUTPUT_OTHER,   /* a device, a caller's pipe, or a file that is appended to or has content */
+	JOB_OUTPUT_OTHER,   /* a device, a caller's or a logger's pipe, or a file that is appended to or has content */
 	JOB_OUTPUT_LOG,     /* an empty file that also takes the errors, or that a calling script has opened earlier */
-	JOB_OUTPUT_PRODUCT, /* `once ... | gzip`, or `once ... > FILE`, which the shell has just emptied */
+	JOB_OUTPUT_PRODUCT, /* `once ... | gzip`, `$(once ...)`, or `once ... > FILE`, which has just been emptied */
 };
 
 /* `invoked_ms` is the start of this program, on the wall clock. */

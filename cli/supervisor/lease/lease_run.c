@@ -388,6 +388,8 @@ static int supervise(struct run *r, struct process_opts *o)
 		while ((code = run_turn(r)) == LEASE_RUN_GO_ON)
 			;
 	}
+	if ((obstacle || escape) && r->o->on_refused)
+		r->o->on_refused(r->o->arg, code);
 	/* A killed command could not undo its effects, such as an address with a lifetime or a started unit. Letting the
 	 * lease expire gives them time to end. */
 	lease_link_close(r->link, !r->supervisor.result.was_killed);

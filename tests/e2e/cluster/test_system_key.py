@@ -108,7 +108,7 @@ class Replacement(unittest.TestCase):
             c.form()
             console, keys = Console(c[0]), [c[0].config["system_pubkey"]]
             revoked = [c[0].status()["cluster"]["admin_proof"]["peer_id"], *strangers(9)]
-            c[0].ctl("once", "job", "--key", "k", "--", "true")
+            c[0].ctl("once", "job", "--key", "k", "--", "echo", "work")
             c[2].stop()
             c[0].ctl("msg", "send", c[2].peer_id, "still here")
             for admin in revoked:
@@ -138,7 +138,7 @@ class Replacement(unittest.TestCase):
                 wait_history(n, c[0])
                 wait_until("it has the revocations", lambda n=n: n.rpc("member.history")["revoked_admins"] == revoked)
             wait_until("the message arrives", lambda: "still here" in c[2].ctl("msg", "list").out)
-            self.assertNotIn("again", c[3].ctl("once", "job", "--key", "k", "--", "echo", "again").out)
+            self.assertNotIn("work", c[3].ctl("once", "job", "--key", "k", "--", "echo", "work").out)
             console.type(f"{RENEW} --force")
             self.assertIn("revoked", console.type(f"! p2posctl --socket {c[3].socket} member re-sign --admin-key @admin.key").err)
 

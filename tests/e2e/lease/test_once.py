@@ -7,6 +7,7 @@ import re
 import shutil
 import signal
 import subprocess
+import tempfile
 import time
 import unittest
 from typing import Any
@@ -14,6 +15,7 @@ from typing import Any
 from lib.abilities import needs
 from lib.advice import Console, mark_followed, runs
 from lib.leases import LONG_TERM, wait_voter_set
+from lib.terminal import on_terminal
 from p2pos import (OLDER, P2POSCTL, PATIENCE, ROOT, Cluster, Line, Node, needs_older, parse_time, run,
                    skip_unless_older_has, timed, wait_until)
 
@@ -103,7 +105,7 @@ class Once(unittest.TestCase):
         metrics = "".join(n.rpc("metrics.get")["text"] for n in self.cluster)
         failed, succeeded = (max(map(float, re.findall(rf'last_{word}_timestamp_seconds{{name="{self.job}"}} (\S+)', metrics)))
                              for word in ("failure", "success"))
-        self.assertTrue(0 < failed < succeeded)
+        self.assertTrue(0 < succeeded < failed)  # the keys a and b are still open
 
     @timed
     def test_another_node_takes_over_from_a_dead_runner(self):
@@ -125,6 +127,60 @@ class Once(unittest.TestCase):
     def wait_failed(self, expected: bool) -> None:
         for node in self.cluster:
             wait_until(f"the job is a problem: {expected}", lambda node=node: (self.job in node.status()["failed_jobs"]) == expected)
+
+    def wait_overdue(self, node: Node, expected: bool = True) -> Any:
+        def find() -> list[Any]:
+            return [p for p in node.status()["problems"] if (p["code"], p["subject"]) == ("job_overdue", self.job)]
+
+        return wait_until(f"the job is overdue: {expected}", find if expected else lambda: not find())
+
+    @runs("check its cron entry or timer, or end a run that hangs; if it is retired: p2posctl once %s --forget")
+    def test_a_job_that_has_stopped_running_is_a_problem(self):
+        def stop_daily_job() -> Any:
+            now, lease = int(time.time()), f"job.{self.job}"
+            record = "\n".join(f"- {(now - days * 86400) * 1000} ended 0 0 0 {first.peer_id}" for days in (2, 3, 4))
+            first.ctl("lease", "run", lease, *LONG_TERM, "--",
+                      P2POSCTL, "--socket", first.socket, "lease", "value", lease, "--set", record)
+            return self.wait_overdue(first)[0]
+
+        with Cluster(1) as cluster:
+            first = cluster.form()[0]
+            problem = stop_daily_job()
+            self.assertEqual((problem["level"], problem["actionable"]), ("warning", True))
+            self.assertIn("is overdue: it has not started since", problem["text"])
+            self.assertIn(problem["text"], first.ctl("doctor", check=False).out)
+            self.assertEqual([w["type"] for w in first.json("once", "--list")["warnings"]], ["job_overdue"])
+            Console(first).follow(problem["remedy"])
+            self.wait_overdue(first, False)
+            for remedy in ["--dismiss"], ["--within", "1h", "--", "true"]:
+                stop_daily_job()
+                first.ctl("once", self.job, *LONG_TERM, *remedy)
+                self.wait_overdue(first, False)
+
+    def test_a_first_run_that_blocks_the_next_is_a_problem(self):
+        node, lease = self.cluster[0], f"job.{self.job}"
+        with Line(node) as runner:
+            runner.ask("lease.take", lease=lease, term_ms=300000)
+            wait_until("the run has the lease", lambda: node.rpc("lease.get", lease=lease)["here"] == "held")
+            node.rpc("lease.store", lease=lease, token=node.rpc("lease.get", lease=lease)["token"],
+                     value=f"- {int(time.time() - 7200) * 1000} started 0 0 0 {node.peer_id} w3600000")
+            later = self.start(node, "--within", "1h")
+            self.assertRegex(self.wait_overdue(node)[0]["text"], f"has been running on .*{node.name}.* since")
+            runner.ask("lease.leave", lease=lease)
+        self.assertEqual(self.finish(later)[0], [0])
+        self.wait_overdue(node, False)
+
+    def test_a_removed_server_does_not_wait(self):
+        with Cluster(3) as cluster:
+            node, _, removed = cluster.form()
+            node.ctl("member", "remove", removed.peer_id, "--admin-key", cluster.admin_key, "--yes", "--force")
+            for _ in "before", "after a restart":
+                removed.wait_state("unconfigured")
+                codes, [text] = self.finish(self.start(removed, "--within", "1h"))
+                self.assertEqual((codes, self.runners()), ([78], []), text)
+                self.assertIn("is not in the cluster's membership", text)
+                removed.stop()
+                removed.start()
 
     def start_gated(self, node: Node, *options: str) -> subprocess.Popen[str]:
         """Returns a job that runs until `self.gate` exists."""
@@ -171,20 +227,83 @@ class Once(unittest.TestCase):
         self.assertNotIn("--dismiss", self.finish(self.start(self.cluster[1], "--key", "SIGHUP"))[1][0])
 
     def test_going_back_to_an_earlier_key_is_not_silent(self):
-        answers = [self.cluster[0].ctl("once", self.job, "--key", key, "--", "echo", key) for key in ("v1", "v2", "v2", "v1")]
-        self.assertEqual([(a.out, "was skipped" in a.err) for a in answers],
-                         [("v1\n", False), ("v2\n", False), ("", False), ("", True)])
+        answers = [self.cluster[0].ctl("once", self.job, "--key", key, "--", "echo", key, check=False) for key in ("v1", "v2", "v2", "v1")]
+        self.assertEqual([(a.out, a.code, "was skipped" in a.err) for a in answers],
+                         [("v1\n", 0, False), ("v2\n", 0, False), ("", 0, False), ("", 1, True)])
+
+    def test_going_back_to_a_key_fails_also_on_the_server_that_ran_it(self):
+        first, second, _ = self.cluster
+        answers = [node.ctl("once", self.job, "--key", key, "--", "echo", key, check=False)
+                   for node, key in ((first, "v2"), (second, "v3"), (first, "v2"))]
+        self.assertEqual([(a.out, a.code) for a in answers], [("v2\n", 0), ("v3\n", 0), ("", 1)])
 
     @runs("give each job its own name")
     def test_two_jobs_with_one_name_are_noticed(self):
         first, second, _ = self.cluster
-        for node, word, code in (first, "a", 0), (first, "a", 0), (second, "b", 0), (first, "b", 1):
-            answer = node.ctl("once", self.job, "--within", "1h", "--", "echo", word, check=False)
-            self.assertEqual(answer.code, code, answer.err)
-            self.assertEqual("another command line" in answer.err, word == "b")
+        for node, command, code, text in ((first, ["echo", "a"], 0, ""), (first, ["echo", "a"], 0, ""),
+                                          (second, ["/bin/echo", "b"], 0, "other arguments"),
+                                          (second, ["sh", "-ec", " echo b"], 0, "other arguments"),
+                                          (second, ["printf", "a"], 1, "was not run"),
+                                          (second, ["sh", "-c", "printf a"], 1, "was not run"),
+                                          (first, ["echo", "b"], 1, "was not run")):
+            answer = node.ctl("once", self.job, "--within", "1h", "--", *command, check=False)
+            self.assertEqual((answer.code, bool(answer.err)), (code, bool(text)), answer.err)
+            self.assertIn(text, answer.err)
         self.assertEqual(first.ctl("once", f"{self.job}2", "--within", "1h", "--", "echo", "b").out, "b\n")
         mark_followed(answer.err)
         self.assertEqual(["no recorded runs" in first.ctl("once", self.job, "--forget").err for _ in range(2)], [False, True])
+
+    def test_a_server_that_cannot_start_the_program_leaves_the_run_to_the_others(self):
+        first, second, _ = self.cluster
+        program = self.log.with_suffix(".sh")
+
+        def invoke(node: Node, key: str) -> subprocess.Popen[str]:
+            process = subprocess.Popen([P2POSCTL, "--socket", node.socket, "once", self.job, "--key", key, "--", program],
+                                       stderr=subprocess.PIPE, text=True)
+            self.addCleanup(process.communicate)
+            self.assertIn("leaving job", process.stderr.readline())
+            return process
+
+        waiting = [invoke(first, "a")]
+        for shell, mode in ("/bin/sh", 0o644), ("/bin/absent", 0o755):
+            program.write_text(f"#!{shell}\n")
+            program.chmod(mode)
+            waiting.append(invoke(first, "a"))
+        for process in waiting:
+            process.send_signal(signal.SIGSTOP)
+        program.write_text(f"#!/bin/sh\necho ran >>{self.log}\n")
+        code = second.ctl("once", self.job, "--key", "a", "--", program, check=False).code
+        program.unlink()
+        for process in waiting:
+            process.send_signal(signal.SIGCONT)
+        self.assertEqual((code, [process.wait() for process in waiting], self.runners()), (0, [0, 0, 0], ["ran"]))
+
+        self.assertEqual(invoke(first, "b").wait(), 127)
+        wait_until("it is a problem", lambda: {"code": "job_failed", "subject": self.job} in [
+            {key: p[key] for key in ("code", "subject")} for p in second.status()["problems"]])
+        first.ctl("once", self.job, "--forget")
+
+    def test_the_success_of_another_key_does_not_hide_a_failed_one(self):
+        first, second, _ = self.cluster
+        self.assertEqual(first.ctl("once", self.job, "--key", "web1-1", "--", "false", check=False).code, 1)
+        second.ctl("once", self.job, "--key", "web2-1", "--", "true")
+        wait_until("it knows both", lambda: "succeeded" in second.ctl("once", "--list").out)
+        self.assertIn(self.job, second.status()["failed_jobs"])
+        first.ctl("once", self.job, "--key", "web1-1", "--rerun", "--", "true")
+        wait_until("the rerun ends it", lambda: self.job not in second.status()["failed_jobs"])
+
+    def test_the_holder_of_the_restart_lease_starts_no_job(self):
+        first, second, _ = self.cluster
+        with Line(first) as holder:
+            holder.ask("lease.take", lease="restart")
+            wait_until("it holds the lease", lambda: first.rpc("lease.get", lease="restart")["here"] == "held")
+            waiting = self.start(first, "--key", "a")
+            self.assertIn("holds the lease 'restart'", waiting.stdout.readline())
+            self.assertEqual(self.finish(self.start(second, "--key", "a"), waiting)[0], [0, 0])
+            waiting = self.start(first, "--key", "b")
+            wait_until("it waits", lambda: first.rpc("lease.get", lease=f"job.{self.job}")["reason"] == "this node is drained")
+            holder.ask("lease.leave", lease="restart")
+        self.assertEqual((self.finish(waiting)[0], self.runners()), ([0], [second.name, first.name]))
 
     def test_background_work_is_part_of_the_job_but_a_daemon_is_not(self):
         node, gate = self.cluster[0], self.cluster.dir / "background"
@@ -206,6 +325,17 @@ class Once(unittest.TestCase):
         for command in ["once", self.job, "--key", "a"], ["lease", "run", self.job]:
             answer = self.cluster[0].ctl(*command, "echo", "upgrade", "--yes", check=False)
             self.assertEqual((answer.code, answer.out), (64, ""), answer.err)
+
+    def test_a_running_job_is_not_forgotten(self):
+        first, second, _ = self.cluster
+        runner = self.start_gated(first, "--key", "a")
+        with subprocess.Popen([P2POSCTL, "--socket", second.socket, "once", self.job, "--forget"], stderr=subprocess.PIPE,
+                              text=True) as forget:
+            wait_until("it waits", lambda: any(x["lease"] == f"job.{self.job}" and x["here"] == "waiting"
+                                               for x in second.rpc("lease.list")["leases"]))
+            self.gate.touch()
+            self.assertIn("is not forgotten", forget.stderr.read())
+        self.assertEqual((forget.returncode, self.finish(runner)[0], self.listed()["outcome"]), (75, [0], "succeeded"))
 
     def test_a_drained_node_says_why_it_waits(self):
         node = self.cluster[0]
@@ -296,29 +426,57 @@ class Once(unittest.TestCase):
         self.assertEqual(node.ctl(*again, env={"TZ": "WEST+5"}).out, "ran\n", "as when daylight saving time ends")
 
     @runs("put the pipe or the redirection inside the job: sh -c 'COMMAND > FILE'")
-    def test_a_skip_that_leaves_an_emptied_file_fails(self):
+    def test_no_server_runs_a_job_whose_output_a_skip_would_leave_empty(self):
         def invoke(command: str, key: str = "a", stdout: Any = subprocess.PIPE) -> subprocess.CompletedProcess[str]:
             return subprocess.run(f"{P2POSCTL} --socket {self.cluster[0].socket} once {self.job} --key {key} -- {command}",
                                   shell=True, stdout=stdout, stderr=subprocess.PIPE, text=True, check=False, timeout=PATIENCE)
 
-        self.assertEqual((invoke(f"echo ran >{self.log}").returncode, self.runners()), (0, ["ran"]))
+        node = self.cluster[0]
+        refused = invoke(f"sh -c 'echo ran >{self.log}' | cat", "0")
+        self.assertEqual(("was not run" in refused.stderr, self.runners()), (True, []))
+        wait_until("the verdict shows it", lambda: "job_failed" in [p["code"] for p in node.status()["problems"]])
+        self.assertEqual(invoke("echo corrected", "0").stdout, "corrected\n")
+        self.assertIn("was not run", invoke("echo corrected | cat", "0").stderr)
+        self.assertEqual(invoke("echo corrected", "0").stdout, "", "a refusal does not replace a result")
+        typed = on_terminal(200, "/bin/sh", "-c", f"{P2POSCTL} --socket {node.socket} once {self.job} --key a -- echo ran | cat")
+        self.assertIn("was not run", typed[0])
+        self.assertEqual(len(node.rpc("lease.value", lease=f"job.{self.job}")["value"].splitlines()), 1, "a person has seen that refusal")
+        self.assertEqual(invoke("echo ran").stdout, "ran\n")
         for age, code in (3600, 0), (-3600, 73):  # a calling script's file, and one that was just emptied
             with self.log.open("w") as output:
                 os.utime(self.log, (0, time.time() - age))
                 skipped = invoke("echo ran", stdout=output)
-            self.assertEqual((skipped.returncode, "has already run" in skipped.stderr), (code, True))
+            self.assertEqual((skipped.returncode, "has already run" in skipped.stderr), (code, not code))
         for redirection in f">>{self.log}", f">{os.devnull}", "", f">{self.log} 2>&1":
             self.assertEqual(invoke(f"echo ran {redirection}").returncode, 0, redirection)
         self.assertIn("has already run", self.log.read_text())
-        self.assertIn("its output here is empty", invoke("echo ran | cat").stderr)
+        with tempfile.TemporaryFile() as mail:  # as under Debian's cron
+            for errors in "2>&1", "2>/dev/null":
+                self.assertEqual((invoke(f"echo ran {errors}", stdout=mail).returncode, os.fstat(mail.fileno()).st_size), (0, 0))
+        self.assertIn("its output would be empty", invoke("echo ran | cat").stderr)
         self.assertEqual(invoke("echo ran 2>&1 | cat").stdout, "")
         script = f"{P2POSCTL} --socket {self.cluster[0].socket} once {self.job} --key a -- echo ran; echo $?"
         self.assertEqual(run(["sh", "-c", f"sh -c '{script}' | cat"]).out, "0\n")
+        line = script.partition(";")[0]
+        for shell in "sh", "bash":
+            for text, code in ((f"x=$({line})", 73), (f"x=$(cd / && timeout 1h {line} 2>/dev/null && true)", 73),
+                               (f"x=$({line} 2>&1)", 0), (line, 0), (f"{line} && true", 0),
+                               (f"{line} & wait $! >/dev/null", 0)):
+                self.assertEqual(run([shell, "-c", text], check=False).code, code, (shell, text))
         wrapped = run(["sh", "-c", f"timeout 1h flock {self.log} {script.partition(';')[0]} | cat"])
-        self.assertIn("its output here is empty", wrapped.err)
+        self.assertIn("its output would be empty", wrapped.err)
         for _ in range(2):
             self.assertEqual((invoke(f"sh -c 'echo ran >{self.log}'", "b").returncode, self.runners()), (0, ["ran"]))
         mark_followed(skipped.stderr)
+
+    @timed  # the shell must start the reader within 2 s
+    def test_a_pipe_to_a_logger_is_a_log(self):
+        line = f"{P2POSCTL} --socket {self.cluster[0].socket} once {self.job} --key a -- echo ran"
+        for shell in "sh", "bash":
+            for reader, is_refused in ((f"tee -a {self.log}", False), (f"tee {self.log}.data", True),
+                                       (f"logger --no-act --socket {self.log}.none --socket-errors=off", False)):
+                self.assertEqual("was not run" in run([shell, "-c", f"{line} | {reader}"]).err, is_refused, (shell, reader))
+        self.assertEqual(self.runners(), ["ran"])
 
     @runs("to accept that it may run on two servers: --no-fencing")
     def test_a_container_needs_no_fencing(self):
@@ -334,6 +492,8 @@ class Once(unittest.TestCase):
         for command in ["once", self.job, "--key", "a"], ["lease", "run", self.job]:
             answer = self.cluster[0].ctl(*command, "--", docker, "run", "app", check=False)
             self.assertEqual((answer.code, answer.out), (78, ""), answer.err)
+            if command[0] == "once":
+                wait_until("the job has failed", lambda: (self.listed() or {}).get("exit_code") == 78)
             self.assertEqual(self.cluster[0].ctl(*command, "--no-fencing", "--", docker, "run", "app").out, "started\n")
         mark_followed(answer.err)
 

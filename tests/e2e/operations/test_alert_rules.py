@@ -13,7 +13,7 @@ TABLE = re.findall(r"^\| `(\w+)`.*?\|.*?\|.*?\|(.*?)\|", (ROOT / "docs/reference
 SERVERS = "abc"  # each has a name of one letter
 # These rules read metrics, because no single server can know their problem.
 WITHOUT_PROBLEM = {"P2posAllTargetsDown", "P2posTargetDown", "P2posMetricsMissing", "P2posRestarted", "P2posLoopLag",
-                   "P2posUdpBufferSmall", "P2posUpdatesStopped", "P2posJobFailed", "P2posJobOverdue", "P2posServiceFlapping",
+                   "P2posUdpBufferSmall", "P2posUpdatesStopped", "P2posJobFailed", "P2posServiceFlapping",
                    "P2posPausedServiceDown", "P2posServicePausedLong"}
 # What a server exports beside the problem.
 COMPANIONS = {"admin_proof_expired": ["p2pos_admin_proof_expiry_timestamp_seconds"],
@@ -127,11 +127,10 @@ class Rules(unittest.TestCase):
     def test_jobs_and_repeated_failovers(self):
         def job(name: str, success: int, failure: int, on: str = SERVERS) -> list[dict[str, str]]:
             return (series(f'p2pos_job_last_success_timestamp_seconds{{name="{name}"}}', success, on)
-                    + series(f'p2pos_job_last_failure_timestamp_seconds{{name="{name}"}}', failure, on)
-                    + series(f'p2pos_job_longest_interval_seconds{{name="{name}"}}', 1000, on))
-        inputs = (healthy() + job("fine", 3000, 1000, "a") + job("fine", 500, 1000, "b") + job("failed", 1000, 3600) + job("late", 2000, 0)
+                    + series(f'p2pos_job_last_failure_timestamp_seconds{{name="{name}"}}', failure, on))
+        inputs = (healthy() + job("fine", 3000, 1000, "a") + job("fine", 500, 1000, "b") + job("failed", 1000, 3600) + problem("job_overdue")
                   + series('p2pos_service_recent_failures{service="web"}', 4) + series('p2pos_service_recent_failures{service="db"}', 3))
-        self.check(case("jobs", inputs, "P2posJobFailed failed", "P2posJobOverdue late", "P2posServiceFlapping", by="alertname,name"))
+        self.check(case("jobs", inputs, "P2posJobFailed failed", "P2posJobOverdue x", "P2posServiceFlapping", by="alertname,name"))
 
 
 class Textfile(unittest.TestCase):

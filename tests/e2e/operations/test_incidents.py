@@ -204,7 +204,7 @@ class Incidents(unittest.TestCase):
         self.assertCountEqual([(x["event"], x["cause"]) for x in self.sent() if x["event"].startswith("problem")],
                               [(event, code) for event in ("problem", "problem_ended") for code in ("hook_failed", "disk_full")])
 
-    def test_a_failed_job_is_one_event_and_a_warning_until_it_succeeds(self):
+    def test_a_failed_job_is_one_event_and_a_warning_until_it_is_dismissed(self):
         def outcomes(node: Node) -> list[str]:
             return [e["outcome"] for e in node.json("timeline", "--service", "backup")["events"]]
 
@@ -224,6 +224,7 @@ class Incidents(unittest.TestCase):
             self.assertIn(f"job backup failed on {runner} with exit code 3", b.ctl(*command, check=False).out)
 
         late.stop()
+        a.ctl("once", "backup", "--dismiss")  # the success of another key does not end the warning
         a.ctl("once", "backup", "--key", "2", "--", "true")
         late.start()
         wait_verdict("ok")

@@ -116,7 +116,7 @@ class Stored(unittest.TestCase):
         listed = {job["job"]: job for job in node.json("once", "--list")["jobs"]}
         self.assert_contains(listed, {job["job"]: {k: v for k, v in job.items() if k != "node_name"}
                                       for job in expected["jobs"]})
-        for code, *args in ((0, "backup", "--within", "3650d"), (0, "invoices", "--key", "month-2"),
+        for code, *args in ((0, "backup", "--within", "3650d"), (1, "invoices", "--key", "month-2"),
                             (0, "invoices", "--key", "month-9"), (7, "report", "--key", "a", "--retries", "1"),
                             (1, "deploy", "--key", "a", "--at-most-once")):
             answer = node.ctl("once", *args, "--", "echo", "ran again", check=False, env=node.extra_env)

@@ -39,11 +39,11 @@ static enum job_verdict invoke(struct job_invocation i, int64_t now_ms, int exit
 {
 	struct job_run *run = job_find_run(&runs, &i, now_ms);
 	enum job_verdict verdict = job_decide(run, &i);
-	struct peer_id node = person_id(1);
 	struct buf text = BUF_WITH_MAX(LEASE_VALUE_BYTES_MAX);
 
+	i.node = person_id(1);
 	if (verdict == JOB_RUN)
-		run = job_start(&runs, run, &i, &node, now_ms);
+		run = job_start(&runs, run, &i, now_ms);
 	if (verdict == JOB_RUN && exit_code >= 0)
 		job_end(run, exit_code, 1000 * HOUR);
 	job_runs_print(&text, &runs);
@@ -141,7 +141,7 @@ static void no_key_runs_twice_in_any_order(void **state)
 			const bool is_evicted = job_may_be_evicted(&watches[k], &runs, &i);
 
 			if (rng_below(rng, 30) == 0)
-				job_dismiss(&runs);
+				job_dismiss(&runs, 0);
 			if (!is_evicted && rng_below(rng, 2) == 0)
 				continue;
 			if (!is_evicted && invoke(i, NIGHT + step, (int)rng_below(rng, 3) - 1) == JOB_RUN) {
