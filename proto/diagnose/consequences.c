@@ -9,6 +9,8 @@
 
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/view/membership.h"
+#include "proto/view/operation.h"
 
 /* ---- the list ---- */
 
@@ -57,16 +59,32 @@ static const char *const type_names[] = {
 #undef X
 };
 
-bool consequence_is_outage(const char *type)
+static bool is_outage(const char *type)
 {
 	static const enum consequence_type outages[] = {CONSEQUENCE_LOCKS_OUT_QUORUM, CONSEQUENCE_NO_STANDBY,
 		CONSEQUENCE_SERVICE_CUT_OFF, CONSEQUENCE_COMMITS_BLOCKED, CONSEQUENCE_LOSES_RESOURCES,
-		CONSEQUENCE_SERVICE_STOPS, CONSEQUENCE_JOB_RUNNING, CONSEQUENCE_LOSES_QUORUM};
+		CONSEQUENCE_SERVICE_STOPS, CONSEQUENCE_SERVICE_MOVES, CONSEQUENCE_JOB_RUNNING, CONSEQUENCE_LOSES_QUORUM};
 
 	for (size_t i = 0; i < sizeof(outages) / sizeof(outages[0]); i++)
-		if (strcmp(type, type_names[outages[i]]) == 0)
+		if (view_is_same(type, type_names[outages[i]]))
 			return true;
 	return false;
+}
+
+const char *consequences_read_blocker(const json_t *plan, bool needs_outage)
+{
+	const json_t *warnings = view_read_plan(plan).warnings;
+
+	for (size_t i = 0; i < json_array_size(warnings); i++) {
+		const struct view_warning w = view_read_warning(json_array_get(warnings, i));
+
+		if (needs_outage && !is_outage(w.type))
+			continue;
+		/* An earlier release sends no severity. */
+		if (w.severity ? view_is_same(w.severity, "blocking") : is_outage(w.type))
+			return w.text;
+	}
+	return NULL;
 }
 
 json_t *consequences_encode(const struct consequences *list)

@@ -166,8 +166,9 @@ struct quorum_forecast consequences_forecast_stop(const struct node_facts *facts
 /* States how many members stay if this node stops. Returns `to`. */
 const char *consequences_describe_quorum(const struct node_facts *facts, char to[CONSEQUENCES_QUORUM_SIZE]);
 
-/* Does a warning of a membership plan with this `type` predict the loss of the quorum, or an outage? */
-bool consequence_is_outage(const char *type);
+/* Returns the text of the first blocking warning in a reply to member.plan, or NULL. With `needs_outage`, only the loss
+ * of the quorum, of a service or of a job counts. */
+const char *consequences_read_blocker(const json_t *plan, bool needs_outage);
 
 /* A new array of {type, severity, subject, text}, with the most severe first. */
 json_t *consequences_encode(const struct consequences *list);

@@ -103,6 +103,12 @@ static bool has_quorum_without_drained(const struct node_facts *f)
 	return quorum_of(available, f->voter_count[ELECTORATE_MEMBERS]).is_reached;
 }
 
+/* Only a plan is blocked by an outage. A signed snapshot is published, as for a compromised server. */
+static enum consequence_severity rate_outage(const struct operation_change *ch)
+{
+	return ch->is_plan ? SEVERITY_BLOCKING : SEVERITY_WARNING;
+}
+
 /* A drained voter has been told that it may stop at any time. */
 static void predict_drained_voters(
 	struct consequences *list, const struct operation_change *ch, const struct node_facts *f)
@@ -110,7 +116,7 @@ static void predict_drained_voters(
 	struct node_facts after = apply_change(&ch->members, f);
 
 	if (has_quorum_without_drained(f) && !has_quorum_without_drained(&after))
-		consequences_add(list, CONSEQUENCE_LOSES_QUORUM, SEVERITY_WARNING, NULL,
+		consequences_add(list, CONSEQUENCE_LOSES_QUORUM, rate_outage(ch), NULL,
 			"the quorum would depend on a drained voter, which may stop at any time");
 	free(after.servers);
 }
@@ -157,20 +163,38 @@ static bool removes_all_candidates(
 	return s->candidate_count > 0;
 }
 
-/* These only warn, because an admin must be able to remove a compromised server at once. */
+/* A removed holder cannot give its lease back, so the service would be down for a whole term. */
+static bool removes_live_holder(
+	const struct operation_change *ch, const struct node_facts *f, const struct service_facts *s)
+{
+	for (size_t i = 0; i < s->candidate_count; i++) {
+		const struct peer_id *peer = &f->servers[s->candidates[i].server].peer;
+
+		if (!s->candidates[i].is_holder || s->candidates[i].state != REPORT_RUNNING)
+			continue;
+		return !member_list_has(&ch->members.list, peer) && ch->members.is_present(ch->members.arg, peer);
+	}
+	return false;
+}
+
 static void predict_services(struct consequences *list, const struct operation_change *ch, const struct node_facts *f)
 {
 	struct node_facts after = apply_change(&ch->members, f);
 
 	for (size_t i = 0; i < f->service_count; i++) {
 		const struct service_facts *s = &f->services[i];
-		const struct service_forecast outcome = forecast_present(&after, s);
+		const struct service_forecast outcome = forecast_present(&after, s), present = forecast_present(f, s);
+		const bool is_up = !s->is_stopped && (present.answer != FORECAST_NO || s->starting_count > 0);
 
 		if (removes_all_candidates(ch, f, s))
-			consequences_add(list, CONSEQUENCE_SERVICE_STOPS, SEVERITY_WARNING, s->name,
+			consequences_add(list, CONSEQUENCE_SERVICE_STOPS, is_up ? rate_outage(ch) : SEVERITY_WARNING, s->name,
 				"service '%s' would have no server left to run on", s->name);
-		else if (!s->is_stopped && outcome.answer < forecast_present(f, s).answer)
-			consequences_add_outage(list, SEVERITY_WARNING, s, &outcome);
+		else if (!s->is_stopped && outcome.answer < present.answer)
+			consequences_add_outage(list, rate_outage(ch), s, &outcome);
+		else if (ch->is_plan && removes_live_holder(ch, f, s))
+			consequences_add(list, CONSEQUENCE_SERVICE_MOVES, SEVERITY_BLOCKING, s->name,
+				"service '%s' would be down until its lease expires; move it first: p2posctl service move %s",
+				s->name, s->name);
 	}
 	free(after.servers);
 }
@@ -240,8 +264,9 @@ static void predict_removed_holders(struct consequences *list, const struct oper
 
 		if (!removes_holder(ch, l))
 			continue;
-		if (ch->is_plan && job_name_of(l->name))
-			consequences_add(list, CONSEQUENCE_JOB_RUNNING, SEVERITY_BLOCKING, l->name,
+		/* The lease of a dead server is known until it expires. */
+		if (job_name_of(l->name) && ch->members.is_present(ch->members.arg, &l->holder))
+			consequences_add(list, CONSEQUENCE_JOB_RUNNING, rate_outage(ch), l->name,
 				"job '%s' is still running on %s", job_name_of(l->name), l->holder_name);
 		if (++found <= CONSEQUENCES_HOLDERS_NAMED)
 			(void)buf_printf(&text, "%s%s holds %s '%s'", found > 1 ? ", " : "", l->holder_name,

@@ -217,6 +217,8 @@ TYPE(OnlineChange, "")
 
 TYPE(Warning, "")
 	FIELD(type, text, "a [code](rpc-methods.md#warnings)")
+	OPTIONAL(severity, Severity, "in a plan; `blocking` if the change has to be forced")
+	OPTIONAL(subject, text|null, "in a plan: the name of a service or lease")
 	FIELD(text, text, "")
 
 TYPE(Plan, "")

@@ -308,7 +308,7 @@ class Offline(unittest.TestCase):
             r = a.ctl("--json", "member", "add", *strangers(3), "--admin-key", c.admin_key, "--yes", check=False)
             self.assertEqual((r.code, r.json["error"]["reason"], r.json["error"]["data"]["detail"]),
                              (1, "would_lock_out", "quorum"), r.out)
-            dry = a.json("member", "add", *strangers(3), "--dry-run")
+            dry = a.json("member", "add", *strangers(3), "--dry-run", "--force")
             self.assertEqual(dry["quorum"], {"before": 1, "after": 3})
             self.assertEqual(list(a.members()), [a.peer_id])
 

@@ -21,8 +21,10 @@
 #include "cli/ui/roles.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/diagnose/consequences.h"
 #include "proto/membership/publish_check.h"
 #include "proto/multi/maddr.h"
+#include "proto/view/operation.h"
 
 static long long at(const json_t *o, const char *a, const char *b)
 {
@@ -197,23 +199,14 @@ bool change_is_lockout(struct cli *c, const json_t *plan)
 	return locks_out(plan) && !cli_given(c, "force");
 }
 
-/* Without a prompt, the warnings come too late. A service whose holder is already dead loses nothing. */
-static int check_running_work(struct cli *c, const json_t *plan)
+/* Without a prompt, the warnings come too late. A lockout has its own refusal. */
+static int check_outage(struct cli *c, const json_t *plan)
 {
-	const json_t *warning = find_warning(plan, "job_running");
+	const char *outage = consequences_read_blocker(plan, true);
 
-	if (!warning && find_warning(plan, "removes_lease_holder"))
-		warning = find_warning(plan, "service_stops");
-	/* The lease of a dead server is known until it expires. */
-	if (json_array_size(json_object_get(plan, "added")) == 0 &&
-		at(plan, "online", "after") == at(plan, "online", "now"))
-		warning = NULL;
-	if (!warning)
-		warning = find_warning(plan, "loses_quorum");
-	if (!warning || !c->yes || cli_given(c, "force"))
+	if (!outage || !c->yes || cli_given(c, "force") || locks_out(plan))
 		return CLI_OK;
-	return out_fail_error(c, RPC_ERR_OUTAGE, rpc_error_find(RPC_ERR_OUTAGE)->hint, NULL, "nothing was changed: %s",
-		out_text(warning, "text"));
+	return out_fail_error(c, RPC_ERR_OUTAGE, "to proceed anyway: --force", NULL, "nothing was changed: %s", outage);
 }
 
 int change_review(struct cli *c, const json_t *plan, bool is_approved)
@@ -221,7 +214,7 @@ int change_review(struct cli *c, const json_t *plan, bool is_approved)
 	int code = check_clock(c, plan);
 
 	if (!code)
-		code = check_running_work(c, plan);
+		code = check_outage(c, plan);
 	if (code)
 		return code;
 	return is_approved && !change_is_lockout(c, plan) ? CLI_OK : confirm(c, plan);
@@ -356,8 +349,14 @@ static int run_change(struct cli *c, struct change *take_change)
 	change_deinit(take_change);
 	if (code)
 		return code;
-	if (cli_given(c, "dry-run"))
-		return out_result(c, result, CLI_OK, print_plan);
+	if (cli_given(c, "dry-run")) {
+		const bool may_refuse = !cli_given(c, "force") && view_read_change(result) != VIEW_UNCHANGED;
+		const char *blocker = may_refuse ? consequences_read_blocker(result, false) : NULL;
+
+		if (blocker)
+			out_note(c, "the change would be refused: %s", blocker);
+		return out_result(c, result, blocker ? CLI_FAILED : CLI_OK, print_plan);
+	}
 	if (json_is_true(json_object_get(result, "changed")))
 		bundle_update_file(c);
 	return out_result(c, result, CLI_OK, c->yes || !cli_given(c, "admin-key") ? print_published_warned : print_published);

@@ -188,18 +188,6 @@ static int check_restart(struct cli *c)
 	return code ? code : show_check(c, check);
 }
 
-/* Returns the text of the first warning that predicts an outage, or NULL. */
-static const char *find_outage(const struct view_plan *plan)
-{
-	const json_t *warning;
-	size_t i;
-
-	json_array_foreach (plan->warnings, i, warning)
-		if (consequence_is_outage(view_read_warning(warning).type))
-			return view_read_warning(warning).text;
-	return NULL;
-}
-
 static void describe_quorum(const json_t *r, char *to, size_t size)
 {
 	const bool has_roles = roles_are_planned(r);
@@ -222,7 +210,7 @@ static int check_removal(struct cli *c)
 	if (code)
 		return code;
 	describe_quorum(r, reason, sizeof(reason));
-	outage = plan.stays_healthy ? find_outage(&plan) : NULL;
+	outage = plan.stays_healthy ? consequences_read_blocker(r, true) : NULL;
 	can = plan.stays_healthy && !outage;
 	answer = json_pack("{s:b, s:s, s:O*}", "can", can, "reason", outage ? outage : reason, "warnings",
 		plan.warnings);

@@ -164,7 +164,6 @@ static struct answer *check_publish(struct call *c, enum operation_kind kind)
 	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
 	op.change = effect_of(n, &after, 0).change;
 	op.change.lacks_quorum = view.state == CORE_DEGRADED;
-	op.change.is_plan = true;
 	list = facts_predict(n, &op);
 	member_list_deinit(&after);
 	return answer_check(c, list, "the change keeps quorum and locks no member out");

@@ -86,7 +86,7 @@ static json_t *plan_json(const struct control_node *n, const struct member_list 
 		two("before", diff.before, "after", diff.after), "quorum",
 		two("before", diff.quorum_before, "after", diff.quorum_after), "online",
 		two("now", view.online, "after", e.change.effect.quorum.online + count_present_non_voters(n, after)),
-		"state_after", core_state_name(e.state), "warnings", consequences_encode_warnings(&list));
+		"state_after", core_state_name(e.state), "warnings", consequences_encode(&list));
 	add_roles(result, &diff);
 	if (json_array_size(kept) > 0)
 		json_object_set(result, "kept", kept);

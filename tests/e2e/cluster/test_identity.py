@@ -163,9 +163,13 @@ class Mistakes(unittest.TestCase):
             self.addCleanup(job.kill)
             wait_until("it runs", lambda: "job 'long'" in node.ctl("can", "remove", runner.peer_id, check=False).out)
             remove = "member", "remove", runner.peer_id, "--admin-key", c.admin_key, "--yes"
-            self.assertEqual(node.ctl(*remove, check=False).code, 1)
+            checks = ("can", "remove", runner.peer_id), (*remove, "--dry-run")
+            self.assertEqual([node.ctl(*words, check=False).code for words in (*checks, remove)], [1, 1, 1])
+            self.assertNotIn("standby", node.ctl(*remove, check=False).err)
+            node.ctl(*remove, "--dry-run", "--force")
             runner.kill()
             wait_until("it is offline", lambda: node.members()[runner.peer_id] == "offline")
+            self.assertEqual([node.ctl(*words, check=False).code for words in checks], [0, 0])
             self.assertIn("holds lease 'job.long'", node.ctl(*remove).out)
 
     def test_a_removal_does_not_count_on_a_drained_voter(self) -> None:

@@ -229,7 +229,7 @@ class Roles(Case):
         first.stop()
         self.cluster.wait_full([first.start(), second])
         self.assertFalse(would_vote(first, worker))
-        plan = first.json("member", "replace", second.peer_id, worker.peer_id, "--dry-run")
+        plan = first.json("member", "replace", second.peer_id, worker.peer_id, "--dry-run", "--force")
         self.assertFalse(plan.get("added_non_voting"))  # here, the operator has asked for the vote
         worker.start().wait_state("unconfigured")
         self.console.follow(find_hint(ADD_BACK, worker.ctl("explain", check=False)))

@@ -242,7 +242,7 @@ class Changes(Case):
             wait_offline(first, [n])
 
         def plan(*words: str) -> set[str]:
-            return set(self.change("remove", *words, "--dry-run", "--json").json["removed"])
+            return set(self.change("remove", *words, "--dry-run", "--force", "--json").json["removed"])
 
         prune = ("role=w", "--non-voting", "--offline-for")
         self.assertEqual(plan("@offline", "role=w"), ids([voter, other, lost, running]))

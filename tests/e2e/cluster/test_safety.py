@@ -88,6 +88,8 @@ class Matrix(Trio):
     def test_no_standby(self) -> None:
         self.lose_standby()
         self.assertIn("no: service 'web' would go down", self.b.ctl("can", "remove", self.a.peer_id, check=False).out)
+        removal = self.b.ctl("member", "remove", self.a.peer_id, "--admin-key", self.cluster.admin_key, "--yes", check=False)
+        self.assertIn("nothing was changed: service 'web' would go down", removal.err)
         cause = "service 'web' runs on this node and has no ready standby"
         self.assert_safe_drain_times_out(cause)
         self.assert_raw_calls_see("no_standby", cause)
@@ -160,7 +162,7 @@ class Matrix(Trio):
         key = ("--admin-key", self.cluster.admin_key)
         draft = self.a.ctl("member", "plan", "--remove", self.b.peer_id).out
         signed = ctl("member", "sign", "-", *key, "--yes", stdin=draft).out
-        self.assertIn("holds service 'web'", self.b.ctl("can", "remove", self.a.peer_id).err)
+        self.assertIn("holds service 'web'", self.b.ctl("can", "remove", self.a.peer_id, check=False).err)
         self.lose_voter()
         cause = "1 of 3 members would stay online; quorum is 2"
         self.assert_safe_drain_times_out(cause)
@@ -239,6 +241,7 @@ class Evidence(unittest.TestCase):
         wait_until("it is kept", lambda: "is not removed" in a.ctl(*remove, "--offline-for", "1s").err, pause=0.3)
         self.assertIn(c.peer_id, a.members())
         self.assertIn("service_stops", types(a.json(*remove, "--dry-run")["warnings"]))
+        a.ctl("can", "remove", c.peer_id)
 
 
 class SafeDrain(Trio):

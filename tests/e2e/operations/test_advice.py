@@ -185,7 +185,7 @@ class Joining(unittest.TestCase):
             self.assertIn("online now 2 of 2: healthy after the change", plan)
             n.kill()
             wait_until("it is gone", lambda: not c[0].json("peer", "list")["peers"])
-            plan = Console(c[0]).type(f"p2posctl member approve {n.peer_id} --dry-run").out
+            plan = Console(c[0]).type(f"p2posctl member approve {n.peer_id} --dry-run --force").out
             self.assertIn("online now 1 of 2: degraded after the change", plan)
 
     def test_publishing_to_a_node_creates_no_join_request(self):

@@ -38,7 +38,7 @@ class MemberFiles(Formed):
             with self.subTest(name):
                 path = self.cluster.dir / f"{name}.txt"
                 path.write_bytes(data)
-                a = self.node.json("member", "set", f"@{path}", "--admin-key", key, "--dry-run")
+                a = self.node.json("member", "set", f"@{path}", "--admin-key", key, "--dry-run", "--force")
                 self.assertEqual((sorted(a["added"]), a["removed"]), (sorted(strangers(2)), []))
 
     def test_unreadable_files_are_rejected_with_the_cause_and_line(self) -> None:

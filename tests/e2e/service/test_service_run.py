@@ -15,7 +15,7 @@ from lib.abilities import needs
 from lib.advice import Console, Row, runs
 from lib.services import Service, Supervisor, read_lines
 from lib.sites import is_alive
-from p2pos import PATIENCE, Cluster, Formed, Line, ctl, timed, wait_until
+from p2pos import P2POSCTL, PATIENCE, Cluster, Formed, Line, ctl, timed, wait_until
 
 # For tests that wait for a term of 10 s to expire. The holder then survives a stall of 5 s.
 SMALL_MARGIN = ("--stop-margin", "500ms")
@@ -217,7 +217,26 @@ class Operations(unittest.TestCase):
         s = Service(self, "other")
         s.add(c, "running", *SMALL_MARGIN, term="10s")
         s.add(b, "standby", *SMALL_MARGIN, term="10s")
-        a.ctl("member", "remove", c.peer_id, "--admin-key", self.cluster.admin_key, "--yes")
+        a.ctl("member", "remove", c.peer_id, "--admin-key", self.cluster.admin_key, "--yes", "--force")
+        s.wait_starts(c, b)
+
+
+@timed
+class Moves(unittest.TestCase):
+    @runs("service '%s' would be down until its lease expires; move it first: p2posctl service move %s")
+    def test_a_running_holder_is_removed_only_after_a_move(self):
+        self.cluster = self.enterContext(Cluster(3))
+        a, b, c = self.cluster.form()
+        s = Service(self, "app")
+        s.add(c, "running", term="60s")
+        s.add(b, "standby", term="60s")
+        wait_until("the admin's server knows both", lambda: a.rpc("service.get", service="app")["standbys"] == 1
+                   and a.ctl("can", "remove", c.peer_id, check=False).code == 1)
+        removal = "member", "remove", c.peer_id, "--admin-key", self.cluster.admin_key, "--yes"
+        refusal = a.ctl(*removal, check=False)
+        self.assertEqual((refusal.code, a.ctl(*removal, "--dry-run", check=False).code), (1, 1))
+        Console(a).follow(next(line for line in refusal.err.splitlines() if "move it first" in line))
+        a.ctl(*removal)
         s.wait_starts(c, b)
 
 
