@@ -3,6 +3,7 @@
 #ifndef P2POS_CLI_CLI_H
 #define P2POS_CLI_CLI_H
 
+#include <signal.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -54,6 +55,7 @@ struct cli {
 	int64_t timeout_ms;  /* of one call; 0: each command's own */
 	bool has_timeout;    /* --timeout was given, perhaps as 0 */
 	int64_t wait_ms;     /* for the daemon to answer; 0: not at all */
+	volatile sig_atomic_t is_cancelled; /* a signal handler has ended the call, which is no fault of the daemon */
 	enum cli_color color;
 
 	/* The command and what follows it. */

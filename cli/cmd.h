@@ -37,8 +37,10 @@ int preview_confirm_drain(struct cli *c);
 int cmd_node_drain(struct cli *c);
 int cmd_node_undrain(struct cli *c);
 /* Calls node.drain with `safe`, and shows what it waits for. A timeout of 0 means no limit. Returns 0 with the result,
- * or the exit code. */
+ * or the exit code. SIGINT, SIGTERM and SIGHUP undo the drain and end the process. */
 int drain_safely(struct cli *c, bool is_permanent, int64_t timeout_ms, json_t **ret_result);
+/* Returns 0, or prints an error and returns its code if this process is part of a `once` or `lease run` on the node. */
+int drain_refuse_own_lease(struct cli *c);
 int cmd_lease_run(struct cli *c);
 int cmd_lease_list(struct cli *c);
 int cmd_lease_show(struct cli *c);

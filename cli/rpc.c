@@ -394,6 +394,10 @@ static int call(struct cli *c, const char *method, json_t *params, int64_t own_m
 		if (code)
 			return code;
 		err = exchange(c, method, params, sent_at + patience, &r);
+		if (err && c->is_cancelled) {
+			rpc_close(c);
+			return CLI_FAILED;
+		}
 		if (is_daemon_leaving(err, &r) && sent_at < wait_until && may_repeat(c, method, params)) {
 			wait_until += cli_clock_ms() - sent_at; /* a long poll is no wait for the daemon */
 			if (!err)
@@ -474,7 +478,7 @@ int rpc_call_for_reply(struct cli *c, const char *method, json_t *take_params, i
 	if (!err)
 		return code;
 	rpc_close(c);
-	return fail_exchange(c, err, method);
+	return c->is_cancelled ? CLI_FAILED : fail_exchange(c, err, method);
 }
 
 int rpc_take_file(struct cli *c)

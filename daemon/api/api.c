@@ -4,6 +4,7 @@
 
 #include "daemon/api/cluster/drain_run.h"
 #include "daemon/api/cluster/forecast_cache.h"
+#include "daemon/api/cluster/plain_drain.h"
 #include "daemon/api/cluster/publish_queue.h"
 #include "daemon/api/cluster/stall_status.h"
 #include "daemon/api/dispatch.h"
@@ -14,6 +15,7 @@
 static void close_api(struct control *c)
 {
 	drain_run_close(c);
+	plain_drain_close(c);
 	forecast_cache_close(c);
 	features_notify(c->node, ON_CONTROL_CLOSING);
 	publish_queue_close(c);

@@ -158,6 +158,8 @@ const struct consequence *consequences_find_blocker(const struct consequences *l
  * only for an outage that waiting cannot prevent. */
 const struct consequence *consequences_find_drain_refusal(
 	const struct consequences *list, const struct operation *op, const struct node_facts *facts, bool waits);
+/* Could another node's drain at the same moment make that of this node unsafe? */
+bool consequences_depend_on_other_drains(const struct node_facts *facts);
 /* Returns the first of that type, or NULL. */
 const struct consequence *consequences_find(const struct consequences *list, enum consequence_type type);
 

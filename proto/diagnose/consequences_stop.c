@@ -438,6 +438,25 @@ static bool follows_from_drain(const struct consequence *c, const struct node_fa
 	return s->is_holder || c->type == CONSEQUENCE_NO_STANDBY;
 }
 
+/* One or two voters can never spare one, so a refusal helps them only if they run services. */
+static bool is_quorum_worth_keeping(const struct node_facts *f)
+{
+	return f->voter_count[ELECTORATE_MEMBERS] > 2 || f->service_count > 0;
+}
+
+bool consequences_depend_on_other_drains(const struct node_facts *f)
+{
+	if (f->is_drained)
+		return false;
+	for (size_t i = 0; i < f->service_count; i++)
+		if (f->services[i].is_candidate)
+			return true;
+	for (size_t i = 0; i < f->lease_count; i++)
+		if (f->leases[i].here != LEASES_NOT_WANTED)
+			return true;
+	return !f->is_non_voting && is_quorum_worth_keeping(f);
+}
+
 const struct consequence *consequences_find_drain_refusal(
 	const struct consequences *list, const struct operation *op, const struct node_facts *f, bool waits)
 {
@@ -447,7 +466,13 @@ const struct consequence *consequences_find_drain_refusal(
 	for (size_t i = 0; i < list->count; i++) {
 		const struct consequence *c = &list->all[i];
 
+		if (!waits && c->type == CONSEQUENCE_JOB_RUNNING) /* the caller may stop the server next */
+			return c;
 		if (c->severity != SEVERITY_BLOCKING)
+			continue;
+		if (!waits && c->type == CONSEQUENCE_LOSES_QUORUM && is_quorum_worth_keeping(f)) /* likewise */
+			return c;
+		if (f->is_drained) /* the other consequences have been accepted */
 			continue;
 		if (c->type == CONSEQUENCE_SERVICE_STOPS)
 			return c;

@@ -25,17 +25,18 @@ int view_decode_safety(const json_t *reply, struct view_safety *ret, struct view
 	struct view_reader r = view_open(reply, ret_error);
 	const size_t count = view_read_count(&r, "consequences", VIEW_REQUIRED);
 	struct view_safety s = {0};
-	bool has_job = false;
+	bool is_job_blocking = false;
 
 	for (size_t i = 0; i < count; i++) {
 		const struct view_reader item = view_open_item(&r, "consequences", i);
 		const char *type = view_read_text(&item, "type", VIEW_REQUIRED);
 		const char *severity = view_read_text(&item, "severity", VIEW_REQUIRED);
 
+		s.has_job |= view_is_same(type, "job_running");
 		if (!view_is_same(severity, "blocking"))
 			continue;
 		if (view_is_same(type, "job_running"))
-			has_job = true;
+			is_job_blocking = true;
 		else if (!s.blocker)
 			s.blocker = view_read_text(&item, "text", VIEW_REQUIRED);
 		if (view_is_same(type, "service_stops"))
@@ -43,9 +44,14 @@ int view_decode_safety(const json_t *reply, struct view_safety *ret, struct view
 	}
 	s.is_safe = view_read_flag(&r, "safe", VIEW_REQUIRED);
 	s.reason = view_read_text(&r, "reason", VIEW_REQUIRED);
-	if (!s.is_safe && !has_job)
+	if (!s.is_safe && !is_job_blocking)
 		s.blocker = s.reason;
 	return VIEW_FINISH(&r, ret, s);
+}
+
+bool view_is_drain_running(const json_t *reply)
+{
+	return view_is_same(json_string_value(json_object_get(json_object_get(reply, "drain"), "state")), "running");
 }
 
 int view_decode_vote_delay(const json_t *reply, bool *ret_is_delayed, struct view_error *ret_error)

@@ -18,12 +18,16 @@ int64_t view_read_drained_sec(const json_t *reply);
 /* The reply to node.check. */
 struct view_safety {
 	bool is_safe;
+	bool has_job; /* it runs on the node */
 	const char *reason;
 	const char *blocker; /* NULL, or the first blocking consequence other than a job, for which a drain waits */
 	const char *outage; /* NULL, or the text of a blocking consequence that only `force` overrides */
 };
 
 int view_decode_safety(const json_t *reply, struct view_safety *ret, struct view_error *ret_error);
+
+/* From the reply to node.check, which may be NULL: whether a safe drain is in progress or is being undone. */
+bool view_is_drain_running(const json_t *reply);
 
 /* From the reply to lease.list: whether this node may not vote for a new holder of some lease yet. */
 int view_decode_vote_delay(const json_t *reply, bool *ret_is_delayed, struct view_error *ret_error);

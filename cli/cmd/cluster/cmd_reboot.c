@@ -306,6 +306,9 @@ static int run_rollout(struct rollout *r)
 {
 	int code = select_servers(r);
 
+	for (size_t i = 0; i < r->count && !code; i++)
+		if (r->servers[i].member->is_self)
+			code = drain_refuse_own_lease(r->c);
 	if (!code)
 		code = check_servers(r);
 	if (code || r->has_failed)

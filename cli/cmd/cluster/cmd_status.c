@@ -319,11 +319,20 @@ static int show_status(struct cli *c)
 	return code ? code : out_result(c, r, CLI_OK, print_status);
 }
 
-static void print_check(enum plugin_state state, const json_t *status)
+/* A drain is no fault, but a forgotten one keeps the other servers from their maintenance. */
+static void print_check(enum plugin_state state, const json_t *status, const struct view_members *members)
 {
 	const char *text = out_text(json_object_get(status, "verdict"), "text");
+	struct buf line = BUF_INIT;
+	size_t drained = 0;
 
-	plugin_print(state, state == PLUGIN_UNKNOWN ? "the reply of p2posd has no valid verdict" : text);
+	for (size_t i = 0; i < members->count; i++)
+		drained += members->at[i].is_drained;
+	(void)buf_put_str(&line, state == PLUGIN_UNKNOWN ? "the reply of p2posd has no valid verdict" : text);
+	if (drained)
+		(void)buf_printf(&line, "; %zu %s drained", drained, drained == 1 ? "server is" : "servers are");
+	plugin_print(state, buf_cstr(&line));
+	buf_deinit(&line);
 }
 
 static int check_status(struct cli *c)
@@ -345,7 +354,7 @@ static int check_status(struct cli *c)
 		return (int)plugin_classify_error(code);
 	if (view_decode_status(r, &status, &error) == 0 && status.verdict.code)
 		state = states[status.verdict.level];
-	print_check(state, r);
+	print_check(state, r, &status.members);
 	view_status_deinit(&status);
 	json_decref(r);
 	return (int)state;

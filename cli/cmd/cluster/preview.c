@@ -54,5 +54,7 @@ int preview_show(struct cli *c, const char *operation)
 		json_decref(reply);
 		return code;
 	}
+	if (safety.has_job && !cli_given(c, "wait") && !cli_given(c, "force")) /* only such a drain is refused */
+		safety.is_safe = false;
 	return out_result(c, reply, safety.is_safe ? CLI_OK : CLI_FAILED, print_consequences);
 }

@@ -36,14 +36,17 @@
 #define LOCK_TEXT_MAX 100   /* bytes of a lock's owner, and of its reason; the rest is cut */
 
 static volatile sig_atomic_t is_terminated, request_fd = -1;
+static struct cli *volatile requester; /* set before `request_fd` */
 
 /* A drain can take longer than the time until SIGKILL, so the request is interrupted. */
 static void on_sigterm(int signum)
 {
 	(void)signum;
 	is_terminated = 1;
-	if (request_fd >= 0)
-		(void)shutdown(request_fd, SHUT_RDWR);
+	if (request_fd < 0)
+		return;
+	requester->is_cancelled = 1;
+	(void)shutdown(request_fd, SHUT_RDWR);
 }
 
 static void handle_signals(const struct handler *h, void (*action)(int signum))
@@ -79,6 +82,8 @@ static bool call_with_limit(struct handler *h, const char *method, json_t *take_
 
 	json_decref(h->result);
 	h->result = NULL;
+	h->c->is_cancelled = 0;
+	requester = h->c;
 	request_fd = rpc_fd(h->c);
 	code = rpc_call_for_reply(h->c, method, take_params, limit_ms, &reply);
 	request_fd = -1;
@@ -556,6 +561,8 @@ static json_t *abandon_reboot(struct handler *h)
 	memcpy(reason, h->reason, sizeof(reason));
 	if (h->may_have_drained && !repeat_step(h, undrain_node, read_wall_ms() + UNDO_MS))
 		lead = "not rebooted, and it may still be drained: ";
+	else if (h->may_have_drained && !h->request.was_drained)
+		out_note(h->c, "the drain is undone, and this server is in service");
 	if (h->may_have_turn)
 		(void)repeat_step(h, release_turn, read_wall_ms() + UNDO_MS); /* otherwise it expires */
 	return encode_failure(lead, reason);

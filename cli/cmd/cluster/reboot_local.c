@@ -10,6 +10,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "cli/cmd.h"
 #include "cli/cmd/cluster/reboot_handler.h"
 #include "cli/cmd/cluster/reboot_steps.h"
 #include "cli/rpc.h"
@@ -134,6 +135,8 @@ int reboot_local_run(struct cli *c, int64_t timeout_ms)
 		code = out_require_consent(c, "Drain and reboot this server?");
 	if (!code)
 		code = rpc_connect(c);
+	if (!code)
+		code = drain_refuse_own_lease(c);
 	if (code)
 		return code;
 	if (!starts_resume_unit())

@@ -6,6 +6,7 @@
 #include "daemon/api/cluster/entry_facts.h"
 #include "daemon/api/cluster/join_string.h"
 #include "daemon/api/cluster/network_status.h"
+#include "daemon/api/cluster/plain_drain.h"
 #include "daemon/api/dispatch.h"
 #include "daemon/control/around.h"
 #include "daemon/control/client.h"
@@ -182,60 +183,9 @@ struct answer *do_NODE_CONFIRM(struct call *c)
 
 /* ---- drain ---- */
 
-struct draining {
-	struct ticket *t;
-	bool changed;
-	json_t *warnings; /* NULL for an undrain */
-};
-
-static void on_drain_told(void *arg, size_t members, size_t told)
-{
-	struct draining *x = arg;
-	const struct control_node *n = ticket_node(x->t);
-
-	ticket_ok(x->t, json_pack("{s:b, s:o, s:I, s:I, s:o*}", "changed", x->changed, "drained_at",
-				shape_time(n->drained_at(n->arg)), "members", (json_int_t)members, "told",
-				(json_int_t)told, "warnings", x->warnings));
-	free(x);
-}
-
-static struct answer *drain(struct call *c, bool on)
-{
-	const struct control_node *n = call_node(c);
-	struct draining *x = xcalloc(1, sizeof(*x));
-	struct control *control = call_client(c)->control;
-	struct answer *later = call_later(c, &x->t);
-
-	x->changed = on == wall_is_zero(n->drained_at(n->arg));
-	x->warnings = on ? facts_warn_of_stop(n, OPERATION_DRAIN) : NULL;
-	if (n->drain(n->arg, on, on_drain_told, x)) {
-		ticket_fail(x->t, RPC_ERR_BUSY, "a drain announcement is already in progress");
-		json_decref(x->warnings);
-		free(x);
-	} else {
-		drain_run_note_operator(control, on);
-	}
-	return later;
-}
-
-static struct answer *refuse_outage(struct call *c, bool waits)
-{
-	const struct operation op = {.kind = call_flag(c, "permanent") ? OPERATION_LEAVE : OPERATION_DRAIN,
-		.is_forced = call_flag(c, "force")};
-	struct node_facts facts = facts_collect(call_node(c));
-	struct consequences list = consequences_predict(&op, &facts);
-	const struct consequence *outage = consequences_find_drain_refusal(&list, &op, &facts, waits);
-	struct answer *refused = outage ? call_fail(c, RPC_ERR_OUTAGE, "not drained: %s", outage->text) : NULL;
-
-	consequences_deinit(&list);
-	node_facts_deinit(&facts);
-	return refused;
-}
-
 struct answer *do_NODE_DRAIN(struct call *c)
 {
 	static const char *const needs_safe[] = {"timeout_ms", "background", "permanent"};
-	const struct control_node *n = call_node(c);
 	const bool waits = call_flag(c, "safe");
 	struct answer *refused;
 
@@ -243,15 +193,15 @@ struct answer *do_NODE_DRAIN(struct call *c)
 	for (size_t i = 0; !waits && i < sizeof(needs_safe) / sizeof(needs_safe[0]); i++)
 		if (call_param(c, needs_safe[i]))
 			return call_refuse_param(c, needs_safe[i], "requires the parameter safe");
-	refused = wall_is_zero(n->drained_at(n->arg)) ? refuse_outage(c, waits) : NULL;
+	refused = plain_drain_refuse_outage(c, waits);
 	if (refused)
 		return refused;
-	return waits ? drain_run_join(c) : drain(c, true);
+	return waits ? drain_run_join(c) : plain_drain_set(c, true);
 }
 
 struct answer *do_NODE_UNDRAIN(struct call *c)
 {
-	return drain(c, false);
+	return plain_drain_set(c, false);
 }
 
 /* ---- explain ---- */

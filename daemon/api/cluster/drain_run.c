@@ -218,23 +218,24 @@ static void undo_and_end(struct drain_run *r)
 		end_run(r);
 }
 
+static bool is_abandoned(const struct drain_run *r)
+{
+	for (size_t i = 0; i < r->caller_count; i++)
+		if (ticket_is_wanted(r->callers[i].ticket))
+			return false;
+	return r->background_until.ns == MONO_ZERO.ns;
+}
+
 /* Dismisses the callers that have gone or timed out. The last ones stay, to be answered after the undrain. */
 static void review_callers(struct drain_run *r, mono_t now)
 {
 	bool is_needed = mono_before(now, r->background_until);
-	bool has_timed_out = r->background_until.ns != MONO_ZERO.ns;
 	size_t kept = 0;
 
-	for (size_t i = 0; i < r->caller_count; i++) {
-		if (!ticket_is_wanted(r->callers[i].ticket))
-			continue;
-		if (mono_before(now, r->callers[i].deadline))
-			is_needed = true;
-		else
-			has_timed_out = true;
-	}
+	for (size_t i = 0; i < r->caller_count; i++)
+		is_needed |= ticket_is_wanted(r->callers[i].ticket) && mono_before(now, r->callers[i].deadline);
 	if (!is_needed) {
-		r->outcome = has_timed_out ? RUN_TIMED_OUT : RUN_ABANDONED;
+		r->outcome = RUN_TIMED_OUT;
 		return;
 	}
 	for (size_t i = 0; i < r->caller_count; i++) {
@@ -345,6 +346,9 @@ static void on_timer(void *arg, mono_t now)
 		end_run(r);
 		return;
 	}
+	/* This comes first, because a drain that succeeded without a caller would never be undone. */
+	if (is_undecided(r) && is_abandoned(r))
+		r->outcome = RUN_ABANDONED;
 	if (is_undecided(r))
 		advance(r, now);
 	if (is_undecided(r))
@@ -356,9 +360,9 @@ static void on_timer(void *arg, mono_t now)
 	switch (r->outcome) {
 	case RUN_OPEN: break;
 	case RUN_NO_SUCCESSOR:
+	case RUN_ABANDONED:
 	case RUN_TIMED_OUT: undo_and_end(r); break;
 	case RUN_SAFE:
-	case RUN_ABANDONED:
 	case RUN_CANCELLED:
 	case RUN_SHUTDOWN: end_run(r); break;
 	}

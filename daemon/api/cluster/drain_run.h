@@ -2,7 +2,8 @@
 /* drain_run.h: runs the safe drain of proto/diagnose/safe_drain.h for the callers of node.drain.
  *
  * A node runs one at a time, and further callers join it. It lasts while a caller waits, or until the deadline of a
- * call in the background. The restart lease belongs to the daemon, so it does not depend on any connection. */
+ * call in the background, and is then undone. The restart lease belongs to the daemon, so it does not depend on any
+ * connection. */
 #ifndef P2POS_API_DRAIN_RUN_H
 #define P2POS_API_DRAIN_RUN_H
 

@@ -217,7 +217,7 @@ class Recipe(unittest.TestCase):
         wait_backends(a, b)
 
         balancer.do("systemctl stop p2posd")
-        b.ctl("node", "drain")
+        b.ctl("node", "drain", "--force")
         balancer.do("systemctl start p2posd")
         wait_backends(a)
 

@@ -63,8 +63,9 @@ class Trio(unittest.TestCase):
         self.assertIn(cause, refused.out)
         self.assertIn(cause, late.err)
 
-    def assert_plain_drain_warns(self, text: str) -> None:
-        self.assertIn(f"Warning: {text}", self.a.ctl("node", "drain").err)
+    def assert_plain_drain_needs_force(self, text: str) -> None:
+        self.assertEqual((self.a.ctl("node", "drain", check=False).code, is_drained(self.a)), (1, False))
+        self.assertIn(f"Warning: {text}", self.a.ctl("node", "drain", "--force").err)
         self.assertTrue(is_drained(self.a))
 
     def assert_a_failing_successor_undoes_the_drain(self) -> None:
@@ -173,7 +174,7 @@ class Matrix(Trio):
             refused = self.a.ctl("--json", "member", "publish", "-", *to, stdin=signed, check=False)
             self.assertEqual((refused.code, refused.json["error"]["data"]["detail"]), (1, "quorum"), refused.out)
         self.assertEqual([len(node.members()) for node in (self.a, self.b)], [3, 3])
-        self.assert_plain_drain_warns(f"stopping this node loses quorum: {cause}")
+        self.assert_plain_drain_needs_force(f"stopping this node loses quorum: {cause}")
         push = ("member", "publish", "-", "--to", self.a.addr)
         self.assertIn("the change needs --force", ctl(*push, stdin=signed, check=False).err)
         ctl(*push, "--force", stdin=signed)
@@ -278,12 +279,13 @@ class SafeDrain(Trio):
             self.assertEqual(drain.wait(PATIENCE), 75)
         self.wait_restart_lease_is_free()
 
-    def test_a_killed_caller_leaves_the_node_drained_and_a_second_drain_still_waits(self) -> None:
+    def test_a_killed_caller_leaves_no_drain_and_a_second_drain_still_waits(self) -> None:
         self.standby.on_take = "starting"
         self.start_drain().kill()
         self.assertIn("disconnected", self.wait_state("failed")["reason"])
         self.wait_restart_lease_is_free()
-        self.assertTrue(is_drained(self.a))
+        self.assertFalse(is_drained(self.a))
+        self.a.rpc("node.drain", force=True)
         again = self.start_drain()
         self.standby.report("running")
         self.assertEqual(again.wait(PATIENCE), 0)
@@ -312,7 +314,8 @@ class OlderDaemon(Trio):
         self.assert_safe_drain_times_out("has no ready standby")
         self.lose_voter()
         self.assert_safe_drain_times_out("1 of 3 members would stay online")
-        self.assert_plain_drain_warns("service 'web' runs on this node and has no ready standby")
+        self.assertIn("Warning: service 'web' runs on this node and has no ready standby", self.a.ctl("node", "drain").err)
+        self.assertTrue(is_drained(self.a))
 
     @needs_older
     def test_the_drain_waits_for_a_running_successor(self) -> None:

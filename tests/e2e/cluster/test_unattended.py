@@ -105,7 +105,7 @@ class Fleet(unittest.TestCase):
             self.assertEqual(first.ask("member.pending")["leaving"], [])
 
         broken = service.add(first, "standby", "--check", "false", command="exit 1")
-        first.ctl("node", "drain", "--yes")
+        first.ctl("node", "drain", "--yes", "--force")
         wait_until("there is no standby", lambda: service.view(second)["standbys"] == 0)
         fails("--wait=1ms", "has no ready standby")
         service.wait_starts(second)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Draining a node: its leases move, quorum is preserved, and its absence raises no alert."""
+import functools
 import signal
 import subprocess
 import threading
@@ -7,13 +8,14 @@ import time
 import unittest
 
 from lib.abilities import needs
-from lib.advice import Console, runs
+from lib.advice import Console, find_hint, mark_followed, runs
 from lib.leases import LONG_TERM, LeaseRunner, read_leases, wait_settled, wait_shown
 from lib.nat import SYMMETRIC, World
 from p2pos import P2POSCTL, PATIENCE, Cluster, Line, Node, timed, wait_until
 
 SIZE = 5
 REBOOT_S = 0.5
+BY_ITSELF = "run it by itself; servers take turns without a job or a lease"
 
 
 def rows(node: Node) -> dict[str, str]:
@@ -56,7 +58,7 @@ class Drain(unittest.TestCase):
                               text=True, preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)) as drain:
             self.assertIn("lease 'migrate'", drain.stderr.readline())
             drain.send_signal(signal.SIGINT)
-            self.assertIn("may stay drained", drain.stderr.read())
+            self.assertIn("this node is in service", drain.stderr.read())
         self.assertEqual((drain.returncode, run.poll()), (-signal.SIGINT, None))
         node.ctl("node", "drain", "--wait", "--force")
         self.assertEqual(run.wait(PATIENCE), 75)
@@ -228,6 +230,16 @@ class Drain(unittest.TestCase):
         self.assertIn("no other node has taken over lease 'stuck'", late.err)
         self.assertEqual(second.began, [])
 
+    def test_a_plain_drain_gives_up_while_another_server_has_its_turn(self) -> None:
+        a, b = self.cluster[:2]
+        self.addCleanup(a.ctl, "node", "undrain")
+        self.run_lease(b, "restart", *LONG_TERM)
+        wait_shown(a, "restart", b)
+        refused = a.ctl("node", "drain", check=False)
+        self.assertEqual((refused.code, "holds the restart lease" in refused.err), (1, True), refused.err)
+        self.assertIsNone(a.json("status")["node"]["drained_at"])
+        a.ctl("node", "drain", "--force")
+
     def test_the_drain_state_survives_a_kill(self) -> None:
         a = self.cluster[0]
         for word, since in (("drain", self.assertIsNotNone), ("undrain", self.assertIsNone)):
@@ -250,6 +262,9 @@ class Drain(unittest.TestCase):
         self.assertEqual((late.code, late.json["error"]["reason"]), (75, "timeout"))
         self.assertIn("2 of 5 members would stay online; quorum is 3", late.json["error"]["message"])
         self.assertIsNone(a.json("status")["node"]["drained_at"])
+        self.addCleanup(a.ctl, "node", "undrain")
+        a.ctl("node", "drain", "--force")
+        self.assertIn("not safe to stop: stopping this node loses quorum", a.ctl("node", "drain", check=False).err)
 
 
 @timed

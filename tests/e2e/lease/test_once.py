@@ -354,6 +354,7 @@ class Once(unittest.TestCase):
         self.assertEqual(self.cluster[0].ctl(*command, refused.err.split()[-1], "--", "echo", "ran").out, "ran\n")
         mark_followed(refused.err)
 
+    @runs("to wait until it has ended: p2posctl node drain --wait")
     def test_a_drain_waits_for_the_job(self):
         first, second, _ = self.cluster
         runner = self.start_gated(first, "--key", "a")
@@ -366,7 +367,11 @@ class Once(unittest.TestCase):
         self.assertEqual((removal.code, len(second.members())), (1, 3), removal.err)
         answer = first.ctl("node", "drain", "--wait", "--timeout", "3s", check=False)
         self.assertEqual(answer.code, 75, answer.err)
-        self.assertIn(f"job '{self.job}' is still running", first.ctl("node", "drain").err)
+        self.assertEqual([first.ctl("node", "drain", "--dry-run", *o, check=False).code for o in ((), ("--wait",))], [1, 0])
+        for text in "not drained", "not safe to stop":
+            refused = first.ctl("node", "drain", check=False)
+            self.assertEqual((refused.code, f"{text}: job '{self.job}' is still running" in refused.err), (1, True), refused.err)
+            self.assertIn(f"job '{self.job}' is still running", first.ctl("node", "drain", "--force").err)
         drain = subprocess.Popen([P2POSCTL, "--socket", first.socket, "node", "drain", "--wait"],
                                  stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
         self.addCleanup(drain.kill)
@@ -375,6 +380,7 @@ class Once(unittest.TestCase):
         self.gate.touch()
         self.assertNotIn("Warning", drain.communicate(timeout=PATIENCE)[1])
         self.assertEqual(drain.returncode, 0)
+        mark_followed(refused.err)
         self.assertEqual(self.listed()["outcome"], "succeeded")
         self.assertEqual((self.finish(runner, waiting)[0], self.runners()), ([0, 0], [first.name, "done"]))
 
@@ -382,7 +388,7 @@ class Once(unittest.TestCase):
         first, second, _ = self.cluster
         runner = self.start_gated(first, "--key", "a")
         waiting = self.start(second, "--key", "a")
-        first.ctl("node", "drain")
+        first.ctl("node", "drain", "--force")
         self.addCleanup(first.ctl, "node", "undrain")
         first.rpc("node.restarting")
         first.stop()

@@ -66,6 +66,7 @@ class EveryMethod(unittest.TestCase):
 
         special = {
             "rpc.describe": lambda: {"method": "node.id"},
+            "node.drain": lambda: {"force": True},
             "node.check": lambda: {"operation": "drain"},
             "member.plan": lambda: {"rollback": node.ask("member.history")["snapshots"][0]["hash"]},
             "peer.ping": lambda: {"count": 1},

@@ -20,6 +20,9 @@ class Plugin(unittest.TestCase):
         cluster = self.enterContext(Cluster(3))
         a, b, c = cluster.form()
         self.expect(a, "OK", "quorum")
+        b.ctl("node", "drain")
+        self.expect(a, "OK", "; 1 server is drained")
+        b.ctl("node", "undrain")
         self.expect(a, "UNKNOWN", "unknown option '--a/b", "--a|b\nc")
         self.expect(a, "UNKNOWN", "cannot be combined", "--json")
         with Candidate(a, term_ms=30000):

@@ -327,6 +327,27 @@ test ! -e {s.inhibited} && touch {s.asked}
         self.assertEqual(self.list_drained(), [])
         self.assertIsNone(a.node.rpc("lease.value", lease="restart")["value"])
 
+    def test_an_interrupted_drain_does_not_blame_the_daemon(self):
+        b = self.servers[1]
+        with Line(b.node) as job:
+            job.ask("lease.take", lease="job.long")
+            wait_until("the job runs", lambda: b.node.rpc("lease.get", lease="job.long")["here"] == "held")
+            run = self.type(b, "exec p2posctl node reboot --yes")
+            wait_until("the drain waits", b.is_drained)
+            run.terminate()
+            self.assert_fails(b, run, 1, "was stopped")
+            job.ask("lease.leave", lease="job.long")
+        self.assertNotIn("journalctl", b.log.read_text())
+        self.assertIn("the drain is undone", b.log.read_text())
+        self.assertEqual(self.list_drained(), [])
+
+    def test_a_reboot_inside_a_job_does_not_wait_for_itself(self):
+        b = self.servers[1]
+        self.addCleanup(b.node.ctl, "once", "patch", "--forget")
+        run = self.type(b, "p2posctl once patch --key 1 -- p2posctl node reboot --yes")
+        self.assert_fails(b, run, 1, "this command runs under job 'patch'")
+        self.assertEqual(self.list_drained(), [])
+
     def test_the_only_candidate_of_a_service_needs_force(self):
         b = self.servers[1]
         billing = Supervisor(b.node, "billing", ["--", "sleep", "1000"])

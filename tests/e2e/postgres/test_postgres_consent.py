@@ -87,7 +87,7 @@ class OpenedByHand(PostgresCase):
         a.start_postgres()
         hidden.rename(a.dir / "standby.signal")
         commit_alone(a, 1)
-        a.node.rpc("node.drain")
+        a.node.rpc("node.drain", force=True)
         a.start_service(*OPTIONS)
         b.start_service(*OPTIONS)
         self.site.wait_state(b, "not_ready", "the last primary was opened by hand")

@@ -177,7 +177,7 @@ class Restore(unittest.TestCase):
     def test_a_refused_or_interrupted_adopt_has_no_later_effect(self):
         a, b = self.make_site()
         self.start_services()
-        b.node.rpc("node.drain")
+        b.node.rpc("node.drain", force=True)
         self.assert_fails(adopt(b, "--yes"), 1, "is drained")
         b.node.rpc("node.undrain")
         b.write_files({"backup_label": ""})

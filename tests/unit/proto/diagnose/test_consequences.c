@@ -84,7 +84,7 @@ static void a_drain_is_refused_for_an_outage_unless_forced(void **state)
 		{"oo", "Hs", false, false, false},
 		{"oo", "sH", false, false, false},
 		{"oo", "-H", false, false, false},
-		{"ox", "Hs", false, false, true},
+		{"ox", "Hs", true, false, true},
 	};
 
 	(void)state;
