@@ -110,6 +110,8 @@ static json_t *make_report(const struct reporter *r, const struct policy_status 
 		(void)report_add_optional_detail(p, REPORT_STUCK_KEY, json_string("true"));
 	if (s->state == REPORT_RUNNING && plan_is_interrupted(plan))
 		(void)report_add_optional_detail(p, REPORT_INTERRUPTED_KEY, json_string("true"));
+	if (s->is_unproven)
+		(void)report_add_optional_detail(p, REPORT_UNPROVEN_KEY, json_string("true"));
 	report_add_hook(p, r->hook);
 	if (r->is_leaving)
 		(void)report_add_optional_detail(p, REPORT_LEAVING_KEY, json_string("true"));
@@ -129,7 +131,7 @@ static bool is_same_status(const struct policy_status *a, const struct policy_st
 {
 	return a->state == b->state && a->token == b->token && a->rank == b->rank && a->rank_token == b->rank_token &&
 	       a->cause_token == b->cause_token && a->backoff_until.ns == b->backoff_until.ns &&
-	       a->order == b->order && strcmp(a->reason, b->reason) == 0;
+	       a->order == b->order && a->is_unproven == b->is_unproven && strcmp(a->reason, b->reason) == 0;
 }
 
 static json_t *encode_resources(const struct definition *d)

@@ -60,6 +60,7 @@ struct service_facts {
 	enum registry_state state;
 	bool is_paused, is_stopped, is_without_quorum;
 	bool is_down;        /* it is in an outage */
+	bool is_unproven;    /* as in struct registry_view */
 	const char *problem; /* static: why it has no holder; may be NULL */
 	const char *restart_error; /* borrowed: why this node's next supervisor would not run it; may be NULL */
 

@@ -210,6 +210,7 @@ static void collect_service(const struct node_sources *from, const struct regist
 	s->is_paused = v->is_paused;
 	s->is_stopped = v->is_stopped;
 	s->is_without_quorum = v->is_without_quorum;
+	s->is_unproven = v->is_unproven;
 	s->is_down = v->outage.is_down;
 	s->problem = v->problem;
 	for (size_t i = 0; registry_candidate_at(from->registry, v->name, i, from->now, &c); i++) {

@@ -197,7 +197,7 @@ static enum succession assess_succession(const struct service_facts *s)
 	if (s->is_candidate && s->candidate_count == 1) /* it ends with its only server */
 		return SUCCESSION_COMPLETE;
 	switch (s->state) {
-	case REGISTRY_STATE_RUNNING:
+	case REGISTRY_STATE_RUNNING: return s->is_unproven ? SUCCESSION_OPEN : SUCCESSION_COMPLETE;
 	case REGISTRY_STATE_STOPPED: return SUCCESSION_COMPLETE;
 	case REGISTRY_STATE_STARTING: return SUCCESSION_OPEN;
 	case REGISTRY_STATE_NO_HOLDER:

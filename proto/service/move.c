@@ -37,6 +37,8 @@ struct move_outcome move_check(const struct move *m, const struct registry *r, m
 		return fail(NULL, "it has been removed", "");
 	if (v.is_stopped)
 		return fail(NULL, "it is stopped", "");
+	if (v.token > m->token && v.is_unproven && !peer_id_eq(&v.holder, &m->from))
+		return pending;
 	if (v.token > m->token && peer_id_is_none(next) && !peer_id_eq(&v.holder, &m->from))
 		next = &v.holder;
 	if (v.token > m->token && v.state == REGISTRY_STATE_RUNNING && peer_id_eq(next, &v.holder))

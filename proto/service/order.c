@@ -88,17 +88,35 @@ static struct move_outcome check_stop(
 	return is_pending || (has_quorum && outcome.problem) ? pending : outcome;
 }
 
+/* No standby takes over from a failing holder that a pause protects. A newer holder's start can still fail over. */
+static bool is_kept_by_pause(const struct order *o, const struct registry *r, const struct registry_view *v, mono_t now,
+	struct registry_candidate *ret_holder)
+{
+	if (!v->is_paused)
+		return false;
+	if (!peer_id_eq(&v->holder, &o->holder))
+		return false;
+	if (!registry_find_candidate(r, o->name, &v->holder, now, ret_holder))
+		return false;
+	return ret_holder->state == REPORT_FAILING;
+}
+
 static struct move_outcome check_start(
 	const struct order *o, const struct registry *r, const struct registry_view *v, mono_t now)
 {
 	struct move_outcome outcome = fail(NULL, "no supervisor is running", "");
 	struct registry_candidate c;
 
+	if (v->is_unproven)
+		return pending;
 	if (v->state == REGISTRY_STATE_RUNNING) /* an earlier stop may be about to take effect */
 		return registry_find_candidate(r, o->name, &v->holder, now, &c) && c.report->takes_orders &&
 				       !has_seen(o, &c)
 			       ? pending
 			       : done;
+	if (is_kept_by_pause(o, r, v, now, &c))
+		return fail(
+			&c.peer, "is failing, and the pause suspends its restarts until `service resume`", c.reason);
 	for (size_t i = 0; registry_candidate_at(r, o->name, i, now, &c); i++) {
 		enum report_state state = c.report->state;
 
@@ -110,9 +128,7 @@ static struct move_outcome check_start(
 			state != REPORT_STUCK)
 			return pending;
 		/* Candidates that are not ready may become so, for example once their first checks have run. */
-		if (state == REPORT_FAILING && v->is_paused)
-			outcome = fail(&c.peer, "is failing, and the pause suspends its restarts", c.reason);
-		else if (state == REPORT_FAILING || state == REPORT_STUCK)
+		if (state == REPORT_FAILING || state == REPORT_STUCK)
 			outcome = fail(&c.peer, "could not start it", c.reason);
 		else if (peer_id_is_none(&outcome.peer))
 			outcome = pending;
@@ -128,6 +144,8 @@ static struct move_outcome check_restart(
 	if (!registry_find_candidate(r, o->name, &o->holder, now, &c) || v->token != o->restart_token)
 		return fail(&o->holder, "has given it up", c.reason);
 	if (!has_seen(o, &c) || c.state == REPORT_STOPPING || c.state == REPORT_STARTING)
+		return pending;
+	if (v->is_unproven)
 		return pending;
 	return c.state == REPORT_RUNNING ? done : fail(&c.peer, "could not restart it", c.reason);
 }

@@ -16,7 +16,7 @@ struct order {
 	enum order_kind kind;
 	char name[LEASE_NAME_SIZE];
 	bool is_change;
-	struct peer_id holder;  /* to restart, as is the token */
+	struct peer_id holder;  /* when the order began */
 	uint64_t restart_token; /* 0 for the other kinds */
 	uint64_t number;        /* set by the owner, once the order is published */
 };

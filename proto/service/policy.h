@@ -134,6 +134,7 @@ struct policy_status {
 	bool competes;                 /* it wants the lease */
 	bool abandons_stop;            /* it is `stuck` and should exit; see policy_shut_down() */
 	bool is_last_resort;           /* because of policy_set_last_resort() */
+	bool is_unproven;              /* it is running, but its program may still exit at once */
 	uint64_t token;                /* 0 without the lease */
 	uint64_t start;                /* the number of the present or last start, from 1 */
 	uint64_t order;                /* the number of the last order that it has seen */

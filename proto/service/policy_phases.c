@@ -68,6 +68,16 @@ static bool has_service_check(const struct policy *p)
 	return false;
 }
 
+bool policy_runs_unchecked_work(const struct policy *p)
+{
+	if (has_service_check(p))
+		return false;
+	for (size_t i = 0; i < p->o.resource_count; i++)
+		if (p->o.resources[i].kind == POLICY_WORK && !p->o.resources[i].runs_on_standby)
+			return true;
+	return false;
+}
+
 /* Such a resource says that it is not ready if the fault is its own. */
 static bool has_only_lost_election(const struct policy *p, size_t resource)
 {
@@ -287,7 +297,7 @@ static void finish_start(struct policy *p)
 		return;
 	}
 	if (mono_is_never(p->retry_until))
-		p->retry_until = mono_add_ms(p->now, POLICY_RETRY_MS);
+		p->retry_until = mono_add_ms(p->now, POLICY_PROOF_MS);
 	if (policy_is_due(p, TIMER_RETRY))
 		begin_running(p);
 }

@@ -19,7 +19,9 @@
 #include "proto/service/succession.h"
 
 #define POLICY_REASON_LOST "the lease was lost"
-#define POLICY_RETRY_MS    1000 /* for which a service must stay up before an operator's retry has succeeded */
+#define POLICY_REASON_FAILBACK "a candidate with a higher priority is ready"
+#define POLICY_REASON_SHUTDOWN "the supervisor was asked to stop"
+#define POLICY_PROOF_MS        1000 /* for which a service must stay up before an operator's request has succeeded */
 
 enum policy_phase {
 	PHASE_WAITING,    /* the only phase without the lease */
@@ -122,6 +124,7 @@ enum policy_timer {
 	TIMER_CATCH_UP,      /* the start no longer waits for orders that the daemon may have missed */
 	TIMER_START,         /* the start has failed */
 	TIMER_RETRY,         /* an operator's retry has succeeded */
+	TIMER_PROOF,         /* a program without a check has shown that it does not exit at once */
 	TIMER_ESTABLISHED,   /* a service that has started during a pause is past its start */
 	TIMER_RESTART,       /* a failing holder restarts the service in place */
 	TIMER_IGNORING,      /* standbys that did not take over count again */
@@ -152,6 +155,8 @@ void policy_update_status(struct policy *p);
 /* ---- policy_phases.c ---- */
 
 void policy_init_phase(struct policy *p);
+/* Does it count as running only because its program could be executed? */
+bool policy_runs_unchecked_work(const struct policy *p);
 /* Moves the phase as far as the facts allow. */
 void policy_advance(struct policy *p);
 /* For PHASE_WAITING, once `grant` is set. */

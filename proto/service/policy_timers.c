@@ -13,6 +13,7 @@ static const uint32_t timer_phases[TIMER_COUNT] = {
 	[TIMER_CATCH_UP] = SM_TO(PHASE_STARTING),
 	[TIMER_START] = SM_TO(PHASE_STARTING),
 	[TIMER_RETRY] = SM_TO(PHASE_STARTING),
+	[TIMER_PROOF] = SM_TO(PHASE_RUNNING),
 	[TIMER_ESTABLISHED] = SM_TO(PHASE_RUNNING),
 	[TIMER_RESTART] = SM_TO(PHASE_FAILING),
 	[TIMER_IGNORING] = SM_TO(PHASE_FAILING),
@@ -67,6 +68,8 @@ static mono_t find_time(const struct policy *p, enum policy_timer timer)
 	case TIMER_CATCH_UP: return find_catch_up_end(p);
 	case TIMER_START: return mono_add_ms(p->phase_since, p->o.start_timeout_ms);
 	case TIMER_RETRY: return p->retry_until;
+	case TIMER_PROOF:
+		return policy_runs_unchecked_work(p) ? mono_add_ms(p->phase_since, POLICY_PROOF_MS) : MONO_ZERO;
 	case TIMER_ESTABLISHED:
 		return p->is_established ? MONO_NEVER : mono_add_ms(p->phase_since, p->o.start_timeout_ms);
 	case TIMER_RESTART: return p->backoff.until;

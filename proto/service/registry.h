@@ -199,6 +199,7 @@ struct registry_view {
 	uint64_t token;    /* 0 without a holder */
 	uint64_t since_ms; /* Unix time at which the holder started the service; 0 if it has not */
 	bool is_paused, definitions_differ;
+	bool is_unproven;    /* it is running, but see REPORT_UNPROVEN_KEY */
 	size_t hooks_behind; /* candidates whose --on-change command has not succeeded for their present state */
 	bool is_stopped;               /* by an operator; the state follows once the service has no holder */
 	uint64_t order, restart_token; /* the number of the last order, and the holder that it restarts; 0: none */

@@ -174,6 +174,7 @@ static void describe_holder(const struct registry *r, const struct registry_serv
 	switch (c.state) {
 	case REPORT_RUNNING:
 		describe_running(v);
+		v->is_unproven = report_is_unproven(c.report);
 		if (!json_object_get(c.report->details, REPORT_INTERRUPTED_KEY))
 			break;
 		set_state(v, REGISTRY_STATE_RUNNING, "holds the service, but it is interrupted", c.reason);

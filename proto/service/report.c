@@ -283,6 +283,11 @@ int64_t report_read_detection_ms(const struct report *r)
 	return ms > 0 && ms <= INT32_MAX ? ms : 0;
 }
 
+bool report_is_unproven(const struct report *r)
+{
+	return json_object_get(r->details, REPORT_UNPROVEN_KEY) != NULL;
+}
+
 bool report_is_stuck(const struct report *r)
 {
 	return r->state == REPORT_STUCK || json_object_get(r->details, REPORT_STUCK_KEY);

@@ -143,6 +143,9 @@ bool report_is_stuck(const struct report *r);
 #define REPORT_UNFENCED_KEY "unfenced"
 /* Present while a running service does not serve, for a reason that is no failure. */
 #define REPORT_INTERRUPTED_KEY "interrupted"
+/* Present while a program that has no check has only just started. Operators' requests wait for its end. */
+#define REPORT_UNPROVEN_KEY "unproven"
+bool report_is_unproven(const struct report *r);
 /* Present until the --on-change command has succeeded for the node's present state. */
 #define REPORT_HOOK_KEY "hook"
 /* Present during a planned move (candidate/handover.c). The second has the fencing token of the holder. */

@@ -2,14 +2,14 @@
 #include "cli/supervisor/unit/owner.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <string.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 #include "cli/supervisor/unit/validate.h"
+#include "config/file.h"
 
-#define LOCK_PATH "/run/p2pos-units.lock"
+#define LOCK_PATH    "/run/p2pos-units.lock"
+#define LOCK_WAIT_MS 60000 /* for the claims of the other services; then this one fails */
 
 static bool is_foreign(const struct unit_guard *g, const char *unit, const char *related, struct resource_error *ret)
 {
@@ -69,10 +69,13 @@ static bool bind_members(const struct unit_guard *g, const struct unit_group *gr
 bool unit_owner_claim(const struct unit_guard *g, const struct unit_group *group, bool is_permanent,
 	bool *ret_needs_reload, struct resource_error *ret)
 {
-	int lock = open(LOCK_PATH, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
 	bool is_bound = false;
+	int lock = -1;
 
-	if (lock < 0 || flock(lock, LOCK_EX))
+	(void)file_create(LOCK_PATH, BYTES_NONE, 0600); /* it usually exists */
+	if (file_lock(LOCK_PATH, LOCK_WAIT_MS, &lock) != 0)
+		resource_refuse(ret, CLI_TEMPFAIL, "another process has locked " LOCK_PATH " for too long");
+	else if (lock < 0)
 		resource_refuse(ret, CLI_CANTCREAT, "cannot lock " LOCK_PATH ": %s", strerror(errno));
 	else
 		is_bound = bind_members(g, group, is_permanent, ret_needs_reload, ret);

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* do_service.c: the service.* methods. */
+#include <stdio.h>
+
 #include "daemon/api/dispatch.h"
 #include "daemon/api/service/service_clients.h"
 #include "daemon/api/service/service_status.h"
@@ -13,6 +15,7 @@
 #include "proto/service/move.h"
 
 #define LIST_HINT "list the services: p2posctl service list"
+#define SHOW_HINT "find the server and the cause: p2posctl service show %s"
 
 static struct answer *read_name(struct call *c, const char **ret)
 {
@@ -176,9 +179,10 @@ struct answer *do_SERVICE_FORGET(struct call *c)
 static struct answer *refuse_outcome(struct call *c, const char *verb, const char *name, const struct move_outcome *o)
 {
 	bool has_peer = !peer_id_is_none(&o->peer);
-	char id[PEER_ID_TEXT_SIZE];
+	char id[PEER_ID_TEXT_SIZE], hint[sizeof(SHOW_HINT) + LEASE_NAME_SIZE];
 
-	return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, LIST_HINT, "cannot %s service '%s': %s%s%s%s%s", verb, name,
+	(void)snprintf(hint, sizeof(hint), SHOW_HINT, name);
+	return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, hint, "cannot %s service '%s': %s%s%s%s%s", verb, name,
 		has_peer ? peer_names_label(call_node(c), &o->peer, id) : "", has_peer ? " " : "", o->problem,
 		o->detail[0] ? ": " : "", o->detail);
 }

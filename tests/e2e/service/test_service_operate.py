@@ -60,6 +60,10 @@ class Running(unittest.TestCase):
         self.assertRegex(preview(a, "pair"), "^Would stop service pair .* a standby starts it next dry run: nothing was changed$")
         self.assertIn("the last ready standby", preview(b, "pair"))
         self.assertEqual(preview(witness, "pair"), "Service pair is not defined on this server. dry run: nothing was changed")
+        b.ctl("node", "drain")
+        wait_service([a], "pair", standbys=0)
+        self.assertIn("not removed: 'pair' runs here and has no ready standby", self.local(a, "remove", "pair", check=False).err)
+        b.ctl("node", "undrain")
         pair.supervisors[1].end()
         wait_service([a], "pair", level="warning")
         self.assertIn("no standby is ready, so it goes down", preview(a, "pair"))
@@ -107,6 +111,35 @@ class Running(unittest.TestCase):
         (s.dir / f"repaired-{self.b.name}").touch()
         self.assertIn("repaired: started on", self.c.ctl("service", "start", s.name).out)
         self.assertEqual(s.view(self.c)["holder"], self.b.peer_id)
+
+    @timed  # likewise
+    def test_no_request_succeeds_if_the_program_exits_at_once(self):
+        s = Service(self, "broken")
+        self.addCleanup(self.remove, s, self.a, self.b)
+        for node, state in (self.a, "running"), (self.b, "standby"):
+            s.add(node, state, command="test -e {dir}/broken-{node} && exec sh -c 'sleep 0.2; exit 1'; exec sleep 600")
+
+        def assert_fails(node: Node, text: str, *words: str) -> None:
+            answer = node.ctl(*words, check=False)
+            self.assertEqual((answer.code, text in answer.err), (1, True), answer)
+
+        (s.dir / f"broken-{self.b.name}").touch()
+        assert_fails(self.c, "could not start it", "service", "move", s.name, self.b.peer_id)
+        s.wait(self.a, "running")
+        (s.dir / f"broken-{self.a.name}").touch()
+        assert_fails(self.c, "the restart of service 'broken' failed", "service", "restart", s.name)
+        self.c.ctl("service", "stop", s.name)
+        assert_fails(self.c, "could not start it", "service", "start", s.name)
+
+    def test_of_two_drains_at_the_same_moment_one_is_refused(self):
+        s = self.deploy("both", self.b)
+        for _ in range(4):
+            wait_service(self.cluster, s.name, level="ok")
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                answers = list(pool.map(lambda n: n.ctl("node", "drain", check=False), (self.a, self.b)))
+            for node in self.a, self.b:
+                node.ctl("node", "undrain")
+            self.assertEqual(sorted(a.code for a in answers), [0, 1], answers)
 
     def test_checks_and_priorities_change_without_a_failover(self):
         a, b, c = self.cluster

@@ -22,7 +22,7 @@ struct node {
 struct world {
 	struct node nodes[NODES_MAX];
 	int count, holder, restart_holder;
-	bool is_running, syncs_slots;
+	bool is_running, syncs_slots, lacks_check;
 	int64_t now_ms;
 	size_t done_count, failed_count;
 };
@@ -44,7 +44,8 @@ static struct node_facts collect_facts(const struct world *w, int self)
 	struct service_facts *s = node_facts_add_service(&f, "web");
 	struct lease_facts *restart = node_facts_add_lease(&f, LEASE_RESTART);
 
-	s->state = w->is_running ? REGISTRY_STATE_RUNNING : REGISTRY_STATE_STARTING;
+	s->is_unproven = w->lacks_check && !w->is_running && w->holder != NONE;
+	s->state = w->is_running || s->is_unproven ? REGISTRY_STATE_RUNNING : REGISTRY_STATE_STARTING;
 	if (w->holder == NONE)
 		s->state = REGISTRY_STATE_NO_HOLDER;
 	restart->here = w->restart_holder == self ? LEASES_HELD : LEASES_WAITING;
@@ -181,7 +182,7 @@ static void concurrent_drains_keep_quorum_and_end_only_when_the_service_runs(voi
 
 	(void)state;
 	for (uint64_t seed = 0; seed < SEEDS; seed++) {
-		struct world w = {.holder = 0, .is_running = true, .restart_holder = NONE};
+		struct world w = {.holder = 0, .is_running = true, .restart_holder = NONE, .lacks_check = seed % 2};
 		struct rng_seeded seeded;
 
 		rng_seed(&seeded, seed);

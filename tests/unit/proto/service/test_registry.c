@@ -259,6 +259,25 @@ static void a_stop_beside_an_absent_candidate_waits_for_a_quorum_of_the_voters(v
 	assert_int_equal(order_describe(nodes[2].r, "web").seen, 0);
 }
 
+static void a_start_fails_at_once_while_a_pause_keeps_a_failing_holder(void **state)
+{
+	struct registry_view v;
+	struct order o;
+
+	(void)state;
+	start_service();
+	REPORT(0, .state = REPORT_FAILING, .token = 10);
+	run_for(1000);
+	v = view_at(3);
+	o = order_begin(&v, ORDER_START);
+	assert_true(order_check(&o, nodes[3].r, true, now).is_pending); /* a standby will take over */
+	assert_ok(registry_pause(nodes[3].r, "web", true, wall_of(3), now));
+	assert_false(order_check(&o, nodes[3].r, true, now).is_pending);
+	assert_non_null(strstr(order_check(&o, nodes[3].r, true, now).problem, "service resume"));
+	o.holder = PEER_ID_NONE;
+	assert_true(order_check(&o, nodes[3].r, true, now).is_pending);
+}
+
 static void only_voters_confirm_an_announcement_and_end_a_catch_up(void **state)
 {
 	struct registry_decision d;
@@ -658,6 +677,7 @@ int main(void)
 		TEST(a_report_that_overtakes_the_membership_is_asked_for_again),
 		TEST(a_stop_needs_every_running_candidate_and_survives_a_restart),
 		TEST(a_stop_beside_an_absent_candidate_waits_for_a_quorum_of_the_voters),
+		TEST(a_start_fails_at_once_while_a_pause_keeps_a_failing_holder),
 		TEST(only_voters_confirm_an_announcement_and_end_a_catch_up),
 		TEST(a_start_elsewhere_after_a_stop_is_no_failover),
 		TEST(a_service_ends_with_its_last_candidate),
