@@ -55,8 +55,8 @@ static const char *name_change(const struct hook_run *run)
 
 void hooks_start(struct child *child, const char *command, const struct hook_run *run, int64_t timeout_ms)
 {
-	char state[32], change[32];
-	char *env[] = {state, change, NULL};
+	char state[32], change[32], handover[] = "P2POS_HANDOVER=yes";
+	char *env[] = {state, change, run->is_handover ? handover : NULL, NULL};
 
 	(void)snprintf(state, sizeof(state), "P2POS_SERVICE_STATE=%s", hook_state_name(run->values.state));
 	(void)snprintf(change, sizeof(change), "P2POS_CHANGE=%s", name_change(run));

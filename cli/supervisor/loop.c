@@ -64,7 +64,6 @@ struct run {
 	int64_t timer_at;
 	unsigned stop_signals;
 
-	bool is_hook_repeated; /* the present or last run is a repetition */
 	bool has_news; /* the environment and the resources may need an update */
 };
 
@@ -139,15 +138,19 @@ static void note_restorations(struct run *r)
 		candidate_note_restoration(r->candidate, read_clock());
 }
 
-/* What the hook itself restarts is no reason to run it again, so its end renews the record of the listeners. */
-static void note_restarts(struct run *r, bool has_hook_ended)
+static void note_restarts(struct run *r, bool forgets_listeners)
 {
 	const struct plan *p = &r->plan;
 
 	for (size_t k = 0; k < p->policy.check_count && p->definition.on_change; k++) {
-		if (has_hook_ended)
+		enum check_listener listener;
+
+		if (forgets_listeners)
 			check_forget_listener(p->checks[k]);
-		if (check_has_new_listener(p->checks[k]))
+		listener = check_compare_listener(p->checks[k]);
+		if (listener != CHECK_LISTENER_SAME)
+			candidate_note_closed_listener(r->candidate, k);
+		if (listener == CHECK_LISTENER_REPLACED)
 			candidate_note_restart(r->candidate, read_clock(), read_clock());
 	}
 	for (size_t i = 0; i < p->policy.resource_count; i++) {
@@ -209,17 +212,19 @@ static void update_environment(struct run *r)
 	hooks_set_environment(v);
 }
 
-/* Returns whether a run has ended. */
-static bool step_hook(struct run *r)
+/* What the hook itself restarts is no reason to run it again, so its end renews the record of the listeners. If it sets
+ * a role, that could hide a crash. */
+static void step_hook(struct run *r)
 {
+	const bool has_ended = child_step(&r->hook);
 	const char *error;
 
-	if (!child_step(&r->hook))
-		return false;
+	note_restarts(r, has_ended && !r->plan.definition.repeat_hook_ms);
+	if (!has_ended)
+		return;
 	error = r->hook.result.code == 0 ? NULL : r->hook.result.reason;
 	status_log_hook(&r->log, error);
 	candidate_finish_hook(r->candidate, error, read_clock());
-	return true;
 }
 
 static void start_rank(struct run *r, uint64_t token)
@@ -276,7 +281,7 @@ static void read_parts(struct run *r)
 
 	step_parts(r);
 	note_restorations(r);
-	note_restarts(r, step_hook(r) && !r->is_hook_repeated);
+	step_hook(r);
 	if (r->reporter.must_reload)
 		reload(r);
 	reporter_set_risk(&r->reporter, plan_find_risk(p));
@@ -306,6 +311,8 @@ static void apply_status(struct run *r)
 	}
 	r->has_news = false;
 	lease_link_compete(r->link, r->status->competes);
+	if (r->status->policy->state == REPORT_RUNNING && !r->status->request)
+		lease_link_keep(r->link);
 }
 
 static void perform_action(struct run *r, const struct candidate_action *a)
@@ -332,7 +339,6 @@ static void perform_action(struct run *r, const struct candidate_action *a)
 	case CANDIDATE_CANCEL_CHECK: check_cancel(p->checks[a->index]); break;
 	case CANDIDATE_RUN_RANK: start_rank(r, a->grant.token); break;
 	case CANDIDATE_RUN_HOOK:
-		r->is_hook_repeated = a->hook->is_repetition;
 		hooks_start(&r->hook, p->definition.on_change, a->hook, p->definition.start_timeout_ms);
 		break;
 	case CANDIDATE_CANCEL_HOOK: child_abort(&r->hook); break;

@@ -138,6 +138,7 @@ static void copy_reloadable_settings(struct plan *p)
 	p->policy.health = (struct health_opts){d->check_interval_ms, (unsigned)d->fall, (unsigned)d->rise};
 	p->policy.rank_timeout_ms = d->rank || definition_count(d, DEFINITION_POSTGRES) ? d->check_timeout_ms : 0;
 	p->policy.failback_ms = d->failback_ms;
+	p->policy.confirms_failback = d->repeat_hook_ms != 0;
 	p->policy.priority = (int)d->priority;
 }
 

@@ -68,23 +68,30 @@ bool plan_add_checks(struct plan *p, struct resource_error *ret)
 	       add_checks(p, &d->checks, definition_has_only_addresses(d) ? POLICY_EVERYWHERE : POLICY_SERVICE, ret);
 }
 
+static void add_probe_targets(const struct plan *p, enum policy_check_kind kind, struct probe_targets *targets)
+{
+	for (size_t k = 0; k < p->policy.check_count; k++) {
+		const struct resource *address = plan_find_target(p, p->checks[k]);
+
+		if (p->policy.checks[k].kind != kind || !check_is_network(p->checks[k]))
+			continue;
+		if (address || check_targets_loopback(p->checks[k]))
+			probe_add_check(targets, &p->definition, address ? address_text(address) : NULL,
+				check_port(p->checks[k]));
+	}
+}
+
 struct probe_targets plan_list_probe_targets(const struct plan *p)
 {
 	struct probe_targets targets = {0};
 
 	if (p->definition.probe) {
 		(void)probe_parse_targets(&p->definition, &targets); /* the definition has been validated */
-		return targets;
-	}
-	for (size_t k = 0; k < p->policy.check_count; k++) {
-		const struct resource *address = plan_find_target(p, p->checks[k]);
-		const enum policy_check_kind kind = p->policy.checks[k].kind;
-
-		if (kind == POLICY_READY || kind == POLICY_REQUIRED || !check_is_network(p->checks[k]))
-			continue;
-		if (address || check_targets_loopback(p->checks[k]))
-			probe_add_check(&targets, &p->definition, address ? address_text(address) : NULL,
-				check_port(p->checks[k]));
+	} else if (definition_has_only_addresses(&p->definition)) {
+		add_probe_targets(p, POLICY_EVERYWHERE, &targets);
+		add_probe_targets(p, POLICY_REQUIRED, &targets);
+	} else { /* --require then tests what the application needs, and not what its clients use */
+		add_probe_targets(p, POLICY_SERVICE, &targets);
 	}
 	return targets;
 }

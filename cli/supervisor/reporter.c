@@ -113,8 +113,14 @@ static json_t *make_report(const struct reporter *r, const struct policy_status 
 	if (s->is_unproven)
 		(void)report_add_optional_detail(p, REPORT_UNPROVEN_KEY, json_string("true"));
 	report_add_hook(p, r->hook);
-	if (r->is_leaving)
-		(void)report_add_optional_detail(p, REPORT_LEAVING_KEY, json_string("true"));
+	if (r->hook != REPORT_HOOK_CURRENT && plan->definition.repeat_hook_ms)
+		(void)report_add_optional_detail(p, REPORT_ROLE_KEY, json_string("true"));
+	if (r->is_sound)
+		(void)report_add_optional_detail(p, REPORT_SOUND_KEY, json_string("true"));
+	if (r->lacks_data)
+		(void)report_add_optional_detail(p, REPORT_LACKS_DATA_KEY, json_string("true"));
+	if (r->request)
+		(void)report_add_optional_detail(p, REPORT_LEAVING_KEY, json_sprintf("%" PRIu64, r->request));
 	if (r->verified_token)
 		(void)report_add_optional_detail(p, REPORT_VERIFIED_KEY, json_sprintf("%" PRIu64, r->verified_token));
 	if (plan->definition.replication_address)
@@ -243,10 +249,14 @@ void reporter_set_hook(struct reporter *r, const struct candidate_status *s)
 		(void)snprintf(reason, sizeof(reason), "the --on-change command failed: %.200s", s->hook_error);
 	r->has_sent &= strcmp(reason, r->hook_reason) == 0;
 	memcpy(r->hook_reason, reason, sizeof(reason));
-	r->has_sent &= s->is_leaving == r->is_leaving && s->verified_token == r->verified_token;
+	r->has_sent &= s->request == r->request && s->verified_token == r->verified_token;
+	r->has_sent &= s->lacks_data == r->lacks_data;
+	r->has_sent &= s->is_sound == r->is_sound;
 	r->hook = s->hook;
-	r->is_leaving = s->is_leaving;
+	r->is_sound = s->is_sound;
+	r->request = s->request;
 	r->verified_token = s->verified_token;
+	r->lacks_data = s->lacks_data;
 }
 
 void reporter_set_exclusion(struct reporter *r, const struct report_exclusion *x)
@@ -466,6 +476,8 @@ static void read_peers(
 			.lacks_order = c->order < v->order,
 			.lacks_resources = c->lacks != NULL,
 			.is_hook_behind = report_read_hook(c->details, c->state) != REPORT_HOOK_CURRENT,
+			.has_failed_hook = report_read_hook(c->details, c->state) == REPORT_HOOK_FAILED,
+			.is_sound = view_find_detail(c, REPORT_SOUND_KEY) != NULL,
 			.is_last_choice = c->is_last_choice,
 			.can_verify = c->has_evidence,
 			.verified_token = verified ? strtoull(verified, NULL, 10) : 0,
@@ -480,12 +492,19 @@ static void read_peers(
 void reporter_read_view(const struct reporter *r, mono_t now, struct candidate_view *ret)
 {
 	const struct view_candidate *holder = reporter_find_holder(r);
+	const char *leaving = holder ? view_find_detail(holder, REPORT_LEAVING_KEY) : NULL;
 
 	read_peers(r, now, &ret->policy, ret->claims);
 	ret->exclusion = r->view.exclusion;
 	ret->self = hooks_describe_node(r->view.self);
 	ret->holder = hooks_describe_node(holder);
-	ret->is_holder_leaving = holder && view_find_detail(holder, REPORT_LEAVING_KEY);
+	ret->is_drained = r->view.self && r->view.self->is_drained;
+	ret->has_other_last_holder = false;
+	view_each_candidate (&r->view, c)
+		ret->has_other_last_holder |= c->has_run_last && !c->is_self;
+	ret->holder_request = leaving ? strtoull(leaving, NULL, 10) : 0;
+	if (leaving && !ret->holder_request)
+		ret->holder_request = holder->token;
 }
 
 const struct view_candidate *reporter_find_holder(const struct reporter *r)

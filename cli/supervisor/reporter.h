@@ -26,7 +26,8 @@ struct reporter {
 	char served_by[18], claim[TIEBREAKER_CLAIM_SIZE];
 	bool is_tiebreaker_silent;
 	enum report_hook hook;
-	bool is_leaving;
+	bool is_sound, lacks_data;
+	uint64_t request;
 	uint64_t verified_token;
 	char hook_reason[POLICY_TEXT_SIZE];
 	const struct resource *at_risk; /* may be NULL */

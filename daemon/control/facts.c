@@ -152,7 +152,9 @@ static void describe_target(const struct control_node *n, const char *service, c
 	if (!registry_find_candidate(r, service, peer, loop_now(n->loop), &c))
 		return;
 	target->reason = c.reason;
-	target->is_hook_behind = report_read_hook(c.report->details, c.state) != REPORT_HOOK_CURRENT;
+	/* A move waits for a hook that sets a role, so it loses nothing. */
+	if (!json_object_get(c.report->details, REPORT_ROLE_KEY))
+		target->is_hook_behind = report_read_hook(c.report->details, c.state) != REPORT_HOOK_CURRENT;
 	target->is_last_choice = c.is_last_choice;
 	(void)registry_find_loss(r, service, peer, target->loss);
 	if (peer_id_eq(peer, &v.holder))

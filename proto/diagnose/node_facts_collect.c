@@ -226,6 +226,13 @@ static void collect_service(const struct node_sources *from, const struct regist
 
 		if (x.server == NO_SERVER) /* it has been removed */
 			continue;
+		/* A move waits for such a hook, so it loses nothing, but does not happen while that fails. */
+		if (json_object_get(c.report->details, REPORT_ROLE_KEY)) {
+			x.is_hook_behind = false;
+			if (c.state == REPORT_STANDBY &&
+				report_read_hook(c.report->details, c.state) == REPORT_HOOK_FAILED)
+				x.state = REPORT_NOT_READY;
+		}
 		if (is_distant_holder(v, &c, &f->servers[x.server])) {
 			x.is_holder = true;
 			x.state = REPORT_RUNNING;

@@ -27,7 +27,18 @@ static bool has_given_up(const struct registry_candidate *c)
 	       state == REPORT_FAILING || state == REPORT_STUCK;
 }
 
-struct move_outcome move_check(const struct move *m, const struct registry *r, mono_t now)
+/* The holder has waited for its successor, and still runs the service (candidate/handover.c). */
+static bool is_refused(struct move *m, const struct registry_candidate *from)
+{
+	if (from->report->token != m->token || from->report->state != REPORT_RUNNING)
+		return false;
+	if (!json_object_get(from->report->details, REPORT_LEAVING_KEY))
+		return m->was_leaving;
+	m->was_leaving = true;
+	return false;
+}
+
+struct move_outcome move_check(struct move *m, const struct registry *r, mono_t now)
 {
 	struct registry_candidate c;
 	struct registry_view v;
@@ -50,6 +61,8 @@ struct move_outcome move_check(const struct move *m, const struct registry *r, m
 			"");
 	if (registry_find_candidate(r, m->name, &m->from, now, &c) && c.state == REPORT_STUCK)
 		return fail(&m->from, "cannot stop it", c.reason);
+	if (registry_find_candidate(r, m->name, &m->from, now, &c) && is_refused(m, &c))
+		return fail(&m->from, "keeps it", "the standby has not confirmed that it is ready");
 	if (v.is_paused && v.token == m->token && v.state == REGISTRY_STATE_RUNNING)
 		return fail(NULL, "it is paused", "");
 	return pending;

@@ -10,6 +10,7 @@ struct move {
 	char name[LEASE_NAME_SIZE];
 	struct peer_id from, target; /* without a target, any other node will do */
 	uint64_t token;              /* of `from` */
+	bool was_leaving;            /* `from` has waited for its successor */
 };
 
 /* A failure reads as the name of `peer`, if there is one, then `problem`, then `detail`. */
@@ -23,7 +24,7 @@ struct move_outcome {
 struct move move_begin(const struct registry_view *v, const struct peer_id *target);
 
 /* After each change of the service. */
-struct move_outcome move_check(const struct move *m, const struct registry *r, mono_t now);
+struct move_outcome move_check(struct move *m, const struct registry *r, mono_t now);
 
 /* Has a service with a tiebreaker left this node, and its standby not got the lease yet? A daemon that stops must vote
  * until then, because a pair grants no lease without it, and the tiebreaker takes a term. */

@@ -100,6 +100,14 @@ bool peers_have_holder(const struct policy_view *v)
 	return false;
 }
 
+bool peers_have_supervisor(const struct policy_view *v)
+{
+	for (const struct policy_peer *c = v->peers; c < v->peers + v->count; c++)
+		if (c->state != REPORT_STOPPED)
+			return true;
+	return false;
+}
+
 bool peers_lack_order(const struct policy_view *v)
 {
 	for (const struct policy_peer *c = v->peers; c < v->peers + v->count; c++)

@@ -28,6 +28,7 @@ uint64_t peers_find_election(const struct policy_view *v, bool includes_start);
 const char *peers_confirm_successor(const struct policy_view *v, const char *id);
 /* Does another candidate have the lease? */
 bool peers_have_holder(const struct policy_view *v);
+bool peers_have_supervisor(const struct policy_view *v);
 /* Has a candidate not seen the last order yet? */
 bool peers_lack_order(const struct policy_view *v);
 

@@ -310,6 +310,12 @@ void policy_set_hook_behind(struct policy *p, bool is_behind)
 	p->is_hook_behind = is_behind;
 }
 
+void policy_set_data(struct policy *p, enum policy_data data, const char *reason)
+{
+	p->data = data;
+	policy_set_text(p->data_reason, reason);
+}
+
 void policy_set_notice(struct policy *p, const char *notice)
 {
 	policy_set_text(p->notice, notice);
@@ -368,6 +374,22 @@ void policy_yield_lease(struct policy *p, enum report_cause cause, bool has_succ
 	policy_stop_work(p, cause, peers_find_best_standby(&p->view), reason);
 	if (has_successor)
 		p->successor[0] = '\0';
+}
+
+bool policy_take_failback(struct policy *p, char ret_target[POLICY_ID_SIZE])
+{
+	if (!p->is_failback_due)
+		return false;
+	p->is_failback_due = false;
+	memcpy(ret_target, p->failback.target, POLICY_ID_SIZE);
+	return true;
+}
+
+void policy_hand_over(struct policy *p, enum report_cause cause, const char *successor, mono_t now)
+{
+	p->now = now;
+	policy_stop_work(p, cause, peers_find_by_id(&p->view, successor),
+		cause == REPORT_CAUSE_FAILBACK ? POLICY_REASON_FAILBACK : POLICY_REASON_SHUTDOWN);
 }
 
 void policy_shut_down(struct policy *p)

@@ -84,6 +84,7 @@ struct policy_opts {
 	bool can_preview_rank;   /* the rank command may run while the service runs */
 	int64_t failback_ms;     /* 0: never */
 	int priority;
+	bool confirms_failback;     /* the owner carries it out; see policy_take_failback() */
 	bool shuts_down_after_move; /* once another candidate has run the service for POLICY_STABLE_MS */
 };
 
@@ -97,6 +98,8 @@ struct policy_peer {
 	bool lacks_order; /* it has not seen the last order yet */
 	bool lacks_resources; /* of the node that runs the service, or ran it last */
 	bool is_hook_behind;  /* its --on-change command has not succeeded for its present state */
+	bool has_failed_hook; /* the last run of that command has failed */
+	bool is_sound;        /* the holder's answer to that (candidate.h) */
 	bool is_last_choice;  /* it may be unable to serve clients (registry.h) */
 	bool can_verify;      /* its role, with `verified_token` (candidate.h); an earlier release cannot */
 	uint64_t token, rank_token, verified_token;
@@ -124,6 +127,13 @@ enum policy_condition {
 	POLICY_CONDITION_GOOD,
 	POLICY_CONDITION_FAULTY,
 	POLICY_CONDITION_STOPPED, /* by an operator, or because the supervisor exits */
+};
+
+/* The data of an application that runs on every candidate, and that a standby copies from the holder. */
+enum policy_data {
+	POLICY_DATA_CURRENT, /* or there is no such application */
+	POLICY_DATA_UNKNOWN, /* the node has the service only while there is no standby, also during a pause */
+	POLICY_DATA_BEHIND,  /* another node has served since then, so this one does not take the service */
 };
 
 /* What the node tells the others. */
@@ -202,6 +212,8 @@ void policy_set_last_resort(struct policy *p, const char *reason);
 void policy_set_exclusion(struct policy *p, uint64_t first_held, const char *conflict);
 /* As for a peer. Such a standby comes after the others (peers.h). */
 void policy_set_hook_behind(struct policy *p, bool is_behind);
+/* `reason` counts unless the data is current. */
+void policy_set_data(struct policy *p, enum policy_data data, const char *reason);
 /* Reported as the reason while the service is running, and changes no decision. NULL: none. */
 void policy_set_notice(struct policy *p, const char *notice);
 
@@ -216,6 +228,10 @@ void policy_hold_lease(struct policy *p, const struct policy_grant *g, mono_t no
 void policy_lose_lease(struct policy *p, mono_t kill_at, mono_t now);
 /* An operator or a drain asks for the lease. Without `has_successor`, the best standby gets it. */
 void policy_yield_lease(struct policy *p, enum report_cause cause, bool has_successor);
+/* Returns true once for each failback that is due, with `confirms_failback`. */
+bool policy_take_failback(struct policy *p, char ret_target[POLICY_ID_SIZE]);
+/* Stops the service for a failback or a shutdown, and gives the lease to the peer `successor`, which may be empty. */
+void policy_hand_over(struct policy *p, enum report_cause cause, const char *successor, mono_t now);
 /* Stops the service and hands it over. The state then becomes `stopped`. If a resource is stuck, the node waits
  * only until the lease has expired, because it then keeps no other node from starting. */
 void policy_shut_down(struct policy *p);

@@ -329,10 +329,13 @@ static void advance_running(struct policy *p)
 	}
 	target = failback_find_target(&p->failback, &holder, p->now);
 	p->failback.has_rank = false; /* a rank may change, so it serves for one comparison */
-	if (target) {
-		failback_count_attempt(&p->failback, target, p->now);
-		begin_stop(p, REPORT_CAUSE_FAILBACK, target, "a candidate with a higher priority is ready");
-	}
+	if (!target)
+		return;
+	failback_count_attempt(&p->failback, target, p->now);
+	if (p->o.confirms_failback)
+		p->is_failback_due = true;
+	else
+		begin_stop(p, REPORT_CAUSE_FAILBACK, target, POLICY_REASON_FAILBACK);
 }
 
 /* ---- failing and restarting ---- */
@@ -437,6 +440,7 @@ static void advance_restart(struct policy *p)
 /* These reasons end the work in every phase, also during a pause. */
 static void stop_if_required(struct policy *p)
 {
+	const struct policy_peer *standby = succession_find_standby(&p->succession, &p->view);
 	char reason[POLICY_TEXT_SIZE];
 
 	if (!policy_has_work(p))
@@ -444,13 +448,17 @@ static void stop_if_required(struct policy *p)
 	if (policy_is_due(p, TIMER_LEASE))
 		begin_stop(p, REPORT_CAUSE_LEASE_LOST, NULL, POLICY_REASON_LOST);
 	else if (p->is_shutting_down)
-		begin_stop(p, REPORT_CAUSE_STOPPED, NULL, "the supervisor was asked to stop");
+		begin_stop(p, REPORT_CAUSE_STOPPED, NULL, POLICY_REASON_SHUTDOWN);
 	else if (p->view.order.is_stopped)
 		begin_stop(p, REPORT_CAUSE_STOPPED, NULL, POLICY_REASON_STOPPED);
 	else if (p->conflict[0])
 		begin_stop(p, REPORT_CAUSE_RESOURCE_FAILED, peers_find_best_standby(&p->view), p->conflict);
 	else if (group_fails_requirement(&p->group, reason)) /* no backoff: the check itself keeps the node out */
 		begin_stop(p, REPORT_CAUSE_CHECK_FAILED, peers_find_best_standby(&p->view), reason);
+	else if (p->data == POLICY_DATA_BEHIND && !standby) /* it has learned that only after the grant */
+		begin_stop(p, REPORT_CAUSE_CHECK_FAILED, NULL, p->data_reason);
+	else if (p->data != POLICY_DATA_CURRENT && standby)
+		begin_stop(p, REPORT_CAUSE_CHECK_FAILED, standby, "the application has stopped or restarted");
 }
 
 static void advance_phase(struct policy *p)

@@ -55,6 +55,9 @@ struct policy {
 	char conflict[POLICY_TEXT_SIZE];
 	uint64_t start_count, first_held_start;
 	bool is_hook_behind;
+	enum policy_data data;
+	char data_reason[POLICY_TEXT_SIZE];
+	bool is_failback_due; /* to `failback.target` */
 	bool has_passed_on; /* the vacant lease, to a standby with a lesser shortcoming */
 
 	struct sm phase;

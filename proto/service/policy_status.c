@@ -16,6 +16,10 @@ bool policy_is_eligible(const struct policy *p, char ret_reason[POLICY_TEXT_SIZE
 		policy_set_text(ret_reason, POLICY_REASON_STOPPED);
 		return false;
 	}
+	if (p->data == POLICY_DATA_BEHIND) {
+		policy_set_text(ret_reason, p->data_reason);
+		return false;
+	}
 	if (!policy_is_due(p, TIMER_RANK_EXCLUDED)) {
 		(void)snprintf(ret_reason, POLICY_TEXT_SIZE, "the rank command failed: %.220s", p->ranking.error);
 		return false;
@@ -41,6 +45,10 @@ enum report_state policy_assess_standby(const struct policy *p, char ret_reason[
 	}
 	if (p->succession.state == SUCCESSION_LEAVING) {
 		policy_set_text(ret_reason, "the service is moving to another node");
+		return REPORT_NOT_READY;
+	}
+	if (p->data != POLICY_DATA_CURRENT) {
+		policy_set_text(ret_reason, p->data_reason);
 		return REPORT_NOT_READY;
 	}
 	if (p->last_resort_reason) {

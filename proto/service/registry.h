@@ -196,6 +196,7 @@ struct registry_view {
 	struct peer_id copy;      /* if set, the problem is about this node or its PostgreSQL copy, after its name */
 	struct pg_status primary; /* of the holder; zero if it reports none */
 	struct peer_id holder;
+	struct peer_id last_holder; /* the last node on which it has run; may be none, or no candidate any more */
 	uint64_t token;    /* 0 without a holder */
 	uint64_t since_ms; /* Unix time at which the holder started the service; 0 if it has not */
 	bool is_paused, definitions_differ;

@@ -505,6 +505,7 @@ static void describe_service(const struct registry *r, const struct registry_ser
 	const struct record *start = registry_find_record(s, RECORD_START, NULL);
 
 	*v = (struct registry_view){.holder = s->lease.holder,
+		.last_holder = start ? start->peer : PEER_ID_NONE,
 		.is_paused = pause && pause->is_paused,
 		.failovers_seen = s->failovers_seen,
 		.outages_seen = s->outages_seen};

@@ -148,7 +148,14 @@ bool report_is_stuck(const struct report *r);
 bool report_is_unproven(const struct report *r);
 /* Present until the --on-change command has succeeded for the node's present state. */
 #define REPORT_HOOK_KEY "hook"
-/* Present during a planned move (candidate/handover.c). The second has the fencing token of the holder. */
+/* Present with that if the hook sets a role, so that a planned move waits for it. */
+#define REPORT_ROLE_KEY "role"
+/* Present while the holder tells a standby that it is not the cause of its failing hook (candidate/data.c). */
+#define REPORT_SOUND_KEY "sound"
+/* Present until that hook has shown that the application has the data (candidate/data.c). */
+#define REPORT_LACKS_DATA_KEY "lacks_data"
+/* Present during a planned move (candidate/handover.c). Both have the holder's request. In an earlier release, the
+ * first is "true", and the request is the fencing token. */
 #define REPORT_LEAVING_KEY  "leaving"
 #define REPORT_VERIFIED_KEY "verified"
 enum report_hook { REPORT_HOOK_CURRENT, REPORT_HOOK_PENDING, REPORT_HOOK_FAILED };

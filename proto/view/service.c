@@ -67,6 +67,7 @@ static void read_evidence(const struct view_reader *r, struct view_candidate *c)
 {
 	struct view_reader failure = view_open_field(r, "failed_start", VIEW_OPTIONAL);
 
+	c->has_run_last = view_read_flag(r, "ran_last", VIEW_OPTIONAL);
 	c->has_evidence = view_read_flag(r, "has_evidence", VIEW_OPTIONAL);
 	c->last_ran_at = view_read_text(r, "last_ran_at", VIEW_OPTIONAL);
 	c->failed_start_at = view_read_text(&failure, "at", VIEW_NULLABLE);

@@ -52,7 +52,7 @@ struct view_candidate {
 	const char *last_ran_at;
 	const char *failed_start_at, *failed_start_reason;
 	const char *unreachable, *restart_error, *warning;
-	bool is_last_choice;
+	bool is_last_choice, has_run_last;
 };
 
 struct view_outage {

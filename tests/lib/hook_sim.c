@@ -15,8 +15,10 @@ static void begin_run(struct hook_sim *h, struct lease_sim *s, unsigned i, const
 		sim_fail(s, "n%u runs its hook as the holder without the lease", i);
 	sim_note(i, "runs the hook as %s", hook_state_name(run->values.state));
 	h->standby_runs += run->values.state != HOOK_MASTER;
+	h->handover_runs += run->is_handover;
 	h->is_running = true;
 	h->will_fail = sim_random(s, 100) < h->failure_percent;
+	h->is_promotion = run->values.state == HOOK_MASTER;
 	h->run = *run;
 	h->restarts_seen = h->restarts;
 	h->ends_at = mono_add_ms(sim_mono(s, &s->nodes[i]), ms);
@@ -42,6 +44,13 @@ void hook_sim_perform(
 		h->applied = h->will_fail ? (struct hook_values){.state = HOOK_INIT} : h->run.values;
 		if (!h->will_fail)
 			h->restarts_healed = h->restarts_seen;
+		h->may_fall_behind |= h->will_fail;
+		if (!h->will_fail && h->run.values.holder.id[0] && h->run.values.state == HOOK_BACKUP) {
+			h->has_data = true;
+			h->may_fall_behind = false;
+		}
+		if (!h->will_fail && h->is_promotion && report_state_has_service(candidate_status(c)->policy->state))
+			h->has_data |= candidate_status(c)->policy->state != REPORT_STOPPING;
 		candidate_finish_hook(c, h->will_fail ? "fault" : NULL, now);
 	}
 }

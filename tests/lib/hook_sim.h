@@ -12,10 +12,12 @@ struct hook_sim {
 	unsigned failure_percent; /* fault */
 
 	struct hook_values applied; /* HOOK_INIT if the application's role is unknown */
-	unsigned standby_runs;
+	unsigned standby_runs, handover_runs;
 	unsigned restarts;                       /* of the application, which nothing shows; a fault */
 	unsigned restarts_seen, restarts_healed; /* by the last run that has begun, and that has succeeded */
-	bool is_running, will_fail;
+	bool has_data;                           /* a run has shown that since the application started */
+	bool may_fall_behind;                    /* since that run, one has failed or the node was out of touch */
+	bool is_running, is_promotion, will_fail;
 	struct hook_run run;
 	mono_t ends_at;
 };

@@ -3,7 +3,7 @@
  * nodes at once, and they start in order. If a candidate could run the service, it runs within the time that
  * failover-rules.md states. A working holder stops only for another node. A node that fails a required
  * check does not have the service. Each node has run its hook successfully for its present state, or says that
- * it has not.
+ * it has not. If that hook sets a role, a node whose application has restarted is no standby until it has run again.
  *
  * Three of four members are candidates. Each sees the others' reports late, and keeps stale ones during a partition. */
 #include <stdio.h>
@@ -39,6 +39,7 @@ struct server {
 	mono_t kill_at;             /* the fence ends the resources then */
 	bool has_lease;
 	struct hook_sim hook;
+	unsigned noticed_restart; /* the value of `hook.restarts` after the last one that a check has seen */
 	struct policy_peer seen[CANDIDATES];
 	int64_t seen_at[CANDIDATES];
 
@@ -61,6 +62,7 @@ struct cluster {
 	const char *hook; /* may be NULL */
 	int64_t repeat_hook_ms;
 	bool is_paused;
+	const struct server *last_holder;
 	bool releases_early; /* a seeded bug: a resource reports that it has stopped before it has */
 	unsigned starts, restarts, outages; /* a restart is on the node of the previous start */
 	unsigned started_on;
@@ -173,7 +175,7 @@ static void power_off(struct cluster *c, unsigned i)
 static void update_view(struct cluster *c, unsigned i)
 {
 	struct server *n = &c->nodes[i];
-	struct candidate_view view = {.policy.is_paused = c->is_paused};
+	struct candidate_view view = {.policy.is_paused = c->is_paused, .is_drained = n->is_drained};
 	uint64_t running_token = 0;
 
 	for (unsigned k = 0; k < CANDIDATES; k++) {
@@ -186,13 +188,16 @@ static void update_view(struct cluster *c, unsigned i)
 				.ready_since = s->state == n->seen[k].state ? n->seen[k].ready_since : read_clock(c, i),
 				.is_holder = s->token != 0,
 				.is_hook_behind = candidate_status(c->nodes[k].candidate)->hook != REPORT_HOOK_CURRENT,
+				.has_failed_hook = candidate_status(c->nodes[k].candidate)->hook == REPORT_HOOK_FAILED,
+				.is_sound = candidate_status(c->nodes[k].candidate)->is_sound,
 				.can_verify = true,
 				.verified_token = candidate_status(c->nodes[k].candidate)->verified_token,
 				.token = s->token,
 				.rank = s->rank,
 				.rank_token = s->rank_token};
 			n->seen_at[k] = c->s->now;
-			view.is_holder_leaving |= candidate_status(c->nodes[k].candidate)->is_leaving;
+			if (s->token)
+				view.holder_request = candidate_status(c->nodes[k].candidate)->request;
 		}
 		if (n->seen[k].id[0] && c->s->now - n->seen_at[k] < OFFLINE_MS * NS_PER_MS)
 			view.policy.peers[view.policy.count++] = n->seen[k];
@@ -200,6 +205,7 @@ static void update_view(struct cluster *c, unsigned i)
 	for (const struct policy_peer *p = view.policy.peers; p < view.policy.peers + view.policy.count; p++)
 		if (p->token > view.holder.token && p->state != REPORT_ELECTING)
 			view.holder = (struct hook_node){.id = {p->id[0]}, .token = p->token};
+	view.has_other_last_holder = c->last_holder && c->last_holder != n;
 	candidate_set_view(n->candidate, &view, read_clock(c, i));
 	for (size_t k = 0; k < view.policy.count && !running_token; k++)
 		if (view.policy.peers[k].state == REPORT_RUNNING)
@@ -354,8 +360,16 @@ static void step_candidate(struct cluster *c, unsigned i)
 	candidate_begin_turn(n->candidate);
 	perform_actions(c, i);
 	check_requirement(c, n);
+	if (n->status->state == REPORT_RUNNING)
+		c->last_holder = n;
+	n->hook.may_fall_behind |= candidate_status(n->candidate)->lacks_quorum;
+	n->hook.may_fall_behind |= n->status->state == REPORT_NOT_READY && !n->running_token && c->last_holder != n;
+	n->hook.may_fall_behind |=
+		candidate_status(n->candidate)->environment.state == HOOK_FAULT && c->last_holder != n;
 	if (c->hook && !hook_sim_matches_status(&n->hook, candidate_status(n->candidate)))
 		note_violation(c, "a node does not report that its hook is behind");
+	if (c->repeat_hook_ms && n->status->state == REPORT_STANDBY && n->hook.restarts_healed < n->noticed_restart)
+		note_violation(c, "a node is a standby although its application has lost the data");
 	assert_true(mono_before(read_clock(c, i), candidate_deadline(n->candidate))); /* or it would spin */
 	if (n->status->competes && client->state == CLIENT_IDLE)
 		sim_take(c->s, i, 0, want, false);
@@ -431,6 +445,9 @@ static bool could_run(const struct cluster *c, unsigned i)
 {
 	const struct server *n = &c->nodes[i];
 
+	if (c->repeat_hook_ms && (!n->hook.has_data || n->hook.may_fall_behind) &&
+		((c->last_holder && c->last_holder != n) || n->hook.failure_percent))
+		return false;
 	/* A failing holder hands over only to a node that it sees online. An isolated node cannot be the holder. */
 	for (unsigned k = 0; k < CANDIDATES; k++)
 		if (c->nodes[k].candidate && c->s->cut[i][k] && count_reachable(c, k) > 1)
@@ -504,6 +521,19 @@ static void fail_requirement(struct cluster *c, struct server *n, int64_t notice
 	n->fails_check[CHECK_REQUIRED] = true;
 }
 
+/* It breaks the run of the hook that is in progress. */
+static void restart_application(struct cluster *c, unsigned i)
+{
+	struct server *n = &c->nodes[i];
+
+	sim_note(i, "the application restarts");
+	n->noticed_restart = ++n->hook.restarts;
+	n->hook.will_fail = true;
+	n->hook.has_data = false;
+	candidate_note_closed_listener(n->candidate, CHECK_REQUIRED);
+	candidate_note_restart(n->candidate, read_clock(c, i), read_clock(c, i));
+}
+
 static void inject_fault(struct cluster *c)
 {
 	struct lease_sim *s = c->s;
@@ -550,6 +580,12 @@ static void inject_fault(struct cluster *c)
 	case 21:
 	case 22: n->hook.failure_percent = 100; break;
 	case 23: n->hook.failure_percent = 50; break;
+	case 24:
+	case 25:
+		if (c->repeat_hook_ms && n->candidate)
+			restart_application(c, i);
+		repair_node(c, (unsigned)sim_random(s, MEMBERS));
+		break;
 	default: repair_node(c, (unsigned)sim_random(s, MEMBERS)); break;
 	}
 }
@@ -571,6 +607,7 @@ static void start_cluster(struct cluster *c, struct options o)
 		.start_timeout_ms = o.starts_slowly ? 20000 : 3000,
 		.rank_timeout_ms = o.has_rank ? 500 : 0,
 		.can_preview_rank = o.has_rank,
+		.confirms_failback = c->repeat_hook_ms != 0,
 		.failback_ms = o.fails_back ? 2000 : 0};
 	for (unsigned i = 0; i < MEMBERS; i++) {
 		c->s->nodes[i].clients[0].is_external = true;
@@ -858,6 +895,227 @@ static void a_planned_move_waits_only_briefly_for_a_hook_that_fails(void **state
 	}
 }
 
+/* Returns the holder, once both standbys have the data. */
+static unsigned start_replicas(struct cluster *c, uint64_t seed, struct options o)
+{
+	c->s = make_sim(seed);
+	c->hook = "hook";
+	c->repeat_hook_ms = 5000;
+	start_cluster(c, o);
+	run_for(c, 60000);
+	assert_true(find_holder(c, REPORT_RUNNING) >= 0);
+	return (unsigned)find_holder(c, REPORT_RUNNING);
+}
+
+static void fail_hooks_of_standbys(struct cluster *c, unsigned holder, unsigned percent)
+{
+	for (unsigned i = 0; i < CANDIDATES; i++)
+		c->nodes[i].hook.failure_percent = i == holder ? 0 : percent;
+}
+
+static void a_holder_whose_application_restarts_is_not_promoted_again(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(16); seed++) {
+		struct cluster c = {.nodes = {{.priority = 2}}};
+		unsigned holder = start_replicas(&c, seed, (struct options){.has_rank = seed & 1, .fails_back = true});
+
+		c.is_paused = seed & 2;
+		fail_hooks_of_standbys(&c, holder, 100); /* they have lost their primary */
+		restart_application(&c, holder);
+		for (int64_t ms = 0; ms < 30000; ms += STEP_MS) {
+			const struct hook_sim *h = &c.nodes[holder].hook;
+
+			c.nodes[holder].hook.failure_percent = 100;
+			run_for(&c, STEP_MS);
+			assert_false(h->run.values.state == HOOK_MASTER && h->restarts_seen == h->restarts);
+		}
+		assert_true(find_holder(&c, REPORT_RUNNING) >= 0);
+		assert_int_equal(c.nodes[holder].status->state, REPORT_NOT_READY);
+		assert_null(c.violation);
+		end_cluster(&c);
+	}
+}
+
+static void a_standby_that_lacks_the_data_never_takes_over(void **state)
+{
+	struct cluster c = {0};
+	unsigned holder = start_replicas(&c, seeds_first(), (struct options){0}), starts = c.starts;
+
+	(void)state;
+	fail_hooks_of_standbys(&c, holder, 100);
+	restart_application(&c, (holder + 1) % CANDIDATES);
+	power_off(&c, (holder + 2) % CANDIDATES);
+	power_on(&c, (holder + 2) % CANDIDATES);
+	fail_hooks_of_standbys(&c, holder, 100);
+	run_for(&c, 10000);
+	restart_application(&c, holder);
+	run_for(&c, 10000);
+	assert_int_equal(find_holder(&c, REPORT_RUNNING), holder);
+	power_off(&c, holder);
+	run_for(&c, 30000);
+	assert_int_equal(c.starts, starts);
+	power_on(&c, holder);
+	assert_int_equal(await_holder(&c, REPORT_RUNNING), holder);
+	end_cluster(&c);
+}
+
+/* A standby has stopped copying the holder, or has rebooted while the holder was down. */
+static void only_the_last_holder_returns_without_evidence_of_its_data(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(8); seed++) {
+		struct cluster c = {0};
+		unsigned holder = start_replicas(&c, seed, (struct options){0}), starts = c.starts;
+
+		fail_hooks_of_standbys(&c, holder, 100);
+		run_for(&c, 30000);
+		power_off(&c, holder);
+		if (seed & 1) {
+			power_off(&c, (holder + 1) % CANDIDATES);
+			power_on(&c, (holder + 1) % CANDIDATES);
+		}
+		fail_hooks_of_standbys(&c, holder, 100); /* for as long as they still see the holder */
+		run_for(&c, 10000);
+		fail_hooks_of_standbys(&c, holder, 0);
+		run_for(&c, 30000);
+		assert_int_equal(c.starts, starts);
+		power_on(&c, holder);
+		for (int64_t ms = 0; ms < RECOVERY_MS && c.starts == starts; ms += STEP_MS)
+			run_for(&c, STEP_MS);
+		assert_int_equal(c.starts, starts + 1);
+		assert_int_equal(c.started_on, holder);
+		end_cluster(&c);
+	}
+}
+
+/* With an odd seed the holder's hook fails too, so the holder may be the cause, and a standby must take over. */
+static void a_standby_whose_hook_fails_is_given_up_once_the_holder_proves_sound(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(8); seed++) {
+		struct cluster c = {0};
+		unsigned holder = start_replicas(&c, seed, (struct options){0}), starts = c.starts;
+		const struct candidate_status *s = candidate_status(c.nodes[(holder + 1) % CANDIDATES].candidate);
+
+		power_off(&c, (holder + 2) % CANDIDATES);
+		fail_hooks_of_standbys(&c, seed & 1 ? CANDIDATES : holder, 100);
+		while (!c.nodes[(holder + 1) % CANDIDATES].hook.may_fall_behind)
+			run_for(&c, STEP_MS);
+		run_for(&c, 2 * HOOK_SIM_RUN_MS + 500); /* the holder's run in progress, and the next one */
+		assert_int_equal(s->policy->state, seed & 1 ? REPORT_STANDBY : REPORT_NOT_READY);
+		restart_application(&c, holder);
+		run_for(&c, 10000);
+		assert_int_equal(c.starts, starts + (seed & 1));
+		end_cluster(&c);
+	}
+}
+
+static void a_standby_that_has_failed_a_check_is_ready_only_after_its_hook(void **state)
+{
+	struct cluster c = {0};
+	unsigned holder = start_replicas(&c, seeds_first(), (struct options){0});
+	struct server *n = &c.nodes[(holder + 1) % CANDIDATES];
+
+	(void)state;
+	n->fails_check[CHECK_REQUIRED] = true;
+	n->barred_at = c.s->now + NOTICE_MS * NS_PER_MS;
+	run_for(&c, 30000);
+	n->fails_check[CHECK_REQUIRED] = false;
+	for (int64_t ms = 0; ms < RECOVERY_MS && n->status->state != REPORT_STANDBY; ms += STEP_MS)
+		run_for(&c, STEP_MS);
+	assert_int_equal(n->status->state, REPORT_STANDBY);
+	assert_int_equal(n->hook.applied.state, HOOK_BACKUP);
+	end_cluster(&c);
+}
+
+static void a_standby_is_ready_again_after_a_long_loss_of_quorum(void **state)
+{
+	struct cluster c = {0};
+	unsigned holder = start_replicas(&c, seeds_first(), (struct options){0}), n = (holder + 1) % CANDIDATES;
+
+	(void)state;
+	for (int is_cut = 1; is_cut >= 0; is_cut--) {
+		for (unsigned k = 0; k < MEMBERS; k++)
+			c.s->cut[n][k] = c.s->cut[k][n] = is_cut && k != n;
+		run_for(&c, 60000);
+		assert_int_equal(c.nodes[n].status->state, is_cut ? REPORT_NOT_READY : REPORT_STANDBY);
+	}
+	end_cluster(&c);
+}
+
+/* With an odd seed it has no carrier, so it does not compete, and never learns that it lacks the quorum. */
+static void a_standby_that_was_cut_off_leaves_the_service_to_the_last_holder(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(8); seed++) {
+		struct cluster c = {0};
+		unsigned holder = start_replicas(&c, seed, (struct options){0}), starts = c.starts;
+
+		for (int is_cut = 1; is_cut >= 0; is_cut--) {
+			for (unsigned i = 0; i < MEMBERS; i++)
+				for (unsigned k = 0; k < MEMBERS; k++)
+					c.s->cut[i][k] = is_cut && i != k;
+			for (unsigned k = 0; k < CANDIDATES; k++)
+				c.nodes[k].fails_check[CHECK_READY] = is_cut && k != holder && (seed & 1);
+			if (!is_cut)
+				power_off(&c, holder);
+			run_for(&c, is_cut ? 8000 : 30000);
+		}
+		assert_int_equal(c.starts, starts);
+		power_on(&c, holder);
+		for (int64_t ms = 0; ms < RECOVERY_MS && c.starts == starts; ms += STEP_MS)
+			run_for(&c, STEP_MS);
+		assert_int_equal(c.starts, starts + 1);
+		assert_int_equal(c.started_on, holder);
+		end_cluster(&c);
+	}
+}
+
+static void a_holder_leaves_only_once_its_successor_confirms_its_role(void **state)
+{
+	enum { MOVE, DRAIN, SHUTDOWN, WAYS };
+
+	(void)state;
+	for (int way = 0; way < WAYS; way++) {
+		struct cluster c = {0};
+		unsigned holder = start_replicas(&c, seeds_first(), (struct options){0}), starts = c.starts;
+		struct server *n = &c.nodes[holder];
+
+		fail_hooks_of_standbys(&c, holder, 100);
+		n->is_drained = way == DRAIN;
+		if (way == SHUTDOWN)
+			candidate_shut_down(n->candidate);
+		else
+			pass_event(&c, holder,
+				(struct candidate_lease_event){
+					.kind = CANDIDATE_LEASE_WANTED, .is_drained = n->is_drained});
+		run_for(&c, 3 * CANDIDATE_VERIFY_MS);
+		assert_int_equal(n->status->state, REPORT_RUNNING);
+		assert_int_equal(c.starts, starts);
+		fail_hooks_of_standbys(&c, holder, 0);
+		run_for(&c, 3 * CANDIDATE_VERIFY_MS);
+		assert_int_equal(await_holder(&c, REPORT_RUNNING) == (int)holder, way == MOVE);
+		assert_int_equal(n->status->state == REPORT_STOPPED, way == SHUTDOWN);
+		end_cluster(&c);
+	}
+}
+
+static void a_failback_follows_a_run_of_the_hook_for_the_handover(void **state)
+{
+	struct cluster c = {.nodes = {{.priority = 2}}};
+
+	(void)state;
+	assert_int_equal(start_replicas(&c, seeds_first(), (struct options){.fails_back = true}), 0);
+	restart_application(&c, 0);
+	run_for(&c, STEP_MS);
+	for (int64_t ms = 0; ms < RECOVERY_MS && c.nodes[0].status->state != REPORT_STARTING; ms += STEP_MS)
+		run_for(&c, STEP_MS);
+	assert_int_equal(c.nodes[0].status->state, REPORT_STARTING);
+	assert_true(c.nodes[0].hook.handover_runs > 0);
+	end_cluster(&c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -871,6 +1129,15 @@ int main(void)
 		cmocka_unit_test(a_standby_whose_hook_fails_is_the_last_choice),
 		cmocka_unit_test(a_planned_move_goes_to_a_standby_whose_role_was_set_since_its_restart),
 		cmocka_unit_test(a_planned_move_waits_only_briefly_for_a_hook_that_fails),
+		cmocka_unit_test(a_holder_whose_application_restarts_is_not_promoted_again),
+		cmocka_unit_test(a_standby_that_lacks_the_data_never_takes_over),
+		cmocka_unit_test(only_the_last_holder_returns_without_evidence_of_its_data),
+		cmocka_unit_test(a_standby_that_has_failed_a_check_is_ready_only_after_its_hook),
+		cmocka_unit_test(a_standby_whose_hook_fails_is_given_up_once_the_holder_proves_sound),
+		cmocka_unit_test(a_standby_is_ready_again_after_a_long_loss_of_quorum),
+		cmocka_unit_test(a_standby_that_was_cut_off_leaves_the_service_to_the_last_holder),
+		cmocka_unit_test(a_holder_leaves_only_once_its_successor_confirms_its_role),
+		cmocka_unit_test(a_failback_follows_a_run_of_the_hook_for_the_handover),
 	};
 
 	return sim_run_tests(tests, NULL);

@@ -164,13 +164,15 @@ uint16_t check_port(const struct check *c)
 	return c->target.host.port;
 }
 
-bool check_has_new_listener(struct check *c)
+enum check_listener check_compare_listener(struct check *c)
 {
 	const uint64_t before = c->listener, present = c->is_network ? listener_identify(c->address, check_port(c)) : 0;
 
+	if (present == LISTENER_NONE)
+		return before ? CHECK_LISTENER_CLOSED : CHECK_LISTENER_SAME;
 	if (present)
 		c->listener = present;
-	return before && c->listener != before;
+	return before && c->listener != before ? CHECK_LISTENER_REPLACED : CHECK_LISTENER_SAME;
 }
 
 void check_forget_listener(struct check *c)

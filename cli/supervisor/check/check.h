@@ -38,8 +38,9 @@ bool check_targets_address(const struct check *c, const char *address);
 bool check_targets_loopback(const struct check *c);
 uint16_t check_port(const struct check *c);
 
-/* Has another socket than at the last call taken the loopback port that it checks? The first one is not new. */
-bool check_has_new_listener(struct check *c);
+/* What has become of the last socket that it has seen on the loopback port that it checks. */
+enum check_listener { CHECK_LISTENER_SAME, CHECK_LISTENER_CLOSED, CHECK_LISTENER_REPLACED };
+enum check_listener check_compare_listener(struct check *c);
 void check_forget_listener(struct check *c);
 
 /* Begins a run, and cancels one that is in progress. `env` is as in struct child_opts. */

@@ -2,6 +2,7 @@
 #include "cli/supervisor/check/listener.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <linux/inet_diag.h>
 #include <linux/sock_diag.h>
 #include <string.h>
@@ -37,7 +38,8 @@ uint64_t listener_identify(const char *address, uint16_t port)
 	s = mnl_socket_open2(NETLINK_SOCK_DIAG, SOCK_CLOEXEC | SOCK_NONBLOCK);
 	if (!s)
 		return 0;
-	(void)netlink_exchange(s, h, on_socket, &cookie);
+	if (netlink_exchange(s, h, on_socket, &cookie) == ENOENT)
+		cookie = LISTENER_NONE;
 	mnl_socket_close(s);
 	return cookie;
 }

@@ -6,7 +6,9 @@
 
 #include <stdint.h>
 
-/* Returns the kernel's number of the socket that accepts TCP connections there. Returns 0 if there is none, if
+#define LISTENER_NONE UINT64_MAX
+
+/* Returns the kernel's number of the socket that accepts TCP connections there, or LISTENER_NONE. Returns 0 if
  * `address` is no loopback address, or if the kernel does not tell. Never blocks. */
 uint64_t listener_identify(const char *address, uint16_t port);
 

@@ -560,6 +560,12 @@ void lease_link_release(struct lease_link *l, const char *successor)
 		forget_grant(l);
 }
 
+void lease_link_keep(struct lease_link *l)
+{
+	l->is_wanted = false;
+	set_successor(l, NULL);
+}
+
 void lease_link_report_stuck(struct lease_link *l)
 {
 	l->is_stuck = l->needs_alert = true;

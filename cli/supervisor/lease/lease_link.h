@@ -68,6 +68,8 @@ void lease_link_confirm_deadlines(struct lease_link *l);
 /* The work is confirmed dead, or never began. Gives the lease to `successor` (a peer id); NULL means the one that
  * LEASE_LINK_WANTED asked for, or else the first in the queue. The link then waits again if it competes. */
 void lease_link_release(struct lease_link *l, const char *successor);
+/* The work goes on despite LEASE_LINK_WANTED, so a later release does not go to that successor. */
+void lease_link_keep(struct lease_link *l);
 /* The work cannot be stopped. The daemon raises an alert, and the lease is still renewed. */
 void lease_link_report_stuck(struct lease_link *l);
 

@@ -197,6 +197,8 @@ static json_t *shape_service(
 			candidate, "lacks", registry_find_loss(r, name, &c.peer, loss) ? json_string(loss) : json_null());
 		json_object_set_new(candidate, "postgres",
 			registry_read_copy(&v, &c, &copy) ? pg_status_describe(&copy, &v.primary) : json_null());
+		if (peer_id_eq(&c.peer, &v.last_holder))
+			json_object_set_new(candidate, "ran_last", json_true());
 		if (c.report->resources)
 			json_object_set_new(candidate, "resources", json_string(c.report->resources));
 		json_object_update_new(candidate, shape_evidence(n, r, &c));

@@ -11,7 +11,7 @@
 static void copy_options(struct candidate *c, const struct candidate_opts *o, mono_t now)
 {
 	for (size_t k = 0; k < o->policy->check_count; k++)
-		c->checks[k].runs_everywhere = o->policy->checks[k].kind == POLICY_EVERYWHERE;
+		c->checks[k].kind = o->policy->checks[k].kind;
 	if (o->hook && (!c->hook_command || strcmp(o->hook, c->hook_command) != 0))
 		hook_request(&c->hook, now);
 	free(c->hook_command);
@@ -30,6 +30,8 @@ struct candidate *candidate_new(const struct candidate_opts *o, mono_t now)
 	c->exclusion = exclusion_new(c->policy, o->service);
 	if (o->has_tiebreaker)
 		c->tiebreaker = tiebreaker_new(c->policy, o->policy->term_ms, o->policy->priority, now);
+	c->data_expires_at = MONO_NEVER;
+	c->has_live_resource = o->has_live_resource;
 	hook_init(&c->hook, now);
 	copy_options(c, o, now);
 	candidate_init_stage(c);
@@ -71,11 +73,6 @@ static void note_waiting(struct candidate *c, const struct candidate_lease_event
 	c->status.lacks_quorum = e->why == LEASES_WHY_MAJORITY;
 }
 
-static enum report_cause find_yield_cause(const struct candidate_lease_event *e)
-{
-	return e->is_drained ? REPORT_CAUSE_DRAINED : REPORT_CAUSE_MOVED;
-}
-
 static void pass_to_policy(struct candidate *c, const struct candidate_lease_event *e, mono_t now)
 {
 	switch (e->kind) {
@@ -92,7 +89,9 @@ static void pass_to_policy(struct candidate *c, const struct candidate_lease_eve
 		candidate_queue_deadlines(c, &e->grant);
 		policy_lose_lease(c->policy, e->grant.kill_at, now);
 		break;
-	case CANDIDATE_LEASE_WANTED: policy_yield_lease(c->policy, find_yield_cause(e), e->successor != NULL); break;
+	case CANDIDATE_LEASE_WANTED:
+		policy_yield_lease(c->policy, candidate_find_cause(e), e->successor != NULL);
+		break;
 	}
 }
 
@@ -120,7 +119,7 @@ static void pass_to_tiebreaker(struct candidate *c, const struct candidate_lease
 			(void)candidate_queue(c, CANDIDATE_CONFIRM_DEADLINES);
 		break;
 	case CANDIDATE_LEASE_LOST: tiebreaker_lose_lease(t, e->grant.kill_at, now); break;
-	case CANDIDATE_LEASE_WANTED: tiebreaker_yield_lease(t, find_yield_cause(e), e->successor != NULL); break;
+	case CANDIDATE_LEASE_WANTED: tiebreaker_yield_lease(t, candidate_find_cause(e), e->successor != NULL); break;
 	}
 }
 
@@ -153,10 +152,15 @@ void candidate_set_view(struct candidate *c, const struct candidate_view *v, mon
 	else
 		policy_set_view(c->policy, &v->policy, now);
 	c->is_paused = v->policy.is_paused;
+	c->has_standby = peers_find_best_standby(&v->policy) != NULL;
+	c->has_other_last_holder = v->has_other_last_holder;
 	c->order = v->policy.order;
 	c->self = v->self;
 	c->holder = v->holder;
-	c->is_holder_working = holder && (holder->state == REPORT_STARTING || holder->state == REPORT_RUNNING);
+	c->is_holder_running = holder && holder->state == REPORT_RUNNING;
+	c->is_holder_working = c->is_holder_running || (holder && holder->state == REPORT_STARTING);
+	c->is_holder_sound = c->is_holder_running && holder->is_sound;
+	candidate_observe_hooks(c, &v->policy);
 	candidate_observe_handover(c, v, now);
 	candidate_update_environment(c); /* resources need it before the first turn */
 }
@@ -185,7 +189,8 @@ void candidate_note_restoration(struct candidate *c, mono_t now)
 void candidate_finish_check(struct candidate *c, size_t index, bool tests_address, const char *error)
 {
 	/* On a standby, a check of the virtual IP tests the holder. If that counted, no standby could take over. */
-	bool tests_holder = tests_address && c->checks[index].runs_everywhere && c->checks[index].began_on_standby;
+	bool tests_holder =
+		tests_address && c->checks[index].kind == POLICY_EVERYWHERE && c->checks[index].began_on_standby;
 
 	policy_finish_check(c->policy, index, !error || tests_holder, error ? error : "");
 }
@@ -197,18 +202,13 @@ void candidate_finish_rank(struct candidate *c, int64_t rank, const char *error,
 
 void candidate_finish_hook(struct candidate *c, const char *error, mono_t now)
 {
+	candidate_judge_run(c, error == NULL);
 	hook_finish(&c->hook, error, now);
 }
 
 void candidate_set_notice(struct candidate *c, const char *notice)
 {
 	policy_set_notice(c->policy, notice);
-}
-
-void candidate_shut_down(struct candidate *c)
-{
-	policy_shut_down(c->policy);
-	c->hook.is_ending = true;
 }
 
 /* ---- the clients' network ---- */

@@ -25,7 +25,7 @@
 #include "proto/service/network/exclusion.h"
 #include "proto/service/network/tiebreaker.h"
 
-#define CANDIDATE_VERIFY_MS 10000 /* the longest wait of a planned move for the role of its successor */
+#define CANDIDATE_VERIFY_MS 10000 /* the longest wait for the successor, in one attempt of a planned move */
 #define CANDIDATE_HURRY_MS  500   /* the same while the daemon stops, which waits only briefly for the lease */
 
 struct candidate_opts {
@@ -34,6 +34,7 @@ struct candidate_opts {
 	const char *hook;                 /* its command, borrowed for the call; may be NULL */
 	int64_t repeat_hook_ms;           /* 0: never */
 	bool has_tiebreaker;
+	bool has_live_resource; /* one runs on the standbys too; see candidate_confirm_resource() */
 };
 
 struct candidate;
@@ -80,7 +81,9 @@ struct candidate_view {
 	struct exclusion_view exclusion;      /* its peers are borrowed until the next view */
 	struct hook_node self;
 	struct hook_node holder; /* another node that has the lease and is past its election; it may be offline */
-	bool is_holder_leaving;  /* as in its status */
+	uint64_t holder_request; /* `request` in its status */
+	bool is_drained;         /* this node */
+	bool has_other_last_holder; /* another candidate was the last to run the service */
 };
 
 void candidate_set_view(struct candidate *c, const struct candidate_view *v, mono_t now);
@@ -92,13 +95,21 @@ void candidate_set_resource(
 void candidate_set_probing(struct candidate *c, size_t index, bool is_probing);
 /* Resources are back after another program had removed them. Call it at most once in a turn. */
 void candidate_note_restoration(struct candidate *c, mono_t now);
+/* The state of that live resource was observed after the last view. A planned move to this node waits for that. */
+void candidate_confirm_resource(struct candidate *c);
+/* The successor has acknowledged data that the live resource wrote after `replication_test` became `test`. A planned
+ * move from this node waits for that. */
+void candidate_confirm_replication(struct candidate *c, uint64_t test);
 /* The application has restarted, too quickly for a failure. It went down at `at`. */
 void candidate_note_restart(struct candidate *c, mono_t at, mono_t now);
+/* The socket that the check `index` has found on its loopback port is closed, or has been replaced. */
+void candidate_note_closed_listener(struct candidate *c, size_t index);
 /* `error` is NULL after a success, in the next three. With `tests_address`, the check connects to a virtual IP. */
 void candidate_finish_check(struct candidate *c, size_t index, bool tests_address, const char *error);
 void candidate_finish_rank(struct candidate *c, int64_t rank, const char *error, mono_t now);
 void candidate_finish_hook(struct candidate *c, const char *error, mono_t now);
 void candidate_set_notice(struct candidate *c, const char *notice);
+/* If the hook sets a role, a holder first waits for its successor. A second call ends that wait. */
 void candidate_shut_down(struct candidate *c);
 
 /* ---- facts from the clients' network ---- */
@@ -159,9 +170,12 @@ struct candidate_status {
 	bool competes;       /* for the lease */
 	bool lacks_quorum;   /* and waits for the lease for that reason */
 	bool runs_elsewhere; /* with or without a lease */
+	bool is_sound;       /* the holder's hook has succeeded since that of a standby failed (data.c) */
+	bool lacks_data;     /* the hook has not shown yet that the application has it (data.c) */
 	/* For a planned move (handover.c). */
-	bool is_leaving;         /* the holder waits for its successor */
-	uint64_t verified_token; /* the answer of a standby; 0: none */
+	uint64_t request;        /* identifies the attempt in which the holder waits for its successor; 0: none */
+	uint64_t verified_token; /* the request that a standby has confirmed; 0: none */
+	uint64_t replication_test; /* changes when the live resource must test candidate_find_successor() again */
 };
 
 void candidate_begin_turn(struct candidate *c);
@@ -169,5 +183,7 @@ bool candidate_next(struct candidate *c, mono_t now, struct candidate_action *re
 /* Both are as of the last call of candidate_next(). The pointer is valid for the life of the candidate. */
 const struct candidate_status *candidate_status(const struct candidate *c);
 mono_t candidate_deadline(const struct candidate *c);
+/* The standby that has confirmed a planned move under the current lease; empty if none has. */
+const char *candidate_find_successor(const struct candidate *c);
 
 #endif

@@ -258,11 +258,12 @@ enum hook_step hook_next(struct hook *h, mono_t now)
 		h->activity = HOOK_REPEATING;
 		h->run.is_new_state = h->has_refused_repeat = false;
 		h->run.is_repetition = true;
+		h->run.is_handover = h->is_handover;
 		h->repeated_at = now;
 		return HOOK_STEP_RUN;
 	}
 	h->activity = h->error[0] ? HOOK_RETRYING : HOOK_RUNNING;
-	h->run = (struct hook_run){.values = h->values, .is_new_state = h->is_state_due};
+	h->run = (struct hook_run){.values = h->values, .is_new_state = h->is_state_due, .is_handover = h->is_handover};
 	h->is_state_due = false;
 	h->has_refused_repeat &= !h->run.is_new_state;
 	h->has_run = true;

@@ -50,6 +50,7 @@ struct hook_run {
 	struct hook_values values;
 	bool is_new_state; /* otherwise only the holder differs from the last run, which has succeeded */
 	bool is_repetition; /* nothing differs from that run */
+	bool is_handover;   /* the holder waits for the result before a planned move */
 };
 
 enum hook_activity { HOOK_IDLE, HOOK_RUNNING, HOOK_REPEATING, HOOK_RETRYING, HOOK_CANCELLING };
@@ -60,6 +61,7 @@ struct hook {
 	bool has_working_holder; /* another node starts or runs the service */
 	bool is_suspended;       /* the resources are stopping, so the role is about to change */
 	bool is_ending;          /* the supervisor exits, and waits for no retry */
+	bool is_handover;        /* the holder is leaving */
 	int64_t takeover_ms;
 	int64_t repeat_ms; /* 0: never */
 

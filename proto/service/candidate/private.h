@@ -8,12 +8,15 @@
 
 #define CANDIDATE_QUEUE_MAX 4 /* the most actions that follow from one lease event or one step of a turn */
 
-/* A request for the lease that waits. It is valid while `status.is_leaving`. */
+/* A planned move that waits. It is valid while `status.request` is set. */
 struct handover {
-	uint64_t token;
+	uint64_t token, attempts; /* under that token */
 	mono_t until;
-	bool is_drained;
+	enum report_cause cause;
+	bool is_forced;                 /* it goes ahead without a confirmation */
 	char successor[POLICY_ID_SIZE]; /* empty: any */
+	char confirmed[POLICY_ID_SIZE]; /* the successor that has confirmed; may be empty */
+	uint64_t passed_test;           /* the last `status.replication_test` that has succeeded */
 };
 
 struct candidate {
@@ -27,10 +30,18 @@ struct candidate {
 	/* From the last view. */
 	struct hook_node self, holder;
 	struct policy_order order;
-	bool is_paused, is_holder_working;
-	uint64_t asked_token; /* of a holder that is leaving; 0: none is */
+	bool is_paused, is_drained, is_holder_working, is_holder_running, has_standby, has_other_last_holder;
+	bool is_holder_sound, has_failing_standby;
+	uint64_t asked_token; /* the request of a holder that is leaving; 0: none is */
 
 	struct handover handover;
+	bool is_stop_requested;
+	bool has_live_resource, awaits_resource; /* the latter: for the request in `asked_token` */
+
+	bool has_data;
+	bool has_served_without_lease; /* since it last saw a holder; no record shows that */
+	mono_t data_expires_at;        /* MONO_NEVER while the hook succeeds and the node has a quorum */
+	bool has_restarted_in_run; /* the application, during the present run of the hook */
 
 	/* The status of the policy, as the hook has last seen it. */
 	enum report_state last_state;
@@ -39,7 +50,8 @@ struct candidate {
 
 	struct policy_grant deadlines; /* of the last CANDIDATE_SET_DEADLINES */
 	struct {
-		bool runs_everywhere, began_on_standby;
+		enum policy_check_kind kind;
+		bool began_on_standby;
 	} checks[POLICY_CHECKS_MAX];
 
 	struct sm stage;
@@ -48,6 +60,17 @@ struct candidate {
 	struct candidate_action queue[CANDIDATE_QUEUE_MAX];
 	size_t queued, taken;
 };
+
+/* A hook that is worth repeating keeps an application in its role. One that only notifies is not repeated. */
+static inline bool candidate_sets_role(const struct candidate *c)
+{
+	return c->hook.is_defined && c->hook.repeat_ms;
+}
+
+static inline enum report_cause candidate_find_cause(const struct candidate_lease_event *e)
+{
+	return e->is_drained ? REPORT_CAUSE_DRAINED : REPORT_CAUSE_MOVED;
+}
 
 /* ---- candidate.c ---- */
 
@@ -58,6 +81,7 @@ void candidate_pass_lease_event(struct candidate *c, const struct candidate_leas
 /* Returns true if it keeps the event, which candidate_step_handover() passes on when its time has come. */
 bool candidate_delay_handover(struct candidate *c, const struct candidate_lease_event *e, mono_t now);
 mono_t candidate_find_handover_time(const struct candidate *c);
+void candidate_request_failback(struct candidate *c, mono_t now);
 void candidate_step_handover(struct candidate *c, mono_t now);
 void candidate_observe_handover(struct candidate *c, const struct candidate_view *v, mono_t now);
 
@@ -67,6 +91,15 @@ void candidate_init_stage(struct candidate *c);
 /* Returns the new action, in which only the kind is set. */
 struct candidate_action *candidate_queue(struct candidate *c, enum candidate_action_kind kind);
 void candidate_queue_deadlines(struct candidate *c, const struct policy_grant *g);
+
+/* ---- data.c ---- */
+
+/* Before hook_finish(). */
+void candidate_judge_run(struct candidate *c, bool has_succeeded);
+void candidate_observe_hooks(struct candidate *c, const struct policy_view *v);
+bool candidate_is_sound(const struct candidate *c);
+void candidate_update_data(struct candidate *c, mono_t now);
+mono_t candidate_find_data_expiry(const struct candidate *c);
 
 /* ---- role.c ---- */
 

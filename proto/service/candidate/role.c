@@ -78,7 +78,8 @@ bool candidate_update_hook(struct candidate *c, mono_t now)
 	hook_set_values(&c->hook, &c->status.environment, now);
 	follow_service(c, now);
 	c->status.hook = hook_report(&c->hook);
-	c->status.verified_token = hook_is_verified(&c->hook) ? c->asked_token : 0;
+	c->status.verified_token = hook_is_verified(&c->hook) && !c->awaits_resource ? c->asked_token : 0;
+	c->status.is_sound = candidate_is_sound(c);
 	c->status.hook_error = hook_describe_failure(&c->hook);
 	policy_set_hook_behind(c->policy, c->status.hook != REPORT_HOOK_CURRENT);
 	return c->status.hook != previous;

@@ -125,8 +125,11 @@ static void queue_policy_decision(struct candidate *c, const struct policy_decis
 static bool step_policy(struct candidate *c, mono_t now)
 {
 	struct policy_decision d;
-	bool has_decision = policy_next(c->policy, now, &d);
+	bool has_decision;
 
+	candidate_update_data(c, now);
+	has_decision = policy_next(c->policy, now, &d);
+	candidate_request_failback(c, now);
 	c->status.competes = c->status.policy->competes && !c->status.tiebreaker.abstains;
 	candidate_update_environment(c);
 	c->has_policy_news = candidate_update_hook(c, now);
@@ -219,5 +222,6 @@ mono_t candidate_deadline(const struct candidate *c)
 
 	at = mono_min(at, hook_deadline(&c->hook));
 	at = mono_min(at, candidate_find_handover_time(c));
+	at = mono_min(at, candidate_find_data_expiry(c));
 	return c->tiebreaker ? mono_min(at, tiebreaker_deadline(c->tiebreaker)) : at;
 }

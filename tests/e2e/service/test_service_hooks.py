@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """--on-change with the examples of the manual and a real Redis, and what the views say until a hook has succeeded."""
 import os
+import pathlib
 import re
 import shutil
 import socket
@@ -17,6 +18,8 @@ from lib.resources import ResourceCase
 from lib.services import Service, read_lines
 from lib.sites import Process
 from p2pos import ROOT, Cluster, long_test, timed, wait_until
+
+REDIS_CONF = pathlib.Path("/etc/redis/redis.conf")
 
 
 class Views(unittest.TestCase):
@@ -184,15 +187,16 @@ class Handover(unittest.TestCase):
         self.cluster = self.enterContext(Cluster(3)).form()
         a, b, c = self.cluster
         s = Service(self, "app")
-        options = ["--repeat-hook", "1h", "--on-change", "echo $NODE $P2POS_SERVICE_STATE $P2POS_CHANGE >>{dir}/runs"]
+        options = ["--repeat-hook", "1h", "--on-change", "echo $NODE $P2POS_SERVICE_STATE $P2POS_HANDOVER >>{dir}/runs"]
         s.add(a, "running", *options)
         s.add(b, "standby", *options)
         for holder, standby, command in (a, b, ("service", "move", "app", b.peer_id)), (b, a, ("node", "drain")):
             wait_until("the hooks have run", lambda: s.view(c)["level"] == "ok")
             (s.dir / "runs").write_text("")
             holder.ctl(*command)
-            wait_until("it has moved", lambda: len(read_lines(s.dir / "runs")) >= 3)
-            self.assertEqual(read_lines(s.dir / "runs")[0], [standby.name, "BACKUP", "none"])
+            wait_until("it has moved", lambda n=standby.name: [n, "MASTER"] in read_lines(s.dir / "runs"))
+            runs = read_lines(s.dir / "runs")
+            self.assertIn([standby.name, "BACKUP", "yes"], runs[:runs.index([standby.name, "MASTER"])])
         s.wait_starts(a, b, a)
 
     @timed
@@ -207,27 +211,38 @@ class Handover(unittest.TestCase):
 
 
 class Guide(unittest.TestCase):
-    """The example as printed, with the units of Debian's Redis and our own."""
+    """The example as printed, with Debian's unit and configuration of Redis, and with our own units."""
 
     def boot(self) -> list[Container]:
         servers = boot_cluster(self, 3)
         page = (ROOT / "docs/guides/hooks.md").read_text().replace("192.0.2.10", "10.77.0.100")
         script, command = re.findall(r"```\w*\n(.*?)```", page, re.S)[:2]
         for server in servers[:2]:
-            server.write("etc/redis/redis.conf", 'bind *\nprotected-mode no\nsave ""\ndir /var/lib/redis\n')
+            server.write("etc/redis/redis.conf", f"{REDIS_CONF.read_text()}\nbind *\nprotected-mode no\nmin-replicas-to-write 1\n")
             server.write("local/bin/redis-role", script)
-            server.do("echo 'u redis -' | systemd-sysusers - && install -d -o redis /var/lib/redis && "
+            server.do("echo 'u redis -' | systemd-sysusers - && install -d -o redis /var/lib/redis /var/log/redis && "
                       "chmod +x /usr/local/bin/redis-role && systemctl start redis-server")
             server.do(command)
             server.wait("p2posctl service show redis --field state | grep -x running")
         return servers
 
-    @unittest.skipUnless(shutil.which("redis-server"), "needs Redis")
-    def test_a_move_right_after_a_restart_of_the_replica_loses_no_write(self):
+    @unittest.skipUnless(shutil.which("redis-server") and os.access(REDIS_CONF, os.R_OK), "needs Debian's Redis")
+    def test_no_restart_of_redis_loses_a_replicated_write(self):
         a, b, client = self.boot()
+        for count, (holder, standby, restart) in enumerate(
+                [(a, b, "systemctl kill -s KILL redis-server"), (b, a, "systemctl restart redis-server")], 1):
+            a.wait("p2posctl service show redis --field level | grep -x ok")
+            client.wait(f"timeout 2 redis-cli -e -h 10.77.0.100 SET key{count} 1")
+            standby.wait(f"redis-cli DBSIZE | grep -x {count}")
+            holder.do(restart)
+            holder.wait("redis-cli ROLE | grep -x connected")
+            self.assertEqual(client.do("redis-cli -e -h 10.77.0.100 DBSIZE"), f"{count}\n")
+
         a.wait("p2posctl service show redis --field level | grep -x ok")
         client.do("redis-cli -e -h 10.77.0.100 SET order 42")
-        b.do("systemctl restart redis-server && p2posctl service move redis")
+        b.do("systemctl restart redis-server")
+        b.wait("p2posctl service move redis >>/run/moves 2>&1")
+        self.assertNotIn("can lose data", b.do("cat /run/moves"))
         b.wait("redis-cli ROLE | grep -x master")
         self.assertEqual(client.do("redis-cli -e -h 10.77.0.100 GET order"), "42\n")
 
