@@ -210,10 +210,11 @@ class RandomRun:
         repair_primary()
 
     def leave_force_unused(self, _: Copy) -> None:
-        """It is given on a server that is cut off, while the primary goes on. The next outage is real."""
+        """It is tried on a server that is cut off, while the primary goes on. The next outage is real."""
         copy = self.rng.choice(self.list_standbys())
         repair = self.faults.cut_off(copy.slot)
-        wait_until("force is accepted", lambda: copy.node.ctl("service", "postgres", "force", copy.dir, "--yes"), pause=0.5)
+        if copy.node.ctl("service", "postgres", "force", copy.dir, "--yes", check=False).code == 0:
+            raise Failed("force was accepted without a quorum")
         wait_for_commit(self.writers, time.monotonic() + self.term_s)
         repair_primary = self.faults.cut_power(self.primary.slot)
         repair()

@@ -141,7 +141,7 @@ struct pgs_node {
 	/* DATADIR.p2pos */
 	bool is_managed, is_forced, is_chosen;
 	uint64_t answered;
-	int64_t forced_ms;
+	uint64_t forced_record;
 
 	/* The supervisor. */
 	struct candidate *candidate;

@@ -34,7 +34,8 @@ void pgs_give_force(struct pgs_node *n)
 {
 	pgs_log(n, "operator: force");
 	n->is_forced = n->may_lose_commits = true;
-	n->forced_ms = n->cluster->now_ms;
+	n->forced_record =
+		pg_digest_record(n->cluster->recorded ? &n->cluster->record : NULL, n->cluster->record_token);
 }
 
 bool pgs_adopt_copy(struct pgs_node *n)

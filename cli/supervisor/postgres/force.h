@@ -8,7 +8,9 @@
 #define PG_FORCE_FILE    "force" /* it is empty, unless `adopt` has written it */
 #define PG_FORCE_MINUTES 10
 
-/* Sets `forced_ms`, and `is_forced` and `is_chosen` of the copy. */
+/* The permission lasts only until another record than the loaded one is stored. */
+bool pg_give_force(struct pg_node *n);
+/* Sets `forced_ms` and `forced_record`, and `is_forced` and `is_chosen` of the copy. */
 void pg_load_force(struct pg_node *n);
 /* Leaves a command in effect that was given after pg_load_force(). */
 void pg_end_force(struct pg_node *n);

@@ -89,17 +89,8 @@ struct pg_name pg_name_self(const struct pg_node *n)
 	return pg_name_of_peer(n->view.self ? n->view.self->peer_id : "");
 }
 
-/* If the clock of the primary was ahead, its last record would otherwise end a `force` that is given later. */
-static void date_record(struct pg_node *n)
-{
-	int64_t now_ms = wall_to_ms(cli_now());
-
-	n->stored_ms = n->record.time_ms < now_ms ? n->record.time_ms : now_ms;
-}
-
 bool pg_load_record(struct pg_node *n)
 {
-	int64_t known_ms = n->record.time_ms;
 	struct view_lease_value stored;
 	struct view_error error;
 	json_t *reply;
@@ -115,8 +106,6 @@ bool pg_load_record(struct pg_node *n)
 	ok = !stored.value || pg_record_decode(bytes_str(stored.value), &n->record) == 0;
 	n->last = stored.value && ok ? &n->record : NULL;
 	n->record_token = stored.token;
-	if (n->record.time_ms != known_ms)
-		date_record(n);
 	json_decref(reply);
 	return ok ||
 	       pg_fail(&n->server, "the stored value of the lease '%s' was not written by --postgres", n->service);

@@ -12,6 +12,7 @@
  *   identified     a data directory at this path has had an identity (identity.h)
  *   rebuild        locked for as long as `rebuild` runs; rebuild.h has a further file
  *   force          written by `force` and `adopt`
+ *   force-record   the digest of the record that `force` has seen
  *   setup          locked for as long as `setup` runs
  *   adopt          locked for as long as `adopt` runs
  *   rewinding      pg_control as it was before pg_rewind; own_files.h saves the configuration beside it
@@ -48,7 +49,8 @@ struct pg_node {
 	struct pg_record *last;   /* NULL, or `record` once one was read or stored */
 	struct pg_record record;
 	uint64_t record_token; /* of its writer */
-	int64_t stored_ms, forced_ms; /* the facts of these names */
+	uint64_t forced_record; /* the fact of that name */
+	int64_t forced_ms;      /* tells two commands apart */
 	struct pg_copy copy;
 	bool runs_as_primary;
 };

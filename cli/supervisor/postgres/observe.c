@@ -75,7 +75,6 @@ void pg_observe_cluster(struct pg_observer *o, struct pg_node *n, const struct p
 		c->is_record_current = pg_load_record(n) || note_error(n, f);
 	c->record = n->last;
 	c->record_token = n->record_token;
-	c->stored_ms = n->stored_ms;
 	c->lease_token = n->view.token;
 	c->is_paused = n->view.is_paused;
 	c->reaches_primary = n->last && pg_find_address(n, &n->last->primary);
@@ -119,7 +118,7 @@ static void observe_disk(struct pg_node *n, const struct pg_machine *m, struct p
 	d->has_left = pg_has_file(s->statedir, PG_LEFT_FILE);
 	d->answered = pg_read_election(s);
 	d->is_marked = n->copy.was_opened && pg_is_marked_opened(s);
-	d->forced_ms = n->forced_ms;
+	d->forced_record = n->forced_record;
 	d->is_backup = pg_is_incomplete_backup(s);
 	d->is_full = pg_is_disk_full(s);
 	d->needs_attach = n->copy.is_replaced || !pg_hides_upstream(s);

@@ -15,7 +15,7 @@ bool pg_is_force_outdated(const struct pg_facts *f)
 	if (pg_name_eq(&c->record->primary, &f->copy.name))
 		return false;
 	/* This also finds a primary that came and went while the copy was offline. */
-	if (c->stored_ms > f->disk.forced_ms)
+	if (pg_digest_record(c->record, c->record_token) != f->disk.forced_record)
 		return true;
 	/* A holder whose server was stopped during a pause may still report that it runs. */
 	return c->is_holder_running && !c->record->is_stopped;

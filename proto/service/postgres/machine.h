@@ -80,7 +80,6 @@ struct pg_cluster_facts {
 	bool is_record_current; /* it was read after `token` and `election` arrived; not needed after PREPARING */
 	const struct pg_record *record; /* NULL: none is stored */
 	uint64_t record_token, lease_token;
-	int64_t stored_ms; /* the time in the record, or the local Unix time of its first read if that is earlier */
 	bool is_paused;
 	bool holds_lease;                /* this node does */
 	bool is_holder_running;          /* another node does, is online and reports no failure */
@@ -109,8 +108,8 @@ struct pg_disk_facts {
 	bool is_full;      /* there is too little space for a promotion */
 	bool needs_attach; /* PG_ATTACH has work to do, after ALTER SYSTEM for example */
 	bool is_marked;    /* PG_MARK_OPENED has taken effect */
-	bool has_left;     /* after `service remove`, it has neither been the primary nor followed a running one */
-	int64_t forced_ms; /* with `copy.is_forced`: the Unix time of the operator's command */
+	bool has_left;     /* since it was added or removed, it has neither been the primary nor followed one */
+	uint64_t forced_record; /* with `copy.is_forced`: pg_digest_record() at the time of the command */
 	/* These two only with the lease, and while no server runs in custody. */
 	bool has_shut_down; /* cleanly, as a primary */
 	uint64_t checkpoint;

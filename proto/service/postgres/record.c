@@ -2,6 +2,7 @@
 /* record.c: names, positions and the encoding of the stored value. */
 #include <inttypes.h>
 #include <jansson.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -187,4 +188,20 @@ int pg_record_decode(struct bytes text, struct pg_record *ret)
 out:
 	json_decref(json);
 	return err;
+}
+
+uint64_t pg_digest_record(const struct pg_record *r, uint64_t token)
+{
+	struct buf text = BUF_INIT;
+	uint8_t hash[crypto_generichash_BYTES];
+	uint64_t digest;
+
+	if (r) {
+		pg_record_encode(&text, r);
+		(void)buf_printf(&text, "%" PRIu64, token);
+	}
+	(void)crypto_generichash(hash, sizeof(hash), text.data, text.len, NULL, 0);
+	memcpy(&digest, hash, sizeof(digest));
+	buf_deinit(&text);
+	return digest;
 }

@@ -86,7 +86,7 @@ struct pg_record {
 	uint32_t origin;  /* a random number (rule 7); 0: copies of any origin may follow */
 	uint32_t adopted; /* the first timeline under the service; the history before it is not trusted for a rewind */
 	uint32_t chosen;  /* the timeline that `service postgres adopt` began; the operator gave up older copies */
-	int64_t time_ms;  /* when it was stored, in Unix time on the primary's clock; it can only end a `force` */
+	int64_t time_ms;  /* when it was stored, on the primary's clock; it only makes each version differ */
 	uint64_t parent_fork; /* where `parent` itself begins; 0: it is not known */
 	bool is_empty;        /* with `is_stopped`: no transaction has ended on this timeline */
 	bool is_new;          /* this is the service's first primary, and W standbys have never followed it */
@@ -99,6 +99,9 @@ bool pg_is_alone(const struct pg_record *r);
 /* One line of JSON, well below 1 KiB. Decoding ignores unknown fields, and returns 0 or P2P_ERR_INVALID. */
 void pg_record_encode(struct buf *out, const struct pg_record *r);
 int pg_record_decode(struct bytes text, struct pg_record *ret);
+
+/* Identifies one stored version of the record, by the fencing token of its writer and all its fields. `r` may be NULL. */
+uint64_t pg_digest_record(const struct pg_record *r, uint64_t token);
 
 /* ---- candidates ---- */
 

@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Commits are kept until an operator gives them up: copies that are opened by hand or rolled back, and `force`."""
+import os
+import pathlib
 import re
 import signal
+import time
 
 from lib.postgres_case import LONG_TERM, PostgresCase, has_marker, shut_down, with_stack
 from lib.postgres_site import BIN, Copy
@@ -119,11 +122,21 @@ class RolledBack(PostgresCase):
         with self.assertRaisesRegex(Failed, "has a primary on"):
             b.node.ctl(*force)
         shut_down(b)
+        self.assertIn("needs p2posd and a quorum", ctl("--socket", b.base / "no-daemon", *force, check=False).err)
+        a.node.ctl("service", "stop", "db")
+        b.node.ctl(*force)
+        marker = pathlib.Path(f"{b.dir}.p2pos/force")
+        hidden = marker.rename(b.base / "force")  # so this copy does not see it end
+        a.node.ctl("service", "start", "db")
+        b.start_service(*OPTIONS)
+        self.site.wait_settled(a, [b], is_synchronous=True)
+        shut_down(b)
         run(["cp", "-a", b.dir, snapshot := b.base / "snapshot"])
         b.start_service(*OPTIONS)
         a.query("insert into log values (0)")
         b.stop_service(signal.SIGTERM)  # its server goes on acknowledging
-        ctl("--socket", b.base / "no-daemon", *force)
+        # By the clock of this server, the command is later than all that the primary stores.
+        os.utime(hidden.rename(marker), (time.time() + 300,) * 2)
         position, = a.query("insert into log values (1); select pg_current_wal_insert_lsn()")
         wait_until("the position is stored", lambda: a.query(
             f"select '{self.site.read_record(a)['position']}'::pg_lsn >= '{position}'") == ["t"], pause=0.2)

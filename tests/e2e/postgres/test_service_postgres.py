@@ -315,7 +315,7 @@ class AsynchronousFailover(PostgresCase):
 
         refused = ctl("service", "postgres", "force", b.dir, "--no-input", check=False)
         self.assertIn("would be lost on every server; confirm with --yes", refused.err)
-        ctl("service", "postgres", "force", b.dir, "--yes")
+        b.node.ctl("service", "postgres", "force", b.dir, "--yes")
         self.wait_promoted(b, 4)
         b.query("insert into log values (1)")
         self.assertFalse((self.site.base / f"{b.node.name}.p2pos" / "force").exists())
@@ -443,7 +443,7 @@ class SynchronousFailover(PostgresCase):
             self.site.wait_state(copy, "not_ready", "PostgreSQL is starting")
         a.node.ctl("service", "pause", "db")
         a.run_program("pg_ctl", "promote", "-s", "-D", a.dir)
-        ctl("service", "postgres", "force", a.dir, "--yes")
+        a.node.ctl("service", "postgres", "force", a.dir, "--yes")
         self.site.wait_state(a, "running")
         a.node.ctl("service", "resume", "db")
         self.site.wait_settled(a, [b], is_synchronous=True)
@@ -659,7 +659,7 @@ class Setup(PostgresCase):
             self.assertIn("create it with the owner postgres", ctl(*force, check=False).err)
             self.assertFalse((base / "data.p2pos").exists())
         base.chmod(0o755)
-        ctl(*force)
+        self.assertIn("no service has used", ctl(*force, check=False).err)
         self.assertEqual((base / "data.p2pos").stat().st_uid, owner)
 
     @runs("echo manual > /etc/postgresql/VERSION/CLUSTER/start.conf && systemctl daemon-reload",
