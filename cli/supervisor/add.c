@@ -255,10 +255,22 @@ static void restore_units(const struct plan *p, const struct change *change)
 	buf_deinit(&text);
 }
 
+static int mark_new_copies(struct cli *c, const struct definition *d)
+{
+	int code = 0;
+
+	for (size_t i = 0; i < d->resource_count && !code; i++)
+		if (d->resources[i].kind == DEFINITION_POSTGRES)
+			code = postgres_mark_outsider(c, d->resources[i].argument);
+	return code;
+}
+
 static int apply_change(struct cli *c, const struct plan *p, const char *unit, struct change *change)
 {
-	int code = disable_units(c, p, change);
+	int code = change->old.len == 0 ? mark_new_copies(c, &p->definition) : 0;
 
+	if (!code)
+		code = disable_units(c, p, change);
 	if (!code && change->is_changed)
 		code = write_file(c, p);
 	if (!code && (change->kind == UPDATE_RELOAD || change->kind == UPDATE_DEFER))
@@ -440,56 +452,87 @@ static int forget_candidate(struct cli *c, const char *service, bool *is_changed
 		out_note(c,
 			"warning: p2posd was not told (%s), so the cluster still lists this candidate; repeat "
 			"this command later",
-			reason);
+			reason[0] ? reason : "it does not respond");
 	json_decref(result);
 	return 0;
 }
 
-static void warn_of_handover(struct cli *c, const char *service)
+#define STRANDED_MS      3000 /* a candidate that was just removed still looks unready for a moment */
+#define STRANDED_POLL_MS 100
+
+/* A candidate whose supervisor has stopped does not count, because it is usually being removed too. */
+static bool strands_candidate(const struct view_service *view)
 {
+	bool has_unready = false;
+
+	if (!update_is_holder(view) || view->state != REGISTRY_STATE_RUNNING)
+		return false;
+	view_each_candidate (view, x) {
+		if (x->state == REPORT_STANDBY)
+			return false;
+		has_unready |= !x->is_self && x->state != REPORT_STOPPED;
+	}
+	return has_unready;
+}
+
+static int check_handover(struct cli *c, const char *service)
+{
+	const int64_t until_ms = cli_clock_ms() + STRANDED_MS;
 	struct view_service view;
+	int code = 0;
 
 	(void)update_fetch_view(c, service, &view);
-	if (update_is_holder(&view) && view.candidate_count > 1) {
-		out_note(c, "warning: this server holds '%s', so another candidate starts it next", service);
+	while (strands_candidate(&view) && !c->yes && cli_clock_ms() < until_ms) {
+		view_service_deinit(&view);
+		cli_pause_ms(STRANDED_POLL_MS);
+		(void)update_fetch_view(c, service, &view);
+	}
+	if (strands_candidate(&view) && !c->yes) {
+		code = out_fail(c, CLI_FAILED, NULL,
+			"not removed: '%s' runs here and has no ready standby, so it would go down; stop it first, or "
+			"add --yes",
+			service);
+	} else if (update_is_holder(&view) && view.candidate_count > 1) {
+		out_note(c, "warning: this server holds '%s', %s", service,
+			view.standby_count ? "so another candidate starts it next" : "and no standby is ready");
 		out_note(c, "to remove it everywhere, stop it first: p2posctl service stop %s", service);
 	}
 	view_service_deinit(&view);
+	return code;
 }
 
-static void release_database(struct cli *c, const char *service, struct bytes old)
+static int release_database(struct cli *c, const char *service, const struct definition *d)
 {
-	struct definition_error error;
-	struct definition d = {0};
-
-	if (old.len == 0 || definition_parse(old, &d, &error))
-		return;
-	for (size_t i = 0; i < d.resource_count; i++)
-		if (d.resources[i].kind == DEFINITION_POSTGRES)
-			postgres_remove_leftovers(c, d.resources[i].argument, service);
-	if (definition_count(&d, DEFINITION_POSTGRES) > 0)
-		postgres_delete_record(c, service);
-	definition_deinit(&d);
+	for (size_t i = 0; i < d->resource_count; i++)
+		if (d->resources[i].kind == DEFINITION_POSTGRES)
+			postgres_remove_leftovers(c, d->resources[i].argument, service);
+	return postgres_delete_record(c, service);
 }
 
 static int remove_service(struct cli *c, const char *service, const char *path)
 {
 	struct buf old = BUF_WITH_MAX(DEFINITION_BYTES_MAX);
 	char unit[UNIT_SIZE];
-	bool is_changed = false;
+	struct definition_error error;
+	struct definition d = {0};
+	bool is_changed = false, has_database = false;
 	int code = edit_lock(c, path);
 
 	name_unit(service, unit);
+	if (!code && file_read(path, &old, NULL) == 0 && definition_parse(buf_bytes(&old), &d, &error) == 0)
+		has_database = definition_count(&d, DEFINITION_POSTGRES) > 0;
+	if (has_database)
+		code = postgres_check_removal(c, service);
 	if (!code)
-		warn_of_handover(c, service);
+		code = check_handover(c, service);
 	if (!code && manages_unit(c))
 		code = run_systemctl(c, "disable", unit, "--now");
 	if (!code)
 		code = forget_candidate(c, service, &is_changed);
-	if (!code && file_read(path, &old, NULL) == 0) {
+	if (!code)
 		remove_old_addresses(buf_bytes(&old), NULL);
-		release_database(c, service, buf_bytes(&old));
-	}
+	if (!code && has_database)
+		code = release_database(c, service, &d);
 	if (!code && unlink(path) == 0)
 		is_changed = true;
 	else if (!code && errno != ENOENT)
@@ -502,6 +545,7 @@ static int remove_service(struct cli *c, const char *service, const char *path)
 		code = out_result(c,
 			json_pack("{s:s, s:s, s:b}", "service", service, "file", path, "changed", is_changed), CLI_OK,
 			print_removed);
+	definition_deinit(&d);
 	buf_deinit(&old);
 	return code;
 }

@@ -147,6 +147,16 @@ int postgres_check_unused(struct cli *c, const char *datadir, const char *servic
 	return ok ? CLI_OK : out_fail(c, CLI_CONFIG, NULL, "--postgres: %s", n.server.error);
 }
 
+int postgres_mark_outsider(struct cli *c, const char *datadir)
+{
+	struct pg_server s;
+	bool ok = pg_server_enter(&s, datadir) && pg_create_statedir(&s) &&
+		  pg_write_file(&s, s.statedir, PG_LEFT_FILE, bytes_str(""));
+
+	pg_server_close(&s);
+	return ok ? CLI_OK : out_fail(c, CLI_CANTCREAT, NULL, "--postgres: %s", s.error);
+}
+
 void postgres_remove_leftovers(struct cli *c, const char *datadir, const char *service)
 {
 	char name[LEASE_NAME_SIZE] = "";

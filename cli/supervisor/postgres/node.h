@@ -8,7 +8,7 @@
  *   service        the name of the service
  *   addresses      where the other copies were reached (addresses.h)
  *   election       the token of the last election that this copy answered. It exists once the copy is managed.
- *   left           written by `service remove`: the fact `has_left`
+ *   left           written by `service add` and `service remove`: the fact `has_left`
  *   identified     a data directory at this path has had an identity (identity.h)
  *   rebuild        locked for as long as `rebuild` runs; rebuild.h has a further file
  *   force          written by `force` and `adopt`

@@ -17,10 +17,14 @@ const struct cgroup *postgres_cgroup(const struct resource *r);
 
 /* For `service add`: refuses a directory of another service. `file` is the service file. Returns as above. */
 int postgres_check_unused(struct cli *c, const char *datadir, const char *service, const char *file);
-/* For `service remove`: keeps the copy from being promoted by an outdated record, and resets restart_after_crash, which
- * a primary that has failed leaves off. */
+/* For a new service file: the copy is not promoted until it has followed a running primary. The stored
+ * value may be left from an earlier service, and would not show a primary that an operator has started since. */
+int postgres_mark_outsider(struct cli *c, const char *datadir);
+/* For `service remove`: does that, and resets restart_after_crash, which a primary that has failed leaves off. */
 void postgres_remove_leftovers(struct cli *c, const char *datadir, const char *service);
-/* Likewise: deletes the stored value if the service has no candidate left. */
-void postgres_delete_record(struct cli *c, const char *service);
+/* Before anything is removed: refuses if this may be the last copy, and its stored value could not be deleted. */
+int postgres_check_removal(struct cli *c, const char *service);
+/* Deletes the stored value if the service has no candidate left. With --yes, both go on after a failure. */
+int postgres_delete_record(struct cli *c, const char *service);
 
 #endif

@@ -97,7 +97,7 @@ bool pg_has_rejoined(const struct pg_machine *m, const struct pg_facts *f)
 	return m->state == PG_PRIMARY || (m->state == PG_FOLLOWING && f->cluster.is_holder_running);
 }
 
-/* After `service remove`, an operator may have started any copy as a primary, and the record would not show it. */
+/* Before `service add`, an operator may have started any copy as a primary, and the record would not show it. */
 static bool may_miss_outside_primary(const struct pg_facts *f)
 {
 	if (!f->disk.has_left || f->cluster.is_holder_running)
@@ -120,8 +120,8 @@ static bool is_ready(const struct pg_machine *m, const struct pg_facts *f, struc
 	if (f->copy.is_forced)
 		return true;
 	if (may_miss_outside_primary(f))
-		return pg_refuse(ret_why, "this copy was removed from the service; add the service on the current "
-					  "primary, or force the last one if none runs");
+		return pg_refuse(ret_why, "this copy has not followed a primary since it was added; add the service on "
+					  "the current primary, or force the last one if none runs");
 	if (f->copy.is_writable || !f->cluster.record)
 		return pg_is_ready(f->cluster.record, &f->copy, m->options.max_lag, ret_why);
 	return is_standby_ready(m, f, ret_why);

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """An operator who takes time between the servers, forgets a reload, or removes the service and adds it again."""
+import pathlib
 import signal
 
 from lib.postgres_case import DURABLE, PostgresCase, shut_down, with_stack
@@ -111,15 +112,20 @@ class Removal(HabitCase):
         wait_until("the primary is the last copy", lambda: len(self.site.read_view(a)["candidates"]) == 1)
         a.stop_service(signal.SIGTERM)
         b.node.stop()
-        self.assertIn("cannot delete the stored value", define(a, "remove").err)
+        with self.assertRaisesRegex(Failed, "nothing was changed.*leave the value with --yes"):
+            define(a, "remove")
+        self.assertTrue((a.node.dir / "services/db.json").exists())
+        self.assertIn("cannot delete the stored value", define(a, "remove", "--yes").err)
         b.node.start()
+        pathlib.Path(f"{b.dir}.p2pos/left").unlink()  # as on a server that was lost, and never ran `service remove`
+        define(b, "add", "--postgres", b.dir, *self.OPTIONS)
 
         b.change_settings("wal_retrieve_retry_interval = '1h'")  # so it does not notice the primary
         (a.dir / "standby.signal").unlink()
         a.start_postgres()
         a.query("insert into log values (1)")
         b.start_service(*self.OPTIONS)
-        self.site.wait_state(b, "not_ready", "this copy was removed from the service")
+        self.site.wait_state(b, "not_ready", "has not followed a primary since it was added")
         a.start_service(*self.OPTIONS)
         self.site.wait_settled(a, [b])
         self.wait_rows(b, 1)
