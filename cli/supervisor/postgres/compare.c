@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/postgres/compare.h"
 
+#include <locale.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -41,7 +42,7 @@ static const char settings_sql[] =
 	"where pending is not null or is_hidden or v is distinct from boot_val "
 	"union all select name, setting from conf where name like '%.%' and name not in (select name from running)) "
 	"select name, " HEX("case when name ~ '(_libraries|_path)$' then replace(value, ', ', ',') "
-	"when name in ('timezone', 'log_timezone') then lower(value) else value end")
+	"when name in ('timezone', 'log_timezone', 'log_connections') then lower(value) else value end")
 	" from items order by name collate \"C\"";
 
 static const char rules_sql[] =
@@ -113,10 +114,38 @@ static bool add_items(struct pg_server *s, const char *sql, const char *own_addr
 		if (hex && text_unhex(&value, bytes_str(hex)) == 0) {
 			if (strcmp(name, "ssl_cert_file:content") == 0)
 				add_certificate(p, buf_bytes(&value), own_address);
-			else if (pg_is_in_profile(name))
+			else if (strchr(name, ':')) /* not a setting, and perhaps not a text */
 				pg_profile_add(p, PG_DEMAND_EQUAL, name, buf_bytes(&value));
+			else if (pg_is_in_profile(name))
+				pg_profile_add_setting(p, name, buf_cstr(&value));
 		}
 		buf_deinit(&value);
+	}
+	return true;
+}
+
+/* No version is recorded for C.UTF-8, although glibc before 2.35 does not sort it by code points. The line is left out
+ * for that order, as it is by an earlier release. */
+static bool add_code_point_order(struct pg_server *s, struct pg_profile *p)
+{
+	static const char *const ascending[] = {"A", "a", "z", "\u00e9", "\u0378", "\u4e2d", "\uffee", "\U00010000",
+		"\U0001f600", "\U00020000", "\U000e0001"};
+	uint32_t reversed = 0;
+	locale_t locale;
+
+	if (!pg_query(s, "select 1 from pg_database where datcollate ~* '^C[.]utf'", PG_QUERY_MS))
+		return false;
+	locale = s->output.len > 0 ? newlocale(LC_COLLATE_MASK, "C.UTF-8", NULL) : NULL;
+	if (!locale)
+		return true;
+	for (size_t i = 1; i < sizeof(ascending) / sizeof(ascending[0]); i++)
+		reversed |= (uint32_t)(strcoll_l(ascending[i - 1], ascending[i], locale) >= 0) << i;
+	freelocale(locale);
+	if (reversed) {
+		char text[24];
+
+		(void)snprintf(text, sizeof(text), "C.UTF-8 %x", (unsigned)reversed);
+		pg_profile_add(p, PG_DEMAND_EQUAL, PG_COLLATION, bytes_str(text));
 	}
 	return true;
 }
@@ -134,7 +163,7 @@ static bool take_profile(struct pg_server *s, const char *own_address, struct pg
 	if (!pg_connect_to_database(s, "postgres") || !pg_query(s, PG_ACCEPTED_SQL, PG_QUERY_MS))
 		return false;
 	pg_profile_accept(p, buf_cstr(&s->output));
-	if (!add_items(s, settings_sql, own_address, p))
+	if (!add_code_point_order(s, p) || !add_items(s, settings_sql, own_address, p))
 		return false;
 	/* A file that the server cannot read counts as empty. */
 	for (const char *const *sql = files; *sql; sql++)

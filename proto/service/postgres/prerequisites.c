@@ -223,7 +223,7 @@ static const struct pg_prerequisite table[PG_NEEDS] = {
 	[PG_NEED_SAME_PORT] = {.effect = PG_EFFECT_LAST_RESORT,
 		"port is not the one that the clients of the virtual IP use",
 		"set the same port on every server; then restart PostgreSQL", .may_be_intended = true},
-	[PG_NEED_SAME_RULES] = {.effect = PG_EFFECT_WARNING,
+	[PG_NEED_SAME_RULES] = {.effect = PG_EFFECT_LAST_RESORT,
 		"pg_hba.conf has other rules for clients than on the primary",
 		"put the same host lines into pg_hba.conf on every server, and reload"},
 	[PG_NEED_SSL] = {.effect = PG_EFFECT_LAST_RESORT, "ssl is off, but on for the clients of the primary",

@@ -84,7 +84,8 @@ void pg_profile_set_key(struct pg_profile *p, struct bytes secret)
 
 void pg_profile_accept(struct pg_profile *p, const char *patterns)
 {
-	(void)buf_put_str(&p->accepted, patterns);
+	/* timescaledb-tune notes the time and the version of its run on each server. */
+	(void)buf_printf(&p->accepted, "timescaledb.last_tuned*, %s", patterns);
 	pg_profile_add(p, PG_DEMAND_NONE, PG_ACCEPT_SETTING, bytes_str(patterns));
 }
 
@@ -98,6 +99,27 @@ void pg_profile_add(struct pg_profile *p, enum pg_demand demand, const char *nam
 	(void)buf_put_u8(&p->text, ' ');
 	(void)text_hex(&p->text, bytes_of(digest, sizeof(digest)));
 	(void)buf_put_u8(&p->text, '\n');
+}
+
+/* Every spelling gets a line that demands nothing. Unlike one normal form, that also matches an earlier release. */
+void pg_profile_add_setting(struct pg_profile *p, const char *name, const char *value)
+{
+	static const struct {
+		const char *names, *values;
+	} synonyms[] = {
+		{"timezone log_timezone", "utc etc/utc uct etc/uct universal etc/universal zulu etc/zulu"},
+		{"log_connections", "on true yes 1"}, /* a list since version 18, so PostgreSQL keeps the spelling */
+	};
+
+	if (strcmp(name, "log_connections") == 0 && pg_is_listed("off false no 0", value))
+		return; /* as for any default */
+	pg_profile_add(p, PG_DEMAND_EQUAL, name, bytes_str(value));
+	for (size_t i = 0; i < sizeof(synonyms) / sizeof(synonyms[0]); i++) {
+		if (!pg_is_listed(synonyms[i].names, name) || !pg_is_listed(synonyms[i].values, value))
+			continue;
+		for (const char *at = synonyms[i].values; *(at += strspn(at, " ")); at += strcspn(at, " "))
+			pg_profile_add(p, PG_DEMAND_NONE, name, bytes_of(at, strcspn(at, " ")));
+	}
 }
 
 void pg_profile_deinit(struct pg_profile *p)

@@ -46,6 +46,8 @@ void pg_profile_set_key(struct pg_profile *p, struct bytes secret);
 /* Takes the value of PG_ACCEPT_SETTING. */
 void pg_profile_accept(struct pg_profile *p, const char *patterns);
 void pg_profile_add(struct pg_profile *p, enum pg_demand demand, const char *name, struct bytes value);
+/* With PG_DEMAND_EQUAL, which another spelling of the same value meets too. */
+void pg_profile_add_setting(struct pg_profile *p, const char *name, const char *value);
 void pg_profile_deinit(struct pg_profile *p);
 /* Never 0. */
 uint32_t pg_digest_profile(struct bytes text);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/base/text.h"
+#include "proto/service/postgres/profile.h"
 
 /* FNV-1a. Every release must compute the same tags. */
 static void make_tag(enum pg_item kind, const char *name, char ret[PG_TAG_LEN + 1])
@@ -110,7 +111,13 @@ uint64_t pg_apply_profiles(uint64_t unmet, const struct pg_software *own, const 
 	if (own->profile == 0 || primary->profile == 0)
 		return unmet;
 	unmet &= ~replaced;
-	if (own->profile != primary->profile && own->differences[0])
+	if (own->profile == primary->profile)
+		return unmet;
+	if (own->differences[0])
 		unmet |= PG_BIT(PG_NEED_SAME_SETTINGS);
+	if (pg_is_listed(own->differences, "pg_hba.conf"))
+		unmet |= PG_BIT(PG_NEED_SAME_RULES);
+	if (pg_is_listed(own->differences, PG_COLLATION))
+		unmet |= PG_BIT(PG_NEED_COLLATIONS);
 	return unmet;
 }

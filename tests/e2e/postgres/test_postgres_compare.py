@@ -13,6 +13,7 @@ import unittest
 
 from lib.older import skip_unless_older_is_before
 from lib.postgres_case import DURABLE, PostgresCase, with_stack
+from lib.postgres_servers import bind
 from lib.postgres_site import AS_POSTGRES, REWIND_GRANT, Copy
 from p2pos import OLDER, PATIENCE, ROOT, Failed, long_test, needs_older, run, skip_unless_older_has, wait_until
 
@@ -95,8 +96,10 @@ class Compare(PostgresCase):
     def test_a_difference_is_named_until_it_is_removed_or_accepted(self):
         a, b = self.make_site(2)
         append_line(a, "postgresql.conf", "timezone = 'Europe/Berlin'\napp.key = hunter2\nwork_mem = 9MB\n"
-                    "lock_timeout = 1min\nsearch_path = 'shop, public'")
-        append_line(b, "postgresql.conf", "app.key = hunter3\nlock_timeout = 60s\nsearch_path = 'shop,public'")
+                    "lock_timeout = 1min\nsearch_path = 'shop, public'\nlog_timezone = UTC\n"
+                    "timescaledb.last_tuned = 'monday'")
+        append_line(b, "postgresql.conf", "app.key = hunter3\nlock_timeout = 60s\nsearch_path = 'shop,public'\n"
+                    "log_timezone = 'Etc/UTC'\ntimescaledb.last_tuned = 'friday'")
         for copy in a, b:
             copy.start_service(*self.OPTIONS)
         fix, = self.wait_unmet(b, f"{DIFFERS}: app.key,timezone")
@@ -114,6 +117,24 @@ class Compare(PostgresCase):
         self.wait_differences(b, "statement_timeout")
         a.change_settings("statement_timeout = 0")
         self.wait_level("ok")
+
+    @unittest.skipUnless(os.path.exists("/usr/share/i18n/charmaps"), "needs the package locales")
+    @with_stack
+    def test_a_standby_that_sorts_c_utf8_differently_is_no_target(self):
+        a, b = self.make_site(2)
+        a.query("create database shop template template0 encoding 'UTF8' locale 'C.UTF-8'")
+        # As in Debian 11, an emoji comes before the letters.
+        (source := b.base / "source").write_text(
+            "LC_COLLATE\norder_start forward\n<U0001F600>\n<U0041>\n<U0061>\n<U007A>\nUNDEFINED\norder_end\nEND LC_COLLATE\n")
+        run(["localedef", "-c", "-f", "UTF-8", "-i", source, b.base / "made"], check=False)  # it warns of other categories
+        bind(b, b.base / "made/LC_COLLATE", "/usr/lib/locale/C.utf8/LC_COLLATE")
+        for copy in a, b:
+            copy.start_service(*self.OPTIONS)
+        self.wait_differences(b, "collation")
+        self.assert_no_move(a, b, "another collation version")
+        a.query("alter database postgres set p2pos.may_differ = 'collation'")
+        a.change_settings()
+        self.site.wait_settled(a, [b])
 
     @long_test
     @with_stack

@@ -53,6 +53,28 @@ static void each_demand_is_compared_in_its_own_way(void **state)
 	pg_profile_deinit(&b);
 }
 
+static void spellings_and_the_time_of_a_tuning_make_no_difference(void **state)
+{
+	static const char *const cases[][4] = {{"timezone", "utc", "etc/utc", ""}, {"log_timezone", "zulu", "utc", ""},
+		{"timezone", "utc", "europe/london", "timezone"}, {"log_connections", "on", "true", ""},
+		{"log_connections", "off", "false", ""}, {"log_connections", "on", "off", "log_connections"},
+		{"app.flag", "on", "true", "app.flag"}, {"timescaledb.last_tuned", "monday", "friday", ""},
+		{"timescaledb.last_tuned_version", "1", "2", ""},
+		{"timescaledb.license", "apache", "timescale", "timescaledb.license"}};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct pg_profile a = {0}, b = {0};
+
+		pg_profile_accept(&b, "");
+		pg_profile_add_setting(&a, cases[i][0], cases[i][1]);
+		pg_profile_add_setting(&b, cases[i][0], cases[i][2]);
+		assert_differences(&b, buf_cstr(&a.text), cases[i][3]);
+		pg_profile_deinit(&a);
+		pg_profile_deinit(&b);
+	}
+}
+
 static void a_digest_depends_on_the_key(void **state)
 {
 	struct pg_profile a = {0}, b = {0};
@@ -80,7 +102,7 @@ static void a_long_list_ends_with_the_number_of_further_names(void **state)
 	assert_string_equal(list, "+1");
 }
 
-static void profiles_replace_only_warnings_and_only_between_releases_that_have_them(void **state)
+static void profiles_replace_some_checks_only_between_releases_that_have_them(void **state)
 {
 	const uint64_t unmet = PG_BIT(PG_NEED_SAME_RULES) | PG_BIT(PG_NEED_SSL);
 	struct pg_software own = {.profile = 1}, primary = {.profile = 3}, earlier = {0};
@@ -91,6 +113,11 @@ static void profiles_replace_only_warnings_and_only_between_releases_that_have_t
 	strcpy(own.differences, "timezone");
 	assert_int_equal(pg_apply_profiles(0, &own, &primary), PG_BIT(PG_NEED_SAME_SETTINGS));
 	assert_int_equal(pg_select_unmet(PG_BIT(PG_NEED_SAME_SETTINGS), PG_EFFECT_NO_MOVE), 0);
+	strcpy(own.differences, "pg_hba.conf:local");
+	assert_int_equal(pg_select_unmet(pg_apply_profiles(0, &own, &primary), PG_EFFECT_NO_MOVE), 0);
+	strcpy(own.differences, "timezone,pg_hba.conf");
+	assert_int_equal(
+		pg_select_unmet(pg_apply_profiles(0, &own, &primary), PG_EFFECT_NO_MOVE), PG_BIT(PG_NEED_SAME_RULES));
 }
 
 int main(void)
@@ -99,9 +126,10 @@ int main(void)
 		cmocka_unit_test(only_listed_settings_may_differ),
 		cmocka_unit_test(commands_and_custom_texts_are_secret),
 		cmocka_unit_test(each_demand_is_compared_in_its_own_way),
+		cmocka_unit_test(spellings_and_the_time_of_a_tuning_make_no_difference),
 		cmocka_unit_test(a_digest_depends_on_the_key),
 		cmocka_unit_test(a_long_list_ends_with_the_number_of_further_names),
-		cmocka_unit_test(profiles_replace_only_warnings_and_only_between_releases_that_have_them),
+		cmocka_unit_test(profiles_replace_some_checks_only_between_releases_that_have_them),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
