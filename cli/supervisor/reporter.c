@@ -38,7 +38,7 @@ static void add_postgres(json_t *report, const struct pg_status *status)
 
 	if (add_status(report, status))
 		return;
-	shorter.software.differences[0] = shorter.software.collations[0] = '\0';
+	shorter.software.differences[0] = shorter.software.collations[0] = shorter.error_at[0] = '\0';
 	if (add_status(report, &shorter))
 		return;
 	shorter.software = (struct pg_software){0};

@@ -189,6 +189,15 @@ void consequences_predict_loss(
 		add_loss(list, severity, s->name, s->lacking_name, s->loss);
 }
 
+void consequences_predict_emptied_tables(struct consequences *list, const struct service_facts *s)
+{
+	for (const struct candidate_facts *c = s->candidates; c < s->candidates + s->candidate_count; c++)
+		if (c->is_holder && c->has_copy && (c->copy.checks.unmet & PG_BIT(PG_NEED_LOGGED)))
+			consequences_add(list, CONSEQUENCE_LOSES_RESOURCES, SEVERITY_BLOCKING, s->name,
+				"a move of service '%s' would empty its unlogged tables; %s", s->name,
+				pg_prerequisite(PG_NEED_LOGGED)->fix);
+}
+
 /* The leases of services are judged as services, and the restart lease protects no work. */
 bool consequences_is_plain_lease(const struct node_facts *f, const struct lease_facts *l)
 {
@@ -258,6 +267,7 @@ static void predict_move(struct consequences *list, const struct operation *op, 
 		add_obstacle(list, op, CONSEQUENCE_NO_HOLDER, "", "it has no holder", s->problem ? s->problem : "");
 	else
 		predict_target(list, op, s);
+	consequences_predict_emptied_tables(list, s);
 	if (list->count == 0)
 		consequences_add(list, CONSEQUENCE_SERVICE_MOVES, SEVERITY_INFO, s->name, "service '%s' moves to %s",
 			s->name, op->target.role == TARGET_ANY ? "a standby" : op->target.name);

@@ -190,6 +190,8 @@ void consequences_add_outage(struct consequences *list, enum consequence_severit
 /* For a move to the best standby. */
 void consequences_predict_loss(
 	struct consequences *list, enum consequence_severity severity, const struct service_facts *s);
+/* Blocks a planned move of a PostgreSQL primary with rows in unlogged tables, unless their loss is accepted. */
+void consequences_predict_emptied_tables(struct consequences *list, const struct service_facts *s);
 bool consequences_is_plain_lease(const struct node_facts *facts, const struct lease_facts *l);
 void consequences_predict_plain_lease(struct consequences *list, const struct lease_facts *l, bool may_stop);
 void consequences_predict_stop(struct consequences *list, const struct operation *op, const struct node_facts *facts);

@@ -242,6 +242,7 @@ static void predict_held_service(struct consequences *list, const struct operati
 		return;
 	}
 	consequences_predict_loss(list, SEVERITY_BLOCKING, s);
+	consequences_predict_emptied_tables(list, s);
 	if (!has_named_loss(s, outcome))
 		add_outage(list, s, outcome);
 	if (outcome->reason == FORECAST_REASON_NO_PROMOTION)

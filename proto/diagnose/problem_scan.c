@@ -123,6 +123,16 @@ static bool has_hook(const struct view_service *service, enum report_hook hook)
 	return false;
 }
 
+/* It is known at once, while an outage begins only after the time of a failover. */
+static bool misses_virtual_ip(const struct view_service *s)
+{
+	struct pg_status copy;
+
+	if (s->state != REGISTRY_STATE_RUNNING || !s->holder)
+		return false;
+	return pg_status_decode(view_find_detail(s->holder, PG_STATUS_KEY), &copy) && copy.misses_virtual_ip;
+}
+
 static void read_copies(struct problem_scan *scan, const struct view_service *s)
 {
 	bool is_blocked = false, has_problem = false, is_drained = true;
@@ -219,7 +229,7 @@ static void read_service(struct problem_scan *scan, const struct view_service *s
 	if (s->state == REGISTRY_STATE_NO_HOLDER)
 		add_problem(
 			scan, s->level == REGISTRY_LEVEL_WARNING ? PROBLEM_HOLDER_UNKNOWN : PROBLEM_NO_HOLDER, s->name);
-	if (s->state == REGISTRY_STATE_FAILING)
+	if (s->state == REGISTRY_STATE_FAILING || misses_virtual_ip(s))
 		add_problem(scan, PROBLEM_SERVICE_FAILING, s->name);
 	if (s->state == REGISTRY_STATE_RUNNING && s->holder && !s->holder->is_online)
 		add_problem(scan, PROBLEM_HOLDER_UNREACHABLE, s->name);

@@ -33,7 +33,19 @@ struct order order_begin(const struct registry_view *v, enum order_kind kind)
 	return o;
 }
 
-struct move_outcome order_validate(const struct order *o, const struct registry *r, mono_t now)
+/* Does the holder have a PostgreSQL primary that would not come back, or not serve its clients and standbys? */
+static bool would_break_primary(const struct registry_candidate *c, char ret[PG_RESTART_TEXT_SIZE])
+{
+	struct pg_status copy;
+
+	if (c->state != REPORT_RUNNING)
+		return false;
+	if (!pg_status_decode(json_string_value(json_object_get(c->report->details, PG_STATUS_KEY)), &copy))
+		return false;
+	return pg_explain_restart_failure(&copy, true, ret);
+}
+
+struct move_outcome order_validate(struct order *o, const struct registry *r, mono_t now)
 {
 	struct registry_candidate c;
 
@@ -42,6 +54,8 @@ struct move_outcome order_validate(const struct order *o, const struct registry 
 			return fail(NULL, "no candidate holds its lease", "");
 		if (c.state != REPORT_RUNNING && c.state != REPORT_FAILING && c.state != REPORT_STARTING)
 			return fail(&c.peer, "does not run it", c.reason);
+		if (would_break_primary(&c, o->refusal))
+			return fail(&c.peer, "does not meet a prerequisite", o->refusal);
 		return c.report->takes_orders ? pending : fail(&c.peer, too_old, "");
 	}
 	return pending;

@@ -55,7 +55,7 @@ bool registry_reports_serving(const struct registry_entry *e)
 	if (report->cause == REPORT_CAUSE_STALLED && report->cause_token == report->token)
 		return false;
 	if (pg_status_decode(json_string_value(json_object_get(report->details, PG_STATUS_KEY)), &copy))
-		return !copy.has_problem[PG_PROBLEM_COMMITS_BLOCKED];
+		return !copy.has_problem[PG_PROBLEM_COMMITS_BLOCKED] && !copy.misses_virtual_ip;
 	return true;
 }
 
@@ -172,7 +172,7 @@ static void note_problem(struct registry_service *s, const struct registry_view 
 	if (o->reason[0] && v->state == REGISTRY_STATE_STARTING) /* the failure before it says more */
 		return;
 	if (!peer_id_is_none(&v->copy))
-		set_reason(o, &v->copy, v->problem, NULL);
+		set_reason(o, &v->copy, v->problem, v->detail);
 	else if (v->problem && v->state != REGISTRY_STATE_RUNNING)
 		set_reason(o, v->names_holder ? &v->holder : &none, v->problem, v->detail);
 }

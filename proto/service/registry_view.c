@@ -416,7 +416,8 @@ static void describe_order(const struct record *order, struct registry_view *v)
 	v->level = REGISTRY_LEVEL_WARNING;
 }
 
-/* Blocked commits are an outage. Any other problem of a copy is the reason only if the service has no other. */
+/* A primary that blocks commits, or that its clients cannot reach, is an outage. Any other problem of a copy is the
+ * reason only if the service has no other. */
 static void describe_copies(
 	const struct registry *r, const struct registry_service *s, mono_t now, struct registry_view *v)
 {
@@ -432,6 +433,12 @@ static void describe_copies(
 		v->copy = v->holder;
 		v->problem = pg_problem_text(PG_PROBLEM_COMMITS_BLOCKED);
 		v->detail = NULL;
+	}
+	if (copy.misses_virtual_ip) {
+		v->level = REGISTRY_LEVEL_CRITICAL;
+		v->copy = v->holder;
+		v->problem = pg_problem_text(PG_PROBLEM_PREREQUISITE);
+		v->detail = pg_prerequisite(PG_NEED_VIRTUAL_IP)->problem;
 	}
 	if (v->problem)
 		return;

@@ -407,6 +407,8 @@ int cmd_service_order(struct cli *c)
 
 	if (cli_given(c, "dry-run")) /* only `service stop` has it */
 		return preview_show(c, "stop");
+	if (strcmp(c->command->method, "service.restart") == 0)
+		postgres_await_checks(c, c->argv[0]);
 	code = call_service(c, c->command->method, MOVE_MS, print_order);
 	if (code == CLI_TEMPFAIL &&
 		rpc_try(c, "service.get", json_pack("{s:s}", "service", c->argv[0]), 0, &service, error) == 0)

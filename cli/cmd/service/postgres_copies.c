@@ -9,6 +9,7 @@
 #include "cli/ui/out.h"
 #include "cli/ui/progress.h"
 #include "cli/ui/wrap.h"
+#include "proto/view/node.h"
 
 static const char *name_candidate(const struct cli *c, const json_t *candidate, char to[OUT_WHO_SIZE])
 {
@@ -87,6 +88,24 @@ void postgres_await_slots(const struct view_candidate *holder)
 
 	if (holder && pg_status_decode(view_find_detail(holder, PG_STATUS_KEY), &status) && status.syncs_slots)
 		cli_pause_ms(PG_STATUS_SLOTS_MS);
+}
+
+void postgres_await_checks(struct cli *c, const char *name)
+{
+	struct view_service service = {0};
+	struct view_error error;
+	char reason[32];
+	json_t *reply;
+
+	if (rpc_try(c, "service.get", json_pack("{s:s}", "service", name), 0, &reply, reason))
+		return; /* the restart reports it */
+	if (view_decode_service(reply, &service, &error) == 0 && service.holder &&
+		service.holder->state == REPORT_RUNNING && view_find_detail(service.holder, PG_STATUS_KEY)) {
+		out_note(c, "waiting %d s for the next check of PostgreSQL's configuration", PG_CHECKED_MS / 1000);
+		cli_pause_ms(PG_CHECKED_MS);
+	}
+	view_service_deinit(&service);
+	json_decref(reply);
 }
 
 void postgres_warn_of_move(struct cli *c, const char *name)

@@ -13,7 +13,9 @@ void postgres_print_copies(struct cli *c, const json_t *service);
 /* Warns if a move of this service would stop a logical subscriber. With failover slots, it also waits until a slot
  * that was just created has had time to make the standbys unready. */
 void postgres_warn_of_move(struct cli *c, const char *name);
-/* Only that wait. `holder` may be NULL. */
+/* Only the wait for slots. `holder` may be NULL. */
 void postgres_await_slots(const struct view_candidate *holder);
+/* Before a restart of a running primary: waits until its report covers a file that was just changed. */
+void postgres_await_checks(struct cli *c, const char *name);
 
 #endif

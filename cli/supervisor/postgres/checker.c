@@ -8,8 +8,8 @@
 #include "cli/supervisor/postgres/compare.h"
 #include "cli/supervisor/postgres/config_files.h"
 #include "cli/supervisor/postgres/in_place.h"
-#include "cli/supervisor/postgres/inspect.h"
 #include "cli/supervisor/postgres/inventory.h"
+#include "cli/supervisor/postgres/program.h"
 #include "cli/supervisor/postgres/reload.h"
 #include "cli/ui/journal.h"
 
@@ -28,6 +28,13 @@ struct job {
 	struct pg_node *node;
 };
 
+struct server_result {
+	struct pg_checks checks;
+	unsigned pending;
+	uint64_t stamp;
+	struct pg_inspection inspection;
+};
+
 void pg_checker_init(struct pg_checker *c, const struct definition *d)
 {
 	*c = (struct pg_checker){
@@ -36,7 +43,29 @@ void pg_checker_init(struct pg_checker *c, const struct definition *d)
 
 /* ---- in the children ---- */
 
-/* Prints a struct pg_checks, or nothing. With that, the exit code is that of pg_find_pending_changes(). */
+/* The rehearsal runs the code of the preloaded libraries, so it needs a reason. */
+static bool should_rehearse(const struct pg_checker *c, const struct pg_files *files)
+{
+	if (c->found.unmet & (PG_BIT(PG_NEED_START) | PG_BIT(PG_NEED_VALID_FILES)))
+		return true;
+	return files->stamp != c->stamp || c->is_outdated || c->inventory.reported.missing[0];
+}
+
+/* Returns the unmet prerequisite, if any. During an upgrade, the program fails in other ways than with FATAL. */
+static uint64_t check_start(struct pg_server *s, bool rehearses)
+{
+	/* This finds an invalid value that only a start would apply. */
+	if (!pg_read_setting(s, "port")) {
+		(void)dprintf(STDERR_FILENO, "%s", buf_cstr(&s->errors));
+		return strstr(buf_cstr(&s->errors), "FATAL") ? PG_BIT(PG_NEED_VALID_FILES) : 0;
+	}
+	if (!rehearses || pg_rehearse_start(s, "start-test") || !strstr(s->error, "FATAL"))
+		return 0;
+	(void)dprintf(STDERR_FILENO, "%s", s->error);
+	return PG_BIT(PG_NEED_START);
+}
+
+/* Prints a struct server_result, or nothing. */
 static int check_server(const void *arg)
 {
 	const struct job *j = arg;
@@ -44,27 +73,32 @@ static int check_server(const void *arg)
 	struct pg_site site = pg_describe_site(j->checker->definition, ips);
 	struct pg_server *s = &j->node->server;
 	struct pg_checks checks = {0};
-	unsigned pending;
+	struct pg_inspection inspection = j->checker->inspection;
+	struct pg_files files = {.stamp = j->checker->stamp};
+	unsigned pending = 0;
 	bool ok;
 
 	s->session = s->checkpoint = NULL; /* their descriptors are closed here */
 	site.copy_count = j->node->view.candidate_count;
-	ok = pg_inspect_server(s, &site, &checks);
-	pending = ok ? pg_find_pending_changes(s) : 0;
-	pg_disconnect(s);
+	ok = pg_inspect_server(s, &site, &checks, &inspection);
+	if (ok)
+		pg_survey_files(s, &files);
 	if (checks.unmet & PG_BIT(PG_NEED_LOGIN)) {
 		checks = j->checker->found;
-		checks.unmet |= PG_BIT(PG_NEED_LOGIN);
+		checks.unmet = (checks.unmet & ~PG_BIT(PG_NEED_START)) | PG_BIT(PG_NEED_LOGIN);
 	} else if (!ok) {
+		pg_disconnect(s);
 		return 1;
 	}
-	/* This finds an invalid value that only a start would apply. During an upgrade, it fails in other ways. */
-	if (!pg_read_setting(s, "port") && strstr(buf_cstr(&s->errors), "FATAL"))
-		checks.unmet |= PG_BIT(PG_NEED_VALID_FILES);
+	checks.unmet |= check_start(s, should_rehearse(j->checker, &files));
+	if (ok)
+		pending = pg_find_pending_changes(s, &files, checks.unmet & PG_BIT(PG_NEED_START));
+	pg_disconnect(s);
 	if (!pg_starts_manually(s))
 		checks.unmet |= PG_BIT(PG_NEED_MANUAL_START);
-	(void)!write(STDOUT_FILENO, &checks, sizeof(checks));
-	return (int)pending;
+	(void)!write(STDOUT_FILENO, &(struct server_result){checks, pending, files.stamp, inspection},
+		sizeof(struct server_result));
+	return 0;
 }
 
 static bool skip_harmless(void *arg, const FTSENT *e, enum pg_obstacle kind)
@@ -139,12 +173,27 @@ static void collect_scan(struct pg_checker *c, int64_t now_ms)
 		c->scan_due_ms = now_ms + SCAN_INTERVAL_MS + (int64_t)found.database_count * SCAN_DATABASE_MS;
 }
 
+static void collect_server_check(struct pg_checker *c)
+{
+	const struct child_result *r = &c->server_child.result;
+	struct server_result result;
+
+	if (r->output_len != sizeof(result))
+		return;
+	memcpy(&result, r->output, sizeof(result));
+	if (r->errors[0] &&
+		(result.checks.unmet & ~c->found.unmet & (PG_BIT(PG_NEED_START) | PG_BIT(PG_NEED_VALID_FILES))))
+		(void)dprintf(STDERR_FILENO, "a start of PostgreSQL would fail: %s\n", r->errors);
+	c->found = result.checks;
+	c->inspection = result.inspection;
+	c->pending = result.pending;
+	c->stamp = result.stamp;
+}
+
 static void collect_results(struct pg_checker *c, int64_t now_ms)
 {
-	if (child_step(&c->server_child) && c->server_child.result.output_len == sizeof(c->found)) {
-		memcpy(&c->found, c->server_child.result.output, sizeof(c->found));
-		c->pending = c->server_child.result.code > 0 ? (unsigned)c->server_child.result.code : 0;
-	}
+	if (child_step(&c->server_child))
+		collect_server_check(c);
 	if (child_step(&c->scan_child))
 		collect_scan(c, now_ms);
 	if (child_step(&c->files_child)) {
@@ -169,6 +218,7 @@ void pg_checker_step(struct pg_checker *c, struct pg_node *n, const struct pg_ma
 		c->server_due_ms = c->scan_due_ms = 0;
 	if (c->primary.software.profile != c->checked_profile)
 		c->scan_due_ms = 0;
+	c->is_outdated = f->server.program != PG_PROGRAM_CURRENT;
 	c->checked_reload = c->reloaded;
 	c->checked_profile = c->primary.software.profile;
 	if (!c->server_child.is_running && f->now_ms >= c->server_due_ms) {
@@ -255,6 +305,31 @@ static uint64_t compare_with_standbys(const struct pg_checker *c, const struct p
 	return unmet;
 }
 
+/* A new port is intended once another copy has it. */
+static void predict_restart(struct pg_checker *c, const struct pg_node *n, bool is_primary)
+{
+	const struct pg_inspection *own = &c->inspection;
+	struct pg_status status;
+
+	c->regressions = pg_find_regressions(&own->running, &own->next);
+	view_each_candidate (&n->view, other) {
+		if (!pg_read_other_status(other, &status))
+			continue;
+		if (status.port == own->next.port)
+			c->regressions &= ~PG_BIT(PG_NEED_SAME_PORT);
+		if (is_primary && pg_would_exceed_limits(&own->running, &own->next, &status))
+			c->reported |= PG_BIT(PG_NEED_STANDBY_LIMITS);
+	}
+}
+
+/* Any other resource may be what the clients connect to, such as a connection pooler. */
+static bool misses_virtual_ip(const struct pg_checker *c)
+{
+	if (c->definition->resource_count > definition_count(c->definition, DEFINITION_ADDRESS) + 1)
+		return false;
+	return c->inspection.running.checks.unmet & PG_BIT(PG_NEED_VIRTUAL_IP);
+}
+
 void pg_checker_observe(struct pg_checker *c, const struct pg_node *n, struct pg_facts *f)
 {
 	const struct view_candidate *holder = n->view.holder;
@@ -265,6 +340,7 @@ void pg_checker_observe(struct pg_checker *c, const struct pg_node *n, struct pg
 	c->reported = n->view.self ? pg_access_find_failure(n, &(struct pg_reason){0}) : 0;
 	if (f->server.runs == PG_RUNS_PRIMARY)
 		c->reported |= compare_with_standbys(c, n);
+	predict_restart(c, n, f->server.runs == PG_RUNS_PRIMARY);
 	if (holder)
 		c->held_ms = f->now_ms;
 	if (f->server.runs == PG_RUNS_PRIMARY)
@@ -293,6 +369,9 @@ void pg_checker_publish(
 		return;
 	status->checks = sum_up(c, f);
 	status->software = c->inventory.reported;
+	status->regressions = c->regressions;
+	status->misses_virtual_ip = misses_virtual_ip(c);
+	memcpy(status->error_at, c->inspection.error_at, sizeof(status->error_at));
 	unmet = status->checks.unmet | access->unmet;
 	for (enum pg_need need = 0; need < PG_NEEDS; need++)
 		if (unmet & ~c->logged & PG_BIT(need))

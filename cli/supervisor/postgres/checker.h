@@ -7,6 +7,7 @@
 #define P2POS_SUPERVISOR_POSTGRES_CHECKER_H
 
 #include "cli/supervisor/postgres/access.h"
+#include "cli/supervisor/postgres/inspect.h"
 #include "proto/service/definition.h"
 
 struct pg_checker {
@@ -21,11 +22,14 @@ struct pg_checker {
 	uint64_t checked_reload, logged;
 	uint32_t checked_profile; /* the primary's, when the last scan became due */
 	struct pg_checks found;
+	struct pg_inspection inspection;
+	uint64_t regressions; /* that the operator is not known to intend */
 	struct pg_inventory inventory;
 	unsigned failed_scans; /* in a row */
 	uint64_t reported;     /* the unmet prerequisites that the reports of other copies show */
 	unsigned pending;      /* pg_find_pending_changes() */
-	bool has_obstacle;
+	uint64_t stamp;        /* of the files at the last check */
+	bool has_obstacle, is_outdated;
 	struct pg_status primary; /* as last reported by another node */
 };
 

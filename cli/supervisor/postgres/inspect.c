@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/supervisor/postgres/own_files.h"
+#include "proto/base/text.h"
 
 static bool allows_nonlocal_bind(const char *address)
 {
@@ -46,15 +47,36 @@ static bool log_in(struct pg_server *s, struct pg_checks *checks)
 	return pg_fail(s, "the role %s is not a superuser", s->user);
 }
 
-/* The hash of the rules serves only beside a copy of an earlier release. A setting that waits for a restart has
- * the same error in pg_file_settings as an invalid one. A rule that can never match has an error and a type. */
-static bool inspect_files(struct pg_server *s, struct pg_site *site, struct pg_checks *checks)
+/* A setting that waits for a restart has the same error in pg_file_settings as an invalid one. A rule that can never
+ * match has an error and a type. The column file_name, for included rules, is new in version 16. */
+#define WITH_ERRORS                                                                                                    \
+	"with h as (select * from pg_hba_file_rules), e(file, line) as ("                                              \
+	"select sourcefile, sourceline from pg_file_settings f where error is not null and sourcefile is not null "    \
+	"and not exists (select from pg_settings s where s.name = lower(f.name) and context = 'postmaster') "          \
+	"union all select coalesce(to_jsonb(h) ->> 'file_name', current_setting('hba_file')), line_number from h "     \
+	"where type is null) "
+
+/* The result is one word of ASCII, as the status requires. */
+static void locate_error(struct pg_server *s, char to[PG_STATUS_ERROR_AT_SIZE])
 {
 	static const char sql[] =
-		"with h as (select * from pg_hba_file_rules) select "
-		"(select count(*) from h where type is null) + "
-		"(select count(error) from pg_file_settings f where sourcefile is not null and not exists "
-		"(select from pg_settings s where s.name = lower(f.name) and context = 'postmaster')), "
+		WITH_ERRORS "select regexp_replace(regexp_replace(file, '.*/', ''), '[^!-~]', '?', 'g') "
+			    "|| ':' || line from e limit 1";
+
+	if (pg_query(s, sql, PG_QUERY_MS)) {
+		size_t excess =
+			s->output.len < PG_STATUS_ERROR_AT_SIZE ? 0 : s->output.len - PG_STATUS_ERROR_AT_SIZE + 1;
+
+		(void)text_copy(to, PG_STATUS_ERROR_AT_SIZE, bytes_from(buf_bytes(&s->output), excess));
+	}
+}
+
+/* The hash of the rules serves only beside a copy of an earlier release. */
+static bool inspect_files(
+	struct pg_server *s, struct pg_site *site, struct pg_checks *checks, char error_at[PG_STATUS_ERROR_AT_SIZE])
+{
+	static const char sql[] =
+		WITH_ERRORS "select (select count(*) from e), "
 		"(select " PG_HASH("string_agg((type, database, user_name, address, netmask, auth_method)::text, '')")
 		" from h where type <> 'local' and address not in ('127.0.0.1', '::1', 'localhost') and "
 		PG_IS_CLIENT_RULE ")";
@@ -72,8 +94,10 @@ static bool inspect_files(struct pg_server *s, struct pg_site *site, struct pg_c
 	if (!pg_parse_numbers(s, buf_cstr(&s->output), row, COLUMNS))
 		return false;
 	checks->rules = (uint32_t)row[RULES] | 1;
-	if (row[ERRORS])
+	if (row[ERRORS]) {
 		checks->unmet |= PG_BIT(PG_NEED_VALID_FILES);
+		locate_error(s, error_at);
+	}
 	return true;
 }
 
@@ -91,9 +115,20 @@ static bool inspect_slots(struct pg_server *s, struct pg_checks *checks)
 	return true;
 }
 
-/* Two rows for each setting: its value now, and after a restart. A row without a name has a role's or a database's
- * synchronous_commit. With a syntax error, the files are not known in full. The service itself reads primary_conninfo
- * only from the files. */
+/* The service starts a standby with the primary's limits on its command line if its own are lower. They outlast a
+ * promotion, but not the next restart. The files are not changed, because the operator may be lowering the limit. */
+static bool inspect_limits(struct pg_server *s, struct pg_checks *checks)
+{
+	if (!pg_query(s, "select 1 from pg_settings where source = 'command line' and name ~ '^max_'", PG_QUERY_MS))
+		return false;
+	if (s->output.len > 0 && pg_find_minimums(s).count > 0)
+		checks->unmet |= PG_BIT(PG_NEED_OWN_LIMITS);
+	return true;
+}
+
+/* Two rows for each setting: its value in the running server (R), and at the next start (N). A row without a name has a
+ * role's or a database's synchronous_commit. With a syntax error, the files are not known in full. The service itself
+ * reads primary_conninfo only from the files. */
 static bool list_settings(struct pg_server *s, bool is_new)
 {
 	struct buf sql = BUF_INIT;
@@ -101,43 +136,54 @@ static bool list_settings(struct pg_server *s, bool is_new)
 
 	(void)buf_printf(&sql,
 		"with f as (select * from pg_file_settings) "
-		"select name, translate(v, chr(10), ' ') from pg_settings s, lateral (values "
-		"(case when %s and name <> 'primary_conninfo' and source !~ 'user|database|global' then setting end), "
-		"(case when source <> 'command line' then coalesce("
+		"select kind || name, translate(v, chr(10), ' ') from pg_settings s, lateral (values "
+		"('R', case when %s and name <> 'primary_conninfo' and source !~ 'user|database|global' then setting "
+		"end), "
+		"('N', case when source <> 'command line' then coalesce("
 		"(select setting from f where lower(f.name) = s.name order by seqno desc limit 1), "
-		"(select boot_val from f having bool_or(applied))) end)) x(v) where v is not null and name in ('port'",
+		"(select boot_val from f having bool_or(applied))) end)) x(kind, v) where v is not null and name in "
+		"('port'",
 		is_new ? "false" : "true");
 	for (enum pg_need need = 0; need < PG_NEEDS; need++)
 		if (pg_prerequisite(need)->setting)
 			(void)buf_printf(&sql, ", '%s'", pg_prerequisite(need)->setting);
-	(void)buf_put_str(&sql, ") union select '', split_part(c, '=', 2) from pg_db_role_setting, unnest(setconfig) c "
+	for (size_t i = 0; i < PG_STATUS_SETTINGS; i++)
+		(void)buf_printf(&sql, ", '%s'", pg_status_settings[i]);
+	(void)buf_put_str(&sql, ") union select 'R', split_part(c, '=', 2) from pg_db_role_setting, unnest(setconfig) c "
 				"where c ilike 'synchronous_commit=%'");
 	ok = pg_query(s, buf_cstr(&sql), PG_QUERY_MS);
 	buf_deinit(&sql);
 	return ok;
 }
 
-bool pg_inspect_server(struct pg_server *s, const struct pg_site *site, struct pg_checks *checks)
+bool pg_inspect_server(
+	struct pg_server *s, const struct pg_site *site, struct pg_checks *checks, struct pg_inspection *ret)
 {
 	uint32_t port = pg_find_postmaster(s).port;
+	struct pg_inspection found = {0};
 	struct pg_site here = *site;
 
-	if (!log_in(s, checks) || !inspect_files(s, &here, checks) || !inspect_slots(s, checks) ||
-		!list_settings(s, here.is_new))
+	if (!log_in(s, checks) || !inspect_files(s, &here, checks, found.error_at) || !inspect_slots(s, checks) ||
+		!inspect_limits(s, checks) || !list_settings(s, here.is_new))
 		return false;
 	for (char *rest = (char *)buf_cstr(&s->output); rest;) {
 		char *value = strsep(&rest, "\n");
-		const char *name = strsep(&value, "|");
+		const char *kind = strsep(&value, "|"), *name = kind + 1;
+		struct pg_setting_facts *facts = kind[0] == 'R' ? &found.running : &found.next;
 
-		if (!value)
+		if (!value || !kind[0])
 			return pg_fail(s, "cannot understand pg_settings");
 		if (!name[0] && !pg_prerequisite(PG_NEED_ROLE_COMMIT)->accepts(&here, value))
 			checks->unmet |= PG_BIT(PG_NEED_ROLE_COMMIT);
 		if (here.ip_count > 0 && strcmp(name, "port") == 0 && strtoul(value, NULL, 0) != port)
-			checks->unmet |= PG_BIT(PG_NEED_SAME_PORT);
-		pg_check_setting(checks, &here, name, value);
+			facts->checks.unmet |= PG_BIT(PG_NEED_SAME_PORT);
+		pg_note_setting(facts, &here, name, value);
 	}
+	checks->unmet |= found.running.checks.unmet | found.next.checks.unmet;
+	checks->absent |= found.running.checks.absent | found.next.checks.absent;
 	checks->is_known = true;
+	if (ret)
+		*ret = found;
 	return true;
 }
 

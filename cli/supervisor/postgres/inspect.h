@@ -7,6 +7,7 @@
 #include "proto/service/definition.h"
 #include "proto/service/postgres/prerequisites.h"
 #include "proto/service/postgres/profile.h"
+#include "proto/service/postgres/restart.h"
 
 /* For pg_query_remote(). The result is "t" if the user may run pg_rewind. */
 #define PG_REWIND_QUERY "select bool_and(has_function_privilege(f, 'execute')) from " PG_REWIND_TABLE " f"
@@ -23,10 +24,18 @@
 /* The result points into `d` and `ips`. */
 struct pg_site pg_describe_site(const struct definition *d, struct pg_virtual_ip ips[DEFINITION_RESOURCES_MAX]);
 
+/* What a restart would change. */
+struct pg_inspection {
+	struct pg_setting_facts running, next;
+	char error_at[PG_STATUS_ERROR_AT_SIZE];
+};
+
 /* Opens a new session, and adds what it finds to `checks`: in the running server, in the files that the next reload or
  * restart applies, and in the settings of roles and databases. Returns false with the server's error if it could not
- * read them. A refused login is then in `checks`; a server that is full or stops leaves them unchanged. */
-bool pg_inspect_server(struct pg_server *s, const struct pg_site *site, struct pg_checks *checks);
+ * read them. A refused login is then in `checks`; a server that is full or stops leaves them unchanged.
+ * `ret` may be NULL. */
+bool pg_inspect_server(
+	struct pg_server *s, const struct pg_site *site, struct pg_checks *checks, struct pg_inspection *ret);
 bool pg_has_checksums(struct pg_server *s);
 /* True outside Debian's layout. */
 bool pg_starts_manually(struct pg_server *s);

@@ -77,7 +77,25 @@ static bool check_collations(struct pg_server *s, const char *database, struct p
 	return true;
 }
 
-static bool scan_database(struct pg_server *s, const char *database, bool skips_collations, struct pg_inventory *own)
+/* Reading the table, or pg_relation_size(), would wait for the lock of a bulk load. */
+static bool find_unlogged_tables(struct pg_server *s, struct pg_inventory *own)
+{
+	static const char sql[] =
+		"select current_database() || '.' || oid::regclass from pg_class where case when relkind = 'r' and "
+		"relpersistence = 'u' and not pg_is_in_recovery() "
+		"then (pg_stat_file(pg_relation_filepath(oid), true)).size > 0 end order by 1 limit 20";
+
+	if (!pg_query(s, sql, PG_QUERY_MS))
+		return false;
+	if (s->output.len == 0)
+		return true;
+	for (char *rest = (char *)buf_cstr(&s->output); rest;)
+		pg_note_unlogged(own, strsep(&rest, "\n"));
+	return true;
+}
+
+/* `accepted` is the value of PG_ACCEPT_SETTING. */
+static bool scan_database(struct pg_server *s, const char *database, const char *accepted, struct pg_inventory *own)
 {
 	if (!pg_connect_to_database(s, database)) {
 		if (s->refusal == PG_REFUSAL_LOCALE)
@@ -92,29 +110,33 @@ static bool scan_database(struct pg_server *s, const char *database, bool skips_
 		if (row[0] && row[1])
 			pg_inventory_add(own, (enum pg_item)row[0], row + 2, row[1] == '1');
 	}
-	return skips_collations || check_collations(s, database, own);
+	if (!pg_is_listed(accepted, PG_UNLOGGED) && !find_unlogged_tables(s, own))
+		return false;
+	return pg_is_listed(accepted, PG_COLLATION) || check_collations(s, database, own);
 }
 
 bool pg_take_inventory(struct pg_server *s, struct pg_inventory *own)
 {
-	bool is_accepted;
-	char *rows;
+	char *accepted, *rows;
 
 	if (!pg_connect_to_database(s, "postgres") || !pg_query(s, PG_ACCEPTED_SQL, PG_QUERY_MS))
 		return false;
-	is_accepted = pg_is_listed(buf_cstr(&s->output), PG_COLLATION);
-	if (!pg_query(s, databases_sql, PG_QUERY_MS))
+	accepted = xstrdup(buf_cstr(&s->output));
+	if (!pg_query(s, databases_sql, PG_QUERY_MS)) {
+		free(accepted);
 		return false;
+	}
 	rows = xstrdup(buf_cstr(&s->output));
 	for (char *rest = rows; rest && s->refusal != PG_REFUSAL_FULL; own->database_count++) {
 		struct buf name = BUF_INIT;
 
 		if (text_unhex(&name, bytes_str(strsep(&rest, "\n"))) ||
-			!scan_database(s, buf_cstr(&name), is_accepted, own))
+			!scan_database(s, buf_cstr(&name), accepted, own))
 			own->is_incomplete = true;
 		buf_deinit(&name);
 	}
 	free(rows);
+	free(accepted);
 	own->reported.is_known = true;
 	return s->refusal != PG_REFUSAL_FULL;
 }

@@ -15,6 +15,8 @@
  *   force-record   the digest of the record that `force` has seen
  *   setup          locked for as long as `setup` runs
  *   adopt          locked for as long as `adopt` runs
+ *   loaded         the time of the last reload, and a digest of the files that it has read (reload.h)
+ *   start-test     with upgrade-test, the directories of pg_rehearse_start()
  *   rewinding      pg_control as it was before pg_rewind; own_files.h saves the configuration beside it
  *   rewound        pg_rewind has succeeded, so everything that it wrote is on disk
  *   unarchived     the first segment that this copy has left for the next primary to archive

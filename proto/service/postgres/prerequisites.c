@@ -119,6 +119,15 @@ static bool listens_on_network(const struct pg_site *site, const char *list)
 	return false;
 }
 
+bool pg_is_loopback_only(const char *list)
+{
+	for (struct bytes entry = take_entry(&list); entry.len; entry = take_entry(&list))
+		if (!bytes_eq(entry, bytes_str("localhost")) && !bytes_eq(entry, bytes_str("::1")) &&
+			!bytes_starts(entry, bytes_str("127.")))
+			return false;
+	return true;
+}
+
 /* PostgreSQL opens its sockets when it starts, which is before the address arrives. */
 static bool listens_on(const struct pg_virtual_ip *ip, const char *list)
 {
@@ -285,6 +294,22 @@ static const struct pg_prerequisite table[PG_NEEDS] = {
 		"an unused physical replication slot keeps more than 64 MB of WAL",
 		"find it in the view pg_replication_slots, and run: SELECT pg_drop_replication_slot('NAME');",
 		.may_be_intended = true},
+	[PG_NEED_LOGGED] = {.effect = PG_EFFECT_WARNING,
+		"unlogged tables have rows, which are lost in every move or failover",
+		"find them with \\dt+ in psql, and run: ALTER TABLE NAME SET LOGGED; or accept the loss: "
+		"ALTER DATABASE postgres SET " PG_ACCEPT_SETTING " = '" PG_UNLOGGED "';",
+		.may_be_intended = true},
+	[PG_NEED_OWN_LIMITS] = {.effect = PG_EFFECT_NO_MOVE,
+		"a restart as the primary would lower max_connections or a similar limit, which is too low in the files",
+		"copy these values to postgresql.conf, and reload: SELECT name || ' = ' || setting FROM pg_settings "
+		"WHERE source = 'command line' AND name ~ '^max_'; to lower a limit, restart the primary first",
+		.may_be_intended = true},
+	[PG_NEED_START] = {.effect = PG_EFFECT_WARNING,
+		"a library, certificate or key cannot be loaded, so PostgreSQL could not restart",
+		"correct shared_preload_libraries or the TLS file that the supervisor's log names, and reload"},
+	[PG_NEED_STANDBY_LIMITS] = {.effect = PG_EFFECT_WARNING,
+		"a restart would raise max_connections or a similar limit above that of a standby",
+		"raise it on the standbys and restart them; then restart the primary"},
 };
 
 const struct pg_prerequisite *pg_prerequisite(enum pg_need need)

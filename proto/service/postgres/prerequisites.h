@@ -57,8 +57,14 @@ enum pg_need {
 	PG_NEED_COLLATIONS,
 	PG_NEED_PASSWORD,
 	PG_NEED_NO_OLD_SLOT,
+	PG_NEED_LOGGED,
+	PG_NEED_OWN_LIMITS,
+	PG_NEED_START,
+	PG_NEED_STANDBY_LIMITS,
 	PG_NEEDS,
 };
+
+#define PG_CHECKED_MS 7000 /* a report shows a changed file after this time: 5 s between checks, and two ticks */
 
 #define PG_BIT(need) (UINT64_C(1) << (need))
 
@@ -117,6 +123,8 @@ struct pg_checks {
 
 /* Notes a value that a setting has or will have, in any spelling that PostgreSQL accepts. */
 void pg_check_setting(struct pg_checks *c, const struct pg_site *site, const char *name, const char *value);
+/* For a value of listen_addresses. */
+bool pg_is_loopback_only(const char *list);
 /* Returns the prerequisites that a standby does not meet because it differs from the primary. */
 uint64_t pg_compare_checks(const struct pg_checks *standby, const struct pg_checks *primary);
 /* Returns those of `unmet` that have at least this effect. */

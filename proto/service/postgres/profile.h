@@ -13,6 +13,7 @@
 
 #define PG_ACCEPT_SETTING "p2pos.may_differ" /* a list of further names that may differ */
 #define PG_COLLATION      "collation"        /* the name in that list for the version of a collation */
+#define PG_UNLOGGED       "unlogged"         /* and for the rows of unlogged tables */
 #define PG_ITEM_NAME_SIZE 160                /* a longer name is cut */
 
 enum pg_scope {

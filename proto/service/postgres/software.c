@@ -67,6 +67,11 @@ void pg_note_collation(struct pg_inventory *own, const char *database)
 	append_name(own->reported.collations, sizeof(own->reported.collations), database);
 }
 
+void pg_note_unlogged(struct pg_inventory *own, const char *table)
+{
+	append_name(own->unlogged, sizeof(own->unlogged), table);
+}
+
 static bool is_subset(const char *part, const char *whole, enum pg_item kind)
 {
 	for (const char *at = strchr(part, (int)kind); at; at = strchr(at + 1, (int)kind)) {
@@ -100,6 +105,8 @@ uint64_t pg_inventory_check(const struct pg_inventory *own, const struct pg_soft
 		unmet |= PG_BIT(PG_NEED_SAME_SETTINGS);
 	if (own->reported.collations[0])
 		unmet |= PG_BIT(PG_NEED_COLLATIONS);
+	if (own->unlogged[0])
+		unmet |= PG_BIT(PG_NEED_LOGGED);
 	return unmet;
 }
 

@@ -31,6 +31,7 @@ struct pg_software {
 struct pg_inventory {
 	struct pg_software reported;
 	char provided[PG_PROVIDED_MAX * PG_TAG_LEN + 1]; /* also has the tags that no database needs */
+	char unlogged[128]; /* the first unlogged tables that are not empty, unless their loss is accepted */
 	uint32_t database_count;
 	uint32_t compared_with; /* the digest of the profile that the differences refer to; or 0 */
 	bool is_incomplete;
@@ -38,6 +39,7 @@ struct pg_inventory {
 
 void pg_inventory_add(struct pg_inventory *own, enum pg_item kind, const char *name, bool is_needed);
 void pg_note_collation(struct pg_inventory *own, const char *database);
+void pg_note_unlogged(struct pg_inventory *own, const char *table);
 /* Does `other` need a library or a setting that this copy does not provide? */
 bool pg_inventory_lacks(const struct pg_inventory *own, const struct pg_software *other, enum pg_item kind);
 /* Returns the unmet prerequisites. On the primary itself, `primary` is not known. */

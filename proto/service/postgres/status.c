@@ -18,6 +18,8 @@
 #define PROFILE_KEY     " pro="
 #define DIFFERENCES_KEY " diff="
 #define COLLATIONS_KEY  " coll="
+#define REGRESSIONS_KEY " regr="
+#define ERROR_AT_KEY    " err="
 
 const char *const pg_status_settings[PG_STATUS_SETTINGS] = {"max_connections", "max_worker_processes",
 	"max_wal_senders", "max_prepared_transactions", "max_locks_per_transaction"};
@@ -132,6 +134,12 @@ void pg_status_encode(const struct pg_status *s, char to[PG_STATUS_SIZE])
 	if (s->checks.is_known || s->checks.unmet)
 		(void)buf_printf(&line, CHECKS_KEY "%d,%" PRIu64 ",%" PRIu64 ",%" PRIu32 ",%" PRIu32,
 			s->checks.is_known, s->checks.unmet, s->checks.absent, s->checks.rules, s->checks.slots);
+	if (s->misses_virtual_ip)
+		(void)buf_put_str(&line, " vip=0");
+	if (s->regressions)
+		(void)buf_printf(&line, REGRESSIONS_KEY "%" PRIu64, s->regressions);
+	if (s->error_at[0])
+		(void)buf_printf(&line, ERROR_AT_KEY "%s", s->error_at);
 	if (s->mode.is_known)
 		(void)buf_printf(&line, MODE_KEY "%" PRIu32 ",%d,%d,%" PRIu32 ",%" PRIu32 ",%d,%d", s->mode.quorum,
 			s->mode.async_fallback, s->mode.no_sync, s->mode.recorded_quorum, s->mode.recorded_count,
@@ -247,6 +255,7 @@ bool pg_status_decode(const char *text, struct pg_status *ret)
 		!read_numbers(text, " p=", UINT32_MAX, &bits, 1) ||
 		!read_numbers(text, " port=", UINT16_MAX, &port, 1) ||
 		!read_numbers(text, PROFILE_KEY, UINT32_MAX, &profile, 1) ||
+		!read_numbers(text, REGRESSIONS_KEY, LAG_MAX, &s.regressions, 1) ||
 		!read_numbers(text, " set=", UINT32_MAX, settings, PG_STATUS_SETTINGS))
 		return false;
 	if (!read_checks(text, &s.checks) || !read_mode(text, &s.mode))
@@ -256,6 +265,8 @@ bool pg_status_decode(const char *text, struct pg_status *ret)
 	s.is_synchronous = sync;
 	s.has_local_slots = strstr(text, " local=1") != NULL;
 	s.syncs_slots = strstr(text, " slots=1") != NULL;
+	s.misses_virtual_ip = strstr(text, " vip=0") != NULL;
+	(void)read_word(text, ERROR_AT_KEY, s.error_at, sizeof(s.error_at));
 	for (unsigned i = 0; i < PG_PROBLEM_COUNT; i++)
 		s.has_problem[i] = bits >> i & 1;
 	for (size_t i = 0; i < PG_STATUS_SETTINGS; i++)
@@ -323,8 +334,12 @@ static json_t *describe_problem(const struct pg_status *s, const struct pg_statu
 	return object;
 }
 
-static const char *find_names(const struct pg_software *s, enum pg_need need)
+static const char *find_names(const struct pg_status *status, enum pg_need need)
 {
+	const struct pg_software *s = &status->software;
+
+	if (need == PG_NEED_VALID_FILES)
+		return status->error_at;
 	if (need == PG_NEED_SAME_SETTINGS)
 		return s->differences;
 	if (need == PG_NEED_COLLATIONS)
@@ -336,7 +351,7 @@ static void add_prerequisites(json_t *list, const struct pg_status *s)
 {
 	for (enum pg_need need = 0; need < PG_NEEDS; need++) {
 		const struct pg_prerequisite *p = pg_prerequisite(need);
-		const char *names = find_names(&s->software, need);
+		const char *names = find_names(s, need);
 
 		if (s->checks.unmet & PG_BIT(need))
 			json_array_append_new(list,

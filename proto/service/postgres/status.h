@@ -18,12 +18,14 @@
 #include "proto/service/postgres/software.h"
 
 #define PG_STATUS_KEY    "postgres"
-#define PG_STATUS_SIZE   704   /* of the longest line, with the NUL */
+#define PG_STATUS_SIZE   816   /* of the longest line, with the NUL */
+#define PG_STATUS_LOSS   64    /* of those bytes are for `loss` */
 #define PG_STATUS_LAG_MS 10000 /* a new lag waits this long after the previous report */
 /* For the primary to report a new failover slot, and for the standbys to report that they lack it. */
 #define PG_STATUS_SLOTS_MS 2000
 
 #define PG_STATUS_UNREACHABLE_MAX 8 /* further nodes are not reported, and count as reachable */
+#define PG_STATUS_ERROR_AT_SIZE   48 /* a longer file name loses its beginning */
 #define PG_STATUS_TAG_LEN         6 /* the line names a node by this many characters from the end of its peer id */
 
 enum pg_status_role {
@@ -84,7 +86,10 @@ struct pg_status {
 	bool is_synchronous;  /* a standby may acknowledge commits; a primary waits for that */
 	bool has_local_slots; /* the primary has logical slots that the next one will lack */
 	bool syncs_slots;     /* the standbys of this primary copy its failover slots */
+	bool misses_virtual_ip; /* the running server does not listen on it, and nothing else in the service could */
 	struct pg_checks checks;
+	uint64_t regressions;                   /* pg_find_regressions() */
+	char error_at[PG_STATUS_ERROR_AT_SIZE]; /* FILE:LINE of an error in the configuration; may be empty */
 	struct pg_software software;
 	struct pg_mode mode;
 	bool has_problem[PG_PROBLEM_COUNT];

@@ -167,7 +167,7 @@ class Copies(unittest.TestCase):
     @with_stack
     def test_a_rewind_succeeds_once_verify_passes(self):
         a, b = self.make_site("recovery_target_timeline = current\n")
-        a.query("create unlogged table cache ()")
+        a.query("create unlogged table cache as select 1")
         answer = verify(a)
         self.assertEqual((answer.code, "unlogged" in answer.err), (0, True), answer.err)
         a.query(re.findall("ALTER TABLE.*", answer.err)[0].replace("NAME", "cache"))

@@ -125,6 +125,8 @@ class Habits(GuideCase):
         primary.wait(f"openssl s_client -starttls postgres -connect {VIP}:5432 </dev/null | openssl x509 -noout -serial | "
                      "grep -x serial=02")
         primary.wait("! p2posctl --json service show db | grep not_reloaded")
+        primary.do(f"chmod 644 {self.CONF}/2.key && p2posctl service restart db 2>&1 | grep 'cannot be loaded' && "
+                   f"chmod 600 {self.CONF}/2.key && systemctl reload postgresql")
 
     def check_rotation(self, primary: Container) -> None:
         """Debian's file for logrotate has copytruncate."""

@@ -66,7 +66,7 @@ class Changes(PostgresCase):
                           "full_page_writes = no", "wal_level = minimal", "max_wal_senders = 1", "hot_standby = false",
                           "listen_addresses = localhost")
         self.repair(b, "synchronous_commit", "status_interval", "full_page_writes", "minimal", "max_wal_senders",
-                    "hot_standby", "does not listen")
+                    "hot_standby", "does not listen", "could not restart")
 
         path = a.dir / "postgresql.conf"
         path.write_text(a.settings.replace("wal_keep_size", "# wal_keep_size"))
@@ -82,7 +82,7 @@ class Changes(PostgresCase):
         (a.dir / "pg_hba.conf").chmod(0o600)
         self.wait_unmet(a)
         prepend_rule(a, "no rule")
-        self.wait_unmet(a, "has an error")
+        self.wait_unmet(a, "could not restart: pg_hba.conf:1")
         prepend_rule(a, "")
 
         a.change_settings("full_page_writes = off")
@@ -183,6 +183,15 @@ class Changes(PostgresCase):
         self.assertIn(f"{b.dir}/link", b.node.ctl(*fix.replace("DATADIR", str(b.dir)).split()[3:], check=False).err)
         mark_followed(fix)
         self.assert_no_move(a, b, "does not cover the virtual IP")
+        for setting, cause in ("listen_addresses = localhost", "does not listen"), ("port = 1", "port is not"):
+            a.change_settings(setting)
+            wait_until("it is reported", lambda cause=cause: cause in str(self.site.read_candidate(a)), pause=0.2)
+            with self.assertRaisesRegex(Failed, f"with the changed configuration, .*{cause}"):
+                a.node.rpc("service.restart", service="db")
+            self.assertNotEqual(self.site.read_view(a)["level"], "critical")
+            a.query(f"alter system reset {setting.split()[0]}")
+        a.change_settings()
+        self.wait_unmet(a)
         a.stop_service(signal.SIGTERM)
         self.site.wait_state(c, "running")
         wait_until("it follows", lambda: self.site.read_candidate(b)["postgres"]["timeline"] == 3, pause=0.2)
@@ -191,6 +200,9 @@ class Changes(PostgresCase):
         c.start_service(*LONG_TERM, "--address", address)
         self.wait_unmet(c, "port is not")
         self.site.wait_settled(b, [c])
+        self.wait_level("critical")
+        self.assertEqual(c.node.ctl("status", "--check", check=False).code, 2)
+        wait_until("it is an outage", lambda: self.site.read_view(c)["outage"], pause=0.2)
         self.move(b, c)
 
     @timed

@@ -61,7 +61,7 @@ static bool await_server(const struct pg_server *s)
 static bool check_server(struct setup *u)
 {
 	struct pg_checks checks = {0};
-	bool ok = !await_server(u->server) || pg_inspect_server(u->server, &u->site, &checks);
+	bool ok = !await_server(u->server) || pg_inspect_server(u->server, &u->site, &checks, NULL);
 
 	pg_disconnect(u->server);
 	if (checks.unmet & PG_BIT(PG_NEED_LOGIN))

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "cli/supervisor/postgres/admin/command.h"
 #include "cli/supervisor/postgres/admin/login.h"
@@ -30,8 +31,9 @@ struct verifier {
 	unsigned count, obstacles;
 	struct pg_site site;
 	struct pg_checks checks;
+	struct pg_inventory inventory;
 	struct login *planned; /* may be NULL */
-	bool is_setup, is_unreadable, can_set_up;
+	bool is_setup, must_keep_rows, is_unreadable, can_set_up;
 };
 
 __attribute__((format(printf, 3, 4))) static void add_problem(
@@ -105,13 +107,12 @@ static void check_stopped_server(struct verifier *v)
 static void verify_settings(struct verifier *v)
 {
 	struct pg_server *s = &v->server;
-	struct pg_inventory inventory = {0};
 
-	if (pg_find_postmaster(s).accepts_connections && !pg_inspect_server(s, &v->site, &v->checks))
+	if (pg_find_postmaster(s).accepts_connections && !pg_inspect_server(s, &v->site, &v->checks, NULL))
 		report_need(v, PG_NEED_LOGIN, s->error);
 	if (!v->checks.is_known)
 		check_stopped_server(v);
-	else if (pg_take_inventory(s, &inventory) && inventory.reported.collations[0])
+	else if (pg_take_inventory(s, &v->inventory) && v->inventory.reported.collations[0])
 		v->checks.unmet |= PG_BIT(PG_NEED_COLLATIONS);
 	pg_disconnect(s); /* the scan has ended in another database */
 	if (!v->is_setup && !pg_starts_manually(s))
@@ -158,28 +159,51 @@ static void verify_files(struct verifier *v)
 			pg_quote_path(pg_path_in(s->datadir, "pg_wal/" IN_PLACE_TOP).text).text);
 }
 
-/* Only an unlogged relation has an init fork. Unlike a query, this covers every database and a stopped server. */
-static bool has_init_fork(const char *dir)
+/* Only an unlogged relation has an init fork, and only that of a table is empty. */
+static bool is_filled_unlogged_table(const FTSENT *e)
 {
-	FTS *tree = fts_open((char *[]){(char *)dir, NULL}, FTS_LOGICAL | FTS_NOCHDIR, NULL);
+	struct pg_path rows;
+	struct stat st;
+
+	if (e->fts_info != FTS_F || e->fts_statp->st_size > 0 || fnmatch("[0-9]*_init", e->fts_name, 0) != 0)
+		return false;
+	(void)snprintf(rows.text, sizeof(rows.text), "%.*s", (int)(e->fts_pathlen - strlen("_init")), e->fts_path);
+	return stat(rows.text, &st) == 0 && st.st_size > 0;
+}
+
+/* Unlike a query, this covers a stopped server, and a database that refuses connections. */
+static bool has_unlogged_rows(const char *datadir)
+{
+	struct pg_path base = pg_path_in(datadir, "base"), others = pg_path_in(datadir, "pg_tblspc");
+	FTS *tree = fts_open((char *[]){base.text, others.text, NULL}, FTS_LOGICAL | FTS_NOCHDIR, NULL);
 	bool is_found = false;
 
 	for (FTSENT *e; tree && !is_found && (e = fts_read(tree));)
-		is_found = fnmatch("[0-9]*_init", e->fts_name, 0) == 0;
+		is_found = is_filled_unlogged_table(e);
 	if (tree)
 		(void)fts_close(tree);
 	return is_found;
 }
 
-static void warn_of_unlogged_tables(struct verifier *v)
+/* The service promotes its first primary to a new timeline, and PostgreSQL ends every recovery by emptying them. */
+static void verify_unlogged_tables(struct verifier *v)
 {
-	const char *datadir = v->server.datadir;
+	const char *names = v->inventory.unlogged;
+	struct pg_server *s = &v->server;
+	char problem[sizeof(v->inventory.unlogged) + 96];
 
-	if (pg_has_file(datadir, "standby.signal")) /* the primary of a service has it too */
+	if (pg_has_file(s->datadir, "standby.signal")) /* the primary of a service has it too */
 		return;
-	if (has_init_fork(pg_path_in(datadir, "base").text) || has_init_fork(pg_path_in(datadir, "pg_tblspc").text))
-		out_note(v->c, "warning: adding the service empties the unlogged tables, and so does every failover; "
-			       "to keep one: ALTER TABLE NAME SET LOGGED");
+	if (!has_unlogged_rows(s->datadir))
+		return;
+	if (pg_query(s, PG_ACCEPTED_SQL, PG_QUERY_MS) && pg_is_listed(buf_cstr(&s->output), PG_UNLOGGED))
+		return;
+	(void)snprintf(problem, sizeof(problem), "adding the service, a move or a failover empties the unlogged tables%s%s",
+		names[0] ? ": " : "", names);
+	if (v->must_keep_rows)
+		add_problem(v, problem, "accept the loss with --yes, or keep each: ALTER TABLE NAME SET LOGGED");
+	else
+		out_note(v->c, "warning: %s; to keep one: ALTER TABLE NAME SET LOGGED", problem);
 }
 
 /* ---- access ---- */
@@ -368,7 +392,7 @@ static bool run_checks(struct verifier *v, const char *datadir, const struct def
 		verify_access(v->c, v, d);
 	}
 	if (is_open && !v->planned)
-		warn_of_unlogged_tables(v);
+		verify_unlogged_tables(v);
 	pg_server_close(&v->server);
 	if (!is_open || v->is_unreadable)
 		(void)buf_printf(error, "--postgres: %s", v->server.error);
@@ -398,6 +422,7 @@ int postgres_verify(struct cli *c, const char *datadir, const struct definition 
 	int code = CLI_OK;
 
 	v.site.is_new = occasion != POSTGRES_VERIFY;
+	v.must_keep_rows = occasion == POSTGRES_ADD && !c->yes;
 	if (!run_checks(&v, datadir, d, &error)) {
 		if (v.can_set_up)
 			(void)snprintf(hint, sizeof(hint), "prepare this server: p2posctl service postgres setup %s%s",

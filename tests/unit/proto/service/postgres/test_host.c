@@ -25,7 +25,8 @@ static void the_longest_host_fits_a_report_with_the_longest_status(void **state)
 	json_t *report = json_object();
 
 	(void)state;
-	memset(status, 's', PG_STATUS_SIZE - sizeof(struct pg_software)); /* a full report omits that part */
+	/* A full report omits those parts. */
+	memset(status, 's', PG_STATUS_SIZE - sizeof(struct pg_software) - PG_STATUS_LOSS - PG_STATUS_ERROR_AT_SIZE);
 	memset(host, 'h', PG_HOST_SIZE);
 	assert_false(pg_is_host(host));
 	host[PG_HOST_SIZE - 1] = '\0';

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <string.h>
 
+#include "proto/service/postgres/restart.h"
 #include "proto/service/postgres/rules.h"
-#include "proto/service/postgres/status.h"
 #include "tests/lib/p2ptest.h"
 
 static uint64_t check(const struct pg_site *site, const char *name, const char *value)
@@ -62,6 +62,51 @@ static void every_virtual_ip_needs_a_socket(void **state)
 	assert_true(check(&site, "listen_addresses", "192.0.2.100,::"));
 }
 
+static uint64_t change(const struct pg_site *site, const char *name, const char *from, const char *to)
+{
+	struct pg_setting_facts running = {0}, next = {0};
+
+	pg_note_setting(&running, site, name, from);
+	pg_note_setting(&next, site, name, to);
+	return pg_find_regressions(&running, &next);
+}
+
+static void a_restart_may_not_break_what_clients_or_standbys_need(void **state)
+{
+	const struct pg_virtual_ip ip = {"192.0.2.10/24", false};
+	const struct pg_site site = {.copy_count = 2}, with_ip = {.ips = &ip, .ip_count = 1};
+
+	(void)state;
+	assert_int_equal(change(&with_ip, "listen_addresses", "*", "192.0.2.1"), PG_BIT(PG_NEED_VIRTUAL_IP));
+	assert_int_equal(change(&with_ip, "listen_addresses", "192.0.2.1", "192.0.2.2"), 0);
+	assert_int_equal(change(&with_ip, "listen_addresses", "localhost", "*"), 0);
+	assert_int_equal(change(&site, "listen_addresses", "*", "127.0.0.1, ::1"), PG_BIT(PG_NEED_LISTEN));
+	assert_int_equal(change(&site, "listen_addresses", "*", "127.0.0.1, db1"), 0);
+	assert_int_equal(change(&site, "max_wal_senders", "10", "1"), PG_BIT(PG_NEED_SENDERS));
+	assert_int_equal(change(&site, "wal_level", "replica", "minimal"), PG_BIT(PG_NEED_WAL_LEVEL));
+	assert_int_equal(change(&site, "hot_standby", "on", "off"), PG_BIT(PG_NEED_HOT_STANDBY));
+	assert_int_equal(change(&site, "wal_log_hints", "on", "off"), PG_BIT(PG_NEED_HINTS));
+	assert_int_equal(change(&site, "fsync", "on", "off"), 0);
+}
+
+static void a_limit_is_raised_on_the_standbys_first(void **state)
+{
+	const struct pg_setting_facts low = {.limits = {100, 8}}, high = {.limits = {100, 9}};
+	struct pg_status copy = {.role = PG_STATUS_STANDBY, .settings = {100, 8}};
+	char cause[PG_RESTART_TEXT_SIZE];
+
+	(void)state;
+	assert_true(pg_would_exceed_limits(&low, &high, &copy));
+	assert_false(pg_would_exceed_limits(&high, &high, &copy));
+	copy.settings[1] = 9;
+	assert_false(pg_would_exceed_limits(&low, &high, &copy));
+
+	/* After a reboot, the copy is a standby, which may have higher limits. */
+	copy.checks.unmet = PG_BIT(PG_NEED_STANDBY_LIMITS);
+	assert_true(pg_explain_restart_failure(&copy, true, cause));
+	assert_false(pg_explain_restart_failure(&copy, false, cause));
+}
+
 static void a_standby_is_compared_only_with_a_primary_that_reports_its_checks(void **state)
 {
 	const struct pg_checks standby = {true, 0, PG_BIT(PG_NEED_SSL) | PG_BIT(PG_NEED_LOGICAL), 3, 9}, earlier = {0};
@@ -119,6 +164,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(values_are_read_as_postgresql_reads_them),
 		cmocka_unit_test(every_virtual_ip_needs_a_socket),
+		cmocka_unit_test(a_restart_may_not_break_what_clients_or_standbys_need),
+		cmocka_unit_test(a_limit_is_raised_on_the_standbys_first),
 		cmocka_unit_test(a_standby_is_compared_only_with_a_primary_that_reports_its_checks),
 		cmocka_unit_test(each_one_reaches_the_other_nodes_even_if_they_do_not_know_it),
 		cmocka_unit_test(only_the_recorded_quorum_and_standbys_cover_a_commit),
