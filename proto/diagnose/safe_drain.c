@@ -69,26 +69,37 @@ static bool pass_check(struct safe_drain *d, const struct consequences *list)
 	return !blocker;
 }
 
-static bool syncs_slots(const struct service_facts *s)
+static const struct pg_status *find_primary(const struct service_facts *s)
 {
 	for (size_t i = 0; i < s->candidate_count; i++)
-		if (s->candidates[i].has_copy && s->candidates[i].copy.syncs_slots)
-			return true;
-	return false;
+		if (s->candidates[i].is_holder && s->candidates[i].has_copy)
+			return &s->candidates[i].copy;
+	return NULL;
 }
 
-/* A PostgreSQL standby still looks ready just after the creation of a slot that it lacks. */
-static bool pass_slot_reports(struct safe_drain *d, const struct node_facts *f, int64_t now_ms)
+/* The reports of a database lag behind a new failover slot, and behind an error in the primary's configuration. */
+static bool pass_database_reports(struct safe_drain *d, const struct node_facts *f, int64_t now_ms)
 {
-	if (d->slots_known_ms == 0)
-		d->slots_known_ms = now_ms + PG_STATUS_SLOTS_MS;
-	if (now_ms >= d->slots_known_ms)
-		return true;
+	if (!d->has_begun)
+		d->begun_ms = now_ms;
+	d->has_begun = true;
 	for (size_t i = 0; i < f->service_count; i++) {
-		if (!f->services[i].is_holder || !syncs_slots(&f->services[i]))
+		const struct service_facts *s = &f->services[i];
+		const struct pg_status *primary = find_primary(s);
+		const int64_t age_ms = now_ms - d->begun_ms;
+
+		if (!primary)
 			continue;
-		enter_step(d, SAFE_DRAIN_CHECK, "checking the failover slots of service '%s'", f->services[i].name);
-		return false;
+		if (s->is_holder && primary->syncs_slots && age_ms < PG_STATUS_SLOTS_MS) {
+			enter_step(d, SAFE_DRAIN_CHECK, "checking the failover slots of service '%s'", s->name);
+			return false;
+		}
+		if (s->is_standby && s->standby_count == 1 && primary->mode.async_fallback &&
+			age_ms < PG_STATUS_FALLBACK_MS) {
+			enter_step(d, SAFE_DRAIN_CHECK, "checking that service '%s' can commit without a standby",
+				s->name);
+			return false;
+		}
 	}
 	return true;
 }
@@ -248,7 +259,7 @@ static void prepare(struct safe_drain *d, const struct node_facts *f, int64_t no
 	d->wants_restart_lease = false;
 	if (!pass_check(d, &d->accepted))
 		return;
-	if (!pass_slot_reports(d, f, now_ms))
+	if (!pass_database_reports(d, f, now_ms))
 		return;
 	/* The same facts show the lease as held and the check as passed, so no other drain can lie between the two. */
 	if (!pass_restart_lease(d, f))

@@ -53,7 +53,8 @@ struct safe_drain {
 	char reason[SAFE_DRAIN_REASON_SIZE]; /* what it waits for, why it has failed, or why the node is safe to stop */
 	bool wants_restart_lease;
 	bool is_announced;
-	int64_t slots_known_ms; /* from then on, the facts show the failover slots from before the drain; 0: not set */
+	bool has_begun;
+	int64_t begun_ms;             /* when its check first passed */
 	struct consequences accepted; /* those of the last check before the announcement */
 	struct drain_handovers handovers;
 	struct safe_drain_service *services;

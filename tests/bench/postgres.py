@@ -2,7 +2,8 @@
 """PostgreSQL failover on three servers in network namespaces. Needs root.
 
     tests/bench/postgres.py compare [--case CASE]... [--rounds N]   time without commits: p2pos, and Patroni with etcd
-    tests/bench/postgres.py failovers [--count N] [--term TIME]     lost commits and double primaries with --synchronous
+    tests/bench/postgres.py failovers [--count N] [--term TIME]     lost commits and double primaries
+    tests/bench/postgres.py release [--rounds N]                    time without commits when the last standby shuts down
     tests/bench/postgres.py random [--count N] [--seed N]           the same for random faults, actions of a DBA and restores
 
 A client writes to each server over its Unix socket, so it also reaches a primary that is cut off from the network.
@@ -222,6 +223,26 @@ def compare(args: argparse.Namespace) -> None:
             print(f"| {case} | {' | '.join(map(describe_times, results))} |", flush=True)
 
 
+def measure_releases(rounds: int, term: str) -> None:
+    times = []
+    with contextlib.ExitStack() as stack:
+        site = start_site(stack, stack.enter_context(Net(SERVERS)), ("--term", term))
+        primary, standby, witness = site.copies
+        witness.stop_service(signal.SIGTERM)
+        witness.stop_postgres()
+        writers = start_writers(stack, [(primary.base, primary.port)])
+        for _ in range(rounds):
+            site.wait_settled(primary, [standby])
+            time.sleep(1 + random.random())
+            _, began = wait_for_commit(writers, time.monotonic())
+            standby.stop_service(signal.SIGTERM)
+            standby.stop_postgres()
+            wait_for_commit(writers, time.monotonic())
+            times.append(max(done - sent for _, sent, done in writers[0].commits if done >= began))
+            standby.start_service("--term", term)
+    print(f"The longest commit, in {rounds} rounds: {statistics.median(times):.2f} s ({min(times):.2f} to {max(times):.2f})")
+
+
 def run_failovers(count: int, term: str) -> bool:
     options = ("--synchronous", "--term", term)
     with contextlib.ExitStack() as stack:
@@ -261,7 +282,7 @@ def run_failovers(count: int, term: str) -> bool:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("mode", choices=("compare", "failovers", "random"))
+    parser.add_argument("mode", choices=("compare", "failovers", "random", "release"))
     parser.add_argument("--case", action="append", choices=CASES, help="default: all")
     parser.add_argument("--only", choices=CONTENDERS, help="measure one contender; P2POS_BUILD selects the build")
     parser.add_argument("--step", action="append", metavar="NAME", help="draw only this step of `random`")
@@ -277,6 +298,8 @@ def main() -> int:
     is_safe = True
     if args.mode == "compare":
         compare(args)
+    elif args.mode == "release":
+        measure_releases(args.rounds, args.term)
     elif args.mode == "random":
         is_safe = run_random(args.count, args.term, args.seed, args.step, args.logs, args.small_wal)
     else:

@@ -47,7 +47,7 @@ static void observe_cluster(struct pgs_node *n, struct pg_cluster_facts *c, stru
 	PGS_EACH (other, s) {
 		const struct pgs_report *r = &n->view.reports[other - s->nodes];
 
-		c->other_count += other != n && !other->lacks_service;
+		c->other_count += r->is_online;
 		c->is_holder_running |= r->is_online && other == n->view.holder && r->state == REPORT_RUNNING;
 		c->reaches_primary |= r->is_online && other == find_primary(n);
 		c->is_primary_opened |= r->is_online && other == find_primary(n) && r->is_opened;
@@ -147,6 +147,7 @@ static void observe_primary(const struct pgs_node *n, struct pg_facts *f, struct
 			.flushed = other->server.received,
 			.is_streaming = true,
 			.can_acknowledge = pg_set_has(&loaded->standbys, other->name.text),
+			.is_candidate = !other->lacks_service,
 			.can_answer = r->is_online,
 			.is_unconfirmed =
 				r->state != REPORT_STANDBY && (!r->has_lag || r->timeline != n->dir.wal->timeline),

@@ -355,7 +355,7 @@ static void run_faults_and_restores(uint64_t seed)
 {
 	size_t count = 2 + seed % 4;
 	uint32_t quorum = seed % 5 == 0 ? 0 : 1 + (seed % 5 == 1 && count > 2);
-	struct pgs_cluster *s = make_cluster(seed, count, quorum, seed % 5 == 2);
+	struct pgs_cluster *s = make_cluster(seed, count, quorum, seed % 5 >= 2 && seed % 5 < 4);
 
 	s->nodes[count - 1].options.no_promote = pgs_one_in(s, 4);
 	if (pgs_one_in(s, 2))
@@ -553,6 +553,27 @@ static void commits_are_synchronous_as_soon_as_the_record_says_so(void **state)
 	}
 }
 
+/* The lease survives the fault, and the primary dies at any time after it. */
+static void a_short_fault_of_the_primarys_link_does_not_cost_it_its_standby(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS / 4); seed++) {
+		struct pgs_cluster *s = make_cluster(seed, 2, 1, true);
+		int64_t fault_ms = 3000 + pgs_below(s, 3000), until_ms;
+
+		pgs_settle(s);
+		while (pg_is_alone(&s->record) || s->record.standbys.count == 0)
+			pgs_tick(s);
+		s->holder->faults[PGS_NO_NETWORK] = s->now_ms + fault_ms;
+		for (until_ms = s->now_ms + fault_ms + pgs_below(s, PGS_TERM_MS); s->now_ms < until_ms; pgs_tick(s))
+			pgs_require(s, !pg_is_alone(&s->record), "the primary has given up a working standby");
+		pgs_cut_power(s->holder, FOREVER_MS);
+		pgs_run_for(s, FAILOVER_MS);
+		pgs_require(s, pgs_has_primary(s), "the standby has not taken over");
+		pgs_free(s);
+	}
+}
+
 static void an_upgraded_standby_fetches_the_commits_that_it_lacks(void **state)
 {
 	(void)state;
@@ -660,6 +681,7 @@ int main(void)
 		cmocka_unit_test(one_more_fault_does_not_delay_a_failover),
 		cmocka_unit_test(commits_on_a_restored_database_survive_a_failover),
 		cmocka_unit_test(commits_are_synchronous_as_soon_as_the_record_says_so),
+		cmocka_unit_test(a_short_fault_of_the_primarys_link_does_not_cost_it_its_standby),
 		cmocka_unit_test(a_primary_that_stops_before_any_standby_follows_is_replaced_unless_it_has_a_commit),
 		cmocka_unit_test(an_unreachable_standby_wins_only_with_more_wal),
 		cmocka_unit_test(a_copy_that_returns_late_streams_or_asks_for_a_rebuild),

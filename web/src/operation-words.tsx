@@ -40,7 +40,7 @@ export const operationsEn = {
 		title: 'PostgreSQL copies', role: 'Role', timeline: 'Timeline', lag: 'Lag', synchronous: 'synchronous', asynchronous: 'asynchronous',
 		roles: { primary: 'primary', standby: 'standby', stopped: 'stopped', unavailable: 'unavailable', rebuilding: 'being rebuilt' } as Record<string, string>,
 		problems: {
-			commits_blocked: 'Commits are blocked: too few synchronous standbys are streaming.',
+			commits_blocked: 'Commits are blocked: too few synchronous standbys confirm them.',
 			disk_low: 'The disk is almost full.',
 			archive_failing: 'WAL archiving is failing.',
 			start_stalled: 'The start makes no progress.',
@@ -276,7 +276,7 @@ export const operationsZh: typeof operationsEn = {
 		title: 'PostgreSQL 副本', role: '角色', timeline: '时间线', lag: '延迟', synchronous: '同步', asynchronous: '异步',
 		roles: { primary: '主库', standby: '备库', stopped: '已停止', unavailable: '不可用', rebuilding: '正在重建' },
 		problems: {
-			commits_blocked: '提交被阻塞：正在复制的同步备库不足。',
+			commits_blocked: '提交被阻塞：确认提交的同步备库不足。',
 			disk_low: '磁盘即将写满。',
 			archive_failing: 'WAL 归档持续失败。',
 			start_stalled: '启动没有进展。',

@@ -17,7 +17,11 @@
 #include "cli/ui/out.h"
 #include "cli/ui/roles.h"
 #include "proto/lease/wire.h"
+#include "proto/service/postgres/status.h"
 #include "proto/view/operation.h"
+#include "proto/view/service.h"
+
+#define CONFIRM_MS 500 /* between the two checks; the members batch their metadata for 200 ms */
 
 /* The range of --hold, which becomes the term of the lease. */
 #define HOLD_MIN_MS 5000
@@ -153,6 +157,45 @@ static int hold_restart_lease(struct cli *c, const char *hold, bool *ret_is_held
 	return 0;
 }
 
+static bool is_last_standby_with_fallback(const struct view_service *service)
+{
+	struct pg_status primary;
+	bool is_standby = false;
+
+	if (!service->holder || !pg_status_decode(view_find_detail(service->holder, PG_STATUS_KEY), &primary))
+		return false;
+	view_each_candidate (service, x) {
+		if (x->state == REPORT_STANDBY && !x->is_self)
+			return false;
+		is_standby |= x->state == REPORT_STANDBY;
+	}
+	return is_standby && primary.mode.async_fallback;
+}
+
+static bool relies_on_fallback(struct cli *c)
+{
+	json_t *reply = reply_try(c, "service.list", NULL);
+	struct view_services services = {0};
+	struct view_error error;
+	bool must_wait = false;
+
+	if (reply && view_decode_service_list(reply, &services, &error) == 0)
+		for (size_t i = 0; i < services.count; i++)
+			must_wait |= is_last_standby_with_fallback(&services.at[i]);
+	view_services_deinit(&services);
+	json_decref(reply);
+	return must_wait;
+}
+
+/* Bad news takes a moment: that a voter which has just started cannot vote, or that an edit of its configuration keeps
+ * a primary from committing alone. */
+static void await_reports(struct cli *c)
+{
+	const bool stops_databases = strcmp(c->argv[0], "upgrade") != 0;
+
+	cli_pause_ms(stops_databases && relies_on_fallback(c) ? PG_STATUS_FALLBACK_MS : CONFIRM_MS);
+}
+
 static int check_restart(struct cli *c)
 {
 	const char *hold = cli_value(c, "hold");
@@ -169,6 +212,11 @@ static int check_restart(struct cli *c)
 		return show_refusal(c, "p2posd would not start again as this member: the credential p2pos.node-key is "
 				       "gone; copy it back from /run/credentials/p2posd.service");
 	code = ask_daemon(c, &check);
+	if (!code && is_safe(check)) {
+		await_reports(c);
+		json_decref(check);
+		code = ask_daemon(c, &check);
+	}
 	if (code)
 		return code;
 	if (is_safe(check) && describe_restart_holder(c, reason, sizeof(reason))) {

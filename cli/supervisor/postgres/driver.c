@@ -306,7 +306,8 @@ static void take_turn(struct driver *d)
 			pg_maintain_addresses(&d->node, d->machine.state, &d->monitor.status);
 	}
 	close_file(&lock);
-	pg_await_close(&d->node.server, d->fd, (int)step.wait_ms);
+	pg_await_close(&d->node.server, d->fd, d->observer.sender_fd, (int)step.wait_ms);
+	close_file(&d->observer.sender_fd);
 }
 
 void driver_run(void *opts, int fd)

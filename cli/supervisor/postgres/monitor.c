@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/postgres/monitor.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -10,7 +11,6 @@
 #include "cli/ui/journal.h"
 #include "proto/service/postgres/summary.h"
 
-#define BLOCKED_TICKS 3 /* every failover blocks commits for a moment */
 #define PROVOKE_MS    2000
 #define QUIET_MS      1000 /* after a failover, the checks leave the CPU to the first commits */
 
@@ -119,32 +119,45 @@ static void note_slots(struct pg_monitor *m, const struct pg_server *s, bool ok)
 	m->has_slot_error = !ok;
 }
 
-/* A standby that has lost power stays in pg_stat_replication for a minute, so waiting commits count too. */
-static void describe_primary(struct pg_monitor *m, struct pg_node *n)
+/* Whatever a commit waits for, the client feels the same. The last one to begin is the most likely to last. */
+static bool has_waiting_commit(struct pg_monitor *m, struct pg_server *s)
 {
-	enum { IS_SYNCHRONOUS, ACKNOWLEDGED, WAITING, LOGICAL, FAILOVER, COLUMNS };
-	struct pg_server *s = &n->server;
-	uint64_t row[COLUMNS];
-	bool is_blocked;
-	char sql[768];
+	enum { NEWEST, LASTS, COLUMNS };
+	uint64_t *earlier = &m->waiters[m->waiter_count % PG_BLOCKED_TICKS], row[COLUMNS] = {0};
+	char sql[512];
 
 	(void)snprintf(sql, sizeof(sql),
-		"select (current_setting('synchronous_standby_names') <> '')::int, coalesce((select flush_lsn - '0/0' "
-		"from pg_stat_replication where sync_priority > 0 and state = 'streaming' order by 1 desc nulls last "
-		"offset %u limit 1), 0), (select count(*) from pg_stat_get_activity(null) where wait_event = "
-		"'SyncRep'), "
+		"with w as (select " PG_HASH("concat_ws(' ', pid, backend_xid, query_start)") " id, query_start "
+		"from pg_stat_get_activity(null) where wait_event = 'SyncRep') "
+		"select coalesce((select id from w order by query_start desc limit 1), 0), count(*) from w "
+		"where id = %" PRIu64,
+		*earlier);
+	if (!pg_query(s, sql, PG_QUERY_MS) || !pg_parse_numbers(s, buf_cstr(&s->output), row, COLUMNS))
+		return false;
+	*earlier = row[NEWEST];
+	m->waiter_count++;
+	return row[LASTS] > 0;
+}
+
+static void describe_primary(struct pg_monitor *m, struct pg_node *n)
+{
+	static const char sql[] =
+		"select (current_setting('synchronous_standby_names') <> '')::int, (select count(*) "
+		"from pg_stat_replication where sync_priority > 0 and state = 'streaming' and flush_lsn is not null), "
 		"count(*), count(*) filter (where to_jsonb(s) ->> 'failover' = 'true') "
-		"from pg_replication_slots s where slot_type = 'logical' and not temporary",
-		n->options.quorum ? n->options.quorum - 1 : 0);
+		"from pg_replication_slots s where slot_type = 'logical' and not temporary";
+	enum { IS_SYNCHRONOUS, STANDBYS, LOGICAL, FAILOVER, COLUMNS };
+	uint64_t row[COLUMNS], needed = n->options.quorum ? n->options.quorum : 1;
+	struct pg_server *s = &n->server;
+
 	if (!pg_query(s, sql, PG_QUERY_MS) || !pg_parse_numbers(s, buf_cstr(&s->output), row, COLUMNS))
 		return;
-	is_blocked =
-		row[IS_SYNCHRONOUS] && (!row[ACKNOWLEDGED] || (row[WAITING] && row[ACKNOWLEDGED] == m->acknowledged));
-	m->blocked_ticks = is_blocked ? m->blocked_ticks + 1 : 0;
-	m->acknowledged = row[ACKNOWLEDGED];
+	/* An idle database has no commit that could show it. */
+	m->blocked_ticks = row[IS_SYNCHRONOUS] && row[STANDBYS] < needed ? m->blocked_ticks + 1 : 0;
 	m->status.is_synchronous = row[IS_SYNCHRONOUS] && !m->status.has_problem[PG_PROBLEM_ALONE];
 	m->status.has_local_slots = row[LOGICAL] > (n->last && n->last->has_slots ? row[FAILOVER] : 0);
-	m->status.has_problem[PG_PROBLEM_COMMITS_BLOCKED] = m->blocked_ticks >= BLOCKED_TICKS;
+	m->status.has_problem[PG_PROBLEM_COMMITS_BLOCKED] =
+		has_waiting_commit(m, s) || m->blocked_ticks >= PG_BLOCKED_TICKS;
 }
 
 /* After a reload, PostgreSQL releases waiting commits only on a standby's next reply, which may be ten seconds away.

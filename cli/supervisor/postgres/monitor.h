@@ -7,6 +7,8 @@
 #include "cli/supervisor/postgres/postmaster.h"
 #include "proto/service/postgres/progress.h"
 
+#define PG_BLOCKED_TICKS 3 /* every failover blocks commits for a moment */
+
 struct pg_monitor {
 	struct pg_status status;
 	struct pg_checker checker;
@@ -14,8 +16,8 @@ struct pg_monitor {
 	/* Private. */
 	struct pg_access access;
 	int64_t due_ms, quiet_until_ms, provoke_until_ms;
-	uint64_t acknowledged; /* by the standbys, at the last tick */
-	unsigned blocked_ticks;
+	uint64_t waiters[PG_BLOCKED_TICKS]; /* a ring: a commit that waited at each of the last ticks, or 0 */
+	unsigned waiter_count, blocked_ticks;
 	bool has_slot_error, is_disk_low;
 	struct pg_progress archive;
 	int64_t archive_due_ms;

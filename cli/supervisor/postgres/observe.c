@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "cli/supervisor/postgres/access.h"
@@ -35,11 +36,16 @@ static bool is_running(const struct view_candidate *candidate)
 	return candidate->is_online && candidate->state == REPORT_RUNNING;
 }
 
+static bool runs_service(const struct view_candidate *candidate)
+{
+	return candidate->is_online && candidate->state != REPORT_STOPPED;
+}
+
 static bool is_opened_primary(const struct pg_record *r, const struct view_candidate *candidate)
 {
 	if (!r || strcmp(pg_name_of_peer(candidate->peer_id).text, r->primary.text) != 0)
 		return false;
-	if (!candidate->is_online || candidate->state == REPORT_STOPPED)
+	if (!runs_service(candidate))
 		return false;
 	return read_status(candidate).has_problem[PG_PROBLEM_OPENED];
 }
@@ -53,7 +59,7 @@ static void read_candidate(struct pg_observer *o, const struct view_candidate *c
 		c->holds_lease = candidate->is_holder;
 		return;
 	}
-	c->other_count++;
+	c->other_count += runs_service(candidate);
 	if (candidate->is_holder)
 		c->is_holder_running = is_running(candidate);
 	c->is_primary_opened |= is_opened_primary(c->record, candidate);
@@ -132,7 +138,7 @@ static void observe_disk(struct pg_node *n, const struct pg_machine *m, struct p
 		d->has_shut_down = false;
 }
 
-/* ---- a standby ---- */
+/* ---- an open server ---- */
 
 /* After a syntax error or an unknown name, a reload applies nothing. */
 static bool read_configuration(struct pg_observer *o, struct pg_server *s)
@@ -147,6 +153,8 @@ static bool read_configuration(struct pg_observer *o, struct pg_server *s)
 	const char *error, *lacks_override;
 	char *rest;
 
+	if (cli_clock_ms() < o->settings_at)
+		return true;
 	if (!pg_query(s, sql, PG_QUERY_MS))
 		return false;
 	rest = (char *)buf_cstr(&s->output);
@@ -161,6 +169,8 @@ static bool read_configuration(struct pg_observer *o, struct pg_server *s)
 	o->settings_at = cli_clock_ms() + PG_TICK_MS;
 	return true;
 }
+
+/* ---- a standby ---- */
 
 /* A primary that was restarted by hand may not have written any WAL yet, so the position does not reveal it. */
 static bool streams_from_primary(struct pg_server *s)
@@ -180,7 +190,7 @@ static bool observe_standby(struct pg_observer *o, struct pg_node *n, struct pg_
 {
 	struct pg_recovery *r = &f->server.recovery;
 
-	if (cli_clock_ms() >= o->settings_at && !read_configuration(o, &n->server))
+	if (!read_configuration(o, &n->server))
 		return false;
 	r->reload_error = o->reload_error.text[0] ? o->reload_error.text : NULL;
 	r->has_archive = o->restore_command.len > 0;
@@ -208,21 +218,33 @@ static bool is_starting(const struct view_candidate *candidate)
 	return status.role == PG_STATUS_UNAVAILABLE && status.has_lag;
 }
 
-static bool parse_sender(const struct pg_node *n, char *row, struct pg_sender *ret)
+/* Commits wait only once the last standby has left, so the end of any one sender is early enough to look again. */
+static void watch_sender(struct pg_observer *o, const char *pid)
 {
-	const char *name = strsep(&row, "|"), *flags = strsep(&row, "|"), *sent = strsep(&row, "|");
+	if (o->sender_fd < 0)
+		o->sender_fd = (int)syscall(SYS_pidfd_open, (pid_t)strtol(pid, NULL, 10), 0);
+}
+
+static bool parse_sender(struct pg_observer *o, const struct pg_node *n, char *row, struct pg_sender *ret)
+{
+	const char *name = strsep(&row, "|"), *pid = strsep(&row, "|"), *flags = strsep(&row, "|");
+	const char *sent = strsep(&row, "|");
 
 	*ret = (struct pg_sender){0};
 	if (!row || strlen(flags) != 2 || !text_copy(ret->name.text, PG_NAME_SIZE, bytes_str(name)))
 		return false;
 	ret->is_streaming = flags[0] == '1';
 	ret->can_acknowledge = flags[1] == '1';
+	if (ret->can_acknowledge)
+		watch_sender(o, pid);
 	view_each_candidate (&n->view, candidate) {
 		if (strcmp(pg_name_of_peer(candidate->peer_id).text, name) != 0)
 			continue;
-		ret->can_answer = candidate->is_online && candidate->state != REPORT_STOPPED;
+		ret->is_candidate = true;
+		ret->can_answer = runs_service(candidate);
 		ret->is_unconfirmed = !is_confirmed(&n->record, candidate);
 		ret->is_starting = is_starting(candidate);
+		ret->ignores_reloads = read_status(candidate).ignores_reloads;
 	}
 	return pg_lsn_parse(sent, &ret->sent) && pg_lsn_parse(row, &ret->flushed);
 }
@@ -231,7 +253,7 @@ static bool observe_senders(struct pg_observer *o, struct pg_node *n, const stru
 {
 	/* The parts of a UNION ALL run in order, so the position is read after the rows. */
 	static const char sql[] =
-		"select current_setting('" PG_SYNC_SETTING "') union all (select concat_ws('|', application_name, "
+		"select current_setting('" PG_SYNC_SETTING "') union all (select concat_ws('|', application_name, pid, "
 		"concat((state = 'streaming')::int, (sync_priority > 0)::int), coalesce(sent_lsn, '0/0'), "
 		"coalesce(flush_lsn, '0/0')) from pg_stat_replication where application_name ~ '^" PG_NAME_PREFIX
 		"[a-z0-9_]+$' order by sync_priority desc) union all select pg_current_wal_flush_lsn()::text";
@@ -240,8 +262,9 @@ static bool observe_senders(struct pg_observer *o, struct pg_node *n, const stru
 	const char *loaded;
 	char *rest;
 
-	if (!pg_query(&n->server, sql, PG_QUERY_MS))
+	if (!read_configuration(o, &n->server) || !pg_query(&n->server, sql, PG_QUERY_MS))
 		return false;
+	f->server.ignores_reloads = o->reload_error.text[0] != '\0';
 	rest = (char *)buf_cstr(&n->server.output);
 	pg_sync_print(&wanted, &m->sync, m->record.quorum);
 	loaded = strsep(&rest, "\n");
@@ -252,7 +275,7 @@ static bool observe_senders(struct pg_observer *o, struct pg_node *n, const stru
 	while (rest && strchr(rest, '\n')) {
 		char *row = strsep(&rest, "\n");
 
-		seen->count += seen->count < PG_SENDERS_MAX && parse_sender(n, row, &o->senders[seen->count]);
+		seen->count += seen->count < PG_SENDERS_MAX && parse_sender(o, n, row, &o->senders[seen->count]);
 	}
 	return (rest && pg_lsn_parse(rest, &seen->flushed)) ||
 	       pg_fail(&n->server, "cannot understand pg_stat_replication");

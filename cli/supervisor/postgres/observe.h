@@ -12,6 +12,7 @@
 struct pg_observer {
 	struct pg_postmaster postmaster; /* that the facts describe */
 	struct buf restore_command;      /* the operator's */
+	int sender_fd; /* becomes readable when a synchronous standby disconnects; the caller closes it; -1: none */
 
 	/* Private. */
 	struct pg_answer *answers;
@@ -23,7 +24,7 @@ struct pg_observer {
 	int disks[PG_DISKS]; /* of a primary: unnamed files beside the WAL and the data; -1: none */
 };
 
-#define PG_OBSERVER_INIT ((struct pg_observer){.disks = {-1, -1}})
+#define PG_OBSERVER_INIT ((struct pg_observer){.sender_fd = -1, .disks = {-1, -1}})
 
 /* Needs `token` in the facts. */
 void pg_observe_cluster(struct pg_observer *o, struct pg_node *n, const struct pg_machine *m, struct pg_facts *f);

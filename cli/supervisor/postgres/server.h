@@ -172,8 +172,8 @@ bool pg_ping(struct pg_server *s);
 /* Requests a checkpoint on a second connection, unless it has done so. Returns true once, when that has completed. */
 bool pg_poll_checkpoint(struct pg_server *s);
 void pg_forget_checkpoint(struct pg_server *s);
-/* Pauses until the server closes the connection, `fd` is readable or the time is over. */
-void pg_await_close(const struct pg_server *s, int fd, int timeout_ms);
+/* Pauses until the server closes the connection, one of the files is readable or the time is over. */
+void pg_await_close(const struct pg_server *s, int fd, int other_fd, int timeout_ms);
 void pg_disconnect(struct pg_server *s);
 
 /* ---- settings.c ---- */

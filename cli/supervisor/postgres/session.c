@@ -208,11 +208,11 @@ static bool await_input(const PGconn *conn, int timeout_ms)
 	return poll(&(struct pollfd){conn ? pq.PQsocket(conn) : -1, POLLIN, 0}, 1, timeout_ms) > 0;
 }
 
-void pg_await_close(const struct pg_server *s, int fd, int timeout_ms)
+void pg_await_close(const struct pg_server *s, int fd, int other_fd, int timeout_ms)
 {
-	struct pollfd fds[] = {{fd, POLLIN, 0}, {s->session ? pq.PQsocket(s->session) : -1, POLLIN, 0}};
+	struct pollfd fds[] = {{fd, POLLIN, 0}, {other_fd, POLLIN, 0}, {s->session ? pq.PQsocket(s->session) : -1, POLLIN, 0}};
 
-	(void)poll(fds, 2, timeout_ms);
+	(void)poll(fds, 3, timeout_ms);
 }
 
 /* ---- queries ---- */

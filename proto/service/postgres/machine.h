@@ -85,7 +85,7 @@ struct pg_cluster_facts {
 	bool is_holder_running;          /* another node does, is online and reports no failure */
 	bool reaches_primary;            /* the recorded primary is another node, and online */
 	bool is_primary_opened;          /* it also reports PG_PROBLEM_OPENED */
-	uint32_t other_count;            /* of the other candidates, online or not */
+	uint32_t other_count;            /* of the other candidates that are online and run the service */
 	uint32_t used_timeline;          /* the highest that another copy reports */
 	const char *access_error;        /* another copy cannot replicate from this one; or NULL */
 	const struct pg_answer *answers; /* to `token` */
@@ -171,6 +171,7 @@ struct pg_server_facts {
 	bool has_standbys; /* it has loaded the setting of the last PG_SET_STANDBYS */
 	struct pg_observation senders;
 	bool is_uncovered; /* likewise: pg_sync_is_covered() is false for the loaded setting */
+	bool ignores_reloads; /* likewise: its configuration has an error */
 };
 
 /* Pointers are borrowed for the call. The cluster is observed first, then the disk, then the server. */
@@ -279,6 +280,8 @@ enum pg_checkpoint { PG_CHECKPOINT_NONE, PG_CHECKPOINT_DUE, PG_CHECKPOINT_RUNNIN
 /* Private: what it remembers from PREPARING to STOPPING. */
 struct pg_tenure {
 	int64_t began_ms, sync_ms;
+	size_t sender_count; /* at the last pg_sync_step() */
+	int64_t store_ms;    /* since when the primary has tried to store `record`; 0: it does not */
 	bool has_previous;
 	struct pg_record previous;
 	uint64_t done;            /* a bit for each action that has succeeded */
@@ -337,6 +340,8 @@ const char *pg_state_name(enum pg_state state);
 bool pg_machine_has_lease(const struct pg_machine *m);
 /* Is there a recorded primary that the copy should follow now? */
 bool pg_has_upstream(const struct pg_facts *f);
+/* Could this copy, as the primary, stop waiting for its last standby? */
+bool pg_can_fall_back(const struct pg_machine *m, const struct pg_facts *f);
 /* Has the standby kept exiting for --start-timeout? Each attempt replays WAL, which looks like progress. */
 bool pg_is_crash_looping(const struct pg_machine *m);
 

@@ -6,7 +6,8 @@
 
 #define SETTLE_MS 300 /* before a restart: for pg_ctl to return, and for the backends of a crashed server to exit */
 
-#define SEAL_RETRY_MS 10000
+#define SEAL_RETRY_MS  10000
+#define EXCUSED_MS_MAX 20000
 
 static bool has_own_directory(const struct pg_machine *m, const struct pg_facts *f)
 {
@@ -53,6 +54,44 @@ static void finish_checkpoint(struct pg_machine *m, enum pg_outcome outcome)
 		t->enforcement = PG_ENFORCED;
 }
 
+/* It takes a write to the data directory, a reload, and a session that shows when the standby is back. */
+bool pg_can_fall_back(const struct pg_machine *m, const struct pg_facts *f)
+{
+	if (f->server.ignores_reloads)
+		return false;
+	if (f->server.runs == PG_RUNS_FULL)
+		return false;
+	if (f->disk.is_full)
+		return false;
+	return m->options.async_fallback;
+}
+
+/* A store takes as long as the primary is cut off from the quorum, and so perhaps from its standbys. TCP doubles the
+ * time between its attempts, so their connections can stay silent for as long again. */
+static void excuse_standbys(struct pg_machine *m)
+{
+	int64_t ms = 2 * (m->now_ms - m->tenure.store_ms);
+	int64_t until_ms = m->now_ms + (ms < EXCUSED_MS_MAX ? ms : EXCUSED_MS_MAX);
+
+	if (until_ms > m->sync.excused_ms)
+		m->sync.excused_ms = until_ms;
+	m->tenure.store_ms = 0;
+}
+
+static int64_t plan_next_update(const struct pg_machine *m, const struct pg_facts *f)
+{
+	int64_t due_ms = pg_sync_find_deadline(&m->sync, &f->server.senders);
+	bool is_blocked = m->sync.active.count < m->record.quorum && !m->sync.is_waived;
+
+	if (m->tenure.must_set_standbys && f->server.has_standbys)
+		return m->now_ms + PG_POLL_MS;
+	if (is_blocked && m->now_ms - m->entered_ms < PG_URGENT_MS)
+		return m->now_ms + PG_POLL_MS;
+	if (due_ms > m->now_ms && due_ms - m->now_ms < PG_TICK_MS)
+		return due_ms;
+	return m->now_ms + PG_TICK_MS;
+}
+
 /* Returns the reason for the log. */
 static const char *update_record(struct pg_machine *m, const struct pg_facts *f)
 {
@@ -60,17 +99,20 @@ static const char *update_record(struct pg_machine *m, const struct pg_facts *f)
 	const struct pg_record before = m->record;
 	const struct pg_sync old = m->sync;
 	struct pg_tenure *t = &m->tenure;
-	bool is_urgent;
 
 	track_enforcement(m, f);
 	/* Rule 5: the primary stays in the record for as long as it may commit alone. */
 	if (t->enforcement != PG_ENFORCED)
 		o.has_setting = false;
 	o.now_ms = m->now_ms;
-	o.may_be_alone = m->options.async_fallback;
-	if (m->record.is_new && f->cluster.other_count < m->record.quorum)
+	o.may_be_alone = pg_can_fall_back(m, f);
+	if (m->sync.active.count == 0 && f->cluster.other_count < m->record.quorum)
 		m->sync.alone_at_ms = m->now_ms; /* no wait could bring enough standbys */
 	pg_sync_step(&m->sync, &m->record, &o, m->options.max_lag);
+	t->sender_count = o.count;
+	/* The store shows whether the fault is the primary's own. */
+	if (o.may_be_alone && pg_sync_has_suspect(&m->sync, m->now_ms))
+		t->is_stored = false;
 	m->record.port = f->server.port; /* a restart may have changed it */
 	if (m->record.position != before.position || m->record.port != before.port)
 		t->is_stored = false;
@@ -80,10 +122,7 @@ static const char *update_record(struct pg_machine *m, const struct pg_facts *f)
 		t->must_set_standbys = true;
 	if (m->sync.is_waived != old.is_waived || !is_same_set(&m->sync.active, &old.active))
 		t->must_set_standbys = true;
-	is_urgent = m->sync.active.count < m->record.quorum && m->now_ms - m->entered_ms < PG_URGENT_MS;
-	t->sync_ms = m->now_ms + (is_urgent && !m->sync.is_waived ? PG_POLL_MS : PG_TICK_MS);
-	if (t->must_set_standbys && f->server.has_standbys)
-		t->sync_ms = m->now_ms + PG_POLL_MS;
+	t->sync_ms = plan_next_update(m, f);
 	if (pg_is_alone(&before) == pg_is_alone(&m->record))
 		return "";
 	if (pg_is_alone(&before))
@@ -106,8 +145,12 @@ static struct pg_step maintain_standbys(struct pg_machine *m, const struct pg_fa
 		return pg_wait(m->retry_ms - m->now_ms, "");
 	if (!f->cluster.has_view)
 		return pg_wait(PG_TICK_MS, f->error.text);
+	if (f->server.senders.count != t->sender_count)
+		t->sync_ms = m->now_ms;
 	if (t->is_stored && !t->must_set_standbys && m->now_ms >= t->sync_ms)
 		reason = update_record(m, f);
+	if (!t->is_stored && t->store_ms == 0)
+		t->store_ms = m->now_ms;
 	if (!t->is_stored)
 		return pg_act(PG_STORE, "%s", reason);
 	if (t->must_set_standbys)
@@ -142,6 +185,8 @@ static struct pg_step restart_server(struct pg_machine *m, const struct pg_facts
 	if (m->now_ms < m->tenure.restart_ms)
 		return pg_wait(m->tenure.restart_ms - m->now_ms, "");
 	m->tenure.restart_ms = 0;
+	m->sync.has_streamed = false;
+	m->sync.alone_at_ms = 0;
 	if (!has_own_directory(m, f))
 		return pg_give_up(m, "the data directory was replaced while it was the primary");
 	if (f->copy.timeline != m->record.timeline || f->disk.is_backup)
@@ -199,6 +244,8 @@ struct pg_step pg_step_primary(struct pg_machine *m, const struct pg_facts *f)
 
 void pg_finish_primary(struct pg_machine *m, enum pg_outcome outcome, const char *error)
 {
+	if (m->action == PG_STORE && outcome == PG_DONE)
+		excuse_standbys(m);
 	if (m->action == PG_SET_STANDBYS)
 		m->tenure.must_set_standbys = false; /* the next observation shows whether it has worked */
 	if (m->action == PG_BEGIN_CHECKPOINT || m->action == PG_POLL_CHECKPOINT)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* readiness.c: whether a copy without the lease can take over. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "proto/service/postgres/prerequisites.h"
 #include "proto/service/postgres/steps.h"
@@ -70,6 +71,20 @@ static bool is_fit_for_failover(const struct pg_facts *f, struct pg_reason *ret_
 	return pg_refuse(ret_why, "%s", pg_describe_unmet(unfit));
 }
 
+/* The rules name only the fact. What the operator can do depends on whether that primary still runs. */
+static bool refuse_after_lone_commits(const struct pg_machine *m, const struct pg_facts *f, struct pg_reason *why)
+{
+	if (strcmp(why->text, PG_WAS_ALONE) != 0)
+		return false;
+	if (!f->cluster.is_holder_running)
+		return pg_refuse(why, PG_WAS_ALONE "; bring that primary back, or give up those commits on this "
+						   "server: p2posctl service postgres force DATADIR");
+	if (m->options.no_sync)
+		return pg_refuse(why, "this server has --no-sync, and the primary commits without a standby; to move "
+				      "the service here, add it here again without that option");
+	return pg_refuse(why, "the primary commits without a standby until this copy has caught up");
+}
+
 static bool is_standby_ready(const struct pg_machine *m, const struct pg_facts *f, struct pg_reason *ret_why)
 {
 	const struct pg_recovery *r = &f->server.recovery;
@@ -84,7 +99,7 @@ static bool is_standby_ready(const struct pg_machine *m, const struct pg_facts *
 	if (r->follows_outsider)
 		return pg_refuse(ret_why, PG_RUNS_OUTSIDE);
 	if (!pg_is_ready(f->cluster.record, &f->copy, m->options.max_lag, ret_why))
-		return false;
+		return refuse_after_lone_commits(m, f, ret_why);
 	if (m->options.no_promote && !pg_is_recorded_primary(f->cluster.record, &f->copy))
 		return pg_refuse(ret_why, "this server has --no-promote");
 	if (f->cluster.is_holder_running && f->cluster.record)

@@ -184,8 +184,7 @@ static bool check_standby(
 	if (may_lack_own_commits(r, c))
 		return pg_refuse(ret_why, "this copy has replaced a synchronous standby's, and may lack its commits");
 	if (pg_is_alone(r) && !r->is_stopped)
-		return pg_refuse(
-			ret_why, "the last primary committed without a standby, and this copy has not caught up");
+		return pg_refuse(ret_why, PG_WAS_ALONE);
 	if (!check_lag(lag, max_lag, ret_why))
 		return false;
 	if (c->position < r->fork || c->position < c->fork.position)

@@ -42,6 +42,7 @@
 #define PG_LSN_SIZE     18
 #define PG_SEGMENT_SIZE 25   /* the name of a WAL segment */
 #define PG_ALONE_MS     3000 /* without a standby that makes progress for so long, a primary may commit alone */
+#define PG_CLOSED_MS    100  /* instead, after the standbys have closed their connections */
 #define PG_REASON_SIZE  256
 #define PG_TORN_BYTES   (UINT64_C(1) << 20)      /* more WAL than this is not taken for one incomplete record */
 #define PG_RANK_FORCED  ((INT64_C(1) << 53) - 1) /* the largest number in JSON-RPC, above every position */
@@ -140,6 +141,7 @@ bool pg_refuse(struct pg_reason *ret, const char *fmt, ...) __attribute__((forma
 
 #define PG_HAS_OWN_WRITES "this copy accepted writes outside the service"
 #define PG_IS_FOREIGN     "this copy has another history than the primary"
+#define PG_WAS_ALONE      "the last primary committed without a standby, and this copy has not caught up"
 #define PG_RUNS_OUTSIDE   "the last primary was restarted outside the service; add the service on the current primary"
 
 /* In the following, `r` is NULL if nothing is recorded, and `ret_why` is written if the result is false. */
@@ -200,6 +202,8 @@ struct pg_sender {
 	bool can_answer;      /* its node is online and runs the service */
 	bool is_unconfirmed;  /* its node has not reported yet that the copy has the primary's history */
 	bool is_starting;     /* it accepts no connections yet, so it would abstain from an election */
+	bool ignores_reloads; /* it cannot detach, so it would abstain too */
+	bool is_candidate;    /* its node has the service, but may be offline or without a supervisor */
 };
 
 struct pg_observation {
@@ -223,6 +227,8 @@ struct pg_sync {
 	struct pg_set active; /* the standbys that may acknowledge; a subset of the recorded ones */
 	uint64_t barrier;     /* no other standby has acknowledged a commit beyond this; 0: not known yet */
 	int64_t alone_at_ms;  /* when to stop waiting for a standby; 0: one follows */
+	int64_t excused_ms;   /* but not before then, because the primary itself was cut off */
+	bool has_streamed;    /* a standby has followed since the server started */
 	bool is_waived;       /* commits wait for no standby */
 	struct pg_stall stalls[PG_STANDBYS_MAX];
 	size_t stall_count;
@@ -231,6 +237,11 @@ struct pg_sync {
 /* Updates the record's position and standbys, and the active set. The caller then stores the record, and only after
  * that configures the active set. If storing fails, it must repeat that and not call this function. */
 void pg_sync_step(struct pg_sync *s, struct pg_record *r, const struct pg_observation *o, uint64_t max_lag);
+
+/* After that step: when the primary may commit alone if nothing changes; 0 if a standby works. */
+int64_t pg_sync_find_deadline(const struct pg_sync *s, const struct pg_observation *o);
+/* Does an active standby lack WAL or a connection, but not yet for long enough to be given up? */
+bool pg_sync_has_suspect(const struct pg_sync *s, int64_t now_ms);
 
 /* Appends the value of synchronous_standby_names. With fewer than `quorum` standbys it blocks commits, unless waived.
  */

@@ -43,7 +43,9 @@ const char *pg_problem_fix(enum pg_problem problem)
 {
 	switch (problem) {
 	case PG_PROBLEM_COMMITS_BLOCKED:
-	case PG_PROBLEM_ALONE: return "add the service on the standbys, or start or repair one";
+		return "start or repair a standby; the primary cannot commit alone while its configuration has an "
+		       "error";
+	case PG_PROBLEM_ALONE: return "start or repair a standby, or add the service on one";
 	case PG_PROBLEM_REPLAY_STOPPED:
 		return "raise the setting if PostgreSQL's log names one; then SELECT pg_wal_replay_resume();";
 	case PG_PROBLEM_WAL_MISSING:
@@ -131,6 +133,8 @@ void pg_status_encode(const struct pg_status *s, char to[PG_STATUS_SIZE])
 		(void)buf_printf(&line, " port=%" PRIu32, s->port);
 	if (s->syncs_slots)
 		(void)buf_put_str(&line, " slots=1");
+	if (s->ignores_reloads)
+		(void)buf_put_str(&line, " noreload=1");
 	if (s->checks.is_known || s->checks.unmet)
 		(void)buf_printf(&line, CHECKS_KEY "%d,%" PRIu64 ",%" PRIu64 ",%" PRIu32 ",%" PRIu32,
 			s->checks.is_known, s->checks.unmet, s->checks.absent, s->checks.rules, s->checks.slots);
@@ -265,6 +269,7 @@ bool pg_status_decode(const char *text, struct pg_status *ret)
 	s.is_synchronous = sync;
 	s.has_local_slots = strstr(text, " local=1") != NULL;
 	s.syncs_slots = strstr(text, " slots=1") != NULL;
+	s.ignores_reloads = strstr(text, " noreload=1") != NULL;
 	s.misses_virtual_ip = strstr(text, " vip=0") != NULL;
 	(void)read_word(text, ERROR_AT_KEY, s.error_at, sizeof(s.error_at));
 	for (unsigned i = 0; i < PG_PROBLEM_COUNT; i++)

@@ -23,6 +23,8 @@
 #define PG_STATUS_LAG_MS 10000 /* a new lag waits this long after the previous report */
 /* For the primary to report a new failover slot, and for the standbys to report that they lack it. */
 #define PG_STATUS_SLOTS_MS 2000
+/* For the primary to report that an edit of its configuration has disabled the fallback. */
+#define PG_STATUS_FALLBACK_MS 2500
 
 #define PG_STATUS_UNREACHABLE_MAX 8 /* further nodes are not reported, and count as reachable */
 #define PG_STATUS_ERROR_AT_SIZE   48 /* a longer file name loses its beginning */
@@ -38,7 +40,7 @@ enum pg_status_role {
 
 /* The position is the bit on the wire, so new ones go last. The text follows the name of the node. */
 #define PG_PROBLEMS(X)                                                                                                 \
-	X(COMMITS_BLOCKED, "commits_blocked", "blocks commits: too few synchronous standbys are streaming")            \
+	X(COMMITS_BLOCKED, "commits_blocked", "blocks commits: too few synchronous standbys confirm them")             \
 	X(REPLAY_STOPPED, "replay_stopped", "has stopped replaying WAL")                                               \
 	X(WAL_MISSING, "wal_missing", "can never catch up: the primary has removed WAL that it needs")                 \
 	X(NEEDS_REBUILD, "needs_rebuild", "has a copy that cannot follow the primary")                                 \
@@ -71,7 +73,7 @@ extern const char *const pg_status_settings[PG_STATUS_SETTINGS];
 struct pg_mode {
 	bool is_known;   /* false before the record was read, and for earlier releases */
 	uint32_t quorum; /* this and the next two are the copy's options */
-	bool async_fallback, no_sync;
+	bool async_fallback, no_sync; /* the first only while it would work */
 	uint32_t recorded_quorum, recorded_count; /* W and N of rules.h */
 	bool can_answer;                          /* the copy is one of those N, and would answer an election */
 	bool may_compete;                         /* once the primary is gone, even if it is no ready standby now */
@@ -86,6 +88,7 @@ struct pg_status {
 	bool is_synchronous;  /* a standby may acknowledge commits; a primary waits for that */
 	bool has_local_slots; /* the primary has logical slots that the next one will lack */
 	bool syncs_slots;     /* the standbys of this primary copy its failover slots */
+	bool ignores_reloads; /* the configuration of this standby has an error, so it cannot detach */
 	bool misses_virtual_ip; /* the running server does not listen on it, and nothing else in the service could */
 	struct pg_checks checks;
 	uint64_t regressions;                   /* pg_find_regressions() */

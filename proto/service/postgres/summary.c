@@ -61,7 +61,7 @@ static struct pg_mode describe_mode(const struct pg_machine *machine, const stru
 		return (struct pg_mode){0};
 	return (struct pg_mode){.is_known = true,
 		.quorum = machine->options.quorum,
-		.async_fallback = machine->options.async_fallback,
+		.async_fallback = pg_can_fall_back(machine, f),
 		.no_sync = machine->options.no_sync,
 		.recorded_quorum = r->quorum,
 		.recorded_count = (uint32_t)r->standbys.count,
@@ -86,6 +86,7 @@ void pg_update_status(struct pg_status *status, const struct pg_machine *machine
 	if (role != status->role)
 		*status = (struct pg_status){.role = role};
 	status->mode = describe_mode(machine, f);
+	status->ignores_reloads = role == PG_STATUS_STANDBY && f->server.recovery.reload_error;
 	status->timeline = f->copy.timeline;
 	status->port = f->server.port;
 	has_problem[PG_PROBLEM_NEEDS_REBUILD] = r.defect == PG_DEFECT_HISTORY;

@@ -81,10 +81,13 @@ static bool is_hung(const struct pg_sync *s, const struct pg_sender *x, const st
 static bool is_useful(const struct pg_sync *s, const struct pg_record *r, const struct pg_sender *x,
 	const struct pg_observation *o, uint64_t max_lag)
 {
-	if (!is_following(r, x) || !x->can_answer)
+	if (!is_following(r, x))
 		return false;
+	/* Its database has the commits, whatever has become of its supervisor or p2posd. */
 	if (pg_set_has(&s->active, x->name.text))
-		return true;
+		return x->can_answer || x->is_candidate;
+	if (!x->can_answer)
+		return false;
 	if (x->is_unconfirmed)
 		return false;
 	/* A standby that lags is admitted only while commits would otherwise block. */
@@ -93,8 +96,13 @@ static bool is_useful(const struct pg_sync *s, const struct pg_record *r, const 
 	return x->flushed >= o->flushed || o->flushed - x->flushed <= max_lag;
 }
 
-/* A standby that cannot answer an election would prevent a failover, so it acknowledges only for lack of others. */
-static bool needs_starting_standbys(
+static bool would_abstain(const struct pg_sender *x)
+{
+	return x->is_starting || x->ignores_reloads || !x->can_answer;
+}
+
+/* A standby that cannot answer an election would delay a failover, so it acknowledges only for lack of others. */
+static bool needs_abstaining_standbys(
 	const struct pg_sync *s, const struct pg_record *r, const struct pg_observation *o, uint64_t max_lag)
 {
 	size_t open = 0;
@@ -102,7 +110,7 @@ static bool needs_starting_standbys(
 	for (size_t i = 0; i < o->count; i++) {
 		const struct pg_sender *x = &o->senders[i];
 
-		if (!x->is_starting && is_useful(s, r, x, o, max_lag) && !is_hung(s, x, o))
+		if (!would_abstain(x) && is_useful(s, r, x, o, max_lag) && !is_hung(s, x, o))
 			open++;
 	}
 	return open < r->quorum;
@@ -113,7 +121,7 @@ enum standbys { STANDBYS_NONE, STANDBYS_HUNG, STANDBYS_WORKING };
 static enum standbys choose_active(
 	struct pg_sync *s, struct pg_record *r, const struct pg_observation *o, uint64_t max_lag)
 {
-	bool needs_starting = needs_starting_standbys(s, r, o, max_lag);
+	bool needs_abstaining = needs_abstaining_standbys(s, r, o, max_lag);
 	struct pg_set healthy = {0};
 	size_t hung = 0;
 
@@ -122,7 +130,7 @@ static enum standbys choose_active(
 
 		if (!is_useful(s, r, x, o, max_lag))
 			continue;
-		if (x->is_starting && !needs_starting)
+		if (would_abstain(x) && !needs_abstaining)
 			continue;
 		if (is_hung(s, x, o)) {
 			hung += pg_set_has(&s->active, x->name.text);
@@ -154,6 +162,34 @@ static uint64_t find_position(const struct pg_sync *s, const struct pg_record *r
 	return quorum_position(&s->active, r, o);
 }
 
+/* A standby that shuts down closes its connection. A fault of the network or a power cut leaves that open. */
+static bool have_standbys_left(const struct pg_sync *s, const struct pg_observation *o)
+{
+	for (size_t i = 0; i < o->count; i++)
+		if (pg_set_has(&s->active, o->senders[i].name.text))
+			return false;
+	return s->has_streamed;
+}
+
+int64_t pg_sync_find_deadline(const struct pg_sync *s, const struct pg_observation *o)
+{
+	int64_t due_ms = s->alone_at_ms;
+
+	if (due_ms == 0)
+		return 0;
+	if (have_standbys_left(s, o))
+		due_ms -= PG_ALONE_MS - PG_CLOSED_MS;
+	return due_ms > s->excused_ms ? due_ms : s->excused_ms;
+}
+
+bool pg_sync_has_suspect(const struct pg_sync *s, int64_t now_ms)
+{
+	for (const struct pg_stall *x = s->stalls; x < s->stalls + s->stall_count; x++)
+		if (pg_set_has(&s->active, x->name.text) && now_ms - x->since_ms < PG_ALONE_MS)
+			return true;
+	return s->active.count > 0 && now_ms < s->alone_at_ms;
+}
+
 void pg_sync_step(struct pg_sync *s, struct pg_record *r, const struct pg_observation *o, uint64_t max_lag)
 {
 	uint64_t position = find_position(s, r, o);
@@ -168,6 +204,7 @@ void pg_sync_step(struct pg_sync *s, struct pg_record *r, const struct pg_observ
 	switch (choose_active(s, r, o, max_lag)) {
 	case STANDBYS_WORKING:
 		s->alone_at_ms = 0;
+		s->has_streamed = true;
 		s->is_waived = false;
 		return;
 	case STANDBYS_HUNG: s->alone_at_ms = o->now_ms; break;
@@ -176,7 +213,7 @@ void pg_sync_step(struct pg_sync *s, struct pg_record *r, const struct pg_observ
 			s->alone_at_ms = o->now_ms + PG_ALONE_MS;
 		break;
 	}
-	if ((o->may_be_alone || r->is_new) && o->now_ms >= s->alone_at_ms) {
+	if ((o->may_be_alone || r->is_new) && o->now_ms >= pg_sync_find_deadline(s, o)) {
 		s->active.count = 0;
 		s->barrier = 0;
 		s->is_waived = true;

@@ -9,7 +9,7 @@ from typing import Any
 from lib.advice import Console, find_hint, runs
 from lib.events import read_events
 from lib.leases import wait_voter_set
-from p2pos import P2POSCTL, Cluster, Line, Node, ctl, long_test, wait_until
+from p2pos import P2POSCTL, Cluster, Line, Node, ctl, long_test, timed, wait_until
 
 REMOVE = ("bring the offline voters back; only if they are shut down for good, remove them all at once: "
           "p2posctl member remove ID --force --admin-key @admin.key")
@@ -203,6 +203,25 @@ class Problems(unittest.TestCase):
             with wanting(new):
                 wait_held(new)
             wait_until("the outage has ended", lambda: not outage(wiped) and not outage(new))
+
+    @timed  # the members must learn of the restored voter within the 0.5 s of `can restart`
+    def test_can_restart_does_not_count_a_restored_voter_that_has_just_started(self) -> None:
+        with Cluster(3) as c:
+            asker, old, holder = c.form()
+            wait_voter_set(*c.nodes)
+            old.ctl("node", "backup", c.dir / "backup")
+            old.stop()
+            restored = c.add(port=old.port)
+            ctl("node", "restore", c.dir / "backup", "--data-dir", restored.dir)
+
+            def is_refused_for_its_vote() -> bool:
+                answer = asker.ctl("can", "restart", check=False)
+                self.assertEqual(answer.code, 1, answer.out)
+                return "lease voters" in answer.out
+            with wanting(holder):
+                wait_held(holder)
+                restored.start()
+                wait_until("its vote is missed", is_refused_for_its_vote)
 
     @long_test
     @runs(RESET)

@@ -6,6 +6,7 @@ import re
 import signal
 import time
 
+from lib.advice import Console, runs
 from lib.postgres_case import LONG_TERM, PostgresCase, has_marker, shut_down, with_stack
 from lib.postgres_site import BIN, Copy
 from p2pos import OLDER, P2POSCTL, ROOT, Failed, ctl, long_test, needs_older, run, skip_unless_older_has, wait_until
@@ -112,6 +113,22 @@ class OpenedByHand(PostgresCase):
             self.site.wait_state(standby, "running")
             primary.start_service(*LONG_TERM)
             self.site.wait_settled(standby, [primary])
+
+
+class CommittedAlone(PostgresCase):
+    @runs("; bring that primary back, or give up those commits on this server: p2posctl service postgres force DATADIR")
+    @with_stack
+    def test_a_standby_that_is_refused_names_the_way_out(self):
+        a, b = self.make_site(2)
+        options = (*OPTIONS, "--async-fallback")
+        a.start_service(*options)
+        b.start_service(*options, "--no-sync")
+        self.assert_no_move(a, b, "this server has --no-sync")
+        os.kill(a.find_driver(), signal.SIGSTOP)  # so no clean shutdown is recorded
+        a.stop_service()
+        self.site.wait_state(b, "not_ready", "bring that primary back")
+        Console(b.node).follow(self.site.read_candidate(b)["reason"], words={"DATADIR": b.dir})
+        self.site.wait_state(b, "running")
 
 
 class RolledBack(PostgresCase):

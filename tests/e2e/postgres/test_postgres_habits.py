@@ -37,7 +37,7 @@ class Adding(HabitCase):
         a.query("insert into log values (1)")
         self.wait_problems(a, "alone")
         self.assertFalse(self.site.read_candidate(a)["postgres"]["synchronous"])
-        self.assertIn("fix: add the service on the standbys", a.node.ctl("service", "show", "db").out)
+        self.assertIn("fix: start or repair a standby, or add", a.node.ctl("service", "show", "db").out)
 
         b.start_service(*self.OPTIONS, "--synchronous")
         self.site.wait_settled(a, [b], is_synchronous=True)

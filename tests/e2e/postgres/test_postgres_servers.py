@@ -136,6 +136,14 @@ class Upgrades(PostgresCase):
             (copy.dir / "postgresql.conf").write_text(copy.settings + "shared_buffers = many\n")
             servers.upgrade_like_rpm(copy)
         expect_no_restart()
+        for copy in a, b:
+            wait_until("the error is known", lambda copy=copy: "has an error" in str(self.site.read_candidate(copy)))
+            (copy.dir / "postgresql.conf").write_text(copy.settings + "ssl = on\n")  # there is no key
+        for copy in a, b:
+            wait_until("the key is missed", lambda copy=copy: "cannot be loaded" in str(self.site.read_candidate(copy)))
+        expect_no_restart()
+        for copy in a, b:
+            (copy.dir / "postgresql.conf").write_text(copy.settings + "shared_buffers = many\n")
         rules = (a.dir / "pg_hba.conf").read_text()
         for copy in a, b:
             wait_until("the error is known", lambda copy=copy: "has an error" in str(self.site.read_candidate(copy)))

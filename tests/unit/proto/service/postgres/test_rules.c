@@ -251,7 +251,7 @@ static void a_synchronous_failover_needs_enough_answers(void **state)
 static void a_standby_on_the_old_timeline_never_acknowledges(void **state)
 {
 	struct pg_record r = synchronous;
-	struct pg_sender x = {{"a"}, r.fork, 20000, true, false, true, false, false};
+	struct pg_sender x = {{"a"}, r.fork, 20000, true, false, true, false, false, false, true};
 	struct pg_observation o = {true, &x, 1, .flushed = 9000};
 	struct pg_sync sync = {0};
 	struct buf text = BUF_INIT;
@@ -271,7 +271,8 @@ static void a_standby_is_forgotten_after_the_others_have_its_commits(void **stat
 {
 	struct pg_record r = synchronous;
 	struct pg_sender x[] = {
-		{{"a"}, 9000, 9000, true, true, true, false, false}, {{"b"}, 9000, 9000, true, true, false, false, false}};
+		{{"a"}, 9000, 9000, true, true, true, false, false, false, true},
+		{{"b"}, 9000, 9000, true, true, false, false, false, false, true}};
 	struct pg_observation o = {true, x, 2, .flushed = 9000};
 	struct pg_sync sync = {.active = r.standbys};
 
@@ -301,7 +302,7 @@ static void a_standby_is_forgotten_after_the_others_have_its_commits(void **stat
 static void a_primary_commits_alone_only_while_that_is_recorded(void **state)
 {
 	struct pg_record r = synchronous;
-	struct pg_sender x = {{"a"}, 9000, 9000, true, false, true, false, false};
+	struct pg_sender x = {{"a"}, 9000, 9000, true, false, true, false, false, false, true};
 	struct pg_observation o = {true, &x, 0, 20000, 1, false};
 	struct pg_sync sync = {.active = r.standbys};
 
@@ -331,7 +332,7 @@ static void a_primary_commits_alone_only_while_that_is_recorded(void **state)
 static void a_primary_waits_for_a_hung_standby_until_the_limit(void **state)
 {
 	struct pg_record r = synchronous;
-	struct pg_sender x = {{"a"}, 9000, 9000, true, true, true, false, false};
+	struct pg_sender x = {{"a"}, 9000, 9000, true, true, true, false, false, false, true};
 	struct pg_observation o = {true, &x, 1, 9500, 1, true};
 	struct pg_sync sync = {0};
 
@@ -346,6 +347,60 @@ static void a_primary_waits_for_a_hung_standby_until_the_limit(void **state)
 	o.now_ms++;
 	pg_sync_step(&sync, &r, &o, MAX_LAG);
 	assert_true(sync.is_waived && pg_is_alone(&r));
+}
+
+static const struct pg_sender streaming = {
+	{"a"}, 9000, 9000, .is_streaming = true, .can_acknowledge = true, .is_candidate = true, .can_answer = true};
+
+static void a_standby_without_its_supervisor_is_kept_until_another_can_replace_it(void **state)
+{
+	struct pg_record r = {.primary = {"p"}, .quorum = 1};
+	struct pg_sender x[] = {streaming, streaming};
+	struct pg_observation o = {true, x, 1, 9000, 1, true};
+	struct pg_sync sync = {0};
+
+	(void)state;
+	pg_sync_step(&sync, &r, &o, MAX_LAG);
+	x[0].can_answer = false;
+	for (int i = 0; i < 3; i++, o.now_ms += PG_ALONE_MS)
+		pg_sync_step(&sync, &r, &o, MAX_LAG);
+	assert_true(!sync.is_waived && pg_set_has(&sync.active, "a"));
+	x[1].name.text[0] = 'b';
+	o.count = 2;
+	pg_sync_step(&sync, &r, &o, MAX_LAG);
+	assert_true(sync.active.count == 1 && pg_set_has(&sync.active, "b"));
+	x[1].can_answer = x[1].is_candidate = false; /* `service remove` */
+	for (int i = 0; i < 2; i++, o.now_ms += PG_ALONE_MS)
+		pg_sync_step(&sync, &r, &o, MAX_LAG);
+	assert_true(sync.is_waived);
+}
+
+static int64_t measure_pause(struct pg_sync sync, const struct pg_sender *x, size_t count)
+{
+	struct pg_record r = {.primary = {"p"}, .quorum = 1, .standbys = sync.active};
+	struct pg_observation o = {true, x, count, 9500, 0, true};
+
+	while (!sync.is_waived) {
+		o.now_ms++;
+		pg_sync_step(&sync, &r, &o, MAX_LAG);
+	}
+	return o.now_ms - 1;
+}
+
+static void only_a_standby_that_has_closed_its_connection_is_released_early(void **state)
+{
+	struct pg_sync sync = {.active = {{{"a"}}, 1}, .has_streamed = true};
+	struct pg_sender reconnected = streaming;
+
+	(void)state;
+	reconnected.is_streaming = false;
+	assert_int_equal(measure_pause(sync, NULL, 0), PG_CLOSED_MS);
+	assert_int_equal(measure_pause(sync, &streaming, 1), PG_ALONE_MS);
+	assert_int_equal(measure_pause(sync, &reconnected, 1), PG_ALONE_MS);
+	sync.has_streamed = false; /* the primary has restarted */
+	assert_int_equal(measure_pause(sync, NULL, 0), PG_ALONE_MS);
+	sync.excused_ms = 5001;
+	assert_int_equal(measure_pause(sync, &streaming, 1), 5000);
 }
 
 static void a_record_of_an_earlier_release_keeps_its_meaning(void **state)
@@ -501,7 +556,7 @@ static void keep_record(struct world *w)
 		if (w->is_connected[i])
 			senders[o.count++] = (struct pg_sender){c->name,
 				c->timeline == w->wanted.timeline ? c->position : w->wanted.fork, c->position, true,
-				w->can_acknowledge[i], !happens(w, 6), false, happens(w, 6)};
+				w->can_acknowledge[i], !happens(w, 6), false, happens(w, 6), happens(w, 6), true};
 	}
 	if (!w->must_store)
 		pg_sync_step(&w->sync, &w->wanted, &o, 20);
@@ -686,6 +741,8 @@ int main(void)
 		cmocka_unit_test(a_standby_is_forgotten_after_the_others_have_its_commits),
 		cmocka_unit_test(a_primary_commits_alone_only_while_that_is_recorded),
 		cmocka_unit_test(a_primary_waits_for_a_hung_standby_until_the_limit),
+		cmocka_unit_test(a_standby_without_its_supervisor_is_kept_until_another_can_replace_it),
+		cmocka_unit_test(only_a_standby_that_has_closed_its_connection_is_released_early),
 		cmocka_unit_test(a_record_of_an_earlier_release_keeps_its_meaning),
 		cmocka_unit_test(a_failed_promotion_needs_only_the_wal_that_its_winner_kept),
 		cmocka_unit_test(a_standby_that_fails_after_its_answer_counts_as_silent),
