@@ -80,6 +80,10 @@ static void note_resource(struct run *r, size_t i)
 
 	candidate_set_resource(r->candidate, i, res->state, res->is_ready, res->reason);
 	candidate_set_probing(r->candidate, i, res->is_probing);
+	if (res->is_confirmed)
+		candidate_confirm_resource(r->candidate);
+	if (res->passed_test)
+		candidate_confirm_replication(r->candidate, res->passed_test);
 	if (res->copy)
 		reporter_set_postgres(&r->reporter, res->copy);
 	if (res->has_new_details)
@@ -194,6 +198,8 @@ static void step_parts(struct run *r)
 		result->is_new = false;
 		candidate_finish_rank(
 			r->candidate, result->value, result->is_valid ? NULL : result->error, read_clock());
+		if (result->is_top)
+			candidate_note_top_rank(r->candidate);
 	}
 	if (child_step(&r->rank)) {
 		bool is_valid = child_read_rank(&r->rank, &rank);
@@ -247,6 +253,7 @@ static struct candidate_opts make_options(const struct plan *p)
 	return (struct candidate_opts){.policy = &p->policy,
 		.service = p->name,
 		.has_tiebreaker = p->segment != NULL,
+		.has_live_resource = p->ranker != NULL,
 		.hook = p->definition.on_change,
 		.repeat_hook_ms = p->definition.repeat_hook_ms};
 }
@@ -310,6 +317,9 @@ static void apply_status(struct run *r)
 		share_view(r);
 	}
 	r->has_news = false;
+	if (r->plan.ranker)
+		r->plan.ranker->ops->test_replication(r->plan.ranker, r->status->replication_test,
+			r->status->request ? candidate_find_successor(r->candidate) : "");
 	lease_link_compete(r->link, r->status->competes);
 	if (r->status->policy->state == REPORT_RUNNING && !r->status->request)
 		lease_link_keep(r->link);
@@ -330,6 +340,7 @@ static void perform_action(struct run *r, const struct candidate_action *a)
 		note_resource(r, a->index);
 		break;
 	case CANDIDATE_STOP:
+		r->plan.context.successor = candidate_find_successor(r->candidate);
 		stopper_stop(&r->stopper, a->index, a->disconnect);
 		note_resource(r, a->index);
 		break;

@@ -38,6 +38,7 @@ struct resource_context {
 	int64_t check_interval_ms, check_timeout_ms, start_timeout_ms;
 	bool runs_elsewhere; /* another node holds the service now; the owner keeps this current */
 	bool is_ending;      /* the supervisor was asked to exit; likewise */
+	const char *successor; /* during stop(): the peer id of the next holder; empty or NULL if it is not known */
 	bool is_installed;   /* it comes from a service file, so its units stay bound to it while no supervisor runs */
 	bool is_from_file;   /* an earlier release may have accepted it, so a newer requirement is only a warning */
 	bool has_fencing;    /* --watchdog is given, or --no-fencing waives it */
@@ -96,6 +97,9 @@ struct resource_ops {
 	void (*note_change)(struct resource *r);
 	/* Takes the place of --rank in the election of `token`. A later step sets `rank`, within the check timeout. */
 	void (*rank)(struct resource *r, uint64_t token);
+	/* Comes with `rank`. A later step sets `passed_test` to `test` once that standby has acknowledged new data. An
+	 * empty `peer_id` ends the test, and a repeated call has no effect. It changes only `wakeup`. */
+	void (*test_replication)(struct resource *r, uint64_t test, const char *peer_id);
 	/* The view or this node's state has changed. It changes only `wakeup`. */
 	void (*set_view)(struct resource *r, const struct resource_view *view);
 	/* Clients may have learned of another holder. It changes only `wakeup`. */
@@ -105,6 +109,7 @@ struct resource_ops {
 struct resource_rank {
 	bool is_new; /* the owner clears this */
 	bool is_valid;
+	bool is_top; /* no candidate can have more data */
 	int64_t value;
 	char error[RESOURCE_TEXT_SIZE];
 };
@@ -116,7 +121,7 @@ struct resource {
 	bool is_ready;                   /* it could start here; an address needs carrier, for example */
 	bool is_probing;                 /* it is not ready only because a test has no result yet */
 	char reason[RESOURCE_TEXT_SIZE]; /* why it has FAILED, is STUCK or is not ready */
-	char notice[RESOURCE_TEXT_SIZE]; /* a problem while it is RUNNING that is no reason to move; usually empty */
+	char notice[RESOURCE_TEXT_SIZE]; /* what delays its start, or a problem that is no reason to move */
 	char risk[RESOURCE_TEXT_SIZE];   /* why work could outlast the lease, and the remedy; usually empty */
 	bool is_interrupted;             /* with a notice: it does not serve meanwhile */
 	bool was_restored;               /* after another program had removed it; the owner clears this */
@@ -124,6 +129,8 @@ struct resource {
 	bool lags_deadlines;             /* it could not pass its last deadlines on yet */
 	int fd;                          /* poll it for POLLIN; may be -1, and may change with any call */
 	int64_t wakeup;                  /* INT64_MAX: none */
+	bool is_confirmed;               /* the state was observed after the last note_change() */
+	uint64_t passed_test;            /* see test_replication() */
 	bool must_finish;                /* the supervisor's exit waits for this, unless a second signal arrives */
 	struct resource_rank rank;
 	const struct pg_status *copy; /* for the node's report; may be NULL */

@@ -228,6 +228,13 @@ void policy_finish_rank(struct policy *p, int64_t rank, const char *error, mono_
 	}
 }
 
+/* While the service is stopped, an operator can choose a candidate, which then outranks all others. */
+void policy_note_top_rank(struct policy *p)
+{
+	if (p->has_predecessor)
+		p->top_rank_token = p->status.rank_token;
+}
+
 static bool is_new_restart(const struct policy *p, const struct policy_order *o)
 {
 	if (o->number == p->view.order.number)
@@ -280,6 +287,10 @@ void policy_set_view(struct policy *p, const struct policy_view *v, mono_t now)
 	p->has_view = true;
 	p->is_view_current = true;
 	succession_observe(&p->succession, v, now);
+	if (v->order.is_stopped)
+		p->has_predecessor = false;
+	else if (running)
+		p->has_predecessor = true;
 	if (running || peers_find_by_state(v, REPORT_FAILING))
 		p->has_passed_on = false;
 	if (running || peers_find_by_state(v, REPORT_STARTING))

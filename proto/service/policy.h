@@ -200,6 +200,9 @@ void policy_set_probing(struct policy *p, size_t index, bool is_probing);
 void policy_finish_check(struct policy *p, size_t index, bool passed, const char *reason);
 /* `error` is NULL if `rank` is valid. */
 void policy_finish_rank(struct policy *p, int64_t rank, const char *error, mono_t now);
+/* After that, if no candidate can have more data. The election then waits only POLICY_ELECTION_MS for the other ranks,
+ * unless it follows an operator's stop and start of the service. */
+void policy_note_top_rank(struct policy *p);
 /* The node does not compete before the first view. */
 void policy_set_view(struct policy *p, const struct policy_view *v, mono_t now);
 /* Why the lease cannot be granted to this node, which is drained, for example; NULL if it can. */

@@ -68,6 +68,8 @@ struct policy {
 	char successor[POLICY_ID_SIZE];
 	char stop_reason[POLICY_TEXT_SIZE];
 	unsigned lost_elections;
+	uint64_t top_rank_token; /* of an election that need not wait for slow standbys */
+	bool has_predecessor;    /* another node has run the service since an operator last stopped it */
 
 	struct fault fault; /* the last one */
 	bool failed_in_pause;

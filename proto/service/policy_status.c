@@ -4,6 +4,15 @@
 #include "proto/service/peers.h"
 #include "proto/service/policy_private.h"
 
+/* A database takes the place of the rank command. */
+static bool has_own_rank(const struct policy *p)
+{
+	for (size_t i = 0; i < p->o.resource_count; i++)
+		if (p->o.resources[i].runs_on_standby)
+			return true;
+	return false;
+}
+
 bool policy_is_eligible(const struct policy *p, char ret_reason[POLICY_TEXT_SIZE])
 {
 	if (p->conflict[0]) {
@@ -21,7 +30,8 @@ bool policy_is_eligible(const struct policy *p, char ret_reason[POLICY_TEXT_SIZE
 		return false;
 	}
 	if (!policy_is_due(p, TIMER_RANK_EXCLUDED)) {
-		(void)snprintf(ret_reason, POLICY_TEXT_SIZE, "the rank command failed: %.220s", p->ranking.error);
+		(void)snprintf(ret_reason, POLICY_TEXT_SIZE, "%s: %.200s",
+			has_own_rank(p) ? "it could not answer the election" : "the rank command failed", p->ranking.error);
 		return false;
 	}
 	if (!p->has_view || !group_has_verdicts(&p->group)) {
@@ -179,7 +189,7 @@ void policy_update_status(struct policy *p)
 	switch (policy_get_phase(p)) {
 	case PHASE_WAITING: update_waiting_status(p); break;
 	case PHASE_ELECTING: update_holder_status(p, REPORT_ELECTING, ""); break;
-	case PHASE_STARTING: update_holder_status(p, REPORT_STARTING, ""); break;
+	case PHASE_STARTING: update_holder_status(p, REPORT_STARTING, p->notice); break;
 	case PHASE_RUNNING: update_holder_status(p, REPORT_RUNNING, p->notice); break;
 	case PHASE_FAILING: update_holder_status(p, REPORT_FAILING, p->fault.text); break;
 	case PHASE_RESTARTING:

@@ -64,7 +64,9 @@ static mono_t find_time(const struct policy *p, enum policy_timer timer)
 	case TIMER_LEASE: return p->grant.stop_at;
 	case TIMER_URGENT_STOP: return find_urgent_stop(&p->grant);
 	case TIMER_EXPIRY: return p->is_shutting_down ? p->grant.kill_at : MONO_NEVER;
-	case TIMER_ELECTION: return mono_add_ms(p->phase_since, p->o.rank_timeout_ms + POLICY_ELECTION_MS);
+	case TIMER_ELECTION:
+		return mono_add_ms(p->phase_since,
+			(p->top_rank_token == p->grant.token ? 0 : p->o.rank_timeout_ms) + POLICY_ELECTION_MS);
 	case TIMER_CATCH_UP: return find_catch_up_end(p);
 	case TIMER_START: return mono_add_ms(p->phase_since, p->o.start_timeout_ms);
 	case TIMER_RETRY: return p->retry_until;

@@ -82,6 +82,7 @@ struct pgs_driver {
 	struct pg_record record;              /* as last read */
 	uint64_t record_token;
 	bool has_record;
+	bool has_final_wal; /* when it began the step */
 	struct pg_readiness readiness;
 	struct pg_checks checks;
 	struct pg_status status;

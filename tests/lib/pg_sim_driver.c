@@ -240,6 +240,7 @@ static void choose_step(struct pgs_node *n)
 	d->machine.options = n->options;
 	d->was_chosen = n->is_chosen;
 	d->step = pg_machine_step(&d->machine, &f);
+	d->has_final_wal = pg_has_final_wal(f.cluster.record, &f.copy);
 	d->readiness =
 		pg_machine_has_lease(&d->machine) ? (struct pg_readiness){0} : pg_machine_assess(&d->machine, &f);
 	pg_update_status(&d->status, &d->machine, &f);
@@ -431,6 +432,8 @@ static void answer_election(struct pgs_node *n, const char *error)
 	struct pgs_driver *d = &n->driver;
 
 	candidate_finish_rank(n->candidate, d->step.rank, error, mono_add_ms(MONO_ZERO, n->cluster->now_ms));
+	if (!error && d->has_final_wal)
+		candidate_note_top_rank(n->candidate);
 	d->election = 0;
 	n->rank_ms = 0;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/cmd.h"
+#include "cli/cmd/service/move_target.h"
 #include "cli/cmd/service/postgres_copies.h"
 #include "cli/cmd/service/service_evidence.h"
 #include "cli/cmd/service/service_text.h"
@@ -18,8 +19,6 @@
 #include "proto/base/jsontext.h"
 #include "proto/service/postgres/host.h"
 #include "proto/service/report.h"
-
-#define MOVE_MS 120000 /* default of --timeout for move: a stop, and the default --start-timeout */
 
 static const char *get_string(const json_t *object, const char *key)
 {
@@ -318,10 +317,15 @@ static void print_move(struct cli *c, json_t *r)
 
 int cmd_service_move(struct cli *c)
 {
+	const int64_t until_ms = cli_clock_ms() + (c->timeout_ms ? c->timeout_ms : MOVE_MS);
+	json_t *result;
+	int code;
+
 	postgres_warn_of_move(c, c->argv[0]);
 	if (cli_given(c, "dry-run"))
 		return preview_show(c, "move");
-	return call_service(c, "service.move", MOVE_MS, print_move);
+	code = move_when_ready(c, c->argv[0], c->argc > 1 ? c->argv[1] : NULL, until_ms, &result);
+	return code ? code : out_result(c, result, CLI_OK, print_move);
 }
 
 static void print_pause(struct cli *c, json_t *r)

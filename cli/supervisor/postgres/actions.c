@@ -315,6 +315,22 @@ static bool set_standbys(struct pg_actor *a, const struct pg_facts *f)
 	return pg_write_standbys(a->node, &a->machine->sync);
 }
 
+/* Without a known successor, any standby that could take over will do. */
+static void stop_primary(struct pg_actor *a, const struct pg_facts *f)
+{
+	struct pg_set successors = {0};
+
+	view_each_candidate (&a->node->view, other) {
+		struct pg_name name = pg_name_of_peer(other->peer_id);
+
+		if (a->successor.text[0] ? pg_name_eq(&name, &a->successor) : other->state == REPORT_STANDBY)
+			(void)pg_set_add(&successors, &name);
+	}
+	if (!f->disk.is_full)
+		pg_keep_wal(&a->node->server);
+	postmaster_stop(a->postmaster, &successors);
+}
+
 /* pg_waldump fails unless it has read all WAL up to the shutdown checkpoint. The WAL of an old timeline is usually
  * gone, so that is no error. */
 static enum pg_outcome find_commit(struct pg_server *s, const struct pg_record *r)
@@ -376,11 +392,7 @@ enum pg_outcome pg_carry_out(struct pg_actor *a, const struct pg_step *step, con
 		(void)pg_poll_checkpoint(s);
 		break;
 	case PG_POLL_CHECKPOINT: return pg_poll_checkpoint(s) ? PG_DONE : PG_NO;
-	case PG_STOP_PRIMARY:
-		if (!f->disk.is_full)
-			pg_keep_wal(s);
-		postmaster_stop(a->postmaster);
-		break;
+	case PG_STOP_PRIMARY: stop_primary(a, f); break;
 	case PG_FIND_COMMIT: return find_commit(s, &a->machine->record);
 	case PG_KEEP_STANDBY: return conclude(pg_make_standby(s));
 	case PG_RELEASE:

@@ -12,6 +12,7 @@ struct pg_actor {
 	struct pg_observer *observer;
 	const struct pg_machine *machine;
 	bool has_slots; /* the fact of that name */
+	struct pg_name successor; /* of a primary that stops; empty: unknown */
 
 	/* Private. */
 	bool is_promoting;

@@ -34,11 +34,13 @@ struct driver {
 	bool is_open;     /* the server of `node` */
 	int primary_lock; /* -1: none */
 	bool forwards_reloads;
+	bool is_rebuilding; /* a rebuild ran just before the copy was observed */
 	struct postmaster postmaster;
 	struct pg_observer observer;
 	struct pg_machine machine;
 	struct pg_actor actor;
 	struct pg_monitor monitor;
+	struct pg_successor successor;
 
 	enum pg_state logged_state;
 	struct pg_reason logged_step, logged_wait, logged_error;
@@ -66,6 +68,7 @@ static bool read_orders(struct driver *d)
 		if (len != sizeof(d->order))
 			return len < 0 && errno == EAGAIN;
 		d->machine.options = d->node.options = d->order.options;
+		d->actor.successor = d->order.token ? (struct pg_name){0} : d->order.successor;
 		if (CMSG_FIRSTHDR(&message)) {
 			close_file(&d->next_custodian);
 			memcpy(&d->next_custodian, CMSG_DATA((struct cmsghdr *)control), sizeof(int));
@@ -147,6 +150,7 @@ static int observe(struct driver *d, struct pg_facts *f)
 		f->election = d->order.election;
 	observe_lease(d, f);
 	pg_observe_cluster(&d->observer, &d->node, &d->machine, f);
+	d->is_rebuilding = d->is_open && !f->token && pg_is_locked(&d->node, "rebuild");
 	lock = lock_copy(d, f);
 	if (lock >= 0 || pg_machine_has_lease(&d->machine)) {
 		pg_observe_copy(&d->observer, &d->node, &d->machine, f);
@@ -237,11 +241,13 @@ static void update_report(struct driver *d, const struct pg_facts *f, const stru
 	struct driver_report *r = &d->report;
 
 	r->number = d->order.number;
+	r->passed_test = d->successor.passed;
 	r->valid_until_ms = f->now_ms + 2 * (int64_t)PG_TICK_MS + SILENT_CHECKS * d->order.options.check_timeout_ms;
 	if (may_take_long(step->action))
 		r->valid_until_ms = INT64_MAX;
 	/* An interrupted pg_rewind damages the directory, and an interrupted start ends the standby. */
 	r->must_finish = step->action == PG_REWIND || step->action == PG_START_STANDBY;
+	r->delay = d->machine.state == PG_ELECTING && step->action == PG_WAIT ? step->reason : (struct pg_reason){0};
 	if (pg_machine_has_lease(&d->machine))
 		report_health(d, f);
 	else
@@ -250,6 +256,7 @@ static void update_report(struct driver *d, const struct pg_facts *f, const stru
 		r->ranking = d->order.ranking;
 		r->rank = step->rank;
 		r->has_rank = step->action == PG_ANSWER;
+		r->is_top_rank = r->has_rank && pg_has_final_wal(f->cluster.record, &f->copy);
 		r->rank_error = step->reason;
 	}
 }
@@ -263,6 +270,7 @@ static void send_report(struct driver *d, const struct pg_facts *f, const struct
 			0; /* it may be restarted, and the others would find it unreachable (access.h) */
 	if (step->action == PG_REBUILD || (d->is_open && pg_has_file(d->node.server.statedir, PG_REBUILDING_FILE)))
 		d->report.status = (struct pg_status){.role = PG_STATUS_REBUILDING};
+	d->report.status.is_joining |= d->is_rebuilding || step->action == PG_REBUILD;
 	d->report.task = pg_find_task(&d->machine, f, step->action, &d->report.status);
 	d->report.replayed = f->server.recovery.replayed;
 	(void)send(d->fd, &d->report, sizeof(d->report), MSG_NOSIGNAL | MSG_DONTWAIT);
@@ -292,11 +300,15 @@ static void take_turn(struct driver *d)
 
 	log_once(d, step.action == PG_WAIT ? &d->logged_wait : &d->logged_step, pg_state_name(d->machine.state),
 		step.reason.text);
+	if (pg_test_successor(&d->successor, &d->order.test, &d->node.server, &f) && step.wait_ms > PG_POLL_MS)
+		step.wait_ms = PG_POLL_MS;
 	pg_monitor_note_step(&d->monitor, &d->machine, &f, &step);
 	update_report(d, &f, &step);
 	send_report(d, &f, &step);
 	if (step.action == PG_REBUILD)
 		close_file(&lock);
+	if (step.action == PG_STOP_PRIMARY)
+		(void)read_orders(d); /* for the successor */
 	if (step.action != PG_WAIT) {
 		carry_out(d, &f, &step);
 	} else if (step.wait_ms > 0) {

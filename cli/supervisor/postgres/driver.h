@@ -11,6 +11,7 @@
 #define P2POS_SUPERVISOR_POSTGRES_DRIVER_H
 
 #include "cli/cli.h"
+#include "cli/supervisor/postgres/successor.h"
 #include "proto/service/definition.h"
 #include "proto/service/postgres/progress.h"
 
@@ -21,6 +22,8 @@ struct driver_order {
 	uint64_t run, token;        /* `run` counts the starts of the resource; `token` is 0 after a stop */
 	uint64_t ranking, election; /* `ranking` counts the requests for a rank; `election` is 0 after a timeout */
 	bool is_ending;
+	struct pg_name successor; /* of the last stop; empty: unknown */
+	struct pg_successor_test test;
 };
 
 struct driver_report {
@@ -37,11 +40,13 @@ struct driver_report {
 	uint64_t run;
 	int64_t healthy_until_ms; /* 0 until the copy is the primary */
 	struct pg_reason failure; /* applies after that time, or once the custodian has exited */
+	struct pg_reason delay;   /* what its election waits for; usually empty */
+	uint64_t passed_test;     /* the number of the last `test` that has succeeded */
 	bool is_disk_full;
 	bool has_failed_promotion; /* the failure came after the election, and before the copy has served */
 
 	uint64_t ranking; /* the last one that has a result */
-	bool has_rank;
+	bool has_rank, is_top_rank;
 	int64_t rank;
 	struct pg_reason rank_error;
 };

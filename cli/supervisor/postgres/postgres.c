@@ -126,7 +126,6 @@ static void read_reports(struct postgres *p)
 	}
 }
 
-/* Only one order is unanswered at a time, so a driver that blocks cannot fill the socket. */
 static void send_order(struct postgres *p)
 {
 	const struct definition *d = p->definition;
@@ -134,7 +133,7 @@ static void send_order(struct postgres *p)
 	struct iovec data = {&p->order, sizeof(p->order)};
 	struct msghdr message = {.msg_iov = &data, .msg_iovlen = 1};
 
-	if (!p->has_new_order || p->driver_fd < 0 || p->report.number != p->order.number)
+	if (p->driver_fd < 0)
 		return;
 	if (p->unsent_fd >= 0) {
 		struct cmsghdr *header = (struct cmsghdr *)control;
@@ -174,6 +173,7 @@ static void update_running(struct postgres *p)
 
 	if (report->run != p->order.run || report->healthy_until_ms == 0) {
 		p->r.state = RESOURCE_STARTING;
+		resource_format(p->r.notice, "%s", report->delay.text);
 		return;
 	}
 	if (report->is_disk_full)
@@ -216,6 +216,7 @@ static void update_state(struct postgres *p)
 	p->status = is_silent ? (struct pg_status){.role = PG_STATUS_UNAVAILABLE} : report->status;
 	update_progress(p);
 	r->must_finish = report->must_finish;
+	r->passed_test = report->passed_test;
 	r->state = p->command->state;
 	r->is_ready = true;
 	r->notice[0] = '\0';
@@ -248,6 +249,7 @@ static void update_rank(struct postgres *p)
 		return;
 	if (p->report.ranking == p->order.ranking) {
 		*rank = (struct resource_rank){.is_new = true, .is_valid = p->report.has_rank, .value = p->report.rank};
+		rank->is_top = p->report.is_top_rank;
 		resource_format(rank->error, "%s", p->report.rank_error.text);
 	} else if (is_due(p, p->rank_until_ms)) {
 		*rank = (struct resource_rank){
@@ -273,12 +275,16 @@ static void step_postgres(struct resource *r)
 		start_driver(p);
 	update_state(p);
 	update_rank(p);
-	send_order(p);
+	r->is_confirmed = p->driver_fd >= 0 && !p->has_new_order && p->report.number == p->order.number;
+	/* Apart from a stop, only one order is unanswered, so a driver that blocks cannot fill the socket. */
+	if (p->has_new_order && p->report.number == p->order.number)
+		send_order(p);
 }
 
 static void wake_driver(struct resource *r)
 {
 	((struct postgres *)r)->has_new_order = true;
+	r->is_confirmed = false;
 	r->wakeup = 0;
 }
 
@@ -328,11 +334,15 @@ static void set_postgres_deadlines(struct resource *r, struct process_deadlines 
 static void stop_postgres(struct resource *r)
 {
 	struct postgres *p = (struct postgres *)r;
+	const char *successor = p->context->successor;
 
+	p->order.successor = successor && successor[0] ? pg_name_of_peer(successor) : (struct pg_name){0};
+	p->order.token = 0;
+	if (p->order.successor.text[0])
+		send_order(p); /* before the driver can learn of the stop from the custodian */
 	p->command->ops->stop(p->command);
 	if (p->is_hung)
 		command_limit_stop(p->command, HUNG_STOP_MS * NS_PER_MS);
-	p->order.token = 0;
 	update_state(p);
 	wake_driver(r);
 }
@@ -345,6 +355,19 @@ static void rank_postgres(struct resource *r, uint64_t token)
 	p->order.ranking++;
 	p->order.election = token;
 	p->rank_until_ms = cli_clock_ms() + p->context->check_timeout_ms;
+	wake_driver(r);
+}
+
+static void test_replication(struct resource *r, uint64_t test, const char *peer_id)
+{
+	struct postgres *p = (struct postgres *)r;
+	const uint64_t number = peer_id[0] ? test : 0;
+
+	if (number == p->order.test.number)
+		return;
+	p->order.test.number = number;
+	if (number)
+		p->order.test.name = pg_name_of_peer(peer_id);
 	wake_driver(r);
 }
 
@@ -383,7 +406,8 @@ struct resource *postgres_new(const struct resource_context *context, const stru
 		.step = step_postgres,
 		.free = free_postgres,
 		.note_change = wake_driver,
-		.rank = rank_postgres};
+		.rank = rank_postgres,
+		.test_replication = test_replication};
 	static char *const name[] = {"PostgreSQL", NULL};
 	struct process_opts o = *process;
 	struct postgres *p;

@@ -52,7 +52,7 @@ void postmaster_release(struct postmaster *p)
 	if (p->fd >= 0)
 		close(p->fd);
 	p->fd = -1;
-	buf_reset(&p->subscribers);
+	buf_reset(&p->senders);
 }
 
 /* ---- starting ---- */
@@ -143,39 +143,74 @@ static bool await_exit(struct postmaster *p, int timeout_ms)
 	return true;
 }
 
+/* The shutdown checkpoint waits for these obstacles: logical subscribers, which can no longer answer if they used the
+ * virtual IP, and standbys whose connection is full. Such a standby was not even sent what a successor has flushed. */
+enum sender_kind { SENDER_OBSTACLE, SENDER_SUCCESSOR, SENDER_OTHER };
+
+static void note_senders(struct postmaster *p, const struct pg_set *successors, int timeout_ms)
+{
+	struct pg_server *s = p->server;
+	struct buf sql = BUF_INIT;
+
+	(void)buf_put_str(&sql, "with r as (select *, application_name in (''");
+	for (size_t i = 0; i < successors->count; i++)
+		(void)buf_printf(&sql, ", '%s'", successors->at[i].text);
+	(void)buf_printf(&sql,
+		") is_next from pg_stat_replication where application_name ~ '^" PG_NAME_PREFIX "') "
+		"select pid || ' ' || case when sent_lsn < (select max(flush_lsn) from r where is_next) then %d "
+		"when is_next then %d else %d end from r union all "
+		"select active_pid || ' %d' from pg_replication_slots where active and slot_type = 'logical'",
+		SENDER_OBSTACLE, SENDER_SUCCESSOR, SENDER_OTHER, SENDER_OBSTACLE);
+	if (s->session && pg_query(s, buf_cstr(&sql), timeout_ms)) {
+		buf_reset(&p->senders);
+		(void)buf_put(&p->senders, buf_bytes(&s->output));
+	}
+	buf_deinit(&sql);
+}
+
 void postmaster_note_subscribers(struct postmaster *p, int timeout_ms)
 {
-	static const char sql[] = "select active_pid from pg_replication_slots where active and slot_type = 'logical'";
-	struct pg_server *s = p->server;
-
-	if (!s->session || !pg_query(s, sql, timeout_ms))
-		return;
-	buf_reset(&p->subscribers);
-	(void)buf_put(&p->subscribers, buf_bytes(&s->output));
+	note_senders(p, &(struct pg_set){0}, timeout_ms);
 }
 
-/* The shutdown checkpoint waits for logical subscribers, and those that used the virtual IP can no longer answer. */
-static void begin_shutdown(struct postmaster *p)
+/* Returns true if a sender of this kind has exited. */
+static bool signal_senders(struct postmaster *p, enum sender_kind kind, int signum)
 {
-	struct pg_server *s = p->server;
-	char *senders;
+	char *rest = (char *)buf_cstr(&p->senders);
+	bool has_exited = false;
 
-	postmaster_note_subscribers(p, CUSTODIAN_GRACE_MS);
-	pg_disconnect(s);
+	for (long pid; (pid = strtol(rest, &rest, 10)) > 0;) {
+		if (strtol(rest, &rest, 10) != kind)
+			continue;
+		if (pg_has_process(p->server, pid))
+			(void)kill((pid_t)pid, signum);
+		else
+			has_exited = true;
+	}
+	return has_exited;
+}
+
+/* A fast shutdown ends the sessions at once. After its checkpoint, each WAL sender exits when its standby has flushed
+ * everything, so PostgreSQL would wait for a dead one. The signals are repeated, because a sender with a full
+ * connection blocks in reporting the first. An election compares the WAL itself, so it relies on none of this. */
+void postmaster_stop(struct postmaster *p, const struct pg_set *successors)
+{
+	int64_t quit_ms = INT64_MAX;
+	bool is_delivered = false;
+
+	note_senders(p, successors, CUSTODIAN_GRACE_MS);
+	pg_disconnect(p->server);
 	(void)signal_server(p, SIGINT);
-	if (await_exit(p, SUBSCRIBERS_MS))
-		return;
-	senders = (char *)buf_cstr(&p->subscribers);
-	for (long pid; (pid = strtol(senders, &senders, 10)) > 0;)
-		if (pg_has_process(s, pid))
-			(void)kill((pid_t)pid, SIGTERM);
-}
-
-/* A fast shutdown ends the sessions at once. It then waits for every connected standby, even for a dead one. */
-void postmaster_stop(struct postmaster *p)
-{
-	begin_shutdown(p);
-	while (!await_exit(p, CONTROL_POLL_MS))
-		if (postmaster_has_shut_down(p->server) && !await_exit(p, PG_DRAIN_MS))
+	for (int wait_ms = SUBSCRIBERS_MS; !await_exit(p, wait_ms); wait_ms = CONTROL_POLL_MS) {
+		(void)signal_senders(p, SENDER_OBSTACLE, SIGTERM);
+		if (is_delivered) { /* the others have had one more round */
+			(void)signal_senders(p, SENDER_SUCCESSOR, SIGTERM);
+			(void)signal_senders(p, SENDER_OTHER, SIGTERM);
+		}
+		if (quit_ms == INT64_MAX && postmaster_has_shut_down(p->server))
+			quit_ms = cli_clock_ms() + PG_DRAIN_MS;
+		is_delivered = quit_ms != INT64_MAX && signal_senders(p, SENDER_SUCCESSOR, 0);
+		if (cli_clock_ms() >= quit_ms)
 			(void)signal_server(p, SIGQUIT);
+	}
 }

@@ -11,7 +11,7 @@ struct postmaster {
 	struct pg_server *server;
 	int fd;                 /* to the custodian; -1: none */
 	bool must_stop;         /* as of the last call; also if the custodian has ended */
-	struct buf subscribers; /* the process ids of the logical WAL senders, one per line */
+	struct buf senders;     /* a line for each WAL sender that matters in a stop: its process id and its kind */
 };
 
 bool postmaster_is_running(struct postmaster *p);
@@ -22,8 +22,8 @@ bool postmaster_start_standby(struct postmaster *p);
 bool postmaster_start_primary(struct postmaster *p, uint32_t timeline);
 /* Keeps `pg_ctl restart` from repeating the options that were meant for one start. */
 bool postmaster_forget_options(struct pg_server *s);
-/* A fast shutdown. */
-void postmaster_stop(struct postmaster *p);
+/* A fast shutdown. Once one of the `successors` has all WAL, it no longer waits for the other standbys. */
+void postmaster_stop(struct postmaster *p, const struct pg_set *successors);
 /* Lets the custodian exit. */
 void postmaster_release(struct postmaster *p);
 /* Has a primary written its shutdown checkpoint? */

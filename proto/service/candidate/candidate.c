@@ -200,6 +200,11 @@ void candidate_finish_rank(struct candidate *c, int64_t rank, const char *error,
 	policy_finish_rank(c->policy, rank, error, now);
 }
 
+void candidate_note_top_rank(struct candidate *c)
+{
+	policy_note_top_rank(c->policy);
+}
+
 void candidate_finish_hook(struct candidate *c, const char *error, mono_t now)
 {
 	candidate_judge_run(c, error == NULL);

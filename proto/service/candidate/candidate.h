@@ -183,6 +183,8 @@ bool candidate_next(struct candidate *c, mono_t now, struct candidate_action *re
 /* Both are as of the last call of candidate_next(). The pointer is valid for the life of the candidate. */
 const struct candidate_status *candidate_status(const struct candidate *c);
 mono_t candidate_deadline(const struct candidate *c);
+/* After candidate_finish_rank(); see policy_note_top_rank(). */
+void candidate_note_top_rank(struct candidate *c);
 /* The standby that has confirmed a planned move under the current lease; empty if none has. */
 const char *candidate_find_successor(const struct candidate *c);
 

@@ -349,6 +349,7 @@ bool pg_is_crash_looping(const struct pg_machine *m);
 
 struct pg_readiness {
 	bool is_ready;         /* the copy can take over */
+	bool is_joining;       /* it cannot yet, but only starts or catches up */
 	bool is_stalled;       /* it receives nothing from its primary */
 	bool is_opened;        /* by hand, and it is not quarantined */
 	enum pg_defect defect; /* a rebuild would repair it */

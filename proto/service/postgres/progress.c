@@ -54,6 +54,8 @@ void pg_progress_note(struct pg_progress *p, enum pg_task task, uint64_t measure
 
 void pg_progress_report(const struct pg_progress *p, struct pg_status *status)
 {
+	if (p->stalled != PG_TASK_NONE)
+		status->is_joining = false;
 	switch (p->stalled) {
 	case PG_TASK_NONE: break;
 	case PG_TASK_START: status->has_problem[PG_PROBLEM_START_STALLED] = true; break;

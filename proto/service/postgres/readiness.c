@@ -142,6 +142,24 @@ static bool is_ready(const struct pg_machine *m, const struct pg_facts *f, struc
 	return is_standby_ready(m, f, ret_why);
 }
 
+/* Does a copy that is not ready, and has no defect, need nothing but time? */
+static bool needs_only_time(const struct pg_machine *m, const struct pg_facts *f)
+{
+	const struct pg_recovery *r = &f->server.recovery;
+
+	if (m->options.no_promote || (m->options.no_sync && f->cluster.record && pg_is_alone(f->cluster.record)))
+		return false;
+	if (f->disk.directory != PG_DIRECTORY_USABLE || f->disk.is_full || pg_is_crash_looping(m))
+		return false;
+	if (f->cluster.unfit || f->cluster.access_error || f->cluster.is_primary_opened)
+		return false;
+	if (f->server.runs == PG_RUNS_SILENT || f->server.runs == PG_RUNS_FULL)
+		return false;
+	if (m->state == PG_STARTING && m->error.text[0])
+		return false;
+	return !r->is_paused && !r->reload_error && !r->follows_outsider;
+}
+
 struct pg_readiness pg_machine_assess(const struct pg_machine *m, const struct pg_facts *f)
 {
 	struct pg_readiness r = {.is_stalled = m->state == PG_JOINING && pg_is_stalled(m, f)};
@@ -156,6 +174,7 @@ struct pg_readiness pg_machine_assess(const struct pg_machine *m, const struct p
 		r.is_opened = f->copy.was_opened;
 	if (r.defect == PG_DEFECT_NONE && r.is_stalled && f->cluster.is_holder_running && m->error.text[0])
 		r.reason = m->error;
+	r.is_joining = !r.is_ready && r.defect == PG_DEFECT_NONE && !r.is_stalled && needs_only_time(m, f);
 	if (r.is_ready)
 		r.reason.text[0] = '\0';
 	return r;

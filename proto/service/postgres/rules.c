@@ -273,6 +273,11 @@ bool pg_is_ready(const struct pg_record *r, const struct pg_copy *c, uint64_t ma
 	return pg_set_has(&r->standbys, c->name.text) && !may_lack_own_commits(r, c);
 }
 
+bool pg_has_final_wal(const struct pg_record *r, const struct pg_copy *c)
+{
+	return r && r->is_stopped && c->timeline == r->timeline && c->position >= r->position;
+}
+
 int64_t pg_rank(const struct pg_record *r, const struct pg_copy *c)
 {
 	uint64_t position = c->position;

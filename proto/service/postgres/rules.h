@@ -159,6 +159,8 @@ bool pg_is_eligible(const struct pg_record *r, const struct pg_copy *c, uint64_t
 bool pg_is_ready(const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag, struct pg_reason *ret_why);
 /* Of a copy that is ready and detached. */
 int64_t pg_rank(const struct pg_record *r, const struct pg_copy *c);
+/* Has the copy all WAL of a primary that has shut down cleanly? Its election then needs no other answer. */
+bool pg_has_final_wal(const struct pg_record *r, const struct pg_copy *c);
 
 struct pg_answer {
 	struct pg_name name;

@@ -133,6 +133,8 @@ void pg_status_encode(const struct pg_status *s, char to[PG_STATUS_SIZE])
 		(void)buf_printf(&line, " port=%" PRIu32, s->port);
 	if (s->syncs_slots)
 		(void)buf_put_str(&line, " slots=1");
+	if (s->is_joining)
+		(void)buf_put_str(&line, " join=1");
 	if (s->ignores_reloads)
 		(void)buf_put_str(&line, " noreload=1");
 	if (s->checks.is_known || s->checks.unmet)
@@ -269,6 +271,7 @@ bool pg_status_decode(const char *text, struct pg_status *ret)
 	s.is_synchronous = sync;
 	s.has_local_slots = strstr(text, " local=1") != NULL;
 	s.syncs_slots = strstr(text, " slots=1") != NULL;
+	s.is_joining = strstr(text, " join=1") != NULL;
 	s.ignores_reloads = strstr(text, " noreload=1") != NULL;
 	s.misses_virtual_ip = strstr(text, " vip=0") != NULL;
 	(void)read_word(text, ERROR_AT_KEY, s.error_at, sizeof(s.error_at));

@@ -88,6 +88,7 @@ struct pg_status {
 	bool is_synchronous;  /* a standby may acknowledge commits; a primary waits for that */
 	bool has_local_slots; /* the primary has logical slots that the next one will lack */
 	bool syncs_slots;     /* the standbys of this primary copy its failover slots */
+	bool is_joining;      /* the copy is no ready standby, but only starts, catches up or is being rebuilt */
 	bool ignores_reloads; /* the configuration of this standby has an error, so it cannot detach */
 	bool misses_virtual_ip; /* the running server does not listen on it, and nothing else in the service could */
 	struct pg_checks checks;

@@ -86,6 +86,7 @@ void pg_update_status(struct pg_status *status, const struct pg_machine *machine
 	if (role != status->role)
 		*status = (struct pg_status){.role = role};
 	status->mode = describe_mode(machine, f);
+	status->is_joining = r.is_joining || (machine->state == PG_STOPPING && !machine->failure.text[0]);
 	status->ignores_reloads = role == PG_STATUS_STANDBY && f->server.recovery.reload_error;
 	status->timeline = f->copy.timeline;
 	status->port = f->server.port;

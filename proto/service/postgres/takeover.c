@@ -285,6 +285,14 @@ static const struct pg_answer *choose_donor(const struct pg_machine *m, const st
 	return NULL;
 }
 
+static struct pg_step await_answers(const struct pg_reason *why)
+{
+	struct pg_reason text;
+
+	(void)pg_refuse(&text, "%s; bring back the last primary, or repair the missing standby", why->text);
+	return pg_wait(PG_TICK_MS, text.text);
+}
+
 /* The supervisor has waited only for the nodes that were ready standbys at that moment. Others answer later. */
 struct pg_step pg_step_electing(struct pg_machine *m, const struct pg_facts *f)
 {
@@ -321,7 +329,7 @@ struct pg_step pg_step_electing(struct pg_machine *m, const struct pg_facts *f)
 	if (verdict == PG_PROMOTE)
 		return prepare_winner(m, f);
 	if (verdict == PG_NEED_ANSWERS && m->now_ms - m->entered_ms < PG_ANSWERS_MS)
-		return pg_wait(PG_TICK_MS, why.text);
+		return await_answers(&why);
 	if (may_find_donor(m, &copy))
 		return pg_wait(PG_REPEAT_MS, why.text);
 	return pg_give_up(m, "refusing to promote: %s", why.text);

@@ -129,6 +129,7 @@ class PostgresCase(unittest.TestCase):
         self.wait_down(a)
         # Until b has detached for its election, it would stream the row from any server at the address of a.
         wait_until("the promotion is refused", lambda: "1 of the 2 synchronous standbys answered" in b.log(), pause=0.1)
+        wait_until("`service show` says so", lambda: "repair the missing standby" in self.site.read_view(b)["reason"], pause=0.1)
         self.assertEqual(b.query(f"select pg_is_in_recovery(); select x from log where x = {row}"), ["t"])
 
     def wait_rows(self, copy: Copy, count: int) -> None:

@@ -223,6 +223,24 @@ class Operations(unittest.TestCase):
 
 @timed
 class Moves(unittest.TestCase):
+    def test_a_move_waits_for_a_target_that_was_just_undrained(self):
+        self.cluster = self.enterContext(Cluster(3))
+        a, b, _ = self.cluster.form()
+        s = Service(self, "app")
+        s.add(a, "running", term="60s")
+        standby = s.add(b, "standby", term="60s")
+        b.ctl("node", "drain", "--force")
+        wait_until("its supervisor reports that", lambda: "this node is drained" in b.ctl("service", "show", "app", check=False).out)
+        standby.proc.send_signal(signal.SIGSTOP)
+        self.addCleanup(standby.proc.send_signal, signal.SIGCONT)
+        b.ctl("node", "undrain")
+        with subprocess.Popen([P2POSCTL, "--socket", b.socket, "service", "move", "app", b.peer_id], text=True,
+                              stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as mover:
+            self.assertIn("to return from its drain", mover.stderr.readline())
+            standby.proc.send_signal(signal.SIGCONT)
+            self.assertEqual(mover.wait(PATIENCE), 0)
+        s.wait_starts(a, b)
+
     @runs("service '%s' would be down until its lease expires; move it first: p2posctl service move %s")
     def test_a_running_holder_is_removed_only_after_a_move(self):
         self.cluster = self.enterContext(Cluster(3))

@@ -56,6 +56,42 @@ static void an_election_waits_for_every_standby_but_not_for_ever(void **state)
 	EXPECT(1, "+0 +1", "running");
 }
 
+static void begin_after_predecessor(void)
+{
+	begin_ranked();
+	set_peer(0, (struct policy_peer){.state = REPORT_RUNNING});
+	set_peer(0, (struct policy_peer){.state = REPORT_NOT_READY});
+	set_peer(1, (struct policy_peer){.state = REPORT_STANDBY});
+}
+
+static void a_top_rank_shortens_only_its_own_election(void **state)
+{
+	(void)state;
+	begin_after_predecessor();
+	begin_election(10);
+	policy_note_top_rank(rig.p);
+	answer_election(0, 11);
+	EXPECT(POLICY_ELECTION_MS - 1, "", "electing");
+	EXPECT(1, ">b", "standby");
+	begin_election(10);
+	EXPECT(2000 + POLICY_ELECTION_MS - 1, "", "electing");
+	EXPECT(1, "+0 +1", "running");
+}
+
+static void a_top_rank_does_not_shorten_the_election_after_a_stop_and_a_start(void **state)
+{
+	(void)state;
+	begin_after_predecessor();
+	rig.view.order = (struct policy_order){.number = 1, .is_stopped = true};
+	policy_set_view(rig.p, &rig.view, rig.now);
+	rig.view.order = (struct policy_order){.number = 2};
+	policy_set_view(rig.p, &rig.view, rig.now);
+	begin_election(10);
+	policy_note_top_rank(rig.p);
+	EXPECT(2000 + POLICY_ELECTION_MS - 1, "", "electing");
+	EXPECT(1, "+0 +1", "running");
+}
+
 static void ranks_that_keep_overtaking_each_other_do_not_prevent_a_start(void **state)
 {
 	(void)state;
@@ -210,6 +246,8 @@ int main(void)
 		TEST(a_database_that_is_not_ready_answers_elections),
 		TEST(it_fails_back_after_the_delay_but_not_after_a_move),
 		TEST(an_election_waits_for_every_standby_but_not_for_ever),
+		TEST(a_top_rank_shortens_only_its_own_election),
+		TEST(a_top_rank_does_not_shorten_the_election_after_a_stop_and_a_start),
 		TEST(ranks_that_keep_overtaking_each_other_do_not_prevent_a_start),
 		TEST(the_target_of_a_move_wins_its_election),
 		TEST(a_standby_answers_each_election_once_or_is_not_ready),

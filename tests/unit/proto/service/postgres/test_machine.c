@@ -60,6 +60,13 @@ static void a_backlog_prevents_a_move_but_not_a_failover(void **state)
 	assert_true(pg_machine_assess(&m, &f).is_ready);
 	f.copy.position++;
 	assert_false(pg_machine_assess(&m, &f).is_ready);
+	assert_true(pg_machine_assess(&m, &f).is_joining);
+	f.server.recovery.is_paused = true;
+	assert_false(pg_machine_assess(&m, &f).is_joining);
+	f.server.recovery.is_paused = false;
+	m.options.no_promote = true;
+	assert_false(pg_machine_assess(&m, &f).is_joining);
+	m.options.no_promote = false;
 	f.cluster.is_holder_running = false;
 	assert_true(pg_machine_assess(&m, &f).is_ready);
 }

@@ -125,9 +125,13 @@ static void a_clean_shutdown_allows_no_lag_and_needs_no_quorum(void **state)
 	struct pg_copy c = copy_of("a", 3, 9000);
 
 	(void)state;
+	assert_false(pg_has_final_wal(&r, &c));
 	r.is_stopped = true;
 	expect_refusal(&r, copy_of("a", 3, 8999), "shut down cleanly");
 	assert_int_equal(pg_judge_election(&r, &c, MAX_LAG, NULL, 0, &(struct pg_reason){""}), PG_PROMOTE);
+	assert_true(pg_has_final_wal(&r, &c));
+	assert_false(pg_has_final_wal(&r, &(struct pg_copy){.timeline = 3, .position = 8999}));
+	assert_false(pg_has_final_wal(&r, &(struct pg_copy){.timeline = 2, .position = 9000}));
 }
 
 static void only_the_recorded_primary_finishes_a_promotion(void **state)
