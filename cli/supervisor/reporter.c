@@ -31,7 +31,7 @@ static bool add_status(json_t *report, const struct pg_status *status)
 	return report_add_optional_detail(report, PG_STATUS_KEY, json_string(line));
 }
 
-/* If the report is full, the names for people go first, and then what the other copies compare. */
+/* If the report is full, the names for people go first, then what the other copies compare, and then the loss. */
 static void add_postgres(json_t *report, const struct pg_status *status)
 {
 	struct pg_status shorter = *status;
@@ -42,6 +42,9 @@ static void add_postgres(json_t *report, const struct pg_status *status)
 	if (add_status(report, &shorter))
 		return;
 	shorter.software = (struct pg_software){0};
+	if (add_status(report, &shorter))
+		return;
+	shorter.loss = (struct pg_loss){0};
 	(void)add_status(report, &shorter);
 }
 

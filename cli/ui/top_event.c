@@ -210,6 +210,20 @@ static void put_outage_end(const json_t *e, const char *holder, struct buf *out)
 		(void)buf_printf(out, " after %s of downtime", out_span(out_number(e, "gap_ms") / 1000, span));
 }
 
+/* A live event has neither the amount nor the server. */
+static void put_loss(const json_t *e, const char *server, struct buf *out)
+{
+	long long commits = out_number(e, "commits"), bytes = out_number(e, "wal_bytes");
+
+	if (commits)
+		(void)buf_printf(
+			out, " discarded at least %lld commit%s on %s", commits, commits == 1 ? "" : "s", server);
+	else if (bytes)
+		(void)buf_printf(out, " discarded at least %lld bytes of WAL on %s", bytes, server);
+	else
+		(void)buf_put_str(out, " discarded commits");
+}
+
 /* A change of a service, or of the holder of a lease. The history and live events name its fields differently. */
 static void put_change(const struct top *t, const json_t *e, const char *what, struct buf *out)
 {
@@ -230,6 +244,8 @@ static void put_change(const struct top *t, const json_t *e, const char *what, s
 		put_outage_end(e, name_peer(t, to, name), out);
 	else if (strcmp(what, "no_standby") == 0)
 		(void)buf_printf(out, " has lost its last standby, and can run only on %s", name_peer(t, to, name));
+	else if (strcmp(what, "discarded") == 0)
+		put_loss(e, name_peer(t, to, name), out);
 	else
 		(void)buf_printf(out, " was %s", what);
 }

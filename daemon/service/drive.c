@@ -197,7 +197,7 @@ static void add_to_timeline(struct service_drive *d, enum store_presence_kind ki
 {
 	const struct failover *f = &x->failover;
 	bool has_cause = x->kind == REGISTRY_MOVED || x->kind == REGISTRY_DOWN || x->kind == REGISTRY_UP;
-	const struct history_change change = {.subject = x->name,
+	struct history_change change = {.subject = x->name,
 		.token = f->token,
 		.gap_ms = f->gap_ms,
 		.previous = x->kind == REGISTRY_MOVED ? f->from : PEER_ID_NONE,
@@ -205,6 +205,11 @@ static void add_to_timeline(struct service_drive *d, enum store_presence_kind ki
 	wall_t at = wall_from_ms(f->time_ms);
 	char text[HISTORY_CHANGE_SIZE];
 
+	if (x->kind == REGISTRY_DISCARDED) {
+		change.cause = pg_loss_cause(&x->loss);
+		change.commits = x->loss.commits;
+		change.wal_bytes = x->loss.bytes;
+	}
 	/* A node that was down learns of an event long after it happened. */
 	if (f->time_ms == 0 || wall_diff_ms(wall(d), at) < ANSWER_MS)
 		at = wall(d);
@@ -250,6 +255,11 @@ static void execute(struct service_drive *d, const struct registry_decision *x)
 	case REGISTRY_NO_STANDBY:
 		log_warn("SERVICE", "service_no_standby", kv_text("service", x->name), kv_peer("peer_id", &f->to));
 		add_to_timeline(d, STORE_SERVICE_NO_STANDBY, x, &f->to);
+		break;
+	case REGISTRY_DISCARDED:
+		log_warn("SERVICE", "service_discarded", kv_text("service", x->name), kv_peer("peer_id", &f->to),
+			kv_uint("commits", x->loss.commits), kv_uint("bytes", x->loss.bytes));
+		add_to_timeline(d, STORE_SERVICE_DISCARDED, x, &f->to);
 		break;
 	case REGISTRY_PAUSED:
 		log_info("SERVICE", "service_paused", kv_text("service", x->name), kv_peer("peer_id", &f->to));

@@ -222,6 +222,7 @@ const char *store_presence_name(enum store_presence_kind kind)
 	case STORE_SERVICE_DOWN: return "service_down";
 	case STORE_SERVICE_UP: return "service_up";
 	case STORE_SERVICE_NO_STANDBY: return "service_no_standby";
+	case STORE_SERVICE_DISCARDED: return "service_discarded";
 	case STORE_LEASE_MOVED: return "lease_moved";
 	case STORE_LEASE_NO_HOLDER: return "lease_no_holder";
 	case STORE_JOB_RUN: return "job_run";

@@ -70,6 +70,7 @@
 	X(service_no_holder, ALWAYS, "")                                                           \
 	X(service_down, ALWAYS, "")                                                                \
 	X(service_up, ALWAYS, "")                                                                  \
+	X(service_discarded, ALWAYS, "")                                                           \
 	X(service_no_standby, ALWAYS, "")                                                          \
 	X(service_stopped, ALWAYS, "")                                                             \
 	X(service_restarted, ALWAYS, "")                                                           \

@@ -251,6 +251,8 @@
 		.causes = "no_standby no_tolerance network_down voters_stalled") \
 	X(SUPERVISOR_OUTDATED, "supervisor_outdated", NOTE, .summary = "a supervisor is older than p2posd", \
 		.remedy = "restart it there, which interrupts or moves its work: systemctl restart p2pos-service@%s") \
+	X(COMMITS_DISCARDED, "commits_discarded", NOTE, .one = "has discarded commits in the last day", \
+		.many = "have discarded commits in the last day") \
 	X(STILL_DRAINED, "still_drained", NOTE, .summary = "this server has been drained for a day or more", \
 		.remedy = "if its maintenance is over: p2posctl node undrain") \
 	X(BACKUP_OUTDATED, "backup_outdated", NOTE, .summary = "the voters have changed since the last backup", \

@@ -150,6 +150,22 @@ static void read_copies(struct problem_scan *scan, const struct view_service *s)
 		add_problem(scan, PROBLEM_COPY_PROBLEM, s->name)->is_explained = is_drained;
 }
 
+/* It is only a note, because the loss is in the past and nothing can repair it. */
+static void read_loss(struct problem_scan *scan, const struct view_service *s, const struct view_candidate *c)
+{
+	struct pg_status copy;
+	json_t *text;
+
+	if (!pg_status_decode(view_find_detail(c, PG_STATUS_KEY), &copy) || copy.loss.time_ms == 0)
+		return;
+	if (c->state == REPORT_STOPPED) /* its report would never end */
+		return;
+	text = pg_loss_explain(&copy.loss);
+	add_with_text(scan, PROBLEM_COMMITS_DISCARDED, s->name,
+		json_sprintf("service %s: %s %s", s->name, view_name_candidate(c), json_string_value(text)));
+	json_decref(text);
+}
+
 /* An offline server is a problem of the member, and a backoff ends by itself. */
 static bool is_broken(const struct view_candidate *c)
 {
@@ -255,8 +271,10 @@ static void read_service(struct problem_scan *scan, const struct view_service *s
 		add_problem(scan, PROBLEM_HOOK_PENDING, s->name);
 	read_copies(scan, s);
 	read_candidates(scan, s);
-	view_each_candidate (s, c)
+	view_each_candidate (s, c) {
 		read_evidence(scan, s, c);
+		read_loss(scan, s, c);
+	}
 	if (s->level != REGISTRY_LEVEL_OK && count_serious(scan) == before)
 		add_with_text(scan, PROBLEM_SERVICE_DEGRADED, s->name,
 			s->reason ? json_sprintf("service %s needs attention: %s", s->name, s->reason) : NULL);

@@ -110,6 +110,12 @@ const char *history_change_text(const struct history_change *c, char to[HISTORY_
 	if (!peer_id_is_none(&c->previous))
 		len += snprintf(to + len, HISTORY_CHANGE_SIZE - (size_t)len, " from=%s",
 			peer_id_text(&c->previous, id));
+	if (c->commits)
+		len += snprintf(
+			to + len, HISTORY_CHANGE_SIZE - (size_t)len, " commits=%llu", (unsigned long long)c->commits);
+	if (c->wal_bytes)
+		len += snprintf(to + len, HISTORY_CHANGE_SIZE - (size_t)len, " wal_bytes=%llu",
+			(unsigned long long)c->wal_bytes);
 	if (c->cause)
 		(void)snprintf(to + len, HISTORY_CHANGE_SIZE - (size_t)len, " cause=%s%s", c->cause, gap);
 	return to;
@@ -162,6 +168,10 @@ static void add_change_fields(json_t *event)
 						      p.subject[0] ? p.subject : NULL, "text", p.text));
 	if (what && reason && strcmp(what, "job_run") == 0)
 		json_object_update_new(event, history_run_json(reason));
+	if (what && reason && strcmp(what, "service_discarded") == 0)
+		json_object_update_new(
+			event, json_pack("{s:o, s:o}", "commits", change_field(reason, " commits=", true), "wal_bytes",
+				       change_field(reason, " wal_bytes=", true)));
 	if (!what || !reason ||
 		(strncmp(what, "service_", 8) != 0 && strcmp(what, "lease_moved") != 0 &&
 			strcmp(what, "lease_no_holder") != 0))

@@ -76,8 +76,9 @@ struct history_change {
 	struct peer_id previous; /* the previous holder; may be none */
 	const char *cause;       /* if NULL, the gap is left out too */
 	int64_t gap_ms; /* negative: unknown */
+	uint64_t commits, wal_bytes; /* that were discarded; 0: none, or unknown */
 };
-/* "SUBJECT token=N[ from=ID][ cause=WORD[ gap_ms=N]]". Returns `to`. */
+/* "SUBJECT token=N[ from=ID][ commits=N][ wal_bytes=N][ cause=WORD[ gap_ms=N]]". Returns `to`. */
 const char *history_change_text(const struct history_change *c, char to[HISTORY_CHANGE_SIZE]);
 /* Returns the length of "SUBJECT token=N" in such a text, which identifies the change on every node. Returns 0 for any
  * other reason, and for NULL. The text has to be parsed because nodes store and exchange a change only in this form. */

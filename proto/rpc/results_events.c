@@ -79,7 +79,7 @@ EVENT(lease, "")
 	OPTIONAL(gap_ms, uint, "`moved`, `no_holder`: since the release or the last renewal, to about 100 ms")
 
 ENUM(ServiceAction,
-	"changed started moved no_holder paused resumed stopped restarted reload down up no_standby",
+	"changed started moved no_holder paused resumed stopped restarted reload down up no_standby discarded",
 	"`changed` follows every change of the Service. `no_holder` is sent after 2 s. `down` and `up` mark the "
 	"beginning and the end of an Outage.")
 

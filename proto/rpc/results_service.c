@@ -124,6 +124,15 @@ TYPE(PostgresProblem, "")
 	FIELD(text, text, "in English; it follows the node's name")
 	OPTIONAL(fix, text, "in English; earlier releases omit it for most codes")
 
+ENUM(PostgresLossCause, "rewind force", "`force` includes `adopt`.")
+
+TYPE(PostgresLoss, "The last commits that a copy has given up.")
+	FIELD(time, Time, "")
+	FIELD(cause, PostgresLossCause, "")
+	FIELD(commits, uint|null, "at least this many; null if they could not be counted")
+	FIELD(wal_bytes, uint|null, "after `force`, a lower limit")
+	FIELD(text, text, "in English; it follows the node's name")
+
 TYPE(PostgresCopy, "A candidate's PostgreSQL data directory.")
 	FIELD(role, PostgresRole, "")
 	FIELD(timeline, uint|null, "")
@@ -132,6 +141,7 @@ TYPE(PostgresCopy, "A candidate's PostgreSQL data directory.")
 	FIELD(local_slots, bool, "the primary has logical replication slots that a failover loses")
 	FIELD(settings, {uint}, "")
 	FIELD(problems, [PostgresProblem], "")
+	OPTIONAL(discarded, PostgresLoss, "for a day")
 
 ENUM(CandidateState,
 	"stopped standby not_ready backoff electing starting running failing stopping stuck",

@@ -137,6 +137,7 @@ enum registry_decision_kind {
 	REGISTRY_DOWN,       /* outage number `failover.token` has begun; `from` is the node that the cause is about */
 	REGISTRY_UP,         /* it has ended after `gap_ms`, on `to` or with the cause REPORT_CAUSE_STOPPED */
 	REGISTRY_NO_STANDBY, /* the holder `failover.to` has lost its last standby */
+	REGISTRY_DISCARDED,  /* the copy on `failover.to` reports `loss` */
 	REGISTRY_DISMISSED, /* the plain lease that expired with `failover.token` */
 };
 
@@ -144,6 +145,7 @@ struct registry_decision {
 	enum registry_decision_kind kind;
 	char name[LEASE_NAME_SIZE];
 	struct failover failover; /* `time_ms` is 0 if the event happens now */
+	struct pg_loss loss;
 	uint64_t conn;
 	char key[REGISTRY_KEY_SIZE];
 	bool is_urgent;    /* the write must survive an immediate crash */

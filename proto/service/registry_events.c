@@ -18,13 +18,40 @@ static void queue_starts(struct registry *r, const struct record *old, const str
 			.gap_ms = -1};
 }
 
+static struct pg_loss read_loss(const struct record *record)
+{
+	struct pg_status copy = {0};
+
+	(void)pg_status_decode(json_string_value(json_object_get(record->report.details, PG_STATUS_KEY)), &copy);
+	return copy.loss;
+}
+
+/* The first reports of a supervisor have no status, so the last record alone would not show what is new. */
+static void queue_loss(struct registry *r, const struct record *next)
+{
+	struct registry_entry *e = registry_find_entry(registry_find_service(r, next->name), next->kind, &next->peer);
+	struct pg_loss loss = read_loss(next);
+	uint64_t last_ms = e ? read_loss(&e->record).time_ms : 0;
+	struct registry_decision *d;
+
+	if (last_ms)
+		e->loss_ms = last_ms;
+	if (loss.time_ms == 0 || (e && loss.time_ms == e->loss_ms))
+		return;
+	d = registry_queue(r, REGISTRY_DISCARDED, next->name);
+	d->failover = (struct failover){.token = loss.time_ms, .time_ms = loss.time_ms, .to = next->peer, .gap_ms = -1};
+	d->loss = loss;
+}
+
 void registry_queue_events(struct registry *r, const struct record *next)
 {
 	const struct record *old = registry_find_record(registry_find_service(r, next->name), next->kind, &next->peer);
 
 	if (next->is_removed)
 		return;
-	if (next->kind == RECORD_START)
+	if (next->kind == RECORD_CANDIDATE)
+		queue_loss(r, next);
+	else if (next->kind == RECORD_START)
 		queue_starts(r, old, next);
 	else if (next->kind == RECORD_OUTAGE)
 		registry_queue_outage(r, old, next);

@@ -21,6 +21,7 @@ struct registry_entry {
 	mono_t send_at;     /* it causes no message before */
 	mono_t ready_since; /* MONO_NEVER unless it is a ready standby */
 	mono_t resume_by;   /* an own report from the disk counts as stopped from then on; otherwise MONO_NEVER */
+	uint64_t loss_ms;   /* the time of the last loss that its earlier reports had */
 	bool was_hook_behind;
 	bool is_attached;   /* an own report whose supervisor is connected */
 	enum registry_availability availability;

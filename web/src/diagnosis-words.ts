@@ -86,6 +86,7 @@ export const diagnosesZh: DiagnosisWords = {
 		no_candidate: about('服务', '已没有任何候选服务器'),
 		member_cannot_restart: about('成员', '重启后将无法恢复运行'),
 		member_offline: about('投票成员', '离线'),
+		commits_discarded: about('服务', '在过去一天内丢弃了提交'),
 		supervisor_outdated: about('服务', '的监管进程版本低于 p2posd'),
 		service_degraded: about('服务', '需要处理'),
 		candidate_broken: about('服务', '有无法接管的服务器'),

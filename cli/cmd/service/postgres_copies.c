@@ -55,6 +55,20 @@ static void print_problems(struct cli *c, const json_t *candidate)
 	}
 }
 
+static void print_loss(struct cli *c, const json_t *candidate)
+{
+	const json_t *loss = json_object_get(json_object_get(candidate, "postgres"), "discarded");
+	struct buf text = BUF_INIT;
+	char node[OUT_WHO_SIZE];
+
+	if (!loss)
+		return;
+	(void)buf_printf(&text, "at %s, %s %s", out_text(loss, "time"), name_candidate(c, candidate, node),
+		out_text(loss, "text"));
+	wrap_print("Note: ", buf_cstr(&text));
+	buf_deinit(&text);
+}
+
 void postgres_print_copies(struct cli *c, const json_t *service)
 {
 	static const char *const headings[] = {"COPY", "ROLE", "TIMELINE", "LAG", "SYNCHRONOUS", NULL};
@@ -78,8 +92,10 @@ void postgres_print_copies(struct cli *c, const json_t *service)
 		return;
 	putchar('\n');
 	out_table_print(t);
-	json_array_foreach (candidates, i, candidate)
+	json_array_foreach (candidates, i, candidate) {
 		print_problems(c, candidate);
+		print_loss(c, candidate);
+	}
 }
 
 void postgres_await_slots(const struct view_candidate *holder)

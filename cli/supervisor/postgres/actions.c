@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cli/supervisor/postgres/archive.h"
+#include "cli/supervisor/postgres/discarded.h"
 #include "cli/supervisor/postgres/force.h"
 #include "cli/supervisor/postgres/identity.h"
 #include "cli/supervisor/postgres/kept_wal.h"
@@ -255,6 +256,8 @@ static bool store_record(struct pg_node *n, const struct pg_machine *m)
 		pg_archive_find_backlog(s, next.unarchived);
 	if (!pg_store_record(n, &next, m->token))
 		return false;
+	if (n->copy.is_forced && m->state == PG_RECORDING)
+		pg_note_forced(s, &previous, &next);
 	if (next.unarchived[0])
 		pg_archive_offer_backlog(s, next.unarchived);
 	if (!next.is_stopped && previous.unarchived[0] && previous.origin == next.origin &&

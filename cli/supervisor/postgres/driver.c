@@ -12,6 +12,7 @@
 
 #include "cli/supervisor/postgres/actions.h"
 #include "cli/supervisor/postgres/binding.h"
+#include "cli/supervisor/postgres/discarded.h"
 #include "cli/supervisor/postgres/monitor.h"
 #include "cli/supervisor/postgres/rebuild.h"
 #include "cli/supervisor/postgres/reload.h"
@@ -271,6 +272,8 @@ static void send_report(struct driver *d, const struct pg_facts *f, const struct
 	if (step->action == PG_REBUILD || (d->is_open && pg_has_file(d->node.server.statedir, PG_REBUILDING_FILE)))
 		d->report.status = (struct pg_status){.role = PG_STATUS_REBUILDING};
 	d->report.status.is_joining |= d->is_rebuilding || step->action == PG_REBUILD;
+	if (d->is_open)
+		d->report.status.loss = pg_read_loss(&d->node.server);
 	d->report.task = pg_find_task(&d->machine, f, step->action, &d->report.status);
 	d->report.replayed = f->server.recovery.replayed;
 	(void)send(d->fd, &d->report, sizeof(d->report), MSG_NOSIGNAL | MSG_DONTWAIT);

@@ -15,6 +15,7 @@
  *   force-record   the digest of the record that `force` has seen
  *   setup          locked for as long as `setup` runs
  *   adopt          locked for as long as `adopt` runs
+ *   discarded      what the last rewind or forced promotion has given up (discarded.h)
  *   loaded         the time of the last reload, and a digest of the files that it has read (reload.h)
  *   start-test     with upgrade-test, the directories of pg_rehearse_start()
  *   rewinding      pg_control as it was before pg_rewind; own_files.h saves the configuration beside it

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "cli/supervisor/postgres/archive.h"
+#include "cli/supervisor/postgres/discarded.h"
 #include "cli/supervisor/postgres/kept_wal.h"
 #include "cli/supervisor/postgres/own_files.h"
 #include "cli/supervisor/postgres/rebuild.h"
@@ -121,20 +122,28 @@ static bool prepare_rewind(struct pg_node *n, const char *upstream)
 	return true;
 }
 
-/* The replay begins before the fork that pg_rewind has printed. If the primary no longer has the segment of the fork,
- * PostgreSQL would fall back on this copy's version, and replay the WAL that was just undone. */
-static void prepare_replay(struct pg_node *n)
+/* As pg_rewind has just printed it; zero if it has not. */
+static struct pg_point read_divergence(struct pg_server *s)
 {
-	struct pg_server *s = &n->server;
 	const char *line = strstr(buf_cstr(&s->errors), "diverged at");
 	char position[PG_LSN_SIZE], timeline[16];
-	struct pg_point fork;
+	struct pg_point fork = {0};
 
 	if (!line || sscanf(line, "diverged at WAL location %17s on timeline %15s", position, timeline) != 2)
+		return fork;
+	if (pg_lsn_parse(position, &fork.position))
+		fork.timeline = (uint32_t)strtoul(timeline, NULL, 10);
+	return fork;
+}
+
+/* The replay begins before the fork. If the primary no longer has the segment of the fork, PostgreSQL would fall back
+ * on this copy's version, and replay the WAL that was just undone. */
+static void prepare_replay(struct pg_node *n, struct pg_point fork)
+{
+	struct pg_server *s = &n->server;
+
+	if (fork.timeline == 0)
 		return;
-	if (!pg_lsn_parse(position, &fork.position))
-		return;
-	fork.timeline = (uint32_t)strtoul(timeline, NULL, 10);
 	if (fork.timeline == n->copy.timeline)
 		pg_remove_forked_segment(s, fork);
 	if (pg_is_incomplete_backup(s))
@@ -151,6 +160,7 @@ enum pg_outcome pg_rewind_copy(struct pg_node *n, const char *upstream)
 		return PG_ERROR;
 	if (strstr(buf_cstr(&s->errors), "no rewind required"))
 		return PG_NO;
+	pg_note_rewind(n, read_divergence(s).position);
 	pg_remove_file(s->statedir, "rewound");
 	if (!pg_save_own_files(s) || !pg_read_file(s, s->datadir, "global/pg_control", &s->output))
 		return PG_ERROR;
@@ -158,7 +168,7 @@ enum pg_outcome pg_rewind_copy(struct pg_node *n, const char *upstream)
 		return PG_ERROR;
 	if (!run_rewind(n, upstream, false))
 		return PG_ERROR;
-	prepare_replay(n);
+	prepare_replay(n, read_divergence(s));
 	pg_discard_kept_wal(s);
 	return pg_write_file(s, s->statedir, "rewound", bytes_str("")) && pg_finish_rewind(s) ? PG_DONE : PG_ERROR;
 }

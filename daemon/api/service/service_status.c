@@ -384,7 +384,8 @@ void service_status_send_event(struct control *c, const struct registry_decision
 	static const char *const actions[] = {[REGISTRY_CHANGED] = "changed", [REGISTRY_STARTED] = "started",
 		[REGISTRY_MOVED] = "moved", [REGISTRY_NO_HOLDER] = "no_holder", [REGISTRY_PAUSED] = "paused",
 		[REGISTRY_RESUMED] = "resumed", [REGISTRY_STOPPED] = "stopped", [REGISTRY_RESTARTED] = "restarted",
-		[REGISTRY_DOWN] = "down", [REGISTRY_UP] = "up", [REGISTRY_NO_STANDBY] = "no_standby"};
+		[REGISTRY_DOWN] = "down", [REGISTRY_UP] = "up", [REGISTRY_NO_STANDBY] = "no_standby",
+		[REGISTRY_DISCARDED] = "discarded"};
 	json_t *event, *view = NULL;
 
 	if (!events_wanted(c, EVENT_SERVICE))

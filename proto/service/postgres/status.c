@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "proto/base/buf.h"
+#include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 
 #define LAG_MAX ((UINT64_C(1) << 53) - 1) /* the largest number in JSON-RPC; a larger lag is reported as this */
@@ -13,6 +14,7 @@
 #define UNREACHABLE_KEY " unreachable="
 #define CHECKS_KEY      " chk="
 #define MODE_KEY        " mode="
+#define LOSS_KEY        " lost="
 #define SOFTWARE_KEY    " sw="
 #define MISSING_KEY     " miss="
 #define PROFILE_KEY     " pro="
@@ -150,6 +152,9 @@ void pg_status_encode(const struct pg_status *s, char to[PG_STATUS_SIZE])
 		(void)buf_printf(&line, MODE_KEY "%" PRIu32 ",%d,%d,%" PRIu32 ",%" PRIu32 ",%d,%d", s->mode.quorum,
 			s->mode.async_fallback, s->mode.no_sync, s->mode.recorded_quorum, s->mode.recorded_count,
 			s->mode.can_answer, s->mode.may_compete);
+	if (s->loss.time_ms)
+		(void)buf_printf(&line, LOSS_KEY "%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%d", s->loss.time_ms,
+			s->loss.commits, s->loss.bytes, s->loss.is_forced);
 	if (s->software.is_known)
 		(void)buf_printf(&line, SOFTWARE_KEY "%s", s->software.tags);
 	if (s->software.missing[0])
@@ -251,6 +256,17 @@ static bool read_mode(const char *line, struct pg_mode *ret)
 	return true;
 }
 
+static bool read_loss(const char *line, struct pg_loss *ret)
+{
+	enum { TIME, COMMITS, BYTES, IS_FORCED, COUNT };
+	uint64_t n[COUNT] = {0};
+
+	if (!read_numbers(line, LOSS_KEY, LAG_MAX, n, COUNT))
+		return false;
+	*ret = (struct pg_loss){n[TIME], n[COMMITS], n[BYTES], n[IS_FORCED] != 0};
+	return true;
+}
+
 bool pg_status_decode(const char *text, struct pg_status *ret)
 {
 	uint64_t timeline = 0, sync = 0, bits = 0, port = 0, profile = 0, settings[PG_STATUS_SETTINGS] = {0};
@@ -264,7 +280,7 @@ bool pg_status_decode(const char *text, struct pg_status *ret)
 		!read_numbers(text, REGRESSIONS_KEY, LAG_MAX, &s.regressions, 1) ||
 		!read_numbers(text, " set=", UINT32_MAX, settings, PG_STATUS_SETTINGS))
 		return false;
-	if (!read_checks(text, &s.checks) || !read_mode(text, &s.mode))
+	if (!read_checks(text, &s.checks) || !read_mode(text, &s.mode) || !read_loss(text, &s.loss))
 		return false;
 	s.timeline = (uint32_t)timeline;
 	s.has_lag = strstr(text, " lag=") != NULL;
@@ -369,6 +385,17 @@ static void add_prerequisites(json_t *list, const struct pg_status *s)
 	}
 }
 
+static json_t *describe_loss(const struct pg_loss *l)
+{
+	char time[RFC3339_SIZE];
+
+	if (l->time_ms == 0)
+		return NULL;
+	return json_pack("{s:s, s:s, s:o?, s:o?, s:o}", "time", rfc3339_text(wall_from_ms((int64_t)l->time_ms), time),
+		"cause", pg_loss_cause(l), "commits", l->commits ? json_integer((json_int_t)l->commits) : NULL,
+		"wal_bytes", l->bytes ? json_integer((json_int_t)l->bytes) : NULL, "text", pg_loss_explain(l));
+}
+
 json_t *pg_status_describe(const struct pg_status *s, const struct pg_status *primary)
 {
 	json_t *list = json_array(), *settings = json_object();
@@ -380,8 +407,8 @@ json_t *pg_status_describe(const struct pg_status *s, const struct pg_status *pr
 			json_array_append_new(list, describe_problem(s, primary, p));
 	for (size_t i = 0; s->settings[0] && i < PG_STATUS_SETTINGS; i++)
 		json_object_set_new(settings, pg_status_settings[i], json_integer(s->settings[i]));
-	return json_pack("{s:s, s:o?, s:o?, s:b, s:b, s:o, s:o}", "role", role_names[s->role], "timeline",
+	return json_pack("{s:s, s:o?, s:o?, s:b, s:b, s:o, s:o, s:o*}", "role", role_names[s->role], "timeline",
 		s->timeline ? json_integer(s->timeline) : NULL, "lag_bytes",
 		s->has_lag ? json_integer((json_int_t)s->lag) : NULL, "synchronous", s->is_synchronous, "local_slots",
-		s->has_local_slots, "settings", settings, "problems", list);
+		s->has_local_slots, "settings", settings, "problems", list, "discarded", describe_loss(&s->loss));
 }

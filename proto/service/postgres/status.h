@@ -15,6 +15,7 @@
 #include <stdint.h>
 
 #include "proto/base/clock.h"
+#include "proto/service/postgres/loss.h"
 #include "proto/service/postgres/software.h"
 
 #define PG_STATUS_KEY    "postgres"
@@ -96,6 +97,7 @@ struct pg_status {
 	char error_at[PG_STATUS_ERROR_AT_SIZE]; /* FILE:LINE of an error in the configuration; may be empty */
 	struct pg_software software;
 	struct pg_mode mode;
+	struct pg_loss loss;
 	bool has_problem[PG_PROBLEM_COUNT];
 	uint32_t settings[PG_STATUS_SETTINGS]; /* of the running server; unknown if the first is 0 */
 	uint32_t port;                         /* 0: unknown */

@@ -35,6 +35,7 @@ function describeEvent(w: Words, e: ClusterEvent, sources: number): ComponentChi
 		case 'service_down': return <span class="critical">{w.ops.wentDown(subject, w.ops.causes[e.cause ?? '']?.(e.token && e.peer_id ? nameOf(e.peer_id) : w.ops.lastHolder) ?? '')}</span>;
 		case 'service_up': return e.cause === 'stopped' ? w.ops.stoppedWhileDown(subject, w.span(e.gap_ms ?? 0)) : w.ops.cameUp(subject, nameOf(e.peer_id ?? ''), w.span(e.gap_ms ?? 0));
 		case 'service_no_standby': return w.ops.lostStandby(subject);
+		case 'service_discarded': return w.ops.discarded(subject, nameOf(e.peer_id ?? ''), e.commits ?? null, e.wal_bytes ?? null);
 		case 'service_no_holder':
 		case 'lease_no_holder': return w.ops.lostHolder(subject);
 		case 'service_paused': return w.ops.wasPaused(subject);

@@ -30,6 +30,10 @@ static void the_longest_line_fits(void **state)
 	struct pg_status s = {.role = PG_STATUS_UNAVAILABLE,
 		.has_local_slots = true,
 		.syncs_slots = true,
+		.is_joining = true,
+		.ignores_reloads = true,
+		.misses_virtual_ip = true,
+		.regressions = PG_BIT(PG_NEED_SAME_PORT),
 		.checks = {true, PG_BIT(PG_NEEDS) - 1, PG_BIT(PG_NEEDS) - 1, UINT32_MAX, UINT32_MAX},
 		.mode = {true, UINT8_MAX, true, true, UINT8_MAX, UINT8_MAX, true, true},
 		.timeline = UINT32_MAX,
@@ -44,6 +48,7 @@ static void the_longest_line_fits(void **state)
 	memset(s.software.missing, 'x', sizeof(s.software.missing) - 1);
 	memset(s.software.differences, 'x', sizeof(s.software.differences) - 1);
 	memset(s.software.collations, 'x', sizeof(s.software.collations) - 1);
+	memset(s.error_at, 'x', sizeof(s.error_at) - 1);
 	s.software.profile = UINT32_MAX;
 	memset(s.settings, 0xff, sizeof(s.settings));
 	s.has_problem[PG_PROBLEM_COUNT - 1] = true;
@@ -54,6 +59,9 @@ static void the_longest_line_fits(void **state)
 	assert_int_equal(s.settings[PG_STATUS_SETTINGS - 1], UINT32_MAX);
 	assert_int_equal(s.lag, (UINT64_C(1) << 53) - 1);
 	assert_int_equal(s.port, UINT16_MAX);
+	assert_true(s.is_joining && s.ignores_reloads && s.misses_virtual_ip);
+	assert_int_equal(s.regressions, PG_BIT(PG_NEED_SAME_PORT));
+	assert_int_equal(strlen(s.error_at), sizeof(s.error_at) - 1);
 	assert_int_equal(s.unreachable_count, PG_STATUS_UNREACHABLE_MAX);
 }
 
