@@ -433,6 +433,15 @@ static int check_combinations(const struct reader *r)
 	return check_replication_address(r);
 }
 
+/* It loses no acknowledged commit, and needs no standby. */
+static void complete_mode(struct definition *d)
+{
+	if (d->synchronous != UNSET)
+		return;
+	d->synchronous = definition_count(d, DEFINITION_POSTGRES) > 0;
+	d->async_fallback = d->synchronous > 0;
+}
+
 static int64_t choose_short_margin(const struct definition *d)
 {
 	int64_t share_ms = d->term_ms * SHORT_MARGIN_SHARE / 100;
@@ -527,6 +536,7 @@ static int read_object(struct reader *r, json_t *take_json, struct definition *r
 		if (f && (f->type == FIELD_DURATION || f->type == FIELD_SIZE))
 			make_portable(&r->d, f, v);
 	}
+	complete_mode(&r->d);
 	if (!err)
 		err = check_combinations(r);
 	if (!err)

@@ -75,7 +75,8 @@
 	X("no-fencing", "no_fencing", no_fencing, BOOL, 0, 0, NULL,                                                    \
 		NO_DEFAULT, SHARED, RESTART, ANY, "allow work that could outlast the lease, without --watchdog")       \
 	X("synchronous", "synchronous", synchronous, NUMBER, 0, 8, "=1",                                               \
-		NO_DEFAULT, SHARED, RESTART, POSTGRES, "wait for this many standbys at each commit")                   \
+		COMPUTED("1, with --async-fallback"), SHARED, RESTART, POSTGRES,                                       \
+		"wait for this many standbys at each commit; 0 can lose commits")                                      \
 	X("max-lag", "max_lag", max_lag, SIZE, 0, 0, "SIZE",                                                           \
 		DEFAULT("1MiB"), SHARED, RESTART, POSTGRES, "largest lag of a new primary")                            \
 	X("async-fallback", "async_fallback", async_fallback, BOOL, 0, 0, NULL,                                        \

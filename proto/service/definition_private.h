@@ -19,7 +19,7 @@ struct field {
 	size_t offset;
 	int64_t min, max;
 	const char *default_text; /* may be NULL */
-	bool is_computed;         /* the value is UNSET until complete_times() */
+	bool is_computed;         /* the value is UNSET until the other options are known */
 	enum field_type type;
 	enum field_scope scope;
 	enum settings_effect effect;

@@ -244,7 +244,7 @@ def measure_releases(rounds: int, term: str) -> None:
 
 
 def run_failovers(count: int, term: str) -> bool:
-    options = ("--synchronous", "--term", term)
+    options = ("--term", term)
     with contextlib.ExitStack() as stack:
         net = stack.enter_context(Net(SERVERS))
         site = start_site(stack, net, options)
@@ -263,7 +263,7 @@ def run_failovers(count: int, term: str) -> bool:
             new, resumed = wait_for_commit([w for w in writers if w.number != old], began)
             repair()
             primary = site.copies[new]
-            site.wait_settled(primary, [copy for copy in site.copies if copy is not primary], is_synchronous=True)
+            site.wait_settled(primary, [copy for copy in site.copies if copy is not primary])
             acknowledged = {str(row) for w in writers for row, *_ in w.commits}
             lost |= acknowledged - set(primary.query("select x from log"))
             times[name].append(resumed - began)

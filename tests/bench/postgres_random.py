@@ -68,7 +68,7 @@ def read_rows(copy: Copy) -> set[int]:
 
 class RandomRun:
     def __init__(self, stack: contextlib.ExitStack, term: str, seed: int, settings: str = "") -> None:
-        options = ("--synchronous", "--term", term)
+        options = ("--term", term)
         self.rng = random.Random(seed)
         self.archive = Archive(stack)
         settings = SETTINGS + self.archive.settings + settings

@@ -16,7 +16,7 @@
  *
  * 1. At most one copy accepts writes. A server is made writable only in custody, which kills it when the lease ends. A
  *    standby starts only without a recovery target, at which it could promote itself.
- * 2. With --synchronous, an acknowledged commit is on every later primary, unless an operator has forced a copy
+ * 2. Unless --synchronous is 0, an acknowledged commit is on every later primary, unless an operator has forced a copy
  *    (rules.h). A copy's WAL is discarded only while it follows a primary that has won an election, and never if
  *    the copy was opened by hand.
  * 3. If a quorum is online, and a copy that can be promoted is known to have all those commits, there is a primary

@@ -155,10 +155,10 @@ static bool listens_on_virtual_ips(const struct pg_site *site, const char *list)
 
 static const struct pg_prerequisite table[PG_NEEDS] = {
 	[PG_NEED_COMMIT] = {.effect = PG_EFFECT_WARNING,
-		"synchronous_commit does not wait for a standby's disk, as --synchronous requires",
+		"synchronous_commit does not wait for a standby's disk, so a failover can lose commits",
 		SETTING(RELOAD, "synchronous_commit", "on", waits_for_flush)},
 	[PG_NEED_ROLE_COMMIT] = {.effect = PG_EFFECT_WARNING,
-		"a role or database lowers synchronous_commit, so --synchronous does not protect its commits",
+		"a role or database lowers synchronous_commit, so a failover can lose its commits",
 		"find it with \\drds in psql, reset it with ALTER ROLE or ALTER DATABASE, and reconnect its sessions",
 		.accepts = waits_for_flush, .may_be_intended = true},
 	[PG_NEED_REPLIES] = {.effect = PG_EFFECT_WARNING,
@@ -166,7 +166,8 @@ static const struct pg_prerequisite table[PG_NEEDS] = {
 		SETTING(RELOAD, "wal_receiver_status_interval", "'10s'", is_positive)},
 	[PG_NEED_NO_NAMES] = {.effect = PG_EFFECT_NO_MOVE,
 		"synchronous_standby_names is set, but the service renames the standbys",
-		"add --synchronous, or " RELOAD("synchronous_standby_names = ''"), "synchronous_standby_names",
+		"leave out --synchronous=0, or " RELOAD("synchronous_standby_names = ''"),
+		"synchronous_standby_names",
 		names_no_standby},
 	[PG_NEED_FSYNC] = {.effect = PG_EFFECT_WARNING,
 		"fsync is off, so a power cut can corrupt this copy and lose commits",
@@ -322,8 +323,6 @@ const char *pg_advise_setup(enum pg_need need)
 {
 	if (pg_prerequisite(need)->remedy == PG_REMEDY_BY_HAND)
 		return "";
-	if (need == PG_NEED_COMMIT)
-		return " (or run: p2posctl service postgres setup DATADIR --synchronous)";
 	return " (or run: p2posctl service postgres setup DATADIR)";
 }
 

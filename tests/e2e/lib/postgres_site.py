@@ -333,6 +333,8 @@ class PostgresSite(sites.Site):
         wait_until("the standbys stream", lambda: names == sorted(primary.query(
             "select application_name from pg_stat_replication where state = 'streaming'"
             + (" and sync_state = 'quorum'" if is_synchronous else ""))), pause=0.2)
+        if names and not is_synchronous and self.read_record(primary)["quorum"]:  # the default mode
+            wait_until("commits are synchronous", lambda: names == sorted(self.read_record(primary)["standbys"]), pause=0.2)
         for copy in (*standbys, primary):
             wait_until("the standbys are ready", lambda copy=copy: self.read_view(copy)["standbys"] == len(standbys),
                        pause=0.05)

@@ -15,7 +15,7 @@ PAGE = ROOT / "docs/start/tasks.md"
 TASKS = [section for section in read_sections(PAGE) if section.title not in ("", "Common tasks")]
 # These need systemd. Each maps to the file that runs it, or to the page that fleet-postgres runs.
 NEED_SYSTEMD = {"--uninstall --purge": "tests/bats/install.bats",
-                "p2posctl service add db --postgres /var/lib/postgresql/15/main --synchronous --address 192.0.2.100/24":
+                "p2posctl service add db --postgres /var/lib/postgresql/15/main --address 192.0.2.100/24":
                     "docs/guides/postgresql.md"}
 # All that the installer's upgrade means to the other commands of the task.
 STAND_INS = {"git pull && sudo ./install.sh": "sudo systemctl restart p2posd"}

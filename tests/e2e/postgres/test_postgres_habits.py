@@ -97,7 +97,7 @@ class Unlogged(HabitCase):
 class Changes(HabitCase):
     @with_stack
     def test_a_change_is_reported_until_it_applies(self):
-        a, = self.start_site(1)
+        a, = self.start_site(1, "--synchronous=0")
         a.query("alter system set shared_buffers = '5MB'")
         self.wait_problems(a, "not_reloaded", "restart_pending")
         self.assertIn("SELECT pg_reload_conf();", a.node.ctl("service", "show", "db").out)
@@ -234,7 +234,7 @@ class Removal(HabitCase):
         b.change_settings("wal_retrieve_retry_interval = '1h'")  # so it does not notice the primary
         (a.dir / "standby.signal").unlink()
         a.start_postgres()
-        a.query("insert into log values (1)")
+        a.query("set synchronous_commit = local; insert into log values (1)")
         b.start_service(*self.OPTIONS)
         self.site.wait_state(b, "not_ready", "has not followed a primary since it was added")
         a.start_service(*self.OPTIONS)

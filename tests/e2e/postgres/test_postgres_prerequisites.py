@@ -24,7 +24,8 @@ class Changes(PostgresCase):
 
     def repair(self, copy: Copy, *texts: str) -> None:
         for fix in self.wait_unmet(copy, *texts):
-            copy.change_settings(fix.split("ALTER SYSTEM SET ")[1].split(";")[0])
+            if "ALTER SYSTEM SET " in fix:
+                copy.change_settings(fix.split("ALTER SYSTEM SET ")[1].split(";")[0])
         self.wait_unmet(copy)
 
     @with_stack
@@ -32,8 +33,9 @@ class Changes(PostgresCase):
         a, b = self.start_site(2, "--synchronous")
         self.wait_level("ok")
         a.change_settings("synchronous_commit = local", "fsync = off")
+        wait_until("the other server shows the fix", lambda: "fix: ALTER SYSTEM SET synchronous_commit = on" in
+                   b.node.ctl("service", "show", "db").out, pause=0.2)
         self.wait_level("warning")
-        self.assertIn("fix: ALTER SYSTEM SET synchronous_commit = on", b.node.ctl("service", "show", "db").out)
         self.repair(a, "synchronous_commit does not wait", "fsync is off")
 
         a.query("alter database template1 set synchronous_commit = 'OFF'; select pg_reload_conf()")
@@ -49,7 +51,7 @@ class Changes(PostgresCase):
                        lambda: a.query("select 1 from pg_stat_activity where wait_event = 'SyncRep'"))
             a.change_settings("restart_after_crash = on", "synchronous_standby_names = ''")
             client.read_rows()
-        self.site.wait_state(b, "not_ready", "committed without a standby")
+        self.site.wait_state(b, "not_ready", "without a standby")
         wait_until("the settings are restored", lambda: a.query(
             "show synchronous_standby_names; show restart_after_crash") == [f"ANY 1 ({b.name})", "off"], pause=0.2)
         self.assertIn(a.name, self.site.read_record(a)["standbys"])
@@ -133,6 +135,7 @@ class Changes(PostgresCase):
         (a.dir / "postgresql.conf").write_text(a.settings + "lc_messages = 'de_DE.UTF-8'\n")
         a.start_service("--term", "20s", program=("env", f"LOCPATH={a.base}", P2POSCTL))
         self.wait_promoted(a, 2)
+        a.query("insert into log values (0)")  # it no longer waits for a standby
         with contextlib.ExitStack() as clients:
             client = clients.enter_context(a.connect())
             driver = a.find_driver()

@@ -70,7 +70,7 @@ class Problems(PostgresCase):
         a, b, c = self.make_site()
         control = make_directory(self.stack)
         program = install_slow_rewind(control)
-        options = (*self.OPTIONS, "--start-timeout", "20s")
+        options = (*self.OPTIONS, "--synchronous=0", "--start-timeout", "20s")
         for copy in a, b, c:
             copy.start_service(*options, *(["--no-promote"] if copy is c else []))
         self.site.wait_state(b, "standby")

@@ -168,7 +168,7 @@ class Software(PostgresCase):
         a, b = self.make_site(2, PRELOAD)
         a.query("create extension pg_stat_statements")
         a.start_service(*self.OPTIONS, program=(f"{OLDER}/p2posctl",))
-        b.start_service(*self.OPTIONS)
+        b.start_service(*self.OPTIONS, "--synchronous=0")
         for primary, standby in (a, b), (b, a):
             self.site.wait_settled(primary, [standby])
             wait_until("b has scanned", lambda: " sw=" in self.site.read_candidate(b)["details"]["postgres"], pause=0.2)

@@ -37,7 +37,7 @@ def kill_primary(primary: Copy) -> None:
 class ReturnCase(PostgresCase):
     def crash(self, primary: Copy, successor: Copy) -> None:
         """The successor has been stalled."""
-        primary.query("insert into log values (-1)")
+        primary.query("set synchronous_commit = local; insert into log values (-1)")
         kill_primary(primary)
         self.wait_promoted(successor, 3)
 
@@ -49,6 +49,7 @@ class ReturnCase(PostgresCase):
 
 
 class Rewinds(ReturnCase):
+    OPTIONS = (*ReturnCase.OPTIONS, "--synchronous=0")
     SETTINGS = LITTLE_WAL
 
     def write_after_checkpoint(self, primary: Copy, standby: Copy) -> str:
@@ -158,6 +159,7 @@ class Outsiders(ReturnCase):
 
 class Rollbacks(ReturnCase):
     """After a crash, the primary is rolled back and opened by hand, while a standby runs without its supervisor."""
+    OPTIONS = (*ReturnCase.OPTIONS, "--synchronous=0")  # a primary that has committed alone is not replaced
 
     def take_snapshot(self, primary: Copy) -> None:
         pids = list(list_processes_in(primary.dir))

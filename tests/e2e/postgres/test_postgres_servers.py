@@ -401,7 +401,7 @@ class Addresses(PostgresCase):
         ctl(b, "service", "postgres", "rebuild", b.dir, "--yes")
         self.site.wait_settled(a, [b])
         self.stall(a, b)
-        a.query("insert into log values (1)")
+        a.query("set synchronous_commit = local; insert into log values (1)")
         a.stop_service()
         self.wait_promoted(b, 3)
         start_from_file(a)

@@ -63,10 +63,10 @@ class NewServers(SetupCase):
         self.assertEqual(run([P2POSCTL, "service", "postgres", "rebuild", a.dir, "--dry-run"], check=False).code, 64)
         for name, line, text in (("pg_hba.conf", "\nnonsense", "has an error"),
                                  ("postgresql.conf", "recovery_min_apply_delay = 1h", "delayed standby"),
-                                 ("postgresql.conf", "synchronous_standby_names = 'b'", "add --synchronous")):
+                                 ("postgresql.conf", "synchronous_standby_names = 'b'", "leave out --synchronous=0")):
             original = (a.dir / name).read_text()
             (a.dir / name).write_text(original + line)
-            self.assert_refused(a, text, *usual)
+            self.assert_refused(a, text, *usual, "--synchronous=0")
             (a.dir / name).write_text(original)
         for option in ("--network", "192.0.2.0/24"), ("--address", "127.0.0.9"):
             options = (*usual, *option, "--network", "0.0.0.0/0")
@@ -174,8 +174,7 @@ class Interruptions(SetupCase):
 
 class ManagedCopy(PostgresCase):
     @runs("prepare this server: p2posctl service postgres setup %s%s",
-          " (or run: p2posctl service postgres setup DATADIR)",
-          " (or run: p2posctl service postgres setup DATADIR --synchronous)")
+          " (or run: p2posctl service postgres setup DATADIR)")
     @with_stack
     def test_the_hints_work_but_the_copy_is_neither_restarted_nor_replaced(self):
         a, b = self.start_site(2, "--synchronous", settings=DURABLE + "max_wal_senders = 3\n")
@@ -193,8 +192,7 @@ class ManagedCopy(PostgresCase):
 
         b.change_settings("synchronous_commit = local", "wal_keep_size = 0")
         wait_until("both are reported", lambda: len(list_fixes()) == 2, pause=0.1)
-        for fix in reversed(list_fixes()):
-            follow(fix)
+        follow(list_fixes()[0])
         b.change_settings("wal_level = minimal", "max_wal_senders = 0")
         follow(b.node.ctl("service", "postgres", "verify", b.dir, check=False).err)
         wait_until("none is left", lambda: not list_fixes(), pause=0.1)

@@ -95,7 +95,7 @@ class Archives(TakeoverCase):
         """Leaves WAL that no standby has, as after a crash. The seal stays whole, so the copy may be rewound."""
         hidden = (former_primary.dir / "standby.signal").rename(former_primary.base / "hidden")
         former_primary.start_postgres()
-        former_primary.query("insert into log values (-1)")
+        former_primary.query("set synchronous_commit = local; insert into log values (-1)")
         former_primary.stop_postgres()
         hidden.rename(former_primary.dir / "standby.signal")
 
@@ -313,7 +313,8 @@ class Failures(TakeoverCase):
 
     @with_stack
     def test_a_former_primary_that_ends_inside_a_record_at_the_fork_rejoins(self):
-        a, b = self.start_site(2, "--max-lag", "1GiB")
+        options = ("--synchronous=0", "--max-lag", "1GiB")
+        a, b = self.start_site(2, *options)
         write = "select pg_walfile_name(pg_logical_emit_message(true, '', repeat('x', {})))"
         sender, = a.query("select pid from pg_stat_replication where state = 'streaming'")
         with a.connect() as session:
@@ -325,5 +326,5 @@ class Failures(TakeoverCase):
         self.wait_promoted(b, 3)
         (a.dir / "pg_wal" / last).unlink()
         b.query("insert into log values (2)")
-        a.start_service(*self.OPTIONS, "--max-lag", "1GiB")
+        a.start_service(*self.OPTIONS, *options)
         self.wait_rows(a, 2)

@@ -226,7 +226,7 @@ class CatchUp(PostgresCase):
     @with_stack
     def test_the_most_advanced_standby_wins_and_the_old_primary_is_rewound(self):
         a, b, c = self.make_site()
-        options = (*self.OPTIONS, "--max-lag", "1GiB")
+        options = (*self.OPTIONS, "--synchronous=0", "--max-lag", "1GiB")
         a.query("insert into log select generate_series(1, 100); create unlogged table cache as select 1")
         b.start_service(*options)
         self.site.wait_state(b, "not_ready", "no primary is recorded yet")
@@ -268,7 +268,7 @@ class CatchUp(PostgresCase):
 
 @timed
 class AsynchronousFailover(PostgresCase):
-    OPTIONS = SHORT_TERM
+    OPTIONS = (*SHORT_TERM, "--synchronous=0")
 
     @with_stack
     def test_a_planned_move_loses_no_commit(self):

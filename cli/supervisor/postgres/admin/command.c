@@ -17,7 +17,7 @@ static int verify_or_set_up(struct cli *c, const char *datadir)
 {
 	const char *quorum = cli_value(c, "synchronous");
 	const struct definition d = {
-		.synchronous = quorum && quorum[0] != '0', .replication_address = cli_value(c, "replication-address")};
+		.synchronous = !quorum || quorum[0] != '0', .replication_address = cli_value(c, "replication-address")};
 	int code;
 
 	if (quorum && quorum[0] && (quorum[0] < '0' || quorum[0] > '8' || quorum[1]))

@@ -426,7 +426,7 @@ int postgres_verify(struct cli *c, const char *datadir, const struct definition 
 	if (!run_checks(&v, datadir, d, &error)) {
 		if (v.can_set_up)
 			(void)snprintf(hint, sizeof(hint), "prepare this server: p2posctl service postgres setup %s%s",
-				pg_quote_path(datadir).text, d->synchronous ? " --synchronous" : "");
+				pg_quote_path(datadir).text, d->synchronous ? "" : " --synchronous=0");
 		code = out_fail(c, CLI_CONFIG, hint, "%s", buf_cstr(&error));
 	}
 	buf_deinit(&error);

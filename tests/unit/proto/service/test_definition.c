@@ -95,6 +95,29 @@ static void synchronous_without_a_number_means_one_standby(void **state)
 	definition_deinit(&d);
 }
 
+static void a_database_without_a_mode_is_synchronous_with_a_fallback(void **state)
+{
+	static const struct {
+		const char *fields;
+		int synchronous;
+		bool async_fallback;
+	} cases[] = {{"", 1, true}, {", \"async_fallback\": true", 1, true}, {", \"synchronous\": 0", 0, false},
+		{", \"synchronous\": 1", 1, false}, {", \"synchronous\": 2", 2, false}};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct definition_error error;
+		struct definition d;
+		char text[128];
+
+		(void)snprintf(text, sizeof(text), "{\"resources\": [{\"postgres\": \"/db\"}]%s}", cases[i].fields);
+		assert_ok(definition_parse(bytes_str(text), &d, &error));
+		assert_int_equal(d.synchronous, cases[i].synchronous);
+		assert_int_equal(d.async_fallback, cases[i].async_fallback);
+		definition_deinit(&d);
+	}
+}
+
 static void the_hash_covers_what_must_be_equal(void **state)
 {
 	(void)state;
@@ -215,7 +238,7 @@ static void an_error_in_a_file_names_the_field(void **state)
 		{"{" UNIT ", \"max_lag\": -1}", "\"max_lag\" must be a size"},
 		{"{" UNIT ", \"synchronous\": 1}", "\"synchronous\" needs \"postgres\""},
 		{"{" UNIT ", \"no_sync\": true}", "\"no_sync\" needs \"postgres\""},
-		{"{\"resources\": [{\"postgres\": \"/a\"}], \"async_fallback\": true}",
+		{"{\"resources\": [{\"postgres\": \"/a\"}], \"synchronous\": 0, \"async_fallback\": true}",
 			"needs \"synchronous\" with one"},
 	};
 
@@ -309,6 +332,7 @@ int main(void)
 		cmocka_unit_test(the_default_times_depend_on_the_resources),
 		cmocka_unit_test(options_keep_their_order_and_survive_the_file),
 		cmocka_unit_test(synchronous_without_a_number_means_one_standby),
+		cmocka_unit_test(a_database_without_a_mode_is_synchronous_with_a_fallback),
 		cmocka_unit_test(the_hash_covers_what_must_be_equal),
 		cmocka_unit_test(the_most_disruptive_change_decides_how_a_supervisor_takes_a_definition),
 		cmocka_unit_test(an_edit_keeps_the_other_settings_and_the_start_order),

@@ -11,6 +11,7 @@
 #define UNIT        {"unit", "app"}
 #define ADDRESS     {"address", "192.0.2.10/24@eth0"}
 #define POSTGRES    {"postgres", "/db"}
+#define ASYNC       {"synchronous", "0"} /* the default of the release that has given these hashes */
 #define COMMAND     {"--", "app"} /* only as the first option */
 
 /* The last option of a row is the one that it is about. */
@@ -20,7 +21,8 @@ static const struct sample {
 } samples[] = {
 	{"7422722447e550fe", "2107a059fdc100ec9c21f55dfc1b9096", {UNIT}},
 	{"ab6337644c99c371", "130204a4ee2dcb7a46809f5e31dab167", {ADDRESS}},
-	{"98433600ff8d9a7d", "ff1d6ce854d3deb57311af630b5ebae1", {POSTGRES}},
+	{"98433600ff8d9a7d", "ff1d6ce854d3deb57311af630b5ebae1", {POSTGRES, ASYNC}},
+	{"9eb3ff2a8d070dc8", "593ba35a5507ee3838b9195193e4c936", {POSTGRES}},
 	{"34c09ebce0c89c38", "67fa44e9c84360dc33f9bb6dbfa56f2d", {ADDRESS, {"route", "default dev a"}}},
 	{"566603c96f6214c7", "9f437606a5cce2fc92103872f59eec20", {{"no-fencing", ""}, {"ocf", "a:b"}}},
 	{"ec12506a92efb191", "2107a059fdc100ec9c21f55dfc1b9096", {UNIT, {"check", "true"}}},
@@ -43,12 +45,13 @@ static const struct sample {
 	{"3988234178a0fc1b", "3b1c5bc3ce0e48a894903dbaec87b710", {UNIT, {"no-fencing", ""}}},
 	{"5552526c98b22586", "55925add63af4ac2920ec311975545de", {POSTGRES, {"synchronous", ""}}},
 	{"55ad5b1dd4f127a0", "5c290df2ca6ae70b9ba11bcecac4d6b5", {POSTGRES, {"synchronous", "2"}}},
-	{"e95c3a373ba44e30", "1e24d0cdd316111c4be8a2c398481ea8", {POSTGRES, {"max-lag", "2MiB"}}},
+	{"e95c3a373ba44e30", "1e24d0cdd316111c4be8a2c398481ea8", {POSTGRES, ASYNC, {"max-lag", "2MiB"}}},
 	{"9eb3ff2a8d070dc8", "593ba35a5507ee3838b9195193e4c936",
 		{POSTGRES, {"synchronous", ""}, {"async-fallback", ""}}},
-	{"98433600ff8d9a7d", "c00503a5c868a2d207df6d121c585858", {POSTGRES, {"no-promote", ""}}},
-	{"98433600ff8d9a7d", "1dcb419b405672f8734ea0bbfebd588c", {POSTGRES, {"no-sync", ""}}},
-	{"98433600ff8d9a7d", "ff1d6ce854d3deb57311af630b5ebae1", {POSTGRES, {"replication-address", "db1.example"}}},
+	{"98433600ff8d9a7d", "c00503a5c868a2d207df6d121c585858", {POSTGRES, ASYNC, {"no-promote", ""}}},
+	{"98433600ff8d9a7d", "1dcb419b405672f8734ea0bbfebd588c", {POSTGRES, ASYNC, {"no-sync", ""}}},
+	{"98433600ff8d9a7d", "ff1d6ce854d3deb57311af630b5ebae1",
+		{POSTGRES, ASYNC, {"replication-address", "db1.example"}}},
 	{"2fffd1ffca541872", "130204a4ee2dcb7a46809f5e31dab167", {ADDRESS, {"probe", "443"}}},
 	{"b265d00377a797b8", "3306e71634e1827ddb784cdc64d90159", {COMMAND, {"user", "app"}}},
 	{"3bed30f7d9b8b6d6", "095497cae6caa92205376e93c5aa8bab", {COMMAND, {"workdir", "/srv"}}},

@@ -48,7 +48,7 @@ def set_up(module: AnsibleModule, name: str, datadir: str, source: str) -> list[
         return [f"make {datadir} a standby of {source}"]
     definition: dict[str, Any] = module.params["definitions"][name]
     options = {"from": source, "user": module.params["user"], "password": module.params["password"] and "-",
-               "synchronous": int(definition.get("synchronous", 0)),
+               "synchronous": str(definition.get("synchronous", "")),
                "replication-address": definition.get("replication_address")}
     is_new = not (DIRECTORY / f"{name}.json").exists()
     addresses = [resource["address"] for resource in definition["resources"] if is_new and "address" in resource]
