@@ -22,7 +22,7 @@
 	{"once", NULL, "exit after the first message", 0, false},                                                      \
 	{"attempts", "N", "give up on a message after CMD has failed N times (default 5)", 0, false},             \
 	{"exec-timeout", "TIME", "stop CMD after this time and count a failed attempt (default: no limit)", 0, false}, \
-	{"late", "ACTION", "after a newer command: run, reject or by-name (default: reject if it has a file)",          \
+	{"late", "ACTION", "after a newer command: run, reject or by-name (default: reject)",                           \
 		0, false},                                                                                             \
 	{"without-quorum", NULL, "run signed commands without quorum, although a revocation may be missing", 0, false},\
 	{"result-file", "PATH", "keep the result of CMD in this file until p2posd has stored it", 0, false}

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* msgdb_order.c: stores the newest started command of each topic and file name, on the database thread.
  *
- * These records outlast the history. Each has `sent_ms`, `number` and `created_ms` of a stamp in decimal. Earlier
- * releases read and write only the first two. */
+ * These records outlast the history. Each has `sent_ms`, `number`, `created_ms` and `arrived_ms` of a stamp in decimal,
+ * and then its sender. Those of earlier releases end after the second or third field. */
 #include <stdio.h>
 
 #include "daemon/store/msgdb_private.h"
@@ -42,7 +42,7 @@ static int read_newest(struct msgdb_conn *db, const struct order_key *key, struc
 {
 	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_GET_RECORD);
 	struct bytes value = BYTES_NONE;
-	uint64_t sent, number, created;
+	uint64_t sent, number, created, arrived;
 	int rc;
 
 	(void)sqlite3_bind_int(st, 1, (int)key->kind);
@@ -52,9 +52,13 @@ static int read_newest(struct msgdb_conn *db, const struct order_key *key, struc
 		value = bytes_of(sqlite3_column_blob(st, 0), (size_t)sqlite3_column_bytes(st, 0));
 	*ret = (struct command_stamp){0};
 	if (scan_number(&value, INT64_MAX, &sent) && scan_text(&value, " ") && scan_number(&value, INT64_MAX, &number))
-		*ret = (struct command_stamp){(int64_t)number, (int64_t)sent, (int64_t)sent};
+		*ret = (struct command_stamp){(int64_t)number, (int64_t)sent, (int64_t)sent, PEER_ID_NONE, 0};
 	if (scan_text(&value, " ") && scan_number(&value, INT64_MAX, &created))
 		ret->created_ms = (int64_t)created;
+	if (scan_text(&value, " ") && scan_number(&value, INT64_MAX, &arrived))
+		ret->arrived_ms = (int64_t)arrived;
+	if (scan_text(&value, " "))
+		(void)peer_id_parse(value, &ret->from); /* it stays unknown */
 	(void)sqlite3_reset(st);
 	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
@@ -62,10 +66,11 @@ static int read_newest(struct msgdb_conn *db, const struct order_key *key, struc
 static int write_newest(struct msgdb_conn *db, const struct order_key *key, struct command_stamp s)
 {
 	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_PUT_RECORD);
-	char value[64];
+	char value[96 + PEER_ID_TEXT_SIZE], from[PEER_ID_TEXT_SIZE];
 
-	(void)snprintf(value, sizeof(value), "%lld %lld %lld", (long long)s.sent_ms, (long long)s.number,
-		(long long)s.created_ms);
+	(void)snprintf(value, sizeof(value), "%lld %lld %lld %lld %s", (long long)s.sent_ms, (long long)s.number,
+		(long long)s.created_ms, (long long)s.arrived_ms,
+		peer_id_is_none(&s.from) ? "" : peer_id_text(&s.from, from));
 	(void)sqlite3_bind_int(st, 1, (int)key->kind);
 	msgdb_bind_bytes(st, 2, bytes_str(key->text));
 	msgdb_bind_bytes(st, 3, bytes_str(value));
@@ -74,8 +79,7 @@ static int write_newest(struct msgdb_conn *db, const struct order_key *key, stru
 
 int msgdb_record_start(struct msgdb_conn *db, const struct msgdb_row *row, const struct message *m, int64_t cluster_ms)
 {
-	const struct command_stamp stamp =
-		command_make_stamp(row->number, m->created_ms, row->delivered_ms, cluster_ms);
+	const struct command_stamp stamp = command_make_stamp(row->number, m, row->delivered_ms, cluster_ms);
 	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_DELETE_OLD_STAMPS);
 	struct command_stamp newest;
 	struct order_key keys[2];
@@ -84,7 +88,7 @@ int msgdb_record_start(struct msgdb_conn *db, const struct msgdb_row *row, const
 
 	for (size_t i = 0; i < count && rc == SQLITE_OK; i++) {
 		rc = read_newest(db, &keys[i], &newest);
-		if (rc == SQLITE_OK && stamp.number != newest.number && !command_is_late(&stamp, &newest, cluster_ms))
+		if (rc == SQLITE_OK && stamp.number != newest.number && !command_is_older(&stamp, &newest, cluster_ms))
 			rc = write_newest(db, &keys[i], stamp);
 	}
 	if (rc != SQLITE_OK || count == 1 || cluster_ms == 0)
@@ -142,7 +146,7 @@ int msgdb_check_order(struct msgdb_conn *db, struct msgdb_job *j)
 
 		if (message_parse(row->raw, &m) || !command_is_topic(m.topic))
 			continue;
-		stamp = command_make_stamp(row->number, m.created_ms, row->delivered_ms, cluster_ms);
+		stamp = command_make_stamp(row->number, &m, row->delivered_ms, cluster_ms);
 		count = list_keys(&m, keys);
 		rc = is_superseded(db, &m, &stamp, &keys[0], cluster_ms, &row->is_late);
 		if (rc == SQLITE_OK)

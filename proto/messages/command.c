@@ -86,16 +86,16 @@ static bool is_dated_ahead(int64_t ms, int64_t cluster_ms)
 	return cluster_ms > 0 && ms - cluster_ms > COMMAND_AHEAD_MS;
 }
 
-struct command_stamp command_make_stamp(int64_t number, int64_t created_ms, int64_t arrived_ms, int64_t cluster_ms)
+struct command_stamp command_make_stamp(int64_t number, const struct message *m, int64_t arrived_ms, int64_t cluster_ms)
 {
-	struct command_stamp s = {number, created_ms, created_ms};
+	struct command_stamp s = {number, m->created_ms, m->created_ms, m->from, arrived_ms};
 
-	if (is_dated_ahead(created_ms, cluster_ms))
+	if (is_dated_ahead(m->created_ms, cluster_ms))
 		s.sent_ms = arrived_ms < cluster_ms ? arrived_ms : cluster_ms;
 	return s;
 }
 
-bool command_is_late(const struct command_stamp *c, const struct command_stamp *newest, int64_t cluster_ms)
+bool command_is_older(const struct command_stamp *c, const struct command_stamp *newest, int64_t cluster_ms)
 {
 	if (c->number == newest->number)
 		return false;
@@ -106,6 +106,24 @@ bool command_is_late(const struct command_stamp *c, const struct command_stamp *
 	if (is_dated_ahead(newest->sent_ms, cluster_ms))
 		return false; /* that was not known when it started */
 	return c->created_ms < newest->sent_ms;
+}
+
+static bool has_overlapped(const struct command_stamp *c, const struct command_stamp *newest)
+{
+	if (peer_id_is_none(&newest->from))
+		return false;
+	if (!peer_id_eq(&c->from, &newest->from))
+		return false;
+	if (c->number < newest->number)
+		return false;
+	if (c->arrived_ms < newest->arrived_ms || c->arrived_ms - newest->arrived_ms > COMMAND_OVERLAP_MS)
+		return false;
+	return newest->created_ms - c->created_ms <= COMMAND_OVERLAP_MS;
+}
+
+bool command_is_late(const struct command_stamp *c, const struct command_stamp *newest, int64_t cluster_ms)
+{
+	return command_is_older(c, newest, cluster_ms) && !has_overlapped(c, newest);
 }
 
 bool command_parse_late_policy(const char *name, enum command_late_policy *ret)
@@ -121,15 +139,6 @@ bool command_parse_late_policy(const char *name, enum command_late_policy *ret)
 	return true;
 }
 
-static bool is_superseded(const struct command_facts *f)
-{
-	if (!f->is_late)
-		return false;
-	if (f->late_policy == COMMAND_LATE_RUN)
-		return false;
-	return f->late_policy == COMMAND_LATE_REJECT || f->transfer != COMMAND_TRANSFER_NONE;
-}
-
 enum command_verdict command_check_start(const struct command_facts *f)
 {
 	assert(f->state != COMMAND_UNKNOWN);
@@ -141,7 +150,7 @@ enum command_verdict command_check_start(const struct command_facts *f)
 		return COMMAND_AWAITS_CLOCK;
 	if (f->now_ms >= f->expires_ms)
 		return COMMAND_EXPIRED;
-	if (is_superseded(f))
+	if (f->is_late && f->late_policy != COMMAND_LATE_RUN)
 		return COMMAND_SUPERSEDED;
 	switch (f->transfer) {
 	case COMMAND_TRANSFER_NONE:

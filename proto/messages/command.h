@@ -8,6 +8,7 @@
 #define P2POS_MESSAGES_COMMAND_H
 
 #include "proto/base/buf.h"
+#include "proto/messages/message.h"
 
 /* The values are stored on disk. */
 enum command_state {
@@ -62,22 +63,29 @@ bool command_is_settled(enum command_state state);
  * It is the result of core_get_cluster_ms(), which one slow clock cannot set back. While it is 0, all dates are
  * believed. */
 #define COMMAND_AHEAD_MS 10000 /* a command is dated ahead if it exceeds `cluster_ms` by more than this */
+/* p2posctl dates a signed command before it queues it, so parallel calls on one node can queue theirs in another order.
+ * A call that begins after another has returned never does, and a node's messages arrive in the order of its queue. */
+#define COMMAND_OVERLAP_MS 5000
 
 /* A command's place in that order. The times are Unix times. */
 struct command_stamp {
 	int64_t number;     /* the order of arrival on this node */
 	int64_t created_ms; /* by its sender's clock */
 	int64_t sent_ms;    /* the same, or the time of its arrival if it is dated ahead */
+	struct peer_id from; /* none if it is unknown */
+	int64_t arrived_ms;  /* by this node's clock */
 };
 
-struct command_stamp command_make_stamp(int64_t number, int64_t created_ms, int64_t arrived_ms, int64_t cluster_ms);
+struct command_stamp command_make_stamp(int64_t number, const struct message *m, int64_t arrived_ms, int64_t cluster_ms);
 /* Returns true if `c` is older than `newest`, the newest command that has started and replaces the same thing. */
+bool command_is_older(const struct command_stamp *c, const struct command_stamp *newest, int64_t cluster_ms);
+/* The same, but false if one node has sent both within COMMAND_OVERLAP_MS, and `c` has arrived second and as soon. A
+ * longer gap is that of a dead letter which its sender has retried. */
 bool command_is_late(const struct command_stamp *c, const struct command_stamp *newest, int64_t cluster_ms);
 
 enum command_late_policy {
-	COMMAND_LATE_REJECT_WITH_FILE,
-	COMMAND_LATE_BY_NAME, /* the same, but a file replaces only a file with its name */
 	COMMAND_LATE_REJECT,
+	COMMAND_LATE_BY_NAME, /* the same, but a file replaces only a file with its name */
 	COMMAND_LATE_RUN,
 };
 /* Parses the value of --late. Returns false if it is unknown. */

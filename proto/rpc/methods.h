@@ -373,7 +373,7 @@
 	X(MSG_START, "msg.start", ADMIN,                                                           \
 		"Mark a message as running, count the attempt, and find the file that it refers to", \
 		(P(number, UINT, MUST, "the number of an unread message on this node")             \
-		 P(late, TEXT, MAY, "for a late command: run, reject or by-name; default: reject it if it has a file") \
+		 P(late, TEXT, MAY, "for a late command: run, reject or by-name; default: reject") \
 		 P(without_quorum, BOOL, MAY, "start a signed command although a revocation may be missing")), \
 		(E(NOT_FOUND) E(STORAGE))) \
 	X(MSG_FINISH, "msg.finish", ADMIN,                                                         \

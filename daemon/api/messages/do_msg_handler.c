@@ -266,7 +266,7 @@ struct answer *do_MSG_START(struct call *c)
 	int64_t number;
 	struct answer *answer = read_number(c, &number);
 	const char *late = call_text(c, "late");
-	enum command_late_policy policy = COMMAND_LATE_REJECT_WITH_FILE;
+	enum command_late_policy policy = COMMAND_LATE_REJECT;
 	struct handling *h;
 
 	if (!answer && late && !command_parse_late_policy(late, &policy))

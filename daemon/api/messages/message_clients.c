@@ -269,12 +269,12 @@ static void write_message(struct take_call *k, struct msgdb_row row, const struc
 {
 	const struct control_node *n = k->owner->node;
 	const struct command_stamp stamp =
-		command_make_stamp(row.number, m->created_ms, row.delivered_ms, k->cluster_ms);
+		command_make_stamp(row.number, m, row.delivered_ms, k->cluster_ms);
 
 	row.is_late |= command_is_late(&stamp, &k->newest, k->cluster_ms);
 	if (row.is_late) {
 		log_warn("MESSAGE", "message_late", kv_peer("peer_id", &m->from), kv_text("topic", k->topic));
-	} else if (k->is_taking) {
+	} else if (k->is_taking && !command_is_older(&stamp, &k->newest, k->cluster_ms)) {
 		k->newest = stamp;
 		k->newest_claim = find_claim(k->owner, &m->id);
 	}

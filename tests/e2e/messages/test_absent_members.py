@@ -35,7 +35,7 @@ class Absent(HandlerCase):
 
     def check_order(self) -> None:
         a, b, c = self.cluster
-        cases = {"default": ((), "newtext"), "run": (("--late", "run"), "newoldtext"), "reject": (("--late", "reject"), "new")}
+        cases = {"default": ((), "new"), "run": (("--late", "run"), "newoldtext"), "reject": (("--late", "reject"), "new")}
         old = self.leave_releases(*cases)
         for topic, (options, _) in cases.items():
             self.watch(b, topic, f'cat $P2POS_MSG_FILE >>{b.dir}/{topic}', *options, prefix=f"exec 2>{b.dir}/{topic}.err;")
@@ -46,7 +46,7 @@ class Absent(HandlerCase):
             self.assertEqual((b.dir / topic).read_text(), ran)
         wait_until("the sender knows", lambda: [c.json("msg", "show", m)["message"].get("command", {}).get("state") for m in old]
                    == ["rejected", "done", "rejected"])
-        self.assertIn("runs after a newer one", (b.dir / "default.err").read_text())
+        self.assertIn("runs after a newer one", (b.dir / "run.err").read_text())
         self.assertIn("superseded", b.log())
         self.assertEqual(a.ctl("msg", "watch", "--exec", "true", "--late", "maybe", check=False).code, 64)
 

@@ -54,6 +54,27 @@ class Order(HandlerCase):
             node.ctl("msg", "dead", "drop", old)
         self.assertEqual(log.read_text(), "new ")
 
+    def test_a_late_text_runs_only_if_its_handler_allows_that(self) -> None:
+        _, b, c = self.cluster
+        for topic, options, code in (("text", (), 1), ("any", ("--late", "run"), 0)):
+            log = self.cluster.dir / f"{topic}.log"
+            self.watch(b, topic, f"cat >>{log}", *options)
+            self.command(topic, b.peer_id, "2.0 ")
+            late = c.ctl("--json", "msg", "send", b.peer_id, "1.0 ", "--topic", topic, "--wait", "reply", "--admin-key",
+                         self.cluster.admin_key, check=False, env={**fault_library(), "P2POS_CLOCK_OFFSET_S": "-200"})
+            self.assertEqual((late.code, log.read_text()), (code, "2.0 " if code else "2.0 1.0 "))
+            for node in (b, c) if code else ():
+                node.ctl("msg", "dead", "drop", late.json["messages"][0]["id"])
+
+    def test_parallel_commands_of_one_node_do_not_make_each_other_late(self) -> None:
+        """The first one to be queued was dated last."""
+        a, b, _ = self.cluster
+        self.watch(b, "parallel", "true")
+        for offset_s in (4, 0):
+            a.ctl("msg", "send", b.peer_id, "x", "--topic", "parallel", "--wait", "reply", "--admin-key", self.cluster.admin_key,
+                  env={**fault_library(), "P2POS_CLOCK_OFFSET_S": str(offset_s)})
+        self.assertEqual(self.dead(b, "parallel"), [])
+
     def test_a_sender_whose_clock_is_ahead_blocks_no_topic(self) -> None:
         a, b, c = self.cluster
         self.set_clock(c, 86400)

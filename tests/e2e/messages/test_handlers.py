@@ -67,7 +67,8 @@ class Commands(HandlerCase):
     def test_a_dead_letter_frees_its_topic_and_can_be_retried_or_dropped(self) -> None:
         a, b, _ = self.cluster
         log, fixed = b.dir / "attempts", b.dir / "fixed"
-        self.watch(b, "stuck", f'x=$(cat); echo $x$P2POS_MSG_ATTEMPT >>{log}; [ $x = good ] || [ -e {fixed} ]', "--attempts", "2")
+        self.watch(b, "stuck", f'x=$(cat); echo $x$P2POS_MSG_ATTEMPT >>{log}; [ $x = good ] || [ -e {fixed} ]', "--attempts", "2",
+                   "--late", "run")
         sent = a.json("msg", "send", b.peer_id, "bad", "--topic", "stuck", "--wait", "delivered")["messages"][0]
         self.command("stuck", b.peer_id, "good")
         self.assertEqual(log.read_text().split(), ["bad1", "bad2", "good1"])

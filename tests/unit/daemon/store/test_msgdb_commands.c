@@ -515,7 +515,8 @@ static void a_retried_release_is_late_after_a_newer_one_of_its_sender(void **sta
 	assert_false(run_release(0, 10, 10));
 	ask((struct msgdb_query){.what = MSGDB_FIND_COMMAND, .before = 1, .cluster_ms = NOW_MS + 20});
 	assert_true(answer.rows[0].is_late);
-	assert_true(run_release(0, 5, 30)); /* it was a dead letter on the sender */
+	assert_false(run_release(0, 7, 30));    /* it was sent in parallel */
+	assert_true(run_release(0, 5, MINUTE)); /* it was a dead letter on the sender */
 }
 
 static int64_t count_alerts(void)

@@ -4,6 +4,7 @@
 
 #include "proto/base/rng.h"
 #include "tests/lib/p2ptest.h"
+#include "tests/lib/people.h"
 #include "tests/lib/seeds.h"
 
 #define START_MS INT64_C(1767225600000)
@@ -69,9 +70,15 @@ static struct release *advance(struct world *w)
 	return NULL;
 }
 
+/* It names no sender, because the releases here arrive in any order, unlike those from one node. */
+static struct command_stamp make_stamp(int64_t number, int64_t created_ms, int64_t arrived_ms, int64_t cluster_ms)
+{
+	return command_make_stamp(number, &(struct message){.created_ms = created_ms}, arrived_ms, cluster_ms);
+}
+
 static bool try_to_deploy(struct world *w, const struct release *r)
 {
-	const struct command_stamp s = command_make_stamp(r->number, r->created_ms, r->arrived_ms, get_cluster_ms(w));
+	const struct command_stamp s = make_stamp(r->number, r->created_ms, r->arrived_ms, get_cluster_ms(w));
 
 	if (command_is_late(&s, &w->newest, get_cluster_ms(w)))
 		return false;
@@ -152,8 +159,8 @@ static void commands_that_are_further_apart_than_the_senders_errors_keep_their_o
 
 static void a_command_that_is_dated_ahead_does_not_follow_one_that_arrived_later(void **state)
 {
-	const struct command_stamp ahead = command_make_stamp(1, START_MS + DAY_MS, START_MS, START_MS + 9);
-	const struct command_stamp newest = command_make_stamp(2, START_MS + 5, START_MS + 5, START_MS + 5);
+	const struct command_stamp ahead = make_stamp(1, START_MS + DAY_MS, START_MS, START_MS + 9);
+	const struct command_stamp newest = make_stamp(2, START_MS + 5, START_MS + 5, START_MS + 5);
 
 	(void)state;
 	assert_true(command_is_late(&ahead, &newest, START_MS + 9));
@@ -161,18 +168,43 @@ static void a_command_that_is_dated_ahead_does_not_follow_one_that_arrived_later
 
 static void two_commands_of_a_fast_signer_keep_their_order(void **state)
 {
-	const struct command_stamp second = command_make_stamp(1, START_MS + DAY_MS + 1, START_MS, START_MS);
-	const struct command_stamp first = command_make_stamp(2, START_MS + DAY_MS, START_MS + 5, START_MS + 5);
-	const struct command_stamp third = command_make_stamp(3, START_MS + DAY_MS + 2, START_MS + 9, START_MS + 9);
+	const struct command_stamp second = make_stamp(1, START_MS + DAY_MS + 1, START_MS, START_MS);
+	const struct command_stamp first = make_stamp(2, START_MS + DAY_MS, START_MS + 5, START_MS + 5);
+	const struct command_stamp third = make_stamp(3, START_MS + DAY_MS + 2, START_MS + 9, START_MS + 9);
 
 	(void)state;
 	assert_true(command_is_late(&first, &second, START_MS + 5));
 	assert_false(command_is_late(&third, &second, START_MS + 9));
 }
 
+static bool is_late_beside(uint8_t sender, int64_t number, int64_t older_ms, int64_t gap_ms)
+{
+	struct message m = {.from = person_id(0), .created_ms = START_MS};
+	const struct command_stamp newest = command_make_stamp(2, &m, START_MS, START_MS);
+	struct command_stamp c;
+
+	m = (struct message){.from = person_id(sender), .created_ms = START_MS - older_ms};
+	c = command_make_stamp(number, &m, START_MS + gap_ms, START_MS);
+	assert_true(command_is_older(&c, &newest, START_MS));
+	return command_is_late(&c, &newest, START_MS);
+}
+
+static void parallel_commands_of_one_node_run_in_the_order_of_their_arrival(void **state)
+{
+	(void)state;
+	assert_false(is_late_beside(0, 3, 1, 0));
+	assert_false(is_late_beside(0, 3, COMMAND_OVERLAP_MS, COMMAND_OVERLAP_MS));
+	assert_true(is_late_beside(0, 3, COMMAND_OVERLAP_MS + 1, 0));
+	assert_true(is_late_beside(0, 3, 1, COMMAND_OVERLAP_MS + 1));
+	assert_true(is_late_beside(0, 3, 1, -1));
+	assert_true(is_late_beside(0, 1, 1, 0));
+	assert_true(is_late_beside(1, 3, 1, 0));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(parallel_commands_of_one_node_run_in_the_order_of_their_arrival),
 		cmocka_unit_test(two_commands_of_a_fast_signer_keep_their_order),
 		cmocka_unit_test(the_recipients_clock_never_changes_which_command_is_late),
 		cmocka_unit_test(a_sender_whose_clock_is_ahead_blocks_no_sender_with_the_right_time),
