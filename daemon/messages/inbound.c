@@ -115,9 +115,10 @@ static void on_stored(void *arg, const struct msgdb_result *a)
 		list_remove(&r->node);
 		r->i->arrival_count--;
 		queue_ack(r->i, &r->id,
-			a->err == P2P_ERR_STALE ? MESSAGE_EXPIRED
-			: a->err                ? MESSAGE_FULL
-						: MESSAGE_NONE);
+			a->err == P2P_ERR_STALE     ? MESSAGE_EXPIRED
+			: a->err == P2P_ERR_REFUSED ? MESSAGE_HISTORY_FULL
+			: a->err                    ? MESSAGE_FULL
+						    : MESSAGE_NONE);
 	}
 	if (!a->err && a->is_new && !r->is_quiet)
 		r->m->o.on_news(r->m->o.arg, &event);

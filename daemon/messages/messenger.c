@@ -206,8 +206,9 @@ static void on_written(void *arg, const struct msgdb_result *a)
 	}
 	if (!a->err && !messenger_can_reach(s->m, &s->to))
 		s->m->o.on_waiting(s->m->o.arg, &s->to);
+	s->m->is_disk_full = a->has_failed && a->err == P2P_ERR_FULL;
 	if (s->on_stored)
-		s->on_stored(s->arg, a->err, &s->id);
+		s->on_stored(s->arg, a->has_failed ? P2P_ERR_STORAGE : a->err, &s->id);
 	else if (a->err) /* the node stops, and an accepted lazy message still cannot be written */
 		report_outcome(s->m, &s->id, &s->to, MESSAGE_NOT_KEPT);
 	messenger_schedule_delivery(s->m);
@@ -364,6 +365,11 @@ static void on_retried(void *arg, const struct msgdb_result *a)
 		messenger_resume_sending(r->m, &msg.to);
 	r->fn(r->arg, a);
 	free(r);
+}
+
+bool messenger_is_disk_full(const struct messenger *m)
+{
+	return m->is_disk_full;
 }
 
 static void on_retry_found(void *arg, const struct msgdb_result *a)

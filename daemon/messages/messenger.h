@@ -159,6 +159,9 @@ json_t *messenger_get_oldest_commands(const struct messenger *m);
 size_t messenger_get_expired_count(const struct messenger *m);
 void messenger_recount_expired(struct messenger *m);
 
+/* Returns true if the last outgoing message could not be stored because the disk is full. */
+bool messenger_is_disk_full(const struct messenger *m);
+
 /* Returns the database, for queries and records. */
 struct msgdb *messenger_db(struct messenger *m);
 

@@ -49,6 +49,7 @@ struct messenger {
 	size_t arriving_bytes; /* of incoming messages that wait for the disk */
 	json_t *oldest_commands; /* NULL before the first maintenance */
 	size_t expired_commands;
+	bool is_disk_full;
 	struct unstored_stop unstored_stops[UNSTORED_STOPS_MAX]; /* a ring */
 	size_t unstored_stop_count;
 	size_t full_quotas;

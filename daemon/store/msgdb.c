@@ -14,6 +14,7 @@
 #define STACK_BYTES  (2 * 1024 * 1024) /* untouched stack pages use no memory */
 #define DEFERRED_MAX 500               /* deferred marks; at this number they are all written */
 #define LAZY_BATCH   1000              /* lazy messages; at this number they are written without further delay */
+#define UNMARKED_MAX 10000 /* failed marks "delivered"; further ones are lost, and their messages stay pending */
 
 struct msgdb {
 	struct msgdb_opts o;
@@ -34,6 +35,10 @@ struct msgdb {
 	struct list unwritten; /* likewise; accepted messages whose transaction has failed */
 	int retry_err;         /* likewise; the result of the last attempt to write them, and its time */
 	mono_t retried_at;
+	struct list
+		unmarked; /* likewise; deferred marks whose transaction has failed, and the time of the last failure */
+	unsigned unmarked_count;
+	mono_t unmarked_at;
 };
 
 const char *msgdb_state_name(enum msgdb_state s)
@@ -99,7 +104,7 @@ static bool wait_for_jobs(struct msgdb *s, struct list *work)
 
 		job_queue_unlock(&s->jobs);
 		is_woken = job_queue_sleep(&s->jobs, MSGDB_LAZY_MS);
-		if (!is_woken && is_idle && list_is_empty(&s->unwritten)) {
+		if (!is_woken && is_idle && list_is_empty(&s->unwritten) && list_is_empty(&s->unmarked)) {
 			msgdb_release_caches(&s->db);
 			is_woken = job_queue_sleep(&s->jobs, -1);
 		}
@@ -119,8 +124,26 @@ static bool wait_for_jobs(struct msgdb *s, struct list *work)
 	return !is_over;
 }
 
-/* Runs and completes the jobs. After a failure, it moves the accepted messages to `unwritten`, unless that is NULL. */
-static int run_transaction(struct msgdb *s, struct list *jobs, struct list *unwritten)
+/* No caller learns of the failure of these jobs, so they are repeated. */
+static void keep_for_retry(struct msgdb *s, struct list *jobs)
+{
+	list_each (node, jobs) {
+		const struct msgdb_job *j = list_entry(node, struct msgdb_job, node);
+
+		if (j->is_accepted) {
+			list_remove(node);
+			list_append(&s->unwritten, node);
+		} else if (can_defer(j) && s->unmarked_count < UNMARKED_MAX) {
+			list_remove(node);
+			list_append(&s->unmarked, node);
+			s->unmarked_count++;
+			s->unmarked_at = clock_mono();
+		}
+	}
+}
+
+/* Runs and completes the jobs. With `may_retry`, a failure leaves some of them for later. */
+static int run_transaction(struct msgdb *s, struct list *jobs, bool may_retry)
 {
 	struct msgdb_job *usage;
 	int err;
@@ -128,12 +151,8 @@ static int run_transaction(struct msgdb *s, struct list *jobs, struct list *unwr
 	if (list_is_empty(jobs))
 		return 0;
 	err = msgdb_run_jobs(&s->db, s->path, jobs);
-	if (err && unwritten)
-		list_each (node, jobs)
-			if (list_entry(node, struct msgdb_job, node)->is_accepted) {
-				list_remove(node);
-				list_append(unwritten, node);
-			}
+	if (err && may_retry)
+		keep_for_retry(s, jobs);
 	/* It comes first, so that no stored message is ever missing from the event loop's count. */
 	usage = msgdb_report_usage(&s->db, err);
 	if (usage)
@@ -152,7 +171,7 @@ static void retry_unwritten(struct msgdb *s, struct list *work)
 		return;
 	if (!s->retry_err || mono_since_ms(clock_mono(), s->retried_at) >= MSGDB_LAZY_MS) {
 		job_list_move(&s->unwritten, &again);
-		s->retry_err = run_transaction(s, &again, &s->unwritten);
+		s->retry_err = run_transaction(s, &again, true);
 		s->retried_at = clock_mono();
 	}
 	if (!s->retry_err)
@@ -169,6 +188,18 @@ static void retry_unwritten(struct msgdb *s, struct list *work)
 	}
 }
 
+/* Otherwise a delivered message would stay pending, and expire. Unlike unwritten messages, these hold nothing up. */
+static void retry_marks(struct msgdb *s)
+{
+	LIST_HEAD(again);
+
+	if (s->unmarked_count == 0 || mono_since_ms(clock_mono(), s->unmarked_at) < MSGDB_LAZY_MS)
+		return;
+	job_list_move(&s->unmarked, &again);
+	s->unmarked_count = 0;
+	(void)run_transaction(s, &again, true);
+}
+
 static void *run_thread(void *arg)
 {
 	struct msgdb *s = arg;
@@ -176,9 +207,11 @@ static void *run_thread(void *arg)
 
 	while (wait_for_jobs(s, &work)) {
 		retry_unwritten(s, &work);
-		(void)run_transaction(s, &work, &s->unwritten);
+		retry_marks(s);
+		(void)run_transaction(s, &work, true);
 	}
-	(void)run_transaction(s, &s->unwritten, NULL);
+	(void)run_transaction(s, &s->unwritten, false);
+	(void)run_transaction(s, &s->unmarked, false);
 	msgdb_erase(&s->db, true);
 	msgdb_close_conn(&s->db);
 	return NULL;
@@ -479,6 +512,7 @@ struct msgdb *msgdb_new(const struct msgdb_opts *o)
 	(void)job_queue_init(&s->jobs, o->wake, o->arg); /* after a failure, enqueue() fails every job */
 	list_init(&s->deferred);
 	list_init(&s->unwritten);
+	list_init(&s->unmarked);
 	s->usage = msgdb_usage_new(&o->limits, !msgdb_exists(s));
 	return s;
 }

@@ -29,12 +29,10 @@
 #define MSGDB_UNREAD_MS      86400000 /* a message without a topic can keep a queue full for this long */
 #define MSGDB_TEXT_MAX       255   /* bytes of a search text */
 
-/* Conversations are the files and the messages without a topic, except results. They never cause a refusal. A warning
- * starts at this share of `history_bytes`. When it is MSGDB_GRACE_MS old, the oldest messages beyond the limit are
- * deleted. To protect the disk, those beyond twice the limit wait only for MSGDB_GRACE_MS_MIN. */
+/* Conversations are the files and the messages without a topic, except results. A warning starts at this share
+ * of `history_bytes`. From that limit on, msgdb_put() refuses new texts with P2P_ERR_REFUSED, and files from twice the
+ * limit on. The size is measured by each run of the retention. */
 #define MSGDB_WARNING_PERCENT 80
-#define MSGDB_GRACE_MS        (7 * INT64_C(86400000))
-#define MSGDB_GRACE_MS_MIN    INT64_C(300000)
 
 struct msgdb;
 
@@ -88,6 +86,7 @@ struct msgdb_backlog {
 /* All pointers are borrowed for the duration of the callback. */
 struct msgdb_result {
 	int err;          /* 0, P2P_ERR_FULL (a limit or the disk), P2P_ERR_STORAGE or P2P_ERR_NOT_FOUND */
+	bool has_failed;  /* the transaction, so P2P_ERR_FULL means the disk */
 	bool is_new;      /* false if nothing changed, for example for a duplicate */
 	bool has_report;  /* for msgdb_apply_event(): a message to the command's sender was queued */
 	struct bytes raw; /* for msgdb_put(): the encoded message */

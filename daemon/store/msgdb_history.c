@@ -14,7 +14,7 @@
 #define LOOKUP_ROWS     1000 /* a search for a file's name counts as this many rows of a batch */
 
 /* `classified` is the highest classified number. It can fall, because earlier releases reuse the numbers of the last
- * rows. `deleted` is the highest number that was deleted. `warned` is the start of the warning, or 0. */
+ * rows. `deleted` is the highest number that was deleted. `warned` is unused. */
 const char msgdb_history_schema[] =
 	"BEGIN;CREATE TABLE history(classified INTEGER NOT NULL,bytes INTEGER NOT NULL,warned INTEGER NOT NULL,"
 	"deleted INTEGER NOT NULL);INSERT INTO history VALUES(0,0,0,0);"
@@ -109,34 +109,16 @@ int msgdb_classify_rows(struct msgdb_conn *db, bool *ret_is_complete)
 	return number ? execute_with(db, MSGDB_SQL_GROW_HISTORY, number, added) : SQLITE_OK;
 }
 
-/* Reads the size into `j`, and starts or ends the warning. */
-static int measure_history(struct msgdb_conn *db, struct msgdb_job *j, int64_t *ret_warned_ms)
+static int measure_history(struct msgdb_conn *db, struct msgdb_job *j)
 {
 	sqlite3_stmt *row = msgdb_get_statement(db, MSGDB_SQL_HISTORY);
 	const int rc = sqlite3_step(row);
-	int64_t warned_ms;
 
 	if (rc != SQLITE_ROW)
 		return rc;
 	j->has_measured = true;
-	j->history_bytes = sqlite3_column_int64(row, 0);
-	warned_ms = sqlite3_column_int64(row, 1);
-	(void)sqlite3_reset(row);
-	if (!msgdb_is_history_large(j->limits, j->history_bytes))
-		warned_ms = 0;
-	else if (warned_ms == 0 || warned_ms > j->now_ms)
-		warned_ms = j->now_ms;
-	*ret_warned_ms = warned_ms;
-	return execute_with(db, MSGDB_SQL_SET_WARNED, warned_ms, 0);
-}
-
-static int64_t get_allowed_bytes(const struct msgdb_job *j, int64_t warned_ms)
-{
-	if (warned_ms == 0 || j->now_ms - warned_ms < MSGDB_GRACE_MS_MIN)
-		return INT64_MAX;
-	if (j->earliest_ms - warned_ms < MSGDB_GRACE_MS)
-		return 2 * j->limits->history_bytes;
-	return j->limits->history_bytes;
+	j->history_bytes = db->history_bytes = sqlite3_column_int64(row, 0);
+	return sqlite3_reset(row);
 }
 
 static bool is_in_use(sqlite3_stmt *row)
@@ -181,10 +163,10 @@ static int delete_candidate(struct msgdb_conn *db, const struct msgdb_job *j, sq
 	return rc == SQLITE_OK ? execute_with(db, MSGDB_SQL_DELETE_ROW, number, 0) : rc;
 }
 
-/* Deletes the oldest `excess` bytes, and the messages that have not changed for the retention time. */
-static int delete_oldest(struct msgdb_conn *db, struct msgdb_job *j, int64_t excess)
+/* Deletes the messages that have not changed for the retention time. */
+static int delete_oldest(struct msgdb_conn *db, struct msgdb_job *j)
 {
-	const int64_t cutoff_ms = j->limits->retention_ms ? j->earliest_ms - j->limits->retention_ms : INT64_MIN;
+	const int64_t cutoff_ms = j->earliest_ms - j->limits->retention_ms;
 	struct batch b = {0};
 	sqlite3_stmt *row;
 	int rc = sqlite3_prepare_v2(db->handle, SELECT_CANDIDATES "1 ORDER BY number", -1, &row, NULL);
@@ -195,16 +177,15 @@ static int delete_oldest(struct msgdb_conn *db, struct msgdb_job *j, int64_t exc
 	(void)sqlite3_bind_int64(row, 2, j->earliest_ms);
 	while (rc == SQLITE_OK && !is_full(&b) && (rc = sqlite3_step(row)) == SQLITE_ROW) {
 		const int64_t stored_ms = sqlite3_column_int64(row, CANDIDATE_STORED_MS);
-		const bool needs_room = b.bytes < excess;
 
 		rc = SQLITE_OK;
-		if (!needs_room && stored_ms >= cutoff_ms && stored_ms <= j->now_ms)
+		if (stored_ms >= cutoff_ms && stored_ms <= j->now_ms)
 			break; /* the later rows are newer; a time in the future says nothing about them */
 		db->trimmed_to = sqlite3_column_int64(row, CANDIDATE_NUMBER);
 		b.rows++;
 		if (sqlite3_column_int(row, CANDIDATE_IS_TRANSIENT) || is_in_use(row))
 			continue;
-		if (!needs_room && sqlite3_column_int64(row, CANDIDATE_CHANGED_MS) >= cutoff_ms)
+		if (sqlite3_column_int64(row, CANDIDATE_CHANGED_MS) >= cutoff_ms)
 			continue;
 		if (!hides_older_file(db, row, j->earliest_ms, &b))
 			rc = delete_candidate(db, j, row, &b);
@@ -218,30 +199,18 @@ static int delete_oldest(struct msgdb_conn *db, struct msgdb_job *j, int64_t exc
 
 int msgdb_trim_history(struct msgdb_conn *db, struct msgdb_job *j)
 {
-	/* These cannot be deleted, so they must not displace the others. The queues limit them. */
-	static const char sql[] =
-		"SELECT total(size+" ROW_BYTES ") FROM (SELECT number,size FROM messages INDEXED BY "
-		"messages_unread WHERE out=0 AND state=2 AND " MSGDB_IS_CHAT " UNION ALL "
-		"SELECT number,size FROM messages WHERE out=1 AND state=0 UNION ALL "
-		"SELECT number,size FROM messages WHERE out=1 AND state=1) WHERE number NOT IN transient";
-	int64_t warned_ms = 0, unfinished_bytes = 0;
-	int rc = measure_history(db, j, &warned_ms);
-	const int64_t excess = j->history_bytes - get_allowed_bytes(j, warned_ms);
+	const int rc = j->limits->retention_ms ? delete_oldest(db, j) : SQLITE_OK;
 
-	if (rc == SQLITE_OK && excess > 0)
-		rc = msgdb_read_integer(db, sql, &unfinished_bytes);
-	if (rc == SQLITE_OK)
-		rc = delete_oldest(db, j, excess - unfinished_bytes);
-	return rc == SQLITE_OK ? measure_history(db, j, &warned_ms) : rc;
+	return rc == SQLITE_OK ? measure_history(db, j) : rc;
 }
 
 /* Makes room for the incoming message of `j`. A sender delivers in order, so messages without a reader would block its
- * commands for good. The oldest become transient, which keeps them from displacing conversations. */
+ * commands for good. The oldest are marked as read, and stay in the history. */
 int msgdb_skip_unread(struct msgdb_conn *db, const struct msgdb_backlog *t, struct msgdb_job *j)
 {
-	static const char sql[] = "SELECT number,size+" ROW_BYTES ",id FROM messages INDEXED BY messages_unread "
+	static const char sql[] = "SELECT id FROM messages INDEXED BY messages_unread "
 				  "WHERE out=0 AND state=2 AND topic='' AND peer=?1 AND changed<=?2 AND length(id)=?3 "
-				  "AND number<=(SELECT classified FROM history) ORDER BY number";
+				  "ORDER BY number";
 	struct msgdb_job skip = {.mark = {.state = MSGDB_READ, .now_ms = j->now_ms}};
 	sqlite3_stmt *row;
 	int rc = sqlite3_prepare_v2(db->handle, sql, -1, &row, NULL);
@@ -253,15 +222,9 @@ int msgdb_skip_unread(struct msgdb_conn *db, const struct msgdb_backlog *t, stru
 	(void)sqlite3_bind_int(row, 3, sizeof(skip.mark.id.at));
 	rc = msgdb_flush_rows(db);
 	while (rc == SQLITE_OK && !msgdb_has_room(t, (size_t)db->bytes, j) && (rc = sqlite3_step(row)) == SQLITE_ROW) {
-		const int64_t number = sqlite3_column_int64(row, 0);
-
 		j->has_skipped_unread = true;
-		memcpy(skip.mark.id.at, sqlite3_column_blob(row, 2), sizeof(skip.mark.id.at));
-		rc = execute_with(db, MSGDB_SQL_SHRINK_HISTORY, number, sqlite3_column_int64(row, 1));
-		if (rc == SQLITE_OK)
-			rc = execute_with(db, MSGDB_SQL_ADD_TRANSIENT, number, 0);
-		if (rc == SQLITE_OK)
-			rc = msgdb_mark_row(db, &skip);
+		memcpy(skip.mark.id.at, sqlite3_column_blob(row, 0), sizeof(skip.mark.id.at));
+		rc = msgdb_mark_row(db, &skip);
 	}
 	sqlite3_finalize(row);
 	return rc == SQLITE_DONE ? SQLITE_OK : rc;
@@ -272,7 +235,6 @@ int msgdb_delete_conversation_rows(struct msgdb_conn *db, struct msgdb_job *j)
 	static const char sql[] = SELECT_CANDIDATES MSGDB_CONVERSATION "=?3 AND " MSGDB_IS_CHAT " ORDER BY number";
 	const struct msgdb_query *q = &j->query;
 	struct batch b = {0};
-	int64_t warned_ms = 0;
 	sqlite3_stmt *row;
 	int rc = msgdb_index_conversations(db);
 
@@ -305,5 +267,5 @@ int msgdb_delete_conversation_rows(struct msgdb_conn *db, struct msgdb_job *j)
 	j->result.deleted = b.deletions;
 	if (rc == SQLITE_OK || rc == SQLITE_DONE) /* shrinks the file by up to twice BATCH_BYTES */
 		rc = sqlite3_exec(db->handle, "PRAGMA incremental_vacuum(4096)", NULL, NULL, NULL);
-	return rc == SQLITE_OK ? measure_history(db, j, &warned_ms) : rc;
+	return rc == SQLITE_OK ? measure_history(db, j) : rc;
 }

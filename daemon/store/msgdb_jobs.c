@@ -691,7 +691,7 @@ int msgdb_run_jobs(struct msgdb_conn *db, const char *path, struct list *jobs)
 		free(j->backlogs);
 		j->rows = NULL;
 		j->backlogs = NULL;
-		j->result = (struct msgdb_result){.err = err};
+		j->result = (struct msgdb_result){.err = err, .has_failed = true};
 	}
 	return err;
 }

@@ -196,10 +196,8 @@ struct msgdb_peer {
 		      "WHERE out=0 AND changed>=?2 AND instr(" MSGDB_RAW ",?3)")                                       \
 	X(DELETE_ROW, "DELETE FROM messages WHERE number=?1")                                                          \
 	X(ADD_TRANSIENT, "INSERT OR IGNORE INTO transient VALUES(?1)")                                                 \
-	X(HISTORY, "SELECT bytes,warned FROM history")                                                                 \
+	X(HISTORY, "SELECT bytes FROM history")                                                                        \
 	X(GROW_HISTORY, "UPDATE history SET classified=?1,bytes=bytes+?2")                                             \
-	X(SHRINK_HISTORY, "UPDATE history SET bytes=bytes-?2 WHERE ?1 NOT IN transient")                               \
-	X(SET_WARNED, "UPDATE history SET warned=?1 WHERE warned<>?1")                                                 \
 	/* This key includes the sender, so that no peer can bar the message of another. */                            \
 	X(BAR, "INSERT OR REPLACE INTO tombstones(id,expires) SELECT hex(?2)||hex(?1),?3 WHERE ?4>(SELECT count(*) "   \
 	       "FROM tombstones WHERE id BETWEEN hex(?2) AND hex(?2)||'G' AND id<>hex(?2)||hex(?1))")                  \
@@ -243,6 +241,7 @@ struct msgdb_conn {
 	bool must_erase;                    /* deleted copies or secrets may remain in the files */
 	mono_t erased_at;
 	int64_t last_number; /* the highest that any message has had */
+	int64_t history_bytes; /* as last measured */
 	int64_t trimmed_to; /* the number after which msgdb_trim_history() continues */
 	int64_t swept_to;   /* likewise, for the transient rows */
 };
@@ -290,6 +289,7 @@ void msgdb_clear_row_cache(struct msgdb_conn *db);
 /* msgdb_quota.c. The first three run on the database thread. */
 /* Returns true if the message of `j` fits beside the backlog `t` of its peer, and `total_bytes` of all peers. */
 bool msgdb_has_room(const struct msgdb_backlog *t, size_t total_bytes, const struct msgdb_job *j);
+bool msgdb_fits_history(int64_t history_bytes, const struct msgdb_job *j);
 void msgdb_note_changed(struct msgdb_conn *db, struct msgdb_backlog *t);
 /* Returns a new MSGDB_JOB_USAGE for the transaction that has ended with `err`, or NULL if nothing has changed. */
 struct msgdb_job *msgdb_report_usage(struct msgdb_conn *db, int err);

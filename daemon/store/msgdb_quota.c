@@ -69,6 +69,16 @@ bool msgdb_has_room(const struct msgdb_backlog *t, size_t total_bytes, const str
 	return fits(&limits, t, get_quota(j), j->bytes.len);
 }
 
+/* Commands can need files, so those have more room. */
+bool msgdb_fits_history(int64_t history_bytes, const struct msgdb_job *j)
+{
+	if (j->limits->history_bytes == 0 || j->is_result)
+		return true;
+	if (strcmp(j->topic, FILE_TOPIC) == 0)
+		return history_bytes < 2 * j->limits->history_bytes;
+	return j->topic[0] || history_bytes < j->limits->history_bytes;
+}
+
 bool msgdb_is_history_large(const struct msgdb_limits *limits, int64_t bytes)
 {
 	return limits->history_bytes > 0 && bytes * 100 >= limits->history_bytes * MSGDB_WARNING_PERCENT;
@@ -175,7 +185,7 @@ static bool can_accept(const struct msgdb_usage *u, const struct peer_usage *p, 
 
 	if (!u->is_known || u->is_failing)
 		return false;
-	if (is_mailbox_copy(j))
+	if (is_mailbox_copy(j) || !msgdb_fits_history(u->history_bytes, j))
 		return false;
 	if (u->unwritten * sizeof(*j) + u->unwritten_bytes >= UNWRITTEN_BYTES_MAX)
 		return false;

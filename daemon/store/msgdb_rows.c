@@ -240,6 +240,20 @@ static int refuse_incoming(struct msgdb_conn *db, struct msgdb_peer *t, struct m
 	return SQLITE_OK;
 }
 
+/* This refusal is final, because a message that waits on its sender would hold up the commands behind it. */
+static int refuse_for_history(struct msgdb_conn *db, struct msgdb_peer *t, struct msgdb_job *j)
+{
+	bool is_duplicate = false;
+	int rc = has_incoming(db, j, &j->mark.id, &is_duplicate);
+
+	if (rc != SQLITE_OK || is_duplicate)
+		return rc;
+	j->result.err = P2P_ERR_REFUSED;
+	if (!would_overtake(t, j))
+		t->refused_ms = 0; /* it does not come again */
+	return SQLITE_OK;
+}
+
 static int link_result(struct msgdb_conn *db, const struct msgdb_job *j)
 {
 	sqlite3_stmt *st = db->statements[MSGDB_SQL_SET_RESULT];
@@ -268,6 +282,10 @@ static int put_outgoing(struct msgdb_conn *db, const struct msgdb_peer *t, struc
 	j->result.err = j->blocked_by; /* this also clears the error of an earlier attempt */
 	if (j->blocked_by)
 		return SQLITE_OK;
+	if (!j->is_accepted && !msgdb_fits_history(db->history_bytes, j)) {
+		j->result.err = P2P_ERR_REFUSED;
+		return SQLITE_OK;
+	}
 	if (j->is_accepted || msgdb_has_room(&t->t, (size_t)db->bytes, j))
 		return queue_insert(db, j, MSGDB_PENDING);
 	j->result.err = P2P_ERR_FULL;
@@ -304,6 +322,8 @@ static int put_incoming(struct msgdb_conn *db, struct msgdb_peer *t, struct msgd
 
 	if (rc != SQLITE_OK || is_replay)
 		return rc; /* acknowledged like any other duplicate */
+	if (!msgdb_fits_history(db->history_bytes, j))
+		return refuse_for_history(db, t, j);
 	if (j->has_previous && would_overtake(t, j))
 		return refuse_incoming(db, t, j); /* its predecessor is about to come again */
 	if (j->has_previous)

@@ -149,7 +149,8 @@
 	X(CLOCK_SKEW, "clock_skew", WARNING, .summary = "a clock is more than 2 s off", \
 		.remedy = "enable time synchronisation", .wait_min = 5, .is_local = true) \
 	X(MESSAGE_QUEUE_FULL, "message_queue_full", WARNING, .summary = "a message quota is full", \
-		.remedy = "read or delete messages, or raise the quota", .rules = "P2posMessageQueueFull", \
+		.remedy = "read or delete messages, free disk space, or raise the quota", \
+		.rules = "P2posMessageQueueFull", \
 		.is_local = true) \
 	X(CANDIDATE_BROKEN, "candidate_broken", WARNING, .one = "has a server that cannot take over", \
 		.many = "have servers that cannot take over", .remedy = REMEDY_SERVICE, .wait_min = 5) \
@@ -241,7 +242,7 @@
 	X(TOLERANCE_UNKNOWN, "tolerance_unknown", WARNING, .summary = "it is not known whether a server may fail", \
 		.remedy = "wait until all members have reported; upgrade older ones, and restart their supervisors", \
 		.wait_min = 60) \
-	X(MESSAGE_HISTORY_FULL, "message_history_full", WARNING, .summary = "the message history is nearly full", \
+	X(MESSAGE_HISTORY_FULL, "message_history_full", WARNING, .summary = "the message history is full, or nearly", \
 		.remedy = "delete conversations, or raise msg.limits.history", .is_local = true) \
 	X(JOB_OVERDUE, "job_overdue", WARNING, .noun = "job", .one = "is overdue", .many = "are overdue", \
 		.remedy = "check its cron entry or timer, or end a run that hangs; if it is retired: p2posctl once %s --forget", \

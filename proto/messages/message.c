@@ -354,6 +354,11 @@ int message_encode_acks(struct buf *out, const struct message_ack *acks, size_t 
 	return err;
 }
 
+static bool is_sent_refusal(uint64_t r)
+{
+	return (r > MESSAGE_NONE && r <= MESSAGE_DENIED) || r == MESSAGE_HISTORY_FULL;
+}
+
 static int parse_refusal(struct bytes raw, struct message_ack *ret)
 {
 	struct pb_reader pb = pb_begin(raw);
@@ -364,7 +369,7 @@ static int parse_refusal(struct bytes raw, struct message_ack *ret)
 	while (pb_next(&pb, &f))
 		if (pb_is(&f, REFUSED_ID, PB_BYTES))
 			err = parse_id(f.data, &ret->id);
-		else if (pb_is(&f, REFUSED_WHY, PB_VARINT) && f.value > 0 && f.value <= MESSAGE_DENIED)
+		else if (pb_is(&f, REFUSED_WHY, PB_VARINT) && is_sent_refusal(f.value))
 			ret->refusal = (enum message_refusal)f.value;
 	return pb.err ? P2P_ERR_INVALID : err;
 }

@@ -87,6 +87,7 @@ int message_parse(struct bytes raw, struct message *ret);
 	X(EXPIRED, 2, "expired", "it expired before it could be delivered")                                            \
 	X(INVALID, 3, "invalid", "the recipient rejected it as invalid")                                               \
 	X(DENIED, 4, "denied", "the recipient does not accept it from this node")                                      \
+	X(HISTORY_FULL, 9, "history_full", "the recipient's message history is full")                                  \
 	/* The following reasons are local and never sent. */                                                          \
 	X(NO_ANSWER, 5, "no_answer", "the recipient was connected but did not respond")                                \
 	X(NOT_KEPT, 6, "not_kept", "it could not be stored: the queue or the disk is full")                            \

@@ -194,7 +194,7 @@ void msg_print(struct cli *c, const json_t *m)
 	if (!json_is_null(json_object_get(m, "reason")))
 		printf(": %s%s", out_text(m, "reason"), json_object_get(m, "clocks_differ") ? MSG_CLOCKS_DIFFER : "");
 	if (json_object_get(m, "delayed"))
-		printf(": the recipient's queue is full");
+		printf(": the recipient's queue or disk is full");
 	putchar('\n');
 	if (command)
 		printf("Command   %s\n", command);

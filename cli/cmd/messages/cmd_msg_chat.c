@@ -240,6 +240,7 @@ static const char *explain_reason(const char *reason)
 		{"not_found", "the recipient is blocked or no longer known"},
 		{"not_a_contact", "it is not a contact"},
 		{"queue_full", "too many messages are queued"},
+		{"history_full", "the message history is full"},
 		{"storage", "the message could not be stored"},
 		{"no_answer", "no acknowledgement"},
 	};

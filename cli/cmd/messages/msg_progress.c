@@ -18,7 +18,7 @@
 const char *msg_explain_wait(const json_t *queue)
 {
 	if (json_is_true(json_object_get(queue, "receiver_full")))
-		return "the recipient's queue is full";
+		return "the recipient's queue or disk is full";
 	if (json_is_true(json_object_get(queue, "messaging_off")))
 		return "online, but it accepts no messages (msg.mode is off, or its version has none)";
 	return json_is_false(json_object_get(queue, "online")) ? "offline" : "not delivered yet";

@@ -52,12 +52,24 @@ static void answer_sent(struct send_call *s)
 	buf_deinit(&result);
 }
 
+/* SQLite reports some writes to a full disk as I/O errors, so the result of the self-check counts too. */
+static bool is_disk_full(const struct control_node *n)
+{
+	return messenger_is_disk_full(messages_of(n)->messenger) || (n->self_check && n->self_check->is_disk_full);
+}
+
 static void send_done(struct send_call *s)
 {
 	if (--s->open)
 		return;
 	if (s->messages.len)
 		answer_sent(s);
+	else if (s->err == P2P_ERR_REFUSED)
+		ticket_fail_with(s->ticket, RPC_ERR_QUEUE_FULL, json_pack("{s:O}", "failed", s->failed),
+			"delete conversations, or raise msg.limits.history", "the message history is full");
+	else if (s->err == P2P_ERR_STORAGE && ticket_is_wanted(s->ticket) && is_disk_full(ticket_node(s->ticket)))
+		ticket_fail_with(s->ticket, RPC_ERR_STORAGE, json_pack("{s:O}", "failed", s->failed), NULL,
+			"cannot store the message: the disk of the data directory is full");
 	else
 		ticket_fail_with(s->ticket, s->err == P2P_ERR_FULL ? RPC_ERR_QUEUE_FULL : RPC_ERR_STORAGE,
 			json_pack("{s:O}", "failed", s->failed), NULL, NULL);
@@ -89,6 +101,7 @@ static void on_stored(void *arg, int err, const struct message_id *id)
 		s->err = err;
 		json_array_append_new(s->failed, json_pack("{s:o, s:s}", "peer_id", shape_peer(&one->to), "reason",
 							   err == P2P_ERR_FULL	    ? "queue_full"
+							   : err == P2P_ERR_REFUSED ? "history_full"
 							   : err == P2P_ERR_STORAGE ? "storage"
 										    : err_name(err)));
 	} else {

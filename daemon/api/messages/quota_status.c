@@ -30,8 +30,7 @@ static json_t *describe_quota(const struct control_node *n, const struct msgdb_f
 		return json_string("the message queues are full, so large ones refuse new messages (msg.limits.total)");
 	case MSGDB_QUOTA_DISK: return json_string("the last write to messages.db failed: the disk is full or faulty");
 	case MSGDB_QUOTA_SKIPPED:
-		return json_string("a queue was full, so old unread messages were marked as read; "
-				   "they will be deleted within 30 days");
+		return json_string("a queue was full, so old unread messages were marked as read");
 	case MSGDB_QUOTA_DEAD: break;
 	}
 	return json_sprintf("more than %d messages have failed, so the oldest of them were deleted", MSGDB_DEAD_MAX);
@@ -67,9 +66,8 @@ static json_t *describe_history(const struct control_node *n)
 
 	if (percent == 0)
 		return NULL;
-	return json_sprintf(
-		"conversations use %u%% of msg.limits.history; beyond it, their oldest messages will be deleted",
-		percent);
+	return json_sprintf("conversations use %u%% of msg.limits.history; %s", percent,
+		percent < 100 ? "at that limit, new messages will be refused" : "new messages are refused");
 }
 
 static void add_expired_alert(const struct control_node *n, struct view_alerts *alerts)

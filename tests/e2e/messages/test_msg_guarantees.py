@@ -226,7 +226,7 @@ class Pair(unittest.TestCase):
         wait_until("msg list says why", lambda: "receiver_full" in sender.ctl("msg", "list").out)
         waited = sender.ctl("msg", "send", recipient.peer_id, "11", "--topic", "t", "--wait", "delivered",
                             "--timeout", "3s", check=False)
-        self.assertIn("the recipient's queue is full", waited.out)
+        self.assertIn("the recipient's queue or disk is full", waited.out)
         recipient.rpc("msg.read", ids=ids)
         wait_until("the others follow", lambda: states(sender, "t") == ["delivered"] * 12)
         self.assertEqual([m["preview"] for m in history(recipient, "t")], [str(i) for i in range(12)])

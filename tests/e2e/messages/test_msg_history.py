@@ -4,6 +4,7 @@ import contextlib
 import sqlite3
 import unittest
 
+from lib.advice import mark_followed, runs
 from p2pos import Cluster, Line, Node, strangers, wait_until
 
 
@@ -16,6 +17,7 @@ def is_warning(node: Node) -> bool:
 
 
 class History(unittest.TestCase):
+    @runs("delete conversations, or raise msg.limits.history")
     def test_a_conversation_stays_until_it_is_deleted_or_its_time_is_over(self) -> None:
         cluster = self.enterContext(Cluster(2))
         a, b = cluster.form()
@@ -32,24 +34,36 @@ class History(unittest.TestCase):
         wait_until("it warns", lambda: is_warning(a))
         self.assertIn("128% of msg.limits.history", a.ctl("status", check=False).out)
         self.assertEqual(list_bodies(a), ["secret"] * 3 + ["older"])
+        for option in ((), ("--lazy",)):
+            refused = a.ctl("msg", "send", b.peer_id, "mine", *option, check=False)
+            self.assertEqual(refused.code, 75)
+            self.assertIn("the message history is full", refused.err)
+        theirs = b.json("msg", "send", a.peer_id, "theirs", "--wait", "delivered", check=False)["messages"][0]
+        self.assertEqual((theirs["state"], theirs["reason"]), ("dead", "history_full"))
+        b.ctl("msg", "send", a.peer_id, "do", "--topic", "job", "--wait", "delivered")
         a.ctl("msg", "send", b.peer_id, "go", "--topic", "job", "--wait", "delivered")
 
         self.assertIn("add --yes", a.ctl("msg", "delete", b.peer_id, check=False).err)
         self.assertEqual(a.ctl("msg", "delete", b.peer_id, "--until", "90d", "--yes").out, "deleted 1 message\n")
+        self.assertEqual(a.json("msg", "delete", b.peer_id, "--yes"), {"api": 1, "deleted": 3, "kept": 0})
         a.ctl("group", "create", "ops", b.peer_id)
         a.ctl("msg", "send", "%ops", "all", "--wait", "delivered")
-        self.assertEqual(a.json("msg", "delete", b.peer_id, "--yes"), {"api": 1, "deleted": 3, "kept": 0})
-        self.assertEqual(list_bodies(a), ["all", "go"])
+        self.assertEqual(a.json("msg", "delete", b.peer_id, "--yes")["deleted"], 0)
+        self.assertEqual(list_bodies(a), ["all", "go", "do"])
         a.ctl("msg", "delete", "%ops", "--yes")
-        self.assertEqual(list_bodies(a), ["go"])
+        self.assertEqual(list_bodies(a), ["go", "do"])
         wait_until("the warning ends", lambda: not is_warning(a))
+        mark_followed(refused.err)
         wait_until("it is overwritten", lambda: all(b"secret" not in p.read_bytes() for p in a.dir.glob("messages.db*")))
 
+        b.ctl("msg", "dead", "retry", theirs["id"])
+        wait_until("the refused message arrives", lambda: list_bodies(a)[0] == "theirs")
+        wait_until("it is acknowledged", lambda: b.json("msg", "show", theirs["id"])["message"]["state"] == "delivered")
         unread = b.ctl("msg", "delete", a.peer_id, "--yes", check=False)
         self.assertEqual(unread.code, 1)
         self.assertIn("kept 5: unread", unread.out)
         self.assertEqual(b.ctl("msg", "delete", a.peer_id, "--unread", "--yes").out, "deleted 5 messages\n")
-        self.assertEqual(list_bodies(b), ["all", "go"])
+        self.assertEqual(list_bodies(b), ["all", "go", "do"])
         wait_until("the space is returned", lambda: sum(p.stat().st_size for p in b.dir.glob("messages.db*")) < 900_000)
         a.ctl("msg", "send", b.peer_id, "later", "--wait", "delivered")
 

@@ -231,45 +231,10 @@ static void a_wrong_clock_ends_nothing_early(void **state)
 	assert_true(waits > 0);
 }
 
-static size_t count_messages(void)
-{
-	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY, .limit = MSGDB_ROWS_MAX});
-	return answer.count;
-}
-
-static void the_history_is_limited_while_deletions_wait(void **state)
-{
-	const unsigned count = 200;
-	size_t kept;
-
-	(void)state;
-	limits.history_bytes = 10000;
-	true_sec = booted_sec = NOW_MS / 1000;
-	error_sec = 0;
-	other_members = 2;
-	clock_trust_load(&trust, get_wall(), get_mono());
-	reopen_db();
-	for (unsigned n = 0; n < count; n++) {
-		assert_ok(put(2 * n, false, &bob, ""));
-		assert_ok(mark(2 * n, false, MSGDB_READ));
-	}
-	error_sec = -true_sec;
-	run_retention(get_latest_ms());
-	pass_time(2 * MSGDB_GRACE_MS / 1000);
-	assert_int_equal(assess().state, CLOCK_OUTVOTED);
-	run_retention(get_latest_ms());
-	kept = count_messages();
-	assert_in_range(kept, 1, count - 1);
-	error_sec = 0;
-	run_retention(get_latest_ms());
-	assert_in_range(count_messages(), kept / 2 - 1, kept / 2 + 1);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(a_wrong_clock_ends_nothing_early),
-		TEST(the_history_is_limited_while_deletions_wait),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -128,29 +128,36 @@ static void a_retention_time_starts_when_a_message_is_read(void **state)
 	assert_true(!is_stored(2) && is_stored(3));
 }
 
-static void the_limit_warns_first_and_refuses_nothing(void **state)
+static void a_full_history_refuses_texts_then_files_and_deletes_nothing(void **state)
 {
+	int64_t used;
+
 	(void)state;
-	limits.history_bytes = 200000;
-	restart();
-	for (unsigned n = 1; n <= 800; n++)
+	for (unsigned n = 1; n <= 100; n++)
 		store(n, TEXT, n % 3, MSGDB_READ, NOW_MS);
 	run_retention(NOW_MS);
-	run_retention(NOW_MS + MSGDB_GRACE_MS_MIN - 1);
-	assert_true(msgdb_get_history_warning(msgdb) > 250 && is_stored(1));
-	limits.total_bytes = 10000;
-	restart();
-	assert_ok(put(801, true, &bob, "job"));
-	assert_ok(put(802, false, &bob, "job"));
-	run_retention(NOW_MS + MSGDB_GRACE_MS_MIN);
-	assert_in_range(msgdb_get_history_warning(msgdb), 199, 200);
-	run_retention(NOW_MS + MSGDB_GRACE_MS - 1);
-	assert_in_range(msgdb_get_history_warning(msgdb), 199, 200);
-	run_retention(NOW_MS + MSGDB_GRACE_MS);
-	assert_in_range(msgdb_get_history_warning(msgdb), 99, 100);
-	assert_true(!is_stored(1) && is_stored(800) && is_stored(802));
-	delete_conversation(bob, INT64_MAX, NOW_MS + MSGDB_GRACE_MS);
+	used = run_sql("SELECT bytes FROM history") / 2 * 2;
+	for (unsigned step = 0; step < 4; step++) {
+		const int64_t steps[] = {used + 2, used, used / 2 + 1, used / 2};
+
+		limits.history_bytes = steps[step];
+		(void)run_sql("DELETE FROM messages WHERE number>100");
+		run_retention(NOW_MS + 3650 * DAY_MS);
+		for (unsigned i = 0; i < 2 * KINDS; i++) {
+			const enum kind kind = (enum kind)(i / 2);
+			const unsigned n = 200 + 20 * step + i;
+
+			store(n, kind, i % 2, MSGDB_READ, NOW_MS);
+			assert_int_equal(is_stored(n), kind >= COMMAND || step < (kind == TEXT ? 1 : 3));
+		}
+		assert_true(is_stored(1));
+	}
+	assert_int_equal(put(300, false, &bob, ""), P2P_ERR_REFUSED);
+	assert_ok(put(3, false, &bob, "")); /* a duplicate */
+	delete_conversation(bob, INT64_MAX, NOW_MS + 3650 * DAY_MS);
 	assert_int_equal(msgdb_get_history_warning(msgdb), 0);
+	assert_ok(put(300, false, &bob, ""));
+	limits.history_bytes = 200000;
 	assert_true(msgdb_is_history_large(&limits, 160000) && !msgdb_is_history_large(&limits, 159999));
 }
 
@@ -232,19 +239,6 @@ static void the_number_of_a_deleted_message_is_not_used_again(void **state)
 	}
 }
 
-static void unfinished_messages_displace_no_history(void **state)
-{
-	(void)state;
-	limits.history_bytes = 5000;
-	restart();
-	store(1, TEXT, false, MSGDB_READ, NOW_MS);
-	for (unsigned n = 2; n < 90; n++)
-		store(n, TEXT, n % 3 != MSGDB_DELIVERED, (enum msgdb_state)(n % 3), NOW_MS);
-	run_retention(NOW_MS);
-	run_retention(NOW_MS + MSGDB_GRACE_MS_MIN);
-	assert_true(is_stored(1));
-}
-
 static void old_unread_rows_do_not_keep_finished_commands(void **state)
 {
 	(void)state;
@@ -282,7 +276,7 @@ static void messages_that_stay_unread_make_room_for_new_ones(void **state)
 	assert_true(is_stored(2) && answer.rows[0].read_ms == 0);
 	assert_size_is_exact();
 	run_retention(NOW_MS + 31 * DAY_MS + 1);
-	assert_true(is_stored(1) && !is_stored(2) && !is_stored(3) && is_stored(4) && is_stored(9));
+	assert_true(is_stored(1) && is_stored(2) && is_stored(3) && is_stored(4) && is_stored(9));
 }
 
 static void a_file_stays_for_a_waiting_or_dead_command_of_any_sender(void **state)
@@ -300,7 +294,7 @@ static void a_file_stays_for_a_waiting_or_dead_command_of_any_sender(void **stat
 
 static void run_sequence(unsigned seed)
 {
-	int64_t now_ms = NOW_MS, unwarned_ms = NOW_MS;
+	int64_t now_ms = NOW_MS;
 	bool must_stay[301] = {false}, is_history[301] = {false};
 
 	for (unsigned n = 1; n <= 300; n++) {
@@ -310,7 +304,10 @@ static void run_sequence(unsigned seed)
 		must_stay[n] = rand_r(&seed) % 20 == 0;
 		is_history[n] = kind < COMMAND;
 		store(n, kind, !must_stay[n] && n % 3, must_stay[n] ? MSGDB_DELIVERED : MSGDB_READ, now_ms);
-		assert_true(is_stored(n));
+		if (!is_stored(n)) {
+			assert_true(is_history[n] && msgdb_get_history_warning(msgdb) >= (kind == TEXT ? 100 : 200));
+			is_history[n] = must_stay[n] = false;
+		}
 		if (action == 0) {
 			delete_conversation(bob, INT64_MAX, now_ms);
 			memset(is_history, 0, sizeof(is_history));
@@ -319,21 +316,14 @@ static void run_sequence(unsigned seed)
 			continue;
 		now_ms += rand_r(&seed) % 4 * DAY_MS;
 		run_retention(now_ms);
-		const unsigned percent = msgdb_get_history_warning(msgdb);
-
-		unwarned_ms = percent ? unwarned_ms : now_ms;
 		for (unsigned i = 1; i <= n; i++)
-			if ((is_history[i] || must_stay[i]) && !is_stored(i)) {
-				assert_false(must_stay[i]);
-				assert_true(percent >= (now_ms - unwarned_ms < MSGDB_GRACE_MS ? 195U : 95U));
-				is_history[i] = false;
-			}
+			assert_true(!(is_history[i] || must_stay[i]) || is_stored(i));
 		if (action < 3)
 			assert_size_is_exact();
 	}
 }
 
-static void random_sequences_lose_nothing_without_a_warning(void **state)
+static void random_sequences_lose_nothing(void **state)
 {
 	(void)state;
 	limits.history_bytes = 30000;
@@ -353,15 +343,14 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(conversations_stay_while_commands_and_results_age_out),
 		TEST(a_retention_time_starts_when_a_message_is_read),
-		TEST(the_limit_warns_first_and_refuses_nothing),
+		TEST(a_full_history_refuses_texts_then_files_and_deletes_nothing),
 		TEST(a_deletion_spares_what_is_in_use_and_is_final),
 		TEST(deleting_unread_messages_frees_their_quota_and_spares_the_rest),
 		TEST(the_number_of_a_deleted_message_is_not_used_again),
-		TEST(unfinished_messages_displace_no_history),
 		TEST(old_unread_rows_do_not_keep_finished_commands),
 		TEST(messages_that_stay_unread_make_room_for_new_ones),
 		TEST(a_file_stays_for_a_waiting_or_dead_command_of_any_sender),
-		TEST(random_sequences_lose_nothing_without_a_warning),
+		TEST(random_sequences_lose_nothing),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -285,6 +285,24 @@ static void a_lazy_message_outlasts_a_full_disk(void **state)
 	assert_int_equal(msgdb_list_full_quotas(msgdb, NULL, 0), 0);
 }
 
+static void a_delivery_is_recorded_after_a_full_disk(void **state)
+{
+	const struct msgdb_mark delivered = {
+		.id = id_of(1), .is_out = true, .state = MSGDB_DELIVERED, .now_ms = NOW_MS};
+
+	(void)state;
+	assert_ok(put(1, true, &bob, ""));
+	is_disk_full = true;
+	msgdb_mark(msgdb, &delivered, NULL, NULL);
+	settle();
+	assert_only_full(MSGDB_QUOTA_DISK);
+	is_disk_full = false;
+	assert_ok(put(2, true, &bob, "")); /* it does not wait for the mark */
+	reopen();
+	assert_true(is_stored(1));
+	assert_int_equal(answer.rows[0].state, MSGDB_DELIVERED);
+}
+
 static void results_neither_fill_a_quota_nor_wait_for_one(void **state)
 {
 	const struct msgdb_limits all[] = {few, small, small_total};
@@ -387,6 +405,7 @@ int main(void)
 		TEST(a_smaller_refusal_at_another_limit_ends_no_report),
 		TEST(absent_members_leave_room_for_the_others),
 		TEST(a_lazy_message_outlasts_a_full_disk),
+		TEST(a_delivery_is_recorded_after_a_full_disk),
 		TEST(results_neither_fill_a_quota_nor_wait_for_one),
 		TEST(dead_letters_outlast_the_size_limit),
 		TEST(deleted_dead_letters_are_reported_for_a_day),
