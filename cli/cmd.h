@@ -98,6 +98,7 @@ int cmd_contact_list(struct cli *c);
 int cmd_contact_find(struct cli *c);
 int cmd_contact_show(struct cli *c);
 int cmd_contact_block(struct cli *c); /* and unblock */
+int cmd_contact_rename(struct cli *c);
 int cmd_contact_verify(struct cli *c);
 int cmd_contact_remove(struct cli *c);
 

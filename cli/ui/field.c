@@ -22,6 +22,7 @@ static const struct change changes[] = {
 	{"bootstrap disable", "bootstrap.disable", NULL}, {"bootstrap run", "bootstrap.run", NULL},
 	{"contact add", "contact.add", NULL},          {"contact block", "contact.block", NULL},
 	{"contact remove", "contact.remove", NULL},    {"contact unblock", "contact.unblock", NULL},
+	{"contact rename", "contact.rename", NULL},
 	{"db compact", "db.compact", NULL},            {"group add", "group.add", NULL},
 	{"group create", "group.create", NULL},        {"group leave", "group.leave", NULL},
 	{"group remove", "group.remove", NULL},        {"http token", "http.token_create", "create"},

@@ -302,9 +302,14 @@ static void store_record(struct contacts *c, const struct peer_id *peer, struct 
 int contacts_put(struct contacts *c, const struct contact *what, const struct peer_id *before, msgdb_fn *fn, void *arg)
 {
 	struct buf raw = BUF_INIT;
-	struct entry *e;
-	int err = c->count >= CONTACTS_MAX && !find_entry(c, before) ? P2P_ERR_FULL : contact_encode(&raw, what);
+	struct entry *e = find_entry(c, &what->peer);
+	struct contact record = *what;
+	int err;
 
+	/* A block or a removal closes the connection, and disconnects are recorded only for active contacts. */
+	if (e && is_active(e) && swarm_find(c->o.swarm, &what->peer))
+		record.seen_ms = unix_ms(c);
+	err = c->count >= CONTACTS_MAX && !find_entry(c, before) ? P2P_ERR_FULL : contact_encode(&raw, &record);
 	if (err) {
 		buf_deinit(&raw);
 		return err;
@@ -617,7 +622,7 @@ static void on_loaded(void *arg, const struct msgdb_result *a)
 	c->o.on_loaded(c->o.arg);
 	/* Some contacts connected before the records were loaded. */
 	for (size_t i = 0; i < c->count; i++)
-		if (swarm_find(c->o.swarm, &c->ordered[i]->c.peer))
+		if (!c->ordered[i]->c.is_removed && swarm_find(c->o.swarm, &c->ordered[i]->c.peer))
 			c->o.on_changed(c->o.arg, &c->ordered[i]->c.peer);
 	check_dials(c);
 }

@@ -28,7 +28,6 @@ struct outgoing {
 struct invitations {
 	struct invitations_opts o;
 	struct contact_invites *table; /* owned; NULL while the node takes no requests */
-	bool is_serving;               /* a protocol cannot be unregistered */
 	struct timer expiry;
 	struct list outgoing;
 };
@@ -121,6 +120,19 @@ static void add_invited(struct invitations *v, struct ask_call *call, const stru
 	(void)identify_ask(v->o.identify, conn); /* for its addresses; a running request serves as well */
 }
 
+/* A contact that was added by its address gets the name that it proposes. Its next request repeats a lost write. */
+static void name_contact(struct invitations *v, struct contact what, const char *claimed)
+{
+	char name[NODE_NAME_SIZE];
+
+	if (what.name.len || !claimed[0])
+		return;
+	choose_name(v, &what.peer, claimed, name);
+	what.name = bytes_str(name);
+	if (what.name.len)
+		(void)contacts_put(v->o.contacts, &what, &what.peer, NULL, NULL);
+}
+
 /* A contact that presents a secret uses it up, too. Otherwise the invitation would stay valid for another node. */
 static void answer_contact(struct invitations *v, struct ask_call *call, const struct contact_request *request)
 {
@@ -144,10 +156,14 @@ static void on_request(void *arg, struct ask_call *call, int err, struct bytes j
 		return;
 	}
 	if (is_contact) {
+		name_contact(v, *known, request.name);
 		answer_contact(v, call, &request);
 		return;
 	}
-	answer = contact_invites_receive(v->table, peer, &request, unix_ms(v), loop_now(v->o.loop));
+	if (known && contact_invites_refuses_removed(v->table, peer, &request))
+		answer = CONTACT_ANSWER_CLOSED;
+	else
+		answer = contact_invites_receive(v->table, peer, &request, unix_ms(v), loop_now(v->o.loop));
 	if (answer == CONTACT_ANSWER_ACCEPTED) {
 		add_invited(v, call, &request);
 		return;
@@ -206,16 +222,9 @@ static void on_expiry(void *arg, mono_t now)
 
 static void open_table(struct invitations *v)
 {
-	const struct ask_service service = {
-		.protocol = PROTOCOL_CONTACT, .limits = &contact_request_limits, .on_question = on_request, .arg = v};
-
 	if (v->table)
 		return;
 	v->table = xcalloc(1, sizeof(*v->table));
-	if (!v->is_serving) {
-		v->is_serving = ask_serve(v->o.streams, &service) == 0;
-		(void)streams_tell(v->o.streams, PROTOCOL_CONTACT, false); /* so that announcing it is a change */
-	}
 	announce_protocol(v);
 }
 
@@ -297,13 +306,16 @@ static void send_request(struct invitations *v, const struct contact *to, uint64
 void invitations_on_identify(struct invitations *v, const struct identify_news *news)
 {
 	const struct contact *contact;
+	enum contact_answer answer;
 	bool is_due;
 
 	if (!v || news->err || contacts_get_status(v->o.contacts, news->peer) != CONTACTS_KNOWN ||
 		core_is_member(v->o.core, news->peer))
 		return;
 	contact = contacts_get(v->o.contacts, news->peer);
-	is_due = contact->secret.len > 0;
+	answer = contacts_get_answer(v->o.contacts, news->peer);
+	is_due = contact->secret.len > 0 || answer == CONTACT_ANSWER_WAITING;
+	is_due |= contact->own_name.len > 0 && answer != CONTACT_ANSWER_ACCEPTED;
 	for (size_t i = 0; i < news->protocol_count; i++)
 		is_due |= bytes_eq(news->protocols[i], BYTES_LIT(PROTOCOL_CONTACT));
 	if (!is_due)
@@ -337,10 +349,14 @@ static void on_loaded(void *arg, const struct msgdb_result *a)
 struct invitations *invitations_new(const struct invitations_opts *o)
 {
 	struct invitations *v = xcalloc(1, sizeof(*v));
+	const struct ask_service service = {
+		.protocol = PROTOCOL_CONTACT, .limits = &contact_request_limits, .on_question = on_request, .arg = v};
 
 	v->o = *o;
 	v->expiry = TIMER(on_expiry, v);
 	list_init(&v->outgoing);
+	(void)ask_serve(o->streams, &service); /* contacts use it without an invitation, too */
+	(void)streams_tell(o->streams, PROTOCOL_CONTACT, false);
 	if (msgdb_exists(o->msgdb))
 		msgdb_list_records(o->msgdb, MSGDB_RECORD_INVITATIONS, on_loaded, v);
 	return v;

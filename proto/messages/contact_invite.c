@@ -298,6 +298,12 @@ enum contact_answer contact_invites_receive(struct contact_invites *t, const str
 	return CONTACT_ANSWER_WAITING;
 }
 
+bool contact_invites_refuses_removed(
+	const struct contact_invites *t, const struct peer_id *from, const struct contact_request *request)
+{
+	return !request->has_secret && !contact_invites_find_request(t, from);
+}
+
 const struct contact_waiting_request *contact_invites_find_request(
 	const struct contact_invites *t, const struct peer_id *peer)
 {

@@ -111,6 +111,10 @@ bool contact_invites_use(struct contact_invites *t, const uint8_t *secret, int64
  * the caller adds the contact. No limit applies to a request with a valid secret. */
 enum contact_answer contact_invites_receive(struct contact_invites *t, const struct peer_id *from,
 	const struct contact_request *request, int64_t now_ms, mono_t now);
+/* Returns true if the request of the removed contact `from` is refused without being listed. Its node repeats a request
+ * by itself, so only a secret shows that its user has acted. */
+bool contact_invites_refuses_removed(
+	const struct contact_invites *t, const struct peer_id *from, const struct contact_request *request);
 /* Returns NULL if that peer has no waiting request. */
 const struct contact_waiting_request *contact_invites_find_request(
 	const struct contact_invites *t, const struct peer_id *peer);

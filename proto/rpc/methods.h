@@ -409,7 +409,7 @@
 		"Add a contact: a node outside the cluster that can exchange messages with this one", \
 		(P(address, TEXT, MUST, "ADDR/p2p/ID, ID@ADDR or ID")                              \
 		 P(name, TEXT, MAY, "display name; it is bound to the first key that uses it")     \
-		 P(own_name, TEXT, MAY, "the name that this node proposes for itself")             \
+		 P(own_name, TEXT, MAY, "the name that this node proposes; default: its node name") \
 		 P(notes, TEXT, MAY, "at most 1000 bytes")), (E(QUEUE_FULL) E(PEER_ID_MISMATCH) E(STORAGE))) \
 	X(CONTACT_INVITE, "contact.invite", ADMIN, "Create an invitation to become a contact",     \
 		(P(own_name, TEXT, MAY, "the name that this node proposes; default: its node name") \
@@ -435,6 +435,8 @@
 		(P(contact, TEXT, MUST, "the name or ID")), (E(NOT_FOUND) E(STORAGE)))             \
 	X(CONTACT_UNBLOCK, "contact.unblock", ADMIN, "Unblock a contact",                          \
 		(P(contact, TEXT, MUST, "the name or ID")), (E(NOT_FOUND) E(STORAGE)))             \
+	X(CONTACT_RENAME, "contact.rename", ADMIN, "Change the name of a contact on this node",    \
+		(P(contact, TEXT, MUST, "the name or ID") P(name, TEXT, MUST, "the new name")), (E(NOT_FOUND) E(STORAGE))) \
 	X(CONTACT_VERIFY, "contact.verify", ADMIN, "Mark a contact's fingerprint as verified",     \
 		(P(contact, TEXT, MUST, "the name or ID")                                          \
 		 P(address, TEXT, MAY, "an address with a new key, which replaces the current key")), (E(NOT_FOUND) E(STORAGE))) \

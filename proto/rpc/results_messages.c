@@ -255,6 +255,7 @@ RESULT(contact.show, "")
 RESULT_IS(contact.block, ContactChange, "Also takes the full ID of any other non-member, or a participant's `~name`.")
 RESULT_IS(contact.unblock, ContactChange,
 	"Takes the same names as `contact.block`. A peer with `block_only` leaves the list of contacts.")
+RESULT_IS(contact.rename, ContactChange, "The earlier name becomes free.")
 RESULT_IS(contact.verify, ContactChange, "")
 RESULT_IS(contact.remove, Changed, "")
 

@@ -193,6 +193,12 @@ int cmd_contact_block(struct cli *c)
 	return call_and_print(c, c->command->method, json_pack("{s:s}", "contact", c->argv[0]), print_block_changed);
 }
 
+int cmd_contact_rename(struct cli *c)
+{
+	return call_and_print(
+		c, "contact.rename", json_pack("{s:s, s:s}", "contact", c->argv[0], "name", c->argv[1]), print_changed);
+}
+
 int cmd_contact_verify(struct cli *c)
 {
 	return call_and_print(c, "contact.verify",

@@ -171,8 +171,10 @@ static void request_addresses(const struct control_node *n, const struct peer_id
 {
 	const uint64_t conn = swarm_find(n->swarm, peer);
 
-	if (conn && contacts_get_status(messages_of(n)->contacts, peer) == CONTACTS_KNOWN)
-		(void)identify_ask(n->identify, conn); /* a request that is already running serves as well */
+	if (!conn || contacts_get_status(messages_of(n)->contacts, peer) != CONTACTS_KNOWN)
+		return;
+	(void)identify_ask(n->identify, conn); /* a request that is already running serves as well */
+	identify_push(n->identify, conn);      /* makes the peer repeat its contact request, which is now accepted */
 }
 
 /* Stores the contact in place of `before`, which is usually the same peer. */
@@ -253,7 +255,8 @@ static struct answer *refuse_key(
 		hint, "%s previously had a different key; the fingerprint words of the new key are %s", name, words);
 }
 
-/* Reads the parameter `name`, which defaults to `proposed`. Without either, `ret` is unchanged. */
+/* Reads the parameter `name`, which defaults to `proposed`. Without either, `ret` is unchanged. `address` is NULL if
+ * the peer is already a contact, so that a name in use cannot mean a new key. */
 static struct answer *read_name(
 	struct call *c, const char *proposed, const struct peer_id *peer, const char *address, struct bytes *ret)
 {
@@ -272,7 +275,13 @@ static struct answer *read_name(
 	if (core_named(n->core, *ret, &member, 1))
 		return call_refuse_param(c, "name", "is already used by a member");
 	known = contacts_find_by_name(messages_of(n)->contacts, *ret);
-	return known && !peer_id_eq(&known->peer, peer) ? refuse_key(c, known, peer, address) : NULL;
+	if (!known || peer_id_eq(&known->peer, peer))
+		return NULL;
+	if (address)
+		return refuse_key(c, known, peer, address);
+	if (known->is_removed)
+		return call_refuse_param(c, "name", "belongs to a removed contact; 'contact remove --purge' frees it");
+	return call_refuse_param(c, "name", "belongs to another contact");
 }
 
 static json_t *own_address(struct call *c)
@@ -331,7 +340,7 @@ struct answer *do_CONTACT_ADD(struct call *c)
 	invitations_propose_name(messages_of(n)->invitations, &peer, proposed);
 	answer = read_name(c, what.name.len || !proposed[0] ? NULL : proposed, &peer, address, &what.name);
 	if (!answer)
-		answer = read_own_name(c, NULL, &what.own_name);
+		answer = read_own_name(c, what.own_name.len ? NULL : n->name, &what.own_name);
 	if (!answer && notes && !contact_notes_are_valid(bytes_str(notes)))
 		answer = call_refuse_param(c, "notes", "must be text of at most %d bytes", CONTACT_NOTES_MAX);
 	if (answer)
@@ -434,6 +443,21 @@ struct answer *do_CONTACT_UNBLOCK(struct call *c)
 	shown = shape_contact(call_node(c), &what); /* the record may be deleted before the response is sent */
 	json_object_set_new(shown, "block_only", json_boolean(what.is_removed));
 	return store_or_drop(c, &what, json_pack("{s:b, s:o}", "changed", changed, "contact", shown));
+}
+
+struct answer *do_CONTACT_RENAME(struct call *c)
+{
+	struct answer *refused;
+	const struct contact *contact = find_contact(c, false, &refused);
+	struct contact what;
+
+	if (!contact)
+		return refused;
+	what = *contact;
+	refused = read_name(c, NULL, &what.peer, NULL, &what.name);
+	if (refused)
+		return refused;
+	return store_contact(c, &what, &what.peer, json_pack("{s:b}", "changed", !bytes_eq(what.name, contact->name)));
 }
 
 struct answer *do_CONTACT_VERIFY(struct call *c)

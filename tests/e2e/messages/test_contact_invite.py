@@ -69,7 +69,7 @@ class Invitations(unittest.TestCase):
 
         through_relay = f"{relay.addr}/p2p-circuit/p2p/{a.peer_id}"
         unknown.ctl("contact", "add", through_relay)
-        wait_until("the request is listed", lambda: requests(a) == {unknown.peer_id: None})
+        wait_until("the request is listed", lambda: requests(a) == {unknown.peer_id: unknown.json("node", "id")["name"]})
         a.ctl("contact", "invite", "--revoke")
         wait_until("the relayed connection is closed", lambda: transport(unknown, a.peer_id) != "relay")
         start_home(self.homes).ctl("contact", "add", through_relay)
@@ -127,6 +127,18 @@ class Invitations(unittest.TestCase):
         a.ctl("contact", "remove", "carol", "--purge")
         carol.ctl("contact", "accept", second, "--as", "BOB")
         self.assertEqual(names(a)[carol.peer_id], f"BOB-{carol.peer_id[-7:]}")
+
+    def test_a_removed_contact_needs_an_invitation_for_a_request(self) -> None:
+        a, b = (start_home(self.homes) for _ in range(2))
+        used = invite(a)
+        b.ctl("contact", "accept", used, "--as", "bob")
+        b.stop()
+        a.ctl("contact", "remove", "bob")
+        b.start()
+        a.wait_log("contact_requested")
+        self.assertEqual(requests(a), {})
+        b.ctl("contact", "accept", used, "--as", "bob", check=False)
+        wait_until("its new request is listed", lambda: requests(a) == {b.peer_id: "bob"})
 
     @timed  # the contact must be stored before --timeout expires
     def test_both_sides_may_restart_before_they_meet(self) -> None:
