@@ -73,8 +73,9 @@ static const struct cli_command messages[] = {
 	{"msg queue", "", 0, 0, "msg.queue", "Show undelivered and unread message counts for each node",
 		{"p2posctl msg queue", "p2posctl --json msg queue"}, "p2posctl msg dead", {{0}},
 		.run = cmd_msg_queue, .remote = REMOTE_RPC},
-	{"msg dead", "[list | retry NO... | drop NO... | export]", 0, MANY, "msg.list", "List, retry, drop or export undelivered messages and failed commands",
-		{"p2posctl msg dead retry 12", "p2posctl msg dead export >dead.jsonl"}, "p2posctl msg queue", {{0}},
+	{"msg dead", "[list | retry NO... | drop [NO...] | export]", 0, MANY, "msg.list", "List, retry, drop or export undelivered messages and failed commands",
+		{"p2posctl msg dead retry 12 13", "p2posctl msg dead export >dead.jsonl"}, "p2posctl msg queue",
+		{{"all", NULL, "with drop: drop every dead letter of this node", 0, false}},
 		.run = cmd_msg_dead, .remote = REMOTE_RPC},
 
 	{"contact invite", "", 0, 0, "contact.invite", "Create an invitation with which one person becomes a contact",

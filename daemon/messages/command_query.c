@@ -76,6 +76,7 @@ static void on_applied(void *arg, const struct msgdb_result *a)
 		finish(q, MESSENGER_QUERY_FAILED);
 		return;
 	}
+	messenger_recount_failures(q->m); /* a new state can make or end a dead letter */
 	for (size_t i = 0; i < q->summary->count; i++)
 		summaries_execute(q->m, &q->peer, &q->summary->entries[i]);
 	if (q->summary->stops && q->summary->entries[0].command.state == COMMAND_STOPPING)

@@ -14,9 +14,8 @@
 
 #define RETRY_MS_MIN 500 /* the backoff after a stream fails; it quadruples with each failure */
 #define RETRY_MS_MAX 60000
-#define FAILURES_MAX 8      /* in a row while the sender is connected; then the download fails */
+#define FAILURES_MAX 8      /* in a row while the sender is connected; then the download is postponed */
 #define FINISHED_MAX 4      /* finished downloads that still serve pieces; the oldest is dropped */
-#define INBOX_MS     3000   /* until an inbox that was not writable is tried again */
 #define FINISHED_MS  600000 /* how long a finished download serves pieces */
 
 /* A piece that is being written to disk. */
@@ -67,8 +66,11 @@ void download_close(struct download *c)
 	list_remove(&c->node);
 	c->f->download_count--;
 	c->is_closed = true;
+	leftovers_schedule_sweep(c->f);
 	if (c->jobs == 0)
 		download_free(c);
+	else
+		c->f->closing_count++;
 }
 
 /* Every job callback must call this first. Returns false if the download has been closed; `c` may then be invalid. */
@@ -79,8 +81,13 @@ static bool finish_job(struct download *c)
 	c->jobs--;
 	if (is_open && !c->is_closed)
 		return true;
-	if (c->jobs == 0)
-		download_free(c);
+	if (c->jobs > 0)
+		return false;
+	if (is_open) {
+		c->f->closing_count--;
+		leftovers_schedule_sweep(c->f);
+	}
+	download_free(c);
 	return false;
 }
 
@@ -95,17 +102,32 @@ void download_refuse(struct download *c, const char *why)
 	files_process_offers(f);
 }
 
-static void refuse_for_disk_error(struct download *c, int err)
+/* The part file stays, so the next attempt resumes. */
+static void postpone(struct download *c, const char *why)
 {
-	const char *why = "the recipient cannot write it to disk; it must be able to write to its msg.inbox";
+	struct files *f = c->f;
 
-	if (err == P2P_ERR_FULL)
-		why = "not enough disk space; the recipient can free some, or lower its file.reserve";
-	else if (err == P2P_ERR_EXISTS)
-		why = "the recipient's inbox holds too many files with this name";
-	else if (err == P2P_ERR_INVALID && is_directory(c)) /* this must differ from ARCHIVE_OLD_REFUSAL */
-		why = "the archive contains an entry that is not allowed";
-	download_refuse(c, why);
+	postponed_add(f, &c->id, download_sender(c), &c->offer, why);
+	download_close(c);
+	files_process_offers(f);
+}
+
+static void handle_disk_error(struct download *c, int err)
+{
+	char why[FILES_OBSTACLE_SIZE];
+
+	if (c->inbox_errno) {
+		(void)snprintf(why, sizeof(why), "p2posd cannot write to msg.inbox: %s", strerror(c->inbox_errno));
+		postpone(c, why);
+	} else if (err == P2P_ERR_INVALID && is_directory(c)) { /* this must differ from ARCHIVE_OLD_REFUSAL */
+		download_refuse(c, "the archive contains an entry that is not allowed");
+	} else if (err == P2P_ERR_FULL) {
+		postpone(c, "there is not enough disk space for the inbox; free some, or lower file.reserve");
+	} else if (err == P2P_ERR_EXISTS) {
+		postpone(c, "the inbox holds too many files with one name; remove some");
+	} else {
+		postpone(c, "a write to the inbox has failed; check the disk, and the open files of p2posd");
+	}
 }
 
 /* ---- completion ---- */
@@ -151,10 +173,8 @@ static void on_confirmed(void *arg, const struct msgdb_result *a)
 	(void)a;
 	if (!finish_job(c))
 		return;
-	(void)unlink(c->part);
-	if (is_directory(c))
-		file_disk_unpack_clean(c->part);
-	files_clear_accepted(f, &c->id);
+	file_disk_remove_part(c->part); /* the staging directory has been renamed, so this is quick */
+	files_forget_offer(f, &c->id);
 	if (c->has_hashes && !is_directory(c))
 		keep_as_source(c);
 	else /* it was published before a restart, or its pieces are gone with the archive */
@@ -229,7 +249,7 @@ static void on_published(void *arg)
 		return;
 	c->is_busy = false;
 	if (c->err) {
-		refuse_for_disk_error(c, c->err);
+		handle_disk_error(c, c->err);
 		return;
 	}
 	log_info("MESSAGE", "file_landed", kv_peer("peer_id", download_sender(c)), kv_text("path", c->final_path),
@@ -255,10 +275,9 @@ void download_retry_later(struct download *c, int err)
 	if (c->failures == FAILURES_MAX) {
 		/* A download resumes only at a piece boundary. A relay that allows less than one piece per
 		 * connection (go-libp2p allows 128 KiB by default) therefore interrupts every attempt. */
-		download_refuse(c,
-			c->sources[0].is_relayed
-				? "the download failed repeatedly on a relayed connection; the relay may limit the data per connection"
-				: "the download failed");
+		postpone(c, c->sources[0].is_relayed
+				    ? "the download fails on a relayed connection; the relay may limit the data per connection"
+				    : "the download fails; check the connection and the sender's disk");
 		return;
 	}
 	source_close(&c->sources[0]);
@@ -337,7 +356,7 @@ static void on_written(void *arg)
 		return;
 	}
 	if (err) {
-		refuse_for_disk_error(c, err);
+		handle_disk_error(c, err);
 		return;
 	}
 	c->failures = 0;
@@ -396,7 +415,7 @@ static void on_checked(void *arg)
 			c->pieces_stored++;
 		}
 	if (c->err)
-		refuse_for_disk_error(c, c->err);
+		handle_disk_error(c, c->err);
 	else
 		download_continue(c);
 }
@@ -434,8 +453,10 @@ static void on_copied(void *arg)
 	if (!finish_job(c))
 		return;
 	c->is_busy = false;
-	if (c->err)
-		refuse_for_disk_error(c, c->err);
+	if (c->err == P2P_ERR_NOT_FOUND || c->err == P2P_ERR_MISMATCH || c->err == P2P_ERR_INVALID)
+		download_refuse(c, FILES_GONE);
+	else if (c->err)
+		handle_disk_error(c, c->err);
 	else
 		start_job(c, publish_file, on_published);
 }
@@ -485,12 +506,8 @@ static void on_open(void *arg)
 	if (!finish_job(c))
 		return;
 	c->is_busy = false;
-	c->f->inbox_errno = c->inbox_errno;
-	if (c->inbox_errno) {
-		loop_timer_in_ms(c->f->o.loop, &c->f->inbox_timer, INBOX_MS);
-		download_close(c); /* its offer stays open */
-	} else if (c->err)
-		refuse_for_disk_error(c, c->err);
+	if (c->inbox_errno || c->err)
+		handle_disk_error(c, c->err);
 	else if (c->found == FILE_PUBLISHED)
 		start_job(c, publish_file, on_published);
 	else

@@ -150,7 +150,7 @@ static int handle_response(struct source *x, const struct file_response *p)
 	uint32_t i = p->number - 1;
 
 	if (p->is_gone && is_sender(x)) {
-		download_refuse(c, "the sender no longer has it");
+		download_refuse(c, FILES_GONE);
 		return P2P_ERR_CLOSED;
 	}
 	if (p->is_gone)

@@ -69,6 +69,13 @@ static void on_contact(void *arg, const struct peer_id *peer)
 
 	invitations_on_contact(f->invitations, peer);
 	groups_review(f->groups, peer);
+	if (f->files && !groups_can_reach(f->groups, peer)) {
+		files_end_offers(f->files, peer);
+		if (contacts_get_status(f->contacts, peer) == CONTACTS_UNKNOWN) {
+			messenger_cancel_queued(f->messenger, peer);
+			files_cancel_offers_to(f->files, peer);
+		}
+	}
 	if (f->files && swarm_find(f->node->swarm, peer))
 		files_on_connect(f->files, peer); /* its offers may no longer need approval */
 	on_participant(f, peer);
@@ -155,7 +162,8 @@ static struct messenger_opts make_messenger_opts(struct message_feature *f)
 		.has_reader = has_reader,
 		.on_quota_full = on_quota_full,
 		.is_participant = is_participant_of,
-		.is_being_introduced = is_being_introduced};
+		.is_being_introduced = is_being_introduced,
+		.is_contact = is_contact};
 }
 
 static struct contacts_opts make_contacts_opts(struct message_feature *f)
@@ -224,6 +232,7 @@ static struct files_opts make_files_opts(struct message_feature *f)
 		.on_news = on_file,
 		.reserve_mib = f->node->config->file.reserve_mib,
 		.on_wanted = on_wanted,
+		.is_participant = is_participant_of,
 		.is_contact = is_contact};
 }
 
@@ -349,10 +358,9 @@ static void status(void *state, struct node_status *s)
 	oldest = messenger_get_oldest_commands(f->messenger);
 	json_object_foreach (oldest, topic, number)
 		stalls_observe(s->stalls, STALL_COMMAND, topic, json_integer_value(number), now);
-	if (files_get_inbox_errno(f->files))
+	if (files_get_obstacle(f->files, NULL))
 		view_add_alert(&s->view.alerts, "file_stalled", NULL,
-			json_sprintf("files wait because p2posd cannot write to msg.inbox: %s",
-				strerror(files_get_inbox_errno(f->files))));
+			json_sprintf("files wait because %s", files_get_obstacle(f->files, NULL)));
 	for (size_t i = 0; files_download_at(f->files, i, &id, &stored); i++)
 		stalls_observe(s->stalls, STALL_FILE, message_id_text(&id, text), (int64_t)stored, now);
 }

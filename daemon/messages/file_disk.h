@@ -51,8 +51,8 @@ int file_disk_publish(int fd, const char *path, const struct file_offer *offer, 
  * archive is malformed or has an entry that is not allowed. */
 int file_disk_unpack(
 	int fd, const char *path, const struct file_offer *offer, uint64_t reserve_max, char *ret_path, size_t room);
-/* Removes what file_disk_unpack() keeps beside `path` for a restart. */
-void file_disk_unpack_clean(const char *path);
+/* Removes the part file `path`, and what file_disk_unpack() has left beside it. */
+void file_disk_remove_part(const char *path);
 
 /* For file_unpack.c and spool.c. */
 int file_disk_error(void); /* translates errno */

@@ -228,10 +228,11 @@ int file_disk_unpack(
 	return err;
 }
 
-void file_disk_unpack_clean(const char *path)
+void file_disk_remove_part(const char *path)
 {
 	struct unpacking *u = unpacking_new(path);
 
+	(void)unlink(path);
 	remove_leftovers(u);
 	free(u);
 }

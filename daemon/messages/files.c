@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* files.c: decides about incoming offers, applies the quotas, and starts downloads in the order of the offers. */
+/* files.c: decides about incoming offers, and starts downloads in the order of the offers. */
 #include "daemon/messages/files.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "daemon/io/thread_pool.h"
 #include "daemon/messages/files_private.h"
@@ -16,7 +15,8 @@
 #include "proto/messages/outcome.h"
 #include "proto/p2pos/protocols.h"
 
-#define DIR_MODE 0750
+#define DIR_MODE  0750
+#define DISMISSED "its sender was blocked or removed"
 
 void files_start_job(struct files *f, void (*work)(void *arg), void (*done)(void *arg), void *arg)
 {
@@ -107,10 +107,12 @@ static void on_record_deleted(void *arg, const struct msgdb_result *a)
 	(void)a; /* a leftover record is harmless */
 }
 
-void files_clear_accepted(struct files *f, const struct message_id *id)
+void files_forget_offer(struct files *f, const struct message_id *id)
 {
 	size_t i = find_accepted(f, id);
 
+	postponed_remove(f, id);
+	leftovers_schedule_sweep(f);
 	if (i == f->accepted_count)
 		return;
 	f->accepted[i] = f->accepted[--f->accepted_count];
@@ -127,7 +129,7 @@ void files_refuse(struct files *f, const struct message_id *id, const struct pee
 	log_info("MESSAGE", "file_refused", kv_peer("peer_id", from), kv_text("name", offer->name),
 		kv_text("file_name", offer->name), kv_text("reason", why));
 	close_message(f, id, false, from);
-	files_clear_accepted(f, id);
+	files_forget_offer(f, id);
 	files_send_reason(f, id, from, why);
 	f->o.on_news(f->o.arg, &event);
 }
@@ -141,13 +143,10 @@ struct ending {
 static void on_offer_ended(void *arg, const struct msgdb_result *a)
 {
 	struct ending *o = arg;
-	char part[FILES_PATH_MAX];
 
 	if (files_finish_job(o->f) && !a->err && a->is_new) {
 		(void)download_cancel(o->f, &o->id);
-		files_clear_accepted(o->f, &o->id);
-		files_part_path(o->f, &o->id, part);
-		(void)unlink(part); /* left by an earlier attempt */
+		files_forget_offer(o->f, &o->id);
 	}
 	free(o);
 }
@@ -167,48 +166,117 @@ void files_decline(
 	struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer)
 {
 	end_offer(f, id, from);
-	files_refuse(f, id, from, offer, "the recipient declined it");
+	files_refuse(f, id, from, offer, FILES_DECLINED);
+}
+
+struct dismissal {
+	struct files *f;
+	struct peer_id from;
+};
+
+static void dismiss_offer(struct files *f, const struct message *m)
+{
+	const struct message reason = {.to = m->from,
+		.topic = BYTES_LIT(FILE_TOPIC),
+		.body = BYTES_LIT(DISMISSED),
+		.is_reply = true,
+		.in_reply_to = m->id};
+	struct file_offer offer = {.name = "?"};
+	const struct files_event event = {
+		.kind = FILES_REFUSED, .id = &m->id, .peer = &m->from, .offer = &offer, .why = DISMISSED};
+
+	if (m->is_reply || (m->has_group && f->o.is_participant(f->o.arg, &m->from, &m->group)))
+		return;
+	(void)file_offer_read(m, &offer); /* an invalid offer ends as well */
+	end_offer(f, &m->id, &m->from);
+	(void)messenger_record_unsent(f->o.messenger, &reason, NULL, NULL); /* it is valid */
+	f->o.on_news(f->o.arg, &event);
+}
+
+static void dismiss_offers(void *arg, const struct msgdb_result *a)
+{
+	struct dismissal *d = arg;
+	const struct msgdb_query next = {.what = MSGDB_FIND_UNREAD,
+		.topic = FILE_TOPIC,
+		.after = a->count ? a->rows[a->count - 1].number : 0,
+		.limit = MSGDB_ROWS_MAX};
+	const bool is_open = files_finish_job(d->f);
+	struct message m;
+
+	for (size_t i = 0; i < a->count && is_open; i++)
+		if (message_parse(a->rows[i].raw, &m) == 0 && peer_id_eq(&m.from, &d->from))
+			dismiss_offer(d->f, &m);
+	if (!is_open || !a->more || a->err) {
+		free(d);
+		return;
+	}
+	d->f->jobs++;
+	msgdb_find(messenger_db(d->f->o.messenger), &next, dismiss_offers, d);
+}
+
+void files_end_offers(struct files *f, const struct peer_id *from)
+{
+	struct dismissal *d = xcalloc(1, sizeof(*d));
+
+	*d = (struct dismissal){f, *from};
+	f->jobs++;
+	dismiss_offers(d, &(struct msgdb_result){.more = true});
+}
+
+static void decline_dismissed(void *arg, const struct msgdb_result *a)
+{
+	struct files *f = arg;
+	struct message m;
+
+	if (!files_finish_job(f))
+		return;
+	for (size_t i = 0; i < a->count; i++)
+		if (a->rows[i].is_out && message_parse(a->rows[i].raw, &m) == 0 && m.is_reply)
+			files_send_reason(f, &m.in_reply_to, &m.to, FILES_DECLINED);
+}
+
+/* A reply that was queued with the block would expire, and then be reported as a failure. */
+void files_decline_ended_offers(struct files *f, const struct peer_id *from)
+{
+	const struct msgdb_query q = {.what = MSGDB_FIND_HISTORY,
+		.peer = *from,
+		.topic = FILE_TOPIC,
+		.text = DISMISSED,
+		.since_ms = files_unix_ms(f) - MESSAGE_LIFE_MS_MAX,
+		.limit = MSGDB_ROWS_MAX};
+
+	f->jobs++;
+	msgdb_find(messenger_db(f->o.messenger), &q, decline_dismissed, f);
+}
+
+void files_fail_offer(struct files *f, const struct message_id *id, const struct peer_id *to)
+{
+	struct msgdb_mark mark = {.id = *id,
+		.peer = *to,
+		.is_out = true,
+		.state = MSGDB_DEAD,
+		.why = MESSAGE_NOT_DOWNLOADED,
+		.now_ms = files_unix_ms(f)};
+
+	msgdb_mark(messenger_db(f->o.messenger), &mark, NULL, NULL); /* its acknowledgement may not have arrived */
+	mark.only_from = MSGDB_DELIVERED;
+	msgdb_mark(messenger_db(f->o.messenger), &mark, NULL, NULL);
+	messenger_recount_failures(f->o.messenger);
 }
 
 /* Handles a reply with which the peer refuses an offer of this node, or cancels one of its own. */
 static void handle_reply(struct files *f, const struct message *m)
 {
-	close_message(f, &m->id, false, &m->from);
-	close_message(f, &m->in_reply_to, true, &m->from);
+	if (bytes_eq(m->body, BYTES_LIT(FILES_DECLINED)))
+		close_message(f, &m->in_reply_to, true, &m->from);
+	else
+		files_fail_offer(f, &m->in_reply_to, &m->from);
 	end_offer(f, &m->in_reply_to, &m->from);
+	close_message(f, &m->id, false, &m->from);
 	spool_schedule_cleanup(f);
 }
 
 /* ---- offers ---- */
-
-/* The unfinished offers of one sender. */
-struct sender_usage {
-	struct peer_id from;
-	size_t count;
-	uint64_t bytes;
-};
-
-struct offer_scan {
-	struct files *f;
-	struct sender_usage usage[MSGDB_ROWS_MAX];
-	size_t count;
-	size_t waiting_count; /* of non-members' offers that need approval */
-};
-
-static bool reserve_quota(struct offer_scan *l, const struct peer_id *from, uint64_t size)
-{
-	struct sender_usage *o = l->usage;
-
-	while (o < l->usage + l->count && !peer_id_eq(&o->from, from))
-		o++;
-	if (o == l->usage + l->count)
-		l->usage[l->count++].from = *from;
-	if (o->count == FILES_OFFERS_MAX || o->bytes + size > FILES_OFFERED_MAX)
-		return false;
-	o->count++;
-	o->bytes += size;
-	return true;
-}
 
 static bool needs_approval(const struct files *f, const struct peer_id *from)
 {
@@ -221,30 +289,35 @@ static bool needs_approval(const struct files *f, const struct peer_id *from)
 	return false;
 }
 
-static void hold_for_approval(struct offer_scan *l, const struct message *m, const struct file_offer *offer)
-{
-	if (core_is_member(l->f->o.core, &m->from))
-		return;
-	if (l->waiting_count < FILES_WAITING_MAX)
-		l->waiting_count++;
-	else
-		files_refuse(l->f, &m->id, &m->from, offer,
-			"the recipient has too many files that wait to be accepted");
-}
-
-/* The sender has deleted the file. Without a reason, the offer would be listed as if the file had arrived. */
+/* Without a reason, the offer would be listed as if the file had arrived. */
 static void expire_offer(struct files *f, const struct message *m, const struct file_offer *offer)
 {
 	end_offer(f, &m->id, &m->from);
 	files_refuse(f, &m->id, &m->from, offer, FILES_EXPIRED);
 }
 
-static void process_offer(struct offer_scan *l, const struct message *m)
+/* A later scan starts an offer that must wait. */
+static void schedule_download(struct files *f, const struct message *m, const struct file_offer *offer)
 {
-	struct files *f = l->f;
+	const struct message_id *first = file_order_add(&f->order, m, offer);
+
+	if (download_exists(f, &m->id))
+		return;
+	if (first)
+		postponed_note_behind(f, m, offer, first);
+	else if (!postponed_note_offer(f, &m->id) || f->download_count >= FILES_DOWNLOADS_MAX)
+		return;
+	else if (!swarm_find(f->o.swarm, &m->from) && !peer_id_eq(&m->from, swarm_self(f->o.swarm)))
+		f->o.on_wanted(f->o.arg, &m->from);
+	else
+		download_start(f, &m->id, &m->from, offer);
+}
+
+static void process_offer(struct files *f, const struct message *m)
+{
 	struct file_offer offer = {.name = "?"};
 	const bool is_ours = peer_id_eq(&m->from, swarm_self(f->o.swarm)); /* to @all */
-	const bool is_accepted = is_ours || find_accepted(f, &m->id) < f->accepted_count;
+	const bool is_accepted = is_ours || find_accepted(f, &m->id) < f->accepted_count || download_exists(f, &m->id);
 	const bool is_bad = !m->is_reply && file_offer_read(m, &offer);
 
 	if (m->is_reply)
@@ -253,65 +326,64 @@ static void process_offer(struct offer_scan *l, const struct message *m)
 		expire_offer(f, m, &offer);
 	else if (is_bad)
 		files_refuse(f, &m->id, &m->from, &offer, "its name or size is not allowed");
-	else if (!reserve_quota(l, &m->from, offer.size) && !is_accepted && !download_exists(f, &m->id))
-		files_refuse(f, &m->id, &m->from, &offer, "the recipient has too many pending files from this sender");
-	else if (download_exists(f, &m->id) || (!is_accepted && codes_is_claiming(f, &m->from)))
+	else if (!is_accepted && codes_is_claiming(f, &m->from))
 		return;
 	else if (f->accept == FILE_ACCEPT_OFF && !is_accepted)
 		files_refuse(f, &m->id, &m->from, &offer,
 			"the recipient does not accept files; it can set file.accept to members, contacts or ask");
 	else if (needs_approval(f, &m->from) && !is_accepted)
-		hold_for_approval(l, m, &offer);
-	else if (f->download_count >= FILES_DOWNLOADS_MAX || timer_is_armed(&f->inbox_timer))
-		return; /* a later scan starts it */
-	else if (!swarm_find(f->o.swarm, &m->from) && !is_ours)
-		f->o.on_wanted(f->o.arg, &m->from);
+		return;
 	else
-		download_start(f, &m->id, &m->from, &offer);
+		schedule_download(f, m, &offer);
 }
 
+static void find_offers(struct files *f, int64_t after);
+
+/* Offers that must wait can fill a page, so the scan goes on while a download could start. */
 static void on_offers(void *arg, const struct msgdb_result *a)
 {
 	struct files *f = arg;
-	struct offer_scan *l;
 	struct message m;
 
 	if (!files_finish_job(f))
 		return;
-	l = xcalloc(1, sizeof(*l));
-	l->f = f;
-	f->is_querying = false;
 	for (size_t i = 0; i < a->count; i++)
 		if (message_parse(a->rows[i].raw, &m) == 0)
-			process_offer(l, &m);
-	free(l);
-	if (f->download_count == 0 && !timer_is_armed(&f->inbox_timer))
-		f->inbox_errno = 0; /* no offer waits for it any more */
+			process_offer(f, &m);
+	if (a->more && !a->err && f->download_count < FILES_DOWNLOADS_MAX) {
+		find_offers(f, a->rows[a->count - 1].number);
+		return;
+	}
+	postponed_end_scan(f, !a->more && !a->err);
+	file_order_clear(&f->order);
+	f->is_querying = false;
 	if (f->must_query_again)
 		files_process_offers(f);
 }
 
-void files_process_offers(struct files *f)
+static void find_offers(struct files *f, int64_t after)
 {
-	const struct msgdb_query q = {.what = MSGDB_FIND_UNREAD, .topic = FILE_TOPIC, .limit = MSGDB_ROWS_MAX};
+	const struct msgdb_query q = {
+		.what = MSGDB_FIND_UNREAD, .topic = FILE_TOPIC, .after = after, .limit = MSGDB_ROWS_MAX};
 
-	f->must_query_again = f->is_querying;
-	if (f->is_querying)
-		return;
-	f->is_querying = true;
 	f->jobs++;
 	msgdb_find(messenger_db(f->o.messenger), &q, on_offers, f);
 }
 
-static void on_inbox_retry(void *arg, mono_t now)
+void files_process_offers(struct files *f)
+{
+	f->must_query_again = f->is_querying;
+	if (f->is_querying)
+		return;
+	f->is_querying = true;
+	find_offers(f, 0);
+}
+
+static void on_retry(void *arg, mono_t now)
 {
 	(void)now;
 	files_process_offers(arg);
-}
-
-int files_get_inbox_errno(const struct files *f)
-{
-	return f->inbox_errno;
+	postponed_schedule(arg);
 }
 
 /* ---- decisions of the user ---- */
@@ -365,8 +437,10 @@ void files_configure(struct files *f, enum file_accept accept, const char *inbox
 	f->accept = accept;
 	(void)snprintf(
 		f->inbox, sizeof(f->inbox), "%s%s%s", *inbox == '/' ? "" : f->o.dir, *inbox == '/' ? "" : "/", inbox);
-	if (msgdb_exists(messenger_db(f->o.messenger)))
-		files_process_offers(f);
+	if (!msgdb_exists(messenger_db(f->o.messenger)))
+		return;
+	files_process_offers(f);
+	leftovers_schedule_sweep(f);
 }
 
 /* Reports stay in the history. If they stayed unread, they would fill the queue of the node that sends them. */
@@ -408,7 +482,8 @@ struct files *files_new(const struct files_opts *o)
 	struct files *f = xcalloc(1, sizeof(*f));
 
 	f->o = *o;
-	f->inbox_timer = TIMER(on_inbox_retry, f);
+	f->retry_timer = TIMER(on_retry, f);
+	f->inbox_timer = TIMER(leftovers_start_sweep, f);
 	list_init(&f->downloads);
 	list_init(&f->finished);
 	list_init(&f->availability);
@@ -429,11 +504,13 @@ void files_free(struct files *f)
 	if (!f)
 		return;
 	loop_timer_stop(f->o.loop, &f->cleanup_timer);
-	loop_timer_stop(f->o.loop, &f->inbox_timer);
+	loop_timer_stop(f->o.loop, &f->retry_timer);
 	codes_free(f);
 	downloads_free(f);
+	loop_timer_stop(f->o.loop, &f->inbox_timer); /* closing a download arms it */
 	uploaders_free(f);
 	referrals_free(f);
+	file_order_clear(&f->order);
 	free(f->accepted);
 	f->accepted = NULL;
 	f->accepted_count = 0;

@@ -13,17 +13,15 @@
 #include "daemon/messages/messenger.h"
 #include "proto/messages/file_code.h"
 
-#define FILES_DOWNLOADS_MAX 4   /* at once; further offers wait, and the oldest MSGDB_ROWS_MAX are examined */
-#define FILES_OFFERS_MAX    100 /* unfinished offers from one sender; the next one is refused */
-#define FILES_OFFERED_MAX   (UINT64_C(64) << 30) /* the same limit in bytes */
-/* Offers of all non-members that wait for approval; the next one is refused. It is well below MSGDB_ROWS_MAX, so that
- * they cannot hide the offers of members. */
-#define FILES_WAITING_MAX   200
+#define FILES_DOWNLOADS_MAX 4                    /* at once; further offers wait */
+#define FILES_POSTPONED_MAX 100                  /* downloads that have failed for now; no other one then starts */
 #define FILES_ACCEPTED_MAX  500                  /* unfinished offers that a user has accepted; then P2P_ERR_FULL */
 #define FILES_CODES_MAX     100                  /* valid download codes; then P2P_ERR_FULL */
 #define FILES_STREAMS_MAX   256                  /* uploads; a further client retries later */
 
 #define FILES_EXPIRED "the offer expired before the file was downloaded"
+#define FILES_DECLINED "the recipient declined it"
+#define FILES_GONE    "the sender no longer has it"
 
 struct files;
 
@@ -59,6 +57,7 @@ struct files_opts {
 	void (*on_wanted)(void *arg, const struct peer_id *from);
 	/* Returns true if `peer` is a contact, and is not blocked. */
 	bool (*is_contact)(void *arg, const struct peer_id *peer);
+	bool (*is_participant)(void *arg, const struct peer_id *peer, const struct message_id *group);
 };
 
 /* Registers the protocol and resumes unfinished transfers. */
@@ -97,7 +96,9 @@ struct files_offer {
 	struct peer_id to;
 };
 typedef void files_cancelled_fn(void *arg, int err, const struct files_offer *ended, size_t count);
-void files_cancel(struct files *f, struct bytes offer, files_cancelled_fn *fn, void *arg);
+void files_cancel(struct files *f, const struct message *offer, files_cancelled_fn *fn, void *arg);
+/* Cancels the offer that a withdrawn command refers to: the last one of `root` before the message `number`. */
+void files_cancel_attachment(struct files *f, const struct peer_id *to, const struct file_hash *root, int64_t number);
 
 /* Creates a code with which any member can fetch a spooled file. The code is valid once `fn` reports that it is on
  * disk. Returns P2P_ERR_FULL, without calling `fn`, if there are FILES_CODES_MAX codes. */
@@ -118,6 +119,15 @@ int files_accept(struct files *f, const struct message_id *id, msgdb_fn *fn, voi
 void files_decline(
 	struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer);
 
+/* Ends the offers from a peer that was blocked or removed, except those to a group in which it is still a
+ * participant. The peer is not notified. */
+void files_end_offers(struct files *f, const struct peer_id *from);
+/* Likewise cancels the offers that were delivered to a removed contact. */
+void files_cancel_offers_to(struct files *f, const struct peer_id *to);
+/* Tells an unblocked contact that the offers which files_end_offers() has ended are declined. Beyond the newest
+ * MSGDB_ROWS_MAX, they stay open on its node until they expire. */
+void files_decline_ended_offers(struct files *f, const struct peer_id *from);
+
 /* The stage of an incoming offer that is neither complete nor refused. */
 enum files_stage {
 	FILES_NEEDS_APPROVAL, /* a user must accept it */
@@ -125,8 +135,10 @@ enum files_stage {
 	FILES_ACTIVE,
 };
 enum files_stage files_stage(const struct files *f, const struct message *offer, uint64_t *ret_stored);
-/* Why accepted offers wait for the inbox, or 0. */
-int files_get_inbox_errno(const struct files *f);
+/* Why the download of the offer `id` was postponed, or NULL. Without `id`, the oldest postponed download counts. */
+const char *files_get_obstacle(const struct files *f, const struct message_id *id);
+/* Returns true while `peer` is fetching that file from the spool. */
+bool files_is_uploading(const struct files *f, const struct peer_id *peer, const struct file_hash *root);
 /* The active download number `i`, from 0. Returns false beyond the last. */
 bool files_download_at(const struct files *f, size_t i, struct message_id *ret_id, uint64_t *ret_stored);
 

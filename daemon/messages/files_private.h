@@ -7,15 +7,29 @@
 
 #include "daemon/messages/files.h"
 #include "proto/base/list.h"
+#include "proto/messages/file_order.h"
 
 #define FILES_SPOOL_DIR   "files"
 #define FILES_PROGRESS_MS 200 /* the minimum interval between progress events */
 #define FILES_PATH_MAX    (PATH_MAX + 300)
 
+#define FILES_OBSTACLE_SIZE 160
+
+/* An offer whose download has failed for a reason that time or an operator can end. */
+struct postponed {
+	struct message_id id;
+	unsigned attempts;
+	bool is_open;   /* the running scan has found its offer */
+	bool is_behind; /* it has not failed itself, but waits for a postponed file of its name */
+	mono_t retry_at;
+	char why[FILES_OBSTACLE_SIZE];
+};
+
 struct files {
 	struct files_opts o;
 	struct list downloads; /* struct download */
 	size_t download_count;
+	size_t closing_count; /* closed downloads whose jobs are still running */
 	struct list finished; /* struct download: complete, but still serving pieces to other recipients */
 	size_t finished_count;
 	struct codes *codes;
@@ -25,19 +39,23 @@ struct files {
 	size_t uploader_count, held;
 	enum file_accept accept;
 	char inbox[PATH_MAX];
-	int inbox_errno;             /* why offers wait for the inbox, or 0 */
-	struct timer inbox_timer;    /* no download starts while it is armed */
+	struct postponed postponed[FILES_POSTPONED_MAX]; /* oldest first */
+	size_t postponed_count;
+	struct timer retry_timer;    /* for them */
 	uint64_t reserve_max;        /* for file_fits_disk() */
 	struct message_id *accepted; /* offers that a user has accepted, regardless of `accept` */
 	size_t accepted_count;
 	size_t jobs; /* outstanding; after files_free(), the last one frees this struct */
 	bool is_closed;
 	bool is_querying, must_query_again; /* a query for offers is outstanding; another must follow it */
+	struct file_order order;            /* of the offers that the running scan has found */
 	char spool_dir[FILES_PATH_MAX];
 	bool has_spool;
 	size_t offering;     /* spooled files whose offers are not in the database yet */
 	struct sweep *sweep; /* NULL unless a cleanup of the spool is running */
 	struct timer cleanup_timer;
+	struct timer inbox_timer; /* for leftovers.c */
+	bool is_inbox_sweep_due, is_sweeping_inbox;
 };
 
 /* Runs `work` on the thread pool. `done` is also called after files_free(), and must then only free its own data. */
@@ -58,11 +76,31 @@ uint64_t files_find_member_conn(const struct files *f, const struct peer_id *pee
 void files_process_offers(struct files *f);
 /* Sends the peer a reply that says why the offer `id` has ended. */
 void files_send_reason(struct files *f, const struct message_id *id, const struct peer_id *to, const char *why);
-/* Deletes the record that a user has accepted the offer `id`, once it is complete or has failed. */
-void files_clear_accepted(struct files *f, const struct message_id *id);
+/* Forgets that the offer `id` was accepted or postponed, once it is complete or has failed. */
+void files_forget_offer(struct files *f, const struct message_id *id);
+/* Makes an unfinished offer of this node a dead letter. The spool keeps its file for a retry. */
+void files_fail_offer(struct files *f, const struct message_id *id, const struct peer_id *to);
 /* Refuses an offer, and sends the reason to its sender. */
 void files_refuse(struct files *f, const struct message_id *id, const struct peer_id *from,
 	const struct file_offer *offer, const char *why);
+
+/* postponed.c */
+void postponed_add(struct files *f, const struct message_id *id, const struct peer_id *from,
+	const struct file_offer *offer, const char *why);
+void postponed_remove(struct files *f, const struct message_id *id);
+/* A scan calls this for each offer that it wants to download. Returns false if the offer must wait. */
+bool postponed_note_offer(struct files *f, const struct message_id *id);
+/* A scan calls this instead for an offer that waits for the offer `first`. If that is postponed, so is this one. */
+void postponed_note_behind(
+	struct files *f, const struct message *m, const struct file_offer *offer, const struct message_id *first);
+/* A complete scan removes the offers that it has not noted, such as one that a client has marked as read. */
+void postponed_end_scan(struct files *f, bool is_complete);
+/* Arms `retry_timer` for the next attempt. */
+void postponed_schedule(struct files *f);
+
+/* leftovers.c. Call leftovers_schedule_sweep() after the end of an offer has been queued for the database. */
+void leftovers_schedule_sweep(struct files *f);
+void leftovers_start_sweep(void *arg, mono_t now); /* the callback of `inbox_timer` */
 
 /* download.c */
 void download_start(

@@ -29,6 +29,7 @@ struct key_set {
 	bool is_exhausted;      /* as in struct prekey_supply */
 	mono_t request_due;
 	struct sealed_order sent, held; /* the last message that the current mailbox node was sent, and has stored */
+	struct sealed_order before;     /* the one before `held`, or the same if that is unknown */
 	UT_hash_handle hh;
 };
 
@@ -153,7 +154,7 @@ static void switch_mailbox(struct forwarder *b, const struct peer_id *to, const 
 	lent->mailbox = *mailbox;
 	lent->is_exhausted = false;
 	lent->request_due = MONO_ZERO;
-	lent->sent = lent->held = (struct sealed_order){0};
+	lent->sent = lent->held = lent->before = (struct sealed_order){0};
 	if (!lent->keys.has_fallback && stock && stock->keys.has_fallback) {
 		lent->keys.has_fallback = true;
 		lent->keys.fallback = stock->keys.fallback;
@@ -313,6 +314,14 @@ void forwarder_send(struct forwarder *b, const struct peer_id *to, struct bytes 
 	buf_deinit(&held);
 }
 
+void forwarder_on_withdrawal(struct forwarder *b, const struct peer_id *to, const struct message_id *id)
+{
+	struct key_set *lent = get_key_set(&b->lent, to, false);
+
+	if (lent && message_id_eq(&lent->held.previous, id))
+		lent->held = lent->before;
+}
+
 void forwarder_on_ack(struct forwarder *b, const struct peer_id *mailbox, const struct message_ack *v)
 {
 	const struct message_id id = sealed_unwrap_id(v->id);
@@ -326,6 +335,8 @@ void forwarder_on_ack(struct forwarder *b, const struct peer_id *mailbox, const 
 		if (v->refusal == MESSAGE_NONE) {
 			struct key_set *lent = get_key_set(&b->lent, &to, true);
 
+			if (!message_id_eq(&lent->sent.previous, &lent->held.previous))
+				lent->before = lent->held;
 			lent->held = lent->sent;
 			delivery_on_held(b->m->delivery, &to, &id, now(b));
 		} else {

@@ -217,8 +217,8 @@ static void store_message(struct messenger *m, const struct message *msg, struct
 	if (outcome_read_status(msg, &command, &status)) {
 		msgdb_note_command(m->msgdb, &msg->from, &command, status, (enum message_refusal)msg->rejection,
 			messenger_unix_ms(m));
-		if (status.state == COMMAND_REJECTED || m->expired_commands > 0)
-			messenger_recount_expired(m);
+		if (command_is_failure(status.state) || m->failures.rejected || m->failures.other)
+			messenger_recount_failures(m);
 	}
 	(void)buf_put(&copy, raw); /* no maximum; the parser has checked the length */
 	if (previous)

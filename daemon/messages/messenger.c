@@ -112,6 +112,8 @@ static void report_outcome(
 	char text[MESSAGE_ID_TEXT_SIZE];
 
 	summaries_compare_later(m->summaries, peer);
+	if (why)
+		messenger_recount_failures(m);
 	if (withdrawal_on_answer(m, id, why))
 		return;
 	if (why)
@@ -151,31 +153,55 @@ static void on_timer(void *arg, mono_t at)
 	messenger_schedule_delivery(m);
 }
 
-/* ---- removed members ---- */
+/* ---- removed members and contacts ---- */
 
-static void on_queued_for_removed(void *arg, const struct msgdb_result *a)
+static void find_queued(struct messenger *m, const struct peer_id *peer, msgdb_fn *fn)
 {
-	struct messenger *m = arg;
+	const struct msgdb_query q = {.what = MSGDB_FIND_QUEUED, .peer = *peer, .limit = MSGDB_ROWS_MAX};
+
+	if (msgdb_exists(m->msgdb))
+		msgdb_find(m->msgdb, &q, fn, m);
+}
+
+static void end_queued(struct messenger *m, const struct msgdb_result *a, enum message_refusal why, msgdb_fn *again)
+{
 	struct message msg = {0};
+	size_t ended = 0;
 
 	for (size_t i = 0; i < a->count; i++) {
 		if (message_parse(a->rows[i].raw, &msg) || core_is_member(m->o.core, &msg.to))
 			return;
+		if (msg.has_group && m->o.is_participant(m->o.arg, &msg.to, &msg.group))
+			continue;
 		(void)delivery_withdraw(m->delivery, &msg.to, &msg.id, now(m));
-		store_state(m, &(struct delivery_decision){.id = msg.id, .why = MESSAGE_DENIED}, MSGDB_DEAD);
-		report_outcome(m, &msg.id, &msg.to, MESSAGE_DENIED);
+		store_state(m, &(struct delivery_decision){.id = msg.id, .why = why}, MSGDB_DEAD);
+		report_outcome(m, &msg.id, &msg.to, why);
+		ended++;
 	}
-	if (a->count > 0) /* this also writes the states at once */
-		messenger_on_removed(m, &msg.to);
+	if (ended > 0) /* this also writes the states at once */
+		find_queued(m, &msg.to, again);
+}
+
+static void deny_queued(void *arg, const struct msgdb_result *a)
+{
+	end_queued(arg, a, MESSAGE_DENIED, deny_queued);
+}
+
+static void cancel_queued(void *arg, const struct msgdb_result *a)
+{
+	end_queued(arg, a, MESSAGE_CANCELLED, cancel_queued);
 }
 
 void messenger_on_removed(struct messenger *m, const struct peer_id *peer)
 {
-	const struct msgdb_query q = {.what = MSGDB_FIND_QUEUED, .peer = *peer, .limit = MSGDB_ROWS_MAX};
-
 	forwarder_end_route(m->forwarder, peer);
-	if (msgdb_exists(m->msgdb))
-		msgdb_find(m->msgdb, &q, on_queued_for_removed, m);
+	find_queued(m, peer, deny_queued);
+	messenger_fail_commands(m, peer);
+}
+
+void messenger_cancel_queued(struct messenger *m, const struct peer_id *peer)
+{
+	find_queued(m, peer, cancel_queued);
 }
 
 /* ---- sending ---- */
@@ -307,6 +333,7 @@ struct state_change {
 	struct messenger *m;
 	msgdb_fn *fn;
 	void *arg;
+	struct message_id replaced; /* by renew_offer() */
 };
 
 static void on_receipt_stored(void *arg, int err, const struct message_id *id)
@@ -316,11 +343,19 @@ static void on_receipt_stored(void *arg, int err, const struct message_id *id)
 	(void)id;
 }
 
+static bool is_correspondent(const struct messenger *m, const struct peer_id *peer)
+{
+	return peer_id_eq(peer, swarm_self(m->o.swarm)) || core_is_member(m->o.core, peer) ||
+	       m->o.is_contact(m->o.arg, peer) || m->o.is_participant(m->o.arg, peer, NULL);
+}
+
 void messenger_send_receipt(struct messenger *m, const struct msgdb_result *a)
 {
 	struct message msg, receipt = {0};
 
 	if (a->count == 0 || message_parse(a->rows[0].raw, &msg) || !msg.wants_receipt)
+		return;
+	if (!is_correspondent(m, &msg.from)) /* the receipt would stay queued until it expires */
 		return;
 	receipt.to = msg.from;
 	receipt.read = bytes_of(msg.id.at, sizeof(msg.id.at));
@@ -343,7 +378,7 @@ void messenger_mark_read(struct messenger *m, const struct message_id *id, msgdb
 		.id = *id, .state = MSGDB_READ, .was_read = true, .now_ms = messenger_unix_ms(m)};
 	struct state_change *r = xcalloc(1, sizeof(*r));
 
-	*r = (struct state_change){m, fn, arg};
+	*r = (struct state_change){.m = m, .fn = fn, .arg = arg};
 	msgdb_mark(m->msgdb, &mark, on_read, r);
 }
 
@@ -367,9 +402,48 @@ static void on_retried(void *arg, const struct msgdb_result *a)
 	free(r);
 }
 
+static void on_offer_renewed(void *arg, int err, const struct message_id *id)
+{
+	struct state_change *r = arg;
+
+	(void)id;
+	r->m->renewed_offers++;
+	if (err)
+		r->fn(r->arg, &(struct msgdb_result){.err = err});
+	else
+		msgdb_delete_dead(r->m->msgdb, &r->replaced, r->fn, r->arg);
+	free(r);
+}
+
+/* The recipient would take the old offer for a duplicate, or find it expired. */
+static void renew_offer(struct state_change *r, const struct message *old)
+{
+	struct message offer = *old;
+	int err;
+
+	r->replaced = old->id;
+	offer.id = (struct message_id){0};
+	offer.created_ms = 0;
+	err = messenger_send(r->m, &offer, old->expires_ms - old->created_ms, false, on_offer_renewed, r);
+	if (err)
+		on_offer_renewed(r, err, NULL);
+}
+
 bool messenger_is_disk_full(const struct messenger *m)
 {
 	return m->is_disk_full;
+}
+
+uint64_t messenger_count_renewed_offers(const struct messenger *m)
+{
+	return m->renewed_offers;
+}
+
+static bool needs_new_offer(const struct msgdb_row *row, const struct message *msg)
+{
+	if (!row->is_out || row->state != MSGDB_DEAD || msg->is_reply || !bytes_eq(msg->topic, BYTES_LIT(FILE_TOPIC)))
+		return false;
+	return row->why != MESSAGE_CANCELLED;
 }
 
 static void on_retry_found(void *arg, const struct msgdb_result *a)
@@ -381,10 +455,14 @@ static void on_retry_found(void *arg, const struct msgdb_result *a)
 
 	if (!refusal.err)
 		refusal.err = message_parse(a->rows[0].raw, &msg);
+	if (!refusal.err && needs_new_offer(&a->rows[0], &msg)) {
+		renew_offer(r, &msg);
+		return;
+	}
 	if (!refusal.err && a->rows[0].is_out && a->rows[0].state == MSGDB_DEAD &&
 		(msg.expires_ms <= mark.now_ms || a->rows[0].why == MESSAGE_CANCELLED ||
-			a->rows[0].command.state == COMMAND_REJECTED))
-		refusal.err = P2P_ERR_STALE;
+			command_is_failure(a->rows[0].command.state)))
+		refusal = (struct msgdb_result){.err = P2P_ERR_STALE, .rows = a->rows, .count = 1};
 	if (refusal.err) {
 		r->fn(r->arg, &refusal);
 		free(r);
@@ -399,28 +477,36 @@ void messenger_retry(struct messenger *m, const struct message_id *id, msgdb_fn 
 	const struct msgdb_query q = {.what = MSGDB_FIND_ONE, .id = *id, .has_id = true, .limit = 1};
 	struct state_change *r = xcalloc(1, sizeof(*r));
 
-	*r = (struct state_change){m, fn, arg};
+	*r = (struct state_change){.m = m, .fn = fn, .arg = arg};
 	msgdb_find(m->msgdb, &q, on_retry_found, r);
 }
 
 /* ---- maintenance ---- */
 
-static void on_expired_counted(void *arg, const struct msgdb_result *a)
+static void on_failures_counted(void *arg, const struct msgdb_result *a)
 {
 	struct messenger *m = arg;
 
-	if (!a->err)
-		m->expired_commands = (size_t)a->last;
+	m->is_counting = false;
+	if (a->err)
+		return;
+	m->failures = a->failures;
+	if (m->must_count_again)
+		messenger_recount_failures(m);
 }
 
-void messenger_recount_expired(struct messenger *m)
+void messenger_recount_failures(struct messenger *m)
 {
-	msgdb_find(m->msgdb, &(struct msgdb_query){.what = MSGDB_FIND_EXPIRED, .limit = 1}, on_expired_counted, m);
+	m->must_count_again = m->is_counting;
+	if (m->is_counting)
+		return;
+	m->is_counting = true;
+	msgdb_find(m->msgdb, &(struct msgdb_query){.what = MSGDB_FIND_FAILURES, .limit = 1}, on_failures_counted, m);
 }
 
-size_t messenger_get_expired_count(const struct messenger *m)
+struct msgdb_failures messenger_get_failures(const struct messenger *m)
 {
-	return m->expired_commands;
+	return m->failures;
 }
 
 static void on_retention_done(void *arg, const struct msgdb_result *a)
@@ -465,9 +551,10 @@ static void on_maintenance(void *arg, mono_t at)
 	if (!m->has_backlogs)
 		msgdb_get_backlogs(m->msgdb, on_backlogs, m);
 	msgdb_run_retention(m->msgdb, messenger_unix_ms(m), on_retention_done, m);
+	messenger_expire_commands(m);
 	msgdb_find(m->msgdb, &(struct msgdb_query){.what = MSGDB_FIND_OLDEST, .limit = MSGDB_ROWS_MAX},
 		on_oldest_commands, m);
-	messenger_recount_expired(m);
+	messenger_recount_failures(m);
 	forwarder_maintain(m->forwarder);
 	messenger_schedule_maintenance(m);
 }
@@ -566,7 +653,7 @@ struct messenger *messenger_new(const struct messenger_opts *o)
 	m->has_backlogs = !msgdb_exists(m->msgdb);
 	if (!m->has_backlogs) {
 		msgdb_interrupt_commands(m->msgdb);
-		messenger_recount_expired(m);
+		messenger_recount_failures(m);
 		msgdb_get_backlogs(m->msgdb, on_backlogs, m);
 		messenger_schedule_maintenance(m);
 	}

@@ -50,6 +50,7 @@ struct messenger_opts {
 	bool (*is_participant)(void *arg, const struct peer_id *peer, const struct message_id *group);
 	/* Returns true if `peer` may be about to learn of this node, so that its first refusals are not final. */
 	bool (*is_being_introduced)(void *arg, const struct peer_id *peer);
+	bool (*is_contact)(void *arg, const struct peer_id *peer);
 };
 
 /* Creates the messenger and registers its protocols. */
@@ -70,6 +71,8 @@ void messenger_on_identify(struct messenger *m, const struct identify_news *news
 void messenger_on_disconnect(struct messenger *m, const struct peer_id *peer);
 /* Makes the queued messages to a removed member dead letters, which frees their quota and ends the waits for them. */
 void messenger_on_removed(struct messenger *m, const struct peer_id *peer);
+/* Likewise for a removed contact, but as cancelled. Messages to a group in which it is still a participant stay. */
+void messenger_cancel_queued(struct messenger *m, const struct peer_id *peer);
 
 /* The wall clock in milliseconds since 1970. While it may be wrong, these return the latest and the earliest time
  * that it may be (proto/liveness/clock_trust.h). Only the second may cause a deletion or a rejection. */
@@ -98,7 +101,8 @@ int messenger_send_signed(struct messenger *m, struct bytes made, messenger_stor
 
 /* Marks an incoming message as read, and sends a receipt if one was requested. The result may be P2P_ERR_NOT_FOUND. */
 void messenger_mark_read(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg);
-/* Queues a dead message again. P2P_ERR_STALE if it has expired or was cancelled, because it could never arrive. */
+/* Queues a dead message again. The result is P2P_ERR_STALE, with its row, if it has expired or was cancelled, or is a
+ * command that has failed on its recipient. */
 void messenger_retry(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg);
 
 /* Applies an event to a received message, as msgdb_apply_event() does, and sends the report and the receipt. It sets
@@ -140,6 +144,8 @@ struct messenger_withdrawal {
 	struct peer_id unconfirmed[MAILBOX_NODES_MAX + 1]; /* mailbox nodes that may still have a copy */
 	size_t unconfirmed_count;
 	bool is_command;
+	int64_t number_with_file;          /* of a command that was sent with a file; otherwise 0 */
+	struct file_hash root;             /* of that file */
 	bool was_withdrawn;                /* by an earlier call */
 	enum messenger_query_result query; /* of the request to the recipient of a command */
 	struct command_status command;     /* the last one that the recipient has reported */
@@ -155,9 +161,15 @@ void messenger_withdraw(
  * with the newest are left out. The object is borrowed, and may be NULL. */
 json_t *messenger_get_oldest_commands(const struct messenger *m);
 
-/* The number of dead letters that are expired or rejected commands. It is counted every minute, and on request. */
-size_t messenger_get_expired_count(const struct messenger *m);
-void messenger_recount_expired(struct messenger *m);
+/* Rejects a received command, and tells its sender. Any other message is only marked as read. */
+void messenger_reject(
+	struct messenger *messenger, const struct msgdb_row *row, const struct message *m, enum message_refusal why);
+
+/* They are counted every minute, and on request. */
+struct msgdb_failures messenger_get_failures(const struct messenger *m);
+void messenger_recount_failures(struct messenger *m);
+/* How often messenger_retry() has replaced a file's offer by a new one. A search of several pages can miss both. */
+uint64_t messenger_count_renewed_offers(const struct messenger *m);
 
 /* Returns true if the last outgoing message could not be stored because the disk is full. */
 bool messenger_is_disk_full(const struct messenger *m);

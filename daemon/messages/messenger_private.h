@@ -48,7 +48,9 @@ struct messenger {
 	struct inbound *own;   /* for messages from this node to itself; NULL until the first */
 	size_t arriving_bytes; /* of incoming messages that wait for the disk */
 	json_t *oldest_commands; /* NULL before the first maintenance */
-	size_t expired_commands;
+	struct msgdb_failures failures;
+	bool is_counting, must_count_again; /* the failures */
+	uint64_t renewed_offers;
 	bool is_disk_full;
 	struct unstored_stop unstored_stops[UNSTORED_STOPS_MAX]; /* a ring */
 	size_t unstored_stop_count;
@@ -94,6 +96,8 @@ void forwarder_set_reachable(struct forwarder *b, const struct peer_id *peer, bo
 void forwarder_send(struct forwarder *b, const struct peer_id *to, struct bytes raw);
 /* Handles the acknowledgement of a message whose ID is from sealed_wrap_id(). */
 void forwarder_on_ack(struct forwarder *b, const struct peer_id *mailbox, const struct message_ack *v);
+/* The next copy must not name a withdrawn message as its predecessor, because the recipient would wait for that. */
+void forwarder_on_withdrawal(struct forwarder *b, const struct peer_id *to, const struct message_id *id);
 void forwarder_maintain(struct forwarder *b);
 /* Returns the number of connected mailbox nodes of `to`. */
 size_t forwarder_find_mailboxes(
@@ -152,5 +156,11 @@ enum message_refusal messenger_receive_unsealed(struct messenger *m, const struc
 bool messenger_accept_stream(void *arg, struct stream *s);
 void messenger_receive_local(struct messenger *m, struct bytes raw); /* a message from this node to itself */
 void messenger_free_inbounds(struct messenger *m);
+
+/* command_events.c */
+/* Rejects the received commands that have expired without a start. No handler may ever ask for them. */
+void messenger_expire_commands(struct messenger *m);
+/* Makes dead letters of the delivered commands whose result can no longer arrive. */
+void messenger_fail_commands(struct messenger *m, const struct peer_id *removed);
 
 #endif

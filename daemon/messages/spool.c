@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* spool.c: the directory of files that this node offers. A client writes the file, one copy serves all recipients,
- * and the copy is deleted when no offer or code refers to it.
+ * and the copy is deleted when no open offer, dead letter or code refers to it.
  *
  * A picture gets a second copy for the web UI, which stays as long as its message. No peer can download that one. */
 #include <dirent.h>
@@ -36,6 +36,7 @@ struct sweep {
 	struct spooled *all; /* sorted */
 	size_t count;
 	uint64_t picture_bytes;
+	uint64_t renewed_offers; /* at its start */
 };
 
 struct spool_job {
@@ -196,11 +197,17 @@ static void sweep_free(struct sweep *w)
 	free(w);
 }
 
+static struct spooled *find_spooled(const struct sweep *w, const struct file_hash *root, bool is_picture)
+{
+	const struct spooled key = {.root = *root, .is_picture = is_picture};
+
+	return bsearch(&key, w->all, w->count, sizeof(*w->all), compare_spooled);
+}
+
 /* Returns true if the file exists and was not marked before. */
 static bool mark_file(struct sweep *w, const struct file_hash *root, bool is_picture)
 {
-	const struct spooled key = {.root = *root, .is_picture = is_picture};
-	struct spooled *file = bsearch(&key, w->all, w->count, sizeof(*w->all), compare_spooled);
+	struct spooled *file = find_spooled(w, root, is_picture);
 
 	if (!file || file->is_wanted)
 		return false;
@@ -215,8 +222,12 @@ static void mark_offer(struct sweep *w, const struct msgdb_row *row)
 
 	if (!row->is_out || message_parse(row->raw, &m) || m.is_reply || file_offer_parse(m.body, &offer))
 		return;
-	if (row->state < MSGDB_READ && m.expires_ms > messenger_earliest_ms(w->f->o.messenger))
+	if (row->state != MSGDB_READ && row->why != MESSAGE_CANCELLED)
 		(void)mark_file(w, &offer.root, false);
+	/* The recipient reports this too, but only if it is online. */
+	if (row->state == MSGDB_DELIVERED && m.expires_ms <= messenger_earliest_ms(w->f->o.messenger) &&
+		find_spooled(w, &offer.root, false))
+		files_fail_offer(w->f, &m.id, &m.to);
 	if (w->picture_bytes + offer.size <= PICTURES_BYTES_MAX && mark_file(w, &offer.root, true))
 		w->picture_bytes += offer.size;
 }
@@ -256,6 +267,7 @@ static void on_offered(void *arg, const struct msgdb_result *a)
 		return;
 	}
 	/* A file that is being offered again has no message in the database yet. */
+	w->is_outdated |= w->renewed_offers != messenger_count_renewed_offers(f->o.messenger);
 	if (!a->err && !f->offering && !w->is_outdated)
 		delete_unmarked(w);
 	/* Expiry causes no event, so the remaining files are checked periodically. */
@@ -281,6 +293,7 @@ static void start_sweep(struct files *f, bool is_first)
 	f->sweep = xcalloc(1, sizeof(*f->sweep));
 	f->sweep->f = f;
 	f->sweep->is_first = is_first;
+	f->sweep->renewed_offers = messenger_count_renewed_offers(f->o.messenger);
 	files_start_job(f, list_spool, on_listed, f->sweep);
 }
 
@@ -312,9 +325,12 @@ void spool_open(struct files *f)
 
 /* ---- cancellation ---- */
 
+#define CANCELLED "the sender cancelled it"
+
 struct cancellation {
 	struct files *f;
-	struct buf body; /* of the offers */
+	struct buf body;    /* of the offers */
+	int64_t created_ms; /* tells them from other sends of the same file */
 	int64_t before;
 	struct files_offer *offers;
 	size_t count;
@@ -338,9 +354,18 @@ static void cancel_offer(struct cancellation *t, const struct msgdb_row *row, co
 	msgdb_mark(messenger_db(t->f->o.messenger), &mark, NULL, NULL);
 	t->has_held_offer |= row->state == MSGDB_HELD;
 	if (is_delivered || row->state == MSGDB_HELD)
-		files_send_reason(t->f, &m->id, &m->to, "the sender cancelled it");
+		files_send_reason(t->f, &m->id, &m->to, CANCELLED);
 	t->offers = xrealloc(t->offers, (t->count + 1) * sizeof(*t->offers));
 	t->offers[t->count++] = (struct files_offer){m->id, m->to};
+}
+
+/* A held offer reaches the recipient before the cancellation does, so the file must be gone by then. */
+static void release_file(const struct cancellation *t)
+{
+	if (t->has_held_offer)
+		start_sweep(t->f, false);
+	else
+		spool_schedule_cleanup(t->f);
 }
 
 static void on_rows(void *arg, const struct msgdb_result *a)
@@ -351,18 +376,15 @@ static void on_rows(void *arg, const struct msgdb_result *a)
 
 	for (size_t i = 0; i < a->count && is_open; i++)
 		if (a->rows[i].is_out && a->rows[i].state < MSGDB_READ && message_parse(a->rows[i].raw, &m) == 0 &&
-			!m.is_reply && bytes_eq(m.body, buf_bytes(&t->body)))
+			!m.is_reply && m.created_ms == t->created_ms && bytes_eq(m.body, buf_bytes(&t->body)))
 			cancel_offer(t, &a->rows[i], &m);
 	if (a->more && is_open) {
 		t->before = a->last;
 		find_offers_to_cancel(t);
 		return;
 	}
-	/* A held offer reaches the recipient before the cancellation does, so the file must be gone by then. */
-	if (is_open && t->has_held_offer)
-		start_sweep(t->f, false);
-	else if (is_open)
-		spool_schedule_cleanup(t->f);
+	if (is_open)
+		release_file(t);
 	t->fn(t->arg, is_open ? a->err : P2P_ERR_CLOSED, t->offers, t->count);
 	buf_deinit(&t->body);
 	free(t->offers);
@@ -381,13 +403,99 @@ static void find_offers_to_cancel(struct cancellation *t)
 	msgdb_find(messenger_db(t->f->o.messenger), &q, on_rows, t);
 }
 
-void files_cancel(struct files *f, struct bytes offer, files_cancelled_fn *fn, void *arg)
+void files_cancel(struct files *f, const struct message *offer, files_cancelled_fn *fn, void *arg)
 {
 	struct cancellation *t = xcalloc(1, sizeof(*t));
 
 	t->f = f;
-	(void)buf_put(&t->body, offer); /* no maximum; it is the body of a message */
+	t->created_ms = offer->created_ms;
+	(void)buf_put(&t->body, offer->body); /* no maximum; it is the body of a message */
 	t->fn = fn;
 	t->arg = arg;
 	find_offers_to_cancel(t);
+}
+
+static void on_attachment(void *arg, const struct msgdb_result *a)
+{
+	struct cancellation *t = arg;
+	const bool is_open = files_finish_job(t->f);
+	struct message m;
+
+	for (size_t i = 0; i < a->count && is_open; i++) {
+		if (!a->rows[i].is_out || message_parse(a->rows[i].raw, &m) || m.is_reply)
+			continue;
+		if (a->rows[i].state < MSGDB_READ)
+			cancel_offer(t, &a->rows[i], &m);
+		release_file(t);
+		break;
+	}
+	free(t->offers);
+	free(t);
+}
+
+void files_cancel_attachment(struct files *f, const struct peer_id *to, const struct file_hash *root, int64_t number)
+{
+	char text[FILE_HASH_TEXT_SIZE];
+	const struct msgdb_query q = {.what = MSGDB_FIND_HISTORY,
+		.peer = *to,
+		.topic = FILE_TOPIC,
+		.text = file_hash_text(root, text),
+		.before = number,
+		.limit = MSGDB_ROWS_MAX};
+	struct cancellation *t = xcalloc(1, sizeof(*t));
+
+	t->f = f;
+	f->jobs++;
+	msgdb_find(messenger_db(f->o.messenger), &q, on_attachment, t);
+}
+
+struct removal {
+	struct files *f;
+	struct msgdb_query query;
+};
+
+static void cancel_silently(struct files *f, const struct message *m)
+{
+	const struct msgdb_mark mark = {
+		.id = m->id, .is_out = true, .state = MSGDB_READ, .why = MESSAGE_CANCELLED, .now_ms = files_unix_ms(f)};
+	const struct message reason = {.to = m->to,
+		.topic = BYTES_LIT(FILE_TOPIC),
+		.body = BYTES_LIT(CANCELLED),
+		.is_reply = true,
+		.in_reply_to = m->id};
+
+	if (m->is_reply || (m->has_group && f->o.is_participant(f->o.arg, &m->to, &m->group)))
+		return;
+	msgdb_mark(messenger_db(f->o.messenger), &mark, NULL, NULL);
+	(void)messenger_record_unsent(f->o.messenger, &reason, NULL, NULL); /* it is valid */
+	if (f->has_spool) /* at once, because the recipient can download the file for as long as it is spooled */
+		loop_timer_in_ms(f->o.loop, &f->cleanup_timer, 0);
+}
+
+static void cancel_delivered(void *arg, const struct msgdb_result *a)
+{
+	struct removal *r = arg;
+	const bool is_open = files_finish_job(r->f);
+	struct message m;
+
+	for (size_t i = 0; i < a->count && is_open; i++)
+		if (a->rows[i].is_out && a->rows[i].state == MSGDB_DELIVERED && message_parse(a->rows[i].raw, &m) == 0)
+			cancel_silently(r->f, &m);
+	if (!is_open || !a->more || a->err) {
+		free(r);
+		return;
+	}
+	r->query.before = a->last;
+	r->f->jobs++;
+	msgdb_find(messenger_db(r->f->o.messenger), &r->query, cancel_delivered, r);
+}
+
+void files_cancel_offers_to(struct files *f, const struct peer_id *to)
+{
+	struct removal *r = xcalloc(1, sizeof(*r));
+
+	*r = (struct removal){
+		f, {.what = MSGDB_FIND_HISTORY, .peer = *to, .topic = FILE_TOPIC, .limit = MSGDB_ROWS_MAX}};
+	f->jobs++;
+	cancel_delivered(r, &(struct msgdb_result){.more = true});
 }

@@ -29,7 +29,7 @@ struct uploader {
 	mono_t reported_at;
 	/* The read job uses the fields below. */
 	struct file_request request;
-	char path[FILES_PATH_MAX];
+	char download_path[FILES_PATH_MAX], spool_path[FILES_PATH_MAX];
 	struct piece_location location; /* no path: the file is in the spool */
 	int fd;                         /* of the spooled file; -1: none */
 	struct file_hash open;          /* the root hash of that file */
@@ -72,10 +72,15 @@ static void read_piece(void *arg)
 	struct uploader *t = arg;
 
 	if (t->location.path) {
-		t->err = file_disk_read_part(t->path, t->location.size, t->request.number, &t->location.hash, &t->data);
-		return;
+		t->err = file_disk_read_part(
+			t->download_path, t->location.size, t->request.number, &t->location.hash, &t->data);
+		if (!t->err)
+			return;
+		/* A user may have moved or changed the file in the inbox, after sending it on. */
+		t->location.path = NULL;
+		buf_reset(&t->data);
 	}
-	t->err = t->fd < 0 ? file_disk_open_spooled(t->path, &t->fd, &t->size) : 0;
+	t->err = t->fd < 0 ? file_disk_open_spooled(t->spool_path, &t->fd, &t->size) : 0;
 	if (!t->err && t->request.number > file_pieces(t->size))
 		t->err = P2P_ERR_NOT_FOUND;
 	if (!t->err)
@@ -135,6 +140,14 @@ static void on_read(void *arg)
 	t->is_reading = false;
 	if (!files_finish_job(t->f) || !t->s) {
 		free_uploader(t);
+		return;
+	}
+	if (t->err == P2P_ERR_IO && !t->location.path) { /* it may pass, so the client must try again */
+		struct files *f = t->f;
+
+		stream_reset(t->s);
+		close_uploader(t);
+		serve_all(f);
 		return;
 	}
 	if (t->request.number != FILE_LIST)
@@ -210,9 +223,8 @@ static void serve_requests(struct uploader *t)
 		t->f->held++;
 		t->location.path = NULL;
 		if (download_find_piece(t->f, &t->request, &t->location))
-			(void)snprintf(t->path, sizeof(t->path), "%s", t->location.path);
-		else
-			files_spool_path(t->f, &t->request.root, t->path);
+			(void)snprintf(t->download_path, sizeof(t->download_path), "%s", t->location.path);
+		files_spool_path(t->f, &t->request.root, t->spool_path);
 		if (t->fd >= 0 && !file_hash_eq(&t->open, &t->request.root)) {
 			close(t->fd);
 			t->fd = -1;
@@ -323,6 +335,18 @@ bool uploader_accept_stream(void *arg, struct stream *s)
 	f->uploader_count++;
 	stream_attach(s, &handler, t, mono_add_ms(loop_now(f->o.loop), IDLE_MS));
 	return true;
+}
+
+bool files_is_uploading(const struct files *f, const struct peer_id *peer, const struct file_hash *root)
+{
+	list_each (node, &f->uploaders) {
+		const struct uploader *t = list_entry(node, struct uploader, node);
+
+		if (t->s && t->sent_bytes && peer_id_eq(stream_peer(t->s), peer) &&
+			file_hash_eq(&t->request.root, root))
+			return true;
+	}
+	return false;
 }
 
 void uploaders_free(struct files *f)

@@ -9,6 +9,7 @@
 #include "daemon/messages/messenger_private.h"
 #include "proto/base/err.h"
 #include "proto/messages/file.h"
+#include "proto/messages/outcome.h"
 #include "proto/messages/prekeys.h"
 
 #define REQUESTS_MAX (MAILBOX_NODES_MAX + 1) /* the ranked nodes, and a member that forwards to the recipient */
@@ -187,6 +188,7 @@ static void stop_delivery(struct withdrawal *w)
 	struct messenger *m = w->m;
 	const bool was_in_flight = delivery_withdraw(m->delivery, &w->result.to, &w->result.id, loop_now(m->o.loop));
 
+	forwarder_on_withdrawal(m->forwarder, &w->result.to, &w->result.id);
 	if (messenger_can_reach(m, &w->result.to) && (was_in_flight || !messenger_is_peer_full(m, &w->result.to)))
 		w->result.may_have_arrived = true;
 	messenger_schedule_delivery(m);
@@ -259,6 +261,7 @@ static void on_found(void *arg, const struct msgdb_result *a)
 	struct withdrawal *w = arg;
 	struct msgdb_mark mark = {
 		.is_out = true, .state = MSGDB_DEAD, .why = MESSAGE_CANCELLED, .now_ms = messenger_unix_ms(w->m)};
+	struct command_file file;
 	struct message msg = {0};
 	int err = a->err ? a->err : check_row(w, &a->rows[0], &msg);
 
@@ -269,6 +272,10 @@ static void on_found(void *arg, const struct msgdb_result *a)
 	w->result.id = mark.id = msg.id;
 	w->result.to = msg.to;
 	w->result.is_command = command_is_topic(msg.topic);
+	if (command_file_init(&file, &msg) && file.by_hash) {
+		w->result.number_with_file = a->rows[0].number;
+		w->result.root = file.offer.root;
+	}
 	if (a->rows[0].state >= MSGDB_DELIVERED) {
 		withdraw_unqueued(w, &a->rows[0]);
 		return;

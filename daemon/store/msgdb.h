@@ -83,6 +83,13 @@ struct msgdb_backlog {
 	size_t in, in_bytes;              /* unread */
 };
 
+/* The dead letters that are problems. Those that a user has cancelled are none. Nor is a script of the topic `shell`
+ * that has failed on this node: its exit code is an answer, and its sender has the dead letter. */
+struct msgdb_failures {
+	size_t rejected; /* commands that have expired or were rejected */
+	size_t other;
+};
+
 /* All pointers are borrowed for the duration of the callback. */
 struct msgdb_result {
 	int err;          /* 0, P2P_ERR_FULL (a limit or the disk), P2P_ERR_STORAGE or P2P_ERR_NOT_FOUND */
@@ -97,6 +104,7 @@ struct msgdb_result {
 	const struct msgdb_backlog *backlogs;
 	size_t backlog_count;
 	size_t deleted, kept; /* for msgdb_delete_conversation() */
+	struct msgdb_failures failures;
 };
 typedef void msgdb_fn(void *arg, const struct msgdb_result *a);
 
@@ -218,8 +226,8 @@ struct msgdb_event {
 void msgdb_apply_event(struct msgdb *s, const struct msgdb_event *e, msgdb_fn *fn, void *arg);
 /* Marks all running commands as interrupted. Call it at startup. */
 void msgdb_interrupt_commands(struct msgdb *s);
-/* Stores the status that `peer` has reported for a command that was sent to it. A rejected command becomes a dead
- * letter with the reason `why`, which may be MESSAGE_NONE. */
+/* Stores the status that `peer` has reported for a command that was sent to it. A failed or rejected command becomes a
+ * dead letter, the latter with the reason `why`, which may be MESSAGE_NONE. */
 void msgdb_note_command(struct msgdb *s, const struct peer_id *peer, const struct message_id *id,
 	struct command_status status, enum message_refusal why, int64_t now_ms);
 
@@ -231,14 +239,16 @@ enum msgdb_query_kind {
 	MSGDB_FIND_OWN,           /* likewise, without mailbox copies */
 	MSGDB_FIND_HELD,          /* likewise, the messages that a mailbox node holds */
 	MSGDB_FIND_QUEUED,        /* pending or held, to `peer`; stores no route */
-	MSGDB_FIND_UNREAD,        /* with `topic` ("" for no topic), oldest first */
+	MSGDB_FIND_UNREAD,        /* with `topic` ("" for no topic), oldest first, with numbers above `after` */
 	MSGDB_FIND_HISTORY,       /* newest first, from `before` on */
 	MSGDB_FIND_DEAD,          /* likewise */
 	MSGDB_FIND_CONVERSATIONS, /* the newest message of each conversation with a peer or a group */
 	MSGDB_FIND_ONE,           /* by `id`, or by `before` as its number */
 	MSGDB_FIND_COMMAND,       /* likewise, and sets `is_late` as of `cluster_ms` */
 	MSGDB_FIND_COPIES,        /* likewise, and the same message to its other recipients; sets only `number` */
-	MSGDB_FIND_EXPIRED,       /* no rows; `last` is the number of expired and rejected commands */
+	MSGDB_FIND_FAILURES,      /* no rows; sets `failures` */
+	MSGDB_FIND_EXPIRED,       /* received commands that have expired without a start */
+	MSGDB_FIND_UNFINISHED,    /* commands that `peer` has received, without a known end */
 	MSGDB_FIND_OLDEST,        /* the oldest unread command of each topic; sets `number`, and `raw` to the topic */
 };
 struct msgdb_query {

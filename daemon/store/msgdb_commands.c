@@ -291,12 +291,12 @@ int msgdb_mark_sent(struct msgdb_conn *db, struct msgdb_job *j, enum msgdb_route
 	return rc;
 }
 
-/* A rejected command is a dead letter on its sender too, until the recipient reports another end. */
+/* A failed or rejected command is a dead letter on its sender too, until the recipient reports another end. */
 static int merge_status(struct msgdb_conn *db, const struct msgdb_job *j, const struct msgdb_row *row,
 	const struct message_id *id, struct command_status reported)
 {
 	const struct command_status s = command_merge(row->command, reported);
-	const bool was_rejected = row->state == MSGDB_DEAD && row->command.state == COMMAND_REJECTED;
+	const bool was_failure = row->state == MSGDB_DEAD && command_is_failure(row->command.state);
 	struct msgdb_mark mark = {
 		.id = *id, .is_out = true, .only_from = row->state, .state = MSGDB_DEAD, .now_ms = j->now_ms};
 	int rc;
@@ -309,13 +309,15 @@ static int merge_status(struct msgdb_conn *db, const struct msgdb_job *j, const 
 	else if (s.state == row->command.state && s.attempts == row->command.attempts)
 		return SQLITE_OK;
 	else if (s.state == COMMAND_REJECTED)
-		mark.why = was_rejected ? row->why : MESSAGE_REJECTED;
+		mark.why = was_failure && row->command.state == s.state ? row->why : MESSAGE_REJECTED;
+	else if (s.state == COMMAND_FAILED)
+		mark.why = MESSAGE_HANDLER_FAILED;
 	else if (s.state == COMMAND_WITHDRAWN)
 		mark.why = MESSAGE_CANCELLED;
 	else
 		mark.state = MSGDB_DELIVERED;
 	rc = write_status(db, row->number, s);
-	return rc == SQLITE_OK && (mark.why || was_rejected) ? write_mark(db, &mark) : rc;
+	return rc == SQLITE_OK && (mark.why || was_failure) ? write_mark(db, &mark) : rc;
 }
 
 int msgdb_store_reported(
@@ -332,32 +334,49 @@ int msgdb_store_reported(
 }
 
 /* It has the columns of MSGDB_ROW, but reads only the index. */
-int msgdb_find_oldest_commands(struct msgdb_conn *db, struct msgdb_job *j)
+int msgdb_find_open_commands(struct msgdb_conn *db, struct msgdb_job *j)
 {
-	static const char sql[] =
+	static const char expired[] =
+		"SELECT " MSGDB_ROW " FROM messages INDEXED BY messages_unread WHERE out=0 AND state=2 AND topic>'' "
+		"AND " MSGDB_UNRESERVED " AND expires<=?1 AND coalesce(command,1)=1";
+	static const char unfinished[] =
+		"SELECT " MSGDB_ROW " FROM messages WHERE peer=?2 AND out=1 AND state=2 AND topic>'' "
+		"AND " MSGDB_UNRESERVED " AND (command IN (1,2,3,4) OR (coalesce(command,0)=0 AND settled IS NULL))";
+	static const char oldest[] =
 		"SELECT min(number),0,2,0,0,0,topic,0,0,NULL,0,0,NULL FROM messages "
 		"INDEXED BY messages_unread WHERE out=0 AND state=2 AND topic>'' AND " MSGDB_UNRESERVED
 		" GROUP BY topic ORDER BY 1";
+	const enum msgdb_query_kind what = j->query.what;
+	const char *sql = what == MSGDB_FIND_EXPIRED ? expired : what == MSGDB_FIND_UNFINISHED ? unfinished : oldest;
 	sqlite3_stmt *row;
 	int rc = sqlite3_prepare_v2(db->handle, sql, -1, &row, NULL);
 
 	if (rc != SQLITE_OK)
 		return rc;
+	if (what == MSGDB_FIND_EXPIRED)
+		(void)sqlite3_bind_int64(row, 1, j->earliest_ms);
+	if (what == MSGDB_FIND_UNFINISHED)
+		msgdb_bind_bytes(row, 2, peer_id_bytes(&j->query.peer));
 	rc = msgdb_collect_rows(j, row, j->query.limit);
 	sqlite3_finalize(row);
 	return rc;
 }
 
-int msgdb_count_expired_commands(struct msgdb_conn *db, struct msgdb_job *j)
+int msgdb_count_failures(struct msgdb_conn *db, struct msgdb_job *j)
 {
-	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_COUNT_DEAD_COMMANDS);
+	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_COUNT_FAILURES);
+	struct msgdb_failures *f = &j->result.failures;
 	int rc;
 
 	(void)sqlite3_bind_int(st, 1, MESSAGE_EXPIRED);
 	(void)sqlite3_bind_int(st, 2, MESSAGE_REJECTED);
+	(void)sqlite3_bind_int(st, 3, MESSAGE_CANCELLED);
+	(void)sqlite3_bind_int(st, 4, MESSAGE_HANDLER_FAILED);
 	rc = sqlite3_step(st);
-	if (rc == SQLITE_ROW)
-		j->result.last = sqlite3_column_int64(st, 0);
+	if (rc == SQLITE_ROW) {
+		f->rejected = (size_t)sqlite3_column_int64(st, 1);
+		f->other = (size_t)sqlite3_column_int64(st, 0) - f->rejected;
+	}
 	(void)sqlite3_reset(st);
 	return rc == SQLITE_ROW ? SQLITE_OK : rc;
 }

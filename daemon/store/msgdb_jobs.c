@@ -468,6 +468,7 @@ static int find_unread(struct msgdb_conn *db, struct msgdb_job *j)
 
 	j->rows = xcalloc(q->limit, sizeof(*j->rows));
 	(void)sqlite3_bind_text(next, 1, q->topic, -1, SQLITE_STATIC);
+	(void)sqlite3_bind_int64(next, 2, q->after);
 	while (more && (rc = sqlite3_step(next)) == SQLITE_ROW) {
 		if (is_skipped(q, next))
 			continue;
@@ -531,8 +532,10 @@ static int run_query(struct msgdb_conn *db, struct msgdb_job *j)
 	case MSGDB_FIND_HISTORY:
 	case MSGDB_FIND_DEAD: return msgdb_search(db, j);
 	case MSGDB_FIND_CONVERSATIONS: return msgdb_list_conversations(db, j);
-	case MSGDB_FIND_EXPIRED: return msgdb_count_expired_commands(db, j);
-	case MSGDB_FIND_OLDEST: return msgdb_find_oldest_commands(db, j);
+	case MSGDB_FIND_FAILURES: return msgdb_count_failures(db, j);
+	case MSGDB_FIND_EXPIRED:
+	case MSGDB_FIND_UNFINISHED:
+	case MSGDB_FIND_OLDEST: return msgdb_find_open_commands(db, j);
 	case MSGDB_FIND_ONE: return find_one(db, j);
 	case MSGDB_FIND_COMMAND:
 		rc = find_one(db, j);

@@ -149,15 +149,16 @@ struct msgdb_peer {
 			"AND peer=?2 AND coalesce(extra_results,0)<?3 AND " MSGDB_UNRESERVED)                          \
 	X(INTERRUPT, "UPDATE messages INDEXED BY messages_unread SET command=3 "                                       \
 	             "WHERE out=0 AND state=2 AND command=2")                                                          \
-	X(COUNT_DEAD_COMMANDS, "SELECT count(*) FROM messages INDEXED BY messages_dead "                               \
-			       "WHERE state=4 AND (why=?1 OR why>=?2) AND topic<>'' AND " MSGDB_UNRESERVED)            \
+	X(COUNT_FAILURES, "SELECT count(*),sum((why=?1 OR why>=?2) AND topic NOT IN ('','" FILE_TOPIC "')) "            \
+			  "FROM messages INDEXED BY messages_dead WHERE state=4 AND why<>?3 AND "                       \
+			  "(" MSGDB_UNRESERVED " OR topic='" FILE_TOPIC "') AND (out=1 OR why<>?4 OR topic<>'shell')")  \
 	X(DELETE_OLD_STAMPS, "DELETE FROM records WHERE kind=?1 AND CAST(value AS INTEGER)<?2")                        \
 	X(MARK_SENT, "UPDATE messages SET sent=coalesce(sent,0)|?2 WHERE number=?1")                                   \
 	X(UNHOLD, "UPDATE messages SET state=0 WHERE out=1 AND state=1 AND peer=?1")                                   \
 	/* Of the dead messages, only those that expired or got no answer can have arrived. */                         \
 	X(UNSETTLED, "SELECT number,id,topic,state=2 OR why IN (2,5) FROM messages INDEXED BY messages_unsettled "     \
 		     "WHERE " MSGDB_UNSETTLED_ROWS " AND peer=?1 AND number>?2 ORDER BY number")                       \
-	X(STATE, "SELECT number,state,read IS NOT NULL,at,expires,topic,settled,command FROM messages "                \
+	X(STATE, "SELECT number,state,read IS NOT NULL,at,expires,topic,settled,command,why FROM messages "            \
 	         "WHERE id=?1 AND out=?2 AND peer=?3")                                                                 \
 	X(SETTLE, "UPDATE messages SET settled=1 WHERE number=?1")                                                     \
 	X(DELETE_COPIES, "DELETE FROM messages WHERE topic='" SEALED_TOPIC "' AND topic<>'' AND out=1 AND state>1")    \
@@ -171,7 +172,8 @@ struct msgdb_peer {
 	X(QUEUED, "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=1 AND peer=?1 UNION ALL "                  \
 		  "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=0 AND peer=?1")                            \
 	/* Only the numbers, so that the bodies of skipped messages are not read. */                                   \
-	X(UNREAD, "SELECT number,peer FROM messages WHERE out=0 AND state=2 AND topic=?1 ORDER BY number")             \
+	X(UNREAD, "SELECT number,peer FROM messages WHERE out=0 AND state=2 AND topic=?1 AND number>?2 "                \
+		  "ORDER BY number")                                                                                   \
 	X(ROW, "SELECT " MSGDB_ROW " FROM messages WHERE number=?1")                                                   \
 	X(SAME_TIME, "SELECT " MSGDB_ROW " FROM messages WHERE number BETWEEN ?1 AND ?2 AND out=1 AND at=?3")          \
 	X(OVERDUE, "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=0 "                                       \
@@ -318,8 +320,8 @@ struct command_status msgdb_read_command(const struct msgdb_row *row, sqlite3_st
 int msgdb_change_command(struct msgdb_conn *db, struct msgdb_job *j);
 /* Replaces the one row in the result of `j` with the result of MSGDB_FIND_COPIES. */
 int msgdb_find_copies(struct msgdb_conn *db, struct msgdb_job *j);
-int msgdb_count_expired_commands(struct msgdb_conn *db, struct msgdb_job *j);
-int msgdb_find_oldest_commands(struct msgdb_conn *db, struct msgdb_job *j);
+int msgdb_count_failures(struct msgdb_conn *db, struct msgdb_job *j);
+int msgdb_find_open_commands(struct msgdb_conn *db, struct msgdb_job *j);
 /* These two change the rows in the result of `j`. */
 int msgdb_take_commands(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_mark_sent(struct msgdb_conn *db, struct msgdb_job *j, enum msgdb_route route);

@@ -50,6 +50,7 @@ enum {
 	STATE_TOPIC,
 	STATE_SETTLED,
 	STATE_COMMAND,
+	STATE_WHY,
 };
 
 static int find_state(struct msgdb_conn *db, const struct msgdb_job *j, const struct message_id *id, bool is_out)
@@ -136,10 +137,12 @@ static int apply_entry(struct msgdb_conn *db, const struct msgdb_job *j, struct 
 	enum msgdb_state state = MSGDB_PENDING;
 	int rc = find_state(db, j, &e->id, true);
 	int64_t number = 0;
+	bool is_refused_file = false;
 
 	if (rc == SQLITE_ROW) {
 		number = sqlite3_column_int64(row, STATE_NUMBER);
 		state = (enum msgdb_state)sqlite3_column_int(row, STATE_STATE);
+		is_refused_file = sqlite3_column_int(row, STATE_WHY) == MESSAGE_NOT_DOWNLOADED;
 		sent.is_dead = state == MSGDB_DEAD;
 		sent.is_finished = sqlite3_column_int(row, STATE_SETTLED) != 0 || command_is_final(e->command.state) ||
 				   command_is_final(msgdb_read_command_state(row, STATE_COMMAND));
@@ -157,7 +160,7 @@ static int apply_entry(struct msgdb_conn *db, const struct msgdb_job *j, struct 
 		e->action = state == MSGDB_DELIVERED ? SUMMARY_MARK_CANCELLED : SUMMARY_SETTLE;
 		return SQLITE_OK;
 	}
-	if (e->command.state == COMMAND_REJECTED)
+	if (command_is_failure(e->command.state) || is_refused_file)
 		return settle_row(db, number); /* it stays a dead letter, although it has arrived */
 	if (state != MSGDB_DELIVERED && state != MSGDB_DEAD)
 		return rc; /* it was read, retried or deleted during the request */

@@ -82,6 +82,7 @@
 	X(contact_requested, FLOOD, "")                                                            \
 	X(contact_invitation_used, ALWAYS, "")                                                     \
 	X(file_landed, FLOOD, "")                                                                  \
+	X(file_postponed, FLOOD, "")                                                               \
 	X(file_refused, FLOOD, "")                                                                 \
 	X(file_piece_wrong, FLOOD, "")                                                             \
 	X(file_codes_guessed, FLOOD, "")                                                           \

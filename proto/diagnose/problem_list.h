@@ -247,6 +247,8 @@
 	X(JOB_OVERDUE, "job_overdue", WARNING, .noun = "job", .one = "is overdue", .many = "are overdue", \
 		.remedy = "check its cron entry or timer, or end a run that hangs; if it is retired: p2posctl once %s --forget", \
 		.rules = "P2posJobOverdue") \
+	X(MESSAGE_FAILED, "message_failed", WARNING, .summary = "a message, file or command has failed", \
+		.remedy = "retry or drop its dead letter; list them: p2posctl msg dead", .is_local = true) \
 	X(MEMBER_OFFLINE, "member_offline", NOTE, .noun = "voter", .one = "is offline", .many = "are offline", \
 		.remedy = REMEDY_EXPLAIN, .rules = "P2posMemberDown", .event = "member_lost", \
 		.causes = "no_standby no_tolerance network_down voters_stalled") \

@@ -172,6 +172,11 @@ enum command_verdict command_check_start(const struct command_facts *f)
 	return f->round == COMMAND_ROUND_CONFIRMED ? COMMAND_MAY_START : COMMAND_AWAITS_QUORUM;
 }
 
+bool command_is_failure(enum command_state state)
+{
+	return state == COMMAND_FAILED || state == COMMAND_REJECTED;
+}
+
 struct command_status command_merge(struct command_status known, struct command_status reported)
 {
 	if (reported.state == COMMAND_UNKNOWN)

@@ -56,6 +56,8 @@ bool command_apply(struct command_status *s, enum command_event event);
 bool command_is_final(enum command_state state);
 /* Returns true if it is final, and neither the end of an attempt nor an operator's retry can follow. */
 bool command_is_settled(enum command_state state);
+/* Returns true if the command is a dead letter, on its recipient and on its sender. */
+bool command_is_failure(enum command_state state);
 
 /* The order of commands. The senders' clocks decide it, so a wrong clock on the recipient changes nothing.
  *

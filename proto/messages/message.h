@@ -92,6 +92,8 @@ int message_parse(struct bytes raw, struct message *ret);
 	X(NO_ANSWER, 5, "no_answer", "the recipient was connected but did not respond")                                \
 	X(NOT_KEPT, 6, "not_kept", "it could not be stored: the queue or the disk is full")                            \
 	X(CANCELLED, 7, "cancelled", "the sender cancelled it")                                                        \
+	X(NOT_DOWNLOADED, 8, "not_downloaded", "the recipient has refused the file, or the offer has expired")        \
+	X(NO_RESULT, 10, "no_result", "the recipient was removed before it reported a result; it may have run")        \
 	X(HANDLER_FAILED, 20, "handler_failed", "its handler failed in every attempt")                                 \
 	/* Like MESSAGE_EXPIRED, the following ones reject a command, and are sent in its report. */                   \
 	X(REJECTED, 21, "rejected", "the recipient has rejected the command")                                          \

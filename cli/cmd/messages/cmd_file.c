@@ -18,7 +18,7 @@
 #define IDLE_TIMEOUT_MS 60000 /* after this long without progress, the daemon continues alone */
 #define RECHECK_MS      100   /* while the daemon is identifying a recipient */
 #define UNSTARTED_MS    2000  /* after that, a contact's download probably waits for approval */
-#define PATHS_MAX       100   /* per command; a recipient refuses more pending files than this from one sender */
+#define PATHS_MAX       100   /* per command */
 
 struct transfer {
 	struct cli *c;

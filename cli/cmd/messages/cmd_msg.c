@@ -16,7 +16,7 @@
 
 #define CANCEL_MS      90000 /* the daemon waits for the mailbox nodes and the recipient */
 #define DELETE_MS      600000
-#define EXPORT_ROWS    100 /* per request */
+#define DEAD_ROWS      100 /* per request */
 #define LINE_BYTES_MAX 60  /* of a message in a table; `msg show` prints all of it */
 
 int msg_body(const json_t *m, struct buf *out)
@@ -276,8 +276,12 @@ static void print_changed(struct cli *c, json_t *r)
 
 static void print_dead_changed(struct cli *c, json_t *r)
 {
-	(void)c;
-	puts(json_is_true(json_object_get(r, "changed")) ? "done" : "nothing to change: the message is not a dead letter");
+	if (!json_is_true(json_object_get(r, "changed")))
+		puts("nothing to change: the message is not a dead letter");
+	else if (strcmp(c->argv[0], "retry") == 0)
+		puts("queued again; it can still fail or be rejected as late, which 'msg show' reports");
+	else
+		puts("done");
 }
 
 static int change_messages(struct cli *c, const char *method, int from, void (*print)(struct cli *c, json_t *r))
@@ -379,6 +383,12 @@ int cmd_msg_cancel(struct cli *c)
 	return code ? code : out_result(c, r, view_is_cancelled(r) ? CLI_OK : CLI_FAILED, print_cancelled);
 }
 
+static int list_dead(struct cli *c, int64_t before, json_t **ret)
+{
+	return rpc_call(c, "msg.list",
+		json_pack("{s:b, s:I, s:i}", "dead", 1, "before", (json_int_t)before, "limit", DEAD_ROWS), 0, ret);
+}
+
 /* Prints every dead letter in full, as one JSON document per line. */
 static int export_dead(struct cli *c)
 {
@@ -388,9 +398,7 @@ static int export_dead(struct cli *c)
 	int code = 0;
 
 	do {
-		code = rpc_call(c, "msg.list",
-			json_pack("{s:b, s:I, s:i}", "dead", 1, "before", (json_int_t)page.next, "limit", EXPORT_ROWS),
-			0, &r);
+		code = list_dead(c, page.next, &r);
 		if (code)
 			break;
 		page = view_read_page(r);
@@ -407,12 +415,58 @@ static int export_dead(struct cli *c)
 	return code;
 }
 
+static int drop_page(struct cli *c, const json_t *messages)
+{
+	json_t *ids = json_array(), *m;
+	size_t i;
+
+	json_array_foreach (messages, i, m)
+		json_array_append_new(ids, json_string(view_read_message(m).id));
+	return reply_require(c, "msg.drop", json_pack("{s:o}", "ids", ids));
+}
+
+static void print_dropped(struct cli *c, json_t *r)
+{
+	const long long count = out_number(r, "dropped");
+
+	(void)c;
+	printf("dropped %lld dead letter%s\n", count, count == 1 ? "" : "s");
+}
+
+static int drop_all_dead(struct cli *c)
+{
+	struct view_page page = {0};
+	size_t count = 0;
+	json_t *r;
+	int code = c->yes ? 0 : out_require_consent(c, "Drop all dead letters, so that none can be retried?");
+
+	if (code)
+		return code;
+	do {
+		code = list_dead(c, page.next, &r);
+		if (code)
+			return code;
+		page = view_read_page(r);
+		code = drop_page(c, page.messages);
+		count += json_array_size(page.messages);
+		json_decref(r);
+	} while (!code && page.next);
+	if (code)
+		return code;
+	r = json_pack("{s:b, s:I}", "changed", count > 0, "dropped", (json_int_t)count);
+	return out_result(c, r, CLI_OK, print_dropped);
+}
+
 int cmd_msg_dead(struct cli *c)
 {
 	const char *verb = c->argc ? c->argv[0] : "list";
 	json_t *r;
 	int code;
 
+	if (cli_given(c, "all") && (strcmp(verb, "drop") != 0 || c->argc > 1))
+		return out_fail(c, CLI_USAGE, NULL, "--all requires 'drop' without numbers");
+	if (cli_given(c, "all"))
+		return drop_all_dead(c);
 	if (strcmp(verb, "list") == 0) {
 		code = rpc_call(c, "msg.list", json_pack("{s:b}", "dead", 1), 0, &r);
 		return code ? code : out_result(c, r, CLI_OK, print_list);
@@ -422,7 +476,10 @@ int cmd_msg_dead(struct cli *c)
 	if (c->argc < 2 || (strcmp(verb, "retry") != 0 && strcmp(verb, "drop") != 0))
 		return out_fail(c, CLI_USAGE,
 			"list the undeliverable messages: p2posctl msg dead; show the usage: p2posctl msg dead --help",
-			"unknown action '%s'", verb);
+			strcmp(verb, "retry") == 0 || strcmp(verb, "drop") == 0
+				? "'%s' needs the number of a dead letter"
+				: "unknown action '%s'",
+			verb);
 	return change_messages(c, strcmp(verb, "retry") == 0 ? "msg.retry" : "msg.drop", 1, print_dead_changed);
 }
 

@@ -11,7 +11,6 @@
 #include "proto/cluster/catch_up.h"
 
 #define POLL_DIVISOR 16 /* polling prolongs a wait by at most this fraction and 1 ms */
-#define DELAY_SEC_MIN 2  /* a smaller difference between clocks raises no alert `clock_skew` either */
 
 enum command_verdict command_gate_check(const struct control_node *n, const struct msgdb_row *row,
 	const struct message *m, struct command_needs needs, struct command_facts facts)
@@ -30,37 +29,11 @@ enum command_verdict command_gate_check(const struct control_node *n, const stru
 	return command_check_start(&facts);
 }
 
-/* Any other message that a reader does not accept is only marked as read. */
-static void reject(
-	const struct control_node *n, const struct msgdb_row *row, const struct message *m, enum message_refusal why)
-{
-	const int64_t delay_s = (row->delivered_ms - m->created_ms) / 1000;
-	struct outcome outcome = {.state = OUTCOME_FAILED, .exit_code = OUTCOME_NOT_RUN};
-	struct msgdb_event event = {.number = row->number, .event = COMMAND_ON_REJECT};
-	char topic[MESSAGE_TOPIC_MAX + 1];
-	struct buf text = BUF_INIT; /* unbounded */
-
-	(void)buf_put_str(&text, why == MESSAGE_EXPIRED ? "the command has expired" : message_refusal_text(why));
-	if (why == MESSAGE_SUPERSEDED)
-		(void)buf_put_str(&text, ", going by the senders' clocks (see msg watch --late)");
-	if (delay_s >= DELAY_SEC_MIN && (why == MESSAGE_SUPERSEDED || why == MESSAGE_EXPIRED))
-		(void)buf_printf(&text, "; it was delayed by %lld s, or its sender's clock is that far behind",
-			(long long)delay_s);
-	outcome.output = buf_bytes(&text);
-	if (command_is_topic(m->topic))
-		event.why = why;
-	if (m->topic.len > 0 && core_is_member(n->core, &m->from))
-		event.outcome = &outcome;
-	(void)text_copy(topic, sizeof(topic), m->topic);
-	log_warn("MESSAGE", "message_refused", kv_peer("peer_id", &m->from), kv_text("topic", topic),
-		kv_text("reason", message_refusal_name(why)));
-	messenger_apply_event(messages_of(n)->messenger, event, NULL, NULL);
-	buf_deinit(&text);
-}
-
 void command_gate_reject(
 	const struct control_node *n, const struct msgdb_row *row, const struct message *m, enum command_verdict verdict)
 {
+	struct messenger *messenger = messages_of(n)->messenger;
+
 	switch (verdict) {
 	case COMMAND_MAY_START:
 	case COMMAND_MUST_CATCH_UP:
@@ -70,11 +43,11 @@ void command_gate_reject(
 	case COMMAND_AWAITS_SENDER:
 	case COMMAND_NODE_STOPPING:
 	case COMMAND_FINISHED: break;
-	case COMMAND_EXPIRED: reject(n, row, m, MESSAGE_EXPIRED); break;
-	case COMMAND_SUPERSEDED: reject(n, row, m, MESSAGE_SUPERSEDED); break;
-	case COMMAND_FILE_LOST: reject(n, row, m, MESSAGE_SENDER_REMOVED); break;
-	case COMMAND_NO_ADMIN: reject(n, row, m, MESSAGE_NO_ADMIN); break;
-	case COMMAND_WRONG_SENDER: reject(n, row, m, MESSAGE_WRONG_SENDER); break;
+	case COMMAND_EXPIRED: messenger_reject(messenger, row, m, MESSAGE_EXPIRED); break;
+	case COMMAND_SUPERSEDED: messenger_reject(messenger, row, m, MESSAGE_SUPERSEDED); break;
+	case COMMAND_FILE_LOST: messenger_reject(messenger, row, m, MESSAGE_SENDER_REMOVED); break;
+	case COMMAND_NO_ADMIN: messenger_reject(messenger, row, m, MESSAGE_NO_ADMIN); break;
+	case COMMAND_WRONG_SENDER: messenger_reject(messenger, row, m, MESSAGE_WRONG_SENDER); break;
 	}
 }
 

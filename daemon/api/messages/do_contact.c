@@ -440,6 +440,8 @@ struct answer *do_CONTACT_UNBLOCK(struct call *c)
 	if (refused)
 		return refused;
 	contact_unblock(&what);
+	if (changed && !what.is_removed)
+		files_decline_ended_offers(messages_of(call_node(c))->files, &what.peer);
 	shown = shape_contact(call_node(c), &what); /* the record may be deleted before the response is sent */
 	json_object_set_new(shown, "block_only", json_boolean(what.is_removed));
 	return store_or_drop(c, &what, json_pack("{s:b, s:o}", "changed", changed, "contact", shown));

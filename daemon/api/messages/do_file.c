@@ -400,7 +400,7 @@ static void on_offer(void *arg, const struct msgdb_result *a)
 		(d->accepts && a->rows[0].is_out))
 		fail_not_found(d, "file offer not found on this node");
 	else if (a->rows[0].is_out)
-		files_cancel(messages_of(ticket_node(d->ticket))->files, m.body, on_cancelled, d);
+		files_cancel(messages_of(ticket_node(d->ticket))->files, &m, on_cancelled, d);
 	else if (a->rows[0].state != MSGDB_DELIVERED || file_offer_parse(m.body, &o))
 		fail_not_found(d, "that file has already been received or refused");
 	else

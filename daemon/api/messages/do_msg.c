@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* do_msg.c: msg.send, msg.submit, msg.talks, msg.get, msg.queue, msg.retry and msg.drop. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -423,7 +424,43 @@ struct each_call {
 	bool is_for_dead_letters; /* the action reports any other message as P2P_ERR_NOT_FOUND, or does nothing */
 	bool has_unknown;         /* a message was looked up and does not exist */
 	int err;
+	struct {
+		struct message_id id;
+		struct peer_id to;
+		enum message_refusal why;
+	} stale; /* the last message that cannot be retried here */
 };
+
+static void note_stale(struct each_call *e, const struct msgdb_row *row)
+{
+	struct message m;
+
+	if (message_parse(row->raw, &m))
+		return; /* unreachable: only valid messages are stored */
+	e->stale.id = m.id;
+	e->stale.to = m.to;
+	e->stale.why = m.expires_ms <= messenger_unix_ms(e->messenger) ? MESSAGE_EXPIRED : row->why;
+}
+
+static void refuse_retry(const struct each_call *e)
+{
+	char id[MESSAGE_ID_TEXT_SIZE], peer[PEER_ID_TEXT_SIZE], hint[256];
+	const char *name = peer_names_get(ticket_node(e->ticket), &e->stale.to);
+	json_t *data = json_pack("{s:b}", "changed", e->changed);
+
+	if (e->stale.why == MESSAGE_EXPIRED || e->stale.why == MESSAGE_CANCELLED) {
+		ticket_fail_with(e->ticket, RPC_ERR_UNSUPPORTED, data, "send its contents as a new message",
+			"cannot retry message %s, which %s%s", message_id_text(&e->stale.id, id),
+			e->stale.why == MESSAGE_EXPIRED ? "has expired" : "was cancelled",
+			e->changed ? "; others were queued again, so send only those that are still dead letters" : "");
+		return;
+	}
+	(void)snprintf(hint, sizeof(hint), "fix the cause, then retry it there: p2posctl msg dead retry %s",
+		message_id_text(&e->stale.id, id));
+	ticket_fail_with(e->ticket, RPC_ERR_UNSUPPORTED, data, hint,
+		"cannot retry the command here: %s; it can be retried only on its recipient, %s",
+		message_refusal_text(e->stale.why), name ? name : peer_id_text(&e->stale.to, peer));
+}
 
 static void retry_any(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg)
 {
@@ -446,7 +483,7 @@ static void each_done(struct each_call *e)
 	if (--e->open)
 		return;
 	if (e->is_for_dead_letters && e->changed)
-		messenger_recount_expired(e->messenger);
+		messenger_recount_failures(e->messenger);
 	if (e->action == retry_any && ticket_is_wanted(e->ticket))
 		message_clients_wake(e->box);
 	if (e->err == P2P_ERR_NOT_FOUND)
@@ -455,10 +492,7 @@ static void each_done(struct each_call *e)
 			e->is_for_dead_letters && !e->has_unknown ? "the message is not a dead letter"
 								  : "message not found on this node");
 	else if (e->err == P2P_ERR_STALE)
-		ticket_fail_with(e->ticket, RPC_ERR_UNSUPPORTED, json_pack("{s:b}", "changed", e->changed),
-			"send its contents as a new message",
-			"cannot retry a message that has expired or was cancelled; "
-			"a rejected command can be retried only on its recipient");
+		refuse_retry(e);
 	else if (e->err)
 		ticket_fail(e->ticket, RPC_ERR_STORAGE, NULL);
 	else
@@ -479,6 +513,8 @@ static void on_action_done(void *arg, const struct msgdb_result *a)
 
 	e->err = a->err ? a->err : e->err;
 	e->changed |= a->is_new;
+	if (a->err == P2P_ERR_STALE && a->count)
+		note_stale(e, &a->rows[0]);
 	if (ticket_is_wanted(e->ticket)) /* otherwise the client is gone, and its claims were released */
 		message_clients_release(e->box, &one->id);
 	free(one);
@@ -543,5 +579,7 @@ struct answer *do_MSG_RETRY(struct call *c)
 
 struct answer *do_MSG_DROP(struct call *c)
 {
+	if (messages_of(call_node(c))->files)
+		spool_schedule_cleanup(messages_of(call_node(c))->files);
 	return call_for_each_message(c, drop_any);
 }

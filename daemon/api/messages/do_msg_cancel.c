@@ -56,6 +56,15 @@ static const char *explain_refusal(const struct messenger_withdrawal *w)
 	return "the message is no longer queued: it is delivered or dead";
 }
 
+/* No handler would use or remove the file. */
+static void cancel_file(const struct ticket *t, const struct messenger_withdrawal *w)
+{
+	if (w->err || w->may_have_arrived || !w->number_with_file)
+		return;
+	if (ticket_is_wanted(t) && !ticket_node(t)->is_stopping)
+		files_cancel_attachment(messages_of(ticket_node(t))->files, &w->to, &w->root, w->number_with_file);
+}
+
 static void on_withdrawn(void *arg, const struct messenger_withdrawal *w)
 {
 	struct ticket *t = arg;
@@ -64,6 +73,7 @@ static void on_withdrawn(void *arg, const struct messenger_withdrawal *w)
 			  : w->err == P2P_ERR_INVALID ? "a received message or a file offer cannot be withdrawn"
 						      : NULL;
 
+	cancel_file(t, w);
 	if (why)
 		ticket_fail_with(t, RPC_ERR_NOT_FOUND, NULL, "list the messages: p2posctl msg list", "%s", why);
 	else if (w->err)
@@ -180,6 +190,7 @@ static void on_recipient_done(void *arg, const struct messenger_withdrawal *w)
 	const struct verdict v = describe_withdrawal(w, call->stops);
 	char id[MESSAGE_ID_TEXT_SIZE];
 
+	cancel_file(call->ticket, w);
 	if (peer_id_is_none(&w->to))
 		call->err = w->err;
 	else

@@ -70,17 +70,25 @@ static json_t *describe_history(const struct control_node *n)
 		percent < 100 ? "at that limit, new messages will be refused" : "new messages are refused");
 }
 
-static void add_expired_alert(const struct control_node *n, struct view_alerts *alerts)
+static void add_count_alert(struct view_alerts *alerts, const char *type, size_t count, const char *one, const char *many)
 {
-	const size_t count = messages_of(n)->messenger ? messenger_get_expired_count(messages_of(n)->messenger) : 0;
 	json_t *text;
 
 	if (count == 0)
 		return;
-	text = json_sprintf("%zu %s", count,
-		count == 1 ? "command has expired or was rejected" : "commands have expired or were rejected");
-	add_alert(alerts, "command_expired", text, false);
+	text = json_sprintf("%zu %s", count, count == 1 ? one : many);
+	add_alert(alerts, type, text, false);
 	json_decref(text);
+}
+
+static void add_failure_alerts(const struct messenger *m, struct view_alerts *alerts)
+{
+	const struct msgdb_failures f = m ? messenger_get_failures(m) : (struct msgdb_failures){0};
+
+	add_count_alert(alerts, "command_expired", f.rejected, "command has expired or was rejected",
+		"commands have expired or were rejected");
+	add_count_alert(alerts, "message_failed", f.other, "message, file or command has failed",
+		"messages, files or commands have failed");
 }
 
 void quota_status_add_alerts(const struct control_node *n, struct view_alerts *alerts)
@@ -95,7 +103,7 @@ void quota_status_add_alerts(const struct control_node *n, struct view_alerts *a
 	if (text)
 		add_alert(alerts, "message_history_full", text, false);
 	json_decref(text);
-	add_expired_alert(n, alerts);
+	add_failure_alerts(messages_of(n)->messenger, alerts);
 	json_decref(past);
 	json_decref(texts);
 }

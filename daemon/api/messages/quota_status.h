@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* quota_status.h: the alerts `message_queue_full`, `message_history_full` and `command_expired`. */
+/* quota_status.h: the alerts for full queues, a full history and dead letters. */
 #ifndef P2POS_API_QUOTA_STATUS_H
 #define P2POS_API_QUOTA_STATUS_H
 

@@ -79,6 +79,17 @@ class Stop(Base):
                              r"\nStandard error:\n.*the sender has stopped the command\n$")
         self.assertEqual(b.ctl("msg", "dead", "retry", ids[1], check=False).code, 1)
 
+    def test_a_stop_behind_a_withdrawal_is_no_failure(self) -> None:
+        a, b, _ = self.cluster
+        self.watch(b, "hangs", "trap 'sleep 0.3; exit 1' TERM; sleep 300 & wait")  # it ends between two polls of the sender
+        running, = self.send("hangs", "x", b)
+        self.wait_state(b, running, "running")
+        self.assertEqual(self.cancel(self.send("hangs", "y", b)[0], "--all"), (0, {b: "withdrawn"}))
+        self.assertEqual(self.cancel(running, "--stop", "--all"), (0, {b: "stopped"}))
+        wait_until("its report is stored", lambda: a.rpc("msg.get", id=running)["message"].get("result_id"))
+        a.ctl("msg", "dead")  # follows the count in the database's queue
+        self.assertNotIn("message_failed", [p["code"] for p in a.status()["problems"]])
+
     def test_a_stop_leaves_no_process_of_an_earlier_attempt(self) -> None:
         b = self.cluster[1]
         script, lock = self.hold("first")

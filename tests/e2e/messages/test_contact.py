@@ -7,6 +7,7 @@ import random
 import unittest
 
 from lib.advice import Console, commands, find_hint, mark_followed, runs
+from lib.members import form_named
 from lib.terminal import Terminal
 from p2pos import P2POSCTL, Cluster, Line, Node, free_port, strangers, timed, wait_until
 
@@ -81,6 +82,128 @@ class Contacts(unittest.TestCase):
             self.assertEqual(a.json("contact", "add", other.addr)["contact"]["name"],
                              f"{claim}-{other.peer_id[-7:]}" if is_taken else claim)
         self.assertEqual(a.json("contact", "show", "bob")["contact"]["peer_id"], self.b.peer_id)
+
+    def test_a_contact_that_is_added_by_address_gets_its_own_name(self) -> None:
+        a, b = self.a, self.b
+        b.ctl("contact", "add", a.addr, "--as", "bob")
+        a.ctl("contact", "add", b.addr)
+        wait_until("the proposed name", lambda: self.names(a) == ["bob"])
+        wait_until("the node name", lambda: (self.names(b)[0] or "").startswith(a.json("node", "id")["name"]))
+
+    def names(self, node: Node) -> list[str | None]:
+        return [c["name"] for c in node.json("contact", "list")["contacts"]]
+
+    def test_a_contact_is_renamed(self) -> None:
+        a = self.a
+        self.add_each_other()
+        a.ctl("contact", "add", strangers(1)[0], "--name", "carol")
+        for taken in "Carol", a.json("node", "id")["name"], "a b":
+            self.assertNotEqual(a.ctl("contact", "rename", "bob", taken, check=False).code, 0)
+        self.assertEqual(a.ctl("contact", "rename", "bob", "robert").out, "done\n")
+        self.assertEqual(a.ctl("contact", "rename", "robert", "robert").out, "nothing to change\n")
+        a.ctl("contact", "rename", "carol", "bob")
+        a.stop()
+        a.start()
+        a.ctl("msg", "send", "robert", "hello", "--wait", "delivered")
+        self.assertEqual(self.names(a), ["bob", "robert"])
+        a.ctl("contact", "remove", "bob")
+        self.assertIn("'contact remove --purge' frees it", a.ctl("contact", "rename", "robert", "bob", check=False).err)
+        a.ctl("contact", "remove", "bob", "--purge")
+        a.ctl("contact", "rename", "robert", "bob")
+
+    def test_a_block_or_removal_ends_what_waits(self) -> None:
+        a, b = self.a, self.b
+        self.add_each_other()
+        for count, verb in enumerate(("block", "remove"), 1):
+            (b.dir / verb).write_text(verb)
+            b.ctl("file", "send", b.dir / verb, "alice", "--no-wait")
+            offer = wait_until("the offer", lambda count=count: len(m := a.ask("file.list")["messages"]) == count and m)[0]
+            if verb == "remove":
+                wait_until("the first offer is declined", lambda: self.offers(b, "ended"))
+                wait_until("that is acknowledged", lambda: not any(p["waiting"] for p in a.ask("msg.queue")["peers"]))
+                b.stop()
+                a.ctl("msg", "send", "bob", "too late")
+            a.ctl("contact", verb, "bob")
+            wait_until("it ends", lambda: a.ask("file.list")["messages"][0]["file"]["reason"] == "its sender was blocked or removed")
+            self.assertNotEqual(a.ctl("file", "accept", offer["id"], check=False).code, 0)
+            a.ctl("contact", "unblock", b.peer_id)
+        self.assertEqual([(m["preview"], m["reason"], m["name"]) for m in a.json("msg", "dead")["messages"]], [("too late", "cancelled", "bob")])
+        self.assertEqual(a.json("msg", "queue")["peers"], [])
+
+    def test_file_send_promises_no_delivery_to_a_contact_and_explains_a_second_path(self) -> None:
+        a, path = self.a, self.a.dir / "config.json"
+        self.add_each_other()
+        self.assertIn("name each recipient with --to", a.ctl("file", "send", path, path, "bob", check=False).err)
+        self.b.stop()
+        wait_until("it is seen offline", lambda: a.json("contact", "list")["contacts"][0]["status"] != "connected")
+        self.assertIn("offline; it can accept the file", a.ctl("file", "send", path, "bob").out)
+
+    def test_a_removed_contact_gets_no_receipt(self) -> None:
+        a, b = self.a, self.b
+        self.add_each_other()
+        sent = b.json("msg", "send", "alice", "hello", "--receipt", "--wait", "delivered")["messages"][0]["id"]
+        a.ctl("contact", "remove", "bob")
+        b.stop()
+        a.ctl("msg", "read", sent)
+        a.stop()  # this stores a receipt, which is written lazily
+        a.start()
+        self.assertEqual(a.json("msg", "queue")["peers"], [])
+
+    def test_the_sender_sees_its_offer_declined_once_it_is_unblocked(self) -> None:
+        a, b = self.a, self.b
+        self.add_each_other()
+        b.ctl("file", "send", b.dir / "config.json", "alice", "--no-wait")
+        wait_until("it is offered", lambda: self.offers(b))
+        a.ctl("contact", "block", "bob")
+        wait_until("it ends", lambda: self.offers(a, "ended"))
+        a.ctl("contact", "unblock", "bob")
+        ended = wait_until("the sender knows", lambda: self.offers(b, "ended"))
+        self.assertEqual(ended["config.json"]["file"]["reason"], "the recipient declined it")
+        self.assertEqual(b.json("msg", "dead")["messages"], [])
+
+    def test_a_removal_cancels_the_offers_to_the_contact(self) -> None:
+        a, b = self.a, self.b
+        self.add_each_other()
+        (a.dir / "plan").write_text("plan")
+        a.ctl("file", "send", a.dir / "plan", "bob", "--no-wait")
+
+        def state(node: Node) -> list[tuple[str, str]]:
+            return [(m["file"]["state"], m["file"]["reason"]) for m in node.ask("file.list")["messages"]]
+        wait_until("it is offered", lambda: state(a) == [("offered", None)])
+        offer = a.ask("file.list")["messages"][0]
+        a.ctl("contact", "block", "bob")
+        self.assertGreater(a.json("contact", "list")["contacts"][0]["last_seen_at"], offer["created_at"])
+        a.ctl("contact", "remove", "bob")
+        wait_until("it ends", lambda: state(a) == [("ended", "the sender cancelled it")])
+        wait_until("the copy is deleted", lambda: not list((a.dir / "files").iterdir()))
+        b.rpc("file.accept", id=offer["id"])
+        a.ctl("contact", "add", b.addr, "--name", "bob")
+        wait_until("the recipient gives up", lambda: state(b)[0][0] in ("ended", "there"))
+        self.assertEqual((state(a), state(b)[0][0]), ([("ended", "the sender cancelled it")], "ended"))
+
+    def test_a_declined_group_file_is_listed_only_in_its_group(self) -> None:
+        a, b = self.a, self.b
+        self.add_each_other()
+        a.ctl("group", "create", "family", "bob")
+        (a.dir / "plan").write_text("plan")
+        a.ctl("file", "send", a.dir / "plan", "%family", "--no-wait")
+        b.ctl("file", "cancel", wait_until("the offer", lambda: b.ask("file.list")["messages"])[0]["id"])
+
+        def files(node: Node) -> list[tuple[str, str]]:
+            return [(m["file"]["state"], m["file"]["reason"]) for m in node.rpc("msg.list", group="family", talk=True)["messages"]]
+        for node, other in (a, b), (b, a):
+            wait_until("it has ended", lambda node=node: files(node) == [("ended", "the recipient declined it")])
+            self.assertEqual(node.rpc("msg.list", peer=other.peer_id, talk=True)["messages"], [])
+            self.assertEqual([t["last"]["file"]["state"] for t in node.ask("msg.talks")["talks"]], ["ended"])
+        a.ctl("msg", "delete", "bob", "--yes")  # which has the refusal
+        self.assertEqual(files(a), [("ended", "the recipient declined it")])
+
+    def test_a_removed_member_keeps_its_name_in_the_history(self) -> None:
+        cluster = self.enterContext(Cluster())
+        form_named(cluster, 3)
+        cluster[0].ctl("msg", "send", "fra1-b", "goodbye", "--wait", "delivered")
+        cluster[0].ctl("member", "remove", "fra1-b", "--admin-key", cluster.admin_key, "--yes", "--force")
+        self.assertEqual(cluster[0].json("msg", "list")["messages"][0]["name"], "fra1-b")
 
     def state(self, node: Node, name: str) -> str:
         return node.json("contact", "show", name)["contact"]["status"]
@@ -328,19 +451,6 @@ class Contacts(unittest.TestCase):
         self.assertEqual(sender.end(), 0)
         self.assertEqual([p.name for p in a.dir.glob("inbox/*")], ["wanted"])
         wait_until("the sender knows", lambda: list(self.offers(b, "ended")) == ["unwanted"])
-
-    def test_the_waiting_offers_of_all_contacts_are_limited(self) -> None:
-        a, senders = self.a, [self.b, self.node("c"), self.node("d")]
-        for i, sender in enumerate(senders):
-            a.ctl("contact", "add", sender.addr)
-            sender.ctl("contact", "add", a.addr, "--name", "alice")
-            if i < 2:
-                sender.ctl("file", "send", *[sender.dir / "config.json"] * 100, "--to", "alice", "--no-wait")
-        wait_until("200 wait", lambda: len(a.json("file", "list")["messages"]) == 200)
-        senders[2].ctl("msg", "send", "alice", "one more", "--wait", "delivered")
-        told = senders[2].json("file", "send", senders[2].dir / "config.json", "alice", check=False)
-        self.assertEqual(told["messages"][0]["reason"], "the recipient has too many files that wait to be accepted")
-        self.assertEqual(sum(m["file"]["state"] == "offered" for m in a.json("file", "list")["messages"]), 200)
 
     @timed  # the offer must arrive before --timeout expires
     def test_files_from_contacts_follow_file_accept(self) -> None:

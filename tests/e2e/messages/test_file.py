@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import hashlib
+import json
 import os
 import pathlib
+import select
+import struct
 import subprocess
 import time
 import typing
@@ -12,7 +15,7 @@ import unittest
 
 from lib.files import PIECE, compute_root_hash, read_inbox, wait_identified
 from lib.terminal import Terminal
-from p2pos import BUILD, LONG, P2POSCTL, Cluster, Formed, Line, Net, Node, fault_library, run, timed, wait_until
+from p2pos import BUILD, LONG, P2POSCTL, PATIENCE, Cluster, Formed, Line, Net, Node, fault_library, run, timed, wait_until
 
 
 class Files(unittest.TestCase):
@@ -70,6 +73,43 @@ class Files(unittest.TestCase):
         c.start()
         wait_until("it is there", lambda: read_inbox(c).get("later") == data)
 
+    def test_a_received_file_is_sent_on_after_it_has_left_the_inbox(self) -> None:
+        a, b, c = self.cluster
+        for name, spoil in ("moved", pathlib.Path.unlink), ("changed", lambda path: path.write_text("other")):
+            source = self.make(name, PIECE + 7)
+            b.ctl("file", "send", source, a.peer_id)
+            spoil(a.dir / "inbox" / name)
+            a.ctl("file", "send", source, c.peer_id)
+            self.assertEqual(read_inbox(c)[name], source.read_bytes())
+
+    def test_the_file_of_a_withdrawn_command_does_not_arrive(self) -> None:
+        a, _, c = self.cluster
+        c.stop()
+        wait_until("it is seen offline", lambda: a.members()[c.peer_id] == "offline")
+        kept, wrong = self.make("kept", 7), self.make("wrong", 7)
+        sent = [a.json("msg", "send", c.peer_id, "--topic", "job", "--file", path)["messages"][0]["id"] for path in (kept, kept, wrong)]
+        wait_until("a mailbox node has all", lambda: a.rpc("msg.get", id=sent[2])["message"]["state"] == "held")
+        a.ctl("msg", "cancel", sent[1])
+        a.ctl("msg", "cancel", sent[2], "--all")
+        wait_until("their offers have ended", lambda: [m["file"]["state"] == "ended" for m in a.json("file", "list")["messages"]]
+                   == [True, True, False])
+        wait_until("its copy is gone", lambda: not (a.dir / "files" / compute_root_hash(wrong.read_bytes())).exists())
+        c.start()
+        wait_until("the other file arrives", lambda: "kept" in read_inbox(c))
+        self.assertNotIn("wrong", read_inbox(c))
+
+    def test_a_cancellation_spares_other_sends_of_the_same_file(self) -> None:
+        a, b, c = self.cluster
+        path = self.make("twice", 7)
+        for node in b, c:
+            node.stop()
+            a.ctl("file", "send", path, node.peer_id, "--no-wait")
+        told = a.json("file", "cancel", a.json("file", "list")["messages"][0]["id"])
+        self.assertEqual([p["peer_id"] for p in told["peers"]], [c.peer_id])
+        b.start()
+        c.start()
+        wait_until("the other arrives", lambda: read_inbox(b).get("twice") == path.read_bytes())
+
     def test_a_resumed_transfer_fetches_only_the_missing_pieces(self) -> None:
         a, b, _ = self.cluster
         path = self.make("half", 40 * PIECE)
@@ -86,6 +126,67 @@ class Files(unittest.TestCase):
                 given = e["bytes"]
         self.assertEqual(given, 10 * PIECE)
         self.assertEqual(read_inbox(b), {"half": path.read_bytes()})
+
+    def test_temporary_files_of_an_ended_offer_are_removed(self) -> None:
+        a, b, _ = self.cluster
+        inbox = b.dir / "inbox"
+
+        def leave_behind(offer: str, *suffixes: str) -> set[str]:
+            """As if p2posd was killed while it unpacked a directory."""
+            if "" in suffixes:
+                (inbox / f".{offer}.part").touch()
+            if ".dir" in suffixes:
+                (inbox / f".{offer}.part.dir/below").mkdir(parents=True)
+                (inbox / f".{offer}.part.dir/link").symlink_to(inbox)
+            if ".name" in suffixes:
+                (inbox / f".{offer}.part.name").symlink_to("0")
+            return {f".{offer}.part{suffix}" for suffix in suffixes}
+
+        def send(name: str, *more: str) -> str:
+            return a.json("file", "send", self.make(name, 5), b.peer_id, *more)["messages"][0]["id"]
+
+        def wait_for_inbox(names: set[str]) -> None:
+            wait_until(f"the inbox has only {names}", lambda: {p.name for p in inbox.iterdir()} == names)
+        received = [send(name) for name in "012"]
+        b.ctl("config", "set", "file.accept", "ask")
+        declined, refused = (send(name, "--no-wait") for name in "34")
+        wait_until("both are offered", lambda: len(b.json("file", "list")["messages"]) == 5)
+        b.kill()
+        for offer, suffix in zip(received, ("", ".dir", ".name")):
+            leave_behind(offer, suffix)
+        # The unknown offer may be that of another node with the same inbox.
+        kept = set("012") | leave_behind("0197c5a4-6f21-7c3e-9b0a-5d1e8f3a2b4c", "") | leave_behind("mine", "")
+        first, second = (leave_behind(offer, "", ".dir", ".name") for offer in (declined, refused))
+        b.start()
+        wait_for_inbox(kept | first | second)
+        b.ctl("file", "cancel", declined)
+        wait_for_inbox(kept | second)
+        b.ctl("config", "set", "file.accept", "off")
+        wait_for_inbox(kept)
+        b.stop()
+        b.extra_env = {**fault_library(), "P2POS_CLOCK_OFFSET_S": str(31 * 86400)}
+        b.start()
+        wait_for_inbox({*"012", ".mine.part"})
+
+    def test_a_kill_before_the_removal_of_the_part_file_leaves_nothing(self) -> None:
+        a, b, _ = self.cluster
+        b.stop()
+        faults = self.cluster.dir / "faults"
+        faults.write_bytes(bytes(24))
+        b.extra_env = {**fault_library(), "P2POS_FAULT_FILE": str(faults)}
+        b.start()
+        wait_identified(self.cluster)
+        a.ctl("file", "send", self.make("first", 5), b.peer_id)  # creates the database
+        wait_until("it has no part file", lambda: len(list((b.dir / "inbox").iterdir())) == 1)
+        with faults.open("r+b") as f:
+            f.write(struct.pack("3I", 1, 8, 1))  # ACT_KILL at the first CALL_UNLINK
+        a.ctl("file", "send", self.make("second", 5), b.peer_id, "--no-wait")
+        wait_until("it has died", lambda: b.proc.poll() is not None)
+        b.kill()
+        self.assertEqual(len(list((b.dir / "inbox").glob(".*.part"))), 1)
+        b.extra_env = {}
+        b.start()
+        wait_until("no part file is left", lambda: {p.name for p in (b.dir / "inbox").iterdir()} == {"first", "second"})
 
     def test_invalid_offers_and_corrupt_data_are_refused(self) -> None:
         a, b, c = self.cluster
@@ -322,27 +423,6 @@ class Accepting(Formed):
         told = self.node.ctl("file", "send", path, self.other.peer_id, check=False)
         self.assertEqual((told.code, told.out.split(": ")[1]),
                          (1, "the recipient does not accept files; it can set file.accept to members, contacts or ask\n"))
-
-    def test_pending_offers_are_limited_per_sender(self) -> None:
-        """One sender may have eight pending files of 8 GiB, or a hundred small ones."""
-        self.ask("ask")
-        from_one = self.cluster[1]
-
-        def send(name: str, size: int) -> str:
-            return from_one.json("msg", "send", self.other.peer_id, f"{compute_root_hash(name.encode())} {size} {name}", "--topic", "p2pos.file",
-                                 "--wait", "delivered")["messages"][0]["id"]
-        for i in range(8):
-            send(f"large{i}", 8 << 30)
-        send("one more", 1)
-        m = wait_until("it is refused", lambda: (x := self.listed(self.other, "one more")) and x["file"]["state"] == "ended" and x)
-        self.assertEqual(m["file"]["reason"], "the recipient has too many pending files from this sender")
-        self.assertEqual(self.state(self.other, "large7"), "offered")
-        data = self.offer("of another")
-        m = wait_until("others are not touched", lambda: self.listed(self.other, "of another"))
-        self.other.ctl("file", "accept", m["id"])
-        self.assertEqual(read_inbox(self.other)["of another"], data)
-        for i in range(8):
-            self.other.ctl("file", "cancel", self.listed(self.other, f"large{i}")["id"])
 
     def test_files_land_in_the_configured_inbox(self) -> None:
         place = self.cluster.dir / "arrivals"

@@ -80,6 +80,7 @@ class Commands(HandlerCase):
         b.ctl("msg", "dead", "retry", sent["id"])
         wait_until("it has run again", lambda: log.read_text().split()[-1] == "bad1")
         self.assertEqual(self.dead(b, "stuck"), [])
+        wait_until("the sender knows", lambda: sent["id"] not in [m["id"] for m in self.dead(a, "stuck")])
         for node, verb, code in ((a, "retry", 0), (a, "drop", 1), (b, "retry", 1), (b, "drop", 1)):
             answer = node.ctl("msg", "dead", verb, sent["id"], check=False)
             self.assertEqual(answer.code, code)
@@ -167,6 +168,27 @@ class Commands(HandlerCase):
 
 @timed  # the message must be queued before --timeout expires
 class Withdrawing(HandlerCase):
+    def test_the_mailbox_delivers_the_command_after_a_withdrawn_one(self) -> None:
+        a, _, c = self.cluster
+
+        def deposit(text: str) -> str:
+            sent = a.json("msg", "send", c.peer_id, text, "--topic", "next")["messages"][0]["id"]
+            wait_until("a mailbox node has it", lambda: a.rpc("msg.get", id=sent)["message"]["state"] == "held")
+            return sent
+
+        c.stop()
+        wait_until("it is seen offline", lambda: a.members()[c.peer_id] == "offline")
+        deposit("first")
+        for _ in range(2):
+            a.ctl("msg", "cancel", deposit("wrong"), check=False)
+        deposit("second")
+        a.stop()
+        c.start()
+        wait_until("both arrive", lambda: sorted(m["preview"] for m in c.json("msg", "list", "--topic", "next")["messages"])
+                   == ["first", "second"])
+        a.start()
+        wait_identified(self.cluster)
+
     @runs(WITHDRAW)
     def test_a_withdrawn_command_arrives_neither_from_the_sender_nor_from_a_mailbox(self) -> None:
         a, b, c = self.cluster

@@ -244,7 +244,7 @@ class Pair(unittest.TestCase):
         wait_until("it expires", lambda: sender.json("msg", "dead")["messages"], pause=0.2)
         refused = sender.ctl("msg", "dead", "retry", needle, check=False)
         self.assertEqual(refused.code, 1)
-        self.assertIn("has expired", refused.err)
+        self.assertIn(f"{needle}, which has expired", refused.err)
         self.assertEqual(sender.rpc("msg.get", id=needle)["message"]["state"], "dead")
         sender.ctl("msg", "send", recipient.peer_id, "the Needle")
         mark_followed(find_hint(SEND_AGAIN, refused))

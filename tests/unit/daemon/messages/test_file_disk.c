@@ -157,7 +157,7 @@ static void a_directory_is_unpacked_once(void **state)
 		assert_ok(file_disk_unpack(fd, path, &offer, 0, landed, sizeof(landed)));
 		assert_string_equal(landed, expected);
 	}
-	file_disk_unpack_clean(path);
+	file_disk_remove_part(path);
 	assert_int_equal(rmdir(expected), 0);
 	close(fd);
 }
@@ -177,7 +177,7 @@ static int unpack_entries(const struct archive_entry *entries, size_t count)
 	}
 	assert_int_equal(ftruncate(fd, (off_t)offer.size), 0);
 	err = file_disk_unpack(fd, path, &offer, 0, landed, sizeof(landed));
-	file_disk_unpack_clean(path);
+	file_disk_remove_part(path);
 	close(fd);
 	return err;
 }

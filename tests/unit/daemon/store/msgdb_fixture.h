@@ -71,6 +71,7 @@ static struct {
 	struct msgdb_row rows[60];
 	char bodies[60][16];
 	struct msgdb_backlog backlog;
+	struct msgdb_failures failures;
 } answer;
 
 static inline void on_answer(void *arg, const struct msgdb_result *a)
@@ -84,6 +85,7 @@ static inline void on_answer(void *arg, const struct msgdb_result *a)
 	answer.more = a->more;
 	answer.count = a->count;
 	answer.last = a->last;
+	answer.failures = a->failures;
 	answer.backlog_count = a->backlog_count;
 	if (a->backlog_count)
 		answer.backlog = a->backlogs[0];

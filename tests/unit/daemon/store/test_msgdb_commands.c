@@ -521,8 +521,8 @@ static void a_retried_release_is_late_after_a_newer_one_of_its_sender(void **sta
 
 static int64_t count_alerts(void)
 {
-	ask((struct msgdb_query){.what = MSGDB_FIND_EXPIRED});
-	return answer.last;
+	ask((struct msgdb_query){.what = MSGDB_FIND_FAILURES});
+	return (int64_t)answer.failures.rejected;
 }
 
 static void change_dead_letter(unsigned n, enum msgdb_state state)
@@ -582,7 +582,8 @@ static void every_rejection_is_a_reported_dead_letter_that_can_be_retried_or_dro
 static void a_retry_overrules_the_order_for_one_command_until_a_newer_one_starts(void **state)
 {
 	(void)state;
-	assert_true(apply(3, receive(3).number, COMMAND_ON_SUCCESS));
+	assert_ok(put(3, false, &eve, "job"));
+	assert_true(apply(3, get_row(3).number, COMMAND_ON_SUCCESS));
 	receive(1);
 	receive(2);
 	assert_true(is_late(1));
