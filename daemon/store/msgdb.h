@@ -72,6 +72,9 @@ struct msgdb_row {
 	bool has_result;
 	struct message_id result; /* of a command: the message with its last result */
 	struct bytes raw;
+	/* Of a file offer in a listing: the text with which either side has ended it. While a sent offer is
+	 * MSGDB_DELIVERED: the cause that its recipient has reported for a failed attempt. */
+	struct bytes refusal;
 };
 
 /* The unfinished messages of one peer. */
@@ -255,7 +258,7 @@ struct msgdb_query {
 	enum msgdb_query_kind what;
 	struct peer_id peer;  /* none: all */
 	const char *topic;    /* NULL: all */
-	bool is_conversation; /* only files and messages without a topic; with `peer`, no group messages */
+	bool is_conversation; /* only offers and messages without a topic; with `peer`, no group messages */
 	bool is_unread;       /* only unread incoming messages */
 	const char *text;     /* in the body; NULL: any */
 	struct message_id id;

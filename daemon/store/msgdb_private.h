@@ -226,6 +226,7 @@ struct msgdb_pending_update {
 
 /* Only the database thread uses this. */
 struct msgdb_conn {
+	bool has_reply_function; /* see msgdb_search.c */
 	sqlite3 *handle; /* NULL: not open */
 	sqlite3_stmt *statements[MSGDB_STATEMENT_COUNT];
 	bool is_synced; /* the next commit waits for the disk */

@@ -15,6 +15,12 @@
 	"topic NOT IN ('" MSGDB_RECEIPT_TOPIC "','" GROUP_TOPIC "','" SEALED_TOPIC "','" SEALED_HOLD_TOPIC             \
 	"','" SEALED_KEYS_TOPIC "','" FILE_STORED_TOPIC "')"
 
+/* The reply that ends an offer belongs to that offer, and is no line of a conversation. */
+#define IS_LINE MSGDB_IS_CHAT " AND (topic='' OR in_reply_to(raw) IS NULL)"
+
+#define REFUSAL_BYTES_MAX 500 /* the text of a peer is cut beyond this */
+#define RAW_COLUMN        6   /* in MSGDB_ROW */
+
 /* Case folding is slow, so a query ends after this many bytes, as it does after MSGDB_SCAN_MAX rows. */
 #define FOLDED_BYTES_MAX ((size_t)512 * 1024)
 
@@ -142,6 +148,104 @@ static int add_match(struct msgdb_job *j, sqlite3_stmt *row)
 	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
+static struct bytes read_blob(sqlite3_stmt *row, int column)
+{
+	const void *at = sqlite3_column_blob(row, column);
+
+	return bytes_of(at, (size_t)sqlite3_column_bytes(row, column));
+}
+
+/* The SQL function in_reply_to(raw). */
+static void get_in_reply_to(sqlite3_context *call, int count, sqlite3_value **args)
+{
+	const void *raw = sqlite3_value_blob(args[0]);
+	struct message m;
+
+	(void)count;
+	if (message_parse(bytes_of(raw, (size_t)sqlite3_value_bytes(args[0])), &m) == 0 && m.is_reply)
+		sqlite3_result_blob(call, m.in_reply_to.at, sizeof(m.in_reply_to.at), SQLITE_TRANSIENT);
+}
+
+static int prepare_listing(struct msgdb_conn *db, const char *sql, sqlite3_stmt **ret)
+{
+	if (!db->has_reply_function)
+		db->has_reply_function = sqlite3_create_function(db->handle, "in_reply_to", 1, SQLITE_UTF8, NULL,
+						 get_in_reply_to, NULL, NULL) == SQLITE_OK;
+	return sqlite3_prepare_v2(db->handle, sql, -1, ret, NULL);
+}
+
+/* Appends `text` to `texts`, and sets its length in `row`. */
+static void add_refusal(struct msgdb_row *row, struct bytes text, struct buf *texts)
+{
+	row->refusal.len = text.len < REFUSAL_BYTES_MAX ? text.len : REFUSAL_BYTES_MAX;
+	(void)buf_put(texts, bytes_head(text, row->refusal.len)); /* no maximum */
+}
+
+/* The report of a failed download is linked to its offer like the result of a command. */
+static int find_obstacle(struct msgdb_conn *db, struct msgdb_row *row, struct buf *texts)
+{
+	sqlite3_stmt *report = db->statements[MSGDB_SQL_FIND];
+	struct outcome o;
+	struct message m;
+	int rc;
+
+	if (!row->has_result || message_parse(row->raw, &m) || !bytes_eq(m.topic, BYTES_LIT(FILE_TOPIC)))
+		return SQLITE_OK;
+	msgdb_bind_bytes(report, 1, bytes_of(row->result.at, sizeof(row->result.at)));
+	(void)sqlite3_bind_int(report, 2, false);
+	rc = sqlite3_step(report);
+	if (rc == SQLITE_ROW && message_parse(read_blob(report, RAW_COLUMN), &m) == 0 && outcome_parse(m.body, &o) == 0)
+		add_refusal(row, o.output, texts);
+	(void)sqlite3_reset(report);
+	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+static int find_refusal(struct msgdb_conn *db, sqlite3_stmt *replies, struct msgdb_row *row, struct buf *texts)
+{
+	struct message m;
+	int rc;
+
+	if (row->is_out && row->state == MSGDB_DELIVERED)
+		return find_obstacle(db, row, texts);
+	if (row->state < MSGDB_READ || (row->read_ms && row->delivered_ms))
+		return SQLITE_OK;
+	if (message_parse(row->raw, &m) || m.is_reply || !bytes_eq(m.topic, BYTES_LIT(FILE_TOPIC)))
+		return SQLITE_OK;
+	(void)sqlite3_bind_int64(replies, 1, row->number);
+	(void)sqlite3_bind_int(replies, 2, MSGDB_SCAN_MAX);
+	msgdb_bind_bytes(replies, 3, peer_id_bytes(row->is_out ? &m.to : &m.from));
+	msgdb_bind_bytes(replies, 4, bytes_of(m.id.at, sizeof(m.id.at)));
+	rc = sqlite3_step(replies);
+	if (rc == SQLITE_ROW && message_parse(read_blob(replies, 0), &m) == 0)
+		add_refusal(row, m.body, texts);
+	(void)sqlite3_reset(replies);
+	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+/* Like msgdb_finish_rows(), and adds the refusals. One can be on another page, and has no group if its offer has. */
+static int finish_listing(struct msgdb_conn *db, struct msgdb_job *j, int rc)
+{
+	static const char sql[] = "SELECT raw FROM (SELECT peer,raw FROM messages INDEXED BY messages_by_topic WHERE "
+				  "topic<>'' AND topic='" FILE_TOPIC "' AND number>?1 ORDER BY number LIMIT ?2) "
+				  "WHERE peer=?3 AND in_reply_to(raw)=?4";
+	struct buf texts = BUF_INIT;
+	sqlite3_stmt *replies = NULL;
+	size_t at = j->bytes.len;
+
+	msgdb_finish_rows(j);
+	if (rc == SQLITE_OK)
+		rc = prepare_listing(db, sql, &replies);
+	for (size_t i = 0; i < j->result.count && rc == SQLITE_OK; i++)
+		rc = find_refusal(db, replies, &j->rows[i], &texts);
+	sqlite3_finalize(replies);
+	(void)buf_put(&j->bytes, buf_bytes(&texts)); /* no maximum; this can move the rows */
+	buf_deinit(&texts);
+	msgdb_finish_rows(j);
+	for (size_t i = 0; i < j->result.count; at += j->rows[i++].refusal.len)
+		j->rows[i].refusal.at = j->bytes.data + at;
+	return rc;
+}
+
 /* The state of one search. */
 struct search {
 	sqlite3_stmt *rows;   /* number, raw and creation time of the candidates, newest first */
@@ -190,11 +294,11 @@ static int prepare_search(struct msgdb_conn *db, const struct msgdb_query *q, st
 		rc = sqlite3_prepare_v2(db->handle,
 			"SELECT number,raw FROM bodies WHERE number<=?1 ORDER BY number DESC", -1, &s->bodies, NULL);
 	(void)snprintf(text, sizeof(text), "SELECT " MSGDB_ROW " FROM messages WHERE number=?1 AND %s",
-		q->is_conversation ? MSGDB_IS_CHAT
+		q->is_conversation ? IS_LINE
 		: q->topic         ? "1"
 				   : NOT_CONTROL);
 	if (rc == SQLITE_OK)
-		rc = sqlite3_prepare_v2(db->handle, text, -1, &s->match, NULL);
+		rc = prepare_listing(db, text, &s->match);
 	if (rc != SQLITE_OK)
 		return rc;
 	(void)sqlite3_bind_int64(s->rows, 1, q->before > 0 ? q->before : INT64_MAX);
@@ -205,13 +309,6 @@ static int prepare_search(struct msgdb_conn *db, const struct msgdb_query *q, st
 	if (q->topic)
 		(void)sqlite3_bind_text(s->rows, 3, q->topic, -1, SQLITE_STATIC);
 	return SQLITE_OK;
-}
-
-static struct bytes read_blob(sqlite3_stmt *row, int column)
-{
-	const void *at = sqlite3_column_blob(row, column);
-
-	return bytes_of(at, (size_t)sqlite3_column_bytes(row, column));
 }
 
 /* Reads the large message `number`. A join would descend the tree for every row; if the rows are consecutive, one
@@ -274,8 +371,7 @@ int msgdb_search(struct msgdb_conn *db, struct msgdb_job *j)
 	sqlite3_finalize(s.match);
 	sqlite3_finalize(s.bodies);
 	sqlite3_finalize(s.rows);
-	msgdb_finish_rows(j);
-	return rc;
+	return finish_listing(db, j, rc);
 }
 
 /* Uses only indexes, except for one row per conversation. */
@@ -289,14 +385,14 @@ int msgdb_list_conversations(struct msgdb_conn *db, struct msgdb_job *j)
 		",count(*) FROM messages WHERE out=0 AND state=2 AND topic='' GROUP BY 1) "
 		"SELECT " MSGDB_ROW ",n FROM messages LEFT JOIN u ON u.k=" MSGDB_CONVERSATION
 		" WHERE number<?1 AND number IN "
-		"(SELECT (SELECT max(number) FROM messages WHERE " MSGDB_CONVERSATION "=t.k AND " MSGDB_IS_CHAT
-		") FROM t) ORDER BY number DESC";
+		"(SELECT (SELECT number FROM messages WHERE " MSGDB_CONVERSATION "=t.k AND " IS_LINE
+		" ORDER BY number DESC LIMIT 1) FROM t) ORDER BY number DESC";
 	const struct msgdb_query *q = &j->query;
 	sqlite3_stmt *row;
 	int rc = msgdb_index_conversations(db);
 
 	if (rc == SQLITE_OK)
-		rc = sqlite3_prepare_v2(db->handle, newest, -1, &row, NULL);
+		rc = prepare_listing(db, newest, &row);
 	if (rc != SQLITE_OK)
 		return rc;
 	(void)sqlite3_bind_int64(row, 1, q->before > 0 ? q->before : INT64_MAX);
@@ -311,6 +407,5 @@ int msgdb_list_conversations(struct msgdb_conn *db, struct msgdb_job *j)
 		j->rows[j->result.count - 1].unread = (size_t)sqlite3_column_int64(row, MSGDB_ROW_COLUMNS);
 	}
 	sqlite3_finalize(row);
-	msgdb_finish_rows(j);
-	return rc == SQLITE_DONE || rc == SQLITE_ROW ? SQLITE_OK : rc;
+	return finish_listing(db, j, rc == SQLITE_DONE || rc == SQLITE_ROW ? SQLITE_OK : rc);
 }

@@ -214,6 +214,8 @@ size_t core_named(const struct core *c, struct bytes name, struct peer_id *ret, 
 size_t core_short_named(const struct core *c, struct bytes word, wall_t wall, struct peer_id *ret, size_t max);
 /* Whether a removed member had this name or short host name. */
 bool core_is_former_name(const struct core *c, struct bytes word);
+/* Writes the last name that `peer` has released, in lower case. Returns false if none is remembered. */
+bool core_get_former_name(const struct core *c, const struct peer_id *peer, char ret[NODE_NAME_SIZE]);
 /* Finds the name's owner, which may be a former member. Returns false if it has none. */
 bool core_name_owner(const struct core *c, struct bytes name, wall_t wall, struct peer_id *ret);
 /* Assigns the name to `peer`, at the operator's request. P2P_ERR_NOT_FOUND: the peer does not use that name. */

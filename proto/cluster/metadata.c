@@ -189,6 +189,11 @@ bool core_is_former_name(const struct core *c, struct bytes word)
 	return gossip_is_former_name(&c->gossip, word);
 }
 
+bool core_get_former_name(const struct core *c, const struct peer_id *peer, char ret[NODE_NAME_SIZE])
+{
+	return gossip_get_former_name(&c->gossip, peer, ret);
+}
+
 bool core_name_owner(const struct core *c, struct bytes name, wall_t wall, struct peer_id *ret)
 {
 	return gossip_find_owner(&c->gossip, name, wall, ret);

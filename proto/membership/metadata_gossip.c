@@ -646,6 +646,19 @@ bool gossip_is_former_name(const struct gossip *g, struct bytes word)
 	return is_found;
 }
 
+bool gossip_get_former_name(const struct gossip *g, const struct peer_id *id, char ret[NODE_NAME_SIZE])
+{
+	size_t count, i = 0;
+	struct name_owner *released = names_list_released(&g->names, &count);
+
+	while (i < count && !peer_id_eq(&released[i].peer, id))
+		i++;
+	if (i < count)
+		memcpy(ret, released[i].name, NODE_NAME_SIZE);
+	free(released);
+	return i < count;
+}
+
 bool gossip_find_owner(const struct gossip *g, struct bytes name, wall_t wall, struct peer_id *ret)
 {
 	struct name_owner o;

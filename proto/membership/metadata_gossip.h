@@ -134,6 +134,8 @@ size_t gossip_find_named(const struct gossip *g, struct bytes name, struct peer_
 size_t gossip_find_short_named(const struct gossip *g, struct bytes word, wall_t wall, struct peer_id *ret, size_t max);
 /* Whether a removed member had this name or short host name. */
 bool gossip_is_former_name(const struct gossip *g, struct bytes word);
+/* Writes the last name that the peer has released. Returns false if none is remembered. */
+bool gossip_get_former_name(const struct gossip *g, const struct peer_id *id, char ret[NODE_NAME_SIZE]);
 /* The owner of a name, which may be a former member. Returns false if there is none. */
 bool gossip_find_owner(const struct gossip *g, struct bytes name, wall_t wall, struct peer_id *ret);
 

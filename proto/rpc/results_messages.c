@@ -35,9 +35,28 @@ TYPE(MessageHeader, "")
 	OPTIONAL(result_id, text, "the ID of the message with its handler's last reply or report")
 	OPTIONAL(command, CommandStatus, "for a message with a topic; on the sender, as the recipient last reported it")
 
+ENUM(TransferState,
+	"offered waits moves there ended",
+	"`offered`: not yet accepted or started. `waits`: queued, or the peer is offline. `moves`: in progress. "
+	"`there`: complete.")
+
+TYPE(Transfer, "")
+	FIELD(name, text, "")
+	FIELD(size, uint, "")
+	FIELD(state, TransferState, "")
+	FIELD(there, uint, "bytes transferred")
+	FIELD(reason, text|null, "")
+	FIELD(kind, text, "`file`, `executable` or `directory`")
+	FIELD(stored_as, text|null, "the name in the recipient's inbox, if known")
+	ADDED(root, text, "the hash of the content")
+	OPTIONAL(stalled, text, "why the download has failed for now; on the sender, the first cause that was reported")
+
 TYPE(ListedMessage, "")
 	INCLUDE(MessageHeader)
 	FIELD(preview, text|null, "the beginning of the body; null if that is not text")
+	ADDED(signed, bool, "it has a signature, which may be invalid; `msg.get` verifies it")
+	OPTIONAL(file_name, text, "for a command that was sent with a file")
+	OPTIONAL(file, Transfer, "for a file offer; only `file.list` sets `stored_as`")
 
 TYPE(WholeMessage, "")
 	INCLUDE(MessageHeader)
@@ -304,23 +323,10 @@ TYPE(Download, "The event `file.done` follows.")
 
 RESULT_IS(file.get, Download, "")
 
-ENUM(TransferState,
-	"offered waits moves there ended",
-	"`offered`: not yet accepted or started. `waits`: queued, or the peer is offline. `moves`: in progress. "
-	"`there`: complete.")
-
-TYPE(Transfer, "")
-	FIELD(name, text, "")
-	FIELD(size, uint, "")
-	FIELD(state, TransferState, "")
-	FIELD(there, uint, "bytes transferred")
-	FIELD(reason, text|null, "")
-	FIELD(kind, text, "`file`, `executable` or `directory`")
-	FIELD(stored_as, text|null, "the name in the recipient's inbox, if known")
-	ADDED(root, text, "the hash of the content")
-
 TYPE(FileOffer, "")
-	INCLUDE(ListedMessage)
+	INCLUDE(MessageHeader)
+	FIELD(preview, text|null, "")
+	ADDED(signed, bool, "")
 	FIELD(file, Transfer, "")
 
 RESULT(file.list, "")

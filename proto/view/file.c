@@ -19,6 +19,7 @@ struct view_file view_read_file(const json_t *message)
 		.state = read_text(&r, "state"),
 		.reason = read_text(&r, "reason"),
 		.stored_as = view_read_text(&r, "stored_as", VIEW_OPTIONAL),
+		.stalled = view_read_text(&r, "stalled", VIEW_OPTIONAL),
 		.size = (uint64_t)view_read_number(&r, "size", VIEW_REQUIRED)};
 }
 

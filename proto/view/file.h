@@ -12,7 +12,7 @@
 struct view_file {
 	const json_t *json; /* NULL: the message has none */
 	const char *name, *kind, *root, *state, *reason;
-	const char *stored_as; /* may be NULL */
+	const char *stored_as, *stalled; /* may be NULL */
 	uint64_t size;
 };
 

@@ -3,6 +3,7 @@
  * permission to read it, and the transfer outlives this process. */
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/cmd.h"
 #include "cli/cmd/messages/msg.h"
@@ -13,7 +14,9 @@
 #include "cli/ui/out.h"
 #include "cli/ui/progress.h"
 #include "proto/messages/archive.h"
-#include "proto/messages/message.h"
+#include "proto/messages/outcome.h"
+#include "proto/view/file.h"
+#include "proto/view/peer.h"
 
 #define IDLE_TIMEOUT_MS 60000 /* after this long without progress, the daemon continues alone */
 #define RECHECK_MS      100   /* while the daemon is identifying a recipient */
@@ -48,6 +51,17 @@ static void describe_received(const struct transfer *s, const json_t *m, struct 
 	}
 }
 
+static bool is_contact(struct cli *c, const json_t *m)
+{
+	char reason[32];
+	json_t *r;
+
+	if (rpc_try(c, "contact.show", json_pack("{s:s}", "contact", view_read_peer(m).id), 0, &r, reason))
+		return false;
+	json_decref(r);
+	return true;
+}
+
 static void finish_recipient(struct transfer *s, json_t *m, const char *state, const char *reason)
 {
 	char who[OUT_WHO_SIZE];
@@ -68,7 +82,8 @@ static void finish_recipient(struct transfer *s, json_t *m, const char *state, c
 	if (strcmp(state, "read") == 0)
 		describe_received(s, m, &why);
 	else if (strcmp(state, "pending") == 0 && !reason)
-		(void)buf_put_str(&why, "offline; it will receive the file when it returns");
+		(void)buf_put_str(&why, is_contact(s->c, m) ? "offline; it can accept the file when it returns"
+							    : "offline; it will receive the file when it returns");
 	else if (reason)
 		escape_text(&why, bytes_str(reason), false);
 	printf("%s: %s\n", out_who(s->c, m, "peer_id", who), buf_cstr(&why));
@@ -120,6 +135,24 @@ static void handle_stored_name(struct transfer *s, const json_t *e)
 	buf_deinit(&body);
 }
 
+/* The recipient reports the first attempt that has failed. */
+static void handle_obstacle(struct transfer *s, const struct view_delivery_event *e)
+{
+	char id[MESSAGE_ID_TEXT_SIZE];
+	struct buf body = BUF_INIT, why = BUF_INIT;
+	struct outcome o;
+	json_t *m = find_outstanding(s, "peer_id", e->peer_id);
+
+	if (m && msg_fetch_body(s->c, e->id, &body) && outcome_parse(buf_bytes(&body), &o) == 0 &&
+		strcmp(message_id_text(&o.id, id), view_read_sent_id(m)) == 0) {
+		(void)buf_put_str(&why, "not received yet; it tries again until the offer expires: ");
+		escape_text(&why, o.output, false);
+		finish_recipient(s, m, "delivered", buf_cstr(&why));
+	}
+	buf_deinit(&body);
+	buf_deinit(&why);
+}
+
 static void handle_event(struct transfer *s, const json_t *event)
 {
 	struct view_delivery_event e;
@@ -135,6 +168,8 @@ static void handle_event(struct transfer *s, const json_t *event)
 			: find_outstanding(s, "id", is_reply ? e.in_reply_to : e.id);
 	if (is_reply && view_is_same(e.topic, FILE_STORED_TOPIC))
 		handle_stored_name(s, event);
+	if (is_reply && view_is_same(e.topic, OUTCOME_TOPIC))
+		handle_obstacle(s, &e);
 	if (!m)
 		return;
 	if (is_reply)
@@ -196,16 +231,13 @@ static void draw_progress(struct transfer *s)
 /* By default, a node holds the files of non-members for approval, and does not report that. */
 static void note_unstarted_contacts(struct transfer *s)
 {
-	char who[OUT_WHO_SIZE], reason[32];
-	json_t *m, *r;
+	char who[OUT_WHO_SIZE];
+	json_t *m;
 	size_t i;
 
 	json_array_foreach (s->sent.messages, i, m) {
-		if (!is_outstanding(m) || out_number(m, "bytes") > 0)
+		if (!is_outstanding(m) || out_number(m, "bytes") > 0 || !is_contact(s->c, m))
 			continue;
-		if (rpc_try(s->c, "contact.show", json_pack("{s:s}", "contact", out_text(m, "peer_id")), 0, &r, reason))
-			continue;
-		json_decref(r);
 		progress_clear(&s->progress);
 		out_note(s->c, "waiting for %s to accept the file with 'file accept' or in the web UI; "
 			       "the offer stays valid if you press Ctrl-C", out_who(s->c, m, "peer_id", who));
@@ -254,7 +286,7 @@ static int wait_for_recipients(struct transfer *s)
 			finish_recipient(s, m, "delivered",
 				out_number(m, "bytes") > 0
 					? "transfer incomplete; it continues in the background"
-					: "offered, but not downloaded yet; the recipient may have to accept it, or to repair its inbox");
+					: "offered, but not downloaded yet; the recipient may have to accept it, or to free disk space");
 		all_ok &= strcmp(out_text(m, "state"), "read") == 0 || strcmp(out_text(m, "state"), "pending") == 0;
 	}
 	return all_ok ? CLI_OK : CLI_FAILED;
@@ -301,7 +333,11 @@ static json_t *list_receivers(const struct cli *c)
 /* Resolves the receivers before the upload, which may read gigabytes. */
 static int check_receivers(struct cli *c)
 {
-	return reply_require(c, "msg.receivers", json_pack("{s:o}", "to", list_receivers(c)));
+	const int code = reply_require(c, "msg.receivers", json_pack("{s:o}", "to", list_receivers(c)));
+
+	if (code && count_paths(c) < c->argc && access(c->argv[count_paths(c)], F_OK) == 0)
+		out_note(c, "to send several paths, name each recipient with --to");
+	return code;
 }
 
 static void print_code(struct cli *c, json_t *r)
@@ -413,8 +449,7 @@ int cmd_file_send(struct cli *c)
 	return by_code ? create_download_code(c, life_ms) : send_paths(c, life_ms ? life_ms : MESSAGE_LIFE_MS_DEFAULT);
 }
 
-/* Describes the state of a transfer for the table. */
-static const char *describe_state(const json_t *m, const json_t *file, struct buf *to)
+const char *msg_describe_file_state(const json_t *m, const json_t *file, struct buf *to)
 {
 	const char *state = out_text(file, "state");
 	const bool is_out = strcmp(out_text(m, "direction"), "out") == 0;
@@ -422,6 +457,8 @@ static const char *describe_state(const json_t *m, const json_t *file, struct bu
 	buf_reset(to);
 	if (strcmp(state, "ended") == 0)
 		escape_text(to, bytes_str(out_text(file, "reason")), false);
+	else if (view_read_file(m).stalled)
+		(void)buf_put_str(to, "stalled");
 	else if (strcmp(state, "moves") == 0)
 		(void)buf_printf(to, "%d %%", (int)(out_number(file, "there") * 100 / (out_number(file, "size") + 1)));
 	else
@@ -429,6 +466,27 @@ static const char *describe_state(const json_t *m, const json_t *file, struct bu
 			: strcmp(state, "offered") == 0 ? (is_out ? "offered" : "not accepted yet")
 							: (is_out ? "waiting for receiver" : "queued"));
 	return buf_cstr(to);
+}
+
+/* A cause is too long for a cell of the table. */
+static void note_stalls(struct cli *c, const json_t *list)
+{
+	struct buf why = BUF_INIT;
+	const json_t *m;
+	size_t i;
+
+	json_array_foreach (list, i, m) {
+		const struct view_message offer = view_read_message(m);
+		const struct view_file file = view_read_file(m);
+
+		if (!file.stalled)
+			continue;
+		buf_reset(&why);
+		escape_text(&why, bytes_str(file.stalled), false);
+		out_note(c, "file %lld is stalled on %s: %s", (long long)offer.number,
+			offer.is_sent ? "its recipient" : "this node", buf_cstr(&why));
+	}
+	buf_deinit(&why);
 }
 
 static void print_list(struct cli *c, json_t *r)
@@ -462,11 +520,12 @@ static void print_list(struct cli *c, json_t *r)
 		(void)snprintf(no, sizeof(no), "%lld", out_number(m, "number"));
 		out_table_row(t, (const char *const[]){no, out_age(out_text(m, "created_at"), age),
 					 strcmp(out_text(m, "direction"), "out") == 0 ? "to" : "from", out_first(c, m, "peer_id", who),
-					 describe_state(m, file, &state), progress_format_bytes((uint64_t)out_number(file, "size"), size), buf_cstr(&name),
+					 msg_describe_file_state(m, file, &state), progress_format_bytes((uint64_t)out_number(file, "size"), size), buf_cstr(&name),
 					 out_last(c, m, "peer_id", last)});
 	}
 	out_table_print(t);
 	(void)fflush(stdout); /* the note follows the table in a pipe, too */
+	note_stalls(c, list);
 	if (has_waiting)
 		out_note(c, "to accept a file: p2posctl file accept NO; to decline one: p2posctl file cancel NO");
 	buf_deinit(&name);

@@ -13,6 +13,7 @@
 #include "cli/ui/out.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
+#include "proto/view/file.h"
 
 #define CANCEL_MS      90000 /* the daemon waits for the mailbox nodes and the recipient */
 #define DELETE_MS      600000
@@ -60,12 +61,18 @@ bool msg_fetch_body(struct cli *c, const char *id, struct buf *out)
 static const char *first_line(const json_t *m, struct buf *to)
 {
 	const json_t *text = json_object_get(m, "preview");
+	const struct view_file file = view_read_file(m);
+	const char *file_name = file.json ? file.name : view_read_message(m).file_name;
 	struct bytes all = bytes_of(json_string_value(text), json_string_length(text));
 	const uint8_t *end = all.len ? memchr(all.at, '\n', all.len) : NULL;
 	struct bytes line = end ? bytes_head(all, (size_t)(end - all.at)) : all;
 	char size[32];
 
 	buf_reset(to);
+	if (file_name) {
+		escape_text(to, bytes_str(file_name), false);
+		return buf_cstr(to);
+	}
 	if (!json_is_string(text)) {
 		(void)snprintf(size, sizeof(size), "(%lld bytes)", out_number(m, "size"));
 		(void)buf_put_str(to, size);
@@ -84,14 +91,17 @@ static const char *first_line(const json_t *m, struct buf *to)
 	return buf_cstr(to);
 }
 
-static const char *describe_state(const json_t *m, char to[MSG_COMMAND_TEXT_SIZE])
+static const char *describe_state(const json_t *m, char to[MSG_COMMAND_TEXT_SIZE], struct buf *file_state)
 {
+	const json_t *file = json_object_get(m, "file");
 	const char *command = msg_describe_command(m, to);
 
 	if (json_object_get(m, "delayed"))
 		return out_text(m, "delayed");
 	if (json_is_string(json_object_get(m, "reason")))
 		return json_object_get(m, "clocks_differ") ? "expired (clocks differ)" : out_text(m, "reason");
+	if (file)
+		return msg_describe_file_state(m, file, file_state);
 	return command ? command : out_text(m, "state");
 }
 
@@ -124,7 +134,7 @@ static void print_list(struct cli *c, json_t *r)
 	const char *const headings[] = {"NO", "?AGE", "|DIR", "^NODE", "STATE", "?TOPIC", "TEXT",
 		c->tty ? NULL : OUT_LAST, NULL};
 	const json_t *list = json_object_get(r, "messages"), *m;
-	struct buf text = BUF_INIT;
+	struct buf text = BUF_INIT, file_state = BUF_INIT;
 	struct out_table *t;
 	size_t i;
 
@@ -140,11 +150,12 @@ static void print_list(struct cli *c, json_t *r)
 		(void)snprintf(no, sizeof(no), "%lld", out_number(m, "number"));
 		out_table_row(t, (const char *const[]){no, out_age(out_text(m, "created_at"), age),
 					 strcmp(out_text(m, "direction"), "out") == 0 ? "to" : "from", out_first(c, m, "peer_id", who),
-					 describe_state(m, state), out_text(m, "topic"),
+					 describe_state(m, state, &file_state), out_text(m, "topic"),
 					 first_line(m, &text), out_last(c, m, "peer_id", last)});
 	}
 	out_table_print(t);
 	buf_deinit(&text);
+	buf_deinit(&file_state);
 	if (!json_is_null(json_object_get(r, "next")))
 		out_note(c, "to see older messages: --before %lld", out_number(r, "next"));
 }

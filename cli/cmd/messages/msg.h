@@ -39,6 +39,10 @@ int msg_put_body(struct cli *c, json_t *params, struct bytes body);
 struct admin;
 int msg_send_signed(struct cli *c, const json_t *params, const struct admin *a, json_t **ret);
 
+/* Describes the state of the `file` of the message `m` for a table. The text is in `to`. */
+const char *msg_describe_file_state(const json_t *m, const json_t *file, struct buf *to);
+
+
 #define MSG_CLOCKS_DIFFER " by the recipient's clock, which is ahead of the sender's; check both clocks"
 
 /* Says why messages for a peer wait. `queue` is the peer's entry in the result of msg.queue, or NULL. */

@@ -150,15 +150,6 @@ struct answer *do_FILE_SEND(struct call *c)
 
 /* ---- listing ---- */
 
-/* Returns the reason that either side gave for ending the offer `id`, or BYTES_NONE. */
-static struct bytes find_refusal(const struct message *list, size_t count, const struct message_id *id)
-{
-	for (size_t i = 0; i < count; i++)
-		if (list[i].is_reply && message_id_eq(&list[i].in_reply_to, id))
-			return list[i].body;
-	return BYTES_NONE;
-}
-
 static const char *state_name(const struct control_node *n, const struct msgdb_row *row, const struct message *m,
 	bool is_refused, uint64_t *ret_received)
 {
@@ -176,34 +167,48 @@ static const char *state_name(const struct control_node *n, const struct msgdb_r
 	return "moves";
 }
 
-static void add_file(json_t *list, const struct control_node *n, const struct msgdb_row *row, const struct message *m,
-	struct bytes why)
+/* Why an open transfer does not proceed, or NULL. A recipient reports only its first failed attempt to the sender. */
+static json_t *describe_stall(
+	const struct files *f, const struct msgdb_row *row, const struct message *m, const struct file_offer *o)
 {
-	struct file_offer o;
+	const char *why;
+
+	if (row->is_out)
+		return row->refusal.len && !files_is_uploading(f, &m->to, &o->root) ? shape_bytes(row->refusal) : NULL;
+	why = files_get_obstacle(f, &m->id);
+	return why ? shape_text(why) : NULL;
+}
+
+json_t *transfer_json(const struct control_node *n, const struct msgdb_row *row, const struct message *m)
+{
+	struct bytes why = row->state == MSGDB_DELIVERED ? BYTES_NONE : row->refusal;
+	json_t *stall = NULL;
 	char root[FILE_HASH_TEXT_SIZE];
 	uint64_t received = 0;
+	struct file_offer o;
 	const char *state;
-	json_t *message;
 
-	if (m->is_reply || file_offer_read(m, &o))
-		return;
+	if (!bytes_eq(m->topic, BYTES_LIT(FILE_TOPIC)) || m->is_reply || file_offer_read(m, &o))
+		return NULL;
+	if (!why.len && row->state == MSGDB_DEAD)
+		why = bytes_str(message_refusal_text(row->why));
+	/* Only a complete download reads an offer. The refusal may have been deleted with another conversation. */
+	if (!why.len && row->state == MSGDB_READ && !row->read_ms)
+		why = bytes_str(!row->is_out                    ? "it was declined or cancelled"
+				: row->why == MESSAGE_CANCELLED ? message_refusal_text(row->why)
+								: FILES_DECLINED);
 	state = state_name(n, row, m, why.len != 0, &received);
 	/* The recipient ends an expired offer only when it next examines its offers. */
 	if (strcmp(state, "offered") == 0 && m->expires_ms <= messenger_earliest_ms(messages_of(n)->messenger)) {
 		state = "ended";
 		why = BYTES_LIT(FILES_EXPIRED);
 	}
-	message = message_json(n, row, MESSAGE_JSON_PREVIEW);
-	json_object_set_new(message, "file",
-		json_pack("{s:o, s:I, s:s, s:I, s:o}", "name", shape_file_name(o.name), "size", (json_int_t)o.size,
-			"state", state, "there", (json_int_t)received, "reason",
-			why.len                            ? shape_bytes(why)
-				: row->state == MSGDB_DEAD ? json_string(message_refusal_text(row->why))
-							   : json_null()));
-	json_object_set_new(json_object_get(message, "file"), "kind", json_string(file_kind_name(o.attributes.kind)));
-	json_object_set_new(json_object_get(message, "file"), "stored_as", json_null());
-	json_object_set_new(json_object_get(message, "file"), "root", json_string(file_hash_text(&o.root, root)));
-	json_array_append_new(list, message);
+	if (strcmp(state, row->is_out ? "offered" : "waits") == 0)
+		stall = describe_stall(messages_of(n)->files, row, m, &o);
+	return json_pack("{s:o, s:I, s:s, s:I, s:o, s:s, s:n, s:s, s:o*}", "name", shape_file_name(o.name), "size",
+		(json_int_t)o.size, "state", state, "there", (json_int_t)received, "reason",
+		why.len ? shape_bytes(why) : json_null(), "kind", file_kind_name(o.attributes.kind), "stored_as",
+		"root", file_hash_text(&o.root, root), "stalled", stall);
 }
 
 /* --data-dir can be relative, and the client has another working directory. */
@@ -263,14 +268,15 @@ static void on_list(void *arg, const struct msgdb_result *a)
 {
 	struct listing *l = arg;
 	struct ticket *t = l->ticket;
-	struct message *all = xcalloc(a->count + 1, sizeof(*all));
 	json_t *list = json_array();
 
-	for (size_t i = 0; i < a->count; i++)
-		(void)message_parse(a->rows[i].raw, &all[i]); /* only valid messages are stored */
-	for (size_t i = 0; i < a->count && !a->err; i++)
-		add_file(list, ticket_node(t), &a->rows[i], &all[i], find_refusal(all, a->count, &all[i].id));
-	free(all);
+	for (size_t i = 0; i < a->count && !a->err; i++) {
+		json_t *message = message_json(ticket_node(t), &a->rows[i], MESSAGE_JSON_PREVIEW);
+
+		if (json_object_get(message, "file"))
+			json_array_append(list, message);
+		json_decref(message);
+	}
 	if (a->err || !ticket_is_wanted(t)) {
 		json_decref(list);
 		ticket_fail(t, RPC_ERR_STORAGE, NULL);

@@ -80,6 +80,8 @@ struct answer *call_file_attributes(struct call *c, const char *name, struct fil
 
 /* Returns MESSAGE with the first `preview` bytes of the body, or with all of it for MESSAGE_JSON_WHOLE. */
 json_t *message_json(const struct control_node *n, const struct msgdb_row *row, size_t preview);
+/* Returns the state of the file that the listed message `m` offers, or NULL if it is not an offer. */
+json_t *transfer_json(const struct control_node *n, const struct msgdb_row *row, const struct message *m);
 /* Writes the whole MESSAGE as text for ticket_ok_text(), including the names of peer_names.h. */
 void message_json_write(struct buf *out, const struct control_node *n, const struct msgdb_row *row);
 

@@ -84,6 +84,14 @@ static void put_preview(struct buf *out, struct bytes body, size_t preview)
 					      : buf_put_str(out, "null"));
 }
 
+static void put_file_name(struct buf *out, const struct message *m)
+{
+	struct file_offer offer;
+
+	if (bytes_eq(m->type, BYTES_LIT(OUTCOME_FILE_TYPE)) && file_offer_parse(m->body, &offer) == 0)
+		put_text(out, ",\"file_name\":", offer.name);
+}
+
 bool find_admin_signer(const struct control_node *n, const struct message *m, struct peer_id *ret)
 {
 	enum admin_proof_reason reason;
@@ -157,13 +165,28 @@ static void put_whole(
 		(void)buf_put_str(out, ",\"late\":true");
 }
 
+/* The history outlasts members and contacts. peer_names.h adds the names of the present ones. */
+static void put_former_name(struct buf *out, const struct control_node *n, const struct peer_id *peer)
+{
+	const struct contact *removed = contacts_get(messages_of(n)->contacts, peer);
+	char name[NODE_NAME_SIZE];
+
+	if (peer_names_get(n, peer))
+		return;
+	if (removed && removed->name.len)
+		(void)text_copy(name, sizeof(name), removed->name);
+	else if (!core_get_former_name(n->core, peer, name))
+		return;
+	put_text(out, ",\"name\":", name);
+}
+
 json_t *message_json(const struct control_node *n, const struct msgdb_row *row, size_t preview)
 {
 	struct buf text = BUF_INIT;
 	struct msgdb_row shown = *row;
 	struct peer_id signer;
 	struct message m;
-	json_t *o;
+	json_t *o, *file;
 
 	if (message_parse(row->raw, &m))
 		return json_object(); /* unreachable: only valid messages are stored */
@@ -176,6 +199,9 @@ json_t *message_json(const struct control_node *n, const struct msgdb_row *row, 
 	} else {
 		put_message(&text, &m, &shown);
 		put_preview(&text, m.body, preview);
+		put_file_name(&text, &m);
+		(void)buf_printf(&text, ",\"signed\":%s", m.is_signed ? "true" : "false");
+		put_former_name(&text, n, row->is_out ? &m.to : &m.from);
 	}
 	if (row->is_out && row->state < MSGDB_DELIVERED && messages_of(n)->messenger &&
 		messenger_is_peer_full(messages_of(n)->messenger, &m.to))
@@ -183,6 +209,9 @@ json_t *message_json(const struct control_node *n, const struct msgdb_row *row, 
 	(void)buf_put_str(&text, "}");
 	o = jsontext_parse(buf_bytes(&text));
 	buf_deinit(&text);
+	file = preview == MESSAGE_JSON_WHOLE ? NULL : transfer_json(n, row, &m);
+	if (file)
+		json_object_set_new(o, "file", file);
 	return o;
 }
 

@@ -391,6 +391,7 @@ class Accepting(Formed):
         for node in (self.node, self.other):
             m = wait_until("both know", lambda node=node: (x := self.listed(node, "unwanted")) and x["file"]["state"] == "ended" and x)
             self.assertEqual(m["file"]["reason"], "the recipient declined it")
+            self.assertRegex(node.ctl("msg", "list").out, "the recipient declined it .* unwanted")
         for what in ("accept", "cancel"):
             self.fails(1, "file", what, str(m["number"] if what == "accept" else self.listed(self.node, "unwanted")["number"]), reason="not_found")
 

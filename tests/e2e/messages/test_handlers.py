@@ -444,6 +444,7 @@ class Files(HandlerCase):
                           (top / "here", ["file", "send", ".", "sub/../sub/.", "--to", b.peer_id])):
             subprocess.run([P2POSCTL.resolve(), "--socket", a.socket, *argv], cwd=cwd, capture_output=True, check=True)  # noqa: S603
         wait_until("the command's file has arrived", (inbox / " report").exists)
+        self.assertRegex(a.ctl("msg", "list", "--topic", "literal").out, r"literal +report\b")
         self.assertEqual([(inbox / name).read_bytes() for name in ("report ", " report", "r%E9sum%E9", "here/sub/file", "sub/file")],
                          [b"report ", b" report", b"r\xe9sum\xe9", b"here/sub/file", b"here/sub/file"])
         self.assertEqual(a.ctl("file", "send", top / "report", os.fsdecode(b"n\xe9"), check=False).code, 64)
