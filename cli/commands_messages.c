@@ -36,11 +36,12 @@
 
 static const struct cli_command messages[] = {
 	{"msg send", "TO... [TEXT|-|@FILE]", 1, MANY, "msg.send", "Send a message; offline nodes receive it when they return",
-		{"p2posctl msg send web2 \"the disk is full\"", "p2posctl msg send role=web @release.txt --topic deploy --wait reply"},
+		{"p2posctl msg send web2 \"the disk is full\"",
+			"p2posctl msg send role=web @release.txt --topic deploy --wait reply --admin-key @admin.key"},
 		"p2posctl msg list",
 		{OPTS_MSG_SEND, OPT_ADMIN_KEY, OPT_ADMIN_PROOF},
 		.run = cmd_msg_send, .remote = REMOTE_RPC, .offer = OFFER_RECEIVERS,
-		.timeout = "limit --wait (default 60s)"},
+		.timeout = "limit --wait (default: 60s without progress of --file)"},
 	{"msg list", "", 0, 0, "msg.list", "List sent and received messages, newest first",
 		{"p2posctl msg list --with web2", "p2posctl msg list --text disk --since 1d"}, "p2posctl msg show NO",
 		{{"with", "NODE", "show only those exchanged with this node", 0, false}, {"group", "NAME", "show only those sent to this group", 0, false}, {"topic", "NAME", "show only those with this topic", 0, false},

@@ -286,7 +286,7 @@ static int exchange(struct cli *c, const char *method, json_t *params, int64_t u
 
 	/* A daemon that refuses a client may have closed the connection already, after writing the reason. */
 	if (err == P2P_ERR_IO && next_reply(cl, cli_clock_ms() + RETRY_MS, ret) == 0) {
-		if (is_refusal(ret))
+		if (ret->kind == RPC_REPLY_ERROR && ret->id < 0)
 			return 0;
 		rpc_reply_deinit(ret);
 	}

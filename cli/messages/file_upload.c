@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/sendfile.h>
 #include <unistd.h>
 
 #include "cli/messages/file_source.h"
@@ -101,7 +102,10 @@ static int choose_name(struct cli *c, const char *path, const char *name, struct
 	buf_deinit(&chosen);
 	if (!is_valid)
 		return out_fail(c, CLI_USAGE, "send it under another name: --name NAME",
-			"invalid file name: it must be at most %zu bytes long and must not start with '.'", max);
+			"invalid file name for '%s': a name must have 1 to %zu bytes, must not start with '.', and "
+			"must not "
+			"contain '/' or control characters",
+			path, max);
 	return 0;
 }
 
@@ -151,7 +155,15 @@ static void draw_progress(void *arg, uint64_t bytes)
 	progress_draw(&r->progress);
 }
 
-static int fill_upload(struct cli *c, struct file_source *s)
+/* The daemon deletes an abandoned upload only at its next start. */
+static void abandon_upload(struct cli *c, int fd)
+{
+	if (ftruncate(fd, 0) != 0)
+		out_note(c, "cannot free the disk space of the incomplete copy: %s", strerror(errno));
+	close(fd);
+}
+
+static int fill_upload(struct cli *c, struct file_source *s, int *ret_fd)
 {
 	struct reading r = {.size = s->offer.size};
 	int to = rpc_take_file(c), err;
@@ -165,16 +177,16 @@ static int fill_upload(struct cli *c, struct file_source *s)
 	s->on_progress = NULL;
 	s->arg = NULL;
 	progress_clear(&r.progress);
-	/* The daemon deletes an abandoned upload only at its next start. */
-	if (err && ftruncate(to, 0) != 0)
-		out_note(c, "cannot free the disk space of the incomplete copy: %s", strerror(errno));
-	close(to);
+	if (err)
+		abandon_upload(c, to);
+	else
+		*ret_fd = to;
 	return err;
 }
 
-int file_upload(struct cli *c, const char *path, const char *name, struct file_offer *ret_offer, json_t **ret_params)
+static int upload_source(struct cli *c, const char *path, const char *name, struct file_upload *u)
 {
-	const struct file_attributes *a = &ret_offer->attributes;
+	const struct file_attributes *a = &u->offer.attributes;
 	char sent_as[FILE_NAME_MAX + 1];
 	struct file_source s;
 	json_t *upload = NULL;
@@ -185,19 +197,77 @@ int file_upload(struct cli *c, const char *path, const char *name, struct file_o
 	if (!code && !name && !text_is_utf8(get_last_component(path)))
 		out_note(c, "the name is not UTF-8, so it is sent as %s", file_offer_inbox_name(&s.offer, sent_as));
 	s.reserve_max = view_read_upload(upload).reserve_max;
-	err = code ? 0 : fill_upload(c, &s);
+	err = code ? 0 : fill_upload(c, &s, &u->fd);
 	if (err)
 		code = report_error(c, path, &s, err, CLI_IOERR);
 	if (!code) {
-		*ret_offer = s.offer;
-		*ret_params = json_pack("{s:s, s:s, s:s}", "upload", view_read_upload(upload).id, "name", s.offer.name,
+		u->offer = s.offer;
+		u->params = json_pack("{s:s, s:s, s:s}", "upload", view_read_upload(upload).id, "name", s.offer.name,
 			"kind", file_kind_name(a->kind));
 		if (a->has_mtime)
-			json_object_update_new(*ret_params, json_pack("{s:I, s:I}", "mtime_s",
+			json_object_update_new(u->params, json_pack("{s:I, s:I}", "mtime_s",
 				(json_int_t)(a->mtime_ns / 1000000000),
 				"mtime_ns", (json_int_t)(a->mtime_ns % 1000000000)));
 	}
 	close_source(&s);
 	json_decref(upload);
 	return code;
+}
+
+int file_upload(struct cli *c, const char *path, const char *name, struct file_offer *ret_offer, json_t **ret_params)
+{
+	struct file_upload u = {.fd = -1};
+	int code = upload_source(c, path, name, &u);
+
+	if (!code) {
+		*ret_offer = u.offer;
+		*ret_params = json_incref(u.params);
+	}
+	file_upload_deinit(&u);
+	return code;
+}
+
+static int copy_upload(struct cli *c, struct file_upload *u)
+{
+	const int to = rpc_take_file(c);
+	off_t at = 0;
+	ssize_t n;
+
+	if (to < 0)
+		return EPROTO;
+	do
+		n = sendfile(to, u->fd, &at, (size_t)FILE_PIECE_BYTES);
+	while (n > 0);
+	if (n < 0) {
+		const int err = errno;
+
+		abandon_upload(c, to);
+		return err;
+	}
+	close(u->fd);
+	u->fd = to;
+	return 0;
+}
+
+int file_upload_next(struct cli *c, const char *path, const char *name, struct file_upload *u)
+{
+	json_t *upload;
+	int code, err;
+
+	if (u->fd < 0)
+		return upload_source(c, path, name, u);
+	code = rpc_call(c, "file.new", json_pack("{s:I}", "size", (json_int_t)u->offer.size), 0, &upload);
+	if (code)
+		return code;
+	json_object_set_new(u->params, "upload", json_string(view_read_upload(upload).id));
+	json_decref(upload);
+	err = copy_upload(c, u);
+	return err ? out_fail(c, CLI_IOERR, NULL, "cannot copy %s to p2posd again: %s", path, strerror(err)) : 0;
+}
+
+void file_upload_deinit(struct file_upload *u)
+{
+	if (u->fd >= 0)
+		close(u->fd);
+	json_decref(u->params);
 }

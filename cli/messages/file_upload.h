@@ -17,4 +17,15 @@ int file_upload_check(struct cli *c, const char *path, const char *name);
 /* Copies it to the daemon. `ret_params` are the parameters of file.send or file.code that describe it. */
 int file_upload(struct cli *c, const char *path, const char *name, struct file_offer *ret_offer, json_t **ret_params);
 
+/* A file that is uploaded several times, because each upload serves one call of file.send. Set `fd` to -1 at first. */
+struct file_upload {
+	struct file_offer offer;
+	json_t *params; /* like `ret_params` above, for the latest upload */
+	int fd;         /* of the daemon's copy, which stays readable after the daemon has deleted it */
+};
+
+/* Only the first call reads `path`. Later calls copy the previous upload, so the content stays the same. */
+int file_upload_next(struct cli *c, const char *path, const char *name, struct file_upload *u);
+void file_upload_deinit(struct file_upload *u);
+
 #endif

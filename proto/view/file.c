@@ -46,3 +46,12 @@ struct view_download view_read_download(const json_t *object)
 		.is_reached = view_read_flag(&r, "reached", VIEW_OPTIONAL),
 		.is_done = view_is_same(read_text(&r, "type"), "file.done")};
 }
+
+struct view_progress view_read_progress(const json_t *event)
+{
+	const struct view_reader r = view_open(event, &(struct view_error){0});
+
+	return (struct view_progress){.peer_id = read_text(&r, "peer_id"),
+		.root = read_text(&r, "root"),
+		.stored = (uint64_t)view_read_number(&r, "there", VIEW_OPTIONAL)};
+}

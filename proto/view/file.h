@@ -36,4 +36,12 @@ struct view_download {
 
 struct view_download view_read_download(const json_t *object);
 
+/* The event file.progress. */
+struct view_progress {
+	const char *peer_id, *root;
+	uint64_t stored; /* the bytes that the recipient has, from all sources */
+};
+
+struct view_progress view_read_progress(const json_t *event);
+
 #endif

@@ -178,12 +178,28 @@ bool view_is_cancelled(const json_t *reply)
 	return view_read_count(&r, "unconfirmed", VIEW_OPTIONAL) == 0 && !view_check(&r);
 }
 
+json_t *view_read_withdrawn_recipients(const json_t *reply)
+{
+	return json_object_get(reply, "recipients");
+}
+
 bool view_is_withdrawn(const json_t *reply)
 {
-	const json_t *recipients = json_object_get(reply, "recipients");
+	const json_t *recipients = view_read_withdrawn_recipients(reply);
 
 	for (size_t i = 0; i < json_array_size(recipients); i++)
 		if (view_read_outcome(json_array_get(recipients, i)) != VIEW_SUCCEEDED)
 			return false;
 	return json_is_array(recipients);
+}
+
+const char *view_find_withdrawal_text(const json_t *reply, const char *id)
+{
+	const json_t *one;
+	size_t i;
+
+	json_array_foreach (view_read_withdrawn_recipients(reply), i, one)
+		if (view_is_same(view_read_sent_id(one), id))
+			return json_string_value(json_object_get(one, "text"));
+	return NULL;
 }

@@ -97,5 +97,8 @@ const json_t *view_read_queues(const json_t *reply);
 bool view_is_deleted(const json_t *reply);
 bool view_is_cancelled(const json_t *reply);
 bool view_is_withdrawn(const json_t *reply);
+json_t *view_read_withdrawn_recipients(const json_t *reply);
+/* What has become of the message `id`. NULL if `reply` is NULL or does not list it. */
+const char *view_find_withdrawal_text(const json_t *reply, const char *id);
 
 #endif

@@ -224,7 +224,9 @@ int clock_gettime(clockid_t id, struct timespec *ret)
 	rc = (int)syscall(SYS_clock_gettime, id, ret);
 	if (rc == 0 && id == CLOCK_REALTIME)
 		ret->tv_sec += clock_offset_s + (orders ? atomic_load(&orders->clock_s) : 0);
-	if (rc == 0 && id == CLOCK_BOOTTIME && orders)
+	/* P2POS_SLEEP_IS_MONOTONIC lets a test reach the timeouts of p2posctl without waiting. */
+	if (rc == 0 && orders &&
+		(id == CLOCK_BOOTTIME || (id == CLOCK_MONOTONIC && getenv("P2POS_SLEEP_IS_MONOTONIC"))))
 		ret->tv_sec += atomic_load(&orders->slept_s);
 	return rc;
 }

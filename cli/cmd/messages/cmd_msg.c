@@ -15,7 +15,6 @@
 #include "proto/base/text.h"
 #include "proto/view/file.h"
 
-#define CANCEL_MS      90000 /* the daemon waits for the mailbox nodes and the recipient */
 #define DELETE_MS      600000
 #define DEAD_ROWS      100 /* per request */
 #define LINE_BYTES_MAX 60  /* of a message in a table; `msg show` prints all of it */
@@ -378,7 +377,7 @@ static int withdraw_from_recipients(struct cli *c)
 {
 	json_t *r, *params = json_pack("{s:s, s:b, s:b}", "id", c->argv[0], "all", cli_given(c, "all"), "stop",
 		cli_given(c, "stop"));
-	int code = rpc_call(c, "msg.withdraw", params, CANCEL_MS, &r);
+	int code = rpc_call(c, "msg.withdraw", params, MSG_CANCEL_MS, &r);
 
 	return code ? code : out_result(c, r, view_is_withdrawn(r) ? CLI_OK : CLI_FAILED, print_recipients);
 }
@@ -390,7 +389,7 @@ int cmd_msg_cancel(struct cli *c)
 
 	if (cli_given(c, "stop") || cli_given(c, "all"))
 		return withdraw_from_recipients(c);
-	code = rpc_call(c, "msg.cancel", json_pack("{s:s}", "id", c->argv[0]), CANCEL_MS, &r);
+	code = rpc_call(c, "msg.cancel", json_pack("{s:s}", "id", c->argv[0]), MSG_CANCEL_MS, &r);
 	return code ? code : out_result(c, r, view_is_cancelled(r) ? CLI_OK : CLI_FAILED, print_cancelled);
 }
 

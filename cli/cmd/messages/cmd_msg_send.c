@@ -1,19 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* msg send: sends a message to one or more recipients, and optionally waits for delivery or replies. */
+#include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
+#include <sys/socket.h>
 
 #include "cli/admin/signer.h"
 #include "cli/cmd.h"
 #include "cli/cmd/messages/msg.h"
-#include "cli/local/secret.h"
 #include "cli/messages/file_upload.h"
 #include "cli/query.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
+#include "cli/ui/escape.h"
 #include "cli/ui/out.h"
-#include "proto/base/err.h"
+#include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/messages/outcome.h"
 #include "proto/view/file.h"
@@ -22,8 +24,6 @@
 #define WAIT_MS_DEFAULT 60000
 #define CHECK_MS_FIRST  2000 /* until the recipients of a command are first asked for its state */
 #define CHECK_MS        10000
-/* a longer text is sent in base64, because JSON escapes could exceed the line limit of the socket */
-#define PLAIN_MAX (200 * 1024)
 
 enum goal { GOAL_QUEUED, GOAL_DELIVERED, GOAL_READ, GOAL_REPLY };
 
@@ -34,39 +34,8 @@ struct delivery {
 			 * an `exit_code`, a count of `attempts`, a `command`, `stdout` and `stderr` */
 	struct view_sent sent; /* borrows from `result` */
 	size_t outstanding; /* messages that are still waited for */
+	struct file_upload *file; /* NULL without --file */
 };
-
-int msg_put_body(struct cli *c, json_t *params, struct bytes body)
-{
-	struct buf encoded = BUF_INIT;
-
-	if (body.len > MESSAGE_BODY_MAX)
-		return out_fail(c, CLI_DATAERR, NULL, "the message is too large: %zu bytes, and the limit is %d",
-			body.len, MESSAGE_BODY_MAX);
-	if (body.len <= PLAIN_MAX && text_is_utf8(body) && !(body.len && memchr(body.at, '\0', body.len))) {
-		json_object_set_new(params, "body", json_stringn((const char *)body.at, body.len));
-		return 0;
-	}
-	(void)text_base64(&encoded, body); /* the buffer is unlimited, so this cannot fail */
-	json_object_set_new(params, "body_base64", json_stringn((const char *)encoded.data, encoded.len));
-	buf_deinit(&encoded);
-	return 0;
-}
-
-/* The text is the last argument. "-" or no text means standard input, and "@FILE" means a file. */
-static int read_body(struct cli *c, struct buf *out, int *ret_receivers)
-{
-	const char *last = c->argv[c->argc - 1];
-
-	*ret_receivers = c->argc > 1 ? c->argc - 1 : 1;
-	if (c->argc == 1 && isatty(STDIN_FILENO))
-		return out_fail(c, CLI_USAGE, "p2posctl msg send ID \"the disk is full\"", "no message text was given");
-	if (c->argc == 1 || strcmp(last, "-") == 0)
-		return secret_read_bytes(c, "the message", "-", SECRET_MARKED, out);
-	if (last[0] == '@')
-		return secret_read_bytes(c, "the message", last, SECRET_MARKED, out);
-	return buf_put_str(out, last) ? out_fail(c, CLI_DATAERR, NULL, "the message is too long") : 0;
-}
 
 static int read_options(struct cli *c, json_t *params, enum goal *ret_goal)
 {
@@ -88,6 +57,8 @@ static int read_options(struct cli *c, json_t *params, enum goal *ret_goal)
 		*ret_goal = GOAL_REPLY;
 	if (cli_given(c, "file") && (cli_given(c, "type") || !cli_given(c, "topic")))
 		return out_fail(c, CLI_USAGE, NULL, "--file requires --topic and cannot be combined with --type");
+	if (cli_given(c, "file") && !message_topic_is_valid(bytes_str(cli_value(c, "topic"))))
+		return out_fail(c, CLI_USAGE, NULL, "--topic must be 1 to 64 characters from a-z 0-9 . _ -");
 	if (cli_given(c, "name") && !cli_given(c, "file"))
 		return out_fail(c, CLI_USAGE, NULL, "--name requires --file");
 	if (life && (cli_duration_ms(life, &ms) || ms < MESSAGE_LIFE_MS_MIN || ms > MESSAGE_LIFE_MS_MAX))
@@ -106,127 +77,6 @@ static int read_options(struct cli *c, json_t *params, enum goal *ret_goal)
 	if (cli_given(c, "lazy"))
 		json_object_set_new(params, "lazy", json_true());
 	return 0;
-}
-
-/* ---- admin signatures, made here so that the key never reaches the daemon ---- */
-
-/* Builds the message that the parameters of msg.send describe. */
-static struct message build_message(const json_t *params, struct buf *body)
-{
-	const json_t *text = json_object_get(params, "body"), *encoded = json_object_get(params, "body_base64"),
-		     *life = json_object_get(params, "life_s"), *reply = json_object_get(params, "in_reply_to");
-	struct message m = {.created_ms = wall_to_ms(cli_now()),
-		.wants_receipt = json_is_true(json_object_get(params, "receipt"))};
-
-	if (encoded)
-		/* encoded by msg_put_body(), so it is valid */
-		(void)text_unbase64(body, bytes_str(json_string_value(encoded)));
-	m.body = encoded ? buf_bytes(body) : bytes_of(json_string_value(text), json_string_length(text));
-	if (json_object_get(params, "topic"))
-		m.topic = bytes_str(json_string_value(json_object_get(params, "topic")));
-	if (json_object_get(params, "type"))
-		m.type = bytes_str(json_string_value(json_object_get(params, "type")));
-	m.is_reply = reply && message_id_parse(bytes_str(json_string_value(reply)), &m.in_reply_to) == 0;
-	m.expires_ms = m.created_ms + (life ? json_integer_value(life) * 1000 : MESSAGE_LIFE_MS_DEFAULT);
-	return m;
-}
-
-/* Returns the recent file transfers if the message may be the name of a file, and otherwise NULL. */
-static json_t *list_files_for(struct cli *c, const struct message *m)
-{
-	if (!m->topic.len || m->type.len || !file_name_is_safe(text_trim(m->body)))
-		return NULL;
-	return reply_try(c, "file.list", NULL);
-}
-
-/* If the message names a file that was sent to `peer`, its type gets the hash of the last such file. The recipient
- * then cannot mistake an older file for it, even if the last offer never arrives. */
-static struct bytes pin_file(const json_t *files, const char *peer, struct bytes body, char to[MESSAGE_TYPE_MAX + 1])
-{
-	const json_t *offers = view_read_page(files).messages;
-
-	for (size_t i = 0; i < json_array_size(offers); i++) {
-		const struct view_message m = view_read_message(json_array_get(offers, i));
-		const struct view_file file = view_read_file(m.json);
-		char name[FILE_NAME_MAX + 1];
-		struct file_offer offer = {0};
-
-		(void)text_copy(offer.name, sizeof(offer.name), bytes_str(file.name));
-		(void)file_kind_parse(bytes_str(file.kind), &offer.attributes.kind);
-		if (!m.is_sent || strcmp(m.peer_id, peer) != 0 ||
-			!file_name_fits_kind(offer.name, offer.attributes.kind) ||
-			!bytes_eq(bytes_str(file_offer_inbox_name(&offer, name)), text_trim(body)))
-			continue;
-		(void)snprintf(to, MESSAGE_TYPE_MAX + 1, OUTCOME_PIN_TYPE "%.64s", m.preview ? m.preview : "-");
-		return bytes_str(to);
-	}
-	return BYTES_NONE;
-}
-
-/* Appends one signed message per recipient to `list`, in base64. */
-static int sign_all(
-	struct cli *c, const struct view_receivers *who, struct message *m, const struct admin *a, json_t *list)
-{
-	json_t *files = list_files_for(c, m);
-	char type[MESSAGE_TYPE_MAX + 1];
-	const json_t *peer;
-	struct buf raw = BUF_INIT, text = BUF_INIT;
-	struct signature sig;
-	size_t i;
-	int code = 0, err = peer_id_parse(bytes_str(who->self_id), &m->from);
-
-	m->has_group = who->group && message_id_parse(bytes_str(who->group), &m->group) == 0;
-	json_array_foreach (who->peers, i, peer) {
-		buf_reset(&raw);
-		buf_reset(&text);
-		message_id_make(&m->id, m->created_ms, c->rng);
-		if (files)
-			m->type = pin_file(files, view_read_peer(peer).id, m->body, type);
-		if (!err)
-			err = peer_id_parse(bytes_str(view_read_peer(peer).id), &m->to);
-		if (!err)
-			err = message_encode(&raw, m);
-		if (err)
-			break;
-		message_signed_text(&text, buf_bytes(&raw));
-		code = signer_sign(c, a, buf_bytes(&text), &sig);
-		if (!code)
-			err = message_attach_signature(&raw, &sig, &a->proof);
-		if (code || err)
-			break;
-		buf_reset(&text);
-		(void)text_base64(&text, buf_bytes(&raw)); /* the buffer is unlimited, so this cannot fail */
-		json_array_append_new(list, json_string(buf_cstr(&text)));
-	}
-	if (files)
-		m->type = BYTES_NONE; /* it pointed into `type` */
-	json_decref(files);
-	buf_deinit(&raw);
-	buf_deinit(&text);
-	return err ? out_fail(c, CLI_USAGE,
-		"a topic has 1 to 64 characters from a-z 0-9 . _ -; a media type looks like text/plain",
-			     "cannot create the message: %s", err_text(err))
-		   : code;
-}
-
-int msg_send_signed(struct cli *c, const json_t *params, const struct admin *a, json_t **ret)
-{
-	json_t *who = NULL, *list = json_array();
-	struct buf body = BUF_INIT;
-	struct message m = build_message(params, &body);
-	struct view_receivers all;
-	int code = query_receivers(c, json_pack("{s:O}", "to", json_object_get(params, "to")), &who, &all);
-
-	if (!code)
-		code = sign_all(c, &all, &m, a, list);
-	if (!code)
-		code = rpc_call(c, "msg.submit", json_pack("{s:O}", "messages", list), 0, ret);
-	if (!code)
-		json_array_extend(json_object_get(*ret, "failed"), all.left_out);
-	buf_deinit(&body);
-	json_decref(who);
-	json_decref(list);
-	return code;
 }
 
 /* ---- waiting for the result ---- */
@@ -271,7 +121,7 @@ static bool is_finished(const struct delivery *s, const json_t *m)
 static void finish_recipient(struct delivery *s, json_t *m)
 {
 	s->outstanding--;
-	if (is_finished(s, m))
+	if (is_finished(s, m) && view_read_command_state(m) != COMMAND_WITHDRAWN)
 		(void)json_object_del(m, "unhandled");
 	if (s->c->json || s->c->quiet || s->c->field)
 		return;
@@ -311,6 +161,17 @@ static void handle_reply(struct delivery *s, json_t *m, const char *id)
 	buf_deinit(&body);
 }
 
+static void note_obstacle(struct cli *c, const json_t *report, struct bytes why)
+{
+	struct buf text = BUF_INIT;
+	char who[OUT_WHO_SIZE];
+
+	escape_text(&text, why, false);
+	out_note(c, "warning: %s cannot receive a file for now: %s", out_who(c, report, "peer_id", who),
+		buf_cstr(&text));
+	buf_deinit(&text);
+}
+
 static void handle_report(struct delivery *s, const char *report_id)
 {
 	char id[MESSAGE_ID_TEXT_SIZE];
@@ -323,6 +184,8 @@ static void handle_report(struct delivery *s, const char *report_id)
 		return;
 	if (msg_body(reply.json, &body) == 0 && outcome_parse(buf_bytes(&body), &o) == 0)
 		m = find_message(s, message_id_text(&o.id, id));
+	if (!m && o.state == OUTCOME_RETRYING && o.exit_code == OUTCOME_NOT_RUN && cli_given(s->c, "file"))
+		note_obstacle(s->c, reply.json, o.output);
 	if (m && !is_finished(s, m) && strcmp(out_text(m, "peer_id"), reply.peer_id) == 0 &&
 		(s->goal == GOAL_REPLY || o.state == OUTCOME_FAILED)) {
 		json_object_update_new(m, json_pack("{s:s, s:I, s:I, s:o}", "outcome", outcome_state_name(o.state),
@@ -450,16 +313,38 @@ static json_t *explain_timeout(const struct delivery *s, const json_t *m)
 	return command ? json_sprintf("%s; the command's state is %s", missing, command) : json_string(missing);
 }
 
+/* The user takes the failure for final, so a command must not start later. Returns the recipients of msg.withdraw. */
+static json_t *withdraw_remaining(struct delivery *s)
+{
+	json_t *r = NULL;
+	char reason[32];
+
+	if (s->outstanding == 0 || s->goal != GOAL_REPLY || !cli_given(s->c, "topic"))
+		return NULL;
+	if (!command_is_topic(bytes_str(cli_value(s->c, "topic"))))
+		return NULL;
+	s->c->timeout_ms = 0; /* --timeout has passed and must not cut this short; no further batch follows */
+	if (rpc_try(s->c, "msg.withdraw",
+		    json_pack("{s:s, s:b}", "id", view_read_sent_id(json_array_get(s->sent.messages, 0)), "all", 1),
+		    MSG_CANCEL_MS, &r, reason))
+		out_note(s->c, "warning: the command could not be withdrawn (%s), so it may still run", reason);
+	return r;
+}
+
 /* After the timeout, reports the current state of each message that is still outstanding. */
 static void finish_remaining(struct delivery *s)
 {
-	json_t *m, *queues = NULL;
+	json_t *m, *queues = NULL, *withdrawal;
 	size_t i;
 
 	if (s->outstanding > 0)
 		queues = reply_try(s->c, "msg.queue", NULL); /* it only improves the explanations */
 	refresh_remaining(s);
+	withdrawal = withdraw_remaining(s);
 	json_array_foreach (s->sent.messages, i, m) {
+		const char *cause =
+			is_delivered(m) ? "no result in time" : msg_explain_delay(queues, view_read_peer(m).id);
+		const char *effect = view_find_withdrawal_text(withdrawal, view_read_sent_id(m));
 		bool is_queued;
 
 		if (is_finished(s, m))
@@ -467,18 +352,25 @@ static void finish_remaining(struct delivery *s)
 		is_queued = msg_update_state(s->c, m, queues);
 		if (!is_queued && !is_finished(s, m) && !msg_has_outcome(m, "retrying"))
 			json_object_set_new(m, "reason", explain_timeout(s, m));
+		if (has_failed(m) && effect)
+			json_object_set_new(m, "reason", json_sprintf("%s; %s", cause, effect));
 		finish_recipient(s, m);
 		if (is_queued || strcmp(out_text(json_object_get(m, "command"), "state"), "waiting") == 0)
 			out_note(s->c, "to withdraw it: p2posctl msg cancel %s", out_text(m, "id"));
+		else if (view_read_command_state(m) == COMMAND_RUNNING)
+			out_note(s->c,
+				"later commands with this topic wait for it; to stop it: p2posctl msg cancel %s --stop",
+				out_text(m, "id"));
 	}
+	json_decref(withdrawal);
 	json_decref(queues);
 }
 
 static int subscribe(struct cli *c)
 {
 	return reply_require(c, "events.subscribe",
-		json_pack("{s:[s,s,s,s,s]}", "types", "msg.received", "msg.delivered", "msg.read", "msg.dead",
-			"membership"));
+		json_pack("{s:[s,s,s,s,s,s*]}", "types", "msg.received", "msg.delivered", "msg.read", "msg.dead",
+			"membership", cli_given(c, "file") ? "file.progress" : NULL));
 }
 
 /* A command to all nodes can restart the sender's own daemon. */
@@ -503,30 +395,80 @@ static int resume_waiting(struct delivery *s, int64_t until)
 	return code;
 }
 
+/* Returns true if an outstanding recipient has more of --file than ever before. A download that fails again and again
+ * also causes events, and must not prolong the wait. `most` has the highest byte count of each recipient. */
+static bool record_progress(const struct delivery *s, const json_t *event, uint64_t *most)
+{
+	const struct view_progress p = view_read_progress(event);
+	char root[FILE_HASH_TEXT_SIZE];
+	json_t *m;
+	size_t i;
+
+	if (!s->file || strcmp(p.root, file_hash_text(&s->file->offer.root, root)) != 0)
+		return false;
+	json_array_foreach (s->sent.messages, i, m)
+		if (view_is_same(view_read_peer(m).id, p.peer_id) && !is_finished(s, m) && p.stored > most[i]) {
+			most[i] = p.stored;
+			return true;
+		}
+	return false;
+}
+
+static volatile sig_atomic_t caught_signal, waiting_fd = -1;
+
+/* Ends the wait like a timeout. Only a second Ctrl-C ends the process: timeout(1) and a hangup can signal twice. */
+static void on_interrupt(int signum)
+{
+	caught_signal = signum;
+	if (signum == SIGINT)
+		(void)signal(signum, SIG_DFL);
+	(void)shutdown(waiting_fd, SHUT_RDWR);
+}
+
+static void catch_signals(void)
+{
+	static const int signals[] = {SIGINT, SIGTERM, SIGHUP};
+	struct sigaction old;
+
+	for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
+		if (sigaction(signals[i], NULL, &old) == 0 && old.sa_handler != SIG_IGN)
+			(void)signal(signals[i], on_interrupt);
+}
+
 static int wait_for_recipients(struct delivery *s)
 {
 	int64_t until = rpc_get_deadline_ms(s->c, WAIT_MS_DEFAULT);
-	int64_t check_at = s->goal >= GOAL_READ ? cli_clock_ms() + CHECK_MS_FIRST : until;
+	int64_t check_at = s->goal >= GOAL_READ ? cli_clock_ms() + CHECK_MS_FIRST : INT64_MAX;
 	size_t i, succeeded = 0;
+	uint64_t *progress = xcalloc(json_array_size(s->sent.messages) + 1, sizeof(*progress));
 	json_t *e, *m;
 	int code = 0;
 
 	s->outstanding = json_array_size(s->sent.messages);
-	while (!code && s->outstanding > 0 && cli_clock_ms() < until) {
+	while (!code && s->outstanding > 0 && cli_clock_ms() < until && !caught_signal) {
 		const int64_t wait_ms = (check_at < until ? check_at : until) - cli_clock_ms();
 
-		code = rpc_fd(s->c) < 0 ? CLI_UNAVAILABLE : rpc_poll_event(s->c, wait_ms > 0 ? wait_ms : 1, &e);
-		if (code == CLI_TEMPFAIL && check_at < until) {
+		waiting_fd = rpc_fd(s->c);
+		code = waiting_fd < 0 ? CLI_UNAVAILABLE : rpc_poll_event(s->c, wait_ms > 0 ? wait_ms : 1, &e);
+		waiting_fd = -1;
+		if (caught_signal && code) {
+			code = 0;
+		} else if (code == CLI_TEMPFAIL && check_at < until) {
 			check_remaining(s);
 			check_at = cli_clock_ms() + CHECK_MS;
 			code = 0;
 		} else if (code == CLI_UNAVAILABLE) {
 			code = resume_waiting(s, until);
 		} else if (!code) {
+			if (!s->c->has_timeout && record_progress(s, e, progress))
+				until = cli_clock_ms() + WAIT_MS_DEFAULT;
 			handle_event(s, e);
 			json_decref(e);
 		}
 	}
+	free(progress);
+	if (caught_signal)
+		rpc_close(s->c);
 	if (code && code != CLI_TEMPFAIL)
 		return code;
 	finish_remaining(s);
@@ -568,12 +510,31 @@ static int send_and_wait(struct delivery *s, json_t *params, const struct admin 
 		s->result = NULL;
 		return reply_fail(s->c, admin ? "msg.submit" : "msg.send", &error);
 	}
+	if (s->goal == GOAL_REPLY && cli_given(s->c, "topic"))
+		catch_signals();
 	if (s->goal != GOAL_QUEUED)
 		return wait_for_recipients(s);
 	return json_array_size(s->sent.failed) ? CLI_FAILED : CLI_OK;
 }
 
-/* A batch starts when all nodes of the previous one have succeeded. */
+/* Offers --file to the recipients in `params`, and makes the offer the body of the command. An admin's signature then
+ * covers the file's hash. */
+static int attach_file(struct delivery *s, json_t *params)
+{
+	json_t *to = json_object_get(params, "to"), *life = json_object_get(params, "life_s");
+	struct buf body = BUF_INIT;
+	int code = msg_offer_file(s->c, s->file, to, life, &caught_signal);
+
+	if (code)
+		return code;
+	(void)file_offer_print(&body, &s->file->offer);
+	json_object_set_new(params, "type", json_string(OUTCOME_FILE_TYPE));
+	code = msg_put_body(s->c, params, buf_bytes(&body));
+	buf_deinit(&body);
+	return code;
+}
+
+/* A batch starts when all nodes of the previous one have succeeded. Only then are its nodes offered the file. */
 static int send_in_batches(struct delivery *s, json_t *params, const struct admin *admin, size_t size)
 {
 	json_t *who, *peers, *peer, *failed;
@@ -596,14 +557,20 @@ static int send_in_batches(struct delivery *s, json_t *params, const struct admi
 		else if (admin || !all.group || strcmp(view_read_peer(peer).id, all.self_id) != 0)
 			json_array_append(peers, peer);
 	json_decref(who);
-	for (next = 0; next < json_array_size(peers) && !code;) {
-		struct delivery batch = {.c = s->c, .goal = s->goal};
+	for (next = 0; next < json_array_size(peers) && !code && !caught_signal;) {
+		struct delivery batch = {.c = s->c, .goal = s->goal, .file = s->file};
 		json_t *to = json_array();
 
 		while (json_array_size(to) < size && next < json_array_size(peers))
 			json_array_append_new(to, json_string(view_read_peer(json_array_get(peers, next++)).id));
 		json_object_set_new(params, "to", to);
-		code = send_and_wait(&batch, params, admin);
+		code = s->file ? attach_file(s, params) : 0;
+		if (!code && caught_signal) { /* during the upload, so this batch must not start */
+			next -= json_array_size(to);
+			break;
+		}
+		if (!code)
+			code = send_and_wait(&batch, params, admin);
 		if (!batch.result) { /* the error was printed, and is the only document of --json */
 			json_decref(s->result);
 			s->result = NULL;
@@ -619,46 +586,20 @@ static int send_in_batches(struct delivery *s, json_t *params, const struct admi
 	return !code && json_array_size(failed) ? CLI_FAILED : code;
 }
 
-/* Offers --file to all recipients, and makes the offer the body of the command. An admin's signature then covers
- * the file's hash. */
-static int attach_file(struct cli *c, json_t *params, struct buf *body)
-{
-	json_t *to = json_object_get(params, "to"), *life = json_object_get(params, "life_s"), *offering, *r;
-	struct file_offer offer;
-	int code;
-
-	if (!message_topic_is_valid(bytes_str(cli_value(c, "topic"))))
-		return out_fail(c, CLI_USAGE, NULL, "--topic must be 1 to 64 characters from a-z 0-9 . _ -");
-	code = reply_require(c, "msg.receivers", json_pack("{s:O}", "to", to));
-	if (code)
-		return code;
-	code = file_upload(c, cli_value(c, "file"), cli_value(c, "name"), &offer, &offering);
-	if (code)
-		return code;
-	json_object_update_new(offering, json_pack("{s:O, s:O*}", "to", to, "life_s", life));
-	code = rpc_call(c, "file.send", offering, FILE_UPLOAD_KEEP_MS, &r);
-	if (code)
-		return code;
-	json_decref(r); /* a recipient that did not get the offer reports that as the command's failure */
-	(void)file_offer_print(body, &offer);
-	json_object_set_new(params, "type", json_string(OUTCOME_FILE_TYPE));
-	return 0;
-}
-
 static int build_params(struct delivery *s, json_t *params)
 {
 	struct cli *c = s->c;
-	struct buf body = BUF_WITH_MAX(MESSAGE_BODY_MAX + 1);
+	struct buf body = BUF_WITH_MAX(MESSAGE_BODY_MAX);
 	json_t *to = json_array();
-	int receivers = c->argc, code = cli_given(c, "file") ? 0 : read_body(c, &body, &receivers);
+	int receivers = c->argc, code = cli_given(c, "file") ? 0 : msg_read_body(c, &body, &receivers);
 
 	for (int i = 0; i < receivers; i++)
 		json_array_append_new(to, json_string(c->argv[i]));
 	json_object_set_new(params, "to", to);
-	if (!code && cli_given(c, "file"))
-		code = attach_file(c, params, &body);
-	if (!code)
+	if (!code && !s->file)
 		code = msg_put_body(c, params, buf_bytes(&body));
+	else if (!code && !cli_given(c, "batch"))
+		code = attach_file(s, params);
 	buf_deinit(&body);
 	return code;
 }
@@ -666,7 +607,8 @@ static int build_params(struct delivery *s, json_t *params)
 int cmd_msg_send(struct cli *c)
 {
 	json_t *params = json_object();
-	struct delivery s = {.c = c};
+	struct file_upload file = {.fd = -1};
+	struct delivery s = {.c = c, .file = cli_given(c, "file") ? &file : NULL};
 	struct admin key, *admin = NULL;
 	uint64_t batch = 0;
 	int code = read_options(c, params, &s.goal);
@@ -677,6 +619,10 @@ int cmd_msg_send(struct cli *c)
 		code = admin_read(c, NULL, &key);
 		admin = code ? NULL : &key;
 	}
+	if (!code && admin && !cli_given(c, "topic"))
+		out_note(c, "warning: without --topic, no handler unit runs this message");
+	if (!code && !admin && view_is_same(cli_value(c, "topic"), "shell"))
+		out_note(c, "warning: p2pos-shell rejects a command without --admin-key");
 	if (!code)
 		code = build_params(&s, params);
 	if (!code && s.goal != GOAL_QUEUED)
@@ -685,6 +631,11 @@ int cmd_msg_send(struct cli *c)
 		code = batch ? send_in_batches(&s, params, admin, (size_t)batch) : send_and_wait(&s, params, admin);
 	if (admin)
 		admin_deinit(admin);
+	file_upload_deinit(&file);
 	json_decref(params);
-	return s.result ? out_result(c, s.result, code, print_queued) : code;
+	if (s.result)
+		code = out_result(c, s.result, code, print_queued);
+	if (caught_signal && fflush(stdout) == 0 && signal(caught_signal, SIG_DFL) != SIG_ERR)
+		(void)raise(caught_signal); /* so that a calling script ends too */
+	return caught_signal ? CLI_FAILED : code;
 }

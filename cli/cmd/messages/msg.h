@@ -4,6 +4,7 @@
 #define P2POS_CLI_CMD_MSG_H
 
 #include <jansson.h>
+#include <signal.h>
 
 #include "cli/cli.h"
 #include "proto/base/buf.h"
@@ -32,8 +33,17 @@ const char *msg_explain_only_here(const char *code);
  * code. */
 int msg_read_count(struct cli *c, const char *option, uint64_t max, uint64_t *ret);
 
+/* The text is the last argument. "-" or no text means standard input, and "@FILE" means a file. Sets the number of
+ * arguments that are recipients. Returns 0 or the exit code. */
+int msg_read_body(struct cli *c, struct buf *out, int *ret_receivers);
 /* Adds `body` to the parameters of msg.send, as text or in base64. Returns 0 or the exit code. */
 int msg_put_body(struct cli *c, json_t *params, struct bytes body);
+
+/* Uploads --file and offers it. `to` and `life_s` are as in file.send; the latter may be NULL. If `caught_signal` is
+ * set by then, the offers are cancelled. Returns 0 or the exit code. */
+struct file_upload;
+int msg_offer_file(struct cli *c, struct file_upload *file, json_t *to, json_t *life_s,
+	const volatile sig_atomic_t *caught_signal);
 
 /* Signs and submits the message that the parameters of msg.send describe. Returns 0 or the exit code. */
 struct admin;
@@ -42,6 +52,7 @@ int msg_send_signed(struct cli *c, const json_t *params, const struct admin *a, 
 /* Describes the state of the `file` of the message `m` for a table. The text is in `to`. */
 const char *msg_describe_file_state(const json_t *m, const json_t *file, struct buf *to);
 
+#define MSG_CANCEL_MS 90000 /* the daemon waits for the mailbox nodes and the recipient */
 
 #define MSG_CLOCKS_DIFFER " by the recipient's clock, which is ahead of the sender's; check both clocks"
 
@@ -67,8 +78,10 @@ json_t *msg_list_missed_events(struct cli *c, const json_t *m);
  * `warns`, it names the recipients that did not respond. */
 bool msg_refresh_commands(struct cli *c, const json_t *messages, bool warns);
 /* Gives the handlers a moment to check the delivered commands among `messages`, the entries in the result of msg.send.
- * A rejected one is printed, and gets the `outcome` "failed". */
+ * A rejected one is printed, and gets the `outcome` "failed". A missing handler gets a note. */
 void msg_report_rejections(struct cli *c, const json_t *messages);
+/* Why messages to that peer wait, according to the result of msg.queue. */
+const char *msg_explain_delay(const json_t *queues, const char *peer);
 void msg_note_unhandled(struct cli *c, const json_t *m, const char *topic);
 /* Returns the state of a command for people, as in "running (2 attempts)", or NULL if `m` has none. */
 #define MSG_COMMAND_TEXT_SIZE 64

@@ -39,6 +39,8 @@ static void describe_result(const json_t *m, struct buf *out)
 		(void)buf_printf(out, "FAILED: exit code %lld after %lld attempt%s%s", out_number(m, "exit_code"),
 			attempts, attempts == 1 ? "" : "s",
 			msg_has_outcome(m, "retrying") ? ", and it will be retried" : "");
+	else if (!answer && view_read_command_state(m) == COMMAND_WITHDRAWN)
+		(void)buf_put_str(out, "FAILED: not run");
 	else if (!answer)
 		(void)buf_put_str(out, out_text(m, "state"));
 	else if (is_ok && attempts > 1)

@@ -35,6 +35,11 @@ static const json_t *find_queue(const json_t *queues, const char *peer)
 	return NULL;
 }
 
+const char *msg_explain_delay(const json_t *queues, const char *peer)
+{
+	return msg_explain_wait(find_queue(queues, peer));
+}
+
 bool msg_update_state(struct cli *c, json_t *m, const json_t *queues)
 {
 	struct view_message stored;
@@ -106,13 +111,17 @@ bool msg_refresh_commands(struct cli *c, const json_t *messages, bool warns)
 }
 
 /* Returns true while a handler is about to check the command, or the cause of its rejection is on its way. */
-static bool awaits_verdict(struct cli *c, const char *id)
+static bool awaits_verdict(struct cli *c, const json_t *m)
 {
+	const char *id = view_read_sent_id(m);
 	struct view_message stored = {0};
 	json_t *r = msg_fetch(c, id, &stored), *open = json_pack("[O*]", view_unwrap_message(r));
 	bool awaits = stored.command == COMMAND_REJECTED && !stored.has_result;
+	const bool has_asked = msg_refresh_commands(c, open, false);
 
-	if (msg_refresh_commands(c, open, false) && !view_read_message(stored.json).is_unhandled) {
+	if (has_asked && view_read_message(stored.json).is_unhandled) {
+		msg_note_unhandled(c, m, stored.topic);
+	} else if (has_asked) {
 		json_decref(r);
 		r = msg_fetch(c, id, &stored);
 		awaits = r && (stored.command == COMMAND_WAITING || stored.command == COMMAND_REJECTED);
@@ -133,7 +142,7 @@ void msg_report_rejections(struct cli *c, const json_t *messages)
 		struct view_message stored = {0};
 		json_t *r;
 
-		while (cli_clock_ms() < until && awaits_verdict(c, view_read_sent_id(m)))
+		while (cli_clock_ms() < until && awaits_verdict(c, m))
 			cli_pause_ms(VERDICT_POLL_MS);
 		r = msg_fetch(c, view_read_sent_id(m), &stored);
 		if (r && stored.command == COMMAND_REJECTED) {

@@ -9,13 +9,15 @@ import signal
 import subprocess
 import unittest
 
-from lib.advice import Console, runs
+from lib.advice import Console, find_hint, runs
 from lib.files import wait_identified
 from lib.handlers import HandlerCase
 from lib.older import restart_as_older
 from p2pos import (OLDER, P2POSCTL, ROOT, Cluster, Line, Node, fault_library, is_older_before, needs_older, run,
                    skip_unless_older_has, timed, wait_until)
 from signing import Admin
+
+STOP = "later commands with this topic wait for it; to stop it: p2posctl msg cancel %s --stop"
 
 
 class Base(HandlerCase):
@@ -130,6 +132,25 @@ class States(Base):
         self.assertEqual(self.state(sent), ("waiting", 0))
         state.write_text("degraded\n")
         self.wait_state(sent, "done", 1)
+
+    @timed  # the first command must start within its timeout
+    @runs(STOP)
+    def test_a_timeout_says_how_to_stop_the_command_that_holds_up_its_topic(self) -> None:
+        a, b = self.cluster
+        handler, log, _ = self.gated("busy")
+        self.watch(b, "busy", handler)
+        send = "msg", "send", b.peer_id, "x", "--topic", "busy", "--wait", "reply", "--timeout", "3s"
+        first = a.ctl(*send, check=False)
+        self.assertEqual(log.read_text(), "x\n")
+        self.assertRegex(a.ctl(*send, check=False).out, "FAILED: not run: .*has not run")
+        Console(a).follow(find_hint(STOP, first))
+        self.assertIn("stopped", [m["command"]["state"] for m in b.json("msg", "list", "--topic", "busy")["messages"]])
+
+    def test_the_limit_of_a_text_is_reported_exactly(self) -> None:
+        a, b = self.cluster
+        a.ctl("msg", "send", b.peer_id, f"@{self.write('full', bytes(1 << 20))}", "--topic", "limit")
+        self.assertIn("larger than 1048576 bytes", a.ctl("msg", "send", b.peer_id, f"@{self.write('over', bytes((1 << 20) + 1))}",
+                                                         check=False).err)
 
     def test_sigterm_lets_the_handler_finish(self) -> None:
         _, b = self.cluster

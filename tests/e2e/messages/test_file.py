@@ -300,6 +300,48 @@ class RunningTransfers(unittest.TestCase):
                 m["file"]["state"] for n in (a, b) for m in n.json("file", "list")["messages"]} == {"ended"})
             wait_until("nothing of it is left", lambda: not list((b.dir / "inbox").iterdir()))
 
+    def test_a_command_waits_while_its_file_makes_progress(self) -> None:
+        """The clock of `msg send` gains 10 s with each piece."""
+        a, b, _ = self.cluster
+        clock = self.cluster.dir / "clock"
+        clock.write_bytes(bytes(24))
+
+        def start(node: Node, *words: object, **env: str) -> subprocess.Popen[bytes]:
+            p = self.enterContext(subprocess.Popen([P2POSCTL, "--socket", node.socket, "--json", *map(str, words)],
+                                                   stdout=subprocess.PIPE, env={**os.environ, **env}))
+            self.addCleanup(p.kill)
+            return p
+
+        def send(*more: str) -> subprocess.Popen[bytes]:
+            return start(a, "msg", "send", b.peer_id, "--file", self.path, "--topic", "deploy", "--wait", "reply", *more,
+                         **fault_library(), P2POS_FAULT_FILE=str(clock), P2POS_SLEEP_IS_MONOTONIC="1")
+
+        def advance_clock() -> None:
+            with clock.open("r+b") as f:
+                seconds = struct.unpack("20xi", f.read())[0] + 10
+                os.pwrite(f.fileno(), struct.pack("i", seconds), 20)
+
+        def pass_time(p: subprocess.Popen[bytes], pieces: int) -> None:
+            with Line(b) as line:
+                line.ask("events.subscribe", types=["file.progress"])
+                while pieces and p.poll() is None:
+                    if select.select([line.s], [], [], 0.1)[0]:  # the withdrawal ends the events
+                        line.read()
+                        advance_clock()
+                        pieces -= 1
+
+        def read_result(p: subprocess.Popen[bytes]) -> dict[str, typing.Any]:
+            return json.loads(p.communicate(timeout=PATIENCE)[0])["messages"][0]
+        start(b, "msg", "watch", "--topic", "deploy", "--exec", "echo installed")
+        limited = send("--timeout", "60s")
+        pass_time(limited, 100)
+        self.assertIn("no result in time", read_result(limited)["reason"])
+        wait_until("it is cancelled", lambda: not list((b.dir / "inbox").iterdir()))
+        patient = send()
+        pass_time(patient, 12)
+        self.remove_limit()
+        self.assertEqual((read_result(patient).get("answer"), patient.returncode), ("installed\n", 0))
+
     def test_a_terminal_shows_the_progress(self) -> None:
         a, b, c = self.cluster
         line = r" +[0-9.]+ [kM]B +\d+ %  +[0-9.]+ [kM]B/s  \d+ (s|min|h) left"

@@ -16,7 +16,7 @@ import threading
 import unittest
 
 from lib.abilities import needs
-from lib.advice import Console, find_hint, runs
+from lib.advice import Console, find_hint, mark_followed, runs
 from lib.containers import Container
 from lib.files import compute_root_hash, wait_identified
 from lib.handlers import PAST_NS, HandlerCase
@@ -63,6 +63,15 @@ class Commands(HandlerCase):
         self.assertEqual((len(whole.encode()), whole[-2:]), (limit, "€\n"))
         self.assertEqual((cut.count("€"), cut.lstrip("€")), ((limit - len(notice)) // 3, notice))
         self.assertIn(notice, self.command("long", b.peer_id, f"{limit + 1} 3", code=1)[0]["answer"][-200:])
+
+    @runs("add the text, or '' for none; a name as the text can go on standard input")
+    def test_a_recipient_is_not_taken_for_the_text(self) -> None:
+        a, b, c = self.cluster
+        refused = a.ctl("msg", "send", b.peer_id, c.peer_id, "--topic", "bare", check=False)
+        self.assertEqual(refused.code, 64)
+        self.assertEqual(len(a.json("msg", "send", b.peer_id, c.peer_id, "", "--topic", "bare")["messages"]), 2)
+        a.ctl("msg", "send", b.peer_id, "--topic", "bare", stdin=c.peer_id)
+        mark_followed(refused.err)
 
     def test_a_dead_letter_frees_its_topic_and_can_be_retried_or_dropped(self) -> None:
         a, b, _ = self.cluster
@@ -157,6 +166,23 @@ class Commands(HandlerCase):
         for bad in (("--batch", "0"), ("--batch", "2x"), ("--batch", "1", "--wait", "read"), ("--name", "n"), ("--file", log)):
             self.assertEqual(a.ctl("msg", "send", b.peer_id, "x", *bad, check=False).code, 64, bad)
 
+    def test_a_skipped_server_is_not_offered_the_file(self) -> None:
+        a, b, c = self.cluster
+        source = self.write("batch.key", b"secret" * 100_000)
+        copy = self.write("batch.copy", source.read_bytes())
+        self.watch(a, "key", f'cmp "$P2POS_MSG_FILE" {copy} && echo changed >{source}', "--attempts", "1")
+        self.watch(b, "key", f'cmp "$P2POS_MSG_FILE" {copy} && exit 3', "--attempts", "1")
+        told = a.json("msg", "send", a.peer_id, b.peer_id, c.peer_id, "--topic", "key", "--file", source, "--batch", "1",
+                      "--admin-key", self.cluster.admin_key, check=False)
+        self.assertEqual(([m["exit_code"] for m in told["messages"]], [m["peer_id"] for m in told["skipped"]]), ([0, 3], [c.peer_id]))
+        offered = {m["peer_id"] for m in a.json("file", "list")["messages"] if m["file"]["name"] == source.name}
+        self.assertEqual(offered, {a.peer_id, b.peer_id})
+
+    def test_a_delivery_to_a_topic_without_a_handler_says_so(self) -> None:
+        a, b, _ = self.cluster
+        answer = a.ctl("msg", "send", b.peer_id, "x", "--topic", "mistyped", "--wait", "delivered")
+        self.assertEqual(answer.err.count("has no handler running for topic 'mistyped'"), 1, answer.err)
+
     def test_a_progress_reply_does_not_start_the_next_batch(self) -> None:
         a, b, c = self.cluster
         reply = f'{P2POSCTL} --socket {b.socket} msg send "$P2POS_MSG_FROM" working --reply "$P2POS_MSG_ID"'
@@ -164,6 +190,39 @@ class Commands(HandlerCase):
         self.watch(c, "progress", "true")
         stopped = a.ctl("--json", "msg", "send", b.peer_id, c.peer_id, "x", "--topic", "progress", "--batch", "1", check=False)
         self.assertEqual((stopped.code, [m.get("exit_code") for m in stopped.json["messages"]], len(stopped.json["skipped"])), (1, [3], 1))
+
+
+@timed  # the message must be queued before --timeout expires
+class GivingUp(HandlerCase):
+    def test_a_command_that_has_not_started_is_withdrawn(self) -> None:
+        a, b, c = self.cluster
+        log = b.dir / "ran"
+        c.stop()
+        wait_until("it is seen offline", lambda: a.members()[c.peer_id] == "offline")
+        for option in (("--wait", "reply"), ("--batch", "2")):
+            answer = a.ctl("msg", "send", b.peer_id, c.peer_id, "old", "--topic", "job", *option, "--timeout", "2s", check=False)
+            self.assertEqual(answer.code, 1)
+            self.assertIn("no result in time; withdrawn; the command has not run and will not run", answer.out)
+            self.assertIn("offline; removed from the queue", answer.out)
+        send = [P2POSCTL, "--socket", a.socket, "msg", "send", b.peer_id, "old", "--topic", "job"]
+        cases = (("--default-signal=INT", "--wait=reply", [signal.SIGINT]),
+                 ("--default-signal=HUP", "--wait=reply", [signal.SIGHUP]),
+                 ("--default-signal=TERM", "--batch=1", [signal.SIGTERM] * 2),  # as timeout(1) does
+                 ("--ignore-signal=HUP", "--wait=reply", [signal.SIGTERM, signal.SIGHUP]))
+        senders = [self.enterContext(subprocess.Popen(["env", disposition, *send, wait], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True))
+                   for disposition, wait, _ in cases]
+        for waiting, (_, _, signals) in zip(senders, cases):
+            self.assertIn("no handler", waiting.stderr.readline())
+            for number in signals:
+                waiting.send_signal(number)
+            self.assertIn("withdrawn", waiting.communicate()[0])
+            self.assertEqual(waiting.returncode, -signals[0])
+        c.start()
+        wait_identified(self.cluster)
+        for node in (b, c):
+            self.watch(node, "job", f"cat >>{log}")
+        self.command("job", b.peer_id, c.peer_id, "new ")
+        self.assertEqual(log.read_text(), "new new ")
 
 
 @timed  # the message must be queued before --timeout expires
@@ -198,7 +257,7 @@ class Withdrawing(HandlerCase):
 
         c.stop()
         wait_until("it is seen offline", lambda: a.members()[c.peer_id] == "offline")
-        waited = a.ctl("msg", "send", c.peer_id, "wrong", "--topic", "late", "--wait", "reply", "--timeout", "5s", check=False)
+        waited = a.ctl("msg", "send", c.peer_id, "wrong", "--topic", "late", "--wait", "read", "--timeout", "5s", check=False)
         wrong = wait_until("a mailbox node has it", lambda: (m := find(a)["wrong"])["state"] == "held" and m)
         self.assertRegex(waited.out, f"offline; the message is still queued.* until {wrong['expires_at']}")
         # A mailbox node that was slow to respond looks like a recipient that did not acknowledge.
@@ -438,6 +497,9 @@ class Files(HandlerCase):
         for name in ("report", "report ", " report", os.fsdecode(b"r\xe9sum\xe9"), "here/sub/file"):
             self.write(name, os.fsencode(name))
         top, inbox = self.cluster.dir, b.dir / "inbox"
+        refused = a.ctl("file", "send", top / "report", self.write(".env", b"x"), "--to", b.peer_id, check=False)
+        self.assertEqual(refused.code, 64)
+        self.assertRegex(refused.err, r"/\.env': .*must not start with '\.'")
         for cwd, argv in ((top, ["file", "send", "report ", f" {b.peer_id}\r"]),
                           (top, ["file", "send", b"r\xe9sum\xe9", b.peer_id]),
                           (top, ["msg", "send", b.peer_id, "--topic", "literal", "--file", " report"]),
