@@ -239,6 +239,7 @@ static size_t print_header(const struct tree_entry *e, uint8_t to[ARCHIVE_HEADER
 	struct archive_entry a = {.kind = get_kind(&e->st), .mtime = clamp_mtime(&e->st),
 		.size = S_ISREG(e->st.st_mode) ? (uint64_t)e->st.st_size : 0};
 
+	a.denied = ~e->st.st_mode & 0077;
 	(void)text_copy(a.path, sizeof(a.path), bytes_str(e->path));
 	(void)text_copy(a.target, sizeof(a.target), bytes_str(e->target));
 	*ret_size = a.size;
@@ -331,7 +332,8 @@ int file_source_init(struct file_source *s, int fd, bool is_stream)
 	if (!is_supported(&st))
 		return ENOTSUP;
 	s->offer.attributes = (struct file_attributes){.is_known = true, .kind = get_kind(&st), .has_mtime = true,
-		.mtime_ns = (uint64_t)clamp_mtime(&st) * 1000000000 + (uint64_t)st.st_mtim.tv_nsec};
+		.mtime_ns = (uint64_t)clamp_mtime(&st) * 1000000000 + (uint64_t)st.st_mtim.tv_nsec,
+		.mode = file_limit_mode(get_kind(&st), st.st_mode)};
 	if (S_ISREG(st.st_mode)) {
 		s->offer.size = (uint64_t)st.st_size;
 		return s->offer.size > FILE_BYTES_MAX ? EFBIG : 0;

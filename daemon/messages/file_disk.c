@@ -232,13 +232,19 @@ int file_disk_set_attributes(int fd, const struct file_attributes *a)
 {
 	const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT},
 		{.tv_sec = (time_t)(a->mtime_ns / 1000000000), .tv_nsec = (long)(a->mtime_ns % 1000000000)}};
-	struct stat st;
 
-	/* Only those who may read the file may execute it. */
-	if (a->kind == FILE_EXECUTABLE &&
-		(fstat(fd, &st) != 0 || fchmod(fd, (st.st_mode & 0666) | (st.st_mode & 0444) >> 2) != 0))
+	if (a->mode && fchmod(fd, a->mode) != 0)
 		return file_disk_error();
 	return a->has_mtime && futimens(fd, times) != 0 ? file_disk_error() : 0;
+}
+
+/* A file gets no more than it was created with. Only those who may read it may execute it. */
+static int set_file_attributes(int fd, const struct stat *st, struct file_attributes a)
+{
+	const unsigned most = (st->st_mode & 0666) | (st->st_mode & 0444) >> 2;
+
+	a.mode = most & (a.mode ? a.mode : file_limit_mode(a.kind, 0777));
+	return file_disk_set_attributes(fd, &a);
 }
 
 /* Finds the name that the file got before a restart. It may have been moved away since. */
@@ -280,7 +286,7 @@ int file_disk_publish(int fd, const char *path, const struct file_offer *offer, 
 	} else if (st.st_nlink > 1) {
 		find_link(dir, &st, offer->name, name);
 	} else {
-		err = file_disk_set_attributes(fd, &offer->attributes);
+		err = set_file_attributes(fd, &st, offer->attributes);
 		if (!err)
 			err = fsync(fd) != 0 ? P2P_ERR_IO : add_link(dir, path, offer->name, name);
 	}

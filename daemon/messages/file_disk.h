@@ -60,7 +60,7 @@ int file_disk_read_at(int fd, uint8_t *to, size_t len, uint64_t from);
 int file_disk_write_at(int fd, struct bytes what, uint64_t at);
 /* P2P_ERR_FULL if `size` more bytes would not leave the reserve of file_fits_disk() free. */
 int file_disk_check_room(int fd, uint64_t size, uint64_t reserve_max);
-/* Sets the modification time and the executable bit. */
+/* Sets the modification time and the mode, where they are known. */
 int file_disk_set_attributes(int fd, const struct file_attributes *a);
 
 #endif

@@ -63,15 +63,18 @@ typedef int visit_fn(struct unpacking *u, const struct archive_entry *e, uint64_
 
 static int create_entry(struct unpacking *u, const struct archive_entry *e, uint64_t content_at)
 {
-	const struct file_attributes a = {
-		.kind = e->kind, .has_mtime = true, .mtime_ns = (uint64_t)e->mtime * 1000000000};
+	const struct file_attributes a = {.has_mtime = true,
+		.mtime_ns = (uint64_t)e->mtime * 1000000000,
+		.mode = file_limit_mode(e->kind, ~e->denied)};
 	int fd, err = file_disk_check_room(u->root, e->size, u->reserve_max);
 
 	if (err || e->target[0])
 		return err;
+	if (e->kind == FILE_DIRECTORY && mkdirat(u->root, e->path, 0700) != 0)
+		return translate_create_error();
 	if (e->kind == FILE_DIRECTORY)
-		return mkdirat(u->root, e->path, 0750) == 0 ? 0 : translate_create_error();
-	fd = openat(u->root, e->path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
+		return fchmodat(u->root, e->path, a.mode, 0) == 0 ? 0 : file_disk_error();
+	fd = openat(u->root, e->path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	if (fd < 0)
 		return translate_create_error();
 	for (uint64_t done = 0; done < e->size && !err; done += COPY_BYTES) {
@@ -153,7 +156,7 @@ static int fill_staging(struct unpacking *u, const struct file_attributes *a)
 
 	if (err)
 		return err;
-	if (mkdir(u->staging, 0750) != 0)
+	if (mkdir(u->staging, 0700) != 0)
 		return file_disk_error();
 	u->root = open(u->staging, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (u->root < 0)

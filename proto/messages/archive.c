@@ -153,7 +153,7 @@ size_t archive_print_header(const struct archive_entry *e, uint8_t to[ARCHIVE_HE
 		target.len                  ? TYPE_LINK
 		: e->kind == FILE_DIRECTORY ? TYPE_DIRECTORY
 					    : TYPE_FILE,
-		e->kind == FILE_REGULAR ? 0644 : 0755, e->size, e->mtime);
+		file_limit_mode(e->kind, ~e->denied), e->size, e->mtime);
 	return at + ARCHIVE_BLOCK;
 }
 
@@ -182,6 +182,8 @@ int archive_parse_header(struct bytes in, struct archive_entry *ret, size_t *ret
 		e.kind = FILE_DIRECTORY;
 	else if (get_octal(block + AT_MODE, 7) & 0100)
 		e.kind = FILE_EXECUTABLE;
+	if (!e.target[0])
+		e.denied = file_limit_mode(e.kind, 0777) & ~(unsigned)get_octal(block + AT_MODE, 7);
 	e.size = e.kind == FILE_DIRECTORY || e.target[0] ? 0 : get_octal(block + AT_SIZE, 11);
 	e.mtime = (int64_t)get_octal(block + AT_MTIME, 11);
 	/* This one comparison rejects hard links, devices, setuid bits and wrong checksums. */

@@ -2,7 +2,7 @@
 /* archive.h: the format in which a directory is transferred.
  *
  * It is a subset of GNU tar, so that a node of an earlier release stores a usable NAME.tar: regular files, directories
- * and symbolic links, with their modification time and executable bit. Neither a path nor a link can leave the
+ * and symbolic links, with their modification time and file_limit_mode(). Neither a path nor a link can leave the
  * directory into which it is unpacked, provided that no entry is created below a link.
  *
  * An archive is a sequence of entries, followed by ARCHIVE_END_BYTES zero bytes. Each entry is a header and the
@@ -25,6 +25,7 @@ struct archive_entry {
 	char path[ARCHIVE_PATH_MAX + 1];
 	char target[ARCHIVE_PATH_MAX + 1]; /* not empty for a symbolic link, whose kind is FILE_REGULAR */
 	enum file_kind kind;
+	unsigned denied; /* the permissions that it lacks, of 0644 or 0755; 0 for a link */
 	uint64_t size; /* less than FILE_BYTES_MAX; 0 for a directory or a link */
 	int64_t mtime; /* seconds since 1970, 0 to ARCHIVE_MTIME_MAX */
 };

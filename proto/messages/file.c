@@ -152,21 +152,29 @@ int file_kind_parse(struct bytes text, enum file_kind *ret)
 	return P2P_ERR_INVALID;
 }
 
+unsigned file_limit_mode(enum file_kind kind, unsigned mode)
+{
+	return (mode | 0700) & (kind == FILE_REGULAR ? 0644 : 0755);
+}
+
 struct bytes file_attributes_print(const struct file_attributes *a, char to[MESSAGE_TYPE_MAX + 1])
 {
-	char mtime[32] = "";
+	char mtime[32] = "", mode[24] = "";
 
 	if (!a->is_known)
 		return BYTES_NONE;
 	if (a->has_mtime)
 		(void)snprintf(mtime, sizeof(mtime), "; mtime=%llu", (unsigned long long)a->mtime_ns);
-	(void)snprintf(to, MESSAGE_TYPE_MAX + 1, "text/plain; file=%s%s", kinds[a->kind], mtime);
+	if (a->mode)
+		(void)snprintf(mode, sizeof(mode), "; mode=%u", a->mode);
+	(void)snprintf(to, MESSAGE_TYPE_MAX + 1, "text/plain; file=%s%s%s", kinds[a->kind], mtime, mode);
 	return bytes_str(to);
 }
 
 void file_attributes_parse(struct bytes type, struct file_attributes *ret)
 {
 	size_t len = 0;
+	uint64_t mode;
 
 	*ret = (struct file_attributes){0};
 	if (!scan_text(&type, "text/plain; file="))
@@ -176,6 +184,8 @@ void file_attributes_parse(struct bytes type, struct file_attributes *ret)
 	ret->is_known = file_kind_parse(bytes_head(type, len), &ret->kind) == 0;
 	type = bytes_from(type, len);
 	ret->has_mtime = ret->is_known && scan_text(&type, "; mtime=") && scan_number(&type, INT64_MAX, &ret->mtime_ns);
+	if (ret->is_known && scan_text(&type, "; mode=") && scan_number(&type, 07777, &mode))
+		ret->mode = file_limit_mode(ret->kind, (unsigned)mode);
 }
 
 bool file_name_fits_kind(const char *name, enum file_kind kind)

@@ -29,14 +29,18 @@ struct file_hash {
 
 enum file_kind { FILE_REGULAR, FILE_EXECUTABLE, FILE_DIRECTORY };
 
-/* These travel in the media type of the offer, which earlier releases ignore. There is no way to express other mode
- * bits or an owner. */
+/* These travel in the media type of the offer, which earlier releases ignore. There is no way to express an owner. */
 struct file_attributes {
 	bool is_known; /* false if the sender runs an earlier release, which also expects no stored name */
 	enum file_kind kind;
 	bool has_mtime;
 	uint64_t mtime_ns; /* since 1970, at most INT64_MAX */
+	unsigned mode;     /* a result of file_limit_mode(); 0: unknown */
 };
+
+/* The permissions of a copy. Its owner can read and write it. Others get at most what `mode` gives them, and never
+ * write. */
+unsigned file_limit_mode(enum file_kind kind, unsigned mode);
 
 struct file_offer {
 	char name[FILE_NAME_MAX + 1];
@@ -80,8 +84,8 @@ int file_offer_parse(struct bytes text, struct file_offer *ret);
 const char *file_kind_name(enum file_kind kind);
 int file_kind_parse(struct bytes text, enum file_kind *ret);
 
-/* Writes the media type of an offer, "text/plain; file=KIND[; mtime=NANOSECONDS]", and returns it. It is empty if
- * the attributes are not known. */
+/* Writes the media type of an offer, "text/plain; file=KIND[; mtime=NANOSECONDS][; mode=DECIMAL]", and returns it.
+ * It is empty if the attributes are not known. */
 struct bytes file_attributes_print(const struct file_attributes *a, char to[MESSAGE_TYPE_MAX + 1]);
 /* Any other media type gives attributes that are not known. Further parameters are ignored. */
 void file_attributes_parse(struct bytes type, struct file_attributes *ret);

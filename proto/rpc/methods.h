@@ -465,6 +465,7 @@
 		 P(kind, TEXT, MAY, "file, executable or directory; default: file")                \
 		 P(mtime_s, UINT, MAY, "modification time in seconds since 1970")                  \
 		 P(mtime_ns, UINT, MAY, "nanoseconds to add to mtime_s, up to 999999999")          \
+		 P(mode, UINT, MAY, "permission bits of the source, which no copy exceeds")        \
 		 P(life_s, UINT, MAY, "time until the offer expires, 60 to 2592000; default: 604800")), (E(STORAGE) E(QUEUE_FULL) E(NOT_FOUND))) \
 	X(FILE_CODE, "file.code", ADMIN, "Create a code with which another node can download an uploaded file", \
 		(P(upload, TEXT, MUST, "the upload ID from file.new")                              \
@@ -472,6 +473,7 @@
 		 P(kind, TEXT, MAY, "file, executable or directory; default: file")                \
 		 P(mtime_s, UINT, MAY, "modification time in seconds since 1970")                  \
 		 P(mtime_ns, UINT, MAY, "nanoseconds to add to mtime_s, up to 999999999")          \
+		 P(mode, UINT, MAY, "permission bits of the source, which no copy exceeds")        \
 		 P(life_s, UINT, MAY, "time until the code expires, 60 to 2592000; default: 86400")), (E(STORAGE) E(QUEUE_FULL) E(NOT_FOUND))) \
 	X(FILE_GET, "file.get", ADMIN, "Download a file by its code",                              \
 		(P(code, TEXT, MUST, "the code from file.code")), (E(NOT_FOUND) E(NOT_CONNECTED) E(STORAGE) E(BUSY))) \

@@ -24,6 +24,7 @@
 #define IDLE_TIMEOUT_MS 60000 /* after this long without progress, the daemon continues alone */
 #define PATH_BYTES 8192
 #define COPY_BYTES (256 * 1024)
+#define MODE_MAX   0755
 
 /* ---- moving a file out of the inbox ---- */
 
@@ -34,7 +35,7 @@ static int copy_times(int to, const struct stat *st)
 	return futimens(to, times) == 0 ? 0 : errno;
 }
 
-/* Copies the content, the executable bit and the modification time. */
+/* Copies the content, the permissions and the modification time. */
 static int copy_file(int from, const struct stat *st, int to)
 {
 	uint8_t *chunk = xmalloc(COPY_BYTES);
@@ -44,7 +45,7 @@ static int copy_file(int from, const struct stat *st, int to)
 	while (!e && (n = read(from, chunk, COPY_BYTES)) != 0)
 		e = n > 0 ? file_write_all(to, bytes_of(chunk, (size_t)n)) : errno == EINTR ? 0 : errno;
 	free(chunk);
-	if (!e && fchmod(to, st->st_mode & S_IXUSR ? 0750 : 0640) != 0)
+	if (!e && fchmod(to, st->st_mode & MODE_MAX) != 0)
 		e = errno;
 	return e ? e : copy_times(to, st);
 }
@@ -65,7 +66,10 @@ static int create_entry(void *arg, const struct tree_entry *entry)
 	if (S_ISLNK(entry->st.st_mode))
 		return symlinkat(entry->target, root, entry->path) == 0 ? 0 : errno;
 	if (S_ISDIR(entry->st.st_mode))
-		return mkdirat(root, entry->path, 0700) == 0 && fchmodat(root, entry->path, 0750, 0) == 0 ? 0 : errno;
+		return mkdirat(root, entry->path, 0700) == 0 &&
+				       fchmodat(root, entry->path, entry->st.st_mode & MODE_MAX, 0) == 0
+			       ? 0
+			       : errno;
 	to = openat(root, entry->path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	if (to < 0)
 		return errno;
@@ -112,7 +116,7 @@ static int copy_tree(int from, const struct stat *st, int to)
 	struct tree_walk walk = {.enter = create_entry, .leave = set_entry_time, .arg = &t};
 	int e = tree_walk(&walk, from);
 
-	if (!e && fchmod(to, 0750) != 0)
+	if (!e && fchmod(to, st->st_mode & MODE_MAX) != 0)
 		e = errno;
 	return e ? e : copy_times(to, st);
 }

@@ -98,7 +98,7 @@ struct answer *call_check_file_name(struct call *c, const char *name)
 struct answer *call_file_attributes(struct call *c, const char *name, struct file_attributes *ret)
 {
 	const char *kind = call_text(c, "kind");
-	uint64_t seconds = 0, nanoseconds = 0;
+	uint64_t seconds = 0, nanoseconds = 0, mode = 0;
 	struct answer *answer;
 
 	*ret = (struct file_attributes){.is_known = true, .has_mtime = call_param(c, "mtime_s") != NULL};
@@ -109,6 +109,10 @@ struct answer *call_file_attributes(struct call *c, const char *name, struct fil
 	answer = call_uint(c, "mtime_s", 0, ARCHIVE_MTIME_MAX, 0, &seconds);
 	if (!answer)
 		answer = call_uint(c, "mtime_ns", 0, 999999999, 0, &nanoseconds);
+	if (!answer)
+		answer = call_uint(c, "mode", 0, 07777, 0, &mode);
+	if (call_param(c, "mode"))
+		ret->mode = file_limit_mode(ret->kind, (unsigned)mode);
 	ret->mtime_ns = seconds * 1000000000 + nanoseconds;
 	return answer;
 }

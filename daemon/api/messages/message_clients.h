@@ -71,7 +71,7 @@ void revive_dead_letter(struct messenger *m, const struct message_id *id, enum m
 /* Makes the waiting calls of msg.take look for unread messages again. */
 void message_clients_wake(struct message_clients *b);
 
-/* Reads `kind`, `mtime_s` and `mtime_ns` for the file `name`. Returns NULL, or the answer that refuses them. */
+/* Reads `kind`, `mode`, `mtime_s` and `mtime_ns` for the file `name`. Returns NULL, or the answer that refuses them. */
 struct answer *call_file_attributes(struct call *c, const char *name, struct file_attributes *ret);
 
 #define MESSAGE_JSON_PREVIEW	    200

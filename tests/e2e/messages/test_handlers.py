@@ -476,7 +476,7 @@ class Files(HandlerCase):
         for name in ("tree", "tree.2"):
             self.assertEqual(a.json("file", "send", f"{top}/", b.peer_id)["messages"][0]["stored_as"], name)
             self.assertEqual(describe(b.dir / "inbox" / name), describe(top))
-        self.assertEqual((b.dir / "inbox/tree/bin/run").stat().st_mode & 0o7777, 0o700)
+        self.assertEqual((b.dir / "inbox/tree/bin/run").stat().st_mode & 0o7777, 0o755)
         wait_until("no temporary file is left", lambda: not list((b.dir / "inbox").glob(".*")))
         code = b.json("file", "send", top, "--code")["code"]
         # Earlier releases store the archive as it is, so tar must be able to read it.
