@@ -81,7 +81,7 @@ int identity_find_peer(struct cli *c, const struct place *p, struct peer_id *ret
 
 bool identity_runs_with_credential(const struct place *p)
 {
-	return p->is_system && access("/run/credentials/p2posd.service/" NODE_KEY_CREDENTIAL_NAME, F_OK) == 0;
+	return p->is_system && access(IDENTITY_CREDENTIALS_DIR "/" NODE_KEY_CREDENTIAL_NAME, F_OK) == 0;
 }
 
 static struct peer_id find_peer_with(const struct place *p, struct secrets_opts opts)

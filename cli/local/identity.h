@@ -10,6 +10,8 @@
 #include "config/node_key.h"
 #include "proto/trust/system_keys.h"
 
+#define IDENTITY_CREDENTIALS_DIR "/run/credentials/p2posd.service"
+
 /* Calls node_key_find() as p2posd would. `config_key` may be NULL, and so may `p`, if the directory is unknown. */
 int identity_find_key(const struct place *p, const char *config_key, struct key_pair *ret,
 	enum node_key_source *ret_source, char why[SECRETS_WHY_SIZE]);

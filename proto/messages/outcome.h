@@ -74,10 +74,11 @@ struct command_file {
 	struct file_offer offer; /* the one found; until then, what the command says */
 	struct peer_id offered_by;
 	bool is_pending; /* the offer is from the command's sender, and its file has not arrived yet */
+	bool is_pinned;  /* the command's type has the hash `pin` */
+	struct file_hash pin;
 	/* Private. */
 	struct peer_id sender;
-	bool is_earlier, is_pinned;
-	struct file_hash pin;
+	bool is_earlier;
 };
 
 /* Returns false if `command` cannot refer to a file. */

@@ -66,6 +66,7 @@ TYPE(WholeMessage, "")
 		"in a failure report: the handler's standard output, unless the body has exactly that")
 	OPTIONAL(stderr_base64, text, "in a handler's result: its standard error")
 	FIELD(signed_by, Id|null, "the signer, if it is a currently valid admin")
+	OPTIONAL(signed_base64, text, "in `msg.take` with `defer_start` and a limit of 1: the message as it was signed")
 	OPTIONAL(late, bool, "in `msg.take` without `defer_start`: it follows a newer command")
 
 TYPE(SentMessage, "")

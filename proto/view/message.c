@@ -35,6 +35,8 @@ int view_decode_message(const json_t *message, struct view_message *ret, struct 
 		.in_reply_to = view_read_text(&r, "in_reply_to", VIEW_NULLABLE),
 		.reason = view_read_text(&r, "reason", VIEW_NULLABLE),
 		.signed_by = view_read_text(&r, "signed_by", VIEW_OPTIONAL),
+		.peer_name = view_read_text(&r, "name", VIEW_OPTIONAL),
+		.signed_base64 = view_read_text(&r, "signed_base64", VIEW_OPTIONAL),
 		.file_name = view_read_text(&r, "file_name", VIEW_OPTIONAL),
 		.preview = view_read_text(&r, "preview", VIEW_OPTIONAL),
 		.is_sent = view_is_same(direction, "out"),

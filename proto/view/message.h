@@ -21,6 +21,7 @@ struct view_message {
 	const json_t *json; /* for its body */
 	const char *id, *peer_id, *state, *type;
 	const char *topic, *in_reply_to, *reason, *signed_by, *preview; /* each may be NULL */
+	const char *signed_base64, *peer_name;                          /* likewise */
 	const char *file_name;                                          /* of a command; may be NULL */
 	bool is_sent, is_received;                                      /* an unknown direction sets neither */
 	bool has_result, is_unhandled; /* only p2posctl sets the latter, from the reply to msg.refresh */

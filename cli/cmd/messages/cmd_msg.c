@@ -6,6 +6,7 @@
 
 #include "cli/cmd.h"
 #include "cli/cmd/messages/msg.h"
+#include "cli/messages/verifier.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/document.h"
@@ -467,6 +468,20 @@ static int drop_all_dead(struct cli *c)
 	return out_result(c, r, CLI_OK, print_dropped);
 }
 
+/* A handler that verifies commands accepts a retry only from its own user, because p2posd could invent one. */
+static void allow_retries(struct cli *c)
+{
+	for (int i = 1; i < c->argc && !c->host; i++) {
+		struct view_message m;
+		json_t *reply = msg_fetch(c, c->argv[i], &m);
+		const bool is_id = strlen(c->argv[i]) == MESSAGE_ID_TEXT_SIZE - 1;
+
+		if (reply)
+			verifier_allow_retry(m.topic, is_id ? c->argv[i] : m.id);
+		json_decref(reply);
+	}
+}
+
 int cmd_msg_dead(struct cli *c)
 {
 	const char *verb = c->argc ? c->argv[0] : "list";
@@ -490,6 +505,8 @@ int cmd_msg_dead(struct cli *c)
 				? "'%s' needs the number of a dead letter"
 				: "unknown action '%s'",
 			verb);
+	if (strcmp(verb, "retry") == 0)
+		allow_retries(c);
 	return change_messages(c, strcmp(verb, "retry") == 0 ? "msg.retry" : "msg.drop", 1, print_dead_changed);
 }
 

@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* msg watch: prints messages as they arrive, or runs a command for each. */
-#include <fcntl.h>
-#include <limits.h>
 #include <poll.h>
 #include <pwd.h>
 #include <signal.h>
@@ -12,8 +10,8 @@
 
 #include "cli/cmd.h"
 #include "cli/cmd/messages/msg.h"
+#include "cli/cmd/messages/msg_input.h"
 #include "cli/diag/open_handler.h"
-#include "cli/messages/file_source.h"
 #include "cli/messages/handler.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
@@ -36,6 +34,7 @@
 #define STOP_GRACE_MS    10000   /* after SIGTERM, a running handler has this long to exit by itself */
 #define TIMEOUT_MS_MAX   MESSAGE_LIFE_MS_MAX
 #define STOPPED_TEXT     "the sender has stopped the command\n"
+#define CUT_SHORT_TEXT   "the handler's unit or watcher was stopped while the command ran, so it is not repeated\n"
 
 /* One message and its handler. */
 struct job {
@@ -44,12 +43,14 @@ struct job {
 	int64_t polled_at;
 	long long poll_id; /* of the unanswered request of poll_state(), or 0; any other call discards its reply */
 	bool is_cancelled; /* by its sender */
+	bool must_stop;    /* it is cancelled, or the grace period has ended */
 	int64_t stop_at; /* the end of the grace period; 0: there was no SIGTERM */
 	int64_t timeout_ms; /* of one attempt; 0: no limit */
 	unsigned attempt; /* the last one that was started, by any process */
 	json_t *start_reply; /* to msg.start, for the current attempt */
 	struct view_start start;
-	char file_path[PATH_MAX + FILE_STORED_MAX + 2]; /* empty if it has no verified file */
+	struct verifier *verifier; /* NULL: p2posd runs as this user, or the command needs no signature */
+	bool is_refused;           /* by the verifier */
 };
 
 /* A handler that reboots its machine makes systemd stop this process at once. So SIGTERM is blocked from the start of
@@ -79,6 +80,7 @@ static void read_state(struct job *j, const struct rpc_reply *reply)
 	j->poll_id = 0;
 	if (view_decode_message(first, &m, &error) == 0 && view_is_same(m.id, j->message.id))
 		j->is_cancelled |= m.command == COMMAND_STOPPING || m.command == COMMAND_STOPPED;
+	j->must_stop |= j->is_cancelled;
 }
 
 /* Asks whether the sender has stopped the command, which also keeps the connection open. It does not wait for a daemon
@@ -118,7 +120,7 @@ static void on_tick(void *arg)
 		j->stop_at = cli_clock_ms() + STOP_GRACE_MS;
 		out_note(j->c, "stopping; the handler has %d s to finish", STOP_GRACE_MS / 1000);
 	} else if (cli_clock_ms() >= j->stop_at) {
-		mask_sigterm(SIG_UNBLOCK);
+		j->must_stop = true;
 	}
 }
 
@@ -135,68 +137,14 @@ static void export_user_env(void)
 	(void)setenv("SHELL", user->pw_shell, 0);
 }
 
-static void export_message_env(const json_t *m)
+static void keepalive_while_reading(void *arg, uint64_t bytes)
 {
-	static const char *const names[][2] = {{"P2POS_MSG_ID", "id"}, {"P2POS_MSG_FROM", "peer_id"}, {"P2POS_MSG_FROM_NAME", "name"},
-		{"P2POS_MSG_TOPIC", "topic"}, {"P2POS_MSG_TYPE", "type"}, {"P2POS_MSG_CREATED_AT", "created_at"},
-		{"P2POS_MSG_IN_REPLY_TO", "in_reply_to"}, {"P2POS_MSG_SIGNED_BY", "signed_by"},
-		{"P2POS_MSG_EXPIRES_AT", "expires_at"}};
+	struct job *j = arg;
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-		const json_t *v = json_object_get(m, names[i][1]);
-
-		(void)setenv(names[i][0], json_is_string(v) ? json_string_value(v) : "", 1);
-	}
-}
-
-/* ---- the file that a command refers to ---- */
-
-static void keepalive_while_hashing(void *arg, uint64_t bytes)
-{
 	(void)bytes;
-	on_tick(arg);
-}
-
-static bool has_content(struct job *j, const struct view_attachment *file, bool needs_same_kind)
-{
-	int fd = open(j->file_path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-	char root[FILE_HASH_TEXT_SIZE];
-	struct file_source s;
-	bool is_same;
-
-	if (fd < 0)
-		return false;
-	is_same = file_source_init(&s, fd, false) == 0 && s.offer.size == (uint64_t)file->size &&
-		  needs_same_kind == (strcmp(file_kind_name(s.offer.attributes.kind), file->kind) == 0);
-	s.on_progress = keepalive_while_hashing;
-	s.arg = j;
-	is_same = is_same && file_source_hash(&s) == 0 &&
-		  strcmp(file_hash_text(&s.offer.root, root), file->root) == 0;
-	close(fd);
-	return is_same;
-}
-
-/* Finds the file by its content, because names in the inbox are reused and files can be edited. Returns NULL and
- * sets `file_path`, or returns the reason why not. */
-static const char *find_file(struct job *j, const struct view_attachment *file)
-{
-	const bool is_directory = strcmp(file->kind, file_kind_name(FILE_DIRECTORY)) == 0;
-	char name[FILE_STORED_MAX + 1];
-
-	if (strcmp(file->state, "unknown") == 0)
-		return "the file that the command means was not offered to this node";
-	if (strcmp(file->state, "ambiguous") == 0)
-		return "several nodes have sent a file with this name, or the history is too long to rule that out";
-	/* The second round accepts another executable bit: an earlier release may have stored the file. */
-	for (int round = 0; file->inbox && round < (is_directory ? 1 : 2); round++)
-		for (unsigned i = FILE_CANDIDATES_MAX; i > 0; i--) {
-			(void)snprintf(j->file_path, sizeof(j->file_path), "%s/%s", file->inbox,
-				file_candidate_name(file->name, i, name));
-			if (has_content(j, file, round == 0))
-				return NULL;
-		}
-	j->file_path[0] = '\0';
-	return "the file is not in the inbox: its transfer failed, or it was removed or changed";
+	on_tick(j);
+	if (j->must_stop && !j->is_cancelled)
+		mask_sigterm(SIG_UNBLOCK); /* the handler has not started, so the next watcher may make an attempt */
 }
 
 /* ---- attempts ---- */
@@ -303,39 +251,22 @@ static void end_line(struct buf *text)
 }
 
 /* Returns the handler's exit status, or -1 if it could not be started. */
-static int run_attempt(struct job *j, bool may_retry, struct handler_output *output)
+static int run_command(struct job *j, struct msg_input *input, bool may_retry, struct handler_output *output)
 {
-	const struct view_attachment *file = &j->start.file;
-	const bool needs_file = strcmp(j->message.type, OUTCOME_FILE_TYPE) == 0;
 	struct handler_opts o = {.command = cli_value(j->c, "exec"), .umask = j->c->caller_umask, .on_tick = on_tick,
-		.arg = j, .timeout_ms = j->timeout_ms, .must_stop = &j->is_cancelled, .cleans_up_failure = may_retry};
-	const char *problem = needs_file ? "the command does not name a valid file" : NULL;
-	struct buf body = BUF_INIT;
-	char attempt[24];
+		.arg = j, .timeout_ms = j->timeout_ms, .must_stop = &j->must_stop, .cleans_up_failure = may_retry};
+	const char *problem = msg_input_prepare(input, &j->message, &j->start.file, j->attempt);
 	int status;
 
-	j->file_path[0] = '\0';
-	if (file->state)
-		problem = find_file(j, file);
 	if (j->is_cancelled) {
 		(void)buf_put_str(&output->errors, STOPPED_TEXT);
 		return HANDLER_STOPPED;
 	}
-	if (needs_file && problem) {
+	if (problem) {
 		(void)buf_put_str(&output->errors, problem);
 		return OUTCOME_NOT_RUN;
 	}
-	if (needs_file)
-		(void)buf_put_str(&body, strrchr(j->file_path, '/') + 1);
-	else if (msg_body(j->message.json, &body))
-		buf_reset(&body); /* not expected: the daemon sends valid base64 */
-	o.input = buf_bytes(&body);
-	export_message_env(j->message.json);
-	(void)snprintf(attempt, sizeof(attempt), "%u", j->attempt);
-	(void)setenv("P2POS_MSG_ATTEMPT", attempt, 1);
-	(void)setenv("P2POS_MSG_FILE", j->file_path, 1);
-	(void)setenv("P2POS_MSG_FILE_NAME", file->state ? file->name : "", 1);
-	(void)setenv("P2POS_MSG_FILE_ERROR", problem ? problem : "", 1);
+	o.input = buf_bytes(&input->body);
 	if (j->start.is_late)
 		out_note(j->c, "warning: message %s runs after a newer one (see --late)",
 			j->message.id);
@@ -345,12 +276,40 @@ static int run_attempt(struct job *j, bool may_retry, struct handler_output *out
 		(void)buf_printf(&output->errors, "the handler timed out after %s (--exec-timeout)\n",
 			cli_value(j->c, "exec-timeout"));
 	}
-	if (output->was_stopped) {
+	/* The signal that stops the watcher may have reached the handler too. */
+	if (output->was_stopped || (status == HANDLER_STOPPED && is_stopping())) {
+		j->must_stop = true;
 		end_line(&output->errors);
-		(void)buf_put_str(&output->errors, STOPPED_TEXT);
+		(void)buf_put_str(&output->errors, j->is_cancelled ? STOPPED_TEXT : CUT_SHORT_TEXT);
 	}
-	buf_deinit(&body);
 	return status;
+}
+
+/* Returns as run_command() does. A command that has succeeded before is a success, whose result p2posd has lost. */
+static int run_attempt(struct job *j, unsigned attempts_max, struct handler_output *output)
+{
+	struct verifier *v = j->verifier;
+	struct msg_input input = {.verifier = v, .copy = {.on_progress = keepalive_while_reading, .arg = j}};
+	const char *refusal = v ? verifier_begin(v, j->c, j->message.signed_base64, j->attempt, attempts_max) : NULL;
+	int status;
+
+	j->is_refused = refusal != NULL;
+	if (refusal) {
+		out_note(j->c, "message %s was not run: %s", j->message.id, refusal);
+		(void)buf_printf(&output->errors, "not run: %s\n", refusal);
+		return v->has_succeeded ? 0 : OUTCOME_NOT_RUN;
+	}
+	status = run_command(j, &input, j->attempt < attempts_max, output);
+	msg_input_deinit(&input);
+	return status;
+}
+
+static void record_end(const struct job *j, int status)
+{
+	const char *problem = verifier_finish(j->verifier, status == 0);
+
+	if (problem)
+		out_note(j->c, "warning: message %s: %s", j->message.id, problem);
 }
 
 static int store_result(struct job *j, const struct outcome *o)
@@ -402,11 +361,15 @@ static void wait_for_backoff(struct job *j)
 	}
 }
 
+static bool is_reboot(const struct job *j)
+{
+	return view_is_same(j->message.topic, REBOOT_TOPIC);
+}
+
 /* The handler of `node reboot` exits with 0 after a failure, so that no watcher of any release repeats it. */
 static bool is_failed_reboot(const struct job *j, struct buf *output)
 {
-	const bool is_reboot = view_is_same(j->message.topic, REBOOT_TOPIC);
-	json_t *reply = is_reboot ? json_loads(buf_cstr(output), 0, NULL) : NULL;
+	json_t *reply = is_reboot(j) ? json_loads(buf_cstr(output), 0, NULL) : NULL;
 	const bool has_failed = view_read_outcome(reply) == VIEW_FAILED;
 
 	json_decref(reply);
@@ -431,14 +394,16 @@ static int attempt_message(struct job *j, unsigned attempts_max, int *ret_status
 		(void)buf_put_str(&output.errors, "no attempt is left; the last one was interrupted");
 	} else {
 		mask_sigterm(SIG_BLOCK);
-		status = run_attempt(j, j->attempt < attempts_max, &output);
+		status = run_attempt(j, attempts_max, &output);
 	}
-	if (status == 128 + SIGTERM && !output.was_stopped && is_stopping())
-		mask_sigterm(SIG_UNBLOCK); /* the same signal has interrupted the handler, so this is not its result */
-	*ret_will_retry = status > 0 && j->attempt < attempts_max && !j->is_cancelled;
+	if (j->must_stop && !j->is_cancelled && is_reboot(j))
+		mask_sigterm(SIG_UNBLOCK); /* that handler's next attempt returns the server to service */
+	*ret_will_retry = status > 0 && j->attempt < attempts_max && !j->must_stop && !j->is_refused;
 	if (status == 0 && is_failed_reboot(j, &output.out))
 		status = CLI_FAILED;
 	*ret_status = status;
+	if (j->verifier && has_attempt && !j->is_refused && status >= 0 && !*ret_will_retry)
+		record_end(j, status);
 	code = status < 0 ? out_fail(j->c, CLI_SOFTWARE, "raise the limit on open files: ulimit -n 1024",
 		"cannot start the command") : finish_attempt(j, status, *ret_will_retry, &output);
 	buf_deinit(&output.out);
@@ -448,6 +413,16 @@ static int attempt_message(struct job *j, unsigned attempts_max, int *ret_status
 	return code;
 }
 
+static bool accepts_only_admins(const struct cli *c)
+{
+	const char *who;
+
+	for (int n = 0; (who = cli_value_at(c, "from", n)); n++)
+		if (strcmp(who, "admins") != 0)
+			return false;
+	return cli_given(c, "from");
+}
+
 /* With --once, a failed attempt is our exit code, and the next run makes the next attempt. If the command waits for
  * its sender, that is added to `postponed`. */
 static int run_handler(struct cli *c, const json_t *m, unsigned attempts_max, int64_t timeout_ms, json_t *postponed)
@@ -455,11 +430,16 @@ static int run_handler(struct cli *c, const json_t *m, unsigned attempts_max, in
 	struct job j = {.c = c, .polled_at = cli_clock_ms(), .timeout_ms = timeout_ms};
 	const bool once = cli_given(c, "once");
 	struct view_error error;
+	struct verifier verifier;
 	bool will_retry = false;
 	int code, status = 0;
 
 	if (view_decode_message(m, &j.message, &error))
 		return reply_fail(c, "msg.take", &error);
+	if (verifier_init(&verifier, c, cli_value(c, "topic")) && (j.message.signed_by || accepts_only_admins(c)))
+		j.verifier = &verifier;
+	if (j.verifier && j.message.signed_by && !j.message.signed_base64)
+		return out_fail(c, CLI_TEMPFAIL, NULL, "p2posd is too old to pass on a signature; restart it");
 	j.attempt = (unsigned)j.message.tries;
 	do
 		code = attempt_message(&j, attempts_max, &status, &will_retry);
@@ -467,6 +447,7 @@ static int run_handler(struct cli *c, const json_t *m, unsigned attempts_max, in
 	if (view_is_same(j.start.waits_for, "sender"))
 		json_array_append_new(postponed, json_string(j.message.peer_id));
 	json_decref(j.start_reply);
+	verifier_deinit(&verifier);
 	return !code && once && status ? CLI_FAILED : code;
 }
 
@@ -563,6 +544,18 @@ static int mark_read(struct cli *c, const json_t *m)
 	return reply_require(c, "msg.read", json_pack("{s:[s]}", "ids", out_text(m, "id")));
 }
 
+static int prepare_verifier(struct cli *c)
+{
+	const int code = rpc_connect(c);
+	struct verifier v;
+
+	if (!code && verifier_init(&v, c, cli_value(c, "topic"))) {
+		verifier_record_trust(&v, c);
+		private_copy_remove(&(struct private_copy){.state_dir = v.dir});
+	}
+	return code;
+}
+
 int cmd_msg_watch(struct cli *c)
 {
 	static const char *const exec_options[] = {"result-file", "attempts", "exec-timeout", "late"};
@@ -586,6 +579,8 @@ int cmd_msg_watch(struct cli *c)
 		export_user_env();
 		code = msg_recover_result(c);
 	}
+	if (!code && executes && accepts_only_admins(c))
+		code = prepare_verifier(c);
 	if (!code)
 		warn_of_unknown_senders(c);
 	postponed = json_array();

@@ -106,6 +106,33 @@ struct answer *call_select_peers(
 	return refused;
 }
 
+bool selectors_match_sender(const struct control_node *n, const json_t *words, const struct peer_id *sender)
+{
+	struct known known = {0};
+	struct known_choice ch;
+	struct peer_id peer;
+	bool is_match = false;
+
+	for (size_t i = 0; i < json_array_size(words) && !is_match; i++) {
+		const char *word = json_string_value(json_array_get(words, i));
+
+		if (strcmp(word, MESSAGE_FROM_ADMINS) == 0)
+			continue;
+		if (known_parse(word, &peer) == 0) {
+			is_match = peer_id_eq(&peer, sender);
+			continue;
+		}
+		if (!known.node)
+			known_init(&known, n);
+		known_choose(&known, word, &ch);
+		is_match =
+			!ch.is_contested && (ch.may_be_many || ch.count == 1) && has_peer(ch.peers, ch.count, sender);
+		known_choice_deinit(&ch);
+	}
+	known_deinit(&known);
+	return is_match && is_recipient(n, sender);
+}
+
 struct answer *call_receivers(struct call *c, const char *param, struct peer_id **ret, size_t *ret_count)
 {
 	return call_select_peers(c, param, SELECT_RECIPIENTS, ret, ret_count);

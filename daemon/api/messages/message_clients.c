@@ -49,8 +49,7 @@ struct take_call {
 	char topic[MESSAGE_TOPIC_MAX + 1];
 	size_t limit;
 	bool has_filter, admins; /* only senders in `from`; also messages signed by an admin */
-	struct peer_id *from;
-	size_t from_count;
+	json_t *from;            /* selectors; each message is matched anew, because tags change during the wait */
 	struct peer_id *postponed; /* senders; the size of a request limits their number */
 	size_t postponed_count;
 	bool holds;
@@ -204,7 +203,7 @@ static void finish_take(struct take_call *k, struct bytes result)
 	if (k->owner)
 		loop_timer_stop(k->owner->node->loop, &k->timer);
 	list_remove(&k->node);
-	free(k->from);
+	json_decref(k->from);
 	free(k->postponed);
 	free(k);
 }
@@ -213,9 +212,8 @@ static bool accepts_sender(const struct take_call *k, const struct message *m, b
 {
 	const struct control_node *n = k->owner->node;
 
-	for (size_t i = 0; i < k->from_count; i++)
-		if (peer_id_eq(&k->from[i], &m->from))
-			return true;
+	if (selectors_match_sender(n, k->from, &m->from))
+		return true;
 	/* Without a filter, messages with a topic are accepted only from members. */
 	if (!k->has_filter)
 		return !k->topic[0] || core_is_member(n->core, &m->from);
@@ -278,7 +276,7 @@ static void write_message(struct take_call *k, struct msgdb_row row, const struc
 		k->newest = stamp;
 		k->newest_claim = find_claim(k->owner, &m->id);
 	}
-	message_json_write(out, n, &row);
+	message_json_write(out, n, &row, k->defers_start && k->limit == 1); /* several would exceed the reply limit */
 }
 
 /* The query has marked these commands as running, but its client is gone. */
@@ -444,17 +442,21 @@ static struct answer *read_from(struct call *c, struct take_call *k)
 {
 	const json_t *words = call_param(c, "from"), *word;
 	struct answer *refused;
-	size_t i;
+	struct peer_id *peers;
+	size_t i, count;
 
 	k->has_filter = words != NULL;
 	json_array_foreach(words, i, word)
 		k->admins |= strcmp(json_string_value(word), MESSAGE_FROM_ADMINS) == 0;
 	if (!words)
 		return NULL;
-	refused = call_select_peers(c, "from", SELECT_SENDERS, &k->from, &k->from_count);
-	if (refused || k->admins || k->from_count > 0)
-		return refused;
-	return call_receivers(c, "from", &k->from, &k->from_count); /* for its error */
+	refused = call_select_peers(c, "from", SELECT_SENDERS, &peers, &count);
+	if (!refused && !k->admins && count == 0)
+		refused = call_receivers(c, "from", &peers, &count); /* for its error */
+	free(peers);
+	if (!refused)
+		k->from = json_deep_copy(words);
+	return refused;
 }
 
 static struct answer *read_postponed(struct call *c, struct take_call *k)

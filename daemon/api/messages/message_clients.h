@@ -83,7 +83,7 @@ json_t *message_json(const struct control_node *n, const struct msgdb_row *row, 
 /* Returns the state of the file that the listed message `m` offers, or NULL if it is not an offer. */
 json_t *transfer_json(const struct control_node *n, const struct msgdb_row *row, const struct message *m);
 /* Writes the whole MESSAGE as text for ticket_ok_text(), including the names of peer_names.h. */
-void message_json_write(struct buf *out, const struct control_node *n, const struct msgdb_row *row);
+void message_json_write(struct buf *out, const struct control_node *n, const struct msgdb_row *row, bool with_signed);
 
 /* Gets the signer of the message, if it has a valid signature from a current admin. */
 bool find_admin_signer(const struct control_node *n, const struct message *m, struct peer_id *ret);
@@ -104,6 +104,9 @@ enum peer_selection {
 /* call_receivers() is this with SELECT_RECIPIENTS. */
 struct answer *call_select_peers(
 	struct call *c, const char *param, enum peer_selection which, struct peer_id **ret, size_t *ret_count);
+
+/* Returns true if SELECT_SENDERS would select `sender` now. An ambiguous word matches no node. `words` may be NULL. */
+bool selectors_match_sender(const struct control_node *n, const json_t *words, const struct peer_id *sender);
 
 /* Returns true if `peer` is connected and has listed its protocols without the one for messages. */
 bool has_messaging_off(const struct control_node *n, const struct peer_id *peer);

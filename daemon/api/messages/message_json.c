@@ -215,7 +215,7 @@ json_t *message_json(const struct control_node *n, const struct msgdb_row *row, 
 	return o;
 }
 
-void message_json_write(struct buf *out, const struct control_node *n, const struct msgdb_row *row)
+void message_json_write(struct buf *out, const struct control_node *n, const struct msgdb_row *row, bool with_signed)
 {
 	struct peer_id signer;
 	struct message m;
@@ -228,6 +228,8 @@ void message_json_write(struct buf *out, const struct control_node *n, const str
 	}
 	is_signed = find_admin_signer(n, &m, &signer);
 	put_whole(out, &m, row, is_signed ? &signer : NULL);
+	if (is_signed && with_signed)
+		put_base64(out, "signed_base64", row->raw);
 	put_name(out, ",\"name\":", peer_names_get(n, row->is_out ? &m.to : &m.from));
 	name = peer_names_find(n, m.body);
 	put_name(out, ",\"body_name\":", name && is_text(m.body) ? name : NULL);

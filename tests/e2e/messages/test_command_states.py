@@ -158,12 +158,14 @@ class States(Base):
         result = self.command("reboot", b.peer_id, "x")[0]
         self.assertEqual((result["answer"], result["attempts"], watcher.wait()), ("rebooting\n", 1, -signal.SIGTERM))
 
-    def test_a_handler_that_sigterm_stops_is_interrupted_and_has_not_failed(self) -> None:
-        _, b = self.cluster
+    def test_a_command_that_the_stop_of_its_watcher_cuts_short_fails_and_is_not_repeated(self) -> None:
+        a, b = self.cluster
         for topic, handler in (("along", "kill $PPID $$"), ("outlasts", "kill $PPID; exec sleep 1000")):
             sent = self.send(topic)
-            self.assertEqual(self.watch(b, topic, handler, "--attempts", "1").wait(), -signal.SIGTERM)
-            self.wait_state(sent, "interrupted", 1)
+            self.assertEqual(self.watch(b, topic, handler).wait(), -signal.SIGTERM)
+            self.wait_state(sent, "failed", 1)
+            wait_until("the sender learns why", lambda sent=sent: "so it is not repeated" in a.ctl("msg", "show", sent).out)
+            self.assertEqual([m["reason"] for m in self.dead(b, topic)], ["handler_failed"])
 
     def test_the_sender_sees_that_a_failed_command_was_retried(self) -> None:
         _, b = self.cluster

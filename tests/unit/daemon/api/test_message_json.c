@@ -101,7 +101,7 @@ static void assert_equals_tree(const struct message *m)
 	json_decref(shape);
 	peer_names_add(&node, tree);
 	assert_ok(jsontext_put(&wanted, tree));
-	message_json_write(&text, &node, &row);
+	message_json_write(&text, &node, &row, false);
 	assert_string_equal(buf_cstr(&text), buf_cstr(&wanted));
 	json_decref(tree);
 	buf_deinit(&raw);
