@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -14,6 +15,7 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
+#include "cli/supervisor/process/cgroup.h"
 #include "cli/supervisor/process/child.h"
 #include "cli/supervisor/process/descriptors.h"
 #include "cli/supervisor/process/tree.h"
@@ -101,16 +103,29 @@ static void wait_for_children(int64_t ms, int signum)
 	}
 }
 
+/* systemd kills everything in a unit that stops. That must end a running command, but not what a finished one has
+ * started. Any other unit keeps its processes, because its owner may rely on that, as a supervisor does for fencing. */
+static void leave_handler_unit(void)
+{
+	if (cgroup_is_handler_unit() && !cgroup_move_to_scope())
+		(void)fputs("warning: the command's background processes will end when this unit stops\n", stderr);
+}
+
 /* Once the reaper has exited, a stop can no longer find the command's orphans. */
 static _Noreturn void exit_reaper(const struct handler_opts *o, int code, int64_t began)
 {
-	const bool has_failed = code != 0 || (o->timeout_ms && cli_clock_ms() - began >= o->timeout_ms);
+	const bool has_timed_out = o->timeout_ms && cli_clock_ms() - began >= o->timeout_ms;
+	const bool has_failed = code != 0 || has_timed_out;
+	const bool is_signal = code > 128 && code < 128 + NSIG; /* which may be the stop of the unit */
+	const bool has_finished = !is_signal && !has_timed_out;
 
 	if (has_failed && o->cleans_up_failure && reap_children()) {
 		wait_for_children(LINGER_MS, 0);
 		(void)signal_descendants(NULL, SIGTERM);
 		wait_for_children(HANDLER_GRACE_MS, 0);
 		wait_for_children(HANDLER_GRACE_MS, SIGKILL);
+	} else if (has_finished && reap_children()) {
+		leave_handler_unit();
 	}
 	_exit(code);
 }
@@ -347,8 +362,10 @@ static void forward_later_output(struct pollfd p[WATCHED])
 			(void)waitpid(pid, NULL, 0);
 		return;
 	}
-	if (fork() != 0)
+	if (fork() != 0) {
+		leave_handler_unit();
 		_exit(0);
+	}
 	(void)sigemptyset(&none);
 	(void)sigprocmask(SIG_SETMASK, &none, NULL); /* the caller may have blocked SIGTERM */
 	for (int i = OUTPUT; i <= ERRORS; i++) {

@@ -31,8 +31,9 @@ struct handler_output {
 };
 
 /* Runs the command with default signal handling, and returns when it has exited. It gets SIGTERM if the caller dies.
- * Processes that it leaves behind keep running, and their later output goes to our standard error. Returns the exit
- * status as a shell counts it (128 + N for signal N), or -1 if it could not be started.
+ * Processes that it leaves behind keep running, and their later output goes to our standard error. With `must_stop`,
+ * they also outlive the included handler units. Returns the exit status as a shell counts it (128 + N for signal N),
+ * or -1 if it could not be started.
  *
  * With a time limit, the command gets its own process group. If it still runs at the limit, the group gets SIGTERM,
  * and SIGKILL after HANDLER_GRACE_MS. The result is then HANDLER_TIMED_OUT, whatever the command exits with.

@@ -16,10 +16,12 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include "cli/supervisor/process/child.h"
 #include "cli/supervisor/process/tree.h"
 #include "proto/base/mem.h"
 
 #define PREFIX       "p2pos-lease-"
+#define SCOPE_MS     10000 /* for systemd to create a scope */
 #define ADOPT_PASSES 8 /* a tree that still forks outside the cgroup after so many is not adopted */
 
 static bool join_path(char ret[PATH_MAX], const char *dir, const char *name)
@@ -71,7 +73,7 @@ static bool find_own_cgroup(char ret[PATH_MAX])
 	return false;
 }
 
-bool cgroup_is_service_unit(void)
+static bool has_in_own_path(const char *text)
 {
 	FILE *f = fopen("/proc/self/cgroup", "re");
 	char line[PATH_MAX];
@@ -80,9 +82,19 @@ bool cgroup_is_service_unit(void)
 	if (!f)
 		return false;
 	while (!found && fgets(line, sizeof(line), f))
-		found = strstr(line, "/p2pos-service@") != NULL;
+		found = strstr(line, text) != NULL;
 	(void)fclose(f);
 	return found;
+}
+
+bool cgroup_is_service_unit(void)
+{
+	return has_in_own_path("/p2pos-service@");
+}
+
+bool cgroup_is_handler_unit(void)
+{
+	return has_in_own_path("/p2pos-handler@") || has_in_own_path("/p2pos-shell.service");
 }
 
 static int remove_directory(const char *path, const struct stat *st, int type, struct FTW *where)
@@ -188,13 +200,12 @@ static bool has_name(const char *path, const char *name)
 }
 
 /* A new process starts in the cgroup of its parent. So the tree is complete after a pass that had nothing to move. */
-bool cgroup_adopt(const char *name, pid_t pid)
+static bool add_tree(char *path, pid_t pid)
 {
-	char path[PATH_MAX];
 	struct cgroup own = {path, -1, -1};
 	bool is_complete = false;
 
-	if (!find_own_cgroup(path) || !has_name(path, name) || cgroup_add(&own, pid))
+	if (cgroup_add(&own, pid))
 		return false;
 	for (int pass = 0; pass < ADOPT_PASSES && !is_complete; pass++) {
 		struct tree t = tree_scan_below(pid);
@@ -206,6 +217,29 @@ bool cgroup_adopt(const char *name, pid_t pid)
 		tree_deinit(&t);
 	}
 	return is_complete;
+}
+
+bool cgroup_adopt(const char *name, pid_t pid)
+{
+	char path[PATH_MAX];
+
+	return find_own_cgroup(path) && has_name(path, name) && add_tree(path, pid);
+}
+
+/* systemd-run can only put a new process into a scope. That process moves us in, and the scope lasts until it is empty.
+ */
+bool cgroup_move_to_scope(void)
+{
+	static const char script[] = "own=$(sed -n 's/^0:://p' /proc/self/cgroup); "
+				     "for top in /sys/fs/cgroup/unified /sys/fs/cgroup; do "
+				     "[ ! -f \"$top$own/cgroup.procs\" ] || exec echo $0 >\"$top$own/cgroup.procs\"; "
+				     "done; exit 1";
+	char path[PATH_MAX], pid[16];
+	const char *const argv[] = {"systemd-run", "--scope", "--quiet", "--collect", "--property=Delegate=yes",
+		"--description=Processes started by a P2POS command", "/bin/sh", "-c", script, pid, NULL};
+
+	(void)snprintf(pid, sizeof(pid), "%d", (int)getpid());
+	return child_run((char *const *)argv, SCOPE_MS).code == 0 && find_own_cgroup(path) && add_tree(path, getpid());
 }
 
 void cgroup_kill(const struct cgroup *g)

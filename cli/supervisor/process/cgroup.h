@@ -20,6 +20,12 @@ struct cgroup {
 
 /* Does this process belong to an instance of p2pos-service@? This also works with cgroup v1. */
 bool cgroup_is_service_unit(void);
+/* The same for p2pos-handler@ and p2pos-shell. */
+bool cgroup_is_handler_unit(void);
+
+/* Moves this process and its descendants from their unit to a new systemd scope, so that they outlive the unit. It
+ * needs root. Returns false if any of them may have stayed. */
+bool cgroup_move_to_scope(void);
 
 /* Creates the cgroup "p2pos-lease-PID-NAME", and removes empty ones that killed supervisors left beside it.
  * Returns CGROUP_NONE if the kernel, the mounts or the permissions do not allow it. */
