@@ -20,6 +20,7 @@ refuse() {
 script=$(mktemp)
 trap 'rm -f "$script"' EXIT
 cat >"$script"
+[ -s "$script" ] || refuse "the script is empty"
 # The shell would take these bytes as part of a word, and go on as root after `cd` or an assignment has gone wrong.
 case $(head -c 4 "$script" | od -An -tx1) in
   ' ef bb bf'*) refuse "the script starts with a byte-order mark; save it without one" ;;

@@ -334,7 +334,7 @@ class Shell(unittest.TestCase):
             answer = run([ROOT / "packaging/shell-handler.sh"], stdin="echo ran", env=valid | change, check=False)
             self.assertEqual((answer.code, answer.out), expected, change)
         for script, expected in (("cd /srv\r\necho ran\r\n", (126, "")), ("\ufeffcd /srv\necho ran\n", (126, "")),
-                                 ("echo ran\n: '\r\n'\n", (0, "ran\n")), ("", (0, ""))):
+                                 ("echo ran\n: '\r\n'\n", (0, "ran\n")), ("", (126, ""))):
             answer = run([ROOT / "packaging/shell-handler.sh"], stdin=script, env=valid, check=False)
             self.assertEqual((answer.code, answer.out), expected, script)
 
