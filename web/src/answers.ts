@@ -16,6 +16,7 @@ export type Node = Pick<NodeReport, 'peer_id' | 'error' | 'uptime_s' | 'snapshot
 /** A message or file event from the control socket. After `subscribed`, earlier events may have been missed. */
 export interface MessagingEvent {
 	type: 'subscribed' | 'msg.received' | 'msg.delivered' | 'msg.read' | 'msg.dead' | 'file.progress' | 'file.done';
+	time?: string;
 	id?: string;
 	peer_id?: Id;
 	topic?: string | null;

@@ -69,7 +69,7 @@ function Page({ route, status }: { route: string[]; status: Status }): JSX.Eleme
 		case 'invite-contact': return <InviteContactPage status={status} />;
 		case 'accept-contact': return <AcceptContactPage status={status} />;
 		case 'group': return <GroupPage key={id} status={status} id={id} />;
-		case 'talk': return <ConversationPage key={route.join()} status={status} id={id} at={Number(route[2] ?? 0) || 0} />;
+		case 'talk': return <ConversationPage key={route.join()} status={status} id={id} at={Number(route[2] ?? 0) || 0} opensAtEnd={route[2] === 'end'} />;
 		case 'history': return <HistoryPage status={status} />;
 		case 'admins': return <AdminsPage status={status} />;
 		case 'revoke': return <RevokePage key={id} id={id} status={status} />;
@@ -88,14 +88,14 @@ function Page({ route, status }: { route: string[]; status: Status }): JSX.Eleme
 
 /** Sets the title of the tab, with the number of unread messages. */
 function Title({ text }: { text: string }): null {
-	const count = useMessaging()?.talks.reduce((sum, t) => sum + t.unread, 0), title = count ? `(${count}) ${text}` : text;
+	const messaging = useMessaging(), count = messaging?.talks.reduce((sum, t) => sum + messaging.countNew(t), 0), title = count ? `(${count}) ${text}` : text;
 	useEffect(() => { document.title = title; }, [title]);
 	return null;
 }
 
 /** The number of unread messages and waiting files, shown on every page. */
 function Unread(): JSX.Element | null {
-	const messaging = useMessaging(), count = messaging?.talks.reduce((sum, t) => sum + t.unread, messaging.asking.size);
+	const messaging = useMessaging(), count = messaging?.talks.reduce((sum, t) => sum + messaging.countNew(t), messaging.asking.size);
 	return count ? <b class="count">{count}</b> : null;
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The conversation model: pure functions that turn the node's messages and files into displayed lines. */
-import type { Id, Message, MessagePage, MessagingEvent } from './answers';
+import type { Message, MessagePage, MessagingEvent } from './answers';
 
 export const FILE_TOPIC = 'p2pos.file';
 export const PIECE_BYTES = 256 * 1024;
@@ -51,6 +51,9 @@ export function splitLinks(text: string, isCut: boolean): string[] {
 	return [...parts, text.slice(end)];
 }
 
+/** Like plain(), but keeps the directional marks, which text in Arabic or Hebrew needs and which cannot reverse letters. */
+export const prose = (text: string): string => text.split(/([\u061c\u200e\u200f])/).map((part, i) => (i % 2 ? part : plain(part))).join('');
+
 export const isTooLong = (text: string): boolean => bytesOf(JSON.stringify(text)) > TEXT_BYTES_MAX;
 /** Whether the preview contains the whole message. */
 export const isWhole = (m: Message): boolean => m.preview !== null && bytesOf(m.preview) >= m.size;
@@ -73,8 +76,7 @@ export interface Offer {
 
 /** Returns the file that a message offers, if any. */
 export function offerOf(m: Message): Offer | null {
-	const found = m.topic === FILE_TOPIC && !m.in_reply_to ? /^([0-9a-f]{64}) (\d{1,16}) (.+)$/s.exec(m.preview ?? '') : null;
-	return found?.[1] && found[3] ? { root: found[1], size: Number(found[2]), name: plain(found[3]).replaceAll('\n', '<0A>') } : null;
+	return m.file ? { root: m.file.root ?? '', size: m.file.size, name: plain(m.file.name).replaceAll('\n', '<0A>') } : null;
 }
 
 /** The loaded part of a conversation, oldest first. */
@@ -110,8 +112,6 @@ export interface Line {
 	/** For a message sent to a group, one copy per recipient. */
 	copies: Message[];
 	offer: Offer | null;
-	/** Why the recipient refused the file. */
-	refusal: string | null;
 	/** Whether the day, or the sender, differs from that of the previous line. */
 	day: boolean;
 	turn: boolean;
@@ -119,13 +119,11 @@ export interface Line {
 
 const dayOf = (time: string): string => new Date(time).toDateString();
 
-/** Builds the displayed lines. A refusal is attached to its file offer if that offer is loaded. */
+/** Builds the displayed lines. The reply that ends an offer is not one: the node reports it as the state of the file. */
 export function linesOf(letters: Message[]): Line[] {
-	const offered = new Set(letters.filter(offerOf).map((m) => m.id));
-	const refusals = new Map(letters.filter((m) => m.topic === FILE_TOPIC && m.in_reply_to).map((m) => [m.in_reply_to, plain(m.preview ?? '')]));
 	const copies = new Map<string, Message[]>();
 	for (const m of letters) {
-		if (m.topic === FILE_TOPIC && m.in_reply_to && offered.has(m.in_reply_to)) continue;
+		if (m.topic === FILE_TOPIC && m.in_reply_to) continue;
 		const key = m.direction === 'in' ? String(m.number) : m.group ? m.id.slice(0, -2) : m.id; // the IDs of a group message differ in the last byte
 		copies.set(key, [...(copies.get(key) ?? []), m]);
 	}
@@ -136,28 +134,31 @@ export function linesOf(letters: Message[]): Line[] {
 		const day = !above || dayOf(above.created_at) !== dayOf(letter.created_at);
 		const turn = day || above?.direction !== letter.direction || (letter.direction === 'in' && above.peer_id !== letter.peer_id);
 		above = letter;
-		return { letter, copies: of, offer: offerOf(letter), refusal: refusals.get(letter.id) ?? null, day, turn };
+		return { letter, copies: of, offer: offerOf(letter), day, turn };
 	});
 }
 
-/** The displayed state of a message or file. `held`: a mailbox node stores it for the recipient. `late`: the offer
- * expired before the file was fetched. */
-export type DeliveryState = 'waits' | 'held' | 'goes' | 'delivered' | 'read' | 'dead' | 'fetched' | 'there' | 'comes' | 'asks' | 'here' | 'refused' | 'late' | 'new' | 'seen';
+/** The displayed state of a message or file. `held`: a mailbox node stores it for the recipient. */
+export type DeliveryState = 'waits' | 'held' | 'goes' | 'delivered' | 'read' | 'dead' | 'offered' | 'fetched' | 'there' | 'comes' | 'stalled' | 'asks' | 'here' | 'ended' | 'new' | 'seen';
 
-export function deliveryStateOf({ letter: m, offer, refusal }: Pick<Line, 'letter' | 'offer' | 'refusal'>, isReached: boolean, now: number): DeliveryState {
+const RECEIVED_FILES = { offered: 'asks', waits: 'comes', moves: 'comes', there: 'here', ended: 'ended' } as const;
+const SENT_FILES = { offered: 'offered', waits: null, moves: 'fetched', there: 'there', ended: 'ended' } as const;
+
+/** Chooses the label for the state that the node reports. */
+export function deliveryStateOf(m: Message, isReached: boolean): DeliveryState {
 	if (m.state === 'dead') return 'dead';
-	if (refusal !== null) return 'refused';
-	if (m.direction === 'in') return offer ? (m.state === 'read' ? 'here' : 'comes') : m.state === 'read' ? 'seen' : 'new';
-	if (m.state === 'read') return offer ? 'there' : 'read';
-	if (m.state === 'delivered') return !offer ? 'delivered' : Date.parse(m.expires_at) < now ? 'late' : 'fetched';
-	return m.state === 'held' ? 'held' : isReached ? 'goes' : 'waits';
+	if (m.file?.stalled) return 'stalled';
+	const ofFile = m.file && (m.direction === 'in' ? RECEIVED_FILES : SENT_FILES)[m.file.state];
+	if (ofFile) return ofFile;
+	if (m.direction === 'in') return m.state === 'read' ? 'seen' : 'new';
+	return m.state !== 'pending' ? m.state : isReached ? 'goes' : 'waits';
 }
 
-const DELIVERY_STATES: DeliveryState[] = ['read', 'there', 'delivered', 'fetched', 'goes', 'held', 'waits', 'late', 'refused', 'dead'];
+const DELIVERY_STATES: DeliveryState[] = ['read', 'there', 'delivered', 'fetched', 'offered', 'goes', 'held', 'waits', 'stalled', 'ended', 'dead'];
 
 /** Groups the copies of a group message by state, best first. */
-export function deliveryStatesOf(line: Line, isReached: (id: Id) => boolean, now: number): [DeliveryState, Message[]][] {
-	const all = line.copies.map((letter) => [deliveryStateOf({ ...line, letter }, isReached(letter.peer_id), now), letter] as const);
+export function deliveryStatesOf(line: Line, stateOf: (m: Message) => DeliveryState): [DeliveryState, Message[]][] {
+	const all = line.copies.map((letter) => [stateOf(letter), letter] as const);
 	return DELIVERY_STATES.map((fate): [DeliveryState, Message[]] => [fate, all.filter(([of]) => of === fate).map(([, m]) => m)]).filter(([, of]) => of.length);
 }
 

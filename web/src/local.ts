@@ -16,7 +16,7 @@ export const isLocal = isReadOnly || timings.includes('p2posctl');
 async function post(path: string, body: string | Blob, key: string, timeoutMs?: number): Promise<Response> {
 	const headers = { Authorization: `Bearer ${key}` }, signal = timeoutMs ? AbortSignal.timeout(timeoutMs) : null;
 	const answer = await fetch(path, { method: 'POST', headers, body, signal }).catch(() => {
-		throw new Refused(signal?.aborted ? 'timeout' : 'gone', 'p2posctl web');
+		throw new Refused(signal?.aborted ? 'timeout' : 'gone', 'p2posctl web does not respond');
 	});
 	if (!answer.ok) throw new Refused(answer.status === 403 ? 'closed' : 'refused', await answer.text());
 	return answer;
@@ -24,7 +24,7 @@ async function post(path: string, body: string | Blob, key: string, timeoutMs?: 
 
 interface Reply<T> {
 	result?: T;
-	error?: { message: string; data?: { reason?: string } };
+	error?: { message: string; data?: { reason?: string; failed?: { reason: string }[] } };
 }
 
 /** Authenticates with the one-time secret after '#', or with the key that it was exchanged for. The key is stored in
@@ -39,7 +39,8 @@ export async function openLocal(): Promise<Backend> {
 	if (!key) throw new Refused('closed', 'This one-time link has already been used.');
 	const bring = async <T,>(path: string, body: string | Blob, timeoutMs?: number): Promise<T> => {
 		const reply = (await (await post(path, body, key, timeoutMs)).json()) as Reply<T>;
-		if (!reply.result) throw new Refused(reply.error?.data?.reason ?? 'unknown', reply.error?.message ?? '');
+		const data = reply.error?.data; // queue_full also stands for a full history, which only `failed` tells
+		if (!reply.result) throw new Refused((data?.reason === 'queue_full' ? data.failed?.[0]?.reason : null) ?? data?.reason ?? 'unknown', reply.error?.message ?? '');
 		return reply.result;
 	};
 	const wire: Wire = {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tracks the node's message and file events while the page is open, and uploads files to the node. */
-import { useContext, useLayoutEffect, useState } from 'preact/hooks';
-import type { Answers, Contact, Group, Id, MessagingEvent, Conversation } from './answers';
-import { BackendContext } from './polling';
+import { useContext, useEffect, useLayoutEffect, useState } from 'preact/hooks';
+import type { Answers, Contact, Group, Id, Message, MessagingEvent, Conversation } from './answers';
+import { BackendContext, usePolling } from './polling';
 import { type Backend, Refused } from './backend';
 import { learn } from './names';
 import { FILE_TOPIC, PIECE_BYTES } from './conversation';
@@ -12,6 +12,7 @@ const COST_SHARE = 10; // pause for this many times the response time, to limit 
 const PIECES_MAX = 3; // concurrent pieces of an upload; a browser opens six connections per host
 const RETRY_MS = 2000; // the retry delay after a failed request
 const POLL_MS = 15_000; // the refresh interval without events
+const GROUPS_MS = 2000; // the polling interval for groups
 const RECENT_MS = 2000; // a transfer counts as active for this long after its last progress event
 
 /** The requests that only `p2posctl web` provides. */
@@ -41,8 +42,8 @@ export const selectorFor = (id: Id): string => (isGroup(id) ? `%${id}` : id);
 /** Returns the other side of a conversation: a server or a group. */
 export const sideOf = (t: Pick<Conversation, 'group' | 'peer_id'>): Id => t.group ?? t.peer_id;
 
-/** Messages with a topic are for programs, except for file offers. Events about sent messages have no topic. */
-const isForPeople = (e: MessagingEvent): boolean => e.type !== 'file.progress' && (!e.topic || e.topic === FILE_TOPIC);
+/** Messages with a topic are for programs, except for file offers and reports of a stalled file. Events about sent messages have no topic. */
+const isForPeople = (e: MessagingEvent): boolean => e.type !== 'file.progress' && (!e.topic || e.topic === FILE_TOPIC || e.topic === 'p2pos.outcome');
 
 type Watcher = (news: MessagingEvent | null) => void;
 
@@ -52,6 +53,12 @@ export class Messaging {
 	contacts: Contact[] = [];
 	/** The file offers that wait to be accepted on this node, by message ID. */
 	asking = new Map<string, Answers['file.list']['messages'][number]>();
+	/** The newest files, by number. They also update the earlier pages of a conversation, which are loaded only once. */
+	files = new Map<number, Message>();
+	/** The text in the message field of each conversation. */
+	readonly drafts = new Map<Id, string>();
+	/** The texts that the node has not stored yet, oldest first. */
+	readonly outbox = new Map<Id, string[]>();
 	/** The error of the last refresh, if it failed. */
 	refused: Refused | null = null;
 	/** The first refresh has finished. */
@@ -59,8 +66,10 @@ export class Messaging {
 	/** Incremented on each refresh, which makes the pages request their messages again. */
 	turn = 0;
 	uploads: Upload[] = [];
-	readonly #progress = new Map<string, { bytes: number; at: number }>();
+	readonly #progress = new Map<string, { bytes: number; at: number; nodeTime: number }>();
 	readonly #watchers = new Set<Watcher>();
+	readonly #arrived = new Set<string>(); // the IDs of the files that were received, and not viewed yet
+	#shownTurn = 0;
 	#timer = 0;
 	#rest = REST_MS;
 	#isDirty = false; // something has changed since the last refresh began
@@ -68,6 +77,46 @@ export class Messaging {
 
 	constructor(readonly wire: Wire) {
 		void this.#listen();
+		window.addEventListener('beforeunload', (e) => {
+			if (this.uploads.some((u) => !u.fault) || this.outbox.size || [...this.drafts.values()].some((text) => text.trim())) e.preventDefault();
+		});
+	}
+
+	/** The unread messages of a conversation, and its files that have arrived while the page was open. */
+	countNew(talk: Conversation): number {
+		return talk.unread + this.listArrived(sideOf(talk)).length;
+	}
+
+	listArrived(side: Id): string[] {
+		return this.#arrived.size ? [...this.files.values()].filter((m) => m.direction === 'in' && this.#arrived.has(m.id) && sideOf(m) === side).map((m) => m.id) : [];
+	}
+
+	markViewed(files: string[]): void {
+		for (const id of files) this.#arrived.delete(id);
+		this.#notify(null);
+	}
+
+	/** Sends the draft after the earlier texts to `to`. If one fails, it returns to the draft with those behind it.
+	 * `onResult` gets the outcome of each. */
+	async sendDraft(to: Id, onResult: (leftOut: Upload['leftOut'], fault?: unknown) => void): Promise<void> {
+		const queue = this.outbox.get(to) ?? [];
+		this.outbox.set(to, queue);
+		queue.push(this.drafts.get(to) ?? '');
+		this.drafts.delete(to);
+		this.#notify(null);
+		if (queue.length > 1) return;
+		try {
+			for (let body; (body = queue[0]) !== undefined; queue.shift()) {
+				const { failed } = await this.wire.ask('msg.send', { to: [selectorFor(to)], body, receipt: true });
+				onResult(failed);
+				this.refresh();
+			}
+		} catch (e) {
+			this.drafts.set(to, [...queue, this.drafts.get(to)].filter(Boolean).join('\n'));
+			onResult([], e);
+		}
+		this.outbox.delete(to);
+		this.#notify(null);
 	}
 
 	/** Calls `watcher` with each event, and with null when any other state changes. Returns a function that
@@ -121,7 +170,7 @@ export class Messaging {
 	}
 
 	async #reload(): Promise<void> {
-		this.turn++;
+		const turn = ++this.turn;
 		this.#notify(null);
 		try {
 			const talks: Conversation[] = [];
@@ -130,13 +179,20 @@ export class Messaging {
 				talks.push(...page.talks);
 				before = page.next;
 			}
-			this.groups = (await this.wire.ask('group.list')).groups;
-			this.contacts = (await this.wire.ask('contact.list')).contacts;
-			this.asking = new Map((await this.wire.ask('file.list')).messages.filter((m) => m.direction === 'in' && m.file.state === 'offered').map((m) => [m.id, m]));
+			const { groups } = await this.wire.ask('group.list'), { contacts } = await this.wire.ask('contact.list');
+			const { messages: files } = await this.wire.ask('file.list');
+			if (turn < this.#shownTurn) return; // a later refresh has overtaken this one
+			this.#shownTurn = turn;
+			this.groups = groups;
+			this.contacts = contacts;
+			this.files = new Map(files.map((m) => [m.number, m]));
+			this.#dropFinishedProgress(files);
+			this.asking = new Map(files.filter((m) => m.direction === 'in' && m.file.state === 'offered').map((m) => [m.id, m]));
 			this.talks = talks;
 			this.refused = null;
 			learn(talks.map((t) => ({ peer_id: sideOf(t), name: t.former_name ? `%${t.former_name}` : null })));
-			learn(talks.filter((t) => !t.group));
+			learn(talks.map((t) => t.last));
+			learn(groups.flatMap((g) => g.members.map((peer_id, i) => ({ peer_id, name: g.members_names?.[i] ?? null }))));
 			learn(this.contacts);
 			learn(this.groups.map((g) => ({ peer_id: g.id, name: `%${g.name}` })));
 		} catch (e) {
@@ -144,6 +200,14 @@ export class Messaging {
 		}
 		this.isKnown = true;
 		this.#notify(null);
+	}
+
+	/** Progress events name a file by its hash, so those of a finished offer would count for the next offer of that file. */
+	#dropFinishedProgress(files: Answers['file.list']['messages']): void {
+		for (const m of files.filter((x) => x.file.state === 'there' || x.file.state === 'ended')) {
+			const key = `${m.direction} ${m.peer_id} ${m.file.root ?? ''}`;
+			if ((this.#progress.get(key)?.nodeTime ?? Infinity) <= Date.parse(m.changed_at) + RECENT_MS) this.#progress.delete(key);
+		}
 	}
 
 	async #listen(): Promise<never> {
@@ -164,7 +228,8 @@ export class Messaging {
 	}
 
 	#onEvent(e: MessagingEvent): void {
-		if (e.type === 'file.progress') this.#progress.set(`${e.direction ?? ''} ${e.peer_id ?? ''} ${e.root ?? ''}`, { bytes: e.bytes ?? 0, at: Date.now() });
+		if (e.type === 'file.progress') this.#progress.set(`${e.direction ?? ''} ${e.peer_id ?? ''} ${e.root ?? ''}`, { bytes: e.bytes ?? 0, at: Date.now(), nodeTime: Date.parse(e.time ?? '') });
+		if (e.type === 'file.done' && e.id && !e.reason) this.#arrived.add(e.id);
 		this.#notify(e);
 	}
 
@@ -213,4 +278,10 @@ export function useMessaging(): Messaging | null {
 	const [, redraw] = useState(0);
 	useLayoutEffect(() => messaging?.watch(() => { redraw((n) => n + 1); }), [messaging]);
 	return messaging;
+}
+
+/** Refreshes when a page opens, and when a group changes, which produces no event. */
+export function useGroupChanges(messaging: Messaging | null): void {
+	const groups = usePolling('group.list', GROUPS_MS).data?.groups.map((g) => `${g.id} ${g.number}`).join();
+	useEffect(() => { messaging?.scheduleRefresh(); }, [messaging, groups]);
 }

@@ -61,6 +61,8 @@ export interface AdminProof {
 	peer_id: Id;
 	valid_to: Time;
 	days_left: number;
+	/** its admin can sign no further change */
+	revoked?: boolean;
 	name?: string;
 }
 
@@ -194,7 +196,7 @@ export interface Problem {
 }
 
 /** The first of the problems that applies. Later releases may add codes. */
-export type VerdictCode = 'unconfigured' | 'no_quorum' | 'leases_unavailable' | 'no_holder' | 'service_failing' | 'commits_blocked' | 'no_candidate' | 'service_down' | 'service_stuck' | 'lease_vacant' | 'holder_unknown' | 'holder_unreachable' | 'without_quorum' | 'service_starting' | 'tiebreaker_silent' | 'service_unfenced' | 'no_standby' | 'service_stopped' | 'service_paused' | 'definitions_differ' | 'copy_problem' | 'hook_failed' | 'job_failed' | 'network_down' | 'lease_lost_repeatedly' | 'lease_network_slow' | 'no_tolerance' | 'hook_pending' | 'identity_conflict' | 'disk_full' | 'storage_failed' | 'no_descriptors' | 'membership_outdated' | 'member_outdated' | 'equivocation' | 'change_lost' | 'member_invalid' | 'insecure_accept_any_issuer' | 'system_key_missing' | 'system_key_old' | 'admin_proof_expired' | 'admin_proof_ends' | 'certificate' | 'clock_skew' | 'message_queue_full' | 'candidate_broken' | 'voter_unusable' | 'approver_needs_key' | 'approver_needs_proof' | 'approver_needs_signature' | 'approver_down' | 'member_behind' | 'voters_stalled' | 'leave_stalled' | 'command_stalled' | 'command_expired' | 'file_stalled' | 'certificate_stalled' | 'issuer_revoked' | 'invitation_closed' | 'invitation_expiring' | 'notify_hook_failing' | 'service_unreachable' | 'last_choice' | 'precondition_unmet' | 'disk_unusable' | 'database_replaced' | 'restart_would_fail' | 'not_enabled' | 'member_cannot_restart' | 'restored_alone' | 'listen_differs' | 'cluster_differs' | 'service_degraded' | 'unknown_alert' | 'service_unconfirmed' | 'tolerance_unknown' | 'message_history_full' | 'ok';
+export type VerdictCode = 'unconfigured' | 'no_quorum' | 'leases_unavailable' | 'no_holder' | 'service_failing' | 'commits_blocked' | 'no_candidate' | 'service_down' | 'service_stuck' | 'lease_vacant' | 'holder_unknown' | 'holder_unreachable' | 'without_quorum' | 'service_starting' | 'tiebreaker_silent' | 'service_unfenced' | 'no_standby' | 'service_stopped' | 'service_paused' | 'definitions_differ' | 'copy_problem' | 'hook_failed' | 'job_failed' | 'network_down' | 'lease_lost_repeatedly' | 'lease_network_slow' | 'no_tolerance' | 'hook_pending' | 'identity_conflict' | 'disk_full' | 'storage_failed' | 'no_descriptors' | 'membership_outdated' | 'member_outdated' | 'equivocation' | 'change_lost' | 'member_invalid' | 'insecure_accept_any_issuer' | 'system_key_missing' | 'system_key_old' | 'admin_proof_expired' | 'admin_proof_ends' | 'certificate' | 'clock_skew' | 'message_queue_full' | 'candidate_broken' | 'voter_unusable' | 'approver_needs_key' | 'approver_needs_proof' | 'approver_needs_signature' | 'approver_down' | 'member_behind' | 'voters_stalled' | 'leave_stalled' | 'command_stalled' | 'command_expired' | 'file_stalled' | 'certificate_stalled' | 'issuer_revoked' | 'invitation_closed' | 'invitation_expiring' | 'notify_hook_failing' | 'service_unreachable' | 'last_choice' | 'precondition_unmet' | 'disk_unusable' | 'database_replaced' | 'restart_would_fail' | 'not_enabled' | 'member_cannot_restart' | 'restored_alone' | 'listen_differs' | 'cluster_differs' | 'service_degraded' | 'unknown_alert' | 'service_unconfirmed' | 'tolerance_unknown' | 'message_history_full' | 'job_overdue' | 'message_failed' | 'ok';
 
 /** Whether the services are running, and whether another server may fail. */
 export interface Verdict {
@@ -771,6 +773,10 @@ export interface OnlineChange {
 export interface Warning {
 	/** a code */
 	type: string;
+	/** in a plan; `blocking` if the change has to be forced */
+	severity?: Severity;
+	/** in a plan: the name of a service or lease */
+	subject?: string | null;
 	text: string;
 }
 
@@ -1126,6 +1132,21 @@ export interface PostgresProblem {
 	fix?: string;
 }
 
+/** `force` includes `adopt`. */
+export type PostgresLossCause = 'rewind' | 'force';
+
+/** The last commits that a copy has given up. */
+export interface PostgresLoss {
+	time: Time;
+	cause: PostgresLossCause;
+	/** at least this many; null if they could not be counted */
+	commits: number | null;
+	/** after `force`, a lower limit */
+	wal_bytes: number | null;
+	/** in English; it follows the node's name */
+	text: string;
+}
+
 /** A candidate's PostgreSQL data directory. */
 export interface PostgresCopy {
 	role: PostgresRole;
@@ -1136,6 +1157,8 @@ export interface PostgresCopy {
 	local_slots: boolean;
 	settings: Record<string, number>;
 	problems: PostgresProblem[];
+	/** for a day */
+	discarded?: PostgresLoss;
 }
 
 /** An offline candidate is `stopped`. */
@@ -1188,6 +1211,8 @@ export interface Candidate {
 	has_evidence?: boolean;
 	/** it takes over only if no other standby can, and does not count as ready */
 	last_choice?: boolean;
+	/** no other node has run the service since this one */
+	ran_last?: boolean;
 	/** when the service last ran there with its present definition */
 	last_ran_at?: Time;
 	/** until a start there succeeds, or `service.clear` is called there */
@@ -1345,6 +1370,29 @@ export interface MessageHeader {
 	name?: string;
 }
 
+/**
+ * `offered`: not yet accepted or started. `waits`: queued, or the peer is offline. `moves`: in progress. `there`:
+ * complete.
+ */
+export type TransferState = 'offered' | 'waits' | 'moves' | 'there' | 'ended';
+
+export interface Transfer {
+	name: string;
+	size: number;
+	state: TransferState;
+	/** bytes transferred */
+	there: number;
+	reason: string | null;
+	/** `file`, `executable` or `directory` */
+	kind: string;
+	/** the name in the recipient's inbox, if known */
+	stored_as: string | null;
+	/** the hash of the content */
+	root?: string;
+	/** why the download has failed for now; on the sender, the first cause that was reported */
+	stalled?: string;
+}
+
 export interface ListedMessage {
 	id: string;
 	/** the sequence number on this node */
@@ -1379,6 +1427,12 @@ export interface ListedMessage {
 	command?: CommandStatus;
 	/** the beginning of the body; null if that is not text */
 	preview: string | null;
+	/** it has a signature, which may be invalid; `msg.get` verifies it */
+	signed?: boolean;
+	/** for a command that was sent with a file */
+	file_name?: string;
+	/** for a file offer; only `file.list` sets `stored_as` */
+	file?: Transfer;
 	name?: string;
 }
 
@@ -1423,6 +1477,8 @@ export interface WholeMessage {
 	stderr_base64?: string;
 	/** the signer, if it is a currently valid admin */
 	signed_by: Id | null;
+	/** in `msg.take` with `defer_start` and a limit of 1: the message as it was signed */
+	signed_base64?: string;
 	/** in `msg.take` without `defer_start`: it follows a newer command */
 	late?: boolean;
 	name?: string;
@@ -1609,27 +1665,6 @@ export interface Download {
 	peer_name?: string;
 }
 
-/**
- * `offered`: not yet accepted or started. `waits`: queued, or the peer is offline. `moves`: in progress. `there`:
- * complete.
- */
-export type TransferState = 'offered' | 'waits' | 'moves' | 'there' | 'ended';
-
-export interface Transfer {
-	name: string;
-	size: number;
-	state: TransferState;
-	/** bytes transferred */
-	there: number;
-	reason: string | null;
-	/** `file`, `executable` or `directory` */
-	kind: string;
-	/** the name in the recipient's inbox, if known */
-	stored_as: string | null;
-	/** the hash of the content */
-	root?: string;
-}
-
 export interface FileOffer {
 	id: string;
 	/** the sequence number on this node */
@@ -1662,8 +1697,8 @@ export interface FileOffer {
 	result_id?: string;
 	/** for a message with a topic; on the sender, as the recipient last reported it */
 	command?: CommandStatus;
-	/** the beginning of the body; null if that is not text */
 	preview: string | null;
+	signed?: boolean;
 	file: Transfer;
 	name?: string;
 }
@@ -1744,6 +1779,10 @@ export interface TimelineEvent {
 	down_ms?: number;
 	/** the name of the service, lease or job */
 	subject?: string;
+	/** `service_discarded`: as in PostgresLoss */
+	commits?: number | null;
+	/** likewise */
+	wal_bytes?: number | null;
 	token?: number | null;
 	/** the former holder */
 	previous?: Id | null;
@@ -1840,7 +1879,7 @@ export type LeaseAction = 'taken' | 'lost' | 'given' | 'refused' | 'wanted' | 'e
  * `changed` follows every change of the Service. `no_holder` is sent after 2 s. `down` and `up` mark the beginning and
  * the end of an Outage.
  */
-export type ServiceAction = 'changed' | 'started' | 'moved' | 'no_holder' | 'paused' | 'resumed' | 'stopped' | 'restarted' | 'reload' | 'down' | 'up' | 'no_standby';
+export type ServiceAction = 'changed' | 'started' | 'moved' | 'no_holder' | 'paused' | 'resumed' | 'stopped' | 'restarted' | 'reload' | 'down' | 'up' | 'no_standby' | 'discarded';
 
 export interface MessageNotice {
 	id: string;
@@ -2389,6 +2428,7 @@ export interface Results {
 	};
 	'contact.block': ContactChange;
 	'contact.unblock': ContactChange;
+	'contact.rename': ContactChange;
 	'contact.verify': ContactChange;
 	'contact.remove': Changed;
 	'group.list': {

@@ -88,9 +88,50 @@ class Messages(unittest.TestCase):
         b.js("await page.click('nav a:has-text(\"Messages\")'); await page.fill('[type=search]', 'NUMBER 33'); await page.press('[type=search]', 'Enter')")
         b.sees("mark", "number 33")
         b.js("await page.click('td ~ td, th a')")
-        b.sees(".pane li:last-child", "number 33.")
+        b.sees(".pane .hit", "number 33.")
+        b.sees(".pane .hit + li", "number 34.")
+        b.check_layout("hit")
         b.js("await page.click('text=Jump to latest')")
         b.sees(".pane li:last-child", "number 299.")
+
+    def test_a_deleted_conversation_is_gone_with_its_unread_messages(self) -> None:
+        b, first, other = self.browser, self.cluster[0], self.cluster[2]
+        with Line(other) as line:
+            for i in range(77):
+                line.ask("msg.send", to=[first.peer_id], body=f"unseen {i}.", receipt=True, lazy=True)
+        b.sees("nav .count", "77")
+        self.open(other)
+        b.js("await page.click('text=Delete…'); await page.click('text=Delete conversation')")
+        b.sees("h1", "No unread messages.")
+        self.assertEqual(first.rpc("msg.list", peer=other.peer_id, talk=True, topic="")["messages"], [])
+        self.assertIsNone(other.rpc("msg.list", text="unseen 76.")["messages"][0]["read_at"])
+
+    def test_lines_that_are_typed_over_a_slow_link_stay_apart(self) -> None:
+        b, other = self.browser, self.cluster[1]
+        self.open(other)
+        b.js("""const typed = {};
+            typed.promise = new Promise((resolve) => { typed.resolve = resolve; });
+            await context.route('**/call', async (route) => {
+                if (route.request().postDataJSON().method === 'msg.send') await typed.promise;
+                await route.continue();
+            });
+            for (const line of ['one', 'two', 'three']) await page.locator('textarea').pressSequentially(`${line}\\n`);
+            typed.resolve()""")
+        b.sees(self.states("three"), "delivered")
+        self.assertEqual([m["preview"] for m in other.rpc("msg.list", limit=3, talk=True)["messages"]], ["three", "two", "one"])
+
+        # A text that the node has not stored returns to the field, and leaving the page needs a confirmation.
+        b.js("""await context.route('**/call', (route) => (route.request().postDataJSON().method === 'msg.send'
+            ? route.fulfill({ json: { error: { message: '', data: { reason: 'queue_full', failed } } } }) : route.continue()))""",
+             failed=[{"peer_id": other.peer_id, "reason": "history_full"}])
+        self.write("four")
+        b.sees(".write .alert", "Not sent: the message history of this server is full.")
+        self.assertEqual(b.js("return page.inputValue('textarea')"), "four")
+        self.assertEqual(b.js("""const asked = page.waitForEvent('dialog');
+            await page.evaluate(() => { setTimeout(() => location.reload()); });
+            const type = (await asked).type();
+            wrong.pop();
+            return type"""), "beforeunload")
 
     def test_a_message_to_an_offline_member_is_queued(self) -> None:
         b, offline = self.browser, self.cluster[2]
@@ -212,7 +253,7 @@ class Messages(unittest.TestCase):
         b.js("""await context.route('**/call', (route) => (route.request().postDataJSON().method === 'node.status'
             ? route.fulfill({ json: { result } }) : route.continue()))""", result=status)
         b.go("messages")
-        b.sees(".alert", "The message history is nearly full.")
+        b.sees(".alert", "The message history is full, or nearly.")
 
     def test_markup_from_a_peer_stays_text(self) -> None:
         b, other = self.browser, self.cluster[1]
@@ -223,9 +264,11 @@ class Messages(unittest.TestCase):
         shown = "<img src=x onerror=alert(1)><b>bold</b> <202E>reversed"
         b.js("await page.click('nav a:has-text(\"Messages\")')")
         b.sees(".files bdi", "<i>name<")
+        b.sees("h1", "2 messages from fra1-b are unread.")  # the file counts
         self.open(other)
         b.sees(".pane bdi", shown)
         b.sees(".pane bdi", "<i>name<")
+        b.misses("nav .count")
         self.write(MARKUP)
         wait_until("it is there as it was written", lambda: other.json("msg", "list", "--limit", "1")["messages"][0]["preview"] == MARKUP)
         self.assertEqual(b.js("return page.locator('.pane img, .pane bdi i').count()"), 0)
@@ -266,28 +309,51 @@ class Messages(unittest.TestCase):
         other.ctl("file", "send", path, "fra1-a", "--name", "wanted", "--no-wait")
         other.ctl("file", "send", path, "fra1-a", "--name", "unwanted", "--no-wait")
         b.js("await page.click('.pane li:has-text(\"unwanted\") >> text=Decline')")
-        b.sees(self.states("unwanted"), "refused")
+        b.sees(self.states("unwanted"), "not transferred: the recipient declined it")
         b.js("await page.click('.pane li:has-text(\"wanted\") >> text=Accept')")
         b.sees(".pane li:has(b:text-is('wanted')) small", "saved to the inbox")
         self.assertEqual([p.name for p in (self.cluster[0].dir / "inbox").iterdir() if "wanted" in p.name], ["wanted"])
         b.js("await page.setInputFiles('[type=file]', { name: '.hidden', mimeType: '', buffer: Buffer.from('x') })")
-        b.sees("[role=alert]", "Invalid file name")
+        b.sees("[role=alert]", "Invalid file name “.hidden”")
+        # Both sides show why a download is stalled.
+        self.cluster[0].ctl("config", "set", "file.accept", "members")
+        taken = [node.dir / "inbox" / (f"log.{i}" if i > 1 else "log") for node in (self.cluster[0], other) for i in range(1, 1001)]
+        for name in taken:
+            name.touch()
+            self.addCleanup(name.unlink)
+        for node, to in ((self.cluster[0], "fra1-b"), (other, "fra1-a")):
+            offer = node.json("file", "send", "-", to, "--name", "log", "--no-wait", stdin=to)["messages"][0]["id"]
+            self.addCleanup(node.ctl, "file", "cancel", offer)
+        for view, rows in ((f"talk/{other.peer_id}", ".pane li"), ("messages", ".files tr")):
+            b.go(view)
+            b.sees(rows, "stalled: the inbox holds too many files with one name")
+            b.sees(rows, "stalled: on the recipient, the inbox holds too many files with one name")
+            b.check_layout(f"stalled-{view[:4]}")
 
     def test_undeliverable_messages_can_be_retried_or_deleted(self) -> None:
         b, first, other = self.browser, self.cluster[0], self.cluster[1]
-        other.stop()
+        for node in (other, self.cluster[2]):  # so that no mailbox node takes a copy
+            node.stop()
         for text in ("second chance", "no chance"):
             first.ctl("msg", "send", "fra1-b", text)
+        first.ctl("msg", "send", "fra1-b", "restart", "--topic", "signed", "--admin-key", self.cluster.admin_key)
+        first.ctl("msg", "send", "fra1-b", "--topic", "deploy", "--file", "-", "--name", "site.tar", stdin="x")
         first.stop()
         # Simulate five failed attempts on a live connection, which would take a minute.
         with sqlite3.connect(first.dir / "messages.db") as db:
             db.execute("UPDATE messages SET state = 4, why = 5, tries = 5 WHERE out = 1 AND state = 0")
         db.close()
-        first.start()
-        other.start()
+        for node in (first, other, self.cluster[2]):
+            node.start()
         self.cluster.wait_full()
         b.js("await page.click('nav a:has-text(\"Messages\")')")
         b.sees(".dead tr", "the recipient was connected but did not respond")
+        for command in ("signed restart", "deploy file site.tar"):
+            row = f".dead tr:has-text('{command}')"
+            b.sees(row, "Repeat p2posctl msg send")
+            b.misses(f"{row} >> text=Send again…")
+        b.check_layout("dead")
+        first.ctl("msg", "dead", "drop", *[m["id"] for m in first.json("msg", "dead")["messages"] if m["topic"]])
         b.js("await page.click('tr:has-text(\"no chance\") >> text=Delete…')")
         b.sees(".ask", "Delete this message? fra1-b has not received it, and this is the only copy.")
         b.js("await page.click('text=Keep it'); await page.click('tr:has-text(\"no chance\") >> text=Delete…'); await page.click('text=Delete message >> nth=-1')")
@@ -296,3 +362,15 @@ class Messages(unittest.TestCase):
         b.misses(".dead")
         wait_until("it is there", lambda: other.json("msg", "list", "--limit", "1")["messages"][0]["preview"] == "second chance")
         self.assertEqual(first.json("msg", "dead")["messages"], [])
+        # A retry of a received command would run it here.
+        other.ctl("msg", "send", "fra1-a", "v1", "--topic", "received", "--wait", "delivered")
+        first.ctl("msg", "watch", "--topic", "received", "--once", "--attempts", "1", "--exec", "false", check=False)
+        b.sees(".dead tr", "This server received the command")
+        b.misses(".dead >> text=Send again…")
+        b.js("await page.click('.dead >> text=Delete…')")
+        b.sees(".ask", "Delete this message from fra1-b?")
+        b.check_layout("dead-received")
+        b.js("await page.click('.ask .go')")
+        b.misses(".dead")
+        wait_until("the sender knows", lambda: other.json("msg", "dead")["messages"])
+        other.ctl("msg", "dead", "drop", "--all", "--yes")

@@ -10,13 +10,13 @@ import { Action, Command, EquivalentCommand, Section } from '../parts';
 import { usePolling } from '../polling';
 import { useRequests } from '../requests';
 import { useWords } from '../words';
-import { Failure } from './contacts';
+import { Failure, NameInput } from './contacts';
 
 const VALID_HOURS = [1, 24, 168, 720];
 const HOUR_MS = 3_600_000;
 
 function NameField({ name, label, value, set, isOptional = false }: { name: string; label: string; value: string; set: (to: string) => void; isOptional?: boolean }): JSX.Element {
-	return <p class="choose"><label>{label} <input name={name} required={!isOptional} maxLength={63} autocomplete="off" spellcheck={false} value={value} onInput={(e) => { set(e.currentTarget.value); }} /></label></p>;
+	return <p class="choose"><label>{label} <NameInput name={name} required={!isOptional} value={value} set={set} /></label></p>;
 }
 
 export function InviteContactPage({ status }: { status: Status }): JSX.Element {

@@ -4,6 +4,7 @@ import { Fragment, type JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Answers, Contact, Id, Status } from '../answers';
 import { Refused } from '../backend';
+import { quote } from '../commands';
 import { countContacts, stateOf } from '../contacts';
 import { displayName, short } from '../names';
 import { Action, focus, Section } from '../parts';
@@ -24,6 +25,29 @@ export function Failure({ of }: { of: unknown }): JSX.Element | null {
 	return <p class="alert" role="alert">{of instanceof Refused && of.reason === 'peer_id_mismatch' ? w.contacts.nameTaken : faultText(w, of)}</p>;
 }
 
+/** A name has no spaces, so they become hyphens. The browser refuses ASCII punctuation, and the node checks the rest. */
+export function NameInput({ value, set, ...rest }: { value: string; set: (to: string) => void; name?: string; required?: boolean; size?: number }): JSX.Element {
+	return (
+		<input {...rest} maxLength={63} pattern={String.raw`(?![._\-])[\w.\-\P{ASCII}]+`} title={useWords().contacts.nameRule} autocomplete="off" spellcheck={false} value={value}
+			onInput={(e) => { set(e.currentTarget.value); }} onChange={(e) => { set(e.currentTarget.value = e.currentTarget.value.trim().replace(/\s+/g, '-')); }} />
+	);
+}
+
+function RenameForm({ contact, requests, onEnd }: { contact: Contact; requests: Requests; onEnd: () => void }): JSX.Element {
+	const t = useWords().contacts, [name, setName] = useState(contact.name ?? '');
+	const rename = (e: Event): void => {
+		e.preventDefault();
+		void requests.send('contact.rename', { contact: contact.peer_id, name }).then((result) => { if (result) onEnd(); });
+	};
+	return (
+		<form class="ask" onSubmit={rename}>
+			<span><label>{t.newName} <NameInput required size={16} value={name} set={setName} /></label><small><code>p2posctl contact rename {contact.peer_id} {quote(name)}</code></small></span>
+			<button class="go" disabled={requests.isBusy}>{t.renameNow}</button>
+			<button type="button" onClick={onEnd}>{t.cancel}</button>
+		</form>
+	);
+}
+
 function RequestForm({ request, requests }: { request: Request; requests: Requests }): JSX.Element {
 	const w = useWords(), [name, setName] = useState(request.claimed_name ?? '');
 	const accept = (e: Event): void => {
@@ -33,7 +57,7 @@ function RequestForm({ request, requests }: { request: Request; requests: Reques
 	return (
 		<form class="ask request" onSubmit={accept}>
 			<span>{w.contacts.claims(<b><bdi>{request.claimed_name ?? short(request.peer_id)}</bdi></b>)}<small lang="en">{request.words}</small></span>
-			<label>{w.contacts.saveAs} <input size={12} autocomplete="off" spellcheck={false} value={name} onInput={(e) => { setName(e.currentTarget.value); }} /></label>
+			<label>{w.contacts.saveAs} <NameInput size={12} value={name} set={setName} /></label>
 			<button disabled={requests.isBusy}>{w.contacts.acceptRequest}</button>
 			<button type="button" disabled={requests.isBusy} onClick={() => { void requests.send('contact.block', { contact: request.peer_id }); }}>{w.contacts.blockRequest}</button>
 		</form>
@@ -55,8 +79,8 @@ function Question({ contact, verb, requests, onEnd }: { contact: Contact; verb: 
 
 function Table({ contacts, now, requests }: { contacts: Contact[]; now: number; requests: Requests }): JSX.Element {
 	const w = useWords(), t = w.contacts;
-	const [asked, setAsked] = useState<{ id: Id; verb: Verb } | null>(null);
-	const button = (c: Contact, verb: Verb): JSX.Element => (
+	const [asked, setAsked] = useState<{ id: Id; verb: Verb | 'rename' } | null>(null), onEnd = (): void => { setAsked(null); };
+	const button = (c: Contact, verb: Verb | 'rename'): JSX.Element => (
 		<button type="button" class="small" aria-label={`${t[verb]} ${displayName(c)}`} onClick={() => { setAsked({ id: c.peer_id, verb }); }}>{t[verb]}</button>
 	);
 	const lastSeen = (c: Contact): string => (stateOf(c) === 'connected' ? w.now : c.last_seen_at ? w.span(Math.max(0, now - Date.parse(c.last_seen_at))) : '');
@@ -72,9 +96,11 @@ function Table({ contacts, now, requests }: { contacts: Contact[]; now: number; 
 						</th>
 						<td><span class={stateOf(c) === 'connected' ? 'state ok' : 'soft'}>{t.states[stateOf(c)]}</span>{c.block_only ? <small class="wrap">{t.noContact}</small> : null}</td>
 						<td class="soft hide">{lastSeen(c)}</td>
-						<td class="n">{button(c, c.blocked ? 'unblock' : 'block')} {c.block_only ? null : button(c, 'remove')}</td>
+						<td class="n">{c.block_only ? null : button(c, 'rename')} {button(c, c.blocked ? 'unblock' : 'block')} {c.block_only ? null : button(c, 'remove')}</td>
 					</tr>
-					{asked?.id === c.peer_id ? <tr><td colSpan={4} class="wrap"><Question contact={c} verb={asked.verb} requests={requests} onEnd={() => { setAsked(null); }} /></td></tr> : null}
+					{asked?.id === c.peer_id ? <tr><td colSpan={4} class="wrap">
+						{asked.verb === 'rename' ? <RenameForm contact={c} requests={requests} onEnd={onEnd} /> : <Question contact={c} verb={asked.verb} requests={requests} onEnd={onEnd} />}
+					</td></tr> : null}
 				</Fragment>
 			))}</tbody>
 		</table>

@@ -5,38 +5,53 @@ import { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact
 import type { Id, Message, MessagePage, Params, Status } from '../answers';
 import { Refused } from '../backend';
 import { BackendContext, usePolling } from '../polling';
-import { isGroup, type Messaging, sideOf, type Upload, useMessaging, selectorFor } from '../messaging';
-import { nameOf } from '../names';
+import { isGroup, type Messaging, sideOf, type Upload, useGroupChanges, useMessaging } from '../messaging';
+import { learn, nameOf } from '../names';
 import { focus } from '../parts';
 import { navigate } from '../route';
-import { amount, deliveryStateOf, deliveryStatesOf, FILE_BYTES_MAX, type Held, isSafeName, isTooLong, isWhole, type Line, linesOf, offerOf, plain, splitLinks, withEarlier, withNewest, withEvent } from '../conversation';
+import { amount, type DeliveryState, deliveryStateOf, deliveryStatesOf, FILE_BYTES_MAX, type Held, isSafeName, isTooLong, isWhole, type Line, linesOf, offerOf, plain, prose, splitLinks, withEarlier, withNewest, withEvent } from '../conversation';
 import { faultText, useWords, type Words } from '../words';
 import { Download, Picture } from './received';
 
 const PAGE = { talk: true, limit: 50, preview: 2000 };
 const PAGE_MAX = 500; // of msg.list
+const LATER_MAX = 450; // a search hit is loaded with this many later numbers, which include other conversations
 const END_PX = 40; // a scroll position this close to the end counts as the end
 
 const paramsFor = (id: Id): Params => (isGroup(id) ? { group: id } : { peer: id });
 
 /** The beginning of a message, on one line. */
 export function Preview({ letter }: { letter: Message }): JSX.Element {
-	const w = useWords(), offer = offerOf(letter);
+	const w = useWords(), fileName = offerOf(letter)?.name ?? plain(letter.file_name ?? '');
 	return (
 		<>{letter.direction === 'out' ? <span class="soft">{w.talk.you}</span> : null}
-			{offer ? `${w.talk.file} ${offer.name}` : letter.preview === null ? w.talk.noText(amount(letter.size)) : plain(letter.preview).trim().split('\n', 1)}</>
+			{fileName ? `${w.talk.file} ${fileName}` : letter.preview === null ? w.talk.noText(amount(letter.size)) : prose(letter.preview).trim().split('\n', 1)}</>
 	);
 }
 
-const isReached = (status: Status, id: Id, messaging?: Messaging | null): boolean =>
-	status.members.every((x) => x.peer_id !== id || x.state !== 'offline') && (messaging?.contacts ?? []).every((x) => x.peer_id !== id || x.status === 'connected');
+/** The state of one recipient's copy, alike in a direct conversation and in a group. */
+function stateOf(m: Message, status: Status, messaging: Messaging | null): DeliveryState {
+	const member = status.members.find((x) => x.peer_id === m.peer_id);
+	const fate = deliveryStateOf(m, member ? member.state !== 'offline' : !!messaging?.contacts.some((x) => x.peer_id === m.peer_id && x.status === 'connected'));
+	// By default, a node downloads the files of members at once, and holds the others until its user accepts them.
+	return fate === 'offered' && (member || typeof messaging?.bytes('out', m.peer_id, m.file?.root ?? '', false) === 'number') ? 'fetched' : fate;
+}
 
-/** The state of a group message: a count per state, with the recipients' names in a tooltip. */
+/** Why a message or file has not arrived, or null. */
+export function describeFailure(w: Words, m: Message): string | null {
+	if (m.file?.stalled && m.state !== 'dead') return m.direction === 'in' ? m.file.stalled : w.talk.recipientReports(m.file.stalled);
+	if (m.file?.reason && (m.state !== 'dead' || m.reason === 'not_downloaded')) return m.file.reason;
+	return m.state === 'dead' ? w.talk.why[m.reason ?? ''] ?? m.reason : null;
+}
+
+/** The state of a group message: a count per state, and each recipient that will not get it. A tooltip names the others. */
 function GroupDeliveryStatus({ line, status }: { line: Line; status: Status }): JSX.Element {
-	const w = useWords(), fates = deliveryStatesOf(line, (id) => isReached(status, id), Date.parse(status.generated_at));
+	const w = useWords(), messaging = useMessaging(), fates = deliveryStatesOf(line, (m) => stateOf(m, status, messaging));
+	const failures = [...new Set(line.copies.flatMap((m) => describeFailure(w, m) ?? []))]
+		.map((why) => `${line.copies.filter((m) => describeFailure(w, m) === why).map((m) => nameOf(m.peer_id)).join(', ')}: ${why}`);
 	const names = fates.map(([fate, of]) => `${w.talk.fate[fate]}: ${of.map((m) => nameOf(m.peer_id)).join(', ')}`);
-	return <span class={fates.at(-1)?.[0] === 'dead' ? 'bad' : 'soft'} title={names.join('\n')}>
-		{fates.map(([fate, of]) => (fates.length > 1 ? `${of.length} ` : '') + w.talk.fate[fate]).join(', ')}</span>;
+	return <span class={failures.length ? 'bad' : 'soft'} title={names.join('\n')}>
+		{fates.map(([fate, of]) => (fates.length > 1 ? `${of.length} ` : '') + w.talk.fate[fate]).join(', ')}{failures.length ? ` (${failures.join('; ')})` : ''}</span>;
 }
 
 /** The state of a message or file, and the progress of a transfer. */
@@ -44,16 +59,16 @@ export function DeliveryStatus({ line, status }: { line: Line; status: Status })
 	const w = useWords(), messaging = useMessaging();
 	const { letter: m, offer } = line;
 	if (line.copies.length > 1) return <GroupDeliveryStatus line={line} status={status} />;
-	const fate = messaging?.asking.has(m.id) ? 'asks' : deliveryStateOf(line, isReached(status, m.peer_id, messaging), Date.parse(status.generated_at));
-	// A transfer can begin before the page learns that the recipient is online again.
-	const isAway = ['waits', 'held'].includes(fate);
+	const fate = stateOf(m, status, messaging);
+	// A transfer can begin before the page learns that the recipient is online again, or has space again.
+	const isAway = ['waits', 'held', 'stalled'].includes(fate);
 	const bytes = offer && (isAway || ['goes', 'fetched', 'comes'].includes(fate)) ? messaging?.bytes(m.direction, m.peer_id, offer.root, isAway) ?? null : null;
 	if (offer && bytes !== null) return <Progress done={bytes} size={offer.size} />;
-	// By default, a node holds the files of non-members until its user accepts them.
-	if (fate === 'fetched' && status.members.every((x) => x.peer_id !== m.peer_id)) return <span class="soft">{w.talk.awaitsAcceptance}</span>;
+	// A recipient that has blocked or removed this node does not say so. The offer then waits until it expires.
+	if (fate === 'offered') return <span class="soft">{w.talk.awaitsRecipient(new Date(m.expires_at).toLocaleDateString(w.code, { day: 'numeric', month: 'long' }))}</span>;
 	if (!w.talk.fate[fate]) return null;
-	const why = fate === 'dead' ? w.talk.why[m.reason ?? ''] ?? m.reason : line.refusal;
-	return <span class={why || fate === 'late' ? 'bad' : 'soft'} title={fate === 'held' ? w.talk.heldToo : m.changed_at}>{w.talk.fate[fate]}{why ? `: ${why}` : ''}</span>;
+	const why = describeFailure(w, m);
+	return <span class={why ? 'bad' : 'soft'} title={fate === 'held' ? w.talk.heldToo : m.changed_at}>{w.talk.fate[fate]}{why ? `: ${why}` : ''}</span>;
 }
 
 function Progress({ done, size }: { done: number; size: number }): JSX.Element {
@@ -63,12 +78,12 @@ function Progress({ done, size }: { done: number; size: number }): JSX.Element {
 
 /** The actions for a file: accept, decline or cancel. */
 function FileActions({ line }: { line: Line }): JSX.Element | null {
-	const w = useWords(), messaging = useMessaging(), { letter: m, offer } = line;
+	const w = useWords(), messaging = useMessaging(), m = line.letter;
 	const say = (method: 'file.accept' | 'file.cancel'): void => { void messaging?.wire.ask(method, { id: m.id }).catch(() => undefined).then(() => { messaging.refresh(); }); };
-	if (!offer || line.refusal !== null || line.copies.every((x) => x.state === 'read' || x.state === 'dead')) return null;
+	if (line.copies.every((x) => x.file?.state === 'there' || x.file?.state === 'ended')) return null;
 	return (
 		<>
-			{messaging?.asking.has(m.id) ? <>{' '}<button type="button" class="small" onClick={() => { say('file.accept'); }}>{w.talk.accept}</button></> : null}{' '}
+			{deliveryStateOf(m, true) === 'asks' ? <>{' '}<button type="button" class="small" onClick={() => { say('file.accept'); }}>{w.talk.accept}</button></> : null}{' '}
 			<button type="button" class="small" onClick={() => { say('file.cancel'); }}>{m.direction === 'in' ? w.talk.decline : w.talk.stop}</button>
 		</>
 	);
@@ -82,7 +97,7 @@ function describeLeftOut(w: Words, failed: Upload['leftOut']): string {
 /** Without a response from the node, it is unknown whether the message was stored. */
 function describeSendError(w: Words, e: unknown): string {
 	if (!(e instanceof Refused) || ['gone', 'unknown', 'timeout', 'shutting_down'].includes(e.reason)) return w.talk.maybeSent(faultText(w, e));
-	return w.talk.notSent(w.talk.why[e.reason] ?? faultText(w, e));
+	return w.talk.notSent(e.reason === 'history_full' ? w.talk.ownHistoryFull : w.talk.why[e.reason] ?? faultText(w, e));
 }
 
 /** The uploads from this browser. The node sends a file only after it has received all of it. */
@@ -105,7 +120,7 @@ function Body({ letter }: { letter: Message }): JSX.Element {
 	const [whole, setWhole] = useState<string | null>(null);
 	if (letter.preview === null) return <i class="soft">{w.talk.noText(amount(letter.size))}</i>;
 	const show = (): void => { void backend?.ask('msg.get', { id: String(letter.number) }).then(({ message }) => { setWhole(message.body ?? ''); }, () => undefined); };
-	const isCut = whole === null && !isWhole(letter), parts = splitLinks(plain(whole ?? letter.preview).trimEnd(), isCut);
+	const isCut = whole === null && !isWhole(letter), parts = splitLinks(prose(whole ?? letter.preview).trimEnd(), isCut);
 	return (
 		<>{parts.map((part, i) => (i % 2 ? <a key={i} href={part} target="_blank" rel="noopener noreferrer">{part}</a> : part))}
 			{!isCut ? null : <> <button type="button" class="small" onClick={show}>{w.talk.whole(amount(letter.size))}</button></>}</>
@@ -118,13 +133,13 @@ function dayName(time: string, w: Words): string {
 		: day.toLocaleDateString(w.code, { weekday: 'short', day: 'numeric', month: 'long', year: 'numeric' });
 }
 
-function Lines({ letters, fresh, status }: { letters: Message[]; fresh: number; status: Status }): JSX.Element {
+function Lines({ letters, fresh, hit, status }: { letters: Message[]; fresh: number; hit: number; status: Status }): JSX.Element {
 	const w = useWords(), clock = new Intl.DateTimeFormat(w.code, { hour: '2-digit', minute: '2-digit', hour12: false });
 	return (
 		<ol>{linesOf(letters).map((line) => {
 			const { letter: m, offer } = line;
 			return (
-				<li key={m.number} data-unread={isUnread(m) ? m.id : undefined}>
+				<li key={m.number} class={line.copies.some((x) => x.number === hit) ? 'hit' : undefined} data-unread={isUnread(m) ? m.id : undefined}>
 					{m.number === fresh ? <h2 class="fresh">{w.talk.news}</h2> : null}
 					{line.day ? <h2>{dayName(m.created_at, w)}</h2> : null}
 					{line.turn ? <b>{m.direction === 'out' ? w.talk.you_ : nameOf(m.peer_id)}</b> : null}
@@ -139,39 +154,24 @@ function Lines({ letters, fresh, status }: { letters: Message[]; fresh: number; 
 
 const isUnread = (m: Message): boolean => m.direction === 'in' && m.state === 'delivered' && !m.topic;
 
-/** Unsent text is kept while the page is open. */
-const drafts = new Map<Id, string>();
-
 function Write({ id, messaging }: { id: Id; messaging: Messaging }): JSX.Element {
 	const w = useWords(), name = nameOf(id);
-	const [text, setText] = useState(drafts.get(id) ?? ''), [isBusy, setBusy] = useState(false), [wrong, setWrong] = useState('');
+	const text = messaging.drafts.get(id) ?? '', [, setTyped] = useState({}), [wrong, setWrong] = useState('');
 	const [pasted, setPasted] = useState<File[]>([]);
 	const type = (next: string): void => {
-		drafts.set(id, next);
-		setText(next);
+		messaging.drafts.set(id, next);
+		setTyped({});
 	};
-	/** The text stays in the field until the node has stored it for any recipient. Text that is typed meanwhile is always kept. */
-	const send = async (): Promise<void> => {
-		if (isBusy || !text.trim()) return;
-		if (isTooLong(text)) {
-			setWrong(w.talk.tooLong);
-			return;
-		}
-		setBusy(true);
-		try {
-			const { failed } = await messaging.wire.ask('msg.send', { to: [selectorFor(id)], body: text, receipt: true });
-			const now = drafts.get(id) ?? '';
-			type(now.startsWith(text) ? now.slice(text.length) : now);
-			setWrong(describeLeftOut(w, failed));
-			messaging.refresh();
-		} catch (e) {
-			setWrong(describeSendError(w, e));
-		}
-		setBusy(false);
+	const send = (): void => {
+		const draft = messaging.drafts.get(id) ?? '';
+		if (!draft.trim()) return;
+		setWrong(isTooLong(draft) ? w.talk.tooLong : '');
+		if (isTooLong(draft)) return;
+		void messaging.sendDraft(id, (leftOut, fault) => { setWrong((was) => (fault ? describeSendError(w, fault) : describeLeftOut(w, leftOut) || was)); });
 	};
 	const sendFiles = (files: FileList | File[] | null | undefined): void => {
-		const all = [...(files ?? [])];
-		setWrong(all.some((f) => f.size > FILE_BYTES_MAX) ? w.talk.tooLarge : all.some((f) => !isSafeName(f.name)) ? w.talk.badName : '');
+		const all = [...(files ?? [])], misnamed = all.find((f) => !isSafeName(f.name));
+		setWrong(all.some((f) => f.size > FILE_BYTES_MAX) ? w.talk.tooLarge : misnamed ? w.talk.badName(plain(misnamed.name)) : '');
 		messaging.send(all.filter((f) => f.size <= FILE_BYTES_MAX && isSafeName(f.name)), id);
 	};
 	/** The user cannot see the clipboard, so its files need a confirmation. Office programs add a picture to copied text. */
@@ -179,10 +179,11 @@ function Write({ id, messaging }: { id: Id; messaging: Messaging }): JSX.Element
 		if (e.clipboardData?.files.length && !e.clipboardData.getData('text/plain')) setPasted([...e.clipboardData.files]);
 	};
 	return (
-		<form class="write" onSubmit={(e) => { e.preventDefault(); void send(); }} onDragOver={(e) => { e.preventDefault(); }}
+		<form class="write" onSubmit={(e) => { e.preventDefault(); send(); }} onDragOver={(e) => { e.preventDefault(); }}
 			onDrop={(e) => { e.preventDefault(); sendFiles(e.dataTransfer?.files); }}>
 			{wrong ? <p class="alert" role="alert">{wrong}</p> : null}
 			<Uploads messaging={messaging} to={id} />
+			{messaging.outbox.get(id)?.slice(1).map((waiting, i) => <p class="upload" key={i}><span>{prose(waiting)}</span><span class="soft">{w.talk.fate.goes}</span></p>)}
 			{pasted.length ? (
 				<p class="upload">
 					<span>{pasted.map((f) => `${plain(f.name)} (${amount(f.size)})`).join(', ')}</span>
@@ -195,10 +196,10 @@ function Write({ id, messaging }: { id: Id; messaging: Messaging }): JSX.Element
 				onKeyDown={(e) => {
 					if (e.key !== 'Enter' || e.shiftKey || e.isComposing) return; // with an input method, such as for Chinese, Enter selects a candidate
 					e.preventDefault();
-					void send();
+					send();
 				}} />
 			<label class="button">{w.talk.sendFile}<input type="file" multiple onChange={(e) => { sendFiles(e.currentTarget.files); e.currentTarget.value = ''; }} /></label>
-			<button class="go" disabled={isBusy || !text.trim()}>{w.talk.send}</button>
+			<button class="go" disabled={!text.trim()}>{w.talk.send}</button>
 		</form>
 	);
 }
@@ -209,7 +210,7 @@ function OtherConversations({ messaging, id }: { messaging: Messaging; id: Id })
 	return (
 		<aside>{messaging.talks.map((t) => (
 			<a key={sideOf(t)} href={`#/talk/${sideOf(t)}`} aria-current={sideOf(t) === id ? 'page' : undefined}>
-				<b>{nameOf(sideOf(t))}</b>{t.unread && sideOf(t) !== id ? <i>{w.talk.isNew(t.unread)}</i> : null}<small><Preview letter={t.last} /></small>
+				<b>{nameOf(sideOf(t))}</b>{messaging.countNew(t) && sideOf(t) !== id ? <i>{w.talk.isNew(messaging.countNew(t))}</i> : null}<small><Preview letter={t.last} /></small>
 			</a>
 		))}</aside>
 	);
@@ -247,9 +248,9 @@ function Pane({ letters, onTop, children }: { letters: Message[]; onTop: () => v
 	/** A picture makes its line taller after the line was placed. Only scrolling up leaves the end. */
 	const stayAtEnd = (): void => { if (was.current.end < END_PX && (pane.current?.scrollTop ?? 0) >= was.current.top) toEnd(); };
 	useLayoutEffect(() => {
-		const p = pane.current, first = letters[0]?.number ?? 0, fresh = p?.querySelector('.fresh');
+		const p = pane.current, first = letters[0]?.number ?? 0, start = p?.querySelector('.hit, .fresh');
 		if (!p || !first) return;
-		if (!was.current.first && fresh) fresh.scrollIntoView({ block: 'start' });
+		if (!was.current.first && start) start.scrollIntoView({ block: start.matches('.hit') ? 'center' : 'start' });
 		else if (first !== was.current.first) p.scrollTop = p.scrollHeight - p.clientHeight - was.current.end;
 		else if (was.current.end < END_PX) toEnd();
 		was.current.first = first;
@@ -276,7 +277,8 @@ function Head({ id, messaging, status }: { id: Id; messaging: Messaging; status:
 		const lead = contact.blocked ? w.talk.blocked : { connected: null, away: w.talk.contactAway, unknown: w.talk.contactUnknown }[contact.status];
 		return <><h1>{w.talk.isContact(name)}</h1>{lead ? <p class="lead">{lead}</p> : null}</>;
 	}
-	if (!m) return <><h1>{w.notAMember(name)}</h1><p class="lead">{w.talk.gone}</p></>;
+	if (!m && !messaging.isKnown) return <h1>{name}</h1>;
+	if (!m) return <><h1>{status.members.length ? w.talk.isStranger(name) : w.talk.wasContact(name)}</h1><p class="lead">{w.talk.gone}</p></>;
 	return (
 		<>
 			<h1>{m.state === 'self' ? w.isThis(name) : m.state === 'online' ? w.isUp(name) : m.drained_at ? w.isLetGo(name) : w.isAway(name)}</h1>
@@ -291,7 +293,7 @@ function DeleteConversation({ id, messaging, onChange }: { id: Id; messaging: Me
 	const run = async (): Promise<void> => {
 		setStep('busy');
 		try {
-			const { kept } = await messaging.wire.ask('msg.delete', paramsFor(id));
+			const { kept } = await messaging.wire.ask('msg.delete', { ...paramsFor(id), unread: true });
 			if (kept) setNote(w.talk.keptMessages(kept));
 			else navigate('#/messages');
 			onChange();
@@ -315,15 +317,17 @@ function DeleteConversation({ id, messaging, onChange }: { id: Id; messaging: Me
 	);
 }
 
-/** `at` is the number of a message that a search found, which must be visible. */
-export function ConversationPage({ status, id, at }: { status: Status; id: Id; at: number }): JSX.Element {
+/** `at` is the number of a message that a search found, which must be visible. Without it and `opensAtEnd`, the
+ * conversation opens at its first unread message. */
+export function ConversationPage({ status, id, at, opensAtEnd }: { status: Status; id: Id; at: number; opensAtEnd: boolean }): JSX.Element {
 	const w = useWords(), messaging = useMessaging(), isVisible = useVisible();
 	const group = messaging?.groups.find((g) => g.id === id);
 	const isOpen = !!group || status.members.some((x) => x.peer_id === id) || !!messaging?.contacts.some((x) => x.peer_id === id && !x.blocked);
 	// A message to a group is stored once per recipient.
 	const question = { ...PAGE, ...paramsFor(id), limit: Math.min(PAGE_MAX, 50 * Math.max(1, (group?.members.length ?? 2) - 1)) };
-	const { data, refused } = usePolling('msg.list', 10_000, { ...question, ...(at ? { before: at + 1 } : {}) }, messaging?.turn);
+	const { data, refused } = usePolling('msg.list', 10_000, { ...question, ...(at ? { before: at + 1 + LATER_MAX, limit: PAGE_MAX } : {}) }, messaging?.turn);
 	const [held, setHeld] = useState<Held | null>(null), isAsking = useRef(false), fresh = useRef(0), newest = useRef(data);
+	useGroupChanges(messaging);
 	const unread = held?.letters.filter(isUnread).length ?? 0;
 
 	useEffect(() => {
@@ -332,13 +336,14 @@ export function ConversationPage({ status, id, at }: { status: Status; id: Id; a
 			setHeld((was) => {
 				if (was) return withNewest(was, newest.current ?? data);
 				const page = withNewest({ letters: [], next: null }, data), next = more ? withEarlier(page, more) : page;
-				fresh.current = next.letters.find(isUnread)?.number ?? 0;
+				fresh.current = at || opensAtEnd ? 0 : next.letters.find(isUnread)?.number ?? 0;
 				return next;
 			});
 		};
 		newest.current = data;
+		learn(data.messages);
 		// The conversation opens at its first unread message, which can be on an earlier page.
-		if (held || at || data.next === null || !data.messages.slice(-1).some(isUnread)) show();
+		if (held || at || opensAtEnd || data.next === null || !data.messages.slice(-1).some(isUnread)) show();
 		else void messaging.wire.ask('msg.list', { ...question, before: data.next, limit: PAGE_MAX }).catch(() => undefined).then(show);
 	}, [data]);
 	useLayoutEffect(() => messaging?.watch((e) => { if (e) setHeld((was) => was && withEvent(was, e)); }), [messaging]);
@@ -363,10 +368,11 @@ export function ConversationPage({ status, id, at }: { status: Status; id: Id; a
 					<Pane letters={held.letters} onTop={earlier}>{(seen, toEnd, isAtEnd) => (
 						<>
 							{held.next === null ? null : <button type="button" class="small" onClick={earlier}>{w.talk.earlier}</button>}
-							{held.letters.length ? <Lines letters={held.letters} fresh={fresh.current} status={status} /> : <p class="soft">{w.talk.empty}</p>}
+							{held.letters.length ? <Lines letters={held.letters.map((m) => messaging.files.get(m.number) ?? m)} fresh={fresh.current} hit={at} status={status} /> : <p class="soft">{w.talk.empty}</p>}
 							<MarkAsRead messaging={messaging} ids={isVisible ? seen : []} />
+							{isVisible && isAtEnd && !at ? <MarkAsViewed messaging={messaging} files={messaging.listArrived(id)} /> : null}
 							{isVisible && isAtEnd && !at && held.next ? <MarkEarlierAsRead messaging={messaging} id={id} before={held.next} /> : null}
-							{at ? <a class="button small" href={`#/talk/${id}`}>{w.talk.newest}</a>
+							{at ? <a class="button small below" href={`#/talk/${id}/end`}>{w.talk.newest}</a>
 								: unread > seen.length ? <button type="button" class="small below" onClick={toEnd}>{w.talk.isNew(unread - seen.length)}</button> : null}
 						</>
 					)}</Pane>
@@ -382,6 +388,11 @@ function MarkAsRead({ messaging, ids }: { messaging: Messaging; ids: string[] })
 	useEffect(() => {
 		if (ids.length) void messaging.wire.ask('msg.read', { ids }).then(() => { messaging.scheduleRefresh(); }, () => undefined);
 	}, [ids.join()]);
+	return null;
+}
+
+function MarkAsViewed({ messaging, files }: { messaging: Messaging; files: string[] }): null {
+	useEffect(() => { if (files.length) messaging.markViewed(files); }, [files.join()]);
 	return null;
 }
 

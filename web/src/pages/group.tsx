@@ -4,7 +4,7 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Id, Status } from '../answers';
 import { useMessaging } from '../messaging';
-import { displayName, nameOf } from '../names';
+import { nameOf } from '../names';
 import { focus } from '../parts';
 import { navigate } from '../route';
 import { compareText } from '../servers';
@@ -13,8 +13,9 @@ import { faultText, useWords } from '../words';
 export function GroupPage({ status, id }: { status: Status; id: Id }): JSX.Element {
 	const w = useWords(), messaging = useMessaging(), group = messaging?.groups.find((g) => g.id === id), self = status.node.peer_id;
 	const [name, setName] = useState(''), [chosen, setChosen] = useState<Id[] | null>(null), [isLeaving, setLeaving] = useState(false), [wrong, setWrong] = useState('');
-	const others = status.members.filter((m) => m.peer_id !== self).sort((a, b) => compareText(displayName(a), displayName(b)));
 	const before = group?.members.filter((x) => x !== self) ?? [], members = chosen ?? before;
+	const contacts = messaging?.contacts.filter((c) => !c.blocked) ?? [];
+	const others = [...new Set([...[...status.members, ...contacts].map((x) => x.peer_id), ...before])].filter((x) => x !== self).sort((a, b) => compareText(nameOf(a), nameOf(b)));
 	const isOurs = !group || group.creator === self;
 	if (!messaging || (id && !group)) return <><h1>{w.nav.messages}</h1><p class="lead">{messaging?.isKnown ? w.talk.noGroup : w.loading}</p></>;
 
@@ -44,9 +45,9 @@ export function GroupPage({ status, id }: { status: Status; id: Id }): JSX.Eleme
 			<p class="lead">{isOurs ? w.talk.groupLead : w.talk.groupBy(nameOf(group.creator))}</p>
 			{group ? null : <p class="add"><label for="name">{w.talk.groupName}</label><input id="name" ref={focus} required maxLength={64} autocomplete="off" spellcheck={false}
 				placeholder="ops" value={name} onInput={(e) => { setName(e.currentTarget.value); }} /></p>}
-			<fieldset disabled={!isOurs}>{(isOurs ? others : others.filter((m) => members.includes(m.peer_id))).map((m) => (
-				<label key={m.peer_id}><input type="checkbox" checked={members.includes(m.peer_id)}
-					onChange={(e) => { setChosen(e.currentTarget.checked ? [...members, m.peer_id] : members.filter((x) => x !== m.peer_id)); }} /> {displayName(m)}</label>
+			<fieldset disabled={!isOurs}>{(isOurs ? others : others.filter((x) => members.includes(x))).map((peer) => (
+				<label key={peer}><input type="checkbox" checked={members.includes(peer)}
+					onChange={(e) => { setChosen(e.currentTarget.checked ? [...members, peer] : members.filter((x) => x !== peer)); }} /> <bdi>{nameOf(peer)}</bdi></label>
 			))}</fieldset>
 			{wrong ? <p class="alert" role="alert">{wrong}</p> : null}
 			{isLeaving ? (

@@ -4,15 +4,15 @@ import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { Message, Status } from '../answers';
 import { usePolling } from '../polling';
-import { type Messaging, sideOf, useMessaging } from '../messaging';
+import { type Messaging, sideOf, useGroupChanges, useMessaging } from '../messaging';
 import { displayName, nameOf } from '../names';
 import { focus, Section } from '../parts';
-import { amount, around, FILE_TOPIC, linesOf, offerOf, plain } from '../conversation';
+import { amount, around, FILE_TOPIC, linesOf, offerOf, plain, prose } from '../conversation';
 import { useRequests } from '../requests';
 import { navigate } from '../route';
 import { compareText } from '../servers';
 import { faultText, useWords, type Words } from '../words';
-import { Preview, DeliveryStatus } from './conversation';
+import { describeFailure, Preview, DeliveryStatus } from './conversation';
 import { Download } from './received';
 
 const ROWS_AT_FIRST = 20;
@@ -52,8 +52,8 @@ function Found({ messaging, text, status }: { messaging: Messaging; text: string
 	return (
 		<>
 			{found.letters.length ? (
-				<table class="letters"><tbody>{found.letters.map((m) => {
-					const [before, hit, behind] = around(plain(offerOf(m)?.name ?? m.preview ?? ''), text);
+				<table class="letters"><tbody>{linesOf(found.letters).map(({ letter: m, offer }) => {
+					const [before, hit, behind] = around(offer?.name ?? prose(m.preview ?? ''), text);
 					return (
 						<tr key={m.number}>
 							<th scope="row"><a href={`#/talk/${sideOf(m)}/${m.number}`}>{nameOf(sideOf(m))}</a></th>
@@ -74,12 +74,12 @@ function Talks({ messaging, status }: { messaging: Messaging; status: Status }):
 	const spoke = new Set(messaging.talks.map(sideOf));
 	const silent = [...messaging.groups.map((g) => g.id), ...status.members.filter((m) => m.state !== 'self').map((m) => m.peer_id),
 		...messaging.contacts.filter((x) => !x.blocked).map((x) => x.peer_id)].filter((id) => !spoke.has(id));
-	const rows = [...messaging.talks.map((t) => ({ id: sideOf(t), unread: t.unread, last: t.last })), ...silent.sort((a, b) => compareText(nameOf(a), nameOf(b))).map((id) => ({ id, unread: 0, last: null }))];
+	const rows = [...messaging.talks.map((t) => ({ id: sideOf(t), unread: messaging.countNew(t), last: t.last })), ...silent.sort((a, b) => compareText(nameOf(a), nameOf(b))).map((id) => ({ id, unread: 0, last: null }))];
 	if (!rows.length) return <p class="soft">{w.talk.alone}</p>;
 	return (
 		<>
 			<table class="letters">
-				<thead><tr><th scope="col">{w.server}</th><th scope="col">{w.talk.lastCol}</th><th scope="col" class="n">{w.talk.whenCol}</th></tr></thead>
+				<thead><tr><th scope="col">{w.talk.withCol}</th><th scope="col">{w.talk.lastCol}</th><th scope="col" class="n">{w.talk.whenCol}</th></tr></thead>
 				<tbody>{rows.slice(0, all ? rows.length : ROWS_AT_FIRST).map((t) => (
 					<tr key={t.id} class={t.unread ? 'unread' : ''}>
 						<th scope="row"><a href={`#/talk/${t.id}`}>{nameOf(t.id)}</a></th>
@@ -124,7 +124,7 @@ function Files({ messaging, status }: { messaging: Messaging; status: Status }):
 			<table class="letters files">
 				<thead><tr><th scope="col">{w.talk.fileCol}</th><th scope="col">{w.talk.stateCol}</th><th scope="col" class="n hide">{w.talk.sizeCol}</th><th scope="col" class="n">{w.talk.whenCol}</th></tr></thead>
 				<tbody>{lines.slice(0, count).map((line) => {
-					const m = line.letter, who = <a href={`#/talk/${sideOf(m)}/${m.number}`}>{nameOf(m.direction === 'out' ? sideOf(m) : m.peer_id)}</a>;
+					const m = line.letter, who = <a href={`#/talk/${sideOf(m)}`}>{nameOf(m.direction === 'out' ? sideOf(m) : m.peer_id)}</a>;
 					return (
 						<tr key={m.number}>
 							<th scope="row" class="wrap"><bdi>{line.offer?.name}</bdi> <small>{m.direction === 'out' ? w.talk.to(who) : w.talk.from(who)}</small></th>
@@ -140,10 +140,10 @@ function Files({ messaging, status }: { messaging: Messaging; status: Status }):
 	);
 }
 
-/** Retries a message. An expired one is sent as a new message, and the old one is deleted after the new one is
- * stored. */
+/** Retries a message. An expired text is sent as a new message, and the old one is deleted after the new one is
+ * stored. The node renews the offer of a file itself. */
 async function sendAgain(messaging: Messaging, m: Message): Promise<void> {
-	if (m.direction === 'in' || Date.parse(m.expires_at) > Date.now()) { // a received one goes to its handler again
+	if (m.file || Date.parse(m.expires_at) > Date.now()) {
 		await messaging.wire.ask('msg.retry', { ids: [m.id] });
 		return;
 	}
@@ -153,6 +153,13 @@ async function sendAgain(messaging: Messaging, m: Message): Promise<void> {
 	if (failed[0]) throw new Error(failed[0].reason);
 	await messaging.wire.ask('msg.drop', { ids: [m.id] });
 }
+
+/** The node refuses to retry a cancelled message, and a command whose handler has failed or rejected it elsewhere. The
+ * retry of a received one would run it here, which a root handler accepts only from p2posctl. */
+const canSendAgain = (m: Message): boolean => m.direction === 'out' && m.reason !== 'cancelled' && m.command?.state !== 'failed' && m.command?.state !== 'rejected';
+
+/** A new message would lack the signature or the file. A node of an earlier release reports neither, so all its commands count. */
+const needsCommandLine = (m: Message): boolean => !m.file && ((m.signed ?? !!m.topic) || !!m.file_name);
 
 function Dead({ messaging, status }: { messaging: Messaging; status: Status }): JSX.Element {
 	const w = useWords();
@@ -171,7 +178,7 @@ function Dead({ messaging, status }: { messaging: Messaging; status: Status }): 
 	};
 	const question = (m: Message, isDrop: boolean): JSX.Element => (
 		<div class="ask" role="alertdialog">
-			<span>{(isDrop ? w.talk.askDrop : w.talk.askAgain)(<b>{nameOf(m.peer_id)}</b>)}</span>
+			<span>{(!isDrop ? w.talk.askAgain : m.direction === 'in' ? w.talk.askDropReceived : w.talk.askDrop)(<b>{nameOf(m.peer_id)}</b>)}</span>
 			<button type="button" class="go" ref={focus} onClick={() => { void act(m, isDrop); }}>{isDrop ? w.talk.doDrop : w.talk.doAgain}</button>
 			<button type="button" onClick={() => { setAsked(null); }}>{w.talk.leave}</button>
 		</div>
@@ -181,13 +188,15 @@ function Dead({ messaging, status }: { messaging: Messaging; status: Status }): 
 			{wrong ? <p class="alert" role="alert">{wrong}</p> : null}
 			<table class="letters dead"><tbody>{page.messages.map((m) => (
 				<tr key={m.number}>
-					<th scope="row">{nameOf(m.peer_id)}</th>
+					<th scope="row">{m.name ?? nameOf(m.peer_id)}</th>
 					<td class="wrap">
 						<div class="fate">
 							<span>{m.topic && !offerOf(m) ? <span class="soft">{m.topic} </span> : null}<Preview letter={{ ...m, direction: 'in' }} />
-								<small class="bad">{w.talk.gaveUp(w.talk.why[m.reason ?? ''] ?? m.reason ?? '', m.tries, age(status, m, w))}</small></span>
+								<small class="bad">{w.talk.gaveUp(describeFailure(w, m) ?? '', m.tries, age(status, m, w))}</small>
+								{canSendAgain(m) && needsCommandLine(m) ? <small class="soft">{w.talk.againByCommand}</small> : null}
+								{m.direction === 'in' ? <small class="soft">{w.talk.retryByCommand}</small> : null}</span>
 							<span>
-								<button type="button" class="small" onClick={() => { setAsked({ id: m.id, isDrop: false }); }}>{w.talk.again}</button>{' '}
+								{canSendAgain(m) && !needsCommandLine(m) ? <button type="button" class="small" onClick={() => { setAsked({ id: m.id, isDrop: false }); }}>{w.talk.again}</button> : null}{' '}
 								<button type="button" class="small" onClick={() => { setAsked({ id: m.id, isDrop: true }); }}>{w.talk.drop}</button>
 							</span>
 						</div>
@@ -203,13 +212,13 @@ function Dead({ messaging, status }: { messaging: Messaging; status: Status }): 
 export function MessagesPage({ status, text }: { status: Status; text: string }): JSX.Element {
 	const w = useWords(), messaging = useMessaging();
 	const queue = usePolling('msg.queue', 15_000, {}, messaging?.turn).data?.peers.filter((p) => p.waiting && !p.reached) ?? [];
-	useEffect(() => { messaging?.scheduleRefresh(); }, [messaging]); // changes of groups and contacts produce no events
+	useGroupChanges(messaging);
 	if (!messaging) return <></>;
 	if (messaging.refused) return <><h1>{w.nav.messages}</h1><p class="lead">{messaging.refused.reason === 'permission_denied' ? w.talk.notAllowed : faultText(w, messaging.refused)}</p></>;
-	const fresh = messaging.talks.filter((t) => t.unread), names = fresh.slice(0, 3).map((t) => nameOf(sideOf(t))).join(fresh.length === 2 ? w.and : ', ') + (fresh.length > 3 ? ' …' : '');
+	const fresh = messaging.talks.filter((t) => messaging.countNew(t)), names = fresh.slice(0, 3).map((t) => nameOf(sideOf(t))).join(fresh.length === 2 ? w.and : ', ') + (fresh.length > 3 ? ' …' : '');
 	return (
 		<>
-			<h1>{fresh.length ? w.talk.unread(fresh.reduce((sum, t) => sum + t.unread, 0), names) : w.talk.allRead}</h1>
+			<h1>{fresh.length ? w.talk.unread(fresh.reduce((sum, t) => sum + messaging.countNew(t), 0), names) : w.talk.allRead}</h1>
 			<p class="lead">{queue.length ? queue.slice(0, 5).map((p) => w.talk.waitFor(p.waiting, <b>{nameOf(p.peer_id)}</b>)) : w.talk.lead}</p>
 			{status.alerts.some((a) => a.type === 'message_history_full') ? <p class="alert warning">{w.talk.historyFull}</p> : null}
 			<Offers messaging={messaging} />

@@ -9,7 +9,7 @@ import { faultText, useWords } from '../words';
 
 const PREVIEW_BYTES_MAX = 20_000_000; // a larger image can only be downloaded
 
-const isReceived = ({ letter: m, offer, refusal }: Line): boolean => !!offer && m.direction === 'in' && m.state === 'read' && refusal === null;
+const isReceived = ({ letter: m }: Line): boolean => m.direction === 'in' && m.file?.state === 'there';
 
 export function Download({ line }: { line: Line }): JSX.Element | null {
 	const w = useWords(), wire = useContext(BackendContext)?.messaging?.wire;

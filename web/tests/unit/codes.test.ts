@@ -66,6 +66,10 @@ test('each reason for being offline has text', () => {
 	for (const w of [en, zh]) assertCovered(losses, 8, w.reasons);
 });
 
+test('each reason of a dead letter has text', () => {
+	for (const w of [en, zh]) assertCovered(find(read('proto/messages/message.h'), /X\(\w+, \d+, "(\w+)"/g), 16, w.talk.why);
+});
+
 test('each RPC error has Chinese text', () => {
 	assertCovered(find(read('proto/rpc/errors.h'), /X\(\w+, -?\d+, "(\w+)"/g), 25, d.errors);
 });

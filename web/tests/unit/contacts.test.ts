@@ -17,3 +17,10 @@ test('an invitation is found in the output of contact invite, and across line br
 	}
 	assert.equal(extractInvitation(' \n'), '');
 });
+
+test('a greeting after the invitation is dropped', () => {
+	for (const length of [40, 41, 42]) {
+		const invitation = `p2pos-contact://${Buffer.concat([Buffer.alloc(length, 0xfb), Buffer.from([0x22, 0x10]), Buffer.alloc(16, 0xff)]).toString('base64url')}`;
+		for (const greeting of ['\nAlice', ' see you', '\n谢谢']) assert.equal(extractInvitation(`${invitation.slice(0, 40)}\n${invitation.slice(40)}${greeting}`), invitation);
+	}
+});

@@ -2,14 +2,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Message } from '../../src/answers';
-import { amount, around, deliveryStateOf, deliveryStatesOf, type Held, isSafeName, isTooLong, isWhole, linesOf, offerOf, plain, splitLinks, withEarlier, withNewest, withEvent } from '../../src/conversation';
+import type { TransferState } from '../../src/rpc-types';
+import { amount, around, deliveryStateOf, deliveryStatesOf, type Held, isSafeName, isTooLong, isWhole, linesOf, offerOf, plain, prose, splitLinks, withEarlier, withNewest, withEvent } from '../../src/conversation';
 
 const T = Date.parse('2026-11-20T12:00:00Z'), ROOT = '0123456789abcdef'.repeat(4);
 const letter = (number: number, more: Partial<Message> = {}): Message => ({
 	id: `0197c5a4-6f21-7c3e-9b0a-5d1e8f3a${String(number).padStart(4, '0')}`, number, direction: 'out', peer_id: 'web2', state: 'delivered', topic: null, created_at: new Date(T + number * 1000).toISOString(),
 	expires_at: new Date(T + 86_400_000).toISOString(), changed_at: new Date(T).toISOString(), size: 4, tries: 0, in_reply_to: null, reason: null, group: null, preview: 'text', ...more,
 } as Message);
-const file = (number: number, more: Partial<Message> = {}): Message => letter(number, { topic: 'p2pos.file', preview: `${ROOT} 5000000 a b.tar`, ...more });
+const file = (state: TransferState, more: Partial<Message> = {}): Message =>
+	letter(1, { topic: 'p2pos.file', file: { name: 'a b.tar', size: 5_000_000, root: ROOT, state, there: 0, reason: null, kind: 'file', stored_as: null }, ...more });
 const page = (from: number, to: number, next: number | null): { messages: Message[]; next: number | null } =>
 	({ messages: Array.from({ length: from - to + 1 }, (_, i) => letter(from - i)), next });
 const numbers = (held: Held): string => `${held.letters.map((m) => m.number).join(' ')} | ${held.next}`;
@@ -17,6 +19,7 @@ const none: Held = { letters: [], next: null };
 
 test('control characters are escaped, and line breaks are kept', () => {
 	assert.equal(plain('a\u202eb\u0007\r\n\tc <b>你好</b>'), 'a<202E>b<07>\n\tc <b>你好</b>');
+	assert.deepEqual([plain, prose].map((show) => show('a\u200f\u202e')), ['a<200F><202E>', 'a\u200f<202E>']);
 });
 
 test('pages are joined, and a gap is never hidden', () => {
@@ -36,27 +39,24 @@ test('an event updates only the sent message that it names', () => {
 	assert.equal(withEvent(held, { type: 'msg.received', id: own.id }), held);
 });
 
-test('a refused file shows its reason on the same line', () => {
-	const offer = file(1), no = letter(2, { topic: 'p2pos.file', direction: 'in', in_reply_to: offer.id, preview: 'no room' });
+test('the reply that ends an offer is no line', () => {
+	const offer = file('ended'), no = letter(2, { topic: 'p2pos.file', direction: 'in', in_reply_to: offer.id, preview: 'no room' });
 	assert.deepEqual(offerOf(offer), { root: ROOT, size: 5_000_000, name: 'a b.tar' });
-	const [line, ...rest] = linesOf([offer, no]);
-	assert.ok(line);
-	assert.equal(rest.length, 0);
-	assert.equal(line.refusal, 'no room');
-	assert.equal(deliveryStateOf(line, true, T), 'refused');
-	assert.equal(linesOf([no]).length, 1);
+	assert.deepEqual([linesOf([offer, no]).length, linesOf([no]).length], [1, 0]);
 	assert.equal(offerOf(letter(3, { topic: 'p2pos.file', preview: 'nonsense' })), null);
 });
 
 test('each message and file has a displayed state', () => {
-	const fate = (m: Message, isReached = true, now = T): string => deliveryStateOf({ letter: m, offer: offerOf(m), refusal: null }, isReached, now);
+	const fate = (m: Message, isReached = true): string => deliveryStateOf(m, isReached);
 	assert.equal(fate(letter(1, { state: 'pending' })), 'goes');
 	assert.equal(fate(letter(1, { state: 'pending' }), false), 'waits');
 	assert.equal(fate(letter(1, { state: 'held' }), false), 'held');
-	assert.equal(fate(file(1)), 'fetched');
-	assert.equal(fate(file(1), true, T + 2 * 86_400_000), 'late');
-	assert.equal(fate(file(1, { state: 'read' })), 'there');
-	assert.equal(fate(file(1, { direction: 'in' })), 'comes');
+	assert.equal(fate(file('waits', { state: 'pending' })), 'goes');
+	assert.equal(fate(file('offered')), 'offered');
+	assert.equal(fate(file('there', { state: 'read' })), 'there');
+	assert.equal(fate(file('ended', { state: 'read' })), 'ended');
+	assert.equal(fate(file('ended', { state: 'read', direction: 'in' })), 'ended');
+	assert.equal(fate(file('moves', { direction: 'in' })), 'comes');
 	assert.equal(fate(letter(1, { state: 'dead' })), 'dead');
 });
 
@@ -66,7 +66,7 @@ test('a group message is shown once', () => {
 	const lines = linesOf([...ours, ...theirs]), [first] = lines;
 	assert.deepEqual(lines.map((x) => [x.copies.length, x.turn]), [[3, true], [1, true], [1, true]]);
 	assert.ok(first);
-	assert.deepEqual(deliveryStatesOf(first, () => false, T).map(([fate, of]) => `${of.length} ${fate}`), ['2 delivered', '1 waits']);
+	assert.deepEqual(deliveryStatesOf(first, (m) => deliveryStateOf(m, false)).map(([fate, of]) => `${of.length} ${fate}`), ['2 delivered', '1 waits']);
 });
 
 test('the helper functions handle their edge cases', () => {
