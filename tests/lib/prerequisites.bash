@@ -17,7 +17,8 @@ PROBE_PACKAGES="iproute2 nftables mount" # for abilities that only root can have
 MANUAL_PACKAGES="sqlite3 openssl curl openssh-client socat"
 E2E_PACKAGES="$MANUAL_PACKAGES git iputils-arping cron postgresql miniupnpd dnsmasq-base nginx-light haproxy xz-utils rpm
   scdoc debootstrap systemd-container dbus resource-agents e2fsprogs kmod psmisc apt-utils gpg gpg-agent
-  openssh-server sudo pgbackrest strace tinyproxy-bin shadowsocks-libev redis-server conntrack iptables libpam-systemd"
+  openssh-server sudo pgbackrest strace tinyproxy-bin shadowsocks-libev redis-server conntrack iptables libpam-systemd
+  obfs4proxy"
 LONG_TEST_PACKAGES="conntrackd keepalived patroni etcd-server python3-etcd ansible-core python3-botocore locales ipvsadm
   podman runc busybox-static"
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Nodes whose only way out is a proxy: tinyproxy, `ssh -D` or Shadowsocks. Needs root.
+"""Nodes whose only way out is a proxy: tinyproxy, `ssh -D`, Shadowsocks or obfs4proxy. Needs root.
 
 The member listens on port 443. A firewall in each client's namespace counts and drops every TCP or UDP packet that is
 not for the proxy. Only the proxies know the member's name.
@@ -18,10 +18,10 @@ import unittest
 from lib.abilities import needs
 from lib.advice import Console, find_hint, mark_followed, runs
 from lib.certificates import Authority
-from lib.containers import Container
+from lib.containers import Container, install_into
 from lib.doh import RECORDS, TXT, DohServer
 from lib.namespaces import open_socket
-from lib.proxy import GATEWAY, HTTP, MEMBER, PASSWORD, PRIVATE_FILES, SECOND, SOCKS, ClosedNetwork
+from lib.proxy import GATEWAY, HOSTS, HTTP, MEMBER, PASSWORD, PRIVATE_FILES, SECOND, SOCKS, ClosedNetwork
 from p2pos import PROGRAMS, ROOT, Cluster, Formed, Net, Node, ctl, join_string, run, wait_until
 
 RESTART = "restart the proxy, or correct its scheme, host and port: p2posctl config set proxy.url URL"
@@ -279,3 +279,47 @@ class ShippedUnit(unittest.TestCase):
         server.do(f"p2posctl join {re.findall(r'p2pos-join://[-_0-9A-Za-z]+', printed[-1])[0]} --data-dir /root/new")
         self.assertIn("/tcp/443/", server.do("cat /root/new/config.json"))
         self.assertTrue(run(["ss", "-Hltn", "sport = 443"], netns=net.names[0]).out)
+
+
+@needs("netns", "mounts", "cgroups", "containers")
+class Obfuscation(unittest.TestCase):
+    def test_the_recipe_of_the_guide_passes_a_firewall_that_allows_only_the_bridge(self):
+        section = (ROOT / "docs/guides/proxy.md").read_text().split("## Obfuscate the traffic")[1].split("\n## ")[0]
+        net = self.enterContext(Net(3, hosts=HOSTS[:3]))  # a relay needs a public address
+        tmp = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="p2pos-proxy-")))
+        installed = install_into(tmp)
+        bridge, node, other = servers = [self.enterContext(Container(name, netns, tmp / name, installed))
+                                         for name, netns in zip(("bridge", "node", "other"), net.names)]
+        for server in servers:
+            server.wait_for_boot()
+            server.do("systemd-sysusers p2pos.conf && systemd-tmpfiles --create p2pos.conf")
+        for server, unit in zip((bridge, node), re.findall(r"```ini\n# (\S+)\n(.*?)```", section, re.DOTALL), strict=True):
+            server.write(*unit)
+        for server in (bridge, other):
+            net.rules(server.netns, f"ip saddr {net.hosts[1]} tcp dport 443 accept", f"ip saddr {net.hosts[1]} drop")
+        join = bridge.do("p2posctl init --cluster demo --out admin --field join").strip()
+        bridge.do("systemctl start p2posd")
+        other.do(f"p2posctl join '{join}' && systemctl start p2posd")
+
+        start, print_cert = re.findall(r"^bridge\$ (.*)", section, re.MULTILINE)
+        bridge.do(start)
+        cert = wait_until("the bridge has a key", lambda: bridge.shell(print_cert).out.strip(), pause=0.1)
+        for line in re.findall(r"^node\$ (.*)", section, re.MULTILINE):
+            node.do(line.replace("cert=…", cert).replace("p2pos-join://…", join).replace("192.0.2.1", net.hosts[0]))
+        for server in (other, node):
+            peer_id = server.do("p2posctl node id --field peer_id").strip()
+            bridge.wait(f"p2posctl member approve {peer_id} --admin-key @admin/admin.key --yes")
+            server.wait("p2posctl health")
+
+        def list_routes() -> set[tuple[str, str]]:
+            peers = json.loads(node.do("p2posctl --json peer list"))["peers"]
+            return {(p["transport"], p["address"].split("/p2p")[0]) for p in peers}
+        routes = {(transport, f"/ip4/{net.hosts[0]}/tcp/443") for transport in ("tcp", "relay")}
+        wait_until("the bridge relays to the other member", lambda: list_routes() == routes, pause=0.2)
+        send = "p2posctl msg send @all hello --wait delivered"
+        node.do(send)
+
+        # The client gets another port, and the bridge keeps its key.
+        bridge.do("systemctl restart obfs4-bridge")
+        node.do('kill "$(pgrep -P "$(systemctl show -P MainPID obfs4-client)" -x obfs4proxy)"')
+        node.do(send)
