@@ -199,6 +199,9 @@ class GivingUp(HandlerCase):
         log = b.dir / "ran"
         c.stop()
         wait_until("it is seen offline", lambda: a.members()[c.peer_id] == "offline")
+        # The first copy leaves for the mailbox node after 2 s. A withdrawal at that very moment cannot be confirmed.
+        first = a.rpc("msg.send", to=[c.peer_id], body="first")["messages"][0]["id"]
+        wait_until("a mailbox node has it", lambda: a.rpc("msg.get", id=first)["message"]["state"] == "held")
         for option in (("--wait", "reply"), ("--batch", "2")):
             answer = a.ctl("msg", "send", b.peer_id, c.peer_id, "old", "--topic", "job", *option, "--timeout", "2s", check=False)
             self.assertEqual(answer.code, 1)
