@@ -174,10 +174,15 @@ static int start_command(struct run *r, struct process_deadlines d)
 	return err ? fail_start(r, err) : LEASE_RUN_GO_ON;
 }
 
+static int get_exit_code(const struct run *r)
+{
+	return r->supervisor.result.unfinished.name[0] ? CLI_FAILED : process_exit_code(&r->supervisor);
+}
+
 /* For a command that has ended by itself. */
 static int report_end(struct run *r, bool is_last_call)
 {
-	return r->o->on_ended(r->o->arg, process_exit_code(&r->supervisor), false, is_last_call);
+	return r->o->on_ended(r->o->arg, get_exit_code(r), false, is_last_call);
 }
 
 static int handle_link_event(struct run *r, const struct lease_link_event *e)
@@ -282,7 +287,7 @@ static int read_signals(struct run *r)
 static int finish_command(struct run *r)
 {
 	const struct process_result *result = &r->supervisor.result;
-	int code = process_exit_code(&r->supervisor);
+	int code = get_exit_code(r);
 	/* The daemon kills the cgroup of a lost lease, and may do so before this process has heard of the loss. */
 	bool is_lost = result->was_killed ? !result->helper_died && lease_link_ask_if_lost(r->link)
 					  : result->was_stopped && !r->was_signalled && !r->is_wanted;
@@ -295,6 +300,10 @@ static int finish_command(struct run *r)
 		out_note(r->c, "the command was killed; lease '%s' will expire", r->o->lease);
 	else if (result->was_stopped && !r->was_signalled && !r->o->on_ended)
 		out_note(r->c, "lease '%s' was handed over, so the command was stopped", r->o->lease);
+	else if (result->unfinished.name[0])
+		out_note(r->c,
+			"the command has failed, because its process '%s' was still running %d s later and was stopped",
+			result->unfinished.name, PROCESS_DETACHED_S);
 	/* A command may exit with 0 on a signal, although it has not done its work. */
 	if (!r->o->on_ended)
 		return code == 0 && result->was_stopped && !r->was_signalled ? CLI_TEMPFAIL : code;

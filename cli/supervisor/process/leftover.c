@@ -8,11 +8,14 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "config/file.h"
+
 /* The search delays the kill, so it ends at these limits. A server opens its port before it forks or has clients. */
 #define PROCESSES_MAX   32
 #define DESCRIPTORS_MAX 1024
 /* A UDP client looks like a server, except that the kernel gives it a port from here on by default. */
 #define EPHEMERAL_PORT_MIN 32768
+#define TITLE_BYTES_MAX    65536 /* of an agent */
 
 /* The columns of /proc/net/tcp and its siblings; see proc(5). */
 #define ROW_FORMAT "%*s %32[0-9A-F]:%4s %*s %2s %*s %*s %*s %*s %*s %20s"
@@ -125,4 +128,23 @@ struct leftover leftover_identify(const struct tree *t)
 			return describe_process(t->at[i].pid, port);
 	}
 	return t->count > 0 ? describe_process(t->at[0].pid, 0) : (struct leftover){0};
+}
+
+bool leftover_is_agent(pid_t pid)
+{
+	static const char *const agents[] = {"gpg-agent", "dirmngr", "keyboxd", "ssh-agent", "dbus-daemon", NULL};
+	const struct leftover process = describe_process(pid, 0);
+	struct buf words = BUF_WITH_MAX(TITLE_BYTES_MAX);
+	bool is_master;
+	char path[48];
+
+	for (size_t i = 0; agents[i]; i++)
+		if (strcmp(process.name, agents[i]) == 0)
+			return true;
+	/* With ControlPersist, which Ansible sets, ssh stays under the title "ssh: SOCKET [mux]". */
+	(void)snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)pid);
+	is_master = strcmp(process.name, "ssh") == 0 && file_read(path, &words, NULL) == 0 &&
+		    bytes_starts(buf_bytes(&words), BYTES_LIT("ssh: "));
+	buf_deinit(&words);
+	return is_master;
 }

@@ -17,4 +17,7 @@ struct leftover {
  * process may call it. */
 struct leftover leftover_identify(const struct tree *t);
 
+/* Is it one of the helpers that gpg, ssh and D-Bus start for later calls? They have no work of their own. */
+bool leftover_is_agent(pid_t pid);
+
 #endif

@@ -22,9 +22,11 @@
 
 #include "cli/supervisor/process/adopt.h"
 #include "cli/supervisor/process/cgroup.h"
+#include "cli/supervisor/process/leftover.h"
 #include "cli/supervisor/process/tree.h"
 
-#define PROCESS_STUCK_MS 2000 /* processes that survive SIGKILL for this long are reported */
+#define PROCESS_STUCK_MS   2000 /* processes that survive SIGKILL for this long are reported */
+#define PROCESS_DETACHED_S 30   /* `awaits_background` waits this long for those that have left the session */
 
 /* With this variable, `su -` stays in its cgroup. pam_systemd would otherwise move it into a login session. The class
  * is documented since systemd 258; earlier releases reject it, which PAM tolerates because the module is optional. */
@@ -42,7 +44,7 @@ struct process_opts {
 	/* SIGTERM goes to the command alone, which stops its own children in order. SIGKILL still goes to all.
 	 * Such a command may also adopt a server (adopt.h). */
 	bool terminates_command_only;
-	bool awaits_background; /* what a successful command has started with & counts as the command */
+	bool awaits_background; /* what a successful command has left running counts as the command, except agents */
 	/* Processes that are blocked in the kernel after SIGKILL count as ended, and are not reported as
 	 * stuck. They run no further instruction, but may complete a write. Only for a command that shares no storage.
 	 */
@@ -65,6 +67,7 @@ struct process_result {
 	bool was_stopped; /* the stop began while the command was running */
 	bool was_killed;  /* the command or the helper died of a signal from outside that allows no cleanup */
 	bool helper_died;
+	struct leftover unfinished; /* it was still running after PROCESS_DETACHED_S */
 };
 
 enum process_event {

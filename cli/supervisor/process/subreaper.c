@@ -35,6 +35,7 @@ struct helper {
 	pid_t session;     /* the command's; 0 also if its leader is outside this PID namespace */
 	int64_t stop_by;   /* SIGKILL is due; INT64_MAX until the stop begins */
 	int64_t killed_at; /* first SIGKILL; 0: none yet */
+	int64_t detached_by; /* the end of the wait for processes outside the session; 0: it has not begun */
 	bool is_stuck;
 	size_t printed;
 	struct helper_report report;
@@ -200,17 +201,22 @@ static void signal_all(const struct helper *h, const struct tree *t, int signum)
 		(void)kill(h->command, signum);
 }
 
-/* Work that was started with & stays in the session. An agent or a daemon leaves it, and would never end. */
-static bool has_background_work(const struct helper *h)
+/* Work that was started with & stays in the session. Outside it, work looks like a daemon that would never end. */
+static bool has_background_work(struct helper *h, int64_t now)
 {
-	bool has_work = false;
+	bool is_in_session = false, has_work;
 	struct tree t;
 
 	if (!h->o.awaits_background || h->report.result.status != 0)
 		return false;
-	t = tree_scan(NULL);
+	t = tree_scan_except(NULL, leftover_is_agent);
 	for (size_t i = 0; i < t.count; i++)
-		has_work |= getsid(t.at[i].pid) == h->session;
+		is_in_session |= getsid(t.at[i].pid) == h->session;
+	if (is_in_session || !h->detached_by)
+		h->detached_by = now + PROCESS_DETACHED_S * NS_PER_SEC;
+	has_work = t.count > 0 && now < h->detached_by;
+	if (!has_work)
+		h->report.result.unfinished = leftover_identify(&t);
 	tree_deinit(&t);
 	return has_work;
 }
@@ -220,7 +226,7 @@ static void begin_stop(struct helper *h, int64_t now)
 	struct tree t = tree_scan(NULL);
 
 	h->stop_by = now + h->o.stop_ns;
-	h->report.result.was_stopped = h->command != 0 || has_background_work(h);
+	h->report.result.was_stopped = h->command != 0 || has_background_work(h, now);
 	if (!h->command && h->o.captures_output)
 		h->report.output.leftover = leftover_identify(&t);
 	if (!h->report.result.was_stopped && t.count > 0 && WIFEXITED(h->report.result.status))
@@ -262,7 +268,7 @@ static int64_t enforce_deadlines(struct helper *h)
 	if (h->stop_by == INT64_MAX) {
 		if (h->command && now < term_at)
 			return term_at;
-		if (now < term_at && has_background_work(h))
+		if (now < term_at && has_background_work(h, now))
 			return term_at < now + BACKGROUND_NS ? term_at : now + BACKGROUND_NS;
 		begin_stop(h, now);
 	}

@@ -6,6 +6,8 @@ import os
 import pathlib
 import pty
 import select
+import shlex
+import shutil
 import signal
 import socket
 import subprocess
@@ -16,7 +18,7 @@ from typing import Any
 from lib.abilities import require
 from lib.leases import LONG_TERM, LeaseRunner, read_leases, wait_shown
 from lib.sites import is_alive
-from p2pos import P2POSCTL, PATIENCE, Cluster, Line, Node, timed, wait_until
+from p2pos import P2POSCTL, PATIENCE, Cluster, Line, Node, long_test, timed, wait_until
 
 DEAF = "trap '' TERM; echo >{ready}; sleep 1000"
 # A server that a script starts in its own session. Neither a group signal nor the script's death reaches it.
@@ -118,12 +120,27 @@ class LeaseRun(Case):
         self.assertEqual(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]), -signal.SIGINT)
         self.assertEqual(self.a.json("lease", "show", "tty")["here"], "none")
 
-    def test_background_work_is_awaited_and_a_daemon_is_stopped(self) -> None:
+    def test_background_work_is_awaited_and_an_agent_is_stopped(self) -> None:
         work = "(while kill -0 $$ 2>/dev/null; do sleep 0.01; done; echo done) &"
         self.assertEqual(self.a.ctl("lease", "run", "left", "--", "sh", "-c", work).out, "done\n")
-        answer = self.a.ctl("lease", "run", "left", "--", "sh", "-c", "setsid -f sh -c 'echo $$; exec sleep 1000 >/dev/null' | head -n 1")
-        self.assertIn("left processes running", answer.err)
-        self.assertFalse(is_alive(int(answer.out)))
+        detached = "setsid -f sh -c \"echo; while kill -0 $$ 2>/dev/null; do sleep 0.01; done; echo done >&2\" | head -n 1"
+        self.assertEqual(self.a.ctl("lease", "run", "left", "--", "sh", "-c", detached).err, "done\n")
+        for name, title in ("gpg-agent", "gpg-agent"), ("ssh", "ssh: /run/control [mux]"):
+            program = shutil.copy("/bin/bash", self.cluster.dir / name)
+            agent = shlex.join(["exec", "-a", title, str(program), "-c", "echo $$; sleep 1000 >/dev/null; true"])
+            answer = self.a.ctl("lease", "run", "left", "--", "sh", "-c", f"setsid -f bash -c {shlex.quote(agent)} | head -n 1")
+            self.assertIn("left processes running", answer.err)
+            self.assertFalse(is_alive(int(answer.out)))
+
+    @long_test
+    def test_a_command_that_leaves_a_daemon_has_failed(self) -> None:
+        daemon = "--", "sh", "-c", "setsid -f sh -c 'echo $$; exec sleep 1000 >/dev/null' | head -n 1"
+        for command in ("lease", "run", "left"), ("once", "left", "--key", "a"):
+            answer = self.a.ctl(*command, *daemon, check=False)
+            self.assertEqual((answer.code, is_alive(int(answer.out))), (1, False))
+            self.assertIn("its process 'sleep' was still running 30 s later", answer.err)
+        self.assertEqual(self.b.ctl(*command, *daemon, check=False).code, 1)
+        self.a.ctl("once", "left", "--forget")
 
     @timed
     def test_timeout_zero_tries_once(self) -> None:

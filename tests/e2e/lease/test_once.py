@@ -305,7 +305,7 @@ class Once(unittest.TestCase):
             holder.ask("lease.leave", lease="restart")
         self.assertEqual((self.finish(waiting)[0], self.runners()), ([0], [second.name, first.name]))
 
-    def test_background_work_is_part_of_the_job_but_a_daemon_is_not(self):
+    def test_background_work_is_part_of_the_job(self):
         node, gate = self.cluster[0], self.cluster.dir / "background"
         os.mkfifo(gate)
         for key, code in ("stopped", 75), ("done", 0):
@@ -318,7 +318,6 @@ class Once(unittest.TestCase):
                 gate.write_text("late\n")
             self.assertEqual(self.finish(runner)[0], [code])
         self.assertEqual(self.runners()[-1], "late")
-        self.assertEqual(self.finish(self.start(node, "--key", "agent", then="setsid sleep 1000 &"))[0], [0])
         node.ctl("once", self.job, "--dismiss")
 
     def test_an_option_of_the_command_is_not_taken_away(self):
