@@ -54,7 +54,7 @@ static struct tracked_job *get_job(struct job_drive *d, const struct value_recor
 	j = xcalloc(1, sizeof(*j));
 	j->d = d;
 	memcpy(j->lease, r->name, sizeof(j->lease));
-	job_tracker_init(&j->tracker, if_new, loop_now(d->o.loop));
+	job_tracker_init(&j->tracker, if_new, &d->o.self, loop_now(d->o.loop));
 	d->jobs = (struct tracked_job **)xrealloc((void *)d->jobs, (d->count + 1) * sizeof(void *));
 	d->jobs[d->count++] = j;
 	return j;

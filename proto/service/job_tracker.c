@@ -13,18 +13,19 @@ static bool awaits_result(const struct job_tracker *t)
 	return t->runs.count > 0 && is_open(&t->runs.at[0]) && !t->is_abandoned;
 }
 
-void job_tracker_init(struct job_tracker *t, const struct job_runs *stored, mono_t now)
+void job_tracker_init(struct job_tracker *t, const struct job_runs *stored, const struct peer_id *self, mono_t now)
 {
 	*t = (struct job_tracker){.runs = *stored, .is_inherited = true};
-	job_tracker_distrust(t, &PEER_ID_NONE, now);
+	job_tracker_distrust(t, self, now);
 }
 
 void job_tracker_distrust(struct job_tracker *t, const struct peer_id *self, mono_t now)
 {
-	const bool is_own = !t->is_inherited && peer_id_eq(&t->runs.at[0].node, self);
-
 	t->is_confirmed = t->runs.count == 0;
-	t->abandoned_at = mono_add_ms(now, is_own ? JOB_ABANDONED_MS : LEASE_TERM_MS_MAX);
+	if (!peer_id_eq(&t->runs.at[0].node, self))
+		t->abandoned_at = mono_add_ms(now, LEASE_TERM_MS_MAX);
+	else
+		t->abandoned_at = mono_add_ms(now, t->is_inherited ? JOB_RESUME_MS : JOB_ABANDONED_MS);
 }
 
 static bool was_reported(const struct job_tracker *t, const struct job_run *r)

@@ -8,7 +8,8 @@
 
 #include "proto/service/job.h"
 
-#define JOB_ABANDONED_MS 5000 /* a waiting invocation takes over sooner */
+#define JOB_ABANDONED_MS 5000  /* a waiting invocation takes over sooner */
+#define JOB_RESUME_MS    10000 /* an invocation that has outlived a restart of this node takes its lease back sooner */
 
 struct job_tracker {
 	struct job_runs runs;
@@ -23,7 +24,7 @@ struct job_tracker {
 };
 
 /* `stored` has no runs for a new job. */
-void job_tracker_init(struct job_tracker *t, const struct job_runs *stored, mono_t now);
+void job_tracker_init(struct job_tracker *t, const struct job_runs *stored, const struct peer_id *self, mono_t now);
 /* The node was out of touch. It may have missed runs, and hears of another holder only at the next renewal. */
 void job_tracker_distrust(struct job_tracker *t, const struct peer_id *self, mono_t now);
 /* Takes a new copy. `ret_results` gets the runs that have ended since, oldest first. */

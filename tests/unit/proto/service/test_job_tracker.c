@@ -12,7 +12,7 @@ static void begin(void)
 {
 	runs = (struct job_runs){0};
 	now = (mono_t){NS_PER_SEC};
-	job_tracker_init(&tracker, &runs, now);
+	job_tracker_init(&tracker, &runs, &PEER_ID_NONE, now);
 }
 
 /* Passes the runs through their stored form, and returns the number of results. */
@@ -66,7 +66,7 @@ static void a_restarted_node_reports_only_the_runs_that_it_has_missed(void **sta
 	(void)state;
 	begin();
 	job_end(start(NULL), 3, 10);
-	job_tracker_init(&tracker, &runs, now);
+	job_tracker_init(&tracker, &runs, &PEER_ID_NONE, now);
 	assert_true(job_tracker_poll(&tracker, false, now));
 	job_end(start(NULL), 0, 10);
 	job_end(start(NULL), 0, 10);
@@ -115,6 +115,22 @@ static void a_node_that_was_cut_off_knows_that_its_own_run_has_ended(void **stat
 	assert_true(is_reported_after(1, false));
 }
 
+static void a_restarted_node_knows_that_its_own_run_has_ended_unless_it_is_resumed(void **state)
+{
+	const struct peer_id self = person_id(0);
+
+	(void)state;
+	for (int is_resumed = 0; is_resumed <= 1; is_resumed++) {
+		begin();
+		start(NULL);
+		job_tracker_init(&tracker, &runs, &self, now);
+		(void)is_reported_after(JOB_RESUME_MS - 1, false);
+		assert_null(job_tracker_find_failure(&tracker));
+		(void)is_reported_after(1, is_resumed);
+		assert_int_equal(job_tracker_find_failure(&tracker) == NULL, is_resumed);
+	}
+}
+
 static void an_interrupted_key_is_a_failure_until_it_is_dismissed(void **state)
 {
 	const struct peer_id node = person_id(0);
@@ -161,6 +177,7 @@ int main(void)
 		cmocka_unit_test(a_run_is_abandoned_once_after_its_lease_has_ended),
 		cmocka_unit_test(a_node_that_was_cut_off_waits_for_the_longest_term),
 		cmocka_unit_test(a_node_that_was_cut_off_knows_that_its_own_run_has_ended),
+		cmocka_unit_test(a_restarted_node_knows_that_its_own_run_has_ended_unless_it_is_resumed),
 		cmocka_unit_test(an_interrupted_key_is_a_failure_until_it_is_dismissed),
 		cmocka_unit_test(a_job_is_overdue_only_after_a_quorum_has_confirmed_the_copy),
 	};
