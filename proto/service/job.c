@@ -530,15 +530,19 @@ void job_end(struct job_run *run, int exit_code, int64_t duration_ms)
 	run->failures += exit_code != 0;
 }
 
+void job_end_unstarted(struct job_run *run, int exit_code)
+{
+	assert(exit_code != 0);
+	job_end(run, exit_code, 0);
+	run->failures--;
+}
+
 void job_refuse(
 	struct job_runs *runs, struct job_run *run, const struct job_invocation *i, int exit_code, int64_t now_ms)
 {
-	assert(exit_code != 0);
 	if (run && !(run->state == JOB_ENDED && run->exit_code != 0 && run->failures == 0))
 		return;
-	run = job_start(runs, run, i, now_ms);
-	job_end(run, exit_code, 0);
-	run->failures = 0;
+	job_end_unstarted(job_start(runs, run, i, now_ms), exit_code);
 }
 
 /* The holder executes one run at a time. Its older runs without a result were abandoned. */

@@ -127,8 +127,10 @@ enum job_verdict job_decide(const struct job_run *run, const struct job_invocati
  * Records an attempt of `run`, or of a new run if that is NULL. Returns the run, which may have moved. */
 struct job_run *job_start(struct job_runs *runs, struct job_run *run, const struct job_invocation *i, int64_t now_ms);
 void job_end(struct job_run *run, int exit_code, int64_t duration_ms);
-/* Records that the invocation was refused before its command could start, unless `run` has had a real attempt. That is
- * a failure for monitoring, but a corrected invocation still runs. */
+/* For an attempt whose program could not start. That is a failure for monitoring, but a corrected invocation still
+ * runs. */
+void job_end_unstarted(struct job_run *run, int exit_code);
+/* Records such an attempt for an invocation that was refused, unless `run` has had a real one. */
 void job_refuse(
 	struct job_runs *runs, struct job_run *run, const struct job_invocation *i, int exit_code, int64_t now_ms);
 /* Marks every started run as JOB_UNKNOWN. */

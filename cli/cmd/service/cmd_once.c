@@ -31,6 +31,8 @@
 #define SKEW_MS       1000  /* between the clocks of two servers */
 #define RESTART_MS    60000 /* the daemon gets this long to come back between two attempts */
 #define WITHIN_MS_MAX (INT64_C(3650) * 24 * 3600 * 1000)
+#define EXIT_NOT_EXECUTABLE 126
+#define EXIT_NOT_FOUND      127
 
 struct once {
 	struct cli *c;
@@ -39,6 +41,7 @@ struct once {
 	char lease[LEASE_NAME_SIZE];
 	struct job_invocation invocation;
 	enum job_output output;
+	bool lacks_program;
 	int refusal; /* the exit code of a refusal that is being recorded, or 0 */
 
 	uint64_t token;
@@ -284,14 +287,18 @@ static int on_granted(void *arg, uint64_t token)
 static int on_ended(void *arg, int code, bool was_interrupted, bool is_last_call)
 {
 	struct once *o = arg;
+	const bool has_not_started =
+		o->lacks_program && !o->invocation.is_rerun && (code == EXIT_NOT_EXECUTABLE || code == EXIT_NOT_FOUND);
 
 	o->invocation.unused_start = (struct job_run){0};
 	o->invocation.is_rerun = false;
 	if (was_interrupted) /* a command may exit with 0 on SIGTERM */
 		return out_fail(o->c, code ? code : CLI_TEMPFAIL, LIST_HINT, "job '%s' was interrupted", o->name);
-	if (o->run->state == JOB_STARTED)
+	if (o->run->state == JOB_STARTED && has_not_started)
+		job_end_unstarted(o->run, code);
+	else if (o->run->state == JOB_STARTED)
 		job_end(o->run, code, cli_clock_ms() - o->began_ms);
-	o->run->will_retry = job_decide(o->run, &o->invocation) == JOB_RUN;
+	o->run->will_retry = !has_not_started && job_decide(o->run, &o->invocation) == JOB_RUN;
 	o->faults_left += o->faults_left == 0; /* a failure is not printed, and ends nothing */
 	if (store_runs(o) == 0) {
 		o->must_retry = o->run->will_retry;
@@ -375,11 +382,12 @@ static int parse_invocation(struct cli *c, struct job_invocation *ret)
 	return parse_retries(c, &ret->retries);
 }
 
-/* A failed start uses up the run, so the other servers go first. If none of them runs the job, it fails here, and is
- * reported like any other failure. */
+/* The other servers go first. If none of them runs the job, it fails here, and is reported like any other failure. */
 static void yield_without_program(struct once *o, const char *program)
 {
-	if (process_finds_program(program) && !(strchr(program, '/') && resource_lacks_interpreter(program)))
+	o->lacks_program =
+		!process_finds_program(program) || (strchr(program, '/') && resource_lacks_interpreter(program));
+	if (!o->lacks_program)
 		return;
 	out_note(o->c, "warning: %s cannot be started here; leaving job '%s' to the other servers for %d s", program,
 		o->name, YIELD_MS / 1000);

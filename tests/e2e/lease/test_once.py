@@ -281,6 +281,8 @@ class Once(unittest.TestCase):
         self.assertEqual(invoke(first, "b").wait(), 127)
         wait_until("it is a problem", lambda: {"code": "job_failed", "subject": self.job} in [
             {key: p[key] for key in ("code", "subject")} for p in second.status()["problems"]])
+        self.assertEqual(second.ctl("once", self.job, "--key", "b", "--", "echo", "corrected").out, "corrected\n")
+        wait_until("the problem has ended", lambda: self.job not in second.status()["failed_jobs"])
         first.ctl("once", self.job, "--forget")
 
     def test_the_success_of_another_key_does_not_hide_a_failed_one(self):
