@@ -401,6 +401,13 @@ bool job_is_at_window_end(const struct job_run *run, const struct job_invocation
 	       left_ms <= JITTER_MS;
 }
 
+bool job_is_repeated_by_runner(const struct job_run *run, const struct job_invocation *i)
+{
+	if (has_key(i->key) || !peer_id_eq(&run->node, &i->node))
+		return false;
+	return i->invoked_ms - run->started_ms >= MINUTE_MS / 2; /* cron's shortest interval is a minute */
+}
+
 /* Runs are evicted in order. So if the anchor is still listed, so is every run that has started since the last read.
  * That lets a waiting key run after a higher one, however full the filter is. */
 bool job_may_be_evicted(struct job_watch *w, const struct job_runs *runs, const struct job_invocation *i)

@@ -107,6 +107,8 @@ bool job_is_in_other_zone(const struct job_run *run, const struct job_invocation
 /* Whether the invocation came just before the window of its run closed. It is then probably the next scheduled one,
  * because those of the other servers come at the start of the window. */
 bool job_is_at_window_end(const struct job_run *run, const struct job_invocation *i);
+/* Whether the server that ran `run` invokes the job again. Its schedule may be shorter than the window. */
+bool job_is_repeated_by_runner(const struct job_run *run, const struct job_invocation *i);
 /* Call it after every read of the runs. Returns true if a run of the invocation's key may have been evicted. The
  * invocation must then end without running the command. */
 bool job_may_be_evicted(struct job_watch *w, const struct job_runs *runs, const struct job_invocation *i);

@@ -165,6 +165,11 @@ static int report_outcome(struct once *o, enum job_verdict verdict, const struct
 			"warning: job '%s' was skipped, because it started on %s at the same local time; "
 			"give all servers the same time zone",
 			o->name, node);
+	else if (job_is_repeated_by_runner(run, &o->invocation))
+		out_note(o->c,
+			"warning: job '%s' was skipped, because this server has run it less than %s ago; "
+			"set --within to at most half of the job's interval",
+			o->name, cli_value(o->c, "within"));
 	else if (o->c->tty || o->output == JOB_OUTPUT_LOG)
 		out_note(o->c, "job '%s' has already run on %s", o->name, node);
 	return CLI_OK;

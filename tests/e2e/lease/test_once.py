@@ -86,6 +86,10 @@ class Once(unittest.TestCase):
         codes, [text] = self.finish(self.start(second, "--within", "1h"))
         self.assertEqual((codes, self.runners()), ([1], []), text)
         self.assertRegex(text, "was skipped, .* set --within to half")
+        self.assertEqual(self.finish(self.start(second, "--within", "1d")), ([0], [""]))
+        codes, [text] = self.finish(self.start(first, "--within", "1d"))
+        self.assertEqual((codes, self.runners()), ([0], []), text)
+        self.assertIn("this server has run it less than 1d ago", text)
         self.assertEqual(self.finish(self.start(second, "--within", "30m")), ([0], [""]))
         self.assertEqual(self.runners(), [second.name])
 
