@@ -16,7 +16,7 @@ from lib.abilities import needs
 from lib.advice import Console, mark_followed, runs
 from lib.leases import LONG_TERM, wait_voter_set
 from lib.terminal import on_terminal
-from p2pos import (OLDER, P2POSCTL, PATIENCE, ROOT, Cluster, Line, Node, needs_older, parse_time, run,
+from p2pos import (OLDER, P2POSCTL, PATIENCE, ROOT, Cluster, Line, Node, long_test, needs_older, parse_time, run,
                    skip_unless_older_has, timed, wait_until)
 
 
@@ -479,6 +479,14 @@ class Once(unittest.TestCase):
         for _ in range(2):
             self.assertEqual((invoke(f"sh -c 'echo ran >{self.log}'", "b").returncode, self.runners()), (0, ["ran"]))
         mark_followed(skipped.stderr)
+
+    @long_test
+    def test_a_refusal_that_cannot_be_recorded_ends(self):
+        node = self.cluster[0]
+        self.addCleanup(node.ctl, "node", "undrain")
+        node.ctl("node", "drain")
+        answer = run(["sh", "-c", f"x=$({P2POSCTL} --socket {node.socket} once {self.job} --key a -- true)"], check=False)
+        self.assertEqual((answer.code, "timed out waiting for lease" in answer.err), (73, True), answer.err)
 
     @timed  # the shell must start the reader within 2 s
     def test_a_pipe_to_a_logger_is_a_log(self):
