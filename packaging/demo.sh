@@ -191,7 +191,7 @@ show_membership() {
   show web2 "p2posctl health" 2
   expect_output unconfigured
   p2posctl -q key generate --out other-system.key >/dev/null
-  p2posctl -q admin new --cluster demo --system-key @other-system.key --out other >/dev/null
+  p2posctl -q admin new --cluster demo --system-key @other-system.key --out other --force >/dev/null
   show web1 "p2posctl member approve web2 web3 --admin-key @other/admin.key --yes" 65
   expect_output "signature is invalid"
   has_value web1 members 1 health || fail "web1 has accepted the other key"

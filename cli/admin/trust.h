@@ -22,6 +22,9 @@ int trust_fetch(struct cli *c, struct trust *ret);
  * current snapshot. The second checks that it has signed the proof, unless --force is given. */
 int trust_check_current(struct cli *c, const struct key_pair *system, const struct admin_proof *current);
 int trust_check_issuer(struct cli *c, const struct key_pair *system, const struct admin_proof *proof);
+/* Refuses a proof that the local node would reject, with the exit code of an error that has been printed. Returns 0 if
+ * no node responds, or if both its cluster ID and its system key differ. --force overrides all but a revocation. */
+int trust_check_new_proof(struct cli *c, const struct key_pair *system, const struct admin_proof *proof);
 bool trust_has_signed(const struct key_pair *system, const struct admin_proof *proof);
 /* Parses --system-pubkey, which may be a node's whole `system_pubkey`. Returns false if it is NULL, empty or invalid. */
 bool trust_parse_keys(const char *text, struct system_keys *ret);

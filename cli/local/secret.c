@@ -629,7 +629,7 @@ static int obtain_key(struct cli *c, struct key_public *ret, struct buf *line)
 }
 
 int admin_create(struct cli *c, const struct key_pair *system, const char *cluster_id, const char *dir,
-	const struct admin_proof *replaced, struct admin_proof *ret_proof, json_t *r)
+	const struct admin_proof *replaced, admin_accept_fn *check, struct admin_proof *ret_proof, json_t *r)
 {
 	bool is_limited = replaced ? admin_proof_is_limited(replaced) : cli_given(c, "approver");
 	const char *role = is_limited ? ADMIN_ROLE_APPROVER : ADMIN_ROLE;
@@ -643,6 +643,8 @@ int admin_create(struct cli *c, const struct key_pair *system, const char *clust
 		code = issue_proof(c, system, &key, cluster_id, role, ret_proof);
 	if (!code && replaced && peer_id_eq(&replaced->peer, &ret_proof->peer))
 		code = out_fail(c, CLI_DATAERR, NULL, "--public-key is the key that the rotation should replace");
+	if (!code)
+		code = check(c, system, ret_proof);
 	if (!code)
 		code = write_files(c, dir, buf_cstr(&line), ret_proof, r);
 	buf_deinit(&line);

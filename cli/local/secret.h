@@ -97,9 +97,10 @@ int admin_read_files(struct cli *c, const char *dir, struct admin *ret);
 int admin_write_files(struct cli *c, const char *dir, const struct key_pair *key,
 	const struct admin_proof *proof, json_t *r);
 /* Issues a proof for --public-key, or else for a new key, and writes the files likewise. The role is that of
- * `replaced`. If that is NULL, --approver selects it. */
+ * `replaced`. If that is NULL, --approver selects it. Nothing is written if `check` returns an exit code. */
+typedef int admin_accept_fn(struct cli *c, const struct key_pair *system, const struct admin_proof *proof);
 int admin_create(struct cli *c, const struct key_pair *system, const char *cluster_id, const char *dir,
-	const struct admin_proof *replaced, struct admin_proof *ret_proof, json_t *r);
+	const struct admin_proof *replaced, admin_accept_fn *check, struct admin_proof *ret_proof, json_t *r);
 void admin_deinit(struct admin *a);
 
 /* How long a proof is to last, from --admin-ttl or --ttl (NULL = 365d): 0, or the exit code. */

@@ -62,7 +62,7 @@ int cmd_admin_new(struct cli *c)
 	if (code)
 		return code;
 	r = json_pack("{s:b,s:n}", "changed", 1, "proof");
-	code = admin_create(c, &system, cluster, out, NULL, &proof, r);
+	code = admin_create(c, &system, cluster, out, NULL, trust_check_new_proof, &proof, r);
 	key_pair_deinit(&system);
 	if (code) {
 		json_decref(r);
@@ -171,6 +171,8 @@ static int renew_proof(struct cli *c, const struct admin_proof *old)
 	code = trust_check_issuer(c, &system, old);
 	if (!code && admin_proof_sign(&p, &system))
 		code = out_fail(c, CLI_DATAERR, NULL, "this proof cannot be renewed");
+	if (!code)
+		code = trust_check_new_proof(c, &system, &p);
 	if (!code)
 		code = bundle_renew(c, out, &p, &system);
 	key_pair_deinit(&system);

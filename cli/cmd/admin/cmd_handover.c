@@ -119,7 +119,7 @@ int cmd_admin_rotate(struct cli *c)
 		rfc3339_text(old.valid_to, to));
 	code = trust_check_issuer(c, &system, &old);
 	if (!code)
-		code = admin_create(c, &system, old.cluster_id, dir, &old, &fresh, r);
+		code = admin_create(c, &system, old.cluster_id, dir, &old, trust_check_new_proof, &fresh, r);
 	if (!code)
 		add_proof(r, &fresh);
 	key_pair_deinit(&system);

@@ -10,11 +10,12 @@ import tempfile
 import unittest
 
 from lib.abilities import needs
-from lib.advice import Console, mark_followed, runs
+from lib.advice import Console, find_hint, mark_followed, runs
 from lib.containers import Container, boot_cluster, install_into
 from p2pos import P2POSCTL, P2POSD, Cluster, Net, Node, ctl, fault_library, free_port, run, wait_until
 
 RENEW = "p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof"
+OTHER_CLUSTER = "if the proof is for another cluster or a new system key: --force"
 
 
 def list_former(node: Node) -> list[str]:
@@ -138,6 +139,32 @@ class Mistakes(unittest.TestCase):
                 "member", "approve", "--invite", node.json("invite", "list")["invites"][0]["id"], *sign, "--dry-run", check=False).err)
             node.ctl("member", "replace", name, *sign)
             self.assertEqual(set(node.members()), {node.peer_id, c[1].peer_id, rebuilt.peer_id})
+
+    @runs(OTHER_CLUSTER)
+    def test_no_proof_is_issued_that_the_local_node_would_reject(self) -> None:
+        with Cluster(1) as c:
+            node = c.form()[0]
+            console, new = Console(node), "p2posctl admin new --cluster"
+            console.type("mkdir next && p2posctl key generate --out next/system.key")
+            for command, cause in ((f"{new} dmeo --system-key @system.key --out alice", "cluster 'demo', not 'dmeo'"),
+                                   (f"{new} demo --system-key @next/system.key --out bob", "does not accept this system key")):
+                refused = console.type(command, check=False)
+                self.assertEqual((refused.code, (console.dir / command.split()[-1]).exists()), (65, False))
+                self.assertIn(cause, refused.err)
+                console.follow(find_hint(OTHER_CLUSTER, refused), after=command)
+            console.type(f"{new} demo --system-key @next/system.key --out next")  # the replacement of the system key
+            console.type(f"{new} other --system-key @next/system.key --out carol")
+
+            node.ctl("admin", "revoke", node.json("admin", "list")["admins"][0]["peer_id"], "--system-key",
+                     f"@{node.dir}/admin/system.key", "--yes")
+            before = [(console.dir / name).read_text() for name in ("admin.proof", "admin.bundle")]
+            for command in RENEW, f"{RENEW} --force":
+                refused = console.type(command, check=False)
+                self.assertEqual((refused.code, "has been revoked" in refused.err), (65, True), refused.err)
+            self.assertEqual([(console.dir / name).read_text() for name in ("admin.proof", "admin.bundle")], before)
+            console.type("p2posctl admin rotate @admin.proof --system-key @system.key --out dave")
+            node.stop()
+            console.type(RENEW)
 
     @runs("sign the membership as another admin; create one if none is left")
     def test_the_proof_of_a_revoked_admin_is_not_called_valid(self) -> None:

@@ -139,7 +139,7 @@ class Replacement(unittest.TestCase):
                 wait_until("it has the revocations", lambda n=n: n.rpc("member.history")["revoked_admins"] == revoked)
             wait_until("the message arrives", lambda: "still here" in c[2].ctl("msg", "list").out)
             self.assertNotIn("work", c[3].ctl("once", "job", "--key", "k", "--", "echo", "work").out)
-            console.type(f"{RENEW} --force")
+            console.type(f"P2POS_SOCKET=none {RENEW} --force")  # as on a machine without a node
             self.assertIn("revoked", console.type(f"! p2posctl --socket {c[3].socket} member re-sign --admin-key @admin.key").err)
 
     def test_a_field_of_a_new_key_is_not_its_secret(self):

@@ -96,7 +96,7 @@ class ActionModule(Signing):
     def issue_proof(self, path: pathlib.Path) -> None:
         with tempfile.TemporaryDirectory() as public:
             self.run_locally(str(path), "admin", "new", f"--cluster={self.variables['p2pos__settings']['cluster']}",
-                             f"--out={public}", system_key=self.read_file(self.new / "system.key"),
+                             f"--out={public}", "--force", system_key=self.read_file(self.new / "system.key"),
                              public_key=self.identify_key(self.new / "admin.key", "public_key"))
             write_file(path, pathlib.Path(public, "admin.proof").read_bytes())
 
