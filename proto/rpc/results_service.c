@@ -75,6 +75,7 @@ RESULT(lease.get,
 	FIELD(waited_ms, uint, "how long the response was held back")
 	FIELD(unconfirmed, bool, "true for a [resumed lease](lease-rules.md) until its client passes `confirm`")
 	OPTIONAL(stopping, bool, "true while the daemon shuts down")
+	OPTIONAL(removed, bool, "true if this node has a membership that does not list it")
 
 RESULT(lease.renewal, "A cheaper form of `lease.get` with `wait_ms`. The fields have the same meaning.")
 	FIELD(token, uint|null, "null unless this connection holds the lease; then call `lease.get`")

@@ -47,6 +47,7 @@ int view_decode_lease(const json_t *reply, struct view_lease *ret, struct view_e
 		l.is_disowned = !view_read_flag(&r, "mine", VIEW_REQUIRED);
 	l.is_unconfirmed = view_read_flag(&r, "unconfirmed", VIEW_OPTIONAL);
 	l.is_daemon_stopping = view_read_flag(&r, "stopping", VIEW_OPTIONAL);
+	l.is_node_removed = view_read_flag(&r, "removed", VIEW_OPTIONAL);
 	l.waited_ms = view_read_number(&r, "waited_ms", VIEW_OPTIONAL);
 	return VIEW_FINISH(&r, ret, l);
 }

@@ -25,6 +25,7 @@ struct view_lease {
 	/* The same, and only lease.get has them. */
 	bool is_disowned; /* the daemon says that the calling client neither holds the lease nor waits for it */
 	bool is_unconfirmed, is_daemon_stopping;
+	bool is_node_removed; /* false on a node that has yet to get its first snapshot */
 	int64_t waited_ms;
 };
 

@@ -2226,6 +2226,8 @@ export interface Results {
 		unconfirmed: boolean;
 		/** true while the daemon shuts down */
 		stopping?: boolean;
+		/** true if this node has a membership that does not list it */
+		removed?: boolean;
 		last_holder_name?: string;
 		holder_name?: string;
 		waiting_names?: (string | null)[];

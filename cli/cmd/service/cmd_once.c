@@ -20,7 +20,6 @@
 #include "cli/ui/out.h"
 #include "proto/service/job.h"
 #include "proto/view/lease.h"
-#include "proto/view/node.h"
 #include "proto/view/peer.h"
 
 #define OPTIONS_HINT  "see the options: p2posctl once --help"
@@ -402,24 +401,6 @@ static void yield_without_program(struct once *o, const char *program)
 	cli_pause_ms(YIELD_MS);
 }
 
-/* A server that has yet to join may wait for the lease. One that was removed would wait for ever. After a restart,
- * it knows only that it is missing from its snapshot. */
-static int refuse_if_removed(struct once *o)
-{
-	json_t *r = reply_try(&o->store, "node.health", NULL);
-	struct view_health health;
-	struct view_error error;
-	int code = 0;
-
-	if (r && view_decode_health(r, &health, &error) == 0 && health.reason &&
-		(bytes_starts(bytes_str(health.reason), BYTES_LIT("removed_by")) ||
-			strcmp(health.reason, "not_a_member") == 0))
-		code = out_fail(o->c, CLI_CONFIG, "list the members: p2posctl member list",
-			"job '%s' cannot run here, because this server is not in the cluster's membership", o->name);
-	json_decref(r);
-	return code;
-}
-
 static int read_own_id(struct once *o)
 {
 	const char *id;
@@ -432,8 +413,6 @@ static int read_own_id(struct once *o)
 	if (!id || peer_id_parse(bytes_str(id), &o->invocation.node) != 0)
 		code = out_fail(o->c, CLI_PROTOCOL, NULL, "p2posd did not report its peer id");
 	json_decref(r);
-	if (!code)
-		code = refuse_if_removed(o);
 	rpc_close(&o->store);
 	return code;
 }

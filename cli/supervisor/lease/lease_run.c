@@ -74,11 +74,17 @@ static int fail_timeout(struct run *r)
 
 static int keep_waiting(struct run *r, const struct lease_link_event *e)
 {
+	const char *job = job_name_of(r->o->lease);
+
+	if (e->lease.is_node_removed)
+		return out_fail(r->c, CLI_CONFIG, "list the members: p2posctl member list",
+			"%s '%s' cannot run here, because this server is not in the cluster's membership",
+			job ? "job" : "the command of lease", job ? job : r->o->lease);
 	r->is_excluded =
 		!e->lease.holder_id && (e->lease.why == LEASES_WHY_DRAINED || e->lease.why == LEASES_WHY_NO_VOTE);
 	if (!e->reason)
 		return LEASE_RUN_GO_ON;
-	if (e->lease.why == LEASES_WHY_DRAINED && job_name_of(r->o->lease))
+	if (e->lease.why == LEASES_WHY_DRAINED && job)
 		set_reason(r, "this node is drained, or holds the lease '" LEASE_RESTART "'");
 	else
 		set_reason(r, e->reason);

@@ -186,6 +186,7 @@ struct answer *control_lease_name_param(struct call *c, const char **ret)
 static void reply_with_lease(
 	struct ticket *t, const struct control *c, const char *name, bool is_mine, int64_t waited_ms)
 {
+	struct peer_id self;
 	struct leases_view v;
 	json_t *lease;
 
@@ -196,6 +197,9 @@ static void reply_with_lease(
 	json_object_set_new(lease, "unconfirmed", json_boolean(v.needs_confirmation));
 	if (c->node->is_stopping)
 		json_object_set_new(lease, "stopping", json_true());
+	key_pair_peer_id(c->node->identity, &self);
+	if (core_snapshot(c->node->core) && !core_is_member(c->node->core, &self))
+		json_object_set_new(lease, "removed", json_true());
 	ticket_ok(t, lease);
 }
 

@@ -177,12 +177,17 @@ class Once(unittest.TestCase):
     def test_a_removed_server_does_not_wait(self):
         with Cluster(3) as cluster:
             node, _, removed = cluster.form()
+            removed.ctl("node", "drain", "--force")
+            waiting = [self.start(removed, "--within", "1h")]
+            wait_until("the job waits", lambda: removed.rpc("lease.get", lease=f"job.{self.job}")["here"] == "waiting")
             node.ctl("member", "remove", removed.peer_id, "--admin-key", cluster.admin_key, "--yes", "--force")
             for _ in "before", "after a restart":
                 removed.wait_state("unconfigured")
-                codes, [text] = self.finish(self.start(removed, "--within", "1h"))
-                self.assertEqual((codes, self.runners()), ([78], []), text)
-                self.assertIn("is not in the cluster's membership", text)
+                codes, texts = self.finish(waiting.pop() if waiting else self.start(removed, "--within", "1h"))
+                run = removed.ctl("lease", "run", "report", "--", "true", check=False)
+                self.assertEqual((codes, run.code, self.runners()), ([78], 78, []), texts)
+                for text in *texts, run.err:
+                    self.assertIn("is not in the cluster's membership", text)
                 removed.stop()
                 removed.start()
 
