@@ -57,6 +57,15 @@ int node_drain(struct node *n, bool on, void (*on_done)(void *arg, size_t member
 	return 0;
 }
 
+void node_forget_drain(struct node *n)
+{
+	if (wall_is_zero(n->drain.since))
+		return;
+	n->drain.since = WALL_ZERO;
+	features_notify(&n->face, ON_DRAIN_CHANGED, .is_on = false);
+	node_publish_metadata_soon(n);
+}
+
 void node_stop_drain(struct node *n)
 {
 	loop_timer_stop(n->loop, &n->drain.timer);

@@ -99,6 +99,7 @@ void node_restore_drain(struct node *n); /* it lasts over a restart; before node
  * once, now or within NODE_TELL_MS. P2P_ERR_BUSY while others are being told. */
 int node_drain(struct node *n, bool on, void (*on_done)(void *arg, size_t members, size_t told), void *arg);
 void node_stop_drain(struct node *n);
+void node_forget_drain(struct node *n); /* a drain ends with the membership */
 
 /* node.c */
 void node_stop(struct node *n, const char *why);

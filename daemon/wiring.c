@@ -42,6 +42,9 @@ static void on_decision(void *arg, const struct core_decision *x)
 	invite_drive_notify(n->invites, x);
 	if (x->kind == CORE_MEMBERSHIP && !core_is_member(n->core, &n->key.id))
 		node_note_removed(n);
+	for (size_t i = 0; x->kind == CORE_MEMBERSHIP && i < x->u.membership.removed_count; i++)
+		if (peer_id_eq(&x->u.membership.removed[i], &n->key.id))
+			node_forget_drain(n);
 	if (n->face.control)
 		control_hear_decision(n->face.control, x);
 	if (x->kind == CORE_STATE || x->kind == CORE_MEMBER_UP || x->kind == CORE_MEMBER_DOWN ||

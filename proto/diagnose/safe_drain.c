@@ -314,6 +314,8 @@ void safe_drain_advance(struct safe_drain *d, const struct node_facts *f, int64_
 		prepare(d, f, now_ms);
 	else if (f->is_drained)
 		hand_over(d, f, now_ms);
+	else if (d->kind == OPERATION_LEAVE && node_facts_find_self(f) == NO_SERVER)
+		hand_over(d, f, now_ms); /* the removal has ended the drain */
 	else
 		enter_step(d, SAFE_DRAIN_FAILED, "another client has undrained this node");
 }

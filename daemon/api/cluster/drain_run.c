@@ -468,7 +468,7 @@ json_t *drain_run_describe(const struct control *c)
 {
 	const struct drain_run *r = c->drain_run;
 
-	if (!r)
+	if (!r || (r->outcome == RUN_SAFE && wall_is_zero(c->node->drained_at(c->node->arg)))) /* after a removal */
 		return json_null();
 	if (r->state != RUN_ENDED)
 		return json_pack("{s:s, s:s, s:s}", "state", "running", "step", safe_drain_step_name(r->rules.step),

@@ -240,6 +240,37 @@ class Drain(unittest.TestCase):
         self.assertIsNone(a.json("status")["node"]["drained_at"])
         a.ctl("node", "drain", "--force")
 
+    def test_a_server_that_is_added_again_is_not_drained(self) -> None:
+        a, last = self.cluster[0], self.cluster[-1]
+        last.ctl("node", "drain", "--wait")
+        self.addCleanup(last.ctl, "node", "undrain")
+        a.ctl("member", "remove", last.peer_id, "--admin-key", self.cluster.admin_key, "--yes")
+        last.wait_state("unconfigured")
+        a.ctl("member", "add", last.peer_id, "--admin-key", self.cluster.admin_key, "--yes")
+        self.cluster.wait_full()
+        self.assertIsNone(last.status()["node"]["drained_at"])
+        last.ctl("lease", "run", "back", *LONG_TERM, "--", "true")
+
+    def test_a_removal_does_not_fail_the_drain_of_a_leaving_server(self) -> None:
+        a, last, gate = self.cluster[0], self.cluster[-1], self.cluster.dir / "stopped"
+        holder = LeaseRunner(last, "slow", *LONG_TERM, "--stop-timeout", "1h",
+                             command=f"trap '' TERM; touch {gate}.ready; until test -e {gate}; do sleep 0.05; done")
+        self.addCleanup(holder.end)
+        self.addCleanup(gate.touch)
+        wait_until("the command runs", gate.with_suffix(".ready").exists)
+        self.run_lease(a, "slow", *LONG_TERM)
+        wait_shown(last, "slow", last, a)
+        leave = self.enterContext(subprocess.Popen([P2POSCTL, "--socket", last.socket, "member", "leave", "--wait"],
+                                                   stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True))
+        self.addCleanup(leave.kill)
+        self.assertTrue(any("has not released lease 'slow'" in line for line in leave.stderr))
+        a.ctl("member", "remove", last.peer_id, "--admin-key", self.cluster.admin_key, "--yes", "--force")
+        last.wait_state("unconfigured")
+        gate.touch()
+        self.assertEqual(leave.wait(PATIENCE), 0, leave.stderr.read())
+        a.ctl("member", "add", last.peer_id, "--admin-key", self.cluster.admin_key, "--yes", "--force")
+        self.cluster.wait_full()
+
     def test_the_drain_state_survives_a_kill(self) -> None:
         a = self.cluster[0]
         for word, since in (("drain", self.assertIsNotNone), ("undrain", self.assertIsNone)):
