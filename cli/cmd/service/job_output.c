@@ -86,6 +86,19 @@ static bool writes_to(long pid, const struct stat *out)
 	return is_found;
 }
 
+/* A shell closes its copy of a new pipe only after it has started this program. Then it sleeps. */
+static void wait_until_asleep(long shell, int64_t until)
+{
+	for (bool is_busy = true; is_busy && cli_clock_ms() < until;) {
+		struct buf status = read_process_file(shell, "status");
+
+		is_busy = strstr(buf_cstr(&status), "\nState:\tR") || strstr(buf_cstr(&status), "\nState:\tD");
+		buf_deinit(&status);
+		if (is_busy)
+			cli_pause_ms(READER_POLL_MS);
+	}
+}
+
 /* Returns the command line of the program below `shell` that reads the pipe, or nothing. */
 static struct buf find_reader(long shell, const struct stat *pipe)
 {
@@ -124,7 +137,10 @@ static bool is_data_pipe(const struct stat *out)
 	struct buf reader;
 	bool is_log;
 
-	if (!is_shell(caller) || writes_to(caller, out))
+	if (!is_shell(caller))
+		return false;
+	wait_until_asleep(caller, until);
+	if (writes_to(caller, out))
 		return false;
 	while ((reader = find_reader(caller, out)).len == 0 && cli_clock_ms() < until) {
 		buf_deinit(&reader);

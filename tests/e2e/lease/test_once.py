@@ -493,6 +493,12 @@ class Once(unittest.TestCase):
         answer = run(["sh", "-c", f"x=$({P2POSCTL} --socket {node.socket} once {self.job} --key a -- true)"], check=False)
         self.assertEqual((answer.code, "timed out waiting for lease" in answer.err), (73, True), answer.err)
 
+    @long_test  # the shell must close the pipe within 2 s
+    def test_a_slow_shell_does_not_hide_a_pipe(self):
+        line = f"{P2POSCTL} --socket {self.cluster[0].socket} once {self.job} --key a -- echo ran"
+        slow = f"exec 3> >(cat); {line} >&3 & for ((i = 0; i < 50000; i++)); do :; done; exec 3>&-; wait $!"
+        self.assertEqual(run(["bash", "-c", slow], check=False).code, 73)
+
     @timed  # the shell must start the reader within 2 s
     def test_a_pipe_to_a_logger_is_a_log(self):
         line = f"{P2POSCTL} --socket {self.cluster[0].socket} once {self.job} --key a -- echo ran"
