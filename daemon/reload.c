@@ -29,6 +29,18 @@ static void log_faults(const struct config_report *report)
 	}
 }
 
+/* An unchanged setting passes, because a node that waits for its address must still accept other changes. */
+static bool check_listen(const struct node *n, const struct config *fresh, struct config_report *report)
+{
+	const char *error = start_check_find_listen_error(fresh, self_check_has_remote_member(n));
+	struct maddr_ip unused;
+
+	if (!error || !listener_find_difference(n->face.listener, fresh->listen, fresh->listen_count, &unused))
+		return true;
+	config_error(report, "/listen", "%s", error);
+	return false;
+}
+
 /* Doors first: they are all that can fail, and nothing has changed yet when they do. */
 static int apply(struct node *n, struct config *fresh, const struct proxy_credentials *credentials,
 	struct config_report *report)
@@ -41,6 +53,8 @@ static int apply(struct node *n, struct config *fresh, const struct proxy_creden
 
 	config_keep_running(fresh, n->config);
 	if (!config_check_hiding(fresh, report)) /* it stays in effect until a restart, whatever the file says */
+		return P2P_ERR_CONFIG;
+	if (!check_listen(n, fresh, report))
 		return P2P_ERR_CONFIG;
 	err = listener_set(n->face.listener, fresh->listen, config_count_listeners(fresh), &failed);
 	if (err) {

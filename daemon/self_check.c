@@ -212,7 +212,7 @@ static void run_start_check(struct self_checker *c)
 	start_check_run(&c->start);
 }
 
-static bool has_remote_member(const struct node *n)
+bool self_check_has_remote_member(const struct node *n)
 {
 	struct swarm_conn conn;
 
@@ -229,7 +229,7 @@ static void check_start(struct self_checker *c)
 		return;
 	c->served_count = c->waiter_count;
 	c->has_reloaded = false;
-	c->start.has_remote_member = !c->is_stopped && has_remote_member(c->node);
+	c->start.has_remote_member = !c->is_stopped && self_check_has_remote_member(c->node);
 	begin_run(c, &c->start_run);
 }
 

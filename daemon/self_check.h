@@ -16,6 +16,8 @@ int self_checker_open(struct node *n, struct self_checker **ret);
 const struct self_check *self_checker_result(const struct self_checker *c);
 /* See control_node.check_start. */
 bool self_checker_refresh(struct self_checker *c, void (*on_done)(void *arg), void *arg);
+/* Is a member connected from another host? */
+bool self_check_has_remote_member(const struct node *n);
 /* The configuration file has been applied. Accepts NULL. */
 void self_checker_note_reload(struct self_checker *c);
 /* Answers the callers that wait. Both accept NULL. */
@@ -44,5 +46,7 @@ struct start_check {
 
 /* Blocks. May run on any thread. */
 void start_check_run(struct start_check *c);
+/* Returns why other servers could not connect to any address in `listen`, or NULL. Does not block. */
+const char *start_check_find_listen_error(const struct config *cfg, bool has_remote_member);
 
 #endif

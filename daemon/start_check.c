@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* start_check.c: reads what the next start of p2posd needs, with the functions that the start uses. */
+#include <errno.h>
 #include <grp.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,9 +8,9 @@
 #include <unistd.h>
 
 #include "config/key_record.h"
+#include "config/port.h"
 #include "config/proxy.h"
 #include "daemon/io/interfaces.h"
-#include "daemon/io/uv_tcp.h"
 #include "daemon/self_check.h"
 #include "daemon/sys/own_unit.h"
 #include "proto/base/err.h"
@@ -99,31 +100,43 @@ static bool is_unreachable_wildcard(const struct maddr_ip *listen)
 	return has_other_version && count < INTERFACE_IPS_MAX;
 }
 
+static bool is_foreign(struct maddr_ip addr)
+{
+	addr.port = 0;
+	return port_try_bind(&addr) == EADDRNOTAVAIL;
+}
+
 /* p2posd listens on an address before it exists, so a typo would show only when the present connections end. So would
  * loopback, unless `announce` names something that forwards to it. */
-static bool check_listen(struct start_check *c, const struct config *cfg)
+const char *start_check_find_listen_error(const struct config *cfg, bool has_remote_member)
 {
-	const bool may_be_loopback = !c->has_remote_member || cfg->announce_count > 0;
+	const bool may_be_loopback = !has_remote_member || cfg->announce_count > 0;
 	bool has_loopback = false, has_wildcard = false;
 
-	if (cfg->listen_count == 0 || cfg->proxy.settings.hides_addresses)
-		return true;
+	if (config_count_listeners(cfg) == 0)
+		return NULL;
 	for (size_t i = 0; i < cfg->listen_count; i++) {
 		if (!may_be_loopback && maddr_ip_reach(&cfg->listen[i]) == MADDR_REACH_LOOPBACK)
 			has_loopback = true;
 		else if (!may_be_loopback && is_unreachable_wildcard(&cfg->listen[i]))
 			has_wildcard = true;
-		else if (!ip_is_foreign(&cfg->listen[i]))
-			return true;
+		else if (!is_foreign(cfg->listen[i]))
+			return NULL;
 	}
 	if (has_wildcard)
-		EXPLAIN(c, "the setting listen lacks the IP version of this host; list both 0.0.0.0 and [::]");
-	else if (has_loopback)
-		EXPLAIN(c, "the other servers cannot reach loopback, which is all that the setting listen has; correct "
-			   "it");
-	else
-		EXPLAIN(c, "this host has none of the addresses in the setting listen; correct it");
-	return false;
+		return "the setting listen lacks the IP version of this host; list both 0.0.0.0 and [::]";
+	if (has_loopback)
+		return "the other servers cannot reach loopback, which is all that the setting listen has; correct it";
+	return "this host has none of the addresses in the setting listen; correct it";
+}
+
+static bool check_listen(struct start_check *c, const struct config *cfg)
+{
+	const char *error = start_check_find_listen_error(cfg, c->has_remote_member);
+
+	if (error)
+		EXPLAIN(c, "%s", error);
+	return !error;
 }
 
 /* These settings apply only at the start, which fails if it cannot open the port. */
@@ -133,10 +146,11 @@ static bool check_new_port(struct start_check *c, const char *key, const struct 
 
 	if (!e->is_set || e->at.port == c->open_ports[0] || e->at.port == c->open_ports[1])
 		return true;
-	err = tcp_try_bind(&e->at);
-	if (err)
-		EXPLAIN(c, "it cannot open port %u of the setting %s: %s; correct it", e->at.port, key, err_text(err));
-	return !err;
+	err = port_try_bind(&e->at);
+	if (!err || err == EADDRNOTAVAIL) /* p2posd waits for the address */
+		return true;
+	EXPLAIN(c, "it cannot open port %u of the setting %s: %s; correct it", e->at.port, key, strerror(err));
+	return false;
 }
 
 static enum start_obstacle find_obstacle(struct start_check *c, struct config *cfg)

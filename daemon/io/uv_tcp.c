@@ -56,24 +56,6 @@ bool ip_from_sockaddr(const struct sockaddr *sa, struct maddr_ip *ret)
 	return true;
 }
 
-bool ip_is_foreign(const struct maddr_ip *addr)
-{
-	struct maddr_ip any_port = *addr;
-	struct sockaddr_storage sa;
-	socklen_t len;
-	bool is_foreign;
-	int fd;
-
-	any_port.port = 0;
-	len = ip_to_sockaddr(&any_port, &sa);
-	fd = socket(sa.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	if (fd < 0)
-		return false;
-	is_foreign = bind(fd, (struct sockaddr *)&sa, len) != 0 && errno == EADDRNOTAVAIL;
-	close(fd);
-	return is_foreign;
-}
-
 /* The network may be slower than we are (DHCP, VPN, the check for duplicates of IPv6), and an
  * address may move from machine to machine: the socket works from the moment that the address is
  * here. */
@@ -155,15 +137,6 @@ static int open_server_socket(const struct maddr_ip *addr)
 		return fd;
 	err = io_error(-errno);
 	close(fd);
-	return err;
-}
-
-int tcp_try_bind(const struct maddr_ip *addr)
-{
-	const int fd = open_server_socket(addr), err = fd < 0 ? fd : ip_bind(fd, addr);
-
-	if (fd >= 0)
-		close(fd);
 	return err;
 }
 

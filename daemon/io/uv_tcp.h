@@ -69,9 +69,4 @@ void tcp_dial_cancel(struct tcp_dial *d);
 /* Both ends as the kernel sees them. P2P_ERR_CLOSED when it does not know any more. */
 int tcp_addresses(const struct flow *f, struct maddr_ip *ret_local, struct maddr_ip *ret_remote);
 
-/* Returns whether the kernel says that this host lacks the address. Any thread may call it. */
-bool ip_is_foreign(const struct maddr_ip *addr);
-/* Returns why tcp_listen() could not bind the address now, or 0. Any thread may call it. */
-int tcp_try_bind(const struct maddr_ip *addr);
-
 #endif

@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds and locks the configuration file of a node, and validates it with the daemon's own parser (config check). */
 #include <errno.h>
-#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -17,6 +15,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "config/config.h"
+#include "config/port.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/p2pos/admin_proof.h"
@@ -217,38 +216,27 @@ static void review_proof(const struct config *cfg, struct peer_id own, struct co
 		config_warning(r, "/admin_proof", "cannot be used by this node: %s", admin_proof_reason_text(why));
 }
 
-static bool is_in_use(const struct maddr_ip *ip)
+static void review_port(const struct maddr_ip *addr, const char *pointer, struct config_report *r)
 {
-	struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = htons(ip->port)};
-	struct sockaddr_in6 v6 = {.sin6_family = AF_INET6, .sin6_port = htons(ip->port)};
-	bool is_v4 = ip->family == 4, used;
-	int fd = socket(is_v4 ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	char text[CONFIG_ENDPOINT_SIZE];
 
-	if (fd < 0)
-		return false;
-	memcpy(&v4.sin_addr, ip->ip, sizeof(v4.sin_addr));
-	memcpy(&v6.sin6_addr, ip->ip, sizeof(v6.sin6_addr));
-	/* As the daemon does it; these cannot fail on a fresh socket. */
-	(void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
-	if (!is_v4)
-		(void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){1}, sizeof(int));
-	used = (is_v4 ? bind(fd, (struct sockaddr *)&v4, sizeof(v4))
-		      : bind(fd, (struct sockaddr *)&v6, sizeof(v6))) != 0 && errno == EADDRINUSE;
-	close(fd);
-	return used;
+	if (port_try_bind(addr) == EADDRINUSE)
+		config_warning(r, pointer, "%s is already in use, by the running node or by another program",
+			config_endpoint_text(addr, text));
 }
 
 static void review_ports(const struct config *cfg, struct config_report *r)
 {
-	char pointer[CONFIG_POINTER_SIZE], text[CONFIG_ENDPOINT_SIZE];
+	char pointer[CONFIG_POINTER_SIZE];
 
 	for (size_t i = 0; i < cfg->listen_count; i++) {
-		if (!is_in_use(&cfg->listen[i]))
-			continue;
 		snprintf(pointer, sizeof(pointer), "/listen/%zu", i);
-		config_warning(r, pointer, "%s is already in use, by the running node or by another program",
-			config_endpoint_text(&cfg->listen[i], text));
+		review_port(&cfg->listen[i], pointer, r);
 	}
+	if (cfg->http.listen.is_set)
+		review_port(&cfg->http.listen.at, "/http/listen", r);
+	if (cfg->metrics.listen.is_set)
+		review_port(&cfg->metrics.listen.at, "/metrics/listen", r);
 }
 
 static int check(struct cli *c, const char *path)

@@ -162,7 +162,7 @@ static int write_back(struct cli *c, const struct edit *e, struct bytes text)
 		"cannot write %s: %s", e->path, err_text(err));
 }
 
-/* Only the node can tell, for example, that its host has none of the addresses in `listen`. */
+/* Only the node can tell, for example, that it cannot open the port in `metrics.listen`. */
 static void warn_of_next_start(struct cli *c)
 {
 	json_t *check = reply_try(c, "node.check", json_pack("{s:s}", "operation", "upgrade")), *entry;

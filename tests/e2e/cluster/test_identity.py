@@ -221,34 +221,40 @@ class Mistakes(unittest.TestCase):
             ctl("admin", "proof", "renew", f"@{c.dir}/alice/admin.proof", *system, "--out", c.dir / "other.proof")
             mark_followed(answer.err)
 
+    def check_listen(self, node: Node, listen: list[str], flaw: str, is_problem: bool) -> None:
+        """A change is refused, and an edit of the file is a problem."""
+        before = node.config, node.status()["node"]["listen"]
+        answer = node.ctl("config", "set", "listen", json.dumps(listen), check=False)
+        self.assertEqual((answer.code, flaw in answer.err), (78 if is_problem else 0, is_problem), answer.err)
+        self.assertEqual((node.config, node.status()["node"]["listen"]) == before, is_problem)
+        node.configure(listen=listen)
+        answer = node.ctl("--json", "can", "upgrade", check=False)
+        self.assertEqual(flaw in answer.out, is_problem, answer.out)
+        self.assertEqual("restart_would_fail" in [p["code"] for p in node.status()["problems"]], is_problem)
+
     def test_listening_only_on_an_absent_address_is_a_problem(self) -> None:
         with Cluster(1) as c:
             node = c.form()[0]
             absent = "192.0.2.77:" + node.listen.split(":")[-1]
-            for listen, is_problem in ([absent], True), ([absent, node.listen], False):
-                self.assertEqual("none of the addresses" in node.ctl("config", "set", "listen", json.dumps(listen)).err, is_problem)
-                node.ctl("can", "restart", check=False)  # repeats the check
-                self.assertEqual("restart_would_fail" in [p["code"] for p in node.status()["problems"]], is_problem)
+            self.check_listen(node, [absent], "none of the addresses", True)
+            node.stop()
+            node.start()  # it waits for the address, and still takes other changes
+            node.ctl("config", "set", "log.level", "debug")
+            self.check_listen(node, [absent, node.listen], "none of the addresses", False)
 
     @needs("netns")
     def test_listening_only_on_loopback_is_a_problem_beside_other_servers(self) -> None:
         with Net(2) as net, Cluster(2, hosts=net.hosts, netns=net.names) as c:
             node = c.form()[0]
-            for listen, is_problem in (["127.0.0.1:4100"], True), (["127.0.0.1:4100", node.listen], False):
-                self.assertEqual("cannot reach loopback" in node.ctl("config", "set", "listen", json.dumps(listen)).err, is_problem)
-                answer = node.ctl("--json", "can", "upgrade", check=False)
-                self.assertEqual("cannot reach loopback" in answer.out, is_problem, answer.out)
-                self.assertEqual("restart_would_fail" in [p["code"] for p in node.status()["problems"]], is_problem)
+            self.check_listen(node, ["127.0.0.1:4100"], "cannot reach loopback", True)
+            self.check_listen(node, ["127.0.0.1:4100", node.listen], "cannot reach loopback", False)
 
     @needs("netns")
     def test_listening_only_on_the_other_ip_version_is_a_problem(self) -> None:
         with Net(2) as net, Cluster(2, hosts=net.hosts, netns=net.names) as c:
             node = c.form()[0]
-            for listen, is_problem in (["[::]:4100"], True), (["[::]:4100", "0.0.0.0:4100"], False):
-                node.configure(listen=listen)
-                answer = node.ctl("--json", "can", "upgrade", check=False)
-                self.assertEqual("lacks the IP version" in answer.out, is_problem, answer.out)
-                self.assertEqual("restart_would_fail" in [p["code"] for p in node.status()["problems"]], is_problem)
+            self.check_listen(node, ["[::]:4100"], "lacks the IP version", True)
+            self.check_listen(node, ["[::]:4100", "0.0.0.0:4100"], "lacks the IP version", False)
 
     def test_a_new_http_port_that_is_in_use_is_a_problem_before_the_restart(self) -> None:
         def would_fail() -> bool:
@@ -262,6 +268,7 @@ class Mistakes(unittest.TestCase):
                 with socket.create_server(("127.0.0.1", free_port())) as other:
                     self.assertIn(key, node.ctl("config", "set", key, f"127.0.0.1:{other.getsockname()[1]}").err)
                     self.assertTrue(would_fail())
+                    self.assertIn("/" + key.replace(".", "/"), [w["pointer"] for w in node.json("config", "check")["warnings"]])
                 self.assertFalse(would_fail())
                 node.stop()
                 node.start()
