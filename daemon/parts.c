@@ -212,7 +212,8 @@ void node_core_opts(const struct node *n, struct core_opts *ret)
 		.dead_after_ms = c->net.dead_after_ms, .mesh_full_limit = c->mesh.full_limit,
 		.mesh_degree = c->mesh.degree, .guests_max = c->limits.guests,
 		.connections_max = c->limits.connections, .admin_peers = c->admin_peers,
-		.admin_peer_count = c->admin_peer_count, .rng = rng_system()};
+		.admin_peer_count = c->admin_peer_count, .rng = rng_system(),
+		.listen_port = config_count_listeners(c) ? c->listen[0].port : 0};
 }
 
 static int by_peer(const void *a, const void *b)

@@ -23,6 +23,7 @@ static void take_opts(struct core *c, const struct core_opts *o)
 	c->timeout_ms = o->heartbeat_timeout_ms;
 	c->dead_ms = o->dead_after_ms < 1000 ? 1000 : o->dead_after_ms;
 	c->full_limit = o->mesh_full_limit;
+	c->listen_port = o->listen_port;
 	c->degree = o->mesh_degree ? o->mesh_degree : 1;
 	assert(c->beat_ms > 0 && c->timeout_ms > 0);
 	c->insecure = o->insecure_accept_any_issuer;

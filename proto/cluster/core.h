@@ -55,6 +55,7 @@ struct core_opts {
 	unsigned connections_max;          /* 1,024 in all; members are never refused for it */
 	const struct peer_id *admin_peers; /* get an admin session at once (P-066); copied */
 	size_t admin_peer_count;           /* at most CORE_ADMINS_MAX are taken */
+	uint16_t listen_port;              /* the first in `listen`; 0: none */
 	struct rng *rng;                   /* borrowed, outlives the core */
 	uint32_t instance;                 /* random for each process, read by core_new() only; 0: announces none */
 };

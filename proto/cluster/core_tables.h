@@ -351,6 +351,7 @@ struct core {
 	bool insecure;
 	int64_t beat_ms, timeout_ms, dead_ms;
 	unsigned full_limit, degree;
+	uint16_t listen_port;
 
 	struct timers timers;
 	struct timer global[TIMER_GLOBAL_COUNT];

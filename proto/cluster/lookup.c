@@ -128,6 +128,16 @@ static void request_dht_lookups(struct core *c, mono_t now)
 	}
 }
 
+/* With no member left to ask, all servers may have changed their port together, and then usually to the same one. */
+static void guess_own_port(struct core *c, mono_t now)
+{
+	if (c->listen_port == 0 || c->admission.count[CORE_MEMBER] > 0)
+		return;
+	for (struct peer *p = c->peers; p; p = p->hh.next)
+		if (p->is_member && is_lost(c, p, now) && address_book_guess_new_port(&p->book, c->listen_port, now))
+			mesh_plan(c, p, now);
+}
+
 void lookup_timer(struct core *c, mono_t now)
 {
 	struct link *l;
@@ -139,6 +149,7 @@ void lookup_timer(struct core *c, mono_t now)
 	for (unsigned i = 0; i < FANOUT && any_peer(c, is_lost, now); i++)
 		if ((l = pick_member(c, now)))
 			query_member(c, l, now);
+	guess_own_port(c, now);
 	if (should_escalate(c, now))
 		request_dht_lookups(c, now);
 	core_arm(c, TIMER_PEERS, lookup_backoff_end_round(&c->lookup, c->rng, now));

@@ -168,3 +168,28 @@ void address_book_guess_ports(struct address_book *b, const struct peer_id *peer
 		address_book_learn(b, peer, &a, CORE_ADDR_HINT, reporter, now);
 	}
 }
+
+bool address_book_guess_new_port(struct address_book *b, uint16_t port, mono_t now)
+{
+	const size_t known = b->addrs.count;
+	struct maddr_ip hosts[CORE_PEER_ADDRS_MAX];
+	size_t count = 0;
+	struct maddr a;
+
+	for (size_t i = 0; i < known; i++) {
+		addr_copy(addrs_best(&b->addrs, i), &a);
+		if (maddr_kind(&a) == MADDR_CIRCUIT || maddr_to_ip(&a, &hosts[count]))
+			continue;
+		if (hosts[count].port == port)
+			return false;
+		count += maddr_reach(&a) != MADDR_REACH_LOOPBACK;
+	}
+	for (size_t i = 0; i < count && b->addrs.count + 2 <= CORE_PEER_ADDRS_MAX; i++) {
+		hosts[i].port = port;
+		maddr_from_ip_quic(&hosts[i], &a);
+		(void)addrs_add(&b->addrs, &a, CORE_ADDR_HINT, now); /* a host is usually listed twice */
+		maddr_from_ip_tcp(&hosts[i], &a);
+		(void)addrs_add(&b->addrs, &a, CORE_ADDR_HINT, now);
+	}
+	return b->addrs.count > known;
+}

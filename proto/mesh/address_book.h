@@ -65,5 +65,8 @@ bool address_book_learn_hint(struct address_book *b, const struct peer_id *peer,
 /* Adds a QUIC and a TCP address for each port, at the IP address of a hint that address_book_learn_hint() took. */
 void address_book_guess_ports(struct address_book *b, const struct peer_id *peer, const struct maddr *hint,
 	const struct hint_ports *ports, enum maddr_reach reporter, mono_t now);
+/* Adds a QUIC and a TCP address with `port` for each known host of the peer, except loopback, as far as there is room.
+ * Returns whether it added any. It adds none if an address has that port already. */
+bool address_book_guess_new_port(struct address_book *b, uint16_t port, mono_t now);
 
 #endif

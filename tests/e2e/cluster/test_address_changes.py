@@ -57,6 +57,20 @@ class Renumbered(unittest.TestCase):
         self.renumber(5, 3)
 
 
+@needs("netns")
+class NewPort(unittest.TestCase):
+    def test_the_mesh_recovers_when_all_nodes_start_with_a_new_port(self) -> None:
+        with Net(3) as net, Cluster(3, hosts=net.hosts, netns=net.names) as c:
+            c.form()
+            c.wait_mesh()
+            for n in c:
+                n.stop()
+                n.configure(listen=["0.0.0.0:4200"])
+            for n in c:
+                n.start()
+            c.wait_mesh()
+
+
 class EntryPoint(unittest.TestCase):
     @timed  # no member may appear offline during the switch
     def test_members_that_connected_over_tcp_switch_to_quic(self) -> None:
