@@ -304,11 +304,15 @@ static void read_node(struct problem_scan *scan)
 {
 	const struct view_status *s = scan->status;
 	size_t offline = 0;
+	json_t *text = NULL;
 
 	switch (s->state) {
 	case VIEW_NODE_HEALTHY: break;
 	case VIEW_NODE_DEGRADED:
-		add_problem(scan, PROBLEM_NO_QUORUM, NULL)->is_explained = is_quorum_loss_planned(scan);
+		/* A restored node is degraded although a quorum is online, which may grant it a lease. */
+		if (s->online_voter_count >= s->quorum)
+			text = json_string("this server does not vote");
+		add_with_text(scan, PROBLEM_NO_QUORUM, NULL, text)->is_explained = is_quorum_loss_planned(scan);
 		break;
 	case VIEW_NODE_UNCONFIGURED: add_problem(scan, PROBLEM_UNCONFIGURED, NULL); return;
 	}

@@ -100,6 +100,8 @@ static void put_headline(const struct problem_scan *scan, const struct problem_e
 	} else if ((e->id == PROBLEM_NO_QUORUM || e->id == PROBLEM_LEASES_UNAVAILABLE) && tiebreak) {
 		(void)buf_printf(out, "%s; ", row->summary);
 		put_subject(scan, tiebreak, out);
+	} else if (e->id == PROBLEM_NO_QUORUM && scan->status->online_voter_count >= scan->status->quorum) {
+		(void)buf_put_str(out, json_string_value(e->text));
 	} else if (e->id == PROBLEM_NO_QUORUM) {
 		(void)buf_printf(out, "%s%s", row->summary, scan->services->count ? " and can run no service" : "");
 	} else if (e->id == PROBLEM_LEASES_UNAVAILABLE) {

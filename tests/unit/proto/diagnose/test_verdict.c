@@ -193,6 +193,9 @@ static void the_most_serious_problem_is_the_verdict(void **state)
 		"critical no_holder 0: service b and 1 more have no holder; quorum tolerates 1 more failure");
 	assert_string_equal(decide("degraded", 1, 3, "null", services),
 		"critical no_quorum 0: this server has no quorum and can run no service; 1 more server must come online");
+	assert_string_equal(decide("degraded", 3, 3, "null", "[" WEB(1) "]"),
+		"critical no_quorum 0: this server does not vote; it was restored, and is searching for a newer "
+		"membership");
 	assert_string_equal(decide("healthy", 3, 3, "null", "[" SERVICE("web", "running", 2, ",'paused':true") "]"),
 		"warning service_paused 1: service web is paused; tolerates 1 more failure");
 	assert_string_equal(decide("healthy", 3, 3, "null", "[" SERVICE("web", "no_holder", 2, ",'level':'warning'") "]"),
