@@ -9,6 +9,7 @@
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/cluster/restore.h"
 #include "proto/p2pos/history.h"
 #include "proto/p2pos/protocols.h"
 #include "proto/service/order.h"
@@ -405,6 +406,8 @@ struct service_drive *service_drive_new(const struct service_opts *o)
 	d->started_at = now(d);
 	list_init(&d->pushes);
 	load_records(d, o->start);
+	if (core_is_unconfirmed(o->core))
+		registry_note_restore(d->registry);
 	if (o->start->has_crashed)
 		registry_note_crash(d->registry, o->start->alive_at);
 	(void)ask_serve(o->streams,

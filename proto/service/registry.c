@@ -314,13 +314,15 @@ void registry_merge(struct registry *r, struct record *take_record, uint64_t con
 {
 	struct registry_entry *e = find_same_key(r, take_record);
 	bool is_own = take_record->kind == RECORD_CANDIDATE && peer_id_eq(&take_record->peer, &r->self);
+	bool is_defined_here = e && (e->is_attached || (r->is_restored && !e->record.is_removed));
 
 	if (e ? record_compare(take_record, &e->record) <= 0 : has_expired(take_record, wall)) {
 		record_deinit(take_record);
-	} else if (is_own && (!take_record->is_removed || (e && e->is_attached))) {
+	} else if (is_own && (!take_record->is_removed || is_defined_here)) {
 		refute(r, e, take_record, now);
 		record_deinit(take_record);
 	} else if ((e = apply_record(r, take_record, mono_add_ms(now, REGISTRY_FORWARD_MS), now))) {
+		e->service->has_missed_end |= r->is_restored && e->record.kind == RECORD_ORPHAN && e->record.is_removed;
 		e->source = conn;
 		e->resume_by = MONO_NEVER;
 	}

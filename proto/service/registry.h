@@ -47,6 +47,9 @@ int registry_load(struct registry *r, struct bytes text, wall_t wall, mono_t now
 
 /* This node has started after an unclean shutdown, and was last known to run at `alive_at`. */
 void registry_note_crash(struct registry *r, wall_t alive_at);
+/* This node was restored from a backup, which has brought back its service files. If it learns that one of those
+ * services has ended since, it lists itself as a candidate again and stops the service. */
+void registry_note_restore(struct registry *r);
 /* The lease of this node's supervisor is no longer renewed, because the supervisor shows no progress. */
 void registry_note_stall(struct registry *r, const char *name, mono_t now);
 /* This daemon has not run for the last `ms`. Call it before any other fact. */

@@ -53,6 +53,7 @@ struct registry_service {
 	size_t entry_count;
 	struct registry_entry **entries; /* in the order of kind and peer */
 	bool has_changed;                /* REGISTRY_CHANGED is due */
+	bool has_missed_end;             /* it has ended after the backup of this node */
 	uint64_t failovers_seen, outages_seen;
 	struct failover start; /* this node's start that is not published yet, unless its token is 0 */
 	mono_t start_by;
@@ -115,6 +116,7 @@ struct registry {
 	size_t entry_count;
 	uint64_t last_change;
 	bool was_loaded; /* it has records from the disk */
+	bool is_restored;      /* from a backup, and it has not caught up since */
 	bool is_sender_behind; /* for the answer to the last message */
 	bool sees_probed;      /* likewise */
 	uint64_t announcing;   /* the latest of all entries */
@@ -153,6 +155,8 @@ struct registry_decision *registry_queue(struct registry *r, enum registry_decis
 bool registry_is_listed(const struct registry_service *s);
 void registry_drop_former_members(struct registry *r, struct registry_service *s, mono_t now);
 void registry_drop_obsolete_orphan(struct registry *r, struct registry_service *s, mono_t now);
+/* Call it when a restored node has caught up. */
+void registry_stop_ended_services(struct registry *r, wall_t wall, mono_t now);
 
 /* ---- registry_sync.c ---- */
 

@@ -155,3 +155,25 @@ int registry_forget(struct registry *r, const char *name, const struct peer_id *
 	end_service(r, s, wall_to_unsigned_ms(wall), now);
 	return 0;
 }
+
+/* ---- a restored backup ---- */
+
+void registry_note_restore(struct registry *r)
+{
+	r->is_restored = true;
+}
+
+void registry_stop_ended_services(struct registry *r, wall_t wall, mono_t now)
+{
+	r->is_restored = false;
+	for (size_t i = 0; i < r->service_count; i++) {
+		const struct registry_service *s = r->services[i];
+
+		if (!s->has_missed_end || !registry_find_record(s, RECORD_CANDIDATE, &r->self))
+			continue;
+		/* An operator has added it again. */
+		if (registry_count_candidates(s) > 1 || registry_find_record(s, RECORD_START, NULL))
+			continue;
+		(void)registry_order(r, s->name, true, 0, wall, now); /* the tombstones of the service make room */
+	}
+}

@@ -189,6 +189,8 @@ int registry_receive(
 		registry_mark_changed(r, &link->member.peer);
 		link->is_behind = false;
 	}
+	if (r->is_restored && !link->is_behind && !registry_is_catching_up(r))
+		registry_stop_ended_services(r, wall, now);
 	r->is_sender_behind = json_is_true(json_object_get(message, "confirm")) && owes_overlap(r, link, conn);
 	r->sees_probed = message_peer(message, "probe", &probed) == 0 && registry_is_online(r, &probed);
 	json_decref(message);

@@ -200,6 +200,24 @@ class Restarts(unittest.TestCase):
         self.cluster = self.enterContext(Cluster(3))
         wait_voter_set(*self.cluster.form())
 
+    def test_a_restored_backup_does_not_start_a_service_that_was_removed_everywhere(self):
+        old, witness, _ = self.cluster
+        s = Service(self, "web")
+        supervisor = s.add(old, "running")
+        old.ctl("db", "check")  # waits for its commits
+        old.ctl("node", "backup", old.dir / "backup")
+        old.ctl("service", "stop", "web")
+        supervisor.end()
+        wait_until("it is removed", lambda: old.ctl("service", "remove", "web", "--dir", old.dir, check=False).code == 0)
+        wait_until("the service has ended", lambda: not any(n.ask("service.list")["services"] for n in self.cluster))
+        old.stop()
+        new = self.cluster.add(port=old.port)
+        run([P2POSCTL, "node", "restore", old.dir / "backup", "--data-dir", new.dir])
+        new.start()
+        wait_service([new, witness], stopped=True)
+        s.run(new).wait_log("not ready: an operator stopped the service")
+        s.wait_starts(old)
+
     @timed
     def test_a_stop_survives_reboots_and_reaches_a_candidate_that_was_offline(self):
         a, b, witness = self.cluster

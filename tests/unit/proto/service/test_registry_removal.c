@@ -163,6 +163,56 @@ static void an_earlier_removal_by_a_fast_clock_does_not_end_it(void **state)
 	expect_orphan();
 }
 
+/* Node 0 is backed up while it runs the service, which then ends everywhere. */
+static void end_service_after_backup(struct node *ret_backup)
+{
+	start_service();
+	*ret_backup = nodes[0];
+	set_lease(NODES, 10, 0);
+	remove_service(1);
+	run_for(1000);
+	remove_service(0);
+	run_for(1000);
+}
+
+static void restore_node_0(const struct node *backup)
+{
+	memcpy(nodes[0].disk, backup->disk, sizeof(backup->disk));
+	restart(0, true);
+	registry_note_restore(nodes[0].r);
+}
+
+static void a_restored_candidate_stops_a_service_that_has_ended(void **state)
+{
+	static struct node backup;
+
+	(void)state;
+	end_service_after_backup(&backup);
+	restore_node_0(&backup);
+	REPORT(0, .state = REPORT_STANDBY); /* before it has the tombstones */
+	run_for(1000);
+	for (size_t i = 0; i < NODES; i++)
+		assert_true(view_at(i).is_stopped);
+	assert_ok(registry_order(nodes[2].r, "web", false, 0, wall_of(2), now));
+	run_for(1000);
+	restart(0, true);
+	run_for(10000);
+	assert_false(view_at(0).is_stopped);
+}
+
+static void but_not_one_that_was_added_again(void **state)
+{
+	static struct node backup;
+
+	(void)state;
+	end_service_after_backup(&backup);
+	REPORT(2, .state = REPORT_STANDBY);
+	run_for(1000);
+	restore_node_0(&backup);
+	run_for(10000);
+	assert_false(view_at(2).is_stopped);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -173,6 +223,8 @@ int main(void)
 		TEST(nor_one_that_its_candidates_removed_at_the_same_time),
 		TEST(a_returning_member_does_not_end_an_orphan),
 		TEST(an_earlier_removal_by_a_fast_clock_does_not_end_it),
+		TEST(a_restored_candidate_stops_a_service_that_has_ended),
+		TEST(but_not_one_that_was_added_again),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
