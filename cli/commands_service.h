@@ -36,6 +36,7 @@
 	}
 #define OPTS_SERVICE_REMOVE                                                                                            \
 	OPT_SERVICE_DIR,                                                                                               \
+	{"force", NULL, "let its units start here although another server may run them", 0, false},                    \
 	{                                                                                                              \
 		"dry-run", NULL, "only show what would be removed, and the effect", 0, false                           \
 	}

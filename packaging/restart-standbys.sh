@@ -34,7 +34,7 @@ contains_postgres() { # unit
 
 is_idle() { # unit
   case $(read_property "$1" StatusText) in
-    standby* | 'not ready'* | backoff*) ! contains_postgres "$1" ;;
+    standby* | 'not ready'* | backoff* | removed*) ! contains_postgres "$1" ;;
     *) return 1 ;;
   esac
 }

@@ -43,7 +43,7 @@ static bool check_lost_definition(struct doctor *d, const struct view_service *s
 
 	(void)snprintf(path, sizeof(path), CLI_SERVICES_DEFAULT "/%s.json", name);
 	if (strcmp(d->data_dir, CLI_STATE_DEFAULT) != 0 || access(path, F_OK) == 0 || errno != ENOENT ||
-		!(is_stopped || has_enabled_unit(name)))
+		!(is_stopped || (has_enabled_unit(name) && !service_file_is_removed(name))))
 		return false;
 	(void)snprintf(fix, sizeof(fix),
 		"add the service here again; or, if this server must not run it: p2posctl service remove %s", name);

@@ -88,3 +88,17 @@ const char *service_file_describe_installation(
 		ret, SERVICE_FILE_INSTALLATION_SIZE, "%d %s", is_sandboxed, realpath(path, resolved) ? resolved : "");
 	return ret;
 }
+
+const char *service_file_name_marker(const char *service, char ret[PATH_MAX])
+{
+	(void)snprintf(ret, PATH_MAX, CLI_SERVICES_DEFAULT "/%s.removed", service);
+	return ret;
+}
+
+bool service_file_is_removed(const char *service)
+{
+	char path[PATH_MAX];
+
+	(void)snprintf(path, sizeof(path), CLI_SERVICES_DEFAULT "/%s.json", service);
+	return access(path, F_OK) != 0 && access(service_file_name_marker(service, path), F_OK) == 0;
+}

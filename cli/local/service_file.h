@@ -17,6 +17,11 @@ enum cli_exit service_file_read(const char *path, struct definition *ret, char r
 /* Checks only who can change the file and the directories above it, as far as they exist. Returns as above. */
 enum cli_exit service_file_check_access(const char *path, char ret_error[SERVICE_FILE_ERROR_SIZE]);
 
+/* The file that replaces the service file while a removed service still guards its units. Returns `ret`. */
+const char *service_file_name_marker(const char *service, char ret[PATH_MAX]);
+/* Does the default directory have that marker, and no service file? */
+bool service_file_is_removed(const char *service);
+
 /* The `context` of the reload key of a supervisor that has read the file at `path`. Returns `ret`. */
 #define SERVICE_FILE_INSTALLATION_SIZE (PATH_MAX + 8)
 const char *service_file_describe_installation(

@@ -18,6 +18,7 @@
 #include "cli/supervisor/postgres/admin/command.h"
 #include "cli/supervisor/postgres/postgres.h"
 #include "cli/supervisor/preflight.h"
+#include "cli/supervisor/removal.h"
 #include "cli/supervisor/route/route.h"
 #include "cli/supervisor/systemctl.h"
 #include "cli/supervisor/unit/unit.h"
@@ -152,7 +153,10 @@ static void undo_add(struct cli *c, const struct plan *p, const char *unit, stru
 	(void)try_systemctl("reset-failed", unit, NULL);
 	(void)unlink(p->path);
 	(void)sandbox_update(c, NULL, &(bool){false});
-	unit_unbind(p->name, NULL);
+	if (service_file_is_removed(p->name)) /* its units were guarded before */
+		(void)try_systemctl("enable", unit, "--now");
+	else
+		unit_unbind(p->name, NULL);
 	/* Without `peer`, this would also end a service that has lost its candidates and is still down. */
 	(void)update_fetch_view(c, p->name, &view);
 	if (view.self)
@@ -179,9 +183,12 @@ static int start_unit(struct cli *c, const struct plan *p, const char *unit, con
 {
 	struct bytes old = buf_bytes(&change->old);
 	bool must_restart = change->kind == UPDATE_RESTART || (change->kind == UPDATE_START && change->is_changed);
-	int code = run_systemctl(c, "enable", unit, NULL);
 	struct child_result start = {0};
+	int code;
 
+	if (old.len == 0 && must_restart) /* after a removal, the unit may be about to disable itself */
+		(void)try_systemctl("stop", unit, NULL);
+	code = run_systemctl(c, "enable", unit, NULL);
 	if (!code && !change->is_up)
 		out_note(c, "warning: p2posd does not answer; the service starts when it does");
 	if (!code && must_restart)
@@ -198,6 +205,8 @@ static int start_unit(struct cli *c, const struct plan *p, const char *unit, con
 		code = fail_start(c, unit, start.reason);
 	if (code && must_restart && change->is_changed)
 		undo_add(c, p, unit, old);
+	if (!code)
+		removal_delete_marker(p->name);
 	return code;
 }
 
@@ -433,6 +442,8 @@ static void print_removed(struct cli *c, json_t *r)
 		printf("Removed service %s from this server.\n", out_text(r, "service"));
 	else
 		printf("Service %s is not defined on this server.\n", out_text(r, "service"));
+	if (json_is_true(json_object_get(r, "guarded")))
+		printf("Its units cannot start here until it is removed on every server. --force releases them now.\n");
 }
 
 /* Without this, the cluster would go on listing this node as a stopped candidate. */
@@ -515,7 +526,7 @@ static int remove_service(struct cli *c, const char *service, const char *path)
 	char unit[UNIT_SIZE];
 	struct definition_error error;
 	struct definition d = {0};
-	bool is_changed = false, has_database = false;
+	bool is_changed = false, has_database = false, is_guarded = false;
 	int code = edit_lock(c, path);
 
 	name_unit(service, unit);
@@ -538,13 +549,14 @@ static int remove_service(struct cli *c, const char *service, const char *path)
 	else if (!code && errno != ENOENT)
 		code = fail_write(c, "remove", path, errno == EACCES, strerror(errno));
 	if (!code && manages_unit(c))
-		unit_unbind(service, NULL);
-	if (!code && manages_unit(c))
 		code = sandbox_update(c, NULL, &(bool){false});
+	if (!code && manages_unit(c))
+		code = removal_finish(c, unit, &is_guarded);
 	if (!code)
 		code = out_result(c,
-			json_pack("{s:s, s:s, s:b}", "service", service, "file", path, "changed", is_changed), CLI_OK,
-			print_removed);
+			json_pack("{s:s, s:s, s:b, s:b}", "service", service, "file", path, "changed", is_changed,
+				"guarded", is_guarded),
+			CLI_OK, print_removed);
 	definition_deinit(&d);
 	buf_deinit(&old);
 	return code;

@@ -13,6 +13,7 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
+#include "cli/local/service_file.h"
 #include "cli/supervisor/address/group.h"
 #include "cli/supervisor/commands.h"
 #include "cli/supervisor/lease/lease_link.h"
@@ -22,6 +23,7 @@
 #include "cli/supervisor/overlaps.h"
 #include "cli/supervisor/prober.h"
 #include "cli/supervisor/process/cgroup.h"
+#include "cli/supervisor/removal.h"
 #include "cli/supervisor/reporter.h"
 #include "cli/supervisor/status_log.h"
 #include "cli/supervisor/stopper.h"
@@ -658,6 +660,11 @@ int cmd_service_run(struct cli *c)
 	int code;
 
 	notifier_init(&r.notifier);
+	if (cgroup_is_service_unit() && service_file_is_removed(c->argv[0])) {
+		removal_wait(c, &r.notifier);
+		notifier_deinit(&r.notifier);
+		return CLI_OK;
+	}
 	code = plan_init(&r.plan, c, PLAN_RUN);
 	if (!code && plan_has_shell_checks(&r.plan))
 		cli_hide_arguments(c); /* `pgrep -f NAME` must not find the supervisor or its helpers */

@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/local/service_file.h"
 #include "cli/supervisor/resource.h"
 #include "config/protection.h"
 #include "proto/base/text.h"
@@ -96,6 +97,37 @@ static int replace_file(const char *path, const char *text)
 	return err;
 }
 
+/* Each argument may be a pattern. The caller calls globfree(). */
+static glob_t list_drop_ins(const char *unit, const char *service)
+{
+	char pattern[PATH_MAX];
+	glob_t found = {0};
+
+	(void)snprintf(
+		pattern, sizeof(pattern), "/{etc,run}/systemd/system/%s.d/p2pos-%s@????????.conf", unit, service);
+	(void)glob(pattern, GLOB_BRACE | GLOB_NOESCAPE, NULL, &found);
+	return found;
+}
+
+static const char *name_service(const char *drop_in, char ret[RESOURCE_TEXT_SIZE])
+{
+	const char *service = strrchr(drop_in, '/') + strlen("/p2pos-");
+
+	resource_format(ret, "%.*s", (int)strcspn(service, "@"), service);
+	return ret;
+}
+
+static void unbind_removed_services(const char *unit)
+{
+	glob_t found = list_drop_ins(unit, "?*");
+	char service[RESOURCE_TEXT_SIZE];
+
+	for (size_t i = 0; i < found.gl_pathc; i++)
+		if (service_file_is_removed(name_service(found.gl_pathv[i], service)))
+			(void)unlink(found.gl_pathv[i]);
+	globfree(&found);
+}
+
 int unit_guard_bind(const struct unit_guard *g, const char *member, bool is_permanent, bool is_fenced)
 {
 	char path[PATH_MAX], text[1024];
@@ -115,35 +147,39 @@ int unit_guard_bind(const struct unit_guard *g, const char *member, bool is_perm
 	if (has_content(path, text))
 		return 0;
 	err = replace_file(path, text);
+	if (!err && is_permanent)
+		unbind_removed_services(member);
 	return err ? -err : 1;
 }
 
 bool unit_guard_find_drop_in(const struct unit_guard *g, const char *unit, bool is_own, char ret[RESOURCE_TEXT_SIZE])
 {
-	char pattern[PATH_MAX];
+	glob_t found = list_drop_ins(unit, "?*");
 	bool is_found = false;
-	glob_t found = {0};
 
-	(void)snprintf(pattern, sizeof(pattern), "/{etc,run}/systemd/system/%s.d/p2pos-?*@????????.conf", unit);
-	(void)glob(pattern, GLOB_BRACE | GLOB_NOESCAPE, NULL, &found);
-	for (size_t i = 0; i < found.gl_pathc && !is_found; i++) {
-		const char *service = strrchr(found.gl_pathv[i], '/') + strlen("/p2pos-");
-
-		resource_format(ret, "%.*s", (int)strcspn(service, "@"), service);
-		is_found = (strcmp(ret, g->service) == 0) == is_own;
-	}
+	for (size_t i = 0; i < found.gl_pathc && !is_found; i++)
+		if (strcmp(name_service(found.gl_pathv[i], ret), g->service) == 0)
+			is_found = is_own;
+		else
+			is_found = !is_own && !service_file_is_removed(ret);
 	globfree(&found);
 	return is_found;
 }
 
+bool unit_guard_has_drop_ins(const char *service)
+{
+	glob_t found = list_drop_ins("*", service);
+	const bool has_any = found.gl_pathc > 0;
+
+	globfree(&found);
+	return has_any;
+}
+
 bool unit_guard_unbind(const char *service, bool (*should_remove)(uint32_t hash, const void *arg), const void *arg)
 {
-	char pattern[PATH_MAX];
+	glob_t found = list_drop_ins("*", service);
 	bool has_removed = false;
-	glob_t found = {0};
 
-	(void)snprintf(pattern, sizeof(pattern), "/{etc,run}/systemd/system/*.d/p2pos-%s@????????.conf", service);
-	(void)glob(pattern, GLOB_BRACE, NULL, &found);
 	for (size_t i = 0; i < found.gl_pathc; i++) {
 		char *path = found.gl_pathv[i];
 

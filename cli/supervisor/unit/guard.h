@@ -34,10 +34,13 @@ struct unit_guard {
 
 void unit_guard_init(struct unit_guard *g, const char *service, const char *argument);
 
-/* Writes the drop-in of a member, below /etc or /run. Returns 1 if it changed, 0, or a negative errno value. */
+/* Writes the drop-in of a member, below /etc or /run. A permanent one replaces those of removed services. Returns 1 if
+ * it changed, 0, or a negative errno value. */
 int unit_guard_bind(const struct unit_guard *g, const char *member, bool is_permanent, bool is_fenced);
-/* Whether the unit has a drop-in of this service if `is_own`, and otherwise of another. `ret` gets the service. */
+/* Whether the unit has a drop-in of this service if `is_own`, and otherwise of another that has not been removed. `ret`
+ * gets the service. */
 bool unit_guard_find_drop_in(const struct unit_guard *g, const char *unit, bool is_own, char ret[RESOURCE_TEXT_SIZE]);
+bool unit_guard_has_drop_ins(const char *service);
 /* Removes the drop-ins of a service whose hash `should_remove` selects. Returns whether there were any. */
 bool unit_guard_unbind(const char *service, bool (*should_remove)(uint32_t hash, const void *arg), const void *arg);
 

@@ -609,6 +609,11 @@ static bool is_unused_hash(uint32_t hash, const void *definition)
 	return true;
 }
 
+bool unit_is_bound(const char *service)
+{
+	return unit_guard_has_drop_ins(service);
+}
+
 void unit_unbind(const char *service, const struct definition *keep)
 {
 	if (unit_guard_unbind(service, is_unused_hash, keep))

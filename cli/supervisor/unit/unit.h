@@ -15,6 +15,8 @@ struct definition;
 struct resource *unit_new(
 	const struct resource_context *context, const char *argument, bool follows_work, struct resource_error *ret);
 
+/* Does the service keep any unit from starting without the lease? */
+bool unit_is_bound(const char *service);
 /* Lets units start without the lease again. It affects the units that the service had and that `keep` (may be NULL)
  * does not name. Call it only while they are stopped. Blocks. */
 void unit_unbind(const char *service, const struct definition *keep);

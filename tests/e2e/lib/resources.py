@@ -186,7 +186,7 @@ class SystemdCase(ResourceCase):
         self.addCleanup(self.remove)
 
     def remove(self):
-        self.machine.shell(f"systemctl kill -s CONT {self.unit}; p2posctl --yes service remove {self.name}")
+        self.machine.shell(f"systemctl kill -s CONT {self.unit}; p2posctl --yes service remove {self.name} --force")
         self.assertIsNone(find_sanitizer_report(self.log()))
         self.assertEqual(self.leftovers(), "")
 

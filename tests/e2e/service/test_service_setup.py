@@ -11,6 +11,7 @@ import unittest
 
 from lib import advice
 from lib.addresses import CIDR, LONG_TERM, V4, AddressCase
+from lib.candidate import Candidate, wait_service
 from lib.containers import Container
 from lib.namespaces import open_socket
 from lib.resources import SystemdCase
@@ -119,6 +120,39 @@ class SharedUnits(SetupCase):
         self.machine.do(f"systemctl restart {self.unit}")
         self.wait_state("running")
         self.assertIn("warning: --unit shop.service: it already belongs to service 'second'", self.log())
+
+    def remove_beside_holder(self) -> Candidate:
+        """Removes the service here while it runs on the other node."""
+        holder = self.enterContext(Candidate(self.cluster[1], self.name))
+        self.addCleanup(self.end_service, holder)
+        wait_service(self.cluster, self.name, state="running")
+        self.add("--unit shop --term 1m")
+        self.assertIn("cannot start here", self.machine.do(f"p2posctl service remove {self.name}"))
+        return holder
+
+    def end_service(self, holder: Candidate) -> None:
+        holder.close()
+        self.wait("the last candidate is removed", lambda: self.cluster[1].ctl(
+            "service", "remove", self.name, "--dir", self.tmp, "--yes", check=False).code == 0)
+
+    def test_a_removed_unit_cannot_start_until_the_service_has_ended_everywhere(self):
+        holder = self.remove_beside_holder()
+        self.machine.do(f"p2posctl service remove {self.name} && systemctl restart {self.unit}")  # as at a boot
+        self.machine.do(f"systemctl is-active {self.unit} && systemctl is-enabled {self.unit}")
+        self.assertIn("Assertion failed", self.machine.shell("systemctl start shop").err)
+        self.end_service(holder)
+        self.machine.wait(f"! systemctl is-active {self.unit} && ! systemctl is-enabled {self.unit}")
+        self.assertEqual(self.machine.do("systemctl start shop && ls /etc/p2pos/services"), "")
+
+    def test_a_removed_unit_can_be_added_again_or_released(self):
+        self.remove_beside_holder()
+        self.add("--unit shop --term 1m")
+        self.wait_state("standby")
+        self.machine.do(f"p2posctl service remove {self.name} && p2posctl service add second --unit shop --term 1m --yes")
+        self.machine.wait("systemctl is-active shop")
+        self.machine.do("p2posctl service remove second")
+        self.add("--unit shop --term 1m")
+        self.machine.do(f"p2posctl service remove {self.name} --force && systemctl start shop")
 
     def test_the_unit_of_a_service_on_another_server_needs_consent(self):
         other = self.cluster[1]
