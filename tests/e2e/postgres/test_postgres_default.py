@@ -34,6 +34,7 @@ class PairCase(PostgresCase):
 
 
 class Fallback(PairCase):
+    @timed  # the standby must acknowledge each commit within 3 s
     @with_stack
     def test_only_the_end_of_its_database_releases_a_standby(self):
         a, b = self.start_pair()
@@ -60,6 +61,7 @@ class Fallback(PairCase):
             answer = a.node.ctl(*command, check=False)
             self.assertIn(cause, " ".join((answer.out + answer.err).split()))
             self.assertEqual(answer.code, code)
+        wait_until("the standby's server knows the cause", lambda: cause in str(self.site.read_view(b)))
         with self.assertRaisesRegex(Failed, f"(?s){cause}.*p2posctl service show db"):
             b.node.rpc("service.restart", service="db")
         b.stop_service(signal.SIGTERM)
@@ -149,10 +151,12 @@ class Moves(PairCase):
         self.site.wait_settled(b, [a, c])
         self.wait_rows(c, 1)
 
+    @timed  # the lease is reserved for the successor for only 1 s
     @with_stack
     def test_the_shutdown_does_not_wait_for_a_frozen_standby_that_is_not_the_successor(self):
         self.check_move_past_frozen_standby(0)
 
+    @timed  # the lease is reserved for the successor for only 1 s
     @with_stack
     def test_the_shutdown_does_not_wait_for_a_frozen_standby_whose_connection_is_full(self):
         self.check_move_past_frozen_standby(40)
@@ -213,6 +217,7 @@ class Upgrade(PostgresCase):
         self.assertFalse(self.site.read_view(b)["definitions_differ"])
 
 
+@timed
 class Discarded(PairCase):
     OPTIONS = SHORT_TERM
 

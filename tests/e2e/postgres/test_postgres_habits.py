@@ -6,7 +6,7 @@ import time
 
 from lib.postgres_case import DURABLE, PostgresCase, shut_down, with_stack
 from lib.postgres_site import AS_POSTGRES, Copy
-from p2pos import Answer, Failed, long_test, run, wait_until
+from p2pos import Answer, Failed, long_test, run, timed, wait_until
 
 
 def define(copy: Copy, verb: str, *options: object) -> Answer:
@@ -77,6 +77,7 @@ class Unlogged(HabitCase):
             shop.query(refused.err.split("keep each: ")[1].splitlines()[0].replace("NAME", "carts"))
         self.assertEqual(self.add(a).code, 0)
 
+    @timed  # the lease is reserved for the successor for only 1 s
     @with_stack
     def test_a_move_or_a_drain_empties_no_table_until_the_loss_is_accepted(self):
         a, b, _ = self.start_site(3)
