@@ -82,6 +82,7 @@ class Files(unittest.TestCase):
             a.ctl("file", "send", source, c.peer_id)
             self.assertEqual(read_inbox(c)[name], source.read_bytes())
 
+    @timed  # unless the mailbox node acknowledges within 2 s, the withdrawal cannot be confirmed
     def test_the_file_of_a_withdrawn_command_does_not_arrive(self) -> None:
         a, _, c = self.cluster
         c.stop()
@@ -300,8 +301,9 @@ class RunningTransfers(unittest.TestCase):
                 m["file"]["state"] for n in (a, b) for m in n.json("file", "list")["messages"]} == {"ended"})
             wait_until("nothing of it is left", lambda: not list((b.dir / "inbox").iterdir()))
 
+    @timed  # a stall of 3 s is a minute on that clock
     def test_a_command_waits_while_its_file_makes_progress(self) -> None:
-        """The clock of `msg send` gains 10 s with each piece."""
+        """The clock of `msg send` gains 9 s with each piece, which is less than the 10 s that it allows a request."""
         a, b, _ = self.cluster
         clock = self.cluster.dir / "clock"
         clock.write_bytes(bytes(24))
@@ -312,13 +314,20 @@ class RunningTransfers(unittest.TestCase):
             self.addCleanup(p.kill)
             return p
 
+        def count_delivered() -> int:
+            return sum(m["topic"] == "deploy" and m["state"] != "pending" for m in a.ask("msg.list")["messages"])
+
         def send(*more: str) -> subprocess.Popen[bytes]:
-            return start(a, "msg", "send", b.peer_id, "--file", self.path, "--topic", "deploy", "--wait", "reply", *more,
-                         **fault_library(), P2POS_FAULT_FILE=str(clock), P2POS_SLEEP_IS_MONOTONIC="1")
+            """The download begins before the command is queued, and the clock must not run out for that request."""
+            count = count_delivered()
+            p = start(a, "msg", "send", b.peer_id, "--file", self.path, "--topic", "deploy", "--wait", "reply", *more,
+                      **fault_library(), P2POS_FAULT_FILE=str(clock), P2POS_SLEEP_IS_MONOTONIC="1")
+            wait_until("the command is delivered", lambda: count_delivered() > count)
+            return p
 
         def advance_clock() -> None:
             with clock.open("r+b") as f:
-                seconds = struct.unpack("20xi", f.read())[0] + 10
+                seconds = struct.unpack("20xi", f.read())[0] + 9
                 os.pwrite(f.fileno(), struct.pack("i", seconds), 20)
 
         def pass_time(p: subprocess.Popen[bytes], pieces: int) -> None:

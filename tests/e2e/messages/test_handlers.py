@@ -178,6 +178,7 @@ class Commands(HandlerCase):
         offered = {m["peer_id"] for m in a.json("file", "list")["messages"] if m["file"]["name"] == source.name}
         self.assertEqual(offered, {a.peer_id, b.peer_id})
 
+    @timed  # the recipient must answer within 2 s
     def test_a_delivery_to_a_topic_without_a_handler_says_so(self) -> None:
         a, b, _ = self.cluster
         answer = a.ctl("msg", "send", b.peer_id, "x", "--topic", "mistyped", "--wait", "delivered")
