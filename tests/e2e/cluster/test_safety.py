@@ -287,6 +287,7 @@ class SafeDrain(Trio):
         self.assertFalse(is_drained(self.a))
         self.a.rpc("node.drain", force=True)
         again = self.start_drain()
+        self.wait(state="starting", holder=self.b.peer_id)
         self.standby.report("running")
         self.assertEqual(again.wait(PATIENCE), 0)
 

@@ -231,7 +231,7 @@ class Guide(unittest.TestCase):
         a, b, client = self.boot()
         for count, (holder, standby, restart) in enumerate(
                 [(a, b, "systemctl kill -s KILL redis-server"), (b, a, "systemctl restart redis-server")], 1):
-            a.wait("p2posctl service show redis --field level | grep -x ok")
+            holder.wait("p2posctl service show redis --field level | grep -x ok")  # without a standby, it would stay
             client.wait(f"timeout 2 redis-cli -e -h 10.77.0.100 SET key{count} 1")
             standby.wait(f"redis-cli DBSIZE | grep -x {count}")
             holder.do(restart)

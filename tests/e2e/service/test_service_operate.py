@@ -64,6 +64,7 @@ class Running(unittest.TestCase):
         wait_service([a], "pair", standbys=0)
         self.assertIn("not removed: 'pair' runs here and has no ready standby", self.local(a, "remove", "pair", check=False).err)
         b.ctl("node", "undrain")
+        wait_service([a], "pair", level="ok")  # the drain has caused a warning too
         pair.supervisors[1].end()
         wait_service([a], "pair", level="warning")
         self.assertIn("no standby is ready, so it goes down", preview(a, "pair"))

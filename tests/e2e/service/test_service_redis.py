@@ -14,7 +14,7 @@ import threading
 import unittest
 
 from lib.addresses import CIDR, LONG_TERM, V4, AddressCase
-from lib.candidate import read_service
+from lib.candidate import read_service, wait_service
 from lib.manual import read_example
 from lib.namespaces import open_socket
 from lib.sites import Process
@@ -120,6 +120,7 @@ class Pair(AddressCase):
         self.wait_candidate(1 - self.holder, "standby")
         wait_until("the hooks have succeeded", lambda: all(
             "hook" not in (c["details"] or {}) for c in read_service(self.cluster[2], self.service)["candidates"]))
+        wait_service(self.cluster, self.service, holder=self.cluster[self.holder].peer_id, standbys=1)
         if not is_planned:
             self.checked = len(self.writer.acknowledged)
         self.wait_writes()
