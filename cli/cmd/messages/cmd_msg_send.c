@@ -623,9 +623,11 @@ int cmd_msg_send(struct cli *c)
 		out_note(c, "warning: without --topic, no handler unit runs this message");
 	if (!code && !admin && view_is_same(cli_value(c, "topic"), "shell"))
 		out_note(c, "warning: p2pos-shell rejects a command without --admin-key");
+	if (!code && s.goal != GOAL_QUEUED && s.file) /* the offer can cause events at once */
+		code = subscribe(c);
 	if (!code)
 		code = build_params(&s, params);
-	if (!code && s.goal != GOAL_QUEUED)
+	if (!code && s.goal != GOAL_QUEUED && !s.file) /* while a body is typed, events would pile up */
 		code = subscribe(c);
 	if (!code)
 		code = batch ? send_in_batches(&s, params, admin, (size_t)batch) : send_and_wait(&s, params, admin);
