@@ -252,7 +252,9 @@ class Once(unittest.TestCase):
         for node, command, code, text in ((first, ["echo", "a"], 0, ""), (first, ["echo", "a"], 0, ""),
                                           (second, ["/bin/echo", "b"], 0, "other arguments"),
                                           (second, ["sh", "-ec", " echo b"], 0, "other arguments"),
+                                          (second, ["timeout", "-k5", "1h", "env", "A=b", "echo", "b"], 0, "other arguments"),
                                           (second, ["printf", "a"], 1, "was not run"),
+                                          (second, ["timeout", "1h", "printf", "a"], 1, "was not run"),
                                           (second, ["sh", "-c", "printf a"], 1, "was not run"),
                                           (first, ["echo", "b"], 1, "was not run")):
             answer = node.ctl("once", self.job, "--within", "1h", "--", *command, check=False)
