@@ -283,8 +283,8 @@ static int on_granted(void *arg, uint64_t token)
 	}
 	o->run = job_start(&o->runs, o->run, &o->invocation, wall_ms());
 	o->invocation.unused_start = *o->run;
+	o->began_ms = cli_clock_ms(); /* before the write, so that the start and the duration add up to the end */
 	code = store_runs(o);
-	o->began_ms = cli_clock_ms();
 	return code ? code : LEASE_RUN_GO_ON;
 }
 
