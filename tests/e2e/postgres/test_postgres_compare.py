@@ -118,6 +118,7 @@ class Compare(PostgresCase):
         a.change_settings("statement_timeout = 0")
         self.wait_level("ok")
 
+    @long_test
     @unittest.skipUnless(os.path.exists("/usr/share/i18n/charmaps"), "needs the package locales")
     @with_stack
     def test_a_standby_that_sorts_c_utf8_differently_is_no_target(self):

@@ -47,6 +47,7 @@ class OpenedByHand(PostgresCase):
         self.site.wait_settled(copy, [other], is_synchronous=True)
         self.wait_rows(other, 1)
 
+    @long_test
     @with_stack
     def test_the_commits_of_a_last_primary_that_is_opened_by_hand_are_kept(self):
         a, b = self.start_site(2, "--synchronous")

@@ -207,6 +207,7 @@ class Copies(unittest.TestCase):
         self.assertEqual([(p.read_text(), p.stat().st_mode & 0o777) for p in sorted(a.dir.glob("*.key"))],
                          [(a.name, 0o600), (a.name, 0o400)])
 
+    @long_test
     @with_stack
     def test_a_copy_is_rebuilt_on_new_disks(self):
         a, b = self.make_site()
@@ -289,6 +290,7 @@ class Copies(unittest.TestCase):
         self.assertIn("The old data is kept", answer.out)
         self.site.wait_settled(a, [b])
 
+    @long_test
     @unittest.skipUnless(shutil.which("strace"), "needs strace")
     @with_stack
     def test_a_rebuild_of_a_mount_point_can_be_killed_between_two_renames(self):

@@ -10,7 +10,7 @@ from lib.postgres_case import DURABLE, SHORT_TERM, PostgresCase, rebuild, with_s
 from lib.postgres_site import Copy, list_processes_in
 from lib.sites import send_signal
 from lib.terminal import on_terminal
-from p2pos import Failed, OLDER, P2POSCTL, timed, wait_until
+from p2pos import Failed, OLDER, P2POSCTL, long_test, timed, wait_until
 
 
 class PairCase(PostgresCase):
@@ -182,6 +182,7 @@ class Moves(PairCase):
         self.assertEqual(mover.returncode, 0, errors)
         self.wait_rows(b, 1)
 
+    @long_test
     @with_stack
     def test_a_move_can_follow_a_rebuild_at_once(self):
         a, b = self.start_pair()

@@ -38,6 +38,7 @@ def certify(base: pathlib.Path) -> str:
 
 
 class Failures(SetupCase):
+    @long_test
     @with_stack
     def test_a_login_that_would_fail_is_refused_with_its_cause(self):
         a = Server(self.stack)
@@ -136,6 +137,7 @@ class Failures(SetupCase):
 
 
 class Settings(SetupCase):
+    @long_test
     @with_stack
     def test_a_new_standby_gets_settings_rules_and_maps_but_no_secret(self):
         a, b = Server(self.stack), Server(self.stack, is_debian=True)

@@ -121,6 +121,7 @@ class Changes(HabitCase):
         a.node.ctl("service", "restart", "db")
         self.assertEqual(a.query("show shared_preload_libraries"), ["auto_explain"])
 
+    @long_test
     @with_stack
     def test_a_certificate_is_reported_until_it_is_loaded_but_a_new_mode_is_not(self):
         a, = self.start_site(1, "--synchronous=0")

@@ -173,6 +173,7 @@ class Restore(unittest.TestCase):
         b.query("insert into log values (1)")
         wait_rows(a, "table log", "1")
 
+    @long_test
     @with_stack
     def test_a_refused_or_interrupted_adopt_has_no_later_effect(self):
         a, b = self.make_site()

@@ -138,6 +138,7 @@ class Backups(ReturnCase):
 
 
 class Outsiders(ReturnCase):
+    @long_test
     @with_stack
     def test_a_standby_with_wal_beyond_a_clean_shutdown_asks_for_a_rebuild(self):
         a, b, c = self.start_site(3)
@@ -199,6 +200,7 @@ class Rollbacks(ReturnCase):
         self.site.wait_settled(b, [c])
         wait_rows(c, "table log", "1", "2")
 
+    @long_test
     @with_stack
     def test_a_standby_that_has_followed_the_snapshot_asks_for_a_rebuild(self):
         a, b, c = self.start_site(3)
@@ -218,6 +220,7 @@ class Rollbacks(ReturnCase):
 
 
 class Savepoints(ReturnCase):
+    @long_test
     @with_stack
     def test_a_standby_that_cannot_open_acknowledges_commits_when_the_other_fails(self):
         a, b, c = self.start_site(3, "--synchronous")

@@ -83,6 +83,7 @@ class Upgrades(PostgresCase):
         wait_until("the warning", lambda: "outdated_program" in str(self.site.read_candidate(copy)), pause=0.1)
         self.assertNotEqual(self.site.read_view(copy)["level"], "ok")
 
+    @long_test
     @with_stack
     def test_all_servers_are_upgraded_at_once_and_a_paused_primary_is_left_alone(self):
         a, b = self.start_with_own_programs(2)
@@ -190,6 +191,7 @@ class Upgrades(PostgresCase):
 
 
 class Directories(PostgresCase):
+    @long_test
     @with_stack
     def test_a_directory_has_one_service_and_the_programs_of_its_version(self):
         a, = self.make_site(1)
@@ -409,6 +411,7 @@ class Addresses(PostgresCase):
         self.assertIn("rewinding", a.log())
         self.assertEqual(b.query("select distinct ssl from pg_stat_ssl join pg_stat_replication using (pid)"), ["t"])
 
+    @long_test
     @with_stack
     def test_a_named_address_is_checked_and_applies_without_a_restart(self):
         a, b = self.make_site(2, "listen_addresses = '127.0.0.1, 127.0.0.2'\n")

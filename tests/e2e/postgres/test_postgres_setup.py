@@ -120,6 +120,7 @@ class NewServers(SetupCase):
         kept, = fixed.base.glob("data.p2pos/replaced-*")
         run(["grep", "-rq", "only_here", kept / "global"])
 
+    @long_test
     @with_stack
     def test_an_unfinished_copy_is_stopped_only_with_consent(self):
         a, b = Server(self.stack), Server(self.stack)
@@ -173,6 +174,7 @@ class Interruptions(SetupCase):
 
 
 class ManagedCopy(PostgresCase):
+    @long_test
     @runs("prepare this server: p2posctl service postgres setup %s%s",
           " (or run: p2posctl service postgres setup DATADIR)")
     @with_stack
