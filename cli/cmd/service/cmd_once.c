@@ -29,8 +29,9 @@
 #define YIELD_MS      10000 /* a server that lacks the program lets the others go first */
 #define SKEW_MS       1000  /* between the clocks of two servers */
 #define RESTART_MS    60000 /* the daemon gets this long to come back between two attempts */
-#define REFUSAL_MS          60000 /* to record a refusal; a drained server would wait for ever */
+#define REFUSAL_MS    60000 /* to record a refusal; a drained server would wait for ever */
 #define WITHIN_MS_MAX (INT64_C(3650) * 24 * 3600 * 1000)
+
 #define EXIT_NOT_EXECUTABLE 126
 #define EXIT_NOT_FOUND      127
 
