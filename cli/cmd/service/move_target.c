@@ -83,7 +83,7 @@ static bool read_member(struct cli *c, const char *peer, struct view_member_deta
 struct request {
 	const char *name, *target; /* as the user has typed them; `target` may be NULL */
 	const char *peer_id;       /* of `target`; NULL for any standby */
-	bool may_wait;             /* false if `target` is no member, which the move reports */
+	bool may_wait;             /* false for an unknown `target`; the move reports that */
 	int64_t until_ms, hook_until_ms;
 };
 
