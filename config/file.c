@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -238,4 +239,20 @@ int file_create(const char *path, struct bytes text, mode_t mode)
 		return err;
 	dir_of(path, dir);
 	return file_sync_dir(dir);
+}
+
+#define TREE_DESCRIPTORS_MAX 64 /* a deeper tree only takes longer */
+
+static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *position)
+{
+	(void)st;
+	(void)type;
+	(void)position;
+	(void)remove(path);
+	return 0;
+}
+
+void file_remove_tree(const char *path)
+{
+	(void)nftw(path, remove_entry, TREE_DESCRIPTORS_MAX, FTW_DEPTH | FTW_PHYS);
 }

@@ -48,4 +48,7 @@ const char *config_file_id(const struct stat *st, char to[CONFIG_FILE_ID_SIZE]);
 /* Syncs a directory, so that a rename or a new file in it survives a power cut. */
 int file_sync_dir(const char *dir);
 
+/* Removes a file or a directory with its content, as far as it can. It follows no symbolic link. */
+void file_remove_tree(const char *path);
+
 #endif

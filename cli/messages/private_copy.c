@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <glob.h>
 #include <signal.h>
 #include <stdio.h>
@@ -12,6 +11,7 @@
 #include <sys/sendfile.h>
 #include <unistd.h>
 
+#include "config/file.h"
 #include "proto/base/text.h"
 
 static void access_files_as(uid_t user, gid_t group)
@@ -110,15 +110,6 @@ int private_copy_make(struct private_copy *p, const char *source)
 	return err;
 }
 
-static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *position)
-{
-	(void)st;
-	(void)type;
-	(void)position;
-	(void)remove(path);
-	return 0;
-}
-
 void private_copy_remove(struct private_copy *p)
 {
 	char pattern[PATH_MAX];
@@ -126,7 +117,7 @@ void private_copy_remove(struct private_copy *p)
 
 	if (p->path[0] && access(p->path, F_OK) != 0) {
 		access_files_as(p->owner.uid, p->owner.gid);
-		(void)nftw(p->source, remove_entry, ARCHIVE_DEPTH_MAX + 1, FTW_DEPTH | FTW_PHYS);
+		file_remove_tree(p->source);
 		access_files_as(geteuid(), getegid());
 	}
 	p->path[0] = '\0';
@@ -136,7 +127,7 @@ void private_copy_remove(struct private_copy *p)
 		const pid_t pid = (pid_t)strtol(strrchr(copies.gl_pathv[i], '.') + 1, NULL, 10);
 
 		if (pid == getpid() || kill(pid, 0) != 0)
-			(void)nftw(copies.gl_pathv[i], remove_entry, ARCHIVE_DEPTH_MAX + 1, FTW_DEPTH | FTW_PHYS);
+			file_remove_tree(copies.gl_pathv[i]);
 	}
 	globfree(&copies);
 }

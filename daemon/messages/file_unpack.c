@@ -5,12 +5,12 @@
  * records the new name. If the link exists and PART.dir does not, an earlier run has finished. */
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "config/file.h"
 #include "daemon/messages/file_disk.h"
 #include "daemon/messages/files_private.h"
 #include "proto/base/err.h"
@@ -37,20 +37,11 @@ static struct unpacking *unpacking_new(const char *path)
 	return u;
 }
 
-static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *position)
-{
-	(void)st;
-	(void)type;
-	(void)position;
-	(void)remove(path);
-	return 0;
-}
-
 /* The marker goes first: without the staging directory, it would claim success. */
 static void remove_leftovers(const struct unpacking *u)
 {
 	(void)unlink(u->marker);
-	(void)nftw(u->staging, remove_entry, ARCHIVE_DEPTH_MAX + 1, FTW_DEPTH | FTW_PHYS);
+	file_remove_tree(u->staging);
 }
 
 /* A duplicate entry, or one without its parent directory, is the archive's fault. */

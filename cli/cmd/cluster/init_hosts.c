@@ -2,7 +2,6 @@
 #include "cli/cmd/cluster/init_hosts.h"
 
 #include <errno.h>
-#include <ftw.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -250,14 +249,6 @@ static int fill_staging(struct generator *g)
 	return code;
 }
 
-static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *position)
-{
-	(void)st;
-	(void)type;
-	(void)position;
-	return remove(path);
-}
-
 static int refuse_directory(const struct generator *g, const char *cause)
 {
 	return out_fail(g->c, CLI_CANTCREAT, "nothing was written; name a new directory: --out DIR",
@@ -283,7 +274,7 @@ static int create_cluster(struct generator *g, bool *ret_created)
 			code = refuse_directory(g, errno == EBUSY ? "it exists and is in use" : strerror(errno));
 	}
 	if (!is_created)
-		(void)nftw(g->staging, remove_entry, 4, FTW_DEPTH | FTW_PHYS);
+		file_remove_tree(g->staging);
 	if (!code && file_sync_dir(dirname(g->staging)))
 		code = out_fail(g->c, CLI_CANTCREAT, NULL, "cannot sync %s to disk: %s", g->out, strerror(errno));
 	*ret_created = is_created;
