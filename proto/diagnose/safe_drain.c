@@ -233,14 +233,27 @@ static bool pass_stranded(struct safe_drain *d, const struct node_facts *f, int6
 	return true;
 }
 
-static bool pass_services(struct safe_drain *d, const struct node_facts *f)
+static void observe_proofs(struct safe_drain *d, const struct node_facts *f, int64_t now_ms)
+{
+	for (size_t i = 0; i < d->service_count; i++) {
+		const struct service_facts *s = node_facts_find_service(f, d->services[i].name);
+
+		if (s && s->is_unproven)
+			d->services[i].proven_at_ms = now_ms + SAFE_DRAIN_PROOF_MS;
+	}
+}
+
+static bool pass_services(struct safe_drain *d, const struct node_facts *f, int64_t now_ms)
 {
 	for (size_t i = 0; i < d->service_count; i++) {
 		const char *name = d->services[i].name;
 
-		if (assess_succession(node_facts_find_service(f, name)) == SUCCESSION_COMPLETE)
+		if (assess_succession(node_facts_find_service(f, name)) != SUCCESSION_COMPLETE)
+			enter_step(d, SAFE_DRAIN_SERVICES, "service '%s' is not running on another node yet", name);
+		else if (now_ms < d->services[i].proven_at_ms)
+			enter_step(d, SAFE_DRAIN_SERVICES, "checking that service '%s' keeps running", name);
+		else
 			continue;
-		enter_step(d, SAFE_DRAIN_SERVICES, "service '%s' is not running on another node yet", name);
 		return false;
 	}
 	return true;
@@ -294,6 +307,7 @@ static void hand_over(struct safe_drain *d, const struct node_facts *f, int64_t 
 {
 	if (d->kind == OPERATION_DRAIN)
 		observe_leases(d, f, now_ms);
+	observe_proofs(d, f, now_ms);
 	if (!pass_stranded(d, f, now_ms))
 		return;
 	if (!pass_jobs(d, f))
@@ -302,7 +316,7 @@ static void hand_over(struct safe_drain *d, const struct node_facts *f, int64_t 
 		return;
 	if (!pass_leases(d))
 		return;
-	if (!pass_services(d, f))
+	if (!pass_services(d, f, now_ms))
 		return;
 	finish(d, f);
 }
