@@ -29,12 +29,34 @@ static void log_faults(const struct config_report *report)
 	}
 }
 
+/* Open connections outlast a change, so an address on another network would show only when they end. */
+static bool leaves_cluster_network(const struct node *n, const struct config *fresh)
+{
+	bool has_member = false;
+	struct swarm_conn conn;
+	struct maddr_ip local;
+
+	for (uint64_t id = 0; (id = swarm_next(n->swarm, id)) && swarm_get(n->swarm, id, &conn);) {
+		if (!conn.is_up || conn.is_proxied || !core_is_member(n->core, &conn.peer))
+			continue;
+		if (maddr_to_ip(&conn.local, &local) != 0 || maddr_ip_reach(&local) <= MADDR_REACH_LOOPBACK)
+			continue;
+		if (start_check_listens_at(fresh, &local))
+			return false;
+		has_member |= start_check_listens_at(n->config, &local);
+	}
+	return has_member && config_count_listeners(fresh) > 0;
+}
+
 /* An unchanged setting passes, because a node that waits for its address must still accept other changes. */
 static bool check_listen(const struct node *n, const struct config *fresh, struct config_report *report)
 {
 	const char *error = start_check_find_listen_error(fresh, self_check_has_remote_member(n));
 	struct maddr_ip unused;
 
+	if (!error && leaves_cluster_network(n, fresh))
+		error = "no other server is connected to an address in the setting listen; keep the present one beside "
+			"it";
 	if (!error || !listener_find_difference(n->face.listener, fresh->listen, fresh->listen_count, &unused))
 		return true;
 	config_error(report, "/listen", "%s", error);
@@ -107,9 +129,12 @@ static int check_system_keys(const struct node *n, const struct config *fresh, s
 	};
 	enum trust_verdict verdict;
 
-	if (fresh->system_keys.count == 0) /* it takes effect only with a restart */
-		return 0;
-	verdict = core_check_system_keys(n->core, &fresh->system_keys);
+	if (fresh->system_keys.count > 0)
+		verdict = core_check_system_keys(n->core, &fresh->system_keys);
+	else if (n->config->system_keys.count > 0 && core_is_member(n->core, &n->key.id))
+		verdict = TRUST_KEY_IS_CURRENT;
+	else
+		verdict = TRUST_ALLOWED; /* it takes effect only with a restart */
 	if (verdict == TRUST_ALLOWED)
 		return 0;
 	config_error(report, "/system_pubkey", "%s", problems[verdict]);

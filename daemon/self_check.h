@@ -48,5 +48,7 @@ struct start_check {
 void start_check_run(struct start_check *c);
 /* Returns why other servers could not connect to any address in `listen`, or NULL. Does not block. */
 const char *start_check_find_listen_error(const struct config *cfg, bool has_remote_member);
+/* Could a connection to this host's address `local` reach p2posd? */
+bool start_check_listens_at(const struct config *cfg, const struct maddr_ip *local);
 
 #endif

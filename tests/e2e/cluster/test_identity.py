@@ -250,6 +250,20 @@ class Mistakes(unittest.TestCase):
             self.check_listen(node, ["127.0.0.1:4100", node.listen], "cannot reach loopback", False)
 
     @needs("netns")
+    def test_listen_cannot_leave_the_network_of_the_other_servers(self) -> None:
+        with Net(2) as net, Cluster(2, hosts=net.hosts, netns=net.names) as c:
+            node, other = c.form()
+            run(["ip", "address", "add", "172.30.9.1/32", "dev", "lo"], netns=net.names[0])
+            for listen in "0.0.0.0:4100", node.listen:
+                node.ctl("config", "set", "listen", json.dumps([listen]))
+                node.stop()
+                node.start()
+                wait_until("they are connected", lambda: node.state == other.state == "healthy")
+                refused = node.ctl("config", "set", "listen", '["172.30.9.1:4100"]', check=False)
+                self.assertEqual((refused.code, "keep the present one" in refused.err), (78, True), refused.err)
+            node.ctl("config", "set", "listen", json.dumps(["172.30.9.1:4100", node.listen]))
+
+    @needs("netns")
     def test_listening_only_on_the_other_ip_version_is_a_problem(self) -> None:
         with Net(2) as net, Cluster(2, hosts=net.hosts, netns=net.names) as c:
             node = c.form()[0]

@@ -128,6 +128,7 @@ class NextStart(unittest.TestCase):
                     os.replace(self.node.dir / "saved", file)
                 self.node.ctl("can", "restart")
                 self.assertEqual(problems(self.node), {})
+        self.assertEqual(self.node.ctl("config", "unset", "system_pubkey", check=False).code, 78)
         edit(log={"level": "debug"})
         self.node.ctl("can", "restart")
 
