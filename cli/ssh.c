@@ -19,6 +19,7 @@
 #include "cli/local/passphrase.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
+#include "proto/base/number.h"
 
 /* A login that takes longer fails as timed out. --timeout replaces the first two. */
 #define LOGIN_MS            30000
@@ -336,11 +337,11 @@ static enum login_result classify_exit(struct ssh_session *s)
 
 static enum login_result parse_greeting(struct ssh_session *s, const char *fields, wall_t began)
 {
-	char *time_field, *end;
-	long status = strtol(fields, &time_field, 10);
-	int64_t server_s = strtoll(time_field, &end, 10), now_s = cli_now().sec;
+	const int64_t status = number_next(&fields);
+	const char *end = fields;
+	int64_t server_s = number_next(&end), now_s = cli_now().sec;
 
-	if (end == time_field || server_s < 0)
+	if (end == fields || server_s < 0)
 		return LOGIN_NO_BRIDGE;
 	if (status == CLI_NOPERM)
 		return LOGIN_SOCKET_DENIED;

@@ -8,6 +8,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
+#include "proto/base/number.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 #include "proto/rpc/errors.h"
@@ -17,10 +18,11 @@
 
 static bool is_place(const char *which, size_t *ret_at)
 {
-	char *end;
+	uint64_t at = 0;
+	const bool is_number = number_parse(bytes_str(which), SIZE_MAX, &at);
 
-	*ret_at = strtoul(which, &end, 10);
-	return *which && !*end && strlen(which) <= PLACE_DIGITS_MAX;
+	*ret_at = (size_t)at;
+	return is_number && strlen(which) <= PLACE_DIGITS_MAX;
 }
 
 static int fail_unknown(struct cli *c, const char *which)

@@ -18,6 +18,7 @@
 #include "config/key_access.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/number.h"
 
 #define UDP_BUFFER_WANTED   7340032              /* what QUIC asks the kernel for (spec quic.md) */
 #define DISK_BYTES_FAIL     (64ull * 1024 * 1024)  /* history stops soon */
@@ -166,7 +167,7 @@ static void look_at_udp(struct doctor *d)
 	if (!speaks_quic(d))
 		return;
 	if (file_read("/proc/sys/net/core/rmem_max", &text, NULL) == 0)
-		max = strtoll(buf_cstr(&text), NULL, 10);
+		max = number_first(buf_cstr(&text));
 	buf_deinit(&text);
 	if (max < 0)
 		doctor_say(d, DOCTOR_WARN, "udp buffers", NULL, "net.core.rmem_max cannot be read");

@@ -16,6 +16,7 @@
 #include "cli/ui/roles.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/number.h"
 #include "proto/multi/dnsaddr.h"
 
 #define SKEW_MS_MAX      2000 /* P-138 */
@@ -198,7 +199,7 @@ static long long metric(const char *text, const char *name)
 
 	for (const char *line = text; line; line = strchr(line, '\n'), line = line ? line + 1 : NULL)
 		if (strncmp(line, name, len) == 0 && line[len] == ' ')
-			return strtoll(line + len, NULL, 10);
+			return number_first(line + len);
 	return -1;
 }
 
@@ -483,7 +484,7 @@ static void judge_port(struct doctor *d, const char *address, const json_t *peer
 	const char *at = strstr(address, quic ? "/udp/" : "/tcp/");
 	const char *who = came_in(peers, quic ? "quic-v1" : wss ? "wss" : "tcp");
 	char name[40], peer[64], fix[96], at_port[24];
-	int port = at ? (int)strtol(at + 5, NULL, 10) : 0;
+	int port = at ? (int)number_first(at + 5) : 0;
 
 	if (!at)
 		return;

@@ -11,6 +11,7 @@
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
 #include "proto/base/normalize.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/multi/endpoint.h"
 #include "proto/multi/ip.h"
@@ -90,14 +91,13 @@ static bool is_network(const struct maddr_ip *ip, unsigned long prefix_bits)
 /* Removes a prefix length, as `ip address` prints it. Anything else after a slash is left for the address parser. */
 static int remove_prefix(const struct reader *r, char *address)
 {
-	char *slash = strchr(address, '/'), *end;
+	char *slash = strchr(address, '/');
 	struct maddr_ip ip;
-	unsigned long bits;
+	uint64_t bits;
 
-	if (!slash || !isdigit((unsigned char)slash[1]) || !ip_parse(bytes_of(address, (size_t)(slash - address)), &ip))
+	if (!slash || !ip_parse(bytes_of(address, (size_t)(slash - address)), &ip))
 		return 0;
-	bits = strtoul(slash + 1, &end, 10);
-	if (*end || bits > (ip.family == 4 ? 32 : 128))
+	if (!number_parse(bytes_str(slash + 1), ip.family == 4 ? 32 : 128, &bits))
 		return 0;
 	if (is_network(&ip, bits))
 		return refuse_line(r, "'%s' is a network, not the address of a server", address);

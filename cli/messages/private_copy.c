@@ -6,12 +6,12 @@
 #include <glob.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/fsuid.h>
 #include <sys/sendfile.h>
 #include <unistd.h>
 
 #include "config/file.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 
 static void access_files_as(uid_t user, gid_t group)
@@ -124,7 +124,7 @@ void private_copy_remove(struct private_copy *p)
 	(void)snprintf(pattern, sizeof(pattern), "%s/p2pos-file.[1-9]*", p->state_dir);
 	(void)glob(pattern, 0, NULL, &copies);
 	for (size_t i = 0; i < copies.gl_pathc; i++) {
-		const pid_t pid = (pid_t)strtol(strrchr(copies.gl_pathv[i], '.') + 1, NULL, 10);
+		const pid_t pid = (pid_t)number_first(strrchr(copies.gl_pathv[i], '.') + 1);
 
 		if (pid == getpid() || kill(pid, 0) != 0)
 			file_remove_tree(copies.gl_pathv[i]);

@@ -4,12 +4,12 @@
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "cli/reply.h"
 #include "cli/supervisor/hooks.h"
 #include "proto/base/evidence.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/rpc/jsonrpc.h"
 #include "proto/service/postgres/host.h"
@@ -483,7 +483,7 @@ static void read_peers(
 			.is_sound = view_find_detail(c, REPORT_SOUND_KEY) != NULL,
 			.is_last_choice = c->is_last_choice,
 			.can_verify = c->has_evidence,
-			.verified_token = verified ? strtoull(verified, NULL, 10) : 0,
+			.verified_token = number_first_unsigned(verified, 10),
 			.token = c->token,
 			.rank = c->rank,
 			.rank_token = c->rank_token};
@@ -505,7 +505,7 @@ void reporter_read_view(const struct reporter *r, mono_t now, struct candidate_v
 	ret->has_other_last_holder = false;
 	view_each_candidate (&r->view, c)
 		ret->has_other_last_holder |= c->has_run_last && !c->is_self;
-	ret->holder_request = leaving ? strtoull(leaving, NULL, 10) : 0;
+	ret->holder_request = number_first_unsigned(leaving, 10);
 	if (leaving && !ret->holder_request)
 		ret->holder_request = holder->token;
 }

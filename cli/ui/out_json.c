@@ -15,6 +15,7 @@
 #include "cli/ui/out.h"
 #include "cli/ui/plugin.h"
 #include "proto/base/mem.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 
 static bool is_output_broken(void)
@@ -53,15 +54,13 @@ static const json_t *value_at(const json_t *v, const char *path)
 {
 	while (v && *path) {
 		size_t len = strcspn(path, ".");
-		char *key = xstrndup(path, len), *end;
+		char *key = xstrndup(path, len);
+		uint64_t i;
 
-		if (json_is_array(v)) {
-			unsigned long i = strtoul(key, &end, 10);
-
-			v = *key && !*end ? json_array_get(v, i) : NULL;
-		} else {
+		if (json_is_array(v))
+			v = number_parse(bytes_str(key), SIZE_MAX, &i) ? json_array_get(v, (size_t)i) : NULL;
+		else
 			v = json_object_get(v, key);
-		}
 		free(key);
 		path += len + (path[len] == '.');
 	}

@@ -19,6 +19,7 @@
 #include "cli/web/download.h"
 #include "cli/web/upload.h"
 #include "proto/base/err.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/http/response.h"
 #include "proto/rpc/jsonrpc.h"
@@ -168,7 +169,7 @@ static void poll_events(struct web *w, struct client *v, struct bytes last_seen)
 
 	if (last_seen.len && last_seen.len < sizeof(text))
 		memcpy(text, last_seen.at, last_seen.len);
-	v->last_seen = text[0] ? strtoll(text, NULL, 10) : n->count;
+	v->last_seen = text[0] ? number_first(text) : n->count;
 	if (v->last_seen < 0 || v->last_seen > n->count)
 		v->last_seen = 0; /* the number comes from an earlier run of p2posctl */
 	if (!n->is_subscribed && !n->rpc_id &&
@@ -257,7 +258,7 @@ static int respond_link(struct web *w, struct client *v, struct bytes number)
 	int err;
 
 	(void)text_copy(text, sizeof(text), number); /* a longer number is not found */
-	link.number = strtoll(text, NULL, 10);
+	link.number = number_first(text);
 	err = download_find(w->c, &link, &is_image);
 	if (err)
 		return err;

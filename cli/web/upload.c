@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "proto/base/err.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/messages/file.h"
 
@@ -35,17 +36,14 @@ void upload_begin(struct upload *u, int take_fd, const char *name, uint64_t size
 static int parse_piece_number(const struct upload *u, struct bytes which, uint32_t *ret)
 {
 	struct bytes name = bytes_str(u->name), digits = bytes_from(which, name.len + 1);
-	uint32_t n = 0;
+	uint64_t n;
 
 	if (u->fd < 0 || !bytes_starts(which, name) || which.len <= name.len || which.at[name.len] != '/')
 		return P2P_ERR_NOT_FOUND;
-	for (size_t i = 0; i < digits.len; i++) {
-		if (digits.at[i] < '0' || digits.at[i] > '9' || n >= FILE_PIECES_MAX)
-			return P2P_ERR_INVALID;
-		n = n * 10 + digits.at[i] - '0';
-	}
-	*ret = n;
-	return digits.len && n < file_pieces(u->size) ? 0 : P2P_ERR_INVALID;
+	if (!number_parse(digits, FILE_PIECES_MAX, &n))
+		return P2P_ERR_INVALID;
+	*ret = (uint32_t)n;
+	return n < file_pieces(u->size) ? 0 : P2P_ERR_INVALID;
 }
 
 static int write_at(int fd, struct bytes what, uint64_t at)

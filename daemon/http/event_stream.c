@@ -12,6 +12,7 @@
 #include "daemon/sys/metrics.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/ws/session.h"
 #include "proto/ws/upgrade.h"
@@ -368,15 +369,15 @@ static int read_filter(const struct request *q, struct event_filter *ret)
 static int read_after(const struct request *q, uint64_t *ret)
 {
 	struct bytes id = request_field(q, "last-event-id");
-	char text[24] = "", *end;
+	char text[24] = "";
 	int err = request_value(q, "after", text, sizeof(text));
 
 	if (id.len && !text_copy(text, sizeof(text), id))
 		return P2P_ERR_INVALID;
 	if (err && err != P2P_ERR_NOT_FOUND && !id.len)
 		return err;
-	*ret = strtoull(text, &end, 10);
-	return *end || text[0] == '-' || *ret >= INT64_MAX ? P2P_ERR_INVALID : 0;
+	*ret = 0;
+	return !text[0] || number_parse(text_trim(bytes_str(text)), INT64_MAX - 1, ret) ? 0 : P2P_ERR_INVALID;
 }
 
 static void put_mode(const struct reader *r, struct buf *fields)

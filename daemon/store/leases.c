@@ -9,9 +9,9 @@
  *   lacks_lease_state
  *                 present in a new database and in a backup, until the voter record is first written */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "daemon/store/parts.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 
 static int put_text(struct db *db, const char *key, struct bytes value)
@@ -41,16 +41,14 @@ int rows_put_lease(struct db *db, const struct leases_kept *row)
 
 bool rows_read_lease(const char *name, const char *value, struct leases_kept *ret)
 {
-	char *end;
-
-	*ret = (struct leases_kept){.token = strtoull(value, &end, 10)};
-	ret->term_ms = strtoll(end, &end, 10);
-	ret->is_detailed = *end == ' ';
+	*ret = (struct leases_kept){.token = number_next_unsigned(&value, 10)};
+	ret->term_ms = number_next(&value);
+	ret->is_detailed = *value == ' ';
 	if (ret->is_detailed) {
-		ret->granted = strtoull(end, &end, 10);
-		ret->promised_token = strtoull(end, &end, 10);
-		ret->promised_ms = strtoll(end, &end, 10);
-		if (*end != ' ' || peer_id_parse(bytes_str(end + 1), &ret->holder) != 0)
+		ret->granted = number_next_unsigned(&value, 10);
+		ret->promised_token = number_next_unsigned(&value, 10);
+		ret->promised_ms = number_next(&value);
+		if (*value != ' ' || peer_id_parse(bytes_str(value + 1), &ret->holder) != 0)
 			ret->holder = PEER_ID_NONE;
 	}
 	return text_copy(ret->name, sizeof(ret->name), bytes_str(name));

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "daemon/store/msgdb_private.h"
+#include "proto/base/number.h"
 #include "proto/messages/scan.h"
 
 struct order_key {
@@ -51,11 +52,11 @@ static int read_newest(struct msgdb_conn *db, const struct order_key *key, struc
 	if (rc == SQLITE_ROW)
 		value = bytes_of(sqlite3_column_blob(st, 0), (size_t)sqlite3_column_bytes(st, 0));
 	*ret = (struct command_stamp){0};
-	if (scan_number(&value, INT64_MAX, &sent) && scan_text(&value, " ") && scan_number(&value, INT64_MAX, &number))
+	if (number_take(&value, INT64_MAX, &sent) && scan_text(&value, " ") && number_take(&value, INT64_MAX, &number))
 		*ret = (struct command_stamp){(int64_t)number, (int64_t)sent, (int64_t)sent, PEER_ID_NONE, 0};
-	if (scan_text(&value, " ") && scan_number(&value, INT64_MAX, &created))
+	if (scan_text(&value, " ") && number_take(&value, INT64_MAX, &created))
 		ret->created_ms = (int64_t)created;
-	if (scan_text(&value, " ") && scan_number(&value, INT64_MAX, &arrived))
+	if (scan_text(&value, " ") && number_take(&value, INT64_MAX, &arrived))
 		ret->arrived_ms = (int64_t)arrived;
 	if (scan_text(&value, " "))
 		(void)peer_id_parse(value, &ret->from); /* it stays unknown */

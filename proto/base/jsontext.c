@@ -6,6 +6,8 @@
 
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/number.h"
+#include "proto/base/text.h"
 
 json_t *jsontext_parse(struct bytes text)
 {
@@ -54,6 +56,13 @@ bool jsontext_is_quoted_number(const json_t *v)
 
 	json_decref(inner);
 	return is_number;
+}
+
+json_t *jsontext_from_word(const char *word)
+{
+	int64_t n;
+
+	return number_parse_signed(text_trim(bytes_str(word)), &n) ? json_integer(n) : json_string(word);
 }
 
 struct sink {

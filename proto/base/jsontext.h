@@ -16,6 +16,8 @@ json_t *jsontext_parse(struct bytes text);
 void jsontext_explain_error(struct bytes text, json_error_t *error);
 /* Is it a string such as "10", where a number was meant? */
 bool jsontext_is_quoted_number(const json_t *v);
+/* A typed word as an integer. Any other word stays a string, so that the check of the field's type refuses it. */
+json_t *jsontext_from_word(const char *word);
 
 /* Appends a value as compact JSON. Real numbers have at most 12 digits. Returns P2P_ERR_TOO_LARGE if `out` is full;
  * a part of the text may have been appended. */

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "proto/base/err.h"
+#include "proto/base/number.h"
 
 #define BLANKS    " \t\n\v\f\r"
 #define DIGITS    "0123456789"
@@ -34,11 +35,10 @@ static const char *add_term(const char *text, const struct unit *unit, bool need
 {
 	int64_t whole, fraction = 0, scale = 1;
 	size_t len;
-	char *at;
+	const char *at = text;
 
-	errno = 0;
-	whole = strtoll(text, &at, 10);
-	if (at == text || errno || whole < 0)
+	whole = number_next(&at);
+	if (at == text || whole < 0)
 		return NULL;
 	if (*at == '.' && strspn(at + 1, DIGITS) && !strchr(text, '-'))
 		for (at++; strspn(at, DIGITS) && scale < SCALE_MAX; at++, scale *= 10)

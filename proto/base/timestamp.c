@@ -2,10 +2,10 @@
 #include "proto/base/timestamp.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <strings.h>
 
 #include "proto/base/err.h"
+#include "proto/base/number.h"
 #include "proto/base/quantity.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
@@ -51,7 +51,7 @@ static int parse_month_and_day(const char *text, const char *today, wall_t *ret)
 		return P2P_ERR_INVALID;
 	(void)snprintf(day, sizeof(day), "%02zu-%s%.2s", month + 1, strlen(text + 4) == 1 ? "0" : "", text + 4);
 	is_last_year = strcmp(day, today + strlen("2027-")) > 0;
-	(void)snprintf(date, sizeof(date), "%ld-%.5s", strtol(today, NULL, 10) - is_last_year, day);
+	(void)snprintf(date, sizeof(date), "%d-%.5s", (int)number_first(today) - is_last_year, day);
 	return timestamp_parse(date, ret);
 }
 

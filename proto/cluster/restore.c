@@ -5,6 +5,7 @@
 #include <sodium.h>
 #include <stdio.h>
 
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/cluster/core_parts.h"
 #include "proto/membership/authority.h"
@@ -61,7 +62,7 @@ static void load_saved_voters(struct restore *r, struct bytes value)
 
 	(void)text_copy(text, sizeof(text), value);
 	r->has_backup_of_stored |= strcmp(text, "current") == 0;
-	r->saved_voters = strtoull(text, NULL, 16) | 1;
+	r->saved_voters = number_first_unsigned(text, 16) | 1;
 }
 
 static void enter_state(struct core *c, enum restore_state state, mono_t now)
@@ -82,7 +83,7 @@ static void enter_state(struct core *c, enum restore_state state, mono_t now)
 void restore_load(struct core *c, const struct core_note *note, mono_t now)
 {
 	struct restore *r = &c->restore;
-	char *at = r->note;
+	const char *at = r->note;
 
 	if (strcmp(note->key, RESTORE_BACKUP_NOTE) == 0)
 		load_saved_voters(r, note->value);
@@ -91,12 +92,12 @@ void restore_load(struct core *c, const struct core_note *note, mono_t now)
 	if (strcmp(note->key, RESTORE_NOTE) != 0 || note->value.len == 0)
 		return;
 	(void)text_copy(r->note, sizeof(r->note), note->value);
-	r->state = strtol(at, &at, 10) == RESTORE_WATCHING ? RESTORE_WATCHING : RESTORE_UNCONFIRMED;
-	r->newer.reset = strtoll(at, &at, 10);
-	r->newer.issued_at.sec = strtoll(at, &at, 10);
-	r->newer.issued_at.nsec = (int32_t)strtol(at, &at, 10);
-	r->witness = (enum restore_witness)strtol(at, &at, 10);
-	r->claimed_reset = strtoll(at, &at, 10);
+	r->state = number_next(&at) == RESTORE_WATCHING ? RESTORE_WATCHING : RESTORE_UNCONFIRMED;
+	r->newer.reset = number_next(&at);
+	r->newer.issued_at.sec = number_next(&at);
+	r->newer.issued_at.nsec = (int32_t)number_next(&at);
+	r->witness = (enum restore_witness)number_next(&at);
+	r->claimed_reset = number_next(&at);
 	r->claimed_at = now;
 	if (r->witness == RESTORE_WITNESS_NONE) /* 20270104-2200 watched without one */
 		r->state = RESTORE_UNCONFIRMED;

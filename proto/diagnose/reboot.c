@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "proto/base/mem.h"
-#include "proto/messages/scan.h"
+#include "proto/base/number.h"
 #include "proto/service/postgres/forecast.h"
 
 #define TURN_PREFIX  "reboot "
@@ -87,7 +87,7 @@ enum reboot_turn reboot_assess_turn(const char *value, const char *self_id, int6
 	if (!bytes_starts(rest, BYTES_LIT(TURN_PREFIX)))
 		return REBOOT_TURN_FREE;
 	rest = bytes_from(rest, strlen(TURN_PREFIX));
-	if (!scan_number(&rest, INT64_MAX, &until_ms))
+	if (!number_take(&rest, INT64_MAX, &until_ms))
 		return REBOOT_TURN_FREE;
 	if (!bytes_starts(rest, BYTES_LIT(" ")))
 		return REBOOT_TURN_FREE;

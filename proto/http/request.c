@@ -2,6 +2,7 @@
 #include "proto/http/request.h"
 
 #include "proto/base/err.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 
 struct refusal request_refusal_from_error(int err)
@@ -23,18 +24,11 @@ struct bytes request_head_field(const struct http1_head *head, const char *name)
 size_t request_content_length(const struct http1_head *head, size_t max)
 {
 	struct bytes text = request_head_field(head, "content-length");
-	size_t n = 0;
+	uint64_t n;
 
 	if (!text.len)
 		return http1_field(head, "content-length", 0) ? SIZE_MAX : 0;
-	for (size_t i = 0; i < text.len; i++) {
-		if (text.at[i] < '0' || text.at[i] > '9')
-			return SIZE_MAX;
-		n = n * 10 + text.at[i] - '0';
-		if (n > max)
-			return SIZE_MAX;
-	}
-	return n;
+	return number_parse(text, max, &n) ? (size_t)n : SIZE_MAX;
 }
 
 bool request_is_same_origin(struct bytes origin, struct bytes host, bool is_tls)

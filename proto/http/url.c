@@ -2,6 +2,7 @@
 #include "proto/http/url.h"
 
 #include "proto/base/err.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/multi/ip.h"
 
@@ -19,20 +20,16 @@ static bool is_name(struct bytes host)
 /* Parses ":PORT". An empty text means the default port. */
 static bool take_port(struct bytes text, uint16_t *ret)
 {
-	unsigned port = 0;
+	uint64_t port;
 
 	*ret = HTTPS_PORT;
 	if (text.len == 0)
 		return true;
-	if (text.at[0] != ':' || text.len < 2 || text.len > sizeof(":65535") - 1)
+	if (text.at[0] != ':' || text.len > sizeof(":65535") - 1 ||
+		!number_parse(bytes_from(text, 1), UINT16_MAX, &port))
 		return false;
-	for (size_t i = 1; i < text.len; i++) {
-		if (text.at[i] < '0' || text.at[i] > '9')
-			return false;
-		port = port * 10 + text.at[i] - '0';
-	}
 	*ret = (uint16_t)port;
-	return port > 0 && port <= UINT16_MAX;
+	return port > 0;
 }
 
 static bool take_authority(struct bytes text, struct url *u)

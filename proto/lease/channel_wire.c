@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base/err.h"
+#include "proto/base/number.h"
 
 static const char kind_letters[] = {[CHANNEL_LEASE] = 'l', [CHANNEL_FORWARD] = 'f', [CHANNEL_VALUE] = 'v'};
 
@@ -25,18 +26,16 @@ int channel_frame_print(struct buf *out, const struct channel_frame *f)
 
 static int parse_frame(struct bytes line, struct channel_frame *ret)
 {
-	uint64_t number = 0;
+	uint64_t number;
 	const char *letter;
-	size_t i = 0;
 
-	for (; i < line.len && line.at[i] >= '0' && line.at[i] <= '9' && number <= UINT32_MAX; i++)
-		number = number * 10 + (uint64_t)(line.at[i] - '0');
-	if (i == 0 || number > UINT32_MAX || line.len < i + 3 || line.at[i] != ' ' || line.at[i + 2] != ' ')
+	if (!number_take(&line, UINT32_MAX, &number) || line.len < 3 || line.at[0] != ' ' || line.at[2] != ' ')
 		return P2P_ERR_PROTOCOL;
-	letter = memchr(kind_letters, line.at[i + 1], sizeof(kind_letters));
+	letter = memchr(kind_letters, line.at[1], sizeof(kind_letters));
 	if (!letter)
 		return P2P_ERR_PROTOCOL;
-	*ret = (struct channel_frame){(uint32_t)number, (enum channel_kind)(letter - kind_letters), bytes_from(line, i + 3)};
+	*ret = (struct channel_frame){
+		(uint32_t)number, (enum channel_kind)(letter - kind_letters), bytes_from(line, 3)};
 	return 0;
 }
 

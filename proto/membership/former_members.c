@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base/mem.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 
 #define KEY_PREFIX "former:"
@@ -90,7 +91,8 @@ void former_members_load(struct former_members *f, const char *key, struct bytes
 {
 	struct peer_id peer;
 	enum former_role role = FORMER_NON_VOTING;
-	char text[40], *suffix;
+	char text[40];
+	const char *suffix = text;
 	int64_t since_sec;
 
 	if (strncmp(key, KEY_PREFIX, strlen(KEY_PREFIX)) != 0 || f->count == FORMER_MEMBERS_MAX)
@@ -98,7 +100,7 @@ void former_members_load(struct former_members *f, const char *key, struct bytes
 	if (peer_id_parse(bytes_str(key + strlen(KEY_PREFIX)), &peer))
 		return;
 	(void)text_copy(text, sizeof(text), value); /* a wrong time only changes the order of eviction */
-	since_sec = strtoll(text, &suffix, 10);
+	since_sec = number_next(&suffix);
 	while (role != FORMER_ROLE_UNKNOWN && strcmp(suffix, role_suffixes[role]) != 0)
 		role--;
 	append_entry(f, &peer, since_sec, role);

@@ -7,6 +7,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/number.h"
 #include "proto/p2pos/gap_report.h"
 
 #define uthash_malloc(size) xmalloc(size)
@@ -141,7 +142,7 @@ static void load_owner(struct gossip *g, const char *name, struct bytes value, w
 	if (gap && peer_id_parse(bytes_head(value, (size_t)(gap - value.at)), &o.peer) == 0) {
 		(void)snprintf(digits, sizeof(digits), "%.*s", (int)(value.at + value.len - gap - 1),
 			(const char *)gap + 1);
-		left = strtoll(digits, NULL, 10);
+		left = number_first(digits);
 		if (left > 0)
 			o.left = (wall_t){left, 0};
 		if (names_load(&g->names, &o, wall))

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "proto/base/err.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/keys/pb.h"
 #include "proto/messages/scan.h"
@@ -109,14 +110,10 @@ int file_offer_print(struct buf *out, const struct file_offer *o)
 /* Parses the digits before a space. */
 static int parse_size(struct bytes *text, uint64_t *ret)
 {
-	size_t i = 0;
+	const bool has_leading_zero = bytes_starts(*text, BYTES_LIT("0")) && !bytes_starts(*text, BYTES_LIT("0 "));
 
-	*ret = 0;
-	for (; i < text->len && text->at[i] >= '0' && text->at[i] <= '9' && *ret <= FILE_BYTES_MAX; i++)
-		*ret = *ret * 10 + (text->at[i] - '0');
-	if (i == 0 || (i > 1 && text->at[0] == '0') || i == text->len || text->at[i] != ' ' || *ret > FILE_BYTES_MAX)
+	if (has_leading_zero || !number_take(text, FILE_BYTES_MAX, ret) || !scan_text(text, " "))
 		return P2P_ERR_INVALID;
-	*text = bytes_from(*text, i + 1);
 	return 0;
 }
 
@@ -183,8 +180,8 @@ void file_attributes_parse(struct bytes type, struct file_attributes *ret)
 		len++;
 	ret->is_known = file_kind_parse(bytes_head(type, len), &ret->kind) == 0;
 	type = bytes_from(type, len);
-	ret->has_mtime = ret->is_known && scan_text(&type, "; mtime=") && scan_number(&type, INT64_MAX, &ret->mtime_ns);
-	if (ret->is_known && scan_text(&type, "; mode=") && scan_number(&type, 07777, &mode))
+	ret->has_mtime = ret->is_known && scan_text(&type, "; mtime=") && number_take(&type, INT64_MAX, &ret->mtime_ns);
+	if (ret->is_known && scan_text(&type, "; mode=") && number_take(&type, 07777, &mode))
 		ret->mode = file_limit_mode(ret->kind, (unsigned)mode);
 }
 

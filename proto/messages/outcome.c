@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "proto/base/err.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/messages/scan.h"
 
@@ -54,8 +55,8 @@ int outcome_parse(struct bytes body, struct outcome *ret)
 		o.state = OUTCOME_RETRYING;
 	else if (!scan_text(&body, states[OUTCOME_OK]))
 		return P2P_ERR_INVALID;
-	if (!scan_text(&body, " exit=") || !scan_number(&body, 255, &code) || !scan_text(&body, " attempt=") ||
-		!scan_number(&body, UINT32_MAX, &attempt) || !scan_text(&body, " id=") || body.len <= id_len ||
+	if (!scan_text(&body, " exit=") || !number_take(&body, 255, &code) || !scan_text(&body, " attempt=") ||
+		!number_take(&body, UINT32_MAX, &attempt) || !scan_text(&body, " id=") || body.len <= id_len ||
 		message_id_parse(bytes_head(body, id_len), &o.id) || body.at[id_len] != '\n')
 		return P2P_ERR_INVALID;
 	o.exit_code = (unsigned)code;

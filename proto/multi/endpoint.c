@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "proto/base/number.h"
 #include "proto/multi/ip.h"
 
 #define DNS_NAME_MAX  253
@@ -54,17 +55,10 @@ static bool has_numeric_end(struct bytes name)
 
 bool endpoint_parse_port(struct bytes text, uint16_t *ret)
 {
-	uint32_t port = 0;
+	uint64_t port;
 
-	if (text.len == 0)
+	if (!number_parse(text, UINT16_MAX, &port))
 		return false;
-	for (size_t i = 0; i < text.len; i++) {
-		if (!is_digit(text.at[i]))
-			return false;
-		port = port * 10 + (text.at[i] - '0');
-		if (port > UINT16_MAX)
-			return false;
-	}
 	*ret = (uint16_t)port;
 	return true;
 }

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "proto/base/err.h"
+#include "proto/base/number.h"
 #include "proto/multi/ip.h"
 #include "proto/multi/maddr_table.h"
 #include "proto/multi/multibase.h"
@@ -15,15 +16,8 @@ static int number_from_text(struct bytes text, size_t size, struct buf *out)
 	uint64_t value = 0, max = size == 8 ? UINT64_MAX : (UINT64_C(1) << 8 * size) - 1;
 
 	assert(size >= 1 && size <= 8);
-	for (size_t i = 0; i < text.len; i++) {
-		uint64_t digit = (uint64_t)text.at[i] - '0';
-
-		if (text.at[i] < '0' || text.at[i] > '9')
-			return P2P_ERR_INVALID;
-		if (value > (max - digit) / 10)
-			return P2P_ERR_INVALID;
-		value = value * 10 + digit;
-	}
+	if (!number_parse(text, max, &value))
+		return P2P_ERR_INVALID;
 	for (size_t i = size; i-- > 0;)
 		if (buf_put_u8(out, (uint8_t)(value >> 8 * i)))
 			return P2P_ERR_TOO_LARGE;

@@ -1,22 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/multi/subnet.h"
 
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/multi/ip.h"
 
 static bool parse_length(struct bytes text, unsigned max, uint8_t *ret)
 {
-	unsigned bits = 0;
+	uint64_t bits;
 
-	if (text.len == 0 || text.len > 3)
+	if (text.len > 3 || !number_parse(text, max, &bits))
 		return false;
-	for (size_t i = 0; i < text.len; i++) {
-		if (text.at[i] < '0' || text.at[i] > '9')
-			return false;
-		bits = 10 * bits + (text.at[i] - '0');
-	}
 	*ret = (uint8_t)bits;
-	return bits <= max;
+	return true;
 }
 
 bool subnet_parse(struct bytes text, struct subnet *ret)

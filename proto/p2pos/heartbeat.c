@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "proto/base/err.h"
+#include "proto/base/number.h"
 #include "proto/base/rfc3339.h"
 #include "proto/multi/multihash.h"
 #include "proto/p2pos/json.h"
@@ -58,7 +59,7 @@ static uint32_t read_mark(const json_t *o, const char *key)
 
 	if (!text || strlen(text) != MARK_CHARS || strspn(text, "0123456789abcdef") != MARK_CHARS)
 		return 0;
-	return (uint32_t)strtoul(text, NULL, 16);
+	return (uint32_t)number_first_unsigned(text, 16);
 }
 
 static int signed_text(struct buf *out, const struct heartbeat *h)

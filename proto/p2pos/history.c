@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "proto/base/err.h"
+#include "proto/base/number.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 #include "proto/p2pos/history_problem.h"
@@ -94,7 +95,7 @@ const char *history_unclean_text(int64_t down_ms, char to[HISTORY_TEXT_MAX])
 int64_t history_read_down_ms(const char *reason)
 {
 	const size_t len = strlen(DOWN_PREFIX);
-	int64_t ms = reason && strncmp(reason, DOWN_PREFIX, len) == 0 ? strtoll(reason + len, NULL, 10) : 0;
+	int64_t ms = reason && strncmp(reason, DOWN_PREFIX, len) == 0 ? number_first(reason + len) : 0;
 
 	return ms > 0 && ms <= DOWN_MS_MAX ? ms : 0;
 }
@@ -135,7 +136,7 @@ static json_t *change_field(const char *reason, const char *prefix, bool is_numb
 	if (!at)
 		return json_null();
 	at += strlen(prefix);
-	return is_number ? json_integer(strtoll(at, NULL, 10)) : json_stringn(at, strcspn(at, " "));
+	return is_number ? json_integer(number_first(at)) : json_stringn(at, strcspn(at, " "));
 }
 
 const char *history_run_text(const struct history_run *r, char to[HISTORY_CHANGE_SIZE])

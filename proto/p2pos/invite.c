@@ -6,6 +6,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/number.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 #include "proto/p2pos/json.h"
@@ -353,7 +354,7 @@ int invite_comparison_parse(struct bytes json, struct invite_comparison *ret)
 	digest = json_string_value(json_object_get(o, "digest"));
 	if (digest && strspn(digest, "0123456789abcdef") == DIGEST_DIGITS && !digest[DIGEST_DIGITS] &&
 		message_bool(o, "final", false, &is_final) == 0)
-		*ret = (struct invite_comparison){.digest = strtoull(digest, NULL, 16), .is_final = is_final};
+		*ret = (struct invite_comparison){.digest = number_first_unsigned(digest, 16), .is_final = is_final};
 	else
 		err = P2P_ERR_INVALID;
 	json_decref(o);

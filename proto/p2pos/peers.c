@@ -6,6 +6,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/p2pos/json.h"
 
@@ -96,7 +97,7 @@ static int from_json(const json_t *o, struct peers *ret)
 		p.ends = xcalloc(most, sizeof(*p.ends));
 	p.count = take(&p, records);
 	p.metadata_count = take(&p, cards);
-	p.held = held ? strtoull(held, NULL, 16) : 0; /* anything else is another sum than ours */
+	p.held = number_first_unsigned(held, 16); /* anything else is another sum than ours */
 	*ret = p;
 	return 0;
 }

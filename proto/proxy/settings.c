@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "proto/base/err.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/multi/endpoint.h"
 #include "proto/multi/ip.h"
@@ -22,21 +23,6 @@ static bool split_last(struct bytes text, char separator, struct bytes *ret_head
 	*ret_head = bytes_head(text, (size_t)(at - text.at));
 	*ret_tail = bytes_from(text, ret_head->len + 1);
 	return true;
-}
-
-static bool parse_number(struct bytes text, unsigned max, unsigned *ret)
-{
-	unsigned n = 0;
-
-	for (size_t i = 0; i < text.len; i++) {
-		if (text.at[i] < '0' || text.at[i] > '9')
-			return false;
-		n = n * 10 + (text.at[i] - '0');
-		if (n > max)
-			return false;
-	}
-	*ret = n;
-	return text.len > 0;
 }
 
 static bool is_name(struct bytes text)
@@ -188,12 +174,12 @@ static bool parse_range(struct bytes text, struct subnet *ret)
 {
 	struct bytes address = text, digits;
 	bool has_length = split_last(text, '/', &address, &digits);
-	unsigned bits;
+	uint64_t bits;
 
 	if (!ip_parse(address, &ret->ip))
 		return false;
 	bits = ret->ip.family == 4 ? 32 : 128;
-	if (has_length && !parse_number(digits, bits, &bits))
+	if (has_length && !number_parse(digits, bits, &bits))
 		return false;
 	ret->bits = (uint8_t)bits;
 	return true;
@@ -224,10 +210,10 @@ static bool is_in_domain(struct bytes name, struct bytes domain)
 static bool is_domain(struct bytes text)
 {
 	struct bytes name = trim_dots(text), rest, last = name;
-	unsigned number;
+	uint64_t number;
 
 	(void)split_last(name, '.', &rest, &last); /* a single label is its own last one */
-	return is_name(name) && last.len > 0 && !parse_number(last, UINT16_MAX, &number);
+	return is_name(name) && last.len > 0 && !number_parse(last, UINT16_MAX, &number);
 }
 
 const char *proxy_add_exception(struct proxy_settings *s, struct bytes text)

@@ -2,6 +2,7 @@
 #include "proto/release/manifest.h"
 
 #include "proto/base/err.h"
+#include "proto/base/number.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 #include "proto/release/version.h"
@@ -123,30 +124,19 @@ static bool is_made_of(struct bytes text, const char *extra, size_t max)
 	return text.len > 0 && text.len <= max;
 }
 
-static bool read_number(struct bytes text, int64_t *ret)
-{
-	*ret = 0;
-	for (size_t i = 0; i < text.len; i++) {
-		if (text.at[i] < '0' || text.at[i] > '9' || *ret > MANIFEST_FILE_MAX)
-			return false;
-		*ret = *ret * 10 + (text.at[i] - '0');
-	}
-	return text.len > 0 && *ret > 0 && *ret <= MANIFEST_FILE_MAX;
-}
-
 /* The file name is checked strictly, because it becomes a path on the installing host. */
 static bool read_file(struct bytes line, struct bytes system, struct release *r)
 {
 	struct bytes is_for, name, size;
-	int64_t n;
+	uint64_t n;
 
 	if (!take_until(&line, ' ', &is_for) || !take_until(&line, ' ', &name) || !take_until(&line, ' ', &size) ||
 		!is_made_of(name, "._-", NAME_MAX_BYTES) || name.at[0] == '.' || name.at[0] == '-' ||
-		!read_number(size, &n) || !is_made_of(line, "", 64) || line.len != 64)
+		!number_parse(size, MANIFEST_FILE_MAX, &n) || n == 0 || !is_made_of(line, "", 64) || line.len != 64)
 		return false;
 	if (!r->size && bytes_eq(is_for, system)) {
 		r->file = name;
-		r->size = n;
+		r->size = (int64_t)n;
 		r->sha256 = line;
 	}
 	return true;

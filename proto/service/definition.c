@@ -476,17 +476,6 @@ static int complete_times(struct reader *r)
 	return 0;
 }
 
-/* A value that is no number stays a string, which read_field() then refuses. */
-static json_t *convert_number(const char *text)
-{
-	char *end;
-	long long n;
-
-	errno = 0;
-	n = strtoll(text, &end, 10);
-	return errno || end == text || *end ? json_string(text) : json_integer(n);
-}
-
 static void set_default(struct reader *r, const struct field *f)
 {
 	json_t *v;
@@ -497,7 +486,7 @@ static void set_default(struct reader *r, const struct field *f)
 	if (!f->default_text)
 		return;
 	assert(f->type != FIELD_TEXT && f->type != FIELD_TEXTS); /* they would point into `v` */
-	v = f->type == FIELD_NUMBER ? convert_number(f->default_text) : json_string(f->default_text);
+	v = f->type == FIELD_NUMBER ? jsontext_from_word(f->default_text) : json_string(f->default_text);
 	err = read_field(r, f, v);
 	assert(!err);
 	json_decref(v);
@@ -591,7 +580,7 @@ static void add_option(json_t *json, const struct definition_option *o)
 	} else if (f && f->type == FIELD_NUMBER) {
 		bool is_bare = !o->value[0] && f->argument[0] == '=';
 
-		json_object_set_new(json, key.text, convert_number(is_bare ? f->argument + 1 : o->value));
+		json_object_set_new(json, key.text, jsontext_from_word(is_bare ? f->argument + 1 : o->value));
 	} else {
 		json_object_set_new(json, key.text, json_string(o->value));
 	}

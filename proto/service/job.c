@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/service/job_schedule.h"
 
@@ -183,13 +184,12 @@ static struct bytes cut(struct bytes *text, char separator)
 
 static bool parse_number(struct bytes text, int64_t max, int64_t *ret)
 {
-	*ret = 0;
-	for (size_t i = 0; i < text.len; i++) {
-		if (text.at[i] < '0' || text.at[i] > '9' || *ret > max)
-			return false;
-		*ret = *ret * 10 + (text.at[i] - '0');
-	}
-	return text.len > 0 && *ret <= max;
+	uint64_t n;
+
+	if (!number_parse(text, (uint64_t)max, &n))
+		return false;
+	*ret = (int64_t)n;
+	return true;
 }
 
 static bool parse_filter(struct bytes text, uint8_t ret[JOB_FILTER_BYTES])

@@ -2,10 +2,10 @@
 #include "proto/service/report.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "proto/base/err.h"
+#include "proto/base/number.h"
 #include "proto/lease/wire.h"
 #include "proto/p2pos/json.h"
 #include "proto/service/resource_list.h"
@@ -251,7 +251,7 @@ json_t *report_encode_backoff(wall_t until)
 int64_t report_read_backoff_ms(const struct report *r, wall_t now)
 {
 	const char *text = json_string_value(json_object_get(r->details, BACKOFF_KEY));
-	int64_t until_ms = text ? strtoll(text, NULL, 10) : 0, now_ms = (int64_t)wall_to_unsigned_ms(now);
+	int64_t until_ms = number_first(text), now_ms = (int64_t)wall_to_unsigned_ms(now);
 
 	return until_ms > now_ms ? until_ms - now_ms : 0;
 }
@@ -278,7 +278,7 @@ void report_add_detection(json_t *object, int64_t ms)
 int64_t report_read_detection_ms(const struct report *r)
 {
 	const char *text = json_string_value(json_object_get(r->details, DETECTION_KEY));
-	int64_t ms = text ? strtoll(text, NULL, 10) : 0;
+	int64_t ms = number_first(text);
 
 	return ms > 0 && ms <= INT32_MAX ? ms : 0;
 }

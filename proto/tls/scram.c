@@ -3,9 +3,9 @@
 
 #include <gnutls/crypto.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 
 bool scram_is_wrong_password(const char *verifier, const char *role, const char *password)
@@ -24,8 +24,8 @@ bool scram_is_wrong_password(const char *verifier, const char *role, const char 
 	} else if (sscanf(verifier, "SCRAM-SHA-256$%7[0-9]:%127[^$]", rounds, salt) == 2 &&
 		   text_is_ascii(bytes_str(password)) && text_unbase64(&input, bytes_str(salt)) == 0 &&
 		   gnutls_pbkdf2(GNUTLS_MAC_SHA256, &(gnutls_datum_t){(uint8_t *)password, (unsigned)strlen(password)},
-			   &(gnutls_datum_t){input.data, (unsigned)input.len}, (unsigned)strtoul(rounds, NULL, 10),
-			   salted, sizeof(salted)) == 0 &&
+			   &(gnutls_datum_t){input.data, (unsigned)input.len}, (unsigned)number_first(rounds), salted,
+			   sizeof(salted)) == 0 &&
 		   gnutls_hmac_fast(
 			   GNUTLS_MAC_SHA256, salted, sizeof(salted), "Server Key", strlen("Server Key"), key) == 0) {
 		(void)text_base64(&expected, bytes_of(key, sizeof(key)));

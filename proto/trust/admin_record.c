@@ -9,6 +9,7 @@
 #include "proto/base/cursor.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/number.h"
 #include "proto/p2pos/json.h"
 
 #define DAY_SEC 86400
@@ -239,7 +240,7 @@ int admin_push_receive(struct admin_push *p, const struct admin_record *r, struc
 	}
 	p->acknowledged = p->sent;
 	p->state = ADMIN_PUSH_SENDING;
-	if (strtoull(digest, NULL, 16) == p->digest || p->acknowledged == r->count)
+	if (number_first_unsigned(digest, 16) == p->digest || p->acknowledged == r->count)
 		p->state = ADMIN_PUSH_DONE;
 	json_decref(o);
 	return 0;

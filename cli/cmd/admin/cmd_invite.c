@@ -3,7 +3,6 @@
 #include "cli/cmd/admin/invite.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "cli/cmd.h"
@@ -15,6 +14,7 @@
 #include "cli/ui/out.h"
 #include "cli/ui/roles.h"
 #include "proto/base/buf.h"
+#include "proto/base/jsontext.h"
 
 static void print_created(struct cli *c, json_t *r)
 {
@@ -50,7 +50,7 @@ static int read_options(struct cli *c, json_t *params)
 	if (uses && uses[strspn(uses, "+-0123456789")])
 		return out_fail(c, CLI_USAGE, NULL, "--uses: '%s' is not a whole number", uses);
 	if (uses)
-		json_object_set_new(params, "uses", json_integer(strtoll(uses, NULL, 10)));
+		json_object_set_new(params, "uses", jsontext_from_word(uses));
 	for (int n = 0; (tag = cli_value_at(c, "tag", n)); n++)
 		(void)buf_printf(&tags, "%s%s", n ? "," : "", tag);
 	if (cli_given(c, "non-voting"))

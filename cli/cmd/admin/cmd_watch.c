@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* member approve --invite ID --watch: admits the servers of one invitation, and removes them when they ask to leave. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -11,6 +10,7 @@
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
+#include "proto/base/number.h"
 #include "proto/base/rfc3339.h"
 #include "proto/diagnose/causes.h"
 #include "proto/diagnose/problem.h"
@@ -352,16 +352,16 @@ static int read_options(struct watch *w)
 {
 	static const char *const excluded[] = {"force", "expect-hash", "dry-run"};
 	const char *count = cli_value(w->c, "count");
-	char *end;
+	int64_t n;
 
 	for (size_t i = 0; i < sizeof(excluded) / sizeof(excluded[0]); i++)
 		if (cli_given(w->c, excluded[i]))
 			return out_fail(w->c, CLI_USAGE, NULL, "--watch cannot be combined with --%s", excluded[i]);
 	if (!count)
 		return 0;
-	w->count = strtol(count, &end, 10);
-	if (*end || w->count < 1 || w->count > COUNT_MAX)
+	if (!number_parse_signed(bytes_str(count), &n) || n < 1 || n > COUNT_MAX)
 		return out_fail(w->c, CLI_USAGE, NULL, "--count must be a number from 1 to %d", COUNT_MAX);
+	w->count = (long)n;
 	return 0;
 }
 

@@ -12,6 +12,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
+#include "proto/base/number.h"
 #include "proto/diagnose/safe_drain.h"
 #include "proto/service/job.h"
 #include "proto/view/lease.h"
@@ -95,7 +96,7 @@ int drain_refuse_own_lease(struct cli *c)
 		return 0;
 	r = reply_try(c, "lease.get", json_pack("{s:s}", "lease", name));
 	if (r && view_decode_lease(r, &lease, &error) == 0 && lease.here == LEASES_HELD && !lease.is_service &&
-		lease.token == strtoull(token, NULL, 10))
+		lease.token == number_first_unsigned(token, 10))
 		code = out_fail(c, CLI_FAILED, "run it by itself; servers take turns without a job or a lease",
 			"not drained: this command runs under %s '%s' on this node, so the drain would wait for itself",
 			job_name_of(name) ? "job" : "lease", job_name_of(name) ? job_name_of(name) : name);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* member: what there is. Changes are in cmd_change.c, signing without a daemon in cmd_sign.c. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "cli/admin/history.h"
@@ -13,6 +12,7 @@
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "cli/ui/roles.h"
+#include "proto/base/jsontext.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 #include "proto/p2pos/evidence.h"
@@ -226,8 +226,8 @@ int cmd_member_history(struct cli *c)
 {
 	const char *limit = cli_value(c, "limit");
 	json_t *r;
-	int code = rpc_call(c, "member.history",
-		limit ? json_pack("{s:I}", "limit", (json_int_t)strtoll(limit, NULL, 10)) : NULL, 0, &r);
+	int code = rpc_call(
+		c, "member.history", limit ? json_pack("{s:o}", "limit", jsontext_from_word(limit)) : NULL, 0, &r);
 
 	return code ? code : out_result(c, r, CLI_OK, print_history);
 }

@@ -8,6 +8,8 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/err.h"
+#include "proto/base/jsontext.h"
+#include "proto/base/number.h"
 #include "proto/multi/dnsaddr.h"
 
 #define DIAL_MS    20000 /* the node itself gives up after 15 s */
@@ -116,11 +118,11 @@ static void print_ping(struct cli *c, json_t *r)
 int cmd_peer_ping(struct cli *c)
 {
 	const char *count = cli_value(c, "count");
-	long long n = count ? strtoll(count, NULL, 10) : 5;
+	long long n = count ? number_first(count) : 5;
 	json_t *params = peer_param(c), *r;
 	int code;
 
-	json_object_set_new(params, "count", json_integer(n));
+	json_object_set_new(params, "count", count ? jsontext_from_word(count) : json_integer(n));
 	code = rpc_call(c, "peer.ping", params, PING_MS + n * 1000, &r);
 	if (code)
 		return code;
@@ -179,7 +181,7 @@ int cmd_peer_perf(struct cli *c)
 	if (!code)
 		code = put_bytes(c, params, "down");
 	if (streams)
-		json_object_set_new(params, "streams", json_integer(strtoll(streams, NULL, 10)));
+		json_object_set_new(params, "streams", jsontext_from_word(streams));
 	if (code) {
 		json_decref(params);
 		return code;

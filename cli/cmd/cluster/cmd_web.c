@@ -19,6 +19,7 @@
 #include "config/file.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 
 #define PAGE_BYTES_MAX (4u * 1024 * 1024) /* far above the size of the real page */
@@ -49,10 +50,9 @@ static int read_page(struct cli *c, struct buf *out)
 static int read_port(struct cli *c, uint16_t *ret)
 {
 	const char *text = cli_value(c, "port");
-	char *end = NULL;
-	long port = text ? strtol(text, &end, 10) : cli_given(c, "read-only") ? READ_ONLY_PORT : 0;
+	uint64_t port = cli_given(c, "read-only") ? READ_ONLY_PORT : 0;
 
-	if (text && (!*text || *end || port < 1 || port > UINT16_MAX))
+	if (text && (!number_parse(bytes_str(text), UINT16_MAX, &port) || port == 0))
 		return out_fail(c, CLI_USAGE, "use a port from 1 to 65535, such as --port 4180",
 			"--port: '%s' is not a valid port", text);
 	*ret = (uint16_t)port;

@@ -9,6 +9,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/escape.h"
 #include "cli/ui/out.h"
+#include "proto/base/jsontext.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
 #include "proto/p2pos/metadata.h"
@@ -202,7 +203,7 @@ int cmd_timeline(struct cli *c)
 		json_decref(params);
 		return code;
 	}
-	json_object_set_new(params, "limit", json_integer(limit ? strtoll(limit, NULL, 10) : TIMELINE_EVENTS_MAX));
+	json_object_set_new(params, "limit", limit ? jsontext_from_word(limit) : json_integer(TIMELINE_EVENTS_MAX));
 	if (cli_given(c, "cluster") || c->argc > 0)
 		return timeline_show(c, params);
 	code = timeline_has_filter(c) ? timeline_search_local(c, params, &r)

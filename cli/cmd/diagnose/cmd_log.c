@@ -2,12 +2,12 @@
 /* log tail: the newest lines that the daemon keeps in memory, and what follows them. Older ones are in
  * the journal. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "cli/cmd.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
+#include "proto/base/jsontext.h"
 
 static void print_line(struct cli *c, json_t *line)
 {
@@ -55,7 +55,7 @@ int cmd_log_tail(struct cli *c)
 		code = rpc_call(c, "events.subscribe", json_pack("{s:[s]}", "types", "log"), 0, &sub);
 	json_decref(sub);
 	if (!code)
-		code = rpc_call(c, "log.tail", lines ? json_pack("{s:I}", "lines", (json_int_t)strtoll(lines, NULL, 10)) : NULL,
+		code = rpc_call(c, "log.tail", lines ? json_pack("{s:o}", "lines", jsontext_from_word(lines)) : NULL,
 			0, &r);
 	if (code)
 		return code;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* msg list, show, read, delete, cancel, queue and dead: manage received, sent and queued messages. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "cli/cmd.h"
@@ -12,6 +11,7 @@
 #include "cli/ui/document.h"
 #include "cli/ui/escape.h"
 #include "cli/ui/out.h"
+#include "proto/base/jsontext.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 #include "proto/view/file.h"
@@ -177,9 +177,9 @@ int cmd_msg_list(struct cli *c)
 		json_object_set_new(params, "since", json_string(rfc3339_text(since, text)));
 	}
 	if (before)
-		json_object_set_new(params, "before", json_integer(strtoll(before, NULL, 10)));
+		json_object_set_new(params, "before", jsontext_from_word(before));
 	if (limit)
-		json_object_set_new(params, "limit", json_integer(strtoll(limit, NULL, 10)));
+		json_object_set_new(params, "limit", jsontext_from_word(limit));
 	code = fetch_with_states(c, "msg.list", params, &r);
 	return code ? code : out_result(c, r, CLI_OK, print_list);
 }

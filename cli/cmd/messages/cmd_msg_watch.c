@@ -16,10 +16,10 @@
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/diagnose/reboot.h"
 #include "proto/messages/outcome.h"
-#include "proto/messages/scan.h"
 #include "proto/rpc/jsonrpc.h"
 #include "proto/view/operation.h"
 
@@ -533,7 +533,7 @@ int msg_read_count(struct cli *c, const char *option, uint64_t max, uint64_t *re
 	const char *value = cli_value(c, option);
 	struct bytes text = value ? bytes_str(value) : BYTES_NONE;
 
-	if (value && (!scan_number(&text, max, ret) || text.len || *ret == 0))
+	if (value && (!number_parse(text, max, ret) || *ret == 0))
 		return out_fail(
 			c, CLI_USAGE, NULL, "--%s must be a number from 1 to %llu", option, (unsigned long long)max);
 	return 0;

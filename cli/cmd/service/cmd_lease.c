@@ -10,6 +10,7 @@
 #include "cli/ui/escape.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/lease/value_wire.h"
 #include "proto/view/lease.h"
@@ -193,7 +194,7 @@ static json_t *inherited_token(const char *lease)
 {
 	const char *name = getenv("P2POS_LEASE_NAME"), *token = getenv("P2POS_LEASE_TOKEN");
 
-	return name && token && strcmp(name, lease) == 0 ? json_integer(strtoll(token, NULL, 10)) : NULL;
+	return name && token && strcmp(name, lease) == 0 ? json_integer(number_first(token)) : NULL;
 }
 
 int cmd_lease_value(struct cli *c)

@@ -18,6 +18,7 @@
 #include "cli/supervisor/process/process.h"
 #include "cli/supervisor/resource.h"
 #include "cli/ui/out.h"
+#include "proto/base/number.h"
 #include "proto/service/job.h"
 #include "proto/view/lease.h"
 #include "proto/view/peer.h"
@@ -348,12 +349,11 @@ static int run_attempts(struct once *o, struct lease_run_opts *opts)
 static int parse_retries(struct cli *c, int *ret)
 {
 	const char *text = cli_value(c, "retries");
-	size_t digits = text ? strspn(text, "0123456789") : 0;
+	uint64_t n = 0;
 
-	for (size_t i = 0; i < digits && *ret <= JOB_RETRIES_MAX; i++)
-		*ret = *ret * 10 + (text[i] - '0');
-	if (text && (digits == 0 || text[digits] || *ret > JOB_RETRIES_MAX))
+	if (text && !number_parse(bytes_str(text), JOB_RETRIES_MAX, &n))
 		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "--retries must be a number from 0 to %d", JOB_RETRIES_MAX);
+	*ret = (int)n;
 	return 0;
 }
 

@@ -4,7 +4,6 @@
 #include <fcntl.h>
 #include <glob.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -12,6 +11,7 @@
 #include "cli/cli.h"
 #include "cli/supervisor/process/tree.h"
 #include "config/file.h"
+#include "proto/base/number.h"
 
 #define REDIRECT_MS    500     /* from a shell's redirection to the start of this program */
 #define PROC_BYTES_MAX 4194304 /* a longer command line counts as that of a script */
@@ -41,7 +41,7 @@ static long find_caller(long pid)
 {
 	struct buf status = read_process_file(pid, "status"), words = read_process_file(pid, "cmdline");
 	const char *field = strstr(buf_cstr(&status), "\nPPid:");
-	const long parent = field ? strtol(field + strlen("\nPPid:"), NULL, 10) : 0;
+	const long parent = field ? number_first(field + strlen("\nPPid:")) : 0;
 	struct buf parent_words = read_process_file(parent, "cmdline");
 	const bool is_skipped = words.len > 0 && (memmem(words.data, words.len, "\0once", sizeof("\0once")) ||
 							 bytes_eq(buf_bytes(&words), buf_bytes(&parent_words)));

@@ -4,8 +4,9 @@
 #include <arpa/inet.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
+
+#include "proto/base/number.h"
 
 bool address_refuse(struct resource_error *ret, enum cli_exit code, const char *hint, const char *format, ...)
 {
@@ -21,10 +22,12 @@ bool address_refuse(struct resource_error *ret, enum cli_exit code, const char *
 
 static bool parse_prefix(const char *text, size_t length, struct vip *ip)
 {
-	if (length == 0 || length > 3 || text[0] == '0' || strspn(text, "0123456789") != length)
+	uint64_t bits;
+
+	if (!number_parse(bytes_of(text, length), 8 * (uint64_t)ip->size, &bits) || text[0] == '0')
 		return false;
-	ip->prefix = (unsigned)strtoul(text, NULL, 10);
-	return ip->prefix <= 8 * ip->size;
+	ip->prefix = (unsigned)bits;
+	return true;
 }
 
 static bool is_unicast(const struct vip *ip)

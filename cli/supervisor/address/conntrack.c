@@ -8,12 +8,12 @@
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/netfilter/nfnetlink_conntrack.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "cli/cli.h"
 #include "cli/supervisor/address/flowtables.h"
 #include "cli/supervisor/address/nft.h"
+#include "proto/base/number.h"
 
 #define REQUEST_SIZE    512
 #define FLOWTABLE_GC_MS 1500 /* a flowtable looks for deleted connections once a second */
@@ -51,9 +51,9 @@ static bool is_replicator(const char *line)
 
 	if (sscanf(line, "%*s %3s %*s %8s", protocol, groups) != 2)
 		return false;
-	if (strtoul(protocol, NULL, 10) != NETLINK_NETFILTER)
+	if (number_first(protocol) != NETLINK_NETFILTER)
 		return false;
-	return (strtoul(groups, NULL, 16) & REPLICATED_EVENTS) == REPLICATED_EVENTS;
+	return (number_first_unsigned(groups, 16) & REPLICATED_EVENTS) == REPLICATED_EVENTS;
 }
 
 /* Unlike a process name or a lock file, this is also right for a conntrackd in a container or another namespace. */

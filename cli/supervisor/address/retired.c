@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cli/supervisor/address/ruleset.h"
+#include "proto/base/number.h"
 
 #define LINE_SIZE 256
 /* As in /proc/net/tcp6. */
@@ -31,7 +32,7 @@ static bool is_sender(const char *line, const struct vip *ips, size_t count)
 	if (strcmp(state, STATE_LISTEN) == 0)
 		return false;
 	for (size_t i = 4; i-- > 0;) { /* the kernel prints four numbers in host byte order */
-		words[i] = (uint32_t)strtoul(local + 8 * i, NULL, 16);
+		words[i] = (uint32_t)number_first_unsigned(local + 8 * i, 16);
 		local[8 * i] = '\0';
 	}
 	for (size_t i = 0; i < count; i++)

@@ -3,7 +3,6 @@
 
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -16,6 +15,7 @@
 #include "cli/supervisor/postgres/promotion_marker.h"
 #include "cli/supervisor/postgres/slots.h"
 #include "cli/supervisor/process/child.h"
+#include "proto/base/number.h"
 
 #define START_MS   (24 * 3600 * INT64_C(1000)) /* pg_ctl and systemd have shorter limits of their own */
 #define REBUILD_MS (30 * START_MS)
@@ -109,7 +109,7 @@ static bool stop_receiver(struct pg_server *s)
 
 	if (!pg_query(s, "select pid from pg_stat_get_activity(null) where backend_type = 'walreceiver'", PG_QUERY_MS))
 		return false;
-	pid = strtol(buf_cstr(&s->output), NULL, 10);
+	pid = number_first(buf_cstr(&s->output));
 	if (pg_has_process(s, pid))
 		(void)kill((pid_t)pid, SIGTERM);
 	return true;

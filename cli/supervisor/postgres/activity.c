@@ -3,12 +3,12 @@
 
 #include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "cli/supervisor/postgres/server.h"
 #include "cli/supervisor/process/tree.h"
+#include "proto/base/number.h"
 
 /* Unlike that of the process, the file of its main thread leaves out the children that have ended. */
 static uint64_t read_io_bytes(pid_t pid)
@@ -23,7 +23,7 @@ static uint64_t read_io_bytes(pid_t pid)
 		return 0;
 	while (fgets(line, sizeof(line), file))
 		if (strstr(line, "rchar:") || strstr(line, "wchar:"))
-			bytes += strtoull(line + strlen("rchar:"), NULL, 10);
+			bytes += number_first_unsigned(line + strlen("rchar:"), 10);
 	(void)fclose(file);
 	return bytes;
 }

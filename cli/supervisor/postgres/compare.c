@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "cli/supervisor/postgres/inspect.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/service/postgres/profile.h"
 #include "proto/tls/cert_names.h"
@@ -152,7 +153,7 @@ static bool add_code_point_order(struct pg_server *s, struct pg_profile *p)
 
 static bool take_profile(struct pg_server *s, const char *own_address, struct pg_profile *p)
 {
-	bool is_old = strtol(s->version, NULL, 10) < PG_COLLATION_VERSION_MIN;
+	bool is_old = number_first(s->version) < PG_COLLATION_VERSION_MIN;
 	const char *const files[] = {
 		rules_sql, tls_sql, is_old ? old_maps_sql : maps_sql, is_old ? old_collation_sql : NULL, NULL};
 

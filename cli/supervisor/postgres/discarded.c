@@ -3,12 +3,12 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "cli/ui/journal.h"
 #include "config/file.h"
+#include "proto/base/number.h"
 #include "proto/service/postgres/status.h"
 
 #define LOSS_FILE  "discarded"
@@ -39,7 +39,7 @@ static bool count_commits(struct pg_node *n, uint64_t fork, uint64_t *ret)
 	(void)snprintf(timeline, sizeof(timeline), "%" PRIu32, n->copy.timeline);
 	(void)pg_run(s, &(struct pg_program){argv, .timeout_ms = COUNT_MS});
 	for (const char *row = buf_cstr(&s->output); (row = strstr(row, COMMIT_ROW)); row++)
-		*ret += strtoull(row + strcspn(row, " "), NULL, 10);
+		*ret += number_first_unsigned(row + strcspn(row, " "), 10);
 	return strstr(buf_cstr(&s->output), "\nTotal") != NULL;
 }
 

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "proto/base/number.h"
+
 #define RECORD_FILE "force-record"
 
 bool pg_give_force(struct pg_node *n)
@@ -37,7 +39,7 @@ void pg_load_force(struct pg_node *n)
 	n->forced_ms = wall_to_ms((wall_t){st.st_mtim.tv_sec, (int32_t)st.st_mtim.tv_nsec});
 	n->forced_record = 0;
 	if (!c->is_chosen && pg_read_file(&n->server, n->server.statedir, RECORD_FILE, &digest))
-		n->forced_record = strtoull(buf_cstr(&digest), NULL, 10);
+		n->forced_record = number_first_unsigned(buf_cstr(&digest), 10);
 	buf_deinit(&digest);
 }
 

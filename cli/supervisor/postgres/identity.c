@@ -5,9 +5,10 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+
+#include "proto/base/number.h"
 
 #define PRIMARY_FILE  "pgsql_tmp.p2pos-primary"
 #define IDENTITY_FILE "pgsql_tmp.p2pos-identity"
@@ -39,7 +40,7 @@ void pg_load_identity(struct pg_node *n)
 {
 	struct pg_server *s = &n->server;
 	struct pg_copy *c = &n->copy;
-	char expected[TEXT_SIZE] = "", *rest;
+	char expected[TEXT_SIZE] = "";
 	const char *line_end;
 	struct pg_point catch_up;
 	/* Earlier versions wrote no identity, and kept the name in the directory. An upgrade replaces the name by the
@@ -63,10 +64,10 @@ void pg_load_identity(struct pg_node *n)
 	line_end = strchr(buf_cstr(&s->output), '\n');
 	if (!line_end)
 		return;
-	catch_up.timeline = (uint32_t)strtoul(line_end, &rest, 10);
-	catch_up.position = strtoull(rest, &rest, 10);
+	catch_up.timeline = (uint32_t)number_next(&line_end);
+	catch_up.position = number_next_unsigned(&line_end, 10);
 	/* The origin describes the data, so it holds for a file copy too. */
-	c->origin = (uint32_t)strtoul(rest, NULL, 10);
+	c->origin = (uint32_t)number_next(&line_end);
 	c->has_origin = true;
 	c->is_replaced = strncmp(buf_cstr(&s->output), expected, strlen(expected)) != 0;
 	if (!c->is_replaced)

@@ -6,6 +6,7 @@
 
 #include "cli/supervisor/postgres/inspect.h"
 #include "proto/base/mem.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 
 #define BASE_NAME(path) "regexp_replace(" path ", '^.*/|[.]so$', '', 'g')"
@@ -68,7 +69,7 @@ static const char databases_sql[] =
 
 static bool check_collations(struct pg_server *s, const char *database, struct pg_inventory *own)
 {
-	bool has_default = strtol(s->version, NULL, 10) >= PG_COLLATION_VERSION_MIN;
+	bool has_default = number_first(s->version) >= PG_COLLATION_VERSION_MIN;
 
 	if (!pg_query(s, has_default ? COLLATIONS_SQL DEFAULT_COLLATION_SQL : COLLATIONS_SQL, PG_QUERY_MS))
 		return false;

@@ -16,6 +16,7 @@
 #include "cli/supervisor/postgres/identity.h"
 #include "cli/supervisor/postgres/rebuild.h"
 #include "cli/supervisor/postgres/promotion_marker.h"
+#include "proto/base/number.h"
 #include "proto/view/lease.h"
 
 #define TIMELINE_READS_MAX 3
@@ -134,7 +135,8 @@ bool pg_store_record(struct pg_node *n, const struct pg_record *r, uint64_t toke
 uint64_t pg_read_election(struct pg_server *s)
 {
 	struct buf text = BUF_INIT;
-	uint64_t token = pg_read_file(s, s->statedir, "election", &text) ? strtoull(buf_cstr(&text), NULL, 10) : 0;
+	uint64_t token =
+		pg_read_file(s, s->statedir, "election", &text) ? number_first_unsigned(buf_cstr(&text), 10) : 0;
 
 	buf_deinit(&text);
 	return token;

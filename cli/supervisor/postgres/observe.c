@@ -13,6 +13,7 @@
 #include "cli/supervisor/postgres/program.h"
 #include "cli/supervisor/postgres/promotion_marker.h"
 #include "proto/base/mem.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 
 /* The first error of an observation is the cause of the others. */
@@ -175,12 +176,14 @@ static bool read_configuration(struct pg_observer *o, struct pg_server *s)
 /* A primary that was restarted by hand may not have written any WAL yet, so the position does not reveal it. */
 static bool streams_from_primary(struct pg_server *s)
 {
-	char host[PG_PATH_SIZE], *rest;
+	char host[PG_PATH_SIZE];
+	const char *rest;
 	uint32_t port;
 
 	if (!pg_query(s, "select sender_port, sender_host from pg_stat_wal_receiver", PG_QUERY_MS))
 		return false;
-	port = (uint32_t)strtoul(buf_cstr(&s->output), &rest, 10);
+	rest = buf_cstr(&s->output);
+	port = (uint32_t)number_next(&rest);
 	return rest[0] == '|' && text_copy(host, sizeof(host), bytes_str(rest + 1)) &&
 	       pg_query_remote(s, host, port, "", "select pg_is_in_recovery()") &&
 	       strcmp(buf_cstr(&s->output), "f") == 0;
@@ -222,7 +225,7 @@ static bool is_starting(const struct view_candidate *candidate)
 static void watch_sender(struct pg_observer *o, const char *pid)
 {
 	if (o->sender_fd < 0)
-		o->sender_fd = (int)syscall(SYS_pidfd_open, (pid_t)strtol(pid, NULL, 10), 0);
+		o->sender_fd = (int)syscall(SYS_pidfd_open, (pid_t)number_first(pid), 0);
 }
 
 static bool parse_sender(struct pg_observer *o, const struct pg_node *n, char *row, struct pg_sender *ret)
@@ -375,7 +378,7 @@ static uint64_t find_segment_size(struct pg_server *s)
 	uint64_t bytes = pg_measure_segment(s);
 
 	if (bytes == 0 && pg_read_control(s, "Bytes per WAL segment"))
-		return strtoull(buf_cstr(&s->output), NULL, 10);
+		return number_first_unsigned(buf_cstr(&s->output), 10);
 	return bytes;
 }
 

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "cli/supervisor/postgres/server.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 
 #define VERSION_MAX 99 /* the programs of a later version are not tried for an empty directory */
@@ -146,7 +147,7 @@ static bool read_layout(struct pg_server *s)
 {
 	if (!pg_read_file(s, s->datadir, "PG_VERSION", &s->output))
 		return pg_fail(s, "%s is not a PostgreSQL data directory: %s", s->datadir, s->error);
-	if (sscanf(buf_cstr(&s->output), "%8[0-9]", s->version) != 1 || strtol(s->version, NULL, 10) < PG_VERSION_MIN)
+	if (sscanf(buf_cstr(&s->output), "%8[0-9]", s->version) != 1 || number_first(s->version) < PG_VERSION_MIN)
 		return pg_fail(s, "%s needs an upgrade to PostgreSQL %d or later", s->datadir, PG_VERSION_MIN);
 	return find_config(s) && find_programs(s, true);
 }

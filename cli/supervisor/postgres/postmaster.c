@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -12,6 +11,7 @@
 #include "cli/cli.h"
 #include "cli/supervisor/postgres/lease_guard.h"
 #include "cli/supervisor/postgres/promotion_marker.h"
+#include "proto/base/number.h"
 
 #define POLL_MS         10
 #define CONTROL_POLL_MS 200
@@ -176,11 +176,11 @@ void postmaster_note_subscribers(struct postmaster *p, int timeout_ms)
 /* Returns true if a sender of this kind has exited. */
 static bool signal_senders(struct postmaster *p, enum sender_kind kind, int signum)
 {
-	char *rest = (char *)buf_cstr(&p->senders);
+	const char *rest = buf_cstr(&p->senders);
 	bool has_exited = false;
 
-	for (long pid; (pid = strtol(rest, &rest, 10)) > 0;) {
-		if (strtol(rest, &rest, 10) != kind)
+	for (long pid; (pid = number_next(&rest)) > 0;) {
+		if (number_next(&rest) != kind)
 			continue;
 		if (pg_has_process(p->server, pid))
 			(void)kill((pid_t)pid, signum);

@@ -11,6 +11,7 @@
 
 #include "cli/cli.h"
 #include "cli/supervisor/postgres/tree.h"
+#include "proto/base/number.h"
 
 #define QUIET_SEC 2 /* without a change to the programs or libraries, the upgrade counts as complete */
 #define REHEARSAL_VERSION_MIN 15 /* the first in which `postgres -C` can compute a setting as a start does */
@@ -74,7 +75,7 @@ bool pg_rehearse_start(struct pg_server *s, const char *scratch)
 	if (!pg_read_setting(s, "ssl_passphrase_command"))
 		return false;
 	has_passphrase = s->output.len > 0;
-	if (strtol(s->version, NULL, 10) < REHEARSAL_VERSION_MIN)
+	if (number_first(s->version) < REHEARSAL_VERSION_MIN)
 		return true;
 	ok = !pg_remove_tree(s, dir.text) || !link_datadir(s, dir.text) || run_rehearsal(s, dir.text, has_passphrase);
 	(void)pg_remove_tree(s, dir.text);

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "cli/cli.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 
 #define GRACE_MS    5000 /* between a change and the reload that usually follows it */
@@ -83,7 +84,7 @@ void pg_survey_files(struct pg_server *s, struct pg_files *ret)
 	if (!pg_query(s, names_sql, PG_QUERY_MS))
 		return;
 	rest = (char *)buf_cstr(&s->output);
-	loaded_ms = strtoll(strsep(&rest, "\n"), NULL, 10);
+	loaded_ms = number_first(strsep(&rest, "\n"));
 	while (rest) {
 		int64_t changed_ms = read_change_time(s, strsep(&rest, "\n"));
 

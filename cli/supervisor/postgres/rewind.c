@@ -2,7 +2,6 @@
 #include "cli/supervisor/postgres/rewind.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -11,6 +10,7 @@
 #include "cli/supervisor/postgres/kept_wal.h"
 #include "cli/supervisor/postgres/own_files.h"
 #include "cli/supervisor/postgres/rebuild.h"
+#include "proto/base/number.h"
 
 #define FETCH_MAX 65536 /* segments in one batch; a rewind that lacks more after that fails */
 
@@ -72,7 +72,7 @@ static bool has_checkpoint(struct pg_node *n, const char *upstream)
 
 	return pg_query_remote(s, upstream, n->last->port, "",
 		       "select timeline_id from pg_control_checkpoint() where not pg_is_in_recovery()") &&
-	       (strtoul(buf_cstr(&s->output), NULL, 10) == n->last->timeline ||
+	       (number_first(buf_cstr(&s->output)) == n->last->timeline ||
 		       pg_fail(s, "the primary has not finished its first checkpoint"));
 }
 
@@ -132,7 +132,7 @@ static struct pg_point read_divergence(struct pg_server *s)
 	if (!line || sscanf(line, "diverged at WAL location %17s on timeline %15s", position, timeline) != 2)
 		return fork;
 	if (pg_lsn_parse(position, &fork.position))
-		fork.timeline = (uint32_t)strtoul(timeline, NULL, 10);
+		fork.timeline = (uint32_t)number_first(timeline);
 	return fork;
 }
 

@@ -22,6 +22,7 @@
 #include "cli/supervisor/process/descriptors.h"
 #include "cli/ui/journal.h"
 #include "proto/base/mem.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 
 #define STOP_POLL_MS 10
@@ -496,9 +497,9 @@ struct pg_postmaster pg_find_postmaster(const struct pg_server *s)
 
 	for (int i = 0; i < LINES; i++)
 		lines[i] = rest && text.len ? strsep(&rest, "\n") : "";
-	if (pg_has_process(s, strtol(lines[PID], NULL, 10))) {
-		m.pid = (pid_t)strtol(lines[PID], NULL, 10);
-		m.port = (uint32_t)strtoul(lines[PORT], NULL, 10);
+	if (pg_has_process(s, number_first(lines[PID]))) {
+		m.pid = (pid_t)number_first(lines[PID]);
+		m.port = (uint32_t)number_first(lines[PORT]);
 		(void)text_copy(m.host, sizeof(m.host), bytes_str(lines[SOCKET_DIR]));
 		m.accepts_connections = strncmp(lines[STATUS], "ready", strlen("ready")) == 0;
 		m.is_stopping = strncmp(lines[STATUS], "stopping", strlen("stopping")) == 0;

@@ -12,6 +12,7 @@
 #include "cli/cli.h"
 #include "cli/local/service_file.h"
 #include "cli/supervisor/postgres/server.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 
 #define LIBRARY "libpq.so.5"
@@ -286,9 +287,9 @@ bool pg_hash_password(struct pg_server *s, const char *password)
 bool pg_parse_numbers(struct pg_server *s, const char *row, uint64_t *to, size_t count)
 {
 	for (size_t i = 0; i < count; i++) {
-		char *end;
+		const char *end = row;
 
-		to[i] = strtoull(row, &end, 10);
+		to[i] = (uint64_t)number_next(&end); /* PostgreSQL has no unsigned types */
 		if (end == row || *end != (i + 1 < count ? '|' : '\0'))
 			return pg_fail(s, "cannot understand column %zu of PostgreSQL's answer", i + 1);
 		row = end + 1;
@@ -359,7 +360,7 @@ bool pg_query_remote(struct pg_server *s, const char *host, uint32_t port, const
 				     .function = print_remote_rows, .timeout_ms = PG_QUERY_MS});
 	s->refusal = PG_REFUSAL_OTHER;
 	if (!ok && strncmp(buf_cstr(&s->output), REFUSAL, strlen(REFUSAL)) == 0)
-		s->refusal = (enum pg_refusal)strtol(buf_cstr(&s->output) + strlen(REFUSAL), NULL, 10);
+		s->refusal = (enum pg_refusal)number_first(buf_cstr(&s->output) + strlen(REFUSAL));
 	buf_deinit(&conninfo);
 	return ok;
 }

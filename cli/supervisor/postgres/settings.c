@@ -5,13 +5,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/supervisor/postgres/server.h"
+#include "proto/base/number.h"
 
 #define AUTO_CONF "postgresql.auto.conf"
 /* A copy with a standby's name would acknowledge commits. So AUTO_CONF includes OWN_CONF, which base backups leave out
@@ -294,9 +294,9 @@ struct pg_minimums pg_find_minimums(struct pg_server *s)
 	struct pg_minimums m = {0};
 
 	for (size_t i = 0; i < PG_MINIMUMS && pg_read_control(s, settings[i].label); i++) {
-		long minimum = strtol(buf_cstr(&s->output), NULL, 10);
+		long minimum = number_first(buf_cstr(&s->output));
 
-		if (pg_read_setting(s, settings[i].name) && strtol(buf_cstr(&s->output), NULL, 10) < minimum)
+		if (pg_read_setting(s, settings[i].name) && number_first(buf_cstr(&s->output)) < minimum)
 			(void)snprintf(
 				m.options[m.count++], sizeof(m.options[0]), "-c%s=%ld", settings[i].name, minimum);
 	}

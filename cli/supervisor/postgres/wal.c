@@ -13,6 +13,7 @@
 
 #include "cli/supervisor/postgres/server.h"
 #include "proto/base/mem.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/service/postgres/progress.h"
 
@@ -55,7 +56,7 @@ static uint32_t parse_wal_name(const char *name, size_t digits, const char *suff
 	if (strspn(name, "0123456789ABCDEF") != digits || strcmp(name + digits, suffix) != 0)
 		return 0;
 	(void)text_copy(timeline, sizeof(timeline), bytes_str(name));
-	return (uint32_t)strtoul(timeline, NULL, 16);
+	return (uint32_t)number_first_unsigned(timeline, 16);
 }
 
 uint32_t pg_read_timeline(const struct pg_server *s)
@@ -98,7 +99,7 @@ struct pg_point pg_read_fork(struct pg_server *s, uint32_t timeline)
 		return fork;
 	for (rest = (char *)buf_cstr(&s->output); (line = strsep(&rest, "\n"));)
 		if (sscanf(line, "%*[0-9] %17s", text) == 1 && pg_lsn_parse(text, &fork.position))
-			fork.timeline = (uint32_t)strtoul(line, NULL, 10);
+			fork.timeline = (uint32_t)number_first(line);
 	return fork;
 }
 
@@ -161,7 +162,7 @@ uint64_t pg_measure_segment(const struct pg_server *s)
 struct pg_point pg_locate_segment(const char *name, uint64_t segment_bytes)
 {
 	uint32_t timeline = parse_wal_name(name, SEGMENT_DIGITS, "");
-	uint64_t halves = timeline ? strtoull(name + TIMELINE_DIGITS, NULL, 16) : 0;
+	uint64_t halves = timeline ? number_first_unsigned(name + TIMELINE_DIGITS, 16) : 0;
 
 	return (struct pg_point){timeline, ((halves >> 32) << 32) + (uint32_t)halves * segment_bytes};
 }

@@ -4,12 +4,12 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "cli/supervisor/process/cgroup.h"
+#include "proto/base/number.h"
 
 #define ANSWER_SEC 10 /* the helper of an earlier release does not answer */
 
@@ -74,7 +74,7 @@ bool adopted_signal(const struct adopted *a, int signum)
 	if (!dir)
 		return true;
 	for (const struct dirent *e; (e = readdir(dir));) {
-		pid_t pid = (pid_t)strtol(e->d_name, NULL, 10);
+		pid_t pid = (pid_t)number_first(e->d_name);
 
 		if (pid > 1 && links_to(pid, "exe", a->program) && links_to(pid, "cwd", a->directory)) {
 			(void)kill(pid, signum);

@@ -19,6 +19,7 @@
 #include "cli/supervisor/process/child.h"
 #include "cli/supervisor/process/tree.h"
 #include "proto/base/mem.h"
+#include "proto/base/number.h"
 
 #define PREFIX       "p2pos-lease-"
 #define SCOPE_MS     10000 /* for systemd to create a scope */
@@ -45,7 +46,7 @@ static bool contains_process(const char *dir, pid_t pid)
 	if (!f)
 		return false;
 	while (!found && fgets(line, sizeof(line), f))
-		found = strtol(line, NULL, 10) == pid;
+		found = number_first(line) == pid;
 	(void)fclose(f);
 	return found;
 }
@@ -136,7 +137,7 @@ static void remove_stale_cgroups(const char *parent)
 
 		if (strncmp(e->d_name, PREFIX, strlen(PREFIX)) != 0)
 			continue;
-		owner = strtol(e->d_name + strlen(PREFIX), NULL, 10);
+		owner = number_first(e->d_name + strlen(PREFIX));
 		if (owner > 0 && kill((pid_t)owner, 0) != 0 && errno == ESRCH && join_path(path, parent, e->d_name))
 			remove_if_unlocked(path);
 	}
@@ -258,7 +259,7 @@ void cgroup_evict_killed(const struct cgroup *g)
 	/* The kill follows each read, so that no process leaves without it. */
 	if (join_path(path, g->path, ".."))
 		while (fgets(line, sizeof(line), f) && write(g->kill_fd, "1", 1) == 1)
-			(void)cgroup_add(&(struct cgroup){path, -1, -1}, (pid_t)strtol(line, NULL, 10));
+			(void)cgroup_add(&(struct cgroup){path, -1, -1}, (pid_t)number_first(line));
 	(void)fclose(f);
 }
 

@@ -4,11 +4,11 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "config/file.h"
+#include "proto/base/number.h"
 
 /* The search delays the kill, so it ends at these limits. A server opens its port before it forks or has clients. */
 #define PROCESSES_MAX   32
@@ -35,7 +35,7 @@ static void list_sockets(pid_t pid, struct sockets *ret)
 
 		(void)snprintf(path, sizeof(path), "/proc/%d/fd/%d", (int)pid, fd);
 		if (readlink(path, target, sizeof(target) - 1) > 0 && strncmp(target, prefix, strlen(prefix)) == 0)
-			ret->inodes[ret->count++] = strtoul(target + strlen(prefix), NULL, 10);
+			ret->inodes[ret->count++] = number_first(target + strlen(prefix));
 	}
 }
 
@@ -57,7 +57,7 @@ static bool is_loopback(const char *hex)
 		char word[9] = "";
 
 		memcpy(word, hex + 8 * i, 8);
-		a.s6_addr32[4 - count + i] = (uint32_t)strtoul(word, NULL, 16);
+		a.s6_addr32[4 - count + i] = (uint32_t)number_first_unsigned(word, 16);
 	}
 	return IN6_IS_ADDR_LOOPBACK(&a) || (IN6_IS_ADDR_V4MAPPED(&a) && a.s6_addr[12] == IN_LOOPBACKNET);
 }
@@ -78,13 +78,13 @@ static unsigned search_table(pid_t pid, const char *table, const struct sockets 
 
 		if (sscanf(row, ROW_FORMAT, address, port_text, state_text, inode) != 4)
 			continue;
-		port = strtoul(port_text, NULL, 16);
-		state = strtoul(state_text, NULL, 16);
+		port = number_first_unsigned(port_text, 16);
+		state = number_first_unsigned(state_text, 16);
 		if (is_tcp && state != TCP_LISTEN) /* only connections follow, and there may be millions */
 			break;
 		if (!is_tcp && (state == TCP_ESTABLISHED || port >= EPHEMERAL_PORT_MIN))
 			continue;
-		if (!is_loopback(address) && has_socket(s, strtoul(inode, NULL, 10)))
+		if (!is_loopback(address) && has_socket(s, number_first(inode)))
 			found = (unsigned)port;
 	}
 	(void)fclose(f);

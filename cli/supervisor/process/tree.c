@@ -11,12 +11,14 @@
 #include <unistd.h>
 
 #include "proto/base/mem.h"
+#include "proto/base/number.h"
 
 #define FIELDS_TO_THREADS 15 /* in /proc/PID/stat, from the field after pgrp to num_threads */
 
 static bool read_process(pid_t pid, struct tree_entry *ret)
 {
-	char path[40], text[512], *at;
+	char path[40], text[512];
+	const char *at;
 	long threads = 0;
 	ssize_t n;
 	int fd;
@@ -34,10 +36,11 @@ static bool read_process(pid_t pid, struct tree_entry *ret)
 	ret->pid = pid;
 	ret->is_sudo = strstr(text, " (sudo) ") || strstr(text, " (doas) ");
 	ret->state = at[2];
-	ret->parent = (pid_t)strtol(at + 3, &at, 10);
-	ret->group = (pid_t)strtol(at, &at, 10);
+	at += 3;
+	ret->parent = (pid_t)number_next(&at);
+	ret->group = (pid_t)number_next(&at);
 	for (int i = 0; i < FIELDS_TO_THREADS; i++)
-		threads = strtol(at, &at, 10);
+		threads = number_next(&at);
 	/* A process whose main thread has exited shows as a zombie while its other threads run. */
 	if (ret->state == 'Z' && threads > 1)
 		ret->state = 'S';
@@ -48,7 +51,7 @@ static bool is_own_proc(void)
 {
 	char link[16] = "";
 
-	return readlink("/proc/self", link, sizeof(link) - 1) > 0 && strtol(link, NULL, 10) == getpid();
+	return readlink("/proc/self", link, sizeof(link) - 1) > 0 && number_first(link) == getpid();
 }
 
 static struct tree read_all_processes(void)
@@ -61,7 +64,7 @@ static struct tree read_all_processes(void)
 	if (!dir)
 		return all;
 	while ((e = readdir(dir))) {
-		pid_t pid = (pid_t)strtol(e->d_name, NULL, 10);
+		pid_t pid = (pid_t)number_first(e->d_name);
 
 		if (all.count == size) {
 			size = size ? 2 * size : 256;
@@ -136,7 +139,7 @@ bool tree_is_own_job(void)
 {
 	struct tree_entry top = {.pid = getpid(), .parent = getppid(), .group = getpgrp()}, parent;
 	const char *text = getenv("P2POS_INSTALLER_PID");
-	const long installer = text ? strtol(text, NULL, 10) : 0;
+	const long installer = number_first(text);
 
 	while (read_process(top.parent, &parent) && (parent.is_sudo || parent.pid == installer))
 		top = parent;

@@ -16,6 +16,7 @@
 #include "cli/local/service_file.h"
 #include "cli/supervisor/resource.h"
 #include "config/protection.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 
 #define DROP_IN_SUFFIX_LEN (sizeof("01234567.conf") - 1)
@@ -183,7 +184,8 @@ bool unit_guard_unbind(const char *service, bool (*should_remove)(uint32_t hash,
 	for (size_t i = 0; i < found.gl_pathc; i++) {
 		char *path = found.gl_pathv[i];
 
-		if (!should_remove((uint32_t)strtoul(path + strlen(path) - DROP_IN_SUFFIX_LEN, NULL, 16), arg) ||
+		if (!should_remove(
+			    (uint32_t)number_first_unsigned(path + strlen(path) - DROP_IN_SUFFIX_LEN, 16), arg) ||
 			unlink(path) != 0)
 			continue;
 		has_removed = true;
@@ -377,12 +379,13 @@ int unit_guard_prepare_order(
 
 bool unit_guard_is_running(struct unit_guard *g)
 {
-	char line[sizeof(g->notify.sun_path) + 16], *path;
+	char line[sizeof(g->notify.sun_path) + 16];
+	const char *path = line;
 	ssize_t n = g->pid || g->fd < 0 ? 0 : recv(g->fd, line, sizeof(line) - 1, MSG_DONTWAIT);
 
 	if (n > 0) {
 		line[n] = '\0';
-		g->pid = (pid_t)strtol(line, &path, 10);
+		g->pid = (pid_t)number_next(&path);
 		g->notify.sun_family = AF_UNIX;
 		(void)text_copy(g->notify.sun_path, sizeof(g->notify.sun_path), text_trim(bytes_str(path)));
 	}

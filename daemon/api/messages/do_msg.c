@@ -13,6 +13,7 @@
 #include "proto/base/err.h"
 #include "proto/base/jsontext.h"
 #include "proto/base/mem.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/p2pos/protocols.h"
 
@@ -311,14 +312,11 @@ struct answer *do_MSG_TALKS(struct call *c)
 
 bool parse_message_ref(const char *word, struct msgdb_query *ret)
 {
-	char *end;
-
 	*ret = (struct msgdb_query){.what = MSGDB_FIND_ONE, .limit = 1};
 	ret->has_id = message_id_parse(bytes_str(word), &ret->id) == 0;
 	if (ret->has_id)
 		return true;
-	ret->before = strtoll(word, &end, 10);
-	return ret->before > 0 && *end == '\0';
+	return number_parse_signed(bytes_str(word), &ret->before) && ret->before > 0;
 }
 
 static void on_get(void *arg, const struct msgdb_result *a)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "proto/base/mem.h"
+#include "proto/base/number.h"
 #include "proto/multi/ip.h"
 #include "proto/service/network/conflict.h"
 #include "proto/service/resource_list.h"
@@ -120,7 +121,7 @@ bool exclusion_is_in_subnet(const char *ip, const char *argument)
 		is_same_family = ip4_parse(bytes_str(ip), other);
 	else
 		is_same_family = ip6_parse(text, own) && ip6_parse(bytes_str(ip), other);
-	prefix = strtoul(argument + text.len + 1, NULL, 10);
+	prefix = number_first(argument + text.len + 1);
 	for (size_t bit = 0; bit < prefix && bit < 8 * sizeof(own); bit++)
 		if ((own[bit / 8] ^ other[bit / 8]) & (0x80U >> bit % 8))
 			return false;

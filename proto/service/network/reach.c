@@ -3,8 +3,9 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
+
+#include "proto/base/number.h"
 
 #define KEPT_MAX 2 /* hosts that stay in the holder's list because they have answered */
 
@@ -136,12 +137,12 @@ static enum reach_kind parse_message(const char *text, uint64_t token, struct ho
 {
 	enum reach_kind kind = REACH_NONE;
 	size_t len = strcspn(text, " ");
-	char *end;
+	const char *end = text + len;
 
 	for (enum reach_kind k = REACH_SAYS_SILENT; k <= REACH_SAYS_LOST; k++)
 		if (strlen(kind_names[k]) == len && strncmp(text, kind_names[k], len) == 0)
 			kind = k;
-	if (strtoull(text + len, &end, 10) != token)
+	if (number_next_unsigned(&end, 10) != token)
 		return REACH_NONE;
 	for (text = end; *text == ' '; text += len) {
 		struct reach_host h = {.is_gateway = text[1] == '*'};

@@ -4,10 +4,10 @@
 #include <jansson.h>
 #include <sodium.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "proto/base/err.h"
+#include "proto/base/number.h"
 #include "proto/service/postgres/rules.h"
 
 #define RECORD_FORMAT 1
@@ -59,7 +59,7 @@ bool pg_lsn_parse(const char *text, uint64_t *ret)
 
 	if (high < 1 || high > 8 || low < 1 || low > 8 || text[high + 1 + low])
 		return false;
-	*ret = (uint64_t)strtoull(text, NULL, 16) << 32 | strtoull(text + high + 1, NULL, 16);
+	*ret = number_first_unsigned(text, 16) << 32 | number_first_unsigned(text + high + 1, 16);
 	return true;
 }
 
@@ -177,7 +177,7 @@ int pg_record_decode(struct bytes text, struct pg_record *ret)
 	r.is_empty = json_is_true(json_object_get(json, "empty"));
 	r.is_new = json_is_true(json_object_get(json, "new"));
 	r.time_ms = json_integer_value(json_object_get(json, "time"));
-	r.system = strtoull(system, NULL, 10);
+	r.system = number_first_unsigned(system, 10);
 	r.port = (uint32_t)port;
 	r.timeline = (uint32_t)timeline;
 	r.parent = (uint32_t)parent;

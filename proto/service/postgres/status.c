@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "proto/base/buf.h"
+#include "proto/base/number.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 
@@ -182,11 +183,9 @@ static bool read_numbers(const char *line, const char *key, uint64_t max, uint64
 	for (size_t i = 0; i < count; i++) {
 		if ((i > 0 && *at++ != ',') || *at < '0' || *at > '9')
 			return false;
-		for (; *at >= '0' && *at <= '9'; at++) {
-			to[i] = to[i] * 10 + (uint64_t)(*at - '0');
-			if (to[i] > max)
-				return false;
-		}
+		to[i] = number_next_unsigned(&at, 10); /* after an overflow, a digit remains and is refused */
+		if (to[i] > max)
+			return false;
 	}
 	return *at == '\0' || *at == ' ' || *at == ',';
 }

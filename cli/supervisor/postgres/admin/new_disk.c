@@ -14,6 +14,7 @@
 #include "cli/supervisor/postgres/own_files.h"
 #include "cli/supervisor/postgres/rebuild.h"
 #include "cli/supervisor/postgres/tree.h"
+#include "proto/base/number.h"
 
 #define FIRST_USER_OID     16384
 #define LARGE_OBJECTS_FILE "2613" /* pg_largeobject */
@@ -60,7 +61,7 @@ static bool may_be_user_data(const FTSENT *e)
 		return true;
 	if (strcmp(name, LARGE_OBJECTS_FILE) == 0)
 		return e->fts_statp->st_size > 0;
-	return strtoul(name, NULL, 10) >= FIRST_USER_OID;
+	return number_first(name) >= FIRST_USER_OID;
 }
 
 /* The files of a table, a database and a tablespace are named after an OID. Unlike a query, this covers every database

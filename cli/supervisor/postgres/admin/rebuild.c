@@ -8,7 +8,6 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <unistd.h>
@@ -21,6 +20,7 @@
 #include "cli/supervisor/process/child.h"
 #include "cli/ui/out.h"
 #include "cli/ui/progress.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/lease/wire.h"
 
@@ -61,12 +61,12 @@ static void handle_signal(int signum)
 int postgres_read_source(struct cli *c, struct pg_source *ret)
 {
 	const char *host = cli_value(c, "from"), *port = cli_value(c, "port");
-	unsigned long number = port ? strtoul(port, NULL, 10) : 0;
+	uint64_t number = 0;
 
 	if (host &&
 		(!host[0] || strpbrk(host, " \t\r\n,'\\") || !text_copy(ret->host, sizeof(ret->host), bytes_str(host))))
 		return out_fail(c, CLI_USAGE, NULL, "--from must be one host name or IP address, not '%s'", host);
-	if (port && (port[strspn(port, "0123456789")] || number == 0 || number > UINT16_MAX))
+	if (port && (!number_parse(bytes_str(port), UINT16_MAX, &number) || number == 0))
 		return out_fail(c, CLI_USAGE, NULL, "--port must be between 1 and 65535, not '%s'", port);
 	ret->port = (uint32_t)number;
 	return 0;
@@ -86,7 +86,7 @@ static bool find_source(struct rebuild *b)
 		return pg_fail(s, "cannot find the primary (%s); name it with --from", s->error);
 	if (!n->last) {
 		if (!b->from.port && pg_read_setting(s, "port"))
-			b->from.port = (uint32_t)strtoul(buf_cstr(&s->output), NULL, 10);
+			b->from.port = (uint32_t)number_first(buf_cstr(&s->output));
 		return b->from.host[0] ||
 		       pg_fail(s, "no service has a primary for %s yet; name it with --from", s->datadir);
 	}
@@ -142,7 +142,7 @@ static bool read_source(struct rebuild *b)
 		return pg_fail(s, "the server at %s is not the primary of '%s'", b->from.host, b->service);
 	if (!pg_server_find_layout(s, (unsigned)b->source[VERSION]))
 		return false;
-	if (b->source[VERSION] != strtoull(s->version, NULL, 10))
+	if (b->source[VERSION] != number_first_unsigned(s->version, 10))
 		return pg_fail(s, "the primary has PostgreSQL %" PRIu64 ", and %s is for version %s",
 			b->source[VERSION], s->datadir, s->version);
 	return !b->source[TABLESPACES] ||

@@ -4,7 +4,6 @@
 #include <arpa/inet.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -15,6 +14,7 @@
 #include "cli/supervisor/postgres/inspect.h"
 #include "cli/supervisor/postgres/rebuild.h"
 #include "cli/ui/out.h"
+#include "proto/base/number.h"
 
 #define POLL_MS    50
 #define SETTLE_MS  60000 /* a server that starts or stops for longer does not count as running */
@@ -237,7 +237,7 @@ static bool is_network(const char *text)
 
 	return sscanf(text, "%45[^/]/%3[0-9]%c", address, bits, &extra) == 2 &&
 	       inet_pton(is_ipv6 ? AF_INET6 : AF_INET, address, &(struct in6_addr){0}) == 1 &&
-	       strtol(bits, NULL, 10) <= (is_ipv6 ? 128 : 32);
+	       number_first(bits) <= (is_ipv6 ? 128 : 32);
 }
 
 static int read_options(struct setup *u)
@@ -295,7 +295,7 @@ static bool find_layout(struct setup *u)
 	if (!pg_server_find_layout(s, 0) || !pg_read_setting(s, "port"))
 		return false;
 	if (!u->source.port)
-		u->source.port = (uint32_t)strtoul(buf_cstr(&s->output), NULL, 10);
+		u->source.port = (uint32_t)number_first(buf_cstr(&s->output));
 	return true;
 }
 

@@ -18,6 +18,7 @@
 #include "cli/supervisor/postgres/server.h"
 #include "cli/supervisor/postgres/tree.h"
 #include "cli/ui/out.h"
+#include "proto/base/number.h"
 
 #define HINT_SIZE           (2 * PATH_MAX)
 #define ADDRESSES_MAX 8 /* of this machine that are tried */
@@ -97,7 +98,7 @@ static void check_stopped_server(struct verifier *v)
 	for (enum pg_need need = 0; need < PG_NEEDS; need++) {
 		const struct pg_prerequisite *p = pg_prerequisite(need);
 
-		if (need == PG_NEED_NO_TRIGGER && strtol(s->version, NULL, 10) > TRIGGER_VERSION_MAX)
+		if (need == PG_NEED_NO_TRIGGER && number_first(s->version) > TRIGGER_VERSION_MAX)
 			continue;
 		if (p->setting && !p->is_relative)
 			pg_check_setting(&v->checks, &v->site, p->setting, get_setting(v, p->setting));
