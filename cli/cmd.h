@@ -36,6 +36,8 @@ int preview_confirm_drain(struct cli *c);
 /* cmd_drain.c */
 int cmd_node_drain(struct cli *c);
 int cmd_node_undrain(struct cli *c);
+/* The parameter `force`. It is NULL without --force, because the previous release refuses the parameter. */
+json_t *drain_encode_force(const struct cli *c);
 /* Calls node.drain with `safe`, and shows what it waits for. A timeout of 0 means no limit. Returns 0 with the result,
  * or the exit code. SIGINT, SIGTERM and SIGHUP undo the drain and end the process. */
 int drain_safely(struct cli *c, bool is_permanent, int64_t timeout_ms, json_t **ret_result);

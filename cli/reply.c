@@ -3,6 +3,7 @@
 
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
+#include "cli/ui/risks.h"
 
 int reply_fail(struct cli *c, const char *method, const struct view_error *error)
 {
@@ -24,6 +25,17 @@ int reply_require(struct cli *c, const char *method, json_t *take_params)
 
 	json_decref(result);
 	return code;
+}
+
+int reply_fetch_verdict(struct cli *c, json_t **ret_status)
+{
+	int code = rpc_call(c, "node.status", NULL, 0, ret_status);
+
+	if (code || risks_are_reported(*ret_status))
+		return code;
+	json_decref(*ret_status);
+	return out_fail_error(
+		c, RPC_ERR_UNSUPPORTED, RPC_HINT_OLDER_DAEMON, NULL, "p2posd is too old to list its problems");
 }
 
 int reply_fetch_status(struct cli *c, struct view_status *ret)

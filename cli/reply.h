@@ -24,4 +24,7 @@ int reply_fetch_status(struct cli *c, struct view_status *ret);
 int reply_fetch_members(struct cli *c, struct view_members *ret);
 int reply_fetch_member(struct cli *c, const char *peer, struct view_member_details *ret);
 
+/* The result of node.status for a view. Refuses a daemon that lists no problems, because it would look healthy. */
+int reply_fetch_verdict(struct cli *c, json_t **ret_status);
+
 #endif

@@ -326,15 +326,24 @@ static int exit_of(const struct rpc_reply *r)
 	return info ? info->exit_code : CLI_FAILED;
 }
 
+/* An unknown parameter has no code of its own, and the wording of released daemons cannot change. */
+static bool is_unknown_to_daemon(const struct rpc_reply *r)
+{
+	return r->code == RPC_ERR_METHOD || (r->code == RPC_ERR_PARAMS && strstr(r->message, "unknown parameter"));
+}
+
 int rpc_fail(struct cli *c, const struct rpc_reply *r)
 {
+	const bool is_own_request = c->command && strcmp(c->command->words, "rpc call") != 0;
 	json_t *data = r->data ? json_copy(r->data) : NULL;
 	const char *message = r->message, *advice = r->hint;
 	struct buf restated = BUF_INIT;
 	char hint[128];
 	int code;
 
-	if (r->code == RPC_ERR_PARAMS && c->command && strcmp(c->command->words, "rpc call") != 0) {
+	if (is_own_request && is_unknown_to_daemon(r)) {
+		advice = RPC_HINT_OLDER_DAEMON;
+	} else if (is_own_request && r->code == RPC_ERR_PARAMS) {
 		if (param_error_restate(c, data, message, &restated))
 			message = buf_cstr(&restated);
 		/* The daemon's general hint describes the RPC method, which the user did not call directly. */

@@ -7,6 +7,8 @@
 
 #include "cli/cli.h"
 
+#define RPC_HINT_OLDER_DAEMON "p2posd is older than this p2posctl; upgrade and restart it"
+
 #define RPC_TIMEOUT_MS_DEFAULT 10000
 
 /* Where the daemon listens: --socket, then P2POS_SOCKET, then the system service's. */

@@ -33,26 +33,9 @@ static int fail_unknown(struct cli *c, const char *which)
 		"snapshot %s is not in this node's history", which);
 }
 
-static json_t *make_params(bool with_admins)
-{
-	return json_pack("{s:b,s:b}", "all", 1, "admins", with_admins);
-}
-
 int history_list_all(struct cli *c, bool with_admins, json_t **ret)
 {
-	struct rpc_reply reply;
-	int code = rpc_call_for_reply(c, "member.history", make_params(with_admins), RPC_TIMEOUT_MS_DEFAULT, &reply);
-
-	if (code)
-		return code;
-	if (reply.kind == RPC_REPLY_RESULT)
-		*ret = json_incref(reply.result);
-	else if (reply.code == RPC_ERR_PARAMS) /* an earlier release lists all that it has by default */
-		code = rpc_call(c, "member.history", NULL, 0, ret);
-	else /* this call honours --wait, and reports the error */
-		code = rpc_call(c, "member.history", make_params(with_admins), 0, ret);
-	rpc_reply_deinit(&reply);
-	return code;
+	return rpc_call(c, "member.history", json_pack("{s:b,s:b}", "all", 1, "admins", with_admins), 0, ret);
 }
 
 /* The list with an entry at that place. */

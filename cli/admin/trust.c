@@ -39,7 +39,6 @@ bool trust_parse_keys(const char *text, struct system_keys *ret)
 	return text && system_keys_parse(bytes_str(text), ret) == 0 && ret->count > 0;
 }
 
-/* Earlier releases show their key only in the configuration. */
 bool trust_find_signer(struct cli *c, const struct admin_proof *proof, struct key_public *ret)
 {
 	struct system_keys keys = {0};

@@ -21,13 +21,6 @@ static bool has_text(const json_t *o, const char *key, const char *text)
 	return strcmp(out_text(o, key), text) == 0;
 }
 
-json_t *overview_get_verdict(const struct top *t)
-{
-	json_t *verdict = json_object_get(t->status, "verdict");
-
-	return verdict ? json_incref(verdict) : verdict_decide(t->status, json_object_get(t->services, "services"));
-}
-
 const char *overview_get_label(const json_t *verdict)
 {
 	if (has_text(verdict, "code", "unconfigured"))
@@ -60,7 +53,6 @@ void overview_print_verdict(struct cli *c, const json_t *verdict)
 
 /* ---- services and leases ---- */
 
-/* A daemon that lacks service.list has no services. */
 static int decode_services(const struct top *t, struct view_services *ret, struct view_error *ret_error)
 {
 	*ret = (struct view_services){0};
@@ -287,13 +279,9 @@ bool overview_put_offline(const struct top *t, size_t most, struct buf *out)
 
 bool overview_is_advice(const char *remedy)
 {
-	/* The first and the last come from earlier releases. */
-	static const char *const counts[] = {"the cluster tolerates", "the node becomes healthy", "it stays healthy"};
+	static const char count[] = "the node becomes healthy";
 
-	for (size_t i = 0; remedy && i < sizeof(counts) / sizeof(counts[0]); i++)
-		if (strncmp(remedy, counts[i], strlen(counts[i])) == 0)
-			return false;
-	return remedy != NULL;
+	return remedy && strncmp(remedy, count, strlen(count)) != 0;
 }
 
 const char *overview_find_advice(const struct top *t)

@@ -10,9 +10,6 @@
 #define OVERVIEW_NO_HOLDER "NO HOLDER"
 #define OVERVIEW_DOWN      "DOWN" /* in an outage, although it is starting or running */
 
-/* Returns a new VERDICT (rpc-methods.md), also for a daemon that reports none. */
-json_t *overview_get_verdict(const struct top *t);
-
 /* "OK", "at risk", "critical" or "unconfigured". Never "healthy", which is a state of the node. */
 const char *overview_get_label(const json_t *verdict);
 

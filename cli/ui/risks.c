@@ -8,7 +8,7 @@
 #include "cli/ui/overview.h"
 #include "proto/base/mem.h"
 #include "proto/diagnose/problem.h"
-#include "proto/diagnose/verdict.h"
+#include "proto/view/reader.h"
 
 /* ---- servers that must not fail ---- */
 
@@ -75,6 +75,11 @@ json_t *risks_describe_forecast(const json_t *status)
 
 /* ---- problems ---- */
 
+bool risks_are_reported(const json_t *status)
+{
+	return json_is_array(json_object_get(status, "problems"));
+}
+
 static bool is_about_tolerance(enum problem_id id)
 {
 	return id == PROBLEM_NO_TOLERANCE || id == PROBLEM_TOLERANCE_UNKNOWN;
@@ -112,23 +117,18 @@ static void add_risk(struct risks *list, const json_t *problem, const json_t *ve
 
 struct risks risks_list(const struct top *t)
 {
-	struct risks list = {
-		.json = json_object_get(t->status, "problems")
-				? json_incref(t->status)
-				: verdict_assess(t->status, json_object_get(t->services, "services"))};
-	const json_t *problems = json_object_get(list.json, "problems");
-	json_t *verdict = overview_get_verdict(t);
+	const json_t *problems = json_object_get(t->status, "problems"),
+		     *verdict = json_object_get(t->status, "verdict");
+	struct risks list = {0};
 
 	list.at = xcalloc(json_array_size(problems) + 1, sizeof(*list.at));
 	for (size_t i = 0; i < json_array_size(problems); i++)
 		add_risk(&list, json_array_get(problems, i), verdict, t->explain);
-	json_decref(verdict);
 	return list;
 }
 
 void risks_deinit(struct risks *list)
 {
-	json_decref(list->json);
 	free(list->at);
 }
 

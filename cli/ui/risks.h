@@ -12,6 +12,8 @@
 /* Returns a new array of lines such as "web1 and web2 must not fail: the cluster would lose quorum". */
 json_t *risks_describe_forecast(const json_t *status);
 
+bool risks_are_reported(const json_t *status);
+
 struct risk {
 	const char *code, *text;
 	const char *subject; /* may be NULL */
@@ -22,13 +24,11 @@ struct risk {
 };
 
 struct risks {
-	json_t *json;
 	struct risk *at; /* the most serious first */
 	size_t count;
 };
 
-/* Lists the problems, also for a daemon that reports none. Offline members are left out, because each view has a place
- * for them. */
+/* Offline members are left out, because each view has a place for them. */
 struct risks risks_list(const struct top *t);
 void risks_deinit(struct risks *list);
 

@@ -578,7 +578,7 @@ static void draw_footer(struct page *p)
 void top_draw(struct top *t, struct canvas *c)
 {
 	struct page p = {.t = t, .c = c, .end = c->height - 1};
-	json_t *verdict = overview_get_verdict(t);
+	const json_t *verdict = json_object_get(t->status, "verdict");
 	bool is_hidden = t->is_stale && !t->paused; /* the user pauses the view in order to read it */
 
 	draw_header(&p, verdict);
@@ -602,5 +602,4 @@ void top_draw(struct top *t, struct canvas *c)
 	for (int row = t->daemon_error[0] ? 2 : 1; is_uncertain(t) && row < c->height - 1; row++)
 		canvas_mark_row(c, row, CANVAS_FAINT);
 	draw_footer(&p);
-	json_decref(verdict);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* node_facts.h: what a node knows about the members, services and leases at one instant, as the input of
- * forecast.h, consequences.h and safe_drain.h. For a daemon of an earlier release, p2posctl collects it. */
+ * forecast.h, consequences.h and safe_drain.h. */
 #ifndef P2POS_DIAGNOSE_NODE_FACTS_H
 #define P2POS_DIAGNOSE_NODE_FACTS_H
 
@@ -123,10 +123,6 @@ struct node_facts node_facts_collect(const struct node_sources *from);
 void node_facts_deinit(struct node_facts *f);
 /* Appends all that decides how many servers may fail. Facts with equal keys tolerate equally many. */
 void node_facts_print_key(const struct node_facts *f, struct buf *out);
-
-/* From the replies of an earlier daemon, the members first. `cut_off` is the field `cut_off_by_restart`. */
-void node_facts_decode_members(struct node_facts *f, const struct view_members *members, size_t cut_off);
-void node_facts_decode_service(struct node_facts *f, const struct view_service *v);
 
 /* Returns its index. */
 size_t node_facts_add_server(struct node_facts *f, const struct server_facts *server);

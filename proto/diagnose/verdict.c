@@ -148,51 +148,6 @@ json_t *verdict_describe(const struct problem_scan *scan)
 	return verdict;
 }
 
-static json_t *assess(const struct view_status *status, const struct view_services *services)
-{
-	const struct verdict_tolerance tolerance = verdict_tolerance_read(status, services);
-	struct problem_scan scan = {
-		.status = status, .services = services, .tolerance = &tolerance};
-	json_t *fields;
-
-	problem_scan_run(&scan);
-	fields = json_pack("{s:o, s:o}", "problems", problem_scan_describe(&scan), "verdict", verdict_describe(&scan));
-	problem_scan_deinit(&scan);
-	json_decref(tolerance.text);
-	return fields;
-}
-
-static json_t *describe_invalid_reply(const struct view_error *error)
-{
-	return json_pack("{s:{s:s, s:s, s:s+}}", "verdict", "level", "critical", "code", "invalid_reply", "text",
-		"invalid reply from p2posd: ", error->text);
-}
-
-json_t *verdict_assess(const json_t *status, const json_t *services)
-{
-	struct view_services list = {0};
-	struct view_status node = {0};
-	struct view_error error;
-	json_t *fields;
-	int err = view_decode_status(status, &node, &error);
-
-	if (!err && services)
-		err = view_decode_services(services, &list, &error);
-	fields = err ? describe_invalid_reply(&error) : assess(&node, &list);
-	view_services_deinit(&list);
-	view_status_deinit(&node);
-	return fields;
-}
-
-json_t *verdict_decide(const json_t *status, const json_t *services)
-{
-	json_t *fields = verdict_assess(status, services);
-	json_t *verdict = json_incref(json_object_get(fields, "verdict"));
-
-	json_decref(fields);
-	return verdict;
-}
-
 bool verdict_needs_witness(const struct view_status *status)
 {
 	int64_t voters = status->leases.voter_count;

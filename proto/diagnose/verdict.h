@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* verdict.h: answers "are my services running, and can I lose another server?" for every operator view.
- *
- * p2posd derives it from its status. p2posctl derives the same verdict from the results of node.status and service.list
- * for a daemon of an earlier release, which reports neither a verdict nor services. */
+/* verdict.h: answers "are my services running, and can I lose another server?" for every operator view. */
 #ifndef P2POS_DIAGNOSE_VERDICT_H
 #define P2POS_DIAGNOSE_VERDICT_H
 
@@ -14,13 +11,6 @@ const struct problem_entry *verdict_find_problem(const struct problem_scan *scan
 void verdict_put_text(const struct problem_scan *scan, struct buf *out);
 /* Returns a new VERDICT object. */
 json_t *verdict_describe(const struct problem_scan *scan);
-
-/* The same from replies. `services` is an array of service views, or NULL. If an input cannot be decoded, the
- * verdict is critical and has only a code and a text, which names the field. */
-json_t *verdict_decide(const json_t *status, const json_t *services);
-
-/* Returns a new object with the fields `problems` and `verdict` of node.status. */
-json_t *verdict_assess(const json_t *status, const json_t *services);
 
 /* Appends one piece of advice to `advice` for each candidate that keeps the service from being fully available.
  * Each names its server. Offline candidates are left out, because the diagnosis of the member covers them. */

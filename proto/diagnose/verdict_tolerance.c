@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/diagnose/verdict_tolerance.h"
 
-#include "proto/diagnose/tolerance.h"
-
 static json_t *write_tolerance(
 	const struct view_status *status, const struct view_forecast *f, const struct verdict_tolerance *t)
 {
@@ -41,40 +39,13 @@ static bool is_working(const struct view_status *status)
 	return !status->leases.is_used || !status->leases.problem;
 }
 
-static struct verdict_tolerance summarize(const struct view_status *status, const struct view_forecast *forecast)
+struct verdict_tolerance verdict_tolerance_read(const struct view_status *status)
 {
-	const struct view_forecast f = is_working(status) ? *forecast : (struct view_forecast){0};
+	const struct view_forecast f = is_working(status) ? status->forecast : (struct view_forecast){0};
 	struct verdict_tolerance t = {.count = f.tolerates, .serves = f.serves};
 
 	t.is_unknown = f.unknown_count > 0 && f.certain_count == 0;
 	t.has_quorum_to_spare = is_working(status) && status->online_voter_count > status->quorum;
 	t.text = write_tolerance(status, &f, &t);
 	return t;
-}
-
-static struct view_forecast forecast_for_earlier_daemon(
-	const struct view_status *status, const struct view_services *services)
-{
-	struct node_facts facts = {0};
-	struct view_forecast forecast;
-
-	node_facts_decode_members(&facts, &status->members, 0);
-	for (size_t i = 0; i < services->count; i++)
-		node_facts_decode_service(&facts, &services->at[i]);
-	forecast = tolerance_assess(&facts);
-	node_facts_deinit(&facts);
-	return forecast;
-}
-
-struct verdict_tolerance verdict_tolerance_read(const struct view_status *status, const struct view_services *services)
-{
-	struct verdict_tolerance tolerance;
-	struct view_forecast forecast;
-
-	if (status->forecast.is_present)
-		return summarize(status, &status->forecast);
-	forecast = forecast_for_earlier_daemon(status, services);
-	tolerance = summarize(status, &forecast);
-	view_forecast_deinit(&forecast);
-	return tolerance;
 }

@@ -13,6 +13,6 @@ struct verdict_tolerance {
 	bool has_quorum_to_spare; /* more voters are online than the quorum needs */
 };
 
-struct verdict_tolerance verdict_tolerance_read(const struct view_status *status, const struct view_services *services);
+struct verdict_tolerance verdict_tolerance_read(const struct view_status *status);
 
 #endif

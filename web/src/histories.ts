@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The timelines of the last day, collected from the members. */
-import { useEffect, useMemo, useState } from 'preact/hooks';
-import type { Answers, Id, Node, Params, Status } from './answers';
-import { type Polled, usePolling } from './polling';
+import { useMemo } from 'preact/hooks';
+import type { Id, Node, Status } from './answers';
+import { usePolling } from './polling';
 import { bands, DAY, extendSpans, findAxisStart, type Span } from './bands';
 import { type ClusterEvent, mergeEvents } from './events';
 import { useWorkloads } from './workloads';
@@ -12,6 +12,7 @@ import { useWorkloads } from './workloads';
 export const MESH_MAX = 128;
 const EVENTS_MAX = 1000; // per server, as the daemon allows
 const ROUTINE_MAX = 100; // of these, so that a frequent job leaves room for the failures
+const LIMITS = { limit: EVENTS_MAX, max_routine: ROUTINE_MAX };
 
 export interface History {
 	/** The availability of each member, from `from` until the time of the status. */
@@ -24,24 +25,15 @@ export interface History {
 	isLoading: boolean;
 }
 
-/** Polls a request for events. An older daemon refuses `max_routine`, and is asked again without it. */
-function usePolledEvents<M extends 'status.nodes' | 'timeline.get'>(method: M, everyMs: number, params: Params | null, turn: string): Polled<Answers[M]> {
-	const [isOlder, setOlder] = useState(false);
-	const polled = usePolling(method, everyMs, params && { ...params, limit: EVENTS_MAX, ...(isOlder ? {} : { max_routine: ROUTINE_MAX }) }, turn);
-	const mustRepeat = !isOlder && polled.refused?.reason === 'invalid_params';
-	useEffect(() => { if (mustRepeat) setOlder(true); }, [mustRepeat]);
-	return mustRepeat ? { data: null, refused: null, asOf: null } : polled;
-}
-
 export function useHistory(status: Status): History {
 	const { services, leases } = useWorkloads();
 	const since = useMemo(() => new Date(Date.now() - DAY).toISOString(), []);
 	const isLarge = status.members.length > MESH_MAX, now = Date.parse(status.generated_at), self = status.node.peer_id;
 	// Collecting all timelines is expensive, so it is repeated early only when something has visibly changed.
 	const turn = JSON.stringify([status.cluster.online, status.cluster.snapshot?.hash, leases.map((l) => l.holder), services.map((s) => [s.holder, s.paused, s.state, s.outage?.since])]);
-	const remote = usePolledEvents('status.nodes', 30_000, isLarge ? null : { links: true, since }, turn), all = remote.data?.nodes;
+	const remote = usePolling('status.nodes', 30_000, isLarge ? null : { links: true, since, ...LIMITS }, turn), all = remote.data?.nodes;
 	// The own timeline arrives at once, even while status.nodes waits for an unresponsive member.
-	const timeline = usePolledEvents('timeline.get', 5000, { since }, turn), own = timeline.data?.events;
+	const timeline = usePolling('timeline.get', 5000, { since, ...LIMITS }, turn), own = timeline.data?.events;
 	const isLoading = (!own && !timeline.refused) || (!isLarge && !all && !remote.refused);
 
 	const { nodes, known } = useMemo(() => {

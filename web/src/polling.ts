@@ -18,7 +18,6 @@ export interface Polled<T> {
 
 const NOTHING = { data: null, refused: null, asOf: null };
 const COST_SHARE = 10; // pause for this many times the response time, to limit the load on the node
-const UNKNOWN_METHOD_MS = 60_000; // an older daemon learns a method only by an upgrade
 const REST_MAX_MS = 5000; // the limit of that pause, because a slow response may only have waited for other nodes
 
 /** Sends the request immediately, whenever `turn` changes, and `everyMs` after each response. Polling pauses while
@@ -29,7 +28,7 @@ export function usePolling<M extends Method>(method: M, everyMs: number, params:
 	const [asked, setAsked] = useState<Polled<Answers[M]> & { question: string }>({ ...NOTHING, question });
 
 	useEffect(() => {
-		let timer = 0, restMs = everyMs, ended = false, busy = false;
+		let timer = 0, ended = false, busy = false;
 		const isOver = (): boolean => ended;
 		const ask = async (): Promise<void> => {
 			if (busy || isOver() || !backend || question === 'null') return;
@@ -39,16 +38,13 @@ export function usePolling<M extends Method>(method: M, everyMs: number, params:
 			try {
 				const sent = JSON.parse(question) as Params;
 				const data = await (server && backend.askAt ? backend.askAt(server, method, sent) : backend.ask(method, sent, POLL_TIMEOUT_MS));
-				restMs = everyMs;
 				if (!isOver()) setAsked({ data, refused: null, asOf: began, question });
 			} catch (e) {
 				const refused = e instanceof Refused ? e : new Refused('unknown', String(e));
-				const isUnknown = refused.reason === 'method_not_found';
-				if (isUnknown) restMs = UNKNOWN_METHOD_MS;
-				if (!isOver()) setAsked((was) => ({ ...(was.question === question && !isUnknown ? was : NOTHING), refused, question }));
+				if (!isOver()) setAsked((was) => ({ ...(was.question === question ? was : NOTHING), refused, question }));
 			}
 			busy = false;
-			if (!isOver() && !document.hidden) timer = window.setTimeout(() => void ask(), Math.max(restMs, Math.min((Date.now() - began) * COST_SHARE, REST_MAX_MS)));
+			if (!isOver() && !document.hidden) timer = window.setTimeout(() => void ask(), Math.max(everyMs, Math.min((Date.now() - began) * COST_SHARE, REST_MAX_MS)));
 		};
 		const look = (): void => { if (!document.hidden) void ask(); };
 		document.addEventListener('visibilitychange', look);

@@ -85,10 +85,7 @@ export interface PreparedRevocation {
 /** Selects the remaining snapshot among all stored ones. It must verify under the current system key. */
 export async function prepareRevocation(backend: Backend, admin: Admin, id: Id, since: Instant): Promise<PreparedRevocation> {
 	const held = await readSnapshot(backend, admin);
-	const history = await backend.ask('member.history', { all: true }).catch((e: unknown) => {
-		if (e instanceof Refused && e.reason === 'invalid_params') return backend.ask('member.history'); // an earlier release
-		throw e;
-	});
+	const history = await backend.ask('member.history', { all: true });
 	const plan = planRevocation(id, since, held, history.snapshots, history.revoked_admins);
 	try {
 		return { plan, held, stands: await readSnapshot(backend, admin, plan.stands.hash) };

@@ -21,12 +21,9 @@ export function useCurrentSnapshot(): Document | null {
 }
 
 /** Lists every stored snapshot and the admin record. At their limits that is under 1 MB, which fits into a response
- * over libp2p but is polled rarely. An earlier release rejects the parameters, and lists all that it has without them. */
+ * over libp2p but is polled rarely. */
 export function useFullHistory(withAdmins: boolean, turn: string): Polled<Answers['member.history']> {
-	const full = usePolling('member.history', 15_000, { all: true, admins: withAdmins }, turn);
-	const isEarlier = full.refused?.reason === 'invalid_params';
-	const plain = usePolling('member.history', 15_000, isEarlier ? {} : null, turn);
-	return isEarlier ? plain : full;
+	return usePolling('member.history', 15_000, { all: true, admins: withAdmins }, turn);
 }
 
 /** Fetches earlier snapshots by hash, one at a time. The value is null if the node no longer has that snapshot. */

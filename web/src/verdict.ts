@@ -20,13 +20,6 @@ export function isOutdated({ node, alerts }: Status): boolean {
 	return node.state_reason === 'membership_outdated' || alerts.some((a) => a.type === 'membership_outdated');
 }
 
-/** An older daemon reports only whether it has quorum, which is too little to call the cluster healthy. */
-function describeQuorum(w: Words, { node }: Status): Assessment {
-	if (node.state === 'degraded') return { level: 'critical', label: w.state.degraded, text: w.ops.noQuorum, tolerance: '' };
-	if (node.state === 'unconfigured') return { level: 'none', label: w.state.unconfigured, text: w.unconfigured, tolerance: '' };
-	return { level: 'none', label: w.ops.hasQuorum, text: w.ops.noVerdict, tolerance: '' };
-}
-
 function describeTolerance(w: Words, status: Status, verdict: Verdict): string {
 	if (verdict.tolerance_text === null) return '';
 	if (!w.diagnoses) return sentence(verdict.tolerance_text);
@@ -46,7 +39,7 @@ export function translateProblem({ diagnoses: d }: Words, p: { code: string; sub
 /** A code that has no translation, because it comes from a later release, keeps the daemon's English text. */
 export function describeVerdict(w: Words, status: Status): Assessment {
 	const { verdict } = status;
-	if (!verdict) return describeQuorum(w, status);
+	if (!verdict) return { level: 'none', label: w.ops.tooOld, text: w.ops.noVerdict, tolerance: '' };
 	if (isOutdated(status)) {
 		const text = w.diagnoses?.outdated(verdict) ?? sentence(named(verdict.text));
 		return { level: verdict.level, label: w.ops.outdated, text, tolerance: w.ops.outdatedLead };

@@ -204,7 +204,6 @@ const en = {
 	lostAbout: 'overwritten by another admin\'s snapshot',
 
 	adminsHead: (n: number): string => `${n} admin${s(n)} can change the membership.`,
-	adminsLead: 'This page lists the admins who signed a snapshot, are connected to this server, or were revoked. Proofs are issued offline, so there may be others.',
 	recordLead: 'This page lists every admin that the cluster has seen. Proofs are issued offline, and one that was never used is not listed.',
 	proofLeft: (admin: string, days: number): Text => <>The proof of <code>{admin}</code>, who signed the current snapshot, {days < 0 ? 'has expired' : `is valid for ${days} more day${s(days)}`}.</>,
 	adminCol: 'Admin',
@@ -504,7 +503,6 @@ const zh: Words = {
 	lostAbout: '已被另一位管理员的快照覆盖',
 
 	adminsHead: (n) => `${n} 位管理员可以变更成员。`,
-	adminsLead: '此处列出签署过快照、正连接到本服务器或已被撤销的管理员。证明是离线签发的，因此可能还有其他管理员。',
 	recordLead: '此处列出集群见过的所有管理员。证明是离线签发的，从未使用过的证明不会列出。',
 	proofLeft: (admin, days) => <>签名当前快照的 <code>{admin}</code> 的证明{days < 0 ? '已过期' : `还有 ${days} 天有效`}。</>,
 	adminCol: '管理员',

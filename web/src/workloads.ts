@@ -11,7 +11,7 @@ const POLL_MS = 2000;
 export const WorkloadsContext = createContext<Workloads>({ services: [], leases: [] });
 export const useWorkloads = (): Workloads => useContext(WorkloadsContext);
 
-/** Null until both requests are answered, so that the page never shows "OK" too early. An older daemon refuses service.list.
+/** Null until both requests are answered, so that the page never shows "OK" too early.
  * `asOf` is the time of the older response. */
 export function usePolledWorkloads(status: Status | null): { workloads: Workloads | null; asOf: number } {
 	const services = usePolling('service.list', POLL_MS), leases = usePolling('lease.list', POLL_MS);

@@ -225,8 +225,6 @@ static int handle_confirm_error(struct run *r, const json_t *plan, const struct 
 	bool is_superseded = has_detail(error, "superseded");
 	bool is_conflict = error->code == RPC_ERR_SNAPSHOT_STALE || has_detail(error, "conflict") || is_superseded;
 
-	if (error->code == RPC_ERR_METHOD)
-		return accept_unconfirmed(r, plan, "p2posd runs an earlier release");
 	if (is_superseded) {
 		json_decref(r->superseded);
 		r->superseded = json_incref(find_base_hash(plan));

@@ -75,7 +75,7 @@ static int read_file(struct cli *c, const char *where, struct snapshot *ret)
 	return code;
 }
 
-/* Returns the parameters of member.plan. Empty ones are omitted, because an earlier daemon knows no roles. */
+/* Returns the parameters of member.plan. Empty ones are omitted. */
 static json_t *encode_params(const struct member_diff *d)
 {
 	static const char *const names[][2] = {{"added", "add"}, {"removed", "remove"},

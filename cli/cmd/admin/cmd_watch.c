@@ -299,7 +299,7 @@ static void log_new_alert(struct watch *w, struct view_approver_alert alert)
 	out_note(w->c, "warning: %s; %s", alert.text, remedy);
 }
 
-/* Errors are ignored: an earlier release lacks the method, and the next round reports any other. */
+/* Errors are ignored, because the next round reports them. */
 static void send_heartbeat(struct watch *w, bool is_working)
 {
 	const struct problem *unsigned_basis = problem_get(PROBLEM_APPROVER_NEEDS_SIGNATURE);

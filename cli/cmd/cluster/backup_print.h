@@ -10,7 +10,7 @@
 /* Prints a result of backup_describe(), and warns of what the backup lacks. */
 void backup_print(const struct cli *c, const json_t *result);
 
-/* Tells p2posd that a backup has been saved. An earlier daemon keeps no such record. */
+/* Tells p2posd that a backup has been saved. */
 void backup_report_saved(struct cli *c);
 
 #endif

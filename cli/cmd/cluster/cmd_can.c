@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "cli/cmd.h"
-#include "cli/cmd/cluster/older_daemon.h"
 #include "cli/local/identity.h"
 #include "cli/query.h"
 #include "cli/reply.h"
@@ -16,6 +15,7 @@
 #include "cli/supervisor/process/child.h"
 #include "cli/ui/out.h"
 #include "cli/ui/roles.h"
+#include "proto/diagnose/consequences.h"
 #include "proto/lease/wire.h"
 #include "proto/service/postgres/status.h"
 #include "proto/view/operation.h"
@@ -42,15 +42,9 @@ static int show_refusal(struct cli *c, const char *reason)
 /* An upgrade restarts only the daemon, which does not interrupt a service. */
 static int ask_daemon(struct cli *c, json_t **ret_check)
 {
-	bool is_upgrade = strcmp(c->argv[0], "upgrade") == 0, is_older = false;
-	int code = older_daemon_detect(c, &is_older);
+	const char *operation = strcmp(c->argv[0], "upgrade") == 0 ? "upgrade" : "stop";
 
-	if (code)
-		return code;
-	if (is_older)
-		return older_daemon_check(c, is_upgrade ? OPERATION_UPGRADE : OPERATION_STOP, ret_check);
-	return rpc_call(c, "node.check",
-		json_pack("{s:s, s:o*}", "operation", is_upgrade ? "upgrade" : "stop", "force", older_daemon_force(c)),
+	return rpc_call(c, "node.check", json_pack("{s:s, s:o*}", "operation", operation, "force", drain_encode_force(c)),
 		0, ret_check);
 }
 

@@ -32,8 +32,6 @@ static bool sees_its_file(const json_t *answer)
 
 	if (path[0] != '/')
 		return false;
-	if (!file_id) /* an older daemon, until it is restarted */
-		return true;
 	if (stat(path, &st) != 0)
 		return json_is_null(file_id);
 	return json_is_string(file_id) && strcmp(config_file_id(&st, id), json_string_value(file_id)) == 0;

@@ -7,7 +7,6 @@
 #include <sys/socket.h>
 
 #include "cli/cmd.h"
-#include "cli/cmd/cluster/older_daemon.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/hint.h"
@@ -84,6 +83,11 @@ static int await_drain(struct cli *c, json_t *take_params, int64_t limit_ms, jso
 	return code;
 }
 
+json_t *drain_encode_force(const struct cli *c)
+{
+	return cli_given(c, "force") ? json_true() : NULL;
+}
+
 int drain_refuse_own_lease(struct cli *c)
 {
 	const char *name = getenv("P2POS_LEASE_NAME"), *token = getenv("P2POS_LEASE_TOKEN");
@@ -106,38 +110,16 @@ int drain_refuse_own_lease(struct cli *c)
 
 int drain_safely(struct cli *c, bool is_permanent, int64_t timeout_ms, json_t **ret_result)
 {
-	bool is_older = false;
-	int code = older_daemon_detect(c, &is_older);
+	int code = drain_refuse_own_lease(c);
 
-	if (!code)
-		code = drain_refuse_own_lease(c);
 	if (code)
 		return code;
 	if (timeout_ms > SAFE_DRAIN_TIMEOUT_MS_MAX)
 		timeout_ms = SAFE_DRAIN_TIMEOUT_MS_MAX;
-	if (is_older)
-		return older_daemon_drain(c, is_permanent ? OPERATION_LEAVE : OPERATION_DRAIN, timeout_ms, ret_result);
 	return await_drain(c,
 		json_pack("{s:b, s:b, s:I, s:o*}", "safe", 1, "permanent", is_permanent, "timeout_ms",
-			(json_int_t)timeout_ms, "force", older_daemon_force(c)),
+			(json_int_t)timeout_ms, "force", drain_encode_force(c)),
 		timeout_ms ? timeout_ms + UNDO_MS : SAFE_DRAIN_TIMEOUT_MS_MAX, ret_result);
-}
-
-static int drain_at_once(struct cli *c, json_t **ret_result)
-{
-	json_t *check = NULL;
-	bool is_older = false;
-	int code = older_daemon_detect(c, &is_older);
-
-	if (!code && is_older)
-		code = older_daemon_check(c, OPERATION_DRAIN, &check);
-	if (!code)
-		code = rpc_call(c, "node.drain", is_older ? NULL : json_pack("{s:o*}", "force", older_daemon_force(c)),
-			0, ret_result);
-	if (!code && check)
-		json_object_set(*ret_result, "warnings", json_object_get(check, "warnings"));
-	json_decref(check);
-	return code;
 }
 
 static void print_drained(struct cli *c, json_t *r)
@@ -162,7 +144,7 @@ int cmd_node_drain(struct cli *c)
 		c->timeout_ms = 0; /* --timeout limits the whole drain, not each request */
 		code = drain_safely(c, false, timeout_ms, &r);
 	} else {
-		code = drain_at_once(c, &r);
+		code = rpc_call(c, "node.drain", json_pack("{s:o*}", "force", drain_encode_force(c)), 0, &r);
 	}
 	return code ? code : out_result(c, r, CLI_OK, print_drained);
 }

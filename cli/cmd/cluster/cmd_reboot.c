@@ -7,7 +7,6 @@
 
 #include "cli/admin/signer.h"
 #include "cli/cmd.h"
-#include "cli/cmd/cluster/older_daemon.h"
 #include "cli/cmd/cluster/reboot_handler.h"
 #include "cli/cmd/messages/msg.h"
 #include "cli/query.h"
@@ -235,7 +234,7 @@ static int check_servers(struct rollout *r)
 			fail_server(r, &r->servers[i], "it is offline");
 	for (size_t i = 0; i < r->count && !code && !r->has_failed; i++)
 		code = send_request(r, &r->servers[i],
-			json_pack("{s:s, s:o*}", "action", "check", "force", older_daemon_force(r->c)), CHECK_LIFE_S);
+			json_pack("{s:s, s:o*}", "action", "check", "force", drain_encode_force(r->c)), CHECK_LIFE_S);
 	until = cli_clock_ms() + (r->timeout_ms < CHECK_MS ? r->timeout_ms : CHECK_MS);
 	for (size_t i = 0; i < r->count && !code; i++)
 		if (r->servers[i].sent)

@@ -315,7 +315,7 @@ static int show_status(struct cli *c)
 
 	if (cli_given(c, "cluster"))
 		return status_show_cluster(c);
-	code = rpc_call(c, "node.status", NULL, 0, &r);
+	code = c->json || c->field ? rpc_call(c, "node.status", NULL, 0, &r) : reply_fetch_verdict(c, &r);
 	return code ? code : out_result(c, r, CLI_OK, print_status);
 }
 

@@ -21,7 +21,7 @@
 #define EVENTS_SHOWN      4
 #define OFFLINE_BYTES     160
 
-/* Returns NULL if the call fails, as it does on a daemon that lacks the method. */
+/* Returns NULL if the call fails. */
 static json_t *fetch(struct cli *c, const char *method, json_t *take_params)
 {
 	char reason[32];
@@ -40,7 +40,8 @@ static void print_text(const char *lead, struct buf *text)
 static void print_verdict(struct cli *c, const struct top *t)
 {
 	const json_t *cluster = json_object_get(t->status, "cluster");
-	json_t *verdict = overview_get_verdict(t), *forecast = risks_describe_forecast(t->status);
+	const json_t *verdict = json_object_get(t->status, "verdict");
+	json_t *forecast = risks_describe_forecast(t->status);
 	struct buf text = BUF_INIT;
 	char online[ROLES_TEXT_SIZE];
 
@@ -57,7 +58,6 @@ static void print_verdict(struct cli *c, const struct top *t)
 		print_text("", &text);
 	}
 	json_decref(forecast);
-	json_decref(verdict);
 }
 
 static void print_reasons(const json_t *rows)

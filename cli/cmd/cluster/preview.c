@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "cli/cmd.h"
-#include "cli/cmd/cluster/older_daemon.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
@@ -16,18 +15,11 @@ static int fetch_check(struct cli *c, const char *operation, json_t **reply, str
 {
 	const char *service = c->argc > 0 ? c->argv[0] : NULL, *peer = c->argc > 1 ? c->argv[1] : NULL;
 	struct view_error error;
-	bool is_older = false;
-	int code = older_daemon_detect(c, &is_older);
+	int code = rpc_call(c, "node.check",
+		json_pack("{s:s, s:s*, s:s*, s:o*}", "operation", operation, "service", service, "peer", peer, "force",
+			drain_encode_force(c)),
+		0, reply);
 
-	if (code)
-		return code;
-	if (is_older && !service)
-		code = older_daemon_check(c, OPERATION_DRAIN, reply);
-	else
-		code = rpc_call(c, "node.check",
-			json_pack("{s:s, s:s*, s:s*, s:o*}", "operation", operation, "service", service, "peer", peer,
-				"force", older_daemon_force(c)),
-			0, reply);
 	if (!code && view_decode_safety(*reply, ret, &error))
 		code = reply_fail(c, "node.check", &error);
 	return code;

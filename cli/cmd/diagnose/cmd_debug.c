@@ -67,8 +67,6 @@ static void print_memory(struct cli *c, json_t *r)
 	out_table_row(t, (const char *const[]){NULL, "resident_bytes", amount(resident, "used", used, sizeof(used)), NULL, NULL});
 	json_decref(resident);
 	out_table_print(t);
-	if (json_array_size(json_object_get(r, "each")) == 0)
-		return; /* an older daemon */
 	printf("\n");
 	t = out_table_new(c, each_headings);
 	json_array_foreach(json_object_get(r, "each"), i, l)

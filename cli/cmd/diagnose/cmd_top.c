@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "cli/cmd.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/supervisor/process/process.h"
 #include "cli/ui/out.h"
@@ -303,7 +304,7 @@ int top_run(struct cli *c, int64_t interval_ms)
 		.caps = {.utf8 = screen_is_utf8(), .color = out_has_color(c)}};
 	json_t *status;
 	/* The first call blocks, so that errors are reported as by any other command. */
-	int code = rpc_call(c, "node.status", NULL, 0, &status);
+	int code = reply_fetch_verdict(c, &status);
 
 	if (code)
 		return code;

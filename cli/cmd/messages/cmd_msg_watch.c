@@ -457,28 +457,6 @@ static void print_message(struct cli *c, json_t *m)
 	putchar('\n');
 }
 
-/* With `defer_start`, the command can be withdrawn until msg.start. An earlier daemon refuses that parameter. */
-static int take_for_handler(struct cli *c, json_t *take_params, json_t **ret)
-{
-	const int64_t wait_ms = c->wait_ms;
-	char reason[32];
-	int code;
-
-	json_object_set_new(take_params, "defer_start", json_true());
-	code = rpc_try(c, "msg.take", json_incref(take_params), TAKE_MS, ret, reason);
-	if (!code || (code == CLI_TEMPFAIL && !reason[0])) {
-		json_decref(take_params);
-		return code ? out_fail(c, code, NULL, "timed out waiting for a message from p2posd") : 0;
-	}
-	if (strcmp(reason, "invalid_params") == 0)
-		(void)json_object_del(take_params, "defer_start");
-	else
-		c->wait_ms = 0; /* the first call has waited, and the second one prints the error */
-	code = rpc_call(c, "msg.take", take_params, TAKE_MS, ret);
-	c->wait_ms = wait_ms;
-	return code;
-}
-
 /* Waits up to WAIT_MS for the oldest unread message. `ret` is NULL if none arrived. Returns 0 or the exit code. */
 static int take_message(struct cli *c, json_t *postponed, bool *has_warned, json_t **ret)
 {
@@ -500,7 +478,9 @@ static int take_message(struct cli *c, json_t *postponed, bool *has_warned, json
 	if (json_array_size(postponed))
 		json_object_update_new(
 			params, json_pack("{s:O, s:i}", "postpone", postponed, "wait_ms", FILE_POLL_MS_MAX));
-	code = cli_given(c, "exec") ? take_for_handler(c, params, &r) : rpc_call(c, "msg.take", params, TAKE_MS, &r);
+	if (cli_given(c, "exec")) /* the command can then be withdrawn until msg.start */
+		json_object_set_new(params, "defer_start", json_true());
+	code = rpc_call(c, "msg.take", params, TAKE_MS, &r);
 	if (code)
 		return code;
 	if (json_object_get(r, "waits_for") && !*has_warned)

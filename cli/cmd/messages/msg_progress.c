@@ -96,7 +96,6 @@ bool msg_refresh_commands(struct cli *c, const json_t *messages, bool warns)
 	json_array_foreach (messages, i, m)
 		if (view_is_open_command(m) && json_array_size(ids) < SUMMARY_IDS_MAX)
 			json_array_append(ids, json_object_get(m, "id"));
-	/* An earlier daemon lacks the method, and has no states to show. */
 	has_asked = json_array_size(ids) && !rpc_try(c, "msg.refresh", json_pack("{s:O}", "ids", ids), 0, &r, reason);
 	json_array_foreach (json_object_get(r, "unconfirmed"), i, m)
 		if (warns)

@@ -48,30 +48,12 @@ void msg_save_result(struct cli *c, const json_t *result)
 	buf_deinit(&text);
 }
 
-/* An earlier daemon has one parameter for the end of both outputs, and no place for standard error after a success. */
-static void merge_outputs(json_t *params)
-{
-	struct buf text = BUF_INIT;
-
-	if (out_number(params, "exit_code")) {
-		(void)text_unbase64(&text, bytes_str(out_text(params, "output_base64")));
-		(void)text_unbase64(&text, bytes_str(out_text(params, "stderr_base64")));
-		json_object_set_new(params, "output_base64", encode_base64(buf_bytes(&text)));
-	}
-	(void)json_object_del(params, "stderr_base64");
-	buf_deinit(&text);
-}
-
 int msg_send_result(struct cli *c, json_t *result, int64_t wait_ms, char ret_reason[32])
 {
 	json_t *params = json_object_get(result, "params"), *r = NULL;
 	const int64_t until = cli_clock_ms() + wait_ms;
 	int code = msg_call_across_restart(c, "msg.finish", json_incref(params), until, &r, ret_reason);
 
-	if (code && strcmp(ret_reason, "invalid_params") == 0 && json_object_get(params, "stderr_base64")) {
-		merge_outputs(params);
-		code = msg_call_across_restart(c, "msg.finish", json_incref(params), until, &r, ret_reason);
-	}
 	json_decref(r);
 	/* not_found: it was stored before, or an operator has marked the message as read. */
 	if (code && strcmp(ret_reason, "not_found") != 0)

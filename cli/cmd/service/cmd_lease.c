@@ -63,7 +63,7 @@ static const char *format_time_left(const json_t *l, char *to, size_t size)
 	return to;
 }
 
-/* On standard error, because scripts read the table. Older daemons send no status. */
+/* On standard error, because scripts read the table. */
 static void print_lease_problems(struct cli *c, const json_t *status)
 {
 	const json_t *problem = json_object_get(status, "problem"), *v;
@@ -271,7 +271,7 @@ static void print_move(struct cli *c, json_t *r)
 static int report_move(struct cli *c, const struct move *m, bool has_waited)
 {
 	const char *hint = "list the leases: p2posctl lease list", *name = c->argv[0];
-	const char *target = view_read_peer(m->result).id; /* older daemons omit it */
+	const char *target = view_read_peer(m->result).id;
 	char peer[OUT_WHO_SIZE];
 	const char *key;
 	json_t *value;

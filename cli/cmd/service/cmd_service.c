@@ -364,25 +364,6 @@ int cmd_service_clear(struct cli *c)
 
 /* ---- stop, start and restart ---- */
 
-static void warn_of_absent_candidates(struct cli *c, const json_t *reply)
-{
-	struct view_service service = {0};
-	struct view_error error;
-	char node[OUT_WHO_SIZE];
-
-	if (view_decode_service(reply, &service, &error))
-		out_note(c, "warning: " REPLY_INVALID_FORMAT, "service.stop", error.text);
-	view_each_candidate (&service, x) {
-		if (!x->takes_orders)
-			out_note(c, "warning: %s last ran an earlier release, which starts the service when it returns",
-				service_format_node(c, x->json, "peer_id", node));
-		else if (!x->is_online)
-			out_note(c, "%s is offline, and learns of the stop when it reconnects",
-				service_format_node(c, x->json, "peer_id", node));
-	}
-	view_service_deinit(&service);
-}
-
 static void print_order(struct cli *c, json_t *r)
 {
 	const json_t *s = json_object_get(r, "service");
@@ -393,10 +374,7 @@ static void print_order(struct cli *c, json_t *r)
 	if (json_is_true(json_object_get(s, "stopped"))) {
 		printf("%s: %sstopped on all servers until you start it\n", c->argv[0], has_changed ? "" : "already ");
 		(void)fflush(stdout);
-		if (json_object_get(r, "warnings"))
-			out_warnings(c, r);
-		else /* a daemon of an earlier release */
-			warn_of_absent_candidates(c, s);
+		out_warnings(c, r);
 	} else {
 		printf("%s: %s on %s\n", c->argv[0], has_changed ? done : "already running",
 			get_string(s, "holder") ? service_format_node(c, s, "holder", holder) : "another server");

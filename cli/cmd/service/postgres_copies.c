@@ -28,17 +28,6 @@ static const char *format_number(const json_t *copy, const char *key, bool has_u
 	return to;
 }
 
-/* Daemons of earlier releases send none for most problems. */
-static const char *find_fix(const json_t *problem)
-{
-	const char *sent = json_string_value(json_object_get(problem, "fix"));
-	enum pg_problem p = 0;
-
-	while (p < PG_PROBLEM_COUNT && strcmp(pg_problem_code(p), out_text(problem, "code")) != 0)
-		p++;
-	return sent ? sent : pg_problem_fix(p);
-}
-
 static void print_problems(struct cli *c, const json_t *candidate)
 {
 	const json_t *problem;
@@ -50,7 +39,7 @@ static void print_problems(struct cli *c, const json_t *candidate)
 
 		(void)buf_printf(&text, "%s %s", name_candidate(c, candidate, node), out_text(problem, "text"));
 		wrap_print("! ", buf_cstr(&text));
-		wrap_print("  fix: ", find_fix(problem));
+		wrap_print("  fix: ", out_text(problem, "fix"));
 		buf_deinit(&text);
 	}
 }

@@ -156,7 +156,7 @@ void node_status_collect(struct control *c, json_t *reply, struct node_status *r
 	trust_status_add(n, s);
 	s->view.forecast = forecast_cache_get(c, &s->facts);
 
-	s->tolerance = verdict_tolerance_read(&s->view, &s->services);
+	s->tolerance = verdict_tolerance_read(&s->view);
 	s->problems = (struct problem_scan){
 		.status = &s->view, .services = &s->services, .tolerance = &s->tolerance, .findings = s->findings};
 	problem_scan_run(&s->problems);

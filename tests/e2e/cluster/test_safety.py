@@ -310,7 +310,7 @@ class OlderDaemon(Trio):
     a_runner = OLDER_RUNNER
 
     @needs_older
-    def test_the_hazards_are_found_without_the_daemon(self) -> None:
+    def test_the_hazards_are_found(self) -> None:
         self.lose_standby()
         self.assert_safe_drain_times_out("has no ready standby")
         self.lose_voter()

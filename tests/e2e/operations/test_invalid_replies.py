@@ -127,6 +127,13 @@ class InvalidReplies(unittest.TestCase):
         self.assertIsNone(proc.poll())
         self.assertEqual(self.proxy.requests.count(b"lease.renewal"), 1)
 
+    def test_a_daemon_that_lists_no_problems_gets_no_verdict(self):
+        self.proxy.dropped = "problems"
+        proc = self.start("status")
+        out, error = proc.communicate(timeout=PATIENCE)
+        self.assertEqual((proc.returncode, out), (1, ""))
+        self.assertIn("p2posd is older than this p2posctl; upgrade and restart it", error)
+
     def test_commands_that_decide_name_the_field(self):
         for field, args in (("here", ("lease", "run", "never", "--", "echo", "started")),
                             ("here", ("health", "--lease", "never")),

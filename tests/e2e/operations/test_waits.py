@@ -7,11 +7,10 @@ import unittest
 from typing import Any
 
 from lib.advice import Console, runs
-from lib.older import restart_as_older, skip_unless_older_is_before
 from lib.services import Service
 from lib.terminal import Terminal, show
-from p2pos import (OLDER, P2POSCTL, PATIENCE, Cluster, Line, Node, fault_library, free_port, long_test, needs_older,
-                   skip_unless_older_has, wait_until, without_dns)
+from p2pos import (P2POSCTL, PATIENCE, Cluster, Line, Node, fault_library, free_port, long_test, wait_until,
+                   without_dns)
 
 END_SERVICE = "add it on another server; or end it for good: p2posctl service remove %s"
 RESTART = "restart it there, which interrupts or moves its work: systemctl restart p2pos-service@%s"
@@ -286,24 +285,3 @@ class Waits(unittest.TestCase):
         wait_until("the verdict", lambda: first.ask("node.status")["verdict"]["code"] == "approver_needs_key")
         self.assertEqual(self.cluster[1].status()["verdict"]["level"], "ok")
         self.assertRegex(show(self.cluster[1], "status", "--cluster"), r"\AWarning on \S+: the key of an approver")
-
-    @long_test
-    @needs_older
-    def test_beside_an_earlier_release(self):
-        skip_unless_older_is_before("20270102-1000")  # it reports no problems of its own
-        skip_unless_older_has("service run")
-        first = self.form(3)
-        _, older, worker = self.cluster
-        restart_as_older(older)
-        supervisor = Service(self, "web").add(worker, "running", program=f"{OLDER}/p2posctl")
-        self.assertIn("older than p2posd", first.ctl("status", "--cluster").out)
-        self.assertEqual([n["peer_id"] for n in first.json("status", "--cluster")["nodes"] if "problems" not in n],
-                         [older.peer_id])
-        supervisor.end()
-        worker.stop()
-        self.remove(worker)
-        wait_until("it is critical", lambda: find_problem(first, "no_candidate"))
-        older.stop()
-        older.runner = first.runner
-        older.start()
-        wait_until("the upgraded member knows it", lambda: find_problem(older, "no_candidate"))

@@ -373,22 +373,14 @@ class Page(unittest.TestCase):
         b.js("for (let i = 0; i < 2; i++) await page.keyboard.press('Tab'); await page.keyboard.press('Enter')")
         b.sees("h1", "集群共有 3 个成员。")
 
-    def test_an_older_daemon_gets_no_green_and_no_safe_drain(self):
+    def test_a_daemon_without_a_verdict_is_too_old(self):
         b = self.browser
         b.js("""await context.route('**/call', async (route) => {
-            const { method, params } = route.request().postDataJSON();
-            const reason = method === 'node.check' ? 'method_not_found' : params?.max_routine ? 'invalid_params' : null;
-            const json = reason ? { error: { message: '', data: { reason } } } : await route.fetch().then((r) => r.json()).catch(() => null);
+            const json = await route.fetch().then((r) => r.json()).catch(() => null);
             delete json?.result?.verdict;
             await route.fulfill({ json }).catch(() => null);
         })""")
-        b.sees("h1 .none", "Has quorum.")
-        b.js("await page.reload()")
-        b.sees(".events li", "")
-        b.go(f"drain/{self.cluster[0].peer_id}")
-        b.sees(".alert", "fra1-a runs an older release")
-        b.sees("main button", "Drain now anyway")
-        self.assertEqual(b.js("return page.locator('.go').count()"), 0)
+        b.sees("h1 .none", "Too old.")
 
     def test_it_reports_an_unresponsive_daemon(self):
         b, first = self.browser, self.cluster[0]

@@ -10,8 +10,7 @@ import { quote } from '../commands';
 import type { Admin, Backend } from '../backend';
 import { difference } from '../draft';
 import { useGuests } from '../guests';
-import { MESH_MAX } from '../histories';
-import { useDocuments, useCurrentSnapshot, useFullHistory } from '../snapshots';
+import { useCurrentSnapshot, useFullHistory } from '../snapshots';
 import { short } from '../names';
 import { Action, EquivalentCommand, Command } from '../parts';
 import { type PreparedRevocation, prepareRevocation, revoke } from '../publish';
@@ -24,12 +23,6 @@ import { Headline, Why } from './cluster';
 import { NewRoles, People } from './effect';
 import { SaveBundle } from './renew';
 import { SystemKey } from './system-key';
-
-/** The signers in the other members' timelines, which can reach further back than this server's snapshots. */
-function useEarlierSigners(status: Status, isNeeded: boolean): Id[] {
-	const nodes = usePolling('status.nodes', 60_000, !isNeeded || status.members.length > MESH_MAX ? null : { limit: 1000 }).data?.nodes ?? [];
-	return nodes.flatMap((n) => n.events ?? []).flatMap((e) => (e.kind === 'snapshot' && e.issuer_peer_id ? canonical(e.issuer_peer_id) ?? [] : []));
-}
 
 function RevokeById(): JSX.Element {
 	const w = useWords();
@@ -72,11 +65,8 @@ export function AdminsPage({ status }: { status: Status }): JSX.Element {
 	const backend = useContext(BackendContext), me = backend?.admin, connected = useGuests().filter((g) => g.admin_session).map((g) => g.peer_id);
 	const held = useCurrentSnapshot(), { data: history, refused } = useFullHistory(true, [status.cluster.snapshot?.hash, ...connected].join());
 	const record = new Map(history?.admins?.map((a) => [a.peer_id, a]));
-	// An earlier release has no record. Its admins are known from timelines, and their proofs from their snapshots.
-	const lacksRecord = history !== null && !history.admins, signers = useEarlierSigners(status, lacksRecord);
-	const others = [...me ? [me.id] : [], ...connected, ...createdAdmins.keys(), ...record.keys(), ...signers];
+	const others = [...me ? [me.id] : [], ...connected, ...createdAdmins.keys(), ...record.keys()];
 	const lines = history && held ? adminsOf([...history.snapshots, ...history.lost], held, others, history.revoked_admins) : [];
-	const documents = useDocuments(lacksRecord ? lines.flatMap((a) => a.lists[0]?.hash ?? []) : []);
 	const at = Date.parse(status.generated_at), proof = status.cluster.admin_proof;
 	if (!status.cluster.snapshot) return <h1>{w.unconfigured}</h1>;
 	// This server may judge the proofs by a system key that has been replaced.
@@ -84,14 +74,14 @@ export function AdminsPage({ status }: { status: Status }): JSX.Element {
 	if (!history || !held) return <Waiting failure={refused} />;
 
 	const admins = lines.map((a) => {
-		const own = a.id === me?.id ? me.proof : createdAdmins.get(a.id), signed = lacksRecord ? documents.get(a.lists[0]?.hash ?? '')?.admin_proof : undefined;
-		return { ...a, validity: judgeAdmin(a.isRevoked, record.get(a.id), own ?? signed, at) };
+		const own = a.id === me?.id ? me.proof : createdAdmins.get(a.id);
+		return { ...a, validity: judgeAdmin(a.isRevoked, record.get(a.id), own, at) };
 	}).sort((a, b) => Number(canSign(b.validity)) - Number(canSign(a.validity)));
 	const isSignerRevoked = admins.some((a) => a.isCurrent && a.isRevoked);
 	return (
 		<>
 			<h1>{w.adminsHead(admins.filter((a) => canSign(a.validity)).length)}</h1>
-			<p class="lead">{proof && !isSignerRevoked ? w.proofLeft(short(proof.peer_id), proof.days_left) : null} {lacksRecord ? w.adminsLead : w.recordLead}</p>
+			<p class="lead">{proof && !isSignerRevoked ? w.proofLeft(short(proof.peer_id), proof.days_left) : null} {w.recordLead}</p>
 			<table class="admins">
 				<thead><tr><th scope="col">{w.adminCol}</th><th scope="col">{w.untilCol}</th><th scope="col" class="n hide">{w.listsCol}</th><th scope="col" class="hide">{w.lastSigned}</th><td /></tr></thead>
 				<tbody>{admins.map((a) => (

@@ -47,7 +47,7 @@ export function Why({ status, explain, link = true }: { status: Status; explain:
 		const named = missed.length === 2 ? missed : missed.slice(0, 3);
 		who = w.manyAway(named.map((m, i) => <>{i === 0 ? '' : i === named.length - 1 && missed.length === named.length ? w.and : ', '}<b>{displayName(m)}</b></>), missed.length - named.length);
 	}
-	const isTroubled = missed.length > 0 || (status.problems ?? status.alerts).length > 0 || level === 'critical' || !isMember || (explain?.findings.length ?? 0) > 0;
+	const isTroubled = missed.length > 0 || (status.problems ?? []).length > 0 || level === 'critical' || !isMember || (explain?.findings.length ?? 0) > 0;
 	return (
 		<p class="lead">
 			{isMember && !isOutdated(status) ? <>{(hasRoles(status) ? w.roles : w).up(online, voters, quorum)} </> : null}{who}{tolerance}

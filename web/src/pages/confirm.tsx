@@ -74,9 +74,9 @@ export function Warnings({ of }: { of: Warning[] }): JSX.Element {
 const STYLES: Record<string, string> = { info: 'impact', warning: 'alert warning' };
 
 /** Shows the result of node.check, or why there is none. An unknown severity counts as blocking. */
-export function Consequences({ check: { data, refused }, server }: { check: Polled<Answers['node.check']>; server: string }): JSX.Element {
+export function Consequences({ check: { data, refused } }: { check: Polled<Answers['node.check']> }): JSX.Element {
 	const w = useWords();
-	if (refused) return <p class="alert warning">{refused.reason === 'method_not_found' ? w.ops.cannotCheck(server) : w.ops.checkFailed(faultText(w, refused))}</p>;
+	if (refused) return <p class="alert warning">{w.ops.checkFailed(faultText(w, refused))}</p>;
 	if (!data) return <p class="impact">{w.ops.checking}</p>;
 	return <>{data.consequences.map((x) => (
 		<p key={x.text} class={STYLES[x.severity] ?? 'alert'}>{w.diagnoses?.consequences[x.type]?.(x.subject ?? '') ?? sentence(named(x.text))}</p>

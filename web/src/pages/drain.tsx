@@ -23,7 +23,7 @@ export function DrainPage({ status, id }: { status: Status; id: Id }): JSX.Eleme
 
 	// An earlier result must not say "safe to stop" of a server that no longer responds.
 	const name = displayName(member), current = check.refused ? null : check.data, drain = current?.drain;
-	const consequences = canAsk ? <Consequences check={check} server={name} /> : null;
+	const consequences = canAsk ? <Consequences check={check} /> : null;
 	const confirm = (operations: Operation[], leave = w.ops.cancel): JSX.Element => (
 		<Confirm operations={operations} server={id} status={status} command="p2posctl node drain --wait" leave={leave} onDone={(warnings) => { setLast({ count: last.count + 1, warnings }); }} />
 	);
@@ -52,15 +52,14 @@ export function DrainPage({ status, id }: { status: Status; id: Id }): JSX.Eleme
 	);
 
 	const safely: Operation = { label: current?.safe === false ? text.whenSafe : text.label, ...SAFE_DRAIN, isDisabled: !current };
-	const isOlder = check.refused?.reason === 'method_not_found';
-	const anyway: Operation = { label: text.anyway, method: 'node.drain', params: isOlder ? {} : { force: true }, isSecondary: true };
+	const anyway: Operation = { label: text.anyway, method: 'node.drain', params: { force: true }, isSecondary: true };
 	return (
 		<>
 			<h1>{text.question(name)}</h1>
-			<p class="lead">{isOlder ? text.onlyByCommand : text.effect}</p>
+			<p class="lead">{text.effect}</p>
 			{failure}
 			{consequences}
-			{confirm(isOlder ? [anyway] : current?.safe === false ? [safely, anyway] : [safely])}
+			{confirm(current?.safe === false ? [safely, anyway] : [safely])}
 		</>
 	);
 }

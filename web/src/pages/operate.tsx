@@ -38,7 +38,7 @@ export function MovePage({ status, name, to }: { status: Status; name: string; t
 			<p class="choose"><label>{w.ops.moveTo} <select value={target} onChange={(e) => { setTarget(e.currentTarget.value); }}>
 				{[...new Set([...standbys, target])].map((id) => <option key={id} value={id}>{nameOf(id)}</option>)}
 			</select></label></p>
-			<Consequences check={check} server={displayName(status.node)} />
+			<Consequences check={check} />
 			<Confirm operations={[{ label: w.ops.moveNow, method: `${kind}.move`, params: { [kind]: name, peer: target }, isDisabled }]} status={status} onDone={setWarnings}
 				command={`p2posctl ${kind} ${verb} ${quote(name)} ${quote(target)}`} />
 		</>
@@ -72,7 +72,7 @@ export function OrderPage({ status, name, verb }: { status: Status; name: string
 		<>
 			<h1>{text.question(name)}</h1>
 			<p class="lead">{text.effect}</p>
-			{isChecked ? <Consequences check={check} server={displayName(status.node)} /> : null}
+			{isChecked ? <Consequences check={check} /> : null}
 			<Confirm operations={[{ label: text.label, method: `service.${verb}`, params: { service: name }, isDisabled }]} status={status} command={`p2posctl service ${verb} ${quote(name)}`} onDone={setWarnings} />
 		</>
 	);

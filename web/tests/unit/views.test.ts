@@ -64,7 +64,7 @@ test('an outdated server does not ask for more online members', () => {
 });
 
 test('a daemon without a verdict is never shown as healthy', () => {
-	assert.deepEqual([3, 1].map((online) => describeVerdict(en, status(online))).map((v) => [v.level, v.label, v.tolerance]), [['none', 'Has quorum.', ''], ['critical', 'No quorum.', '']]);
+	assert.deepEqual([3, 1].map((online) => describeVerdict(en, status(online))).map((v) => [v.level, v.label, v.tolerance]), [['none', 'Too old.', ''], ['none', 'Too old.', '']]);
 });
 
 test('a reason that has no translation stays in English', () => {

@@ -10,6 +10,7 @@
 #include "proto/base/rfc3339.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/replies.h"
+#include "tests/lib/verdict_json.h"
 
 #define WEB1 "12D3KooWA3fePHe8bu9b1kmhSvcRUuePsoD5H4DhFYgCXHyYRZqW"
 #define WEB2 "12D3KooWFb5BpwYtWBTAnjUTGV5JCmgvMbTTuCXKXsexKuGw82mm"
@@ -94,12 +95,18 @@ static int tear_down(void **state)
 	return 0;
 }
 
+/* The status gets the verdict and the problems that p2posd would add, unless the test has set them. */
 static const char *render(int width, int height)
 {
+	json_t *given = t.status;
 	struct canvas c;
 
+	t.status = json_object_get(given, "verdict") ? json_object()
+						     : verdict_json(given, json_object_get(t.services, "services"));
+	json_object_update(t.status, given);
 	canvas_init(&c, width, height);
 	top_draw(&t, &c);
+	top_replace(&t.status, given);
 	buf_reset(&out);
 	canvas_text(&c, (struct canvas_caps){.utf8 = true}, &out);
 	canvas_deinit(&c);
@@ -167,7 +174,7 @@ static void the_screenshot_in_the_docs_is_current(void **state)
 	page[fread(page, 1, sizeof(page) - 1, f)] = '\0';
 	(void)fclose(f);
 	lose_web2();
-	json_object_set_new(t.status, "verdict", overview_get_verdict(&t));
+	json_object_update_new(t.status, verdict_json(t.status, json_object_get(t.services, "services")));
 	json_object_set_new(t.status, "problems", json_array());
 	json_object_set_new(t.status, "forecast",
 		json_pack("{s:[{s:s, s:s}, {s:s, s:s}]}", "must_not_fail", "name", "web1", "text",
@@ -191,6 +198,7 @@ static void servers_that_must_not_fail_are_grouped_and_bounded(void **state)
 
 	(void)state;
 	json_object_set_new(s, "forecast", json_pack("{s:o}", "must_not_fail", servers));
+	json_object_set_new(s, "verdict", json_pack("{s:s, s:s}", "level", "warning", "text", "first"));
 	top_take_status(&t, s, clock_ms);
 	assert_lacks(render(200, 24), "must not");
 	add_server(servers, 300, "unknown_path", "A");

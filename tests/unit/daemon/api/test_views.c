@@ -13,7 +13,6 @@
 #include "proto/service/definition.h"
 #include "proto/service/outage.h"
 #include "proto/service/policy.h"
-#include "proto/view/facts.h"
 #include "proto/view/lease.h"
 #include "proto/view/membership.h"
 #include "proto/view/message.h"
@@ -578,37 +577,6 @@ static void every_field_of_the_status_is_checked(void **state)
 	view_status_deinit(&s);
 }
 
-/* p2posd builds its status from the registry, and p2posctl decodes one from the replies. */
-static void the_built_and_the_decoded_status_have_the_same_problems(void **state)
-{
-	static const char *const states[] = {
-		"running", "standby", "not_ready", "failing", "backoff", "stuck", "starting"};
-	static const char *const reasons[] = {"why", "this node is drained", POLICY_REASON_STOPPED};
-	static const char *const details[][2] = {{"other", "1"}, {PG_STATUS_KEY, "primary t=3 p=1"},
-		{PG_STATUS_KEY, "standby t=3 p=4"}, {REPORT_UNFENCED_KEY, "1"}, {REPORT_TIEBREAKER_SILENT_KEY, "1"}};
-	struct fixture *f = *state;
-	const json_int_t token = (json_int_t)take_lease(f);
-
-	for (size_t i = 0; i < 7 * 3 * 5; i++) { /* the counts are coprime, so this is every combination */
-		json_t *status, *services, *decoded, *problem;
-		size_t k = 0;
-
-		json_decref(call(f, "service.report",
-			json_pack("{s:s, s:s, s:s, s:I, s:{s:s}}", "service", "db", "state", states[i % 7], "reason",
-				reasons[i % 3], "token", token, "details", details[i % 5][0], details[i % 5][1])));
-		status = call(f, "node.status", NULL);
-		services = call(f, "service.list", NULL);
-		decoded = verdict_assess(status, json_object_get(services, "services"));
-		assert_true(json_equal(json_object_get(status, "verdict"), json_object_get(decoded, "verdict")));
-		json_array_foreach (json_object_get(decoded, "problems"), k, problem)
-			assert_true(json_equal(problem, json_array_get(json_object_get(status, "problems"), k)));
-		assert_true(k > 0);
-		json_decref(decoded);
-		json_decref(services);
-		json_decref(status);
-	}
-}
-
 static void every_field_of_a_member_and_of_the_health_is_checked(void **state)
 {
 	struct fixture *f = *state;
@@ -785,21 +753,13 @@ static void every_field_of_a_message_is_checked(void **state)
 		"attempt ?waits_for ?late file file.state file.name file.root file.kind file.inbox file.size");
 }
 
-static void the_identity_and_the_methods_are_decoded(void **state)
+static void the_identity_is_decoded(void **state)
 {
 	struct fixture *f = *state;
-	json_t *id = call(f, "node.id", NULL), *methods = call(f, "rpc.list", NULL);
-	struct view_error error;
-	bool is_found = false;
+	json_t *id = call(f, "node.id", NULL);
 
 	assert_string_equal(view_read_identity(id).peer_id, f->self);
-	assert_ok(view_decode_method(methods, "node.check", &is_found, &error));
-	assert_true(is_found);
-	assert_ok(view_decode_method(methods, "later", &is_found, &error));
-	assert_false(is_found);
-	assert_int_not_equal(view_decode_method(id, "node.check", &is_found, &error), 0);
 	json_decref(id);
-	json_decref(methods);
 }
 
 int main(void)
@@ -816,14 +776,13 @@ int main(void)
 		TEST(a_renewal_has_deadlines_only_for_the_holder),
 		TEST(a_stored_value_is_decoded),
 		TEST(events_are_decoded),
-		TEST(the_identity_and_the_methods_are_decoded),
+		TEST(the_identity_is_decoded),
 		TEST(every_field_that_precedes_a_signature_is_checked),
 		cmocka_unit_test(every_field_of_a_message_is_checked),
 		TEST(an_unknown_handover_is_awaited),
 		cmocka_unit_test_setup_teardown(
 			every_field_that_permits_a_reboot_is_checked, set_up_waiting, tear_down),
 		cmocka_unit_test_setup_teardown(every_field_of_the_status_is_checked, set_up_waiting, tear_down),
-		TEST(the_built_and_the_decoded_status_have_the_same_problems),
 		TEST(every_field_of_a_member_and_of_the_health_is_checked),
 		cmocka_unit_test_setup_teardown(
 			a_change_of_the_state_is_decoded, whole_setup_configured, whole_teardown),

@@ -8,6 +8,7 @@
 #include "tests/lib/made_facts.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/replies.h"
+#include "tests/lib/verdict_json.h"
 
 #define SERVICE(name, state, standbys, more) "{'service':'" name "','state':'" state "','standbys':" #standbys more "}"
 #define WEB(standbys)                        SERVICE("web", "running", standbys, "")
@@ -38,7 +39,7 @@ static json_t *add_forecast(json_t *status, int online, int members, const json_
 	for (int i = 1; i < members; i++)
 		letters[i - 1] = i < online ? 'o' : 'x';
 	f = made_cluster(letters);
-	(void)view_decode_services(services, &list, &error); /* some tests have none, or invalid ones */
+	(void)view_decode_services(services, &list, &error); /* some tests have none */
 	for (size_t i = 0; i < list.count; i++) {
 		struct service_facts *s;
 
@@ -53,6 +54,14 @@ static json_t *add_forecast(json_t *status, int online, int members, const json_
 	return status;
 }
 
+static json_t *make_verdict(const json_t *status, const json_t *services)
+{
+	json_t *fields = verdict_json(status, services), *verdict = json_incref(json_object_get(fields, "verdict"));
+
+	json_decref(fields);
+	return verdict;
+}
+
 /* Returns "LEVEL CODE TOLERATES: TEXT; TOLERANCE". */
 static const char *decide(const char *state, int online, int members, const char *leases, const char *services)
 {
@@ -60,7 +69,7 @@ static const char *decide(const char *state, int online, int members, const char
 	json_t *list = replies_complete_services(parse(services));
 	json_t *status = json_pack("{s:{s:s}, s:{s:i, s:i, s:i}, s:o}", "node", "state", state, "cluster", "online", online,
 		"members", members, "quorum", members / 2 + 1, "lease_status", parse(leases));
-	json_t *v = verdict_decide(
+	json_t *v = make_verdict(
 		replies_complete_status(add_forecast(status, online, members, list)), json_is_null(list) ? NULL : list);
 	const char *tolerance = json_string_value(json_object_get(v, "tolerance_text"));
 
@@ -97,7 +106,7 @@ static void a_failed_network_is_a_warning(void **state)
 
 	(void)state;
 	json_object_set_new(status, "members", json_pack("[o, o]", parse(member), parse(member)));
-	v = verdict_decide(status, NULL);
+	v = make_verdict(status, NULL);
 	assert_string_equal(json_string_value(json_object_get(v, "level")), "warning");
 	assert_string_equal(
 		json_string_value(json_object_get(v, "text")), "network 10.1.0.0/24 does not reach every server");
@@ -123,7 +132,7 @@ static void an_alert_for_a_short_term_is_a_warning(void **state)
 
 		json_object_set_new(
 			status, "alerts", json_pack("[{s:s, s:s}]", "type", cases[i].type, "subject", "db"));
-		v = verdict_decide(status, NULL);
+		v = make_verdict(status, NULL);
 		assert_string_equal(json_string_value(json_object_get(v, "level")), cases[i].level);
 		assert_string_equal(json_string_value(json_object_get(v, "text")), cases[i].text);
 		json_decref(v);
@@ -212,13 +221,6 @@ static void lease_problems_are_critical_on_a_healthy_node(void **state)
 		"critical lease_vacant 0: lease ip has no holder; tolerates no more failures");
 }
 
-static void an_invalid_reply_is_critical(void **state)
-{
-	(void)state;
-	assert_string_equal(decide("healthy", 3, 3, "null", "[" SERVICE("web", "running", 1, ",'paused':1") "]"),
-		"critical invalid_reply 0: invalid reply from p2posd: field 'paused' is not a boolean; -");
-}
-
 static bool needs_witness(int members, int voters)
 {
 	return verdict_needs_witness(&(struct view_status){.voter_count = members, .leases.voter_count = voters});
@@ -298,7 +300,6 @@ int main(void)
 		cmocka_unit_test(a_service_that_runs_without_quorum_is_named),
 		cmocka_unit_test(the_most_serious_problem_is_the_verdict),
 		cmocka_unit_test(lease_problems_are_critical_on_a_healthy_node),
-		cmocka_unit_test(an_invalid_reply_is_critical),
 		cmocka_unit_test(exactly_two_voters_need_a_witness),
 		cmocka_unit_test(a_tiebreaker_on_every_candidate_replaces_the_witness),
 	};

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "proto/base/mem.h"
-#include "proto/view/facts.h"
 #include "proto/view/file.h"
 #include "proto/view/membership.h"
 #include "proto/view/message.h"
@@ -40,8 +39,7 @@ static const json_t *parse(void **state, const char *text)
 
 static void a_missing_field_confirms_nothing(void **state)
 {
-	struct view_timeline timeline;
-	const json_t *empty = parse(state, "{}"), *leases;
+	const json_t *empty = parse(state, "{}");
 
 	assert_false(view_is_deleted(empty));
 	assert_false(view_is_cancelled(empty));
@@ -57,9 +55,7 @@ static void a_missing_field_confirms_nothing(void **state)
 	assert_int_equal(view_read_outcome(empty), VIEW_OUTCOME_UNKNOWN);
 	assert_int_equal(view_read_command_state(empty), COMMAND_UNKNOWN);
 	assert_int_equal(view_read_upload(empty).reserve_max, UINT64_MAX);
-	assert_int_not_equal(view_decode_lease_list(empty, &leases, &(struct view_error){0}), 0);
 	assert_string_equal(view_read_message(NULL).id, "");
-	assert_true(view_find_timeline(parse(state, "{'nodes':[{}]}"), 0, &timeline) && !timeline.is_remote);
 }
 
 static void only_complete_success_is_success(void **state)
@@ -76,9 +72,6 @@ static void only_complete_success_is_success(void **state)
 
 static void present_fields_are_read(void **state)
 {
-	struct view_timeline t;
-
-	assert_true(view_find_timeline(parse(state, "{'nodes':[{'seen':'online'}]}"), 0, &t) && t.is_remote);
 	assert_true(view_is_open_command(parse(state, "{'direction':'out','state':'delivered','topic':'a'}")));
 	assert_true(view_is_reboot_check(parse(state, "{'action':'check'}"), &(bool){0}));
 	assert_true(view_read_recipient(parse(state, "{'reached':false}")).is_unreached);
@@ -90,11 +83,9 @@ static void present_fields_are_read(void **state)
 	assert_string_equal(view_read_warning(parse(state, "{'severity':'a'}")).severity, "a");
 	assert_string_equal(view_read_approver_problem(parse(state, "{'problem':'a'}")), "a");
 	assert_string_equal(view_read_config_text(parse(state, "{'value':'a'}")), "a");
-	assert_string_equal(view_read_holder_name(parse(state, "{'holder_name':'a'}")), "a");
 	assert_non_null(view_read_addresses(parse(state, "{'announce':[]}")));
 	assert_non_null(view_read_addresses(parse(state, "{'member':{'addresses':[]}}")));
 	assert_int_equal(view_read_page(parse(state, "{'next':7}")).next, 7);
-	assert_int_equal(view_read_cut_off(parse(state, "{'cut_off_by_restart':2}")), 2);
 	assert_int_equal(view_read_upload(parse(state, "{'reserve':0}")).reserve_max, 0);
 }
 
