@@ -157,15 +157,6 @@ static void print_servers(struct cli *c, const struct top *t)
 	json_decref(shown);
 }
 
-static json_t *fetch_timeline(struct cli *c)
-{
-	json_t *timeline = fetch(
-		c, "timeline.get", json_pack("{s:i, s:i}", "limit", TOP_EVENTS_MAX, "max_routine", TOP_ROUTINE_MAX));
-
-	/* An older daemon refuses max_routine. */
-	return timeline ? timeline : fetch(c, "timeline.get", json_pack("{s:i}", "limit", TOP_EVENTS_MAX));
-}
-
 static void print_events(const struct top *t)
 {
 	json_t *events = top_select_events(t, NULL, EVENTS_SHOWN, SIZE_MAX);
@@ -195,7 +186,8 @@ void status_print_terminal(struct cli *c, json_t *status)
 	t.services = fetch(c, "service.list", NULL);
 	t.leases = fetch(c, "lease.list", NULL);
 	t.explain = fetch(c, "node.explain", NULL);
-	top_take_timeline(&t, fetch_timeline(c));
+	top_take_timeline(&t, 
+		fetch(c, "timeline.get", json_pack("{s:i, s:i}", "limit", TOP_EVENTS_MAX, "max_routine", TOP_ROUTINE_MAX)));
 	t.now = cli_now();
 	print_verdict(c, &t);
 	print_problems(&t);

@@ -242,14 +242,13 @@ static bool insert_event(json_t *events, json_t *live)
 	return true;
 }
 
-/* An older daemon has only voters, and lacks the field. */
 static json_t *list_voters(const json_t *status)
 {
 	json_t *voters = json_object(), *member;
 	size_t i;
 
 	json_array_foreach (json_object_get(status, "members"), i, member)
-		if (!json_is_false(json_object_get(member, "voting")))
+		if (json_is_true(json_object_get(member, "voting")))
 			json_object_set_new(voters, out_text(member, "peer_id"), json_null());
 	return voters;
 }
@@ -271,7 +270,7 @@ static int read_timeline(struct notifier *n)
 	json_t *timeline = NULL, *status = NULL, *voters;
 	int64_t now_ms = wall_to_ms(cli_now());
 	struct incident_source source;
-	char since[RFC3339_SIZE], reason[32];
+	char since[RFC3339_SIZE];
 	int code;
 
 	if (n->since_ms > now_ms) /* the clock was set back */
@@ -283,11 +282,9 @@ static int read_timeline(struct notifier *n)
 	top_replace(&n->names.status, status);
 	if (code)
 		return code;
-	if (rpc_try(n->c, "timeline.get",
-		    json_pack("{s:s, s:i, s:i}", "since", since, "limit", TIMELINE_EVENTS_MAX, "max_routine", 0), 0,
-		    &timeline, reason)) /* an older daemon refuses max_routine */
-		code = rpc_call(n->c, "timeline.get",
-			json_pack("{s:s, s:i}", "since", since, "limit", TIMELINE_EVENTS_MAX), 0, &timeline);
+	code = rpc_call(n->c, "timeline.get",
+		json_pack("{s:s, s:i, s:i}", "since", since, "limit", TIMELINE_EVENTS_MAX, "max_routine", 0), 0,
+		&timeline);
 	if (code)
 		return code;
 	for (size_t i = json_array_size(n->unstored); i-- > 0;)
@@ -314,15 +311,9 @@ static void publish_claims(struct notifier *n)
 	json_t *answer = NULL;
 	char reason[32];
 
-	if (n->failures >= FAILURES_MIN) {
-		json_t *with_failure = json_copy(params);
-
-		json_object_set_new(with_failure, "failing", json_true());
-		(void)rpc_try(n->c, "notify.claim", with_failure, 0, &answer, reason); /* an older daemon refuses it */
-	}
-	if (answer) {
-		json_decref(params);
-	} else if (rpc_try(n->c, "notify.claim", params, 0, &answer, reason) && !n->has_warned) {
+	if (n->failures >= FAILURES_MIN)
+		json_object_set_new(params, "failing", json_true());
+	if (rpc_try(n->c, "notify.claim", params, 0, &answer, reason) && !n->has_warned) {
 		out_note(n->c, "cannot coordinate with the other members (%s): notifications may be sent twice",
 			reason);
 		n->has_warned = true;
@@ -335,9 +326,7 @@ static void collect_claims(const struct notifier *n)
 	json_t *answer = NULL;
 	char reason[32];
 
-	if (rpc_try(n->c, "notify.claims", json_pack("{s:s}", "hook", n->hook), NODES_MS, &answer, reason) &&
-		strcmp(reason, "method_not_found") == 0)
-		answer = json_pack("{s:[]}", "nodes"); /* an older daemon knows no claims */
+	(void)rpc_try(n->c, "notify.claims", json_pack("{s:s}", "hook", n->hook), NODES_MS, &answer, reason);
 	election_take_claims(n->election, json_object_get(answer, "nodes"), read_clock());
 	json_decref(answer);
 }
@@ -347,11 +336,8 @@ static void collect_history(const struct notifier *n)
 	json_t *answer = NULL;
 	char reason[32];
 
-	if (rpc_try(n->c, "status.nodes", json_pack("{s:i, s:i}", "limit", COMPARED_MAX, "max_routine", 0), NODES_MS,
-		    &answer, reason) &&
-		strcmp(reason, "invalid_params") == 0)
-		(void)rpc_try(
-			n->c, "status.nodes", json_pack("{s:i}", "limit", COMPARED_MAX), NODES_MS, &answer, reason);
+	(void)rpc_try(n->c, "status.nodes", json_pack("{s:i, s:i}", "limit", COMPARED_MAX, "max_routine", 0), NODES_MS,
+		&answer, reason);
 	election_take_history(n->election, json_object_get(answer, "nodes"), read_clock());
 	json_decref(answer);
 }
@@ -414,16 +400,10 @@ static int run_step(struct notifier *n, struct cli *events)
 static int follow_incidents(struct notifier *n)
 {
 	struct cli events = *n->c; /* a second connection, because a failed call would end the subscription unnoticed */
-	json_t *types = json_pack("[s, s, s, s, s, s]", "problem", "state", "member", "service", "lease", "job"),
-	       *r = NULL;
-	char reason[32];
-	int code = rpc_try(&events, "events.subscribe", json_pack("{s:O}", "types", types), 0, &r, reason);
+	json_t *types = json_pack("[s, s, s, s, s, s]", "problem", "state", "member", "service", "lease", "job");
+	json_t *r = NULL;
+	int code = rpc_call(&events, "events.subscribe", json_pack("{s:o}", "types", types), 0, &r);
 
-	if (code) { /* an older daemon refuses the first type */
-		json_array_remove(types, 0);
-		code = rpc_call(&events, "events.subscribe", json_pack("{s:O}", "types", types), 0, &r);
-	}
-	json_decref(types);
 	json_decref(r);
 	while (!code)
 		code = run_step(n, &events);

@@ -35,7 +35,6 @@ enum query {
 	QUERY_SERVICES,
 	QUERY_MEMBER,
 	QUERY_TIMELINE,
-	QUERY_OLD_TIMELINE, /* for a daemon that refuses max_routine */
 	QUERY_PEERS,
 	QUERY_EVENTS,
 	QUERY_COUNT
@@ -189,8 +188,7 @@ static void take_answer(struct view *v, enum query q, json_t *take_answer)
 	case QUERY_LEASES: top_replace(&v->top.leases, take_answer); return;
 	case QUERY_SERVICES: top_replace(&v->top.services, take_answer); return;
 	case QUERY_MEMBER: top_replace(&v->top.member, take_answer); return;
-	case QUERY_TIMELINE:
-	case QUERY_OLD_TIMELINE: top_take_timeline(&v->top, take_answer); return;
+	case QUERY_TIMELINE: top_take_timeline(&v->top, take_answer); return;
 	case QUERY_PEERS: top_take_peers(&v->top, take_answer); return;
 	case QUERY_EVENTS:
 	case QUERY_COUNT: json_decref(take_answer);
@@ -212,9 +210,6 @@ static void handle_reply(struct view *v, const struct rpc_reply *r)
 		v->pending[i] = 0;
 		if (r->kind == RPC_REPLY_RESULT)
 			take_answer(v, (enum query)i, json_incref(r->result));
-		else if (i == QUERY_TIMELINE) /* if it cannot be sent, the next read finds the connection closed */
-			(void)send_query(
-				v, QUERY_OLD_TIMELINE, "timeline.get", json_pack("{s:i}", "limit", TOP_EVENTS_MAX));
 		if (i == QUERY_STATUS)
 			(void)snprintf(v->top.daemon_error, sizeof(v->top.daemon_error), "%s",
 				r->kind == RPC_REPLY_ERROR ? r->message : "");
