@@ -9,7 +9,7 @@
 #include "cli/ui/screen.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
-#include "proto/p2pos/history.h"
+#include "proto/diagnose/event_text.h"
 #include "proto/service/job.h"
 
 /* Members keep their relative order between responses, so the search for a member's previous index is limited. If more
@@ -206,21 +206,9 @@ void top_take_status(struct top *t, json_t *take_answer, int64_t now_ms)
 
 /* ---- events ---- */
 
-/* Looks at the fields, because live events and those of an older daemon have no field `routine`. */
 static bool is_routine(const json_t *e)
 {
-	const char *action = out_text(e, "action");
-
-	if (json_object_get(e, "what"))
-		return history_is_routine(out_text(e, "what"), out_text(e, "reason"));
-	if (strcmp(out_text(e, "type"), "job") == 0)
-		return strcmp(out_text(e, "outcome"), "succeeded") == 0;
-	if (strcmp(out_text(e, "type"), "lease") != 0)
-		return false;
-	if (strcmp(action, "moved") == 0)
-		return strcmp(out_text(e, "cause"), "released") == 0;
-	return strcmp(action, "taken") == 0 || strcmp(action, "given") == 0 || strcmp(action, "refused") == 0 ||
-	       strcmp(action, "wanted") == 0;
+	return json_is_true(json_object_get(e, "routine"));
 }
 
 /* Returns the rows that an event takes, or 0 if it is not shown. */
@@ -252,11 +240,10 @@ static void drop_oldest_event(json_t *events)
 void top_take_event(struct top *t, json_t *take_event)
 {
 	json_t *to = t->paused ? t->deferred : t->events;
-	bool is_refresh =
-		strcmp(out_text(take_event, "action"), "changed") == 0 || job_name_of(out_text(take_event, "lease"));
 
+	event_add_row_fields(take_event, out_text(take_event, "type")); /* the previous release does not send them */
 	/* These would push the events that are shown out of the list. */
-	if (is_refresh || measure_event(t, take_event, NULL, SIZE_MAX) == 0) {
+	if (job_name_of(out_text(take_event, "lease")) || measure_event(t, take_event, NULL, SIZE_MAX) == 0) {
 		json_decref(take_event);
 		return;
 	}

@@ -87,7 +87,7 @@ const char *top_name(const json_t *member, char *to);
 void top_put_sentence(const struct top *t, const char *text, struct buf *out);
 /* Like top_put_sentence(), for a reason code. Underscores become spaces. */
 void top_put_reason(const struct top *t, const char *reason, struct buf *out);
-/* Appends an event as a sentence, or returns false if events of its kind are not shown. The event was recorded by
+/* Appends the sentence of an event, or returns false if events of its kind have none. The event was recorded by
  * `event.node`, or by this node if that field is missing. */
 bool top_put_event(const struct top *t, const json_t *event, struct buf *out);
 /* Returns the age of `time` in its largest unit ("4 s", "3 d"), or "-" for no time. `to` has 32 bytes. */

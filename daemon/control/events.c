@@ -14,6 +14,7 @@
 #include "proto/base/err.h"
 #include "proto/base/text.h"
 #include "proto/lease/leases.h"
+#include "proto/diagnose/event_text.h"
 #include "proto/diagnose/problem.h"
 
 /* ---- subscriptions ---- */
@@ -113,6 +114,9 @@ void events_send(struct control *c, enum event_type type, json_t *take_fields)
 	const char *lease = json_string_value(json_object_get(take_fields, type == EVENT_SERVICE ? "service" : "lease"));
 	size_t count = 0;
 
+	json_object_set_new(take_fields, "type", json_string(event_type_name(type)));
+	event_add_row_fields(take_fields, event_type_name(type));
+	peer_names_describe(c->node, NULL, take_fields);
 	peer_names_add(c->node, take_fields);
 	/* A client that turns out too slow is closed on the way, and what that logs is an event
 	 * again: so the walk is over a copy. The doomed stay in memory until the turn ends. */

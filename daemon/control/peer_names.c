@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/diagnose/event_text.h"
+
 #define ID_KEY  "peer_id"
 #define KEY_MAX 64 /* our keys are shorter */
 
@@ -104,4 +106,21 @@ void peer_names_add(const struct control_node *n, json_t *doc)
 		peer_names_add(n, v);
 		add_name(n, doc, key, v);
 	}
+}
+
+static const char *find_for_sentence(const void *node, const char *id)
+{
+	return peer_names_find(node, bytes_str(id));
+}
+
+void peer_names_describe(const struct control_node *n, const struct peer_id *recorder, json_t *event)
+{
+	char id[PEER_ID_TEXT_SIZE];
+	struct peer_id self;
+
+	if (!n->core)
+		return;
+	key_pair_peer_id(n->identity, &self);
+	event_add_sentence(
+		&(struct event_names){find_for_sentence, n}, peer_id_text(recorder ? recorder : &self, id), event);
 }

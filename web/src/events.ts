@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Merges the timelines of several servers into one, in which each event appears once. Pure. */
 import type { Event, Id, Node, Service } from './answers';
+import { named } from './daemon-text';
 
 /** For this long after a server starts or joins, it only discovers what the others already know. */
 const STARTUP_MS = 10_000;
@@ -55,8 +56,7 @@ export function mergeEvents(nodes: Pick<Node, 'peer_id' | 'clock_ahead_ms' | 'ev
 		const id = identify(e), known = id && latest.get(id.subject);
 		if (id && known?.outcome === id.outcome && !known.event.by.some((by) => e.by.includes(by)) && (e.kind === 'snapshot' || e.time - known.event.time < SAME_MS)) {
 			known.event.by.push(...e.by);
-			if (e.what === 'stopped' || e.what === 'started') Object.assign(known.event, { what: e.what, reason: e.reason }); // the others see only a connection
-			if (e.routine) known.event.routine = true; // an older server does not mark it
+			if (e.what === 'stopped' || e.what === 'started') Object.assign(known.event, { what: e.what, reason: e.reason, sentence: e.sentence }); // the others see only a connection
 			continue;
 		}
 		if (id) latest.set(id.subject, { outcome: id.outcome, event: e });
@@ -68,6 +68,12 @@ export function mergeEvents(nodes: Pick<Node, 'peer_id' | 'clock_ahead_ms' | 'ev
 		const lease = e.subject ?? e.reason?.split(':')[0], isCovered = (move: ClusterEvent): boolean => move.subject === lease && Math.abs(move.time - e.time) < STARTUP_MS;
 		return !services.some((s) => s.service === lease) && (Boolean(e.subject) || !moves.some(isCovered));
 	});
+}
+
+/** The previous release sends no sentence, so its events are shown by their codes. */
+export function getSentence(e: ClusterEvent): string {
+	const code = e.what ?? `${e.kind} ${e.to ?? e.action ?? ''}`, about = e.text ?? e.subject ?? e.reason;
+	return e.sentence ?? named(`${e.peer_id ?? e.by[0] ?? ''}: ${code}${about ? ` (${about})` : ''}`);
 }
 
 /** Chooses `limit` of the events, which are newest first. Routine events get the lines that the others leave free, but

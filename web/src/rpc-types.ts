@@ -1755,6 +1755,8 @@ export type JobOutcome = 'succeeded' | 'failed' | 'unknown';
 export interface TimelineEvent {
 	at: Time;
 	kind: TimelineKind;
+	/** what happened, in English and with names; the wording may change */
+	sentence?: string;
 	/** state */
 	from?: State;
 	/** state */
@@ -1865,6 +1867,17 @@ export interface EventHeader {
 	seq: number;
 	time: Time;
 	type: string;
+	/** as in a TimelineEvent */
+	sentence?: string;
+}
+
+/** A live event has these fields like its TimelineEvent. */
+export interface RowFields {
+	what?: string;
+	subject?: string;
+	previous?: Id | null;
+	routine?: boolean;
+	previous_name?: string;
 }
 
 /**
@@ -2582,6 +2595,8 @@ export interface Events {
 		seq: number;
 		time: Time;
 		type: string;
+		/** as in a TimelineEvent */
+		sentence?: string;
 		from: State;
 		to: State;
 		reason: string | null;
@@ -2598,10 +2613,17 @@ export interface Events {
 		seq: number;
 		time: Time;
 		type: string;
+		/** as in a TimelineEvent */
+		sentence?: string;
+		what?: string;
+		subject?: string;
+		previous?: Id | null;
+		routine?: boolean;
 		peer_id: Id;
 		/** `online` or `offline` */
 		state: MemberState;
 		reason: string | null;
+		previous_name?: string;
 		name?: string;
 	};
 	/** A snapshot was applied or rejected. */
@@ -2611,6 +2633,8 @@ export interface Events {
 		seq: number;
 		time: Time;
 		type: string;
+		/** as in a TimelineEvent */
+		sentence?: string;
 		/** `applied` or `rejected` */
 		action: string;
 		source: SnapshotSource;
@@ -2641,6 +2665,8 @@ export interface Events {
 		seq: number;
 		time: Time;
 		type: string;
+		/** as in a TimelineEvent */
+		sentence?: string;
 		peer_id: Id;
 		/** `connected` or `disconnected` */
 		action: string;
@@ -2657,6 +2683,8 @@ export interface Events {
 		seq: number;
 		time: Time;
 		type: string;
+		/** as in a TimelineEvent */
+		sentence?: string;
 		/** a code */
 		alert: string;
 		text: string | null;
@@ -2670,6 +2698,8 @@ export interface Events {
 		seq: number;
 		time: Time;
 		type: string;
+		/** as in a TimelineEvent */
+		sentence?: string;
 		level: LogLevel;
 		module: string;
 		text: string | null;
@@ -2681,6 +2711,8 @@ export interface Events {
 		seq: number;
 		time: Time;
 		type: string;
+		/** as in a TimelineEvent */
+		sentence?: string;
 		peer_id: Id;
 		/** as the node states it */
 		name: string | null;
@@ -2702,6 +2734,12 @@ export interface Events {
 		seq: number;
 		time: Time;
 		type: string;
+		/** as in a TimelineEvent */
+		sentence?: string;
+		what?: string;
+		subject?: string;
+		previous?: Id | null;
+		routine?: boolean;
 		/** empty for `unavailable` and `available` */
 		lease: string;
 		action: LeaseAction;
@@ -2717,6 +2755,7 @@ export interface Events {
 		cause?: string;
 		/** `moved`, `no_holder`: since the release or the last renewal, to about 100 ms */
 		gap_ms?: number;
+		previous_name?: string;
 		name?: string;
 		from_name?: string;
 	};
@@ -2727,6 +2766,12 @@ export interface Events {
 		seq: number;
 		time: Time;
 		type: string;
+		/** as in a TimelineEvent */
+		sentence?: string;
+		what?: string;
+		subject?: string;
+		previous?: Id | null;
+		routine?: boolean;
 		service: string;
 		action: ServiceAction;
 		/** the fencing token; for `down` and `up`, the number of the outage */
@@ -2742,6 +2787,7 @@ export interface Events {
 		/** `moved`, `no_holder`, `down` */
 		reason?: string | null;
 		gap_ms?: number | null;
+		previous_name?: string;
 		name?: string;
 	};
 	/** A problem has lasted or ended. The fields are those of its TimelineEvent. */
@@ -2751,6 +2797,8 @@ export interface Events {
 		seq: number;
 		time: Time;
 		type: string;
+		/** as in a TimelineEvent */
+		sentence?: string;
 		at: Time;
 		kind: TimelineKind;
 		/** `problem` or `problem_ended` */
@@ -2776,6 +2824,8 @@ export interface Events {
 		seq: number;
 		time: Time;
 		type: string;
+		/** as in a TimelineEvent */
+		sentence?: string;
 		/** the job */
 		subject: string;
 		/** the start of the run, in Unix milliseconds */
@@ -2784,6 +2834,9 @@ export interface Events {
 		outcome: JobOutcome;
 		exit_code: number | null;
 		duration_ms: number | null;
+		/** `job_run` */
+		what?: string;
+		routine?: boolean;
 		name?: string;
 	};
 	/** A member, possibly this node, was drained or undrained. */
@@ -2793,9 +2846,16 @@ export interface Events {
 		seq: number;
 		time: Time;
 		type: string;
+		/** as in a TimelineEvent */
+		sentence?: string;
+		what?: string;
+		subject?: string;
+		previous?: Id | null;
+		routine?: boolean;
 		peer_id: Id;
 		/** `drained` or `undrained` */
 		state: string;
+		previous_name?: string;
 		name?: string;
 	};
 	/** The name or tags of a member, possibly this node, changed or became known. */
@@ -2805,6 +2865,8 @@ export interface Events {
 		seq: number;
 		time: Time;
 		type: string;
+		/** as in a TimelineEvent */
+		sentence?: string;
 		peer_id: Id;
 		name: string | null;
 		tags: Record<string, string>;
@@ -2817,6 +2879,8 @@ export interface Events {
 		seq: number;
 		time: Time;
 		type: string;
+		/** as in a TimelineEvent */
+		sentence?: string;
 		name: string;
 		old: Id;
 		new: Id;
@@ -2830,6 +2894,8 @@ export interface Events {
 		seq: number;
 		time: Time;
 		type: string;
+		/** as in a TimelineEvent */
+		sentence?: string;
 		id: string;
 		peer_id: Id;
 		topic: string | null;
@@ -2845,6 +2911,8 @@ export interface Events {
 		seq: number;
 		time: Time;
 		type: string;
+		/** as in a TimelineEvent */
+		sentence?: string;
 		id: string;
 		peer_id: Id;
 		topic: string | null;
@@ -2860,6 +2928,8 @@ export interface Events {
 		seq: number;
 		time: Time;
 		type: string;
+		/** as in a TimelineEvent */
+		sentence?: string;
 		id: string;
 		peer_id: Id;
 		topic: string | null;
@@ -2875,6 +2945,8 @@ export interface Events {
 		seq: number;
 		time: Time;
 		type: string;
+		/** as in a TimelineEvent */
+		sentence?: string;
 		id: string;
 		peer_id: Id;
 		topic: string | null;
@@ -2890,6 +2962,8 @@ export interface Events {
 		seq: number;
 		time: Time;
 		type: string;
+		/** as in a TimelineEvent */
+		sentence?: string;
 		id: string | null;
 		direction: Direction;
 		peer_id: Id;
@@ -2907,6 +2981,8 @@ export interface Events {
 		seq: number;
 		time: Time;
 		type: string;
+		/** as in a TimelineEvent */
+		sentence?: string;
 		id: string | null;
 		peer_id: Id;
 		name: string;
@@ -2922,6 +2998,8 @@ export interface Events {
 		seq: number;
 		time: Time;
 		type: string;
+		/** as in a TimelineEvent */
+		sentence?: string;
 		address: Address;
 		state: Reach;
 		/** the address belongs to a NAT router */

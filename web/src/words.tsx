@@ -254,20 +254,9 @@ const en = {
 	systemKeyAbout: 'Paste the content of system.key. It is used once in this page and is not stored.',
 
 	event: {
-		up: (who: Text): Text => <>{who} came online</>,
-		down: (who: Text, why: string, by: string | null): Text => <>{who} went offline{why}{by && ` (reported only by ${by})`}</>,
-		moved: (who: Text, to: string): Text => <>{who} changed its address to {to}</>,
-		started: (who: Text): Text => <>{who} started</>,
-		stopped: (who: Text): Text => <>{who} stopped</>,
-		clock: (who: Text, by: string): Text => <>the clock of {who} jumped by {by}</>,
-		taken: (who: string, lease: string): Text => <>{who} acquired lease <b>{lease}</b></>,
-		lost: (who: string, lease: string): Text => <>{who} lost lease <b>{lease}</b></>,
-		given: (who: string, lease: string): Text => <>{who} released lease <b>{lease}</b></>,
-		list: (members: number): Text => <>new snapshot with {members} member{s(members)}</>,
-		badList: 'two conflicting snapshots were found',
-		state: {
-			healthy: (who: Text): Text => <>{who} has quorum</>, degraded: (who: Text): Text => <>{who} lost quorum</>, unconfigured: (who: Text): Text => <>{who} left the cluster</>,
-		},
+		down: (who: Text, why: string): Text => <>{who} went offline{why}</>,
+		onlyBy: (server: string): string => ` (reported only by ${server})`,
+		afterOutage: (who: string, servers: number, span: string): string => `${who} started after a total outage of up to ${span}: ${servers} servers lost power or crashed`,
 	},
 	reasons: {
 		remote_close: ': the connection was lost', conn_error: ': the connection failed', silence: ': it did not respond',
@@ -553,18 +542,9 @@ const zh: Words = {
 	systemKeyAbout: '请粘贴 system.key 的内容。它只在本页面使用一次，随后即被清除。',
 
 	event: {
-		up: (who) => <>{who} 上线</>,
-		down: (who, why, by) => <>{who} 离线{why}{by && `（仅 ${by} 报告）`}</>,
-		moved: (who, to) => <>{who} 地址变更为：{to}</>,
-		started: (who) => <>{who} 已启动</>,
-		stopped: (who) => <>{who} 已停止</>,
-		clock: (who, by) => <>{who} 的时钟跳变了 {by}</>,
-		taken: (who, lease) => <>{who} 获得了租约 <b>{lease}</b></>,
-		lost: (who, lease) => <>{who} 失去了租约 <b>{lease}</b></>,
-		given: (who, lease) => <>{who} 释放了租约 <b>{lease}</b></>,
-		list: (members) => <>新的成员快照，{members} 个成员</>,
-		badList: '发现两份相互冲突的快照',
-		state: { healthy: (who) => <>{who} 已达到法定人数</>, degraded: (who) => <>{who} 不足法定人数</>, unconfigured: (who) => <>{who} 已退出集群</> },
+		down: (who, why) => <>{who} 离线{why}</>,
+		onlyBy: (server) => `（仅 ${server} 报告）`,
+		afterOutage: (who, servers, span) => `${who} 在全面中断（最长 ${span}）后启动：${servers} 台服务器断电或崩溃`,
 	},
 	reasons: {
 		remote_close: '：连接已断开', conn_error: '：连接失败', silence: '：无响应', our_close: '：与它的连接被关闭',

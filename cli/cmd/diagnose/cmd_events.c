@@ -35,7 +35,7 @@ static void print_event_as(json_t *e, const char *time_key, const char *type_key
 	printf("%s  %s", out_text(e, time_key), out_text(e, type_key));
 	json_object_foreach(e, key, v) {
 		if (strcmp(key, time_key) == 0 || strcmp(key, type_key) == 0 || strcmp(key, "seq") == 0 ||
-			strcmp(key, "subscription") == 0 || json_is_null(v))
+			strcmp(key, "subscription") == 0 || strcmp(key, "sentence") == 0 || json_is_null(v))
 			continue;
 		printf(" %s=", key);
 		print_value(v);
@@ -45,8 +45,13 @@ static void print_event_as(json_t *e, const char *time_key, const char *type_key
 
 static void print_event(struct cli *c, json_t *e)
 {
-	(void)c;
-	print_event_as(e, "time", "type");
+	if (!c->tty || !json_is_string(json_object_get(e, "sentence"))) {
+		print_event_as(e, "time", "type");
+		return;
+	}
+	printf("%s  %s  ", out_text(e, "time"), out_text(e, "type"));
+	print_value(json_object_get(e, "sentence"));
+	putchar('\n');
 }
 
 /* Asks on a second connection, because the first one carries the events. */

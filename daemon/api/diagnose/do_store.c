@@ -9,6 +9,7 @@
 #include "daemon/api/dispatch.h"
 #include "daemon/cluster/drive.h"
 #include "daemon/cluster/history.h"
+#include "daemon/control/peer_names.h"
 #include "daemon/control/shape.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -40,8 +41,10 @@ static void on_timeline_rows(void *arg, int err, const struct store_row *rows, s
 	list = json_array();
 	for (size_t i = count; i-- > 0;) {
 		const struct history_event e = history_of_row(&rows[i], hash);
+		json_t *event = history_event_json(&e, false);
 
-		json_array_append_new(list, history_event_json(&e, false));
+		peer_names_describe(ticket_node(t), NULL, event);
+		json_array_append_new(list, event);
 	}
 	ticket_ok(t, json_pack("{s:o, s:b}", "events", list, "complete", complete ? 1 : 0));
 }

@@ -43,6 +43,9 @@ class Names(Formed):
             b.stop()
             event = line.read()["params"]
         self.assertEqual((event["peer_id"], event["name"], event["state"]), (b.peer_id, "fra1-b", "offline"))
+        self.assertRegex(event["sentence"], "^fra1-b went offline")
+        for rows in a.rpc("timeline.get")["events"], a.rpc("status.nodes", limit=100)["nodes"][0]["events"]:
+            self.assertIn((event["what"], event["sentence"]), [(e.get("what"), e["sentence"]) for e in rows])
         a.wait_log(f"member_offline name=fra1-b peer_id={b.peer_id}")
         self.assertIn("fra1-b", a.ctl("explain").out)
 

@@ -540,11 +540,11 @@ class Services(unittest.TestCase):
             b.sees(".alert.outage", f"Reason: {outage['reason']}. 1 attempt to start it has failed.")
             self.assertEqual(b.js("return page.getAttribute('.outage time', 'datetime')")[:16], outage["since"][:16])
         b.sees(".services .critical", "down")
-        b.sees(".events .critical", "cache went down: its health check failed on fra1-b")
+        b.sees(".events .critical", "cache is down: fra1-b failed its health check")
         only.report("running")
-        b.sees(".events li", "cache is up again on fra1-b after an outage of")
+        b.sees(".events li", "cache is running again on fra1-b after")
         b.misses(".outage")
-        self.assertEqual(b.js("return page.locator('.events li', { hasText: 'went down' }).count()"), 1)
+        self.assertEqual(b.js("return page.locator('.events li', { hasText: 'is down' }).count()"), 1)
         self.assertEqual(b.js("return wrong"), [])
 
     def test_a_drain_waits_for_a_standby_and_for_the_restart_lease(self):

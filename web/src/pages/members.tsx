@@ -130,7 +130,7 @@ export function MemberPage({ status, id }: { status: Status; id: Id }): JSX.Elem
 		<>
 			<h1>{say(name)}</h1>
 			{!explain || (m.state !== 'offline' && explain.cause !== 'online_relayed') ? null : !w.diagnoses ? <p class="lead">{named(explain.lines[0] ?? '')}</p>
-				: isMissed(m) ? <p class="lead">{w.event.down(name, w.reasons[explain.cause] ?? '', null)}</p> : null}
+				: isMissed(m) ? <p class="lead">{w.event.down(name, w.reasons[explain.cause] ?? '')}</p> : null}
 			<Section title={w.availability}><Axis from={from} to={to} /><Band spans={history.spans.get(id) ?? []} from={from} to={to} /></Section>
 			<dl>{facts.map(([label, value]) => (value ? <div key={label}><dt>{label}</dt><dd>{value}</dd></div> : null))}</dl>
 			<p class="buttons"><DrainButton m={m} /><RoleButton m={m} /><Action to={linkTo('remove', id)}>{w.remove}</Action></p>

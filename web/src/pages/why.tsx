@@ -58,7 +58,7 @@ export function WhyPage({ status }: { status: Status }): JSX.Element {
 				{toDo.length + services.length === 0 ? <p class="soft">{w.nothingToDo}</p> : null}
 			</Section>
 			{list(w.notes, notes)}
-			{d && explain.missing.length ? <Section title={d.offline}>{explain.missing.map((m) => <p key={m.peer_id}>{w.event.down(<b>{displayName(m)}</b>, w.reasons[m.drained_at ? 'drained' : m.why ?? ''] ?? '', null)}</p>)}</Section> : null}
+			{d && explain.missing.length ? <Section title={d.offline}>{explain.missing.map((m) => <p key={m.peer_id}>{w.event.down(<b>{displayName(m)}</b>, w.reasons[m.drained_at ? 'drained' : m.why ?? ''] ?? '')}</p>)}</Section> : null}
 			{d ? <details class="original"><summary>{d.original}</summary>{report}</details> : <Section title={w.inFull} about={w.saidBy(displayName(status.node))}>{report}</Section>}
 		</>
 	);

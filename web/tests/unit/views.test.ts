@@ -6,7 +6,7 @@ import { chooseTicks, DAY, extendSpans, findAxisStart } from '../../src/bands';
 import { hasPlaceholder, quote } from '../../src/commands';
 import { sentence } from '../../src/daemon-text';
 import { keepsQuorum } from '../../src/draft';
-import { chooseRecent, mergeEvents } from '../../src/events';
+import { chooseRecent, getSentence, mergeEvents } from '../../src/events';
 import { listLeases } from '../../src/health';
 import { learn } from '../../src/names';
 import { describeForecast, listRisks } from '../../src/risks';
@@ -116,6 +116,13 @@ test('a clean restart reads the same whichever server records it first', () => {
 		], []);
 		assert.deepEqual(merged.map((e) => e.what), ['stopped', 'started']);
 	}
+});
+
+test('an event shows the sentence of the daemon, or else its codes', () => {
+	const event = { at: '', kind: 'presence' as const, what: 'service_paused', subject: 'db', peer_id: 'a', time: 0, by: ['a'] };
+	assert.equal(getSentence({ ...event, sentence: 'db was paused' }), 'db was paused');
+	assert.equal(getSentence(event), 'a: service_paused (db)');
+	assert.equal(getSentence({ at: '', kind: 'state', to: 'degraded', time: 0, by: ['b'] }), 'b: state degraded');
 });
 
 test('routine events fill the free lines and a quarter of all, and push out nothing else', () => {

@@ -539,14 +539,24 @@ static void malformed_responses_are_tolerated(void **state)
 	assert_contains(render(80, 24), "q quit");
 }
 
+static void the_sentence_of_the_daemon_is_shown_unchanged(void **state)
+{
+	(void)state;
+	top_take_status(&t, status(0.5), clock_ms);
+	top_take_event(&t, parse("{\"type\":\"later\",\"sentence\":\"lease a_" WEB2 " is new\"}"));
+	assert_contains(render(120, 24), " lease a_" WEB2 " is new\n");
+}
+
+#define RUN "\"type\":\"job\",\"subject\":\"backup\",\"peer_id\":\"" WEB1 "\",\"duration_ms\":5"
+
 static void routine_events_do_not_push_out_a_failure(void **state)
 {
-	static const char *const routine[] = {"{\"type\":\"job\",\"subject\":\"backup\",\"outcome\":\"succeeded\",\"exit_code\":0}",
+	static const char *const routine[] = {"{" RUN ",\"outcome\":\"succeeded\",\"exit_code\":0}",
 		"{\"type\":\"lease\",\"action\":\"taken\",\"lease\":\"lock\"}", "{\"type\":\"msg.received\"}"};
 	json_t *selected;
 
 	(void)state;
-	top_take_event(&t, parse("{\"type\":\"job\",\"subject\":\"backup\",\"outcome\":\"failed\",\"exit_code\":3}"));
+	top_take_event(&t, parse("{" RUN ",\"outcome\":\"failed\",\"exit_code\":3}"));
 	for (int i = 0; i < 3 * TOP_EVENTS_MAX; i++)
 		top_take_event(&t, parse(routine[i % 3]));
 	assert_contains(render(80, 24), "job backup failed");
@@ -561,6 +571,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(the_screenshot_in_the_docs_is_current, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(the_sentence_of_the_daemon_is_shown_unchanged, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(routine_events_do_not_push_out_a_failure, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(problems_come_first, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(servers_that_must_not_fail_are_grouped_and_bounded, set_up, tear_down),
