@@ -157,6 +157,13 @@ $(BUILD)/gen/cli/tasks.inc: cli/tasks.awk docs/start/tasks.md docs/README.md
 	$(Q)mkdir -p $(@D) && awk -f $^ >$@.new && mv $@.new $@
 $(call obj,cli/help.c) lint-c compile_commands.json: $(BUILD)/gen/cli/tasks.inc
 
+# The readers of the views follow from their structs and the schema (proto/view/README.md).
+VIEWS := $(basename $(shell grep -l '^.VIEW_OF' proto/view/*.h))
+$(BUILD)/gen/proto/view/%.inc: proto/view/readers.awk $(wildcard proto/rpc/results_*.c) proto/view/%.h
+	$(Q)mkdir -p $(@D) && awk -f $^ >$@.new && mv $@.new $@
+$(call obj,$(VIEWS:=.c)): $(BUILD)/obj/%.o: $(BUILD)/gen/%.inc
+lint-c compile_commands.json: $(VIEWS:%=$(BUILD)/gen/%.inc)
+
 # Unit tests spend their time in the code under test, so optimizing them costs more than it saves.
 $(BUILD)/obj/tests/unit/%.o: CFLAGS_ += -O0 -U_FORTIFY_SOURCE
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* results.h: the notation in which the files results_*.c declare the results of the methods and the events.
  *
- * rpc.discover, rpc.describe, the method reference and the web UI's types come from these declarations, and the tests
- * check real replies against them. Run `make generated` after a change.
+ * rpc.discover, rpc.describe, the method reference, the web UI's types and the readers of proto/view come from these
+ * declarations, and the tests check real replies against them. Run `make generated` after a change.
  *
  * Declarations:
  *   TYPE(Name, about)               an object; its fields follow
@@ -14,7 +14,7 @@
  *
  * Fields:
  *   FIELD(name, type, about)        always present
- *   ADDED(name, type, about)        always present, but clients also meet earlier releases that lack it
+ *   ADDED(name, type, about)        always present, but clients also meet the previous release, which lacks it
  *   OPTIONAL(name, type, about)     may be absent
  *   INCLUDE(Name)                   all fields of another TYPE
  *

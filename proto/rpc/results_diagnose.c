@@ -18,7 +18,7 @@ RESULT(rpc.hello,
 	FIELD(protocol, uint, "")
 	FIELD(data_format, uint, "")
 	FIELD(commit, text, "")
-	ADDED(libraries, {text}, "the version that each library reports at run time, by name, such as `gnutls`")
+	FIELD(libraries, {text}, "the version that each library reports at run time, by name, such as `gnutls`")
 
 TYPE(MethodSummary, "")
 	FIELD(name, text, "")
@@ -138,7 +138,7 @@ TYPE(NodeClaims, "")
 	FIELD(peer_id, Id, "")
 	FIELD(clock_ahead_ms, int, "")
 	FIELD(claims, object, "`{KEY: {TIME: STATE}}`; the states are `waiting`, `sending` and `sent`")
-	ADDED(voting, bool, "false for a non-voting member, which lets a voter send first")
+	FIELD(voting, bool, "false for a non-voting member, which lets a voter send first")
 	FIELD(receipts, object|null, "only for this node: what other members have reported as sent, in the same form")
 
 RESULT(notify.claims, "")

@@ -17,7 +17,7 @@ struct view_alert *view_add_alert(struct view_alerts *list, const char *type, co
 
 struct view_alerts view_read_alerts(const struct view_reader *status)
 {
-	const size_t count = view_read_count(status, "alerts", VIEW_OPTIONAL);
+	const size_t count = view_read_count(status, "alerts", VIEW_REQUIRED);
 	struct view_alerts list = {0};
 
 	for (size_t i = 0; i < count; i++) {

@@ -21,7 +21,7 @@ struct view_file view_read_file(const json_t *message);
 /* The reply to file.new. */
 struct view_upload {
 	const char *id;
-	uint64_t reserve_max; /* an earlier release does not cap the reserve, which reads as UINT64_MAX */
+	uint64_t reserve_max; /* UINT64_MAX if the reply lacks it */
 };
 
 struct view_upload view_read_upload(const json_t *reply);

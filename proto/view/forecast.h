@@ -11,7 +11,7 @@ struct view_risk {
 };
 
 struct view_forecast {
-	bool is_present; /* an earlier release makes none */
+	bool is_present;
 	bool serves;
 	int64_t tolerates, quorum_tolerates;
 	size_t certain_count, unknown_count; /* the servers that must not fail, and those for which that is unknown */

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/view/lease.h"
 
-static enum leases_state parse_state(const char *name)
+#include "proto/view/lease.inc"
+
+enum leases_state view_parse_leases_state(const char *name)
 {
 	if (view_is_same(name, "none"))
 		return LEASES_NOT_WANTED;
@@ -12,7 +14,7 @@ static enum leases_state parse_state(const char *name)
 	return LEASES_WAITING;
 }
 
-static enum leases_why parse_why(const char *code)
+enum leases_why view_parse_leases_why(const char *code)
 {
 #define X(id, name, text)                                                                                              \
 	if (view_is_same(code, name))                                                                                  \
@@ -22,34 +24,10 @@ static enum leases_why parse_why(const char *code)
 	return LEASES_WHY_NONE;
 }
 
-int view_decode_lease(const json_t *reply, struct view_lease *ret, struct view_error *ret_error)
+/* No work may start without a fencing token. */
+static void derive_lease(const struct view_reader *r, struct view_lease *l)
 {
-	struct view_reader r = view_open(reply, ret_error);
-	struct view_lease l = {.json = reply};
-
-	l.name = view_read_text(&r, "lease", VIEW_REQUIRED);
-	l.here = parse_state(view_read_text(&r, "here", VIEW_REQUIRED));
-	l.holder_id = view_read_text(&r, "holder", VIEW_NULLABLE);
-	l.reason = view_read_text(&r, "reason", VIEW_NULLABLE);
-	l.promise = view_read_text(&r, "promise", VIEW_NULLABLE);
-	/* No work may start without a fencing token. */
-	l.token = (uint64_t)view_read_number(&r, "token", l.here == LEASES_HELD ? VIEW_REQUIRED : VIEW_NULLABLE);
-	l.left_ms = view_read_number(&r, "left_ms", VIEW_REQUIRED);
-	l.hard_ms = view_read_number(&r, "hard_ms", VIEW_REQUIRED);
-	l.waiting_count = view_read_count(&r, "waiting", VIEW_REQUIRED);
-	l.member_count = view_read_number(&r, "members", VIEW_REQUIRED);
-
-	l.why = parse_why(view_read_text(&r, "reason_code", VIEW_OPTIONAL));
-	l.is_pinned = view_read_flag(&r, "pinned", VIEW_OPTIONAL);
-	l.is_service = view_read_flag(&r, "service", VIEW_OPTIONAL);
-	l.last_holder_id = view_read_text(&r, "last_holder", VIEW_OPTIONAL);
-	if (view_has_value(&r, "mine"))
-		l.is_disowned = !view_read_flag(&r, "mine", VIEW_REQUIRED);
-	l.is_unconfirmed = view_read_flag(&r, "unconfirmed", VIEW_OPTIONAL);
-	l.is_daemon_stopping = view_read_flag(&r, "stopping", VIEW_OPTIONAL);
-	l.is_node_removed = view_read_flag(&r, "removed", VIEW_OPTIONAL);
-	l.waited_ms = view_read_number(&r, "waited_ms", VIEW_OPTIONAL);
-	return VIEW_FINISH(&r, ret, l);
+	l->token = (uint64_t)view_read_number(r, "token", l->here == LEASES_HELD ? VIEW_REQUIRED : VIEW_NULLABLE);
 }
 
 int view_decode_lease_renewal(const json_t *reply, struct view_lease *ret, struct view_error *ret_error)
@@ -86,16 +64,6 @@ int view_decode_lease_event(const json_t *event, struct view_lease_event *ret, s
 	if (view_is_same(view_read_text(&r, "type", VIEW_REQUIRED), "lease"))
 		read_event(&r, &e);
 	return VIEW_FINISH(&r, ret, e);
-}
-
-int view_decode_lease_value(const json_t *reply, struct view_lease_value *ret, struct view_error *ret_error)
-{
-	struct view_reader r = view_open(reply, ret_error);
-	struct view_lease_value v = {0};
-
-	v.value = view_read_text(&r, "value", VIEW_NULLABLE);
-	v.token = (uint64_t)view_read_number(&r, "token", VIEW_NULLABLE);
-	return VIEW_FINISH(&r, ret, v);
 }
 
 struct view_lease_refusal view_read_lease_refusal(const json_t *data)

@@ -9,24 +9,20 @@
 
 /* The reply to lease.get, or an entry of lease.list. */
 struct view_lease {
+	VIEW_OF(Lease, lease.get);
 	const json_t *json; /* for printing */
-	const char *name;
+	const char *name FROM(lease), *holder_id FROM(holder), *last_holder_id FROM(last_holder), *reason, *promise;
 	enum leases_state here; /* an unknown state reads as LEASES_WAITING, which grants and extends nothing */
-	const char *holder_id, *reason, *promise; /* each may be NULL */
-	uint64_t token;                           /* 0: none */
-	int64_t left_ms, hard_ms;
-	size_t waiting_count; /* of nodes */
-	int64_t member_count; /* 0: this node is not a member */
-
-	/* An earlier release omits these, and they read as zero. */
-	enum leases_why why; /* an unknown one reads as LEASES_WHY_NONE */
+	enum leases_why why FROM(reason_code); /* an unknown one reads as LEASES_WHY_NONE */
+	int64_t left_ms, hard_ms, waited_ms;
+	size_t waiting_count FROM(waiting);
+	int64_t member_count FROM(members); /* 0: this node is not a member */
 	bool is_pinned, is_service;
-	const char *last_holder_id; /* of a lease that has expired, and that no node waits for; may be NULL */
-	/* The same, and only lease.get has them. */
-	bool is_disowned; /* the daemon says that the calling client neither holds the lease nor waits for it */
-	bool is_unconfirmed, is_daemon_stopping;
-	bool is_node_removed; /* false on a node that has yet to get its first snapshot */
-	int64_t waited_ms;
+	bool is_disowned FROM(mine == false); /* the calling client neither holds the lease nor waits for it */
+	bool is_unconfirmed, is_daemon_stopping FROM(stopping);
+	bool is_node_removed FROM(removed); /* false on a node that has yet to get its first snapshot */
+	VIEW_DERIVED;
+	uint64_t token; /* 0: none */
 };
 
 int view_decode_lease(const json_t *reply, struct view_lease *ret, struct view_error *ret_error);
@@ -46,6 +42,7 @@ int view_decode_lease_event(const json_t *event, struct view_lease_event *ret, s
 
 /* The reply to lease.value. */
 struct view_lease_value {
+	VIEW_OF(StoredValue);
 	const char *value; /* NULL: none is stored */
 	uint64_t token;    /* of the holder that stored it */
 };

@@ -19,6 +19,7 @@ int view_decode_trust(const json_t *report, struct view_trust *ret, struct view_
 
 /* The reply to member.export. */
 struct view_export {
+	VIEW_OF(member.export);
 	const json_t *snapshot;
 	const char *hash;
 };
@@ -27,17 +28,19 @@ int view_decode_export(const json_t *reply, struct view_export *ret, struct view
 
 /* The reply to member.history. */
 struct view_history {
-	json_t *snapshots;        /* newest first */
-	json_t *revoked, *admins; /* peer IDs, and the admin record; NULL in an earlier release */
-	const char *lost_hash;    /* of the newest snapshot that has lost a conflict; may be NULL */
-	const json_t *reserved;   /* the stamp of a future-dated snapshot; may be NULL */
-	int64_t reserved_reset;
+	VIEW_OF(member.history);
+	json_t *snapshots;                             /* newest first */
+	json_t *revoked FROM(revoked_admins), *admins; /* peer IDs, and the admin record if it was requested */
+	const json_t *reserved FROM(dated_ahead);      /* the stamp of a future-dated snapshot */
+	int64_t reserved_reset FROM(dated_ahead.reset);
+	VIEW_DERIVED;
+	const char *lost_hash; /* of the newest snapshot that has lost a conflict; may be NULL */
 };
 
 struct view_history_entry {
-	const char *issuer, *hash;
-	const char *accepted_at; /* may be NULL */
-	bool is_revoked, is_local;
+	VIEW_OF(StoredSnapshot);
+	const char *issuer FROM(issuer_peer_id), *hash, *accepted_at;
+	bool is_revoked, is_local FROM(source == "local");
 };
 
 int view_decode_history(const json_t *reply, struct view_history *ret, struct view_error *ret_error);
@@ -65,12 +68,15 @@ json_t *view_list_invited(const json_t *reply);
 
 /* The reply to member.pending. */
 struct view_requests {
-	const json_t *joining, *leaving;
+	VIEW_OF(member.pending);
+	const json_t *joining FROM(pending), *leaving;
+	VIEW_DERIVED;
 };
 
 struct view_request {
+	VIEW_OF(JoinRequest, LeaveRequest);
 	const char *peer_id;
-	const char *invite_id; /* of a member that is leaving; may be NULL */
+	const char *invite_id; /* of a member that is leaving */
 	bool is_online;        /* of a node that is joining */
 };
 
@@ -80,11 +86,12 @@ struct view_request view_get_request(const json_t *list, size_t i);
 
 /* The reply to member.plan. */
 struct view_plan {
-	json_t *base_hash;                             /* a string; NULL if the plan creates the first snapshot */
-	json_t *added, *removed;                       /* peer IDs */
-	json_t *added_non_voting, *promoted, *demoted; /* the same; NULL in an earlier release */
-	json_t *warnings;                              /* each has a type and a text */
-	bool stays_healthy;
+	VIEW_OF(Plan);
+	json_t *added, *removed, *added_non_voting, *promoted, *demoted; /* peer IDs */
+	json_t *warnings;
+	bool stays_healthy FROM(state_after == "healthy");
+	VIEW_DERIVED;
+	json_t *base_hash; /* a string; NULL if the plan creates the first snapshot */
 };
 
 int view_decode_plan(const json_t *reply, struct view_plan *ret, struct view_error *ret_error);
@@ -98,14 +105,16 @@ const char *view_read_approver_problem(const json_t *reply);
 
 /* From the same reply: the alert about the invitation. Both are NULL if there is none. */
 struct view_approver_alert {
-	const char *type, *text;
+	VIEW_OF(invite.watch);
+	const char *type FROM(alert.type), *text FROM(alert.text);
 };
 struct view_approver_alert view_read_approver_alert(const json_t *reply);
 
 /* The reply to member.publish or member.confirm. */
 struct view_confirmation {
+	VIEW_OF(Publication);
 	bool is_confirmed;
-	const char *why_not; /* may be NULL */
+	const char *why_not FROM(unconfirmed_because);
 };
 
 /* `reply` may be NULL. */

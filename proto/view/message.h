@@ -9,6 +9,7 @@
 
 /* The reply to msg.send, msg.submit or file.send. Each array has one entry per recipient. */
 struct view_sent {
+	VIEW_OF(Sent);
 	json_t *messages, *failed;
 };
 
@@ -18,19 +19,20 @@ const char *view_read_sent_id(const json_t *entry);
 
 /* A stored message. */
 struct view_message {
+	VIEW_OF(ListedMessage, WholeMessage);
 	const json_t *json; /* for its body */
-	const char *id, *peer_id, *state, *type;
-	const char *topic, *in_reply_to, *reason, *signed_by, *preview; /* each may be NULL */
-	const char *signed_base64, *peer_name;                          /* likewise */
-	const char *file_name;                                          /* of a command; may be NULL */
-	bool is_sent, is_received;                                      /* an unknown direction sets neither */
-	bool has_result, is_unhandled; /* only p2posctl sets the latter, from the reply to msg.refresh */
-	int64_t number, tries;
-	int64_t attempts; /* of its command */
-	enum command_state command;
+	const char *id, *peer_id, *state, *type, *topic, *in_reply_to, *reason;
+	const char *signed_by, *signed_base64, *preview, *file_name;
+	bool is_sent FROM(direction == "out"), is_received FROM(direction == "in"); /* an unknown one sets neither */
+	bool has_result FROM(result_id);
+	int64_t number, tries, attempts FROM(command.attempts);
+	enum command_state command FROM(command.state);
+	VIEW_DERIVED;
+	const char *peer_name; /* may be NULL */
+	bool is_unhandled;     /* only p2posctl sets it, from the reply to msg.refresh */
 };
 
-int view_decode_message(const json_t *message, struct view_message *ret, struct view_error *ret_error);
+int view_decode_message(const json_t *reply, struct view_message *ret, struct view_error *ret_error);
 /* The same, but an invalid message reads as zero, with empty strings where NULL is not allowed. */
 struct view_message view_read_message(const json_t *message);
 /* The message in the reply to msg.get; may be NULL. */
@@ -49,16 +51,17 @@ struct view_delivery_event {
 int view_decode_delivery_event(const json_t *event, struct view_delivery_event *ret, struct view_error *ret_error);
 
 struct view_attachment {
+	VIEW_OF(Attachment);
 	const char *state; /* NULL: the message refers to no file */
-	const char *name, *root, *kind;
-	const char *inbox; /* may be NULL */
+	const char *name, *root, *kind, *inbox;
 	int64_t size;
 };
 
 /* The reply to msg.start. */
 struct view_start {
-	int64_t attempt;       /* 0: the command must not start yet */
-	const char *waits_for; /* may be NULL */
+	VIEW_OF(msg.start);
+	int64_t attempt; /* 0: the command must not start yet */
+	const char *waits_for;
 	bool is_late;
 	struct view_attachment file;
 };
@@ -67,6 +70,7 @@ int view_decode_start(const json_t *reply, struct view_start *ret, struct view_e
 
 /* The reply to msg.list or file.list. Each pointer may be NULL. */
 struct view_page {
+	VIEW_OF(MessagePage, file.list);
 	const json_t *messages;
 	int64_t next; /* 0: this is the last page */
 	const char *inbox, *spool;
@@ -76,10 +80,10 @@ struct view_page view_read_page(const json_t *reply);
 
 /* The reply to msg.receivers. Each entry of the arrays has a peer ID. */
 struct view_receivers {
-	const char *self_id;
-	const char *group; /* may be NULL */
-	json_t *peers;
-	json_t *left_out; /* NULL in an earlier release */
+	VIEW_OF(msg.receivers);
+	const char *self_id FROM(from), *group;
+	json_t *peers, *left_out;
+	VIEW_DERIVED;
 };
 
 int view_decode_receivers(const json_t *reply, struct view_receivers *ret, struct view_error *ret_error);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* node.h: the members and the state of a node, as the daemon describes them.
- * README.md has the rules of all decoders. "Newer" marks what an earlier release omits; that reads as zero. */
+ * README.md has the rules of all decoders. */
 #ifndef P2POS_VIEW_NODE_H
 #define P2POS_VIEW_NODE_H
 
@@ -9,21 +9,23 @@
 #include "proto/view/service.h"
 
 struct view_member {
+	VIEW_OF(Member);
+	const char *name, *version;
+	bool is_self FROM(state == "self");
+	bool is_online FROM(state == "online"), is_offline FROM(state == "offline"); /* an unknown state sets neither */
+	bool is_drained FROM(drained_at), is_restarting, is_non_voting FROM(voting == false);
+	VIEW_DERIVED;
 	const char *peer_id;
-	const char *name, *version; /* each may be NULL */
-	bool is_self;
-	bool is_online, is_offline; /* this node is online; an unknown state sets neither */
-	bool is_drained, is_restarting;
-	bool is_non_voting; /* newer */
 };
 
 /* The reply to member.get. */
 struct view_member_details {
+	VIEW_OF(member.get);
 	json_t *json; /* a reference to the reply */
 	struct view_member member;
-	bool has_snapshot, has_other_snapshot; /* the same as this node, or a different one */
-	bool has_skew;
-	int64_t skew_ms; /* of its clock */
+	bool has_snapshot FROM(member.has_snapshot); /* the same as this node */
+	bool has_other_snapshot FROM(member.has_other_snapshot), has_skew FROM(member.skew_ms);
+	int64_t skew_ms FROM(member.skew_ms); /* of its clock */
 };
 
 int view_decode_member_details(const json_t *reply, struct view_member_details *ret, struct view_error *ret_error);
@@ -32,9 +34,10 @@ void view_member_details_deinit(struct view_member_details *d);
 const char *view_find_member_address(const struct view_member_details *d, size_t i);
 
 struct view_members {
-	json_t *json; /* a reference to the array, whose entries have the same order */
-	struct view_member *at;
-	size_t count;
+	VIEW_OF(member.list, Status);
+	json_t *json FROM(members); /* a reference to the array, whose entries have the same order */
+	struct view_member *at FROM(members);
+	size_t count FROM(members);
 };
 
 /* `reply` is that to member.list or to node.status. */
@@ -61,16 +64,20 @@ int view_decode_state_event(const json_t *event, struct view_health *ret, struct
 
 /* The field `lease_status`. */
 struct view_lease_status {
+	VIEW_OF(LeaseStatus);
 	bool is_used;
-	int64_t voter_count, online_voter_count, quorum;
-	const char *problem; /* why leases are unavailable, for people; NULL if they are available */
-	const char **vacant; /* the names of the leases without a holder */
-	size_t vacant_count;
+	int64_t voter_count FROM(voters), quorum;
+	const char *problem FROM(problem.reason); /* why leases are unavailable; NULL if they are available */
+	size_t vacant_count FROM(without_holder);
+	VIEW_DERIVED;
+	int64_t online_voter_count;
+	const char **vacant;         /* the names of the leases without a holder */
 	const char *without_standby; /* the first held lease for which no node waits; may be NULL */
 };
 
 struct view_verdict {
-	const char *code; /* NULL: the daemon sends no verdict */
+	VIEW_OF(Verdict);
+	const char *code;
 	enum registry_level level;
 };
 
@@ -78,26 +85,26 @@ struct view_verdict {
 
 /* The status of a node. p2posd builds it (daemon/control/status.h), and a client decodes it from node.status. */
 struct view_status {
+	VIEW_OF(Status);
 	json_t *json; /* a reference to the reply, for printing */
-	const char *peer_id;
-	enum view_node_state state;
-	bool is_drained, has_snapshot;
-	bool is_in_no_cluster; /* it has no system key */
-	bool is_outdated;      /* the counts are those of a membership that others have replaced */
-	int64_t member_count, online_count, quorum;
-	int64_t voter_count, online_voter_count; /* in an earlier release, all members vote */
-	struct view_members members;
-
-	/* Newer. */
-	struct view_lease_status leases;
-	size_t failed_job_count;
+	const char *peer_id FROM(node.peer_id);
+	enum view_node_state state FROM(node.state);
+	bool is_drained FROM(node.drained_at), has_snapshot FROM(cluster.snapshot);
+	bool is_in_no_cluster FROM(node.state_reason == "no_system_pubkey");
+	bool is_outdated FROM(node.state_reason == "membership_outdated"); /* others have replaced its membership */
+	int64_t member_count FROM(cluster.members), online_count FROM(cluster.online), quorum FROM(cluster.quorum);
+	int64_t voter_count FROM(cluster.voters), online_voter_count FROM(cluster.voters_online);
+	struct view_members members FROM(.);
+	struct view_lease_status leases FROM(lease_status);
 	const char **failed_jobs;
+	size_t failed_job_count FROM(failed_jobs);
+	const json_t *trust; /* for view_decode_trust() */
+	VIEW_DERIVED;
 	size_t failed_network_count;
 	const char *failed_networks[VIEW_FAILED_NETWORKS_MAX];
 	struct view_alerts alerts;
 	struct view_forecast forecast;
-	struct view_verdict verdict;
-	const json_t *trust; /* for view_decode_trust() */
+	struct view_verdict verdict; /* zero until it has been computed from the other members */
 };
 
 int view_decode_status(const json_t *reply, struct view_status *ret, struct view_error *ret_error);

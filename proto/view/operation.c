@@ -2,6 +2,7 @@
 #include "proto/view/operation.h"
 
 #include "proto/base/rfc3339.h"
+#include "proto/view/operation.inc"
 
 enum view_change view_read_change(const json_t *reply)
 {
@@ -68,19 +69,6 @@ int view_decode_vote_delay(const json_t *reply, bool *ret_is_delayed, struct vie
 	return VIEW_FINISH(&r, ret_is_delayed, is_delayed);
 }
 
-int view_decode_leave(const json_t *reply, struct view_leave *ret, struct view_error *ret_error)
-{
-	struct view_reader r = view_open(reply, ret_error);
-	const char *handover = view_read_text(&r, "handover", VIEW_NULLABLE);
-	struct view_leave l = {0};
-
-	l.is_leaving = view_read_flag(&r, "leaving", VIEW_REQUIRED);
-	l.is_removed = view_read_flag(&r, "removed", VIEW_REQUIRED);
-	l.is_handover_done = view_is_same(handover, "done");
-	l.is_handover_optional = view_is_same(handover, "optional");
-	return VIEW_FINISH(&r, ret, l);
-}
-
 struct view_publish_error view_read_publish_error(const json_t *data)
 {
 	return (struct view_publish_error){.detail = json_string_value(json_object_get(data, "detail")),
@@ -94,15 +82,6 @@ enum view_outcome view_read_outcome(const json_t *reply)
 	if (!json_is_boolean(ok))
 		return VIEW_OUTCOME_UNKNOWN;
 	return json_is_true(ok) ? VIEW_SUCCEEDED : VIEW_FAILED;
-}
-
-struct view_warning view_read_warning(const json_t *entry)
-{
-	const struct view_reader r = view_open(entry, &(struct view_error){0});
-
-	return (struct view_warning){.type = view_read_text(&r, "type", VIEW_REQUIRED),
-		.text = view_read_text(&r, "text", VIEW_REQUIRED),
-		.severity = view_read_text(&r, "severity", VIEW_OPTIONAL)};
 }
 
 const json_t *view_read_consequences(const json_t *reply)

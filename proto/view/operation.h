@@ -32,10 +32,12 @@ bool view_is_drain_running(const json_t *reply);
 /* From the reply to lease.list: whether this node may not vote for a new holder of some lease yet. */
 int view_decode_vote_delay(const json_t *reply, bool *ret_is_delayed, struct view_error *ret_error);
 
-/* The reply to member.leave, from a release that has its parameter `check`. */
+/* The reply to member.leave. */
 struct view_leave {
+	VIEW_OF(member.leave);
 	bool is_leaving, is_removed;
-	bool is_handover_done, is_handover_optional; /* of its votes; an unknown state sets neither */
+	/* Of its votes. An unknown state sets neither. */
+	bool is_handover_done FROM(handover == "done"), is_handover_optional FROM(handover == "optional");
 };
 
 int view_decode_leave(const json_t *reply, struct view_leave *ret, struct view_error *ret_error);
@@ -56,6 +58,7 @@ enum view_outcome view_read_outcome(const json_t *reply);
 
 /* A warning of any reply, or a consequence of node.check. Each field may be NULL. */
 struct view_warning {
+	VIEW_OF(Warning, Consequence);
 	const char *type, *text, *severity;
 };
 

@@ -2,6 +2,7 @@
 #include "proto/view/peer.h"
 
 #include "proto/rpc/events.h"
+#include "proto/view/peer.inc"
 
 struct view_peer view_read_peer(const json_t *entry)
 {
@@ -13,16 +14,6 @@ struct view_peer view_read_peer(const json_t *entry)
 		.address = view_read_text(&r, "address", VIEW_OPTIONAL),
 		.invitation = view_read_text(&r, "invitation", VIEW_OPTIONAL),
 		.is_offline = view_is_same(view_read_text(&r, "state", VIEW_OPTIONAL), "offline")};
-}
-
-struct view_identity view_read_identity(const json_t *reply)
-{
-	const struct view_reader r = view_open(reply, &(struct view_error){0});
-
-	return (struct view_identity){.peer_id = view_read_text(&r, "peer_id", VIEW_REQUIRED),
-		.cluster_fingerprint = view_read_text(&r, "cluster_fingerprint", VIEW_OPTIONAL),
-		.address = view_read_text(&r, "address", VIEW_OPTIONAL),
-		.only_here = view_read_text(&r, "only_here", VIEW_OPTIONAL)};
 }
 
 json_t *view_read_addresses(const json_t *reply)

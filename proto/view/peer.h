@@ -17,6 +17,7 @@ struct view_peer view_read_peer(const json_t *entry);
 
 /* The reply to node.id. Each field may be NULL, and the last two need the parameter `share`. */
 struct view_identity {
+	VIEW_OF(node.id);
 	const char *peer_id, *cluster_fingerprint, *address, *only_here;
 };
 

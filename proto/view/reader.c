@@ -136,6 +136,15 @@ const char *view_read_text_item(const struct view_reader *r, const char *key, si
 	return json_string_value(read_item(r, key, i, JSON_STRING, name));
 }
 
+void view_check_items(const struct view_reader *r, const char *key, const char *field)
+{
+	for (size_t i = 0; i < view_read_count(r, key, VIEW_REQUIRED); i++) {
+		const struct view_reader item = view_open_item(r, key, i);
+
+		(void)view_read_text(&item, field, VIEW_REQUIRED);
+	}
+}
+
 bool view_has_value(const struct view_reader *r, const char *key)
 {
 	const json_t *value = json_object_get(r->object, key);

@@ -12,6 +12,11 @@
 #define VIEW_PATH_SIZE  64  /* a longer path is cut */
 #define VIEW_ERROR_SIZE 160
 
+/* These tie a struct to the schema (README.md). Only readers.awk reads their arguments. */
+#define VIEW_OF(...) _Static_assert(true, "")
+#define VIEW_DERIVED _Static_assert(true, "")
+#define FROM(field)
+
 /* For example "field 'candidates[1].online' is missing". It contains no text of the reply. */
 struct view_error {
 	char text[VIEW_ERROR_SIZE];
@@ -19,8 +24,8 @@ struct view_error {
 
 enum view_presence {
 	VIEW_REQUIRED,
-	VIEW_NULLABLE, /* every release sends it, but it may be null */
-	VIEW_OPTIONAL, /* it may also be absent, as in the reply of an earlier release */
+	VIEW_NULLABLE, /* it is present, but may be null */
+	VIEW_OPTIONAL, /* it may also be absent */
 };
 
 struct view_reader {
@@ -50,6 +55,8 @@ json_t *view_read_texts(const struct view_reader *r, const char *key, enum view_
 size_t view_read_count(const struct view_reader *r, const char *key, enum view_presence presence);
 /* The string number `i` of the array `key`. */
 const char *view_read_text_item(const struct view_reader *r, const char *key, size_t i);
+/* Requires each object in the array `key` to have the string `field`. */
+void view_check_items(const struct view_reader *r, const char *key, const char *field);
 
 /* Is the field present, and not null? */
 bool view_has_value(const struct view_reader *r, const char *key);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* service.h: a service as the daemon describes it, in the replies to service.get, service.report and service.list.
- * README.md has the rules of all decoders. "Newer" marks what an earlier release omits; that reads as zero. */
+ * README.md has the rules of all decoders. */
 #ifndef P2POS_VIEW_SERVICE_H
 #define P2POS_VIEW_SERVICE_H
 
@@ -11,79 +11,70 @@
 
 /* What the daemon concludes about the PostgreSQL copy of a candidate. */
 struct view_copy {
-	bool is_known;
-	enum pg_status_role role; /* an unknown one reads as PG_STATUS_UNAVAILABLE */
-	size_t problem_count;     /* includes unknown problems */
+	VIEW_OF(PostgresCopy);
+	bool is_known FROM(.);
+	enum pg_status_role role;            /* an unknown one reads as PG_STATUS_UNAVAILABLE */
+	size_t problem_count FROM(problems); /* includes unknown problems */
+	bool is_synchronous, has_local_slots;
+	VIEW_DERIVED;
 	bool has_problem[PG_PROBLEM_COUNT];
-	bool is_synchronous;
-	bool has_local_slots; /* logical slots that the next primary will lack */
 };
 
 struct view_candidate {
+	VIEW_OF(Candidate);
 	const json_t *json; /* for printing */
-	const char *peer_id;
-	const char *name, *address, *reason, *definition, *summary; /* each may be NULL */
-	const char *ip; /* for hooks; `address` if the daemon is of an earlier release */
+	const char *peer_id, *name, *address, *reason, *definition, *summary;
+	const char *ip; /* for hooks; `address` if it has no stable one */
+	bool is_self, is_online, is_drained;
+	int64_t priority, ready_ms, backoff_ms, rank;
+	uint64_t token, rank_token, order;
+	bool has_rank;
+	const json_t *details;         /* read it with view_find_detail() */
+	bool takes_orders FROM(order); /* its supervisor obeys a stop */
+	const char *reload_key, *lacks;
+	struct view_copy copy FROM(postgres);
+	bool has_evidence; /* its daemon reports the following */
+	const char *last_ran_at, *unreachable, *restart_error, *warning;
+	const char *failed_start_at FROM(failed_start.at), *failed_start_reason FROM(failed_start.reason);
+	bool is_last_choice, has_run_last FROM(ran_last);
+	VIEW_DERIVED;
 	struct view_resources resources;
-	bool is_self, is_online;
-	bool is_holder;          /* of the service, according to the lease */
-	enum report_state state; /* an unknown one reads as REPORT_NOT_READY ... */
-	bool has_unknown_state;  /* ... and sets this */
+	bool is_holder;            /* of the service, according to the lease */
+	enum report_state state;   /* an unknown one reads as REPORT_NOT_READY ... */
+	bool has_unknown_state;    /* ... and sets this */
 	bool is_ready_but_stopped; /* nothing but an operator's stop keeps it from starting */
 	bool is_ready_but_drained; /* the only reason that it reports is the drain of its node */
 	bool is_never_promoted;    /* it is not ready because it has --no-promote */
 	bool is_stuck;             /* it has not confirmed a stop, whatever its state is now */
-	int64_t priority, ready_ms;
-	uint64_t token; /* 0: none */
-	bool has_rank;
-	int64_t rank;
-	uint64_t rank_token;
-	const json_t *details; /* read it with view_find_detail() */
-
-	/* Newer. */
-	bool is_drained;
-	int64_t backoff_ms;
-	bool takes_orders;      /* its supervisor obeys a stop */
-	uint64_t order;         /* the last one that it has seen */
-	const char *reload_key; /* may be NULL */
-	struct view_copy copy;
-	const char *lacks; /* resources of the running service; may be NULL */
-	bool has_evidence; /* its daemon reports the following; each text may be NULL */
-	const char *last_ran_at;
-	const char *failed_start_at, *failed_start_reason;
-	const char *unreachable, *restart_error, *warning;
-	bool is_last_choice, has_run_last;
 };
 
 struct view_outage {
-	bool is_down; /* otherwise the other fields are zero */
-	const char *since, *reason; /* each may be NULL */
+	VIEW_OF(Outage);
+	bool is_down FROM(.); /* otherwise the other fields are zero */
+	const char *since, *reason;
 	int64_t down_ms, attempts;
 	enum report_cause cause; /* an unknown one reads as REPORT_CAUSE_NONE */
 };
 
 struct view_service {
+	VIEW_OF(Service);
 	json_t *json; /* a reference to the reply, for printing */
-	const char *name;
+	const char *name FROM(service), *state_name FROM(state);
 	enum registry_state state; /* an unknown one reads as starting, which is neither running nor stopped */
 	enum registry_level level; /* an unknown one reads as critical */
-	const char *state_name;    /* as it was sent */
-	const char *reason, *summary, *holder_id, *holder_name; /* each may be NULL */
-	uint64_t token;                                         /* 0: none */
-	struct view_resources resources;
-	bool is_paused, definitions_differ;
-	int64_t standby_count;
-	struct view_candidate *candidates;
-	size_t candidate_count;
-	const struct view_candidate *self, *holder; /* among the candidates; each may be NULL */
-
-	/* Newer. */
-	bool has_orders; /* the daemon can stop, start, restart and reload a service */
-	bool is_stopped, is_without_quorum, is_catching_up;
-	uint64_t order, restart_token;
-	struct view_outage outage;
-	struct exclusion_view exclusion;
 	enum registry_reach probe; /* an unknown one reads as pending */
+	const char *reason, *summary, *holder_id FROM(holder), *holder_name;
+	uint64_t token, order, restart_token;
+	bool has_orders FROM(order); /* the daemon can stop, start, restart and reload a service */
+	bool is_paused, is_stopped, is_without_quorum, is_catching_up, definitions_differ;
+	int64_t standby_count FROM(standbys);
+	struct view_candidate *candidates;
+	size_t candidate_count FROM(candidates);
+	struct view_outage outage;
+	VIEW_DERIVED;
+	const struct view_candidate *self, *holder; /* among the candidates; each may be NULL */
+	struct view_resources resources;
+	struct exclusion_view exclusion;
 	struct probe_expectation expectation;
 };
 
@@ -113,8 +104,6 @@ const char *view_find_detail(const struct view_candidate *c, const char *key);
 void view_classify_reason(struct view_candidate *c);
 /* Its name, or else its peer id. */
 const char *view_name_candidate(const struct view_candidate *c);
-/* An unknown level reads as critical. */
-enum registry_level view_parse_level(const char *name);
 
 /* Borrows from the event. */
 struct view_service_event {

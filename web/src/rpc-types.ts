@@ -66,11 +66,11 @@ export interface AdminProof {
 	name?: string;
 }
 
-/** `quorum` refers to these counts. Without them, all members vote. */
+/** `quorum` refers to these counts. */
 export interface VoterCounts {
 	/** the voting members */
-	voters?: number;
-	voters_online?: number;
+	voters: number;
+	voters_online: number;
 }
 
 /** Without a snapshot, the counts are 0. */
@@ -84,8 +84,8 @@ export interface ClusterSummary {
 	relayed_age_ms: number;
 	quorum: number;
 	/** the voting members */
-	voters?: number;
-	voters_online?: number;
+	voters: number;
+	voters_online: number;
 	snapshot: SnapshotInfo | null;
 	/** the proof of the current snapshot */
 	admin_proof: AdminProof | null;
@@ -209,7 +209,7 @@ export interface Verdict {
 	/** all services */
 	services: number;
 	/** services in an outage */
-	down?: number;
+	down: number;
 	/** services that run by their tiebreaker */
 	without_quorum: number;
 	/** how many servers may fail, whichever they are, without the loss of quorum or of a service; see Forecast */
@@ -300,15 +300,15 @@ export interface Status {
 	/** join requests */
 	pending: number;
 	alerts: Alert[];
-	lease_status?: LeaseStatus | null;
+	lease_status: LeaseStatus | null;
 	/** jobs whose last run failed or has no result; the first 8 have an alert */
-	failed_jobs?: string[];
-	trust?: Trust;
-	proxy?: Proxy | null;
-	forecast?: Forecast;
+	failed_jobs: string[];
+	trust: Trust;
+	proxy: Proxy | null;
+	forecast: Forecast;
 	/** the most serious first; includes the alerts, and the findings of `node.explain` */
-	problems?: Problem[];
-	verdict?: Verdict;
+	problems: Problem[];
+	verdict: Verdict;
 }
 
 export interface ObservedAddress {
@@ -366,7 +366,7 @@ export type EvidenceKind = 'direct' | 'relayed';
 /** What this node knows of a member that may be offline. */
 export interface Away {
 	peer_id: Id;
-	voting?: boolean;
+	voting: boolean;
 	/** the code of its newest evidence, or of the event that ended it */
 	why: string | null;
 	evidence: EvidenceKind | null;
@@ -392,7 +392,7 @@ export type PeerState = 'self' | 'online' | 'offline' | 'guest' | 'unknown';
 /** Here, `why` is the first of the lines. */
 export interface ExplainedPeer {
 	peer_id: Id;
-	voting?: boolean;
+	voting: boolean;
 	/** the code of its newest evidence, or of the event that ended it */
 	why: string | null;
 	evidence: EvidenceKind | null;
@@ -436,13 +436,13 @@ export interface Explanation {
 	/** the lines that suggest a fix */
 	remedies: string[];
 	/** one for each service whose level is not ok */
-	service_problems?: string[];
+	service_problems: string[];
 	members: number;
 	online: number;
 	quorum: number;
 	/** the voting members */
-	voters?: number;
-	voters_online?: number;
+	voters: number;
+	voters_online: number;
 	/** the offline members, voters first */
 	missing: Away[];
 	/** only with the parameter `peer` */
@@ -546,7 +546,7 @@ export interface StoredSnapshot {
 	accepted_at: Time;
 	current: boolean;
 	/** the revocation of its issuer has invalidated it */
-	revoked?: boolean;
+	revoked: boolean;
 	issuer_name?: string;
 }
 
@@ -577,17 +577,17 @@ export interface Member {
 	name: string | null;
 	state: MemberState;
 	/** it counts for the quorum */
-	voting?: boolean;
+	voting: boolean;
 	last_seen_at: Time | null;
 	rtt_ms: number | null;
 	/** null without a connection */
 	transport: Transport | null;
 	/** as in `Connection` */
-	proxied?: boolean;
+	proxied: boolean;
 	/** that of the connection, or the last known one */
 	address: Address | null;
 	/** the relay; null for a direct connection */
-	relay_peer_id?: Id | null;
+	relay_peer_id: Id | null;
 	/** of the last dial */
 	error: string | null;
 	version: string | null;
@@ -596,7 +596,7 @@ export interface Member {
 	/** it has announced a restart */
 	restarting: boolean;
 	/** empty unless the connection has several */
-	paths?: NetworkPath[];
+	paths: NetworkPath[];
 	/** one IP address of the member itself; only in `member.list` and `member.get` */
 	ip?: string | null;
 	peer_name?: string;
@@ -613,17 +613,17 @@ export interface MemberDetails {
 	name: string | null;
 	state: MemberState;
 	/** it counts for the quorum */
-	voting?: boolean;
+	voting: boolean;
 	last_seen_at: Time | null;
 	rtt_ms: number | null;
 	/** null without a connection */
 	transport: Transport | null;
 	/** as in `Connection` */
-	proxied?: boolean;
+	proxied: boolean;
 	/** that of the connection, or the last known one */
 	address: Address | null;
 	/** the relay; null for a direct connection */
-	relay_peer_id?: Id | null;
+	relay_peer_id: Id | null;
 	/** of the last dial */
 	error: string | null;
 	version: string | null;
@@ -632,7 +632,7 @@ export interface MemberDetails {
 	/** it has announced a restart */
 	restarting: boolean;
 	/** empty unless the connection has several */
-	paths?: NetworkPath[];
+	paths: NetworkPath[];
 	/** one IP address of the member itself; only in `member.list` and `member.get` */
 	ip?: string | null;
 	/** a code */
@@ -712,7 +712,7 @@ export interface ReservedSnapshot {
 	issued_at: Time;
 	hash: string;
 	/** the number of its reset */
-	reset?: number;
+	reset: number;
 }
 
 /** An admin whose proof a member has seen in use. */
@@ -722,7 +722,7 @@ export interface KnownAdmin {
 	/** `valid`, `expiring`, `expired`, `not_yet_valid`, `untrusted` or `revoked` */
 	state: string;
 	/** `admin`, or `approver` if it can only add and remove non-voting members */
-	role?: string;
+	role: string;
 	name?: string;
 }
 
@@ -739,7 +739,7 @@ export interface JoinRequest {
 	tags: string | null;
 	online: boolean;
 	/** false if its invitation is for non-voting members */
-	voting?: boolean;
+	voting: boolean;
 	peer_name?: string;
 }
 
@@ -789,14 +789,14 @@ export interface Plan {
 	/** not removed despite `offline_for_ms`, because a service of theirs is down */
 	kept?: Id[];
 	/** those of `added` that will not vote */
-	added_non_voting?: Id[];
-	promoted?: Id[];
-	demoted?: Id[];
+	added_non_voting: Id[];
+	promoted: Id[];
+	demoted: Id[];
 	members: BeforeAfter;
-	voters?: BeforeAfter;
+	voters: BeforeAfter;
 	quorum: BeforeAfter;
 	online: OnlineChange;
-	voters_online?: OnlineChange;
+	voters_online: OnlineChange;
 	state_after: State;
 	warnings: Warning[];
 	added_names?: (string | null)[];
@@ -856,7 +856,7 @@ export interface Invite {
 	used: number;
 	tags: string | null;
 	/** the role of the nodes that it admits */
-	voting?: boolean;
+	voting: boolean;
 	made_by: Id;
 	/** nodes that have asked to join with it */
 	pending: Id[];
@@ -879,7 +879,7 @@ export interface Connection {
 	muxer: string;
 	direction: Direction;
 	/** this node dialled it through its proxy; false for a relayed connection */
-	proxied?: boolean;
+	proxied: boolean;
 	address: Address;
 	relay_peer_id: Id | null;
 	since: Time;
@@ -901,7 +901,7 @@ export interface PeerDetails {
 	muxer: string;
 	direction: Direction;
 	/** this node dialled it through its proxy; false for a relayed connection */
-	proxied?: boolean;
+	proxied: boolean;
 	address: Address;
 	relay_peer_id: Id | null;
 	since: Time;
@@ -975,13 +975,13 @@ export interface DnsRecord {
 	address: Address | null;
 	error: string | null;
 	/** `not_member`, or `stale_address` if the member has another one; null on a non-member */
-	mismatch?: string | null;
+	mismatch: string | null;
 }
 
 export interface ResolvedName {
 	name: string;
 	/** no TXT record has an address, so the name was looked up as a host */
-	host_only?: boolean;
+	host_only: boolean;
 	/** with `host_only`: why the TXT lookup failed, so that records may exist */
 	txt_error?: string | null;
 	records: DnsRecord[];
@@ -1101,8 +1101,8 @@ export interface LeaseStatus {
 	phase: VoterPhase;
 	phase_text: string;
 	/** without an agreed set, the members */
-	voters?: Voter[];
-	quorum?: number;
+	voters: Voter[];
+	quorum: number;
 	/** a member whose release keeps the cluster in the phase `legacy` */
 	old_node: Id | null;
 	/** this node's last write as a voter failed */
@@ -1110,7 +1110,7 @@ export interface LeaseStatus {
 	problem: LeaseProblem | null;
 	without_holder: Vacancy[];
 	/** the held leases for which no other node waits, except those of services and jobs */
-	without_standby?: string[];
+	without_standby: string[];
 	old_node_name?: string;
 }
 
@@ -1181,7 +1181,7 @@ export interface Candidate {
 	 */
 	address: string | null;
 	/** its stable address; null for this node */
-	ip?: string | null;
+	ip: string | null;
 	online: boolean;
 	state: CandidateState;
 	reason: string | null;
@@ -1202,15 +1202,15 @@ export interface Candidate {
 	reload_key: string | null;
 	drained: boolean;
 	/** null for a stopped candidate */
-	postgres?: PostgresCopy | null;
+	postgres: PostgresCopy | null;
 	/** the resources of the running service that its definition lacks, in English */
-	lacks?: string | null;
+	lacks: string | null;
 	/** a hash of each resource, if the summary is cut */
 	resources?: string;
 	/** its node reports the following fields */
-	has_evidence?: boolean;
+	has_evidence: boolean;
 	/** it takes over only if no other standby can, and does not count as ready */
-	last_choice?: boolean;
+	last_choice: boolean;
 	/** no other node has run the service since this one */
 	ran_last?: boolean;
 	/** when the service last ran there with its present definition */
@@ -1295,9 +1295,9 @@ export interface Service {
 	standbys: number;
 	summary: string | null;
 	/** its tiebreaker decides; `token` is null, and so is `holder` if this node does not reach it */
-	without_quorum?: boolean;
+	without_quorum: boolean;
 	/** the last order is a stop */
-	stopped?: boolean;
+	stopped: boolean;
 	/** the number of the last stop, start or restart */
 	order: number;
 	/** the token of the holder that this order restarts */
@@ -1307,14 +1307,14 @@ export interface Service {
 	candidates: Candidate[];
 	/** the last 10, newest first */
 	failovers: Failover[];
-	outage?: Outage | null;
+	outage: Outage | null;
 	/** this node's `announcement` once a majority has confirmed it, and otherwise 0 */
-	announced?: number;
-	probe?: ProbeResult;
+	announced: number;
+	probe: ProbeResult;
 	/** for supervisors: a bit for each target that has ever answered */
-	probe_answered?: number;
+	probe_answered: number;
 	/** for supervisors: a bit for each whose port the holder answers at its own address */
-	probe_direct?: number;
+	probe_direct: number;
 	/** if another service defines one of its addresses; at most 257, and not in lists */
 	overlaps?: Overlap[];
 }
@@ -1388,7 +1388,7 @@ export interface Transfer {
 	/** the name in the recipient's inbox, if known */
 	stored_as: string | null;
 	/** the hash of the content */
-	root?: string;
+	root: string;
 	/** why the download has failed for now; on the sender, the first cause that was reported */
 	stalled?: string;
 }
@@ -1821,7 +1821,7 @@ export interface NodeClaims {
 	/** `{KEY: {TIME: STATE}}`; the states are `waiting`, `sending` and `sent` */
 	claims: Record<string, unknown>;
 	/** false for a non-voting member, which lets a voter send first */
-	voting?: boolean;
+	voting: boolean;
 	/** only for this node: what other members have reported as sent, in the same form */
 	receipts: Record<string, unknown> | null;
 	name?: string;
@@ -1919,7 +1919,7 @@ export interface Results {
 		data_format: number;
 		commit: string;
 		/** the version that each library reports at run time, by name, such as `gnutls` */
-		libraries?: Record<string, string>;
+		libraries: Record<string, string>;
 	};
 	'rpc.list': {
 		methods: MethodSummary[];
@@ -1948,8 +1948,8 @@ export interface Results {
 		online: number;
 		quorum: number;
 		/** the voting members */
-		voters?: number;
-		voters_online?: number;
+		voters: number;
+		voters_online: number;
 		since: Time;
 		reason: string | null;
 	};
@@ -1977,7 +1977,7 @@ export interface Results {
 		announce: Address[];
 		observed: ObservedAddress[];
 		/** addresses of the `announce` key that evidently no longer lead to this node */
-		stale_announce?: Address[];
+		stale_announce: Address[];
 		network_mode: NetworkMode;
 	};
 	'node.join_string': {
@@ -1991,7 +1991,7 @@ export interface Results {
 	'node.stop': {
 		/** always true */
 		stopping: boolean;
-		warnings?: Warning[];
+		warnings: Warning[];
 	};
 	'node.restarting': {
 		/** connected members that support the announcement */
@@ -2006,7 +2006,7 @@ export interface Results {
 		members: number;
 		/** those that acknowledged the change */
 		told: number;
-		warnings?: Warning[];
+		warnings: Warning[];
 		/** only with `safe`; false only with `background` */
 		safe_to_stop?: boolean;
 		/** only with `safe`: why the node is safe to stop, or what the drain waits for */
@@ -2044,8 +2044,8 @@ export interface Results {
 		/** online members that would be cut off from the others if this node and all drained members stopped */
 		cut_off_by_restart: number;
 		/** the voting members */
-		voters?: number;
-		voters_online?: number;
+		voters: number;
+		voters_online: number;
 		/**
 		 * only on a non-voting member of a star: `max_age_ms` was given, and the list is complete and no older; if not,
 		 * repeat the request
@@ -2060,11 +2060,11 @@ export interface Results {
 		/** those whose change was overwritten by a concurrent one */
 		lost: StoredSnapshot[];
 		/** every revoked admin key, ending with the most recent */
-		revoked_admins?: Id[];
+		revoked_admins: Id[];
 		/** null unless requested */
-		admins?: KnownAdmin[] | null;
+		admins: KnownAdmin[] | null;
 		/** one that needs `member recover`, as of the last `member.publish` or `member.confirm` here */
-		dated_ahead?: ReservedSnapshot | null;
+		dated_ahead: ReservedSnapshot | null;
 		revoked_admins_names?: (string | null)[];
 	};
 	'member.pending': {
@@ -2262,7 +2262,7 @@ export interface Results {
 		/** the next holder; null for the node that has waited longest */
 		peer_id: Id | null;
 		/** for a service, the reasons why `service.move` would refuse */
-		warnings?: Warning[];
+		warnings: Warning[];
 		name?: string;
 	};
 	'lease.value': StoredValue;
@@ -2292,7 +2292,7 @@ export interface Results {
 	'service.stop': {
 		changed: boolean;
 		service: Service;
-		warnings?: Warning[];
+		warnings: Warning[];
 	};
 	'service.start': ServiceChange;
 	'service.restart': ServiceChange;
@@ -2319,7 +2319,7 @@ export interface Results {
 		/** the code of the problem that keeps the approver from signing */
 		problem: string | null;
 		/** `invitation_closed` or `invitation_expiring` */
-		alert?: Alert | null;
+		alert: Alert | null;
 	};
 	'invite.status': {
 		/** its invitation */
@@ -2467,9 +2467,9 @@ export interface Results {
 	'file.list': {
 		messages: FileOffer[];
 		/** the directory for received files */
-		inbox?: string;
+		inbox: string;
 		/** the directory that has the copies of sent pictures */
-		spool?: string;
+		spool: string;
 		/** the `before` of the next page */
 		next: number | null;
 	};
@@ -2514,7 +2514,7 @@ export interface Results {
 		/** the addresses that responded to a probe, best first */
 		paths: MeasuredPath[];
 		/** the paths of this node's connection to the member, including failed ones */
-		networks?: NetworkPath[];
+		networks: NetworkPath[];
 		/** this node's reservations */
 		relays: Reservation[];
 		/** 30 */
@@ -2604,8 +2604,8 @@ export interface Events {
 		online: number;
 		quorum: number;
 		/** the voting members */
-		voters?: number;
-		voters_online?: number;
+		voters: number;
+		voters_online: number;
 	};
 	member: {
 		subscription: number;
@@ -2725,7 +2725,7 @@ export interface Events {
 		tags: string | null;
 		online: boolean;
 		/** false if its invitation is for non-voting members */
-		voting?: boolean;
+		voting: boolean;
 		peer_name?: string;
 	};
 	lease: {

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """`lease run` as a wrapper and as a supervisor, and how the daemon treats its lease clients."""
 import contextlib
-import json
 import os
 import pathlib
 import pty
@@ -11,7 +10,6 @@ import shutil
 import signal
 import socket
 import subprocess
-import threading
 import unittest
 from typing import Any
 
@@ -28,22 +26,6 @@ WITHOUT_CGROUPS = ["unshare", "-m", "sh", "-c", 'mount -t tmpfs none /sys/fs/cgr
 
 def helper_of(run: LeaseRunner) -> int:
     return int(pathlib.Path(f"/proc/{run.began[0][2]}/stat").read_text().rpartition(")")[2].split()[1])
-
-
-def serve_as_released_daemon(listener: socket.socket, node: Node) -> None:
-    """Proxies one client, without the parameters and fields that release 96d1df0 lacks."""
-    client, _ = listener.accept()
-    with client, Line(node) as daemon, client.makefile("rb", buffering=0) as requests, contextlib.suppress(ConnectionError):
-        while True:
-            if daemon.waiting or daemon.s in select.select([client, daemon.s], [], [])[0]:
-                reply = daemon.read()
-                for field in ("mine", "reason_code", "supervision"):
-                    reply.get("result", {}).pop(field, None)
-                client.sendall(json.dumps(reply).encode() + b"\n")
-            elif line := requests.readline():
-                daemon.send(line.replace(b"progress_ms", b"unknown"))
-            else:
-                return
 
 
 class Case(unittest.TestCase):
@@ -281,16 +263,6 @@ class LeaseRun(Case):
             self.assertEqual(resumer.ask("lease.take", lease="displace")["error"]["data"]["reason"], "busy")
             self.assertIn("result", resumer.ask("lease.take", lease="displace", token=1))
             self.assertIsNone(waiter.read())
-
-    def test_it_works_with_a_daemon_of_the_previous_release(self) -> None:
-        with socket.socket(socket.AF_UNIX) as listener:
-            listener.bind(str(self.a.dir / "released"))
-            listener.listen()
-            threading.Thread(target=serve_as_released_daemon, args=(listener, self.a), daemon=True).start()
-            run, _ = self.hold("released", "echo >{ready}; exec sleep 1000", by=self.a.dir / "released")
-            self.assertIsNone(read_leases(self.a)["released"]["supervision"])
-            self.a.ctl("lease", "release", "released")
-            self.assertEqual(run.end(0), 128 + signal.SIGTERM)
 
 
 class DaemonRestart(Case):

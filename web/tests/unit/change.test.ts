@@ -101,7 +101,7 @@ test('a node that confirms a push but has another snapshot is not trusted', asyn
 });
 
 test('the admins are derived from the signed snapshots', () => {
-	const list = (issuer_peer_id: string, hash: string): StoredSnapshot => ({ issued_at: '', issuer_peer_id, members: 1, hash, source: null, accepted_at: '', current: false });
+	const list = (issuer_peer_id: string, hash: string): StoredSnapshot => ({ issued_at: '', issuer_peer_id, members: 1, hash, source: null, accepted_at: '', current: false, revoked: false });
 	const { document } = cluster().held(), mark = Buffer.from('revoked!').toString('hex'), key = Buffer.from(keyOf(b) ?? []).toString('hex');
 	const held = { ...document, issuer_peer_id: a, reset: { number: 1, from: '', until: '', void: [mark + key], sig: '' } };
 	assert.deepEqual(adminsOf([list(b, '3'), list(a, '2'), list(a, '1')], held, [c]).map((x) => [x.id, x.lists.map((l) => l.hash).join(), x.isCurrent, x.isRevoked]),

@@ -49,6 +49,7 @@ static json_t *status(double rtt_ms)
 	json_object_set_new(web2, "state", json_string("offline"));
 	json_object_set_new(web2, "error", json_string("connect: refused"));
 	json_object_set_new(json_object_get(s, "cluster"), "online", json_integer(2));
+	json_object_set_new(json_object_get(s, "cluster"), "voters_online", json_integer(2));
 	json_object_set_new(s, "pending", json_integer(1));
 	json_object_del(s, "forecast"); /* it is that of three online members */
 	return replies_complete_status(s);

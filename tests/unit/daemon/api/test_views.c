@@ -2,8 +2,8 @@
 /* The decoders of proto/view against the replies of the real handlers, on a cluster of one node.
  *
  * Each list names the fields that a decoder reads. A field must be in the real reply, and a wrong type must be
- * refused by name, so a name that is misspelt on either side fails. A leading '?' marks a field that an earlier release
- * omits: the decoder must accept its absence, and refuse the absence of any other. */
+ * refused by name, so a name that is misspelt on either side fails. A leading '?' marks a field that may be
+ * absent: the decoder must accept its absence, and refuse the absence of any other. */
 #include "cli/supervisor/postgres/node.h"
 #include "daemon/api/lease/lease_clients.h"
 #include "daemon/lease/feature.h"
@@ -246,10 +246,10 @@ static void check_fields(const json_t *reply, decoder *decode, const char *field
 	char *copy = xstrdup(fields), *rest = copy;
 
 	for (const char *field; (field = strsep(&rest, " "));) {
-		bool is_newer = field[0] == '?';
+		bool is_optional = field[0] == '?';
 
-		check_change(reply, decode, field + is_newer, json_real(0.5), false);
-		check_change(reply, decode, field + is_newer, NULL, is_newer);
+		check_change(reply, decode, field + is_optional, json_real(0.5), false);
+		check_change(reply, decode, field + is_optional, NULL, is_optional);
 	}
 	free(copy);
 }
@@ -299,13 +299,13 @@ static void every_field_of_a_service_is_checked(void **state)
 
 	check_fields(reply, decode_service,
 		"service state level reason summary holder holder_name token paused definitions_differ standbys "
-		"candidates ?order ?restart_token ?stopped ?without_quorum ?catching_up ?outage "
+		"candidates order restart_token stopped without_quorum catching_up outage "
 		"candidates[0].peer_id candidates[0].name candidates[0].address candidates[0].reason "
 		"candidates[0].definition candidates[0].summary candidates[0].self candidates[0].online "
 		"candidates[0].state candidates[0].priority candidates[0].ready_ms candidates[0].token "
-		"candidates[0].rank candidates[0].rank_token candidates[0].details ?candidates[0].drained "
-		"?candidates[0].backoff_ms ?candidates[0].order ?candidates[0].reload_key ?candidates[0].postgres "
-		"candidates[0].postgres.role candidates[0].postgres.problems ?candidates[0].postgres.local_slots "
+		"candidates[0].rank candidates[0].rank_token candidates[0].details candidates[0].drained "
+		"candidates[0].backoff_ms candidates[0].order candidates[0].reload_key candidates[0].postgres "
+		"candidates[0].postgres.role candidates[0].postgres.problems candidates[0].postgres.local_slots "
 		"candidates[0].postgres.problems[0].code");
 	json_decref(reply);
 }
@@ -354,7 +354,7 @@ static void a_virtual_ip_behind_the_cut_is_no_replication_address(void **state)
 	assert_false(replicates_from(reply, "10.0.0.255"));
 	assert_true(replicates_from(reply, "10.0.1.0"));
 	check_fields(reply, decode_service, "?candidates[0].resources");
-	/* An earlier release has only the summary. */
+	/* A summary that is not cut comes without the keys. */
 	json_object_del(json_array_get(json_object_get(reply, "candidates"), 0), "resources");
 	assert_false(replicates_from(reply, "10.0.0.0"));
 	json_decref(reply);
@@ -455,10 +455,10 @@ static void every_field_of_a_lease_is_checked(void **state)
 	assert_true(!l.is_disowned && l.is_daemon_stopping);
 	assert_string_equal(l.holder_id, f->self);
 	check_fields(reply, decode_lease,
-		"lease here holder reason promise token left_ms hard_ms members waiting ?reason_code ?pinned ?service "
-		"?last_holder ?mine ?unconfirmed ?stopping ?waited_ms");
+		"lease here holder reason promise token left_ms hard_ms members waiting reason_code pinned service "
+		"last_holder ?mine ?unconfirmed ?stopping ?waited_ms");
 	check_change(reply, decode_lease, "token", json_null(), false);
-	/* The first release does not say whose lease it is, which must not read as a loss. */
+	/* An entry of lease.list does not say whose lease it is, which must not read as a loss. */
 	replace(reply, "mine", NULL);
 	assert_ok(view_decode_lease(reply, &l, &error));
 	assert_false(l.is_disowned);
@@ -570,9 +570,9 @@ static void every_field_of_the_status_is_checked(void **state)
 		"node node.peer_id node.state node.drained_at node.state_reason "
 		"cluster cluster.members cluster.online cluster.quorum "
 		"members members[0].peer_id members[0].name members[0].state members[0].version members[0].drained_at "
-		"members[0].restarting ?lease_status lease_status.used lease_status.quorum lease_status.problem "
-		"lease_status.voters lease_status.voters[0].online lease_status.without_holder ?failed_jobs ?verdict "
-		"?forecast forecast.serves forecast.tolerates forecast.quorum_tolerates forecast.must_not_fail "
+		"members[0].restarting lease_status lease_status.used lease_status.quorum lease_status.problem "
+		"lease_status.voters lease_status.voters[0].online lease_status.without_holder failed_jobs ?verdict "
+		"forecast forecast.serves forecast.tolerates forecast.quorum_tolerates forecast.must_not_fail "
 		"verdict.code verdict.level lease_status.without_holder[0].lease");
 	view_status_deinit(&s);
 }
@@ -713,39 +713,41 @@ static void every_field_that_precedes_a_signature_is_checked(void **state)
 	json_t *history = call(f, "member.history", NULL);
 	json_t *status = call(f, "node.status", NULL);
 
-	check_fields(status, decode_status, "?trust ?cluster.snapshot");
+	check_fields(status, decode_status, "trust cluster.snapshot");
 	check_fields(json_object_get(status, "trust"), decode_trust,
 		"old_revocations system_keys system_keys[0].public_key system_keys[0].local system_keys[0].state");
 	/* This node has stored no snapshot. */
 	replace(history, "snapshots",
-		json_pack("[O]", json_object_get(json_object_get(status, "cluster"), "snapshot")));
+		json_pack("[{s:s, s:s, s:s, s:n, s:b}]", "issuer_peer_id", "a", "hash", "b", "accepted_at", "c",
+			"source", "revoked", 0));
 	json_decref(status);
 	check_reply(call(f, "member.export", NULL), decode_export, "snapshot hash");
 	check_reply(history, decode_history,
-		"snapshots snapshots[0].issuer_peer_id snapshots[0].hash ?revoked_admins "
-		"?admins ?lost ?dated_ahead");
+		"snapshots snapshots[0].issuer_peer_id snapshots[0].hash revoked_admins "
+		"admins lost dated_ahead");
 	check_reply(call(f, "member.plan", NULL), decode_plan,
-		"draft ?draft.base_hash added removed ?added_non_voting ?promoted ?demoted warnings state_after");
+		"draft ?draft.base_hash added removed added_non_voting promoted demoted warnings state_after");
 	json_decref(call(f, "invite.make", NULL));
 	check_reply(call(f, "invite.list", NULL), decode_invite,
-		"?syncing invites invites[0].id invites[0].uses invites[0].used invites[0].state invites[0].pending "
-		"?invites[0].members ?invites[0].voting");
-	check_reply(call(f, "member.pending", NULL), decode_requests, "pending ?leaving");
+		"syncing invites invites[0].id invites[0].uses invites[0].used invites[0].state invites[0].pending "
+		"invites[0].members invites[0].voting");
+	check_reply(call(f, "member.pending", NULL), decode_requests, "pending leaving");
 }
 
 static void every_field_of_a_message_is_checked(void **state)
 {
-	json_t *message = json_pack("{s:s, s:s, s:s, s:s, s:n, s:n, s:n, s:n, s:i, s:i, s:{s:s}}", "id", "a", "peer_id",
+	json_t *message = json_pack("{s:s, s:s, s:s, s:s, s:n, s:n, s:n, s:n, s:i, s:i, s:s, s:{s:s, s:i}}", "id", "a", "peer_id",
 		"b", "state", "read", "type", "text/plain", "topic", "in_reply_to", "reason", "signed_by", "number", 1,
-		"tries", 0, "command", "state", "done");
+		"tries", 0, "direction", "in", "command", "state", "done", "attempts", 1);
 
 	(void)state;
 	check_fields(message, decode_delivery_event, "type ?id ?peer_id ?topic ?in_reply_to ?reason");
 	check_reply(message, decode_message,
-		"id peer_id state type topic in_reply_to reason ?signed_by number tries ?command command.state");
+		"id peer_id state type topic in_reply_to reason ?signed_by number tries direction ?command "
+		"command.state command.attempts");
 	check_reply(json_pack("{s:[], s:[]}", "messages", "failed"), decode_sent, "messages failed");
 	check_reply(json_pack("{s:s, s:n, s:[{s:s}], s:[]}", "from", "a", "group", "peers", "peer_id", "b", "left_out"),
-		decode_receivers, "from group peers peers[0].peer_id ?left_out");
+		decode_receivers, "from group peers peers[0].peer_id left_out");
 	check_reply(json_pack("{s:i, s:s, s:b, s:{s:s, s:s, s:s, s:s, s:n, s:i}}", "attempt", 0, "waits_for", "file",
 			    "late", 1, "file", "state", "pending", "name", "a", "root", "b", "kind", "file", "inbox",
 			    "size", 1),

@@ -100,7 +100,8 @@ static void a_failed_network_is_a_warning(void **state)
 	json_t *status = replies_complete_status(parse("{'node':{'state':'healthy'},"
 						       "'cluster':{'online':3,'members':3,'quorum':2}}"));
 	const char *member = "{'peer_id':'a','name':null,'version':null,'state':'online','drained_at':null,"
-			     "'restarting':false,'paths':[{'network':'10.0.0.0/24','state':'unverified'},"
+			     "'restarting':false,'voting':true,"
+			     "'paths':[{'network':'10.0.0.0/24','state':'unverified'},"
 			     "{'network':'10.1.0.0/24','state':'down'}]}";
 	json_t *v;
 
