@@ -403,6 +403,7 @@ install: all units
 	install -m 0755 packaging/shell-handler.sh $(DESTDIR)$(LIBEXECDIR)/p2pos-shell-handler
 	install -m 0755 packaging/restart-standbys.sh $(DESTDIR)$(LIBEXECDIR)/p2pos-restart-standbys
 	install -m 0755 packaging/lifecycle.sh $(DESTDIR)$(LIBEXECDIR)/p2pos-lifecycle
+	install -m 0755 packaging/upgrade-check.sh $(DESTDIR)$(LIBEXECDIR)/p2pos-upgrade-check
 	install -m 0755 install.sh $(DESTDIR)$(LIBEXECDIR)
 	install -m 0644 $(addprefix $(BUILD)/units/,$(UNITS)) $(DESTDIR)$(UNITDIR)
 	install -D -m 0644 -t $(DESTDIR)$(dir $(UNITDIR:/=))system-preset packaging/systemd/80-p2pos.preset

@@ -694,6 +694,13 @@ run_lifecycle() { # step
   [ ! -x "$program" ] || [ ! -f "$CONFIG" ] || run "$program" "$1"
 }
 
+# An older version, as in a rollback, has no such program.
+check_upgrade() {
+  program=$TMP/stage$PREFIX/libexec/p2pos/p2pos-upgrade-check
+  [ -f "$program" ] || return 0
+  obstacles=$(sh "$program" "$PREFIX/bin" 2>&1 </dev/null) || die 1 "${obstacles#p2pos: }"
+}
+
 install_programs() {
   case $SOURCE in
     deb)
@@ -703,6 +710,9 @@ install_programs() {
       STEP="installing the package"
       [ -z "$has" ] || dpkg --compare-versions "$has" lt "$brings" ||
         die 1 "p2pos $has is installed, which is newer than $brings: nothing was changed"
+      # The package checks too, but APT would hide the reason among its own errors.
+      [ ! -f "$CONFIG" ] || dpkg-deb -x "$MATERIAL" "$TMP/stage"
+      check_upgrade
       install_from_directory "p2pos=$brings"
       grep -s '^p2pos: \(warning\|changed\)' "$TMP/apt.log" || true
       [ -n "$has" ] || run touch "$INSTALLING" # the package only warns about a unit that does not start
@@ -713,6 +723,7 @@ install_programs() {
     archive) stage_archive ;;
     tarball) stage_tarball ;;
   esac
+  check_upgrade
   move_system_files
   stage_needrestart
   drop_deb || say "warning: dpkg still lists the removed package p2pos; purging it may delete this node"

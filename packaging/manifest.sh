@@ -4,8 +4,11 @@
 # signs it with the keys. It is valid for 30 days. Run this again before then: servers reject an expired manifest,
 # because an attacker could be withholding a newer one.
 #
-# P2POSCTL is the program that signs (build/p2posctl). SINCE is the oldest version that may update to this one.
+# P2POSCTL is the program that signs (build/p2posctl). SINCE is the oldest version that may update to this one,
+# by default that of the upgrade check.
 set -eu
+
+since=${SINCE:-$(sed -n 's/^OLDEST=//p' "$(dirname "$0")/upgrade-check.sh")}
 
 die() {
   printf 'manifest.sh: %s\n' "$*" >&2
@@ -29,7 +32,7 @@ stamp() { date -u -d "@$1" +%Y-%m-%dT%H:%M:%SZ; }
 manifest=$(mktemp)
 trap 'rm -f "$manifest" "$manifest.signed"' EXIT
 {
-  printf '%s\n' "p2pos release 1" "version $version" "channels $channels" ${SINCE:+"since $SINCE"} \
+  printf '%s\n' "p2pos release 1" "version $version" "channels $channels" "since $since" \
     "valid $(stamp "$now") $(stamp $((now + 30 * 86400)))"
   for file in $files; do
     system=${file#"p2pos-$version-"}

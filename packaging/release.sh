@@ -66,7 +66,7 @@ rpm_package() { # architecture, tree
     arm64) cpu=aarch64 ;;
     *) cpu=$1 ;;
   esac
-  sed "s/#UPSTREAM#/$upstream/" "$here/debian/p2pos.preinst" >"$tmp/preinst"
+  sed -e "s/#UPSTREAM#/$upstream/" -e "/#UPGRADE_CHECK#/r $here/upgrade-check.sh" "$here/debian/p2pos.preinst" >"$tmp/preinst"
   rpmbuild -bb --quiet --target "$cpu-linux" --define "tree $2" --define "upstream $upstream" --define "_topdir $tmp/rpm" \
     --define "preinst $tmp/preinst" --define "revision $revision" \
     --define "_rpmdir $tmp/rpm" --define "_rpmfilename %{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm" --define "_buildhost localhost" \

@@ -210,6 +210,15 @@ unpack() {
   [ "$why" = "p2posd $VERSION" ] || die 1 "$VERSION does not run on this machine: $why"
 }
 
+# An older version, as in a rollback, has no such program.
+check_upgrade() {
+  program=$NEXT/libexec/p2pos/p2pos-upgrade-check
+  if [ -x "$program" ] && ! "$program" "$BIN" 9>&-; then
+    rm -rf "$NEXT"
+    exit 1
+  fi
+}
+
 has_started() { # the state before the update
   [ "$(running)" = "$VERSION" ] && systemctl -q is-active p2posd.service || return 1
   case $(state) in healthy | "$1") ;; *) return 1 ;; esac
@@ -295,6 +304,7 @@ finish() {
 
 change() {
   unpack
+  check_upgrade
   # The hold is short, because a restarted voter waits for the longest term before it votes again. If the update takes
   # longer, other nodes see this member as offline, which also keeps them from restarting.
   may_restart --hold 30s

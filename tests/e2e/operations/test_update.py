@@ -92,6 +92,7 @@ def release(version: str, to: pathlib.Path, trust: str, p2posd: str | None = Non
     if p2posd:
         files["bin/p2posd"] = f'#!/bin/sh\n[ "$1" != --version ] || {{ echo p2posd {version}; exit; }}\n{p2posd}\n'.encode()
     files["libexec/p2pos/p2pos-update"] = (ROOT / "packaging/update.sh").read_bytes()
+    files["libexec/p2pos/p2pos-upgrade-check"] = (ROOT / "packaging/upgrade-check.sh").read_bytes()
     files["libexec/p2pos/install.sh"] = (ROOT / "install.sh").read_bytes()
     unit = (ROOT / "packaging/systemd/p2posd.service.in").read_text()
     for name, place in (("bindir", "bin"), ("libexecdir", "libexec/p2pos"), ("docdir", "share/doc/p2pos")):
@@ -248,6 +249,16 @@ class Updates(WithMachine):
         m.do(f"setpriv --reuid=65534 --regid=65534 --clear-groups flock {lock} sh -c 'sleep 600 >/dev/null 2>&1 &'")
         self.assertEqual(m.update("check").code, 0)
         self.assertEqual(m.do(f"stat -c %a {lock} /run/p2pos-install.lock").split(), ["600", "600"])
+
+    def test_an_obstacle_stops_the_update_before_the_trial_run(self) -> None:
+        m, link = self.machine, "/etc/systemd/system/multi-user.target.wants/p2pos-lease@db.service"
+        self.publish(self.publisher.manifest(self.new, NEW))
+        m.do(f"mkdir -p $(dirname {link}) && ln -s /lib/systemd/system/p2pos-lease@.service {link}")
+        for answer in m.update("apply --force"), m.type(f"/mnt/install.sh --offline /mnt --version {NEW}"):
+            self.assertEqual(answer.code, 1)
+            self.assertIn("p2pos-lease@db.service is a lease unit", answer.err)
+            self.assert_version(CURRENT)
+        self.assertIsNone(m.status()["refused"])
 
     def test_the_download_uses_the_proxy_of_the_node(self) -> None:
         m = self.machine
