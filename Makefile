@@ -376,18 +376,17 @@ BINDIR     = $(PREFIX)/bin
 LIBEXECDIR = $(PREFIX)/libexec/p2pos
 UNITDIR    = $(PREFIX)/lib/systemd/system
 DOCDIR     = $(PREFIX)/share/doc/p2pos
-UNITS      := $(notdir $(basename $(wildcard packaging/systemd/*.in packaging/compat/*.in)))
-vpath %.in packaging/systemd packaging/compat
+UNITS      := $(notdir $(basename $(wildcard packaging/systemd/*.in)))
 
 # The units with the paths of this installation filled in; also for the test that looks at them.
 units: $(addprefix $(BUILD)/units/,$(UNITS))
-$(BUILD)/units/%: %.in FORCE
+$(BUILD)/units/%: packaging/systemd/%.in FORCE
 	@mkdir -p $(@D)
 	$(Q)sed 's|@bindir@|$(BINDIR)|g; s|@libexecdir@|$(LIBEXECDIR)|g; s|@docdir@|$(DOCDIR)|g' $< >$@
 FORCE:
 .PHONY: units FORCE
 
-MANUAL = $(wildcard docs/*.md $(addprefix docs/*/*.,md png svg proto json)) packaging/compat/README.md
+MANUAL = $(wildcard docs/*.md $(addprefix docs/*/*.,md png svg proto json))
 EXAMPLES = $(shell cd packaging && find examples -type f)
 ANSIBLE  = $(shell cd packaging && find ansible -name '*.yml' -o -name '*.j2' -o -name '*.py')
 
@@ -397,7 +396,6 @@ install: all units
 	install -d $(addprefix $(DESTDIR),$(BINDIR) $(LIBEXECDIR) $(UNITDIR) $(DOCDIR)/docs \
 		$(addprefix $(PREFIX)/lib/,sysusers.d tmpfiles.d sysctl.d))
 	install $(STRIP) -m 0755 $(BUILD)/p2posd $(BUILD)/p2posctl $(DESTDIR)$(BINDIR)
-	install -m 0755 packaging/compat/lease-units.sh $(DESTDIR)$(LIBEXECDIR)/p2pos-lease-units
 	install $(STRIP) -m 0755 $(BUILD)/p2pos-supervisor $(BUILD)/p2pos-state $(DESTDIR)$(LIBEXECDIR)
 	install -m 0755 packaging/update.sh $(DESTDIR)$(LIBEXECDIR)/p2pos-update
 	install -m 0755 packaging/shell-handler.sh $(DESTDIR)$(LIBEXECDIR)/p2pos-shell-handler
@@ -415,7 +413,6 @@ install: all units
 	for page in $(MANUAL); do install -D -m 0644 $$page $(DESTDIR)$(DOCDIR)/$$page || exit; done
 	for file in $(EXAMPLES); do install -D -m $$([ -x packaging/$$file ] && echo 0755 || echo 0644) packaging/$$file \
 		$(DESTDIR)$(DOCDIR)/$$file || exit; done
-	install -m 0755 packaging/compat/moving-address.sh packaging/compat/postgres-primary.sh $(DESTDIR)$(DOCDIR)/examples
 	for file in $(ANSIBLE); do install -D -m 0644 packaging/$$file $(SHAREDIR)/p2pos/$$file || exit; done
 	@$(MAKE) --no-print-directory install-reading install-web
 	packaging/link-manual.sh $(DESTDIR)$(DOCDIR)

@@ -7,7 +7,7 @@ cd "$1"
 
 # These are installed at another place than in the source.
 find . -name '*.md' -exec sed -i -E 's#(\]\((\.\./)*)(packaging/(examples|grafana)|config/(config\.example))#\1\4\5#g' {} +
-sed -i 's#](\.\./compat/#](../packaging/compat/#g; s#](\.\./\.\./#](../#g' examples/README.md
+sed -i 's#](\.\./\.\./#](../#g' examples/README.md
 
 grep -roE --include='*.md' '\]\([^)#:]+[)#]' . | sed 's/](//; s/.$//' | sort -u | while IFS=: read -r page target; do
   [ -e "${page%/*}/$target" ] ||

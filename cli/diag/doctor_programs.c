@@ -83,8 +83,7 @@ static void report_process(struct doctor *d, const char *pid)
 		return;
 	}
 	/* These end with the unit or the state that they belong to, and must not be restarted alone. */
-	if (starts_with(unit, "p2pos-guard-") || starts_with(unit, "p2pos-lease-guard@") ||
-		starts_with(unit, "p2pos-hold@"))
+	if (starts_with(unit, "p2pos-guard-") || starts_with(unit, "p2pos-hold@"))
 		return;
 	(void)snprintf(fix, sizeof(fix), "restart it, which hands over or interrupts its work: systemctl restart %s",
 		unit);

@@ -174,7 +174,7 @@ static void check_enabled_units(struct doctor *d)
 	glob_t found = {0};
 	char unit[NAME_SIZE];
 
-	if (glob(ENABLED_UNITS "p2pos-{service,lease}@*.service", GLOB_BRACE, NULL, &found) == 0)
+	if (glob(ENABLED_UNITS "p2pos-service@*.service", 0, NULL, &found) == 0)
 		for (size_t i = 0; i < found.gl_pathc; i++)
 			check_unit(d, get_stem(found.gl_pathv[i], unit));
 	globfree(&found);

@@ -54,7 +54,6 @@ class Units(unittest.TestCase):
         cls.prefix = pathlib.Path(cls.tmp.name) / "usr"
         # systemd looks whether the programs are there.
         install_programs(cls.prefix, os.symlink)
-        os.symlink(ROOT / "packaging/compat/lease-units.sh", cls.prefix / "libexec/p2pos/p2pos-lease-units")
         os.symlink(ROOT / "packaging/update.sh", cls.prefix / "libexec/p2pos/p2pos-update")
         run(["make", "-s", "-C", ROOT, "units", f"BUILD={cls.tmp.name}", f"PREFIX={cls.prefix}"])
         cls.units = pathlib.Path(cls.tmp.name) / "units"

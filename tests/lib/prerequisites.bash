@@ -15,7 +15,7 @@ BUILD_PACKAGES="gcc make pkg-config libc6-dev libuv1-dev libsodium-dev libsqlite
   libmnl-dev libnftnl-dev libsystemd-dev libunistring-dev libcmocka-dev patch xz-utils python3 procps util-linux"
 PROBE_PACKAGES="iproute2 nftables mount" # for abilities that only root can have
 MANUAL_PACKAGES="sqlite3 openssl curl openssh-client socat"
-E2E_PACKAGES="$MANUAL_PACKAGES git iputils-arping cron postgresql miniupnpd dnsmasq-base nginx-light haproxy xz-utils rpm
+E2E_PACKAGES="$MANUAL_PACKAGES git cron postgresql miniupnpd dnsmasq-base nginx-light haproxy xz-utils rpm
   scdoc debootstrap systemd-container dbus resource-agents e2fsprogs kmod psmisc apt-utils gpg gpg-agent
   openssh-server sudo pgbackrest strace tinyproxy-bin shadowsocks-libev redis-server conntrack iptables libpam-systemd
   obfs4proxy"

@@ -100,7 +100,7 @@ stage_asan_sim() {
   SAMPLE=1 LEASE_SEEDS=4 build check-asan-sim-small WITHOUT_SIMS="changes convergence failover flapping names long_lived_cluster"
 }
 stage_shell() {
-  shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,compat}/*.sh tests/{run,fresh-machine,lifecycle,packages,restricted} \
+  shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers}/*.sh tests/{run,fresh-machine,lifecycle,packages,restricted} \
     tests/lint/*.sh tests/lib/{*.sh,*.bash,abilities,answer-prompts,clean-env,install-packages,prometheus,restrict,run-programs} \
     tests/fuzz/smoke tests/sim/fresh-seeds tests/platforms/{image,release} tests/shell/{*-packages,run} \
     tests/with-postgres \

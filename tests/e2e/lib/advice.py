@@ -176,7 +176,7 @@ case "$me $*" in
 "usermod -aG p2pos "[a-z]*) ;;
 "systemctl start p2posd"|"systemctl stop p2posd"|"systemctl restart p2posd"|"systemctl reload p2posd") ;;
 "systemctl enable --now p2posd"|"systemctl disable --now p2pos") ;;
-"systemctl start p2pos-service@"?*|"journalctl -u p2pos-service@"?*" -n 30"|"journalctl -u p2pos-lease@"?*" -n 30") ;;
+"systemctl start p2pos-service@"?*|"journalctl -u p2pos-service@"?*" -n 30") ;;
 "systemctl enable --now p2pos-service@"?*|"systemctl restart p2pos-service@"?*) ;;
 "systemctl status p2posd") echo "p2posd.service - $NODE" ;;
 "journalctl -u p2posd -n "[0-9]*) tail -n "$4" "$NODE/p2posd.log" ;;

@@ -242,7 +242,7 @@ class Services(unittest.TestCase):
             for name, text in (("good", '{"resources": [{"command": ["true"]}]}'), ("typo", '{"comand": ["true"]}')):
                 (root / f"etc/p2pos/services/{name}.json").write_text(text)
             for unit, active, enabled in (("service@good", "active", "enabled"), ("service@typo", "inactive", "disabled"),
-                                          ("lease@ip", "failed", "enabled")):
+                                          ("service@ip", "failed", "enabled")):
                 (console.dir / f"p2pos-{unit}").write_text(f"LoadState=loaded\nActiveState={active}\nUnitFileState={enabled}\n")
                 if enabled == "enabled":
                     (wants / f"p2pos-{unit}.service").touch()
@@ -252,7 +252,7 @@ class Services(unittest.TestCase):
             for line in ("ok unit p2pos-service@good is active and enabled",
                          "FAIL service good is defined on this server, but its supervisor has never run",
                          "FAIL unit p2pos-service@typo is inactive and not enabled",
-                         "FAIL unit p2pos-lease@ip is enabled, but its state is 'failed'"):
+                         "FAIL unit p2pos-service@ip is enabled, but its state is 'failed'"):
                 self.assertIn(line, lines)
             self.assertEqual([line.split(": ")[0] for line in lines if "service file" in line],
                              ["FAIL service file /etc/p2pos/services/typo.json"])

@@ -1,1 +1,0 @@
-../compat/moving-address.sh
