@@ -902,10 +902,10 @@ show_status() {
   STEP="waiting for the daemon"
   [ "$START" = yes ] || return 0
   if [ -n "$INIT_ID" ]; then
-    run "$PREFIX/bin/p2posctl" --wait=30s --timeout 30s -q health --wait-for healthy ||
+    run "$PREFIX/bin/p2posctl" --wait-daemon=30s --timeout 30s -q health --wait-for healthy ||
       die $? "the node is running but not healthy: see 'p2posctl explain'"
   fi
-  run "$PREFIX/bin/p2posctl" --wait=30s status || die $? "p2posd is not responding: see 'journalctl -u p2posd' or $LOG"
+  run "$PREFIX/bin/p2posctl" --wait-daemon=30s status || die $? "p2posd is not responding: see 'journalctl -u p2posd' or $LOG"
 }
 
 # A repeated run leaves the earlier invitations valid, because a server may still be compiling with one.

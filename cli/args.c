@@ -38,17 +38,6 @@ const struct cli_option cli_global_options[] = {
 	{0},
 };
 
-/* These keep working wherever the present name does. */
-static const struct {
-	const char *former, *name;
-} former_names[] = {
-	{"wait", "wait-daemon"},
-	{"valid", "ttl"},
-	{"expires", "ttl"},
-	{"admin-valid", "admin-ttl"},
-	{"join-valid", "join-ttl"},
-};
-
 wall_t cli_now(void)
 {
 	struct timespec ts;
@@ -88,9 +77,6 @@ static bool is_name(const char *wanted, const char *name, size_t len)
 /* By its letter, if that is none of 0, or by its name. */
 static bool is_option(const struct cli_option *o, const char *name, size_t len, char letter)
 {
-	for (size_t i = 0; i < sizeof(former_names) / sizeof(former_names[0]); i++)
-		if (is_name(former_names[i].former, name, len) && strcmp(former_names[i].name, o->name) == 0)
-			return true;
 	return letter ? o->letter == letter : is_name(o->name, name, len);
 }
 
@@ -244,6 +230,12 @@ static int set_own(struct cli *c, int index, char *value, int position)
 
 static const struct cli_option *find_global(const char *name, size_t len, char letter)
 {
+	/* Release 20270104-2200 passes --wait with every --host, from its Ansible role, and from its units, which
+	 * systemd uses until the reload that ends an upgrade. */
+	if (is_name("wait", name, len)) {
+		name = "wait-daemon";
+		len = strlen(name);
+	}
 	for (const struct cli_option *o = cli_global_options; o->name; o++)
 		if (is_option(o, name, len, letter))
 			return o;
@@ -273,18 +265,13 @@ static int parse_option(struct cli *c, char **argv, int argc, int *at)
 	int own = option_index(c->command, name, len, letter);
 	const struct cli_option *o;
 	char *value = eq ? (char *)(uintptr_t)eq + 1 : NULL;
-	bool takes_time;
-	int64_t ms;
 
 	if (!is_long && len != 1)
 		return unknown_option(c, word);
 	o = own >= 0 ? &c->command->options[own] : find_global(name, len, letter);
 	if (!o)
 		return unknown_option(c, word);
-	takes_time = own >= 0 && c->command->wait_takes_time && strcmp(o->name, "wait") == 0;
-	if (takes_time && !value && *at + 1 < argc && cli_duration_ms(argv[*at + 1], &ms) == 0)
-		value = argv[++*at];
-	if (!o->value && value && !takes_time)
+	if (!o->value && value)
 		return out_fail(c, CLI_USAGE, NULL, "--%s takes no value", o->name);
 	if (o->value && !value && o->value[0] != '=') {
 		if (*at + 1 >= argc || strcmp(argv[*at + 1], "--") == 0) /* as after `--key $UNSET` */

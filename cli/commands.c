@@ -75,7 +75,7 @@ static const struct cli_command operation[] = {
 			{"proxy", "URL", "use this proxy: http://HOST:PORT or socks5://HOST:PORT", 0, false},
 			{"proxy-credentials", "FILE", "read USER:PASSWORD for the proxy from FILE", 0, false},
 			OPT_DATA_DIR, OPT_LISTEN, OPT_ANNOUNCE},
-		.run = cmd_join, .wait_takes_time = true, .timeout = "limit --wait (default 5m)"},
+		.run = cmd_join, .timeout = "limit --wait (default 5m)"},
 	{"invite", "", 0, 0, "invite.make", "Create an invitation: a join string with a secret that identifies the invited node",
 		{"p2posctl invite --ttl 1h --uses 1 --tag role=db", "p2posctl invite --field join"},
 		"p2posctl member pending", INVITE_OPTIONS("24h", "1"), .run = cmd_invite, .remote = REMOTE_RPC},

@@ -56,7 +56,6 @@ struct cli_command {
 	bool is_about_node;  /* it acts on the local node, so a surplus argument may name another server */
 	enum cli_offer offer;
 	const char *choices; /* words to complete; with `offer`, for the first argument only */
-	bool wait_takes_time; /* its flag --wait may have a time, which is the former spelling of --timeout */
 	const char *timeout;  /* what --timeout does, if it limits more than one request */
 	const char *exits;    /* its own exit codes, if they say more than success or failure */
 };

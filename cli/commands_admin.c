@@ -45,7 +45,7 @@ static const struct cli_command administration[] = {
 			{"wait", NULL, "hand over its leases, and wait until it is removed", 0, false},
 			{"force", NULL, "with --wait, accept that a service without another candidate goes down", 0,
 				false}},
-		.run = cmd_member_leave, .remote = REMOTE_RPC, .is_about_node = true, .wait_takes_time = true,
+		.run = cmd_member_leave, .remote = REMOTE_RPC, .is_about_node = true,
 		.timeout = "limit --wait (default 5m)"},
 	{"member approve", "[ID...]", 0, MANY, "member.plan", "Approve pending join requests, by peer ID or by name",
 		{"p2posctl member approve 12D3KooWSvQ2 --admin-key @admin.key",

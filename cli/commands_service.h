@@ -56,7 +56,6 @@
 	{"from", "HOST", "setup, rebuild: copy this primary (rebuild's default: that of the service)", 0, false},      \
 	{"port", "PORT", "setup, rebuild: connect to this port of the primary", 0, false},                             \
 	{"synchronous", "=W", "setup, verify: 0 for an asynchronous service", 0, false},                               \
-	{"replication-address", "HOST", "setup, verify: connect to this server at this name or address", 0, false},    \
-	{"max-lag", "SIZE", "ignored; supervisors of earlier releases pass it", 0, false}
+	{"replication-address", "HOST", "setup, verify: connect to this server at this name or address", 0, false}
 
 #endif

@@ -100,7 +100,7 @@ static void put_global_options(struct buf *out, const struct cli *c)
 	if (c->has_timeout)
 		(void)buf_printf(out, " --timeout=%lldms", (long long)c->timeout_ms);
 	if (c->wait_ms)
-		(void)buf_printf(out, " --wait=%lldms", (long long)c->wait_ms);
+		(void)buf_printf(out, " --wait-daemon=%lldms", (long long)c->wait_ms);
 }
 
 /* In the order of the command line, which is the order in which resources start. */

@@ -195,7 +195,7 @@ static int start_ssh(struct ssh_session *s, const struct cli *c, int64_t wait_ms
 	if (s->arguments) {
 		(void)buf_printf(&command, "%s%s", command_script, s->arguments);
 	} else {
-		(void)buf_printf(&command, "%s --timeout %dms --wait=%lldms", bridge_script, BRIDGE_SILENCE_MS,
+		(void)buf_printf(&command, "%s --timeout %dms --wait-daemon=%lldms", bridge_script, BRIDGE_SILENCE_MS,
 			(long long)wait_ms);
 		ssh_put_option(&command, "--socket", c->socket);
 	}

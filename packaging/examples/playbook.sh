@@ -110,7 +110,7 @@ approve() {
   wanted=
   for host in $HOSTS; do
     is_well "$host" || continue
-    id=$(on "$host" "p2posctl --wait=30s --field peer_id node id" </dev/null 2>"$TMP/said") || {
+    id=$(on "$host" "p2posctl --wait-daemon=30s --field peer_id node id" </dev/null 2>"$TMP/said") || {
       failed "$host" "node answers" "$TMP/said"
       continue
     }

@@ -439,7 +439,7 @@ class Waiting(unittest.TestCase):
             n.init()
             self.assertEqual(n.ctl("status", check=False).code, 69)
             answers = []
-            t = threading.Thread(target=lambda: answers.append(n.ctl("--wait=60s", "--json", "status")))
+            t = threading.Thread(target=lambda: answers.append(n.ctl("--wait-daemon=60s", "--json", "status")))
             t.start()
             n.start()
             t.join(PATIENCE)
@@ -447,7 +447,7 @@ class Waiting(unittest.TestCase):
 
     def test_wait_gives_up_in_its_time(self):
         with tempfile.TemporaryDirectory() as d:
-            self.assertIn(ctl("--socket", f"{d}/x", "--wait=200ms", "status", check=False).code, (69, 75))
+            self.assertIn(ctl("--socket", f"{d}/x", "--wait-daemon=200ms", "status", check=False).code, (69, 75))
 
     def test_join_waits_until_it_is_let_in(self):
         with Cluster(1) as c:
@@ -457,7 +457,7 @@ class Waiting(unittest.TestCase):
             n.start()
             answers = []
             t = threading.Thread(target=lambda: answers.append(n.ctl(
-                "--json", "join", c.join_string, "--data-dir", n.dir, "--wait", "60s", check=False)))
+                "--json", "join", c.join_string, "--data-dir", n.dir, "--wait", "--timeout", "60s", check=False)))
             t.start()
             wait_until("it knocks", lambda: c[0].json("member", "pending")["pending"])
             c.approve(n.peer_id)

@@ -44,7 +44,7 @@ class Words(Scratch):
     """Wrong words of the command line are found before anything is made."""
 
     def test_init_makes_nothing(self):
-        for args in (["--admin-valid", "soon"], ["--admin-valid", "1s"], ["--join-valid", "never"], ["--listen", "here"],
+        for args in (["--admin-ttl", "soon"], ["--admin-ttl", "1s"], ["--join-ttl", "never"], ["--listen", "here"],
                      ["--announce", "there"], ["--dns", "no domain"], ["--colour", "red"]):
             with self.subTest(args):
                 self.refused(self.init(*args, check=False), 64, args[-1] if args[0] != "--colour" else "--colour")
@@ -54,7 +54,7 @@ class Words(Scratch):
 
     def test_join_makes_nothing(self):
         good = join_string("demo", PUBLIC, "example.org")
-        for args in ([good, "--wait", "soon"], [good, "--listen", "here"], [good, "--announce", "there"]):
+        for args in ([good, "--wait", "--timeout", "soon"], [good, "--listen", "here"], [good, "--announce", "there"]):
             with self.subTest(args[1:]):
                 self.refused(ctl("--json", "join", *args, "--data-dir", self.place, check=False), 64, args[-1])
                 self.assertFalse(self.place.exists())

@@ -444,7 +444,7 @@ class Joining(unittest.TestCase):
         with Cluster(1) as c:
             c.form()
             fresh = ctl("--json", "init", "--cluster", c.cluster_id, "--data-dir", c[0].dir, "--listen", c[0].listen, "--out",
-                        c[0].dir / "admin", "--join-valid", "1h").json["join"]
+                        c[0].dir / "admin", "--join-ttl", "1h").json["join"]
             token = json.loads(base64.urlsafe_b64decode(fresh.split("://")[1] + "=="))
             self.assertIn("exp", token)
             self.assertEqual(ctl("join", fresh, "--data-dir", c.dir / "in-time").code, 0)

@@ -30,7 +30,7 @@ serve() {
 show() { echo "STATE $1 $(cat /sys/class/watchdog/watchdog0/state)"; }
 p2posctl -q init --cluster vm --data-dir /node --listen 127.0.0.1:4100 --out /admin >/dev/null
 p2posd --data-dir /node >/p2posd.log 2>&1 &
-p2posctl --wait status >/dev/null
+p2posctl --wait-daemon status >/dev/null
 
 rmmod i6300esb; insmod /i6300esb.ko nowayout=1
 serve a nowayout; show nowayout; kill $!; wait $!

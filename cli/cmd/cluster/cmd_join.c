@@ -581,18 +581,14 @@ static int read_proxy(struct cli *c, json_t *config)
 /* Before anything is made. */
 static int read_wishes(struct cli *c, struct wishes *w)
 {
-	const char *wait = cli_value(c, "wait");
 	int code = read_proxy(c, w->proxy);
 
 	if (code)
 		return code;
-	if (wait && !*wait) {
+	if (cli_given(c, "wait")) {
 		w->wait_ms = c->has_timeout ? c->timeout_ms : APPROVAL_MS;
 		c->timeout_ms = 0; /* it limits the whole wait, and not each call */
 	}
-	if (wait && *wait && cli_duration_ms(wait, &w->wait_ms))
-		return out_fail(c, CLI_USAGE, "use a duration such as 60s or 5m",
-			"--wait: '%s' is not a valid duration", wait);
 	return place_add_addresses(c, w->addresses);
 }
 

@@ -105,14 +105,13 @@ static int await_handover(struct cli *c, int64_t ends_at, json_t **reply, struct
 	return code;
 }
 
-/* Suggests at least twice the time. The value of --wait overrides --timeout. */
-static void advise_longer_limit(const struct cli *c, int64_t limit_ms)
+/* Suggests at least twice the time. */
+static void advise_longer_limit(int64_t limit_ms)
 {
-	const char *wait = cli_value(c, "wait");
 	const long long minutes = limit_ms / 30000 + 1;
 	char option[48];
 
-	(void)snprintf(option, sizeof(option), "%s%lldm", wait && *wait ? "--wait=" : "--timeout ", minutes);
+	(void)snprintf(option, sizeof(option), "--timeout %lldm", minutes);
 	hint_set_longer_limit(option);
 }
 
@@ -123,7 +122,7 @@ static int leave_and_wait(struct cli *c, int64_t limit_ms, json_t **reply)
 	bool was_member;
 	int code;
 
-	advise_longer_limit(c, limit_ms);
+	advise_longer_limit(limit_ms);
 	c->wait_ms = c->wait_ms < limit_ms ? c->wait_ms : limit_ms;
 	c->timeout_ms = 0; /* it limits the whole wait, and not each call */
 	code = request_leave(c, true, reply, &leave);
@@ -137,29 +136,15 @@ static int leave_and_wait(struct cli *c, int64_t limit_ms, json_t **reply)
 	return code;
 }
 
-/* Before the command, --wait is the former spelling of --wait-daemon. */
-static bool awaits_removal(const struct cli *c)
-{
-	if (!cli_given(c, "wait") || cli_given(c, "cancel"))
-		return false;
-	for (int i = 1; i < cli_position_at(c, "wait", 0); i++)
-		if (strcmp(c->command_line[i], "leave") == 0)
-			return true;
-	return false;
-}
-
 int cmd_member_leave(struct cli *c)
 {
 	json_t *reply = NULL, *self = NULL;
-	const char *wait = cli_value(c, "wait");
 	int64_t limit_ms = c->has_timeout ? c->timeout_ms : WAIT_MS;
 	int code;
 
-	if (wait && *wait && cli_duration_ms(wait, &limit_ms) != 0)
-		return out_fail(c, CLI_USAGE, NULL, "--wait: '%s' is not a duration such as 30s", wait);
-	if (wait && !c->wait_ms)
-		c->wait_ms = *wait ? limit_ms : DAEMON_MS;
-	if (awaits_removal(c))
+	if (cli_given(c, "wait") && !c->wait_ms)
+		c->wait_ms = DAEMON_MS;
+	if (cli_given(c, "wait") && !cli_given(c, "cancel"))
 		code = leave_and_wait(c, limit_ms, &reply);
 	else
 		code = call(c, "member.leave", json_pack("{s:b}", "cancel", cli_given(c, "cancel")), &reply);

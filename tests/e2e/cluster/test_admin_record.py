@@ -85,7 +85,7 @@ class Record(unittest.TestCase):
             self.assertRegex(c[1].ctl("admin", "list").out, rf"{robot.peer_id} .* expired\n")
             set_day(85)
             self.assertIn(expiry, read_warnings(c[0]))
-            console.type(RENEW.replace("admin.proof", "robot/admin.proof") + " --valid 365d")  # its clock is at day 0
+            console.type(RENEW.replace("admin.proof", "robot/admin.proof") + " --ttl 365d")  # its clock is at day 0
             with subprocess.Popen([P2POSCTL, "-q", "--socket", c[0].socket, *watch], env={**os.environ, **env}) as renewed:
                 try:
                     wait_until("the warning ends", lambda: not read_warnings(c[0]))
@@ -159,13 +159,13 @@ class Bundles(unittest.TestCase):
             console.type("echo correct horse >words; echo wrong horse >wrong;"
                          "p2posctl admin bundle --admin-key @bob/admin.key --out bob.bundle &&"
                          "p2posctl admin bundle --admin-key @admin.key --passphrase @words --out sealed")
-            console.type(f"{RENEW} --valid 400d")
+            console.type(f"{RENEW} --ttl 400d")
             self.assertTrue(is_current("admin.bundle"))
             before = console.type("cat admin.* sealed bob.bundle").out
             for options, cause in (("sealed", "it is encrypted"), ("sealed --passphrase @wrong", "passphrase is wrong"),
                                    ("bob.bundle", "another admin"), ("admin.key", "not an admin bundle"), ("no", "not exist")):
                 self.assertIn(cause, console.type(f"! {RENEW} --bundle {options}").err)
             self.assertEqual(console.type("cat admin.* sealed bob.bundle").out, before)
-            console.type(f"{RENEW} --valid 500d --bundle sealed --passphrase @words")
+            console.type(f"{RENEW} --ttl 500d --bundle sealed --passphrase @words")
             self.assertTrue(is_current("sealed"))
             self.assertIn("was not renewed: it is encrypted", console.type(f"mv sealed admin.bundle; {RENEW}").err)

@@ -48,7 +48,7 @@ class Printing(unittest.TestCase):
                 new.join(c.join_string)
                 new.configure(dns={"servers": [server.address]}, init_connections=[{"type": "dns", "address": "c.test"}])
                 new.start()
-                self.assertIn("not a member", new.ctl("--wait", "bootstrap", "records", check=False).err)
+                self.assertIn("not a member", new.ctl("--wait-daemon", "bootstrap", "records", check=False).err)
                 wait_until("the request arrives", lambda: new.peer_id in c[1].ctl("--json", "member", "pending").out)
 
     def test_a_repeated_init_stores_the_name_also_after_the_keys_were_moved_away(self):

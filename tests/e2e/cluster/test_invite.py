@@ -60,7 +60,7 @@ class Invitations(Formed):
         self.assertTrue(a.json["error"]["hint"])
 
     def join_and_wait(self, n: Node, join: str, how_long: str = "60s") -> Answer:
-        return ctl("--json", "join", join, "--data-dir", n.dir, "--wait", how_long, check=False)
+        return ctl("--json", "join", join, "--data-dir", n.dir, "--wait", "--timeout", how_long, check=False)
 
     @runs(MADE, JOINED, PENDING)
     def test_a_fresh_server_joins_with_one_command_and_one_signature(self) -> None:

@@ -159,7 +159,7 @@ class RepeatedJoin(unittest.TestCase):
             self.assertEqual(sum(r["changed"] for r in results), 1)
             admit(c, [server.start()], invitation)
 
-            again = ("--json", "join", join, "--data-dir", server.dir, "--wait", "60s")
+            again = ("--json", "join", join, "--data-dir", server.dir, "--wait", "--timeout", "60s")
             c[0].ctl("invite", "revoke", invitation)
             for env in (None, later):
                 self.assertIs(ctl(*again, env=env).json["changed"], False)

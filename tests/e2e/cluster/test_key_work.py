@@ -73,7 +73,7 @@ class KeyWork(Case):
         self.form(voters)
         self.workers: list[Node] = []
         self.is_image_old = False
-        self.console.type(f"p2posctl admin new --approver --cluster demo {SYSTEM} --valid 90d --out approver")
+        self.console.type(f"p2posctl admin new --approver --cluster demo {SYSTEM} --ttl 90d --out approver")
         self.restart_unit()
         self.await_worker(self.boot())
 
@@ -154,11 +154,11 @@ class KeyWork(Case):
         self.console.type(f"{RENEW.split(': ')[1]} {options}")
 
     def expire_proof(self) -> None:
-        self.renew("--valid 2s")
+        self.renew("--ttl 2s")
         self.restart_unit()
         self.wait_problem("approver_needs_proof")
         worker = self.boot()
-        self.renew("--valid 90d")
+        self.renew("--ttl 90d")
         self.await_worker(worker)
 
     def replace_system_key(self) -> None:
@@ -240,7 +240,7 @@ class Roles(Case):
         first.ctl("invite", "revoke", self.invitation)
         wait_until("it has spread", lambda: second.ask("invite.list")["invites"][0]["state"] == "revoked")
         late, = start_joining(self.cluster, self.join)
-        refused = ctl("join", self.join, "--data-dir", late.dir, "--wait", "60s", check=False)
+        refused = ctl("join", self.join, "--data-dir", late.dir, "--wait", "--timeout", "60s", check=False)
         for n in first, second, worker:
             wait_until(f"{n.name} knows the role", lambda n=n: not would_vote(n, late))
         self.console.follow(find_hint(INVITE, refused))

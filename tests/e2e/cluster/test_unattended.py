@@ -97,8 +97,8 @@ class Fleet(unittest.TestCase):
         service = Service(self, "web")
         service.add(second, "running")
 
-        def fails(wait: str, cause: str) -> None:
-            answer = second.ctl("member", "leave", wait, check=False)
+        def fails(cause: str, *options: str) -> None:
+            answer = second.ctl("member", "leave", "--wait", *options, check=False)
             self.assertEqual((answer.code, len(first.members())), (75, 2), answer.err)
             self.assertIn(cause, answer.err)
             service.wait(second, "running")
@@ -107,10 +107,10 @@ class Fleet(unittest.TestCase):
         broken = service.add(first, "standby", "--check", "false", command="exit 1")
         first.ctl("node", "drain", "--yes", "--force")
         wait_until("there is no standby", lambda: service.view(second)["standbys"] == 0)
-        fails("--wait=1ms", "has no ready standby")
+        fails("has no ready standby", "--timeout", "1ms")
         service.wait_starts(second)
         first.ctl("node", "undrain")
-        fails("--wait", "no other node could start service 'web'")
+        fails("no other node could start service 'web'")
         second.ctl("node", "drain", "--force")  # as a killed command leaves it
         service.wait(second, "not_ready")
         self.assertIn("no other node could start", second.ctl("member", "leave", "--wait", check=False).err)
@@ -194,11 +194,9 @@ class Fleet(unittest.TestCase):
 
     def test_leaving_without_an_approver_times_out_and_leaves_the_node_in_service(self) -> None:
         first = self.form(1, uses=1)
-        for more in (["--wait", "--timeout", "0"], ["--wait=1ms"], ["--wait=1ms", "--timeout", "1h"]):
+        for more in (["--wait", "--timeout", "0"], ["--wait", "--timeout", "1ms"]):
             answer = first.ctl("member", "leave", *more, check=False)
             self.assertEqual(answer.code, 75, answer.err)
             self.assertIn("the request to leave still stands", answer.err)
-            self.assertIn("allow more time: " + ("--timeout 1m" if "--wait" in more else "--wait=1m"), answer.err)
+            self.assertIn("allow more time: --timeout 1m", answer.err)
         self.assertIsNone(first.ask("member.list")["members"][0]["drained_at"])
-        # Before the command, the option still waits only for the daemon.
-        self.assertIn("has requested to leave", ctl("--wait", "member", "leave", socket_path=first.socket).out)

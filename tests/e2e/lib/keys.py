@@ -8,7 +8,7 @@ REKEY = "p2posctl admin rekey --system-key @next/system.key --admin-key @next/ad
 
 
 def create_admin(console: Console, name: str) -> Admin:
-    console.type(f"p2posctl admin new --cluster demo --system-key @system.key --out {name} --valid 90d")
+    console.type(f"p2posctl admin new --cluster demo --system-key @system.key --out {name} --ttl 90d")
     return Admin(console.dir / name)
 
 

@@ -60,7 +60,7 @@ start() {
   grant=${capability:+--inh-caps=$capability --ambient-caps=$capability}
   setsid setpriv --reuid=p2pos --regid=p2pos --init-groups $grant p2posd >>/run/p2posd.log 2>&1 </dev/null &
   echo $! >$pid
-  p2posctl --wait rpc call rpc.hello >/dev/null
+  p2posctl --wait-daemon rpc call rpc.hello >/dev/null
 }
 case $1 in
   start | enable) start ;;

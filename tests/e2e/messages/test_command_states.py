@@ -290,10 +290,10 @@ class Checks(unittest.TestCase):
         def find_alerts(node: Node) -> list[dict]:
             return [p for p in node.ask("node.status")["problems"] if p["code"] == "command_expired"]
 
-        command = self.send("job", "--expires", "1m")
+        command = self.send("job", "--ttl", "1m")
         b.stop()
-        unsent = a.json("msg", "send", b.peer_id, "x", "--topic", "job", "--expires", "1m")["messages"][0]["id"]
-        a.ctl("msg", "send", b.peer_id, "no command", "--expires", "1m")
+        unsent = a.json("msg", "send", b.peer_id, "x", "--topic", "job", "--ttl", "1m")["messages"][0]["id"]
+        a.ctl("msg", "send", b.peer_id, "no command", "--ttl", "1m")
         b.extra_env = {**fault_library(), "P2POS_CLOCK_OFFSET_S": "61"}
         a.stop()
         a.extra_env = b.extra_env

@@ -178,11 +178,11 @@ class Invitations(unittest.TestCase):
     @runs(REVOKE)
     def test_invalid_invitations_add_no_contact(self) -> None:
         a, b = (start_home(self.homes) for _ in range(2))
-        brief = invite(a, "--valid", "1s")
+        brief = invite(a, "--ttl", "1s")
         wait_until("it has expired", lambda: a.json("contact", "requests")["open_until"] is None)
         self.assertIn("has expired", b.ctl("contact", "accept", brief, check=False).err)
         self.assertEqual(b.ctl("contact", "accept", brief[:-3], check=False).code, 65)
-        for options in (("--as", "a b"), ("--valid", "31d"), ("--revoke", "--as", "alice")):
+        for options in (("--as", "a b"), ("--ttl", "31d"), ("--revoke", "--as", "alice")):
             self.assertEqual(a.ctl("contact", "invite", *options, check=False).code, 64)
         self.assertEqual(names(b), {})
 

@@ -533,7 +533,7 @@ class Codes(Formed):
         holder = self.cluster[1]
         path = self.cluster.dir / "short"
         path.write_text("x")
-        codes = [holder.json("file", "send", path, "--code", "--expires", life)["code"] for life in ("1m", "1h")]
+        codes = [holder.json("file", "send", path, "--code", "--ttl", life)["code"] for life in ("1m", "1h")]
         holder.stop()
         before = holder.extra_env
         self.addCleanup(setattr, holder, "extra_env", before)

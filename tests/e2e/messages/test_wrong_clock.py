@@ -98,7 +98,7 @@ class WrongClock(unittest.TestCase):
             clock = Clock(sender)
             clock.set(-120)
             cluster.form()
-            sent = sender.ctl("msg", "send", recipient.peer_id, "x", "--expires", "1m", "--wait", "delivered",
+            sent = sender.ctl("msg", "send", recipient.peer_id, "x", "--ttl", "1m", "--wait", "delivered",
                               check=False)
             self.assertNotEqual(sent.code, 0)
             self.assertIn("dead: expired by the recipient's clock", sent.out + sent.err)

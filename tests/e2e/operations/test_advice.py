@@ -127,7 +127,7 @@ class Joining(unittest.TestCase):
 
             # Any member can replace a truncated or expired join string.
             member = Console(second)
-            old = console.type("p2posctl init --cluster demo --data-dir $NODE --join-valid 1s --json").out
+            old = console.type("p2posctl init --cluster demo --data-dir $NODE --join-ttl 1s --json").out
             old = json.loads(old)["join"]
             for text, bad in (("copy the whole string, or print it again on any member: p2posctl node join-string", old[:-9]),
                               ("get a new join string on any member: p2posctl node join-string", old)):
@@ -249,12 +249,12 @@ class Admins(unittest.TestCase):
     def test_the_hints_after_renewing_and_rotating_an_admin_work(self):
         with Cluster(1) as c:
             n = c[0]
-            n.init("demo", "--admin-valid", "5d")
+            n.init("demo", "--admin-ttl", "5d")
             n.start().wait_state("healthy")
             console = Console(n)
             who = Admin(console.dir).peer_id
             self.assertEqual(self.read_signer(n), (who, True, ["admin_proof_ends"]))
-            a = console.type("p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof --valid 90d")
+            a = console.type("p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof --ttl 90d")
             console.follow(find_hint(RENEWED, a))
             self.assertEqual(self.read_signer(n), (who, False, []))
             a = console.type("p2posctl admin rotate @admin.proof --system-key @system.key --out new")

@@ -99,7 +99,7 @@ WORDS = [
         "echo x >small && split -b 8G small && p2posctl file send xaa ID", codes=(0, 65)),
     Row("send it under another name: --name NAME", "echo x >.hidden; p2posctl file send .hidden ID", words={"NAME": "hidden"}),
     Row("use delivered, read or reply", "p2posctl msg send ID x --wait soon", "p2posctl msg send ID x --wait delivered"),
-    Row("use a duration from 1m to 30d", "p2posctl msg send ID x --expires 5s", "p2posctl msg send ID x --expires 1m"),
+    Row("use a duration from 1m to 30d", "p2posctl msg send ID x --ttl 5s", "p2posctl msg send ID x --ttl 1m"),
     Row("a topic has 1 to 64 characters from a-z 0-9 . _ -; a media type looks like text/plain",
         "p2posctl msg send ID x --topic Deploy --admin-key @admin.key", "p2posctl msg send ID x --topic deploy --admin-key @admin.key"),
     Row("list the members: p2posctl member list", f"p2posctl msg send {UNKNOWN_IDS[0]} x"),
@@ -153,10 +153,10 @@ KEYS = [
         "p2posctl admin bundle --admin-key @admin.key --bootstrap 'no domain' --out b1",
         "for b in example.org /ip4/192.0.2.7/tcp/4100; do p2posctl admin bundle --admin-key @admin.key --bootstrap $b --out b1; done"),
     Row("use show, verify or renew", "p2posctl admin proof look @admin.proof", "p2posctl admin proof show @admin.proof"),
-    Row("use a duration such as 365d", "p2posctl admin proof renew @admin.proof --system-key @system.key --valid long",
-        "p2posctl admin proof renew @admin.proof --system-key @system.key --valid 365d"),
-    Row("use a duration of at least 1m, such as 365d or 12h", "p2posctl admin new --cluster demo --system-key @system.key --out carol --valid 1s",
-        "p2posctl admin new --cluster demo --system-key @system.key --out carol --valid 12h"),
+    Row("use a duration such as 365d", "p2posctl admin proof renew @admin.proof --system-key @system.key --ttl long",
+        "p2posctl admin proof renew @admin.proof --system-key @system.key --ttl 365d"),
+    Row("use a duration of at least 1m, such as 365d or 12h", "p2posctl admin new --cluster demo --system-key @system.key --out carol --ttl 1s",
+        "p2posctl admin new --cluster demo --system-key @system.key --out carol --ttl 12h"),
     Row("a cluster ID has 1 to 64 characters from A-Z a-z 0-9 . _ -", "p2posctl admin new --cluster a/b --system-key @system.key --out dave",
         "p2posctl admin new --cluster demo --system-key @system.key --out dave"),
     Row("use the JSON file admin.proof", "p2posctl admin proof show @admin.key", "p2posctl admin proof show @admin.proof"),
@@ -263,7 +263,7 @@ SETTING_UP = [
     Row("use 1 to 64 characters from A-Z a-z 0-9 . _ -", "p2posctl init --cluster a/b --data-dir s0",
         "p2posctl init --cluster a-b --data-dir s0"),
     Row("use a domain such as example.org", f"{INIT} --dns 'no domain' --data-dir s1", f"{INIT} --dns example.org --data-dir s1"),
-    Row("use a duration such as 7d", f"{INIT} --join-valid long --data-dir s1", f"{INIT} --join-valid 7d --data-dir s1"),
+    Row("use a duration such as 7d", f"{INIT} --join-ttl long --data-dir s1", f"{INIT} --join-ttl 7d --data-dir s1"),
     Row("use HOST:PORT, [IPV6]:PORT or PORT", f"{INIT} --listen here --data-dir s2",
         f"{INIT} --listen 127.0.0.1:4100 --listen '[::1]:4100' --listen 4101 --data-dir s2"),
     Row("use an address such as 192.0.2.7 or vm.example.org:4100", f"{INIT} --announce there --data-dir s3",
@@ -279,7 +279,6 @@ SETTING_UP = [
         f"rm s3/config.json && {INIT} --data-dir s3", codes=(78,)),
     Row("p2posctl join 'p2pos-join://...', or: p2posctl join --local", "p2posctl join", "p2posctl join JOIN --data-dir MEMBER",
         codes=(0, 65, 69)),  # the join string is a placeholder, and there is no node on this network
-    Row("use a duration such as 60s or 5m", "p2posctl join JOIN --data-dir MEMBER --wait=long", "p2posctl join JOIN --data-dir MEMBER --wait 60s"),
 ]
 
 # These run as an unprivileged user. The node's directory belongs to root.

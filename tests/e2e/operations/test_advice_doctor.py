@@ -110,7 +110,7 @@ class WithoutCluster(unittest.TestCase):
         with Cluster(1) as c:
             n = c[0]
             n.ctl("init", "--no-cluster", "--data-dir", n.dir, "--listen", n.listen)
-            self.assertRegex(n.start().ctl("--wait", "status").out, "not in a cluster")
+            self.assertRegex(n.start().ctl("--wait-daemon", "status").out, "not in a cluster")
             self.assertRegex(n.ctl("doctor").out, "ok +state +not in a cluster")
             self.assertRegex(n.ctl("doctor", "--first-node", check=False).out, "FAIL +state")
 

@@ -280,7 +280,7 @@ class Hooks(unittest.TestCase):
         wait_until("both have started", lambda: len(server.shell("ls /var/lib/p2pos-notify/*.json").out.split()) == 2)
         server.do("! p2posctl once test --within 1s -- false && p2posctl once test --forget")
         wait_sent("test")
-        server.do("systemctl stop p2pos-notify@mail && systemctl restart p2posd && p2posctl --wait health --wait-for healthy && "
+        server.do("systemctl stop p2pos-notify@mail && systemctl restart p2posd && p2posctl --wait-daemon health --wait-for healthy && "
                   "! p2posctl once missed --key 1 -- false && systemctl start p2pos-notify@mail")
         wait_sent("missed")
         self.assertEqual(re.findall(r"To: ops@example.org\nSubject: \[demo\] job (\w+) failed on web1 with exit code 1",

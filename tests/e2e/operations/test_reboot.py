@@ -63,7 +63,7 @@ class Server:
         handler = f"exec {P2POSCTL} node reboot --handler 'test ! -e {self.inhibited} && touch {self.asked}'"
         with self.log.open("ab") as log:
             self.watcher = subprocess.Popen(
-                ["unshare", "--mount", "sh", "-c", WITH_BOOT_ID, self.node.dir / "boot_id", P2POSCTL, "--wait", "msg", "watch",
+                ["unshare", "--mount", "sh", "-c", WITH_BOOT_ID, self.node.dir / "boot_id", P2POSCTL, "--wait-daemon", "msg", "watch",
                  "--topic", "p2pos-reboot", "--from", "admins", "--exec", handler],
                 stdout=log, stderr=log,
                 env={**os.environ, "P2POS_SOCKET": str(self.node.socket), "PATH": f"{self.busctl.parent}:{os.environ['PATH']}"})

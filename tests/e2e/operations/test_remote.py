@@ -191,7 +191,7 @@ class ServerFiles(WithSsh):
     def test_failures_of_ssh_are_told_from_those_of_the_command(self):
         for content, code, text in (None, 76, "has no p2posctl"), ("#!/bin/sh\nkill -9 $$\n", 69, "may have taken effect"):
             with self.replaced("server/p2posctl", content):
-                self.type(f"{CTL} --wait config check", code, text)
+                self.type(f"{CTL} --wait-daemon config check", code, text)
 
 
 class Sudo(WithSsh):
@@ -262,7 +262,7 @@ class Failures(WithSsh):
     def test_a_quiet_ssh_does_not_hide_a_refusal(self):
         config, before = (self.ssh.dir / "ssh_config").read_text(), len(self.ssh.list_logins())
         with self.replaced("ssh_config", f"LogLevel QUIET\nUser absent\n{config}"):
-            self.type(f"{CTL} --wait=5s status", 77, "Permission denied")
+            self.type(f"{CTL} --wait-daemon=5s status", 77, "Permission denied")
         self.assertEqual(len(self.ssh.list_logins()), before + 1)
 
     def test_a_jump_host_does_not_prompt_with_no_input(self):
@@ -300,7 +300,7 @@ class Failures(WithSsh):
             with self.subTest(text), self.replaced(name, content):
                 # `version` tolerates a missing daemon, and --wait must not repeat any of these.
                 before = len(self.ssh.list_logins())
-                mark_followed(self.type(f"{CTL} --json --wait version", code, text).json["error"]["hint"])
+                mark_followed(self.type(f"{CTL} --json --wait-daemon version", code, text).json["error"]["hint"])
                 self.assertLessEqual(len(self.ssh.list_logins()), before + 1)
         with self.replaced("login", "read answer"):
             self.type(f"{CTL} --timeout 300ms status", 75, "timed out logging in")
@@ -324,7 +324,7 @@ class Failures(WithSsh):
         self.ssh.stop_sshd()
         self.type(f"{CTL} status", 69, "Connection refused")
         logins, received = len(self.ssh.list_logins()), self.ssh.read_received()
-        waiting = self.ssh.start(f"{CTL} --wait=5m health --wait-for healthy")
+        waiting = self.ssh.start(f"{CTL} --wait-daemon=5m health --wait-for healthy")
         wait_until("it tries again", lambda: len(self.ssh.list_logins()) > logins + 1)
         self.ssh.start_sshd()
         wait_until("it has logged in", lambda: self.ssh.read_received() != received)
@@ -337,7 +337,7 @@ class Failures(WithSsh):
         for command, method, code in (("node id", b"node.id", 0), ("invite", b"invite.make", 69)):
             self.node.freeze()
             self.addCleanup(self.node.thaw)
-            process = self.start_until_received(f"{CTL} --wait=5m --timeout 5m {command}", method)
+            process = self.start_until_received(f"{CTL} --wait-daemon=5m --timeout 5m {command}", method)
             self.ssh.drop_connection()
             self.node.thaw()
             lost = self.expect(process, code)

@@ -170,11 +170,11 @@ class Machine:
         self.wait_healthy()
 
     def wait_healthy(self) -> None:
-        self.do("p2posctl --wait=60s --timeout 60s -q health --wait-for healthy")
+        self.do("p2posctl --wait-daemon=60s --timeout 60s -q health --wait-for healthy")
 
     @property
     def running(self) -> str:
-        return self.do("p2posctl --wait=60s --field node.version status").strip()
+        return self.do("p2posctl --wait-daemon=60s --field node.version status").strip()
 
     def update(self, what: str) -> Answer:
         return self.type(f"p2posctl update {what}")
@@ -312,7 +312,7 @@ class Updates(WithMachine):
         for n in (2, 3):
             m.do(f"p2posctl join '{join}' --data-dir /root/n{n} --listen 127.0.0.1:410{n}")
             m.do(f"setsid p2posd --data-dir /root/n{n} >/root/n{n}.log 2>&1 </dev/null & echo $! >/root/n{n}.pid")
-        ids = " ".join(m.do(f"p2posctl --wait=60s --socket /root/n{n}/p2posd.sock --field peer_id node id").strip() for n in (2, 3))
+        ids = " ".join(m.do(f"p2posctl --wait-daemon=60s --socket /root/n{n}/p2posd.sock --field peer_id node id").strip() for n in (2, 3))
         m.do(f"p2posctl member add {ids} --admin-key @/root/p2pos-demo/admin.key --force --yes")
         wait_until("three are there", lambda: m.do("p2posctl can restart || true").startswith("yes"))
         self.publish(self.publisher.manifest(self.new, NEW))

@@ -69,10 +69,10 @@ static void an_optional_value_needs_its_equals_sign(void **state)
 	struct cli c;
 
 	(void)state;
-	assert_int_equal(PARSE(&c, "--wait", "status"), 0);
+	assert_int_equal(PARSE(&c, "--wait-daemon", "status"), 0);
 	assert_int_equal(c.wait_ms, 60000);
 	assert_string_equal(c.command->words, "status");
-	assert_int_equal(PARSE(&c, "status", "--wait=3s"), 0);
+	assert_int_equal(PARSE(&c, "status", "--wait-daemon=3s"), 0);
 	assert_int_equal(c.wait_ms, 3000);
 }
 
@@ -82,8 +82,8 @@ static void an_option_of_the_command_goes_before_a_global_one(void **state)
 	struct cli c;
 
 	(void)state;
-	assert_int_equal(PARSE(&c, "join", "STRING", "--wait", "60s"), 0);
-	assert_string_equal(cli_value(&c, "wait"), "60s");
+	assert_int_equal(PARSE(&c, "join", "STRING", "--wait"), 0);
+	assert_true(cli_given(&c, "wait"));
 	assert_int_equal(c.wait_ms, 0);
 }
 
@@ -102,22 +102,18 @@ static void waiting_for_the_daemon_is_apart_from_waiting_for_the_outcome(void **
 	assert_int_equal(PARSE(&c, "node", "drain", "--wait=10s"), CLI_USAGE);
 }
 
-static void former_spellings_keep_working(void **state)
+static void only_the_former_spelling_that_the_previous_release_sends_works(void **state)
 {
 	char *room[WORDS_MAX];
 	struct cli c;
 
 	(void)state;
-	assert_int_equal(PARSE(&c, "init", "--admin-valid", "1d", "--join-valid=2d"), 0);
-	assert_string_equal(cli_value(&c, "admin-ttl"), "1d");
-	assert_string_equal(cli_value(&c, "join-ttl"), "2d");
-	assert_int_equal(PARSE(&c, "msg", "send", "web2", "--expires", "3d"), 0);
-	assert_string_equal(cli_value(&c, "ttl"), "3d");
-	assert_int_equal(PARSE(&c, "admin", "new", "--valid", "4d"), 0);
-	assert_string_equal(cli_value(&c, "ttl"), "4d");
-	assert_int_equal(PARSE(&c, "member", "leave", "--wait=2s"), 0);
-	assert_string_equal(cli_value(&c, "wait"), "2s");
-	assert_int_equal(PARSE(&c, "admin", "new", "--valid", "4d", "--ttl", "5d"), CLI_USAGE);
+	assert_int_equal(PARSE(&c, "--wait", "service", "run", "web"), 0);
+	assert_int_equal(c.wait_ms, 60000);
+	assert_int_equal(PARSE(&c, "--timeout", "5000ms", "--wait=20ms", "status"), 0);
+	assert_int_equal(c.wait_ms, 20);
+	assert_int_equal(PARSE(&c, "member", "leave", "--wait=2s"), CLI_USAGE);
+	assert_int_equal(PARSE(&c, "admin", "new", "--valid", "4d"), CLI_USAGE);
 }
 
 static void an_option_of_the_command_may_have_a_letter(void **state)
@@ -224,7 +220,7 @@ int main(void)
 		cmocka_unit_test(an_optional_value_needs_its_equals_sign),
 		cmocka_unit_test(an_option_of_the_command_goes_before_a_global_one),
 		cmocka_unit_test(waiting_for_the_daemon_is_apart_from_waiting_for_the_outcome),
-		cmocka_unit_test(former_spellings_keep_working),
+		cmocka_unit_test(only_the_former_spelling_that_the_previous_release_sends_works),
 		cmocka_unit_test(an_option_of_the_command_may_have_a_letter),
 		cmocka_unit_test(options_may_repeat_only_where_they_say_so),
 		cmocka_unit_test(what_is_wrong_is_a_usage_error),

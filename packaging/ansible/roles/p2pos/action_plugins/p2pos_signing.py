@@ -69,7 +69,7 @@ class ActionModule(ActionBase):
         return done.stdout.strip()
 
     def try_on_server(self, *words: str, stdin: str | None = None) -> dict[str, Any]:
-        argv = ["p2posctl", f"--wait={self.timeout_s}s", f"--timeout={self.timeout_s}s", *words]
+        argv = ["p2posctl", f"--wait-daemon={self.timeout_s}s", f"--timeout={self.timeout_s}s", *words]
         result = self._execute_module("ansible.legacy.command", {"argv": argv, "stdin": stdin},
                                       task_vars=self.variables)
         if "stderr" not in result:

@@ -11,7 +11,7 @@ POLL_S = 0.5
 def run_ctl(module: AnsibleModule, subject: str, *words: str, document: Any = None) -> dict[str, Any]:
     """Returns the result of a p2posctl command that reads `document`. An error fails the task, and names `subject`."""
     timeout = f"{module.params['timeout']}s"
-    code, out, error = module.run_command(["p2posctl", "--json", f"--wait={timeout}", f"--timeout={timeout}", *words],
+    code, out, error = module.run_command(["p2posctl", "--json", f"--wait-daemon={timeout}", f"--timeout={timeout}", *words],
                                           data=None if document is None else json.dumps(document, indent=2))
     if code != 0:
         module.fail_json(msg=f"{subject}: {read_error(out.strip() or error)}")
