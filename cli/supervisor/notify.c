@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/notify.h"
 
-#include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
-#include "config/file.h"
 #include "proto/base/mem.h"
 
 #define PINGS_PER_TIMEOUT 3
@@ -18,9 +15,6 @@
 #define STORED_NAME "fence"
 #define STORE       "FDSTORE=1\nFDPOLL=0\nFDNAME=" STORED_NAME
 #define DISCARD     "FDSTOREREMOVE=1\nFDNAME=" STORED_NAME
-
-#define DROP_IN_DIR "/etc/systemd/system/p2pos-service@.service.d"
-#define DROP_IN     DROP_IN_DIR "/50-fd-store.conf"
 
 static int take_inherited(void)
 {
@@ -70,34 +64,6 @@ void notifier_set_status(const struct notifier *n, const char *line)
 	notifier_send(n, text);
 }
 
-/* systemd 255 and 256 can abort as PID 1 if a unit with a stored descriptor loses FileDescriptorStoreMax=, as in a
- * downgrade (https://github.com/systemd/systemd/issues/35288). The sandbox has no bus on which to read the version. */
-static bool has_store_bug(void)
-{
-	glob_t found = {0};
-	int result = glob("/usr/{lib,lib64,lib/*-linux-*}/systemd/libsystemd-core-25[56]*", GLOB_BRACE, NULL, &found);
-
-	globfree(&found);
-	return result != GLOB_NOMATCH;
-}
-
-static bool is_store_unsafe(void)
-{
-	return has_store_bug() && access(DROP_IN, F_OK) != 0;
-}
-
-bool notifier_write_drop_in(void)
-{
-	static const char text[] = "# Written by p2pos. Without it, a downgrade can crash systemd 255 and 256.\n"
-				   "[Service]\nFileDescriptorStoreMax=1\n";
-
-	if (!is_store_unsafe())
-		return false;
-	if (mkdir(DROP_IN_DIR, 0755) == 0)
-		(void)chmod(DROP_IN_DIR, 0755); /* despite the umask */
-	return file_replace(DROP_IN, bytes_str(text), 0644) == 0;
-}
-
 void notifier_store(struct notifier *n, int fd)
 {
 	if (n->inherited >= 0) {
@@ -109,9 +75,6 @@ void notifier_store(struct notifier *n, int fd)
 		return;
 	}
 	if (fd < 0 || !n->socket)
-		return;
-	(void)notifier_write_drop_in(); /* for a sandboxed unit, sandbox_update() has done it */
-	if (is_store_unsafe())
 		return;
 	if (setenv("NOTIFY_SOCKET", n->socket, 1) == 0)
 		n->has_stored = sd_pid_notify_with_fds(0, 1, STORE, &fd, 1) > 0;

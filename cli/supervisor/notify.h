@@ -30,8 +30,5 @@ void notifier_step(struct notifier *n, int64_t now);
 /* Has systemd keep the socket of the fence open until notifier_deinit(), or for the next supervisor if this one is
  * killed. Call it once. If a socket was inherited, `fd` is a duplicate of it, or -1 to discard it. */
 void notifier_store(struct notifier *n, int fd);
-/* With systemd 255 and 256, the store is used only if a drop-in keeps it enabled after a downgrade of the unit. Writes
- * that file if it is needed and missing, and returns whether it did. */
-bool notifier_write_drop_in(void);
 
 #endif

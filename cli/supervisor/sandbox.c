@@ -10,7 +10,6 @@
 
 #include "cli/supervisor/check/check.h"
 #include "cli/supervisor/commands.h"
-#include "cli/supervisor/notify.h"
 #include "cli/supervisor/plan_source.h"
 #include "cli/supervisor/systemctl.h"
 #include "cli/ui/out.h"
@@ -135,8 +134,6 @@ int sandbox_update(struct cli *c, const struct definition *d, bool *ret_is_chang
 	if (err)
 		return out_fail(c, err == P2P_ERR_DENIED ? CLI_NOPERM : CLI_CANTCREAT, NULL, "cannot change %s: %s", path,
 			err_text(err));
-	if (d && notifier_write_drop_in())
-		*ret_is_changed = true;
 	return *ret_is_changed ? run_systemctl(c, "daemon-reload", NULL, NULL) : 0;
 }
 

@@ -349,23 +349,6 @@ class FenceUnderSystemd(SystemdCase):
             self.machine.wait(f"systemctl show -p NFileDescriptorStore {unit} | grep =1")
         self.assertEqual(do("nft list tables").count("inet p2pos_fence2_"), 1)
 
-    @long_test
-    def test_with_systemd_255_the_store_outlasts_a_downgrade_of_the_unit(self):
-        """That version would crash otherwise. Only the name of its library is imitated."""
-        do = self.machine.do
-        template = "/usr/local/lib/systemd/system/p2pos-service@.service"
-        drop_in = "/etc/systemd/system/p2pos-service@.service.d/50-fd-store.conf"
-        do(f"cp {template} /template && cp -a /usr/lib/systemd /copy && touch /copy/libsystemd-core-255.so && "
-           "mount --bind /copy /usr/lib/systemd")
-        self.addCleanup(do, "umount -l /usr/lib/systemd")
-        for options in "", "--check true":  # with and without the sandbox
-            self.add(f"--address {OTHERS[0]} {options}")
-            do(f"rm {drop_in} && systemctl daemon-reload && systemctl restart {self.unit}")  # as after an upgrade
-            do(f"sed -i /^FileDescriptorStoreMax/d {template} && systemctl daemon-reload")
-            stored = do(f"systemctl show --value -p NFileDescriptorStore {self.unit}")
-            do(f"cp /template {template} && p2posctl --yes service remove {self.name}")
-            self.assertEqual(stored, "1\n", options)
-
 
 @needs_older
 class TwoReleases(Case):
