@@ -397,11 +397,7 @@ check_machine() {
 
 lock() {
   [ "$DRY_RUN" = no ] || return 0
-  # Any user who can read the file can lock it. Earlier releases left it readable, so it is replaced unless one runs.
-  if [ -n "$(find "$LOCK" -perm /077 2>/dev/null)" ] &&
-    [ -z "$(find /proc/[0-9]*/fd -user 0 -lname "$(readlink -f "$LOCK")" 2>/dev/null)" ]; then
-    rm -f "$LOCK"
-  fi
+  # Any user who can read the file can lock it.
   (umask 077 && : >>"$LOCK") || die 73 "cannot write $LOCK"
   exec 9>"$LOCK"
   flock -n 9 || die 75 "another install.sh is running"

@@ -22,19 +22,9 @@ runs_replaced_program() { # unit
   readlink "/proc/$(read_property "$1" MainPID)/exe" | grep -q ' (deleted)$'
 }
 
-# Outside Debian's layout, an earlier release started a PostgreSQL standby in the supervisor's unit, and it dies with that.
-contains_postgres() { # unit
-  grep -lsxE 'postgres|postmaster' /proc/[0-9]*/comm | while read -r comm; do
-    case $(tr '\0' ' ' <"${comm%/*}/cmdline") in
-      '' | *'postgres -'[CV]' '*) ;; # it has exited, or is the supervisor's query for a setting or the version
-      *) cat "${comm%/*}/cgroup" || true ;;
-    esac
-  done 2>/dev/null | grep -qF "/$1"
-}
-
 is_idle() { # unit
   case $(read_property "$1" StatusText) in
-    standby* | 'not ready'* | backoff* | removed*) ! contains_postgres "$1" ;;
+    standby* | 'not ready'* | backoff* | removed*) return 0 ;;
     *) return 1 ;;
   esac
 }

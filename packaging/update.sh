@@ -74,11 +74,7 @@ check_machine() {
   fi
   [ "$(id -u)" -eq 0 ] || die 77 "must be run as root"
   install -d -m 0755 "$STATE"
-  # Any user who can read the file can lock it. Earlier releases left it readable, so it is replaced unless one runs.
-  if [ -n "$(find "$STATE/lock" -perm /077 2>/dev/null)" ] &&
-    [ -z "$(find /proc/[0-9]*/fd -user 0 -lname "$(readlink -f "$STATE/lock")" 2>/dev/null)" ]; then
-    rm -f "$STATE/lock"
-  fi
+  # Any user who can read the file can lock it.
   (umask 077 && : >>"$STATE/lock")
   exec 9>"$STATE/lock"
   flock -n 9 || die 75 "another update is in progress"

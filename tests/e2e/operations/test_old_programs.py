@@ -46,8 +46,8 @@ class Upgrade(unittest.TestCase):
         self.supervisor.unlink(missing_ok=True)
         shutil.copy("/bin/sleep", self.supervisor)
 
-    def start_process(self, program: os.PathLike[str] | str, unit: str, title: str = "sleep") -> int:
-        process = self.enterContext(subprocess.Popen([title, "3600"], executable=program))
+    def start_process(self, program: os.PathLike[str] | str, unit: str) -> int:
+        process = self.enterContext(subprocess.Popen(["sleep", "3600"], executable=program))
         self.addCleanup(process.kill)
         (self.console.dir / f"{process.pid}.cgroup").write_text(f"0::/system.slice/{unit}\n")
         self.mounts += f"mount --bind {process.pid}.cgroup /proc/{process.pid}/cgroup && "
@@ -67,11 +67,9 @@ class Upgrade(unittest.TestCase):
 
     @runs(RESTART_UNIT)
     def test_only_idle_supervisors_are_restarted_and_doctor_lists_old_processes(self) -> None:
-        old = {"web": "running (fencing token 7)", "ip": "standby", "drained": "not ready: drained", "db": "standby"}
+        old = {"web": "running (fencing token 7)", "ip": "standby", "drained": "not ready: drained"}
         for name, status in old.items():
             self.start_supervisor(name, status)
-        self.start_process(shutil.copy("/bin/sleep", self.console.dir / "postgres"), "p2pos-service@db.service")
-        self.start_process(self.console.dir / "postgres", "p2pos-service@ip.service", "postgres -C port")  # no server
         job = self.start_process(self.supervisor, "cron.service")
         self.install_supervisor()
         self.start_supervisor("new", "standby")
