@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* versions.h: the two numbers by which operators tell what a node supports. older-versions.md explains them.
+/* versions.h: the two numbers by which operators tell what a node supports. versions.md explains them.
  *
  * Nodes negotiate each stream protocol separately, and each stored file has its own version. */
 #ifndef P2POS_P2POS_VERSIONS_H
