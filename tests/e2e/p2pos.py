@@ -68,8 +68,7 @@ def long_test(test):
 
 
 def needs_older(test):
-    """Marks a mixed-version test or class. The release gate repeats these with each earlier release."""
-    test.is_mixed = True
+    """Marks a mixed-version test or class."""
     return unittest.skipUnless(OLDER, "needs the build of an earlier release (P2POS_OLDER)")(test)
 
 

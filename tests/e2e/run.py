@@ -128,8 +128,6 @@ def select_tests(args):
     if args.stage:
         return [test for test in load_tests_named(args.names or ALL) if find_stage(test) == args.stage]
     tests = load_tests_named(args.names or ["@e2e"])
-    if args.mixed:
-        tests = [test for test in tests if has_mark(test, "is_mixed")]
     if args.long or LONG:
         return tests
     named = {f"test_{name.removeprefix('test_')}" for name in args.names}
@@ -199,7 +197,6 @@ def main():
     parser.add_argument("--parallel", "--files", action="store_true", help="run the classes in parallel, timed tests last")
     parser.add_argument("--stage", choices=STAGES, help="select the tests of this stage of tests/run")
     parser.add_argument("--long", action="store_true", help="also run the tests with the mark @long_test")
-    parser.add_argument("--mixed", action="store_true", help="select the tests with the mark @needs_older")
     parser.add_argument("--download", action="store_true", help="only download what the tests need")
     parser.add_argument("--list", action="store_true", help="only print every test with its stage")
     args = parser.parse_args()

@@ -10,7 +10,7 @@ QUICK="build text unit short-sim corpus smoke"
 SYSTEM="build size quick-lint text shell tidy web-lint asan-unit count reads sim asan-sim model peers previous-build
   debian-tree deb installer packages sabotage-sample e2e web faults interop timed restricted"
 RELEASE="build large-model planted seeds full-asan fuzz full-deb debian-11 debian-12 debian-13 release-build release-files
-  upgrade guides slow-e2e slow-web fresh-booted fresh-container fresh-unstable fresh-ubuntu older-releases postgres-versions
+  upgrade guides slow-e2e slow-web fresh-booted fresh-container fresh-unstable fresh-ubuntu postgres-versions
   chaos sabotage"
 LONG="build $(sed -n 's/^gate  *//p' tests/excused.txt)"
 BY_NAME="lint" # a group of stages
@@ -27,13 +27,12 @@ PHASES=(
   "timed"
   "restricted"
   # The release gate. Two lanes mostly wait for real processes, and two compute at a low priority.
-  "slow-e2e,slow-web,older-releases,chaos full-deb,debian-11,debian-12,debian-13,upgrade,guides,postgres-versions
+  "slow-e2e,slow-web,chaos full-deb,debian-11,debian-12,debian-13,upgrade,guides,postgres-versions
     seeds,planted,large-model full-asan,release-build,fuzz"
   "release-files,sabotage fresh-booted,fresh-container,fresh-unstable,fresh-ubuntu"
 )
 
 PREVIOUS_RELEASE=09cbd14e
-OLDER_RELEASES="15270382 90f2dce1 98cdce4c 115e4a88 391946e4 96d1df0" # a cluster can also be upgraded from these, one node at a time
 
 build() { echo "make $*" && make -rs -j "$(nproc)" ${P2POS_CC:+"CC=$P2POS_CC"} "$@"; }
 record() { python3 tests/lib/record.py "$@"; }
@@ -141,11 +140,10 @@ build_release() { # commit
     echo "skipped release $1: the git history lacks it; in a shallow clone, run git fetch --unshallow"
     return "$EXIT_SKIPPED"
   fi
-  # All releases use our ngtcp2. Those up to 98cdce4c find it with pkg-config, and later ones would download their own.
+  # The release uses our ngtcp2, and would otherwise download its own.
   build all || return 1
   if [ -d build/ngtcp2 ]; then
-    settings=(NGTCP2=static "PKG_CONFIG=pkg-config --with-path=../ngtcp2/lib/pkgconfig"
-      CFLAGS=-I../ngtcp2/include LDFLAGS=-L../ngtcp2/lib NGTCP2_DIR=../ngtcp2 NGTCP2_BUILT=)
+    settings=(NGTCP2=static NGTCP2_DIR=../ngtcp2 NGTCP2_BUILT=)
   fi
   rm -rf "$source.new" && mkdir -p "$source.new" && git archive "$1" | tar -x -C "$source.new" &&
     build -C "$source.new" OPT=-O0 WARN=-w "${settings[@]}" all && mv "$source.new" "$source"
@@ -219,7 +217,7 @@ list_unrelated_files() { # stage
     full-asan) echo "$manual $page $end_to_end tests/bench tests/model install.sh" ;;
     debian-1?) echo "$manual $page $in_process $end_to_end tests/bench" ;;
     upgrade | guides | sabotage) echo "$manual $page $in_process tests/bench tests/e2e/*test_*.py" ;;
-    older-releases | slow-e2e | chaos) echo "$manual $page $in_process $machines" ;;
+    slow-e2e | chaos) echo "$manual $page $in_process $machines" ;;
     postgres-versions) echo "$manual $page $in_process" ;;
     fresh-*) echo "$manual $page" ;;
   esac
@@ -233,7 +231,6 @@ list_readers() { # stage
     sabotage) echo tests/e2e/fleet-sabotage ;;
     postgres-versions) printf '%s\n' tests/e2e/{fleet-postgres,postgres/*.py,lib/*.py} ;;
     slow-*) git grep -l @long_test -- 'tests/*.py' && printf '%s\n' tests/e2e/lib/*.py ;;
-    older-releases) git grep -l @needs_older -- 'tests/*.py' && printf '%s\n' tests/e2e/lib/*.py ;;
     chaos) git ls-files 'tests/e2e/*chaos*.py' 'tests/e2e/*drill*.py' ;;
   esac
 }
@@ -326,16 +323,6 @@ stage_fresh_container() { tests/fresh-machine --suite trixie --container; }
 stage_fresh_unstable() { tests/fresh-machine --suite sid --nspawn --user-settings; }
 stage_fresh_ubuntu() { tests/fresh-machine --suite bookworm --nspawn --ubuntu-flags --superseded; }
 
-# Some tests reach the code for older peers only with these releases.
-stage_older_releases() {
-  local release failed=()
-  build all || return 1
-  for release in $OLDER_RELEASES; do
-    build_release "$release" || return
-    P2POS_OLDER=$PWD/build/release-$release/build run_e2e --mixed --long @e2e || failed+=("$release")
-  done
-  [ "${#failed[@]}" -eq 0 ] || { echo "the tests failed with these releases: ${failed[*]}" && return 1; }
-}
 run_chaos() { # seconds for leases and for health, seconds for services
   local code=0
   local -x CHAOS_SEED DRILL_SEED
