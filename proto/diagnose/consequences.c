@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/enum.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/view/membership.h"
@@ -53,11 +54,7 @@ const struct consequence *consequences_find(const struct consequences *list, enu
 	return NULL;
 }
 
-static const char *const type_names[] = {
-#define X(id, name) name,
-	CONSEQUENCE_TYPES(X)
-#undef X
-};
+static const struct enum_label types[] = {CONSEQUENCE_TYPES(ENUM_LABEL)};
 
 static bool is_outage(const char *type)
 {
@@ -66,7 +63,7 @@ static bool is_outage(const char *type)
 		CONSEQUENCE_SERVICE_STOPS, CONSEQUENCE_SERVICE_MOVES, CONSEQUENCE_JOB_RUNNING, CONSEQUENCE_LOSES_QUORUM};
 
 	for (size_t i = 0; i < sizeof(outages) / sizeof(outages[0]); i++)
-		if (view_is_same(type, type_names[outages[i]]))
+		if (view_is_same(type, ENUM_GET(types, outages[i]).name))
 			return true;
 	return false;
 }
@@ -101,7 +98,7 @@ json_t *consequences_encode(const struct consequences *list)
 			if (c->severity != order[k])
 				continue;
 			json_array_append_new(array,
-				json_pack("{s:s, s:s, s:s?, s:s}", "type", type_names[c->type], "severity",
+				json_pack("{s:s, s:s, s:s?, s:s}", "type", ENUM_GET(types, c->type).name, "severity",
 					severity_names[c->severity], "subject", c->subject[0] ? c->subject : NULL,
 					"text", c->text));
 		}
@@ -110,7 +107,7 @@ json_t *consequences_encode(const struct consequences *list)
 
 json_t *consequence_encode_warning(const struct consequence *c)
 {
-	return json_pack("{s:s, s:s}", "type", type_names[c->type], "text", c->text);
+	return json_pack("{s:s, s:s}", "type", ENUM_GET(types, c->type).name, "text", c->text);
 }
 
 json_t *consequences_encode_warnings(const struct consequences *list)

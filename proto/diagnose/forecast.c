@@ -4,26 +4,21 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "proto/base/enum.h"
 #include "proto/base/mem.h"
 #include "proto/p2pos/quorum.h"
 #include "proto/service/postgres/forecast.h"
 
-static const struct {
-	const char *name, *text;
-} reasons[] = {
-#define X(id, name, text) {name, text},
-	FORECAST_REASONS(X)
-#undef X
-};
+static const struct enum_label reasons[] = {FORECAST_REASONS(ENUM_LABEL)};
 
 const char *forecast_reason_name(enum forecast_reason reason)
 {
-	return reasons[reason].name;
+	return ENUM_GET(reasons, reason).name;
 }
 
 const char *forecast_reason_text(enum forecast_reason reason)
 {
-	return reasons[reason].text;
+	return ENUM_GET(reasons, reason).text;
 }
 
 enum presence *forecast_new_presence(const struct node_facts *f)

@@ -4,27 +4,23 @@
 #include <sodium.h>
 #include <stdlib.h>
 
+#include "proto/base/enum.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
-static const char *const scope_names[] = {
-#define X(id, name, about) name,
-	TOKEN_SCOPE_LIST(X)
-#undef X
-};
+static const struct enum_label scope_labels[] = {TOKEN_SCOPE_LIST(ENUM_LABEL)};
 
 const char *token_scope_name(enum token_scope scope)
 {
-	return scope_names[scope];
+	return ENUM_GET(scope_labels, scope).name;
 }
 
 unsigned token_scope_parse(const char *word)
 {
-	for (unsigned i = 0; i < TOKEN_SCOPE_COUNT; i++)
-		if (strcmp(scope_names[i], word) == 0)
-			return 1u << i;
-	return 0;
+	int scope = ENUM_FIND(scope_labels, word);
+
+	return scope < 0 ? 0 : 1u << scope;
 }
 
 void tokens_deinit(struct tokens *t)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/lease/problems.h"
 
+#include "proto/base/enum.h"
 #include "proto/lease/internal.h"
 
 #define RECHECK_MS 500 /* while there is a problem; a candidate's place in the queue expires without an event */
@@ -9,26 +10,16 @@
 
 /* ---- texts ---- */
 
+static const struct enum_label outages[] = {LEASE_OUTAGES(ENUM_LABEL)};
+
 const char *lease_outage_name(enum lease_outage outage)
 {
-	static const char *const names[] = {
-#define X(id, name, text) name,
-		LEASE_OUTAGES(X)
-#undef X
-	};
-
-	return names[outage];
+	return ENUM_GET(outages, outage).name;
 }
 
 const char *lease_outage_text(enum lease_outage outage)
 {
-	static const char *const texts[] = {
-#define X(id, name, text) text,
-		LEASE_OUTAGES(X)
-#undef X
-	};
-
-	return texts[outage];
+	return ENUM_GET(outages, outage).text;
 }
 
 const char *lease_problems_fix(const struct lease_problems *p, const struct leases *l)

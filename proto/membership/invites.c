@@ -5,6 +5,7 @@
 #include <sodium.h>
 #include <stdlib.h>
 
+#include "proto/base/enum.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
@@ -30,17 +31,11 @@ struct invites {
 
 /* ---- names ---- */
 
-static const struct {
-	const char *name, *text;
-} verdicts[] = {
-#define X(id, name, text) {name, text},
-	INVITES_VERDICTS(X)
-#undef X
-};
+static const struct enum_label verdicts[] = {INVITES_VERDICTS(ENUM_LABEL)};
 
 const char *invites_verdict_name(enum invites_verdict v)
 {
-	return v < INVITES_VERDICT_COUNT ? verdicts[v].name : "unknown";
+	return ENUM_GET(verdicts, v).name;
 }
 
 const char *invites_verdict_text(enum invites_verdict v)

@@ -1,28 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/mesh/close_reason.h"
 
-#include <assert.h>
-#include <string.h>
+#include "proto/base/enum.h"
 
-static const char *const names[] = {
-#define X(id, name) [CLOSE_##id] = name,
-	CLOSE_REASONS(X)
-#undef X
-};
-#define NAME_COUNT (sizeof(names) / sizeof(names[0]))
+static const struct enum_label reasons[] = {[CLOSE_NONE] = {0}, CLOSE_REASONS(ENUM_LABEL)};
 
 const char *close_reason_name(enum close_reason reason)
 {
-	assert((size_t)reason < NAME_COUNT);
-	return names[reason];
+	return reason == CLOSE_NONE ? NULL : ENUM_GET(reasons, reason).name;
 }
 
 enum close_reason close_reason_parse(const char *name)
 {
-	for (size_t i = CLOSE_NONE + 1; name && i < NAME_COUNT; i++)
-		if (strcmp(name, names[i]) == 0)
-			return (enum close_reason)i;
-	return CLOSE_NONE;
+	int reason = ENUM_FIND(reasons, name);
+
+	return reason < 0 ? CLOSE_NONE : (enum close_reason)reason;
 }
 
 bool close_reason_is_remote(enum close_reason reason)

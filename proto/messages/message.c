@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/messages/message.h"
 
+#include "proto/base/enum.h"
 #include "proto/base/err.h"
 #include "proto/keys/pb.h"
 
@@ -28,26 +29,17 @@ enum { SIGNATURE_PROOF = 1, SIGNATURE_SIG };
 enum { ACKS_STORED = 1, ACKS_REFUSED };
 enum { REFUSED_ID = 1, REFUSED_WHY };
 
+#define NUMBERED_LABEL(id, number, name, text) [number] = {name, text},
+static const struct enum_label refusals[] = {MESSAGE_REFUSALS(NUMBERED_LABEL)};
+
 const char *message_refusal_name(enum message_refusal r)
 {
-	switch (r) {
-#define X(id, number, name, text)                                                                                      \
-	case MESSAGE_##id: return name;
-		MESSAGE_REFUSALS(X)
-#undef X
-	}
-	return "unknown";
+	return ENUM_GET(refusals, r).name;
 }
 
 const char *message_refusal_text(enum message_refusal r)
 {
-	switch (r) {
-#define X(id, number, name, text)                                                                                      \
-	case MESSAGE_##id: return text;
-		MESSAGE_REFUSALS(X)
-#undef X
-	}
-	return "unknown";
+	return ENUM_GET(refusals, r).text;
 }
 
 bool message_refusal_is_rejection(uint64_t r)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/p2pos/admin_proof.h"
 
+#include "proto/base/enum.h"
 #include "proto/base/err.h"
 #include "proto/base/rfc3339.h"
 #include "proto/p2pos/json.h"
@@ -9,28 +10,16 @@
 _Static_assert(SIGNED_TEXT_MAX >= CLUSTER_ID_SIZE + PEER_ID_TEXT_SIZE + ADMIN_ROLE_SIZE + 2 * RFC3339_SIZE,
 	"each part behind its bar");
 
+static const struct enum_label reasons[] = {ADMIN_PROOF_REASONS(ENUM_LABEL)};
+
 const char *admin_proof_reason_name(enum admin_proof_reason reason)
 {
-	switch (reason) {
-#define X(id, name, text)                                                                          \
-	case ADMIN_PROOF_##id:                                                                     \
-		return name;
-		ADMIN_PROOF_REASONS(X)
-#undef X
-	}
-	return "unknown";
+	return ENUM_GET(reasons, reason).name;
 }
 
 const char *admin_proof_reason_text(enum admin_proof_reason reason)
 {
-	switch (reason) {
-#define X(id, name, text)                                                                          \
-	case ADMIN_PROOF_##id:                                                                     \
-		return text;
-		ADMIN_PROOF_REASONS(X)
-#undef X
-	}
-	return "unknown";
+	return ENUM_GET(reasons, reason).text;
 }
 
 bool admin_proof_is_empty(const struct admin_proof *p)

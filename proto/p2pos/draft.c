@@ -3,34 +3,23 @@
 
 #include <assert.h>
 
+#include "proto/base/enum.h"
 #include "proto/base/err.h"
 #include "proto/base/text.h"
 #include "proto/p2pos/json.h"
 
 #define VERSION 1
 
+static const struct enum_label reasons[] = {DRAFT_REASONS(ENUM_LABEL)};
+
 const char *draft_reason_name(enum draft_reason reason)
 {
-	switch (reason) {
-#define X(id, name, text)                                                                          \
-	case DRAFT_##id:                                                                           \
-		return name;
-		DRAFT_REASONS(X)
-#undef X
-	}
-	return "unknown";
+	return ENUM_GET(reasons, reason).name;
 }
 
 const char *draft_reason_text(enum draft_reason reason)
 {
-	switch (reason) {
-#define X(id, name, text)                                                                          \
-	case DRAFT_##id:                                                                           \
-		return text;
-		DRAFT_REASONS(X)
-#undef X
-	}
-	return "unknown";
+	return ENUM_GET(reasons, reason).text;
 }
 
 void draft_deinit(struct draft *d)

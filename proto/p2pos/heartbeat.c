@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "proto/base/enum.h"
 #include "proto/base/err.h"
 #include "proto/base/number.h"
 #include "proto/base/rfc3339.h"
@@ -13,32 +14,16 @@
 #define MARK_CHARS      8 /* of `list`, in hex */
 _Static_assert(SIGNED_TEXT_MAX >= CLUSTER_ID_SIZE + PEER_ID_TEXT_SIZE + RFC3339_SIZE, "each part behind its bar");
 
+static const struct enum_label reasons[] = {HEARTBEAT_REASONS(ENUM_LABEL)};
+
 const char *heartbeat_reason_name(enum heartbeat_reason reason)
 {
-	switch (reason) {
-#define X(id, name, text)                                                                          \
-	case HEARTBEAT_##id:                                                                       \
-		return name;
-		HEARTBEAT_REASONS(X)
-#undef X
-	case HEARTBEAT_REASON_COUNT:
-		break;
-	}
-	return "unknown";
+	return ENUM_GET(reasons, reason).name;
 }
 
 const char *heartbeat_reason_text(enum heartbeat_reason reason)
 {
-	switch (reason) {
-#define X(id, name, text)                                                                          \
-	case HEARTBEAT_##id:                                                                       \
-		return text;
-		HEARTBEAT_REASONS(X)
-#undef X
-	case HEARTBEAT_REASON_COUNT:
-		break;
-	}
-	return "unknown";
+	return ENUM_GET(reasons, reason).text;
 }
 
 uint32_t heartbeat_list_mark(struct bytes snapshot_text)

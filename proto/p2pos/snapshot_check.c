@@ -4,20 +4,14 @@
 
 #include <assert.h>
 
+#include "proto/base/enum.h"
 #include "proto/p2pos/snapshot_inside.h"
+
+static const struct enum_label reasons[] = {SNAPSHOT_REASONS(ENUM_LABEL)};
 
 const char *snapshot_reason_name(enum snapshot_reason reason)
 {
-	switch (reason) {
-#define X(id, name, text)                                                                          \
-	case SNAPSHOT_##id:                                                                        \
-		return name;
-		SNAPSHOT_REASONS(X)
-#undef X
-	case SNAPSHOT_REASON_COUNT:
-		break;
-	}
-	return "unknown";
+	return ENUM_GET(reasons, reason).name;
 }
 
 const char *snapshot_source_name(enum snapshot_source source)
@@ -33,16 +27,7 @@ const char *snapshot_source_name(enum snapshot_source source)
 
 const char *snapshot_reason_text(enum snapshot_reason reason)
 {
-	switch (reason) {
-#define X(id, name, text)                                                                          \
-	case SNAPSHOT_##id:                                                                        \
-		return text;
-		SNAPSHOT_REASONS(X)
-#undef X
-	case SNAPSHOT_REASON_COUNT:
-		break;
-	}
-	return "unknown";
+	return ENUM_GET(reasons, reason).text;
 }
 
 static enum snapshot_reason check_fields(const struct snapshot *s)

@@ -4,32 +4,23 @@
 #include <assert.h>
 #include <string.h>
 
+#include "proto/base/enum.h"
 #include "proto/p2pos/quorum.h"
 
 #define READ_MS           20 /* between two reads of the record ... */
 #define READ_PER_VOTER_MS 4  /* ... and this much more for each voter, because every voter answers */
 #define SYNC_MS           500
 
+static const struct enum_label outcomes[] = {SEQUENCER_OUTCOMES(ENUM_LABEL)};
+
 const char *sequencer_outcome_name(enum sequencer_outcome outcome)
 {
-	static const char *const names[] = {
-#define X(id, word, text) word,
-		SEQUENCER_OUTCOMES(X)
-#undef X
-	};
-
-	return names[outcome];
+	return ENUM_GET(outcomes, outcome).name;
 }
 
 const char *sequencer_outcome_text(enum sequencer_outcome outcome)
 {
-	static const char *const texts[] = {
-#define X(id, word, text) text,
-		SEQUENCER_OUTCOMES(X)
-#undef X
-	};
-
-	return texts[outcome];
+	return ENUM_GET(outcomes, outcome).text;
 }
 
 bool sequencer_is_success(const struct sequencer_change *change, enum sequencer_outcome outcome)

@@ -6,30 +6,27 @@
 #include <string.h>
 #include <strings.h>
 
+#include "proto/base/enum.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/p2pos/short_id.h"
 
-static const char *const type_names[] = {
-#define X(id, name) name,
-	EVENT_TYPE_LIST(X)
-#undef X
-};
+static const struct enum_label types[] = {EVENT_TYPE_LIST(ENUM_LABEL)};
 
 const char *event_type_name(enum event_type type)
 {
-	return type_names[type];
+	return ENUM_GET(types, type).name;
 }
 
 int event_type_parse(const char *word, enum event_type *ret)
 {
-	for (unsigned i = 0; i < EVENT_TYPE_COUNT; i++)
-		if (strcmp(type_names[i], word) == 0) {
-			*ret = (enum event_type)i;
-			return 0;
-		}
-	return P2P_ERR_INVALID;
+	int type = ENUM_FIND(types, word);
+
+	if (type < 0)
+		return P2P_ERR_INVALID;
+	*ret = (enum event_type)type;
+	return 0;
 }
 
 const char *event_name(const json_t *event, const char *key)

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "proto/base/enum.h"
 #include "proto/base/err.h"
 #include "proto/base/number.h"
 #include "proto/lease/wire.h"
@@ -13,33 +14,22 @@
 #define BACKOFF_KEY "backoff_until_ms" /* Unix time */
 #define DETECTION_KEY "detection_ms"
 
-static const char *const state_names[] = {
-#define X(id, name) name,
-	REPORT_STATES(X)
-#undef X
-};
-
-static const struct {
-	const char *name, *text;
-} causes[] = {
-#define X(id, name, text) {name, text},
-	REPORT_CAUSES(X)
-#undef X
-};
+static const struct enum_label states[] = {REPORT_STATES(ENUM_LABEL)};
+static const struct enum_label causes[] = {REPORT_CAUSES(ENUM_LABEL)};
 
 const char *report_state_name(enum report_state state)
 {
-	return state_names[state];
+	return ENUM_GET(states, state).name;
 }
 
 const char *report_cause_name(enum report_cause cause)
 {
-	return causes[cause].name;
+	return ENUM_GET(causes, cause).name;
 }
 
 const char *report_cause_text(enum report_cause cause)
 {
-	return causes[cause].text;
+	return ENUM_GET(causes, cause).text;
 }
 
 bool report_cause_is_failure(enum report_cause cause)
@@ -55,22 +45,20 @@ bool report_state_has_service(enum report_state state)
 
 bool report_state_parse(const char *name, enum report_state *ret)
 {
-	for (size_t i = 0; name && i < sizeof(state_names) / sizeof(state_names[0]); i++)
-		if (strcmp(name, state_names[i]) == 0) {
-			*ret = (enum report_state)i;
-			return true;
-		}
-	return false;
+	int value = ENUM_FIND(states, name);
+
+	if (value >= 0)
+		*ret = (enum report_state)value;
+	return value >= 0;
 }
 
 bool report_cause_parse(const char *name, enum report_cause *ret)
 {
-	for (size_t i = 0; name && i < sizeof(causes) / sizeof(causes[0]); i++)
-		if (strcmp(name, causes[i].name) == 0) {
-			*ret = (enum report_cause)i;
-			return true;
-		}
-	return false;
+	int value = ENUM_FIND(causes, name);
+
+	if (value >= 0)
+		*ret = (enum report_cause)value;
+	return value >= 0;
 }
 
 static json_t *get_field(const json_t *object, const char *key)

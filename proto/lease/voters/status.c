@@ -2,6 +2,8 @@
 /* status.c: what the other roles and the control socket may read of the voter set. */
 #include "proto/lease/voters/voters_private.h"
 
+#include "proto/base/enum.h"
+
 const struct voter_config *voters_get_config(const struct leases *l)
 {
 	return &l->voters->config;
@@ -49,26 +51,16 @@ bool voters_have_heard_of_leases(const struct leases *l)
 
 /* ---- the phase ---- */
 
+static const struct enum_label phases[] = {LEASES_PHASES(ENUM_LABEL)};
+
 const char *leases_phase_name(enum leases_phase phase)
 {
-	static const char *const names[] = {
-#define X(id, name, text) name,
-		LEASES_PHASES(X)
-#undef X
-	};
-
-	return names[phase];
+	return ENUM_GET(phases, phase).name;
 }
 
 const char *leases_phase_text(enum leases_phase phase)
 {
-	static const char *const texts[] = {
-#define X(id, name, text) text,
-		LEASES_PHASES(X)
-#undef X
-	};
-
-	return texts[phase];
+	return ENUM_GET(phases, phase).text;
 }
 
 static enum leases_phase find_phase_without_vote(const struct leases *l)

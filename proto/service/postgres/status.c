@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "proto/base/buf.h"
+#include "proto/base/enum.h"
 #include "proto/base/number.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
@@ -33,13 +34,7 @@ static const char *const role_names[] = {[PG_STATUS_STOPPED] = "stopped",
 	[PG_STATUS_PRIMARY] = "primary",
 	[PG_STATUS_REBUILDING] = "rebuilding"};
 
-static const struct {
-	const char *code, *text;
-} problems[] = {
-#define X(id, code, text) {code, text},
-	PG_PROBLEMS(X)
-#undef X
-};
+static const struct enum_label problems[] = {PG_PROBLEMS(ENUM_LABEL)};
 
 /* A switch and not a table, so that the compiler reports a problem without a fix. */
 const char *pg_problem_fix(enum pg_problem problem)
@@ -78,12 +73,12 @@ const char *pg_problem_fix(enum pg_problem problem)
 
 const char *pg_problem_code(enum pg_problem problem)
 {
-	return problems[problem].code;
+	return ENUM_GET(problems, problem).name;
 }
 
 const char *pg_problem_text(enum pg_problem problem)
 {
-	return problems[problem].text;
+	return ENUM_GET(problems, problem).text;
 }
 
 /* ---- unreachable standbys ---- */
@@ -344,7 +339,7 @@ static json_t *describe_problem(const struct pg_status *s, const struct pg_statu
 	struct buf text = BUF_INIT;
 	json_t *object;
 
-	(void)buf_put_str(&text, problems[problem].text);
+	(void)buf_put_str(&text, ENUM_GET(problems, problem).text);
 	for (size_t i = 0; problem == PG_PROBLEM_SETTINGS_DIFFER && i < PG_STATUS_SETTINGS; i++)
 		if (differs_in(s, primary, i)) {
 			(void)buf_printf(&text, "%s %s is %" PRIu32 ", not %" PRIu32, separator, pg_status_settings[i],
@@ -352,7 +347,7 @@ static json_t *describe_problem(const struct pg_status *s, const struct pg_statu
 			separator = ";";
 		}
 	object = json_pack(
-		"{s:s, s:s, s:s}", "code", problems[problem].code, "text", buf_cstr(&text), "fix", pg_problem_fix(problem));
+		"{s:s, s:s, s:s}", "code", ENUM_GET(problems, problem).name, "text", buf_cstr(&text), "fix", pg_problem_fix(problem));
 	buf_deinit(&text);
 	return object;
 }
@@ -378,7 +373,7 @@ static void add_prerequisites(json_t *list, const struct pg_status *s)
 
 		if (s->checks.unmet & PG_BIT(need))
 			json_array_append_new(list,
-				json_pack("{s:s, s:s++++, s:s+}", "code", problems[PG_PROBLEM_PREREQUISITE].code, "text",
+				json_pack("{s:s, s:s++++, s:s+}", "code", problems[PG_PROBLEM_PREREQUISITE].name, "text",
 					problems[PG_PROBLEM_PREREQUISITE].text, ": ", p->problem, names[0] ? ": " : "",
 					names, "fix", p->fix, pg_advise_setup(need)));
 	}
