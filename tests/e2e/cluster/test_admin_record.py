@@ -9,7 +9,7 @@ import unittest
 from lib.advice import Console
 from lib.keys import create_admin
 from lib.older import restart_as_older
-from p2pos import P2POSCTL, PATIENCE, Cluster, Node, fault_library, is_older_before, long_test, needs_older, wait_until
+from p2pos import P2POSCTL, PATIENCE, Cluster, Node, fault_library, long_test, needs_older, wait_until
 from signing import Admin
 from test_membership import held, stamp
 
@@ -101,8 +101,7 @@ class Record(unittest.TestCase):
             bob = create_admin(console, "bob")
             console.type("for key in bob/admin.key admin.key; do p2posctl member re-sign --yes --admin-key @$key; done")
             known = ("valid", bob.proof["valid_to"])
-            self.assertEqual(read_record(node)[bob.peer_id],
-                             ("unknown", None) if is_older_before("20270101-0600") else known)
+            self.assertEqual(read_record(node)[bob.peer_id], known)
             node.stop()
             node.runner = []
             self.assertEqual(read_record(node.start())[bob.peer_id], known)

@@ -9,8 +9,7 @@ import unittest
 
 from lib.advice import Console, find_hint, runs
 from lib.older import OLDER_RUNNER
-from p2pos import (LONG, Answer, Cluster, Formed, Line, Node, ctl, is_older_before, long_test, needs_older, strangers,
-                   timed, wait_until)
+from p2pos import LONG, Answer, Cluster, Formed, Line, Node, ctl, long_test, needs_older, strangers, timed, wait_until
 
 UNCONFIRMED = "run the command again; to see which members are offline: p2posctl explain"
 RETRY = 75
@@ -199,8 +198,5 @@ class Failures(unittest.TestCase):
             for n in cluster.nodes[2:]:
                 n.runner = OLDER_RUNNER
             cluster.form()
-            if "lease_status" not in cluster[3].ask("node.status"):
-                self.skipTest("this release has no agreed voter set")
             make_random_changes(self, cluster, cluster.nodes[:2], 3)
-            self.assertEqual(change(cluster[3], "add", cluster[0].peer_id).json["confirmed"],
-                             not is_older_before("20261231-0000"))
+            self.assertIs(change(cluster[3], "add", cluster[0].peer_id).json["confirmed"], True)

@@ -9,8 +9,7 @@ from collections.abc import Callable
 from lib.abilities import needs
 from lib.older import OLDER_RUNNER
 from lib.services import Service, read_lines
-from p2pos import (P2POSCTL, Cluster, Net, Node, is_older_before, needs_older, run, skip_unless_older_has, timed,
-                   wait_until)
+from p2pos import P2POSCTL, Cluster, Net, Node, needs_older, run, timed, wait_until
 
 FIRST, SECOND = "10.77.0.0/16", "10.78.0.0/16"
 COUNT_PROBES = "udp dport 4100 @th,64,56 0x00703270617468 counter"
@@ -200,13 +199,9 @@ class Networks(unittest.TestCase):
         self.assertEqual(read_addresses(), [("3fff::1", "3fff::1")])
 
     @needs_older
-    def test_an_older_member_is_probed_only_if_it_can_answer(self):
-        skip_unless_older_has("service run")  # and a term of 1s
+    def test_an_older_member_is_probed_in_both_networks(self):
         self.net.second()
         for name in self.net.names:
             self.net.rules(name, COUNT_PROBES)
         self.form(older=True)
-        if is_older_before("20261231-0000"):
-            self.assert_quiet()
-        else:
-            wait_until("both networks are up", lambda: all(get_states(n) == {FIRST: "up", SECOND: "up"} for n in self.c))
+        wait_until("both networks are up", lambda: all(get_states(n) == {FIRST: "up", SECOND: "up"} for n in self.c))

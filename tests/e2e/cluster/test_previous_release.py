@@ -8,7 +8,7 @@ import unittest
 
 from lib.certificates import Authority
 from lib.older import OLDER_RUNNER
-from p2pos import OLDER, P2POSCTL, Cluster, Node, free_port, needs_older, wait_until
+from p2pos import P2POSCTL, Cluster, Node, free_port, needs_older, wait_until
 from test_transports import NOISE, QUIC, TLS, links
 
 BYTES = 2**20  # many records and packets in each direction
@@ -77,8 +77,6 @@ class PreviousRelease(unittest.TestCase):
                 self.assertEqual(node.ctl("lease", "run", "db", "--", "echo", "held").out, "held\n")
 
     def test_a_notifier_beside_either_release_reports_for_a_member_without_one(self):
-        if b"--notify" not in subprocess.check_output([f"{OLDER}/p2posctl", "help", "events"]):
-            self.skipTest("needs a release with notifications")
         with Cluster(3) as c:
             bare, older, current = c
             bare.runner = older.runner = OLDER_RUNNER

@@ -16,8 +16,8 @@ from lib.abilities import needs
 from lib.advice import Console, mark_followed, runs
 from lib.leases import LONG_TERM, wait_voter_set
 from lib.terminal import on_terminal
-from p2pos import (OLDER, P2POSCTL, PATIENCE, ROOT, Cluster, Line, Node, long_test, needs_older, parse_time, run,
-                   skip_unless_older_has, timed, wait_until)
+from p2pos import (OLDER, P2POSCTL, PATIENCE, ROOT, Cluster, Line, Node, long_test, needs_older, parse_time, run, timed,
+                   wait_until)
 
 
 class Once(unittest.TestCase):
@@ -415,7 +415,6 @@ class Once(unittest.TestCase):
         def invoke(program: object, key: int) -> str:
             return run([program, "--socket", self.cluster[0].socket, "once", self.job, "--key", key, "--", "echo", "ran"]).out
 
-        skip_unless_older_has("--at-most-once")
         older = f"{OLDER}/p2posctl"
         for key in range(12):
             first, second = (older, P2POSCTL) if key in (0, 1, 11) else (P2POSCTL, older)

@@ -11,7 +11,7 @@ from lib.files import read_inbox, wait_identified
 from lib.leases import LeaseRunner
 from lib.nat import SYMMETRIC, NatCluster
 from lib.older import OLDER_RUNNER
-from p2pos import Cluster, Net, Node, long_test, needs_older, run, skip_unless_older_has, timed, wait_until
+from p2pos import Cluster, Net, Node, long_test, needs_older, run, timed, wait_until
 from test_transports import links
 
 BYTES_PER_S = 500_000
@@ -105,7 +105,6 @@ class SlowLink(unittest.TestCase):
 
     @needs_older
     def test_an_older_member_keeps_its_tcp_connection(self):
-        skip_unless_older_has("file send")
         a, b = self.form("tcp")
         self.net.heal()  # an earlier release may mark its packets by default
         b.stop()

@@ -5,7 +5,7 @@ import pathlib
 from lib.files import wait_identified
 from lib.handlers import HandlerCase
 from lib.older import restart_as_older
-from p2pos import Node, fault_library, is_older_before, needs_older, skip_unless_older_has, timed, wait_until
+from p2pos import Node, fault_library, needs_older, timed, wait_until
 
 
 def has_alert(node: Node) -> bool:
@@ -146,7 +146,6 @@ class Order(HandlerCase):
 @needs_older
 class Mixed(HandlerCase):
     def test_either_side_may_be_older_and_a_rejected_command_survives_a_downgrade(self) -> None:
-        skip_unless_older_has("--late")
         a, b, _ = self.cluster
         watcher = self.watch(b, "job", "true", "--from", "admins")
         first = self.command("job", b.peer_id, "x", code=1)[0]["id"]
@@ -159,8 +158,7 @@ class Mixed(HandlerCase):
 
         self.watch(b, "signed", "true", "--from", "admins")
         self.command("signed", b.peer_id, "x", code=1)
-        self.assertEqual([m["reason"] for m in self.dead(a, "signed")],
-                         ["rejected" if is_older_before("20270104-2200") else "not_signed_by_an_admin"])
+        self.assertEqual([m["reason"] for m in self.dead(a, "signed")], ["not_signed_by_an_admin"])
         self.watch(a, "back", "true", "--from", "admins")
         answer = b.ctl("msg", "send", a.peer_id, "x", "--topic", "back", "--wait", "reply", check=False)
         self.assertEqual((answer.code, "not signed by an admin" in answer.out), (1, True))

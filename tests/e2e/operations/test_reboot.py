@@ -16,8 +16,8 @@ from lib.candidate import read_service
 from lib.containers import boot_cluster
 from lib.older import OLDER_RUNNER
 from lib.services import Supervisor
-from p2pos import (P2POSCTL, PATIENCE, ROOT, Cluster, Line, Node, find_sanitizer_report, is_older_before, long_test,
-                   needs_older, wait_until)
+from p2pos import (P2POSCTL, PATIENCE, ROOT, Cluster, Line, Node, find_sanitizer_report, long_test, needs_older,
+                   wait_until)
 
 Run = subprocess.Popen[str]
 WITH_BOOT_ID = 'mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"'
@@ -457,8 +457,7 @@ class Older(WithServers):
         c.node.start()
         self.cluster.wait_full()
         self.finish(self.start(b.id, c.id, "--timeout", "10s"), "skipped", "failed", reason="p2pos-reboot.service")
-        if not is_older_before("20261231-0000"):  # with those releases, the request can only expire
-            self.assertIn("withdrawn", c.node.ctl("msg", "list").out)
+        self.assertIn("withdrawn", c.node.ctl("msg", "list").out)
 
 
 @long_test

@@ -2,7 +2,7 @@
 """Commands accept times, sizes and addresses as people type them, and store what earlier releases read."""
 import json
 
-from p2pos import OLDER, Formed, is_older_before, run
+from p2pos import OLDER, Formed, run
 
 
 class TypedValues(Formed):
@@ -22,7 +22,7 @@ class TypedValues(Formed):
             self.node.ctl("config", "set", key, value, "--file", str(path))
         self.assertNotIn("@", path.read_text())
         self.assertEqual(self.node.json("config", "check", f"@{path}")["file"], str(path))
-        if OLDER and not is_older_before("20270101-0600"):  # it knows all these keys
+        if OLDER:  # it knows all these keys
             run([f"{OLDER}/p2posctl", "config", "check", str(path)])
 
     def test_unset_restores_the_default(self):

@@ -9,7 +9,7 @@ import time
 from lib.advice import Console, runs
 from lib.postgres_case import LONG_TERM, PostgresCase, has_marker, shut_down, with_stack
 from lib.postgres_site import BIN, Copy
-from p2pos import OLDER, P2POSCTL, ROOT, Failed, ctl, long_test, needs_older, run, skip_unless_older_has, wait_until
+from p2pos import OLDER, P2POSCTL, ROOT, Failed, ctl, long_test, needs_older, run, wait_until
 
 OPTIONS = (*LONG_TERM, "--synchronous")
 QUARANTINED = "accepted writes outside the service"
@@ -104,7 +104,6 @@ class OpenedByHand(PostgresCase):
     @needs_older
     @with_stack
     def test_a_promotion_by_an_earlier_release_is_not_taken_for_one_by_hand(self):
-        skip_unless_older_has("--no-promote")
         a, b = self.start_site(2)
         b.stop_service(signal.SIGTERM)
         b.start_service(*LONG_TERM, program=(f"{OLDER}/p2posctl",))

@@ -7,7 +7,7 @@ import signal
 
 from lib.postgres_case import DURABLE, PostgresCase, shut_down, with_stack
 from lib.postgres_site import BIN, Copy, make_directory
-from p2pos import OLDER, P2POSCTL, PATIENCE, Answer, long_test, needs_older, skip_unless_older_has, wait_until
+from p2pos import OLDER, P2POSCTL, PATIENCE, Answer, long_test, needs_older, wait_until
 
 LIMIT_S = 60  # the longest wait without progress
 
@@ -136,5 +136,4 @@ class Reboots(PostgresCase):
     @long_test
     @with_stack
     def test_it_is_refused_with_older_supervisors_too(self):
-        skip_unless_older_has("--no-promote")
         self.check_reboots(f"{OLDER}/p2posctl")

@@ -9,7 +9,7 @@ import signal
 from lib.abilities import needs
 from lib.postgres_case import DURABLE, SHORT_TERM, SMALL, PostgresCase, with_stack
 from lib.postgres_site import Copy, PostgresSite
-from p2pos import OLDER, P2POSCTL, Cluster, Failed, Net, long_test, needs_older, run, skip_unless_older_has, timed, wait_until
+from p2pos import OLDER, P2POSCTL, Cluster, Failed, Net, long_test, needs_older, run, timed, wait_until
 
 PRELOAD = "shared_preload_libraries = 'pg_stat_statements'\n"
 INSERT = "insert into log select count(*) from each('a=>1'::hstore)"
@@ -164,7 +164,6 @@ class Software(PostgresCase):
     @long_test
     @with_stack
     def test_the_service_moves_between_releases(self):
-        skip_unless_older_has("--no-promote")
         a, b = self.make_site(2, PRELOAD)
         a.query("create extension pg_stat_statements")
         a.start_service(*self.OPTIONS, program=(f"{OLDER}/p2posctl",))

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from lib import postgres_servers as servers
 from lib.postgres_case import DURABLE, LONG_TERM, SMALL, PostgresCase, rebuild, wait_rows, with_stack
 from lib.postgres_site import AS_POSTGRES, BIN, Copy, PostgresSite, Writer, make_directory
-from p2pos import OLDER, P2POSCTL, Answer, Cluster, Failed, Net, long_test, needs_older, run, skip_unless_older_has, wait_until
+from p2pos import OLDER, P2POSCTL, Answer, Cluster, Failed, Net, long_test, needs_older, run, wait_until
 
 OPTIONS = (*LONG_TERM, "--synchronous")
 
@@ -435,7 +435,6 @@ class Addresses(PostgresCase):
     @needs_older
     @with_stack
     def test_a_supervisor_of_an_earlier_release_follows_and_is_followed(self):
-        skip_unless_older_has("--no-promote")
         a, b = self.make_site(2)
         a.start_service(*OPTIONS, "--replication-address", "localhost")
         b.start_service(*OPTIONS, program=("env", f"PATH={BIN}:{os.environ['PATH']}", f"{OLDER}/p2posctl"))

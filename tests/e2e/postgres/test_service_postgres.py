@@ -11,8 +11,8 @@ from lib.advice import mark_followed, runs
 from lib.postgres_case import SHORT_TERM, PostgresCase, make_debian_layout, with_stack
 from lib.postgres_site import AS_POSTGRES, BIN, REWIND_GRANT, Writer, count_overlaps, make_directory, make_template
 from lib.sites import list_tree, send_signal
-from p2pos import (OLDER, P2POSCTL, PATIENCE, Failed, build_fault_library, ctl, is_older_before, long_test, needs_older,
-                   run, timed, wait_until)
+from p2pos import (OLDER, P2POSCTL, PATIENCE, Failed, build_fault_library, ctl, long_test, needs_older, run, timed,
+                   wait_until)
 
 WITHOUT_CGROUPS = ("unshare", "-m", "sh", "-c", 'mount -t tmpfs none /sys/fs/cgroup && exec "$@"', "-", P2POSCTL)
 
@@ -567,11 +567,7 @@ class ReplacedCopies(PostgresCase):
 class Upgrades(PostgresCase):
     OPTIONS = SHORT_TERM
 
-    def setUp(self):
-        if "--postgres" not in run([f"{OLDER}/p2posctl", "help", "--reference"]).out:
-            self.skipTest("that release does not manage PostgreSQL")
-        # Later releases start a new timeline when the service is added.
-        self.next_timeline = 2 if is_older_before("20261231-0000") else 3
+    next_timeline = 3  # the service starts a new timeline when it is added
 
     @with_stack
     def test_a_running_service_is_upgraded_with_one_move(self):

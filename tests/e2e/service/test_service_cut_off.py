@@ -6,7 +6,7 @@ import socket
 from lib.addresses import CIDR, LONG_TERM, V4, V6, AddressCase
 from lib.leases import wait_voter_set
 from lib.namespaces import open_socket
-from p2pos import OLDER, PATIENCE, needs_older, run, skip_unless_older_has, wait_until
+from p2pos import OLDER, PATIENCE, needs_older, run, wait_until
 
 CUT_OFF = "eth0 is cut off from its network"
 ETH_P_ARP, ARP_REPLY = 0x0806, 2
@@ -57,7 +57,6 @@ class CutOff(AddressCase):
 
     @needs_older
     def test_the_address_moves_from_an_earlier_release_and_to_it(self):
-        skip_unless_older_has("--tiebreaker")
         self.set_gateway("10.77.0.3")
         self.supervise(0, "--address", CIDR[V4], *LONG_TERM, through=["sh", "-c", 'shift; exec "$0" "$@"', f"{OLDER}/p2posctl"])
         self.wait_served(0, [V4])

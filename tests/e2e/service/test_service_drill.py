@@ -17,7 +17,7 @@ from lib.older import restart_as_older
 from lib.services import APPLICATION, Service, Supervisor, read_lines
 from lib.ssh_server import SshServer
 from lib.terminal import Terminal, on_terminal
-from p2pos import OLDER, P2POSCTL, PATIENCE, Cluster, Node, free_port, long_test, needs_older, run, wait_until
+from p2pos import OLDER, P2POSCTL, PATIENCE, Cluster, Node, free_port, long_test, needs_older, wait_until
 
 APPLY_HINT = "apply it: p2posctl service set %s%s%s"
 BACK_HINT = "move it back: p2posctl service move %s %s\n"
@@ -265,8 +265,6 @@ class Disturbed(DrillCase):
 @long_test
 class MixedVersions(DrillCase):
     def test_a_drill_passes_through_an_older_daemon_and_on_an_older_standby(self):
-        if "## service run" not in run([f"{OLDER}/p2posctl", "help", "--reference"]).out:
-            self.skipTest("needs a release with services")
         restart_as_older(self.b)
         self.deploy()
         self.s.add(self.b, "standby", command=FRAGILE, program=pathlib.Path(OLDER, "p2posctl"))

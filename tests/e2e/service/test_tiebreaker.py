@@ -15,8 +15,7 @@ from lib.advice import mark_followed, runs
 from lib.older import OLDER_RUNNER
 from lib.sites import Server
 from lib.tiebreaker import RTM_DELADDR, RTM_NEWADDR, PairCase
-from p2pos import (OLDER, P2POSCTL, PATIENCE, Answer, Line, long_test, needs_older, run, skip_unless_older_has, timed,
-                   wait_until)
+from p2pos import OLDER, P2POSCTL, PATIENCE, Answer, Line, long_test, needs_older, run, timed, wait_until
 
 LONG_TERM = ("--term", "12s")  # longer than the stalls of a busy test host
 SLOW_DISK_S = 0.2
@@ -253,7 +252,6 @@ class Upgrade(PairCase):
             self.wait_view(server, state="running", level="ok", holder=holder.node.peer_id)
 
     def test_a_pair_is_upgraded_one_server_at_a_time_with_its_address_in_service(self):
-        skip_unless_older_has("--tiebreaker")
         self.program, current = f"{OLDER}/p2posctl", self.a.node.runner
         for server in (self.a, self.b):
             self.restart_daemon(server, OLDER_RUNNER)
