@@ -18,9 +18,9 @@ struct search {
 	size_t count, found;
 };
 
-struct nft_table claim_name_table(const struct vip *ip, uint16_t family, const char *suffix)
+struct nft_table claim_name_table(const struct vip *ip, const char *suffix)
 {
-	struct nft_table t = {.family = family, .is_owned = suffix[0] != '\0'};
+	struct nft_table t = {.family = NFPROTO_INET, .is_owned = true};
 
 	(void)snprintf(t.name, sizeof(t.name), RULESET_PREFIX "%s%s", ip->text, suffix);
 	for (char *c = t.name; (c = strpbrk(c, ".:"));)
@@ -69,34 +69,20 @@ static void search_address(const void *address, size_t size, void *arg)
 			search->found = i;
 }
 
-/* The oldest versions had one fence per address, without sets, in the families ip, ip6 and arp. */
-int claim_find_shared(struct mnl_socket *s, const struct nft_table *t, const struct vip *ips, size_t count, size_t *ret)
-{
-	struct search search = {ips, count, count};
-	int error;
-
-	for (size_t i = 0; i < count; i++)
-		if (strcmp(claim_name_table(&ips[i], t->family, t->is_owned ? "_owned" : "").name, t->name) == 0)
-			search.found = i;
-	error = claim_list_addresses(s, t, search_address, &search);
-	if (!error)
-		*ret = search.found;
-	return error;
-}
-
 static int check_others(struct mnl_socket *s, const struct vip *ips, size_t count, const char *own, size_t *ret_busy)
 {
 	struct nft_table *tables = NULL;
-	size_t table_count = 0, shared = count;
+	struct search search = {ips, count, count};
+	size_t table_count = 0;
 	int error = nft_list_tables(s, RULESET_PREFIX, &tables, &table_count);
 
-	for (size_t i = 0; i < table_count && !error && shared == count; i++)
+	for (size_t i = 0; i < table_count && !error && search.found == count; i++)
 		if (tables[i].is_owned && strcmp(tables[i].name, own) != 0)
-			error = claim_find_shared(s, &tables[i], ips, count, &shared);
+			error = claim_list_addresses(s, &tables[i], search_address, &search);
 	free(tables);
-	if (shared == count)
+	if (search.found == count)
 		return error;
-	*ret_busy = shared;
+	*ret_busy = search.found;
 	return EBUSY;
 }
 
@@ -133,7 +119,7 @@ static int create_table(
 
 int claim_acquire(struct mnl_socket *s, const struct vip *ips, size_t count, uint64_t contact, size_t *ret_busy)
 {
-	const struct nft_table t = claim_name_table(ips, NFPROTO_INET, CLAIM_SUFFIX);
+	const struct nft_table t = claim_name_table(ips, CLAIM_SUFFIX);
 	struct nft_batch *b;
 	int error = claim_check(s, ips, count, ret_busy);
 
@@ -154,7 +140,7 @@ int claim_acquire(struct mnl_socket *s, const struct vip *ips, size_t count, uin
 
 void claim_put_removal(struct nft_batch *b, const struct vip *ips)
 {
-	const struct nft_table t = claim_name_table(ips, NFPROTO_INET, CLAIM_SUFFIX);
+	const struct nft_table t = claim_name_table(ips, CLAIM_SUFFIX);
 
 	nft_put_table_removal(b, &t);
 }

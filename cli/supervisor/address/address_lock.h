@@ -2,8 +2,7 @@
 /* address_lock.h: gives each address to at most one supervisor of a server.
  *
  * A claim is an owned nftables table, so it ends with its supervisor. It lists the addresses in the sets "ipv4" and
- * "ipv6", and has no chains, so it costs a packet nothing. In earlier versions each service had its own fence, whose
- * owned table has the same sets. Supervisors of all versions therefore respect each other's addresses.
+ * "ipv6", and has no chains, so it costs a packet nothing.
  *
  * Functions return 0 or an errno value. */
 #ifndef P2POS_SUPERVISOR_ADDRESS_ADDRESS_LOCK_H
@@ -15,22 +14,19 @@
 #define CLAIM_SUFFIX "_claim " /* see ruleset.h for the space */
 #define CLAIM_CONTACTS_MAX 64        /* later ones are not listed */
 
-/* How to reach the supervisors (owner.h), in the order of their claims. Those of earlier versions have no contact. */
+/* How to reach the supervisors (owner.h), in the order of their claims. */
 struct claim_contacts {
 	uint64_t contacts[CLAIM_CONTACTS_MAX];
 	size_t count;
 };
 int claim_list_contacts(struct mnl_socket *s, struct claim_contacts *ret);
 
-/* The table that is named after this address. It is owned unless `suffix` is empty. */
-struct nft_table claim_name_table(const struct vip *ip, uint16_t family, const char *suffix);
+/* The owned inet table that is named after this address. */
+struct nft_table claim_name_table(const struct vip *ip, const char *suffix);
 
-/* Calls `visit`, which must not use the socket, for each address that a claim or an earlier version's fence lists. */
+/* Calls `visit`, which must not use the socket, for each address that a claim lists. */
 int claim_list_addresses(struct mnl_socket *s, const struct nft_table *t,
 	void (*visit)(const void *address, size_t size, void *arg), void *arg);
-/* Sets `ret` to the index of an address that the table lists or is named after, or to `count`. */
-int claim_find_shared(
-	struct mnl_socket *s, const struct nft_table *t, const struct vip *ips, size_t count, size_t *ret);
 
 /* Fails with EBUSY, and sets `ret_busy` to the index of the address, if a living supervisor has one of the
  * addresses. */

@@ -166,7 +166,7 @@ static void reset_all(struct job *j)
 /* Without the table, only a connection that is opened during the reset can be missed. */
 static void change_table(const struct job *j, bool is_wanted)
 {
-	const struct nft_table t = claim_name_table(j->ips, NFPROTO_INET, "_closing ");
+	const struct nft_table t = claim_name_table(j->ips, "_closing ");
 	struct nft_batch *b = nft_batch_new();
 
 	if (is_wanted)

@@ -93,7 +93,7 @@ int64_t control_find_repeat_ms(int64_t left_ms, int64_t term_ms)
 
 int control_init(struct control *c, int packets, struct mnl_socket *queries)
 {
-	*c = (struct control){.packets = packets, .queries = queries, .format = CONTROL_FORMAT};
+	*c = (struct control){.packets = packets, .queries = queries};
 	return getrandom(&c->ticket, sizeof(c->ticket), 0) < 0 ? errno : 0;
 }
 
@@ -154,8 +154,7 @@ static int send_packet(const struct control *c, uint16_t family, int command, co
 		.sll_ifindex = CONTROL_INTERFACE,
 		.sll_halen = ETH_ALEN};
 	union packet packet;
-	const int in_format = command - ((CONTROL_FORMAT - (int)c->format) << 8);
-	size_t size = build_packet(c, family, in_format, ip, &packet);
+	size_t size = build_packet(c, family, command, ip, &packet);
 
 	return sendto(c->packets, &packet, size, 0, (const struct sockaddr *)&to, sizeof(to)) < 0 ? errno : 0;
 }
@@ -170,7 +169,6 @@ int control_send(const struct control *c, uint16_t family, int command, const st
 	int error = 0;
 
 	assert(command > CONTROL_TICKET && command <= CONTROL_LAST && count <= CONTROL_BATCH_MAX);
-	assert(c->format == CONTROL_FORMAT || command == CONTROL_RELEASE);
 	for (size_t i = 0; i < count && !error; i++)
 		if (ruleset_covers(family, ips[i].size))
 			error = send_packet(c, family, command, &ips[i]);

@@ -26,9 +26,8 @@
 #define CONTROL_BATCH_MAX 16  /* addresses per ticket; a slow machine must handle them before it expires */
 #define CONTROL_STEPS     26  /* see control_step_ms() */
 
-/* The formats of the tables. A table obeys only the packets of its format. Version 20261231-0000 has the previous one,
- * with the same packets for a ticket and a release. */
-enum control_format { CONTROL_FORMAT_PREVIOUS = 1, CONTROL_FORMAT };
+/* The format of the tables. A table obeys only the packets of its format. */
+#define CONTROL_FORMAT 2
 
 /* The high byte is 0x80 plus the format of the tables. The values are not ARP operations that a kernel would act on. */
 enum control_command {
@@ -57,7 +56,6 @@ struct control {
 	int packets;                /* a packet socket; borrowed */
 	struct mnl_socket *queries; /* from nft_open(); borrowed */
 	uint64_t ticket;            /* starts at random; each is sent once, so that a late copy cannot revive it */
-	enum control_format format; /* of the packets; control_init() sets the current one */
 };
 
 int control_init(struct control *c, int packets, struct mnl_socket *queries);

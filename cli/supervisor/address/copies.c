@@ -7,12 +7,12 @@
 
 #define TRIES_MAX 1000 /* if other transactions always come first, the creation fails with EAGAIN */
 
-struct copies copies_make(enum control_format format, uint16_t family, struct mnl_socket *owner)
+struct copies copies_make(uint16_t family, struct mnl_socket *owner)
 {
-	struct copies c = {.format = format, .family = family, .own = RULESET_COPIES, .owner = owner};
+	struct copies c = {.family = family, .own = RULESET_COPIES, .owner = owner};
 
 	for (enum ruleset_copy copy = 0; copy < RULESET_COPIES; copy++)
-		c.tables[copy] = ruleset_name_table(format, family, copy);
+		c.tables[copy] = ruleset_name_table(family, copy);
 	return c;
 }
 
@@ -70,7 +70,7 @@ bool copies_are_incomplete(const struct copies *c)
 /* After a flush all holders try this. The generation rejects all but one before the kernel has read their rules. */
 static int create_copy(struct mnl_socket *s, struct copies *c, enum ruleset_copy copy, uint32_t generation)
 {
-	const struct nft_table t = copies_name_table(c, copy), loaded = ruleset_name_loaded_table(c->format, c->family);
+	const struct nft_table t = copies_name_table(c, copy), loaded = ruleset_name_loaded_table(c->family);
 	struct nft_batch *b = nft_batch_new_at(generation);
 	int error;
 
@@ -102,7 +102,7 @@ int copies_create(struct mnl_socket *s, struct copies *c)
 
 int copies_check_support(struct mnl_socket *s, uint16_t family)
 {
-	const struct nft_table in_use = ruleset_name_table(CONTROL_FORMAT, family, RULESET_OWNED_A);
+	const struct nft_table in_use = ruleset_name_table(family, RULESET_OWNED_A);
 	const struct nft_table trial = {.family = family, .is_owned = true, .name = RULESET_PREFIX "check"};
 	struct nft_batch *b;
 	int error;

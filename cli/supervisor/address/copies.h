@@ -3,7 +3,7 @@
  *
  * The ordinary copy survives every process, but not `nft flush ruleset`. An owned copy survives a flush, but ends with
  * the socket that created it. The supervisors share that socket (owner.h), so there is normally one owned copy. The
- * others are for supervisors that could not get it. Those of earlier versions each take A or B for themselves.
+ * others are for supervisors that could not get it.
  *
  * systemd keeps that socket open when a supervisor is killed, and passes it to the next one (../notify.h).
  *
@@ -14,7 +14,6 @@
 #include "cli/supervisor/address/ruleset.h"
 
 struct copies {
-	enum control_format format;
 	uint16_t family;
 	struct nft_table tables[RULESET_COPIES];
 	bool exists[RULESET_COPIES]; /* at the last survey */
@@ -22,7 +21,7 @@ struct copies {
 	struct mnl_socket *owner;    /* borrowed; NULL if the caller changes no copy */
 };
 
-struct copies copies_make(enum control_format format, uint16_t family, struct mnl_socket *owner);
+struct copies copies_make(uint16_t family, struct mnl_socket *owner);
 struct nft_table copies_name_table(const struct copies *c, enum ruleset_copy copy);
 
 /* Finds out which copies exist. Does not block. */

@@ -14,7 +14,6 @@
 #include "cli/supervisor/address/copies.h"
 #include "cli/supervisor/address/flowtables.h"
 #include "cli/supervisor/address/leftovers.h"
-#include "cli/supervisor/address/nat.h"
 #include "cli/supervisor/address/owner.h"
 #include "cli/supervisor/address/thread.h"
 #include "cli/supervisor/process/process.h"
@@ -79,8 +78,6 @@ static void create_copies(struct restorer *r)
 	r->error = 0;
 	for (size_t i = 0; i < r->family_count && !r->error; i++)
 		r->error = copies_create(r->socket, &r->copies[i]);
-	if (!r->error)
-		r->error = nat_cover(r->socket, &r->copies[0]);
 	if (r->error)
 		return;
 	r->gap = flowtables_cover(r->socket, &r->copies[r->netdev]);
@@ -451,11 +448,11 @@ static int share_copies(struct fence *f)
 
 	if (error)
 		return error;
-	r->copies[r->family_count++] = copies_make(CONTROL_FORMAT, NFPROTO_INET, f->owner.socket);
+	r->copies[r->family_count++] = copies_make(NFPROTO_INET, f->owner.socket);
 	if (link_find_family(f->o.ips, f->o.count) != AF_INET6)
-		r->copies[r->family_count++] = copies_make(CONTROL_FORMAT, NFPROTO_ARP, f->owner.socket);
+		r->copies[r->family_count++] = copies_make(NFPROTO_ARP, f->owner.socket);
 	r->netdev = r->family_count;
-	r->copies[r->netdev] = copies_make(CONTROL_FORMAT, NFPROTO_NETDEV, f->owner.socket);
+	r->copies[r->netdev] = copies_make(NFPROTO_NETDEV, f->owner.socket);
 	error = thread_start(&f->server, owner_serve, &f->owner);
 	f->is_serving = !error;
 	return error;
@@ -478,7 +475,7 @@ static int join_tables(struct fence *f)
 	}
 	if (f->error)
 		return f->error;
-	return leftovers_remove_old_fences(&f->control, f->o.requests, f->o.ips, f->o.count);
+	return leftovers_reinstate(&f->control, f->o.ips, f->o.count);
 }
 
 int fence_new(const struct fence_opts *o, struct fence **ret, size_t *ret_busy)

@@ -23,7 +23,6 @@ struct devices {
 	char names[DEVICES_MAX][IF_NAMESIZE];
 	size_t count;
 	const char *gap;
-	bool has_old_rules; /* only for the devices of a chain */
 };
 
 static bool has_device(const struct devices *d, const char *name)
@@ -102,11 +101,8 @@ bool flowtables_are_absent(struct mnl_socket *s)
 static int parse_chain(const struct nlmsghdr *h, void *arg)
 {
 	const struct nlattr *hook = nft_find_attribute(h, NFTA_CHAIN_HOOK);
-	const struct nlattr *priority = nft_find_nested(hook, NFTA_HOOK_PRIORITY);
-	struct devices *d = arg;
 
-	add_devices(d, nft_find_nested(hook, NFTA_HOOK_DEVS));
-	d->has_old_rules = priority && ntohl(mnl_attr_get_u32(priority)) >= RULESET_OLD_EGRESS_PRIORITY;
+	add_devices(arg, nft_find_nested(hook, NFTA_HOOK_DEVS));
 	return MNL_CB_OK;
 }
 
@@ -146,7 +142,7 @@ static int attach_copy(struct mnl_socket *s, const struct copies *c, enum rulese
 	if (error)
 		return error;
 	has_hooks = read_hooks(s, &t, &found) != ENOENT;
-	if (are_same(&wanted, &found) && !found.has_old_rules)
+	if (are_same(&wanted, &found))
 		return 0;
 	b = nft_batch_new_at(generation);
 	if (has_hooks)

@@ -17,8 +17,6 @@
 #include "cli/supervisor/address/retired.h"
 #include "proto/base/mem.h"
 
-/* Each address can have left two tables of an earlier version. With more, the claim fails with E2BIG. */
-#define OLD_TABLES_MAX 600
 /* Of a sweep that other transactions interrupt, and of one whose packets are lost. It then fails, and the addresses
  * stay blocked until the next one. */
 #define RESTARTS_MAX 200
@@ -32,13 +30,11 @@ struct address_list {
 	size_t count;
 };
 
-/* Of the tables of one format. */
 struct sweep {
 	struct control *control;
 	const struct vip *unwanted; /* these need this fence no longer, even if a dummy interface has them */
 	size_t unwanted_count;
-	bool is_takeover; /* the caller has claimed and fenced them, and the sweep releases no others */
-	bool retires;     /* see retired.h */
+	bool retires;                 /* see retired.h */
 	struct address_list searched; /* for sockets */
 	struct address_list disconnected;
 	struct copies copies[FAMILIES];
@@ -110,15 +106,13 @@ static void exclude_claimed(const void *address, size_t size, void *arg)
 
 	if (find_address(&s->abandoned, address, size) == s->abandoned.count)
 		return;
-	if (s->is_takeover && is_unwanted(s, address, size))
-		return;
 	exclude_address(address, size, &s->abandoned);
 	s->is_in_use = true;
 }
 
-/* A supervisor claims an address before it guards it, so the claims are read last. A claim does not say which format
- * its supervisor uses, so the tables are in use if they guard a claimed address, or have an owner while there is any
- * claim. A supervisor that has yet to guard its addresses restores missing tables first. */
+/* A supervisor claims an address before it guards it, so the claims are read last. The tables are in use if they guard
+ * a claimed address, or have an owner while there is any claim. A supervisor that has yet to guard its addresses
+ * restores missing tables first. */
 static int find_abandoned(struct sweep *s)
 {
 	struct mnl_socket *nft = s->control->queries;
@@ -208,7 +202,7 @@ static int remove_ordinary_tables(const struct sweep *s)
 
 	for (size_t i = 0; i < FAMILIES; i++) {
 		const struct nft_table ordinary = copies_name_table(&s->copies[i], RULESET_ORDINARY);
-		const struct nft_table loaded = ruleset_name_loaded_table(s->copies[i].format, s->copies[i].family);
+		const struct nft_table loaded = ruleset_name_loaded_table(s->copies[i].family);
 
 		if (!s->copies[i].exists[RULESET_ORDINARY])
 			continue;
@@ -269,14 +263,12 @@ static int remove_abandoned(struct sweep *s, struct mnl_socket *requests, bool *
 
 		if (error)
 			return error;
-		if (s->is_takeover && !is_unwanted(s, list->ips[i].bytes, list->ips[i].size))
-			continue;
 		if (link_remove_leftover(requests, &list->ips[i]) != 0)
 			continue;
 		if (!is_served_from_dummy(s, requests, &list->ips[i]))
 			list->ips[removed++] = list->ips[i];
 	}
-	if (!s->is_takeover && !delete_connections(s, removed))
+	if (!delete_connections(s, removed))
 		removed = 0;
 	*ret_is_stuck = removed < list->count;
 	list->count = removed;
@@ -349,96 +341,41 @@ static int sweep_once(struct sweep *s, struct mnl_socket *requests)
 	return error;
 }
 
-static int sweep_format(struct sweep s, enum control_format format, struct mnl_socket *requests)
+static int run_sweep(struct sweep s, struct mnl_socket *requests)
 {
 	static const uint16_t families[FAMILIES] = {NFPROTO_INET, NFPROTO_ARP, NFPROTO_NETDEV};
 	int error, restarts = 0, losses = 0;
 
 	for (size_t i = 0; i < FAMILIES; i++)
-		s.copies[i] = copies_make(format, families[i], NULL);
-	s.control->format = format;
+		s.copies[i] = copies_make(families[i], NULL);
+	s.retires = nat_detect(s.control->queries) != NAT_ABSENT;
 	do {
 		error = sweep_once(&s, requests);
 		restarts += error == ERESTART;
 		losses += error == ETIMEDOUT;
 	} while ((error == ERESTART && restarts < RESTARTS_MAX) || (error == ETIMEDOUT && losses < LOSSES_MAX));
-	s.control->format = CONTROL_FORMAT;
 	free(s.abandoned.ips);
 	free(s.searched.ips);
 	free(s.disconnected.ips);
 	return error;
 }
 
-static int sweep_all_formats(struct sweep s, struct mnl_socket *requests)
-{
-	int previous_error, error;
-
-	s.retires = nat_detect(s.control->queries) != NAT_ABSENT;
-	previous_error = sweep_format(s, CONTROL_FORMAT_PREVIOUS, requests);
-	error = sweep_format(s, CONTROL_FORMAT, requests);
-	return error ? error : previous_error;
-}
-
 int leftovers_sweep(struct control *c, struct mnl_socket *requests)
 {
-	return sweep_all_formats((struct sweep){.control = c}, requests);
+	return run_sweep((struct sweep){.control = c}, requests);
 }
 
-/* The tables of earlier versions */
-
-static int remove_other_addresses(struct mnl_socket *nft, struct mnl_socket *requests, const struct nft_table *t,
-	const struct vip *ips, size_t count)
+int leftovers_reinstate(struct control *c, const struct vip *ips, size_t count)
 {
-	struct address_list others = {0};
-	int error = claim_list_addresses(nft, t, include_address, &others);
+	struct sweep s = {.control = c, .unwanted = ips, .unwanted_count = count};
+	int error = ERESTART;
 
-	for (size_t i = 0; i < count; i++)
-		exclude_address(ips[i].bytes, ips[i].size, &others);
-	for (size_t i = 0; i < others.count && !error; i++)
-		error = link_remove_leftover(requests, &others.ips[i]);
-	free(others.ips);
-	return error;
-}
-
-/* Before version 20261231-0000, each service had its own tables. */
-static int remove_old_tables(struct mnl_socket *nft, struct mnl_socket *requests, const struct vip *ips, size_t count)
-{
-	struct nft_batch *b = nft_batch_new();
-	struct nft_table *tables = NULL;
-	size_t table_count = 0, removed = 0;
-	int error = nft_list_tables(nft, RULESET_PREFIX, &tables, &table_count);
-
-	for (size_t i = 0; i < table_count && !error; i++) {
-		size_t shared = count;
-
-		if (!tables[i].is_owned && tables[i].family != NFPROTO_ARP)
-			error = claim_find_shared(nft, &tables[i], ips, count, &shared);
-		if (shared == count)
-			continue;
-		error = remove_other_addresses(nft, requests, &tables[i], ips, count);
-		/* The arp table of a fence has the same name. */
-		for (size_t k = 0; k < table_count && !error; k++) {
-			if (k != i && (tables[k].family != NFPROTO_ARP || strcmp(tables[k].name, tables[i].name) != 0))
-				continue;
-			if (++removed > OLD_TABLES_MAX)
-				error = E2BIG;
-			else
-				nft_put_table_removal(b, &tables[k]);
-		}
+	for (int i = 0; i < RESTARTS_MAX && error == ERESTART; i++) {
+		error = nft_read_generation(c->queries, &s.generation);
+		if (!error)
+			error = update_retired(&s);
 	}
-	if (!error && removed > 0)
-		error = nft_commit_batch(nft, b);
-	free(tables);
-	free(b);
 	return error;
-}
-
-int leftovers_remove_old_fences(struct control *c, struct mnl_socket *requests, const struct vip *ips, size_t count)
-{
-	const struct sweep s = {.control = c, .unwanted = ips, .unwanted_count = count, .is_takeover = true};
-	int error = sweep_format(s, CONTROL_FORMAT_PREVIOUS, requests);
-
-	return error ? error : remove_old_tables(c->queries, requests, ips, count);
 }
 
 int leftovers_remove(const struct vip *ip)
@@ -454,12 +391,9 @@ int leftovers_remove(const struct vip *ip)
 	if (!error) /* they may have been kept, and no rule will cover them from now on */
 		error = conntrack_delete_translated(ip, 1, CONNTRACK_ALL, &is_wanted) ? 0 : EBUSY;
 	if (!error)
-		error = remove_old_tables(nft, requests, ip, 1);
-	if (!error)
 		error = control_init(&control, packets, nft);
 	if (!error)
-		error = sweep_all_formats(
-			(struct sweep){.control = &control, .unwanted = ip, .unwanted_count = 1}, requests);
+		error = run_sweep((struct sweep){.control = &control, .unwanted = ip, .unwanted_count = 1}, requests);
 	if (packets >= 0)
 		close(packets);
 	if (requests)

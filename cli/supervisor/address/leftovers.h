@@ -18,10 +18,8 @@
 /* Removes all abandoned addresses. If no supervisor is left, it removes the ordinary tables too. */
 int leftovers_sweep(struct control *c, struct mnl_socket *requests);
 
-/* Takes these addresses out of the retired ones, and out of the fences that killed supervisors of earlier versions have
- * left. No other supervisor may have claimed them. Other addresses that would lose their fence with a table are removed
- * first. */
-int leftovers_remove_old_fences(struct control *c, struct mnl_socket *requests, const struct vip *ips, size_t count);
+/* Takes these addresses out of the retired ones. The caller has claimed and fenced them. */
+int leftovers_reinstate(struct control *c, const struct vip *ips, size_t count);
 
 /* Removes the address and does both of the above, unless a living supervisor has it. */
 int leftovers_remove(const struct vip *ip);

@@ -7,13 +7,11 @@
 #include <linux/netfilter.h>
 #include <linux/netfilter/nf_tables.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define REQUEST_SIZE 256
 #define LINE_SIZE    256
-#define DUMPS_MAX    100  /* if transactions interrupt them all, the result is NAT_UNKNOWN */
-#define TRIES_MAX    1000 /* if other transactions always come first, nat_cover() fails with ERESTART */
+#define DUMPS_MAX    100 /* if transactions interrupt them all, the result is NAT_UNKNOWN */
 
 static int note_nat_chain(const struct nlmsghdr *h, void *has_nat)
 {
@@ -67,37 +65,4 @@ enum nat_use nat_detect(struct mnl_socket *s)
 			use = found;
 	}
 	return use;
-}
-
-/* A table that a flush has just removed gets the chain when it is restored. */
-static int add_missing_chain(struct mnl_socket *s, const struct nft_table *t)
-{
-	_Alignas(struct nlmsghdr) char bytes[REQUEST_SIZE] = {0};
-	struct nlmsghdr *h = nftnl_nlmsg_build_hdr(bytes, NFT_MSG_GETCHAIN, t->family, 0, 0);
-	struct nft_batch *b;
-	uint32_t generation = 0;
-	int error = nft_read_generation(s, &generation);
-
-	if (error)
-		return error;
-	if (nft_find_table(s, t) != 0)
-		return 0;
-	mnl_attr_put_strz(h, NFTA_CHAIN_TABLE, t->name);
-	mnl_attr_put_strz(h, NFTA_CHAIN_NAME, RULESET_AFTER_NAT);
-	if (nft_request(s, h, NULL, NULL) != ENOENT)
-		return 0;
-	b = nft_batch_new_at(generation);
-	ruleset_put_nat_hook(b, t, RULESET_ORDINARY);
-	error = nft_commit_batch(s, b);
-	free(b);
-	return error;
-}
-
-int nat_cover(struct mnl_socket *s, const struct copies *c)
-{
-	int error = ERESTART;
-
-	for (int i = 0; i < TRIES_MAX && error == ERESTART; i++)
-		error = add_missing_chain(s, &c->tables[RULESET_ORDINARY]);
-	return error;
 }

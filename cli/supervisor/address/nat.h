@@ -1,21 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* nat.h: detects NAT, and extends the fence to the requests that it redirects.
+/* nat.h: detects NAT.
  *
  * A rule that names a virtual IP, or a tracked connection, redirects requests even if no interface has the address. The
  * chain that drops them (ruleset.h) exists on every server, because NAT can appear while no supervisor can react. */
 #ifndef P2POS_SUPERVISOR_ADDRESS_NAT_H
 #define P2POS_SUPERVISOR_ADDRESS_NAT_H
 
-#include "cli/supervisor/address/copies.h"
+#include "cli/supervisor/address/nft.h"
 
 /* In ascending order of evidence. */
 enum nat_use { NAT_ABSENT, NAT_UNKNOWN, NAT_PRESENT };
 
 /* Looks for NAT chains and IPVS services. `s` is NULL without nftables. */
 enum nat_use nat_detect(struct mnl_socket *s);
-
-/* Adds the chain to an ordinary inet copy that an earlier version has created. May wait for the lock of the ruleset.
- * Returns 0 or an errno value. */
-int nat_cover(struct mnl_socket *s, const struct copies *c);
 
 #endif

@@ -20,8 +20,10 @@
 #define PRIORITY_FIRST (-350) /* before connection tracking and destination NAT */
 #define PRIORITY_DNAT  (-100) /* the kernel translates here, whatever the priority of a NAT chain */
 #define PRIORITY_LAST  350    /* after source NAT */
+#define PRIORITY_EGRESS 346
 #define TICKET_SIZE    sizeof(uint64_t)
 #define CONTROL_CHAIN  "control"
+#define AFTER_NAT_CHAIN "after_nat"
 #define FENCED_CHAIN   "fenced"
 #define LOADED_CHAIN   "disabled_if_loaded_from_file"
 #define COMMENT_SIZE   128
@@ -199,7 +201,7 @@ static void put_chain(const struct builder *b, const char *name)
 	nft_put_chain(b->batch, &b->table, new_chain(name));
 }
 
-/* Copy A has `priority` itself, in the tables of earlier versions too. */
+/* Copy A has `priority` itself. */
 static void put_hook(const struct builder *b, const char *name, uint32_t hook, int32_t priority)
 {
 	struct nftnl_chain *chain = new_chain(name);
@@ -349,13 +351,13 @@ static size_t find_destination(size_t size)
 static void put_request_rules(const struct builder *b, uint32_t tag)
 {
 	put_request_tag(b, "prerouting", tag);
-	put_hook(b, RULESET_AFTER_NAT, NF_INET_PRE_ROUTING, PRIORITY_DNAT + 2);
-	put_rule(b, new_tag_rule(RULESET_AFTER_NAT, NFT_CMP_NEQ, tag), NF_ACCEPT, NULL);
-	put_request_tag(b, RULESET_AFTER_NAT, 0);
-	put_drop_local(b, RULESET_AFTER_NAT, NFTA_FIB_F_DADDR, "redirected to this server");
-	put_lookup(b, RULESET_AFTER_NAT, find_destination(4), 4, RULESET_GUARDED, 0);
-	put_lookup(b, RULESET_AFTER_NAT, find_destination(16), 16, RULESET_GUARDED, 0);
-	put_rule(b, new_rule(RULESET_AFTER_NAT), NFT_GOTO, FENCED_CHAIN);
+	put_hook(b, AFTER_NAT_CHAIN, NF_INET_PRE_ROUTING, PRIORITY_DNAT + 2);
+	put_rule(b, new_tag_rule(AFTER_NAT_CHAIN, NFT_CMP_NEQ, tag), NF_ACCEPT, NULL);
+	put_request_tag(b, AFTER_NAT_CHAIN, 0);
+	put_drop_local(b, AFTER_NAT_CHAIN, NFTA_FIB_F_DADDR, "redirected to this server");
+	put_lookup(b, AFTER_NAT_CHAIN, find_destination(4), 4, RULESET_GUARDED, 0);
+	put_lookup(b, AFTER_NAT_CHAIN, find_destination(16), 16, RULESET_GUARDED, 0);
+	put_rule(b, new_rule(AFTER_NAT_CHAIN), NFT_GOTO, FENCED_CHAIN);
 }
 
 /* Rules for control packets */
@@ -550,11 +552,6 @@ void ruleset_put(struct nft_batch *batch, const struct nft_table *t, enum rulese
 		put_inet_hooks(&b);
 }
 
-void ruleset_put_nat_hook(struct nft_batch *batch, const struct nft_table *t, enum ruleset_copy copy)
-{
-	put_request_rules(&(struct builder){.batch = batch, .table = *t, .copy = copy}, REQUEST_TAG(copy));
-}
-
 static struct nftnl_rule *new_unguarded_rule(
 	const struct builder *b, const char *hook, uint32_t tag, size_t offset, size_t size)
 {
@@ -594,7 +591,7 @@ void ruleset_put_device_hooks(
 	put_hook(&b, UNTAG_CHAIN, NF_NETDEV_INGRESS, INT32_MAX - RULESET_ORDINARY);
 	put_tag_change(&b, UNTAG_CHAIN, TAG, 0);
 
-	put_hook(&b, RULESET_EGRESS, HOOK_EGRESS, RULESET_OLD_EGRESS_PRIORITY - RULESET_COPIES);
+	put_hook(&b, RULESET_EGRESS, HOOK_EGRESS, PRIORITY_EGRESS);
 	put_rule(&b, new_tag_rule(RULESET_EGRESS, NFT_CMP_EQ, 0), NF_ACCEPT, NULL);
 	put_rule(&b, new_rule(RULESET_EGRESS), NFT_JUMP, LOADED_CHAIN " ");
 	put_offloaded_request_rules(&b, 0);

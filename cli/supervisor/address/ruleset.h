@@ -50,7 +50,7 @@
  * "owner" end with the nft process. The others stay, but drop nothing: two of their chains, whose names differ only by
  * such a space, have become one.
  *
- * A change of the packets, or of their effect on the sets, needs a new format number (enum control_format). */
+ * A change of the packets, or of their effect on the sets, needs a new format number (CONTROL_FORMAT). */
 #ifndef P2POS_SUPERVISOR_ADDRESS_RULESET_H
 #define P2POS_SUPERVISOR_ADDRESS_RULESET_H
 
@@ -59,18 +59,14 @@
 #define RULESET_PREFIX  "p2pos_"
 #define RULESET_TICKETS "tickets"
 #define RULESET_EGRESS  "egress" /* one of the chains on the devices of flowtables */
-/* From this priority on, that chain is of an earlier version, and does not check requests. */
-#define RULESET_OLD_EGRESS_PRIORITY 350
-
-#define RULESET_AFTER_NAT "after_nat"
 
 /* In the order in which a packet passes them. See copies.h. */
 enum ruleset_copy { RULESET_OWNED_C, RULESET_OWNED_A, RULESET_OWNED_B, RULESET_ORDINARY, RULESET_COPIES };
 enum ruleset_set { RULESET_GUARDED, RULESET_HELD };
 
-struct nft_table ruleset_name_table(enum control_format format, uint16_t family, enum ruleset_copy copy);
+struct nft_table ruleset_name_table(uint16_t family, enum ruleset_copy copy);
 /* What the ordinary table becomes when it is saved and loaded. */
-struct nft_table ruleset_name_loaded_table(enum control_format format, uint16_t family);
+struct nft_table ruleset_name_loaded_table(uint16_t family);
 
 /* `size` is that of an address: 4 or 16. */
 const char *ruleset_name_set(enum ruleset_set set, size_t size);
@@ -81,8 +77,6 @@ int ruleset_list_guarded(struct mnl_socket *s, const struct nft_table *t,
 
 /* Creates the table `t` with the rules of this copy. */
 void ruleset_put(struct nft_batch *b, const struct nft_table *t, enum ruleset_copy copy);
-/* Adds the chain for redirected requests to an inet table of an earlier version. */
-void ruleset_put_nat_hook(struct nft_batch *b, const struct nft_table *t, enum ruleset_copy copy);
 /* Adds the chains for flowtables to a netdev table. `devices` ends with NULL. */
 void ruleset_put_device_hooks(
 	struct nft_batch *b, const struct nft_table *t, enum ruleset_copy copy, const char **devices);

@@ -7,20 +7,20 @@
 
 #define TABLE_NAME RULESET_PREFIX "fence%d"
 
-struct nft_table ruleset_name_table(enum control_format format, uint16_t family, enum ruleset_copy copy)
+struct nft_table ruleset_name_table(uint16_t family, enum ruleset_copy copy)
 {
 	static const char *const suffixes[RULESET_COPIES] = {"_c", "_a", "_b", ""};
 	struct nft_table t = {.family = family, .is_owned = copy != RULESET_ORDINARY};
 
-	(void)snprintf(t.name, sizeof(t.name), TABLE_NAME "%s ", (int)format, suffixes[copy]);
+	(void)snprintf(t.name, sizeof(t.name), TABLE_NAME "%s ", CONTROL_FORMAT, suffixes[copy]);
 	return t;
 }
 
-struct nft_table ruleset_name_loaded_table(enum control_format format, uint16_t family)
+struct nft_table ruleset_name_loaded_table(uint16_t family)
 {
 	struct nft_table t = {.family = family};
 
-	(void)snprintf(t.name, sizeof(t.name), TABLE_NAME, (int)format);
+	(void)snprintf(t.name, sizeof(t.name), TABLE_NAME, CONTROL_FORMAT);
 	return t;
 }
 

@@ -18,7 +18,6 @@ bool turn_take(struct turn *t, const struct turn_job *job, mono_t now)
 	assert(job->size <= 16);
 	for (size_t i = 0; i < job->size; i++)
 		(void)snprintf(subject + 2 * i, 3, "%02x", job->subject[i]);
-	/* Version 20261231-0000 has other names. Its sockets do not listen, so they would not count as locks. */
 	length = snprintf(at.sun_path + 1, sizeof(at.sun_path) - 1, "p2pos/turn_%.12s/%u/%s/%" PRId64 "/%" PRId64,
 		job->name, job->index, subject, job->period_ms, now.ns / (job->period_ms * NS_PER_MS));
 	error = name_lock_take(&at, (socklen_t)(sizeof(at.sun_family) + 1 + (size_t)length), &fd);

@@ -96,15 +96,6 @@ class OneServer(AddressCase):
         self.assert_no_loss_during_renewals()
         self.assertEqual(self.read_generation(0), generation, "a renewal has changed the ruleset")
 
-    def test_the_tables_of_an_earlier_version_are_removed(self):
-        self.addCleanup(self.remove_leftovers, 0)
-        self.nft(0, f"table ip p2pos_10_77_0_100 {{ chain c {{ type filter hook input priority 0; ip daddr {V4} drop; }}; }}; "
-                    "table arp p2pos_10_77_0_100; table ip6 p2pos_fd00_77__100; table ip p2pos_10_77_0_101")
-        supervisor = self.supervise(0, *name_addresses([V6, V4]), *LONG_TERM)
-        self.wait_served(0)
-        self.end(supervisor)
-        self.assertEqual(self.nft(0, "list tables"), "table ip p2pos_10_77_0_101\n")
-
     def test_a_service_has_up_to_256_addresses(self):
         code, error = self.refusal(*name_addresses([*MANY, "10.77.2.1"]))
         self.assertEqual(code, 64, error)

@@ -17,10 +17,9 @@ from lib.addresses import ANSWER_S, BOTH, FENCE_BLOCK, LONG_TERM, SHORT_TERM, V4
 from lib.candidate import read_service
 from lib.containers import Container
 from lib.namespaces import open_socket
-from lib.older import skip_unless_older_is_before
 from lib.resources import SystemdCase
 from lib.sites import Process
-from p2pos import OLDER, P2POSCTL, PATIENCE, long_test, needs_older, run, skip_unless_older_has, timed, wait_until
+from p2pos import OLDER, P2POSCTL, PATIENCE, long_test, needs_older, run, timed, wait_until
 
 OTHERS = ("10.77.0.101", "10.77.0.102")
 TICKET, RELEASE, LONG_RENEWAL = FENCE_BLOCK - 2, FENCE_BLOCK - 1, FENCE_BLOCK + 22
@@ -353,7 +352,6 @@ class FenceUnderSystemd(SystemdCase):
 @needs_older
 class TwoReleases(Case):
     def test_supervisors_of_two_releases_share_a_server(self):
-        skip_unless_older_has("--tiebreaker")
         older = f"{OLDER}/p2posctl"
         old = self.start_other(OTHERS[0], program=older)
         new = self.start(*LONG_TERM)
@@ -365,14 +363,12 @@ class TwoReleases(Case):
         self.kill(old)
         self.service += "-next"
         successor = self.start_other(OTHERS[0])
-        wait_until("the old tables are gone", lambda: "p2pos_10_77_0_101\n" not in self.nft(0, "list tables"))
         self.end(successor)
         self.end(new)
         self.assert_nothing_is_left(0)
 
     @timed
     def test_neither_release_opens_the_fence_of_the_other(self):
-        skip_unless_older_has("--tiebreaker")
         programs = (f"{OLDER}/p2posctl", P2POSCTL)
         for fenced, other in (programs, programs[::-1]):
             self.service += "-next"
@@ -386,7 +382,6 @@ class TwoReleases(Case):
 
     @timed
     def test_a_frozen_service_is_fenced_after_a_flush_and_the_end_of_older_supervisors(self):
-        skip_unless_older_has("--tiebreaker")
         owners = [self.start_other(address, program=f"{OLDER}/p2posctl") for address in OTHERS]
         with self.frozen(self.start(*SHORT_TERM)):
             for owner in owners:
@@ -394,14 +389,3 @@ class TwoReleases(Case):
             self.assertEqual(self.nft(0, "list ruleset").count("chain after_nat"), 2, "the ordinary copy has it too")
             self.nft(0, "flush ruleset")
             self.wait_silent()
-
-    def test_an_address_leaves_the_tables_that_an_older_supervisor_owns(self):
-        skip_unless_older_has("--tiebreaker")
-        skip_unless_older_is_before("20270101-0600")  # since then, both releases use the same tables
-        _, killed = (self.start_other(address, program=f"{OLDER}/p2posctl") for address in OTHERS)
-        self.kill(killed)
-        self.service += "-next"
-        self.start_other(OTHERS[1])
-        wait_until("the older fence has released it",
-                   lambda: OTHERS[1] not in self.read_set("inet p2pos_fence1_a", "guarded4"))
-        self.wait_served(0, OTHERS)
