@@ -369,8 +369,6 @@ static int define_service(struct cli *c, enum plan_source source)
 	int code = plan_init(&p, c, source);
 
 	if (!code)
-		code = plan_check_daemon(c);
-	if (!code)
 		code = preflight_check_overlaps(c, &p);
 	if (!code)
 		code = install(c, &p, source);

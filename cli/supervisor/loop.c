@@ -634,8 +634,6 @@ static int connect_and_supervise(struct run *r)
 
 	json_decref(hello);
 	if (!code)
-		code = plan_check_daemon(r->c);
-	if (!code)
 		code = lease_link_open(&o, &r->link);
 	if (code)
 		return code;

@@ -22,18 +22,6 @@ int plan_fail(struct cli *c, const struct resource_error *e)
 	return out_fail(c, (int)e->code, e->hint[0] ? e->hint : fallback, "%s", e->message);
 }
 
-int plan_check_daemon(struct cli *c)
-{
-	json_t *result = NULL;
-	char reason[32] = "";
-
-	(void)rpc_try(c, "service.list", NULL, 0, &result, reason);
-	json_decref(result);
-	if (strcmp(reason, "method_not_found") != 0)
-		return 0;
-	return out_fail(c, CLI_PROTOCOL, NULL, "the running p2posd is too old for services; upgrade and restart it");
-}
-
 const char *plan_find_notice(const struct plan *p)
 {
 	for (size_t i = 0; i < p->policy.resource_count; i++)

@@ -79,10 +79,6 @@ struct probe_targets plan_list_probe_targets(const struct plan *p);
 /* Is a --check, --ready, --require or --rank a shell command? */
 bool plan_has_shell_checks(const struct plan *p);
 
-/* A daemon of an earlier release may still run after an upgrade. Returns 0, also if no daemon answers, or the exit
- * code of an error that has been printed. */
-int plan_check_daemon(struct cli *c);
-
 /* Prints a resource's error, and returns its exit code. */
 int plan_fail(struct cli *c, const struct resource_error *e);
 

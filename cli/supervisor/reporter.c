@@ -77,15 +77,12 @@ static json_t *make_report(const struct reporter *r, const struct policy_status 
 	buf_deinit(&reason);
 	if (s->token)
 		json_object_set_new(p, "token", json_integer((json_int_t)s->token));
-	if (r->has_orders)
-		json_object_set_new(p, "order", json_integer((json_int_t)s->order));
-	if (r->has_orders && plan->reload_key[0])
+	json_object_set_new(p, "order", json_integer((json_int_t)s->order));
+	if (plan->reload_key[0])
 		json_object_set_new(p, "reload_key", json_string(plan->reload_key));
-	if (r->has_orders && r->view.exclusion.is_supported) {
-		report_add_exclusion(p, &r->exclusion);
-		if (r->resources)
-			json_object_set(p, "resources", r->resources);
-	}
+	report_add_exclusion(p, &r->exclusion);
+	if (r->resources)
+		json_object_set(p, "resources", r->resources);
 	if (s->rank_token) {
 		json_object_set_new(p, "rank", json_integer(s->rank));
 		json_object_set_new(p, "rank_token", json_integer((json_int_t)s->rank_token));
@@ -230,7 +227,6 @@ void reporter_set_connected(struct reporter *r, bool is_connected)
 {
 	r->is_connected = is_connected;
 	r->must_say_hello = true;
-	r->has_orders = r->view.has_orders;
 	r->has_sent = false;
 	r->request_id = 0;
 	r->retry_at = r->evidence_at = 0;
@@ -330,15 +326,9 @@ static bool receive_view(struct reporter *r, const json_t *result)
 		retry_later(r);
 		return was_valid;
 	}
-	if (view.exclusion.is_supported != r->view.exclusion.is_supported) /* the daemon was upgraded */
-		r->has_sent = false;
 	view_service_deinit(&r->view);
 	r->view = view;
 	r->viewed_at = (mono_t){process_now()};
-	if (!r->has_orders && view.has_orders) {
-		r->has_orders = true;
-		r->has_sent = false;
-	}
 	return true;
 }
 
@@ -352,7 +342,6 @@ bool reporter_receive(struct reporter *r, const struct rpc_reply *reply)
 		return false;
 	r->request_id = 0;
 	if (reply->kind == RPC_REPLY_ERROR) {
-		r->has_orders &= reply->code != RPC_ERR_PARAMS;
 		retry_later(r);
 		return false;
 	}
@@ -384,12 +373,12 @@ static void note_failed_start(struct reporter *r, const struct policy_status *s)
 	buf_deinit(&reason);
 }
 
-/* The daemon accepts evidence only after a report on this connection, and one of an earlier release never does. */
+/* The daemon accepts evidence only after a report on this connection. */
 static int64_t find_evidence_due(const struct reporter *r)
 {
 	if (!r->is_connected || r->must_say_hello || !r->evidence.is_present)
 		return INT64_MAX;
-	return r->view.self && r->view.self->has_evidence ? r->evidence_at : INT64_MAX;
+	return r->view.self ? r->evidence_at : INT64_MAX;
 }
 
 static void send_evidence(struct reporter *r)
@@ -482,7 +471,6 @@ static void read_peers(
 			.has_failed_hook = report_read_hook(c->details, c->state) == REPORT_HOOK_FAILED,
 			.is_sound = view_find_detail(c, REPORT_SOUND_KEY) != NULL,
 			.is_last_choice = c->is_last_choice,
-			.can_verify = c->has_evidence,
 			.verified_token = number_first_unsigned(verified, 10),
 			.token = c->token,
 			.rank = c->rank,

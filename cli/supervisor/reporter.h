@@ -20,7 +20,6 @@ struct reporter {
 	struct policy_status sent;
 	json_t *details;
 	bool is_connected, has_sent, is_outdated;
-	bool has_orders;      /* the daemon knows orders and reloads; an earlier release refuses their parameters */
 	long long request_id; /* 0: no request awaits its reply */
 	int64_t retry_at;
 	char served_by[18], claim[TIEBREAKER_CLAIM_SIZE];

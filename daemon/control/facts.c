@@ -185,9 +185,7 @@ struct consequences facts_predict_service_stop(const struct control_node *n, con
 	struct consequences list;
 
 	while (registry_candidate_at(r, name, op.candidate_count, loop_now(n->loop), &c)) {
-		struct operation_candidate x = {.is_online = c.is_online,
-			.is_live = c.state != REPORT_STOPPED,
-			.takes_orders = c.report->takes_orders};
+		struct operation_candidate x = {.is_online = c.is_online};
 		char id[PEER_ID_TEXT_SIZE];
 
 		(void)text_copy(x.name, sizeof(x.name), bytes_str(peer_names_label(n, &c.peer, id)));

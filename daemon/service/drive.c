@@ -55,7 +55,7 @@ static void wake(struct service_drive *d)
 
 /* ---- facts ---- */
 
-/* A node of an earlier release does not list the protocol, and is never contacted. */
+/* A member that runs the Go implementation does not list the protocol, and is never contacted. */
 static uint64_t find_connection(const struct service_drive *d, const struct peer_id *peer)
 {
 	uint64_t conn = swarm_find(d->o.swarm, peer);

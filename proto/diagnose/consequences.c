@@ -295,26 +295,13 @@ static void predict_release(struct consequences *list, const struct operation *o
 
 /* ---- stopping a service ---- */
 
-static void predict_candidate_stop(struct consequences *list, const char *service, const struct operation_candidate *c)
-{
-	if (!c->takes_orders && c->is_live)
-		consequences_add(list, CONSEQUENCE_IGNORES_STOP, SEVERITY_BLOCKING, service,
-			"cannot stop service '%s': %s runs an earlier release, which would ignore that; upgrade it and "
-			"restart its supervisor",
-			service, c->name);
-	else if (!c->takes_orders)
-		consequences_add(list, CONSEQUENCE_IGNORES_STOP, SEVERITY_WARNING, service,
-			"%s last ran an earlier release, which starts the service when it returns", c->name);
-	else if (!c->is_online)
-		consequences_add(list, CONSEQUENCE_CANDIDATE_OFFLINE, SEVERITY_WARNING, service,
-			"%s is offline, and learns of the stop when it reconnects", c->name);
-}
-
 static void predict_service_stop(struct consequences *list, const struct operation *op, const struct service_facts *s)
 {
 	assert(s);
 	for (size_t i = 0; i < op->candidate_count; i++)
-		predict_candidate_stop(list, s->name, &op->candidates[i]);
+		if (!op->candidates[i].is_online)
+			consequences_add(list, CONSEQUENCE_CANDIDATE_OFFLINE, SEVERITY_WARNING, s->name,
+				"%s is offline, and learns of the stop when it reconnects", op->candidates[i].name);
 	if (s->is_stopped)
 		return;
 	if (s->is_paused)

@@ -41,8 +41,6 @@ struct operation_target {
 struct operation_candidate {
 	char name[PEER_ID_TEXT_SIZE];
 	bool is_online;
-	bool is_live;      /* its supervisor runs */
-	bool takes_orders; /* a supervisor of an earlier release does not */
 };
 
 /* The membership after a change. */
@@ -104,7 +102,6 @@ struct operation {
 	X(WITHOUT_QUORUM, "without_quorum")                                                                            \
 	X(NO_HOLDER, "no_holder")                                                                                      \
 	X(TARGET_NOT_READY, "target_not_ready")                                                                        \
-	X(IGNORES_STOP, "ignores_stop")                                                                                \
 	X(CANDIDATE_OFFLINE, "candidate_offline")                                                                      \
 	X(NO_QUORUM, "no_quorum")                                                                                      \
 	X(LOCKS_OUT_OTHERS, "would_lock_out_others")                                                                   \

@@ -9,7 +9,7 @@
  *   fail slowly would pass the service between them, and a third with a lower priority would never get it.
  *
  * An outage ends when the service has run for POLICY_STABLE_MS. A node that ends its backoff reports `standby`, so the
- * holder needs no rule of its own and may be of an earlier release. */
+ * holder needs no rule of its own. */
 #ifndef P2POS_SERVICE_BACKOFF_H
 #define P2POS_SERVICE_BACKOFF_H
 

@@ -14,13 +14,12 @@ struct exclusion_peer {
 	const char *addresses; /* the keys (resource_list.h) of those that it shares with this candidate */
 	enum report_state state;
 	uint64_t token;
-	bool announces; /* an earlier release does not */
+	bool announces; /* if not, it may never give way */
 	bool is_contested, is_online;
 	bool is_current; /* the lease under which it reported is not known to have ended */
 };
 
 struct exclusion_view {
-	bool is_supported;  /* a daemon of an earlier release confirms nothing */
 	uint64_t announced; /* the announcement that a majority has confirmed; 0: none */
 	struct exclusion_peer *peers;
 	size_t count;

@@ -6,7 +6,6 @@
 #include "proto/service/registry_private.h"
 
 static const struct move_outcome pending = {.is_pending = true, .detail = ""}, done = {.detail = ""};
-static const char too_old[] = "runs an earlier release, which would ignore that; upgrade it and restart its supervisor";
 
 static struct move_outcome fail(const struct peer_id *peer, const char *problem, const char *detail)
 {
@@ -56,7 +55,6 @@ struct move_outcome order_validate(struct order *o, const struct registry *r, mo
 			return fail(&c.peer, "does not run it", c.reason);
 		if (would_break_primary(&c, o->refusal))
 			return fail(&c.peer, "does not meet a prerequisite", o->refusal);
-		return c.report->takes_orders ? pending : fail(&c.peer, too_old, "");
 	}
 	return pending;
 }
@@ -124,10 +122,7 @@ static struct move_outcome check_start(
 	if (v->is_unproven)
 		return pending;
 	if (v->state == REGISTRY_STATE_RUNNING) /* an earlier stop may be about to take effect */
-		return registry_find_candidate(r, o->name, &v->holder, now, &c) && c.report->takes_orders &&
-				       !has_seen(o, &c)
-			       ? pending
-			       : done;
+		return registry_find_candidate(r, o->name, &v->holder, now, &c) && !has_seen(o, &c) ? pending : done;
 	if (is_kept_by_pause(o, r, v, now, &c))
 		return fail(
 			&c.peer, "is failing, and the pause suspends its restarts until `service resume`", c.reason);
@@ -136,7 +131,7 @@ static struct move_outcome check_start(
 
 		if (c.state == REPORT_STOPPED)
 			continue;
-		if (c.report->takes_orders && !has_seen(o, &c))
+		if (!has_seen(o, &c))
 			return pending;
 		if (state != REPORT_NOT_READY && state != REPORT_BACKOFF && state != REPORT_FAILING &&
 			state != REPORT_STUCK)

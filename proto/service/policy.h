@@ -101,7 +101,6 @@ struct policy_peer {
 	bool has_failed_hook; /* the last run of that command has failed */
 	bool is_sound;        /* the holder's answer to that (candidate.h) */
 	bool is_last_choice;  /* it may be unable to serve clients (registry.h) */
-	bool can_verify;      /* its role, with `verified_token` (candidate.h); an earlier release cannot */
 	uint64_t token, rank_token, verified_token;
 	int64_t rank;
 };

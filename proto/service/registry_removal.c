@@ -45,8 +45,6 @@ static bool is_obsolete(const struct registry_service *s, const struct record *o
 	/* A new candidate has run the service. */
 	if (start && start->record.time_ms > orphan->seq)
 		return true;
-	if (was_removed_since(start, orphan->seq)) /* this is how an earlier release ends a service */
-		return true;
 	/* Candidates that are removed at the same time each take the other for the last one. */
 	return was_removed_since(registry_find_entry(s, RECORD_CANDIDATE, &orphan->peer), orphan->seq);
 }

@@ -263,7 +263,6 @@ bool registry_next_send(struct registry *r, mono_t now, struct registry_decision
 	return false;
 }
 
-/* An earlier release is never behind by its own account. It sends what it owes within REGISTRY_FORWARD_MS. */
 void registry_read_answer(struct registry *r, uint64_t conn, struct bytes answer)
 {
 	static const struct json_limits limits = REGISTRY_LIMITS;

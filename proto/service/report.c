@@ -124,7 +124,7 @@ static int read_numbers(const json_t *object, struct report *r, struct report_er
 		return refuse(error, "cause_token", not_a_token);
 	if (!read_number(object, "order", LEASE_NUMBER_MAX, &r->order))
 		return refuse(error, "order", "must be the number of an order");
-	r->takes_orders = get_field(object, "order") != NULL;
+	r->has_order = get_field(object, "order") != NULL;
 	if (!read_number(object, "crashed_ms", LEASE_NUMBER_MAX, &r->crashed_ms))
 		return refuse(error, "crashed_ms", "must be a Unix time");
 	if (!read_number(object, "announcement", LEASE_NUMBER_MAX, &r->exclusion.announcement))
@@ -199,7 +199,7 @@ json_t *report_encode(const struct report *r)
 		encode_number(r->cause_token), "crashed_ms", encode_number(r->crashed_ms), "details",
 		json_deep_copy(r->details));
 
-	if (r->takes_orders)
+	if (r->has_order)
 		json_object_set_new(object, "order", json_integer((json_int_t)r->order));
 	if (r->reload_key[0])
 		json_object_set_new(object, "reload_key", json_string(r->reload_key));

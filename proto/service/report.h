@@ -70,7 +70,7 @@ bool report_cause_parse(const char *name, enum report_cause *ret);
 
 /* What a candidate with addresses tells the candidates of other services (network/exclusion.h). */
 struct report_exclusion {
-	uint64_t announcement; /* 0: it has no address, or runs an earlier release */
+	uint64_t announcement; /* 0: it has no address, or has not announced yet */
 	bool is_contested;     /* it knows that another service defines one of its addresses */
 	bool has_conflict;     /* that keeps it from running the service, as its reason says */
 };
@@ -81,7 +81,7 @@ struct report {
 	char definition[REPORT_DEFINITION_SIZE];
 	uint64_t priority, term_ms;
 	uint64_t token; /* 0 unless the node has the lease */
-	bool takes_orders; /* a supervisor of an earlier release does not */
+	bool has_order; /* the parameter is optional */
 	uint64_t order;    /* the last one that it has seen (order.h) */
 	char reload_key[REPORT_RELOAD_KEY_SIZE];
 	bool has_rank;

@@ -28,7 +28,7 @@ struct evidence_probes {
 	struct evidence_silence silent[EVIDENCE_SILENT_MAX];
 };
 
-/* Zeroed is the report of an earlier release. */
+/* Zeroed for a report that has none. */
 struct report_evidence {
 	bool is_present;
 

@@ -82,7 +82,7 @@ static void derive_candidate(const struct view_reader *r, struct view_candidate 
 
 static struct exclusion_view read_exclusion(const struct view_reader *service)
 {
-	struct exclusion_view v = {.is_supported = view_has_value(service, "announced")};
+	struct exclusion_view v = {0};
 
 	v.announced = (uint64_t)view_read_number(service, "announced", VIEW_REQUIRED);
 	v.count = view_read_count(service, "overlaps", VIEW_OPTIONAL);

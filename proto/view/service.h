@@ -30,7 +30,6 @@ struct view_candidate {
 	uint64_t token, rank_token, order;
 	bool has_rank;
 	const json_t *details;         /* read it with view_find_detail() */
-	bool takes_orders FROM(order); /* its supervisor obeys a stop */
 	const char *reload_key, *lacks;
 	struct view_copy copy FROM(postgres);
 	bool has_evidence; /* its daemon reports the following */
@@ -65,7 +64,6 @@ struct view_service {
 	enum registry_reach probe; /* an unknown one reads as pending */
 	const char *reason, *summary, *holder_id FROM(holder), *holder_name;
 	uint64_t token, order, restart_token;
-	bool has_orders FROM(order); /* the daemon can stop, start, restart and reload a service */
 	bool is_paused, is_stopped, is_without_quorum, is_catching_up, definitions_differ;
 	int64_t standby_count FROM(standbys);
 	struct view_candidate *candidates;

@@ -205,7 +205,7 @@ static void report_status(struct service_sim *c, unsigned i, unsigned name)
 		.priority = (uint64_t)v->opts.priority,
 		.term_ms = (uint64_t)v->opts.term_ms,
 		.token = v->reported.token,
-		.takes_orders = true,
+		.has_order = true,
 		.order = v->reported.order,
 		.cause = v->reported.cause,
 		.cause_token = v->reported.cause_token,

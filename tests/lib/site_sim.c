@@ -76,7 +76,7 @@ static void send_report(unsigned i)
 
 	m->report.state = m->status->state;
 	m->report.token = m->status->token;
-	if (!m->is_old)
+	if (!m->omits_claims)
 		memcpy(m->report.claim, m->claim, sizeof(m->claim));
 }
 

@@ -78,7 +78,7 @@ struct machine {
 	bool has_second_port;
 	bool fails_check; /* fault */
 	int64_t asks_from_ms; /* fault: it does not ask for the lease before */
-	bool is_old;      /* it sends no claims, like an earlier release */
+	bool omits_claims;    /* fault: its reports carry no claims */
 	bool is_stalled;  /* fault: the supervisor is frozen, and its daemon is not */
 };
 

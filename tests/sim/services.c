@@ -190,7 +190,6 @@ static void update_view(struct cluster *c, unsigned i)
 				.is_hook_behind = candidate_status(c->nodes[k].candidate)->hook != REPORT_HOOK_CURRENT,
 				.has_failed_hook = candidate_status(c->nodes[k].candidate)->hook == REPORT_HOOK_FAILED,
 				.is_sound = candidate_status(c->nodes[k].candidate)->is_sound,
-				.can_verify = true,
 				.verified_token = candidate_status(c->nodes[k].candidate)->verified_token,
 				.token = s->token,
 				.rank = s->rank,

@@ -278,7 +278,7 @@ static void a_survivor_that_sends_no_claims_gets_the_lease_too(void **state)
 	unsigned first = site_start(seeds_first(), 2, 1), survivor = 1 - first;
 
 	(void)state;
-	site->machines[survivor].is_old = true;
+	site->machines[survivor].omits_claims = true;
 	site->machines[first].ports[PORT_ADDRESS].is_dead = true;
 	site_power_off(first);
 	site_run(3000);
@@ -474,7 +474,7 @@ static void a_lease_wins_through_the_cluster_even_if_its_holder_sends_no_claims(
 	unsigned owner = site_start(seeds_first(), 3, 1), cut_off = owner == 2 ? 1 : 2;
 
 	(void)state;
-	site->machines[owner].is_old = true;
+	site->machines[owner].omits_claims = true;
 	site_partition(NODE(cut_off));
 	site->machines[cut_off].ports[PORT_ADDRESS].side = 1;
 	site->sides_with_tiebreaker = NODE(0) | NODE(1);

@@ -132,7 +132,6 @@ export const diagnosesZh: DiagnosisWords = {
 		stopped: (name) => `服务 ${name} 已被运维人员停止。`,
 		without_quorum: (name) => `服务 ${name} 正在不足法定人数的情况下运行，无法迁移。`,
 		no_holder: (name) => `服务 ${name} 没有持有者。`,
-		ignores_stop: (name) => `服务 ${name} 的一台候选服务器运行的是旧版本，会忽略停止指令。请升级它，并重启其监管进程。`,
 		candidate_offline: (name) => `服务 ${name} 的一台候选服务器离线，重新连接后才会收到停止指令。`,
 		target_not_ready: (name) => `所选服务器不是服务 ${name} 的就绪备用服务器。`,
 	},

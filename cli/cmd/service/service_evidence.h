@@ -7,7 +7,7 @@
 
 #include "cli/cli.h"
 
-/* Prints the last runs, and each finding with its fix. Prints nothing for the reply of an earlier release. */
+/* Prints the last runs, and each finding with its fix. */
 void service_print_evidence(struct cli *c, const json_t *service);
 
 #endif

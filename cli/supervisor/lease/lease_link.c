@@ -38,10 +38,7 @@ enum request {
 struct lease_link {
 	struct lease_link_opts o;
 	enum link_state state;
-	bool is_old_daemon; /* it rejects the parameters for supervision */
-	bool filters_events; /* the daemon leaves out the events of other leases; older ones cannot */
-	bool lacks_renewal;  /* the daemon does not know lease.renewal */
-	bool sends_adaptive; /* false if the daemon rejects this parameter */
+	bool omits_cgroup; /* its descriptors have not reached the daemon, as on a forwarded socket */
 	bool competes, has_work, must_leave;
 	bool is_granted; /* the last reply showed the lease as held */
 	bool is_wanted;  /* the lease is to be handed over ... */
@@ -104,7 +101,7 @@ static void forget_grant(struct lease_link *l)
 static json_t *make_subscribe_params(const struct lease_link *l)
 {
 	return json_pack("{s:[s, s*], s:s*}", "types", "lease", l->o.event_type, "lease",
-		l->filters_events ? l->o.lease : NULL);
+		l->o.event_type ? l->o.lease : NULL);
 }
 
 static bool has_cgroup(const struct lease_link *l)
@@ -117,7 +114,7 @@ static json_t *make_take_params(const struct lease_link *l)
 	json_t *p = json_pack("{s:s, s:b, s:I, s:I}", "lease", l->o.lease, "prefer", l->o.prefer, "term_ms",
 		(json_int_t)l->o.term_ms, "margin_ms", (json_int_t)l->o.margin_ms);
 
-	if (l->sends_adaptive)
+	if (l->o.is_adaptive)
 		json_object_set_new(p, "adaptive", json_true());
 	if (l->o.priority)
 		json_object_set_new(p, "priority", json_integer(l->o.priority));
@@ -125,10 +122,8 @@ static json_t *make_take_params(const struct lease_link *l)
 		json_object_set_new(p, "token", json_integer((json_int_t)l->held.token));
 		json_object_set_new(p, "promise", l->held.promise ? json_string(l->held.promise) : json_null());
 	}
-	if (l->is_old_daemon)
-		return p;
 	json_object_set_new(p, "progress_ms", json_integer(progress_ms(l)));
-	if (l->o.cgroup)
+	if (l->o.cgroup && !l->omits_cgroup)
 		json_object_set_new(p, "supervision", json_string(has_cgroup(l) ? "cgroup" : "subreaper"));
 	return p;
 }
@@ -148,7 +143,7 @@ static json_t *make_get_params(const struct lease_link *l)
 /* The same wait with a much smaller reply, for a lease that needs nothing but new deadlines. */
 static bool awaits_only_renewal(const struct lease_link *l)
 {
-	return l->is_granted && has_short_term(l) && !l->held.is_unconfirmed && !l->lacks_renewal;
+	return l->is_granted && has_short_term(l) && !l->held.is_unconfirmed;
 }
 
 /* The daemon has granted this name, so it is short and needs no escaping. */
@@ -172,8 +167,7 @@ static void disconnect(struct lease_link *l)
 		l->pending = LEASE_LINK_DISCONNECTED;
 	l->state = LINK_DOWN;
 	l->request = REQUEST_NONE;
-	l->is_old_daemon = l->lacks_renewal = false; /* it may come back upgraded */
-	l->sends_adaptive = l->o.is_adaptive;
+	l->omits_cgroup = false;
 	l->needs_alert = l->is_stuck;
 	l->is_granted = l->is_outdated = l->is_unreadable = false;
 	if (!l->has_work)
@@ -191,7 +185,7 @@ static enum request choose_request(const struct lease_link *l)
 		return REQUEST_TAKE;
 	if (l->state == LINK_REGISTERED && !l->has_work && (l->must_leave || (!l->competes && !l->is_granted)))
 		return REQUEST_LEAVE;
-	if (l->state == LINK_REGISTERED && l->needs_alert && !l->is_old_daemon)
+	if (l->state == LINK_REGISTERED && l->needs_alert)
 		return REQUEST_ALERT;
 	return awaits_only_renewal(l) ? REQUEST_RENEWAL : REQUEST_GET;
 }
@@ -201,7 +195,7 @@ static int send_take(struct lease_link *l)
 	int files[2] = {-1, -1};
 	size_t count = 0;
 
-	if (has_cgroup(l) && !l->is_old_daemon) {
+	if (has_cgroup(l) && !l->omits_cgroup) {
 		files[count++] = l->o.cgroup->kill_fd;
 		files[count++] = l->o.cgroup->events_fd;
 	}
@@ -386,12 +380,8 @@ static void handle_take_error(struct lease_link *l, const struct rpc_reply *repl
 {
 	bool is_full = view_read_lease_refusal(reply->data).is_node_full;
 
-	if (reply->code == RPC_ERR_PARAMS && l->sends_adaptive) {
-		l->sends_adaptive = false;
-		return;
-	}
-	if (reply->code == RPC_ERR_PARAMS && !l->is_old_daemon) {
-		l->is_old_daemon = true;
+	if (reply->code == RPC_ERR_PARAMS && has_cgroup(l) && !l->omits_cgroup) {
+		l->omits_cgroup = true;
 		return;
 	}
 	send_in(l, retry_ms(l));
@@ -403,8 +393,6 @@ static void handle_take_error(struct lease_link *l, const struct rpc_reply *repl
 		l->state = LINK_QUEUED;
 	else if (reply->code != RPC_ERR_NOT_READY && reply->code != RPC_ERR_SHUTTING_DOWN)
 		send_in(l, WAITING_MS);
-	if (reply->code == RPC_ERR_PARAMS && (has_short_term(l) || l->o.priority))
-		e->reason = "the running p2posd is too old for short terms and priorities; upgrade and restart it";
 }
 
 static void handle_reply(struct lease_link *l, const struct rpc_reply *reply, struct lease_link_event *e)
@@ -414,14 +402,10 @@ static void handle_reply(struct lease_link *l, const struct rpc_reply *reply, st
 
 	l->request = REQUEST_NONE;
 	l->send_at = 0;
-	if (failed && request == REQUEST_SUBSCRIBE && reply->code == RPC_ERR_PARAMS)
-		l->filters_events = false;
 	if (failed && (request == REQUEST_SUBSCRIBE || request == REQUEST_LEAVE)) {
 		disconnect(l);
 	} else if (failed && request == REQUEST_TAKE) {
 		handle_take_error(l, reply, e);
-	} else if (failed && request == REQUEST_RENEWAL && reply->code == RPC_ERR_METHOD) {
-		l->lacks_renewal = true;
 	} else if (failed) {
 		send_in(l, retry_ms(l));
 	} else if (request == REQUEST_SUBSCRIBE) {
@@ -607,17 +591,10 @@ int lease_link_open(const struct lease_link_opts *o, struct lease_link **ret)
 {
 	struct lease_link *l = xcalloc(1, sizeof(*l));
 	json_t *result = NULL;
-	char reason[32];
-	int code = 0;
+	int code;
 
 	l->o = *o;
-	l->sends_adaptive = o->is_adaptive;
-	l->filters_events = o->event_type != NULL;
-	if (l->filters_events && rpc_try(o->c, "events.subscribe", make_subscribe_params(l), 0, &result, reason))
-		l->filters_events = false;
-	if (!l->filters_events)
-		code = rpc_call_when_accepted(
-			o->c, "events.subscribe", make_subscribe_params(l), o->accepted_by_ms, &result);
+	code = rpc_call_when_accepted(o->c, "events.subscribe", make_subscribe_params(l), o->accepted_by_ms, &result);
 	json_decref(result);
 	if (code) {
 		free(l);

@@ -11,7 +11,7 @@
 #include "cli/supervisor/process/cgroup.h"
 #include "proto/base/number.h"
 
-#define ANSWER_SEC 10 /* the helper of an earlier release does not answer */
+#define ANSWER_SEC 10 /* a parent that is no helper does not answer */
 
 static bool ask_helper(pid_t pid)
 {

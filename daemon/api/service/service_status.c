@@ -75,7 +75,7 @@ static json_t *shape_candidate(const struct control_node *n, const struct regist
 		"definition", shape_text(r->definition), "summary", shape_text(r->summary), "details",
 		shape_details(c), "backoff_ms",
 		(json_int_t)(waits ? report_read_backoff_ms(r, loop_wall(n->loop)) : 0), "order",
-		r->takes_orders ? json_integer((json_int_t)r->order) : json_null(), "reload_key",
+		r->has_order ? json_integer((json_int_t)r->order) : json_null(), "reload_key",
 		shape_text(r->reload_key), "drained", c->is_drained);
 }
 

@@ -158,7 +158,7 @@ static void observe_successor(struct candidate *c, const struct policy_view *v, 
 	} else if (!next || next->state != REPORT_STANDBY) {
 		if (!needs_confirmation(c) || !must_leave(c))
 			h->until = now;
-	} else if (!next->can_verify || next->verified_token == c->status.request) {
+	} else if (next->verified_token == c->status.request) {
 		if (!mono_reached(h->until, now))
 			note_confirmation(c, next->id);
 	}

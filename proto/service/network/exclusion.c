@@ -270,8 +270,6 @@ static void object(struct exclusion *x, enum verdict verdict, const struct addre
 /* Rule 3. */
 static void check_awareness(struct exclusion *x, const struct address *a, const struct exclusion_peer *p)
 {
-	if (!p->announces)
-		return;
 	if (p->is_contested)
 		return;
 	if (p->state == REPORT_STOPPED)
@@ -332,7 +330,7 @@ static void check_answer(struct exclusion *x, const struct address *a)
 
 static bool is_announced(const struct exclusion *x)
 {
-	return !x->view.is_supported || x->view.announced == x->report.announcement;
+	return x->view.announced == x->report.announcement;
 }
 
 static void check_rivals(struct exclusion *x)

@@ -13,8 +13,8 @@
  * 5. No rival can add the address now. The start is refused if one holds it and is known to be on this network, or if
  *    any host answers the probes. Otherwise the address is free, or the rival uses it on another network.
  *
- * A split network can look like two, a start without a lease cannot be announced, and a rival of an earlier release
- * follows no rule. So a holder with rivals keeps probing, and stops if one answers that has precedence.
+ * A split network can look like two, and a start without a lease cannot be announced. So a holder with rivals keeps
+ * probing, and stops if one answers that has precedence.
  *
  * The module is pure. The owner calls exclusion_step() before policy_next(), and again once that has returned false. */
 #ifndef P2POS_SERVICE_NETWORK_EXCLUSION_H

@@ -103,7 +103,7 @@ static bool is_contested(const struct tiebreaker *t)
 
 	if (is_contested_in_cluster(t))
 		return true;
-	if (t->rivals.has_earlier_release_serving)
+	if (t->rivals.has_unclaimed_serving)
 		return true;
 	return first && first->note.role >= TIEBREAKER_CLAIMING;
 }
@@ -202,7 +202,7 @@ static bool may_claim(struct tiebreaker *t)
 		return false;
 	if (is_outranked(t, role))
 		return false;
-	if (t->rivals.has_earlier_release_serving)
+	if (t->rivals.has_unclaimed_serving)
 		return false;
 	/* The cluster carries no READY that could order two claimants after both gave up, so the first one goes on. */
 	return !is_outranked_in_cluster(t, t->phase == PHASE_CLAIMING ? TIEBREAKER_CLAIMING : role, RIVAL_SEEN);

@@ -29,8 +29,8 @@
  * If both networks have failed, two nodes may serve. Once one works again, the node with the weaker note stops. That
  * must not be the work of an old note: a node whose deadline has passed says UNFIT, and a claim must be confirmed.
  *
- * A candidate of an earlier release sends no claims. Its report of a service without a token stands in for one under
- * rules 2 and 3, but has no end. A node with the lease therefore treats it like a note from the segment.
+ * A report of a running service with neither a token nor a valid claim stands in for a claim under rules 2 and 3, but
+ * has no end. A node with the lease therefore treats it like a note from the segment.
  *
  * A candidate without an answer from the tiebreaker is no standby, because its port may pass nothing. It still takes
  * a lease that no standby wants.
@@ -66,7 +66,7 @@ struct tiebreaker_note {
 	int priority;
 	/* The number of an operator's stop, or 0. A candidate that has not seen it does not start without a lease. */
 	uint64_t stop;
-	bool misses_tiebreaker; /* an earlier release never says so */
+	bool misses_tiebreaker;
 };
 void tiebreaker_encode_note(const struct tiebreaker_note *n, uint8_t ret[TIEBREAKER_NOTE_SIZE]);
 /* Returns false for anything else, such as the padding of an ordinary request. */

@@ -133,7 +133,7 @@ static bool is_unreleased(const struct policy_peer *p)
 
 static void find_serving_peers(struct rivals *c, const struct policy_view *v, const char *const *texts)
 {
-	c->has_holder_serving = c->has_unreleased_lease = c->has_earlier_release_serving = false;
+	c->has_holder_serving = c->has_unreleased_lease = c->has_unclaimed_serving = false;
 	for (size_t i = 0; i < v->count; i++) {
 		const struct policy_peer *p = &v->peers[i];
 		struct claim claim;
@@ -144,7 +144,7 @@ static void find_serving_peers(struct rivals *c, const struct policy_view *v, co
 		if (p->token)
 			c->has_holder_serving |= p->is_holder;
 		else if (!decode_text(texts[i], &claim))
-			c->has_earlier_release_serving = true;
+			c->has_unclaimed_serving = true;
 	}
 }
 

@@ -39,7 +39,7 @@ struct rivals {
 	/* What the reports of the last view say besides the claims. */
 	bool has_holder_serving;          /* another node has the lease and the address */
 	bool has_unreleased_lease;        /* another node has not reported the end of its last lease */
-	bool has_earlier_release_serving; /* another node has the address, but neither a lease nor a claim */
+	bool has_unclaimed_serving;       /* another node has the address, but neither a lease nor a claim */
 
 	/* Private. */
 	struct rivals_entry entries[POLICY_PEERS_MAX]; /* a further author replaces the one that changed longest ago */

@@ -144,9 +144,8 @@ class Matrix(Trio):
     def test_a_pause(self) -> None:
         self.c.rpc("service.pause", service="web")
         self.wait(paused=True)
-        stop = self.c.rpc("node.check", operation="stop", service="web")  # these candidates take no orders
-        self.assertEqual(types(stop["consequences"]), ["ignores_stop", "ignores_stop", "paused", "service_stops"])
-        self.assertIn(stop["reason"], self.c.ctl("service", "stop", "web", check=False).err)
+        stop = self.c.rpc("node.check", operation="stop", service="web")
+        self.assertEqual(types(stop["consequences"]), ["paused", "service_stops"])
         self.assertIn("it is paused", self.c.ctl("service", "move", "web", check=False).err)
         self.assertIn("Warning: a release bypasses the checks of service 'web': it is paused",
                       self.c.ctl("lease", "release", "web").err)

@@ -10,6 +10,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import threading
 import unittest
 from typing import Any
 
@@ -26,6 +27,15 @@ WITHOUT_CGROUPS = ["unshare", "-m", "sh", "-c", 'mount -t tmpfs none /sys/fs/cgr
 
 def helper_of(run: LeaseRunner) -> int:
     return int(pathlib.Path(f"/proc/{run.began[0][2]}/stat").read_text().rpartition(")")[2].split()[1])
+
+
+def forward_client(listener: socket.socket, node: Node) -> None:
+    """Proxies one client. Like `ssh -L`, it passes no descriptors on."""
+    client, _ = listener.accept()
+    with client, socket.socket(socket.AF_UNIX) as daemon, contextlib.suppress(ConnectionError):
+        daemon.connect(str(node.socket))
+        while data := (source := select.select([client, daemon], [], [])[0][0]).recv(65536):
+            (daemon if source is client else client).sendall(data)
 
 
 class Case(unittest.TestCase):
@@ -263,6 +273,16 @@ class LeaseRun(Case):
             self.assertEqual(resumer.ask("lease.take", lease="displace")["error"]["data"]["reason"], "busy")
             self.assertIn("result", resumer.ask("lease.take", lease="displace", token=1))
             self.assertIsNone(waiter.read())
+
+    def test_it_works_through_a_forwarded_socket(self) -> None:
+        with socket.socket(socket.AF_UNIX) as listener:
+            listener.bind(str(self.a.dir / "forwarded"))
+            listener.listen()
+            threading.Thread(target=forward_client, args=(listener, self.a), daemon=True).start()
+            run, _ = self.hold("forwarded", "echo >{ready}; exec sleep 1000", by=self.a.dir / "forwarded")
+            self.assertNotEqual(read_leases(self.a)["forwarded"]["supervision"], "cgroup")
+            self.a.ctl("lease", "release", "forwarded")
+            self.assertEqual(run.end(0), 128 + signal.SIGTERM)
 
 
 class DaemonRestart(Case):

@@ -15,7 +15,7 @@ from lib.older import skip_unless_older_is_before
 from lib.postgres_case import DURABLE, PostgresCase, with_stack
 from lib.postgres_servers import bind
 from lib.postgres_site import AS_POSTGRES, REWIND_GRANT, Copy
-from p2pos import OLDER, PATIENCE, ROOT, Failed, long_test, needs_older, run, skip_unless_older_has, wait_until
+from p2pos import PATIENCE, ROOT, Failed, long_test, run, wait_until
 
 GUIDE = ROOT / "docs/reference/postgresql-checks.md"
 DIFFERS = "the configuration differs from the primary's"

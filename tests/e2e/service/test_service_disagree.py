@@ -4,9 +4,9 @@
 from lib.addresses import BOTH, CIDR, LONG_TERM, MANY, V4, V6, AddressCase, name_addresses
 from lib.candidate import wait_service
 from lib.leases import wait_voter_set
-from lib.older import OLDER_RUNNER, skip_unless_older_is_before
+from lib.older import OLDER_RUNNER
 from lib.sites import Process
-from p2pos import OLDER, P2POSCTL, needs_older, run, skip_unless_older_has, timed, wait_until
+from p2pos import P2POSCTL, needs_older, run, timed, wait_until
 
 ONLY = {address: ("--address", CIDR[address]) for address in (V4, V6)}
 
@@ -87,17 +87,6 @@ class Disagreement(Case):
         self.wait_served(2, [V4])
         self.assertEqual(self.configured(1), [V4])
 
-    @needs_older
-    def test_a_holder_gives_way_to_a_supervisor_of_an_earlier_release(self):
-        skip_unless_older_has("service run")
-        skip_unless_older_is_before("20270101-0600")
-        holder = self.serve(0, self.web, *ONLY[V4], state="running")
-        self.serve(2, self.web, *BOTH, state="standby", program=f"{OLDER}/p2posctl")
-        self.serve(1, self.api, *ONLY[V6], state="running")
-        self.end(holder)
-        self.wait_candidate(1, "not_ready", f"is held by service '{self.web}'")
-        self.assertEqual([self.configured(1), self.configured(2)], [[], [V4, V6]])
-
     @timed
     def test_a_standby_that_lacks_an_address_is_the_last_choice(self):
         holder = self.serve(0, self.web, *BOTH, state="running")
@@ -125,7 +114,6 @@ class Disagreement(Case):
 class OlderMajority(Case):
     @needs_older
     def test_an_older_holder_is_respected_and_older_members_confirm(self):
-        skip_unless_older_has("service run")
         for node in self.cluster[0], self.cluster[2]:
             node.stop()
             node.runner = OLDER_RUNNER

@@ -17,7 +17,7 @@ from lib.older import OLDER_RUNNER
 from lib.resources import ResourceCase, SystemdCase
 from lib.services import APPLICATION, Service, Supervisor
 from lib.terminal import unwrap
-from p2pos import OLDER, Cluster, Node, is_older_before, long_test, needs_older, run, wait_until
+from p2pos import OLDER, Cluster, Node, long_test, needs_older, wait_until
 
 WRONG_SERVER_HINT = "run this on the server on which the start failed"
 DRILL_HINT = "on %s, repair what failed, then show that %s starts: p2posctl service test %s"
@@ -323,8 +323,6 @@ class Units(SystemdCase):
 @needs_older
 class MixedVersions(unittest.TestCase):
     def test_any_mix_of_daemons_and_supervisors_stays_green(self):
-        if "## service run" not in run([f"{OLDER}/p2posctl", "help", "--reference"]).out:
-            self.skipTest("needs a release with services")
         self.cluster = self.enterContext(Cluster(3))
         new, other, old = self.cluster
         old.runner = OLDER_RUNNER
@@ -334,8 +332,7 @@ class MixedVersions(unittest.TestCase):
         s.add(other, "standby", program=pathlib.Path(OLDER, "p2posctl"))
         s.add(old, "standby")
         self.assertEqual([s.view(node)["level"] for node in self.cluster], ["ok"] * 3)
-        self.assertEqual({c["peer_id"] for c in s.view(new)["candidates"] if not c["has_evidence"]},
-                         {old.peer_id} if is_older_before("20270104-2200") else set())
+        self.assertTrue(all(c["has_evidence"] for c in s.view(new)["candidates"]))
         Console(new).type(f"p2posctl service move web {old.peer_id}")
         s.wait(new, "standby")
         wait_until("all are green", lambda: all(s.view(node)["level"] == "ok" for node in self.cluster))

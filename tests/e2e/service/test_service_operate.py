@@ -4,7 +4,6 @@ import concurrent.futures
 import json
 import pathlib
 import signal
-import subprocess
 import unittest
 
 from lib.advice import Console, find_hint, runs
@@ -13,7 +12,7 @@ from lib.leases import wait_voter_set
 from lib.older import OLDER_RUNNER
 from lib.services import APPLICATION, Service, Supervisor, read_lines
 from lib.sites import is_alive
-from p2pos import OLDER, P2POSCTL, PATIENCE, Answer, Cluster, Node, needs_older, run, timed, wait_until
+from p2pos import OLDER, P2POSCTL, Answer, Cluster, Node, needs_older, run, timed, wait_until
 
 START_HINT = "start the service again: p2posctl service start %s"
 STOP_HINT = "to remove it everywhere, stop it first: p2posctl service stop %s"
@@ -263,18 +262,15 @@ class Restarts(unittest.TestCase):
 
 @needs_older
 class MixedVersions(unittest.TestCase):
-    def form(self, can_stop: bool) -> Cluster:
+    def form(self) -> Cluster:
         """The third node runs the earlier release."""
-        commands = run([f"{OLDER}/p2posctl", "help", "--reference"]).out
-        if "## service run" not in commands or ("## service stop" in commands) != can_stop:
-            self.skipTest(f"needs a release with services and {'with' if can_stop else 'without'} `service stop`")
         self.cluster = self.enterContext(Cluster(3))
         self.cluster[2].runner = OLDER_RUNNER
         wait_voter_set(*self.cluster.form())
         return self.cluster
 
     def test_each_release_obeys_the_other_and_takes_over_from_it(self):
-        new, _, old = self.form(can_stop=True)
+        new, _, old = self.form()
         programs = {old: pathlib.Path(OLDER, "p2posctl"), new: P2POSCTL}
         for holder, other in (old, new), (new, old):
             s = Service(self, f"on-{holder.name}")
@@ -290,26 +286,3 @@ class MixedVersions(unittest.TestCase):
             self.assertFalse(s.view(other)["definitions_differ"])
             first.end()
             s.wait_starts(holder, holder, holder, other)
-
-    def test_an_older_member_prevents_a_stop_only_as_a_candidate(self):
-        a, b, old = self.form(can_stop=False)
-        s = Service(self, "web")
-        s.add(a, "running")
-        pid = s.wait_starts(a)
-        supervisor = s.add(old, "standby")
-        self.assertIn("runs an earlier release", a.ctl("service", "stop", "web", check=False).err)
-        supervisor.end()
-        s.wait(old, "stopped")
-        process = subprocess.Popen([f"{OLDER}/p2posctl", "-q", "--socket", b.socket, "service", "run", "web", "--", "sleep", "1000"])
-        try:
-            s.wait(b, "standby")
-            self.assertIn("runs an earlier release", a.ctl("service", "stop", "web", check=False).err)
-        finally:
-            process.terminate()
-            process.wait(PATIENCE)
-        s.wait(b, "stopped")
-        self.assertTrue(is_alive(pid))
-        self.assertIn("last ran an earlier release", b.ctl("service", "stop", "web").err)
-        self.assertFalse(is_alive(pid))
-        b.ctl("service", "start", "web")
-        s.wait_starts(a, a)

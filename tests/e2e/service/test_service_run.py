@@ -7,7 +7,6 @@ import re
 import signal
 import socket
 import subprocess
-import threading
 import unittest
 from typing import Any
 
@@ -15,7 +14,7 @@ from lib.abilities import needs
 from lib.advice import Console, Row, runs
 from lib.services import Service, Supervisor, read_lines
 from lib.sites import is_alive
-from p2pos import P2POSCTL, PATIENCE, Cluster, Formed, Line, ctl, timed, wait_until
+from p2pos import P2POSCTL, PATIENCE, Cluster, Formed, timed, wait_until
 
 # For tests that wait for a term of 10 s to expire. The holder then survives a stall of 5 s.
 SMALL_MARGIN = ("--stop-margin", "500ms")
@@ -310,22 +309,6 @@ class Files(Formed):
         Console(self.node).follow_row(Row("see the options: p2posctl service add --help",
                                           "p2posctl service add web --dir services --term soon -- true",
                                           "p2posctl service add web --dir services --term 10s -- true"))
-
-    def test_a_daemon_that_is_too_old_is_named(self):
-        def serve(listener: socket.socket):
-            """As a release without the methods of services."""
-            with listener.accept()[0] as client, client.makefile("rb") as requests, Line(self.node) as daemon:
-                for request in requests:
-                    daemon.send(request.replace(b'"service.', b'"unknown.'))
-                    client.sendall(json.dumps(daemon.read()).encode() + b"\n")
-
-        for verb in ("add", "run"):
-            path = self.cluster.dir / f"old-{verb}.sock"
-            with socket.create_server(str(path), family=socket.AF_UNIX) as listener:
-                threading.Thread(target=serve, args=[listener], daemon=True).start()
-                answer = ctl("service", verb, "web", "--dir", str(self.dir), "--", "true", socket_path=path, check=False)
-            self.assertEqual(answer.code, 76, answer.err)
-            self.assertIn("p2posd is too old for services", answer.err)
 
     def test_a_bad_file_is_named(self):
         path = self.dir / "web.json"

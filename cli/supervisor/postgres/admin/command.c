@@ -1,13 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/postgres/admin/command.h"
 
-#include <errno.h>
-#include <limits.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "cli/supervisor/postgres/admin/adopt.h"
 #include "cli/ui/out.h"
@@ -32,25 +26,6 @@ static int verify_or_set_up(struct cli *c, const char *datadir)
 	return code;
 }
 
-/* A supervisor of an earlier release keeps running after a package upgrade, and executes this program for each of its
- * actions. The parent is a fork of that supervisor, so /proc still has the replaced program, which knows them. */
-static int run_earlier_release(struct cli *c, const char *datadir)
-{
-	char parent[32], target[PATH_MAX] = "";
-	struct stat theirs, ours;
-
-	(void)datadir;
-	(void)snprintf(parent, sizeof(parent), "/proc/%d/exe", (int)getppid());
-	if (readlink(parent, target, sizeof(target) - 1) < 0 ||
-		strncmp(basename(target), "p2pos", strlen("p2pos")) != 0 || stat(parent, &theirs) ||
-		stat("/proc/self/exe", &ours) || (theirs.st_dev == ours.st_dev && theirs.st_ino == ours.st_ino))
-		return out_fail(
-			c, CLI_USAGE, NULL, "only the supervisor of an earlier release can run '%s'", c->argv[0]);
-	umask(c->caller_umask);
-	execv(parent, c->command_line);
-	return out_fail(c, CLI_FAILED, NULL, "cannot run %s: %s", target, strerror(errno));
-}
-
 int cmd_service_postgres(struct cli *c)
 {
 	static const struct {
@@ -62,12 +37,6 @@ int cmd_service_postgres(struct cli *c)
 		{"rebuild", postgres_rebuild},
 		{"adopt", postgres_adopt},
 		{"force", postgres_force},
-		{"ready", run_earlier_release},
-		{"rank", run_earlier_release},
-		{"follow", run_earlier_release},
-		{"check", run_earlier_release},
-		{"primary", run_earlier_release},
-		{"monitor", run_earlier_release},
 	};
 	static const char *const setup_options[] = {
 		"dry-run", "network", "address", "password", "user", "replace", NULL};

@@ -249,9 +249,8 @@ bool setup_plan_import(struct setup *u)
 	bool ok = check_locale(u) && fetch_export(u, &export);
 
 	if (ok && export.len == 0)
-		(void)setup_defer(u,
-			"do not copy the primary's settings and rules; for that, first repeat setup on the primary, "
-			"or upgrade its supervisor if it has the service");
+		(void)setup_defer(
+			u, "do not copy the primary's settings and rules; for that, first repeat setup on the primary");
 	else if (ok)
 		ok = pg_read_config(own, s->config.text) &&
 		     pg_read_config(own, pg_path_in(s->datadir, SETUP_AUTO_CONF).text);

@@ -279,7 +279,7 @@ static void a_service_has_the_reported_values(void **state)
 	assert_int_equal(s.state, REGISTRY_STATE_RUNNING);
 	assert_int_equal(s.token, token);
 	assert_string_equal(s.holder_id, f->self);
-	assert_true(s.has_orders && !s.is_paused && !s.is_stopped);
+	assert_true(!s.is_paused && !s.is_stopped);
 	assert_true(s.candidate_count == 1 && s.self == s.candidates && s.holder == s.self);
 	assert_true(s.self->is_online && s.self->is_holder && !s.self->is_drained);
 	assert_int_equal(s.self->state, REPORT_RUNNING);

@@ -166,16 +166,14 @@ static void a_pair_may_lose_quorum_only_if_nothing_needs_it(void **state)
 	}
 }
 
-static void the_stop_of_a_service_needs_candidates_that_obey(void **state)
+static void the_stop_of_a_service_warns_of_offline_candidates(void **state)
 {
 	static const struct {
 		struct operation_candidate candidate;
 		const char *expected;
 	} cases[] = {
-		{{"b", .is_online = true, .is_live = true, .takes_orders = true}, "service_stops"},
-		{{"b", .is_online = true, .is_live = true}, "!ignores_stop service_stops"},
-		{{"b", .is_online = true}, "ignores_stop service_stops"},
-		{{"b", .takes_orders = true}, "candidate_offline service_stops"},
+		{{"b", .is_online = true}, "service_stops"},
+		{{"b", .is_online = false}, "candidate_offline service_stops"},
 	};
 	struct operation op = {.kind = OPERATION_STOP_SERVICE, .name = "web", .candidate_count = 1};
 	struct node_facts f = made_cluster("oo");
@@ -545,7 +543,7 @@ int main(void)
 		cmocka_unit_test(a_drain_is_refused_for_an_outage_unless_forced),
 		cmocka_unit_test(a_move_needs_a_ready_target),
 		cmocka_unit_test(a_pair_may_lose_quorum_only_if_nothing_needs_it),
-		cmocka_unit_test(the_stop_of_a_service_needs_candidates_that_obey),
+		cmocka_unit_test(the_stop_of_a_service_warns_of_offline_candidates),
 		cmocka_unit_test(a_plain_lease_needs_a_waiter),
 		cmocka_unit_test(a_stop_is_safe_exactly_if_the_rest_carries_on_and_every_loss_is_named),
 		cmocka_unit_test(a_change_is_blocked_exactly_by_a_lockout_a_lease_risk_or_a_missing_quorum),

@@ -213,8 +213,8 @@ static void a_stop_needs_every_running_candidate_and_survives_a_restart(void **s
 	o = order_begin(&v, ORDER_STOP);
 	assert_ok(registry_order(nodes[3].r, "web", true, 0, wall_of(3), now));
 	o.number = view_at(3).order;
-	REPORT(0, .state = REPORT_NOT_READY, .takes_orders = true, .order = o.number);
-	REPORT(1, .state = REPORT_NOT_READY, .takes_orders = true);
+	REPORT(0, .state = REPORT_NOT_READY, .has_order = true, .order = o.number);
+	REPORT(1, .state = REPORT_NOT_READY, .has_order = true);
 	set_lease(NODES, 10, 0);
 	run_for(10000);
 	assert_true(order_check(&o, nodes[3].r, true, now).is_pending);
@@ -255,7 +255,7 @@ static void a_stop_beside_an_absent_candidate_waits_for_a_quorum_of_the_voters(v
 	assert_true(nodes[0].events[REGISTRY_CHANGED] > events); /* the daemon checks again only then */
 	/* A plain client may take the lease, but no supervisor that has yet to see the order. */
 	assert_int_equal(order_describe(nodes[2].r, "web").seen, o.number);
-	REPORT(2, .state = REPORT_STANDBY, .takes_orders = true);
+	REPORT(2, .state = REPORT_STANDBY, .has_order = true);
 	assert_int_equal(order_describe(nodes[2].r, "web").seen, 0);
 }
 

@@ -184,7 +184,7 @@ static void exchange_with_daemon(size_t i)
 		return;
 	c->has_news = false;
 	c->view_at = mono_add_ms(now, 500);
-	c->view = (struct exclusion_view){true, registry_find_announced(nodes[i].r, names[c->service], now), c->peers, 0};
+	c->view = (struct exclusion_view){registry_find_announced(nodes[i].r, names[c->service], now), c->peers, 0};
 	registry_visit_overlaps(nodes[i].r, names[c->service], now, add_peer, c);
 	exclusion_set_view(c->exclusion, &c->view);
 }
@@ -392,7 +392,7 @@ static void a_candidate_with_too_many_rivals_does_not_start(void **state)
 	define(0, 0, 0);
 	for (size_t i = 0; i <= EXCLUSION_PEERS_MAX; i++) {
 		peers[i] = (struct exclusion_peer){.service = "b", .node = "n", .addresses = ""};
-		exclusion_set_view(c->exclusion, &(struct exclusion_view){true, 0, peers, i + 1});
+		exclusion_set_view(c->exclusion, &(struct exclusion_view){0, peers, i + 1});
 		(void)exclusion_step(c->exclusion, now, probe, c);
 		assert_int_equal(exclusion_report(c->exclusion)->has_conflict, i == EXCLUSION_PEERS_MAX);
 	}

@@ -63,10 +63,10 @@ static void a_claim_has_a_fixed_encoding(void **state)
 	read = rivals_find_first(&rivals, RIVAL_SEEN, TIEBREAKER_SERVING);
 	assert_non_null(read);
 	assert_false(claim_comes_before(read, &sent) || claim_comes_before(&sent, read));
-	assert_false(rivals.has_earlier_release_serving);
+	assert_false(rivals.has_unclaimed_serving);
 }
 
-static void a_running_node_with_an_invalid_claim_counts_like_an_earlier_release(void **state)
+static void a_running_node_with_an_invalid_claim_still_counts_as_serving(void **state)
 {
 	static const char *const texts[] = {NULL, "", "04", "0403e80102030405fe123456", "0403e80102030405fe12zz",
 		"0203e80102030405fe1234", "0603e80102030405fe1234", "0403e90102030405fe1234"};
@@ -75,7 +75,7 @@ static void a_running_node_with_an_invalid_claim_counts_like_an_earlier_release(
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
 		see_report(1, REPORT_RUNNING, texts[i]);
 		assert_int_equal(read_state(), RIVAL_EXPIRED);
-		assert_true(rivals.has_earlier_release_serving);
+		assert_true(rivals.has_unclaimed_serving);
 	}
 }
 
@@ -114,7 +114,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup(a_claim_has_a_fixed_encoding, set_up),
-		cmocka_unit_test_setup(a_running_node_with_an_invalid_claim_counts_like_an_earlier_release, set_up),
+		cmocka_unit_test_setup(a_running_node_with_an_invalid_claim_still_counts_as_serving, set_up),
 		cmocka_unit_test_setup(only_a_later_change_confirms_a_claim, set_up),
 		cmocka_unit_test_setup(the_claim_of_a_node_that_is_gone_lasts_for_its_term, set_up),
 	};
