@@ -9,7 +9,6 @@
 #include "daemon/nat/feature.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
-#include "proto/service/postgres/forecast.h"
 #include "proto/service/registry.h"
 
 static struct relay_circuit *list_circuits(const struct control_node *n, size_t *ret_count)
@@ -24,23 +23,6 @@ static struct relay_circuit *list_circuits(const struct control_node *n, size_t 
 	circuits = xcalloc(stats.circuits + 1, sizeof(*circuits));
 	*ret_count = relay_server_list_circuits(nat_of(n)->server, circuits, stats.circuits);
 	return circuits;
-}
-
-/* An upgrade leaves the supervisors of the earlier release running, and those do not report their mode. */
-static void collect_stored_mode(const struct control_node *n, struct service_facts *s)
-{
-	struct pg_status *primary = NULL;
-	const struct value_record *r;
-
-	for (size_t i = 0; i < s->candidate_count; i++) {
-		if (s->candidates[i].copy.mode.is_known)
-			return;
-		if (s->candidates[i].is_holder && s->candidates[i].has_copy)
-			primary = &s->candidates[i].copy;
-	}
-	for (size_t i = 0; primary && (r = lease_drive_value_at(leases_of(n), i)); i++)
-		if (strcmp(r->name, s->name) == 0)
-			pg_infer_mode(primary, bytes_of(r->value.text, r->value.len));
 }
 
 enum { WITH_SERVICES = 1, WITH_ALL_MEMBERS = 2 };
@@ -63,8 +45,6 @@ static struct node_facts collect_cluster(const struct control_node *n, unsigned 
 	from.circuits = circuits;
 	f = node_facts_collect(&from);
 	free(circuits);
-	for (size_t i = 0; leases_of(n) && i < f.service_count; i++)
-		collect_stored_mode(n, &f.services[i]);
 	f.self_check = n->self_check;
 	/* The node's own metadata may lag, and a node that is no member has none. */
 	if (n->drained_at)

@@ -140,8 +140,8 @@ static bool commits_without(uint64_t seed, size_t server, enum presence how, uns
 
 /* ---- the forecast ---- */
 
-/* The copies in the bit set `older` report no mode, as those of earlier releases. */
-static enum forecast_answer predict(struct pgs_cluster *s, size_t server, enum presence how, unsigned older)
+/* The copies in the bit set `unread` report no mode, as before they have read the record. */
+static enum forecast_answer predict(struct pgs_cluster *s, size_t server, enum presence how, unsigned unread)
 {
 	enum presence presence[PGS_NODES_MAX + WITNESSES] = {0};
 	struct node_facts f = {0};
@@ -160,7 +160,7 @@ static enum forecast_answer predict(struct pgs_cluster *s, size_t server, enum p
 		struct pg_status status = n->driver.status;
 		char line[PG_STATUS_SIZE];
 
-		status.mode.is_known &= !(older >> c.server & 1);
+		status.mode.is_known &= !(unread >> c.server & 1);
 		pg_status_encode(&status, line);
 		pgs_log(n, "%s: %s", report_state_name(n->status->state), line);
 		c.state = c.reported = pgs_read_state(n);
@@ -190,7 +190,7 @@ static void check_case(struct pgs_cluster *s, size_t server, enum presence how, 
 	pgs_log(&s->nodes[server], "presence %d: forecast %d, commits %d", how, answer, commits);
 	pgs_require(s, answer != FORECAST_UNKNOWN, "the forecast is unknown");
 	pgs_require(s, commits || answer != FORECAST_YES, "no client commits, against the forecast");
-	pgs_require(s, commits || mixed != FORECAST_YES, "no client commits, against the forecast during an upgrade");
+	pgs_require(s, commits || mixed != FORECAST_YES, "no client commits, against the forecast without some modes");
 	counts->cases++;
 	counts->warnings += answer == FORECAST_NO;
 	counts->needless += answer == FORECAST_NO && commits;

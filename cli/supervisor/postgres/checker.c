@@ -258,8 +258,6 @@ static struct pg_checks sum_up(const struct pg_checker *c, const struct pg_facts
 	if (f->server.runs != PG_RUNS_STANDBY)
 		return checks;
 	checks.unmet |= pg_compare_checks(&checks, &c->primary.checks);
-	if (!c->primary.software.is_known) /* an earlier release does not report these as absent */
-		checks.unmet &= ~(PG_BIT(PG_NEED_WRITABLE) | PG_BIT(PG_NEED_COMMIT_TIMES));
 	checks.unmet = pg_apply_profiles(checks.unmet, &c->inventory.reported, &c->primary.software);
 	if (f->server.recovery.is_delayed)
 		checks.unmet |= PG_BIT(PG_NEED_NO_DELAY);
@@ -347,8 +345,7 @@ void pg_checker_observe(struct pg_checker *c, const struct pg_node *n, struct pg
 		forget_primary(c, n, f->server.port);
 	else if (holder && pg_read_other_status(holder, &status) && status.role == PG_STATUS_PRIMARY)
 		c->primary = status;
-	if (c->primary.software.profile ==
-		0) /* an earlier release does not check them, so it may have the problem too */
+	if (c->primary.software.profile == 0) /* it has not checked them yet, so it may have the problem too */
 		c->primary.checks.unmet |= PG_BIT(PG_NEED_COLLATIONS);
 	unmet = sum_up(c, f).unmet;
 	if (f->server.program == PG_PROGRAM_RENEWABLE && (unmet & PG_BIT(PG_NEED_VALID_FILES)))

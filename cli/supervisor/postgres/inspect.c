@@ -71,30 +71,18 @@ static void locate_error(struct pg_server *s, char to[PG_STATUS_ERROR_AT_SIZE])
 	}
 }
 
-/* The hash of the rules serves only beside a copy of an earlier release. */
 static bool inspect_files(
 	struct pg_server *s, struct pg_site *site, struct pg_checks *checks, char error_at[PG_STATUS_ERROR_AT_SIZE])
 {
-	static const char sql[] =
-		WITH_ERRORS "select (select count(*) from e), "
-		"(select " PG_HASH("string_agg((type, database, user_name, address, netmask, auth_method)::text, '')")
-		" from h where type <> 'local' and address not in ('127.0.0.1', '::1', 'localhost') and "
-		PG_IS_CLIENT_RULE ")";
-	enum { ERRORS, RULES, COLUMNS };
-	uint64_t row[COLUMNS];
-
 	if (!pg_query(s, "show data_checksums", PG_QUERY_MS))
 		return false;
 	site->has_checksums = strcmp(buf_cstr(&s->output), "on") == 0;
 	/* If the session has survived, the server could not read pg_hba.conf. The other checks must go on. */
-	if (!pg_query(s, sql, PG_QUERY_MS)) {
+	if (!pg_query(s, WITH_ERRORS "select 1 from e", PG_QUERY_MS)) {
 		checks->unmet |= PG_BIT(PG_NEED_VALID_FILES);
 		return s->session != NULL;
 	}
-	if (!pg_parse_numbers(s, buf_cstr(&s->output), row, COLUMNS))
-		return false;
-	checks->rules = (uint32_t)row[RULES] | 1;
-	if (row[ERRORS]) {
+	if (s->output.len > 0) {
 		checks->unmet |= PG_BIT(PG_NEED_VALID_FILES);
 		locate_error(s, error_at);
 	}

@@ -42,13 +42,7 @@ static const char items_sql[] =
 	/* A library counts only if it is loaded now and after a restart. */
 	"union select 'P', n in (select " BASE_NAME("path") " from called union select extname::text from pg_extension), n "
 	"from preloads, " BASE_NAME("path") " n group by n having bool_or(origin ~ '^(session|command)') "
-	"or bool_or(origin = 'running') and bool_or(origin ~ '^shared') "
-
-	/* A setting that no loaded library defines belongs to the application. */
-	"union select 'S', name not in (select lower(name) from pg_settings), name from conf where name like '%.%' "
-	"union select 'S', true, concat('=', current_setting('DateStyle'), "
-	"current_setting('standard_conforming_strings'), translate(coalesce(conf.setting, boot_val), ' \"', '')) "
-	"from pg_settings left join conf using (name) where name = 'search_path' and current_database() = 'postgres') "
+	"or bool_or(origin = 'running') and bool_or(origin ~ '^shared')) "
 
 	"select kind || is_needed::int || translate(name, chr(10), ' ') from items order by name collate \"C\"";
 /* clang-format on */

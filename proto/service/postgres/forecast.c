@@ -209,48 +209,6 @@ static struct pg_mode find_mode(const struct scenario *s)
 	return mode;
 }
 
-/* Tries the most lenient and the strictest modes that fit the reports of an earlier release. A higher W needs more
- * standbys for a commit, but fewer answers in an election. --async-fallback counts only while it is in use. */
-static enum pg_outlook predict_without_mode(const struct scenario *s)
-{
-	const struct pg_status *holder = get_status(s->holder);
-	struct pg_mode lenient = {
-		.quorum = 1, .async_fallback = holder->has_problem[PG_PROBLEM_ALONE], .recorded_quorum = 1};
-	struct pg_mode strict = {.recorded_quorum = 1};
-	enum pg_outlook best;
-
-	if (lenient.async_fallback)
-		return predict_in_mode(s, &lenient);
-	for (const struct pg_outlook_copy *c = s->copies; c < s->end; c++)
-		strict.quorum += is_synchronous(s, c);
-	if (strict.quorum == 0) {
-		/* A primary reads its settings together with `is_synchronous`. */
-		bool is_asynchronous =
-			holder->role == PG_STATUS_PRIMARY && holder->settings[0] && !holder->is_synchronous;
-
-		return is_asynchronous ? PG_OUTLOOK_COMMITS : PG_OUTLOOK_UNKNOWN;
-	}
-	lenient.recorded_quorum = strict.quorum;
-	best = predict_in_mode(s, &lenient);
-	if (best != PG_OUTLOOK_COMMITS)
-		return best;
-	return best == predict_in_mode(s, &strict) ? best : PG_OUTLOOK_UNKNOWN;
-}
-
-void pg_infer_mode(struct pg_status *primary, struct bytes record)
-{
-	struct pg_record r;
-
-	/* A voter's copy may be outdated, but W never changes within a timeline. */
-	if (pg_record_decode(record, &r) || r.timeline != primary->timeline)
-		return;
-	primary->mode = (struct pg_mode){.is_known = true,
-		.quorum = r.quorum,
-		.async_fallback = primary->has_problem[PG_PROBLEM_ALONE],
-		.recorded_quorum = r.quorum,
-		.recorded_count = (uint32_t)r.standbys.count};
-}
-
 enum pg_outlook pg_predict(const struct pg_outlook_copy *copies, size_t count, size_t primary)
 {
 	struct scenario s = {.copies = copies, .end = copies + count, .primary = copies + primary};
@@ -265,5 +223,5 @@ enum pg_outlook pg_predict(const struct pg_outlook_copy *copies, size_t count, s
 	if (get_status(s.holder)->has_problem[PG_PROBLEM_COMMITS_BLOCKED])
 		return PG_OUTLOOK_BLOCKS;
 	mode = find_mode(&s);
-	return mode.is_known ? predict_in_mode(&s, &mode) : predict_without_mode(&s);
+	return mode.is_known ? predict_in_mode(&s, &mode) : PG_OUTLOOK_UNKNOWN;
 }

@@ -28,7 +28,7 @@ struct pg_outlook_copy {
 
 enum pg_outlook {
 	PG_OUTLOOK_COMMITS,
-	PG_OUTLOOK_UNKNOWN, /* it depends on options that supervisors of earlier releases do not report */
+	PG_OUTLOOK_UNKNOWN, /* no copy has reported its mode yet */
 	PG_OUTLOOK_BLOCKS,
 	PG_OUTLOOK_NO_PROMOTION,
 };
@@ -36,8 +36,5 @@ enum pg_outlook {
 /* Could clients commit if copies[primary] had the lease? It is the present holder, or a ready standby. Any ready
  * standby may have the most WAL, so a failover is safe only if it is safe with each of them. This allocates nothing. */
 enum pg_outlook pg_predict(const struct pg_outlook_copy *copies, size_t count, size_t primary);
-
-/* If no copy states the mode, this takes it from the stored value of the lease. It ignores one that does not fit. */
-void pg_infer_mode(struct pg_status *primary, struct bytes record);
 
 #endif

@@ -350,8 +350,6 @@ uint64_t pg_compare_checks(const struct pg_checks *standby, const struct pg_chec
 
 	if (!standby->is_known || !primary->is_known)
 		return 0;
-	if (standby->rules && primary->rules && standby->rules != primary->rules)
-		unmet |= PG_BIT(PG_NEED_SAME_RULES);
 	if (primary->slots && standby->slots != primary->slots)
 		unmet |= PG_BIT(PG_NEED_SLOTS);
 	return unmet;

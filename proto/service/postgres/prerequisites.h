@@ -114,10 +114,9 @@ const char *pg_advise_setup(enum pg_need need);
 
 /* What a copy has found out about itself. It is part of its status. */
 struct pg_checks {
-	bool is_known;   /* false before the first check, and for earlier releases */
+	bool is_known;   /* false before the first check */
 	uint64_t unmet;  /* PG_BIT() of each */
 	uint64_t absent; /* the relative ones that this copy does not have */
-	uint32_t rules;  /* a hash of the rules for clients in pg_hba.conf; 0: unknown */
 	uint32_t slots;  /* a hash of the names of its usable failover slots; 0: it has none */
 };
 

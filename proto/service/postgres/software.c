@@ -101,8 +101,6 @@ uint64_t pg_inventory_check(const struct pg_inventory *own, const struct pg_soft
 		unmet |= PG_BIT(PG_NEED_FILES);
 	if (pg_inventory_lacks(own, primary, PG_ITEM_PRELOAD))
 		unmet |= PG_BIT(PG_NEED_PRELOAD);
-	if (pg_inventory_lacks(own, primary, PG_ITEM_SETTING))
-		unmet |= PG_BIT(PG_NEED_SAME_SETTINGS);
 	if (own->reported.collations[0])
 		unmet |= PG_BIT(PG_NEED_COLLATIONS);
 	if (own->unlogged[0])
@@ -112,8 +110,7 @@ uint64_t pg_inventory_check(const struct pg_inventory *own, const struct pg_soft
 
 uint64_t pg_apply_profiles(uint64_t unmet, const struct pg_software *own, const struct pg_software *primary)
 {
-	const uint64_t replaced = PG_BIT(PG_NEED_SAME_SETTINGS) | PG_BIT(PG_NEED_SAME_RULES) | PG_BIT(PG_NEED_LOGICAL) |
-				  PG_BIT(PG_NEED_ARCHIVING) | PG_BIT(PG_NEED_COMMIT_TIMES);
+	const uint64_t replaced = PG_BIT(PG_NEED_LOGICAL) | PG_BIT(PG_NEED_ARCHIVING) | PG_BIT(PG_NEED_COMMIT_TIMES);
 
 	if (own->profile == 0 || primary->profile == 0)
 		return unmet;

@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* software.h: what the databases need from their server, and replication does not copy: files, preloaded libraries
- * and some settings.
+/* software.h: what the databases need from their server, and replication does not copy: files and preloaded
+ * libraries.
  *
  * A report has no room for their names, so the copies compare tags. A tag is the letter of its kind, followed by a hash
- * of 15 bits in digits and small letters. A collision can hide a difference, but never invents one.
- *
- * The tags of settings serve only beside a copy of an earlier release, which has no profile (profile.h). */
+ * of 15 bits in digits and small letters. A collision can hide a difference, but never invents one. */
 #ifndef P2POS_SERVICE_POSTGRES_SOFTWARE_H
 #define P2POS_SERVICE_POSTGRES_SOFTWARE_H
 
@@ -15,12 +13,12 @@
 #define PG_TAGS_MAX     8   /* of each kind in a report; further ones are not compared */
 #define PG_PROVIDED_MAX 128 /* a copy with more counts as providing everything */
 
-enum pg_item { PG_ITEM_MISSING = 'M', PG_ITEM_PRELOAD = 'P', PG_ITEM_SETTING = 'S' };
+enum pg_item { PG_ITEM_MISSING = 'M', PG_ITEM_PRELOAD = 'P' };
 
 /* The part of a status. */
 struct pg_software {
-	bool is_known; /* false before the first scan, and for earlier releases */
-	char tags[3 * PG_TAGS_MAX * PG_TAG_LEN + 1];
+	bool is_known;                               /* false before the first scan */
+	char tags[3 * PG_TAGS_MAX * PG_TAG_LEN + 1]; /* 20270104-2200 sends a third kind, which is ignored */
 	char missing[48]; /* the first names of that kind, for people */
 	uint32_t profile; /* its digest; 0: unknown */
 	char differences[144]; /* from the primary's profile */
@@ -40,7 +38,7 @@ struct pg_inventory {
 void pg_inventory_add(struct pg_inventory *own, enum pg_item kind, const char *name, bool is_needed);
 void pg_note_collation(struct pg_inventory *own, const char *database);
 void pg_note_unlogged(struct pg_inventory *own, const char *table);
-/* Does `other` need a library or a setting that this copy does not provide? */
+/* Does `other` need a library that this copy does not provide? */
 bool pg_inventory_lacks(const struct pg_inventory *own, const struct pg_software *other, enum pg_item kind);
 /* Returns the unmet prerequisites. On the primary itself, `primary` is not known. */
 uint64_t pg_inventory_check(const struct pg_inventory *own, const struct pg_software *primary);

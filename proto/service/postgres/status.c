@@ -136,8 +136,8 @@ void pg_status_encode(const struct pg_status *s, char to[PG_STATUS_SIZE])
 	if (s->ignores_reloads)
 		(void)buf_put_str(&line, " noreload=1");
 	if (s->checks.is_known || s->checks.unmet)
-		(void)buf_printf(&line, CHECKS_KEY "%d,%" PRIu64 ",%" PRIu64 ",%" PRIu32 ",%" PRIu32,
-			s->checks.is_known, s->checks.unmet, s->checks.absent, s->checks.rules, s->checks.slots);
+		(void)buf_printf(&line, CHECKS_KEY "%d,%" PRIu64 ",%" PRIu64 ",0,%" PRIu32, s->checks.is_known,
+			s->checks.unmet, s->checks.absent, s->checks.slots);
 	if (s->misses_virtual_ip)
 		(void)buf_put_str(&line, " vip=0");
 	if (s->regressions)
@@ -229,12 +229,12 @@ static void read_unreachable(const char *line, struct pg_status *s)
 
 static bool read_checks(const char *line, struct pg_checks *ret)
 {
-	enum { IS_KNOWN, UNMET, ABSENT, RULES, SLOTS, COUNT };
+	enum { IS_KNOWN, UNMET, ABSENT, UNUSED, SLOTS, COUNT }; /* 20270104-2200 counts the position */
 	uint64_t n[COUNT] = {0};
 
 	if (!read_numbers(line, CHECKS_KEY, LAG_MAX, n, COUNT))
 		return false;
-	*ret = (struct pg_checks){n[IS_KNOWN] != 0, n[UNMET], n[ABSENT], (uint32_t)n[RULES], (uint32_t)n[SLOTS]};
+	*ret = (struct pg_checks){n[IS_KNOWN] != 0, n[UNMET], n[ABSENT], (uint32_t)n[SLOTS]};
 	return true;
 }
 

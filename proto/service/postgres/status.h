@@ -3,7 +3,7 @@
  *
  * The status is one line in the `details` of a report, which daemons of every release store and pass on:
  *
- *     standby t=3 lag=4096 sync=1 p=2 set=100,8,10,0,64 port=5432 chk=1,0,0,1,0 mode=1,0,0,1,2,1,1 unreachable=x7Kq2M
+ *     standby t=3 lag=4096 sync=1 p=2 set=100,8,10,0,64 port=5432 chk=1,0,0,0,0 mode=1,0,0,1,2,1,1 unreachable=x7Kq2M
  *
  * Readers skip words and problem bits that they do not know. Every report is flooded and written to every member's
  * disk, so a change of the lag alone is published at a limited rate. */
@@ -72,7 +72,7 @@ extern const char *const pg_status_settings[PG_STATUS_SETTINGS];
 
 /* What commits and a failover need (forecast.h). */
 struct pg_mode {
-	bool is_known;   /* false before the record was read, and for earlier releases */
+	bool is_known;   /* false before the record was read */
 	uint32_t quorum; /* this and the next two are the copy's options */
 	bool async_fallback, no_sync; /* the first only while it would work */
 	uint32_t recorded_quorum, recorded_count; /* W and N of rules.h */

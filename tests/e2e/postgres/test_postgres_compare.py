@@ -11,7 +11,6 @@ import shutil
 import socket
 import unittest
 
-from lib.older import skip_unless_older_is_before
 from lib.postgres_case import DURABLE, PostgresCase, with_stack
 from lib.postgres_servers import bind
 from lib.postgres_site import AS_POSTGRES, REWIND_GRANT, Copy
@@ -296,28 +295,3 @@ class Compare(PostgresCase):
         a.start_service(*self.OPTIONS)
         wait_until("it has a profile", lambda: self.read_word(a, "pro"), pause=0.2)
         self.assertIn("= collation ", (a.dir / "global/pgsql_tmp.p2pos-profile").read_text())
-
-    @needs_older
-    @long_test
-    @with_stack
-    def test_an_earlier_release_keeps_its_comparison(self):
-        skip_unless_older_has("service postgres setup")
-        skip_unless_older_is_before("20270104-2200")  # since then, the copies compare their whole configuration
-        a, b = self.make_site(2, "wal_level = logical\narchive_mode = on\narchive_command = 'true'\n")
-        a.start_service(*self.OPTIONS, program=(f"{OLDER}/p2posctl",))
-        b.start_service(*self.OPTIONS)
-        for primary, standby in (a, b), (b, a):
-            self.site.wait_settled(primary, [standby])
-            wait_until("b has a profile", lambda: self.read_word(b, "pro"), pause=0.2)
-            self.wait_level("ok")
-            rules = (primary.dir / "pg_hba.conf").read_text()
-            append_line(primary, "pg_hba.conf", "host shop app all md5")
-            primary.change_settings("search_path = shop")
-            standby.change_settings("wal_level = replica", "archive_mode = off")
-            self.wait_unmet(standby, "other rules for clients", "subscribers", "archive_mode", DIFFERS)
-            (primary.dir / "pg_hba.conf").write_text(rules)
-            for copy in a, b:
-                copy.query("alter system reset search_path")
-                copy.change_settings("wal_level = logical", "archive_mode = on")
-            self.wait_level("ok")
-            self.move(primary, standby)

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What tests/sim/postgres_forecast.c does not draw: earlier releases, stale reports, ports, moves and partitions. */
+/* What tests/sim/postgres_forecast.c does not draw: missing modes, stale reports, ports, moves and partitions. */
 #include <string.h>
 
 #include "proto/service/postgres/forecast.h"
 #include "proto/service/postgres/rules.h"
 #include "tests/lib/p2ptest.h"
 
-#define OLD_PRIMARY "primary t=2 sync=1 set=1,1,1,1,1"
-#define OLD_STANDBY "standby t=2 lag=0 sync=1"
-#define PRIMARY     OLD_PRIMARY " mode=1,0,0,1,2,0,0"
-#define STANDBY     OLD_STANDBY " mode=1,0,0,1,2,1,0"
+#define BARE_PRIMARY "primary t=2 sync=1 set=1,1,1,1,1"
+#define BARE_STANDBY "standby t=2 lag=0 sync=1"
+#define PRIMARY      BARE_PRIMARY " mode=1,0,0,1,2,0,0"
+#define STANDBY      BARE_STANDBY " mode=1,0,0,1,2,1,0"
 
 /* The first copy is the holder. `fates` has a letter for each: it has the Lease, is Ready, is Not ready, is Cut off,
  * is Drained, Stops or Fails. */
@@ -30,27 +30,22 @@ static enum pg_outlook predict(const char *fates, const char *const *lines)
 #define EXPECT(outlook, fates, ...)                                                                                    \
 	assert_int_equal(predict(fates, (const char *[]){__VA_ARGS__}), PG_OUTLOOK_##outlook)
 
-static void one_upgraded_copy_states_the_mode_for_all(void **state)
+static void one_copy_states_the_mode_for_all(void **state)
 {
 	(void)state;
-	EXPECT(COMMITS, "FLR", OLD_PRIMARY, OLD_STANDBY, STANDBY);
-	EXPECT(COMMITS, "LRF", OLD_PRIMARY, OLD_STANDBY, STANDBY);
-	EXPECT(COMMITS, "FLR", PRIMARY, OLD_STANDBY, OLD_STANDBY);
+	EXPECT(COMMITS, "FLR", BARE_PRIMARY, BARE_STANDBY, STANDBY);
+	EXPECT(COMMITS, "LRF", BARE_PRIMARY, BARE_STANDBY, STANDBY);
+	EXPECT(COMMITS, "FLR", PRIMARY, BARE_STANDBY, BARE_STANDBY);
 	EXPECT(COMMITS, "LF", "primary t=2 p=16 mode=2,0,0,2,1,0,0", "standby t=2");
-	EXPECT(BLOCKS, "LRF", OLD_PRIMARY, OLD_STANDBY, OLD_STANDBY " mode=2,0,0,2,2,1,0");
+	EXPECT(BLOCKS, "LRF", BARE_PRIMARY, BARE_STANDBY, BARE_STANDBY " mode=2,0,0,2,2,1,0");
 }
 
-static void without_a_mode_only_what_depends_on_it_is_unknown(void **state)
+static void without_a_mode_only_blocked_commits_are_known(void **state)
 {
 	(void)state;
-	EXPECT(UNKNOWN, "LRF", OLD_PRIMARY, OLD_STANDBY, OLD_STANDBY);
-	EXPECT(BLOCKS, "FL", OLD_PRIMARY, OLD_STANDBY);
+	EXPECT(UNKNOWN, "LRF", BARE_PRIMARY, BARE_STANDBY, BARE_STANDBY);
 	EXPECT(UNKNOWN, "FL", NULL, NULL);
-	EXPECT(COMMITS, "LRF", OLD_PRIMARY, OLD_STANDBY, "stopped");
-	EXPECT(COMMITS, "FL", "primary t=2 sync=0 set=1,1,1,1,1", "standby t=2");
-	EXPECT(COMMITS, "LF", "primary t=2 p=16", "standby t=2");
-	EXPECT(NO_PROMOTION, "FL", "primary t=2 p=16", "standby t=2");
-	EXPECT(BLOCKS, "LR", OLD_PRIMARY " p=1", OLD_STANDBY);
+	EXPECT(BLOCKS, "LR", BARE_PRIMARY " p=1", BARE_STANDBY);
 }
 
 static void a_standby_counts_only_with_current_evidence(void **state)
@@ -60,7 +55,7 @@ static void a_standby_counts_only_with_current_evidence(void **state)
 	EXPECT(BLOCKS, "LRF", PRIMARY, STANDBY " p=32", STANDBY);
 	EXPECT(BLOCKS, "SLR", PRIMARY, STANDBY, STANDBY " unreachable=winner");
 	EXPECT(NO_PROMOTION, "FLN", PRIMARY, STANDBY, NULL);
-	EXPECT(NO_PROMOTION, "FLN", PRIMARY, STANDBY, OLD_STANDBY " mode=1,0,0,1,2,0,0");
+	EXPECT(NO_PROMOTION, "FLN", PRIMARY, STANDBY, BARE_STANDBY " mode=1,0,0,1,2,0,0");
 }
 
 static void a_copy_that_cannot_win_must_be_able_to_pass_on_its_wal(void **state)
@@ -95,12 +90,12 @@ static void after_a_move_the_former_primary_is_a_standby(void **state)
 {
 	(void)state;
 	EXPECT(COMMITS, "NL", PRIMARY, STANDBY);
-	EXPECT(BLOCKS, "NL", OLD_PRIMARY " mode=1,0,1,1,1,0,0", STANDBY);
+	EXPECT(BLOCKS, "NL", BARE_PRIMARY " mode=1,0,1,1,1,0,0", STANDBY);
 }
 
 static void more_copies_may_claim_to_be_synchronous_than_a_record_holds(void **state)
 {
-	const char *lines[PG_STANDBYS_MAX + 2] = {OLD_PRIMARY " mode=1,0,0,1,255,0,0"};
+	const char *lines[PG_STANDBYS_MAX + 2] = {BARE_PRIMARY " mode=1,0,0,1,255,0,0"};
 
 	(void)state;
 	for (size_t i = 1; i < PG_STANDBYS_MAX + 2; i++)
@@ -112,8 +107,8 @@ static void more_copies_may_claim_to_be_synchronous_than_a_record_holds(void **s
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(one_upgraded_copy_states_the_mode_for_all),
-		cmocka_unit_test(without_a_mode_only_what_depends_on_it_is_unknown),
+		cmocka_unit_test(one_copy_states_the_mode_for_all),
+		cmocka_unit_test(without_a_mode_only_blocked_commits_are_known),
 		cmocka_unit_test(a_standby_counts_only_with_current_evidence),
 		cmocka_unit_test(a_copy_that_cannot_win_must_be_able_to_pass_on_its_wal),
 		cmocka_unit_test(a_copy_without_quorum_serves_only_its_present_primary),

@@ -109,15 +109,15 @@ static void a_limit_is_raised_on_the_standbys_first(void **state)
 
 static void a_standby_is_compared_only_with_a_primary_that_reports_its_checks(void **state)
 {
-	const struct pg_checks standby = {true, 0, PG_BIT(PG_NEED_SSL) | PG_BIT(PG_NEED_LOGICAL), 3, 9}, earlier = {0};
-	struct pg_checks primary = {true, 0, PG_BIT(PG_NEED_LOGICAL) | PG_BIT(PG_NEED_ARCHIVING), 3, 0};
+	const struct pg_checks standby = {true, 0, PG_BIT(PG_NEED_SSL) | PG_BIT(PG_NEED_LOGICAL), 9}, earlier = {0};
+	struct pg_checks primary = {true, 0, PG_BIT(PG_NEED_LOGICAL) | PG_BIT(PG_NEED_ARCHIVING), 0};
 	const uint64_t unmet = PG_BIT(PG_NEED_VIRTUAL_IP) | PG_BIT(PG_NEED_LOGIN);
 
 	(void)state;
 	assert_int_equal(pg_compare_checks(&standby, &earlier), 0);
 	assert_int_equal(pg_compare_checks(&standby, &primary), PG_BIT(PG_NEED_SSL));
-	primary = (struct pg_checks){true, 0, standby.absent, 5, 8};
-	assert_int_equal(pg_compare_checks(&standby, &primary), PG_BIT(PG_NEED_SAME_RULES) | PG_BIT(PG_NEED_SLOTS));
+	primary = (struct pg_checks){true, 0, standby.absent, 8};
+	assert_int_equal(pg_compare_checks(&standby, &primary), PG_BIT(PG_NEED_SLOTS));
 
 	assert_int_equal(pg_select_unfit(unmet | PG_BIT(PG_NEED_COMMIT), &primary), unmet);
 	assert_int_equal(pg_select_unfit(unmet, &earlier), PG_BIT(PG_NEED_LOGIN));

@@ -102,13 +102,13 @@ static void a_long_list_ends_with_the_number_of_further_names(void **state)
 	assert_string_equal(list, "+1");
 }
 
-static void profiles_replace_some_checks_only_between_releases_that_have_them(void **state)
+static void profiles_replace_some_checks_once_both_copies_have_one(void **state)
 {
-	const uint64_t unmet = PG_BIT(PG_NEED_SAME_RULES) | PG_BIT(PG_NEED_SSL);
-	struct pg_software own = {.profile = 1}, primary = {.profile = 3}, earlier = {0};
+	const uint64_t unmet = PG_BIT(PG_NEED_LOGICAL) | PG_BIT(PG_NEED_SSL);
+	struct pg_software own = {.profile = 1}, primary = {.profile = 3}, unscanned = {0};
 
 	(void)state;
-	assert_int_equal(pg_apply_profiles(unmet, &own, &earlier), unmet);
+	assert_int_equal(pg_apply_profiles(unmet, &own, &unscanned), unmet);
 	assert_int_equal(pg_apply_profiles(unmet, &own, &primary), PG_BIT(PG_NEED_SSL));
 	strcpy(own.differences, "timezone");
 	assert_int_equal(pg_apply_profiles(0, &own, &primary), PG_BIT(PG_NEED_SAME_SETTINGS));
@@ -129,7 +129,7 @@ int main(void)
 		cmocka_unit_test(spellings_and_the_time_of_a_tuning_make_no_difference),
 		cmocka_unit_test(a_digest_depends_on_the_key),
 		cmocka_unit_test(a_long_list_ends_with_the_number_of_further_names),
-		cmocka_unit_test(profiles_replace_some_checks_only_between_releases_that_have_them),
+		cmocka_unit_test(profiles_replace_some_checks_once_both_copies_have_one),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -61,9 +61,9 @@ static void the_limits_invent_no_difference(void **state)
 	(void)state;
 	for (int i = 0; i <= 2 * PG_PROVIDED_MAX; i++) {
 		(void)snprintf(name, sizeof(name), "app.%d", i);
-		pg_inventory_add(&primary, PG_ITEM_SETTING, name, true);
+		pg_inventory_add(&primary, PG_ITEM_PRELOAD, name, true);
 		(void)snprintf(name, sizeof(name), "app.%d", 2 * PG_PROVIDED_MAX - i);
-		pg_inventory_add(&standby, PG_ITEM_SETTING, name, true);
+		pg_inventory_add(&standby, PG_ITEM_PRELOAD, name, true);
 	}
 	assert_int_equal(strlen(primary.reported.tags), PG_TAGS_MAX * PG_TAG_LEN);
 	assert_int_equal(compare(&standby, &primary), 0);

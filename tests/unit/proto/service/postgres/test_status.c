@@ -34,7 +34,7 @@ static void the_longest_line_fits(void **state)
 		.ignores_reloads = true,
 		.misses_virtual_ip = true,
 		.regressions = PG_BIT(PG_NEED_SAME_PORT),
-		.checks = {true, PG_BIT(PG_NEEDS) - 1, PG_BIT(PG_NEEDS) - 1, UINT32_MAX, UINT32_MAX},
+		.checks = {true, PG_BIT(PG_NEEDS) - 1, PG_BIT(PG_NEEDS) - 1, UINT32_MAX},
 		.mode = {true, UINT8_MAX, true, true, UINT8_MAX, UINT8_MAX, true, true},
 		.timeline = UINT32_MAX,
 		.port = UINT16_MAX,
