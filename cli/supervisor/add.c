@@ -158,7 +158,7 @@ static void undo_add(struct cli *c, const struct plan *p, const char *unit, stru
 	else
 		unit_unbind(p->name, NULL);
 	/* Without `peer`, this would also end a service that has lost its candidates and is still down. */
-	(void)update_fetch_view(c, p->name, &view);
+	(void)plan_fetch_view(c, p->name, &view);
 	if (view.self)
 		(void)rpc_try(c, "service.forget",
 			json_pack("{s:s, s:s}", "service", p->name, "peer", view.self->peer_id), DAEMON_MS, &result,
@@ -326,7 +326,7 @@ static int install(struct cli *c, struct plan *p, enum plan_source source)
 	struct view_service view;
 	int code;
 
-	change.is_up = update_fetch_view(c, p->name, &view);
+	change.is_up = plan_fetch_view(c, p->name, &view);
 	code = compare_file(c, p, &change.old, &change.is_changed);
 	name_unit(p->name, name);
 	/* `service set` also applies what was edited in the file, where only the reload key may show it. */
@@ -490,11 +490,11 @@ static int check_handover(struct cli *c, const char *service)
 	struct view_service view;
 	int code = 0;
 
-	(void)update_fetch_view(c, service, &view);
+	(void)plan_fetch_view(c, service, &view);
 	while (strands_candidate(&view) && !c->yes && cli_clock_ms() < until_ms) {
 		view_service_deinit(&view);
 		cli_pause_ms(STRANDED_POLL_MS);
-		(void)update_fetch_view(c, service, &view);
+		(void)plan_fetch_view(c, service, &view);
 	}
 	if (strands_candidate(&view) && !c->yes) {
 		code = out_fail(c, CLI_FAILED, NULL,

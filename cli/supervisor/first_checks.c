@@ -83,7 +83,7 @@ void first_checks_follow_start(struct cli *c, const struct plan *p)
 	const int64_t began_ms = cli_clock_ms();
 	struct view_service view;
 
-	while (update_fetch_view(c, p->name, &view) && is_start_pending(&view, cli_clock_ms() - began_ms)) {
+	while (plan_fetch_view(c, p->name, &view) && is_start_pending(&view, cli_clock_ms() - began_ms)) {
 		view_service_deinit(&view);
 		cli_pause_ms(POLL_MS);
 	}

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cli/local/service_file.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/supervisor/address/group.h"
 #include "cli/supervisor/commands.h"
@@ -15,11 +16,30 @@
 #include "proto/base/quantity.h"
 #include "proto/lease/wire.h"
 
+#define DAEMON_MS 5000
+
 int plan_fail(struct cli *c, const struct resource_error *e)
 {
 	const char *fallback = e->code == CLI_NOPERM || e->code == CLI_TEMPFAIL ? NULL : plan_hint;
 
 	return out_fail(c, (int)e->code, e->hint[0] ? e->hint : fallback, "%s", e->message);
+}
+
+bool plan_fetch_view(struct cli *c, const char *service, struct view_service *ret)
+{
+	struct view_error error;
+	json_t *reply = NULL;
+	char reason[32] = "";
+	int err;
+
+	*ret = (struct view_service){0};
+	if (rpc_try(c, "service.get", json_pack("{s:s}", "service", service), DAEMON_MS, &reply, reason))
+		return strcmp(reason, "not_found") == 0;
+	err = view_decode_service(reply, ret, &error);
+	json_decref(reply);
+	if (err)
+		out_note(c, "warning: " REPLY_INVALID_FORMAT, "service.get", error.text);
+	return !err;
 }
 
 const char *plan_find_notice(const struct plan *p)

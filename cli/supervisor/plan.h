@@ -79,6 +79,10 @@ struct probe_targets plan_list_probe_targets(const struct plan *p);
 /* Is a --check, --ready, --require or --rank a shell command? */
 bool plan_has_shell_checks(const struct plan *p);
 
+/* Returns whether the daemon gave a valid answer. `ret` always needs view_service_deinit(), and is zero if the daemon
+ * did not, or does not know the service. */
+bool plan_fetch_view(struct cli *c, const char *service, struct view_service *ret);
+
 /* Prints a resource's error, and returns its exit code. */
 int plan_fail(struct cli *c, const struct resource_error *e);
 

@@ -4,7 +4,6 @@
 #include "cli/local/service_file.h"
 #include "cli/supervisor/address/group.h"
 #include "cli/supervisor/plan_private.h"
-#include "cli/supervisor/update.h"
 #include "cli/ui/out.h"
 
 const struct resource *plan_find_risk(const struct plan *p)
@@ -50,7 +49,7 @@ static bool is_in_service_file(const struct plan *p, size_t index)
 static bool may_have_run_here(const struct plan *p, struct cli *c)
 {
 	struct view_service view;
-	bool has_answer = update_fetch_view(c, p->name, &view);
+	bool has_answer = plan_fetch_view(c, p->name, &view);
 	bool is_known = view.self && view_is_same(view.self->definition, p->hash);
 
 	view_service_deinit(&view);

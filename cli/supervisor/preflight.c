@@ -27,7 +27,7 @@
 static bool read_holder(struct cli *c, struct plan *p)
 {
 	struct view_service view;
-	bool is_known = update_fetch_view(c, p->name, &view);
+	bool is_known = plan_fetch_view(c, p->name, &view);
 
 	if (view.holder_id && !view.holder) /* the holder is not among the candidates */
 		is_known = false;
@@ -282,7 +282,7 @@ void preflight_warn_of_difference(struct cli *c, const struct plan *p)
 	struct view_service view;
 	bool differs = false;
 
-	(void)update_fetch_view(c, p->name, &view);
+	(void)plan_fetch_view(c, p->name, &view);
 	view_each_candidate (&view, other)
 		if (!other->is_self && other->definition)
 			differs |= !view_is_same(other->definition, p->hash);

@@ -78,7 +78,7 @@ int cmd_service_reload(struct cli *c)
 	struct plan p;
 	int code = plan_init(&p, c, PLAN_RUN);
 
-	if (!code && !update_fetch_view(c, p.name, &view))
+	if (!code && !plan_fetch_view(c, p.name, &view))
 		code = out_fail(c, CLI_UNAVAILABLE, NULL, "%s was not applied: p2posd does not answer", p.path);
 	if (!code)
 		code = reload(c, &p, &view);

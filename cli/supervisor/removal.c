@@ -5,9 +5,9 @@
 
 #include "cli/local/service_file.h"
 #include "cli/reply.h"
+#include "cli/supervisor/plan.h"
 #include "cli/supervisor/systemctl.h"
 #include "cli/supervisor/unit/unit.h"
-#include "cli/supervisor/update.h"
 #include "cli/ui/out.h"
 #include "config/file.h"
 #include "proto/base/err.h"
@@ -22,7 +22,7 @@ static enum presence fetch_presence(struct cli *c)
 	struct view_service view;
 	enum presence presence = PRESENCE_UNKNOWN;
 
-	if (update_fetch_view(c, c->argv[0], &view))
+	if (plan_fetch_view(c, c->argv[0], &view))
 		presence = view.name ? PRESENCE_LISTED : PRESENCE_ABSENT;
 	view_service_deinit(&view);
 	return presence;

@@ -45,7 +45,7 @@ int removal_preview(struct cli *c, const char *service, const char *path)
 	struct view_service view;
 	bool is_changed;
 
-	if (update_fetch_view(c, service, &view))
+	if (plan_fetch_view(c, service, &view))
 		effect = describe_effect(&view);
 	is_changed = access(path, F_OK) == 0 || view.self || (view.name && view.candidate_count == 0);
 	view_service_deinit(&view);

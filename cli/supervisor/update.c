@@ -9,26 +9,8 @@
 #include "cli/ui/out.h"
 #include "proto/service/postgres/host.h"
 
-#define DAEMON_MS 5000
 #define RELOAD_MS 30000 /* then the command fails, and the file applies from the next start */
 #define POLL_MS   20
-
-bool update_fetch_view(struct cli *c, const char *service, struct view_service *ret)
-{
-	struct view_error error;
-	json_t *reply = NULL;
-	char reason[32] = "";
-	int err;
-
-	*ret = (struct view_service){0};
-	if (rpc_try(c, "service.get", json_pack("{s:s}", "service", service), DAEMON_MS, &reply, reason))
-		return strcmp(reason, "not_found") == 0;
-	err = view_decode_service(reply, ret, &error);
-	json_decref(reply);
-	if (err)
-		out_note(c, "warning: " REPLY_INVALID_FORMAT, "service.get", error.text);
-	return !err;
-}
 
 bool update_is_holder(const struct view_service *view)
 {
@@ -108,7 +90,7 @@ int update_reload(struct cli *c, const struct plan *p)
 				p->path);
 		cli_pause_ms(POLL_MS);
 		view_service_deinit(&view);
-		(void)update_fetch_view(c, p->name, &view);
+		(void)plan_fetch_view(c, p->name, &view);
 	}
 	view_service_deinit(&view);
 	return code;

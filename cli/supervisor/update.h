@@ -13,9 +13,6 @@ enum update_kind {
 	UPDATE_RESTART, /* a holder hands over */
 };
 
-/* Returns whether the daemon gave a valid answer. `ret` always needs view_service_deinit(), and is zero if the daemon
- * did not, or does not know the service. */
-bool update_fetch_view(struct cli *c, const char *service, struct view_service *ret);
 /* Does this node hold the service? */
 bool update_is_holder(const struct view_service *view);
 /* `is_changed`: the plan differs from the service file. With `may_interrupt`, nothing is deferred. */
