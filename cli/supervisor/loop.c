@@ -2,7 +2,10 @@
 /* service run: supervises one candidate of a service.
  *
  * One poll loop collects facts from the lease, the daemon's view, the resources and the checks, and performs the
- * actions of proto/service/candidate. It never blocks, and it wakes only for an event or a deadline. */
+ * actions of proto/service/candidate. It never blocks, and it wakes only for an event or a deadline.
+ *
+ * A failed assertion has the effect of SIGKILL: the lease is not released early, and the fence, the guards, the helper
+ * and the watchdog end the resources by their deadlines. */
 #include <errno.h>
 #include <inttypes.h>
 #include <poll.h>
@@ -331,6 +334,7 @@ static void perform_action(struct run *r, const struct candidate_action *a)
 {
 	const struct plan *p = &r->plan;
 
+	plan_assert_safety(p, a, lease_link_has_work(r->link));
 	switch (a->kind) {
 	case CANDIDATE_READ_PARTS: read_parts(r); break;
 	case CANDIDATE_READ_OVERLAPS: overlaps_step(r->candidate, p, &r->reporter); break;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/plan.h"
 
+#include <assert.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,6 +16,7 @@
 #include "cli/ui/out.h"
 #include "proto/base/quantity.h"
 #include "proto/lease/wire.h"
+#include "proto/service/candidate/candidate.h"
 
 #define DAEMON_MS 5000
 
@@ -48,6 +50,28 @@ const char *plan_find_notice(const struct plan *p)
 		if (p->resources[i]->notice[0])
 			return p->resources[i]->notice;
 	return p->has_pending_timings ? "the term and the stop timings change after the next move" : NULL;
+}
+
+static bool are_stopped_from(const struct plan *p, size_t first)
+{
+	for (size_t i = first; i < p->policy.resource_count; i++)
+		if (p->resources[i]->state != RESOURCE_STOPPED)
+			return false;
+	return true;
+}
+
+/* Only a service with a tiebreaker runs without the lease. */
+void plan_assert_safety(const struct plan *p, const struct candidate_action *a, bool has_lease)
+{
+	if (a->kind == CANDIDATE_START) {
+		assert(has_lease || p->segment);
+		for (size_t i = 0; i < a->index; i++) /* the watchdog is the first */
+			assert(p->resources[i]->state == RESOURCE_RUNNING);
+	}
+	if (a->kind == CANDIDATE_STOP && p->policy.resources[a->index].kind == POLICY_FENCE)
+		assert(are_stopped_from(p, a->index + 1));
+	if (a->kind == CANDIDATE_RELEASE)
+		assert(are_stopped_from(p, 0) || p->segment);
 }
 
 bool plan_is_interrupted(const struct plan *p)

@@ -10,6 +10,8 @@
 #include "proto/service/policy.h"
 #include "proto/view/service.h"
 
+struct candidate_action;
+
 /* It points into itself, so it must not be copied. */
 struct plan {
 	const char *name;
@@ -78,6 +80,9 @@ const struct resource *plan_find_target(const struct plan *p, const struct check
 struct probe_targets plan_list_probe_targets(const struct plan *p);
 /* Is a --check, --ready, --require or --rank a shell command? */
 bool plan_has_shell_checks(const struct plan *p);
+
+/* Call it before each action. The policy asserts the same rules for its facts, and this checks the resources. */
+void plan_assert_safety(const struct plan *p, const struct candidate_action *a, bool has_lease);
 
 /* Returns whether the daemon gave a valid answer. `ret` always needs view_service_deinit(), and is zero if the daemon
  * did not, or does not know the service. */

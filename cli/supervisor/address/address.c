@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/address/address.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <libmnl/libmnl.h>
 #include <linux/capability.h>
@@ -119,8 +120,12 @@ static int configure_address(struct address *a, uint32_t lifetime_s)
 {
 	struct mnl_socket *s = a->group->requests;
 	const unsigned prefix = choose_prefix(a);
-	int error = link_set_address(s, &a->ip, prefix, a->link.index, lifetime_s);
+	int error;
 
+	assert(a->base.state == RESOURCE_RUNNING);
+	assert(!a->group->fence || fence_has_deadline(a->group->fence));
+	assert(lifetime_s > 0);
+	error = link_set_address(s, &a->ip, prefix, a->link.index, lifetime_s);
 	if (error)
 		return error;
 	if (a->set_index && a->set_prefix != prefix) {
@@ -252,6 +257,8 @@ static void publish_state(struct address *a)
 	struct resource *r = &a->base, *first = a->group->resources[0];
 	char obstacle[RESOURCE_TEXT_SIZE] = "";
 
+	if (r->state == RESOURCE_STOPPED)
+		assert(!a->set_index);
 	if (a->group->fence)
 		report_gap(a, fence_gap(a->group->fence));
 	r->is_ready = !find_obstacle(a, obstacle);

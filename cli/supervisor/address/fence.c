@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/address/fence.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <libmnl/libmnl.h>
 #include <linux/netfilter.h>
@@ -206,6 +207,10 @@ static void send_timeout(struct fence *f)
 	if (repeat_ms >= 0)
 		f->renew_at = earlier(f->renew_at, now + repeat_ms * NS_PER_MS);
 	f->timeout_ms = control_step_ms(step);
+	if (f->timeout_ms > 0) { /* even a packet that is as late as its ticket allows must not outlast the deadline */
+		assert(f->phase == PHASE_TICKET_SENT);
+		assert(now + (CONTROL_TICKET_MS + f->timeout_ms) * NS_PER_MS <= f->deadline);
+	}
 	enter_phase(f, PHASE_COMMAND_SENT);
 	for (size_t i = 0; i < f->family_count && !f->send_error; i++)
 		f->send_error = control_send(&f->control, f->copies[i].family, CONTROL_BLOCK + step,
@@ -350,6 +355,11 @@ void fence_allow_until(struct fence *f, int64_t deadline)
 void fence_block(struct fence *f)
 {
 	fence_allow_until(f, BLOCKED);
+}
+
+bool fence_has_deadline(const struct fence *f)
+{
+	return f->deadline != BLOCKED;
 }
 
 bool fence_is_blocking(const struct fence *f)

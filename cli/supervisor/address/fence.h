@@ -57,6 +57,8 @@ void fence_step(struct fence *f);
 int64_t fence_wakeup(const struct fence *f);
 /* Whether a block has yet to take effect, because its packets are late or lost. */
 bool fence_is_blocking(const struct fence *f);
+/* True from fence_allow_until() until the next block. */
+bool fence_has_deadline(const struct fence *f);
 /* Why the rules could not be renewed or restored, or 0. The first fence_allow_until() after a block resets it. */
 int fence_error(const struct fence *f);
 /* Why some traffic can pass the fence (flowtables.h), or NULL. */

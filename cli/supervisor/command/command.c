@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/command/command.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,6 +23,8 @@ static struct process *supervisor_of(struct resource *r)
 
 static void update_wakeup(struct resource *r)
 {
+	if (r->state == RESOURCE_STOPPED)
+		assert(!supervisor_of(r)->is_running);
 	r->fd = supervisor_of(r)->fd;
 	r->wakeup = process_wakeup(supervisor_of(r));
 }
@@ -45,9 +48,11 @@ static bool claim_command(struct resource *r, struct resource_error *ret)
 
 static void start_command(struct resource *r, uint64_t token, struct process_deadlines d)
 {
-	int err = process_start(supervisor_of(r), d);
+	int err;
 
 	(void)token; /* it is in the environment */
+	assert(!supervisor_of(r)->is_running); /* the deadlines would no longer reach the previous run */
+	err = process_start(supervisor_of(r), d);
 	r->state = err ? RESOURCE_FAILED : RESOURCE_RUNNING;
 	(void)snprintf(r->reason, sizeof(r->reason), "%s", err ? strerror(err) : "");
 	update_wakeup(r);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/lease/lease_link.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -213,6 +214,8 @@ static void send_request(struct lease_link *l)
 		return;
 	}
 	l->request = choose_request(l);
+	if (l->request == REQUEST_LEAVE)
+		assert(!l->has_work);
 	l->sent_at = process_now();
 	l->is_outdated = false;
 	switch (l->request) {
@@ -284,6 +287,7 @@ static void report_held(struct lease_link *l, const struct view_lease *lease, st
 {
 	int64_t ms = lease->left_ms / 2;
 
+	assert(l->state == LINK_REGISTERED); /* a queued client sees the grant of another one */
 	json_decref(l->held_reply);
 	l->held_reply = json_incref(l->reply.result);
 	e->lease = l->held = *lease;
@@ -522,7 +526,13 @@ void lease_link_refresh(struct lease_link *l)
 
 void lease_link_begin_work(struct lease_link *l)
 {
+	assert(l->held_reply);
 	l->has_work = true;
+}
+
+bool lease_link_has_work(const struct lease_link *l)
+{
+	return l->has_work;
 }
 
 void lease_link_confirm_deadlines(struct lease_link *l)

@@ -62,6 +62,8 @@ void lease_link_set_priority(struct lease_link *l, int priority);
 void lease_link_refresh(struct lease_link *l);
 /* Call it before any work starts, and only in response to LEASE_LINK_HELD or while its deadlines last. */
 void lease_link_begin_work(struct lease_link *l);
+/* True from then until lease_link_release(). */
+bool lease_link_has_work(const struct lease_link *l);
 /* Everything that enforces the deadlines has those of the last LEASE_LINK_HELD. After a restart of the daemon, the
  * voters may then drop the extension for that restart. */
 void lease_link_confirm_deadlines(struct lease_link *l);

@@ -289,6 +289,8 @@ static bool promote_server(struct pg_actor *a)
 	struct pg_server *s = &a->node->server;
 	bool is_repeated = a->is_promoting;
 
+	assert(pg_machine_has_lease(a->machine));
+	assert(a->postmaster->fd >= 0);
 	assert(s->only_pid);
 	if (!is_repeated && !prepare_promotion(a))
 		return false;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/postgres/lease_guard.h"
 
+#include <assert.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
@@ -89,10 +90,15 @@ static pid_t spawn_server(struct pg_server *s, const struct custodian_request *r
 
 static void take_server(struct custodian *c, const struct custodian_request *r)
 {
+	assert(!c->must_stop);
+	assert(!c->pid);
+	assert(c->tether[0] < 0);
 	pg_server_close(&c->server);
 	if (!pg_server_open(&c->server, c->opts->datadir))
 		return;
 	c->pid = r->kind == CUSTODIAN_ADOPT ? adopt_standby(c, r->pid) : spawn_server(&c->server, r);
+	if (r->kind == CUSTODIAN_ADOPT && c->pid)
+		assert(c->tether[0] >= 0); /* nothing else stops that server if this process dies */
 	c->has_had_server = true;
 }
 

@@ -2,6 +2,7 @@
 #include "cli/supervisor/route/route.h"
 
 #include <arpa/inet.h>
+#include <assert.h>
 #include <errno.h>
 #include <libmnl/libmnl.h>
 #include <linux/rtnetlink.h>
@@ -102,8 +103,11 @@ static int remove_leftover(struct route *t)
 static void add_route(struct route *t)
 {
 	struct fib_hop hop = {t->spec.gateway, t->link.index};
-	int error = t->spec.interface[0] && !hop.index ? ENODEV : fib_add(t->requests, &t->spec, &hop);
+	int error;
 
+	assert(t->base.state == RESOURCE_RUNNING);
+	assert(t->guard.fd >= 0);
+	error = t->spec.interface[0] && !hop.index ? ENODEV : fib_add(t->requests, &t->spec, &hop);
 	if (!error) {
 		t->hop = hop;
 		t->may_be_set = true;
@@ -182,6 +186,8 @@ static void publish_state(struct route *t)
 	struct resource *r = &t->base;
 	char obstacle[RESOURCE_TEXT_SIZE] = "";
 
+	if (r->state == RESOURCE_STOPPED)
+		assert(!t->may_be_set);
 	r->is_ready = !find_obstacle(t, obstacle);
 	if (r->state != RESOURCE_FAILED && r->state != RESOURCE_STUCK)
 		memcpy(r->reason, obstacle, sizeof(obstacle));

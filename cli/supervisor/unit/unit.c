@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/unit/unit.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -188,6 +189,7 @@ static void update_guard(struct unit *u)
 
 static void start_members(struct unit *u)
 {
+	assert(u->guard.pid > 0);
 	u->group.has_changed = u->has_new_expiry = true;
 	update_guard(u);
 	if (u->r.state != RESOURCE_STARTING || u->has_new_expiry)
@@ -346,6 +348,8 @@ static bool has_ended(const struct unit_member *m)
 
 static void finish_stop(struct unit *u)
 {
+	assert(u->stop_sent_at);
+	assert(!find_live_member(u, true)); /* the guard ends only after its members */
 	for (size_t i = 0; i < u->group.count; i++)
 		unit_proof_close(&u->group.members[i].proof);
 	u->group.has_inherited_run = false;

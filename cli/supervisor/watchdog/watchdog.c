@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/watchdog/watchdog.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -177,6 +178,7 @@ static bool probe_device(struct watchdog *w)
 
 static void open_device(struct watchdog *w)
 {
+	assert(!w->is_armed); /* the probe disarms the device */
 	w->r.is_ready = false;
 	w->r.wakeup = process_now() + RETRY_NS;
 	if (!is_safe_to_open(w))
@@ -220,6 +222,8 @@ static void feed(struct watchdog *w)
 	int64_t now = process_now(), last_chance;
 	int timeout = watchdog_choose_timeout(w->timeouts, w->kill_at - now);
 
+	if (timeout) /* the death of this process restarts the timer once more */
+		assert(now + 2 * NS_PER_SEC * timeout <= w->kill_at);
 	if (timeout && now + timeout * NS_PER_SEC > w->reset_at)
 		restart_timer(w, timeout, now);
 	w->r.wakeup = now + (w->reset_at - now < SOON_NS ? FEED_SOON_NS : FEED_NS);
@@ -233,6 +237,7 @@ static void start(struct resource *r, uint64_t token, struct process_deadlines d
 	struct watchdog *w = (struct watchdog *)r;
 
 	(void)token;
+	assert(!w->is_armed);
 	r->state = RESOURCE_FAILED;
 	if (w->device < 0)
 		return;
