@@ -76,7 +76,7 @@ export interface Offer {
 
 /** Returns the file that a message offers, if any. */
 export function offerOf(m: Message): Offer | null {
-	return m.file ? { root: m.file.root ?? '', size: m.file.size, name: plain(m.file.name).replaceAll('\n', '<0A>') } : null;
+	return m.file ? { root: m.file.root, size: m.file.size, name: plain(m.file.name).replaceAll('\n', '<0A>') } : null;
 }
 
 /** The loaded part of a conversation, oldest first. */

@@ -205,7 +205,7 @@ export class Messaging {
 	/** Progress events name a file by its hash, so those of a finished offer would count for the next offer of that file. */
 	#dropFinishedProgress(files: Answers['file.list']['messages']): void {
 		for (const m of files.filter((x) => x.file.state === 'there' || x.file.state === 'ended')) {
-			const key = `${m.direction} ${m.peer_id} ${m.file.root ?? ''}`;
+			const key = `${m.direction} ${m.peer_id} ${m.file.root}`;
 			if ((this.#progress.get(key)?.nodeTime ?? Infinity) <= Date.parse(m.changed_at) + RECENT_MS) this.#progress.delete(key);
 		}
 	}

@@ -15,7 +15,7 @@ const IN_SUMMARY = ['no_tolerance', 'tolerance_unknown', 'member_offline'];
 /** Returns a line for each reason why servers must not fail. Known outcomes come first, and the quorum before a service. */
 export function describeForecast(w: Words, { forecast }: Status): string[] {
 	const groups = new Map<string, { names: string[]; isUnknown: boolean; rank: number }>();
-	for (const x of forecast?.must_not_fail ?? []) {
+	for (const x of forecast.must_not_fail) {
 		const why = w.diagnoses?.forecasts[x.reason]?.(x.service ?? '') ?? x.text, isUnknown = x.reason.startsWith('unknown_');
 		const group = groups.get(why) ?? { names: [], isUnknown, rank: isUnknown ? 2 : x.service ? 1 : 0 };
 		group.names.push(displayName(x));
@@ -37,10 +37,10 @@ export interface Risks {
 	remedies: Advice[];
 }
 
-/** Lists the problems, or the alerts of an older daemon, without those that one of the texts in `shown` contains. */
+/** Lists the problems, without those that one of the texts in `shown` contains. */
 export function listRisks(w: Words, status: Status, shown: string[]): Risks {
-	const all = status.problems ?? status.alerts.map((a) => ({ code: a.type, level: 'warning', subject: null, text: a.text, remedy: null }));
-	const others = all.filter((p) => !IN_SUMMARY.includes(p.code) && (p.subject !== null || !status.verdict?.text.includes(p.text)));
+	const all = status.problems, { verdict } = status as Partial<Status>;
+	const others = all.filter((p) => !IN_SUMMARY.includes(p.code) && (p.subject !== null || !verdict?.text.includes(p.text)));
 	const describe = (areNotes: boolean): string[] => {
 		const texts = others.filter((p) => (p.level === 'note') === areNotes)
 			.map((p) => translateProblem(w, p) ?? sentence(named(p.text)));

@@ -8,7 +8,6 @@ const NON_VOTING = 'novote:';
 
 export const isVoter = (entry: Entry): boolean => !entry.startsWith(NON_VOTING);
 export const peerOf = (entry: Entry): Id => (isVoter(entry) ? entry : entry.slice(NON_VOTING.length));
-/** An earlier release reports no role, and all of its members vote. */
 export const entryOf = (id: Id, voting = true): Entry => (voting ? id : NON_VOTING + id);
 
 export interface RoleChanges {
@@ -24,5 +23,5 @@ export function compareRoles(from: Entry[], to: Entry[]): RoleChanges {
 }
 
 /** The counts that the quorum refers to. */
-export const countVoters = ({ cluster }: Status): { voters: number; online: number } => ({ voters: cluster.voters ?? cluster.members, online: cluster.voters_online ?? cluster.online });
+export const countVoters = ({ cluster }: Status): { voters: number; online: number } => ({ voters: cluster.voters, online: cluster.voters_online });
 export const hasRoles = (status: Status): boolean => countVoters(status).voters < status.cluster.members;

@@ -9,9 +9,9 @@ const collator = new Intl.Collator('en', { numeric: true });
 export const compareText = (a: string, b: string): number => collator.compare(a, b);
 
 /** A voter that is offline, and neither drained nor restarting. */
-export const isMissed = (m: Member): boolean => m.voting !== false && m.state === 'offline' && !m.drained_at && !m.restarting;
+export const isMissed = (m: Member): boolean => m.voting && m.state === 'offline' && !m.drained_at && !m.restarting;
 
-const urgency = (m: Member): number => (m.voting === false ? 0 : 3) + (m.drained_at || m.restarting ? 1 : m.state === 'offline' ? 2 : 0);
+const urgency = (m: Member): number => (m.voting ? 3 : 0) + (m.drained_at || m.restarting ? 1 : m.state === 'offline' ? 2 : 0);
 
 /** Voters first. Within each role, offline servers come first, then those in maintenance, then the others. */
 export const sortServers = (members: Member[]): Member[] => [...members].sort((a, b) => urgency(b) - urgency(a) || compareText(displayName(a), displayName(b)));

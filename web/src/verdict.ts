@@ -25,9 +25,9 @@ function describeTolerance(w: Words, status: Status, verdict: Verdict): string {
 	if (!w.diagnoses) return sentence(verdict.tolerance_text);
 	const lacking = status.cluster.quorum - countVoters(status).online;
 	if (lacking > 0) return w.diagnoses.lacking(lacking);
-	const servers = status.forecast?.must_not_fail ?? [];
+	const servers = status.forecast.must_not_fail;
 	const isUnknown = servers.length > 0 && servers.every((x) => x.reason.startsWith('unknown_'));
-	const lease = verdict.tolerates > 0 ? status.lease_status?.without_standby?.[0] : undefined;
+	const lease = verdict.tolerates > 0 ? status.lease_status?.without_standby[0] : undefined;
 	return isUnknown ? w.diagnoses.toleranceUnknown : w.diagnoses.tolerates(verdict.tolerates, lease);
 }
 
@@ -38,7 +38,7 @@ export function translateProblem({ diagnoses: d }: Words, p: { code: string; sub
 
 /** A code that has no translation, because it comes from a later release, keeps the daemon's English text. */
 export function describeVerdict(w: Words, status: Status): Assessment {
-	const { verdict } = status;
+	const { verdict } = status as Partial<Status>;
 	if (!verdict) return { level: 'none', label: w.ops.tooOld, text: w.ops.noVerdict, tolerance: '' };
 	if (isOutdated(status)) {
 		const text = w.diagnoses?.outdated(verdict) ?? sentence(named(verdict.text));

@@ -79,7 +79,7 @@ export function PendingRequests({ status, draft = NO_DRAFT }: { status: Status; 
 			{news?.map((p, i) => (
 				<div class="ask" key={p.peer_id}>
 					<span>{w.asks(nameOf(p.peer_id), w.span(now - Date.parse(p.first_seen_at)), p.invitation !== null)}
-						<small>{p.address ? `${w.ops.from(endpoint(p.address))} · ` : null}{p.voting === false ? `${w.roles.name(false)} · ` : null}{p.tags ? `${p.tags} · ` : null}{nameOf(p.peer_id) === short(p.peer_id) ? null : <code>{short(p.peer_id)}</code>}</small></span>
+						<small>{p.address ? `${w.ops.from(endpoint(p.address))} · ` : null}{!p.voting ? `${w.roles.name(false)} · ` : null}{p.tags ? `${p.tags} · ` : null}{nameOf(p.peer_id) === short(p.peer_id) ? null : <code>{short(p.peer_id)}</code>}</small></span>
 					<Action to={linkTo('add', p.peer_id)} of={nameOf(p.peer_id)} isPrimary={!i && isEmpty(draft)}>{w.approve}</Action>
 					<Action to={`reject/${p.peer_id}`} of={nameOf(p.peer_id)}>{w.ops.reject}</Action>
 				</div>

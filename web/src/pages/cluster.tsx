@@ -47,7 +47,7 @@ export function Why({ status, explain, link = true }: { status: Status; explain:
 		const named = missed.length === 2 ? missed : missed.slice(0, 3);
 		who = w.manyAway(named.map((m, i) => <>{i === 0 ? '' : i === named.length - 1 && missed.length === named.length ? w.and : ', '}<b>{displayName(m)}</b></>), missed.length - named.length);
 	}
-	const isTroubled = missed.length > 0 || (status.problems ?? []).length > 0 || level === 'critical' || !isMember || (explain?.findings.length ?? 0) > 0;
+	const isTroubled = missed.length > 0 || status.problems.length > 0 || level === 'critical' || !isMember || (explain?.findings.length ?? 0) > 0;
 	return (
 		<p class="lead">
 			{isMember && !isOutdated(status) ? <>{(hasRoles(status) ? w.roles : w).up(online, voters, quorum)} </> : null}{who}{tolerance}
@@ -66,7 +66,7 @@ function Votes({ status }: { status: Status }): JSX.Element | null {
 		: [[Math.min(online, quorum), true], [quorum - Math.min(online, quorum), false], [Math.max(0, online - quorum), true], [members - Math.max(online, quorum), false]] as const;
 	let sum = 0;
 	return (
-		<div class={status.node.state !== 'healthy' ? 'votes short' : (status.forecast?.quorum_tolerates ?? status.verdict?.tolerates) === 0 ? 'votes tight' : 'votes'} role="img" aria-label={`${online}/${members}, ${w.majority} ${quorum}`}>
+		<div class={status.node.state !== 'healthy' ? 'votes short' : status.forecast.quorum_tolerates === 0 ? 'votes tight' : 'votes'} role="img" aria-label={`${online}/${members}, ${w.majority} ${quorum}`}>
 			{strokes.filter(([size]) => size > 0).map(([size, up], i) => {
 				sum += size;
 				return <><svg key={i} class={up ? '' : 'off'} viewBox="0 0 1 1" preserveAspectRatio="none" data-size={size} ref={(e) => { e?.style.setProperty('flex-grow', String(size)); }} />
@@ -124,7 +124,7 @@ function Cell({ link }: { link: Link }): JSX.Element {
 function Reach({ status, nodes }: { status: Status; nodes: Node[] | undefined }): JSX.Element {
 	const w = useWords();
 	// Non-voting members do not connect to each other, which would look like failures.
-	const members = status.members.filter((x) => x.voting !== false).sort((a, b) => compareText(displayName(a), displayName(b)));
+	const members = status.members.filter((x) => x.voting).sort((a, b) => compareText(displayName(a), displayName(b)));
 	const names = new Map(members.map((m) => [m.peer_id, m.name ?? `..${m.peer_id.slice(-6)}`]));
 	const m = matrix(nodes ?? [], members.map((x) => x.peer_id), MATRIX_MAX);
 	return (

@@ -23,7 +23,7 @@ export function NewRoles({ of }: { of: Partial<RoleChanges> }): JSX.Element {
 /** Shows what a change does, and its effect on quorum. */
 export function Effect({ plan, leaveOut }: { plan: Plan; leaveOut?: (id: Id) => string | null }): JSX.Element {
 	const w = useWords();
-	const { members, voters = members, voters_online: online = plan.online, added_non_voting: nonVoting = [] } = plan;
+	const { members, voters, voters_online: online, added_non_voting: nonVoting } = plan;
 	const hasRoles = voters.before < members.before || voters.after < members.after;
 	const rows = [
 		[w.membersRow, members], ...hasRoles ? [[w.roles.voters, voters] as const] : [], [w.neededRow, plan.quorum],

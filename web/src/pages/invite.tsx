@@ -46,9 +46,7 @@ export function InvitePage({ status }: { status: Status }): JSX.Element {
 					{VALID_HOURS.map((n) => <option key={n} value={n}>{w.span(n * 3600_000)}</option>)}
 				</select></label></p>
 				<p class="choose"><label>{w.ops.inviteTags} <input name="tags" autocomplete="off" spellcheck={false} placeholder="role=db, zone=fra1" value={typed} onInput={(e) => { setTyped(e.currentTarget.value); }} /></label></p>
-				{status.cluster.voters === undefined ? null : (
-					<p class="choose"><label><input type="checkbox" checked={isNonVoting} onChange={(e) => { setNonVoting(e.currentTarget.checked); }} /> {w.roles.invite}</label></p>
-				)}
+				<p class="choose"><label><input type="checkbox" checked={isNonVoting} onChange={(e) => { setNonVoting(e.currentTarget.checked); }} /> {w.roles.invite}</label></p>
 				{mayOperate ? <p class="buttons"><button class="go" disabled={isBusy}>{w.ops.inviteNow}</button></p> : mayOperate === null ? null : <p class="lead">{w.ops.notPermitted}</p>}
 			</form>
 			{failure ? <p class="alert" role="alert">{faultText(w, failure)}</p> : null}

@@ -29,9 +29,9 @@ function DrainButton({ m, isSmall = false }: { m: Member; isSmall?: boolean }): 
 	return <Action to={`${m.drained_at ? 'undrain' : 'drain'}/${m.peer_id}`} of={displayName(m)} isSmall={isSmall}>{m.drained_at ? w.ops.undrain : w.ops.drain}</Action>;
 }
 
-function RoleButton({ m }: { m: Member }): JSX.Element | null {
+function RoleButton({ m }: { m: Member }): JSX.Element {
 	const w = useWords(), action = m.voting ? 'demote' : 'promote';
-	return m.voting === undefined ? null : <Action to={`${action}/${m.peer_id}`}>{w.roles[action]}</Action>;
+	return <Action to={`${action}/${m.peer_id}`}>{w.roles[action]}</Action>;
 }
 
 function PathList({ paths }: { paths: NonNullable<Member['paths']> }): JSX.Element {
@@ -90,7 +90,7 @@ export function MembersPage({ status, route }: { status: Status; route: string[]
 							<th scope="row"><PeerName of={m} /></th>
 							{hasRoles(status) ? <td class="soft">{w.roles.name(m.voting)}</td> : null}
 							<td class="soft seen">{seen(m, now, w)}
-								{m.paths?.filter((p) => p.state === 'down').map((p) => <div key={p.address}><b>{w.networkDown(p.network)}</b></div>)}</td>
+								{m.paths.filter((p) => p.state === 'down').map((p) => <div key={p.address}><b>{w.networkDown(p.network)}</b></div>)}</td>
 							<td class="soft hide">{m.version}</td>
 							<td class="soft hide">{m.relay_peer_id ? w.through(nameOf(m.relay_peer_id)) : endpoint(m.address)}</td>
 							<td class="soft wrap hide">{tagsOf(m).join(', ')}</td>
@@ -121,7 +121,7 @@ export function MemberPage({ status, id }: { status: Status; id: Id }): JSX.Elem
 		[w.seen, seen(m, to, w)],
 		[w.address, m.relay_peer_id ? w.through(nameOf(m.relay_peer_id)) : m.address ? <code>{m.address}</code> : null],
 		[w.roundTrip, m.rtt_ms === null || m.state !== 'online' ? null : `${ms(m.rtt_ms)} ms`],
-		[w.networks, m.paths?.length ? <PathList paths={m.paths} /> : null],
+		[w.networks, m.paths.length ? <PathList paths={m.paths} /> : null],
 		[w.version, m.version],
 		[w.tags, tagsOf(m).join(', ')],
 		[w.holds, held.join(', ')],

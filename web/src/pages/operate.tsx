@@ -20,7 +20,7 @@ export function MovePage({ status, name, to }: { status: Status; name: string; t
 	const w = useWords();
 	const { services, leases } = useWorkloads(), service = services.find((s) => s.service === name), lease = leases.find((l) => l.name === name);
 	const holder = (service ?? lease)?.holder ?? null;
-	const standbys = service ? moveTargets(service).sort((a, b) => Number(a.last_choice ?? 0) - Number(b.last_choice ?? 0) || b.priority - a.priority || compareText(displayName(a), displayName(b))).map((c) => c.peer_id) : lease?.standbys ?? [];
+	const standbys = service ? moveTargets(service).sort((a, b) => Number(a.last_choice) - Number(b.last_choice) || b.priority - a.priority || compareText(displayName(a), displayName(b))).map((c) => c.peer_id) : lease?.standbys ?? [];
 	// The choice is fixed when the page opens, so that it does not change while the user reads it.
 	const [from] = useState(holder), [target, setTarget] = useState(to || (standbys[0] ?? ''));
 	const [warnings, setWarnings] = useState<Warning[]>([]);

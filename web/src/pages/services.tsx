@@ -27,7 +27,7 @@ function Controls({ s, isSmall }: { s: Service; isSmall: boolean }): JSX.Element
 		<>
 			{s.holder && !s.paused && !s.without_quorum && moveTargets(s).length ? <Action to={`move/${s.service}`} of={s.service} isSmall={isSmall}>{w.ops.move}</Action> : null}{' '}
 			<Action to={`${s.paused ? 'resume' : 'pause'}/${s.service}`} of={s.service} isSmall={isSmall}>{s.paused ? w.ops.resume : w.ops.pause}</Action>
-			{isSmall || s.stopped === undefined ? null : <>{' '}{s.holder && !s.without_quorum ? order('restart') : null}{' '}{order('stop')}</>}
+			{isSmall ? null : <>{' '}{s.holder && !s.without_quorum ? order('restart') : null}{' '}{order('stop')}</>}
 		</>
 	);
 }

@@ -40,10 +40,10 @@ export function WhyPage({ status }: { status: Status }): JSX.Element {
 	const further = remedies.filter((a) => !/^p2posctl (explain|service show)/.test(a.command ?? '') && !original.some((b) => b.text === a.text));
 	// Advice without a command has no translation, so it stays in English if there is no other.
 	const toDo = [...specific, ...further.flatMap((a) => (d && a.command ? { ...a, text: purposeOf(d, a.command) || a.text } : d && specific.length ? [] : a))];
-	const isListed = (note: string): boolean => !d && (status.problems ?? status.alerts).some((p) => note.includes(p.text));
+	const isListed = (note: string): boolean => !d && status.problems.some((p) => note.includes(p.text));
 	const list = (title: string, texts: string[]): JSX.Element | null => (texts.length ? <Section title={title}>{texts.map((text) => <p key={text}>{text}</p>)}</Section> : null);
 	const report = (
-		<ul class="said" lang="en">{[...new Set([...explain.service_problems ?? [], ...said, explain.rule, ...explain.notes.filter((note) => !said.includes(`  ${note}`))])].filter((line) => !isListed(line)).map((line) => (
+		<ul class="said" lang="en">{[...new Set([...explain.service_problems, ...said, explain.rule, ...explain.notes.filter((note) => !said.includes(`  ${note}`))])].filter((line) => !isListed(line)).map((line) => (
 			<li key={line} class={/^ {4}/.test(line) ? 'deeper' : ''}>{named(line.trim())}</li>
 		))}</ul>
 	);

@@ -17,9 +17,9 @@ import { languages } from '../../src/words';
 const { en, zh } = languages;
 assert(en && zh);
 
-const member = (name: string, more: Partial<Member> = {}): Member => ({ peer_id: name, name, state: 'online', tags: {}, drained_at: null, last_seen_at: null, ...more } as Member);
+const member = (name: string, more: Partial<Member> = {}): Member => ({ peer_id: name, name, state: 'online', voting: true, tags: {}, drained_at: null, last_seen_at: null, ...more } as Member);
 const status = (online: number, more: object = {}): Status =>
-	({ node: { state: online > 1 ? 'healthy' : 'degraded' }, cluster: { members: 3, online, quorum: 2 }, members: [], alerts: [], ...more } as unknown as Status);
+	({ node: { state: online > 1 ? 'healthy' : 'degraded' }, cluster: { members: 3, online, quorum: 2, voters: 3, voters_online: online }, members: [], alerts: [], problems: [], forecast: { must_not_fail: [] }, ...more } as unknown as Status);
 const service = (name: string, more: Partial<Service> = {}): Service =>
 	({ service: name, state: 'running', level: 'ok', holder: 'a', standbys: 1, candidates: [{ peer_id: 'b', online: true, state: 'standby' }], ...more } as Service);
 
@@ -45,7 +45,6 @@ test('each problem is listed once, notes apart, also without a translation', () 
 	const s = status(3, { problems: [problem('no_standby', 'warning', 'first'), problem('on_fire', 'warning', 'second'), problem('no_tolerance', 'warning', 'no spare'), problem('smoke', 'note', 'third')] });
 	assert.deepEqual(listRisks(en, s, ['First.']), { problems: ['Second.'], notes: ['Third.'], remedies: [{ text: 'repair it', command: null }] });
 	assert.deepEqual(listRisks(zh, s, []).problems, ['服务 db 没有就绪的备用服务器。', 'Second.']);
-	assert.deepEqual(listRisks(en, status(3, { alerts: [{ type: 'x', text: 'older' }] }), []).problems, ['Older.']);
 });
 
 test('the daemon decides whether a change keeps quorum, whatever the counts are', () => {
