@@ -131,7 +131,7 @@ static void check_leases(struct doctor *d, const struct view_lease_status *lease
 		doctor_say(d, DOCTOR_FAIL, "leases", json_string_value(json_object_get(problem, "fix")),
 			"leases are unavailable on this node: %s", leases->problem);
 	else if (leases->vacant_count == 0)
-		doctor_say(d, DOCTOR_OK, "leases", NULL, "%s", overview_describe_voters(d->c, status, voters));
+		doctor_say(d, DOCTOR_OK, "leases", NULL, "%s", overview_describe_voters(status, voters));
 	json_array_foreach(vacancies, i, v)
 		doctor_say(d, DOCTOR_WARN, "leases", NULL, "lease '%s' has no known holder: %s", out_text(v, "lease"),
 			out_text(v, "reason"));

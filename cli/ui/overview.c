@@ -295,19 +295,16 @@ const char *overview_find_advice(const struct top *t)
 	return NULL;
 }
 
-const char *overview_describe_voters(const struct cli *c, const json_t *status, char to[OVERVIEW_VOTERS_SIZE])
+const char *overview_describe_voters(const json_t *status, char to[OVERVIEW_VOTERS_SIZE])
 {
 	const json_t *voters = json_object_get(status, "voters"), *voter;
 	bool is_agreed = strcmp(out_text(status, "phase"), "agreed") == 0;
-	bool has_old_node = json_is_string(json_object_get(status, "old_node"));
-	char peer[OUT_WHO_SIZE];
 	size_t i, online = 0;
 
 	json_array_foreach (voters, i, voter)
 		online += json_is_true(json_object_get(voter, "online"));
-	(void)snprintf(to, OVERVIEW_VOTERS_SIZE, "%zu of %zu voters online, need %lld%s%s%s%s", online,
+	(void)snprintf(to, OVERVIEW_VOTERS_SIZE, "%zu of %zu voters online, need %lld%s%s", online,
 		json_array_size(voters), out_number(status, "quorum"), is_agreed ? "" : "; ",
-		is_agreed ? "" : out_text(status, "phase_text"), has_old_node ? "; not upgraded yet: " : "",
-		has_old_node ? out_who(c, status, "old_node", peer) : "");
+		is_agreed ? "" : out_text(status, "phase_text"));
 	return to;
 }

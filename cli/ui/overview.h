@@ -41,6 +41,6 @@ const char *overview_find_advice(const struct top *t);
 
 /* Describes the voters of a `lease_status` object in one line, and returns `to`. */
 #define OVERVIEW_VOTERS_SIZE 400
-const char *overview_describe_voters(const struct cli *c, const json_t *status, char to[OVERVIEW_VOTERS_SIZE]);
+const char *overview_describe_voters(const json_t *status, char to[OVERVIEW_VOTERS_SIZE]);
 
 #endif

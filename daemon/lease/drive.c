@@ -18,20 +18,15 @@
 #define SYNC_MS      1000
 #define REFRESH_MS   60000
 #define REFRESH_MAX  16 /* values that one refresh reads */
-#define SPOKEN_MAX   256  /* connections that have negotiated the protocol; a collision costs one packet */
+#define MOVE_ID      (UINT64_C(1) << 63) /* marks the id of a request that lease_drive_move() has sent */
 
-static const struct json_limits limits = {ASK_BYTES, 24, 256};
-static const struct json_limits value_limits = LEASE_VALUE_LIMITS;
-
-/* A request of this node that waits for its answer on a stream of its own. */
+/* A request of this node that waits for its answer: to the voter set on a stream of its own, or a move. */
 struct request {
 	struct list node;
 	struct lease_drive *d;
-	uint64_t conn;
-	uint64_t id; /* 0 for a request of lease_drive_move(), whose outcome goes to `on_done` */
-	bool is_for_value;
-	struct ask *ask;
-	void (*on_done)(void *arg, int err);
+	uint64_t id;
+	struct ask *ask;                     /* NULL for a move */
+	void (*on_done)(void *arg, int err); /* of a move */
 	void *arg;
 };
 
@@ -55,8 +50,7 @@ struct lease_drive {
 	struct list value_calls;
 	mono_t refresh_after;
 	size_t refresh_next; /* the index of a value */
-	uint64_t refs;
-	uint64_t spoken[SPOKEN_MAX];
+	uint64_t refs, last_move;
 	mono_t synced; /* when on_other_list was called last */
 };
 
@@ -84,111 +78,69 @@ static int error_of_move(enum lease_vote vote)
 	return vote == LEASE_YES ? 0 : vote == LEASE_UNREACHABLE ? P2P_ERR_CLOSED : P2P_ERR_REFUSED;
 }
 
-static void finish_request(struct request *a, int err, const struct lease_answer *answer)
+static void finish_move(struct lease_drive *d, uint64_t id, int err)
 {
-	struct lease_drive *d = a->d;
+	list_each (node, &d->requests) {
+		struct request *a = list_entry(node, struct request, node);
 
-	list_remove(&a->node);
-	if (a->id)
-		leases_answered(d->leases, a->id, err, answer, wall(d), now(d));
-	else
-		a->on_done(a->arg, err ? err : error_of_move(answer->vote));
-	free(a);
-	wake(d);
+		if (a->id != id)
+			continue;
+		list_remove(node);
+		a->on_done(a->arg, err);
+		free(a);
+		return;
+	}
 }
 
-static void on_answer(void *arg, int err, struct bytes json)
-{
-	const struct request *a = arg;
-	struct lease_answer answer;
-
-	a->d->spoken[a->conn % SPOKEN_MAX] = err ? 0 : a->conn;
-	if (!err)
-		err = lease_answer_parse(json, &answer);
-	finish_request(arg, err, err ? NULL : &answer);
-}
-
-static void send_alone(struct lease_drive *d, uint64_t conn, enum channel_kind kind, struct bytes text,
-	struct request *take_a)
-{
-	/* Wire version 1 would ignore `to` and `origin` and vote, so these requests have a protocol that it lacks. */
-	bool is_forwarded = kind == CHANNEL_FORWARD;
-	struct ask_opts o = {.conn = conn, .protocol = is_forwarded ? PROTOCOL_LEASE_FORWARD : PROTOCOL_LEASE,
-		.question = text, .answer_limits = &limits, .timeout_ms = CHANNEL_ANSWER_MS, .on_done = on_answer,
-		.arg = take_a};
-	int err;
-
-	take_a->d = d;
-	take_a->conn = is_forwarded ? 0 : conn;
-	o.is_spoken = take_a->conn && d->spoken[conn % SPOKEN_MAX] == conn;
-	list_append(&d->requests, &take_a->node);
-	err = conn ? ask_send(d->o.streams, &o, &take_a->ask) : P2P_ERR_CLOSED;
-	if (err)
-		finish_request(take_a, err, NULL);
-}
-
-static void on_text_answer(void *arg, int err, struct bytes json)
+static void on_voters_answer(void *arg, int err, struct bytes json)
 {
 	struct request *a = arg;
 	struct lease_drive *d = a->d;
 
 	list_remove(&a->node);
-	if (a->is_for_value)
-		leases_value_answered(d->leases, a->id, err, json, wall(d), now(d));
-	else
-		leases_voters_answered(d->leases, a->id, err, json, wall(d), now(d));
+	leases_voters_answered(d->leases, a->id, err, json, wall(d), now(d));
 	free(a);
 	wake(d);
-}
-
-static void send_text_alone(struct lease_drive *d, uint64_t conn, uint64_t id, bool is_for_value, struct bytes text)
-{
-	struct request *a = xcalloc(1, sizeof(*a));
-	const struct ask_opts o = {.conn = conn,
-		.protocol = is_for_value ? PROTOCOL_LEASE_VALUE : PROTOCOL_LEASE_VOTERS, .question = text,
-		.answer_limits = is_for_value ? &value_limits : &VOTERS_REPLY_LIMITS, .timeout_ms = CHANNEL_ANSWER_MS,
-		.on_done = on_text_answer, .arg = a};
-	int err;
-
-	a->d = d;
-	a->id = id;
-	a->is_for_value = is_for_value;
-	list_append(&d->requests, &a->node);
-	err = o.conn ? ask_send(d->o.streams, &o, &a->ask) : P2P_ERR_CLOSED;
-	if (err)
-		on_text_answer(a, err, BYTES_NONE);
 }
 
 /* These requests are rare and their replies large, so they do not use the channel. */
 static void send_voters_request(struct lease_drive *d, const struct leases_decision *x)
 {
+	struct request *a = xcalloc(1, sizeof(*a));
+	struct ask_opts o = {.protocol = PROTOCOL_LEASE_VOTERS,
+		.question = x->text,
+		.answer_limits = &VOTERS_REPLY_LIMITS,
+		.timeout_ms = CHANNEL_ANSWER_MS,
+		.on_done = on_voters_answer,
+		.arg = a};
+	int err;
+
 	/* A cluster that uses no leases does not connect beyond its mesh for them. */
 	if (leases_need_conn(d->leases, &x->peer, now(d)))
 		d->o.on_voter(d->o.arg, &x->peer);
-	send_text_alone(d, swarm_find(d->o.swarm, &x->peer), x->id, false, x->text);
+	*a = (struct request){.d = d, .id = x->id};
+	list_append(&d->requests, &a->node);
+	o.conn = swarm_find(d->o.swarm, &x->peer);
+	err = o.conn ? ask_send(d->o.streams, &o, &a->ask) : P2P_ERR_CLOSED;
+	if (err)
+		on_voters_answer(a, err, BYTES_NONE);
 }
 
-static void on_channel_decision(void *arg, const struct channel_decision *x)
+static void on_channel_done(void *arg, const struct channel_decision *x)
 {
 	struct lease_drive *d = arg;
 	struct lease_answer answer;
-	struct request *a;
+	int err = x->err;
 
-	if (x->action == CHANNEL_SEND_ALONE && x->kind == CHANNEL_VALUE) {
-		send_text_alone(d, x->conn, x->id, true, x->text);
-	} else if (x->action == CHANNEL_SEND_ALONE) {
-		a = xcalloc(1, sizeof(*a));
-		a->id = x->id;
-		send_alone(d, x->conn, x->kind, x->text, a);
-	} else if (x->kind == CHANNEL_VALUE) {
-		leases_value_answered(d->leases, x->id, x->err, x->text, wall(d), now(d));
-	} else {
-		int err = x->err ? x->err : lease_answer_parse(x->text, &answer);
-
+	if (!err && x->kind != CHANNEL_VALUE)
+		err = lease_answer_parse(x->text, &answer);
+	if (x->kind == CHANNEL_VALUE)
+		leases_value_answered(d->leases, x->id, err, x->text, wall(d), now(d));
+	else if (x->id & MOVE_ID)
+		finish_move(d, x->id, err ? err : error_of_move(answer.vote));
+	else
 		leases_answered(d->leases, x->id, err, err ? NULL : &answer, wall(d), now(d));
-	}
-	if (x->action == CHANNEL_DONE)
-		wake(d);
+	wake(d);
 }
 
 static void send_request(struct lease_drive *d, const struct leases_decision *x)
@@ -200,7 +152,7 @@ static void send_request(struct lease_drive *d, const struct leases_decision *x)
 	if (r.conn)
 		lease_transport_send(d->transport, &r);
 	else
-		on_channel_decision(d,
+		on_channel_done(d,
 			&(struct channel_decision){.action = CHANNEL_DONE, .id = r.id, .kind = r.kind, .err = P2P_ERR_CLOSED});
 	buf_deinit(&text);
 }
@@ -614,9 +566,7 @@ void lease_drive_move(struct lease_drive *d, const char *name, const struct peer
 	void (*on_done)(void *arg, int err), void *arg)
 {
 	struct leases_view v;
-	struct lease_ask ask = {.what = LEASE_MOVE, .next = *next};
-	struct buf text = BUF_INIT;
-	struct peer_id receiver;
+	struct leases_decision x = {.kind = LEASES_ASK, .ask = {.what = LEASE_MOVE, .next = *next}};
 	struct request *a;
 
 	(void)leases_get(d->leases, name, now(d), &v);
@@ -629,18 +579,17 @@ void lease_drive_move(struct lease_drive *d, const char *name, const struct peer
 		wake(d);
 		return;
 	}
-	memcpy(ask.name, v.name, sizeof(ask.name));
-	ask.token = v.token;
-	a = xcalloc(1, sizeof(*a));
-	a->on_done = on_done;
-	a->arg = arg;
-	receiver = v.holder;
-	if (find_forwarder(d, &v.holder, &receiver))
-		ask.to = v.holder;
-	(void)lease_ask_print(&text, &ask); /* the buffer has no maximum */
-	d->o.on_voter(d->o.arg, &receiver);
-	send_alone(d, swarm_find(d->o.swarm, &receiver), channel_kind_of(&ask), buf_bytes(&text), a);
-	buf_deinit(&text);
+	memcpy(x.ask.name, v.name, sizeof(x.ask.name));
+	x.ask.token = v.token;
+	x.id = MOVE_ID | ++d->last_move;
+	x.peer = v.holder;
+	if (find_forwarder(d, &v.holder, &x.peer))
+		x.ask.to = v.holder;
+	a = xmalloc(sizeof(*a));
+	*a = (struct request){.d = d, .id = x.id, .on_done = on_done, .arg = arg};
+	list_append(&d->requests, &a->node);
+	send_request(d, &x);
+	wake(d);
 }
 
 /* ---- life cycle ---- */
@@ -659,7 +608,7 @@ struct lease_drive *lease_drive_new(const struct lease_opts *o)
 	list_init(&d->value_calls);
 	d->leases = leases_new(&opts, wall(d), now(d));
 	d->transport = lease_transport_new(&(struct lease_transport_opts){.streams = o->streams, .arg = d,
-		.on_decision = on_channel_decision, .is_allowed = may_use_channel, .on_request = on_request,
+		.on_done = on_channel_done, .is_allowed = may_use_channel, .on_request = on_request,
 		.on_voters_request = on_voters_request});
 	lease_monitor_init(&d->monitor, &(struct lease_monitor_opts){.loop = o->loop, .swarm = o->swarm, .core = o->core,
 		.leases = d->leases, .on_problem = o->on_problem, .on_change = o->on_change,

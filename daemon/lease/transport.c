@@ -26,10 +26,6 @@ struct lease_stream {
 	uint64_t id; /* outbound: of the channel */
 	struct buf unsent;
 	bool has_overflowed;
-	/* A peer without the protocol would read early requests as another proposal, and reset the stream instead of
-	 * refusing the protocol. */
-	bool awaits_agreement;
-	bool is_spoken; /* the peer has accepted the protocol on this connection */
 
 	/* Inbound only. */
 	struct channel_reader reader;
@@ -85,7 +81,7 @@ static void write_unsent(struct stream *stream)
 {
 	struct lease_stream *s = stream_user(stream);
 
-	if (s->unsent.len == 0 || s->awaits_agreement)
+	if (s->unsent.len == 0)
 		return;
 	buf_drop(&s->unsent, stream_write(stream, buf_bytes(&s->unsent)));
 	buf_trim(&s->unsent, CHANNEL_FRAME_BYTES_MAX);
@@ -94,22 +90,6 @@ static void write_unsent(struct stream *stream)
 /* ---- the client ---- */
 
 static void execute_decisions(struct lease_transport *t);
-
-static void on_agreed(struct stream *stream)
-{
-	struct lease_stream *s = stream_user(stream);
-
-	channels_agreed(s->t->channels, s->id);
-	s->awaits_agreement = false;
-	/* On a slow path, this channel may have been replaced already, and may end before its successor is agreed. */
-	list_each (node, &s->t->outbound) {
-		struct lease_stream *other = list_entry(node, struct lease_stream, node);
-
-		if (other->stream && stream_conn(other->stream) == stream_conn(stream))
-			other->is_spoken = true;
-	}
-	write_unsent(stream);
-}
 
 static void on_answers(struct stream *stream, struct bytes in)
 {
@@ -123,7 +103,7 @@ static void on_outbound_end(struct stream *stream)
 {
 	const struct lease_stream *s = stream_user(stream);
 
-	channels_closed(s->t->channels, s->id, P2P_ERR_CLOSED, loop_clock(s->t->loop));
+	channels_closed(s->t->channels, s->id, P2P_ERR_CLOSED);
 	execute_decisions(s->t);
 }
 
@@ -132,38 +112,23 @@ static void on_outbound_gone(struct stream *stream, int err)
 	struct lease_stream *s = stream_user(stream);
 
 	s->stream = NULL;
-	channels_closed(s->t->channels, s->id, err, loop_clock(s->t->loop));
+	channels_closed(s->t->channels, s->id, err);
 	execute_decisions(s->t);
 }
 
-static const struct stream_handler outbound_handler = {.on_agreed = on_agreed,
-	.on_data = on_answers,
-	.on_end = on_outbound_end,
-	.on_room = write_unsent,
-	.on_gone = on_outbound_gone};
+static const struct stream_handler outbound_handler = {
+	.on_data = on_answers, .on_end = on_outbound_end, .on_room = write_unsent, .on_gone = on_outbound_gone};
 
-/* A channel that replaces another one sends at once. Waiting would double the round trip of a renewal. */
+/* Requests do not wait for the peer to accept the protocol, which would double the round trip of a renewal. */
 static int open_channel(struct lease_transport *t, const struct channel_decision *d)
 {
 	struct lease_stream *s = add_stream(t, &t->outbound, d->channel);
 	int err = stream_open(
 		t->o.streams, d->conn, PROTOCOL_LEASE_CHANNEL, &outbound_handler, s, MONO_NEVER, &s->stream);
 
-	s->awaits_agreement = true;
-	if (err)
-		return err;
-	swarm_set_urgent(streams_swarm(t->o.streams), d->conn);
-	list_each (node, &t->outbound) {
-		const struct lease_stream *other = list_entry(node, struct lease_stream, node);
-
-		if (!other->is_spoken || !other->stream)
-			continue;
-		if (peer_id_eq(stream_peer(other->stream), stream_peer(s->stream)))
-			s->awaits_agreement = false;
-		if (stream_conn(other->stream) == d->conn)
-			s->is_spoken = true;
-	}
-	return 0;
+	if (!err)
+		swarm_set_urgent(streams_swarm(t->o.streams), d->conn);
+	return err;
 }
 
 /* Returns the error that ends the channel, or 0. */
@@ -182,8 +147,7 @@ static int execute_decision(struct lease_transport *t, const struct channel_deci
 		if (s)
 			free_stream(s);
 		break;
-	case CHANNEL_SEND_ALONE:
-	case CHANNEL_DONE: t->o.on_decision(t->o.arg, d); break;
+	case CHANNEL_DONE: t->o.on_done(t->o.arg, d); break;
 	}
 	return 0;
 }
@@ -196,7 +160,7 @@ static void execute_decisions(struct lease_transport *t)
 		int err = execute_decision(t, &d);
 
 		if (err)
-			channels_closed(t->channels, d.channel, err, loop_clock(t->loop));
+			channels_closed(t->channels, d.channel, err);
 	}
 	loop_timer_set(t->loop, &t->timer, channels_deadline(t->channels));
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* transport.h: the streams of lease channels (proto/lease/channel.h), as their client and as their server.
- * It also serves the lease protocols that have one stream per request.
+ * It also serves the protocols that have one stream per request. This node sends only that of the voter set. Release
+ * 20270104-2200 sends the others for a move, and after a peer has refused its channel.
  *
  * Requests and answers on channels are collected, and lease_transport_flush() writes them, once per stream. */
 #ifndef P2POS_LEASE_TRANSPORT_H
@@ -19,8 +20,8 @@ struct lease_transport;
 struct lease_transport_opts {
 	struct streams *streams; /* borrowed; outlives the transport */
 	void *arg;               /* passed to the callbacks */
-	/* A CHANNEL_DONE or CHANNEL_SEND_ALONE. */
-	void (*on_decision)(void *arg, const struct channel_decision *d);
+	/* A CHANNEL_DONE. */
+	void (*on_done)(void *arg, const struct channel_decision *d);
 	/* May this peer still use its stream? A stream outlives the grant under which it was opened. */
 	bool (*is_allowed)(void *arg, const struct peer_id *peer);
 	/* A request of another node. Exactly one lease_transport_answer() with `ref` must follow, unless this returns

@@ -3,7 +3,6 @@
 
 #include "proto/cluster/core_parts.h"
 #include "proto/p2pos/quorum.h"
-#include "proto/p2pos/versions.h"
 
 #define COMPARE_MS 5000 /* a new connection has this long to show its snapshot; then the voter counts without it */
 
@@ -51,7 +50,7 @@ bool core_blocks_roles(const struct core *c, const struct peer_id *peer)
 		return false;
 	if (!core_is_member(c, peer))
 		return false;
-	return !core_metadata(c, peer, &metadata) || metadata.protocol < CLUSTER_PROTOCOL_ROLES;
+	return !core_metadata(c, peer, &metadata);
 }
 
 bool core_refuses_basis(const struct core *c, const struct snapshot *s)

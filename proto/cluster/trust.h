@@ -28,7 +28,7 @@ enum revocations_storage core_check_revocations_stored(const struct core *c);
 /* Decides whether core_configure() may be called with these keys. */
 enum trust_verdict core_check_system_keys(const struct core *c, const struct system_keys *keys);
 
-/* Returns whether the peer is a member that has not announced support for non-voting members. */
+/* Returns whether the peer is a member without metadata, such as a Go node, which knows no non-voting members. */
 bool core_blocks_roles(const struct core *c, const struct peer_id *peer);
 
 /* Returns whether the snapshot has a basis that is revoked, void, or older than that of the current snapshot. */

@@ -9,9 +9,6 @@
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
-#define LONGEST_PROBE_MS 3600000
-#define FORGET_MS        600000 /* a refusal is forgotten when its connection has had no request for so long */
-
 struct request {
 	struct list node;
 	uint64_t id;
@@ -19,7 +16,6 @@ struct request {
 	enum channel_kind kind;
 	char name[LEASE_NAME_SIZE];
 	mono_t sent_at;
-	struct buf text; /* kept only on a channel that the peer may still refuse */
 };
 
 struct channel {
@@ -31,16 +27,7 @@ struct channel {
 	struct buf out;
 	struct channel_reader reader;
 	mono_t used_at, heard_at;
-	bool is_agreed;
 	bool is_retired; /* a newer channel has replaced it */
-};
-
-/* A connection whose peer has refused the protocol. */
-struct refusal {
-	struct list node;
-	uint64_t conn;
-	int64_t backoff_ms;
-	mono_t probe_at, used_at;
 };
 
 struct queued_decision {
@@ -51,7 +38,7 @@ struct queued_decision {
 
 struct channels {
 	struct list all; /* oldest first */
-	struct list refusals, decisions;
+	struct list decisions;
 	struct buf pulled_text;
 	uint64_t last_id;
 };
@@ -98,19 +85,13 @@ bool channels_next(struct channels *cs, struct channel_decision *ret)
 
 /* ---- requests and channels ---- */
 
-static void free_request(struct channel *c, struct request *r)
-{
-	list_remove(&r->node);
-	c->request_count--;
-	buf_deinit(&r->text);
-	free(r);
-}
-
 static void finish_request(struct channels *cs, struct channel *c, struct request *r, int err, struct bytes text)
 {
 	queue_decision(cs,
 		(struct channel_decision){.action = CHANNEL_DONE, .id = r->id, .kind = r->kind, .err = err, .text = text});
-	free_request(c, r);
+	list_remove(&r->node);
+	c->request_count--;
+	free(r);
 }
 
 static struct channel *open_channel(struct channels *cs, uint64_t conn, mono_t now)
@@ -180,54 +161,10 @@ static int add_request(struct channels *cs, struct channel *c, const struct chan
 	r = xcalloc(1, sizeof(*r));
 	*r = (struct request){.id = given->id, .number = c->last_number, .kind = given->kind, .sent_at = now};
 	(void)text_copy(r->name, sizeof(r->name), bytes_str(given->name));
-	if (!c->is_agreed)
-		(void)buf_put(&r->text, given->text); /* it has no maximum */
 	list_append(&c->requests, &r->node);
 	c->request_count++;
 	c->used_at = now;
 	return 0;
-}
-
-/* ---- peers without the protocol ---- */
-
-static struct refusal *find_refusal(const struct channels *cs, uint64_t conn)
-{
-	list_each (node, &cs->refusals)
-		if (list_entry(node, struct refusal, node)->conn == conn)
-			return list_entry(node, struct refusal, node);
-	return NULL;
-}
-
-static void free_refusal(struct refusal *r)
-{
-	list_remove(&r->node);
-	free(r);
-}
-
-static void send_alone(struct channels *cs, uint64_t conn, uint64_t id, enum channel_kind kind, struct bytes text)
-{
-	queue_decision(cs,
-		(struct channel_decision){.action = CHANNEL_SEND_ALONE, .conn = conn, .id = id, .kind = kind, .text = text});
-}
-
-/* The peer has read none of the requests, so sending them again delivers none twice. */
-static void handle_refusal(struct channels *cs, struct channel *c, mono_t now)
-{
-	if (!find_refusal(cs, c->conn)) {
-		struct refusal *r = xcalloc(1, sizeof(*r));
-
-		*r = (struct refusal){.conn = c->conn,
-			.backoff_ms = CHANNEL_PROBE_MS,
-			.probe_at = mono_add_ms(now, CHANNEL_PROBE_MS),
-			.used_at = now};
-		list_append(&cs->refusals, &r->node);
-	}
-	list_each (node, &c->requests) {
-		struct request *r = list_entry(node, struct request, node);
-
-		send_alone(cs, c->conn, r->id, r->kind, buf_bytes(&r->text));
-		free_request(c, r);
-	}
 }
 
 /* ---- facts ---- */
@@ -247,21 +184,10 @@ struct channel_request channel_request_of(const struct leases_decision *d, uint6
 
 void channels_send(struct channels *cs, const struct channel_request *r, mono_t now)
 {
-	struct refusal *refusal = find_refusal(cs, r->conn);
 	size_t count;
 	struct channel *c = find_current(cs, r->conn, &count);
 	int err;
 
-	if (refusal) {
-		send_alone(cs, r->conn, r->id, r->kind, r->text);
-		refusal->used_at = now;
-		if (count > 0 || mono_before(now, refusal->probe_at))
-			return;
-		refusal->backoff_ms = refusal->backoff_ms < LONGEST_PROBE_MS / 2 ? 2 * refusal->backoff_ms : LONGEST_PROBE_MS;
-		refusal->probe_at = mono_add_ms(now, refusal->backoff_ms);
-		(void)open_channel(cs, r->conn, now);
-		return;
-	}
 	if (c && count < CHANNEL_STREAMS_MAX && is_stalled(c, r, now)) {
 		c->is_retired = true;
 		c = NULL;
@@ -269,17 +195,6 @@ void channels_send(struct channels *cs, const struct channel_request *r, mono_t 
 	err = add_request(cs, c ? c : open_channel(cs, r->conn, now), r, now);
 	if (err)
 		queue_decision(cs, (struct channel_decision){.action = CHANNEL_DONE, .id = r->id, .kind = r->kind, .err = err});
-}
-
-void channels_agreed(struct channels *cs, uint64_t channel)
-{
-	struct channel *c = find_channel(cs, channel);
-	struct refusal *refusal = c ? find_refusal(cs, c->conn) : NULL;
-
-	if (c)
-		c->is_agreed = true;
-	if (refusal)
-		free_refusal(refusal);
 }
 
 /* An answer to a request that has timed out is dropped. */
@@ -310,15 +225,12 @@ void channels_received(struct channels *cs, uint64_t channel, struct bytes in, m
 		close_channel(cs, c, err);
 }
 
-void channels_closed(struct channels *cs, uint64_t channel, int err, mono_t now)
+void channels_closed(struct channels *cs, uint64_t channel, int err)
 {
 	struct channel *c = find_channel(cs, channel);
 
-	if (!c)
-		return;
-	if (err == P2P_ERR_UNSUPPORTED && !c->is_agreed)
-		handle_refusal(cs, c, now);
-	close_channel(cs, c, err ? err : P2P_ERR_CLOSED);
+	if (c)
+		close_channel(cs, c, err ? err : P2P_ERR_CLOSED);
 }
 
 /* ---- time ---- */
@@ -350,9 +262,6 @@ void channels_tick(struct channels *cs, mono_t now)
 {
 	list_each (node, &cs->all)
 		expire_requests(cs, list_entry(node, struct channel, node), now);
-	list_each (node, &cs->refusals)
-		if (mono_since_ms(now, list_entry(node, struct refusal, node)->used_at) >= FORGET_MS)
-			free_refusal(list_entry(node, struct refusal, node));
 }
 
 mono_t channels_deadline(const struct channels *cs)
@@ -361,8 +270,6 @@ mono_t channels_deadline(const struct channels *cs)
 
 	list_each (node, &cs->all)
 		at = mono_min(at, channel_deadline(list_entry(node, struct channel, node)));
-	list_each (node, &cs->refusals)
-		at = mono_min(at, mono_add_ms(list_entry(node, struct refusal, node)->used_at, FORGET_MS));
 	return at;
 }
 
@@ -381,7 +288,6 @@ struct channels *channels_new(void)
 	struct channels *cs = xcalloc(1, sizeof(*cs));
 
 	list_init(&cs->all);
-	list_init(&cs->refusals);
 	list_init(&cs->decisions);
 	return cs;
 }
@@ -394,8 +300,6 @@ void channels_free(struct channels *cs)
 		return;
 	list_each (node, &cs->all)
 		close_channel(cs, list_entry(node, struct channel, node), P2P_ERR_CLOSED);
-	list_each (node, &cs->refusals)
-		free_refusal(list_entry(node, struct refusal, node));
 	while (channels_next(cs, &unused))
 		continue;
 	buf_deinit(&cs->pulled_text);

@@ -5,8 +5,8 @@
  * timeout, so the lease protocol sees the same network as with one stream per request.
  *
  * A channel that may be stalled takes no more requests. They go to a new channel, and the old one is closed when its
- * requests have ended. If the peer refuses the protocol, as earlier releases do, each request gets a stream of its own.
- * The peer may only not know this node as a member yet, so an empty channel tries again with a backoff.
+ * requests have ended. A peer refuses the protocol while it does not know this node as a member. The requests then
+ * fail, and the next one opens a new channel.
  *
  * The module is pure. After each call, the owner pulls decisions until there is none, and arms a timer. */
 #ifndef P2POS_LEASE_CHANNEL_H
@@ -20,7 +20,6 @@
 #define CHANNEL_STREAMS_MAX  2     /* on one connection; the newest then takes requests even if it is stalled */
 #define CHANNEL_STALL_MS     40    /* below the shortest pause after which a lease request is repeated */
 #define CHANNEL_IDLE_MS      15000 /* a channel without a request for so long is closed */
-#define CHANNEL_PROBE_MS     1000  /* until a peer that refused the protocol is tried again; doubles up to an hour */
 
 struct channels;
 
@@ -36,7 +35,6 @@ enum channel_action {
 	CHANNEL_OPEN,       /* open a stream for `channel` on `conn` */
 	CHANNEL_WRITE,      /* write `text` to `channel` */
 	CHANNEL_CLOSE,      /* reset the stream of `channel`, if it still has one */
-	CHANNEL_SEND_ALONE, /* send the request `id` of `kind` with `text` on a stream of its own on `conn` */
 	CHANNEL_DONE,       /* the request `id` of `kind` has the answer `text`, or has failed with `err` */
 };
 
@@ -57,14 +55,13 @@ struct channels *channels_new(void);
 /* Accepts NULL. */
 void channels_free(struct channels *cs);
 
-/* Exactly one CHANNEL_DONE or CHANNEL_SEND_ALONE follows. Requests sent before the next pull share one write. */
+/* Exactly one CHANNEL_DONE follows. Requests sent before the next pull share one write. */
 void channels_send(struct channels *cs, const struct channel_request *r, mono_t now);
 
-/* Facts about the stream of a channel: the peer speaks the protocol; it has sent data; the stream is gone or could not
- * be opened. A channel that has been closed is ignored. */
-void channels_agreed(struct channels *cs, uint64_t channel);
+/* Facts about the stream of a channel: the peer has sent data; the stream is gone or could not be opened. A channel
+ * that has been closed is ignored. */
 void channels_received(struct channels *cs, uint64_t channel, struct bytes in, mono_t now);
-void channels_closed(struct channels *cs, uint64_t channel, int err, mono_t now);
+void channels_closed(struct channels *cs, uint64_t channel, int err);
 
 void channels_tick(struct channels *cs, mono_t now);
 mono_t channels_deadline(const struct channels *cs);

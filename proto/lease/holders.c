@@ -42,12 +42,11 @@ static struct lease_holder *add_holder(struct lease_holders *h, const char name[
 	return &h->all[i];
 }
 
-/* A holder of wire version 1 does not say that it held the lease, so its release looks like a withdrawal. */
 static bool was_released(const struct lease_holder *e, const struct leases *l)
 {
 	const struct lease_name *n = lease_find_known(l, e->name);
 
-	return e->is_released || (n && (n->released >= e->token || n->withdrawn == e->token));
+	return e->is_released || (n && n->released >= e->token);
 }
 
 static void note_holder(struct lease_holders *h, const struct leases *l, const struct leases_view *v, mono_t now)

@@ -309,8 +309,7 @@ void leases_note_loss(struct leases *l, const struct peer_id *peer, mono_t now)
 
 static void answer_briefly(struct leases *l, uint64_t ref, enum lease_vote vote)
 {
-	queue_answer(l, LEASES_ANSWER, ref)->answer =
-		(struct lease_answer){.vote = vote, .version = LEASE_WIRE_VERSION};
+	queue_answer(l, LEASES_ANSWER, ref)->answer = (struct lease_answer){.vote = vote};
 }
 
 /* L-12. Returns the request to fill in, or NULL if it cannot be forwarded. */
@@ -425,7 +424,7 @@ void leases_asked(
 void leases_answered(struct leases *l, uint64_t id, int err, const struct lease_answer *a, wall_t wall, mono_t now)
 {
 	read_clocks(l, wall, now);
-	if (forward_answer(l, id, err, a) || round_handle_probe(l, id, err, a))
+	if (forward_answer(l, id, err, a))
 		advance(l, wall, now);
 	else
 		advance_one(l, wants_handle_answer(l, id, err, a, now), wall, now);

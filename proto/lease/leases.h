@@ -181,7 +181,7 @@ enum leases_value_outcome {
 	/* With these, nothing was changed. */
 	LEASES_VALUE_NOT_HOLDER,
 	LEASES_VALUE_NO_QUORUM,
-	LEASES_VALUE_LEGACY, /* there is no agreed voter set */
+	LEASES_VALUE_UNAGREED, /* there is no agreed voter set */
 	LEASES_VALUE_FULL,   /* LEASES_VALUES_MAX */
 };
 
@@ -278,7 +278,7 @@ bool leases_need_conn(const struct leases *l, const struct peer_id *peer, mono_t
 #define LEASES_PHASES(X)                                                                                               \
 	X(AGREED, "agreed", "the voters are the members")                                                              \
 	X(CHANGING, "changing", "the voters are following a membership change")                                        \
-	X(LEGACY, "legacy", "the members vote by the rules of the previous release")                                   \
+	X(UNAGREED, "legacy", "the members vote by the rules of the previous release")                                 \
 	X(RECOVERING, "recovering", "this node has no voter state and has not reached enough other voters yet")        \
 	X(BLOCKED, "blocked",                                                                                          \
 		"a quorum of the previous voters does not answer, so the membership change cannot take effect")
@@ -294,7 +294,6 @@ struct leases_status {
 	enum leases_phase phase;
 	uint64_t epoch;
 	const struct voter_set *voters; /* borrowed until the next call; empty without an agreed set */
-	struct peer_id old_node;        /* LEGACY: a member known to run the previous release; may be none */
 	bool disk_failed;               /* this voter's last write failed */
 };
 void leases_status(const struct leases *l, struct leases_status *ret);

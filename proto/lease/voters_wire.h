@@ -28,7 +28,7 @@ struct voter_set {
 /* One link of the chain of voter sets. */
 struct voter_config {
 	uint64_t epoch;            /* 0: the cluster has never had an agreed set */
-	struct voter_set voters;   /* empty: the members vote, by the rules of wire version 1 */
+	struct voter_set voters;   /* empty: the members of the snapshot vote (L-04) */
 	struct voter_set previous; /* the voters that decided it; empty after a forced reset */
 	uint64_t previous_epoch;   /* 0 if those were the members */
 };

@@ -9,7 +9,7 @@
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define AHEAD_MAX    1024
-#define VERSION_MAX  1000
+#define WIRE_VERSION 2
 
 static const char *const request_names[] = {
 	[LEASE_LOOK] = "look", [LEASE_TAKE] = "take", [LEASE_GIVE] = "give", [LEASE_MOVE] = "move"};
@@ -110,7 +110,7 @@ int lease_ask_print(struct buf *out, const struct lease_ask *a)
 		put_ms(out, "longest_ms", a->longest_ms) || put_ms(out, "waited_ms", a->waited_ms) ||
 		field_put_flag(out, "prefer", a->prefer) || field_put_list(out, &a->list) ||
 		field_put_peer(out, "next", &a->next) || put_receipt(out, &a->promise) ||
-		field_put_number(out, "v", a->version) || field_put_number(out, "epoch", a->epoch) ||
+		field_put_number(out, "v", WIRE_VERSION) || field_put_number(out, "epoch", a->epoch) ||
 		field_put_number(out, "client", a->client) || field_put_flag(out, "holding", a->holding) ||
 		field_put_flag(out, "resumed", a->resumed) || field_put_flag(out, "pinned", a->pinned) ||
 		field_put_flag(out, "shorten", a->shorten) || field_put_number(out, "priority", a->priority) ||
@@ -132,7 +132,7 @@ int lease_answer_print(struct buf *out, const struct lease_answer *a)
 		field_put_peer(out, "holder", &a->holder) || put_ms(out, "left_ms", a->left_ms) ||
 		field_put_number(out, "ahead", a->ahead) || put_ms(out, "longest_ms", a->longest_ms) ||
 		field_put_list(out, &a->list) || put_receipt(out, &a->promise) ||
-		field_put_number(out, "v", a->version) || field_put_number(out, "granted", a->granted) ||
+		field_put_number(out, "v", WIRE_VERSION) || field_put_number(out, "granted", a->granted) ||
 		field_put_number(out, "released", a->released) || field_put_flag(out, "disk_failed", a->disk_failed) ||
 		field_put_flag(out, "writing", a->is_writing) || buf_put_str(out, "}\n")) {
 		buf_truncate(out, start);
@@ -169,6 +169,12 @@ static int get_count(const json_t *o, const char *key, int64_t max, unsigned *re
 	return err;
 }
 
+/* A node that sends no version knows neither epochs nor clients, so it gets no vote and its votes do not count (L-04). */
+static bool has_version(const json_t *o)
+{
+	return json_integer_value(json_object_get(o, "v")) >= WIRE_VERSION;
+}
+
 enum leases_why field_get_why(const json_t *o)
 {
 	unsigned why = LEASES_WHY_NONE;
@@ -187,7 +193,7 @@ static int read_ask(const json_t *o, struct lease_ask *a)
 		field_get_ms(o, "waited_ms", LEASE_NUMBER_MAX, &a->waited_ms) ||
 		message_bool(o, "prefer", false, &a->prefer) || field_get_list(o, &a->list) ||
 		message_peer(o, "next", &a->next) || get_receipt(o, &a->promise) ||
-		get_count(o, "v", VERSION_MAX, &a->version) || field_get_number(o, "epoch", &a->epoch) ||
+		field_get_number(o, "epoch", &a->epoch) ||
 		field_get_number(o, "client", &a->client) || message_bool(o, "holding", false, &a->holding) ||
 		message_bool(o, "resumed", false, &a->resumed) || message_bool(o, "adaptive", false, &a->adaptive) ||
 		message_bool(o, "shorten", false, &a->shorten) || message_bool(o, "pinned", false, &a->pinned) ||
@@ -196,6 +202,8 @@ static int read_ask(const json_t *o, struct lease_ask *a)
 		return P2P_ERR_INVALID;
 	a->what = (enum lease_do)what;
 	a->why = field_get_why(o);
+	if (a->what != LEASE_MOVE && !has_version(o)) /* release 20270104-2200 sends a move without it */
+		return P2P_ERR_INVALID;
 	if (a->what != LEASE_LOOK && a->token == 0)
 		return P2P_ERR_INVALID;
 	return (a->what == LEASE_LOOK || a->what == LEASE_TAKE) && a->term_ms < LEASE_TERM_MS_MIN ? P2P_ERR_INVALID : 0;
@@ -225,13 +233,13 @@ static int read_answer(const json_t *o, struct lease_answer *a)
 		field_get_ms(o, "left_ms", LEASE_TERM_MS_MAX, &a->left_ms) ||
 		get_count(o, "ahead", AHEAD_MAX, &a->ahead) ||
 		field_get_ms(o, "longest_ms", LEASE_TERM_MS_MAX, &a->longest_ms) || field_get_list(o, &a->list) ||
-		get_receipt(o, &a->promise) || get_count(o, "v", VERSION_MAX, &a->version) ||
+		get_receipt(o, &a->promise) ||
 		field_get_number(o, "granted", &a->granted) || field_get_number(o, "released", &a->released) ||
 		message_bool(o, "disk_failed", false, &a->disk_failed) ||
 		message_bool(o, "writing", false, &a->is_writing))
 		return P2P_ERR_INVALID;
 	a->vote = (enum lease_vote)vote;
-	return 0;
+	return has_version(o) ? 0 : P2P_ERR_INVALID;
 }
 
 int lease_answer_parse(struct bytes json, struct lease_answer *ret)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* wire.h: the requests that a candidate or holder sends to a voter, and the voter's answers.
  *
- * Each is one JSON object and a newline. Fields with a zero value are left out, and unknown fields are ignored, so
- * nodes of wire version 1 read these messages too. lease-protocol.md describes every field. */
+ * Each is one JSON object and a newline. Fields with a zero value are left out, and unknown fields are ignored.
+ * lease-protocol.md describes every field. */
 #ifndef P2POS_LEASE_WIRE_H
 #define P2POS_LEASE_WIRE_H
 
@@ -12,7 +12,7 @@
 #define LEASE_LIMITS        ((struct json_limits){1024, 24, 256})
 #define LEASE_NAME_SIZE     65 /* 1 to 64 of A-Za-z0-9._- and a NUL */
 #define LEASE_TERM_MS_MIN   300
-#define LEASE_TERM_MS_SHORT 5000 /* wire version 1 refuses a term below this */
+#define LEASE_TERM_MS_SHORT 5000 /* a term below this needs an agreed voter set */
 #define LEASE_TERM_MS_MAX   300000
 #define LEASE_TERM_MS       10000 /* the default */
 #define LEASE_EXTENSION_MS  LEASE_TERM_MS /* for a restart; a voter that loses its disk waits so long anyway */
@@ -21,7 +21,6 @@
 #define LEASE_PRIORITY_MAX  1000
 #define LEASE_PROMISE_BYTES 36
 #define LEASE_NUMBER_MAX    (INT64_C(1) << 53) /* the largest integer that every JSON reader keeps exactly */
-#define LEASE_WIRE_VERSION  2                  /* version 1 sends no version field, which reads as 0 */
 #define LEASE_RESTART       "restart"          /* held by a node that goes down, so that only one does at a time */
 #define LEASE_JOB_PREFIX    "job."             /* of the leases of `p2posctl once` */
 
@@ -72,7 +71,7 @@ enum lease_do {
 	X(LARGE, "large", "leases are not available in a cluster of more than 512 members")                            \
 	X(DISK, "disk", "too many voters cannot write to their disks")                                                 \
 	X(RECOVERING, "recovering", "voters that lost their database have not reached enough other voters yet")        \
-	X(LEGACY, "old_node", "a term below 5 s needs an agreed voter set, which not every member has joined yet")
+	X(UNAGREED, "old_node", "a term below 5 s needs an agreed voter set, which not every member has joined yet")
 enum leases_why {
 #define X(id, name, text) LEASES_WHY_##id,
 	LEASES_WHYS(X)
@@ -101,8 +100,6 @@ struct lease_ask {
 	struct peer_id next;          /* of a give or move: the successor; may be none */
 	struct lease_promise promise; /* the receiver's last receipt to the sender */
 
-	/* Since version 2. */
-	unsigned version;
 	uint64_t epoch;        /* of the sender's voter set; 0 if there is no agreed one */
 	uint64_t client;       /* random; distinguishes two clients on one node */
 	bool holding;          /* the sender has been granted the lease under this token */
@@ -126,7 +123,6 @@ struct lease_ask {
 	X(NO_VOTE, "no_vote") /* the receiver is not a voter, or the sender is not a member */                         \
 	X(FULL, "full")       /* too many names */                                                                     \
 	X(BUSY, "busy")       /* try again: the disk is slow or failed, or the voter is importing */                   \
-	/* Sent only to nodes of version 2. */                                                                         \
 	X(EPOCH, "epoch")             /* the voter has a different voter set */                                        \
 	X(RECOVERING, "recovering")   /* the voter lost its state */                                                   \
 	X(UNREACHABLE, "unreachable") /* a forwarded request got no answer */
@@ -149,8 +145,6 @@ struct lease_answer {
 	struct lease_list list;
 	struct lease_promise promise; /* of a YES to a take */
 
-	/* Since version 2. */
-	unsigned version;
 	uint64_t granted;  /* the largest token known to have been granted */
 	uint64_t released; /* the largest token that its holder gave back */
 	bool disk_failed;  /* the voter's last write failed */
@@ -163,7 +157,7 @@ bool lease_name_is_valid(struct bytes name);
 int lease_ask_print(struct buf *out, const struct lease_ask *a);
 int lease_answer_print(struct buf *out, const struct lease_answer *a);
 
-/* Each checks grammar and ranges. P2P_ERR_JSON, P2P_ERR_TRUNCATED, P2P_ERR_TOO_LARGE, P2P_ERR_INVALID. */
+/* Each checks grammar, ranges and the wire version. P2P_ERR_JSON, P2P_ERR_TRUNCATED, P2P_ERR_TOO_LARGE, P2P_ERR_INVALID. */
 int lease_ask_parse(struct bytes json, struct lease_ask *ret);
 int lease_answer_parse(struct bytes json, struct lease_answer *ret);
 

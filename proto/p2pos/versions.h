@@ -7,7 +7,6 @@
 
 /* Raised when a feature or a guarantee depends on the upgrade of other members. */
 #define CLUSTER_PROTOCOL_VERSION 4
-#define CLUSTER_PROTOCOL_ROLES   4 /* the first version that supports non-voting members */
 
 /* Raised when the data directory changes; tests/e2e/stored keeps a sample of each released format. */
 #define DATA_FORMAT_VERSION 3

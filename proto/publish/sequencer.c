@@ -129,9 +129,9 @@ static bool is_unordered(const struct sequencer *s, const struct sequencer_facts
 		return true;
 	/* The members that this node reaches would have told it of a voter set by now. They may be waiting for a member
 	 * that never starts (L-10), and only a change can remove that one. */
-	if (s->op_outcome == LEASES_VALUE_LEGACY && f->leases.voters->count == 0 && is_on_quorum(s, f, EVIDENCE_ACCEPTED))
+	if (s->op_outcome == LEASES_VALUE_UNAGREED && f->leases.voters->count == 0 && is_on_quorum(s, f, EVIDENCE_ACCEPTED))
 		return true;
-	return f->leases.phase == LEASES_PHASE_LEGACY;
+	return f->leases.phase == LEASES_PHASE_UNAGREED;
 }
 
 /* A higher reset number is no protection against a later date: the node that has the snapshot attaches that reset to it. */

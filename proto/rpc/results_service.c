@@ -58,7 +58,7 @@ TYPE(LeaseStatus, "")
 	FIELD(phase_text, text, "")
 	FIELD(voters, [Voter], "without an agreed set, the members")
 	FIELD(quorum, uint, "")
-	FIELD(old_node, Id|null, "a member whose release keeps the cluster in the phase `legacy`")
+	FIELD(old_node, Id|null, "always null")
 	FIELD(disk_failed, bool, "this node's last write as a voter failed")
 	FIELD(problem, LeaseProblem|null, "")
 	FIELD(without_holder, [Vacancy], "")
@@ -104,8 +104,7 @@ TYPE(StoredValue, "")
 	FIELD(token, uint|null, "the fencing token of its writer")
 
 RESULT_IS(lease.value, StoredValue,
-	"Fails with `no_quorum` after 5 s, with `not_ready` without an agreed voter set, and with `unsupported` and "
-	"`data.old_node` if a member must be upgraded first.")
+	"Fails with `no_quorum` after 5 s, and with `not_ready` without an agreed voter set.")
 
 RESULT(lease.values, "")
 	FIELD(values, [StoredValue], "")

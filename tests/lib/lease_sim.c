@@ -159,8 +159,8 @@ static void load_leases(struct lease_sim *s, unsigned node)
 	struct leases_opts o = {.identity = &s->town->nodes[node].key,
 		.rng = &n->rng.rng,
 		.kept = kept,
-		.record = n->is_old ? BYTES_NONE : sim_read_record(s, node),
-		.origin = n->is_old ? LEASES_ORIGIN_STORED : n->origin};
+		.record = sim_read_record(s, node),
+		.origin = n->origin};
 	int64_t early_ms = s->bug == SIM_BUG_FORGETFUL_DISK ? LEASE_TERM_MS_MAX : 0;
 	struct buf values = BUF_INIT;
 	struct bytes row;
@@ -177,7 +177,7 @@ static void load_leases(struct lease_sim *s, unsigned node)
 	buf_deinit(&values);
 	n->channels = channels_new();
 	/* Until the record is written, the database is as empty as it was. */
-	n->origin = n->origin == LEASES_ORIGIN_NEW_KEY && !n->is_old ? LEASES_ORIGIN_LOST : o.origin;
+	n->origin = n->origin == LEASES_ORIGIN_NEW_KEY ? LEASES_ORIGIN_LOST : o.origin;
 }
 
 void sim_start(struct lease_sim *s, unsigned node)

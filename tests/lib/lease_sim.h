@@ -71,8 +71,7 @@ struct sim_node {
 	bool misses_records; /* fault: no record of the registry reaches it */
 	bool disk_fails;     /* fault: it is full */
 	int64_t disk_delay_ms; /* fault: added to each write */
-	bool is_old;         /* it sends and understands only wire version 1; set it while the daemon is down */
-	bool lacks_channels; /* it has one stream per request, as protocol version 2 does; set it before it runs */
+	bool is_foreign;       /* like a Go node, it speaks no lease protocol; set it while the daemon is down */
 	uint64_t channel_writes, channel_bytes; /* of its requests */
 	uint64_t written_channel; /* the one that it wrote to last */
 	uint64_t stalled_channel; /* fault: what it writes to this one never arrives */

@@ -12,20 +12,6 @@
 static const enum town_protocol protocols[] = {
 	[CHANNEL_LEASE] = TOWN_LEASE, [CHANNEL_FORWARD] = TOWN_LEASE_FORWARD, [CHANNEL_VALUE] = TOWN_LEASE_VALUE};
 
-bool sim_has_channels(const struct lease_sim *s, unsigned node)
-{
-	return s->has_cores && !s->nodes[node].is_old && !s->nodes[node].lacks_channels;
-}
-
-/* An empty write stands for the agreement on the protocol. */
-void sim_accept_channel(struct lease_sim *s, unsigned node, const struct town_request *r)
-{
-	if (sim_has_channels(s, node))
-		town_write_stream(s->town, node, r->id, true, BYTES_NONE);
-	else
-		town_respond(s->town, node, r->id, P2P_ERR_UNSUPPORTED, BYTES_NONE);
-}
-
 /* Every write consists of whole frames. */
 static void receive_requests(struct lease_sim *s, unsigned node, const struct town_request *r)
 {
@@ -51,8 +37,6 @@ void sim_receive_channel_data(void *arg, unsigned node, const struct town_reques
 	sim_read_clock(s);
 	if (is_inbound)
 		receive_requests(s, node, r);
-	else if (r->text.len == 0)
-		channels_agreed(n->channels, r->id);
 	else
 		channels_received(n->channels, r->id, r->text, sim_mono(s, n));
 }
@@ -87,7 +71,6 @@ static void execute_decision(struct lease_sim *s, unsigned node, const struct ch
 			town_write_stream(s->town, node, d->channel, false, d->text);
 		break;
 	case CHANNEL_CLOSE: town_close_channel(s->town, node, d->channel); break;
-	case CHANNEL_SEND_ALONE: err = town_send_request(s->town, node, &r); break;
 	case CHANNEL_DONE: sim_deliver_answer(s, node, &r, d->err); break;
 	}
 	r.text = BYTES_NONE;

@@ -75,7 +75,7 @@ void sim_deliver_answer(struct lease_sim *s, unsigned node, const struct town_re
 		registry_sent(n->registry, r->id, err == 0, sim_mono(s, n));
 		n->is_registry_due = true;
 		break;
-	case TOWN_CHANNEL: channels_closed(n->channels, r->id, err, sim_mono(s, n)); break;
+	case TOWN_CHANNEL: channels_closed(n->channels, r->id, err); break;
 	}
 }
 
@@ -99,8 +99,7 @@ static bool send_on_channel(struct lease_sim *s, unsigned node, const struct lea
 	struct buf text = BUF_INIT;
 	struct channel_request r;
 
-	/* Requests to wire version 1 lose their newer fields in send_request(). */
-	if (!conn || d->kind == LEASES_VOTERS_ASK || !sim_has_channels(s, node) || s->nodes[peer].is_old)
+	if (!conn || d->kind == LEASES_VOTERS_ASK || !s->has_cores || s->nodes[node].is_foreign)
 		return false;
 	r = channel_request_of(d, conn, &text);
 	channels_send(s->nodes[node].channels, &r, sim_mono(s, &s->nodes[node]));
@@ -112,7 +111,6 @@ static bool send_on_channel(struct lease_sim *s, unsigned node, const struct lea
 static void send_request(struct lease_sim *s, unsigned node, const struct leases_decision *d)
 {
 	struct town_request r = {.protocol = choose_protocol(d), .peer = sim_find_node(s, &d->peer), .id = d->id};
-	struct lease_ask ask = d->ask;
 	struct buf text = BUF_INIT;
 	int err;
 
@@ -122,16 +120,14 @@ static void send_request(struct lease_sim *s, unsigned node, const struct leases
 		core_request_conn(town_core(s->town, node), &d->peer, town_now(s->town));
 	if (send_on_channel(s, node, d))
 		return;
-	if (s->nodes[node].is_old || s->nodes[r.peer].is_old)
-		memset(&ask.version, 0, sizeof(ask) - offsetof(struct lease_ask, version));
 	if (d->kind == LEASES_ASK) {
-		assert_ok(lease_ask_print(&text, &ask));
+		assert_ok(lease_ask_print(&text, &d->ask));
 	} else {
 		assert_ok(buf_put(&text, d->text));
 		falsify_tokens(s, &text);
 	}
 	r.text = buf_bytes(&text);
-	if (s->nodes[node].is_old && r.protocol != TOWN_LEASE)
+	if (s->nodes[node].is_foreign)
 		r.peer = NET_NOWHERE;
 	else
 		count_message(s, r.protocol == TOWN_LEASE_VOTERS);
@@ -157,12 +153,12 @@ void sim_deliver_request(struct lease_sim *s, unsigned node, const struct town_r
 {
 	struct sim_node *n = &s->nodes[node];
 	const struct peer_id *from = &s->nodes[r->peer].id;
-	uint64_t ref = r->id * SIM_NODES + r->peer; /* the answer depends on the sender's release */
+	uint64_t ref = r->id * SIM_NODES + r->peer; /* the trace of the answer names the sender */
 	struct lease_ask ask;
 
 	sim_read_clock(s);
 	trace_message(s, r->peer, node, r->text);
-	if (n->is_old && r->protocol != TOWN_LEASE) {
+	if (n->is_foreign) {
 		town_respond(s->town, node, r->id, P2P_ERR_UNSUPPORTED, BYTES_NONE);
 		return;
 	}
@@ -175,7 +171,7 @@ void sim_deliver_request(struct lease_sim *s, unsigned node, const struct town_r
 	case TOWN_LEASE_VOTERS: leases_voters_asked(n->leases, ref, from, r->text, CLOCKS(s, n)); break;
 	case TOWN_LEASE_VALUE: leases_value_asked(n->leases, ref, from, r->text, CLOCKS(s, n)); break;
 	case TOWN_SERVICES: sim_receive_records(s, node, r); break;
-	case TOWN_CHANNEL: sim_accept_channel(s, node, r); break;
+	case TOWN_CHANNEL: break; /* its requests arrive as data */
 	}
 }
 
@@ -191,8 +187,6 @@ static void send_answer(struct lease_sim *s, unsigned node, const struct leases_
 	struct buf text = BUF_INIT;
 	struct voters_message *m;
 
-	if (s->nodes[node].is_old || s->nodes[d->id % SIM_NODES].is_old)
-		memset(&a.version, 0, sizeof(a) - offsetof(struct lease_answer, version));
 	if (s->bug == SIM_BUG_DOUBLE_PROMISE && a.vote == LEASE_HELD)
 		a.vote = LEASE_YES;
 	if (d->kind == LEASES_ANSWER) {
@@ -217,20 +211,17 @@ static void send_answer(struct lease_sim *s, unsigned node, const struct leases_
 
 static void start_write(struct lease_sim *s, unsigned node, const struct leases_decision *d)
 {
-	bool is_old = s->nodes[node].is_old;
-	uint64_t id = d->id << 1 | (d->kind == LEASES_STORE_VOTERS && !is_old); /* the last bit marks the voter state */
+	uint64_t id = d->id << 1 | (d->kind == LEASES_STORE_VOTERS); /* the last bit marks the voter state */
 	struct leases_kept kept = d->kept;
 	char key[TOWN_KEY_SIZE];
 
 	trace_message(s, node, node, d->text);
-	if (d->kind == LEASES_STORE_VOTERS) { /* the previous release neither writes nor reads this row */
-		town_write_row(s->town, node, is_old ? "unused" : ROW_VOTERS, d->text, id);
+	if (d->kind == LEASES_STORE_VOTERS) {
+		town_write_row(s->town, node, ROW_VOTERS, d->text, id);
 	} else if (d->kind == LEASES_STORE_VALUE) {
 		(void)snprintf(key, sizeof(key), ROW_VALUE "%s", d->name);
 		town_write_row(s->town, node, key, d->text, id);
 	} else {
-		if (is_old)
-			memset(&kept.is_detailed, 0, sizeof(kept) - offsetof(struct leases_kept, is_detailed));
 		(void)snprintf(key, sizeof(key), ROW_LEASE "%s", kept.name);
 		town_write_row(s->town, node, key, kept.token ? bytes_of(&kept, sizeof(kept)) : BYTES_NONE, id);
 	}

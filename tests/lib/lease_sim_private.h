@@ -40,8 +40,6 @@ void sim_deliver_answer(struct lease_sim *s, unsigned node, const struct town_re
 
 #define SIM_CHANNEL_REF (UINT64_C(1) << 58)
 
-bool sim_has_channels(const struct lease_sim *s, unsigned node);
-void sim_accept_channel(struct lease_sim *s, unsigned node, const struct town_request *r);
 void sim_receive_channel_data(void *arg, unsigned node, const struct town_request *r, bool is_inbound);
 void sim_answer_on_channel(struct lease_sim *s, unsigned node, uint64_t id, struct bytes text);
 /* Executes the decisions of the node's channels. Returns whether there were any. */

@@ -37,7 +37,6 @@ struct cluster {
 };
 
 static struct cluster *c;
-static unsigned without_channels; /* the machines of the next cluster that have protocol version 2 */
 
 /* The first service has the default term of a command, and the others that of an address. */
 static int64_t term_of(unsigned name)
@@ -197,8 +196,6 @@ static void start_cluster(uint64_t seed, unsigned service_count)
 	c->s = c->services.s = sim_new_with_cores(seed, NODE(3) - 1, seed % 2);
 	c->services.count = service_count;
 	c->services.polls = true;
-	for (unsigned i = 0; i < MACHINES; i++)
-		c->s->nodes[i].lacks_channels = without_channels & NODE(i);
 	sim_run(c->s, 3000);
 	for (unsigned i = 0; i < 3; i++)
 		power_on(i);
@@ -213,7 +210,6 @@ static int end_cluster(void **state)
 	}
 	free(c);
 	c = NULL;
-	without_channels = 0;
 	return 0;
 }
 
@@ -287,7 +283,6 @@ static unsigned run_short_faults(uint64_t seed)
 {
 	int newest = 0;
 
-	without_channels = seed % 4 == 3 ? NODE(1) | NODE(3) : 0;
 	start_cluster(seed, 2);
 	for (int k = 0; k < FAULTS; k++) {
 		run_for((int64_t)sim_random(c->s, sim_random(c->s, 2) ? 6000 : 300));
@@ -574,24 +569,10 @@ static void a_stalled_channel_costs_no_lease(void **state)
 	await_services(NODE(0) | NODE(1), 0);
 }
 
-static void services_fail_over_between_nodes_with_and_without_channels(void **state)
-{
-	for (unsigned old = 0; old < 2; old++) {
-		without_channels = NODE(old);
-		start_all_on_one_machine(seeds_first(), 8);
-		power_off(0);
-		run_for(1500);
-		for (unsigned name = 1; name < 8; name++)
-			assert_true(find_holder(name) > 0);
-		assert_int_equal(town_count(c->s->town).churn_excesses, 0);
-		(void)end_cluster(state);
-	}
-}
-
 static void send_requests(unsigned count)
 {
 	struct lease_ask ask = {
-		.what = LEASE_LOOK, .name = "db", .term_ms = LEASE_TERM_MS, .version = LEASE_WIRE_VERSION};
+		.what = LEASE_LOOK, .name = "db", .term_ms = LEASE_TERM_MS};
 	struct buf text = BUF_INIT;
 
 	assert_ok(lease_ask_print(&text, &ask));
@@ -603,6 +584,8 @@ static void send_requests(unsigned count)
 
 static void the_simulated_connections_have_the_limits_of_the_daemon(void **state)
 {
+	struct leases_status status;
+
 	(void)state;
 	start_cluster(1, 0);
 	sim_run(c->s, 3000);
@@ -614,12 +597,19 @@ static void the_simulated_connections_have_the_limits_of_the_daemon(void **state
 	(void)end_cluster(state);
 
 	/* Each new lease waits for the slow disk, and its stream stays open meanwhile. */
-	without_channels = NODE(0);
 	start_cluster(1, 0);
+	leases_status(c->s->nodes[1].leases, &status);
 	c->s->nodes[1].disk_delay_ms = 1000;
 	for (unsigned name = 0; name <= DRIVE_PROTOCOL_STREAMS; name++) {
+		struct lease_ask take = {
+			.what = LEASE_TAKE, .token = 1, .term_ms = LEASE_TERM_MS, .epoch = status.epoch, .client = 1};
+		struct buf text = BUF_INIT;
+
 		assert_int_equal(town_count(c->s->town).refused_streams, 0);
-		sim_take(c->s, 0, name, (struct leases_want){.term_ms = LEASE_TERM_MS}, false);
+		(void)snprintf(take.name, sizeof(take.name), "db%u", name);
+		assert_ok(lease_ask_print(&text, &take));
+		sim_send(c->s, 0, 1, false, buf_bytes(&text));
+		buf_deinit(&text);
 		sim_run(c->s, 30);
 	}
 	assert_true(town_count(c->s->town).refused_streams > 0);
@@ -640,7 +630,6 @@ int main(void)
 		cmocka_unit_test_teardown(the_holder_continues_when_any_other_members_are_removed, end_cluster),
 		cmocka_unit_test_teardown(the_most_services_fail_over_within_one_and_a_half_seconds, end_cluster),
 		cmocka_unit_test_teardown(a_stalled_channel_costs_no_lease, end_cluster),
-		cmocka_unit_test_teardown(services_fail_over_between_nodes_with_and_without_channels, end_cluster),
 		cmocka_unit_test_teardown(the_simulated_connections_have_the_limits_of_the_daemon, end_cluster),
 	};
 

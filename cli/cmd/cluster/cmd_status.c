@@ -166,9 +166,9 @@ static void print_lease_voters(struct cli *c, const json_t *status)
 	if (!json_is_true(json_object_get(status, "used")) || strcmp(out_text(status, "phase"), "agreed") == 0)
 		return;
 	if (c->tty)
-		wrap_print("Leases    ", overview_describe_voters(c, status, text));
+		wrap_print("Leases    ", overview_describe_voters(status, text));
 	else
-		printf("Leases    %s\n", overview_describe_voters(c, status, text));
+		printf("Leases    %s\n", overview_describe_voters(status, text));
 }
 
 void status_print_verdict(struct cli *c)

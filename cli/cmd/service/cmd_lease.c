@@ -73,7 +73,7 @@ static void print_lease_problems(struct cli *c, const json_t *status)
 	(void)fflush(stdout);
 	if (json_is_true(json_object_get(status, "used")) &&
 		(json_is_object(problem) || strcmp(out_text(status, "phase"), "agreed") != 0))
-		out_note(c, "%s", overview_describe_voters(c, status, voters));
+		out_note(c, "%s", overview_describe_voters(status, voters));
 	json_array_foreach(json_object_get(status, "without_holder"), i, v)
 		out_note(c, "lease '%s' has no known holder: %s", out_text(v, "lease"), out_text(v, "reason"));
 	if (json_is_object(problem))

@@ -43,23 +43,6 @@ static json_t *shape_version(uint64_t version)
 	return version ? json_integer((json_int_t)version) : json_null();
 }
 
-/* A member that does not report its protocol version is recognized by the stream protocols that it offers.
- * Returns 0 if it is not connected or offers no leases. */
-static uint64_t find_protocol_version(const struct control_node *n, const struct history_report *x)
-{
-	uint64_t conn = swarm_find(n->swarm, &x->peer), version = 0;
-
-	if (x->self.protocol)
-		return x->self.protocol;
-	for (const char *p = NULL; (p = identify_next(n->identify, conn, p));) {
-		if (strcmp(p, PROTOCOL_LEASE_VOTERS) == 0)
-			return 2;
-		if (strcmp(p, PROTOCOL_LEASE) == 0)
-			version = 1;
-	}
-	return version;
-}
-
 /* Combines the member's own report with what this node knows about it. */
 static json_t *shape_node(const struct control_node *n, const struct history_report *x, const struct request *a)
 {
@@ -89,7 +72,7 @@ static json_t *shape_node(const struct control_node *n, const struct history_rep
 		told                 ? shape_offset_ms(x->within_ns)
 			: m.has_skew ? shape_offset_ms(HEARTBEAT_PRECISION_NS)
 				     : json_null());
-	json_object_set_new(o, "protocol", shape_version(find_protocol_version(n, x)));
+	json_object_set_new(o, "protocol", shape_version(x->self.protocol));
 	json_object_set_new(o, "data_format", shape_version(x->self.data_format));
 	if (x->problems)
 		json_object_set(o, "problems", x->problems);

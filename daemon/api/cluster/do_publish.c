@@ -23,7 +23,6 @@
 #include "proto/cluster/restore.h"
 #include "proto/cluster/trust.h"
 #include "proto/membership/publish_check.h"
-#include "proto/p2pos/versions.h"
 
 #define SYNC_MS        8000  /* a pull has 5 s */
 #define SYNC_SETTLE_MS 300   /* after the last answer: a newer snapshot is being stored */
@@ -204,8 +203,8 @@ struct answer *refuse_unsupported_roles(struct call *c, const struct member_list
 		return NULL;
 	answer = call_fail_with(c, RPC_ERR_SNAPSHOT_REJECTED, json_pack("{s:s}", "detail", "roles_unsupported"),
 		"upgrade and start those members, or remove them",
-		"non-voting members need protocol version %d on every member; it has not been announced by %s",
-		CLUSTER_PROTOCOL_ROLES, json_string_value(names));
+		"non-voting members need protocol version 4 on every member; it has not been announced by %s",
+		json_string_value(names));
 	json_decref(names);
 	return answer;
 }

@@ -100,7 +100,7 @@ static void on_timer(void *arg, mono_t now)
 	struct publish_queue *q = arg;
 	const struct control_node *n = q->control->node;
 	struct sequencer_facts facts = {.core = n->core,
-		.leases = {.phase = LEASES_PHASE_LEGACY, .voters = &no_voters},
+		.leases = {.phase = LEASES_PHASE_UNAGREED, .voters = &no_voters},
 		.wall = loop_wall(n->loop),
 		.now = now};
 

@@ -362,8 +362,6 @@ struct answer *do_LEASE_TAKE(struct call *c)
 		refused = read_want_params(c, &want);
 	if (!refused)
 		refused = read_client_params(c, &o);
-	if (!refused && lease_term_is_short(want.term_ms) && !want.token)
-		refused = lease_status_refuse_old_node(c, "a term below 5 s");
 	if (refused) {
 		cgroup_files_close(&o.cgroup);
 		return refused;

@@ -41,7 +41,7 @@ static bool fail_ticket(struct ticket *t, const struct leases_decision *done)
 		ticket_fail_with(t, RPC_ERR_NO_QUORUM, NULL, LIST_HINT,
 			"no quorum: too few voters answer with the stored value of lease '%s'", done->name);
 		break;
-	case LEASES_VALUE_LEGACY:
+	case LEASES_VALUE_UNAGREED:
 		ticket_fail_with(t, RPC_ERR_NOT_READY, NULL, LIST_HINT,
 			"stored values need an agreed voter set, which not every member has joined yet");
 		break;
@@ -73,8 +73,6 @@ static struct answer *start_operation(struct call *c, struct leases_value_op *op
 	struct ticket *t;
 	int err;
 
-	if (!answer)
-		answer = lease_status_refuse_old_node(c, "a stored value");
 	if (answer)
 		return answer;
 	answer = call_later(c, &t);

@@ -138,9 +138,9 @@ json_t *lease_status_json(const struct control_node *n)
 	lease_drive_status(leases_of(n), &s);
 	return json_pack("{s:b, s:s, s:s, s:o, s:I, s:o, s:b, s:o, s:o, s:o}", "used", lease_monitor_is_relevant(m),
 		"phase", leases_phase_name(s.phase), "phase_text", leases_phase_text(s.phase), "voters", list_voters(m),
-		"quorum", (json_int_t)leases_quorum(m->o.leases), "old_node", shape_peer(&s.old_node), "disk_failed",
-		s.disk_failed, "problem", describe_outage(n), "without_holder", serialize_vacancies(n),
-		"without_standby", list_without_standby(n));
+		"quorum", (json_int_t)leases_quorum(m->o.leases), "old_node", json_null(), "disk_failed", s.disk_failed,
+		"problem", describe_outage(n), "without_holder", serialize_vacancies(n), "without_standby",
+		list_without_standby(n));
 }
 
 /* This node has more specific problems for itself. */
@@ -212,7 +212,7 @@ void lease_status_add(const struct control_node *n, struct node_status *s)
 	vacancies_deinit(&vacant);
 	lease_drive_status(leases_of(n), &voters);
 	if (s->core.is_member && v->is_used && voters.phase != LEASES_PHASE_AGREED &&
-		voters.phase != LEASES_PHASE_LEGACY)
+		voters.phase != LEASES_PHASE_UNAGREED)
 		stalls_observe(s->stalls, STALL_VOTERS, "", (int64_t)voters.epoch, loop_now(n->loop));
 	if (s->reply)
 		json_object_set_new(s->reply, "lease_status", lease_status_json(n));
@@ -233,22 +233,6 @@ void lease_status_explain(const struct control_node *n, json_t *result)
 		return;
 	json_array_append_new(json_object_get(result, "remedies"), json_sprintf("to restore leases, %s", fix));
 	json_array_append_new(json_object_get(result, "lines"), json_sprintf("to restore leases, %s", fix));
-}
-
-struct answer *lease_status_refuse_old_node(struct call *c, const char *feature)
-{
-	const struct control_node *n = call_node(c);
-	char peer[PEER_ID_TEXT_SIZE];
-	struct leases_status s;
-	const char *name;
-
-	lease_drive_status(leases_of(n), &s);
-	if (s.phase != LEASES_PHASE_LEGACY || peer_id_is_none(&s.old_node))
-		return NULL;
-	name = core_name(n->core, &s.old_node);
-	return call_fail_with(c, RPC_ERR_UNSUPPORTED, json_pack("{s:o}", "old_node", shape_peer(&s.old_node)),
-		"list the leases: p2posctl lease list", "%s needs a newer p2posd on every member; upgrade %s", feature,
-		name ? name : peer_id_text(&s.old_node, peer));
 }
 
 void lease_status_send_event(struct control *c, const struct lease_problem_event *e)

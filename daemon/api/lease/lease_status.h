@@ -21,9 +21,6 @@ void lease_status_add(const struct control_node *n, struct node_status *s);
 /* Adds the problems and their fix to a result of node.explain. */
 void lease_status_explain(const struct control_node *n, json_t *result);
 
-/* Refuses the call if a member is known to run a release that lacks `feature`. Otherwise returns NULL. */
-struct answer *lease_status_refuse_old_node(struct call *c, const char *feature);
-
 void lease_status_send_event(struct control *c, const struct lease_problem_event *e);
 
 void lease_status_send_change(struct control *c, const struct holder_change *change);

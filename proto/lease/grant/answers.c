@@ -89,21 +89,6 @@ static int64_t refusal_pause_ms(const struct leases *l, const struct want *w, co
 	return max_ms(want_retry_ms(w), min_ms(a->left_ms, want_term_ms(w) / 3));
 }
 
-static bool is_version_1(const struct lease_answer *a)
-{
-	return a->version < LEASE_WIRE_VERSION;
-}
-
-/* A voter of version 1 votes as a member of the snapshot, which must be the set that this node counts in (L-04). */
-static enum lease_vote find_valid_vote(const struct leases *l, const struct lease_answer *a)
-{
-	if (!is_version_1(a))
-		return a->vote;
-	if (!voters_are_agreed(l))
-		return a->vote;
-	return voters_are_members(l) ? a->vote : LEASE_BUSY;
-}
-
 /* A voter that lost its disk would have waited longer, had the request told it of this term (L-03). */
 static bool spoils_round(const struct want *w, const struct want_request *r, const struct lease_answer *a)
 {
@@ -111,16 +96,14 @@ static bool spoils_round(const struct want *w, const struct want_request *r, con
 		return false;
 	if (a->longest_ms <= r->longest_ms)
 		return false;
-	return want_is_resuming(w) ? is_version_1(a) : true;
+	return !want_is_resuming(w);
 }
 
 /* When to ask a voter again that has answered the last request. */
 static mono_t find_next_request(const struct leases *l, const struct want *w, const struct want_voter *v,
 	const struct want_request *r, mono_t now)
 {
-	bool knows_winner = r->was_holding || is_version_1(&v->answer);
-
-	if (w->state == WANT_HELD && !knows_winner)
+	if (w->state == WANT_HELD && !r->was_holding) /* the voter does not know the winner yet */
 		return now;
 	if (v->answer.vote != LEASE_YES)
 		return mono_add_ms(now, refusal_pause_ms(l, w, &v->answer, now));
@@ -152,7 +135,6 @@ static void record_answer(struct leases *l, struct want *w, struct want_voter *v
 	}
 	v->has_answered = true;
 	v->answer = *a;
-	v->answer.vote = find_valid_vote(l, a);
 	v->answered_at = now;
 	v->stored_term_ms = a->longest_ms;
 	w->seen_token = max_u64(w->seen_token, a->token);
@@ -188,7 +170,7 @@ static void handle_vote(struct leases *l, struct want *w, struct want_voter *v, 
 		return;
 	if (spoils_round(w, r, a))
 		w->is_spoiled = true;
-	if (find_valid_vote(l, a) != LEASE_YES)
+	if (a->vote != LEASE_YES)
 		return;
 	count_promise(l, w, v, r, now);
 	if (!is_newest)
@@ -203,8 +185,6 @@ static void handle_extension(struct leases *l, struct want *w, struct want_voter
 	const struct lease_answer *a, mono_t now)
 {
 	if (a->vote != LEASE_YES)
-		return;
-	if (is_version_1(a)) /* it may shorten its promise at the next renewal */
 		return;
 	/* After a very slow write, an ordinary renewal may outlast the extension, and replace it on the disk. */
 	if (mono_since_ms(now, r->asked_at) + v->round_trip_ms + w->how.term_ms < r->term_ms)

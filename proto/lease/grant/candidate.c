@@ -79,7 +79,7 @@ static void find_reason(struct leases *l, struct want *w, mono_t now)
 		if (a->left_ms > left_ms) {
 			left_ms = a->left_ms;
 			w->holder = a->holder;
-			w->holder_token = a->version < LEASE_WIRE_VERSION ? a->token : a->granted;
+			w->holder_token = a->granted;
 			w->is_reserved = a->released >= max_u64(a->granted, 1);
 		}
 	}
@@ -453,7 +453,7 @@ static void start_looking(struct leases *l, struct want *w, mono_t now)
 		return;
 	}
 	if (lease_term_is_short(w->how.term_ms) && !voters_are_agreed(l)) { /* the first voter set wakes it */
-		w->why = LEASES_WHY_LEGACY;
+		w->why = LEASES_WHY_UNAGREED;
 		w->holder = PEER_ID_NONE;
 		report_refusal(l, w, now);
 		w->at = mono_add_ms(now, LOOK_MS);

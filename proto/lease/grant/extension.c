@@ -42,8 +42,6 @@ static bool must_ask(const struct leases *l, const struct want *w, const struct 
 {
 	if (w->state != WANT_HELD)
 		return false;
-	if (v->answer.version < LEASE_WIRE_VERSION) /* it may shorten its promise at the next renewal */
-		return false;
 	for (size_t i = 0; i < v->request_count; i++)
 		if (v->requests[i].purpose == REQUEST_EXTENSION)
 			return false;

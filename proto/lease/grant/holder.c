@@ -75,12 +75,9 @@ void holder_start(struct leases *l, struct want *w, mono_t now)
 	if (w->lapsed_token) /* what has cost it the lease may happen again */
 		pace_expect_delays(w, now);
 	/* The voters learn at once who has won. */
-	for (size_t i = 0; i < w->voter_count; i++) {
-		if (w->voters[i].id)
-			continue;
-		if (w->voters[i].answer.version >= LEASE_WIRE_VERSION)
+	for (size_t i = 0; i < w->voter_count; i++)
+		if (!w->voters[i].id)
 			w->voters[i].next = now;
-	}
 }
 
 uint64_t holder_find_token(const struct leases *l, const char *name, mono_t now)

@@ -204,8 +204,7 @@ int64_t import_contest_ms(const struct leases *l)
 }
 
 /* Only a promise of an earlier epoch may end, and only if its candidate cannot count it in this one. One without a
- * client may be to wire version 1, which knows no epochs. Or it was read from disk, and this voter may have given it in
- * this epoch, before the end of its import was stored. */
+ * client was read from disk, and this voter may have given it in this epoch, before the end of its import was stored. */
 static void end_own_promise_if_defeated(const struct leases *l, struct lease_name *n, mono_t now)
 {
 	if (n->promise.client == 0)

@@ -23,9 +23,9 @@ bool mirror_is_filled(const struct leases *l)
 	return l->mirror->is_filled;
 }
 
-bool mirror_is_legacy(const struct leases *l)
+bool mirror_is_unagreed(const struct leases *l)
 {
-	return l->mirror->is_legacy;
+	return l->mirror->is_unagreed;
 }
 
 bool mirror_is_needed(const struct leases *l)
@@ -181,7 +181,7 @@ bool mirror_handle_reply(struct leases *l, uint64_t id, int err, struct bytes te
 		m->failures = 0;
 		m->run = reply->run;
 		m->cursor = reply->cursor;
-		m->is_legacy = !voters_are_agreed(l);
+		m->is_unagreed = !voters_are_agreed(l);
 		voters_note_token(l, reply->highest_token);
 		copy_table(l, reply, now);
 	} else {

@@ -66,21 +66,6 @@ static bool has_timed_out(const struct leases *l, const struct want *w, const st
 	return v->request_count > 1;
 }
 
-/* A voter of version 2 compares snapshots only without an agreed voter set (L-04). It may have been downgraded since
- * its last answer, so the snapshot is named again after any failure. */
-static bool needs_snapshot(const struct leases *l, const struct want_voter *v)
-{
-	if (!voters_are_agreed(l))
-		return true;
-	if (!v->has_answered)
-		return true;
-	if (v->answer.vote != LEASE_YES)
-		return true;
-	if (v->is_unreachable)
-		return true;
-	return v->answer.version < LEASE_WIRE_VERSION;
-}
-
 static struct leases_decision *queue_ask(
 	struct leases *l, const struct want *w, struct want_voter *v, enum lease_do what)
 {
@@ -90,8 +75,7 @@ static struct leases_decision *queue_ask(
 
 	d->ask = (struct lease_ask){.what = what,
 		.longest_ms = longest_ms > LEASE_TERM_MS ? longest_ms : 0,
-		.list = needs_snapshot(l, v) ? l->list : (struct lease_list){0},
-		.version = LEASE_WIRE_VERSION,
+		.list = voters_are_agreed(l) ? (struct lease_list){0} : l->list, /* L-04 */
 		.epoch = voters_are_agreed(l) ? voters_get_config(l)->epoch : 0,
 		.client = w->client,
 		.holding = w->was_granted,

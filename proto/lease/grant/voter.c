@@ -210,8 +210,6 @@ static bool is_own_promise(const struct promise *p, const struct request *r)
 		return true;
 	if (!peer_id_eq(&p->holder, r->from))
 		return false;
-	if (r->ask->version < LEASE_WIRE_VERSION) /* it does not name its clients, so the promise is the node's */
-		return true;
 	if (r->ask->client == 0)
 		return false;
 	return r->ask->client == p->client;
@@ -600,7 +598,7 @@ static void vote(struct leases *l, struct request *r)
 bool voter_handle_request(
 	struct leases *l, uint64_t ref, const struct peer_id *from, const struct lease_ask *a, mono_t now)
 {
-	struct request r = {.ref = ref, .from = from, .ask = a, .now = now, .answer.version = LEASE_WIRE_VERSION};
+	struct request r = {.ref = ref, .from = from, .ask = a, .now = now};
 
 	assert(a->what != LEASE_MOVE);
 	if (a->epoch == 0) /* otherwise the sender has no use for it */

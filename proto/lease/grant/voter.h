@@ -64,8 +64,8 @@ static inline bool promise_is_live(const struct promise *p, mono_t now)
 	return mono_before(now, p->end);
 }
 
-/* A promise shows a holder only when that holder has confirmed it; until then it may be a losing candidate's. A holder
- * of wire version 1 names no client and confirms nothing. */
+/* A promise shows a holder only when that holder has confirmed it; until then it may be a losing candidate's. A promise
+ * that was read from disk has no client, and its confirmation may be lost. */
 static inline bool name_shows_holder(const struct lease_name *n, mono_t now)
 {
 	const struct promise *p = &n->promise;

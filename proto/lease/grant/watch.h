@@ -34,7 +34,7 @@ void mirror_free(struct leases *l);
 /* Does the mirror take the place of this node's own table? */
 bool mirror_is_filled(const struct leases *l);
 /* Has its source shown that there is no agreed voter set? */
-bool mirror_is_legacy(const struct leases *l);
+bool mirror_is_unagreed(const struct leases *l);
 /* Is this node a member that neither its snapshot nor its voter set makes a voter? */
 bool mirror_is_needed(const struct leases *l);
 void mirror_refresh(struct leases *l, mono_t now);

@@ -29,7 +29,7 @@ struct mirror {
 	bool was_candidate; /* in the last request */
 
 	bool is_filled;
-	bool is_legacy; /* the source has no agreed voter set */
+	bool is_unagreed; /* the source has no agreed voter set */
 	size_t name_count;
 	struct lease_name *names; /* owned; in byte order */
 };

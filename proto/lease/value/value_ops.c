@@ -455,8 +455,8 @@ static enum leases_value_outcome explain_timeout(const struct leases *l, const s
 {
 	/* Without a voter set, a membership change is not ordered. It could remove all who know of one (L-22). */
 	if (strcmp(name_of(op), LEASE_VALUE_MEMBERSHIP) == 0)
-		return founding_is_pending(l) ? LEASES_VALUE_LEGACY : LEASES_VALUE_NO_QUORUM;
-	return voters_are_agreed(l) ? LEASES_VALUE_NO_QUORUM : LEASES_VALUE_LEGACY;
+		return founding_is_pending(l) ? LEASES_VALUE_UNAGREED : LEASES_VALUE_NO_QUORUM;
+	return voters_are_agreed(l) ? LEASES_VALUE_NO_QUORUM : LEASES_VALUE_UNAGREED;
 }
 
 void value_ops_tick(struct leases *l, mono_t now)

@@ -29,7 +29,7 @@ void founding_note_own_list(struct leases *l, mono_t now)
 }
 
 /* The first voter set can come about without a removed member, so its conclusion must not count when it returns. */
-static bool must_doubt_legacy(const struct leases *l)
+static bool must_doubt_unagreed(const struct leases *l)
 {
 	if (l->voters->standing != VOTER_KNOWN)
 		return false;
@@ -45,7 +45,7 @@ void founding_note_members(struct leases *l)
 	struct voters *v = l->voters;
 
 	v->is_stranded = v->are_unknown = v->has_own_list = v->has_seen_lost_link = v->are_all_lost = false;
-	if (must_doubt_legacy(l)) {
+	if (must_doubt_unagreed(l)) {
 		v->standing = VOTER_NEW;
 		v->is_unused_key = false;
 		voters_mark_changed(l);
@@ -146,7 +146,7 @@ bool founding_is_pending(const struct leases *l)
 
 	if (voters_are_agreed(l))
 		return false;
-	if (v->standing == VOTER_KNOWN || mirror_is_legacy(l))
+	if (v->standing == VOTER_KNOWN || mirror_is_unagreed(l))
 		return true;
 	if (l->is_first_list || v->is_founder)
 		return true;
@@ -176,7 +176,7 @@ bool founding_may_miss_voters(const struct leases *l)
 	if (founding_needs_non_voting(l)) {
 		if (count_non_voting(l, knows_no_link) < l->non_voting_count)
 			return true;
-		if (count_non_voting(l, round_has_state) > 0) /* it voted by the legacy rules until it was demoted */
+		if (count_non_voting(l, round_has_state) > 0) /* it voted without an agreed set until it was demoted */
 			return false;
 	}
 	if (!l->is_later_list)

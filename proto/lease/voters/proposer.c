@@ -6,9 +6,9 @@
 #define RETRY_MS        50    /* after the first failed round; doubles up to one of the next three */
 #define IMPORT_RETRY_MS 400   /* leases are unavailable meanwhile */
 #define CHANGE_RETRY_MS 2000  /* for each eight members */
-#define LEGACY_RETRY_MS 30000 /* for each eight members; a new connection ends the pause anyway */
+#define UNAGREED_RETRY_MS 30000 /* for each eight members; a new connection ends the pause anyway */
 #define LOST_POLL_MS    50    /* for each member: between two polls of a voter that waits after losing its state */
-#define LATE_REPLY_MS   200   /* a successful poll waits so long for the other replies, to notice old versions */
+#define LATE_REPLY_MS   200   /* a successful poll waits so long for the other replies, which may bring news */
 #define RESET_AFTER_MS  3000  /* a forced change tries the ordinary way for so long */
 
 static bool is_recovering(const struct voters *v)
@@ -89,7 +89,7 @@ void proposer_wake(struct leases *l, mono_t now)
 static void retry_later(struct leases *l, mono_t now)
 {
 	struct voters *v = l->voters;
-	int64_t limit = voters_are_agreed(l) || is_recovering(v) ? CHANGE_RETRY_MS : LEGACY_RETRY_MS;
+	int64_t limit = voters_are_agreed(l) || is_recovering(v) ? CHANGE_RETRY_MS : UNAGREED_RETRY_MS;
 	int64_t pause = (int64_t)RETRY_MS << (v->attempts < 16 ? v->attempts : 16);
 
 	pause = min_ms(pause, must_fetch(l) ? IMPORT_RETRY_MS : limit * (int64_t)(1 + l->member_count / 8));
@@ -144,8 +144,7 @@ static bool all_have_answered(const struct leases *l, mono_t now)
 			if (!lease_is_member(l, &l->self)) /* the voters of a later link refuse a removed node */
 				return false;
 			break;
-		case PEER_REPLIED:
-		case PEER_OLD: break;
+		case PEER_REPLIED: break;
 		}
 	}
 	return r->is_complete;
@@ -161,8 +160,6 @@ static bool shows_no_agreed_set(const struct leases *l)
 
 		if (lease_is_non_voting(l, &p->id))
 			continue;
-		if (p->outcome == PEER_OLD)
-			return true;
 		if (p->outcome != PEER_REPLIED)
 			continue;
 		if (round_has_state(r, p) && p->ballot == 0)
@@ -216,7 +213,7 @@ static void try_to_recover(struct leases *l, mono_t now)
 	if (is_agreed)
 		v->is_recovered = true;
 	else
-		voters_assume_legacy(l, now);
+		voters_assume_unagreed(l, now);
 }
 
 /* ---- changing the voter set ---- */
@@ -337,7 +334,6 @@ static void finish_poll(struct leases *l, wall_t wall, mono_t now)
 {
 	struct voters *v = l->voters;
 	struct round *r = &v->round;
-	const struct round_peer *old = round_find_outcome(l, PEER_OLD);
 
 	v->may_be_behind = false;
 	if (is_on_rejected_chain(l)) {
@@ -345,8 +341,7 @@ static void finish_poll(struct leases *l, wall_t wall, mono_t now)
 		return;
 	}
 	founding_note_poll(l);
-	v->old_node = old ? old->id : PEER_ID_NONE;
-	r->drops_agreement = old || l->member_count > LEASES_VOTERS_MAX;
+	r->drops_agreement = l->member_count > LEASES_VOTERS_MAX;
 	if (is_recovering(v)) {
 		try_to_recover(l, now);
 		if (!is_recovering(v)) {

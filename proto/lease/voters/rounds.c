@@ -3,7 +3,6 @@
 #include "proto/lease/voters/voters_private.h"
 
 #define SAMPLE_PEERS 4 /* asked in the first attempt of a round that needs only one good reply; doubles each time */
-#define PROBE_NAME   ".version"
 /* Asked in one poll. If there are more, and none knows a link, only a forced change founds a voter set. */
 #define NON_VOTING_MAX LEASES_VOTERS_MAX
 
@@ -179,31 +178,6 @@ static struct round_peer *find_request(const struct round *r, uint64_t id)
 	return NULL;
 }
 
-/* A peer also refuses the protocol while it does not know this node as a member. Only an answer in wire version 1
- * shows that it runs the previous release. Giving back a lease that does not exist has no effect. */
-static void probe_version(struct leases *l, struct round_peer *p)
-{
-	struct leases_decision *d = queue_request(l, LEASES_ASK, &p->id);
-
-	d->ask = (struct lease_ask){.what = LEASE_GIVE, .name = PROBE_NAME, .token = 1, .version = LEASE_WIRE_VERSION};
-	p->request_id = d->id;
-}
-
-bool round_handle_probe(struct leases *l, uint64_t id, int err, const struct lease_answer *a)
-{
-	struct round_peer *p = find_request(&l->voters->round, id);
-
-	if (!p)
-		return false;
-	if (err)
-		p->outcome = err == P2P_ERR_UNSUPPORTED ? PEER_FOREIGN : PEER_FAILED;
-	else
-		p->outcome = a->version < LEASE_WIRE_VERSION ? PEER_OLD : PEER_FAILED;
-	if (p->outcome == PEER_FOREIGN)
-		handover_note_refusal(l, p);
-	return true;
-}
-
 static void merge_fetched(struct leases *l, struct round_peer *p, const struct voters_message *m, mono_t now)
 {
 	if (m->is_ok && value_copy_is_missing(l))
@@ -275,7 +249,8 @@ void round_handle_reply(struct leases *l, uint64_t id, int err, struct bytes tex
 	if (mono_reached(r->ends, now)) /* L-10 */
 		return;
 	if (err == P2P_ERR_UNSUPPORTED && r->kind == VOTERS_POLL) {
-		probe_version(l, p);
+		p->outcome = PEER_FOREIGN;
+		handover_note_refusal(l, p);
 		return;
 	}
 	p->outcome = PEER_FAILED;

@@ -67,7 +67,7 @@ static enum leases_phase find_phase_without_vote(const struct leases *l)
 {
 	if (voters_are_agreed(l))
 		return voters_are_members(l) ? LEASES_PHASE_AGREED : LEASES_PHASE_CHANGING;
-	return mirror_is_legacy(l) ? LEASES_PHASE_LEGACY : LEASES_PHASE_RECOVERING;
+	return mirror_is_unagreed(l) ? LEASES_PHASE_UNAGREED : LEASES_PHASE_RECOVERING;
 }
 
 static enum leases_phase find_phase(const struct leases *l)
@@ -79,7 +79,7 @@ static enum leases_phase find_phase(const struct leases *l)
 	if (!voters_are_known(l))
 		return LEASES_PHASE_RECOVERING;
 	if (!voters_are_agreed(l))
-		return LEASES_PHASE_LEGACY;
+		return LEASES_PHASE_UNAGREED;
 	if (!voters_are_members(l))
 		return LEASES_PHASE_CHANGING;
 	if (voters_must_import(l))
@@ -96,7 +96,6 @@ void leases_status(const struct leases *l, struct leases_status *ret)
 	*ret = (struct leases_status){.phase = find_phase(l),
 		.epoch = v->config.epoch,
 		.voters = &v->config.voters,
-		.old_node = v->old_node,
 		.disk_failed = voter_has_failed_disk(l)};
 }
 

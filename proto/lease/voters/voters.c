@@ -194,7 +194,7 @@ void voters_free(struct leases *l)
 
 /* ---- changes of the state ---- */
 
-void voters_assume_legacy(struct leases *l, mono_t now)
+void voters_assume_unagreed(struct leases *l, mono_t now)
 {
 	struct voters *v = l->voters;
 
@@ -225,11 +225,11 @@ static bool rules_out_agreed_set(const struct leases *l)
 	return lease_is_voting(l, &l->self);
 }
 
-static void follow_legacy_list(struct leases *l, bool members_changed, mono_t now)
+static void follow_unagreed_list(struct leases *l, bool members_changed, mono_t now)
 {
 	if (l->voters->standing != VOTER_KNOWN) {
 		if (rules_out_agreed_set(l))
-			voters_assume_legacy(l, now);
+			voters_assume_unagreed(l, now);
 	} else if (members_changed) {
 		voter_start_wait(l, now); /* L-04 */
 	}
@@ -242,7 +242,7 @@ void voters_handle_list(struct leases *l, bool members_changed, mono_t now)
 	struct voters *v = l->voters;
 
 	if (!voters_are_agreed(l))
-		follow_legacy_list(l, members_changed, now);
+		follow_unagreed_list(l, members_changed, now);
 	if (members_changed) {
 		handover_note_members(l);
 		mirror_refresh(l, now);
@@ -251,7 +251,6 @@ void voters_handle_list(struct leases *l, bool members_changed, mono_t now)
 		if (founding_has_unchecked_link(l) && l->member_count > 0 && !lease_is_voting(l, &l->self))
 			voters_forget_chain(l, now);
 		v->is_blocked = false;
-		v->old_node = PEER_ID_NONE;
 	}
 	if (v->round.kind == VOTERS_POLL || v->round.kind == VOTERS_PREPARE) /* they were about the old membership */
 		round_stop(l);
@@ -399,22 +398,17 @@ bool voters_can_vote(const struct leases *l)
 static enum lease_vote check_electorate(const struct leases *l, const struct lease_ask *a)
 {
 	uint64_t epoch = voters_are_agreed(l) ? l->voters->config.epoch : 0;
-	bool knows_epochs = a->version >= LEASE_WIRE_VERSION || a->epoch != 0;
 
-	if (knows_epochs && a->epoch != epoch) /* L-08 */
+	if (a->epoch != epoch) /* L-08 */
 		return LEASE_EPOCH;
 	if (!is_in_electorate(l))
 		return LEASE_NO_VOTE;
 	if (a->epoch != 0)
 		return LEASE_YES;
-	if (!lease_list_eq(&a->list, &l->list)) /* L-04 */
-		return LEASE_LIST;
-	if (!voters_are_agreed(l))
-		return LEASE_YES;
-	return voters_are_members(l) ? LEASE_YES : LEASE_BUSY;
+	return lease_list_eq(&a->list, &l->list) ? LEASE_YES : LEASE_LIST; /* L-04 */
 }
 
-static enum lease_vote check_standing(const struct leases *l, const struct lease_ask *a, mono_t now)
+static enum lease_vote check_standing(const struct leases *l, mono_t now)
 {
 	switch (l->voters->standing) {
 	case VOTER_KNOWN:
@@ -423,7 +417,7 @@ static enum lease_vote check_standing(const struct leases *l, const struct lease
 		break;
 	case VOTER_LOST:
 		if (!l->voters->is_recovered) /* L-10 */
-			return a->version >= LEASE_WIRE_VERSION ? LEASE_RECOVERING : LEASE_NO_VOTE;
+			return LEASE_RECOVERING;
 		break;
 	case VOTER_NEW: break;
 	}
@@ -453,7 +447,7 @@ enum lease_vote voters_check_request(
 
 	l->voters->has_heard_of_leases = true;
 	if (vote == LEASE_YES)
-		vote = check_standing(l, a, now);
+		vote = check_standing(l, now);
 	if (vote == LEASE_YES)
 		assert_may_vote(l, a);
 	else if (vote == LEASE_EPOCH)

@@ -28,8 +28,7 @@ enum peer_outcome {
 	PEER_PENDING,
 	PEER_FAILED,
 	PEER_REPLIED,
-	PEER_OLD,     /* it speaks wire version 1 only */
-	PEER_FOREIGN, /* it speaks no lease protocol, or not yet to this node */
+	PEER_FOREIGN, /* it refuses the protocol: a Go node, or it does not know this node as a member */
 };
 
 /* One peer in a round, with the parts of its reply that are needed later. */
@@ -61,7 +60,7 @@ struct round {
 	/* The value with the highest accepted ballot in the replies; in an ACCEPT round, the proposal. */
 	uint64_t accepted_ballot;
 	struct voter_config value;
-	bool drops_agreement; /* the proposal returns to the rules of wire version 1 */
+	bool drops_agreement; /* there are too many members for an agreed voter set */
 };
 
 /* ---- voters.c ---- */
@@ -118,7 +117,6 @@ bool voters_have_heard_of_leases(const struct leases *l);
 
 void round_handle_reply(struct leases *l, uint64_t id, int err, struct bytes text, mono_t now);
 /* Returns false if `id` is not a version probe of the present round. */
-bool round_handle_probe(struct leases *l, uint64_t id, int err, const struct lease_answer *a);
 typedef bool reply_test(const struct round *r, const struct round_peer *p);
 /* Counts those of `ids` that have replied, not from a later epoch, and pass the test. */
 struct quorum round_count(const struct round *r, const struct peer_id *ids, size_t count, reply_test *test);

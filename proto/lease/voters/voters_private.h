@@ -43,7 +43,6 @@ struct voters {
 	bool is_quorum_lost;     /* likewise for a quorum of the voters of the link */
 	mono_t forced_at, adopted_at;
 	mono_t contest_ends; /* the import waits for further replies until then (L-21); MONO_ZERO = it has not waited */
-	struct peer_id old_node;
 	struct peer_id informer; /* the last peer that showed a different epoch; it is asked first */
 	bool may_be_behind;
 	bool is_replaced;         /* a voter has shown that it no longer needs this node; see handover.c */
@@ -65,7 +64,7 @@ bool voters_may_inform(const struct leases *l, const struct peer_id *peer);
 void voters_describe_leases(const struct leases *l, struct voters_message *m, mono_t now);
 void voters_adopt(struct leases *l, const struct voter_config *c, mono_t now);
 /* Ends the NEW or LOST standing of a node that has found no agreed voter set. */
-void voters_assume_legacy(struct leases *l, mono_t now);
+void voters_assume_unagreed(struct leases *l, mono_t now);
 /* Returns to the state of a node that has lost its database. */
 void voters_forget_chain(struct leases *l, mono_t now);
 

@@ -67,7 +67,7 @@ static bool is_excluded(const struct candidate_lease_event *e)
 
 static void note_waiting(struct candidate *c, const struct candidate_lease_event *e)
 {
-	bool is_refused = e->why == LEASES_WHY_LEGACY || e->why == LEASES_WHY_FULL || e->why == LEASES_WHY_LARGE;
+	bool is_refused = e->why == LEASES_WHY_UNAGREED || e->why == LEASES_WHY_FULL || e->why == LEASES_WHY_LARGE;
 
 	policy_set_obstacle(c->policy, is_excluded(e) || is_refused ? e->reason : NULL);
 	c->status.lacks_quorum = e->why == LEASES_WHY_MAJORITY;

@@ -126,29 +126,19 @@ static void a_repeated_request_leaves_a_silent_channel(void **state)
 	assert_int_equal(pull(CHANNEL_WRITE, "3 l a\n").channel, second);
 }
 
-static void a_peer_without_the_protocol_gets_single_requests_until_it_agrees(void **state)
+static void the_request_after_a_refusal_opens_a_new_channel(void **state)
 {
-	uint64_t channel = open_with_two_requests();
+	uint64_t refused = open_with_two_requests(), channel;
 
 	(void)state;
-	channels_closed(cs, channel, P2P_ERR_UNSUPPORTED, at(0));
-	assert_int_equal(pull(CHANNEL_SEND_ALONE, "a").id, 11);
-	assert_int_equal(pull(CHANNEL_SEND_ALONE, "b").conn, CONN);
+	channels_closed(cs, refused, P2P_ERR_UNSUPPORTED);
 	pull(CHANNEL_CLOSE, "");
-	for (int64_t ms = CHANNEL_PROBE_MS; ms < 8 * CHANNEL_PROBE_MS; ms = 2 * ms + CHANNEL_PROBE_MS) {
-		channels_closed(cs, channel, P2P_ERR_UNSUPPORTED, at(ms - 1));
-		if (ms > CHANNEL_PROBE_MS)
-			pull(CHANNEL_CLOSE, "");
-		send_at(13, "c", ms - 1);
-		pull(CHANNEL_SEND_ALONE, "c");
-		expect_nothing();
-		send_at(14, "d", ms);
-		pull(CHANNEL_SEND_ALONE, "d");
-		channel = pull(CHANNEL_OPEN, "").channel;
-	}
-	channels_agreed(cs, channel);
-	send_at(15, "e", 8 * CHANNEL_PROBE_MS);
-	assert_int_equal(pull(CHANNEL_WRITE, "1 l e\n").channel, channel);
+	expect_done(11, P2P_ERR_UNSUPPORTED, "");
+	expect_done(12, P2P_ERR_UNSUPPORTED, "");
+	send_at(13, "c", 1);
+	channel = pull(CHANNEL_OPEN, "").channel;
+	assert_int_not_equal(channel, refused);
+	assert_int_equal(pull(CHANNEL_WRITE, "1 l c\n").channel, channel);
 }
 
 static void a_broken_channel_fails_its_requests_and_repeats_none(void **state)
@@ -162,7 +152,7 @@ static void a_broken_channel_fails_its_requests_and_repeats_none(void **state)
 		if (bad[i])
 			channels_received(cs, channel, bytes_str(bad[i]), at(1));
 		else
-			channels_closed(cs, channel, P2P_ERR_RESET, at(1));
+			channels_closed(cs, channel, P2P_ERR_RESET);
 		pull(CHANNEL_CLOSE, "");
 		expect_done(11, bad[i] ? P2P_ERR_PROTOCOL : P2P_ERR_RESET, "");
 		expect_done(12, bad[i] ? P2P_ERR_PROTOCOL : P2P_ERR_RESET, "");
@@ -197,7 +187,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(requests_share_a_write_and_answers_come_in_any_order, setup, teardown),
 		cmocka_unit_test_setup_teardown(each_request_has_its_own_timeout, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_repeated_request_leaves_a_silent_channel, setup, teardown),
-		cmocka_unit_test_setup_teardown(a_peer_without_the_protocol_gets_single_requests_until_it_agrees, setup, teardown),
+		cmocka_unit_test_setup_teardown(the_request_after_a_refusal_opens_a_new_channel, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_broken_channel_fails_its_requests_and_repeats_none, setup, teardown),
 		cmocka_unit_test_setup_teardown(frames_and_unanswered_requests_are_limited, setup, teardown),
 	};

@@ -177,7 +177,7 @@ static void a_lost_quorum_is_reported_on_the_candidate_and_on_a_witness(void **s
 static void report_waiting(enum leases_why why)
 {
 	struct sim_node *n = &s->nodes[2];
-	struct lease_ask look = {.what = LEASE_LOOK, .term_ms = TERM, .version = LEASE_WIRE_VERSION, .why = why};
+	struct lease_ask look = {.what = LEASE_LOOK, .term_ms = TERM, .why = why};
 	struct leases_status status;
 	struct leases_decision d;
 

@@ -111,18 +111,18 @@ static void the_highest_priority_comes_next_and_does_not_preempt(void **state)
 	assert_int_equal(sim_holder(s, VIP), 2);
 }
 
-static void a_short_term_waits_until_the_last_node_is_upgraded(void **state)
+static void a_short_term_waits_until_the_last_go_node_is_replaced(void **state)
 {
 	(void)state;
 	s = sim_new(1, NODE(3) - 1);
 	sim_stop(s, 2);
-	s->nodes[2].is_old = true;
+	s->nodes[2].is_foreign = true;
 	sim_start(s, 2);
 	sim_take(s, 0, VIP, one_second, true);
 	assert_int_equal(sim_await_holder(s, VIP, 30000), -1);
-	assert_int_equal(sim_view(s, 0, VIP).why, LEASES_WHY_LEGACY);
+	assert_int_equal(sim_view(s, 0, VIP).why, LEASES_WHY_UNAGREED);
 	sim_stop(s, 2);
-	s->nodes[2].is_old = false;
+	s->nodes[2].is_foreign = false;
 	sim_start(s, 2);
 	assert_true(sim_await_holder(s, VIP, 15000) >= 0);
 }
@@ -148,7 +148,7 @@ int main(void)
 		TEST(a_dead_successor_delays_the_next_for_half_a_term),
 		TEST(a_successor_without_a_direct_link_hears_of_its_turn),
 		TEST(the_highest_priority_comes_next_and_does_not_preempt),
-		TEST(a_short_term_waits_until_the_last_node_is_upgraded),
+		TEST(a_short_term_waits_until_the_last_go_node_is_replaced),
 		TEST(a_membership_change_does_not_interrupt_the_holder),
 	};
 

@@ -75,14 +75,14 @@ static void names_are_short_and_plain(void **state)
 static void invalid_lease_messages_are_refused(void **state)
 {
 	static const char *const odd[] = {
-		"{\"do\":\"steal\",\"name\":\"a\"}",
-		"{\"do\":\"take\",\"name\":\"a\",\"term_ms\":10000}",               /* no token */
-		"{\"do\":\"take\",\"name\":\"a\",\"token\":1,\"term_ms\":299}",     /* too short */
-		"{\"do\":\"take\",\"name\":\"a\",\"token\":1,\"term_ms\":300001}",  /* too long */
-		"{\"do\":\"take\",\"name\":\"a b\",\"token\":1,\"term_ms\":10000}", /* no name */
-		"{\"do\":\"look\",\"name\":\"a\",\"term_ms\":-1}",
-		"{\"do\":\"look\",\"name\":\"a\",\"term_ms\":10000,\"promise\":\"AAAA\"}",
-		"{\"do\":\"look\",\"name\":\"a\",\"term_ms\":10000,\"list\":{\"issued_at\":1}}",
+		"{\"v\":2,\"do\":\"steal\",\"name\":\"a\"}",
+		"{\"v\":2,\"do\":\"take\",\"name\":\"a\",\"term_ms\":10000}",               /* no token */
+		"{\"v\":2,\"do\":\"take\",\"name\":\"a\",\"token\":1,\"term_ms\":299}",     /* too short */
+		"{\"v\":2,\"do\":\"take\",\"name\":\"a\",\"token\":1,\"term_ms\":300001}",  /* too long */
+		"{\"v\":2,\"do\":\"take\",\"name\":\"a b\",\"token\":1,\"term_ms\":10000}", /* no name */
+		"{\"v\":2,\"do\":\"look\",\"name\":\"a\",\"term_ms\":-1}",
+		"{\"v\":2,\"do\":\"look\",\"name\":\"a\",\"term_ms\":10000,\"promise\":\"AAAA\"}",
+		"{\"v\":2,\"do\":\"look\",\"name\":\"a\",\"term_ms\":10000,\"list\":{\"issued_at\":1}}",
 	};
 	struct lease_ask a;
 	struct lease_answer b;
@@ -91,15 +91,28 @@ static void invalid_lease_messages_are_refused(void **state)
 	for (size_t i = 0; i < sizeof(odd) / sizeof(odd[0]); i++)
 		assert_that(lease_ask_parse(bytes_str(odd[i]), &a) == P2P_ERR_INVALID, odd[i]);
 	assert_ok(lease_ask_parse(
-		BYTES_LIT("{\"do\":\"look\",\"name\":\"a\",\"term_ms\":10000,\"new\":1}"), &a));
-	assert_err(lease_answer_parse(BYTES_LIT("{\"vote\":\"maybe\"}"), &b), P2P_ERR_INVALID);
-	assert_ok(lease_answer_parse(BYTES_LIT("{\"vote\":\"yes\"}"), &b));
+		BYTES_LIT("{\"v\":2,\"do\":\"look\",\"name\":\"a\",\"term_ms\":10000,\"new\":1}"), &a));
+	assert_err(lease_answer_parse(BYTES_LIT("{\"v\":2,\"vote\":\"maybe\"}"), &b), P2P_ERR_INVALID);
+	assert_ok(lease_answer_parse(BYTES_LIT("{\"v\":2,\"vote\":\"yes\"}"), &b));
+}
+
+static void only_a_move_may_lack_the_version(void **state)
+{
+	struct lease_answer answer;
+	struct lease_ask ask;
+
+	(void)state;
+	assert_err(lease_ask_parse(BYTES_LIT("{\"do\":\"take\",\"name\":\"a\",\"token\":1,\"term_ms\":10000}"), &ask),
+		P2P_ERR_INVALID);
+	assert_err(lease_answer_parse(BYTES_LIT("{\"vote\":\"yes\"}"), &answer), P2P_ERR_INVALID);
+	assert_ok(lease_ask_parse(BYTES_LIT("{\"do\":\"move\",\"name\":\"a\",\"token\":1}"), &ask));
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(messages_survive_a_round_trip),
+		cmocka_unit_test(only_a_move_may_lack_the_version),
 		cmocka_unit_test(names_are_short_and_plain),
 		cmocka_unit_test(invalid_lease_messages_are_refused),
 	};

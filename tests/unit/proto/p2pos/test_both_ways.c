@@ -100,10 +100,10 @@ static void lease_question(struct rng *rng, struct texts *t)
 {
 	struct lease_ask v = {.what = (enum lease_do)rng_below(rng, 4), .token = any_number(rng), .term_ms = any_term(rng),
 		.longest_ms = any_term(rng), .waited_ms = (int64_t)rng_below(rng, 1000000), .prefer = coin(rng),
-		.list = any_list(rng), .next = any_peer(rng), .version = LEASE_WIRE_VERSION, .epoch = any_number(rng),
+		.list = any_list(rng), .next = any_peer(rng), .epoch = any_number(rng),
 		.client = any_number(rng), .holding = coin(rng), .resumed = coin(rng), .shorten = coin(rng), .pinned = coin(rng),
 		.priority = (unsigned)rng_below(rng, LEASE_PRIORITY_MAX + 1),
-		.why = (enum leases_why)rng_below(rng, LEASES_WHY_LEGACY + 1), .to = any_peer(rng), .origin = any_peer(rng)}, w;
+		.why = (enum leases_why)rng_below(rng, LEASES_WHY_UNAGREED + 1), .to = any_peer(rng), .origin = any_peer(rng)}, w;
 
 	v.adaptive = !v.holding && coin(rng); /* never both, which keeps a request within the limit of earlier releases */
 	any_word(rng, v.name, LEASE_NAME_SIZE - 1);
@@ -113,7 +113,7 @@ static void lease_question(struct rng *rng, struct texts *t)
 	assert_string_equal(v.name, w.name);
 	assert_true(v.what == w.what && v.token == w.token && v.term_ms == w.term_ms && v.longest_ms == w.longest_ms &&
 		    v.waited_ms == w.waited_ms && v.prefer == w.prefer && peer_id_eq(&v.next, &w.next));
-	assert_true(v.version == w.version && v.epoch == w.epoch && v.client == w.client && v.holding == w.holding &&
+	assert_true(v.epoch == w.epoch && v.client == w.client && v.holding == w.holding &&
 		    v.resumed == w.resumed && v.shorten == w.shorten && v.adaptive == w.adaptive &&
 		    v.pinned == w.pinned && v.why == w.why && peer_id_eq(&v.to, &w.to) &&
 		    peer_id_eq(&v.origin, &w.origin) && v.priority == w.priority);
@@ -126,7 +126,7 @@ static void lease_vote(struct rng *rng, struct texts *t)
 {
 	struct lease_answer v = {.vote = (enum lease_vote)rng_below(rng, LEASE_VOTE_COUNT), .token = any_number(rng),
 		.holder = any_peer(rng), .left_ms = any_term(rng), .ahead = (unsigned)rng_below(rng, 16),
-		.longest_ms = any_term(rng), .list = any_list(rng), .version = LEASE_WIRE_VERSION, .granted = any_number(rng),
+		.longest_ms = any_term(rng), .list = any_list(rng), .granted = any_number(rng),
 		.released = any_number(rng), .disk_failed = coin(rng), .is_writing = coin(rng)}, w;
 
 	rng_fill(rng, v.promise.at, sizeof(v.promise.at));
@@ -134,7 +134,7 @@ static void lease_vote(struct rng *rng, struct texts *t)
 	assert_ok(lease_answer_parse(buf_bytes(&t->meant), &w));
 	assert_true(v.vote == w.vote && v.token == w.token && v.left_ms == w.left_ms && v.ahead == w.ahead &&
 		    v.longest_ms == w.longest_ms && peer_id_eq(&v.holder, &w.holder));
-	assert_true(v.version == w.version && v.granted == w.granted && v.released == w.released &&
+	assert_true(v.granted == w.granted && v.released == w.released &&
 		    v.disk_failed == w.disk_failed && v.is_writing == w.is_writing);
 	assert_true(lease_list_eq(&v.list, &w.list));
 	assert_memory_equal(&v.promise, &w.promise, sizeof(v.promise));

@@ -126,6 +126,8 @@ static inline void held(void)
 		SAY(i, .vote = LEASE_YES);
 	assert_int_equal(last_event.kind, LEASES_TAKEN);
 	assert_true(holds());
+	for (unsigned i = 1; i <= 2; i++) /* the holder tells the voters that it has won */
+		SAY(i, .vote = LEASE_YES);
 }
 
 static inline struct snapshot list_of(const char *issued_at, unsigned members)

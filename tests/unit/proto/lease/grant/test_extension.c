@@ -144,20 +144,6 @@ static void a_lease_that_cannot_be_extended_is_handed_over_by_a_drain(void **sta
 	assert_int_equal(leases_held(s->nodes[0].leases), 0);
 }
 
-static void voters_of_version_1_do_not_extend(void **state)
-{
-	(void)state;
-	s = sim_new(1, NODE(3) - 1);
-	for (unsigned i = 1; i < 3; i++) {
-		sim_stop(s, i);
-		s->nodes[i].is_old = true;
-		sim_start(s, i);
-	}
-	sim_take(s, 0, VIP, (struct leases_want){.term_ms = 5000}, true);
-	assert_true(sim_await_holder(s, VIP, 30000) >= 0);
-	assert_false(extend(4000));
-}
-
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_teardown(name, tear_down)
@@ -168,7 +154,6 @@ int main(void)
 		TEST(restarted_voters_remember_the_extension),
 		TEST(renewals_go_on_while_slow_disks_store_the_extension),
 		TEST(a_lease_that_cannot_be_extended_is_handed_over_by_a_drain),
-		TEST(voters_of_version_1_do_not_extend),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

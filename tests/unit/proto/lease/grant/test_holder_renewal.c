@@ -38,7 +38,7 @@ static void after_a_clock_step_it_asks_whether_it_is_superseded(void **state)
 	drain_output();
 	assert_true(holds());
 	assert_true(id[1] && id[2] && ask[1].what == LEASE_TAKE && ask[1].holding);
-	SAY(1, .vote = LEASE_TOKEN, .version = LEASE_WIRE_VERSION, .granted = view().token + 1);
+	SAY(1, .vote = LEASE_TOKEN, .granted = view().token + 1);
 	assert_int_equal(last_event.kind, LEASES_LOST);
 	assert_int_equal(view().hard_ms, 0);
 }
@@ -80,6 +80,7 @@ static void a_refusing_voter_is_asked_again_when_its_promise_expires(void **stat
 	(void)state;
 	held();
 	SAY(3, .vote = LEASE_HELD, .left_ms = 3000);
+	SAY(3, .vote = LEASE_HELD, .left_ms = 3000); /* although it now knows the winner */
 	pass(2999);
 	assert_int_equal(id[3], 0);
 	pass(1);

@@ -23,10 +23,10 @@ static bool has_losing_promise(unsigned node)
 }
 
 /* Node 0 wins with a bare majority. The other voters have promised a larger token to node 1, which never gives
- * it back. Without a client, its request has wire version 1. */
-static void hold_election(uint64_t seed, unsigned count, uint64_t client)
+ * it back. */
+static void hold_election(uint64_t seed, unsigned count)
 {
-	struct lease_ask take = {.what = LEASE_TAKE, .name = "db", .term_ms = TERM, .client = client};
+	struct lease_ask take = {.what = LEASE_TAKE, .name = "db", .term_ms = TERM, .client = CLIENT};
 	unsigned quorum = count / 2 + 1;
 	struct leases_status status;
 	struct buf text = BUF_INIT;
@@ -35,8 +35,7 @@ static void hold_election(uint64_t seed, unsigned count, uint64_t client)
 	sim_run(s, 2000);
 	leases_status(s->nodes[0].leases, &status);
 	take.list = lease_list_of(&s->lists[0]);
-	take.version = client ? LEASE_WIRE_VERSION : 0;
-	take.epoch = client ? status.epoch : 0;
+	take.epoch = status.epoch;
 	sim_partition(s, NODE(quorum) - 1);
 	sim_take(s, 0, DB, plain, true);
 	assert_true(sim_await_holder(s, DB, 500) >= 0);
@@ -76,7 +75,7 @@ static void no_change_after_a_contested_election_interrupts_the_holder(void **st
 	(void)state;
 	for (unsigned count = 3; count <= SIM_NODES; count++)
 		for (size_t i = 0; i < sizeof(masks) / sizeof(masks[0]); i++) {
-			hold_election(i + 1, count, CLIENT);
+			hold_election(i + 1, count);
 			change_voters(masks[i]);
 			finish_without_interruption(DB);
 		}
@@ -86,7 +85,7 @@ static void the_import_waits_for_the_voter_that_decides_the_election(void **stat
 {
 	(void)state;
 	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-		hold_election(seed, 3, CLIENT);
+		hold_election(seed, 3);
 		s->nodes[1].disk_delay_ms = 100;
 		change_voters(NODE(0) | NODE(2) | NODE(3));
 		finish_without_interruption(DB);
@@ -98,7 +97,7 @@ static void without_that_voter_the_promise_stays_and_other_leases_go_on(void **s
 {
 	(void)state;
 	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-		hold_election(seed, 3, CLIENT);
+		hold_election(seed, 3);
 		sim_take(s, 0, VIP, (struct leases_want){.term_ms = LEASE_TERM_MS_MIN, .margin_ms = 30}, true);
 		assert_true(sim_await_holder(s, VIP, 500) >= 0);
 		if (seed % 2)
@@ -121,20 +120,11 @@ static void expect_only_its_voter_to_keep_the_promise(void)
 	finish_without_interruption(DB);
 }
 
-static void a_voter_keeps_its_promise_to_wire_version_1(void **state)
-{
-	(void)state;
-	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-		hold_election(seed, 3, 0);
-		expect_only_its_voter_to_keep_the_promise();
-	}
-}
-
 static void a_voter_keeps_a_promise_from_before_its_restart(void **state)
 {
 	(void)state;
 	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-		hold_election(seed, 3, CLIENT);
+		hold_election(seed, 3);
 		sim_stop(s, 2);
 		sim_start(s, 2);
 		expect_only_its_voter_to_keep_the_promise();
@@ -147,7 +137,6 @@ int main(void)
 		cmocka_unit_test(no_change_after_a_contested_election_interrupts_the_holder),
 		cmocka_unit_test(the_import_waits_for_the_voter_that_decides_the_election),
 		cmocka_unit_test(without_that_voter_the_promise_stays_and_other_leases_go_on),
-		cmocka_unit_test(a_voter_keeps_its_promise_to_wire_version_1),
 		cmocka_unit_test(a_voter_keeps_a_promise_from_before_its_restart),
 	};
 

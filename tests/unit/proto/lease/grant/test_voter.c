@@ -81,6 +81,8 @@ static bool try_ask(unsigned from, const struct lease_ask *a, struct lease_answe
 
 	if (!full.name[0])
 		strcpy(full.name, "db");
+	if (full.client == 0)
+		full.client = 1 + from;
 	if (full.list.issued_at.sec == 0)
 		full.list = lease_list_of(&list);
 	if (full.term_ms == 0 && full.what != LEASE_GIVE)
@@ -178,7 +180,7 @@ static void a_promise_is_exclusive_for_its_term(void **state)
 	struct leases_view v;
 
 	(void)state;
-	assert_int_equal(TAKE(1, .token = 5).vote, LEASE_YES);
+	assert_int_equal(TAKE(1, .token = 5, .holding = true).vote, LEASE_YES);
 	ms += 1000;
 	assert_held_by(TAKE(2, .token = 6), 1, TERM - 1000 + 1);
 	assert_held_by(LOOK(2), 1, TERM - 1000 + 1);
@@ -335,7 +337,7 @@ static void a_failed_write_prevents_a_grant(void **state)
 
 static void a_delayed_request_cannot_undo_an_extension(void **state)
 {
-	struct lease_ask renew = {.what = LEASE_TAKE, .token = 5, .term_ms = 1000, .version = LEASE_WIRE_VERSION,
+	struct lease_ask renew = {.what = LEASE_TAKE, .token = 5, .term_ms = 1000,
 		.client = 1, .holding = true};
 	struct lease_ask extend = renew, shorten = renew;
 
@@ -486,7 +488,7 @@ static void the_oldest_free_name_is_evicted(void **state)
 
 	(void)state;
 	for (unsigned i = 0; i < LEASES_NAMES_MAX; i++) {
-		struct lease_ask take = {.what = LEASE_TAKE, .token = 1000 - i};
+		struct lease_ask take = {.what = LEASE_TAKE, .token = 1000 - i, .holding = true};
 
 		(void)snprintf(take.name, sizeof(take.name), "n%u", i * 7 % LEASES_NAMES_MAX);
 		a = ask(1, &take);

@@ -233,14 +233,14 @@ static void a_member_reaches_the_voters_through_a_third(void **state)
 	assert_int_equal(read_value(4), number);
 }
 
-static void values_wait_for_the_last_node_to_be_upgraded(void **state)
+static void values_wait_for_the_last_go_node_to_be_replaced(void **state)
 {
 	(void)state;
 	s = sim_new(1, NODE(3) - 1);
 	sim_stop(s, 2);
-	s->nodes[2].is_old = true;
+	s->nodes[2].is_foreign = true;
 	sim_start(s, 2);
-	assert_int_equal(use(0, false), LEASES_VALUE_LEGACY);
+	assert_int_equal(use(0, false), LEASES_VALUE_UNAGREED);
 }
 
 static void the_queue_and_the_text_have_limits(void **state)
@@ -275,7 +275,7 @@ int main(void)
 		TEST(a_holder_that_was_paused_cannot_write),
 		TEST(a_write_needs_a_quorum_of_disks),
 		TEST(a_member_reaches_the_voters_through_a_third),
-		TEST(values_wait_for_the_last_node_to_be_upgraded),
+		TEST(values_wait_for_the_last_go_node_to_be_replaced),
 		TEST(the_queue_and_the_text_have_limits),
 	};
 

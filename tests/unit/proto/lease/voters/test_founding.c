@@ -50,7 +50,7 @@ static bool may_change_unordered(unsigned node)
 		s, node, &(struct leases_value_op){.what = LEASES_VALUE_READ, .name = LEASE_VALUE_MEMBERSHIP});
 	sim_run(s, LONG_MS);
 	s->on_membership_value = NULL;
-	return outcome == LEASES_VALUE_LEGACY;
+	return outcome == LEASES_VALUE_UNAGREED;
 }
 
 static void assert_agrees(unsigned node)

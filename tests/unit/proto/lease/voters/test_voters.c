@@ -236,7 +236,7 @@ static void a_forced_change_that_stays_pending_resets_nothing_in_a_later_outage(
 
 static void a_removed_member_can_neither_end_a_lease_nor_change_the_voters(void **state)
 {
-	struct lease_ask give = {.what = LEASE_GIVE, .name = "db", .version = LEASE_WIRE_VERSION, .holding = true};
+	struct lease_ask give = {.what = LEASE_GIVE, .name = "db", .holding = true};
 	struct voters_message *m = voters_message_new(VOTERS_FETCH);
 	struct buf text = BUF_INIT;
 
@@ -501,84 +501,24 @@ static void a_transfer_away_from_the_preferred_node_lasts(void **state)
 	assert_never_interrupted(2);
 }
 
-/* ---- the previous release ---- */
+/* ---- members without the voter set protocol ---- */
 
-static void start_old_cluster(void)
+static void a_holder_keeps_its_lease_when_the_last_go_node_is_replaced(void **state)
 {
+	(void)state;
 	s = sim_new(1, NODE(3) - 1);
-	for (unsigned i = 0; i < 3; i++) {
-		sim_stop(s, i);
-		s->nodes[i].is_old = true;
-		s->nodes[i].origin = LEASES_ORIGIN_STORED;
-		sim_start(s, i);
-	}
+	sim_stop(s, 2);
+	s->nodes[2].is_foreign = true;
+	sim_start(s, 2);
 	sim_run(s, TERM + MOMENT);
-}
-
-static void a_rolling_upgrade_keeps_the_holder_and_ends_with_an_agreed_set(void **state)
-{
-	struct leases_status status;
-
-	(void)state;
-	start_old_cluster();
 	hold(1, DB, plain);
-	sim_take(s, 2, DB, plain, true);
-	for (unsigned i = 0; i < 3; i++) {
-		sim_stop(s, i);
-		s->nodes[i].is_old = false;
-		sim_start(s, i);
-		sim_run(s, 2 * (int64_t)TERM);
-		leases_status(s->nodes[0].leases, &status);
-		assert_int_equal(status.phase, i < 2 ? LEASES_PHASE_LEGACY : LEASES_PHASE_AGREED);
-		assert_true(i == 2 || !peer_id_is_none(&status.old_node));
-	}
+	assert_int_equal(sim_phase(s, 0), LEASES_PHASE_UNAGREED);
+	sim_stop(s, 2);
+	s->nodes[2].is_foreign = false;
+	sim_start(s, 2);
+	sim_run(s, 2 * (int64_t)TERM);
+	assert_int_equal(sim_phase(s, 0), LEASES_PHASE_AGREED);
 	assert_never_interrupted(1);
-}
-
-static void adding_an_old_node_returns_to_the_old_rules(void **state)
-{
-	(void)state;
-	form(3);
-	hold(0, DB, plain);
-	sim_stop(s, 3);
-	s->nodes[3].is_old = true;
-	sim_start(s, 3);
-	sim_publish(s, 0, NODE(4) - 1, 0, false);
-	assert_never_interrupted(0);
-	assert_int_equal(sim_phase(s, 1), LEASES_PHASE_LEGACY);
-	hold(3, VIP, plain);
-}
-
-static void a_node_that_is_downgraded_still_votes_and_holds(void **state)
-{
-	(void)state;
-	form(3);
-	sim_stop(s, 2);
-	s->nodes[2].is_old = true;
-	sim_start(s, 2);
-	sim_run(s, TERM + MOMENT);
-	sim_power_off(s, 0);
-	sim_take(s, 1, DB, plain, false);
-	sim_take(s, 2, VIP, plain, false);
-	assert_granted_within(DB, MOMENT);
-	assert_granted_within(VIP, MOMENT);
-}
-
-/* Such a voter needs the snapshot, which the renewals have left out so far. */
-static void a_holder_keeps_the_vote_of_a_node_that_is_downgraded(void **state)
-{
-	(void)state;
-	form(3);
-	sim_take(s, 0, DB, plain, false);
-	assert_granted_within(DB, MOMENT);
-	sim_run(s, TERM);
-	sim_stop(s, 2);
-	s->nodes[2].is_old = true;
-	sim_start(s, 2);
-	sim_run(s, 2 * (int64_t)TERM);
-	sim_power_off(s, 1);
-	sim_run(s, 2 * (int64_t)TERM);
-	assert_int_equal(sim_holder(s, DB), 0);
 }
 
 int main(void)
@@ -614,10 +554,7 @@ int main(void)
 		TEST(a_preferred_node_without_a_quorum_evicts_no_holder),
 		TEST(a_preferred_node_that_keeps_failing_evicts_less_and_less),
 		TEST(a_transfer_away_from_the_preferred_node_lasts),
-		TEST(a_rolling_upgrade_keeps_the_holder_and_ends_with_an_agreed_set),
-		TEST(adding_an_old_node_returns_to_the_old_rules),
-		TEST(a_node_that_is_downgraded_still_votes_and_holds),
-		TEST(a_holder_keeps_the_vote_of_a_node_that_is_downgraded),
+		TEST(a_holder_keeps_its_lease_when_the_last_go_node_is_replaced),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
