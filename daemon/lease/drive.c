@@ -11,6 +11,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/cluster/restore.h"
+#include "proto/cluster/trust.h"
 #include "proto/lease/suspend.h"
 #include "proto/p2pos/protocols.h"
 
@@ -350,10 +351,23 @@ static void follow_restore(struct lease_drive *d)
 		wake(d);
 }
 
+static void count_too_old_voters(struct lease_drive *d)
+{
+	struct core_member m;
+	size_t count = 0;
+
+	if (leases_get_voters(d->leases)->count == 0) /* it matters only with an agreed set, which limits this loop */
+		return;
+	for (size_t i = 0; core_next_member(d->o.core, &i, CORE_PICK_VOTERS, wall(d), now(d), &m);)
+		count += core_is_too_old(d->o.core, &m.peer);
+	leases_set_too_old(d->leases, count);
+}
+
 void lease_drive_set_membership(struct lease_drive *d, const struct snapshot *held)
 {
 	follow_restore(d);
 	leases_list(d->leases, held, wall(d), now(d));
+	count_too_old_voters(d);
 	wake(d);
 }
 
@@ -379,9 +393,11 @@ void lease_drive_notify(struct lease_drive *d, const struct core_decision *x)
 		else
 			follow_restore(d);
 		leases_list(d->leases, x->u.membership.snapshot, wall(d), now(d));
+		count_too_old_voters(d);
 		wake(d);
 	} else if (x->kind == CORE_STORE_NOTE) { /* the state of a restore, or the metadata of a member */
 		follow_restore(d);
+		count_too_old_voters(d);
 		lease_monitor_note_members(&d->monitor);
 	} else if (x->kind == CORE_DUPLICATE) {
 		leases_set_duplicate(d->leases, &x->peer, x->u.is_duplicate, wall(d), now(d));

@@ -3,6 +3,8 @@
 
 #include "proto/cluster/core_parts.h"
 #include "proto/p2pos/quorum.h"
+#include "proto/p2pos/versions.h"
+#include "proto/release/version.h"
 
 #define COMPARE_MS 5000 /* a new connection has this long to show its snapshot; then the voter counts without it */
 
@@ -51,6 +53,14 @@ bool core_blocks_roles(const struct core *c, const struct peer_id *peer)
 	if (!core_is_member(c, peer))
 		return false;
 	return !core_metadata(c, peer, &metadata);
+}
+
+bool core_is_too_old(const struct core *c, const struct peer_id *peer)
+{
+	struct metadata metadata;
+	const int64_t rank = core_metadata(c, peer, &metadata) ? version_rank(metadata.version) : 0;
+
+	return rank > 0 && rank < version_rank(BYTES_LIT(OLDEST_MEMBER_VERSION));
 }
 
 bool core_refuses_basis(const struct core *c, const struct snapshot *s)

@@ -31,6 +31,10 @@ enum trust_verdict core_check_system_keys(const struct core *c, const struct sys
 /* Returns whether the peer is a member without metadata, such as a Go node, which knows no non-voting members. */
 bool core_blocks_roles(const struct core *c, const struct peer_id *peer);
 
+/* Returns whether the peer has last announced a version before OLDEST_MEMBER_VERSION. Every release of p2pos announces
+ * its version, and a Go node none. */
+bool core_is_too_old(const struct core *c, const struct peer_id *peer);
+
 /* Returns whether the snapshot has a basis that is revoked, void, or older than that of the current snapshot. */
 bool core_refuses_basis(const struct core *c, const struct snapshot *s);
 /* Returns whether a revoked admin has signed the current snapshot, or a member's newer one, without an exemption. */

@@ -249,6 +249,9 @@
 		.rules = "P2posJobOverdue") \
 	X(MESSAGE_FAILED, "message_failed", WARNING, .summary = "a message, file or command has failed", \
 		.remedy = "retry or drop its dead letter; list them: p2posctl msg dead", .is_local = true) \
+	X(MEMBER_TOO_OLD, "member_too_old", WARNING, .noun = "member", .one = "runs an unsupported release", \
+		.many = "run an unsupported release", \
+		.remedy = "upgrade that member to 20270104-2200 first, or remove it") \
 	X(MEMBER_OFFLINE, "member_offline", NOTE, .noun = "voter", .one = "is offline", .many = "are offline", \
 		.remedy = REMEDY_EXPLAIN, .rules = "P2posMemberDown", .event = "member_lost", \
 		.causes = "no_standby no_tolerance network_down voters_stalled") \

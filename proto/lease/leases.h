@@ -300,6 +300,9 @@ void leases_status(const struct leases *l, struct leases_status *ret);
 /* Only the field `voters` of the status, which costs less. */
 const struct voter_set *leases_get_voters(const struct leases *l);
 
+/* Sets how many voting members of the snapshot run a release before OLDEST_MEMBER_VERSION. */
+void leases_set_too_old(struct leases *l, size_t count);
+
 /* Is this peer a present or previous voter? It must be able to reach this node even if it is no longer a member. */
 bool leases_is_voter(const struct leases *l, const struct peer_id *peer);
 /* May this node still need removed members, to decide the next voter set or to copy their promises and values? */

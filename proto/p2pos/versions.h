@@ -8,6 +8,9 @@
 /* Raised when a feature or a guarantee depends on the upgrade of other members. */
 #define CLUSTER_PROTOCOL_VERSION 4
 
+/* The oldest release that a member may run. The protocol number cannot tell, because earlier releases have 4 too. */
+#define OLDEST_MEMBER_VERSION "20270104-2200"
+
 /* Raised when the data directory changes; tests/e2e/stored keeps a sample of each released format. */
 #define DATA_FORMAT_VERSION 3
 

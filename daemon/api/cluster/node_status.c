@@ -17,11 +17,14 @@
 #include "proto/base/rfc3339.h"
 #include "proto/cluster/clocks.h"
 #include "proto/cluster/inspect.h"
+#include "proto/cluster/trust.h"
 #include "proto/diagnose/verdict.h"
+#include "proto/p2pos/versions.h"
 
 #define CLOCK_SHOWN_SEC 300 /* every restart causes a shorter delay */
 
 #define OBSTACLES_NAMED_MAX 8 /* members that would not start again; further ones show it only themselves */
+#define TOO_OLD_NAMED_MAX   8 /* members of an unsupported release; further ones appear as these are upgraded */
 
 static void add_member(struct view_status *v, const struct view_member *m)
 {
@@ -134,6 +137,30 @@ static void add_self_checks(const struct control_node *n, struct node_status *s)
 	}
 }
 
+static void add_too_old_members(const struct control_node *n, struct node_status *s)
+{
+	const struct snapshot *held = core_snapshot(n->core);
+	struct member_list members;
+	size_t named = 0;
+
+	if (!held)
+		return;
+	member_list_from_snapshot(&members, held, NULL);
+	for (size_t i = 0; i < members.count && named < TOO_OLD_NAMED_MAX; i++) {
+		char id[PEER_ID_TEXT_SIZE];
+		const char *name;
+
+		if (!core_is_too_old(n->core, &members.peers[i]))
+			continue;
+		name = core_display_name(n->core, &members.peers[i], id);
+		view_add_alert(&s->view.alerts, "member_too_old", name,
+			json_sprintf(
+				"%s runs a release before " OLDEST_MEMBER_VERSION ", which is not supported", name));
+		named++;
+	}
+	member_list_deinit(&members);
+}
+
 void node_status_collect(struct control *c, json_t *reply, struct node_status *ret)
 {
 	const struct control_node *n = c->node;
@@ -149,6 +176,7 @@ void node_status_collect(struct control *c, json_t *reply, struct node_status *r
 	add_clock_alert(n, s);
 	add_admin_alert(n, s);
 	add_self_checks(n, s);
+	add_too_old_members(n, s);
 	network_status_add(n, s);
 	stall_status_observe(c, s);
 	features_call(n, status, s);

@@ -224,7 +224,7 @@ struct want *wants_handle_answer(struct leases *l, uint64_t id, int err, const s
 
 			if (!take_request(v, id, &r))
 				continue;
-			if (err || a->vote == LEASE_UNREACHABLE)
+			if (err || a->vote == LEASE_UNREACHABLE || voters_can_be_bypassed(l))
 				handle_failure(w, v, &r, now);
 			else if (r.purpose == REQUEST_EXTENSION)
 				handle_extension(l, w, v, &r, a, now);

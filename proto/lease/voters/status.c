@@ -49,6 +49,28 @@ bool voters_have_heard_of_leases(const struct leases *l)
 	return l->voters->has_heard_of_leases;
 }
 
+/* ---- members of an unsupported release ---- */
+
+void leases_set_too_old(struct leases *l, size_t count)
+{
+	l->voters->too_old_count = count;
+}
+
+/* Such a member never causes a second holder. If its messages have a version, it follows the voter sets like any other.
+ * If not, it exchanges no vote with this node (wire.c), and counts its quorum in its own snapshot. That quorum overlaps
+ * with ours while both are counted among the same members.
+ *
+ * One case is left: a snapshot gives such members a quorum, so the voters cannot follow it. This node then stops
+ * counting votes, and its leases end while those members wait after the change (L-04). */
+bool voters_can_be_bypassed(const struct leases *l)
+{
+	if (!quorum_of(l->voters->too_old_count, l->member_count).is_reached)
+		return false;
+	if (!voters_are_agreed(l))
+		return false;
+	return !voters_are_members(l);
+}
+
 /* ---- the phase ---- */
 
 static const struct enum_label phases[] = {LEASES_PHASES(ENUM_LABEL)};

@@ -78,6 +78,8 @@ mono_t voters_deadline(const struct leases *l);
 bool voters_are_agreed(const struct leases *l);
 /* Is the agreed voter set equal to the voting members? */
 bool voters_are_members(const struct leases *l);
+/* Could members of an unsupported release grant a lease without any quorum of the agreed voters? */
+bool voters_can_be_bypassed(const struct leases *l);
 /* Is the peer a voting member or a present voter? A removed or demoted member has no say once the next voter set has
  * taken over (L-19). */
 bool voters_trust(const struct leases *l, const struct peer_id *peer);

@@ -38,6 +38,7 @@ struct voters {
 	bool are_unknown;   /* all members have answered it, and only removed servers could know the voters */
 	bool has_own_list;  /* an operator gave it the membership when it had none, and that may be the first */
 	bool has_seen_lost_link; /* a non-voting member has shown that the members are the voters */
+	size_t too_old_count; /* voting members of the snapshot */
 	bool has_foreign_member; /* in the last poll, a voting member spoke no lease protocol */
 	bool are_all_lost;       /* in the last poll, every voting member had lost its state */
 	bool is_quorum_lost;     /* likewise for a quorum of the voters of the link */

@@ -521,6 +521,28 @@ static void a_holder_keeps_its_lease_when_the_last_go_node_is_replaced(void **st
 	assert_never_interrupted(1);
 }
 
+/* Members without voter sets would grant the lease among themselves, one term after the change. */
+static void a_holder_stops_if_a_change_gives_too_old_members_a_quorum(void **state)
+{
+	(void)state;
+	form(3);
+	hold(0, DB, plain);
+	sim_power_off(s, 3);
+	sim_power_off(s, 4);
+	leases_set_too_old(s->nodes[0].leases, 2);
+	sim_run(s, TERM);
+	assert_int_equal(sim_holder(s, DB), 0); /* the voters are the members */
+
+	leases_set_too_old(s->nodes[0].leases, 1);
+	sim_publish(s, 0, NODE(0) | NODE(3) | NODE(4), 0, false);
+	sim_run(s, 2 * (int64_t)TERM);
+	assert_int_equal(sim_holder(s, DB), 0);
+
+	leases_set_too_old(s->nodes[0].leases, 2);
+	sim_run(s, TERM);
+	assert_int_equal(sim_holder(s, DB), -1);
+}
+
 int main(void)
 {
 #define TEST(f) cmocka_unit_test_teardown(f, tear_down)
@@ -555,6 +577,7 @@ int main(void)
 		TEST(a_preferred_node_that_keeps_failing_evicts_less_and_less),
 		TEST(a_transfer_away_from_the_preferred_node_lasts),
 		TEST(a_holder_keeps_its_lease_when_the_last_go_node_is_replaced),
+		TEST(a_holder_stops_if_a_change_gives_too_old_members_a_quorum),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
