@@ -161,7 +161,7 @@ static void suggest(const char *path, struct config_report *r)
 		config_error(r, "", "unknown key \"%.64s\"", path);
 }
 
-/* Earlier releases read fewer spellings of durations, sizes and addresses, but all read the one that we print. */
+/* The file gets the spelling that we print, which scripts and the Go implementation can read. */
 static void make_portable(json_t *root, const struct config_key *k, const struct config *cfg)
 {
 	static const struct key_kind *const kinds[] = {&kind_duration, &kind_kib, &kind_mib, &kind_multiaddrs,

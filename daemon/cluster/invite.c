@@ -34,7 +34,6 @@ struct invite_drive {
 	struct timer batch_timer, repair_timer, report_timer;
 	struct list requests; /* struct request */
 	struct invite_own own;
-	bool is_own_extended;
 	mono_t presented_at; /* when invite_drive_poll_own() last presented it */
 };
 
@@ -94,8 +93,6 @@ static void note_verdict(struct invite_drive *d, const struct request *a, const 
 
 	if (v == INVITES_VERDICT_COUNT || strcmp(own->id, a->own) != 0)
 		return;
-	if (v == INVITES_FORGED && d->is_own_extended)
-		return; /* an earlier release says this because it cannot read the invitation */
 	if (v == INVITES_TAKEN && own->verdict != INVITES_VERDICT_COUNT && !peer_id_eq(&own->by, &a->to))
 		return;
 	if (v != own->verdict)
@@ -299,7 +296,6 @@ static void read_own(struct invite_drive *d, struct buf *ret)
 
 	if (!is_member(d) && load_own(d, &l)) {
 		invite_id(&l.at[0].key, id);
-		d->is_own_extended = invite_is_extended(&l.at[0]);
 		put_own(d, &l.at[0], ret);
 	}
 	if (strcmp(id, d->own.id) != 0) {
@@ -451,7 +447,7 @@ static bool merge_reports(struct invite_drive *d, struct bytes json)
 	return is_list;
 }
 
-static void handle_member(struct invite_drive *d, const struct peer_id *member, uint64_t conn, struct bytes json)
+static void handle_member(struct invite_drive *d, const struct peer_id *member, struct bytes json)
 {
 	struct invite_list l;
 	int err;
@@ -466,10 +462,6 @@ static void handle_member(struct invite_drive *d, const struct peer_id *member, 
 	}
 	for (size_t i = 0; i < l.count && i < INVITES_MAX; i++)
 		invites_merge(d->table, &l.at[i], core_snapshot(d->o.core), wall(d));
-	if (l.count == 0) {
-		invite_sync_push(d->sync, conn); /* with an empty list, an earlier release requests everything */
-		send_reports(d, member, conn, JOIN_SELECT_ALL);
-	}
 	invite_list_deinit(&l);
 }
 
@@ -506,7 +498,7 @@ static void on_question(void *arg, struct ask_call *call, int err, struct bytes 
 	if (from_member && answer_comparison(d, call, json))
 		return;
 	if (from_member)
-		handle_member(d, ask_call_peer(call), ask_call_conn(call), json);
+		handle_member(d, ask_call_peer(call), json);
 	else
 		v = handle_guest(d, ask_call_peer(call), ask_call_conn(call), json);
 	answer.ok = v == INVITES_TAKEN;

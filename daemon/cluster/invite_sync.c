@@ -5,10 +5,7 @@
 
 #include "daemon/net/ask.h"
 #include "proto/base/mem.h"
-#include "proto/p2pos/exchange.h"
 #include "proto/p2pos/protocols.h"
-
-#define PUSH_REQUESTS_MAX 256 /* earlier releases store no more; an invitation that exceeds it is omitted */
 
 struct invite_sync {
 	struct invite_sync_opts o;
@@ -53,50 +50,18 @@ static void review_syncing(struct invite_sync *s)
 		end_syncing(s, loop_now(s->o.loop));
 }
 
-void invite_sync_push(struct invite_sync *s, uint64_t conn)
-{
-	const struct invite *chosen[INVITES_MAX], *i;
-	struct buf text = BUF_WITH_MAX(INVITES_BYTES_MAX);
-	wall_t oldest = wall_add_sec(loop_wall(s->o.loop), -INVITES_KEPT_SEC);
-	size_t count = 0, requests = 0;
-
-	for (size_t n = INVITES_STORED_MAX; n-- > 0 && count < INVITES_MAX;) { /* the recent ones are at the end */
-		i = invites_at(s->o.table, n);
-		if (!i || invite_is_extended(i) || wall_cmp(i->until, oldest) < 0)
-			continue;
-		if (requests + i->request_count > PUSH_REQUESTS_MAX)
-			continue;
-		requests += i->request_count;
-		chosen[count++] = i;
-	}
-	if (count > 0 && invite_list_print(&text, chosen, count) == 0) {
-		const struct ask_opts o = {.conn = conn, .protocol = PROTOCOL_INVITE, .question = buf_bytes(&text),
-			.answer_limits = &ADMIN_ANSWER_LIMITS, .timeout_ms = INVITE_SYNC_MS};
-
-		(void)ask_send(s->o.streams, &o, NULL); /* the next comparison repeats it */
-	}
-	buf_deinit(&text);
-}
-
 /* Returns false if the response is a refusal: the peer does not know yet that this node is a member. */
 static bool handle_response(struct invite_sync *s, uint64_t conn, struct bytes json)
 {
-	struct admin_answer answer;
 	struct invite_list l;
 
-	if (core_conn_class(s->o.core, conn) != CORE_MEMBER)
+	if (core_conn_class(s->o.core, conn) != CORE_MEMBER || invite_list_parse(json, &l))
 		return false;
-	if (invite_list_parse(json, &l) == 0) {
-		for (size_t i = 0; i < l.count && i < INVITES_STORED_MAX; i++)
-			invites_merge(s->o.table, &l.at[i], core_snapshot(s->o.core), loop_wall(s->o.loop));
-		if (l.count > 0)
-			s->o.on_change(s->o.arg);
-		invite_list_deinit(&l);
-		return true;
-	}
-	if (admin_answer_parse(json, &answer) || !answer.ok)
-		return false;
-	invite_sync_push(s, conn); /* the member runs an earlier release */
+	for (size_t i = 0; i < l.count && i < INVITES_STORED_MAX; i++)
+		invites_merge(s->o.table, &l.at[i], core_snapshot(s->o.core), loop_wall(s->o.loop));
+	if (l.count > 0)
+		s->o.on_change(s->o.arg);
+	invite_list_deinit(&l);
 	return true;
 }
 

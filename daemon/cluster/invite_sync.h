@@ -2,8 +2,7 @@
 /* invite_sync.h: anti-entropy for the invitation table (proto/membership/invites.h).
  *
  * A member sends the digest of its table. If the receiver's digest differs, it responds with its whole table and then
- * makes the same request in turn. Members of earlier releases have no digest; with them, both sides send their
- * invitations as a request. */
+ * makes the same request in turn. */
 #ifndef P2POS_CLUSTER_INVITE_SYNC_H
 #define P2POS_CLUSTER_INVITE_SYNC_H
 
@@ -35,8 +34,5 @@ void invite_sync_compare(struct invite_sync *s, uint64_t conn);
 
 /* Appends the response to a comparison that the member on `conn` has requested. */
 void invite_sync_respond(struct invite_sync *s, uint64_t conn, const struct invite_comparison *c, struct buf *out);
-
-/* Sends the invitations that an earlier release can read, if there are any. */
-void invite_sync_push(struct invite_sync *s, uint64_t conn);
 
 #endif

@@ -82,7 +82,7 @@ static void on_applied(void *arg, const struct msgdb_result *a)
 	if (q->summary->stops && q->summary->entries[0].command.state == COMMAND_STOPPING)
 		repeat_until(q, STOP_POLL_MS, q->stop_until, MESSENGER_QUERY_ANSWERED);
 	else
-		finish(q, q->summary->has_commands ? MESSENGER_QUERY_ANSWERED : MESSENGER_QUERY_UNSUPPORTED);
+		finish(q, q->summary->has_commands ? MESSENGER_QUERY_ANSWERED : MESSENGER_QUERY_FAILED);
 }
 
 static void apply_response(struct command_query *q, int err)
@@ -121,8 +121,6 @@ static void send_request(struct command_query *q)
 		msgdb_get_states(m->msgdb, &q->peer, q->summary, messenger_unix_ms(m), on_local_states, q);
 	else if (!messenger_can_reach(m, &q->peer))
 		repeat_until(q, CONNECT_POLL_MS, q->connect_until, MESSENGER_QUERY_OFFLINE);
-	else if (!messenger_can_compare(m, &q->peer))
-		finish(q, MESSENGER_QUERY_UNSUPPORTED);
 	else if (summaries_send(m, &q->peer, q->summary, opts, q, &q->request))
 		finish(q, MESSENGER_QUERY_FAILED);
 	else

@@ -119,8 +119,7 @@ enum messenger_query_result {
 	MESSENGER_QUERY_NONE, /* no request was needed */
 	MESSENGER_QUERY_ANSWERED,
 	MESSENGER_QUERY_OFFLINE,
-	MESSENGER_QUERY_UNSUPPORTED, /* the recipient runs an earlier release */
-	MESSENGER_QUERY_FAILED,      /* no response, or a storage error; the recipient may have acted on the request */
+	MESSENGER_QUERY_FAILED, /* no response, or a storage error; the recipient may have acted on the request */
 };
 typedef void messenger_queried_fn(void *arg, enum messenger_query_result result);
 /* Asks `peer` for the states of the commands in `summary`, and stores them. `summary` is borrowed until `fn` is called,

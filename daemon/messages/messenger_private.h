@@ -81,8 +81,6 @@ void messenger_send_receipt(struct messenger *m, const struct msgdb_result *a);
  * while. `is_retry` means that the last attempt got no acknowledgement, so the old stream is replaced. */
 void messenger_transmit(struct messenger *m, const struct peer_id *peer, struct bytes raw, bool is_retry);
 void messenger_free_outbounds(struct messenger *m);
-/* Returns true if `peer` is connected and supports summaries. */
-bool messenger_can_compare(const struct messenger *m, const struct peer_id *peer);
 
 /* forwarder.c */
 struct forwarder *forwarder_new(struct messenger *m);

@@ -18,7 +18,6 @@ struct outbound {
 	struct peer_id peer;
 	struct messenger *m;
 	bool is_reachable;  /* as last reported to `delivery` */
-	bool has_summaries; /* it supports PROTOCOL_MESSAGE_SUMMARY */
 	struct stream *s;   /* NULL: none is open */
 	/* Nothing is written until the peer accepts the protocol. A contact may not know this node, and its refusal
 	 * must be received. */
@@ -236,13 +235,11 @@ void messenger_transmit(struct messenger *m, const struct peer_id *peer, struct 
 
 void messenger_on_identify(struct messenger *m, const struct identify_news *news)
 {
-	bool speaks = false, has_summaries = false;
+	bool speaks = false;
 	struct outbound *l;
 
-	for (size_t i = 0; i < news->protocol_count; i++) {
+	for (size_t i = 0; i < news->protocol_count; i++)
 		speaks |= bytes_eq(news->protocols[i], BYTES_LIT(PROTOCOL_MESSAGE));
-		has_summaries |= bytes_eq(news->protocols[i], BYTES_LIT(PROTOCOL_MESSAGE_SUMMARY));
-	}
 	if (news->err || !speaks)
 		return;
 	l = find_outbound(m, news->peer);
@@ -253,7 +250,6 @@ void messenger_on_identify(struct messenger *m, const struct identify_news *news
 		l->retry_timer = TIMER(on_retry, l);
 		HASH_ADD(hh, m->outbounds, peer, sizeof(l->peer), l);
 	}
-	l->has_summaries = has_summaries;
 	if (l->is_reachable) /* a new connection can replace the old one without a gap, for example after a reboot */
 		summaries_compare_now(m->summaries, &l->peer);
 	update_reachability(l);
@@ -297,13 +293,6 @@ bool messenger_can_reach(const struct messenger *m, const struct peer_id *peer)
 bool messenger_can_reach_soon(const struct messenger *m, const struct peer_id *peer)
 {
 	return messenger_can_reach(m, peer) || core_is_dialable(m->o.core, peer);
-}
-
-bool messenger_can_compare(const struct messenger *m, const struct peer_id *peer)
-{
-	const struct outbound *l = find_outbound(m, peer);
-
-	return l && l->is_reachable && l->has_summaries;
 }
 
 bool messenger_is_peer_full(const struct messenger *m, const struct peer_id *peer)

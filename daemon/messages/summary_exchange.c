@@ -168,7 +168,9 @@ static void on_listed(void *arg, const struct msgdb_result *a)
 
 static void start_comparison(struct comparison *c)
 {
-	if (!messenger_can_compare(c->owner->m, &c->peer)) {
+	const struct messenger *m = c->owner->m;
+
+	if (!messenger_can_reach(m, &c->peer) || peer_id_eq(&c->peer, swarm_self(m->o.swarm))) {
 		free_comparison(c); /* the next connection starts a new one */
 		return;
 	}

@@ -3,7 +3,7 @@
  * may have arrived is withdrawn by its recipient, whose database orders the withdrawal against the start.
  *
  * The sender does not record which mailbox node has a copy, so it asks all of them. The request has the topic of a
- * copy, which makes an earlier release refuse it instead of storing it (docs/internals/messages.proto). */
+ * copy (docs/internals/messages.proto). */
 #include <stdlib.h>
 
 #include "daemon/messages/messenger_private.h"

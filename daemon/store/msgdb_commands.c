@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* msgdb_commands.c: stores the states of commands (proto/messages/command.h), on the database thread.
  *
- * Earlier releases know only the state of the message, and may have changed it since the column `command` was written.
- * msg.read and msg.retry do the same. So the message's state decides whether a command is finished. */
+ * msg.read and msg.retry change only the state of the message, and rows of earlier releases lack the column `command`.
+ * So the message's state decides whether a command is finished. */
 #include <stdlib.h>
 
 #include "daemon/store/msgdb_private.h"

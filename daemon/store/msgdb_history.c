@@ -3,7 +3,7 @@
  *
  * Retention classifies each new row once, so storing a message costs nothing extra. A message of a conversation adds
  * to `history.bytes`. Any other row is listed in `transient`, from which msgdb_retention.c deletes. A trigger undoes
- * both, so they stay correct while an earlier release uses the database. */
+ * both when a row is deleted. */
 #include <string.h>
 
 #include "daemon/store/msgdb_private.h"
@@ -13,15 +13,14 @@
 #define BATCH_DELETIONS 1000
 #define LOOKUP_ROWS     1000 /* a search for a file's name counts as this many rows of a batch */
 
-/* `classified` is the highest classified number. It can fall, because earlier releases reuse the numbers of the last
- * rows. `deleted` is the highest number that was deleted. `warned` is unused. */
+/* `classified` is the highest classified number. `deleted` is the highest number that was deleted. `warned` is unused. */
 const char msgdb_history_schema[] =
 	"BEGIN;CREATE TABLE history(classified INTEGER NOT NULL,bytes INTEGER NOT NULL,warned INTEGER NOT NULL,"
 	"deleted INTEGER NOT NULL);INSERT INTO history VALUES(0,0,0,0);"
 	"CREATE TABLE transient(number INTEGER PRIMARY KEY);"
 	"CREATE TRIGGER history_deleted AFTER DELETE ON messages BEGIN UPDATE history SET "
 	"bytes=bytes-(old.number<=classified AND old.number NOT IN transient)*(old.size+" ROW_BYTES "),"
-	"deleted=max(deleted,old.number),classified=min(classified,coalesce((SELECT max(number) FROM messages),0));"
+	"deleted=max(deleted,old.number);"
 	"DELETE FROM transient WHERE number=old.number;END;COMMIT";
 
 #define IS_RECENT_FILE "(out=0 AND topic='" FILE_TOPIC "' AND changed>=?2-2592000000)"

@@ -92,14 +92,6 @@ int quantity_parse_bytes(const char *text, int64_t *ret_bytes)
 	return parse_quantity(text, units, ret_bytes);
 }
 
-bool quantity_is_portable(const char *text)
-{
-	char *unit;
-
-	(void)strtoll(text, &unit, 10);
-	return !*unit || has_word("ms s m h d B KiB MiB GiB", unit, strlen(unit));
-}
-
 const char *quantity_format_ms(int64_t ms, char to[QUANTITY_TEXT_SIZE])
 {
 	static const struct unit units[] = {{"h", 3600000}, {"m", 60000}, {"s", 1000}, {"ms", 1}};

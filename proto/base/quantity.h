@@ -13,8 +13,6 @@
 int quantity_parse_ms(const char *text, int64_t *ret_ms);
 /* "100B", "1.5 GiB", "64M" (binary), "5 MB" (decimal); a bare number counts bytes. Returns 0 or P2P_ERR_INVALID. */
 int quantity_parse_bytes(const char *text, int64_t *ret_bytes);
-/* Whether every release reads this valid duration or size. Store only such text, so that a downgrade works. */
-bool quantity_is_portable(const char *text);
 
 /* Writes the duration in the largest unit, up to hours, that keeps it exact. Returns `to`. */
 const char *quantity_format_ms(int64_t ms, char to[QUANTITY_TEXT_SIZE]);

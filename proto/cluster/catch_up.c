@@ -5,7 +5,7 @@
  *
  *   IDLE --> COMPARE_DUE --> COMPARING --> PULL_DUE --> PULLING --> IDLE
  *
- * The comparison is skipped for an earlier release, and the pull if the comparison shows the same snapshot. */
+ * The comparison is skipped for a Go node, and the pull if the comparison shows the same snapshot. */
 #include "proto/cluster/catch_up.h"
 
 #include "proto/cluster/core_parts.h"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* survey.c: tests the paths of members that publish no gap report, such as those of earlier releases.
+/* survey.c: tests the paths of members that publish no gap report. A node withdraws its report while it is too large or
+ * changes too often (gaps.c), and a Go node has none.
  *
  * An indirect probe of one end, sent through the other, shows whether the two are connected. The forwarder's status
  * then shows whether that connection is relayed. The status alone would not do, because it also lists members that are

@@ -3,7 +3,7 @@
  *
  * JSON: {"invites":[],"requests":[{"peer_id","name","address","first_seen","last_seen","tries","connected","left"}]}.
  * The request of a former member also has "was_member":true. "non_voting" and "lacks_key" are likewise optional.
- * It travels on the invitation protocol, where a node of an earlier release reads it as an empty list. */
+ * It travels on the invitation protocol. */
 #ifndef P2POS_MEMBERSHIP_JOIN_REPORTS_H
 #define P2POS_MEMBERSHIP_JOIN_REPORTS_H
 

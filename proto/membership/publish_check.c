@@ -51,10 +51,3 @@ bool publish_is_dated_ahead(const struct snapshot *next, wall_t wall, int64_t sk
 		return false;
 	return wall_diff_ms(next->issued_at, wall) + skew_ms > SNAPSHOT_FUTURE_SEC * INT64_C(1000);
 }
-
-bool publish_drops_roles(const struct snapshot *next, const struct snapshot *current)
-{
-	if (next->reset.number <= current->reset.number)
-		return false;
-	return current->non_voting_count > 0 && next->non_voting_count == 0;
-}

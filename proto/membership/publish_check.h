@@ -54,8 +54,4 @@ enum publish_verdict publish_check(const struct publish_facts *facts);
 /* Would the other members reject the snapshot for its date? `skew_ms` is positive if this node's clock is ahead. */
 bool publish_is_dated_ahead(const struct snapshot *next, wall_t wall, int64_t skew_ms);
 
-/* A recovery or a new system key signs the same members again. Returns whether `next` does so without the non-voting
- * members, as an earlier p2posctl would. */
-bool publish_drops_roles(const struct snapshot *next, const struct snapshot *current);
-
 #endif

@@ -38,7 +38,7 @@ enum summary_action {
 };
 
 struct summary {
-	bool has_commands; /* the request asks for `command`; false after a response from an earlier release */
+	bool has_commands; /* the request asks for `command`; in a response: it has them */
 	bool withdraws;    /* the recipient first withdraws those commands that have not started */
 	bool stops;        /* with `withdraws`, for one ID: it applies COMMAND_ON_STOP instead */
 	bool has_handlers; /* the request asks for `is_unhandled` */

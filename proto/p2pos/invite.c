@@ -12,8 +12,6 @@
 #include "proto/p2pos/json.h"
 
 #define ID_BYTES       ((INVITE_ID_SIZE - 1) / 2)
-#define BASIC_USES_MAX 64
-#define BASIC_SEC_MAX  (30 * INT64_C(86400))
 #define COMPARISON_BYTES_MAX 1024 /* a longer message is of another kind, and need not be parsed to see that */
 #define DIGEST_DIGITS  16
 #define NON_VOTING_USES "non_voting_uses"
@@ -118,11 +116,6 @@ static bool is_in_bounds(const struct invite *i)
 	return cluster_id_is_valid(bytes_str(i->cluster_id)) && !wall_is_zero(i->from) &&
 	       wall_cmp(i->until, i->from) > 0 && i->until.sec - i->from.sec <= INVITE_SEC_MAX && i->uses > 0 &&
 	       i->uses <= INVITE_USES_MAX && invite_tags_are_valid(bytes_str(i->tags));
-}
-
-bool invite_is_extended(const struct invite *i)
-{
-	return i->is_non_voting || i->uses > BASIC_USES_MAX || i->until.sec - i->from.sec > BASIC_SEC_MAX;
 }
 
 int invite_sign(struct invite *i, const struct key_pair *k)

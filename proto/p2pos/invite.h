@@ -71,10 +71,6 @@ void invite_copy(struct invite *ret, const struct invite *from);
  * . _ -, and values may also contain : / @ +. */
 bool invite_tags_are_valid(struct bytes text);
 
-/* Returns whether it has more than 64 uses, lasts more than 30 days or is non-voting. Earlier releases reject a whole
- * message that contains such an invitation. */
-bool invite_is_extended(const struct invite *i);
-
 /* Writes the id that users see, which is the start of the key in hex. `to` has INVITE_ID_SIZE bytes. */
 char *invite_id(const struct key_public *key, char *to);
 
@@ -123,7 +119,7 @@ int invite_list_print(struct buf *out, const struct invite *const *at, size_t co
 int invite_list_parse(struct bytes json, struct invite_list *ret);
 
 /* A request to compare tables: {"invites":[],"digest":HEX,"final":BOOL}. The response is the message above: empty if
- * the digests are equal, and otherwise the whole table. Earlier releases read the request as an empty list. */
+ * the digests are equal, and otherwise the whole table. */
 struct invite_comparison {
 	uint64_t digest;
 	bool is_final; /* it was caused by a comparison, so it must not cause another one */

@@ -184,7 +184,7 @@ RESULT(msg.cancel,
 	OPTIONAL(command, CommandStatus, "if the command has reached its recipient")
 
 ENUM(WithdrawalOutcome,
-	"withdrawn stopped finished started stopping offline no_answer unsupported may_arrive storage", "")
+	"withdrawn stopped finished started stopping offline no_answer may_arrive storage", "")
 
 TYPE(Withdrawal, "")
 	FIELD(id, text, "")

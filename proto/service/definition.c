@@ -492,21 +492,6 @@ static void set_default(struct reader *r, const struct field *f)
 	json_decref(v);
 }
 
-/* The object becomes the service file, which an earlier release must read after a downgrade. */
-static void make_portable(const struct definition *d, const struct field *f, json_t *v)
-{
-	const void *field = (const char *)d + f->offset;
-	char text[QUANTITY_TEXT_SIZE];
-
-	if (!json_is_string(v) || quantity_is_portable(json_string_value(v)))
-		return;
-	if (f->type == FIELD_DURATION)
-		(void)quantity_format_ms(*(const int64_t *)field, text);
-	else
-		(void)snprintf(text, sizeof(text), "%lldB", (long long)*(const int64_t *)field);
-	json_string_set(v, text);
-}
-
 static int read_object(struct reader *r, json_t *take_json, struct definition *ret)
 {
 	const char *key;
@@ -522,8 +507,6 @@ static int read_object(struct reader *r, json_t *take_json, struct definition *r
 		err = f ? read_field(r, f, v) : refuse_unknown(r, key);
 		if (err)
 			break;
-		if (f && (f->type == FIELD_DURATION || f->type == FIELD_SIZE))
-			make_portable(&r->d, f, v);
 	}
 	complete_mode(&r->d);
 	if (!err)

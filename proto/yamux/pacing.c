@@ -5,7 +5,7 @@
  * acknowledgements end at the first proxy. The sender therefore follows its data with pings, called marks, whose
  * answers acknowledge that data from end to end.
  *
- * Earlier releases disconnect a peer that pings so often. The first mark is therefore an offer, with a fixed value, and
+ * Other implementations may disconnect a peer that pings so often. The first mark is therefore an offer, with a fixed value, and
  * a peer that supports marks sends the same value in a ping of its own (tcp-stack.md). Other peers are not paced. */
 #include <assert.h>
 

@@ -19,10 +19,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	if (size)
 		memcpy(text, data, size);
-	if (quantity_parse_ms(text, &n) == 0) {
+	if (quantity_parse_ms(text, &n) == 0)
 		assert(quantity_parse_ms(quantity_format_ms(n, printed), &n_again) == 0 && n_again == n);
-		assert(quantity_is_portable(printed));
-	}
 	if (quantity_parse_bytes(text, &n) == 0)
 		assert(n >= 0);
 	if (rfc3339_parse(bytes_str(text), &at) == 0)

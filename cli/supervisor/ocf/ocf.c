@@ -301,8 +301,8 @@ static bool parse_parameter(struct ocf *o, const char *field, struct resource_er
 
 		if (!bytes_starts(bytes_str(field), bytes_str(timings[i].key)))
 			continue;
-		text = field + strlen(timings[i].key); /* the service file stores it unchanged */
-		if (cli_duration_ms(text, ms) == 0 && quantity_is_portable(text) && *ms >= 100 && *ms <= 86400000)
+		text = field + strlen(timings[i].key);
+		if (cli_duration_ms(text, ms) == 0 && *ms >= 100 && *ms <= 86400000)
 			return true;
 		resource_refuse(ret, CLI_USAGE,
 			"--%s: %s must be a duration from 100ms to 24h, written like 1500ms or 90s", o->r.label, field);

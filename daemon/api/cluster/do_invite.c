@@ -146,7 +146,7 @@ static struct answer *read_invite_params(struct call *c, const struct invite *ol
 	return NULL;
 }
 
-/* A member of an earlier release could neither read the invitation nor follow its approval. */
+/* A Go member could neither read the invitation nor follow its approval. */
 static struct answer *require_roles(struct call *c)
 {
 	const struct snapshot *held = core_snapshot(call_node(c)->core);

@@ -217,9 +217,6 @@ static struct answer *check_roles(struct call *c, const struct snapshot *s, cons
 
 	if (!held || reset_is_exempt(&s->reset, s->hash)) /* a revocation returns to an earlier snapshot */
 		return NULL;
-	if (publish_drops_roles(s, held))
-		return call_fail_with(c, RPC_ERR_SNAPSHOT_REJECTED, json_pack("{s:s}", "detail", "roles_dropped"),
-			"upgrade p2posctl, then run this again", "the snapshot omits the non-voting members");
 	if (core_refuses_basis(call_node(c)->core, s))
 		return snapshot_is_unaware(s, held) ? refuse_changed_base(c, held) : refuse_rule(c, SNAPSHOT_BASIS, s);
 	member_list_from_snapshot(&after, s, NULL);

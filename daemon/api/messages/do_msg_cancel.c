@@ -47,8 +47,6 @@ static const char *explain_refusal(const struct messenger_withdrawal *w)
 		return "the command was not withdrawn: it has already started";
 	switch (w->query) {
 	case MESSENGER_QUERY_OFFLINE: return "the command was not withdrawn: its recipient has it and is not connected";
-	case MESSENGER_QUERY_UNSUPPORTED:
-		return "the command was not withdrawn: it is delivered, and its recipient runs an earlier version";
 	case MESSENGER_QUERY_FAILED: return "the command may still run: its recipient has not confirmed the withdrawal";
 	case MESSENGER_QUERY_NONE:
 	case MESSENGER_QUERY_ANSWERED: break;
@@ -122,7 +120,7 @@ struct verdict {
 };
 
 /* For a command that the recipient has not confirmed as ended. */
-static struct verdict describe_unconfirmed(const struct messenger_withdrawal *w, bool stops)
+static struct verdict describe_unconfirmed(const struct messenger_withdrawal *w)
 {
 	if (w->err == P2P_ERR_STORAGE)
 		return (struct verdict){false, "storage", "NOT cancelled: this node cannot write to its disk"};
@@ -132,9 +130,6 @@ static struct verdict describe_unconfirmed(const struct messenger_withdrawal *w,
 	if (w->query == MESSENGER_QUERY_FAILED)
 		return (struct verdict){
 			false, "no_answer", "NOT confirmed: it did not respond; the command may still run"};
-	if (w->query == MESSENGER_QUERY_UNSUPPORTED || stops)
-		return (struct verdict){
-			false, "unsupported", "NOT confirmed: it runs an earlier version; the command may still run"};
 	if (w->command.state == COMMAND_UNKNOWN)
 		return (struct verdict){false, "may_arrive", "NOT confirmed: a copy may still arrive"};
 	return (struct verdict){false, "started", "NOT withdrawn: the command has already started"};
@@ -152,7 +147,7 @@ static struct verdict describe_withdrawal(const struct messenger_withdrawal *w, 
 	case COMMAND_REJECTED:
 	case COMMAND_FAILED:
 		if (w->query != MESSENGER_QUERY_ANSWERED)
-			return describe_unconfirmed(w, stops); /* an operator may have retried it */
+			return describe_unconfirmed(w); /* an operator may have retried it */
 		if (w->command.state == COMMAND_REJECTED)
 			return (struct verdict){stops, "finished", "the command has already been rejected"};
 		return (struct verdict){stops, "finished", "the command has already failed"};
@@ -162,13 +157,13 @@ static struct verdict describe_withdrawal(const struct messenger_withdrawal *w, 
 	case COMMAND_WAITING:
 	case COMMAND_RUNNING:
 	case COMMAND_INTERRUPTED:
-	case COMMAND_RETRYING: return describe_unconfirmed(w, stops);
+	case COMMAND_RETRYING: return describe_unconfirmed(w);
 	case COMMAND_UNKNOWN: break;
 	}
 	if (!w->err && !w->may_have_arrived && w->unconfirmed_count == 0)
 		return (struct verdict){true, "withdrawn", "removed from the queue"};
 	if (w->is_command || w->err == P2P_ERR_STORAGE)
-		return describe_unconfirmed(w, stops);
+		return describe_unconfirmed(w);
 	return (struct verdict){false, "may_arrive", "NOT confirmed: the message may still arrive or have arrived"};
 }
 

@@ -13,10 +13,8 @@ from lib.archives import generate, read_config, restore
 from lib.candidate import read_service
 from lib.members import ids, invite, start_joining, wait_pending
 from lib.namespaces import mac_of
-from lib.older import restart_as_older, skip_unless_older_is_before
 from lib.terminal import Terminal
-from p2pos import (LONG, OLDER, P2POSCTL, Answer, Cluster, Line, Net, Node, ctl, long_test, needs_older, run, strangers,
-                   timed, wait_until)
+from p2pos import LONG, P2POSCTL, Answer, Cluster, Line, Net, Node, ctl, long_test, strangers, timed, wait_until
 
 
 def read_roles(node: Node) -> dict[str, bool]:
@@ -131,19 +129,6 @@ class Joining(Case):
                              ("a 127.0.0.1 worker", "must be voting or non-voting"),
                              ("a 127.0.0.1 voting x", "unexpected fourth field")):
             self.assertIn(cause, generate(c.dir / "out", other, check=False).json["error"]["message"])
-
-    @needs_older
-    def test_an_earlier_release_cannot_take_such_an_invitation_for_a_voting_one(self):
-        skip_unless_older_is_before("20270101-0600")
-        first = self.form(2)
-        join, _ = invite(first, "--non-voting")
-        self.assertEqual(run([f"{OLDER}/p2posctl", "join", join, "--data-dir", self.cluster.dir / "x"], check=False).code, 65)
-        wait_until("it has spread", lambda: self.cluster[1].ask("invite.list")["invites"])
-        restart_as_older(self.cluster[1])
-        self.cluster.wait_full()
-        self.assertEqual(self.cluster[1].ask("invite.list")["invites"], [])
-        wait_until("no more are issued",
-                   lambda: "on every member" in first.ctl("invite", "--non-voting", check=False).err)
 
 
 class Changes(Case):
@@ -318,19 +303,6 @@ class Approver(Case):
                                "--force", check=False)
             self.assertEqual((answer.code, "this is an approver key" in answer.err), (code, bool(options)), answer.err)
         self.assertEqual(read_roles(first), {first.peer_id: True, worker: False})
-
-    @needs_older
-    def test_an_earlier_release_rejects_the_proof(self):
-        skip_unless_older_is_before("20270101-0600")
-        first = self.form(2)
-        key = self.create_approver()
-        restart_as_older(self.cluster[1])
-        wait_until("the downgrade is known", lambda: self.change(
-            "add", *strangers(1), "--non-voting", "--dry-run", check=False).code)
-        self.assert_refused("on every member", "rollback", "0", key=key)
-        words = ("--json", "admin", "proof", "verify", f"@{self.proof}", "--system-pubkey", first.config["system_pubkey"])
-        self.assertTrue(ctl(*words).json["valid"])
-        self.assertEqual(run([f"{OLDER}/p2posctl", *words], check=False).json["detail"], "role")
 
 
 class BetweenWorkers(Case):

@@ -10,9 +10,8 @@ from concurrent.futures import ThreadPoolExecutor
 from lib.advice import Console, find_hint, runs
 from lib.keys import REKEY, add_key, count_trusting, make_key, remove_key
 from lib.manual import SYSTEM_KEY, ManualCase, keys_are_on_a_laptop, read_sections
-from lib.older import restart_as_older, skip_unless_older_is_before
 from lib.servers import ManualSite
-from p2pos import PATIENCE, ROOT, Cluster, Formed, Node, ctl, fault_library, long_test, needs_older, strangers, wait_until
+from p2pos import PATIENCE, ROOT, Cluster, Formed, Node, ctl, fault_library, long_test, strangers, wait_until
 from test_membership import held
 
 RENEW = "p2posctl admin proof renew @admin.proof --system-key @next/system.key --out admin.proof"
@@ -170,19 +169,6 @@ class Replacement(unittest.TestCase):
             self.assertEqual(c[0].start(wait=False).proc.wait(PATIENCE), 78)
             c[0].configure(system_pubkey=keys)
             self.assertEqual(c[0].start().state, "degraded")
-
-    @needs_older
-    def test_a_member_of_an_earlier_release_must_be_upgraded_first(self):
-        skip_unless_older_is_before("20270101-0600")
-        with Cluster(3) as c:
-            c.form()
-            restart_as_older(c[2])
-            c.wait_full()
-            console = Console(c[0])
-            new = make_key(console)
-            add_key(c[:2], new)
-            self.assertIn("upgrade", Console(c[2]).type(f"! p2posctl admin trust add {new}").err)
-            self.assertRegex(console.type(f"! {REKEY}").err, r"not trusted by \S*n3\n")
 
 
 class Mistakes(Formed):

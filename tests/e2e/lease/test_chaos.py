@@ -33,10 +33,6 @@ OPERATIONS = ["approve_and_remove", "invite_and_leave", "replace_dead_member", "
 # These take two members or more, and get an episode of their own.
 LARGE_FAULTS = ["partition_two", "lose_quorum", "lose_packets"]
 LARGE_OPERATIONS = ["change_on_both_sides", "drain_and_restart", "lose_non_voting_majority"]
-# What release 96d1df0 survives. It takes a few network outages for a clone, so there is only one.
-LEGACY_EPISODES = [("partition", None), ("kill_daemon", "release"), ("freeze_daemon", None),
-                   ("kill_client", "transfer"), ("cut_power", None)]
-# Later releases also change the voters together with this one, and survive the loss of a helper.
 UPGRADE_EPISODES = [("partition", None), ("kill_daemon", "release"), ("freeze_daemon", "add_and_roll_back"),
                     ("kill_helper", "transfer"), ("cut_power", None)]
 
@@ -105,34 +101,17 @@ class Driver:
         site.pass_time(max(m.votes_from for m in site.members) - time.monotonic())
         site.wait_held()
 
-    def expose_narrow_holders(self) -> contextlib.AbstractContextManager[None]:
-        """Exposes each holder that has a bare quorum of votes, because a fault at another member can cost it the lease.
-
-        In release 96d1df0, a voter that saw a rival's attempt with a larger token refuses the holder from then on.
-        """
-        site, narrow = self.site, []
-        for name in TERMS if site.is_legacy else ():
-            holder = site.find_holder(name)
-            lease = holder.json("lease", "show", name) if holder else None
-            if holder and lease and lease["yes"] <= lease["needed"]:
-                site.log(f"    {holder} holds '{name}' with only {lease['yes']} votes")
-                narrow.append(holder)
-        return expose(site, narrow, stops_voting=False)
-
     def upgrade(self) -> None:
         """Node by node, with a fault before each. Running clients stay those of the older release until they exit."""
         site = self.site
-        episodes = self.rng.sample(LEGACY_EPISODES if site.is_legacy else UPGRADE_EPISODES, MEMBERS)
+        episodes = self.rng.sample(UPGRADE_EPISODES, MEMBERS)
         for m, episode in zip(self.rng.sample(site.members, MEMBERS), episodes, strict=True):
-            with self.expose_narrow_holders():
-                self.run_episode(*episode)
+            self.run_episode(*episode)
             site.log(f"upgrade {m}")
-            with self.expose_narrow_holders():
-                m.build = BUILD
-                self.operations.restart(m, site.members)
-                site.pass_time(max(TERMS.values()))  # the holder must outlast its term
+            m.build = BUILD
+            self.operations.restart(m, site.members)
+            site.pass_time(max(TERMS.values()))  # the holder must outlast its term
             self.settle()
-        # The older rules apply until all members have agreed on the first voter set.
         site.wait("the voters are agreed", lambda: all("imported" in read_voter_record(m.node) for m in site.members))
 
     def run_star(self, non_voting: list[Machine], faults: Iterator[str]) -> None:
@@ -176,8 +155,7 @@ def open_site(build: pathlib.Path) -> Iterator[Driver]:
         try:
             site.form(build)
             site.wait_held()
-            if not site.is_legacy:
-                wait_voter_set(*(m.node for m in site.members))
+            wait_voter_set(*(m.node for m in site.members))
             yield driver
             driver.check_calm_cluster()
         except AssertionError as e:

@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from lib.chaos_site import EIO, ENOSPC, TERMS, Machine
 from lib.chaos_site import ChaosSite as Site
 from lib.sites import list_children, send_signal
-from p2pos import BUILD, PATIENCE, ctl, strangers
+from p2pos import PATIENCE, ctl, strangers
 
 STATELESS_WAIT_S = 10  # of a voter whose database was wiped or restored
 EXTENSION_S = 10  # of a lease, for a planned restart
@@ -115,10 +115,7 @@ class Faults:
 
     @contextlib.contextmanager
     def signal_supervisors(self, victim: Machine, sig: int, clients: bool, helpers: bool) -> Iterator[None]:
-        """Clients of release 96d1df0 are left alone: of these faults they survive only kill_client."""
-        running = [c.pid for name, c in list(victim.clients.items()) if c.poll() is None and
-                   (not self.site.is_legacy or victim.client_builds[name] == BUILD or
-                    (sig == signal.SIGKILL and not helpers))]
+        running = [c.pid for c in list(victim.clients.values()) if c.poll() is None]
         pids = [p for pid in running for p in list_children(pid)] if helpers else []
         pids += running if clients else []
         with expose(self.site, [victim], stops_voting=False):

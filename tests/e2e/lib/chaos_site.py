@@ -59,7 +59,6 @@ class Machine(sites.Server):
         self.daemon_orders, self.client_orders = Orders(self.node.dir / "faults"), Orders(self.node.dir / "clock")
         self.node.extra_env = {**site.preload, **self.daemon_orders.env}
         self.clients: dict[str, subprocess.Popen[bytes]] = {}
-        self.client_builds: dict[str, pathlib.Path] = {}
         self.clients_due = dict.fromkeys(TERMS, 0.0)
         self.competes = False
         self.votes_from = math.inf  # when it is connected and may vote; infinite during a fault
@@ -88,7 +87,7 @@ class Machine(sites.Server):
         for name, term in TERMS.items():
             if now < self.clients_due[name] or (name in self.clients and self.clients[name].poll() is None):
                 continue
-            self.clients_due[name], self.client_builds[name] = now + RESTART_S, self.build
+            self.clients_due[name] = now + RESTART_S
             self.clients[name] = self.start_program(
                 [self.build / "p2posctl", "--socket", self.node.socket, "lease", "run", name, "--term", f"{term}s",
                  "--stop-margin", "1s", "--", "env", "-u", "LD_PRELOAD", sys.executable, "-IS", WORKER,
@@ -134,7 +133,6 @@ class ChaosSite(sites.Site):
         self.non_voting: list[Machine] = []  # the members that keep this role between episodes
         self.exposed: list[Machine] = []  # their faults have ended in this episode
         self.is_judging = True
-        self.is_legacy = False  # it was formed on release 96d1df0, which has no voter sets
         self.is_over = threading.Event()
         self.monitor = threading.Thread(target=self.run_monitor)
         self.admin_dir = cluster.dir / "admin"
@@ -154,7 +152,6 @@ class ChaosSite(sites.Site):
         self.change_members(first, "approve", *(m.id for m in others))
         self.members = list(self.machines)
         self.wait_connected()
-        self.is_legacy = "lease_status" not in first.node.ask("node.status")
         first.competes = True
         self.judge.restart_clock(time.monotonic() + 10)  # an older release waits after the first change
         self.monitor.start()

@@ -13,7 +13,7 @@ from lib.advice import Console, find_hint, runs
 from lib.files import wait_identified
 from lib.handlers import HandlerCase
 from lib.older import restart_as_older
-from p2pos import (OLDER, P2POSCTL, ROOT, Cluster, Line, Node, fault_library, is_older_before, needs_older, run,
+from p2pos import (OLDER, P2POSCTL, ROOT, Cluster, Line, Node, fault_library, needs_older, run,
                    skip_unless_older_has, timed, wait_until)
 from signing import Admin
 
@@ -394,15 +394,12 @@ class Mixed(Base):
         skip_unless_older_has("--attempts")
         a, b = self.cluster
         log = b.dir / "runs"
-        waiting, withdrawn = self.send("mixed", "waiting"), self.send("mixed", "withdrawn")
+        self.send("mixed", "waiting")
+        withdrawn = self.send("mixed", "withdrawn")
         a.ctl("msg", "cancel", withdrawn)
         restart_as_older(b)
         wait_identified(self.cluster)
-        if is_older_before("20261231-0000"):
-            refused = a.ctl("msg", "cancel", waiting, check=False)
-            self.assertEqual((refused.code, "earlier version" in refused.err), (1, True))
-        else:
-            self.assertIn("will not run", a.ctl("msg", "cancel", self.send("mixed", "also withdrawn")).out)
+        self.assertIn("will not run", a.ctl("msg", "cancel", self.send("mixed", "also withdrawn")).out)
         self.watch(b, "mixed", f'echo "$(cat)" >>{log}; echo out; echo bad >&2; exit 3', "--attempts", "1")
         self.assertEqual(self.command("mixed", b.peer_id, "last", code=1)[0]["answer"], "out\nbad\n")
         self.assertEqual(log.read_text().split(), ["waiting", "last"])

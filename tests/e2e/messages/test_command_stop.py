@@ -11,7 +11,7 @@ from lib.files import wait_identified
 from lib.handlers import HandlerCase
 from lib.members import demote, wait_same_snapshot
 from lib.older import restart_as_older
-from p2pos import OLDER, P2POSCTL, Cluster, Line, Node, long_test, needs_older, run, skip_unless_older_has, wait_until
+from p2pos import P2POSCTL, Cluster, Line, Node, long_test, needs_older, run, skip_unless_older_has, wait_until
 
 SHELL = 'eval "$(cat)"'
 
@@ -236,7 +236,7 @@ class Mixed(Base):
         skip_unless_older_has("--result-file")
         cls.cluster = cls.enterClassContext(Cluster(2)).form()
 
-    def test_an_earlier_release_opens_the_database_and_does_not_claim_a_stop(self) -> None:
+    def test_an_earlier_release_opens_the_database_and_stops_a_command(self) -> None:
         _, b = self.cluster
         self.watch(b, "job", SHELL, "--once")
         stopped, = self.send("job", "sleep 300", b)
@@ -248,5 +248,4 @@ class Mixed(Base):
         self.watch(b, "job", "exec sleep 300")
         self.wait_state(b, running, "running")  # so the stopped one was not offered again
         self.assertEqual(self.cancel(waiting, "--stop"), (0, {b: "withdrawn"}))
-        can_stop = "--stop --all" in run([f"{OLDER}/p2posctl", "help", "--reference"]).out
-        self.assertEqual(self.cancel(running, "--stop"), (0, {b: "stopped"}) if can_stop else (1, {b: "unsupported"}))
+        self.assertEqual(self.cancel(running, "--stop"), (0, {b: "stopped"}))

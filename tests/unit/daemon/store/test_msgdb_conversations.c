@@ -331,7 +331,7 @@ static void random_sequences_lose_nothing(void **state)
 	restart();
 	for (unsigned seed = 1; seed <= 8; seed++) {
 		run_sequence(seed);
-		(void)run_sql("DELETE FROM messages"); /* as an earlier release would */
+		(void)run_sql("DELETE FROM messages");
 		(void)run_sql("DELETE FROM tombstones");
 		run_retention(NOW_MS);
 		assert_size_is_exact();

@@ -311,21 +311,6 @@ static void a_service_has_up_to_256_addresses_and_16_other_resources(void **stat
 		parse_resources(1, 17).text, "a service can have at most 16 resources besides its addresses");
 }
 
-static void the_file_has_spellings_that_every_release_reads(void **state)
-{
-	const struct definition_option options[] = {
-		{"postgres", "/db"}, {"term", "60s"}, {"check-interval", "1.5 s"}, {"max-lag", "1.5 kB"}};
-	struct definition_error error;
-	struct definition d;
-
-	(void)state;
-	assert_ok(definition_apply(NULL, &(struct definition_edit){options, 4, NULL, 0}, &d, &error));
-	assert_string_equal(json_string_value(json_object_get(d.json, "term")), "60s");
-	assert_string_equal(json_string_value(json_object_get(d.json, "check_interval")), "1500ms");
-	assert_string_equal(json_string_value(json_object_get(d.json, "max_lag")), "1500B");
-	definition_deinit(&d);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -340,7 +325,6 @@ int main(void)
 		cmocka_unit_test(an_error_in_an_option_names_the_option),
 		cmocka_unit_test(a_service_has_up_to_256_addresses_and_16_other_resources),
 		cmocka_unit_test(names_of_paths_and_of_reserved_leases_are_refused),
-		cmocka_unit_test(the_file_has_spellings_that_every_release_reads),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
