@@ -325,37 +325,6 @@ static unsigned face_sync(void *arg)
 	return drive_sync_now(n->drive);
 }
 
-static struct core_round face_catch_up(void *arg)
-{
-	struct node *n = arg;
-
-	return drive_catch_up(n->drive);
-}
-
-static bool face_refresh_inventory(void *arg, mono_t since)
-{
-	return drive_refresh_inventory(((struct node *)arg)->drive, since);
-}
-
-static void face_request_conn(void *arg, const struct peer_id *member)
-{
-	drive_need(((struct node *)arg)->drive, member);
-}
-
-static int face_add_revocations(void *arg, const struct reset *resets, size_t count)
-{
-	const struct node *n = arg;
-
-	return drive_add_revocations(n->drive, resets, count);
-}
-
-static int face_accept_name(void *arg, const char *name, const struct peer_id *peer)
-{
-	struct node *n = arg;
-
-	return drive_accept_name(n->drive, name, peer);
-}
-
 static int face_status_local(void *arg, struct status_answer *ret)
 {
 	struct node *n = arg;
@@ -375,13 +344,6 @@ static void face_history(void *arg, const struct history_request *q, history_don
 	struct node *n = arg;
 
 	drive_collect_history(n->drive, q, on_done, done_arg);
-}
-
-static bool face_set_claims(void *arg, const char *hook, const json_t *claims)
-{
-	struct node *n = arg;
-
-	return drive_set_claims(n->drive, hook, claims);
 }
 
 static bool face_timer_at(void *arg, size_t i, struct control_timer *ret)
@@ -439,11 +401,9 @@ void wiring_face(struct node *n)
 		.stop = face_stop, .restarting = face_restarting, .leave = face_leave, .drain = face_drain,
 		.drained_at = face_drained_at, .check_clock = face_check_clock, .describe = face_describe,
 		.announce = face_announce, .authorities = node_authorities,
-		.reload = face_reload, .publish = face_publish, .sync = face_sync, .catch_up = face_catch_up,
+		.reload = face_reload, .publish = face_publish, .sync = face_sync,
 		.status_local = face_status_local, .status_cluster = face_status_cluster, .history = face_history,
-		.add_revocations = face_add_revocations, .note_backup = face_note_backup,
-		.refresh_inventory = face_refresh_inventory, .request_conn = face_request_conn,
-		.accept_name = face_accept_name, .set_claims = face_set_claims, .timer_at = face_timer_at,
+		.note_backup = face_note_backup, .timer_at = face_timer_at,
 		.self_check = self_checker_result(n->checker), .check_start = face_check_start,
 		.measure = face_measure};
 }

@@ -200,12 +200,6 @@ struct control_node {
 	unsigned (*sync)(void *arg);
 	/* drive_note_backup(). */
 	void (*note_backup)(void *arg, bool is_saved);
-	/* core_begin_catch_up(). */
-	struct core_round (*catch_up)(void *arg);
-	/* core_refresh_inventory(). */
-	bool (*refresh_inventory)(void *arg, mono_t since);
-	/* core_request_conn(). */
-	void (*request_conn)(void *arg, const struct peer_id *member);
 
 	/* This node's own records. P2P_ERR_REFUSED while unconfigured. */
 	int (*status_local)(void *arg, struct status_answer *ret);
@@ -215,13 +209,6 @@ struct control_node {
 
 	/* What all members say of themselves and remember; told once, now or later (history.h). */
 	void (*history)(void *arg, const struct history_request *q, history_done_fn *on_done, void *done_arg);
-	/* drive_set_claims(). */
-	bool (*set_claims)(void *arg, const char *hook, const json_t *claims);
-
-	/* core_add_revocations(). */
-	int (*add_revocations)(void *arg, const struct reset *resets, size_t count);
-	/* core_accept_name(). */
-	int (*accept_name)(void *arg, const char *name, const struct peer_id *peer);
 
 	/* What the node waits for; false past the end. */
 	bool (*timer_at)(void *arg, size_t i, struct control_timer *ret);

@@ -6,6 +6,7 @@
 #include "daemon/api/cluster/publish_queue.h"
 #include "daemon/api/dispatch.h"
 #include "daemon/cluster/admins.h"
+#include "daemon/cluster/drive.h"
 #include "daemon/control/client.h"
 #include "daemon/control/facts.h"
 #include "daemon/control/history.h"
@@ -47,7 +48,7 @@ struct answer *do_MEMBER_LIST(struct call *c)
 		return refused;
 	if (core_has_indirect_inventory(n->core))
 		current = json_boolean(call_param(c, "max_age_ms") &&
-				       n->refresh_inventory(n->arg, mono_add_ms(loop_now(n->loop), -(int64_t)age_ms)));
+				       drive_refresh_inventory(n->drive, mono_add_ms(loop_now(n->loop), -(int64_t)age_ms)));
 	members = shape_members(&view);
 	members.serialize = serialize_with_ip;
 	return call_ok_list(c, shape_with_voters(&view,
@@ -200,7 +201,7 @@ struct answer *do_MEMBER_ACCEPT_NAME(struct call *c)
 		return call_refuse_param(c, "name", "'%.64s' is not a valid name", name);
 	had = core_name_owner(n->core, bytes_str(name), loop_wall(n->loop), &owner) && peer_id_eq(&owner, &peer);
 	was = core_name(n->core, &peer);
-	if (n->accept_name(n->arg, name, &peer))
+	if (drive_accept_name(n->drive, name, &peer))
 		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL,
 			"list the members and their names: p2posctl member list",
 			"that peer's name is not %.64s%s%s", name, was ? ", but " : "", was ? was : "");

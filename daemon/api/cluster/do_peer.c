@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "daemon/api/dispatch.h"
+#include "daemon/cluster/drive.h"
 #include "daemon/control/client.h"
 #include "daemon/control/known.h"
 #include "daemon/control/server.h"
@@ -208,7 +209,7 @@ static bool connect_on_demand(const struct control_node *n, const struct peer_id
 		return false;
 	if (m.self || !m.online || !(m.is_non_voting || core_is_dialable(n->core, peer)))
 		return false;
-	n->request_conn(n->arg, peer);
+	drive_need(n->drive, peer);
 	return true;
 }
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "daemon/api/dispatch.h"
+#include "daemon/cluster/drive.h"
 #include "daemon/control/client.h"
 #include "daemon/control/server.h"
 #include "proto/base/err.h"
@@ -80,7 +81,7 @@ struct answer *do_MEMBER_ADD_REVOCATIONS(struct call *c)
 	for (size_t i = 0; i < count && !err; i++)
 		err = reset_parse(bytes_str(json_string_value(json_array_get(texts, i))), &resets[i]);
 	if (!err)
-		err = n->add_revocations(n->arg, resets, count);
+		err = drive_add_revocations(n->drive, resets, count);
 	free(resets);
 	if (err == P2P_ERR_SIGNATURE)
 		return call_fail_with(c, RPC_ERR_SNAPSHOT_REJECTED, json_pack("{s:s}", "detail", "reset"), NULL,

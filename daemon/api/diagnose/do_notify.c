@@ -2,6 +2,7 @@
 /* do_notify.c: notify.claim and notify.claims, with which the notifiers elect a sender (proto/diagnose/election.h). */
 #include "daemon/api/cluster/stall_status.h"
 #include "daemon/api/dispatch.h"
+#include "daemon/cluster/drive.h"
 #include "daemon/control/shape.h"
 #include "proto/base/text.h"
 
@@ -18,7 +19,7 @@ struct answer *do_NOTIFY_CLAIM(struct call *c)
 	if (!hook || !claims_hook_is_valid(hook))
 		return refuse_hook(c);
 	stall_status_note_hook(n->control, hook, call_flag(c, "failing"));
-	return call_ok(c, json_pack("{s:b}", "changed", n->set_claims(n->arg, hook, call_param(c, "claims"))));
+	return call_ok(c, json_pack("{s:b}", "changed", drive_set_claims(n->drive, hook, call_param(c, "claims"))));
 }
 
 static void on_reports(void *arg, int err, const struct history_report *reports, size_t count)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "daemon/api/messages/message_clients.h"
+#include "daemon/cluster/drive.h"
 #include "daemon/control/server.h"
 #include "daemon/sys/log.h"
 #include "proto/base/mem.h"
@@ -93,7 +94,7 @@ void command_gate_catch_up(struct control *c, void (*fn)(void *arg, enum command
 
 	*u = (struct catch_up){.wait = {.on_close = on_close},
 		.control = c,
-		.round = c->node->catch_up(c->node->arg),
+		.round = drive_catch_up(c->node->drive),
 		.timer = TIMER(on_poll, u),
 		.fn = fn,
 		.arg = arg};
