@@ -1103,7 +1103,7 @@ export interface LeaseStatus {
 	/** without an agreed set, the members */
 	voters: Voter[];
 	quorum: number;
-	/** a member whose release keeps the cluster in the phase `legacy` */
+	/** always null */
 	old_node: Id | null;
 	/** this node's last write as a voter failed */
 	disk_failed: boolean;
