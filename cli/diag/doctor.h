@@ -33,8 +33,10 @@ bool doctor_is_repeated(const json_t *checks, size_t count, const char *name, co
 
 /* What can be seen without the daemon: files, clock, kernel, disk. */
 void doctor_look_at_machine(struct doctor *d);
-/* What the daemon tells: state, descriptors, DNS, ports, members' clocks, proof. */
+/* What the daemon tells: state, descriptors, DNS, ports. */
 void doctor_ask_node(struct doctor *d);
+/* The problems in the result of node.status, of which `view` is the decoded form. */
+void doctor_list_problems(struct doctor *d, const json_t *status, const struct view_status *view);
 /* Services, their files, and the systemd units of services and leases (service/doctor.c). */
 void doctor_check_services(struct doctor *d);
 /* Processes of this installation whose program an upgrade has replaced. Only root sees all of them. */

@@ -12,16 +12,12 @@
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
-#include "cli/ui/overview.h"
 #include "cli/ui/roles.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/number.h"
 #include "proto/multi/dnsaddr.h"
 
-#define SKEW_MS_MAX      2000 /* P-138 */
-#define SKEW_MEMBERS_MAX 32   /* clocks asked for; the median of so many is good enough */
-#define PROOF_DAYS_WARN  14
 #define FDS_SPARE        64   /* beside connections: database, sockets, log */
 #define FDS_CONTROL      512  /* all clients of the control socket, and the cgroups of their leases */
 #define RESOLVE_MS       40000
@@ -59,57 +55,6 @@ static void ask_state(struct doctor *d)
 	json_decref(r);
 }
 
-static void ask_proof(struct doctor *d, const json_t *status)
-{
-	const json_t *p = json_object_get(json_object_get(status, "cluster"), "admin_proof");
-	static const char fix[] =
-		"renew the proof: p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof; "
-		"then sign the membership again: p2posctl member re-sign --admin-key @admin.key";
-	long long days = number(p, "days_left");
-
-	if (!json_is_object(p))
-		return;
-	if (json_is_true(json_object_get(p, "revoked")))
-		doctor_say(d, DOCTOR_WARN, "admin proof",
-			"sign the membership as another admin; create one if none is left",
-			"the admin that signed the membership is revoked");
-	else if (days < 0)
-		doctor_say(d, DOCTOR_FAIL, "admin proof", fix, "expired %lld days ago", -days);
-	else
-		doctor_say(d, days < PROOF_DAYS_WARN ? DOCTOR_WARN : DOCTOR_OK, "admin proof",
-			days < PROOF_DAYS_WARN ? fix : NULL, "valid for %lld more days", days);
-}
-
-/* The daemon decides when to warn, because only it knows the lifetime of the certificate. */
-static bool has_certificate_alert(const json_t *status)
-{
-	const json_t *alert;
-	size_t i;
-
-	json_array_foreach (json_object_get(status, "alerts"), i, alert)
-		if (strcmp(out_text(alert, "type"), "certificate") == 0)
-			return true;
-	return false;
-}
-
-/* That of secure WebSocket. */
-static void judge_certificate(struct doctor *d, const json_t *status)
-{
-	const json_t *wss = json_object_get(status, "wss");
-	long long days = number(wss, "days_left");
-
-	if (!json_is_object(wss))
-		return;
-	if (json_is_string(json_object_get(wss, "fault")))
-		doctor_say(d, DOCTOR_FAIL, "certificate", NULL, "%s", out_text(wss, "fault"));
-	else if (!has_certificate_alert(status))
-		doctor_say(d, DOCTOR_OK, "certificate", NULL, "valid for %lld more days", days);
-	else if (strcmp(out_text(wss, "valid_to"), out_text(status, "generated_at")) <= 0) /* both are in UTC */
-		doctor_say(d, DOCTOR_FAIL, "certificate", NULL, "expired: browsers will reject it");
-	else
-		doctor_say(d, DOCTOR_WARN, "certificate", NULL, "expires within %lld days", days + 1);
-}
-
 /* That which the node gets by itself. */
 static void judge_autotls(struct doctor *d, const json_t *autotls)
 {
@@ -118,76 +63,17 @@ static void judge_autotls(struct doctor *d, const json_t *autotls)
 			"%s", out_text(autotls, "last_error"));
 }
 
-static void check_leases(struct doctor *d, const struct view_lease_status *leases, const json_t *status)
+static void check_voter_disks(struct doctor *d, const json_t *lease_status)
 {
-	const json_t *problem = json_object_get(status, "problem");
-	const json_t *vacancies = json_object_get(status, "without_holder"), *v;
-	char voters[OVERVIEW_VOTERS_SIZE], who[OUT_WHO_SIZE];
+	char who[OUT_WHO_SIZE];
+	const json_t *v;
 	size_t i;
 
-	if (!leases->is_used)
-		return;
-	if (leases->problem)
-		doctor_say(d, DOCTOR_FAIL, "leases", json_string_value(json_object_get(problem, "fix")),
-			"leases are unavailable on this node: %s", leases->problem);
-	else if (leases->vacant_count == 0)
-		doctor_say(d, DOCTOR_OK, "leases", NULL, "%s", overview_describe_voters(status, voters));
-	json_array_foreach(vacancies, i, v)
-		doctor_say(d, DOCTOR_WARN, "leases", NULL, "lease '%s' has no known holder: %s", out_text(v, "lease"),
-			out_text(v, "reason"));
-	json_array_foreach(json_object_get(status, "voters"), i, v)
+	json_array_foreach(json_object_get(lease_status, "voters"), i, v)
 		if (number(v, "slow_fsync_ms") && json_is_true(json_object_get(v, "online")))
 			doctor_say(d, DOCTOR_WARN, "disk latency", NULL,
 				"the disk of %s is slow: fsync takes %.1f s, which delays a failover that needs its vote",
 				out_who(d->c, v, "peer_id", who), (double)number(v, "slow_fsync_ms") / 1000.0);
-}
-
-/* ---- clocks of others ---- */
-
-static int by_value(const void *a, const void *b)
-{
-	const long long *x = a, *y = b;
-
-	return (*x > *y) - (*x < *y);
-}
-
-static void ask_clocks(struct doctor *d, const struct view_members *members)
-{
-	long long skew[SKEW_MEMBERS_MAX + 1], off;
-	size_t n = 0, votes;
-
-	for (size_t i = 0; i < members->count && n < SKEW_MEMBERS_MAX; i++) {
-		const struct view_member *m = &members->at[i];
-		struct view_member_details details = {0};
-		struct view_error error;
-		json_t *r;
-
-		if (m->is_self || !m->is_online)
-			continue;
-		r = ask(d, "member.get", json_pack("{s:s}", "peer", m->peer_id), 0);
-		if (r && view_decode_member_details(r, &details, &error))
-			doctor_say(d, DOCTOR_FAIL, "clock offset", NULL, REPLY_INVALID_FORMAT, "member.get",
-				error.text);
-		if (details.has_skew)
-			skew[n++] = details.skew_ms;
-		view_member_details_deinit(&details);
-		json_decref(r);
-	}
-	if (n == 0)
-		return;
-	/* One wrong clock of three must not make the two others doubt themselves: ours has a vote too. */
-	votes = n;
-	if (votes % 2 == 0)
-		skew[votes++] = 0;
-	qsort(skew, votes, sizeof(skew[0]), by_value);
-	off = -skew[votes / 2];
-	if (off > SKEW_MS_MAX || off < -SKEW_MS_MAX)
-		doctor_say(d, DOCTOR_FAIL, "clock offset",
-			"timedatectl set-ntp true; to correct the clock immediately: chronyc makestep",
-			"%.1f s %s %zu other members", (double)(off < 0 ? -off : off) / 1000.0,
-			off < 0 ? "behind" : "ahead of", n);
-	else
-		doctor_say(d, DOCTOR_OK, "clock offset", NULL, "%lld ms relative to %zu other members", off, n);
 }
 
 /* ---- descriptors ---- */
@@ -566,11 +452,10 @@ void doctor_ask_node(struct doctor *d)
 		doctor_say(d, DOCTOR_OK, "state", NULL, "not in a cluster; contacts and relaying need none");
 	else
 		ask_state(d);
-	check_leases(d, &view.leases, json_object_get(status, "lease_status"));
-	ask_proof(d, status);
-	judge_certificate(d, status);
+	doctor_list_problems(d, status, &view);
+	if (view.leases.is_used)
+		check_voter_disks(d, json_object_get(status, "lease_status"));
 	judge_autotls(d, json_object_get(status, "autotls"));
-	ask_clocks(d, &view.members);
 	doctor_check_member_versions(d, &view.members);
 	ask_descriptors(d);
 	d->is_isolated = view.member_count > 1 && view.online_count <= 1;

@@ -14,7 +14,6 @@
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
 #include "proto/base/text.h"
-#include "proto/diagnose/problem.h"
 #include "proto/diagnose/verdict.h"
 
 #define ENABLED_UNITS "/etc/systemd/system/*.wants/"
@@ -83,35 +82,6 @@ static void check_service(struct doctor *d, const json_t *row, const struct view
 			out_text(row, "reason"));
 	check_fencing(d, service);
 	json_decref(advice);
-}
-
-static void check_jobs(struct doctor *d, const json_t *status)
-{
-	const json_t *alert;
-	size_t i;
-
-	json_array_foreach (json_object_get(status, "alerts"), i, alert)
-		if (strcmp(out_text(alert, "type"), "job_failed") == 0)
-			doctor_say(d, DOCTOR_WARN, "job", "list the jobs: p2posctl once --list", "%s",
-				out_text(alert, "text"));
-}
-
-/* A service's line has only its worst problem, and is `ok` while one standby is ready. Messages have no line. */
-static bool needs_own_line(enum problem_id id)
-{
-	return id == PROBLEM_CANDIDATE_BROKEN || id == PROBLEM_HOOK_FAILED || id == PROBLEM_MESSAGE_QUEUE_FULL ||
-	       id == PROBLEM_COMMAND_STALLED || id == PROBLEM_JOB_OVERDUE;
-}
-
-static void check_problems(struct doctor *d, const json_t *status)
-{
-	const json_t *problem;
-	size_t i;
-
-	json_array_foreach (json_object_get(status, "problems"), i, problem)
-		if (needs_own_line(problem_parse(out_text(problem, "code"))))
-			doctor_say(d, DOCTOR_WARN, "problem", json_string_value(json_object_get(problem, "remedy")),
-				"%s", out_text(problem, "text"));
 }
 
 /* ---- units ---- */
@@ -244,8 +214,6 @@ void doctor_check_services(struct doctor *d)
 	rows = overview_list_services(&t);
 	json_array_foreach(rows, i, row)
 		check_service(d, row, view_find_service(&services, json_string_value(json_object_get(row, "name"))));
-	check_jobs(d, t.status);
-	check_problems(d, t.status);
 	problem = overview_find_witness_problem(&t);
 	if (problem)
 		doctor_say(d, DOCTOR_WARN, "witness", VERDICT_WITNESS_ADVICE, "%s", problem);

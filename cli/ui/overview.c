@@ -277,11 +277,9 @@ bool overview_put_offline(const struct top *t, size_t most, struct buf *out)
 	return count > 0;
 }
 
-bool overview_is_advice(const char *remedy)
+bool overview_is_advice(const struct top *t, const json_t *remedy)
 {
-	static const char count[] = "the node becomes healthy";
-
-	return remedy && strncmp(remedy, count, strlen(count)) != 0;
+	return json_is_string(remedy) && !json_equal(remedy, json_object_get(t->explain, "outlook"));
 }
 
 const char *overview_find_advice(const struct top *t)
@@ -290,7 +288,7 @@ const char *overview_find_advice(const struct top *t)
 	size_t i;
 
 	json_array_foreach (json_object_get(t->explain, "remedies"), i, remedy)
-		if (overview_is_advice(json_string_value(remedy)))
+		if (overview_is_advice(t, remedy))
 			return json_string_value(remedy);
 	return NULL;
 }

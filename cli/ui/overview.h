@@ -34,8 +34,8 @@ bool overview_put_cause(const struct top *t, struct buf *out);
 /* Appends "offline: web2 for 40 s, web3 for 5 s and 7 more", in about `most` bytes. False if all are online. */
 bool overview_put_offline(const struct top *t, size_t most, struct buf *out);
 
-/* False for the remedies of node.explain that only count members, which the verdict does already. */
-bool overview_is_advice(const char *remedy);
+/* False for the remedy of node.explain that only counts members, which the verdict does already. */
+bool overview_is_advice(const struct top *t, const json_t *remedy);
 /* The first remedy that is advice, or NULL. */
 const char *overview_find_advice(const struct top *t);
 

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "cli/ui/out.h"
-#include "cli/ui/overview.h"
 #include "proto/base/mem.h"
 #include "proto/diagnose/problem.h"
 #include "proto/view/reader.h"
@@ -93,23 +92,22 @@ static bool has_remedy(const struct risks *list, const char *remedy)
 	return false;
 }
 
-static void add_risk(struct risks *list, const json_t *problem, const json_t *verdict, const json_t *explain)
+static void add_risk(struct risks *list, const json_t *problem, const json_t *verdict)
 {
 	const enum problem_id id = problem_parse(out_text(problem, "code"));
 	struct risk r = {.code = out_text(problem, "code"),
 		.text = out_text(problem, "text"),
 		.subject = json_string_value(json_object_get(problem, "subject")),
 		.remedy = json_string_value(json_object_get(problem, "remedy")),
-		.is_note = strcmp(out_text(problem, "level"), "note") == 0};
+		.is_note = strcmp(out_text(problem, "level"), "note") == 0,
+		.is_in_verdict = is_about_tolerance(id) || json_is_true(json_object_get(problem, "in_verdict")),
+		.is_in_service = json_is_true(json_object_get(problem, "in_service")),
+		.is_cause = json_is_true(json_object_get(problem, "is_cause"))};
 
 	if (id == PROBLEM_MEMBER_OFFLINE)
 		return;
 	if (is_about_tolerance(id) && strcmp(r.code, out_text(verdict, "code")) != 0) /* the forecast says more */
 		return;
-	r.is_in_verdict = is_about_tolerance(id) || strstr(out_text(verdict, "text"), r.text) != NULL;
-	if (id == PROBLEM_SERVICE_DOWN && view_is_same(r.subject, out_text(verdict, "subject")))
-		r.is_in_verdict = out_number(verdict, "down") == 1;
-	r.is_cause = strstr(out_text(explain, "reason"), r.text) != NULL;
 	if (r.remedy && has_remedy(list, r.remedy))
 		r.remedy = NULL;
 	list->at[list->count++] = r;
@@ -123,7 +121,7 @@ struct risks risks_list(const struct top *t)
 
 	list.at = xcalloc(json_array_size(problems) + 1, sizeof(*list.at));
 	for (size_t i = 0; i < json_array_size(problems); i++)
-		add_risk(&list, json_array_get(problems, i), verdict, t->explain);
+		add_risk(&list, json_array_get(problems, i), verdict);
 	return list;
 }
 
@@ -132,29 +130,25 @@ void risks_deinit(struct risks *list)
 	free(list->at);
 }
 
-/* Returns the index of the line that consists of `text` and then `next`, or SIZE_MAX. */
-static size_t find_line(const json_t *lines, const char *text, char next)
+/* Returns the index of the entry that equals `text`, or SIZE_MAX. */
+static size_t find_entry(const json_t *list, const char *text)
 {
-	for (size_t i = 0; text && i < json_array_size(lines); i++) {
-		const char *line = json_string_value(json_array_get(lines, i));
-
-		if (line && strncmp(line, text, strlen(text)) == 0 && line[strlen(text)] == next)
+	for (size_t i = 0; i < json_array_size(list); i++)
+		if (view_is_same(json_string_value(json_array_get(list, i)), text))
 			return i;
-	}
 	return SIZE_MAX;
 }
 
 void risks_complete_explanation(const struct top *t)
 {
 	json_t *notes = json_object_get(t->explain, "notes"), *remedies = json_object_get(t->explain, "remedies");
-	const json_t *services = json_object_get(t->explain, "service_problems");
 	const bool has_advice = json_array_size(remedies) > 0;
 	struct risks list = risks_list(t);
 	json_t *texts = json_array();
 
 	for (const struct risk *r = list.at; r < list.at + list.count; r++) {
-		const bool was_note = !r->is_note && json_array_remove(notes, find_line(notes, r->text, '\0')) == 0;
-		const bool has_section = !was_note && find_line(services, r->subject, ':') != SIZE_MAX;
+		const bool was_note = !r->is_note && json_array_remove(notes, find_entry(notes, r->text)) == 0;
+		const bool has_section = !was_note && r->is_in_service;
 
 		if (r->is_note)
 			continue;
@@ -163,8 +157,7 @@ void risks_complete_explanation(const struct top *t)
 		/* Its own advice on these names the server. */
 		if (has_advice && (has_section || is_about_tolerance(problem_parse(r->code))))
 			continue;
-		if (r->remedy && strcmp(r->remedy, REMEDY_EXPLAIN) != 0 &&
-			find_line(remedies, r->remedy, '\0') == SIZE_MAX)
+		if (r->remedy && strcmp(r->remedy, REMEDY_EXPLAIN) != 0 && find_entry(remedies, r->remedy) == SIZE_MAX)
 			json_array_append_new(remedies, json_string(r->remedy));
 	}
 	json_object_set_new(t->explain, "problems", texts);

@@ -9,6 +9,7 @@
 #include "cli/ui/hint.h"
 #include "cli/ui/screen.h"
 #include "proto/base/mem.h"
+#include "proto/diagnose/remedy.h"
 
 #define WIDTH_MIN      20 /* a narrower terminal wraps the lines by itself */
 #define COMMAND_INDENT 2
@@ -86,28 +87,6 @@ void wrap_put(struct buf *out, const char *lead, const char *text, int width)
 	put_lines(out, lead, text, width, "");
 }
 
-static bool is_command(const char *text)
-{
-	static const char *const programs[] = {"p2posctl", "systemctl", "journalctl", "timedatectl", "chronyc", "sysctl",
-		"chmod", "chown", "usermod", "ip"};
-	size_t len = strcspn(text, " ");
-
-	for (size_t i = 0; i < sizeof(programs) / sizeof(programs[0]); i++)
-		if (strlen(programs[i]) == len && strncmp(text, programs[i], len) == 0)
-			return true;
-	return false;
-}
-
-/* Returns the colon and space before the first command, or NULL. */
-static char *find_command(char *text)
-{
-	char *at = strstr(text, ": ");
-
-	while (at && !is_command(at + 2))
-		at = strstr(at + 2, ": ");
-	return at;
-}
-
 void wrap_put_advice(struct buf *out, const char *lead, const char *text, int width)
 {
 	struct buf blanks = BUF_INIT, extended = BUF_INIT;
@@ -116,7 +95,7 @@ void wrap_put_advice(struct buf *out, const char *lead, const char *text, int wi
 	buf_deinit(&extended);
 	(void)buf_printf(&blanks, "%*s", wrap_measure(lead) + COMMAND_INDENT, "");
 	while (rest) {
-		char *colon = find_command(rest), *end = colon ? strstr(colon, "; ") : NULL;
+		char *colon = remedy_find_command(rest), *end = colon ? strstr(colon, "; ") : NULL;
 
 		if (colon)
 			colon[1] = '\0';

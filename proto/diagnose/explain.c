@@ -300,9 +300,11 @@ static void explain_configured(
 				  "if none were: p2posctl node confirm\n");
 		else
 			ADVISE(e, "wait: it asks the peers that it can find, which takes 10 to 30 seconds\n");
-	} else if (v->state == CORE_DEGRADED)
+	} else if (v->state == CORE_DEGRADED) {
+		e->has_outlook = true;
 		ADVISE(e, "the node becomes healthy when %zu more %s%s online\n", v->needed - v->voters_online,
 			name_voter(v), v->needed - v->voters_online == 1 ? " is" : "s are");
+	}
 }
 
 /* The most telling finding is the first line. */

@@ -6,6 +6,7 @@
 
 #include "proto/base/mem.h"
 #include "proto/diagnose/findings.h"
+#include "proto/diagnose/remedy.h"
 
 #define OFFLINE_VOTERS_MAX 16 /* further ones show only in the list of members */
 
@@ -426,6 +427,8 @@ static void read_finding(struct problem_scan *scan, const struct finding *f)
 		e = add_note(scan, id, NULL, f->text);
 	if (f->remedy[0])
 		e->remedy = f->remedy;
+	if (f == scan->findings->list)
+		e->is_cause = strcmp(json_string_value(e->text), f->text) == 0;
 }
 
 /* ---- what needs action ---- */
@@ -504,22 +507,30 @@ void problem_scan_deinit(struct problem_scan *scan)
 
 /* ---- the result ---- */
 
+static json_t *describe_entry(const struct problem_scan *scan, const struct problem_entry *e)
+{
+	const struct view_service *service = view_find_service(scan->services, e->subject);
+	const struct problem *row = problem_get(e->id);
+	char general[FINDING_TEXT_SIZE];
+	const char *remedy = e->remedy;
+	json_t *steps = json_array();
+
+	if (!remedy && row->remedy && e->level == row->level) {
+		cause_format(general, sizeof(general), row->remedy, &(struct cause_args){.s = e->subject});
+		remedy = general;
+	}
+	remedy_add_steps(steps, remedy);
+	return json_pack("{s:s, s:s, s:s?, s:O, s:o?, s:b, s:b, s:o, s:b, s:b}", "code", row->code, "level",
+		problem_level_name(e->level), "subject", e->subject, "text", e->text, "remedy", json_string(remedy),
+		"notifies", e->notifies, "actionable", e->is_actionable, "steps", steps, "is_cause", e->is_cause,
+		"in_service", is_of_service(e) && service && service->reason);
+}
+
 json_t *problem_scan_describe(const struct problem_scan *scan)
 {
 	json_t *list = json_array();
 
-	for (size_t i = 0; i < scan->count; i++) {
-		const struct problem_entry *e = &scan->at[i];
-		const struct problem *row = problem_get(e->id);
-		char remedy[FINDING_TEXT_SIZE] = "";
-
-		if (row->remedy && e->level == row->level)
-			cause_format(remedy, sizeof(remedy), row->remedy, &(struct cause_args){.s = e->subject});
-		json_array_append_new(
-			list, json_pack("{s:s, s:s, s:s?, s:O, s:o?, s:b, s:b}", "code", row->code, "level",
-				      problem_level_name(e->level), "subject", e->subject, "text", e->text, "remedy",
-				      json_string(e->remedy || !remedy[0] ? e->remedy : remedy), "notifies",
-				      e->notifies, "actionable", e->is_actionable));
-	}
+	for (size_t i = 0; i < scan->count; i++)
+		json_array_append_new(list, describe_entry(scan, &scan->at[i]));
 	return list;
 }

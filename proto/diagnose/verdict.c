@@ -148,6 +148,29 @@ json_t *verdict_describe(const struct problem_scan *scan)
 	return verdict;
 }
 
+/* The verdict quotes the problems that it states, except that it adds the duration to an outage. */
+static bool is_stated(const struct problem_scan *scan, const struct problem_entry *e, const char *verdict)
+{
+	const struct problem_entry *first = verdict_find_problem(scan);
+
+	if (first && e->id == PROBLEM_SERVICE_DOWN && view_is_same(e->subject, choose_subject(scan, first)))
+		return problem_scan_count(scan, e->id) == 1;
+	return strstr(verdict, json_string_value(e->text)) != NULL;
+}
+
+json_t *verdict_describe_problems(const struct problem_scan *scan)
+{
+	json_t *list = problem_scan_describe(scan);
+	struct buf text = BUF_INIT;
+
+	verdict_put_text(scan, &text);
+	for (size_t i = 0; i < scan->count; i++)
+		json_object_set_new(json_array_get(list, i), "in_verdict",
+			json_boolean(is_stated(scan, &scan->at[i], buf_cstr(&text))));
+	buf_deinit(&text);
+	return list;
+}
+
 bool verdict_needs_witness(const struct view_status *status)
 {
 	int64_t voters = status->leases.voter_count;

@@ -11,6 +11,8 @@ const struct problem_entry *verdict_find_problem(const struct problem_scan *scan
 void verdict_put_text(const struct problem_scan *scan, struct buf *out);
 /* Returns a new VERDICT object. */
 json_t *verdict_describe(const struct problem_scan *scan);
+/* Returns a new array, the field `problems` of node.status. */
+json_t *verdict_describe_problems(const struct problem_scan *scan);
 
 /* Appends one piece of advice to `advice` for each candidate that keeps the service from being fully available.
  * Each names its server. Offline candidates are left out, because the diagnosis of the member covers them. */

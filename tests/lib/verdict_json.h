@@ -22,7 +22,8 @@ static inline json_t *verdict_json(const json_t *status, const json_t *services)
 	}
 	tolerance = verdict_tolerance_read(&node);
 	problem_scan_run(&scan);
-	fields = json_pack("{s:o, s:o}", "problems", problem_scan_describe(&scan), "verdict", verdict_describe(&scan));
+	fields = json_pack(
+		"{s:o, s:o}", "problems", verdict_describe_problems(&scan), "verdict", verdict_describe(&scan));
 	problem_scan_deinit(&scan);
 	json_decref(tolerance.text);
 	view_services_deinit(&list);

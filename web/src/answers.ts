@@ -5,7 +5,7 @@ import type { Document } from './signed';
 
 export type {
 	Away, Candidate, Contact, Conversation, Explanation, Group, Id, JoinRequest as Pending, Lease, Level, ListedMessage as Message, Member, MessagePage,
-	PeerDetails as Guest, Plan, PostgresCopy, Sent, Service, Status, StoredSnapshot, Time, TimelineEvent as Event, Verdict, Warning,
+	PeerDetails as Guest, Plan, PostgresCopy, Sent, Service, Status, Step, StoredSnapshot, Time, TimelineEvent as Event, Verdict, Warning,
 } from './rpc-types';
 
 export type Params = Record<string, string | number | boolean | string[]>;

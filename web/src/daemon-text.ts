@@ -15,16 +15,3 @@ export function sentence(phrase: string): string {
 	const endsInCommand = /: p2posctl [^.]*$/.test(phrase);
 	return (isName ? phrase : phrase.charAt(0).toUpperCase() + phrase.slice(1)) + (endsInCommand ? '' : '.');
 }
-
-export interface Advice {
-	text: string;
-	command: string | null;
-}
-
-/** Splits a hint of the form "purpose: COMMAND; other purpose: COMMAND". */
-export function advice(line: string): Advice[] {
-	return line.trim().split('; ').map((part) => {
-		const found = /^(.*?):? ((?:sudo |p2posctl |systemctl |journalctl |timedatectl |chronyc |ip )\S.*)$/.exec(part);
-		return found?.[1] && found[2] ? { text: found[1], command: found[2] } : { text: part, command: null };
-	});
-}

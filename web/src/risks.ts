@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Words for the daemon's forecast and problems. A code without a translation keeps the daemon's English text. Pure. */
-import type { Status } from './answers';
-import { type Advice, advice, named, sentence } from './daemon-text';
+import type { Status, Step } from './answers';
+import { named, sentence } from './daemon-text';
 import { displayName } from './names';
 import { compareText } from './servers';
 import { translateProblem } from './verdict';
@@ -34,18 +34,17 @@ export interface Risks {
 	/** What needs an operator. */
 	problems: string[];
 	notes: string[];
-	remedies: Advice[];
+	steps: Step[];
 }
 
-/** Lists the problems, without those that one of the texts in `shown` contains. */
+/** Lists the problems that the verdict does not state, except those with a code in `shown`. */
 export function listRisks(w: Words, status: Status, shown: string[]): Risks {
 	const all = status.problems, { verdict } = status as Partial<Status>;
-	const others = all.filter((p) => !IN_SUMMARY.includes(p.code) && (p.subject !== null || !verdict?.text.includes(p.text)));
-	const describe = (areNotes: boolean): string[] => {
-		const texts = others.filter((p) => (p.level === 'note') === areNotes)
-			.map((p) => translateProblem(w, p) ?? sentence(named(p.text)));
-		return [...new Set(texts)].filter((text) => !shown.some((line) => line.includes(text)));
-	};
-	const remedies = new Set(all.flatMap((p) => (p.level === 'note' ? [] : p.remedy ?? [])));
-	return { problems: describe(false), notes: describe(true), remedies: [...remedies].flatMap(advice) };
+	const headline = verdict && translateProblem(w, verdict);
+	const others = all.filter((p) => !p.in_verdict && !IN_SUMMARY.includes(p.code) && !shown.includes(p.code));
+	// A translation lacks the details, so different problems can get the same one.
+	const describe = (areNotes: boolean): string[] => [...new Set(others.filter((p) => (p.level === 'note') === areNotes)
+		.map((p) => translateProblem(w, p) ?? sentence(named(p.text))))].filter((text) => text !== headline);
+	const remedies = new Map(all.filter((p) => p.level !== 'note').map((p) => [p.remedy, p.steps ?? []]));
+	return { problems: describe(false), notes: describe(true), steps: [...remedies.values()].flat() };
 }

@@ -181,6 +181,13 @@ export interface Alert {
 /** A note does not change the verdict. */
 export type ProblemLevel = 'critical' | 'warning' | 'note';
 
+/** One part of a remedy. */
+export interface Step {
+	/** what to do, or the purpose of the command */
+	text: string;
+	command: string | null;
+}
+
 export interface Problem {
 	/** one of the problems */
 	code: string;
@@ -193,6 +200,14 @@ export interface Problem {
 	notifies: boolean;
 	/** it needs an operator, and follows neither from another problem nor from planned work */
 	actionable: boolean;
+	/** the parts of `remedy` */
+	steps?: Step[];
+	/** it is the most likely cause, with which the explanation of node.explain opens */
+	is_cause?: boolean;
+	/** the text of the verdict states it */
+	in_verdict?: boolean;
+	/** its subject is a service that has a `reason` */
+	in_service?: boolean;
 }
 
 /** The first of the problems that applies. Later releases may add codes. */
@@ -435,6 +450,10 @@ export interface Explanation {
 	notes: string[];
 	/** the lines that suggest a fix */
 	remedies: string[];
+	/** the parts of the remedies */
+	steps?: Step[];
+	/** the remedy that only counts the voters which must come online */
+	outlook?: string | null;
 	/** one for each service whose level is not ok */
 	service_problems: string[];
 	members: number;

@@ -32,15 +32,20 @@ static bool is_in_no_cluster(const json_t *r)
 	return strcmp(out_text(json_object_get(r, "node"), "state_reason"), "no_system_pubkey") == 0;
 }
 
-/* The type of the alert with this text, or NULL. */
-static const char *find_alert(const json_t *status, const char *text)
+/* The type of the alert that reports this problem, or NULL. It may be an alias of the code. */
+static const char *find_alert(const json_t *status, const struct risk *r)
 {
 	const json_t *a;
 	size_t i;
 
-	json_array_foreach (json_object_get(status, "alerts"), i, a)
-		if (strcmp(out_text(a, "text"), text) == 0)
-			return out_text(a, "type");
+	json_array_foreach (json_object_get(status, "alerts"), i, a) {
+		const char *type = out_text(a, "type");
+
+		if (strcmp(problem_get(problem_parse(type))->code, r->code) != 0 && strcmp(type, r->code) != 0)
+			continue;
+		if (!r->subject || strcmp(out_text(a, "subject"), r->subject) == 0)
+			return type;
+	}
 	return NULL;
 }
 
@@ -52,7 +57,7 @@ static void print_problems(const struct top *t)
 	struct risks list = risks_list(t);
 
 	for (const struct risk *r = list.at; r < list.at + list.count; r++) {
-		const char *alert = find_alert(t->status, r->text);
+		const char *alert = find_alert(t->status, r);
 
 		if (r->is_in_verdict && !alert && !r->subject && !is_tiebreak)
 			continue;

@@ -294,7 +294,7 @@ static void print_cluster(struct cli *c, const struct top *t)
 	print_verdict(c, t);
 	print_causes(t);
 	json_array_foreach(json_object_get(t->explain, "remedies"), i, line) {
-		if (!overview_is_advice(json_string_value(line)))
+		if (!overview_is_advice(t, line))
 			continue;
 		if (shown++ == 0)
 			printf("\nWhat to do:\n");

@@ -20,6 +20,7 @@
 #include "proto/base/text.h"
 #include "proto/cluster/trust.h"
 #include "proto/diagnose/explain.h"
+#include "proto/diagnose/remedy.h"
 #include "proto/messages/contact.h"
 
 static struct core_view view_of(const struct control_node *n)
@@ -354,6 +355,15 @@ static void add_invitation(const struct control_node *n, json_t *notes)
 						     peer_id_text(&own.by, peer), invites_verdict_text(own.verdict)));
 }
 
+static json_t *list_steps(const json_t *remedies)
+{
+	json_t *steps = json_array();
+
+	for (size_t i = 0; i < json_array_size(remedies); i++)
+		remedy_add_steps(steps, json_string_value(json_array_get(remedies, i)));
+	return steps;
+}
+
 struct answer *do_NODE_EXPLAIN(struct call *c)
 {
 	const struct control_node *n = call_node(c);
@@ -362,7 +372,7 @@ struct answer *do_NODE_EXPLAIN(struct call *c)
 	struct around around;
 	struct peer_id peer = PEER_ID_NONE;
 	struct long_list offline;
-	json_t *result, *lines;
+	json_t *result, *lines, *remedies;
 
 	if (call_text(c, "peer")) {
 		struct answer *refused = call_peer(c, "peer", &peer);
@@ -373,19 +383,23 @@ struct answer *do_NODE_EXPLAIN(struct call *c)
 	around_look(call_client(c)->control, &around);
 	core_explain(n->core, &around.facts, loop_wall(n->loop), loop_now(n->loop), &e);
 	lines = lines_of(&e.lines);
+	remedies = lines_of(&e.remedies);
 	result = json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:I, s:I, s:o}", "state",
 		core_state_name(view.state), "since", shape_time(view.state_since), "reason",
 		first_of(lines), "cause", shape_text(e.cause), "finding", shape_text(e.finding), "rule", rule_of(&view), "notes",
-		lines_of(&e.notes), "remedies", lines_of(&e.remedies), "lines", lines, "members",
+		lines_of(&e.notes), "remedies", remedies, "lines", lines, "members",
 		(json_int_t)view.members, "online", (json_int_t)view.online, "quorum",
 		(json_int_t)view.needed, "missing", json_null());
 	json_object_set_new(result, "findings", lines_of(&e.words));
+	json_object_set(result, "outlook",
+		e.has_outlook ? json_array_get(remedies, json_array_size(remedies) - 1) : json_null());
 	explain_deinit(&e);
 	add_alerts(c, &view, json_object_get(result, "notes"));
 	add_invitation(n, json_object_get(result, "notes"));
 	json_object_set_new(result, "service_problems", json_array());
 	network_status_explain(n, result);
 	features_call(n, explain, result);
+	json_object_set_new(result, "steps", list_steps(remedies));
 	if (call_text(c, "peer"))
 		json_object_set_new(result, "peer", peer_part(n, &peer));
 	offline = missing(&view);

@@ -94,7 +94,7 @@ struct answer *do_NODE_STATUS(struct call *c)
 		json_pack("{s:o, s:o, s:I, s:o, s:o, s:o, s:o}", "node", node_part(n, &s.core), "cluster",
 			shape_with_voters(&s.core, cluster_part(n, &s.core)), "pending", (json_int_t)s.core.pending,
 			"alerts", serialize_alerts(&s.view.alerts), "forecast", view_encode_forecast(&s.view.forecast),
-			"problems", problem_scan_describe(&s.problems), "verdict", verdict_describe(&s.problems)));
+			"problems", verdict_describe_problems(&s.problems), "verdict", verdict_describe(&s.problems)));
 	members = shape_members(&s.core);
 	node_status_deinit(&s);
 	return call_ok_list(c, reply, &members);

@@ -1,25 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The node's explanation of its state, and the suggested fixes. */
 import type { JSX } from 'preact';
-import type { Explanation, Status } from '../answers';
+import type { Explanation, Status, Step } from '../answers';
 import { usePolling } from '../polling';
 import type { DiagnosisWords } from '../diagnosis-words';
 import { displayName } from '../names';
 import { Command, Section } from '../parts';
-import { type Advice, advice, named } from '../daemon-text';
+import { named } from '../daemon-text';
 import { listRisks } from '../risks';
-import { describeReason, describeVerdict } from '../verdict';
+import { describeReason } from '../verdict';
 import { useWords } from '../words';
 import { useWorkloads } from '../workloads';
 import { Headline, Why } from './cluster';
 
-/** The line on failure tolerance from nodes of earlier releases. */
-const TOLERANCE = /^(the cluster tolerates|it stays healthy)/;
-
 const purposeOf = (d: DiagnosisWords, command: string): string => Object.entries(d.commands).find(([start]) => command.includes(start))?.[1] ?? '';
 
 /** Describes the problems by their codes, and keeps only the commands of the daemon's English advice. */
-function translateAdvice(d: DiagnosisWords, explain: Explanation, status: Status, original: Advice[]): Advice[] {
+function translateAdvice(d: DiagnosisWords, explain: Explanation, status: Status, original: Step[]): Step[] {
 	const cause = d.causes[explain.cause];
 	const diagnoses = [...new Set([...explain.findings.map((code) => d.findings[code]), cause, d.outages[status.lease_status?.problem?.reason_code ?? '']])];
 	return [
@@ -32,18 +29,16 @@ export function WhyPage({ status }: { status: Status }): JSX.Element {
 	const w = useWords(), d = w.diagnoses;
 	const explain = usePolling('node.explain', 2000).data, services = useWorkloads().services.filter((s) => s.level !== 'ok');
 	if (!explain) return <p class="lead">{w.loading}</p>;
-	// The failure tolerance is already shown above.
-	const original = explain.remedies.filter((line) => !TOLERANCE.test(line)).flatMap(advice), specific = d ? translateAdvice(d, explain, status, original) : original;
-	const said = explain.lines.filter((line) => !explain.remedies.includes(line.trim()));
-	const { problems, notes, remedies } = listRisks(w, status, [describeVerdict(w, status).text, ...specific.map((a) => a.text)]);
+	const original = explain.steps ?? [], specific = d ? translateAdvice(d, explain, status, original) : original;
+	// The translated advice describes the findings.
+	const { problems, notes, steps } = listRisks(w, status, explain.findings.filter((code) => d?.findings[code]));
 	// This page is the explanation, and it links to the services.
-	const further = remedies.filter((a) => !/^p2posctl (explain|service show)/.test(a.command ?? '') && !original.some((b) => b.text === a.text));
+	const further = steps.filter((a) => !/^p2posctl (explain|service show)/.test(a.command ?? '') && !original.some((b) => b.text === a.text));
 	// Advice without a command has no translation, so it stays in English if there is no other.
 	const toDo = [...specific, ...further.flatMap((a) => (d && a.command ? { ...a, text: purposeOf(d, a.command) || a.text } : d && specific.length ? [] : a))];
-	const isListed = (note: string): boolean => !d && status.problems.some((p) => note.includes(p.text));
 	const list = (title: string, texts: string[]): JSX.Element | null => (texts.length ? <Section title={title}>{texts.map((text) => <p key={text}>{text}</p>)}</Section> : null);
 	const report = (
-		<ul class="said" lang="en">{[...new Set([...explain.service_problems, ...said, explain.rule, ...explain.notes.filter((note) => !said.includes(`  ${note}`))])].filter((line) => !isListed(line)).map((line) => (
+		<ul class="said" lang="en">{[...new Set([...explain.service_problems, ...explain.lines, explain.rule, ...explain.notes.filter((note) => !explain.lines.includes(`  ${note}`))])].map((line) => (
 			<li key={line} class={/^ {4}/.test(line) ? 'deeper' : ''}>{named(line.trim())}</li>
 		))}</ul>
 	);

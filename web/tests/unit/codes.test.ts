@@ -4,7 +4,6 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { diagnosesZh as d } from '../../src/diagnosis-words';
-import { advice } from '../../src/daemon-text';
 import { languages } from '../../src/words';
 
 const { en, zh } = languages;
@@ -76,7 +75,7 @@ test('each RPC error has Chinese text', () => {
 
 test('each command that a diagnosis suggests has a Chinese label', () => {
 	const fixes = find(read('proto/diagnose/causes.c'), /\.fix = "((?:[^"\\]|\\.)*)"/g);
-	const commands = fixes.flatMap(advice).flatMap((a) => a.command ?? []);
+	const commands = fixes.flatMap((fix) => find(fix, /: ((?:p2posctl|systemctl|journalctl|timedatectl|chronyc|ip) [^;]+)/g));
 	assert(commands.length > 20);
 	assert.deepEqual(commands.filter((command) => !Object.keys(d.commands).some((start) => command.includes(start))), []);
 });

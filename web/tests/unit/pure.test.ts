@@ -6,7 +6,7 @@ import { bands } from '../../src/bands';
 import { matrix } from '../../src/links';
 import { learn } from '../../src/names';
 import { ms, parts } from '../../src/time';
-import { advice, named } from '../../src/daemon-text';
+import { named } from '../../src/daemon-text';
 
 const T = Date.parse('2026-11-20T00:00:00Z');
 const presence = (minute: number, peer_id: string, what: string): Event => ({ at: new Date(T + minute * 60_000).toISOString(), kind: 'presence', peer_id, what });
@@ -70,12 +70,6 @@ test('durations are rounded to at most two units', () => {
 	const say = (s: number): string => parts(s * 1000).map((p) => p.join(' ')).join(' ');
 	assert.deepEqual([0, 59, 60, 179, 3600, 7800, 86400, 90000, 86460].map(say), ['0 s', '59 s', '1 min', '2 min', '1 h', '2 h 10 min', '1 d', '1 d 1 h', '1 d']);
 	assert.deepEqual([0.213, 8.14, 36.7, 171.4].map(ms), ['0.21', '8.1', '37', '171']);
-});
-
-test('a hint is split into text and command', () => {
-	assert.deepEqual(advice('start it there: systemctl start p2posd; why it ended: journalctl -u p2posd -n 30'), [
-		{ text: 'start it there', command: 'systemctl start p2posd' }, { text: 'why it ended', command: 'journalctl -u p2posd -n 30' }]);
-	assert.deepEqual(advice('make room on that file system; the node goes on by itself').map((a) => a.command), [null, null]);
 });
 
 test('a peer ID is replaced by its name, without repeating it', () => {

@@ -41,9 +41,10 @@ test('the servers that must not fail are grouped and bounded, and unknown is not
 });
 
 test('each problem is listed once, notes apart, also without a translation', () => {
-	const problem = (code: string, level: string, text: string): object => ({ code, level, text, subject: 'db', remedy: 'repair it' });
-	const s = status(3, { problems: [problem('no_standby', 'warning', 'first'), problem('on_fire', 'warning', 'second'), problem('no_tolerance', 'warning', 'no spare'), problem('smoke', 'note', 'third')] });
-	assert.deepEqual(listRisks(en, s, ['First.']), { problems: ['Second.'], notes: ['Third.'], remedies: [{ text: 'repair it', command: null }] });
+	const steps = [{ text: 'repair it', command: null }];
+	const problem = (code: string, level: string, text: string): object => ({ code, level, text, subject: 'db', remedy: 'repair it', steps, in_verdict: text === 'stated' });
+	const s = status(3, { problems: [problem('no_holder', 'critical', 'stated'), problem('no_standby', 'warning', 'first'), problem('on_fire', 'warning', 'second'), problem('no_tolerance', 'warning', 'no spare'), problem('smoke', 'note', 'third')] });
+	assert.deepEqual(listRisks(en, s, ['no_standby']), { problems: ['Second.'], notes: ['Third.'], steps });
 	assert.deepEqual(listRisks(zh, s, []).problems, ['服务 db 没有就绪的备用服务器。', 'Second.']);
 });
 

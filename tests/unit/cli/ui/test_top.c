@@ -218,7 +218,7 @@ static void each_problem_is_shown_once_and_notes_apart(void **state)
 	(void)state;
 	json_object_set_new(s, "verdict", json_pack("{s:s, s:s}", "level", "warning", "text", "first"));
 	json_object_set_new(s, "problems",
-		json_pack("[{s:s, s:s}, {s:s, s:s}, {s:s, s:s}, {s:s, s:s}]", "text", "first", "remedy", "repair it",
+		json_pack("[{s:s, s:s, s:b}, {s:s, s:s}, {s:s, s:s}, {s:s, s:s}]", "text", "first", "remedy", "repair it", "in_verdict", 1,
 			"text", "second", "remedy", "repair it", "text", "no spare", "code", "no_tolerance", "text",
 			"third", "level", "note"));
 	top_take_status(&t, s, clock_ms);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/diagnose/findings.h"
+#include "proto/diagnose/verdict.h"
 #include "tests/lib/p2ptest.h"
 
 /* A cluster without problems, which each test then damages. */
@@ -125,6 +126,40 @@ static void an_alert_has_the_level_of_its_row(void **state)
 	assert_string_equal(scan_with(alert("certificate", false)), "warning certificate!note equivocation;");
 }
 
+static void a_problem_says_where_else_it_is_stated_and_lists_its_commands(void **state)
+{
+	const struct view_services services = {&service, 1};
+	struct problem_scan scan = {
+		.status = &status, .services = &services, .tolerance = &tolerance, .findings = &findings};
+	json_t *list, *steps = json_pack("[{s:s, s:n}, {s:s, s:s}]", "text", "wait: it may return", "command", "text",
+		"on b: start it", "command", "systemctl start p2posd");
+	char flags[64] = "";
+
+	(void)state;
+	service.state = REGISTRY_STATE_FAILING;
+	service.reason = "why";
+	service.outage.is_down = true;
+	service.standby_count = 0;
+	findings = (struct findings){.count = 2,
+		.list = {{.cause = "peer_down", .text = "p2posd does not run on b", .remedy = "wait: it may return; on b: start it: systemctl start p2posd"},
+			{.cause = "frozen", .text = "c is frozen"}}};
+	problem_scan_run(&scan);
+	list = verdict_describe_problems(&scan);
+	for (size_t i = 0; i < json_array_size(list); i++) {
+		const json_t *p = json_array_get(list, i);
+
+		(void)snprintf(flags + strlen(flags), sizeof(flags) - strlen(flags), "%d%d%d ",
+			json_is_true(json_object_get(p, "in_verdict")), json_is_true(json_object_get(p, "in_service")),
+			json_is_true(json_object_get(p, "is_cause")));
+	}
+	/* service_failing, service_down, no_standby, peer_down, frozen */
+	assert_string_equal(flags, "110 110 010 001 000 ");
+	assert_true(json_equal(json_object_get(json_array_get(list, 3), "steps"), steps));
+	json_decref(steps);
+	json_decref(list);
+	problem_scan_deinit(&scan);
+}
+
 static void a_broken_candidate_is_a_warning_unless_that_is_intended(void **state)
 {
 	(void)state;
@@ -205,6 +240,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_table_keeps_the_released_order_and_is_sorted_by_level),
 		cmocka_unit_test_setup(no_problem_needs_evidence, set_up),
+		cmocka_unit_test_setup(a_problem_says_where_else_it_is_stated_and_lists_its_commands, set_up),
 		cmocka_unit_test_setup(an_alert_has_the_level_of_its_row, set_up),
 		cmocka_unit_test_setup(a_broken_candidate_is_a_warning_unless_that_is_intended, set_up),
 		cmocka_unit_test_setup(maintenance_and_small_clusters_do_not_notify, set_up),
