@@ -91,16 +91,6 @@ if not hasattr(unittest.TestCase, "enterContext"):
     unittest.TestCase.enterClassContext = classmethod(lambda cls, context: enter_context(context, cls.addClassCleanup))
 
 
-def is_older_before(version: str) -> bool:
-    return re.search(r"\d{8}-\d{4}", run([f"{OLDER}/p2posctl", "version"]).out)[0] < version
-
-
-def skip_unless_older_has(feature: str) -> None:
-    """`feature` is a command or option that came in the same release as what the test needs."""
-    if feature not in run([f"{OLDER}/p2posctl", "help", "--reference"]).out:
-        raise unittest.SkipTest(f"needs a release with {feature}")
-
-
 def timed(test):
     """Marks a test or a class whose result depends on a real deadline, such as a short lease term.
 

@@ -13,8 +13,7 @@ from lib.advice import Console, find_hint, runs
 from lib.files import wait_identified
 from lib.handlers import HandlerCase
 from lib.older import restart_as_older
-from p2pos import (OLDER, P2POSCTL, ROOT, Cluster, Line, Node, fault_library, needs_older, run,
-                   skip_unless_older_has, timed, wait_until)
+from p2pos import OLDER, P2POSCTL, ROOT, Cluster, Line, Node, fault_library, needs_older, run, timed, wait_until
 from signing import Admin
 
 STOP = "later commands with this topic wait for it; to stop it: p2posctl msg cancel %s --stop"
@@ -391,7 +390,6 @@ class Shell(Base):
 @needs_older
 class Mixed(Base):
     def test_either_side_and_the_watcher_may_be_older(self) -> None:
-        skip_unless_older_has("--attempts")
         a, b = self.cluster
         log = b.dir / "runs"
         self.send("mixed", "waiting")

@@ -11,7 +11,7 @@ from lib.files import wait_identified
 from lib.handlers import HandlerCase
 from lib.members import demote, wait_same_snapshot
 from lib.older import restart_as_older
-from p2pos import P2POSCTL, Cluster, Line, Node, long_test, needs_older, run, skip_unless_older_has, wait_until
+from p2pos import P2POSCTL, Cluster, Line, Node, long_test, needs_older, run, wait_until
 
 SHELL = 'eval "$(cat)"'
 
@@ -233,7 +233,6 @@ class NonVoting(Base):
 class Mixed(Base):
     @classmethod
     def setUpClass(cls) -> None:
-        skip_unless_older_has("--result-file")
         cls.cluster = cls.enterClassContext(Cluster(2)).form()
 
     def test_an_earlier_release_opens_the_database_and_stops_a_command(self) -> None:
