@@ -111,7 +111,7 @@ PACK_RELOCS  = $(shell echo '_Static_assert(__GLIBC_PREREQ(2, 36), ""); int main
 LIBC_LIBS   := -lpthread -lm -ldl -lresolv
 DAEMON_LIBS := $(NGTCP2_LIBS) $(shell $(PKG_CONFIG) --libs $(PKGS)) -lunistring $(LIBC_LIBS)
 CLI_LIBS    := $(NGTCP2_LIBS) $(shell $(PKG_CONFIG) --libs $(CLI_PKGS)) -lunistring $(LIBC_LIBS)
-SUPERVISOR_LIBS := $(shell $(PKG_CONFIG) --libs $(SUPERVISOR_PKGS)) $(LIBC_LIBS)
+SUPERVISOR_LIBS := $(shell $(PKG_CONFIG) --libs $(SUPERVISOR_PKGS)) -lunistring $(LIBC_LIBS)
 
 LIB_DIRS := $(shell find proto config daemon cli -type d 2>/dev/null)
 dir_src = $(foreach d,$(1),$(wildcard $(d)/*.c))

@@ -14,6 +14,7 @@
 #include "cli/ui/out.h"
 #include "cli/ui/progress.h"
 #include "proto/base/text.h"
+#include "proto/base/unicode.h"
 #include "proto/view/file.h"
 
 static int explain_error(struct cli *c, const char *path, int err, int code)
@@ -78,7 +79,7 @@ static void derive_name(const char *path, struct buf *out)
 	if (real)
 		name = get_last_component(real);
 	for (; name.len; name = bytes_from(name, len))
-		if (escape_decode_char(name, &len) >= 0x80 && len == 1)
+		if (unicode_decode(name, &len) >= 0x80 && len == 1)
 			(void)buf_printf(out, "%%%02X", name.at[0]);
 		else
 			(void)buf_put(out, bytes_head(name, len));

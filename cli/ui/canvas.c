@@ -8,6 +8,7 @@
 #include "cli/ui/escape.h"
 #include "cli/ui/wrap.h"
 #include "proto/base/mem.h"
+#include "proto/base/unicode.h"
 
 #define BAR      0x2581 /* the lowest block; the next seven are higher */
 #define COLOR_MASK 3      /* the colour bits of a style */
@@ -55,7 +56,7 @@ static void put_cell(struct canvas *c, int row, int col, unsigned style, uint32_
 static uint32_t next_glyph(struct bytes *text)
 {
 	size_t len;
-	unsigned c = escape_decode_char(*text, &len);
+	unsigned c = unicode_decode(*text, &len);
 
 	*text = bytes_from(*text, len);
 	return escape_is_control(c) || (len == 1 && c >= 0x80) ? '?' : c;
@@ -66,7 +67,7 @@ static int measure(struct bytes text)
 	int n = 0;
 
 	while (text.len)
-		n += escape_char_width(next_glyph(&text));
+		n += unicode_width(next_glyph(&text));
 	return n;
 }
 
@@ -80,7 +81,7 @@ static int put_bytes(struct canvas *c, int row, int col, int room, unsigned styl
 	last = len > room && room > 4 ? end - 2 : end;
 	while (text.len) {
 		uint32_t glyph = next_glyph(&text);
-		int width = escape_char_width(glyph);
+		int width = unicode_width(glyph);
 
 		if (col + width > last)
 			break;
@@ -126,15 +127,6 @@ void canvas_mark_row(struct canvas *c, int row, unsigned style)
 
 /* ---- output ---- */
 
-static void put_utf8(struct buf *out, uint32_t c)
-{
-	int more = c < 0x800 ? 1 : c < 0x10000 ? 2 : 3;
-
-	(void)buf_put_u8(out, (uint8_t)(0xff80u >> more | c >> (6 * more)));
-	while (more-- > 0)
-		(void)buf_put_u8(out, (uint8_t)(0x80 | (c >> (6 * more) & 0x3f)));
-}
-
 static void put_glyph(struct buf *out, uint32_t glyph, bool utf8)
 {
 	static const char ascii[CANVAS_BARS + 1] = "_.:-=+*#";
@@ -144,7 +136,7 @@ static void put_glyph(struct buf *out, uint32_t glyph, bool utf8)
 	else if (!utf8)
 		(void)buf_put_u8(out, glyph >= BAR && glyph < BAR + CANVAS_BARS ? (uint8_t)ascii[glyph - BAR] : '?');
 	else if (glyph)
-		put_utf8(out, glyph);
+		(void)unicode_put(out, glyph);
 }
 
 /* Returns the length of a row without its invisible trailing spaces. */

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cli/ui/escape.h"
+#include "proto/base/unicode.h"
 
 /* jansson has escaped everything below U+0020 inside strings. The other controls can occur only there. */
 static void print_escaped(struct bytes text)
@@ -13,7 +14,7 @@ static void print_escaped(struct bytes text)
 	size_t len;
 
 	for (; text.len; text = bytes_from(text, len)) {
-		const unsigned c = escape_decode_char(text, &len);
+		const unsigned c = unicode_decode(text, &len);
 
 		if (c >= ' ' && escape_is_control(c))
 			printf("\\u%04X", c);

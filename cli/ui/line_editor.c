@@ -2,16 +2,14 @@
 #include "cli/ui/line_editor.h"
 
 #include "cli/ui/escape.h"
+#include "proto/base/unicode.h"
 
 enum { CTRL_D = 4, BACKSPACE = 8, CTRL_U = 21, CTRL_W = 23, ESCAPE = 27, DELETE = 127 };
 
 static void drop_char(struct buf *b)
 {
-	size_t len = b->len;
-
-	while (len > 0 && (b->data[len - 1] & 0xc0) == 0x80)
-		len--;
-	buf_truncate(b, len > 0 ? len - 1 : 0);
+	if (b->len > 0)
+		buf_truncate(b, unicode_head(buf_bytes(b), b->len - 1).len);
 }
 
 static void drop_word(struct buf *b)
@@ -65,7 +63,7 @@ int line_editor_measure(struct bytes text)
 	size_t len;
 
 	for (; text.len; text = bytes_from(text, len))
-		n += escape_char_width(escape_decode_char(text, &len));
+		n += unicode_width(unicode_decode(text, &len));
 	return n;
 }
 
@@ -79,7 +77,7 @@ void line_editor_draw(const struct line_editor *t, const char *label, int width,
 	escape_text(&text, buf_bytes(&t->text), false);
 	rest = buf_bytes(&text);
 	for (columns = line_editor_measure(rest); columns > room && rest.len; rest = bytes_from(rest, len))
-		columns -= escape_char_width(escape_decode_char(rest, &len));
+		columns -= unicode_width(unicode_decode(rest, &len));
 	(void)buf_put_str(out, label); /* the buffer is unlimited, so this cannot fail */
 	(void)buf_put(out, rest);
 	buf_deinit(&text);
@@ -93,7 +91,7 @@ static bool may_start_line(unsigned c)
 	for (size_t i = 0; i < sizeof(closing) / sizeof(closing[0]); i++)
 		if (c == closing[i])
 			return false;
-	return escape_char_width(c) == 2;
+	return unicode_width(c) == 2;
 }
 
 /* Returns the leading word, run of spaces or line feed. */
@@ -101,10 +99,10 @@ static struct bytes next_token(struct bytes text)
 {
 	size_t n, len;
 
-	(void)escape_decode_char(text, &n);
+	(void)unicode_decode(text, &n);
 	if (text.at[0] != '\n')
 		while (n < text.len && text.at[n] != '\n' && (text.at[n] == ' ') == (text.at[0] == ' ') &&
-			!may_start_line(escape_decode_char(bytes_from(text, n), &len)))
+			!may_start_line(unicode_decode(bytes_from(text, n), &len)))
 			n += len;
 	return bytes_head(text, n);
 }
@@ -142,7 +140,7 @@ void line_editor_wrap(struct bytes text, int indent, int width, struct buf *out)
 		blanks = BYTES_NONE;
 		/* A word that is longer than a line is split. */
 		for (; piece.len; piece = bytes_from(piece, len)) {
-			columns = escape_char_width(escape_decode_char(piece, &len));
+			columns = unicode_width(unicode_decode(piece, &len));
 			if (at + columns > width && at > indent)
 				new_line(indent, &at, out);
 			(void)buf_put(out, bytes_head(piece, len));

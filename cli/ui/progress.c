@@ -7,6 +7,7 @@
 
 #include "cli/ui/out.h"
 #include "cli/ui/wrap.h"
+#include "proto/base/unicode.h"
 
 #define LABEL_COLUMNS 26
 #define DRAW_MS   100
@@ -59,13 +60,8 @@ static void put_label(struct buf *out, const char *what)
 	struct buf label = BUF_INIT;
 
 	wrap_escape(&label, what);
-	while (wrap_measure(buf_cstr(&label)) > LABEL_COLUMNS) {
-		size_t len = label.len - 1;
-
-		while ((label.data[len] & 0xc0) == 0x80)
-			len--;
-		buf_truncate(&label, len);
-	}
+	while (wrap_measure(buf_cstr(&label)) > LABEL_COLUMNS)
+		buf_truncate(&label, unicode_head(buf_bytes(&label), label.len - 1).len);
 	(void)buf_printf(out, "\r\033[K%s%*s", buf_cstr(&label), LABEL_COLUMNS - wrap_measure(buf_cstr(&label)), "");
 	buf_deinit(&label);
 }

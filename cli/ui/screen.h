@@ -21,7 +21,7 @@ enum screen_key {
 /* Returns true if standard input and output are a terminal that supports cursor movement. */
 bool screen_is_usable(void);
 
-/* Returns true if LC_ALL, LC_CTYPE or LANG selects UTF-8. */
+/* Returns true if LC_ALL, LC_CTYPE or LANG selects UTF-8, or a locale that is not installed. */
 bool screen_is_utf8(void);
 
 /* Switches to the alternate screen, hides the cursor and turns off line buffering and echo. Returns 0 or P2P_ERR_IO. */

@@ -9,6 +9,7 @@
 #include "cli/ui/hint.h"
 #include "cli/ui/screen.h"
 #include "proto/base/mem.h"
+#include "proto/base/unicode.h"
 #include "proto/diagnose/remedy.h"
 
 #define WIDTH_MIN      20 /* a narrower terminal wraps the lines by itself */
@@ -34,7 +35,7 @@ int wrap_measure(const char *text)
 	size_t len;
 
 	for (struct bytes rest = bytes_str(text); rest.len; rest = bytes_from(rest, len))
-		columns += escape_char_width(escape_decode_char(rest, &len));
+		columns += unicode_width(unicode_decode(rest, &len));
 	return columns;
 }
 
@@ -45,7 +46,7 @@ size_t wrap_find_break(const char *text, int width, bool may_split)
 	int used = 0, previous = 0;
 
 	for (size_t at = 0; at < all.len; at += len) {
-		int columns = escape_char_width(escape_decode_char(bytes_from(all, at), &len));
+		int columns = unicode_width(unicode_decode(bytes_from(all, at), &len));
 
 		if (at > 0 && columns > 0 && (text[at] == ' ' ? text[at - 1] != ' ' : columns == 2 || previous == 2))
 			best = at;

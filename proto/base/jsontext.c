@@ -8,6 +8,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/number.h"
 #include "proto/base/text.h"
+#include "proto/base/unicode.h"
 
 json_t *jsontext_parse(struct bytes text)
 {
@@ -16,11 +17,14 @@ json_t *jsontext_parse(struct bytes text)
 
 static void replace_error(struct bytes text, size_t at, const char *what, json_error_t *error)
 {
-	error->line = error->column = 1;
+	size_t line_start = 0;
+
+	error->line = 1;
 	for (size_t i = 0; i < at; i++) {
 		error->line += text.at[i] == '\n';
-		error->column = text.at[i] == '\n' ? 1 : error->column + ((text.at[i] & 0xc0) != 0x80);
+		line_start = text.at[i] == '\n' ? i + 1 : line_start;
 	}
+	error->column = 1 + (int)unicode_count(bytes_of(text.at + line_start, at - line_start));
 	(void)snprintf(error->text, sizeof(error->text), "JSON does not allow %s; remove it", what);
 }
 

@@ -3,35 +3,30 @@
 
 #include <assert.h>
 #include <sodium.h>
+#include <stdlib.h>
+#include <unistr.h>
 
 #include "proto/base/err.h"
+#include "proto/base/mem.h"
+
+/* libsodium's encoders end the text with a NUL, for which a buffer over a fixed array has no room. So they write to a
+ * copy, which may hold a key. */
+static int put_copy(struct buf *out, char *take_text, size_t size)
+{
+	const int err = buf_put(out, bytes_of(take_text, size - 1));
+
+	mem_wipe(take_text, size);
+	free(take_text);
+	return err;
+}
 
 int text_hex(struct buf *out, struct bytes in)
 {
-	static const char digits[] = "0123456789abcdef";
-	uint8_t *to;
+	const size_t size = in.len * 2 + 1;
 
 	if (in.len > SIZE_MAX / 2)
 		return P2P_ERR_TOO_LARGE;
-	to = buf_grow(out, in.len * 2);
-	if (!to)
-		return P2P_ERR_TOO_LARGE;
-	for (size_t i = 0; i < in.len; i++) {
-		to[2 * i] = (uint8_t)digits[in.at[i] >> 4];
-		to[2 * i + 1] = (uint8_t)digits[in.at[i] & 15];
-	}
-	return 0;
-}
-
-static int hex_digit(uint8_t c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	if (c >= 'a' && c <= 'f')
-		return c - 'a' + 10;
-	if (c >= 'A' && c <= 'F')
-		return c - 'A' + 10;
-	return -1;
+	return in.len ? put_copy(out, sodium_bin2hex(xmalloc(size), size, in.at, in.len), size) : 0;
 }
 
 int text_unhex(struct buf *out, struct bytes text)
@@ -44,44 +39,21 @@ int text_unhex(struct buf *out, struct bytes text)
 	to = buf_grow(out, text.len / 2);
 	if (!to)
 		return P2P_ERR_TOO_LARGE;
-	for (size_t i = 0; i < text.len / 2; i++) {
-		int hi = hex_digit(text.at[2 * i]), lo = hex_digit(text.at[2 * i + 1]);
-
-		if (hi < 0 || lo < 0) {
-			buf_truncate(out, start);
-			return P2P_ERR_INVALID;
-		}
-		to[i] = (uint8_t)(hi << 4 | lo);
+	if (text.len && sodium_hex2bin(to, text.len / 2, (const char *)text.at, text.len, NULL, NULL, NULL) != 0) {
+		buf_truncate(out, start);
+		return P2P_ERR_INVALID;
 	}
 	return 0;
 }
 
-/* libsodium's encoder wants room for a NUL behind the text, which a bounded buffer may not have. */
 int text_base64(struct buf *out, struct bytes in)
 {
-	static const char digits[] =
-		"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-	uint8_t *to;
+	const int variant = sodium_base64_VARIANT_ORIGINAL;
+	const size_t size = (in.len + 2) / 3 * 4 + 1;
 
 	if (in.len > SIZE_MAX / 2)
 		return P2P_ERR_TOO_LARGE;
-	to = buf_grow(out, (in.len + 2) / 3 * 4);
-	if (!to)
-		return P2P_ERR_TOO_LARGE;
-	for (size_t i = 0; i < in.len; i += 3, to += 4) {
-		size_t left = in.len - i;
-		uint32_t three = (uint32_t)in.at[i] << 16;
-
-		if (left > 1)
-			three |= (uint32_t)in.at[i + 1] << 8;
-		if (left > 2)
-			three |= in.at[i + 2];
-		to[0] = (uint8_t)digits[three >> 18];
-		to[1] = (uint8_t)digits[three >> 12 & 63];
-		to[2] = left > 1 ? (uint8_t)digits[three >> 6 & 63] : '=';
-		to[3] = left > 2 ? (uint8_t)digits[three & 63] : '=';
-	}
-	return 0;
+	return in.len ? put_copy(out, sodium_bin2base64(xmalloc(size), size, in.at, in.len, variant), size) : 0;
 }
 
 bool text_is_ascii(struct bytes in)
@@ -141,38 +113,6 @@ bool text_copy(char *to, size_t size, struct bytes from)
 	return n == from.len;
 }
 
-/* Length of the valid sequence at the front, 0 when there is none (RFC 3629 section 4). */
-static size_t utf8_sequence(struct bytes in)
-{
-	uint8_t b = in.at[0], low = 0x80, high = 0xbf;
-	size_t more;
-
-	if (b < 0x80)
-		return 1;
-	if (b >= 0xc2 && b <= 0xdf)
-		more = 1;
-	else if (b >= 0xe0 && b <= 0xef)
-		more = 2;
-	else if (b >= 0xf0 && b <= 0xf4)
-		more = 3;
-	else
-		return 0;
-	if (b == 0xe0)
-		low = 0xa0;
-	else if (b == 0xed)
-		high = 0x9f;
-	else if (b == 0xf0)
-		low = 0x90;
-	else if (b == 0xf4)
-		high = 0x8f;
-	if (in.len <= more || in.at[1] < low || in.at[1] > high)
-		return 0;
-	for (size_t i = 2; i <= more; i++)
-		if ((in.at[i] & 0xc0) != 0x80)
-			return 0;
-	return more + 1;
-}
-
 /* Is there one below `low`, or `low` itself for 1, among eight bytes of ASCII? The top bit of some byte says so. */
 static uint64_t any_below(uint64_t eight, uint8_t low)
 {
@@ -196,14 +136,8 @@ size_t text_plain(struct bytes in)
 
 bool text_is_utf8(struct bytes in)
 {
-	for (in = bytes_from(in, text_plain(in)); in.len; in = bytes_from(in, text_plain(in))) {
-		size_t n = utf8_sequence(in);
-
-		if (n == 0)
-			return false;
-		in = bytes_from(in, n);
-	}
-	return true;
+	in = bytes_from(in, text_plain(in)); /* eight bytes at a time */
+	return !in.len || !u8_check(in.at, in.len);
 }
 
 int text_escape(struct buf *out, struct bytes in, size_t max)

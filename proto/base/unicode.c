@@ -1,12 +1,59 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/base/unicode.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <unicase.h>
 #include <uninorm.h>
+#include <unistr.h>
 #include <unistring/version.h>
+#include <uniwidth.h>
 
 #include "proto/base/text.h"
+
+#define CHAR_BYTES_MAX 4
+
+uint32_t unicode_decode(struct bytes in, size_t *ret_len)
+{
+	ucs4_t c;
+	const int len = u8_mbtoucr(&c, in.at, in.len);
+
+	*ret_len = len > 0 ? (size_t)len : 1;
+	return len > 0 ? c : in.at[0];
+}
+
+int unicode_put(struct buf *out, uint32_t c)
+{
+	uint8_t text[CHAR_BYTES_MAX];
+	const int len = u8_uctomb(text, c, sizeof(text));
+
+	assert(len > 0);
+	return buf_put(out, bytes_of(text, (size_t)len));
+}
+
+int unicode_width(uint32_t c)
+{
+	const int columns = c < 0x80 ? 1 : uc_width(c, "UTF-8");
+
+	return columns < 0 ? 1 : columns;
+}
+
+size_t unicode_count(struct bytes text)
+{
+	return u8_mbsnlen(text.at, text.len);
+}
+
+struct bytes unicode_head(struct bytes text, size_t max)
+{
+	for (size_t back = 1; max < text.len && back < CHAR_BYTES_MAX && back <= max; back++) {
+		size_t len;
+
+		(void)unicode_decode(bytes_from(text, max - back), &len);
+		if (len > back)
+			return bytes_head(text, max - back);
+	}
+	return bytes_head(text, max);
+}
 
 struct bytes unicode_fold(struct buf *to, struct bytes text)
 {

@@ -73,17 +73,12 @@ bool contact_name_is_valid(struct bytes name)
 
 	if (name.len >= NODE_NAME_SIZE || !text_is_utf8(name))
 		return false;
-	for (size_t i = 0; i < name.len;) {
-		uint32_t c = name.at[i++];
-		unsigned more = c >= 0xf0 ? 3 : c >= 0xe0 ? 2 : c >= 0x80 ? 1 : 0;
+	for (size_t len; name.len; name = bytes_from(name, len)) {
+		const uint32_t c = unicode_decode(name, &len);
 
-		if (more)
-			c &= 0x3fU >> more;
-		for (unsigned k = 0; k < more; k++)
-			c = c << 6 | (name.at[i++] & 0x3fU);
 		if (!is_name_character(c) || (count == 0 && (c == 0x200c || c == 0x200d)))
 			return false;
-		ascii[count++] = more ? 'x' : (uint8_t)c; /* the rules for node names apply to the rest */
+		ascii[count++] = len > 1 ? 'x' : (uint8_t)c; /* the rules for node names apply to the rest */
 	}
 	return metadata_name_is_valid(bytes_of(ascii, count));
 }

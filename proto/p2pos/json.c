@@ -7,6 +7,7 @@
 #include "proto/base/jsontext.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
+#include "proto/base/unicode.h"
 #include "proto/p2pos/cluster_id.h"
 
 int message_load(struct bytes text, const struct json_limits *limits, json_t **ret)
@@ -39,16 +40,6 @@ int message_text(const json_t *o, const char *key, size_t max, struct bytes *ret
 	return 0;
 }
 
-/* The longest beginning of `text` of at most `max` bytes that ends at a whole character. */
-static struct bytes cut_at_character(struct bytes text, size_t max)
-{
-	if (text.len <= max)
-		return text;
-	while (max && (text.at[max] & 0xc0) == 0x80)
-		max--;
-	return bytes_head(text, max);
-}
-
 int message_text_cut(const json_t *o, const char *key, char *to, size_t size)
 {
 	struct bytes text;
@@ -57,7 +48,7 @@ int message_text_cut(const json_t *o, const char *key, char *to, size_t size)
 	assert(size > 0);
 	if (err)
 		return err;
-	(void)text_copy(to, size, cut_at_character(text, size - 1)); /* cut already */
+	(void)text_copy(to, size, unicode_head(text, size - 1)); /* cut already */
 	return 0;
 }
 
@@ -207,7 +198,7 @@ int message_put_error(struct buf *out, const char *error)
 	if (!error || !*error)
 		return 0;
 	if (!buf_put_str(out, ",\"error\":") &&
-		!message_put_string(out, cut_at_character(bytes_str(error), JSON_ERROR_MAX)))
+		!message_put_string(out, unicode_head(bytes_str(error), JSON_ERROR_MAX)))
 		return 0;
 	buf_truncate(out, start);
 	return P2P_ERR_TOO_LARGE;

@@ -6,6 +6,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/base/unicode.h"
 
 /* The cost parameters are fixed by the bundle version, so a crafted bundle cannot exhaust memory. */
 #define PASSES       3
@@ -20,11 +21,7 @@ _Static_assert(LOCKED_NONCE_SIZE == crypto_aead_xchacha20poly1305_ietf_NPUBBYTES
 
 bool passphrase_is_strong(struct bytes passphrase)
 {
-	size_t characters = 0;
-
-	for (size_t i = 0; i < passphrase.len; i++)
-		characters += (passphrase.at[i] & 0xc0) != 0x80; /* skips UTF-8 continuation bytes */
-	return characters >= PASSPHRASE_MIN && passphrase.len <= PASSPHRASE_MAX;
+	return unicode_count(passphrase) >= PASSPHRASE_MIN && passphrase.len <= PASSPHRASE_MAX;
 }
 
 /* Fails only if memory is exhausted. */

@@ -9,6 +9,7 @@
 #include "proto/base/jsonscan.h"
 #include "proto/base/jsontext.h"
 #include "proto/base/text.h"
+#include "proto/base/unicode.h"
 
 _Static_assert(RPC_STRING_BYTES_MAX < RPC_LINE_BYTES_MAX, "a line has room for its longest string");
 _Static_assert(RPC_LINE_BYTES_MAX <= RPC_ANSWER_BYTES_MAX, "what was asked may come back in the answer");
@@ -258,17 +259,16 @@ json_t *rpc_answer_result(const json_t *id, json_t *take_result)
 static json_t *drop_cut_character(const char *text)
 {
 	struct buf whole = BUF_INIT;
+	bool is_cut = false;
+	size_t len;
 	json_t *s;
 
-	for (struct bytes rest = bytes_str(text); rest.len;) {
-		const size_t wanted = rest.at[0] >= 0xf0 ? 4 : rest.at[0] >= 0xe0 ? 3 : rest.at[0] >= 0xc2 ? 2 : 1;
-		size_t len = 1;
+	for (struct bytes rest = bytes_str(text); rest.len; rest = bytes_from(rest, len)) {
+		const uint32_t c = unicode_decode(rest, &len);
 
-		while (len < wanted && len < rest.len && (rest.at[len] & 0xc0) == 0x80)
-			len++;
-		if (len == wanted || !whole.len || whole.data[whole.len - 1] < 0x80)
+		is_cut = len == 1 && (c >= 0xc2 || (is_cut && c >= 0x80)); /* a first byte, or one that follows it */
+		if (!is_cut || !whole.len || whole.data[whole.len - 1] < 0x80)
 			(void)buf_put(&whole, bytes_head(rest, len)); /* no maximum */
-		rest = bytes_from(rest, len);
 	}
 	s = json_string(buf_cstr(&whole));
 	buf_deinit(&whole);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/base/text.h"
+#include "proto/base/unicode.h"
 #include "proto/lease/wire.h"
 #include "proto/service/report.h"
 
@@ -149,13 +150,9 @@ void report_evidence_end(struct report_evidence *e)
 
 static bool cut_text(char text[EVIDENCE_TEXT_SIZE])
 {
-	size_t len = SHORT_TEXT_SIZE - 1;
-
-	if (strlen(text) <= len)
+	if (strlen(text) < SHORT_TEXT_SIZE)
 		return false;
-	while (len > 1 && ((unsigned char)text[len] & 0xc0) == 0x80) /* within a character */
-		len--;
-	text[len] = '\0';
+	text[unicode_head(bytes_str(text), SHORT_TEXT_SIZE - 1).len] = '\0';
 	return true;
 }
 

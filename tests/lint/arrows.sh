@@ -113,7 +113,7 @@ room '#include <sqlite3\.h>' 'SQLite' daemon/store/
 room '#include <ngtcp2' 'ngtcp2' proto/quic/
 room '#include <gnutls' 'GnuTLS' proto/tls/ proto/quic/
 room '#include <curl/' 'libcurl'
-room '#include <uni(case|norm|str)\.h>' 'libunistring' proto/base/unicode.c
+room '#include <uni(case|norm|str|width)\.h>' 'libunistring' proto/base/{normalize,text,unicode}.c
 room '#include <zlib' 'zlib' cli/local/tar.c
 room '#include <libpq' 'libpq' cli/supervisor/postgres/session.c
 room '#include <libsmartcols' 'libsmartcols' cli/ui/out_table.c

@@ -14,6 +14,7 @@
 #include "proto/base/jsontext.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
+#include "proto/base/unicode.h"
 #include "proto/view/file.h"
 
 #define DELETE_MS      600000
@@ -78,13 +79,7 @@ static const char *first_line(const json_t *m, struct buf *to)
 		(void)buf_put_str(to, size);
 		return buf_cstr(to);
 	}
-	if (line.len > LINE_BYTES_MAX) {
-		size_t len = LINE_BYTES_MAX;
-
-		while (len > 0 && (line.at[len] & 0xc0) == 0x80)
-			len--;
-		line = bytes_head(line, len);
-	}
+	line = unicode_head(line, LINE_BYTES_MAX);
 	escape_text(to, line, false);
 	if ((long long)line.len < out_number(m, "size") && !(end && line.len + 1 == (size_t)out_number(m, "size")))
 		(void)buf_put_str(to, "...");

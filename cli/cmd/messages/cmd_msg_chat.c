@@ -19,6 +19,7 @@
 #include "cli/ui/screen.h"
 #include "cli/ui/wrap.h"
 #include "proto/base/rfc3339.h"
+#include "proto/base/unicode.h"
 #include "proto/messages/file.h"
 #include "proto/view/file.h"
 #include "proto/view/peer.h"
@@ -171,7 +172,7 @@ static void put_name(struct chat *h, const char *name)
 	size_t len;
 
 	for (struct bytes rest = bytes_str(name); rest.len; rest = bytes_from(rest, len)) {
-		const int columns = escape_char_width(escape_decode_char(rest, &len));
+		const int columns = unicode_width(unicode_decode(rest, &len));
 
 		if (columns > room)
 			break;

@@ -18,6 +18,7 @@
 #include "cli/ui/out.h"
 #include "proto/base/number.h"
 #include "proto/base/text.h"
+#include "proto/base/unicode.h"
 #include "proto/diagnose/reboot.h"
 #include "proto/messages/outcome.h"
 #include "proto/rpc/jsonrpc.h"
@@ -202,12 +203,9 @@ static int start_attempt(struct job *j)
 static void truncate_output(struct buf *out, size_t max)
 {
 	static const char notice[] = "\n[output truncated: the limit is 1 MiB]\n";
-	size_t len = max - strlen(notice);
 
 	_Static_assert(MESSAGE_BODY_MAX == 1048576, "the notice names the limit");
-	for (int i = 0; i < 3 && (out->data[len] & 0xc0) == 0x80; i++)
-		len--; /* do not split a UTF-8 character */
-	buf_truncate(out, len);
+	buf_truncate(out, unicode_head(buf_bytes(out), max - strlen(notice)).len);
 	(void)buf_put_str(out, notice);
 }
 
@@ -215,13 +213,12 @@ static void truncate_output(struct buf *out, size_t max)
 static void truncate_errors(struct buf *errors, size_t max)
 {
 	static const char notice[] = "[standard error truncated: this is its end]\n";
+	const size_t room = max - strlen(notice);
 	struct bytes end = buf_bytes(errors);
 	struct buf shorter = BUF_INIT;
 
-	if (end.len > max - strlen(notice))
-		end = bytes_from(end, end.len - (max - strlen(notice)));
-	for (int i = 0; i < 3 && end.len && (end.at[0] & 0xc0) == 0x80; i++)
-		end = bytes_from(end, 1);
+	if (end.len > room) /* the cut moves back by up to three bytes */
+		end = bytes_from(end, unicode_head(end, end.len - room + 3).len);
 	(void)buf_put_str(&shorter, notice);
 	(void)buf_put(&shorter, end);
 	buf_deinit(errors);

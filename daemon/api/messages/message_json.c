@@ -9,6 +9,7 @@
 #include "proto/base/jsontext.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
+#include "proto/base/unicode.h"
 
 /* All buffers in this file are unbounded, so writing cannot fail. */
 static void put_text(struct buf *out, const char *key, const char *text)
@@ -74,14 +75,10 @@ static void put_body(struct buf *out, struct bytes body)
 
 static void put_preview(struct buf *out, struct bytes body, size_t preview)
 {
-	size_t len = body.len < preview ? body.len : preview;
+	const struct bytes head = unicode_head(body, preview);
 
-	/* Do not cut a UTF-8 character in two. */
-	while (len < body.len && len > 0 && (body.at[len] & 0xc0) == 0x80)
-		len--;
 	(void)buf_put_str(out, ",\"preview\":");
-	(void)(is_text(bytes_head(body, len)) ? jsontext_put_string(out, bytes_head(body, len))
-					      : buf_put_str(out, "null"));
+	(void)(is_text(head) ? jsontext_put_string(out, head) : buf_put_str(out, "null"));
 }
 
 static void put_file_name(struct buf *out, const struct message *m)

@@ -35,10 +35,10 @@ static void invalid_text_is_reported_with_its_line(void **state)
 	} cases[] = {
 		{BYTES_LIT(""), "is empty", 0},
 		{BYTES_LIT("\xef\xbb\xbf \r\n"), "is empty", 0},
-		{BYTES_LIT("\xff\xfe{\0}\0"), "UTF-16", 0},
-		{BYTES_LIT("\xfe\xff\0{\0}"), "UTF-16", 0},
-		{BYTES_LIT("{\0}\0"), "UTF-16", 0}, /* without a byte order mark */
-		{BYTES_LIT("\0{\0}"), "UTF-16", 0},
+		{BYTES_LIT("\xff\xfe{\0}\0"), "UTF-16", 1},
+		{BYTES_LIT("\xfe\xff\0{\0}"), "UTF-16", 1},
+		{BYTES_LIT("{\0}\0"), "UTF-16", 1}, /* without a byte order mark */
+		{BYTES_LIT("\0{\0}"), "UTF-16", 1},
 		{BYTES_LIT("one\ntwo\r\nZ\xfcrich\n"), "is not UTF-8", 3},
 		{BYTES_LIT("one\nt\0wo"), "NUL byte", 2},
 	};

@@ -247,9 +247,23 @@ static void plain_text_ends_where_json_escapes(void **state)
 		}
 }
 
+static void the_encoders_fill_a_fixed_array_and_write_nothing_behind_it(void **state)
+{
+	uint8_t room[] = "........x";
+	struct buf out = {.data = room, .cap = 8, .max = 8};
+
+	(void)state;
+	assert_ok(text_hex(&out, BYTES_LIT("abcd")));
+	assert_string_equal((char *)room, "61626364x");
+	buf_reset(&out);
+	assert_ok(text_base64(&out, BYTES_LIT("abcd")));
+	assert_string_equal((char *)room, "YWJjZA==x");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(the_encoders_fill_a_fixed_array_and_write_nothing_behind_it),
 		cmocka_unit_test(plain_text_ends_where_json_escapes),
 		cmocka_unit_test(hex_goes_both_ways),
 		cmocka_unit_test(broken_hex_is_refused_and_leaves_nothing),
