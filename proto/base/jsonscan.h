@@ -5,10 +5,10 @@
  * The text may be cut anywhere, so that a stream handler knows that the object is complete
  * the moment its last brace arrives, without waiting for the end of the stream.
  *
- * The whole grammar of RFC 8259 is checked, and beyond it: the top level is one object, nesting is
- * at most JSON_DEPTH_MAX deep, values and string lengths are bounded, the bytes are valid UTF-8
- * without NUL (written out or as \u0000), surrogates come in pairs, and integers stay within
- * +-2^53, where every reader agrees on them. Duplicate keys are the later parser's to refuse. */
+ * The top level is one object, nesting is at most JSON_DEPTH_MAX deep, values and string lengths
+ * are bounded, there is no NUL (written out or as \u0000), and integers stay within +-2^53, where
+ * every reader agrees on them. The grammar, UTF-8 and duplicate keys are jansson's to check: text
+ * that passes here may still be malformed. */
 #ifndef P2POS_BASE_JSONSCAN_H
 #define P2POS_BASE_JSONSCAN_H
 
@@ -33,15 +33,10 @@ struct jsonscan {
 	bool complete;       /* the closing brace of the top object has been seen */
 	uint8_t state;       /* what may come next; private to the .c */
 	uint8_t depth;
-	uint8_t count;       /* of the current token: hex digits, letters, or a number's digits */
-	uint8_t utf8_more;   /* continuation bytes still to come */
-	uint8_t utf8_low, utf8_high; /* range of the next one */
-	bool is_key;         /* the string being read is a key */
-	bool negative;
+	uint8_t count;       /* of the current token: hex digits, or a word's bytes */
+	bool is_key;         /* the next token is a key */
 	uint16_t is_array;   /* bit d: the container at depth d + 1 is an array */
-	uint16_t unit;       /* \uXXXX being read */
-	uint16_t high_half;  /* a high surrogate waits for its low one; 0 = none */
-	const char *literal; /* static; what the current true/false/null must spell */
+	char hex[5];         /* the digits of the \uXXXX being read, and a NUL */
 	uint64_t magnitude;  /* of the integer being read */
 	size_t bytes, values, string_bytes;
 };

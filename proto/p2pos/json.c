@@ -19,7 +19,7 @@ int message_load(struct bytes text, const struct json_limits *limits, json_t **r
 		return err;
 	o = jsontext_parse(text);
 	if (!o)
-		return P2P_ERR_JSON; /* a key twice; all else the scanner has seen */
+		return P2P_ERR_JSON;
 	*ret = o;
 	return 0;
 }

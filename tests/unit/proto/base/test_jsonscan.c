@@ -3,6 +3,7 @@
 
 #include <jansson.h>
 
+#include "proto/base/jsontext.h"
 #include "proto/base/rng.h"
 #include "tests/lib/p2ptest.h"
 
@@ -110,6 +111,8 @@ static void good_texts_pass_and_the_rest_does_not(void **state)
 	for (size_t i = 0; i < sizeof(malformed) / sizeof(malformed[0]); i++) {
 		int err = jsonscan_text(bytes_str(malformed[i]), &roomy);
 
+		if (!err && !jsontext_parse(bytes_str(malformed[i])))
+			err = P2P_ERR_JSON;
 		/* One of them ends at its NUL, and so too early. */
 		assert_that(err == P2P_ERR_JSON || err == P2P_ERR_TRUNCATED, malformed[i]);
 	}
@@ -320,8 +323,18 @@ static size_t random_text(struct rng *rng, char *to, size_t size)
 	return len + (size_t)snprintf(to + len, size - len, "}");
 }
 
-/* Both ways: what passes here jansson takes, and what is no JSON at all does not pass. */
-static void verdicts_agree_with_jansson(void **state)
+static size_t count_values(json_t *v)
+{
+	size_t count = 1;
+
+	for (size_t i = 0; i < json_array_size(v); i++)
+		count += count_values(json_array_get(v, i));
+	for (void *at = json_object_iter(v); at; at = json_object_iter_next(v, at))
+		count += count_values(json_object_iter_value(at));
+	return count;
+}
+
+static void what_jansson_takes_passes_with_exactly_its_values(void **state)
 {
 	struct rng_seeded rng;
 	unsigned passed = 0;
@@ -331,11 +344,15 @@ static void verdicts_agree_with_jansson(void **state)
 	for (int i = 0; i < 200000; i++) {
 		char text[256];
 		size_t len = random_text(&rng.rng, text, sizeof(text));
-		bool ok = jsonscan_text(bytes_of(text, len), &roomy) == 0;
-		json_t *o = json_loadb(text, len, 0, NULL);
+		json_t *o = jsontext_parse(bytes_of(text, len));
+		struct json_limits exact = {len, count_values(o), len};
 
-		assert_that(ok == json_is_object(o), text);
-		passed += ok;
+		if (!o)
+			continue;
+		assert_that(jsonscan_text(bytes_of(text, len), &exact) == 0, text);
+		exact.values_max--;
+		assert_that(jsonscan_text(bytes_of(text, len), &exact) == P2P_ERR_TOO_LARGE, text);
+		passed++;
 		json_decref(o);
 	}
 	assert_true(passed > 1000);
@@ -355,7 +372,7 @@ int main(void)
 		cmocka_unit_test(every_verdict_is_the_same_byte_by_byte),
 		cmocka_unit_test(an_error_sticks),
 		cmocka_unit_test(endless_input_is_cut_off_at_the_limit),
-		cmocka_unit_test(verdicts_agree_with_jansson),
+		cmocka_unit_test(what_jansson_takes_passes_with_exactly_its_values),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
