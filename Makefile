@@ -164,6 +164,9 @@ $(BUILD)/gen/proto/view/%.inc: proto/view/readers.awk $(wildcard proto/rpc/resul
 $(call obj,$(VIEWS:=.c)): $(BUILD)/obj/%.o: $(BUILD)/gen/%.inc
 lint-c compile_commands.json: $(VIEWS:%=$(BUILD)/gen/%.inc)
 
+# Signed times reach from the year 1 to 9999, also on 32-bit systems. No time_t leaves this file.
+$(call obj,proto/base/rfc3339.c): CFLAGS_ += -D_TIME_BITS=64 -D_FILE_OFFSET_BITS=64
+
 # Unit tests spend their time in the code under test, so optimizing them costs more than it saves.
 $(BUILD)/obj/tests/unit/%.o: CFLAGS_ += -O0 -U_FORTIFY_SOURCE
 

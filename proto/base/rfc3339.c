@@ -1,56 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/base/rfc3339.h"
 
-#include <assert.h>
+#include <time.h>
 
 #include "proto/base/err.h"
 
-#define SEC_PER_DAY    86400
 #define LAST_SEC       INT64_C(253402300799) /* 9999-12-31T23:59:59Z */
 #define FRACTION_KEPT  9
 
-/* Days from 1970-01-01 to a date of the Gregorian calendar. The year is counted from March, so
- * that the leap day is its last day, and in whole 400-year cycles of 146,097 days. */
-static int64_t days_of_date(int64_t year, unsigned month, unsigned day)
-{
-	int64_t y = month <= 2 ? year - 1 : year;
-	int64_t cycle = (y >= 0 ? y : y - 399) / 400;
-	int64_t in_cycle = y - cycle * 400;
-	int64_t in_year = (153 * (month > 2 ? month - 3 : month + 9) + 2) / 5 + day - 1;
-
-	return cycle * 146097 + in_cycle * 365 + in_cycle / 4 - in_cycle / 100 + in_year - 719468;
-}
-
-struct date {
-	int64_t year;
-	unsigned month, day;
-};
-
-static struct date date_of_days(int64_t days)
-{
-	int64_t z = days + 719468;
-	int64_t cycle = (z >= 0 ? z : z - 146096) / 146097;
-	int64_t in_cycle = z - cycle * 146097;
-	int64_t y = (in_cycle - in_cycle / 1460 + in_cycle / 36524 - in_cycle / 146096) / 365;
-	int64_t in_year = in_cycle - (365 * y + y / 4 - y / 100);
-	int64_t m = (5 * in_year + 2) / 153;
-	struct date d = {
-		.year = cycle * 400 + y + (m >= 10),
-		.month = (unsigned)(m < 10 ? m + 3 : m - 9),
-		.day = (unsigned)(in_year - (153 * m + 2) / 5 + 1),
-	};
-
-	return d;
-}
-
-static unsigned days_in_month(int64_t year, unsigned month)
-{
-	static const uint8_t days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
-	bool leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-
-	assert(month >= 1 && month <= 12);
-	return month == 2 && leap ? 29 : days[month - 1];
-}
+_Static_assert(sizeof(time_t) == sizeof(int64_t), "time_t reaches the year 9999");
 
 /* What is left of the text, and whether all of it was as expected so far. */
 struct reading {
@@ -80,9 +38,9 @@ static void expect(struct reading *r, char a, char b)
 }
 
 /* Exactly `digits` digits with a value of low .. high; `low` when it is not so. */
-static unsigned number(struct reading *r, unsigned digits, unsigned low, unsigned high)
+static int number(struct reading *r, unsigned digits, int low, int high)
 {
-	unsigned v = 0;
+	int v = 0;
 
 	for (unsigned i = 0; i < digits; i++) {
 		uint8_t c = take(r);
@@ -144,26 +102,26 @@ static int64_t offset(struct reading *r)
 int rfc3339_parse(struct bytes text, wall_t *ret)
 {
 	struct reading r = {text, false};
-	unsigned year, month, day, hour, minute, second;
+	struct tm tm = {0};
+	int day;
 	wall_t t;
 
 	if (text.len > RFC3339_TEXT_MAX)
 		return P2P_ERR_INVALID;
-	year = number(&r, 4, 1, 9999);
+	tm.tm_year = number(&r, 4, 1, 9999) - 1900;
 	expect(&r, '-', '-');
-	month = number(&r, 2, 1, 12);
+	tm.tm_mon = number(&r, 2, 1, 12) - 1;
 	expect(&r, '-', '-');
-	day = number(&r, 2, 1, days_in_month(year, month));
+	tm.tm_mday = day = number(&r, 2, 1, 31);
 	expect(&r, 'T', 't');
-	hour = number(&r, 2, 0, 23);
+	tm.tm_hour = number(&r, 2, 0, 23);
 	expect(&r, ':', ':');
-	minute = number(&r, 2, 0, 59);
+	tm.tm_min = number(&r, 2, 0, 59);
 	expect(&r, ':', ':');
-	second = number(&r, 2, 0, 59);
+	tm.tm_sec = number(&r, 2, 0, 59);
 	t.nsec = fraction(&r);
-	t.sec = days_of_date(year, month, day) * SEC_PER_DAY + hour * 3600 + minute * 60 + second;
-	t.sec -= offset(&r);
-	if (r.bad || r.rest.len)
+	t.sec = timegm(&tm) - offset(&r);
+	if (r.bad || r.rest.len || tm.tm_mday != day) /* timegm() moves February 30 into March */
 		return P2P_ERR_INVALID;
 	if ((t.sec < 0 || t.sec > LAST_SEC) && !wall_is_zero(t))
 		return P2P_ERR_INVALID;
@@ -172,7 +130,7 @@ int rfc3339_parse(struct bytes text, wall_t *ret)
 }
 
 /* A number with so many digits, and what follows it. Returns the place behind. */
-static char *put(char *to, unsigned v, unsigned digits, char after)
+static char *put(char *to, int v, unsigned digits, char after)
 {
 	for (unsigned i = digits; i > 0; i--, v /= 10)
 		to[i - 1] = (char)('0' + v % 10);
@@ -182,28 +140,21 @@ static char *put(char *to, unsigned v, unsigned digits, char after)
 
 char *rfc3339_text(wall_t t, char *to)
 {
-	struct date d;
-	int64_t days, in_day;
+	struct tm tm;
 	char *at = to;
 
 	if (wall_cmp(t, WALL_ZERO) < 0)
 		t = WALL_ZERO;
 	if (t.sec > LAST_SEC)
 		t = (wall_t){LAST_SEC, 999999999};
-	days = t.sec / SEC_PER_DAY;
-	in_day = t.sec % SEC_PER_DAY;
-	if (in_day < 0) {
-		in_day += SEC_PER_DAY;
-		days--;
-	}
-	d = date_of_days(days);
-	at = put(at, (unsigned)d.year, 4, '-');
-	at = put(at, d.month, 2, '-');
-	at = put(at, d.day, 2, 'T');
-	at = put(at, (unsigned)(in_day / 3600), 2, ':');
-	at = put(at, (unsigned)(in_day / 60 % 60), 2, ':');
-	at = put(at, (unsigned)(in_day % 60), 2, '.');
-	at = put(at, (unsigned)t.nsec, 9, '0') - 1;
+	(void)gmtime_r(&(time_t){t.sec}, &tm); /* the year is in range */
+	at = put(at, tm.tm_year + 1900, 4, '-');
+	at = put(at, tm.tm_mon + 1, 2, '-');
+	at = put(at, tm.tm_mday, 2, 'T');
+	at = put(at, tm.tm_hour, 2, ':');
+	at = put(at, tm.tm_min, 2, ':');
+	at = put(at, tm.tm_sec, 2, '.');
+	at = put(at, t.nsec, 9, '0') - 1;
 	while (at[-1] == '0')
 		at--;
 	if (at[-1] == '.')

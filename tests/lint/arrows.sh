@@ -126,6 +126,8 @@ while IFS= read -r hit; do
   case $hit in
     # The one way out of an exhausted process, explained there.
     proto/base/mem.c:*unistd.h*) ;;
+    # The calendar, but no clock.
+    proto/base/rfc3339.c:*\<time.h*) ;;
     # Text and bytes of addresses, no more.
     proto/multi/ip.c:*arpa/inet.h*) ;;
     "") ;;
