@@ -39,7 +39,7 @@ VERSION := $(shell cat VERSION)
 # Of a checkout git knows it; what `git archive` made has it in the file.
 REVISION := $(shell grep -v Format packaging/REVISION || git rev-parse --short HEAD 2>/dev/null || echo unknown)
 
-PKGS        := libuv libsodium sqlite3 libcares jansson miniupnpc gnutls
+PKGS        := libuv libsodium sqlite3 libcares jansson miniupnpc gnutls libsystemd
 # GnuTLS and ngtcp2 come with proto/conn, by which p2posctl publishes straight to a node.
 CLI_PKGS    := libsodium jansson smartcols zlib gnutls
 SUPERVISOR_PKGS := libsodium jansson libmnl libnftnl libsystemd gnutls
@@ -209,7 +209,7 @@ $(BUILD)/p2posctl: $(BUILD)/obj/cli/main.o $(BUILD)/libcli.a $(BUILD)/libconfig.
 $(BUILD)/p2pos-supervisor: $(BUILD)/obj/cli/supervisor/main.o $(BUILD)/libcli.a $(BUILD)/libconfig.a $(BUILD)/libproto.a
 	$(Q)$(CC) $(LDFLAGS_) -o $@ $^ $(SUPERVISOR_LIBS)
 $(BUILD)/p2pos-state: $(BUILD)/obj/cli/state/main.o $(BUILD)/libcli.a $(BUILD)/libproto.a
-	$(Q)$(CC) $(LDFLAGS_) -o $@ $^ $(CLI_LIBS)
+	$(Q)$(CC) $(LDFLAGS_) -o $@ $^ $(SUPERVISOR_LIBS)
 
 .PHONY: demo
 demo:

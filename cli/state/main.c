@@ -8,14 +8,13 @@
 #include <getopt.h>
 #include <poll.h>
 #include <signal.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/signalfd.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
+#include <systemd/sd-daemon.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -133,28 +132,11 @@ static int tell(const char *dir, enum state_word from, const struct state_report
 	return EXIT_IOERR;
 }
 
-/* Sends the keep-alive of sd_notify(3). Without it, systemd kills this process and removes the files. One datagram
- * does not justify loading libsystemd into every --hold process. */
-static void feed_watchdog(int fd)
-{
-	static const char text[] = "WATCHDOG=1";
-	const char *name = getenv("NOTIFY_SOCKET");
-	struct sockaddr_un to = {.sun_family = AF_UNIX};
-
-	if (!name || strlen(name) > PATH_BYTES_MAX)
-		return;
-	memcpy(to.sun_path, name, strlen(name));
-	if (name[0] == '@') /* an abstract address */
-		to.sun_path[0] = '\0';
-	(void)sendto(fd, text, strlen(text), MSG_DONTWAIT | MSG_NOSIGNAL, (const struct sockaddr *)&to,
-		(socklen_t)(offsetof(struct sockaddr_un, sun_path) + strlen(name)));
-}
-
 static int follow(const struct arguments *a, int signal_fd)
 {
 	struct watch w;
 	struct settle s;
-	int code = 0, notify_fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	int code = 0;
 	mono_t feed_at = MONO_ZERO;
 
 	watch_init(&w, a->socket);
@@ -171,7 +153,7 @@ static int follow(const struct arguments *a, int signal_fd)
 		if (!w.is_waiting && w.report.state != STATE_UNKNOWN)
 			marks_confirm(a->dir);
 		if (mono_reached(feed_at, now)) {
-			feed_watchdog(notify_fd);
+			(void)sd_notify(0, "WATCHDOG=1"); /* or systemd kills this process and removes the files */
 			feed_at = mono_add_ms(now, WATCH_ASK_MS);
 		}
 		p[1].fd = w.fd; /* negative: poll() leaves it out */
@@ -179,8 +161,6 @@ static int follow(const struct arguments *a, int signal_fd)
 			break;
 	}
 	watch_deinit(&w);
-	if (notify_fd >= 0)
-		close(notify_fd);
 	return code;
 }
 

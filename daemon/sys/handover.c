@@ -1,15 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "daemon/sys/handover.h"
 
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <systemd/sd-daemon.h>
 #include <unistd.h>
 
 #include "daemon/sys/notify.h"
-
-#define FD_FIRST 3 /* sd_listen_fds(3) */
 
 static struct {
 	struct {
@@ -22,46 +20,22 @@ static struct {
 	bool is_stopping;
 } the;
 
-static size_t count_of_environment(void)
-{
-	const char *pid = getenv("LISTEN_PID"), *fds = getenv("LISTEN_FDS");
-	long n = fds ? strtol(fds, NULL, 10) : 0;
-
-	return pid && strtol(pid, NULL, 10) == getpid() && n > 0 && n < 65536 ? (size_t)n : 0;
-}
-
-/* Copies the next of the names that ':' separates, cut; "" when there is none. */
-static const char *next_name(const char *names, char to[HANDOVER_NAME_SIZE])
-{
-	size_t len = strcspn(names, ":");
-
-	snprintf(to, HANDOVER_NAME_SIZE, "%.*s", (int)len, names);
-	return names[len] ? names + len + 1 : names + len;
-}
-
 size_t handover_open(void)
 {
-	const char *names = getenv("LISTEN_FDNAMES");
-	size_t count = count_of_environment();
+	char **names = NULL;
+	const int count = sd_listen_fds_with_names(1, &names); /* the 1 clears the environment */
 
 	memset(&the, 0, sizeof(the));
-	if (!names)
-		names = "";
-	for (size_t i = 0; i < count; i++) {
-		int fd = FD_FIRST + (int)i;
-		char name[HANDOVER_NAME_SIZE];
-
-		names = next_name(names, name);
-		if (the.inherited_count == HANDOVER_MAX || fcntl(fd, F_SETFD, FD_CLOEXEC) != 0) {
-			close(fd);
-			continue;
+	for (int i = 0; i < count; i++) {
+		if (i < HANDOVER_MAX) {
+			the.inherited[the.inherited_count++].fd = SD_LISTEN_FDS_START + i;
+			snprintf(the.inherited[i].name, HANDOVER_NAME_SIZE, "%s", names[i]);
+		} else {
+			close(SD_LISTEN_FDS_START + i);
 		}
-		the.inherited[the.inherited_count].fd = fd;
-		memcpy(the.inherited[the.inherited_count++].name, name, sizeof(name));
+		free(names[i]);
 	}
-	(void)unsetenv("LISTEN_PID"); /* fixed names are always valid */
-	(void)unsetenv("LISTEN_FDS");
-	(void)unsetenv("LISTEN_FDNAMES");
+	free(names);
 	return the.inherited_count;
 }
 

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <systemd/sd-daemon.h>
 #include <unistd.h>
 
 static int notify_fd = -1;
@@ -33,13 +34,10 @@ static bool read_socket_name(const char *name)
 
 static int64_t read_watchdog(void)
 {
-	const char *usec = getenv("WATCHDOG_USEC"), *pid = getenv("WATCHDOG_PID");
-	unsigned long long us;
+	uint64_t us;
 
-	if (!usec || sscanf(usec, "%llu", &us) != 1 || us == 0 || us > INT64_MAX)
+	if (sd_watchdog_enabled(1, &us) <= 0 || notify_fd < 0) /* the 1 clears the environment */
 		return 0;
-	if (pid && strtoll(pid, NULL, 10) != getpid())
-		return 0; /* meant for another process of the service */
 	return us < 4000 ? 1 : (int64_t)(us / 2000);
 }
 
@@ -50,10 +48,8 @@ bool notify_open(void)
 	notify_close();
 	if (name && read_socket_name(name))
 		notify_fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	watchdog_ms = notify_fd >= 0 ? read_watchdog() : 0;
-	(void)unsetenv("NOTIFY_SOCKET"); /* fixed names are always valid */
-	(void)unsetenv("WATCHDOG_USEC");
-	(void)unsetenv("WATCHDOG_PID");
+	watchdog_ms = read_watchdog();
+	(void)unsetenv("NOTIFY_SOCKET"); /* a fixed name is always valid */
 	return notify_fd >= 0;
 }
 

@@ -3,7 +3,7 @@
  *
  * It speaks the documented datagram protocol of $NOTIFY_SOCKET itself; without that variable each
  * call does nothing. A message that the socket does not take at once is dropped: the loop never
- * waits for its supervisor. */
+ * waits for its supervisor, which sd_notify() would do. */
 #ifndef P2POS_SYS_NOTIFY_H
 #define P2POS_SYS_NOTIFY_H
 

@@ -117,7 +117,7 @@ room '#include <uni(case|norm|str|width)\.h>' 'libunistring' proto/base/{normali
 room '#include <zlib' 'zlib' cli/local/tar.c
 room '#include <libpq' 'libpq' cli/supervisor/postgres/session.c
 room '#include <libsmartcols' 'libsmartcols' cli/ui/out_table.c
-room '#include <systemd/' 'libsystemd' daemon/sys/ cli/supervisor/
+room '#include <systemd/' 'libsystemd' daemon/sys/ cli/state/ cli/supervisor/
 room '#include <lib(mnl|nftnl)/' 'libmnl and libnftnl' cli/supervisor/address/ cli/supervisor/route/ cli/supervisor/netlink/
 
 # proto/ is pure: no sockets, clocks, files, threads, printing.

@@ -166,7 +166,8 @@ static int in_child(const char *names, int count, int (*body)(void))
 		setenv("LISTEN_PID", text, 1);
 		snprintf(text, sizeof(text), "%d", count);
 		setenv("LISTEN_FDS", text, 1);
-		setenv("LISTEN_FDNAMES", names, 1);
+		if (names)
+			setenv("LISTEN_FDNAMES", names, 1);
 		_exit(body());
 	}
 	assert_int_equal(waitpid(pid, &status, 0), pid);
@@ -194,9 +195,7 @@ static int leave_one(void)
 
 static int too_few_names(void)
 {
-	if (handover_open() != 3 || handover_take("a") != 3)
-		return 1;
-	return handover_take("") == 4 && handover_take("") == 5 ? 0 : 2;
+	return handover_open() == 0 && handover_take("a") == -1 ? 0 : 1;
 }
 
 static int too_many(void)
@@ -230,7 +229,7 @@ static void odd_environments_do_no_harm(void **state)
 {
 	(void)state;
 	assert_int_equal(in_child("a", 3, too_few_names), 0);
-	assert_int_equal(in_child("", HANDOVER_MAX + 1, too_many), 0);
+	assert_int_equal(in_child(NULL, HANDOVER_MAX + 1, too_many), 0);
 	assert_int_equal(in_child("a", 1, for_another_process), 0);
 }
 
