@@ -952,7 +952,6 @@ run_demo() {
 
 # A signal is the normal end here, and a shell handles none while it runs a command in the foreground.
 keep_demo() {
-  ln -s "$HERE/web" "$TMP/web" # where `p2posctl web` finds the page if the checkout is read-only
   packaging/demo.sh "$build" --keep </dev/null &
   trap 'kill $!; wait $! || leave $?; leave 0' INT TERM HUP
   wait $! || leave $?

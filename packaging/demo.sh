@@ -20,6 +20,7 @@ case $#:${2:-} in
   *) echo "usage: demo.sh BUILD_DIR [--keep]" >&2 && exit 64 ;;
 esac
 BUILD=$(cd "$1" && pwd)
+PAGE_DIR=$(cd "$(dirname "$0")/.." && pwd)/web/built
 KEEP=${2:-}
 PATH=$BUILD:$PATH:/usr/sbin:/sbin
 NODES="web1 web2 web3"
@@ -287,7 +288,7 @@ keep_running() {
   trap 'kill $!' INT TERM HUP
   say "All three nodes run again. Use them from another terminal:"
   cat <<TEXT
-  p2posctl() { ${SUDO_USER:+sudo }$(quote "$BUILD/p2posctl") --socket $(quote "$DIR/web1/p2posd.sock") "\$@"; }
+  p2posctl() { ${SUDO_USER:+sudo }env P2POS_WEB_DIR=$(quote "$PAGE_DIR") $(quote "$BUILD/p2posctl") --socket $(quote "$DIR/web1/p2posd.sock") "\$@"; }
   p2posctl status
   p2posctl service move app web3
   p2posctl web    # prints the URL of the web UI

@@ -43,6 +43,8 @@ PROGRAMS = {BUILD / name: folder for name, folder in (
 # remains for the tools that build and judge, such as Node.js and Go.
 TOOLS_ENV = {"PATH": os.environ.setdefault("P2POS_TOOLS_PATH", os.environ.get("PATH", os.defpath))}
 os.environ["PATH"] = SYSTEM_PATH
+# The page of `make web`, or else the committed one.
+os.environ["P2POS_WEB_DIR"] = str(BUILD.resolve() / "web" if (BUILD / "web/index.html").exists() else ROOT / "web/built")
 # Generous: a slow machine under the sanitizers must not fail a test that is only slow.
 PATIENCE = float(os.environ.get("P2POS_PATIENCE", "60"))
 # Each probe starts a process. When tests share the CPU, a long wait polls less often, down to once per this many seconds.

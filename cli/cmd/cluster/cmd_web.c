@@ -28,23 +28,25 @@
 #define READ_ONLY_PORT 4180 /* a permanent URL needs a fixed port */
 #define BACKLOG        64   /* a browser opens six connections */
 
-/* Looks for the page relative to p2posctl, in the layout of an installation and of a build. */
+/* The directory is relative to p2posctl, because one build is installed under any prefix. */
 static int read_page(struct cli *c, struct buf *out)
 {
-	static const char *const dirs[] = {"../share/p2pos/web", "web", "../web/built", "../web", "../../web/built"};
-	char self[PATH_SIZE], path[PATH_SIZE + 64];
-	ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
-	const char *dir;
+	const char *dir = getenv("P2POS_WEB_DIR");
+	char self[PATH_SIZE] = "", path[PATH_SIZE + 64];
 
-	self[n < 0 ? 0 : n] = '\0';
-	dir = dirname(self);
-	for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {
-		(void)snprintf(path, sizeof(path), "%s/%s/index.html", dir, dirs[i]);
-		if (file_read(path, out, NULL) == 0)
-			return 0;
+	if (dir) {
+		(void)snprintf(path, sizeof(path), "%s/index.html", dir);
+	} else if (readlink("/proc/self/exe", self, sizeof(self) - 1) > 0) {
+		dir = dirname(self);
+		(void)snprintf(path, sizeof(path), "%s/../%s/index.html", dir,
+			strcmp(strrchr(dir, '/'), "/build") == 0 ? "web/built" : "share/p2pos/web");
+	} else {
+		return out_fail(c, CLI_SOFTWARE, NULL, "cannot find the path of p2posctl: %s", strerror(errno));
 	}
-	return out_fail(c, CLI_NOINPUT, "build it in the source directory (needs Node.js): make web",
-		"the web UI is not installed (%s/%s/index.html not found)", dir, dirs[0]);
+	if (file_read(path, out, NULL) == 0)
+		return 0;
+	return out_fail(c, CLI_NOINPUT, "set P2POS_WEB_DIR to the directory that contains index.html",
+		"the web UI is not installed (%s not found)", path);
 }
 
 static int read_port(struct cli *c, uint16_t *ret)

@@ -2,7 +2,6 @@
 """The web UI through `p2posctl web`: the local server, and the page in a real browser with real nodes."""
 import http.client
 import json
-import os
 import pathlib
 import re
 import shutil
@@ -18,7 +17,7 @@ from lib.candidate import Candidate, get_service, wait_service
 from lib.containers import Container
 from lib.members import form_named
 from lib.services import Service
-from p2pos import (P2POSCTL, PROGRAMS, ROOT, TOOLS_ENV, Cluster, Line, Net, Node, free_port, run, strangers, timed,
+from p2pos import (P2POSCTL, PROGRAMS, ROOT, Cluster, Line, Net, Node, free_port, run, strangers, timed,
                    wait_until)
 
 
@@ -124,17 +123,16 @@ class LocalServer(unittest.TestCase):
         with Served(self.node, "--port", str(web.port)) as again:
             self.assertEqual(again.port, web.port)
 
-    @runs("build it in the source directory (needs Node.js): make web")
-    def test_without_the_page_it_says_how_to_build_it(self):
+    @runs("set P2POS_WEB_DIR to the directory that contains index.html")
+    def test_without_the_page_it_says_how_to_name_its_directory(self):
         with tempfile.TemporaryDirectory() as tmp:
             program = shutil.copy(P2POSCTL, tmp)
-            alone = subprocess.run([program, "--socket", self.node.socket, "web"], capture_output=True, text=True, check=False)
+            alone = subprocess.run([program, "--socket", self.node.socket, "web"], capture_output=True, text=True, check=False, env={})
             self.assertEqual(alone.returncode, 66)
-            self.assertIn("make web", alone.stderr)
-            subprocess.run(["make", "-s", "-C", ROOT, f"BUILD={tmp}", "web"], check=True, capture_output=True,
-                           env={**os.environ, **TOOLS_ENV})
+            self.assertIn("P2POS_WEB_DIR", alone.stderr)
             mark_followed(alone.stderr)
-            served = subprocess.Popen([program, "--socket", self.node.socket, "web"], stdout=subprocess.PIPE, text=True)
+            served = subprocess.Popen([program, "--socket", self.node.socket, "web"], stdout=subprocess.PIPE, text=True,
+                                      env={"P2POS_WEB_DIR": str(ROOT / "web/built")})
             assert served.stdout
             self.assertIn("http://127.0.0.1:", served.stdout.readline())
             served.terminate()
