@@ -94,6 +94,9 @@ static void note_resource(struct run *r, size_t i)
 	if (res->has_new_details)
 		reporter_set_details(&r->reporter, json_incref(res->details));
 	res->has_new_details = false;
+	if (res->was_killed)
+		service_log(r->c, true, "warning: %s did not stop in time, and was killed", res->label);
+	res->was_killed = false;
 }
 
 static void announce_change(struct run *r)
@@ -347,6 +350,7 @@ static void perform_action(struct run *r, const struct candidate_action *a)
 		break;
 	case CANDIDATE_STOP:
 		r->plan.context.successor = candidate_find_successor(r->candidate);
+		r->plan.context.has_failed = candidate_status(r->candidate)->policy->has_failed;
 		stopper_stop(&r->stopper, a->index, a->disconnect);
 		note_resource(r, a->index);
 		break;

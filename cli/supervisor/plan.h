@@ -27,6 +27,7 @@ struct plan {
 	struct policy_opts policy; /* has the counts of the next two */
 	struct resource *resources[POLICY_RESOURCES_MAX];
 	struct check *checks[POLICY_CHECKS_MAX];
+	struct resource *command;           /* one of the resources; may be NULL */
 	const struct cgroup *cgroup;        /* of the command; may be NULL */
 	struct resource *ranker;            /* the resource that has `rank`; may be NULL */
 	struct segment *segment;            /* NULL without --tiebreaker */

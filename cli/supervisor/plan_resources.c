@@ -31,6 +31,7 @@ static struct resource *make_command(struct plan *p, const struct cli *c, struct
 	const char *escape = container_find_escape(p->argv);
 	struct resource *r;
 
+	o.stop_ns = p->definition.planned_stop_ms * NS_PER_MS;
 	o.prepare = launch_prepare;
 	o.arg = &p->definition;
 	r = command_new(&o, plan_follows_work(p, p->policy.resource_count), ret);
@@ -38,6 +39,7 @@ static struct resource *make_command(struct plan *p, const struct cli *c, struct
 	if (r && escape && !p->definition.no_fencing)
 		resource_format(r->risk, "%s; run it in a --unit; --no-fencing accepts the risk", escape);
 	p->cgroup = r ? command_cgroup(r) : NULL;
+	p->command = r;
 	return r;
 }
 

@@ -38,6 +38,7 @@ struct resource_context {
 	int64_t check_interval_ms, check_timeout_ms, start_timeout_ms;
 	bool runs_elsewhere; /* another node holds the service now; the owner keeps this current */
 	bool is_ending;      /* the supervisor was asked to exit; likewise */
+	bool has_failed;     /* during stop(): the service has failed, so clients wait for the stop */
 	const char *successor; /* during stop(): the peer id of the next holder; empty or NULL if it is not known */
 	bool is_installed;   /* it comes from a service file, so its units stay bound to it while no supervisor runs */
 	bool is_from_file;   /* an earlier release may have accepted it, so a newer requirement is only a warning */
@@ -125,6 +126,7 @@ struct resource {
 	char risk[RESOURCE_TEXT_SIZE];   /* why work could outlast the lease, and the remedy; usually empty */
 	bool is_interrupted;             /* with a notice: it does not serve meanwhile */
 	bool was_restored;               /* after another program had removed it; the owner clears this */
+	bool was_killed;                 /* its stop has ended with SIGKILL; the owner logs and clears this */
 	int64_t restarted_at;            /* when a restart began that was no failure; the owner clears this */
 	bool lags_deadlines;             /* it could not pass its last deadlines on yet */
 	int fd;                          /* poll it for POLLIN; may be -1, and may change with any call */

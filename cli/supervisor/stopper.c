@@ -7,6 +7,7 @@
 
 #include "cli/supervisor/address/address.h"
 #include "cli/supervisor/address/connections.h"
+#include "cli/supervisor/command/command.h"
 #include "cli/supervisor/log.h"
 #include "proto/base/mem.h"
 
@@ -67,7 +68,11 @@ static void begin_reset(struct stopper *s, size_t index, struct policy_range ran
 
 static void stop_resource(struct stopper *s, size_t index)
 {
-	s->plan->resources[index]->ops->stop(s->plan->resources[index]);
+	struct resource *r = s->plan->resources[index];
+
+	r->ops->stop(r);
+	if (r == s->plan->command && s->plan->context.has_failed) /* a hung program must not delay the failover */
+		command_limit_stop(r, s->plan->definition.stop_timeout_ms * NS_PER_MS);
 	end_reset_after_addresses(s);
 }
 

@@ -31,6 +31,7 @@
 #define UNIT_MARGIN_MS     SECOND_MS /* the least in which systemd can stop and kill a unit */
 #define MARGIN_MS          (3 * SECOND_MS)
 #define POSTGRES_STOP_MS   (60 * SECOND_MS) /* for its shutdown checkpoint */
+#define COMMAND_STOP_MS    (90 * SECOND_MS) /* what systemd gives a unit */
 #define UNSET              (-1)
 #define NAME_SIZE          64 /* of a field or option in an error; a longer one is cut */
 
@@ -468,6 +469,7 @@ static int complete_times(struct reader *r)
 		d->margin_ms = choose_short_margin(d);
 	else if (d->margin_ms == UNSET)
 		d->margin_ms = d->term_ms / 2 < MARGIN_MS ? d->term_ms / 2 : MARGIN_MS;
+	d->planned_stop_ms = d->stop_timeout_ms == UNSET ? COMMAND_STOP_MS : d->stop_timeout_ms;
 	if (d->stop_timeout_ms == UNSET)
 		d->stop_timeout_ms = definition_count(d, DEFINITION_POSTGRES) ? POSTGRES_STOP_MS : d->margin_ms;
 	if (d->stop_timeout_ms < d->margin_ms)

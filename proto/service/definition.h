@@ -50,6 +50,7 @@ struct definition_texts {
 /* The pointers are borrowed from `json`. A text that was not given is NULL. */
 struct definition {
 	json_t *json; /* owned; what was given, without the defaults */
+	int64_t planned_stop_ms; /* of a command that has not failed; `stop_timeout_ms` if that was given */
 	struct definition_resource resources[DEFINITION_RESOURCES_MAX];
 	size_t resource_count;
 #define X(flag, key, member, type, ...) DEFINITION_MEMBER_##type member;

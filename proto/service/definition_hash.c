@@ -133,6 +133,8 @@ static void hash_settings(
 	for (size_t i = 0; i < definition_field_count; i++)
 		if (is_in_reload_key(d, &definition_fields[i], least))
 			put_field(&b, d, &definition_fields[i]);
+	if (least == SETTINGS_AFTER_MOVE && d->planned_stop_ms == d->margin_ms) /* the default reads the same */
+		(void)buf_put_str(&b, "stop_timeout was given\n");
 	finish_hash(&b, ret);
 }
 

@@ -68,8 +68,8 @@
 		COMPUTED("3s, at most half the term; 30% of a term below 5s; 10ms with only addresses"),               \
 		SHARED, AFTER_MOVE, ANY, "time to stop before a lost lease expires")                                   \
 	X("stop-timeout", "stop_timeout", stop_timeout_ms, DURATION, 0, 24 * HOUR_MS, "TIME",                          \
-		COMPUTED("the margin; 60s for PostgreSQL"), SHARED, AFTER_MOVE, ANY,                                   \
-		"allow the command a longer stop while the lease is held")                                             \
+		COMPUTED("90s, or the margin after a failure; 60s for PostgreSQL"), SHARED, AFTER_MOVE, ANY,           \
+		"time for the command to stop while the lease is held")                                                \
 	X("watchdog", "watchdog", watchdog, TEXT, 0, 0, "DEVICE",                                                      \
 		NO_DEFAULT, SHARED_PRESENCE, RESTART, ANY, "reset this machine if the service outlasts its lease")     \
 	X("no-fencing", "no_fencing", no_fencing, BOOL, 0, 0, NULL,                                                    \

@@ -51,6 +51,7 @@ static void begin_start(struct policy *p)
 
 static void begin_running(struct policy *p)
 {
+	p->status.has_failed = false;
 	enter_phase(p, PHASE_RUNNING);
 	p->is_retrying = false;
 	p->status.detection_ms = 0;
@@ -107,6 +108,7 @@ static void begin_failing(struct policy *p, struct fault f)
 		policy_set_text(p->status.start_failure, f.text);
 	}
 	enter_phase(p, PHASE_FAILING);
+	p->status.has_failed = true;
 	p->is_retrying = false;
 	p->fault = f;
 	p->failed_in_pause = policy_is_in_maintenance(p);

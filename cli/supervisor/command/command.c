@@ -79,6 +79,8 @@ static void finish_command(struct resource *r)
 {
 	const struct process_result *result = &supervisor_of(r)->result;
 
+	r->was_killed =
+		r->state != RESOURCE_RUNNING && WIFSIGNALED(result->status) && WTERMSIG(result->status) == SIGKILL;
 	if (r->state == RESOURCE_STOPPING || r->state == RESOURCE_STUCK)
 		r->state = RESOURCE_STOPPED;
 	if (r->state != RESOURCE_RUNNING)

@@ -241,6 +241,22 @@ class Restarts(unittest.TestCase):
             supervisor.wait_log("not ready: an operator stopped the service")
         s.wait_starts(a)
 
+    def test_a_command_may_outlast_the_margin_in_a_planned_stop_but_not_after_a_failure(self):
+        a, _, _ = self.cluster
+        s = Service(self, "web")
+        supervisor = s.run(a, "--stop-margin", "50ms", "--check", f"test ! -e {s.dir}/broken", "--check-interval", "100ms",
+                           command="trap 'sleep 1; touch {dir}/flushed; exit' TERM; "
+                                   "echo >>{dir}/tries; while sleep 0.1; do :; done")
+        wait_until("it has started", (s.dir / "tries").exists)
+        wait_service([a], state="running")
+        a.ctl("service", "restart", "web")
+        (s.dir / "flushed").unlink()
+        wait_until("it has restarted", lambda: len(read_lines(s.dir / "tries")) == 2)
+        (s.dir / "broken").touch()
+        supervisor.wait_log("did not stop in time, and was killed")
+        (s.dir / "broken").unlink()
+        self.assertFalse((s.dir / "flushed").exists())
+
     def test_a_command_that_waits_for_its_daemon_does_not_restart_a_service_twice(self):
         a, _, witness = self.cluster
         s = Service(self, "web")
