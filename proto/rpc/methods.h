@@ -270,15 +270,15 @@
 		(P(service, TEXT, MUST, "the service name")                                        \
 		 P(peer, PEER, MAY, "a ready standby; default: the next one")), (E(NOT_FOUND) E(NOT_CONNECTED) E(TIMEOUT))) \
 	X(SERVICE_PAUSE, "service.pause", ADMIN, "Suspend the holder's checks and the voluntary moves of a service", \
-		(P(service, TEXT, MUST, "the service name")), (E(NOT_FOUND)))                      \
+		(P(service, TEXT, MUST, "the service name")), (E(UNCONFIGURED) E(NOT_FOUND)))       \
 	X(SERVICE_RESUME, "service.resume", ADMIN, "Resume a paused service",                      \
-		(P(service, TEXT, MUST, "the service name")), (E(NOT_FOUND)))                      \
+		(P(service, TEXT, MUST, "the service name")), (E(UNCONFIGURED) E(NOT_FOUND)))       \
 	X(SERVICE_STOP, "service.stop", ADMIN, "Stop a service on all nodes, and keep it stopped", \
-		(P(service, TEXT, MUST, "the service name")), (E(NOT_FOUND) E(TIMEOUT)))           \
+		(P(service, TEXT, MUST, "the service name")), (E(UNCONFIGURED) E(NOT_FOUND) E(TIMEOUT))) \
 	X(SERVICE_START, "service.start", ADMIN, "Start a stopped service and wait until it runs", \
-		(P(service, TEXT, MUST, "the service name")), (E(NOT_FOUND) E(TIMEOUT)))           \
+		(P(service, TEXT, MUST, "the service name")), (E(UNCONFIGURED) E(NOT_FOUND) E(TIMEOUT))) \
 	X(SERVICE_RESTART, "service.restart", ADMIN, "Restart a service on its holder and wait until it runs", \
-		(P(service, TEXT, MUST, "the service name")), (E(NOT_FOUND) E(TIMEOUT)))           \
+		(P(service, TEXT, MUST, "the service name")), (E(UNCONFIGURED) E(NOT_FOUND) E(TIMEOUT))) \
 	X(SERVICE_RELOAD, "service.reload", ADMIN, "Ask this node's supervisor to read its service file again", \
 		(P(service, TEXT, MUST, "the service name")), (E(NOT_FOUND)))                      \
 	X(SERVICE_FORGET, "service.forget", ADMIN, "Remove a stopped or offline candidate from a service", \

@@ -129,10 +129,24 @@ struct answer *do_SERVICE_CLEAR(struct call *c)
 	return answer_change(c, name, err == 0);
 }
 
+/* The order of a removed server would reach the others only if it is added again, perhaps weeks later. */
+static struct answer *read_order_name(struct call *c, const char **ret)
+{
+	const struct control_node *n = call_node(c);
+	struct answer *refused = read_name(c, ret);
+	struct peer_id self;
+
+	key_pair_peer_id(n->identity, &self);
+	if (!refused && core_snapshot(n->core) && !core_is_member(n->core, &self))
+		return call_fail(
+			c, RPC_ERR_UNCONFIGURED, "this server is not a member, so it cannot operate a service");
+	return refused;
+}
+
 static struct answer *set_paused(struct call *c, bool on)
 {
 	const char *name;
-	struct answer *refused = read_name(c, &name);
+	struct answer *refused = read_order_name(c, &name);
 	int err;
 
 	if (refused)
@@ -224,7 +238,7 @@ static struct answer *give_order(struct call *c, enum order_kind kind, json_t *w
 	struct move_outcome o;
 	struct order order;
 	const char *name;
-	struct answer *refused = read_name(c, &name);
+	struct answer *refused = read_order_name(c, &name);
 
 	if (refused)
 		return refused;

@@ -241,6 +241,15 @@ class Restarts(unittest.TestCase):
             supervisor.wait_log("not ready: an operator stopped the service")
         s.wait_starts(a)
 
+    def test_a_removed_server_gives_no_order(self):
+        a, _, removed = self.cluster
+        Service(self, "web").add(a, "running")
+        wait_service([removed], state="running")
+        a.ctl("member", "remove", removed.peer_id, "--admin-key", self.cluster.admin_key, "--yes", "--force")
+        wait_until("it knows", lambda: removed.state == "unconfigured")
+        for verb in "stop", "pause", "restart":
+            self.assertIn("not a member", removed.ctl("service", verb, "web", check=False).err)
+
     def test_a_command_may_outlast_the_margin_in_a_planned_stop_but_not_after_a_failure(self):
         a, _, _ = self.cluster
         s = Service(self, "web")
