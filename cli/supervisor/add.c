@@ -469,7 +469,7 @@ static int forget_candidate(struct cli *c, const char *service, bool *is_changed
 #define STRANDED_MS      3000 /* a candidate that was just removed still looks unready for a moment */
 #define STRANDED_POLL_MS 100
 
-/* A candidate whose supervisor has stopped does not count, because it is usually being removed too. */
+/* An online candidate whose supervisor has stopped does not count, because it is usually being removed too. */
 static bool strands_candidate(const struct view_service *view)
 {
 	bool has_unready = false;
@@ -479,7 +479,7 @@ static bool strands_candidate(const struct view_service *view)
 	view_each_candidate (view, x) {
 		if (x->state == REPORT_STANDBY)
 			return false;
-		has_unready |= !x->is_self && x->state != REPORT_STOPPED;
+		has_unready |= !x->is_self && (x->state != REPORT_STOPPED || !x->is_online);
 	}
 	return has_unready;
 }
@@ -505,6 +505,8 @@ static int check_handover(struct cli *c, const char *service)
 		out_note(c, "warning: this server holds '%s', %s", service,
 			view.standby_count ? "so another candidate starts it next" : "and no standby is ready");
 		out_note(c, "to remove it everywhere, stop it first: p2posctl service stop %s", service);
+	} else if (update_is_holder(&view)) {
+		out_note(c, "warning: this is the last candidate, so '%s' ends for the whole cluster", service);
 	}
 	view_service_deinit(&view);
 	return code;

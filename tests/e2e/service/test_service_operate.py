@@ -227,6 +227,7 @@ class Restarts(unittest.TestCase):
         s.add(b, "standby").end()
         b.stop()
         wait_until("it is offline", lambda: not all(x["online"] for x in s.view(witness)["candidates"]))
+        self.assertIn("so it would go down", a.ctl("service", "remove", "web", "--dir", a.dir, check=False).err)
         self.assertIn("learns of the stop when it reconnects", witness.ctl("service", "stop", "web").err)
         first.end(signal.SIGKILL)
         a.stop()
