@@ -347,6 +347,8 @@ static int install(struct cli *c, struct plan *p, enum plan_source source)
 		code = confirm_change(c, p, source, &view, &change, unit != NULL, &is_untested);
 	if (!code && !is_dry)
 		code = apply_change(c, p, unit, &change);
+	if (!code && !is_dry && unit && change.kind == UPDATE_RESTART)
+		code = first_checks_follow_handover(c, p, &view);
 	if (!code)
 		code = out_result(c,
 			json_pack("{s:s, s:s, s:s, s:b, s:s?, s:b, s:b, s:b, s:O}", "service", p->name, "summary", p->summary,

@@ -11,6 +11,8 @@
 #define POLL_MS  20
 #define LEASE_MS 2000 /* then the service is taken to have no holder for now */
 #define START_MS 5000 /* a slower start is reported, and not awaited */
+#define STAYS_MS 1000 /* a program without a check may exit at once */
+#define DOWN_MS  1500 /* for the report of a successor */
 
 void first_checks_set_environment(struct cli *c, const struct plan *p, const struct view_service *view)
 {
@@ -100,4 +102,38 @@ void first_checks_follow_start(struct cli *c, const struct plan *p)
 					p->policy.checks[k].label, check_reason(p->checks[k]));
 	}
 	view_service_deinit(&view);
+}
+
+/* A candidate that is only unready, such as a database that is starting, may still take over. */
+static bool has_failed_everywhere(const struct view_service *view)
+{
+	if (!view->self || view->standby_count > 0)
+		return false;
+	if (view->state == REGISTRY_STATE_STARTING || view->state == REGISTRY_STATE_RUNNING)
+		return false;
+	return view->self->state == REPORT_FAILING || view->self->state == REPORT_BACKOFF;
+}
+
+int first_checks_follow_handover(struct cli *c, const struct plan *p, const struct view_service *before)
+{
+	int64_t now_ms = cli_clock_ms(), unproven_ms = now_ms, hopeful_ms = now_ms;
+	const int64_t until_ms = now_ms + p->definition.term_ms + p->definition.start_timeout_ms;
+	struct view_service view;
+
+	if (!update_is_holder(before) || before->state != REGISTRY_STATE_RUNNING)
+		return 0;
+	for (; now_ms < until_ms && now_ms - hopeful_ms < DOWN_MS; now_ms = cli_clock_ms()) {
+		(void)plan_fetch_view(c, p->name, &view);
+		if (view.state != REGISTRY_STATE_RUNNING && !view.is_stopped)
+			unproven_ms = now_ms;
+		if (!has_failed_everywhere(&view))
+			hopeful_ms = now_ms;
+		view_service_deinit(&view);
+		if (now_ms - unproven_ms >= STAYS_MS)
+			return 0;
+		cli_pause_ms(POLL_MS);
+	}
+	return out_fail(c, CLI_FAILED, NULL,
+		"%s was written, but '%s' no longer runs on any server; see the log of its supervisor", p->path,
+		p->name);
 }

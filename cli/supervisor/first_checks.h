@@ -13,6 +13,9 @@
 bool first_checks_run(struct cli *c, const struct plan *p, const struct view_service *view);
 /* After the start of the supervisor, if one was left out: waits briefly for the service to run on this server. */
 void first_checks_follow_start(struct cli *c, const struct plan *p);
+/* After a restart of the supervisor that ran the service `before`: fails unless the service runs again on any server.
+ */
+int first_checks_follow_handover(struct cli *c, const struct plan *p, const struct view_service *before);
 
 /* Sets the variables that the supervisor would give to a check. */
 void first_checks_set_environment(struct cli *c, const struct plan *p, const struct view_service *view);

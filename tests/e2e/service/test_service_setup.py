@@ -185,7 +185,9 @@ class EnabledUnits(SetupCase):
         self.assertEqual(self.read_invocation("shop"), before)
         answer = self.try_add("--unit shop --term 1m --rank 'echo 1'")
         self.assertIn("warning: this change restarts the supervisor", answer.err)
-        self.assertEqual(answer.code, 0)
+        self.assertEqual((answer.code, self.state("shop")), (0, "active"))
+        answer = self.try_add("-- /bin/sleep --infinity")
+        self.assertEqual((answer.code, "no longer runs on any server" in answer.err), (1, True), answer.err)
 
     @advice.runs("disable it: sudo systemctl disable %.200s",
                  "disable it: sudo systemctl disable %.200s; or add --disable-units")
