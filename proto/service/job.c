@@ -37,10 +37,11 @@ void job_set_key(struct job_invocation *i, const char *text)
 		i->rank[k] = (char)(text[k] > ' ' && text[k] <= '~' ? text[k] : '?');
 }
 
-/* Returns whether the word is one of the wrappers that many jobs share, or looks like an argument of theirs. */
+/* Returns whether the word is a wrapper or an interpreter that many jobs share, or looks like an argument of theirs. */
 static bool is_wrapping(const char *word)
 {
-	static const char *const wrappers[] = {"timeout", "nice", "ionice", "env", "chronic", NULL};
+	static const char *const wrappers[] = {"timeout", "nice", "ionice", "env", "chronic", "sh", "bash", "python3",
+		"python", "perl", "php", "ruby", "node", NULL};
 	const char *name = strrchr(word, '/') ? strrchr(word, '/') + 1 : word;
 
 	for (size_t k = 0; wrappers[k]; k++)
@@ -55,11 +56,11 @@ static struct bytes find_program(char *const *argv, size_t count)
 	const char *word = argv[0], *slash;
 	size_t len = strlen(word);
 
-	if (count > 1 && is_wrapping(word))
-		return find_program(argv + 1, count - 1);
 	if (count > 2 && len >= 2 && strcmp(word + len - 2, "sh") == 0 && argv[1][0] == '-' && strchr(argv[1], 'c')) {
 		word = argv[2] + strspn(argv[2], " \t\n");
 		len = strcspn(word, " \t\n=;|&<>");
+	} else if (count > 1 && is_wrapping(word)) {
+		return find_program(argv + 1, count - 1);
 	}
 	slash = memrchr(word, '/', len);
 	return bytes_from(bytes_of(word, len), slash ? (size_t)(slash + 1 - word) : 0);

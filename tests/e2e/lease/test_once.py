@@ -255,6 +255,7 @@ class Once(unittest.TestCase):
                                           (second, ["timeout", "-k5", "1h", "env", "A=b", "echo", "b"], 0, "other arguments"),
                                           (second, ["printf", "a"], 1, "was not run"),
                                           (second, ["timeout", "1h", "printf", "a"], 1, "was not run"),
+                                          (second, ["bash", "-e", "echo"], 0, "other arguments"),
                                           (second, ["sh", "-c", "printf a"], 1, "was not run"),
                                           (first, ["echo", "b"], 1, "was not run")):
             answer = node.ctl("once", self.job, "--within", "1h", "--", *command, check=False)
