@@ -80,7 +80,7 @@ class ManyServers(unittest.TestCase):
             _, from_older = invite(older.start())
             first.start()
             wait_until("both have learned", lambda: show(older, basic) and show(first, from_older))
-            third.start()  # a voter that is downgraded to protocol version 1 cannot confirm a change
+            third.start()
             c.wait_full()
             admit(c, start_joining(c, join), extended)
 
