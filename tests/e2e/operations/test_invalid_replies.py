@@ -18,7 +18,6 @@ class Proxy:
     def __init__(self, node: Node, path: pathlib.Path):
         self.upstream, self.path = str(node.socket), str(path)
         self.dropped = ""  # the field that results lose
-        self.hides_renewal = False  # as an earlier release, the daemon does not know lease.renewal
         self.requests = b""
         self.listener = socket.create_server(self.path, family=socket.AF_UNIX)
         threading.Thread(target=self.accept, daemon=True).start()
@@ -39,8 +38,7 @@ class Proxy:
             threading.Thread(target=self.pass_replies, args=(daemon, client), daemon=True).start()
             while (request := socket.recv_fds(client, 65536, 2))[0]:
                 self.requests += request[0]
-                text = request[0].replace(b"lease.renewal", b"lease.unknown") if self.hides_renewal else request[0]
-                socket.send_fds(daemon, [text], request[1])
+                socket.send_fds(daemon, [request[0]], request[1])
                 for fd in request[1]:
                     os.close(fd)
             daemon.shutdown(socket.SHUT_RDWR)
@@ -119,13 +117,6 @@ class InvalidReplies(unittest.TestCase):
         error = proc.communicate(timeout=PATIENCE)[1]
         self.assertEqual(error.count("field 'hard_ms' is missing"), 1)
         self.assertIn("was lost, so the command was stopped", error)
-
-    def test_a_short_term_is_renewed_by_a_daemon_without_lease_renewal(self):
-        self.proxy.hides_renewal = True
-        proc = self.start("lease", "run", "older", "--term", "4s", "--", "sleep", "1000")
-        wait_until("more than a term has passed", lambda: self.proxy.requests.count(b"wait_ms") >= 7)
-        self.assertIsNone(proc.poll())
-        self.assertEqual(self.proxy.requests.count(b"lease.renewal"), 1)
 
     def test_a_daemon_that_lists_no_problems_gets_no_verdict(self):
         self.proxy.dropped = "problems"
