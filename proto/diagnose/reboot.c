@@ -130,7 +130,7 @@ static bool commits_with_any_primary(const struct pg_outlook_copy *copies, size_
 	return has_successor;
 }
 
-bool reboot_suits_older_release(const struct reboot_service *s, bool daemon_has_forecast)
+bool reboot_suits_older_release(const struct reboot_service *s)
 {
 	const struct pg_mode mode = {
 		.is_known = true, .quorum = s->synchronous, .recorded_quorum = s->synchronous, .can_answer = true};
@@ -156,7 +156,7 @@ bool reboot_suits_older_release(const struct reboot_service *s, bool daemon_has_
 		copies[i] = (struct pg_outlook_copy){c->peer_id, &statuses[i], c->is_holder,
 			c->is_self ? PG_COPY_STOPS : PG_COPY_STAYS, c->state == REPORT_STANDBY, c->is_drained};
 	}
-	suits = (daemon_has_forecast && has_mode) || commits_with_any_primary(copies, count);
+	suits = has_mode || commits_with_any_primary(copies, count);
 	free(copies);
 	free(statuses);
 	return suits;

@@ -70,9 +70,9 @@ struct reboot_service {
 	bool async_fallback, no_promote;
 };
 
-/* Whether commits would block is part of node.check, unless the daemon or all supervisors are of an earlier release.
- * For those cases, this asks pg_predict() with the options in `s`. It returns true if node.check has the answer. */
-bool reboot_suits_older_release(const struct reboot_service *s, bool daemon_has_forecast);
+/* Whether commits would block is part of node.check, unless no copy reports its replication mode.
+ * In that case, this asks pg_predict() with the options in `s`. It returns true if node.check has the answer. */
+bool reboot_suits_older_release(const struct reboot_service *s);
 /* Returns why the next server must not go down yet, or NULL. The text may borrow from the view. */
 const char *reboot_explain_unready(const struct reboot_service *s, bool is_drained);
 

@@ -376,7 +376,7 @@ static void add_risk(struct view_forecast *f, const struct server_facts *server,
 struct view_forecast tolerance_search(const struct node_facts *f, size_t steps_max, bool *ret_is_cut_short)
 {
 	struct tolerance t = {.worst = xcalloc(f->server_count + 1, sizeof(*t.worst))};
-	struct view_forecast result = {.is_present = true, .texts = json_array()};
+	struct view_forecast result = {.texts = json_array()};
 	struct search s = begin_search(f);
 
 	s.steps_max = steps_max;

@@ -15,23 +15,6 @@ struct view_alert *view_add_alert(struct view_alerts *list, const char *type, co
 	return &list->at[list->count++];
 }
 
-struct view_alerts view_read_alerts(const struct view_reader *status)
-{
-	const size_t count = view_read_count(status, "alerts", VIEW_REQUIRED);
-	struct view_alerts list = {0};
-
-	for (size_t i = 0; i < count; i++) {
-		const struct view_reader r = view_open_item(status, "alerts", i);
-		const char *type = view_read_text(&r, "type", VIEW_REQUIRED);
-		const char *subject = view_read_text(&r, "subject", VIEW_OPTIONAL);
-		json_t *text = json_string(view_read_text(&r, "text", VIEW_OPTIONAL));
-
-		view_add_alert(&list, type ? type : "", subject, text)->is_informational =
-			view_read_flag(&r, "informational", VIEW_OPTIONAL);
-	}
-	return list;
-}
-
 void view_alerts_deinit(struct view_alerts *list)
 {
 	for (size_t i = 0; i < list->count; i++) {

@@ -9,7 +9,7 @@
 struct view_alert {
 	char *type, *subject; /* owned; the subject may be NULL */
 	json_t *text;         /* owned; a string, or else the type has to say it all */
-	wall_t since;         /* WALL_ZERO: unknown. It is not decoded */
+	wall_t since;         /* WALL_ZERO: unknown */
 	bool is_informational;
 	bool states_need; /* the reply has the field `informational` even if it is false */
 };
@@ -22,7 +22,6 @@ struct view_alerts {
 
 /* The result is valid until the next alert is added. */
 struct view_alert *view_add_alert(struct view_alerts *list, const char *type, const char *subject, json_t *take_text);
-struct view_alerts view_read_alerts(const struct view_reader *status);
 void view_alerts_deinit(struct view_alerts *list);
 
 #endif

@@ -18,24 +18,6 @@ void view_add_risk(struct view_forecast *f, const struct view_risk *risk)
 		f->service = risk->service;
 }
 
-struct view_forecast view_read_forecast(const struct view_reader *r)
-{
-	const size_t count = view_read_count(r, "must_not_fail", VIEW_REQUIRED);
-	struct view_forecast f = {.is_present = r->object != NULL};
-
-	f.serves = view_read_flag(r, "serves", VIEW_REQUIRED);
-	f.tolerates = view_read_number(r, "tolerates", VIEW_REQUIRED);
-	f.quorum_tolerates = view_read_number(r, "quorum_tolerates", VIEW_REQUIRED);
-	for (size_t i = 0; i < count; i++) {
-		const struct view_reader server = view_open_item(r, "must_not_fail", i);
-		struct view_risk risk = {.reason = view_read_text(&server, "reason", VIEW_REQUIRED)};
-
-		risk.service = view_read_text(&server, "service", VIEW_NULLABLE);
-		view_add_risk(&f, &risk);
-	}
-	return f;
-}
-
 json_t *view_encode_forecast(const struct view_forecast *f)
 {
 	json_t *servers = json_array();

@@ -5,24 +5,21 @@
 
 #include "proto/view/reader.h"
 
-/* A server that must not fail. `name` and `service` may be NULL. Only `reason` and `service` are decoded. */
+/* A server that must not fail. `name` and `service` may be NULL. */
 struct view_risk {
 	const char *peer_id, *name, *reason, *service, *text;
 };
 
 struct view_forecast {
-	bool is_present;
 	bool serves;
 	int64_t tolerates, quorum_tolerates;
 	size_t certain_count, unknown_count; /* the servers that must not fail, and those for which that is unknown */
 	const char *service;                 /* the first that certainly depends on one server; may be NULL */
 	struct view_risk *risks;             /* of both kinds */
 	size_t risk_count;
-	json_t *texts; /* for view_keep(); NULL if it borrows from a reply */
+	json_t *texts; /* for view_keep() */
 };
 
-/* `r` is open on the forecast. The result borrows from it. */
-struct view_forecast view_read_forecast(const struct view_reader *r);
 void view_add_risk(struct view_forecast *f, const struct view_risk *risk);
 /* Returns a new Forecast object (rpc-methods.md). */
 json_t *view_encode_forecast(const struct view_forecast *f);

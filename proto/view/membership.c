@@ -76,7 +76,6 @@ int view_decode_invite(json_t *reply, const char *prefix, struct view_invite *re
 		v.members = view_read_count(&entry, "members", VIEW_REQUIRED);
 		v.is_non_voting = !view_read_flag(&entry, "voting", VIEW_REQUIRED);
 		v.is_open = view_is_same(v.state, "open");
-		v.knows_members = view_has_value(&entry, "members");
 	}
 	return VIEW_FINISH(&r, ret, v);
 }

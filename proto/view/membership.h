@@ -58,7 +58,6 @@ struct view_invite {
 	bool is_non_voting;
 	bool is_open;       /* it accepts new requests */
 	bool is_syncing;    /* the node is catching up with the other members, and withholds the requests */
-	bool knows_members; /* false if the daemon is too old to count `members` */
 };
 
 int view_decode_invite(json_t *reply, const char *prefix, struct view_invite *ret, struct view_error *ret_error);

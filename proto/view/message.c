@@ -104,7 +104,7 @@ bool view_is_cancelled(const json_t *reply)
 
 	if (view_read_flag(&r, "may_have_arrived", VIEW_REQUIRED))
 		return false;
-	return view_read_count(&r, "unconfirmed", VIEW_OPTIONAL) == 0 && !view_check(&r);
+	return view_read_count(&r, "unconfirmed", VIEW_REQUIRED) == 0 && !view_check(&r);
 }
 
 json_t *view_read_withdrawn_recipients(const json_t *reply)

@@ -92,37 +92,6 @@ static void derive_lease_status(const struct view_reader *r, struct view_lease_s
 	}
 }
 
-static void read_failed_networks(const struct view_reader *status, struct view_status *s)
-{
-	for (size_t i = 0; i < s->members.count; i++) {
-		struct view_reader member = view_open_item(status, "members", i);
-		size_t count = view_read_count(&member, "paths", VIEW_REQUIRED);
-
-		if (s->members.at[i].is_non_voting && s->members.at[i].is_offline)
-			continue;
-		for (size_t k = 0; k < count && s->failed_network_count < VIEW_FAILED_NETWORKS_MAX; k++) {
-			struct view_reader path = view_open_item(&member, "paths", k);
-			const char *network = view_read_text(&path, "network", VIEW_REQUIRED);
-			bool is_new = view_is_same(view_read_text(&path, "state", VIEW_REQUIRED), "down");
-
-			for (size_t known = 0; known < s->failed_network_count; known++)
-				is_new &= !view_is_same(s->failed_networks[known], network);
-			if (is_new)
-				s->failed_networks[s->failed_network_count++] = network;
-		}
-	}
-}
-
-static void derive_status(const struct view_reader *r, struct view_status *s)
-{
-	const struct view_reader forecast = view_open_field(r, "forecast", VIEW_REQUIRED);
-
-	read_failed_networks(r, s);
-	s->alerts = view_read_alerts(r);
-	s->forecast = view_read_forecast(&forecast);
-	s->verdict = read_verdict(view_open_field(r, "verdict", VIEW_OPTIONAL));
-}
-
 void view_status_deinit(struct view_status *s)
 {
 	view_members_deinit(&s->members);

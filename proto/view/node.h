@@ -99,12 +99,12 @@ struct view_status {
 	const char **failed_jobs;
 	size_t failed_job_count FROM(failed_jobs);
 	const json_t *trust; /* for view_decode_trust() */
-	VIEW_DERIVED;
+	struct view_verdict verdict;
+	VIEW_END; /* only p2posd sets the rest */
 	size_t failed_network_count;
 	const char *failed_networks[VIEW_FAILED_NETWORKS_MAX];
 	struct view_alerts alerts;
 	struct view_forecast forecast;
-	struct view_verdict verdict; /* zero until it has been computed from the other members */
 };
 
 int view_decode_status(const json_t *reply, struct view_status *ret, struct view_error *ret_error);

@@ -15,6 +15,7 @@
 /* These tie a struct to the schema (README.md). Only readers.awk reads their arguments. */
 #define VIEW_OF(...) _Static_assert(true, "")
 #define VIEW_DERIVED _Static_assert(true, "")
+#define VIEW_END     _Static_assert(true, "")
 #define FROM(field)
 
 /* For example "field 'candidates[1].online' is missing". It contains no text of the reply. */

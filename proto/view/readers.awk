@@ -119,7 +119,7 @@ is_reading && /^VIEW_DERIVED;$/ {
   printf "\nstatic void derive_%s(const struct view_reader *, struct view_%s *);\n", view, view
   emit("derive_" view "(&r, &v);")
 }
-is_reading && /^(VIEW_DERIVED|\});$/ {
+is_reading && /^(VIEW_DERIVED|VIEW_END|\});$/ {
   printf "\nstatic struct view_%s read_%s(const struct view_reader r)\n{\n", view, view
   printf "\tstruct view_%s v = {0};\n\n\tif (!r.object)\n\t\treturn v;\n%s\treturn v;\n}\n", view, body
   is_reading = 0

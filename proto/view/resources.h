@@ -17,7 +17,7 @@ struct view_resources {
 	size_t count;
 	bool is_cut;      /* the summary ends early */
 	bool is_complete; /* `at` has all resources: the summary is not cut, and every kind is known */
-	struct resource_list keys; /* for a candidate, also of those behind the cut; earlier releases omit those */
+	struct resource_list keys; /* for a candidate, also of those behind the cut */
 };
 
 #define view_each_resource(resources, r)                                                                               \

@@ -88,6 +88,15 @@ expect 0 'cli/cmd/new.c:4?cli/supervisor/loop.c:4' sh -c 'tests/lint/words.sh | 
 write_file proto/base/count.c 'a >= members_quorum(n);' 'snapshot_quorum(s) > a;' 'size_t q = leases_quorum(l);'
 expect 1 '*count.c:1:*count.c:2:*count.c:3:*count with proto/p2pos/quorum.h*' tests/lint/words.sh
 
+# shellcheck disable=SC2317,SC2329 # expect calls it
+read_view() { # member
+  write_file build/view.h 'struct view_outage {' $'\tVIEW_OF(Outage);' $'\t'"$1" '};'
+  awk -f "$root/proto/view/readers.awk" "$root"/proto/rpc/results_*.c build/view.h
+}
+expect 0 '*v.down_ms = *"down_ms", VIEW_REQUIRED*' read_view 'int64_t down_ms;'
+expect 1 "*view.h:3: the schema has no field 'downtime'*" read_view 'int64_t downtime;'
+expect 1 "*view.h:3: 'reason' cannot hold a field of the type text*" read_view 'int64_t reason;'
+
 # Stubs stand in for ruff and mypy, which the quick tier does not install.
 write_file new.py
 mkdir "$outer/bin"

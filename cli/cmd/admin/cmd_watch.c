@@ -442,13 +442,11 @@ static int run_checked_round(struct watch *w)
 	return code == CLI_DATAERR && w->count == 0 ? CLI_TEMPFAIL : code;
 }
 
-static int check_daemon(struct cli *c, bool *ret_adds_voters)
+static int fetch_role(struct cli *c, bool *ret_adds_voters)
 {
 	struct view_invite invite;
 	int code = invite_fetch(c, &invite);
 
-	if (!code && !invite.knows_members)
-		code = out_fail_error(c, RPC_ERR_UNSUPPORTED, NULL, NULL, "--watch needs a newer release of p2posd");
 	*ret_adds_voters = !invite.is_non_voting;
 	invite_view_deinit(&invite);
 	return code;
@@ -493,7 +491,7 @@ int invite_watch(struct cli *c)
 
 	c->yes = true;
 	if (!code)
-		code = check_daemon(c, &adds_voters);
+		code = fetch_role(c, &adds_voters);
 	if (!code) {
 		code = check_key(&w);
 		send_heartbeat(&w, false); /* also for a bad key, so that the node reports it */

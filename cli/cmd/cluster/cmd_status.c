@@ -357,7 +357,7 @@ static int check_status(struct cli *c)
 	code = rpc_call(c, "node.status", NULL, 0, &r);
 	if (code)
 		return (int)plugin_classify_error(code);
-	if (view_decode_status(r, &status, &error) == 0 && status.verdict.code)
+	if (view_decode_status(r, &status, &error) == 0)
 		state = states[status.verdict.level];
 	print_check(state, r, &status.members);
 	view_status_deinit(&status);

@@ -168,7 +168,6 @@ static enum step_result read_status(struct handler *h)
 	(void)snprintf(h->self_id, sizeof(h->self_id), "%s", status.peer_id);
 	h->is_drained = status.is_drained;
 	h->drained_sec = view_read_drained_sec(h->result);
-	h->has_forecast = status.forecast.is_present;
 	h->is_healthy = status.state == VIEW_NODE_HEALTHY;
 	view_status_deinit(&status);
 	return STEP_DONE;
@@ -225,7 +224,7 @@ static enum step_result check_own_services(
 
 static enum step_result check_older_release(struct handler *h, const struct reboot_service *s)
 {
-	if (reboot_suits_older_release(s, h->has_forecast))
+	if (reboot_suits_older_release(s))
 		return STEP_DONE;
 	return set_reason(h, STEP_WAITING, "service '%s' would block commits: too few synchronous standbys remain",
 		s->view->name);

@@ -18,7 +18,6 @@ struct handler {
 	char boot_id[64], self_id[PEER_ID_TEXT_SIZE];
 	bool is_first_attempt;
 	bool is_drained, is_healthy; /* as of the last read_status() */
-	bool has_forecast;           /* likewise; false for a daemon of an earlier release */
 	bool is_holder;              /* of any service */
 	bool may_have_drained, may_have_turn;
 	bool has_waited_for_turn;

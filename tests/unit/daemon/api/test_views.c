@@ -571,8 +571,7 @@ static void every_field_of_the_status_is_checked(void **state)
 		"cluster cluster.members cluster.online cluster.quorum "
 		"members members[0].peer_id members[0].name members[0].state members[0].version members[0].drained_at "
 		"members[0].restarting lease_status lease_status.used lease_status.quorum lease_status.problem "
-		"lease_status.voters lease_status.voters[0].online lease_status.without_holder failed_jobs ?verdict "
-		"forecast forecast.serves forecast.tolerates forecast.quorum_tolerates forecast.must_not_fail "
+		"lease_status.voters lease_status.voters[0].online lease_status.without_holder failed_jobs verdict "
 		"verdict.code verdict.level lease_status.without_holder[0].lease");
 	view_status_deinit(&s);
 }

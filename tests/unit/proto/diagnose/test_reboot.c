@@ -49,7 +49,7 @@ static void a_turn_excludes_the_others_until_it_expires(void **state)
 	json_decref(turn);
 }
 
-static void commits_are_checked_if_the_daemon_or_all_supervisors_are_older(void **state)
+static void commits_are_checked_if_no_copy_reports_its_mode(void **state)
 {
 	json_t *lines = json_pack("[{s:s}, {s:s}, {s:s}, {s:s}]", PG_STATUS_KEY, "primary t=2 sync=1", PG_STATUS_KEY,
 		"standby t=2 sync=1", PG_STATUS_KEY, "standby t=2 sync=0", PG_STATUS_KEY, "stopped mode=1,0,0,1,1,0,0");
@@ -65,15 +65,15 @@ static void commits_are_checked_if_the_daemon_or_all_supervisors_are_older(void 
 
 		c[self].is_self = true;
 		for (s.synchronous = 0; s.synchronous <= 2; s.synchronous++)
-			assert_int_equal(reboot_suits_older_release(&s, true), s.synchronous < 2);
+			assert_int_equal(reboot_suits_older_release(&s), s.synchronous < 2);
 		s.synchronous = 1;
 		c[2].details = json_array_get(lines, 2);
-		assert_int_equal(reboot_suits_older_release(&s, true), self == 2);
-		c[2].details = json_array_get(lines, 3);
-		assert_int_equal(reboot_suits_older_release(&s, false), self == 2);
-		assert_true(reboot_suits_older_release(&s, true));
+		assert_int_equal(reboot_suits_older_release(&s), self == 2);
 		s.async_fallback = true;
-		assert_true(reboot_suits_older_release(&s, false));
+		assert_true(reboot_suits_older_release(&s));
+		s.async_fallback = false;
+		c[2].details = json_array_get(lines, 3);
+		assert_true(reboot_suits_older_release(&s));
 		c[2] = ready;
 		c[self].is_self = false;
 	}
@@ -162,7 +162,7 @@ int main(void)
 		cmocka_unit_test(a_request_reboots_only_its_own_boot_and_only_in_time),
 		cmocka_unit_test(a_request_with_an_unknown_field_is_refused),
 		cmocka_unit_test(a_turn_excludes_the_others_until_it_expires),
-		cmocka_unit_test(commits_are_checked_if_the_daemon_or_all_supervisors_are_older),
+		cmocka_unit_test(commits_are_checked_if_no_copy_reports_its_mode),
 		cmocka_unit_test(a_server_is_ready_only_if_its_service_is),
 		cmocka_unit_test(only_a_lock_that_blocks_the_shutdown_inhibits_a_reboot),
 	};
