@@ -10,7 +10,7 @@
 #include "cli/local/service_file.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
-#include "cli/supervisor/process/child.h"
+#include "cli/process/child.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
 #include "proto/base/text.h"

@@ -15,10 +15,10 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
-#include "cli/supervisor/process/cgroup.h"
-#include "cli/supervisor/process/child.h"
-#include "cli/supervisor/process/descriptors.h"
-#include "cli/supervisor/process/tree.h"
+#include "cli/process/cgroup.h"
+#include "cli/process/child.h"
+#include "cli/process/descriptors.h"
+#include "cli/process/tree.h"
 
 #define TICK_MS     1000
 #define STOPPING_MS 50    /* between checks whether a process group is empty; no event reports that */

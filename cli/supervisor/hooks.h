@@ -4,7 +4,7 @@
 #ifndef P2POS_SUPERVISOR_HOOKS_H
 #define P2POS_SUPERVISOR_HOOKS_H
 
-#include "cli/supervisor/process/child.h"
+#include "cli/process/child.h"
 #include "proto/service/candidate/hook.h"
 #include "proto/view/service.h"
 

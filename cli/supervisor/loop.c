@@ -25,7 +25,7 @@
 #include "cli/supervisor/notify.h"
 #include "cli/supervisor/overlaps.h"
 #include "cli/supervisor/prober.h"
-#include "cli/supervisor/process/cgroup.h"
+#include "cli/process/cgroup.h"
 #include "cli/supervisor/removal.h"
 #include "cli/supervisor/reporter.h"
 #include "cli/supervisor/status_log.h"

@@ -5,7 +5,7 @@
 #include "cli/supervisor/ocf/ocf.h"
 #include "cli/supervisor/plan_private.h"
 #include "cli/supervisor/postgres/postgres.h"
-#include "cli/supervisor/process/container.h"
+#include "cli/process/container.h"
 #include "cli/supervisor/route/route.h"
 #include "cli/supervisor/unit/unit.h"
 #include "cli/supervisor/watchdog/watchdog.h"

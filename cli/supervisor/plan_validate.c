@@ -7,7 +7,7 @@
 #include "cli/supervisor/address/group.h"
 #include "cli/supervisor/commands.h"
 #include "cli/supervisor/plan_private.h"
-#include "cli/supervisor/process/cgroup.h"
+#include "cli/process/cgroup.h"
 #include "cli/ui/out.h"
 #include "config/unit_files.h"
 #include "proto/base/text.h"

@@ -6,7 +6,7 @@
 #include "cli/supervisor/commands.h"
 #include "cli/supervisor/first_checks.h"
 #include "cli/supervisor/preflight.h"
-#include "cli/supervisor/process/cgroup.h"
+#include "cli/process/cgroup.h"
 #include "cli/supervisor/systemctl.h"
 #include "cli/supervisor/update.h"
 #include "cli/ui/out.h"

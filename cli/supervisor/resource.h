@@ -18,7 +18,7 @@
 #include <jansson.h>
 
 #include "cli/cli.h"
-#include "cli/supervisor/process/process.h"
+#include "cli/process/process.h"
 #include "proto/service/resource_state.h"
 #include "proto/view/resources.h"
 

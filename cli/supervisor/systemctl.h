@@ -4,7 +4,7 @@
 #define P2POS_SUPERVISOR_SYSTEMCTL_H
 
 #include "cli/cli.h"
-#include "cli/supervisor/process/child.h"
+#include "cli/process/child.h"
 
 struct child_result try_systemctl(const char *verb, const char *unit, const char *option);
 /* Returns 0, or the exit code of an error that has been printed. */

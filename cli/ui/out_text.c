@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/supervisor/process/tree.h"
+#include "cli/process/tree.h"
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "cli/ui/wrap.h"

@@ -44,7 +44,7 @@ set_rank() { # a variable, because a subshell for each include is slow
     daemon/api/*) rank=31 ;;
     daemon/api) rank=32 ;;
     daemon*) rank=34 ;;
-    cli/cli.h | cli/supervisor/process* | cli/supervisor/netlink*) rank=40 ;;
+    cli/cli.h | cli/process* | cli/supervisor/netlink*) rank=40 ;;
     cli/ui*) rank=41 ;;
     cli/local*) rank=42 ;;
     cli/admin* | cli/diag* | cli/messages* | cli/supervisor/lease* | cli/supervisor/resource.h) rank=44 ;;

@@ -12,7 +12,7 @@
 #include "cli/query.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
-#include "cli/supervisor/process/child.h"
+#include "cli/process/child.h"
 #include "cli/ui/out.h"
 #include "cli/ui/roles.h"
 #include "proto/diagnose/consequences.h"

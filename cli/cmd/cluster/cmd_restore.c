@@ -20,7 +20,7 @@
 #include "cli/local/identity.h"
 #include "cli/local/secret.h"
 #include "cli/rpc.h"
-#include "cli/supervisor/process/child.h"
+#include "cli/process/child.h"
 #include "cli/ui/out.h"
 #include "config/file.h"
 #include "proto/base/mem.h"

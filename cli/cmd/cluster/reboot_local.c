@@ -14,7 +14,7 @@
 #include "cli/cmd/cluster/reboot_handler.h"
 #include "cli/cmd/cluster/reboot_steps.h"
 #include "cli/rpc.h"
-#include "cli/supervisor/process/child.h"
+#include "cli/process/child.h"
 #include "cli/ui/out.h"
 #include "config/file.h"
 #include "proto/base/err.h"

@@ -13,7 +13,7 @@
 #include "cli/cmd.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
-#include "cli/supervisor/process/process.h"
+#include "cli/process/process.h"
 #include "cli/ui/out.h"
 #include "cli/ui/screen.h"
 #include "cli/ui/top.h"

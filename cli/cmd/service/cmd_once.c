@@ -15,7 +15,7 @@
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/supervisor/lease/lease_run.h"
-#include "cli/supervisor/process/process.h"
+#include "cli/process/process.h"
 #include "cli/supervisor/resource.h"
 #include "cli/ui/out.h"
 #include "proto/base/number.h"

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
-#include "cli/supervisor/process/tree.h"
+#include "cli/process/tree.h"
 #include "config/file.h"
 #include "proto/base/number.h"
 

@@ -17,7 +17,7 @@
 #include "cli/supervisor/address/leftovers.h"
 #include "cli/supervisor/address/owner.h"
 #include "cli/supervisor/address/thread.h"
-#include "cli/supervisor/process/process.h"
+#include "cli/process/process.h"
 #include "proto/base/clock.h"
 #include "proto/base/mem.h"
 

@@ -11,7 +11,7 @@
 #ifndef P2POS_SUPERVISOR_CHECK_CHECK_H
 #define P2POS_SUPERVISOR_CHECK_CHECK_H
 
-#include "cli/supervisor/process/child.h"
+#include "cli/process/child.h"
 #include "cli/supervisor/resource.h"
 
 enum check_result {

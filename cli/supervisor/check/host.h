@@ -8,7 +8,7 @@
 
 #include <netinet/in.h>
 
-#include "cli/supervisor/process/child.h"
+#include "cli/process/child.h"
 #include "cli/supervisor/resource.h"
 #include "proto/http/url.h"
 

@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 
 #include "cli/supervisor/command/launch.h"
-#include "cli/supervisor/process/child.h"
+#include "cli/process/child.h"
 #include "proto/base/mem.h"
 
 struct command {

@@ -10,7 +10,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#include "cli/supervisor/process/child.h"
+#include "cli/process/child.h"
 #include "proto/base/text.h"
 #include "proto/service/definition.h"
 

@@ -9,7 +9,7 @@
 #define P2POS_SUPERVISOR_LEASE_LEASE_LINK_H
 
 #include "cli/rpc.h"
-#include "cli/supervisor/process/process.h"
+#include "cli/process/process.h"
 #include "proto/view/lease.h"
 
 struct lease_link_opts {

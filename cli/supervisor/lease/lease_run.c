@@ -15,7 +15,7 @@
 #include "cli/cmd.h"
 #include "cli/commands.h"
 #include "cli/supervisor/lease/lease_link.h"
-#include "cli/supervisor/process/container.h"
+#include "cli/process/container.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
 #include "proto/lease/wire.h"

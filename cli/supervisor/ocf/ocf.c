@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/supervisor/process/child.h"
+#include "cli/process/child.h"
 #include "cli/supervisor/resource.h"
 #include "proto/base/mem.h"
 #include "proto/base/quantity.h"

@@ -9,7 +9,7 @@
 #define P2POS_SUPERVISOR_POSTGRES_ACCESS_H
 
 #include "cli/supervisor/postgres/node.h"
-#include "cli/supervisor/process/child.h"
+#include "cli/process/child.h"
 #include "proto/service/postgres/status.h"
 
 #define PG_ACCESS_PROBES_MAX 16 /* further copies are not tried */

@@ -14,7 +14,7 @@
 #include "cli/supervisor/postgres/rewind.h"
 #include "cli/supervisor/postgres/promotion_marker.h"
 #include "cli/supervisor/postgres/slots.h"
-#include "cli/supervisor/process/child.h"
+#include "cli/process/child.h"
 #include "proto/base/number.h"
 
 #define START_MS   (24 * 3600 * INT64_C(1000)) /* pg_ctl and systemd have shorter limits of their own */

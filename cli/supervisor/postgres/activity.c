@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "cli/supervisor/postgres/server.h"
-#include "cli/supervisor/process/tree.h"
+#include "cli/process/tree.h"
 #include "proto/base/number.h"
 
 /* Unlike that of the process, the file of its main thread leaves out the children that have ended. */

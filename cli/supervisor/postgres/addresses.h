@@ -13,7 +13,7 @@
 
 #include <netinet/in.h>
 
-#include "cli/supervisor/process/child.h"
+#include "cli/process/child.h"
 #include "proto/service/postgres/host.h"
 #include "proto/service/postgres/machine.h"
 #include "proto/service/postgres/status.h"

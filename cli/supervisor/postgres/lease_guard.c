@@ -14,8 +14,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/supervisor/process/adopt.h"
-#include "cli/supervisor/process/descriptors.h"
+#include "cli/process/adopt.h"
+#include "cli/process/descriptors.h"
 
 #define SOCKET_FD 3
 

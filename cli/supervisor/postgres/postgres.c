@@ -15,7 +15,7 @@
 #include "cli/supervisor/postgres/activity.h"
 #include "cli/supervisor/postgres/lease_guard.h"
 #include "cli/supervisor/postgres/driver.h"
-#include "cli/supervisor/process/child.h"
+#include "cli/process/child.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
 

@@ -18,8 +18,8 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
-#include "cli/supervisor/process/child.h"
-#include "cli/supervisor/process/descriptors.h"
+#include "cli/process/child.h"
+#include "cli/process/descriptors.h"
 #include "cli/ui/journal.h"
 #include "proto/base/mem.h"
 #include "proto/base/number.h"

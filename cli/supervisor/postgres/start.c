@@ -7,7 +7,7 @@
 #include "cli/cli.h"
 #include "cli/supervisor/postgres/promotion_marker.h"
 #include "cli/supervisor/postgres/server.h"
-#include "cli/supervisor/process/cgroup.h"
+#include "cli/process/cgroup.h"
 
 #define UNIT_POLL_MS 100
 #define OPEN_MS      5000 /* a server that takes longer to open may need a repair, or another primary */

@@ -8,8 +8,8 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
-#include "cli/supervisor/process/child.h"
-#include "cli/supervisor/process/subreaper.h"
+#include "cli/process/child.h"
+#include "cli/process/subreaper.h"
 #include "cli/supervisor/route/fib.h"
 #include "config/protection.h"
 

@@ -15,7 +15,7 @@
 #include <stdint.h>
 #include <systemd/sd-bus.h>
 
-#include "cli/supervisor/process/container.h"
+#include "cli/process/container.h"
 
 #define UNIT_PROGRAM_SIZE 256 /* a unit with a longer path is no daemon */
 

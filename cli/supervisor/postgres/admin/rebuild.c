@@ -17,7 +17,7 @@
 #include "cli/supervisor/postgres/admin/staging.h"
 #include "cli/supervisor/postgres/identity.h"
 #include "cli/supervisor/postgres/in_place.h"
-#include "cli/supervisor/process/child.h"
+#include "cli/process/child.h"
 #include "cli/ui/out.h"
 #include "cli/ui/progress.h"
 #include "proto/base/number.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/supervisor/process/descriptors.h"
+#include "cli/process/descriptors.h"
 
 #include <sys/syscall.h>
 #include <unistd.h>

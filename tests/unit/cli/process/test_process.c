@@ -2,7 +2,7 @@
 #include "tests/lib/abilities.h"
 #include "tests/lib/p2ptest.h"
 
-#include "cli/supervisor/process/process.h"
+#include "cli/process/process.h"
 #include "proto/base/clock.h"
 #include "tests/lib/emulator.h"
 

@@ -13,8 +13,8 @@
 
 #include <sys/types.h>
 
-#include "cli/supervisor/process/leftover.h"
-#include "cli/supervisor/process/process.h"
+#include "cli/process/leftover.h"
+#include "cli/process/process.h"
 
 #define CHILD_REASON_SIZE 256
 #define CHILD_OUTPUT_SIZE 1024          /* of standard output that is kept, with a NUL */

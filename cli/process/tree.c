@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/supervisor/process/tree.h"
+#include "cli/process/tree.h"
 
 #include <dirent.h>
 #include <fcntl.h>

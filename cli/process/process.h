@@ -20,10 +20,10 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "cli/supervisor/process/adopt.h"
-#include "cli/supervisor/process/cgroup.h"
-#include "cli/supervisor/process/leftover.h"
-#include "cli/supervisor/process/tree.h"
+#include "cli/process/adopt.h"
+#include "cli/process/cgroup.h"
+#include "cli/process/leftover.h"
+#include "cli/process/tree.h"
 
 #define PROCESS_STUCK_MS   2000 /* processes that survive SIGKILL for this long are reported */
 #define PROCESS_DETACHED_S 30   /* `awaits_background` waits this long for those that have left the session */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/supervisor/process/process.h"
+#include "cli/process/process.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -16,7 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cli/supervisor/process/subreaper.h"
+#include "cli/process/subreaper.h"
 
 int64_t process_now(void)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/supervisor/process/child.h"
+#include "cli/process/child.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -11,7 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/supervisor/process/subreaper.h"
+#include "cli/process/subreaper.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/supervisor/process/container.h"
+#include "cli/process/container.h"
 
 #include <string.h>
 
-#include "cli/supervisor/process/child.h"
+#include "cli/process/child.h"
 #include "proto/base/text.h"
 
 #define SYSTEMCTL_MS 5000

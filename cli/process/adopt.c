@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/supervisor/process/adopt.h"
+#include "cli/process/adopt.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -8,7 +8,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#include "cli/supervisor/process/cgroup.h"
+#include "cli/process/cgroup.h"
 #include "proto/base/number.h"
 
 #define ANSWER_SEC 10 /* a parent that is no helper does not answer */

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "cli/supervisor/process/container.h"
+#include "cli/process/container.h"
 
 static const struct {
 	enum container_place place;

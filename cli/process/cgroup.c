@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/supervisor/process/cgroup.h"
+#include "cli/process/cgroup.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -16,8 +16,8 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "cli/supervisor/process/child.h"
-#include "cli/supervisor/process/tree.h"
+#include "cli/process/child.h"
+#include "cli/process/tree.h"
 #include "proto/base/mem.h"
 #include "proto/base/number.h"
 

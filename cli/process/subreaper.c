@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* subreaper.c: the parent of the command. It keeps every signal blocked and leaves the caller's session, so that a
  * signal to the whole job (kill -9 %1, Ctrl-Z) does not keep it from enforcing the deadlines. */
-#include "cli/supervisor/process/subreaper.h"
+#include "cli/process/subreaper.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -16,7 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/supervisor/process/descriptors.h"
+#include "cli/process/descriptors.h"
 #include "config/protection.h"
 #include "proto/base/text.h"
 

@@ -6,7 +6,7 @@
 #ifndef P2POS_SUPERVISOR_PROCESS_SUBREAPER_H
 #define P2POS_SUPERVISOR_PROCESS_SUBREAPER_H
 
-#include "cli/supervisor/process/child.h"
+#include "cli/process/child.h"
 #include "proto/base/clock.h"
 
 #define KILL_AGAIN_NS (10 * NS_PER_MS)  /* SIGKILL is repeated, because a process can fork between scan and signal */

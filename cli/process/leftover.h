@@ -3,7 +3,7 @@
 #ifndef P2POS_SUPERVISOR_PROCESS_LEFTOVER_H
 #define P2POS_SUPERVISOR_PROCESS_LEFTOVER_H
 
-#include "cli/supervisor/process/tree.h"
+#include "cli/process/tree.h"
 
 #define LEFTOVER_NAME_SIZE 16 /* as in the kernel */
 

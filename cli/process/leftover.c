@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/supervisor/process/leftover.h"
+#include "cli/process/leftover.h"
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
