@@ -5,7 +5,7 @@
 #include "cli/commands.h"
 #include "cli/commands_service.h"
 #include "cli/supervisor/commands.h"
-#include "cli/supervisor/postgres/admin/command.h"
+#include "cli/cmd/service/postgres/command.h"
 #include "cli/ui/out.h"
 #include "config/protection.h"
 

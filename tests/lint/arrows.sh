@@ -49,7 +49,7 @@ set_rank() { # a variable, because a subshell for each include is slow
     cli/local*) rank=42 ;;
     cli/admin* | cli/diag* | cli/messages* | cli/supervisor/lease* | cli/supervisor/resource.h) rank=44 ;;
     cli/supervisor/postgres) rank=46 ;;
-    cli/supervisor/postgres/admin) rank=47 ;;
+    cli/cmd/service/postgres) rank=47 ;;
     cli/supervisor/* | cli/state* | cli/web*) rank=45 ;;
     cli/supervisor) rank=48 ;;
     cli/cmd/messages) rank=48 ;;

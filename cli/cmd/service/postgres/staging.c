@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/supervisor/postgres/admin/staging.h"
+#include "cli/cmd/service/postgres/staging.h"
 
 #include <errno.h>
 #include <fcntl.h>

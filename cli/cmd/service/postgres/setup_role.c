@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/supervisor/postgres/admin/setup.h"
+#include "cli/cmd/service/postgres/setup.h"
 #include "cli/supervisor/postgres/inspect.h"
 #include "cli/ui/out.h"
 

@@ -2,7 +2,7 @@
 /* force.c: `service postgres force`. */
 #include "cli/supervisor/postgres/force.h"
 
-#include "cli/supervisor/postgres/admin/command.h"
+#include "cli/cmd/service/postgres/command.h"
 #include "cli/ui/out.h"
 #include "proto/base/text.h"
 #include "proto/lease/wire.h"

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/supervisor/postgres/admin/setup.h"
+#include "cli/cmd/service/postgres/setup.h"
 #include "cli/supervisor/postgres/rebuild.h"
 #include "proto/base/mem.h"
 

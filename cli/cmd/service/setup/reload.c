@@ -4,11 +4,11 @@
 #include <stdlib.h>
 
 #include "cli/supervisor/commands.h"
-#include "cli/supervisor/first_checks.h"
-#include "cli/supervisor/preflight.h"
+#include "cli/cmd/service/setup/first_checks.h"
+#include "cli/cmd/service/setup/preflight.h"
 #include "cli/process/cgroup.h"
 #include "cli/supervisor/systemctl.h"
-#include "cli/supervisor/update.h"
+#include "cli/cmd/service/setup/update.h"
 #include "cli/ui/out.h"
 
 static void print_reloaded(struct cli *c, json_t *r)

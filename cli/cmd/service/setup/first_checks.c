@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/supervisor/first_checks.h"
+#include "cli/cmd/service/setup/first_checks.h"
 
 #include <poll.h>
 
 #include "cli/rpc.h"
 #include "cli/supervisor/hooks.h"
-#include "cli/supervisor/update.h"
+#include "cli/cmd/service/setup/update.h"
 #include "cli/ui/out.h"
 
 #define POLL_MS  20

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/supervisor/postgres/admin/command.h"
+#include "cli/cmd/service/postgres/command.h"
 
 #include <string.h>
 
-#include "cli/supervisor/postgres/admin/adopt.h"
+#include "cli/cmd/service/postgres/adopt.h"
 #include "cli/ui/out.h"
 #include "proto/service/postgres/host.h"
 

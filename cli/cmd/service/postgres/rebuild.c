@@ -12,9 +12,9 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "cli/supervisor/postgres/admin/command.h"
-#include "cli/supervisor/postgres/admin/new_disk.h"
-#include "cli/supervisor/postgres/admin/staging.h"
+#include "cli/cmd/service/postgres/command.h"
+#include "cli/cmd/service/postgres/new_disk.h"
+#include "cli/cmd/service/postgres/staging.h"
 #include "cli/supervisor/postgres/identity.h"
 #include "cli/supervisor/postgres/in_place.h"
 #include "cli/process/child.h"

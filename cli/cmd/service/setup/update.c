@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/supervisor/update.h"
+#include "cli/cmd/service/setup/update.h"
 
 #include <string.h>
 
 #include "cli/reply.h"
 #include "cli/rpc.h"
-#include "cli/supervisor/first_checks.h"
+#include "cli/cmd/service/setup/first_checks.h"
 #include "cli/ui/out.h"
 #include "proto/service/postgres/host.h"
 

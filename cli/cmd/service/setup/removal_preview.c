@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "cli/supervisor/commands.h"
-#include "cli/supervisor/update.h"
+#include "cli/cmd/service/setup/update.h"
 #include "cli/ui/out.h"
 #include "cli/ui/wrap.h"
 

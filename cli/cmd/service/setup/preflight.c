@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/supervisor/preflight.h"
+#include "cli/cmd/service/setup/preflight.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -10,10 +10,10 @@
 #include "cli/local/service_file.h"
 #include "cli/rpc.h"
 #include "cli/supervisor/address/address.h"
-#include "cli/supervisor/postgres/admin/command.h"
+#include "cli/cmd/service/postgres/command.h"
 #include "cli/supervisor/postgres/postgres.h"
 #include "cli/supervisor/route/route.h"
-#include "cli/supervisor/update.h"
+#include "cli/cmd/service/setup/update.h"
 #include "cli/ui/out.h"
 #include "proto/diagnose/verdict.h"
 #include "proto/service/network/exclusion.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/supervisor/postgres/admin/adopt.h"
+#include "cli/cmd/service/postgres/adopt.h"
 
 #include <dirent.h>
 #include <errno.h>

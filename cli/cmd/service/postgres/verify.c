@@ -10,8 +10,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cli/supervisor/postgres/admin/command.h"
-#include "cli/supervisor/postgres/admin/login.h"
+#include "cli/cmd/service/postgres/command.h"
+#include "cli/cmd/service/postgres/login.h"
 #include "cli/supervisor/postgres/in_place.h"
 #include "cli/supervisor/postgres/inspect.h"
 #include "cli/supervisor/postgres/inventory.h"

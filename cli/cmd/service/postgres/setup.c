@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/supervisor/postgres/admin/setup.h"
+#include "cli/cmd/service/postgres/setup.h"
 
 #include <arpa/inet.h>
 #include <stdarg.h>
@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "cli/local/passphrase.h"
-#include "cli/supervisor/postgres/admin/new_disk.h"
+#include "cli/cmd/service/postgres/new_disk.h"
 #include "cli/supervisor/postgres/binding.h"
 #include "cli/supervisor/postgres/config_files.h"
 #include "cli/supervisor/postgres/inspect.h"

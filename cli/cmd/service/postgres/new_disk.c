@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/supervisor/postgres/admin/new_disk.h"
+#include "cli/cmd/service/postgres/new_disk.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/supervisor/postgres/admin/setup.h"
+#include "cli/cmd/service/postgres/setup.h"
 #include "cli/supervisor/postgres/config_files.h"
 #include "cli/supervisor/postgres/tree.h"
 #include "proto/base/mem.h"

@@ -8,8 +8,8 @@
 #ifndef P2POS_SUPERVISOR_POSTGRES_ADMIN_SETUP_H
 #define P2POS_SUPERVISOR_POSTGRES_ADMIN_SETUP_H
 
-#include "cli/supervisor/postgres/admin/command.h"
-#include "cli/supervisor/postgres/admin/login.h"
+#include "cli/cmd/service/postgres/command.h"
+#include "cli/cmd/service/postgres/login.h"
 #include "proto/service/postgres/prerequisites.h"
 
 #define SETUP_AUTO_CONF   "postgresql.auto.conf"

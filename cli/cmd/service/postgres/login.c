@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/supervisor/postgres/admin/login.h"
+#include "cli/cmd/service/postgres/login.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/supervisor/postgres/admin/setup.h"
+#include "cli/cmd/service/postgres/setup.h"
 #include "cli/supervisor/postgres/config_files.h"
 #include "cli/supervisor/postgres/inspect.h"
 #include "cli/supervisor/postgres/tree.h"
