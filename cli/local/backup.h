@@ -36,7 +36,7 @@
 #define BACKUP_KEY_RECORD BACKUP_STATE "system-keys"
 #define BACKUP_SNAPSHOT   BACKUP_STATE "first-snapshot.json"
 #define BACKUP_CONFIG     BACKUP_ETC "config.json"
-#define BACKUP_GUARDS     "p2pos-*@????????.conf" /* cli/supervisor/unit/guard.c writes them */
+#define BACKUP_GUARDS     "p2pos-*@????????.conf" /* cli/supervisor/resource/unit/guard.c writes them */
 
 #define BACKUP_ETC_DIR     "/etc/p2pos"
 #define BACKUP_SYSTEMD_DIR "/etc/systemd/system"

@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #include "cli/local/service_file.h"
-#include "cli/supervisor/address/group.h"
+#include "cli/supervisor/resource/address/group.h"
 #include "cli/supervisor/commands.h"
 #include "cli/supervisor/lease/lease_link.h"
 #include "cli/supervisor/hooks.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/overlaps.h"
 
-#include "cli/supervisor/address/group.h"
+#include "cli/supervisor/resource/address/group.h"
 
 #define VIEW_AGE_MS 500
 

@@ -10,7 +10,7 @@
 #include "cli/local/service_file.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
-#include "cli/supervisor/address/group.h"
+#include "cli/supervisor/resource/address/group.h"
 #include "cli/supervisor/commands.h"
 #include "cli/supervisor/plan_private.h"
 #include "cli/ui/out.h"

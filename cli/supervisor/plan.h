@@ -4,7 +4,7 @@
 #ifndef P2POS_SUPERVISOR_PLAN_H
 #define P2POS_SUPERVISOR_PLAN_H
 
-#include "cli/supervisor/address/segment.h"
+#include "cli/supervisor/resource/address/segment.h"
 #include "cli/supervisor/check/check.h"
 #include "cli/supervisor/plan_source.h"
 #include "proto/service/policy.h"

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/supervisor/address/address.h"
+#include "cli/supervisor/resource/address/address.h"
 #include "cli/supervisor/plan_private.h"
 #include "proto/base/mem.h"
 

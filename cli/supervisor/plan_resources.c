@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/supervisor/address/address.h"
-#include "cli/supervisor/command/command.h"
-#include "cli/supervisor/command/launch.h"
-#include "cli/supervisor/ocf/ocf.h"
+#include "cli/supervisor/resource/address/address.h"
+#include "cli/supervisor/resource/command/command.h"
+#include "cli/supervisor/resource/command/launch.h"
+#include "cli/supervisor/resource/ocf/ocf.h"
 #include "cli/supervisor/plan_private.h"
 #include "cli/supervisor/postgres/postgres.h"
 #include "cli/process/container.h"
-#include "cli/supervisor/route/route.h"
-#include "cli/supervisor/unit/unit.h"
-#include "cli/supervisor/watchdog/watchdog.h"
+#include "cli/supervisor/resource/route/route.h"
+#include "cli/supervisor/resource/unit/unit.h"
+#include "cli/supervisor/resource/watchdog/watchdog.h"
 #include "proto/base/mem.h"
 
 _Static_assert(POLICY_RESOURCES_MAX > DEFINITION_RESOURCES_MAX, "the policy has room for a watchdog");

@@ -2,7 +2,7 @@
 /* A resource whose work could outlast the lease is refused if it is new. One that this server already has gets a
  * warning, because an upgrade or the next run of a playbook must not take the service down. */
 #include "cli/local/service_file.h"
-#include "cli/supervisor/address/group.h"
+#include "cli/supervisor/resource/address/group.h"
 #include "cli/supervisor/plan_private.h"
 #include "cli/ui/out.h"
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "cli/rpc.h"
-#include "cli/supervisor/address/argument.h"
+#include "cli/supervisor/resource/address/argument.h"
 #include "cli/supervisor/plan_private.h"
 #include "cli/ui/out.h"
 #include "proto/multi/ip.h"

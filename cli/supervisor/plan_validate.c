@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "cli/local/service_file.h"
-#include "cli/supervisor/address/group.h"
+#include "cli/supervisor/resource/address/group.h"
 #include "cli/supervisor/commands.h"
 #include "cli/supervisor/plan_private.h"
 #include "cli/process/cgroup.h"

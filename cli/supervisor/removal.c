@@ -7,7 +7,7 @@
 #include "cli/reply.h"
 #include "cli/supervisor/plan.h"
 #include "cli/supervisor/systemctl.h"
-#include "cli/supervisor/unit/unit.h"
+#include "cli/supervisor/resource/unit/unit.h"
 #include "cli/ui/out.h"
 #include "config/file.h"
 #include "proto/base/err.h"

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/supervisor/address/address.h"
-#include "cli/supervisor/address/connections.h"
-#include "cli/supervisor/command/command.h"
+#include "cli/supervisor/resource/address/address.h"
+#include "cli/supervisor/resource/address/connections.h"
+#include "cli/supervisor/resource/command/command.h"
 #include "cli/supervisor/log.h"
 #include "proto/base/mem.h"
 

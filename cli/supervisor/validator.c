@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/supervisor/address/address.h"
+#include "cli/supervisor/resource/address/address.h"
 #include "cli/supervisor/check/host.h"
 #include "proto/base/evidence.h"
 

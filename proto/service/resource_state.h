@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* resource_state.h: the state of one part of a service. cli/supervisor/resource.h has the transitions. */
+/* resource_state.h: the state of one part of a service. cli/supervisor/resource/resource.h has the transitions. */
 #ifndef P2POS_SERVICE_RESOURCE_STATE_H
 #define P2POS_SERVICE_RESOURCE_STATE_H
 

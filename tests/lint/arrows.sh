@@ -47,7 +47,7 @@ set_rank() { # a variable, because a subshell for each include is slow
     cli/cli.h | cli/process* | cli/supervisor/netlink*) rank=40 ;;
     cli/ui*) rank=41 ;;
     cli/local*) rank=42 ;;
-    cli/admin* | cli/diag* | cli/messages* | cli/supervisor/lease* | cli/supervisor/resource.h) rank=44 ;;
+    cli/admin* | cli/diag* | cli/messages* | cli/supervisor/lease* | cli/supervisor/resource/resource.h) rank=44 ;;
     cli/supervisor/postgres) rank=46 ;;
     cli/cmd/service/postgres) rank=47 ;;
     cli/supervisor/* | cli/state* | cli/web*) rank=45 ;;
@@ -66,7 +66,7 @@ while IFS=: read -r file line inc; do
   # The roles of a lease call each other, so they have rules of their own below.
   [[ $file == proto/lease/* && $inc == proto/lease/* ]] && continue
   # These rank below the rest of their folders.
-  case $inc in cli/cli.h | cli/supervisor/resource.h | daemon/api/dispatch.h | daemon/feature.h | proto/diagnose/problem_list.h) to=$inc ;; esac
+  case $inc in cli/cli.h | cli/supervisor/resource/resource.h | daemon/api/dispatch.h | daemon/feature.h | proto/diagnose/problem_list.h) to=$inc ;; esac
   # These rank above it.
   case $file in daemon/control/*) ;; daemon/*/feature*.c | daemon/*/feature_private.h) from=$file ;; esac
   set_rank "$from" && rf=$rank
@@ -115,10 +115,10 @@ room '#include <gnutls' 'GnuTLS' proto/tls/ proto/quic/
 room '#include <curl/' 'libcurl'
 room '#include <uni(case|norm|str|width)\.h>' 'libunistring' proto/base/{normalize,text,unicode}.c
 room '#include <zlib' 'zlib' cli/local/tar.c
-room '#include <libpq' 'libpq' cli/supervisor/postgres/session.c
+room '#include <libpq' 'libpq' cli/supervisor/postgres/server/session.c
 room '#include <libsmartcols' 'libsmartcols' cli/ui/out_table.c
 room '#include <systemd/' 'libsystemd' daemon/sys/ cli/state/ cli/supervisor/
-room '#include <lib(mnl|nftnl)/' 'libmnl and libnftnl' cli/supervisor/address/ cli/supervisor/route/ cli/supervisor/netlink/
+room '#include <lib(mnl|nftnl)/' 'libmnl and libnftnl' cli/supervisor/resource/address/ cli/supervisor/resource/route/ cli/supervisor/netlink/
 
 # proto/ is pure: no sockets, clocks, files, threads, printing.
 pure='#include <(sys/socket|netinet/|arpa/|netdb|sys/un|poll|sys/epoll|pthread|threads|fcntl|sys/stat|dirent|signal|time|sys/time|uv|unistd)'

@@ -16,7 +16,7 @@
 #include "cli/rpc.h"
 #include "cli/supervisor/lease/lease_run.h"
 #include "cli/process/process.h"
-#include "cli/supervisor/resource.h"
+#include "cli/supervisor/resource/resource.h"
 #include "cli/ui/out.h"
 #include "proto/base/number.h"
 #include "proto/service/job.h"

@@ -12,7 +12,7 @@
 #define P2POS_SUPERVISOR_CHECK_CHECK_H
 
 #include "cli/process/child.h"
-#include "cli/supervisor/resource.h"
+#include "cli/supervisor/resource/resource.h"
 
 enum check_result {
 	CHECK_NOTHING, /* no run is in progress, or it has not finished */

@@ -9,7 +9,7 @@
 #include <netinet/in.h>
 
 #include "cli/process/child.h"
-#include "cli/supervisor/resource.h"
+#include "cli/supervisor/resource/resource.h"
 #include "proto/http/url.h"
 
 #define CHECK_HOST_ADDRESSES_MAX 8 /* further ones are ignored */

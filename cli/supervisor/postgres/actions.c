@@ -6,14 +6,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/supervisor/postgres/archive.h"
-#include "cli/supervisor/postgres/discarded.h"
-#include "cli/supervisor/postgres/force.h"
-#include "cli/supervisor/postgres/identity.h"
-#include "cli/supervisor/postgres/kept_wal.h"
-#include "cli/supervisor/postgres/rewind.h"
-#include "cli/supervisor/postgres/promotion_marker.h"
-#include "cli/supervisor/postgres/slots.h"
+#include "cli/supervisor/postgres/replication/archive.h"
+#include "cli/supervisor/postgres/replication/discarded.h"
+#include "cli/supervisor/postgres/replication/force.h"
+#include "cli/supervisor/postgres/replication/identity.h"
+#include "cli/supervisor/postgres/replication/kept_wal.h"
+#include "cli/supervisor/postgres/replication/rewind.h"
+#include "cli/supervisor/postgres/server/promotion_marker.h"
+#include "cli/supervisor/postgres/replication/slots.h"
 #include "cli/process/child.h"
 #include "proto/base/number.h"
 

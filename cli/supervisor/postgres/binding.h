@@ -3,7 +3,7 @@
 #ifndef P2POS_SUPERVISOR_POSTGRES_BINDING_H
 #define P2POS_SUPERVISOR_POSTGRES_BINDING_H
 
-#include "cli/supervisor/postgres/node.h"
+#include "cli/supervisor/postgres/replication/node.h"
 
 /* Writes the name of the service to DATADIR.p2pos. Fails with `server.error` while this node is a candidate of another
  * service with that directory. Takes the lock. */

@@ -5,12 +5,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/supervisor/postgres/compare.h"
-#include "cli/supervisor/postgres/config_files.h"
-#include "cli/supervisor/postgres/in_place.h"
-#include "cli/supervisor/postgres/inventory.h"
-#include "cli/supervisor/postgres/program.h"
-#include "cli/supervisor/postgres/reload.h"
+#include "cli/supervisor/postgres/checks/compare.h"
+#include "cli/supervisor/postgres/server/config_files.h"
+#include "cli/supervisor/postgres/server/in_place.h"
+#include "cli/supervisor/postgres/checks/inventory.h"
+#include "cli/supervisor/postgres/checks/program.h"
+#include "cli/supervisor/postgres/checks/reload.h"
 #include "cli/ui/journal.h"
 
 #define INTERVAL_MS       4500 /* so every fifth tick */

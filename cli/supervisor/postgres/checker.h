@@ -6,8 +6,8 @@
 #ifndef P2POS_SUPERVISOR_POSTGRES_CHECKER_H
 #define P2POS_SUPERVISOR_POSTGRES_CHECKER_H
 
-#include "cli/supervisor/postgres/access.h"
-#include "cli/supervisor/postgres/inspect.h"
+#include "cli/supervisor/postgres/replication/access.h"
+#include "cli/supervisor/postgres/checks/inspect.h"
 #include "proto/service/definition.h"
 
 struct pg_checker {

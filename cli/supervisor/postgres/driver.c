@@ -12,10 +12,10 @@
 
 #include "cli/supervisor/postgres/actions.h"
 #include "cli/supervisor/postgres/binding.h"
-#include "cli/supervisor/postgres/discarded.h"
+#include "cli/supervisor/postgres/replication/discarded.h"
 #include "cli/supervisor/postgres/monitor.h"
-#include "cli/supervisor/postgres/rebuild.h"
-#include "cli/supervisor/postgres/reload.h"
+#include "cli/supervisor/postgres/replication/rebuild.h"
+#include "cli/supervisor/postgres/checks/reload.h"
 #include "cli/ui/journal.h"
 #include "proto/base/rng.h"
 

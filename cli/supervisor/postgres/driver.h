@@ -11,7 +11,7 @@
 #define P2POS_SUPERVISOR_POSTGRES_DRIVER_H
 
 #include "cli/cli.h"
-#include "cli/supervisor/postgres/successor.h"
+#include "cli/supervisor/postgres/replication/successor.h"
 #include "proto/service/definition.h"
 #include "proto/service/postgres/progress.h"
 

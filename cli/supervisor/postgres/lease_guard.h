@@ -11,7 +11,7 @@
 #ifndef P2POS_SUPERVISOR_POSTGRES_LEASE_GUARD_H
 #define P2POS_SUPERVISOR_POSTGRES_LEASE_GUARD_H
 
-#include "cli/supervisor/postgres/server.h"
+#include "cli/supervisor/postgres/server/server.h"
 
 #define CUSTODIAN_GRACE_MS 200 /* between SIGTERM and that shutdown */
 

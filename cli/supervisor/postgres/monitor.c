@@ -6,8 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/supervisor/postgres/kept_wal.h"
-#include "cli/supervisor/postgres/slots.h"
+#include "cli/supervisor/postgres/replication/kept_wal.h"
+#include "cli/supervisor/postgres/replication/slots.h"
 #include "cli/ui/journal.h"
 #include "proto/service/postgres/summary.h"
 

@@ -7,11 +7,11 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "cli/supervisor/postgres/access.h"
-#include "cli/supervisor/postgres/activity.h"
+#include "cli/supervisor/postgres/replication/access.h"
+#include "cli/supervisor/postgres/server/activity.h"
 #include "cli/supervisor/postgres/postmaster.h"
-#include "cli/supervisor/postgres/program.h"
-#include "cli/supervisor/postgres/promotion_marker.h"
+#include "cli/supervisor/postgres/checks/program.h"
+#include "cli/supervisor/postgres/server/promotion_marker.h"
 #include "proto/base/mem.h"
 #include "proto/base/number.h"
 #include "proto/base/text.h"

@@ -3,7 +3,7 @@
 #ifndef P2POS_SUPERVISOR_POSTGRES_OBSERVE_H
 #define P2POS_SUPERVISOR_POSTGRES_OBSERVE_H
 
-#include "cli/supervisor/postgres/node.h"
+#include "cli/supervisor/postgres/replication/node.h"
 
 #define PG_SENDERS_MAX 64 /* further rows of pg_stat_replication are ignored, after those that can acknowledge */
 #define PG_DISKS       2

@@ -11,8 +11,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "cli/supervisor/command/command.h"
-#include "cli/supervisor/postgres/activity.h"
+#include "cli/supervisor/resource/command/command.h"
+#include "cli/supervisor/postgres/server/activity.h"
 #include "cli/supervisor/postgres/lease_guard.h"
 #include "cli/supervisor/postgres/driver.h"
 #include "cli/process/child.h"

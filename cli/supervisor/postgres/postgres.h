@@ -6,7 +6,7 @@
 #ifndef P2POS_SUPERVISOR_POSTGRES_POSTGRES_H
 #define P2POS_SUPERVISOR_POSTGRES_POSTGRES_H
 
-#include "cli/supervisor/resource.h"
+#include "cli/supervisor/resource/resource.h"
 #include "proto/service/definition.h"
 
 /* All arguments but `process` are borrowed until the resource is freed. Returns NULL on an error. */

@@ -10,7 +10,7 @@
 
 #include "cli/cli.h"
 #include "cli/supervisor/postgres/lease_guard.h"
-#include "cli/supervisor/postgres/promotion_marker.h"
+#include "cli/supervisor/postgres/server/promotion_marker.h"
 #include "proto/base/number.h"
 
 #define POLL_MS         10

@@ -5,7 +5,7 @@
 #ifndef P2POS_SUPERVISOR_POSTGRES_POSTMASTER_H
 #define P2POS_SUPERVISOR_POSTGRES_POSTMASTER_H
 
-#include "cli/supervisor/postgres/server.h"
+#include "cli/supervisor/postgres/server/server.h"
 
 struct postmaster {
 	struct pg_server *server;

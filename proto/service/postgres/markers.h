@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* markers.h: decides from the files of a copy whether an operator has opened it for writes.
- * cli/supervisor/postgres/promotion_marker.h describes the files. */
+ * cli/supervisor/postgres/server/promotion_marker.h describes the files. */
 #ifndef P2POS_SERVICE_POSTGRES_MARKERS_H
 #define P2POS_SERVICE_POSTGRES_MARKERS_H
 

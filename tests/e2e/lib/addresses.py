@@ -30,7 +30,7 @@ MANY = [*(f"10.77.1.{i}" for i in range(200)), *(f"fd00:77::1:{i}" for i in rang
 NETLINK_NETFILTER, NFT_GETGEN, NLM_F_REQUEST = 12, 10 << 8 | 16, 1
 NETLINK_SOCK_DIAG = 4
 WITHOUT_RESETS = deny_calls(f"socket,0={socket.AF_NETLINK:d},2={NETLINK_SOCK_DIAG}:EOPNOTSUPP")
-ETH_P_IP, FENCE_PROTOCOL, FENCE_BLOCK = 0x0800, 253, 0x8202  # see cli/supervisor/address/control.h
+ETH_P_IP, FENCE_PROTOCOL, FENCE_BLOCK = 0x0800, 253, 0x8202  # see cli/supervisor/resource/address/control.h
 
 
 def name_addresses(addresses: Iterable[str]) -> list[str]:

@@ -12,8 +12,8 @@
 #include <unistd.h>
 
 #include "cli/rpc.h"
-#include "cli/supervisor/postgres/identity.h"
-#include "cli/supervisor/postgres/rebuild.h"
+#include "cli/supervisor/postgres/replication/identity.h"
+#include "cli/supervisor/postgres/replication/rebuild.h"
 #include "cli/ui/out.h"
 #include "proto/base/text.h"
 #include "proto/lease/wire.h"

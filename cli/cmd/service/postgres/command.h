@@ -3,7 +3,7 @@
 #ifndef P2POS_SUPERVISOR_POSTGRES_ADMIN_COMMAND_H
 #define P2POS_SUPERVISOR_POSTGRES_ADMIN_COMMAND_H
 
-#include "cli/supervisor/postgres/node.h"
+#include "cli/supervisor/postgres/replication/node.h"
 #include "proto/service/definition.h"
 
 /* `service postgres` and its actions. They return the exit code. */

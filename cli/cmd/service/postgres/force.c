@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* force.c: `service postgres force`. */
-#include "cli/supervisor/postgres/force.h"
+#include "cli/supervisor/postgres/replication/force.h"
 
 #include "cli/cmd/service/postgres/command.h"
 #include "cli/ui/out.h"

@@ -7,7 +7,7 @@
 #define P2POS_SUPERVISOR_POSTGRES_ADMIN_LOGIN_H
 
 #include "cli/cli.h"
-#include "cli/supervisor/postgres/server.h"
+#include "cli/supervisor/postgres/server/server.h"
 
 #define LOGIN_ROLE_SIZE 64
 

@@ -10,10 +10,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/supervisor/postgres/in_place.h"
-#include "cli/supervisor/postgres/own_files.h"
-#include "cli/supervisor/postgres/rebuild.h"
-#include "cli/supervisor/postgres/tree.h"
+#include "cli/supervisor/postgres/server/in_place.h"
+#include "cli/supervisor/postgres/server/own_files.h"
+#include "cli/supervisor/postgres/replication/rebuild.h"
+#include "cli/supervisor/postgres/server/tree.h"
 #include "proto/base/number.h"
 
 #define FIRST_USER_OID     16384

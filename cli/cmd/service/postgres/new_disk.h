@@ -5,7 +5,7 @@
 #ifndef P2POS_SUPERVISOR_POSTGRES_ADMIN_NEW_DISK_H
 #define P2POS_SUPERVISOR_POSTGRES_ADMIN_NEW_DISK_H
 
-#include "cli/supervisor/postgres/server.h"
+#include "cli/supervisor/postgres/server/server.h"
 
 /* Does it have nothing but configuration files, pg_wal, lost+found and the directory of a rebuild? */
 bool new_disk_is_empty(const char *datadir);

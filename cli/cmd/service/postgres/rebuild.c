@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* rebuild.c: `service postgres rebuild`. */
-#include "cli/supervisor/postgres/rebuild.h"
+#include "cli/supervisor/postgres/replication/rebuild.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,8 +15,8 @@
 #include "cli/cmd/service/postgres/command.h"
 #include "cli/cmd/service/postgres/new_disk.h"
 #include "cli/cmd/service/postgres/staging.h"
-#include "cli/supervisor/postgres/identity.h"
-#include "cli/supervisor/postgres/in_place.h"
+#include "cli/supervisor/postgres/replication/identity.h"
+#include "cli/supervisor/postgres/server/in_place.h"
 #include "cli/process/child.h"
 #include "cli/ui/out.h"
 #include "cli/ui/progress.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* removal.c: deletes the stored value of a service that has no candidate left. */
 #include "cli/rpc.h"
-#include "cli/supervisor/postgres/node.h"
+#include "cli/supervisor/postgres/replication/node.h"
 #include "cli/supervisor/postgres/postgres.h"
 #include "cli/ui/out.h"
 

@@ -10,9 +10,9 @@
 #include "cli/local/passphrase.h"
 #include "cli/cmd/service/postgres/new_disk.h"
 #include "cli/supervisor/postgres/binding.h"
-#include "cli/supervisor/postgres/config_files.h"
-#include "cli/supervisor/postgres/inspect.h"
-#include "cli/supervisor/postgres/rebuild.h"
+#include "cli/supervisor/postgres/server/config_files.h"
+#include "cli/supervisor/postgres/checks/inspect.h"
+#include "cli/supervisor/postgres/replication/rebuild.h"
 #include "cli/ui/out.h"
 #include "proto/base/number.h"
 

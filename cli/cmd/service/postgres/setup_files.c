@@ -8,9 +8,9 @@
 #include <unistd.h>
 
 #include "cli/cmd/service/postgres/setup.h"
-#include "cli/supervisor/postgres/config_files.h"
-#include "cli/supervisor/postgres/inspect.h"
-#include "cli/supervisor/postgres/tree.h"
+#include "cli/supervisor/postgres/server/config_files.h"
+#include "cli/supervisor/postgres/checks/inspect.h"
+#include "cli/supervisor/postgres/server/tree.h"
 #include "proto/base/text.h"
 
 #define DRAFT "pgsql_tmp.p2pos-setup"

@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "cli/cmd/service/postgres/setup.h"
-#include "cli/supervisor/postgres/config_files.h"
-#include "cli/supervisor/postgres/tree.h"
+#include "cli/supervisor/postgres/server/config_files.h"
+#include "cli/supervisor/postgres/server/tree.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/service/postgres/profile.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "cli/cmd/service/postgres/setup.h"
-#include "cli/supervisor/postgres/inspect.h"
+#include "cli/supervisor/postgres/checks/inspect.h"
 #include "cli/ui/out.h"
 
 #define DEFAULT_ROLE "repl"

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "cli/cmd/service/postgres/setup.h"
-#include "cli/supervisor/postgres/rebuild.h"
+#include "cli/supervisor/postgres/replication/rebuild.h"
 #include "proto/base/mem.h"
 
 struct setup_original {

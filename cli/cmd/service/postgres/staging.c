@@ -11,12 +11,12 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "cli/supervisor/postgres/in_place.h"
-#include "cli/supervisor/postgres/kept_wal.h"
-#include "cli/supervisor/postgres/obstacles.h"
-#include "cli/supervisor/postgres/own_files.h"
-#include "cli/supervisor/postgres/rebuild.h"
-#include "cli/supervisor/postgres/tree.h"
+#include "cli/supervisor/postgres/server/in_place.h"
+#include "cli/supervisor/postgres/replication/kept_wal.h"
+#include "cli/supervisor/postgres/server/obstacles.h"
+#include "cli/supervisor/postgres/server/own_files.h"
+#include "cli/supervisor/postgres/replication/rebuild.h"
+#include "cli/supervisor/postgres/server/tree.h"
 #include "cli/ui/progress.h"
 #include "proto/base/text.h"
 

@@ -9,7 +9,7 @@
 #ifndef P2POS_SUPERVISOR_POSTGRES_ADMIN_STAGING_H
 #define P2POS_SUPERVISOR_POSTGRES_ADMIN_STAGING_H
 
-#include "cli/supervisor/postgres/server.h"
+#include "cli/supervisor/postgres/server/server.h"
 
 struct staging {
 	struct pg_server *server;

@@ -12,11 +12,11 @@
 
 #include "cli/cmd/service/postgres/command.h"
 #include "cli/cmd/service/postgres/login.h"
-#include "cli/supervisor/postgres/in_place.h"
-#include "cli/supervisor/postgres/inspect.h"
-#include "cli/supervisor/postgres/inventory.h"
-#include "cli/supervisor/postgres/server.h"
-#include "cli/supervisor/postgres/tree.h"
+#include "cli/supervisor/postgres/server/in_place.h"
+#include "cli/supervisor/postgres/checks/inspect.h"
+#include "cli/supervisor/postgres/checks/inventory.h"
+#include "cli/supervisor/postgres/server/server.h"
+#include "cli/supervisor/postgres/server/tree.h"
 #include "cli/ui/out.h"
 #include "proto/base/number.h"
 

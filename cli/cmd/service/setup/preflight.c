@@ -9,10 +9,10 @@
 
 #include "cli/local/service_file.h"
 #include "cli/rpc.h"
-#include "cli/supervisor/address/address.h"
+#include "cli/supervisor/resource/address/address.h"
 #include "cli/cmd/service/postgres/command.h"
 #include "cli/supervisor/postgres/postgres.h"
-#include "cli/supervisor/route/route.h"
+#include "cli/supervisor/resource/route/route.h"
 #include "cli/cmd/service/setup/update.h"
 #include "cli/ui/out.h"
 #include "proto/diagnose/verdict.h"

@@ -4,7 +4,7 @@
  * Each list names the fields that a decoder reads. A field must be in the real reply, and a wrong type must be
  * refused by name, so a name that is misspelt on either side fails. A leading '?' marks a field that may be
  * absent: the decoder must accept its absence, and refuse the absence of any other. */
-#include "cli/supervisor/postgres/node.h"
+#include "cli/supervisor/postgres/replication/node.h"
 #include "daemon/api/lease/lease_clients.h"
 #include "daemon/lease/feature.h"
 #include "daemon/service/feature.h"
