@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* commands_service.h: the options of the commands that the supervisor runs, for its table and that in commands.c.
- * Except for --dir, OPTS_SERVICE derives from the table in proto/service/definition_options.h. */
+ * Except for --dir, OPTS_SERVICE derives from the table in proto/service/definition/definition_options.h. */
 #ifndef P2POS_CLI_COMMANDS_SERVICE_H
 #define P2POS_CLI_COMMANDS_SERVICE_H
 
-#include "proto/service/definition_options.h"
+#include "proto/service/definition/definition_options.h"
 
 #define OPT_SERVICE_DIR {"dir", "DIR", "use DIR instead of /etc/p2pos/services, without systemd", 0, false}
 

@@ -11,7 +11,7 @@
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "config/config.h"
-#include "proto/service/definition.h"
+#include "proto/service/definition/definition.h"
 
 #define NO_INPUT (-1)
 

@@ -7,7 +7,7 @@
 #include "proto/base/text.h"
 #include "proto/p2pos/metadata.h"
 #include "proto/rpc/events.h"
-#include "proto/service/job.h"
+#include "proto/service/job/job.h"
 
 #define MEMBERS_HINT "list the members and their names: p2posctl member list"
 

@@ -15,7 +15,7 @@
 #include "proto/base/rfc3339.h"
 #include "proto/messages/archive.h"
 #include "proto/p2pos/versions.h"
-#include "proto/service/definition.h"
+#include "proto/service/definition/definition.h"
 
 #define FORMAT     1
 #define MANIFEST   "backup.json"

@@ -7,7 +7,7 @@
 #include <limits.h>
 
 #include "cli/cli.h"
-#include "proto/service/definition.h"
+#include "proto/service/definition/definition.h"
 
 #define SERVICE_FILE_ERROR_SIZE 1024
 

@@ -7,7 +7,7 @@
 #include "cli/supervisor/resource/address/segment.h"
 #include "cli/supervisor/check/check.h"
 #include "cli/supervisor/plan_source.h"
-#include "proto/service/policy.h"
+#include "proto/service/policy/policy.h"
 #include "proto/view/service.h"
 
 struct candidate_action;

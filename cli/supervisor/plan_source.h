@@ -4,7 +4,7 @@
 #define P2POS_SUPERVISOR_PLAN_SOURCE_H
 
 #include "cli/cli.h"
-#include "proto/service/definition.h"
+#include "proto/service/definition/definition.h"
 
 /* For an error in a definition. */
 extern const char plan_hint[];

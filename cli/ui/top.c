@@ -10,7 +10,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/diagnose/event_text.h"
-#include "proto/service/job.h"
+#include "proto/service/job/job.h"
 
 /* Members keep their relative order between responses, so the search for a member's previous index is limited. If more
  * members than this are removed at once, the plots of those after them restart. */

@@ -9,7 +9,7 @@
 #include "daemon/nat/feature.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
-#include "proto/service/registry.h"
+#include "proto/service/registry/registry.h"
 
 static struct relay_circuit *list_circuits(const struct control_node *n, size_t *ret_count)
 {

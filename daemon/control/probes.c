@@ -2,7 +2,7 @@
 #include "daemon/control/probes.h"
 
 #include "daemon/lease/feature.h"
-#include "proto/service/registry.h"
+#include "proto/service/registry/registry.h"
 
 static bool is_healthy(const struct control_node *n)
 {

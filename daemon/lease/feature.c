@@ -14,7 +14,7 @@
 #include "daemon/sys/log.h"
 #include "proto/p2pos/history.h"
 #include "proto/p2pos/restart.h"
-#include "proto/service/move.h"
+#include "proto/service/registry/move.h"
 
 /* features.md P-001 allows 5 s for the whole shutdown. */
 #define EXTEND_MS  4000 /* before a restart, for a quorum to store the extensions; two writes of a slow disk */

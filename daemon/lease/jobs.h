@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* jobs.h: the driver of proto/service/job_tracker.h. It has one tracker for each job that this node has a copy of, so
+/* jobs.h: the driver of proto/service/job/job_tracker.h. It has one tracker for each job that this node has a copy of, so
  * at most LEASES_COPIES_MAX. While no job runs, it has no timer and sends nothing. */
 #ifndef P2POS_LEASE_JOBS_H
 #define P2POS_LEASE_JOBS_H
 
 #include "daemon/lease/drive.h"
-#include "proto/service/job_tracker.h"
+#include "proto/service/job/job_tracker.h"
 
 struct job_drive;
 

@@ -12,7 +12,7 @@
 #include "proto/cluster/restore.h"
 #include "proto/p2pos/history.h"
 #include "proto/p2pos/protocols.h"
-#include "proto/service/order.h"
+#include "proto/service/registry/order.h"
 
 #define ANSWER_MS   3000       /* a member that takes longer gets the records again */
 #define NOTE_PREFIX "service:" /* of the keys in the store */

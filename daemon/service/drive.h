@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* drive.h: the driver of proto/service/registry.h. It feeds the registry with members and leases, sends and stores
+/* drive.h: the driver of proto/service/registry/registry.h. It feeds the registry with members and leases, sends and stores
  * its records, and writes its events to the log and the timeline. Without services it does nothing. */
 #ifndef P2POS_SERVICE_DRIVE_H
 #define P2POS_SERVICE_DRIVE_H
 
 #include "daemon/lease/drive.h"
 #include "daemon/net/identify.h"
-#include "proto/service/registry.h"
+#include "proto/service/registry/registry.h"
 
 struct service_drive;
 

@@ -8,7 +8,7 @@
 #include "proto/diagnose/consequences.h"
 #include "proto/diagnose/tolerance.h"
 #include "proto/p2pos/quorum.h"
-#include "proto/service/job.h"
+#include "proto/service/job/job.h"
 
 static int compare_ids(const void *a, const void *b)
 {

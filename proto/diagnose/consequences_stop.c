@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "proto/diagnose/consequences.h"
-#include "proto/service/job.h"
+#include "proto/service/job/job.h"
 
 enum absent {
 	ABSENT_NONE = 0,

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "proto/base/mem.h"
-#include "proto/service/policy.h"
+#include "proto/service/policy/policy.h"
 
 static const char interrupted[] = "the drill was interrupted";
 static const char failed_return[] = "the return of the service failed";

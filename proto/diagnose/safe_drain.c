@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "proto/base/mem.h"
-#include "proto/service/job.h"
+#include "proto/service/job/job.h"
 
 const char *safe_drain_step_name(enum safe_drain_step step)
 {

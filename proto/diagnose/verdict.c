@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "proto/base/quantity.h"
-#include "proto/service/definition.h"
+#include "proto/service/definition/definition.h"
 #include "proto/service/report.h"
 
 /* NULL if no service is down. */

@@ -80,7 +80,7 @@ void leases_force(struct leases *l, wall_t wall, mono_t now);
  * does not count and it gets no lease. */
 void leases_set_duplicate(struct leases *l, const struct peer_id *member, bool is_duplicate, wall_t wall, mono_t now);
 
-/* The numbers of an operator's orders for a service (proto/service/order.h); 0 means none. */
+/* The numbers of an operator's orders for a service (proto/service/registry/order.h); 0 means none. */
 struct leases_order {
 	uint64_t stop; /* the last order, if it is a stop; this voter then refuses a candidate that has not seen it */
 	uint64_t seen; /* the last order that this node's client knows of */

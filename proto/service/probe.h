@@ -16,33 +16,13 @@
 #include <stddef.h>
 
 #include "proto/base/clock.h"
+#include "proto/service/definition/probe_targets.h"
 #include "proto/service/report_evidence.h"
 
-#define PROBE_TARGETS_MAX 4 /* --probe refuses more; further ports of checks are not probed */
 #define PROBE_PATHS_MAX   (PROBE_TARGETS_MAX * EVIDENCE_SILENT_MAX)
-#define PROBE_IP_SIZE     46
 #define PROBE_ID_SIZE     64
 #define PROBE_GAP_MS      500  /* the least time between the starts of two rounds */
 #define PROBE_FAILING_MS  2000 /* that time while a result counts against a candidate */
-
-struct definition;
-
-struct probe_target {
-	char ip[PROBE_IP_SIZE]; /* a virtual IP; empty if the service has none, so that clients use the holder's */
-	uint16_t port;
-	bool is_explicit;
-	bool runs_everywhere; /* standbys listen on the port too */
-};
-
-struct probe_targets {
-	struct probe_target at[PROBE_TARGETS_MAX];
-	size_t count;
-};
-
-/* Reads --probe, which must be given. Returns NULL, or what is wrong with it. */
-const char *probe_parse_targets(const struct definition *d, struct probe_targets *ret);
-/* Adds the port of a check for the virtual IP `ip`, or with NULL for the first one of each family. */
-void probe_add_check(struct probe_targets *t, const struct definition *d, const char *ip, uint16_t port);
 
 /* A bit for each target. */
 struct probe_expectation {

@@ -9,7 +9,7 @@
 #include "proto/base/number.h"
 #include "proto/lease/wire.h"
 #include "proto/p2pos/json.h"
-#include "proto/service/resource_list.h"
+#include "proto/service/definition/resource_list.h"
 
 #define BACKOFF_KEY "backoff_until_ms" /* Unix time */
 #define DETECTION_KEY "detection_ms"

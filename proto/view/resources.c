@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "proto/base/mem.h"
-#include "proto/service/resource_summary.h"
+#include "proto/service/definition/resource_summary.h"
 
 /* The IP is whole if only the prefix length or the interface behind it is cut. */
 static void trim_to_ip(struct resource_summary_entry *e)

@@ -3,8 +3,8 @@
 #ifndef P2POS_VIEW_RESOURCES_H
 #define P2POS_VIEW_RESOURCES_H
 
-#include "proto/service/definition_kinds.h"
-#include "proto/service/resource_list.h"
+#include "proto/service/definition/definition_kinds.h"
+#include "proto/service/definition/resource_list.h"
 
 struct view_resource {
 	enum definition_kind kind;

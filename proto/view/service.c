@@ -6,7 +6,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
-#include "proto/service/policy.h"
+#include "proto/service/policy/policy.h"
 #include "proto/view/service.inc"
 
 enum registry_state view_parse_registry_state(const char *name)

@@ -5,7 +5,7 @@
 #define P2POS_VIEW_SERVICE_H
 
 #include "proto/service/exclusion_view.h"
-#include "proto/service/registry.h"
+#include "proto/service/registry/registry.h"
 #include "proto/view/reader.h"
 #include "proto/view/resources.h"
 

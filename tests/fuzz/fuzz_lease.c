@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The lease messages: whatever parses must encode to something that parses to the same values. */
 #include "proto/lease/voters_wire.h"
-#include "proto/service/job.h"
+#include "proto/service/job/job.h"
 
 #include <stdlib.h>
 

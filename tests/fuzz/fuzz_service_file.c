@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "proto/base/text.h"
-#include "proto/service/definition.h"
+#include "proto/service/definition/definition.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *at, size_t len);
 

@@ -3,7 +3,7 @@
  * accepted by the next. */
 #include <string.h>
 
-#include "proto/service/registry.h"
+#include "proto/service/registry/registry.h"
 #include "tests/fuzz/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

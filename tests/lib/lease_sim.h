@@ -12,7 +12,7 @@
 #define P2POS_TESTS_LIB_LEASE_SIM_H
 
 #include "proto/lease/channel.h"
-#include "proto/service/registry.h"
+#include "proto/service/registry/registry.h"
 #include "tests/lib/lease_sim_trace.h"
 #include "tests/lib/town_app.h"
 #include "tests/lib/value_history.h"

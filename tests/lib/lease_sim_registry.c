@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "proto/base/err.h"
-#include "proto/service/order.h"
+#include "proto/service/registry/order.h"
 #include "tests/lib/p2ptest.h"
 
 static void update_members(struct lease_sim *s, unsigned node)

@@ -10,7 +10,7 @@
 
 #include "daemon/cluster/drive.h"
 #include "proto/base/mem.h"
-#include "proto/service/order.h"
+#include "proto/service/registry/order.h"
 #include "proto/yamux/churn.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"

@@ -3,7 +3,7 @@
  *
  * Each invocation follows the stored value while it waits for the job's lease, and ends when its run has a result. If
  * it gets the lease first, it starts the run, or finds it abandoned.
- * proto/service/job.h has the decisions, and cmd_once_list.c the listing. */
+ * proto/service/job/job.h has the decisions, and cmd_once_list.c the listing. */
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -19,7 +19,7 @@
 #include "cli/supervisor/resource/resource.h"
 #include "cli/ui/out.h"
 #include "proto/base/number.h"
-#include "proto/service/job.h"
+#include "proto/service/job/job.h"
 #include "proto/view/lease.h"
 #include "proto/view/peer.h"
 

@@ -7,7 +7,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/rfc3339.h"
-#include "proto/service/job_schedule.h"
+#include "proto/service/job/job_schedule.h"
 #include "proto/view/lease.h"
 
 /* Returns an object with `node` and, if this node knows it, `node_name`. */

@@ -14,7 +14,7 @@
 #include "cli/ui/wrap.h"
 #include "proto/diagnose/drill.h"
 #include "proto/rpc/jsonrpc.h"
-#include "proto/service/policy.h"
+#include "proto/service/policy/policy.h"
 
 #define PHASE_MS 120000 /* the default of --timeout, as for `service move` */
 #define POLL_MS  100

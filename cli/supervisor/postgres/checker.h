@@ -8,7 +8,7 @@
 
 #include "cli/supervisor/postgres/replication/access.h"
 #include "cli/supervisor/postgres/checks/inspect.h"
-#include "proto/service/definition.h"
+#include "proto/service/definition/definition.h"
 
 struct pg_checker {
 	/* The caller keeps these current. */

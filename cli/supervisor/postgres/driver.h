@@ -12,7 +12,7 @@
 
 #include "cli/cli.h"
 #include "cli/supervisor/postgres/replication/successor.h"
-#include "proto/service/definition.h"
+#include "proto/service/definition/definition.h"
 #include "proto/service/postgres/progress.h"
 
 /* It also wakes the driver. The first order of a run carries the socket of the custodian. */

@@ -7,7 +7,7 @@
 #define P2POS_SUPERVISOR_POSTGRES_POSTGRES_H
 
 #include "cli/supervisor/resource/resource.h"
-#include "proto/service/definition.h"
+#include "proto/service/definition/definition.h"
 
 /* All arguments but `process` are borrowed until the resource is freed. Returns NULL on an error. */
 struct resource *postgres_new(const struct resource_context *context, const struct cli *c, const struct definition *d,

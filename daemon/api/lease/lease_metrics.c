@@ -5,7 +5,7 @@
 #include "daemon/api/lease/lease_status.h"
 #include "daemon/lease/feature.h"
 #include "daemon/sys/metrics_named.h"
-#include "proto/service/job.h"
+#include "proto/service/job/job.h"
 
 static void measure_lease(const struct control_node *n, const struct leases_view *v)
 {

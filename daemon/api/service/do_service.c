@@ -12,7 +12,7 @@
 #include "daemon/control/peer_names.h"
 #include "daemon/service/feature.h"
 #include "proto/base/err.h"
-#include "proto/service/move.h"
+#include "proto/service/registry/move.h"
 
 #define LIST_HINT "list the services: p2posctl service list"
 #define SHOW_HINT "find the server and the cause: p2posctl service show %s"

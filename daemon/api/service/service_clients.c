@@ -15,7 +15,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/release/version.h"
-#include "proto/service/move.h"
+#include "proto/service/registry/move.h"
 
 #define SHOW_HINT "list the services: p2posctl service list"
 

@@ -6,7 +6,7 @@
 
 #include "daemon/control/call.h"
 #include "daemon/service/feature.h"
-#include "proto/service/order.h"
+#include "proto/service/registry/order.h"
 #include "proto/view/alert.h"
 
 #define SERVICE_MOVE_MS 300000 /* for the stop and the start together; then the call fails with `timeout` */

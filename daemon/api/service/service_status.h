@@ -7,7 +7,7 @@
 
 #include "daemon/control/control.h"
 #include "daemon/control/status.h"
-#include "proto/service/registry.h"
+#include "proto/service/registry/registry.h"
 
 /* A new SERVICE, or NULL if the name is unknown. */
 json_t *service_status_get(const struct control_node *n, const char *name);

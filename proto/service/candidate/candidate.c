@@ -6,7 +6,7 @@
 
 #include "proto/base/mem.h"
 #include "proto/service/candidate/private.h"
-#include "proto/service/peers.h"
+#include "proto/service/policy/peers.h"
 
 static void copy_options(struct candidate *c, const struct candidate_opts *o, mono_t now)
 {

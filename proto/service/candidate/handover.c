@@ -18,7 +18,7 @@
 #include <string.h>
 
 #include "proto/base/text.h"
-#include "proto/service/peers.h"
+#include "proto/service/policy/peers.h"
 
 #define ATTEMPT_SHIFT 48 /* the number of the attempt goes into the high bits of the request */
 

@@ -13,7 +13,7 @@
 #define P2POS_SERVICE_CANDIDATE_HOOK_H
 
 #include "proto/p2pos/metadata.h"
-#include "proto/service/policy.h"
+#include "proto/service/policy/policy.h"
 
 #define HOOK_BACKOFF_MS     1000
 #define HOOK_BACKOFF_MS_MAX 60000 /* retries continue at this interval */

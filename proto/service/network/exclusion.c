@@ -10,7 +10,7 @@
 #include "proto/base/number.h"
 #include "proto/multi/ip.h"
 #include "proto/service/network/conflict.h"
-#include "proto/service/resource_list.h"
+#include "proto/service/definition/resource_list.h"
 
 enum role {
 	ROLE_STANDBY,

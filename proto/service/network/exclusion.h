@@ -22,7 +22,7 @@
 
 #include "proto/service/exclusion_view.h"
 #include "proto/service/network/evidence.h"
-#include "proto/service/policy.h"
+#include "proto/service/policy/policy.h"
 
 #define EXCLUSION_WAIT_MS   5000 /* a start that has waited so long gives the lease back ... */
 #define EXCLUSION_RETRY_MS  2000 /* ... and the candidate is not ready for so long */

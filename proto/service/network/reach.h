@@ -24,7 +24,7 @@
 #ifndef P2POS_SERVICE_NETWORK_REACH_H
 #define P2POS_SERVICE_NETWORK_REACH_H
 
-#include "proto/service/policy.h"
+#include "proto/service/policy/policy.h"
 
 #define REACH_HOSTS_MAX 4   /* further neighbors are not asked */
 #define REACH_HOST_SIZE 46  /* an IP address as text */

@@ -40,7 +40,7 @@
 #ifndef P2POS_SERVICE_NETWORK_TIEBREAKER_H
 #define P2POS_SERVICE_NETWORK_TIEBREAKER_H
 
-#include "proto/service/policy.h"
+#include "proto/service/policy/policy.h"
 
 #define TIEBREAKER_MAC_SIZE   6
 #define TIEBREAKER_NOTE_SIZE  14

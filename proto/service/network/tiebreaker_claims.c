@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "proto/base/text.h"
-#include "proto/service/peers.h"
+#include "proto/service/policy/peers.h"
 
 /* The text is these bytes in hex. */
 enum { AT_ROLE, AT_PRIORITY, AT_MAC = AT_PRIORITY + 2, AT_SERIAL = AT_MAC + TIEBREAKER_MAC_SIZE, SIZE = AT_SERIAL + 2 };

@@ -4,7 +4,7 @@
 #define P2POS_SUPERVISOR_POSTGRES_ADMIN_COMMAND_H
 
 #include "cli/supervisor/postgres/replication/node.h"
-#include "proto/service/definition.h"
+#include "proto/service/definition/definition.h"
 
 /* `service postgres` and its actions. They return the exit code. */
 int cmd_service_postgres(struct cli *c);

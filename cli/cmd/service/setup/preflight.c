@@ -17,7 +17,7 @@
 #include "cli/ui/out.h"
 #include "proto/diagnose/verdict.h"
 #include "proto/service/network/exclusion.h"
-#include "proto/service/resource_list.h"
+#include "proto/service/definition/resource_list.h"
 
 #define DAEMON_MS 5000
 #define REPORT_MS 2000 /* for the report of a new holder to arrive; then its address counts as foreign */

@@ -4,7 +4,7 @@
 #define P2POS_SUPERVISOR_POSTGRES_INSPECT_H
 
 #include "cli/supervisor/postgres/server/obstacles.h"
-#include "proto/service/definition.h"
+#include "proto/service/definition/definition.h"
 #include "proto/service/postgres/prerequisites.h"
 #include "proto/service/postgres/profile.h"
 #include "proto/service/postgres/restart.h"

@@ -9,7 +9,7 @@
 #include "cli/supervisor/resource/address/argument.h"
 #include "cli/supervisor/resource/address/fence.h"
 #include "cli/supervisor/resource/address/observer.h"
-#include "proto/service/definition.h"
+#include "proto/service/definition/definition.h"
 
 #define CUTOFF_INTERFACES_MAX 3 /* a report has room for no more; others are only watched for their carrier */
 

@@ -7,7 +7,7 @@
 #define P2POS_SUPERVISOR_ADDRESS_SEGMENT_H
 
 #include "cli/supervisor/resource/resource.h"
-#include "proto/service/definition.h"
+#include "proto/service/definition/definition.h"
 #include "proto/service/network/tiebreaker.h"
 
 struct segment;

@@ -12,7 +12,7 @@
 
 #include "cli/process/child.h"
 #include "proto/base/text.h"
-#include "proto/service/definition.h"
+#include "proto/service/definition/definition.h"
 
 #define VALIDATE_MS 10000 /* the user may come from a directory server */
 #define NOT_FOUND   "the command '%.150s' was not found or is not executable"

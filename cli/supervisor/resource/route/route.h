@@ -10,7 +10,7 @@
 #define P2POS_SUPERVISOR_ROUTE_ROUTE_H
 
 #include "cli/supervisor/resource/resource.h"
-#include "proto/service/definition.h"
+#include "proto/service/definition/definition.h"
 
 /* `entry` is one of the resources of `d`. Returns NULL and fills `ret` if it cannot be used on this server. */
 struct resource *route_new(const struct resource_context *context, const struct definition *d,

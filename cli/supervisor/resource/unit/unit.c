@@ -15,7 +15,7 @@
 #include "cli/supervisor/resource/unit/validate.h"
 #include "cli/supervisor/resource/unit/watch.h"
 #include "proto/base/mem.h"
-#include "proto/service/definition.h"
+#include "proto/service/definition/definition.h"
 
 /* Signals trigger a reading at once. These intervals cover what has no signal, such as the end of a leftover process
  * or a new part of the group. */

@@ -10,7 +10,7 @@
 #include "cli/supervisor/resource/unit/guard.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
-#include "proto/service/definition.h"
+#include "proto/service/definition/definition.h"
 
 #define ANCESTORS_MAX    256 /* further units are not searched for a start at boot */
 #define TARGET_DEPTH_MAX 4   /* a target that is nested deeper counts as work that does not stop */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/diagnose/drill.h"
 
-#include "proto/service/policy.h"
+#include "proto/service/policy/policy.h"
 #include "tests/lib/p2ptest.h"
 
 #define LIMIT_MS 60000

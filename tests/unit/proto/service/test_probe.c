@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "proto/base/evidence.h"
-#include "proto/service/definition.h"
+#include "proto/service/definition/definition.h"
 #include "tests/lib/p2ptest.h"
 
 #define VIP "192.0.2.10"

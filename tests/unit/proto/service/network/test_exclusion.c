@@ -6,7 +6,7 @@
 
 #include "proto/base/mem.h"
 #include "tests/lib/seeds.h"
-#include "tests/unit/proto/service/registry_fixture.h"
+#include "tests/unit/proto/service/registry/registry_fixture.h"
 
 #define STEP_MS  20
 #define TERM_MS  1000

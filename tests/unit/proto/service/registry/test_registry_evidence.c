@@ -1,0 +1,184 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the registry keeps, expires and concludes about the evidence of candidates. */
+#include "proto/base/err.h"
+#include "proto/base/evidence.h"
+#include "tests/unit/proto/service/registry/registry_fixture.h"
+
+static void send_evidence(size_t i, struct report_evidence e)
+{
+	assert_int_not_equal(registry_set_evidence(nodes[i].r, "web", &e, wall_of(i), now), P2P_ERR_NOT_FOUND);
+	run_for(200);
+}
+
+static struct report_evidence make_silence(uint64_t token, size_t of)
+{
+	struct report_evidence e = {.probes = {.has_targets = true, .token = token}};
+	char id[PEER_ID_TEXT_SIZE];
+
+	evidence_add_silence(&e.probes, peer_id_text(&nodes[of].id, id), 80);
+	return e;
+}
+
+static uint64_t find_last_run(size_t of)
+{
+	const struct registry_candidate c = candidate_at(4, of);
+
+	return registry_find_last_run(nodes[4].r, &c, wall_of(4), now);
+}
+
+static void a_silent_supervisor_is_not_ready_until_it_responds(void **state)
+{
+	(void)state;
+	start_service();
+	send_evidence(1, (struct report_evidence){0});
+	messages = 0;
+	send_evidence(1, (struct report_evidence){0});
+	run_for(EVIDENCE_SUPERVISOR_AGE_MS - 201);
+	assert_int_equal(messages, 0);
+	registry_note_own_stall(nodes[1].r, 1000, now);
+	run_for(1000);
+	assert_int_equal(view_at(4).level, REGISTRY_LEVEL_OK);
+	run_for(1);
+	assert_string_equal(candidate_at(4, 1).reason, "its supervisor does not respond");
+	assert_int_equal(view_at(4).standby_count, 0);
+	send_evidence(1, (struct report_evidence){0});
+	assert_int_equal(view_at(4).level, REGISTRY_LEVEL_OK);
+}
+
+/* Whatever restarts, only a successful start or an operator ends the memory of a failed one. */
+static void a_failed_start_outlasts_any_sequence(void **state)
+{
+	struct report_evidence sent = {0};
+	bool has_failed = false;
+
+	(void)state;
+	start_service();
+	for (uint64_t round = 1; round <= 2000; round++) {
+		switch (pick(6)) {
+		case 0:
+			sent = (struct report_evidence){.failed_ms = round, .failure = "it exited"};
+			has_failed = true;
+			break;
+		case 1:
+			assert_int_equal(
+				registry_clear_failure(nodes[1].r, "web", now), has_failed ? 0 : P2P_ERR_EXISTS);
+			has_failed = false;
+			break;
+		case 2:
+			REPORT(1, .state = REPORT_RUNNING, .token = 5);
+			sent.failure[0] = '\0';
+			has_failed = false;
+			break;
+		case 3:
+			registry_detach(nodes[1].r, "web", now);
+			sent = (struct report_evidence){0};
+			break;
+		default: restart(pick(2), true); break;
+		}
+		run_for(pick(2) * (int64_t)pick(30000));
+		set_lease(0, 10, 0);
+		REPORT(0, .state = REPORT_RUNNING, .token = 10);
+		REPORT(1, .state = REPORT_STANDBY);
+		send_evidence(1, sent);
+		assert_int_equal(candidate_at(4, 1).is_last_choice, has_failed);
+		assert_int_equal(view_at(4).standby_count, !has_failed);
+		assert_int_equal(view_at(4).level, has_failed ? REGISTRY_LEVEL_WARNING : REGISTRY_LEVEL_OK);
+	}
+}
+
+static void the_last_run_belongs_to_one_definition(void **state)
+{
+	uint64_t ended_ms;
+
+	(void)state;
+	start_service();
+	assert_int_equal(find_last_run(0), wall_to_unsigned_ms(wall_of(4)));
+	REPORT(1, .state = REPORT_RUNNING, .token = 5);
+	send_evidence(1, (struct report_evidence){.failed_ms = 1, .failure = "it exited at once"});
+	REPORT(1, .state = REPORT_STANDBY);
+	run_for(1000);
+	assert_int_equal(find_last_run(1), 0);
+	ended_ms = wall_to_unsigned_ms(wall_of(0));
+	REPORT(0, .state = REPORT_STOPPING, .token = 10);
+	run_for(1000);
+	restart(0, true);
+	run_for(5000);
+	assert_int_equal(find_last_run(0), ended_ms);
+	REPORT(0, .state = REPORT_STANDBY, .definition = "other");
+	run_for(1000);
+	assert_int_equal(find_last_run(0), 0);
+}
+
+static void the_results_of_a_dead_holder_stand_until_the_next_start(void **state)
+{
+	(void)state;
+	start_service();
+	REPORT(2, .state = REPORT_STANDBY);
+	send_evidence(0, make_silence(10, 1));
+	assert_int_equal(view_at(4).standby_count, 1);
+	nodes[0].is_online = false;
+	announce_members();
+	set_lease(NODES, 10, 0);
+	assert_int_equal(candidate_at(4, 1).silent_port, 80);
+	assert_false(candidate_at(4, 2).is_last_choice);
+	set_lease(2, 11, 0);
+	REPORT(2, .state = REPORT_RUNNING, .token = 11);
+	run_for(2000);
+	assert_false(candidate_at(4, 1).is_last_choice);
+}
+
+static void one_server_that_reaches_the_holder_is_enough(void **state)
+{
+	(void)state;
+	start_service();
+	assert_int_equal(view_at(4).reach, REGISTRY_REACH_OFF);
+	send_evidence(1, make_silence(9, 0));
+	assert_int_equal(view_at(4).reach, REGISTRY_REACH_PENDING);
+	assert_int_equal(view_at(4).level, REGISTRY_LEVEL_OK);
+	send_evidence(1, make_silence(10, 0));
+	assert_int_equal(view_at(4).reach, REGISTRY_REACH_UNREACHABLE);
+	assert_int_equal(view_at(4).level, REGISTRY_LEVEL_WARNING);
+	REPORT(2, .state = REPORT_STANDBY);
+	send_evidence(2, (struct report_evidence){.probes = {.has_targets = true, .token = 10, .is_reached = true}});
+	assert_int_equal(view_at(4).level, REGISTRY_LEVEL_OK);
+	nodes[2].is_online = false;
+	announce_members();
+	assert_int_equal(view_at(4).reach, REGISTRY_REACH_UNREACHABLE);
+}
+
+static void evidence_never_makes_a_report_too_large(void **state)
+{
+	static char resources[RESOURCE_LIST_TEXT_MAX + 1];
+	struct report_evidence e = {.failed_ms = 1, .cannot_start = true};
+	struct report full = {.state = REPORT_STANDBY, .resources = resources};
+
+	(void)state;
+	memset(resources, 'A', sizeof(resources) - 1);
+	memset(full.reason, '"', sizeof(full.reason) - 1);
+	memset(full.summary, 'x', sizeof(full.summary) - 1);
+	memset(e.failure, '"', sizeof(e.failure) - 1);
+	memset(e.restart_error, '"', sizeof(e.restart_error) - 1);
+	start_service();
+	send_evidence(1, e);
+	assert_ok(registry_report(nodes[1].r, "web", &full, wall_of(1), now));
+	run_for(1000);
+	assert_non_null(candidate_at(4, 1).report->resources);
+	assert_true(candidate_at(4, 1).is_last_choice);
+	assert_in_range(strlen(candidate_at(4, 1).report->evidence.failure), 1, 100);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(a_silent_supervisor_is_not_ready_until_it_responds),
+		TEST(a_failed_start_outlasts_any_sequence),
+		TEST(the_last_run_belongs_to_one_definition),
+		TEST(the_results_of_a_dead_holder_stand_until_the_next_start),
+		TEST(one_server_that_reaches_the_holder_is_enough),
+		TEST(evidence_never_makes_a_report_too_large),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
