@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "cli/cmd.h"
-#include "cli/cmd/cluster/backup_print.h"
+#include "cli/cmd/node/backup_print.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"

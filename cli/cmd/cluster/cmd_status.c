@@ -6,7 +6,7 @@
 
 #include "cli/absent.h"
 #include "cli/cmd.h"
-#include "cli/cmd/cluster/cmd_status_networks.h"
+#include "cli/cmd/status/cmd_status_networks.h"
 #include "cli/local/tar.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/cmd/cluster/reboot_handler.h"
+#include "cli/cmd/node/reboot_handler.h"
 
 #include <signal.h>
 #include <stdarg.h>
@@ -11,7 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/cmd/cluster/reboot_steps.h"
+#include "cli/cmd/node/reboot_steps.h"
 #include "cli/cmd/messages/msg.h"
 #include "cli/local/service_file.h"
 #include "cli/reply.h"

@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "cli/cmd.h"
-#include "cli/cmd/cluster/reboot_handler.h"
-#include "cli/cmd/cluster/reboot_steps.h"
+#include "cli/cmd/node/reboot_handler.h"
+#include "cli/cmd/node/reboot_steps.h"
 #include "cli/rpc.h"
 #include "cli/process/child.h"
 #include "cli/ui/out.h"

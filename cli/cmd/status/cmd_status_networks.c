@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/cmd/cluster/cmd_status_networks.h"
+#include "cli/cmd/status/cmd_status_networks.h"
 
 #include <stdio.h>
 #include <string.h>

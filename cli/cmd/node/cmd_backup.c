@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "cli/cmd.h"
-#include "cli/cmd/cluster/backup_print.h"
+#include "cli/cmd/node/backup_print.h"
 #include "cli/local/backup.h"
 #include "cli/local/identity.h"
 #include "cli/local/secret.h"

@@ -7,7 +7,7 @@
 
 #include "cli/admin/signer.h"
 #include "cli/cmd.h"
-#include "cli/cmd/cluster/reboot_handler.h"
+#include "cli/cmd/node/reboot_handler.h"
 #include "cli/cmd/messages/msg.h"
 #include "cli/query.h"
 #include "cli/reply.h"
