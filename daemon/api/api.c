@@ -8,7 +8,7 @@
 #include "daemon/api/cluster/publish_queue.h"
 #include "daemon/api/cluster/stall_status.h"
 #include "daemon/api/dispatch.h"
-#include "daemon/api/lease/lease_clients.h"
+#include "daemon/lease/api/lease_clients.h"
 #include "daemon/control/client.h"
 #include "daemon/control/server.h"
 

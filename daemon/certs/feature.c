@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "config/proxy.h"
-#include "daemon/api/cluster/autotls_status.h"
-#include "daemon/api/cluster/wss_status.h"
+#include "daemon/certs/api/autotls_status.h"
+#include "daemon/certs/api/wss_status.h"
 #include "daemon/api/dispatch.h"
 #include "daemon/control/face.h"
 #include "daemon/control/status.h"

@@ -2,7 +2,7 @@
 /* feature.c: connects the HTTP API and the metrics port to the node. */
 #include "daemon/http/feature.h"
 
-#include "daemon/api/cluster/assist.h"
+#include "daemon/http/api/assist.h"
 #include "daemon/api/dispatch.h"
 #include "daemon/certs/feature.h"
 #include "daemon/control/events.h"

@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "daemon/api/dispatch.h"
-#include "daemon/api/lease/job_status.h"
-#include "daemon/api/lease/lease_clients.h"
-#include "daemon/api/lease/lease_status.h"
+#include "daemon/lease/api/job_status.h"
+#include "daemon/lease/api/lease_clients.h"
+#include "daemon/lease/api/lease_status.h"
 #include "daemon/control/events.h"
 #include "daemon/control/shape.h"
 #include "daemon/sys/log.h"

@@ -3,8 +3,8 @@
 #include "daemon/messages/feature.h"
 
 #include "daemon/api/dispatch.h"
-#include "daemon/api/messages/message_clients.h"
-#include "daemon/api/messages/quota_status.h"
+#include "daemon/messages/api/message_clients.h"
+#include "daemon/messages/api/quota_status.h"
 #include "daemon/control/known.h"
 #include "daemon/control/status.h"
 #include "daemon/discover/feature.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* feature.c: connects the NAT traversal to the node. */
-#include "daemon/api/cluster/reachability_status.h"
-#include "daemon/api/cluster/relay_status.h"
+#include "daemon/nat/api/reachability_status.h"
+#include "daemon/nat/api/relay_status.h"
 #include "daemon/control/status.h"
 #include "daemon/nat/feature_private.h"
 

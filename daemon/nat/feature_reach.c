@@ -7,7 +7,7 @@
 #include <sodium.h>
 
 #include "config/proxy.h"
-#include "daemon/api/cluster/reachability_status.h"
+#include "daemon/nat/api/reachability_status.h"
 #include "daemon/io/interfaces.h"
 #include "daemon/io/proxy.h"
 #include "daemon/nat/feature_private.h"

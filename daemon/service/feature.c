@@ -3,9 +3,9 @@
 #include "daemon/service/feature.h"
 
 #include "daemon/api/dispatch.h"
-#include "daemon/api/service/service_clients.h"
-#include "daemon/api/service/service_metrics.h"
-#include "daemon/api/service/service_status.h"
+#include "daemon/service/api/service_clients.h"
+#include "daemon/service/api/service_metrics.h"
+#include "daemon/service/api/service_status.h"
 #include "daemon/control/face.h"
 #include "daemon/lease/feature.h"
 

@@ -38,8 +38,8 @@ set_rank() { # a variable, because a subshell for each include is slow
     daemon/cluster* | daemon/messages* | daemon/http* | daemon/certs* | daemon/service*) rank=25 ;;
     daemon/control*) rank=26 ;;
     daemon/api/dispatch.h) rank=27 ;;
-    daemon/api/lease) rank=28 ;;
-    daemon/api/service) rank=29 ;;
+    daemon/lease/api) rank=28 ;;
+    daemon/service/api) rank=29 ;;
     daemon/api/cluster) rank=30 ;;
     daemon/api/*) rank=31 ;;
     daemon/api) rank=32 ;;

@@ -3,7 +3,7 @@
  * suffixes _bytes, _ms and _s of the names are units. */
 #include "daemon/api/diagnose/bounds.h"
 
-#include "daemon/api/lease/lease_clients.h"
+#include "daemon/lease/api/lease_clients.h"
 #include "daemon/control/client.h"
 #include "daemon/control/metrics_http.h"
 #include "daemon/control/server.h"

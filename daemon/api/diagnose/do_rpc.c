@@ -4,7 +4,7 @@
 
 #include "config/revision.h"
 #include "daemon/api/dispatch.h"
-#include "daemon/api/lease/lease_clients.h"
+#include "daemon/lease/api/lease_clients.h"
 #include "daemon/control/client.h"
 #include "daemon/control/events.h"
 #include "daemon/control/server.h"

@@ -2,7 +2,7 @@
 /* MESSAGE is written directly as text. These tests compare it with a JSON tree that gets its names in the usual way. */
 #include <stdlib.h>
 
-#include "daemon/api/messages/message_clients.h"
+#include "daemon/messages/api/message_clients.h"
 #include "daemon/control/peer_names.h"
 #include "daemon/control/shape.h"
 #include "proto/base/jsontext.h"

@@ -5,7 +5,7 @@
  * refused by name, so a name that is misspelt on either side fails. A leading '?' marks a field that may be
  * absent: the decoder must accept its absence, and refuse the absence of any other. */
 #include "cli/supervisor/postgres/replication/node.h"
-#include "daemon/api/lease/lease_clients.h"
+#include "daemon/lease/api/lease_clients.h"
 #include "daemon/lease/feature.h"
 #include "daemon/service/feature.h"
 #include "proto/base/jsontext.h"
