@@ -12,7 +12,7 @@ const packageOf = (path: string): string | undefined => /.*\/node_modules\/(?:@[
 /** Builds js-libp2p and its dependencies as a separate, minified script. The local backend does not run it. */
 async function stack(): Promise<{ code: string; packages: string[] }> {
 	const made = await build({
-		absWorkingDir: import.meta.dirname, entryPoints: ['src/stack.ts'], bundle: true, write: false, format: 'iife', platform: 'browser', target: 'es2022',
+		absWorkingDir: import.meta.dirname, entryPoints: ['src/rpc/stack.ts'], bundle: true, write: false, format: 'iife', platform: 'browser', target: 'es2022',
 		minify: true, lineLimit: 160, legalComments: 'none', metafile: true,
 	});
 	return { code: made.outputFiles[0]?.text ?? '', packages: Object.keys(made.metafile.inputs).map((path) => `${import.meta.dirname}/${path}`) };

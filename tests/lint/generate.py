@@ -234,7 +234,7 @@ def main() -> int:
         metrics: replace_generated_part(metrics, format_metrics(tables["metrics"])),
         prerequisites: replace_generated_part(prerequisites, format_prerequisites(tables["prerequisites"])),
         ROOT / "docs/reference/openrpc.json": format_json(document) + "\n",
-        ROOT / "web/src/rpc-types.ts": format_declarations(document),
+        ROOT / "web/src/rpc/rpc-types.ts": format_declarations(document),
     }
     stale = [path for path, text in files.items() if not path.exists() or path.read_text() != text]
     for path in stale:

@@ -2,9 +2,9 @@
 /** The frame around every page: the cluster's name, the queried server and the navigation. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useContext, useEffect } from 'preact/hooks';
-import type { Status } from './answers';
-import { BackendContext, usePolling } from './polling';
-import { quote } from './commands';
+import type { Status } from './rpc/answers';
+import { BackendContext, usePolling } from './rpc/polling';
+import { quote } from './model/commands';
 import { AdminsPage, RevokePage } from './pages/admins';
 import { BootstrapLink, BootstrapPage } from './pages/bootstrap';
 import { ChangePage } from './pages/change';
@@ -23,13 +23,13 @@ import { ServicePage } from './pages/services';
 import { ConversationPage } from './pages/conversation';
 import { RenewPage } from './pages/renew';
 import { WhyPage } from './pages/why';
-import { isGroup, useMessaging } from './messaging';
-import { displayName, learn, nameOf } from './names';
+import { isGroup, useMessaging } from './model/messaging';
+import { displayName, learn, nameOf } from './model/names';
 import { useRoute } from './route';
-import { StaleNotice, useStaleAge } from './stale';
-import { clockTime } from './time';
-import { faultText, useWords } from './words';
-import { usePolledWorkloads, WorkloadsContext } from './workloads';
+import { StaleNotice, useStaleAge } from './components/stale';
+import { clockTime } from './model/time';
+import { faultText, useWords } from './i18n/words';
+import { usePolledWorkloads, WorkloadsContext } from './model/workloads';
 
 /** The equivalent command for each view. A page that makes a change shows its own command. */
 const COMMANDS: Record<string, string> = {

@@ -3,13 +3,13 @@ import { render } from 'preact';
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
 import type { JSX } from 'preact';
 import { App } from './app';
-import { BackendContext } from './polling';
-import { type Backend, Refused } from './backend';
-import { isLocal, isReadOnly, openLocal } from './local';
+import { BackendContext } from './rpc/polling';
+import { type Backend, Refused } from './rpc/backend';
+import { isLocal, isReadOnly, openLocal } from './rpc/local';
 import { followLink, keep, kept } from './route';
 import { RemoteApp } from './remote-app';
 import './style.css';
-import { languages, WordsContext } from './words';
+import { languages, WordsContext } from './i18n/words';
 
 function Start(): JSX.Element {
 	const [code, setCode] = useState(kept().language ?? (navigator.language.startsWith('zh') ? 'zh' : 'en'));

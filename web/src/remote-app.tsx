@@ -3,14 +3,14 @@
 import type { ComponentChildren, JSX } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { App } from './app';
-import { BackendContext } from './polling';
+import { BackendContext } from './rpc/polling';
 import { ConnectPage } from './pages/connect';
 import { PlainPage } from './pages/plain';
 import { RenewPage } from './pages/renew';
 import { UnlockPage } from './pages/unlock';
-import type { Remote } from './remote';
+import type { Remote } from './rpc/remote';
 import { useRoute } from './route';
-import { useWords } from './words';
+import { useWords } from './i18n/words';
 
 const IDLE_MS = 15 * 60_000;
 const ACTIVITY_EVENTS = ['pointerdown', 'pointermove', 'keydown', 'wheel'] as const; // user activity

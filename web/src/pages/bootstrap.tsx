@@ -2,9 +2,9 @@
 /** Lists, adds and disables the bootstrap entries of the local node. */
 import type { JSX } from 'preact';
 import { useContext, useState } from 'preact/hooks';
-import { BackendContext, useMayOperate, usePolling } from '../polling';
-import { useRequests } from '../requests';
-import { faultText, useWords } from '../words';
+import { BackendContext, useMayOperate, usePolling } from '../rpc/polling';
+import { useRequests } from '../rpc/requests';
+import { faultText, useWords } from '../i18n/words';
 
 /** Only the page of `p2posctl web`, which is the one that has messages, may call the bootstrap methods. */
 export function BootstrapLink(): JSX.Element | null {

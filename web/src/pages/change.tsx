@@ -3,14 +3,14 @@
  * Otherwise it shows the command that does. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useContext, useState } from 'preact/hooks';
-import type { Id, Params, Status } from '../answers';
-import { BackendContext, usePolling } from '../polling';
-import { commandFor, type Draft, draftLink, isEmpty, NO_DRAFT, readDraft, toggled } from '../draft';
-import { learn, nameOf, short } from '../names';
-import { Action, Command } from '../parts';
-import type { Entry } from '../roles';
-import { endpoint } from '../servers';
-import { faultText, useWords, type Words } from '../words';
+import type { Id, Params, Status } from '../rpc/answers';
+import { BackendContext, usePolling } from '../rpc/polling';
+import { commandFor, type Draft, draftLink, isEmpty, NO_DRAFT, readDraft, toggled } from '../model/draft';
+import { learn, nameOf, short } from '../model/names';
+import { Action, Command } from '../components/parts';
+import type { Entry } from '../model/roles';
+import { endpoint } from '../model/servers';
+import { faultText, useWords, type Words } from '../i18n/words';
 import { Effect } from './effect';
 import { Signing } from './sign';
 

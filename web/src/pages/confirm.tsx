@@ -2,12 +2,12 @@
 /** The parts of a page that performs an operation: what the daemon says about it, the buttons and the outcome. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useContext, useState } from 'preact/hooks';
-import type { Answers, Id, Method, Params, Status, Warning } from '../answers';
-import { named, sentence } from '../daemon-text';
-import { nameOf } from '../names';
-import { Command, EquivalentCommand } from '../parts';
-import { BackendContext, type Polled, useMayOperate } from '../polling';
-import { faultText, useWords } from '../words';
+import type { Answers, Id, Method, Params, Status, Warning } from '../rpc/answers';
+import { named, sentence } from '../model/daemon-text';
+import { nameOf } from '../model/names';
+import { Command, EquivalentCommand } from '../components/parts';
+import { BackendContext, type Polled, useMayOperate } from '../rpc/polling';
+import { faultText, useWords } from '../i18n/words';
 
 export interface Operation {
 	label: string;

@@ -2,11 +2,11 @@
 /** The connection page: each candidate address, with its progress or the reason why it failed. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { now } from '../canon';
-import { nameOf, short } from '../names';
-import type { Remote } from '../remote';
-import { periodOf } from '../signed';
-import { useWords } from '../words';
+import { now } from '../crypto/canon';
+import { nameOf, short } from '../model/names';
+import type { Remote } from '../rpc/remote';
+import { periodOf } from '../crypto/signed';
+import { useWords } from '../i18n/words';
 
 function Place({ at }: { at: string }): JSX.Element {
 	const [where, id] = at.split('/p2p/');

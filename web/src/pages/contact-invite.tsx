@@ -2,14 +2,14 @@
 /** Creates an invitation to become a contact, and accepts one. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Answers, Status } from '../answers';
-import { quote } from '../commands';
-import { extractInvitation } from '../contacts';
-import { displayName } from '../names';
-import { Action, Command, EquivalentCommand, Section } from '../parts';
-import { usePolling } from '../polling';
-import { useRequests } from '../requests';
-import { useWords } from '../words';
+import type { Answers, Status } from '../rpc/answers';
+import { quote } from '../model/commands';
+import { extractInvitation } from '../model/contacts';
+import { displayName } from '../model/names';
+import { Action, Command, EquivalentCommand, Section } from '../components/parts';
+import { usePolling } from '../rpc/polling';
+import { useRequests } from '../rpc/requests';
+import { useWords } from '../i18n/words';
 import { Failure, NameInput } from './contacts';
 
 const VALID_HOURS = [1, 24, 168, 720];

@@ -2,15 +2,15 @@
 /** The contacts and their status, contact requests, and blocking and removal. */
 import { Fragment, type JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Answers, Contact, Id, Status } from '../answers';
-import { Refused } from '../backend';
-import { quote } from '../commands';
-import { countContacts, stateOf } from '../contacts';
-import { displayName, short } from '../names';
-import { Action, focus, Section } from '../parts';
-import { usePolling } from '../polling';
-import { type Requests, useRequests } from '../requests';
-import { faultText, useWords } from '../words';
+import type { Answers, Contact, Id, Status } from '../rpc/answers';
+import { Refused } from '../rpc/backend';
+import { quote } from '../model/commands';
+import { countContacts, stateOf } from '../model/contacts';
+import { displayName, short } from '../model/names';
+import { Action, focus, Section } from '../components/parts';
+import { usePolling } from '../rpc/polling';
+import { type Requests, useRequests } from '../rpc/requests';
+import { faultText, useWords } from '../i18n/words';
 
 const ROWS_MAX = 500; // one page of contact.list; the search finds the others
 const POLL_MS = 2000;

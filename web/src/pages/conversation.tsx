@@ -2,15 +2,15 @@
 /** A conversation: the messages and files that the node has stored, and the form for the next message. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { Id, Message, MessagePage, Params, Status } from '../answers';
-import { Refused } from '../backend';
-import { BackendContext, usePolling } from '../polling';
-import { isGroup, type Messaging, sideOf, type Upload, useGroupChanges, useMessaging } from '../messaging';
-import { learn, nameOf } from '../names';
-import { focus } from '../parts';
+import type { Id, Message, MessagePage, Params, Status } from '../rpc/answers';
+import { Refused } from '../rpc/backend';
+import { BackendContext, usePolling } from '../rpc/polling';
+import { isGroup, type Messaging, sideOf, type Upload, useGroupChanges, useMessaging } from '../model/messaging';
+import { learn, nameOf } from '../model/names';
+import { focus } from '../components/parts';
 import { navigate } from '../route';
-import { amount, type DeliveryState, deliveryStateOf, deliveryStatesOf, FILE_BYTES_MAX, type Held, isSafeName, isTooLong, isWhole, type Line, linesOf, offerOf, plain, prose, splitLinks, withEarlier, withNewest, withEvent } from '../conversation';
-import { faultText, useWords, type Words } from '../words';
+import { amount, type DeliveryState, deliveryStateOf, deliveryStatesOf, FILE_BYTES_MAX, type Held, isSafeName, isTooLong, isWhole, type Line, linesOf, offerOf, plain, prose, splitLinks, withEarlier, withNewest, withEvent } from '../model/conversation';
+import { faultText, useWords, type Words } from '../i18n/words';
 import { Download, Picture } from './received';
 
 const PAGE = { talk: true, limit: 50, preview: 2000 };

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The copies of a PostgreSQL service, on the page of that service. */
 import type { JSX } from 'preact';
-import type { Candidate, Id, PostgresCopy } from '../answers';
-import { amount } from '../conversation';
-import { displayName } from '../names';
-import { Section } from '../parts';
-import { useWords } from '../words';
+import type { Candidate, Id, PostgresCopy } from '../rpc/answers';
+import { amount } from '../model/conversation';
+import { displayName } from '../model/names';
+import { Section } from '../components/parts';
+import { useWords } from '../i18n/words';
 
 function CopyRow({ name, copy, primary }: { name: string; copy: PostgresCopy; primary: PostgresCopy }): JSX.Element {
 	const w = useWords().ops.copies;

@@ -2,11 +2,11 @@
 /** Drain and undrain. The server runs the safe drain itself, so it continues when the page is closed. */
 import type { JSX } from 'preact';
 import { useContext, useState } from 'preact/hooks';
-import type { Id, Status, Warning } from '../answers';
-import { named, sentence } from '../daemon-text';
-import { displayName, nameOf } from '../names';
-import { BackendContext, usePolling } from '../polling';
-import { useWords } from '../words';
+import type { Id, Status, Warning } from '../rpc/answers';
+import { named, sentence } from '../model/daemon-text';
+import { displayName, nameOf } from '../model/names';
+import { BackendContext, usePolling } from '../rpc/polling';
+import { useWords } from '../i18n/words';
 import { Confirm, Consequences, type Operation, Outcome, Warnings } from './confirm';
 
 const SAFE_DRAIN = { method: 'node.drain', params: { safe: true, background: true } } as const;

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { JSX } from 'preact';
-import type { Id, Plan } from '../answers';
-import { named, sentence } from '../daemon-text';
-import { keepsQuorum } from '../draft';
-import { nameOf } from '../names';
-import type { RoleChanges } from '../roles';
-import { useWords } from '../words';
+import type { Id, Plan } from '../rpc/answers';
+import { named, sentence } from '../model/daemon-text';
+import { keepsQuorum } from '../model/draft';
+import { nameOf } from '../model/names';
+import type { RoleChanges } from '../model/roles';
+import { useWords } from '../i18n/words';
 
 export function People({ of, label, leaveOut }: { of: Id[]; label: string; leaveOut?: (id: Id) => string | null }): JSX.Element {
 	const w = useWords();

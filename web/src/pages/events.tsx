@@ -2,12 +2,12 @@
 /** The cluster's events as sentences, newest first. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import type { Status } from '../answers';
-import { translateEvent } from '../event-words';
-import { chooseRecent, getSentence, type ClusterEvent } from '../events';
-import { nameOf } from '../names';
-import { Section } from '../parts';
-import { useWords, type Words } from '../words';
+import type { Status } from '../rpc/answers';
+import { translateEvent } from '../i18n/event-words';
+import { chooseRecent, getSentence, type ClusterEvent } from '../model/events';
+import { nameOf } from '../model/names';
+import { Section } from '../components/parts';
+import { useWords, type Words } from '../i18n/words';
 
 const MORE = 50; // events per click
 

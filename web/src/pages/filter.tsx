@@ -2,9 +2,9 @@
 /** Search, tag filters and paging for a table of servers. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Member } from '../answers';
-import { countTags, filterServers, sortServers } from '../servers';
-import { useWords } from '../words';
+import type { Member } from '../rpc/answers';
+import { countTags, filterServers, sortServers } from '../model/servers';
+import { useWords } from '../i18n/words';
 
 const TAG_BUTTONS_MAX = 12; // the search finds the rarer tags
 

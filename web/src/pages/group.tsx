@@ -2,13 +2,13 @@
 /** Creates a group, changes its members, or leaves it. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Id, Status } from '../answers';
-import { useMessaging } from '../messaging';
-import { nameOf } from '../names';
-import { focus } from '../parts';
+import type { Id, Status } from '../rpc/answers';
+import { useMessaging } from '../model/messaging';
+import { nameOf } from '../model/names';
+import { focus } from '../components/parts';
 import { navigate } from '../route';
-import { compareText } from '../servers';
-import { faultText, useWords } from '../words';
+import { compareText } from '../model/servers';
+import { faultText, useWords } from '../i18n/words';
 
 export function GroupPage({ status, id }: { status: Status; id: Id }): JSX.Element {
 	const w = useWords(), messaging = useMessaging(), group = messaging?.groups.find((g) => g.id === id), self = status.node.peer_id;

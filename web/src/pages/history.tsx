@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The membership history: the earlier snapshots, the changes of each, and rollback. */
 import { Fragment, type JSX } from 'preact';
-import type { StoredSnapshot, Id, Status } from '../answers';
-import { usePolling } from '../polling';
-import { difference } from '../draft';
-import { useDocuments } from '../snapshots';
-import { nameOf, short } from '../names';
-import { Action, Section } from '../parts';
-import { compareRoles } from '../roles';
-import { generationOf } from '../signed';
-import { useWords } from '../words';
+import type { StoredSnapshot, Id, Status } from '../rpc/answers';
+import { usePolling } from '../rpc/polling';
+import { difference } from '../model/draft';
+import { useDocuments } from '../model/snapshots';
+import { nameOf, short } from '../model/names';
+import { Action, Section } from '../components/parts';
+import { compareRoles } from '../model/roles';
+import { generationOf } from '../crypto/signed';
+import { useWords } from '../i18n/words';
 
 const COMPARED_MAX = 500; // members; larger snapshots are not fetched for comparison
 

@@ -2,11 +2,11 @@
 /** "Add a server": creates an invitation, shows the command for the new server, and then its join request. */
 import type { JSX } from 'preact';
 import { useContext, useState } from 'preact/hooks';
-import type { Answers, Status } from '../answers';
-import { BackendContext, usePolling, useMayOperate } from '../polling';
-import { quote } from '../commands';
-import { EquivalentCommand, Command, Section } from '../parts';
-import { faultText, useWords } from '../words';
+import type { Answers, Status } from '../rpc/answers';
+import { BackendContext, usePolling, useMayOperate } from '../rpc/polling';
+import { quote } from '../model/commands';
+import { EquivalentCommand, Command, Section } from '../components/parts';
+import { faultText, useWords } from '../i18n/words';
 import { PendingRequests } from './change';
 
 const VALID_HOURS = [1, 24, 168];

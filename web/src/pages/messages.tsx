@@ -2,16 +2,16 @@
 /** The overview of messages and files: conversations, transfers in progress, and undeliverable messages. */
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { Message, Status } from '../answers';
-import { usePolling } from '../polling';
-import { type Messaging, sideOf, useGroupChanges, useMessaging } from '../messaging';
-import { displayName, nameOf } from '../names';
-import { focus, Section } from '../parts';
-import { amount, around, FILE_TOPIC, linesOf, offerOf, plain, prose } from '../conversation';
-import { useRequests } from '../requests';
+import type { Message, Status } from '../rpc/answers';
+import { usePolling } from '../rpc/polling';
+import { type Messaging, sideOf, useGroupChanges, useMessaging } from '../model/messaging';
+import { displayName, nameOf } from '../model/names';
+import { focus, Section } from '../components/parts';
+import { amount, around, FILE_TOPIC, linesOf, offerOf, plain, prose } from '../model/conversation';
+import { useRequests } from '../rpc/requests';
 import { navigate } from '../route';
-import { compareText } from '../servers';
-import { faultText, useWords, type Words } from '../words';
+import { compareText } from '../model/servers';
+import { faultText, useWords, type Words } from '../i18n/words';
 import { describeFailure, Preview, DeliveryStatus } from './conversation';
 import { Download } from './received';
 

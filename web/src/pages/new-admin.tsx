@@ -2,16 +2,16 @@
 /** Creates an admin: a key and a proof, saved as a bundle file. */
 import type { JSX, RefObject } from 'preact';
 import { useContext, useEffect, useRef, useState } from 'preact/hooks';
-import { createdAdmins } from '../admins';
-import type { Id, Status } from '../answers';
-import { BackendContext } from '../polling';
-import { idOf, newKeyPair, now, publicKeyText, SECOND } from '../canon';
-import { quote } from '../commands';
-import type { Admin } from '../backend';
-import { EquivalentCommand, Command } from '../parts';
-import { bundleFile } from '../remote';
-import { makeProof } from '../signed';
-import { useWords } from '../words';
+import { createdAdmins } from '../model/admins';
+import type { Id, Status } from '../rpc/answers';
+import { BackendContext } from '../rpc/polling';
+import { idOf, newKeyPair, now, publicKeyText, SECOND } from '../crypto/canon';
+import { quote } from '../model/commands';
+import type { Admin } from '../rpc/backend';
+import { EquivalentCommand, Command } from '../components/parts';
+import { bundleFile } from '../rpc/remote';
+import { makeProof } from '../crypto/signed';
+import { useWords } from '../i18n/words';
 import { SystemKey } from './system-key';
 
 export const YEAR = 365;

@@ -2,14 +2,14 @@
 /** Move, stop, pause and reject. Each page first shows the change, its effect and the equivalent command. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Answers, Id, Status, Warning } from '../answers';
-import { type Polled, usePolling } from '../polling';
-import { quote } from '../commands';
-import { moveTargets } from '../health';
-import { displayName, learn, nameOf } from '../names';
-import { compareText, endpoint } from '../servers';
-import { useWords } from '../words';
-import { useWorkloads } from '../workloads';
+import type { Answers, Id, Status, Warning } from '../rpc/answers';
+import { type Polled, usePolling } from '../rpc/polling';
+import { quote } from '../model/commands';
+import { moveTargets } from '../model/health';
+import { displayName, learn, nameOf } from '../model/names';
+import { compareText, endpoint } from '../model/servers';
+import { useWords } from '../i18n/words';
+import { useWorkloads } from '../model/workloads';
 import { Confirm, Consequences, Outcome } from './confirm';
 
 /** If the check itself fails, the button stays usable: the daemon refuses a blocked move or stop in any case. */

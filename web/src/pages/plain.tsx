@@ -3,11 +3,11 @@
  * online, which cannot be verified. */
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { short } from '../names';
-import type { Plain, Remote } from '../remote';
-import { peerOf } from '../roles';
-import { StaleNotice, useStaleAge } from '../stale';
-import { useWords } from '../words';
+import { short } from '../model/names';
+import type { Plain, Remote } from '../rpc/remote';
+import { peerOf } from '../model/roles';
+import { StaleNotice, useStaleAge } from '../components/stale';
+import { useWords } from '../i18n/words';
 
 const EVERY_MS = 15_000;
 

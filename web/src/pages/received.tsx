@@ -2,10 +2,10 @@
 /** The download of a received file, and the preview of a picture. Content reaches the page only as an image element. */
 import type { JSX } from 'preact';
 import { useContext, useEffect, useRef, useState } from 'preact/hooks';
-import { Refused } from '../backend';
-import type { Line } from '../conversation';
-import { BackendContext } from '../polling';
-import { faultText, useWords } from '../words';
+import { Refused } from '../rpc/backend';
+import type { Line } from '../model/conversation';
+import { BackendContext } from '../rpc/polling';
+import { faultText, useWords } from '../i18n/words';
 
 const PREVIEW_BYTES_MAX = 20_000_000; // a larger image can only be downloaded
 

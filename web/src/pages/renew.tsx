@@ -3,16 +3,16 @@
  * proof has expired, when no server accepts the page. */
 import type { JSX } from 'preact';
 import { useContext, useRef, useState } from 'preact/hooks';
-import { daysLeft } from '../admins';
-import type { Status } from '../answers';
-import { BackendContext } from '../polling';
-import { now, SECOND } from '../canon';
-import type { Admin, Backend } from '../backend';
-import { useCurrentSnapshot } from '../snapshots';
-import { EquivalentCommand, Command, Section } from '../parts';
-import { publish, readSnapshot } from '../publish';
-import { makeProof, peersOf } from '../signed';
-import { faultText, useWords } from '../words';
+import { daysLeft } from '../model/admins';
+import type { Status } from '../rpc/answers';
+import { BackendContext } from '../rpc/polling';
+import { now, SECOND } from '../crypto/canon';
+import type { Admin, Backend } from '../rpc/backend';
+import { useCurrentSnapshot } from '../model/snapshots';
+import { EquivalentCommand, Command, Section } from '../components/parts';
+import { publish, readSnapshot } from '../model/publish';
+import { makeProof, peersOf } from '../crypto/signed';
+import { faultText, useWords } from '../i18n/words';
 import { Days, isDays, NewPassphrase, PROOF_SLACK, YEAR } from './new-admin';
 import { SystemKey } from './system-key';
 

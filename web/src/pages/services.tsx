@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The table of services and leases, and the page of one service with its candidates and failovers. */
 import type { JSX } from 'preact';
-import type { Candidate, Service, Status } from '../answers';
-import { quote } from '../commands';
-import { named } from '../daemon-text';
-import { type LeaseRow, moveTargets, readyStandbys } from '../health';
-import { displayName, nameOf } from '../names';
-import { Action, Command, Section } from '../parts';
-import { compareText } from '../servers';
-import { clockTime } from '../time';
-import { describeReason, describeVerdict } from '../verdict';
-import { useWords } from '../words';
-import { useWorkloads } from '../workloads';
+import type { Candidate, Service, Status } from '../rpc/answers';
+import { quote } from '../model/commands';
+import { named } from '../model/daemon-text';
+import { type LeaseRow, moveTargets, readyStandbys } from '../model/health';
+import { displayName, nameOf } from '../model/names';
+import { Action, Command, Section } from '../components/parts';
+import { compareText } from '../model/servers';
+import { clockTime } from '../model/time';
+import { describeReason, describeVerdict } from '../model/verdict';
+import { useWords } from '../i18n/words';
+import { useWorkloads } from '../model/workloads';
 import { Copies } from './copies';
 
 const NAMES_MAX = 3; // standbys in a table cell; the rest is a number

@@ -2,17 +2,17 @@
 /** Signs a change in the page. It builds on the verified current snapshot, and never overwrites a concurrent change. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { Id, Plan, Status } from '../answers';
-import { usePolling } from '../polling';
-import { type Admin, type Backend, Refused } from '../backend';
-import { applied, difference, type Difference, type Draft, draftLink, listRefusals, needsConfirmation, majority, toggled } from '../draft';
-import { readPast } from '../key-history';
-import { displayName, nameOf, short } from '../names';
-import { EquivalentCommand } from '../parts';
-import { ConcurrentChange, isOverridable, publish, type Published, readCurrent } from '../publish';
-import { compareRoles, isVoter, peerOf } from '../roles';
-import { type Snapshot, peersOf } from '../signed';
-import { faultText, useWords } from '../words';
+import type { Id, Plan, Status } from '../rpc/answers';
+import { usePolling } from '../rpc/polling';
+import { type Admin, type Backend, Refused } from '../rpc/backend';
+import { applied, difference, type Difference, type Draft, draftLink, listRefusals, needsConfirmation, majority, toggled } from '../model/draft';
+import { readPast } from '../crypto/key-history';
+import { displayName, nameOf, short } from '../model/names';
+import { EquivalentCommand } from '../components/parts';
+import { ConcurrentChange, isOverridable, publish, type Published, readCurrent } from '../model/publish';
+import { compareRoles, isVoter, peerOf } from '../model/roles';
+import { type Snapshot, peersOf } from '../crypto/signed';
+import { faultText, useWords } from '../i18n/words';
 import { Effect, People } from './effect';
 
 interface SigningProps {

@@ -2,10 +2,10 @@
 /** Asks for the system key for one operation, and wipes it afterwards. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useRef, useState } from 'preact/hooks';
-import type { KeyPair } from '../canon';
-import type { Admin } from '../backend';
-import { readSystemKey } from '../signed';
-import { faultText, useWords } from '../words';
+import type { KeyPair } from '../crypto/canon';
+import type { Admin } from '../rpc/backend';
+import { readSystemKey } from '../crypto/signed';
+import { faultText, useWords } from '../i18n/words';
 
 interface Props {
 	admin: Pick<Admin, 'system'>;

@@ -2,14 +2,14 @@
 /** Reads an admin bundle, and shows which cluster it opens before any server is contacted. */
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { DNS_DEFAULT } from '../addresses';
-import { instant, now, readPublicKey } from '../canon';
-import { DAY } from '../bands';
-import { Command } from '../parts';
-import { loadStack, Remote, unlocked } from '../remote';
-import { endpoint } from '../servers';
-import { type Bundle, periodOf, readBundle, readSealed, type Sealed } from '../signed';
-import { faultText, useWords } from '../words';
+import { DNS_DEFAULT } from '../rpc/addresses';
+import { instant, now, readPublicKey } from '../crypto/canon';
+import { DAY } from '../model/bands';
+import { Command } from '../components/parts';
+import { loadStack, Remote, unlocked } from '../rpc/remote';
+import { endpoint } from '../model/servers';
+import { type Bundle, periodOf, readBundle, readSealed, type Sealed } from '../crypto/signed';
+import { faultText, useWords } from '../i18n/words';
 
 const FILE_BYTES_MAX = 64 * 1024; // a bundle has a few hundred bytes
 

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The node's explanation of its state, and the suggested fixes. */
 import type { JSX } from 'preact';
-import type { Explanation, Status, Step } from '../answers';
-import { usePolling } from '../polling';
-import type { DiagnosisWords } from '../diagnosis-words';
-import { displayName } from '../names';
-import { Command, Section } from '../parts';
-import { named } from '../daemon-text';
-import { listRisks } from '../risks';
-import { describeReason } from '../verdict';
-import { useWords } from '../words';
-import { useWorkloads } from '../workloads';
+import type { Explanation, Status, Step } from '../rpc/answers';
+import { usePolling } from '../rpc/polling';
+import type { DiagnosisWords } from '../i18n/diagnosis-words';
+import { displayName } from '../model/names';
+import { Command, Section } from '../components/parts';
+import { named } from '../model/daemon-text';
+import { listRisks } from '../model/risks';
+import { describeReason } from '../model/verdict';
+import { useWords } from '../i18n/words';
+import { useWorkloads } from '../model/workloads';
 import { Headline, Why } from './cluster';
 
 const purposeOf = (d: DiagnosisWords, command: string): string => Object.entries(d.commands).find(([start]) => command.includes(start))?.[1] ?? '';

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { addressesOf, dialable, isOutgoing, isPlain, nameIn, ofHost, question, texts } from '../../src/addresses';
+import { addressesOf, dialable, isOutgoing, isPlain, nameIn, ofHost, question, texts } from '../../src/rpc/addresses';
 
 const ID = '12D3KooWFgLQDxrVLQ8Pjrv1ran2vha75Cm36LoCSKawRRXPr81S';
 const CID = 'k51qzi5uqu5dicqef9mimrpz303uktru72qh0fjh4vt39a9w7rwoixkitrl7fh';

@@ -2,15 +2,15 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { adminsOf, canSign, daysLeft, judgeAdmin } from '../../src/admins';
-import type { Answers, StoredSnapshot, Method, Params } from '../../src/answers';
-import { Fault, idOf, keyOf, type KeyPair, newKeyPair, now, SECOND } from '../../src/canon';
-import { type Admin, type Backend, Refused } from '../../src/backend';
-import { applied, commandFor, difference, draftLink, isEmpty, majority, readDraft, toggled } from '../../src/draft';
-import { ConcurrentChange, publish, type Published, readSnapshot } from '../../src/publish';
-import { readPast } from '../../src/key-history';
-import { FORMERLY, type Snapshot, makeProof, signReset, signSnapshot } from '../../src/signed';
-import { languages } from '../../src/words';
+import { adminsOf, canSign, daysLeft, judgeAdmin } from '../../src/model/admins';
+import type { Answers, StoredSnapshot, Method, Params } from '../../src/rpc/answers';
+import { Fault, idOf, keyOf, type KeyPair, newKeyPair, now, SECOND } from '../../src/crypto/canon';
+import { type Admin, type Backend, Refused } from '../../src/rpc/backend';
+import { applied, commandFor, difference, draftLink, isEmpty, majority, readDraft, toggled } from '../../src/model/draft';
+import { ConcurrentChange, publish, type Published, readSnapshot } from '../../src/model/publish';
+import { readPast } from '../../src/crypto/key-history';
+import { FORMERLY, type Snapshot, makeProof, signReset, signSnapshot } from '../../src/crypto/signed';
+import { languages } from '../../src/i18n/words';
 
 const [a = '', b = '', c = '', d = ''] = Array.from({ length: 4 }, () => idOf(newKeyPair().public)).sort();
 
@@ -140,7 +140,7 @@ test('a former system key verifies only the ancestors of the current snapshot', 
 });
 
 test('each fault has a sentence in Chinese', () => {
-	const source = readdirSync('src').filter((name) => /\.ts$/.test(name)).map((name) => readFileSync(`src/${name}`, 'utf8')).join('');
+	const source = readdirSync('src', { recursive: true, encoding: 'utf8' }).filter((name) => /\.ts$/.test(name)).map((name) => readFileSync(`src/${name}`, 'utf8')).join('');
 	const reasons = new Set([...source.matchAll(/new Fault\('(\w+)'/g)].map(([, reason = '']) => reason));
 	assert(reasons.size > 20);
 	assert.deepEqual([...reasons].sort(), Object.keys(languages.zh?.faults ?? {}).sort());

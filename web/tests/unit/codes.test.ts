@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { diagnosesZh as d } from '../../src/diagnosis-words';
-import { languages } from '../../src/words';
+import { diagnosesZh as d } from '../../src/i18n/diagnosis-words';
+import { languages } from '../../src/i18n/words';
 
 const { en, zh } = languages;
 assert(en && zh);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { countContacts, extractInvitation } from '../../src/contacts';
+import { countContacts, extractInvitation } from '../../src/model/contacts';
 
 test('a blocked peer is not online, and one that is only blocked is not a contact', () => {
 	assert.deepEqual(countContacts([

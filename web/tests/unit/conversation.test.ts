@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Message } from '../../src/answers';
-import type { TransferState } from '../../src/rpc-types';
-import { amount, around, deliveryStateOf, deliveryStatesOf, type Held, isSafeName, isTooLong, isWhole, linesOf, offerOf, plain, prose, splitLinks, withEarlier, withNewest, withEvent } from '../../src/conversation';
+import type { Message } from '../../src/rpc/answers';
+import type { TransferState } from '../../src/rpc/rpc-types';
+import { amount, around, deliveryStateOf, deliveryStatesOf, type Held, isSafeName, isTooLong, isWhole, linesOf, offerOf, plain, prose, splitLinks, withEarlier, withNewest, withEvent } from '../../src/model/conversation';
 
 const T = Date.parse('2026-11-20T12:00:00Z'), ROOT = '0123456789abcdef'.repeat(4);
 const letter = (number: number, more: Partial<Message> = {}): Message => ({

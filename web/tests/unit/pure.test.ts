@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Event, Node } from '../../src/answers';
-import { bands } from '../../src/bands';
-import { matrix } from '../../src/links';
-import { learn } from '../../src/names';
-import { ms, parts } from '../../src/time';
-import { named } from '../../src/daemon-text';
+import type { Event, Node } from '../../src/rpc/answers';
+import { bands } from '../../src/model/bands';
+import { matrix } from '../../src/model/links';
+import { learn } from '../../src/model/names';
+import { ms, parts } from '../../src/model/time';
+import { named } from '../../src/model/daemon-text';
 
 const T = Date.parse('2026-11-20T00:00:00Z');
 const presence = (minute: number, peer_id: string, what: string): Event => ({ at: new Date(T + minute * 60_000).toISOString(), kind: 'presence', peer_id, what });

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import type { StoredSnapshot } from '../../src/answers';
-import { base64, Fault, idOf, instant, keyOf, type KeyPair, keyPairText, newKeyPair, publicKeyText, readKeyPair, readPublicKey, sha256Hex, sign, timeText } from '../../src/canon';
-import { planRevocation, signRevocation } from '../../src/revoke';
-import { type Bundle, bundleText, checkPushed, type Document, type Snapshot, makeProof, peersOf, prevails, readBundle, readSealed, readSystemKey, readVoid, sealedText, signSnapshot, verifySnapshot } from '../../src/signed';
-import { seal, unseal } from '../../src/sealed';
+import type { StoredSnapshot } from '../../src/rpc/answers';
+import { base64, Fault, idOf, instant, keyOf, type KeyPair, keyPairText, newKeyPair, publicKeyText, readKeyPair, readPublicKey, sha256Hex, sign, timeText } from '../../src/crypto/canon';
+import { planRevocation, signRevocation } from '../../src/model/revoke';
+import { type Bundle, bundleText, checkPushed, type Document, type Snapshot, makeProof, peersOf, prevails, readBundle, readSealed, readSystemKey, readVoid, sealedText, signSnapshot, verifySnapshot } from '../../src/crypto/signed';
+import { seal, unseal } from '../../src/crypto/sealed';
 
 /** The same vectors as those of proto/p2pos: `#define GOLDEN_X "…" "…"`. */
 const golden = (name: string): string => {

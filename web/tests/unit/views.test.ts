@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Event, Lease, Member, Plan, Service, Status } from '../../src/answers';
-import { chooseTicks, DAY, extendSpans, findAxisStart } from '../../src/bands';
-import { hasPlaceholder, quote } from '../../src/commands';
-import { sentence } from '../../src/daemon-text';
-import { keepsQuorum } from '../../src/draft';
-import { chooseRecent, getSentence, mergeEvents } from '../../src/events';
-import { listLeases } from '../../src/health';
-import { learn } from '../../src/names';
-import { describeForecast, listRisks } from '../../src/risks';
-import { filterServers, sortServers } from '../../src/servers';
-import { describeReason, describeVerdict } from '../../src/verdict';
-import { languages } from '../../src/words';
+import type { Event, Lease, Member, Plan, Service, Status } from '../../src/rpc/answers';
+import { chooseTicks, DAY, extendSpans, findAxisStart } from '../../src/model/bands';
+import { hasPlaceholder, quote } from '../../src/model/commands';
+import { sentence } from '../../src/model/daemon-text';
+import { keepsQuorum } from '../../src/model/draft';
+import { chooseRecent, getSentence, mergeEvents } from '../../src/model/events';
+import { listLeases } from '../../src/model/health';
+import { learn } from '../../src/model/names';
+import { describeForecast, listRisks } from '../../src/model/risks';
+import { filterServers, sortServers } from '../../src/model/servers';
+import { describeReason, describeVerdict } from '../../src/model/verdict';
+import { languages } from '../../src/i18n/words';
 
 const { en, zh } = languages;
 assert(en && zh);
