@@ -201,7 +201,7 @@ ARCHIVES := $(BUILD)/libdaemon.a $(BUILD)/libcli.a $(BUILD)/libconfig.a $(BUILD)
 $(BUILD)/p2posd: $(BUILD)/obj/daemon/main.o $(BUILD)/libdaemon.a $(BUILD)/libconfig.a $(BUILD)/libproto.a
 	$(Q)$(CC) $(LDFLAGS_) $(PACK_RELOCS) -o $@ $^ $(DAEMON_LIBS)
 # For a test: p2posd without messages and services. It fails to link if anything else calls them.
-CORE_SRC := $(filter-out daemon/features.c $(foreach d,messages service,daemon/$(d)/% daemon/api/$(d)/%),$(DAEMON_SRC))
+CORE_SRC := $(filter-out daemon/features.c $(foreach d,messages service,daemon/$(d)/%),$(DAEMON_SRC))
 $(BUILD)/p2posd-core: $(call obj,daemon/main.c tests/e2e/core_features.c $(CORE_SRC)) $(BUILD)/libconfig.a $(BUILD)/libproto.a
 	$(Q)$(CC) $(LDFLAGS_) $(FAST_LINKER) -o $@ $^ $(DAEMON_LIBS)
 $(BUILD)/p2posctl: $(BUILD)/obj/cli/main.o $(BUILD)/libcli.a $(BUILD)/libconfig.a $(BUILD)/libproto.a

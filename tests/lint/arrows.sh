@@ -22,24 +22,24 @@ set_rank() { # a variable, because a subshell for each include is slow
     proto/quic* | proto/ws* | proto/p2pos*) rank=4 ;;
     proto/trust* | proto/libp2p* | proto/conn*) rank=5 ;;
     proto/service/postgres*) rank=6 ;;
-    proto/service/network*) rank=8 ;;
-    proto/service/candidate*) rank=9 ;;
     proto/membership* | proto/lease* | proto/rpc* | proto/release* | proto/autotls* | proto/messages*) rank=6 ;;
-    proto/liveness* | proto/mesh* | proto/service*) rank=7 ;;
-    proto/cluster* | proto/view*) rank=8 ;;
-    proto/diagnose* | proto/publish*) rank=9 ;;
-    config*) rank=10 ;;
+    proto/liveness* | proto/mesh* | proto/service/definition* | proto/service/job*) rank=7 ;;
+    proto/service/policy* | proto/service/registry*) rank=9 ;;
+    proto/service/network* | proto/cluster* | proto/view*) rank=10 ;;
+    proto/service/candidate* | proto/diagnose* | proto/publish*) rank=11 ;;
+    proto/service*) rank=8 ;;
+    config*) rank=19 ;;
     daemon/sys*) rank=20 ;;
     daemon/io*) rank=21 ;;
     daemon/net* | daemon/store*) rank=22 ;;
     daemon/*/feature*.c | daemon/*/feature_private.h) rank=33 ;; # a feature's table, and its wiring
     daemon/feature.h) rank=23 ;;
+    daemon/lease/api) rank=28 ;; # the core's methods use leases
+    daemon/*/api) rank=31 ;;
     daemon/nat* | daemon/discover* | daemon/lease*) rank=24 ;;
     daemon/cluster* | daemon/messages* | daemon/http* | daemon/certs* | daemon/service*) rank=25 ;;
     daemon/control*) rank=26 ;;
     daemon/api/dispatch.h) rank=27 ;;
-    daemon/lease/api) rank=28 ;;
-    daemon/service/api) rank=29 ;;
     daemon/api/cluster) rank=30 ;;
     daemon/api/*) rank=31 ;;
     daemon/api) rank=32 ;;
@@ -47,13 +47,20 @@ set_rank() { # a variable, because a subshell for each include is slow
     cli/cli.h | cli/process* | cli/supervisor/netlink*) rank=40 ;;
     cli/ui*) rank=41 ;;
     cli/local*) rank=42 ;;
-    cli/admin* | cli/diag* | cli/messages* | cli/supervisor/lease* | cli/supervisor/resource/resource.h) rank=44 ;;
-    cli/supervisor/postgres) rank=46 ;;
-    cli/cmd/service/postgres) rank=47 ;;
+    cli/admin* | cli/diag* | cli/messages* | cli/supervisor/lease* | cli/supervisor/resource) rank=44 ;;
+    cli/supervisor/postgres/server) rank=46 ;;
+    cli/supervisor/postgres/checks) rank=47 ;;
+    cli/supervisor/postgres/replication) rank=48 ;;
+    cli/supervisor/postgres) rank=49 ;;
+    cli/supervisor) rank=50 ;;
+    # The code that enforces fencing includes none of these interactive commands. Only its main() names them.
+    cli/cmd/service/postgres) rank=51 ;;
+    cli/cmd/service/setup) rank=52 ;;
+    cli/supervisor/main.c) rank=53 ;;
     cli/supervisor/* | cli/state* | cli/web*) rank=45 ;;
-    cli/supervisor) rank=48 ;;
-    cli/cmd/messages) rank=48 ;;
-    cli/cmd*) rank=49 ;;
+    cli/cmd/messages) rank=54 ;;
+    cli/cmd/status | cli/cmd/node) rank=55 ;;
+    cli/cmd*) rank=56 ;;
     cli*) rank=43 ;;
     *) rank=99 ;;
   esac
@@ -66,16 +73,16 @@ while IFS=: read -r file line inc; do
   # The roles of a lease call each other, so they have rules of their own below.
   [[ $file == proto/lease/* && $inc == proto/lease/* ]] && continue
   # These rank below the rest of their folders.
-  case $inc in cli/cli.h | cli/supervisor/resource/resource.h | daemon/api/dispatch.h | daemon/feature.h | proto/diagnose/problem_list.h) to=$inc ;; esac
+  case $inc in cli/cli.h | daemon/api/dispatch.h | daemon/feature.h | proto/diagnose/problem_list.h) to=$inc ;; esac
   # These rank above it.
-  case $file in daemon/control/*) ;; daemon/*/feature*.c | daemon/*/feature_private.h) from=$file ;; esac
+  case $file in daemon/control/*) ;; daemon/*/feature*.c | daemon/*/feature_private.h | cli/supervisor/main.c) from=$file ;; esac
   set_rank "$from" && rf=$rank
   set_rank "$to" && rt=$rank
   if [ "$rt" -ge "$rf" ]; then
     offence "$file:$line: $from may not include $inc"
   elif [ "$rf" -ge 40 ] && [ "$rt" -ge 20 ] && [ "$rt" -lt 40 ]; then
     offence "$file:$line: the command line knows nothing of the daemon's insides: $inc"
-  elif [ "$rf" -lt 10 ] && [ "$rt" -ge 10 ]; then
+  elif [ "$rf" -lt 19 ] && [ "$rt" -ge 19 ]; then
     offence "$file:$line: the pure code includes nothing outside proto: $inc"
   fi
 done < <(grep -nE '^#include "' -r proto config daemon cli --include='*.[ch]' 2>/dev/null |
@@ -103,9 +110,10 @@ room '#include ".*/watch_private\.h"' "the mirror's state" proto/lease/grant/{mi
 room '#include ".*/voters_private\.h"' "the voter set's state" proto/lease/voters/*.c
 room '#include ".*/values_private\.h"' "the stored values' state" proto/lease/value/*.c
 room '#include "daemon/node(_private)?\.h"' 'the node itself' daemon/*.[ch]
-room '#include "daemon/(api/)?(lease|service|messages|nat|discover|certs|http)/' 'a feature' daemon/features.c daemon/*/
-room '#include "daemon/(api/)?messages/' 'the messages feature' daemon/features.c daemon/{,api/}messages/
-room '#include "daemon/(api/)?service/' 'the services feature' daemon/features.c daemon/{,api/}service/
+room '#include "daemon/(lease|service|messages|nat|discover|certs|http)/' 'a feature' daemon/features.c daemon/*/
+room '#include "daemon/messages/' 'the messages feature' daemon/features.c daemon/messages/
+room '#include "daemon/service/' 'the services feature' daemon/features.c daemon/service/
+room '#include "cli/cmd/service/(setup|postgres)/' 'a command of the supervisor' cli/cmd/service/{setup,postgres}/ cli/supervisor/main.c
 room '#include <uv\.h>' 'libuv' daemon/io/
 room '#include <miniupnpc/' 'miniupnpc' daemon/io/
 room '#include <ares(\.h|_)' 'c-ares' daemon/io/
@@ -117,7 +125,7 @@ room '#include <uni(case|norm|str|width)\.h>' 'libunistring' proto/base/{normali
 room '#include <zlib' 'zlib' cli/local/tar.c
 room '#include <libpq' 'libpq' cli/supervisor/postgres/server/session.c
 room '#include <libsmartcols' 'libsmartcols' cli/ui/out_table.c
-room '#include <systemd/' 'libsystemd' daemon/sys/ cli/state/ cli/supervisor/
+room '#include <systemd/' 'libsystemd' cli/cmd/service/setup/ daemon/sys/ cli/state/ cli/supervisor/
 room '#include <lib(mnl|nftnl)/' 'libmnl and libnftnl' cli/supervisor/resource/address/ cli/supervisor/resource/route/ cli/supervisor/netlink/
 
 # proto/ is pure: no sockets, clocks, files, threads, printing.

@@ -23,7 +23,7 @@ find_lookups() {
       for (i = 2; i <= NF; i++) listed[$1, $i]
       next
     }
-    FNR == 1 { name = ""; folder = FILENAME; sub(/[^\/]*$/, "", folder); is_supervisor = folder ~ /^cli\/supervisor\// }
+    FNR == 1 { name = ""; folder = FILENAME; sub(/[^\/]*$/, "", folder); is_supervisor = folder ~ /^cli\/(supervisor|cmd\/service\/[a-z]+)\// }
     /^[a-z_].*\(/ { name = $0; sub(/^__attribute__.*\)\) /, "", name); sub(/\(.*/, "", name); sub(/.*[ *]/, "", name) }
     (folder in listed) || (FILENAME in listed) || ((FILENAME, name) in listed) { next }
     is_supervisor && (name ~ /^print_/ || /definition\.json|"changed"/) { next }
