@@ -19,10 +19,10 @@
 #include "proto/service/definition/probe_targets.h"
 #include "proto/service/report_evidence.h"
 
-#define PROBE_PATHS_MAX   (PROBE_TARGETS_MAX * EVIDENCE_SILENT_MAX)
-#define PROBE_ID_SIZE     64
-#define PROBE_GAP_MS      500  /* the least time between the starts of two rounds */
-#define PROBE_FAILING_MS  2000 /* that time while a result counts against a candidate */
+#define PROBE_PATHS_MAX  (PROBE_TARGETS_MAX * EVIDENCE_SILENT_MAX)
+#define PROBE_ID_SIZE    64
+#define PROBE_GAP_MS     500  /* the least time between the starts of two rounds */
+#define PROBE_FAILING_MS 2000 /* that time while a result counts against a candidate */
 
 /* A bit for each target. */
 struct probe_expectation {

@@ -10,14 +10,14 @@
 #include "proto/base/text.h"
 #include "proto/service/job/job_schedule.h"
 
-#define TIME_MS_MAX   INT64_C(99999999999999)
-#define FIELDS        7
-#define JITTER_MS     90000 /* between scheduled starts; a systemd timer may be a minute late */
-#define MINUTE_MS     INT64_C(60000)
-#define ZONE_MIN_MAX  1500
-#define ZONE_SLACK_MS (30 * MINUTE_MS) /* starts that differ by more were not scheduled for the same local time */
-#define FILTER_BITS   (JOB_FILTER_BYTES * 8)
-#define FILTER_PROBES 6
+#define TIME_MS_MAX    INT64_C(99999999999999)
+#define FIELDS         7
+#define JITTER_MS      90000 /* between scheduled starts; a systemd timer may be a minute late */
+#define MINUTE_MS      INT64_C(60000)
+#define ZONE_MIN_MAX   1500
+#define ZONE_SLACK_MS  (30 * MINUTE_MS) /* starts that differ by more were not scheduled for the same local time */
+#define FILTER_BITS    (JOB_FILTER_BYTES * 8)
+#define FILTER_PROBES  6
 #define PROGRAM_DIGITS (JOB_COMMAND_SIZE / 2)
 
 static const char *const state_names[] = {[JOB_STARTED] = "started", [JOB_ENDED] = "ended", [JOB_UNKNOWN] = "unknown"};
@@ -253,9 +253,9 @@ static bool parse_run(struct bytes line, struct job_runs *runs)
 	while (state <= JOB_UNKNOWN && !bytes_eq(f[2], bytes_str(state_names[state])))
 		state++;
 	if (!lease_name_is_valid(f[0]) || !text_copy(ret->key, JOB_KEY_SIZE, f[0]) || state > JOB_UNKNOWN ||
-		!parse_number(f[1], TIME_MS_MAX, &ret->started_ms) || !parse_number(f[3], TIME_MS_MAX, &ret->duration_ms) ||
-		!parse_number(f[4], 255, &exit_code) || !parse_number(f[5], JOB_RETRIES_MAX + 1, &failures) ||
-		peer_id_parse(f[6], &ret->node) != 0)
+		!parse_number(f[1], TIME_MS_MAX, &ret->started_ms) ||
+		!parse_number(f[3], TIME_MS_MAX, &ret->duration_ms) || !parse_number(f[4], 255, &exit_code) ||
+		!parse_number(f[5], JOB_RETRIES_MAX + 1, &failures) || peer_id_parse(f[6], &ret->node) != 0)
 		return false;
 	ret->state = (enum job_state)state;
 	ret->exit_code = (int)exit_code;
@@ -354,8 +354,8 @@ static bool is_same_local_time(const struct job_runs *runs, const struct job_run
 		return false;
 	if (interval_min < 0) /* on the same node, daylight saving time has ended */
 		return !peer_id_eq(&r->node, &i->node);
-	/* Otherwise both zones invoke the job at the same moments, as with an hourly job, and a new run is due. That also
-	 * applies to the hour that repeats at the end of daylight saving time. */
+	/* Otherwise both zones invoke the job at the same moments, as with an hourly job, and a new run is due. That
+	 * also applies to the hour that repeats at the end of daylight saving time. */
 	return interval_min > 0 && shift_min % interval_min != 0;
 }
 

@@ -58,7 +58,7 @@ struct job_runs {
 	size_t count;
 	struct job_run at[JOB_RUNS_MAX];
 	char command[JOB_COMMAND_SIZE]; /* of the newest run; empty if it is unknown */
-	char highest[JOB_RANK_SIZE]; /* empty if there is no history */
+	char highest[JOB_RANK_SIZE];    /* empty if there is no history */
 	uint8_t filter[JOB_FILTER_BYTES];
 	struct job_schedule schedule;
 };
@@ -77,7 +77,7 @@ struct job_invocation {
 
 /* What a waiting invocation remembers of its last read of the runs. It begins as all zeros. */
 struct job_watch {
-	bool was_new;          /* its key had certainly not run */
+	bool was_new; /* its key had certainly not run */
 	bool has_read;
 	struct job_run first;  /* its run at the first read; zeros if there was none */
 	struct job_run anchor; /* the newest successful run; its key is empty if there was none */

@@ -27,12 +27,12 @@ struct setup {
 	struct pg_virtual_ip ips[DEFINITION_RESOURCES_MAX];
 	struct pg_source source;
 	struct login login;
-	bool changes_user; /* --user replaces the one of primary_conninfo */
-	bool is_managed; /* only its service may stop or start the server */
+	bool changes_user;      /* --user replaces the one of primary_conninfo */
+	bool is_managed;        /* only its service may stop or start the server */
 	bool has_remote_copies; /* a --network is not loopback */
 	bool is_planning, edits_settings;
-	bool needs_copy, may_restart; /* decided by the plan */
-	json_t *plan;                 /* a list of sentences */
+	bool needs_copy, may_restart;   /* decided by the plan */
+	json_t *plan;                   /* a list of sentences */
 	struct setup_setting *settings; /* of the primary, or of the command line */
 	struct buf rules, maps;         /* of the primary; without rules, this server keeps both files */
 

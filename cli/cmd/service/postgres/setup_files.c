@@ -13,7 +13,7 @@
 #include "cli/supervisor/postgres/server/tree.h"
 #include "proto/base/text.h"
 
-#define DRAFT "pgsql_tmp.p2pos-setup"
+#define DRAFT      "pgsql_tmp.p2pos-setup"
 #define SEPARATORS ", \t\"" /* of listen_addresses */
 
 /* Follows a symbolic link. */

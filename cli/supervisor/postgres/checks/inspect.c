@@ -137,8 +137,9 @@ static bool list_settings(struct pg_server *s, bool is_new)
 			(void)buf_printf(&sql, ", '%s'", pg_prerequisite(need)->setting);
 	for (size_t i = 0; i < PG_STATUS_SETTINGS; i++)
 		(void)buf_printf(&sql, ", '%s'", pg_status_settings[i]);
-	(void)buf_put_str(&sql, ") union select 'R', split_part(c, '=', 2) from pg_db_role_setting, unnest(setconfig) c "
-				"where c ilike 'synchronous_commit=%'");
+	(void)buf_put_str(&sql,
+		") union select 'R', split_part(c, '=', 2) from pg_db_role_setting, unnest(setconfig) c "
+		"where c ilike 'synchronous_commit=%'");
 	ok = pg_query(s, buf_cstr(&sql), PG_QUERY_MS);
 	buf_deinit(&sql);
 	return ok;

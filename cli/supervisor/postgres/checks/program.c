@@ -13,7 +13,7 @@
 #include "cli/supervisor/postgres/server/tree.h"
 #include "proto/base/number.h"
 
-#define QUIET_SEC 2 /* without a change to the programs or libraries, the upgrade counts as complete */
+#define QUIET_SEC             2  /* without a change to the programs or libraries, the upgrade counts as complete */
 #define REHEARSAL_VERSION_MIN 15 /* the first in which `postgres -C` can compute a setting as a start does */
 
 /* A comparison with the installed file would restart the server for ever if that file is a wrapper. */

@@ -22,8 +22,8 @@ bool unit_has_flag(sd_bus *bus, const char *unit, const char *interface, const c
 
 /* Looks for work of a validated group that could outlast its stop or the lease. If it returns true, `ret_reason` says
  * which, and what to change. */
-bool unit_group_find_escape(
-	const struct unit_group *g, sd_bus *bus, const struct resource_context *context, char ret_reason[RESOURCE_TEXT_SIZE]);
+bool unit_group_find_escape(const struct unit_group *g, sd_bus *bus, const struct resource_context *context,
+	char ret_reason[RESOURCE_TEXT_SIZE]);
 
 /* The same for containers, from the last reading. It does not block. */
 bool unit_group_find_container(

@@ -187,8 +187,10 @@ static void the_keys_in_a_record_without_history_enter_it(void **state)
 
 static struct job_invocation in_zone(int64_t local_ms, int zone_min, int64_t within_ms)
 {
-	return (struct job_invocation){
-		.key = "-", .invoked_ms = local_ms - zone_min * INT64_C(60000), .within_ms = within_ms, .zone_min = zone_min};
+	return (struct job_invocation){.key = "-",
+		.invoked_ms = local_ms - zone_min * INT64_C(60000),
+		.within_ms = within_ms,
+		.zone_min = zone_min};
 }
 
 /* Two servers invoke a job at each multiple of `interval_ms` in their local time. Returns the runs of five days. */
@@ -202,7 +204,8 @@ static int count_runs(int64_t interval_ms, int east_min, int west_min)
 			const int zone_min = k ? east_min : west_min;
 			const int64_t local = utc + zone_min * INT64_C(60000);
 
-			if (local % interval_ms == 0 && invoke(in_zone(local, zone_min, HOUR / 8), utc + 700, 0) == JOB_RUN)
+			if (local % interval_ms == 0 &&
+				invoke(in_zone(local, zone_min, HOUR / 8), utc + 700, 0) == JOB_RUN)
 				count += utc >= NIGHT + 2 * 24 * HOUR;
 		}
 	return count;
@@ -219,7 +222,8 @@ static void a_job_runs_once_in_all_time_zones(void **state)
 
 			for (size_t k = 0; k < 4; k++)
 				if (shift_min < JOB_RUNS_MAX / 2 * hours[k] * 60)
-					assert_int_equal(count_runs(hours[k] * HOUR, zones[east], zones[west]), 120 / hours[k]);
+					assert_int_equal(
+						count_runs(hours[k] * HOUR, zones[east], zones[west]), 120 / hours[k]);
 			if (shift_min % 60 == 0)
 				assert_int_equal(count_runs(HOUR, zones[east], zones[west]), 120);
 		}
@@ -372,7 +376,8 @@ static void a_late_run_or_a_rerun_does_not_swallow_the_next_one(void **state)
 static void other_text_is_refused(void **state)
 {
 	static const char *const heads[] = {"- 1 done 1 0 0", "- -1 ended 1 0 0", "- 1 ended 1 256 0", "- 1 ended 1 0",
-		"- 99999999999999999999 ended 1 0 0", "0123456789abcdef0 1 ended 1 0 0", "\n- 1 ended 1 0 0", "- 1 ended 1 0 0"};
+		"- 99999999999999999999 ended 1 0 0", "0123456789abcdef0 1 ended 1 0 0", "\n- 1 ended 1 0 0",
+		"- 1 ended 1 0 0"};
 	const size_t count = sizeof(heads) / sizeof(heads[0]);
 	struct peer_id node = person_id(1);
 	char id[PEER_ID_TEXT_SIZE], text[160];
