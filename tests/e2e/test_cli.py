@@ -317,6 +317,7 @@ class Errors(WithNode):
     def test_a_rejected_parameter_is_reported_as_the_option_that_was_typed(self):
         for args, message in ((["invite", "--ttl", "731d"], "--ttl must be between 1s and 730d"),
                               (["invite", "--uses", "1001"], "--uses must be between 1 and 1000"),
+                              (["log", "tail", "--lines", "1,000"], "--lines"),
                               (["peer", "ping", self.cluster[1].peer_id, "-c", "0"], "--count must be between 1 and "),
                               (["http", "token", "create", "--scope", "everything"], "--scope: "),
                               (["msg", "send", self.cluster[1].peer_id, "hi", "--reply", "x"], "--reply: ")):
