@@ -207,7 +207,7 @@ static bool parse_filter(struct bytes text, uint8_t ret[JOB_FILTER_BYTES])
 static bool parse_zone(struct bytes text, struct job_run *run)
 {
 	const bool is_negative = bytes_starts(text, BYTES_LIT("-"));
-	int64_t minutes;
+	int64_t minutes = 0;
 
 	run->has_zone = parse_number(bytes_from(text, is_negative), ZONE_MIN_MAX, &minutes);
 	run->zone_min = (int)(is_negative ? -minutes : minutes);
