@@ -2,12 +2,9 @@
 #include "proto/diagnose/reboot.h"
 
 #include <assert.h>
-#include <stdlib.h>
 #include <string.h>
 
-#include "proto/base/mem.h"
 #include "proto/base/number.h"
-#include "proto/service/postgres/forecast.h"
 
 #define TURN_PREFIX  "reboot "
 #define START_MS     300000 /* a reboot begins within this time, and within half of the timeout */
@@ -111,55 +108,6 @@ static const char *explain_copy(const struct reboot_service *s, const struct vie
 	if (s->synchronous > 0 && !copy->is_synchronous)
 		return "this copy is not a synchronous standby yet";
 	return NULL;
-}
-
-static bool commits_with_any_primary(const struct pg_outlook_copy *copies, size_t count)
-{
-	bool has_successor = false;
-
-	for (size_t i = 0; i < count; i++)
-		if (copies[i].is_holder && copies[i].presence == PG_COPY_STAYS)
-			return pg_predict(copies, count, i) == PG_OUTLOOK_COMMITS;
-	for (size_t i = 0; i < count; i++) {
-		if (!copies[i].is_ready || copies[i].presence != PG_COPY_STAYS)
-			continue;
-		if (pg_predict(copies, count, i) != PG_OUTLOOK_COMMITS)
-			return false;
-		has_successor = true;
-	}
-	return has_successor;
-}
-
-bool reboot_suits_older_release(const struct reboot_service *s)
-{
-	const struct pg_mode mode = {
-		.is_known = true, .quorum = s->synchronous, .recorded_quorum = s->synchronous, .can_answer = true};
-	const size_t count = s->view->candidate_count;
-	bool has_mode = false, suits;
-	struct pg_outlook_copy *copies;
-	struct pg_status *statuses;
-
-	if (s->synchronous == 0 || s->async_fallback)
-		return true;
-	if (s->view->is_stopped)
-		return true;
-	copies = xcalloc(count, sizeof(*copies));
-	statuses = xcalloc(count, sizeof(*statuses));
-	for (size_t i = 0; i < count; i++) {
-		const struct view_candidate *c = &s->view->candidates[i];
-
-		if (c->copy.is_known)
-			(void)pg_status_decode(view_find_detail(c, PG_STATUS_KEY), &statuses[i]);
-		has_mode |= statuses[i].mode.is_known;
-		if (!statuses[i].mode.is_known)
-			statuses[i].mode = mode;
-		copies[i] = (struct pg_outlook_copy){c->peer_id, &statuses[i], c->is_holder,
-			c->is_self ? PG_COPY_STOPS : PG_COPY_STAYS, c->state == REPORT_STANDBY, c->is_drained};
-	}
-	suits = has_mode || commits_with_any_primary(copies, count);
-	free(copies);
-	free(statuses);
-	return suits;
 }
 
 /* A drained node and a copy with --no-promote never become a ready standby. */

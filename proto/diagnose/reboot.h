@@ -67,12 +67,9 @@ enum reboot_turn reboot_assess_turn(const char *value, const char *self_id, int6
 struct reboot_service {
 	const struct view_service *view;
 	uint32_t synchronous; /* the number of PostgreSQL standbys that a commit waits for */
-	bool async_fallback, no_promote;
+	bool no_promote;
 };
 
-/* Whether commits would block is part of node.check, unless no copy reports its replication mode.
- * In that case, this asks pg_predict() with the options in `s`. It returns true if node.check has the answer. */
-bool reboot_suits_older_release(const struct reboot_service *s);
 /* Returns why the next server must not go down yet, or NULL. The text may borrow from the view. */
 const char *reboot_explain_unready(const struct reboot_service *s, bool is_drained);
 

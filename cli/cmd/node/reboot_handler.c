@@ -194,14 +194,19 @@ static bool read_postgres_options(struct handler *h, struct reboot_service *s)
 	(void)snprintf(path, sizeof(path), CLI_SERVICES_DEFAULT "/%s.json", s->view->name);
 	if (service_file_read(path, &definition, error) != CLI_OK)
 		return true;
-	s->async_fallback = definition.async_fallback;
 	s->no_promote = definition.no_promote;
 	definition_deinit(&definition);
 	return true;
 }
 
-static enum step_result check_own_services(
-	struct handler *h, enum step_result (*check)(struct handler *h, const struct reboot_service *s))
+static enum step_result check_service_ready(struct handler *h, const struct reboot_service *s)
+{
+	const char *why = reboot_explain_unready(s, h->is_drained);
+
+	return why ? set_reason(h, STEP_WAITING, "service '%s' is not ready: %s", s->view->name, why) : STEP_DONE;
+}
+
+static enum step_result check_own_services(struct handler *h)
 {
 	enum step_result result = STEP_DONE;
 	struct view_services services;
@@ -210,24 +215,17 @@ static enum step_result check_own_services(
 		return STEP_WAITING;
 	if (view_decode_service_list(h->result, &services, &h->error))
 		return reject_reply(h, "service.list");
-	for (size_t i = 0; i < services.count && result == STEP_DONE; i++) {
+	for (size_t i = 0; i < services.count; i++) {
 		struct reboot_service s = {.view = &services.at[i]};
 
 		if (!s.view->self)
 			continue;
 		h->is_holder |= s.view->self->is_holder;
-		result = read_postgres_options(h, &s) ? check(h, &s) : STEP_WAITING;
+		if (result == STEP_DONE)
+			result = read_postgres_options(h, &s) ? check_service_ready(h, &s) : STEP_WAITING;
 	}
 	view_services_deinit(&services);
 	return result;
-}
-
-static enum step_result check_older_release(struct handler *h, const struct reboot_service *s)
-{
-	if (reboot_suits_older_release(s))
-		return STEP_DONE;
-	return set_reason(h, STEP_WAITING, "service '%s' would block commits: too few synchronous standbys remain",
-		s->view->name);
 }
 
 static json_t *encode_force(const struct handler *h)
@@ -238,11 +236,8 @@ static json_t *encode_force(const struct handler *h)
 /* After STEP_DONE, `result` is that of node.check. */
 static enum step_result check_safety(struct handler *h)
 {
-	const enum step_result result = check_own_services(h, check_older_release);
 	struct view_safety safety;
 
-	if (result != STEP_DONE)
-		return result;
 	if (!call_daemon(h, "node.check", json_pack("{s:s, s:o*}", "operation", "stop", "force", encode_force(h))))
 		return STEP_WAITING;
 	if (view_decode_safety(h->result, &safety, &h->error))
@@ -250,13 +245,6 @@ static enum step_result check_safety(struct handler *h)
 	if (safety.outage)
 		return set_reason(h, STEP_FAILED, "%s; %s", safety.outage, rpc_error_find(RPC_ERR_OUTAGE)->hint);
 	return safety.blocker ? set_reason(h, STEP_WAITING, "%s", safety.blocker) : STEP_DONE;
-}
-
-static enum step_result check_service_ready(struct handler *h, const struct reboot_service *s)
-{
-	const char *why = reboot_explain_unready(s, h->is_drained);
-
-	return why ? set_reason(h, STEP_WAITING, "service '%s' is not ready: %s", s->view->name, why) : STEP_DONE;
 }
 
 static enum step_result check_readiness(struct handler *h)
@@ -274,7 +262,7 @@ static enum step_result check_readiness(struct handler *h)
 	/* The leases may depend on this vote while the next server is down. */
 	if (is_delayed)
 		return set_reason(h, STEP_WAITING, "the node cannot vote for a new lease holder yet");
-	return check_own_services(h, check_service_ready);
+	return check_own_services(h);
 }
 
 /* ---- inhibitor locks ---- */
@@ -628,7 +616,7 @@ json_t *reboot_check(struct handler *h)
 		if (view_is_same(view_read_warning(x).severity, "warning"))
 			json_array_append_new(warnings, json_string(view_read_warning(x).text));
 	/* This is no refusal, because the reboot may be the repair. */
-	if (check_own_services(h, check_service_ready) != STEP_DONE)
+	if (check_own_services(h) != STEP_DONE)
 		json_array_append_new(warnings, msg_output_to_json(bytes_str(h->reason)));
 	/* The lock may be released before this server's turn. */
 	if (check_inhibitors(h) != STEP_DONE)

@@ -3,7 +3,6 @@
 
 #include "tests/lib/p2ptest.h"
 
-static const struct view_copy primary = {.is_known = true, .role = PG_STATUS_PRIMARY};
 static const struct view_copy standby = {.is_known = true, .role = PG_STATUS_STANDBY, .is_synchronous = true};
 
 static void a_request_reboots_only_its_own_boot_and_only_in_time(void **state)
@@ -47,37 +46,6 @@ static void a_turn_excludes_the_others_until_it_expires(void **state)
 	assert_int_equal(reboot_assess_turn("reboot 100", "a", 0, &owner), REBOOT_TURN_FREE);
 	assert_int_equal(reboot_assess_turn("", "a", 0, &owner), REBOOT_TURN_FREE);
 	json_decref(turn);
-}
-
-static void commits_are_checked_if_no_copy_reports_its_mode(void **state)
-{
-	json_t *lines = json_pack("[{s:s}, {s:s}, {s:s}, {s:s}]", PG_STATUS_KEY, "primary t=2 sync=1", PG_STATUS_KEY,
-		"standby t=2 sync=1", PG_STATUS_KEY, "standby t=2 sync=0", PG_STATUS_KEY, "stopped mode=1,0,0,1,1,0,0");
-	const struct view_candidate ready = {
-		.state = REPORT_STANDBY, .copy = standby, .details = json_array_get(lines, 1)};
-	struct view_candidate c[] = {
-		{.is_holder = true, .copy = primary, .details = json_array_get(lines, 0)}, ready, ready};
-	const struct view_service view = {.candidates = c, .candidate_count = 3};
-
-	(void)state;
-	for (size_t self = 0; self < 3; self++) {
-		struct reboot_service s = {.view = &view};
-
-		c[self].is_self = true;
-		for (s.synchronous = 0; s.synchronous <= 2; s.synchronous++)
-			assert_int_equal(reboot_suits_older_release(&s), s.synchronous < 2);
-		s.synchronous = 1;
-		c[2].details = json_array_get(lines, 2);
-		assert_int_equal(reboot_suits_older_release(&s), self == 2);
-		s.async_fallback = true;
-		assert_true(reboot_suits_older_release(&s));
-		s.async_fallback = false;
-		c[2].details = json_array_get(lines, 3);
-		assert_true(reboot_suits_older_release(&s));
-		c[2] = ready;
-		c[self].is_self = false;
-	}
-	json_decref(lines);
 }
 
 static void a_server_is_ready_only_if_its_service_is(void **state)
@@ -162,7 +130,6 @@ int main(void)
 		cmocka_unit_test(a_request_reboots_only_its_own_boot_and_only_in_time),
 		cmocka_unit_test(a_request_with_an_unknown_field_is_refused),
 		cmocka_unit_test(a_turn_excludes_the_others_until_it_expires),
-		cmocka_unit_test(commits_are_checked_if_no_copy_reports_its_mode),
 		cmocka_unit_test(a_server_is_ready_only_if_its_service_is),
 		cmocka_unit_test(only_a_lock_that_blocks_the_shutdown_inhibits_a_reboot),
 	};
