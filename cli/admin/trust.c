@@ -21,10 +21,7 @@ int trust_fetch(struct cli *c, struct trust *ret)
 	*ret = (struct trust){0};
 	if (code)
 		return code;
-	if (!status.trust)
-		code = out_fail_error(c, RPC_ERR_UNSUPPORTED, NULL, NULL,
-			"this release of p2posd cannot replace its system key; upgrade and restart it");
-	else if (view_decode_trust(status.trust, &ret->view, &error))
+	if (view_decode_trust(status.trust, &ret->view, &error))
 		code = reply_fail(c, "node.status", &error);
 	else if (!ret->view.is_usable)
 		code = out_fail_error(c, RPC_ERR_UNCONFIGURED, NULL, NULL, "this node is not in a cluster");

@@ -348,7 +348,7 @@ static int revoke_key(struct cli *c, struct revoke_command *v)
 	if (reply.kind == RPC_REPLY_RESULT)
 		v->is_key_stored =
 			view_read_change(reply.result) == VIEW_CHANGED || revocation_is_known(&v->revocation);
-	else if (reply.code != RPC_ERR_METHOD) /* such a release keeps revocations only in its snapshot */
+	else
 		code = rpc_fail(c, &reply);
 	rpc_reply_deinit(&reply);
 	return code;
@@ -521,9 +521,6 @@ static int revoke_admin(struct cli *c, struct revoke_command *v)
 		json_object_set_new(v->plan, "stands", describe_snapshot(&v->standing));
 		return out_result(c, json_incref(v->plan), CLI_OK, NULL);
 	}
-	if (!code && v->revocation.revoked_count >= RESET_REVOKED_MAX)
-		out_note(c, "Nodes of release 20261231-0000 or earlier reject only the last %d revoked keys.",
-			RESET_REVOKED_MAX);
 	if (!code)
 		code = confirm_revocation(c, v);
 	if (!code)

@@ -112,21 +112,16 @@ static void add_json(struct bundle *b, const char *name, json_t *take_doc)
 	json_decref(take_doc);
 }
 
-/* In a list of events, routine ones get at most a quarter of the room, unless the daemon is too old for that. */
+/* In a list of events, routine ones get at most a quarter of the room. */
 static int ask_question(struct bundle *b, size_t i, json_t **ret, char *ret_reason)
 {
 	const char *method = questions[i].method, *count = questions[i].count;
 	int max = questions[i].max;
-	bool has_events = strcmp(method, "status.nodes") == 0 || strcmp(method, "timeline.get") == 0;
+	json_t *params = count ? json_pack("{s:i}", count, max) : NULL;
 
-	if (has_events) {
-		int code = rpc_try(
-			b->c, method, json_pack("{s:i, s:i}", count, max, "max_routine", max / 4), 0, ret, ret_reason);
-
-		if (strcmp(ret_reason, "invalid_params") != 0)
-			return code;
-	}
-	return rpc_try(b->c, method, count ? json_pack("{s:i}", count, max) : NULL, 0, ret, ret_reason);
+	if (strcmp(method, "status.nodes") == 0 || strcmp(method, "timeline.get") == 0)
+		json_object_set_new(params, "max_routine", json_integer(max / 4));
+	return rpc_try(b->c, method, params, 0, ret, ret_reason);
 }
 
 static void add_answers(struct bundle *b)

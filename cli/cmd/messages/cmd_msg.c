@@ -339,8 +339,7 @@ static void print_mailboxes(struct cli *c, const json_t *r)
 	size_t i;
 
 	json_array_foreach(json_object_get(r, "unconfirmed"), i, mailbox)
-		printf("%s may still deliver a copy: it is unreachable, or runs an earlier version\n",
-			out_who(c, mailbox, "peer_id", who));
+		printf("%s may still deliver a copy: it is unreachable\n", out_who(c, mailbox, "peer_id", who));
 }
 
 static void print_cancelled(struct cli *c, json_t *r)

@@ -99,9 +99,7 @@ bool msg_refresh_commands(struct cli *c, const json_t *messages, bool warns)
 	has_asked = json_array_size(ids) && !rpc_try(c, "msg.refresh", json_pack("{s:O}", "ids", ids), 0, &r, reason);
 	json_array_foreach (json_object_get(r, "unconfirmed"), i, m)
 		if (warns)
-			out_note(c,
-				"%s did not report the state of its commands: it is unreachable, or runs an "
-				"earlier version",
+			out_note(c, "%s did not report the state of its commands: it is unreachable",
 				out_who(c, m, "peer_id", who));
 	mark_unhandled(messages, json_object_get(r, "unhandled"));
 	json_decref(ids);
