@@ -22,7 +22,6 @@ from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 
 ByHost = dict[str, dict[str, Any]]
-FIRST_VERSION_WITH_FILES = "20261228"  # of `service add NAME -`
 
 
 def check_play(variables: dict[str, Any]) -> None:
@@ -46,8 +45,6 @@ def check_servers(servers: ByHost, settings: ByHost) -> None:
             raise AnsibleActionFail(f"{host} belongs to the cluster {server['cluster']}, but p2pos_cluster is {settings[host]['cluster']}")
         if (other := names.setdefault(server["name"].lower(), host)) != host:
             raise AnsibleActionFail(f"{other} and {host} are the same server, or both have the host name {server['name']}")
-        if settings[host]["has_services"] and (server["new_version"] or server["version"]) < FIRST_VERSION_WITH_FILES:
-            raise AnsibleActionFail(f"p2pos on {host} is too old for p2pos_services: upgrade it with p2pos_upgrade")
 
 
 def choose_reference(servers: ByHost) -> str:

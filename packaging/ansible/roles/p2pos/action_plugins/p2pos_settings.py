@@ -140,7 +140,6 @@ def check_settings(args: dict[str, Any], specification: dict[str, Any]) -> dict[
         "ctl": ctl,
         "cluster": args["cluster"],
         "keys_dir": str(resolve(args["keys_dir"])),
-        "has_services": bool(args["services"]),
         "member_role": args["member_role"],
         "may_replace": args["replace"],
         "removed_system_keys": sorted(str(key) for key in args["removed_system_keys"]),
