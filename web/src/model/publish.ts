@@ -34,9 +34,8 @@ export class ConcurrentChange extends Error {
 	}
 }
 
-/** The refusals of member.publish that p2posctl overrides with --force, and that of an older node, which cannot check
- * a change from the page. */
-const OVERRIDABLE = ['no_quorum', 'unconfigured', 'would_lock_out', 'leases_at_risk', 'permission_denied'];
+/** The refusals of member.publish that p2posctl overrides with --force. */
+const OVERRIDABLE = ['no_quorum', 'unconfigured', 'would_lock_out', 'leases_at_risk'];
 
 export const isOverridable = (e: Refused): boolean => OVERRIDABLE.includes(e.reason);
 

@@ -43,7 +43,7 @@ export function ChangePage({ route, status }: { route: string[]; status: Status 
 	if (isEmpty(draft)) return <><h1>{w.noChange}</h1><p class="lead"><a href="#/members">{w.nav.members}</a></p></>;
 	if (refused && !plan) return <><h1>{question}</h1><p class="lead">{w.cannot(faultText(w, refused))}</p></>;
 	if (!plan) return <p class="lead">{w.loading}</p>;
-	// p2posctl also refuses to sign with a skewed clock. For an older node, the command itself says if it needs --force.
+	// p2posctl also refuses to sign with a skewed clock.
 	const needsForce = check.data?.safe === false || plan.warnings.some((x) => x.type === 'clock_skew');
 	const isChecked = !plan.changed || Boolean(check.data ?? check.refused);
 	const command = isChecked ? <Command>{commandFor(draft, asking.map((p) => p.peer_id), needsForce)}</Command> : <p class="soft">{w.ops.checking}</p>;

@@ -74,7 +74,7 @@ function NextSteps({ backend, admin, isIn }: { backend: Backend; admin: Admin; i
 	};
 	const sign = act(async () => {
 		const base = await readSnapshot(backend, admin);
-		await publish(backend, admin, base, peersOf(base), ['permission_denied']); // the members stay the same, so an older node need not check them
+		await publish(backend, admin, base, peersOf(base));
 		setSigned(true);
 	});
 	return (

@@ -94,7 +94,7 @@ export function Signing({ backend, admin, draft, plan, status, question, done, c
 			{!held || first?.hash === held.hash ? null : <ConcurrentChangeNotice theirs={theirs} by={held.document.issuer_peer_id} isBack={Boolean(draft.back)} />}
 			<Effect plan={shown} leaveOut={leaveOut} />
 			{own.added.length ? <p class="lead">{w.compare}</p> : null}
-			{refusal ? <p class="alert" role="alert">{refusal.reason === 'permission_denied' ? w.unchecked(displayName(status.node)) : w.refused(faultText(w, refusal))}</p> : null}
+			{refusal ? <p class="alert" role="alert">{w.refused(faultText(w, refusal))}</p> : null}
 			<form onSubmit={(e) => void go(e)}>
 				{grave ? <p><label>{w.typeNumber} <input class="number" inputMode="numeric" autocomplete="off" value={typed} onInput={(e) => { setTyped(e.currentTarget.value); }} /></label></p> : null}
 				<p class="buttons">

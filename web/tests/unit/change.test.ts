@@ -80,11 +80,12 @@ test('a refused change is pushed only if the user has accepted that refusal', as
 		},
 	}, held(), [a, b, c], accepted);
 	await assert.rejects(attempt('unconfirmed'), Refused);
+	await assert.rejects(attempt('permission_denied', undefined, ['permission_denied']), Refused);
 	assert.equal(held(), base);
 	await assert.rejects(attempt('snapshot_stale', () => others([a, d])), ConcurrentChange);
 	assert(!held().document.members.includes(c));
 	assert((await attempt('unconfirmed', (list) => admin.push(list))).isUnconfirmed);
-	for (const reason of ['permission_denied', 'no_quorum', 'would_lock_out', 'leases_at_risk']) {
+	for (const reason of ['no_quorum', 'would_lock_out', 'leases_at_risk']) {
 		const before = held();
 		await assert.rejects(attempt(reason, undefined, ['unconfigured']), Refused);
 		assert.equal(held(), before);
