@@ -53,7 +53,7 @@ static bool begins_with_server(const char *text, const char *at)
 
 static bool ends_with_label(const char *text, const char *end)
 {
-	/* Daemons of earlier releases send these too, so none may be removed. */
+	/* A label may be removed only when the daemon of the previous release no longer sends it. */
 	static const char *const labels[] = {"on that server", "on that node", "on the holder", "on a member",
 		"on an existing member"};
 

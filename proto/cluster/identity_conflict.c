@@ -9,8 +9,8 @@
  * The member that has the proof closes the second connection and reports the proof to its peers. The rejected process
  * keeps dialing, with backoff, and each attempt renews the proof. Without renewal the mark expires.
  *
- * Releases without instance ids cannot be told apart by proof. For them, repeated second connections from another host
- * count. That verdict stays local, and reports without proof are ignored, because those releases send false ones. */
+ * Go members send no instance id, so no proof is possible. For them, repeated second connections from another host
+ * count. That verdict can be false, so it stays local: reports without proof are ignored. */
 #include "proto/cluster/core_parts.h"
 
 #include "proto/p2pos/suspect.h"

@@ -124,7 +124,7 @@ void core_conn_idle(struct core *c, uint64_t conn, wall_t wall, mono_t now)
 
 	if (!p || core_is_mesh(c) || p->rival || !targets_release_idle(&c->targets, &p->target, l->up, now))
 		return;
-	/* Older releases take the close for a failure. */
+	/* Go members take the close for a failure. */
 	if (l->side != CONN_DIALER || !(l->speaks & CORE_SPEAKS_BEAT_SYNC))
 		return;
 	conn_give_up(c, l, CLOSE_IDLE, LOSS_NONE, wall, now);

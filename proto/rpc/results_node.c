@@ -182,7 +182,7 @@ TYPE(SystemKey, "")
 	FIELD(public_key, text, "")
 	FIELD(state, SystemKeyState, "")
 	FIELD(local, bool, "this node's configuration lists it")
-	FIELD(count, uint, "the members that list it; earlier releases are not counted")
+	FIELD(count, uint, "the members that list it; Go members are not counted")
 	FIELD(trusted_by, text, "the names of the first 8 of them")
 
 TYPE(Trust, "")

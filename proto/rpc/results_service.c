@@ -122,7 +122,7 @@ ENUM(PostgresRole, "primary standby stopped unavailable rebuilding", "")
 TYPE(PostgresProblem, "")
 	FIELD(code, text, "see [PostgreSQL copies](../guides/postgresql-copies.md)")
 	FIELD(text, text, "in English; it follows the node's name")
-	OPTIONAL(fix, text, "in English; earlier releases omit it for most codes")
+	OPTIONAL(fix, text, "in English")
 
 ENUM(PostgresLossCause, "rewind force", "`force` includes `adopt`.")
 
@@ -193,7 +193,7 @@ TYPE(Overlap, "A candidate on another node that defines an address of this node'
 	FIELD(resources, text, "the hashes of the addresses that both define")
 	FIELD(state, CandidateState, "as it last reported")
 	FIELD(token, uint|null, "")
-	FIELD(announcement, uint|null, "null for an earlier release")
+	FIELD(announcement, uint|null, "null until it has announced its addresses")
 	FIELD(contested, bool, "")
 	FIELD(online, bool, "")
 	FIELD(current, bool, "the lease under which it reported is not known to have ended")

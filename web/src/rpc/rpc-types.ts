@@ -273,7 +273,7 @@ export interface SystemKey {
 	state: SystemKeyState;
 	/** this node's configuration lists it */
 	local: boolean;
-	/** the members that list it; earlier releases are not counted */
+	/** the members that list it; Go members are not counted */
 	count: number;
 	/** the names of the first 8 of them */
 	trusted_by: string;
@@ -1147,7 +1147,7 @@ export interface PostgresProblem {
 	code: string;
 	/** in English; it follows the node's name */
 	text: string;
-	/** in English; earlier releases omit it for most codes */
+	/** in English */
 	fix?: string;
 }
 
@@ -1257,7 +1257,7 @@ export interface Overlap {
 	/** as it last reported */
 	state: CandidateState;
 	token: number | null;
-	/** null for an earlier release */
+	/** null until it has announced its addresses */
 	announcement: number | null;
 	contested: boolean;
 	online: boolean;
