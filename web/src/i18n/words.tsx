@@ -186,6 +186,7 @@ const en = {
 	hasAnother: 'has a different snapshot',
 	fetchesLater: 'not responding; it will fetch the snapshot when it reconnects',
 	/** By reason. English uses the Fault's own message. */
+	olderServer: 'Nothing was changed. The server runs an older release, which does not support this request. Upgrade it, or use p2posctl on that server.',
 	faults: {} as Record<string, string>,
 
 	historyHead: (n: number, age: string): string => n === 1 ? `The only snapshot was signed ${age} ago.` : `The membership last changed ${age} ago.`,
@@ -457,6 +458,7 @@ const zh: Words = {
 	hasIt: '已同步',
 	hasAnother: '快照不同',
 	fetchesLater: '无响应；重新连接后会自动获取快照',
+	olderServer: '未作任何更改。该服务器运行的是旧版本，不支持此请求。请升级它，或在该服务器上使用 p2posctl。',
 	faults: {
 		bundle_form: '这不是管理员凭据包：它以 p2pos-admin:// 开头。', bundle_cut: '凭据包已损坏，请重新完整复制。', bundle_version: '凭据包的版本较新，本页面无法读取。',
 		bundle_cluster: '凭据包中没有集群名称。', bundle_system: '凭据包中的系统密钥无法读取。', bundle_key: '凭据包中没有可读取的管理员密钥。',
@@ -569,6 +571,8 @@ const zh: Words = {
 
 /** Returns the text that describes an error. */
 export function faultText(w: Words, e: unknown): string {
+	// An unknown parameter has no code of its own, and the wording of released daemons cannot change.
+	if (e instanceof Refused && e.reason === 'invalid_params' && e.message.includes('unknown parameter')) return w.olderServer;
 	const summary = e instanceof Refused && w.diagnoses?.errors[e.reason];
 	if (summary) return `${summary}（${e.message}）`;
 	const own = e instanceof Fault ? w.faults[e.reason] : undefined;

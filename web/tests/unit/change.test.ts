@@ -10,7 +10,7 @@ import { applied, commandFor, difference, draftLink, isEmpty, majority, readDraf
 import { ConcurrentChange, publish, type Published, readSnapshot } from '../../src/model/publish';
 import { readPast } from '../../src/crypto/key-history';
 import { FORMERLY, type Snapshot, makeProof, signReset, signSnapshot } from '../../src/crypto/signed';
-import { languages } from '../../src/i18n/words';
+import { faultText, languages } from '../../src/i18n/words';
 
 const [a = '', b = '', c = '', d = ''] = Array.from({ length: 4 }, () => idOf(newKeyPair().public)).sort();
 
@@ -91,6 +91,14 @@ test('a refused change is pushed only if the user has accepted that refusal', as
 		assert.equal(held(), before);
 		assert.deepEqual(await attempt(reason, undefined, [reason]), { list: held(), isUnconfirmed: true });
 		assert.notEqual(held(), before);
+	}
+});
+
+test('a parameter that the server does not know is reported as an older release', () => {
+	const unknown = new Refused('invalid_params', 'force: unknown parameter; node.drain takes safe, timeout_ms, background, permanent');
+	for (const w of Object.values(languages)) {
+		assert.equal(faultText(w, unknown), w.olderServer);
+		assert.match(faultText(w, new Refused('invalid_params', 'force: must be true or false')), /must be true or false/);
 	}
 });
 
