@@ -10,7 +10,7 @@
 static bool is_command(const char *text)
 {
 	static const char *const programs[] = {"p2posctl", "systemctl", "journalctl", "timedatectl", "chronyc",
-		"sysctl", "chmod", "chown", "usermod", "ip"};
+		"sysctl", "chmod", "chown", "usermod", "ip", "sudo"};
 	size_t len = strcspn(text, " ");
 
 	for (size_t i = 0; i < sizeof(programs) / sizeof(programs[0]); i++)
