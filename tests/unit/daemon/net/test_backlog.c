@@ -126,7 +126,7 @@ static int on_request(void *arg, uint64_t ref, const struct peer_id *from, enum 
 	return 0;
 }
 
-static void on_decision(void *arg, const struct channel_decision *d)
+static void on_done(void *arg, const struct channel_decision *d)
 {
 	(void)arg;
 	assert_ok(d->err);
@@ -148,7 +148,7 @@ static struct lease_transport *start_member(struct node *n, struct loop *l, uint
 	n->grant.conn.protocols = protocols;
 	n->grant.conn.protocol_count = sizeof(protocols) / sizeof(protocols[0]);
 	return lease_transport_new(&(struct lease_transport_opts){
-		.streams = n->streams, .is_allowed = allow, .on_request = on_request, .on_decision = on_decision});
+		.streams = n->streams, .is_allowed = allow, .on_request = on_request, .on_done = on_done});
 }
 
 static int setup_nodes(void **state)
