@@ -47,6 +47,16 @@ class Running(unittest.TestCase):
             wait_until("it is removed", lambda n=node: self.local(n, "remove", s.name, check=False).code == 0)
         wait_until("the service is gone", lambda: not any(n.rpc("service.list")["services"] for n in self.cluster))
 
+    def test_a_typo_in_the_name_does_not_run_a_command_twice(self):
+        a, b, _ = self.cluster
+        self.deploy("worker")
+        wait_service(self.cluster, "worker", state="running")
+        same = f"@{a.dir}/services/worker.json", "--dry-run"
+        refused = self.local(b, "add", "wroker", *same, check=False)
+        self.assertEqual((refused.code, "'worker' on" in refused.err), (78, True), refused.err)
+        self.local(b, "add", "wroker", *same, "--yes")
+        self.local(a, "add", "worker2", *same)
+
     def test_a_dry_run_of_the_removal_names_the_effect_and_changes_nothing(self):
         a, b, witness = self.cluster
 

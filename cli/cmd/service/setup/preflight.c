@@ -200,6 +200,20 @@ static int check_overlap(struct cli *c, const struct definition *d, const struct
 	return 0;
 }
 
+/* A typo in the name makes a second service. Several instances of a worker are added on the same servers instead. */
+static int check_twin(struct cli *c, const struct plan *p, const struct view_service *service)
+{
+	if (service->self || c->yes || definition_count(&p->definition, DEFINITION_COMMAND) == 0)
+		return 0;
+	view_each_candidate (service, other)
+		if (view_is_same(other->definition, p->hash))
+			return out_fail(c, CLI_CONFIG, NULL,
+				"service '%s' on %s has the same definition, so the command would run twice; use that "
+				"name, or add --yes",
+				service->name, view_name_candidate(other));
+	return 0;
+}
+
 int preflight_check_overlaps(struct cli *c, const struct plan *p)
 {
 	struct view_services services = {0};
@@ -209,9 +223,6 @@ int preflight_check_overlaps(struct cli *c, const struct plan *p)
 	char reason[32], flaw[SERVICE_FILE_ERROR_SIZE];
 	int code = 0;
 
-	if (definition_count(&p->definition, DEFINITION_ADDRESS) + definition_count(&p->definition, DEFINITION_UNIT) ==
-		0)
-		return 0;
 	(void)service_file_read(p->path, &old.file, flaw);
 	if (rpc_try(c, "service.list", NULL, DAEMON_MS, &reply, reason) == 0)
 		(void)view_decode_service_list(reply, &services, &error);
@@ -222,6 +233,8 @@ int preflight_check_overlaps(struct cli *c, const struct plan *p)
 		view_each_candidate (&services.at[i], other)
 			if (!code && !view_is_same(services.at[i].name, p->name))
 				code = check_overlap(c, &p->definition, &old, services.at[i].name, other);
+	for (size_t i = 0; i < services.count && !code && !old.service && !old.file.json; i++)
+		code = check_twin(c, p, &services.at[i]);
 	view_services_deinit(&services);
 	definition_deinit(&old.file);
 	json_decref(reply);
