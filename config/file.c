@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #define READ_BYTES 4096
+#define COPY_BYTES 65536
 #define LOCK_POLL_MS 5
 
 static int err_of_errno(int e)
@@ -103,18 +104,29 @@ int file_sync_dir(const char *dir)
 	return err;
 }
 
-static int write_all(int fd, struct bytes text)
+int file_write_all(int fd, struct bytes data)
 {
-	while (text.len > 0) {
-		ssize_t n = write(fd, text.at, text.len);
+	while (data.len) {
+		ssize_t n = write(fd, data.at, data.len);
 
 		if (n < 0 && errno == EINTR)
 			continue;
 		if (n <= 0)
-			return P2P_ERR_IO;
-		text = bytes_from(text, (size_t)n);
+			return n < 0 ? errno : EIO;
+		data = bytes_from(data, (size_t)n);
 	}
 	return 0;
+}
+
+int file_copy_all(int from, int to)
+{
+	uint8_t chunk[COPY_BYTES];
+	ssize_t n;
+	int e = 0;
+
+	while (!e && (n = read(from, chunk, sizeof(chunk))) != 0)
+		e = n > 0 ? file_write_all(to, bytes_of(chunk, (size_t)n)) : errno == EINTR ? 0 : errno;
+	return e;
 }
 
 static void dir_of(const char *path, char dir[PATH_MAX])
@@ -136,7 +148,7 @@ static int write_beside(const char *path, struct bytes text, mode_t mode, const 
 	fd = mkostemp(temp, O_CLOEXEC);
 	if (fd < 0)
 		return err_of_errno(errno);
-	err = write_all(fd, text);
+	err = file_write_all(fd, text) ? P2P_ERR_IO : 0;
 	/* Owner first: changing it may clear mode bits. Without the right to do so it stays ours,
 	 * and then for us alone: its group is no longer the one that the mode was meant for. */
 	if (!err && old && fchown(fd, old->st_uid, old->st_gid) != 0)

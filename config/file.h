@@ -40,6 +40,10 @@ int file_replace_locked(const char *path, struct bytes text, mode_t mode, int *l
 /* Does nothing if `lock` is -1. */
 void file_unlock(int lock);
 
+/* Write all of `data`, or the rest of `from`, to a descriptor that blocks. Both return 0 or an errno value. */
+int file_write_all(int fd, struct bytes data);
+int file_copy_all(int from, int to);
+
 /* What tells a file from any other on this machine, whatever it is called where: "device:inode". */
 #define CONFIG_FILE_ID_SIZE 48
 struct stat;

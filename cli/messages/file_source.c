@@ -9,20 +9,9 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "config/file.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
-
-int file_write_all(int fd, struct bytes data)
-{
-	while (data.len) {
-		ssize_t n = write(fd, data.at, data.len);
-
-		if (n < 0 && errno != EINTR)
-			return errno;
-		data = bytes_from(data, n > 0 ? (size_t)n : 0);
-	}
-	return 0;
-}
 
 /* ---- directory trees ---- */
 

@@ -57,7 +57,4 @@ int file_source_hash(struct file_source *s);
  * the reserve of the disk. */
 int file_source_copy(struct file_source *s, int to);
 
-/* Writes all of `data`. */
-int file_write_all(int fd, struct bytes data);
-
 #endif

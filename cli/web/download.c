@@ -10,6 +10,7 @@
 #include "cli/messages/file_source.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
+#include "config/file.h"
 #include "proto/base/text.h"
 #include "proto/http/attachment.h"
 #include "proto/view/file.h"

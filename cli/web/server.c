@@ -18,6 +18,7 @@
 #include "cli/ui/out.h"
 #include "cli/web/download.h"
 #include "cli/web/upload.h"
+#include "config/file.h"
 #include "proto/base/err.h"
 #include "proto/base/number.h"
 #include "proto/base/text.h"

@@ -11,6 +11,7 @@
 #include "cli/cmd/node/backup_print.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
+#include "config/file.h"
 #include "proto/base/mem.h"
 
 #define CHORE_MS (11 * 60000) /* the node itself gives up after ten minutes */
@@ -46,28 +47,6 @@ static void print_backup(struct cli *c, json_t *r)
 	putchar('\n');
 }
 
-/* 0 or an errno. */
-static int copy_file(int from, int to)
-{
-	static char chunk[65536];
-
-	for (;;) {
-		ssize_t n = read(from, chunk, sizeof(chunk)), done = 0;
-
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n <= 0)
-			return n < 0 || fsync(to) != 0 ? errno : 0;
-		while (done < n) {
-			ssize_t put = write(to, chunk + done, (size_t)(n - done));
-
-			if (put < 0 && errno != EINTR)
-				return errno;
-			done += put > 0 ? put : 0;
-		}
-	}
-}
-
 /* The path is the caller's and so is the file: the daemon, which may see and write another part of the
  * file system, hands over an open copy. */
 int cmd_db_backup(struct cli *c)
@@ -84,7 +63,9 @@ int cmd_db_backup(struct cli *c)
 			"cannot create %s: %s", path, strerror(errno));
 	code = rpc_call(c, "db.backup", NULL, CHORE_MS, &r);
 	from = code ? -1 : rpc_take_file(c);
-	e = code ? 0 : from < 0 ? EPROTO : copy_file(from, to);
+	e = code ? 0 : from < 0 ? EPROTO : file_copy_all(from, to);
+	if (!code && !e && fsync(to) != 0)
+		e = errno;
 	if (from >= 0)
 		close(from);
 	if (close(to) != 0 && !e)

@@ -17,13 +17,13 @@
 #include "cli/ui/escape.h"
 #include "cli/ui/out.h"
 #include "cli/ui/progress.h"
+#include "config/file.h"
 #include "proto/base/mem.h"
 #include "proto/messages/file_code.h"
 #include "proto/view/file.h"
 
 #define IDLE_TIMEOUT_MS 60000 /* after this long without progress, the daemon continues alone */
 #define PATH_BYTES 8192
-#define COPY_BYTES (256 * 1024)
 #define MODE_MAX   0755
 
 /* ---- moving a file out of the inbox ---- */
@@ -38,13 +38,8 @@ static int copy_times(int to, const struct stat *st)
 /* Copies the content, the permissions and the modification time. */
 static int copy_file(int from, const struct stat *st, int to)
 {
-	uint8_t *chunk = xmalloc(COPY_BYTES);
-	ssize_t n;
-	int e = 0;
+	int e = file_copy_all(from, to);
 
-	while (!e && (n = read(from, chunk, COPY_BYTES)) != 0)
-		e = n > 0 ? file_write_all(to, bytes_of(chunk, (size_t)n)) : errno == EINTR ? 0 : errno;
-	free(chunk);
 	if (!e && fchmod(to, st->st_mode & MODE_MAX) != 0)
 		e = errno;
 	return e ? e : copy_times(to, st);
