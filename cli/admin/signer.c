@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "cli/local/ssh_agent.h"
+#include "cli/process/descriptors.h"
 #include "cli/ui/out.h"
 #include "proto/base/buf.h"
 #include "proto/base/text.h"
@@ -21,13 +22,6 @@ struct signer {
 	pid_t pid;
 	int to, from; /* its standard input and output; -1 = closed */
 };
-
-static void close_fd(int *fd)
-{
-	if (*fd >= 0)
-		close(*fd);
-	*fd = -1;
-}
 
 static void run_shell(const char *command, int in, int out)
 {
@@ -81,13 +75,13 @@ static bool converse(struct signer *s, struct bytes text, struct buf *answer, in
 			if (n > 0)
 				text = bytes_from(text, (size_t)n);
 			if (!text.len || (n < 0 && errno != EAGAIN && errno != EINTR))
-				close_fd(&s->to); /* one that reads no further may still answer */
+				descriptors_close(&s->to); /* one that reads no further may still answer */
 		}
 		if (p[0].revents) {
 			n = read(s->from, chunk, sizeof(chunk));
 			if (n == 0 || (n < 0 && errno != EINTR) ||
 				(n > 0 && buf_put(answer, bytes_of(chunk, (size_t)n))))
-				close_fd(&s->from);
+				descriptors_close(&s->from);
 		}
 	}
 	return true;
@@ -103,8 +97,8 @@ static int run_program(struct cli *c, struct bytes text, int *ret_status, struct
 
 	if (!code)
 		in_time = converse(&s, text, &answer, cli_clock_ms() + (c->timeout_ms ? c->timeout_ms : SIGNER_MS));
-	close_fd(&s.to);
-	close_fd(&s.from);
+	descriptors_close(&s.to);
+	descriptors_close(&s.from);
 	if (s.pid > 0) {
 		if (!in_time)
 			(void)kill(s.pid, SIGTERM); /* it may have ended a moment ago */

@@ -188,13 +188,6 @@ static struct pids start_command(const struct handler_opts *o, const int ends[EX
 	return pids;
 }
 
-static void close_fd(int *fd)
-{
-	if (*fd >= 0)
-		close(*fd);
-	*fd = -1;
-}
-
 /* Writes what the pipe takes; closes it after the last byte, or when the reader has closed it. */
 static void feed(int *to, struct bytes *left)
 {
@@ -204,7 +197,7 @@ static void feed(int *to, struct bytes *left)
 		return;
 	*left = n < 0 ? BYTES_NONE : bytes_from(*left, (size_t)n);
 	if (left->len == 0)
-		close_fd(to);
+		descriptors_close(to);
 }
 
 /* Returns what the pipe has, and closes it at its end. */
@@ -216,7 +209,7 @@ static struct bytes read_pipe(struct pollfd *p, uint8_t chunk[CHUNK_BYTES])
 		return BYTES_NONE;
 	n = read(p->fd, chunk, CHUNK_BYTES);
 	if (n == 0 || (n < 0 && errno != EINTR && errno != EAGAIN))
-		close_fd(&p->fd);
+		descriptors_close(&p->fd);
 	return n > 0 ? bytes_of(chunk, (size_t)n) : BYTES_NONE;
 }
 
@@ -260,7 +253,7 @@ static void poll_command(const struct handler_opts *o, struct pollfd p[WATCHED],
 		if (p[INPUT].revents)
 			feed(&p[INPUT].fd, input);
 		if (p[EXIT].revents && read(p[EXIT].fd, &info, sizeof(info)) < 0)
-			close_fd(&p[EXIT].fd); /* the tick then notices the exit */
+			descriptors_close(&p[EXIT].fd); /* the tick then notices the exit */
 		collect_output(p, output);
 	}
 	if (o->on_tick)
@@ -337,8 +330,8 @@ static int wait_for_exit(const struct handler_opts *o, struct pids pids, struct 
 	/* Without the reaper, the result is unknown and the command may still run, as if we had been killed. */
 	if (pids.child != pids.command && WIFSIGNALED(status))
 		(void)raise(WTERMSIG(status));
-	close_fd(&p[INPUT].fd);
-	close_fd(&p[EXIT].fd);
+	descriptors_close(&p[INPUT].fd);
+	descriptors_close(&p[EXIT].fd);
 	for (until = cli_clock_ms() + ms; ms > 0 && has_writers(p); ms = until - cli_clock_ms())
 		if (poll(p, WATCHED, (int)ms) > 0)
 			collect_output(p, output);
@@ -411,13 +404,13 @@ int handler_run(const struct handler_opts *o, struct handler_output *output)
 	if (p[EXIT].fd >= 0 && open_pipes(p, ends))
 		pids = start_command(o, ends);
 	for (int i = 0; i < EXIT; i++)
-		close_fd(&ends[i]);
+		descriptors_close(&ends[i]);
 	if (pids.command > 0)
 		status = wait_for_exit(o, pids, p, output);
 	if (pids.command > 0 && has_writers(p))
 		forward_later_output(p);
 	for (int i = 0; i < WATCHED; i++)
-		close_fd(&p[i].fd);
+		descriptors_close(&p[i].fd);
 	(void)sigprocmask(SIG_SETMASK, &before, NULL);
 	return status;
 }

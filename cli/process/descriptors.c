@@ -4,6 +4,13 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+void descriptors_close(int *fd)
+{
+	if (*fd >= 0)
+		close(*fd);
+	*fd = -1;
+}
+
 void descriptors_close_from(int first)
 {
 	if (syscall(__NR_close_range, first, ~0u, 0) == 0)

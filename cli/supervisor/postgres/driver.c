@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "cli/process/descriptors.h"
 #include "cli/supervisor/postgres/actions.h"
 #include "cli/supervisor/postgres/binding.h"
 #include "cli/supervisor/postgres/replication/discarded.h"
@@ -47,13 +48,6 @@ struct driver {
 	struct pg_reason logged_step, logged_wait, logged_error;
 };
 
-static void close_file(int *fd)
-{
-	if (*fd >= 0)
-		close(*fd);
-	*fd = -1;
-}
-
 /* ---- orders ---- */
 
 /* Returns false once the supervisor has closed the socket. */
@@ -71,7 +65,7 @@ static bool read_orders(struct driver *d)
 		d->machine.options = d->node.options = d->order.options;
 		d->actor.successor = d->order.token ? (struct pg_name){0} : d->order.successor;
 		if (CMSG_FIRSTHDR(&message)) {
-			close_file(&d->next_custodian);
+			descriptors_close(&d->next_custodian);
 			memcpy(&d->next_custodian, CMSG_DATA((struct cmsghdr *)control), sizeof(int));
 		}
 	}
@@ -79,7 +73,7 @@ static bool read_orders(struct driver *d)
 
 static void end_run(struct driver *d)
 {
-	close_file(&d->primary_lock);
+	descriptors_close(&d->primary_lock);
 	postmaster_release(&d->postmaster);
 }
 
@@ -309,7 +303,7 @@ static void take_turn(struct driver *d)
 	update_report(d, &f, &step);
 	send_report(d, &f, &step);
 	if (step.action == PG_REBUILD)
-		close_file(&lock);
+		descriptors_close(&lock);
 	if (step.action == PG_STOP_PRIMARY)
 		(void)read_orders(d); /* for the successor */
 	if (step.action != PG_WAIT) {
@@ -320,9 +314,9 @@ static void take_turn(struct driver *d)
 		if (d->is_open && f.cluster.has_view)
 			pg_maintain_addresses(&d->node, d->machine.state, &d->monitor.status);
 	}
-	close_file(&lock);
+	descriptors_close(&lock);
 	pg_await_close(&d->node.server, d->fd, d->observer.sender_fd, (int)step.wait_ms);
-	close_file(&d->observer.sender_fd);
+	descriptors_close(&d->observer.sender_fd);
 }
 
 void driver_run(void *opts, int fd)

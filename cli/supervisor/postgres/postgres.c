@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "cli/process/descriptors.h"
 #include "cli/supervisor/resource/command/command.h"
 #include "cli/supervisor/postgres/server/activity.h"
 #include "cli/supervisor/postgres/lease_guard.h"
@@ -46,13 +47,6 @@ struct postgres {
 	int unsent_fd;                   /* the driver's end of that socket; -1: none */
 	bool is_hung;
 };
-
-static void close_file(int *fd)
-{
-	if (*fd >= 0)
-		close(*fd);
-	*fd = -1;
-}
 
 static void watch_file(const struct postgres *p, int fd)
 {
@@ -153,7 +147,7 @@ static void send_order(struct postgres *p)
 		return;
 	}
 	p->has_new_order = false;
-	close_file(&p->unsent_fd);
+	descriptors_close(&p->unsent_fd);
 }
 
 /* ---- the state ---- */
@@ -163,8 +157,8 @@ static void end_custody(struct postgres *p)
 {
 	if (p->custodian.fd >= 0)
 		(void)shutdown(p->custodian.fd, SHUT_RDWR);
-	close_file(&p->custodian.fd);
-	close_file(&p->unsent_fd);
+	descriptors_close(&p->custodian.fd);
+	descriptors_close(&p->unsent_fd);
 }
 
 static void update_running(struct postgres *p)
@@ -377,7 +371,7 @@ static void free_postgres(struct resource *r)
 
 	stop_driver(p);
 	end_custody(p);
-	close_file(&r->fd);
+	descriptors_close(&r->fd);
 	p->command->ops->free(p->command);
 	free(p);
 }
