@@ -3,14 +3,13 @@
 
 #define BLANKS     " \t\n\v\f\r"
 #define HEX_DIGITS "0123456789abcdefABCDEF"
-#define NO_DIGIT   16
 
-static unsigned decode_digit(uint8_t c)
+int number_decode_digit(uint8_t c)
 {
 	if (c >= '0' && c <= '9')
 		return c - '0';
 	c |= 'a' - 'A';
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : NO_DIGIT;
+	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
 /* The strto functions would need a NUL behind the text, and accept a minus sign before an unsigned number. */
@@ -19,7 +18,7 @@ static bool take_digits(struct bytes *text, unsigned base, uint64_t max, uint64_
 	uint64_t n = 0;
 	size_t len = 0;
 
-	for (unsigned digit; len < text->len && (digit = decode_digit(text->at[len])) < base; len++)
+	for (unsigned digit; len < text->len && (digit = (unsigned)number_decode_digit(text->at[len])) < base; len++)
 		if (__builtin_mul_overflow(n, base, &n) || __builtin_add_overflow(n, digit, &n))
 			return false;
 	if (len == 0 || n > max)

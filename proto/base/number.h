@@ -6,6 +6,9 @@
 
 #include "proto/base/bytes.h"
 
+/* Returns the value of a decimal or hexadecimal digit of either case, or -1. */
+int number_decode_digit(uint8_t c);
+
 /* Reads the decimal digits at the front and advances `text`. If there are none, or their value exceeds `max`, it
  * returns false and changes nothing. */
 bool number_take(struct bytes *text, uint64_t max, uint64_t *ret);

@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "proto/base/err.h"
+#include "proto/base/number.h"
 
 #define SIZE_DIGITS_MAX 8 /* hex digits of a chunk size; enough for any accepted chunk */
 
@@ -100,24 +101,16 @@ static int read_body(struct reply *r, struct bytes *in, enum reply_state next)
 	return err;
 }
 
-static int digit_of(uint8_t c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	c |= 0x20;
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 /* Parses a hexadecimal chunk size. Anything after a semicolon or white space is ignored. */
 static int read_size(struct reply *r, struct bytes line)
 {
 	size_t n = 0;
 
 	r->left = 0;
-	while (n < line.len && digit_of(line.at[n]) >= 0) {
+	while (n < line.len && number_decode_digit(line.at[n]) >= 0) {
 		if (n == SIZE_DIGITS_MAX)
 			return P2P_ERR_TOO_LARGE;
-		r->left = r->left * 16 + (size_t)digit_of(line.at[n++]);
+		r->left = r->left * 16 + (size_t)number_decode_digit(line.at[n++]);
 	}
 	if (n == 0 || (n < line.len && !strchr("; \t", line.at[n])))
 		return P2P_ERR_PROTOCOL;

@@ -3,6 +3,7 @@
 
 #include "proto/base/enum.h"
 #include "proto/base/err.h"
+#include "proto/base/number.h"
 #include "proto/keys/pb.h"
 
 enum {
@@ -72,14 +73,6 @@ char *message_id_text(const struct message_id *id, char *to)
 	return to;
 }
 
-static int parse_hex_digit(uint8_t c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	c |= 0x20;
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 int message_id_parse(struct bytes text, struct message_id *ret)
 {
 	struct message_id id;
@@ -92,8 +85,8 @@ int message_id_parse(struct bytes text, struct message_id *ret)
 
 		if ((i == 4 || i == 6 || i == 8 || i == 10) && text.at[at++] != '-')
 			return P2P_ERR_INVALID;
-		high = parse_hex_digit(text.at[at]);
-		low = parse_hex_digit(text.at[at + 1]);
+		high = number_decode_digit(text.at[at]);
+		low = number_decode_digit(text.at[at + 1]);
 		if (high < 0 || low < 0)
 			return P2P_ERR_INVALID;
 		id.at[i] = (uint8_t)(high << 4 | low);

@@ -34,14 +34,6 @@ static int number_to_text(struct bytes value, struct buf *out)
 	return buf_printf(out, "%" PRIu64, n);
 }
 
-static int hex_digit(uint8_t c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	c |= 0x20;
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 /* Go writes a space as '+', others as %20; both are read. */
 static int percent_decode(struct bytes text, struct buf *out)
 {
@@ -53,8 +45,8 @@ static int percent_decode(struct bytes text, struct buf *out)
 
 			if (text.len - i < 3)
 				return P2P_ERR_INVALID;
-			hi = hex_digit(text.at[i + 1]);
-			lo = hex_digit(text.at[i + 2]);
+			hi = number_decode_digit(text.at[i + 1]);
+			lo = number_decode_digit(text.at[i + 2]);
 			if (hi < 0 || lo < 0)
 				return P2P_ERR_INVALID;
 			c = (uint8_t)(hi << 4 | lo);
