@@ -15,6 +15,7 @@
 #include "daemon/sys/own_unit.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/multi/ip.h"
 #include "proto/multi/subnet.h"
 
 #define EXPLAIN(c, ...) (void)snprintf((c)->why, sizeof((c)->why), __VA_ARGS__)
@@ -79,17 +80,10 @@ static bool check_key(struct start_check *c, const struct config *cfg)
 	return peer_id_eq(&id, &c->self);
 }
 
-static bool is_wildcard(const struct maddr_ip *listen)
-{
-	static const uint8_t wildcard[sizeof(listen->ip)];
-
-	return memcmp(listen->ip, wildcard, sizeof(wildcard)) == 0;
-}
-
 bool start_check_listens_at(const struct config *cfg, const struct maddr_ip *local)
 {
 	for (size_t i = 0; i < cfg->listen_count; i++) {
-		if (is_wildcard(&cfg->listen[i]) || subnet_is_same_ip(&cfg->listen[i], local))
+		if (ip_is_any(&cfg->listen[i]) || subnet_is_same_ip(&cfg->listen[i], local))
 			return true;
 		if (cfg->announce_count > 0 && maddr_ip_reach(&cfg->listen[i]) == MADDR_REACH_LOOPBACK)
 			return true; /* something may forward to it */
@@ -104,7 +98,7 @@ static bool is_unreachable_wildcard(const struct maddr_ip *listen)
 	bool has_other_version = false;
 	size_t count;
 
-	if (!is_wildcard(listen))
+	if (!ip_is_any(listen))
 		return false;
 	count = interface_ips(own, INTERFACE_IPS_MAX);
 	for (size_t i = 0; i < count; i++) {

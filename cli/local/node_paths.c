@@ -23,6 +23,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/normalize.h"
 #include "proto/multi/endpoint.h"
+#include "proto/multi/ip.h"
 #include "proto/multi/maddr.h"
 #include "proto/multi/netif.h"
 
@@ -546,13 +547,6 @@ void place_add_lan_address(const struct place *p, const struct peer_id *peer, js
 	free(report);
 }
 
-static bool is_any(const struct maddr_ip *ip)
-{
-	static const uint8_t zero[16];
-
-	return memcmp(ip->ip, zero, sizeof(zero)) == 0;
-}
-
 /* One entry of `listen`. */
 static void add_listening(const char *text, struct open_ports *ports, const struct peer_id *peer, json_t *to)
 {
@@ -560,7 +554,7 @@ static void add_listening(const char *text, struct open_ports *ports, const stru
 	int n = text ? config_parse_listen(bytes_str(text), ip) : 0;
 
 	for (int k = 0; k < n; k++) {
-		if (!is_any(&ip[k]))
+		if (!ip_is_any(&ip[k]))
 			add_doors(&ip[k], peer, to);
 		else if (ip[k].family == 4)
 			ports->v4 = ip[k].port;

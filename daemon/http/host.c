@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "config/config.h"
+#include "proto/multi/ip.h"
 
 static bool equals_name(struct bytes host, const char *name)
 {
@@ -47,7 +48,6 @@ bool host_is_named(const struct maddr_ip *at, const char *name, struct bytes hos
 
 bool host_is_own(const struct maddr_ip *at, const struct web_cert *cert, struct bytes host)
 {
-	static const uint8_t any[16];
 	char own[CONFIG_ENDPOINT_SIZE], local[32];
 	struct maddr_ip ip[2];
 
@@ -59,6 +59,6 @@ bool host_is_own(const struct maddr_ip *at, const struct web_cert *cert, struct 
 		return maddr_ip_reach(at) == MADDR_REACH_LOOPBACK;
 	if (cert && matches_certificate(cert, at->port, host))
 		return true;
-	return memcmp(at->ip, any, sizeof(any)) == 0 && host.len > 0 && host.at[0] != ':' &&
+	return ip_is_any(at) && host.len > 0 && host.at[0] != ':' &&
 	       config_parse_listen(host, ip) == 1 && ip[0].port == at->port;
 }

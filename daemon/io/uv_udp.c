@@ -14,6 +14,7 @@
 #include "daemon/io/retiring.h"
 #include "daemon/io/udp_private.h"
 #include "proto/base/mem.h"
+#include "proto/multi/ip.h"
 
 static bool set_option(int fd, int level, int option, int value)
 {
@@ -113,13 +114,6 @@ static int open_descriptor(struct udp_socket *u)
 	return 0;
 }
 
-static bool is_any(const struct maddr_ip *addr)
-{
-	static const uint8_t zero[sizeof(addr->ip)];
-
-	return memcmp(addr->ip, zero, sizeof(zero)) == 0;
-}
-
 static void on_poll(uv_poll_t *p, int status, int events);
 
 static void watch(struct udp_socket *u)
@@ -134,7 +128,7 @@ int udp_open(struct loop *l, const struct maddr_ip *addr, const struct udp_handl
 	struct udp_socket *u = xcalloc(1, sizeof(*u));
 	int err;
 
-	*u = (struct udp_socket){.loop = l, .addr = *addr, .is_bound_to_any = is_any(addr),
+	*u = (struct udp_socket){.loop = l, .addr = *addr, .is_bound_to_any = ip_is_any(addr),
 		.handler = handler, .arg = arg, .arriving = 1, .kept = BUF_WITH_MAX(DATAGRAM_BYTES_MAX)};
 	err = open_descriptor(u);
 	if (!err)

@@ -10,6 +10,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/mesh/close_reason.h"
+#include "proto/multi/ip.h"
 #include "proto/tls/web_cert.h"
 
 #define ANY_PORT_TRIES 8 /* for a port number that is free for both, where any will do */
@@ -289,9 +290,7 @@ static void retire(const struct door *d, bool is_retiring)
 /* IPv6 may be switched off. The default "[::]:4100" is then no reason to fail. */
 static bool may_be_missing(const struct maddr_ip *addr, size_t count)
 {
-	static const uint8_t any[16];
-
-	return addr->family == 6 && count > 1 && memcmp(addr->ip, any, sizeof(any)) == 0;
+	return addr->family == 6 && count > 1 && ip_is_any(addr);
 }
 
 /* The new sockets are opened before any old one is closed, so a failure changes nothing. */

@@ -9,6 +9,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/libp2p/dcutr.h"
+#include "proto/multi/ip.h"
 #include "proto/multi/subnet.h"
 
 /* A short header behind which nothing comes. Not without QUIC's bit: what lacks that is handed by some to
@@ -172,13 +173,6 @@ static void process_deferred(void *port, const struct datagram *in)
 	dispatch(port, in, false);
 }
 
-static bool is_any(const struct maddr_ip *ip)
-{
-	static const uint8_t zero[16];
-
-	return memcmp(ip->ip, zero, sizeof(zero)) == 0;
-}
-
 /* Could datagrams from `source` leave from here? */
 static bool fits(const struct quic_port *port, const struct maddr_ip *source)
 {
@@ -187,7 +181,7 @@ static bool fits(const struct quic_port *port, const struct maddr_ip *source)
 	if (port->family != source->family)
 		return false;
 	udp_addr(port->udp, &bound);
-	return is_any(&bound) || memcmp(bound.ip, source->ip, sizeof(bound.ip)) == 0;
+	return ip_is_any(&bound) || memcmp(bound.ip, source->ip, sizeof(bound.ip)) == 0;
 }
 
 static bool receives_at(const struct quic_port *port, const struct maddr_ip *local)

@@ -10,6 +10,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/libp2p/identify.h"
+#include "proto/multi/ip.h"
 #include "proto/tls/web_cert.h"
 
 #define SEQ_VARIANTS  8  /* records under one list: two for each reach of the reader */
@@ -164,13 +165,6 @@ static void add_ip(struct addr_list *to, const struct listen_door *door, const s
 	}
 }
 
-static bool is_any(const struct maddr_ip *ip)
-{
-	static const uint8_t zero[16];
-
-	return memcmp(ip->ip, zero, sizeof(zero)) == 0;
-}
-
 /* Returns how many there are. */
 static size_t add_labels(const struct self *s, struct addr_list *to, const struct listen_door *door,
 	const struct maddr_ip *interfaces, size_t interface_count, enum maddr_reach at_least)
@@ -182,7 +176,7 @@ static size_t add_labels(const struct self *s, struct addr_list *to, const struc
 
 		ip.port = door->ip.port;
 		if (ip.family == door->ip.family &&
-			(i == interface_count || is_any(&door->ip) || memcmp(ip.ip, door->ip.ip, 16) == 0) &&
+			(i == interface_count || ip_is_any(&door->ip) || memcmp(ip.ip, door->ip.ip, 16) == 0) &&
 			maddr_ip_reach(&ip) >= at_least && maddr_ip_reach(&ip) != MADDR_REACH_LINK)
 			add_label(to, &ip, s->zone);
 	}
@@ -209,7 +203,7 @@ static void add_announced_labels(const struct self *s, struct addr_list *to)
 static void expand(struct addr_list *to, const struct listen_door *door,
 	const struct maddr_ip *interfaces, size_t interface_count)
 {
-	if (!is_any(&door->ip)) {
+	if (!ip_is_any(&door->ip)) {
 		add_ip(to, door, &door->ip);
 		return;
 	}

@@ -47,6 +47,13 @@ bool ip_parse(struct bytes text, struct maddr_ip *ret)
 	return true;
 }
 
+bool ip_is_any(const struct maddr_ip *ip)
+{
+	static const uint8_t zero[sizeof(ip->ip)];
+
+	return memcmp(ip->ip, zero, sizeof(zero)) == 0;
+}
+
 bool ip6_is_mapped(const uint8_t ip[16])
 {
 	static const uint8_t prefix[12] = {[10] = 0xff, [11] = 0xff};

@@ -22,6 +22,9 @@ bool ip_parse(struct bytes text, struct maddr_ip *ret);
 int ip4_put(struct buf *out, const uint8_t ip[4]);
 int ip6_put(struct buf *out, const uint8_t ip[16]);
 
+/* True for the wildcard addresses 0.0.0.0 and ::. */
+bool ip_is_any(const struct maddr_ip *ip);
+
 /* True for ::ffff:a.b.c.d, an IPv4 address in IPv6's clothes. */
 bool ip6_is_mapped(const uint8_t ip[16]);
 
