@@ -37,7 +37,7 @@ static int compare_ips(const void *left, const void *right)
 	return a->family != b->family ? a->family - b->family : memcmp(a->ip, b->ip, sizeof(a->ip));
 }
 
-static uint8_t bits_of(const struct sockaddr *mask)
+uint8_t ip_prefix_length(const struct sockaddr *mask)
 {
 	struct maddr_ip ip;
 	uint8_t bits = 0;
@@ -145,7 +145,7 @@ size_t interface_list_addresses(struct interface_address *ret, size_t max)
 				continue;
 			(void)text_copy(ret[count].name, sizeof(ret[count].name),
 				bytes_of(i->ifa_name, strcspn(i->ifa_name, ":")));
-			ret[count++].address = (struct subnet){ip, bits_of(i->ifa_netmask)};
+			ret[count++].address = (struct subnet){ip, ip_prefix_length(i->ifa_netmask)};
 		}
 	freeifaddrs(all);
 	return count;

@@ -67,6 +67,8 @@ socklen_t ip_to_sockaddr(const struct maddr_ip *ip, struct sockaddr_storage *ret
 /* Binds, also to an address that this machine does not have yet. 0 or a P2P_ERR_…. */
 int ip_bind(int fd, const struct maddr_ip *addr);
 bool ip_from_sockaddr(const struct sockaddr *sa, struct maddr_ip *ret);
+/* Counts the bits of a network mask. Returns 128 if there is none. */
+uint8_t ip_prefix_length(const struct sockaddr *mask);
 
 /* A non-blocking listening socket watched by hand: accept4() tells who knocks before anything is
  * allocated, and the reserve descriptor is ours to use. Shared by TCP and Unix sockets. */

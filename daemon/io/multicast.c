@@ -39,18 +39,6 @@ static struct multicast_link *find_or_add_link(
 	return &all[(*count)++];
 }
 
-static uint8_t get_prefix_length(const struct sockaddr *mask)
-{
-	struct maddr_ip ip;
-	uint8_t bits = 0;
-
-	if (!mask || !ip_from_sockaddr(mask, &ip))
-		return 128;
-	for (size_t i = 0; i < sizeof(ip.ip); i++)
-		bits += (uint8_t)__builtin_popcount(ip.ip[i]);
-	return bits;
-}
-
 size_t multicast_list_links(struct multicast_link ret[MULTICAST_LINKS_MAX])
 {
 	struct ifaddrs *all = interface_read_lasting();
@@ -71,7 +59,7 @@ size_t multicast_list_links(struct multicast_link ret[MULTICAST_LINKS_MAX])
 			continue;
 		ip.port = 0;
 		link->ips[link->ip_count] = ip;
-		link->bits[link->ip_count++] = get_prefix_length(i->ifa_netmask);
+		link->bits[link->ip_count++] = ip_prefix_length(i->ifa_netmask);
 	}
 	freeifaddrs(all);
 	return count;

@@ -13,9 +13,9 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "daemon/io/clocks.h"
 #include "daemon/io/loop_private.h"
 #include "daemon/sys/metrics.h"
 #include "proto/base/err.h"
@@ -61,12 +61,7 @@ struct loop {
 
 static mono_t clock_now(const struct loop *l)
 {
-	struct timespec ts;
-
-	/* Cannot fail on a kernel that knows the clock (2.6.39). */
-	if (clock_gettime(CLOCK_BOOTTIME, &ts) != 0)
-		abort();
-	return (mono_t){(int64_t)ts.tv_sec * NS_PER_SEC + ts.tv_nsec + l->skipped_ns};
+	return (mono_t){clock_mono().ns + l->skipped_ns};
 }
 
 static void tell_stall(struct loop *l, int64_t ms)
@@ -282,12 +277,8 @@ mono_t loop_clock(struct loop *l)
 
 wall_t loop_wall(const struct loop *l)
 {
-	struct timespec ts;
-
 	(void)l;
-	if (clock_gettime(CLOCK_REALTIME, &ts) != 0)
-		abort();
-	return (wall_t){ts.tv_sec, (int32_t)ts.tv_nsec};
+	return clock_wall();
 }
 
 wall_t loop_wall_at(struct loop *l, mono_t t)
