@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/admin/publish.h"
 
+#include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -235,17 +236,13 @@ static int fail_refused(struct publication *p)
 		"to proceed anyway: --force", data, "%s", r->message);
 }
 
-static json_t *snapinfo(const struct snapshot *s)
+json_t *publish_describe(const struct snapshot *s)
 {
-	char at[RFC3339_SIZE], id[PEER_ID_TEXT_SIZE];
-	struct buf hash = BUF_INIT;
-	json_t *info;
+	char at[RFC3339_SIZE], id[PEER_ID_TEXT_SIZE], hash[2 * SNAPSHOT_HASH_BYTES + 1];
 
-	(void)text_hex(&hash, bytes_of(s->hash, sizeof(s->hash)));
-	info = json_pack("{s:s,s:s,s:I,s:s,s:n}", "issued_at", rfc3339_text(s->issued_at, at), "issuer_peer_id",
-		peer_id_text(&s->issuer, id), "members", (json_int_t)s->member_count, "hash", buf_cstr(&hash), "source");
-	buf_deinit(&hash);
-	return info;
+	return json_pack("{s:s,s:s,s:I,s:s,s:n}", "issued_at", rfc3339_text(s->issued_at, at), "issuer_peer_id",
+		peer_id_text(&s->issuer, id), "members", (json_int_t)s->member_count, "hash",
+		sodium_bin2hex(hash, sizeof(hash), s->hash, sizeof(s->hash)), "source");
 }
 
 static int identify_as_admin(struct cli *c, struct publication *p)
@@ -316,7 +313,7 @@ int publish_straight(struct cli *c, struct bytes text, out_printer *print)
 		r = json_pack("{s:b,s:b,s:b,s:s?,s:o,s:O,s:O,s:O}", "changed", p.changed, "applied", p.applied,
 			"confirmed", p.is_confirmed, "unconfirmed_because",
 			p.is_confirmed ? NULL : "no node has reported a confirmation by the voters", "snapshot",
-			snapinfo(&s), "pushed", p.pushed, "failed", p.failed, "warnings", p.warnings);
+			publish_describe(&s), "pushed", p.pushed, "failed", p.failed, "warnings", p.warnings);
 	snapshot_deinit(&s);
 	if (!code && !p.applied) {
 		json_decref(r);

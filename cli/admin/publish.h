@@ -7,7 +7,10 @@
 
 #include "cli/cli.h"
 #include "cli/ui/out.h"
-#include "proto/base/bytes.h"
+#include "proto/p2pos/snapshot.h"
+
+/* Returns the summary of a snapshot in the form of the daemon's replies, with a null `source`. */
+json_t *publish_describe(const struct snapshot *s);
 
 /* Pushes `text` to each --to; with --expect-hash only to nodes that hold that snapshot now, which an
  * admin alone may ask (--admin-key). `print` is what prints the result of a publication. Returns the exit

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "daemon/cluster/history.h"
 
+#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -41,7 +42,6 @@ struct histories {
 struct history_event history_of_row(const struct store_row *r, char hash[2 * SNAPSHOT_HASH_BYTES + 1])
 {
 	struct history_event e = {.at = r->at, .peer = r->peer, .members = r->members, .rtt_ms = r->rtt_ms};
-	struct buf hex = BUF_INIT;
 
 	switch (r->kind) {
 	case STORE_ROW_STATE:
@@ -65,10 +65,7 @@ struct history_event history_of_row(const struct store_row *r, char hash[2 * SNA
 	e.what = r->kind == STORE_ROW_EVIDENCE ? "evidence" : "applied";
 	e.issued_at = r->stamp.issued_at;
 	e.source = r->what;
-	(void)text_hex(&hex, bytes_of(r->stamp.hash, SNAPSHOT_HASH_BYTES)); /* no maximum, cannot fail */
-	(void)text_copy(hash, 2 * SNAPSHOT_HASH_BYTES + 1, buf_bytes(&hex));
-	buf_deinit(&hex);
-	e.hash = hash;
+	e.hash = sodium_bin2hex(hash, 2 * SNAPSHOT_HASH_BYTES + 1, r->stamp.hash, SNAPSHOT_HASH_BYTES);
 	return e;
 }
 
@@ -79,7 +76,6 @@ static struct history_self self_of(struct drive *d)
 		.data_format = DATA_FORMAT_VERSION,
 		.uptime_s = (uint64_t)(mono_since_ms(drive_now(d), d->histories->started) / 1000),
 		.issued_at = WALL_ZERO};
-	struct buf hex = BUF_INIT;
 	struct core_view v;
 
 	core_view(d->o.core, drive_wall(d), drive_now(d), &v);
@@ -88,9 +84,7 @@ static struct history_self self_of(struct drive *d)
 	s.since = v.state_since;
 	if (v.snapshot) {
 		s.issued_at = v.snapshot->issued_at;
-		(void)text_hex(&hex, bytes_of(v.snapshot->hash, SNAPSHOT_HASH_BYTES));
-		(void)text_copy(s.hash, sizeof(s.hash), buf_bytes(&hex));
-		buf_deinit(&hex);
+		(void)sodium_bin2hex(s.hash, sizeof(s.hash), v.snapshot->hash, SNAPSHOT_HASH_BYTES);
 	}
 	return s;
 }

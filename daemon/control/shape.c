@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "daemon/control/shape.h"
 
+#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -112,12 +113,7 @@ json_t *shape_err(int err)
 
 char *shape_hash_text(const uint8_t hash[SNAPSHOT_HASH_BYTES], char to[SHAPE_HASH_SIZE])
 {
-	struct buf hex = BUF_INIT;
-
-	(void)text_hex(&hex, bytes_of(hash, SNAPSHOT_HASH_BYTES));
-	(void)text_copy(to, SHAPE_HASH_SIZE, buf_bytes(&hex));
-	buf_deinit(&hex);
-	return to;
+	return sodium_bin2hex(to, SHAPE_HASH_SIZE, hash, SNAPSHOT_HASH_BYTES);
 }
 
 json_t *shape_hash(const uint8_t hash[SNAPSHOT_HASH_BYTES])

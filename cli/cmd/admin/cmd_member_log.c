@@ -3,6 +3,7 @@
  *
  * The snapshots come from the daemon, from exported files or from support bundles. Files need no daemon. The chain is
  * verified by proto/membership/snapshot_log.h. */
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -132,13 +133,9 @@ static int on_snapshot(void *arg, const json_t *snapshot)
 
 static json_t *format_hash(const uint8_t hash[CHAIN_HASH_BYTES])
 {
-	struct buf hex = BUF_INIT;
-	json_t *text;
+	char hex[2 * CHAIN_HASH_BYTES + 1];
 
-	(void)text_hex(&hex, bytes_of(hash, CHAIN_HASH_BYTES));
-	text = json_string(buf_cstr(&hex));
-	buf_deinit(&hex);
-	return text;
+	return json_string(sodium_bin2hex(hex, sizeof(hex), hash, CHAIN_HASH_BYTES));
 }
 
 static json_t *describe_entry(const struct snapshot_log *log, size_t i, const json_t *names)

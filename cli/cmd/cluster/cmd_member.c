@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* member: what there is. Changes are in cmd_change.c, signing without a daemon in cmd_sign.c. */
+#include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "cli/admin/history.h"
 #include "cli/admin/peer_select.h"
+#include "cli/admin/publish.h"
 #include "cli/admin/trust.h"
 #include "cli/cmd.h"
 #include "cli/local/secret.h"
@@ -306,8 +308,6 @@ static json_t *verify_here(struct bytes text, const struct system_keys *system, 
 {
 	enum snapshot_reason why = SNAPSHOT_OK;
 	struct snapshot s;
-	struct buf hash = BUF_INIT;
-	char at[RFC3339_SIZE], id[PEER_ID_TEXT_SIZE];
 	json_t *r, *info = json_null();
 
 	if (snapshot_parse(text, &s, &why) == 0) {
@@ -315,13 +315,9 @@ static json_t *verify_here(struct bytes text, const struct system_keys *system, 
 			.system = system_keys_select(system, 0, &s.proof), .source = SNAPSHOT_STORED, .now = cli_now()};
 
 		(void)snapshot_check(&s, &rules, &why);
-		(void)text_hex(&hash, bytes_of(s.hash, sizeof(s.hash)));
-		info = json_pack("{s:s,s:s,s:I,s:s,s:n}", "issued_at", rfc3339_text(s.issued_at, at), "issuer_peer_id",
-			peer_id_text(&s.issuer, id), "members", (json_int_t)s.member_count, "hash", buf_cstr(&hash),
-			"source");
+		info = publish_describe(&s);
 		snapshot_deinit(&s);
 	}
-	buf_deinit(&hash);
 	r = json_pack("{s:b,s:o}", "valid", why == SNAPSHOT_OK, "snapshot", info);
 	if (why != SNAPSHOT_OK) {
 		json_object_set_new(r, "detail", json_string(snapshot_reason_name(why)));
@@ -332,13 +328,9 @@ static json_t *verify_here(struct bytes text, const struct system_keys *system, 
 
 static json_t *hash_of(const struct snapshot *s)
 {
-	struct buf hash = BUF_INIT;
-	json_t *text;
+	char hex[2 * SNAPSHOT_HASH_BYTES + 1];
 
-	(void)text_hex(&hash, bytes_of(s->hash, sizeof(s->hash)));
-	text = json_string(buf_cstr(&hash));
-	buf_deinit(&hash);
-	return text;
+	return json_string(sodium_bin2hex(hex, sizeof(hex), s->hash, sizeof(s->hash)));
 }
 
 /* Two statements for one instant, if that is what the file holds; else NULL. */
