@@ -16,6 +16,7 @@
 #include "cli/cmd/admin/confirm.h"
 #include "cli/cmd/admin/sign.h"
 #include "cli/commands.h"
+#include "cli/query.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
@@ -28,16 +29,6 @@
 
 /* ---- plan ---- */
 
-static int fetch_current(struct cli *c, json_t **reply, struct view_export *ret)
-{
-	struct view_error error;
-	int code = rpc_call(c, "member.export", NULL, 0, reply);
-
-	if (!code && view_decode_export(*reply, ret, &error))
-		code = reply_fail(c, "member.export", &error);
-	return code;
-}
-
 static int make_plan(struct cli *c, json_t **ret)
 {
 	json_t *history = NULL, *current = NULL, *plan = NULL;
@@ -48,7 +39,7 @@ static int make_plan(struct cli *c, json_t **ret)
 	json_decref(reply_try(c, "member.sync", NULL)); /* an outdated plan is refused later */
 	code = trust_fetch(c, &trust);
 	if (!code)
-		code = fetch_current(c, &current, &exported);
+		code = query_export(c, &current, &exported);
 	if (!code)
 		code = rpc_call(c, "member.plan", json_pack("{s:s}", "rollback", exported.hash), 0, &plan);
 	if (!code)
@@ -283,7 +274,7 @@ static int publish_signed(struct cli *c, const json_t *document)
 		return out_fail(c, CLI_DATAERR, NULL, "this is not the output of admin rekey sign");
 	if (!snapshot)
 		return complete_earlier_run(c, json_string_value(base), NULL);
-	code = fetch_current(c, &current, &exported);
+	code = query_export(c, &current, &exported);
 	if (!code && json_equal(exported.snapshot, snapshot))
 		code = complete_earlier_run(c, exported.hash, resets);
 	else if (!code)
