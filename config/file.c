@@ -85,6 +85,17 @@ int file_read_nofollow(const char *path, struct buf *out, struct file_info *ret_
 	return read_file(path, O_NOFOLLOW, out, ret_info);
 }
 
+char *file_read_start(const char *path, char *to, size_t size)
+{
+	const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
+	const ssize_t n = fd < 0 ? 0 : read(fd, to, size - 1);
+
+	if (fd >= 0)
+		close(fd);
+	to[n > 0 ? n : 0] = '\0';
+	return to;
+}
+
 const char *config_file_id(const struct stat *st, char to[CONFIG_FILE_ID_SIZE])
 {
 	(void)snprintf(to, CONFIG_FILE_ID_SIZE, "%llu:%llu", (unsigned long long)st->st_dev,

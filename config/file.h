@@ -22,6 +22,10 @@ int file_read(const char *path, struct buf *out, struct file_info *ret_info);
 /* The same for a secret: refuses a symbolic link as the last part of the path (P2P_ERR_MISMATCH). */
 int file_read_nofollow(const char *path, struct buf *out, struct file_info *ret_info);
 
+/* Reads the start of a file, such as one in /proc, into `to` and adds a NUL. Returns `to`, which is empty if the file
+ * cannot be read. */
+char *file_read_start(const char *path, char *to, size_t size);
+
 /* Replaces `path` (or creates it): written beside it, synced, renamed, directory synced. An
  * existing file keeps its mode and, where we may, its owner and group; a new one gets `mode`.
  * A symbolic link is replaced at its target. P2P_ERR_DENIED, P2P_ERR_IO. */

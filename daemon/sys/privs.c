@@ -8,6 +8,8 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 
+#include "config/file.h"
+
 /* The leak checker of a sanitizer build attaches to the process, which a process that is not
  * dumpable refuses. Such builds hold no real secrets. */
 #if defined(__SANITIZE_ADDRESS__)
@@ -32,13 +34,9 @@ bool privs_map_is_whole(const char *map)
 bool privs_sees_all_users(void)
 {
 	char map[256];
-	FILE *f = fopen("/proc/self/uid_map", "re");
-	size_t n = f ? fread(map, 1, sizeof(map) - 1, f) : 0;
 
-	if (f)
-		(void)fclose(f); /* it was only read */
-	map[n] = '\0';
-	return n == 0 || privs_map_is_whole(map); /* a kernel without namespaces has no such file */
+	(void)file_read_start("/proc/self/uid_map", map, sizeof(map));
+	return !map[0] || privs_map_is_whole(map); /* a kernel without namespaces has no such file */
 }
 
 uint64_t privs_apply(void)

@@ -18,6 +18,7 @@
 #include "cli/rpc.h"
 #include "cli/process/child.h"
 #include "cli/ui/out.h"
+#include "config/file.h"
 #include "proto/base/text.h"
 #include "proto/diagnose/reboot.h"
 #include "proto/lease/wire.h"
@@ -147,14 +148,11 @@ static bool repeat_step(struct handler *h, enum step_result (*step)(struct handl
 
 static bool read_boot_id(struct handler *h)
 {
-	FILE *file = fopen(BOOT_ID_PATH, "re");
-	const bool is_read = file && fscanf(file, "%63s", h->boot_id) == 1;
-
-	if (file)
-		(void)fclose(file);
-	if (!is_read)
+	(void)file_read_start(BOOT_ID_PATH, h->boot_id, sizeof(h->boot_id));
+	h->boot_id[strcspn(h->boot_id, "\n")] = '\0';
+	if (!h->boot_id[0])
 		(void)set_reason(h, STEP_FAILED, "cannot read " BOOT_ID_PATH);
-	return is_read;
+	return h->boot_id[0] != '\0';
 }
 
 static enum step_result read_status(struct handler *h)

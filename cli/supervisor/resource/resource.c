@@ -9,6 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "config/file.h"
+
 void resource_refuse(struct resource_error *ret, enum cli_exit code, const char *format, ...)
 {
 	static const char hint[] = "the requirements are in docs/guides/service-resources.md";
@@ -54,15 +56,9 @@ bool resource_lacks_file(const char *path, int mode)
 
 bool resource_lacks_interpreter(const char *path)
 {
-	const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-	char line[RESOURCE_TEXT_SIZE] = "", *name;
-	bool is_script;
+	char line[RESOURCE_TEXT_SIZE], *name;
 
-	if (fd < 0)
-		return false;
-	is_script = read(fd, line, sizeof(line) - 1) > 2 && strncmp(line, "#!", 2) == 0;
-	close(fd);
-	if (!is_script)
+	if (strncmp(file_read_start(path, line, sizeof(line)), "#!", 2) != 0 || !line[2])
 		return false;
 	name = line + 2 + strspn(line + 2, " \t");
 	name[strcspn(name, " \t\n")] = '\0';

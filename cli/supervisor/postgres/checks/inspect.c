@@ -6,18 +6,16 @@
 #include <string.h>
 
 #include "cli/supervisor/postgres/server/own_files.h"
+#include "config/file.h"
 #include "proto/base/text.h"
 
 static bool allows_nonlocal_bind(const char *address)
 {
 	bool is_ipv6 = address[strcspn(address, ":/@")] == ':';
 	const char *path = is_ipv6 ? "/proc/sys/net/ipv6/ip_nonlocal_bind" : "/proc/sys/net/ipv4/ip_nonlocal_bind";
-	FILE *file = fopen(path, "re");
-	bool is_allowed = file && fgetc(file) == '1';
+	char value[8];
 
-	if (file)
-		(void)fclose(file);
-	return is_allowed;
+	return file_read_start(path, value, sizeof(value))[0] == '1';
 }
 
 struct pg_site pg_describe_site(const struct definition *d, struct pg_virtual_ip ips[DEFINITION_RESOURCES_MAX])

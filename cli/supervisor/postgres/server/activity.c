@@ -8,6 +8,7 @@
 
 #include "cli/supervisor/postgres/server/server.h"
 #include "cli/process/tree.h"
+#include "config/file.h"
 #include "proto/base/number.h"
 
 /* Unlike that of the process, the file of its main thread leaves out the children that have ended. */
@@ -55,13 +56,9 @@ uint64_t pg_measure_activity(const char *datadir, pid_t driver)
 static void read_title(pid_t pid, char *to, size_t size)
 {
 	char path[32];
-	FILE *file;
 
 	(void)snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)pid);
-	file = fopen(path, "re");
-	to[file ? fread(to, 1, size - 1, file) : 0] = '\0';
-	if (file)
-		(void)fclose(file);
+	(void)file_read_start(path, to, size);
 }
 
 struct pg_startup pg_read_startup(pid_t postmaster, uint64_t segment_bytes)

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "config/file.h"
 #include "proto/base/mem.h"
 
 #define BUFFER_SIZE    (1 << 19) /* for a packet per address at once; the kernel may grant less */
@@ -189,17 +190,10 @@ bool packet_ask(
 
 static bool is_ipv6_router(const char *interface)
 {
-	char path[64 + IF_NAMESIZE];
-	FILE *file;
-	bool forwards;
+	char path[64 + IF_NAMESIZE], value[8];
 
 	(void)snprintf(path, sizeof(path), "/proc/sys/net/ipv6/conf/%s/forwarding", interface);
-	file = fopen(path, "re");
-	if (!file)
-		return false;
-	forwards = fgetc(file) > '0';
-	(void)fclose(file);
-	return forwards;
+	return file_read_start(path, value, sizeof(value))[0] > '0';
 }
 
 void packet_announce(int fd, const struct link_state *link, const char *interface, const struct vip *ip)
