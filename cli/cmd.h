@@ -29,9 +29,6 @@ int cmd_node_reboot(struct cli *c);
 /* Carries out --dry-run for an `operation` of node.check. The command's arguments, if any, are a service and its
  * target. Returns the exit code. */
 int preview_show(struct cli *c, const char *operation);
-/* Asks if a person typed the command, and the drain takes a service down. Returns 0 to go ahead, or the exit code of an
- * error that has been printed. */
-int preview_confirm_drain(struct cli *c);
 
 /* cmd_drain.c */
 int cmd_node_drain(struct cli *c);

@@ -82,11 +82,6 @@ void notify_ready(const char *status)
 	tell("READY=1\n", status);
 }
 
-void notify_status(const char *status)
-{
-	tell("", status);
-}
-
 void notify_reloading(mono_t now)
 {
 	char what[80];

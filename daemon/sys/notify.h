@@ -22,7 +22,6 @@ bool notify_open(void);
 void notify_close(void);
 
 void notify_ready(const char *status);
-void notify_status(const char *status);
 /* A reload begins; notify_ready() ends it. `now` counts as CLOCK_MONOTONIC does. */
 void notify_reloading(mono_t now);
 void notify_stopping(const char *status);

@@ -194,14 +194,6 @@ void message_signed_text(struct buf *out, struct bytes raw)
 	(void)buf_put(out, raw);
 }
 
-int message_sign(struct buf *raw, const struct key_pair *admin, const struct admin_proof *proof)
-{
-	struct signature sig;
-
-	signature_make_as(admin, SIGNATURE_PURPOSE, buf_bytes(raw), &sig);
-	return message_attach_signature(raw, &sig, proof);
-}
-
 int message_attach_signature(struct buf *raw, const struct signature *sig, const struct admin_proof *proof)
 {
 	struct buf json = BUF_INIT, inner = BUF_INIT;

@@ -68,11 +68,10 @@ bool message_type_is_valid(struct bytes type);
 
 /* Appends the encoded message. Returns P2P_ERR_INVALID if message_parse() would reject it, or P2P_ERR_TOO_LARGE. */
 int message_encode(struct buf *out, const struct message *m);
-/* Appends an admin's signature and admin proof to the encoded message in `raw`. The signature covers the whole
- * message, so it cannot be sent to another recipient or after its expiry. Returns 0 or P2P_ERR_TOO_LARGE. */
-int message_sign(struct buf *raw, const struct key_pair *admin, const struct admin_proof *proof);
-/* The same in two steps, for a key that another program holds. `out` must have no size limit. */
+/* Appends the text that an admin signs for the encoded message `raw`. It covers the whole message, which therefore
+ * cannot be sent to another recipient or after its expiry. `out` must have no size limit. */
 void message_signed_text(struct buf *out, struct bytes raw);
+/* Appends that signature and the admin proof to `raw`. Returns 0 or P2P_ERR_TOO_LARGE. */
 int message_attach_signature(struct buf *raw, const struct signature *sig, const struct admin_proof *proof);
 /* Verifies that the key named in the message's admin proof has signed it. The caller must still check the proof
  * itself with core_check_proof(). Returns 0, P2P_ERR_SIGNATURE or P2P_ERR_INVALID. */

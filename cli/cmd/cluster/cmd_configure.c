@@ -28,7 +28,6 @@
 struct edit {
 	char *path;
 	bool of_node; /* it is the running node's, which has to read it again */
-	bool existed;
 	struct buf before, after;
 };
 
@@ -51,7 +50,6 @@ static int edit_open(struct cli *c, struct edit *e, bool will_write)
 	if (code)
 		return code;
 	err = file_read(e->path, &e->before, NULL);
-	e->existed = err == 0;
 	if (err == P2P_ERR_NOT_FOUND)
 		return out_fail(c, CLI_NOINPUT,
 			"create a cluster: p2posctl init --cluster ID; or join one: p2posctl join STRING",
@@ -409,7 +407,6 @@ int cmd_config_apply(struct cli *c)
 		return code;
 	}
 	err = file_read(e.path, &e.before, NULL);
-	e.existed = err == 0;
 	if (err && err != P2P_ERR_NOT_FOUND)
 		code = out_fail(c, CLI_NOPERM, "use sudo: the configuration is owned by root", "cannot read %s: %s",
 			e.path, err_text(err));

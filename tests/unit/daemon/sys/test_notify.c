@@ -51,8 +51,6 @@ static void systemd_hears_each_step(void **state)
 	assert_null(getenv("NOTIFY_SOCKET")); /* not for children */
 	notify_ready("healthy, 4/5 members online");
 	assert_string_equal(told(), "READY=1\nSTATUS=healthy, 4/5 members online");
-	notify_status("degraded");
-	assert_string_equal(told(), "STATUS=degraded");
 	notify_reloading((mono_t){1234567890123});
 	assert_string_equal(told(), "RELOADING=1\nMONOTONIC_USEC=1234567890\nSTATUS=reloading the "
 				    "configuration");
@@ -84,10 +82,10 @@ static void a_status_stays_one_assignment_and_is_cut(void **state)
 	(void)state;
 	memset(lengthy, 'x', sizeof(lengthy) - 1);
 	assert_true(notify_open());
-	notify_status("a\nREADY=1\x01");
-	assert_string_equal(told(), "STATUS=a READY=1 ");
-	notify_status(lengthy);
-	assert_int_equal(strlen(told()), strlen("STATUS=") + NOTIFY_STATUS_MAX);
+	notify_ready("a\nREADY=1\x01");
+	assert_string_equal(told(), "READY=1\nSTATUS=a READY=1 ");
+	notify_ready(lengthy);
+	assert_int_equal(strlen(told()), strlen("READY=1\nSTATUS=") + NOTIFY_STATUS_MAX);
 }
 
 static void the_watchdog_is_halved_and_only_for_us(void **state)
@@ -129,9 +127,9 @@ static void a_supervisor_that_does_not_read_is_not_waited_for(void **state)
 	(void)state;
 	assert_true(notify_open());
 	for (int i = 0; i < 5000; i++) /* a wait would hang the test */
-		notify_status("still here");
+		notify_ready("still here");
 	assert_false(notify_watchdog(MONO_ZERO, MONO_ZERO, MONO_NEVER)); /* so the caller repeats it soon */
-	assert_string_equal(told(), "STATUS=still here");
+	assert_string_equal(told(), "READY=1\nSTATUS=still here");
 	assert_true(notify_watchdog(MONO_ZERO, MONO_ZERO, MONO_NEVER));
 }
 

@@ -211,7 +211,7 @@ static void message(struct rng *rng, struct texts *t)
 	v.rejection = MESSAGE_REJECTED + (unsigned)rng_below(rng, MESSAGE_WRONG_SENDER - MESSAGE_REJECTED + 1);
 	v.output = bytes_of(body, 1 + rng_below(rng, sizeof(body)));
 	v.errors = bytes_of(ids, 1 + rng_below(rng, sizeof(ids)));
-	/* message_sign() appends the signature later; test_message.c covers it. */
+	/* message_attach_signature() appends the signature later; test_message.c covers it. */
 	assert_filled(v, FIELD(id), FIELD(from), FIELD(to), FIELD(topic), FIELD(type), FIELD(body),
 		FIELD(created_ms), FIELD(expires_ms), FIELD(has_group), FIELD(group), FIELD(is_reply),
 		FIELD(in_reply_to), FIELD(wants_receipt), FIELD(read), FIELD(attempt), FIELD(rejection), FIELD(output), FIELD(errors),

@@ -159,6 +159,17 @@ static void acks_report_the_result_of_each_message(void **state)
 
 /* ---- an admin's signature ---- */
 
+static int sign_message(struct buf *raw, const struct key_pair *admin, const struct admin_proof *proof)
+{
+	struct buf text = BUF_INIT;
+	struct signature sig;
+
+	message_signed_text(&text, buf_bytes(raw));
+	signature_make(admin, buf_bytes(&text), &sig);
+	buf_deinit(&text);
+	return message_attach_signature(raw, &sig, proof);
+}
+
 static void a_signature_covers_all_and_nothing_follows_it(void **state)
 {
 	const struct admin_proof proof = proof_for("prod", 0x21, 0x31, "2026-01-01T00:00:00Z", "2026-12-31T00:00:00Z");
@@ -173,7 +184,7 @@ static void a_signature_covers_all_and_nothing_follows_it(void **state)
 	body = raw.len - 18;
 	assert_ok(message_parse(buf_bytes(&raw), &back));
 	assert_err(message_verify(&back, &said), P2P_ERR_INVALID);
-	assert_ok(message_sign(&raw, &admin, &proof));
+	assert_ok(sign_message(&raw, &admin, &proof));
 	assert_ok(message_parse(buf_bytes(&raw), &back));
 	assert_ok(message_verify(&back, &said));
 	assert_true(peer_id_eq(&said.peer, &proof.peer));
@@ -186,7 +197,7 @@ static void a_signature_covers_all_and_nothing_follows_it(void **state)
 	/* With the proof of another key. */
 	buf_reset(&raw);
 	assert_ok(message_encode(&raw, &m));
-	assert_ok(message_sign(&raw, &other, &proof));
+	assert_ok(sign_message(&raw, &other, &proof));
 	assert_ok(message_parse(buf_bytes(&raw), &back));
 	assert_err(message_verify(&back, &said), P2P_ERR_SIGNATURE);
 	buf_deinit(&raw);
