@@ -93,9 +93,8 @@ struct effect effect_of(const struct control_node *n, const struct member_list *
 	struct peer_id known[EFFECT_NODES_MAX];
 	struct effect e = {.change.members = {*after, odd_count, is_new_member_present, n}};
 	struct node_facts present = facts_collect_all_members(n);
-	struct core_view view;
+	const struct core_view view = node_read_view(n);
 
-	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
 	facts.skew_ms = view.has_skew ? view.skew_ms : 0;
 	key_pair_peer_id(n->identity, &facts.self);
 	facts.quorum = consequences_predict_quorum(&e.change.members, &present);

@@ -217,6 +217,14 @@ struct control_node {
 	void (*measure)(void *arg);
 };
 
+static inline struct core_view node_read_view(const struct control_node *n)
+{
+	struct core_view view;
+
+	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
+	return view;
+}
+
 /* Returns NULL on a node without services. */
 static inline const struct registry *node_read_services(const struct control_node *n)
 {

@@ -6,10 +6,7 @@
 
 static bool is_healthy(const struct control_node *n)
 {
-	struct core_view view;
-
-	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
-	return view.state == CORE_HEALTHY;
+	return node_read_view(n).state == CORE_HEALTHY;
 }
 
 static bool holds_lease(const struct control_node *n, const char *name)

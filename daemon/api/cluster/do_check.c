@@ -157,13 +157,11 @@ static struct answer *check_publish(struct call *c, enum operation_kind kind)
 	struct operation op = {.kind = kind};
 	struct member_list after = {0};
 	struct consequences list;
-	struct core_view view;
 
 	if (!read_members(call_param(c, "members"), &after))
 		return call_refuse_param(c, "members", "must list the full peer IDs of all members after the change");
-	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
 	op.change = effect_of(n, &after, 0).change;
-	op.change.lacks_quorum = view.state == CORE_DEGRADED;
+	op.change.lacks_quorum = node_read_view(n).state == CORE_DEGRADED;
 	list = facts_predict(n, &op);
 	member_list_deinit(&after);
 	return answer_check(c, list, "the change keeps quorum and locks no member out");

@@ -20,14 +20,6 @@
 
 #define MEMBER_ADDRS_SHOWN 16
 
-static struct core_view view_of(const struct control_node *n)
-{
-	struct core_view view;
-
-	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
-	return view;
-}
-
 static json_t *serialize_with_ip(const struct control_node *n, const void *ref)
 {
 	struct core_member m;
@@ -38,7 +30,7 @@ static json_t *serialize_with_ip(const struct control_node *n, const void *ref)
 struct answer *do_MEMBER_LIST(struct call *c)
 {
 	const struct control_node *n = call_node(c);
-	struct core_view view = view_of(n);
+	struct core_view view = node_read_view(n);
 	struct long_list members;
 	json_t *current = NULL;
 	uint64_t age_ms;
@@ -134,9 +126,8 @@ static json_t *shape_removal(const struct control_node *n)
 
 static void note_leaving(const struct control_node *n)
 {
-	struct core_view view;
+	const struct core_view view = node_read_view(n);
 
-	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
 	if (leases_of(n))
 		lease_drive_note_leaving(leases_of(n), view.voters - view.voters_online);
 }

@@ -71,12 +71,11 @@ static json_t *plan_json(const struct control_node *n, const struct member_list 
 	struct effect e = effect_of(n, after, 0);
 	struct consequences list;
 	struct member_diff diff;
-	struct core_view view;
+	const struct core_view view = node_read_view(n);
 	json_t *result;
 
 	e.change.is_plan = true;
 	list = effect_predict(n, &e);
-	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
 	member_diff_make(view.snapshot, after, &diff);
 	result = json_pack("{s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:s, s:o}", "draft",
 		draft_of(n, after), "changed",

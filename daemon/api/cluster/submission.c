@@ -53,15 +53,13 @@ static void on_close(struct wait *w)
 static const char *prepare_job(const struct control *c, struct snapshot *next, struct publish_job *job)
 {
 	struct publish_facts facts = {.next = next, .current = core_snapshot(c->node->core), .state = CHANGE_QUORUM};
-	struct core_view view;
 
 	if (publish_queue_is_full(c))
 		return sequencer_outcome_text(SEQUENCER_BUSY);
 	(void)snapshot_check_chain(next); /* an invalid one is dropped */
 	if (publish_check(&facts) >= PUBLISH_STALE)
 		return "base changed: another change came first";
-	core_view(c->node->core, loop_wall(c->loop), loop_now(c->loop), &view);
-	if (view.state != CORE_HEALTHY)
+	if (node_read_view(c->node).state != CORE_HEALTHY)
 		return "the node has no quorum with which to order the change";
 	job->change = sequencer_describe_change(next, facts.current, OVERRIDE_NOTHING, loop_now(c->loop));
 	(void)snapshot_print(&job->snapshot, next); /* the buffer has no maximum */

@@ -114,10 +114,7 @@ static void release_move(struct waiting_move *m)
 
 static bool has_quorum(const struct control_node *n)
 {
-	struct core_view view;
-
-	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
-	return view.state == CORE_HEALTHY;
+	return node_read_view(n).state == CORE_HEALTHY;
 }
 
 static void check_move(struct waiting_move *m, const struct control_node *n)
