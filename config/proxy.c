@@ -7,7 +7,6 @@
 #include "config/file.h"
 #include "config/keys.h"
 #include "proto/base/err.h"
-#include "proto/base/text.h"
 
 #define CREDENTIALS_BYTES_MAX 1024
 

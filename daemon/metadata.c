@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "daemon/node_private.h"
-#include "daemon/sys/log.h"
 #include "proto/base/text.h"
 #include "proto/p2pos/versions.h"
 

@@ -12,7 +12,6 @@
 #include "cli/local/edit.h"
 #include "cli/local/secret.h"
 #include "cli/reply.h"
-#include "cli/ui/out.h"
 #include "config/file.h"
 #include "proto/base/mem.h"
 #include "proto/multi/maddr.h"

@@ -12,7 +12,6 @@
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 #include "proto/rpc/errors.h"
-#include "proto/rpc/jsonrpc.h"
 
 #define PLACE_DIGITS_MAX 3 /* more is the beginning of a hash */
 

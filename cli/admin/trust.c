@@ -7,7 +7,6 @@
 
 #include "cli/local/secret.h"
 #include "cli/reply.h"
-#include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/rpc/errors.h"
 #include "proto/view/operation.h"

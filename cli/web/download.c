@@ -9,7 +9,6 @@
 
 #include "cli/messages/file_source.h"
 #include "cli/rpc.h"
-#include "cli/ui/out.h"
 #include "config/file.h"
 #include "proto/base/text.h"
 #include "proto/http/attachment.h"

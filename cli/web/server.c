@@ -15,7 +15,6 @@
 #include "cli/messages/file_source.h"
 #include "cli/rpc.h"
 #include "cli/process/descriptors.h"
-#include "cli/ui/out.h"
 #include "cli/web/download.h"
 #include "cli/web/upload.h"
 #include "config/file.h"

@@ -2,7 +2,6 @@
 #include "cli/web/upload.h"
 
 #include <errno.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "proto/base/err.h"

@@ -7,7 +7,6 @@
  * pace.json    the backoff: the time of the next attempt and the last error */
 #include <errno.h>
 #include <jansson.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>

@@ -9,7 +9,6 @@
 #include "daemon/cluster/invite_sync.h"
 #include "daemon/net/ask.h"
 #include "daemon/sys/log.h"
-#include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/cluster/clocks.h"

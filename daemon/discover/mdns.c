@@ -6,7 +6,6 @@
 
 #include "daemon/io/multicast.h"
 #include "daemon/sys/log.h"
-#include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/libp2p/mdns.h"
 

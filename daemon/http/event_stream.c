@@ -6,7 +6,6 @@
  * kernel. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "daemon/http/http_private.h"
 #include "daemon/sys/metrics.h"

@@ -8,7 +8,6 @@
 #include "daemon/http/host_names.h"
 #include "daemon/http/http_private.h"
 #include "daemon/sys/log.h"
-#include "proto/base/err.h"
 #include "proto/base/mem.h"
 
 #define TOKEN_KEY_PREFIX "http-token:" /* followed by the name: the key of a token in the store */

@@ -6,7 +6,6 @@
  *
  * Every phase can change to CLOSING. */
 #include <jansson.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "daemon/messages/messenger_private.h"
-#include "proto/base/err.h"
 
 #define CONNECT_POLL_MS 20
 #define STOP_POLL_MS    250

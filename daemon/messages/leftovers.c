@@ -6,7 +6,6 @@
  * inbox, and stay until every offer of their age has expired. */
 #include <dirent.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 

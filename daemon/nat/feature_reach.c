@@ -12,7 +12,6 @@
 #include "daemon/io/proxy.h"
 #include "daemon/nat/feature_private.h"
 #include "daemon/sys/log.h"
-#include "proto/cluster/addresses.h"
 
 #define CHECK_DELAY_MS 1000  /* connections come and go in bursts, which share one check of the addresses */
 #define CHECK_GAP_MS   10000 /* the least time between two checks */

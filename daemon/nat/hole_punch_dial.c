@@ -5,8 +5,6 @@
  * NAT. With TCP, both connect from their listening ports, and simultaneous open yields one connection. */
 #include "daemon/nat/hole_punch_private.h"
 
-#include "proto/base/err.h"
-
 /* After this delay the listening side also dials. Its NAT may be symmetric while the peer's admits any source. */
 #define REVERSE_DIAL_MS      1000
 #define TCP_RETRY_MS 100  /* a NAT may refuse the connection until the peer has sent a packet */

@@ -7,7 +7,6 @@
 
 #include "daemon/net/ask.h"
 #include "daemon/sys/log.h"
-#include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/cluster/restore.h"
 #include "proto/p2pos/history.h"

@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 
-#include "proto/base/err.h"
 #include "proto/base/text.h"
 #include "proto/http/url.h"
 #include "proto/multi/multibase.h"

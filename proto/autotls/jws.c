@@ -3,7 +3,6 @@
 
 #include <sodium.h>
 
-#include "proto/base/err.h"
 #include "proto/multi/multibase.h"
 #include "proto/p2pos/json.h"
 

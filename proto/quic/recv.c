@@ -2,7 +2,6 @@
 /* Passes a datagram to ngtcp2 and evaluates its effect: a sign of life, the response to a ping, the state of the path
  * (R-43) and the cost of the peer (R-42). ngtcp2 has no callback for packets, so all of this is derived from its
  * decryption and stream callbacks and from its statistics (quic.md 6.3). */
-#include "proto/base/err.h"
 #include "proto/quic/conn.h"
 #include "proto/quic/path.h"
 

@@ -4,7 +4,6 @@
 #include "proto/base/err.h"
 #include "proto/base/number.h"
 #include "proto/base/rfc3339.h"
-#include "proto/base/text.h"
 #include "proto/release/version.h"
 
 #define FIRST_LINE     "p2pos release 1\n"

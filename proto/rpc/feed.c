@@ -4,7 +4,6 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "proto/base/err.h"
 #include "proto/base/mem.h"
 
 /* With a million numbers per second, sequence numbers stay below 2^53 until the year 2255, so every JSON parser keeps

@@ -2,7 +2,6 @@
 #include "proto/trust/revocation_sync.h"
 
 #include <assert.h>
-#include <string.h>
 
 #include "proto/base/err.h"
 #include "proto/base/text.h"

@@ -2,7 +2,6 @@
 /* member recover: voids snapshots that are dated in the future (proto/membership/recovery.h). */
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "cli/admin/bundle_renewal.h"
 #include "cli/admin/history.h"

@@ -7,7 +7,6 @@
 #include "cli/local/secret.h"
 #include "cli/ui/out.h"
 #include "proto/base/err.h"
-#include "proto/base/text.h"
 #include "proto/release/manifest.h"
 
 static void print_manifest(struct cli *c, json_t *r)

@@ -16,7 +16,6 @@
 #include "cli/ui/roles.h"
 #include "proto/base/jsontext.h"
 #include "proto/base/rfc3339.h"
-#include "proto/base/text.h"
 #include "proto/p2pos/evidence.h"
 #include "proto/p2pos/snapshot.h"
 

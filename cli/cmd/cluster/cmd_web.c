@@ -18,7 +18,6 @@
 #include "cli/web/server.h"
 #include "config/file.h"
 #include "proto/base/err.h"
-#include "proto/base/mem.h"
 #include "proto/base/number.h"
 #include "proto/base/text.h"
 

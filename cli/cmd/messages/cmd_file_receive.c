@@ -18,7 +18,6 @@
 #include "cli/ui/out.h"
 #include "cli/ui/progress.h"
 #include "config/file.h"
-#include "proto/base/mem.h"
 #include "proto/messages/file_code.h"
 #include "proto/view/file.h"
 

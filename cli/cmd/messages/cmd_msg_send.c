@@ -16,7 +16,6 @@
 #include "cli/ui/escape.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
-#include "proto/base/text.h"
 #include "proto/messages/outcome.h"
 #include "proto/view/file.h"
 #include "proto/view/peer.h"

@@ -17,7 +17,6 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/number.h"
-#include "proto/base/text.h"
 #include "proto/base/unicode.h"
 #include "proto/diagnose/reboot.h"
 #include "proto/messages/outcome.h"

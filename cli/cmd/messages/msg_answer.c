@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "cli/cmd/messages/msg.h"
-#include "cli/rpc.h"
 #include "cli/ui/escape.h"
 #include "cli/ui/out.h"
 #include "proto/base/text.h"

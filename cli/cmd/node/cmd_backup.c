@@ -24,7 +24,6 @@
 #include "cli/ui/out.h"
 #include "config/file.h"
 #include "proto/base/err.h"
-#include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
 
 #define COPY_MS (INT64_C(11) * 60000) /* the daemon gives up after ten minutes */

@@ -13,7 +13,6 @@
 #include "cli/ui/out.h"
 #include "proto/base/number.h"
 #include "proto/diagnose/safe_drain.h"
-#include "proto/service/job/job.h"
 #include "proto/view/lease.h"
 #include "proto/view/operation.h"
 

@@ -2,7 +2,6 @@
 #include "cli/supervisor/postgres/observe.h"
 
 #include <fcntl.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>

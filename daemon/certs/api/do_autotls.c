@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* do_autotls.c: the autotls.* methods. */
-#include <string.h>
 
 #include "daemon/certs/api/autotls_status.h"
 #include "daemon/api/dispatch.h"

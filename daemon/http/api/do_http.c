@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* do_http.c: the http.* methods, which manage the tokens of the HTTP API. */
 #include <stdio.h>
-#include <string.h>
 
 #include "daemon/api/dispatch.h"
 #include "daemon/control/shape.h"

@@ -4,7 +4,6 @@
 
 #include "daemon/api/dispatch.h"
 #include "daemon/lease/api/lease_clients.h"
-#include "daemon/lease/api/lease_status.h"
 #include "daemon/lease/feature.h"
 #include "proto/base/err.h"
 

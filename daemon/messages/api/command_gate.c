@@ -6,9 +6,7 @@
 #include "daemon/messages/api/message_clients.h"
 #include "daemon/cluster/drive.h"
 #include "daemon/control/server.h"
-#include "daemon/sys/log.h"
 #include "proto/base/mem.h"
-#include "proto/base/text.h"
 #include "proto/cluster/catch_up.h"
 
 #define POLL_DIVISOR 16 /* polling prolongs a wait by at most this fraction and 1 ms */

@@ -13,7 +13,6 @@
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
 #include "daemon/sys/log.h"
-#include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 

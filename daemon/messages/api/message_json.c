@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* message_json.c: serializes MESSAGE of rpc-methods.md. It writes text directly, because building a JSON tree is
  * too slow for thousands of messages. A caller that needs a tree parses that text. */
-#include <stdlib.h>
 
 #include "daemon/messages/api/message_clients.h"
 #include "daemon/cluster/admins.h"

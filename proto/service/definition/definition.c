@@ -2,7 +2,6 @@
 #include "proto/service/definition/definition.h"
 
 #include <assert.h>
-#include <errno.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -11,7 +10,6 @@
 
 #include "proto/base/err.h"
 #include "proto/base/jsontext.h"
-#include "proto/base/mem.h"
 #include "proto/base/normalize.h"
 #include "proto/base/quantity.h"
 #include "proto/base/text.h"

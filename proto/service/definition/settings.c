@@ -2,7 +2,6 @@
 #include "proto/service/definition/settings.h"
 
 #include <stdbool.h>
-#include <string.h>
 
 /* Returns the size of the list if it has no such resource at or after `from`. */
 static size_t find_resource(const json_t *list, const char *kind, size_t from)

@@ -2,7 +2,6 @@
 #include "cli/supervisor/postgres/checks/reload.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 

@@ -11,7 +11,6 @@
 #include "cli/process/child.h"
 #include "cli/supervisor/resource/resource.h"
 #include "proto/base/mem.h"
-#include "proto/base/quantity.h"
 #include "proto/base/text.h"
 
 #define ROOT_DEFAULT  "/usr/lib/ocf"

@@ -4,7 +4,6 @@
 #include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #define UNIT_INTERFACE    SYSTEMD_NAME ".Unit"
 #define SERVICE_INTERFACE SYSTEMD_NAME ".Service"
