@@ -50,7 +50,7 @@ struct loop {
 	bool is_now_stale;       /* a wait lies between `now` and the next callback */
 	bool is_waiting;         /* `now` is the time at which the wait began */
 	bool has_ended_turn; /* loop_turn() did that last, and nothing else */
-	struct loop_stats stats;
+	uint64_t turns;
 	void (*on_stall)(void *arg, int64_t stalled_ms);
 	void *on_stall_arg;
 	struct signal_watch signals[LOOP_SIGNALS_MAX];
@@ -66,21 +66,8 @@ static mono_t clock_now(const struct loop *l)
 
 static void tell_stall(struct loop *l, int64_t ms)
 {
-	l->stats.stalls++;
-	l->stats.stall_last_ms = ms;
 	if (l->on_stall)
 		l->on_stall(l->on_stall_arg, ms);
-}
-
-static void note_lag(struct loop *l, int64_t lag_ns)
-{
-	if (lag_ns > l->stats.lag_ns_max)
-		l->stats.lag_ns_max = lag_ns;
-	l->stats.lag_over_1ms += lag_ns > NS_PER_MS;
-	l->stats.lag_over_10ms += lag_ns > 10 * NS_PER_MS;
-	l->stats.lag_over_100ms += lag_ns > 100 * NS_PER_MS;
-	if (lag_ns >= LOOP_STALL_MS_MIN * NS_PER_MS)
-		tell_stall(l, lag_ns / NS_PER_MS);
 }
 
 /* Among many processes that want the same processors the loop stands still for a moment again and again: never for long, but
@@ -120,9 +107,10 @@ static void refresh(struct loop *l)
 	if (l->is_waiting) {
 		l->is_waiting = false;
 		l->read_at = l->now;
-		l->stats.turns++;
+		l->turns++;
 	}
-	note_lag(l, lag);
+	if (lag >= LOOP_STALL_MS_MIN * NS_PER_MS)
+		tell_stall(l, lag / NS_PER_MS);
 }
 
 void loop_wake_up(struct loop *l)
@@ -336,10 +324,9 @@ void loop_on_stall(struct loop *l, void (*on_stall)(void *arg, int64_t stalled_m
 	l->on_stall_arg = arg;
 }
 
-void loop_stats(struct loop *l, struct loop_stats *ret)
+uint64_t loop_count_turns(const struct loop *l)
 {
-	*ret = l->stats;
-	l->stats.lag_ns_max = 0;
+	return l->turns;
 }
 
 static void on_uv_signal(uv_signal_t *s, int signum)

@@ -82,14 +82,7 @@ void loop_turn_end_cancel(struct turn_end *t);
  * also when it had to wait for a processor for so long within a second, in many pieces. One listener. */
 void loop_on_stall(struct loop *l, void (*on_stall)(void *arg, int64_t stalled_ms), void *arg);
 
-struct loop_stats {
-	uint64_t turns;
-	uint64_t stalls;          /* standstills that were told */
-	int64_t stall_last_ms;
-	int64_t lag_ns_max;       /* longest turn or lateness since the previous loop_stats() */
-	uint64_t lag_over_1ms, lag_over_10ms, lag_over_100ms; /* turns with a lag above */
-};
-void loop_stats(struct loop *l, struct loop_stats *ret);
+uint64_t loop_count_turns(const struct loop *l);
 
 /* --- signals --- */
 

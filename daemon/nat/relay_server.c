@@ -274,7 +274,6 @@ static void grant_reservation(struct session *c)
 		refuse_request(c, status);
 		return;
 	}
-	r->stats.reserved++;
 	m.expires = (uint64_t)loop_wall(r->loop).sec + RELAY_RESERVATION_SEC;
 	if (swarm_get(r->swarm, conn, &at))
 		m.addr_count = own_addrs(r, &at.remote, m.addrs);

@@ -45,7 +45,7 @@ void relay_server_set_limits(struct relay_server *r, const struct relay_terms *t
 struct relay_server_stats {
 	bool is_open;
 	size_t reservations, circuits;              /* current */
-	uint64_t reserved, carried;           /* totals granted */
+	uint64_t carried;                           /* total granted */
 	uint64_t refused_reservations, refused_circuits; /* totals refused at a limit */
 	uint64_t failed;                      /* the target had no reservation or did not respond */
 	/* Circuits closed because they stalled or reached their time or data limit. */

@@ -107,7 +107,6 @@ void dial_won(struct attempt *a, const struct peer_id *peer)
 	dial->who = *peer;
 	dial->running--;
 	d->stats.attempting--;
-	d->stats.attempts_ok++;
 	loop_at_turn_end(d->loop, &d->feed);
 	a->state = ATTEMPT_WON;
 	for (size_t i = 0; i < dial->count; i++) {

@@ -127,7 +127,7 @@ bool dialer_is_dialling(const struct dialer *d, const struct peer_id *peer);
 
 struct dialer_stats {
 	uint64_t dials, dials_ok;
-	uint64_t attempts, attempts_ok;
+	uint64_t attempts;
 	uint64_t failed[DIAL_STAGE_COUNT]; /* attempts, by the stage that failed */
 	uint64_t mismatched;               /* somebody else answered */
 	uint32_t dialling, attempting;     /* now */

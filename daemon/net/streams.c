@@ -263,7 +263,6 @@ static void open_inbound(struct streams *st, uint64_t conn, const struct conn_ev
 		return;
 	}
 	metric_inc(M_STREAMS_OPENED, ev->protocol, "in", "refused");
-	swarm_counters(st->swarm)->streams_refused++;
 	swarm_reset_stream(st->swarm, conn, ev->stream);
 }
 

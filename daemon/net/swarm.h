@@ -47,12 +47,10 @@ struct swarm_stats {
 	uint64_t handshake_failed;
 	uint64_t handshake_timeout;
 	uint64_t judged_out;        /* refused by the judge */
-	uint64_t protocol_errors;   /* closed because the peer broke a rule */
-	uint64_t stalled;           /* closed by R-30 */
 	uint64_t memory_soft;       /* times reading from one was stopped */
 	uint64_t memory_hard;       /* closed for memory */
 	uint64_t unreachable;       /* QUIC: closed because nobody is there any more */
-	uint64_t streams_in, streams_out, streams_refused;
+	uint64_t streams_in, streams_out;
 	uint64_t bytes_in, bytes_out;           /* over TCP … */
 	uint64_t quic_bytes_in, quic_bytes_out; /* … and over QUIC */
 	uint32_t conns, up, half_open; /* now */

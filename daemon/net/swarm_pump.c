@@ -392,7 +392,6 @@ static void count_end(const struct swarm_entry *e)
 		st->handshake_timeout += e->err == P2P_ERR_TIMEOUT;
 		st->handshake_failed += e->err != P2P_ERR_TIMEOUT;
 	}
-	st->protocol_errors += e->err == P2P_ERR_PROTOCOL;
 	st->up -= e->is_up;
 }
 
@@ -449,7 +448,6 @@ static void flush_one(struct swarm_entry *e)
 	if (!e->is_over && mono_reached(e->close_by, now))
 		swarm_abort(e, P2P_ERR_CLOSED, "closed");
 	if (!e->is_over && mono_reached(give_up, now)) {
-		s->stats.stalled += err == P2P_ERR_TIMEOUT;
 		s->stats.unreachable += err != P2P_ERR_TIMEOUT;
 		swarm_abort(e, err, why);
 	}

@@ -33,9 +33,7 @@
 #include "proto/trust/system_keys.h"
 
 #define CORE_STRANGERS_MAX  1024  /* non-members with addresses; a disconnected one is evicted first */
-#define CORE_NEWS_MAX                                                                              \
-	4096 /* decisions waiting to be pulled; beyond, alerts are dropped and                     \
-	      * counted, all others are state that the core keeps itself */
+#define CORE_NEWS_MAX       4096  /* decisions waiting to be pulled; beyond it, only alerts are dropped */
 
 struct core;
 
@@ -495,7 +493,6 @@ struct core_view {
 	bool clocks_off;                   /* this node's clock is wrong, or that of an online member */
 	int64_t skew_ms;                   /* positive: this node's clock is ahead */
 	bool need_open;                    /* it still looks for peers */
-	int64_t resolve_in_ms;             /* when the bootstrap entries are asked next */
 	size_t conns, conns_member, conns_guest, conns_admin, conns_open, conns_contact;
 	size_t guests[GUEST_KIND_COUNT]; /* the parts of `conns_guest` */
 	size_t pending;                  /* join requests, except those of removed servers */
@@ -505,7 +502,6 @@ struct core_view {
 	size_t sources; /* recent source addresses of members; at most SOURCES_KNOWN_MAX */
 	size_t pulls; /* under way */
 	size_t dials;
-	uint64_t news_dropped; /* beyond CORE_NEWS_MAX */
 };
 void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *ret);
 
@@ -540,7 +536,6 @@ struct core_member {
 	struct peer_id forwarder; /* the member that forwarded its last response, if any */
 	uint64_t conn;    /* 0 = not connected (a silent conn that is being replaced is not) */
 	enum conn_side side;
-	wall_t connected_since;
 	unsigned speaks;
 	struct maddr addr; /* seen now or last; MADDR_NONE = never */
 	bool has_rtt;

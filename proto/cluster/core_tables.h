@@ -335,7 +335,6 @@ struct node_status {
 struct news_queue {
 	struct list items; /* of struct news */
 	size_t count;
-	uint64_t dropped;
 	struct list dirty_links, dirty_peers;
 	struct news *current; /* the decision that the driver is processing; freed with the next */
 	struct buf scratch;   /* the bytes of a decision that is built on demand */

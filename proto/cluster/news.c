@@ -14,10 +14,8 @@ struct news *news_add(struct core *c, enum core_decision_kind kind)
 {
 	struct news *n;
 
-	if (kind == CORE_ALERT && c->news.count >= CORE_NEWS_MAX) {
-		c->news.dropped++;
+	if (kind == CORE_ALERT && c->news.count >= CORE_NEWS_MAX)
 		return NULL;
-	}
 	n = xcalloc(1, sizeof(*n));
 	n->d.kind = kind;
 	list_append(&c->news.items, &n->node);

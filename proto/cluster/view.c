@@ -72,9 +72,6 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 		.duplicates = c->duplicates.count,
 		.skew_ms = c->clocks.skew.own_ms,
 		.need_open = mesh_needs(c),
-		.resolve_in_ms = timer_is_armed(&c->global[TIMER_RESOLVE])
-					 ? ms_until(c->global[TIMER_RESOLVE].at, now)
-					 : -1,
 		.conns_member = c->admission.count[CORE_MEMBER],
 		.conns_guest = c->admission.count[CORE_GUEST],
 		.conns_admin = c->admission.count[CORE_ADMIN],
@@ -86,7 +83,6 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 		.dials = c->scheduler.dial_count,
 		.strangers = c->stranger_count,
 		.sources = c->sources.known_count,
-		.news_dropped = c->news.dropped,
 	};
 	ret->requests_uninvited = c->joins.count - ret->requests_invited;
 	memcpy(ret->guests, c->admission.guest_count, sizeof(ret->guests));
@@ -153,7 +149,6 @@ static void put_conn(const struct core *c, const struct peer *p, struct core_mem
 		return;
 	ret->conn = l->conn;
 	ret->side = l->side;
-	ret->connected_since = l->up_wall;
 	if (c->members.has_held && spread_status(&l->spread).has) {
 		ret->has_snapshot = spread_has_current(&c->spread, &l->spread);
 		ret->has_shown_snapshot = spread_has_shown_current(&c->spread, &l->spread);
@@ -217,7 +212,6 @@ static void blank(struct core_member *ret)
 		.since = WALL_ZERO,
 		.drained_at = WALL_ZERO,
 		.last_seen = WALL_ZERO,
-		.connected_since = WALL_ZERO,
 		.last_pong = WALL_ZERO,
 		.dial_in_ms = -1,
 		.dial_at = WALL_ZERO};

@@ -182,7 +182,6 @@ static void a_standstill_is_told_before_the_timers_that_it_made_late(void **stat
 	struct stall s = {.fired = &fired};
 	struct timer t = TIMER(count_fire, &fired);
 	struct turn_end work = {.run = busy};
-	struct loop_stats stats;
 
 	(void)state;
 	loop_on_stall(l, on_stall, &s);
@@ -193,10 +192,6 @@ static void a_standstill_is_told_before_the_timers_that_it_made_late(void **stat
 	turn_until(l, fired == 1);
 	assert_true(s.ms >= LOOP_STALL_MS_MIN);
 	assert_int_equal(s.fired_before, 0);
-	loop_stats(l, &stats);
-	assert_int_equal(stats.stalls, s.count);
-	assert_true(stats.lag_ns_max >= LOOP_STALL_MS_MIN * NS_PER_MS);
-	assert_true(stats.lag_over_100ms >= 1);
 }
 
 static void hold_up(int signum)
@@ -323,17 +318,16 @@ static void a_foreign_descriptor_is_watched(void **state)
 
 static void an_idle_loop_does_not_turn(void **state)
 {
-	struct loop_stats before, after;
+	uint64_t before;
 	int fired = 0;
 	struct timer t = TIMER(count_fire, &fired);
 
 	(void)state;
 	turn_times(l, 2);
-	loop_stats(l, &before);
+	before = loop_count_turns(l);
 	loop_timer_in_ms(l, &t, 100);
 	turn_until(l, fired == 1);
-	loop_stats(l, &after);
-	assert_true(after.turns - before.turns <= 3);
+	assert_true(loop_count_turns(l) - before <= 3);
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
