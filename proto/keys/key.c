@@ -204,17 +204,6 @@ char *key_private_text(const struct key_pair *k, char *to)
 	return to;
 }
 
-const char *key_type_name(enum key_type type)
-{
-	switch (type) {
-	case KEY_RSA: return "RSA";
-	case KEY_ED25519: return "Ed25519";
-	case KEY_SECP256K1: return "Secp256k1";
-	case KEY_ECDSA: return "ECDSA";
-	}
-	return "unknown";
-}
-
 void key_sign(const struct key_pair *k, struct bytes message, uint8_t ret_sig[KEY_SIGNATURE_BYTES])
 {
 	(void)crypto_sign_detached(

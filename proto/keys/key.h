@@ -63,9 +63,6 @@ int key_private_parse_text(struct bytes text, struct key_pair *ret);
 char *key_public_text(const struct key_public *k, char *to);
 char *key_private_text(const struct key_pair *k, char *to);
 
-/* "RSA", "Ed25519", "Secp256k1", "ECDSA" or "unknown". */
-const char *key_type_name(enum key_type type);
-
 void key_sign(const struct key_pair *k, struct bytes message, uint8_t ret_sig[KEY_SIGNATURE_BYTES]);
 
 /* 0 or P2P_ERR_SIGNATURE (also when the signature is not 64 bytes). */

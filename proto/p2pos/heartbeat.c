@@ -21,11 +21,6 @@ const char *heartbeat_reason_name(enum heartbeat_reason reason)
 	return ENUM_GET(reasons, reason).name;
 }
 
-const char *heartbeat_reason_text(enum heartbeat_reason reason)
-{
-	return ENUM_GET(reasons, reason).text;
-}
-
 uint32_t heartbeat_list_mark(struct bytes snapshot_text)
 {
 	uint8_t hash[MULTIHASH_SHA256_BYTES];

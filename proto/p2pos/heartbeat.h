@@ -57,7 +57,6 @@ enum heartbeat_reason {
 };
 
 const char *heartbeat_reason_name(enum heartbeat_reason reason);
-const char *heartbeat_reason_text(enum heartbeat_reason reason);
 
 /* Makes and signs one of `k`'s own. */
 void heartbeat_sign(struct heartbeat *ret, const char *cluster_id, wall_t ts,

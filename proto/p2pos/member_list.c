@@ -107,21 +107,6 @@ int member_list_add(struct member_list *l, const struct peer_id *peer)
 	return 0;
 }
 
-int member_list_remove(struct member_list *l, const struct peer_id *peer)
-{
-	bool found;
-	size_t at = place_of(l, peer, &found);
-
-	if (!found)
-		return P2P_ERR_NOT_FOUND;
-	l->count--;
-	memmove(l->peers + at, l->peers + at + 1, (l->count - at) * sizeof(*l->peers));
-	memmove(l->was_base58 + at, l->was_base58 + at + 1,
-		(l->count - at) * sizeof(*l->was_base58));
-	memmove(l->is_non_voting + at, l->is_non_voting + at + 1, (l->count - at) * sizeof(*l->is_non_voting));
-	return 0;
-}
-
 static int by_id(const void *a, const void *b)
 {
 	return peer_id_cmp(a, b);

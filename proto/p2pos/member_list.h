@@ -35,9 +35,6 @@ int member_list_add_text(struct member_list *l, struct bytes text);
 /* Adds a voter; P2P_ERR_EXISTS when it is there, else as above. */
 int member_list_add(struct member_list *l, const struct peer_id *peer);
 
-/* Takes one out. P2P_ERR_NOT_FOUND. */
-int member_list_remove(struct member_list *l, const struct peer_id *peer);
-
 /* Adds or removes many peers in one pass, and reorders `peers`. Peers that are already present, or absent, are ignored.
  * Each must have an Ed25519 key. After P2P_ERR_FULL nothing has been added. */
 int member_list_add_all(struct member_list *l, struct peer_id *peers, size_t count);

@@ -99,9 +99,6 @@ struct rpc_error_info {
 /* The entry of a number, or NULL for one that is not in the list. */
 const struct rpc_error_info *rpc_error_find(long code);
 
-/* The entry of a reason word, or NULL. */
-const struct rpc_error_info *rpc_error_find_reason(const char *reason);
-
 /* The entries in the order of the list; NULL past the end. */
 const struct rpc_error_info *rpc_error_at(unsigned index);
 

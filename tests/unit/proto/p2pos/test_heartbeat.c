@@ -252,7 +252,6 @@ static void every_reason_has_a_word_of_its_own(void **state)
 	(void)state;
 	for (int i = 0; i < HEARTBEAT_REASON_COUNT; i++) {
 		assert_string_not_equal(heartbeat_reason_name((enum heartbeat_reason)i), "unknown");
-		assert_string_not_equal(heartbeat_reason_text((enum heartbeat_reason)i), "unknown");
 		for (int j = 0; j < i; j++)
 			assert_string_not_equal(heartbeat_reason_name((enum heartbeat_reason)i),
 				heartbeat_reason_name((enum heartbeat_reason)j));

@@ -54,6 +54,14 @@ static void only_ed25519_peer_ids_are_members(void **state)
 	assert_int_equal(l.count, 0);
 }
 
+static int remove_member(struct member_list *l, struct peer_id *peer)
+{
+	const size_t before = l->count;
+
+	member_list_remove_all(l, peer, 1);
+	return l->count < before ? 0 : P2P_ERR_NOT_FOUND;
+}
+
 static void it_stays_sorted_and_holds_each_once(void **state)
 {
 	struct member_list l = {0};
@@ -67,7 +75,7 @@ static void it_stays_sorted_and_holds_each_once(void **state)
 		size_t who = rng_below(&rng.rng, 200);
 		struct peer_id id = person_id((uint8_t)who);
 		bool add = rng_below(&rng.rng, 2);
-		int err = add ? member_list_add(&l, &id) : member_list_remove(&l, &id);
+		int err = add ? member_list_add(&l, &id) : remove_member(&l, &id);
 
 		assert_int_equal(
 			err, add == in[who] ? (add ? P2P_ERR_EXISTS : P2P_ERR_NOT_FOUND) : 0);
@@ -97,7 +105,7 @@ static void many_at_once_come_and_go_in_any_order(void **state)
 		for (size_t i = 0; i < count; i++) {
 			some[i] = person_id((uint8_t)rng_below(&rng.rng, 250));
 			(void)(add ? member_list_add(&one_by_one, &some[i])
-				   : member_list_remove(&one_by_one, &some[i]));
+				   : remove_member(&one_by_one, &some[i]));
 		}
 		if (add)
 			assert_ok(member_list_add_all(&l, some, count));

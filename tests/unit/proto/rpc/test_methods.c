@@ -19,7 +19,6 @@ static void every_error_has_a_reason_a_sentence_and_a_hint(void **state)
 		assert_that(e->text && e->text[0] && e->text[strlen(e->text) - 1] != '.', e->reason);
 		assert_that(e->exit_code > 0 && e->exit_code < 128, e->reason);
 		assert_ptr_equal(rpc_error_find(e->code), e);
-		assert_ptr_equal(rpc_error_find_reason(e->reason), e);
 		for (unsigned j = 0; j < i; j++) {
 			other = rpc_error_at(j);
 			assert_that(other->code != e->code, e->reason);
@@ -27,7 +26,16 @@ static void every_error_has_a_reason_a_sentence_and_a_hint(void **state)
 		}
 	}
 	assert_null(rpc_error_find(1));
-	assert_null(rpc_error_find_reason("nothing"));
+}
+
+static const struct rpc_error_info *find_error(const char *reason)
+{
+	unsigned i = 0;
+
+	while (rpc_error_at(i) && strcmp(rpc_error_at(i)->reason, reason) != 0)
+		i++;
+	assert_non_null(rpc_error_at(i));
+	return rpc_error_at(i);
 }
 
 static void exit_codes_are_those_of_the_contract(void **state)
@@ -46,7 +54,7 @@ static void exit_codes_are_those_of_the_contract(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(want) / sizeof(want[0]); i++)
-		assert_int_equal(rpc_error_find_reason(want[i].reason)->exit_code, want[i].exit_code);
+		assert_int_equal(find_error(want[i].reason)->exit_code, want[i].exit_code);
 }
 
 /* ---- the list ---- */
