@@ -96,10 +96,8 @@ struct feature {
 	bool (*serves)(void *state, const struct peer_id *peer);
 	/* Adds to what this node tells the members about itself. */
 	void (*describe)(void *state, struct metadata *meta);
-	/* Adds its facts and alerts. */
+	/* Adds its facts and alerts, and its part of an explanation. */
 	void (*status)(void *state, struct node_status *s);
-	/* Adds to the result of node.explain. */
-	void (*explain)(void *state, json_t *result);
 	/* Updates the metrics that are computed on demand. */
 	void (*measure)(void *state);
 	/* The node shuts down, and keeps its connections for as long as a feature returns true. It is polled. */

@@ -128,20 +128,8 @@ static void add_standing(struct view_alerts *list, const struct core_view *view,
 	}
 }
 
-const char *alerts_text(const struct alerts *a, const struct core_view *view, wall_t now, size_t i)
-{
-	const struct alert *one;
-
-	if (i >= a->count)
-		return NULL;
-	one = &a->kept[a->count - 1 - i];
-	/* A clock that is off at this moment is explained with its present numbers. */
-	if (is_over(one, view, now) || (view->has_skew && problem_parse(one->kind) == PROBLEM_CLOCK_SKEW))
-		return "";
-	return one->text;
-}
-
-void alerts_list(const struct alerts *a, const struct core_view *view, wall_t now, struct view_alerts *list)
+void alerts_list(
+	const struct alerts *a, const struct core_view *view, wall_t now, struct view_alerts *list, json_t *notes)
 {
 	add_standing(list, view, now);
 	for (size_t i = a->count; i-- > 0;) {
@@ -150,5 +138,8 @@ void alerts_list(const struct alerts *a, const struct core_view *view, wall_t no
 		add(list, a->kept[i].kind, a->kept[i].text, a->kept[i].at);
 		if (!needs_action(&a->kept[i], view))
 			mark_informational(list);
+		/* A clock that is off at this moment is explained with its present numbers. */
+		if (a->kept[i].text[0] && !(view->has_skew && problem_parse(a->kept[i].kind) == PROBLEM_CLOCK_SKEW))
+			json_array_append(notes, list->at[list->count - 1].text);
 	}
 }

@@ -24,11 +24,8 @@ struct alerts {
 
 void alerts_note(struct alerts *a, const char *kind, const char *text, wall_t at);
 
-/* The sentence of the i-th alert of the core, newest first; "" when there is nothing to say of it any
- * more, NULL past the last. */
-const char *alerts_text(const struct alerts *a, const struct core_view *view, wall_t now, size_t i);
-
-/* Appends them, standing ones first. */
-void alerts_list(const struct alerts *a, const struct core_view *view, wall_t now, struct view_alerts *list);
+/* Appends them, standing ones first. The texts of the others also go to `notes`, which may be NULL. */
+void alerts_list(
+	const struct alerts *a, const struct core_view *view, wall_t now, struct view_alerts *list, json_t *notes);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* status.h: the status of this node at one instant. The problems, the verdict, the metrics and the reply to node.status
- * are derived from it. daemon/api/cluster/node_status.c collects it, and each feature adds its part. */
+/* status.h: the status of this node at one instant. The problems, the verdict, the metrics and the replies to
+ * node.status and node.explain are derived from it. daemon/api/cluster/node_status.c collects it, and each feature adds
+ * its part. */
 #ifndef P2POS_CONTROL_STATUS_H
 #define P2POS_CONTROL_STATUS_H
 
@@ -18,6 +19,9 @@ struct node_status {
 	struct findings *findings;
 	struct stalls *stalls; /* a feature reports here what it waits for */
 	json_t *reply;         /* NULL unless node.status is being answered; a feature then sets its own fields */
+	/* Arrays of texts. They are NULL unless node.explain is being answered, and jansson then drops what is
+	 * appended. */
+	json_t *notes, *remedies, *service_problems;
 
 	/* Derived from the above. */
 	struct verdict_tolerance tolerance;
@@ -28,6 +32,13 @@ static inline struct view_alert *status_add_alert(
 	struct node_status *s, const char *type, const char *subject, json_t *take_text)
 {
 	return view_add_alert(&s->view.alerts, type, subject, take_text);
+}
+
+/* Repeats the alerts from the index `first` on as notes. */
+static inline void status_note_alerts(struct node_status *s, size_t first)
+{
+	for (size_t i = first; i < s->view.alerts.count; i++)
+		json_array_append(s->notes, s->view.alerts.at[i].text);
 }
 
 #endif

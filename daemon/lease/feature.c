@@ -340,14 +340,8 @@ static void status(void *state, struct node_status *s)
 
 	lease_status_add(f->node, s);
 	job_status_add(f->node, s);
-}
-
-static void explain(void *state, json_t *result)
-{
-	const struct lease_feature *f = state;
-
-	lease_status_explain(f->node, result);
-	control_explain_leases(f->node, json_object_get(result, "notes"));
+	if (s->notes)
+		control_explain_leases(f->node, s->notes);
 }
 
 static void stop(void *state)
@@ -370,6 +364,5 @@ const struct feature lease_feature_table = {
 	.measure = measure,
 	.delays_shutdown = delays_shutdown,
 	.status = status,
-	.explain = explain,
 	.stop = stop,
 };

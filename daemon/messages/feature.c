@@ -354,7 +354,7 @@ static void status(void *state, struct node_status *s)
 
 	if (!f->messenger)
 		return;
-	quota_status_add_alerts(f->node, &s->view.alerts);
+	quota_status_add_alerts(f->node, s);
 	oldest = messenger_get_oldest_commands(f->messenger);
 	json_object_foreach (oldest, topic, number)
 		stalls_observe(s->stalls, STALL_COMMAND, topic, json_integer_value(number), now);
@@ -363,11 +363,6 @@ static void status(void *state, struct node_status *s)
 			json_sprintf("files wait because %s", files_get_obstacle(f->files, NULL)));
 	for (size_t i = 0; files_download_at(f->files, i, &id, &stored); i++)
 		stalls_observe(s->stalls, STALL_FILE, message_id_text(&id, text), (int64_t)stored, now);
-}
-
-static void explain(void *state, json_t *result)
-{
-	quota_status_explain(((struct message_feature *)state)->node, result);
 }
 
 static void stop(void *state)
@@ -394,6 +389,5 @@ const struct feature message_feature_table = {
 	.on_event = on_event,
 	.on_decision = on_decision,
 	.status = status,
-	.explain = explain,
 	.stop = stop,
 };

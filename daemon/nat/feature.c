@@ -142,11 +142,8 @@ static void status(void *state, struct node_status *s)
 	if (s->reply)
 		json_object_update_new(
 			s->reply, json_pack("{s:o, s:o}", "relay", relay_json(n), "reachability", reach_json(n)));
-}
-
-static void explain(void *state, json_t *result)
-{
-	reach_explain(((struct nat_feature *)state)->node, json_object_get(result, "notes"));
+	if (s->notes)
+		reach_explain(n, s->notes);
 }
 
 static void stop(void *state)
@@ -181,7 +178,6 @@ const struct feature nat_feature_table = {
 	.admits = admits,
 	.measure = measure,
 	.status = status,
-	.explain = explain,
 	.stop = stop,
 	.release = release,
 };

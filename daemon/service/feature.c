@@ -89,11 +89,6 @@ static void status(void *state, struct node_status *s)
 	service_clients_add_alerts(f->node->control, &s->view.alerts);
 }
 
-static void explain(void *state, json_t *result)
-{
-	service_status_explain(((struct service_feature *)state)->node, result);
-}
-
 static void stop(void *state)
 {
 	struct service_feature *f = state;
@@ -111,6 +106,5 @@ const struct feature service_feature_table = {
 	.on_decision = on_decision,
 	.measure = measure,
 	.status = status,
-	.explain = explain,
 	.stop = stop,
 };

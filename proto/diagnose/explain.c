@@ -6,13 +6,11 @@
 #include "proto/diagnose/explain.h"
 
 #include "proto/base/err.h"
-#include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
 #include "proto/cluster/inspect.h"
 #include "proto/cluster/restore.h"
 #include "proto/diagnose/causes.h"
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define EXPLAIN_BYTES_MAX   65536 /* more is cut at a line */
@@ -322,15 +320,12 @@ static void say_finding(const struct core *c, const struct core_view *v, const s
 			ago(v->state_since, wall, when, sizeof(when)), reason_called(c, v, why, sizeof(why)));
 }
 
-void core_explain(const struct core *c, const struct core_surroundings *around, wall_t wall,
-	mono_t now, struct explain *ret)
+void core_explain(const struct core *c, const struct findings *f, wall_t wall, mono_t now, struct explain *ret)
 {
-	struct findings *f = xcalloc(1, sizeof(*f));
 	struct core_view v;
 
 	explain_init(ret);
 	core_view(c, wall, now, &v);
-	findings_make(c, &v, around, wall, now, f);
 	if (f->count)
 		say_finding(c, &v, &f->list[0], wall, ret);
 	for (size_t i = 0; i < f->count; i++) {
@@ -345,7 +340,6 @@ void core_explain(const struct core *c, const struct core_surroundings *around, 
 	else
 		explain_configured(c, &v, wall, now, ret);
 	ret->finding = f->count ? f->list[0].cause : NULL;
-	free(f);
 }
 
 /* ---- one peer ---- */

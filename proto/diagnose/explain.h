@@ -17,10 +17,9 @@ struct explain {
 };
 void explain_deinit(struct explain *e);
 
-/* Explains this node's state. The first line names the most important finding, if there is one. `around` may be NULL.
+/* Explains this node's state. The first line names the most important finding, if there is one.
  * The caller releases `ret` with explain_deinit(). */
-void core_explain(const struct core *c, const struct core_surroundings *around, wall_t wall, mono_t now,
-	struct explain *ret);
+void core_explain(const struct core *c, const struct findings *f, wall_t wall, mono_t now, struct explain *ret);
 /* Explains the state of one peer, which need not be a member. */
 void core_explain_peer(const struct core *c, const struct peer_id *peer, wall_t wall, mono_t now, struct explain *ret);
 

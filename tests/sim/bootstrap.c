@@ -108,13 +108,17 @@ static void a_newcomer_learns_the_newest_list_of_several_sources(void **state)
 static void without_anybody_to_ask_it_says_so(void **state)
 {
 	struct town *t = town_new(&(struct town_opts){.nodes = 2, .seed = 1, .dont_start = true});
+	struct findings f;
+	struct core_view v;
 	struct explain e;
 
 	(void)state;
 	town_start(t, 1);
 	town_run(t, 60000);
 	assert_int_equal(town_state(t, 1), CORE_UNCONFIGURED);
-	core_explain(town_core(t, 1), NULL, town_wall(t, 1), town_now(t), &e);
+	core_view(town_core(t, 1), town_wall(t, 1), town_now(t), &v);
+	findings_make(town_core(t, 1), &v, NULL, town_wall(t, 1), town_now(t), &f);
+	core_explain(town_core(t, 1), &f, town_wall(t, 1), town_now(t), &e);
 	assert_string_equal(e.cause, "no_snapshot");
 	assert_non_null(strstr(buf_cstr(&e.lines), "10.0.0.0/tcp/4100 failed at connect"));
 	assert_non_null(strstr(buf_cstr(&e.lines), "reaches no member"));

@@ -154,6 +154,7 @@ static void a_removed_member_is_cut_within_a_second_and_knows_why(void **state)
 		struct peer_id gone;
 		struct snapshot s;
 		struct core_view v;
+		struct findings f;
 		struct explain e;
 
 		town_run(t, 20000);
@@ -169,7 +170,8 @@ static void a_removed_member_is_cut_within_a_second_and_knows_why(void **state)
 		core_view(town_core(t, 4), town_wall(t, 4), town_now(t), &v);
 		assert_int_equal(v.state, CORE_UNCONFIGURED);
 		assert_true(strncmp(v.reason, "removed_by ", 11) == 0);
-		core_explain(town_core(t, 4), NULL, town_wall(t, 4), town_now(t), &e);
+		findings_make(town_core(t, 4), &v, NULL, town_wall(t, 4), town_now(t), &f);
+		core_explain(town_core(t, 4), &f, town_wall(t, 4), town_now(t), &e);
 		assert_string_equal(e.cause, "removed");
 		explain_deinit(&e);
 		/* It may come back. */

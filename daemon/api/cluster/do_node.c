@@ -5,10 +5,9 @@
 #include "daemon/api/cluster/drain_run.h"
 #include "daemon/api/cluster/entry_facts.h"
 #include "daemon/api/cluster/join_string.h"
-#include "daemon/api/cluster/network_status.h"
+#include "daemon/api/cluster/node_status.h"
 #include "daemon/api/cluster/plain_drain.h"
 #include "daemon/api/dispatch.h"
-#include "daemon/control/around.h"
 #include "daemon/control/client.h"
 #include "daemon/control/facts.h"
 #include "daemon/control/known.h"
@@ -324,37 +323,6 @@ static json_t *peer_part(const struct control_node *n, const struct peer_id *pee
 	return part;
 }
 
-/* What has happened of late that somebody should look at, beside what is so at this moment. */
-static void add_alerts(struct call *c, const struct core_view *view, json_t *notes)
-{
-	const struct alerts *alerts = &call_client(c)->control->alerts;
-	wall_t wall = loop_wall(call_node(c)->loop);
-	const char *text;
-
-	for (size_t i = 0; (text = alerts_text(alerts, view, wall, i)); i++)
-		if (*text)
-			json_array_append_new(notes, shape_text(text));
-}
-
-/* What members say of the invitation by which this node asks to be let in. */
-static void add_invitation(const struct control_node *n, json_t *notes)
-{
-	struct invite_own own;
-	char peer[PEER_ID_TEXT_SIZE];
-
-	invite_drive_poll_own(n->invites, &own);
-	if (!own.id[0])
-		return;
-	if (own.verdict == INVITES_VERDICT_COUNT)
-		json_array_append_new(notes,
-			json_sprintf("this node requests to join with invitation %s, which no member has seen yet",
-				own.id));
-	else
-		json_array_append_new(notes, json_sprintf(
-			"this node requests to join with invitation %s, and %s replied: %s", own.id,
-						     peer_id_text(&own.by, peer), invites_verdict_text(own.verdict)));
-}
-
 static json_t *list_steps(const json_t *remedies)
 {
 	json_t *steps = json_array();
@@ -369,7 +337,7 @@ struct answer *do_NODE_EXPLAIN(struct call *c)
 	const struct control_node *n = call_node(c);
 	struct core_view view = view_of(n);
 	struct explain e = {0};
-	struct around around;
+	struct node_status s;
 	struct peer_id peer = PEER_ID_NONE;
 	struct long_list offline;
 	json_t *result, *lines, *remedies;
@@ -380,8 +348,8 @@ struct answer *do_NODE_EXPLAIN(struct call *c)
 		if (refused)
 			return refused;
 	}
-	around_look(call_client(c)->control, &around);
-	core_explain(n->core, &around.facts, loop_wall(n->loop), loop_now(n->loop), &e);
+	node_status_explain(call_client(c)->control, &s);
+	core_explain(n->core, s.findings, loop_wall(n->loop), loop_now(n->loop), &e);
 	lines = lines_of(&e.lines);
 	remedies = lines_of(&e.remedies);
 	result = json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:I, s:I, s:o}", "state",
@@ -394,11 +362,11 @@ struct answer *do_NODE_EXPLAIN(struct call *c)
 	json_object_set(result, "outlook",
 		e.has_outlook ? json_array_get(remedies, json_array_size(remedies) - 1) : json_null());
 	explain_deinit(&e);
-	add_alerts(c, &view, json_object_get(result, "notes"));
-	add_invitation(n, json_object_get(result, "notes"));
-	json_object_set_new(result, "service_problems", json_array());
-	network_status_explain(n, result);
-	features_call(n, explain, result);
+	json_array_extend(json_object_get(result, "notes"), s.notes);
+	json_array_extend(remedies, s.remedies);
+	json_array_extend(lines, s.remedies);
+	json_object_set(result, "service_problems", s.service_problems);
+	node_status_deinit(&s);
 	json_object_set_new(result, "steps", list_steps(remedies));
 	if (call_text(c, "peer"))
 		json_object_set_new(result, "peer", peer_part(n, &peer));

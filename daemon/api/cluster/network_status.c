@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "daemon/api/cluster/network_status.h"
 
-#include "daemon/control/facts.h"
 #include "daemon/control/peer_names.h"
 #include "daemon/control/shape.h"
 #include "proto/diagnose/tolerance.h"
@@ -42,10 +41,14 @@ void network_status_add(const struct control_node *n, struct node_status *s)
 {
 	struct network_summary all[PATH_ADDRESSES_MAX];
 	size_t count = n->networks ? path_drive_summarize(n->networks, all) : 0;
+	const size_t first_alert = s->view.alerts.count;
 	struct relay_dependency dependency;
 
-	if (tolerance_find_relay_dependency(&s->facts, &dependency))
+	if (tolerance_find_relay_dependency(&s->facts, &dependency)) {
 		status_add_alert(s, "quorum_needs_relay", NULL, describe_dependency(n, &dependency));
+		json_array_append_new(s->remedies,
+			json_string("allow direct connections between the voters, or provide a second relay"));
+	}
 	for (size_t i = 0; i < count; i++) {
 		struct view_alert *alert;
 
@@ -55,35 +58,9 @@ void network_status_add(const struct control_node *n, struct node_status *s)
 		alert->since = shape_wall(n, all[i].down_since);
 		if (all[i].has_failed && s->view.failed_network_count < VIEW_FAILED_NETWORKS_MAX)
 			s->view.failed_networks[s->view.failed_network_count++] = alert->subject;
-	}
-}
-
-static void add_explanation(json_t *result, json_t *take_note, json_t *take_remedy)
-{
-	json_array_append_new(json_object_get(result, "notes"), take_note);
-	json_array_append(json_object_get(result, "remedies"), take_remedy);
-	json_array_append_new(json_object_get(result, "lines"), take_remedy);
-}
-
-void network_status_explain(const struct control_node *n, json_t *result)
-{
-	struct network_summary all[PATH_ADDRESSES_MAX];
-	size_t count = n->networks ? path_drive_summarize(n->networks, all) : 0;
-	struct node_facts facts = facts_collect_members(n);
-	struct relay_dependency dependency;
-
-	if (tolerance_find_relay_dependency(&facts, &dependency))
-		add_explanation(result, describe_dependency(n, &dependency),
-			json_string("allow direct connections between the voters, or provide a second relay"));
-	node_facts_deinit(&facts);
-	for (size_t i = 0; i < count; i++) {
-		json_t *remedy;
-
-		if (all[i].down == 0)
-			continue;
-		remedy = json_sprintf(
+		json_array_append_new(s->remedies, json_sprintf(
 			"repair network %s; if it is retired, add it to net.ignore_networks on every server",
-			all[i].name);
-		add_explanation(result, describe_failure(n, &all[i]), remedy);
+			all[i].name));
 	}
+	status_note_alerts(s, first_alert);
 }

@@ -3,16 +3,10 @@
 #ifndef P2POS_API_NETWORK_STATUS_H
 #define P2POS_API_NETWORK_STATUS_H
 
-#include <jansson.h>
-
 #include "daemon/control/face.h"
 #include "daemon/control/status.h"
 
-struct node_facts;
-
 /* Appends one alert for each network that has a path down, and one if quorum depends on a single relay. */
 void network_status_add(const struct control_node *n, struct node_status *s);
-/* Adds the same to the notes of node.explain, and a remedy. */
-void network_status_explain(const struct control_node *n, json_t *result);
 
 #endif

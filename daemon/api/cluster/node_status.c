@@ -161,18 +161,39 @@ static void add_too_old_members(const struct control_node *n, struct node_status
 	member_list_deinit(&members);
 }
 
-void node_status_collect(struct control *c, json_t *reply, struct node_status *ret)
+/* What members say of the invitation with which this node requests to join. */
+static void explain_invitation(const struct control_node *n, struct node_status *s)
+{
+	struct invite_own own;
+	char peer[PEER_ID_TEXT_SIZE];
+	json_t *text;
+
+	invite_drive_poll_own(n->invites, &own);
+	if (!own.id[0])
+		return;
+	if (own.verdict == INVITES_VERDICT_COUNT)
+		text = json_sprintf(
+			"this node requests to join with invitation %s, which no member has seen yet", own.id);
+	else
+		text = json_sprintf("this node requests to join with invitation %s, and %s replied: %s", own.id,
+			peer_id_text(&own.by, peer), invites_verdict_text(own.verdict));
+	json_array_append_new(s->notes, text);
+}
+
+static void collect_status(struct control *c, struct node_status *s)
 {
 	const struct control_node *n = c->node;
-	struct node_status *s = ret;
 	struct around around;
 
-	*s = (struct node_status){.facts = facts_collect_services(n), .view.json = json_array(), .reply = reply};
+	s->facts = facts_collect_services(n);
+	s->view.json = json_array();
 	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &s->core);
 	collect_node(s);
-	alerts_list(&c->alerts, &s->core, loop_wall(n->loop), &s->view.alerts);
+	alerts_list(&c->alerts, &s->core, loop_wall(n->loop), &s->view.alerts, s->notes);
 	around_look(c, &around);
 	s->findings = around_add_alerts(c, &s->core, &around, &s->view.alerts);
+	if (s->notes)
+		explain_invitation(n, s);
 	add_clock_alert(n, s);
 	add_admin_alert(n, s);
 	add_self_checks(n, s);
@@ -190,8 +211,23 @@ void node_status_collect(struct control *c, json_t *reply, struct node_status *r
 	problem_scan_run(&s->problems);
 }
 
+void node_status_collect(struct control *c, json_t *reply, struct node_status *ret)
+{
+	*ret = (struct node_status){.reply = reply};
+	collect_status(c, ret);
+}
+
+void node_status_explain(struct control *c, struct node_status *ret)
+{
+	*ret = (struct node_status){.notes = json_array(), .remedies = json_array(), .service_problems = json_array()};
+	collect_status(c, ret);
+}
+
 void node_status_deinit(struct node_status *s)
 {
+	json_decref(s->notes);
+	json_decref(s->remedies);
+	json_decref(s->service_problems);
 	problem_scan_deinit(&s->problems);
 	json_decref(s->tolerance.text);
 	free(s->findings);

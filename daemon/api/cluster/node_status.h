@@ -9,6 +9,8 @@ struct control;
 
 /* `reply` is NULL, or the object in which the features set their fields. */
 void node_status_collect(struct control *c, json_t *reply, struct node_status *ret);
+/* Also collects the texts for node.explain. */
+void node_status_explain(struct control *c, struct node_status *ret);
 void node_status_deinit(struct node_status *s);
 
 /* Adds the series of the alerts, the problems and the verdict, after metrics_named_begin(). */

@@ -198,6 +198,8 @@ void lease_status_add(const struct control_node *n, struct node_status *s)
 	struct view_lease_status *v = &s->view.leases;
 	struct vacancies vacant = list_vacancies(n);
 	json_t *alone = list_without_standby(n);
+	const size_t first_alert = s->view.alerts.count;
+	const char *fix = s->remedies ? find_fix(n) : NULL;
 	struct leases_status voters;
 
 	v->is_used = lease_monitor_is_relevant(m);
@@ -209,6 +211,9 @@ void lease_status_add(const struct control_node *n, struct node_status *s)
 		v->without_standby = view_keep(s->view.json, json_incref(json_array_get(alone, 0)));
 	json_decref(alone);
 	add_alerts(n, &vacant, &s->view.alerts);
+	status_note_alerts(s, first_alert);
+	if (fix)
+		json_array_append_new(s->remedies, json_sprintf("to restore leases, %s", fix));
 	vacancies_deinit(&vacant);
 	lease_drive_status(leases_of(n), &voters);
 	if (s->core.is_member && v->is_used && voters.phase != LEASES_PHASE_AGREED &&
@@ -216,23 +221,6 @@ void lease_status_add(const struct control_node *n, struct node_status *s)
 		stalls_observe(s->stalls, STALL_VOTERS, "", (int64_t)voters.epoch, loop_now(n->loop));
 	if (s->reply)
 		json_object_set_new(s->reply, "lease_status", lease_status_json(n));
-}
-
-void lease_status_explain(const struct control_node *n, json_t *result)
-{
-	struct vacancies vacant = list_vacancies(n);
-	struct view_alerts alerts = {0};
-	const char *fix = find_fix(n);
-
-	add_alerts(n, &vacant, &alerts);
-	for (size_t i = 0; i < alerts.count; i++)
-		json_array_append(json_object_get(result, "notes"), alerts.at[i].text);
-	view_alerts_deinit(&alerts);
-	vacancies_deinit(&vacant);
-	if (!fix)
-		return;
-	json_array_append_new(json_object_get(result, "remedies"), json_sprintf("to restore leases, %s", fix));
-	json_array_append_new(json_object_get(result, "lines"), json_sprintf("to restore leases, %s", fix));
 }
 
 void lease_status_send_event(struct control *c, const struct lease_problem_event *e)

@@ -18,9 +18,6 @@ json_t *lease_status_json(const struct control_node *n);
 /* Adds the facts, and one alert for each problem. */
 void lease_status_add(const struct control_node *n, struct node_status *s);
 
-/* Adds the problems and their fix to a result of node.explain. */
-void lease_status_explain(const struct control_node *n, json_t *result);
-
 void lease_status_send_event(struct control *c, const struct lease_problem_event *e);
 
 void lease_status_send_change(struct control *c, const struct holder_change *change);

@@ -91,8 +91,10 @@ static void add_failure_alerts(const struct messenger *m, struct view_alerts *al
 		"messages, files or commands have failed");
 }
 
-void quota_status_add_alerts(const struct control_node *n, struct view_alerts *alerts)
+void quota_status_add_alerts(const struct control_node *n, struct node_status *s)
 {
+	struct view_alerts *alerts = &s->view.alerts;
+	const size_t first = alerts->count;
 	json_t *texts = list_problems(n), *text;
 	json_t *past = describe_quota(n, &(struct msgdb_full_quota){.quota = MSGDB_QUOTA_DEAD}); /* nothing undoes it */
 	size_t i;
@@ -103,18 +105,9 @@ void quota_status_add_alerts(const struct control_node *n, struct view_alerts *a
 	if (text)
 		add_alert(alerts, "message_history_full", text, false);
 	json_decref(text);
+	status_note_alerts(s, first);
 	add_failure_alerts(messages_of(n)->messenger, alerts);
 	json_decref(past);
-	json_decref(texts);
-}
-
-void quota_status_explain(const struct control_node *n, json_t *result)
-{
-	json_t *texts = list_problems(n), *history = describe_history(n);
-
-	if (history)
-		json_array_append_new(texts, history);
-	json_array_extend(json_object_get(result, "notes"), texts);
 	json_decref(texts);
 }
 

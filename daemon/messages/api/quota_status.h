@@ -6,14 +6,12 @@
 #include <jansson.h>
 
 #include "daemon/control/control.h"
-#include "proto/view/alert.h"
+#include "daemon/control/status.h"
 
 #define QUOTA_STATUS_ALERTS_MAX 8 /* further full quotas are only counted */
 
 /* Appends one alert of node.status for each full quota. */
-void quota_status_add_alerts(const struct control_node *n, struct view_alerts *alerts);
-/* Adds them to the result of node.explain. */
-void quota_status_explain(const struct control_node *n, json_t *result);
+void quota_status_add_alerts(const struct control_node *n, struct node_status *s);
 /* Logs them, and sends them as events. */
 void quota_status_announce(struct control *c);
 

@@ -328,6 +328,24 @@ static struct view_service view_service(
 	return s;
 }
 
+/* The advice needs the whole view, as a client has it. */
+static void explain_services(const struct control_node *n, struct node_status *s)
+{
+	json_t *services = service_status_list(n);
+	struct view_services list = {0};
+	struct view_error error;
+
+	if (view_decode_services(services, &list, &error))
+		json_array_append_new(s->service_problems, json_string(error.text));
+	for (const struct view_service *x = list.at; x && x < list.at + list.count; x++) {
+		if (x->reason)
+			json_array_append_new(s->service_problems, json_sprintf("%s: %s", x->name, x->reason));
+		verdict_advise(x, s->remedies);
+	}
+	view_services_deinit(&list);
+	json_decref(services);
+}
+
 void service_status_add(const struct control_node *n, struct node_status *s)
 {
 	const struct registry *r = node_read_services(n);
@@ -340,28 +358,8 @@ void service_status_add(const struct control_node *n, struct node_status *s)
 		list->at = xrealloc(list->at, (list->count + 1) * sizeof(*list->at));
 		list->at[list->count++] = view_service(n, r, &v, s->view.json);
 	}
-}
-
-void service_status_explain(const struct control_node *n, json_t *result)
-{
-	json_t *services = service_status_list(n);
-	json_t *problems = json_array(), *advice = json_array();
-	struct view_services list = {0};
-	struct view_error error;
-
-	if (view_decode_services(services, &list, &error))
-		json_array_append_new(problems, json_string(error.text));
-	for (const struct view_service *s = list.at; s && s < list.at + list.count; s++) {
-		if (s->reason)
-			json_array_append_new(problems, json_sprintf("%s: %s", s->name, s->reason));
-		verdict_advise(s, advice);
-	}
-	view_services_deinit(&list);
-	json_object_set_new(result, "service_problems", problems);
-	json_array_extend(json_object_get(result, "remedies"), advice);
-	json_array_extend(json_object_get(result, "lines"), advice);
-	json_decref(advice);
-	json_decref(services);
+	if (s->remedies)
+		explain_services(n, s);
 }
 
 static json_t *shape_start(const struct failover *f)

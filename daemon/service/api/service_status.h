@@ -15,8 +15,6 @@ json_t *service_status_get(const struct control_node *n, const char *name);
 json_t *service_status_list(const struct control_node *n);
 
 void service_status_add(const struct control_node *n, struct node_status *s);
-/* Adds the problems and the advice to a result of node.explain. */
-void service_status_explain(const struct control_node *n, json_t *result);
 
 void service_status_send_event(struct control *c, const struct registry_decision *d);
 

@@ -447,6 +447,8 @@ static void ten_forged_proofs_are_enough(void **state)
 static void explain_names_the_cause_first(void **state)
 {
 	struct rig r;
+	struct findings f;
+	struct core_view v;
 	struct explain e;
 	struct peer_id third = person_id(THIRD);
 	struct maddr a;
@@ -461,7 +463,9 @@ static void explain_names_the_cause_first(void **state)
 	assert_int_equal(r.said[CORE_DIAL], 1);
 	core_dial_failed(r.c, 1, &a, P2P_ERR_REFUSED, CORE_AT_CONNECT, r.wall, r.now);
 	core_dial_done(r.c, 1, r.wall, r.now);
-	core_explain(r.c, NULL, r.wall, r.now, &e);
+	core_view(r.c, r.wall, r.now, &v);
+	findings_make(r.c, &v, NULL, r.wall, r.now, &f);
+	core_explain(r.c, &f, r.wall, r.now, &e);
 	assert_string_equal(e.cause, "too_few_online");
 	assert_string_equal(e.finding, "peer_down");
 	assert_int_equal(strncmp(buf_cstr(&e.lines), "degraded: p2posd does not run on ", 33), 0);
