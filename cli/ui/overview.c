@@ -214,40 +214,13 @@ json_t *overview_list_leases(const struct top *t)
 
 /* ---- problems of the servers ---- */
 
-const char *overview_split_reason(const json_t *explain, struct buf *cause)
-{
-	const char *state = out_text(explain, "state"), *text = out_text(explain, "reason");
-	size_t len = strlen(state);
-
-	/* The line reads "degraded: CAUSE; 1 of 3 members are online, ...". */
-	if (strncmp(text, state, len) == 0 && strncmp(text + len, ": ", 2) == 0)
-		text += len + 2;
-	if (strcmp(state, "unconfigured") == 0) {
-		(void)buf_put_str(cause, text);
-		return NULL;
-	}
-	if (!json_is_string(json_object_get(explain, "finding")))
-		return text;
-	for (size_t i = strlen(text); i-- > 2;)
-		if (text[i - 2] == ';' && text[i - 1] == ' ' && text[i] >= '0' && text[i] <= '9') {
-			(void)buf_put(cause, bytes_of(text, i - 2));
-			return text + i;
-		}
-	(void)buf_put_str(cause, text);
-	return NULL;
-}
-
 bool overview_put_cause(const struct top *t, struct buf *out)
 {
-	struct buf cause = BUF_INIT;
-	bool has_cause;
+	const char *cause = json_string_value(json_object_get(t->explain, "diagnosis"));
 
-	(void)overview_split_reason(t->explain, &cause);
-	has_cause = cause.len > 0;
-	if (has_cause)
-		top_put_sentence(t, buf_cstr(&cause), out);
-	buf_deinit(&cause);
-	return has_cause;
+	if (cause)
+		top_put_sentence(t, cause, out);
+	return cause != NULL;
 }
 
 bool overview_put_offline(const struct top *t, size_t most, struct buf *out)

@@ -25,9 +25,6 @@ const char *overview_find_witness_problem(const struct top *t);
 json_t *overview_list_services(const struct top *t);
 json_t *overview_list_leases(const struct top *t);
 
-/* Splits the first line of node.explain. Appends the cause, if it names one, and returns the member counts or NULL. */
-const char *overview_split_reason(const json_t *explain, struct buf *cause);
-
 /* Appends the most likely cause that node.explain names, without the member counts. False if there is none. */
 bool overview_put_cause(const struct top *t, struct buf *out);
 

@@ -7,7 +7,6 @@
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
 #include "proto/diagnose/problem.h"
-#include "proto/view/reader.h"
 
 /* ---- servers that must not fail ---- */
 
@@ -84,14 +83,6 @@ static bool is_about_tolerance(enum problem_id id)
 	return id == PROBLEM_NO_TOLERANCE || id == PROBLEM_TOLERANCE_UNKNOWN;
 }
 
-static bool has_remedy(const struct risks *list, const char *remedy)
-{
-	for (size_t i = 0; i < list->count; i++)
-		if (view_is_same(list->at[i].remedy, remedy))
-			return true;
-	return false;
-}
-
 static void add_risk(struct risks *list, const json_t *problem, const json_t *verdict)
 {
 	const enum problem_id id = problem_parse(out_text(problem, "code"));
@@ -102,13 +93,14 @@ static void add_risk(struct risks *list, const json_t *problem, const json_t *ve
 		.is_note = strcmp(out_text(problem, "level"), "note") == 0,
 		.is_in_verdict = is_about_tolerance(id) || json_is_true(json_object_get(problem, "in_verdict")),
 		.is_in_service = json_is_true(json_object_get(problem, "in_service")),
-		.is_cause = json_is_true(json_object_get(problem, "is_cause"))};
+		.is_cause = json_is_true(json_object_get(problem, "is_cause")),
+		.is_in_remedies = json_is_true(json_object_get(problem, "in_remedies"))};
 
 	if (id == PROBLEM_MEMBER_OFFLINE)
 		return;
 	if (is_about_tolerance(id) && strcmp(r.code, out_text(verdict, "code")) != 0) /* the forecast says more */
 		return;
-	if (r.remedy && has_remedy(list, r.remedy))
+	if (json_is_true(json_object_get(problem, "repeats_remedy")))
 		r.remedy = NULL;
 	list->at[list->count++] = r;
 }
@@ -130,36 +122,28 @@ void risks_deinit(struct risks *list)
 	free(list->at);
 }
 
-/* Returns the index of the entry that equals `text`, or SIZE_MAX. */
-static size_t find_entry(const json_t *list, const char *text)
+static bool adds_remedy(const struct risk *r, bool has_advice)
 {
-	for (size_t i = 0; i < json_array_size(list); i++)
-		if (view_is_same(json_string_value(json_array_get(list, i)), text))
-			return i;
-	return SIZE_MAX;
+	if (!r->remedy || r->is_note || r->is_in_remedies || strcmp(r->remedy, REMEDY_EXPLAIN) == 0)
+		return false;
+	/* The advice of node.explain on these names the server. */
+	return !has_advice || !(r->is_in_service || is_about_tolerance(problem_parse(r->code)));
 }
 
-void risks_complete_explanation(const struct top *t)
+json_t *risks_list_sections(const struct top *t)
 {
-	json_t *notes = json_object_get(t->explain, "notes"), *remedies = json_object_get(t->explain, "remedies");
-	const bool has_advice = json_array_size(remedies) > 0;
+	json_t *problems = json_array(), *notes = json_array(), *remedies = json_array();
+	json_t *advice = json_object_get(t->explain, "remedies");
 	struct risks list = risks_list(t);
-	json_t *texts = json_array();
 
+	json_array_extend(remedies, advice);
 	for (const struct risk *r = list.at; r < list.at + list.count; r++) {
-		const bool was_note = !r->is_note && json_array_remove(notes, find_entry(notes, r->text)) == 0;
-		const bool has_section = !was_note && r->is_in_service;
-
-		if (r->is_note)
-			continue;
-		if (!r->is_in_verdict && !r->is_cause && !has_section)
-			json_array_append_new(texts, json_string(r->text));
-		/* Its own advice on these names the server. */
-		if (has_advice && (has_section || is_about_tolerance(problem_parse(r->code))))
-			continue;
-		if (r->remedy && strcmp(r->remedy, REMEDY_EXPLAIN) != 0 && find_entry(remedies, r->remedy) == SIZE_MAX)
+		if (!r->is_in_verdict && !r->is_cause && (r->is_note || !r->is_in_service))
+			json_array_append_new(r->is_note ? notes : problems, json_string(r->text));
+		if (adds_remedy(r, json_array_size(advice) > 0))
 			json_array_append_new(remedies, json_string(r->remedy));
 	}
-	json_object_set_new(t->explain, "problems", texts);
+	json_array_extend(notes, json_object_get(t->explain, "remarks"));
 	risks_deinit(&list);
+	return json_pack("{s:o, s:o, s:o}", "problems", problems, "notes", notes, "remedies", remedies);
 }

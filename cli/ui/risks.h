@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* risks.h: arranges the fields `forecast` and `problems` of node.status for `status`, `explain` and `top`.
- * The daemon makes every judgement. This module only groups, shortens and removes repetitions. */
+ * The daemon makes every judgement. This module only groups and shortens. */
 #ifndef P2POS_CLI_UI_RISKS_H
 #define P2POS_CLI_UI_RISKS_H
 
@@ -22,6 +22,7 @@ struct risk {
 	bool is_in_verdict; /* the text adds nothing to it */
 	bool is_in_service; /* its service has a line in `service_problems` of node.explain */
 	bool is_cause;      /* the first line of node.explain has the text */
+	bool is_in_remedies; /* node.explain has the remedy */
 };
 
 struct risks {
@@ -33,8 +34,8 @@ struct risks {
 struct risks risks_list(const struct top *t);
 void risks_deinit(struct risks *list);
 
-/* Adds to `t->explain` what it lacks of the problems that need an operator: their texts as `problems`, and their
- * remedies. Removes them from its `notes`. */
-void risks_complete_explanation(const struct top *t);
+/* Returns a new object with the arrays `problems`, `notes` and `remedies`, which `explain` prints. They leave out what
+ * its verdict, its cause and its services say. */
+json_t *risks_list_sections(const struct top *t);
 
 #endif

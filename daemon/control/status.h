@@ -21,7 +21,7 @@ struct node_status {
 	json_t *reply;         /* NULL unless node.status is being answered; a feature then sets its own fields */
 	/* Arrays of texts. They are NULL unless node.explain is being answered, and jansson then drops what is
 	 * appended. */
-	json_t *notes, *remedies, *service_problems;
+	json_t *notes, *remarks, *remedies, *service_problems;
 
 	/* Derived from the above. */
 	struct verdict_tolerance tolerance;
@@ -39,6 +39,13 @@ static inline void status_note_alerts(struct node_status *s, size_t first)
 {
 	for (size_t i = first; i < s->view.alerts.count; i++)
 		json_array_append(s->notes, s->view.alerts.at[i].text);
+}
+
+/* Adds a note that repeats no alert. */
+static inline void status_add_remark(struct node_status *s, json_t *take_text)
+{
+	json_array_append(s->notes, take_text);
+	json_array_append_new(s->remarks, take_text);
 }
 
 #endif

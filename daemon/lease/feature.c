@@ -341,7 +341,7 @@ static void status(void *state, struct node_status *s)
 	lease_status_add(f->node, s);
 	job_status_add(f->node, s);
 	if (s->notes)
-		control_explain_leases(f->node, s->notes);
+		control_explain_leases(f->node, s);
 }
 
 static void stop(void *state)

@@ -143,7 +143,7 @@ static void status(void *state, struct node_status *s)
 		json_object_update_new(
 			s->reply, json_pack("{s:o, s:o}", "relay", relay_json(n), "reachability", reach_json(n)));
 	if (s->notes)
-		reach_explain(n, s->notes);
+		reach_explain(n, s);
 }
 
 static void stop(void *state)

@@ -10,6 +10,7 @@
 #include "proto/cluster/inspect.h"
 #include "proto/cluster/restore.h"
 #include "proto/diagnose/causes.h"
+#include "proto/diagnose/problem.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -24,6 +25,9 @@ void explain_deinit(struct explain *e)
 	buf_deinit(&e->lines);
 	buf_deinit(&e->notes);
 	buf_deinit(&e->remedies);
+	buf_deinit(&e->diagnosis);
+	buf_deinit(&e->counts);
+	buf_deinit(&e->remarks);
 }
 
 /* Running over the maximum leaves out lines at the end: there is nothing better to do. */
@@ -34,16 +38,23 @@ void explain_deinit(struct explain *e)
 		SAY(e, "  " __VA_ARGS__);                                                          \
 		(void)buf_printf(&(e)->kind, __VA_ARGS__);                                         \
 	} while (0)
-#define NOTE(e, ...)   SAY_AS(e, notes, __VA_ARGS__)
-#define ADVISE(e, ...) SAY_AS(e, remedies, __VA_ARGS__)
+#define ADVISE(e, ...)  SAY_AS(e, remedies, __VA_ARGS__)
+#define RESTATE(e, ...) SAY_AS(e, notes, __VA_ARGS__) /* what the problems say too */
+#define NOTE(e, ...)                                                                                                   \
+	do {                                                                                                           \
+		RESTATE(e, __VA_ARGS__);                                                                               \
+		(void)buf_printf(&(e)->remarks, __VA_ARGS__);                                                          \
+	} while (0)
 
 /* The first line when nothing more telling was found; else a remark. */
 #define HEAD(e, ...)                                                                               \
 	do {                                                                                       \
-		if ((e)->lines.len == 0)                                                           \
+		if ((e)->lines.len == 0) {                                                         \
 			SAY(e, "unconfigured: " __VA_ARGS__);                                      \
-		else                                                                               \
+			(void)buf_printf(&(e)->diagnosis, __VA_ARGS__);                            \
+		} else {                                                                           \
 			NOTE(e, __VA_ARGS__);                                                      \
+		}                                                                                  \
 	} while (0)
 
 static void explain_init(struct explain *e)
@@ -51,7 +62,10 @@ static void explain_init(struct explain *e)
 	*e = (struct explain){.words = BUF_WITH_MAX(EXPLAIN_BYTES_MAX),
 		.lines = BUF_WITH_MAX(EXPLAIN_BYTES_MAX),
 		.notes = BUF_WITH_MAX(EXPLAIN_BYTES_MAX),
-		.remedies = BUF_WITH_MAX(EXPLAIN_BYTES_MAX)};
+		.remedies = BUF_WITH_MAX(EXPLAIN_BYTES_MAX),
+		.diagnosis = BUF_WITH_MAX(EXPLAIN_BYTES_MAX),
+		.counts = BUF_WITH_MAX(EXPLAIN_BYTES_MAX),
+		.remarks = BUF_WITH_MAX(EXPLAIN_BYTES_MAX)};
 }
 
 static const char *ago(wall_t then, wall_t now, char *to, size_t size)
@@ -248,11 +262,11 @@ static const char *name_voter(const struct core_view *v)
 static void say_doubts(const struct core_view *v, wall_t wall, struct explain *e)
 {
 	if (v->self_doubt)
-		NOTE(e,
+		RESTATE(e,
 			"this node suspects a local problem (%s) and waits longer before it declares a member dead\n",
 			v->self_doubt_why);
 	if (v->single_source)
-		NOTE(e, "only one source has provided this snapshot so far\n");
+		RESTATE(e, "only one source has provided this snapshot so far\n");
 	if (wall_cmp(wall, v->snapshot->issued_at) < 0)
 		NOTE(e, "the snapshot's issue time is ahead of this node's clock\n");
 }
@@ -273,13 +287,7 @@ static const char *reason_called(const struct core *c, const struct core_view *v
 static void explain_configured(
 	const struct core *c, const struct core_view *v, wall_t wall, mono_t now, struct explain *e)
 {
-	char when[40], why[CORE_REASON_SIZE];
-
 	e->cause = v->state == CORE_HEALTHY ? "quorum" : "too_few_online";
-	if (e->lines.len == 0)
-		SAY(e, "%s: %zu of %zu %ss are online, quorum is %zu; last state change %s (%s)\n",
-			core_state_name(v->state), v->voters_online, v->voters, name_voter(v), v->needed,
-			ago(v->state_since, wall, when, sizeof(when)), reason_called(c, v, why, sizeof(why)));
 	say_doubts(v, wall, e);
 	say_offline_members(c, wall, now, e);
 	if (v->voters < v->members)
@@ -294,8 +302,7 @@ static void explain_configured(
 		e->cause = "restored";
 		NOTE(e, RESTORE_TEXT "\n");
 		if (core_is_restored_alone(c))
-			ADVISE(e, "if voters were added after the backup, name one: p2posctl bootstrap add ADDR; "
-				  "if none were: p2posctl node confirm\n");
+			ADVISE(e, "%s\n", problem_get(PROBLEM_RESTORED_ALONE)->remedy);
 		else
 			ADVISE(e, "wait: it asks the peers that it can find, which takes 10 to 30 seconds\n");
 	} else if (v->state == CORE_DEGRADED) {
@@ -305,19 +312,21 @@ static void explain_configured(
 	}
 }
 
-/* The most telling finding is the first line. */
-static void say_finding(const struct core *c, const struct core_view *v, const struct finding *f,
+/* The state, the most telling finding and the counts. An unconfigured node without a finding leaves it to HEAD. */
+static void say_first_line(const struct core *c, const struct core_view *v, const struct findings *f,
 	wall_t wall, struct explain *e)
 {
 	char when[40], why[CORE_REASON_SIZE];
 
-	if (v->state == CORE_UNCONFIGURED)
-		SAY(e, "unconfigured: %s\n", f->text);
-	else
-		SAY(e,
-			"%s: %s; %zu of %zu %ss are online, quorum is %zu; last state change %s (%s)\n",
-			core_state_name(v->state), f->text, v->voters_online, v->voters, name_voter(v), v->needed,
+	if (f->count)
+		(void)buf_put_str(&e->diagnosis, f->list[0].text);
+	if (v->state != CORE_UNCONFIGURED)
+		(void)buf_printf(&e->counts, "%zu of %zu %ss are online, quorum is %zu; last state change %s (%s)",
+			v->voters_online, v->voters, name_voter(v), v->needed,
 			ago(v->state_since, wall, when, sizeof(when)), reason_called(c, v, why, sizeof(why)));
+	if (f->count || e->counts.len)
+		SAY(e, "%s: %s%s%s\n", core_state_name(v->state), buf_cstr(&e->diagnosis),
+			f->count && e->counts.len ? "; " : "", buf_cstr(&e->counts));
 }
 
 void core_explain(const struct core *c, const struct findings *f, wall_t wall, mono_t now, struct explain *ret)
@@ -326,12 +335,11 @@ void core_explain(const struct core *c, const struct findings *f, wall_t wall, m
 
 	explain_init(ret);
 	core_view(c, wall, now, &v);
-	if (f->count)
-		say_finding(c, &v, &f->list[0], wall, ret);
+	say_first_line(c, &v, f, wall, ret);
 	for (size_t i = 0; i < f->count; i++) {
 		(void)buf_printf(&ret->words, "%s\n", f->list[i].cause);
 		if (i > 0)
-			NOTE(ret, "%s\n", f->list[i].text);
+			RESTATE(ret, "%s\n", f->list[i].text);
 		if (f->list[i].remedy[0])
 			ADVISE(ret, "%s\n", f->list[i].remedy);
 	}

@@ -13,6 +13,8 @@ struct explain {
 	const char *finding; /* static; the code of the finding in the first line, or NULL */
 	struct buf words;    /* the codes of all findings, one per line, the most important first */
 	struct buf lines, notes, remedies;
+	struct buf diagnosis, counts; /* the parts of the first line after the state; either may be empty */
+	struct buf remarks;           /* the notes that are not among the problems */
 	bool has_outlook; /* the last remedy only counts the voters that must come online */
 };
 void explain_deinit(struct explain *e);

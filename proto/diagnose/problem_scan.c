@@ -507,30 +507,37 @@ void problem_scan_deinit(struct problem_scan *scan)
 
 /* ---- the result ---- */
 
-static json_t *describe_entry(const struct problem_scan *scan, const struct problem_entry *e)
+/* The keys of `remedies` are those of the earlier entries. */
+static json_t *describe_entry(const struct problem_scan *scan, const struct problem_entry *e, json_t *remedies)
 {
 	const struct view_service *service = view_find_service(scan->services, e->subject);
 	const struct problem *row = problem_get(e->id);
 	char general[FINDING_TEXT_SIZE];
 	const char *remedy = e->remedy;
 	json_t *steps = json_array();
+	bool is_repeated;
 
 	if (!remedy && row->remedy && e->level == row->level) {
 		cause_format(general, sizeof(general), row->remedy, &(struct cause_args){.s = e->subject});
 		remedy = general;
 	}
 	remedy_add_steps(steps, remedy);
-	return json_pack("{s:s, s:s, s:s?, s:O, s:o?, s:b, s:b, s:o, s:b, s:b}", "code", row->code, "level",
+	is_repeated = remedy && json_object_get(remedies, remedy);
+	if (remedy)
+		json_object_set_new(remedies, remedy, json_true());
+	return json_pack("{s:s, s:s, s:s?, s:O, s:o?, s:b, s:b, s:o, s:b, s:b, s:b, s:b}", "code", row->code, "level",
 		problem_level_name(e->level), "subject", e->subject, "text", e->text, "remedy", json_string(remedy),
 		"notifies", e->notifies, "actionable", e->is_actionable, "steps", steps, "is_cause", e->is_cause,
-		"in_service", is_of_service(e) && service && service->reason);
+		"in_service", is_of_service(e) && service && service->reason, "in_remedies",
+		e->remedy || e->id == PROBLEM_RESTORED_ALONE, "repeats_remedy", is_repeated);
 }
 
 json_t *problem_scan_describe(const struct problem_scan *scan)
 {
-	json_t *list = json_array();
+	json_t *list = json_array(), *remedies = json_object();
 
 	for (size_t i = 0; i < scan->count; i++)
-		json_array_append_new(list, describe_entry(scan, &scan->at[i]));
+		json_array_append_new(list, describe_entry(scan, &scan->at[i], remedies));
+	json_decref(remedies);
 	return list;
 }

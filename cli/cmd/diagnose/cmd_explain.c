@@ -48,36 +48,22 @@ static void print_lines(const char *heading, const char *indent, const json_t *l
 		hint_printf("%s%s%s\n", i ? "" : heading, indent, json_string_value(line));
 }
 
-/* The core's first sentence begins with the state, which is shown in its colour. */
-static void print_reason(struct cli *c, const json_t *r)
-{
-	const char *state = out_text(r, "state"), *reason = out_text(r, "reason");
-	size_t len = strlen(state);
-
-	if (strncmp(reason, state, len) == 0)
-		printf("%s%s\n", out_state(c, state), reason + len);
-	else
-		puts(reason);
-}
-
 /* Scripts find the cause in the first line, and the node's state at the start of a line. */
 static void print_verdict(struct cli *c, const json_t *r, const json_t *verdict)
 {
-	struct buf cause = BUF_INIT;
-	const char *counts = overview_split_reason(r, &cause), *text = out_text(verdict, "text");
+	const char *cause = json_string_value(json_object_get(r, "diagnosis"));
+	const char *counts = json_string_value(json_object_get(r, "counts"));
 
-	printf("verdict %s: %s", out_text(verdict, "level"), text);
-	if (cause.len && !strstr(text, buf_cstr(&cause)))
-		printf("; %s", buf_cstr(&cause));
-	printf("\n%s: %s\n", out_state(c, out_text(r, "state")), counts ? counts : out_text(r, "cause"));
-	buf_deinit(&cause);
+	printf("verdict %s: %s%s%s\n", out_text(verdict, "level"), out_text(verdict, "text"), cause ? "; " : "",
+		cause ? cause : "");
+	printf("%s: %s\n", out_state(c, out_text(r, "state")), counts ? counts : out_text(r, "cause"));
 }
 
 static void print_explain(struct cli *c, json_t *r)
 {
 	const json_t *peer = json_object_get(r, "peer"), *missing = json_object_get(r, "missing"), *m;
 	struct top t = {.explain = r};
-	json_t *forecast;
+	json_t *forecast, *sections;
 	char age[32], reason[32];
 	size_t i;
 
@@ -88,22 +74,23 @@ static void print_explain(struct cli *c, json_t *r)
 	(void)rpc_try(c, "node.status", NULL, 0, &t.status, reason);
 	if (json_object_get(t.status, "verdict"))
 		print_verdict(c, r, json_object_get(t.status, "verdict"));
-	else
-		print_reason(c, r);
+	else /* the daemon has stopped meanwhile */
+		puts(out_text(r, "reason"));
 	printf("  since   %s (%s)\n", out_text(r, "since"), out_age(out_text(r, "since"), age));
 	printf("  rule    %s\n", out_text(r, "rule"));
 	forecast = risks_describe_forecast(t.status);
 	print_lines("\nforecast:\n", "  ", forecast);
 	json_decref(forecast);
-	risks_complete_explanation(&t);
+	sections = risks_list_sections(&t);
 	print_lines("\nservices:\n", "  ", json_object_get(r, "service_problems"));
-	print_lines("\nproblems:\n", "  ", json_object_get(r, "problems"));
-	print_lines("\nnotes:\n", "  ", json_object_get(r, "notes"));
+	print_lines("\nproblems:\n", "  ", json_object_get(sections, "problems"));
+	print_lines("\nnotes:\n", "  ", json_object_get(sections, "notes"));
 	if (json_array_size(missing))
 		printf("\noffline members:\n");
 	json_array_foreach(missing, i, m)
 		print_absence(c, m);
-	print_lines("\nsuggested fixes:\n", "  ", json_object_get(r, "remedies"));
+	print_lines("\nsuggested fixes:\n", "  ", json_object_get(sections, "remedies"));
+	json_decref(sections);
 	json_decref(t.status);
 }
 

@@ -105,7 +105,7 @@ static void print_problems(const struct top *t)
 
 	for (const struct risk *r = list.at; r < list.at + list.count; r++) {
 		lists_cause |= r->is_cause;
-		if (view_is_same(r->remedy, advice))
+		if (r->is_in_remedies)
 			advice = NULL;
 	}
 	print_risks(t, &list, false);
@@ -237,13 +237,13 @@ static void print_offline(const struct top *t, const json_t *m)
 	print_text("- ", &text);
 }
 
-static void print_section(const struct top *t, const char *heading, const char *key)
+static void print_section(const struct top *t, const char *heading, const json_t *lines)
 {
 	struct buf text = BUF_INIT;
 	const json_t *line;
 	size_t i;
 
-	json_array_foreach (json_object_get(t->explain, key), i, line) {
+	json_array_foreach (lines, i, line) {
 		if (i == 0)
 			printf("\n%s:\n", heading);
 		top_put_sentence(t, json_string_value(line), &text);
@@ -251,14 +251,14 @@ static void print_section(const struct top *t, const char *heading, const char *
 	}
 }
 
-static void print_causes(const struct top *t)
+static void print_causes(const struct top *t, const json_t *problems)
 {
 	const json_t *missing = json_object_get(t->explain, "missing");
 	size_t count = json_array_size(missing);
 	struct buf text = BUF_INIT;
 
-	print_section(t, "Services", "service_problems");
-	print_section(t, "Problems", "problems");
+	print_section(t, "Services", json_object_get(t->explain, "service_problems"));
+	print_section(t, "Problems", problems);
 	if (overview_put_cause(t, &text)) {
 		printf("\nMost likely cause:\n");
 		print_text("- ", &text);
@@ -285,15 +285,15 @@ static void print_peer(const json_t *peer)
 
 static void print_cluster(struct cli *c, const struct top *t)
 {
+	json_t *sections = risks_list_sections(t);
 	struct buf text = BUF_INIT;
 	const json_t *line;
 	size_t i, shown = 0;
 	char age[32];
 
-	risks_complete_explanation(t);
 	print_verdict(c, t);
-	print_causes(t);
-	json_array_foreach(json_object_get(t->explain, "remedies"), i, line) {
+	print_causes(t, json_object_get(sections, "problems"));
+	json_array_foreach (json_object_get(sections, "remedies"), i, line) {
 		if (!overview_is_advice(t, line))
 			continue;
 		if (shown++ == 0)
@@ -301,7 +301,7 @@ static void print_cluster(struct cli *c, const struct top *t)
 		wrap_print_advice("- ", json_string_value(line));
 	}
 	printf("\nDetails:\n");
-	json_array_foreach(json_object_get(t->explain, "notes"), i, line) {
+	json_array_foreach (json_object_get(sections, "notes"), i, line) {
 		top_put_sentence(t, json_string_value(line), &text);
 		print_text("- ", &text);
 	}
@@ -309,6 +309,7 @@ static void print_cluster(struct cli *c, const struct top *t)
 	(void)buf_printf(&text, " has been in the state '%s' for %s: %s", out_text(t->explain, "state"),
 		top_age(t, out_text(t->explain, "since"), age), out_text(t->explain, "rule"));
 	print_text("- ", &text);
+	json_decref(sections);
 }
 
 void explain_print_terminal(struct cli *c, json_t *explain)

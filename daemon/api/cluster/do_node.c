@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* node.* and status.*: this node, its state and why. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "daemon/api/cluster/drain_run.h"
 #include "daemon/api/cluster/entry_facts.h"
@@ -222,11 +223,12 @@ static json_t *lines_of(const struct buf *text)
 	return list;
 }
 
-static json_t *first_of(const json_t *lines)
+/* Null if there is none. */
+static json_t *first_line(struct buf *text)
 {
-	json_t *first = json_array_get(lines, 0);
+	const char *lines = buf_cstr(text);
 
-	return first ? json_incref(first) : json_null();
+	return shape_bytes(bytes_of(lines, strcspn(lines, "\n")));
 }
 
 static json_t *rule_of(const struct core_view *view)
@@ -317,7 +319,7 @@ static json_t *peer_part(const struct control_node *n, const struct peer_id *pee
 	part = away(&m);
 	json_object_set_new(part, "state", json_string(state));
 	json_object_set_new(part, "cause", shape_text(e.cause));
-	json_object_set_new(part, "why", first_of(lines));
+	json_object_set_new(part, "why", first_line(&e.lines));
 	json_object_set_new(part, "lines", lines);
 	explain_deinit(&e);
 	return part;
@@ -354,15 +356,18 @@ struct answer *do_NODE_EXPLAIN(struct call *c)
 	remedies = lines_of(&e.remedies);
 	result = json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:I, s:I, s:o}", "state",
 		core_state_name(view.state), "since", shape_time(view.state_since), "reason",
-		first_of(lines), "cause", shape_text(e.cause), "finding", shape_text(e.finding), "rule", rule_of(&view), "notes",
+		first_line(&e.lines), "cause", shape_text(e.cause), "finding", shape_text(e.finding), "rule", rule_of(&view), "notes",
 		lines_of(&e.notes), "remedies", remedies, "lines", lines, "members",
 		(json_int_t)view.members, "online", (json_int_t)view.online, "quorum",
 		(json_int_t)view.needed, "missing", json_null());
 	json_object_set_new(result, "findings", lines_of(&e.words));
+	json_object_update_new(result, json_pack("{s:o, s:o, s:o}", "diagnosis", first_line(&e.diagnosis), "counts",
+					       first_line(&e.counts), "remarks", lines_of(&e.remarks)));
 	json_object_set(result, "outlook",
 		e.has_outlook ? json_array_get(remedies, json_array_size(remedies) - 1) : json_null());
 	explain_deinit(&e);
 	json_array_extend(json_object_get(result, "notes"), s.notes);
+	json_array_extend(json_object_get(result, "remarks"), s.remarks);
 	json_array_extend(remedies, s.remedies);
 	json_array_extend(lines, s.remedies);
 	json_object_set(result, "service_problems", s.service_problems);

@@ -177,7 +177,7 @@ static void explain_invitation(const struct control_node *n, struct node_status 
 	else
 		text = json_sprintf("this node requests to join with invitation %s, and %s replied: %s", own.id,
 			peer_id_text(&own.by, peer), invites_verdict_text(own.verdict));
-	json_array_append_new(s->notes, text);
+	status_add_remark(s, text);
 }
 
 static void collect_status(struct control *c, struct node_status *s)
@@ -219,13 +219,17 @@ void node_status_collect(struct control *c, json_t *reply, struct node_status *r
 
 void node_status_explain(struct control *c, struct node_status *ret)
 {
-	*ret = (struct node_status){.notes = json_array(), .remedies = json_array(), .service_problems = json_array()};
+	*ret = (struct node_status){.notes = json_array(),
+		.remarks = json_array(),
+		.remedies = json_array(),
+		.service_problems = json_array()};
 	collect_status(c, ret);
 }
 
 void node_status_deinit(struct node_status *s)
 {
 	json_decref(s->notes);
+	json_decref(s->remarks);
 	json_decref(s->remedies);
 	json_decref(s->service_problems);
 	problem_scan_deinit(&s->problems);

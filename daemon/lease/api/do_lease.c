@@ -126,7 +126,7 @@ static json_t *shape_lease(const struct control *c, const struct leases_view *v)
 	return lease;
 }
 
-static void explain_lease(const struct control_node *n, const struct leases_view *v, json_t *lines)
+static void explain_lease(const struct control_node *n, const struct leases_view *v, struct node_status *s)
 {
 	const char *name = core_name(n->core, &v->holder);
 	json_t *since = shape_since(v, loop_wall(n->loop));
@@ -144,11 +144,11 @@ static void explain_lease(const struct control_node *n, const struct leases_view
 	else
 		(void)snprintf(line, sizeof(line), "lease %s: this node is waiting: %s", v->name,
 			leases_why_text(v->why));
-	json_array_append_new(lines, json_string(line));
+	status_add_remark(s, json_string(line));
 	json_decref(since);
 }
 
-void control_explain_leases(const struct control_node *n, json_t *lines)
+void control_explain_leases(const struct control_node *n, struct node_status *s)
 {
 	struct leases_view v = {0};
 	size_t left = leases_of(n) ? EXPLAINED_MAX : 0;
@@ -156,7 +156,7 @@ void control_explain_leases(const struct control_node *n, json_t *lines)
 	for (char name[LEASE_NAME_SIZE] = ""; left > 0 && lease_drive_after(leases_of(n), name, &v);
 		memcpy(name, v.name, sizeof(name)))
 		if (v.state != LEASES_NOT_WANTED) {
-			explain_lease(n, &v, lines);
+			explain_lease(n, &v, s);
 			left--;
 		}
 }

@@ -79,7 +79,9 @@ void control_send_lease_event(struct control *c, const struct leases_decision *d
 /* Reads the parameter `lease`. Returns NULL, or the answer that refuses it. */
 struct answer *control_lease_name_param(struct call *c, const char **ret);
 
+struct node_status;
+
 /* For explain: one line for each lease that this node holds or waits for. */
-void control_explain_leases(const struct control_node *n, json_t *lines);
+void control_explain_leases(const struct control_node *n, struct node_status *s);
 
 #endif

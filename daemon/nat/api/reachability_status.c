@@ -62,14 +62,14 @@ json_t *reach_json(const struct control_node *n)
 		"mapping", mapping_json(port_mapper_view(nat_of(n)->router)));
 }
 
-void reach_explain(const struct control_node *n, json_t *notes)
+void reach_explain(const struct control_node *n, struct node_status *s)
 {
 	const struct dialable_addr *a;
 	char addr[MADDR_TEXT_MAX + 1];
 
 	for (size_t i = 0; (a = reach_addr_at(nat_of(n)->reach, i)) != NULL; i++)
 		if (a->state == REACH_PRIVATE && is_local(a))
-			json_array_append_new(notes, json_sprintf(
+			status_add_remark(s, json_sprintf(
 				"members outside this network cannot dial %s: a firewall blocks it",
 							     maddr_text(&a->addr, addr)));
 }

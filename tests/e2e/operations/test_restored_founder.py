@@ -87,7 +87,7 @@ class Reports(unittest.TestCase):
                 self.assertEqual(backup.returncode, code)
                 self.assertEqual(find_problem(c[0], "backup_outdated") is None, code == 0)
 
-    @runs(ALONE, ALONE + "\n", AFTER_START)
+    @runs(ALONE, AFTER_START)
     def test_a_node_that_is_restored_alone_grants_nothing_until_the_operator_confirms_it(self) -> None:
         with Cluster(1) as c:
             c.form()[0].ctl("node", "backup", c.dir / "backup")
@@ -99,7 +99,7 @@ class Reports(unittest.TestCase):
             scripted.wait_state("healthy")  # so the other node has finished its search too
             self.assertEqual(read_reason(node), "restored")
             self.assertEqual(node.ctl("lease", "run", "db", "--timeout", "1s", "--", "true", check=False).code, 75)
-            mark_followed(find_hint(ALONE + "\n", node.ctl("explain", check=False)))
+            mark_followed(find_hint(ALONE, node.ctl("explain", check=False)))
             self.assertIsNone(find_problem(scripted, "restored_alone"))
             self.assertFalse((scripted.dir / "sole-voter").exists())
             self.assertIn("--yes", node.ctl("node", "confirm", check=False).err)

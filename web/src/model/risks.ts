@@ -34,6 +34,7 @@ export interface Risks {
 	/** What needs an operator. */
 	problems: string[];
 	notes: string[];
+	/** Without those of node.explain. */
 	steps: Step[];
 }
 
@@ -45,6 +46,6 @@ export function listRisks(w: Words, status: Status, shown: string[]): Risks {
 	// A translation lacks the details, so different problems can get the same one.
 	const describe = (areNotes: boolean): string[] => [...new Set(others.filter((p) => (p.level === 'note') === areNotes)
 		.map((p) => translateProblem(w, p) ?? sentence(named(p.text))))].filter((text) => text !== headline);
-	const remedies = new Map(all.filter((p) => p.level !== 'note').map((p) => [p.remedy, p.steps ?? []]));
-	return { problems: describe(false), notes: describe(true), steps: [...remedies.values()].flat() };
+	const steps = all.filter((p) => p.level !== 'note' && !p.in_remedies && !p.repeats_remedy).flatMap((p) => p.steps ?? []);
+	return { problems: describe(false), notes: describe(true), steps };
 }

@@ -33,7 +33,7 @@ export function WhyPage({ status }: { status: Status }): JSX.Element {
 	// The translated advice describes the findings.
 	const { problems, notes, steps } = listRisks(w, status, explain.findings.filter((code) => d?.findings[code]));
 	// This page is the explanation, and it links to the services.
-	const further = steps.filter((a) => !/^p2posctl (explain|service show)/.test(a.command ?? '') && !original.some((b) => b.text === a.text));
+	const further = steps.filter((a) => !/^p2posctl (explain|service show)/.test(a.command ?? ''));
 	// Advice without a command has no translation, so it stays in English if there is no other.
 	const toDo = [...specific, ...further.flatMap((a) => (d && a.command ? { ...a, text: purposeOf(d, a.command) || a.text } : d && specific.length ? [] : a))];
 	const list = (title: string, texts: string[]): JSX.Element | null => (texts.length ? <Section title={title}>{texts.map((text) => <p key={text}>{text}</p>)}</Section> : null);

@@ -208,6 +208,10 @@ export interface Problem {
 	in_verdict?: boolean;
 	/** its subject is a service that has a `reason` */
 	in_service?: boolean;
+	/** its remedy is among the `remedies` of node.explain */
+	in_remedies?: boolean;
+	/** an earlier problem has the same remedy */
+	repeats_remedy?: boolean;
 }
 
 /** The first of the problems that applies. Later releases may add codes. */
@@ -437,6 +441,10 @@ export interface Explanation {
 	since: Time;
 	/** the first line */
 	reason: string | null;
+	/** the part of that line which states the most likely cause */
+	diagnosis?: string | null;
+	/** the part which counts the online voters; null on an unconfigured node */
+	counts?: string | null;
 	/** the reason code of the state */
 	cause: string;
 	/** the first of the findings; the first line describes it */
@@ -448,6 +456,8 @@ export interface Explanation {
 	lines: string[];
 	/** alerts and other remarks */
 	notes: string[];
+	/** the notes that are not among the `problems` of node.status */
+	remarks?: string[];
 	/** the lines that suggest a fix */
 	remedies: string[];
 	/** the parts of the remedies */

@@ -28,7 +28,7 @@ function assertCovered(codes: string[], atLeast: number, ...tables: object[]): v
 
 test('each finding and each cause of a bad state has a Chinese diagnosis', () => {
 	assertCovered(find(read('proto/diagnose/causes.c'), /\.word = "(\w+)"/g), 30, d.findings);
-	const states = /void explain_unconfigured[^]*void say_finding/.exec(read('proto/diagnose/explain.c'))?.[0] ?? '';
+	const states = /void explain_unconfigured[^]*void say_first_line/.exec(read('proto/diagnose/explain.c'))?.[0] ?? '';
 	const causes = find(states, /->cause = "(\w+)"/g, /->cause = .*\? "(\w+)"/g, /->cause = .*: "(\w+)"/g);
 	assertCovered(causes.filter((code) => code !== 'quorum'), 6, d.causes, d.findings);
 });

@@ -42,7 +42,7 @@ test('the servers that must not fail are grouped and bounded, and unknown is not
 
 test('each problem is listed once, notes apart, also without a translation', () => {
 	const steps = [{ text: 'repair it', command: null }];
-	const problem = (code: string, level: string, text: string): object => ({ code, level, text, subject: 'db', remedy: 'repair it', steps, in_verdict: text === 'stated' });
+	const problem = (code: string, level: string, text: string): object => ({ code, level, text, subject: 'db', remedy: 'repair it', steps, in_verdict: text === 'stated', repeats_remedy: text !== 'stated' });
 	const s = status(3, { problems: [problem('no_holder', 'critical', 'stated'), problem('no_standby', 'warning', 'first'), problem('on_fire', 'warning', 'second'), problem('no_tolerance', 'warning', 'no spare'), problem('smoke', 'note', 'third')] });
 	assert.deepEqual(listRisks(en, s, ['no_standby']), { problems: ['Second.'], notes: ['Third.'], steps });
 	assert.deepEqual(listRisks(zh, s, []).problems, ['服务 db 没有就绪的备用服务器。', 'Second.']);

@@ -139,8 +139,9 @@ static void lose_web2(void)
 	for (int i = 0; i < 8; i++, clock_ms += RECENT_SLOT_MS)
 		top_take_status(&t, status(-1), clock_ms);
 	top_replace(&t.explain,
-		parse("{\"state\":\"healthy\",\"finding\":\"peer_down\",\"reason\":\"healthy: p2posd does not run on " WEB2
-		      ": it was stopped or killed, and the host refuses connections to /ip4/203.0.113.12/udp/4100/quic-v1; 2 of 3 members are online, quorum is 2; last state change 5 min ago (quorum)\","
+		parse("{\"state\":\"healthy\",\"finding\":\"peer_down\",\"diagnosis\":\"p2posd does not run on " WEB2
+		      ": it was stopped or killed, and the host refuses connections to "
+		      "/ip4/203.0.113.12/udp/4100/quic-v1\","
 		      "\"missing\":[{\"peer_id\":\"" WEB2 "\",\"since\":\"2026-11-20T11:19:50Z\"}],"
 		      "\"remedies\":[\"on web2, start p2posd: systemctl start p2posd; find out why it exited: journalctl -u p2posd -n 30\",\"more\"]}"));
 	top_replace(&t.leases,
@@ -213,21 +214,22 @@ static void servers_that_must_not_fail_are_grouped_and_bounded(void **state)
 
 static void each_problem_is_shown_once_and_notes_apart(void **state)
 {
-	json_t *s = status(1), *expected;
+	json_t *s = status(1), *sections, *expected;
 
 	(void)state;
 	json_object_set_new(s, "verdict", json_pack("{s:s, s:s}", "level", "warning", "text", "first"));
 	json_object_set_new(s, "problems",
-		json_pack("[{s:s, s:s, s:b}, {s:s, s:s}, {s:s, s:s}, {s:s, s:s}]", "text", "first", "remedy", "repair it", "in_verdict", 1,
-			"text", "second", "remedy", "repair it", "text", "no spare", "code", "no_tolerance", "text",
+		json_pack("[{s:s, s:s, s:b}, {s:s, s:s, s:b}, {s:s, s:s}, {s:s, s:s}]", "text", "first", "remedy", "repair it", "in_verdict", 1,
+			"text", "second", "remedy", "repair it", "repeats_remedy", 1, "text", "no spare", "code", "no_tolerance", "text",
 			"third", "level", "note"));
 	top_take_status(&t, s, clock_ms);
 	assert_contains(render(80, 24), "\nfirst\nrepair it\n! second\nnote: third\n\n");
 
-	top_replace(&t.explain, parse("{\"notes\":[\"first\",\"second\",\"third\"],\"remedies\":[]}"));
-	risks_complete_explanation(&t);
-	expected = parse("{\"notes\":[\"third\"],\"remedies\":[\"repair it\"],\"problems\":[\"second\"]}");
-	assert_true(json_equal(t.explain, expected));
+	top_replace(&t.explain, parse("{\"remarks\":[\"fourth\"],\"remedies\":[]}"));
+	sections = risks_list_sections(&t);
+	expected = parse("{\"notes\":[\"third\",\"fourth\"],\"remedies\":[\"repair it\"],\"problems\":[\"second\"]}");
+	assert_true(json_equal(sections, expected));
+	json_decref(sections);
 	json_decref(expected);
 }
 

@@ -475,6 +475,8 @@ static void explain_names_the_cause_first(void **state)
 	assert_non_null(strstr(buf_cstr(&e.lines), "\n  the node becomes healthy when 1 more member is online"));
 	assert_non_null(strstr(buf_cstr(&e.remedies), "\nthe node becomes healthy when 1 more member is online\n"));
 	assert_string_equal(buf_cstr(&e.notes), "");
+	assert_string_equal(buf_cstr(&e.diagnosis), f.list[0].text);
+	assert_int_equal(strncmp(buf_cstr(&e.counts), "2 of 5 members are online", 25), 0);
 	explain_deinit(&e);
 	core_explain_peer(r.c, &third, r.wall, r.now, &e);
 	assert_string_equal(e.cause, "never");

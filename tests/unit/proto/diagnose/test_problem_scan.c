@@ -148,12 +148,13 @@ static void a_problem_says_where_else_it_is_stated_and_lists_its_commands(void *
 	for (size_t i = 0; i < json_array_size(list); i++) {
 		const json_t *p = json_array_get(list, i);
 
-		(void)snprintf(flags + strlen(flags), sizeof(flags) - strlen(flags), "%d%d%d ",
+		(void)snprintf(flags + strlen(flags), sizeof(flags) - strlen(flags), "%d%d%d%d%d ",
 			json_is_true(json_object_get(p, "in_verdict")), json_is_true(json_object_get(p, "in_service")),
-			json_is_true(json_object_get(p, "is_cause")));
+			json_is_true(json_object_get(p, "is_cause")), json_is_true(json_object_get(p, "in_remedies")),
+			json_is_true(json_object_get(p, "repeats_remedy")));
 	}
 	/* service_failing, service_down, no_standby, peer_down, frozen */
-	assert_string_equal(flags, "110 110 010 001 000 ");
+	assert_string_equal(flags, "11000 11001 01001 00110 00000 ");
 	assert_true(json_equal(json_object_get(json_array_get(list, 3), "steps"), steps));
 	json_decref(steps);
 	json_decref(list);
