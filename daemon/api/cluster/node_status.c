@@ -139,26 +139,23 @@ static void add_self_checks(const struct control_node *n, struct node_status *s)
 
 static void add_too_old_members(const struct control_node *n, struct node_status *s)
 {
-	const struct snapshot *held = core_snapshot(n->core);
-	struct member_list members;
-	size_t named = 0;
+	const wall_t wall = loop_wall(n->loop);
+	const mono_t now = loop_now(n->loop);
+	struct core_member m;
 
-	if (!held)
-		return;
-	member_list_from_snapshot(&members, held, NULL);
-	for (size_t i = 0; i < members.count && named < TOO_OLD_NAMED_MAX; i++) {
+	for (size_t i = 0, named = 0;
+		named < TOO_OLD_NAMED_MAX && core_next_member(n->core, &i, CORE_PICK_DESCRIBED, wall, now, &m);) {
 		char id[PEER_ID_TEXT_SIZE];
 		const char *name;
 
-		if (!core_is_too_old(n->core, &members.peers[i]))
+		if (!core_is_too_old(n->core, &m.peer))
 			continue;
-		name = core_display_name(n->core, &members.peers[i], id);
+		name = core_display_name(n->core, &m.peer, id);
 		view_add_alert(&s->view.alerts, "member_too_old", name,
 			json_sprintf(
 				"%s runs a release before " OLDEST_MEMBER_VERSION ", which is not supported", name));
 		named++;
 	}
-	member_list_deinit(&members);
 }
 
 /* What members say of the invitation with which this node requests to join. */
