@@ -108,19 +108,34 @@ void peer_names_add(const struct control_node *n, json_t *doc)
 	}
 }
 
-static const char *find_for_sentence(const void *node, const char *id)
+/* Most sentences name the recorder, and converting its id costs more than the rest of a sentence. */
+struct recorder {
+	const struct control_node *node;
+	struct peer_id peer;
+	char id[PEER_ID_TEXT_SIZE];
+};
+
+static const char *find_for_sentence(const void *arg, const char *id)
 {
-	return peer_names_find(node, bytes_str(id));
+	const struct recorder *r = arg;
+
+	return strcmp(id, r->id) == 0 ? peer_names_get(r->node, &r->peer) : peer_names_find(r->node, bytes_str(id));
 }
 
-void peer_names_describe(const struct control_node *n, const struct peer_id *recorder, json_t *event)
+void peer_names_describe(const struct control_node *n, const struct peer_id *recorder, json_t *events)
 {
-	char id[PEER_ID_TEXT_SIZE];
-	struct peer_id self;
+	struct recorder r = {.node = n};
+	const struct event_names names = {find_for_sentence, &r};
 
 	if (!n->core)
 		return;
-	key_pair_peer_id(n->identity, &self);
-	event_add_sentence(
-		&(struct event_names){find_for_sentence, n}, peer_id_text(recorder ? recorder : &self, id), event);
+	if (recorder)
+		r.peer = *recorder;
+	else
+		key_pair_peer_id(n->identity, &r.peer);
+	(void)peer_id_text(&r.peer, r.id);
+	if (json_is_object(events))
+		event_add_sentence(&names, r.id, events);
+	for (size_t i = 0; i < json_array_size(events); i++)
+		event_add_sentence(&names, r.id, json_array_get(events, i));
 }

@@ -19,8 +19,8 @@
 
 void peer_names_add(const struct control_node *n, json_t *doc);
 
-/* Adds `sentence` to a live event or a row of the timeline. `recorder` saw the event; NULL means this node. */
-void peer_names_describe(const struct control_node *n, const struct peer_id *recorder, json_t *event);
+/* Adds `sentence` to a live event, or to each of an array of rows. `recorder` saw them; NULL means this node. */
+void peer_names_describe(const struct control_node *n, const struct peer_id *recorder, json_t *events);
 
 /* For results that are written as text. The first function returns the name of a peer. The second returns the name for
  * a text that is an ID, or ends in a colon and an ID. Both return NULL if there is no name. */

@@ -79,8 +79,7 @@ static json_t *shape_node(const struct control_node *n, const struct history_rep
 	if (a->with_links)
 		json_object_set_new(o, "links", x->links ? json_incref(x->links) : json_null());
 	if (a->with_events) {
-		for (size_t i = 0; i < json_array_size(x->events); i++)
-			peer_names_describe(n, &x->peer, json_array_get(x->events, i));
+		peer_names_describe(n, &x->peer, x->events);
 		json_object_set_new(o, "events", x->events ? json_incref(x->events) : json_array());
 		json_object_set_new(o, "complete", json_boolean(told && x->complete));
 	}

@@ -41,11 +41,10 @@ static void on_timeline_rows(void *arg, int err, const struct store_row *rows, s
 	list = json_array();
 	for (size_t i = count; i-- > 0;) {
 		const struct history_event e = history_of_row(&rows[i], hash);
-		json_t *event = history_event_json(&e, false);
 
-		peer_names_describe(ticket_node(t), NULL, event);
-		json_array_append_new(list, event);
+		json_array_append_new(list, history_event_json(&e, false));
 	}
+	peer_names_describe(ticket_node(t), NULL, list);
 	ticket_ok(t, json_pack("{s:o, s:b}", "events", list, "complete", complete ? 1 : 0));
 }
 
