@@ -2,6 +2,7 @@
 /* Tables that fit the terminal, printed by libsmartcols. */
 #include <assert.h>
 #include <libsmartcols/libsmartcols.h>
+#include <locale.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -69,6 +70,9 @@ struct out_table *out_table_new(const struct cli *c, const char *const *headings
 	struct out_table *t = xcalloc(1, sizeof(*t));
 	char heading[HEADING_SIZE];
 
+	/* The library measures cells in the current locale, and in "C" it never finishes wrapping UTF-8 text. The
+	 * user's own locale may not be installed. */
+	(void)setlocale(LC_CTYPE, "C.UTF-8");
 	t->table = scols_new_table();
 	t->color = out_has_color(c);
 	t->fits = c->tty;
@@ -96,7 +100,6 @@ void out_table_row(struct out_table *t, const char *const *cells)
 
 		buf_reset(&safe);
 		wrap_escape(&safe, text);
-		(void)wrap_measure(buf_cstr(&safe)); /* sets the locale in which the library measures it, too */
 		scols_line_set_data(line, i, buf_cstr(&safe));
 		if (color)
 			scols_cell_set_color(scols_line_get_cell(line, i), color);
