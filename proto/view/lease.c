@@ -14,10 +14,10 @@ enum leases_state view_parse_leases_state(const char *name)
 	return LEASES_WAITING;
 }
 
-enum leases_why view_parse_leases_why(const char *code)
+enum leases_why view_parse_leases_why(const char *name)
 {
-#define X(id, name, text)                                                                                              \
-	if (view_is_same(code, name))                                                                                  \
+#define X(id, code, text)                                                                                              \
+	if (view_is_same(name, code))                                                                                  \
 		return LEASES_WHY_##id;
 	LEASES_WHYS(X)
 #undef X
