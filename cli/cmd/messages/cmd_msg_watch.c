@@ -216,8 +216,8 @@ static void truncate_errors(struct buf *errors, size_t max)
 	struct bytes end = buf_bytes(errors);
 	struct buf shorter = BUF_INIT;
 
-	if (end.len > room) /* the cut moves back by up to three bytes */
-		end = bytes_from(end, unicode_head(end, end.len - room + 3).len);
+	for (size_t len; end.len > room; end = bytes_from(end, len))
+		(void)unicode_decode(end, &len);
 	(void)buf_put_str(&shorter, notice);
 	(void)buf_put(&shorter, end);
 	buf_deinit(errors);
