@@ -130,8 +130,7 @@ static struct answer *types_of(struct call *c, unsigned *ret)
 
 		if (event_type_parse(word, &type) != 0)
 			return call_refuse_param(c, "types",
-				"%.32s is not one of state, member, membership, peer, alert, log, pending",
-				word);
+				"%.32s is no type of event, such as state, member, service, lease, job or alert", word);
 		*ret |= EVENT_BIT(type);
 	}
 	if (*ret == 0)
