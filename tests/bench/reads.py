@@ -29,10 +29,12 @@ ROWS = 1000
 TERM_MS = 300000
 RUNS = 5
 COUNTED = {"call_run", "on_slice_due", "on_timeline_rows", "on_own_rows"}  # a handler, a slice, and the longest replies from the database
+# The same functions. Of two options with one name, Valgrind can lose one if another name has the same beginning.
+ZEROED = "call_run", "on_*_rows", "on_slice_due*"
 COUNTED_SLICES = 2  # the others are alike
 DUMPS = "call.*-01"  # of the main thread
 INSTRUCTIONS_MAX = 80_000_000  # about 20 ms on the Xeon of docs/internals/performance.md
-COUNTS_MAX = 3  # two runs of a call can differ by 30 million, so a call above the limit is counted again
+COUNTS_MAX = 3  # the state of the heap can add to one run, so a call above the limit is counted again
 TRIVIAL = b'{"jsonrpc":"2.0","id":1,"method":"log.get_level"}\n'
 # These ask a name server, or only make sense inside a session.
 LEFT_OUT = {"bootstrap.resolve", "autotls.dns", "events.subscribe", "events.unsubscribe"}
@@ -177,7 +179,7 @@ def restart_under_valgrind(node: Node, dumps: pathlib.Path) -> None:
     dumps.mkdir()
     node.stop()
     node.runner = ["valgrind", "-q", "--tool=callgrind", "--separate-threads=yes", "--dump-line=no", "--instr-atstart=no",
-                   *(f"--{when}={function}" for function in COUNTED for when in ("zero-before", "dump-after")),
+                   *(f"--zero-before={pattern}" for pattern in ZEROED), *(f"--dump-after={function}" for function in sorted(COUNTED)),
                    f"--callgrind-out-file={dumps}/call"]
     node.start()
 
