@@ -34,7 +34,6 @@ ZEROED = "call_run", "on_*_rows", "on_slice_due*"
 COUNTED_SLICES = 2  # the others are alike
 DUMPS = "call.*-01"  # of the main thread
 INSTRUCTIONS_MAX = 80_000_000  # about 20 ms on the Xeon of docs/internals/performance.md
-COUNTS_MAX = 3  # the state of the heap can add to one run, so a call above the limit is counted again
 TRIVIAL = b'{"jsonrpc":"2.0","id":1,"method":"log.get_level"}\n'
 # These ask a name server, or only make sense inside a session.
 LEFT_OUT = {"bootstrap.resolve", "autotls.dns", "events.subscribe", "events.unsubscribe"}
@@ -205,14 +204,11 @@ def count_calls(node: Node, calls: list[Call], dumps: pathlib.Path) -> tuple[lis
         add_services(supervisors, are_running=False)
         set_counting(node, "on")
         for call in calls:
-            for _ in range(COUNTS_MAX):
-                steps, reply = count_call(node, call, dumps)
-                longest = max(count for _, count in steps)
-                functions |= {function for function, _ in steps}
-                print_figure(call, f"{longest / 1e6:7.1f} million", reply)
-                if longest <= INSTRUCTIONS_MAX:
-                    break
-            else:
+            steps, reply = count_call(node, call, dumps)
+            longest = max(count for _, count in steps)
+            functions |= {function for function, _ in steps}
+            print_figure(call, f"{longest / 1e6:7.1f} million", reply)
+            if longest > INSTRUCTIONS_MAX:
                 too_long.append(name_call(call))
     return too_long, functions
 
