@@ -67,7 +67,8 @@ check_call() { # file, call
   for option in $(echo "$2" | grep -oE -e '--(valid|expires|admin-valid|join-valid)(=|\s)' | tr -d =); do
     echo "$1 uses $option: replace it with $(echo "$option" | sed -E 's/valid|expires/ttl/')"
   done
-  ! echo "$2 " | grep -qE -e '--within[= ]+[0-9]+\s' || echo "$1 uses --within SECONDS: replace it with a duration, such as 1h"
+  ! echo "$2 " | tr -d "\"'" | grep -qE -e '--within[= ]+[0-9]+\s' ||
+    echo "$1 uses --within SECONDS: replace it with a duration, such as 1h"
   case "$2 " in
     *' --wait'[\ =]*'member leave '*) echo "$1 uses --wait before 'member leave': replace it with --wait-daemon" ;;
     *' join '* | *' member leave '*)

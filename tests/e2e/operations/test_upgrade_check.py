@@ -106,6 +106,7 @@ class Mocks(Case):
                 ("p2posctl member leave --wait=5m", "with --wait --timeout TIME"),
                 ("sh -c 'p2posctl health && p2posctl msg send a b --expires=1h'", "with --ttl"),
                 ("p2posctl once job --within 3600 -- backup", "with a duration, such as 1h"),
+                ('p2posctl once job --within="3600" -- backup', "with a duration, such as 1h"),
                 ("p2posctl once job --within 3600s -- backup", None),
                 ("p2posctl init --join-valid 1d", "with --join-ttl"),
                 ("p2posctl lease run ip -- /usr/share/doc/p2pos/examples/moving-address.sh", "with a service"),
