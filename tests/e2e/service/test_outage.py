@@ -58,6 +58,7 @@ class Outage(unittest.TestCase):
             doctor = node.ctl("doctor", check=False)
             self.assertNotEqual(doctor.code, 0)
             self.assertRegex(doctor.out, r"(?s)\AVerdict +critical: .*shop: down for")
+            self.assertNotRegex(doctor.out, r"problem +service shop is down")
             self.assertGreaterEqual(read_metric(node, "p2pos_service_down_seconds"), 10)
         self.assertEqual(read_metric(first, "p2pos_service_outages_total"), 1)
         self.assertIn("service_down", first.log())
