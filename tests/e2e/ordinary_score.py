@@ -321,7 +321,11 @@ def rolling_reboot(w: Observer) -> None:
 
 @situation
 def address_changed_by_dhcp(w: Observer) -> None:
-    net, c = w.hold(hosts(3))
+    """The nodes listen on every address, as by default. One that names the former address is rightly reported."""
+    net = w.hold(Net(3))
+    c = w.hold(Cluster(3, hosts=["0.0.0.0"] * 3, netns=net.names))
+    c.form()
+    c.wait_mesh()
     w.of(*c)
     w.allow(*UNREACHABLE)
     w.allow("cut_off", by=c[2])
