@@ -17,6 +17,11 @@ struct probe_target {
 	uint16_t port;
 	bool is_explicit;
 	bool runs_everywhere; /* standbys listen on the port too */
+	bool has_hook;        /* which may open the port only on the holder */
+	bool is_routed;       /* `ip` is empty or has no network of its own, like a floating IP */
+	bool is_seen;         /* the port comes from the holder's clients, not from the definition */
+
+	char own_ip[PROBE_IP_SIZE]; /* this server's address in the network of `ip`; empty if it has none */
 };
 
 struct probe_targets {
