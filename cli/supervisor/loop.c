@@ -30,6 +30,7 @@
 #include "cli/supervisor/reporter.h"
 #include "cli/supervisor/status_log.h"
 #include "cli/supervisor/stopper.h"
+#include "cli/supervisor/targets.h"
 #include "cli/supervisor/validator.h"
 #include "cli/ui/out.h"
 #include "proto/base/text.h"
@@ -60,6 +61,7 @@ struct run {
 	struct validator validator;
 	struct prober prober;
 	struct stopper stopper;
+	struct targets targets;
 	struct notifier notifier;
 	struct status_log log;
 	struct child rank, hook;
@@ -286,7 +288,6 @@ static void reload(struct run *r)
 	lease_link_set_priority(r->link, r->plan.policy.priority);
 	announce_change(r);
 	reporter_note_reload(&r->reporter);
-	prober_update(&r->prober, &r->plan, &r->reporter.view);
 	service_log(r->c, false, "reloaded %s", r->plan.path);
 }
 
@@ -395,7 +396,6 @@ static void read_view(struct run *r)
 			r->reporter.error.text);
 	reporter_read_view(&r->reporter, read_clock(), &view);
 	candidate_set_view(r->candidate, &view, read_clock());
-	prober_update(&r->prober, &r->plan, s);
 	status_log_view(&r->log, s);
 	r->has_news = true;
 	announce_change(r);
@@ -461,6 +461,8 @@ static void step_evidence(struct run *r)
 
 	if (validator_step(&r->validator, r->status->policy->state))
 		status_log_finding(&r->log, f);
+	targets_update(&r->targets, &r->plan, r->status->policy->state == REPORT_RUNNING);
+	prober_update(&r->prober, &r->plan, &r->targets.list, &r->reporter.view);
 	prober_step(&r->prober);
 	e = (struct report_evidence){.is_present = true,
 		.answered = r->prober.probes.answered,
@@ -604,6 +606,7 @@ static int supervise(struct run *r)
 	overlaps_add_addresses(r->candidate, p);
 	if (p->segment)
 		segment_attach(p->segment, candidate_get_tiebreaker(r->candidate));
+	targets_init(&r->targets, rpc_socket_path(r->c));
 	validator_init(&r->validator, p, r->c);
 	prober_init(&r->prober);
 	read_view(r);
@@ -620,6 +623,7 @@ static int supervise(struct run *r)
 		code = out_fail(r->c, CLI_FAILED, NULL, "the lease has expired, and %s", r->status->policy->reason);
 	child_cancel(&r->rank);
 	child_cancel(&r->hook);
+	targets_deinit(&r->targets);
 	validator_deinit(&r->validator);
 	prober_deinit(&r->prober);
 	candidate_free(r->candidate);

@@ -78,7 +78,7 @@ bool plan_enforces_deadlines(const struct plan *p);
 /* The virtual IP of the service to which the check connects, if any. */
 const struct resource *plan_find_target(const struct plan *p, const struct check *check);
 /* Those of --probe, or else the ports of the checks that connect to this server. */
-struct probe_targets plan_list_probe_targets(const struct plan *p);
+struct probe_targets plan_list_probe_ports(const struct plan *p);
 /* Is a --check, --ready, --require or --rank a shell command? */
 bool plan_has_shell_checks(const struct plan *p);
 

@@ -68,32 +68,25 @@ bool plan_add_checks(struct plan *p, struct resource_error *ret)
 	       add_checks(p, &d->checks, definition_has_only_addresses(d) ? POLICY_EVERYWHERE : POLICY_SERVICE, ret);
 }
 
-static void add_probe_targets(const struct plan *p, enum policy_check_kind kind, struct probe_targets *targets)
+struct probe_targets plan_list_probe_ports(const struct plan *p)
 {
+	const bool has_only_addresses = definition_has_only_addresses(&p->definition);
+	struct probe_targets ports = {0};
+
+	if (p->definition.probe)
+		(void)probe_parse_ports(&p->definition, &ports); /* the definition has been validated */
 	for (size_t k = 0; k < p->policy.check_count; k++) {
-		const struct resource *address = plan_find_target(p, p->checks[k]);
+		const struct check *check = p->checks[k];
+		const struct resource *address = plan_find_target(p, check);
 
-		if (p->policy.checks[k].kind != kind || !check_is_network(p->checks[k]))
+		if (!check_is_network(check) || (!address && !check_targets_loopback(check)))
 			continue;
-		if (address || check_targets_loopback(p->checks[k]))
-			probe_add_check(targets, &p->definition, address ? address_text(address) : NULL,
-				check_port(p->checks[k]));
+		/* A check that passes before the application starts tests what that needs, not what its clients use. */
+		if (has_only_addresses || p->policy.checks[k].kind == POLICY_SERVICE)
+			probe_add_port(&ports, &p->definition, address ? address_text(address) : NULL,
+				check_port(check), has_only_addresses);
 	}
-}
-
-struct probe_targets plan_list_probe_targets(const struct plan *p)
-{
-	struct probe_targets targets = {0};
-
-	if (p->definition.probe) {
-		(void)probe_parse_targets(&p->definition, &targets); /* the definition has been validated */
-	} else if (definition_has_only_addresses(&p->definition)) {
-		add_probe_targets(p, POLICY_EVERYWHERE, &targets);
-		add_probe_targets(p, POLICY_REQUIRED, &targets);
-	} else { /* --require then tests what the application needs, and not what its clients use */
-		add_probe_targets(p, POLICY_SERVICE, &targets);
-	}
-	return targets;
+	return ports;
 }
 
 bool plan_has_shell_checks(const struct plan *p)

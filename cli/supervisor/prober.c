@@ -68,15 +68,14 @@ static struct probe_view read_view(const struct plan *plan, const struct view_se
 	return v;
 }
 
-void prober_update(struct prober *p, const struct plan *plan, const struct view_service *view)
+void prober_update(
+	struct prober *p, const struct plan *plan, const struct probe_targets *targets, const struct view_service *view)
 {
 	struct probe_view v = read_view(plan, view);
 
 	if (strcmp(p->hash, plan->hash) != 0) {
-		const struct probe_targets targets = plan_list_probe_targets(plan);
-
 		prober_deinit(p);
-		probes_init(&p->probes, &targets);
+		probes_init(&p->probes, targets);
 		memcpy(p->hash, plan->hash, sizeof(p->hash));
 	}
 	if (!view->self || !view_is_same(view->self->definition, plan->hash)) /* the view predates a reload */

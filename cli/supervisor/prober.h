@@ -25,7 +25,8 @@ void prober_init(struct prober *p);
 void prober_deinit(struct prober *p);
 
 /* Call it after every change of the plan or the view. */
-void prober_update(struct prober *p, const struct plan *plan, const struct view_service *view);
+void prober_update(struct prober *p, const struct plan *plan, const struct probe_targets *targets,
+	const struct view_service *view);
 int64_t prober_wakeup(const struct prober *p);
 void prober_step(struct prober *p);
 

@@ -6,10 +6,19 @@
 
 #include <stdint.h>
 
+#include "proto/multi/maddr.h"
+
 #define LISTENER_NONE UINT64_MAX
+
+struct listener {
+	uint64_t id; /* as listener_identify() returns it */
+	uint32_t uid;
+};
 
 /* Returns the kernel's number of the socket that accepts TCP connections there, or LISTENER_NONE. Returns 0 if
  * `address` is no loopback address, or if the kernel does not tell. Never blocks. */
 uint64_t listener_identify(const char *address, uint16_t port);
+/* The same for any address. */
+struct listener listener_find(const struct maddr_ip *at);
 
 #endif

@@ -427,7 +427,7 @@ static int check_combinations(const struct reader *r)
 	if (d->async_fallback && d->synchronous != 1)
 		return refuse(r, "%s needs %s with one standby", name_of(r, "async_fallback").text,
 			name_of(r, "synchronous").text);
-	if (d->probe && (flaw = probe_parse_targets(d, &(struct probe_targets){0})))
+	if (d->probe && (flaw = probe_parse_ports(d, &(struct probe_targets){0})))
 		return refuse(r, "%s %s", name_of(r, "probe").text, flaw);
 	return check_replication_address(r);
 }

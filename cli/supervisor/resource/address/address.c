@@ -528,6 +528,11 @@ const struct vip *address_get_ip(const struct resource *r)
 	return &((const struct address *)r)->ip;
 }
 
+const char *address_get_interface(const struct resource *r)
+{
+	return ((const struct address *)r)->interface;
+}
+
 bool address_check_unused(struct resource *r, struct resource_error *ret)
 {
 	struct address_group *g = ((struct address *)r)->group;

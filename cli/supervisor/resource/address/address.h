@@ -26,6 +26,7 @@ struct resource *address_new(const struct resource_context *context, const char 
 /* The IP address without the prefix, as inet_ntop() writes it. */
 const char *address_text(const struct resource *r);
 const struct vip *address_get_ip(const struct resource *r);
+const char *address_get_interface(const struct resource *r);
 
 /* Probes all addresses of the service, which blocks for a fraction of a second. Returns false and fills `ret` if a
  * foreign host answers for one. The context must say whether the service runs elsewhere. */

@@ -16,6 +16,7 @@
 
 #include "cli/supervisor/netlink/netlink.h"
 #include "proto/base/mem.h"
+#include "proto/service/definition/probe_targets.h"
 #include "proto/service/network/reach.h"
 
 #define EVENTS_MAX   256   /* discarded per call; the socket then stays readable */
@@ -379,6 +380,41 @@ int link_find_source(struct mnl_socket *s, const struct vip *target, unsigned in
 	info->ifa_family = (uint8_t)target->family;
 	error = netlink_exchange(s, h, parse_source, &search);
 	*ret = search.found;
+	return error;
+}
+
+static int parse_own_address(const struct nlmsghdr *h, void *arg)
+{
+	const struct ifaddrmsg *info = mnl_nlmsg_get_payload(h);
+	const bool is_ipv4 = info->ifa_family == AF_INET;
+	const unsigned size = is_ipv4 ? 4 : 16, unusable = IFA_F_TENTATIVE | (is_ipv4 ? 0 : IFA_F_TEMPORARY);
+	const uint8_t *local = find_attribute(h, sizeof(*info), IFA_LOCAL, size);
+	struct probe_addresses *list = arg;
+
+	local = local ? local : find_attribute(h, sizeof(*info), IFA_ADDRESS, size);
+	if (!local || list->count == DEFINITION_ADDRESSES_MAX)
+		return MNL_CB_OK;
+	if ((info->ifa_flags & MARK_MASK) == MARK || (info->ifa_flags & unusable))
+		return MNL_CB_OK;
+	if (info->ifa_scope >= RT_SCOPE_LINK || (is_ipv4 && local[0] == 169 && local[1] == 254))
+		return MNL_CB_OK;
+	list->at[list->count] =
+		(struct probe_address){{{.family = is_ipv4 ? 4 : 6}, info->ifa_prefixlen}, info->ifa_index};
+	memcpy(list->at[list->count++].net.ip.ip, local, size);
+	return MNL_CB_OK;
+}
+
+int link_list_own_addresses(struct mnl_socket *s, struct probe_addresses *ret)
+{
+	struct netlink_request r;
+	struct nlmsghdr *h = netlink_begin(&r, RTM_GETADDR, NLM_F_DUMP);
+	int error = EINTR;
+
+	(void)mnl_nlmsg_put_extra_header(h, sizeof(struct ifaddrmsg));
+	for (int i = 0; i < NETLINK_DUMP_TRIES && error == EINTR; i++) {
+		ret->count = 0;
+		error = netlink_exchange(s, h, parse_own_address, ret);
+	}
 	return error;
 }
 

@@ -75,6 +75,10 @@ int link_survey_all(struct mnl_socket *s, const struct vip *ips, const struct li
  * IPv6 a link-local one. It is never a virtual IP, and has size 0 if there is none. */
 int link_find_source(struct mnl_socket *s, const struct vip *target, unsigned index, struct vip *ret);
 
+/* Lists the permanent addresses of this server: no virtual, temporary or link-local ones. */
+struct probe_addresses;
+int link_list_own_addresses(struct mnl_socket *s, struct probe_addresses *ret);
+
 #define LINK_MACS_MAX 4096 /* further interfaces are left out */
 
 struct link_macs {

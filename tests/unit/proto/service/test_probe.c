@@ -127,7 +127,7 @@ static unsigned pick(unsigned below)
 /* With all targets and candidates. A path counts exactly if its last two probes under this token have failed. */
 static void any_sequence_keeps_the_rate_and_needs_two_failures(void **state)
 {
-	struct probe_view v = {.token = 1, .is_holder = true, .count = EVIDENCE_SILENT_MAX, .expected.direct = 0xf};
+	struct probe_view v = {.token = 1, .is_holder = true, .count = EVIDENCE_SILENT_MAX, .expected.direct = 0xff};
 	struct probe_targets targets = {.count = PROBE_TARGETS_MAX};
 	unsigned failures[PROBE_PATHS_MAX] = {0};
 	char ids[EVIDENCE_SILENT_MAX][3] = {{0}};
@@ -166,36 +166,6 @@ static void any_sequence_keeps_the_rate_and_needs_two_failures(void **state)
 	}
 }
 
-static void only_the_addresses_of_the_service_can_be_named(void **state)
-{
-	static const struct {
-		const char *text, *error;
-		size_t count;
-	} cases[] = {{"off", NULL, 0}, {"80,443,80", NULL, 4}, {"192.0.2.11:80,[2001:DB8::a]:80", NULL, 2},
-		{"80,443,192.0.2.11:80", "more than 4", 0}, {"192.0.2.1:80", "only a virtual IP", 0},
-		{"example.org:80", "must be", 0}, {"192.0.2.10", "must be", 0}, {"0", "must be", 0},
-		{"65536", "must be", 0}, {"80,", "must be", 0}, {"off,80", "must be", 0}};
-
-	(void)state;
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		const struct definition_option options[] = {{"address", VIP "/24"}, {"address", "192.0.2.11/24@eth0"},
-			{"address", "2001:db8::a/64"}, {"probe", cases[i].text}};
-		struct definition_error error = {""};
-		struct probe_targets targets;
-		struct definition d;
-
-		if (definition_apply(NULL, &(struct definition_edit){options, 4, NULL, 0}, &d, &error)) {
-			assert_non_null(cases[i].error);
-			assert_non_null(strstr(error.text, cases[i].error));
-			continue;
-		}
-		assert_null(cases[i].error);
-		assert_null(probe_parse_targets(&d, &targets));
-		assert_int_equal(targets.count, cases[i].count);
-		definition_deinit(&d);
-	}
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -204,7 +174,6 @@ int main(void)
 		cmocka_unit_test(a_standby_is_compared_with_the_holder),
 		cmocka_unit_test(a_closed_port_counts_only_if_it_falls_silent),
 		cmocka_unit_test(any_sequence_keeps_the_rate_and_needs_two_failures),
-		cmocka_unit_test(only_the_addresses_of_the_service_can_be_named),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
