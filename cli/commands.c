@@ -284,7 +284,7 @@ static const struct cli_command operation[] = {
 		{"p2posctl service resume web", "p2posctl --json service resume web"},
 		"p2posctl service list", {{0}},
 		.run = cmd_service_resume, .remote = REMOTE_RPC, .offer = OFFER_SERVICES},
-	{"service clear", "NAME", 1, 1, "service.clear", "Forget that a start of a service has failed on this server",
+	{"service clear", "NAME", 1, 1, "service.clear", "Forget the failed starts and probes of a service on this server",
 		{"p2posctl service clear web", "p2posctl --json service clear web"}, "p2posctl service show NAME",
 		{{0}}, .run = cmd_service_clear, .remote = REMOTE_RPC, .offer = OFFER_SERVICES},
 

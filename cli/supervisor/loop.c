@@ -24,7 +24,6 @@
 #include "cli/supervisor/log.h"
 #include "cli/supervisor/notify.h"
 #include "cli/supervisor/overlaps.h"
-#include "cli/supervisor/prober.h"
 #include "cli/process/cgroup.h"
 #include "cli/supervisor/removal.h"
 #include "cli/supervisor/reporter.h"
@@ -46,7 +45,6 @@ enum {
 	FD_SEGMENT,
 	FD_HOOK,
 	FD_VALIDATOR,
-	FD_PROBER,
 	FD_STOPPER,
 	FD_RESOURCES
 };
@@ -59,7 +57,6 @@ struct run {
 	struct lease_link *link;
 	struct reporter reporter;
 	struct validator validator;
-	struct prober prober;
 	struct stopper stopper;
 	struct targets targets;
 	struct notifier notifier;
@@ -462,15 +459,14 @@ static void step_evidence(struct run *r)
 	if (validator_step(&r->validator, r->status->policy->state))
 		status_log_finding(&r->log, f);
 	targets_update(&r->targets, &r->plan, r->status->policy->state == REPORT_RUNNING);
-	prober_update(&r->prober, &r->plan, &r->targets.list, &r->reporter.view);
-	prober_step(&r->prober);
 	e = (struct report_evidence){.is_present = true,
-		.answered = r->prober.probes.answered,
-		.probes = r->prober.probes.evidence,
+		.learns_ports = !r->plan.definition.probe,
 		.cannot_start = f->validity >= RESOURCE_CANNOT_START,
 		.knows_routes = r->validator.knows_routes,
 		.routes = r->validator.routes,
 		.lost_routes = r->validator.lost_routes};
+	for (; e.ports.count < r->targets.list.count; e.ports.count++)
+		e.ports.at[e.ports.count].target = r->targets.list.at[e.ports.count];
 	memcpy(f->validity == RESOURCE_HARMLESS ? e.warning : e.restart_error, f->text, EVIDENCE_TEXT_SIZE);
 	reporter_set_evidence(&r->reporter, &e);
 	reporter_send(&r->reporter, r->status->policy);
@@ -527,7 +523,6 @@ static void wait_for_events(struct run *r)
 	watch(r, FD_SEGMENT, p->segment ? segment_fd(p->segment) : -1, INT64_MAX, &at);
 	watch(r, FD_HOOK, r->hook.fd, r->hook.wakeup, &at);
 	watch(r, FD_VALIDATOR, r->validator.child.fd, validator_wakeup(&r->validator), &at);
-	watch(r, FD_PROBER, r->prober.fd, prober_wakeup(&r->prober), &at);
 	watch(r, FD_STOPPER, r->stopper.fd, stopper_wakeup(&r->stopper), &at);
 	for (size_t i = 0; i < p->policy.resource_count; i++)
 		watch(r, count++, p->resources[i]->fd, p->resources[i]->wakeup, &at);
@@ -608,7 +603,6 @@ static int supervise(struct run *r)
 		segment_attach(p->segment, candidate_get_tiebreaker(r->candidate));
 	targets_init(&r->targets, rpc_socket_path(r->c));
 	validator_init(&r->validator, p, r->c);
-	prober_init(&r->prober);
 	read_view(r);
 	update_environment(r);
 	address_group_inherit_socket(p->context.addresses, r->notifier.inherited);
@@ -625,7 +619,6 @@ static int supervise(struct run *r)
 	child_cancel(&r->hook);
 	targets_deinit(&r->targets);
 	validator_deinit(&r->validator);
-	prober_deinit(&r->prober);
 	candidate_free(r->candidate);
 	return code;
 }

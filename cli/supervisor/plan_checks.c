@@ -5,6 +5,7 @@
 
 #include "cli/supervisor/resource/address/address.h"
 #include "cli/supervisor/plan_private.h"
+#include "proto/service/definition/probe_targets.h"
 #include "proto/base/mem.h"
 
 static void add_check(struct plan *p, struct check *take_check, enum policy_check_kind kind, const char *label)

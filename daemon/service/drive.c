@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "daemon/net/ask.h"
+#include "daemon/service/prober.h"
 #include "daemon/sys/log.h"
 #include "proto/base/mem.h"
 #include "proto/cluster/restore.h"
@@ -33,6 +34,7 @@ struct service_drive {
 	struct turn_end pump;
 	struct timer timer;
 	struct list pushes;
+	struct prober prober;
 	bool are_members_stale;
 	mono_t started_at;
 };
@@ -55,14 +57,11 @@ static void wake(struct service_drive *d)
 /* ---- facts ---- */
 
 /* A member that runs the Go implementation does not list the protocol, and is never contacted. */
-static uint64_t find_connection(const struct service_drive *d, const struct peer_id *peer)
+static uint64_t find_connection(const struct service_drive *d, const struct peer_id *peer, const char *protocol)
 {
-	uint64_t conn = swarm_find(d->o.swarm, peer);
+	const uint64_t conn = swarm_find(d->o.swarm, peer);
 
-	for (const char *p = NULL; conn && (p = identify_next(d->o.identify, conn, p)) != NULL;)
-		if (strcmp(p, PROTOCOL_SERVICES) == 0)
-			return conn;
-	return 0;
+	return conn && identify_has_protocol(d->o.identify, conn, protocol) ? conn : 0;
 }
 
 static void update_members(struct service_drive *d)
@@ -81,7 +80,8 @@ static void update_members(struct service_drive *d)
 		if (!peer_id_is_none(&m.peer))
 			members[count++] = (struct registry_member){.peer = m.peer, .is_online = m.self || m.online,
 				.is_non_voting = m.is_non_voting,
-				.is_drained = !wall_is_zero(m.drained_at), .conn = find_connection(d, &m.peer),
+				.is_drained = !wall_is_zero(m.drained_at), .conn = find_connection(d, &m.peer, PROTOCOL_SERVICES),
+				.can_probe = find_connection(d, &m.peer, PROTOCOL_PORT_PROBE) != 0,
 				.heard_at = wall_is_zero(m.last_seen) ? MONO_ZERO : mono_add_ms(now(d),
 				wall_diff_ms(m.last_seen, at))};
 	registry_set_members(d->registry, members, count, now(d));
@@ -225,6 +225,7 @@ static void execute(struct service_drive *d, const struct registry_decision *x)
 	switch (x->kind) {
 	case REGISTRY_SEND: send_records(d, x); return;
 	case REGISTRY_STORE: store_record(d, x); return;
+	case REGISTRY_PROBE: prober_ask(&d->prober, x); return;
 	case REGISTRY_DISMISSED: lease_drive_dismiss(d->o.leases, x->name, f->token); return;
 	case REGISTRY_CHANGED: lease_drive_set_order(d->o.leases, x->name, order_describe(d->registry, x->name)); break;
 	case REGISTRY_STARTED:
@@ -412,6 +413,8 @@ struct service_drive *service_drive_new(const struct service_opts *o)
 	(void)ask_serve(o->streams,
 		&(struct ask_service){.protocol = PROTOCOL_SERVICES, .limits = &message_limits,
 		.on_question = on_records, .arg = d});
+	d->prober = (struct prober){.o = &d->o, .registry = d->registry, .pump = &d->pump};
+	prober_start(&d->prober);
 	service_drive_notify_members(d);
 	return d;
 }
@@ -420,6 +423,7 @@ void service_drive_free(struct service_drive *d)
 {
 	if (!d)
 		return;
+	prober_stop(&d->prober);
 	loop_timer_stop(d->o.loop, &d->timer);
 	loop_turn_end_cancel(&d->pump);
 	list_each (node, &d->pushes) {

@@ -60,6 +60,9 @@ and so is the response. The message formats are in _docs/internals/p2pos.md_ in 
 */p2pos/services/1.0.0*
 	Replicates the state of services to all members.
 
+*/p2pos/port-probe/1.0.0*
+	Asks a member to connect to a port of a service, as a client would.
+
 */p2pos/status/1.0.0*
 	Returns what the node knows about each member.
 

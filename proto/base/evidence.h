@@ -16,7 +16,7 @@
 #define EVIDENCE_VALIDATION_TIMEOUT_MS  10000 /* counts at once */
 
 /* A port answers another server. A failure counts once a second probe has confirmed it. */
-#define EVIDENCE_PROBE_INTERVAL_MS 10000
+#define EVIDENCE_PROBE_INTERVAL_MS 12000
 #define EVIDENCE_PROBE_TIMEOUT_MS  2000
 
 /* The daemon's disk works, and the daemon would start again. The timeout also applies to a commit. */

@@ -261,10 +261,10 @@
 		 P(announcement, UINT, MAY, "a new number asks a majority to confirm this report") \
 		 P(contested, BOOL, MAY, "it knows that another service defines one of its addresses") \
 		 P(conflict, BOOL, MAY, "that keeps it from running the service")), (E(BUSY))) \
-	X(SERVICE_EVIDENCE, "service.evidence", ADMIN, "Report the results of a supervisor's validation and probes", \
+	X(SERVICE_EVIDENCE, "service.evidence", ADMIN, "Report a supervisor's validation, and the ports to probe", \
 		(P(service, TEXT, MUST, "the service name")                                        \
 		 P(evidence, OBJECT, MUST, "as in a record of the service registry")), (E(NOT_FOUND))) \
-	X(SERVICE_CLEAR, "service.clear", ADMIN, "Forget the failed start of a service on this node", \
+	X(SERVICE_CLEAR, "service.clear", ADMIN, "Forget the failures of a service on this node", \
 		(P(service, TEXT, MUST, "the service name")), (E(NOT_FOUND)))                      \
 	X(SERVICE_MOVE, "service.move", ADMIN, "Move a service to another node and wait until it runs there", \
 		(P(service, TEXT, MUST, "the service name")                                        \

@@ -151,6 +151,20 @@ TYPE(FailedStart, "")
 	FIELD(at, Time|null, "")
 	FIELD(reason, text, "in English")
 
+ENUM(ProofKind, "validation start hook route service_port standby_port",
+	"A `service_port` is probed at the virtual IP while the node runs the service, and a `standby_port` at the node's "
+	"own address in that network.")
+
+ENUM(ProofResult, "proven failed unknown untested", "With `unknown`, the observers disagree, or none is left.")
+
+TYPE(Proof, "The result of one [test of a candidate](../guides/standbys.md#what-is-proven).")
+	FIELD(kind, ProofKind, "")
+	FIELD(result, ProofResult, "")
+	OPTIONAL(address, text, "the virtual IP")
+	OPTIONAL(port, uint, "")
+	OPTIONAL(at, Time, "since when a port has this result; for a start, when it failed or last ran")
+	OPTIONAL(reason, text, "in English")
+
 TYPE(Candidate, "A node that can run a service.")
 	FIELD(peer_id, Id, "")
 	FIELD(name, text|null, "")
@@ -185,6 +199,7 @@ TYPE(Candidate, "A node that can run a service.")
 	OPTIONAL(unreachable, text, "why clients may not reach it, in English")
 	OPTIONAL(restart_error, text, "why it would not run the service after a restart, in English")
 	OPTIONAL(warning, text, "a violated precondition that does no harm, in English")
+	OPTIONAL(proofs, [Proof], "")
 
 TYPE(Overlap, "A candidate on another node that defines an address of this node's candidate.")
 	FIELD(service, text, "")
@@ -224,7 +239,7 @@ TYPE(Outage, "Clients have had no service for at least 10 s. An operator's stop 
 ENUM(ServiceState, "running starting failing no_holder stopped", "")
 
 ENUM(ProbeResult, "off pending reached unreachable unanswered",
-	"Whether other candidates can connect to the holder. With `unanswered`, no holder has ever answered them.")
+	"Whether other members can connect to the holder. With `unanswered`, its ports are untested or unknown.")
 
 TYPE(Service, "")
 	FIELD(service, text, "")
@@ -250,8 +265,6 @@ TYPE(Service, "")
 	FIELD(outage, Outage|null, "")
 	FIELD(announced, uint, "this node's `announcement` once a majority has confirmed it, and otherwise 0")
 	FIELD(probe, ProbeResult, "")
-	FIELD(probe_answered, uint, "for supervisors: a bit for each target that has ever answered")
-	FIELD(probe_direct, uint, "for supervisors: a bit for each whose port the holder answers at its own address")
 	OPTIONAL(overlaps, [Overlap], "if another service defines one of its addresses; at most 257, and not in lists")
 
 TYPE(ServiceChange, "")

@@ -1,211 +1,126 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/service/probe.h"
 
-#include <assert.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "proto/base/evidence.h"
-#include "proto/base/mem.h"
-#include "proto/base/text.h"
 
-void probes_init(struct probes *p, const struct probe_targets *targets)
+static const char *const outcome_names[] = {[PROBE_PENDING] = "pending",
+	[PROBE_ABSTAINED] = "abstained",
+	[PROBE_ACCEPTED] = "accepted",
+	[PROBE_REFUSED] = "refused",
+	[PROBE_SILENT] = "silent"};
+
+const char *probe_outcome_name(enum probe_outcome outcome)
 {
-	*p = (struct probes){.targets = *targets, .evidence.has_targets = targets->count > 0};
+	return outcome_names[outcome];
 }
 
-/* ---- results ---- */
-
-static uint64_t find_bit(const struct probe_path *path)
+enum probe_outcome probe_parse_outcome(const char *name)
 {
-	return UINT64_C(1) << path->target;
+	for (enum probe_outcome outcome = PROBE_ACCEPTED; name && outcome <= PROBE_SILENT; outcome++)
+		if (strcmp(name, outcome_names[outcome]) == 0)
+			return outcome;
+	return PROBE_ABSTAINED;
 }
 
-/* Returns `responder_count` for one that is not listed. */
-static size_t find_responder(const struct probes *p, const struct probe_path *path)
-{
-	size_t i = 0;
+/* ---- one observer ---- */
 
-	while (i < p->responder_count && strcmp(p->responders[i].id, path->id) != 0)
-		i++;
-	return i;
+static bool is_failure(enum probe_outcome outcome)
+{
+	return outcome == PROBE_REFUSED || outcome == PROBE_SILENT;
 }
 
-static void note_response(struct probes *p, const struct probe_path *path)
+void probe_note(struct probe_look *look, enum probe_outcome outcome, bool is_near)
 {
-	const size_t i = find_responder(p, path);
-
-	if (i == EVIDENCE_SILENT_MAX)
-		return;
-	if (i == p->responder_count)
-		memcpy(p->responders[p->responder_count++].id, path->id, sizeof(path->id));
-	p->responders[i].targets |= find_bit(path);
+	if (!is_failure(outcome))
+		look->result = outcome;
+	else if (outcome == look->last)
+		look->result = outcome;
+	else if (is_failure(look->last)) /* the two differ, so the milder one counts */
+		look->result = PROBE_REFUSED;
+	look->last = outcome;
+	look->is_near = is_near;
+	look->was_accepted |= outcome == PROBE_ACCEPTED;
+	look->request = 0;
 }
 
-static bool has_responded(const struct probes *p, const struct probe_path *path)
+bool probe_is_urgent(const struct probe_look *look)
 {
-	const size_t i = find_responder(p, path);
-
-	return i < p->responder_count && (p->responders[i].targets & find_bit(path));
+	return look->result == PROBE_PENDING || look->result != look->last;
 }
 
-static bool counts_against_holder(const struct probes *p, const struct probe_path *path)
+mono_t probe_find_due(const struct probe_look *look, int64_t interval_ms)
 {
-	if (!path->is_for_clients)
-		return false;
-	if (p->targets.at[path->target].is_explicit)
-		return true;
-	return (p->answered & find_bit(path)) != 0;
-}
-
-static bool counts_against_standby(const struct probes *p, const struct probe_path *path)
-{
-	if (!(p->expected.direct & find_bit(path)))
-		return false;
-	if (p->targets.at[path->target].runs_everywhere)
-		return true;
-	return path->result == PROBE_SILENT && has_responded(p, path);
-}
-
-static bool is_failing(const struct probes *p, const struct probe_path *path)
-{
-	if (path->result == PROBE_UNKNOWN || path->result == PROBE_ACCEPTED)
-		return false;
-	return p->is_holder ? counts_against_standby(p, path) : counts_against_holder(p, path);
-}
-
-static void update_evidence(struct probes *p)
-{
-	struct evidence_probes e = {.has_targets = true, .token = p->token};
-
-	if (!p->token)
-		return;
-	for (const struct probe_path *path = p->paths; path < p->paths + p->count; path++) {
-		const bool is_holder_open = !p->is_holder && path->result == PROBE_ACCEPTED;
-
-		if (path->is_for_clients && path->result == PROBE_UNKNOWN)
-			return;
-		if (is_failing(p, path))
-			evidence_add_silence(&e, path->id, path->port);
-		if (is_holder_open && path->is_for_clients)
-			e.is_reached = true;
-		if (is_holder_open && strcmp(path->ip, p->targets.at[path->target].ip) != 0)
-			e.direct |= find_bit(path);
-	}
-	if (e.silent_count > 0)
-		e.is_reached = false;
-	p->evidence = e;
-}
-
-void probes_finish(struct probes *p, size_t index, enum probe_outcome outcome)
-{
-	struct probe_path *path = &p->paths[index];
-	const bool has_failed_before = path->last == PROBE_REFUSED || path->last == PROBE_SILENT;
-
-	assert(p->pending > 0 && index < p->count);
-	p->pending--;
-	if (outcome == PROBE_ACCEPTED)
-		path->result = outcome;
-	else if (outcome == path->last)
-		path->result = outcome;
-	else if (has_failed_before) /* the two differ, so the milder one counts */
-		path->result = PROBE_REFUSED;
-	path->last = outcome;
-	if (p->is_holder && outcome != PROBE_SILENT)
-		note_response(p, path);
-	if (outcome == PROBE_ACCEPTED && path->is_for_clients)
-		p->answered |= find_bit(path);
-	update_evidence(p);
-}
-
-/* ---- paths ---- */
-
-static void add_path(
-	struct probes *p, const struct probe_peer *peer, size_t target, const char *ip, bool is_for_clients)
-{
-	struct probe_path *path = &p->paths[p->count];
-
-	if (!ip || !ip[0])
-		return;
-	*path = (struct probe_path){
-		.port = p->targets.at[target].port, .target = target, .is_for_clients = is_for_clients};
-	(void)text_copy(path->ip, sizeof(path->ip), bytes_str(ip));
-	(void)text_copy(path->id, sizeof(path->id), bytes_str(peer->id));
-	p->count++;
-}
-
-static void list_paths(struct probes *p, const struct probe_view *v)
-{
-	assert(v->is_holder || v->count <= 1);
-	p->count = 0;
-	for (const struct probe_peer *peer = v->peers; v->token && peer < v->peers + v->count; peer++)
-		for (size_t i = 0; i < p->targets.count; i++) {
-			const char *virtual_ip = p->targets.at[i].ip;
-
-			if (!v->is_holder)
-				add_path(p, peer, i, virtual_ip, true);
-			add_path(p, peer, i, peer->ip, !v->is_holder && !virtual_ip[0]);
-		}
-}
-
-static bool is_same_path(const struct probe_path *a, const struct probe_path *b)
-{
-	return a->target == b->target && strcmp(a->id, b->id) == 0 && strcmp(a->ip, b->ip) == 0;
-}
-
-bool probes_set_view(struct probes *p, const struct probe_view *v)
-{
-	const size_t old_count = p->count;
-	const bool is_same_run = v->token == p->token && v->is_holder == p->is_holder;
-	struct probe_path *old;
-	bool has_changed = !is_same_run;
-
-	if (p->targets.count == 0)
-		return false;
-	old = xcalloc(old_count + 1, sizeof(*old));
-	memcpy(old, p->paths, old_count * sizeof(*old));
-	list_paths(p, v);
-	has_changed |= p->count != old_count;
-	for (size_t i = 0; is_same_run && i < p->count; i++) {
-		size_t k = 0;
-
-		while (k < old_count && !is_same_path(&old[k], &p->paths[i]))
-			k++;
-		if (k < old_count)
-			p->paths[i] = old[k];
-		has_changed |= k != i;
-	}
-	free(old);
-	if (has_changed)
-		p->pending = 0;
-	p->token = v->token;
-	p->is_holder = v->is_holder;
-	p->expected = v->expected;
-	p->answered |= v->expected.answered;
-	update_evidence(p);
-	return has_changed;
-}
-
-/* ---- rounds ---- */
-
-mono_t probes_deadline(const struct probes *p)
-{
-	int64_t wait_ms = EVIDENCE_PROBE_INTERVAL_MS;
-
-	if (p->pending > 0 || p->count == 0)
+	if (look->request)
 		return MONO_NEVER;
-	for (const struct probe_path *path = p->paths; path < p->paths + p->count; path++) {
-		if (path->result == PROBE_UNKNOWN || path->result != path->last)
-			return mono_add_ms(p->began_at, PROBE_GAP_MS);
-		if (is_failing(p, path))
-			wait_ms = PROBE_FAILING_MS;
-	}
-	return mono_add_ms(p->began_at, wait_ms);
+	if (look->last == PROBE_PENDING)
+		return MONO_ZERO;
+	if (probe_is_urgent(look))
+		return mono_add_ms(look->asked_at, EVIDENCE_PROBE_TIMEOUT_MS);
+	/* A limit may have banned the observer, and each further attempt would renew the ban. */
+	if (look->result == PROBE_REFUSED && look->was_accepted && interval_ms < PROBE_WINDOW_MS)
+		return mono_add_ms(look->asked_at, PROBE_WINDOW_MS);
+	return mono_add_ms(look->asked_at, interval_ms);
 }
 
-void probes_begin_round(struct probes *p, mono_t now)
+/* ---- all observers ---- */
+
+static bool has_near_observer(const struct probe_path *path)
 {
-	assert(p->pending == 0);
-	p->pending = p->count;
-	p->began_at = now;
+	for (const struct probe_look *look = path->looks; look < path->looks + path->count; look++)
+		if (look->is_near && look->result != PROBE_ABSTAINED)
+			return true;
+	return false;
+}
+
+enum probe_finding probe_judge(const struct probe_path *path, enum probe_outcome refusal)
+{
+	const bool has_near = has_near_observer(path);
+	size_t open = 0, closed = 0, doubtful = 0, pending = 0;
+
+	for (const struct probe_look *look = path->looks; look < path->looks + path->count; look++) {
+		const enum probe_outcome result = look->result == PROBE_REFUSED ? refusal : look->result;
+		/* A witness at another site has no reason to reach the clients' network. */
+		const bool should_reach = has_near ? look->is_near : look->is_candidate;
+
+		pending += result == PROBE_PENDING;
+		open += result == PROBE_ACCEPTED;
+		if (!is_failure(result) || !should_reach)
+			continue;
+		if (look->is_doubtful && result == PROBE_SILENT)
+			doubtful++;
+		else
+			closed++;
+	}
+	if (open > 0)
+		return closed + doubtful > 0 ? PROBE_FOUND_DISPUTED : PROBE_FOUND_OPEN;
+	if (pending > 0)
+		return PROBE_FOUND_PENDING;
+	if (closed > 0)
+		return has_near ? PROBE_FOUND_CLOSED : PROBE_FOUND_CLOSED_FAR;
+	return doubtful > 0 ? PROBE_FOUND_DISPUTED : PROBE_FOUND_NOTHING;
+}
+
+/* ---- the limit ---- */
+
+static mono_t find_expiry(mono_t sent_at)
+{
+	return sent_at.ns ? mono_add_ms(sent_at, PROBE_WINDOW_MS) : MONO_ZERO;
+}
+
+mono_t probe_find_room(const struct probe_budget *b, bool is_urgent)
+{
+	return find_expiry(b->sent_at[is_urgent ? 0 : 1]);
+}
+
+void probe_spend(struct probe_budget *b, mono_t now)
+{
+	memmove(b->sent_at, b->sent_at + 1, (PROBE_BURST - 1) * sizeof(*b->sent_at));
+	b->sent_at[PROBE_BURST - 1] = mono_add_ms(now, 1); /* never MONO_ZERO */
+}
+
+bool probe_is_idle(const struct probe_budget *b, mono_t now)
+{
+	return mono_reached(find_expiry(b->sent_at[PROBE_BURST - 1]), now);
 }

@@ -1,90 +1,76 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* probe.h: which ports of the other candidates a supervisor tests, and which results count against them.
+/* probe.h: how often other members are asked to connect to a port of this server, and what their answers show.
  *
- * A standby probes the virtual IP, and the same port at the holder's own address. The holder probes that port of each
- * standby. A firewall may keep the servers from a port that clients can use, so silence counts only in these cases:
+ * The server that is probed asks, because only it can count all probes that reach one of its ports. `ufw limit` bans a
+ * source at its sixth connection in 30 s, so no observer sends more than five.
  *
- * - The virtual IP has answered before, on any holder, or --probe names the port.
- * - The holder answers at its own address, and a standby that runs the application does not.
- * - The holder answers at its own address, and a standby that used to refuse the connection no longer responds.
- *
- * The module is pure. All paths are probed in one round. The owner calls probes_begin_round() at probes_deadline(),
- * and reports each outcome, at the latest after EVIDENCE_PROBE_TIMEOUT_MS. */
+ * The module is pure. registry/registry_ports.c chooses the paths and the observers, and keeps the results (proof.h).
+ */
 #ifndef P2POS_SERVICE_PROBE_H
 #define P2POS_SERVICE_PROBE_H
 
-#include <stddef.h>
-
 #include "proto/base/clock.h"
-#include "proto/service/definition/probe_targets.h"
-#include "proto/service/report_evidence.h"
+#include "proto/multi/peer_id.h"
 
-#define PROBE_PATHS_MAX  (PROBE_TARGETS_MAX * EVIDENCE_SILENT_MAX)
-#define PROBE_ID_SIZE    64
-#define PROBE_GAP_MS     500  /* the least time between the starts of two rounds */
-#define PROBE_FAILING_MS 2000 /* that time while a result counts against a candidate */
+#define PROBE_OBSERVERS_MAX 3
+#define PROBE_WINDOW_MS     31000 /* one observer sends at most PROBE_BURST to one port within this time */
+#define PROBE_BURST         5     /* the last one is kept for a new holder, or to confirm a failure */
+#define PROBE_DIRECT_MS     60000 /* the interval for the holder's own address, which only serves as a comparison */
 
-/* A bit for each target. */
-struct probe_expectation {
-	uint64_t answered; /* at any time */
-	uint64_t direct;   /* the present holder answers at its own address */
+enum probe_outcome {
+	PROBE_PENDING,
+	PROBE_ABSTAINED, /* the observer could not try */
+	PROBE_ACCEPTED,
+	PROBE_REFUSED,
+	PROBE_SILENT,
 };
 
-struct probe_peer {
-	const char *id, *ip; /* `ip` may be NULL */
-};
+const char *probe_outcome_name(enum probe_outcome outcome);
+/* NULL and an unknown name read as PROBE_ABSTAINED. */
+enum probe_outcome probe_parse_outcome(const char *name);
 
-/* The peers have this node's definition. A standby lists only the holder. */
-struct probe_view {
-	uint64_t token; /* under which the service is running; 0: it is not, and the last results stand */
-	bool is_holder;
-	struct probe_peer peers[EVIDENCE_SILENT_MAX];
-	size_t count;
-	struct probe_expectation expected;
+/* One observer's view of one path. */
+struct probe_look {
+	struct peer_id observer;
+	bool is_candidate;
+	bool is_doubtful; /* the others cannot reach it in that network, so its own link may be at fault */
+	bool is_near;     /* it has an address in that network */
+	bool was_accepted;
+	enum probe_outcome last, result; /* a failure becomes the result when it is repeated */
+	uint64_t request;                /* the one that awaits its answer; 0: none */
+	mono_t asked_at;
 };
-
-enum probe_outcome { PROBE_UNKNOWN, PROBE_ACCEPTED, PROBE_REFUSED, PROBE_SILENT };
 
 struct probe_path {
-	char ip[PROBE_IP_SIZE];
-	uint16_t port;
-
-	/* Private. */
-	char id[PROBE_ID_SIZE];
-	size_t target;
-	bool is_for_clients;             /* they use this address */
-	enum probe_outcome last, result; /* a failure becomes the result when it is repeated */
-};
-
-/* A standby is remembered while it is offline, because a firewall often changes with a reboot. */
-struct probe_responder {
-	char id[PROBE_ID_SIZE];
-	uint64_t targets; /* a bit for each whose port it has accepted or refused */
-};
-
-struct probes {
-	struct probe_path paths[PROBE_PATHS_MAX];
+	struct probe_look looks[PROBE_OBSERVERS_MAX];
 	size_t count;
-	struct evidence_probes evidence;
-	uint64_t answered;
-
-	/* Private. */
-	struct probe_targets targets;
-	struct probe_expectation expected;
-	uint64_t token;
-	bool is_holder;
-	struct probe_responder responders[EVIDENCE_SILENT_MAX]; /* further ones are not remembered */
-	size_t responder_count;
-	size_t pending; /* outcomes of the round in progress */
-	mono_t began_at;
 };
 
-void probes_init(struct probes *p, const struct probe_targets *targets);
-/* Returns true if the paths have changed. The round in progress has then ended, and its outcomes are not wanted. */
-bool probes_set_view(struct probes *p, const struct probe_view *v);
-/* MONO_NEVER during a round, and without paths. */
-mono_t probes_deadline(const struct probes *p);
-void probes_begin_round(struct probes *p, mono_t now);
-void probes_finish(struct probes *p, size_t index, enum probe_outcome outcome);
+void probe_note(struct probe_look *look, enum probe_outcome outcome, bool is_near);
+/* Has it no result yet, or a failure to confirm? */
+bool probe_is_urgent(const struct probe_look *look);
+/* MONO_NEVER while an answer is awaited. */
+mono_t probe_find_due(const struct probe_look *look, int64_t interval_ms);
+
+enum probe_finding {
+	PROBE_FOUND_PENDING,
+	PROBE_FOUND_NOTHING, /* no observer counts */
+	PROBE_FOUND_OPEN,
+	PROBE_FOUND_DISPUTED,   /* the observers disagree, or only doubtful ones fail */
+	PROBE_FOUND_CLOSED_FAR, /* as the next, but they may just have no route */
+	PROBE_FOUND_CLOSED,
+};
+
+/* `refusal` is the outcome as which PROBE_REFUSED counts on this path. */
+enum probe_finding probe_judge(const struct probe_path *path, enum probe_outcome refusal);
+
+/* The last probes of one observer to one port, oldest first. MONO_ZERO stands for none. */
+struct probe_budget {
+	mono_t sent_at[PROBE_BURST];
+};
+
+mono_t probe_find_room(const struct probe_budget *b, bool is_urgent);
+void probe_spend(struct probe_budget *b, mono_t now);
+bool probe_is_idle(const struct probe_budget *b, mono_t now);
 
 #endif

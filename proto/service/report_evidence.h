@@ -9,24 +9,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define EVIDENCE_TEXT_SIZE  256 /* with the NUL; longer texts are cut */
-#define EVIDENCE_SILENT_MAX 32  /* one for each candidate; further ones are ignored */
-#define EVIDENCE_ID_SIZE    9   /* the end of a peer id, which keeps the record small */
+#include "proto/service/proof.h"
 
-/* A candidate that does not answer a probe which it should. */
-struct evidence_silence {
-	char id[EVIDENCE_ID_SIZE];
-	uint16_t port;
-};
-
-struct evidence_probes {
-	bool has_targets;
-	uint64_t token;  /* of the holder at the time of the results; 0: there are none */
-	bool is_reached; /* that holder has answered as a client would need */
-	uint64_t direct; /* a bit for each target whose port that holder answers at its own address */
-	size_t silent_count;
-	struct evidence_silence silent[EVIDENCE_SILENT_MAX];
-};
+#define EVIDENCE_TEXT_SIZE 256 /* with the NUL; longer texts are cut */
 
 /* Zeroed for a report that has none. */
 struct report_evidence {
@@ -36,8 +21,8 @@ struct report_evidence {
 	uint64_t ran_ms;    /* Unix time at which it stopped running its present definition; 0: never ran */
 	uint64_t failed_ms; /* Unix time of the last failed start, which also identifies that */
 	char failure[EVIDENCE_TEXT_SIZE]; /* its reason; empty after a successful start, or once it is cleared */
-	uint64_t answered;                /* a bit for each target of probe.h that has ever answered */
-	struct evidence_probes probes;
+	struct port_proofs ports;         /* the supervisor names them, and the daemon has them probed */
+	bool learns_ports;                /* those on which the holder has seen clients are probed too */
 
 	char restart_error[EVIDENCE_TEXT_SIZE]; /* why the next supervisor would not run the service; may be empty */
 	bool cannot_start;                      /* nor could this one start it, for the same reason */
@@ -58,11 +43,8 @@ bool report_evidence_is_same(const struct report_evidence *a, const struct repor
 void report_evidence_merge(struct report_evidence *e, const struct report_evidence *sent);
 /* Drops what holds only while the supervisor runs. */
 void report_evidence_end(struct report_evidence *e);
-/* For a record that is too large. The first call cuts the texts, and the second drops everything. */
+/* For a record that is too large. Each call drops more: the ends of the texts, the ports without a failure, and then
+ * everything. */
 void report_evidence_shorten(struct report_evidence *e);
-
-void evidence_add_silence(struct evidence_probes *p, const char *peer_id, uint16_t port);
-/* Returns the port that this candidate does not answer, or 0. */
-uint16_t evidence_find_silence(const struct evidence_probes *p, const char *peer_id);
 
 #endif

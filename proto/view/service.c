@@ -62,7 +62,7 @@ void view_classify_reason(struct view_candidate *c)
 
 enum registry_reach view_parse_registry_reach(const char *name)
 {
-	for (enum registry_reach reach = 0; reach <= REGISTRY_REACH_REACHED; reach++)
+	for (enum registry_reach reach = 0; reach <= REGISTRY_REACH_UNREACHABLE; reach++)
 		if (view_is_same(name, registry_reach_name(reach)))
 			return reach;
 	return REGISTRY_REACH_PENDING;
@@ -117,8 +117,6 @@ static void derive_service(const struct view_reader *r, struct view_service *s)
 	}
 	s->resources = view_decode_resources(s->summary, NULL);
 	s->exclusion = read_exclusion(r);
-	s->expectation.answered = (uint64_t)view_read_number(r, "probe_answered", VIEW_REQUIRED);
-	s->expectation.direct = (uint64_t)view_read_number(r, "probe_direct", VIEW_REQUIRED);
 }
 
 void view_service_deinit(struct view_service *s)

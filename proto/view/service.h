@@ -73,7 +73,6 @@ struct view_service {
 	const struct view_candidate *self, *holder; /* among the candidates; each may be NULL */
 	struct view_resources resources;
 	struct exclusion_view exclusion;
-	struct probe_expectation expectation;
 };
 
 #define view_each_candidate(service, c)                                                                                \

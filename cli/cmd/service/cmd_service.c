@@ -352,9 +352,9 @@ int cmd_service_resume(struct cli *c)
 static void print_clear(struct cli *c, json_t *r)
 {
 	if (json_is_true(json_object_get(r, "changed")))
-		printf("%s: the failed start on this server is cleared\n", c->argv[0]);
+		printf("%s: the failures on this server are cleared\n", c->argv[0]);
 	else
-		printf("%s: no failed start is recorded on this server\n", c->argv[0]);
+		printf("%s: no failure is recorded on this server\n", c->argv[0]);
 }
 
 int cmd_service_clear(struct cli *c)

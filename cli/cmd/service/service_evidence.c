@@ -2,11 +2,11 @@
 #include "cli/cmd/service/service_evidence.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "cli/cmd/service/service_text.h"
 #include "cli/reply.h"
 #include "cli/ui/wrap.h"
-#include "proto/view/service.h"
 
 static const char *describe_last_run(const struct cli *c, const struct view_candidate *x, char to[32])
 {
@@ -45,6 +45,74 @@ static void print_last_runs(struct cli *c, const struct view_service *s)
 	buf_deinit(&text);
 }
 
+static const char *read_text(const json_t *proof, const char *key)
+{
+	return json_string_value(json_object_get(proof, key));
+}
+
+/* Appends the ports of one kind and result, as in "proven as holder: 192.0.2.10:80, 192.0.2.10:443". */
+static void describe_ports(
+	const json_t *proofs, const char *kind, const char *role, const char *result, struct buf *text)
+{
+	const size_t start = text->len;
+	const json_t *proof;
+	size_t i;
+
+	json_array_foreach (proofs, i, proof) {
+		const char *ip = read_text(proof, "address");
+		const long long port = json_integer_value(json_object_get(proof, "port"));
+
+		if (!view_is_same(read_text(proof, "kind"), kind) || !view_is_same(read_text(proof, "result"), result))
+			continue;
+		if (text->len == start)
+			(void)buf_printf(text, "%s%s as %s for", start ? "; " : "", result, role);
+		else
+			(void)buf_put_str(text, ",");
+		if (ip)
+			(void)buf_printf(text, strchr(ip, ':') ? " [%s]:%lld" : " %s:%lld", ip, port);
+		else
+			(void)buf_printf(text, " port %lld", port);
+	}
+}
+
+void service_print_proofs(struct cli *c, const struct view_service *s)
+{
+	bool has_ports = false, has_proofs = false;
+
+	view_each_candidate (s, x) {
+		const json_t *proofs = json_object_get(x->json, "proofs");
+		char node[OUT_WHO_SIZE];
+		struct buf text = BUF_INIT;
+
+		for (enum proof_result r = PROOF_PROVEN; r <= PROOF_FAILED + 1; r++) {
+			const char *result = proof_result_name(r % (PROOF_FAILED + 1)); /* "untested" comes last */
+
+			describe_ports(proofs, "service_port", "holder", result, &text);
+			describe_ports(proofs, "standby_port", "standby", result, &text);
+		}
+		if (text.len)
+			service_print_line(has_ports ? "          " : "Probes:   ", "%s: %s",
+				service_format_node(c, x->json, "peer_id", node), buf_cstr(&text));
+		has_ports |= text.len > 0;
+		has_proofs |= proofs != NULL;
+		buf_deinit(&text);
+	}
+	if (has_proofs && !has_ports)
+		service_print_line("Probes:   ", "none, so it is untested whether clients reach the service");
+}
+
+static bool has_failed_as_holder(const struct view_candidate *x)
+{
+	const json_t *proof;
+	size_t i;
+
+	json_array_foreach (json_object_get(x->json, "proofs"), i, proof)
+		if (view_is_same(read_text(proof, "kind"), "service_port") &&
+			view_is_same(read_text(proof, "result"), "failed"))
+			return true;
+	return false;
+}
+
 static void print_findings(struct cli *c, const char *service, const struct view_candidate *x)
 {
 	char id[OUT_WHO_SIZE], time[32];
@@ -60,6 +128,11 @@ static void print_findings(struct cli *c, const char *service, const struct view
 	if (x->unreachable) {
 		service_print_line("! ", "%s may be unreachable for clients: %s", node, x->unreachable);
 		service_print_line("  fix: ", "check its firewall, its routes and the application's listen address");
+		if (!x->is_holder && has_failed_as_holder(x)) {
+			service_print_advice("  then: ", "run a drill: p2posctl service test %s", service);
+			service_print_advice(
+				"  or:  ", "on %s, forget the failure: p2posctl service clear %s", node, service);
+		}
 	}
 	if (x->restart_error) {
 		service_print_line("! ", "%s would not run it after a restart: %s", node, x->restart_error);
@@ -81,6 +154,7 @@ void service_print_evidence(struct cli *c, const json_t *service)
 		return;
 	}
 	print_last_runs(c, &s);
+	service_print_proofs(c, &s);
 	view_each_candidate (&s, x)
 		print_findings(c, s.name, x);
 	view_service_deinit(&s);

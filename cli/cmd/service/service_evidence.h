@@ -6,8 +6,11 @@
 #include <jansson.h>
 
 #include "cli/cli.h"
+#include "proto/view/service.h"
 
-/* Prints the last runs, and each finding with its fix. */
+/* Prints for each candidate which of its ports are proven, and which are not. */
+void service_print_proofs(struct cli *c, const struct view_service *s);
+/* Prints that, the last runs, and each finding with its fix. */
 void service_print_evidence(struct cli *c, const json_t *service);
 
 #endif

@@ -7,6 +7,7 @@
 #include "daemon/control/peer_names.h"
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
+#include "daemon/service/api/service_proofs.h"
 #include "proto/base/mem.h"
 #include "proto/base/quantity.h"
 #include "proto/diagnose/verdict.h"
@@ -77,33 +78,6 @@ static json_t *shape_candidate(const struct control_node *n, const struct regist
 		(json_int_t)(waits ? report_read_backoff_ms(r, loop_wall(n->loop)) : 0), "order",
 		r->has_order ? json_integer((json_int_t)r->order) : json_null(), "reload_key",
 		shape_text(r->reload_key), "drained", c->is_drained);
-}
-
-/* NULL if there is no such finding. */
-static json_t *shape_unreachable(const struct registry_candidate *c)
-{
-	if (c->silent_port)
-		return json_sprintf("%s cannot connect to its port %u",
-			c->is_last_choice ? "the holder" : "the other servers", c->silent_port);
-	if (!c->lacks_route)
-		return NULL;
-	return json_string(
-		c->is_last_choice ? "it has no default route, unlike the holder" : "it has lost its default route");
-}
-
-static json_t *shape_evidence(
-	const struct control_node *n, const struct registry *r, const struct registry_candidate *c)
-{
-	const struct report_evidence *e = &c->report->evidence;
-	const uint64_t ran_ms = e->is_present ? registry_find_last_run(r, c, loop_wall(n->loop), loop_now(n->loop)) : 0;
-	const bool is_live = c->state != REPORT_STOPPED;
-
-	return json_pack("{s:b, s:b, s:o*, s:o*, s:o*, s:s*, s:s*}", "has_evidence", e->is_present, "last_choice",
-		c->is_last_choice, "last_ran_at", ran_ms ? shape_unix_ms(ran_ms / 1000 * 1000) : NULL, "failed_start",
-		e->failure[0] ? json_pack("{s:o, s:s}", "at", shape_unix_ms(e->failed_ms), "reason", e->failure) : NULL,
-		"unreachable", shape_unreachable(c), "restart_error",
-		is_live && e->restart_error[0] ? e->restart_error : NULL, "warning",
-		is_live && e->warning[0] ? e->warning : NULL);
 }
 
 static json_t *shape_failover(const struct control_node *n, const struct failover *f)
@@ -177,7 +151,6 @@ static json_t *shape_reason(const struct control_node *n, const struct registry_
 static json_t *shape_service(
 	const struct control_node *n, const struct registry *r, const char *name, bool is_catching_up)
 {
-	const struct probe_expectation expected = registry_find_expectation(r, name);
 	json_t *candidates, *failovers;
 	struct registry_candidate c;
 	struct registry_view v;
@@ -201,14 +174,14 @@ static json_t *shape_service(
 			json_object_set_new(candidate, "ran_last", json_true());
 		if (c.report->resources)
 			json_object_set_new(candidate, "resources", json_string(c.report->resources));
-		json_object_update_new(candidate, shape_evidence(n, r, &c));
+		json_object_update_new(candidate, service_shape_evidence(&c, registry_find_last_run(r, &c, loop_wall(n->loop), now)));
 		json_array_append_new(candidates, candidate);
 	}
 	failovers = json_array();
 	for (size_t i = 0; i < v.failover_count; i++)
 		json_array_append_new(failovers, shape_failover(n, &v.failovers[i]));
 	return json_pack(
-		"{s:s, s:s, s:s, s:o, s:o, s:s?, s:o, s:o, s:b, s:b, s:b, s:I, s:o, s:o, s:o, s:b, s:I, s:o, s:b, s:o, s:I, s:s, s:I, s:I}",
+		"{s:s, s:s, s:s, s:o, s:o, s:s?, s:o, s:o, s:b, s:b, s:b, s:I, s:o, s:o, s:o, s:b, s:I, s:o, s:b, s:o, s:I, s:s}",
 		"service", v.name, "state",
 		registry_state_name(v.state), "level", registry_level_name(v.level), "reason", shape_reason(n, &v),
 		"holder",
@@ -220,7 +193,7 @@ static json_t *shape_service(
 		candidates, "failovers", failovers, "stopped", v.is_stopped, "order", (json_int_t)v.order,
 		"restart_token", shape_token(v.restart_token), "catching_up", is_catching_up, "outage",
 		shape_outage(n, &v.outage), "announced", (json_int_t)registry_find_announced(r, name, now), "probe",
-		registry_reach_name(v.reach), "probe_answered", (json_int_t)expected.answered, "probe_direct", (json_int_t)expected.direct);
+		registry_reach_name(v.reach));
 }
 
 struct overlap_list {
@@ -287,7 +260,7 @@ static struct view_candidate view_candidate(
 	x.peer_id = x.name ? "" : view_keep(texts, shape_peer(&c->peer)); /* it only replaces a missing name */
 	view_classify_reason(&x);
 	x.is_last_choice = c->is_last_choice;
-	x.unreachable = view_keep(texts, shape_unreachable(c));
+	x.unreachable = view_keep(texts, service_shape_unreachable(c));
 	x.failed_start_reason = view_keep(texts, shape_text(c->report->evidence.failure));
 	x.restart_error = view_keep(texts, shape_text(c->report->evidence.restart_error));
 	x.warning = view_keep(texts, shape_text(c->report->evidence.warning));

@@ -99,21 +99,18 @@ static const struct probe_address *find_address(const struct probe_addresses *li
 struct network {
 	struct subnet net; /* of a routed address: all addresses of its family */
 	unsigned interface;
-	const struct probe_address *own; /* may be NULL */
 };
 
 static struct network find_network(const struct probe_host *h, const struct probe_address *vip)
 {
 	const bool is_host = vip->net.bits == (vip->net.ip.family == 4 ? 32 : 128);
-	struct network n = {{vip->net.ip, is_host ? 0 : vip->net.bits}, vip->interface, NULL};
+	struct network n = {{vip->net.ip, is_host ? 0 : vip->net.bits}, vip->interface};
 
 	for (const struct probe_address *a = h->own.at; a < h->own.at + h->own.count; a++) {
 		if (a->interface != vip->interface || a->net.ip.family != vip->net.ip.family)
 			continue;
 		if (subnet_contains(&a->net, &vip->net.ip))
-			return (struct network){{vip->net.ip, is_host ? a->net.bits : n.net.bits}, a->interface, a};
-		if (!n.own && (is_host || subnet_contains(&vip->net, &a->net.ip)))
-			n.own = a;
+			return (struct network){{vip->net.ip, is_host ? a->net.bits : n.net.bits}, a->interface};
 	}
 	return n;
 }
@@ -142,19 +139,14 @@ static const struct probe_address *find_virtual_ip(const struct probe_host *h, c
 static void add_at(struct probe_targets *t, const struct probe_host *h, const struct probe_address *vip,
 	struct probe_target target, bool is_named)
 {
-	struct network n;
-
 	if (!vip || t->count == PROBE_TARGETS_MAX)
 		return;
 	for (size_t i = 0; i < t->count && !is_named; i++)
 		if (t->at[i].port == target.port && is_same_network(h, vip, find_virtual_ip(h, t->at[i].ip)))
 			return;
-	n = find_network(h, vip);
 	memset(target.ip, 0, sizeof(target.ip));
 	format_ip(&vip->net.ip, target.ip);
-	target.is_routed = n.net.bits == 0;
-	if (n.own)
-		format_ip(&n.own->net.ip, target.own_ip);
+	target.is_routed = find_network(h, vip).net.bits == 0;
 	(void)add_target(t, &target);
 }
 

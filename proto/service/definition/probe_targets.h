@@ -11,21 +11,7 @@
 
 #include "proto/multi/subnet.h"
 #include "proto/service/definition/definition.h"
-
-#define PROBE_TARGETS_MAX 8 /* --probe refuses more; further networks and ports are not probed */
-#define PROBE_IP_SIZE     46
-
-struct probe_target {
-	char ip[PROBE_IP_SIZE]; /* a virtual IP; empty if the service has none, so that clients use the holder's */
-	uint16_t port;
-	bool is_explicit;
-	bool runs_everywhere; /* standbys listen on the port too */
-	bool has_hook;        /* which may open the port only on the holder */
-	bool is_routed;       /* `ip` is empty or has no network of its own, like a floating IP */
-	bool is_seen;         /* the port comes from the holder's clients, not from the definition */
-
-	char own_ip[PROBE_IP_SIZE]; /* this server's address in the network of `ip`; empty if it has none */
-};
+#include "proto/service/proof.h"
 
 struct probe_targets {
 	struct probe_target at[PROBE_TARGETS_MAX];

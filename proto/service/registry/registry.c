@@ -116,6 +116,7 @@ static void free_entry(struct registry_entry *e)
 {
 	list_remove(&e->node);
 	record_deinit(&e->record);
+	registry_reset_ports(e);
 	free(e);
 }
 
@@ -212,6 +213,9 @@ static struct registry_entry *apply_record(struct registry *r, struct record *ta
 	uint64_t announcement = take_record->report.exclusion.announcement;
 	bool is_announcement = announcement && (!e || e->record.report.exclusion.announcement != announcement);
 
+	if (e && (e->record.report.state != take_record->report.state || e->record.report.token != take_record->report.token))
+		registry_reset_ports(e);
+	r->ports_at = MONO_ZERO;
 	if (e || make_room(r))
 		registry_queue_events(r, take_record);
 	e = insert_record(r, take_record, send_at);
@@ -439,6 +443,7 @@ int registry_report(struct registry *r, const char *name, const struct report *r
 		return err;
 	e = find_same_key(r, &draft);
 	e->service->has_changed |= !e->is_attached;
+	r->ports_at = MONO_ZERO;
 	e->is_attached = true;
 	e->is_silent = false;
 	e->resume_by = MONO_NEVER;
@@ -536,6 +541,7 @@ void registry_tick(struct registry *r, wall_t wall, mono_t now)
 		registry_tick_outage(r, s, wall, now);
 	}
 	registry_tick_probes(r, now);
+	registry_tick_ports(r, wall, now);
 }
 
 mono_t registry_deadline(const struct registry *r)
@@ -552,6 +558,8 @@ mono_t registry_deadline(const struct registry *r)
 			deadline = mono_min(deadline, s->start_by);
 		if (own)
 			deadline = mono_min(deadline, mono_min(own->resume_by, own->silent_at));
+		if (own && own->record.report.evidence.ports.count > 0)
+			deadline = mono_min(deadline, r->ports_at);
 	}
 	return deadline;
 }
@@ -637,6 +645,7 @@ void registry_free(struct registry *r)
 		free_pending(list_entry(node, struct registry_pending, node));
 	free((void *)r->services);
 	free(r->links);
+	free(r->budgets);
 	buf_deinit(&r->text);
 	free(r);
 }

@@ -58,6 +58,7 @@ void registry_note_own_stall(struct registry *r, int64_t ms, mono_t now);
 struct registry_member {
 	struct peer_id peer;
 	bool is_online, is_drained, is_non_voting;
+	bool can_probe;  /* it answers a REGISTRY_PROBE */
 	mono_t heard_at; /* the last sign of life; MONO_ZERO if there was none */
 	uint64_t conn;   /* a connection on which it accepts records; 0 if there is none */
 };
@@ -90,6 +91,9 @@ void registry_read_answer(struct registry *r, uint64_t conn, struct bytes answer
 /* Reports the outcome of a REGISTRY_SEND. Every send must have one within a few seconds. */
 void registry_sent(struct registry *r, uint64_t conn, bool ok, mono_t now);
 
+/* Reports the outcome of a REGISTRY_PROBE, which each must have within a few seconds. */
+void registry_probed(struct registry *r, const char *name, uint64_t request, enum probe_outcome outcome, bool is_near);
+
 void registry_tick(struct registry *r, wall_t wall, mono_t now);
 mono_t registry_deadline(const struct registry *r);
 
@@ -103,7 +107,7 @@ int registry_report(struct registry *r, const char *name, const struct report *r
  * next return 0, P2P_ERR_NOT_FOUND, or P2P_ERR_EXISTS if nothing changes. */
 int registry_set_evidence(
 	struct registry *r, const char *name, const struct report_evidence *sent, wall_t wall, mono_t now);
-/* Forgets the failed start of this node's candidate. */
+/* Forgets the failures of this node's candidate. The probes find a port again that is still closed. */
 int registry_clear_failure(struct registry *r, const char *name, mono_t now);
 
 /* The supervisor has disconnected, so this node's candidate is stopped. */
@@ -128,6 +132,7 @@ enum registry_decision_kind {
 	/* For the owner to carry out. */
 	REGISTRY_SEND,  /* send `text` on `conn`; report with registry_sent() */
 	REGISTRY_STORE, /* store `text` under `key`, or delete the key if it is empty */
+	REGISTRY_PROBE, /* ask the member on `conn` for `probe`; report with registry_probed() */
 	/* Events about `name`. */
 	REGISTRY_CHANGED, /* the view has changed, or the service has disappeared */
 	REGISTRY_STARTED, /* it runs on `failover.to` for the first time, or again */
@@ -144,11 +149,18 @@ enum registry_decision_kind {
 	REGISTRY_DISMISSED, /* the plain lease that expired with `failover.token` */
 };
 
+struct registry_request {
+	uint64_t number;
+	struct probe_target target;
+	bool is_serving; /* at the virtual IP; otherwise at this server's own address in that network */
+};
+
 struct registry_decision {
 	enum registry_decision_kind kind;
 	char name[LEASE_NAME_SIZE];
 	struct failover failover; /* `time_ms` is 0 if the event happens now */
 	struct pg_loss loss;
+	struct registry_request probe;
 	uint64_t conn;
 	char key[REGISTRY_KEY_SIZE];
 	bool is_urgent;    /* the write must survive an immediate crash */
@@ -165,13 +177,13 @@ enum registry_level { REGISTRY_LEVEL_OK, REGISTRY_LEVEL_WARNING, REGISTRY_LEVEL_
 const char *registry_state_name(enum registry_state state);
 const char *registry_level_name(enum registry_level level);
 
-/* What the probes of the other candidates say about the holder. Of two results, the later one in this list counts. */
+/* What the probes say about the present run of the holder. Of two results, the later one in this list counts. */
 enum registry_reach {
-	REGISTRY_REACH_OFF,        /* none probes it */
-	REGISTRY_REACH_UNANSWERED, /* no holder has ever answered, so none is expected to */
+	REGISTRY_REACH_OFF,        /* it has no port to probe */
+	REGISTRY_REACH_UNANSWERED, /* its ports are untested, or the observers disagree */
+	REGISTRY_REACH_REACHED,
 	REGISTRY_REACH_PENDING,
 	REGISTRY_REACH_UNREACHABLE,
-	REGISTRY_REACH_REACHED,
 };
 const char *registry_reach_name(enum registry_reach reach);
 
@@ -228,8 +240,8 @@ struct registry_candidate {
 	int64_t ready_ms;        /* how long this node has seen it as a standby */
 	const struct report *report;
 	uint64_t reported_ms; /* about when that was written, in Unix time */
-	uint16_t silent_port; /* it should answer the probes of another candidate, but does not; 0: none */
-	bool lacks_route;     /* it lacks a default route that the holder has, or has lost one that a standby has */
+	const struct port_proof *closed; /* the first port that has failed; may be NULL */
+	bool lacks_route;     /* it lacks a default route that another candidate has */
 	bool is_last_choice;  /* because of these two, a failed start or a failed validation */
 };
 
@@ -248,8 +260,6 @@ bool registry_find_candidate(
 	struct registry_candidate *ret);
 /* When the service last ran there with its present definition, in Unix time; 0 if it never did. */
 uint64_t registry_find_last_run(const struct registry *r, const struct registry_candidate *c, wall_t wall, mono_t now);
-/* What the candidates that have this node's definition have found out with their probes. */
-struct probe_expectation registry_find_expectation(const struct registry *r, const char *name);
 /* Its PostgreSQL copy, compared with the primary. Returns false if it reports none, or if its report is outdated. */
 bool registry_read_copy(const struct registry_view *v, const struct registry_candidate *c, struct pg_status *ret);
 /* Has its supervisor stopped responding? The rest of its report is then outdated. */

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* registry_evidence.c: keeps this node's evidence (report_evidence.h), and combines that of all candidates. */
-#include <stdio.h>
 #include <string.h>
 
 #include "proto/base/err.h"
@@ -10,48 +9,27 @@
 
 /* ---- probes of the holder ---- */
 
-static bool probes_holder(const struct registry *r, const struct registry_entry *e)
+static enum registry_reach read_reach(const struct port_proof *port, uint64_t token)
 {
-	const struct record *holder = registry_find_record(e->service, RECORD_CANDIDATE, &e->service->lease.holder);
-
-	if (!registry_is_candidate(e) || !holder || holder == &e->record)
-		return false;
-	if (!e->record.report.evidence.probes.has_targets)
-		return false;
-	if (e->record.report.state == REPORT_STOPPED)
-		return false;
-	if (strcmp(e->record.report.definition, holder->report.definition) != 0)
-		return false;
-	return registry_is_online(r, &e->record.peer);
+	if (port->token != token) /* one that is learned can appear at any time, so nothing waits for it */
+		return port->target.is_seen ? REGISTRY_REACH_UNANSWERED : REGISTRY_REACH_PENDING;
+	if (port->serving.result == PROOF_FAILED)
+		return REGISTRY_REACH_UNREACHABLE;
+	return port->serving.result == PROOF_PROVEN ? REGISTRY_REACH_REACHED : REGISTRY_REACH_UNANSWERED;
 }
 
-/* One server that reaches the holder shows that the fault is with those that do not. `ret_port` is 0 unless
- * the result is REGISTRY_REACH_UNREACHABLE. */
-static enum registry_reach find_reach(const struct registry *r, const struct registry_service *s, uint16_t *ret_port)
+static enum registry_reach find_reach(const struct registry_service *s)
 {
-	enum registry_reach best = REGISTRY_REACH_OFF;
-	char id[PEER_ID_TEXT_SIZE];
+	const struct record *holder = registry_find_record(s, RECORD_CANDIDATE, &s->lease.holder);
+	enum registry_reach worst = REGISTRY_REACH_OFF;
 
-	*ret_port = 0;
-	for (size_t i = 0; i < s->entry_count; i++) {
-		const struct evidence_probes *p = &s->entries[i]->record.report.evidence.probes;
-		enum registry_reach reach = REGISTRY_REACH_UNANSWERED;
+	for (size_t i = 0; holder && i < holder->report.evidence.ports.count; i++) {
+		const enum registry_reach reach = read_reach(&holder->report.evidence.ports.at[i], s->lease.token);
 
-		if (!probes_holder(r, s->entries[i]))
-			continue;
-		if (p->token != s->lease.token) {
-			reach = REGISTRY_REACH_PENDING;
-		} else if (p->is_reached) {
-			*ret_port = 0;
-			return REGISTRY_REACH_REACHED;
-		} else if (p->silent_count > 0 && evidence_find_silence(p, peer_id_text(&s->lease.holder, id))) {
-			reach = REGISTRY_REACH_UNREACHABLE;
-			*ret_port = evidence_find_silence(p, id);
-		}
-		if (reach > best)
-			best = reach;
+		if (reach > worst)
+			worst = reach;
 	}
-	return best;
+	return worst;
 }
 
 const char *registry_reach_name(enum registry_reach reach)
@@ -82,18 +60,26 @@ static uint64_t find_end_of_run(const struct registry *r, const struct registry_
 	return seen_ms > own->record.seq ? seen_ms : own->record.seq;
 }
 
-/* Once the service has left, no probe would show that it passed its checks here and still served no client. */
-static void remember_silence(const struct registry *r, const struct registry_entry *own, struct report *next)
+/* A success of the hook for a standby says nothing about the hook for a holder, so that failure outlasts the run. */
+static void end_run(const struct registry *r, const struct registry_entry *own, struct report *next)
 {
-	uint16_t port;
+	const struct report *old = &own->record.report;
+	struct report_evidence *e = &next->evidence;
+	const bool has_failed = next->cause == REPORT_CAUSE_CHECK_FAILED || next->cause == REPORT_CAUSE_RESOURCE_FAILED;
 
-	if (next->cause_token != own->record.report.token || report_cause_is_failure(next->cause))
-		return;
-	if (find_reach(r, own->service, &port) != REGISTRY_REACH_UNREACHABLE)
-		return;
-	next->evidence.failed_ms = find_end_of_run(r, own);
-	(void)snprintf(next->evidence.failure, sizeof(next->evidence.failure),
-		"the other servers could not connect to its port %u", port);
+	if (has_failed && next->cause_token == old->token) {
+		registry_excuse_ports(&e->ports, old->token, find_end_of_run(r, own));
+	} else if (report_read_hook(old->details, old->state) == REPORT_HOOK_FAILED && old->state == REPORT_RUNNING) {
+		e->failed_ms = find_end_of_run(r, own);
+		(void)text_copy(e->failure, sizeof(e->failure), BYTES_LIT("its --on-change command failed"));
+	}
+}
+
+static bool has_started(const struct report *report)
+{
+	if (report->state != REPORT_RUNNING || report_is_unproven(report))
+		return false;
+	return report_read_hook(report->details, report->state) == REPORT_HOOK_CURRENT;
 }
 
 void registry_carry_evidence(const struct registry *r, const struct registry_entry *own, struct report *next)
@@ -103,21 +89,19 @@ void registry_carry_evidence(const struct registry *r, const struct registry_ent
 
 	*e = old ? old->evidence : (struct report_evidence){0};
 	e->is_present = true;
-	if (next->state == REPORT_RUNNING)
+	if (has_started(next))
 		e->failure[0] = '\0';
 	if (next->state == REPORT_STOPPED)
 		report_evidence_end(e);
 	if (!old)
 		return;
-	if (old->state == REPORT_RUNNING && next->state == REPORT_STOPPING)
-		remember_silence(r, own, next);
+	if (report_state_has_service(old->state) && !report_state_has_service(next->state))
+		end_run(r, own, next);
 	/* A command counts as running once it has been executed, even if its start then fails. */
 	if (old->state == REPORT_RUNNING && next->state != REPORT_RUNNING && !e->failure[0])
 		e->ran_ms = find_end_of_run(r, own);
-	if (strcmp(old->definition, next->definition) == 0)
-		return;
-	e->ran_ms = e->answered = 0;
-	e->probes = (struct evidence_probes){0};
+	if (strcmp(old->definition, next->definition) != 0)
+		e->ran_ms = 0;
 }
 
 int registry_set_evidence(
@@ -131,6 +115,7 @@ int registry_set_evidence(
 		return P2P_ERR_NOT_FOUND;
 	draft = e->record;
 	report_evidence_merge(&draft.report.evidence, sent);
+	registry_merge_ports(e, &draft.report.evidence);
 	has_changed = e->is_silent || !report_evidence_is_same(&e->record.report.evidence, &draft.report.evidence);
 	if (e->is_silent) {
 		draft.report.state = e->silent_state;
@@ -144,14 +129,15 @@ int registry_set_evidence(
 
 int registry_clear_failure(struct registry *r, const char *name, mono_t now)
 {
-	const struct registry_entry *e = find_own_candidate(r, name);
+	struct registry_entry *e = find_own_candidate(r, name);
 	struct record draft;
 
 	if (!e)
 		return P2P_ERR_NOT_FOUND;
-	if (!e->record.report.evidence.failure[0])
-		return P2P_ERR_EXISTS;
 	draft = e->record;
+	if (!registry_clear_ports(&draft.report.evidence.ports) && !draft.report.evidence.failure[0])
+		return P2P_ERR_EXISTS;
+	registry_reset_ports(e);
 	draft.report.evidence.failure[0] = '\0';
 	return registry_publish(r, draft, now, now);
 }
@@ -177,68 +163,45 @@ void registry_expire_supervisor(struct registry *r, struct registry_entry *own, 
 	own->silent_state = draft.report.state;
 	memcpy(own->silent_reason, draft.report.reason, sizeof(own->silent_reason));
 	draft.report.state = REPORT_NOT_READY;
-	draft.report.evidence.probes = (struct evidence_probes){0};
 	(void)text_copy(draft.report.reason, sizeof(draft.report.reason), BYTES_LIT(SILENT_REASON));
 	(void)registry_publish(r, draft, now, now); /* it replaces a record of about the same size */
 }
 
 /* ---- the evidence of all candidates ---- */
 
-/* What a holder has found out about the standbys is needed most after it has failed, so its state does not matter. */
-static const struct record *find_last_holder(const struct registry_service *s)
+static bool lacks_route(const struct registry_service *s, const struct report *own)
 {
-	const struct record *start = registry_find_record(s, RECORD_START, NULL);
+	const uint64_t routes = own->evidence.routes & ~own->evidence.lost_routes;
 
-	return start ? registry_find_record(s, RECORD_CANDIDATE, &start->peer) : NULL;
-}
-
-static bool lacks_route(const struct report *standby, const struct report *holder)
-{
-	if (!standby->evidence.knows_routes)
-		return false;
-	if (strcmp(standby->definition, holder->definition) != 0)
-		return false;
-	return (holder->evidence.routes & ~standby->evidence.routes) != 0;
-}
-
-static void compare_with_holder(const struct registry_service *s, struct registry_candidate *c)
-{
-	const struct record *holder = find_last_holder(s);
-	const struct evidence_probes *p = holder ? &holder->report.evidence.probes : NULL;
-	char id[PEER_ID_TEXT_SIZE];
-
-	if (!holder || peer_id_eq(&holder->peer, &c->peer))
-		return;
-	c->lacks_route = lacks_route(c->report, &holder->report);
-	if (p->silent_count > 0 && p->token == registry_find_record(s, RECORD_START, NULL)->token)
-		c->silent_port = evidence_find_silence(p, peer_id_text(&c->peer, id));
-}
-
-static void compare_with_standbys(
-	const struct registry *r, const struct registry_service *s, struct registry_candidate *c)
-{
-	(void)find_reach(r, s, &c->silent_port);
-	for (size_t i = 0; c->report->evidence.lost_routes && i < s->entry_count; i++) {
+	for (size_t i = 0; own->evidence.knows_routes && i < s->entry_count; i++) {
 		const struct report *other = &s->entries[i]->record.report;
 
-		if (other->state == REPORT_STANDBY && (other->evidence.routes & c->report->evidence.lost_routes))
-			c->lacks_route = true;
+		if (strcmp(own->definition, other->definition) != 0)
+			continue;
+		if (other->evidence.routes & ~other->evidence.lost_routes & ~routes)
+			return true;
 	}
+	return false;
 }
 
-void registry_weigh_evidence(const struct registry *r, const struct registry_service *s, struct registry_candidate *c)
+static const struct port_proof *find_closed_port(const struct port_proofs *ports)
+{
+	for (const struct port_proof *port = ports->at; port < ports->at + ports->count; port++)
+		if (proof_has_failed(port))
+			return port;
+	return NULL;
+}
+
+void registry_weigh_evidence(const struct registry_service *s, struct registry_candidate *c)
 {
 	const struct report_evidence *e = &c->report->evidence;
 
 	if (c->state == REPORT_STOPPED)
 		return;
-	if (c->state == REPORT_RUNNING)
-		compare_with_standbys(r, s, c);
-	else if (!report_state_has_service(c->state))
-		compare_with_holder(s, c);
-	if (c->state == REPORT_RUNNING)
-		return;
-	c->is_last_choice = e->failure[0] || e->cannot_start || c->silent_port || c->lacks_route;
+	c->closed = find_closed_port(&e->ports);
+	c->lacks_route = lacks_route(s, c->report);
+	if (c->state != REPORT_RUNNING)
+		c->is_last_choice = e->failure[0] || e->cannot_start || c->closed || c->lacks_route;
 }
 
 const char registry_no_standby[] = "no standby is ready to take over";
@@ -253,12 +216,12 @@ static enum flaw find_flaw(const struct registry_candidate *c, const char **ret_
 	*ret_detail = NULL;
 	if (c->state == REPORT_STOPPED)
 		return FLAW_NONE;
-	if (c->silent_port && !c->is_last_choice) {
+	if (c->closed && !c->is_last_choice) {
 		*ret_problem = "runs the service, but the other servers cannot connect to it";
 		return FLAW_UNREACHABLE;
 	}
 	if (c->lacks_route && !c->is_last_choice) {
-		*ret_problem = "runs the service, but has lost its default route";
+		*ret_problem = "runs the service, but has no default route";
 		return FLAW_UNREACHABLE;
 	}
 	if (c->is_last_choice && e->cannot_start) {
@@ -268,9 +231,9 @@ static enum flaw find_flaw(const struct registry_candidate *c, const char **ret_
 		*ret_problem = "is the last choice, because its last start failed";
 		*ret_detail = e->failure;
 	} else if (c->is_last_choice) {
-		*ret_problem = c->silent_port
-				       ? "is the last choice, because the holder cannot connect to its port"
-				       : "is the last choice, because it has no default route, unlike the holder";
+		*ret_problem =
+			c->closed ? "is the last choice, because the other servers cannot connect to its port"
+				  : "is the last choice, because it has no default route, unlike another candidate";
 	}
 	if (c->is_last_choice)
 		return FLAW_LAST_CHOICE;
@@ -290,9 +253,8 @@ void registry_describe_evidence(
 {
 	enum flaw worst = FLAW_NONE;
 	struct registry_candidate c;
-	uint16_t port;
 
-	v->reach = find_reach(r, s, &port);
+	v->reach = find_reach(s);
 	if (v->level == REGISTRY_LEVEL_CRITICAL || v->is_paused)
 		return;
 	if (v->problem)
@@ -309,24 +271,6 @@ void registry_describe_evidence(
 		v->problem = problem;
 		v->detail = detail;
 	}
-}
-
-struct probe_expectation registry_find_expectation(const struct registry *r, const char *name)
-{
-	const struct registry_entry *own = find_own_candidate(r, name);
-	struct probe_expectation x = {0};
-
-	for (size_t i = 0; own && i < own->service->entry_count; i++) {
-		const struct registry_entry *e = own->service->entries[i];
-		const struct report_evidence *other = &e->record.report.evidence;
-
-		if (strcmp(e->record.report.definition, own->record.report.definition) != 0)
-			continue;
-		x.answered |= other->answered;
-		if (probes_holder(r, e) && other->probes.token == e->service->lease.token)
-			x.direct |= other->probes.direct;
-	}
-	return x;
 }
 
 uint64_t registry_find_last_run(const struct registry *r, const struct registry_candidate *c, wall_t wall, mono_t now)

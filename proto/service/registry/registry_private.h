@@ -12,6 +12,19 @@
 /* Could a candidate serve? It is lost if it could until recently, and that has not been reported or made up for. */
 enum registry_availability { REGISTRY_UNAVAILABLE, REGISTRY_AVAILABLE, REGISTRY_LOST };
 
+/* The probes of one of this node's ports, since its candidate last changed its state. */
+struct registry_port {
+	struct probe_target target;
+	struct probe_path serving, own;
+};
+
+struct registry_budget {
+	struct peer_id observer;
+	uint16_t port;
+	bool is_ipv6;
+	struct probe_budget probes;
+};
+
 struct registry_entry {
 	struct list node; /* in registry.changes */
 	struct registry_service *service;
@@ -36,6 +49,8 @@ struct registry_entry {
 	bool is_silent;   /* that has happened, and the record no longer has the next two */
 	enum report_state silent_state;
 	char silent_reason[REPORT_TEXT_SIZE];
+	struct registry_port *ports; /* after registry_tick_ports(), in the order of the record */
+	size_t port_count;
 };
 
 /* This node's observations of the present or last gap in a service. */
@@ -123,6 +138,10 @@ struct registry {
 	mono_t reached_at;     /* when a member last came online or connected */
 	size_t link_count, voter_count, voters_online;
 	struct registry_link *links; /* one for each member, in the order of peer ids */
+	mono_t ports_at;             /* registry_tick_ports() has nothing to do before */
+	uint64_t last_request;
+	struct registry_budget *budgets; /* an idle one is used again */
+	size_t budget_count;
 	struct list pending;         /* struct registry_pending; emptied after every fact */
 	struct buf text;             /* of the last decision */
 };
@@ -189,11 +208,27 @@ void registry_carry_evidence(const struct registry *r, const struct registry_ent
 /* Marks this node's candidate as not ready if its supervisor has been silent for too long. */
 void registry_expire_supervisor(struct registry *r, struct registry_entry *own, mono_t now);
 /* Sets the fields of `c` that follow from the evidence, once its state is corrected. */
-void registry_weigh_evidence(const struct registry *r, const struct registry_service *s, struct registry_candidate *c);
+void registry_weigh_evidence(const struct registry_service *s, struct registry_candidate *c);
 /* Completes the view of a running service. */
 void registry_describe_evidence(
 	const struct registry *r, const struct registry_service *s, mono_t now, struct registry_view *v);
 extern const char registry_no_standby[]; /* a `problem` of a view */
+
+/* ---- registry_ports.c ---- */
+
+void registry_tick_ports(struct registry *r, wall_t wall, mono_t now);
+/* Forgets the observations, and ignores the answers that are under way. The results in the record stay. */
+void registry_reset_ports(struct registry_entry *own);
+
+/* ---- registry_proofs.c ---- */
+
+/* Gives the ports that the supervisor has named in `next` their results, and adds those that are learned. */
+void registry_merge_ports(const struct registry_entry *own, struct report_evidence *next);
+void registry_judge_ports(struct registry *r, struct registry_entry *own, wall_t wall, mono_t now);
+/* The run under `token` has ended because the application has failed, which explains a port that has just closed. */
+void registry_excuse_ports(struct port_proofs *ports, uint64_t token, uint64_t now_ms);
+/* Returns whether any had failed. */
+bool registry_clear_ports(struct port_proofs *ports);
 
 /* ---- registry_probe.c ---- */
 

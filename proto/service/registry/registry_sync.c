@@ -68,6 +68,7 @@ void registry_set_members(struct registry *r, const struct registry_member *memb
 	bool has_grown = false, was_catching_up = registry_is_catching_up(r);
 
 	r->voter_count = r->voters_online = 0;
+	r->ports_at = MONO_ZERO;
 	for (size_t i = 0; i < count; i++) {
 		const struct registry_member *m = &members[i];
 		const struct registry_link *old = registry_find_link(r, &m->peer);

@@ -75,7 +75,7 @@ static struct registry_candidate describe_candidate(const struct registry *r, co
 		correct_state(&c, REPORT_NOT_READY, "this node knows of no valid lease for it");
 	else if (c.state == REPORT_RUNNING && !holds) /* the report has overtaken the news of the lease */
 		correct_state(&c, REPORT_STARTING, "");
-	registry_weigh_evidence(r, e->service, &c);
+	registry_weigh_evidence(e->service, &c);
 	return c;
 }
 

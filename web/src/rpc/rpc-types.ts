@@ -1199,6 +1199,28 @@ export interface FailedStart {
 	reason: string;
 }
 
+/**
+ * A `service_port` is probed at the virtual IP while the node runs the service, and a `standby_port` at the node's own
+ * address in that network.
+ */
+export type ProofKind = 'validation' | 'start' | 'hook' | 'route' | 'service_port' | 'standby_port';
+
+/** With `unknown`, the observers disagree, or none is left. */
+export type ProofResult = 'proven' | 'failed' | 'unknown' | 'untested';
+
+/** The result of one test of a candidate. */
+export interface Proof {
+	kind: ProofKind;
+	result: ProofResult;
+	/** the virtual IP */
+	address?: string;
+	port?: number;
+	/** since when a port has this result; for a start, when it failed or last ran */
+	at?: Time;
+	/** in English */
+	reason?: string;
+}
+
 /** A node that can run a service. */
 export interface Candidate {
 	peer_id: Id;
@@ -1252,6 +1274,7 @@ export interface Candidate {
 	restart_error?: string;
 	/** a violated precondition that does no harm, in English */
 	warning?: string;
+	proofs?: Proof[];
 	peer_name?: string;
 }
 
@@ -1304,7 +1327,7 @@ export interface Outage {
 
 export type ServiceState = 'running' | 'starting' | 'failing' | 'no_holder' | 'stopped';
 
-/** Whether other candidates can connect to the holder. With `unanswered`, no holder has ever answered them. */
+/** Whether other members can connect to the holder. With `unanswered`, its ports are untested or unknown. */
 export type ProbeResult = 'off' | 'pending' | 'reached' | 'unreachable' | 'unanswered';
 
 export interface Service {
@@ -1340,10 +1363,6 @@ export interface Service {
 	/** this node's `announcement` once a majority has confirmed it, and otherwise 0 */
 	announced: number;
 	probe: ProbeResult;
-	/** for supervisors: a bit for each target that has ever answered */
-	probe_answered: number;
-	/** for supervisors: a bit for each whose port the holder answers at its own address */
-	probe_direct: number;
 	/** if another service defines one of its addresses; at most 257, and not in lists */
 	overlaps?: Overlap[];
 }

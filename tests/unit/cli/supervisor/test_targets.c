@@ -65,7 +65,7 @@ static const char *refresh(bool is_running)
 	while (targets.is_scanning && poll(NULL, 0, 1) == 0);
 	text[0] = '\0';
 	for (const struct probe_target *t = targets.list.at; t < targets.list.at + targets.list.count; t++)
-		len += snprintf(text + len, sizeof(text) - (size_t)len, "%s %u (%s)%s%s; ", t->ip, t->port, t->own_ip,
+		len += snprintf(text + len, sizeof(text) - (size_t)len, "%s %u%s%s; ", t->ip, t->port,
 			t->runs_everywhere ? " everywhere" : "", t->is_seen ? " seen" : "");
 	return text;
 }
@@ -93,8 +93,7 @@ static void a_required_check_shows_that_standbys_listen(void **state)
 	(void)state;
 	begin("{\"resources\":[" ADDRESSES "],\"require\":[\"tcp://127.0.0.1:6379\"],\"on_change\":\"true\","
 	      "\"check\":[\"true\",\"http://192.0.2.99/\"]}");
-	assert_string_equal(
-		refresh(false), "192.0.2.10 6379 (192.0.2.1) everywhere; fd00::10 6379 (fd00::1) everywhere; ");
+	assert_string_equal(refresh(false), "192.0.2.10 6379 everywhere; fd00::10 6379 everywhere; ");
 	end();
 }
 
@@ -106,17 +105,17 @@ static void a_dependency_of_a_command_is_no_target_but_a_database_is(void **stat
 	begin("{\"resources\":[{\"address\":\"192.0.2.10/24\"},{\"command\":[\"true\"]}],\"check\":[\"http://127.0.0.1/"
 	      "\"],"
 	      "\"require\":[\"tcp://127.0.0.1:6379\"],\"ready\":[\"tcp://127.0.0.1:3306\"]}");
-	assert_string_equal(refresh(false), "192.0.2.10 80 (192.0.2.1); ");
+	assert_string_equal(refresh(false), "192.0.2.10 80; ");
 	plan.ranker = &database;
 	(void)refresh(false);
 	plan.ranker = NULL;
-	assert_string_equal(refresh(false), "192.0.2.10 80 (192.0.2.1); 192.0.2.10 5433 (192.0.2.1) everywhere; ");
+	assert_string_equal(refresh(false), "192.0.2.10 80; 192.0.2.10 5433 everywhere; ");
 	end();
 }
 
 static void the_holder_learns_the_ports_of_its_clients(void **state)
 {
-	static const char both[] = "192.0.2.10 443 (192.0.2.1) seen; fd00::10 25 (fd00::1) seen; ";
+	static const char both[] = "192.0.2.10 443 seen; fd00::10 25 seen; ";
 	int web, mail, client;
 
 	(void)state;
@@ -135,11 +134,11 @@ static void the_holder_learns_the_ports_of_its_clients(void **state)
 	close(client);
 	assert_string_equal(refresh(true), "");
 	(void)open_socket("fd01::1", "fd00::10", "25");
-	assert_string_equal(refresh(true), "192.0.2.10 443 (192.0.2.1) seen; ");
+	assert_string_equal(refresh(true), "192.0.2.10 443 seen; ");
 	assert_string_equal(refresh(true), both);
 	close(mail);
 	assert_string_equal(refresh(false), both);
-	assert_string_equal(refresh(true), "192.0.2.10 443 (192.0.2.1) seen; ");
+	assert_string_equal(refresh(true), "192.0.2.10 443 seen; ");
 	end();
 }
 

@@ -48,8 +48,8 @@ static const char *list(void)
 
 	text[0] = '\0';
 	for (const struct probe_target *t = targets.at; t < targets.at + targets.count; t++)
-		len += snprintf(text + len, sizeof(text) - (size_t)len, "%s %u (%s)%s%s%s%s%s; ", t->ip, t->port,
-			t->own_ip, t->is_explicit ? " explicit" : "", t->runs_everywhere ? " everywhere" : "",
+		len += snprintf(text + len, sizeof(text) - (size_t)len, "%s %u%s%s%s%s%s; ", t->ip, t->port,
+			t->is_explicit ? " explicit" : "", t->runs_everywhere ? " everywhere" : "",
 			t->has_hook ? " hook" : "", t->is_routed ? " routed" : "", t->is_seen ? " seen" : "");
 	return text;
 }
@@ -65,8 +65,8 @@ static void a_port_is_probed_once_in_each_network(void **state)
 	add(&host.virtual, "203.0.113.1/32", 1);
 	add(&host.virtual, "10.1.0.10/24", 2);
 	probe_add_port(&ports, &d, NULL, 80, false);
-	assert_string_equal(list(), "192.0.2.10 80 (192.0.2.1); 2001:db8::a 80 (2001:db8::1); 10.0.0.10 80 (10.0.0.1); "
-				    "198.51.100.1 80 (192.0.2.1) routed; 10.1.0.10 80 (); ");
+	assert_string_equal(list(), "192.0.2.10 80; 2001:db8::a 80; 10.0.0.10 80; "
+				    "198.51.100.1 80 routed; 10.1.0.10 80; ");
 	for (uint16_t port = 81; port <= 83; port++)
 		probe_add_port(&ports, &d, NULL, port, false);
 	assert_non_null(strstr(list(), "2001:db8::a 83"));
@@ -80,7 +80,7 @@ static void a_check_of_a_virtual_ip_says_nothing_about_standbys(void **state)
 	add(&host.virtual, "192.0.2.11/24", 1);
 	add(&host.virtual, "10.0.0.10/24", 2);
 	probe_add_port(&ports, &d, "192.0.2.11", 80, true);
-	assert_string_equal(list(), "192.0.2.11 80 (192.0.2.1); 10.0.0.10 80 (10.0.0.1); ");
+	assert_string_equal(list(), "192.0.2.11 80; 10.0.0.10 80; ");
 }
 
 static void the_option_replaces_the_other_ports(void **state)
@@ -90,13 +90,12 @@ static void the_option_replaces_the_other_ports(void **state)
 	assert_null(probe_parse_ports(&d, &ports));
 	probe_add_port(&ports, &d, NULL, 6379, true);
 	probe_add_port(&ports, &d, NULL, 81, true);
-	assert_string_equal(list(), " 6379 () explicit everywhere hook routed;  80 () explicit hook routed; ");
+	assert_string_equal(list(), " 6379 explicit everywhere hook routed;  80 explicit hook routed; ");
 	ports.count = 1;
 	add(&host.virtual, "192.0.2.10/24", 1);
 	add(&host.virtual, "10.0.0.10/24", 2);
 	seen = (struct probe_seen){{{at("192.0.2.10", 443), 1, true}}, 1};
-	assert_string_equal(list(),
-		"192.0.2.10 6379 (192.0.2.1) explicit everywhere hook; 10.0.0.10 6379 (10.0.0.1) everywhere hook; ");
+	assert_string_equal(list(), "192.0.2.10 6379 explicit everywhere hook; 10.0.0.10 6379 everywhere hook; ");
 }
 
 static bool is_new(const char *local, uint16_t port, const char *remote)
@@ -122,7 +121,7 @@ static void a_port_of_clients_needs_a_lasting_listener(void **state)
 	assert_string_equal(list(), "");
 	probe_note_listener(&seen, at("192.0.2.11", 443), 2);
 	probe_note_listener(&seen, at("192.0.2.11", 443), 3);
-	assert_string_equal(list(), "192.0.2.11 443 (192.0.2.1) seen; ");
+	assert_string_equal(list(), "192.0.2.11 443 seen; ");
 	probe_note_listener(&seen, at("192.0.2.11", 443), 0);
 	assert_string_equal(list(), "");
 }

@@ -30,6 +30,7 @@ static struct node {
 static uint64_t conns[NODES][NODES], last_conn, random_state;
 static unsigned loss_percent, messages;
 static mono_t now;
+static void (*on_probe)(size_t from, const struct registry_decision *d); /* NULL: no member can probe */
 
 static inline unsigned pick(unsigned below)
 {
@@ -63,6 +64,7 @@ static inline void announce_members(void)
 					.is_online = nodes[k].is_online && !nodes[i].sees_offline[k],
 					.heard_at = nodes[k].heard_at,
 					.is_non_voting = nodes[k].is_non_voting,
+					.can_probe = on_probe != NULL,
 					.is_drained = nodes[k].is_drained, .conn = conns[i][k]};
 		registry_set_members(nodes[i].r, members, count, now);
 	}
@@ -128,6 +130,8 @@ static inline void run_for(int64_t ms)
 					deliver(i, &d);
 				else if (d.kind == REGISTRY_STORE)
 					write_row(&nodes[i], &d);
+				else if (d.kind == REGISTRY_PROBE)
+					on_probe(i, &d);
 				else
 					note_event(&nodes[i], &d);
 		}

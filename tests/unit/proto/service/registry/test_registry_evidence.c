@@ -10,15 +10,6 @@ static void send_evidence(size_t i, struct report_evidence e)
 	run_for(200);
 }
 
-static struct report_evidence make_silence(uint64_t token, size_t of)
-{
-	struct report_evidence e = {.probes = {.has_targets = true, .token = token}};
-	char id[PEER_ID_TEXT_SIZE];
-
-	evidence_add_silence(&e.probes, peer_id_text(&nodes[of].id, id), 80);
-	return e;
-}
-
 static uint64_t find_last_run(size_t of)
 {
 	const struct registry_candidate c = candidate_at(4, of);
@@ -109,41 +100,36 @@ static void the_last_run_belongs_to_one_definition(void **state)
 	assert_int_equal(find_last_run(0), 0);
 }
 
-static void the_results_of_a_dead_holder_stand_until_the_next_start(void **state)
+static void a_failed_hook_of_a_holder_outlasts_its_run(void **state)
 {
+	json_t *failed = json_pack("{s:s}", REPORT_HOOK_KEY, "failed");
+	json_t *pending = json_pack("{s:s}", REPORT_HOOK_KEY, "pending");
+
 	(void)state;
 	start_service();
-	REPORT(2, .state = REPORT_STANDBY);
-	send_evidence(0, make_silence(10, 1));
-	assert_int_equal(view_at(4).standby_count, 1);
-	nodes[0].is_online = false;
-	announce_members();
-	set_lease(NODES, 10, 0);
-	assert_int_equal(candidate_at(4, 1).silent_port, 80);
-	assert_false(candidate_at(4, 2).is_last_choice);
-	set_lease(2, 11, 0);
-	REPORT(2, .state = REPORT_RUNNING, .token = 11);
-	run_for(2000);
+	REPORT(1, .state = REPORT_RUNNING, .token = 5, .details = failed);
+	REPORT(1, .state = REPORT_STANDBY);
+	REPORT(1, .state = REPORT_RUNNING, .token = 6, .details = pending);
+	REPORT(1, .state = REPORT_STANDBY);
+	run_for(200);
+	assert_true(candidate_at(4, 1).is_last_choice);
+	REPORT(1, .state = REPORT_RUNNING, .token = 7);
+	REPORT(1, .state = REPORT_STANDBY);
+	run_for(200);
 	assert_false(candidate_at(4, 1).is_last_choice);
+	json_decref(failed);
+	json_decref(pending);
 }
 
-static void one_server_that_reaches_the_holder_is_enough(void **state)
+static void a_missing_route_stays_reported_on_the_holder(void **state)
 {
 	(void)state;
 	start_service();
-	assert_int_equal(view_at(4).reach, REGISTRY_REACH_OFF);
-	send_evidence(1, make_silence(9, 0));
-	assert_int_equal(view_at(4).reach, REGISTRY_REACH_PENDING);
-	assert_int_equal(view_at(4).level, REGISTRY_LEVEL_OK);
-	send_evidence(1, make_silence(10, 0));
-	assert_int_equal(view_at(4).reach, REGISTRY_REACH_UNREACHABLE);
+	send_evidence(0, (struct report_evidence){.knows_routes = true});
+	send_evidence(1, (struct report_evidence){.knows_routes = true, .routes = 1});
+	assert_true(candidate_at(4, 0).lacks_route);
+	assert_false(candidate_at(4, 1).lacks_route);
 	assert_int_equal(view_at(4).level, REGISTRY_LEVEL_WARNING);
-	REPORT(2, .state = REPORT_STANDBY);
-	send_evidence(2, (struct report_evidence){.probes = {.has_targets = true, .token = 10, .is_reached = true}});
-	assert_int_equal(view_at(4).level, REGISTRY_LEVEL_OK);
-	nodes[2].is_online = false;
-	announce_members();
-	assert_int_equal(view_at(4).reach, REGISTRY_REACH_UNREACHABLE);
 }
 
 static void evidence_never_makes_a_report_too_large(void **state)
@@ -175,8 +161,8 @@ int main(void)
 		TEST(a_silent_supervisor_is_not_ready_until_it_responds),
 		TEST(a_failed_start_outlasts_any_sequence),
 		TEST(the_last_run_belongs_to_one_definition),
-		TEST(the_results_of_a_dead_holder_stand_until_the_next_start),
-		TEST(one_server_that_reaches_the_holder_is_enough),
+		TEST(a_failed_hook_of_a_holder_outlasts_its_run),
+		TEST(a_missing_route_stays_reported_on_the_holder),
 		TEST(evidence_never_makes_a_report_too_large),
 	};
 

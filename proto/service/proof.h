@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* proof.h: what the probes (probe.h) have shown about each address and port of one candidate.
+ *
+ * The results are part of that candidate's own record, and only its daemon writes them. They are therefore stored and
+ * replicated, and outlast moves, restarts and the servers that have probed. */
+#ifndef P2POS_SERVICE_PROOF_H
+#define P2POS_SERVICE_PROOF_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#define PROBE_TARGETS_MAX 8 /* --probe refuses more; further networks and ports are not probed */
+#define PROBE_IP_SIZE     46
+
+struct probe_target {
+	char ip[PROBE_IP_SIZE]; /* a virtual IP; empty if the service has none, so that clients use the holder's */
+	uint16_t port;
+	bool is_explicit;
+	bool runs_everywhere; /* standbys listen on the port too */
+	bool has_hook;        /* which may open the port only on the holder */
+	bool is_routed;       /* `ip` is empty or has no network of its own, like a floating IP */
+	bool is_seen;         /* the port comes from the holder's clients, not from the definition */
+};
+
+enum proof_result { PROOF_UNTESTED, PROOF_PROVEN, PROOF_UNKNOWN, PROOF_FAILED };
+const char *proof_result_name(enum proof_result result);
+
+struct proof {
+	enum proof_result result;
+	uint64_t since_ms; /* Unix time; 0 while it is untested */
+};
+
+struct port_proof {
+	struct probe_target target;
+	struct proof serving; /* the virtual IP, while the server runs the service */
+	struct proof standby; /* its own address in that network, while it is a standby */
+	uint64_t token;       /* of the last run in which `serving` was judged */
+	bool is_direct;       /* in that run, it has answered at its own address too */
+};
+
+struct port_proofs {
+	struct port_proof at[PROBE_TARGETS_MAX];
+	size_t count;
+};
+
+/* Invalid items are skipped. `array` may be NULL. */
+void proofs_parse(const json_t *array, struct port_proofs *ret);
+/* NULL if there are none. */
+json_t *proofs_encode(const struct port_proofs *p);
+bool proofs_are_same(const struct port_proofs *a, const struct port_proofs *b);
+
+/* Keeps the time if the result is the same. */
+void proof_set(struct proof *p, enum proof_result result, uint64_t now_ms);
+bool proof_has_failed(const struct port_proof *port);
+
+/* The one with the address and port of `target`, or NULL. */
+const struct port_proof *proofs_find(const struct port_proofs *p, const struct probe_target *target);
+/* Adds `target` with the results that it has in `old`, unless it is listed or there is no room. */
+void proofs_add(struct port_proofs *p, const struct probe_target *target, const struct port_proofs *old);
+
+#endif
