@@ -128,8 +128,8 @@ stage_packages() {
 }
 stage_sabotage_sample() {
   [ -d "$results_dir/$round/deb" ] || stage_deb || return 1
-  tests/e2e/fleet-sabotage --sites 2 trixie holder-virtual-ip-is-deleted standby-drops-http standby-haproxy-is-masked \
-    witness-config-has-typo
+  tests/e2e/fleet-sabotage --sites 2 --steps 0 trixie holder-virtual-ip-is-deleted standby-drops-http \
+    standby-haproxy-is-masked witness-config-has-typo
 }
 stage_installer() { build all && record installer bats --tap tests/bats; }
 
