@@ -122,17 +122,14 @@ static void print_findings(struct cli *c, const char *service, const struct view
 		service_print_line("! ", "%s failed to start it (%s): %s", node,
 			c->tty ? out_age(x->failed_start_at, time) : out_time(c, x->failed_start_at, time),
 			x->failed_start_reason);
-		service_print_advice("  fix: ", "repair the cause, and run a drill: p2posctl service test %s", service);
-		service_print_advice("  or:  ", "on %s, forget the failure: p2posctl service clear %s", node, service);
 	}
 	if (x->unreachable) {
 		service_print_line("! ", "%s may be unreachable for clients: %s", node, x->unreachable);
 		service_print_line("  fix: ", "check its firewall, its routes and the application's listen address");
-		if (!x->is_holder && has_failed_as_holder(x)) {
-			service_print_advice("  then: ", "run a drill: p2posctl service test %s", service);
-			service_print_advice(
-				"  or:  ", "on %s, forget the failure: p2posctl service clear %s", node, service);
-		}
+	}
+	if (x->failed_start_reason || (!x->is_holder && has_failed_as_holder(x))) {
+		service_print_advice("  fix: ", "repair the cause, and run a drill: p2posctl service test %s", service);
+		service_print_advice("  or:  ", "on %s, forget the failure: p2posctl service clear %s", node, service);
 	}
 	if (x->restart_error) {
 		service_print_line("! ", "%s would not run it after a restart: %s", node, x->restart_error);

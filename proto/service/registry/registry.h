@@ -107,7 +107,8 @@ int registry_report(struct registry *r, const char *name, const struct report *r
  * next return 0, P2P_ERR_NOT_FOUND, or P2P_ERR_EXISTS if nothing changes. */
 int registry_set_evidence(
 	struct registry *r, const char *name, const struct report_evidence *sent, wall_t wall, mono_t now);
-/* Forgets the failures of this node's candidate. The probes find a port again that is still closed. */
+/* Forgets the failures of this node's candidate. A closed port fails again if another server shows that it should be
+ * open. */
 int registry_clear_failure(struct registry *r, const char *name, mono_t now);
 
 /* The supervisor has disconnected, so this node's candidate is stopped. */

@@ -208,7 +208,7 @@ class Disturbed(DrillCase):
         proc = self.begin(self.c, "--json")
         wait_until("it is shown", lambda: re.search(r"may be unreachable.* fix: check its firewall", self.show()), pause=0.3)
         result = self.finish(proc, 1)
-        self.assertIn(f"could not connect to its port {port}", result[self.b.peer_id]["reason"])
+        self.assertIn(f"connect to its port {port}", result[self.b.peer_id]["reason"])
         self.assertTrue(result["return"]["reached"])
         self.assert_back()
 

@@ -78,7 +78,7 @@ class FailedStart(Case):
         self.assertIn("may be unable to serve clients", a.ctl("can", "restart", check=False).out)
 
         printed = find_hint(WRONG_SERVER_HINT, witness.ctl("service", "clear", "web", check=False))
-        self.assertIn("is cleared", b.ctl("service", "clear", "web").out)
+        self.assertIn("are cleared", b.ctl("service", "clear", "web").out)
         mark_followed(printed)
         wait_verdict(witness, "ok")
 
@@ -192,6 +192,11 @@ class ProbeCase(AddressCase):
             self.supervise(server, *self.README, *options, "--priority", "9" if server == 1 else "0")
             self.wait_candidate(server, "standby" if server else "running")
 
+    def read_results(self, server: int) -> dict[str, str]:
+        candidates = read_service(self.cluster[2], self.service)["candidates"]
+        proofs = next(c["proofs"] for c in candidates if c["peer_id"] == self.cluster[server].peer_id)
+        return {p["kind"]: p["result"] for p in proofs if "port" in p}
+
     def wait_probe(self, result: str) -> Any:
         return wait_until(f"the probe is {result}", pause=0.2,
                           probe=lambda: (s := read_service(self.cluster[2], self.service))["probe"] == result and s)
@@ -202,24 +207,35 @@ class Firewalls(ProbeCase):
         a, b, c = self.cluster
         self.block(1)
         self.start()
-        wait_verdict(c, "last_choice", "the holder cannot connect to its port 80")
+        wait_verdict(c, "last_choice", "the other servers cannot connect to its port 80")
         wait_finding(a, self.service, b, "last_choice")
         a.ctl("service", "move", self.service)
         self.wait_candidate(2, "running")
         self.wait_probe("reached")
+        self.assertEqual(self.read_results(1), {"service_port": "untested", "standby_port": "failed"})
+        self.assertIn("last choice", a.ctl("service", "move", self.service, b.peer_id, "--dry-run").out)
+        shown = unwrap(a.ctl("service", "show", self.service).out)
+        self.assertIn(f"failed as standby for {V4}:80; untested as holder for {V4}:80", shown)
+        self.assertIn(f"proven as holder for {V4}:80", shown)
 
-        self.assertIn("last choice", wait_until("the move warns", lambda: "last choice" in (
-            text := a.ctl("service", "move", self.service, b.peer_id, "--dry-run").out) and text))
-        a.ctl("service", "move", self.service, b.peer_id)
+        a.ctl("service", "move", self.service, b.peer_id, check=False)
         token = self.wait_probe("unreachable")["token"]
-        wait_verdict(a, "service_unreachable", "the other servers cannot connect to its port 80")
+        wait_verdict(a, "service_unreachable", f"the other servers cannot connect to its port 80 at {V4}")
         self.assertEqual(read_service(a, self.service)["token"], token)
         a.ctl("service", "move", self.service, a.peer_id)
-        wait_finding(a, self.service, b, "failed_start", "could not connect to its port 80")
         self.unblock(1)
-        a.ctl("service", "move", self.service, b.peer_id)
-        self.wait_probe("reached")
+        wait_finding(a, self.service, b, "unreachable", "when it last ran the service")
+        self.assertIn(f"p2posctl service test {self.service}", unwrap(b.ctl("service", "show", self.service).out))
+        b.ctl("service", "clear", self.service)
         wait_verdict(a, "ok")
+
+    @long_test
+    def test_the_fault_of_one_observer_is_not_blamed_on_the_holder(self):
+        self.start()
+        self.wait_probe("reached")
+        self.block(0, f"ip saddr {self.net.hosts[1]}")
+        wait_until("the observers disagree", lambda: self.read_results(0)["service_port"] == "unknown", pause=0.2)
+        self.assertEqual(read_service(self.cluster[2], self.service)["level"], "ok")
 
 
 class SoundSetUps(ProbeCase):
@@ -248,7 +264,7 @@ class DefaultRoute(ProbeCase):
         for server in 0, 2:
             self.ip(server, "route add default via 10.77.0.254")
         self.start()
-        wait_verdict(a, "last_choice", "it has no default route, unlike the holder")
+        wait_verdict(a, "last_choice", "it has no default route, unlike another candidate")
         wait_finding(a, self.service, b, "last_choice")
         self.ip(1, "route add default via 10.77.0.254 table 7")
         self.ip(1, f"rule add from {V4} table 7")
