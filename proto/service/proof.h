@@ -7,21 +7,8 @@
 #define P2POS_SERVICE_PROOF_H
 
 #include <jansson.h>
-#include <stdbool.h>
-#include <stdint.h>
 
-#define PROBE_TARGETS_MAX 8 /* --probe refuses more; further networks and ports are not probed */
-#define PROBE_IP_SIZE     46
-
-struct probe_target {
-	char ip[PROBE_IP_SIZE]; /* a virtual IP; empty if the service has none, so that clients use the holder's */
-	uint16_t port;
-	bool is_explicit;
-	bool runs_everywhere; /* standbys listen on the port too */
-	bool has_hook;        /* which may open the port only on the holder */
-	bool is_routed;       /* `ip` is empty or has no network of its own, like a floating IP */
-	bool is_seen;         /* the port comes from the holder's clients, not from the definition */
-};
+#include "proto/service/definition/probe_target.h"
 
 enum proof_result { PROOF_UNTESTED, PROOF_PROVEN, PROOF_UNKNOWN, PROOF_FAILED };
 const char *proof_result_name(enum proof_result result);

@@ -11,7 +11,7 @@
 
 #include "proto/multi/subnet.h"
 #include "proto/service/definition/definition.h"
-#include "proto/service/proof.h"
+#include "proto/service/definition/probe_target.h"
 
 struct probe_targets {
 	struct probe_target at[PROBE_TARGETS_MAX];
