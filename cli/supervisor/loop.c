@@ -46,6 +46,7 @@ enum {
 	FD_HOOK,
 	FD_VALIDATOR,
 	FD_STOPPER,
+	FD_REMOVAL,
 	FD_RESOURCES
 };
 
@@ -59,6 +60,7 @@ struct run {
 	struct validator validator;
 	struct stopper stopper;
 	struct targets targets;
+	struct removal removal;
 	struct notifier notifier;
 	struct status_log log;
 	struct child rank, hook;
@@ -393,6 +395,7 @@ static void read_view(struct run *r)
 			r->reporter.error.text);
 	reporter_read_view(&r->reporter, read_clock(), &view);
 	candidate_set_view(r->candidate, &view, read_clock());
+	removal_note_view(&r->removal, &r->plan, s);
 	status_log_view(&r->log, s);
 	r->has_news = true;
 	announce_change(r);
@@ -524,6 +527,7 @@ static void wait_for_events(struct run *r)
 	watch(r, FD_HOOK, r->hook.fd, r->hook.wakeup, &at);
 	watch(r, FD_VALIDATOR, r->validator.child.fd, validator_wakeup(&r->validator), &at);
 	watch(r, FD_STOPPER, r->stopper.fd, stopper_wakeup(&r->stopper), &at);
+	watch(r, FD_REMOVAL, r->removal.child.fd, r->removal.child.wakeup, &at);
 	for (size_t i = 0; i < p->policy.resource_count; i++)
 		watch(r, count++, p->resources[i]->fd, p->resources[i]->wakeup, &at);
 	for (size_t k = 0; k < p->policy.check_count; k++)
@@ -567,6 +571,7 @@ static void run_loop(struct run *r)
 		if (is_finished(r) || r->status->policy->abandons_stop)
 			return;
 		step_evidence(r);
+		(void)child_step(&r->removal.child);
 		wait_for_events(r);
 	}
 }
@@ -574,7 +579,7 @@ static void run_loop(struct run *r)
 /* Last to first, which is the order in which leftovers must stop. */
 static int claim_resources(struct run *r)
 {
-	plan_unbind_removed(&r->plan);
+	removal_begin(&r->removal, &r->plan, &r->reporter.view);
 	for (size_t i = r->plan.policy.resource_count; i-- > 0;) {
 		struct resource *res = r->plan.resources[i];
 
@@ -618,6 +623,7 @@ static int supervise(struct run *r)
 	child_cancel(&r->rank);
 	child_cancel(&r->hook);
 	targets_deinit(&r->targets);
+	child_cancel(&r->removal.child);
 	validator_deinit(&r->validator);
 	candidate_free(r->candidate);
 	return code;
@@ -656,6 +662,7 @@ int cmd_service_run(struct cli *c)
 	struct run r = {.c = c,
 		.rank = CHILD_INIT,
 		.hook = CHILD_INIT,
+		.removal.child = CHILD_INIT,
 		.signal_fd = -1,
 		.timer_fd = -1,
 		.stopper = STOPPER_INIT(c, &r.plan),

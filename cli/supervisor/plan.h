@@ -62,9 +62,6 @@ struct plan_finding plan_validate(const struct plan *p, const struct cli *c);
 /* Tells the resources which other node holds the service. `other` is its candidate in the daemon's view, or NULL. */
 void plan_set_holder(struct plan *p, const struct view_candidate *other);
 
-/* Releases what an earlier definition has bound to the service. Call it before the resources are claimed. */
-void plan_unbind_removed(const struct plan *p);
-
 /* The first notice of a resource, or that of pending timings; NULL if there is none. */
 const char *plan_find_notice(const struct plan *p);
 /* The first resource that has a `risk`; NULL if there is none. */

@@ -111,10 +111,3 @@ bool plan_add_resources(struct plan *p, const struct cli *c, struct resource_err
 			return false;
 	return true;
 }
-
-/* Configuration management may have removed a unit from the file. */
-void plan_unbind_removed(const struct plan *p)
-{
-	if (p->context.is_installed)
-		unit_unbind(p->name, &p->definition);
-}

@@ -12,10 +12,72 @@
 #include "config/file.h"
 #include "proto/base/err.h"
 
-#define POLL_MS   500
-#define SETTLE_MS 5000 /* for a daemon that has lost its database to learn of the services */
+#define POLL_MS    500
+#define SETTLE_MS  5000   /* for a daemon that has lost its database to learn of the services */
+#define RELEASE_MS 300000 /* for the reload of systemd; after that, the next reload applies the release */
 
-enum presence { PRESENCE_UNKNOWN, PRESENCE_LISTED, PRESENCE_ABSENT };
+/* Does another server have a resource that `keep` lacks? `keep` is NULL if the service was removed here. */
+static bool has_more_elsewhere(const struct view_service *view, const struct definition *keep)
+{
+	char loss[RESOURCE_LIST_LOSS_SIZE];
+	struct buf summary = BUF_INIT;
+	struct resource_list own;
+	bool has_more = false;
+
+	if (keep)
+		definition_put_summary(&summary, keep);
+	own = resource_list_parse(buf_cstr(&summary), NULL);
+	view_each_candidate (view, other) {
+		if (other->is_self)
+			continue;
+		if (!own.is_complete || !other->resources.keys.is_complete)
+			has_more = true;
+		else if (resource_list_describe_loss(&other->resources.keys, other->summary, &own, loss))
+			has_more = true;
+	}
+	resource_list_deinit(&own);
+	buf_deinit(&summary);
+	return has_more;
+}
+
+/* ---- units that were taken out of a service ---- */
+
+static bool may_release(const struct plan *p, const struct view_service *view)
+{
+	if (view->is_catching_up) /* it may not know all candidates */
+		return false;
+	return !has_more_elsewhere(view, &p->definition);
+}
+
+static int release_units(const void *plan)
+{
+	const struct plan *p = plan;
+
+	unit_unbind(p->name, &p->definition);
+	return 0;
+}
+
+void removal_begin(struct removal *r, const struct plan *p, const struct view_service *view)
+{
+	if (!p->context.is_installed)
+		return;
+	if (may_release(p, view))
+		(void)release_units(p);
+	else
+		r->is_pending = unit_is_bound(p->name);
+}
+
+void removal_note_view(struct removal *r, const struct plan *p, const struct view_service *view)
+{
+	if (!r->is_pending || !may_release(p, view))
+		return;
+	r->is_pending = false;
+	child_start(&r->child, &(struct child_opts){.function = release_units, .arg = p, .timeout_ms = RELEASE_MS});
+}
+
+/* ---- a removed service ---- */
+
+enum presence { PRESENCE_UNKNOWN, PRESENCE_LISTED, PRESENCE_ABSENT }; /* on other servers */
 
 static enum presence fetch_presence(struct cli *c)
 {
@@ -23,7 +85,7 @@ static enum presence fetch_presence(struct cli *c)
 	enum presence presence = PRESENCE_UNKNOWN;
 
 	if (plan_fetch_view(c, c->argv[0], &view))
-		presence = view.name ? PRESENCE_LISTED : PRESENCE_ABSENT;
+		presence = has_more_elsewhere(&view, NULL) ? PRESENCE_LISTED : PRESENCE_ABSENT;
 	view_service_deinit(&view);
 	return presence;
 }

@@ -144,6 +144,18 @@ class SharedUnits(SetupCase):
         self.machine.wait(f"! systemctl is-active {self.unit} && ! systemctl is-enabled {self.unit}")
         self.assertEqual(self.machine.do("systemctl start shop && ls /etc/p2pos/services"), "")
 
+    def test_a_unit_that_is_taken_out_cannot_start_while_another_server_has_it(self):
+        holder = self.enterContext(Candidate(self.cluster[1], self.name, summary="unit shop.service, unit other.service"))
+        self.addCleanup(self.end_service, holder)
+        wait_service(self.cluster, self.name, state="running")
+        self.add("--unit shop --unit other --term 1m")
+        self.add("--unit other.service --term 1m --yes")
+        self.assertIn("Assertion failed", self.machine.shell("systemctl start shop").err)
+        self.assertEqual(self.leftovers().count("other.service.d"), 1, "the former spelling would block the unit")
+        holder.report("running", summary="unit other.service")
+        self.machine.wait("systemctl start shop")
+        self.machine.do("systemctl stop shop")
+
     def test_a_removed_unit_can_be_added_again_or_released(self):
         self.remove_beside_holder()
         self.add("--unit shop --term 1m")

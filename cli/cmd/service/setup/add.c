@@ -193,10 +193,8 @@ static int start_unit(struct cli *c, const struct plan *p, const char *unit, con
 		out_note(c, "warning: p2posd does not answer; the service starts when it does");
 	if (!code && must_restart)
 		code = run_systemctl(c, "stop", unit, NULL);
-	if (!code && must_restart) {
-		unit_unbind(p->name, &p->definition);
+	if (!code && must_restart)
 		remove_old_addresses(old, &p->definition);
-	}
 	if (!code) /* a supervisor that keeps running gets it at its next start */
 		code = sandbox_update(c, &p->definition, &(bool){false});
 	if (!code)

@@ -176,9 +176,10 @@ bool unit_guard_has_drop_ins(const char *service)
 	return has_any;
 }
 
-bool unit_guard_unbind(const char *service, bool (*should_remove)(uint32_t hash, const void *arg), const void *arg)
+bool unit_guard_unbind(
+	const char *unit, const char *service, bool (*should_remove)(uint32_t hash, const void *arg), const void *arg)
 {
-	glob_t found = list_drop_ins("*", service);
+	glob_t found = list_drop_ins(unit, service);
 	bool has_removed = false;
 
 	for (size_t i = 0; i < found.gl_pathc; i++) {

@@ -41,8 +41,10 @@ int unit_guard_bind(const struct unit_guard *g, const char *member, bool is_perm
  * gets the service. */
 bool unit_guard_find_drop_in(const struct unit_guard *g, const char *unit, bool is_own, char ret[RESOURCE_TEXT_SIZE]);
 bool unit_guard_has_drop_ins(const char *service);
-/* Removes the drop-ins of a service whose hash `should_remove` selects. Returns whether there were any. */
-bool unit_guard_unbind(const char *service, bool (*should_remove)(uint32_t hash, const void *arg), const void *arg);
+/* Removes the drop-ins of a service whose hash `should_remove` selects, from the units that match the pattern `unit`.
+ * Returns whether there were any. */
+bool unit_guard_unbind(
+	const char *unit, const char *service, bool (*should_remove)(uint32_t hash, const void *arg), const void *arg);
 
 /* Builds the call that starts the guard. Returns 0 or a negative errno value. */
 int unit_guard_prepare(struct unit_guard *g, sd_bus *bus, const struct unit_group *group, int64_t margin_ms,

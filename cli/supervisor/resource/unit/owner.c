@@ -17,8 +17,9 @@ static bool is_foreign(const struct unit_guard *g, const char *unit, const char 
 
 	if (!unit_guard_find_drop_in(g, related, false, service))
 		return false;
-	resource_refuse(ret, CLI_CONFIG, "--unit %s: %s%s belongs to service '%s'; remove it from that service first",
-		unit, related == unit ? "it" : related, related == unit ? " already" : " stops together with it, and",
+	resource_refuse(ret, CLI_CONFIG,
+		"--unit %s: %s%s belongs to service '%s'; first remove it from that service on every server", unit,
+		related == unit ? "it" : related, related == unit ? " already" : " stops together with it, and",
 		service);
 	return true;
 }

@@ -567,6 +567,16 @@ static void stop(struct resource *r)
 	update_poll(u);
 }
 
+static bool is_unused_hash(uint32_t hash, const void *definition)
+{
+	const struct definition *d = definition;
+
+	for (size_t i = 0; d && i < d->resource_count; i++)
+		if (d->resources[i].kind == DEFINITION_UNIT && resource_hash(d->resources[i].argument) == hash)
+			return false;
+	return true;
+}
+
 /* No lease sets a deadline for the stop that follows, so the members' own timeouts apply. */
 static bool claim(struct resource *r, struct resource_error *ret)
 {
@@ -577,6 +587,10 @@ static bool claim(struct resource *r, struct resource_error *ret)
 	if (!unit_owner_claim(&u->guard, &u->group, u->context->is_installed, &needs_reload, ret))
 		return false;
 	u->is_claimed = true;
+	/* The drop-in of a former --unit would keep a member from starting under this guard. */
+	for (size_t i = 0; i < u->group.count && u->context->is_installed; i++)
+		needs_reload |= unit_guard_unbind(
+			u->group.members[i].name, u->context->service, is_unused_hash, u->context->definition);
 	subscribe(u);
 	if (needs_reload)
 		CALL_MANAGER(u, ignore_reply, "Reload", "");
@@ -598,19 +612,9 @@ static void free_unit(struct resource *r)
 	unit_guard_end(&u->guard, false);
 	sd_bus_close_unref(u->bus);
 	if (u->is_claimed && !u->context->is_installed && r->state == RESOURCE_STOPPED &&
-		unit_guard_unbind(u->context->service, is_own_hash, &u->guard))
+		unit_guard_unbind("*", u->context->service, is_own_hash, &u->guard))
 		unit_reload_systemd();
 	free(u);
-}
-
-static bool is_unused_hash(uint32_t hash, const void *definition)
-{
-	const struct definition *d = definition;
-
-	for (size_t i = 0; d && i < d->resource_count; i++)
-		if (d->resources[i].kind == DEFINITION_UNIT && resource_hash(d->resources[i].argument) == hash)
-			return false;
-	return true;
 }
 
 bool unit_is_bound(const char *service)
@@ -620,7 +624,7 @@ bool unit_is_bound(const char *service)
 
 void unit_unbind(const char *service, const struct definition *keep)
 {
-	if (unit_guard_unbind(service, is_unused_hash, keep))
+	if (unit_guard_unbind("*", service, is_unused_hash, keep))
 		unit_reload_systemd();
 }
 
