@@ -24,6 +24,13 @@ static bool is_place(const char *which, size_t *ret_at)
 	return is_number && strlen(which) <= PLACE_DIGITS_MAX;
 }
 
+bool history_is_relative(const char *which)
+{
+	size_t at;
+
+	return is_place(which, &at) && at > 0;
+}
+
 static int fail_unknown(struct cli *c, const char *which)
 {
 	return out_fail_error(c, RPC_ERR_NOT_FOUND,

@@ -21,6 +21,9 @@ int history_fetch_current(struct cli *c, struct snapshot *ret);
  * `ret` (owned by the caller), or the exit code. */
 int history_hash(struct cli *c, const char *which, char **ret);
 
+/* Is it the place of an earlier snapshot, which the next change gives to another one? */
+bool history_is_relative(const char *which);
+
 /* The whole list, newest first, and where in it that one stands. 0 with `ret_list` (owned by the
  * caller), or the exit code. */
 int history_find(struct cli *c, const char *which, json_t **ret_list, size_t *ret_at);

@@ -226,7 +226,7 @@ class Explain(unittest.TestCase):
             self.assertEqual((a["snapshot"], a["replaced_by"], a["place"]), (history[1], history[0], 1))
             out = n.ctl("explain", "snapshot", "1").out
             self.assertRegex(out, rf"^{history[1]['hash'][:12]} was replaced .* by {history[0]['hash'][:12]}, issued at ")
-            self.assertIn("p2posctl member rollback 1 ", out)
+            self.assertIn(f"p2posctl member rollback {history[1]['hash'][:12]} ", out)
             for words, code in ((["snapshot", "99"], 1), (["snapshot", "ffff0000ffff"], 1), (["snapshot", ""], 64), (["x", "y"], 64)):
                 self.assertEqual(n.ctl("explain", *words, check=False).code, code, words)
 

@@ -284,8 +284,11 @@ class Offline(unittest.TestCase):
             new = strangers(1)[0]
             n.json("member", "add", new, "--admin-key", c.admin_key, "--yes", "--force")
             self.assertEqual(sorted(n.members()), sorted([n.peer_id, new]))
-            a = n.json("member", "rollback", "1", "--admin-key", c.admin_key, "--yes", "--force")
-            self.assertTrue(a["changed"])
+            options = "--admin-key", c.admin_key, "--yes", "--force"
+            by_number = n.ctl("member", "rollback", "1", *options, check=False)
+            self.assertEqual((by_number.code, before[:12] in by_number.err), (64, True), by_number.err)
+            self.assertTrue(n.json("member", "rollback", before[:12], *options)["changed"])
+            n.ctl("member", "rollback", before[:12], *options[:-1])  # a repetition changes nothing
             self.assertEqual(list(n.members()), [n.peer_id])
             history = n.json("member", "history")["snapshots"]
             self.assertEqual(len(history), 3)

@@ -562,11 +562,33 @@ static int rollback_to(struct cli *c, const char *which, json_t **ret_params)
 	return 0;
 }
 
+/* Each change shifts the numbers, so a repeated `rollback 1` would undo itself. At a prompt, the plan shows that. */
+static int refuse_unseen_number(struct cli *c)
+{
+	const char *which = c->argv[0];
+	char *hash;
+	int code;
+
+	if (!c->yes || cli_given(c, "dry-run") || cli_given(c, "expect-hash") || !history_is_relative(which))
+		return 0;
+	code = history_hash(c, which, &hash);
+	if (code)
+		return code;
+	code = out_fail(c, CLI_USAGE, NULL,
+		"nothing was changed: with --yes, give the hash of the snapshot, because its number changes; "
+		"number %s is now %.12s",
+		which, hash);
+	free(hash);
+	return code;
+}
+
 int cmd_member_rollback(struct cli *c)
 {
-	json_t *params;
-	int code = rollback_to(c, c->argv[0], &params);
+	json_t *params = NULL;
+	int code = refuse_unseen_number(c);
 
+	if (!code)
+		code = rollback_to(c, c->argv[0], &params);
 	return code ? code : change_members(c, params);
 }
 

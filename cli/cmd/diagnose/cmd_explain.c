@@ -116,7 +116,8 @@ static void print_snapshot(struct cli *c, json_t *r)
 	if (json_is_true(json_object_get(r, "has_earlier")))
 		hint_printf("show its changes:   p2posctl member diff %lld %lld\n", place + 1, place);
 	if (json_is_object(by))
-		hint_printf("restore it:         p2posctl member rollback %lld --admin-key @admin.key\n", place);
+		hint_printf("restore it:         p2posctl member rollback %.12s --admin-key @admin.key\n",
+			out_text(s, "hash"));
 }
 
 static int explain_snapshot(struct cli *c, const char *which)

@@ -197,7 +197,7 @@ class Changes(Case):
                  lambda: first.ctl("member", "publish", "-", stdin=sign_addition()),
                  lambda: self.change("rollback", "0", "--force"),
                  lambda: self.change("recover", "--force", *self.system_key),
-                 lambda: undo("rollback", "1"),
+                 lambda: undo("rollback", first.ask("member.export")["hash"]),
                  lambda: undo("set", "-", stdin=first.ctl("member", "export").out),
                  merge] * (8 if LONG else 1)
         for step in rng.sample(steps, len(steps)):
@@ -270,7 +270,7 @@ class Approver(Case):
         key, voter, (worker, new) = self.create_approver(), self.cluster[1].peer_id, strangers(2)
         self.change("add", worker, "--non-voting", key=key)
         for change in (("add", new), ("remove", voter), ("role", "voting", worker), ("role", "non-voting", voter),
-                       ("replace", voter, new), ("rollback", "2")):
+                       ("replace", voter, new), ("rollback", first.ask("member.history")["snapshots"][2]["hash"])):
             self.assert_refused("cannot change the voting members", *change, "--force", key=key)
         for words in (("member", "approve", "--watch", "--invite", invite(first)[1]),
                       ("member", "recover", "--force", *self.system_key), ("msg", "send", voter, "uptime"),

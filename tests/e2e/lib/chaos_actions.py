@@ -252,7 +252,7 @@ class Operations:
     def add_and_roll_back(self, healthy: list[Machine]) -> None:
         at = self.rng.choice(healthy)
         self.site.change_members(at, "add", strangers(1)[0])
-        self.site.change_members(at, "rollback", 1)
+        self.site.change_members(at, "rollback", at.node.ask("member.history")["snapshots"][1]["hash"])
 
     def set_role(self, at: Machine, role: str, machines: list[Machine]) -> None:
         self.site.change_members(at, "role", role, *(m.id for m in machines))

@@ -246,7 +246,7 @@ SIGNING = [
     Row("create a new plan from the current membership: p2posctl member plan", f"{SIGN_NEW} > s4.json; p2posctl member publish @s4.json --expect-hash 00"),
     Row("enter more characters of the hash", "p2posctl explain snapshot SHORT", "p2posctl explain snapshot HASH"),
     Row("show its changes:   p2posctl member diff %lld %lld\n", "p2posctl explain snapshot 1"),
-    Row("restore it:         p2posctl member rollback %lld --admin-key @admin.key\n", "p2posctl explain snapshot 1"),
+    Row("restore it:         p2posctl member rollback %.12s --admin-key @admin.key\n", "p2posctl explain snapshot 1"),
     Row("list the accepted snapshots: p2posctl member history; or check a snapshot file: p2posctl member verify @FILE",
         "p2posctl explain snapshot 63", words={"FILE": "signed.json"}),
     Row("list the stored snapshots: p2posctl member history", "p2posctl member export 0123456789", "p2posctl member export HASH"),
