@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/p2pos/history.h"
+#include "proto/trust/admin_record.h"
 #include "proto/view/membership.inc"
 
 int view_decode_trust(const json_t *report, struct view_trust *ret, struct view_error *ret_error)
@@ -42,6 +43,23 @@ static void derive_history(const struct view_reader *r, struct view_history *h)
 struct view_history_entry view_get_history_entry(const struct view_history *h, size_t i)
 {
 	return read_history_entry(view_open(json_array_get(h->snapshots, i), &(struct view_error){0}));
+}
+
+bool view_has_other_admin(const struct view_history *h, const char *admin_id)
+{
+	for (size_t i = 0; i < json_array_size(h->admins); i++) {
+		const struct view_reader r = view_open(json_array_get(h->admins, i), &(struct view_error){0});
+		const char *state = view_read_text(&r, "state", VIEW_REQUIRED);
+
+		if (view_is_same(view_read_text(&r, "peer_id", VIEW_REQUIRED), admin_id))
+			continue;
+		if (view_is_same(view_read_text(&r, "role", VIEW_OPTIONAL), ADMIN_ROLE_APPROVER))
+			continue;
+		if (view_is_same(state, admin_state_name(ADMIN_VALID)) ||
+			view_is_same(state, admin_state_name(ADMIN_EXPIRING)))
+			return true;
+	}
+	return false;
 }
 
 bool view_ends_healthy(const json_t *reply)
@@ -91,6 +109,9 @@ json_t *view_list_invited(const json_t *reply)
 		const int64_t uses = view_read_number(&entry, "uses", VIEW_REQUIRED);
 		const int64_t used = view_read_number(&entry, "used", VIEW_REQUIRED);
 
+		/* After the expiry, the invited server is refused, so a thief's request would not be one too many. */
+		if (!view_is_same(view_read_text(&entry, "state", VIEW_REQUIRED), "open"))
+			continue;
 		if (view_has_value(&entry, "used") && uses > used &&
 			json_array_size(pending) <= (size_t)uses - (size_t)used)
 			json_array_extend(peers, pending);

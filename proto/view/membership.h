@@ -45,6 +45,8 @@ struct view_history_entry {
 
 int view_decode_history(const json_t *reply, struct view_history *ret, struct view_error *ret_error);
 struct view_history_entry view_get_history_entry(const struct view_history *h, size_t i);
+/* Can an admin other than this one sign any change? */
+bool view_has_other_admin(const struct view_history *h, const char *admin_id);
 /* From the reply to timeline.get, or NULL: was the node healthy after the last of its events? */
 bool view_ends_healthy(const json_t *reply);
 
@@ -61,7 +63,7 @@ struct view_invite {
 };
 
 int view_decode_invite(json_t *reply, const char *prefix, struct view_invite *ret, struct view_error *ret_error);
-/* From the same reply, or NULL: a new array of the peers that wait with an invitation. An invitation with more requests
+/* From the same reply, or NULL: a new array of the peers that wait with an open invitation. One with more requests
  * than uses may have been stolen, so its peers are left out. */
 json_t *view_list_invited(const json_t *reply);
 

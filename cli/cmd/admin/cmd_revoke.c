@@ -184,6 +184,14 @@ static int check_member(struct cli *c, const json_t *admins, const struct peer_i
 	return out_fail(c, CLI_FAILED, hint, "nothing was changed: %s is a server, not a known admin", id);
 }
 
+/* It is no reason to refuse: a stolen key must be revoked, and the system key can appoint the next admin. */
+static void warn_of_last_admin(struct cli *c, const struct view_history *history, const char *revoked)
+{
+	if (!view_has_other_admin(history, revoked))
+		out_note(c, "warning: this node knows no other admin that can sign; if there is none, create one with "
+			    "the system key and 'admin new'");
+}
+
 static int select_admin(struct cli *c, struct revoke_command *v)
 {
 	json_t *admins = collect_admins(v), *ids = NULL;
@@ -202,6 +210,8 @@ static int select_admin(struct cli *c, struct revoke_command *v)
 		code = check_member(c, admins, &v->revocation.admin);
 	else if (!code && !is_listed(admins, peer_id_text(&v->revocation.admin, id)))
 		out_note(c, "warning: this node has never seen the admin %s; check that it is the right ID", id);
+	if (!code)
+		warn_of_last_admin(c, &v->history, peer_id_text(&v->revocation.admin, id));
 	json_decref(ids);
 	json_decref(admins);
 	return code;

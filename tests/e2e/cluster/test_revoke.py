@@ -62,7 +62,7 @@ class StolenKey(unittest.TestCase):
             self.assertIn("Members 5 -> 4, quorum 3 -> 3, online now", plan)
             self.assertIn(f"+ {out.peer_id}", plan)
             self.assertEqual(len(c[0].members()), 5)
-            self.revoke(c[0])
+            self.assertIn("no other admin that can sign", self.revoke(c[0]).err)
             wait_until("they are back", lambda: all(set(n.members()) == good for n in c if n is not offline))
             offline.start()  # it has the attacker's snapshot, and learns of the revocation from the first member it reaches
             wait_until("it learns of it", lambda: set(offline.members()) == good)
