@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <glob.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -52,20 +53,22 @@ static long find_caller(long pid)
 	return is_skipped ? find_caller(parent) : pid;
 }
 
+/* /etc/shells may be missing, and also lists programs such as tmux. */
 static bool is_shell(long pid)
 {
-	struct stat program, shell;
-	char path[PATH_SIZE];
-	const char *name;
+	static const char *const shells[] = {
+		"sh", "ash", "bash", "busybox", "csh", "dash", "fish", "ksh", "mksh", "tcsh", "yash", "zsh"};
+	char path[PATH_SIZE], program[PATH_MAX] = "", *name;
 
 	(void)snprintf(path, sizeof(path), "/proc/%ld/exe", pid);
-	if (stat(path, &program) != 0)
+	if (readlink(path, program, sizeof(program) - 1) < 0)
 		return false;
-	setusershell();
-	while ((name = getusershell()) && !(stat(name, &shell) == 0 && is_same_file(&shell, &program)))
-		;
-	endusershell();
-	return name != NULL;
+	name = basename(program);
+	name[strcspn(name, " -0123456789")] = '\0'; /* "bash (deleted)", "zsh-5.9", "ksh93" */
+	for (size_t i = 0; i < sizeof(shells) / sizeof(shells[0]); i++)
+		if (strcmp(name, shells[i]) == 0)
+			return true;
+	return false;
 }
 
 /* The mode of the link shows how the file was opened. */

@@ -481,6 +481,8 @@ class Once(unittest.TestCase):
                                (f"x=$({line} 2>&1)", 0), (line, 0), (f"{line} && true", 0),
                                (f"{line} & wait $! >/dev/null", 0)):
                 self.assertEqual(run([shell, "-c", text], check=False).code, code, (shell, text))
+        unlisted = shutil.copy(os.path.realpath("/bin/sh"), self.cluster.dir)  # it is not in /etc/shells
+        self.assertIn("its output would be empty", run([unlisted, "-c", f"{line} | cat"]).err)
         wrapped = run(["sh", "-c", f"timeout 1h flock {self.log} {script.partition(';')[0]} | cat"])
         self.assertIn("its output would be empty", wrapped.err)
         for _ in range(2):
