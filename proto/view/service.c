@@ -121,8 +121,10 @@ static void derive_service(const struct view_reader *r, struct view_service *s)
 
 void view_service_deinit(struct view_service *s)
 {
-	for (size_t i = 0; i < s->candidate_count; i++)
+	for (size_t i = 0; i < s->candidate_count; i++) {
 		view_resources_deinit(&s->candidates[i].resources);
+		free(s->candidates[i].proofs);
+	}
 	view_resources_deinit(&s->resources);
 	free(s->candidates);
 	free(s->exclusion.peers);

@@ -20,6 +20,12 @@ struct view_copy {
 	bool has_problem[PG_PROBLEM_COUNT];
 };
 
+struct view_proof {
+	VIEW_OF(Proof);
+	const char *kind, *result, *address;
+	int64_t port;
+};
+
 struct view_candidate {
 	VIEW_OF(Candidate);
 	const json_t *json; /* for printing */
@@ -35,6 +41,8 @@ struct view_candidate {
 	bool has_evidence; /* its daemon reports the following */
 	const char *last_ran_at, *unreachable, *restart_error, *warning;
 	const char *failed_start_at FROM(failed_start.at), *failed_start_reason FROM(failed_start.reason);
+	struct view_proof *proofs;
+	size_t proof_count FROM(proofs);
 	bool is_last_choice, has_run_last FROM(ran_last);
 	VIEW_DERIVED;
 	struct view_resources resources;

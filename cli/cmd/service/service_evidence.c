@@ -45,24 +45,17 @@ static void print_last_runs(struct cli *c, const struct view_service *s)
 	buf_deinit(&text);
 }
 
-static const char *read_text(const json_t *proof, const char *key)
-{
-	return json_string_value(json_object_get(proof, key));
-}
-
-/* Appends the ports of one kind and result, as in "proven as holder: 192.0.2.10:80, 192.0.2.10:443". */
+/* Appends the ports of one kind and result, as in "proven as holder for 192.0.2.10:80, 192.0.2.10:443". */
 static void describe_ports(
-	const json_t *proofs, const char *kind, const char *role, const char *result, struct buf *text)
+	const struct view_candidate *x, const char *kind, const char *role, const char *result, struct buf *text)
 {
 	const size_t start = text->len;
-	const json_t *proof;
-	size_t i;
 
-	json_array_foreach (proofs, i, proof) {
-		const char *ip = read_text(proof, "address");
-		const long long port = json_integer_value(json_object_get(proof, "port"));
+	for (size_t i = 0; i < x->proof_count; i++) {
+		const char *ip = x->proofs[i].address;
+		const long long port = x->proofs[i].port;
 
-		if (!view_is_same(read_text(proof, "kind"), kind) || !view_is_same(read_text(proof, "result"), result))
+		if (!view_is_same(x->proofs[i].kind, kind) || !view_is_same(x->proofs[i].result, result))
 			continue;
 		if (text->len == start)
 			(void)buf_printf(text, "%s%s as %s for", start ? "; " : "", result, role);
@@ -80,21 +73,20 @@ void service_print_proofs(struct cli *c, const struct view_service *s)
 	bool has_ports = false, has_proofs = false;
 
 	view_each_candidate (s, x) {
-		const json_t *proofs = json_object_get(x->json, "proofs");
 		char node[OUT_WHO_SIZE];
 		struct buf text = BUF_INIT;
 
 		for (enum proof_result r = PROOF_PROVEN; r <= PROOF_FAILED + 1; r++) {
 			const char *result = proof_result_name(r % (PROOF_FAILED + 1)); /* "untested" comes last */
 
-			describe_ports(proofs, "service_port", "holder", result, &text);
-			describe_ports(proofs, "standby_port", "standby", result, &text);
+			describe_ports(x, "service_port", "holder", result, &text);
+			describe_ports(x, "standby_port", "standby", result, &text);
 		}
 		if (text.len)
 			service_print_line(has_ports ? "          " : "Probes:   ", "%s: %s",
 				service_format_node(c, x->json, "peer_id", node), buf_cstr(&text));
 		has_ports |= text.len > 0;
-		has_proofs |= proofs != NULL;
+		has_proofs |= x->proof_count > 0;
 		buf_deinit(&text);
 	}
 	if (has_proofs && !has_ports)
@@ -103,12 +95,8 @@ void service_print_proofs(struct cli *c, const struct view_service *s)
 
 static bool has_failed_as_holder(const struct view_candidate *x)
 {
-	const json_t *proof;
-	size_t i;
-
-	json_array_foreach (json_object_get(x->json, "proofs"), i, proof)
-		if (view_is_same(read_text(proof, "kind"), "service_port") &&
-			view_is_same(read_text(proof, "result"), "failed"))
+	for (size_t i = 0; i < x->proof_count; i++)
+		if (view_is_same(x->proofs[i].kind, "service_port") && view_is_same(x->proofs[i].result, "failed"))
 			return true;
 	return false;
 }
