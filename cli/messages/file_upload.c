@@ -205,7 +205,8 @@ static int upload_source(struct cli *c, const char *path, const char *name, stru
 		u->offer = s.offer;
 		u->params = json_pack("{s:s, s:s, s:s}", "upload", view_read_upload(upload).id, "name", s.offer.name,
 			"kind", file_kind_name(a->kind));
-		if (a->mode)
+		/* A mode that limits nothing is the default for a file. A directory without one is private. */
+		if (a->mode && (a->kind == FILE_DIRECTORY || a->mode != file_limit_mode(a->kind, 0777)))
 			json_object_set_new(u->params, "mode", json_integer(a->mode));
 		if (a->has_mtime)
 			json_object_update_new(u->params, json_pack("{s:I, s:I}", "mtime_s",

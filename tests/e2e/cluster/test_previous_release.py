@@ -60,6 +60,18 @@ class PreviousRelease(unittest.TestCase):
             wait_until(f"it is shown with protocol {protocol}",
                        lambda: [n["protocol"] for n in c[0].rpc("status.nodes")["nodes"]] == [4, protocol])
 
+    def test_a_file_is_sent_through_the_other_release_unless_that_would_widen_its_permissions(self):
+        with Cluster(2) as c:
+            c[0].runner = OLDER_RUNNER
+            c.form()
+            c.wait_mesh()
+            file = c.dir / "notes.txt"
+            file.write_text("text")
+            file.chmod(0o644)
+            self.assertIn("received", c[0].ctl("file", "send", str(file), c[1].peer_id).out)
+            file.chmod(0o600)
+            self.assertIn("p2posd is older", c[0].ctl("file", "send", str(file), c[1].peer_id, check=False).err)
+
     def test_a_lease_needs_the_vote_of_the_other_release(self):
         with Cluster(2) as c:
             current = c[0].runner
