@@ -79,9 +79,12 @@ check_call() { # file, call
   esac
 }
 
-check_own_units() {
-  find_unit_files -type f \( -name '*.service' -o -name '*.conf' \) | sort | while read -r file; do
-    commands=$(sed -n ':more; /\\$/{N; s/\\\n/ /; b more;}; /^\s*Exec/p' "$file")
+# cron ignores names with a dot or a tilde.
+find_crontabs() { find "$root/etc/crontab" "$root/etc/cron.d" "$root/var/spool/cron" -type f ! -name '*[.~]*' 2>/dev/null || true; }
+
+check_commands() {
+  { find_unit_files -type f \( -name '*.service' -o -name '*.conf' \) && find_crontabs; } | sort | while read -r file; do
+    commands=$(sed -n ':more; /\\$/{N; s/\\\n/ /; b more;}; /^\s*\(Exec\|[0-9*@]\)/p' "$file")
     ! echo "$commands" | grep -qE '/doc/p2pos/examples/(moving-address|postgres-primary)\.sh' ||
       echo "$file runs an example script that is no longer installed: copy the script, or replace it with a service"
     echo "$commands" | list_calls | while read -r call; do check_call "$file" "$call"; done
@@ -89,7 +92,7 @@ check_own_units() {
 }
 
 [ -f "$root/etc/p2pos/config.json" ] || exit 0
-obstacles=$(check_installed && check_members && check_supervisors && check_lease_units && check_own_units)
+obstacles=$(check_installed && check_members && check_supervisors && check_lease_units && check_commands)
 [ -n "$obstacles" ] || exit 0
 echo "p2pos: the upgrade was refused; take these steps, and then repeat it:" >&2
 echo "$obstacles" | sed 's/^/  /' >&2

@@ -123,6 +123,14 @@ class Mocks(Case):
                 self.assertEqual([(line.split()[0], line.split("replace it ")[1]) for line in self.list_obstacles()],
                                  [(str(file), step)] if step else [])
 
+    def test_a_former_option_in_a_crontab_is_named(self) -> None:
+        command = "p2posctl once job --within 3600 -- backup\n"
+        files = [self.write("etc/cron.d/job", f"0 * * * * root {command}"),
+                 self.write("var/spool/cron/crontabs/root", f"@hourly {command}")]
+        self.write("etc/cron.d/job.dpkg-old", f"0 * * * * root {command}")
+        self.write("etc/crontab", f"# 0 * * * * root {command}")
+        self.assertEqual([line.split()[0] for line in self.list_obstacles()], [str(file) for file in files])
+
     def test_it_fits_into_the_script_of_an_rpm(self) -> None:
         self.assertNotIn("%", CHECK.read_text())
 
