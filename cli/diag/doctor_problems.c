@@ -37,12 +37,6 @@ static bool is_note(const json_t *problem, enum problem_id id, const json_t *sta
 	return strcmp(out_text(problem, "level"), "note") == 0;
 }
 
-static bool is_outage(enum problem_id id)
-{
-	return id == PROBLEM_NO_HOLDER || id == PROBLEM_SERVICE_FAILING || id == PROBLEM_SERVICE_DOWN ||
-	       id == PROBLEM_SERVICE_STARTING;
-}
-
 static void add_problem(struct doctor *d, const json_t *problem, const json_t *status)
 {
 	static const char renew[] =
@@ -54,7 +48,7 @@ static void add_problem(struct doctor *d, const json_t *problem, const json_t *s
 
 	if (is_note(problem, id, status) && json_is_true(json_object_get(problem, "is_cause")))
 		return; /* it is the text of the check `state` */
-	if (is_outage(id) && json_is_true(json_object_get(problem, "in_service")))
+	if (json_is_true(json_object_get(problem, "in_service")))
 		return; /* the check `service` has it, with the cause */
 	if (is_note(problem, id, status))
 		doctor_say(d, DOCTOR_OK, "note", NULL, "%s", text);

@@ -20,7 +20,7 @@ struct risk {
 	const char *remedy;  /* NULL if there is none, or if an earlier entry has the same */
 	bool is_note;
 	bool is_in_verdict; /* the text adds nothing to it */
-	bool is_in_service; /* its service has a line in `service_problems` of node.explain */
+	bool is_in_service; /* a line in `service_problems` of node.explain stands for it */
 	bool is_cause;      /* the first line of node.explain has the text */
 	bool is_in_remedies; /* node.explain has the remedy */
 };

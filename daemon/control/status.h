@@ -21,7 +21,7 @@ struct node_status {
 	json_t *reply;         /* NULL unless node.status is being answered; a feature then sets its own fields */
 	/* Arrays of texts. They are NULL unless node.explain is being answered, and jansson then drops what is
 	 * appended. */
-	json_t *notes, *remarks, *remedies, *service_problems;
+	json_t *notes, *remarks, *remedies;
 
 	/* Derived from the above. */
 	struct verdict_tolerance tolerance;

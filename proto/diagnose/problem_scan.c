@@ -23,6 +23,7 @@ static struct problem_entry *insert_entry(struct problem_scan *scan, struct prob
 	const struct problem *row = problem_get(e.id);
 	size_t i = scan->count++;
 
+	e.has_details = e.text != NULL;
 	if (!e.text && row->one && e.subject)
 		e.text = json_sprintf("%s %s %s", problem_get_noun(e.id), e.subject, row->one);
 	if (!e.text)
@@ -444,6 +445,14 @@ static bool is_of_service(const struct problem_entry *e)
 	return e->subject && problem_get(e->id)->one && !problem_get(e->id)->noun;
 }
 
+const struct problem_entry *problem_scan_find_of_service(const struct problem_scan *scan, const char *name)
+{
+	for (const struct problem_entry *e = scan->at; e < scan->at + scan->count; e++)
+		if (is_serious(e) && is_of_service(e) && view_is_same(e->subject, name))
+			return e;
+	return NULL;
+}
+
 static bool is_caused(const struct problem_scan *scan, const struct problem_entry *e)
 {
 	for (const struct problem_entry *x = scan->at; x < scan->at + scan->count; x++) {
@@ -507,10 +516,22 @@ void problem_scan_deinit(struct problem_scan *scan)
 
 /* ---- the result ---- */
 
+/* The `reason` of a service stands for its first problem, with the causes and effects of that. */
+static bool is_in_reason(const struct problem_scan *scan, const struct problem_entry *e)
+{
+	const struct problem_entry *first = is_of_service(e) ? problem_scan_find_of_service(scan, e->subject) : NULL;
+	const struct view_service *service = view_find_service(scan->services, e->subject);
+
+	if (!first || !service || !service->reason)
+		return false;
+	if (e->has_details)
+		return e->id == PROBLEM_SERVICE_DEGRADED; /* which quotes the reason */
+	return e == first || problem_causes(first->id, e->id) || problem_causes(e->id, first->id);
+}
+
 /* The keys of `remedies` are those of the earlier entries. */
 static json_t *describe_entry(const struct problem_scan *scan, const struct problem_entry *e, json_t *remedies)
 {
-	const struct view_service *service = view_find_service(scan->services, e->subject);
 	const struct problem *row = problem_get(e->id);
 	char general[FINDING_TEXT_SIZE];
 	const char *remedy = e->remedy;
@@ -528,7 +549,7 @@ static json_t *describe_entry(const struct problem_scan *scan, const struct prob
 	return json_pack("{s:s, s:s, s:s?, s:O, s:o?, s:b, s:b, s:o, s:b, s:b, s:b, s:b}", "code", row->code, "level",
 		problem_level_name(e->level), "subject", e->subject, "text", e->text, "remedy", json_string(remedy),
 		"notifies", e->notifies, "actionable", e->is_actionable, "steps", steps, "is_cause", e->is_cause,
-		"in_service", is_of_service(e) && service && service->reason, "in_remedies",
+		"in_service", is_in_reason(scan, e), "in_remedies",
 		e->remedy || e->id == PROBLEM_RESTORED_ALONE, "repeats_remedy", is_repeated);
 }
 

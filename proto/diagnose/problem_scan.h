@@ -14,6 +14,7 @@ struct problem_entry {
 	const char *subject;      /* may be NULL */
 	json_t *text;
 	const char *remedy; /* if set, it replaces that of the row */
+	bool has_details;   /* its text says more than its row */
 	bool is_cause;      /* its text is that of the first finding */
 	bool is_explained;  /* by maintenance, or by another problem, so it causes no notification of its own */
 	bool is_actionable; /* an operator must act, and this node is in a position to say so; the alert rules follow it
@@ -39,6 +40,8 @@ void problem_scan_deinit(struct problem_scan *scan);
 size_t problem_scan_count(const struct problem_scan *scan, enum problem_id id);
 /* The first of them, or NULL. */
 const struct problem_entry *problem_scan_find(const struct problem_scan *scan, enum problem_id id);
+/* The first problem of that service that is no note, or NULL. */
+const struct problem_entry *problem_scan_find_of_service(const struct problem_scan *scan, const char *name);
 /* Returns a new array, the field `problems` of node.status without `in_verdict`. */
 json_t *problem_scan_describe(const struct problem_scan *scan);
 

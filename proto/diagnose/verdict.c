@@ -319,3 +319,19 @@ void verdict_advise(const struct view_service *service, json_t *advice)
 			json_array_append_new(advice, piece);
 	}
 }
+
+json_t *verdict_explain_services(const struct problem_scan *scan, json_t *advice)
+{
+	json_t *lines = json_array();
+
+	for (size_t i = 0; i < scan->services->count; i++) {
+		const struct view_service *s = &scan->services->at[i];
+
+		if (!problem_scan_find_of_service(scan, s->name))
+			continue;
+		if (s->reason)
+			json_array_append_new(lines, json_sprintf("%s: %s", s->name, s->reason));
+		verdict_advise(s, advice);
+	}
+	return lines;
+}

@@ -17,6 +17,8 @@ json_t *verdict_describe_problems(const struct problem_scan *scan);
 /* Appends one piece of advice to `advice` for each candidate that keeps the service from being fully available.
  * Each names its server. Offline candidates are left out, because the diagnosis of the member covers them. */
 void verdict_advise(const struct view_service *service, json_t *advice);
+/* Returns a new array, the field `service_problems` of node.explain. Advises on each service that has a problem. */
+json_t *verdict_explain_services(const struct problem_scan *scan, json_t *advice);
 
 /* Are there exactly two voters, so that the failure of either stops every service? */
 bool verdict_needs_witness(const struct view_status *status);

@@ -21,6 +21,7 @@
 #include "proto/cluster/trust.h"
 #include "proto/diagnose/explain.h"
 #include "proto/diagnose/remedy.h"
+#include "proto/diagnose/verdict.h"
 #include "proto/messages/contact.h"
 
 static struct core_view view_of(const struct control_node *n)
@@ -368,9 +369,9 @@ struct answer *do_NODE_EXPLAIN(struct call *c)
 	explain_deinit(&e);
 	json_array_extend(json_object_get(result, "notes"), s.notes);
 	json_array_extend(json_object_get(result, "remarks"), s.remarks);
+	json_object_set_new(result, "service_problems", verdict_explain_services(&s.problems, s.remedies));
 	json_array_extend(remedies, s.remedies);
 	json_array_extend(lines, s.remedies);
-	json_object_set(result, "service_problems", s.service_problems);
 	node_status_deinit(&s);
 	json_object_set_new(result, "steps", list_steps(remedies));
 	if (call_text(c, "peer"))

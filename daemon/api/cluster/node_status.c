@@ -216,10 +216,7 @@ void node_status_collect(struct control *c, json_t *reply, struct node_status *r
 
 void node_status_explain(struct control *c, struct node_status *ret)
 {
-	*ret = (struct node_status){.notes = json_array(),
-		.remarks = json_array(),
-		.remedies = json_array(),
-		.service_problems = json_array()};
+	*ret = (struct node_status){.notes = json_array(), .remarks = json_array(), .remedies = json_array()};
 	collect_status(c, ret);
 }
 
@@ -228,7 +225,6 @@ void node_status_deinit(struct node_status *s)
 	json_decref(s->notes);
 	json_decref(s->remarks);
 	json_decref(s->remedies);
-	json_decref(s->service_problems);
 	problem_scan_deinit(&s->problems);
 	json_decref(s->tolerance.text);
 	free(s->findings);

@@ -10,7 +10,6 @@
 #include "daemon/service/api/service_proofs.h"
 #include "proto/base/mem.h"
 #include "proto/base/quantity.h"
-#include "proto/diagnose/verdict.h"
 #include "proto/service/exclusion_view.h"
 
 static json_t *shape_token(uint64_t token)
@@ -301,22 +300,18 @@ static struct view_service view_service(
 	return s;
 }
 
-/* The advice needs the whole view, as a client has it. */
+/* Only the advice of node.explain needs the resources, so that it can name the units. */
 static void explain_services(const struct control_node *n, struct node_status *s)
 {
-	json_t *services = service_status_list(n);
-	struct view_services list = {0};
-	struct view_error error;
+	struct registry_candidate c;
 
-	if (view_decode_services(services, &list, &error))
-		json_array_append_new(s->service_problems, json_string(error.text));
-	for (const struct view_service *x = list.at; x && x < list.at + list.count; x++) {
-		if (x->reason)
-			json_array_append_new(s->service_problems, json_sprintf("%s: %s", x->name, x->reason));
-		verdict_advise(x, s->remedies);
+	for (size_t i = 0; i < s->services.count; i++) {
+		struct view_service *x = &s->services.at[i];
+
+		for (size_t k = 0; k < x->candidate_count; k++)
+			if (registry_candidate_at(node_read_services(n), x->name, k, loop_now(n->loop), &c))
+				x->candidates[k].resources = view_decode_resources(c.report->summary, NULL);
 	}
-	view_services_deinit(&list);
-	json_decref(services);
 }
 
 void service_status_add(const struct control_node *n, struct node_status *s)

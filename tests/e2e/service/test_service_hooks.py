@@ -50,7 +50,7 @@ class Views(unittest.TestCase):
         self.wait_verdict("hook_failed")
         self.assertIn("exited with code 3: no replica", c.ctl("service", "show", "app", check=False).out)
         self.assertIn("journalctl -u p2pos-service@app", c.ctl("explain", check=False).out)
-        self.assertRegex(c.ctl("doctor", check=False).out, "WARN +problem .*failing --on-change")
+        self.assertRegex(c.ctl("doctor", check=False).out, "WARN +service .*failing --on-change")
         self.assertIn('p2pos_service_hooks_behind{service="app"} 1', c.ctl("metrics").out)
 
         wait_until("the retry hangs", lambda: len(read_lines(s.dir / "runs-n2")) == 2)

@@ -161,6 +161,31 @@ static void a_problem_says_where_else_it_is_stated_and_lists_its_commands(void *
 	problem_scan_deinit(&scan);
 }
 
+static void the_reason_of_a_service_does_not_hide_an_unrelated_problem(void **state)
+{
+	struct view_services services = {&service, 1};
+	struct problem_scan scan = {.status = &status, .services = &services, .tolerance = &tolerance};
+	json_t *list, *lines, *advice = json_array();
+
+	(void)state;
+	service.reason = "no standby is ready";
+	service.standby_count = 0;
+	service.definitions_differ = true;
+	candidate.state = REPORT_STOPPED;
+	problem_scan_run(&scan);
+	list = problem_scan_describe(&scan);
+	assert_int_equal(json_array_size(list), 3); /* no_standby, definitions_differ, candidate_broken */
+	for (size_t i = 0; i < json_array_size(list); i++)
+		assert_int_equal(json_is_true(json_object_get(json_array_get(list, i), "in_service")), i == 0);
+	lines = verdict_explain_services(&scan, advice);
+	assert_int_equal(json_array_size(lines), 1);
+	assert_non_null(strstr(json_string_value(json_array_get(advice, 0)), "start the supervisor"));
+	json_decref(advice);
+	json_decref(lines);
+	json_decref(list);
+	problem_scan_deinit(&scan);
+}
+
 static void a_broken_candidate_is_a_warning_unless_that_is_intended(void **state)
 {
 	(void)state;
@@ -242,6 +267,7 @@ int main(void)
 		cmocka_unit_test(the_table_keeps_the_released_order_and_is_sorted_by_level),
 		cmocka_unit_test_setup(no_problem_needs_evidence, set_up),
 		cmocka_unit_test_setup(a_problem_says_where_else_it_is_stated_and_lists_its_commands, set_up),
+		cmocka_unit_test_setup(the_reason_of_a_service_does_not_hide_an_unrelated_problem, set_up),
 		cmocka_unit_test_setup(an_alert_has_the_level_of_its_row, set_up),
 		cmocka_unit_test_setup(a_broken_candidate_is_a_warning_unless_that_is_intended, set_up),
 		cmocka_unit_test_setup(maintenance_and_small_clusters_do_not_notify, set_up),
