@@ -184,9 +184,9 @@ static json_t *make_query(const struct cli *c, json_t *params)
 	return query;
 }
 
-int timeline_show(struct cli *c, json_t *take_params)
+int timeline_search_cluster(struct cli *c, json_t *take_params, json_t **ret)
 {
-	json_t *answer = NULL, *nodes = NULL, *r = NULL;
+	json_t *answer = NULL, *nodes = NULL;
 	struct timeline_filter filter;
 	int code = check_limit(c, take_params);
 
@@ -199,11 +199,11 @@ int timeline_show(struct cli *c, json_t *take_params)
 	if (!code)
 		code = timeline_parse_filter(c, nodes, &filter);
 	if (!code)
-		r = build_result(nodes, take_params, &filter);
+		*ret = build_result(nodes, take_params, &filter);
 	json_decref(nodes);
 	json_decref(answer);
 	json_decref(take_params);
-	return code ? code : out_result(c, r, CLI_OK, timeline_print);
+	return code;
 }
 
 int timeline_search_local(struct cli *c, json_t *take_params, json_t **ret)

@@ -28,14 +28,14 @@ bool timeline_passes(const struct timeline_filter *f, const json_t *event, const
  * printing the error. */
 int timeline_read_bundles(struct cli *c, json_t **ret_nodes);
 
-/* Prints the merged timeline of the bundles named on the command line, or of all members if there are none.
+/* Returns the merged timeline of the bundles named on the command line, or of all members if there are none.
  * `take_params` has since, until and limit as for `timeline.get`. Returns the exit code. */
-int timeline_show(struct cli *c, json_t *take_params);
+int timeline_search_cluster(struct cli *c, json_t *take_params, json_t **ret);
 
 /* Returns the newest `limit` events of this node that pass the filter, like a result of `timeline.get`. */
 int timeline_search_local(struct cli *c, json_t *take_params, json_t **ret);
 
-/* Prints the result of timeline_show() as text. */
+/* Prints the result of timeline_search_cluster() as text. */
 void timeline_print(struct cli *c, json_t *result);
 
 /* Prints events for a terminal, as a table of sentences for each day. `names` needs only its status. */

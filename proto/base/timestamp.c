@@ -11,6 +11,7 @@
 #include "proto/base/text.h"
 
 #define DATE_LEN  10
+#define UNIX_DIGITS 10 /* of a Unix time in seconds */
 #define DAY_SEC   86400
 #define TEXT_SIZE (2 * RFC3339_TEXT_MAX) /* rfc3339_parse() refuses a text that was cut to this size */
 
@@ -79,6 +80,13 @@ int timestamp_parse_past(const char *text, wall_t now, wall_t *ret)
 	char today[RFC3339_SIZE];
 	int64_t ms;
 
+	/* As an age, such a number would be more than 30 years. A longer one is probably in milliseconds. */
+	if (strlen(text) >= UNIX_DIGITS && text[strspn(text, "0123456789")] == '\0') {
+		if (strlen(text) > UNIX_DIGITS || number_first(text) > now.sec)
+			return P2P_ERR_INVALID;
+		*ret = (wall_t){.sec = (int64_t)number_first(text)};
+		return 0;
+	}
 	if (parse_age(text, &ms)) {
 		*ret = wall_add_ns(wall_add_sec(now, -(ms / 1000)), -(ms % 1000) * NS_PER_MS);
 		return 0;

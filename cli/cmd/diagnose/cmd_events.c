@@ -184,34 +184,41 @@ static void print_timeline(struct cli *c, json_t *r)
 		out_note(c, "older events were omitted; see --limit");
 }
 
-/* --since and --until: 0 or the exit code. */
-static int add_time(struct cli *c, json_t *params, const char *name)
+static void add_time(json_t *params, const char *name, wall_t at)
 {
 	char text[RFC3339_SIZE];
-	wall_t at;
-	int code = cli_time(c, name, &at);
 
-	if (!code && cli_given(c, name))
+	if (!wall_is_zero(at))
 		json_object_set_new(params, name, json_string(rfc3339_text(at, text)));
-	return code;
 }
 
 int cmd_timeline(struct cli *c)
 {
-	const char *limit = cli_value(c, "limit");
-	json_t *params = json_object(), *r;
-	int code = add_time(c, params, "since");
+	const char *limit = cli_value(c, "limit"), *service = cli_value(c, "service");
+	const bool is_merged = cli_given(c, "cluster") || c->argc > 0;
+	wall_t since = WALL_ZERO, until = WALL_ZERO;
+	json_t *params, *r = NULL;
+	int code = cli_time(c, "since", &since);
 
 	if (!code)
-		code = add_time(c, params, "until");
-	if (code) {
-		json_decref(params);
+		code = cli_time(c, "until", &until);
+	if (code)
 		return code;
-	}
-	json_object_set_new(params, "limit", limit ? jsontext_from_word(limit) : json_integer(TIMELINE_EVENTS_MAX));
-	if (cli_given(c, "cluster") || c->argc > 0)
-		return timeline_show(c, params);
-	code = timeline_has_filter(c) ? timeline_search_local(c, params, &r)
-				      : rpc_call(c, "timeline.get", params, 0, &r);
-	return code ? code : out_result(c, r, CLI_OK, print_timeline);
+	if (cli_given(c, "until") && wall_cmp(since, until) > 0)
+		return out_fail(c, CLI_USAGE, "a duration counts back from now, as in --since 2h --until 1h",
+			"--since is later than --until");
+	params = json_pack("{s:o}", "limit", limit ? jsontext_from_word(limit) : json_integer(TIMELINE_EVENTS_MAX));
+	add_time(params, "since", since);
+	add_time(params, "until", until);
+	if (is_merged)
+		code = timeline_search_cluster(c, params, &r);
+	else if (timeline_has_filter(c))
+		code = timeline_search_local(c, params, &r);
+	else
+		code = rpc_call(c, "timeline.get", params, 0, &r);
+	if (code)
+		return code;
+	if (service && json_array_size(json_object_get(r, "events")) == 0)
+		out_note(c, "found no event of a service, lease or job named '%s'", service);
+	return out_result(c, r, CLI_OK, is_merged ? timeline_print : print_timeline);
 }

@@ -13,6 +13,16 @@ class TypedValues(Formed):
         self.assertIn("using 2020-01-01T09:00:00Z", self.node.ctl("timeline", "--since", "2020-01-01 09:00").err)
         self.assertIn("T09:44:03Z (UTC)", self.node.ctl("timeline", "--since", "09:44:03").err)
 
+    def test_a_filter_that_cannot_match_is_named(self):
+        for code, message, *words in (
+                (64, "--since is later than --until", "timeline", "--since", "1h", "--until", "2h"),
+                (0, "no event of a service, lease or job named 'wbe'", "timeline", "--service", "wbe"),
+                (0, "no event of a service, lease or job named 'wbe'", "timeline", "--service", "wbe", "--cluster"),
+                (64, "servcie is no type of event, such as state,", "events", "--filter", "type=servcie")):
+            answer = self.node.ctl(*words, check=False)
+            self.assertIn(message, answer.err)
+            self.assertEqual(answer.code, code, words)
+
     def test_the_configuration(self):
         path = self.node.dir / "other.json"
         path.write_text("{}")
