@@ -18,6 +18,14 @@ json_t *reply_try(struct cli *c, const char *method, json_t *take_params)
 	return rpc_try(c, method, take_params, 0, &result, reason) ? NULL : result;
 }
 
+int reply_print(struct cli *c, const char *method, json_t *take_params, out_printer *print)
+{
+	json_t *result;
+	int code = rpc_call(c, method, take_params, 0, &result);
+
+	return code ? code : out_result(c, result, CLI_OK, print);
+}
+
 int reply_require(struct cli *c, const char *method, json_t *take_params)
 {
 	json_t *result = NULL;

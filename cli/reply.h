@@ -3,7 +3,7 @@
 #ifndef P2POS_CLI_REPLY_H
 #define P2POS_CLI_REPLY_H
 
-#include "cli/cli.h"
+#include "cli/ui/out.h"
 #include "proto/view/node.h"
 
 /* For the method and the text of the `struct view_error`. */
@@ -17,6 +17,9 @@ json_t *reply_try(struct cli *c, const char *method, json_t *take_params);
 
 /* Like rpc_call(), for a call of which only the success matters. */
 int reply_require(struct cli *c, const char *method, json_t *take_params);
+
+/* Calls the method, and prints its result or the error. Returns the exit code. */
+int reply_print(struct cli *c, const char *method, json_t *take_params, out_printer *print);
 
 /* Like rpc_call(), each returns 0, or the exit code of an error that has been printed. After 0, `ret` needs its deinit
  * function. `peer` is a name or a peer id. */

@@ -97,10 +97,7 @@ static void print_revoked(struct cli *c, json_t *r)
 
 int cmd_invite_revoke(struct cli *c)
 {
-	json_t *r;
-	int code = rpc_call(c, "invite.revoke", json_pack("{s:s}", "id", c->argv[0]), 0, &r);
-
-	return code ? code : out_result(c, r, CLI_OK, print_revoked);
+	return reply_print(c, "invite.revoke", json_pack("{s:s}", "id", c->argv[0]), print_revoked);
 }
 
 static void print_list(struct cli *c, json_t *r)
@@ -129,10 +126,7 @@ static void print_list(struct cli *c, json_t *r)
 
 int cmd_invite_list(struct cli *c)
 {
-	json_t *r;
-	int code = rpc_call(c, "invite.list", NULL, 0, &r);
-
-	return code ? code : out_result(c, r, CLI_OK, print_list);
+	return reply_print(c, "invite.list", NULL, print_list);
 }
 
 /* ---- for member approve ---- */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/cmd.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
@@ -83,10 +84,7 @@ static void print_status(struct cli *c, json_t *r)
 
 int cmd_autotls_status(struct cli *c)
 {
-	json_t *r;
-	int code = rpc_call(c, "autotls.status", NULL, 0, &r);
-
-	return code ? code : out_result(c, r, CLI_OK, print_status);
+	return reply_print(c, "autotls.status", NULL, print_status);
 }
 
 int cmd_autotls_renew(struct cli *c)

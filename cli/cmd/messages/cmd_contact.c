@@ -6,6 +6,7 @@
 #include "cli/cmd.h"
 #include "cli/cmd/messages/msg.h"
 #include "cli/commands.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/escape.h"
 #include "cli/ui/out.h"
@@ -138,17 +139,9 @@ int cmd_contact_find(struct cli *c)
 	return list_contacts(c, "contact.find", c->argv[0]);
 }
 
-static int call_and_print(struct cli *c, const char *method, json_t *params, out_printer *print)
-{
-	json_t *r;
-	int code = rpc_call(c, method, params, 0, &r);
-
-	return code ? code : out_result(c, r, CLI_OK, print);
-}
-
 int cmd_contact_show(struct cli *c)
 {
-	return call_and_print(c, "contact.show", json_pack("{s:s}", "contact", c->argv[0]), print_contact);
+	return reply_print(c, "contact.show", json_pack("{s:s}", "contact", c->argv[0]), print_contact);
 }
 
 static void print_added(struct cli *c, json_t *r)
@@ -166,7 +159,7 @@ static void print_added(struct cli *c, json_t *r)
 
 int cmd_contact_add(struct cli *c)
 {
-	return call_and_print(c, "contact.add",
+	return reply_print(c, "contact.add",
 		json_pack("{s:s, s:s*, s:s*, s:s*}", "address", c->argv[0], "name", cli_value(c, "name"), "notes",
 			cli_value(c, "notes"), "own_name", cli_value(c, "as")),
 		print_added);
@@ -190,24 +183,24 @@ static void print_block_changed(struct cli *c, json_t *r)
 
 int cmd_contact_block(struct cli *c)
 {
-	return call_and_print(c, c->command->method, json_pack("{s:s}", "contact", c->argv[0]), print_block_changed);
+	return reply_print(c, c->command->method, json_pack("{s:s}", "contact", c->argv[0]), print_block_changed);
 }
 
 int cmd_contact_rename(struct cli *c)
 {
-	return call_and_print(
+	return reply_print(
 		c, "contact.rename", json_pack("{s:s, s:s}", "contact", c->argv[0], "name", c->argv[1]), print_changed);
 }
 
 int cmd_contact_verify(struct cli *c)
 {
-	return call_and_print(c, "contact.verify",
+	return reply_print(c, "contact.verify",
 		json_pack("{s:s, s:s*}", "contact", c->argv[0], "address", c->argc > 1 ? c->argv[1] : NULL),
 		print_changed);
 }
 
 int cmd_contact_remove(struct cli *c)
 {
-	return call_and_print(c, "contact.remove",
+	return reply_print(c, "contact.remove",
 		json_pack("{s:s, s:b}", "contact", c->argv[0], "purge", cli_given(c, "purge")), print_changed);
 }

@@ -6,6 +6,7 @@
 
 #include "cli/cmd.h"
 #include "cli/cmd/messages/msg.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
@@ -213,8 +214,5 @@ static void print_requests(struct cli *c, json_t *r)
 
 int cmd_contact_requests(struct cli *c)
 {
-	json_t *r;
-	int code = rpc_call(c, "contact.requests", NULL, 0, &r);
-
-	return code ? code : out_result(c, r, CLI_OK, print_requests);
+	return reply_print(c, "contact.requests", NULL, print_requests);
 }

@@ -534,8 +534,5 @@ static void print_list(struct cli *c, json_t *r)
 
 int cmd_file_list(struct cli *c)
 {
-	json_t *r;
-	int code = rpc_call(c, "file.list", json_pack("{s:s*}", "peer", cli_value(c, "with")), 0, &r);
-
-	return code ? code : out_result(c, r, CLI_OK, print_list);
+	return reply_print(c, "file.list", json_pack("{s:s*}", "peer", cli_value(c, "with")), print_list);
 }

@@ -346,8 +346,5 @@ static void print_cancelled(struct cli *c, json_t *r)
 
 int cmd_file_cancel(struct cli *c)
 {
-	json_t *r;
-	int code = rpc_call(c, "file.cancel", json_pack("{s:s}", "id", c->argv[0]), 0, &r);
-
-	return code ? code : out_result(c, r, CLI_OK, print_cancelled);
+	return reply_print(c, "file.cancel", json_pack("{s:s}", "id", c->argv[0]), print_cancelled);
 }

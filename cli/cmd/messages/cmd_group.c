@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "cli/cmd.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 
@@ -37,10 +38,7 @@ static void print_list(struct cli *c, json_t *r)
 
 int cmd_group_list(struct cli *c)
 {
-	json_t *r;
-	int code = rpc_call(c, "group.list", NULL, 0, &r);
-
-	return code ? code : out_result(c, r, CLI_OK, print_list);
+	return reply_print(c, "group.list", NULL, print_list);
 }
 
 static void print_group(struct cli *c, json_t *r)
@@ -85,8 +83,5 @@ static void print_left(struct cli *c, json_t *r)
 
 int cmd_group_leave(struct cli *c)
 {
-	json_t *r;
-	int code = rpc_call(c, "group.leave", json_pack("{s:s}", "group", c->argv[0]), 0, &r);
-
-	return code ? code : out_result(c, r, CLI_OK, print_left);
+	return reply_print(c, "group.leave", json_pack("{s:s}", "group", c->argv[0]), print_left);
 }

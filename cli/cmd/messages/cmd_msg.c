@@ -292,10 +292,7 @@ static void print_dead_changed(struct cli *c, json_t *r)
 
 static int change_messages(struct cli *c, const char *method, int from, void (*print)(struct cli *c, json_t *r))
 {
-	json_t *r;
-	int code = rpc_call(c, method, json_pack("{s:o}", "ids", list_arguments(c, from)), 0, &r);
-
-	return code ? code : out_result(c, r, CLI_OK, print);
+	return reply_print(c, method, json_pack("{s:o}", "ids", list_arguments(c, from)), print);
 }
 
 int cmd_msg_read(struct cli *c)
@@ -541,8 +538,5 @@ static void print_queue(struct cli *c, json_t *r)
 
 int cmd_msg_queue(struct cli *c)
 {
-	json_t *r;
-	int code = rpc_call(c, "msg.queue", NULL, 0, &r);
-
-	return code ? code : out_result(c, r, CLI_OK, print_queue);
+	return reply_print(c, "msg.queue", NULL, print_queue);
 }

@@ -117,10 +117,7 @@ static void print_leases(struct cli *c, json_t *r)
 
 int cmd_lease_list(struct cli *c)
 {
-	json_t *r;
-	int code = rpc_call(c, "lease.list", NULL, 0, &r);
-
-	return code ? code : out_result(c, r, CLI_OK, print_leases);
+	return reply_print(c, "lease.list", NULL, print_leases);
 }
 
 static void print_lease(struct cli *c, json_t *l)
@@ -301,10 +298,7 @@ static void print_dismissal(struct cli *c, json_t *r)
 
 static int dismiss_lease(struct cli *c)
 {
-	json_t *r;
-	int code = rpc_call(c, "lease.dismiss", json_pack("{s:s}", "lease", c->argv[0]), 0, &r);
-
-	return code ? code : out_result(c, r, CLI_OK, print_dismissal);
+	return reply_print(c, "lease.dismiss", json_pack("{s:s}", "lease", c->argv[0]), print_dismissal);
 }
 
 int cmd_lease_release(struct cli *c)
