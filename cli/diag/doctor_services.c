@@ -9,7 +9,6 @@
 #include "cli/diag/doctor.h"
 #include "cli/local/service_file.h"
 #include "cli/reply.h"
-#include "cli/rpc.h"
 #include "cli/process/child.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
@@ -199,13 +198,12 @@ void doctor_check_services(struct doctor *d)
 	struct view_services services = {0};
 	struct view_error error;
 	struct top t = {0};
-	char reason[32];
 	json_t *rows, *row;
 	const char *problem;
 	size_t i;
 
-	if (d->has_daemon && rpc_try(d->c, "service.list", NULL, 0, &t.services, reason) == 0)
-		(void)rpc_try(d->c, "node.status", NULL, 0, &t.status, reason); /* for the names and the voters */
+	if (d->has_daemon && (t.services = reply_try(d->c, "service.list", NULL)))
+		t.status = reply_try(d->c, "node.status", NULL); /* for the names and the voters */
 	if (t.services && view_decode_service_list(t.services, &services, &error)) {
 		doctor_say(d, DOCTOR_FAIL, "service", NULL, REPLY_INVALID_FORMAT, "service.list", error.text);
 		top_deinit(&t);

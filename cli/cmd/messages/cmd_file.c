@@ -53,13 +53,11 @@ static void describe_received(const struct transfer *s, const json_t *m, struct 
 
 static bool is_contact(struct cli *c, const json_t *m)
 {
-	char reason[32];
-	json_t *r;
+	json_t *r = reply_try(c, "contact.show", json_pack("{s:s}", "contact", view_read_peer(m).id));
+	const bool is_known = r != NULL;
 
-	if (rpc_try(c, "contact.show", json_pack("{s:s}", "contact", view_read_peer(m).id), 0, &r, reason))
-		return false;
 	json_decref(r);
-	return true;
+	return is_known;
 }
 
 static void finish_recipient(struct transfer *s, json_t *m, const char *state, const char *reason)

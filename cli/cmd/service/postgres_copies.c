@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "cli/reply.h"
-#include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "cli/ui/progress.h"
 #include "cli/ui/wrap.h"
@@ -99,10 +98,9 @@ void postgres_await_checks(struct cli *c, const char *name)
 {
 	struct view_service service = {0};
 	struct view_error error;
-	char reason[32];
-	json_t *reply;
+	json_t *reply = reply_try(c, "service.get", json_pack("{s:s}", "service", name));
 
-	if (rpc_try(c, "service.get", json_pack("{s:s}", "service", name), 0, &reply, reason))
+	if (!reply)
 		return; /* the restart reports it */
 	if (view_decode_service(reply, &service, &error) == 0 && service.holder &&
 		service.holder->state == REPORT_RUNNING && view_find_detail(service.holder, PG_STATUS_KEY)) {
@@ -117,10 +115,10 @@ void postgres_warn_of_move(struct cli *c, const char *name)
 {
 	struct view_service service = {0};
 	struct view_error error;
-	char reason[32], node[OUT_WHO_SIZE];
-	json_t *reply;
+	char node[OUT_WHO_SIZE];
+	json_t *reply = reply_try(c, "service.get", json_pack("{s:s}", "service", name));
 
-	if (rpc_try(c, "service.get", json_pack("{s:s}", "service", name), 0, &reply, reason))
+	if (!reply)
 		return; /* the move reports it */
 	if (view_decode_service(reply, &service, &error))
 		out_note(c, "warning: " REPLY_INVALID_FORMAT, "service.get", error.text);

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "cli/cmd.h"
-#include "cli/rpc.h"
+#include "cli/reply.h"
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
@@ -22,14 +22,6 @@
 #define OFFLINE_BYTES     160
 
 /* Returns NULL if the call fails. */
-static json_t *fetch(struct cli *c, const char *method, json_t *take_params)
-{
-	char reason[32];
-	json_t *r = NULL;
-
-	return rpc_try(c, method, take_params, 0, &r, reason) == 0 ? r : NULL;
-}
-
 /* Prints and empties `text`. */
 static void print_text(const char *lead, struct buf *text)
 {
@@ -183,11 +175,11 @@ void status_print_terminal(struct cli *c, json_t *status)
 
 	top_init(&t);
 	top_take_status(&t, json_incref(status), 0);
-	t.services = fetch(c, "service.list", NULL);
-	t.leases = fetch(c, "lease.list", NULL);
-	t.explain = fetch(c, "node.explain", NULL);
+	t.services = reply_try(c, "service.list", NULL);
+	t.leases = reply_try(c, "lease.list", NULL);
+	t.explain = reply_try(c, "node.explain", NULL);
 	top_take_timeline(&t, 
-		fetch(c, "timeline.get", json_pack("{s:i, s:i}", "limit", TOP_EVENTS_MAX, "max_routine", TOP_ROUTINE_MAX)));
+		reply_try(c, "timeline.get", json_pack("{s:i, s:i}", "limit", TOP_EVENTS_MAX, "max_routine", TOP_ROUTINE_MAX)));
 	t.now = cli_now();
 	print_verdict(c, &t);
 	print_problems(&t);
@@ -323,7 +315,7 @@ void explain_print_terminal(struct cli *c, json_t *explain)
 	if (json_is_object(peer)) {
 		print_peer(peer);
 	} else {
-		t.status = fetch(c, "node.status", NULL);
+		t.status = reply_try(c, "node.status", NULL);
 		if (t.status)
 			print_cluster(c, &t);
 		else /* the daemon has stopped meanwhile */
