@@ -119,7 +119,7 @@ static void handle_disk_error(struct download *c, int err)
 	if (c->inbox_errno) {
 		(void)snprintf(why, sizeof(why), "p2posd cannot write to msg.inbox: %s", strerror(c->inbox_errno));
 		postpone(c, why);
-	} else if (err == P2P_ERR_INVALID && is_directory(c)) { /* this must differ from ARCHIVE_OLD_REFUSAL */
+	} else if (err == P2P_ERR_INVALID && is_directory(c)) {
 		download_refuse(c, "the archive contains an entry that is not allowed");
 	} else if (err == P2P_ERR_FULL) {
 		postpone(c, "there is not enough disk space for the inbox; free some, or lower file.reserve");

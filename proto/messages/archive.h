@@ -30,9 +30,6 @@ struct archive_entry {
 	int64_t mtime; /* seconds since 1970, 0 to ARCHIVE_MTIME_MAX */
 };
 
-/* The reason with which release 391946e4 refuses links and paths that are not UTF-8. */
-#define ARCHIVE_OLD_REFUSAL "the directory contains an entry that is not allowed"
-
 /* True for a relative path within the limits, without control characters or empty, "." and ".." components. */
 bool archive_path_is_safe(struct bytes path);
 /* True if a link at the safe path `path` stays inside the archive. Its target must be relative, and may have ".." only

@@ -13,7 +13,6 @@
 #include "cli/ui/escape.h"
 #include "cli/ui/out.h"
 #include "cli/ui/progress.h"
-#include "proto/messages/archive.h"
 #include "proto/messages/outcome.h"
 #include "proto/view/file.h"
 #include "proto/view/peer.h"
@@ -26,7 +25,6 @@
 struct transfer {
 	struct cli *c;
 	bool is_one_of_several;
-	bool is_directory;
 	char name[FILE_NAME_MAX + 1]; /* in the recipient's inbox, unless that name is taken */
 	uint64_t size;
 	char root[FILE_HASH_TEXT_SIZE];
@@ -46,8 +44,6 @@ static void describe_received(const struct transfer *s, const json_t *m, struct 
 	if (stored && strcmp(stored, s->name) != 0) {
 		(void)buf_put_str(out, " as ");
 		escape_text(out, bytes_str(stored), false);
-	} else if (!stored && s->is_directory) {
-		(void)buf_put_str(out, " as a tar archive: this node's version does not unpack directories");
 	}
 }
 
@@ -109,12 +105,8 @@ static void handle_refusal(struct transfer *s, json_t *m, const char *id)
 {
 	struct buf body = BUF_INIT;
 
-	if (msg_fetch_body(s->c, id, &body)) {
-		if (bytes_eq(buf_bytes(&body), BYTES_LIT(ARCHIVE_OLD_REFUSAL)))
-			(void)buf_put_str(&body, "; its version cannot unpack symbolic links or names that are not "
-						 "UTF-8, so upgrade it or send a tar archive");
+	if (msg_fetch_body(s->c, id, &body))
 		finish_recipient(s, m, "refused", buf_cstr(&body));
-	}
 	buf_deinit(&body);
 }
 
@@ -374,7 +366,6 @@ static int offer_path(struct transfer *s, const char *path, int64_t life_ms)
 	if (code)
 		return code;
 	s->size = offer.size;
-	s->is_directory = offer.attributes.kind == FILE_DIRECTORY;
 	(void)file_offer_inbox_name(&offer, s->name);
 	(void)file_hash_text(&offer.root, s->root);
 	json_object_set_new(params, "to", list_receivers(s->c));
