@@ -209,14 +209,14 @@ class Services(unittest.TestCase):
             standby.report("failing", reason="disk is full")
             wait_service([witness], "db", state="failing")
             self.assertRegex(unwrap(show(witness, "explain")),
-                             r"\ACritical: service db is failing.* Services: - db: web2 .*disk is full")
+                             r"\ACritical: service db is failing.* Services: - db: (down for .*; now )?web2 .*disk is full")
             Console(second).follow(find_hint(READ_LOG, witness.ctl("doctor", check=False)).rpartition("fix: ")[2])
 
             standby.close()
             wait_service([witness], "db", state="no_holder")
-            self.assertRegex(show(witness, "status"), r"(?s)\ACritical: service db has no holder.\n.*\ndb +NO HOLDER +- +none ")
+            self.assertRegex(show(witness, "status"), r"(?s)\ACritical: service db has no holder.*\ndb +NO HOLDER +- +none ")
             self.assertIn("! no_holder: service db has no holder\n", witness.ctl("status").out)
-            self.assertIn("FAIL  service        db: no candidate is ready\n", witness.ctl("doctor", check=False).out)
+            self.assertRegex(witness.ctl("doctor", check=False).out, "FAIL  service +db: (down for .*; now )?no candidate is ready\n")
             self.assertEqual(witness.ctl("health").code, 0)
             screen.wait(r"(?s)demo  critical .*\ndb +NO HOLDER")
             screen.press("q")
