@@ -21,6 +21,7 @@ E2E_PACKAGES="$MANUAL_PACKAGES git cron postgresql miniupnpd dnsmasq-base nginx-
   obfs4proxy"
 LONG_TEST_PACKAGES="conntrackd keepalived patroni etcd-server python3-etcd ansible-core python3-botocore locales ipvsadm
   podman runc busybox-static"
+LONG_WEB_PACKAGES="firefox-esr libnss3-tools dnsdist"
 
 has() { command -v "$1" >/dev/null; }
 hash_input() { b2sum -l 128 | cut -d ' ' -f 1; }
@@ -55,8 +56,9 @@ list_packages() { # stage
     fresh-container | long-debian) echo "$E2E_PACKAGES" podman runc ;;
     slow-e2e) echo "$E2E_PACKAGES" "$LONG_TEST_PACKAGES" ;;
     installer) echo "$E2E_PACKAGES" bats ;;
-    long-e2e) echo "$E2E_PACKAGES" "$LONG_TEST_PACKAGES" chromium python3-pip ;;
-    web | slow-web) echo "$E2E_PACKAGES" chromium-headless-shell python3-pip ;;
+    long-e2e) echo "$E2E_PACKAGES" "$LONG_TEST_PACKAGES" "$LONG_WEB_PACKAGES" chromium python3-pip ;;
+    web) echo "$E2E_PACKAGES" chromium-headless-shell python3-pip ;;
+    slow-web) list_packages web && echo "$LONG_WEB_PACKAGES" ;;
     timed | *interop) echo "$E2E_PACKAGES" chromium ;;
     *) echo "$E2E_PACKAGES" ;;
   esac

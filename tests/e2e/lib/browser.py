@@ -13,8 +13,9 @@ from p2pos import P2POSCTL, PATIENCE, ROOT, TOOLS_ENV, Failed, Node, strangers
 class Served:
     """A running `p2posctl web` that is connected to a node."""
 
-    def __init__(self, node: Node, *args: str) -> None:
-        self.proc = subprocess.Popen([P2POSCTL, "--socket", node.socket, "--json", "web", *args], stdout=subprocess.PIPE, text=True)
+    def __init__(self, node: Node, *args: str, netns: str | None = None) -> None:
+        enter = ["ip", "netns", "exec", netns] if netns else []
+        self.proc = subprocess.Popen([*enter, P2POSCTL, "--socket", node.socket, "--json", "web", *args], stdout=subprocess.PIPE, text=True)
         assert self.proc.stdout
         reply = json.loads(self.proc.stdout.readline())
         if "error" in reply:
