@@ -201,7 +201,10 @@ export class Remote implements Backend {
 		const question = JSON.stringify({ jsonrpc: '2.0', id: 1, method, params });
 		// Never repeated on the next server: it would drain the wrong one.
 		if (this.session?.line.peer === server) return this.#request((session) => (session.line.peer === server ? this.#call(session, question) : Promise.reject(new Refused('not_connected', 'the connection to the server was lost'))));
-		const isSecure = location.protocol === 'https:', { addresses } = (await this.ask('member.get', { peer: server })).member;
+		const isSecure = location.protocol === 'https:', { member } = await this.ask('member.get', { peer: server });
+		// The members do not report the names in each other's certificates, but the bundle or DNS may have them.
+		const secured = this.candidates.map((c) => c.address).filter((a) => isSecured(a) && a.endsWith(`/p2p/${server}`));
+		const addresses = [...secured.map((a) => a.split('/p2p/')[0] ?? ''), ...member.addresses];
 		for (const address of new Set(addresses.flatMap((a) => dialable(`${a}/p2p/${server}`, isSecure)))) {
 			const session = await this.#dial({ address, step: 'open' }, AbortSignal.timeout(OTHER_MS));
 			if (!session) continue;
