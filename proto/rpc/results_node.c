@@ -138,7 +138,7 @@ TYPE(Problem, "")
 	ADDED(steps, [Step], "the parts of `remedy`")
 	ADDED(is_cause, bool, "it is the most likely cause, with which the explanation of node.explain opens")
 	ADDED(in_verdict, bool, "the text of the verdict states it")
-	ADDED(in_service, bool, "its subject is a service that has a `reason`")
+	ADDED(in_service, bool, "the `reason` of its service stands for it")
 	ADDED(in_remedies, bool, "its remedy is among the `remedies` of node.explain")
 	ADDED(repeats_remedy, bool, "an earlier problem has the same remedy")
 
