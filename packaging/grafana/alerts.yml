@@ -1,25 +1,31 @@
 # SPDX-License-Identifier: Apache-2.0
-# Prometheus alert rules for p2posd. Add this file to rule_files in prometheus.yml.
+# Alert rules for p2posd, for Prometheus 2.26 or later. Add this file to rule_files in prometheus.yml.
+# If a target has a label such as `service` or `name`, Prometheus renames that of a metric to `exported_service` or
+# `exported_name`. The rules change it back.
 groups:
   - name: p2pos
     rules:
       # A file of the textfile collector that nobody renews. Its content must not count.
       - record: p2pos:stale
-        expr: max by (job, instance) ((time() - node_textfile_mtime_seconds{file=~".*p2pos[^/]*"} > 300) or (p2pos_status_timestamp_seconds == p2pos_status_timestamp_seconds offset 5m))
+        expr: max by (job, instance) ((time() - node_textfile_mtime_seconds{file=~".*p2pos[^/]*"} > 300) or (node_time_seconds - p2pos_status_timestamp_seconds > 150) or (p2pos_status_timestamp_seconds == p2pos_status_timestamp_seconds offset 5m))
       # A target is one of p2posd if its job has p2pos in its name, or if it has returned p2posd's metrics within a day.
       - record: p2pos:up
         expr: up{job=~".*p2pos.*"} or (up and on (job, instance) last_over_time(p2pos_members[1d]))
       - record: p2pos:silent
         expr: max by (job, instance) (p2pos:up == 0 or p2pos:stale or (p2pos:up unless on (job, instance) p2pos_members))
+      - record: p2pos:healthy
+        expr: (p2pos_node_state{state="healthy",exported_state=""} or p2pos_node_state{exported_state="healthy"}) == 1 unless on (job, instance) p2pos:stale
       - record: p2pos:voters_with_quorum
-        expr: count by (job) (p2pos_node_state{state="healthy"} == 1 and on (job, instance) p2pos_node_voting == 1 unless on (job, instance) p2pos:stale)
+        expr: count by (job) (p2pos:healthy and on (job, instance) p2pos_node_voting == 1)
+      - record: p2pos:actionable
+        expr: label_replace(label_replace(label_replace(label_replace(p2pos_actionable_problems, "code", "$1", "exported_code", "(.+)"), "level", "$1", "exported_level", "(.+)"), "scope", "$1", "exported_scope", "(.+)"), "subject", "$1", "exported_subject", "(.+)") unless on (job, instance) p2pos:stale
       # p2posd decides which problems need an operator. One of the cluster counts once, with the number of servers that
       # report it. A non-voting member without quorum may only be waking up.
       - record: p2pos:problems
-        expr: count by (job, code, level, subject) (p2pos_actionable_problems{scope="cluster"} unless on (job, instance) p2pos:stale unless (p2pos_actionable_problems{code="no_quorum"} and on (job, instance) p2pos_node_voting == 0 and on (job) p2pos:voters_with_quorum)) or (p2pos_actionable_problems{scope="server"} unless on (job, instance) p2pos:stale)
+        expr: count by (job, code, level, subject) (p2pos:actionable{scope="cluster"} unless (p2pos:actionable{code="no_quorum"} and on (job, instance) p2pos_node_voting == 0 and on (job) p2pos:voters_with_quorum)) or p2pos:actionable{scope="server"}
       # A server without quorum may have missed the end of a pause. A service without a holder has its own rule.
       - record: p2pos:paused
-        expr: p2pos_service_paused == 1 and p2pos_service_stopped == 0 and p2pos_service_has_holder == 1 and on (job, instance) p2pos_node_state{state="healthy"} == 1 unless on (job, instance) p2pos:stale
+        expr: label_replace(p2pos_service_paused == 1 and p2pos_service_stopped == 0 and p2pos_service_has_holder == 1, "service", "$1", "exported_service", "(.+)") and on (job, instance) p2pos:healthy
 
       # `make generated` writes the first list of codes in each rule, from the table of problems.
       - alert: P2posAllTargetsDown
@@ -86,7 +92,7 @@ groups:
           description: "To find the cause: p2posctl lease list"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posleasewithoutholder"
       - alert: P2posLeaseHolderLost
-        expr: max by (job, lease) (label_replace(p2pos:problems{code=~"lease_vacant"}, "lease", "$1", "subject", "(.*)")) unless on (job) (p2pos_leases_without_holder > 0 unless on (job, instance) p2pos:stale) unless on (job, lease) (p2pos_lease_has_holder == 1 unless on (job, instance) p2pos:stale)
+        expr: max by (job, lease) (label_replace(p2pos:problems{code=~"lease_vacant"}, "lease", "$1", "subject", "(.*)")) unless on (job) (p2pos_leases_without_holder > 0 unless on (job, instance) p2pos:stale) unless on (job, lease) (label_replace(p2pos_lease_has_holder, "lease", "$1", "exported_lease", "(.+)") == 1 unless on (job, instance) p2pos:stale)
         for: 1m
         labels:
           severity: critical
@@ -139,7 +145,7 @@ groups:
           description: "To find the cause: p2posctl service show NAME"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posservicewithoutstandby"
       - alert: P2posServiceFlapping
-        expr: max by (job, service) (p2pos_service_recent_failures unless on (job, instance) p2pos:stale) >= 4 unless on (job, service) p2pos_service_down_seconds > 0
+        expr: max by (job, service) (label_replace(p2pos_service_recent_failures, "service", "$1", "exported_service", "(.+)") unless on (job, instance) p2pos:stale) >= 4 unless on (job, service) label_replace(p2pos_service_down_seconds, "service", "$1", "exported_service", "(.+)") > 0
         labels:
           severity: warning
         annotations:
@@ -147,7 +153,7 @@ groups:
           description: "To list the failovers and their causes: p2posctl service show NAME"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posserviceflapping"
       - alert: P2posPausedServiceDown
-        expr: max by (job, service) (p2pos_service_up and p2pos:paused) == 0
+        expr: max by (job, service) (label_replace(p2pos_service_up, "service", "$1", "exported_service", "(.+)") and p2pos:paused) == 0
         for: 30m
         labels:
           severity: warning
@@ -192,7 +198,7 @@ groups:
           description: "To find the cause: p2posctl service show NAME"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2pospostgrescommitsblocked"
       - alert: P2posPostgresCopyStuck
-        expr: (p2pos_postgres_replay_stopped + p2pos_postgres_needs_rebuild > 0 unless on (job, instance) p2pos:stale) and on (job) p2pos:problems{code=~"copy_problem"}
+        expr: (label_replace(p2pos_postgres_replay_stopped + p2pos_postgres_needs_rebuild, "service", "$1", "exported_service", "(.+)") > 0 unless on (job, instance) p2pos:stale) and on (job) p2pos:problems{code=~"copy_problem"}
         for: 5m
         labels:
           severity: warning
@@ -201,7 +207,7 @@ groups:
           description: "To find the cause: p2posctl service show NAME"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2pospostgrescopystuck"
       - alert: P2posPostgresPrerequisiteUnmet
-        expr: (p2pos_postgres_unmet_prerequisites > 0 unless on (job, instance) p2pos:stale unless on (job, instance, service) (p2pos_postgres_replay_stopped + p2pos_postgres_needs_rebuild > 0)) and on (job) p2pos:problems{code=~"copy_problem"}
+        expr: (label_replace(p2pos_postgres_unmet_prerequisites > 0 unless (p2pos_postgres_replay_stopped + p2pos_postgres_needs_rebuild > 0), "service", "$1", "exported_service", "(.+)") unless on (job, instance) p2pos:stale) and on (job) p2pos:problems{code=~"copy_problem"}
         for: 5m
         labels:
           severity: warning
@@ -219,7 +225,7 @@ groups:
           description: "To find the queue, run there: p2posctl status"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2posmessagequeuefull"
       - alert: P2posJobFailed
-        expr: max by (job, name) (p2pos_job_last_failure_timestamp_seconds) > max by (job, name) (p2pos_job_last_success_timestamp_seconds)
+        expr: max by (job, name) (label_replace(p2pos_job_last_failure_timestamp_seconds, "name", "$1", "exported_name", "(.+)")) > max by (job, name) (label_replace(p2pos_job_last_success_timestamp_seconds, "name", "$1", "exported_name", "(.+)"))
         for: 2m
         labels:
           severity: warning
@@ -311,7 +317,7 @@ groups:
           summary: "the event loop of p2posd on {{ $labels.instance }} lags by more than 100 ms; the host may be overloaded"
           runbook_url: "file:///usr/share/doc/p2pos/docs/guides/runbook.md#p2poslooplag"
       - alert: P2posStorageFails
-        expr: max by (job, instance, reason) (increase(p2pos_db_errors_total[15m]) > 0) unless on (job, instance) p2pos:problems{code="disk_full"} or label_replace(p2pos:problems{code=~"disk_full|storage_failed"}, "reason", "$1", "code", "(.*)")
+        expr: max by (job, instance, reason) (label_replace(increase(p2pos_db_errors_total[15m]), "reason", "$1", "exported_reason", "(.+)") > 0) unless on (job, instance) p2pos:problems{code="disk_full"} or label_replace(p2pos:problems{code=~"disk_full|storage_failed"}, "reason", "$1", "code", "(.*)")
         labels:
           severity: warning
         annotations:

@@ -11,6 +11,7 @@ from p2pos import LONG, P2POSCTL, ROOT, Cluster, run
 
 TABLE = re.findall(r"^\| `(\w+)`.*?\|.*?\|.*?\|(.*?)\|", (ROOT / "docs/reference/problems.md").read_text(), re.M)
 SERVERS = "abc"  # each has a name of one letter
+CONFLICTS = ("name", "service", "lease", "state", "code", "level", "scope", "subject", "reason")
 # These rules read metrics, because no single server can know their problem.
 WITHOUT_PROBLEM = {"P2posAllTargetsDown", "P2posTargetDown", "P2posMetricsMissing", "P2posRestarted", "P2posLoopLag",
                    "P2posUdpBufferSmall", "P2posUpdatesStopped", "P2posJobFailed", "P2posServiceFlapping",
@@ -21,9 +22,10 @@ COMPANIONS = {"admin_proof_expired": ["p2pos_admin_proof_expiry_timestamp_second
 
 
 def series(text: str, values: object = 1, on: str = SERVERS, job: str = "p2pos") -> list[dict[str, str]]:
-    """Each target has labels of its own, which must not change what fires."""
+    """Each target has labels of its own, which must not change what fires. Those of the first conflict with the metrics'."""
     name, _, labels = text.rstrip("}").partition("{")
-    return [{"series": f'{name}{{job="{job}",instance="{server}",rack="{server}",{labels}}}',
+    conflicting = "".join(f'{key}="of_target",' for key in CONFLICTS) + re.sub(rf"\b({'|'.join(CONFLICTS)})=", r"exported_\1=", labels)
+    return [{"series": f'{name}{{job="{job}",instance="{server}",rack="{server}",{conflicting if server == "a" else labels}}}',
              "values": values if isinstance(values, str) else f"{values}x70"} for server in on]
 
 
@@ -98,6 +100,8 @@ class Rules(unittest.TestCase):
                  "P2posMetricsMissing"),
             case("of an earlier release, on one server", healthy("a", "node", p2pos_status_timestamp_seconds=None)
                  + series(file, 60, "a", "node") + healthy("bc", "node"), "P2posTargetDown"),
+            *(case(f"{age} s old", healthy("bc") + healthy("a") + series("node_time_seconds", f"{age}+60x70", "a"), *firing)
+              for age, firing in ((130, []), (160, ["P2posTargetDown"]))),
             case("under any name", healthy(job="node", p2pos_status_timestamp_seconds=60), "P2posMetricsMissing"),
             case("on one server", healthy("a", p2pos_status_timestamp_seconds=60) + healthy("bc") + problem("no_quorum", on="a"),
                  "P2posTargetDown"))
@@ -131,6 +135,9 @@ class Rules(unittest.TestCase):
         inputs = (healthy() + job("fine", 3000, 1000, "a") + job("fine", 500, 1000, "b") + job("failed", 1000, 3600) + problem("job_overdue")
                   + series('p2pos_service_recent_failures{service="web"}', 4) + series('p2pos_service_recent_failures{service="db"}', 3))
         self.check(case("jobs", inputs, "P2posJobFailed failed", "P2posJobOverdue x", "P2posServiceFlapping", by="alertname,name"))
+        alone = healthy() + job("fine", 3000, 0, "a") + job("failed", 1000, 2000, "a")
+        alone += series('p2pos_service_recent_failures{service="web"}', 4, "a") + series('p2pos_service_down_seconds{service="db"}', 9, "a")
+        self.check(case("conflicting labels", alone, "P2posJobFailed failed", "P2posServiceFlapping", by="alertname,name"))
 
 
 class Textfile(unittest.TestCase):
