@@ -3,14 +3,17 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "daemon/store/parts.h"
 
 #define SECTOR_BYTES 4096
+#define ZFS_MAGIC    0x2fc12fc1
 
 static const char *const names[DISK_CHECK_FILES] = {STORE_DB_NAME, STORE_DB_NAME "-wal"};
 
@@ -65,9 +68,27 @@ static int reach_device(int fd)
 	return 0;
 }
 
+/* Btrfs and ZFS serve a small file from memory, and skip the flush of a clean one. */
+static bool needs_write(int fd)
+{
+	struct statfs fs;
+
+	return fstatfs(fd, &fs) == 0 && ((uint32_t)fs.f_type == BTRFS_SUPER_MAGIC || fs.f_type == ZFS_MAGIC);
+}
+
+/* Returns an errno. */
+static int rewrite_first_byte(int fd)
+{
+	char byte = '\n';
+
+	if (pread(fd, &byte, 1, 0) < 0 || pwrite(fd, &byte, 1, 0) < 0 || fdatasync(fd) != 0)
+		return errno;
+	return 0;
+}
+
 void disk_check_run(struct disk_check *c)
 {
-	const int error = reach_device(c->fd);
+	const int error = needs_write(c->fd) ? rewrite_first_byte(c->fd) : reach_device(c->fd);
 	struct statvfs fs;
 
 	c->is_full = error == ENOSPC || error == EDQUOT;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* disk_check.h: finds out whether the store could commit, without writing any data.
+/* disk_check.h: finds out whether the store could commit, without changing any data.
  *
  * An idle voter makes no synchronous commit, and SQLite goes on writing to a file that has been deleted. Without this
  * check, both faults would show only during a failover. */
