@@ -204,21 +204,27 @@ static bool is_future(wall_t date, wall_t wall)
 	return wall_cmp(date, wall_add_sec(wall, SNAPSHOT_FUTURE_SEC)) > 0;
 }
 
-/* Either clock may be the wrong one. While a quorum agrees with this node, it is taken to be that of the others. */
+/* Either clock may be the wrong one. While a quorum agrees with this node, it is taken to be that of the others. The
+ * future-dated snapshot may also be this node's, which the others then reject. */
 bool trust_needs_voters_from_future(const struct core *c, wall_t wall)
 {
 	const struct snapshot_stamp ours = snapshot_stamp(&c->members.held);
+	const bool is_ours_future = is_future(ours.issued_at, wall);
 	size_t count = 0;
 
-	if (!is_future(accept_last_rejection(&c->accept)->issued_at, wall)) /* this runs after every event */
+	/* This runs after every event. */
+	if (!is_ours_future && !is_future(accept_last_rejection(&c->accept)->issued_at, wall))
 		return false;
 	list_each (node, &c->member_links) {
 		const struct link *l = list_entry(node, struct link, order);
 		const struct snapshot_stamp *theirs = spread_status(&l->spread).has;
 
-		if (l->peer->link != l || !l->peer->online || l->peer->is_non_voting)
+		if (l->peer->link != l || !l->peer->online || l->peer->is_non_voting || !theirs)
 			continue;
-		count += theirs && snapshot_stamp_cmp(theirs, &ours) > 0 && is_future(theirs->issued_at, wall);
+		if (snapshot_stamp_cmp(theirs, &ours) > 0)
+			count += is_future(theirs->issued_at, wall);
+		else if (!spread_has_current(&c->spread, &l->spread))
+			count += is_ours_future;
 	}
 	if (count == 0)
 		return false;

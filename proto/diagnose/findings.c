@@ -174,10 +174,19 @@ static void look_at_proof(
 static void look_at_membership(
 	const struct core_details *d, const struct core_view *v, uint32_t signs, wall_t wall, struct findings *f)
 {
+	char at[RFC3339_SIZE], here[RFC3339_SIZE];
+
 	switch (v->outdated) {
 	case CORE_OUTDATED_KEY: finding_name(f, CAUSE_OUTDATED_KEY, signs, &(struct cause_args){0}); break;
 	case CORE_OUTDATED_PROOF: finding_name(f, CAUSE_OUTDATED_PROOF, signs, &(struct cause_args){0}); break;
-	case CORE_OUTDATED_DATE: look_at_refused(d, v, signs, wall, f); break;
+	case CORE_OUTDATED_DATE:
+		if (wall_cmp(v->snapshot->issued_at, wall) > 0) /* the others have rejected this node's */
+			finding_name(f, CAUSE_SNAPSHOT_FROM_FUTURE, signs,
+				&(struct cause_args){.t = rfc3339_text(v->snapshot->issued_at, at),
+					.u = rfc3339_text((wall_t){wall.sec, 0}, here)});
+		else
+			look_at_refused(d, v, signs, wall, f);
+		break;
 	case CORE_UP_TO_DATE:
 		look_at_refused(d, v, signs, wall, f);
 		look_at_proof(d, v, signs, f);

@@ -126,6 +126,8 @@ class Clock(unittest.TestCase):
             odd.start()
             for n in first, second:
                 wait_until(f"{n.name} has rejected it", lambda n=n: "snapshot_from_future" in n.log())
+            wait_until("it knows that it is alone", lambda: "it is dated in the future" in odd.ctl("explain", check=False).out)
+            self.assertNotEqual(odd.ctl("health", check=False).code, 0)
             for n in c:
                 n.stop()
             with unittest.mock.patch.dict(os.environ, an_hour_ahead()):

@@ -200,6 +200,11 @@ static void warn_of_members_behind(
 static void add_alerts(
 	const struct control_node *n, const struct core_view *view, const struct survey *s, struct view_alerts *alerts)
 {
+	if (view->outdated == CORE_OUTDATED_DATE) {
+		add_alert(alerts, "membership_outdated",
+			json_string("the voters disagree about a future-dated membership; for details: p2posctl explain"));
+		return;
+	}
 	if (view->outdated != CORE_UP_TO_DATE) {
 		add_alert(alerts, "membership_outdated",
 			json_string("this node cannot accept the newer membership of other members; for details: p2posctl explain"));
