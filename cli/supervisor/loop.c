@@ -471,6 +471,9 @@ static void step_evidence(struct run *r)
 	for (; e.ports.count < r->targets.list.count; e.ports.count++)
 		e.ports.at[e.ports.count].target = r->targets.list.at[e.ports.count];
 	memcpy(f->validity == RESOURCE_HARMLESS ? e.warning : e.restart_error, f->text, EVIDENCE_TEXT_SIZE);
+	for (size_t i = 0; i < r->plan.policy.resource_count && !e.warning[0]; i++)
+		if (r->plan.resources[i]->state == RESOURCE_RUNNING)
+			resource_format(e.warning, "%s", r->plan.resources[i]->alarm);
 	reporter_set_evidence(&r->reporter, &e);
 	reporter_send(&r->reporter, r->status->policy);
 }

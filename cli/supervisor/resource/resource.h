@@ -124,6 +124,7 @@ struct resource {
 	char reason[RESOURCE_TEXT_SIZE]; /* why it has FAILED, is STUCK or is not ready */
 	char notice[RESOURCE_TEXT_SIZE]; /* what delays its start, or a problem that is no reason to move */
 	char risk[RESOURCE_TEXT_SIZE];   /* why work could outlast the lease, and the remedy; usually empty */
+	char alarm[RESOURCE_TEXT_SIZE];  /* it runs, but reports that it needs an operator; usually empty */
 	bool is_interrupted;             /* with a notice: it does not serve meanwhile */
 	bool was_restored;               /* after another program had removed it; the owner clears this */
 	bool was_killed;                 /* its stop has ended with SIGKILL; the owner logs and clears this */

@@ -8,6 +8,7 @@ floating-ip probe   Keep the file `ready` while this server could take over (flo
 Neither API accepts a fencing token, so a former holder's request can take effect at any time. The holder therefore
 keeps reading the assignment. A stop sends no request, because a late one would take the address from the next holder.
 """
+import contextlib
 import http.client
 import json
 import os
@@ -26,7 +27,8 @@ TIMEOUT_S = 5
 RETRY_DELAYS_S = (1, 2, 4, 8, 8)  # then the operation fails
 QUICK_DELAYS_S = (0.5,) * 10 + RETRY_DELAYS_S  # a repair must notice its success before REPAIR_SECONDS are over
 SLOW_FACTOR = 3  # probes, and polls after an error, wait this many poll intervals
-PROBE_FALL = 2  # so many failed probes in a row make a server not ready
+PROBE_FALL = 2  # so many failed probes in a row make a server not ready, or a holder warn
+BLIND = "p2pos-warning: it cannot use the provider's API, so it would not notice a loss of the floating IP"
 LOSSES_MAX, LOSS_WINDOW_S = 2, 60  # with more, another program is competing for the address, and the unit fails
 
 
@@ -44,6 +46,11 @@ class Provider(Protocol):
 
 def log(text: str) -> None:
     print(text, file=sys.stderr, flush=True)
+
+
+def notify_systemd(message: str) -> None:
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.sendto(message.encode(), re.sub("^@", "\0", os.environ["NOTIFY_SOCKET"]))
 
 
 def read_setting(name: str, pattern: str, meaning: str, default: str = "") -> str:
@@ -186,24 +193,27 @@ def acquire(provider: Provider, delays_s: tuple[float, ...]) -> None:
 
 def wait_for_loss(provider: Provider, poll_s: float) -> None:
     """An API outage is no loss: the provider keeps routing, and no other server could take the address."""
-    delay = poll_s
+    failures, status = 0, None
     while True:
-        time.sleep(delay)
+        if (wanted := BLIND if failures >= PROBE_FALL else "") != status:
+            with contextlib.suppress(OSError):  # the next round repeats it
+                notify_systemd(f"STATUS={wanted}")
+                status = wanted
+        time.sleep(poll_s * SLOW_FACTOR if failures else poll_s)
         try:
             if not provider.is_here():
                 return
-            delay = poll_s
+            failures = 0
         except ApiError as error:
             log(f"cannot read the assignment: {error}")
             if str(error) in DELETED:
                 return
-            delay = poll_s * SLOW_FACTOR
+            failures += 1
 
 
 def hold(provider: Provider, poll_s: float, repair_s: float) -> NoReturn:
     acquire(provider, RETRY_DELAYS_S)
-    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
-        systemd.sendto(b"READY=1", re.sub("^@", "\0", os.environ["NOTIFY_SOCKET"]))
+    notify_systemd("READY=1")
     signal.signal(signal.SIGALRM, lambda *_: sys.exit(f"the address has not returned within {repair_s:g} s"))
     losses: list[float] = []
     while True:

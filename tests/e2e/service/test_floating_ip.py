@@ -127,8 +127,11 @@ class Scenarios:
         self.wait_log(1, self.cloud.THROTTLED[1])
         self.wait_state(0, "not_ready")
         self.assertEqual(self.read_level(), "warning")
+        wait_until("the holder warns", lambda: "cannot use the provider's API" in self.cluster[2].ctl("service", "show", "web", check=False).out)
         self.wait_served(1)
         self.assertEqual(self.read_invocations(1), before)
+        self.cloud.outage = None
+        wait_until("the verdict is ok", lambda: self.read_level() == "ok")
 
     @long_test
     def test_the_address_follows_a_failover(self):

@@ -174,6 +174,19 @@ static int read_job(struct unit_member *m, sd_bus_message *reply)
 	return err;
 }
 
+/* A program that p2pos runs as a unit has no other way to raise a warning without failing. */
+static int read_alarm(struct unit_member *m, sd_bus_message *reply)
+{
+	static const char prefix[] = "p2pos-warning: ";
+	const char *text = "";
+	const int err = sd_bus_message_read(reply, "v", "s", &text);
+
+	m->alarm[0] = '\0';
+	if (strncmp(text, prefix, strlen(prefix)) == 0)
+		resource_format(m->alarm, "%s", text + strlen(prefix));
+	return err;
+}
+
 static int read_property(struct unit_member *m, sd_bus_message *reply, const char *key)
 {
 	static const char *const dependents[] = {
@@ -193,6 +206,8 @@ static int read_property(struct unit_member *m, sd_bus_message *reply, const cha
 		return read_text(reply, m->result, sizeof(m->result));
 	if (strcmp(key, "FreezerState") == 0)
 		return read_text(reply, m->freezer, sizeof(m->freezer));
+	if (strcmp(key, "StatusText") == 0)
+		return read_alarm(m, reply);
 	if (strcmp(key, "NRestarts") == 0)
 		return sd_bus_message_read(reply, "v", "u", &m->restarts);
 	if (strcmp(key, "MainPID") == 0)

@@ -30,6 +30,7 @@ struct unit_member {
 	char load_state[UNIT_WORD_SIZE], state[UNIT_WORD_SIZE], sub_state[UNIT_WORD_SIZE], result[UNIT_WORD_SIZE];
 	char freezer[UNIT_WORD_SIZE];
 	char job[UNIT_WORD_SIZE]; /* its type; empty if there is none */
+	char alarm[RESOURCE_TEXT_SIZE]; /* the warning in its status text; usually empty */
 	bool has_job, has_cgroup;
 	bool has_leftovers; /* it is inactive, and processes remain (KillMode=process) */
 	bool refuses_control, needs_reload;

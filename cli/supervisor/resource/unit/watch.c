@@ -40,6 +40,8 @@ bool unit_watch_part(struct unit_member *m, const struct resource_context *conte
 		unit_state_assess(&(struct unit_state){m->state, m->sub_state, m->result, m->freezer, m->job, is_main});
 
 	ret_failure[0] = '\0';
+	if (is_main)
+		resource_format(r->alarm, "%s", m->alarm);
 	if (condition == UNIT_RECOVERING)
 		resource_format(ret_failure, "%s ended, and systemd restarts it (result: %s)", m->name, m->result);
 	else if (condition == UNIT_FAILED)
