@@ -622,6 +622,8 @@ enum accept_result accept_pulled(
 	} else {
 		/* A member whose pull was refused before its approval does not pull again on this connection. */
 		spread_offer(a->o.spread, from);
+		if (spread_note_empty(a->o.spread, from)) /* it may have started over in another cluster */
+			result = ACCEPT_EXCLUDES_US;
 	}
 	pull_answer_deinit(&answer);
 	return result;

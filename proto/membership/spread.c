@@ -378,6 +378,14 @@ bool spread_left_out(const struct spread *s, const struct membership_conn *l, co
 	return true;
 }
 
+bool spread_note_empty(const struct spread *s, const struct membership_conn *l)
+{
+	if (!is_member(l) || !has_refused(s, l->spread))
+		return false;
+	l->spread->shuns = true;
+	return true;
+}
+
 void spread_welcomed(struct spread_conn *l)
 {
 	l->shuns = false;
