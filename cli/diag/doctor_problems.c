@@ -50,6 +50,8 @@ static void add_problem(struct doctor *d, const json_t *problem, const json_t *s
 		return; /* it is the text of the check `state` */
 	if (json_is_true(json_object_get(problem, "in_service")))
 		return; /* the check `service` has it, with the cause */
+	if (id == PROBLEM_RECORDS_OUTDATED || id == PROBLEM_ANNOUNCE_OUTDATED)
+		return; /* the checks `dns` and `announce` have them */
 	if (is_note(problem, id, status))
 		doctor_say(d, DOCTOR_OK, "note", NULL, "%s", text);
 	else if (id == PROBLEM_LEASES_UNAVAILABLE)

@@ -13,6 +13,7 @@
 #include "proto/cluster/trust.h"
 
 #define BOOTSTRAP_NOTE "bootstrap" /* the key of the extra entries in the database */
+#define LOOKUP_MINUTES 5
 
 /* ---- mDNS ---- */
 
@@ -67,6 +68,15 @@ void discovery_find(struct discovery_feature *f, const struct peer_id *peer)
 }
 
 /* ---- bootstrap entries ---- */
+
+/* There may be thousands of non-voting members. */
+bool discovery_watches_records(const struct control_node *n)
+{
+	struct core_member self;
+
+	return core_member_get(n->core, swarm_self(n->swarm), loop_wall(n->loop), loop_now(n->loop), &self) &&
+	       !self.is_non_voting;
+}
 
 static bool is_reached(void *arg, const struct peer_id *peer)
 {
@@ -248,6 +258,9 @@ static void on_event(void *state, const struct feature_event *e)
 		(void)bootstrap_run(f->bootstrap, true);
 	else if (e->kind == ON_MINUTE && f->mdns)
 		mdns_discovery_scan_links(f->mdns);
+	if (e->kind == ON_MINUTE && e->number % LOOKUP_MINUTES == LOOKUP_MINUTES - 1 &&
+		discovery_watches_records(f->node))
+		(void)bootstrap_run(f->bootstrap, true);
 }
 
 static void on_decision(void *state, const struct core_decision *d)

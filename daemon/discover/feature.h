@@ -26,5 +26,7 @@ static inline struct discovery_feature *discovery_of(const struct control_node *
 
 /* Looks for another address of a peer, in the DHT and with mDNS. */
 void discovery_find(struct discovery_feature *f, const struct peer_id *peer);
+/* Does this node look its DNS names up regularly, so that it can report outdated records? */
+bool discovery_watches_records(const struct control_node *n);
 
 #endif

@@ -231,6 +231,12 @@
 	X(CLUSTER_DIFFERS, "cluster_differs", WARNING, \
 		.summary = "the configuration names another cluster than the one with which p2posd runs", \
 		.remedy = "restart p2posd, or restore the former configuration", .wait_min = 5, .is_local = true) \
+	X(RECORDS_OUTDATED, "records_outdated", WARNING, .summary = "no DNS record leads to a member", \
+		.remedy = "publish the output of: p2posctl bootstrap records %s", .wait_min = 5) \
+	X(ANNOUNCE_OUTDATED, "announce_outdated", WARNING, \
+		.summary = "the setting announce has an address that does not lead to this server", \
+		.remedy = "announce the current address: p2posctl config set announce '[\"ADDRESS\"]'", \
+		.wait_min = 5, .is_local = true) \
 	/* Add a warning above this line. The next four apply when nothing more specific is known. */ \
 	X(SERVICE_DEGRADED, "service_degraded", WARNING, .one = "needs attention", .many = "need attention", \
 		.remedy = REMEDY_SERVICE, .wait_min = 5) \

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "daemon/api/cluster/entry_facts.h"
 #include "daemon/api/cluster/forecast_cache.h"
 #include "daemon/api/cluster/network_status.h"
 #include "daemon/api/cluster/stall_status.h"
@@ -195,6 +196,7 @@ static void collect_status(struct control *c, struct node_status *s)
 	add_admin_alert(n, s);
 	add_self_checks(n, s);
 	add_too_old_members(n, s);
+	entry_facts_add_alerts(c, &s->view.alerts);
 	network_status_add(n, s);
 	stall_status_observe(c, s);
 	features_call(n, status, s);

@@ -115,12 +115,16 @@ class Forwarded(unittest.TestCase):
         self.admit(self.create_cluster(), self.add_neighbour())
         self.first.ctl("config", "set", "announce", f'["{PUBLIC}"]')  # a member in the LAN cannot tell
         self.assertNotIn("WARN  announce", self.first.ctl("doctor", check=False).out)
-        self.first.ctl("config", "set", "announce", f'["{INSIDE}.77"]')
+        self.first.ctl("config", "set", "announce", '["172.31.7.7"]')  # as of a load balancer
         wait_until("the member has reported what it sees", lambda: self.first.json("node", "addresses")["stale_announce"])
+        self.assertNotIn("announce_outdated", str(self.first.status()["problems"]))
+        self.first.ctl("config", "set", "announce", f'["{INSIDE}.77"]')
+        wait_until("it is a problem", lambda: "announce_outdated" in str(self.first.status()["problems"]))
         report = self.first.ctl("doctor", check=False)
         self.assertIn("WARN  announce", report.out)
         self.assertIn(f"announces /ip4/{INSIDE}.77/", report.out)
         Console(self.first, ADDRESS=PRIVATE).follow(find_hint(STALE, report))
+        self.assertNotIn("announce_outdated", str(self.first.status()["problems"]))
         self.assertNotIn("WARN  announce", self.first.ctl("doctor", check=False).out)
 
     def test_a_second_server_in_the_same_home_joins_and_reconnects(self):

@@ -7,10 +7,11 @@ import unittest
 
 from lib.advice import Console, find_hint, runs
 from lib.archives import generate, read_config
-from p2pos import Cluster, Node, ctl, free_port, wait_until
+from p2pos import Cluster, Node, ctl, free_port, strangers, wait_until
 from test_dns import Server
 
 CACHE = 'a resolver may cache "no such name"'
+PUBLISH = "publish the output of: p2posctl bootstrap records %s"
 NAME = "name the domain: p2posctl bootstrap records NAME"
 ANNOUNCE = "set an address at which new servers reach this node: p2posctl config set announce '[\"ADDRESS\"]'"
 
@@ -143,6 +144,27 @@ class Doctor(unittest.TestCase):
             joining.join(c.join_string)
             self.use_name(joining)
             self.assertRegex(self.check(joining.start(), printed), "^ok [^\n]*$")
+
+    @runs(PUBLISH)
+    def test_the_verdict_warns_while_no_record_leads_to_a_member(self):
+        def publish(records: list[tuple[str, str]]) -> dict[str, str]:
+            def has_result() -> bool:
+                n.ctl("bootstrap", "run")
+                listed = n.ctl("--json", "bootstrap", "list").out
+                return all(text.removeprefix("dnsaddr=") in listed for _, text in records)
+            with Server(records, port=self.port):
+                wait_until("it has looked the name up", has_result, pause=0.1)
+                return {p["code"]: p["remedy"] for p in n.status()["problems"] if p["level"] == "warning"}
+
+        with Cluster(3) as c:
+            n, other, _ = c.form(dns={"servers": [f"127.0.0.1:{self.port}"]})
+            self.use_name(n)
+            n.ctl("node", "reload")
+            moved, former, correct = (("_dnsaddr.c.test", f"dnsaddr={address}") for address in (
+                other.addr.replace("127.0.0.1", "127.0.0.77"), other.addr.replace(other.peer_id, strangers(1)[0]), other.addr))
+            remedy = publish([moved, former])["records_outdated"]
+            self.assertIn(other.peer_id, Console(n).follow(remedy)[0].out)
+            self.assertNotIn("records_outdated", publish([moved, former, correct]))
 
     def test_missing_records_may_be_in_the_negative_cache(self):
         with Cluster(1) as c:

@@ -219,6 +219,8 @@ export const diagnosesZh: DiagnosisWords = {
 		restored_alone: '本节点作为唯一的投票节点从备份恢复，在成员或运维人员确认之前不会授予租约。',
 		listen_differs: '已打开的套接字与配置项 listen 不一致。请运行 p2posctl node reload。',
 		cluster_differs: '配置文件指定的集群与 p2posd 正在运行的集群不同。',
+		records_outdated: '没有任何 DNS 记录指向成员。请发布 p2posctl bootstrap records 输出的记录。',
+		announce_outdated: '配置项 announce 中的地址不指向本服务器。请改为当前地址。',
 		still_drained: '本服务器已排空至少一天。',
 		invitation_closed: '自动批准程序的邀请已用完或已过期。请创建新邀请，并为它启动自动批准程序。',
 		invitation_expiring: '自动批准程序的邀请即将过期。请改用新邀请，然后撤销旧邀请。',
