@@ -9,6 +9,7 @@ from lib.advice import Console as Desk, runs, find_hint as said
 from p2pos import Cluster, Line, fault_library, strangers, wait_until
 from signing import Admin
 
+DISAGREE = "the voters disagree about a future-dated membership; for details: p2posctl explain"
 AHEAD = ("correct this host's clock; if it is correct, the previous signer's clock was ahead: p2posctl member recover "
          "--system-key @system.key --admin-key @admin.key")
 OTHERS = "run this on one of those members, so that this node follows them, with --force"
@@ -108,6 +109,7 @@ class Clock(unittest.TestCase):
                 n.start()
                 self.assertEqual(len(n.members()), 4)
 
+    @runs(DISAGREE)
     def test_a_forced_future_snapshot_undoes_no_change_at_its_date(self) -> None:
         with Cluster(3) as c:
             c.form()
@@ -126,7 +128,8 @@ class Clock(unittest.TestCase):
             odd.start()
             for n in first, second:
                 wait_until(f"{n.name} has rejected it", lambda n=n: "snapshot_from_future" in n.log())
-            wait_until("it knows that it is alone", lambda: "it is dated in the future" in odd.ctl("explain", check=False).out)
+            wait_until("it knows that it is alone", lambda: DISAGREE in str(odd.status()["alerts"]))
+            self.assertIn("it is dated in the future", Desk(odd).follow(DISAGREE, codes=(0, 1))[0].out)
             self.assertNotEqual(odd.ctl("health", check=False).code, 0)
             for n in c:
                 n.stop()
