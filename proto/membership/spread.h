@@ -109,7 +109,7 @@ void spread_sync_with(struct spread *s, const struct membership_conn *from, size
 /* The peer has sent this snapshot. If the peer is a member and that snapshot excludes this node, sets `may_exclude_us`
  * and returns true. */
 bool spread_left_out(const struct spread *s, const struct membership_conn *l, const struct snapshot *theirs);
-/* The peer has no snapshot. If it is a member and has not accepted this node's, sets `may_exclude_us` and returns true. */
+/* The peer has no snapshot. If it is a member that has refused this node's, sets `may_exclude_us` and returns true. */
 bool spread_note_empty(const struct spread *s, const struct membership_conn *l);
 /* The peer treats this node as a member after all. */
 void spread_welcomed(struct spread_conn *l);

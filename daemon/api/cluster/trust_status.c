@@ -202,7 +202,8 @@ static void add_alerts(
 {
 	if (view->outdated == CORE_OUTDATED_DATE) {
 		add_alert(alerts, "membership_outdated",
-			json_string("the voters disagree about a future-dated membership; for details: p2posctl explain"));
+			json_string("the voters disagree about a future-dated membership; for details: "
+				    "p2posctl explain"));
 		return;
 	}
 	if (view->outdated != CORE_UP_TO_DATE) {
