@@ -369,11 +369,16 @@ static const char *find_missing_need(const struct definition *d, enum field_need
 }
 
 /* A variable of ours, such as the fencing token, must not be replaced. */
-static bool is_assignment(const char *text)
+static bool are_assignments(const struct definition_texts *list)
 {
-	const size_t len = strcspn(text, "= \t\n");
+	for (size_t i = 0; i < list->count; i++) {
+		const char *text = list->at[i];
+		const size_t len = strcspn(text, "= \t\n");
 
-	return len > 0 && text[len] == '=' && !bytes_starts(bytes_str(text), bytes_str("P2POS_"));
+		if (len == 0 || text[len] != '=' || bytes_starts(bytes_str(text), bytes_str("P2POS_")))
+			return false;
+	}
+	return true;
 }
 
 static int check_combinations(const struct reader *r)
@@ -420,10 +425,9 @@ static int check_combinations(const struct reader *r)
 	}
 	if (d->workdir && d->workdir[0] != '/')
 		return refuse(r, "%s must be an absolute path", name_of(r, "workdir").text);
-	for (size_t i = 0; i < d->env.count; i++)
-		if (!is_assignment(d->env.at[i]))
-			return refuse(r, "%s must have the form KEY=VALUE, and KEY may not begin with P2POS_",
-				name_of(r, "env").text);
+	if (!are_assignments(&d->env) || !are_assignments(&d->local_env))
+		return refuse(r, "%s must have the form KEY=VALUE, and KEY may not begin with P2POS_",
+			name_of(r, are_assignments(&d->env) ? "local_env" : "env").text);
 	if (d->async_fallback && d->synchronous != 1)
 		return refuse(r, "%s needs %s with one standby", name_of(r, "async_fallback").text,
 			name_of(r, "synchronous").text);

@@ -96,6 +96,8 @@
 	X("env", "env", env, TEXTS, 0, 0, "KEY=VALUE",                                                                 \
 		NO_DEFAULT, SHARED_IF_SET, RESTART, COMMAND, "set a variable for the command") \
 	X("repeat-hook", "repeat_hook", repeat_hook_ms, DURATION, 100, HOUR_MS, "TIME",                                \
-		NO_DEFAULT, SHARED_IF_SET, AT_ONCE, HOOK, "repeat --on-change at this interval, and before a move")
+		NO_DEFAULT, SHARED_IF_SET, AT_ONCE, HOOK, "repeat --on-change at this interval, and before a move") \
+	X("local-env", "local_env", local_env, TEXTS, 0, 0, "KEY=VALUE",                                               \
+		NO_DEFAULT, LOCAL, RESTART, COMMAND, "set a variable that may differ between servers")
 
 #endif

@@ -62,6 +62,8 @@ bool launch_prepare(const void *definition)
 		(void)putenv((char *)PROCESS_NO_SESSION);
 	for (size_t i = 0; i < d->env.count; i++)
 		(void)putenv((char *)d->env.at[i]);
+	for (size_t i = 0; i < d->local_env.count; i++)
+		(void)putenv((char *)d->local_env.at[i]);
 	return true;
 }
 
@@ -86,7 +88,7 @@ bool launch_validate(const struct definition *d, const char *program, bool follo
 	struct bytes error;
 
 	*ret = (struct resource_error){.code = CLI_NOINPUT};
-	if (!d->user && !d->workdir && !d->env.count) { /* the usual case needs no process */
+	if (!d->user && !d->workdir && !d->env.count && !d->local_env.count) { /* the usual case needs no process */
 		if (!process_finds_program(program))
 			resource_format(ret->message, NOT_FOUND, program);
 		return !ret->message[0];

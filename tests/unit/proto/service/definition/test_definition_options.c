@@ -56,6 +56,7 @@ static const struct sample {
 	{"b265d00377a797b8", "3306e71634e1827ddb784cdc64d90159", {COMMAND, {"user", "app"}}},
 	{"3bed30f7d9b8b6d6", "095497cae6caa92205376e93c5aa8bab", {COMMAND, {"workdir", "/srv"}}},
 	{"53fe74f6c6f26cc8", "8625e263237dc80c2dafa60517f7d63a", {COMMAND, {"env", "A=b"}}},
+	{"8a6e03b57d8f5a54", "06e363edc175dff7b3691e0b0197dd77", {COMMAND, {"local-env", "A=b"}}},
 	{"7b4c1c175ccb5c6d", "1417974d1cbff96f1ab439127aab7cc5",
 		{COMMAND, {"on-change", "true"}, {"repeat-hook", "5s"}}},
 	{"16511e554bb702aa", "51b44868b7c379261e5995643c731709",
