@@ -57,24 +57,37 @@ static bool has_capability(unsigned capability)
 	return syscall(SYS_capget, &header, data) == 0 && (data[0].effective & 1u << capability);
 }
 
-/* Finds the file that execvp() would run. */
-static bool stat_program(const char *name, struct stat *ret)
+const char *process_get_path(void)
 {
 	const char *dirs = getenv("PATH");
-	char path[PATH_MAX];
 
-	if (strchr(name, '/'))
-		return stat(name, ret) == 0;
-	for (dirs = dirs ? dirs : "/bin:/usr/bin";; dirs++) {
+	return dirs ? dirs : "/bin:/usr/bin";
+}
+
+bool process_search_path(const char *name, const char *dirs, char ret[PATH_MAX])
+{
+	struct stat st;
+
+	for (;; dirs++) {
 		int len = (int)strcspn(dirs, ":");
 
-		if (snprintf(path, sizeof(path), "%.*s%s%s", len, dirs, len ? "/" : "", name) < (int)sizeof(path) &&
-			access(path, X_OK) == 0 && stat(path, ret) == 0 && S_ISREG(ret->st_mode))
+		if (snprintf(ret, PATH_MAX, "%.*s%s%s", len, dirs, len ? "/" : "", name) < PATH_MAX &&
+			access(ret, X_OK) == 0 && stat(ret, &st) == 0 && S_ISREG(st.st_mode))
 			return true;
 		dirs += len;
 		if (!*dirs)
 			return false;
 	}
+}
+
+/* Finds the file that execvp() would run. */
+static bool stat_program(const char *name, struct stat *ret)
+{
+	char path[PATH_MAX];
+
+	if (strchr(name, '/'))
+		return stat(name, ret) == 0;
+	return process_search_path(name, process_get_path(), path) && stat(path, ret) == 0;
 }
 
 bool process_finds_program(const char *name)

@@ -15,6 +15,7 @@
 #ifndef P2POS_SUPERVISOR_PROCESS_PROCESS_H
 #define P2POS_SUPERVISOR_PROCESS_PROCESS_H
 
+#include <limits.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -105,6 +106,10 @@ void process_deinit(struct process *s);
 
 /* Would execvp() find this program? */
 bool process_finds_program(const char *name);
+/* The directories that execvp() searches. */
+const char *process_get_path(void);
+/* Finds a program in such a list. `ret` is also written on failure. */
+bool process_search_path(const char *name, const char *dirs, char ret[PATH_MAX]);
 
 /* Why the command could not be killed once it runs, as a phrase; NULL if no reason is known. */
 const char *process_kill_obstacle(const struct process *s);

@@ -20,7 +20,7 @@ void plan_free_checks(struct plan *p);
 /* The index in `p` of the check `index` of `next`, or POLICY_NEW_CHECK. */
 size_t plan_find_same_check(const struct plan *p, const struct plan *next, size_t index);
 
-/* plan_validate.c: warns if the program of a --check or of --rank is missing. */
+/* plan_validate.c: warns if the program of a --check, of --rank or of --on-change is missing. */
 void plan_warn_of_commands(const struct plan *p, struct cli *c);
 
 /* plan_risks.c: refuses a new resource that has a `risk`, and warns of an existing one. */

@@ -5,6 +5,7 @@
 
 #include "cli/local/service_file.h"
 #include "cli/supervisor/resource/address/group.h"
+#include "cli/supervisor/resource/program.h"
 #include "cli/supervisor/commands.h"
 #include "cli/supervisor/plan_private.h"
 #include "cli/process/cgroup.h"
@@ -13,6 +14,7 @@
 #include "proto/base/text.h"
 
 #define SHELL_TIMEOUT_MS 5000
+#define PLAIN_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_./+-"
 
 static void add_finding(struct plan_finding *f, enum resource_validity validity, const char *text)
 {
@@ -37,32 +39,54 @@ static void validate_resources(const struct plan *p, struct plan_finding *f)
 	}
 }
 
-/* Only the first word is known without running the command. */
-static void validate_shell(const char *option, const char *command, struct plan_finding *f)
+/* Only the plain words at the start are known without running a shell command. */
+static void split_plain_words(char *line, const char *ret[PROGRAM_WORDS_MAX + 1])
 {
-	const size_t len = strspn(command, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_./+-");
-	char word[RESOURCE_TEXT_SIZE], text[RESOURCE_TEXT_SIZE];
-	char *find_builtin[] = {"/bin/sh", "-c", "command -v -- \"$0\" || exit 9", word, NULL};
+	char end = ' ';
 
-	if (len == 0 || len >= sizeof(word) || !strchr(" \t\n", command[len]) || strstr(command, "||"))
+	for (size_t i = 0; i < PROGRAM_WORDS_MAX && (end == ' ' || end == '\t'); i++) {
+		char *word = line + strspn(line, " \t");
+
+		line = word + strspn(word, PLAIN_CHARACTERS);
+		end = *line;
+		if (line == word || !strchr(" \t\n", end))
+			return;
+		*line++ = '\0';
+		ret[i] = word;
+	}
+}
+
+static void validate_shell(const struct plan *p, const char *option, const char *command, struct plan_finding *f)
+{
+	const struct program_scope scope = {
+		.path = process_get_path(), .may_be_supplied = !definition_has_only_addresses(&p->definition)};
+	const char *argv[PROGRAM_WORDS_MAX + 1] = {NULL};
+	char line[DEFINITION_TEXT_MAX + 1], missing[RESOURCE_TEXT_SIZE], text[RESOURCE_TEXT_SIZE];
+	char *find_builtin[] = {"/bin/sh", "-c", "command -v -- \"$0\" || exit 9", missing, NULL};
+
+	(void)text_copy(line, sizeof(line), bytes_str(command));
+	split_plain_words(line, argv);
+	if (!argv[0] || strstr(command, "||") || !program_find_missing(argv, &scope, missing))
 		return;
-	resource_format(word, "%.*s", (int)len, command);
-	if (process_finds_program(word))
+	if (strcmp(missing, argv[0]) != 0)
+		resource_format(text, PROGRAM_NEEDS, option, missing);
+	else if (strchr(missing, '/') || child_run(find_builtin, SHELL_TIMEOUT_MS).code == 9)
+		resource_format(text, "the program %s of %s was not found or is not executable", missing, option);
+	else
 		return;
-	if (strchr(word, '/') ? !resource_lacks_file(word, X_OK) : child_run(find_builtin, SHELL_TIMEOUT_MS).code != 9)
-		return;
-	resource_format(text, "the program %s of %s was not found or is not executable", word, option);
 	add_finding(f, RESOURCE_CANNOT_START, text);
 }
 
-/* The other commands run on a standby too. */
+/* The other checks run on a standby too. */
 static void validate_commands(const struct plan *p, struct plan_finding *f)
 {
 	for (size_t k = 0; k < p->policy.check_count; k++)
 		if (p->policy.checks[k].kind == POLICY_SERVICE && !check_is_network(p->checks[k]))
-			validate_shell("--check", check_text(p->checks[k]), f);
+			validate_shell(p, "--check", check_text(p->checks[k]), f);
 	if (p->definition.rank)
-		validate_shell("--rank", p->definition.rank, f);
+		validate_shell(p, "--rank", p->definition.rank, f);
+	if (p->definition.on_change)
+		validate_shell(p, "--on-change", p->definition.on_change, f);
 }
 
 void plan_warn_of_commands(const struct plan *p, struct cli *c)

@@ -16,7 +16,7 @@
 #include "cli/rpc.h"
 #include "cli/supervisor/lease/lease_run.h"
 #include "cli/process/process.h"
-#include "cli/supervisor/resource/resource.h"
+#include "cli/supervisor/resource/program.h"
 #include "cli/ui/out.h"
 #include "proto/base/number.h"
 #include "proto/service/job/job.h"
@@ -393,8 +393,11 @@ static int parse_invocation(struct cli *c, struct job_invocation *ret)
 /* The other servers go first. If none of them runs the job, it fails here, and is reported like any other failure. */
 static void yield_without_program(struct once *o, const char *program)
 {
-	o->lacks_program =
-		!process_finds_program(program) || (strchr(program, '/') && resource_lacks_interpreter(program));
+	const struct program_scope here = {.path = process_get_path(), .dir = "/proc/self/cwd"};
+	char missing[RESOURCE_TEXT_SIZE];
+
+	o->lacks_program = !process_finds_program(program) ||
+			   program_find_missing((const char *[]){program, NULL}, &here, missing);
 	if (!o->lacks_program)
 		return;
 	out_note(o->c, "warning: %s cannot be started here; leaving job '%s' to the other servers for %d s", program,

@@ -153,12 +153,6 @@ void resource_refuse(struct resource_error *ret, enum cli_exit code, const char 
 
 void resource_format(char ret[RESOURCE_TEXT_SIZE], const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* Is the absolute path unusable for access(2), and is it unlikely that a start supplies it, for example by a mount? */
-bool resource_lacks_file(const char *path, int mode);
-
-/* Is it a script whose interpreter is missing? That includes a first line that ends with CRLF. */
-bool resource_lacks_interpreter(const char *path);
-
 /* A short hash (FNV-1a) that turns an argument into a part of a file name. It must not change between versions. */
 uint32_t resource_hash(const char *text);
 

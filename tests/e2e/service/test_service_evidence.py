@@ -138,7 +138,7 @@ class Validation(Case):
         script = self.write_program(a, "shop", "")
         script.write_bytes(b"#!/bin/sh\r\n")
         added = a.ctl("service", "add", "web", "--dir", a.dir / "services", "--check", "absent -q", "--", script)
-        self.assertIn("the interpreter in the first line", unwrap(added.err))
+        self.assertIn("shop needs /bin/sh", unwrap(added.err))
         self.assertIn("the program absent of --check", unwrap(added.err))
         builtin = a.ctl("service", "add", "db", "--dir", a.dir / "services", "--check", "if true; then exit; fi", "--", "true")
         self.assertNotIn("warning", builtin.err)
@@ -324,7 +324,7 @@ class Units(SystemdCase):
         override = "etc/systemd/system/shop.service.d/local.conf"
         for setting, text in (("EnvironmentFile=/etc/absent/shop", "needs /etc/absent/shop"),
                               ("ExecStartPre=/usr/bin/absent", "needs /usr/bin/absent"),
-                              ("ExecStartPre=/etc/default/other", "whose interpreter is missing"),
+                              ("ExecStartPre=/etc/default/other", "needs /bin/sh"),
                               ("[Unit]\nRequires=absent.service", "requires absent.service"),
                               ("User=absent", "needs the user absent")):
             self.machine.write(override, f"[Service]\n{setting}\n")

@@ -123,14 +123,7 @@ static enum resource_validity assess_program(
 	const struct process_opts *o, bool follows_work, struct resource_error *ret)
 {
 	*ret = (struct resource_error){.code = CLI_NOINPUT};
-	if (o->function)
-		return RESOURCE_VALID;
-	if (!launch_validate(o->arg, o->argv[0], follows_work, ret))
-		return RESOURCE_REFUSED;
-	if (!strchr(o->argv[0], '/') || !resource_lacks_interpreter(o->argv[0]))
-		return RESOURCE_VALID;
-	resource_format(ret->message, "the interpreter in the first line of '%.150s' was not found", o->argv[0]);
-	return RESOURCE_CANNOT_START;
+	return o->function ? RESOURCE_VALID : launch_validate(o->arg, o->argv, follows_work, ret);
 }
 
 static enum resource_validity validate_command(struct resource *r, bool follows_work, struct resource_error *ret)

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "cli/process/child.h"
+#include "cli/supervisor/resource/program.h"
 #include "proto/base/text.h"
 #include "proto/service/definition/definition.h"
 
@@ -19,7 +20,7 @@
 
 struct attempt {
 	const struct definition *d;
-	const char *program;
+	char *const *argv;
 	bool follows_work;
 };
 
@@ -67,40 +68,63 @@ bool launch_prepare(const void *definition)
 	return true;
 }
 
+static bool has_variables(const struct definition *d)
+{
+	return d->env.count > 0 || d->local_env.count > 0;
+}
+
+/* As the command's user. Its own PATH may lead into a file system that an earlier resource mounts. */
+static enum resource_validity assess_program(const struct attempt *a, char ret[RESOURCE_TEXT_SIZE])
+{
+	const struct program_scope scope = {.path = a->follows_work && has_variables(a->d) ? NULL : process_get_path(),
+		.dir = a->d->workdir,
+		.may_be_supplied = a->follows_work};
+	char missing[RESOURCE_TEXT_SIZE];
+
+	if (!process_finds_program(a->argv[0])) {
+		resource_format(ret, NOT_FOUND, a->argv[0]);
+		return RESOURCE_REFUSED;
+	}
+	if (!program_find_missing((const char *const *)a->argv, &scope, missing))
+		return RESOURCE_VALID;
+	resource_format(ret, PROGRAM_NEEDS, a->argv[0], missing);
+	return RESOURCE_CANNOT_START;
+}
+
+/* Its exit code is an enum resource_validity. */
 static int try_launch(const void *arg)
 {
 	const struct attempt *a = arg;
+	char text[RESOURCE_TEXT_SIZE] = "";
+	enum resource_validity validity;
 
 	if (a->follows_work && a->d->workdir && access(a->d->workdir, F_OK) != 0)
-		return a->d->user && !become_user(a->d->user);
+		return a->d->user && !become_user(a->d->user) ? RESOURCE_REFUSED : RESOURCE_VALID;
 	if (!launch_prepare(a->d))
-		return 1;
-	if (process_finds_program(a->program))
-		return 0;
-	dprintf(STDERR_FILENO, NOT_FOUND "\n", a->program);
-	return 1;
+		return RESOURCE_REFUSED;
+	validity = assess_program(a, text);
+	dprintf(STDERR_FILENO, "%s\n", text);
+	return (int)validity;
 }
 
-bool launch_validate(const struct definition *d, const char *program, bool follows_work, struct resource_error *ret)
+enum resource_validity launch_validate(
+	const struct definition *d, char *const *argv, bool follows_work, struct resource_error *ret)
 {
-	const struct attempt attempt = {d, program, follows_work};
+	const struct attempt attempt = {d, argv, follows_work};
 	struct child child = CHILD_INIT;
 	struct bytes error;
 
 	*ret = (struct resource_error){.code = CLI_NOINPUT};
-	if (!d->user && !d->workdir && !d->env.count && !d->local_env.count) { /* the usual case needs no process */
-		if (!process_finds_program(program))
-			resource_format(ret->message, NOT_FOUND, program);
-		return !ret->message[0];
-	}
+	if (!d->user && !d->workdir && !has_variables(d)) /* the usual case needs no process */
+		return assess_program(&attempt, ret->message);
 	child_start(&child, &(struct child_opts){.function = try_launch, .arg = &attempt, .timeout_ms = VALIDATE_MS});
 	child_wait(&child);
-	if (child.result.code == 0)
-		return true;
+	if (child.result.code == RESOURCE_VALID)
+		return RESOURCE_VALID;
 	error = text_trim(bytes_of(child.result.errors, child.result.errors_len));
 	if (error.len)
 		resource_format(ret->message, "%.*s", (int)error.len, error.at);
 	else
 		resource_format(ret->message, "the test of --user and --workdir %s", child.result.reason);
-	return false;
+	return child.result.code == RESOURCE_CANNOT_START ? RESOURCE_CANNOT_START : RESOURCE_REFUSED;
 }

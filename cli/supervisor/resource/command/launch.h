@@ -8,8 +8,9 @@
 /* For process_opts.prepare, whose argument is then the definition. */
 bool launch_prepare(const void *definition);
 
-/* Would the program be found after launch_prepare()? With `follows_work`, an earlier resource may supply the
+/* Could the command start after launch_prepare()? With `follows_work`, an earlier resource may supply the
  * directory. It blocks. */
-bool launch_validate(const struct definition *d, const char *program, bool follows_work, struct resource_error *ret);
+enum resource_validity launch_validate(
+	const struct definition *d, char *const *argv, bool follows_work, struct resource_error *ret);
 
 #endif

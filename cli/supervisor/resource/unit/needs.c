@@ -1,12 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* needs.c: the units, the files and the user that the services of a group need for a start. */
 #include <pwd.h>
+#include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/supervisor/resource/program.h"
 #include "cli/supervisor/resource/unit/validate.h"
+#include "config/file.h"
 
 #define SERVICE SYSTEMD_NAME ".Service"
+#define COMMAND "sasbttttuii" /* the path, the arguments, whether it may fail, and its last run */
+
+#define DEFAULT_PATH     "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+#define ENVIRONMENT_SIZE 16384 /* of a file; a PATH behind that is missed */
 
 /* `ret` is empty after an error. */
 static void read_text(
@@ -52,48 +60,107 @@ static bool starts_suppliers(sd_bus *bus, const char *unit)
 	return is_found;
 }
 
-/* With `is_first`, no command and no other member of the group can have created the file or its directory. */
-static bool lacks_file(sd_bus *bus, const char *unit, const char *path, int mode, bool is_first)
+static bool is_bound(sd_bus *bus, const char *unit, const char *path)
 {
-	if (path[0] != '/' || strpbrk(path, "*?[") || access(path, mode) == 0)
-		return false;
-	if (!resource_lacks_file(path, mode) && (!is_first || strstr(path, "/run/") || starts_suppliers(bus, unit)))
-		return false;
-	return !is_below_bind(bus, unit, "BindPaths", path) && !is_below_bind(bus, unit, "BindReadOnlyPaths", path);
+	return is_below_bind(bus, unit, "BindPaths", path) || is_below_bind(bus, unit, "BindReadOnlyPaths", path);
 }
 
-/* Each entry of the list begins with a path. The fields `skipped` follow, and then whether it is optional. */
-struct file_list {
-	const char *key, *type, *entry, *skipped, *rest;
-	int mode;
-};
-
-/* Clears `is_first` once it has passed a command. */
-static bool find_missing_file(
-	sd_bus *bus, const char *unit, const struct file_list *l, bool *is_first, char ret[RESOURCE_TEXT_SIZE])
+static bool has_entry(sd_bus *bus, const char *unit, const char *key, const char *prefix)
 {
-	sd_bus_message *list = unit_get_property(bus, unit, SERVICE, l->key, l->type);
-	bool is_missing = false, has_list = list && sd_bus_message_enter_container(list, 'a', l->type + 1) > 0;
+	sd_bus_message *list = unit_get_property(bus, unit, SERVICE, key, "as");
+	const bool has_list = list && sd_bus_message_enter_container(list, 'a', "s") > 0;
+	bool is_found = false;
 
-	while (has_list && !is_missing && sd_bus_message_enter_container(list, 'r', l->entry) > 0) {
-		const char *path = "";
-		int is_optional = 1;
+	for (const char *entry; has_list && !is_found && (entry = unit_next_name(list));)
+		is_found = strncmp(entry, prefix, strlen(prefix)) == 0;
+	sd_bus_message_unref(list);
+	return is_found;
+}
 
-		has_list = sd_bus_message_read(list, "s", &path) >= 0 && sd_bus_message_skip(list, l->skipped) >= 0 &&
-			   sd_bus_message_read(list, "b", &is_optional) >= 0 &&
-			   sd_bus_message_skip(list, l->rest) >= 0 && sd_bus_message_exit_container(list) >= 0;
-		is_missing = !is_optional && lacks_file(bus, unit, path, l->mode, *is_first);
-		*is_first &= l->mode != X_OK;
+/* A pipe is not opened, because that would take its content. */
+static bool may_set_path(const char *path)
+{
+	char text[ENVIRONMENT_SIZE];
+	struct stat st;
+
+	return stat(path, &st) == 0 && (!S_ISREG(st.st_mode) || strstr(file_read_start(path, text, sizeof(text)), "PATH="));
+}
+
+/* systemd reads these just before the start, so another unit may write them. Clears the PATH if one may set it. */
+static bool find_missing_environment(
+	sd_bus *bus, const char *unit, struct program_scope *s, char ret[RESOURCE_TEXT_SIZE])
+{
+	sd_bus_message *list = unit_get_property(bus, unit, SERVICE, "EnvironmentFiles", "a(sb)");
+	const bool has_list = list && sd_bus_message_enter_container(list, 'a', "(sb)") > 0;
+	bool is_missing = false;
+	const char *path;
+	int is_optional;
+
+	while (has_list && !is_missing && sd_bus_message_read(list, "(sb)", &path, &is_optional) > 0) {
+		const bool is_pattern = strpbrk(path, "*?[") != NULL, is_absent = !is_optional && access(path, R_OK) != 0;
+
+		if (is_pattern || is_absent || may_set_path(path))
+			s->path = NULL;
+		is_missing = is_absent && !is_pattern && program_lacks_file(path, R_OK, s) && !starts_suppliers(bus, unit);
 		if (is_missing)
-			resource_format(ret, "%s needs %s, which is missing%s", unit, path,
-				l->mode == X_OK ? " or not executable" : "");
-		if (!is_missing && !is_optional && l->mode == X_OK && resource_lacks_interpreter(path)) {
-			resource_format(ret, "%s needs %s, whose interpreter is missing", unit, path);
-			is_missing = true;
-		}
+			resource_format(ret, "%s needs %s, which is missing", unit, path);
 	}
 	sd_bus_message_unref(list);
 	return is_missing;
+}
+
+/* Reads one entry of a list of commands. The path replaces the first argument, which may be any name. */
+static bool read_command(sd_bus_message *list, const char *ret[PROGRAM_WORDS_MAX + 1], int *ret_is_optional)
+{
+	size_t count = 0;
+
+	if (sd_bus_message_enter_container(list, 'r', COMMAND) <= 0 || sd_bus_message_read(list, "s", &ret[0]) < 0 ||
+		sd_bus_message_enter_container(list, 'a', "s") < 0)
+		return false;
+	for (const char *word; (word = unit_next_name(list)); count++)
+		if (count > 0 && count < PROGRAM_WORDS_MAX)
+			ret[count] = word;
+	for (count = count ? count : 1; count <= PROGRAM_WORDS_MAX; count++)
+		ret[count] = NULL;
+	return sd_bus_message_exit_container(list) >= 0 && sd_bus_message_read(list, "b", ret_is_optional) >= 0 &&
+	       sd_bus_message_skip(list, "ttttuii") >= 0 && sd_bus_message_exit_container(list) >= 0;
+}
+
+static bool find_missing_program(
+	sd_bus *bus, const char *unit, const char *key, struct program_scope *s, char ret[RESOURCE_TEXT_SIZE])
+{
+	sd_bus_message *list = unit_get_property(bus, unit, SERVICE, key, "a(" COMMAND ")");
+	const bool has_list = list && sd_bus_message_enter_container(list, 'a', "(" COMMAND ")") > 0;
+	const char *argv[PROGRAM_WORDS_MAX + 1] = {NULL};
+	char missing[RESOURCE_TEXT_SIZE];
+	bool is_missing = false;
+	int is_optional;
+
+	while (has_list && !is_missing && read_command(list, argv, &is_optional)) {
+		is_missing = !is_optional && program_find_missing(argv, s, missing) && !is_bound(bus, unit, missing);
+		s->may_be_supplied = true; /* by this command */
+	}
+	if (is_missing)
+		resource_format(ret, PROGRAM_NEEDS, unit, missing);
+	sd_bus_message_unref(list);
+	return is_missing;
+}
+
+/* Units inherit the PATH of systemd, and so does the supervisor. */
+static bool find_missing_file(sd_bus *bus, const struct unit_member *m, char ret[RESOURCE_TEXT_SIZE])
+{
+	const bool has_own_path =
+		has_entry(bus, m->name, "Environment", "PATH=") || has_entry(bus, m->name, "ExecSearchPath", "");
+	char path[PATH_MAX], dir[RESOURCE_TEXT_SIZE];
+	struct program_scope s = {.path = has_own_path ? NULL : path,
+		.may_be_supplied = m->group->count > 1 || starts_suppliers(bus, m->name)};
+
+	(void)snprintf(path, sizeof(path), DEFAULT_PATH ":%s", process_get_path());
+	read_text(bus, m->name, SERVICE, "WorkingDirectory", dir);
+	s.dir = dir[0] == '/' && !is_bound(bus, m->name, dir) ? dir : NULL;
+	return find_missing_environment(bus, m->name, &s, ret) ||
+	       find_missing_program(bus, m->name, "ExecStartPre", &s, ret) ||
+	       find_missing_program(bus, m->name, "ExecStart", &s, ret);
 }
 
 /* Its paths and its user are then not those of this process. */
@@ -138,13 +205,7 @@ static bool find_missing_unit(sd_bus *bus, const char *unit, char ret[RESOURCE_T
 
 static bool find_need(sd_bus *bus, const struct unit_member *m, char ret[RESOURCE_TEXT_SIZE])
 {
-	static const struct file_list lists[] = {
-		{"EnvironmentFiles", "a(sb)", "sb", "", "", R_OK},
-		{"ExecStartPre", "a(sasbttttuii)", "sasbttttuii", "as", "ttttuii", X_OK},
-		{"ExecStart", "a(sasbttttuii)", "sasbttttuii", "as", "ttttuii", X_OK},
-	};
 	char path[RESOURCE_TEXT_SIZE] = "";
-	bool has_need, is_first = m->group->count == 1;
 
 	if (m->needs_reload) /* systemd still has the unit, but only until its next reload */
 		read_text(bus, m->name, SYSTEMD_NAME ".Unit", "FragmentPath", path);
@@ -156,10 +217,7 @@ static bool find_need(sd_bus *bus, const struct unit_member *m, char ret[RESOURC
 		return true;
 	if (strcmp(strrchr(m->name, '.'), ".service") != 0)
 		return false;
-	has_need = find_missing_user(bus, m->name, ret);
-	for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]) && !has_need; i++)
-		has_need = find_missing_file(bus, m->name, &lists[i], &is_first, ret);
-	return has_need && !has_own_root(bus, m->name);
+	return (find_missing_user(bus, m->name, ret) || find_missing_file(bus, m, ret)) && !has_own_root(bus, m->name);
 }
 
 bool unit_group_find_need(const struct unit_group *g, sd_bus *bus, char ret_reason[RESOURCE_TEXT_SIZE])
