@@ -100,6 +100,7 @@ static bool finish_validation(struct validator *v)
 	v->has_failed = finding.validity != RESOURCE_VALID;
 	is_new = finding.validity != v->finding.validity || strcmp(finding.text, v->finding.text) != 0;
 	v->finding = finding;
+	v->has_result = true;
 	return is_new;
 }
 

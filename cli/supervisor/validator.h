@@ -10,6 +10,7 @@
 
 struct validator {
 	struct plan_finding finding; /* the last one that counts */
+	bool has_result;             /* until then, the daemon keeps that of the last supervisor */
 	bool knows_routes;
 	uint64_t routes, lost_routes; /* as in struct report_evidence */
 	struct child child;

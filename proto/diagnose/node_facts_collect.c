@@ -242,7 +242,7 @@ static void collect_service(const struct node_sources *from, const struct regist
 		x.has_copy = registry_read_copy(v, &c, &x.copy);
 		if (x.has_copy && registry_is_silent(&c)) /* the status of its copy is outdated too */
 			x.copy = (struct pg_status){.role = PG_STATUS_UNAVAILABLE};
-		if (c.is_self && c.report->evidence.restart_error[0])
+		if (c.is_self && c.state != REPORT_STOPPED && c.report->evidence.restart_error[0])
 			s->restart_error = c.report->evidence.restart_error;
 		node_facts_add_candidate(f, s, &x);
 	}

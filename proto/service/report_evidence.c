@@ -27,6 +27,7 @@ void report_evidence_parse(const json_t *object, struct report_evidence *ret)
 		.ran_ms = read_field(object, "ran_ms"),
 		.failed_ms = read_field(object, "failed_ms"),
 		.learns_ports = json_is_true(json_object_get(object, "learns_ports")),
+		.is_unvalidated = json_is_true(json_object_get(object, "unvalidated")),
 		.cannot_start = json_is_true(json_object_get(object, "cannot_start")),
 		.knows_routes = json_is_integer(json_object_get(object, "routes")),
 		.routes = read_field(object, "routes"),
@@ -51,13 +52,13 @@ json_t *report_evidence_encode(const struct report_evidence *e)
 {
 	if (!e->is_present)
 		return NULL;
-	return json_pack("{s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*}", "ran_ms",
+	return json_pack("{s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*}", "ran_ms",
 		encode_number(e->ran_ms), "failed_ms", encode_number(e->failed_ms), "failure", encode_text(e->failure),
 		"ports", proofs_encode(&e->ports), "learns_ports", e->learns_ports ? json_true() : NULL,
 		"restart_error", encode_text(e->restart_error), "cannot_start", e->cannot_start ? json_true() : NULL,
 		"warning", encode_text(e->warning), "routes",
 		e->knows_routes ? json_integer((json_int_t)e->routes) : NULL, "lost_routes",
-		encode_number(e->lost_routes));
+		encode_number(e->lost_routes), "unvalidated", e->is_unvalidated ? json_true() : NULL);
 }
 
 bool report_evidence_is_same(const struct report_evidence *a, const struct report_evidence *b)
@@ -66,7 +67,19 @@ bool report_evidence_is_same(const struct report_evidence *a, const struct repor
 	       a->learns_ports == b->learns_ports && a->cannot_start == b->cannot_start &&
 	       a->knows_routes == b->knows_routes && a->routes == b->routes && a->lost_routes == b->lost_routes &&
 	       strcmp(a->failure, b->failure) == 0 && strcmp(a->restart_error, b->restart_error) == 0 &&
-	       strcmp(a->warning, b->warning) == 0 && proofs_are_same(&a->ports, &b->ports);
+	       strcmp(a->warning, b->warning) == 0 && proofs_are_same(&a->ports, &b->ports) &&
+	       a->is_unvalidated == b->is_unvalidated;
+}
+
+static void keep_validation(struct report_evidence *e, const struct report_evidence *old)
+{
+	e->is_unvalidated = false;
+	memcpy(e->restart_error, old->restart_error, sizeof(e->restart_error));
+	memcpy(e->warning, old->warning, sizeof(e->warning));
+	e->cannot_start = old->cannot_start;
+	e->knows_routes = old->knows_routes;
+	e->routes = old->routes;
+	e->lost_routes = old->lost_routes;
 }
 
 void report_evidence_merge(struct report_evidence *e, const struct report_evidence *sent)
@@ -78,16 +91,12 @@ void report_evidence_merge(struct report_evidence *e, const struct report_eviden
 	*e = *sent;
 	e->is_present = true;
 	e->ran_ms = old.ran_ms;
+	if (sent->is_unvalidated)
+		keep_validation(e, &old);
 	if (is_new_failure)
 		return;
 	e->failed_ms = old.failed_ms;
 	memcpy(e->failure, old.failure, sizeof(e->failure));
-}
-
-void report_evidence_end(struct report_evidence *e)
-{
-	e->restart_error[0] = e->warning[0] = '\0';
-	e->cannot_start = false;
 }
 
 static bool cut_text(char text[EVIDENCE_TEXT_SIZE])

@@ -24,6 +24,8 @@ struct report_evidence {
 	struct port_proofs ports;         /* the supervisor names them, and the daemon has them probed */
 	bool learns_ports;                /* those on which the holder has seen clients are probed too */
 
+	/* The result of the validation. It lasts until the next one, also if another supervisor runs that. */
+	bool is_unvalidated;                    /* only from a supervisor: it has no result yet */
 	char restart_error[EVIDENCE_TEXT_SIZE]; /* why the next supervisor would not run the service; may be empty */
 	bool cannot_start;                      /* nor could this one start it, for the same reason */
 	char warning[EVIDENCE_TEXT_SIZE];       /* a violated precondition that does no harm; may be empty */
@@ -41,8 +43,6 @@ bool report_evidence_is_same(const struct report_evidence *a, const struct repor
 
 /* Takes what a supervisor has sent, and keeps what only the daemon knows. */
 void report_evidence_merge(struct report_evidence *e, const struct report_evidence *sent);
-/* Drops what holds only while the supervisor runs. */
-void report_evidence_end(struct report_evidence *e);
 /* For a record that is too large. Each call drops more: the ends of the texts, the ports without a failure, and then
  * everything. */
 void report_evidence_shorten(struct report_evidence *e);

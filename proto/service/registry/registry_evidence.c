@@ -91,8 +91,6 @@ void registry_carry_evidence(const struct registry *r, const struct registry_ent
 	e->is_present = true;
 	if (has_started(next))
 		e->failure[0] = '\0';
-	if (next->state == REPORT_STOPPED)
-		report_evidence_end(e);
 	if (!old)
 		return;
 	if (report_state_has_service(old->state) && !report_state_has_service(next->state))

@@ -36,6 +36,20 @@ static void a_silent_supervisor_is_not_ready_until_it_responds(void **state)
 	assert_int_equal(view_at(4).level, REGISTRY_LEVEL_OK);
 }
 
+static void a_failed_validation_lasts_until_one_passes(void **state)
+{
+	(void)state;
+	start_service();
+	send_evidence(1, (struct report_evidence){.cannot_start = true, .restart_error = "it is missing"});
+	registry_detach(nodes[1].r, "web", now);
+	REPORT(1, .state = REPORT_STANDBY);
+	send_evidence(1, (struct report_evidence){.is_unvalidated = true});
+	assert_true(candidate_at(4, 1).is_last_choice);
+	assert_string_equal(candidate_at(4, 1).report->evidence.restart_error, "it is missing");
+	send_evidence(1, (struct report_evidence){0});
+	assert_int_equal(view_at(4).level, REGISTRY_LEVEL_OK);
+}
+
 /* Whatever restarts, only a successful start or an operator ends the memory of a failed one. */
 static void a_failed_start_outlasts_any_sequence(void **state)
 {
@@ -159,6 +173,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(a_silent_supervisor_is_not_ready_until_it_responds),
+		TEST(a_failed_validation_lasts_until_one_passes),
 		TEST(a_failed_start_outlasts_any_sequence),
 		TEST(the_last_run_belongs_to_one_definition),
 		TEST(a_failed_hook_of_a_holder_outlasts_its_run),
