@@ -461,14 +461,15 @@ static void step_evidence(struct run *r)
 
 	if (validator_step(&r->validator, r->status->policy->state))
 		status_log_finding(&r->log, f);
+	reporter_set_forwarding(&r->reporter, r->validator.routing.forwarding);
 	targets_update(&r->targets, &r->plan, r->status->policy->state == REPORT_RUNNING);
 	e = (struct report_evidence){.is_present = true,
 		.learns_ports = !r->plan.definition.probe,
 		.is_unvalidated = !r->validator.has_result,
 		.cannot_start = f->validity >= RESOURCE_CANNOT_START,
-		.knows_routes = r->validator.knows_routes,
-		.routes = r->validator.routes,
-		.lost_routes = r->validator.lost_routes};
+		.knows_routes = r->validator.routing.knows_routes,
+		.routes = r->validator.routing.routes,
+		.lost_routes = r->validator.routing.lost_routes};
 	for (; e.ports.count < r->targets.list.count; e.ports.count++)
 		e.ports.at[e.ports.count].target = r->targets.list.at[e.ports.count];
 	memcpy(f->validity == RESOURCE_HARMLESS ? e.warning : e.restart_error, f->text, EVIDENCE_TEXT_SIZE);
@@ -611,7 +612,7 @@ static int supervise(struct run *r)
 	if (p->segment)
 		segment_attach(p->segment, candidate_get_tiebreaker(r->candidate));
 	targets_init(&r->targets, rpc_socket_path(r->c));
-	validator_init(&r->validator, p, r->c);
+	validator_init(&r->validator, p, r->c, &r->reporter.view);
 	read_view(r);
 	update_environment(r);
 	address_group_inherit_socket(p->context.addresses, r->notifier.inherited);

@@ -8,6 +8,7 @@
 #include "cli/supervisor/resource/program.h"
 #include "cli/supervisor/commands.h"
 #include "cli/supervisor/plan_private.h"
+#include "cli/supervisor/routing.h"
 #include "cli/process/cgroup.h"
 #include "cli/ui/out.h"
 #include "config/unit_files.h"
@@ -148,12 +149,24 @@ static void validate_own_unit(const struct plan *p, struct plan_finding *f)
 	add_finding(f, RESOURCE_CANNOT_RESTART, text);
 }
 
-struct plan_finding plan_validate(const struct plan *p, const struct cli *c)
+static void validate_forwarding(const struct plan *p, const struct view_service *view, struct plan_finding *f)
+{
+	const char *sysctl = routing_find_missing_sysctl(p, view);
+	char text[RESOURCE_TEXT_SIZE];
+
+	if (!sysctl)
+		return;
+	resource_format(text, "the sysctl %s is 0, but another server of this router has it on", sysctl);
+	add_finding(f, RESOURCE_CANNOT_START, text);
+}
+
+struct plan_finding plan_validate(const struct plan *p, const struct cli *c, const struct view_service *view)
 {
 	struct plan_finding f = {.validity = RESOURCE_VALID};
 
 	validate_resources(p, &f);
 	validate_commands(p, &f);
+	validate_forwarding(p, view, &f);
 	validate_file(p, c, &f);
 	validate_own_unit(p, &f);
 	return f;

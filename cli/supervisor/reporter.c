@@ -8,6 +8,7 @@
 
 #include "cli/reply.h"
 #include "cli/supervisor/hooks.h"
+#include "cli/supervisor/routing.h"
 #include "proto/base/evidence.h"
 #include "proto/base/number.h"
 #include "proto/base/text.h"
@@ -130,6 +131,8 @@ static json_t *make_report(const struct reporter *r, const struct policy_status 
 		add_postgres(p, &r->postgres);
 	if (r->at_risk)
 		add_risk(p, r->at_risk);
+	if (r->forwarding)
+		(void)report_add_optional_detail(p, ROUTING_FORWARDING_KEY, json_sprintf("%" PRIu64, r->forwarding));
 	return p;
 }
 
@@ -236,6 +239,12 @@ void reporter_set_tiebreaker_silent(struct reporter *r, bool is_silent)
 {
 	r->has_sent &= is_silent == r->is_tiebreaker_silent;
 	r->is_tiebreaker_silent = is_silent;
+}
+
+void reporter_set_forwarding(struct reporter *r, uint64_t families)
+{
+	r->has_sent &= families == r->forwarding;
+	r->forwarding = families;
 }
 
 void reporter_set_hook(struct reporter *r, const struct candidate_status *s)

@@ -28,6 +28,7 @@ struct reporter {
 	bool is_sound, lacks_data;
 	uint64_t request;
 	uint64_t verified_token;
+	uint64_t forwarding;
 	char hook_reason[POLICY_TEXT_SIZE];
 	const struct resource *at_risk; /* may be NULL */
 	bool has_postgres;
@@ -53,6 +54,7 @@ void reporter_set_connected(struct reporter *r, bool is_connected);
 /* The MAC address of another node that serves without a lease; NULL if none does. */
 void reporter_set_served_by(struct reporter *r, const uint8_t *mac);
 void reporter_set_tiebreaker_silent(struct reporter *r, bool is_silent);
+void reporter_set_forwarding(struct reporter *r, uint64_t families);
 /* It is also the reason of a status that has none. */
 void reporter_set_hook(struct reporter *r, const struct candidate_status *s);
 void reporter_set_exclusion(struct reporter *r, const struct report_exclusion *x);

@@ -6,24 +6,23 @@
 #ifndef P2POS_SUPERVISOR_VALIDATOR_H
 #define P2POS_SUPERVISOR_VALIDATOR_H
 
-#include "cli/supervisor/plan.h"
+#include "cli/supervisor/routing.h"
 
 struct validator {
 	struct plan_finding finding; /* the last one that counts */
 	bool has_result;             /* until then, the daemon keeps that of the last supervisor */
-	bool knows_routes;
-	uint64_t routes, lost_routes; /* as in struct report_evidence */
+	struct routing routing;
 	struct child child;
 
 	/* Private. */
 	const struct plan *plan;
 	const struct cli *c;
+	const struct view_service *view;
 	int64_t due_at;
-	uint64_t standby_routes; /* those that it had when it last did not run the service */
-	bool is_suspended, has_failed;
+	bool is_suspended, has_failed, has_finding;
 };
 
-void validator_init(struct validator *v, const struct plan *plan, const struct cli *c);
+void validator_init(struct validator *v, const struct plan *plan, const struct cli *c, const struct view_service *view);
 void validator_deinit(struct validator *v);
 
 /* Returns true if `finding` has changed. */

@@ -261,6 +261,7 @@ class SoundSetUps(ProbeCase):
 class DefaultRoute(ProbeCase):
     def test_a_standby_needs_the_one_that_the_holder_has(self):
         a, b, _ = self.cluster
+        self.ip(3, "address add 10.77.0.254/16 dev eth0")
         for server in 0, 2:
             self.ip(server, "route add default via 10.77.0.254")
         self.start()

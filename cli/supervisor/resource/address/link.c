@@ -573,17 +573,6 @@ static void insert_host(struct host_search *s, const void *bytes, uint64_t age)
 	s->count += s->count < REACH_HOSTS_MAX;
 }
 
-static int parse_gateway(const struct nlmsghdr *h, void *arg)
-{
-	struct host_search *s = arg;
-	const void *gateway = find_attribute(h, sizeof(struct rtmsg), RTA_GATEWAY, s->ip->size);
-	const uint32_t *index = find_attribute(h, sizeof(struct rtmsg), RTA_OIF, sizeof(*index));
-
-	if (gateway && index && *index == s->index)
-		insert_host(s, gateway, 0);
-	return MNL_CB_OK;
-}
-
 static int parse_neighbor(const struct nlmsghdr *h, void *arg)
 {
 	struct host_search *s = arg;
@@ -598,21 +587,79 @@ static int parse_neighbor(const struct nlmsghdr *h, void *arg)
 	return MNL_CB_OK;
 }
 
+struct gateway {
+	struct vip ip;
+	unsigned index; /* of its interface; 0: there is no gateway */
+};
+
+static int parse_gateway(const struct nlmsghdr *h, void *arg)
+{
+	struct gateway *g = arg;
+	const void *bytes = find_attribute(h, sizeof(struct rtmsg), RTA_GATEWAY, g->ip.size);
+	const uint32_t *index = find_attribute(h, sizeof(struct rtmsg), RTA_OIF, sizeof(*index));
+
+	if (bytes && index) {
+		memcpy(g->ip.bytes, bytes, g->ip.size);
+		g->index = *index;
+	}
+	return MNL_CB_OK;
+}
+
 /* One lookup follows the policy rules, and costs the same with a full routing table. Its destination is reserved for
- * documentation, so it normally matches the default route. */
-static void find_gateway(struct mnl_socket *socket, struct host_search *s)
+ * documentation, so it normally matches the default route. An `index` of 0 allows any interface. */
+static int find_gateway(struct mnl_socket *s, const struct vip *source, unsigned index, struct gateway *ret)
 {
 	static const uint8_t far4[4] = {203, 0, 113, 1}, far6[16] = {0x20, 0x01, 0x0d, 0xb8, 0xff, 0xff, [15] = 1};
 	struct netlink_request request;
 	struct nlmsghdr *h = netlink_begin(&request, RTM_GETROUTE, 0);
 	struct rtmsg *route = mnl_nlmsg_put_extra_header(h, sizeof(*route));
 
-	route->rtm_family = (uint8_t)s->ip->family;
-	route->rtm_dst_len = route->rtm_src_len = (uint8_t)(8 * s->ip->size);
-	mnl_attr_put(h, RTA_DST, s->ip->size, s->ip->family == AF_INET ? far4 : far6);
-	mnl_attr_put(h, RTA_SRC, s->ip->size, s->ip->bytes);
-	mnl_attr_put_u32(h, RTA_OIF, s->index);
-	(void)netlink_exchange(socket, h, parse_gateway, s);
+	*ret = (struct gateway){.ip = {.family = source->family, .size = source->size}};
+	route->rtm_family = (uint8_t)source->family;
+	route->rtm_dst_len = route->rtm_src_len = (uint8_t)(8 * source->size);
+	mnl_attr_put(h, RTA_DST, source->size, source->family == AF_INET ? far4 : far6);
+	mnl_attr_put(h, RTA_SRC, source->size, source->bytes);
+	mnl_attr_put_u32(h, RTA_OIF, index);
+	return netlink_exchange(s, h, parse_gateway, ret);
+}
+
+static int parse_neighbor_state(const struct nlmsghdr *h, void *ret_state)
+{
+	*(uint16_t *)ret_state = ((const struct ndmsg *)mnl_nlmsg_get_payload(h))->ndm_state;
+	return MNL_CB_OK;
+}
+
+/* NTF_USE has the effect of a packet to the gateway. */
+static int exchange_neighbor(struct mnl_socket *s, const struct gateway *g, bool is_use, uint16_t *ret_state)
+{
+	struct netlink_request request;
+	struct nlmsghdr *h = netlink_begin(&request, is_use ? RTM_NEWNEIGH : RTM_GETNEIGH, is_use ? NLM_F_CREATE : 0);
+
+	*(struct ndmsg *)mnl_nlmsg_put_extra_header(h, sizeof(struct ndmsg)) = (struct ndmsg){
+		.ndm_family = (uint8_t)g->ip.family, .ndm_ifindex = (int)g->index, .ndm_flags = is_use ? NTF_USE : 0};
+	mnl_attr_put(h, NDA_DST, g->ip.size, g->ip.bytes);
+	return netlink_exchange(s, h, parse_neighbor_state, ret_state);
+}
+
+bool link_misses_gateway(struct mnl_socket *s, const struct vip *ip)
+{
+	uint16_t state = NUD_NONE;
+	struct gateway g;
+	struct vip source;
+	int error;
+
+	if (find_gateway(s, ip, 0, &g)) /* IPv4 accepts only a source that this server has */
+		(void)find_gateway(s, &(struct vip){.family = ip->family, .size = ip->size}, 0, &g);
+	if (!g.index)
+		return false;
+	error = exchange_neighbor(s, &g, false, &state);
+	if (error && error != ENOENT)
+		return false;
+	if (state & ~(NUD_STALE | NUD_INCOMPLETE | NUD_FAILED)) /* NTF_USE would also end a permanent entry */
+		return false;
+	if (link_find_source(s, &g.ip, g.index, &source) || source.size == 0) /* it may answer only the virtual IP */
+		return false;
+	return exchange_neighbor(s, &g, true, &state) == 0 && state != NUD_STALE;
 }
 
 size_t link_list_hosts(struct mnl_socket *s, const struct vip *ip, unsigned index, struct reach_host *ret)
@@ -621,8 +668,11 @@ size_t link_list_hosts(struct mnl_socket *s, const struct vip *ip, unsigned inde
 	struct netlink_request request;
 	struct nlmsghdr *h = netlink_begin(&request, RTM_GETNEIGH, NLM_F_DUMP);
 	struct ndmsg *n = mnl_nlmsg_put_extra_header(h, sizeof(*n));
+	struct gateway gateway;
 
-	find_gateway(s, &search);
+	(void)find_gateway(s, ip, index, &gateway);
+	if (gateway.index && gateway.index == index)
+		insert_host(&search, gateway.ip.bytes, 0);
 	n->ndm_family = (uint8_t)ip->family;
 	mnl_attr_put_u32(h, NDA_IFINDEX, index);
 	(void)netlink_exchange(s, h, parse_neighbor, &search);
