@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* plan_validate.c: would the service start now, and would it after a restart of the supervisor or the machine? */
+#include <glob.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "cli/local/service_file.h"
 #include "cli/supervisor/resource/address/group.h"
 #include "cli/supervisor/resource/program.h"
+#include "cli/supervisor/check/listener.h"
 #include "cli/supervisor/commands.h"
 #include "cli/supervisor/plan_private.h"
 #include "cli/supervisor/routing.h"
@@ -127,6 +130,68 @@ static void validate_file(const struct plan *p, const struct cli *c, struct plan
 	resource_format(f->detail, "%s", flaw[0] ? flaw : next.error.message);
 }
 
+/* The port on which the check tests an application that only the holder runs, or 0. */
+static uint16_t find_own_port(const struct definition *d, const char *text)
+{
+	struct check *check = check_new("", text, 0, &(struct resource_error){0});
+	const bool is_local = check && check_is_network(check) && check_targets_loopback(check);
+	const uint16_t port = is_local ? check_port(check) : 0;
+
+	check_free(check);
+	return definition_has_only_addresses(d) || definition_count(d, DEFINITION_POSTGRES) ? 0 : port;
+}
+
+static const char *find_url_path(const char *url)
+{
+	const char *slash = strchr(strstr(url, "//") + 2, '/');
+
+	return slash ? slash : "/";
+}
+
+/* With different paths, two checks may reach their applications through one proxy. */
+static bool has_same_check(const char *file, const char *check, uint16_t port)
+{
+	char flaw[SERVICE_FILE_ERROR_SIZE];
+	struct definition d;
+	bool is_same = false;
+
+	if (service_file_read(file, &d, flaw))
+		return false;
+	for (size_t k = 0; k < d.checks.count && !is_same; k++)
+		is_same = find_own_port(&d, d.checks.at[k]) == port &&
+			  strcmp(find_url_path(d.checks.at[k]), find_url_path(check)) == 0;
+	definition_deinit(&d);
+	return is_same;
+}
+
+static bool has_listener(const char *address, uint16_t port)
+{
+	const uint64_t id = listener_identify(address, port);
+
+	return id != 0 && id != LISTENER_NONE;
+}
+
+/* Next to the other service, the application could not bind its port, and its check would pass all the same. */
+static void validate_port(const struct plan *p, const char *check, struct plan_finding *f)
+{
+	const uint16_t port = find_own_port(&p->definition, check);
+	char pattern[PATH_MAX], text[RESOURCE_TEXT_SIZE];
+	glob_t files = {0};
+
+	if (!port || !(has_listener("127.0.0.1", port) || has_listener("::1", port)))
+		return;
+	(void)snprintf(pattern, sizeof(pattern), "%.*s/*.json", (int)(strrchr(p->path, '/') - p->path), p->path);
+	(void)glob(pattern, 0, NULL, &files);
+	for (size_t i = 0; i < files.gl_pathc; i++) {
+		if (strcmp(files.gl_pathv[i], p->path) == 0 || !has_same_check(files.gl_pathv[i], check, port))
+			continue;
+		resource_format(text, "its port %u is in use, and the service in %s checks that port too", port,
+			files.gl_pathv[i]);
+		add_finding(f, RESOURCE_CANNOT_START, text);
+	}
+	globfree(&files);
+}
+
 static void validate_own_unit(const struct plan *p, struct plan_finding *f)
 {
 	static const char *const flaws[] = {[UNIT_FILE_DISABLED] = "is not enabled",
@@ -160,13 +225,15 @@ static void validate_forwarding(const struct plan *p, const struct view_service 
 	add_finding(f, RESOURCE_CANNOT_START, text);
 }
 
-struct plan_finding plan_validate(const struct plan *p, const struct cli *c, const struct view_service *view)
+struct plan_finding plan_validate(const struct plan *p, const struct cli *c, const struct view_service *view, bool is_running)
 {
 	struct plan_finding f = {.validity = RESOURCE_VALID};
 
 	validate_resources(p, &f);
 	validate_commands(p, &f);
 	validate_forwarding(p, view, &f);
+	for (size_t k = 0; k < p->definition.checks.count && !is_running; k++)
+		validate_port(p, p->definition.checks.at[k], &f);
 	validate_file(p, c, &f);
 	validate_own_unit(p, &f);
 	return f;

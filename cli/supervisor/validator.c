@@ -21,7 +21,7 @@ void validator_deinit(struct validator *v)
 static int run_validation(const void *arg)
 {
 	const struct validator *v = arg;
-	const struct plan_finding finding = plan_validate(v->plan, v->c, v->view);
+	const struct plan_finding finding = plan_validate(v->plan, v->c, v->view, v->is_running);
 
 	return write(STDOUT_FILENO, &finding, sizeof(finding)) == sizeof(finding) ? 0 : 1;
 }
@@ -80,6 +80,7 @@ bool validator_step(struct validator *v, enum report_state state)
 	if (now < v->due_at)
 		return false;
 	v->due_at = now + EVIDENCE_VALIDATION_INTERVAL_MS * NS_PER_MS;
+	v->is_running = report_state_has_service(state);
 	child_start(
 		&v->child, &(struct child_opts){
 				   .function = run_validation, .arg = v, .timeout_ms = EVIDENCE_VALIDATION_TIMEOUT_MS});

@@ -20,6 +20,7 @@ struct validator {
 	const struct view_service *view;
 	int64_t due_at;
 	bool is_suspended, has_failed, has_finding;
+	bool is_running; /* the service, when the child began */
 };
 
 void validator_init(struct validator *v, const struct plan *plan, const struct cli *c, const struct view_service *view);
