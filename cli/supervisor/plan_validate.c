@@ -102,27 +102,52 @@ void plan_warn_of_commands(const struct plan *p, struct cli *c)
 		out_note(c, "warning: %s", f.text);
 }
 
-/* What a start would build from an edited file. The process ends without freeing it. */
-static bool accepts_definition(const struct plan *p, const struct cli *c, struct plan *next)
+/* `service reload` refuses these on the holder. They would also fail after a restart. */
+static bool passes_new_checks(const struct plan *p, struct plan *next)
 {
+	for (size_t k = 0; k < next->policy.check_count; k++) {
+		if (next->policy.checks[k].kind == POLICY_READY || plan_find_same_check(p, next, k) != POLICY_NEW_CHECK)
+			continue;
+		if (check_run(next->checks[k]))
+			continue;
+		resource_format(next->error.message, "the %s in %s fails: %s", next->policy.checks[k].label, p->path,
+			check_reason(next->checks[k]));
+		return false;
+	}
+	return true;
+}
+
+/* What a start would build from an edited file. The process ends without freeing it. */
+static bool accepts_definition(const struct plan *p, const struct cli *c, bool is_running, struct plan *next)
+{
+	struct plan_finding commands = {.validity = RESOURCE_VALID};
+
 	if (json_equal(next->definition.json, p->definition.json))
 		return true;
 	if (sandbox_exists(p->name) && !sandbox_fits(&next->definition)) /* the next supervisor has no sandbox */
 		return true;
 	plan_init_context(next, p->context.is_from_file, p->context.is_installed);
-	return plan_add_resources(next, c, &next->error) && plan_add_checks(next, &next->error);
+	if (!plan_add_resources(next, c, &next->error) || !plan_add_checks(next, &next->error))
+		return false;
+	validate_commands(next, &commands);
+	resource_format(next->error.message, "%s", commands.text);
+	if (commands.validity != RESOURCE_VALID)
+		return false;
+	if (!is_running || plan_find_effect(next, p->reload_key) == SETTINGS_RESTART) /* other resources may pass them */
+		return true;
+	return passes_new_checks(p, next);
 }
 
 /* An error may quote the file, which is private, so only the log gets it. */
-static void validate_file(const struct plan *p, const struct cli *c, struct plan_finding *f)
+static void validate_file(const struct plan *p, const struct cli *c, bool is_running, struct plan_finding *f)
 {
 	static struct plan next;
 	char flaw[SERVICE_FILE_ERROR_SIZE] = "", text[RESOURCE_TEXT_SIZE];
 
 	if (!p->context.is_from_file || f->validity >= RESOURCE_CANNOT_RESTART)
 		return;
-	next = (struct plan){.name = p->name};
-	if (!service_file_read(p->path, &next.definition, flaw) && accepts_definition(p, c, &next))
+	next = (struct plan){.name = p->name, .path = p->path};
+	if (!service_file_read(p->path, &next.definition, flaw) && accepts_definition(p, c, is_running, &next))
 		return;
 	resource_format(
 		text, "%s %s", p->path, access(p->path, F_OK) == 0 ? "is not usable; see the log" : "is missing");
@@ -234,7 +259,7 @@ struct plan_finding plan_validate(const struct plan *p, const struct cli *c, con
 	validate_forwarding(p, view, &f);
 	for (size_t k = 0; k < p->definition.checks.count && !is_running; k++)
 		validate_port(p, p->definition.checks.at[k], &f);
-	validate_file(p, c, &f);
+	validate_file(p, c, is_running, &f);
 	validate_own_unit(p, &f);
 	return f;
 }

@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <ctype.h>
 #include <errno.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -14,6 +15,7 @@
 #include "proto/base/text.h"
 
 #define WORKER_LATE_MS 2000 /* after the timeout; a process that is late twice is replaced */
+#define POLL_MS        20
 
 struct check {
 	int64_t timeout_ms;
@@ -315,4 +317,14 @@ const char *check_take_leftover(struct check *c)
 		return NULL;
 	c->has_named_leftover = true;
 	return c->child.result.leftover.name;
+}
+
+bool check_run(struct check *c)
+{
+	enum check_result result;
+
+	check_start(c, NULL);
+	while ((result = check_step(c)) == CHECK_NOTHING)
+		(void)poll(&(struct pollfd){check_fd(c), POLLIN, 0}, 1, POLL_MS);
+	return result == CHECK_PASSED;
 }

@@ -46,6 +46,8 @@ void check_forget_listener(struct check *c);
 /* Begins a run, and cancels one that is in progress. `env` is as in struct child_opts. */
 void check_start(struct check *c, char *const *env);
 void check_cancel(struct check *c);
+/* Runs it once, and blocks for up to its timeout. Returns whether it has passed. */
+bool check_run(struct check *c);
 
 /* Poll check_fd() for POLLIN until check_wakeup(), and then call check_step(). Both may change with any call, and the
  * descriptor may be -1. check_step() returns each result once, and may be called at any time. */

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/cmd/service/setup/first_checks.h"
 
-#include <poll.h>
-
 #include "cli/rpc.h"
 #include "cli/supervisor/hooks.h"
 #include "cli/cmd/service/setup/update.h"
@@ -19,16 +17,6 @@ void first_checks_set_environment(struct cli *c, const struct plan *p, const str
 	hooks_init_environment(p->name, rpc_socket_path(c));
 	hooks_set_environment(&(struct hook_values){.state = update_is_holder(view) ? HOOK_MASTER : HOOK_BACKUP,
 		.holder = hooks_describe_node(update_is_holder(view) ? view->self : view->holder)});
-}
-
-bool first_checks_passes(struct check *check)
-{
-	enum check_result result;
-
-	check_start(check, NULL);
-	while ((result = check_step(check)) == CHECK_NOTHING)
-		(void)poll(&(struct pollfd){check_fd(check), POLLIN, 0}, 1, POLL_MS);
-	return result == CHECK_PASSED;
 }
 
 /* A package starts its unit, so that may run before the service exists. */
@@ -65,7 +53,7 @@ bool first_checks_run(struct cli *c, const struct plan *p, const struct view_ser
 			has_left_out = true;
 		else if (is_check && !is_holder && plan_find_target(p, p->checks[k]))
 			has_left_out = true;
-		else if (!first_checks_passes(p->checks[k]))
+		else if (!check_run(p->checks[k]))
 			out_note(c, "warning: the %s fails (%s); until it passes, %s", p->policy.checks[k].label,
 				check_reason(p->checks[k]), describe_consequence(kind));
 	}
@@ -97,7 +85,7 @@ void first_checks_follow_start(struct cli *c, const struct plan *p)
 	} else if (view.self->state == REPORT_STARTING) {
 		first_checks_set_environment(c, p, &view);
 		for (size_t k = 0; k < p->policy.check_count; k++)
-			if (p->policy.checks[k].kind == POLICY_SERVICE && !first_checks_passes(p->checks[k]))
+			if (p->policy.checks[k].kind == POLICY_SERVICE && !check_run(p->checks[k]))
 				out_note(c, "warning: the service is still starting, and the %s fails (%s)",
 					p->policy.checks[k].label, check_reason(p->checks[k]));
 	}

@@ -19,7 +19,5 @@ int first_checks_follow_handover(struct cli *c, const struct plan *p, const stru
 
 /* Sets the variables that the supervisor would give to a check. */
 void first_checks_set_environment(struct cli *c, const struct plan *p, const struct view_service *view);
-/* Blocks for up to the check's timeout. */
-bool first_checks_passes(struct check *check);
 
 #endif

@@ -62,7 +62,7 @@ int update_protect_holder(struct cli *c, const struct plan *p, const struct view
 
 		if (type != POLICY_READY &&
 			(is_healthy || cli_given(c, type == POLICY_REQUIRED ? "require" : "check")) &&
-			!first_checks_passes(p->checks[k]))
+			!check_run(p->checks[k]))
 			return out_fail(c, CLI_FAILED, NULL,
 				"the %s fails (%s), which would interrupt '%s' on this server; correct it, or add "
 				"--yes",
