@@ -459,8 +459,9 @@ static void step_evidence(struct run *r)
 	const struct plan_finding *f = &r->validator.finding;
 	struct report_evidence e;
 
-	if (validator_step(&r->validator, r->status->policy->state))
+	if (validator_step(&r->validator, r->status->policy->state, r->reporter.validation_request))
 		status_log_finding(&r->log, f);
+	reporter_set_validated(&r->reporter, r->validator.served);
 	reporter_set_forwarding(&r->reporter, r->validator.routing.forwarding);
 	targets_update(&r->targets, &r->plan, r->status->policy->state == REPORT_RUNNING);
 	e = (struct report_evidence){.is_present = true,

@@ -247,6 +247,13 @@ void reporter_set_forwarding(struct reporter *r, uint64_t families)
 	r->forwarding = families;
 }
 
+void reporter_set_validated(struct reporter *r, int64_t request)
+{
+	if (request != r->validated)
+		r->evidence_at = 0;
+	r->validated = request;
+}
+
 void reporter_set_hook(struct reporter *r, const struct candidate_status *s)
 {
 	char reason[sizeof(r->hook_reason)] = "";
@@ -317,6 +324,8 @@ static void receive_event(struct reporter *r, const json_t *params)
 		return;
 	r->is_outdated = true;
 	r->must_reload |= event.is_reload;
+	if (json_is_integer(json_object_get(params, "validate")))
+		r->validation_request = json_integer_value(json_object_get(params, "validate"));
 }
 
 static void retry_later(struct reporter *r)
@@ -392,11 +401,14 @@ static int64_t find_evidence_due(const struct reporter *r)
 
 static void send_evidence(struct reporter *r)
 {
+	json_t *evidence;
+
 	if (rpc_fd(r->c) < 0 || process_now() < find_evidence_due(r) || !can_send(r))
 		return;
 	r->evidence_at = process_now() + EVIDENCE_SUPERVISOR_INTERVAL_MS * NS_PER_MS;
-	if (rpc_ask(r->c, "service.evidence",
-		    json_pack("{s:s, s:o}", "service", r->plan->name, "evidence", report_evidence_encode(&r->evidence)),
+	evidence = report_evidence_encode(&r->evidence);
+	json_object_set_new(evidence, "validated", json_integer(r->validated));
+	if (rpc_ask(r->c, "service.evidence", json_pack("{s:s, s:o}", "service", r->plan->name, "evidence", evidence),
 		    &(long long){0}))
 		rpc_close(r->c);
 }

@@ -13,6 +13,7 @@ struct reporter {
 	struct view_service view; /* the last valid reply to service.report or service.get */
 	struct view_error error;  /* why a later reply was invalid; empty if none was */
 	bool must_reload;         /* service.reload was called; the owner clears this */
+	int64_t validation_request; /* the last one of the daemon */
 
 	/* Private. */
 	struct cli *c;
@@ -29,6 +30,7 @@ struct reporter {
 	uint64_t request;
 	uint64_t verified_token;
 	uint64_t forwarding;
+	int64_t validated;
 	char hook_reason[POLICY_TEXT_SIZE];
 	const struct resource *at_risk; /* may be NULL */
 	bool has_postgres;
@@ -55,6 +57,8 @@ void reporter_set_connected(struct reporter *r, bool is_connected);
 void reporter_set_served_by(struct reporter *r, const uint8_t *mac);
 void reporter_set_tiebreaker_silent(struct reporter *r, bool is_silent);
 void reporter_set_forwarding(struct reporter *r, uint64_t families);
+/* The evidence answers this `validation_request`. */
+void reporter_set_validated(struct reporter *r, int64_t request);
 /* It is also the reason of a status that has none. */
 void reporter_set_hook(struct reporter *r, const struct candidate_status *s);
 void reporter_set_exclusion(struct reporter *r, const struct report_exclusion *x);

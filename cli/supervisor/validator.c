@@ -39,7 +39,7 @@ static bool finish_validation(struct validator *v)
 		resource_format(finding.text, "the validation %s", result->reason);
 	/* A package upgrade or a reload of systemd can make a single run fail. */
 	if (is_complete && finding.validity != RESOURCE_VALID && !v->has_failed) {
-		v->has_failed = true;
+		v->has_failed = v->is_confirming = true;
 		v->due_at = process_now() + EVIDENCE_VALIDATION_RETRY_MS * NS_PER_MS;
 		return false;
 	}
@@ -47,6 +47,7 @@ static bool finish_validation(struct validator *v)
 	is_new = finding.validity != v->finding.validity || strcmp(finding.text, v->finding.text) != 0;
 	v->finding = finding;
 	v->has_finding = true;
+	v->served = v->begun;
 	v->has_result |= !v->routing.suspected;
 	return is_new;
 }
@@ -57,13 +58,14 @@ static bool is_changing(enum report_state state)
 	       state == REPORT_STUCK || state == REPORT_STOPPED;
 }
 
-bool validator_step(struct validator *v, enum report_state state)
+bool validator_step(struct validator *v, enum report_state state, int64_t request)
 {
 	const int64_t now = process_now();
 
 	if (is_changing(state)) {
 		child_cancel(&v->child);
 		v->is_suspended = true;
+		v->served = request; /* nothing newer can be known */
 		return false;
 	}
 	if (v->is_suspended) { /* a failover that is under way gets the CPU first */
@@ -75,12 +77,16 @@ bool validator_step(struct validator *v, enum report_state state)
 	if (now >= v->routing.due_at)
 		routing_step(&v->routing, v->plan, state);
 	v->has_result |= v->has_finding && !v->routing.suspected;
+	if (request != v->begun && request != v->served && !v->is_confirming)
+		v->due_at = 0;
 	if (v->child.is_running)
 		return child_step(&v->child) && finish_validation(v);
 	if (now < v->due_at)
 		return false;
 	v->due_at = now + EVIDENCE_VALIDATION_INTERVAL_MS * NS_PER_MS;
 	v->is_running = report_state_has_service(state);
+	v->begun = request;
+	v->is_confirming = false;
 	child_start(
 		&v->child, &(struct child_opts){
 				   .function = run_validation, .arg = v, .timeout_ms = EVIDENCE_VALIDATION_TIMEOUT_MS});

@@ -35,6 +35,7 @@ static void start(void *state, struct control_node *n)
 	f->node = n;
 	list_init(&f->clients);
 	list_init(&f->moves);
+	list_init(&f->validations);
 	f->drive = service_drive_new(&(struct service_opts){.loop = n->loop,
 		.swarm = n->swarm,
 		.streams = n->streams,

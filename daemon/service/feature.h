@@ -9,7 +9,7 @@
 struct service_feature {
 	struct control_node *node;
 	struct service_drive *drive;
-	struct list clients, moves; /* service_clients.h */
+	struct list clients, moves, validations; /* service_clients.h */
 };
 
 extern const struct feature service_feature_table;

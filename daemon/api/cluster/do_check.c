@@ -11,9 +11,10 @@
 #include "daemon/control/known.h"
 #include "daemon/control/server.h"
 #include "daemon/lease/feature.h"
+#include "daemon/service/api/service_clients.h"
 #include "proto/base/mem.h"
 
-/* A node.check that waits for the start check. */
+/* A node.check that waits for the start check, and then for the validation of the services. */
 struct pending_check {
 	struct ticket *ticket;
 	struct operation op;
@@ -54,7 +55,7 @@ static struct answer *check_node(struct call *c, enum operation_kind kind)
 	return call_ok(c, predict_node(call_client(c)->control, call_text(c, "operation"), &op));
 }
 
-static void on_start_checked(void *arg)
+static void on_validated(void *arg)
 {
 	struct pending_check *p = arg;
 	const struct client *client = ticket_client(p->ticket);
@@ -62,6 +63,15 @@ static void on_start_checked(void *arg)
 
 	ticket_ok(p->ticket, client ? predict_node(client->control, operation, &p->op) : json_object());
 	free(p);
+}
+
+static void on_start_checked(void *arg)
+{
+	struct pending_check *p = arg;
+	const struct client *client = ticket_client(p->ticket);
+
+	if (!client || !service_clients_validate(client->control, on_validated, p))
+		on_validated(p);
 }
 
 /* A file is often edited just before a restart, so the last periodic check is too old. */

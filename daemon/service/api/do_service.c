@@ -111,6 +111,8 @@ struct answer *do_SERVICE_EVIDENCE(struct call *c)
 			c, RPC_ERR_NOT_FOUND, NULL, LIST_HINT, "this connection reports for no such service");
 	report_evidence_parse(call_param(c, "evidence"), &evidence);
 	err = service_drive_set_evidence(services_of(call_node(c))->drive, name, &evidence);
+	service_clients_note_validation(
+		call_client(c)->control, name, json_object_get(call_param(c, "evidence"), "validated"));
 	return call_ok(c, json_pack("{s:b}", "changed", err == 0));
 }
 

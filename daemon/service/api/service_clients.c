@@ -15,6 +15,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/release/version.h"
+#include "proto/rpc/jsonrpc.h"
 #include "proto/service/registry/move.h"
 
 #define SHOW_HINT "list the services: p2posctl service list"
@@ -26,6 +27,8 @@ struct service_client {
 	struct client *client;
 	char name[LEASE_NAME_SIZE];
 	bool is_supervisor; /* and not another program that uses service.report */
+	bool takes_requests;
+	int64_t asked, served; /* the last requests for a validation */
 };
 
 static struct service_client *find_client(struct control *c, const char *name)
@@ -88,6 +91,94 @@ void service_clients_disconnect(struct client *client)
 		service_drive_detach(services_of(client->control->node)->drive, s->name);
 		list_remove(node);
 		free(s);
+	}
+}
+
+/* ---- validations ---- */
+
+#define VALIDATION_WAIT_MS 4000 /* then the caller gets the last result */
+#define VALIDATIONS_MAX    16   /* callers that wait; further ones get the last result */
+
+struct waiting_validation {
+	struct list node; /* in service_feature.validations */
+	struct loop *loop;
+	struct timer limit;
+	int64_t request; /* the time, so that it also ascends for a supervisor that outlasts this daemon */
+	void (*on_done)(void *arg);
+	void *arg;
+};
+
+static void end_validation(void *arg, mono_t now)
+{
+	struct waiting_validation *w = arg;
+
+	(void)now;
+	loop_timer_stop(w->loop, &w->limit);
+	list_remove(&w->node);
+	w->on_done(w->arg);
+	free(w);
+}
+
+static size_t count_validations(struct service_feature *f)
+{
+	size_t count = 0;
+
+	list_each (node, &f->validations)
+		count++;
+	return count;
+}
+
+static bool awaits_supervisor(struct service_feature *f, int64_t request)
+{
+	list_each (node, &f->clients) {
+		const struct service_client *s = list_entry(node, struct service_client, node);
+
+		if (s->asked >= request && s->served < request)
+			return true;
+	}
+	return false;
+}
+
+bool service_clients_validate(struct control *c, void (*on_done)(void *arg), void *arg)
+{
+	struct service_feature *f = services_of(c->node);
+	const int64_t request = loop_now(c->loop).ns / 1000;
+	struct waiting_validation *w;
+
+	if (!f || count_validations(f) == VALIDATIONS_MAX)
+		return false;
+	list_each (node, &f->clients) {
+		struct service_client *s = list_entry(node, struct service_client, node);
+
+		if (!s->takes_requests || client_backlog(s->client) > 0) /* a frozen one must not be disconnected */
+			continue;
+		s->asked = request;
+		client_send(s->client, rpc_notification("event",
+					       json_pack("{s:s, s:s, s:s, s:I}", "type", "service", "service", s->name,
+						       "action", "changed", "validate", (json_int_t)request)));
+	}
+	if (!awaits_supervisor(f, request))
+		return false;
+	w = xcalloc(1, sizeof(*w));
+	*w = (struct waiting_validation){
+		.loop = c->loop, .limit = TIMER(end_validation, w), .request = request, .on_done = on_done, .arg = arg};
+	list_append(&f->validations, &w->node);
+	loop_timer_in_ms(c->loop, &w->limit, VALIDATION_WAIT_MS);
+	return true;
+}
+
+void service_clients_note_validation(struct control *c, const char *name, const json_t *served)
+{
+	struct service_feature *f = services_of(c->node);
+	struct service_client *s = find_client(c, name);
+
+	s->takes_requests = json_is_integer(served);
+	s->served = json_integer_value(served);
+	list_each (node, &f->validations) {
+		struct waiting_validation *w = list_entry(node, struct waiting_validation, node);
+
+		if (!awaits_supervisor(f, w->request))
+			end_validation(w, MONO_NEVER);
 	}
 }
 
@@ -212,6 +303,8 @@ void service_clients_notify(struct control *c, const struct registry_decision *d
 
 void service_clients_close(struct service_feature *f)
 {
+	list_each (node, &f->validations)
+		end_validation(list_entry(node, struct waiting_validation, node), MONO_NEVER);
 	list_each (node, &f->clients) {
 		list_remove(node);
 		free(list_entry(node, struct service_client, node));

@@ -16,6 +16,12 @@
 int service_clients_report(struct client *client, const char *name, const struct report *report);
 bool service_clients_is_reporter(struct client *client, const char *name);
 
+/* Asks the supervisors to validate their services now. If it returns true, `on_done` follows once all have sent the
+ * result, or after 4 s. It returns false if no supervisor can, or if too many callers wait. */
+bool service_clients_validate(struct control *c, void (*on_done)(void *arg), void *arg);
+/* `served` is the last request that the evidence of this supervisor answers; NULL if it takes no requests. */
+void service_clients_note_validation(struct control *c, const char *name, const json_t *served);
+
 /* Appends an alert for each supervisor that is older than this daemon. */
 void service_clients_add_alerts(struct control *c, struct view_alerts *alerts);
 
