@@ -57,7 +57,8 @@ struct plan_finding {
 
 /* Validates the resources, the programs of checks, the service file and the supervisor's unit again. It blocks and
  * leaves the plan unusable, so it is for a child process. */
-struct plan_finding plan_validate(const struct plan *p, const struct cli *c, const struct view_service *view, bool is_running);
+struct plan_finding plan_validate(
+	const struct plan *p, const struct cli *c, const struct view_service *view, bool is_running);
 
 /* Tells the resources which other node holds the service. `other` is its candidate in the daemon's view, or NULL. */
 void plan_set_holder(struct plan *p, const struct view_candidate *other);

@@ -133,7 +133,8 @@ static bool accepts_definition(const struct plan *p, const struct cli *c, bool i
 	resource_format(next->error.message, "%s", commands.text);
 	if (commands.validity != RESOURCE_VALID)
 		return false;
-	if (!is_running || plan_find_effect(next, p->reload_key) == SETTINGS_RESTART) /* other resources may pass them */
+	if (!is_running ||
+		plan_find_effect(next, p->reload_key) == SETTINGS_RESTART) /* other resources may pass them */
 		return true;
 	return passes_new_checks(p, next);
 }
@@ -250,7 +251,8 @@ static void validate_forwarding(const struct plan *p, const struct view_service 
 	add_finding(f, RESOURCE_CANNOT_START, text);
 }
 
-struct plan_finding plan_validate(const struct plan *p, const struct cli *c, const struct view_service *view, bool is_running)
+struct plan_finding plan_validate(
+	const struct plan *p, const struct cli *c, const struct view_service *view, bool is_running)
 {
 	struct plan_finding f = {.validity = RESOURCE_VALID};
 

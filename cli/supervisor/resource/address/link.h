@@ -106,7 +106,8 @@ struct reach_host;
 size_t link_list_hosts(struct mnl_socket *s, const struct vip *ip, unsigned index, struct reach_host *ret);
 
 /* Does the kernel lack the MAC address of the gateway that replies from `ip` would use? It is asked to confirm that
- * address, which takes up to LINK_RESOLVE_MS if it had none. False without a gateway, and if the kernel does not tell. */
+ * address, which takes up to LINK_RESOLVE_MS if it had none. False without a gateway, and if the kernel does not tell.
+ */
 #define LINK_RESOLVE_MS 3000
 bool link_misses_gateway(struct mnl_socket *s, const struct vip *ip);
 

@@ -83,7 +83,8 @@ static bool may_set_path(const char *path)
 	char text[ENVIRONMENT_SIZE];
 	struct stat st;
 
-	return stat(path, &st) == 0 && (!S_ISREG(st.st_mode) || strstr(file_read_start(path, text, sizeof(text)), "PATH="));
+	return stat(path, &st) == 0 &&
+	       (!S_ISREG(st.st_mode) || strstr(file_read_start(path, text, sizeof(text)), "PATH="));
 }
 
 /* systemd reads these just before the start, so another unit may write them. Clears the PATH if one may set it. */
@@ -97,11 +98,13 @@ static bool find_missing_environment(
 	int is_optional;
 
 	while (has_list && !is_missing && sd_bus_message_read(list, "(sb)", &path, &is_optional) > 0) {
-		const bool is_pattern = strpbrk(path, "*?[") != NULL, is_absent = !is_optional && access(path, R_OK) != 0;
+		const bool is_pattern = strpbrk(path, "*?[") != NULL,
+			   is_absent = !is_optional && access(path, R_OK) != 0;
 
 		if (is_pattern || is_absent || may_set_path(path))
 			s->path = NULL;
-		is_missing = is_absent && !is_pattern && program_lacks_file(path, R_OK, s) && !starts_suppliers(bus, unit);
+		is_missing =
+			is_absent && !is_pattern && program_lacks_file(path, R_OK, s) && !starts_suppliers(bus, unit);
 		if (is_missing)
 			resource_format(ret, "%s needs %s, which is missing", unit, path);
 	}
