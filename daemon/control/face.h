@@ -106,6 +106,7 @@ struct contact_lookup {
 struct service_lookup {
 	const struct registry *(*read)(const struct control_node *n); /* service_drive_read() */
 	bool (*knows)(const struct control_node *n, const char *name);
+	bool (*validate)(struct control *c, void (*on_done)(void *arg), void *arg); /* service_clients_validate() */
 };
 
 struct control_node {

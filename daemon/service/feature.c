@@ -29,7 +29,8 @@ static bool knows_service(const struct control_node *n, const char *name)
 
 static void start(void *state, struct control_node *n)
 {
-	static const struct service_lookup lookup = {.read = read_registry, .knows = knows_service};
+	static const struct service_lookup lookup = {
+		.read = read_registry, .knows = knows_service, .validate = service_clients_validate};
 	struct service_feature *f = state;
 
 	f->node = n;

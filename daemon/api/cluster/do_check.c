@@ -11,7 +11,6 @@
 #include "daemon/control/known.h"
 #include "daemon/control/server.h"
 #include "daemon/lease/feature.h"
-#include "daemon/service/api/service_clients.h"
 #include "proto/base/mem.h"
 
 /* A node.check that waits for the start check, and then for the validation of the services. */
@@ -69,8 +68,9 @@ static void on_start_checked(void *arg)
 {
 	struct pending_check *p = arg;
 	const struct client *client = ticket_client(p->ticket);
+	const struct service_lookup *services = client ? client->control->node->services : NULL;
 
-	if (!client || !service_clients_validate(client->control, on_validated, p))
+	if (!services || !services->validate(client->control, on_validated, p))
 		on_validated(p);
 }
 

@@ -145,7 +145,7 @@ bool service_clients_validate(struct control *c, void (*on_done)(void *arg), voi
 	const int64_t request = loop_now(c->loop).ns / 1000;
 	struct waiting_validation *w;
 
-	if (!f || count_validations(f) == VALIDATIONS_MAX)
+	if (count_validations(f) == VALIDATIONS_MAX)
 		return false;
 	list_each (node, &f->clients) {
 		struct service_client *s = list_entry(node, struct service_client, node);
