@@ -73,7 +73,7 @@ void routing_step(struct routing *r, const struct plan *p, enum report_state sta
 	r->suspected = missed & ~r->missed;
 	r->missed = missed;
 	r->routes = r->standby_routes & working;
-	r->lost_routes = r->standby_routes & ~working;
+	r->lost_routes = families & ~working;
 	r->knows_routes = families != 0;
 	r->due_at = process_now() + (r->suspected ? LINK_RESOLVE_MS : EVIDENCE_VALIDATION_INTERVAL_MS) * NS_PER_MS;
 }

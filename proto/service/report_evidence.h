@@ -31,7 +31,7 @@ struct report_evidence {
 	char warning[EVIDENCE_TEXT_SIZE];       /* a violated precondition that does no harm; may be empty */
 	bool knows_routes;
 	uint64_t routes;      /* a bit for each family of the virtual IPs in which it has a default route of its own */
-	uint64_t lost_routes; /* likewise, those that it has lost while it runs the service */
+	uint64_t lost_routes; /* those in which it has no working one now, not even one of the service */
 };
 
 /* Unknown fields and invalid values are ignored. `object` may be NULL. */

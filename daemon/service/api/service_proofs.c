@@ -3,15 +3,11 @@
 
 #include "daemon/control/shape.h"
 
+static const char no_route[] = "it has no working default route, unlike another candidate";
+
 static json_t *shape_optional_time(uint64_t ms)
 {
 	return ms ? shape_time(wall_from_ms(ms)) : NULL;
-}
-
-static const char *describe_route(const struct registry_candidate *c)
-{
-	return c->report->evidence.lost_routes ? "it has lost its default route"
-					       : "it has no default route, unlike another candidate";
 }
 
 json_t *service_shape_unreachable(const struct registry_candidate *c)
@@ -19,7 +15,7 @@ json_t *service_shape_unreachable(const struct registry_candidate *c)
 	const struct port_proof *p = c->closed;
 
 	if (!p)
-		return c->lacks_route ? json_string(describe_route(c)) : NULL;
+		return c->lacks_route ? json_string(no_route) : NULL;
 	if (c->state != REPORT_RUNNING && p->standby.result != PROOF_FAILED)
 		return json_sprintf(
 			"when it last ran the service, the other servers could not connect to its port %u%s%s",
@@ -60,7 +56,7 @@ static json_t *shape_proofs(const struct registry_candidate *c, uint64_t ran_ms)
 	if (report_read_hook(c->report->details, c->state) == REPORT_HOOK_FAILED)
 		add_proof(list, "hook", failed, NULL, NULL);
 	if (c->lacks_route)
-		add_proof(list, "route", failed, NULL, describe_route(c));
+		add_proof(list, "route", failed, NULL, no_route);
 	for (const struct port_proof *p = e->ports.at; p < e->ports.at + e->ports.count; p++) {
 		add_proof(list, "service_port", p->serving, &p->target, NULL);
 		if (c->state != REPORT_RUNNING || p->standby.result == PROOF_FAILED)

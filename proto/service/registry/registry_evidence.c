@@ -169,14 +169,14 @@ void registry_expire_supervisor(struct registry *r, struct registry_entry *own, 
 
 static bool lacks_route(const struct registry_service *s, const struct report *own)
 {
-	const uint64_t routes = own->evidence.routes & ~own->evidence.lost_routes;
+	const uint64_t missing = report_state_has_service(own->state) ? own->evidence.lost_routes : ~own->evidence.routes;
 
 	for (size_t i = 0; own->evidence.knows_routes && i < s->entry_count; i++) {
 		const struct report *other = &s->entries[i]->record.report;
 
 		if (strcmp(own->definition, other->definition) != 0)
 			continue;
-		if (other->evidence.routes & ~other->evidence.lost_routes & ~routes)
+		if (other->evidence.routes & missing)
 			return true;
 	}
 	return false;
@@ -219,7 +219,7 @@ static enum flaw find_flaw(const struct registry_candidate *c, const char **ret_
 		return FLAW_UNREACHABLE;
 	}
 	if (c->lacks_route && !c->is_last_choice) {
-		*ret_problem = "runs the service, but has no default route";
+		*ret_problem = "runs the service, but has no working default route";
 		return FLAW_UNREACHABLE;
 	}
 	if (c->is_last_choice && e->cannot_start) {
@@ -231,7 +231,7 @@ static enum flaw find_flaw(const struct registry_candidate *c, const char **ret_
 	} else if (c->is_last_choice) {
 		*ret_problem =
 			c->closed ? "is the last choice, because the other servers cannot connect to its port"
-				  : "is the last choice, because it has no default route, unlike another candidate";
+				  : "is the last choice, because it has no working default route";
 	}
 	if (c->is_last_choice)
 		return FLAW_LAST_CHOICE;

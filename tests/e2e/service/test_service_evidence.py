@@ -265,12 +265,12 @@ class DefaultRoute(ProbeCase):
         for server in 0, 2:
             self.ip(server, "route add default via 10.77.0.254")
         self.start()
-        wait_verdict(a, "last_choice", "it has no default route, unlike another candidate")
+        wait_verdict(a, "last_choice", "it has no working default route, unlike another candidate")
         wait_finding(a, self.service, b, "last_choice")
         self.ip(1, "route add default via 10.77.0.254 table 7")
         self.ip(1, f"rule add from {V4} table 7")
         self.ip(0, "route delete default")
-        wait_finding(b, self.service, a, "unreachable", "it has lost its default route")
+        wait_finding(b, self.service, a, "unreachable", "it has no working default route")
         self.ip(0, "route add default via 10.77.0.254")
         wait_verdict(a, "ok")
 

@@ -139,8 +139,10 @@ static void a_missing_route_stays_reported_on_the_holder(void **state)
 {
 	(void)state;
 	start_service();
-	send_evidence(0, (struct report_evidence){.knows_routes = true});
+	send_evidence(0, (struct report_evidence){.knows_routes = true}); /* it has got one after its start */
 	send_evidence(1, (struct report_evidence){.knows_routes = true, .routes = 1});
+	assert_false(candidate_at(4, 0).lacks_route);
+	send_evidence(0, (struct report_evidence){.knows_routes = true, .lost_routes = 1});
 	assert_true(candidate_at(4, 0).lacks_route);
 	assert_false(candidate_at(4, 1).lacks_route);
 	assert_int_equal(view_at(4).level, REGISTRY_LEVEL_WARNING);
