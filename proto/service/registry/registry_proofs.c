@@ -34,9 +34,9 @@ void registry_merge_ports(const struct registry_entry *own, struct report_eviden
 		proofs_add(&next->ports, &port->target, old);
 	if (!next->learns_ports)
 		return;
-	/* Only the holder sees clients, and its supervisor forgets them when it ends. */
+	/* A new supervisor has seen no clients yet, and may not know the port of its database. */
 	for (const struct port_proof *port = old->at; port < old->at + old->count; port++)
-		if (port->target.is_seen && proof_has_failed(port))
+		if ((port->target.is_seen || sent.count == 0) && proof_has_failed(port))
 			proofs_add(&next->ports, &port->target, old);
 	for (const struct port_proof *port = holder->at; holder != old && port < holder->at + holder->count; port++)
 		if (port->target.is_seen)

@@ -155,6 +155,9 @@ static void a_failure_at_the_virtual_ip_ends_only_there_or_when_it_is_cleared(vo
 	pass(5);
 	assert_int_equal(view_at(4).reach, REGISTRY_REACH_UNREACHABLE);
 	move_to(0);
+	w.evidence[1].ports.count = 0; /* a new supervisor does not know the port yet */
+	pass(1);
+	w.evidence[1].ports.count = 1;
 	pass(100);
 	assert_int_equal(port_of(1, 0).standby.result, PROOF_PROVEN);
 	assert_true(candidate_at(4, 1).is_last_choice);
