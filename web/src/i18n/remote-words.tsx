@@ -65,6 +65,8 @@ export const remoteEn = {
 		lies: 'the server reports members that no admin has signed: it is untrusted and will not be used again',
 		old: 'the server keeps an outdated snapshot, although it was sent the newer one',
 		silent: 'timed out',
+		in_use: 'the server closed the connection: this admin key is probably in use in another tab or program. Lock or close that one, or use another server',
+		not_member: 'the server was not a member, so the page switched to one',
 	} as Record<Why, string>,
 
 	plainHead: (up: number, n: number): string => `${up} of ${n} member${n === 1 ? ' is' : 's are'} online.`,
@@ -134,6 +136,8 @@ export const remoteZh: RemoteWords = {
 		lies: '服务器报告了未经管理员签名的成员：该服务器不可信，将不再使用',
 		old: '服务器已收到较新的快照，但仍在使用过时的快照',
 		silent: '连接超时',
+		in_use: '服务器关闭了连接：此管理员密钥很可能正在另一个标签页或程序中使用。请将其锁定或关闭，或改用其他服务器',
+		not_member: '该服务器当时不是成员，页面已切换到其他成员',
 	},
 
 	plainHead: (up, n) => `${n} 个成员中有 ${up} 个在线。`,

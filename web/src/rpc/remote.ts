@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The remote backend, which connects over libp2p with an admin bundle. It dials the candidate addresses in
- * parallel. The first node that accepts the admin and presents a snapshot that verifies under the system key becomes
- * the active server. When that connection closes, another node takes over. No state outlives the page. */
-import { addressesOf, dialable, DNS_DEFAULT, isOutgoing, isPlain, isSecured, nameIn, ofHost, question, texts } from './addresses';
+ * parallel. The first member that accepts the admin and presents a snapshot that verifies under the system key becomes
+ * the active server. When that connection closes or the server is removed, another member takes over. No state
+ * outlives the page. */
+import { addressesOf, dialable, DNS_DEFAULT, isPlain, isSecured, nameIn, ofHost, question, texts } from './addresses';
 import type { Answers, Id, Method, Params, Status } from './answers';
 import { Fault, now } from '../crypto/canon';
 import { type Admin, type Backend, Refused } from './backend';
-import { entryOf } from '../model/roles';
-import { type Bundle, BUNDLE_ADDRESSES_MAX, bundleJson, bundleText, canonical, checkPushed, type Snapshot, prevails, type Sealed, sealedText, signSnapshot, verifySnapshot } from '../crypto/signed';
+import { type KnownServer, updateServers } from './known-servers';
+import { entryOf, peerOf } from '../model/roles';
+import { type Bundle, BUNDLE_ADDRESSES_MAX, bundleJson, bundleText, canonical, checkPushed, peersOf, type Snapshot, prevails, type Sealed, sealedText, signSnapshot, verifySnapshot } from '../crypto/signed';
 import type { Line, Peer, Stack } from './stack';
 
 const ASK = '/p2pos/ask/1.0.0', ADMIN = '/p2pos/admin/1.0.0', PULL = '/p2pos/membership/1.0.0', PUSH = '/p2pos/membership-push/1.0.0', STATUS = '/p2pos/status/1.0.0';
@@ -16,7 +18,6 @@ const DIAL_MS = 15_000; // per address, from the dial until the admin is accepte
 const ANSWER_MS = 35_000; // p2posd times out slightly earlier
 const REQUESTS_MAX = 3; // concurrent requests; an admin session has four streams
 const CANDIDATES_MAX = 32; // further addresses are ignored
-const SEEN_MAX = 16; // how many of the candidates may be members that the active server reported
 const OTHERS = 3, OTHERS_MS = 60_000, OTHER_MS = 5000; // cross-checks with other servers: how many, how often, and the timeout
 const HEAD_START_MS = 1000; // for the bundle's bootstrap address over its other addresses
 const BACKOFF_MS = [1000, 2000, 5000, 10_000]; // backoff between rounds in which no server accepted the admin
@@ -24,7 +25,7 @@ const BACKOFF_MS = [1000, 2000, 5000, 10_000]; // backoff between rounds in whic
 /** The progress of a candidate, in order. The last three states are final. */
 export type Step = 'name' | 'open' | 'prove' | 'admit' | 'in' | 'spare' | 'failed';
 /** Why a candidate failed. Each reason has a text in words.tsx. `detail` is a message from the node or the browser. */
-export type Why = 'not_an_address' | 'dns' | 'plain' | 'policy' | 'closed' | 'no_tls' | 'unproven' | 'other_peer' | 'refused' | 'other_key' | 'lies' | 'old' | 'silent';
+export type Why = 'not_an_address' | 'dns' | 'plain' | 'policy' | 'closed' | 'no_tls' | 'unproven' | 'other_peer' | 'refused' | 'other_key' | 'lies' | 'old' | 'silent' | 'in_use' | 'not_member';
 export interface Candidate {
 	address: string;
 	step: Step;
@@ -99,8 +100,11 @@ export class Remote implements Backend {
 	readonly #dropped = new Map<string, Failed>();
 	/** An address to try before all others. */
 	#first = '';
-	/** The addresses of other members, as the last active server reported them. */
-	#seen: string[] = [];
+	#servers: KnownServer[] = [];
+	/** The connections to servers other than the active one. */
+	readonly #visits = new Map<string, { session: Promise<Session | null>; users: number }>();
+	/** The last member.publish. It must not be repeated on another server, where it would count as a concurrent change. */
+	#publishing: Promise<unknown> = Promise.resolve();
 	#snapshot: Snapshot | null = null;
 	/** The snapshot that prevails among all that this page has seen or signed. */
 	#newest: Snapshot | null = null;
@@ -142,7 +146,9 @@ export class Remote implements Backend {
 			submit: async (list, base) => {
 				const params = { snapshot: list.document, expect_hash: base?.hash ?? '' };
 				const question = JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'member.publish', params });
-				const { confirmed } = await this.#request((session) => this.#call<{ confirmed: boolean }>(session, question));
+				const reply = this.#request((session) => this.#call<{ confirmed: boolean }>(session, question));
+				this.#publishing = reply.catch(() => undefined);
+				const { confirmed } = await reply;
 				this.#remember(list);
 				return confirmed;
 			},
@@ -192,7 +198,9 @@ export class Remote implements Backend {
 				answer = await this.#call<Answers[M]>(session, question);
 				if (!(await this.#verifyStatus(session, answer as Status))) throw this.#drop(session, this.#tooOld(this.#snapshot));
 			}
-			if (performance.now() - this.#othersAt > OTHERS_MS) void this.#compare();
+			if (!this.#isMember(session.line.peer)) await this.#compare();
+			else if (performance.now() - this.#othersAt > OTHERS_MS) void this.#compare();
+			if (this.session !== session) throw new Error('the server has changed');
 			return answer;
 		});
 	}
@@ -205,23 +213,43 @@ export class Remote implements Backend {
 		// The members do not report the names in each other's certificates, but the bundle or DNS may have them.
 		const secured = this.candidates.map((c) => c.address).filter((a) => isSecured(a) && a.endsWith(`/p2p/${server}`));
 		const addresses = [...secured.map((a) => a.split('/p2p/')[0] ?? ''), ...member.addresses];
-		for (const address of new Set(addresses.flatMap((a) => dialable(`${a}/p2p/${server}`, isSecure)))) {
-			const session = await this.#dial({ address, step: 'open' }, AbortSignal.timeout(OTHER_MS));
-			if (!session) continue;
-			try {
-				return await this.#call(session, question);
-			} finally {
-				session.line.close();
+		const all = [...new Set(addresses.flatMap((a) => dialable(`${a}/p2p/${server}`, isSecure)))];
+		return this.#visit(server, all, (session) => this.#call(session, question));
+	}
+
+	/** Runs `use` on a connection to another server. A node keeps one connection per admin key, so concurrent callers
+	 * share it, and the last one closes it. */
+	async #visit<T>(server: string, addresses: string[], use: (session: Session) => Promise<T>): Promise<T> {
+		const open = async (): Promise<Session | null> => {
+			for (const address of addresses) {
+				const session = await this.#dial({ address, step: 'open' }, AbortSignal.timeout(OTHER_MS));
+				if (session) return session;
+			}
+			return null;
+		};
+		const visit = this.#visits.get(server) ?? { session: open(), users: 0 };
+		this.#visits.set(server, visit);
+		visit.users++;
+		const session = await visit.session;
+		try {
+			if (!session) throw new Refused('dial_failed', 'this browser cannot connect to any address of that server');
+			return await use(session);
+		} catch (e) {
+			throw e instanceof Refused ? e : new Refused('not_connected', 'the connection to the server was lost');
+		} finally {
+			if (--visit.users === 0) {
+				this.#visits.delete(server);
+				// After a failover to that server, the active session may use the same connection.
+				if (session?.line.peer !== this.session?.line.peer) session?.line.close();
 			}
 		}
-		throw new Refused('dial_failed', 'this browser cannot connect to any address of that server');
 	}
 
 	/** Returns one address per server, for a bundle that is saved now. */
 	#listAddresses(): string[] {
 		const current = this.session ? [`${this.session.at.address.split('/p2p/')[0] ?? ''}/p2p/${this.session.line.peer}`] : [];
 		const byServer = new Map<string, string>();
-		for (const address of [...current, ...this.#seen.filter((a) => !a.includes('/p2p-circuit')), ...this.#bundle.addresses ?? []]) {
+		for (const address of [...current, ...this.#servers.map((s) => s.address).filter((a) => !a.includes('/p2p-circuit')), ...this.#bundle.addresses ?? []]) {
 			const server = address.split('/p2p/')[1] ?? address;
 			if (!byServer.has(server)) byServer.set(server, address);
 		}
@@ -290,6 +318,7 @@ export class Remote implements Backend {
 		Object.assign(session.at, { step: 'failed', why: e.why, detail: e.detail });
 		this.#dropped.set(session.at.address, e);
 		session.line.close();
+		this.#onClosed(session.line);
 		return e;
 	}
 
@@ -303,7 +332,7 @@ export class Remote implements Backend {
 			const members = new Set((hash ? this.#snapshot?.document.members : [])?.map(spelled));
 			if (status.members.length !== members.size || !status.members.every((m) => members.has(entryOf(spelled(m.peer_id), m.voting))))
 				throw this.#markDishonest(session.line, 'It reports members that are not in the signed snapshot.');
-			this.#seen = status.members.filter((m) => m.state === 'online' && m.address && !isOutgoing(m.address)).slice(0, SEEN_MAX).map((m) => `${m.address ?? ''}/p2p/${m.peer_id}`);
+			this.#servers = updateServers(this.#servers, status.members, session.at.address);
 			return true;
 		} catch (e) {
 			throw e instanceof Failed ? this.#drop(session, e) : e;
@@ -348,30 +377,34 @@ export class Remote implements Backend {
 		return this.#newest !== null && prevails(this.#newest, list);
 	}
 
+	/** Before the first snapshot, every node counts as a member. */
+	#isMember(id: Id): boolean {
+		return !this.#newest || peersOf(this.#newest).some((entry) => peerOf(entry) === id);
+	}
+
 	#tooOld(list: Snapshot | null): Failed {
 		return new Failed('old', `${list?.document.issued_at ?? ''} < ${this.#newest?.document.issued_at ?? ''}`);
 	}
 
-	/** Fetches the snapshots of other servers, in rotation, because the active server could hide a later one. */
+	/** Fetches the snapshots of other servers, in rotation, because the active server could hide a later one. Leaves an
+	 * active server that is not a member as soon as a member responds. */
 	async #compare(): Promise<void> {
-		const session = this.session, known = this.#newest, asked = new Set([session?.line.peer]), isSecure = location.protocol === 'https:';
+		const session = this.session, known = this.#newest, active = session?.line.peer ?? '', asked = new Set([active]), isSecure = location.protocol === 'https:';
 		this.#othersAt = performance.now();
-		const all = [...new Set([...this.candidates.filter((c) => c.step === 'spare').map((c) => c.address), ...this.#seen.flatMap((a) => dialable(a, isSecure)[0] ?? [])])]
-			.filter((a) => !a.endsWith(`/p2p/${session?.line.peer ?? ''}`) && !(isSecure && isPlain(a)));
+		// A removed server sees every member as offline.
+		const servers = this.#servers.filter((s) => s.isOnline || !this.#isMember(active));
+		const all = [...new Set([...this.candidates.filter((c) => c.step === 'spare').map((c) => c.address), ...servers.flatMap((s) => dialable(s.address, isSecure)[0] ?? [])])]
+			.filter((a) => !a.endsWith(`/p2p/${active}`) && !(isSecure && isPlain(a)));
 		const next = Array.from({ length: Math.min(OTHERS, all.length) }, (_, i) => all[(this.#rotation + i) % all.length] ?? '');
 		this.#rotation += next.length;
-		await Promise.all(next.map(async (address) => {
-			const signal = AbortSignal.timeout(OTHER_MS);
-			let line: Line | null = null;
-			try {
-				line = await (await this.#peer).dial(address, () => undefined, signal);
-				await this.#authenticate(line, signal);
-				asked.add(line.peer);
-			} catch { /* an unreachable server is not counted */ }
-			line?.close();
-		}));
+		// An unreachable server is not counted.
+		await Promise.allSettled(next.map((address) => this.#visit(address.split('/p2p/')[1] ?? address, [address], ({ line }) => Promise.resolve(asked.add(line.peer)))));
 		this.others = asked.size - 1;
 		if (session && this.#newest !== known) await this.#pull(session.line).catch((e: unknown) => { if (e instanceof Failed) this.#drop(session, e); });
+		if (session && !this.#isMember(active) && [...asked].some((id) => this.#isMember(id))) {
+			await this.#publishing;
+			if (this.session === session) this.#drop(session, new Failed('not_member'));
+		}
 		this.#notify();
 	}
 
@@ -439,7 +472,7 @@ export class Remote implements Backend {
 		this.#round = null;
 	}
 
-	/** Returns the first node that accepts the admin. A node without the ASK protocol is used only if no other does. */
+	/** Returns the first member that accepts the admin. Another node, or one without the ASK protocol, is the last resort. */
 	async #runRound(signal: AbortSignal): Promise<Session | null> {
 		this.candidates = [];
 		const poor: { session?: Session } = {}, won = { is: false }, isLate = (): boolean => won.is || signal.aborted;
@@ -452,7 +485,7 @@ export class Remote implements Backend {
 				if (isLate()) return;
 				const session = await this.#dial(c, signal);
 				if (session && isLate()) session.line.close();
-				else if (session && !session.isPlain) {
+				else if (session && !session.isPlain && this.#isMember(session.line.peer)) {
 					won.is = true;
 					resolve(session);
 				}
@@ -460,7 +493,7 @@ export class Remote implements Backend {
 				else if (session) poor.session = session;
 			};
 			const all = (places: string[]): Promise<unknown> => Promise.all(places.map(async (place) => { await Promise.all((await this.#addresses(place)).map(dial)); }));
-			const rest = [...this.#places, ...this.#seen.filter((a) => location.protocol !== 'https:' || dialable(a, true).every((to) => !isPlain(to)))].filter((place) => place !== this.#first);
+			const rest = [...this.#places, ...this.#servers.map((s) => s.address).filter((a) => location.protocol !== 'https:' || dialable(a, true).every((to) => !isPlain(to)))].filter((place) => place !== this.#first);
 			// The further servers of the bundle wait briefly, so that the page normally uses the one that the admin named.
 			const isFallback = (place: string): boolean => this.#bundle.bootstrap !== '' && place !== this.#bundle.bootstrap && Boolean(this.#bundle.addresses?.includes(place));
 			void all(this.#first ? [this.#first] : []).then(() => {
@@ -530,6 +563,7 @@ export class Remote implements Backend {
 			this.#setStep(c, 'admit');
 			return { line, at: c, isPlain: !(await this.#authenticate(line, signal)) };
 		} catch (e) {
+			const wasClosed = line?.isOpen() === false;
 			line?.close();
 			if (round.aborted) return null;
 			const text = e instanceof Error ? e.message : '';
@@ -537,6 +571,7 @@ export class Remote implements Backend {
 			else if (e instanceof Error && e.name === 'OtherPeer') this.#setStep(c, 'failed', 'other_peer', text);
 			else if (policy.blocks) this.#setStep(c, 'failed', 'policy');
 			else if (signal.aborted) this.#setStep(c, 'failed', 'silent');
+			else if (wasClosed) this.#setStep(c, 'failed', 'in_use');
 			else if (c.step !== 'open') this.#setStep(c, 'failed', 'unproven', text);
 			else this.#setStep(c, 'failed', isSecured(c.address) ? 'no_tls' : 'closed');
 			return null;
