@@ -114,7 +114,7 @@ export function App({ switchLanguage, tools }: { switchLanguage: () => void; too
 	const title = status ? `${(home === 'cluster' && status.cluster.id) || displayName(status.node)} · p2pos` : 'p2pos';
 	const [at = '', id = ''] = route, inGroup = at === 'talk' && isGroup(id);
 	const command = COMMANDS[inGroup ? 'group-talk' : at]?.replace('ID', () => quote(inGroup ? nameOf(id).slice(1) : at === 'service' ? id : id.slice(0, 20)));
-	const error = refused ? <p class="alert" role="alert">{refused.reason === 'gone' && !backend?.isReadOnly ? w.gone : refused.reason === 'closed' ? (backend?.isReadOnly ? w.ops.badToken : w.closed) : w.noAnswer(faultText(w, refused))}</p> : null;
+	const error = refused ? <p class="alert" role="alert">{refused.reason === 'gone' && !backend?.isReadOnly ? w.gone : refused.reason === 'closed' ? (backend?.isReadOnly ? w.ops.badToken : w.closed) : w.noAnswer(faultText(w, refused))}{refused.reason === 'shutting_down' ? <> {w.startDaemon} <code class="whole">sudo systemctl start p2posd</code></> : null}</p> : null;
 
 	return (
 		<>

@@ -54,7 +54,7 @@ class Changes(WithStaticPage):
         b.sees("tr:has-text('12D3KooW')", "not responding")
         self.assertEqual(set(second.members()), {first.peer_id, second.peer_id, one})
 
-        b.js("await page.click('nav a >> nth=2'); await page.click('tbody tr:nth-child(2) a')")
+        b.js("await page.click('nav a >> nth=2'); await page.click('.lists a')")
         b.sees("dt", "To add")
         b.js("if (await page.locator('.number').count()) await page.fill('.number', '3')")
         self.publish("The membership was rolled back.")

@@ -102,7 +102,7 @@ export function Band({ spans, from, to }: { spans: Span[]; from: number; to: num
 
 /** Returns a short label for a member's state. */
 export function seen(m: Member, now: number, w: ReturnType<typeof useWords>): string {
-	if (m.drained_at) return w.drained;
+	if (m.drained_at) return m.state === 'offline' ? w.drainedOffline : w.drained;
 	if (m.state === 'self') return w.thisOne;
 	if (m.restarting) return w.restarting;
 	if (m.state === 'online') return w.now;

@@ -28,6 +28,8 @@ export function translateEvent(w: Words, e: ClusterEvent): ComponentChildren {
 		case 'addr_change': return <>{who} 地址变更为：{e.address}</>;
 		case 'started': return e.down_ms ? <>{who} 在断电或崩溃后启动，最长停机 {w.span(e.down_ms)}</> : <>{who} 已启动</>;
 		case 'stopped': return <>{who} 已停止</>;
+		case 'drained': return <>{who} 已被运维人员排空</>;
+		case 'undrained': return <>{who} 已取消排空</>;
 		case 'clock_jump': return <><b>{by}</b> 的时钟跳变了 {e.reason}</>;
 		case 'job_run': return <>任务 {subject} 在 {on} 上{typeof e.exit_code !== 'number' ? '启动，但没有记录结果' : e.exit_code ? `失败，退出码 ${e.exit_code}` : '成功完成'}</>;
 		case 'lease_taken': return <>{by} 获得了租约 <b>{code}</b></>;

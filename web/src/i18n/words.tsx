@@ -86,6 +86,7 @@ const en = {
 	never: 'never',
 	awayFor: (t: string): string => `offline ${t}`,
 	drained: 'drained',
+	drainedOffline: 'drained, offline',
 	restarting: 'restarting',
 	bandAll: 'online for the whole recorded period',
 	bandNone: 'no data',
@@ -140,6 +141,7 @@ const en = {
 	isUp: (who: Text): Text => <>{who} <i class="healthy">is online.</i></>,
 	isAway: (who: Text): Text => <>{who} <i class="degraded">is offline.</i></>,
 	isLetGo: (who: Text): Text => <>{who} was drained by an operator.</>,
+	isDrainedOffline: (who: Text): Text => <>{who} was drained by an operator, and is offline.</>,
 	isThis: (who: Text): Text => <>{who} is this server.</>,
 	notAMember: (who: Text): Text => <>{who} is not a member.</>,
 
@@ -189,8 +191,8 @@ const en = {
 	olderServer: 'Nothing was changed. The server runs an older release, which does not support this request. Upgrade it, or use p2posctl on that server.',
 	faults: {} as Record<string, string>,
 
-	historyHead: (n: number, age: string): string => n === 1 ? `The only snapshot was signed ${age} ago.` : `The membership last changed ${age} ago.`,
-	historyLead: 'Each snapshot is signed by an admin. This page shows the latest 64, and you can roll back to any of them.',
+	historyHead: (n: number, age: string): string => n === 1 ? `The only snapshot was signed ${age} ago.` : `The current snapshot was signed ${age} ago.`,
+	historyLead: 'Each snapshot is signed by an admin. This page shows the latest 64, and you can roll back to any valid one.',
 	signed: 'Signed',
 	by: 'By',
 	change: 'Change',
@@ -200,6 +202,7 @@ const en = {
 	first: 'first snapshot',
 	keyReplaced: 'system key replaced',
 	same: 'same members',
+	invalidated: 'invalidated',
 	lostLists: 'Lost changes',
 	lostAbout: 'overwritten by another admin\'s snapshot',
 
@@ -236,6 +239,7 @@ const en = {
 	newAdminHead: (cluster: string): string => `Create an admin for ${cluster}?`,
 	newAdminLead: 'The new admin gets a separate key and a proof signed with the system key. The servers need no configuration change.',
 	validDays: 'Proof validity in days:',
+	badDays: 'Enter a number of days from 1 to 9999.',
 	makeAdmin: 'Create the bundle',
 	adminMade: 'The bundle was created.',
 	adminMadeLead: 'The bundle contains the new admin\'s private key and exists only in this page. Save it now, and transfer it over a secure channel.',
@@ -267,6 +271,7 @@ const en = {
 	gone: <>The connection was lost: <code>p2posctl web</code> has exited on the server. Start it again and open the link that it prints.</>,
 	closed: <>This one-time link has already been used. To get a new one, restart <code>p2posctl web</code>.</>,
 	noAnswer: (message: string): Text => <>The daemon is not responding ({message}). The data may be out of date.</>,
+	startDaemon: 'If it has stopped, start it on that server:',
 	stale: {
 		label: 'Unknown.',
 		text: (age: string): string => `The last update was ${age} ago.`,
@@ -349,6 +354,7 @@ const zh: Words = {
 	never: '从未',
 	awayFor: (t) => `离线 ${t}`,
 	drained: '已排空',
+	drainedOffline: '已排空，离线',
 	restarting: '正在重启',
 	bandAll: '记录期间一直在线',
 	bandNone: '没有记录',
@@ -400,6 +406,7 @@ const zh: Words = {
 	id: '节点 ID',
 	isUp: (who) => <>{who} <i class="healthy">在线。</i></>,
 	isAway: (who) => <>{who} <i class="degraded">离线。</i></>,
+	isDrainedOffline: (who) => <>{who} 已被运维人员排空，现已离线。</>,
 	isLetGo: (who) => <>{who} 已被运维人员排空。</>,
 	isThis: (who) => <>{who} 就是本服务器。</>,
 	notAMember: (who) => <>{who} 不是成员。</>,
@@ -477,8 +484,8 @@ const zh: Words = {
 	},
 
 
-	historyHead: (n, age) => n === 1 ? `唯一的快照签署于 ${age}前。` : `成员最近一次变更在 ${age}前。`,
-	historyLead: '每份快照都由管理员签名。此处显示最近 64 份，可以回滚到其中任何一份。',
+	historyHead: (n, age) => n === 1 ? `唯一的快照签署于 ${age}前。` : `当前快照签署于 ${age}前。`,
+	historyLead: '每份快照都由管理员签名。此处显示最近 64 份，可以回滚到其中任何一份有效的快照。',
 	signed: '签名时间',
 	by: '签名者',
 	change: '变更',
@@ -488,6 +495,7 @@ const zh: Words = {
 	first: '第一份快照',
 	keyReplaced: '更换了系统密钥',
 	same: '成员相同',
+	invalidated: '已作废',
 	lostLists: '丢失的变更',
 	lostAbout: '已被另一位管理员的快照覆盖',
 
@@ -524,6 +532,7 @@ const zh: Words = {
 	newAdminHead: (cluster) => `为 ${cluster} 新增管理员？`,
 	newAdminLead: '管理员有自己的密钥，以及系统密钥签名的证明。无需修改任何服务器的配置。',
 	validDays: '证明的有效天数：',
+	badDays: '请输入 1 到 9999 之间的天数。',
 	makeAdmin: '生成凭据包',
 	adminMade: '凭据包已生成。',
 	adminMadeLead: '它是机密，包含新管理员的密钥，只存在于本页面中。请现在保存，并通过安全渠道转交。',
@@ -554,6 +563,7 @@ const zh: Words = {
 
 	gone: <>与服务器的连接已断开：服务器上的 <code>p2posctl web</code> 已退出。请重新运行，并打开它输出的链接。</>,
 	closed: <>此一次性链接已被使用。如需新链接，请重新启动 <code>p2posctl web</code>。</>,
+	startDaemon: '如果它已停止，请在该服务器上启动：',
 	noAnswer: (message) => <>守护进程无响应（{message}）。数据可能已过时。</>,
 	stale: {
 		label: '状态未知。',

@@ -8,6 +8,9 @@ const STARTUP_MS = 10_000;
 /** Reports of the same event by different servers are at most this far apart. */
 const SAME_MS = 60_000;
 
+/** A server records these when it learns of them, which for a new or restarted server is long after they happened. */
+const LEARNED_LATE = ['service_restarted', 'service_stopped', 'service_paused', 'service_resumed', 'service_no_holder', 'drained', 'undrained'];
+
 export interface ClusterEvent extends Event {
 	/** Milliseconds, by the clock of the queried server. */
 	time: number;
@@ -22,7 +25,7 @@ function readTimeline(node: Pick<Node, 'peer_id' | 'clock_ahead_ms' | 'events'>)
 	return (node.events ?? []).flatMap((e) => {
 		const time = Date.parse(e.at) - (node.clock_ahead_ms ?? 0);
 		if ((e.what === 'started' && e.peer_id === node.peer_id) || e.from === 'unconfigured') startedAt = time;
-		const isStartup = time - startedAt < STARTUP_MS && (e.what === 'up' || e.kind === 'state');
+		const isStartup = time - startedAt < STARTUP_MS && (e.what === 'up' || e.kind === 'state' || (LEARNED_LATE.includes(e.what ?? '') && e.peer_id !== node.peer_id));
 		return isStartup || e.what === 'lease_refused' ? [] : [{ ...e, time, by: [node.peer_id] }];
 	});
 }
@@ -32,6 +35,7 @@ function identify(e: ClusterEvent): { subject: string; outcome: string } | null 
 	if (e.kind === 'snapshot') return { subject: `snapshot ${e.hash ?? ''}`, outcome: e.action ?? '' };
 	if (e.what === 'up' || e.what === 'started') return { subject: `presence ${e.peer_id ?? ''}`, outcome: 'up' };
 	if (e.what === 'down' || e.what === 'stopped') return { subject: `presence ${e.peer_id ?? ''}`, outcome: 'down' };
+	if (e.what === 'drained' || e.what === 'undrained') return { subject: `drain ${e.peer_id ?? ''}`, outcome: e.what };
 	if (e.what === 'addr_change') return { subject: `address ${e.peer_id ?? ''}`, outcome: e.address ?? '' };
 	if (e.subject) return { subject: `${e.what ?? ''} ${e.subject} ${e.token ?? ''}`, outcome: '' };
 	return null;
@@ -54,7 +58,9 @@ export function mergeEvents(nodes: Pick<Node, 'peer_id' | 'clock_ahead_ms' | 'ev
 	for (const e of markOutages(nodes.flatMap(readTimeline).sort((a, b) => a.time - b.time), nodes.length, members)) {
 		if (e.down_ms) latest.delete(`presence ${e.peer_id ?? ''}`); // no server may have seen it go offline
 		const id = identify(e), known = id && latest.get(id.subject);
-		if (id && known?.outcome === id.outcome && !known.event.by.some((by) => e.by.includes(by)) && (e.kind === 'snapshot' || e.time - known.event.time < SAME_MS)) {
+		// A hash, or the token of a service's event, identifies it whenever a server has recorded it.
+		const isUnique = e.kind === 'snapshot' || Boolean(e.token && e.what?.startsWith('service_'));
+		if (id && known?.outcome === id.outcome && !known.event.by.some((by) => e.by.includes(by)) && (isUnique || e.time - known.event.time < SAME_MS)) {
 			known.event.by.push(...e.by);
 			if (e.what === 'stopped' || e.what === 'started') Object.assign(known.event, { what: e.what, reason: e.reason, sentence: e.sentence }); // the others see only a connection
 			continue;

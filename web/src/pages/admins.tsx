@@ -119,7 +119,9 @@ function Unconfirmed({ id, status }: { id: Id; status: Status }): JSX.Element | 
 export function RevokePage({ id, status }: { id: Id; status: Status }): JSX.Element {
 	const w = useWords();
 	const backend = useContext(BackendContext), admin = backend?.admin;
-	const { data: history, refused } = useFullHistory(false, status.cluster.snapshot?.hash ?? ''), lists = history?.snapshots, held = useCurrentSnapshot();
+	// A revocation need not change the hash of the snapshot.
+	const [sent, setSent] = useState(0);
+	const { data: history, refused } = useFullHistory(false, `${status.cluster.snapshot?.hash ?? ''} ${sent}`), lists = history?.snapshots, held = useCurrentSnapshot();
 	const [since, setSince] = useState('');
 	if (canonical(id) !== id) return <h1>{w.ops.badAdminId}</h1>;
 	if (!lists || !held) return <Waiting failure={refused} />;
@@ -133,13 +135,13 @@ export function RevokePage({ id, status }: { id: Id; status: Status }): JSX.Elem
 				<option value="">{w.fallNone}</option>
 				{line?.lists.map((l, i) => <option key={l.hash} value={l.issued_at}>{w.fallSince(i + 1, w.span(at - Date.parse(l.issued_at)))}</option>)}
 			</select></label></p>
-			{backend && admin && admin.id !== id ? <RevokeHere key={since} {...{ id, backend, admin, status }} since={instant(since)} /> : <p class="lead">{admin ? w.notYourself : w.typeSystem}</p>}
+			{backend && admin && admin.id !== id ? <RevokeHere key={since} {...{ id, backend, admin, status }} since={instant(since)} onSent={() => { setSent(sent + 1); }} /> : <p class="lead">{admin ? w.notYourself : w.typeSystem}</p>}
 			<EquivalentCommand isOnly={!admin || admin.id === id}><Command>{`p2posctl admin revoke ${quote(id)} --system-key @system.key${since && ` --since ${quote(since)}`}`}</Command></EquivalentCommand>
 		</>
 	);
 }
 
-function RevokeHere({ id, since, backend, admin, status }: { id: Id; since: Instant | null; backend: Backend; admin: Admin; status: Status }): JSX.Element {
+function RevokeHere({ id, since, backend, admin, status, onSent }: { id: Id; since: Instant | null; backend: Backend; admin: Admin; status: Status; onSent: () => void }): JSX.Element {
 	const w = useWords();
 	const [found, setFound] = useState<PreparedRevocation | null>(null);
 	const [failed, setFailed] = useState<unknown>(null);
@@ -157,7 +159,7 @@ function RevokeHere({ id, since, backend, admin, status }: { id: Id; since: Inst
 		<>
 			{found.plan.hasSuccessors ? <p class="alert">{w.heirs}</p> : null}
 			<dl><People of={added} label={w.joins} /><People of={removed} label={w.leaves} /><NewRoles of={compareRoles(peersOf(found.held), peersOf(found.stands))} /></dl>
-			<SystemKey admin={admin} button={w.revokeNow} use={(system) => revoke(backend, admin, id, found, system)} />
+			<SystemKey admin={admin} button={w.revokeNow} use={(system) => revoke(backend, admin, id, found, system).finally(onSent)} />
 		</>
 	);
 }

@@ -37,7 +37,7 @@ export function Events({ events, sources, isLoading, status, limit }: Props): JS
 					{chooseRecent(lines, shown).map((e, i) => (
 						<li key={`${e.at} ${i}`}>
 							<time dateTime={e.at} title={e.at}>{w.ago(w.span(Math.max(0, now - e.time)))}</time>
-							<span class={e.what === 'service_down' ? 'critical' : undefined}>{describeEvent(w, e)}{e.what === 'down' && e.by.length === 1 && sources > 2 ? w.event.onlyBy(nameOf(e.by[0] ?? '')) : null}</span>
+							<span class={e.what === 'service_down' ? 'critical' : undefined}>{describeEvent(w, e)}{(e.what === 'down' || e.what === 'service_no_holder') && e.by.length === 1 && sources > 2 ? w.event.onlyBy(nameOf(e.by[0] ?? '')) : null}</span>
 						</li>
 					))}
 				</ol>

@@ -30,14 +30,17 @@ function Change({ list, before, lists }: { list: StoredSnapshot; before: StoredS
 export function HistoryPage({ status }: { status: Status }): JSX.Element {
 	const w = useWords();
 	const history = usePolling('member.history', 5000).data;
-	const lists = history?.snapshots ?? [], lost = history?.lost ?? [];
+	const lists = [...history?.snapshots ?? []].sort((a, b) => Date.parse(b.issued_at) - Date.parse(a.issued_at)), lost = history?.lost ?? [];
 	const documents = useDocuments(lists.filter((l) => l.members <= COMPARED_MAX).map((l) => l.hash));
 	const now = Date.parse(status.generated_at);
 	const age = (l: StoredSnapshot): string => w.span(now - Date.parse(l.issued_at));
+	const current = lists.find((l) => l.current);
+	// No valid snapshot builds on an invalidated one.
+	const findBase = (l: StoredSnapshot, i: number): StoredSnapshot | undefined => lists.slice(i + 1).find((x) => l.revoked || !x.revoked);
 	if (!history) return <p class="lead">{w.loading}</p>;
 	return (
 		<>
-			<h1>{lists[0] ? w.historyHead(lists.length, age(lists[0])) : w.unconfigured}</h1>
+			<h1>{current ? w.historyHead(lists.length, age(current)) : w.unconfigured}</h1>
 			<p class="lead">{w.historyLead}</p>
 			<table class="lists">
 				<thead><tr>
@@ -45,12 +48,12 @@ export function HistoryPage({ status }: { status: Status }): JSX.Element {
 					<th scope="col" class="hide">{w.by}</th><td />
 				</tr></thead>
 				<tbody>{lists.map((l, i) => (
-					<tr key={l.hash}>
+					<tr key={l.hash} class={l.revoked ? 'invalid' : ''}>
 						<th scope="row"><time dateTime={l.issued_at} title={l.issued_at}>{w.ago(age(l))}</time><span class="id hide">{l.hash.slice(0, 8)}</span></th>
 						<td class="n">{l.members}</td>
-						<td class="wrap"><Change list={l} before={lists[i + 1]} lists={documents} /></td>
+						<td class="wrap"><Change list={l} before={findBase(l, i)} lists={documents} /></td>
 						<td class="hide"><code>{short(l.issuer_peer_id)}</code></td>
-						<td class="n">{l.current ? <span class="soft">{w.current}</span> : <Action to={`back/${l.hash}`} isSmall>{w.back}</Action>}</td>
+						<td class="n">{l.current || l.revoked ? <span class="soft">{l.current ? w.current : w.invalidated}</span> : <Action to={`back/${l.hash}`} isSmall>{w.back}</Action>}</td>
 					</tr>
 				))}</tbody>
 			</table>

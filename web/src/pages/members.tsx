@@ -114,7 +114,7 @@ export function MemberPage({ status, id }: { status: Status; id: Id }): JSX.Elem
 	const to = Date.parse(status.generated_at), { from } = history;
 
 	if (!m) return <><h1>{w.notAMember(<b>{nameOf(id)}</b>)}</h1><p class="lead"><code>{id}</code></p></>;
-	const name = displayName(m), say = m.drained_at ? w.isLetGo : m.state === 'self' ? w.isThis : m.state === 'online' ? w.isUp : w.isAway;
+	const name = displayName(m), say = m.drained_at ? (m.state === 'offline' ? w.isDrainedOffline : w.isLetGo) : m.state === 'self' ? w.isThis : m.state === 'online' ? w.isUp : w.isAway;
 	const facts = [
 		[w.id, <code>{m.peer_id}</code>],
 		[w.roles.role, hasRoles(status) ? w.roles.name(m.voting) : null],

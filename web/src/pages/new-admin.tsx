@@ -22,7 +22,12 @@ const PASSPHRASE_MIN = 8; // as in p2posctl
 export const isDays = (text: string): boolean => /^[1-9]\d{0,3}$/.test(text);
 export function Days({ days, setDays }: { days: string; setDays: (days: string) => void }): JSX.Element {
 	const w = useWords();
-	return <p class="choose"><label>{w.validDays} <input class="number" inputMode="numeric" autocomplete="off" value={days} onInput={(e) => { setDays(e.currentTarget.value); }} /></label></p>;
+	return (
+		<>
+			<p class="choose"><label>{w.validDays} <input class="number" inputMode="numeric" autocomplete="off" value={days} onInput={(e) => { setDays(e.currentTarget.value); }} /></label></p>
+			{isDays(days) ? null : <p class="alert" role="alert">{w.badDays}</p>}
+		</>
+	);
 }
 
 export function NewPassphrase({ input }: { input: RefObject<HTMLInputElement | null> }): JSX.Element {
