@@ -16,7 +16,9 @@ export interface DiagnosisWords {
 	/** The codes of `verdict` and `problems` in node.status that are neither alerts nor findings, or that name their subject. */
 	verdicts: Record<string, (v: ProblemFacts) => string>;
 	tolerates: (failures: number, leaseWithoutStandby?: string) => string;
+	quorumTolerates: (failures: number, serviceThatDoesNot?: string | null) => string;
 	toleranceUnknown: string;
+	restored: string;
 	/** The reasons of `forecast.must_not_fail`. */
 	forecasts: Record<string, (service: string) => string>;
 	lacking: (members: number) => string;
@@ -97,7 +99,9 @@ export const diagnosesZh: DiagnosisWords = {
 		ok: (v) => `${running(v)}。`,
 	},
 	tolerates: (failures, lease) => (failures ? `还可容忍 ${failures} 个故障${lease ? `，但租约 ${lease} 没有备用服务器` : ''}。` : '不能再容忍故障。'),
+	quorumTolerates: (failures, service) => `法定人数还可容忍 ${failures} 个故障${service ? `，但服务 ${service} 不能容忍故障` : ''}。`,
 	toleranceUnknown: '容错能力未知。',
+	restored: '本服务器从备份恢复，正在查找更新的成员快照。',
 	forecasts: {
 		loses_quorum: () => '集群将不足法定人数',
 		splits_quorum: () => '其余投票成员无法互相连接，集群将不足法定人数',
@@ -261,7 +265,7 @@ export const diagnosesZh: DiagnosisWords = {
 	},
 	errors: {
 		parse_error: '请求不是有效的 JSON', invalid_request: '请求无效', method_not_found: '该节点的版本不支持此操作', invalid_params: '参数无效', internal: '内部错误',
-		not_ready: '节点尚未就绪', shutting_down: '节点正在停止', busy: '节点繁忙，请稍后重试', timeout: '请求超时', permission_denied: '没有权限',
+		not_ready: '节点尚未就绪', shutting_down: 'p2posd 未运行或正在停止', busy: '节点繁忙，请稍后重试', timeout: '请求超时', permission_denied: '没有权限',
 		not_found: '未找到', unsupported: '该节点不支持此操作', unconfigured: '该节点尚未加入集群', no_quorum: '在线成员不足法定人数',
 		admin_key_missing: '签名需要管理员密钥', admin_proof_invalid: '管理员证明无效', snapshot_stale: '节点已有更新的快照', snapshot_rejected: '快照被拒绝',
 		would_lock_out: '此变更会将成员排除在集群之外', leases_at_risk: '同一个租约可能有两个持有者', config_invalid: '配置无效', restart_required: '此变更在重启后才生效',

@@ -30,22 +30,27 @@ export function describeForecast(w: Words, { forecast }: Status): string[] {
 	return rest ? [...lines, w.ops.moreNotSafe(rest)] : lines;
 }
 
+/** A translation has no room for names and numbers, so the daemon's own text comes with it as `detail`. */
+export interface Line {
+	text: string;
+	detail?: string;
+}
+
 export interface Risks {
 	/** What needs an operator. */
-	problems: string[];
-	notes: string[];
+	problems: Line[];
+	notes: Line[];
 	/** Without those of node.explain. */
 	steps: Step[];
 }
 
-/** Lists the problems that the verdict does not state, except those with a code in `shown`. */
-export function listRisks(w: Words, status: Status, shown: string[]): Risks {
-	const all = status.problems, { verdict } = status as Partial<Status>;
-	const headline = verdict && translateProblem(w, verdict);
-	const others = all.filter((p) => !p.in_verdict && !IN_SUMMARY.includes(p.code) && !shown.includes(p.code));
-	// A translation lacks the details, so different problems can get the same one.
-	const describe = (areNotes: boolean): string[] => [...new Set(others.filter((p) => (p.level === 'note') === areNotes)
-		.map((p) => translateProblem(w, p) ?? sentence(named(p.text))))].filter((text) => text !== headline);
+/** Returns a line for each problem that the headline does not state in full. */
+export function listRisks(w: Words, { problems: all }: Status): Risks {
+	const others = all.filter((p) => (!p.in_verdict || w.diagnoses) && !IN_SUMMARY.includes(p.code));
+	const describe = (areNotes: boolean): Line[] => others.filter((p) => (p.level === 'note') === areNotes).map((p) => {
+		const original = sentence(named(p.text)), text = translateProblem(w, { code: p.code, subject: named(p.subject ?? '') });
+		return text ? { text, detail: original } : { text: original };
+	});
 	const steps = all.filter((p) => p.level !== 'note' && !p.in_remedies && !p.repeats_remedy).flatMap((p) => p.steps ?? []);
 	return { problems: describe(false), notes: describe(true), steps };
 }

@@ -20,15 +20,19 @@ export function isOutdated({ node, alerts }: Status): boolean {
 	return node.state_reason === 'membership_outdated' || alerts.some((a) => a.type === 'membership_outdated');
 }
 
+/** The translation has the cases of write_tolerance() in the C source. */
 function describeTolerance(w: Words, status: Status, verdict: Verdict): string {
 	if (verdict.tolerance_text === null) return '';
 	if (!w.diagnoses) return sentence(verdict.tolerance_text);
 	const lacking = status.cluster.quorum - countVoters(status).online;
 	if (lacking > 0) return w.diagnoses.lacking(lacking);
-	const servers = status.forecast.must_not_fail;
-	const isUnknown = servers.length > 0 && servers.every((x) => x.reason.startsWith('unknown_'));
-	const lease = verdict.tolerates > 0 ? status.lease_status?.without_standby[0] : undefined;
-	return isUnknown ? w.diagnoses.toleranceUnknown : w.diagnoses.tolerates(verdict.tolerates, lease);
+	if (status.node.state === 'degraded') return w.diagnoses.restored;
+	if (verdict.tolerates > 0) return w.diagnoses.tolerates(verdict.tolerates, status.lease_status?.without_standby[0]);
+	if (status.lease_status?.problem) return w.diagnoses.tolerates(0);
+	const { must_not_fail: servers, quorum_tolerates: spare, serves } = status.forecast, certain = servers.filter((x) => !x.reason.startsWith('unknown_'));
+	if (servers.length && !certain.length) return w.diagnoses.toleranceUnknown;
+	const service = serves ? certain.find((x) => x.service)?.service : null;
+	return spare > 0 && (service || !serves) ? w.diagnoses.quorumTolerates(spare, service) : w.diagnoses.tolerates(0);
 }
 
 /** Returns undefined in English, and for a code without a translation. */
