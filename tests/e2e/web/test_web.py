@@ -184,7 +184,8 @@ class Page(unittest.TestCase):
         b.sees(".advice", "systemctl start p2posd")
         b.js("await page.click('.language')")
         b.sees(".advice", "p2posd 未运行")
-        prose = b.js("return page.evaluate(() => [...document.querySelectorAll('h1, h2, .lead, .advice > span, section > p')].map((e) => e.innerText).join(' '))")
+        b.sees(".advice .detail", "ams1-a")
+        prose = b.js("return page.evaluate(() => [...document.querySelectorAll('h1, h2, .lead, .advice > span > span, .problem > span, section > p')].map((e) => e.innerText).join(' '))")
         self.assertEqual(set(re.findall(r"[A-Za-z][\w-]+", prose)), {"p2posd", "ams1-a", "fra1-a", "fra1-b"})
         b.js("await page.click('.language')")
         Console(offline).type(self.shown_command())
@@ -234,7 +235,7 @@ class Page(unittest.TestCase):
 
         b.js("await page.click('nav >> text=History')")
         b.sees("tbody tr", "−fra1-b")
-        b.js("await page.click('tbody tr:nth-child(2) a')")
+        b.js("await page.click('.lists a')")
         b.sees("dt", "To add")
         console.type(self.shown_command())
         b.sees("h1", "The membership was rolled back.")
@@ -309,7 +310,7 @@ class Page(unittest.TestCase):
         b, first = self.browser, self.cluster[0]
         first.ctl("member", "add", *strangers(4), "--admin-key", self.cluster.admin_key, "--yes", "--force")
         b.sees("h1 .critical", "No quorum.")
-        b.js("await page.click('nav >> text=History'); await page.click('tbody tr:nth-child(2) a')")
+        b.js("await page.click('nav >> text=History'); await page.click('.lists a')")
         b.js("await context.grantPermissions(['clipboard-read', 'clipboard-write']); await page.click('text=Copy')")
         b.sees("button", "Copied")
         Console(first).type(b.js("return page.evaluate(() => navigator.clipboard.readText())"))
@@ -386,7 +387,7 @@ class Page(unittest.TestCase):
         first.stop()
         b.sees("[role=alert]", "The daemon is not responding")
         b.sees("h1", "OK.")  # the last known state stays visible for 20 s, dimmed
-        first.start()
+        Console(first).type(b.text("[role=alert] code"))
         b.misses("[role=alert]")
         self.web.proc.send_signal(signal.SIGINT)
         b.sees("[role=alert]", "p2posctl web has exited")
@@ -488,11 +489,12 @@ class Services(unittest.TestCase):
         self.assertIsNone(get_service(second, "db")["holder"])
 
     def test_each_candidate_shows_its_last_run_and_its_flaws(self):
-        b, (witness, first, second) = self.browser, list(self.cluster)
+        b, (witness, first, _) = self.browser, list(self.cluster)
         holder, standby = self.start_candidates("web")
         self.open(witness)
         b.go("service/web")
         b.sees("h1 .ok", "OK.")
+        b.sees("tr:has-text('ams1-a') .proof", "Untested: start")
         b.sees("tr:has-text('fra1-b') .last-run", "now")
         b.sees("tr:has-text('ams1-a') .last-run", "never")
         b.check_layout("service-untested")
@@ -502,13 +504,13 @@ class Services(unittest.TestCase):
         b.misses(".command")
 
         failure = {"failure": "<img src=x> exited with 1", "failed_ms": int(time.time() - 7230) * 1000}
-        flaws = {"restart_error": "nginx.service is masked", "warning": "nginx.service is enabled"}
-        expected = ("standby, last choice Start failed 2 h ago <img src=x> exited with 1 May be unreachable for clients .*80.* "
+        flaws = {"restart_error": "nginx.service is masked", "warning": "nginx.service is enabled", "routes": 1, "lost_routes": 1}
+        expected = ("standby, last choice Start failed 2 h ago <img src=x> exited with 1 May be unreachable for clients route failed: .*default route "
                     "Would fail after a restart nginx.service is masked Needs attention nginx.service is enabled")
 
         def is_shown() -> bool:  # evidence expires unless it is repeated
             standby.ask("service.evidence", service="web", evidence=failure | flaws)
-            holder.ask("service.evidence", service="web", evidence={"probes": {"token": holder.token, "silent": {second.peer_id[-8:]: 80}}})
+            holder.ask("service.evidence", service="web", evidence={"routes": 1})
             return bool(re.search(expected, b.text("tr:has(th:has-text('ams1-a'))")))
         wait_until("the flaws are shown", is_shown, pause=0.2)
         b.sees("tr:has-text('ams1-a')", "Move here")
@@ -632,9 +634,9 @@ class Services(unittest.TestCase):
         s = Service(self, "app")
         s.add(first, "running")
         self.open(witness)
-        for before, starts, verb, done in (("app runs on", 1, "Restart", "app was restarted."),
-                                           ("app runs on", 2, "Stop", "app is stopped."),
-                                           ("Stopped. An operator stopped app.", 2, "Start", "app is running.")):
+        for before, starts, verb, done in (("app runs on", 1, "Restart", "app runs on fra1-b."),
+                                           ("app runs on", 2, "Stop", "An operator stopped app."),
+                                           ("Stopped. An operator stopped app.", 2, "Start", "app runs on fra1-b.")):
             s.wait_starts(*[first] * starts)
             b.go("service/app")
             b.sees("h1", before)

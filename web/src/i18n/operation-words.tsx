@@ -88,6 +88,7 @@ export const operationsEn = {
 	} as Record<string, string>,
 	unknownService: (name: string): string => `There is no service named ${name}.`,
 	runsOn: (name: string, server: string): string => `${name} runs on ${server}.`,
+	notOn: (name: string, server: string): string => `${name} does not run on ${server}.`,
 	readyStandbys: (n: number): string => `${n} standby${n === 1 ? ' is' : 's are'} ready to take over.`,
 	problemOf: (name: Text, reason: Text): Text => <>{name}: {reason}.</>,
 	because: (reason: string): string => `Reason: ${reason}.`,
@@ -101,6 +102,11 @@ export const operationsEn = {
 	flaws: {
 		failedStart: (ago: string): string => `Start failed ${ago}`,
 		unreachable: 'May be unreachable for clients', restartError: 'Would fail after a restart', warning: 'Needs attention',
+	},
+	proofs: {
+		kinds: { start: 'start', validation: 'validation', hook: 'hook', route: 'route', service_port: 'holder port', standby_port: 'standby port' } as Record<string, string>,
+		failure: (what: string, ago: string, reason: string): string => `${what} failed${ago && ` ${ago}`}${reason && `: ${reason}`}`,
+		proven: (what: string): string => `Proven: ${what}`, unknown: (what: string): string => `Unknown: ${what}`, untested: (what: string): string => `Untested: ${what}`,
 	},
 	failovers: 'Failover history',
 	noFailovers: 'No failover has been recorded.',
@@ -147,15 +153,15 @@ export const operationsEn = {
 	staysStopped: 'It stays stopped until you start it.',
 	orders: {
 		stop: {
-			label: 'Stop', question: (name: string): string => `Stop ${name}?`, done: (name: string): string => `${name} is stopped.`,
+			label: 'Stop', question: (name: string): string => `Stop ${name}?`,
 			effect: 'The service becomes unavailable, and no other server takes over. It stays stopped, also through reboots, until you start it.',
 		},
 		start: {
-			label: 'Start', question: (name: string): string => `Start ${name}?`, done: (name: string): string => `${name} is running.`,
+			label: 'Start', question: (name: string): string => `Start ${name}?`,
 			effect: 'The best ready server starts the service, and failover applies again.',
 		},
 		restart: {
-			label: 'Restart', question: (name: string): string => `Restart ${name}?`, done: (name: string): string => `${name} was restarted.`,
+			label: 'Restart', question: (name: string): string => `Restart ${name}?`,
 			effect: 'The holder stops the service and starts it again. It is unavailable in between, and moves only if that start fails.',
 		},
 	},
@@ -200,6 +206,7 @@ export const operationsEn = {
 	rejectQuestion: (name: string): string => `Reject the join request of ${name}?`,
 	rejectEffect: (server: string): string => `${server} ignores further requests from this peer until p2posd restarts. The membership, quorum and services are not affected.`,
 	rejected: (name: string): string => `The join request of ${name} was rejected.`,
+	stillListed: (servers: string): string => `Each server keeps its own join requests. If this one is still listed on ${servers}, reject it there too:`,
 	noRequest: (name: string): string => `${name} has no pending join request.`,
 	addServer: 'Add a server…',
 	inviteQuestion: (cluster: string): string => `Invite a server to ${cluster}?`,
@@ -209,7 +216,6 @@ export const operationsEn = {
 	inviteNow: 'Create the invitation',
 	invited: 'Run these commands on the new server.',
 	invitedLead: (time: string): string => `Install p2pos there first. The invitation is valid for one server and for ${time}. It contains a secret, and is shown only once.`,
-	joinRequests: 'Join requests',
 	awaitingRequest: 'Waiting for the new server to request to join…',
 
 	firstSnapshot: 'Publish the first snapshot…',
@@ -305,6 +311,7 @@ export const operationsZh: typeof operationsEn = {
 	},
 	unknownService: (name) => `没有名为 ${name} 的服务。`,
 	runsOn: (name, server) => `${name} 运行在 ${server} 上。`,
+	notOn: (name, server) => `${name} 未在 ${server} 上运行。`,
 	readyStandbys: (n) => `${n} 台备用服务器已就绪，可随时接管。`,
 	problemOf: (name, reason) => <>{name}：{reason}。</>,
 	because: (reason) => `原因：${reason}。`,
@@ -315,6 +322,11 @@ export const operationsZh: typeof operationsEn = {
 	lastRan: '上次运行',
 	notReported: '未知',
 	untested: '该服务尚未以当前定义在每台服务器上运行过。以下命令会将它依次迁移到每台备用服务器再迁回，期间会短暂中断：',
+	proofs: {
+		kinds: { start: '启动', validation: '配置校验', hook: '钩子', route: '路由', service_port: '持有者端口', standby_port: '备用服务器端口' },
+		failure: (what, ago, reason) => `${what} ${ago}失败${reason && `：${reason}`}`,
+		proven: (what) => `已验证：${what}`, unknown: (what) => `结果不明：${what}`, untested: (what) => `未测试：${what}`,
+	},
 	flaws: {
 		failedStart: (ago) => `${ago}启动失败`,
 		unreachable: '客户端可能无法访问', restartError: '重启后将无法运行', warning: '需要处理',
@@ -364,15 +376,15 @@ export const operationsZh: typeof operationsEn = {
 	staysStopped: '在您启动之前，它将保持停止。',
 	orders: {
 		stop: {
-			label: '停止', question: (name) => `停止 ${name}？`, done: (name) => `${name} 已停止。`,
+			label: '停止', question: (name) => `停止 ${name}？`,
 			effect: '服务将不可用，其他服务器也不会接管。在您启动之前，即使服务器重启，它也保持停止。',
 		},
 		start: {
-			label: '启动', question: (name) => `启动 ${name}？`, done: (name) => `${name} 正在运行。`,
+			label: '启动', question: (name) => `启动 ${name}？`,
 			effect: '最合适的就绪服务器将启动该服务，故障转移重新生效。',
 		},
 		restart: {
-			label: '重启', question: (name) => `重启 ${name}？`, done: (name) => `${name} 已重启。`,
+			label: '重启', question: (name) => `重启 ${name}？`,
 			effect: '持有者会停止服务并再次启动。其间服务不可用；只有启动失败时才会迁移。',
 		},
 	},
@@ -416,6 +428,7 @@ export const operationsZh: typeof operationsEn = {
 	rejectNow: '拒绝',
 	rejectQuestion: (name) => `拒绝 ${name} 的加入请求？`,
 	rejectEffect: (server) => `在 p2posd 重启之前，${server} 将忽略该节点的后续请求。成员、法定人数和服务均不受影响。`,
+	stillListed: (servers) => `每台服务器各自保存加入请求。如果 ${servers} 上仍有此请求，请在那里也拒绝它：`,
 	rejected: (name) => `已拒绝 ${name} 的加入请求。`,
 	noRequest: (name) => `${name} 没有待处理的加入请求。`,
 	addServer: '添加服务器…',
@@ -426,7 +439,6 @@ export const operationsZh: typeof operationsEn = {
 	inviteNow: '创建邀请',
 	invited: '请在新服务器上运行以下命令。',
 	invitedLead: (time) => `请先在该服务器上安装 p2pos。邀请仅限一台服务器使用，有效期 ${time}。它包含机密，只显示一次。`,
-	joinRequests: '加入请求',
 	awaitingRequest: '正在等待新服务器请求加入…',
 
 	firstSnapshot: '发布第一份快照…',

@@ -41,6 +41,7 @@ export function ChangePage({ route, status }: { route: string[]; status: Status 
 	learn(asking);
 
 	if (isEmpty(draft)) return <><h1>{w.noChange}</h1><p class="lead"><a href="#/members">{w.nav.members}</a></p></>;
+	if (draft.role && !status.members.some((m) => m.peer_id === draft.role?.id)) return <h1>{w.notAMember(<b>{nameOf(draft.role.id)}</b>)}</h1>;
 	if (refused && !plan) return <><h1>{question}</h1><p class="lead">{w.cannot(faultText(w, refused))}</p></>;
 	if (!plan) return <p class="lead">{w.loading}</p>;
 	// p2posctl also refuses to sign with a skewed clock.

@@ -18,6 +18,12 @@ export interface Operation {
 	isDisabled?: boolean;
 }
 
+/** The reply to an operation. It says what happened then, and only the live state says what holds now. */
+export interface Reply {
+	warnings: Warning[];
+	failure?: unknown;
+}
+
 interface ConfirmProps {
 	operations: Operation[];
 	/** The server on which they must run; without it, any server will do. */
@@ -27,10 +33,12 @@ interface ConfirmProps {
 	/** The label of the link that leaves the page. */
 	leave?: string;
 	onDone?: (warnings: Warning[]) => void;
+	/** Also called after a failure, and if the page no longer shows the buttons. */
+	onReply?: (reply: Reply) => void;
 }
 
 /** A button for each operation, if this page has the right to perform it, and the equivalent command. */
-export function Confirm({ operations, server, command, status, leave, onDone }: ConfirmProps): JSX.Element {
+export function Confirm({ operations, server, command, status, leave, onDone, onReply }: ConfirmProps): JSX.Element {
 	const w = useWords();
 	const backend = useContext(BackendContext), mayOperate = useMayOperate();
 	const [running, setRunning] = useState<string | null>(null), [failure, setFailure] = useState<unknown>(null);
@@ -39,8 +47,14 @@ export function Confirm({ operations, server, command, status, leave, onDone }: 
 		if (!backend) return;
 		setRunning(label);
 		setFailure(null);
-		(backend.askAt?.(target, method, params) ?? backend.ask(method, params))
-			.then((result) => { onDone?.((result as { warnings?: Warning[] }).warnings ?? []); }, setFailure).finally(() => { setRunning(null); });
+		(backend.askAt?.(target, method, params) ?? backend.ask(method, params)).then((result) => {
+			const { warnings = [] } = result as Partial<Reply>;
+			onDone?.(warnings);
+			onReply?.({ warnings });
+		}, (e: unknown) => {
+			setFailure(e);
+			onReply?.({ warnings: [], failure: e });
+		}).finally(() => { setRunning(null); });
 	};
 	const button = (x: Operation): JSX.Element => (
 		<button key={x.label} type="button" class={x.isSecondary ? '' : 'go'} disabled={running !== null || x.isDisabled} onClick={() => { run(x); }}>{running === x.label ? w.ops.working : x.label}</button>
@@ -61,9 +75,14 @@ export function Confirm({ operations, server, command, status, leave, onDone }: 
 	);
 }
 
-export function Outcome({ children, warnings = [] }: { children: ComponentChildren; warnings?: Warning[] }): JSX.Element {
+export function Outcome({ children, reply = null }: { children: ComponentChildren; reply?: Reply | null }): JSX.Element {
 	const w = useWords();
-	return <><h1>{children}</h1><Warnings of={warnings} /><p class="buttons"><a class="button" href="#/">{w.nav.cluster}</a></p></>;
+	return <><h1>{children}</h1><ReplyNotice of={reply} /><p class="buttons"><a class="button" href="#/">{w.nav.cluster}</a></p></>;
+}
+
+export function ReplyNotice({ of }: { of: Reply | null }): JSX.Element {
+	const w = useWords(), failure = of?.failure;
+	return <>{failure ? <p class="alert" role="alert">{sentence(named(faultText(w, failure)))}</p> : null}<Warnings of={of?.warnings ?? []} /></>;
 }
 
 /** The `warnings` in the result of an operation. They name their subject only in the text, so they stay in English. */

@@ -5,7 +5,7 @@ import { useContext, useState } from 'preact/hooks';
 import type { Answers, Status } from '../rpc/answers';
 import { BackendContext, usePolling, useMayOperate } from '../rpc/polling';
 import { quote } from '../model/commands';
-import { EquivalentCommand, Command, Section } from '../components/parts';
+import { EquivalentCommand, Command } from '../components/parts';
 import { faultText, useWords } from '../i18n/words';
 import { PendingRequests } from './change';
 
@@ -20,7 +20,8 @@ function Invitation({ made, status }: { made: Answers['invite.make']; status: St
 			<p class="lead">{w.ops.invitedLead(w.span(Date.parse(made.invite.until) - Date.parse(made.invite.made_at)))}</p>
 			<Command>{`sudo p2posctl join ${quote(made.join)}`}</Command>
 			<Command>sudo systemctl start p2posd</Command>
-			<Section title={w.ops.joinRequests}>{isRequested ? null : <p class="soft">{w.ops.awaitingRequest}</p>}<PendingRequests status={status} /></Section>
+			{isRequested ? null : <p class="lead spaced">{w.ops.awaitingRequest}</p>}
+			<PendingRequests status={status} />
 		</>
 	);
 }

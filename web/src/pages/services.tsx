@@ -6,6 +6,7 @@ import { quote } from '../model/commands';
 import { named } from '../model/daemon-text';
 import { type LeaseRow, moveTargets, readyStandbys } from '../model/health';
 import { displayName, nameOf } from '../model/names';
+import { listFlaws, listProofNotes } from '../model/proofs';
 import { Action, Command, Section } from '../components/parts';
 import { compareText } from '../model/servers';
 import { clockTime } from '../model/time';
@@ -60,7 +61,7 @@ function ServiceRow({ s, now }: { s: Service; now: number }): JSX.Element {
 		<tr>
 			<th scope="row" class="wrap"><a href={`#/service/${s.service}`}><b>{s.service}</b></a>{s.summary ? <small class="hide"><bdi>{s.summary}</bdi></small> : null}</th>
 			<td class={`state ${s.level}`}>{s.outage ? <>{w.ops.down}<small>{state}</small></> : state}{s.paused || s.definitions_differ ? <small>{s.paused ? w.ops.paused : w.ops.differ}</small> : null}</td>
-			<td>{s.holder ? s.holder_name ?? nameOf(s.holder) : '–'}{s.holder && s.since ? <small>{w.ops.heldFor(w.span(now - Date.parse(s.since)))}</small> : null}</td>
+			<td class="wrap">{s.holder ? s.holder_name ?? nameOf(s.holder) : '–'}{s.holder && s.since ? <small>{w.ops.heldFor(w.span(now - Date.parse(s.since)))}</small> : null}</td>
 			<td class={standbys.length ? 'wrap' : s.holder ? 'warning' : 'soft'}>{standbys.length ? listNames(standbys) : w.ops.noStandby}</td>
 			<td class="soft hide">{last ? <>{w.ago(w.span(now - Date.parse(last.time)))}<small>{w.ops.causes[last.cause]?.(last.from ? last.from_name ?? nameOf(last.from) : '')}</small></> : '–'}</td>
 			<td class="n hide"><Controls s={s} isSmall /></td>
@@ -77,7 +78,7 @@ function LeaseLine({ l, now }: { l: LeaseRow; now: number }): JSX.Element {
 			<td class={l.vacancy ? 'state critical' : holder ? 'state ok' : 'soft'}>
 				{l.vacancy ? <>{w.ops.states.no_holder}<small class="wrap">{w.ops.vacancies[l.vacancy]}</small></> : holder ? w.ops.held : w.free}
 			</td>
-			<td>{holder ? nameOf(holder) : '–'}{holder && l.since ? <small>{w.ops.heldFor(w.span(now - Date.parse(l.since)))}</small> : null}</td>
+			<td class="wrap">{holder ? nameOf(holder) : '–'}{holder && l.since ? <small>{w.ops.heldFor(w.span(now - Date.parse(l.since)))}</small> : null}</td>
 			<td class={l.standbys.length ? 'wrap' : 'soft'}>{l.standbys.length ? listNames(l.standbys.map(nameOf)) : '–'}</td>
 			<td class="hide" />
 			<td class="n hide">{action ? <Action to={`${action}/${l.name}`} of={l.name} isSmall>{w.ops[action]}</Action> : null}</td>
@@ -103,14 +104,14 @@ export function Services({ status }: { status: Status }): JSX.Element {
 	);
 }
 
-/** What speaks against a candidate. The reasons are the daemon's, in English. */
-function Flaws({ c, now }: { c: Candidate; now: number }): JSX.Element {
-	const w = useWords(), labels = w.ops.flaws, at = c.failed_start?.at;
-	const flaws = [
-		[labels.failedStart(at ? w.ago(w.span(now - Date.parse(at))) : ''), c.failed_start?.reason],
-		[labels.unreachable, c.unreachable], [labels.restartError, c.restart_error], [labels.warning, c.warning],
-	];
-	return <>{flaws.map(([label, reason], i) => (reason ? <div key={i} class="warning flaw">{label}<small><bdi>{reason}</bdi></small></div> : null))}</>;
+function Evidence({ c, now }: { c: Candidate; now: number }): JSX.Element {
+	const w = useWords();
+	return (
+		<>
+			{listFlaws(w, c, now).map(({ label, reason }, i) => <div key={i} class="warning flaw">{label}<small><bdi>{reason}</bdi></small></div>)}
+			{listProofNotes(w, c).map((note) => <small key={note} class="proof">{note}</small>)}
+		</>
+	);
 }
 
 /** A server of an earlier release does not report its last run. */
@@ -127,8 +128,8 @@ function CandidateRow({ s, c, now }: { s: Service; c: Candidate; now: number }):
 	const state = !c.online ? w.remote.offline : isTarget && c.last_choice ? w.ops.lastChoice : w.ops.candidateStates[c.state] ?? c.state;
 	return (
 		<tr>
-			<th scope="row"><a href={`#/member/${c.peer_id}`}><b>{displayName(c)}</b></a></th>
-			<td class={`wrap ${level}`}>{state}{c.online && c.reason ? <small><bdi>{c.reason}</bdi></small> : null}<Flaws c={c} now={now} /></td>
+			<th scope="row" class="wrap"><a href={`#/member/${c.peer_id}`}><b>{displayName(c)}</b></a></th>
+			<td class={`wrap ${level}`}>{state}{c.online && c.reason ? <small><bdi>{c.reason}</bdi></small> : null}<Evidence c={c} now={now} /></td>
 			<td class="soft last-run"><LastRun c={c} now={now} /></td>
 			<td class="n soft hide">{c.priority}</td>
 			<td class="soft wrap hide"><bdi>{s.definitions_differ ? c.summary : ''}</bdi></td>
@@ -160,14 +161,11 @@ function Failovers({ s, now }: { s: Service; now: number }): JSX.Element {
 	);
 }
 
-export function ServicePage({ status, name }: { status: Status; name: string }): JSX.Element {
-	const w = useWords();
-	const s = useWorkloads().services.find((x) => x.service === name), now = Date.parse(status.generated_at);
-	if (!s) return <h1>{w.ops.unknownService(name)}</h1>;
+/** The state of a service and its reason. */
+export function ServiceSummary({ status, s }: { status: Status; s: Service }): JSX.Element {
+	const w = useWords(), name = s.service;
 	const holder = s.state === 'running' ? s.holder : null, cluster = describeVerdict(w, status);
 	const label = s.outage ? w.ops.labels.service_down : s.state === 'no_holder' ? w.ops.labels.no_holder : s.state === 'stopped' ? w.ops.labels.service_stopped : w.ops.levels[s.level];
-	const isUntested = s.candidates.some((c) => c.has_evidence && !c.last_ran_at);
-	const candidates = [...s.candidates].sort((a, b) => Number(b.peer_id === s.holder) - Number(a.peer_id === s.holder) || compareText(displayName(a), displayName(b)));
 	return (
 		<>
 			<h1><i class={s.level}>{label}</i> {s.outage ? w.ops.isDown(name) : holder ? w.ops.runsOn(name, s.holder_name ?? nameOf(holder)) : w.ops.inState[s.state](name)}</h1>
@@ -177,6 +175,19 @@ export function ServicePage({ status, name }: { status: Status; name: string }):
 				{s.summary ? <code class="line"><bdi>{s.summary}</bdi></code> : null}
 			</p>
 			{s.level === 'ok' && cluster.level !== 'ok' ? <p class="lead">{w.ops.wholeCluster} <span class={cluster.level}>{cluster.text}</span></p> : null}
+		</>
+	);
+}
+
+export function ServicePage({ status, name }: { status: Status; name: string }): JSX.Element {
+	const w = useWords();
+	const s = useWorkloads().services.find((x) => x.service === name), now = Date.parse(status.generated_at);
+	if (!s) return <h1>{w.ops.unknownService(name)}</h1>;
+	const isUntested = s.candidates.some((c) => c.has_evidence && !c.last_ran_at);
+	const candidates = [...s.candidates].sort((a, b) => Number(b.peer_id === s.holder) - Number(a.peer_id === s.holder) || compareText(displayName(a), displayName(b)));
+	return (
+		<>
+			<ServiceSummary status={status} s={s} />
 			<p class="buttons"><Controls s={s} isSmall={false} /></p>
 			<Section title={w.ops.candidates}>
 				<table class="services">

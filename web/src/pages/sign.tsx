@@ -56,6 +56,8 @@ export function Signing({ backend, admin, draft, plan, status, question, done, c
 	const shown: Plan = {
 		...plan, ...own, members: { before: size, after: after.length }, voters, quorum: { before: majority(voters.before), after: majority(voters.after) },
 	};
+	// This snapshot can be newer than the status.
+	if (draft.role && !before.map(peerOf).includes(draft.role.id)) return <h1>{w.notAMember(<b>{nameOf(draft.role.id)}</b>)}</h1>;
 	const theirs = difference(peersOf(first), before);
 	if (Object.values(own).every((ids) => !ids.length)) {
 		// The node shows a change before a quorum has confirmed it.

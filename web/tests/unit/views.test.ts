@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Event, Lease, Member, Plan, Service, Status } from '../../src/rpc/answers';
+import type { Candidate, Event, Lease, Member, Plan, Service, Status } from '../../src/rpc/answers';
+import { updateServers } from '../../src/rpc/known-servers';
 import { chooseTicks, DAY, extendSpans, findAxisStart } from '../../src/model/bands';
 import { hasPlaceholder, quote } from '../../src/model/commands';
 import { sentence } from '../../src/model/daemon-text';
@@ -9,6 +10,7 @@ import { keepsQuorum } from '../../src/model/draft';
 import { chooseRecent, getSentence, mergeEvents } from '../../src/model/events';
 import { listLeases } from '../../src/model/health';
 import { learn } from '../../src/model/names';
+import { listFlaws, listProofNotes } from '../../src/model/proofs';
 import { describeForecast, listRisks } from '../../src/model/risks';
 import { filterServers, sortServers } from '../../src/model/servers';
 import { describeReason, describeVerdict } from '../../src/model/verdict';
@@ -44,8 +46,52 @@ test('each problem is listed once, notes apart, also without a translation', () 
 	const steps = [{ text: 'repair it', command: null }];
 	const problem = (code: string, level: string, text: string): object => ({ code, level, text, subject: 'db', remedy: 'repair it', steps, in_verdict: text === 'stated', repeats_remedy: text !== 'stated' });
 	const s = status(3, { problems: [problem('no_holder', 'critical', 'stated'), problem('no_standby', 'warning', 'first'), problem('on_fire', 'warning', 'second'), problem('no_tolerance', 'warning', 'no spare'), problem('smoke', 'note', 'third')] });
-	assert.deepEqual(listRisks(en, s, ['no_standby']), { problems: ['Second.'], notes: ['Third.'], steps });
-	assert.deepEqual(listRisks(zh, s, []).problems, ['服务 db 没有就绪的备用服务器。', 'Second.']);
+	assert.deepEqual(listRisks(en, s), { problems: [{ text: 'First.' }, { text: 'Second.' }], notes: [{ text: 'Third.' }], steps });
+	assert.deepEqual(listRisks(zh, s).problems.slice(1), [{ text: '服务 db 没有就绪的备用服务器。', detail: 'First.' }, { text: 'Second.' }]);
+});
+
+test('problems with the same words are all listed, and a translation keeps the facts', () => {
+	const problems = ['a1', 'b1', 'b1'].map((name) => ({ code: 'voter_unusable', level: 'warning', subject: name, text: `${name} has a full disk` }));
+	const facts = ['a1 has a full disk.', 'b1 has a full disk.', 'b1 has a full disk.'];
+	assert.deepEqual(listRisks(en, status(3, { problems })).problems.map((x) => x.text), facts);
+	assert.deepEqual(listRisks(zh, status(3, { problems })).problems.map((x) => x.detail), facts);
+});
+
+test('the translated tolerance tells the quorum from a service', () => {
+	const verdict = { level: 'warning', code: 'no_standby', tolerates: 0, text: 'x', tolerance_text: 'x' };
+	const describe = (serves: boolean, spare: number): string =>
+		describeVerdict(zh, status(3, { verdict, forecast: { serves, quorum_tolerates: spare, must_not_fail: [{ reason: 'no_standby', service: 'db' }] } })).tolerance;
+	assert.deepEqual([describe(true, 1), describe(false, 1), describe(true, 0)], ['法定人数还可容忍 1 个故障，但服务 db 不能容忍故障。', '法定人数还可容忍 1 个故障。', '不能再容忍故障。']);
+});
+
+test('what a new server learns late is not a new event', () => {
+	const at = (second: number, what: string, peer_id: string, token = 7): Event => ({ at: new Date(second * 1000).toISOString(), kind: 'presence', what, peer_id, subject: 'db', token });
+	const merged = mergeEvents([
+		{ peer_id: 'a', clock_ahead_ms: 0, events: [at(100, 'service_restarted', 'a'), at(900, 'service_restarted', 'a', 8)] },
+		{ peer_id: 'b', clock_ahead_ms: 0, events: [at(500, 'service_restarted', 'a')] },
+		{ peer_id: 'c', clock_ahead_ms: 0, events: [at(600, 'started', 'c'), at(601, 'service_paused', 'a'), at(604, 'service_no_holder', 'a'), at(605, 'service_stopped', 'c')] },
+	], []);
+	assert.deepEqual(merged.map((e) => `${e.time / 1000} ${e.what ?? ''}`), ['100 service_restarted', '600 started', '605 service_stopped', '900 service_restarted']);
+});
+
+test('a member keeps its address while it is offline or active, and loses it when it is removed', () => {
+	const at = (n: number): string => `/ip4/192.0.2.${n}/tcp/4100`;
+	const known = updateServers([], [member('a', { state: 'self' }), member('b', { address: at(2) }), member('c', { address: at(3) })], `${at(1)}/ws`);
+	const next = updateServers(known, [member('a', { state: 'offline', address: null }), member('b', { state: 'self' })], `${at(2)}/ws/p2p/b`);
+	assert.deepEqual(next, [{ id: 'b', address: `${at(2)}/ws/p2p/b`, isOnline: true }, { id: 'a', address: `${at(1)}/ws/p2p/a`, isOnline: false }]);
+});
+
+test('a failed proof is one warning, and the other results are notes', () => {
+	const at = new Date(0).toISOString();
+	const c = { failed_start: { at, reason: 'exit 1' }, unreachable: 'port 80', proofs: [
+		{ kind: 'start', result: 'failed', at, reason: 'exit 1' }, { kind: 'standby_port', result: 'failed', address: 'fd00::1', port: 80, at, reason: 'no reply' },
+		{ kind: 'hook', result: 'failed' }, { kind: 'validation', result: 'proven', at }, { kind: 'route', result: 'unknown', address: '192.0.2.1' }, { kind: 'service_port', result: 'untested', port: 443 },
+	] } as unknown as Candidate;
+	assert.deepEqual(listFlaws(en, c, 5000).map((x) => `${x.label}: ${x.reason}`),
+		['Start failed 5 s ago: exit 1', 'May be unreachable for clients: standby port [fd00::1]:80 failed 5 s ago: no reply', 'Needs attention: hook failed']);
+	assert.deepEqual(listProofNotes(en, c), ['Proven: validation', 'Unknown: route 192.0.2.1', 'Untested: holder port 443']);
+	assert.deepEqual(listProofNotes(zh, c), ['已验证：配置校验', '结果不明：路由 192.0.2.1', '未测试：持有者端口 443']);
+	assert.deepEqual(listFlaws(en, { unreachable: 'port 80' } as Candidate, 0), [{ label: 'May be unreachable for clients', reason: 'port 80' }]);
 });
 
 test('the daemon decides whether a change keeps quorum, whatever the counts are', () => {
