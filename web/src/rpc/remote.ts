@@ -478,7 +478,9 @@ export class Remote implements Backend {
 		const poor: { session?: Session } = {}, won = { is: false }, isLate = (): boolean => won.is || signal.aborted;
 		const found = await new Promise<Session | null>((resolve) => {
 			const dial = async (address: string): Promise<void> => {
-				if (this.candidates.some((c) => c.address === address) || this.candidates.length >= CANDIDATES_MAX) return;
+				// Concurrent dials of one socket address share a connection, which the loser would close.
+				const isSame = (c: Candidate): boolean => c.address === address || (c.why !== 'other_peer' && c.address.split('/p2p/')[0] === address.split('/p2p/')[0]);
+				if (this.candidates.some(isSame) || this.candidates.length >= CANDIDATES_MAX) return;
 				const c: Candidate = { address, step: isLate() ? 'spare' : 'open' };
 				this.candidates.push(c);
 				this.#notify();
