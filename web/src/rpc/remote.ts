@@ -332,7 +332,7 @@ export class Remote implements Backend {
 			const members = new Set((hash ? this.#snapshot?.document.members : [])?.map(spelled));
 			if (status.members.length !== members.size || !status.members.every((m) => members.has(entryOf(spelled(m.peer_id), m.voting))))
 				throw this.#markDishonest(session.line, 'It reports members that are not in the signed snapshot.');
-			this.#servers = updateServers(this.#servers, status.members, session.at.address);
+			this.#servers = updateServers(this.#servers, status.members, session.line.peer, session.at.address);
 			return true;
 		} catch (e) {
 			throw e instanceof Failed ? this.#drop(session, e) : e;

@@ -76,8 +76,8 @@ test('what a new server learns late is not a new event', () => {
 
 test('a member keeps its address while it is offline or active, and loses it when it is removed', () => {
 	const at = (n: number): string => `/ip4/192.0.2.${n}/tcp/4100`;
-	const known = updateServers([], [member('a', { state: 'self' }), member('b', { address: at(2) }), member('c', { address: at(3) })], `${at(1)}/ws`);
-	const next = updateServers(known, [member('a', { state: 'offline', address: null }), member('b', { state: 'self' })], `${at(2)}/ws/p2p/b`);
+	const known = updateServers([], [member('a', { state: 'self' }), member('b', { address: at(2) }), member('c', { address: at(3) })], 'a', `${at(1)}/ws`);
+	const next = updateServers(known, [member('a', { state: 'offline', address: null }), member('b', { state: 'self' })], 'b', `${at(2)}/ws/p2p/b`);
 	assert.deepEqual(next, [{ id: 'b', address: `${at(2)}/ws/p2p/b`, isOnline: true }, { id: 'a', address: `${at(1)}/ws/p2p/a`, isOnline: false }]);
 });
 
