@@ -467,6 +467,8 @@ static void read_peers(
 	const struct reporter *r, mono_t now, struct policy_view *ret, const char *ret_claims[POLICY_PEERS_MAX])
 {
 	const struct view_service *v = &r->view;
+	/* Only this node's definition is then known to be the one in use. */
+	const bool is_serving = v->self && v->self->state == REPORT_RUNNING;
 
 	ret->is_paused = v->is_paused;
 	ret->is_catching_up = v->is_catching_up || r->error.text[0]; /* an invalid reply may have held an order */
@@ -492,6 +494,8 @@ static void read_peers(
 			.has_failed_hook = report_read_hook(c->details, c->state) == REPORT_HOOK_FAILED,
 			.is_sound = view_find_detail(c, REPORT_SOUND_KEY) != NULL,
 			.is_last_choice = c->is_last_choice,
+			.can_confirm = c->definition && c->summary, /* other programs need not report these */
+			.has_other_definition = is_serving && !view_is_same(c->definition, r->plan->hash),
 			.verified_token = number_first_unsigned(verified, 10),
 			.token = c->token,
 			.rank = c->rank,

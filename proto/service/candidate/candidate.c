@@ -145,6 +145,7 @@ void candidate_handle_lease(struct candidate *c, const struct candidate_lease_ev
 void candidate_set_view(struct candidate *c, const struct candidate_view *v, mono_t now)
 {
 	const struct policy_peer *holder = peers_find_by_id(&v->policy, v->holder.id);
+	const struct policy_peer *standby = peers_find_best_standby(&v->policy);
 
 	exclusion_set_view(c->exclusion, &v->exclusion);
 	if (c->tiebreaker)
@@ -152,7 +153,8 @@ void candidate_set_view(struct candidate *c, const struct candidate_view *v, mon
 	else
 		policy_set_view(c->policy, &v->policy, now);
 	c->is_paused = v->policy.is_paused;
-	c->has_standby = peers_find_best_standby(&v->policy) != NULL;
+	c->has_standby = standby != NULL;
+	c->can_ask_standby = standby && standby->can_confirm;
 	c->has_other_last_holder = v->has_other_last_holder;
 	c->order = v->policy.order;
 	c->self = v->self;

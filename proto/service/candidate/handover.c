@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Before a planned move of a service with a hook or a database, the successor confirms that its application is ready:
+/* Before a planned move, the successor confirms that its supervisor responds and that its application is ready:
  *
  *   holder: keeps running, and reports a `request`   -->  standby: looks for a restart, and repeats the hook if it may
  *   holder: passes the move on to the policy         <--  standby: reports that request as `verified_token`
@@ -7,12 +7,13 @@
  * The holder's database then tests that this successor still receives its data. The standby itself cannot tell an idle
  * connection from a broken one.
  *
- * With a database, or a hook that sets a role, the holder stays without a confirmation. It gives up a move or a
- * failback, and begins another attempt for a drain or a shutdown. With any other hook it goes ahead, because some hooks
- * fail although they have done their work.
+ * Without a confirmation, the holder stays. It gives up a move or a failback, and begins another attempt for a drain or
+ * a shutdown. It goes ahead only if a hook that sets no role explains the silence, because some hooks fail although
+ * they have done their work, or if the successor of a service without data is a program that cannot confirm.
  *
  * A hook may suspend the holder's writes for longer than an attempt lasts, so a confirmation counts only in its own
- * attempt. The first request is the fencing token, which is what an earlier release confirms. */
+ * attempt. The first request is the fencing token, which is what an earlier release confirms. For a service
+ * without data, so is every request. */
 #include "proto/service/candidate/private.h"
 
 #include <string.h>
@@ -24,22 +25,30 @@
 
 /* ---- the holder ---- */
 
-static bool needs_confirmation(const struct candidate *c)
+static bool has_data(const struct candidate *c)
 {
 	return candidate_sets_role(c) || c->has_live_resource;
+}
+
+static bool needs_confirmation(const struct candidate *c)
+{
+	return has_data(c) || c->handover.is_awaited;
 }
 
 static bool can_wait(const struct candidate *c)
 {
 	const struct policy_status *s = c->status.policy;
 
-	if (!c->hook.is_defined && !c->has_live_resource)
-		return false;
 	if (!s->token)
 		return false;
 	if (!candidate_sets_role(c))
 		return s->state == REPORT_RUNNING;
 	return s->state != REPORT_FAILING && s->state != REPORT_STUCK;
+}
+
+static bool should_ask(const struct candidate *c)
+{
+	return can_wait(c) && (c->hook.is_defined || c->has_live_resource || c->can_ask_standby);
 }
 
 static bool is_confirmed(const struct candidate *c)
@@ -70,11 +79,11 @@ static void begin_attempt(struct candidate *c, mono_t now)
 {
 	struct handover *h = &c->handover;
 
-	if (h->token != c->status.policy->token)
+	if (h->token != c->status.policy->token || !has_data(c))
 		h->attempts = 0;
 	h->token = c->status.policy->token;
 	h->until = mono_add_ms(now, CANDIDATE_VERIFY_MS);
-	h->is_forced = !needs_confirmation(c);
+	h->is_forced = false;
 	h->confirmed[0] = '\0';
 	c->status.request = h->token ^ (h->attempts++ << ATTEMPT_SHIFT);
 }
@@ -103,18 +112,28 @@ static bool must_leave(const struct candidate *c)
 	return c->is_stop_requested || (c->handover.cause == REPORT_CAUSE_DRAINED && c->is_drained);
 }
 
+/* A drain names the first in the queue of the lease, which knows only priorities. A database holds an election. */
+static const char *find_target(const struct candidate *c, const struct candidate_lease_event *e)
+{
+	if (e->is_drained && !c->status.request && c->can_ask_standby && !c->has_live_resource)
+		return NULL;
+	return e->successor;
+}
+
 bool candidate_delay_handover(struct candidate *c, const struct candidate_lease_event *e, mono_t now)
 {
-	const bool is_delayed = e->kind == CANDIDATE_LEASE_WANTED && (c->status.request || can_wait(c));
+	const bool is_delayed = e->kind == CANDIDATE_LEASE_WANTED && (c->status.request || should_ask(c));
 	/* Without a standby, an operator has forced the drain. */
 	const bool is_outage = is_delayed && !c->status.request && e->is_drained && !c->has_standby;
 
+	if (!c->status.request)
+		c->handover.is_awaited = false;
 	if (is_delayed)
-		request_handover(c, candidate_find_cause(e), e->successor, now);
+		request_handover(c, candidate_find_cause(e), find_target(c, e), now);
 	if (is_outage)
 		force_handover(c, now);
 	if (e->is_daemon_stopping)
-		force_handover(c, mono_add_ms(now, CANDIDATE_HURRY_MS));
+		force_handover(c, mono_add_ms(now, c->hook.is_defined || has_data(c) ? CANDIDATE_HURRY_MS : 0));
 	if (e->kind != CANDIDATE_LEASE_DISCONNECTED)
 		return is_delayed;
 	c->has_standby = false;
@@ -161,6 +180,10 @@ static void observe_successor(struct candidate *c, const struct policy_view *v, 
 	} else if (next->verified_token == c->status.request) {
 		if (!mono_reached(h->until, now))
 			note_confirmation(c, next->id);
+	} else if (!has_data(c)) {
+		h->is_awaited = next->can_confirm && !next->is_hook_behind;
+		if (!next->can_confirm && !c->hook.is_defined)
+			h->until = now;
 	}
 }
 
@@ -196,7 +219,7 @@ void candidate_step_handover(struct candidate *c, mono_t now)
 		return;
 	c->status.request = 0;
 	has_lease = c->status.policy->token == h->token;
-	if (has_lease && can_wait(c) && !is_confirmed(c) && !h->is_forced) {
+	if (has_lease && can_wait(c) && !is_confirmed(c) && needs_confirmation(c) && !h->is_forced) {
 		candidate_queue(c, CANDIDATE_WARN)->text =
 			"the service stays here, because its successor has not confirmed that it is ready";
 		if (must_leave(c))

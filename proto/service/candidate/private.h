@@ -14,6 +14,7 @@ struct handover {
 	mono_t until;
 	enum report_cause cause;
 	bool is_forced;                 /* it goes ahead without a confirmation */
+	bool is_awaited;                /* nothing but a stall would keep the successor from confirming */
 	char successor[POLICY_ID_SIZE]; /* empty: any */
 	char confirmed[POLICY_ID_SIZE]; /* the successor that has confirmed; may be empty */
 	uint64_t passed_test;           /* the last `status.replication_test` that has succeeded */
@@ -31,7 +32,7 @@ struct candidate {
 	struct hook_node self, holder;
 	struct policy_order order;
 	bool is_paused, is_drained, is_holder_working, is_holder_running, has_standby, has_other_last_holder;
-	bool is_holder_sound, has_failing_standby;
+	bool is_holder_sound, has_failing_standby, can_ask_standby;
 	uint64_t asked_token; /* the request of a holder that is leaving; 0: none is */
 
 	struct handover handover;

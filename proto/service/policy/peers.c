@@ -18,6 +18,8 @@ bool peers_is_before(const struct policy_peer *a, const struct policy_peer *b)
 		return true;
 	if (peers_find_shortcoming(a) != peers_find_shortcoming(b))
 		return peers_find_shortcoming(a) < peers_find_shortcoming(b);
+	if (a->has_other_definition != b->has_other_definition)
+		return b->has_other_definition;
 	if (a->priority != b->priority)
 		return a->priority > b->priority;
 	return mono_before(a->ready_since, b->ready_since);

@@ -9,7 +9,7 @@
 enum peers_shortcoming { PEERS_COMPLETE, PEERS_HOOK_BEHIND, PEERS_LACKS_RESOURCES, PEERS_LAST_CHOICE };
 enum peers_shortcoming peers_find_shortcoming(const struct policy_peer *c);
 
-/* Orders by priority, and then by the time spent waiting. Every peer comes before NULL. */
+/* Orders by shortcoming, definition, priority, and then the time spent waiting. Every peer comes before NULL. */
 bool peers_is_before(const struct policy_peer *a, const struct policy_peer *b);
 
 /* Each returns NULL if there is no such peer. */

@@ -101,6 +101,8 @@ struct policy_peer {
 	bool has_failed_hook; /* the last run of that command has failed */
 	bool is_sound;        /* the holder's answer to that (candidate.h) */
 	bool is_last_choice;  /* it may be unable to serve clients (registry.h) */
+	bool can_confirm;     /* it is a supervisor, so it answers before a planned move (candidate/handover.c) */
+	bool has_other_definition; /* than this node, which runs the service; false on any other node */
 	uint64_t token, rank_token, verified_token;
 	int64_t rank;
 };
