@@ -133,6 +133,8 @@ static json_t *make_report(const struct reporter *r, const struct policy_status 
 		add_risk(p, r->at_risk);
 	if (r->forwarding)
 		(void)report_add_optional_detail(p, ROUTING_FORWARDING_KEY, json_sprintf("%" PRIu64, r->forwarding));
+	if (s->listen_ms)
+		(void)report_add_optional_detail(p, REPORT_LISTEN_KEY, json_sprintf("%" PRId64, s->listen_ms));
 	return p;
 }
 

@@ -9,6 +9,7 @@
 #include "proto/lease/leases.h"
 #include "proto/libp2p/relay_table.h"
 #include "proto/view/node.h"
+#include "proto/service/registry/working.h"
 
 /* A server is identified by its index in `servers`. */
 #define NO_SERVER SIZE_MAX
@@ -60,7 +61,8 @@ struct service_facts {
 	enum registry_state state;
 	bool is_paused, is_stopped, is_without_quorum;
 	bool is_down;        /* it is in an outage */
-	bool is_unproven;    /* as in struct registry_view */
+	struct working_facts working;
+	bool has_silent_supervisor;
 	const char *problem; /* static: why it has no holder; may be NULL */
 	const char *restart_error; /* borrowed: why this node's next supervisor would not run it; may be NULL */
 

@@ -210,7 +210,7 @@ static void collect_service(const struct node_sources *from, const struct regist
 	s->is_paused = v->is_paused;
 	s->is_stopped = v->is_stopped;
 	s->is_without_quorum = v->is_without_quorum;
-	s->is_unproven = v->is_unproven;
+	s->working = working_read_facts(from->registry, v, from->now);
 	s->is_down = v->outage.is_down;
 	s->problem = v->problem;
 	for (size_t i = 0; registry_candidate_at(from->registry, v->name, i, from->now, &c); i++) {
@@ -242,6 +242,7 @@ static void collect_service(const struct node_sources *from, const struct regist
 		x.has_copy = registry_read_copy(v, &c, &x.copy);
 		if (x.has_copy && registry_is_silent(&c)) /* the status of its copy is outdated too */
 			x.copy = (struct pg_status){.role = PG_STATUS_UNAVAILABLE};
+		s->has_silent_supervisor |= c.is_online && registry_is_silent(&c);
 		if (c.is_self && c.state != REPORT_STOPPED && c.report->evidence.restart_error[0])
 			s->restart_error = c.report->evidence.restart_error;
 		node_facts_add_candidate(f, s, &x);

@@ -203,12 +203,12 @@ static enum succession assess_succession(const struct service_facts *s)
 {
 	if (!s) /* it has been removed */
 		return SUCCESSION_COMPLETE;
-	if (s->is_holder)
-		return SUCCESSION_OPEN;
+	if (s->is_holder) /* it keeps the service until a successor answers */
+		return s->has_silent_supervisor && s->standby_count == 0 ? SUCCESSION_STRANDED : SUCCESSION_OPEN;
 	if (s->is_candidate && s->candidate_count == 1) /* it ends with its only server */
 		return SUCCESSION_COMPLETE;
 	switch (s->state) {
-	case REGISTRY_STATE_RUNNING: return s->is_unproven ? SUCCESSION_OPEN : SUCCESSION_COMPLETE;
+	case REGISTRY_STATE_RUNNING:
 	case REGISTRY_STATE_STOPPED: return SUCCESSION_COMPLETE;
 	case REGISTRY_STATE_STARTING: return SUCCESSION_OPEN;
 	case REGISTRY_STATE_NO_HOLDER:
@@ -238,7 +238,11 @@ static void observe_proofs(struct safe_drain *d, const struct node_facts *f, int
 	for (size_t i = 0; i < d->service_count; i++) {
 		const struct service_facts *s = node_facts_find_service(f, d->services[i].name);
 
-		if (s && s->is_unproven)
+		d->services[i].answer = WORKING_YES;
+		if (!s || s->is_holder || s->state != REGISTRY_STATE_RUNNING)
+			continue;
+		d->services[i].answer = working_judge(&d->services[i].working, &s->working, now_ms);
+		if (s->working.is_unproven)
 			d->services[i].proven_at_ms = now_ms + SAFE_DRAIN_PROOF_MS;
 	}
 }
@@ -250,6 +254,12 @@ static bool pass_services(struct safe_drain *d, const struct node_facts *f, int6
 
 		if (assess_succession(node_facts_find_service(f, name)) != SUCCESSION_COMPLETE)
 			enter_step(d, SAFE_DRAIN_SERVICES, "service '%s' is not running on another node yet", name);
+		else if (d->services[i].answer == WORKING_NO && !d->is_forced)
+			enter_step(d, SAFE_DRAIN_FAILED, "service '%s' does not work: its new holder %s", name,
+				d->services[i].working.problem);
+		else if (d->services[i].answer == WORKING_NOT_YET && !d->is_forced)
+			enter_step(d, SAFE_DRAIN_SERVICES, "checking that service '%s' works: its new holder %s", name,
+				d->services[i].working.problem);
 		else if (now_ms < d->services[i].proven_at_ms)
 			enter_step(d, SAFE_DRAIN_SERVICES, "checking that service '%s' keeps running", name);
 		else

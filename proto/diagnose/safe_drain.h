@@ -36,7 +36,7 @@ enum safe_drain_step {
 	SAFE_DRAIN_LEASES,
 	SAFE_DRAIN_SERVICES,
 	SAFE_DRAIN_DONE,   /* final: the node is safe to stop */
-	SAFE_DRAIN_FAILED, /* final: a service has found no successor, or the node was undrained */
+	SAFE_DRAIN_FAILED, /* final: a service has found no successor on which it works, or the node was undrained */
 };
 
 const char *safe_drain_step_name(enum safe_drain_step step);
@@ -47,6 +47,8 @@ struct safe_drain_service {
 	bool is_stranded; /* it does not run, and no candidate is ready or starting */
 	int64_t stranded_since_ms;
 	int64_t proven_at_ms;
+	struct working working;
+	enum working_answer answer; /* WORKING_YES unless it runs on another node */
 };
 
 /* The owner may read the fields, and set `is_forced`. */

@@ -266,7 +266,7 @@
 		 P(evidence, OBJECT, MUST, "as in a record of the service registry")), (E(NOT_FOUND))) \
 	X(SERVICE_CLEAR, "service.clear", ADMIN, "Forget the failures of a service on this node", \
 		(P(service, TEXT, MUST, "the service name")), (E(NOT_FOUND)))                      \
-	X(SERVICE_MOVE, "service.move", ADMIN, "Move a service to another node and wait until it runs there", \
+	X(SERVICE_MOVE, "service.move", ADMIN, "Move a service to another node and wait until it works there", \
 		(P(service, TEXT, MUST, "the service name")                                        \
 		 P(peer, PEER, MAY, "a ready standby; default: the next one")), (E(NOT_FOUND) E(NOT_CONNECTED) E(TIMEOUT))) \
 	X(SERVICE_PAUSE, "service.pause", ADMIN, "Suspend the holder's checks and the voluntary moves of a service", \
@@ -275,9 +275,9 @@
 		(P(service, TEXT, MUST, "the service name")), (E(UNCONFIGURED) E(NOT_FOUND)))       \
 	X(SERVICE_STOP, "service.stop", ADMIN, "Stop a service on all nodes, and keep it stopped", \
 		(P(service, TEXT, MUST, "the service name")), (E(UNCONFIGURED) E(NOT_FOUND) E(TIMEOUT))) \
-	X(SERVICE_START, "service.start", ADMIN, "Start a stopped service and wait until it runs", \
+	X(SERVICE_START, "service.start", ADMIN, "Start a stopped service and wait until it works", \
 		(P(service, TEXT, MUST, "the service name")), (E(UNCONFIGURED) E(NOT_FOUND) E(TIMEOUT))) \
-	X(SERVICE_RESTART, "service.restart", ADMIN, "Restart a service on its holder and wait until it runs", \
+	X(SERVICE_RESTART, "service.restart", ADMIN, "Restart a service on its holder and wait until it works", \
 		(P(service, TEXT, MUST, "the service name")), (E(UNCONFIGURED) E(NOT_FOUND) E(TIMEOUT))) \
 	X(SERVICE_RELOAD, "service.reload", ADMIN, "Ask this node's supervisor to read its service file again", \
 		(P(service, TEXT, MUST, "the service name")), (E(NOT_FOUND)))                      \

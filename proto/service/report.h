@@ -146,6 +146,8 @@ bool report_is_stuck(const struct report *r);
 /* Present while a program that has no check has only just started. Operators' requests wait for its end. */
 #define REPORT_UNPROVEN_KEY "unproven"
 bool report_is_unproven(const struct report *r);
+/* Present while such a program runs: its start timeout in milliseconds, which is how long it may take to listen. */
+#define REPORT_LISTEN_KEY "listen_ms"
 /* Present until the --on-change command has succeeded for the node's present state. */
 #define REPORT_HOOK_KEY "hook"
 /* Present with that if the hook sets a role, so that a planned move waits for it. */

@@ -225,6 +225,8 @@ struct answer *do_SERVICE_MOVE(struct call *c)
 		answer = call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, LIST_HINT, "%s", blocker->text);
 	else if (consequences_find(&list, CONSEQUENCE_SERVICE_MOVES))
 		answer = service_clients_move(c, &v, &target, consequences_encode_warnings(&list));
+	else if (v.token)
+		answer = service_clients_await_holder(c, &v);
 	else
 		answer = answer_change(c, name, false);
 	consequences_deinit(&list);

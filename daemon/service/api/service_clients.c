@@ -19,6 +19,7 @@
 #include "proto/service/registry/move.h"
 
 #define SHOW_HINT "list the services: p2posctl service list"
+#define POLL_MS   250 /* while a running service does not work yet */
 
 /* ---- supervisors ---- */
 
@@ -189,6 +190,9 @@ struct waiting_move {
 	struct list node;      /* in service_feature.moves */
 	struct ticket *ticket; /* NULL once it has been answered */
 	bool is_asking;
+	bool is_change;
+	const struct control_node *owner;
+	struct timer poll;
 	struct move move;   /* of an order, only the name */
 	struct order order; /* its number is 0 for a move */
 	json_t *warnings;   /* for the result; may be NULL */
@@ -198,6 +202,7 @@ static void release_move(struct waiting_move *m)
 {
 	if (m->ticket || m->is_asking)
 		return;
+	loop_timer_stop(m->owner->loop, &m->poll);
 	list_remove(&m->node);
 	json_decref(m->warnings);
 	free(m);
@@ -216,8 +221,11 @@ static void check_move(struct waiting_move *m, const struct control_node *n)
 					 : move_check(&m->move, r, loop_now(n->loop));
 	char name[PEER_ID_TEXT_SIZE];
 
-	if (o.is_pending && ticket_is_wanted(m->ticket))
+	if (o.is_pending && ticket_is_wanted(m->ticket)) {
+		if (m->order.working.has_begun || m->move.working.has_begun)
+			loop_timer_in_ms(n->loop, &m->poll, POLL_MS);
 		return;
+	}
 	if (o.is_pending)
 		ticket_fail(m->ticket, RPC_ERR_TIMEOUT, NULL);
 	else if (o.problem)
@@ -226,10 +234,19 @@ static void check_move(struct waiting_move *m, const struct control_node *n)
 			m->move.name, peer_id_is_none(&o.peer) ? "" : peer_names_label(n, &o.peer, name),
 			peer_id_is_none(&o.peer) ? "" : " ", o.problem, o.detail[0] ? ": " : "", o.detail);
 	else
-		ticket_ok(m->ticket, json_pack("{s:b, s:o, s:O*}", "changed", !is_order || m->order.is_change,
-			"service", service_status_get(n, m->move.name), "warnings", m->warnings));
+		ticket_ok(m->ticket, json_pack("{s:b, s:o, s:O*}", "changed", m->is_change, "service",
+					     service_status_get(n, m->move.name), "warnings", m->warnings));
 	m->ticket = NULL;
 	release_move(m);
+}
+
+static void on_poll(void *arg, mono_t at)
+{
+	struct waiting_move *m = arg;
+
+	(void)at;
+	if (m->ticket)
+		check_move(m, m->owner);
 }
 
 static void on_holder_asked(void *arg, int err)
@@ -240,8 +257,8 @@ static void on_holder_asked(void *arg, int err)
 	if (err && m->ticket) {
 		ticket_fail_with(m->ticket, RPC_ERR_NOT_CONNECTED, NULL, SHOW_HINT, "the holder of service '%s' %s",
 			m->move.name,
-			err == P2P_ERR_NOT_FOUND ||
-			err == P2P_ERR_REFUSED ? "has just lost its lease" : "is not reachable from this node");
+			err == P2P_ERR_NOT_FOUND || err == P2P_ERR_REFUSED ? "has just lost its lease"
+									   : "is not reachable from this node");
 		m->ticket = NULL;
 	}
 	release_move(m);
@@ -261,6 +278,8 @@ static struct answer *begin_waiting(struct call *c, struct waiting_move *m)
 			release_move(old);
 		}
 	}
+	m->owner = call_node(c);
+	m->poll = TIMER(on_poll, m);
 	ticket_limit(m->ticket, SERVICE_MOVE_MS);
 	list_append(&services_of(call_node(c))->moves, &m->node);
 	return later;
@@ -272,6 +291,7 @@ struct answer *service_clients_await_order(struct call *c, const struct order *o
 	struct waiting_move *m = xcalloc(1, sizeof(*m));
 
 	m->order = *order;
+	m->is_change = order->is_change;
 	m->warnings = json_incref(warnings);
 	memcpy(m->move.name, order->name, sizeof(m->move.name));
 	return begin_waiting(c, m);
@@ -285,8 +305,19 @@ struct answer *service_clients_move(
 
 	m->move = move_begin(from, target);
 	m->warnings = take_warnings;
-	m->is_asking = true;
+	m->is_asking = m->is_change = true;
 	lease_drive_move(leases_of(call_node(c)), from->name, target, on_holder_asked, m);
+	return later;
+}
+
+struct answer *service_clients_await_holder(struct call *c, const struct registry_view *v)
+{
+	struct waiting_move *m = xcalloc(1, sizeof(*m));
+	struct answer *later = begin_waiting(c, m);
+
+	m->move = move_begin(v, &v->holder);
+	m->move.token--; /* as if the move had begun under the previous lease */
+	loop_timer_in_ms(m->owner->loop, &m->poll, 0);
 	return later;
 }
 

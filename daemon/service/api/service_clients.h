@@ -29,9 +29,12 @@ void service_clients_add_alerts(struct control *c, struct view_alerts *alerts);
 void service_clients_disconnect(struct client *client);
 
 /* Asks the holder in `from` to hand over to `target` (none: to the first in the queue), and answers the call when the
- * service runs there or cannot. */
+ * service works there or cannot. */
 struct answer *service_clients_move(
 	struct call *c, const struct registry_view *from, const struct peer_id *target, json_t *take_warnings);
+
+/* The same for a move to the server that already runs the service, under a lease. */
+struct answer *service_clients_await_holder(struct call *c, const struct registry_view *v);
 
 /* Answers the call when the order, which is published, has succeeded or failed. `warnings` is for the result, and may
  * be NULL. */

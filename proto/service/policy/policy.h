@@ -146,6 +146,7 @@ struct policy_status {
 	bool abandons_stop;            /* it is `stuck` and should exit; see policy_shut_down() */
 	bool is_last_resort;           /* because of policy_set_last_resort() */
 	bool is_unproven;              /* it is running, but its program may still exit at once */
+	int64_t listen_ms;             /* see REPORT_LISTEN_KEY; 0: none */
 	bool has_failed;               /* since it last entered `running`; a stop then must not wait long */
 	uint64_t token;                /* 0 without the lease */
 	uint64_t start;                /* the number of the present or last start, from 1 */

@@ -196,6 +196,7 @@ void policy_update_status(struct policy *p)
 	case PHASE_STOPPING: update_holder_status(p, REPORT_STOPPING, p->stop_reason); break;
 	}
 	s->is_unproven = s->state == REPORT_RUNNING && !policy_is_due(p, TIMER_PROOF);
+	s->listen_ms = s->state == REPORT_RUNNING && policy_runs_unchecked_work(p) ? p->o.start_timeout_ms : 0;
 	/* An armed watchdog prevents this. Closing the device would restart its timer. */
 	s->abandons_stop = policy_is_due(p, TIMER_EXPIRY) && group_has_only_stuck(&p->group);
 	s->backoff_until = waits_for_backoff(p) ? p->backoff.until : MONO_ZERO;

@@ -38,6 +38,17 @@ static bool is_refused(struct move *m, const struct registry_candidate *from)
 	return false;
 }
 
+struct move_outcome move_check_holder(
+	struct working *w, const struct registry *r, const struct registry_view *v, mono_t now)
+{
+	const struct working_facts facts = working_read_facts(r, v, now);
+	const enum working_answer answer = working_judge(w, &facts, mono_since_ms(now, MONO_ZERO));
+
+	if (answer == WORKING_NO)
+		return fail(&v->holder, w->problem, "");
+	return answer == WORKING_NOT_YET ? pending : done;
+}
+
 struct move_outcome move_check(struct move *m, const struct registry *r, mono_t now)
 {
 	struct registry_candidate c;
@@ -53,7 +64,7 @@ struct move_outcome move_check(struct move *m, const struct registry *r, mono_t 
 	if (v.token > m->token && peer_id_is_none(next) && !peer_id_eq(&v.holder, &m->from))
 		next = &v.holder;
 	if (v.token > m->token && v.state == REGISTRY_STATE_RUNNING && peer_id_eq(next, &v.holder))
-		return done;
+		return move_check_holder(&m->working, r, &v, now);
 	if (registry_find_candidate(r, m->name, next, now, &c) && has_given_up(&c))
 		return fail(next, "could not start it", c.reason);
 	if (v.token > m->token && v.state == REGISTRY_STATE_RUNNING)

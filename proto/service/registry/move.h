@@ -4,13 +4,14 @@
 #ifndef P2POS_SERVICE_MOVE_H
 #define P2POS_SERVICE_MOVE_H
 
-#include "proto/service/registry/registry.h"
+#include "proto/service/registry/working.h"
 
 struct move {
 	char name[LEASE_NAME_SIZE];
 	struct peer_id from, target; /* without a target, any other node will do */
 	uint64_t token;              /* of `from` */
 	bool was_leaving;            /* `from` has waited for its successor */
+	struct working working;
 };
 
 /* A failure reads as the name of `peer`, if there is one, then `problem`, then `detail`. */
@@ -23,7 +24,11 @@ struct move_outcome {
 
 struct move move_begin(const struct registry_view *v, const struct peer_id *target);
 
-/* After each change of the service. */
+/* The outcome of any request that has led to a running service. */
+struct move_outcome move_check_holder(
+	struct working *w, const struct registry *r, const struct registry_view *v, mono_t now);
+
+/* After each change of the service, and also regularly once `working` has begun. */
 struct move_outcome move_check(struct move *m, const struct registry *r, mono_t now);
 
 /* Has a service with a tiebreaker left this node, and its standby not got the lease yet? A daemon that stops must vote

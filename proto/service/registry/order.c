@@ -114,15 +114,16 @@ static bool is_kept_by_pause(const struct order *o, const struct registry *r, co
 }
 
 static struct move_outcome check_start(
-	const struct order *o, const struct registry *r, const struct registry_view *v, mono_t now)
+	struct order *o, const struct registry *r, const struct registry_view *v, mono_t now)
 {
 	struct move_outcome outcome = fail(NULL, "no supervisor is running", "");
 	struct registry_candidate c;
 
-	if (v->is_unproven)
-		return pending;
-	if (v->state == REGISTRY_STATE_RUNNING) /* an earlier stop may be about to take effect */
-		return registry_find_candidate(r, o->name, &v->holder, now, &c) && !has_seen(o, &c) ? pending : done;
+	if (v->state == REGISTRY_STATE_RUNNING) {
+		if (registry_find_candidate(r, o->name, &v->holder, now, &c) && !has_seen(o, &c))
+			return pending; /* an earlier stop may be about to take effect */
+		return move_check_holder(&o->working, r, v, now);
+	}
 	if (is_kept_by_pause(o, r, v, now, &c))
 		return fail(
 			&c.peer, "is failing, and the pause suspends its restarts until `service resume`", c.reason);
@@ -146,7 +147,7 @@ static struct move_outcome check_start(
 }
 
 static struct move_outcome check_restart(
-	const struct order *o, const struct registry *r, const struct registry_view *v, mono_t now)
+	struct order *o, const struct registry *r, const struct registry_view *v, mono_t now)
 {
 	struct registry_candidate c = {.reason = ""};
 
@@ -154,12 +155,12 @@ static struct move_outcome check_restart(
 		return fail(&o->holder, "has given it up", c.reason);
 	if (!has_seen(o, &c) || c.state == REPORT_STOPPING || c.state == REPORT_STARTING)
 		return pending;
-	if (v->is_unproven)
-		return pending;
-	return c.state == REPORT_RUNNING ? done : fail(&c.peer, "could not restart it", c.reason);
+	if (c.state != REPORT_RUNNING)
+		return fail(&c.peer, "could not restart it", c.reason);
+	return move_check_holder(&o->working, r, v, now);
 }
 
-struct move_outcome order_check(const struct order *o, const struct registry *r, bool has_quorum, mono_t now)
+struct move_outcome order_check(struct order *o, const struct registry *r, bool has_quorum, mono_t now)
 {
 	struct registry_view v;
 

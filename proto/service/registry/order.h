@@ -21,13 +21,14 @@ struct order {
 	uint64_t restart_token; /* 0 for the other kinds */
 	uint64_t number;        /* set by the owner, once the order is published */
 	char refusal[PG_RESTART_TEXT_SIZE]; /* the outcome of order_validate() may borrow it */
+	struct working working;             /* as for move_check() */
 };
 
 /* The restart of a stopped service is a start. */
 struct order order_begin(const struct registry_view *v, enum order_kind kind);
 /* The order may be published if the outcome is pending. proto/diagnose/consequences.h judges a stop. */
 struct move_outcome order_validate(struct order *o, const struct registry *r, mono_t now);
-struct move_outcome order_check(const struct order *o, const struct registry *r, bool has_quorum, mono_t now);
+struct move_outcome order_check(struct order *o, const struct registry *r, bool has_quorum, mono_t now);
 /* For leases_set_order(), at each REGISTRY_CHANGED. */
 struct leases_order order_describe(const struct registry *r, const char *name);
 

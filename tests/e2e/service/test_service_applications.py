@@ -186,7 +186,7 @@ class UnitStates(SystemdCase):
         self.add("--unit job --term 1m --on-change 'sh /hook'")
         for runs in 1, 2:
             self.wait("the hook has run", lambda n=runs: read_lines(self.root / "runs") == [[]] * n)
-            self.wait("the hook has ended", lambda: not read_service(self.cluster[0], self.name)["candidates"][0]["details"])
+            self.wait("the hook has ended", lambda: "hook" not in read_service(self.cluster[0], self.name)["candidates"][0]["details"])
             self.assertEqual(len(read_lines(self.root / "runs")), runs)
             self.machine.do("systemctl restart job")
 

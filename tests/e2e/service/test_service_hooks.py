@@ -137,7 +137,7 @@ class Restarts(ResourceCase):
     def wait_runs(self, count: int):
         """Each run has ended, so that the next restart is not taken for its effect."""
         self.wait(f"{count} runs", lambda: read_lines(self.runs).count(["MASTER", "state"]) == count)
-        self.wait("the hook has ended", lambda: not read_service(self.cluster[0], self.name)["candidates"][0]["details"])
+        self.wait("the hook has ended", lambda: "hook" not in read_service(self.cluster[0], self.name)["candidates"][0]["details"])
 
     def test_the_hook_runs_after_a_restart_that_no_check_has_failed_for(self):
         for family, host, url in (socket.AF_INET, "127.0.0.1", "localhost"), (socket.AF_INET6, "::1", "[::1]"):

@@ -44,8 +44,8 @@ static struct node_facts collect_facts(const struct world *w, int self)
 	struct service_facts *s = node_facts_add_service(&f, "web");
 	struct lease_facts *restart = node_facts_add_lease(&f, LEASE_RESTART);
 
-	s->is_unproven = w->lacks_check && !w->is_running && w->holder != NONE;
-	s->state = w->is_running || s->is_unproven ? REGISTRY_STATE_RUNNING : REGISTRY_STATE_STARTING;
+	s->working.is_unproven = w->lacks_check && !w->is_running && w->holder != NONE;
+	s->state = w->is_running || s->working.is_unproven ? REGISTRY_STATE_RUNNING : REGISTRY_STATE_STARTING;
 	if (w->holder == NONE)
 		s->state = REGISTRY_STATE_NO_HOLDER;
 	restart->here = w->restart_holder == self ? LEASES_HELD : LEASES_WAITING;
