@@ -93,6 +93,8 @@ void registry_carry_evidence(const struct registry *r, const struct registry_ent
 		e->failure[0] = '\0';
 	if (!old)
 		return;
+	for (size_t i = 0; next->state == REPORT_STARTING && i < e->ports.count; i++)
+		e->ports.at[i].token = 0; /* a restart keeps the token, but needs new probes */
 	if (report_state_has_service(old->state) && !report_state_has_service(next->state))
 		end_run(r, own, next);
 	/* A command counts as running once it has been executed, even if its start then fails. */
@@ -169,7 +171,8 @@ void registry_expire_supervisor(struct registry *r, struct registry_entry *own, 
 
 static bool lacks_route(const struct registry_service *s, const struct report *own)
 {
-	const uint64_t missing = report_state_has_service(own->state) ? own->evidence.lost_routes : ~own->evidence.routes;
+	const uint64_t missing =
+		report_state_has_service(own->state) ? own->evidence.lost_routes : ~own->evidence.routes;
 
 	for (size_t i = 0; own->evidence.knows_routes && i < s->entry_count; i++) {
 		const struct report *other = &s->entries[i]->record.report;
@@ -229,9 +232,8 @@ static enum flaw find_flaw(const struct registry_candidate *c, const char **ret_
 		*ret_problem = "is the last choice, because its last start failed";
 		*ret_detail = e->failure;
 	} else if (c->is_last_choice) {
-		*ret_problem =
-			c->closed ? "is the last choice, because the other servers cannot connect to its port"
-				  : "is the last choice, because it has no working default route";
+		*ret_problem = c->closed ? "is the last choice, because the other servers cannot connect to its port"
+					 : "is the last choice, because it has no working default route";
 	}
 	if (c->is_last_choice)
 		return FLAW_LAST_CHOICE;

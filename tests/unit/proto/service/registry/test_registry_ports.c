@@ -107,6 +107,9 @@ static void a_sound_service_is_proven_and_causes_no_records(void **state)
 	assert_int_equal(messages, 0);
 	assert_in_range(w.count, 3 * 3 * 9, 3 * 3 * 11);
 	assert_true(is_green());
+	REPORT(0, .state = REPORT_STARTING, .token = w.token);
+	report_all();
+	assert_int_equal(view_at(0).reach, REGISTRY_REACH_PENDING);
 }
 
 /* The invariant: only the repair ends the warning, and a closed port shows within the promised time. */
