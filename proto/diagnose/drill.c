@@ -6,6 +6,8 @@
 #include "proto/base/mem.h"
 #include "proto/service/policy/policy.h"
 
+#define RETURNS_MAX 2 /* a failed start on the first holder is repeated once */
+
 static const char interrupted[] = "the drill was interrupted";
 static const char failed_return[] = "the return of the service failed";
 
@@ -93,6 +95,8 @@ const char *drill_find_obstacle(const struct view_service *s)
 		return s->reason ? s->reason : "it is not running";
 	if (s->holder->is_drained)
 		return "its holder is drained, so it could not move back";
+	if (s->holder->restart_error)
+		return "its holder would not run it after a restart, so it might not move back";
 	view_each_candidate (s, c)
 		if (!c->is_holder && !c->is_never_promoted)
 			return NULL;
@@ -195,17 +199,14 @@ void drill_abandon(struct drill *d, const char *reason)
 	end_drill(d, DRILL_UNTESTED, reason, NULL);
 }
 
-/* The service has not started on the server of the step, or has not kept running. A return gets a second
- * attempt, but stays failed. */
+/* The service has not started on the server of the step, or does not work there. A failed return stays failed, even
+ * if its second attempt succeeds. */
 static void fail_step(struct drill *d, const char *problem, const char *detail, mono_t now)
 {
-	if (d->home->result == DRILL_FAILED) {
-		d->phase = DRILL_ENDED;
-		return;
-	}
-	set_result(d->step, DRILL_FAILED, problem, detail);
+	if (d->step->result != DRILL_FAILED)
+		set_result(d->step, DRILL_FAILED, problem, detail);
 	if (d->step == d->home)
-		cancel_standbys(d, failed_return);
+		d->failed_returns++;
 	else
 		d->failed = d->step;
 	begin_step(d, d->home, now);
@@ -221,7 +222,7 @@ void drill_fail_move(struct drill *d, const char *message, mono_t now)
 
 static bool is_overdue(const struct drill *d, mono_t now)
 {
-	return mono_since_ms(now, d->phase_since) >= d->limit_ms + (d->phase == DRILL_CHECKING ? POLICY_STABLE_MS : 0);
+	return mono_since_ms(now, d->phase_since) >= d->limit_ms + (d->phase == DRILL_CHECKING ? d->check_ms : 0);
 }
 
 static bool runs_on(const struct view_service *s, const struct drill_step *step)
@@ -243,10 +244,56 @@ static bool is_start_abandoned(const struct drill *d, const struct view_service 
 	return d->failed && view_is_same(s->holder_id, d->failed->peer_id);
 }
 
+/* A standby's hook may fail only because the holder does not work. If it sets no role, no data depends on it. */
+static const char *find_step_obstacle(const struct drill *d, const struct view_service *s)
+{
+	const struct view_candidate *c = find_candidate(s, d->step);
+
+	if (d->answer == WORKING_NO && c && c->state == REPORT_STANDBY && !view_find_detail(c, REPORT_ROLE_KEY))
+		return NULL;
+	return find_unreadiness(c);
+}
+
+/* The best standby that is ready: one that has passed, or else one that is still to be tested. May return NULL. */
+static struct drill_step *find_refuge(const struct drill *d, const struct view_service *s)
+{
+	struct drill_step *best = NULL;
+
+	for (struct drill_step *step = d->steps; step < d->home; step++) {
+		if (find_unreadiness(find_candidate(s, step)))
+			continue;
+		if (step->result == DRILL_PASSED)
+			return step;
+		if (step->result == DRILL_PLANNED && !best)
+			best = step;
+	}
+	return best;
+}
+
+/* Returns false if the return can go on. Each call that begins a step uses up a server, so the drill ends. */
+static bool divert_return(struct drill *d, const struct view_service *s, mono_t now)
+{
+	const bool is_given_up = d->failed_returns >= RETURNS_MAX;
+	struct drill_step *refuge = d->answer == WORKING_NO ? find_refuge(d, s) : NULL;
+
+	if (refuge && (is_given_up || find_step_obstacle(d, s)) && (is_given_up || !runs_on(s, d->home))) {
+		for (struct drill_step *step = d->steps; step < d->home; step++)
+			if (runs_on(s, step) && step->result != DRILL_FAILED)
+				set_result(step, DRILL_FAILED, "it stopped working there", NULL);
+		begin_step(d, refuge, now);
+		return true;
+	}
+	if (is_given_up && (d->answer != WORKING_NOT_YET || is_overdue(d, now)))
+		end_drill(d, DRILL_FAILED, NULL, NULL);
+	return is_given_up;
+}
+
 static bool prepare_step(struct drill *d, const struct view_service *s, bool is_settled, mono_t now)
 {
-	const char *problem = find_unreadiness(find_candidate(s, d->step));
+	const char *problem = find_step_obstacle(d, s);
 
+	if (d->step == d->home && divert_return(d, s, now))
+		return false;
 	/* Only a port that has answered on one holder is expected to answer on the next. */
 	if (!problem && !d->target && s->probe == REGISTRY_REACH_PENDING)
 		problem = "it has not probed the holder";
@@ -288,12 +335,10 @@ static void await_move(struct drill *d, const struct view_service *s, mono_t now
 }
 
 /* What a check still waits for; NULL if nothing. */
-static const char *find_open_check(const struct view_service *s)
+static const char *find_open_check(const struct drill *d, const struct view_service *s)
 {
-	if (report_read_hook(s->holder->details, s->holder->state) == REPORT_HOOK_PENDING)
-		return "its --on-change command has not finished";
-	if (s->probe == REGISTRY_REACH_PENDING)
-		return "no other server has probed it";
+	if (d->answer != WORKING_YES)
+		return d->working.problem;
 	if (s->level == REGISTRY_LEVEL_CRITICAL) /* PostgreSQL blocks commits until a standby has attached */
 		return s->reason ? s->reason : "its state is critical";
 	return NULL;
@@ -316,6 +361,8 @@ static bool check_standbys(struct drill *d, const struct view_service *s, mono_t
 
 static void pass_step(struct drill *d, const struct view_service *s, mono_t now)
 {
+	if (d->home->result == DRILL_FAILED)
+		cancel_standbys(d, failed_return);
 	if (d->step != d->home)
 		set_result(d->step, DRILL_PASSED, NULL, NULL);
 	if (d->step != d->home || find_next_step(d) != d->home)
@@ -328,9 +375,14 @@ static void pass_step(struct drill *d, const struct view_service *s, mono_t now)
 static void fail_check(struct drill *d, const char *problem, const char *detail, mono_t now)
 {
 	if (d->step == d->home)
-		end_drill(d, DRILL_FAILED, problem, detail);
-	else
-		fail_step(d, problem, detail, now);
+		d->failed_returns = RETURNS_MAX;
+	fail_step(d, problem, detail, now);
+}
+
+/* A daemon that has just restarted sees the holder as offline. If it really is, its lease ends. */
+static bool is_view_unsure(const struct drill *d, const struct view_service *s, const struct view_candidate *c)
+{
+	return s->is_catching_up || (c && !c->is_online && s->token == d->token);
 }
 
 static void check_step(struct drill *d, const struct view_service *s, mono_t now)
@@ -341,6 +393,8 @@ static void check_step(struct drill *d, const struct view_service *s, mono_t now
 		begin_step(d, d->home, now);
 		return;
 	}
+	if (is_view_unsure(d, s, c) && !is_overdue(d, now))
+		return;
 	if (!c || !runs_on(s, d->step) || s->token != d->token) {
 		fail_step(d, "it did not keep running", c ? c->reason : NULL, now);
 		return;
@@ -349,14 +403,12 @@ static void check_step(struct drill *d, const struct view_service *s, mono_t now
 	if (mono_since_ms(now, d->phase_since) < POLICY_STABLE_MS)
 		return;
 	d->step->was_reached = s->probe == REGISTRY_REACH_REACHED;
-	if (report_read_hook(c->details, c->state) == REPORT_HOOK_FAILED)
-		fail_check(d, "its --on-change command failed", NULL, now);
-	else if (s->probe == REGISTRY_REACH_UNREACHABLE)
-		fail_check(d, "unreachable", c->unreachable, now);
-	else if (!find_open_check(s))
+	if (d->answer == WORKING_NO)
+		fail_check(d, d->working.problem, NULL, now);
+	else if (!find_open_check(d, s))
 		pass_step(d, s, now);
 	else if (is_overdue(d, now))
-		fail_check(d, "timed out", find_open_check(s), now);
+		fail_check(d, "timed out", find_open_check(d, s), now);
 }
 
 /* One move since the last request is the drill's own. */
@@ -393,11 +445,23 @@ static void note_downtime(struct drill *d, const struct view_service *s, const s
 		d->step->downtime_ms = h->at[0].gap_ms;
 }
 
+static void judge_holder(struct drill *d, const struct view_service *s, mono_t now)
+{
+	const struct working_facts facts =
+		working_make_facts(s->token, s->probe, s->holder ? s->holder->details : NULL);
+
+	d->check_ms = POLICY_STABLE_MS + facts.listen_ms;
+	d->answer = WORKING_NOT_YET;
+	if (s->state == REGISTRY_STATE_RUNNING)
+		d->answer = working_judge(&d->working, &facts, mono_since_ms(now, MONO_ZERO));
+}
+
 bool drill_next(struct drill *d, const struct view_service *s, const struct view_failovers *history, mono_t now)
 {
 	bool is_settled = s->state == REGISTRY_STATE_RUNNING && history->is_current;
 
 	d->phase_since = mono_min(d->phase_since, now);
+	judge_holder(d, s, now);
 	if (find_order(s)) {
 		drill_abandon(d, find_order(s));
 	} else if (was_moved_by_others(d, s, history)) {

@@ -4,7 +4,8 @@
  *   PREPARING -> MOVING -> CHECKING -> PREPARING for the next step, or ENDED
  *
  * A step waits until its server is ready, moves the service there, and checks that it keeps running. The last step
- * returns the service to the first holder. It also runs after each failure and after an interruption.
+ * returns the service to the first holder. It also runs after each failure and after an interruption. If the first
+ * holder cannot take the service back, and it does not work where it is, a further step moves it to the best standby.
  *
  * A drill never competes with an operator or with another drill. If one of them moves, pauses or stops the service, the
  * drill ends and leaves the service where it is.
@@ -13,6 +14,7 @@
 #ifndef P2POS_DIAGNOSE_DRILL_H
 #define P2POS_DIAGNOSE_DRILL_H
 
+#include "proto/service/registry/working.h"
 #include "proto/view/failover.h"
 
 enum drill_result {
@@ -44,16 +46,20 @@ struct drill {
 	bool suspends_failback; /* the return pins the service, although another candidate has a higher priority */
 
 	/* Private. */
-	int64_t limit_ms;
+	int64_t limit_ms, check_ms; /* a check may take their sum */
 	mono_t phase_since, moved_at;
 	uint64_t token_before, token; /* the fencing tokens before the last move, and under test */
 	struct drill_step *target;    /* of the last move; NULL before the first */
 	struct drill_step *failed;    /* its downtime has not ended */
+	unsigned failed_returns;
+	struct working working;
+	enum working_answer answer; /* for the last view */
 };
 
 /* Returns NULL, or why the service cannot be tested now; that text is static or borrowed from `s`. */
 const char *drill_find_obstacle(const struct view_service *s);
-/* For a service without an obstacle. Each phase may take `limit_ms`, not counting POLICY_STABLE_MS. */
+/* For a service without an obstacle. Each phase may take `limit_ms`, not counting POLICY_STABLE_MS and the time
+ * that a program may take to listen. */
 void drill_init(struct drill *d, const struct view_service *s, int64_t limit_ms);
 void drill_deinit(struct drill *d);
 

@@ -7,6 +7,7 @@
 
 #include "cli/cmd.h"
 #include "cli/cmd/service/postgres_copies.h"
+#include "cli/cmd/service/service_evidence.h"
 #include "cli/cmd/service/service_text.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
@@ -148,10 +149,10 @@ static json_t *encode_drill(const struct run *r)
 
 	for (const struct drill_step *step = d->steps; step < d->home; step++)
 		json_array_append_new(standbys, encode_step(step));
-	return json_pack("{s:s, s:b, s:s?, s:o, s:o, s:s?, s:s?, s:b}", "service", r->service.name, "passed",
+	return json_pack("{s:s, s:b, s:s?, s:o, s:o, s:s?, s:s?, s:b, s:O}", "service", r->service.name, "passed",
 		drill_has_passed(d), "reason", d->end_reason, "standbys", standbys, "return", encode_step(d->home),
 		"holder", r->service.holder_id, "holder_name", r->service.holder_name, "suspends_failback",
-		d->suspends_failback);
+		d->suspends_failback, "view", r->service.json);
 }
 
 static void print_plan(struct cli *c, json_t *plan)
@@ -192,6 +193,18 @@ static void describe_step(struct out_table *t, const json_t *step, const char *s
 	buf_deinit(&node);
 }
 
+static void print_proofs(struct cli *c, const json_t *result)
+{
+	struct view_service s = {0};
+	struct view_error error;
+
+	if (view_decode_service(json_object_get(result, "view"), &s, &error) == 0) /* it was decoded before */
+		service_print_proofs(c, &s);
+	view_service_deinit(&s);
+	service_print_line("Untested: ", "a takeover after a crash, and requests of real clients");
+	putchar('\n');
+}
+
 static void print_results(struct cli *c, json_t *result)
 {
 	static const char *const headings[] = {"NODE", "RESULT", "DOWNTIME", "DETAIL", NULL};
@@ -207,6 +220,7 @@ static void print_results(struct cli *c, json_t *result)
 	putchar('\n');
 	out_table_print(t);
 	putchar('\n');
+	print_proofs(c, result);
 	if (json_is_string(json_object_get(result, "reason")))
 		outcome = "was not completed";
 	if (!json_is_string(json_object_get(result, "holder")))
@@ -215,7 +229,8 @@ static void print_results(struct cli *c, json_t *result)
 		service_print_line("", "%s: the drill %s; the service %s on %s", c->argv[0], outcome,
 			strcmp(out_text(home, "result"), "passed") == 0 ? "is" : "was last seen",
 			service_format_node(c, result, "holder", holder));
-	if (!json_equal(json_object_get(result, "holder"), json_object_get(home, "peer_id")))
+	if (strcmp(out_text(home, "result"), "failed") != 0 &&
+		!json_equal(json_object_get(result, "holder"), json_object_get(home, "peer_id")))
 		hint_printf("move it back: p2posctl service move %s %s\n", c->argv[0], out_text(home, "name"));
 }
 

@@ -102,6 +102,7 @@ class Drill(DrillCase):
         terminal.wait("moving web back")
         self.assertEqual(terminal.end(), 0, terminal.text)
         self.assertRegex(unwrap(terminal.text), r"( passed [\d.]+ m?s not checked from outside .*){2}the drill passed")
+        self.assertRegex(unwrap(terminal.text), r"Probes: none.* Untested: a takeover after a crash")
         self.s.wait_starts(self.a, self.b, self.a)
 
     @runs(CLEAR_HINT)
@@ -202,13 +203,14 @@ class Disturbed(DrillCase):
     def test_a_server_on_which_the_port_stays_closed_fails(self):
         port = free_port()
         server = f"test -e {{dir}}/deaf-{{node}} && exec sleep 1000; exec python3 -m http.server -b 127.0.0.1 -d {{dir}} {port}"
-        self.deploy(self.b, options=("--probe", str(port)), command=server)
+        self.deploy(self.b, options=("--probe", str(port), "--start-timeout", "2s"), command=server)
         wait_until("it is reached", lambda: self.s.view(self.a)["probe"] == "reached")
         (self.s.dir / f"deaf-{self.b.name}").touch()
         proc = self.begin(self.c, "--json")
         wait_until("it is shown", lambda: re.search(r"may be unreachable.* fix: check its firewall", self.show()), pause=0.3)
         result = self.finish(proc, 1)
-        self.assertIn(f"connect to its port {port}", result[self.b.peer_id]["reason"])
+        self.assertIn("cannot connect to it", result[self.b.peer_id]["reason"])
+        self.assertIn((port, "failed"), [(p.get("port"), p["result"]) for c in result["view"]["candidates"] for p in c["proofs"]])
         self.assertTrue(result["return"]["reached"])
         self.assert_back()
 

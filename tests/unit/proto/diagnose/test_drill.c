@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/diagnose/drill.h"
 
+#include "proto/base/evidence.h"
 #include "proto/service/policy/policy.h"
 #include "tests/lib/p2ptest.h"
 
@@ -60,7 +61,7 @@ static const char *advance(int64_t ms)
 
 static void expect_move(int to)
 {
-	const char *target = advance(POLICY_STABLE_MS + 500);
+	const char *target = advance(WORKING_WAIT_MS + 500);
 
 	assert_non_null(target);
 	assert_string_equal(target, nodes[to].peer_id);
@@ -181,6 +182,91 @@ static void a_server_that_is_not_ready_after_its_turn_fails(void **state)
 	expect_end(DRILL_FAILED, DRILL_PASSED);
 }
 
+static void a_program_may_take_its_start_timeout_to_listen(void **state)
+{
+	json_t *details = json_pack("{s:s}", REPORT_LISTEN_KEY, "90000");
+
+	(void)state;
+	nodes[B].details = details;
+	for (int listens = 0; listens <= 1; listens++) {
+		drill_deinit(&drill);
+		begin();
+		follow_move(B);
+		service.probe = REGISTRY_REACH_UNREACHABLE;
+		assert_null(advance(89000));
+		if (listens)
+			service.probe = REGISTRY_REACH_REACHED;
+		else
+			assert_null(advance(EVIDENCE_PROBE_INTERVAL_MS));
+		follow_move(A);
+		service.probe = REGISTRY_REACH_REACHED;
+		expect_end(listens ? DRILL_PASSED : DRILL_FAILED, DRILL_PASSED);
+	}
+	json_decref(details);
+}
+
+static void a_first_holder_that_does_not_work_leaves_the_service_to_a_standby_that_has_passed(void **state)
+{
+	(void)state;
+	begin();
+	follow_move(B);
+	follow_move(A);
+	service.probe = REGISTRY_REACH_UNREACHABLE;
+	follow_move(B);
+	service.probe = REGISTRY_REACH_REACHED;
+	expect_end(DRILL_PASSED, DRILL_FAILED);
+}
+
+static void the_service_leaves_a_failed_standby_although_the_first_holder_is_not_ready(void **state)
+{
+	(void)state;
+	service.candidate_count = COUNT;
+	for (int broken = B; broken <= C; broken++) {
+		drill_deinit(&drill);
+		run_on(A, REPORT_CAUSE_NONE);
+		begin();
+		for (int i = B; i <= broken; i++)
+			follow_move(i);
+		nodes[A].state = REPORT_NOT_READY;
+		service.probe = REGISTRY_REACH_UNREACHABLE;
+		follow_move(B + C - broken);
+		service.probe = REGISTRY_REACH_REACHED;
+		expect_end(broken == B ? DRILL_FAILED : DRILL_PASSED, DRILL_FAILED);
+	}
+}
+
+static void a_drill_ends_if_the_service_works_nowhere(void **state)
+{
+	(void)state;
+	begin();
+	follow_move(B);
+	follow_move(A);
+	service.probe = REGISTRY_REACH_UNREACHABLE;
+	follow_move(B);
+	expect_end(DRILL_FAILED, DRILL_FAILED);
+}
+
+static void a_hook_without_a_role_does_not_keep_the_service_on_a_failed_standby(void **state)
+{
+	json_t *details = json_pack("{s:s}", REPORT_HOOK_KEY, "failed");
+
+	(void)state;
+	begin();
+	follow_move(B);
+	nodes[A].details = nodes[B].details = details;
+	follow_move(A);
+	nodes[A].details = NULL;
+	expect_end(DRILL_FAILED, DRILL_PASSED);
+	json_decref(details);
+}
+
+static void a_holder_that_could_not_start_again_is_not_left(void **state)
+{
+	(void)state;
+	nodes[A].restart_error = "the program is missing";
+	assert_non_null(drill_find_obstacle(&service));
+}
+
 static void only_a_new_failed_start_explains_a_failure(void **state)
 {
 	(void)state;
@@ -227,6 +313,12 @@ int main(void)
 		TEST(the_return_waits_until_the_old_holder_is_ready),
 		TEST(a_failed_return_is_repeated_once_and_stays_failed),
 		TEST(a_server_that_is_not_ready_after_its_turn_fails),
+		TEST(a_program_may_take_its_start_timeout_to_listen),
+		TEST(a_first_holder_that_does_not_work_leaves_the_service_to_a_standby_that_has_passed),
+		TEST(the_service_leaves_a_failed_standby_although_the_first_holder_is_not_ready),
+		TEST(a_drill_ends_if_the_service_works_nowhere),
+		TEST(a_hook_without_a_role_does_not_keep_the_service_on_a_failed_standby),
+		TEST(a_holder_that_could_not_start_again_is_not_left),
 		TEST(only_a_new_failed_start_explains_a_failure),
 		TEST(a_plan_that_is_outdated_moves_nothing),
 		TEST(a_pause_ends_the_drill_where_it_is),
