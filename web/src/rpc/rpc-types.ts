@@ -206,7 +206,7 @@ export interface Problem {
 	is_cause?: boolean;
 	/** the text of the verdict states it */
 	in_verdict?: boolean;
-	/** its subject is a service that has a `reason` */
+	/** the `reason` of its service stands for it */
 	in_service?: boolean;
 	/** its remedy is among the `remedies` of node.explain */
 	in_remedies?: boolean;
