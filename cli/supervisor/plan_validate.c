@@ -247,7 +247,7 @@ static void validate_forwarding(const struct plan *p, const struct view_service 
 
 	if (!sysctl)
 		return;
-	resource_format(text, "the sysctl %s is 0, but another server of this router has it on", sysctl);
+	resource_format(text, "%s is 0, but another server of this router has it on", sysctl);
 	add_finding(f, RESOURCE_CANNOT_START, text);
 }
 

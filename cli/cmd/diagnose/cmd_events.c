@@ -205,8 +205,7 @@ int cmd_timeline(struct cli *c)
 	if (code)
 		return code;
 	if (cli_given(c, "until") && wall_cmp(since, until) > 0)
-		return out_fail(c, CLI_USAGE, "a duration counts back from now, as in --since 2h --until 1h",
-			"--since is later than --until");
+		return out_fail(c, CLI_USAGE, NULL, "--since is later than --until; a duration counts back from now");
 	params = json_pack("{s:o}", "limit", limit ? jsontext_from_word(limit) : json_integer(TIMELINE_EVENTS_MAX));
 	add_time(params, "since", since);
 	add_time(params, "until", until);
