@@ -326,8 +326,8 @@ static void receive_event(struct reporter *r, const json_t *params)
 		return;
 	r->is_outdated = true;
 	r->must_reload |= event.is_reload;
-	if (json_is_integer(json_object_get(params, "validate")))
-		r->validation_request = json_integer_value(json_object_get(params, "validate"));
+	if (event.validation)
+		r->validation_request = event.validation;
 }
 
 static void retry_later(struct reporter *r)

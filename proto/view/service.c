@@ -189,6 +189,7 @@ int view_decode_service_event(const json_t *event, struct view_service_event *re
 	if (view_is_same(view_read_text(&r, "type", VIEW_REQUIRED), "service")) {
 		e.service = view_read_text(&r, "service", VIEW_REQUIRED);
 		e.is_reload = view_is_same(view_read_text(&r, "action", VIEW_REQUIRED), "reload");
+		e.validation = view_read_number(&r, "validate", VIEW_OPTIONAL);
 	}
 	return VIEW_FINISH(&r, ret, e);
 }

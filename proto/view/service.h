@@ -114,6 +114,7 @@ const char *view_name_candidate(const struct view_candidate *c);
 struct view_service_event {
 	const char *service; /* NULL: the event is of another type */
 	bool is_reload;      /* service.reload was called */
+	int64_t validation;  /* the daemon asks for a new one under this number; 0: it does not */
 };
 
 int view_decode_service_event(const json_t *event, struct view_service_event *ret, struct view_error *ret_error);
