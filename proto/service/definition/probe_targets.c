@@ -7,6 +7,7 @@
 #include "proto/multi/endpoint.h"
 #include "proto/multi/ip.h"
 
+#define SSH_PORT           22    /* its clients are admins, and probes would use up their limit of connections */
 #define EPHEMERAL_PORT_MIN 32768 /* the default; tuned servers lower it below the ports of applications */
 
 static void format_ip(const struct maddr_ip *ip, char ret[PROBE_IP_SIZE])
@@ -199,7 +200,7 @@ bool probe_is_new_client(const struct probe_host *h, const struct probe_seen *se
 {
 	const struct probe_address *vip = find_address(&h->virtual, local);
 
-	if (!vip || local->port >= EPHEMERAL_PORT_MIN || seen->count == PROBE_TARGETS_MAX)
+	if (!vip || local->port >= EPHEMERAL_PORT_MIN || local->port == SSH_PORT || seen->count == PROBE_TARGETS_MAX)
 		return false;
 	for (const struct probe_seen_port *s = seen->at; s < seen->at + seen->count; s++) {
 		const struct probe_address *other =

@@ -124,10 +124,12 @@ static void the_holder_learns_the_ports_of_its_clients(void **state)
 	    "ip address add fd00::10 dev eth0 nodad valid_lft 999 preferred_lft 0");
 	web = open_socket("::", NULL, "443");
 	mail = open_socket("fd00::10", NULL, "25");
-	(void)open_socket("0.0.0.0", NULL, "22");
+	(void)open_socket("0.0.0.0", NULL, "23");
 	(void)open_socket("0.0.0.0", NULL, "4100");
-	(void)open_socket("198.51.100.1", "192.0.2.1", "22");
-	(void)open_socket("192.0.2.1", "192.0.2.10", "22");
+	(void)open_socket("198.51.100.1", "192.0.2.1", "23");
+	(void)open_socket("192.0.2.1", "192.0.2.10", "23");
+	(void)open_socket("0.0.0.0", NULL, "22");
+	(void)open_socket("198.51.100.1", "192.0.2.10", "22");
 	(void)open_socket("198.51.100.1", "192.0.2.10", "4100");
 	client = open_socket("198.51.100.1", "192.0.2.10", "443");
 	close(accept(web, NULL, NULL)); /* which leaves only TIME_WAIT */
