@@ -330,6 +330,11 @@ static void predict_other_service(
 			"service '%s' is not running, and this node is its only ready standby", s->name);
 		return;
 	}
+	if (is_last_standby && s->working.reach == REGISTRY_REACH_UNREACHABLE) {
+		consequences_add(list, CONSEQUENCE_NO_STANDBY, SEVERITY_BLOCKING, s->name,
+			"service '%s' is unreachable on its holder, and this node is its only ready standby", s->name);
+		return;
+	}
 	if (harm)
 		add_harm(list, s, harm);
 	if (is_last_standby)
