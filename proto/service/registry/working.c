@@ -57,7 +57,7 @@ enum working_answer working_judge(struct working *w, const struct working_facts 
 		return conclude(w, now_ms - w->since_ms >= find_reach_wait_ms(w, f) ? WORKING_NO : WORKING_NOT_YET,
 			"runs it, but the other servers cannot connect to it");
 	if (f->reach == REGISTRY_REACH_PENDING)
-		return conclude(w, has_waited ? WORKING_UNPROBED : WORKING_NOT_YET,
+		return conclude(w, now_ms - w->since_ms >= WORKING_PROBE_MS ? WORKING_UNPROBED : WORKING_NOT_YET,
 			"runs it, but no other server has probed it");
 	return conclude(w, WORKING_YES, NULL);
 }

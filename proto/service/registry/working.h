@@ -9,7 +9,8 @@
 
 #include "proto/service/registry/registry.h"
 
-#define WORKING_WAIT_MS 6000 /* for the result of a probe, or for the next run of a hook that has failed */
+#define WORKING_WAIT_MS  6000 /* for a port to open, or for the next run of a hook that has failed */
+#define WORKING_PROBE_MS (PROBE_WINDOW_MS + 9000) /* for the result of a probe, which its limit can delay */
 
 struct working_facts {
 	uint64_t token;

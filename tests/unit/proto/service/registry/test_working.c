@@ -33,7 +33,7 @@ static void a_fault_counts_once_the_service_has_had_its_time(void **state)
 	expect_after((struct working_facts){.reach = REGISTRY_REACH_UNREACHABLE}, WORKING_WAIT_MS, WORKING_NO);
 	expect_after((struct working_facts){.reach = REGISTRY_REACH_UNREACHABLE, .listen_ms = 60000},
 		60000 + NEXT_PROBE_MS, WORKING_NO);
-	expect_after((struct working_facts){.reach = REGISTRY_REACH_PENDING}, WORKING_WAIT_MS, WORKING_UNPROBED);
+	expect_after((struct working_facts){.reach = REGISTRY_REACH_PENDING}, WORKING_PROBE_MS, WORKING_UNPROBED);
 	expect_after((struct working_facts){.is_unproven = true}, 60000, WORKING_NOT_YET);
 }
 
