@@ -36,6 +36,7 @@ struct probe_look {
 	bool is_doubtful; /* the others cannot reach it in that network, so its own link may be at fault */
 	bool is_near;     /* it has an address in that network */
 	bool was_accepted;
+	bool is_starved;                 /* its next probe is due, and waits for the limit */
 	enum probe_outcome last, result; /* a failure becomes the result when it is repeated */
 	uint64_t request;                /* the one that awaits its answer; 0: none */
 	mono_t asked_at;

@@ -39,10 +39,8 @@ const struct port_proof *proofs_find(const struct port_proofs *p, const struct p
 	return NULL;
 }
 
-void proofs_add(struct port_proofs *p, const struct probe_target *target, const struct port_proofs *old)
+void proofs_add(struct port_proofs *p, const struct probe_target *target, const struct port_proof *known)
 {
-	const struct port_proof *known = proofs_find(old, target);
-
 	if (p->count == PROBE_TARGETS_MAX || proofs_find(p, target))
 		return;
 	p->at[p->count] = known ? *known : (struct port_proof){0};
@@ -83,6 +81,7 @@ static bool read_port(const json_t *object, struct port_proof *ret)
 		.serving = read_proof(json_object_get(object, "serving")),
 		.standby = read_proof(json_object_get(object, "standby")),
 		.token = read_number(json_object_get(object, "token"), LEASE_NUMBER_MAX),
+		.is_retired = json_is_true(json_object_get(object, "retired")),
 		.is_direct = json_is_true(json_object_get(object, "direct"))};
 	if (ip && !ip_parse(bytes_str(ip), &unused))
 		return false;
@@ -118,13 +117,13 @@ json_t *proofs_encode(const struct port_proofs *p)
 		const struct probe_target *t = &port->target;
 
 		json_array_append_new(array,
-			json_pack("{s:s*, s:i, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*}", "ip",
+			json_pack("{s:s*, s:i, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*}", "ip",
 				t->ip[0] ? t->ip : NULL, "port", t->port, "explicit", encode_flag(t->is_explicit),
 				"everywhere", encode_flag(t->runs_everywhere), "hook", encode_flag(t->has_hook),
 				"routed", encode_flag(t->is_routed), "seen", encode_flag(t->is_seen), "serving",
 				encode_proof(&port->serving), "standby", encode_proof(&port->standby), "token",
 				port->token ? json_integer((json_int_t)port->token) : NULL, "direct",
-				encode_flag(port->is_direct)));
+				encode_flag(port->is_direct), "retired", encode_flag(port->is_retired)));
 	}
 	return array;
 }
@@ -136,7 +135,8 @@ static bool is_same_port(const struct port_proof *a, const struct port_proof *b)
 	return strcmp(x->ip, y->ip) == 0 && x->port == y->port && x->is_explicit == y->is_explicit &&
 	       x->runs_everywhere == y->runs_everywhere && x->has_hook == y->has_hook && x->is_routed == y->is_routed &&
 	       x->is_seen == y->is_seen && a->serving.result == b->serving.result &&
-	       a->standby.result == b->standby.result && a->token == b->token && a->is_direct == b->is_direct;
+	       a->standby.result == b->standby.result && a->token == b->token && a->is_direct == b->is_direct &&
+	       a->is_retired == b->is_retired;
 }
 
 bool proofs_are_same(const struct port_proofs *a, const struct port_proofs *b)

@@ -23,6 +23,7 @@ struct port_proof {
 	struct proof serving; /* the virtual IP, while the server runs the service */
 	struct proof standby; /* its own address in that network, while it is a standby */
 	uint64_t token;       /* of the last run in which `serving` was judged */
+	bool is_retired;      /* a learned port that the application has closed in that run */
 	bool is_direct;       /* in that run, it has answered at its own address too */
 };
 
@@ -43,7 +44,7 @@ bool proof_has_failed(const struct port_proof *port);
 
 /* The one with the address and port of `target`, or NULL. */
 const struct port_proof *proofs_find(const struct port_proofs *p, const struct probe_target *target);
-/* Adds `target` with the results that it has in `old`, unless it is listed or there is no room. */
-void proofs_add(struct port_proofs *p, const struct probe_target *target, const struct port_proofs *old);
+/* Adds `target` with the results of `known`, which may be NULL, unless it is listed or there is no room. */
+void proofs_add(struct port_proofs *p, const struct probe_target *target, const struct port_proof *known);
 
 #endif

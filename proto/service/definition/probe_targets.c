@@ -187,7 +187,10 @@ struct probe_targets probe_list_targets(const struct definition *d, const struct
 	for (const struct probe_seen_port *s = seen->at; s < seen->at + seen->count; s++)
 		if (s->is_lasting && !d->probe)
 			add_at(&t, h, find_address(&h->virtual, &s->at),
-				(struct probe_target){.port = s->at.port, .is_seen = true}, false);
+				(struct probe_target){.port = s->at.port,
+					.is_seen = true,
+					.runs_everywhere = definition_has_only_addresses(d) && !d->on_change},
+				false);
 	for (size_t i = 0; i < t.count; i++)
 		t.at[i].has_hook = d->on_change != NULL;
 	return t;

@@ -11,8 +11,8 @@
 
 static enum registry_reach read_reach(const struct port_proof *port, uint64_t token)
 {
-	if (port->token != token) /* one that is learned can appear at any time, so nothing waits for it */
-		return port->target.is_seen ? REGISTRY_REACH_UNANSWERED : REGISTRY_REACH_PENDING;
+	if (port->token != token)
+		return REGISTRY_REACH_PENDING;
 	if (port->serving.result == PROOF_FAILED)
 		return REGISTRY_REACH_UNREACHABLE;
 	return port->serving.result == PROOF_PROVEN ? REGISTRY_REACH_REACHED : REGISTRY_REACH_UNANSWERED;
@@ -23,6 +23,9 @@ static enum registry_reach find_reach(const struct registry_service *s)
 	const struct record *holder = registry_find_record(s, RECORD_CANDIDATE, &s->lease.holder);
 	enum registry_reach worst = REGISTRY_REACH_OFF;
 
+	if (holder && holder->report.evidence.ports.count > 0 && holder->report.state == REPORT_RUNNING &&
+		!registry_is_probed(&holder->report))
+		return REGISTRY_REACH_UNANSWERED;
 	for (size_t i = 0; holder && i < holder->report.evidence.ports.count; i++) {
 		const enum registry_reach reach = read_reach(&holder->report.evidence.ports.at[i], s->lease.token);
 
@@ -67,9 +70,9 @@ static void end_run(const struct registry *r, const struct registry_entry *own, 
 	struct report_evidence *e = &next->evidence;
 	const bool has_failed = next->cause == REPORT_CAUSE_CHECK_FAILED || next->cause == REPORT_CAUSE_RESOURCE_FAILED;
 
-	if (has_failed && next->cause_token == old->token) {
-		registry_excuse_ports(&e->ports, old->token, find_end_of_run(r, own));
-	} else if (report_read_hook(old->details, old->state) == REPORT_HOOK_FAILED && old->state == REPORT_RUNNING) {
+	if (next->state == REPORT_FAILING || (has_failed && next->cause_token == old->token)) {
+		registry_excuse_ports(own, &e->ports, find_end_of_run(r, own));
+	} else if (report_read_hook(old->details, old->state) == REPORT_HOOK_FAILED) {
 		e->failed_ms = find_end_of_run(r, own);
 		(void)text_copy(e->failure, sizeof(e->failure), BYTES_LIT("its --on-change command failed"));
 	}
@@ -95,7 +98,7 @@ void registry_carry_evidence(const struct registry *r, const struct registry_ent
 		return;
 	for (size_t i = 0; next->state == REPORT_STARTING && i < e->ports.count; i++)
 		e->ports.at[i].token = 0; /* a restart keeps the token, but needs new probes */
-	if (report_state_has_service(old->state) && !report_state_has_service(next->state))
+	if (old->state == REPORT_RUNNING && next->state != REPORT_RUNNING)
 		end_run(r, own, next);
 	/* A command counts as running once it has been executed, even if its start then fails. */
 	if (old->state == REPORT_RUNNING && next->state != REPORT_RUNNING && !e->failure[0])

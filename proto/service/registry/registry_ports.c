@@ -87,27 +87,24 @@ static void set_observers(const struct registry_service *s, const struct observe
 		const struct peer_id *peer = &o->at[path->count]->member.peer;
 		const struct record *candidate = registry_find_record(s, RECORD_CANDIDATE, peer);
 		struct probe_look *look = &path->looks[path->count];
+		/* If two servers cannot reach each other, the standby gets the blame, which ends by itself. */
+		const bool is_doubtful = is_serving && is_unreachable(candidate, target);
 
 		*look = (struct probe_look){.observer = *peer};
-		for (size_t i = 0; i < old.count; i++)
-			if (peer_id_eq(&old.looks[i].observer, peer))
+		for (size_t i = 0; i < old.count; i++) /* what it saw while it was doubtful does not count later */
+			if (peer_id_eq(&old.looks[i].observer, peer) && (is_doubtful || !old.looks[i].is_doubtful))
 				*look = old.looks[i];
 		look->is_candidate = candidate != NULL;
-		/* If two servers cannot reach each other, the standby gets the blame, which ends by itself. */
-		look->is_doubtful = is_serving && is_unreachable(candidate, target);
+		look->is_doubtful = is_doubtful;
 	}
 }
 
 /* In any other state, the application may be down for a reason that is reported already. */
-static bool is_probed(const struct registry_entry *own)
+bool registry_is_probed(const struct report *report)
 {
-	const struct report *report = &own->record.report;
-
-	if (!own->is_attached)
-		return false;
 	if (report->state == REPORT_RUNNING)
 		return report->token && !json_object_get(report->details, REPORT_INTERRUPTED_KEY);
-	return report->state == REPORT_STANDBY;
+	return report->state == REPORT_STANDBY || report->state == REPORT_NOT_READY;
 }
 
 static void update_paths(const struct registry *r, struct registry_entry *own, const struct observers *voters)
@@ -193,10 +190,13 @@ static void ask_observer(struct registry *r, const struct due_probe *d, mono_t n
 	struct registry_decision *x;
 
 	if (!mono_reached(room_at, now)) {
-		r->ports_at = mono_min(r->ports_at, room_at);
+		r->ports_at =
+			mono_min(r->ports_at, d->look->is_starved ? room_at : mono_add_ms(now, 1)); /* to judge that */
+		d->look->is_starved = true;
 		return;
 	}
 	probe_spend(budget, now);
+	d->look->is_starved = false;
 	d->look->request = ++r->last_request;
 	d->look->asked_at = now;
 	x = registry_queue(r, REGISTRY_PROBE, d->own->service->name);
@@ -216,7 +216,8 @@ void registry_tick_ports(struct registry *r, wall_t wall, mono_t now)
 	for (size_t i = 0; i < r->service_count; i++) {
 		struct registry_entry *own = registry_find_entry(r->services[i], RECORD_CANDIDATE, &r->self);
 
-		if (!own || !is_probed(own) || own->record.report.evidence.ports.count == 0)
+		if (!own || !own->is_attached || !registry_is_probed(&own->record.report) ||
+			own->record.report.evidence.ports.count == 0)
 			continue;
 		update_paths(r, own, &voters);
 		registry_judge_ports(r, own, wall, now);

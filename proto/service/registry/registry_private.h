@@ -216,6 +216,7 @@ extern const char registry_no_standby[]; /* a `problem` of a view */
 
 /* ---- registry_ports.c ---- */
 
+bool registry_is_probed(const struct report *report);
 void registry_tick_ports(struct registry *r, wall_t wall, mono_t now);
 /* Forgets the observations, and ignores the answers that are under way. The results in the record stay. */
 void registry_reset_ports(struct registry_entry *own);
@@ -225,8 +226,8 @@ void registry_reset_ports(struct registry_entry *own);
 /* Gives the ports that the supervisor has named in `next` their results, and adds those that are learned. */
 void registry_merge_ports(const struct registry_entry *own, struct report_evidence *next);
 void registry_judge_ports(struct registry *r, struct registry_entry *own, wall_t wall, mono_t now);
-/* The run under `token` has ended because the application has failed, which explains a port that has just closed. */
-void registry_excuse_ports(struct port_proofs *ports, uint64_t token, uint64_t now_ms);
+/* The running service has failed, which explains a port that has worked in this run and has only just closed. */
+void registry_excuse_ports(const struct registry_entry *own, struct port_proofs *ports, uint64_t now_ms);
 /* Returns whether any had failed. */
 bool registry_clear_ports(struct port_proofs *ports);
 

@@ -7,7 +7,7 @@
 
 #include "proto/service/registry/registry_private.h"
 
-#define EXPLAINED_MS 60000 /* a port that closed so shortly before a check failed has shown the same fault */
+#define EXPLAINED_MS 20000 /* a port that closed so shortly before the service failed has shown the same fault */
 
 static const struct port_proofs *read_ports(const struct record *candidate)
 {
@@ -24,23 +24,48 @@ static const struct port_proofs *read_last_holder(const struct registry_service 
 	return read_ports(start ? registry_find_record(s, RECORD_CANDIDATE, &start->peer) : NULL);
 }
 
+/* ---- the list of ports ---- */
+
+/* A new number for the virtual IP repairs nothing, so it takes over the failure of the former one. */
+static const struct port_proof *find_former(
+	const struct port_proofs *old, const struct port_proofs *sent, const struct probe_target *target)
+{
+	for (const struct port_proof *port = old->at; port < old->at + old->count; port++) {
+		if (port->target.port != target->port || !proof_has_failed(port) || proofs_find(sent, &port->target))
+			continue;
+		if (!strchr(port->target.ip, ':') == !strchr(target->ip, ':'))
+			return port;
+	}
+	return NULL;
+}
+
+/* The holder keeps the learned ports until it retires them, and the standbys follow it. They thus pass from one holder
+ * to the next, also to one that does not listen there, and outlast the supervisor that has seen them. */
 void registry_merge_ports(const struct registry_entry *own, struct report_evidence *next)
 {
-	const struct port_proofs *old = read_ports(&own->record), *holder = read_last_holder(own->service);
-	const struct port_proofs sent = next->ports;
+	const struct port_proofs *old = read_ports(&own->record), sent = next->ports;
+	const bool is_holder = report_state_has_service(own->record.report.state);
+	const struct port_proofs *learned = is_holder ? old : read_last_holder(own->service);
 
 	next->ports.count = 0;
-	for (const struct port_proof *port = sent.at; port < sent.at + sent.count; port++)
-		proofs_add(&next->ports, &port->target, old);
+	for (const struct port_proof *port = sent.at; port < sent.at + sent.count; port++) {
+		const struct port_proof *known = proofs_find(old, &port->target);
+
+		if (is_holder || !port->target.is_seen)
+			proofs_add(&next->ports, &port->target, known ? known : find_former(old, &sent, &port->target));
+	}
 	if (!next->learns_ports)
 		return;
-	/* A new supervisor has seen no clients yet, and may not know the port of its database. */
-	for (const struct port_proof *port = old->at; port < old->at + old->count; port++)
-		if ((port->target.is_seen || sent.count == 0) && proof_has_failed(port))
-			proofs_add(&next->ports, &port->target, old);
-	for (const struct port_proof *port = holder->at; holder != old && port < holder->at + holder->count; port++)
-		if (port->target.is_seen)
-			proofs_add(&next->ports, &port->target, old);
+	for (const struct port_proof *port = old->at; sent.count == 0 && port < old->at + old->count; port++)
+		if (proof_has_failed(port) &&
+			!port->target.is_seen) /* a new supervisor may not know the database's port */
+			proofs_add(&next->ports, &port->target, port);
+	for (const struct port_proof *port = learned->at; port < learned->at + learned->count; port++) {
+		if (!port->target.is_seen || port->is_retired)
+			continue;
+		if (resource_list_has(&own->record.resources, resource_list_hash_address(port->target.ip)))
+			proofs_add(&next->ports, &port->target, proofs_find(old, &port->target));
+	}
 }
 
 /* ---- the holder ---- */
@@ -56,38 +81,78 @@ static bool has_served_anywhere(const struct registry_service *s, const struct p
 	return false;
 }
 
-static enum proof_result judge_serving(
-	const struct registry_service *s, const struct port_proof *port, enum probe_finding finding)
+static bool is_closed(enum probe_finding finding)
 {
-	const struct probe_target *target = &port->target;
+	return finding == PROBE_FOUND_CLOSED || finding == PROBE_FOUND_CLOSED_FAR;
+}
 
+static enum proof_result judge_serving(const struct port_proof *port, enum probe_finding finding, bool is_expected)
+{
 	if (finding == PROBE_FOUND_OPEN)
 		return PROOF_PROVEN;
 	if (finding == PROBE_FOUND_DISPUTED)
 		return PROOF_UNKNOWN;
-	if (finding == PROBE_FOUND_NOTHING)
+	if (finding == PROBE_FOUND_NOTHING || port->is_retired)
 		return port->serving.result == PROOF_PROVEN ? PROOF_UNKNOWN : port->serving.result;
-	if (target->is_explicit && (finding == PROBE_FOUND_CLOSED || target->is_routed))
+	if (port->target.is_explicit && (finding == PROBE_FOUND_CLOSED || port->target.is_routed))
 		return PROOF_FAILED;
-	return has_served_anywhere(s, target) ? PROOF_FAILED : PROOF_UNTESTED;
+	return is_expected ? PROOF_FAILED : PROOF_UNTESTED;
+}
+
+/* An application may close a port that the definition does not name. One that it fails to open is a fault. */
+static bool is_retired(const struct port_proof *port, const struct probe_path *path, bool is_expected)
+{
+	if (!port->target.is_seen || !is_closed(probe_judge(path, PROBE_REFUSED)))
+		return false;
+	if (probe_judge(path, PROBE_ABSTAINED) != PROBE_FOUND_NOTHING) /* an observer gets no answer at all */
+		return false;
+	if (!is_expected)
+		return true;
+	for (size_t i = 0; i < path->count; i++)
+		if (path->looks[i].was_accepted) /* in this run */
+			return port->serving.result != PROOF_FAILED;
+	return false;
+}
+
+/* Commands wait for the result of a new run. They need not if the probes cannot fail, or if they have just succeeded
+ * so often that the limit allows no further one. */
+static bool may_skip(const struct port_proof *port, const struct probe_path *path, bool is_expected)
+{
+	bool is_starved = true, has_answer = false;
+
+	for (const struct probe_look *look = path->looks; look < path->looks + path->count; look++) {
+		is_starved &= look->is_starved && look->last == PROBE_PENDING;
+		has_answer |= look->last != PROBE_PENDING;
+	}
+	if (proof_has_failed(port))
+		return false;
+	if (!is_expected && !port->target.is_explicit)
+		return is_starved || has_answer;
+	return is_starved && port->serving.result == PROOF_PROVEN;
 }
 
 static void judge_holder(
 	const struct registry_entry *own, const struct registry_port *paths, struct port_proof *port, uint64_t now_ms)
 {
-	/* A program may close a port that is not in the definition at any time. */
-	const enum probe_finding serving =
-		probe_judge(&paths->serving, port->target.is_seen ? PROBE_ABSTAINED : PROBE_REFUSED);
+	const uint64_t token = own->record.report.token;
+	const bool is_expected = has_served_anywhere(own->service, &port->target);
+	const enum probe_finding serving = probe_judge(&paths->serving, PROBE_REFUSED);
 	const enum probe_finding direct = port->target.ip[0] ? probe_judge(&paths->own, PROBE_REFUSED) : serving;
 
-	if (direct != PROBE_FOUND_PENDING && direct != PROBE_FOUND_NOTHING)
-		port->is_direct = direct == PROBE_FOUND_OPEN;
+	if (direct == PROBE_FOUND_OPEN)
+		port->is_direct = true;
+	else if (is_closed(direct) &&
+		 serving == PROBE_FOUND_OPEN) /* otherwise the fault is not particular to that address */
+		port->is_direct = false;
+	if (serving == PROBE_FOUND_PENDING && may_skip(port, &paths->serving, is_expected))
+		port->token = token;
 	if (serving == PROBE_FOUND_PENDING)
 		return;
-	if (serving == PROBE_FOUND_NOTHING && port->token == own->record.report.token)
+	if (serving == PROBE_FOUND_NOTHING && port->token == token)
 		return;
-	port->token = own->record.report.token;
-	proof_set(&port->serving, judge_serving(own->service, port, serving), now_ms);
+	port->is_retired = is_retired(port, &paths->serving, is_expected);
+	port->token = token;
+	proof_set(&port->serving, judge_serving(port, serving, is_expected), now_ms);
 	/* The standby's address only stood in for this path. */
 	if (serving == PROBE_FOUND_OPEN && port->standby.result == PROOF_FAILED)
 		proof_set(&port->standby, PROOF_UNTESTED, now_ms);
@@ -121,9 +186,11 @@ static bool should_answer(const struct registry_entry *own, const struct port_pr
 static void judge_standby(
 	const struct registry_entry *own, const struct registry_port *paths, struct port_proof *port, uint64_t now_ms)
 {
-	/* Where the application is stopped, a refusal shows that no firewall drops the packets. */
+	/* Where the application is stopped, a refusal shows that no firewall drops the packets. On a server that is not
+	 * ready, it may have failed, which its own check reports. */
+	const enum probe_outcome refusal = own->record.report.state == REPORT_STANDBY ? PROBE_REFUSED : PROBE_ABSTAINED;
 	const enum probe_finding finding =
-		probe_judge(&paths->own, port->target.runs_everywhere ? PROBE_REFUSED : PROBE_ACCEPTED);
+		probe_judge(&paths->own, port->target.runs_everywhere ? refusal : PROBE_ACCEPTED);
 
 	if (finding == PROBE_FOUND_PENDING || finding == PROBE_FOUND_NOTHING)
 		return;
@@ -151,10 +218,20 @@ void registry_judge_ports(struct registry *r, struct registry_entry *own, wall_t
 
 /* ---- the end of a failure without a probe ---- */
 
-void registry_excuse_ports(struct port_proofs *ports, uint64_t token, uint64_t now_ms)
+static bool was_accepted(
+	const struct registry_entry *own, const struct port_proofs *ports, const struct port_proof *port)
+{
+	for (const struct registry_port *p = own->ports; p && p < own->ports + own->port_count; p++)
+		for (size_t i = 0; i < p->serving.count; i++)
+			if (p->serving.looks[i].was_accepted && proofs_find(ports, &p->target) == port)
+				return true;
+	return false;
+}
+
+void registry_excuse_ports(const struct registry_entry *own, struct port_proofs *ports, uint64_t now_ms)
 {
 	for (struct port_proof *port = ports->at; port < ports->at + ports->count; port++) {
-		if (port->serving.result != PROOF_FAILED || port->token != token)
+		if (port->serving.result != PROOF_FAILED || !was_accepted(own, ports, port))
 			continue;
 		if (port->serving.since_ms + EXPLAINED_MS >= now_ms)
 			proof_set(&port->serving, PROOF_UNKNOWN, now_ms);
@@ -168,7 +245,8 @@ bool registry_clear_ports(struct port_proofs *ports)
 	for (struct port_proof *port = ports->at; port < ports->at + ports->count; port++) {
 		has_failed |= proof_has_failed(port);
 		if (port->serving.result == PROOF_FAILED)
-			*port = (struct port_proof){.target = port->target, .standby = port->standby};
+			*port = (struct port_proof){
+				.target = port->target, .standby = port->standby, .is_retired = port->target.is_seen};
 		if (port->standby.result == PROOF_FAILED)
 			port->standby = (struct proof){0};
 	}

@@ -115,7 +115,7 @@ static void a_dependency_of_a_command_is_no_target_but_a_database_is(void **stat
 
 static void the_holder_learns_the_ports_of_its_clients(void **state)
 {
-	static const char both[] = "192.0.2.10 443 seen; fd00::10 25 seen; ";
+	static const char both[] = "192.0.2.10 443 everywhere seen; fd00::10 25 everywhere seen; ";
 	int web, mail, client;
 
 	(void)state;
@@ -136,11 +136,11 @@ static void the_holder_learns_the_ports_of_its_clients(void **state)
 	close(client);
 	assert_string_equal(refresh(true), "");
 	(void)open_socket("fd01::1", "fd00::10", "25");
-	assert_string_equal(refresh(true), "192.0.2.10 443 seen; ");
+	assert_string_equal(refresh(true), "192.0.2.10 443 everywhere seen; ");
 	assert_string_equal(refresh(true), both);
 	close(mail);
 	assert_string_equal(refresh(false), both);
-	assert_string_equal(refresh(true), "192.0.2.10 443 seen; ");
+	assert_string_equal(refresh(true), "192.0.2.10 443 everywhere seen; ");
 	end();
 }
 

@@ -121,7 +121,7 @@ static void a_port_of_clients_needs_a_lasting_listener(void **state)
 	assert_string_equal(list(), "");
 	probe_note_listener(&seen, at("192.0.2.11", 443), 2);
 	probe_note_listener(&seen, at("192.0.2.11", 443), 3);
-	assert_string_equal(list(), "192.0.2.11 443 seen; ");
+	assert_string_equal(list(), "192.0.2.11 443 everywhere seen; ");
 	probe_note_listener(&seen, at("192.0.2.11", 443), 0);
 	assert_string_equal(list(), "");
 }

@@ -47,11 +47,12 @@ static void report_all(void)
 {
 	set_lease(w.holder, w.token, 0);
 	for (size_t i = 0; i < w.candidates; i++) {
-		struct report report = {.state = REPORT_STANDBY};
+		struct report report = {.state = w.is_unplugged[i] ? REPORT_NOT_READY : REPORT_STANDBY};
 
 		if (i == w.holder)
 			report = (struct report){.state = REPORT_RUNNING, .token = w.token};
 		(void)snprintf(report.definition, sizeof(report.definition), "%s", w.definition);
+		(void)snprintf(report.summary, sizeof(report.summary), "address " VIP "/24");
 		assert_ok(registry_report(nodes[i].r, "web", &report, wall_of(i), now));
 		(void)registry_set_evidence(nodes[i].r, "web", &w.evidence[i], wall_of(i), now);
 	}
@@ -184,7 +185,10 @@ static void the_fault_of_a_standby_is_not_blamed_on_the_holder(void **state)
 		assert_null(candidate_at(4, 0).closed);
 		assert_true(candidate_at(4, 1).is_last_choice);
 		w.is_unplugged[1] = false;
-		pass(40);
+		for (int i = 0; i < 40; i++) {
+			pass(1);
+			assert_null(candidate_at(4, 0).closed);
+		}
 		assert_true(is_green());
 	}
 }
@@ -246,7 +250,55 @@ static void a_port_of_the_clients_is_probed_on_a_standby_that_refuses_another(vo
 	w.at_own[1] = PROBE_REFUSED;
 	pass(40);
 	assert_true(is_green());
+}
+
+static void a_port_of_the_clients_must_open_on_the_next_holder_until_a_holder_closes_it(void **state)
+{
+	(void)state;
+	prepare(2, (struct probe_target){.ip = VIP, .port = 80});
+	w.evidence[0].ports.at[w.evidence[0].ports.count++].target =
+		(struct probe_target){.ip = VIP, .port = 443, .is_seen = true};
+	w.closed_port = 443;
+	w.at_vip[1] = PROBE_REFUSED;
+	pass(10);
+	move_to(1);
+	pass(60);
+	assert_int_equal(view_at(4).reach, REGISTRY_REACH_UNREACHABLE);
+	move_to(0);
+	pass(60);
+	assert_true(candidate_at(4, 1).is_last_choice);
+	w.at_vip[0] = PROBE_REFUSED;
+	w.evidence[0].ports.count = 1;
+	pass(30);
+	assert_true(is_green());
+	assert_int_equal(candidate_at(4, 0).report->evidence.ports.count, 1);
 	assert_int_equal(candidate_at(4, 1).report->evidence.ports.count, 1);
+}
+
+static void a_new_number_for_the_virtual_ip_repairs_nothing(void **state)
+{
+	(void)state;
+	prepare(2, (struct probe_target){.ip = VIP, .port = 80});
+	pass(2);
+	w.at_vip[1] = PROBE_SILENT;
+	move_to(1);
+	pass(10);
+	move_to(0);
+	w.evidence[0].ports.at[0].target.ip[9] = w.evidence[1].ports.at[0].target.ip[9] = '1';
+	pass(60);
+	assert_string_equal(candidate_at(4, 1).closed->target.ip, "192.0.2.11");
+}
+
+static void the_limit_delays_no_move_of_a_sound_service(void **state)
+{
+	(void)state;
+	prepare(2, (struct probe_target)HTTP);
+	pass(2);
+	for (size_t i = 1; i < 40; i++) {
+		move_to(i % 2);
+		run_for(200);
+		assert_int_equal(view_at(4).reach, REGISTRY_REACH_REACHED);
+	}
 }
 
 static void an_observer_that_may_be_banned_pauses(void **state)
@@ -265,16 +317,19 @@ static void an_observer_that_may_be_banned_pauses(void **state)
 static void a_failed_check_explains_a_port_that_has_just_closed(void **state)
 {
 	(void)state;
-	prepare(2, (struct probe_target)HTTP);
-	pass(5);
-	w.at_vip[0] = PROBE_REFUSED;
-	pass(20);
-	assert_false(is_green());
-	REPORT(0, .state = REPORT_STOPPING, .token = w.token, .cause = REPORT_CAUSE_CHECK_FAILED,
-		.cause_token = w.token);
-	move_to(1);
-	pass(30);
-	assert_true(is_green());
+	for (int has_worked = 1; has_worked >= 0; has_worked--) {
+		prepare(2, (struct probe_target)HTTP);
+		w.token += 10 * (uint64_t)!has_worked;
+		w.at_vip[0] = has_worked ? PROBE_PENDING : PROBE_REFUSED;
+		pass(5);
+		w.at_vip[0] = PROBE_REFUSED;
+		pass(15);
+		assert_false(is_green());
+		REPORT(0, .state = REPORT_FAILING, .token = w.token);
+		move_to(1);
+		pass(40);
+		assert_int_equal(is_green(), has_worked);
+	}
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -290,6 +345,9 @@ int main(void)
 		TEST(an_explicit_port_fails_at_once_unless_no_observer_is_in_its_network),
 		TEST(a_drill_excuses_a_standby_whose_hook_opens_the_port),
 		TEST(a_port_of_the_clients_is_probed_on_a_standby_that_refuses_another),
+		TEST(a_port_of_the_clients_must_open_on_the_next_holder_until_a_holder_closes_it),
+		TEST(a_new_number_for_the_virtual_ip_repairs_nothing),
+		TEST(the_limit_delays_no_move_of_a_sound_service),
 		TEST(an_observer_that_may_be_banned_pauses),
 		TEST(a_failed_check_explains_a_port_that_has_just_closed),
 	};
