@@ -214,7 +214,7 @@ static struct registry_entry *apply_record(struct registry *r, struct record *ta
 	bool is_announcement = announcement && (!e || e->record.report.exclusion.announcement != announcement);
 
 	if (e && (e->record.report.state != take_record->report.state || e->record.report.token != take_record->report.token))
-		registry_reset_ports(e);
+		e->has_new_state = true;
 	r->ports_at = MONO_ZERO;
 	if (e || make_room(r))
 		registry_queue_events(r, take_record);

@@ -107,6 +107,21 @@ bool registry_is_probed(const struct report *report)
 	return report->state == REPORT_STANDBY || report->state == REPORT_NOT_READY;
 }
 
+/* A change of state should not use up the limit, so an answer at the own address stands unless the change affects it.
+ */
+static void forget_outdated(struct registry_port *p, bool has_new_role)
+{
+	const bool is_always_open = p->target.runs_everywhere && !(has_new_role && p->target.has_hook);
+	const bool is_still_stopped = !p->target.runs_everywhere && !has_new_role && p->serving.count == 0;
+
+	for (size_t i = 0; i < p->serving.count; i++)
+		p->was_failing |= p->serving.looks[i].was_accepted && p->serving.looks[i].last != PROBE_ACCEPTED;
+	p->serving.count = 0;
+	for (struct probe_look *look = p->own.looks; look < p->own.looks + p->own.count; look++)
+		if (!is_still_stopped && !(is_always_open && look->last == PROBE_ACCEPTED))
+			*look = (struct probe_look){.observer = look->observer};
+}
+
 static void update_paths(const struct registry *r, struct registry_entry *own, const struct observers *voters)
 {
 	const struct port_proofs *ports = &own->record.report.evidence.ports;
@@ -121,6 +136,8 @@ static void update_paths(const struct registry *r, struct registry_entry *own, c
 			if (proofs_find(ports, &own->ports[k].target) == &ports->at[i])
 				paths[i] = own->ports[k];
 		paths[i].target = *target;
+		if (own->has_new_state)
+			forget_outdated(&paths[i], is_holder != own->was_holder);
 		if (is_holder)
 			set_observers(own->service, &o, target, true, &paths[i].serving);
 		if (!is_holder || target->ip[0])
@@ -129,6 +146,8 @@ static void update_paths(const struct registry *r, struct registry_entry *own, c
 	free(own->ports);
 	own->ports = paths;
 	own->port_count = ports->count;
+	own->has_new_state = false;
+	own->was_holder = is_holder;
 }
 
 /* ---- requests ---- */
@@ -247,6 +266,8 @@ void registry_probed(struct registry *r, const char *name, uint64_t request, enu
 	for (size_t i = 0; own && i < own->port_count; i++) {
 		note_outcome(&own->ports[i].serving, request, outcome, is_near);
 		note_outcome(&own->ports[i].own, request, outcome, is_near);
+		if (probe_judge(&own->ports[i].serving, PROBE_REFUSED) == PROBE_FOUND_OPEN)
+			own->ports[i].was_failing = false;
 	}
 	r->ports_at = MONO_ZERO;
 }

@@ -12,10 +12,11 @@
 /* Could a candidate serve? It is lost if it could until recently, and that has not been reported or made up for. */
 enum registry_availability { REGISTRY_UNAVAILABLE, REGISTRY_AVAILABLE, REGISTRY_LOST };
 
-/* The probes of one of this node's ports, since its candidate last changed its state. */
+/* The probes of one of this node's ports. */
 struct registry_port {
 	struct probe_target target;
 	struct probe_path serving, own;
+	bool was_failing; /* the virtual IP, when the last run ended */
 };
 
 struct registry_budget {
@@ -51,6 +52,7 @@ struct registry_entry {
 	char silent_reason[REPORT_TEXT_SIZE];
 	struct registry_port *ports; /* after registry_tick_ports(), in the order of the record */
 	size_t port_count;
+	bool has_new_state, was_holder; /* since, and when, `ports` were last updated */
 };
 
 /* This node's observations of the present or last gap in a service. */

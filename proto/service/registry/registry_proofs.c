@@ -144,7 +144,7 @@ static void judge_holder(
 	else if (is_closed(direct) &&
 		 serving == PROBE_FOUND_OPEN) /* otherwise the fault is not particular to that address */
 		port->is_direct = false;
-	if (serving == PROBE_FOUND_PENDING && may_skip(port, &paths->serving, is_expected))
+	if (serving == PROBE_FOUND_PENDING && !paths->was_failing && may_skip(port, &paths->serving, is_expected))
 		port->token = token;
 	if (serving == PROBE_FOUND_PENDING)
 		return;

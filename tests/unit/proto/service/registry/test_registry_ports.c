@@ -301,6 +301,23 @@ static void the_limit_delays_no_move_of_a_sound_service(void **state)
 	}
 }
 
+static void a_port_that_closes_just_after_a_start_shows_in_time(void **state)
+{
+	(void)state;
+	prepare(2, (struct probe_target)HTTP);
+	w.holder = NODES;
+	for (int i = 0; i < 4; i++) {
+		pass(1);
+		REPORT(0, .state = REPORT_NOT_READY);
+		run_for(100);
+	}
+	move_to(0);
+	pass(1);
+	w.at_own[0] = w.at_vip[0] = PROBE_SILENT;
+	pass(15);
+	assert_int_equal(view_at(4).reach, REGISTRY_REACH_UNREACHABLE);
+}
+
 static void an_observer_that_may_be_banned_pauses(void **state)
 {
 	struct probe_look look = {.asked_at = {NS_PER_SEC}};
@@ -348,6 +365,7 @@ int main(void)
 		TEST(a_port_of_the_clients_must_open_on_the_next_holder_until_a_holder_closes_it),
 		TEST(a_new_number_for_the_virtual_ip_repairs_nothing),
 		TEST(the_limit_delays_no_move_of_a_sound_service),
+		TEST(a_port_that_closes_just_after_a_start_shows_in_time),
 		TEST(an_observer_that_may_be_banned_pauses),
 		TEST(a_failed_check_explains_a_port_that_has_just_closed),
 	};
