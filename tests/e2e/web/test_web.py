@@ -504,7 +504,7 @@ class Services(unittest.TestCase):
         b.misses(".command")
 
         failure = {"failure": "<img src=x> exited with 1", "failed_ms": int(time.time() - 7230) * 1000}
-        flaws = {"restart_error": "nginx.service is masked", "warning": "nginx.service is enabled", "routes": 1, "lost_routes": 1}
+        flaws = {"restart_error": "nginx.service is masked", "warning": "nginx.service is enabled", "routes": 0, "lost_routes": 1}
         expected = ("standby, last choice Start failed 2 h ago <img src=x> exited with 1 May be unreachable for clients route failed: .*default route "
                     "Would fail after a restart nginx.service is masked Needs attention nginx.service is enabled")
 
