@@ -265,6 +265,8 @@ TYPE(Service, "")
 	FIELD(outage, Outage|null, "")
 	FIELD(announced, uint, "this node's `announcement` once a majority has confirmed it, and otherwise 0")
 	FIELD(probe, ProbeResult, "")
+	FIELD(probe_answered, uint, "a bit for each port in the holder's `proofs` that is not untested")
+	FIELD(probe_direct, uint, "a bit for each that the holder answers at its own address")
 	OPTIONAL(overlaps, [Overlap], "if another service defines one of its addresses; at most 257, and not in lists")
 
 TYPE(ServiceChange, "")

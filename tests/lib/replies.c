@@ -54,9 +54,9 @@ json_t *replies_complete_services(json_t *services)
 	complete(services, json_pack("{s:s, s:s, s:s, s:n, s:n, s:n, s:n, s:n, s:b, s:b, s:i, s:[{}]}", "service", "web",
 				   "state", "running", "level", "ok", "reason", "summary", "holder", "holder_name",
 				   "token", "paused", 0, "definitions_differ", 0, "standbys", 0, "candidates"));
-	complete(services, json_pack("{s:i, s:n, s:b, s:b, s:b, s:n, s:i, s:s}", "order", 0, "restart_token",
+	complete(services, json_pack("{s:i, s:n, s:b, s:b, s:b, s:n, s:i, s:s, s:i, s:i}", "order", 0, "restart_token",
 				   "stopped", 0, "without_quorum", 0, "catching_up", 0, "outage", "announced", 0,
-				   "probe", "off"));
+				   "probe", "off", "probe_answered", 0, "probe_direct", 0));
 	json_array_foreach (services, i, s) {
 		complete(json_object_get(s, "outage"),
 			json_pack("{s:s, s:s, s:s, s:i}", "since", "", "reason", "", "cause", "unknown", "attempts", 0));

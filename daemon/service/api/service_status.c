@@ -150,6 +150,7 @@ static json_t *shape_reason(const struct control_node *n, const struct registry_
 static json_t *shape_service(
 	const struct control_node *n, const struct registry *r, const char *name, bool is_catching_up)
 {
+	json_int_t answered = 0, direct = 0;
 	json_t *candidates, *failovers;
 	struct registry_candidate c;
 	struct registry_view v;
@@ -163,6 +164,10 @@ static json_t *shape_service(
 		char loss[RESOURCE_LIST_LOSS_SIZE];
 		struct pg_status copy;
 
+		for (size_t k = 0; peer_id_eq(&c.peer, &v.holder) && k < c.report->evidence.ports.count; k++) {
+			answered |= (c.report->evidence.ports.at[k].serving.result != PROOF_UNTESTED) << k;
+			direct |= c.report->evidence.ports.at[k].is_direct << k;
+		}
 		candidate = shape_candidate(n, &c);
 		json_object_set_new(candidate, "ip", shape_ip(n, &c.peer, find_stable_ip));
 		json_object_set_new(
@@ -180,7 +185,7 @@ static json_t *shape_service(
 	for (size_t i = 0; i < v.failover_count; i++)
 		json_array_append_new(failovers, shape_failover(n, &v.failovers[i]));
 	return json_pack(
-		"{s:s, s:s, s:s, s:o, s:o, s:s?, s:o, s:o, s:b, s:b, s:b, s:I, s:o, s:o, s:o, s:b, s:I, s:o, s:b, s:o, s:I, s:s}",
+		"{s:s, s:s, s:s, s:o, s:o, s:s?, s:o, s:o, s:b, s:b, s:b, s:I, s:o, s:o, s:o, s:b, s:I, s:o, s:b, s:o, s:I, s:s, s:I, s:I}",
 		"service", v.name, "state",
 		registry_state_name(v.state), "level", registry_level_name(v.level), "reason", shape_reason(n, &v),
 		"holder",
@@ -192,7 +197,7 @@ static json_t *shape_service(
 		candidates, "failovers", failovers, "stopped", v.is_stopped, "order", (json_int_t)v.order,
 		"restart_token", shape_token(v.restart_token), "catching_up", is_catching_up, "outage",
 		shape_outage(n, &v.outage), "announced", (json_int_t)registry_find_announced(r, name, now), "probe",
-		registry_reach_name(v.reach));
+		registry_reach_name(v.reach), "probe_answered", answered, "probe_direct", direct);
 }
 
 struct overlap_list {

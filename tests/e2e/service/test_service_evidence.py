@@ -211,7 +211,7 @@ class Firewalls(ProbeCase):
         wait_finding(a, self.service, b, "last_choice")
         a.ctl("service", "move", self.service)
         self.wait_candidate(2, "running")
-        self.wait_probe("reached")
+        self.assertEqual(self.wait_probe("reached")["probe_answered"], 1)
         self.assertEqual(self.read_results(1), {"service_port": "untested", "standby_port": "failed"})
         self.assertIn("last choice", a.ctl("service", "move", self.service, b.peer_id, "--dry-run").out)
         shown = unwrap(a.ctl("service", "show", self.service).out)

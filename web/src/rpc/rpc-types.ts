@@ -1363,6 +1363,10 @@ export interface Service {
 	/** this node's `announcement` once a majority has confirmed it, and otherwise 0 */
 	announced: number;
 	probe: ProbeResult;
+	/** a bit for each port in the holder's `proofs` that is not untested */
+	probe_answered: number;
+	/** a bit for each that the holder answers at its own address */
+	probe_direct: number;
 	/** if another service defines one of its addresses; at most 257, and not in lists */
 	overlaps?: Overlap[];
 }
