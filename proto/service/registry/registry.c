@@ -215,6 +215,8 @@ static struct registry_entry *apply_record(struct registry *r, struct record *ta
 
 	if (e && (e->record.report.state != take_record->report.state || e->record.report.token != take_record->report.token))
 		e->has_new_state = true;
+	if (e && e->record.report.state != take_record->report.state)
+		e->state_since_ms = take_record->seq;
 	r->ports_at = MONO_ZERO;
 	if (e || make_room(r))
 		registry_queue_events(r, take_record);

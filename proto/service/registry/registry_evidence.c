@@ -78,6 +78,22 @@ static void end_run(const struct registry *r, const struct registry_entry *own, 
 	}
 }
 
+/* Few operators wait for --start-timeout during an outage, and the start that they give up has shown the same. */
+static void abandon_start(const struct registry *r, const struct registry_entry *own, struct report *next)
+{
+	const uint64_t now_ms = find_end_of_run(r, own);
+
+	if (next->cause != REPORT_CAUSE_MOVED && next->cause != REPORT_CAUSE_DRAINED)
+		return;
+	if (next->cause_token != own->record.report.token || !own->state_since_ms)
+		return;
+	if (now_ms < own->state_since_ms + OUTAGE_AFTER_MS)
+		return;
+	next->evidence.failed_ms = now_ms;
+	(void)text_copy(next->evidence.failure, sizeof(next->evidence.failure),
+		BYTES_LIT("the service was moved away while it was still starting"));
+}
+
 static bool has_started(const struct report *report)
 {
 	if (report->state != REPORT_RUNNING || report_is_unproven(report))
@@ -100,6 +116,8 @@ void registry_carry_evidence(const struct registry *r, const struct registry_ent
 		e->ports.at[i].token = 0; /* a restart keeps the token, but needs new probes */
 	if (old->state == REPORT_RUNNING && next->state != REPORT_RUNNING)
 		end_run(r, own, next);
+	if (old->state == REPORT_STARTING && !report_state_has_service(next->state))
+		abandon_start(r, own, next);
 	/* A command counts as running once it has been executed, even if its start then fails. */
 	if (old->state == REPORT_RUNNING && next->state != REPORT_RUNNING && !e->failure[0])
 		e->ran_ms = find_end_of_run(r, own);
@@ -235,8 +253,9 @@ static enum flaw find_flaw(const struct registry_candidate *c, const char **ret_
 		*ret_problem = "is the last choice, because its last start failed";
 		*ret_detail = e->failure;
 	} else if (c->is_last_choice) {
-		*ret_problem = c->closed ? "is the last choice, because the other servers cannot connect to its port"
-					 : "is the last choice, because it has no working default route";
+		*ret_problem =
+			c->closed ? "is the last choice, because the other servers cannot connect to one of its ports"
+				  : "is the last choice, because it has no working default route";
 	}
 	if (c->is_last_choice)
 		return FLAW_LAST_CHOICE;

@@ -52,6 +52,7 @@ struct registry_entry {
 	char silent_reason[REPORT_TEXT_SIZE];
 	struct registry_port *ports; /* after registry_tick_ports(), in the order of the record */
 	size_t port_count;
+	uint64_t state_since_ms;        /* about when it began, in Unix time */
 	bool has_new_state, was_holder; /* since, and when, `ports` were last updated */
 };
 

@@ -135,6 +135,19 @@ static void a_failed_hook_of_a_holder_outlasts_its_run(void **state)
 	json_decref(pending);
 }
 
+static void a_long_start_that_is_moved_away_has_failed(void **state)
+{
+	(void)state;
+	start_service();
+	for (uint64_t token = 5, is_long = 0; is_long < 2; token++, is_long++) {
+		REPORT(1, .state = REPORT_STARTING, .token = token);
+		run_for(is_long ? 10000 : 9000);
+		REPORT(1, .state = REPORT_STANDBY, .cause = REPORT_CAUSE_MOVED, .cause_token = token);
+		run_for(200);
+		assert_int_equal(candidate_at(4, 1).is_last_choice, is_long);
+	}
+}
+
 static void a_missing_route_stays_reported_on_the_holder(void **state)
 {
 	(void)state;
@@ -179,6 +192,7 @@ int main(void)
 		TEST(a_failed_start_outlasts_any_sequence),
 		TEST(the_last_run_belongs_to_one_definition),
 		TEST(a_failed_hook_of_a_holder_outlasts_its_run),
+		TEST(a_long_start_that_is_moved_away_has_failed),
 		TEST(a_missing_route_stays_reported_on_the_holder),
 		TEST(evidence_never_makes_a_report_too_large),
 	};
