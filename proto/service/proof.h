@@ -23,7 +23,7 @@ struct port_proof {
 	struct proof serving; /* the virtual IP, while the server runs the service */
 	struct proof standby; /* its own address in that network, while it is a standby */
 	uint64_t token;       /* of the last run in which `serving` was judged */
-	bool is_retired;      /* a learned port that the application has closed in that run */
+	bool is_retired;      /* a learned port that is not expected on this server, until it answers */
 	bool is_direct;       /* in that run, it has answered at its own address too */
 };
 

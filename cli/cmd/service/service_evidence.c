@@ -93,10 +93,10 @@ void service_print_proofs(struct cli *c, const struct view_service *s)
 		service_print_line("Probes:   ", "none, so it is untested whether clients reach the service");
 }
 
-static bool has_failed_as_holder(const struct view_candidate *x)
+static bool has_failed(const struct view_candidate *x, const char *kind)
 {
 	for (size_t i = 0; i < x->proof_count; i++)
-		if (view_is_same(x->proofs[i].kind, "service_port") && view_is_same(x->proofs[i].result, "failed"))
+		if (view_is_same(x->proofs[i].kind, kind) && view_is_same(x->proofs[i].result, "failed"))
 			return true;
 	return false;
 }
@@ -115,10 +115,10 @@ static void print_findings(struct cli *c, const char *service, const struct view
 		service_print_line("! ", "%s may be unreachable for clients: %s", node, x->unreachable);
 		service_print_line("  fix: ", "check its firewall, its routes and the application's listen address");
 	}
-	if (x->failed_start_reason || (!x->is_holder && has_failed_as_holder(x))) {
+	if (x->failed_start_reason || (!x->is_holder && has_failed(x, "service_port")))
 		service_print_advice("  fix: ", "repair the cause, and run a drill: p2posctl service test %s", service);
+	if (x->failed_start_reason || has_failed(x, "service_port") || has_failed(x, "standby_port"))
 		service_print_advice("  or:  ", "on %s, forget the failure: p2posctl service clear %s", node, service);
-	}
 	if (x->restart_error) {
 		service_print_line("! ", "%s would not run it after a restart: %s", node, x->restart_error);
 		service_print_line("  fix: ", "correct that on %s before its supervisor or the server restarts", node);

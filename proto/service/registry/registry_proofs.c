@@ -39,7 +39,13 @@ static const struct port_proof *find_former(
 	return NULL;
 }
 
-/* The holder keeps the learned ports until it retires them, and the standbys follow it. They thus pass from one holder
+static bool has_address(const struct registry_entry *own, const struct port_proof *port)
+{
+	return resource_list_has(&own->record.resources, resource_list_hash_address(port->target.ip));
+}
+
+/* A port that has failed stays, also if no check names it any more.
+ * The holder keeps the learned ports until it retires them, and the standbys follow it. They thus pass from one holder
  * to the next, also to one that does not listen there, and outlast the supervisor that has seen them. */
 void registry_merge_ports(const struct registry_entry *own, struct report_evidence *next)
 {
@@ -56,14 +62,11 @@ void registry_merge_ports(const struct registry_entry *own, struct report_eviden
 	}
 	if (!next->learns_ports)
 		return;
-	for (const struct port_proof *port = old->at; sent.count == 0 && port < old->at + old->count; port++)
-		if (proof_has_failed(port) &&
-			!port->target.is_seen) /* a new supervisor may not know the database's port */
+	for (const struct port_proof *port = old->at; port < old->at + old->count; port++)
+		if (proof_has_failed(port) && !port->target.is_seen && has_address(own, port))
 			proofs_add(&next->ports, &port->target, port);
 	for (const struct port_proof *port = learned->at; port < learned->at + learned->count; port++) {
-		if (!port->target.is_seen || port->is_retired)
-			continue;
-		if (resource_list_has(&own->record.resources, resource_list_hash_address(port->target.ip)))
+		if (port->target.is_seen && !port->is_retired && has_address(own, port))
 			proofs_add(&next->ports, &port->target, proofs_find(old, &port->target));
 	}
 }
@@ -99,19 +102,16 @@ static enum proof_result judge_serving(const struct port_proof *port, enum probe
 	return is_expected ? PROOF_FAILED : PROOF_UNTESTED;
 }
 
-/* An application may close a port that the definition does not name. One that it fails to open is a fault. */
+/* Only an operator can tell whether a port that has served clients was closed on purpose. */
 static bool is_retired(const struct port_proof *port, const struct probe_path *path, bool is_expected)
 {
-	if (!port->target.is_seen || !is_closed(probe_judge(path, PROBE_REFUSED)))
+	const enum probe_finding finding = probe_judge(path, PROBE_REFUSED);
+
+	if (!port->target.is_seen || finding == PROBE_FOUND_OPEN)
 		return false;
-	if (probe_judge(path, PROBE_ABSTAINED) != PROBE_FOUND_NOTHING) /* an observer gets no answer at all */
-		return false;
-	if (!is_expected)
+	if (port->is_retired)
 		return true;
-	for (size_t i = 0; i < path->count; i++)
-		if (path->looks[i].was_accepted) /* in this run */
-			return port->serving.result != PROOF_FAILED;
-	return false;
+	return !is_expected && is_closed(finding) && probe_judge(path, PROBE_ABSTAINED) == PROBE_FOUND_NOTHING;
 }
 
 /* Commands wait for the result of a new run. They need not if the probes cannot fail, or if they have just succeeded
@@ -174,7 +174,7 @@ static bool should_answer(const struct registry_entry *own, const struct port_pr
 	/* A hook can change the firewall, and so does the start of a container. */
 	const bool may_open_later = port->target.has_hook || !port->target.runs_everywhere;
 
-	if (!holder || !holder->is_direct)
+	if (!holder || !holder->is_direct || port->is_retired)
 		return false;
 	if (may_open_later && port->standby.result == PROOF_UNTESTED && port->serving.result == PROOF_PROVEN)
 		return false;
@@ -194,6 +194,7 @@ static void judge_standby(
 
 	if (finding == PROBE_FOUND_PENDING || finding == PROBE_FOUND_NOTHING)
 		return;
+	port->is_retired &= finding != PROBE_FOUND_OPEN;
 	if (finding == PROBE_FOUND_OPEN)
 		proof_set(&port->standby, PROOF_PROVEN, now_ms);
 	else if (finding == PROBE_FOUND_DISPUTED)
@@ -244,9 +245,11 @@ bool registry_clear_ports(struct port_proofs *ports)
 
 	for (struct port_proof *port = ports->at; port < ports->at + ports->count; port++) {
 		has_failed |= proof_has_failed(port);
-		if (port->serving.result == PROOF_FAILED)
-			*port = (struct port_proof){
-				.target = port->target, .standby = port->standby, .is_retired = port->target.is_seen};
+		port->is_retired |= port->target.is_seen && proof_has_failed(port);
+		if (port->serving.result == PROOF_FAILED) {
+			port->serving = (struct proof){0};
+			port->token = 0;
+		}
 		if (port->standby.result == PROOF_FAILED)
 			port->standby = (struct proof){0};
 	}

@@ -159,9 +159,9 @@ static void a_failure_at_the_virtual_ip_ends_only_there_or_when_it_is_cleared(vo
 	pass(5);
 	assert_int_equal(view_at(4).reach, REGISTRY_REACH_UNREACHABLE);
 	move_to(0);
-	w.evidence[1].ports.count = 0; /* a new supervisor does not know the port yet */
+	w.evidence[1].ports.at[0].target.port = 81; /* the check names another port for a while */
 	pass(1);
-	w.evidence[1].ports.count = 1;
+	w.evidence[1].ports.at[0].target.port = 80;
 	pass(100);
 	assert_int_equal(port_of(1, 0).standby.result, PROOF_PROVEN);
 	assert_true(candidate_at(4, 1).is_last_choice);
@@ -247,12 +247,12 @@ static void a_port_of_the_clients_is_probed_on_a_standby_that_refuses_another(vo
 	w.evidence[0].ports.count = 1; /* the holder's supervisor has restarted */
 	pass(40);
 	assert_true(candidate_at(4, 1).is_last_choice);
-	w.at_own[1] = PROBE_REFUSED;
-	pass(40);
+	assert_ok(registry_clear_failure(nodes[1].r, "web", now)); /* it does not need that port */
+	pass(60);
 	assert_true(is_green());
 }
 
-static void a_port_of_the_clients_must_open_on_the_next_holder_until_a_holder_closes_it(void **state)
+static void a_port_of_the_clients_must_open_on_the_next_holder_until_it_is_cleared(void **state)
 {
 	(void)state;
 	prepare(2, (struct probe_target){.ip = VIP, .port = 80});
@@ -270,6 +270,9 @@ static void a_port_of_the_clients_must_open_on_the_next_holder_until_a_holder_cl
 	w.at_vip[0] = PROBE_REFUSED;
 	w.evidence[0].ports.count = 1;
 	pass(30);
+	assert_int_equal(view_at(4).reach, REGISTRY_REACH_UNREACHABLE);
+	assert_ok(registry_clear_failure(nodes[0].r, "web", now));
+	pass(10);
 	assert_true(is_green());
 	assert_int_equal(candidate_at(4, 0).report->evidence.ports.count, 1);
 	assert_int_equal(candidate_at(4, 1).report->evidence.ports.count, 1);
@@ -362,7 +365,7 @@ int main(void)
 		TEST(an_explicit_port_fails_at_once_unless_no_observer_is_in_its_network),
 		TEST(a_drill_excuses_a_standby_whose_hook_opens_the_port),
 		TEST(a_port_of_the_clients_is_probed_on_a_standby_that_refuses_another),
-		TEST(a_port_of_the_clients_must_open_on_the_next_holder_until_a_holder_closes_it),
+		TEST(a_port_of_the_clients_must_open_on_the_next_holder_until_it_is_cleared),
 		TEST(a_new_number_for_the_virtual_ip_repairs_nothing),
 		TEST(the_limit_delays_no_move_of_a_sound_service),
 		TEST(a_port_that_closes_just_after_a_start_shows_in_time),
