@@ -505,8 +505,8 @@ class Services(unittest.TestCase):
 
         failure = {"failure": "<img src=x> exited with 1", "failed_ms": int(time.time() - 7230) * 1000}
         flaws = {"restart_error": "nginx.service is masked", "warning": "nginx.service is enabled", "routes": 0, "lost_routes": 1}
-        expected = ("standby, last choice Start failed 2 h ago <img src=x> exited with 1 May be unreachable for clients route failed: .*default route "
-                    "Would fail after a restart nginx.service is masked Needs attention nginx.service is enabled")
+        expected = ("standby, last choice Start failed 2 h ago <img src=x> exited with 1 May be unreachable for clients route failed: .*default route, "
+                    "unlike another candidate Would fail after a restart nginx.service is masked Needs attention nginx.service is enabled")
 
         def is_shown() -> bool:  # evidence expires unless it is repeated
             standby.ask("service.evidence", service="web", evidence=failure | flaws)
