@@ -79,11 +79,16 @@ class Servers(WithCluster):
         third.start()
         b.sees(".lead", "2 of 3 members are online")
 
-    def test_a_second_tab_is_told_that_the_key_is_in_use(self) -> None:
+    def test_one_of_two_tabs_is_told_that_the_key_is_in_use(self) -> None:
+        # The server keeps the first tab only if that answers its ping in time, and the loser would use any other server.
+        for node in self.cluster.nodes[1:]:
+            node.stop()
         self.connect(self.cluster[0])
-        self.browser.js("""const tab = await context.newPage();
+        shown = self.browser.js("""const tab = await context.newPage();
             await tab.goto(address); await tab.fill('textarea', text); await tab.click('.go');
-            await tab.locator('.missed', { hasText: 'in use in another tab' }).waitFor()""", address=PAGE.resolve().as_uri(), text=self.bundle)
+            return Promise.any([tab.locator('.missed'), page.getByText('in use in another tab')].map((l) => l.first().innerText()))""",
+                                address=PAGE.resolve().as_uri(), text=self.bundle)
+        self.assertIn("in use in another tab", shown)
 
     @long_test
     def test_other_servers_are_drained_and_reject_a_request_over_a_slow_link(self) -> None:

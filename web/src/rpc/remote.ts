@@ -565,7 +565,8 @@ export class Remote implements Backend {
 			this.#setStep(c, 'admit');
 			return { line, at: c, isPlain: !(await this.#authenticate(line, signal)) };
 		} catch (e) {
-			const wasClosed = line?.isOpen() === false;
+			// A stream fails before its connection counts as closed, so only the kind of error shows that.
+			const wasClosed = line !== null && !isUnsupported(e) && !(e instanceof SyntaxError);
 			line?.close();
 			if (round.aborted) return null;
 			const text = e instanceof Error ? e.message : '';
