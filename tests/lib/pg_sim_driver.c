@@ -149,8 +149,8 @@ static void observe_primary(const struct pgs_node *n, struct pg_facts *f, struct
 			.can_acknowledge = pg_set_has(&loaded->standbys, other->name.text),
 			.is_candidate = !other->lacks_service,
 			.can_answer = r->is_online,
-			.is_unconfirmed =
-				r->state != REPORT_STANDBY && (!r->has_lag || r->timeline != n->dir.wal->timeline),
+			.is_unconfirmed = !pg_is_confirmed(
+				&n->driver.machine.record, r->state == REPORT_STANDBY, r->has_lag, r->timeline),
 			.is_starting = r->is_unavailable && r->has_lag};
 	}
 }

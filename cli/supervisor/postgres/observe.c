@@ -203,21 +203,15 @@ static bool observe_standby(struct pg_observer *o, struct pg_node *n, struct pg_
 
 /* ---- the primary ---- */
 
-/* A copy reports a lag only against a record whose history it has. The first release with --postgres reports none. */
-static bool is_confirmed(const struct pg_record *r, const struct view_candidate *candidate)
+static void describe_sender(const struct pg_record *r, const struct view_candidate *candidate, struct pg_sender *x)
 {
-	struct pg_status status = read_status(candidate);
+	const struct pg_status status = read_status(candidate);
 
-	if (r->origin == 0 || candidate->state == REPORT_STANDBY)
-		return true;
-	return status.has_lag && status.timeline == r->timeline;
-}
-
-static bool is_starting(const struct view_candidate *candidate)
-{
-	struct pg_status status = read_status(candidate);
-
-	return status.role == PG_STATUS_UNAVAILABLE && status.has_lag;
+	x->is_candidate = true;
+	x->can_answer = runs_service(candidate);
+	x->is_unconfirmed = !pg_is_confirmed(r, candidate->state == REPORT_STANDBY, status.has_lag, status.timeline);
+	x->is_starting = status.role == PG_STATUS_UNAVAILABLE && status.has_lag;
+	x->ignores_reloads = status.ignores_reloads;
 }
 
 /* Commits wait only once the last standby has left, so the end of any one sender is early enough to look again. */
@@ -239,15 +233,9 @@ static bool parse_sender(struct pg_observer *o, const struct pg_node *n, char *r
 	ret->can_acknowledge = flags[1] == '1';
 	if (ret->can_acknowledge)
 		watch_sender(o, pid);
-	view_each_candidate (&n->view, candidate) {
-		if (strcmp(pg_name_of_peer(candidate->peer_id).text, name) != 0)
-			continue;
-		ret->is_candidate = true;
-		ret->can_answer = runs_service(candidate);
-		ret->is_unconfirmed = !is_confirmed(&n->record, candidate);
-		ret->is_starting = is_starting(candidate);
-		ret->ignores_reloads = read_status(candidate).ignores_reloads;
-	}
+	view_each_candidate (&n->view, candidate)
+		if (strcmp(pg_name_of_peer(candidate->peer_id).text, name) == 0)
+			describe_sender(&n->record, candidate, ret);
 	return pg_lsn_parse(sent, &ret->sent) && pg_lsn_parse(row, &ret->flushed);
 }
 

@@ -236,6 +236,9 @@ struct pg_sync {
 	size_t stall_count;
 };
 
+/* Does this report of a standby show that it has the history of `r` (rule 7)? */
+bool pg_is_confirmed(const struct pg_record *r, bool is_ready, bool has_lag, uint32_t timeline);
+
 /* Updates the record's position and standbys, and the active set. The caller then stores the record, and only after
  * that configures the active set. If storing fails, it must repeat that and not call this function. */
 void pg_sync_step(struct pg_sync *s, struct pg_record *r, const struct pg_observation *o, uint64_t max_lag);

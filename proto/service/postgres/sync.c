@@ -12,6 +12,19 @@ static bool is_following(const struct pg_record *r, const struct pg_sender *s)
 	return s->is_streaming && (r->parent == 0 || s->sent > r->fork) && !pg_name_eq(&s->name, &r->primary);
 }
 
+bool pg_is_confirmed(const struct pg_record *r, bool is_ready, bool has_lag, uint32_t timeline)
+{
+	if (r->origin == 0)
+		return true;
+	/* A copy reports a lag only against a record whose history it has. */
+	if (has_lag && timeline == r->timeline)
+		return true;
+	/* "Ready" spares a failover the wait for that. It may predate `r`, so `r` must continue its history. */
+	if (r->adopted == r->timeline)
+		return false;
+	return is_ready && timeline >= r->adopted;
+}
+
 /* The highest position that `quorum` members of the set have flushed; 0 if there is none. */
 static uint64_t quorum_position(const struct pg_set *set, const struct pg_record *r, const struct pg_observation *o)
 {

@@ -723,6 +723,25 @@ static void after_a_clean_shutdown_only_an_empty_timeline_is_skipped(void **stat
 	}
 }
 
+static void a_report_from_before_a_restore_confirms_no_standby(void **state)
+{
+	const struct pg_promotion p = {.port = 5432, .used_timeline = 2, .new_origin = 7, .quorum = 1};
+	const struct pg_copy restored = {.system = 7, .timeline = 1, .position = 1000, .is_replaced = true};
+	const struct pg_copy successor = copy_of("c", 3, 2000);
+	const struct pg_record first = pg_record_promotion(NULL, &restored, &p);
+	const struct pg_record second = pg_record_promotion(&first, &successor, &p);
+
+	(void)state;
+	/* Without a record, a standby of the abandoned history was ready, on any timeline. */
+	for (uint32_t timeline = 1; timeline <= first.timeline + 1; timeline++)
+		assert_false(pg_is_confirmed(&first, true, false, timeline));
+	assert_false(pg_is_confirmed(&first, true, true, 2));
+	assert_true(pg_is_confirmed(&first, false, true, first.timeline));
+	assert_false(pg_is_confirmed(&second, true, false, 2));
+	assert_false(pg_is_confirmed(&second, false, true, first.timeline));
+	assert_true(pg_is_confirmed(&second, true, false, first.timeline));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -755,6 +774,7 @@ int main(void)
 		cmocka_unit_test(no_acknowledged_commit_is_lost),
 		cmocka_unit_test(a_timeline_on_which_the_primary_committed_alone_is_not_skipped),
 		cmocka_unit_test(after_a_clean_shutdown_only_an_empty_timeline_is_skipped),
+		cmocka_unit_test(a_report_from_before_a_restore_confirms_no_standby),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
