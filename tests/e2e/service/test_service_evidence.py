@@ -222,6 +222,10 @@ class Firewalls(ProbeCase):
         token = self.wait_probe("unreachable")["token"]
         wait_verdict(a, "service_unreachable", f"the other servers cannot connect to its port 80 at {V4}")
         self.assertEqual(read_service(a, self.service)["token"], token)
+        c.ctl("node", "drain")
+        wait_until("the only server that can serve must stay", pause=0.2,
+                   probe=lambda: "unreachable on its holder" in a.ctl("--json", "can", "restart", check=False).out)
+        c.ctl("node", "undrain")
         a.ctl("service", "move", self.service, a.peer_id)
         self.unblock(1)
         wait_finding(a, self.service, b, "unreachable", "when it last ran the service")

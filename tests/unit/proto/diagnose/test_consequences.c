@@ -534,6 +534,17 @@ static void no_copy_of_a_database_may_stop_during_a_promotion(void **state)
 	node_facts_deinit(&f);
 }
 
+static void the_last_standby_of_an_unreachable_holder_must_stay(void **state)
+{
+	struct node_facts f = made_cluster("oo");
+
+	(void)state;
+	made_add_service(&f, "web", "sH", false)->working.reach = REGISTRY_REACH_UNREACHABLE;
+	check_types(&(struct operation){.kind = OPERATION_STOP}, &f, "!no_standby");
+	check_types(&(struct operation){.kind = OPERATION_UPGRADE}, &f, "");
+	node_facts_deinit(&f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -553,6 +564,7 @@ int main(void)
 		cmocka_unit_test(a_holder_elsewhere_may_depend_on_this_node),
 		cmocka_unit_test(the_next_membership_needs_more_than_half_of_its_entries_connected),
 		cmocka_unit_test(a_removal_names_the_services_that_it_ends),
+		cmocka_unit_test(the_last_standby_of_an_unreachable_holder_must_stay),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
