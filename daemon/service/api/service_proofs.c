@@ -45,7 +45,7 @@ static json_t *shape_proofs(const struct registry_candidate *c, uint64_t ran_ms)
 			   passed = {c->state == REPORT_STOPPED ? PROOF_UNTESTED : PROOF_PROVEN, 0};
 	json_t *list = json_array();
 
-	if (e->cannot_start)
+	if (e->cannot_start || (c->state != REPORT_STOPPED && e->restart_error[0]))
 		add_proof(list, "validation", failed, NULL, e->restart_error);
 	else
 		add_proof(list, "validation", passed, NULL, NULL);

@@ -155,7 +155,9 @@ class Validation(Case):
         (c.dir / "bin/shop-check").unlink()
         self.assertTrue(wait_finding(a, "web", b, "restart_error", "the command 'shop' was not found")["last_choice"])
         self.assertTrue(wait_finding(a, "web", c, "restart_error", "the program shop-check of --check")["last_choice"])
-        self.assertEqual(wait_finding(b, "web", a, "restart_error", "web.json is not usable")["state"], "running")
+        finding = wait_finding(b, "web", a, "restart_error", "web.json is not usable")
+        self.assertEqual(finding["state"], "running")
+        self.assertEqual([p["result"] for p in finding["proofs"] if p["kind"] == "validation"], ["failed"])
         self.assertIn("invalid JSON", holder.log())
         self.assertNotIn("secret", json.dumps(self.s.view(b)))
 
