@@ -242,12 +242,10 @@ static void observe_proofs(struct safe_drain *d, const struct node_facts *f, int
 		if (!s || s->is_holder || s->state != REGISTRY_STATE_RUNNING)
 			continue;
 		d->services[i].answer = working_judge(&d->services[i].working, &s->working, now_ms);
-		if (s->working.is_unproven)
-			d->services[i].proven_at_ms = now_ms + SAFE_DRAIN_PROOF_MS;
 	}
 }
 
-static bool pass_services(struct safe_drain *d, const struct node_facts *f, int64_t now_ms)
+static bool pass_services(struct safe_drain *d, const struct node_facts *f)
 {
 	for (size_t i = 0; i < d->service_count; i++) {
 		const char *name = d->services[i].name;
@@ -260,8 +258,6 @@ static bool pass_services(struct safe_drain *d, const struct node_facts *f, int6
 		else if (d->services[i].answer == WORKING_NOT_YET && !d->is_forced)
 			enter_step(d, SAFE_DRAIN_SERVICES, "checking that service '%s' works: its new holder %s", name,
 				d->services[i].working.problem);
-		else if (now_ms < d->services[i].proven_at_ms)
-			enter_step(d, SAFE_DRAIN_SERVICES, "checking that service '%s' keeps running", name);
 		else
 			continue;
 		return false;
@@ -326,7 +322,7 @@ static void hand_over(struct safe_drain *d, const struct node_facts *f, int64_t 
 		return;
 	if (!pass_leases(d))
 		return;
-	if (!pass_services(d, f, now_ms))
+	if (!pass_services(d, f))
 		return;
 	finish(d, f);
 }

@@ -21,9 +21,6 @@
 #define SAFE_DRAIN_EVENTS_MAX   256 /* per member; an older takeover is recognized by the age of its promise */
 /* A standby may be unready for a moment when the holder stops. A service has no successor if that lasts so long. */
 #define SAFE_DRAIN_FAILURE_MS   2000
-/* A program without a check must run so much longer than a move requires, because the drained server is stopped next.
- * An interpreter can take seconds to reach the error that ends it. */
-#define SAFE_DRAIN_PROOF_MS     4000
 #define SAFE_DRAIN_REASON_SIZE  320
 /* The longest timeout that can be requested. */
 #define SAFE_DRAIN_TIMEOUT_MS_MAX (INT64_C(365) * 24 * 3600 * 1000)
@@ -46,7 +43,6 @@ struct safe_drain_service {
 	char name[LEASE_NAME_SIZE];
 	bool is_stranded; /* it does not run, and no candidate is ready or starting */
 	int64_t stranded_since_ms;
-	int64_t proven_at_ms;
 	struct working working;
 	enum working_answer answer; /* WORKING_YES unless it runs on another node */
 };

@@ -299,7 +299,7 @@ static void finish_start(struct policy *p)
 		return;
 	}
 	if (mono_is_never(p->retry_until))
-		p->retry_until = mono_add_ms(p->now, POLICY_PROOF_MS);
+		p->retry_until = mono_add_ms(p->now, POLICY_RETRY_MS);
 	if (policy_is_due(p, TIMER_RETRY))
 		begin_running(p);
 }

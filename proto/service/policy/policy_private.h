@@ -21,7 +21,7 @@
 #define POLICY_REASON_LOST "the lease was lost"
 #define POLICY_REASON_FAILBACK "a candidate with a higher priority is ready"
 #define POLICY_REASON_SHUTDOWN "the supervisor was asked to stop"
-#define POLICY_PROOF_MS        1000 /* for which a service must stay up before an operator's request has succeeded */
+#define POLICY_RETRY_MS        1000 /* for which a failed service must stay up before it reports that it runs again */
 
 enum policy_phase {
 	PHASE_WAITING,    /* the only phase without the lease */
