@@ -85,6 +85,15 @@ static bool has_only_lost_election(const struct policy *p, size_t resource)
 	return p->o.resources[resource].runs_on_standby && p->group.resources[resource].is_ready;
 }
 
+static bool is_early_crash(const struct policy *p, const struct fault *f)
+{
+	if (f->cause != REPORT_CAUSE_RESOURCE_FAILED || f->restart_from == GROUP_NO_RESTART)
+		return false;
+	if (p->o.resources[f->restart_from].runs_on_standby || policy_is_in_maintenance(p))
+		return false;
+	return policy_get_phase(p) == PHASE_RUNNING && mono_since_ms(p->now, p->phase_since) < POLICY_EARLY_MS;
+}
+
 static bool is_failed_start(const struct policy *p, const struct fault *f)
 {
 	if (f->restart_from == GROUP_NO_RESTART) /* a standby sees such a fault too, and its repair */
@@ -97,6 +106,9 @@ static bool is_failed_start(const struct policy *p, const struct fault *f)
 		return true;
 	if (policy_get_phase(p) != PHASE_RUNNING)
 		return false;
+	/* One crash may be chance, or an operator's test. */
+	if (is_early_crash(p, f) && p->crashed_start && p->crashed_start + 1 == p->start_count)
+		return true;
 	/* Without a check, a program counts as running once it has been executed. */
 	return !has_service_check(p) && mono_since_ms(p->now, p->phase_since) < POLICY_STABLE_MS;
 }
@@ -107,6 +119,8 @@ static void begin_failing(struct policy *p, struct fault f)
 		p->status.failed_start = p->start_count;
 		policy_set_text(p->status.start_failure, f.text);
 	}
+	if (is_early_crash(p, &f))
+		p->crashed_start = p->start_count;
 	enter_phase(p, PHASE_FAILING);
 	p->status.has_failed = true;
 	p->is_retrying = false;

@@ -54,6 +54,7 @@ struct policy {
 	const char *last_resort_reason; /* may be NULL */
 	char conflict[POLICY_TEXT_SIZE];
 	uint64_t start_count, first_held_start;
+	uint64_t crashed_start; /* the last one whose resource failed within POLICY_EARLY_MS */
 	bool is_hook_behind;
 	enum policy_data data;
 	char data_reason[POLICY_TEXT_SIZE];

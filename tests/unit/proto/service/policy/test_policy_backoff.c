@@ -88,6 +88,21 @@ static void only_an_early_failure_is_a_failed_start(void **state)
 	}
 }
 
+static void the_second_early_crash_in_a_row_is_a_failed_start(void **state)
+{
+	const int64_t runs_ms[] = {POLICY_EARLY_MS - 1, POLICY_EARLY_MS, POLICY_STABLE_MS, POLICY_EARLY_MS - 1};
+
+	(void)state;
+	begin_running(&application);
+	for (uint64_t start = 1; start <= 4; start++) {
+		advance(runs_ms[start - 1]);
+		policy_set_resource(rig.p, 1, RESOURCE_FAILED, true, "broken");
+		EXPECT(0, "-1", "failing");
+		assert_int_equal(policy_status(rig.p)->failed_start, start == 4 ? start : 0);
+		EXPECT(POLICY_BACKOFF_MS << (start - 1), "+1", "running");
+	}
+}
+
 static void the_last_choice_comes_last_but_takes_over(void **state)
 {
 	begin_running(&application);
@@ -225,6 +240,7 @@ int main(void)
 		TEST(without_a_standby_it_restarts_with_backoff_and_keeps_the_address),
 		TEST(a_failing_node_is_the_last_resort_for_an_address),
 		TEST(only_an_early_failure_is_a_failed_start),
+		TEST(the_second_early_crash_in_a_row_is_a_failed_start),
 		TEST(the_last_choice_comes_last_but_takes_over),
 		TEST(the_token_of_an_expired_lease_does_not_delay_the_last_resort),
 		TEST(a_new_outage_ends_the_backoff_unless_a_standby_is_ready),
