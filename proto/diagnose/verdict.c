@@ -75,12 +75,15 @@ static bool names_cause(const struct problem_entry *e)
 	       e->id == PROBLEM_PRECONDITION_UNMET;
 }
 
-/* The released code comes first, but it does not say that a standby remains. */
-static void put_last_choice(const struct problem_scan *scan, const struct problem_entry *e, struct buf *out)
+/* An older code comes first, but it does not say that clients are affected, or that a standby remains. */
+static void put_evidence(const struct problem_scan *scan, const struct problem_entry *e, struct buf *out)
 {
+	const struct problem_entry *unreachable = problem_scan_find(scan, PROBLEM_SERVICE_UNREACHABLE);
 	const struct problem_entry *last = problem_scan_find(scan, PROBLEM_LAST_CHOICE);
 
-	if (e->id == PROBLEM_NO_STANDBY && last && view_is_same(last->subject, e->subject))
+	if (unreachable && e->id < PROBLEM_SERVICE_UNREACHABLE)
+		(void)buf_printf(out, "; %s", json_string_value(unreachable->text));
+	else if (e->id == PROBLEM_NO_STANDBY && last && view_is_same(last->subject, e->subject))
 		(void)buf_printf(out, "; %s", json_string_value(last->text));
 }
 
@@ -96,7 +99,7 @@ static void put_headline(const struct problem_scan *scan, const struct problem_e
 		(void)buf_put_str(out, json_string_value(e->text));
 	} else if (row->one && e->subject) {
 		put_subject(scan, e, out);
-		put_last_choice(scan, e, out);
+		put_evidence(scan, e, out);
 	} else if ((e->id == PROBLEM_NO_QUORUM || e->id == PROBLEM_LEASES_UNAVAILABLE) && tiebreak) {
 		(void)buf_printf(out, "%s; ", row->summary);
 		put_subject(scan, tiebreak, out);
