@@ -354,7 +354,7 @@ static void print_clear(struct cli *c, json_t *r)
 	if (json_is_true(json_object_get(r, "changed")))
 		printf("%s: the failures on this server are cleared\n", c->argv[0]);
 	else
-		printf("%s: no failure is recorded on this server\n", c->argv[0]);
+		printf("%s: no failed start or probe is recorded on this server\n", c->argv[0]);
 }
 
 int cmd_service_clear(struct cli *c)
