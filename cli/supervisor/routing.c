@@ -41,7 +41,7 @@ static bool is_router(const struct plan *p)
 	return p->context.addresses->interface_count > 1 || definition_count(&p->definition, DEFINITION_ROUTE) > 0;
 }
 
-static uint64_t read_forwarding(void)
+uint64_t routing_read_forwarding(void)
 {
 	char value[8];
 	const bool has_ipv4 = file_read_start("/proc/sys/net/ipv4/ip_forward", value, sizeof(value))[0] > '0';
@@ -67,7 +67,7 @@ void routing_step(struct routing *r, const struct plan *p, enum report_state sta
 	}
 	if (!report_state_has_service(state)) {
 		r->standby_routes = routes;
-		r->forwarding = is_router(p) ? read_forwarding() & families : 0;
+		r->forwarding = is_router(p) ? routing_read_forwarding() & families : 0;
 	}
 	working = routes & ~(missed & r->missed);
 	r->suspected = missed & ~r->missed;
@@ -85,7 +85,7 @@ const char *routing_find_missing_sysctl(const struct plan *p, const struct view_
 	view_each_candidate (view, other)
 		if (!other->is_self && is_router(p))
 			missing |= number_first_unsigned(view_find_detail(other, ROUTING_FORWARDING_KEY), 10);
-	missing &= ~read_forwarding();
+	missing &= ~routing_read_forwarding();
 	if (missing & ROUTE_IPV4)
 		return "net.ipv4.ip_forward";
 	return missing & ROUTE_IPV6 ? "net.ipv6.conf.all.forwarding" : NULL;

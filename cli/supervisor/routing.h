@@ -25,6 +25,7 @@ struct routing {
 
 /* Call it at `due_at`, while nothing starts or stops. */
 void routing_step(struct routing *r, const struct plan *p, enum report_state state);
+uint64_t routing_read_forwarding(void);
 /* Returns the sysctl that is off here although another candidate of a router has it on, or NULL. */
 const char *routing_find_missing_sysctl(const struct plan *p, const struct view_service *view);
 

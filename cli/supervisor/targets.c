@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/supervisor/targets.h"
 
+#include <errno.h>
 #include <linux/inet_diag.h>
 #include <linux/sock_diag.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -12,12 +14,14 @@
 #include "cli/supervisor/resource/address/address.h"
 #include "cli/supervisor/resource/address/link.h"
 #include "cli/supervisor/resource/address/thread.h"
+#include "cli/supervisor/routing.h"
 #include "proto/multi/endpoint.h"
 #include "proto/multi/ip.h"
 #include "proto/service/postgres/status.h"
 
 #define REFRESH_MS 10000
-/* A scan ends at either limit, and may then miss a port. A reply has about 300 sockets. */
+/* A scan ends at either limit, and may then miss a port. A reply has about 300 sockets, and a report of a
+ * close has one. */
 #define REPLIES_MAX 256
 #define LOOKUPS_MAX 1024
 
@@ -83,13 +87,27 @@ static void put_filter(struct nlmsghdr *h, const struct targets_scan *scan)
 	mnl_attr_nest_end(h, filter);
 }
 
+static void read_connections(struct targets_scan *scan, struct mnl_socket *s)
+{
+	_Alignas(struct nlmsghdr) char bytes[NETLINK_REPLY_SIZE];
+
+	scan->lookups = 0;
+	for (int i = 0; i < REPLIES_MAX; i++) {
+		const ssize_t size = mnl_socket_recvfrom(s, bytes, sizeof(bytes));
+
+		if (size < 0 && errno == ENOBUFS) /* only the later ones are lost */
+			continue;
+		if (size <= 0 || mnl_cb_run(bytes, (size_t)size, 0, 0, on_connection, scan) != MNL_CB_OK)
+			break;
+	}
+}
+
 static void find_clients(struct targets_scan *scan, uint8_t family)
 {
 	_Alignas(struct nlmsghdr) char bytes[NETLINK_REPLY_SIZE];
 	struct nlmsghdr *h = mnl_nlmsg_put_header(bytes);
 	struct inet_diag_req_v2 *q = mnl_nlmsg_put_extra_header(h, sizeof(*q));
 	struct mnl_socket *s = mnl_socket_open2(NETLINK_SOCK_DIAG, SOCK_CLOEXEC | SOCK_NONBLOCK);
-	ssize_t size;
 
 	if (!s)
 		return;
@@ -97,12 +115,34 @@ static void find_clients(struct targets_scan *scan, uint8_t family)
 	h->nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
 	*q = (struct inet_diag_req_v2){family, IPPROTO_TCP, .idiag_states = 1 << TCP_ESTABLISHED | 1 << TCP_TIME_WAIT};
 	put_filter(h, scan);
-	scan->lookups = 0;
 	(void)mnl_socket_sendto(s, h, h->nlmsg_len); /* if it fails, there is nothing to receive */
-	for (int i = 0; i < REPLIES_MAX && (size = mnl_socket_recvfrom(s, bytes, sizeof(bytes))) > 0; i++)
-		if (mnl_cb_run(bytes, (size_t)size, 0, 0, on_connection, scan) != MNL_CB_OK)
-			break;
+	read_connections(scan, s);
 	mnl_socket_close(s);
+}
+
+/* A client that closes first leaves no socket to find, so the kernel reports those that it destroys. */
+static void watch_closes(struct mnl_socket *s, bool is_wanted)
+{
+	if (s) /* without the reports, only longer connections are found */
+		(void)mnl_socket_bind(s,
+			is_wanted ? 1u << (SKNLGRP_INET_TCP_DESTROY - 1) | 1u << (SKNLGRP_INET6_TCP_DESTROY - 1) : 0,
+			mnl_socket_get_portid(s));
+}
+
+static void forget_closes(struct targets *t)
+{
+	if (t->closes)
+		mnl_socket_close(t->closes);
+	t->closes = NULL;
+}
+
+/* Each report costs the kernel some time. A full buffer is a sample that lasts until the next scan. */
+static void limit_closes(struct targets *t)
+{
+	struct pollfd overflow = {.fd = t->closes ? mnl_socket_get_fd(t->closes) : -1};
+
+	if (t->closes && poll(&overflow, 1, 0) > 0)
+		watch_closes(t->closes, false);
 }
 
 static void *run_scan(void *arg)
@@ -113,7 +153,24 @@ static void *run_scan(void *arg)
 		check_listener(scan, scan->seen.at[i].at);
 	find_clients(scan, AF_INET);
 	find_clients(scan, AF_INET6);
+	if (scan->closes) {
+		read_connections(scan, scan->closes);
+		mnl_socket_close(scan->closes);
+	}
 	return NULL;
+}
+
+static void start_scan(struct targets *t, const struct probe_host *host)
+{
+	struct stat control;
+
+	t->scan = (struct targets_scan){.host = *host,
+		.seen = t->seen,
+		.closes = t->closes,
+		.daemon_uid = stat(t->socket_path, &control) == 0 ? control.st_uid : 0};
+	t->is_scanning = thread_start(&t->thread, run_scan, &t->scan) == 0;
+	if (t->is_scanning)
+		t->closes = NULL;
 }
 
 /* ---- the list ---- */
@@ -125,6 +182,7 @@ static bool read_host(const struct plan *p, struct probe_host *h)
 
 	if (s)
 		mnl_socket_close(s);
+	h->forwards = routing_read_forwarding() != 0;
 	h->virtual.count = 0;
 	for (size_t i = 0; i < p->policy.resource_count; i++)
 		if (p->policy.resources[i].kind == POLICY_ADDRESS) {
@@ -146,6 +204,7 @@ void targets_deinit(struct targets *t)
 {
 	if (t->is_scanning)
 		(void)pthread_join(t->thread, NULL);
+	forget_closes(t);
 }
 
 void targets_update(struct targets *t, const struct plan *plan, bool is_running)
@@ -154,11 +213,11 @@ void targets_update(struct targets *t, const struct plan *plan, bool is_running)
 	const bool is_due = process_now() >= t->due_at;
 	struct probe_targets ports;
 	struct probe_host host;
-	struct stat control;
 
 	t->is_scanning &= !has_scanned;
 	if (has_scanned && is_running) /* otherwise it may have met an application that was being stopped */
 		t->seen = t->scan.seen;
+	limit_closes(t);
 	if (!is_due && !has_scanned && is_running == t->is_running && strcmp(t->hash, plan->hash) == 0)
 		return;
 	/* A new holder's hook gets time to open the ports. */
@@ -173,8 +232,14 @@ void targets_update(struct targets *t, const struct plan *plan, bool is_running)
 	if (t->database_port)
 		probe_add_port(&ports, &plan->definition, NULL, t->database_port, true);
 	t->list = probe_list_targets(&plan->definition, &host, &ports, &t->seen);
-	if (!is_due || !is_running || t->is_scanning || plan->definition.probe || host.virtual.count == 0)
+	if (!is_running || plan->definition.probe || host.virtual.count == 0) {
+		forget_closes(t);
 		return;
-	t->scan = (struct targets_scan){host, t->seen, stat(t->socket_path, &control) == 0 ? control.st_uid : 0, 0};
-	t->is_scanning = thread_start(&t->thread, run_scan, &t->scan) == 0;
+	}
+	if (is_due && !t->is_scanning)
+		start_scan(t, &host);
+	if (!t->closes) {
+		t->closes = mnl_socket_open2(NETLINK_SOCK_DIAG, SOCK_CLOEXEC | SOCK_NONBLOCK);
+		watch_closes(t->closes, true);
+	}
 }

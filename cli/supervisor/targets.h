@@ -20,10 +20,12 @@ struct targets {
 	int64_t due_at;
 	uint16_t database_port; /* the last one that was known */
 	struct probe_seen seen;
+	struct mnl_socket *closes; /* collects the sockets that were closed since the last scan; may be NULL */
 	pthread_t thread;
 	struct targets_scan { /* the thread owns it while `is_scanning` */
 		struct probe_host host;
 		struct probe_seen seen;
+		struct mnl_socket *closes;
 		uid_t daemon_uid;
 		unsigned lookups;
 	} scan;

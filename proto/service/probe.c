@@ -102,6 +102,14 @@ enum probe_finding probe_judge(const struct probe_path *path, enum probe_outcome
 	return doubtful > 0 ? PROBE_FOUND_DISPUTED : PROBE_FOUND_NOTHING;
 }
 
+bool probe_has_got_through(const struct probe_path *path)
+{
+	for (const struct probe_look *look = path->looks; look < path->looks + path->count; look++)
+		if (look->result == PROBE_ACCEPTED)
+			return true;
+	return false;
+}
+
 /* ---- the limit ---- */
 
 static mono_t find_expiry(mono_t sent_at)

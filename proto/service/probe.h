@@ -64,6 +64,8 @@ enum probe_finding {
 
 /* `refusal` is the outcome as which PROBE_REFUSED counts on this path. */
 enum probe_finding probe_judge(const struct probe_path *path, enum probe_outcome refusal);
+/* Does any observer find it open, whatever the others find? */
+bool probe_has_got_through(const struct probe_path *path);
 
 /* The last probes of one observer to one port, oldest first. MONO_ZERO stands for none. */
 struct probe_budget {

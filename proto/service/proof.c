@@ -75,7 +75,7 @@ static bool read_port(const json_t *object, struct port_proof *ret)
 		.target = {.port = (uint16_t)read_number(json_object_get(object, "port"), UINT16_MAX),
 			.is_explicit = json_is_true(json_object_get(object, "explicit")),
 			.runs_everywhere = json_is_true(json_object_get(object, "everywhere")),
-			.has_hook = json_is_true(json_object_get(object, "hook")),
+			.opens_late = json_is_true(json_object_get(object, "late")),
 			.is_routed = json_is_true(json_object_get(object, "routed")),
 			.is_seen = json_is_true(json_object_get(object, "seen"))},
 		.serving = read_proof(json_object_get(object, "serving")),
@@ -119,7 +119,7 @@ json_t *proofs_encode(const struct port_proofs *p)
 		json_array_append_new(array,
 			json_pack("{s:s*, s:i, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*}", "ip",
 				t->ip[0] ? t->ip : NULL, "port", t->port, "explicit", encode_flag(t->is_explicit),
-				"everywhere", encode_flag(t->runs_everywhere), "hook", encode_flag(t->has_hook),
+				"everywhere", encode_flag(t->runs_everywhere), "late", encode_flag(t->opens_late),
 				"routed", encode_flag(t->is_routed), "seen", encode_flag(t->is_seen), "serving",
 				encode_proof(&port->serving), "standby", encode_proof(&port->standby), "token",
 				port->token ? json_integer((json_int_t)port->token) : NULL, "direct",
@@ -133,8 +133,8 @@ static bool is_same_port(const struct port_proof *a, const struct port_proof *b)
 	const struct probe_target *x = &a->target, *y = &b->target;
 
 	return strcmp(x->ip, y->ip) == 0 && x->port == y->port && x->is_explicit == y->is_explicit &&
-	       x->runs_everywhere == y->runs_everywhere && x->has_hook == y->has_hook && x->is_routed == y->is_routed &&
-	       x->is_seen == y->is_seen && a->serving.result == b->serving.result &&
+	       x->runs_everywhere == y->runs_everywhere && x->opens_late == y->opens_late &&
+	       x->is_routed == y->is_routed && x->is_seen == y->is_seen && a->serving.result == b->serving.result &&
 	       a->standby.result == b->standby.result && a->token == b->token && a->is_direct == b->is_direct &&
 	       a->is_retired == b->is_retired;
 }

@@ -28,6 +28,7 @@ struct probe_addresses {
 
 struct probe_host {
 	struct probe_addresses virtual, own; /* the service's virtual IPs, and the server's permanent addresses */
+	bool forwards;                       /* as it must for a container whose port bypasses the firewall */
 };
 
 /* The ports on which the holder has had clients. */

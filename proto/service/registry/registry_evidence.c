@@ -134,6 +134,9 @@ int registry_set_evidence(
 
 	if (!e || !e->is_attached)
 		return P2P_ERR_NOT_FOUND;
+	/* What the observers saw before the service was removed says nothing about the new one. */
+	if (e->record.report.evidence.ports.count == 0)
+		registry_reset_ports(e);
 	draft = e->record;
 	report_evidence_merge(&draft.report.evidence, sent);
 	registry_merge_ports(e, &draft.report.evidence);

@@ -111,7 +111,7 @@ bool registry_is_probed(const struct report *report)
  */
 static void forget_outdated(struct registry_port *p, bool has_new_role)
 {
-	const bool is_always_open = p->target.runs_everywhere && !(has_new_role && p->target.has_hook);
+	const bool is_always_open = p->target.runs_everywhere && !(has_new_role && p->target.opens_late);
 	const bool is_still_stopped = !p->target.runs_everywhere && !has_new_role && p->serving.count == 0;
 
 	for (size_t i = 0; i < p->serving.count; i++)
@@ -261,8 +261,13 @@ static void note_outcome(struct probe_path *path, uint64_t request, enum probe_o
 
 void registry_probed(struct registry *r, const char *name, uint64_t request, enum probe_outcome outcome, bool is_near)
 {
-	struct registry_entry *own = registry_find_entry(registry_find_service(r, name), RECORD_CANDIDATE, &r->self);
+	const struct registry_service *s = registry_find_service(r, name);
+	const struct record *pause = registry_find_record(s, RECORD_PAUSE, NULL);
+	struct registry_entry *own = registry_find_entry(s, RECORD_CANDIDATE, &r->self);
 
+	/* An operator may stop the application of a paused service. */
+	if (own && own->was_holder && pause && pause->is_paused && outcome != PROBE_ACCEPTED)
+		outcome = PROBE_ABSTAINED;
 	for (size_t i = 0; own && i < own->port_count; i++) {
 		note_outcome(&own->ports[i].serving, request, outcome, is_near);
 		note_outcome(&own->ports[i].own, request, outcome, is_near);

@@ -137,7 +137,11 @@ static void judge_holder(
 	const uint64_t token = own->record.report.token;
 	const bool is_expected = has_served_anywhere(own->service, &port->target);
 	const enum probe_finding serving = probe_judge(&paths->serving, PROBE_REFUSED);
-	const enum probe_finding direct = port->target.ip[0] ? probe_judge(&paths->own, PROBE_REFUSED) : serving;
+	/* The application may listen only on the virtual IP. For a standby that has stopped it, a refusal is enough. */
+	const bool accepts_refusal = serving == PROBE_FOUND_OPEN && !port->target.runs_everywhere;
+	const enum probe_finding direct =
+		port->target.ip[0] ? probe_judge(&paths->own, accepts_refusal ? PROBE_ACCEPTED : PROBE_REFUSED)
+				   : serving;
 
 	if (direct == PROBE_FOUND_OPEN)
 		port->is_direct = true;
@@ -154,7 +158,7 @@ static void judge_holder(
 	port->token = token;
 	proof_set(&port->serving, judge_serving(port, serving, is_expected), now_ms);
 	/* The standby's address only stood in for this path. */
-	if (serving == PROBE_FOUND_OPEN && port->standby.result == PROOF_FAILED)
+	if (port->standby.result == PROOF_FAILED && probe_has_got_through(&paths->serving))
 		proof_set(&port->standby, PROOF_UNTESTED, now_ms);
 }
 
@@ -171,14 +175,14 @@ static bool has_answered_at(const struct port_proofs *ports, const char *ip)
 static bool should_answer(const struct registry_entry *own, const struct port_proof *port)
 {
 	const struct port_proof *holder = proofs_find(read_last_holder(own->service), &port->target);
-	/* A hook can change the firewall, and so does the start of a container. */
-	const bool may_open_later = port->target.has_hook || !port->target.runs_everywhere;
+	/* A hook can change the firewall, and so can the start of any program. */
+	const bool may_open_later = port->target.opens_late || !port->target.runs_everywhere;
 
 	if (!holder || !holder->is_direct || port->is_retired)
 		return false;
 	if (may_open_later && port->standby.result == PROOF_UNTESTED && port->serving.result == PROOF_PROVEN)
 		return false;
-	if (port->target.runs_everywhere)
+	if (port->target.runs_everywhere || !holder->target.opens_late)
 		return true;
 	return has_answered_at(read_ports(&own->record), port->target.ip);
 }

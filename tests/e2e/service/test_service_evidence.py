@@ -244,6 +244,20 @@ class Firewalls(ProbeCase):
         self.assertEqual(read_service(self.cluster[2], self.service)["level"], "ok")
 
 
+class Clients(ProbeCase):
+    def test_the_port_of_a_client_that_closes_first_is_probed(self):
+        listener, holder = self.listen(0, 443), self.cluster[0]
+        self.start()
+        with open_socket(self.client, socket.AF_INET, socket.SOCK_STREAM) as client:
+            client.connect((V4, 443))
+        with listener.accept()[0] as server:
+            self.assertEqual(server.recv(1), b"")
+        for standby in self.cluster.nodes[1:]:
+            wait_finding(holder, self.service, standby, "unreachable", "port 443")
+        self.block(0)
+        wait_verdict(holder, "no_standby", f"but the other servers cannot connect to its port 80 at {V4}")
+
+
 class SoundSetUps(ProbeCase):
     def test_a_port_that_is_closed_to_all_servers_is_not_expected(self):
         for server in range(3):

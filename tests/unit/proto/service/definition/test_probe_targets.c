@@ -50,7 +50,7 @@ static const char *list(void)
 	for (const struct probe_target *t = targets.at; t < targets.at + targets.count; t++)
 		len += snprintf(text + len, sizeof(text) - (size_t)len, "%s %u%s%s%s%s%s; ", t->ip, t->port,
 			t->is_explicit ? " explicit" : "", t->runs_everywhere ? " everywhere" : "",
-			t->has_hook ? " hook" : "", t->is_routed ? " routed" : "", t->is_seen ? " seen" : "");
+			t->opens_late ? " hook" : "", t->is_routed ? " routed" : "", t->is_seen ? " seen" : "");
 	return text;
 }
 

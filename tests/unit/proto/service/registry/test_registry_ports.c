@@ -220,7 +220,7 @@ static void an_explicit_port_fails_at_once_unless_no_observer_is_in_its_network(
 static void a_drill_excuses_a_standby_whose_hook_opens_the_port(void **state)
 {
 	(void)state;
-	prepare(2, (struct probe_target){.ip = VIP, .port = 80, .runs_everywhere = true, .has_hook = true});
+	prepare(2, (struct probe_target){.ip = VIP, .port = 80, .runs_everywhere = true, .opens_late = true});
 	w.at_own[1] = PROBE_SILENT;
 	pass(30);
 	assert_true(candidate_at(4, 1).is_last_choice);
@@ -352,6 +352,77 @@ static void a_failed_check_explains_a_port_that_has_just_closed(void **state)
 	}
 }
 
+static void a_standby_that_was_always_closed_fails_unless_its_port_may_open_late(void **state)
+{
+	(void)state;
+	for (int i = 0; i < 4; i++) {
+		const bool opens_late = i & 1, listens_only_on_virtual_ip = i & 2;
+
+		prepare(2, (struct probe_target){.ip = VIP, .port = (uint16_t)(81 + i), .opens_late = opens_late});
+		w.token += (uint64_t)i;
+		w.at_own[0] = listens_only_on_virtual_ip ? PROBE_REFUSED : PROBE_ACCEPTED;
+		w.at_own[1] = PROBE_SILENT;
+		pass(30);
+		assert_int_equal(is_green(), opens_late);
+		(void)registry_clear_failure(nodes[1].r, "web", now);
+	}
+}
+
+static void a_port_that_the_holder_only_refuses_is_not_expected_on_a_standby(void **state)
+{
+	(void)state;
+	prepare(2, (struct probe_target){.ip = VIP, .port = 80});
+	w.at_own[0] = w.at_vip[0] = PROBE_REFUSED;
+	w.at_own[1] = PROBE_SILENT;
+	pass(60);
+	assert_true(is_green());
+}
+
+static void one_observer_that_gets_through_ends_a_failure(void **state)
+{
+	(void)state;
+	prepare(2, (struct probe_target)HTTP);
+	pass(2);
+	w.at_own[1] = PROBE_SILENT;
+	pass(30);
+	assert_true(candidate_at(4, 1).is_last_choice);
+	w.is_unplugged[2] = true;
+	move_to(1);
+	pass(30);
+	assert_int_equal(port_of(1, 0).serving.result, PROOF_UNKNOWN);
+	assert_null(candidate_at(4, 1).closed);
+}
+
+static void a_service_that_is_added_again_is_probed_anew(void **state)
+{
+	(void)state;
+	prepare(2, (struct probe_target)HTTP);
+	pass(2);
+	for (size_t i = 0; i < 2; i++) {
+		registry_detach(nodes[i].r, "web", now);
+		assert_ok(registry_forget(nodes[i].r, "web", NULL, wall_of(i), now));
+		run_for(100);
+	}
+	w.at_own[0] = w.at_own[1] = w.at_vip[0] = PROBE_SILENT;
+	w.token++;
+	pass(60);
+	assert_true(is_green());
+}
+
+static void the_holder_of_a_paused_service_may_close_its_port(void **state)
+{
+	(void)state;
+	prepare(2, (struct probe_target)HTTP);
+	pass(2);
+	assert_ok(registry_pause(nodes[4].r, "web", true, wall_of(4), now));
+	w.at_own[0] = w.at_vip[0] = PROBE_REFUSED;
+	pass(60);
+	assert_null(candidate_at(4, 0).closed);
+	assert_ok(registry_pause(nodes[4].r, "web", false, wall_of(4), now));
+	pass(30);
+	assert_int_equal(view_at(4).reach, REGISTRY_REACH_UNREACHABLE);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -371,6 +442,11 @@ int main(void)
 		TEST(a_port_that_closes_just_after_a_start_shows_in_time),
 		TEST(an_observer_that_may_be_banned_pauses),
 		TEST(a_failed_check_explains_a_port_that_has_just_closed),
+		TEST(a_standby_that_was_always_closed_fails_unless_its_port_may_open_late),
+		TEST(a_port_that_the_holder_only_refuses_is_not_expected_on_a_standby),
+		TEST(one_observer_that_gets_through_ends_a_failure),
+		TEST(a_service_that_is_added_again_is_probed_anew),
+		TEST(the_holder_of_a_paused_service_may_close_its_port),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
