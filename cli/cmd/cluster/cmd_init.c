@@ -152,23 +152,28 @@ static int write_config(struct cli *c, struct founding *f)
 	return place_extend_config(c, &f->place, config);
 }
 
+static bool read_proof(const struct founding *f, struct admin_proof *ret)
+{
+	char *path = secret_path(f->out, "admin.proof");
+	struct buf text = BUF_WITH_MAX(ADMIN_PROOF_BYTES_MAX);
+	const bool is_read =
+		file_read(path, &text, NULL) == 0 && admin_proof_parse(text_trim(buf_bytes(&text)), ret) == 0;
+
+	buf_deinit(&text);
+	free(path);
+	return is_read;
+}
+
 /* Has the system key of that configuration signed for the admin whose files are in `out`? So it has on
  * the machine that founded the cluster, also after system.key was moved away; makes nothing. */
 static bool out_belongs_to(const struct founding *f, const struct system_keys *keys, struct key_public *ret_signer)
 {
-	char *path = secret_path(f->out, "admin.proof");
-	struct buf text = BUF_WITH_MAX(ADMIN_PROOF_BYTES_MAX);
 	struct admin_proof proof;
-	bool is = keys->count > 0 && file_read(path, &text, NULL) == 0 &&
-		  admin_proof_parse(text_trim(buf_bytes(&text)), &proof) == 0 &&
-		  strcmp(proof.cluster_id, f->cluster_id) == 0;
 
-	if (is)
-		*ret_signer = *system_keys_select(keys, 0, &proof);
-	is = is && admin_proof_verify(&proof, ret_signer) == 0;
-	buf_deinit(&text);
-	free(path);
-	return is;
+	if (keys->count == 0 || !read_proof(f, &proof) || strcmp(proof.cluster_id, f->cluster_id) != 0)
+		return false;
+	*ret_signer = *system_keys_select(keys, 0, &proof);
+	return admin_proof_verify(&proof, ret_signer) == 0;
 }
 
 static bool has_file(const char *dir, const char *name)
@@ -376,6 +381,29 @@ static bool has_founded(const struct founding *f)
 	return out_belongs_to(f, &keys, &signer);
 }
 
+static int refuse_keys(struct cli *c, const struct founding *f, const char *cluster_id, const char *why)
+{
+	return out_fail(c, CLI_CANTCREAT, "join that cluster instead, or create another one with new keys: --out DIR",
+		"the keys in %s have already founded the cluster '%s'; %s", f->out, cluster_id, why);
+}
+
+/* A new proof would replace that of an existing cluster. With a new system key, a member that has only lost its
+ * configuration would also found a second cluster of the same name. */
+static int refuse_used_keys(struct cli *c, const struct founding *f)
+{
+	struct admin_proof proof;
+	bool is_same;
+
+	if (!read_proof(f, &proof))
+		return 0;
+	is_same = strcmp(proof.cluster_id, f->cluster_id) == 0;
+	if (is_same && !has_file(f->out, "system.key"))
+		return refuse_keys(c, f, proof.cluster_id, "its system.key is not there");
+	if (!is_same && cli_given(c, "out")) /* a data directory that starts over keeps its own keys */
+		return refuse_keys(c, f, proof.cluster_id, "its admin proof would be replaced");
+	return 0;
+}
+
 static int found(struct cli *c, struct founding *f)
 {
 	bool done;
@@ -393,14 +421,12 @@ static int found(struct cli *c, struct founding *f)
 	} else {
 		bool is_repair; /* only the configuration was lost */
 
-		code = make_keys(c, f);
+		code = refuse_used_keys(c, f);
+		if (!code)
+			code = make_keys(c, f);
 		is_repair = !code && has_founded(f);
 		if (is_repair && !identity_has_had_membership(&f->place))
-			code = out_fail(c, CLI_CANTCREAT,
-				"join that cluster instead, or create another one with new keys: --out DIR",
-				"the keys in %s have already founded this cluster; doing so again would replace its "
-				"membership",
-				f->out);
+			code = refuse_keys(c, f, f->cluster_id, "doing so again would replace its membership");
 		if (!code)
 			code = write_proof(c, f);
 		if (!code)

@@ -67,6 +67,7 @@ class StartOver(unittest.TestCase):
         for cluster_id, removed in ("other", ["config.json"]), ("third", ["config.json", "p2pos.db"]):
             for name in removed:
                 (node.dir / name).unlink()
+            (node.dir / "admin").rename(node.dir / f"keys-before-{cluster_id}")
             node.init(cluster_id)
             node.start().wait_state("healthy")
             self.assertEqual(len(node.json("member", "history")["snapshots"]), 1)
@@ -102,6 +103,19 @@ class Mistakes(unittest.TestCase):
             for _ in range(2):  # the first attempt leaves a new node key
                 answer = ctl("init", "--cluster", "demo", "--data-dir", c.dir / "rebuilt", "--out", keys, check=False)
                 self.assertEqual((answer.code, "already founded" in answer.err), (73, True), answer.err)
+
+    def test_init_replaces_no_proof_of_an_existing_cluster(self) -> None:
+        with Cluster(1) as c:
+            node = c.form()[0]
+            node.stop()
+            (node.dir / "config.json").unlink()
+            keys = node.dir / "admin"
+            (keys / "system.key").rename(c.dir / "offline.key")
+            before = {path: path.read_bytes() for path in keys.iterdir()}
+            for name in "demo", "staging":
+                answer = ctl("init", "--cluster", name, "--data-dir", node.dir, "--out", keys, check=False)
+                self.assertEqual((answer.code, "already founded the cluster 'demo'" in answer.err), (73, True), answer.err)
+                self.assertEqual({path: path.read_bytes() for path in keys.iterdir()}, before)
 
     @runs("copy the ID again")
     def test_a_mistyped_peer_id_changes_nothing(self) -> None:
