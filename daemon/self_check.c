@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "daemon/self_check.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "config/port.h"
 #include "daemon/node_private.h"
 #include "daemon/store/job_queue.h"
 #include "daemon/sys/own_unit.h"
@@ -233,6 +235,28 @@ static void check_start(struct self_checker *c)
 	begin_run(c, &c->start_run);
 }
 
+static bool is_own_port(const struct config *running, uint16_t port)
+{
+	for (size_t i = 0; i < running->listen_count; i++)
+		if (running->listen[i].port == port)
+			return true;
+	return false;
+}
+
+/* On the event loop, because the test would otherwise take the port from a reload that opens it at that moment. */
+static void check_new_ports(struct self_checker *c)
+{
+	for (const struct maddr_ip *at = c->start.listen; at < c->start.listen + c->start.listen_count; at++) {
+		const int err = c->start.obstacle || is_own_port(c->node->config, at->port) ? 0 : port_try_bind(at);
+
+		if (err != EADDRINUSE && err != EACCES)
+			continue;
+		c->start.obstacle = START_CONFIG;
+		(void)snprintf(c->start.why, sizeof(c->start.why),
+			"it cannot open port %u of the setting listen: %s; correct it", at->port, strerror(err));
+	}
+}
+
 static void compare_sockets(struct self_checker *c)
 {
 	const struct node *n = c->node;
@@ -265,8 +289,10 @@ static void finish_start_check(struct self_checker *c)
 	const char *loss = c->start.obstacle == START_CONFIG || differs ? NULL : find_lost_membership(c);
 
 	c->result.is_cluster_different = differs;
-	set_start_result(c, loss ? START_CONFIG : c->start.obstacle, loss ? loss : c->start.why);
 	compare_sockets(c);
+	if (c->result.unapplied_listen[0])
+		check_new_ports(c);
+	set_start_result(c, loss ? START_CONFIG : c->start.obstacle, loss ? loss : c->start.why);
 	answer_waiters(c, c->served_count);
 	if (c->waiter_count > 0)
 		check_start(c);

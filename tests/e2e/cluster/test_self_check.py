@@ -81,7 +81,7 @@ class Sockets(unittest.TestCase):
             node.configure(listen=[f"0.0.0.0:{node.port}", wanted])
             self.assertIn("in use by another program", node.ctl("node", "reload", check=False).err)
             self.assertEqual(node.status()["node"]["listen"], before)
-            node.ctl("can", "restart", check=False)  # runs the check at once
+            self.assertIn("of the setting listen: Address already in use", node.ctl("--json", "can", "restart", check=False).out)
             self.assertEqual(node.status()["verdict"]["level"], "warning")
             self.assertIn("listen_differs", problems(node))
         Console(node).follow(RELOAD)
