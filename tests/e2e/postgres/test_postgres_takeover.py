@@ -53,13 +53,11 @@ class Restores(TakeoverCase):
             copy.start_service(*self.OPTIONS, "--synchronous")
         self.wait_promoted(a, 3)
         self.site.wait_state(b, "not_ready", "another history than the primary; replace it")
-        with a.connect() as session:
-            session.send("insert into log values (-1)")
-            wait_until("the level says so", lambda: "blocks commits" in (self.site.read_view(a)["reason"] or ""), pause=0.2)
-            self.assertEqual(self.site.read_record(a)["standbys"], [])
-            self.assertEqual(b.query("select count(*) from log"), ["5000"])
-            b.node.ctl("service", "postgres", "rebuild", b.dir, "--yes")
-            session.read_rows()
+        a.query("insert into log values (-1)")  # the service is new again, so it commits alone until it has a standby
+        record = self.site.read_record(a)
+        self.assertEqual((record["standbys"], record.get("new")), ([a.name], True))
+        self.assertEqual(b.query("select count(*) from log"), ["5000"])
+        b.node.ctl("service", "postgres", "rebuild", b.dir, "--yes")
         self.wait_rows(b, 1)
 
     @with_stack
