@@ -143,7 +143,8 @@ bool report_is_stuck(const struct report *r);
 #define REPORT_UNFENCED_KEY "unfenced"
 /* Present while a running service does not serve, for a reason that is no failure. */
 #define REPORT_INTERRUPTED_KEY "interrupted"
-/* Present while a program that has no check has only just started. Operators' requests wait for its end. */
+/* Present while a program that has no check, or has kept crashing, has only just started. Operators' requests wait for
+ * its end. */
 #define REPORT_UNPROVEN_KEY "unproven"
 bool report_is_unproven(const struct report *r);
 /* Present while such a program runs: its start timeout in milliseconds, which is how long it may take to listen. */

@@ -42,7 +42,7 @@
 #define POLICY_ELECTION_MS    1000   /* added to the rank's timeout, for the reports to arrive */
 #define POLICY_ELECTIONS_MAX  3      /* lost in a row without any node starting; this node then wins the next one */
 #define POLICY_OVERDUE_MS     2000   /* added to the term; a standby that has not taken over by then is ignored */
-#define POLICY_EARLY_MS       60000  /* if two runs in a row end so soon with a failed resource, the start has failed */
+#define POLICY_EARLY_MS       30000  /* if two runs in a row end so soon with a failed resource, the start has failed */
 #define POLICY_STABLE_MS      5000   /* a service that has run for so long has ended its outage */
 #define POLICY_ORDER_MS       2000   /* the longest wait for a start to reach the others, or a missed stop this node */
 #define POLICY_STOP_ORDER_MS  10000  /* the longest wait for a stop to reach the others, which costs no availability */

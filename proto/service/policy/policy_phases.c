@@ -94,6 +94,12 @@ static bool is_early_crash(const struct policy *p, const struct fault *f)
 	return policy_get_phase(p) == PHASE_RUNNING && mono_since_ms(p->now, p->phase_since) < POLICY_EARLY_MS;
 }
 
+/* One crash may be chance, or an operator's test. */
+static bool is_repeated_crash(const struct policy *p, const struct fault *f)
+{
+	return is_early_crash(p, f) && p->crashed_start && p->crashed_start + 1 == p->start_count;
+}
+
 static bool is_failed_start(const struct policy *p, const struct fault *f)
 {
 	if (f->restart_from == GROUP_NO_RESTART) /* a standby sees such a fault too, and its repair */
@@ -106,8 +112,7 @@ static bool is_failed_start(const struct policy *p, const struct fault *f)
 		return true;
 	if (policy_get_phase(p) != PHASE_RUNNING)
 		return false;
-	/* One crash may be chance, or an operator's test. */
-	if (is_early_crash(p, f) && p->crashed_start && p->crashed_start + 1 == p->start_count)
+	if (is_repeated_crash(p, f))
 		return true;
 	/* Without a check, a program counts as running once it has been executed. */
 	return !has_service_check(p) && mono_since_ms(p->now, p->phase_since) < POLICY_STABLE_MS;
@@ -119,6 +124,8 @@ static void begin_failing(struct policy *p, struct fault f)
 		p->status.failed_start = p->start_count;
 		policy_set_text(p->status.start_failure, f.text);
 	}
+	if (is_repeated_crash(p, &f))
+		p->crash_after_ms = mono_since_ms(p->now, p->phase_since);
 	if (is_early_crash(p, &f))
 		p->crashed_start = p->start_count;
 	enter_phase(p, PHASE_FAILING);
@@ -343,6 +350,8 @@ static void advance_running(struct policy *p)
 		begin_failing(p, f);
 		return;
 	}
+	if (policy_is_due(p, TIMER_PROOF))
+		p->crash_after_ms = 0;
 	target = failback_find_target(&p->failback, &holder, p->now);
 	p->failback.has_rank = false; /* a rank may change, so it serves for one comparison */
 	if (!target)

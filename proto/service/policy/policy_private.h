@@ -55,6 +55,7 @@ struct policy {
 	char conflict[POLICY_TEXT_SIZE];
 	uint64_t start_count, first_held_start;
 	uint64_t crashed_start; /* the last one whose resource failed within POLICY_EARLY_MS */
+	int64_t crash_after_ms; /* of a repeated crash, until a run has outlasted that */
 	bool is_hook_behind;
 	enum policy_data data;
 	char data_reason[POLICY_TEXT_SIZE];
@@ -130,7 +131,7 @@ enum policy_timer {
 	TIMER_CATCH_UP,      /* the start no longer waits for orders that the daemon may have missed */
 	TIMER_START,         /* the start has failed */
 	TIMER_RETRY,         /* an operator's retry has succeeded */
-	TIMER_PROOF,         /* a program without a check has shown that it does not exit at once */
+	TIMER_PROOF,         /* a program without a check, or one that has kept crashing, has shown that it stays up */
 	TIMER_ESTABLISHED,   /* a service that has started during a pause is past its start */
 	TIMER_RESTART,       /* a failing holder restarts the service in place */
 	TIMER_IGNORING,      /* standbys that did not take over count again */

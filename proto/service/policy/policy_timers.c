@@ -71,7 +71,9 @@ static mono_t find_time(const struct policy *p, enum policy_timer timer)
 	case TIMER_START: return mono_add_ms(p->phase_since, p->o.start_timeout_ms);
 	case TIMER_RETRY: return p->retry_until;
 	case TIMER_PROOF:
-		return policy_runs_unchecked_work(p) ? mono_add_ms(p->phase_since, POLICY_STABLE_MS) : MONO_ZERO;
+		if (!policy_runs_unchecked_work(p) && !p->crash_after_ms)
+			return MONO_ZERO;
+		return mono_add_ms(p->phase_since, p->crash_after_ms + POLICY_STABLE_MS);
 	case TIMER_ESTABLISHED:
 		return p->is_established ? MONO_NEVER : mono_add_ms(p->phase_since, p->o.start_timeout_ms);
 	case TIMER_RESTART: return p->backoff.until;

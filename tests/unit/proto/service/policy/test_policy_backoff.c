@@ -100,7 +100,12 @@ static void the_second_early_crash_in_a_row_is_a_failed_start(void **state)
 		EXPECT(0, "-1", "failing");
 		assert_int_equal(policy_status(rig.p)->failed_start, start == 4 ? start : 0);
 		EXPECT(POLICY_BACKOFF_MS << (start - 1), "+1", "running");
+		assert_int_equal(policy_status(rig.p)->is_unproven, start == 4);
 	}
+	advance(POLICY_EARLY_MS - 2 + POLICY_STABLE_MS);
+	assert_true(policy_status(rig.p)->is_unproven);
+	advance(1);
+	assert_false(policy_status(rig.p)->is_unproven);
 }
 
 static void the_last_choice_comes_last_but_takes_over(void **state)
