@@ -14,7 +14,7 @@ struct probe_target {
 	uint16_t port;
 	bool is_explicit;
 	bool runs_everywhere; /* standbys listen on the port too */
-	bool opens_late;      /* a hook or a container may open the port only on the holder */
+	bool opens_late;      /* if it runs everywhere, a hook may open it only on the holder; otherwise a container */
 	bool is_routed;       /* `ip` is empty or has no network of its own, like a floating IP */
 	bool is_seen;         /* the port comes from the holder's clients, not from the definition */
 };

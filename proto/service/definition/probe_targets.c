@@ -192,7 +192,7 @@ struct probe_targets probe_list_targets(const struct definition *d, const struct
 					.runs_everywhere = definition_has_only_addresses(d) && !d->on_change},
 				false);
 	for (size_t i = 0; i < t.count; i++)
-		t.at[i].opens_late = d->on_change || (h->forwards && !t.at[i].runs_everywhere);
+		t.at[i].opens_late = t.at[i].runs_everywhere ? d->on_change != NULL : h->forwards;
 	return t;
 }
 

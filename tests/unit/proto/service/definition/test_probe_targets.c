@@ -50,7 +50,7 @@ static const char *list(void)
 	for (const struct probe_target *t = targets.at; t < targets.at + targets.count; t++)
 		len += snprintf(text + len, sizeof(text) - (size_t)len, "%s %u%s%s%s%s%s; ", t->ip, t->port,
 			t->is_explicit ? " explicit" : "", t->runs_everywhere ? " everywhere" : "",
-			t->opens_late ? " hook" : "", t->is_routed ? " routed" : "", t->is_seen ? " seen" : "");
+			t->opens_late ? " late" : "", t->is_routed ? " routed" : "", t->is_seen ? " seen" : "");
 	return text;
 }
 
@@ -90,12 +90,12 @@ static void the_option_replaces_the_other_ports(void **state)
 	assert_null(probe_parse_ports(&d, &ports));
 	probe_add_port(&ports, &d, NULL, 6379, true);
 	probe_add_port(&ports, &d, NULL, 81, true);
-	assert_string_equal(list(), " 6379 explicit everywhere hook routed;  80 explicit hook routed; ");
+	assert_string_equal(list(), " 6379 explicit everywhere late routed;  80 explicit routed; ");
 	ports.count = 1;
 	add(&host.virtual, "192.0.2.10/24", 1);
 	add(&host.virtual, "10.0.0.10/24", 2);
 	seen = (struct probe_seen){{{at("192.0.2.10", 443), 1, true}}, 1};
-	assert_string_equal(list(), "192.0.2.10 6379 explicit everywhere hook; 10.0.0.10 6379 everywhere hook; ");
+	assert_string_equal(list(), "192.0.2.10 6379 explicit everywhere late; 10.0.0.10 6379 everywhere late; ");
 }
 
 static bool is_new(const char *local, uint16_t port, const char *remote)
