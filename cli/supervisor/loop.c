@@ -466,6 +466,7 @@ static void step_evidence(struct run *r)
 	targets_update(&r->targets, &r->plan, r->status->policy->state == REPORT_RUNNING);
 	e = (struct report_evidence){.is_present = true,
 		.learns_ports = !r->plan.definition.probe,
+		.check_interval_ms = r->targets.list.count ? (uint64_t)r->plan.definition.check_interval_ms : 0,
 		.is_unvalidated = !r->validator.has_result,
 		.cannot_start = f->validity >= RESOURCE_CANNOT_START,
 		.knows_routes = r->validator.routing.knows_routes,

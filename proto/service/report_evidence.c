@@ -27,6 +27,7 @@ void report_evidence_parse(const json_t *object, struct report_evidence *ret)
 		.ran_ms = read_field(object, "ran_ms"),
 		.failed_ms = read_field(object, "failed_ms"),
 		.learns_ports = json_is_true(json_object_get(object, "learns_ports")),
+		.check_interval_ms = read_field(object, "check_interval_ms"),
 		.is_unvalidated = json_is_true(json_object_get(object, "unvalidated")),
 		.cannot_start = json_is_true(json_object_get(object, "cannot_start")),
 		.knows_routes = json_is_integer(json_object_get(object, "routes")),
@@ -52,13 +53,14 @@ json_t *report_evidence_encode(const struct report_evidence *e)
 {
 	if (!e->is_present)
 		return NULL;
-	return json_pack("{s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*}", "ran_ms",
+	return json_pack("{s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*}", "ran_ms",
 		encode_number(e->ran_ms), "failed_ms", encode_number(e->failed_ms), "failure", encode_text(e->failure),
 		"ports", proofs_encode(&e->ports), "learns_ports", e->learns_ports ? json_true() : NULL,
 		"restart_error", encode_text(e->restart_error), "cannot_start", e->cannot_start ? json_true() : NULL,
 		"warning", encode_text(e->warning), "routes",
 		e->knows_routes ? json_integer((json_int_t)e->routes) : NULL, "lost_routes",
-		encode_number(e->lost_routes), "unvalidated", e->is_unvalidated ? json_true() : NULL);
+		encode_number(e->lost_routes), "unvalidated", e->is_unvalidated ? json_true() : NULL,
+		"check_interval_ms", encode_number(e->check_interval_ms));
 }
 
 bool report_evidence_is_same(const struct report_evidence *a, const struct report_evidence *b)
@@ -68,7 +70,7 @@ bool report_evidence_is_same(const struct report_evidence *a, const struct repor
 	       a->knows_routes == b->knows_routes && a->routes == b->routes && a->lost_routes == b->lost_routes &&
 	       strcmp(a->failure, b->failure) == 0 && strcmp(a->restart_error, b->restart_error) == 0 &&
 	       strcmp(a->warning, b->warning) == 0 && proofs_are_same(&a->ports, &b->ports) &&
-	       a->is_unvalidated == b->is_unvalidated;
+	       a->is_unvalidated == b->is_unvalidated && a->check_interval_ms == b->check_interval_ms;
 }
 
 static void keep_validation(struct report_evidence *e, const struct report_evidence *old)

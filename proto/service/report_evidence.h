@@ -23,6 +23,7 @@ struct report_evidence {
 	char failure[EVIDENCE_TEXT_SIZE]; /* its reason; empty after a successful start, or once it is cleared */
 	struct port_proofs ports;         /* the supervisor names them, and the daemon has them probed */
 	bool learns_ports;                /* those on which the holder has seen clients are probed too */
+	uint64_t check_interval_ms;       /* for so long, the probes can know of a fault before the checks */
 
 	/* The result of the validation. It lasts until the next one, also if another supervisor runs that. */
 	bool is_unvalidated;                    /* only from a supervisor: it has no result yet */

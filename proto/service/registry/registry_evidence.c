@@ -7,6 +7,8 @@
 #include "proto/base/text.h"
 #include "proto/service/registry/registry_private.h"
 
+#define EXIT_MS 1000 /* a program may close its port before it exits */
+
 /* ---- probes of the holder ---- */
 
 static enum registry_reach read_reach(const struct port_proof *port, uint64_t token)
@@ -63,6 +65,12 @@ static uint64_t find_end_of_run(const struct registry *r, const struct registry_
 	return seen_ms > own->record.seq ? seen_ms : own->record.seq;
 }
 
+/* The time since the checks last passed. A port that had failed before then has a fault of its own. */
+static uint64_t find_fault_age_ms(const struct report *failed)
+{
+	return (uint64_t)report_read_detection_ms(failed) + failed->evidence.check_interval_ms + EXIT_MS;
+}
+
 /* A success of the hook for a standby says nothing about the hook for a holder, so that failure outlasts the run. */
 static void end_run(const struct registry *r, const struct registry_entry *own, struct report *next)
 {
@@ -71,7 +79,7 @@ static void end_run(const struct registry *r, const struct registry_entry *own, 
 	const bool has_failed = next->cause == REPORT_CAUSE_CHECK_FAILED || next->cause == REPORT_CAUSE_RESOURCE_FAILED;
 
 	if (next->state == REPORT_FAILING || (has_failed && next->cause_token == old->token)) {
-		registry_excuse_ports(own, &e->ports, find_end_of_run(r, own));
+		registry_excuse_ports(own, &e->ports, find_fault_age_ms(next), find_end_of_run(r, own));
 	} else if (report_read_hook(old->details, old->state) == REPORT_HOOK_FAILED) {
 		e->failed_ms = find_end_of_run(r, own);
 		(void)text_copy(e->failure, sizeof(e->failure), BYTES_LIT("its --on-change command failed"));

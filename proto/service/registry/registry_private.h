@@ -229,8 +229,9 @@ void registry_reset_ports(struct registry_entry *own);
 /* Gives the ports that the supervisor has named in `next` their results, and adds those that are learned. */
 void registry_merge_ports(const struct registry_entry *own, struct report_evidence *next);
 void registry_judge_ports(struct registry *r, struct registry_entry *own, wall_t wall, mono_t now);
-/* The running service has failed, which explains a port that has worked in this run and has only just closed. */
-void registry_excuse_ports(const struct registry_entry *own, struct port_proofs *ports, uint64_t now_ms);
+/* The running service has failed, which explains a port that has worked in this run and closed with that fault. */
+void registry_excuse_ports(
+	const struct registry_entry *own, struct port_proofs *ports, uint64_t fault_age_ms, uint64_t now_ms);
 /* Returns whether any had failed. */
 bool registry_clear_ports(struct port_proofs *ports);
 

@@ -7,8 +7,6 @@
 
 #include "proto/service/registry/registry_private.h"
 
-#define EXPLAINED_MS 20000 /* a port that closed so shortly before the service failed has shown the same fault */
-
 static const struct port_proofs *read_ports(const struct record *candidate)
 {
 	static const struct port_proofs none;
@@ -233,12 +231,13 @@ static bool was_accepted(
 	return false;
 }
 
-void registry_excuse_ports(const struct registry_entry *own, struct port_proofs *ports, uint64_t now_ms)
+void registry_excuse_ports(
+	const struct registry_entry *own, struct port_proofs *ports, uint64_t fault_age_ms, uint64_t now_ms)
 {
 	for (struct port_proof *port = ports->at; port < ports->at + ports->count; port++) {
 		if (port->serving.result != PROOF_FAILED || !was_accepted(own, ports, port))
 			continue;
-		if (port->serving.since_ms + EXPLAINED_MS >= now_ms)
+		if (port->serving.since_ms + fault_age_ms >= now_ms)
 			proof_set(&port->serving, PROOF_UNKNOWN, now_ms);
 	}
 }

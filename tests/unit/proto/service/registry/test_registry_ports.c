@@ -337,18 +337,22 @@ static void an_observer_that_may_be_banned_pauses(void **state)
 static void a_failed_check_explains_a_port_that_has_just_closed(void **state)
 {
 	(void)state;
-	for (int has_worked = 1; has_worked >= 0; has_worked--) {
+	for (int round = 0; round < 3; round++) {
+		const bool has_worked = round != 1, has_passed_since = round == 2;
+
 		prepare(2, (struct probe_target)HTTP);
-		w.token += 10 * (uint64_t)!has_worked;
+		w.evidence[0].check_interval_ms = has_passed_since ? 1000 : 20000;
+		(void)registry_clear_failure(nodes[0].r, "web", now);
+		w.token += 10 * (uint64_t)round;
 		w.at_vip[0] = has_worked ? PROBE_PENDING : PROBE_REFUSED;
 		pass(5);
 		w.at_vip[0] = PROBE_REFUSED;
-		pass(15);
+		pass(18);
 		assert_false(is_green());
 		REPORT(0, .state = REPORT_FAILING, .token = w.token);
 		move_to(1);
 		pass(40);
-		assert_int_equal(is_green(), has_worked);
+		assert_int_equal(is_green(), has_worked && !has_passed_since);
 	}
 }
 
