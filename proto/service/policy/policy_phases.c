@@ -43,6 +43,8 @@ static void begin_start(struct policy *p)
 {
 	enter_phase(p, PHASE_STARTING);
 	p->start_count++;
+	if (p->view.is_last_choice) /* an earlier supervisor may have seen it crash */
+		p->suspect_start = p->start_count;
 	p->has_passed_on = false;
 	p->group.target = p->o.resource_count;
 	p->lost_elections = 0;
@@ -97,7 +99,7 @@ static bool is_early_crash(const struct policy *p, const struct fault *f)
 /* One crash may be chance, or an operator's test. */
 static bool is_repeated_crash(const struct policy *p, const struct fault *f)
 {
-	return is_early_crash(p, f) && p->crashed_start && p->crashed_start + 1 == p->start_count;
+	return is_early_crash(p, f) && p->suspect_start == p->start_count;
 }
 
 static bool is_failed_start(const struct policy *p, const struct fault *f)
@@ -127,7 +129,7 @@ static void begin_failing(struct policy *p, struct fault f)
 	if (is_repeated_crash(p, &f))
 		p->crash_after_ms = mono_since_ms(p->now, p->phase_since);
 	if (is_early_crash(p, &f))
-		p->crashed_start = p->start_count;
+		p->suspect_start = p->start_count + 1;
 	enter_phase(p, PHASE_FAILING);
 	p->status.has_failed = true;
 	p->is_retrying = false;

@@ -54,7 +54,7 @@ struct policy {
 	const char *last_resort_reason; /* may be NULL */
 	char conflict[POLICY_TEXT_SIZE];
 	uint64_t start_count, first_held_start;
-	uint64_t crashed_start; /* the last one whose resource failed within POLICY_EARLY_MS */
+	uint64_t suspect_start; /* the one that fails if its resource does so within POLICY_EARLY_MS */
 	int64_t crash_after_ms; /* of a repeated crash, until a run has outlasted that */
 	bool is_hook_behind;
 	enum policy_data data;

@@ -125,6 +125,10 @@ static void the_last_choice_comes_last_but_takes_over(void **state)
 	set_peer(0, (struct policy_peer){.state = REPORT_NOT_READY});
 	grant();
 	EXPECT(0, "+0 +1", "running");
+	advance(POLICY_STABLE_MS);
+	policy_set_resource(rig.p, 1, RESOURCE_FAILED, true, "broken");
+	EXPECT(0, "-1", "failing");
+	assert_int_equal(policy_status(rig.p)->failed_start, 1); /* it may be the last choice for earlier crashes */
 }
 
 /* Ends with a backoff of 40 s, and with the peer b as the holder. */
