@@ -13,18 +13,19 @@ static json_t *shape_optional_time(uint64_t ms)
 json_t *service_shape_unreachable(const struct registry_candidate *c)
 {
 	const struct port_proof *p = c->closed;
+	const char *origin = p && p->target.is_seen ? ", which clients have used" : "";
 
 	if (!p)
 		return c->lacks_route ? json_string(no_route) : NULL;
 	if (c->state != REPORT_RUNNING && p->standby.result != PROOF_FAILED)
 		return json_sprintf(
-			"when it last ran the service, the other servers could not connect to its port %u%s%s",
-			p->target.port, p->target.ip[0] ? " at " : "", p->target.ip);
-	return json_sprintf("the other servers cannot connect to its port %u%s%s", p->target.port,
+			"when it last ran the service, the other servers could not connect to its port %u%s%s%s",
+			p->target.port, p->target.ip[0] ? " at " : "", p->target.ip, origin);
+	return json_sprintf("the other servers cannot connect to its port %u%s%s%s", p->target.port,
 		!p->target.ip[0]             ? ""
 		: c->state == REPORT_RUNNING ? " at "
 					     : " in the network of ",
-		p->target.ip);
+		p->target.ip, origin);
 }
 
 /* `target` and `reason` may be NULL. */
