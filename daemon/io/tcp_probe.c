@@ -33,6 +33,11 @@ void tcp_probe_cancel(struct tcp_probe *p)
 	close(p->fd);
 }
 
+static bool has_icmp_error(int fd)
+{
+	return recvmsg(fd, &(struct msghdr){0}, MSG_ERRQUEUE) >= 0;
+}
+
 /* The socket is read also at the timeout, so that a stall of this process fails no probe. */
 static void finish(void *arg, mono_t now)
 {
@@ -42,6 +47,8 @@ static void finish(void *arg, mono_t now)
 	(void)now;
 	if (poll(&(struct pollfd){p->fd, POLLOUT, 0}, 1, 0) > 0)
 		(void)getsockopt(p->fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof(error)});
+	if (error == ECONNREFUSED && has_icmp_error(p->fd))
+		error = EACCES;
 	tcp_probe_cancel(p);
 	p->on_done(p->arg, error); /* libuv frees it later */
 }
@@ -67,6 +74,8 @@ struct tcp_probe *tcp_probe_start(
 		return NULL;
 	(void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1}, sizeof(struct linger));
 	(void)setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &(int){0}, sizeof(int)); /* which delays the last packet */
+	(void)setsockopt(fd, to->family == 4 ? IPPROTO_IP : IPPROTO_IPV6, to->family == 4 ? IP_RECVERR : IPV6_RECVERR,
+		&(int){1}, sizeof(int));
 	p = xcalloc(1, sizeof(*p));
 	*p = (struct tcp_probe){
 		.loop = l, .timeout = TIMER(finish, p), .to = *to, .fd = fd, .on_done = on_done, .arg = arg};

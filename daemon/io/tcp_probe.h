@@ -9,7 +9,8 @@
 
 struct tcp_probe;
 
-/* Called once, unless cancelled, with 0 or an errno value. Never from inside tcp_probe_start(). */
+/* Called once, unless cancelled, with 0 or an errno value. Never from inside tcp_probe_start().
+ * ECONNREFUSED means a reset. A refusal by ICMP, which only a firewall sends, is EACCES. */
 typedef void tcp_probed_fn(void *arg, int error);
 
 /* Returns NULL if this host cannot try, as without a route. */

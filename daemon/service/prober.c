@@ -126,9 +126,12 @@ static void finish_probe(struct probe *x, enum probe_outcome outcome)
 
 static void on_probed(void *arg, int error)
 {
-	const enum probe_outcome failure = error == ECONNREFUSED ? PROBE_REFUSED : PROBE_SILENT;
-
-	finish_probe(arg, error ? failure : PROBE_ACCEPTED);
+	switch (error) {
+	case 0: finish_probe(arg, PROBE_ACCEPTED); break;
+	case ECONNREFUSED: finish_probe(arg, PROBE_REFUSED); break;
+	case EACCES: finish_probe(arg, PROBE_REJECTED); break;
+	default: finish_probe(arg, PROBE_SILENT);
+	}
 }
 
 /* A member may name no address that means something else on this host, such as that of a cloud's metadata. */

@@ -9,6 +9,7 @@ static const char *const outcome_names[] = {[PROBE_PENDING] = "pending",
 	[PROBE_ABSTAINED] = "abstained",
 	[PROBE_ACCEPTED] = "accepted",
 	[PROBE_REFUSED] = "refused",
+	[PROBE_REJECTED] = "rejected",
 	[PROBE_SILENT] = "silent"};
 
 const char *probe_outcome_name(enum probe_outcome outcome)
@@ -28,17 +29,15 @@ enum probe_outcome probe_parse_outcome(const char *name)
 
 static bool is_failure(enum probe_outcome outcome)
 {
-	return outcome == PROBE_REFUSED || outcome == PROBE_SILENT;
+	return outcome >= PROBE_REFUSED;
 }
 
 void probe_note(struct probe_look *look, enum probe_outcome outcome, bool is_near)
 {
 	if (!is_failure(outcome))
 		look->result = outcome;
-	else if (outcome == look->last)
-		look->result = outcome;
-	else if (is_failure(look->last)) /* the two differ, so the milder one counts */
-		look->result = PROBE_REFUSED;
+	else if (is_failure(look->last)) /* if the two differ, the milder one counts */
+		look->result = outcome < look->last ? outcome : look->last;
 	look->last = outcome;
 	look->is_near = is_near;
 	look->was_accepted |= outcome == PROBE_ACCEPTED;
@@ -59,7 +58,8 @@ mono_t probe_find_due(const struct probe_look *look, int64_t interval_ms)
 	if (probe_is_urgent(look))
 		return mono_add_ms(look->asked_at, EVIDENCE_PROBE_TIMEOUT_MS);
 	/* A limit may have banned the observer, and each further attempt would renew the ban. */
-	if (look->result == PROBE_REFUSED && look->was_accepted && interval_ms < PROBE_WINDOW_MS)
+	if (is_failure(look->result) && look->result != PROBE_SILENT && look->was_accepted &&
+		interval_ms < PROBE_WINDOW_MS)
 		return mono_add_ms(look->asked_at, PROBE_WINDOW_MS);
 	return mono_add_ms(look->asked_at, interval_ms);
 }

@@ -21,7 +21,9 @@ enum probe_outcome {
 	PROBE_PENDING,
 	PROBE_ABSTAINED, /* the observer could not try */
 	PROBE_ACCEPTED,
-	PROBE_REFUSED,
+	/* Failures, the mildest first. */
+	PROBE_REFUSED,  /* by a reset, as without a listener */
+	PROBE_REJECTED, /* by a firewall */
 	PROBE_SILENT,
 };
 

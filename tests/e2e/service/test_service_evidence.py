@@ -8,6 +8,7 @@ import socket
 import unittest
 from typing import Any
 
+from lib.abilities import needs
 from lib.addresses import CIDR, LONG_TERM, V4, AddressCase
 from lib.advice import Console, find_hint, mark_followed, runs
 from lib.candidate import read_service
@@ -17,7 +18,7 @@ from lib.older import OLDER_RUNNER
 from lib.resources import ResourceCase, SystemdCase
 from lib.services import APPLICATION, Service, Supervisor
 from lib.terminal import unwrap
-from p2pos import OLDER, Cluster, Node, long_test, needs_older, wait_until
+from p2pos import OLDER, Cluster, Node, long_test, needs_older, run, wait_until
 
 WRONG_SERVER_HINT = "run this on the server on which the start failed"
 DRILL_HINT = "on %s, repair what failed, then show that %s starts: p2posctl service test %s"
@@ -253,9 +254,24 @@ class Clients(ProbeCase):
         with listener.accept()[0] as server:
             self.assertEqual(server.recv(1), b"")
         for standby in self.cluster.nodes[1:]:
-            wait_finding(holder, self.service, standby, "unreachable", "port 443")
+            wait_finding(holder, self.service, standby, "unreachable", f"port 443 in the network of {V4}, which clients have used")
         self.block(0)
         wait_verdict(holder, "no_standby", f"but the other servers cannot connect to its port 80 at {V4}")
+
+
+@needs("sysctl")
+class Rejections(ProbeCase):
+    def test_a_firewall_that_rejects_is_not_taken_for_a_stopped_application(self):
+        wait_voter_set(*self.cluster)
+        run(["sysctl", "-qw", "net.ipv4.ip_forward=0", "net.ipv6.conf.all.forwarding=0"], netns=self.net.names[0])
+        self.listen(0)
+        self.nft(1, "table inet wall { chain input { type filter hook input priority 0; tcp dport 80 reject; }; }")
+        self.addCleanup(self.unblock, 1)
+        for server in range(3):
+            self.supervise(server, *self.README, "--", "sleep", "1000")
+            self.wait_candidate(server, "standby" if server else "running")
+        wait_finding(self.cluster[0], self.service, self.cluster[1], "unreachable", "port 80")
+        wait_until("the other standby is proven", lambda: self.read_results(2)["standby_port"] == "proven", pause=0.2)
 
 
 class SoundSetUps(ProbeCase):
