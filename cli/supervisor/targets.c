@@ -20,6 +20,7 @@
 #include "proto/service/postgres/status.h"
 
 #define REFRESH_MS 10000
+#define LIMIT_MS   2000 /* so that most renewals of the lease need no further system call */
 /* A scan ends at either limit, and may then miss a port. A reply has about 300 sockets, and a report of a
  * close has one. */
 #define REPLIES_MAX 256
@@ -141,7 +142,10 @@ static void limit_closes(struct targets *t)
 {
 	struct pollfd overflow = {.fd = t->closes ? mnl_socket_get_fd(t->closes) : -1};
 
-	if (t->closes && poll(&overflow, 1, 0) > 0)
+	if (!t->closes || process_now() < t->limit_at)
+		return;
+	t->limit_at = process_now() + LIMIT_MS * NS_PER_MS;
+	if (poll(&overflow, 1, 0) > 0)
 		watch_closes(t->closes, false);
 }
 

@@ -17,7 +17,7 @@ struct targets {
 	const char *socket_path;
 	char hash[DEFINITION_HASH_SIZE];
 	bool is_running, is_scanning;
-	int64_t due_at;
+	int64_t due_at, limit_at;
 	uint16_t database_port; /* the last one that was known */
 	struct probe_seen seen;
 	struct mnl_socket *closes; /* collects the sockets that were closed since the last scan; may be NULL */
