@@ -326,7 +326,9 @@ static void forward_call(struct web *w, struct client *v, const struct rpc_reque
 {
 	const struct rpc_method *m = q->method ? rpc_method_find(q->method) : NULL;
 
-	if (!m)
+	if (q->error)
+		respond_error(v, q->error, q->message);
+	else if (!m)
 		respond_error(v, RPC_ERR_METHOD, NULL);
 	else if (!is_allowed(w, m))
 		respond_error(v, RPC_ERR_PERMISSION_DENIED, "the web UI is not allowed to call this method");
@@ -344,10 +346,9 @@ static void forward_call(struct web *w, struct client *v, const struct rpc_reque
 static void handle_call(struct web *w, struct client *v, struct bytes body)
 {
 	struct rpc_requests r;
-	int code;
 
-	if (rpc_requests_parse(body, &r, &code)) {
-		respond_error(v, code, NULL);
+	if (rpc_requests_parse(body, &r)) {
+		respond_error(v, RPC_ERR_PARSE, NULL);
 		return;
 	}
 	if (r.count == 1)

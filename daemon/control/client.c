@@ -28,7 +28,7 @@ size_t client_backlog(const struct client *c)
 /* A subscriber may be silent for ever, as long as it reads what it is told. */
 static bool has_business(const struct client *c)
 {
-	return c->calls > 0 || (events_is_subscribed(c) && client_backlog(c) == 0);
+	return c->calls > 0 || list_is_linked(&c->task.node) || (events_is_subscribed(c) && client_backlog(c) == 0);
 }
 
 /* It can send no further request, and has all its responses. */
@@ -40,6 +40,11 @@ static bool is_finished(const struct client *c)
 static bool takes_lines(const struct client *c)
 {
 	return !c->awaited && client_backlog(c) < CLIENT_BACKLOG_BYTES_HIGH;
+}
+
+static bool has_input(const struct client *c)
+{
+	return c->requests.doc || rpc_lines_is_partial(&c->lines);
 }
 
 static void work(struct client *c);
@@ -82,26 +87,18 @@ static void on_deadline(void *arg, mono_t now)
 
 /* ---- sending ---- */
 
-static struct buf printed(const json_t *doc, size_t max)
+static json_t *refuse_long_response(const json_t *id, size_t max)
 {
-	struct buf out = BUF_WITH_MAX(max);
 	char sentence[64];
 
-	if (rpc_put(&out, doc) != 0) {
-		json_t *sorry;
-
-		(void)snprintf(sentence, sizeof(sentence), "the response is larger than %zu MiB", max >> 20);
-		sorry = rpc_answer_error(
-			json_object_get(doc, "id"), RPC_ERR_UNSUPPORTED, sentence, "request less data at a time", NULL);
-
-		(void)rpc_put(&out, sorry); /* a few hundred bytes: it fits */
-		json_decref(sorry);
-	}
-	return out;
+	(void)snprintf(sentence, sizeof(sentence), "the response is larger than %zu MiB", max >> 20);
+	return rpc_answer_error(id, RPC_ERR_UNSUPPORTED, sentence, "request less data at a time", NULL);
 }
 
-void client_send_line(struct client *c, struct bytes line)
+static void send_line(struct client *c, struct bytes line)
 {
+	if (is_doomed(c) || line.len == 0)
+		return;
 	if (c->page) { /* it gets only one: it has no subscription, and none of its methods reports progress */
 		ask_answer(c->page, line);
 		c->page = NULL;
@@ -115,81 +112,82 @@ void client_send_line(struct client *c, struct bytes line)
 		server_mind_backlog(c->control);
 }
 
-void client_send(struct client *c, json_t *take_doc)
-{
-	struct buf out;
-
-	if (!is_doomed(c)) {
-		out = printed(take_doc, c->page ? WEB_RPC_RESPONSE_BYTES_MAX : RPC_ANSWER_BYTES_MAX);
-		client_send_line(c, buf_bytes(&out));
-		buf_deinit(&out);
-	}
-	json_decref(take_doc);
-}
-
 static void batch_free(struct batch *b)
 {
 	list_remove(&b->node);
-	json_decref(b->answers);
+	buf_deinit(&b->text);
 	free(b);
 }
 
+/* A batch of nothing but notifications is not answered, not even with an empty array. */
 static void batch_done_one(struct client *c, struct batch *b)
 {
-	json_t *answers;
-
 	if (--b->open > 0)
 		return;
-	answers = json_incref(b->answers);
-	batch_free(b);
-	/* Nothing but notifications: nothing is answered, not even an empty array. */
-	if (json_array_size(answers) == 0)
-		json_decref(answers);
+	if (b->err || (b->text.len > 0 && buf_put_str(&b->text, "]\n")))
+		client_send(c, refuse_long_response(NULL, b->text.max));
 	else
-		client_send(c, answers);
+		send_line(c, buf_bytes(&b->text));
+	batch_free(b);
 }
 
-void client_answer(struct client *c, struct batch *b, json_t *take_doc)
+void client_answer_line(struct client *c, struct batch *b, struct bytes line)
 {
 	if (!b) {
-		if (take_doc)
-			client_send(c, take_doc);
+		send_line(c, line);
 		return;
 	}
-	if (take_doc)
-		json_array_append_new(b->answers, take_doc);
+	if (line.len > 0 && !b->err)
+		b->err = buf_put_u8(&b->text, b->text.len ? ',' : '[') ||
+			 buf_put(&b->text, bytes_head(line, line.len - 1));
 	batch_done_one(c, b);
+}
+
+/* Each answer of a batch is serialized at once, so that no step has to serialize all of them. */
+/* NOLINTNEXTLINE(misc-no-recursion): the error always fits */
+void client_answer(struct client *c, struct batch *b, json_t *take_doc)
+{
+	const size_t max = c->page ? WEB_RPC_RESPONSE_BYTES_MAX : RPC_ANSWER_BYTES_MAX;
+	struct buf line = BUF_WITH_MAX(max);
+
+	if (take_doc && rpc_put(&line, take_doc) != 0)
+		client_answer(c, b, refuse_long_response(json_object_get(take_doc, "id"), max));
+	else
+		client_answer_line(c, b, buf_bytes(&line));
+	buf_deinit(&line);
+	json_decref(take_doc);
+}
+
+void client_send(struct client *c, json_t *take_doc)
+{
+	client_answer(c, NULL, take_doc);
 }
 
 /* ---- reading ---- */
 
-static void run_batch(struct client *c, const struct rpc_requests *r)
+static void parse_line(struct client *c, struct bytes line)
 {
-	struct batch *b = xcalloc(1, sizeof(*b));
+	c->idle_since = loop_now(c->control->loop);
+	c->next_request = 0;
+	if (rpc_requests_parse(line, &c->requests) != 0) {
+		client_send(c, rpc_answer_error(NULL, RPC_ERR_PARSE, NULL, NULL, NULL));
+	} else if (c->requests.is_batch) {
+		struct batch *b = xmalloc(sizeof(*b));
 
-	b->answers = json_array();
-	b->open = (unsigned)r->count + 1;
-	list_append(&c->batches, &b->node);
-	for (size_t i = 0; i < r->count; i++)
-		call_run(c, b, &r->at[i]);
-	batch_done_one(c, b);
+		*b = (struct batch){.text = BUF_WITH_MAX(RPC_ANSWER_BYTES_MAX), .open = (unsigned)c->requests.count};
+		list_prepend(&c->batches, &b->node);
+	}
 }
 
-static void run_line(struct client *c, struct bytes line)
+static void run_request(struct client *c)
 {
-	struct rpc_requests r;
-	int code;
+	struct batch *b = c->requests.is_batch ? list_entry(list_first(&c->batches), struct batch, node) : NULL;
 
-	c->idle_since = loop_now(c->control->loop);
-	if (rpc_requests_parse(line, &r, &code) != 0) {
-		client_send(c, rpc_answer_error(NULL, code, NULL, NULL, NULL));
-		return;
-	}
-	if (r.is_batch)
-		run_batch(c, &r);
-	else
-		call_run(c, NULL, &r.at[0]);
-	rpc_requests_deinit(&r);
+	c->is_working = true;
+	call_run(c, b, &c->requests.at[c->next_request++]);
+	c->is_working = false;
+	if (c->next_request == c->requests.count)
+		rpc_requests_deinit(&c->requests);
 }
 
 static void refuse_line(struct client *c)
@@ -199,27 +197,19 @@ static void refuse_line(struct client *c)
 	client_doom(c, "long_line", CLIENT_LINGER_MS);
 }
 
-/* Carries out the lines at hand while the client keeps up with its answers. What is left waits
- * for on_room(); meanwhile nothing more is read, so what we hold of it stays bounded. */
-static void work(struct client *c)
+/* Subscriptions end, because clients that close gracefully wait for the end of the stream. */
+static void end_input(struct client *c)
 {
-	struct bytes line;
-	int got = 0;
+	c->is_input_ending = false;
+	c->has_input_ended = true;
+	memset(c->subs, 0, sizeof(c->subs));
+	c->control->api->on_input_end(c);
+}
 
-	c->is_working = true;
-	while (!is_doomed(c) && takes_lines(c)) {
-		got = rpc_lines_next(&c->lines, &line);
-		if (got <= 0)
-			break;
-		run_line(c, line);
-	}
-	c->is_working = false;
-	if (is_doomed(c))
-		return;
-	if (got < 0) {
-		refuse_line(c);
-		return;
-	}
+/* No request can run now: the client has to send one, or to read its answers. In the second case nothing more is read,
+ * so what we hold of it stays bounded. */
+static void wait_for_client(struct client *c)
+{
 	c->is_paused = !takes_lines(c);
 	if (c->is_paused)
 		flow_pause(c->flow);
@@ -230,6 +220,42 @@ static void work(struct client *c)
 		c->line_since = MONO_NEVER;
 	else if (mono_is_never(c->line_since))
 		c->line_since = loop_now(c->control->loop);
+	if (c->is_input_ending && !has_input(c))
+		end_input(c);
+	client_touch(c);
+}
+
+static bool run_step(void *arg)
+{
+	struct client *c = arg;
+	struct bytes line = BYTES_NONE;
+	int got = takes_lines(c);
+
+	if (got && !c->requests.doc && (got = rpc_lines_next(&c->lines, &line)) > 0)
+		parse_line(c, line);
+	if (got > 0 && c->requests.doc && line.len <= CLIENT_READ_BYTES) /* parsing a long line is a step of its own */
+		run_request(c);
+	if (is_doomed(c))
+		return false;
+	if (got > 0 && has_input(c))
+		return true;
+	rpc_lines_feed(&c->lines, BYTES_NONE); /* frees the buffer of a long line */
+	if (got < 0)
+		refuse_line(c);
+	else if (c->has_hung_up)
+		client_doom(c, NULL, 0);
+	else
+		wait_for_client(c);
+	return false;
+}
+
+static void work(struct client *c)
+{
+	c->is_paused = false;
+	if (budget_run(c->control->loop, &c->task))
+		return;
+	flow_pause(c->flow);
+	c->line_since = MONO_NEVER; /* the delay is not the client's */
 	client_touch(c);
 }
 
@@ -259,28 +285,26 @@ static void on_room(void *arg)
 		client_touch(c);
 }
 
-/* A paused client is not read, so only an unterminated line can be left here. Subscriptions end, because clients that
- * close gracefully wait for the end of the stream. */
+/* A client whose requests wait is not read, so only an unterminated line can be left here. */
 static void on_input_end(void *arg)
 {
 	struct client *c = arg;
 
+	c->is_input_ending = true;
 	if (rpc_lines_is_partial(&c->lines))
 		on_data(c, BYTES_LIT("\n"));
-	if (is_doomed(c))
-		return;
-	c->has_input_ended = true;
-	memset(c->subs, 0, sizeof(c->subs));
-	c->control->api->on_input_end(c);
-	client_touch(c);
+	else
+		wait_for_client(c);
 }
 
+/* A client may send requests and leave at once. Whether they run must not depend on the load. */
 static void on_end(void *arg, int err)
 {
 	struct client *c = arg;
 
 	(void)err; /* a client that leaves in whatever way is no news */
-	if (!is_doomed(c))
+	c->has_hung_up = true;
+	if (!list_is_linked(&c->task.node))
 		client_doom(c, NULL, 0);
 }
 
@@ -299,6 +323,8 @@ static struct client *client_new(struct control *control, enum rpc_role role)
 
 	c->control = control;
 	c->role = role;
+	c->task = (struct budget_task){
+		.queue = role == RPC_ROLE_ADMIN ? BUDGET_ADMINS : BUDGET_READERS, .step = run_step, .arg = c};
 	c->timer = TIMER(on_deadline, c);
 	c->line_since = MONO_NEVER;
 	c->idle_since = loop_now(control->loop);
@@ -325,6 +351,7 @@ void client_open(struct control *control, struct flow *take_flow, const struct p
 
 	c->flow = take_flow;
 	c->who = *who;
+	flow_limit_reads(c->flow, CLIENT_READ_BYTES);
 	flow_start(c->flow, &handler, c);
 	client_touch(c);
 }
@@ -343,6 +370,7 @@ void client_doom(struct client *c, const char *why, int64_t linger_ms)
 		flow_close(c->flow);
 	c->flow = NULL;
 	c->page = NULL;
+	list_remove(&c->task.node);
 	loop_timer_stop(c->control->loop, &c->timer);
 	server_bury(c->control, c);
 	c->control->api->on_disconnect(c);
@@ -360,6 +388,7 @@ void client_free(struct client *c)
 		ticket_orphan(node);
 	list_each (node, &c->batches)
 		batch_free(list_entry(node, struct batch, node));
+	rpc_requests_deinit(&c->requests);
 	rpc_lines_deinit(&c->lines);
 	list_remove(&c->node);
 	free(c);

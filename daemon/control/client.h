@@ -12,11 +12,14 @@
 #include <jansson.h>
 
 #include "daemon/control/call.h"
+#include "daemon/io/budget.h"
 #include "daemon/io/uv_pipe.h"
 #include "proto/lease/wire.h"
+#include "proto/p2pos/author.h"
 #include "proto/rpc/jsonrpc.h"
 
 #define CLIENT_CALLS_MAX          16     /* unfinished calls; the next is answered `busy` */
+#define CLIENT_READ_BYTES         65536  /* at once, because a turn may read from all clients */
 #define CLIENT_LINE_MS            10000  /* for a line to end once it has begun; then closed */
 #define CLIENT_IDLE_MS            300000 /* without a line, a call or a subscription; then closed */
 #define CLIENT_LINGER_MS          2000   /* for a last answer to leave before the socket is shut */
@@ -39,17 +42,23 @@ struct client {
 	struct flow *flow; /* owned; NULL once doomed … */
 	struct ask_call *page; /* …and never there for one question of a page: this is to be answered, until it is doomed */
 	struct rpc_lines lines;
+	struct budget_task task;      /* runs one request per step */
+	struct rpc_requests requests; /* of the current line; its `doc` is NULL once all have run */
+	size_t next_request;
 	enum rpc_role role;
 	struct pipe_caller who;
+	char sudo_user[AUTHOR_NAME_MAX + 1]; /* from rpc.hello, and only if the client is root; "" = none */
 	struct list tickets; /* unfinished calls */
 	unsigned calls;      /* how many */
-	struct list batches; /* unfinished batches */
+	struct list batches; /* unfinished batches, the newest first */
 	struct timer timer;  /* the nearer of line and idle deadline */
 	mono_t line_since;   /* a line has begun then; MONO_NEVER = none */
 	mono_t idle_since;
 	bool is_paused;               /* its backlog is high, or it awaits a long list: we do not read */
 	const struct ticket *awaited; /* that list; may be NULL */
-	bool has_input_ended; /* it has closed its sending side */
+	bool is_input_ending;         /* it has closed its sending side, but some of its requests have yet to run */
+	bool has_input_ended;         /* they have run */
+	bool has_hung_up;             /* the connection has failed while its requests waited for their turn */
 	bool is_working;     /* its lines are being carried out */
 	struct subscription subs[CLIENT_SUBSCRIPTIONS_MAX];
 	unsigned subs_given; /* numbers handed out so far */
@@ -69,9 +78,6 @@ void client_ask(struct control *control, struct ask_call *take_page, const struc
 /* Sends a document. A client whose backlog passes a limit is doomed (reason logged). */
 void client_send(struct client *c, json_t *take_doc);
 
-/* Likewise a line that was written without one. */
-void client_send_line(struct client *c, struct bytes line);
-
 /* Bytes it has not read yet. */
 size_t client_backlog(const struct client *c);
 
@@ -85,13 +91,16 @@ void client_free(struct client *c);
 /* The calls of a batch, answered as one array when the last of them is done. */
 struct batch {
 	struct list node; /* in client.batches */
-	json_t *answers;  /* owned */
-	unsigned open;    /* answers still to come; one more while the batch is being read */
+	struct buf text;  /* the answers so far, each after a bracket or a comma */
+	int err;          /* they have become too long */
+	unsigned open;    /* answers still to come */
 };
 
 /* Hands in the answer of one call (NULL: of a notification) to the batch, or to the client when
  * `b` is NULL. */
 void client_answer(struct client *c, struct batch *b, json_t *take_doc);
+/* Likewise an answer that is already a line. */
+void client_answer_line(struct client *c, struct batch *b, struct bytes line);
 
 /* Deadlines changed: a call ended, a subscription began. */
 void client_touch(struct client *c);

@@ -39,7 +39,7 @@ struct control_opts {
 	const char *path;
 	gid_t group;               /* PIPE_NO_GROUP: root and our own user alone are served (0600) */
 	const char *read_only_group; /* a name; "" or NULL = none. An unknown one is P2P_ERR_CONFIG */
-	bool sees_users;           /* the kernel says who calls (privs_sees_all_users()) */
+	bool sees_users;           /* roles follow from the caller's uid; otherwise readers get a socket of their own */
 	int inherited_fd;          /* of socket activation, or of an earlier process; -1 = none */
 };
 

@@ -161,11 +161,8 @@ static void tell_member(struct control *c, const struct core_decision *d, bool o
 
 static void send_metadata(struct control *c, const struct peer_id *peer)
 {
-	struct metadata m;
-
-	if (core_metadata(c->node->core, peer, &m))
-		events_send(c, EVENT_METADATA,
-			json_pack("{s:o, s:n, s:o}", "peer_id", shape_peer(peer), "name", "tags", shape_tags(&m)));
+	events_send(c, EVENT_METADATA,
+		json_pack("{s:o, s:n, s:o}", "peer_id", shape_peer(peer), "name", "tags", shape_tags(c->node, peer)));
 }
 
 static void tell_membership(struct control *c, const struct core_membership *m)
@@ -226,6 +223,7 @@ void control_hear_decision(struct control *c, const struct core_decision *d)
 	case CORE_ALERT:
 		tell_alert(c, d);
 		break;
+	case CORE_DESCRIPTION:
 	case CORE_DIAL:
 	case CORE_RESOLVE:
 	case CORE_CLOSE:

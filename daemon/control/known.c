@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/control/peer_names.h"
 #include "daemon/control/shape.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -11,6 +12,9 @@
 #include "proto/base/text.h"
 #include "proto/messages/group.h"
 #include "proto/p2pos/short_id.h"
+#include "proto/service/registry/registry.h"
+
+#define WORD_BYTES_MAX 4096 /* a longer word means no peer */
 
 static void add(struct known *k, const struct peer_id *peer)
 {
@@ -115,13 +119,16 @@ int known_parse(const char *typed, struct peer_id *ret)
 {
 	struct bytes word;
 
-	return plain_word(bytes_str(typed), &word) || peer_id_parse(word, ret) ? P2P_ERR_INVALID : 0;
+	return strlen(typed) > WORD_BYTES_MAX || plain_word(bytes_str(typed), &word) || peer_id_parse(word, ret)
+		       ? P2P_ERR_INVALID
+		       : 0;
 }
 
 /* ---- names and selectors ---- */
 
 #define ID_BEGINNING "12D3KooW"
 #define NEAREST_MAX  3
+#define SELECTED_MAX (8 * MEMBERS_MAX) /* the selectors of a list times the members; more are refused */
 
 static void choose_id(const struct known *k, const char *typed, struct known_choice *ret)
 {
@@ -155,16 +162,33 @@ static void choose_short_name(const struct known *k, struct bytes word, struct k
 	check_contested(k->node, ret);
 }
 
-static bool has_tag(const struct known *k, const struct peer_id *peer, struct bytes key, struct bytes value)
+static bool claims_tag(const struct known *k, const struct peer_id *peer, struct metadata_tag tag)
 {
 	struct metadata card;
 
 	if (!core_metadata(k->node->core, peer, &card))
 		return false;
 	for (size_t i = 0; i < card.tag_count; i++)
-		if (bytes_eq(card.tags[i].key, key) && bytes_eq(card.tags[i].value, value))
-			return true;
+		if (bytes_eq(card.tags[i].key, tag.key) && bytes_eq(card.tags[i].value, tag.value))
+			return description_is_undecided(k->held->granted, peer, tag);
 	return false;
+}
+
+static void choose_tag(const struct known *k, struct bytes word, struct known_choice *ret)
+{
+	const bool is_granted_only = bytes_starts(word, BYTES_LIT(DESCRIPTION_GRANTED));
+	const struct bytes text = bytes_from(word, is_granted_only ? strlen(DESCRIPTION_GRANTED) : 0);
+	const struct bytes key = bytes_head(text, (size_t)((const uint8_t *)memchr(text.at, '=', text.len) - text.at));
+	const struct metadata_tag tag = {key, bytes_from(text, key.len + 1)};
+
+	for (size_t i = 0; k->held && i < k->held->member_count; i++) {
+		const struct peer_id *peer = &k->held->members[i].peer;
+
+		if (description_has_tag(description_get_tags(k->held->granted, peer), tag))
+			ret->peers[ret->count++] = *peer;
+		else if (!is_granted_only && claims_tag(k, peer, tag) && ret->claim_count++ < KNOWN_CANDIDATES_MAX)
+			ret->claimants[ret->claim_count - 1] = *peer;
+	}
 }
 
 size_t known_contacts(const struct control_node *n, const char *typed, struct peer_id *ret, size_t max)
@@ -190,7 +214,6 @@ static bool choose_many(const struct known *k, struct bytes word, struct known_c
 	bool all = bytes_eq(word, BYTES_LIT("@all")), online = bytes_eq(word, BYTES_LIT("@online"));
 	bool offline = bytes_eq(word, BYTES_LIT("@offline"));
 	bool voting = bytes_eq(word, BYTES_LIT("@voting")), non_voting = bytes_eq(word, BYTES_LIT("@non-voting"));
-	struct bytes key = equals ? bytes_head(word, (size_t)(equals - word.at)) : BYTES_NONE;
 	struct core_member m;
 
 	if (word.at[0] == '%') {
@@ -201,12 +224,23 @@ static bool choose_many(const struct known *k, struct bytes word, struct known_c
 		return false;
 	ret->may_be_many = true;
 	ret->peers = xrealloc(ret->peers, ((k->held ? k->held->member_count : 0) + 1) * sizeof(*ret->peers));
-	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++)
+	if (equals)
+		choose_tag(k, word, ret);
+	for (size_t i = 0; !equals && core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++)
 		if (!peer_id_is_none(&m.peer) && (all || (online && m.online) || (offline && !m.online && !m.self) ||
-				(m.is_non_voting ? non_voting : voting) ||
-				(equals && has_tag(k, &m.peer, key, bytes_from(word, key.len + 1)))))
+							 (m.is_non_voting ? non_voting : voting)))
 			ret->peers[ret->count++] = m.peer;
 	return true;
+}
+
+struct answer *call_limit_selectors(struct call *c, const char *param)
+{
+	const struct snapshot *held = core_snapshot(call_node(c)->core);
+	size_t count = 0, max = (size_t)SELECTED_MAX / (held && held->member_count ? held->member_count : 1);
+
+	for (size_t i = 0; i < json_array_size(call_param(c, param)); i++)
+		count += strpbrk(json_string_value(json_array_get(call_param(c, param), i)), "@=") != NULL;
+	return count > max ? call_refuse_param(c, param, "can have at most %zu selectors in this cluster", max) : NULL;
 }
 
 void known_choose(const struct known *k, const char *typed, struct known_choice *ret)
@@ -214,7 +248,7 @@ void known_choose(const struct known *k, const char *typed, struct known_choice 
 	struct bytes word;
 
 	*ret = (struct known_choice){.peers = xcalloc(KNOWN_CANDIDATES_MAX, sizeof(*ret->peers))};
-	if (plain_word(bytes_str(typed), &word))
+	if (strlen(typed) > WORD_BYTES_MAX || plain_word(bytes_str(typed), &word))
 		return;
 	choose_id(k, typed, ret);
 	if (ret->count || choose_many(k, word, ret))
@@ -248,15 +282,22 @@ static unsigned measure_distance(const char *name, const char *typed, unsigned m
 static json_t *nearest(const struct known *k, const char *typed)
 {
 	json_t *names = json_array();
-	size_t members = k->held ? k->held->member_count : 0;
+	size_t members = k->held ? k->held->member_count : 0, len = strlen(typed);
+	unsigned distances[NEAREST_MAX + 1], limit = (unsigned)len / 2 + 2;
 
-	for (unsigned far = 0; far <= strlen(typed) / 2 + 1 && json_array_size(names) < NEAREST_MAX; far++)
-		for (size_t i = 0; i < members && json_array_size(names) < NEAREST_MAX; i++) {
-			const char *name = core_name(k->node->core, &k->held->members[i].peer);
+	for (size_t i = 0; i < members && len <= NODE_NAME_SIZE; i++) { /* a longer word has no distance */
+		const char *name = core_name(k->node->core, &k->held->members[i].peer);
+		unsigned distance = name ? measure_distance(name, typed, limit) : limit;
+		size_t at = json_array_size(names);
 
-			if (name && measure_distance(name, typed, far + 1) == far)
-				json_array_append_new(names, json_string(name));
-		}
+		if (distance >= limit)
+			continue;
+		for (; at > 0 && distances[at - 1] > distance; at--)
+			distances[at] = distances[at - 1];
+		distances[at] = distance;
+		json_array_insert_new(names, at, json_string(name));
+		(void)json_array_remove(names, NEAREST_MAX); /* if there is one too many */
+	}
 	return names;
 }
 
@@ -309,12 +350,32 @@ static struct answer *refuse_contested(struct call *c, const char *param, const 
 		typed, peer_id_text(&ch->owner, owner));
 }
 
+static struct answer *refuse_claims(struct call *c, const char *typed, const struct known_choice *ch)
+{
+	const size_t count = ch->claim_count < KNOWN_CANDIDATES_MAX ? ch->claim_count : KNOWN_CANDIDATES_MAX;
+	struct buf names = BUF_INIT;
+	char id[PEER_ID_TEXT_SIZE];
+	struct answer *refused;
+
+	for (size_t i = 0; i < count; i++)
+		(void)buf_printf(&names, "%s%s", i ? ", " : "", peer_names_label(call_node(c), &ch->claimants[i], id));
+	if (ch->claim_count > count)
+		(void)buf_printf(&names, " and %zu more", ch->claim_count - count);
+	refused = call_fail_with(c, RPC_ERR_NOT_FOUND,
+		json_pack("{s:s, s:o}", "detail", "tag_not_granted", "claimants", shape_peers(ch->claimants, count)),
+		DESCRIPTION_CLAIM_HINT, "no admin has granted the tag %.64s to %s", typed, buf_cstr(&names));
+	buf_deinit(&names);
+	return refused;
+}
+
 struct answer *known_refuse(struct call *c, const struct known *k, const char *param,
 	const char *typed, const struct known_choice *ch)
 {
 	bool is_id = bytes_starts(bytes_str(typed), BYTES_LIT(ID_BEGINNING)) ||
 		     bytes_starts(BYTES_LIT(ID_BEGINNING), bytes_str(typed));
 
+	if (ch->claim_count > 0)
+		return refuse_claims(c, typed, ch);
 	if (ch->count == 0 && typed[0] == '%')
 		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list this node's groups: p2posctl group list",
 			"the group name %.64s is unknown or ambiguous", typed + 1);
@@ -351,4 +412,14 @@ struct answer *call_peer(struct call *c, const char *name, struct peer_id *ret)
 	known_choice_deinit(&ch);
 	known_deinit(&known);
 	return refused;
+}
+
+struct answer *call_require_service_right(struct call *c, const char *name)
+{
+	const struct control_node *n = call_node(c);
+
+	if (!node_knows_service(n, name) || registry_may_operate(node_read_services(n), name, swarm_self(n->swarm)))
+		return NULL;
+	return call_fail_with(c, RPC_ERR_PERMISSION_DENIED, NULL, "run this on a voter",
+		"this server neither votes nor is a candidate of service '%s'", name);
 }

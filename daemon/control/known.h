@@ -3,7 +3,8 @@
  *
  *   an id, in full, by an unambiguous beginning, or as tables shorten it
  *   fra1-b           the member of that name, else the contact
- *   role=db          the members with that tag
+ *   role=db          the members to which an admin has granted that tag; refused if another one claims it
+ *   granted:role=db  the same, whatever the others claim
  *   @all, @online    the members; those that count as online
  *   @offline         the other members
  *   @voting, @non-voting   the members with that role
@@ -47,6 +48,9 @@ size_t known_find(const struct known *k, const char *typed, struct peer_id *ret,
 /* The contacts that a word means: the one of that name, else those whose ids it fits. */
 size_t known_contacts(const struct control_node *n, const char *typed, struct peer_id *ret, size_t max);
 
+/* Each selector in a list reads all members. Returns NULL, or the answer that refuses too many of them. */
+struct answer *call_limit_selectors(struct call *c, const char *param);
+
 /* Whom a word means. */
 struct known_choice {
 	struct peer_id *peers; /* owned; each once */
@@ -54,6 +58,8 @@ struct known_choice {
 	bool may_be_many;      /* a tag, @all, @online; else more than one is too many */
 	bool is_contested;     /* the name of the one was another's (proto/membership/names.h) … */
 	struct peer_id owner;  /* … this one's */
+	size_t claim_count;    /* of the members that claim the tag without a grant; the first ones follow */
+	struct peer_id claimants[KNOWN_CANDIDATES_MAX];
 };
 void known_choose(const struct known *k, const char *typed, struct known_choice *ret);
 void known_choice_deinit(struct known_choice *ch);
@@ -69,5 +75,8 @@ const char *known_names(const struct peer_id *found, size_t count, char *to);
 /* A parameter of type peer that is there, for one peer. NULL with `ret` written, or the answer that
  * refuses it. */
 struct answer *call_peer(struct call *c, const char *name, struct peer_id *ret);
+
+/* Returns NULL, unless the name is that of a service which this node may not operate. */
+struct answer *call_require_service_right(struct call *c, const char *name);
 
 #endif

@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "daemon/control/operation.h"
 #include "proto/diagnose/event_text.h"
+#include "proto/p2pos/json.h"
 
 #define ID_KEY  "peer_id"
 #define KEY_MAX 64 /* our keys are shorter */
@@ -26,12 +28,14 @@ const char *peer_names_get(const struct control_node *n, const struct peer_id *p
 {
 	const char *name = n->core ? core_name(n->core, peer) : NULL;
 
+	if (!name && n->core)
+		name = description_find_admin_name(core_description(n->core), peer);
 	return name || !n->contacts ? name : n->contacts->name(n, peer, true);
 }
 
 const char *peer_names_label(const struct control_node *n, const struct peer_id *peer, char id[PEER_ID_TEXT_SIZE])
 {
-	const char *name = core_name(n->core, peer);
+	const char *name = core_last_name(n->core, peer);
 
 	return name ? name : peer_id_text(peer, id);
 }
@@ -101,7 +105,7 @@ void peer_names_add(const struct control_node *n, json_t *doc)
 	if (!json_is_object(doc) || json_object_get(doc, "sig"))
 		return;
 	json_object_foreach_safe(doc, next, key, v) {
-		if (strcmp(key, "draft") == 0)
+		if (strcmp(key, "draft") == 0 || strcmp(key, "description") == 0 || strstr(key, "tags"))
 			continue;
 		peer_names_add(n, v);
 		add_name(n, doc, key, v);
@@ -118,8 +122,30 @@ struct recorder {
 static const char *find_for_sentence(const void *arg, const char *id)
 {
 	const struct recorder *r = arg;
+	struct peer_id peer = r->peer;
+	const char *name;
 
-	return strcmp(id, r->id) == 0 ? peer_names_get(r->node, &r->peer) : peer_names_find(r->node, bytes_str(id));
+	if (strcmp(id, r->id) != 0 && peer_id_parse(bytes_str(id), &peer))
+		return NULL;
+	name = peer_names_get(r->node, &peer);
+	return name ? name : core_last_name(r->node->core, &peer);
+}
+
+/* The author of a membership change is the admin that signed it. */
+static void describe_event(const struct event_names *names, const struct recorder *r, json_t *event)
+{
+	char name[NODE_NAME_SIZE];
+	struct peer_id admin, peer;
+
+	if (message_peer(event, "peer_id", &peer) == 0 && !peer_names_get(r->node, &peer) &&
+		core_last_name(r->node->core, &peer) &&
+		json_object_get(event, "kind")) /* a row about a removed member */
+		json_object_set_new(event, "name", json_string(core_last_name(r->node->core, &peer)));
+	if (json_object_get(event, "kind") && message_peer(event, "issuer_peer_id", &admin) == 0 &&
+		!peer_id_is_none(&admin))
+		json_object_set_new(
+			event, "author", json_sprintf("admin %s", operation_name_admin(r->node, &admin, name)));
+	event_add_sentence(names, r->id, event);
 }
 
 void peer_names_describe(const struct control_node *n, const struct peer_id *recorder, json_t *events)
@@ -135,7 +161,7 @@ void peer_names_describe(const struct control_node *n, const struct peer_id *rec
 		key_pair_peer_id(n->identity, &r.peer);
 	(void)peer_id_text(&r.peer, r.id);
 	if (json_is_object(events))
-		event_add_sentence(&names, r.id, events);
+		describe_event(&names, &r, events);
 	for (size_t i = 0; i < json_array_size(events); i++)
-		event_add_sentence(&names, r.id, json_array_get(events, i));
+		describe_event(&names, &r, json_array_get(events, i));
 }

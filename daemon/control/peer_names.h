@@ -27,7 +27,7 @@ void peer_names_describe(const struct control_node *n, const struct peer_id *rec
 const char *peer_names_get(const struct control_node *n, const struct peer_id *peer);
 const char *peer_names_find(const struct control_node *n, struct bytes text);
 
-/* The name of a member, or else its ID, which is written to `id`. */
+/* The name of a present or removed member, or else its ID, which is written to `id`. */
 const char *peer_names_label(const struct control_node *n, const struct peer_id *peer, char id[PEER_ID_TEXT_SIZE]);
 
 #endif

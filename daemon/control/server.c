@@ -110,6 +110,24 @@ static void turn_away(struct control *c, struct flow *flow, int code, const char
 	json_decref(doc);
 }
 
+/* Supervisors run as root, so other admins must not keep it out. Returns false if none of those can be disconnected. */
+static bool drop_idlest_admin(struct control *c)
+{
+	struct client *idlest = NULL;
+
+	list_each (node, &c->clients) {
+		struct client *other = list_entry(node, struct client, node);
+
+		if (other->who.uid == 0 || other->task.queue != BUDGET_ADMINS || other->calls > 0)
+			continue;
+		if (!idlest || mono_before(other->idle_since, idlest->idle_since))
+			idlest = other;
+	}
+	if (idlest)
+		client_doom(idlest, "room_for_root", 0);
+	return idlest != NULL;
+}
+
 static void let_in(struct control *c, struct flow *take_flow, const struct pipe_caller *who,
 	enum rpc_role role)
 {
@@ -121,7 +139,8 @@ static void let_in(struct control *c, struct flow *take_flow, const struct pipe_
 		log_warn("CONTROL", "client_refused", kv_text("reason", "permission_denied"),
 			kv_uint("uid", who->uid), kv_int("pid", who->pid));
 		turn_away(c, take_flow, RPC_ERR_PERMISSION_DENIED, NULL);
-	} else if (server_count_clients(c, kind) >= limit) {
+	} else if (server_count_clients(c, kind) >= limit &&
+		   !(kind == CLIENT_ADMIN && who->uid == 0 && drop_idlest_admin(c))) {
 		log_warn("CONTROL", "client_refused", kv_text("reason", "busy"),
 			kv_uint("uid", who->uid), kv_int("pid", who->pid));
 		(void)snprintf(message, sizeof(message),

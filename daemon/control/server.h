@@ -53,6 +53,7 @@ struct control {
 	struct web_rpc *pages;       /* questions over libp2p; NULL while there is no network */
 	struct publish_queue *publish_queue; /* NULL before the first membership change */
 	struct drain_run *drain_run;         /* the current or last safe drain; may be NULL */
+	struct restart_turn *restart_turn;   /* NULL unless a restart is reserved */
 	struct plain_drain *plain_drain;     /* NULL unless one is in progress */
 	struct stall_status *stall_status;
 	struct forecast_cache *forecast; /* NULL until a forecast takes long */

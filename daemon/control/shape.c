@@ -168,14 +168,11 @@ static json_t *dial_error(const struct core_member *m)
 	return json_string(text);
 }
 
-json_t *shape_tags(const struct metadata *card)
+json_t *shape_tags(const struct control_node *n, const struct peer_id *peer)
 {
-	json_t *tags = json_object();
+	json_t *tags = description_get_tags(core_description(n->core), peer);
 
-	for (size_t i = 0; i < card->tag_count; i++)
-		jsontext_set(tags, card->tags[i].key,
-			json_stringn((const char *)card->tags[i].value.at, card->tags[i].value.len));
-	return tags;
+	return tags ? json_copy(tags) : json_object();
 }
 
 json_t *shape_relay(const struct maddr *a)
@@ -207,14 +204,29 @@ json_t *shape_network_paths(const struct control_node *n, uint64_t conn)
 	return list;
 }
 
+json_t *shape_add_authors(json_t *object, const char *key, struct bytes list, const struct peer_id *node)
+{
+	json_t *authors = json_array();
+	struct author a;
+
+	for (struct peer_id server = *node; author_list_next(&list, &a, &server); server = *node)
+		json_array_append_new(
+			authors, author_add_fields(json_pack("{s:o}", "peer_id", shape_peer(&server)), a));
+	if (json_array_size(authors) > 0)
+		json_object_set(object, key, authors);
+	json_decref(authors);
+	return object;
+}
+
 json_t *shape_member(const struct control_node *n, const struct core_member *m)
 {
 	struct metadata card = {0};
 	struct swarm_conn conn = {0};
 	bool connected = m->conn != 0 && n->swarm && swarm_get(n->swarm, m->conn, &conn);
+	json_t *member;
 
 	(void)core_metadata(n->core, &m->peer, &card); /* it may have none */
-	return json_pack("{s:o, s:o, s:s, s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:b}",
+	member = json_pack("{s:o, s:o, s:s, s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o*, s:o, s:b, s:b}",
 		"peer_id", member_id(m), "name",
 		m->self ? shape_text(n->name) : json_null(), "state", member_state(m), "drained_at",
 		shape_time(m->drained_at), "restarting",
@@ -223,8 +235,10 @@ json_t *shape_member(const struct control_node *n, const struct core_member *m)
 		m->has_rtt ? shape_ms(m->rtt_ns) : json_null(), "transport",
 		connected ? shape_text(conn.transport) : json_null(), "address",
 		shape_addr(connected ? &conn.remote : &m->addr), "relay_peer_id", shape_relay(&conn.remote), "error", dial_error(m), "version",
-		shape_bytes(card.version), "tags", shape_tags(&card), "paths", shape_network_paths(n, m->conn),
+		shape_bytes(card.version), "tags", shape_tags(n, &m->peer), "claimed_tags",
+		description_list_undecided(core_description(n->core), &card), "paths", shape_network_paths(n, m->conn),
 		"voting", !m->is_non_voting, "proxied", conn.is_proxied);
+	return card.drained_sec ? shape_add_authors(member, "drained_by", card.drained_by, &m->peer) : member;
 }
 
 static int by_peer(const void *a, const void *b)

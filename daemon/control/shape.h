@@ -42,7 +42,7 @@ json_t *shape_with_voters(const struct core_view *view, json_t *take_object);
 /* The paths of a connection on several networks, or an empty array. */
 json_t *shape_network_paths(const struct control_node *n, uint64_t conn);
 json_t *shape_member(const struct control_node *n, const struct core_member *m);
-json_t *shape_tags(const struct metadata *card);
+json_t *shape_tags(const struct control_node *n, const struct peer_id *peer);
 /* An item of a long list. An invalid entry of the snapshot has no peer, and is found by its index. */
 struct member_ref {
 	struct peer_id peer;
@@ -66,5 +66,8 @@ struct long_list shape_records(const struct status_answer *a);
 
 /* FAULTs of a report, errors or warnings. */
 json_t *shape_faults(const struct config_report *report, bool errors);
+
+/* Adds the Authorships of an author_list under `key`, if it has any. `node` is the default server. Returns `object`. */
+json_t *shape_add_authors(json_t *object, const char *key, struct bytes list, const struct peer_id *node);
 
 #endif

@@ -41,7 +41,7 @@ static void run_request(struct web_rpc *p, struct ask_call *call, const struct r
 	struct control *c = p->control;
 
 	if (q->error || !q->id)
-		send_error(call, q, RPC_ERR_REQUEST, NULL);
+		send_error(call, q, RPC_ERR_REQUEST, q->message);
 	else if (m && !is_allowed(m, q))
 		send_error(call, q, RPC_ERR_PERMISSION_DENIED, "this method is not available to the web UI");
 	else if (server_count_clients(c, CLIENT_PAGE) >= WEB_RPC_CLIENTS_MAX ||
@@ -65,7 +65,7 @@ static void on_request(void *arg, struct ask_call *call, int err, struct bytes r
 		send_error(call, NULL, RPC_ERR_PERMISSION_DENIED, "present a valid admin proof first");
 		return;
 	}
-	if (err || rpc_requests_parse(request, &r, &code)) {
+	if (err || rpc_requests_parse(request, &r)) {
 		send_error(call, NULL, code, NULL);
 		return;
 	}
@@ -76,8 +76,11 @@ static void on_request(void *arg, struct ask_call *call, int err, struct bytes r
 void web_rpc_open(struct control *c)
 {
 	static const struct json_limits limits = {WEB_RPC_REQUEST_BYTES_MAX, RPC_VALUES_MAX, WEB_RPC_REQUEST_BYTES_MAX};
-	struct ask_service s = {
-		.protocol = PROTOCOL_ASK, .limits = &limits, .forgives_json = true, .on_question = on_request};
+	struct ask_service s = {.protocol = PROTOCOL_ASK,
+		.limits = &limits,
+		.forgives_json = true,
+		.is_budgeted = true,
+		.on_question = on_request};
 	const struct web_rpc fresh = {.control = c};
 
 	if (!c->node->streams)

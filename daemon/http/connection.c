@@ -3,28 +3,23 @@
 
 #include <stdlib.h>
 
+#include "daemon/io/budget.h"
 #include "proto/base/mem.h"
 #include "proto/tls/web.h"
 
 struct http_conn {
+	struct loop *loop;
 	struct flow *flow;
+	struct budget_task task;
+	struct bytes input; /* for the task: in the loop's read buffer, or in `held` while the task waits */
+	struct buf held;
+	bool is_paused; /* by the owner */
 	struct web tls;
 	bool is_tls;
 	const struct http_conn_handler *handler;
 	void *arg;
 	bool *ret_closed; /* set to true if the running callback closes the connection */
 };
-
-struct http_conn *http_conn_new(struct flow *take_flow, struct web_cert *cert)
-{
-	struct http_conn *w = xcalloc(1, sizeof(*w));
-
-	w->flow = take_flow;
-	w->is_tls = cert != NULL;
-	if (cert)
-		web_init(&w->tls, cert, NULL);
-	return w;
-}
 
 /* Sends the pending TLS records. */
 static void flush_tls(struct http_conn *w)
@@ -35,28 +30,56 @@ static void flush_tls(struct http_conn *w)
 	buf_trim(&w->tls.wire, 0);
 }
 
-static void on_data(void *arg, struct bytes in)
+static bool process_input(void *arg)
 {
 	struct http_conn *w = arg;
-	struct buf plain = BUF_INIT;
+	struct buf plain = BUF_INIT, held = BUF_INIT;
+	struct bytes in = w->input;
 	bool is_closed = false;
-	int err;
+	int err = 0;
 
-	if (!w->is_tls) {
-		w->handler->on_data(w->arg, in);
-		return;
+	buf_swap(&held, &w->held); /* it must outlive a close by the owner */
+	if (!w->is_paused)
+		flow_resume(w->flow);
+	if (w->is_tls) {
+		err = web_recv(&w->tls, in, &plain);
+		in = buf_bytes(&plain);
+		flush_tls(w);
 	}
-	err = web_recv(&w->tls, in, &plain);
-	flush_tls(w);
 	w->ret_closed = &is_closed;
-	if (plain.len)
-		w->handler->on_data(w->arg, buf_bytes(&plain));
+	if (in.len)
+		w->handler->on_data(w->arg, in);
 	buf_deinit(&plain);
+	buf_deinit(&held);
 	if (is_closed)
-		return;
+		return false;
 	w->ret_closed = NULL;
 	if (err)
 		w->handler->on_end(w->arg);
+	return false;
+}
+
+struct http_conn *http_conn_new(struct loop *loop, struct flow *take_flow, struct web_cert *cert)
+{
+	struct http_conn *w = xmalloc(sizeof(*w));
+
+	*w = (struct http_conn){.loop = loop, .flow = take_flow, .is_tls = cert != NULL};
+	w->task = (struct budget_task){.queue = BUDGET_NETWORK, .step = process_input, .arg = w};
+	if (cert)
+		web_init(&w->tls, cert, NULL);
+	return w;
+}
+
+static void on_data(void *arg, struct bytes in)
+{
+	struct http_conn *w = arg;
+
+	w->input = in;
+	if (budget_run(w->loop, &w->task))
+		return;
+	flow_pause(w->flow);
+	(void)buf_put(&w->held, in); /* no maximum */
+	w->input = buf_bytes(&w->held);
 }
 
 static void on_room(void *arg)
@@ -114,12 +137,15 @@ uint64_t http_conn_bytes_sent(const struct http_conn *w)
 
 void http_conn_pause(struct http_conn *w)
 {
+	w->is_paused = true;
 	flow_pause(w->flow);
 }
 
 void http_conn_resume(struct http_conn *w)
 {
-	flow_resume(w->flow);
+	w->is_paused = false;
+	if (!list_is_linked(&w->task.node))
+		flow_resume(w->flow);
 }
 
 void http_conn_close(struct http_conn *w, int64_t linger_ms)
@@ -135,5 +161,7 @@ void http_conn_close(struct http_conn *w, int64_t linger_ms)
 		flow_close(w->flow);
 	if (w->ret_closed)
 		*w->ret_closed = true;
+	list_remove(&w->task.node);
+	buf_deinit(&w->held);
 	free(w);
 }

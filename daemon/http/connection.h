@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* connection.h: the byte stream to one HTTP client, with or without TLS.
  *
+ * Input, including the TLS handshake, is processed within the budget of a turn (daemon/io/budget.h).
  * The owner may hand the connection to a new owner with http_conn_start(), or close it, even from inside a callback. */
 #ifndef P2POS_DAEMON_HTTP_CONNECTION_H
 #define P2POS_DAEMON_HTTP_CONNECTION_H
@@ -17,7 +18,7 @@ struct http_conn_handler {
 };
 
 /* Uses TLS unless `cert` is NULL. */
-struct http_conn *http_conn_new(struct flow *take_flow, struct web_cert *cert);
+struct http_conn *http_conn_new(struct loop *loop, struct flow *take_flow, struct web_cert *cert);
 /* Starts reading, or replaces the handler. */
 void http_conn_start(struct http_conn *w, const struct http_conn_handler *handler, void *arg);
 /* Like flow_write(). An error is reported through on_end. */

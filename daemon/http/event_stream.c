@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "daemon/http/http_private.h"
+#include "daemon/io/budget.h"
 #include "daemon/sys/metrics.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -30,6 +31,7 @@ struct reader {
 	struct principal principal;
 	enum http_mode mode;
 	struct feed_reader feed;
+	struct budget_task task; /* sends its events */
 	struct timer timer;
 	mono_t written_at;    /* time of the last write */
 	uint64_t sent;        /* bytes sent at the last check */
@@ -42,6 +44,7 @@ struct reader {
 static void reader_free(struct reader *r)
 {
 	loop_timer_stop(r->http->o.loop, &r->timer);
+	list_remove(&r->task.node);
 	list_remove(&r->node);
 	r->http->reader_count--;
 	metric_set(M_HTTP_READERS, r->http->reader_count);
@@ -186,14 +189,15 @@ static void poll_events(struct reader *r)
 
 /* ---- all readers ---- */
 
-static void send_events(struct reader *r)
+static bool send_events(void *arg)
 {
-	if (r->is_closing)
-		return;
+	struct reader *r = arg;
+
 	if (r->mode == HTTP_LONG_POLL)
 		poll_events(r);
-	else
+	else if (!r->is_closing)
 		stream_events(r);
+	return false;
 }
 
 void readers_send_events(void *http)
@@ -201,7 +205,7 @@ void readers_send_events(void *http)
 	struct http *h = http;
 
 	list_each (node, &h->readers)
-		send_events(list_entry(node, struct reader, node));
+		(void)budget_run(h->o.loop, &list_entry(node, struct reader, node)->task);
 }
 
 void readers_drop_revoked(struct http *h)
@@ -326,7 +330,7 @@ static void on_room(void *arg)
 	struct reader *r = arg;
 
 	if (r->mode != HTTP_LONG_POLL)
-		send_events(r);
+		(void)budget_run(r->http->o.loop, &r->task);
 }
 
 static void on_end(void *arg)
@@ -434,7 +438,7 @@ static void start_reader(struct reader *r, const struct api_call *call)
 	r->written_at = loop_now(r->http->o.loop);
 	set_timer(r, r->written_at);
 	http_conn_start(r->conn, &handler, r);
-	send_events(r);
+	(void)send_events(r);
 }
 
 void reader_handle_request(const struct api_call *call, struct http_conn *take_conn)
@@ -475,6 +479,7 @@ void reader_handle_request(const struct api_call *call, struct http_conn *take_c
 		.conn = take_conn,
 		.principal = call->principal,
 		.mode = mode,
+		.task = {.queue = BUDGET_NETWORK, .step = send_events, .arg = r},
 		.timer = TIMER(on_timer, r),
 		.progress_at = loop_now(h->o.loop)};
 	feed_reader_init(&r->feed, &h->feed, filter, after ? after + 1 : 0);

@@ -102,7 +102,7 @@ static void on_accept(void *arg, struct flow *take_flow, const struct maddr_ip *
 
 	(void)local;
 	*p = (struct pending_conn){.server = s, .from = *remote, .deadline = TIMER(on_deadline, p)};
-	p->conn = http_conn_new(take_flow, s->o.get_cert ? s->o.get_cert(s->o.arg) : NULL);
+	p->conn = http_conn_new(s->o.loop, take_flow, s->o.get_cert ? s->o.get_cert(s->o.arg) : NULL);
 	list_append(&s->pending, &p->node);
 	s->pending_count++;
 	loop_timer_in_ms(s->o.loop, &p->deadline, s->o.request_ms);

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "daemon/io/budget.h"
 #include "daemon/io/clocks.h"
 #include "daemon/io/loop_private.h"
 #include "daemon/sys/metrics.h"
@@ -39,6 +40,7 @@ struct loop {
 	mono_t uv_timer_at;      /* what uv_timer is armed for; MONO_NEVER = not armed */
 	struct timer_heap timers;
 	struct list turn_ends;
+	struct budget budget;
 	mono_t now;
 	int64_t skipped_ns;      /* loop_skip_ms() */
 	wall_t wall_origin;      /* the wall time at MONO_ZERO */
@@ -199,6 +201,7 @@ int loop_new(struct loop **ret)
 	(void)signal(SIGPIPE, SIG_IGN); /* a peer that is gone shows as EPIPE where we write */
 	timer_heap_init(&l->timers);
 	list_init(&l->turn_ends);
+	budget_init(&l->budget, l);
 	l->uv_timer_at = MONO_NEVER;
 	l->now = clock_now(l);
 	(void)uv_timer_init(&l->uv, &l->uv_timer); /* these two cannot fail */
@@ -357,6 +360,11 @@ int loop_on_signal(struct loop *l, int signum, void (*on_signal)(void *arg, int 
 uv_loop_t *loop_uv(struct loop *l)
 {
 	return &l->uv;
+}
+
+struct budget *loop_budget(struct loop *l)
+{
+	return &l->budget;
 }
 
 uint8_t *loop_read_buffer(struct loop *l)

@@ -23,7 +23,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
-#define PIPE_BACKLOG   32
+#define PIPE_BACKLOG 512 /* all clients that the control socket admits can connect at once */
 /* Others hold the lock for microseconds. This is start-up, where waiting a moment hurts nobody;
  * after these we say BUSY, so that nobody can hold up a start by holding the lock. */
 #define LOCK_TRIES_MAX 1000 /* `join` and `init` hold the lock while they sync their files */

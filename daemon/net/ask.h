@@ -56,6 +56,7 @@ struct ask_service {
 	bool is_silent;                       /* no answer: the handler's ask_answer() takes BYTES_NONE */
 	bool forgives_json;                   /* a question that is no JSON, or too large, reaches the
 	                                       * handler with `err` set instead of being reset */
+	bool is_budgeted;                     /* a client causes the questions, so they wait their turn (budget.h) */
 	/* Must see to it that ask_answer() or ask_refuse() is called once for `call`, now or later,
 	 * even when the peer is gone meanwhile. `question` is borrowed. `err` is 0 unless forgiven. */
 	void (*on_question)(void *arg, struct ask_call *call, int err, struct bytes question);

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "daemon/io/budget.h"
 #include "daemon/net/ask.h"
 #include "daemon/net/ask_parts.h"
 #include "proto/base/err.h"
@@ -15,6 +16,8 @@ struct ask_call {
 	uint64_t conn;
 	struct peer_id peer;
 	struct json_reader question;
+	struct budget_task task; /* has a step once the question is complete */
+	int err;                 /* of the question */
 	struct outbox answer;
 	bool is_asked;    /* the handler has it, and owes an answer */
 	bool is_answered;
@@ -22,13 +25,15 @@ struct ask_call {
 
 static void call_free(struct ask_call *call)
 {
+	list_remove(&call->task.node);
 	json_reader_deinit(&call->question);
 	buf_deinit(&call->answer.data);
 	free(call);
 }
 
-static void hand_over(struct ask_call *call, int err, struct bytes question)
+static bool run_handler(void *arg)
 {
+	struct ask_call *call = arg;
 	const struct ask_service *service = call->service;
 	/* The handler may answer at once, and with that the call may be freed: the text goes on
 	 * living here until it returns. */
@@ -39,15 +44,26 @@ static void hand_over(struct ask_call *call, int err, struct bytes question)
 	if (call->stream)
 		stream_set_deadline(call->stream,
 			mono_add_ms(loop_now(stream_loop(call->stream)), ASK_ANSWER_MS));
-	service->on_question(service->arg, call, err, question);
+	service->on_question(service->arg, call, call->err, call->err ? BYTES_NONE : json_reader_text(&text));
 	json_reader_deinit(&text);
+	return false;
+}
+
+static void hand_over(struct ask_call *call, int err)
+{
+	call->err = err;
+	call->task = (struct budget_task){.queue = BUDGET_NETWORK, .step = run_handler, .arg = call};
+	if (call->service->is_budgeted)
+		(void)budget_run(stream_loop(call->stream), &call->task); /* further input is ignored */
+	else
+		(void)run_handler(call);
 }
 
 /* The question is no good. */
 static void reject(struct ask_call *call, int err)
 {
 	if (call->service->forgives_json) {
-		hand_over(call, err, BYTES_NONE);
+		hand_over(call, err);
 		return;
 	}
 	stream_reset(call->stream);
@@ -59,23 +75,23 @@ static void on_data(struct stream *s, struct bytes in)
 	struct ask_call *call = stream_user(s);
 	int err;
 
-	if (call->is_asked)
+	if (call->task.step)
 		return;
 	err = json_reader_feed(&call->question, in, NULL);
 	if (err)
 		reject(call, err);
 	else if (json_reader_is_complete(&call->question))
-		hand_over(call, 0, json_reader_text(&call->question));
+		hand_over(call, 0);
 }
 
 static void on_end(struct stream *s)
 {
 	struct ask_call *call = stream_user(s);
 
-	if (call->is_asked)
+	if (call->task.step)
 		return;
 	if (call->service->may_be_empty && json_reader_is_empty(&call->question))
-		hand_over(call, 0, BYTES_NONE);
+		hand_over(call, 0);
 	else
 		reject(call, P2P_ERR_TRUNCATED);
 }
@@ -113,7 +129,7 @@ static bool on_open(void *arg, struct stream *s)
 	if (call->service->limits)
 		json_reader_init(&call->question, call->service->limits);
 	else
-		hand_over(call, 0, BYTES_NONE);
+		hand_over(call, 0);
 	return true;
 }
 

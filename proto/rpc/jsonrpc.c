@@ -21,7 +21,11 @@ _Static_assert(RPC_LINE_BYTES_MAX <= RPC_ANSWER_BYTES_MAX, "what was asked may c
 
 #define SAFE_NUMBER_BYTES 15 /* no number of this length is above 2^53 */
 
-#define VALUE_LIMITS "integers must be within +-2^53 (an id: signed 64 bits), and strings must not contain \\u0000"
+#define MASKED_BYTES_MAX (256 * 1024) /* a longer line is not parsed a second time, so its refusal has no id */
+
+#define VALUE_LIMITS                                                                                                   \
+	"integers must be within +-2^53 (an id: signed 64 bits), and strings must not contain \\u0000 or half a "      \
+	"surrogate pair"
 
 void rpc_lines_init(struct rpc_lines *l, size_t line_bytes_max)
 {
@@ -87,8 +91,9 @@ static bool is_batch_text(struct bytes line)
 }
 
 /* The scanner knows single objects; a batch is shown to it as the one value of an object. What
- * could slip through that disguise (`[1],"x":2`) is no JSON text and jansson refuses it. */
-static int scan_request(struct bytes line, bool is_batch)
+ * could slip through that disguise (`[1],"x":2`) is no JSON text and jansson refuses it.
+ * If the line is too large or too deep, `ret_why` gets a message that names the limit. */
+static bool scan_request(struct bytes line, bool is_batch, const char **ret_why)
 {
 	static const struct json_limits limits = {
 		.bytes_max = RPC_LINE_BYTES_MAX + 16,
@@ -96,17 +101,20 @@ static int scan_request(struct bytes line, bool is_batch)
 		.string_max = RPC_STRING_BYTES_MAX,
 	};
 	struct jsonscan scan;
-	int err;
+	size_t used;
 
-	if (!is_batch)
-		return jsonscan_text(line, &limits);
 	jsonscan_init(&scan, &limits);
-	err = jsonscan_feed(&scan, BYTES_LIT("{\"\":"), NULL);
-	if (!err)
-		err = jsonscan_feed(&scan, line, NULL);
-	if (!err)
-		err = jsonscan_feed(&scan, BYTES_LIT("}"), NULL);
-	return err || scan.complete ? err : P2P_ERR_TRUNCATED;
+	(void)jsonscan_feed(&scan, bytes_str(is_batch ? "{\"\":" : ""), NULL); /* an error sticks */
+	(void)jsonscan_feed(&scan, line, &used);
+	if (jsonscan_feed(&scan, bytes_str(is_batch ? "}" : ""), NULL) == 0)
+		return scan.complete;
+	if (scan.values > RPC_VALUES_MAX)
+		*ret_why = "a request can have at most 16896 values, and a cluster at most 16384 members";
+	else if (scan.string_bytes > RPC_STRING_BYTES_MAX)
+		*ret_why = "a string in a request can have at most 1400 KiB";
+	else if (scan.depth == RPC_DEPTH_MAX && (line.at[used - 1] == '[' || line.at[used - 1] == '{'))
+		*ret_why = "a request can have at most 16 levels of nesting";
+	return false;
 }
 
 static bool id_is_allowed(const json_t *id)
@@ -136,46 +144,55 @@ static struct rpc_request request_of(const json_t *doc)
 	return r;
 }
 
-/* Copies the line without the valid JSON that the scanner rejects: a long number becomes `true`, and \u0000 a space. */
-static void mask_values(struct bytes line, struct buf *out)
+/* Overwrites the valid JSON that the scanner or jansson rejects: a long number with `true`, and \u0000 and each half of
+ * a surrogate pair with another character. Returns whether there was such a half. */
+static bool mask_values(char *text)
 {
-	bool is_quoted = false;
+	bool is_quoted = false, has_surrogate = false;
 
-	while (line.len > 0) {
-		size_t len = 0;
+	for (size_t len; *text; text += len ? len : 1) {
+		len = is_quoted ? strcspn(text, "\"\\") : strspn(text, "0123456789+-.eE");
+		if (!is_quoted && len > SAFE_NUMBER_BYTES) {
+			memcpy(memset(text, ' ', len), (char[]){'t', 'r', 'u', 'e'}, 4);
+		} else if (text[0] == '\\' && text[1]) {
+			bool is_half = text[1] == 'u' && (text[2] | 0x20) == 'd' && text[3] >= '8';
 
-		while (!is_quoted && len < line.len && line.at[len] && strchr("0123456789+-.eE", line.at[len]))
-			len++;
-		if (len > SAFE_NUMBER_BYTES) {
-			(void)buf_put_str(out, "true");
-		} else if (bytes_starts(line, BYTES_LIT("\\u0000"))) {
-			len = strlen("\\u0000");
-			(void)buf_put_str(out, " ");
-		} else {
-			len = line.at[0] == '\\' && line.len > 1 ? 2 : 1;
-			is_quoted ^= line.at[0] == '"';
-			(void)buf_put(out, bytes_head(line, len));
+			if (is_half || strncmp(text, "\\u0000", 6) == 0)
+				text[2] = 'e';
+			has_surrogate |= is_half;
+			len = 2;
 		}
-		line = bytes_from(line, len);
+		is_quoted ^= text[0] == '"';
 	}
+	return has_surrogate;
 }
 
-/* Parses a line that the scanner has rejected, if only its values were the reason. If jansson cannot hold them either,
- * the masked copy is parsed instead, which is good for nothing but the ids. */
-static json_t *parse_leniently(struct bytes line, bool is_batch, bool *ret_is_masked)
+/* Returns NULL if the line is not JSON, or is beyond a limit that `ret_why` then names. A document with `ret_why` is
+ * that of the masked copy, which is good for nothing but the ids. */
+static json_t *parse_line(struct bytes line, bool is_batch, bool is_strict, const char **ret_why)
 {
-	struct buf masked = BUF_INIT; /* no longer than the line */
 	json_error_t error;
-	json_t *doc = NULL;
+	json_t *doc = is_strict ? json_loadb((const char *)line.at, line.len, JSON_REJECT_DUPLICATES, &error) : NULL;
+	struct buf masked = BUF_INIT;
+	bool has_surrogate;
 
-	mask_values(line, &masked);
-	if (scan_request(buf_bytes(&masked), is_batch) == 0) {
+	if (doc || buf_put(&masked, line) || !masked.len)
+		return doc;
+	has_surrogate = mask_values((char *)buf_cstr(&masked));
+	if (!is_strict && !scan_request(buf_bytes(&masked), is_batch, ret_why))
+		goto out;
+	if (!is_strict)
 		doc = json_loadb((const char *)line.at, line.len, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &error);
-		*ret_is_masked = !doc && (json_error_code(&error) == json_error_numeric_overflow ||
-						 json_error_code(&error) == json_error_null_byte_in_key);
-		if (*ret_is_masked)
-			doc = jsontext_parse(buf_bytes(&masked));
-	}
+	if (doc)
+		goto out;
+	if (json_error_code(&error) == json_error_duplicate_key)
+		*ret_why = "an object in the request has the same key twice";
+	else if (has_surrogate || json_error_code(&error) == json_error_numeric_overflow ||
+		 json_error_code(&error) == json_error_null_byte_in_key)
+		*ret_why = VALUE_LIMITS;
+	if (*ret_why && line.len <= MASKED_BYTES_MAX && !(doc = json_loadb(buf_cstr(&masked), masked.len, 0, NULL)))
+		*ret_why = NULL; /* it has a syntax error, too */
+out:
 	buf_deinit(&masked);
 	return doc;
 }
@@ -184,40 +201,41 @@ static json_t *parse_leniently(struct bytes line, bool is_batch, bool *ret_is_ma
 static bool is_strict_beside_id(json_t *request)
 {
 	json_t *rest = json_copy(request);
+	const char *ignored;
 	char *text;
 	bool is_strict;
 
 	(void)json_object_del(rest, "id");
 	text = json_dumps(rest, JSON_COMPACT);
-	is_strict = text && scan_request(bytes_str(text), false) == 0;
+	is_strict = text && scan_request(bytes_str(text), false, &ignored);
 	free(text);
 	json_decref(rest);
 	return is_strict;
 }
 
-int rpc_requests_parse(struct bytes line, struct rpc_requests *ret, int *ret_error)
+int rpc_requests_parse(struct bytes line, struct rpc_requests *ret)
 {
-	bool is_batch = is_batch_text(line), is_strict = scan_request(line, is_batch) == 0, is_masked = false;
-	struct rpc_requests r = {.is_batch = is_batch, .count = 1};
+	const char *why = NULL;
+	bool is_batch = is_batch_text(line), is_strict = scan_request(line, is_batch, &why);
+	json_t *all = why ? NULL : parse_line(line, is_batch, is_strict, &why);
+	struct rpc_requests r = {.doc = all, .is_batch = is_batch, .count = is_batch ? json_array_size(all) : 1};
 
-	*ret_error = RPC_ERR_PARSE;
-	r.doc = is_strict ? jsontext_parse(line) : parse_leniently(line, is_batch, &is_masked);
-	if (!r.doc)
+	if (!all && !why)
 		return P2P_ERR_JSON;
-	if (is_batch)
-		r.count = json_array_size(r.doc);
-	if (r.count == 0 || r.count > RPC_BATCH_MAX) {
-		json_decref(r.doc);
-		*ret_error = RPC_ERR_REQUEST;
-		return P2P_ERR_INVALID;
+	if (r.count > RPC_BATCH_MAX)
+		why = "a batch can have at most 32 requests";
+	if (!all || r.count == 0 || r.count > RPC_BATCH_MAX) {
+		json_decref(all);
+		r = (struct rpc_requests){.doc = json_null(), .count = 1};
 	}
 	for (size_t i = 0; i < r.count; i++) {
-		json_t *doc = is_batch ? json_array_get(r.doc, i) : r.doc;
+		json_t *doc = r.is_batch ? json_array_get(r.doc, i) : r.doc;
 
 		r.at[i] = request_of(doc);
-		if (is_masked || (!is_strict && json_is_object(doc) && !is_strict_beside_id(doc)))
+		if (why || (!is_strict && json_is_object(doc) && !is_strict_beside_id(doc)))
 			r.at[i] = (struct rpc_request){.id = r.at[i].id ? r.at[i].id : json_null(),
-				.error = RPC_ERR_REQUEST, .message = VALUE_LIMITS};
+				.error = RPC_ERR_REQUEST,
+				.message = why ? why : VALUE_LIMITS};
 	}
 	*ret = r;
 	return 0;

@@ -16,7 +16,7 @@
  * the request around it. A client that sends a longer line is told so once and closed. */
 #define RPC_LINE_BYTES_MAX   (1600 * 1024)
 #define RPC_BATCH_MAX        32            /* a longer batch is refused whole */
-#define RPC_DEPTH_MAX        16            /* a deeper document is refused as no JSON of ours */
+#define RPC_DEPTH_MAX        16            /* a deeper document is refused */
 #define RPC_VALUES_MAX       (16384 + 512) /* a snapshot of the largest cluster, and the rest */
 #define RPC_STRING_BYTES_MAX (1400 * 1024) /* the longest is such a message */
 #define RPC_ID_BYTES_MAX     128           /* a longer text as an id is an invalid request */
@@ -66,10 +66,9 @@ struct rpc_requests {
 };
 
 /* Reads one line. An id may be any signed 64-bit integer; all else follows the rules of jsonscan.h.
- * 0, also when some requests in it are invalid (each says so itself); else the
- * line as a whole is answered with id null and the code that `*ret_error` names: RPC_ERR_PARSE
- * (P2P_ERR_JSON) or RPC_ERR_REQUEST (P2P_ERR_INVALID: no object, empty or too long a batch). */
-int rpc_requests_parse(struct bytes line, struct rpc_requests *ret, int *ret_error);
+ * Returns P2P_ERR_JSON if the line is to be answered with RPC_ERR_PARSE. Otherwise each request says itself whether it
+ * is invalid. An empty batch, or a line beyond a limit, becomes one invalid request with id null. */
+int rpc_requests_parse(struct bytes line, struct rpc_requests *ret);
 void rpc_requests_deinit(struct rpc_requests *r);
 
 /* Whole answers and notifications as JSON. `id` is borrowed (NULL = null); the `take_` ones are

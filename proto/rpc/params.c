@@ -78,10 +78,12 @@ static bool has_type(const json_t *v, enum rpc_type type)
 
 static const struct rpc_param *param_find(const struct rpc_method *m, const char *name)
 {
+	static const struct rpc_param reason = {"reason", RPC_TYPE_TEXT, false, "why the operation is requested"};
+
 	for (const struct rpc_param *p = m->params; p->name; p++)
 		if (strcmp(p->name, name) == 0)
 			return p;
-	return NULL;
+	return strcmp(name, reason.name) == 0 && rpc_method_is_operation(m) ? &reason : NULL;
 }
 
 int rpc_params_check(const struct rpc_method *m, const json_t *params,

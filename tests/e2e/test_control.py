@@ -16,8 +16,8 @@ class Lines(Formed):
     def test_garbage_gets_its_error_and_the_connection_stays(self):
         with Line(self.node) as c:
             for bad, code in ((b"hello\n", -32700), (b"\n", -32700), (b"{\n", -32700), (b"[]\n", -32600), (b"7\n", -32700),
-                              (b'"x"\n', -32700), (b"\xff\xfe\n", -32700), (b"[" * 40 + b"]" * 40 + b"\n", -32700),
-                              (b'{"jsonrpc":"2.0","id":1}\n', -32600), (b'{"id":1,"id":2}\n', -32700),
+                              (b'"x"\n', -32700), (b"\xff\xfe\n", -32700), (b"[" * 40 + b"]" * 40 + b"\n", -32600),
+                              (b'{"jsonrpc":"2.0","id":1}\n', -32600), (b'{"id":1,"id":2}\n', -32600),
                               (b'{"jsonrpc":"1.0","id":1,"method":"node.id"}\n', -32600)):
                 c.send(bad)
                 if code is not None:
@@ -54,7 +54,7 @@ class Lines(Formed):
             answers = c.read()
             self.assertEqual(sorted(a["id"] for a in answers), list(range(32)))
             c.send([{**call, "id": i} for i in range(33)])
-            self.assertIn("error", json.dumps(c.read()))
+            self.assertIn("at most 32 requests", c.read()["error"]["message"])
             c.send(call)  # a notification: no answer
             c.send(b"".join(json.dumps({**call, "id": i}).encode() + b"\n" for i in range(10)))
             self.assertEqual(sorted(c.read()["id"] for _ in range(10)), list(range(10)))
@@ -76,18 +76,10 @@ class Lines(Formed):
 
     def test_more_than_sixteen_calls_at_once_are_busy(self):
         with Line(self.node) as c:
-            # One write, so that no call can end before the last has arrived.
-            call = {"jsonrpc": "2.0", "method": "peer.ping",
-                    "params": {"peer": self.other.peer_id, "count": 2, "interval_ms": 300}}
+            call = {"jsonrpc": "2.0", "method": "msg.take", "params": {"topic": "silent", "wait_ms": 50000}}
             c.send("".join(json.dumps({**call, "id": i}) + "\n" for i in range(40)).encode())
-            answers = {}
-            while len(answers) < 40:
-                a = c.read()
-                if "id" in a:
-                    answers[a["id"]] = a
-            busy = [a for a in answers.values() if a.get("error", {}).get("code") == 1002]
-            self.assertGreaterEqual(len(busy), 20)
-            self.assertGreaterEqual(len([a for a in answers.values() if "result" in a]), 1)
+            answers = [c.read() for _ in range(24)]
+            self.assertEqual([(a["id"], a["error"]["code"]) for a in answers], [(i, 1002) for i in range(16, 40)])
 
     def test_the_193rd_admin_is_told_that_it_is_one_too_many(self):
         with contextlib.ExitStack() as stack:

@@ -13,9 +13,8 @@ static void one_line(struct bytes line)
 	struct rpc_params_fault fault;
 	struct rpc_requests r;
 	struct rpc_reply reply;
-	int code = 0;
 
-	if (rpc_requests_parse(line, &r, &code) == 0) {
+	if (rpc_requests_parse(line, &r) == 0) {
 		for (size_t i = 0; i < r.count; i++) {
 			const struct rpc_method *m =
 				r.at[i].method ? rpc_method_find(r.at[i].method) : NULL;
@@ -27,8 +26,6 @@ static void one_line(struct bytes line)
 				(void)rpc_method_nearest(r.at[i].method);
 		}
 		rpc_requests_deinit(&r);
-	} else {
-		assert(code == RPC_ERR_PARSE || code == RPC_ERR_REQUEST);
 	}
 	if (rpc_reply_parse(line, &reply) == 0)
 		rpc_reply_deinit(&reply);

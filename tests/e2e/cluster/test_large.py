@@ -10,7 +10,6 @@ from collections.abc import Callable
 
 from lib.archives import generate, restore
 from lib.leases import wait_voter_set
-from lib.members import set_name_and_tags
 from p2pos import BUILD, LONG, PATIENCE, PLAIN_CTL, Cluster, Line, Node, long_test, run, strangers, wait_until
 
 SMALL, LARGE = 2048, 16384
@@ -82,7 +81,8 @@ class Star(unittest.TestCase):
                 node.configure(net={"dead_after": "30s"})  # a stalled voter must not make the others connect
                 node.start()
             c.wait_full()
-            set_name_and_tags(b, a, b.name, role="web")
+            wait_until("it is tagged", lambda: a.ctl("member", "tag", b.peer_id, "role=web", "--yes",
+                                                     "--admin-key", f"@{made['files']['admin_key']}"))
             wait_until("the inventory has its address",
                        lambda: a.ctl("member", "list", "--ips", "--tag", "role=web").out.split() == [b.host])
             added = a.json("member", "add", *strangers(1), "--non-voting", "--yes",
@@ -158,15 +158,30 @@ class Size(unittest.TestCase):
 
     def test_a_reply_in_slices_beyond_the_limit_is_refused(self) -> None:
         node, _ = self.start_node(SMALL)
-        lines = [self.enterContext(Line(node)) for _ in range(LONG_LISTS_MAX + 1)]
+        lines = [self.enterContext(Line(node)) for _ in range(2 * LONG_LISTS_MAX)]
         for line in lines:
             line.ask("node.health")
-        node.freeze()  # so that all requests arrive in one turn
+        node.freeze()  # so that all requests arrive at once, and few lists are complete before the last one has run
         for line in lines:
             line.send({"jsonrpc": "2.0", "id": 1, "method": "msg.receivers", "params": {"to": ["@all"]}})
         node.thaw()
         errors = [reply["error"]["data"]["reason"] for line in lines if "error" in (reply := line.read())]
-        self.assertEqual(errors, ["busy"])
+        self.assertEqual(set(errors), {"busy"})
+        self.assertLessEqual(len(errors), LONG_LISTS_MAX)
+
+    def test_too_many_members_or_selectors_are_refused_with_the_limit(self) -> None:
+        node, _ = self.start_node(SMALL)
+        answer = node.ctl("member", "set", "-", "--admin-key", node.cluster.admin_key, "--yes", check=False,
+                          stdin="\n".join(strangers(17000)))
+        self.assertEqual(answer.code, 65)
+        self.assertIn("at most 16384 members", answer.err)
+        with Line(node) as line:
+            self.assertIn("result", line.ask("member.plan", remove=["@non-voting"] * 64))
+            for method, param in ("member.plan", "promote"), ("msg.receivers", "to"):
+                self.assertIn("at most 64 selectors", line.ask(method, **{param: ["@voting"] * 65})["error"]["message"])
+            name = node.status()["node"]["name"]
+            self.assertEqual(len(line.ask("msg.receivers", to=[node.peer_id, *[name] * 512])["result"]["peers"]), 1)
+            self.assertIn("at most 512 names", line.ask("msg.receivers", to=[name] * 513)["error"]["message"])
 
     def test_no_request_has_quadratic_cost(self) -> None:
         nodes = [self.start_node(size) for size in (SMALL, LARGE)]

@@ -75,6 +75,22 @@ static void an_answer_over_the_limit_becomes_an_error(void **state)
 	rig_disconnect(&c);
 }
 
+static void a_batch_whose_answers_exceed_the_limit_together_becomes_an_error(void **state)
+{
+	struct rig *r = *state;
+	struct rig_client c = rig_connect(r);
+	char batch[2 * sizeof(lookup) + 2];
+
+	snprintf(batch, sizeof(batch), "[%s,%s]", lookup, lookup);
+	rig_say(&c, batch);
+	for (int i = 0; i < RIG_TURNS_MAX && r->lookups < 2; i++)
+		rig_turn(r);
+	answer_large(r, 5 * 1024);
+	answer_large(r, 5 * 1024);
+	rig_assert_error(rig_hear(&c), RPC_ERR_UNSUPPORTED);
+	rig_disconnect(&c);
+}
+
 static void all_backlogs_together_are_bounded_and_the_largest_goes(void **state)
 {
 	struct rig *r = *state;
@@ -311,6 +327,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_client_that_does_not_read_is_dropped_at_the_bound, rig_setup,
 			rig_teardown),
 		cmocka_unit_test_setup_teardown(an_answer_over_the_limit_becomes_an_error, rig_setup, rig_teardown),
+		cmocka_unit_test_setup_teardown(
+			a_batch_whose_answers_exceed_the_limit_together_becomes_an_error, rig_setup, rig_teardown),
 		cmocka_unit_test_setup_teardown(all_backlogs_together_are_bounded_and_the_largest_goes, rig_setup,
 			rig_teardown),
 		cmocka_unit_test_setup_teardown(a_client_that_is_behind_is_not_read_from, rig_setup, rig_teardown),

@@ -62,7 +62,7 @@ static void what_is_no_json_is_answered_and_the_connection_stays(void **state)
 	rig_assert_error(rig_ask(&c, ""), RPC_ERR_PARSE);
 	rig_assert_error(rig_ask(&c, "{\"a\":{\"a\":{\"a\":{\"a\":{\"a\":{\"a\":{\"a\":{\"a\":{\"a\":{\"a\":"
 				     "{\"a\":{\"a\":{\"a\":{\"a\":{\"a\":{\"a\":{\"a\":1}}}}}}}}}}}}}}}}}"),
-		RPC_ERR_PARSE);
+		RPC_ERR_REQUEST);
 	rig_assert_error(rig_ask(&c, "{}"), RPC_ERR_REQUEST);
 	rig_assert_result(rig_call(&c, "rpc.list", NULL), "rpc.list");
 	rig_disconnect(&c);

@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "daemon/io/budget.h"
 #include "tests/lib/p2ptest.h"
 
 #define REQUEST_MS    3600000 /* reached only by loop_skip_ms() */
@@ -15,6 +16,7 @@ struct fixture {
 	struct http_server *server;
 	enum http_input_result result; /* what the handler returns */
 	unsigned calls;
+	uint64_t last_turn; /* of the last call */
 	size_t length;
 	bool is_truncated;
 	struct http_conn *taken;
@@ -37,6 +39,8 @@ static enum http_input_result on_input(void *arg, const struct http_input *in)
 	struct fixture *f = arg;
 
 	f->calls++;
+	loop_skip_ms(f->loop, BUDGET_MS);
+	f->last_turn = loop_count_turns(f->loop);
 	f->length = in->data.len;
 	f->is_truncated = in->is_truncated;
 	if (f->result == HTTP_INPUT_REJECTED)
@@ -110,6 +114,30 @@ static int receive_byte(struct fixture *f, int fd)
 		loop_turn(f->loop);
 	fd_watch_close(watch);
 	return read(fd, &byte, 1) == 1 ? byte : -1;
+}
+
+static void requests_beyond_the_budget_wait_for_later_turns(void **state)
+{
+	struct fixture f;
+	uint64_t first;
+	int fds[4];
+
+	(void)state;
+	open_server(&f, 4, 4);
+	f.result = HTTP_INPUT_REJECTED;
+	first = loop_count_turns(f.loop);
+	for (size_t i = 0; i < 4; i++) {
+		fds[i] = connect_client(&f);
+		assert_int_equal(write(fds[i], "GET", 3), 3);
+		assert_int_equal(shutdown(fds[i], SHUT_WR), 0);
+	}
+	for (size_t i = 0; i < 4; i++) {
+		assert_int_equal(receive_byte(&f, fds[i]), 'E');
+		close(fds[i]);
+	}
+	assert_true(f.last_turn - first >= 4);
+	assert_int_equal(f.length, 3);
+	close_server(&f);
 }
 
 static void input_accumulates_up_to_the_limit_and_the_deadline(void **state)
@@ -197,6 +225,7 @@ static void closing_the_server_closes_pending_but_not_taken_connections(void **s
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(requests_beyond_the_budget_wait_for_later_turns),
 		cmocka_unit_test(input_accumulates_up_to_the_limit_and_the_deadline),
 		cmocka_unit_test(a_connection_beyond_either_limit_is_closed),
 		cmocka_unit_test(a_rejected_client_gets_the_response_and_is_closed_later),

@@ -87,12 +87,10 @@ static void lines_before_a_long_one_still_come_out(void **state)
 static void a_request_is_read(void **state)
 {
 	struct rpc_requests r;
-	int code;
 
 	(void)state;
 	assert_ok(rpc_requests_parse(
-		BYTES_LIT("{\"jsonrpc\":\"2.0\",\"id\":\"x\",\"method\":\"m\",\"params\":{\"a\":1}}"), &r,
-		&code));
+		BYTES_LIT("{\"jsonrpc\":\"2.0\",\"id\":\"x\",\"method\":\"m\",\"params\":{\"a\":1}}"), &r));
 	assert_false(r.is_batch);
 	assert_int_equal(r.count, 1);
 	assert_string_equal(json_string_value(r.at[0].id), "x");
@@ -105,14 +103,12 @@ static void a_request_is_read(void **state)
 static void a_request_without_id_is_a_notification(void **state)
 {
 	struct rpc_requests r;
-	int code;
 
 	(void)state;
-	assert_ok(rpc_requests_parse(BYTES_LIT("{\"jsonrpc\":\"2.0\",\"method\":\"m\"}"), &r, &code));
+	assert_ok(rpc_requests_parse(BYTES_LIT("{\"jsonrpc\":\"2.0\",\"method\":\"m\"}"), &r));
 	assert_null(r.at[0].id);
 	rpc_requests_deinit(&r);
-	assert_ok(rpc_requests_parse(BYTES_LIT("{\"jsonrpc\":\"2.0\",\"id\":null,\"method\":\"m\"}"), &r,
-		&code));
+	assert_ok(rpc_requests_parse(BYTES_LIT("{\"jsonrpc\":\"2.0\",\"id\":null,\"method\":\"m\"}"), &r));
 	assert_non_null(r.at[0].id);
 	rpc_requests_deinit(&r);
 }
@@ -132,9 +128,8 @@ static void what_is_no_request_says_so(void **state)
 	(void)state;
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
 		struct rpc_requests r;
-		int code;
 
-		assert_ok(rpc_requests_parse(bytes_str(bad[i]), &r, &code));
+		assert_ok(rpc_requests_parse(bytes_str(bad[i]), &r));
 		assert_that(r.at[0].error == RPC_ERR_REQUEST, bad[i]);
 		assert_that(r.at[0].id != NULL, bad[i]);
 		rpc_requests_deinit(&r);
@@ -148,12 +143,11 @@ static void an_id_has_a_longest_length(void **state)
 	(void)state;
 	for (size_t len = RPC_ID_BYTES_MAX; len <= RPC_ID_BYTES_MAX + 1; len++) {
 		struct rpc_requests r;
-		int code;
 
 		memset(id, 'i', len);
 		id[len] = '\0';
 		snprintf(text, sizeof(text), "{\"jsonrpc\":\"2.0\",\"id\":\"%s\",\"method\":\"m\"}", id);
-		assert_ok(rpc_requests_parse(bytes_str(text), &r, &code));
+		assert_ok(rpc_requests_parse(bytes_str(text), &r));
 		assert_int_equal(r.at[0].error, len > RPC_ID_BYTES_MAX ? RPC_ERR_REQUEST : 0);
 		rpc_requests_deinit(&r);
 	}
@@ -162,18 +156,17 @@ static void an_id_has_a_longest_length(void **state)
 static void assert_parse_error(struct bytes line, const char *what)
 {
 	struct rpc_requests r;
-	int code = 0, err = rpc_requests_parse(line, &r, &code);
+	int err = rpc_requests_parse(line, &r);
 
 	assert_that(err == P2P_ERR_JSON, what);
-	assert_that(code == RPC_ERR_PARSE, what);
 }
 
 static void what_is_no_json_is_a_parse_error(void **state)
 {
 	static const char *const bad[] = {
-		"", " ", "hello", "{", "{\"a\":1,\"a\":2}", "[1],\"x\":2", "[", "[}", "[1]]", "{} {}", "42",
+		"", " ", "hello", "{", "{\"a\":1,\"a\":2", "[1],\"x\":2", "[", "[}", "[1]]", "{} {}", "42",
 		"\"text\"", "null", "[{]}", "{\"a\":12345678901234567e}",
-		"{\"a\":012345678901234567}", "{\"id\":9007199254740993,\"id\":1}", "{\"id\":9007199254740993,\\u0000}",
+		"{\"a\":012345678901234567}", "{\"a\":\"\\ud83\"}", "{\"id\":9007199254740993,\\u0000}",
 	};
 
 	(void)state;
@@ -183,15 +176,43 @@ static void what_is_no_json_is_a_parse_error(void **state)
 	assert_parse_error(BYTES_LIT("{\"a\":1}\0"), "a NUL");
 }
 
+static void assert_refused_with(struct bytes line, const char *words, const char *want_id)
+{
+	struct buf printed = BUF_INIT;
+	struct rpc_requests r;
+
+	assert_ok(rpc_requests_parse(line, &r));
+	assert_true(!r.is_batch && r.count == 1 && r.at[0].error == RPC_ERR_REQUEST);
+	assert_that(strstr(r.at[0].message, words) != NULL, r.at[0].message);
+	assert_ok(jsontext_put(&printed, r.at[0].id));
+	assert_string_equal(buf_cstr(&printed), want_id);
+	rpc_requests_deinit(&r);
+	buf_deinit(&printed);
+}
+
+static void assert_limit_is_named(struct bytes line, int limit)
+{
+	char words[32];
+
+	(void)snprintf(words, sizeof(words), "at most %d ", limit);
+	assert_refused_with(line, words, "null");
+}
+
+static void a_duplicate_key_is_named_with_the_id_of_its_request(void **state)
+{
+	(void)state;
+	assert_refused_with(BYTES_LIT("{\"a\":1,\"a\":2,\"id\":7}"), "same key", "7");
+	assert_refused_with(BYTES_LIT("{\"a\":9007199254740993,\"a\":2}"), "same key", "null");
+}
+
 /* Parses one request with this id and parameter, and checks the id that its response would carry. */
 static void assert_request(const char *id, const char *param, const char *want_id, bool is_accepted)
 {
 	struct buf text = BUF_INIT, printed = BUF_INIT;
 	struct rpc_requests r;
-	int code;
 
 	(void)buf_printf(&text, "{\"params\":{\"a\":[%s]},\"jsonrpc\":\"2.0\",\"id\":%s,\"method\":\"m\"}", param, id);
-	assert_that(rpc_requests_parse(buf_bytes(&text), &r, &code) == 0, buf_cstr(&text));
+	assert_that(rpc_requests_parse(buf_bytes(&text), &r) == 0, buf_cstr(&text));
 	assert_that(r.at[0].error == (is_accepted ? 0 : RPC_ERR_REQUEST), buf_cstr(&text));
 	assert_true(is_accepted || (!r.at[0].method && strstr(r.at[0].message, "2^53")));
 	assert_ok(jsontext_put(&printed, r.at[0].id));
@@ -217,19 +238,20 @@ static void an_id_may_be_any_signed_64_bit_integer(void **state)
 static void a_value_beyond_the_limits_is_named_with_the_id_of_its_request(void **state)
 {
 	static const char *const values[] = {"9007199254740993", "-9007199254740993", "18446744073709551616",
-		"\"\\u0000\"", "{\"\\u0000\":1}", "{\"id\":9007199254740993}"};
+		"\"\\u0000\"", "{\"\\u0000\":1}", "{\"id\":9007199254740993}", "\"\\ud83d\"", "\"\\uDE00a\"",
+		"\"\\ud83d\\u0041\""};
 	struct rpc_requests r;
-	int code;
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++) {
 		assert_request("7", values[i], "7", false);
 		assert_request("\"x\"", values[i], "\"x\"", false);
 	}
+	assert_request("7", "\"\\ud83d\\ude00\\\\ud83d\"", "7", true);
 	assert_request("9007199254740993", values[0], "9007199254740993", false);
 	assert_ok(rpc_requests_parse(BYTES_LIT("[{\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"m\\u0000\"},"
 					       "{\"jsonrpc\":\"2.0\",\"id\":2,\"method\":\"m\"}]"),
-		&r, &code));
+		&r));
 	assert_int_equal(r.at[0].error, RPC_ERR_REQUEST);
 	assert_int_equal(r.at[1].error, 0);
 	rpc_requests_deinit(&r);
@@ -248,7 +270,6 @@ static void nesting_ends_at_the_limit(void **state)
 	for (int depth = RPC_DEPTH_MAX - 2; depth <= RPC_DEPTH_MAX; depth++) {
 		struct buf text = BUF_INIT;
 		struct rpc_requests r;
-		int code, err;
 
 		/* The object itself is the first level. */
 		(void)buf_put_str(&text, "{\"jsonrpc\":\"2.0\",\"method\":\"m\",\"params\":");
@@ -257,10 +278,13 @@ static void nesting_ends_at_the_limit(void **state)
 		for (int i = 0; i < depth; i++)
 			(void)buf_put_u8(&text, ']');
 		(void)buf_put_u8(&text, '}');
-		err = rpc_requests_parse(buf_bytes(&text), &r, &code);
-		assert_int_equal(err, depth < RPC_DEPTH_MAX ? 0 : P2P_ERR_JSON);
-		if (!err)
+		if (depth == RPC_DEPTH_MAX) {
+			assert_limit_is_named(buf_bytes(&text), RPC_DEPTH_MAX);
+		} else {
+			assert_ok(rpc_requests_parse(buf_bytes(&text), &r));
+			assert_int_equal(r.at[0].error, 0);
 			rpc_requests_deinit(&r);
+		}
 		buf_deinit(&text);
 	}
 }
@@ -274,7 +298,10 @@ static void values_are_counted_before_they_are_parsed(void **state)
 	for (int i = 0; i < RPC_VALUES_MAX; i++)
 		(void)buf_put_str(&text, ",0");
 	(void)buf_put_str(&text, "]}");
-	assert_parse_error(buf_bytes(&text), "too many values");
+	assert_limit_is_named(buf_bytes(&text), RPC_VALUES_MAX);
+	buf_reset(&text);
+	(void)buf_printf(&text, "{\"a\":\"%*s\"}", RPC_STRING_BYTES_MAX + 1, "");
+	assert_limit_is_named(buf_bytes(&text), RPC_STRING_BYTES_MAX / 1024);
 	buf_deinit(&text);
 }
 
@@ -297,11 +324,12 @@ static void a_batch_has_one_to_32_requests(void **state)
 	for (size_t count = 0; count <= RPC_BATCH_MAX + 1; count++) {
 		struct buf text = batch_of(count);
 		struct rpc_requests r;
-		int code, err = rpc_requests_parse(buf_bytes(&text), &r, &code);
+		int err = rpc_requests_parse(buf_bytes(&text), &r);
 
-		if (count == 0 || count > RPC_BATCH_MAX) {
-			assert_int_equal(err, P2P_ERR_INVALID);
-			assert_int_equal(code, RPC_ERR_REQUEST);
+		if (count > RPC_BATCH_MAX) {
+			assert_limit_is_named(buf_bytes(&text), RPC_BATCH_MAX);
+		} else if (count == 0) {
+			assert_true(err == 0 && !r.is_batch && r.at[0].error == RPC_ERR_REQUEST);
 		} else {
 			assert_int_equal(err, 0);
 			assert_true(r.is_batch);
@@ -316,11 +344,9 @@ static void a_batch_has_one_to_32_requests(void **state)
 static void one_bad_request_does_not_spoil_the_batch(void **state)
 {
 	struct rpc_requests r;
-	int code;
 
 	(void)state;
-	assert_ok(rpc_requests_parse(BYTES_LIT(" [1,{\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"m\"}]"), &r,
-		&code));
+	assert_ok(rpc_requests_parse(BYTES_LIT(" [1,{\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"m\"}]"), &r));
 	assert_int_equal(r.at[0].error, RPC_ERR_REQUEST);
 	assert_int_equal(r.at[1].error, 0);
 	rpc_requests_deinit(&r);
@@ -407,11 +433,10 @@ static void a_request_of_ours_is_one_we_take(void **state)
 	json_t *doc = rpc_request_new(3, "peer.ping", json_pack("{s:s}", "peer", "x"));
 	struct rpc_requests r;
 	struct buf line = BUF_INIT;
-	int code;
 
 	(void)state;
 	assert_ok(rpc_put(&line, doc));
-	assert_ok(rpc_requests_parse(bytes_head(buf_bytes(&line), line.len - 1), &r, &code));
+	assert_ok(rpc_requests_parse(bytes_head(buf_bytes(&line), line.len - 1), &r));
 	assert_int_equal(r.at[0].error, 0);
 	assert_string_equal(r.at[0].method, "peer.ping");
 	rpc_requests_deinit(&r);
@@ -445,16 +470,13 @@ static void random_damage_never_does_more_than_fail(void **state)
 	rng_seed(&seeded, 60);
 	for (int round = 0; round < 20000; round++) {
 		struct rpc_requests r;
-		int code = 0;
 
 		memcpy(text, hello, sizeof(hello));
 		for (uint64_t n = 1 + rng_below(rng, 3); n > 0; n--)
 			text[rng_below(rng, sizeof(hello) - 1)] = (char)rng_below(rng, 256);
-		if (rpc_requests_parse(bytes_of(text, sizeof(hello) - 1), &r, &code) == 0) {
+		if (rpc_requests_parse(bytes_of(text, sizeof(hello) - 1), &r) == 0) {
 			assert_true(r.at[0].error || r.at[0].method);
 			rpc_requests_deinit(&r);
-		} else {
-			assert_true(code == RPC_ERR_PARSE || code == RPC_ERR_REQUEST);
 		}
 	}
 }
@@ -470,6 +492,7 @@ int main(void)
 		cmocka_unit_test(what_is_no_request_says_so),
 		cmocka_unit_test(an_id_has_a_longest_length),
 		cmocka_unit_test(what_is_no_json_is_a_parse_error),
+		cmocka_unit_test(a_duplicate_key_is_named_with_the_id_of_its_request),
 		cmocka_unit_test(every_cut_of_a_request_is_a_parse_error),
 		cmocka_unit_test(an_id_may_be_any_signed_64_bit_integer),
 		cmocka_unit_test(a_value_beyond_the_limits_is_named_with_the_id_of_its_request),
