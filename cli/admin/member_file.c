@@ -3,6 +3,7 @@
 
 #include <strings.h>
 
+#include "cli/local/json_input.h"
 #include "cli/local/secret.h"
 #include "cli/ui/out.h"
 #include "proto/base/normalize.h"
@@ -111,7 +112,7 @@ int member_file_read(struct cli *c, const char *where, json_t **ret)
 	int code = secret_read(c, "the member list", where, SECRET_PLAIN, &text);
 
 	if (!code)
-		doc = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, &error);
+		doc = json_input_parse(buf_bytes(&text), JSON_REJECT_DUPLICATES, &error);
 	if (!code && !doc && strspn(buf_cstr(&text) + strspn(buf_cstr(&text), " \t\r\n"), "{[") > 0)
 		code = out_fail(c, CLI_DATAERR, NULL, "%s: line %d: %s", where, error.line, error.text);
 	members = json_is_object(doc) ? json_object_get(doc, "members") : doc;

@@ -1,20 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads timelines from support bundles. A bundle holds the events of its own node and of the members that it reached,
  * with their clock offsets. Several bundles together can cover more than any one of them. */
+#include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cli/diag/timeline.h"
+#include "cli/local/json_input.h"
 #include "cli/local/tar.h"
 #include "cli/ui/out.h"
-#include "config/file.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/p2pos/json.h"
 
-#define FILE_BYTES_MAX (64 * 1024 * 1024) /* limits both the compressed and the decompressed size */
-
-static const struct json_limits limits = {FILE_BYTES_MAX, 4 * 1024 * 1024, 64 * 1024};
+#define FILE_BYTES_MAX (64 * 1024 * 1024) /* when decompressed */
 
 struct bundle {
 	json_t *node;  /* the node that created it (`status.node`) */
@@ -81,37 +81,47 @@ static void add_events(json_t *node, const json_t *events)
 
 /* ---- one bundle ---- */
 
-static json_t *parse_json(struct bytes text)
-{
-	json_t *o;
+enum part { PART_STATUS, PART_NODES, PART_TIMELINE, PARTS };
 
-	return message_load(text, &limits, &o) ? NULL : o;
+/* A file that is no valid JSON is skipped, because the others are still of use. One beyond a limit is refused. */
+static int read_part(
+	struct cli *c, const char *path, const char *name, struct tar_reader *in, size_t size, json_t **ret)
+{
+	struct buf text = BUF_INIT;
+	json_error_t why = {.position = 1};
+
+	if (size > JSON_INPUT_BYTES_MAX)
+		return out_fail(c, CLI_DATAERR, NULL, "%s: %s exceeds the limit of %zu MiB", path, name,
+			JSON_INPUT_BYTES_MAX >> 20);
+	if (tar_read(in, size, &text))
+		*ret = json_input_parse(buf_bytes(&text), JSON_REJECT_DUPLICATES, &why);
+	buf_deinit(&text);
+	return *ret || why.position ? 0 : out_fail(c, CLI_DATAERR, NULL, "%s: %s: %s", path, name, why.text);
 }
 
 /* Finds the relevant files by name, in any directory of the archive. */
-static void read_files(struct bytes archive, json_t **status, json_t **nodes, json_t **timeline)
+static int read_parts(struct cli *c, const char *path, struct tar_reader *in, json_t *parts[PARTS])
 {
-	const struct {
-		const char *name;
-		json_t **doc;
-	} wanted[] = {{"status.json", status}, {"nodes.json", nodes}, {"timeline.json", timeline}};
-	char path[TAR_NAME_MAX + 1];
-	struct bytes content;
+	static const char *const names[PARTS] = {"status.json", "nodes.json", "timeline.json"};
+	char file[TAR_NAME_MAX + 1];
+	size_t size;
+	int code = 0;
 
-	while (tar_next(&archive, path, &content)) {
-		const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
+	while (!code && tar_next(in, file, &size)) {
+		const char *slash = strrchr(file, '/'), *name = slash ? slash + 1 : file;
 
-		for (size_t i = 0; i < sizeof(wanted) / sizeof(wanted[0]); i++)
-			if (strcmp(wanted[i].name, name) == 0 && !*wanted[i].doc)
-				*wanted[i].doc = parse_json(content);
+		for (size_t i = 0; i < PARTS; i++)
+			if (strcmp(names[i], name) == 0 && !parts[i])
+				code = read_part(c, path, name, in, size, &parts[i]);
 	}
+	return code;
 }
 
-static int parse_bundle(struct bytes archive, struct bundle *ret)
+static int parse_bundle(json_t *const parts[PARTS], struct bundle *ret)
 {
-	json_t *status = NULL, *nodes = NULL, *timeline = NULL, *own;
+	const json_t *status = parts[PART_STATUS], *nodes = parts[PART_NODES], *timeline = parts[PART_TIMELINE];
+	json_t *own;
 
-	read_files(archive, &status, &nodes, &timeline);
 	*ret = (struct bundle){json_incref(json_object_get(status, "node")), json_array()};
 	json_array_extend(ret->nodes, json_object_get(nodes, "nodes"));
 	own = find_node(ret->nodes, id_of(ret->node));
@@ -121,31 +131,35 @@ static int parse_bundle(struct bytes archive, struct bundle *ret)
 	}
 	if (own)
 		add_events(own, json_object_get(timeline, "events"));
-	json_decref(status);
-	json_decref(nodes);
-	json_decref(timeline);
 	return own ? 0 : P2P_ERR_INVALID;
 }
 
 static int read_bundle(struct cli *c, const char *path, struct bundle *ret)
 {
-	struct buf file = BUF_WITH_MAX(FILE_BYTES_MAX), archive = BUF_WITH_MAX(FILE_BYTES_MAX);
-	int err = file_read(path, &file, NULL), code = 0;
+	const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+	json_t *parts[PARTS] = {0};
+	struct tar_reader in;
+	int err, code;
 
-	if (err == P2P_ERR_DENIED)
-		code = out_fail(c, CLI_NOPERM, NULL, "%s: %s", path, err_text(err));
-	else if (err)
-		code = out_fail(c, CLI_NOINPUT, "create a support bundle: p2posctl debug bundle",
-			"%s: %s", path, err_text(err));
-	else if (tar_unzip(buf_bytes(&file), &archive))
+	if (fd < 0 && errno == EACCES)
+		return out_fail(c, CLI_NOPERM, NULL, "%s: %s", path, strerror(errno));
+	if (fd < 0)
+		return out_fail(c, CLI_NOINPUT, "create a support bundle: p2posctl debug bundle", "%s: %s", path,
+			strerror(errno));
+	tar_open(&in, fd, FILE_BYTES_MAX);
+	code = read_parts(c, path, &in, parts);
+	err = tar_close(&in, !code);
+	if (!code && err == P2P_ERR_IO)
+		code = out_fail(c, CLI_NOINPUT, NULL, "%s: %s", path, strerror(errno));
+	else if (!code && err)
 		code = out_fail(c, CLI_DATAERR, "create a support bundle: p2posctl debug bundle",
 			"%s: the archive is damaged, or larger than %d bytes when decompressed", path, FILE_BYTES_MAX);
-	else if (parse_bundle(buf_bytes(&archive), ret))
+	else if (!code && parse_bundle(parts, ret))
 		code = out_fail(c, CLI_DATAERR, "create a support bundle: p2posctl debug bundle",
 			"%s is not a support bundle",
 			path);
-	buf_deinit(&file);
-	buf_deinit(&archive);
+	for (size_t i = 0; i < PARTS; i++)
+		json_decref(parts[i]);
 	return code;
 }
 
@@ -192,7 +206,7 @@ static void propagate_clocks(const struct bundle *b, json_t *clocks)
 
 static json_t *merge_bundles(const struct bundle *bundles, size_t count)
 {
-	json_t *all = json_array(), *clocks = json_object(), *n;
+	json_t *all = json_array(), *by_id = json_object(), *clocks = json_object(), *n;
 	size_t i;
 
 	set_clock(clocks, id_of(bundles[0].node), 0, 0);
@@ -201,10 +215,11 @@ static json_t *merge_bundles(const struct bundle *bundles, size_t count)
 			propagate_clocks(&bundles[b], clocks);
 	for (size_t b = 0; b < count; b++)
 		json_array_foreach(bundles[b].nodes, i, n) {
-			json_t *known = find_node(all, id_of(n));
+			json_t *known = json_object_get(by_id, id_of(n));
 
 			if (!known) {
 				json_array_append(all, n);
+				json_object_set(by_id, id_of(n), n);
 				continue;
 			}
 			add_events(known, json_object_get(n, "events"));
@@ -222,6 +237,7 @@ static json_t *merge_bundles(const struct bundle *bundles, size_t count)
 		json_object_del(n, "clock_within_ms");
 		json_object_update(n, json_object_get(clocks, id_of(n)));
 	}
+	json_decref(by_id);
 	json_decref(clocks);
 	return all;
 }

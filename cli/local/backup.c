@@ -1,14 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/local/backup.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <fnmatch.h>
 #include <sodium.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
+#include "cli/local/json_input.h"
+#include "cli/local/secret.h"
 #include "cli/local/tar.h"
 #include "config/config.h"
+#include "config/file.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/normalize.h"
@@ -20,7 +28,8 @@
 #define FORMAT     1
 #define MANIFEST   "backup.json"
 #define SERVICES   BACKUP_ETC "services/"
-#define HASH_SIZE  (2 * crypto_hash_sha256_BYTES + 1)
+#define PIECE_SIZE 65536
+#define OTHER_MAX  ((size_t)2 << 20) /* of the files that are not parsed; the rest goes to the spool */
 #define UNIT_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:-_.@\\"
 
 void backup_deinit(struct backup *b)
@@ -30,7 +39,12 @@ void backup_deinit(struct backup *b)
 		free(b->entries[i].user);
 		free(b->entries[i].group);
 		buf_deinit(&b->entries[i].content);
+		if (b->entries[i].file && b->entries[i].file != b->spool)
+			(void)fclose(b->entries[i].file);
 	}
+	if (b->spool)
+		(void)fclose(b->spool);
+	free(b->manifest);
 	free(b->entries);
 	json_decref(b->node);
 	*b = (struct backup){0};
@@ -43,7 +57,7 @@ struct backup_entry *backup_add(struct backup *b, const char *path, unsigned mod
 		.user = xstrdup(user),
 		.group = xstrdup(group),
 		.mode = mode & 0777,
-		.content = BUF_SECRET(BACKUP_BYTES_MAX)};
+		.content = BUF_SECRET(BACKUP_PARSED_MAX)};
 	return &b->entries[b->count++];
 }
 
@@ -223,15 +237,112 @@ static bool check_backup(struct backup *b)
 	return check_config(b, buf_bytes(&config->content), &peer);
 }
 
-/* ---- encoding ---- */
+/* ---- content ---- */
 
-static const char *hash_content(struct bytes content, char to[HASH_SIZE])
+static bool fail_spool(struct backup *b, int error)
+{
+	b->has_io_error = true;
+	return fail(b, "cannot write a temporary file in %s: %s", b->spool_dir, strerror(error));
+}
+
+static bool open_spool(struct backup *b)
+{
+	char *path = secret_path(b->spool_dir, ".p2pos-backup.XXXXXX");
+	const int fd = mkostemp(path, O_CLOEXEC);
+
+	b->spool = fd >= 0 && unlink(path) == 0 ? fdopen(fd, "r+") : NULL;
+	free(path);
+	return b->spool || fail_spool(b, errno);
+}
+
+bool backup_reserve(struct backup *b, struct backup_entry *e, size_t size)
+{
+	if (matches(e, BACKUP_CONFIG) || matches(e, BACKUP_KEY) || matches(e, SERVICES "*.json")) {
+		b->parsed_bytes += size;
+		return b->parsed_bytes <= BACKUP_PARSED_MAX ||
+		       fail(b, "%s exceeds the limit of %zu MiB for the configuration and the services", e->path,
+			       BACKUP_PARSED_MAX >> 20);
+	}
+	if (b->other_bytes + size <= OTHER_MAX) {
+		b->other_bytes += size;
+		return true;
+	}
+	e->size = size;
+	if (!b->spool && b->spool_dir && !open_spool(b))
+		return false;
+	e->file = b->spool;
+	e->offset = b->spool ? (size_t)lseek(fileno(b->spool), 0, SEEK_CUR) : 0;
+	return true;
+}
+
+static size_t get_size(const struct backup_entry *e)
+{
+	return e->file ? e->size : e->content.len;
+}
+
+/* Passes the content to `put` piece by piece. Returns false with errno set. */
+static bool read_content(const struct backup_entry *e, bool (*put)(void *to, struct bytes piece), void *to)
+{
+	uint8_t piece[PIECE_SIZE];
+	ssize_t n;
+
+	for (size_t done = 0; e->file && done < e->size; done += (size_t)n) {
+		errno = ENODATA; /* if the file ends too early */
+		n = pread(fileno(e->file), piece, MIN(sizeof(piece), e->size - done), (off_t)(e->offset + done));
+		if (n <= 0 || !put(to, bytes_of(piece, (size_t)n)))
+			return false;
+	}
+	return e->content.len == 0 || put(to, buf_bytes(&e->content));
+}
+
+static bool put_hash(void *state, struct bytes piece)
+{
+	return crypto_hash_sha256_update(state, piece.at, piece.len) == 0;
+}
+
+static bool put_file(void *fd, struct bytes piece)
+{
+	return (errno = file_write_all(*(const int *)fd, piece)) == 0;
+}
+
+static const char *finish_hash(crypto_hash_sha256_state *state, char to[BACKUP_HASH_SIZE])
 {
 	uint8_t hash[crypto_hash_sha256_BYTES];
 
-	crypto_hash_sha256(hash, content.len ? content.at : (const uint8_t *)"", content.len);
-	return sodium_bin2hex(to, HASH_SIZE, hash, sizeof(hash));
+	crypto_hash_sha256_final(state, hash);
+	return sodium_bin2hex(to, BACKUP_HASH_SIZE, hash, sizeof(hash));
 }
+
+static bool hash_content(struct backup_entry *e)
+{
+	crypto_hash_sha256_state state;
+
+	crypto_hash_sha256_init(&state);
+	return e->sha256[0] || (read_content(e, put_hash, &state) && finish_hash(&state, e->sha256));
+}
+
+bool backup_write_content(void *entry, int fd)
+{
+	return read_content(entry, put_file, &fd);
+}
+
+bool backup_has_content(const struct backup_entry *e, const char *path)
+{
+	struct backup_entry wanted = *e, found = {.size = get_size(e)};
+	struct stat st;
+	bool is_same;
+
+	if (stat(path, &st) || !S_ISREG(st.st_mode) || (uint64_t)st.st_size != found.size)
+		return false;
+	found.file = fopen(path, "re");
+	if (!found.file)
+		return false;
+	is_same = hash_content(&wanted) && hash_content(&found) && strcmp(wanted.sha256, found.sha256) == 0;
+	(void)fclose(found.file);
+	return is_same;
+}
+
+/* ---- encoding ---- */
 
 /* A path that is too long for a tar header is only in the manifest. */
 static const char *name_entry(const char *path, size_t index, char to[TAR_NAME_MAX + 1])
@@ -244,16 +355,18 @@ static const char *name_entry(const char *path, size_t index, char to[TAR_NAME_M
 static char *encode_manifest(struct backup *b)
 {
 	json_t *files = json_array(), *manifest = json_pack("{s:i, s:O}", "format", FORMAT, "node", b->node);
-	char hash[HASH_SIZE], *text;
+	char *text;
 	bool ok = true;
 
 	for (size_t i = 0; ok && i < b->count; i++) {
-		const struct backup_entry *e = &b->entries[i];
+		struct backup_entry *e = &b->entries[i];
 
-		if (json_array_append_new(
+		if (!e->is_directory && !hash_content(e))
+			ok = fail(b, "cannot read %s: %s", e->path, strerror(errno));
+		else if (json_array_append_new(
 			    files, json_pack("{s:s, s:i, s:s, s:s, s:s*}", "path", e->path, "mode", (int)e->mode,
 					   "user", e->user, "group", e->group, "sha256",
-					   e->is_directory ? NULL : hash_content(buf_bytes(&e->content), hash))))
+					   e->is_directory ? NULL : e->sha256)))
 			ok = fail(b, "the name of %s is not valid UTF-8", e->path);
 	}
 	json_object_set_new(manifest, "files", files);
@@ -262,36 +375,65 @@ static char *encode_manifest(struct backup *b)
 	return text;
 }
 
-bool backup_encode(struct backup *b, int64_t mtime_sec, struct buf *out)
+bool backup_prepare(struct backup *b)
 {
-	struct buf tar = BUF_SECRET(BACKUP_BYTES_MAX);
-	char *manifest = check_backup(b) ? encode_manifest(b) : NULL, name[TAR_NAME_MAX + 1];
-	int err;
+	uint64_t total;
 
-	if (!manifest)
+	b->manifest = check_backup(b) ? encode_manifest(b) : NULL;
+	if (!b->manifest)
 		return false;
-	err = tar_put(&tar, MANIFEST, bytes_str(manifest), mtime_sec);
-	for (size_t i = 0; !err && i < b->count; i++)
-		if (!b->entries[i].is_directory)
-			err = tar_put(&tar, name_entry(b->entries[i].path, i, name), buf_bytes(&b->entries[i].content),
-				mtime_sec);
-	if (!err)
-		err = tar_end(&tar);
-	if (!err)
-		err = tar_gzip(buf_bytes(&tar), out);
-	free(manifest);
-	buf_deinit(&tar);
-	return !err || fail(b, "the files are larger than %zu MiB", BACKUP_BYTES_MAX >> 20);
+	total = roundup(strlen(b->manifest), TAR_BLOCK) + (size_t)3 * TAR_BLOCK; /* its header, and the end */
+	for (size_t i = 0; i < b->count; i++)
+		total += b->entries[i].is_directory ? 0 : TAR_BLOCK + roundup(get_size(&b->entries[i]), TAR_BLOCK);
+	return total <= BACKUP_BYTES_MAX || fail(b, "the files are larger than %zu MiB", BACKUP_BYTES_MAX >> 20);
+}
+
+bool backup_write(const struct backup *b, int64_t mtime_sec, bool compress, int fd)
+{
+	struct gzFile_s *out = tar_create(fd, compress);
+	char name[TAR_NAME_MAX + 1];
+	bool ok = out && tar_write_header(out, MANIFEST, strlen(b->manifest), mtime_sec) &&
+		  tar_write(out, bytes_str(b->manifest));
+
+	for (size_t i = 0; ok && i < b->count; i++) {
+		const struct backup_entry *e = &b->entries[i];
+
+		if (!e->is_directory)
+			ok = tar_write_header(out, name_entry(e->path, i, name), get_size(e), mtime_sec) &&
+			     read_content(e, tar_write, out);
+	}
+	return out && tar_finish(out) && ok;
 }
 
 /* ---- decoding ---- */
 
-static bool decode_entry(struct backup *b, json_t *file, struct bytes *tar)
+static bool decode_content(struct backup *b, struct backup_entry *e, struct tar_reader *tar)
 {
-	char name[TAR_NAME_MAX + 1], expected[TAR_NAME_MAX + 1], hash[HASH_SIZE];
+	struct buf piece = BUF_SECRET(PIECE_SIZE);
+	crypto_hash_sha256_state state;
+	int error = 0;
+
+	crypto_hash_sha256_init(&state);
+	for (; !error && tar_read(tar, PIECE_SIZE, &piece); buf_reset(&piece)) {
+		(void)put_hash(&state, buf_bytes(&piece));
+		if (e->file)
+			error = file_write_all(fileno(e->file), buf_bytes(&piece));
+		else if (e->size == 0)
+			(void)buf_put(&e->content, buf_bytes(&piece)); /* backup_reserve() has checked the size */
+	}
+	buf_deinit(&piece);
+	(void)finish_hash(&state, e->sha256);
+	if (error)
+		return fail_spool(b, error);
+	return tar->at == tar->end || fail(b, "%s is missing or truncated", e->path);
+}
+
+static bool decode_entry(struct backup *b, json_t *file, struct tar_reader *tar)
+{
+	char name[TAR_NAME_MAX + 1], expected[TAR_NAME_MAX + 1];
 	const char *path, *user, *group, *sha256 = NULL;
 	struct backup_entry *e;
-	struct bytes content;
+	size_t size;
 	int mode;
 
 	if (b->count == BACKUP_ENTRIES_MAX)
@@ -303,25 +445,29 @@ static bool decode_entry(struct backup *b, json_t *file, struct bytes *tar)
 	e->is_directory = !sha256;
 	if (!sha256)
 		return true;
-	if (!tar_next(tar, name, &content) || strcmp(name, name_entry(path, b->count - 1, expected)) != 0)
+	if (!tar_next(tar, name, &size) || strcmp(name, name_entry(path, b->count - 1, expected)) != 0)
 		return fail(b, "%s is missing or truncated", path);
-	if (strcmp(hash_content(content, hash), sha256) != 0)
-		return fail(b, "%s does not match its checksum", path);
-	(void)buf_put(&e->content, content); /* it is smaller than the archive */
-	return true;
+	if (!backup_reserve(b, e, size) || !decode_content(b, e, tar))
+		return false;
+	return strcmp(e->sha256, sha256) == 0 || fail(b, "%s does not match its checksum", path);
 }
 
-static bool decode_tar(struct backup *b, struct bytes tar)
+static bool decode_tar(struct backup *b, struct tar_reader *tar)
 {
 	char name[TAR_NAME_MAX + 1];
+	struct buf text = BUF_INIT;
 	json_t *manifest, *files;
-	struct bytes text;
 	json_error_t why;
 	bool ok = true;
+	size_t size;
 
-	if (!tar_next(&tar, name, &text) || strcmp(name, MANIFEST) != 0)
+	if (!tar_next(tar, name, &size) || strcmp(name, MANIFEST) != 0)
 		return fail(b, "it was not written by 'node backup': it is no archive that starts with %s", MANIFEST);
-	manifest = json_loadb((const char *)text.at, text.len, JSON_REJECT_DUPLICATES, &why);
+	if (size > JSON_INPUT_BYTES_MAX)
+		return fail(b, "%s exceeds the limit of %zu MiB", MANIFEST, JSON_INPUT_BYTES_MAX >> 20);
+	(void)tar_read(tar, size, &text); /* a truncated text does not parse */
+	manifest = json_input_parse(buf_bytes(&text), JSON_REJECT_DUPLICATES, &why);
+	buf_deinit(&text);
 	if (!manifest)
 		return fail(b, "%s, line %d: %s", MANIFEST, why.line, why.text);
 	if (json_integer_value(json_object_get(manifest, "format")) != FORMAT)
@@ -329,28 +475,29 @@ static bool decode_tar(struct backup *b, struct bytes tar)
 	b->node = json_incref(json_object_get(manifest, "node"));
 	files = json_object_get(manifest, "files");
 	for (size_t i = 0; ok && i < json_array_size(files); i++)
-		ok = decode_entry(b, json_array_get(files, i), &tar);
+		ok = decode_entry(b, json_array_get(files, i), tar);
 	json_decref(manifest);
-	if (ok && tar_next(&tar, name, &text))
+	if (ok && tar_next(tar, name, &size))
 		return fail(b, "%s is not listed in %s", name, MANIFEST);
 	return ok;
 }
 
-bool backup_decode(struct backup *b, struct bytes archive)
+bool backup_decode(struct backup *b, int take_fd)
 {
-	struct buf tar = BUF_SECRET(BACKUP_BYTES_MAX);
+	struct tar_reader tar;
 	bool ok;
 	int err;
 
-	if (archive.len == 0)
-		return fail(b, "it is empty");
-	err = tar_unzip(archive, &tar);
+	tar_open(&tar, take_fd, BACKUP_BYTES_MAX);
+	ok = decode_tar(b, &tar);
+	err = tar_close(&tar, ok);
+	if (err == P2P_ERR_IO)
+		return fail(b, "%s", strerror(errno));
 	if (err == P2P_ERR_TOO_LARGE)
-		ok = fail(b, "it unpacks to more than %zu MiB", BACKUP_BYTES_MAX >> 20);
-	else if (err)
-		ok = fail(b, "its compressed data is truncated or damaged");
-	else
-		ok = decode_tar(b, buf_bytes(&tar)) && check_backup(b);
-	buf_deinit(&tar);
-	return ok;
+		return fail(b, "it unpacks to more than %zu MiB", BACKUP_BYTES_MAX >> 20);
+	if (err)
+		return fail(b, "its compressed data is truncated or damaged");
+	if (tar.at == 0)
+		return fail(b, "it is empty");
+	return ok && check_backup(b);
 }

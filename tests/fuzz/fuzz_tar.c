@@ -3,6 +3,8 @@
  * as the content of an archive that we create. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "cli/local/tar.h"
 
@@ -14,27 +16,30 @@ static void must(bool holds)
 		abort();
 }
 
-static void read_files(struct bytes archive)
+/* Appends the content of all files. */
+static int read_files(struct bytes archive, size_t max, struct buf *out)
 {
+	const int fd = memfd_create("archive", 0);
 	char name[TAR_NAME_MAX + 1];
-	struct bytes content, whole = archive;
+	struct tar_reader r;
+	size_t size;
 
-	while (tar_next(&archive, name, &content)) {
+	must(archive.len == 0 || pwrite(fd, archive.at, archive.len, 0) == (ssize_t)archive.len);
+	tar_open(&r, fd, max);
+	while (tar_next(&r, name, &size)) {
 		must(strlen(name) <= TAR_NAME_MAX);
-		must(content.len <= whole.len && archive.len < whole.len);
+		(void)tar_read(&r, size, out);
+		must(out->len <= max);
 	}
+	return tar_close(&r, true);
 }
 
 static void pack(struct bytes in)
 {
 	struct buf tar = BUF_INIT, packed = BUF_INIT, back = BUF_INIT;
-	char name[TAR_NAME_MAX + 1];
-	struct bytes archive, content;
 
 	must(tar_put(&tar, "a", in, 0) == 0 && tar_end(&tar) == 0 && tar_gzip(buf_bytes(&tar), &packed) == 0);
-	must(tar_unzip(buf_bytes(&packed), &back) == 0);
-	archive = buf_bytes(&back);
-	must(tar_next(&archive, name, &content) && bytes_eq(content, in));
+	must(read_files(buf_bytes(&packed), tar.len, &back) == 0 && bytes_eq(buf_bytes(&back), in));
 	buf_deinit(&tar);
 	buf_deinit(&packed);
 	buf_deinit(&back);
@@ -44,9 +49,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct buf out = BUF_WITH_MAX(1024 * 1024);
 
-	read_files(bytes_of(data, size));
-	if (tar_unzip(bytes_of(data, size), &out) == 0)
-		read_files(buf_bytes(&out));
+	(void)read_files(bytes_of(data, size), out.max, &out);
+	buf_reset(&out);
+	(void)tar_unzip(bytes_of(data, size), &out);
 	buf_deinit(&out);
 	pack(bytes_of(data, size));
 	return 0;

@@ -3,6 +3,7 @@
  *
  * The snapshots come from the daemon, from exported files or from support bundles. Files need no daemon. The chain is
  * verified by proto/membership/snapshot_log.h. */
+#include <errno.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,15 +15,22 @@
 #include "cli/local/secret.h"
 #include "cli/local/tar.h"
 #include "cli/rpc.h"
+#include "cli/ui/description.h"
 #include "cli/ui/out.h"
 #include "cli/ui/roles.h"
+#include "proto/base/err.h"
+#include "proto/base/jsontext.h"
 #include "proto/base/normalize.h"
 #include "proto/base/rfc3339.h"
-#include "proto/base/text.h"
+#include "proto/description/diff.h"
 #include "proto/membership/snapshot_log.h"
 #include "proto/p2pos/draft.h"
 
 #define FILE_BYTES_MAX (160 * 1024 * 1024) /* 128 snapshots of the largest size, plus a margin */
+#define PIECE_BYTES    65536
+
+/* Of one snapshot, which may have been reformatted. */
+static const struct json_limits limits = {(size_t)4 * SNAPSHOT_BYTES_MAX, SNAPSHOT_VALUES_MAX, SNAPSHOT_BYTES_MAX};
 
 static int add_snapshot(struct cli *c, struct snapshot_log *log, const json_t *doc, const char *where)
 {
@@ -42,79 +50,91 @@ static int add_snapshot(struct cli *c, struct snapshot_log *log, const json_t *d
 	return 0;
 }
 
-/* Reads a sequence of JSON documents. */
-static int read_text(struct cli *c, struct snapshot_log *log, const char *where, struct bytes left)
+/* Removes what an editor may put before the JSON, such as a byte order mark. Returns whether anything is left. */
+static bool drop_blanks(struct buf *text)
+{
+	struct plain_error flaw = {0};
+	struct bytes plain;
+
+	if (plain_text(buf_bytes(text), &plain, &flaw) == 0)
+		buf_drop(text, (size_t)(plain.at - text->data));
+	return !flaw.is_empty;
+}
+
+/* Reads the JSON document at the start of `text`, which continues in `in`, and removes it from there. */
+static int read_document(
+	struct cli *c, struct snapshot_log *log, const char *where, struct tar_reader *in, struct buf *text)
 {
 	char flaw[JSON_FLAW_SIZE];
-	int code = 0;
+	struct jsonscan scan;
+	size_t len = 0, used = 0;
+	json_t *doc = NULL;
+	int code;
 
-	if (!left.len) /* the output of a failed export; with no snapshot at all, the error would blame the node */
-		return out_fail(c, CLI_DATAERR, "export the signed snapshots: p2posctl member export --all",
-			"%s is empty", where);
-	while (!code && left.len) {
-		json_error_t e;
-		json_t *doc = json_loadb(
-			(const char *)left.at, left.len, JSON_DISABLE_EOF_CHECK | JSON_REJECT_DUPLICATES, &e);
-
-		code = doc ? add_snapshot(c, log, doc, where)
-			   : out_fail(c, CLI_DATAERR, "export the signed snapshots: p2posctl member export --all",
-			"%s contains no signed snapshots%s",
-				     where, secret_json_flaw(left, flaw));
-		json_decref(doc);
-		if (!code)
-			left = text_trim(bytes_from(left, (size_t)e.position));
-	}
+	jsonscan_init(&scan, &limits);
+	while (!scan.complete && (len < text->len || tar_read(in, PIECE_BYTES, text)) &&
+		jsonscan_feed(&scan, bytes_from(buf_bytes(text), len), &used) == 0)
+		len += used;
+	if (scan.err == P2P_ERR_TOO_LARGE)
+		return out_fail(c, CLI_DATAERR, NULL,
+			"%s: snapshot %zu exceeds the limit of %zu MiB or %zu JSON values", where, log->count + 1,
+			limits.bytes_max >> 20, limits.values_max);
+	if (scan.complete)
+		doc = jsontext_parse(bytes_head(buf_bytes(text), len));
+	if (doc)
+		code = add_snapshot(c, log, doc, where);
+	else if (in->err || !drop_blanks(text))
+		code = 0; /* the stream has ended, and the caller reports why */
+	else
+		code = out_fail(c, CLI_DATAERR, "export the signed snapshots: p2posctl member export --all",
+			"%s contains no signed snapshots%s", where, secret_json_flaw(buf_bytes(text), flaw));
+	buf_drop(text, doc ? len : text->len);
+	json_decref(doc);
 	return code;
 }
 
-/* Returns nothing if the archive has no such file. */
-static struct bytes find_snapshots(struct bytes archive)
+static bool find_snapshots(struct tar_reader *in)
 {
 	const size_t suffix = strlen(BUNDLE_LISTS);
 	char path[TAR_NAME_MAX + 1];
-	struct bytes content;
+	size_t size;
 
-	while (tar_next(&archive, path, &content))
+	while (tar_next(in, path, &size))
 		if (strlen(path) >= suffix && strcmp(path + strlen(path) - suffix, BUNDLE_LISTS) == 0)
-			return content;
-	return BYTES_NONE;
-}
-
-static int read_bundle(struct cli *c, struct snapshot_log *log, const char *where, struct bytes packed)
-{
-	struct buf archive = BUF_WITH_MAX(FILE_BYTES_MAX);
-	struct bytes content;
-	int code;
-
-	if (tar_unzip(packed, &archive)) {
-		buf_deinit(&archive);
-		return out_fail(c, CLI_DATAERR, "create a support bundle: p2posctl debug bundle",
-			"%s: the archive is damaged, or larger than %d bytes when decompressed", where, FILE_BYTES_MAX);
-	}
-	content = find_snapshots(buf_bytes(&archive));
-	code = content.len ? read_text(c, log, where, text_trim(content))
-			   : out_fail(c, CLI_DATAERR,
-			"create a bundle that includes them: p2posctl debug bundle --lists",
-				     "%s: the support bundle contains no signed snapshots", where);
-	buf_deinit(&archive);
-	return code;
+			return size > 0;
+	return false;
 }
 
 static int read_file(struct cli *c, struct snapshot_log *log, const char *where)
 {
-	struct buf file = BUF_WITH_MAX(FILE_BYTES_MAX);
-	int code = secret_read_bytes(c, "the snapshots", where, SECRET_PLAIN, &file);
-	struct bytes text = buf_bytes(&file);
-	struct plain_error flaw;
+	struct buf text = BUF_INIT;
+	struct tar_reader in;
+	bool is_bundle, has_text;
+	int fd, err, code = secret_open(c, "the snapshots", where, &fd);
 
-	if (!code && text.len > 2 && memcmp(text.at, "\x1f\x8b", 2) == 0) {
-		code = read_bundle(c, log, where, text);
-	} else if (!code) {
-		(void)plain_text(buf_bytes(&file), &text, &flaw); /* on failure, the JSON parser reports the error */
-		code = read_text(c, log, where, text);
-	}
-	buf_deinit(&file);
-	return code;
+	if (code)
+		return code;
+	tar_open(&in, fd, FILE_BYTES_MAX);
+	is_bundle = tar_is_compressed(&in);
+	has_text = (!is_bundle || find_snapshots(&in)) && tar_read(&in, PIECE_BYTES, &text);
+	has_text = has_text && drop_blanks(&text);
+	while (!code && has_text && (text.len > 0 || tar_read(&in, PIECE_BYTES, &text)))
+		code = read_document(c, log, where, &in, &text);
+	buf_deinit(&text);
+	err = tar_close(&in, !code);
+	if (code || (!err && has_text))
+		return code;
+	if (err == P2P_ERR_IO)
+		return out_fail(c, CLI_NOINPUT, NULL, "cannot read %s: %s", where, strerror(errno));
+	if (err)
+		return out_fail(c, CLI_DATAERR, "create a support bundle: p2posctl debug bundle",
+			"%s: the archive is damaged, or larger than %d bytes when decompressed", where, FILE_BYTES_MAX);
+	if (is_bundle)
+		return out_fail(c, CLI_DATAERR, "create a bundle that includes them: p2posctl debug bundle --lists",
+			"%s: the support bundle contains no signed snapshots", where);
+	/* This is the output of a failed export. With no snapshot at all, the error would blame the node. */
+	return out_fail(
+		c, CLI_DATAERR, "export the signed snapshots: p2posctl member export --all", "%s is empty", where);
 }
 
 struct log_reader {
@@ -138,9 +158,33 @@ static json_t *format_hash(const uint8_t hash[CHAIN_HASH_BYTES])
 	return json_string(sodium_bin2hex(hex, sizeof(hex), hash, CHAIN_HASH_BYTES));
 }
 
+static void put_description_changes(
+	json_t *o, const struct snapshot *base, const struct snapshot *s, const json_t *names)
+{
+	json_t *changes, *change;
+	size_t i;
+
+	if (!s->description.body || (!base && !s->chain.is_first))
+		return;
+	changes = description_diff(base ? base->granted : NULL, s->granted);
+	json_array_foreach (changes, i, change)
+		json_object_set(change, "name", json_object_get(names, out_text(change, "peer_id"))); /* unless NULL */
+	json_object_set_new(o, "description_changes", changes);
+}
+
+/* An admin keeps the name of that time, or else has the present one. */
+static const char *find_admin_name(const struct snapshot_log *log, size_t i)
+{
+	const struct snapshot *s = &log->entries[i].snapshot;
+	const char *name = description_find_admin_name(s->granted, &s->issuer);
+
+	return name ? name : description_find_admin_name(log->entries[0].snapshot.granted, &s->issuer);
+}
+
 static json_t *describe_entry(const struct snapshot_log *log, size_t i, const json_t *names)
 {
 	const struct snapshot *s = &log->entries[i].snapshot, *base = snapshot_log_find_base(log, i);
+	const char *admin = find_admin_name(log, i);
 	char at[RFC3339_SIZE], id[PEER_ID_TEXT_SIZE];
 	struct member_list after;
 	struct member_diff d;
@@ -155,6 +199,9 @@ static json_t *describe_entry(const struct snapshot_log *log, size_t i, const js
 		"prev", s->chain.is_given && !s->chain.is_first ? format_hash(s->chain.prev) : json_null(), "lost",
 		log->entries[i].is_lost);
 	history_put_diff(o, &d, names);
+	put_description_changes(o, base, s, names);
+	if (admin)
+		json_object_set_new(o, "issuer_name", json_string(admin));
 	member_diff_deinit(&d);
 	member_list_deinit(&after);
 	return o;
@@ -172,19 +219,20 @@ static void print_ids(struct cli *c, const char *sign, const json_t *entry, cons
 static void print_log(struct cli *c, json_t *r)
 {
 	const json_t *e;
-	char peer[64];
+	char peer[OUT_WHO_SIZE];
 	size_t i;
 
 	json_array_foreach(json_object_get(r, "lists"), i, e) {
 		long long members = (long long)json_integer_value(json_object_get(e, "members"));
 
 		printf("%s  %.12s  %lld member%s, by %s%s\n", out_text(e, "issued_at"), out_text(e, "hash"), members,
-			members == 1 ? "" : "s", out_peer(c, out_text(e, "issuer_peer_id"), peer),
+			members == 1 ? "" : "s", out_who(c, e, "issuer_peer_id", peer),
 			json_is_true(json_object_get(e, "lost")) ? "; lost a conflict" : "");
 		print_ids(c, "+", e, "added");
 		print_ids(c, "-", e, "removed");
 		print_ids(c, "promote", e, "promoted");
 		print_ids(c, "demote", e, "demoted");
+		description_show_changes(stdout, e, "description_changes");
 	}
 }
 
@@ -230,6 +278,10 @@ static json_t *describe_break(const struct snapshot *s, const struct snapshot_lo
 	case SNAPSHOT_LOG_FORGED_LINK:
 		detail = "chain_signature";
 		message = "the signature on its link to the previous snapshot is invalid";
+		break;
+	case SNAPSHOT_LOG_FORGED_DESCRIPTION:
+		detail = "description_signature";
+		message = "the signature on its description is invalid";
 		break;
 	case SNAPSHOT_LOG_UNLINKED:
 		detail = "unlinked";

@@ -2,6 +2,7 @@
 /* node backup: collects the files of a running node in one archive (cli/local/backup.h). */
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <fnmatch.h>
 #include <glob.h>
 #include <grp.h>
@@ -33,7 +34,7 @@ struct collection {
 	struct cli *c;
 	struct place place;
 	struct backup backup;
-	size_t bytes;
+	size_t bytes; /* of the files; in the end, of the archive */
 };
 
 static int fail_read(struct cli *c, const char *file, bool is_denied, const char *reason)
@@ -59,6 +60,28 @@ static struct backup_entry *add_owned(struct collection *k, const char *path, co
 		&k->backup, path, st->st_mode, user ? user->pw_name : "root", group ? group->gr_name : "root");
 }
 
+/* The copy cannot change between its checksum and its place in the archive. */
+static int copy_to_spool(struct collection *k, const char *file, struct backup_entry *e)
+{
+	const int from = open(file, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
+	int error;
+
+	if (from < 0)
+		return fail_errno(k->c, file);
+	error = file_copy_all(from, fileno(e->file));
+	close(from);
+	e->size = (size_t)lseek(fileno(e->file), 0, SEEK_CUR) - e->offset;
+	return error ? out_fail(k->c, CLI_IOERR, NULL, "no backup was written: cannot copy %s to %s: %s", file,
+			       k->place.dir, strerror(error))
+		     : 0;
+}
+
+static int fail_backup(struct collection *k)
+{
+	return out_fail(k->c, k->backup.has_io_error ? CLI_CANTCREAT : CLI_DATAERR, NULL, "no backup was written: %s",
+		k->backup.error);
+}
+
 /* Adds one file or directory. A symbolic link is followed, because its target may be missing on the new machine. */
 static int add_file(struct collection *k, const char *file, const char *path)
 {
@@ -76,8 +99,14 @@ static int add_file(struct collection *k, const char *file, const char *path)
 			BACKUP_BYTES_MAX >> 20);
 	e = add_owned(k, path, &st);
 	e->is_directory = S_ISDIR(st.st_mode);
-	err = e->is_directory ? 0 : file_read(file, &e->content, NULL);
-	k->bytes += e->content.len;
+	if (e->is_directory)
+		return 0;
+	k->bytes += (size_t)st.st_size;
+	if (!backup_reserve(&k->backup, e, (size_t)st.st_size))
+		return fail_backup(k);
+	if (e->file)
+		return copy_to_spool(k, file, e);
+	err = file_read(file, &e->content, NULL);
 	return err ? fail_read(k->c, file, err == P2P_ERR_DENIED, err_text(err)) : 0;
 }
 
@@ -155,22 +184,22 @@ static int add_configuration(struct collection *k)
 	return code ? code : add_guards(k);
 }
 
-static struct buf *add_state(struct collection *k, const char *path)
+static struct backup_entry *add_state(struct collection *k, const char *path)
 {
-	return &backup_add(&k->backup, path, 0600, PLACE_SERVICE_USER, PLACE_SERVICE_USER)->content;
+	return backup_add(&k->backup, path, 0600, PLACE_SERVICE_USER, PLACE_SERVICE_USER);
 }
 
 /* The daemon's user can write to this directory, so root must not follow a link there. */
 static int add_state_file(struct collection *k, const char *path)
 {
 	char *file = secret_path(k->place.dir, path + strlen(BACKUP_STATE));
-	struct buf content = BUF_SECRET(BACKUP_BYTES_MAX);
+	struct buf content = BUF_SECRET(BACKUP_PARSED_MAX);
 	int err = file_read_nofollow(file, &content, NULL), code = 0;
 
 	if (err == P2P_ERR_MISMATCH && strcmp(path, BACKUP_KEY) == 0)
 		err = P2P_ERR_NOT_FOUND; /* a link to a mounted secret is an external key, like a credential */
 	if (!err)
-		buf_swap(add_state(k, path), &content);
+		buf_swap(&add_state(k, path)->content, &content);
 	else if (err != P2P_ERR_NOT_FOUND)
 		code = fail_read(k->c, file, err == P2P_ERR_DENIED, err_text(err));
 	buf_deinit(&content);
@@ -180,7 +209,9 @@ static int add_state_file(struct collection *k, const char *path)
 
 static int add_database(struct collection *k, const char *path, json_t *take_params)
 {
+	struct backup_entry *e;
 	json_t *r = NULL;
+	struct stat st;
 	int code = rpc_call(k->c, "db.backup", take_params, COPY_MS, &r), fd;
 
 	if (code)
@@ -189,9 +220,12 @@ static int add_database(struct collection *k, const char *path, json_t *take_par
 	fd = rpc_take_file(k->c);
 	if (fd < 0)
 		return fail_read(k->c, "the database", false, "p2posd passed no copy");
-	code = secret_read_fd(k->c, fd, "the database", add_state(k, path));
-	close(fd);
-	return code;
+	e = add_state(k, path);
+	e->file = fdopen(fd, "r"); /* the copy has no name, so it does not change */
+	if (!e->file || fstat(fd, &st))
+		return fail_errno(k->c, "the database");
+	e->size = (size_t)st.st_size;
+	return 0;
 }
 
 /* The daemon marks its copy, so that the restored node recovers its voter state before it votes. */
@@ -346,9 +380,18 @@ static void print_written(struct cli *c, json_t *r)
 		out_number(r, "bytes"));
 }
 
-static int write_archive(struct cli *c, const struct backup *b, struct bytes archive)
+static bool fill_archive(void *arg, int fd)
 {
-	int err = file_create(c->argv[0], archive, 0600);
+	struct collection *k = arg;
+	const bool ok = backup_write(&k->backup, cli_now().sec, true, fd);
+
+	k->bytes = (size_t)lseek(fd, 0, SEEK_CUR);
+	return ok;
+}
+
+static int write_archive(struct cli *c, struct collection *k)
+{
+	int err = file_create_with(c->argv[0], fill_archive, k, 0600);
 	json_t *r;
 
 	if (err)
@@ -357,18 +400,18 @@ static int write_archive(struct cli *c, const struct backup *b, struct bytes arc
 					      : NULL,
 			"cannot create %s: %s", c->argv[0], strerror(err == P2P_ERR_EXISTS ? EEXIST : errno));
 	backup_report_saved(c);
-	r = backup_describe(b);
+	r = backup_describe(&k->backup);
 	json_object_set_new(r, "path", json_string(c->argv[0]));
-	json_object_set_new(r, "bytes", json_integer((json_int_t)archive.len));
+	json_object_set_new(r, "bytes", json_integer((json_int_t)k->bytes));
 	return out_result(c, r, CLI_OK, print_written);
 }
 
 /* A small archive fits into the pipe, so the write succeeds although an upload fails before it has read a byte. */
-static int pipe_archive(struct cli *c, struct bytes archive)
+static int pipe_archive(struct cli *c, const struct backup *b)
 {
+	int unread, err = backup_write(b, cli_now().sec, true, STDOUT_FILENO) ? 0 : errno;
 	const int64_t until_ms = cli_clock_ms() + READ_MS;
 	struct pollfd out = {.fd = STDOUT_FILENO};
-	int unread, err = fwrite(archive.at, 1, archive.len, stdout) == archive.len && fflush(stdout) == 0 ? 0 : errno;
 	struct stat st;
 	const bool is_pipe = fstat(out.fd, &st) == 0 && S_ISFIFO(st.st_mode);
 
@@ -388,7 +431,6 @@ static int pipe_archive(struct cli *c, struct bytes archive)
 
 int cmd_node_backup(struct cli *c)
 {
-	struct buf archive = BUF_SECRET(BACKUP_BYTES_MAX);
 	struct collection k = {.c = c};
 	bool is_piped = strcmp(c->argv[0], "-") == 0;
 	int code;
@@ -397,14 +439,12 @@ int cmd_node_backup(struct cli *c)
 		return out_fail(
 			c, CLI_USAGE, NULL, "the archive cannot be written to a terminal or as JSON: name a file");
 	place_locate(c, &k.place);
+	k.backup.spool_dir = k.place.dir;
 	code = collect(&k);
-	if (!code && !backup_encode(&k.backup, cli_now().sec, &archive))
-		code = out_fail(c, CLI_DATAERR, NULL, "no backup was written: %s", k.backup.error);
-	if (!code && !is_piped)
-		code = write_archive(c, &k.backup, buf_bytes(&archive));
-	else if (!code)
-		code = pipe_archive(c, buf_bytes(&archive));
-	buf_deinit(&archive);
+	if (!code && !backup_prepare(&k.backup))
+		code = fail_backup(&k);
+	if (!code)
+		code = is_piped ? pipe_archive(c, &k.backup) : write_archive(c, &k);
 	backup_deinit(&k.backup);
 	place_deinit(&k.place);
 	return code;

@@ -8,6 +8,7 @@
  * on a disk that is lost, so the node must recover like any voter that has forgotten its promises. */
 #include <errno.h>
 #include <grp.h>
+#include <libgen.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,6 +19,7 @@
 #include "cli/cmd/node/backup_print.h"
 #include "cli/local/backup.h"
 #include "cli/local/identity.h"
+#include "cli/local/json_input.h"
 #include "cli/local/secret.h"
 #include "cli/rpc.h"
 #include "cli/process/child.h"
@@ -75,16 +77,11 @@ static int find_owner(struct cli *c, struct target *t, const char *user_name, co
 
 static bool has_same_content(const struct target *t)
 {
-	struct buf content = BUF_SECRET(t->entry->content.len + 1);
 	struct stat st;
-	bool is_same;
 
 	if (t->entry->is_directory)
 		return stat(t->file, &st) == 0 && S_ISDIR(st.st_mode);
-	is_same =
-		file_read(t->file, &content, NULL) == 0 && bytes_eq(buf_bytes(&content), buf_bytes(&t->entry->content));
-	buf_deinit(&content);
-	return is_same;
+	return backup_has_content(t->entry, t->file);
 }
 
 static int refuse_existing(struct cli *c, const char *file, const char *problem)
@@ -133,7 +130,7 @@ static bool is_installed(const struct restore *r)
 	if (!has_same_content(&key))
 		return false;
 	generated = json_loadb((const char *)text->data, text->len, 0, NULL);
-	current = json_load_file(r->place.config, 0, NULL);
+	current = json_input_load(r->place.config, 0);
 	first = identity_get_cluster(generated);
 	now = identity_get_cluster(current);
 	json_decref(generated);
@@ -180,7 +177,7 @@ static bool write_target(const struct place *p, struct target *t)
 		if (!t->is_created || chmod(t->file, t->mode) != 0)
 			return false;
 	} else if (!t->exists) {
-		t->is_created = file_create(t->file, buf_bytes(&t->entry->content), t->mode) == 0;
+		t->is_created = file_create_with(t->file, backup_write_content, (void *)t->entry, t->mode) == 0;
 		if (!t->is_created)
 			return false;
 	}
@@ -346,8 +343,9 @@ static int restore_files(struct restore *r)
 	for (size_t i = 0; i < r->count; i++)
 		is_changed |= r->targets[i].is_created;
 	if (!backup_is_generated(&r->backup)) /* only the running voters can tell whether this applies */
-		out_note(r->c, "note: if no other voter has kept its data, jobs that ran after the backup can run "
-			       "again, and services that were stopped after it start.");
+		out_note(r->c, "note: if no other voter has kept its data, the next run of a job can need --rerun, "
+			       "and every change since the backup is undone: stopped services start, and revoked "
+			       "admins can sign.");
 	failed = enable_units(r);
 	code = json_array_size(failed) ? CLI_FAILED : CLI_OK;
 	result = backup_describe(&r->backup);
@@ -357,15 +355,27 @@ static int restore_files(struct restore *r)
 	return out_result(r->c, result, code, print_restored);
 }
 
+/* The spool is on the disk that will hold the database, because /tmp may be in memory or read-only. */
+static int read_backup(struct cli *c, struct backup *b)
+{
+	char *dir = xstrdup(cli_given(c, "data-dir") ? cli_value(c, "data-dir") : CLI_STATE_DEFAULT);
+	int fd, code = secret_open(c, "the backup", c->argv[0], &fd);
+
+	if (!cli_given(c, "dry-run"))
+		b->spool_dir = access(dir, F_OK) == 0 ? dir : dirname(dir);
+	if (!code && !backup_decode(b, fd))
+		code = out_fail(c, b->has_io_error ? CLI_CANTCREAT : CLI_DATAERR, NULL, "cannot restore %s: %s",
+			c->argv[0], b->error);
+	b->spool_dir = NULL;
+	free(dir);
+	return code;
+}
+
 int cmd_node_restore(struct cli *c)
 {
-	struct buf archive = BUF_SECRET(BACKUP_BYTES_MAX);
 	struct restore r = {.c = c};
-	int code = secret_read_bytes(c, "the backup", c->argv[0], SECRET_PLAIN, &archive);
+	int code = read_backup(c, &r.backup);
 
-	if (!code && !backup_decode(&r.backup, buf_bytes(&archive)))
-		code = out_fail(c, CLI_DATAERR, NULL, "cannot restore %s: %s", c->argv[0], r.backup.error);
-	buf_deinit(&archive);
 	if (!code && cli_given(c, "sole-voter"))
 		code = add_confirmation(c, &r.backup);
 	else if (!code)

@@ -2,7 +2,6 @@
 """node backup and node restore, the refusal of bad backups, and doctor's check for lost definitions."""
 import gzip
 import hashlib
-import io
 import json
 import os
 import tarfile
@@ -12,6 +11,7 @@ from typing import Any
 from lib.abilities import needs
 from lib.advice import find_hint, mark_followed, pattern, runs
 from lib.archives import describe_tree
+from lib.large_inputs import pack
 from lib.servers import ManualSite
 from p2pos import Cluster, Formed, Net, ctl, strangers, wait_until
 
@@ -19,16 +19,6 @@ START = "  systemctl enable --now p2posd%s\n"
 MOVE_AWAY = "restore on a new machine, or stop p2posd and move the existing files away"
 LOST = "add the service here again; or, if this server must not run it: p2posctl service remove %s"
 DEFINITION = '{"resources": [{"command": ["sleep", "1000"]}]}'
-
-
-def pack(files: dict[str, bytes]) -> bytes:
-    out = io.BytesIO()
-    with tarfile.open(fileobj=out, mode="w:gz", format=tarfile.USTAR_FORMAT) as tar:
-        for name, content in files.items():
-            info = tarfile.TarInfo(name)
-            info.size = len(content)
-            tar.addfile(info, io.BytesIO(content))
-    return out.getvalue()
 
 
 class Archives(Formed):
@@ -128,13 +118,32 @@ class Voter(unittest.TestCase):
             old.stop()
             other.stop()
             new = c.add(port=old.port)
-            self.assertIn("can run again", ctl("node", "restore", c.dir / "backup", "--data-dir", new.dir).err)
+            self.assertIn("can need --rerun", ctl("node", "restore", c.dir / "backup", "--data-dir", new.dir).err)
             new.start().wait_state("degraded")
             status = new.status()
             self.assertEqual((status["node"]["peer_id"], status["lease_status"]["phase"]), (old.peer_id, "recovering"))
             wait_until("the contact is loaded", lambda: contact in new.ctl("contact", "list").out)
             wait_until("the group is loaded", lambda: "ops" in new.ctl("group", "list").out)
             new.ctl("msg", "send", other.peer_id, "the new database takes messages")
+
+    def test_a_job_is_not_repeated_after_every_voter_was_restored(self) -> None:
+        job = ("once", "invoices", "--key", "2027-02", "--", "echo", "sent")
+        with Cluster(2) as c:
+            nodes = list(c.form())
+            c.wait_voters()
+            for node in nodes:
+                node.ctl("node", "backup", c.dir / f"{node.name}.backup")
+            self.assertEqual(nodes[0].ctl(*job).out, "sent\n")
+            restored = [c.add(port=node.port) for node in nodes]
+            for old, new in zip(nodes, restored, strict=True):
+                old.stop()
+                ctl("node", "restore", c.dir / f"{old.name}.backup", "--data-dir", new.dir)
+            for node in restored:
+                node.start()
+            for node in restored:
+                answer = node.ctl(*job, check=False)
+                self.assertEqual((answer.code, answer.out, "voters were restored" in answer.err), (1, "", True), answer.err)
+            self.assertEqual(restored[0].ctl(*job[:2], "--rerun", *job[2:]).out, "sent\n")
 
 
 @needs("mounts", "users")

@@ -2,6 +2,9 @@
 /* Archives are read by everybody else's tar in tests/e2e; here: sizes, limits, the end. */
 #include "cli/local/tar.h"
 
+#include <sys/mman.h>
+#include <unistd.h>
+
 #include "proto/base/err.h"
 #include "tests/lib/p2ptest.h"
 
@@ -60,12 +63,36 @@ static void a_bundle_of_an_earlier_release_is_read(void **state)
 	buf_deinit(&out);
 }
 
+static void open_bytes(struct tar_reader *r, struct bytes archive, size_t max)
+{
+	const int fd = memfd_create("archive", 0);
+
+	assert_int_equal(pwrite(fd, archive.at, archive.len, 0), archive.len);
+	tar_open(r, fd, max);
+}
+
+/* Reads all files, and returns the result of tar_close(). */
+static int read_files(struct bytes archive, size_t max, struct buf *content)
+{
+	char name[TAR_NAME_MAX + 1];
+	struct tar_reader r;
+	size_t size;
+
+	buf_reset(content);
+	open_bytes(&r, archive, max);
+	while (tar_next(&r, name, &size))
+		while (tar_read(&r, 1000, content))
+			continue;
+	return tar_close(&r, true);
+}
+
 static void what_was_packed_is_found_again(void **state)
 {
 	static uint8_t large[70000];
 	struct buf tar = BUF_INIT, packed = BUF_INIT, out = BUF_INIT;
 	char name[TAR_NAME_MAX + 1];
-	struct bytes rest, content;
+	struct tar_reader r;
+	size_t size;
 
 	(void)state;
 	large[69999] = 7;
@@ -75,20 +102,29 @@ static void what_was_packed_is_found_again(void **state)
 	assert_ok(tar_gzip(buf_bytes(&tar), &packed));
 	assert_ok(tar_unzip(buf_bytes(&packed), &out));
 	assert_bytes(buf_bytes(&out), buf_bytes(&tar));
-	rest = buf_bytes(&out);
-	assert_true(tar_next(&rest, name, &content));
+	buf_reset(&out);
+	open_bytes(&r, buf_bytes(&packed), tar.len);
+	assert_true(tar_next(&r, name, &size));
 	assert_string_equal(name, "dir/a");
-	assert_bytes(content, bytes_of(large, sizeof(large)));
-	assert_true(tar_next(&rest, name, &content));
-	assert_bytes(content, bytes_str("x"));
-	assert_false(tar_next(&rest, name, &content));
+	assert_int_equal(size, sizeof(large));
+	assert_true(tar_next(&r, name, &size));
+	assert_true(tar_read(&r, 1000, &out));
+	assert_bytes(buf_bytes(&out), bytes_str("x"));
+	assert_false(tar_next(&r, name, &size));
+	assert_ok(tar_close(&r, true));
+	assert_ok(read_files(buf_bytes(&tar), tar.len, &out));
+	assert_bytes(bytes_head(buf_bytes(&out), sizeof(large)), bytes_of(large, sizeof(large)));
+	/* The limit counts every byte, and a file that exceeds it is refused by its header. */
+	assert_err(read_files(buf_bytes(&packed), tar.len - 1, &out), P2P_ERR_TOO_LARGE);
+	assert_err(read_files(buf_bytes(&packed), sizeof(large), &out), P2P_ERR_TOO_LARGE);
+	assert_int_equal(out.len, 0);
 	/* Cut anywhere it is read as far as it goes, and no further. */
 	for (size_t cut = 0; cut < tar.len; cut += 997) {
-		rest = bytes_head(buf_bytes(&tar), cut);
-		while (tar_next(&rest, name, &content))
-			assert_true(content.len <= cut);
+		assert_ok(read_files(bytes_head(buf_bytes(&tar), cut), tar.len, &out));
+		assert_true(out.len <= cut);
 	}
 	for (size_t cut = 2; cut < packed.len; cut++) {
+		assert_err(read_files(bytes_head(buf_bytes(&packed), cut), tar.len, &out), P2P_ERR_INVALID);
 		buf_reset(&out);
 		assert_err(tar_unzip(bytes_head(buf_bytes(&packed), cut), &out), P2P_ERR_INVALID);
 	}
@@ -98,6 +134,7 @@ static void what_was_packed_is_found_again(void **state)
 	assert_int_equal(out.len, tar.len);
 	packed.data[packed.len - 8] ^= 1;
 	assert_int_equal(tar_unzip(buf_bytes(&packed), &out), P2P_ERR_INVALID);
+	assert_err(read_files(buf_bytes(&packed), tar.len, &out), P2P_ERR_INVALID);
 	buf_deinit(&tar);
 	buf_deinit(&packed);
 	buf_deinit(&out);
