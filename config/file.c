@@ -148,8 +148,13 @@ static void dir_of(const char *path, char dir[PATH_MAX])
 	snprintf(dir, PATH_MAX, "%.*s", slash ? (len ? (int)len : 1) : 1, slash ? path : ".");
 }
 
+static bool write_text(void *text, int fd)
+{
+	return file_write_all(fd, *(const struct bytes *)text) == 0;
+}
+
 /* A synced file beside `path` with its future contents, mode and owner; its name in `temp`. */
-static int write_beside(const char *path, struct bytes text, mode_t mode, const struct stat *old,
+static int write_beside(const char *path, file_fill_fn *fill, void *arg, mode_t mode, const struct stat *old,
 	char temp[PATH_MAX])
 {
 	int fd, err;
@@ -159,7 +164,7 @@ static int write_beside(const char *path, struct bytes text, mode_t mode, const 
 	fd = mkostemp(temp, O_CLOEXEC);
 	if (fd < 0)
 		return err_of_errno(errno);
-	err = file_write_all(fd, text) ? P2P_ERR_IO : 0;
+	err = fill(arg, fd) ? 0 : P2P_ERR_IO;
 	/* Owner first: changing it may clear mode bits. Without the right to do so it stays ours,
 	 * and then for us alone: its group is no longer the one that the mode was meant for. */
 	if (!err && old && fchown(fd, old->st_uid, old->st_gid) != 0)
@@ -227,7 +232,7 @@ int file_replace_locked(const char *path, struct bytes text, mode_t mode, int *l
 			return P2P_ERR_TOO_LARGE;
 	}
 	exists = stat(real, &old) == 0;
-	err = write_beside(real, text, exists ? old.st_mode & 07777 : mode, exists ? &old : NULL,
+	err = write_beside(real, write_text, &text, exists ? old.st_mode & 07777 : mode, exists ? &old : NULL,
 		temp);
 	if (err)
 		return err;
@@ -249,8 +254,13 @@ int file_replace_locked(const char *path, struct bytes text, mode_t mode, int *l
 
 int file_create(const char *path, struct bytes text, mode_t mode)
 {
+	return file_create_with(path, write_text, &text, mode);
+}
+
+int file_create_with(const char *path, file_fill_fn *fill, void *arg, mode_t mode)
+{
 	char temp[PATH_MAX], dir[PATH_MAX];
-	int err = write_beside(path, text, mode, NULL, temp);
+	int err = write_beside(path, fill, arg, mode, NULL, temp);
 
 	if (err)
 		return err;

@@ -34,6 +34,9 @@ int file_replace(const char *path, struct bytes text, mode_t mode);
 /* As file_replace(), but P2P_ERR_EXISTS when `path` is there, also when somebody else creates it
  * meanwhile. */
 int file_create(const char *path, struct bytes text, mode_t mode);
+/* The same for content that `fill` writes to `fd`. It returns false with errno set. */
+typedef bool file_fill_fn(void *arg, int fd);
+int file_create_with(const char *path, file_fill_fn *fill, void *arg, mode_t mode);
 
 /* Excludes other editors of an existing file or directory, from before it is read until the change has taken effect.
  * The lock is a flock(2) on the file itself: it leaves nothing behind, and only a user who can read the file can hold

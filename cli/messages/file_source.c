@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/statvfs.h>
@@ -12,6 +13,8 @@
 #include "config/file.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+
+#define WRITEBACK_BYTES (8 << 20)
 
 /* ---- directory trees ---- */
 
@@ -122,7 +125,7 @@ int tree_walk(struct tree_walk *w, int dir)
 struct pass {
 	struct file_source *source;
 	int copy;           /* -1: only the hash is wanted */
-	uint8_t *expected;  /* if set, the source is compared with `copy` instead of being hashed and written */
+	uint8_t *expected;  /* if set, the source is compared with `copy` instead of being written */
 	uint8_t *piece;
 	size_t len;         /* of the piece so far */
 	uint64_t done;      /* in earlier pieces */
@@ -153,12 +156,16 @@ static int flush_piece(struct pass *p)
 			return EIO;
 		return memcmp(p->expected, piece.at, piece.len) == 0 ? 0 : EAGAIN;
 	}
-	file_hash_piece(piece, &hash);
-	(void)buf_put(&p->hashes, bytes_of(hash.at, sizeof(hash.at)));
 	if (s->on_progress)
 		s->on_progress(s->arg, p->done);
-	if (p->copy < 0)
+	if (p->copy < 0) {
+		file_hash_piece(piece, &hash);
+		(void)buf_put(&p->hashes, bytes_of(hash.at, sizeof(hash.at)));
 		return s->on_piece ? s->on_piece(s->arg, piece) : 0;
+	}
+	/* The disk starts now, so that little is left for the daemon's fsync(), which also reports any error. */
+	if (p->done % WRITEBACK_BYTES == 0 || piece.len < FILE_PIECE_BYTES)
+		(void)sync_file_range(p->copy, 0, 0, SYNC_FILE_RANGE_WRITE);
 	if (s->is_stream && is_disk_full(p->copy, piece.len, s->reserve_max))
 		return ENOSPC;
 	return file_write_all(p->copy, piece);
@@ -275,10 +282,8 @@ static int run_pass(struct file_source *s, int copy, bool compares)
 		s->offer.size = p.done;
 	if (!err && p.done != s->offer.size)
 		err = EAGAIN;
-	if (!err && !compares) {
+	if (!err && copy < 0)
 		file_hash_list(p.done, (const struct file_hash *)p.hashes.data, file_pieces(p.done), &s->offer.root);
-		err = copy < 0 ? 0 : file_write_all(copy, buf_bytes(&p.hashes));
-	}
 	buf_deinit(&p.hashes);
 	free(p.piece);
 	free(p.expected);
@@ -290,13 +295,52 @@ int file_source_hash(struct file_source *s)
 	return run_pass(s, -1, false);
 }
 
+struct hashing {
+	int copy;
+	uint64_t size;
+	struct file_hash *list;
+	_Atomic uint32_t next; /* the first piece that no thread has taken */
+	_Atomic int err;
+};
+
+static void *hash_pieces(void *arg)
+{
+	struct hashing *h = arg;
+	uint8_t *piece = xmalloc(FILE_PIECE_BYTES);
+
+	for (uint32_t i; !h->err && (i = h->next++) < file_pieces(h->size);) {
+		const size_t len = file_piece_len(h->size, i);
+
+		if (pread(h->copy, piece, len, (off_t)i * FILE_PIECE_BYTES) == (ssize_t)len)
+			file_hash_piece(bytes_of(piece, len), &h->list[i]);
+		else
+			h->err = EIO;
+	}
+	free(piece);
+	return NULL;
+}
+
 /* Timestamps miss writes through mmap() and writes within one clock tick, so the copy is also compared with the
- * source. That finds changes to a directory as well. */
+ * source. That finds changes to a directory as well. Hashing costs most, so a second thread shares it. */
 int file_source_copy(struct file_source *s, int to)
 {
-	int err = run_pass(s, to, false);
+	const int err = run_pass(s, to, false);
+	const uint32_t count = err ? 0 : file_pieces(s->offer.size);
+	struct hashing h = {.copy = to, .size = s->offer.size, .list = xcalloc(count + 1, sizeof(*h.list)), .err = err};
+	pthread_t thread;
+	const bool has_thread = count > 1 && pthread_create(&thread, NULL, hash_pieces, &h) == 0;
+	const int changed = err || s->is_stream ? 0 : run_pass(s, to, true);
 
-	return err || s->is_stream ? err : run_pass(s, to, true);
+	if (changed)
+		h.err = changed;
+	(void)hash_pieces(&h);
+	if (has_thread)
+		(void)pthread_join(thread, NULL);
+	file_hash_list(h.size, h.list, count, &s->offer.root);
+	if (!h.err)
+		h.err = file_write_all(to, bytes_of(h.list, count * sizeof(*h.list)));
+	free(h.list);
+	return h.err;
 }
 
 static int measure_entry(void *arg, const struct tree_entry *e)

@@ -69,8 +69,7 @@ static struct bytes get_last_component(const char *path)
 	return slash ? bytes_from(all, (size_t)(slash + 1 - all.at)) : all;
 }
 
-/* Appends the name of what `path` refers to. Offers are UTF-8, so any other byte is percent-encoded. */
-static void derive_name(const char *path, struct buf *out)
+void file_upload_derive_name(const char *path, struct buf *out)
 {
 	struct bytes name = get_last_component(path);
 	char *real = bytes_eq(name, BYTES_LIT(".")) || bytes_eq(name, BYTES_LIT("..")) ? realpath(path, NULL) : NULL;
@@ -96,7 +95,7 @@ static int choose_name(struct cli *c, const char *path, const char *name, struct
 	if (name)
 		(void)buf_put_str(&chosen, name);
 	else
-		derive_name(path, &chosen);
+		file_upload_derive_name(path, &chosen);
 	is_valid = chosen.len <= max && file_name_is_safe(buf_bytes(&chosen));
 	if (is_valid)
 		(void)snprintf(offer->name, sizeof(offer->name), "%s%s", buf_cstr(&chosen), suffix);

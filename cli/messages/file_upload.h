@@ -11,6 +11,9 @@
 
 #define FILE_UPLOAD_KEEP_MS (10 * 60000) /* for file.send and file.code, which wait for the daemon's disk */
 
+/* Appends the name of what `path` refers to. Offers are UTF-8, so any other byte is percent-encoded. */
+void file_upload_derive_name(const char *path, struct buf *out);
+
 /* Checks that `path` ("-": standard input) can be sent as `name` (NULL: its own name), without reading its content. */
 int file_upload_check(struct cli *c, const char *path, const char *name);
 

@@ -20,7 +20,8 @@
 
 /* A piece that is being written to disk. */
 struct piece_write {
-	struct piece_write *next;
+	struct piece_write *next; /* in `spare` */
+	struct download *c;
 	uint32_t piece;
 	struct peer_id from;
 	struct buf owner; /* of `data` */
@@ -35,14 +36,11 @@ static bool is_directory(const struct download *c)
 
 /* ---- closing ---- */
 
-static void free_writes(struct piece_write **list)
+static void free_writes(struct download *c)
 {
-	while (*list) {
-		struct piece_write *w = *list;
-
-		*list = w->next;
+	for (struct piece_write *w; (w = c->spare); free(w)) {
+		c->spare = w->next;
 		buf_deinit(&w->owner);
-		free(w);
 	}
 }
 
@@ -53,9 +51,7 @@ static void download_free(struct download *c)
 	free(c->list);
 	free(c->pieces);
 	free(c->checked);
-	free_writes(&c->spare);
-	free_writes(&c->waiting);
-	free_writes(&c->batch);
+	free_writes(c);
 	free(c);
 }
 
@@ -152,7 +148,7 @@ static void keep_as_source(struct download *c)
 	struct files *f = c->f;
 
 	close(c->fd);
-	free_writes(&c->spare);
+	free_writes(c);
 	c->fd = -1;
 	c->is_published = true;
 	list_remove(&c->node);
@@ -205,7 +201,8 @@ static void on_name_recorded(void *arg, const struct msgdb_result *a)
 }
 
 /* The name is queued before the receipt, so a sender that waits for the receipt has the name by then. A sender of an
- * earlier release would never read the report, so it is then only recorded, for file.list on this node. */
+ * earlier release would never read the report, so it is then only recorded, for file.list on this node. It is
+ * lazy, so that it shares the transaction of confirm_offer(). */
 static void report_name(struct download *c)
 {
 	struct message m = {.to = *download_sender(c), .topic = BYTES_LIT(FILE_STORED_TOPIC)};
@@ -218,7 +215,7 @@ static void report_name(struct download *c)
 	c->jobs++;
 	c->f->jobs++;
 	if (c->offer.attributes.is_known)
-		err = messenger_send(c->f->o.messenger, &m, MESSAGE_LIFE_MS_DEFAULT, false, on_name_queued, c);
+		err = messenger_send(c->f->o.messenger, &m, MESSAGE_LIFE_MS_DEFAULT, true, on_name_queued, c);
 	else
 		err = messenger_record_unsent(c->f->o.messenger, &m, on_name_recorded, c);
 	if (err)
@@ -287,14 +284,12 @@ void download_retry_later(struct download *c, int err)
 	loop_timer_in_ms(c->f->o.loop, &c->timer, ms < RETRY_MS_MAX ? ms : RETRY_MS_MAX);
 }
 
-/* Writes all pieces that arrived while the disk was busy in one job, because each thread switch is costly on a busy
- * host. */
-static void write_batch(void *arg)
+/* Each piece has its own job, so that several cores hash, and each finished piece makes room for a request. */
+static void write_piece(void *arg)
 {
-	struct download *c = arg;
+	struct piece_write *w = arg;
 
-	for (struct piece_write *w = c->batch; w; w = w->next)
-		w->err = file_disk_put(c->fd, w->piece, w->data, &c->list[w->piece]);
+	w->err = file_disk_put(w->c->fd, w->piece, w->data, &w->c->list[w->piece]);
 }
 
 static uint64_t count_stored_bytes(const struct download *c)
@@ -331,26 +326,21 @@ static int handle_write_result(struct download *c, const struct piece_write *w)
 	return 0;
 }
 
-static void start_next_batch(struct download *c);
-
 static void on_written(void *arg)
 {
-	struct download *c = arg;
-	struct piece_write *w;
-	int err = 0;
+	struct piece_write *w = arg;
+	struct download *c = w->c;
+	int err;
 
+	w->next = c->spare;
+	c->spare = w;
 	if (!finish_job(c))
 		return;
-	while ((w = c->batch)) {
-		c->batch = w->next;
-		c->in_flight--;
-		c->pieces[w->piece].state = w->err ? PIECE_MISSING : PIECE_STORED;
-		c->pieces_stored += !w->err;
-		c->new_piece = w->err ? c->new_piece : w->piece + 1;
-		err = err ? err : handle_write_result(c, w);
-		w->next = c->spare;
-		c->spare = w;
-	}
+	c->in_flight--;
+	c->pieces[w->piece].state = w->err ? PIECE_MISSING : PIECE_STORED;
+	c->pieces_stored += !w->err;
+	c->new_piece = w->err ? c->new_piece : w->piece + 1;
+	err = handle_write_result(c, w);
 	if (err == P2P_ERR_MISMATCH) {
 		download_refuse(c, "the received data does not match the offer");
 		return;
@@ -361,18 +351,7 @@ static void on_written(void *arg)
 	}
 	c->failures = 0;
 	report_progress(c);
-	start_next_batch(c);
 	download_continue(c);
-}
-
-static void start_next_batch(struct download *c)
-{
-	if (c->batch || !c->waiting)
-		return;
-	c->batch = c->waiting;
-	c->waiting = NULL;
-	c->jobs++;
-	files_start_job(c->f, write_batch, on_written, c);
 }
 
 void download_write_piece(struct source *x, uint32_t piece, struct bytes data)
@@ -381,6 +360,7 @@ void download_write_piece(struct source *x, uint32_t piece, struct bytes data)
 	struct piece_write *w = c->spare ? c->spare : xcalloc(1, sizeof(*w));
 
 	c->spare = w->next;
+	w->c = c;
 	w->piece = piece;
 	w->from = x->peer;
 	w->data = data;
@@ -390,9 +370,8 @@ void download_write_piece(struct source *x, uint32_t piece, struct bytes data)
 		w->data = buf_bytes(&w->owner);
 	}
 	c->pieces[piece].state = PIECE_WRITING;
-	w->next = c->waiting;
-	c->waiting = w;
-	start_next_batch(c);
+	c->jobs++;
+	files_start_job(c->f, write_piece, on_written, w);
 }
 
 static void check_stored_pieces(void *arg)

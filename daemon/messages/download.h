@@ -45,8 +45,8 @@ struct download {
 	uint32_t new_piece;        /* the latest stored piece, from 1; the next request reports it to the sender */
 	struct file_hash *list;
 	struct piece *pieces;
-	struct piece_write *batch, *waiting, *spare; /* being written, queued for writing, and free for reuse */
-	bool *checked;                               /* the result of check_stored_pieces() */
+	struct piece_write *spare; /* free for reuse */
+	bool *checked;             /* the result of check_stored_pieces() */
 	bool has_hashes, has_requested_hashes;
 	bool is_busy;   /* a job is working on the whole file */
 	bool is_closed; /* the last job frees this struct */

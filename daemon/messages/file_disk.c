@@ -13,6 +13,8 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
+#define WRITEBACK_PIECES 16
+
 int file_disk_error(void)
 {
 	return errno == ENOENT ? P2P_ERR_NOT_FOUND : errno == ENOSPC || errno == EDQUOT ? P2P_ERR_FULL : P2P_ERR_IO;
@@ -202,6 +204,9 @@ int file_disk_put(int fd, uint32_t piece, struct bytes data, const struct file_h
 	file_hash_piece(data, &got);
 	if (!file_hash_eq(&got, hash))
 		return P2P_ERR_MISMATCH;
+	/* The disk works during the transfer, so that little is left for fsync(), which also reports any error. */
+	if (piece % WRITEBACK_PIECES == WRITEBACK_PIECES - 1)
+		(void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
 	return file_disk_write_at(fd, data, (uint64_t)piece * FILE_PIECE_BYTES);
 }
 

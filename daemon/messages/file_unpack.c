@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "config/file.h"
+#include "config/tree_sync.h"
 #include "daemon/messages/file_disk.h"
 #include "daemon/messages/files_private.h"
 #include "proto/base/err.h"
@@ -159,7 +160,7 @@ static int fill_staging(struct unpacking *u, const struct file_attributes *a)
 		err = visit_entries(u, set_time);
 	if (!err)
 		err = file_disk_set_attributes(u->root, a);
-	if (!err && syncfs(u->root) != 0) /* one flush instead of one for each file */
+	if (!err && tree_sync(u->root) != 0)
 		err = P2P_ERR_IO;
 	close(u->root);
 	return err;

@@ -7,7 +7,7 @@
 
 #include "cli/cmd.h"
 #include "cli/cmd/messages/msg.h"
-#include "cli/messages/file_upload.h"
+#include "cli/messages/file_batch.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/escape.h"
@@ -20,28 +20,24 @@
 #define IDLE_TIMEOUT_MS 60000 /* after this long without progress, the daemon continues alone */
 #define RECHECK_MS      100   /* while the daemon is identifying a recipient */
 #define UNSTARTED_MS    2000  /* after that, a contact's download probably waits for approval */
-#define PATHS_MAX       100   /* per command */
 
 struct transfer {
 	struct cli *c;
+	struct cli *events; /* a second connection, because only a few events are kept during a call */
 	bool is_one_of_several;
-	char name[FILE_NAME_MAX + 1]; /* in the recipient's inbox, unless that name is taken */
-	uint64_t size;
-	char root[FILE_HASH_TEXT_SIZE];
-	json_t *result;  /* of file.send; each message gets a `state`, a `reason`, `bytes`, `file` and `stored_as` */
-	struct view_sent sent; /* borrows from `result` */
-	size_t outstanding; /* recipients without a final state */
+	struct file_batch sent; /* each message gets a `state`, a `reason` and `bytes` */
+	size_t outstanding;     /* messages without a final state */
 	struct progress progress;
 };
 
 /* ---- waiting for the recipients ---- */
 
-static void describe_received(const struct transfer *s, const json_t *m, struct buf *out)
+static void describe_received(const json_t *m, struct buf *out)
 {
 	const char *stored = json_string_value(json_object_get(m, "stored_as"));
 
 	(void)buf_put_str(out, "received");
-	if (stored && strcmp(stored, s->name) != 0) {
+	if (stored && strcmp(stored, out_text(m, "file")) != 0) {
 		(void)buf_put_str(out, " as ");
 		escape_text(out, bytes_str(stored), false);
 	}
@@ -58,23 +54,24 @@ static bool is_contact(struct cli *c, const json_t *m)
 
 static void finish_recipient(struct transfer *s, json_t *m, const char *state, const char *reason)
 {
-	char who[OUT_WHO_SIZE];
+	const struct file_offer *offer = file_batch_get_offer(&s->sent, m);
+	char who[OUT_WHO_SIZE], name[FILE_NAME_MAX + 1];
 	struct buf why = BUF_INIT;
 
 	s->outstanding--;
 	json_object_set_new(m, "state", json_string(state));
 	json_object_set_new(m, "reason", reason ? json_string(reason) : json_null());
 	if (strcmp(state, "read") == 0) /* progress events are rate-limited, so the last one may be outdated */
-		json_object_set_new(m, "bytes", json_integer((json_int_t)s->size));
+		json_object_set_new(m, "bytes", json_integer((json_int_t)offer->size));
 	if (s->c->json || s->c->quiet || s->c->field)
 		return;
 	progress_clear(&s->progress);
 	if (s->is_one_of_several) {
-		escape_text(&why, bytes_str(s->name), false);
+		escape_text(&why, bytes_str(file_offer_inbox_name(offer, name)), false);
 		(void)buf_put_str(&why, ": ");
 	}
 	if (strcmp(state, "read") == 0)
-		describe_received(s, m, &why);
+		describe_received(m, &why);
 	else if (strcmp(state, "pending") == 0 && !reason)
 		(void)buf_put_str(&why, is_contact(s->c, m) ? "offline; it can accept the file when it returns"
 							    : "offline; it will receive the file when it returns");
@@ -96,9 +93,18 @@ static json_t *find_outstanding(const struct transfer *s, const char *key, const
 	size_t i;
 
 	json_array_foreach (s->sent.messages, i, m)
-		if (view_is_same(out_text(m, key), value))
-			return is_outstanding(m) ? m : NULL;
+		if (is_outstanding(m) && view_is_same(out_text(m, key), value))
+			return m;
 	return NULL;
+}
+
+/* Finds the outstanding offer that a report of `peer` refers to. */
+static json_t *find_reported(const struct transfer *s, const struct message_id *offer, const char *peer)
+{
+	char id[MESSAGE_ID_TEXT_SIZE];
+	json_t *m = find_outstanding(s, "id", message_id_text(offer, id));
+
+	return m && view_is_same(view_read_peer(m).id, peer) ? m : NULL;
 }
 
 static void handle_refusal(struct transfer *s, json_t *m, const char *id)
@@ -110,17 +116,16 @@ static void handle_refusal(struct transfer *s, json_t *m, const char *id)
 	buf_deinit(&body);
 }
 
-static void handle_stored_name(struct transfer *s, const json_t *e)
+static void handle_stored_name(struct transfer *s, const struct view_delivery_event *e)
 {
-	char id[MESSAGE_ID_TEXT_SIZE];
 	struct buf body = BUF_INIT;
 	struct message_id offer;
 	struct bytes name;
-	json_t *m = find_outstanding(s, "peer_id", out_text(e, "peer_id"));
+	json_t *m = NULL;
 
-	if (m && msg_fetch_body(s->c, out_text(e, "id"), &body) &&
-		file_stored_parse(buf_bytes(&body), &offer, &name) == 0 &&
-		strcmp(message_id_text(&offer, id), out_text(m, "id")) == 0)
+	if (msg_fetch_body(s->c, e->id, &body) && file_stored_parse(buf_bytes(&body), &offer, &name) == 0)
+		m = find_reported(s, &offer, e->peer_id);
+	if (m)
 		json_object_set_new(m, "stored_as", json_stringn((const char *)name.at, name.len));
 	buf_deinit(&body);
 }
@@ -128,13 +133,13 @@ static void handle_stored_name(struct transfer *s, const json_t *e)
 /* The recipient reports the first attempt that has failed. */
 static void handle_obstacle(struct transfer *s, const struct view_delivery_event *e)
 {
-	char id[MESSAGE_ID_TEXT_SIZE];
 	struct buf body = BUF_INIT, why = BUF_INIT;
 	struct outcome o;
-	json_t *m = find_outstanding(s, "peer_id", e->peer_id);
+	json_t *m = NULL;
 
-	if (m && msg_fetch_body(s->c, e->id, &body) && outcome_parse(buf_bytes(&body), &o) == 0 &&
-		strcmp(message_id_text(&o.id, id), view_read_sent_id(m)) == 0) {
+	if (msg_fetch_body(s->c, e->id, &body) && outcome_parse(buf_bytes(&body), &o) == 0)
+		m = find_reported(s, &o.id, e->peer_id);
+	if (m) {
 		(void)buf_put_str(&why, "not received yet; it tries again until the offer expires: ");
 		escape_text(&why, o.output, false);
 		finish_recipient(s, m, "delivered", buf_cstr(&why));
@@ -143,29 +148,39 @@ static void handle_obstacle(struct transfer *s, const struct view_delivery_event
 	buf_deinit(&why);
 }
 
+static void handle_progress(struct transfer *s, struct view_progress p)
+{
+	char root[FILE_HASH_TEXT_SIZE];
+	json_t *m;
+	size_t i;
+
+	json_array_foreach (s->sent.messages, i, m)
+		if (is_outstanding(m) && view_is_same(view_read_peer(m).id, p.peer_id) &&
+			view_is_same(file_hash_text(&file_batch_get_offer(&s->sent, m)->root, root), p.root))
+			json_object_set_new(m, "bytes", json_integer((json_int_t)p.stored));
+}
+
 static void handle_event(struct transfer *s, const json_t *event)
 {
 	struct view_delivery_event e;
 	struct view_error error;
-	bool is_reply, is_progress;
+	bool is_reply;
 	json_t *m;
 
-	if (view_decode_delivery_event(event, &e, &error))
+	if (view_decode_delivery_event(event, &e, &error) || !find_outstanding(s, "peer_id", e.peer_id))
 		return;
 	is_reply = view_is_same(e.type, "msg.received");
-	is_progress = view_is_same(e.type, "file.progress");
-	m = is_progress ? find_outstanding(s, "peer_id", e.peer_id)
-			: find_outstanding(s, "id", is_reply ? e.in_reply_to : e.id);
+	if (view_is_same(e.type, "file.progress"))
+		handle_progress(s, view_read_progress(event));
 	if (is_reply && view_is_same(e.topic, FILE_STORED_TOPIC))
-		handle_stored_name(s, event);
+		handle_stored_name(s, &e);
 	if (is_reply && view_is_same(e.topic, OUTCOME_TOPIC))
 		handle_obstacle(s, &e);
+	m = find_outstanding(s, "id", is_reply ? e.in_reply_to : e.id);
 	if (!m)
 		return;
 	if (is_reply)
 		handle_refusal(s, m, e.id);
-	else if (is_progress && strcmp(out_text(event, "root"), s->root) == 0)
-		json_object_set(m, "bytes", json_object_get(event, "there"));
 	else if (view_is_same(e.type, "msg.read"))
 		finish_recipient(s, m, "read", NULL);
 	else if (view_is_same(e.type, "msg.dead"))
@@ -197,8 +212,9 @@ static int64_t finish_offline_recipients(struct transfer *s, bool may_wait)
 		m = peer.is_unreached ? find_outstanding(s, "peer_id", peer.id) : NULL;
 		if (m && may_wait && peer.is_identifying)
 			recheck_at = cli_clock_ms() + RECHECK_MS;
-		else if (m)
-			finish_unreachable(s, m, p);
+		else
+			for (; m; m = find_outstanding(s, "peer_id", peer.id))
+				finish_unreachable(s, m, p);
 	}
 	json_decref(r);
 	return recheck_at;
@@ -214,7 +230,8 @@ static void draw_progress(struct transfer *s)
 		return;
 	json_array_foreach (s->sent.messages, i, m)
 		if (is_outstanding(m))
-			progress_add_row(&s->progress, out_first(s->c, m, "peer_id", who), (uint64_t)out_number(m, "bytes"), s->size);
+			progress_add_row(&s->progress, out_first(s->c, m, "peer_id", who),
+				(uint64_t)out_number(m, "bytes"), file_batch_get_offer(&s->sent, m)->size);
 	progress_draw(&s->progress);
 }
 
@@ -226,7 +243,9 @@ static void note_unstarted_contacts(struct transfer *s)
 	size_t i;
 
 	json_array_foreach (s->sent.messages, i, m) {
-		if (!is_outstanding(m) || out_number(m, "bytes") > 0 || !is_contact(s->c, m))
+		if (m != find_outstanding(s, "peer_id", view_read_peer(m).id))
+			continue;
+		if (out_number(m, "bytes") > 0 || !is_contact(s->c, m))
 			continue;
 		progress_clear(&s->progress);
 		out_note(s->c, "waiting for %s to accept the file with 'file accept' or in the web UI; "
@@ -240,7 +259,7 @@ static int wait_for_recipients(struct transfer *s)
 	int64_t recheck_at = 0, note_at = cli_clock_ms() + UNSTARTED_MS, wake_at;
 	json_t *e, *m;
 	int code = 0;
-	bool all_ok = json_array_size(s->sent.failed) == 0;
+	bool all_ok = true;
 	size_t i;
 
 	progress_begin(&s->progress, s->c);
@@ -255,7 +274,7 @@ static int wait_for_recipients(struct transfer *s)
 			note_at = INT64_MAX;
 		}
 		wake_at = recheck_at < note_at ? recheck_at : note_at;
-		code = rpc_next_event(s->c, (wake_at < until ? wake_at : until) - now, &e);
+		code = rpc_next_event(s->events, (wake_at < until ? wake_at : until) - now, &e);
 		if (code == CLI_TEMPFAIL)
 			continue;
 		if (code)
@@ -297,9 +316,12 @@ static void print_failed(struct cli *c, json_t *r)
 		printf("%s: NOT offered: %s\n", out_who(c, m, "peer_id", who), out_text(m, "reason"));
 }
 
-static int subscribe(struct cli *c)
+/* p2posd closes an idle connection that has no subscription, so `c` gets one to a rare event. */
+static int subscribe(struct cli *c, struct cli *events)
 {
-	return reply_require(c, "events.subscribe",
+	const int code = reply_require(c, "events.subscribe", json_pack("{s:[s]}", "types", "drain"));
+
+	return code ? code : reply_require(events, "events.subscribe",
 		json_pack("{s:[s,s,s,s]}", "types", "msg.received", "msg.read", "msg.dead", "file.progress"));
 }
 
@@ -320,11 +342,32 @@ static json_t *list_receivers(const struct cli *c)
 	return to;
 }
 
-/* Resolves the receivers before the upload, which may read gigabytes. */
-static int check_receivers(struct cli *c)
+static bool names_group(const json_t *to)
 {
-	const int code = reply_require(c, "msg.receivers", json_pack("{s:o}", "to", list_receivers(c)));
+	for (size_t i = 0; i < json_array_size(to); i++)
+		if (json_string_value(json_array_get(to, i))[0] == '%')
+			return true;
+	return false;
+}
 
+/* Resolves the receivers before the upload, which may read gigabytes. With several paths, it replaces `to` with their
+ * IDs, because a selector such as @online may match other nodes for each path. An offer to a group must name it. */
+static int resolve_receivers(struct cli *c, json_t *to)
+{
+	struct view_receivers receivers = {0};
+	struct view_error error;
+	json_t *r = NULL;
+	int code = rpc_call(c, "msg.receivers", json_pack("{s:O}", "to", to), 0, &r);
+
+	if (!code && view_decode_receivers(r, &receivers, &error))
+		code = reply_fail(c, "msg.receivers", &error);
+	if (!code && count_paths(c) > 1 && !names_group(to)) {
+		json_array_clear(to);
+		for (size_t i = 0; i < json_array_size(receivers.peers); i++)
+			json_array_append_new(
+				to, json_string(view_read_recipient(json_array_get(receivers.peers, i)).id));
+	}
+	json_decref(r);
 	if (code && count_paths(c) < c->argc && access(c->argv[count_paths(c)], F_OK) == 0)
 		out_note(c, "to send several paths, name each recipient with --to");
 	return code;
@@ -354,56 +397,37 @@ static int create_download_code(struct cli *c, int64_t life_ms)
 	return code ? code : out_result(c, r, CLI_OK, print_code);
 }
 
-/* Uploads `path` and offers it to all receivers. */
-static int offer_path(struct transfer *s, const char *path, int64_t life_ms)
-{
-	struct file_offer offer;
-	struct view_error error;
-	json_t *params, *m;
-	size_t i;
-	int code = file_upload(s->c, path, cli_value(s->c, "name"), &offer, &params);
-
-	if (code)
-		return code;
-	s->size = offer.size;
-	(void)file_offer_inbox_name(&offer, s->name);
-	(void)file_hash_text(&offer.root, s->root);
-	json_object_set_new(params, "to", list_receivers(s->c));
-	json_object_set_new(params, "life_s", json_integer((json_int_t)(life_ms / 1000)));
-	code = rpc_call(s->c, "file.send", params, FILE_UPLOAD_KEEP_MS, &s->result);
-	if (!code && view_decode_sent(s->result, &s->sent, &error)) {
-		json_decref(s->result);
-		return reply_fail(s->c, "file.send", &error);
-	}
-	json_array_foreach (s->sent.messages, i, m)
-		json_object_update_new(m, json_pack("{s:s, s:n}", "file", s->name, "stored_as"));
-	json_array_foreach (s->sent.failed, i, m)
-		json_object_set_new(m, "file", json_string(s->name));
-	return code;
-}
-
-static int send_paths(struct cli *c, int64_t life_ms)
+static int send_paths(struct cli *c, json_t *to, int64_t life_ms)
 {
 	const bool waits = !cli_given(c, "no-wait");
+	const size_t count = (size_t)count_paths(c);
 	json_t *all = json_pack("{s:[], s:[]}", "messages", "failed");
-	int code = waits ? subscribe(c) : 0;
+	json_t *params = json_pack("{s:O, s:I}", "to", to, "life_s", (json_int_t)(life_ms / 1000));
+	struct cli events = *c;
 	bool has_failed = false;
+	int code;
 
-	for (int i = 0; i < count_paths(c) && !code; i++) {
-		struct transfer s = {.c = c, .is_one_of_several = count_paths(c) > 1};
+	events.client = NULL;
+	code = waits ? subscribe(c, &events) : 0;
+	for (size_t done = 0; done < count && !code;) {
+		struct transfer s = {.c = c, .events = &events, .is_one_of_several = count > 1};
+		int outcome = CLI_OK;
 
-		code = offer_path(&s, c->argv[i], life_ms);
-		if (code)
-			break;
-		code = waits                                                  ? wait_for_recipients(&s)
-		       : json_array_size(s.sent.failed) ? CLI_FAILED
-									      : CLI_OK;
-		has_failed |= code == CLI_FAILED;
-		code = code == CLI_FAILED ? CLI_OK : code;
+		code = file_batch_send(c, c->argv + done, count - done, params, &s.sent);
+		/* The files before one that has failed are still reported, unless an error object was printed. */
+		if (waits && (!code || !c->json))
+			outcome = wait_for_recipients(&s);
+		has_failed |= outcome == CLI_FAILED || json_array_size(s.sent.failed) > 0;
+		if (!code && outcome != CLI_FAILED)
+			code = outcome;
+		done += s.sent.count;
 		json_array_extend(json_object_get(all, "messages"), s.sent.messages);
 		json_array_extend(json_object_get(all, "failed"), s.sent.failed);
-		json_decref(s.result);
+		json_decref(s.sent.messages);
+		json_decref(s.sent.failed);
 	}
+	rpc_close(&events);
+	json_decref(params);
 	if (!code)
 		return out_result(c, all, has_failed ? CLI_FAILED : CLI_OK, print_failed);
 	json_decref(all);
@@ -416,6 +440,7 @@ int cmd_file_send(struct cli *c)
 	const bool by_code = cli_given(c, "code");
 	int64_t life_ms = 0;
 	int code = 0;
+	json_t *to;
 
 	if (by_code == (c->argc > 1 || cli_given(c, "to")))
 		return out_fail(c, CLI_USAGE, "name a receiver: p2posctl file send PATH ID; or create a download code: "
@@ -426,16 +451,19 @@ int cmd_file_send(struct cli *c)
 		return out_fail(c, CLI_USAGE, "use a duration from 1m to 30d", "--ttl: '%s' is out of range", life);
 	if (count_paths(c) > 1 && cli_given(c, "name"))
 		return out_fail(c, CLI_USAGE, NULL, "--name cannot be combined with several paths");
-	if (count_paths(c) > PATHS_MAX)
+	if (count_paths(c) > FILE_BATCH_PATHS_MAX)
 		return out_fail(c, CLI_USAGE, NULL, "too many paths: the limit is %d, but a directory counts as one",
-			PATHS_MAX);
+			FILE_BATCH_PATHS_MAX);
 	for (int i = 0; i < count_paths(c) && !code; i++)
 		code = file_upload_check(c, c->argv[i], cli_value(c, "name"));
-	if (!code && !by_code)
-		code = check_receivers(c);
-	if (code)
-		return code;
-	return by_code ? create_download_code(c, life_ms) : send_paths(c, life_ms ? life_ms : MESSAGE_LIFE_MS_DEFAULT);
+	if (code || by_code)
+		return code ? code : create_download_code(c, life_ms);
+	to = list_receivers(c);
+	code = resolve_receivers(c, to);
+	if (!code)
+		code = send_paths(c, to, life_ms ? life_ms : MESSAGE_LIFE_MS_DEFAULT);
+	json_decref(to);
+	return code;
 }
 
 const char *msg_describe_file_state(const json_t *m, const json_t *file, struct buf *to)

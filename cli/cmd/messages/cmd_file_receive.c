@@ -18,6 +18,7 @@
 #include "cli/ui/out.h"
 #include "cli/ui/progress.h"
 #include "config/file.h"
+#include "config/tree_sync.h"
 #include "proto/messages/file_code.h"
 #include "proto/view/file.h"
 
@@ -151,7 +152,9 @@ static int copy_atomically(int from, const struct stat *st, const char *dir, con
 	if (out < 0)
 		return errno;
 	e = is_directory ? copy_tree(from, st, out) : copy_file(from, st, out);
-	if (!e && (is_directory ? syncfs(out) : fsync(out)) != 0)
+	if (!e && is_directory)
+		e = tree_sync(out);
+	else if (!e && fsync(out) != 0)
 		e = errno;
 	if (!e)
 		e = rename_to_free_name(part, is_directory, dir, name, to);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* msg.start and msg.finish: store the start and the result of a handler, and keep its dead letters. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -247,6 +248,24 @@ static void search_offers(struct handling *h, int64_t before)
 	msgdb_find(messenger_db(h->messenger), &q, on_offers, h);
 }
 
+static void on_name_searched(void *arg, const struct msgdb_result *a)
+{
+	if (a->count > 0 || a->more)
+		search_offers(arg, 0);
+	else
+		on_offers(arg, a);
+}
+
+/* Almost any short body could be a file name. The database rules that out faster than on_offers() does. */
+static void search_name(struct handling *h)
+{
+	char name[FILE_NAME_MAX + 1], text[FILE_NAME_MAX + 2];
+	const struct msgdb_query q = {.what = MSGDB_FIND_HISTORY, .topic = FILE_TOPIC, .text = text, .limit = 1};
+
+	(void)snprintf(text, sizeof(text), " %s", file_offer_inbox_name(&h->file.offer, name));
+	msgdb_find(messenger_db(h->messenger), &q, on_name_searched, h);
+}
+
 static void on_command_to_start(void *arg, const struct msgdb_result *a)
 {
 	struct handling *h = arg;
@@ -256,7 +275,7 @@ static void on_command_to_start(void *arg, const struct msgdb_result *a)
 		return;
 	h->from = m.from;
 	if (command_file_init(&h->file, &m))
-		search_offers(h, 0);
+		search_name(h);
 	else
 		on_command_to_check(h, a);
 }

@@ -49,6 +49,43 @@ class Files(unittest.TestCase):
         self.assertEqual(read_inbox(b)["more.2"], again.read_bytes())
         self.assertEqual(len(read_inbox(b)["more"]), 9 * PIECE + 1)
 
+    def test_a_selector_matches_the_same_nodes_for_every_path(self) -> None:
+        a, b, c = self.cluster
+        b.ctl("config", "set", "file.accept", "ask")
+        c.stop()
+        wait_until("c is offline", lambda: a.members()[c.peer_id] == "offline")
+        (self.cluster.dir / "other").mkdir()
+        sender = self.enterContext(subprocess.Popen(  # the repeated name waits for the first file
+            [P2POSCTL, "--socket", a.socket, "--json", "file", "send", self.make("same", 1), self.make("other/same", 2),
+             "--to", "@online"], stdout=subprocess.PIPE))
+        self.addCleanup(sender.kill)
+        wait_until("the first has arrived", lambda: read_inbox(a))
+        c.start()
+        self.cluster.wait_full()
+        b.ctl("config", "set", "file.accept", "members")
+        told = json.loads(sender.communicate(timeout=PATIENCE)[0])["messages"]
+        self.assertEqual(sorted(m["peer_id"] for m in told), sorted([a.peer_id, b.peer_id] * 2))
+
+    def test_several_paths_are_offered_without_waiting_for_each(self) -> None:
+        a, b, c = self.cluster
+        b.ctl("config", "set", "file.accept", "ask")
+        paths = [self.make(f"file{i}", i) for i in range(40)]
+        (self.cluster.dir / "other").mkdir()
+        again = self.make("other/file7", 3)
+        sender = self.enterContext(subprocess.Popen(
+            [P2POSCTL, "--socket", a.socket, "--json", "file", "send", *paths, again, "--to", b.peer_id, "--to", c.peer_id],
+            stdout=subprocess.PIPE))
+        self.addCleanup(sender.kill)
+        files = {path.name: path.read_bytes() for path in paths}
+        wait_until("all but the repeated name have arrived", lambda: read_inbox(c) == files)
+        b.ctl("config", "set", "file.accept", "members")
+        told = json.loads(sender.communicate(timeout=PATIENCE)[0])["messages"]
+        expected = [(path.name, path.name, i) for i, path in enumerate(paths)] + [("file7", "file7.2", 3)]
+        for node in b, c:
+            self.assertEqual([(m["file"], m["stored_as"], m["bytes"]) for m in told if m["peer_id"] == node.peer_id], expected)
+            self.assertEqual(read_inbox(node), {**files, "file7.2": again.read_bytes()})
+        self.assertEqual(sender.returncode, 0)
+
     def test_a_file_waits_for_the_repair_of_the_inbox(self) -> None:
         a, b, _ = self.cluster
         path = self.make("late", 5)
