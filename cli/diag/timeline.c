@@ -145,7 +145,7 @@ static void drop_shared_names(json_t *nodes)
 	json_decref(seen);
 }
 
-static json_t *build_result(json_t *nodes, const json_t *params, const struct timeline_filter *filter)
+static json_t *build_result(json_t *nodes, const json_t *params, const struct history_filter *filter)
 {
 	size_t count, kept = 0, i;
 	struct timeline_event *events = merge_events(nodes, &count);
@@ -175,29 +175,40 @@ static int check_limit(struct cli *c, const json_t *params)
 		c, CLI_USAGE, "use a number such as 100", "--limit must be between 1 and %d", TIMELINE_EVENTS_MAX);
 }
 
-static json_t *make_query(const struct cli *c, json_t *params)
+/* Sends the query with the filter. The members give the names for --peer their meaning. */
+static int query_node(struct cli *c, const char *method, json_t *params, struct history_filter *filter, json_t **ret)
 {
-	json_t *query = json_copy(params);
+	json_t *status = NULL;
+	int code = cli_given(c, "peer") ? rpc_call(c, "node.status", NULL, 0, &status) : 0;
 
-	if (timeline_has_filter(c))
+	if (!code)
+		code = timeline_parse_filter(c, json_object_get(status, "members"), filter);
+	json_decref(status);
+	if (code)
+		return code;
+	json_t *query = json_pack(
+		"{s:s*, s:s*}", "peer", filter->peer[0] ? filter->peer : NULL, "service", cli_value(c, "service"));
+
+	/* The members also send events that the filter rejects: the context of the merge, or all if they are older. */
+	if (json_object_size(query) > 0 && cli_given(c, "cluster"))
 		json_object_set_new(query, "limit", json_integer(TIMELINE_EVENTS_MAX));
-	return query;
+	json_object_update_missing(query, params);
+	return rpc_call(c, method, query, RESPONSE_TIMEOUT_MS, ret);
 }
 
 int timeline_search_cluster(struct cli *c, json_t *take_params, json_t **ret)
 {
 	json_t *answer = NULL, *nodes = NULL;
-	struct timeline_filter filter;
+	struct history_filter filter;
 	int code = check_limit(c, take_params);
 
 	if (!code && c->argc > 0) {
 		code = timeline_read_bundles(c, &nodes);
+		code = code ? code : timeline_parse_filter(c, nodes, &filter);
 	} else if (!code) {
-		code = rpc_call(c, "status.nodes", make_query(c, take_params), RESPONSE_TIMEOUT_MS, &answer);
+		code = query_node(c, "status.nodes", take_params, &filter, &answer);
 		nodes = json_incref(json_object_get(answer, "nodes"));
 	}
-	if (!code)
-		code = timeline_parse_filter(c, nodes, &filter);
 	if (!code)
 		*ret = build_result(nodes, take_params, &filter);
 	json_decref(nodes);
@@ -208,27 +219,11 @@ int timeline_search_cluster(struct cli *c, json_t *take_params, json_t **ret)
 
 int timeline_search_local(struct cli *c, json_t *take_params, json_t **ret)
 {
-	long long room = out_number(take_params, "limit");
-	json_t *status = NULL, *events;
-	struct timeline_filter filter;
+	struct history_filter filter;
 	int code = check_limit(c, take_params);
 
 	if (!code)
-		code = rpc_call(c, "node.status", NULL, 0, &status);
-	if (!code)
-		code = timeline_parse_filter(c, json_object_get(status, "members"), &filter);
-	if (!code)
-		code = rpc_call(c, "timeline.get", make_query(c, take_params), 0, ret);
-	if (code)
-		goto out;
-	events = json_object_get(*ret, "events");
-	for (size_t i = json_array_size(events); i-- > 0;)
-		if (!timeline_passes(&filter, json_array_get(events, i), json_object_get(status, "node")) || --room < 0)
-			json_array_remove(events, i);
-	if (room < 0)
-		json_object_set_new(*ret, "complete", json_false());
-out:
-	json_decref(status);
+		code = query_node(c, "timeline.get", take_params, &filter, ret);
 	json_decref(take_params);
 	return code;
 }

@@ -8,20 +8,15 @@
 
 #include "cli/cli.h"
 #include "cli/ui/top.h"
-#include "proto/multi/peer_id.h"
+#include "proto/p2pos/history.h"
 
 #define TIMELINE_EVENTS_MAX 1000 /* default and maximum of --limit */
 
-/* A filter searches the newest TIMELINE_EVENTS_MAX events of each node, and --limit applies to the matches. */
-struct timeline_filter {
-	char peer[PEER_ID_TEXT_SIZE]; /* empty: any */
-	const char *service;          /* NULL: any */
-};
 bool timeline_has_filter(const struct cli *c);
 /* Looks --peer up in `nodes`, an array of objects with peer_id and name. Returns 0, or the exit code of a printed
  * error. */
-int timeline_parse_filter(struct cli *c, const json_t *nodes, struct timeline_filter *ret);
-bool timeline_passes(const struct timeline_filter *f, const json_t *event, const json_t *recorder);
+int timeline_parse_filter(struct cli *c, const json_t *nodes, struct history_filter *ret);
+bool timeline_passes(const struct history_filter *f, const json_t *event, const json_t *recorder);
 
 /* Reads the bundles named in c->argv. The result is an array of NODE objects with events, as from `status.nodes`
  * (rpc-methods.md). Clock offsets are relative to the node of the first bundle. Returns 0, or the exit code after

@@ -5,9 +5,10 @@
 #include "cli/diag/timeline.h"
 #include "cli/ui/out.h"
 #include "proto/base/text.h"
+#include "proto/diagnose/timeline_filter.h"
+#include "proto/lease/wire.h"
 #include "proto/p2pos/metadata.h"
 #include "proto/rpc/events.h"
-#include "proto/service/job/job.h"
 
 #define MEMBERS_HINT "list the members and their names: p2posctl member list"
 
@@ -17,7 +18,7 @@ bool timeline_has_filter(const struct cli *c)
 }
 
 /* Returns how many nodes have this short host name, and selects the last of them. */
-static size_t find_short_named(const json_t *nodes, const char *word, struct timeline_filter *f)
+static size_t find_short_named(const json_t *nodes, const char *word, struct history_filter *f)
 {
 	const json_t *node;
 	size_t i, found = 0;
@@ -28,15 +29,16 @@ static size_t find_short_named(const json_t *nodes, const char *word, struct tim
 	return found;
 }
 
-int timeline_parse_filter(struct cli *c, const json_t *nodes, struct timeline_filter *ret)
+int timeline_parse_filter(struct cli *c, const json_t *nodes, struct history_filter *ret)
 {
-	const char *peer = cli_value(c, "peer");
+	const char *peer = cli_value(c, "peer"), *service = cli_value(c, "service");
 	const json_t *node;
 	struct peer_id id;
 	size_t i, found = 0;
 
-	*ret = (struct timeline_filter){.service = cli_value(c, "service")};
-	if (ret->service && !lease_name_is_valid(bytes_str(ret->service)))
+	*ret = (struct history_filter){0};
+	if (service && !(lease_name_is_valid(bytes_str(service)) &&
+			       text_copy(ret->service, sizeof(ret->service), bytes_str(service))))
 		return out_fail(c, CLI_USAGE, "list the services: p2posctl service list",
 			"--service must be the name of a service, lease or job");
 	if (!peer)
@@ -54,26 +56,12 @@ int timeline_parse_filter(struct cli *c, const json_t *nodes, struct timeline_fi
 	return 0;
 }
 
-static bool is_about_peer(const json_t *e, const char *recorder, const char *peer)
+bool timeline_passes(const struct history_filter *f, const json_t *event, const json_t *recorder)
 {
-	if (event_has(e, "kind", "state"))
-		return strcmp(recorder, peer) == 0;
-	return event_has(e, "peer_id", peer) || event_has(e, "previous", peer) || event_has(e, "issuer_peer_id", peer);
-}
-
-/* A node's own lease events have the name at the start of their reason. */
-static bool is_about_service(const json_t *e, const char *name)
-{
-	const char *lease = out_text(e, "reason"), *job = job_name_of(lease);
-
-	if (json_object_get(e, "subject"))
-		return strcmp(out_text(e, "subject"), name) == 0;
-	return bytes_starts(bytes_str(out_text(e, "what")), BYTES_LIT("lease_")) &&
-	       (bytes_eq(bytes_of(lease, strcspn(lease, ":")), bytes_str(name)) || (job && strcmp(job, name) == 0));
-}
-
-bool timeline_passes(const struct timeline_filter *f, const json_t *event, const json_t *recorder)
-{
-	return (!f->peer[0] || is_about_peer(event, out_text(recorder, "peer_id"), f->peer)) &&
-	       (!f->service || is_about_service(event, f->service));
+	if (strcmp(out_text(event, "kind"), "presence") == 0)
+		return timeline_filter_passes(
+			f, out_text(event, "what"), out_text(event, "peer_id"), out_text(event, "reason"));
+	if (strcmp(out_text(event, "kind"), "snapshot") == 0)
+		return timeline_filter_passes(f, "", out_text(event, "issuer_peer_id"), "");
+	return timeline_filter_passes(f, "", out_text(recorder, "peer_id"), "");
 }

@@ -49,7 +49,7 @@ static void put_recorders(struct cli *c, const json_t *events, size_t at, struct
 	}
 }
 
-/* A pipe gets every record, with the node that wrote it. */
+/* A pipe gets each event once, with the first node that recorded it. Only JSON has the other nodes' records. */
 static void print_records(struct cli *c, const struct top *names, const json_t *events)
 {
 	static const char *const headings[] = {" TIME", "NODE", "WHAT", OUT_LAST, NULL};
@@ -62,6 +62,8 @@ static void print_records(struct cli *c, const struct top *names, const json_t *
 		char at[40], first[OUT_WHO_SIZE], last[OUT_WHO_SIZE];
 		struct buf what = BUF_INIT;
 
+		if (is_repeat(e))
+			continue;
 		(void)top_put_event(names, e, &what);
 		out_table_row(t, (const char *const[]){format_time(c, e, at), out_first(c, node, "peer_id", first),
 					 buf_cstr(&what), out_last(c, node, "peer_id", last)});
@@ -141,7 +143,7 @@ static void print_notes(struct cli *c, json_t *r)
 	size_t i;
 
 	json_array_foreach(json_object_get(r, "events"), i, x)
-		uncertain = uncertain || (json_is_true(json_object_get(x, "unsure")) && !(c->tty && is_repeat(x)));
+		uncertain = uncertain || (json_is_true(json_object_get(x, "unsure")) && !is_repeat(x));
 	if (uncertain)
 		printf("~ may have happened before the previous line, given the clock uncertainty\n");
 	json_array_foreach(nodes, i, x) {
@@ -164,9 +166,12 @@ static void print_notes(struct cli *c, json_t *r)
 void timeline_print(struct cli *c, json_t *r)
 {
 	const json_t *events = json_object_get(r, "events");
-	json_t *members = json_pack("{s:O}", "members", json_object_get(r, "nodes"));
+	json_t *by_id = json_object(), *members = json_pack("{s:o}", "members_by_id", by_id), *node;
 	const struct top names = {.status = members};
+	size_t i;
 
+	json_array_foreach (json_object_get(r, "nodes"), i, node)
+		json_object_set(by_id, out_text(node, "peer_id"), node);
 	if (c->tty)
 		timeline_print_days(c, &names, events);
 	else if (json_array_size(events))

@@ -55,7 +55,8 @@ struct history_event history_of_row(const struct store_row *r, char hash[2 * SNA
 		e.kind = HISTORY_PRESENCE;
 		e.what = r->what;
 		e.seq = (uint64_t)r->id;
-		e.address = r->addr;
+		e.author = author_parse(bytes_str(r->addr));
+		e.address = e.author.name.len ? NULL : r->addr;
 		e.reason = r->reason;
 		return e;
 	case STORE_ROW_SNAPSHOT:
@@ -153,11 +154,12 @@ static json_t *list_problems(struct drive *d, const struct history_request *q)
 /* Requests one extra row, which shows whether more are left. */
 static int query_rows(struct drive *d, const struct history_request *q, store_rows_fn *fn, void *arg)
 {
-	const struct store_query query = {.states = true, .presence = true, .snapshots = true, .since = q->since,
+	struct store_query query = {.states = true, .presence = true, .snapshots = true, .since = q->since,
 		.until = q->until, .newest_first = true, .limits_routine = q->limits_routine,
-		.max_routine = q->max_routine,
+		.max_routine = q->max_routine, .filter = q->filter, .self = *self_peer(d->o.self),
 		.limit = q->limit < STORE_QUERY_ROWS_MAX ? q->limit + 1 : STORE_QUERY_ROWS_MAX};
 
+	query.filter.keeps_context = true;
 	return store_query(d->o.store, &query, fn, arg);
 }
 
@@ -620,7 +622,7 @@ void drive_collect_history(struct drive *d, const struct history_request *q, his
 void history_serve(struct drive *d)
 {
 	const struct ask_service s = {.protocol = PROTOCOL_HISTORY, .limits = &request_limits,
-		.on_question = on_question, .arg = d};
+		.is_budgeted = true, .on_question = on_question, .arg = d};
 
 	d->histories = xcalloc(1, sizeof(*d->histories));
 	d->histories->d = d;

@@ -228,6 +228,9 @@ const char *store_presence_name(enum store_presence_kind kind)
 	case STORE_JOB_RUN: return "job_run";
 	case STORE_PROBLEM: return "problem";
 	case STORE_PROBLEM_ENDED: return "problem_ended";
+	case STORE_OPERATION: return "operation";
+	case STORE_OPERATION_FAILED: return "operation_failed";
+	case STORE_HOLDER_FAILED: return "holder_failed";
 	}
 	return "unknown";
 }

@@ -484,20 +484,14 @@ static int find_unread(struct msgdb_conn *db, struct msgdb_job *j)
 
 static int find_one(struct msgdb_conn *db, struct msgdb_job *j)
 {
-	sqlite3_stmt *row;
-	int rc = sqlite3_prepare_v2(db->handle,
-		j->query.has_id ? "SELECT " MSGDB_ROW " FROM messages WHERE id=?1 ORDER BY out DESC"
-				: "SELECT " MSGDB_ROW " FROM messages WHERE number=?1",
-		-1, &row, NULL);
+	sqlite3_stmt *row = msgdb_get_statement(db, j->query.has_id ? MSGDB_SQL_ROW_BY_ID : MSGDB_SQL_ROW);
+	int rc;
 
-	if (rc != SQLITE_OK)
-		return rc;
 	if (j->query.has_id)
 		bind_id(row, 1, &j->query.id);
 	else
 		(void)sqlite3_bind_int64(row, 1, j->query.before);
 	rc = msgdb_collect_rows(j, row, 1);
-	sqlite3_finalize(row);
 	j->result.err = j->result.count ? 0 : P2P_ERR_NOT_FOUND;
 	return rc;
 }

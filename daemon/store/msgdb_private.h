@@ -174,6 +174,7 @@ struct msgdb_peer {
 	/* Only the numbers, so that the bodies of skipped messages are not read. */                                   \
 	X(UNREAD, "SELECT number,peer FROM messages WHERE out=0 AND state=2 AND topic=?1 AND number>?2 "                \
 		  "ORDER BY number")                                                                                   \
+	X(ROW_BY_ID, "SELECT " MSGDB_ROW " FROM messages WHERE id=?1 ORDER BY out DESC")                               \
 	X(ROW, "SELECT " MSGDB_ROW " FROM messages WHERE number=?1")                                                   \
 	X(SAME_TIME, "SELECT " MSGDB_ROW " FROM messages WHERE number BETWEEN ?1 AND ?2 AND out=1 AND at=?3")          \
 	X(OVERDUE, "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=0 "                                       \

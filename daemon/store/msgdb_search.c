@@ -233,7 +233,7 @@ static int finish_listing(struct msgdb_conn *db, struct msgdb_job *j, int rc)
 	size_t at = j->bytes.len;
 
 	msgdb_finish_rows(j);
-	if (rc == SQLITE_OK)
+	if (rc == SQLITE_OK && j->result.count > 0)
 		rc = prepare_listing(db, sql, &replies);
 	for (size_t i = 0; i < j->result.count && rc == SQLITE_OK; i++)
 		rc = find_refusal(db, replies, &j->rows[i], &texts);

@@ -91,6 +91,8 @@ struct store {
 	char dir[PATH_MAX];
 	int lock_fd;
 
+	size_t searches; /* the loop's alone: unanswered queries with a filter */
+
 	/* Shared; under the lock of `jobs`. */
 	struct job_queue jobs;
 	size_t queued, events; /* in the queue; of them presence events */
@@ -172,7 +174,8 @@ enum wait job_wait(const struct job *j); /* WAIT_NONE: it is urgent */
 void job_free(struct job *j);
 
 /* Reads rows for a query job into it. */
-void query_run(struct store *s, struct job *j);
+/* Returns true if the query needs another step. No statement stays open between two steps. */
+bool query_step(struct store *s, struct job *j);
 void chore_run(struct store *s, struct job *j);
 /* Deletes what is past its time; SQLite's code. */
 int retain_run(struct store *s, wall_t now);

@@ -4,11 +4,13 @@
 
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/diagnose/timeline_filter.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 #define BYTES_MAX (16 * 1024 * 1024) /* of one answer; rows beyond it are left out */
+#define SLICE_ROWS "5000" /* presence rows that a search reads in one step, which takes a few milliseconds */
 
 /* Columns of the union, in this order. */
 enum column { C_KIND, C_ID, C_AT, C_PREV, C_NEXT, C_ONLINE, C_MEMBERS, C_MISSING, C_PEER, C_WHAT,
@@ -45,30 +47,32 @@ static void add_part(struct buf *sql, const char *part, const char *extra)
 /* With a limit, neither part reads the older routine rows: that would hold up the writes of the lease voter. */
 static void add_presence(struct buf *sql, const struct store_query *q)
 {
-	const char *peer = q->peer.len ? " AND peer_id=?3" : "";
+	const char *filter = timeline_filter_is_set(&q->filter) ? " AND passes(kind,peer_id,reason)" : "";
 
-	add_part(sql, presence_sql, peer);
+	add_part(sql, presence_sql, filter);
 	if (!q->limits_routine)
 		return;
 	(void)buf_put_str(sql, " AND NOT " SCHEMA_IS_ROUTINE);
-	add_part(sql, routine_sql, peer);
+	add_part(sql, routine_sql, filter);
 }
 
 static int prepare(struct db *db, const struct store_query *q, sqlite3_stmt **ret)
 {
 	const bool is_succession = q->snapshots && q->newest_first && !q->states && !q->presence;
+	const bool is_search = timeline_filter_is_set(&q->filter);
 	struct buf sql = BUF_INIT;
+	char self[PEER_ID_TEXT_SIZE];
 	int rc;
 
-	if (q->states)
+	if (q->states && (!is_search || timeline_filter_passes(&q->filter, "", peer_id_text(&q->self, self), "")))
 		add_part(&sql, states_sql, "");
 	if (q->presence)
 		add_presence(&sql, q);
 	if (q->snapshots)
 		add_part(&sql, is_succession ? succession_sql : snapshots_sql,
-			q->has_hash     ? " AND hash=?4"
-			: q->peer.len ? " AND issuer=?3"
-				      : "");
+			q->has_hash ? " AND hash=?4"
+			: is_search ? " AND passes('',issuer,'')"
+				    : "");
 	if (q->snapshots && q->states)
 		(void)buf_put_str(&sql, " AND source<>'ancestor'");
 	if (!sql.len)
@@ -88,7 +92,6 @@ static void bind(sqlite3_stmt *st, const struct store_query *q)
 	/* A parameter that the text does not use is refused, which does no harm. */
 	sqlite3_bind_int64(st, 1, wall_is_zero(q->since) ? INT64_MIN : db_us(q->since));
 	sqlite3_bind_int64(st, 2, wall_is_zero(q->until) ? INT64_MAX : db_us(q->until));
-	db_bind_peer(st, 3, &q->peer);
 	sqlite3_bind_blob(st, 4, q->hash, sizeof(q->hash), SQLITE_STATIC);
 	sqlite3_bind_int(st, 5, q->with_raw);
 	sqlite3_bind_int64(st, 6, (sqlite3_int64)q->max_routine);
@@ -154,22 +157,66 @@ static void place_rows(struct job *j)
 	}
 }
 
-void query_run(struct store *s, struct job *j)
+static void call_filter(sqlite3_context *call, int count, sqlite3_value **args)
+{
+	const char *what = (const char *)sqlite3_value_text(args[0]), *peer = (const char *)sqlite3_value_text(args[1]);
+	const char *reason = (const char *)sqlite3_value_text(args[2]);
+
+	(void)count;
+	sqlite3_result_int(
+		call, what && peer && reason && timeline_filter_passes(sqlite3_user_data(call), what, peer, reason));
+}
+
+/* Narrows a search to its newest SLICE_ROWS rows. */
+static int begin_slice(struct db *db, struct store_query *q, bool *ret_is_last)
 {
 	sqlite3_stmt *st = NULL;
-	int rc = s->db.handle ? prepare(&s->db, &j->query, &st) : SQLITE_CANTOPEN;
+	int rc = sqlite3_create_function(db->handle, "passes", 3, SQLITE_UTF8, &q->filter, call_filter, NULL, NULL);
 
-	j->rows = xcalloc(j->query.limit, sizeof(*j->rows));
 	if (rc == SQLITE_OK)
-		bind(st, &j->query);
+		rc = sqlite3_prepare_v2(db->handle,
+			"SELECT at FROM presence_events WHERE at>?1 AND at<=?2 ORDER BY at DESC LIMIT 1 "
+			"OFFSET " SLICE_ROWS,
+			-1, &st, NULL);
+	if (rc == SQLITE_OK) {
+		bind(st, q);
+		rc = sqlite3_step(st);
+	}
+	*ret_is_last = rc != SQLITE_ROW || sqlite3_column_int64(st, 0) <= 0; /* no step may end at WALL_ZERO */
+	if (!*ret_is_last)
+		q->since = db_wall(sqlite3_column_int64(st, 0));
+	sqlite3_finalize(st);
+	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+bool query_step(struct store *s, struct job *j)
+{
+	struct store_query slice = j->query;
+	sqlite3_stmt *st = NULL;
+	bool is_last = true;
+	int rc = s->db.handle ? SQLITE_OK : SQLITE_CANTOPEN;
+
+	if (!j->rows)
+		j->rows = xcalloc(j->query.limit, sizeof(*j->rows));
+	if (rc == SQLITE_OK && timeline_filter_is_set(&slice.filter))
+		rc = begin_slice(&s->db, &slice, &is_last);
+	if (rc == SQLITE_OK)
+		rc = prepare(&s->db, &slice, &st);
+	if (rc == SQLITE_OK)
+		bind(st, &slice);
 	while (rc == SQLITE_OK && j->row_count < j->query.limit && j->bytes.len < BYTES_MAX &&
 		(rc = sqlite3_step(st)) == SQLITE_ROW) {
 		take_row(j, st);
 		rc = SQLITE_OK;
 	}
 	sqlite3_finalize(st);
+	if (rc == SQLITE_DONE && !is_last) {
+		j->query.until = wall_add_ns(slice.since, -1000);
+		return true;
+	}
 	place_rows(j);
 	j->err = rc == SQLITE_OK || rc == SQLITE_DONE ? 0 : P2P_ERR_STORAGE;
 	if (j->err)
 		j->row_count = 0;
+	return false;
 }

@@ -6,6 +6,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/diagnose/timeline_filter.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -340,15 +341,22 @@ void store_probe(struct store *s)
 
 int store_query(struct store *s, const struct store_query *q, store_rows_fn *fn, void *arg)
 {
+	const bool is_search = timeline_filter_is_set(&q->filter);
 	struct job *j;
+	int err;
 
+	assert(q->newest_first || !is_search);
 	if (q->limit == 0 || q->limit > STORE_QUERY_ROWS_MAX)
 		return P2P_ERR_INVALID;
+	if (is_search && s->searches == STORE_SEARCHES_MAX)
+		return P2P_ERR_FULL;
 	j = job_new(JOB_QUERY);
 	j->query = *q;
 	j->on_rows = fn;
 	j->arg = arg;
-	return enqueue(s, j);
+	err = enqueue(s, j);
+	s->searches += is_search && !err;
+	return err;
 }
 
 int store_chore(struct store *s, enum store_chore chore, const char *path, store_chore_fn *fn,
@@ -416,16 +424,23 @@ static void answer(struct store *s, struct job *j)
 	}
 }
 
+bool store_dispatch_one(struct store *s)
+{
+	struct list *node = job_queue_pop_completed(&s->jobs);
+	struct job *j = node ? list_entry(node, struct job, node) : NULL;
+
+	if (!j)
+		return false;
+	s->searches -= j->kind == JOB_QUERY && timeline_filter_is_set(&j->query.filter);
+	answer(s, j);
+	job_free(j);
+	return true;
+}
+
 void store_dispatch(struct store *s)
 {
-	struct list *node;
-
-	while ((node = job_queue_pop_completed(&s->jobs))) {
-		struct job *j = list_entry(node, struct job, node);
-
-		answer(s, j);
-		job_free(j);
-	}
+	while (store_dispatch_one(s))
+		;
 }
 
 void store_figures(struct store *s, struct store_figures *ret)

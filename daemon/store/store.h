@@ -25,6 +25,7 @@
 #include "proto/base/buf.h"
 #include "proto/base/clock.h"
 #include "proto/lease/leases.h"
+#include "proto/p2pos/history.h"
 #include "proto/p2pos/invite.h"
 #include "proto/p2pos/snapshot.h"
 
@@ -41,6 +42,7 @@
 #define STORE_SNAPSHOTS_KEPT     64      /* accepted ones of any size, and as many that are evidence */
 #define STORE_SNAPSHOTS_MAX      800     /* accepted ones; with the evidence, they fit into one query */
 #define STORE_SNAPSHOTS_BYTES    (64 * 1024 * 1024) /* of those; beyond either limit, the oldest are deleted */
+#define STORE_SEARCHES_MAX       8                  /* queries with a filter at once; each may read the whole history */
 #define STORE_QUERY_ROWS_MAX     1000    /* rows one query can give */
 
 struct store;
@@ -133,13 +135,16 @@ enum store_presence_kind {
 	STORE_JOB_RUN, /* `reason` is a history_run_text() */
 	STORE_PROBLEM, /* `reason` of these two is a history_problem_text() */
 	STORE_PROBLEM_ENDED,
+	STORE_OPERATION, /* `reason` of these two is "METHOD[ OBJECT]" */
+	STORE_OPERATION_FAILED,
+	STORE_HOLDER_FAILED, /* a check or a resource on this node; `reason` is "SERVICE ERROR" */
 };
 
 struct store_presence {
 	wall_t at;
 	struct peer_id peer;
 	enum store_presence_kind kind;
-	const char *addr;   /* may be NULL */
+	const char *addr;   /* or the author (author_format()), because no event has both; may be NULL */
 	double rtt_ms;      /* < 0: none */
 	const char *reason; /* may be NULL */
 };
@@ -224,6 +229,8 @@ int store_import_go_db(const char *dir, const char *from, char why[STORE_WHY_SIZ
 
 /* Runs the callbacks of finished work. Call it on the loop's thread after each wake-up. */
 void store_dispatch(struct store *s);
+/* The same for the oldest alone. Returns false if there was none. */
+bool store_dispatch_one(struct store *s);
 
 /* Commits what waits, checkpoints, marks the stop as clean, ends the writer and frees; callbacks
  * still due run inside. Waits for the disk: it is for the very end. NULL does nothing. */
@@ -307,7 +314,8 @@ struct store_row {
 
 struct store_query {
 	bool states, presence, snapshots; /* which kinds; snapshots includes evidence */
-	struct peer_id peer;              /* only about this one (not states); none = all */
+	struct history_filter filter;     /* applies before the limit; needs `newest_first` */
+	struct peer_id self;              /* for the filter: the node that the states are about */
 	wall_t since, until;              /* WALL_ZERO = no bound */
 	bool newest_first;
 	bool limits_routine;    /* routine rows (schema.h) only from among the newest `max_routine` presence rows */
@@ -322,8 +330,8 @@ struct store_query {
  * applied, whatever the clock showed. */
 typedef void store_rows_fn(void *arg, int err, const struct store_row *rows, size_t count);
 
-/* P2P_ERR_FULL when the queue is full, P2P_ERR_INVALID for a limit out of range; then `fn` is not
- * called. A query sees everything put before it. */
+/* P2P_ERR_FULL when the queue is full or beyond STORE_SEARCHES_MAX, P2P_ERR_INVALID for a limit out of range; then `fn`
+ * is not called. A query sees everything put before it. */
 int store_query(struct store *s, const struct store_query *q, store_rows_fn *fn, void *arg);
 
 /* Chores for `db check`, `db backup FILE`, `db compact`; `text` says what was found, one line.

@@ -406,12 +406,14 @@ static void do_all(struct store *s, struct list *work)
 		}
 		do_batch(s, &batch);
 		set_in_work(s, j->since);
+		while (j->kind == JOB_QUERY && query_step(s, j)) {
+			do_leases(s, &single); /* a failover does not wait for the end of a search */
+			set_in_work(s, j->since);
+		}
 		list_append(&single, node);
-		if (j->kind == JOB_QUERY)
-			query_run(s, j);
-		else if (j->kind == JOB_CHORE)
+		if (j->kind == JOB_CHORE)
 			chore_run(s, j);
-		else
+		else if (j->kind != JOB_QUERY)
 			do_urgent(s, &single);
 		set_in_work(s, MONO_NEVER);
 		job_queue_complete_all(&s->jobs, &single);

@@ -259,21 +259,55 @@ static bool is_better(const struct merge *s, const struct line *c, const struct 
 	return before <= LINKED_US && before >= -uncertainty_us(c, e) && (than == NONE || c->us > s->lines[than].us);
 }
 
+static int by_time(const void *a, const void *b)
+{
+	const struct line *x = *(const struct line *const *)a, *y = *(const struct line *const *)b;
+
+	if (x->us != y->us)
+		return x->us < y->us ? -1 : 1;
+	if (x->rank != y->rank)
+		return x->rank < y->rank ? -1 : 1;
+	return (x > y) - (x < y);
+}
+
+/* Returns how many of the sorted lines are before `us`. */
+static size_t count_before(struct line *const *lines, size_t count, int64_t us)
+{
+	size_t low = 0;
+
+	while (low < count) {
+		const size_t middle = low + (count - low) / 2;
+
+		if (lines[middle]->us < us)
+			low = middle + 1;
+		else
+			count = middle;
+	}
+	return low;
+}
+
+/* Only the candidates that are near in time are examined, except for a snapshot. */
 static void find_causes(struct merge *s)
 {
-	size_t *causes = xcalloc(s->count + 1, sizeof(*causes)), n = 0;
+	struct line **causes = xcalloc(s->count, sizeof(struct line *));
+	int64_t within_us = 0; /* the largest of any cause */
+	size_t n = 0;
 
 	for (size_t i = 0; i < s->count; i++)
-		if (is_cause(&s->lines[i]))
-			causes[n++] = i;
+		if (is_cause(&s->lines[i])) {
+			causes[n++] = &s->lines[i];
+			within_us = s->lines[i].within_us > within_us ? s->lines[i].within_us : within_us;
+		}
+	qsort(causes, n, sizeof(struct line *), by_time);
 	for (size_t i = 0; i < s->count; i++) {
 		struct line *e = &s->lines[i];
+		const bool is_anytime = is_snapshot(e, false);
+		const size_t end = is_anytime ? n : count_before(causes, n, e->us + e->within_us + within_us + 1);
 
 		e->cause = NONE;
-		for (size_t k = 0; k < n; k++)
-			if (could_cause(s, &s->lines[causes[k]], e) &&
-				is_better(s, &s->lines[causes[k]], e, e->cause))
-				e->cause = causes[k];
+		for (size_t k = is_anytime ? 0 : count_before(causes, n, e->us - LINKED_US); k < end; k++)
+			if (could_cause(s, causes[k], e) && is_better(s, causes[k], e, e->cause))
+				e->cause = (size_t)(causes[k] - s->lines);
 	}
 	free(causes);
 }
@@ -356,17 +390,6 @@ static void enforce_order(struct merge *s)
 				moved |= place_after(l, &s->lines[i - 1], 0);
 		}
 	}
-}
-
-static int by_time(const void *a, const void *b)
-{
-	const struct line *x = *(const struct line *const *)a, *y = *(const struct line *const *)b;
-
-	if (x->us != y->us)
-		return x->us < y->us ? -1 : 1;
-	if (x->rank != y->rank)
-		return x->rank < y->rank ? -1 : 1;
-	return (x > y) - (x < y);
 }
 
 static void write_result(struct merge *s, struct timeline_event *events)

@@ -167,6 +167,13 @@ static void add_change_fields(json_t *event)
 	if (what && reason && strncmp(what, "problem", 7) == 0 && history_read_problem(bytes_str(reason), &p))
 		json_object_update_new(event, json_pack("{s:s, s:s*, s:s}", "cause", p.code, "subject",
 						      p.subject[0] ? p.subject : NULL, "text", p.text));
+	if (what && reason && strncmp(what, "operation", 9) == 0) /* "METHOD[!][ OBJECT]" */
+		json_object_update_new(event, json_pack("{s:s%, s:o*, s:s*}", "method", reason, strcspn(reason, "! "),
+						      "forced", reason[strcspn(reason, "! ")] == '!' ? json_true() : NULL,
+						      "subject", strchr(reason, ' ') ? strchr(reason, ' ') + 1 : NULL));
+	if (what && reason && strcmp(what, "holder_failed") == 0 && strchr(reason, ' ')) /* "SERVICE ERROR" */
+		json_object_update_new(event, json_pack("{s:o, s:s}", "subject", change_field(reason, "", false),
+						      "text", strchr(reason, ' ') + 1));
 	if (what && reason && strcmp(what, "job_run") == 0)
 		json_object_update_new(event, history_run_json(reason));
 	if (what && reason && strcmp(what, "service_discarded") == 0)
@@ -210,7 +217,7 @@ json_t *history_event_json(const struct history_event *e, bool exact)
 			peer_value(&e->peer), "what", text_value(e->what), "address", text_value(e->address),
 			"rtt_ms", e->rtt_ms < 0 ? json_null() : json_real(e->rtt_ms), "reason",
 			text_value(e->reason));
-		add_change_fields(o);
+		add_change_fields(author_add_fields(o, e->author));
 		if (history_read_down_ms(e->reason))
 			json_object_set_new(o, "down_ms", json_integer(history_read_down_ms(e->reason)));
 		if (history_is_routine(e->what, e->reason))
@@ -245,6 +252,7 @@ int history_event_read(const json_t *o, struct history_event *ret)
 	e.change_key_len = history_measure_change_key(e.reason);
 	e.what = text_in(o, e.kind == HISTORY_SNAPSHOT ? "action" : "what");
 	e.address = text_in(o, "address");
+	e.author = author_read_fields(o);
 	e.hash = text_in(o, "hash");
 	e.source = text_in(o, "source");
 	if (message_time(o, "at", &e.at) || wall_is_zero(e.at) || message_time(o, "issued_at", &e.issued_at) ||
@@ -291,6 +299,10 @@ int history_request_encode(struct buf *out, const struct history_request *q)
 		json_object_set_new(o, "problems", json_true());
 	if (q->limits_routine)
 		json_object_set_new(o, "max_routine", json_integer((json_int_t)q->max_routine));
+	if (q->filter.peer[0])
+		json_object_set_new(o, "peer", json_string(q->filter.peer));
+	if (q->filter.service[0])
+		json_object_set_new(o, "service", json_string(q->filter.service));
 	if (q->hook[0])
 		json_object_set_new(o, "hook", json_string(q->hook));
 	return put_document(out, o);
@@ -316,6 +328,10 @@ int history_request_parse(struct bytes json, struct history_request *ret)
 		err = message_bool(o, "problems", false, &q.problems);
 	if (!err)
 		err = read_uint(o, "max_routine", &q.max_routine);
+	if (!err)
+		err = message_text_cut(o, "peer", q.filter.peer, sizeof(q.filter.peer));
+	if (!err)
+		err = message_text_cut(o, "service", q.filter.service, sizeof(q.filter.service));
 	if (!err)
 		err = message_text_cut(o, "hook", q.hook, sizeof(q.hook));
 	if (!err && q.hook[0] && !claims_hook_is_valid(q.hook))

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* history.h: the exchange in which a member reports its state and its timeline (docs/internals/p2pos.md section 3.7).
  *
- *   Request:  {"since","until","limit","max_routine","links","hook","problems"}
+ *   Request:  {"since","until","limit","max_routine","peer","service","links","hook","problems"}
  *   Response: {"now","self":{…},"links":{ID:MS},"events":[EVENT…],"more","claims":CLAIMS,"problems":[…]}
  *
  * A request without a limit asks for no events. Events are paged, newest first. `more` is the `until` for the next
@@ -18,10 +18,12 @@
 #include "proto/base/clock.h"
 #include "proto/base/jsonscan.h"
 #include "proto/multi/peer_id.h"
+#include "proto/p2pos/author.h"
 #include "proto/p2pos/claims.h"
 
 #define HISTORY_PAGE_EVENTS_MAX 200 /* further events are on the next page */
 #define HISTORY_TEXT_MAX        256 /* a longer reason or address is truncated */
+#define HISTORY_SUBJECT_SIZE    65  /* the name of a lease, and a NUL */
 #define HISTORY_LINKS_MAX       128 /* directly connected members; further ones are omitted */
 #define HISTORY_PROBLEMS_MAX    16  /* codes; less serious ones are omitted */
 #define HISTORY_REQUEST_LIMITS  CLAIMS_RECEIPT_LIMITS /* a receipt (claims.h) takes the place of a request */
@@ -50,6 +52,7 @@ struct history_event {
 	const char *what;        /* presence: "up", "stopped", …; snapshot: "applied", "evidence" */
 	struct peer_id peer;     /* presence: the member concerned; snapshot: the issuer */
 	const char *address;
+	struct author author;    /* presence: of an operation or its effect */
 	double rtt_ms;           /* negative if unknown */
 	uint64_t seq;            /* presence: increases even if the clock jumps; 0 if unknown */
 	wall_t issued_at;        /* snapshot, as are the next two fields */
@@ -97,7 +100,15 @@ const char *history_run_text(const struct history_run *r, char to[HISTORY_CHANGE
 /* Returns the fields of such a text as a new object. */
 json_t *history_run_json(const char *text);
 
+/* Selects events by their subject (proto/diagnose/timeline_filter.h). An empty text selects all. */
+struct history_filter {
+	char peer[PEER_ID_TEXT_SIZE];
+	char service[HISTORY_SUBJECT_SIZE]; /* also a lease or a job */
+	bool keeps_context;                 /* also selects the events that timeline_merge.h needs */
+};
+
 struct history_request {
+	struct history_filter filter; /* an older release ignores it; the responder always keeps the context */
 	wall_t since, until; /* WALL_ZERO means unbounded */
 	size_t limit;        /* maximum number of events; may be 0 */
 	bool links;          /* requests the list of connected members */

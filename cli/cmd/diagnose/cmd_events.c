@@ -134,6 +134,7 @@ int cmd_events(struct cli *c)
 	json_t *r, *e;
 	bool ends = cli_given(c, "until"), over = false;
 	int64_t until = c->timeout_ms ? cli_clock_ms() + c->timeout_ms : -1;
+	long long seq = 0;
 	int code = check_pairs(c, "filter");
 
 	if (!code && (cli_given(c, "notify") || cli_given(c, "state") || cli_given(c, "on")))
@@ -152,6 +153,10 @@ int cmd_events(struct cli *c)
 				"timed out waiting for events");
 		if (code)
 			return code;
+		if (out_number(e, "seq") > seq + 1)
+			out_note(c, "warning: %lld events were dropped, because the output was not read in time",
+				out_number(e, "seq") - seq - 1);
+		seq = out_number(e, "seq");
 		if (matches_all(c, e, "filter")) {
 			over = !out_line(c, e, print_event) || (ends && matches_all(c, e, "until"));
 		}
@@ -217,6 +222,8 @@ int cmd_timeline(struct cli *c)
 		code = rpc_call(c, "timeline.get", params, 0, &r);
 	if (code)
 		return code;
+	if (service && c->argc > 0)
+		out_note(c, "a bundle has only the newest lease events and successful runs; for all, use --cluster");
 	if (service && json_array_size(json_object_get(r, "events")) == 0)
 		out_note(c, "found no event of a service, lease or job named '%s'", service);
 	return out_result(c, r, CLI_OK, is_merged ? timeline_print : print_timeline);

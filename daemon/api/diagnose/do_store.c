@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "config/file.h"
+#include "daemon/api/cluster/history_filter.h"
 #include "daemon/api/dispatch.h"
 #include "daemon/cluster/drive.h"
 #include "daemon/cluster/history.h"
@@ -51,7 +52,7 @@ static void on_timeline_rows(void *arg, int err, const struct store_row *rows, s
 struct answer *do_TIMELINE_GET(struct call *c)
 {
 	struct store_query q = {.states = true, .presence = true, .snapshots = true,
-		.newest_first = true};
+		.newest_first = true, .self = *self_peer(call_node(c)->self)};
 	struct timeline *call;
 	uint64_t limit;
 	struct answer *answer = call_time(c, "since", &q.since);
@@ -62,6 +63,8 @@ struct answer *do_TIMELINE_GET(struct call *c)
 		answer = call_uint(c, "limit", 1, STORE_QUERY_ROWS_MAX, TIMELINE_EVENTS, &limit);
 	if (!answer)
 		answer = call_uint(c, "max_routine", 0, STORE_QUERY_ROWS_MAX, 0, &q.max_routine);
+	if (!answer)
+		answer = call_history_filter(c, &q.filter);
 	if (answer)
 		return answer;
 	q.limits_routine = json_is_integer(call_param(c, "max_routine"));
@@ -162,6 +165,9 @@ struct answer *do_DB_BACKUP(struct call *c)
 		call_node(c)->note_backup(call_node(c)->arg, true);
 		return call_ok(c, json_pack("{s:b, s:n, s:n}", "changed", 1, "path", "bytes"));
 	}
+	if (!core_may_back_up(call_node(c)->core))
+		return call_fail_with(c, RPC_ERR_NOT_READY, json_pack("{s:s}", "detail", RPC_DETAIL_CATCHING_UP), NULL,
+			"no backup yet: this new server must first get the revoked admin keys from a quorum");
 	if (!call_flag(c, "contacts"))
 		call_node(c)->note_backup(call_node(c)->arg, false);
 	if (!path)

@@ -4,17 +4,21 @@ from __future__ import annotations
 
 import contextlib
 import datetime
+import json
 import pathlib
 import re
+import socket
 import sqlite3
+import subprocess
 import tarfile
+import tempfile
 import time
 import unittest
 from typing import Any
 
 from lib.clock import Clock
 from lib.terminal import Terminal
-from p2pos import P2POSCTL, Cluster, Line, Net, Node, ctl, fault_library, timed, wait_until
+from p2pos import P2POSCTL, PATIENCE, Cluster, Line, Net, Node, ctl, fault_library, timed, wait_until
 
 AHEAD_S = 90
 
@@ -56,12 +60,12 @@ class Timeline(unittest.TestCase):
     def test_each_member_reports_its_protocol_and_format_versions(self) -> None:
         self.settle()
         node = self.cluster[0]
-        self.assertEqual([(n["protocol"], n["data_format"]) for n in self.nodes(node).values()], [(4, 3)] * 3)
+        self.assertEqual([(n["protocol"], n["data_format"]) for n in self.nodes(node).values()], [(5, 4)] * 3)
         heading, *rows = (line.split() for line in node.ctl("status", "--cluster").out.splitlines())
         self.assertEqual(heading, ["MEMBER", "STATE", "UPTIME", "VERSION", "LIST", "NAME", "PROTOCOL", "FORMAT", "VERDICT"])
-        self.assertEqual([row[-3:-1] for row in rows[:3]], [["4", "3"]] * 3)
+        self.assertEqual([row[-3:-1] for row in rows[:3]], [["5", "4"]] * 3)
         self.assertRegex(node.ctl("version").out,
-                         r"\Ap2posctl \S+\np2posd   \S+\nprotocol 4\nformat   3\ncommit   \w+\n"
+                         r"\Ap2posctl \S+\np2posd   \S+\nprotocol 5\nformat   4\ncommit   \w+\n"
                          r"(library  \S+ \d\S+( \(client\)| \(daemon\))?\n){10}\Z")
 
     def test_a_long_history_arrives_complete(self) -> None:
@@ -76,14 +80,36 @@ class Timeline(unittest.TestCase):
                            [(hour_ago + i // 3, f"event-{i}") for i in range(450)])
         other.start()
         self.settle()
-        report = {n["peer_id"]: n for n in first.rpc("status.nodes", limit=1000)["nodes"]}[other.peer_id]
+
+        def fetch(limit: int) -> dict:
+            return {n["peer_id"]: n for n in first.rpc("status.nodes", limit=limit)["nodes"]}[other.peer_id]
+        report = wait_until("no stall has cut the report short", lambda: (r := fetch(1000)).get("complete") and r)
         reasons = [e.get("reason") or "" for e in report["events"]]
         self.assertEqual([r for r in reasons if r.startswith("event-")], [f"event-{i}" for i in range(450)])
-        self.assertTrue(report["complete"])
-        part = {n["peer_id"]: n for n in first.rpc("status.nodes", limit=300)["nodes"]}[other.peer_id]
+        part = fetch(300)
         self.assertFalse(part["complete"])
         self.assertEqual(part["events"], report["events"][-len(part["events"]):])
         self.assertLessEqual(len(part["events"]), 300)
+
+    def test_a_filter_finds_an_event_behind_thousands_of_others(self) -> None:
+        with Cluster(2) as cluster:
+            first, other = cluster.form()
+            other.stop()
+            hour_ago = int(time.time() - 3600) * 1_000_000
+            rows = [(hour_ago, first.peer_id, "service_moved", f"app token=2 from={other.peer_id}")]
+            rows += [(hour_ago + i, other.peer_id, "job_run", f"tick token={i} outcome=succeeded") for i in range(1, 6000)]
+            with contextlib.closing(sqlite3.connect(other.dir / "p2pos.db")) as db, db:
+                db.executemany("INSERT INTO presence_events(at,peer_id,kind,addr,reason) VALUES(?,?,?,'',?)", rows)
+            other.start()
+            cluster.wait_mesh()
+            for node, *scope in [other], [other, "--cluster"], [first, "--cluster"]:
+                for option in ["--service", "app"], ["--peer", first.peer_id]:
+                    report = node.json("timeline", *scope, *option)
+                    self.assertEqual((report["events"][0].get("what"), report["complete"]), ("service_moved", True))
+            self.assertEqual([e["subject"] for e in other.rpc("timeline.get", service="app", limit=1)["events"]], ["app"])
+            other.ctl("debug", "bundle", "--out", cluster.dir / "bundle.tar.gz")
+            self.assertIn("only the newest", other.ctl("timeline", cluster.dir / "bundle.tar.gz", "--service", "tick").err)
+            self.assertIn("service", other.ctl("rpc", "call", "timeline.get", '{"service": "a b"}', check=False).err)
 
     def strip(self, bundle: pathlib.Path) -> pathlib.Path:
         """Returns a copy of the bundle without the reports of the other members."""
@@ -256,3 +282,19 @@ class Timeline(unittest.TestCase):
                       if n["peer_id"] == skewed.peer_id]
         self.assertEqual((errors[0], errors[-1]), (None, "reset"))
         self.assertIn("did not report: request refused", first.ctl("status", "--cluster").out)
+
+
+class LiveEvents(unittest.TestCase):
+    def test_dropped_events_are_reported(self) -> None:
+        path = f"{self.enterContext(tempfile.TemporaryDirectory())}/socket"
+        server = self.enterContext(socket.create_server(path, family=socket.AF_UNIX))
+        reader = self.enterContext(subprocess.Popen([P2POSCTL, "--socket", path, "events", "--until", "type=last"],
+                                                    text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE))
+        self.addCleanup(reader.kill)
+        with server.accept()[0] as client, client.makefile("rw") as lines:
+            answers = [{"id": json.loads(lines.readline())["id"], "result": {"subscription": 1}}]
+            answers += [{"method": "event", "params": {"subscription": 1, "seq": seq, "type": kind}}
+                        for seq, kind in ((1, "first"), (2, "second"), (6, "last"))]
+            print(*(json.dumps({"jsonrpc": "2.0", **answer}) for answer in answers), sep="\n", file=lines, flush=True)
+            self.assertEqual(reader.communicate(timeout=PATIENCE)[1],
+                             "warning: 3 events were dropped, because the output was not read in time\n")

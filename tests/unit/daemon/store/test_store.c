@@ -230,8 +230,9 @@ static void the_timeline_is_in_order_and_filtered(void **state)
 	assert_ok(bench_query(&b, &q));
 	assert_int_equal(b.row_count, 1);
 	assert_string_equal(b.rows[0].what, "down");
-	q = (struct store_query){.presence = true, .peer = bench_peer(1), .limit = 10,
+	q = (struct store_query){.presence = true, .newest_first = true, .limit = 10,
 		.since = WALL_ZERO, .until = WALL_ZERO};
+	(void)peer_id_text((struct peer_id[]){bench_peer(1)}, q.filter.peer);
 	assert_ok(bench_query(&b, &q));
 	assert_int_equal(b.row_count, 1);
 	q.since = (wall_t){1650000401, 0};
