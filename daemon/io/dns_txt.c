@@ -167,11 +167,13 @@ int dns_txt_parse(struct bytes message, const char *name, struct dns_txt *ret)
 	(void)cursor_take(&c, 4);
 	for (unsigned i = 0; i < answers && i < DNS_RECORDS_MAX && !c.err; i++)
 		read_record(&c, &wanted, &t, &has_ttl);
-	if (c.err || !t.count) {
+	/* Some routers cut an answer inside a record, with or without the TC flag (RFC 5625 section 4.4). */
+	if (!t.count) {
 		dns_txt_deinit(&t);
 		return c.err ? P2P_ERR_PROTOCOL : P2P_ERR_NOT_FOUND;
 	}
 	place(&t);
+	t.is_cut = c.err != 0;
 	*ret = t;
 	return 0;
 }

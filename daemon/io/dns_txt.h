@@ -14,10 +14,12 @@ struct dns_txt {
 	struct bytes texts[DNS_TEXTS_MAX];
 	size_t count, dropped;
 	uint32_t ttl_sec;
+	bool is_cut; /* a record was cut or malformed, so later ones are missing */
 };
 
 /* Parses `message`, the answer to a TXT question for `name`. Records of other names are ignored
- * unless a CNAME of the answer leads there. P2P_ERR_PROTOCOL when it is no DNS message,
+ * unless a CNAME of the answer leads there. If a record is cut or malformed, those before it count.
+ * P2P_ERR_PROTOCOL when there are none, or when it is no DNS message,
  * P2P_ERR_NOT_FOUND when it holds no such record. On success dns_txt_deinit() is the caller's.
  * If `name` is NULL, the message's own question counts; the caller must have matched it to its query. */
 int dns_txt_parse(struct bytes message, const char *name, struct dns_txt *ret);

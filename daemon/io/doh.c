@@ -130,6 +130,10 @@ static void on_fetched(void *arg, const struct fetch_result *a)
 	if (!err) {
 		err = p->type == TYPE_TXT ? dns_txt_parse(a->body, q->name, &txt)
 					  : parse_addresses(q, p->type, a->body);
+		if (!err && p->type == TYPE_TXT && txt.is_cut) { /* no router can cut an answer inside TLS */
+			dns_txt_deinit(&txt);
+			err = P2P_ERR_PROTOCOL;
+		}
 		if (err == P2P_ERR_PROTOCOL)
 			(void)record_error(q->doh, err, "the DoH response is a malformed DNS message");
 	}

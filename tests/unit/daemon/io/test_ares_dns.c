@@ -38,6 +38,7 @@ struct server {
 	enum edns edns;
 	bool truncates_plain, truncates_edns; /* by the kind of query */
 	unsigned records_when_truncated;
+	size_t cut_bytes; /* that are missing at the end of each answer */
 	struct fd_watch *watch;
 	enum script script;
 	int asked;
@@ -135,7 +136,7 @@ static void on_question(void *arg)
 	out.data[6] = (uint8_t)(answers >> 8);
 	out.data[7] = (uint8_t)answers;
 	memset(out.data + 8, 0, 4);
-	(void)sendto(s->fd, out.data, out.len, 0, (struct sockaddr *)&from, from_len);
+	(void)sendto(s->fd, out.data, out.len - s->cut_bytes, 0, (struct sockaddr *)&from, from_len);
 	buf_deinit(&out);
 }
 
@@ -500,6 +501,27 @@ static void without_tcp_a_truncated_answer_yields_its_records(void **state)
 	assert_string_equal(g.text[0], "dnsaddr=xyz");
 }
 
+static void an_answer_cut_inside_a_record_yields_those_before_it(void **state)
+{
+	struct got g;
+
+	(void)state;
+	server.cut_bytes = 100;
+	server.records_when_truncated = 2;
+	for (int has_flag = 0; has_flag < 2; has_flag++) {
+		server.truncates_plain = server.truncates_edns = has_flag;
+		(void)ask(DNS_TXT, "_dnsaddr.example.org", &g);
+		turn_until(l, g.dones);
+		if (strverscmp(dns_library_version(), "1.20") >= 0) { /* these discard a malformed answer themselves */
+			assert_int_not_equal(g.err, 0);
+			assert_int_equal(g.texts, 0);
+			continue;
+		}
+		assert_int_equal(g.texts, 1);
+		assert_string_equal(g.text[0], "dnsaddr=xyz");
+	}
+}
+
 static void an_empty_truncated_answer_is_not_a_missing_name(void **state)
 {
 	struct got g;
@@ -560,16 +582,24 @@ static void records_beyond_the_limits_are_left_out_and_counted(void **state)
 	buf_deinit(&m);
 }
 
-static void a_message_cut_anywhere_is_an_error(void **state)
+static void a_message_cut_anywhere_yields_its_complete_records(void **state)
 {
 	struct buf m = message(2);
 	struct dns_txt t;
 
 	(void)state;
 	put_record(&m, same_name, 16, 60, BYTES_LIT("\x02" "hi"));
+	const size_t first_end = m.len;
+
 	put_record(&m, same_name, 16, 60, BYTES_LIT("\x02" "ho"));
-	for (size_t cut = 0; cut < m.len; cut++)
+	for (size_t cut = 0; cut < first_end; cut++)
 		assert_err(dns_txt_parse(bytes_of(m.data, cut), "example.org", &t), P2P_ERR_PROTOCOL);
+	for (size_t cut = first_end; cut < m.len; cut++) {
+		assert_ok(dns_txt_parse(bytes_of(m.data, cut), "example.org", &t));
+		assert_int_equal(t.count, 1);
+		assert_bytes(t.texts[0], BYTES_LIT("hi"));
+		dns_txt_deinit(&t);
+	}
 	buf_deinit(&m);
 }
 
@@ -605,10 +635,11 @@ int main(void)
 		TEST(without_tcp_a_large_answer_arrives_through_edns),
 		TEST(a_silent_tcp_port_does_not_hold_up_a_large_answer),
 		TEST(without_tcp_a_truncated_answer_yields_its_records),
+		TEST(an_answer_cut_inside_a_record_yields_those_before_it),
 		TEST(an_empty_truncated_answer_is_not_a_missing_name),
 		cmocka_unit_test(the_answer_may_come_through_an_alias),
 		cmocka_unit_test(records_beyond_the_limits_are_left_out_and_counted),
-		cmocka_unit_test(a_message_cut_anywhere_is_an_error),
+		cmocka_unit_test(a_message_cut_anywhere_yields_its_complete_records),
 		cmocka_unit_test(compression_that_runs_in_circles_is_an_error),
 	};
 
