@@ -2,6 +2,8 @@
 /* mesh.c: connects the dial scheduler (proto/mesh/scheduler.h) to the peers, the timers and the decision queue. */
 #include "proto/cluster/core_parts.h"
 
+#include "proto/p2pos/quorum.h"
+
 static struct peer *peer_of_dial(struct core *c, uint64_t dial)
 {
 	struct scheduler_peer *p = scheduler_find_peer(&c->scheduler, dial);
@@ -38,12 +40,16 @@ static bool is_searched(const struct core *c, const struct peer *p)
 static struct scheduler_facts collect_facts(const struct core *c, const struct peer *p, mono_t now)
 {
 	const struct link *l = p->link;
+	const size_t voters = snapshot_voter_count(&c->members.held);
+	const struct quorum quorum = quorum_of(c->voters_online, voters);
 
 	return (struct scheduler_facts){.is_member = c->configured,
 		.is_standalone = gate_is_standalone(c),
 		.is_self_non_voting = c->me->is_non_voting,
 		.is_overloaded = must_slow_down(c, p, now),
 		.is_forming = !peer_is_meshed(c, p) && core_is_forming(c, now),
+		.awaits_many_voters = voters > c->voters_online + DETECTOR_SAMPLE && core_is_meeting_voters(c, now),
+		.voters_needed = quorum.is_reached ? 0 : quorum.needed - quorum.votes,
 		.member_conns = c->admission.count[CORE_MEMBER],
 		.open_conns = c->admission.count[CORE_OPEN],
 		.is_self = p->is_self,
@@ -153,8 +159,10 @@ void mesh_dial_timer(struct core *c, struct peer *p, mono_t now)
 {
 	const struct scheduler_facts facts = collect_facts(c, p, now);
 	mono_t retry_at;
-	struct core_dial *dial = scheduler_take_dial(&c->scheduler, &p->dialing, &facts, now, &retry_at);
+	struct core_dial *dial;
 
+	scheduler_note_timer(&c->scheduler, p->dial_timer.at, now);
+	dial = scheduler_take_dial(&c->scheduler, &p->dialing, &facts, now, &retry_at);
 	timer_arm(&c->timers, &p->dial_timer, retry_at);
 	if (dial)
 		announce_dial(c, dial);

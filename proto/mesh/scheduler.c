@@ -18,6 +18,9 @@
 #define FORMING_CONNS        4      /* so many connections suffice while a large cluster forms */
 #define POSTPONE_MS          10000  /* a dial that can wait is postponed by up to twice this time, repeatedly */
 #define BUSY_MS              100    /* the retry interval while all slots are in use */
+#define LATE_MS              20     /* a timer that fires so late shows a lack of CPU time; see must_pace() */
+#define PACED_MS             1000   /* for how long that counts */
+#define DIALS_PACED_MAX      2      /* concurrent dials meanwhile; further ones wait */
 #define UNTRIED_MS           1000   /* the pause after a dial that ended without trying an address */
 #define OPEN_CONNS_MAX       16     /* a non-member stops dialling when it has so many connections */
 #define SEED_DIALS_MAX       8      /* concurrent dials to seeds; further ones wait */
@@ -189,6 +192,21 @@ static bool must_yield(const struct scheduler *s, const struct scheduler_facts *
 	return s->dial_count >= (f->is_overloaded ? DIALS_OVERLOADED_MAX / 2 : MINOR_DIALS_MAX);
 }
 
+/* If many voters start on one busy host, their handshakes delay each other until each is repeated over TCP and by the
+ * other side. A node that lacks CPU time therefore makes few at once, and only those that its quorum needs. */
+static bool must_pace(const struct scheduler *s, const struct scheduler_facts *f, mono_t now)
+{
+	if (!f->awaits_many_voters || f->is_requested || mono_reached(s->paced_until, now))
+		return false;
+	return s->dial_count >= DIALS_PACED_MAX || s->dial_count >= f->voters_needed;
+}
+
+void scheduler_note_timer(struct scheduler *s, mono_t due_at, mono_t now)
+{
+	if (mono_since_ms(now, due_at) >= LATE_MS)
+		s->paced_until = mono_add_ms(now, PACED_MS);
+}
+
 static struct core_dial *begin_second(struct scheduler *s, struct scheduler_dial *d, struct scheduler_peer *p,
 	const struct scheduler_facts *f, bool is_backup, mono_t now)
 {
@@ -223,7 +241,7 @@ struct core_dial *scheduler_take_dial(struct scheduler *s, struct scheduler_peer
 		*ret_retry_at = mono_add_ms(now, rng_jitter(s->rng, POSTPONE_MS, 100));
 	} else if (must_yield(s, f)) {
 		*ret_retry_at = mono_add_ms(now, 1 + rng_jitter(s->rng, MINOR_RETRY_MS, 100));
-	} else if (!d) {
+	} else if (!d || (!is_backup && must_pace(s, f, now))) {
 		*ret_retry_at = mono_add_ms(now, rng_jitter(s->rng, BUSY_MS, 50));
 	} else if (is_backup && !bucket_take(&s->backup_rate, BACKUP_BURST, BACKUP_EACH_MS, now)) {
 		*ret_retry_at = bucket_ready(&s->backup_rate, BACKUP_BURST, BACKUP_EACH_MS);

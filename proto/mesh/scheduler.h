@@ -42,7 +42,9 @@ struct scheduler_facts {
 	bool is_standalone; /* it is in no cluster, and cannot join one */
 	bool is_overloaded;
 	bool is_forming;    /* a large cluster is starting, so handshakes are expensive for all */
+	bool awaits_many_voters; /* it has just started, voters keep connecting, and many are still missing */
 	size_t member_conns, open_conns;
+	size_t voters_needed; /* how many more must be online for a quorum */
 
 	/* The peer. */
 	bool is_self, is_contact, is_non_voting;
@@ -77,6 +79,7 @@ struct scheduler {
 	struct rng *rng;
 	struct scheduler_dial dials[CORE_DIALS_MAX];
 	uint64_t last_id;
+	mono_t paced_until;
 	struct bucket backup_rate, unauthenticated_rate;
 	bool has_resolved;
 	int64_t isolated_wait_ms; /* the last wait of scheduler_plan_isolated(); 0 after a reset */
@@ -92,6 +95,8 @@ void scheduler_peer_init(struct scheduler_peer *p, const struct peer_id *id, str
 
 /* Returns the time of the peer's next dial, or MONO_NEVER. */
 mono_t scheduler_plan(struct scheduler *s, struct scheduler_peer *p, const struct scheduler_facts *f, mono_t now);
+/* The timer of a peer has fired. If it is late, a node that awaits many voters makes fewer dials for a while. */
+void scheduler_note_timer(struct scheduler *s, mono_t due_at, mono_t now);
 /* Begins the dial that is due, which the caller frees, or returns NULL. `*ret_retry_at` is always written: it is the
  * time of the next call if the dial was postponed, and otherwise MONO_NEVER. */
 struct core_dial *scheduler_take_dial(struct scheduler *s, struct scheduler_peer *p, const struct scheduler_facts *f,

@@ -492,7 +492,7 @@ static void check_fetch(struct leases *l, wall_t wall, mono_t now)
 
 	if (classify_fetch(l) == FETCH_NEEDS_PROMISES)
 		try_to_import(l, now);
-	value_copy_check_round(l, now); /* second, so that the promises reach the disk first */
+	value_copy_check_round(l, wall, now); /* second, so that the promises reach the disk first */
 	switch (classify_fetch(l)) {
 	case FETCH_DONE: round_stop(l); break;
 	case FETCH_STORING: retry_later(l, now); break; /* which repeats a write that fails */
