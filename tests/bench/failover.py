@@ -32,17 +32,17 @@ from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-from measure import cpu_ms  # noqa: E402
 from lib.namespaces import Prober, open_socket  # noqa: E402
 from p2pos import P2POSCTL, Cluster, Net, run, wait_until  # noqa: E402
 from lib.sites import Server, Site  # noqa: E402
+from timing import measure_cpu, shorten  # noqa: E402
 
 SERVERS = 3
 VIP = "10.77.0.100"
 PORT = 8080
 INTERVAL_S = 0.005
 OBSERVE_S = 5
-COST_S = 30
+COST_S = shorten(30)
 LOSS_PERCENT = 10
 CHECK = ("--check", f"tcp://127.0.0.1:{PORT}")
 AS_KEEPALIVED = ("--check-interval", "1s", "--fall", "2")  # the settings of its vrrp_script
@@ -256,13 +256,6 @@ def compare_faults(rounds: int, only: str) -> None:
             print_row(fault, *(describe_rounds([row[i] for row in results]) for i in range(len(contenders))))
 
 
-def measure_cpu(*groups: list[int]) -> list[float]:
-    """Milliseconds of CPU time per second, for each group of processes."""
-    before, began = [sum(map(cpu_ms, pids)) for pids in groups], time.monotonic()
-    time.sleep(COST_S)
-    return [(sum(map(cpu_ms, pids)) - used) / (time.monotonic() - began) for pids, used in zip(groups, before)]
-
-
 def read_memory_mb(pid: int, *fields: str) -> float:
     text = pathlib.Path(f"/proc/{pid}/smaps_rollup").read_text()
     return sum(int(kb) for field in fields for kb in re.findall(rf"^{field}: +(\d+)", text, re.MULTILINE)) / 1024
@@ -272,12 +265,12 @@ def measure_cost(contender: Contender, check: tuple[str, ...]) -> list[str]:
     with contextlib.ExitStack() as stack:
         site = FailoverSite(stack, contender)
         daemons = [node.proc.pid for node in site.cluster]
-        time.sleep(10)
-        idle, = measure_cpu(daemons)
+        time.sleep(shorten(10))
+        idle, = measure_cpu(COST_S, daemons)
         site.start_failover(*check)
         time.sleep(6)  # until the first announcements are over
         supervisors = [server.programs[0].pid for server in site.servers]
-        busy, own = measure_cpu(daemons, supervisors)
+        busy, own = measure_cpu(COST_S, daemons, supervisors)
         holder = supervisors[site.owners()[0]]
         return [contender.name + (", TCP check" if check else ""), f"{busy - idle:.2f} ms/s", f"{own:.2f} ms/s",
                 f"{busy - idle + own:.2f} ms/s", f"{read_memory_mb(holder, 'Anonymous'):.1f} MB",

@@ -6,7 +6,7 @@
 
 All services start on the first server. After its power loss, a client asks every address that has not answered yet, every
 10 ms. The outage ends with the last first answer. The contenders run one after the other. The CPU time of a server is that
-of all its processes: for p2pos, p2posd and every supervisor.
+of all its long-lived processes: for p2pos, p2posd and every supervisor.
 """
 import argparse
 import contextlib
@@ -20,8 +20,8 @@ import time
 
 from failover import KEEPALIVED, P2POS, SERVERS, Contender, FailoverSite, print_header, print_row  # extends sys.path
 from lib.namespaces import open_socket
-from measure import cpu_ms
 from p2pos import P2POSCTL, PATIENCE, run, wait_until
+from timing import measure_cpu
 
 INTERVAL_S = 0.01
 PORT = 8081
@@ -92,9 +92,7 @@ def measure_power_loss(contender: Contender, services: list[list[str]], seconds:
         time.sleep(min(seconds, 6) + random.random())  # past the first announcements, to any point between two renewals
         nodes = [server.list_processes() for server in site.servers]
         groups = [nodes[0], [] if contender.advert_s else [site.cluster[0].proc.pid], [*itertools.chain(*nodes)]]
-        before, began = [sum(map(cpu_ms, pids)) for pids in groups], time.monotonic()
-        time.sleep(seconds)
-        cpu = [(sum(map(cpu_ms, pids)) - used) / (time.monotonic() - began) for pids, used in zip(groups, before)]
+        cpu = measure_cpu(seconds, *groups)
         if count_addresses(site, 0) != len(addresses):
             sys.exit(f"{contender.name}: an address has moved without a fault")
         site.servers[0].set_link(False)

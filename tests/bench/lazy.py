@@ -16,6 +16,7 @@ import time
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
 from lib.older import OLDER_RUNNER
 from p2pos import OLDER, Cluster, Line, Node, wait_until
+from timing import cpu_ms
 
 BATCH = 10
 ROUNDS = 3
@@ -24,10 +25,6 @@ LIMITS = {"ample": 1000000, "default": 10000}
 
 def count_queued(node: Node, field: str) -> int:
     return sum(int(peer[field]) for peer in node.ask("msg.queue")["peers"])
-
-
-def read_cpu_us(pid: int) -> float:
-    return sum(int(p.read_text().split()[0]) for p in pathlib.Path(f"/proc/{pid}/task").glob("*/schedstat")) / 1e3
 
 
 def measure(is_older: bool, limit: int, count: int) -> str:
@@ -42,7 +39,7 @@ def measure(is_older: bool, limit: int, count: int) -> str:
         sender.ctl("msg", "send", recipient.peer_id, "first", "--wait", "delivered")
         params = {"to": [recipient.peer_id], "lazy": True, "body": "x" * 128}
         batch = json.dumps([{"jsonrpc": "2.0", "id": i, "method": "msg.send", "params": params} for i in range(BATCH)])
-        accepted, start, cpu_us = 0, time.perf_counter(), read_cpu_us(sender.proc.pid)
+        accepted, start, cpu_us = 0, time.perf_counter(), 1000 * cpu_ms(sender.proc.pid)
         with Line(sender) as line:
             while accepted < count:
                 line.send(batch.encode() + b"\n")
@@ -50,7 +47,7 @@ def measure(is_older: bool, limit: int, count: int) -> str:
         sending_s = time.perf_counter() - start
         wait_until("the outbox is empty", lambda: count_queued(sender, "waiting") == 0, 120)
         total_s, arrived = time.perf_counter() - start, count_queued(recipient, "unread") - 1
-        cpu_us = read_cpu_us(sender.proc.pid) - cpu_us
+        cpu_us = 1000 * cpu_ms(sender.proc.pid) - cpu_us
         return f"{accepted / sending_s:11.0f} {arrived / total_s:10.0f} {accepted - arrived:7} {cpu_us / arrived:14.1f}"
 
 
@@ -62,4 +59,5 @@ def main() -> None:
             print(f"{row:8} {build:8} {measure(build == 'older', LIMITS[row], count)}", flush=True)
 
 
-main()
+if __name__ == "__main__":
+    main()

@@ -22,13 +22,13 @@ import time
 from typing import Protocol
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-from measure import cpu_ms  # noqa: E402
 from p2pos import P2POSCTL, Cluster, Net, run, wait_until  # noqa: E402
+from timing import measure_cpu, shorten  # noqa: E402
 
 SIZE = 5
 TERM_S = 10
 HOLDERS = 20  # leases in the cost measurement
-COST_S = 20
+COST_S = shorten(20)
 
 
 class Kind(Protocol):
@@ -189,26 +189,18 @@ def measure(kind: Kind, net: Net, rounds: int) -> None:
     print(f"| {kind.name} | {statistics.median(clean):.3f} s | {statistics.median(cut):.1f} s | {max(both):.1f} s |", flush=True)
 
 
-def measure_cpu(pids: list[int]) -> float:
-    """Returns the CPU time of these processes in milliseconds per second."""
-    before, began = sum(map(cpu_ms, pids)), time.monotonic()
-    time.sleep(COST_S)
-    return (sum(map(cpu_ms, pids)) - before) / (time.monotonic() - began)
-
-
 def cost() -> None:
     with Cluster(SIZE) as cluster:
         cluster.form()
         nodes = [n.proc.pid for n in cluster]
-        time.sleep(TERM_S)
-        idle = measure_cpu(nodes)
+        time.sleep(shorten(TERM_S))
+        idle, = measure_cpu(COST_S, nodes)
         runs = [subprocess.Popen([str(P2POSCTL), "--socket", str(cluster[i % SIZE].socket), "lease", "run", f"l{i}", "--",
                                   "sleep", "1000"], stdin=subprocess.DEVNULL) for i in range(HOLDERS)]
         wait_until("all are held", lambda: sum(
             bool(lease["holder"]) for lease in cluster[0].json("lease", "list")["leases"]) == HOLDERS)
         time.sleep(2)
-        held = measure_cpu(nodes)
-        own = measure_cpu([r.pid for r in runs])
+        held, own = measure_cpu(COST_S, nodes, [r.pid for r in runs])
         for r in runs:
             r.terminate()
         for r in runs:

@@ -19,13 +19,14 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
 from p2pos import P2POSD, Cluster, Line, wait_until  # noqa: E402
+from timing import cpu_ms, shorten  # noqa: E402
 
 START_ROUNDS = 11
 FEW = 5
 MEMBERS = 50
 WAVE = 7
-IDLE_SECONDS = 60  # two rounds of heartbeats, whole
-CALM_SECONDS = 120  # who joined asks each of the others for its list, one in 300 ms, and for addresses
+IDLE_SECONDS = shorten(60)  # two rounds of heartbeats, whole
+CALM_SECONDS = shorten(120)  # who joined asks each of the others for its list, one in 300 ms, and for addresses
 ASKED_SECONDS = 1  # until a question about metrics costs a node nothing more
 
 
@@ -78,11 +79,6 @@ def peak_mb(pid):
     """The most that was ever resident: in the storm of joining, on the way to where it rests."""
     status = pathlib.Path(f"/proc/{pid}/status").read_text()
     return int(status.split("VmHWM:")[1].split()[0]) / 1024
-
-
-def cpu_ms(pid):
-    return sum(int((t / "schedstat").read_text().split()[0])
-               for t in pathlib.Path(f"/proc/{pid}/task").iterdir()) / 1e6
 
 
 def commits(directory):

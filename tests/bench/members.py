@@ -23,14 +23,15 @@ import sys
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
-from measure import cpu_ms, memory_mb  # noqa: E402
+from measure import memory_mb  # noqa: E402
 from p2pos import Cluster, Failed, Net, Node, ctl, wait_until  # noqa: E402
+from timing import cpu_ms, shorten  # noqa: E402
 
 SIZES = [5, 50, 200]
 ROUNDS = int(os.environ.get("ROUNDS", "5"))
 VOTERS = 3
-IDLE_S = 30
-LOSS_S = 600
+IDLE_S = shorten(30)
+LOSS_S = shorten(600)
 START = "all have a majority after, s"
 SERF_EACH_CORE = 50  # with 100 agents per core, each declares all others dead once a minute, and they never settle
 
@@ -127,11 +128,11 @@ def sent(node: Node) -> int:
     return int(pathlib.Path(f"/proc/{node.proc.pid}/net/dev").read_text().split("eth0:")[1].split()[8])
 
 
-def idle(nodes: list[Node]) -> dict[str, float]:
+def idle(nodes: list[Node], seconds: float = IDLE_S) -> dict[str, float]:
     def look() -> tuple[float, float, float]:
         return time.monotonic(), statistics.mean(cpu_ms(n.proc.pid) for n in nodes), statistics.mean(map(sent, nodes))
     before = look()
-    time.sleep(IDLE_S)
+    time.sleep(seconds)
     took, cpu, out = (now - then for now, then in zip(look(), before, strict=True))
     return {"idle: CPU time, ms/s": cpu / took, "idle: sent, B/s": out / took,
             "idle: resident memory, MB": statistics.mean(memory_mb(n.proc.pid)[0] for n in nodes)}
@@ -144,7 +145,7 @@ def sees_online(program: Ours, node: Node, other: Node) -> bool:
 
 
 def measure_detection(program: Ours, net: Net, victim: Node, how: str) -> float:
-    time.sleep(program.rest_s + random.random())
+    time.sleep(shorten(program.rest_s) + random.random())
     others = [n for n in program.cluster if n is not victim and n.running]
     for node in others:  # a node that already sees it offline would not log the failure
         wait_until(f"{node.name} counts {victim.name}", lambda node=node: sees_online(program, node, victim), 120, 0.5)
@@ -182,7 +183,7 @@ def measure(kind: type[Ours], net: Net) -> dict[str, float]:
     with Cluster(len(net.hosts), hosts=net.hosts, netns=net.names) as cluster:
         program, nodes = kind(cluster), cluster[kind.spared:]
         figures = {START: start_all(program)}
-        time.sleep(program.settle_s)
+        time.sleep(shorten(program.settle_s))
         figures |= idle(list(cluster))
         deaths = 0
         for how in ("killed", "frozen", "cut off"):
@@ -216,7 +217,7 @@ def compare_loss() -> None:
     kinds = [Ours, Serf] if shutil.which("serf") else [Ours]
     with concurrent.futures.ProcessPoolExecutor(len(kinds)) as pool:
         for kind, count in zip(kinds, pool.map(count_false_positives, kinds)):
-            print(f"{kind.name}: {count} of {SIZES[0]} live members declared dead in {LOSS_S} s")
+            print(f"{kind.name}: {count} of {SIZES[0]} live members declared dead in {LOSS_S:.0f} s")
 
 
 def print_table(title: str, kinds: list[type[Ours]], found: list[dict[str, float]]) -> None:

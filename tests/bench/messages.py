@@ -105,4 +105,5 @@ def main() -> None:
                   f"{(after.cpu_s - before.cpu_s) / count * 1e6:7.0f} {after.memory_mb:6.1f}", flush=True)
 
 
-main()
+if __name__ == "__main__":
+    main()

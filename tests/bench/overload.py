@@ -16,16 +16,16 @@ import tempfile
 import time
 from collections.abc import Iterator
 
-from measure import cpu_ms  # extends sys.path
-from members import VOTERS, generate_cluster
+from members import VOTERS, generate_cluster  # extends sys.path
 from p2pos import Cluster, Node, call, run, wait_until
+from timing import cpu_ms, shorten
 
-STARVED_S = 30
+STARVED_S = shorten(30)
 RECOVERY_S = 60
-STABLE_S = 10
+STABLE_S = shorten(10)
 FORMATION_S = 300
 RUNNING_MAX = 12  # processes that wait for a CPU, above which no further daemon starts
-IDLE_S = 10
+IDLE_S = shorten(10)
 ROUTER, MAC = "10.77.255.1", "02:00:00:00:00:01"
 HOGS_PER_CPU = 70  # at niceness -20, each weighs as much as 87 daemons
 
@@ -131,7 +131,7 @@ def main() -> int:
             fault()
             took = wait_for_health(cluster, RECOVERY_S)
             is_good = took is not None and all(call(node.socket, "node.health")["healthy"] for node in cluster)
-            print(f"{name} for {STARVED_S} s: {f'healthy {took:.0f} s later' if is_good else 'NO RECOVERY'}; "
+            print(f"{name} for {STARVED_S:.0f} s: {f'healthy {took:.0f} s later' if is_good else 'NO RECOVERY'}; "
                   f"{(count_lines(cluster) - lines) / (args.members - VOTERS):.0f} log lines per member", flush=True)
         for node in cluster:
             node.kill()

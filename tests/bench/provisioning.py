@@ -33,12 +33,13 @@ from typing import NamedTuple
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 from failover import OBSERVE_S, VIP, Application, Client  # noqa: E402
-from measure import cpu_ms, memory_mb  # noqa: E402
+from measure import memory_mb  # noqa: E402
 from members import VOTERS, Ours, Serf, generate_cluster, sent  # noqa: E402
 from p2pos import P2POSCTL, PATIENCE, Cluster, Failed, Net, Node, wait_until  # noqa: E402
+from timing import cpu_ms, shorten  # noqa: E402
 
 PERMANENT = 3  # servers of the cases `changes`, `scale` and `vanish`
-SETTLE_S, HOLD_S = 15, 15  # of the case `large`
+SETTLE_S, HOLD_S = shorten(15), shorten(15)  # of the case `large`
 
 
 class Cost(NamedTuple):
@@ -135,17 +136,20 @@ def start_others(program: Ours, is_done: Callable[[Node], bool]) -> Cost:
     return read_cost(program.cluster, began)
 
 
+def measure_round(net: Net, measure: Callable[[Cluster], Cost]) -> Cost:
+    with Cluster(len(net.hosts), hosts=net.hosts, netns=net.names) as cluster:
+        cost = measure(cluster)
+        run_on_all(cluster.nodes, Node.kill)
+        return cost
+
+
 def compare(size: int, rounds: int, contenders: dict[str, Callable[[Cluster], Cost]]) -> None:
     for name, measure in contenders.items():
         if name == "Serf" and not shutil.which("serf"):
             print("  Serf is not installed")
             continue
-        costs = []
         with Net(size) as net:
-            for _ in range(rounds):
-                with Cluster(size, hosts=net.hosts, netns=net.names) as cluster:
-                    costs.append(measure(cluster))
-                    run_on_all(cluster.nodes, Node.kill)
+            costs = [measure_round(net, measure) for _ in range(rounds)]
         times = [cost.seconds for cost in costs]
         print(f"  {name:<6} median {statistics.median(times):.2f} s ({min(times):.2f} to {max(times):.2f}), "
               f"CPU time {statistics.median(cost.cpu_seconds for cost in costs):.2f} s", flush=True)
@@ -329,7 +333,7 @@ def measure_large(options: argparse.Namespace) -> None:
                 began = time.monotonic()
                 holder.freeze()
                 wait_until("the standby holds the lease", lambda: read_token(standby))
-                print(f"  held for {HOLD_S} s, failed over in {time.monotonic() - began:.2f} s", flush=True)
+                print(f"  held for {HOLD_S:g} s, failed over in {time.monotonic() - began:.2f} s", flush=True)
                 run_on_all(cluster.nodes, Node.freeze)  # otherwise the last ones are busy with the others' failures
                 run_on_all(cluster.nodes, Node.kill)
 

@@ -61,6 +61,12 @@ def take_lease(line: Line, name: str, term_ms: int = TERM_MS) -> int:
     return int(ask(line, "lease.get", lease=name)["token"])
 
 
+def set_members(cluster: Cluster, others: list[str]) -> None:
+    listed = cluster.dir / "members"
+    listed.write_text(cluster[0].peer_id + "\n" + "".join(f"{peer} non-voting\n" for peer in others))
+    cluster[0].ctl("member", "set", f"@{listed}", "--admin-key", cluster.admin_key, "--yes")
+
+
 def prepare(cluster: Cluster, members: int) -> list[str]:
     """Returns the other members."""
     node, others = cluster.form()[0], strangers(members - 1)
@@ -68,9 +74,7 @@ def prepare(cluster: Cluster, members: int) -> list[str]:
         for i in range(VALUES - 1):  # the order of membership changes takes one
             ask(line, "lease.store", lease=f"v{i}", value="x" * 200, token=take_lease(line, f"v{i}", 1000))
             ask(line, "lease.leave", lease=f"v{i}")
-    listed = cluster.dir / "members"
-    listed.write_text(node.peer_id + "\n" + "".join(f"{peer} non-voting\n" for peer in others))
-    node.ctl("member", "set", f"@{listed}", "--admin-key", cluster.admin_key, "--yes")
+    set_members(cluster, others)
     return others
 
 
@@ -183,9 +187,9 @@ def restart_under_valgrind(node: Node, dumps: pathlib.Path) -> None:
     node.start()
 
 
-def print_figure(call: Call, figure: str, reply: bytes) -> None:
+def print_figure(name: str, figure: str, reply: bytes) -> None:
     error = json.loads(reply).get("error", {}).get("message", "")
-    print(f"{name_call(call):<22}{figure} {len(reply):9} bytes  {error}", flush=True)
+    print(f"{name:<22}{figure} {len(reply):9} bytes  {error}", flush=True)
 
 
 def time_calls(node: Node, calls: list[Call]) -> None:
@@ -193,7 +197,7 @@ def time_calls(node: Node, calls: list[Call]) -> None:
         add_services(supervisors, are_running=True)
         for call in calls:
             runs = [time_call(node, call) for _ in range(RUNS)]
-            print_figure(call, f"{statistics.median(ms for ms, _ in runs):7.1f} ms", runs[0][1])
+            print_figure(name_call(call), f"{statistics.median(ms for ms, _ in runs):7.1f} ms", runs[0][1])
 
 
 def count_calls(node: Node, calls: list[Call], dumps: pathlib.Path) -> tuple[list[str], set[str]]:
@@ -207,7 +211,7 @@ def count_calls(node: Node, calls: list[Call], dumps: pathlib.Path) -> tuple[lis
             steps, reply = count_call(node, call, dumps)
             longest = max(count for _, count in steps)
             functions |= {function for function, _ in steps}
-            print_figure(call, f"{longest / 1e6:7.1f} million", reply)
+            print_figure(name_call(call), f"{longest / 1e6:7.1f} million", reply)
             if longest > INSTRUCTIONS_MAX:
                 too_long.append(name_call(call))
     return too_long, functions

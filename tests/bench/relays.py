@@ -22,9 +22,9 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "interop"))
 sys.path.insert(0, str(HERE.parent / "e2e"))
 
-from measure import cpu_ms  # noqa: E402
 from p2pos import Cluster, wait_until  # noqa: E402
 from peer import NET, QUIC, TCP_NOISE, Peer, dial_addr, missing, use_release  # noqa: E402
+from timing import cpu_ms  # noqa: E402
 
 ROUNDS = int(os.environ.get("P2POS_ROUNDS", "5"))
 BYTES = 256 * 2**20

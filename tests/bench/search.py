@@ -25,17 +25,14 @@ from collections.abc import Callable
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
 from p2pos import Cluster, Line, Node, wait_until
+from timing import cpu_ms
 
 SIZES = (128, 1024)
 BATCH = 10
 ROUNDS = 11
 HISTORY = 1_000_000
-UNREAD = 300
+UNcpu_ms = 300
 WORDS = ("the", "backup", "of", "node", "finished", "disk", "is", "nearly", "full", "deploy", "release", "now")
-
-
-def read_cpu_ms(pid: int) -> float:
-    return sum(int(p.read_text().split()[0]) for p in pathlib.Path(f"/proc/{pid}/task").glob("*/schedstat")) / 1e6
 
 
 def measure_search(count: int, size: int) -> tuple[list[float], float]:
@@ -57,14 +54,14 @@ def measure_search(count: int, size: int) -> tuple[list[float], float]:
                 line.read()
             if line.ask("msg.queue")["result"]["peers"][0]["waiting"] <= count - BATCH:
                 sys.exit("not all messages were stored")
-            times, cpu_ms = [], read_cpu_ms(sender.proc.pid)
+            times, used_ms = [], cpu_ms(sender.proc.pid)
             for _ in range(ROUNDS):
                 start = time.perf_counter()
                 found = line.ask("msg.list", text="needle")["result"]["messages"]
                 times.append((time.perf_counter() - start) * 1000)
                 if len(found) != 1:
                     sys.exit("the search missed the message")
-            return times, (read_cpu_ms(sender.proc.pid) - cpu_ms) / ROUNDS
+            return times, (cpu_ms(sender.proc.pid) - used_ms) / ROUNDS
 
 
 def build_history(path: pathlib.Path) -> None:
@@ -78,7 +75,7 @@ def build_history(path: pathlib.Path) -> None:
         with contextlib.closing(sqlite3.connect(a.dir / "messages.db")) as db, db:
             samples = db.execute("SELECT number, id, raw FROM messages WHERE instr(raw, ?) ORDER BY out", [b"x" * 128]).fetchall()
             for i in range(HISTORY):
-                is_unread = i >= HISTORY - UNREAD
+                is_unread = i >= HISTORY - UNcpu_ms
                 number, old, raw = samples[0 if is_unread else i % 2]
                 new, body = i.to_bytes(6, "big") + old[6:], " ".join(words.choices(WORDS, k=43))[:128]
                 db.execute("INSERT INTO messages(id,state,raw,out,peer,at,expires,changed,topic,size,delivered,read) "
@@ -93,11 +90,11 @@ def ask(node: Node, method: str, **params: object) -> dict:
 
 
 def report(node: Node, name: str, action: Callable[[], object], rounds: int = 1) -> None:
-    start, cpu_ms = time.perf_counter(), read_cpu_ms(node.proc.pid) if node.running else 0
+    start, used_ms = time.perf_counter(), cpu_ms(node.proc.pid) if node.running else 0
     for _ in range(rounds):
         action()
     print(f"{name}: {(time.perf_counter() - start) * 1000 / rounds:.1f} ms, "
-          f"CPU {(read_cpu_ms(node.proc.pid) - cpu_ms) / rounds:.1f} ms", flush=True)
+          f"CPU {(cpu_ms(node.proc.pid) - used_ms) / rounds:.1f} ms", flush=True)
 
 
 def read_history(node: Node) -> tuple[int, int]:
@@ -141,9 +138,9 @@ def main() -> None:
         return
     count = int(sys.argv[1]) if len(sys.argv) > 1 else 100000
     for size in SIZES:
-        times, cpu_ms = measure_search(count, size)
+        times, used_ms = measure_search(count, size)
         print(f"{count} messages of {size} bytes: median {statistics.median(times):.0f} ms, "
-              f"maximum {max(times):.0f} ms, CPU {cpu_ms:.0f} ms, load {os.getloadavg()[0]:.0f}")
+              f"maximum {max(times):.0f} ms, CPU {used_ms:.0f} ms, load {os.getloadavg()[0]:.0f}")
 
 
 if __name__ == "__main__":

@@ -14,9 +14,9 @@ import statistics
 import subprocess
 import time
 
-from measure import cpu_ms  # extends sys.path
-from members import generate_cluster
+from members import generate_cluster  # extends sys.path
 from p2pos import Cluster, Failed, Node, wait_until
+from timing import cpu_ms
 
 CANDIDATES = 3
 FORMATION_S = 600
