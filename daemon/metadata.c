@@ -74,6 +74,7 @@ void node_note_removed(struct node *n)
 void node_publish_metadata(struct node *n)
 {
 	const struct config_tags *tags = &n->config->node.tags;
+	const char *granted = description_get_name(core_description(n->core), &n->key.id);
 	struct metadata meta = {.version = BYTES_LIT(P2POS_VERSION), .leaves = n->leaves,
 		.drained_sec = wall_is_zero(n->drain.since) ? 0 : n->drain.since.sec};
 	char name[NODE_NAME_SIZE] = "";
@@ -81,13 +82,16 @@ void node_publish_metadata(struct node *n)
 	bool is_renamed;
 
 	store_figures(n->store, &disk);
+	meta.drained_by = bytes_str(meta.drained_sec ? n->face.drain_users.text : n->face.undrained_by);
 	meta.protocol = CLUSTER_PROTOCOL_VERSION;
 	meta.slow_sync_ms = disk.slow_sync_ms;
 	meta.cannot_vote = disk.is_disk_full || !self_check_allows_vote(self_checker_result(n->checker));
 	meta.start_obstacle = self_checker_result(n->checker)->obstacle;
 	features_call(&n->face, describe, &meta);
 	meta.system_keys = system_keys_encode(&n->config->system_keys);
-	if (*n->config->node.name)
+	if (granted)
+		(void)text_copy(name, sizeof(name), bytes_str(granted)); /* a valid name fits */
+	else if (*n->config->node.name)
 		(void)text_copy(name, sizeof(name), bytes_str(n->config->node.name)); /* both have the same size */
 	else if (!n->config->proxy.settings.hides_addresses) /* a host name such as ip-10-0-0-7 is an address */
 		make_default_name(n, name);

@@ -368,6 +368,7 @@ void carry_out(struct drive *d, const struct core_decision *x)
 	case CORE_PULL_REFUSED:
 	case CORE_MEMBER_METADATA:
 	case CORE_MEMBER_DRAINED:
+	case CORE_DESCRIPTION:
 	case CORE_NAME_CONFLICT:
 	case CORE_DUPLICATE:
 	case CORE_ALERT: break; /* told, nothing to do */

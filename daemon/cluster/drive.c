@@ -33,6 +33,10 @@ static void pump(void *arg)
 		carry_out(d, &x);
 	}
 	d->is_pumping = false;
+	list_each (node, &d->observers) {
+		list_remove(node);
+		loop_at_turn_end(d->o.loop, list_entry(node, struct turn_end, node));
+	}
 	loop_timer_set(d->o.loop, &d->timer, core_deadline(d->o.core));
 }
 
@@ -211,6 +215,12 @@ struct core_round drive_catch_up(struct drive *d)
 	return round;
 }
 
+void drive_notify_once(struct drive *d, struct turn_end *t)
+{
+	loop_turn_end_cancel(t);
+	list_append(&d->observers, &t->node);
+}
+
 bool drive_refresh_inventory(struct drive *d, mono_t since)
 {
 	drive_wake(d);
@@ -354,6 +364,7 @@ struct drive *drive_new(const struct drive_opts *opts, const struct drive_watch 
 	d->pump = (struct turn_end){.run = pump, .arg = d};
 	d->timer = TIMER(on_timer, d);
 	list_init(&d->dials);
+	list_init(&d->observers);
 	list_init(&d->stored);
 	list_init(&d->questions);
 	list_init(&d->verdicts);

@@ -100,6 +100,8 @@ unsigned drive_sync_now(struct drive *d);
 bool drive_refresh_inventory(struct drive *d, mono_t since);
 /* core_begin_catch_up() */
 struct core_round drive_catch_up(struct drive *d);
+/* Runs `t` after the core has next processed an input. Call loop_turn_end_cancel() before freeing `t` or `d`. */
+void drive_notify_once(struct drive *d, struct turn_end *t);
 /* Tells the members that this node is about to restart; `on_done` is called once, now or within two
  * seconds, with how many there were and how many heard it; at the latest in drive_free().
  * P2P_ERR_BUSY while an earlier call is under way. */

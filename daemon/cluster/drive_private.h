@@ -19,6 +19,7 @@ struct histories; /* history.c */
 struct drive {
 	struct drive_opts o;
 	struct drive_watch watch;
+	struct list observers;  /* struct turn_end; see drive_notify_once() */
 	struct turn_end pump;   /* decisions are carried out once a turn */
 	struct timer timer;     /* core_deadline() */
 	struct list dials;      /* struct drive_dial */

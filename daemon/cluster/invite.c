@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "config/file.h"
+#include "daemon/cluster/invite_confirm.h"
 #include "daemon/cluster/invite_gate.h"
 #include "daemon/cluster/invite_sync.h"
 #include "daemon/net/ask.h"
@@ -31,7 +32,8 @@ struct invite_drive {
 	struct invite_sync *sync;
 	struct turn_end pump;
 	struct timer batch_timer, repair_timer, report_timer;
-	struct list requests; /* struct request */
+	struct list requests;      /* struct request */
+	struct list confirmations; /* of invite_confirm.h */
 	struct invite_own own;
 	mono_t presented_at; /* when invite_drive_poll_own() last presented it */
 };
@@ -605,6 +607,12 @@ bool invite_drive_revoke(struct invite_drive *d, const struct invite *i)
 	return changed;
 }
 
+void invite_drive_confirm(
+	struct invite_drive *d, const struct invite *i, void (*on_done)(void *arg, bool is_confirmed), void *arg)
+{
+	invite_confirm_send(&d->o, &d->confirmations, i, on_done, arg);
+}
+
 /* ---- life cycle ---- */
 
 static void load_invites(struct invite_drive *d, struct bytes kept)
@@ -636,6 +644,7 @@ struct invite_drive *invite_drive_new(const struct invite_opts *o)
 	d->repair_timer = TIMER(compare_with_all, d);
 	d->report_timer = TIMER(send_changed_reports, d);
 	list_init(&d->requests);
+	list_init(&d->confirmations);
 	d->table = invites_new(o->cluster_id);
 	d->sync = invite_sync_new(&(struct invite_sync_opts){.loop = o->loop, .core = o->core, .streams = o->streams,
 		.table = d->table, .arg = d, .on_change = on_synced});
@@ -656,6 +665,7 @@ void invite_drive_free(struct invite_drive *d)
 	loop_timer_stop(d->o.loop, &d->repair_timer);
 	loop_timer_stop(d->o.loop, &d->report_timer);
 	invite_sync_free(d->sync);
+	invite_confirm_cancel(&d->confirmations);
 	list_each (node, &d->requests) {
 		struct request *a = list_entry(node, struct request, node);
 

@@ -55,6 +55,9 @@ bool invite_drive_is_voting(const struct invite_drive *d, const struct peer_id *
 /* These call invites_add() and invites_revoke() with the current time. */
 int invite_drive_make(struct invite_drive *d, const struct invite *i);
 bool invite_drive_revoke(struct invite_drive *d, const struct invite *i);
+/* Sends the invitation to the connected voters. `on_done` says whether a quorum has it, and may run at once. */
+void invite_drive_confirm(
+	struct invite_drive *d, const struct invite *i, void (*on_done)(void *arg, bool is_confirmed), void *arg);
 
 /* The invitation with which this node asks to join. */
 struct invite_own {

@@ -284,7 +284,7 @@ void status_serve(struct drive *d)
 {
 	static const struct json_limits limits = {256, 8, 256};
 	const struct ask_service s = {.protocol = PROTOCOL_STATUS, .limits = &limits, .may_be_empty = true,
-		.forgives_json = true, .on_question = on_question, .arg = d};
+		.forgives_json = true, .is_budgeted = true, .on_question = on_question, .arg = d};
 
 	d->gather = xcalloc(1, sizeof(*d->gather));
 	d->gather->d = d;

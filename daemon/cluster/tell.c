@@ -8,6 +8,7 @@
 #include "daemon/sys/metrics.h"
 #include "proto/base/err.h"
 #include "proto/base/text.h"
+#include "proto/p2pos/author_list.h"
 
 static const char *addr_text(const struct maddr *a, char *to)
 {
@@ -99,7 +100,12 @@ static void tell_drained(struct drive *d, const struct core_decision *x)
 	bool is_drained = x->u.is_drained;
 	struct store_presence row = {.at = drive_wall(d), .peer = x->peer, .rtt_ms = -1,
 		.kind = is_drained ? STORE_DRAINED : STORE_UNDRAINED, .reason = "by an operator"};
+	char author[AUTHOR_TEXT_SIZE];
+	struct author first;
+	struct metadata meta;
 
+	if (core_metadata(d->o.core, &x->peer, &meta) && author_list_next(&meta.drained_by, &first, NULL))
+		row.addr = author_write(first, author);
 	store_put_presence(d->o.store, &row);
 	log_info("NODE", is_drained ? "member_drained" : "member_undrained", kv_peer("peer_id", &x->peer));
 }
@@ -186,6 +192,7 @@ void tell(struct drive *d, const struct core_decision *x)
 		log_info("NODE", "close_peer", kv_peer("peer_id", &x->peer), kv_text("reason", x->why));
 		break;
 	case CORE_MEMBER_METADATA:
+	case CORE_DESCRIPTION:
 	case CORE_DIAL:
 	case CORE_RESOLVE:
 	case CORE_GRANT:

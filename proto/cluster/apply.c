@@ -75,8 +75,8 @@ static void remove_members(struct core *c, const struct snapshot *old, struct di
 			continue;
 		p->is_member = false;
 		p->was_member = true;
-		former_members_add(
-			&c->former, &p->id, p->is_non_voting ? FORMER_NON_VOTING : FORMER_VOTING, wall, &c->events);
+		former_members_add(&c->former, &p->id, p->is_non_voting ? FORMER_NON_VOTING : FORMER_VOTING,
+			gossip_find_label(&c->gossip, &p->id), wall, &c->events);
 		set_role(c, p, false);
 		detector_remove(&c->detector, &p->liveness);
 		c->stranger_count++;
@@ -170,6 +170,8 @@ void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t 
 
 	add_members(c, &d, now);
 	remove_members(c, old, &d, wall);
+	if (c->members.held_source != SNAPSHOT_STORED) /* otherwise the stored names come first */
+		metadata_apply_description(c, wall);
 	c->configured = c->me->is_member;
 	if (d.added_count > 0 && c->members.held_source != SNAPSHOT_STORED)
 		c->grown = now;

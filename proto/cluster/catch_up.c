@@ -123,6 +123,13 @@ static bool is_differing(const struct link *l)
 	return l->catch_up.state == CATCH_UP_PULL_DUE || l->catch_up.state == CATCH_UP_PULLING;
 }
 
+static void count_member(struct tally *n, const struct link *l, bool has_answered)
+{
+	n->answered += has_answered;
+	n->voters_answered += has_answered && !l->peer->is_non_voting;
+	n->silent += !has_answered;
+}
+
 static struct tally count_responses(const struct core *c, uint64_t round)
 {
 	struct tally n = {.voters_answered = !c->me->is_non_voting, .changed_at = mono_max(c->born, c->catch_up.closed_at)};
@@ -133,14 +140,10 @@ static struct tally count_responses(const struct core *c, uint64_t round)
 		if (l->peer->link != l) /* a second connection must not count twice */
 			continue;
 		n.changed_at = mono_max(n.changed_at, l->up);
-		if (!l->peer->is_non_voting)
-			n.voters_answered += l->catch_up.answered_round >= round;
-		if (l->catch_up.answered_round >= round)
-			n.answered++;
-		else if (is_differing(l))
+		if (l->catch_up.answered_round < round && is_differing(l))
 			n.differing++;
 		else
-			n.silent++;
+			count_member(&n, l, l->catch_up.answered_round >= round);
 	}
 	return n;
 }
@@ -188,4 +191,24 @@ bool core_is_round_confirmed(const struct core *c, struct core_round round)
 	if (core_is_storing_snapshot(c))
 		return false;
 	return has_quorum(c, &n);
+}
+
+bool core_is_in_step(const struct core *c)
+{
+	const struct snapshot_stamp mine = snapshot_stamp(&c->members.held);
+	struct tally n = {.voters_answered = !c->me->is_non_voting};
+
+	if (c->status.state != CORE_HEALTHY)
+		return false;
+	if (core_is_storing_snapshot(c))
+		return false;
+	list_each (node, &c->member_links) {
+		const struct link *l = list_entry(node, struct link, order);
+		const struct snapshot_stamp *theirs = spread_status(&l->spread).has;
+
+		if (l->peer->link != l || !(l->speaks & CORE_SPEAKS_REVOCATIONS)) /* a Go node need not say it */
+			continue;
+		count_member(&n, l, theirs && snapshot_stamp_cmp(theirs, &mine) <= 0);
+	}
+	return n.silent == 0 || has_quorum(c, &n);
 }

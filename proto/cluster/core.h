@@ -200,6 +200,10 @@ void core_set_metadata(struct core *c, const struct metadata *what, wall_t wall,
 /* The display name of this node or of a member, or NULL if it is unknown. It ends in '?' while it is contested: another
  * member has used it within 30 days (names.h). It is borrowed until the next call that changes the core. */
 const char *core_name(const struct core *c, const struct peer_id *peer);
+/* The current description (proto/p2pos/description.h), borrowed likewise; NULL if there is none. */
+json_t *core_description(const struct core *c);
+/* Returns NULL, or a voter that has kept a description which this node lacks. */
+const struct peer_id *core_find_description_keeper(const struct core *c);
 /* The peer's metadata, borrowed likewise. Returns false if there is none. */
 bool core_metadata(const struct core *c, const struct peer_id *peer, struct metadata *ret);
 
@@ -215,6 +219,10 @@ size_t core_short_named(const struct core *c, struct bytes word, wall_t wall, st
 bool core_is_former_name(const struct core *c, struct bytes word);
 /* Writes the last name that `peer` has released, in lower case. Returns false if none is remembered. */
 bool core_get_former_name(const struct core *c, const struct peer_id *peer, char ret[NODE_NAME_SIZE]);
+/* For histories: core_name(), or else the name that the peer had when it was removed. */
+const char *core_last_name(const struct core *c, const struct peer_id *peer);
+/* Returns a peer that has been a member, or NULL past the end. */
+const struct peer_id *core_former_member_at(const struct core *c, size_t i);
 /* Finds the name's owner, which may be a former member. Returns false if it has none. */
 bool core_name_owner(const struct core *c, struct bytes name, wall_t wall, struct peer_id *ret);
 /* Assigns the name to `peer`, at the operator's request. P2P_ERR_NOT_FOUND: the peer does not use that name. */
@@ -274,6 +282,9 @@ void core_revocations_response(struct core *c, uint64_t conn, struct bytes json,
 void core_revocations_stored(struct core *c, bool ok);
 /* Reports that the database has been replaced by an empty one. */
 void core_store_revocations_again(struct core *c);
+/* False while a new server has yet to fetch the revoked keys. Restored in that state, it would accept a snapshot only
+ * from the members of that time, who may all be gone. */
+bool core_may_back_up(const struct core *c);
 
 /* ---- catching up -------------------------------------------------------------------------- */
 
@@ -289,6 +300,8 @@ struct core_round {
 struct core_round core_begin_catch_up(struct core *c, mono_t now);
 /* Returns whether this node has applied what the reachable members knew when the round began, or the wait is over. */
 bool core_is_caught_up(const struct core *c, struct core_round round, mono_t now);
+/* Without a round: does this node have quorum, and has it compared snapshots with the members that it reaches? */
+bool core_is_in_step(const struct core *c);
 
 /* ---- messages ----------------------------------------------------------------------------- */
 
@@ -384,6 +397,7 @@ enum core_decision_kind {
 	CORE_MEMBER_UP,    /* peer, why: counts as online now; conn or 0 */
 	CORE_MEMBER_DOWN,  /* peer, why: does not count any more */
 	CORE_MEMBERSHIP,   /* u.membership: a snapshot is in force now */
+	CORE_DESCRIPTION,  /* its description has arrived after it */
 	CORE_PUSH_FAILED,  /* peer, conn, why: word for the log (P-072) */
 	CORE_PULL_REFUSED, /* peer, conn, u.reason: what it gave is no snapshot that may be taken */
 	CORE_MEMBER_METADATA, /* peer, perhaps this node; its displayed name or its tags have changed */

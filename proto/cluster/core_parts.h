@@ -316,6 +316,8 @@ void records_timer(struct core *c, mono_t now);                           /* TIM
 
 /* ---- metadata.c --------------------------------------------------------------------------- */
 
+/* Follows a change of the description, and translates the pending events. */
+void metadata_apply_description(struct core *c, wall_t wall);
 void metadata_load(struct core *c, const struct core_note *notes, size_t count, wall_t wall, mono_t now);
 void metadata_compare(struct core *c, struct link *l);              /* sends the checksum of all records */
 void metadata_flush(struct core *c, mono_t now);                    /* TIMER_METADATA */

@@ -133,7 +133,7 @@ void gate_mark_if_former(struct core *c, const struct peer_id *peer)
 
 void core_note_former_member(struct core *c, const struct peer_id *peer, wall_t wall)
 {
-	former_members_add(&c->former, peer, FORMER_ROLE_UNKNOWN, wall, &c->events);
+	former_members_add(&c->former, peer, FORMER_ROLE_UNKNOWN, NULL, wall, &c->events);
 	news_from_membership(c);
 	gate_mark_if_former(c, peer);
 }

@@ -58,8 +58,8 @@ void lookup_schedule(struct core *c, mono_t now)
  * all nodes start at once. */
 static bool should_escalate(const struct core *c, mono_t now)
 {
-	bool can_wait = (!core_is_mesh(c) || detector_is_overloaded(&c->detector, now)) &&
-			c->admission.count[CORE_MEMBER] > 0;
+	bool is_busy = detector_is_overloaded(&c->detector, now) || core_is_meeting_voters(c, now);
+	bool can_wait = (!core_is_mesh(c) || is_busy) && c->admission.count[CORE_MEMBER] > 0;
 
 	return lookup_backoff_should_escalate(&c->lookup, can_wait);
 }
@@ -75,11 +75,17 @@ static void query_member(struct core *c, struct link *l, mono_t now)
 		link_want(c, l, WANT_STATUS);
 }
 
+/* While the voters connect, a known address usually fails because its member has not started yet. */
+static bool needs_address(const struct core *c, const struct peer *p, mono_t now)
+{
+	return is_lost(c, p, now) && (p->book.addrs.count == 0 || !core_is_meeting_voters(c, now));
+}
+
 void lookup_note_conn(struct core *c, struct link *l, mono_t now)
 {
 	if (!any_peer(c, is_urgent, now))
 		return;
-	if (any_peer(c, is_lost, now) && lookup_backoff_take_extra(&c->lookup, now))
+	if (any_peer(c, needs_address, now) && lookup_backoff_take_extra(&c->lookup, now))
 		query_member(c, l, now);
 	lookup_schedule(c, now);
 }

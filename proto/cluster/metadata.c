@@ -16,11 +16,18 @@ static void send_metadata(struct core *c, struct link *l, const struct buf *json
 		gossip_note_sent(&c->gossip, &l->gossip);
 }
 
+/* Records of other members can wait while the cluster starts. In a mesh, each new connection brings that of its peer.
+ */
+static bool is_starting(const struct core *c, mono_t now)
+{
+	return core_is_forming(c, now) || (core_is_mesh(c) && core_is_meeting_voters(c, now));
+}
+
 /* In a star, the voters forward each record to all members. The others forward only while they reach no voter. */
 static enum gossip_audience flush_records(struct core *c, struct buf *out, mono_t now)
 {
 	bool is_one_hop = core_is_mesh(c) || core_is_star(c);
-	enum gossip_audience audience = gossip_flush(&c->gossip, is_one_hop, core_is_forming(c, now), out, now);
+	enum gossip_audience audience = gossip_flush(&c->gossip, is_one_hop, is_starting(c, now), out, now);
 
 	if (audience != GOSSIP_TO_SOME || !core_is_star(c))
 		return audience;
@@ -81,6 +88,7 @@ void metadata_load(struct core *c, const struct core_note *notes, size_t count, 
 {
 	for (size_t i = 0; i < count; i++)
 		gossip_load_name(&c->gossip, notes[i].key, notes[i].value, wall);
+	gossip_set_description(&c->gossip, c->members.held.granted, wall);
 	for (size_t i = 0; i < count; i++)
 		gossip_load_record(&c->gossip, notes[i].key, notes[i].value, wall, now);
 	news_from_membership(c);
@@ -105,7 +113,7 @@ int core_accept_name(struct core *c, struct bytes name, const struct peer_id *pe
 bool core_metadata_reply(struct core *c, uint64_t conn, struct buf *out, mono_t now)
 {
 	const struct link *l = link_find(c, conn);
-	bool is_brief = core_is_forming(c, now) || flood_is_paused(c, now);
+	bool is_brief = is_starting(c, now) || flood_is_paused(c, now);
 
 	if (!l)
 		return false;
@@ -156,12 +164,42 @@ const char *core_name(const struct core *c, const struct peer_id *peer)
 	return gossip_find_label(&c->gossip, peer);
 }
 
+const char *core_last_name(const struct core *c, const struct peer_id *peer)
+{
+	const char *name = core_name(c, peer);
+
+	return name ? name : former_members_get_name(&c->former, peer);
+}
+
+const struct peer_id *core_former_member_at(const struct core *c, size_t i)
+{
+	return former_members_at(&c->former, i);
+}
+
 const char *core_display_name(const struct core *c, const struct peer_id *id, char *to)
 {
-	const struct held_metadata *h = gossip_find(&c->gossip, id);
-	bool has_name = h && held_metadata_label(h) && !held_metadata_is_contested(h);
+	const char *label = core_name(c, id);
 
-	return has_name ? held_metadata_label(h) : peer_id_text(id, to);
+	return label && !strchr(label, '?') ? label : peer_id_text(id, to);
+}
+
+json_t *core_description(const struct core *c)
+{
+	return c->members.held.granted;
+}
+
+const struct peer_id *core_find_description_keeper(const struct core *c)
+{
+	const struct members *m = &c->members;
+
+	return !m->held.granted && !peer_id_is_none(&m->keeper) && snapshot_is_voter(&m->held, &m->keeper) ? &m->keeper
+													   : NULL;
+}
+
+void metadata_apply_description(struct core *c, wall_t wall)
+{
+	gossip_set_description(&c->gossip, c->members.held.granted, wall);
+	news_from_membership(c);
 }
 
 bool core_metadata(const struct core *c, const struct peer_id *peer, struct metadata *ret)

@@ -114,6 +114,7 @@ static void translate_event(struct core *c, struct membership_event *e)
 	case MEMBERSHIP_PULL_REFUSED:
 		news_link(c, CORE_PULL_REFUSED, l, snapshot_reason_name(e->u.reason))->d.u.reason = e->u.reason;
 		break;
+	case MEMBERSHIP_DESCRIPTION: (void)news_add(c, CORE_DESCRIPTION); break;
 	case MEMBERSHIP_CONFIRMED: state_invalidate(c); break;
 	case MEMBERSHIP_SENDER_IS_ADMIN: (void)gate_admin(c, l, e->u.since); break; /* if there is room for a session */
 	case MEMBERSHIP_SENDER_WAS_MEMBER:

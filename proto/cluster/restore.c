@@ -27,9 +27,10 @@ static void store_note(struct core *c, const char *key, const char *value)
 	(void)buf_put_str(&n->bytes, value); /* no maximum */
 }
 
-/* Never 0. */
-static uint64_t digest_voters(const struct snapshot *s)
+/* Covers the voters and the revocations. Never 0. */
+static uint64_t digest_trust(const struct core *c)
 {
+	const struct snapshot *s = &c->members.held;
 	uint8_t hash[crypto_hash_sha256_BYTES];
 	crypto_hash_sha256_state state;
 	uint64_t digest = 0;
@@ -41,7 +42,7 @@ static uint64_t digest_voters(const struct snapshot *s)
 				&state, (const uint8_t *)s->members[i].text, strlen(s->members[i].text) + 1);
 	crypto_hash_sha256_final(&state, hash);
 	for (size_t i = 0; i < sizeof(digest); i++)
-		digest = digest << 8 | hash[i];
+		digest = digest << 8 | (uint8_t)(hash[i] ^ c->members.revoked.digest.at[i]);
 	return digest | 1;
 }
 
@@ -131,7 +132,7 @@ void core_note_backup(struct core *c, enum restore_backup_step step)
 	struct restore *r = &c->restore;
 
 	if (step == RESTORE_BACKUP_BEGUN)
-		r->copied_voters = c->members.has_held ? digest_voters(&c->members.held) : 0;
+		r->copied_voters = c->members.has_held ? digest_trust(c) : 0;
 	if (r->copied_voters == 0)
 		return;
 	/* A backup that went into a pipe may never be reported as saved, and must be found outdated all the same. */
@@ -143,7 +144,7 @@ bool core_is_backup_outdated(const struct core *c)
 {
 	if (c->restore.saved_voters == 0 || !c->members.has_held)
 		return false;
-	return c->restore.saved_voters != digest_voters(&c->members.held);
+	return c->restore.saved_voters != digest_trust(c);
 }
 
 /* ---- newer snapshots ---- */
@@ -279,7 +280,7 @@ static bool is_ordinary_change(const struct members *m, const struct snapshot *o
 void restore_note_change(struct core *c, const struct snapshot *old, wall_t wall, mono_t now)
 {
 	if (c->restore.has_backup_of_stored)
-		set_saved_voters(c, digest_voters(&c->members.held));
+		set_saved_voters(c, digest_trust(c));
 	if (c->restore.state == RESTORE_NONE)
 		return;
 	if (!c->configured)

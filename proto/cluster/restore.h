@@ -47,7 +47,7 @@ bool core_is_restored_alone(const struct core *c);
 /* A backup has the voters of the moment when its copy of the database began, however much later it is saved. */
 enum restore_backup_step { RESTORE_BACKUP_BEGUN, RESTORE_BACKUP_SAVED };
 void core_note_backup(struct core *c, enum restore_backup_step step);
-/* Do the voters differ from those in the last saved backup? */
+/* Do the voters or the revocations differ from those in the last saved backup? */
 bool core_is_backup_outdated(const struct core *c);
 /* The argument for leases_suspend(). Each change comes with a decision. */
 bool core_is_unconfirmed(const struct core *c);

@@ -101,6 +101,11 @@ bool revocations_are_partial(const struct core *c)
 	return c->revocations.is_partial;
 }
 
+bool core_may_back_up(const struct core *c)
+{
+	return !c->revocations.is_partial;
+}
+
 static void mark_complete(struct core *c, wall_t wall, mono_t now)
 {
 	if (!c->revocations.is_partial)

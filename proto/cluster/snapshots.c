@@ -231,7 +231,7 @@ void core_snapshot_in(struct core *c, uint64_t token, enum snapshot_source sourc
 		from.was_member |= former_members_get_role(&c->former, from.peer) != FORMER_ROLE_UNKNOWN;
 	}
 	result = accept_pushed(&c->accept, token, source, l ? &from : NULL, json, wall, now);
-	news_from_membership(c);
+	metadata_apply_description(c, wall);
 	if (l)
 		review_exclusion(c, l, result == ACCEPT_EXCLUDES_US, now);
 	if (l && result != ACCEPT_UNREAD)
@@ -371,6 +371,27 @@ static void repeat_failed_pushes(struct core *c)
 	news_from_membership(c);
 }
 
+/* An older version may have dropped the description on its way to every voter. The signer's node still has it. */
+static void seek_description(struct core *c, mono_t now)
+{
+	struct membership_conn conn;
+	struct link *chosen = NULL;
+	uint64_t count = 0;
+
+	list_each (node, &c->member_links) {
+		struct link *l = list_entry(node, struct link, order);
+
+		if (l->peer->is_non_voting && spread_may_have_description(&c->spread, &l->spread) &&
+			rng_below(c->rng, ++count) == 0)
+			chosen = l;
+	}
+	if (!chosen)
+		return;
+	conn = describe_link(chosen);
+	spread_queue_pull(&c->spread, &conn);
+	snapshots_start_pulls(c, now);
+}
+
 void snapshots_sync(struct core *c, bool force, mono_t now)
 {
 	size_t count = spread_begin_sync(&c->spread, now);
@@ -386,6 +407,7 @@ void snapshots_sync(struct core *c, bool force, mono_t now)
 		repeat_failed_pushes(c);
 	if (!force && c->needs_removed_voters)
 		mesh_plan_all(c, now);
+	seek_description(c, now);
 	if (core_is_star(c) && c->voters_online > 1) /* the voters learn everything first */
 		count = links_pick_voters(c, from, count, CORE_SPEAKS_PULL, NULL);
 	else
@@ -422,7 +444,7 @@ void core_pull_done(struct core *c, uint64_t conn, struct bytes json, int err, w
 	excludes_us = spread_pull_done(&c->spread, &from, err, now);
 	if (!err && accept_pulled(&c->accept, &from, json, wall, now) == ACCEPT_EXCLUDES_US)
 		excludes_us = true;
-	news_from_membership(c);
+	metadata_apply_description(c, wall);
 	if (!err)
 		restore_note_snapshot(c, l, SNAPSHOT_PULLED, json, now);
 	catch_up_note_pull(c, l, !err, now);

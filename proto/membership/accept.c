@@ -9,6 +9,7 @@
 #include "proto/base/err.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
+#include "proto/membership/described.h"
 #include "proto/membership/lost_change.h"
 #include "proto/membership/spread.h"
 #include "proto/membership/verify_limits.h"
@@ -95,6 +96,7 @@ void accept_load(struct accept *a, const struct snapshot_stamp *floor, struct by
 		return;
 	}
 	(void)snapshot_check_chain(&s); /* one that does not hold is gone */
+	(void)snapshot_check_description(&s);
 	stamp = snapshot_stamp(&s);
 	if (snapshot_stamp_cmp(&stamp, &m->floor) < 0) {
 		membership_alert(a->o.events, "stored_snapshot_refused", NULL,
@@ -447,6 +449,8 @@ static enum accept_result accept_offer(struct accept *a, struct snapshot *take_s
 	}
 	if (!from || is_member(from))
 		lost_change_learn_chain(a->o.lost, take_s, now);
+	if (!from || is_member(from) || source == SNAPSHOT_PULLED)
+		described_learn(m, a->o.events, take_s, from, wall);
 	busy = learn_revocations(a, take_s, source == SNAPSHOT_PUSHED ? from : NULL, now);
 	if (!busy && is_known(a, take_s, token))
 		goto out;
@@ -471,6 +475,8 @@ static enum accept_result accept_offer(struct accept *a, struct snapshot *take_s
 		goto out;
 	}
 	if (!snapshot_check_chain(take_s) && from)
+		verify_note_forged(from->verify, now);
+	if (!described_check(m, take_s, from, wall) && from)
 		verify_note_forged(from->verify, now);
 	rival = members_conflict(m, take_s);
 	if (rival)

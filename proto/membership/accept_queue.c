@@ -2,6 +2,7 @@
 /* accept_queue.c: stores accepted snapshots one at a time, and drops the pending ones that have become invalid. */
 #include "proto/membership/accept_private.h"
 
+#include "proto/membership/described.h"
 #include "proto/membership/lost_change.h"
 
 #define STORE_FAILED "not stored: the database failed"
@@ -32,6 +33,7 @@ static void begin_store(struct accept *a, struct judged *j)
 	assert(!m->storing);
 	/* Whatever way it took: nothing gets to the disk that is not above all before it. */
 	assert(members_place(m, &stamp) == MEMBERS_NEWER);
+	described_inherit(m, &j->s);
 	m->storing = j;
 	e = membership_emit(a->o.events, MEMBERSHIP_STORE_SNAPSHOT, &j->from);
 	e->u.store.token = ++m->store_token;
@@ -158,6 +160,8 @@ void accept_applied(struct accept *a, mono_t now)
 	struct members *m = a->o.members;
 
 	assert(a->stored);
+	if (m->held.is_kept) /* other members may have a copy with its description */
+		membership_advance_timer(a->o.events, MEMBERSHIP_TIMER_SYNC, now);
 	lost_change_check(a->o.lost, &m->held, &a->replaced, now);
 	snapshot_deinit(&m->before);
 	buf_deinit(&a->replaced.raw);

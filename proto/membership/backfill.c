@@ -38,7 +38,7 @@ static bool is_wanted(struct backfill *b, struct snapshot *s)
 		return false;
 	if (!has_expected_link(b, s))
 		return false;
-	if (!snapshot_check_chain(s))
+	if (!snapshot_check_chain(s) || !snapshot_check_description(s))
 		return false;
 	return key_history_verify(&b->keys, b->cluster_id, s) == SNAPSHOT_OK;
 }

@@ -31,6 +31,7 @@ enum membership_event_kind {
 	MEMBERSHIP_VERDICT,           /* u.verdict: the answer to accept_pushed() */
 	MEMBERSHIP_PULL_REFUSED,      /* conn, u.reason: the response to a pull was rejected */
 	MEMBERSHIP_CONFIRMED,         /* a second source has confirmed the first snapshot */
+	MEMBERSHIP_DESCRIPTION,       /* the description of the current snapshot has arrived after it */
 	MEMBERSHIP_SENDER_IS_ADMIN,   /* conn, u.since: the peer has pushed a valid new snapshot that it signed */
 	MEMBERSHIP_SENDER_WAS_MEMBER, /* conn: the guest has shown a valid old snapshot that lists it */
 	MEMBERSHIP_EQUIVOCATION,      /* peer issued the loser of two snapshots with one time; `data` is the evidence */

@@ -7,6 +7,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/number.h"
 #include "proto/base/text.h"
+#include "proto/p2pos/metadata.h"
 
 #define KEY_PREFIX "former:"
 
@@ -14,6 +15,7 @@ struct former_member {
 	struct peer_id peer;
 	int64_t since_sec;
 	enum former_role role;
+	char name[NODE_NAME_SIZE];
 };
 
 static const char *const role_suffixes[] = {
@@ -45,6 +47,18 @@ enum former_role former_members_get_role(const struct former_members *f, const s
 	return known ? known->role : FORMER_ROLE_UNKNOWN;
 }
 
+const char *former_members_get_name(const struct former_members *f, const struct peer_id *peer)
+{
+	const struct former_member *known = find_entry(f, peer);
+
+	return known && known->name[0] ? known->name : NULL;
+}
+
+const struct peer_id *former_members_at(const struct former_members *f, size_t i)
+{
+	return i < f->count ? &f->at[i].peer : NULL;
+}
+
 /* Returns the note's value. If it stays empty, the note is deleted. */
 static struct buf *emit_note(struct membership_events *events, const struct peer_id *peer)
 {
@@ -55,10 +69,14 @@ static struct buf *emit_note(struct membership_events *events, const struct peer
 	return &e->data;
 }
 
-static void append_entry(struct former_members *f, const struct peer_id *peer, int64_t since_sec, enum former_role role)
+static void append_entry(struct former_members *f, const struct peer_id *peer, int64_t since_sec, enum former_role role,
+	struct bytes name)
 {
 	f->at = xrealloc(f->at, (f->count + 1) * sizeof(*f->at));
-	f->at[f->count++] = (struct former_member){*peer, since_sec, role};
+	f->at[f->count] = (struct former_member){*peer, since_sec, role, ""};
+	if (metadata_name_is_valid(name))
+		(void)text_copy(f->at[f->count].name, NODE_NAME_SIZE, name);
+	f->count++;
 }
 
 static void evict_oldest(struct former_members *f, struct membership_events *events)
@@ -72,8 +90,8 @@ static void evict_oldest(struct former_members *f, struct membership_events *eve
 	*oldest = f->at[--f->count];
 }
 
-void former_members_add(struct former_members *f, const struct peer_id *peer, enum former_role role, wall_t wall,
-	struct membership_events *events)
+void former_members_add(struct former_members *f, const struct peer_id *peer, enum former_role role, const char *name,
+	wall_t wall, struct membership_events *events)
 {
 	struct former_member *known = find_entry(f, peer);
 
@@ -83,15 +101,16 @@ void former_members_add(struct former_members *f, const struct peer_id *peer, en
 		*known = f->at[--f->count];
 	if (f->count == FORMER_MEMBERS_MAX)
 		evict_oldest(f, events);
-	append_entry(f, peer, wall.sec, role);
-	(void)buf_printf(emit_note(events, peer), "%lld%s", (long long)wall.sec, role_suffixes[role]); /* no limit */
+	append_entry(f, peer, wall.sec, role, name ? bytes_str(name) : BYTES_NONE);
+	(void)buf_printf(emit_note(events, peer), "%lld%s%s%s", (long long)wall.sec, role_suffixes[role],
+		name ? " " : "", name ? name : ""); /* no limit */
 }
 
 void former_members_load(struct former_members *f, const char *key, struct bytes value)
 {
 	struct peer_id peer;
 	enum former_role role = FORMER_NON_VOTING;
-	char text[40];
+	char text[40 + NODE_NAME_SIZE];
 	const char *suffix = text;
 	int64_t since_sec;
 
@@ -101,7 +120,7 @@ void former_members_load(struct former_members *f, const char *key, struct bytes
 		return;
 	(void)text_copy(text, sizeof(text), value); /* a wrong time only changes the order of eviction */
 	since_sec = number_next(&suffix);
-	while (role != FORMER_ROLE_UNKNOWN && strcmp(suffix, role_suffixes[role]) != 0)
+	while (role != FORMER_ROLE_UNKNOWN && !bytes_starts(bytes_str(suffix), bytes_str(role_suffixes[role])))
 		role--;
-	append_entry(f, &peer, since_sec, role);
+	append_entry(f, &peer, since_sec, role, text_trim(bytes_str(suffix + strlen(role_suffixes[role]))));
 }

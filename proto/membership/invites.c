@@ -158,6 +158,19 @@ const struct invite *invites_of(const struct invites *b, const struct peer_id *p
 	return NULL;
 }
 
+const struct invite *invites_find_grant(
+	const struct invites *b, const struct peer_id *peer, const struct snapshot *held)
+{
+	for (size_t n = 0; n < b->count; n++) {
+		const struct invite *i = &b->at[n].invite;
+		const struct invite_request *k = find_request(i, peer);
+
+		if (k && invites_is_pending(b, i, (size_t)(k - i->requests)) && snapshot_is_voter(held, &i->by))
+			return i;
+	}
+	return NULL;
+}
+
 bool invites_is_non_voting(const struct invites *b, const struct peer_id *peer)
 {
 	bool was_non_voting = false, is_voting = false;

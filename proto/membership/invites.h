@@ -89,6 +89,9 @@ const struct invite *invites_at(const struct invites *b, size_t i);
 /* Returns the invitation with which `peer` asks to join. Returns NULL if it has no pending request.
  * `ret_name` may be NULL; it receives the name that the peer states, or "". */
 const struct invite *invites_of(const struct invites *b, const struct peer_id *peer, const char **ret_name);
+/* The one whose tags it gets. Any member can create an invitation, so only those of voters count. */
+const struct invite *invites_find_grant(
+	const struct invites *b, const struct peer_id *peer, const struct snapshot *held);
 
 /* Returns whether the peer asks to join with an invitation for non-voting members. A request with a voting invitation
  * overrides that only after the other invitation has been revoked. */

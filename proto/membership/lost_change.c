@@ -63,6 +63,8 @@ static bool describe_change(const struct lost_change *lc, const struct snapshot 
 	char id[PEER_ID_TEXT_SIZE];
 	struct peer_id *one;
 	struct member_diff d;
+	const bool has_description = lost->description.body && !json_equal(lost->granted, s->granted) &&
+				     !(base && json_equal(lost->granted, base->granted));
 	size_t all, roles;
 
 	member_diff_missing(base, lost, s, &d);
@@ -80,8 +82,10 @@ static bool describe_change(const struct lost_change *lc, const struct snapshot 
 			name ? name : peer_id_text(one, id));
 	else if (base)
 		(void)snprintf(to, size, ": it added %zu and removed %zu", d.added.count, d.removed.count);
+	if (has_description && all + roles == 0)
+		(void)snprintf(to, size, ": it changed the description");
 	member_diff_deinit(&d);
-	return all + roles > 0;
+	return all + roles > 0 || has_description;
 }
 
 void lost_change_report(struct lost_change *lc, const struct snapshot *s, const struct snapshot *lost)

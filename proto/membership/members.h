@@ -41,6 +41,7 @@ struct members {
 	struct snapshot before; /* in force until then, without its `raw`; zero = none in this run */
 	enum snapshot_source held_source;
 	struct peer_id held_from;
+	struct peer_id keeper;       /* a voter that says it has kept a description which this node lacks; or none */
 	wall_t applied_at;           /* WALL_ZERO: in an earlier run */
 	struct snapshot_stamp floor; /* all zero = none. Never falls */
 	bool single_source;          /* */

@@ -1,17 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/membership/metadata_gossip.h"
+#include "proto/membership/gossip_private.h"
 
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "proto/base/err.h"
-#include "proto/base/mem.h"
-#include "proto/base/number.h"
 #include "proto/p2pos/gap_report.h"
-
-#define uthash_malloc(size) xmalloc(size)
-#include <uthash.h>
 
 #define BATCH_MS          200   /* changes within this time share one message */
 #define DEFER_MS          10000 /* the records of others wait while a large cluster is forming */
@@ -22,16 +17,7 @@
 #define CHANGE_BURST      32    /* rate limit for new records of one member; a comparison catches up later */
 #define CHANGE_EACH_MS    5000
 
-struct gossip_peer {
-	struct peer_id id; /* the key; padded with zeros, so it is hashed whole */
-	bool is_member;
-	bool is_confirmed;              /* its record has arrived during this run */
-	struct held_metadata *metadata; /* owned; may be NULL */
-	struct bucket change_rate;
-	UT_hash_handle hh;
-};
-
-static struct gossip_peer *find_peer(const struct gossip *g, const struct peer_id *id)
+struct gossip_peer *gossip_find_peer(const struct gossip *g, const struct peer_id *id)
 {
 	struct gossip_peer *p = NULL;
 
@@ -41,7 +27,7 @@ static struct gossip_peer *find_peer(const struct gossip *g, const struct peer_i
 
 struct held_metadata *const *gossip_add_peer(struct gossip *g, const struct peer_id *id)
 {
-	struct gossip_peer *p = find_peer(g, id);
+	struct gossip_peer *p = gossip_find_peer(g, id);
 
 	if (p)
 		return &p->metadata;
@@ -53,7 +39,7 @@ struct held_metadata *const *gossip_add_peer(struct gossip *g, const struct peer
 
 void gossip_remove_peer(struct gossip *g, const struct peer_id *id)
 {
-	struct gossip_peer *p = find_peer(g, id);
+	struct gossip_peer *p = gossip_find_peer(g, id);
 
 	assert(p);
 	if (p == g->self)
@@ -86,6 +72,7 @@ void gossip_deinit(struct gossip *g)
 		free(p);
 	}
 	names_deinit(&g->names);
+	json_decref(g->description);
 	buf_deinit(&g->own_gaps);
 	*g = (struct gossip){0};
 }
@@ -103,7 +90,7 @@ void gossip_check(const struct gossip *g)
 
 /* ---- storage: "card:ID" holds a record, "name:NAME" the owner of a name ---- */
 
-static struct membership_event *store_note(struct gossip *g, const char *kind, const char *of, struct bytes value)
+struct membership_event *gossip_store_note(struct gossip *g, const char *kind, const char *of, struct bytes value)
 {
 	struct membership_event *e = membership_emit(g->events, MEMBERSHIP_STORE_NOTE, NULL);
 
@@ -116,122 +103,7 @@ static void store_record(struct gossip *g, const struct gossip_peer *p, struct b
 {
 	char id[PEER_ID_TEXT_SIZE];
 
-	store_note(g, "card", peer_id_text(&p->id, id), sealed)->peer = p->id;
-}
-
-static void store_owner(struct gossip *g, const struct name_owner *o)
-{
-	char text[PEER_ID_TEXT_SIZE + 24] = "", id[PEER_ID_TEXT_SIZE];
-
-	if (!o->name[0])
-		return;
-	if (!peer_id_is_none(&o->peer))
-		(void)snprintf(text, sizeof(text), "%s %lld", peer_id_text(&o->peer, id),
-			wall_is_zero(o->left) ? 0LL : (long long)o->left.sec);
-	store_note(g, "name", o->name, bytes_str(text));
-}
-
-static void load_owner(struct gossip *g, const char *name, struct bytes value, wall_t wall)
-{
-	const uint8_t *gap = memchr(value.at, ' ', value.len);
-	struct name_owner o = {.left = WALL_ZERO};
-	char digits[24];
-	long long left;
-
-	(void)snprintf(o.name, sizeof(o.name), "%s", name);
-	if (gap && peer_id_parse(bytes_head(value, (size_t)(gap - value.at)), &o.peer) == 0) {
-		(void)snprintf(digits, sizeof(digits), "%.*s", (int)(value.at + value.len - gap - 1),
-			(const char *)gap + 1);
-		left = number_first(digits);
-		if (left > 0)
-			o.left = (wall_t){left, 0};
-		if (names_load(&g->names, &o, wall))
-			return;
-	}
-	store_note(g, "name", name, BYTES_NONE);
-}
-
-/* ---- names ---- */
-
-static void report_name_conflict(struct gossip *g, const struct gossip_peer *p, struct bytes name, wall_t wall)
-{
-	struct name_owner o;
-	struct membership_event *e;
-
-	if (!names_owner(&g->names, name, wall, &o))
-		return;
-	e = membership_emit(g->events, MEMBERSHIP_NAME_CONFLICT, &p->id);
-	e->u.owner = o.peer;
-	(void)buf_put(&e->data, name); /* no maximum */
-}
-
-/* This node uses its name before it becomes a member. */
-static bool can_reserve_names(const struct gossip *g, const struct peer_id *id)
-{
-	const struct gossip_peer *p = find_peer(g, id);
-
-	return p && (p->is_member || p == g->self);
-}
-
-static void claim_name(struct gossip *g, struct gossip_peer *p, struct bytes name, bool is_new, wall_t wall)
-{
-	struct name_owner previous, changed;
-	bool is_owner;
-
-	if (names_owner(&g->names, name, wall, &previous) && !can_reserve_names(g, &previous.peer))
-		names_forget(&g->names, &previous);
-	is_owner = names_claim(&g->names, name, &p->id, wall, &changed);
-	if (is_owner)
-		store_owner(g, &changed);
-	else if (is_new)
-		report_name_conflict(g, p, name, wall);
-	held_metadata_set_name(p->metadata, name, !is_owner);
-}
-
-static void release_name(struct gossip *g, const struct gossip_peer *p, wall_t wall)
-{
-	struct bytes name = held_metadata_name(p->metadata);
-	struct name_owner changed, forgotten;
-
-	if (!name.len || !names_release(&g->names, name, &p->id, wall, &changed, &forgotten))
-		return;
-	store_owner(g, &changed);
-	store_owner(g, &forgotten);
-}
-
-/* Evaluates again whether `p` owns the name that it uses. */
-static void reclaim_name(struct gossip *g, struct gossip_peer *p, wall_t wall)
-{
-	struct bytes name = held_metadata_name(p->metadata);
-	bool was_contested = held_metadata_is_contested(p->metadata);
-	char copy[NODE_NAME_SIZE];
-
-	(void)snprintf(copy, sizeof(copy), "%.*s", (int)name.len, (const char *)name.at);
-	claim_name(g, p, bytes_str(copy), false, wall);
-	if (held_metadata_is_contested(p->metadata) != was_contested)
-		(void)membership_emit(g->events, MEMBERSHIP_METADATA, &p->id);
-}
-
-void gossip_review_names(struct gossip *g, wall_t wall)
-{
-	for (struct gossip_peer *p = g->peers; p; p = p->hh.next)
-		if (p->metadata && held_metadata_is_contested(p->metadata))
-			reclaim_name(g, p, wall);
-}
-
-int gossip_accept_name(struct gossip *g, struct bytes name, const struct peer_id *peer, wall_t wall)
-{
-	struct gossip_peer *p = find_peer(g, peer);
-	struct name_owner changed;
-
-	if (!p || !p->metadata || !name.len || !metadata_name_eq(held_metadata_name(p->metadata), name))
-		return P2P_ERR_NOT_FOUND;
-	names_accept(&g->names, name, &p->id, &changed);
-	store_owner(g, &changed);
-	for (struct gossip_peer *o = g->peers; o; o = o->hh.next)
-		if (o->metadata && metadata_name_eq(held_metadata_name(o->metadata), name))
-			reclaim_name(g, o, wall);
-	return 0;
+	gossip_store_note(g, "card", peer_id_text(&p->id, id), sealed)->peer = p->id;
 }
 
 /* ---- receiving ---- */
@@ -249,7 +121,8 @@ static void replace_record(struct gossip *g, struct gossip_peer *p, struct bytes
 	bool is_new, wall_t wall)
 {
 	struct held_metadata *h = held_metadata_new(sealed, meta), *old = p->metadata;
-	bool renamed = !old || !bytes_eq(held_metadata_name(old), meta->name);
+	const struct bytes name = gossip_choose_name(g, meta);
+	bool renamed = !old || !bytes_eq(held_metadata_name(old), name);
 	struct metadata before = {0};
 
 	if (old)
@@ -260,19 +133,19 @@ static void replace_record(struct gossip *g, struct gossip_peer *p, struct bytes
 		membership_emit(g->events, MEMBERSHIP_DRAINED, &p->id)->u.is_drained = meta->drained_sec != 0;
 	g->checksum += held_metadata_checksum(h) - held_metadata_checksum(old);
 	if (old && renamed)
-		release_name(g, p, wall);
+		gossip_release_name(g, p, wall);
 	if (old && !renamed)
 		held_metadata_set_name(h, held_metadata_name(old), held_metadata_is_contested(old));
 	p->metadata = h;
 	p->is_confirmed = is_new;
 	free(old);
-	if (renamed && meta->name.len)
-		claim_name(g, p, meta->name, is_new, wall);
+	if (renamed && name.len)
+		gossip_claim_name(g, p, name, is_new, wall);
 }
 
 void gossip_add_member(struct gossip *g, const struct peer_id *id)
 {
-	struct gossip_peer *p = find_peer(g, id);
+	struct gossip_peer *p = gossip_find_peer(g, id);
 
 	assert(p && !p->is_member);
 	p->is_member = true;
@@ -280,39 +153,19 @@ void gossip_add_member(struct gossip *g, const struct peer_id *id)
 
 void gossip_remove_member(struct gossip *g, const struct peer_id *id, wall_t wall)
 {
-	struct gossip_peer *p = find_peer(g, id);
+	struct gossip_peer *p = gossip_find_peer(g, id);
 
 	assert(p && p->is_member);
 	p->is_member = false;
-	if (p == g->self || !p->metadata)
+	if (p == g->self)
 		return;
-	release_name(g, p, wall);
+	gossip_release_name(g, p, wall);
+	if (!p->metadata)
+		return;
 	g->checksum -= held_metadata_checksum(p->metadata);
 	store_record(g, p, BYTES_NONE);
 	free(p->metadata);
 	p->metadata = NULL;
-}
-
-static void limit_former_names(struct gossip *g)
-{
-	size_t count, former = 0;
-	struct name_owner *released = names_list_released(&g->names, &count);
-
-	for (size_t i = 0; i < count; i++) {
-		if (can_reserve_names(g, &released[i].peer))
-			continue;
-		if (++former <= GOSSIP_FORMER_NAMES_MAX)
-			continue;
-		names_forget(&g->names, &released[i]);
-		store_note(g, "name", released[i].name, BYTES_NONE);
-	}
-	free(released);
-}
-
-void gossip_finish_removals(struct gossip *g, wall_t wall)
-{
-	gossip_review_names(g, wall);
-	limit_former_names(g);
 }
 
 static void schedule_send(struct gossip *g, struct gossip_peer *p, mono_t now)
@@ -340,7 +193,8 @@ static bool has_same_content(const struct metadata *a, const struct metadata *b)
 {
 	return has_same_name_and_tags(a, b) && bytes_eq(a->version, b->version) && a->drained_sec == b->drained_sec &&
 	       a->leaves == b->leaves && a->slow_sync_ms == b->slow_sync_ms && a->protocol == b->protocol &&
-	       a->start_obstacle == b->start_obstacle && bytes_eq(a->system_keys, b->system_keys);
+	       a->start_obstacle == b->start_obstacle && bytes_eq(a->system_keys, b->system_keys) &&
+	       bytes_eq(a->drained_by, b->drained_by);
 }
 
 bool gossip_publish(struct gossip *g, const struct metadata *what, wall_t wall, mono_t now)
@@ -403,7 +257,7 @@ struct bytes gossip_get_own_gaps(const struct gossip *g)
 
 bool gossip_find_gaps(const struct gossip *g, const struct peer_id *id, struct bytes *ret)
 {
-	const struct gossip_peer *p = find_peer(g, id);
+	const struct gossip_peer *p = gossip_find_peer(g, id);
 
 	if (!p || !p->metadata || !(p->is_confirmed || g->has_matched))
 		return false;
@@ -419,7 +273,7 @@ static bool confirm_held(struct gossip *g, struct bytes sealed)
 
 	if (!peers_envelope_author(sealed, &author))
 		return false;
-	p = find_peer(g, &author);
+	p = gossip_find_peer(g, &author);
 	if (!p || !p->metadata || !bytes_eq(held_metadata_sealed(p->metadata), sealed))
 		return false;
 	p->is_confirmed = true;
@@ -437,7 +291,7 @@ static int accept_record(struct gossip *g, struct bytes sealed, bool is_new, wal
 	err = metadata_open(sealed, &meta);
 	if (err)
 		return err;
-	p = find_peer(g, &meta.peer);
+	p = gossip_find_peer(g, &meta.peer);
 	if (p == g->self && is_new) {
 		supersede_own(g, meta.seq, wall, now);
 		return 0;
@@ -468,16 +322,10 @@ void gossip_receive(struct gossip *g, struct gossip_conn *conn, const struct pee
 		g->has_matched = true;
 }
 
-void gossip_load_name(struct gossip *g, const char *key, struct bytes value, wall_t wall)
-{
-	if (strncmp(key, "name:", 5) == 0)
-		load_owner(g, key + 5, value, wall);
-}
-
 void gossip_load_record(struct gossip *g, const char *key, struct bytes value, wall_t wall, mono_t now)
 {
 	if (strncmp(key, "card:", 5) == 0 && accept_record(g, value, false, wall, now))
-		store_note(g, "card", key + 5, BYTES_NONE); /* of a former member, or invalid */
+		gossip_store_note(g, "card", key + 5, BYTES_NONE); /* of a former member, or invalid */
 }
 
 /* ---- sending ---- */
@@ -596,76 +444,7 @@ bool gossip_is_acknowledged(const struct gossip *g, const struct gossip_conn *co
 
 const struct held_metadata *gossip_find(const struct gossip *g, const struct peer_id *id)
 {
-	const struct gossip_peer *p = find_peer(g, id);
+	const struct gossip_peer *p = gossip_find_peer(g, id);
 
 	return p ? p->metadata : NULL;
-}
-
-const char *gossip_find_label(const struct gossip *g, const struct peer_id *id)
-{
-	const struct held_metadata *h = gossip_find(g, id);
-
-	return h ? held_metadata_label(h) : NULL;
-}
-
-size_t gossip_find_named(const struct gossip *g, struct bytes name, struct peer_id *ret, size_t max)
-{
-	size_t n = 0;
-
-	for (const struct gossip_peer *p = g->peers; p && n < max; p = p->hh.next)
-		if (p->metadata && name.len && metadata_name_eq(held_metadata_name(p->metadata), name))
-			ret[n++] = p->id;
-	return n;
-}
-
-size_t gossip_find_short_named(const struct gossip *g, struct bytes word, wall_t wall, struct peer_id *ret, size_t max)
-{
-	struct peer_id owner;
-	size_t n = 0;
-
-	for (const struct gossip_peer *p = g->peers; p && n < max; p = p->hh.next)
-		if (p->metadata && metadata_name_has_short_form(held_metadata_name(p->metadata), word))
-			ret[n++] = p->id;
-	if (n != 1 || !gossip_find_owner(g, word, wall, &owner))
-		return n;
-	return peer_id_eq(&owner, &ret[0]) ? 1 : 0;
-}
-
-bool gossip_is_former_name(const struct gossip *g, struct bytes word)
-{
-	size_t count;
-	struct name_owner *released = names_list_released(&g->names, &count);
-	bool is_found = false;
-
-	for (size_t i = 0; i < count && !is_found; i++) {
-		const struct bytes name = bytes_str(released[i].name);
-
-		if (!can_reserve_names(g, &released[i].peer))
-			is_found = metadata_name_eq(name, word) || metadata_name_has_short_form(name, word);
-	}
-	free(released);
-	return is_found;
-}
-
-bool gossip_get_former_name(const struct gossip *g, const struct peer_id *id, char ret[NODE_NAME_SIZE])
-{
-	size_t count, i = 0;
-	struct name_owner *released = names_list_released(&g->names, &count);
-
-	while (i < count && !peer_id_eq(&released[i].peer, id))
-		i++;
-	if (i < count)
-		memcpy(ret, released[i].name, NODE_NAME_SIZE);
-	free(released);
-	return i < count;
-}
-
-bool gossip_find_owner(const struct gossip *g, struct bytes name, wall_t wall, struct peer_id *ret)
-{
-	struct name_owner o;
-
-	if (!metadata_name_is_valid(name) || !names_owner(&g->names, name, wall, &o))
-		return false;
-	*ret = o.peer;
-	return true;
 }

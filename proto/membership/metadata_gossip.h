@@ -18,6 +18,7 @@
 #include "proto/membership/events.h"
 #include "proto/membership/held_metadata.h"
 #include "proto/membership/names.h"
+#include "proto/p2pos/description.h"
 #include "proto/p2pos/peers.h"
 
 #define GOSSIP_FANOUT 4 /* the number of members to which another member's record is forwarded */
@@ -34,6 +35,7 @@ struct gossip {
 	struct gossip_peer *peers; /* in the order in which they were added */
 	struct gossip_peer *self;
 	struct names names;
+	json_t *description; /* owned; may be NULL */
 	struct buf own_gaps; /* the encoded report for this node's record; may be empty */
 	bool has_matched;    /* a member has had the same checksum during this run */
 	unsigned dependents;
@@ -67,6 +69,10 @@ void gossip_add_member(struct gossip *g, const struct peer_id *id);
 void gossip_remove_member(struct gossip *g, const struct peer_id *id, wall_t wall);
 /* Passes the names of removed members to the members that use them. Call it after all removals of one snapshot. */
 void gossip_finish_removals(struct gossip *g, wall_t wall);
+
+/* A member that has a name in the description owns and uses that one, whatever it claims. Call it after the members
+ * have changed, and at the start between the names and the records. */
+void gossip_set_description(struct gossip *g, json_t *description, wall_t wall);
 
 /* Restore the result of MEMBERSHIP_STORE_NOTE. Each function ignores the keys of the other. Add the members first, then
  * load all names, then all records. Entries that have expired or are invalid are deleted. */

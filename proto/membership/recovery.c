@@ -58,5 +58,6 @@ enum snapshot_reason recovery_prepare(const struct recovery *r, const struct key
 	if (err)
 		return why;
 	ret->reset = reset;
+	snapshot_put_description(ret, current->granted);
 	return SNAPSHOT_OK;
 }

@@ -29,7 +29,7 @@ int snapshot_log_add(struct snapshot_log *log, struct snapshot *take_snapshot)
 		e++;
 	if (e != end && snapshot_cmp(&e->snapshot, take_snapshot) == 0) {
 		/* Older versions drop the link when they store or forward a snapshot. */
-		if (e->snapshot.chain.is_given) {
+		if (e->snapshot.chain.is_given && (e->snapshot.description.body || !take_snapshot->description.body)) {
 			snapshot_deinit(take_snapshot);
 		} else {
 			snapshot_deinit(&e->snapshot);
@@ -123,6 +123,10 @@ struct snapshot_log_proof snapshot_log_verify(struct snapshot_log *log, const st
 		}
 		if (system && !snapshot_check_chain(s)) {
 			proof.end = SNAPSHOT_LOG_FORGED_LINK;
+			return proof;
+		}
+		if (system && !snapshot_check_description(s)) {
+			proof.end = SNAPSHOT_LOG_FORGED_DESCRIPTION;
 			return proof;
 		}
 		proof.verified_count++;

@@ -38,6 +38,7 @@ enum snapshot_log_end {
 	/* The chain is broken. */
 	SNAPSHOT_LOG_INVALID,        /* snapshot_check() rejects the snapshot */
 	SNAPSHOT_LOG_FORGED_LINK,    /* its issuer did not sign the link to its parent */
+	SNAPSHOT_LOG_FORGED_DESCRIPTION, /* or its description */
 	SNAPSHOT_LOG_UNLINKED,       /* it names no parent, although an older snapshot does */
 	SNAPSHOT_LOG_FALSE_FIRST,    /* it claims to be the first, but older snapshots exist */
 	SNAPSHOT_LOG_MISSING_PARENT, /* older snapshots exist, but its parent is not among them */

@@ -272,6 +272,11 @@ size_t spread_begin_sync(struct spread *s, mono_t now)
 	return s->members->late ? SPREAD_SYNC_MAX : SYNC_FROM;
 }
 
+bool spread_may_have_description(const struct spread *s, const struct spread_conn *l)
+{
+	return !s->members->held.description.body && l->says_list && l->says_list != s->said_list && spread_has_current(s, l);
+}
+
 void spread_sync_with(struct spread *s, const struct membership_conn *from, size_t count, bool force)
 {
 	/* While a second source is wanted, or one for a late list, only a list itself will do. */

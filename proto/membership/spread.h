@@ -102,6 +102,8 @@ bool spread_pull_done(struct spread *s, const struct membership_conn *l, int err
  * the owner should choose at random for the second, at most SPREAD_SYNC_MAX. Unless `force` is set, a member is not
  * asked if its heartbeat shows that it has the current snapshot. */
 size_t spread_begin_sync(struct spread *s, mono_t now);
+/* Whether the current snapshot has no signed description here, and the peer holds it with another text. */
+bool spread_may_have_description(const struct spread *s, const struct spread_conn *l);
 void spread_sync_with(struct spread *s, const struct membership_conn *from, size_t count, bool force);
 
 /* ---- disagreement about the membership ---- */

@@ -26,7 +26,13 @@ void draft_deinit(struct draft *d)
 {
 	snapshot_deinit(&d->snapshot);
 	member_list_deinit(&d->members);
+	json_decref(d->description);
 	*d = (struct draft){0};
+}
+
+json_t *draft_get_description(const struct draft *d)
+{
+	return d->description ? d->description : d->snapshot.granted;
 }
 
 static enum draft_reason reason_of_add(int err)
@@ -92,6 +98,7 @@ static enum draft_reason read_base(const json_t *o, struct draft *d, const char 
 		return DRAFT_FIELD_INVALID;
 	d->has_snapshot = true;
 	(void)snapshot_check_chain(&d->snapshot); /* what follows is built on it */
+	(void)snapshot_check_description(&d->snapshot);
 	if (!d->has_base || wall_cmp(d->snapshot.issued_at, d->base.issued_at) != 0 ||
 		memcmp(d->snapshot.hash, d->base.hash, sizeof(d->base.hash)) != 0 ||
 		strcmp(d->snapshot.cluster_id, d->cluster_id) != 0)
@@ -118,6 +125,10 @@ static enum draft_reason from_json(const json_t *o, struct draft *d, size_t *ind
 	reason = read_base(o, d, field);
 	if (reason != DRAFT_OK)
 		return reason;
+	*field = "description";
+	d->description = json_incref(json_object_get(o, "description"));
+	if (d->description && !description_is_valid(d->description))
+		return DRAFT_FIELD_INVALID;
 	*field = "members";
 	return read_members(json_object_get(o, "members"), &d->members, index);
 }
@@ -201,6 +212,8 @@ int draft_print(struct buf *out, const struct draft *d)
 		!print_base(out, d) && !buf_put_str(out, " \"issuer_peer_id\":") &&
 		!message_put_peer(out, &d->issuer) && !buf_put_str(out, ",\n") &&
 		!print_members(out, &d->members) &&
+		(!d->description ||
+			(!buf_put_str(out, ",\n \"description\":") && !description_print(out, d->description))) &&
 		(!d->has_snapshot || (!buf_put_str(out, ",\n \"base\":") &&
 					     !snapshot_print(out, &d->snapshot))) &&
 		!buf_put_str(out, "\n}\n"))

@@ -3,7 +3,7 @@
  * (p2pos.md section 10; features.md N-01).
  *
  * JSON: {"draft":1,"cluster_id","base_issued_at","base_hash","issuer_peer_id","members":[…],
- * "base":SNAPSHOT}, printed over several lines because people review it. `base` is the signed
+ * "description":{…},"base":SNAPSHOT}, printed over several lines because people review it. `base` is the signed
  * snapshot from which the change starts: it lets the reviewer see the difference, and verify it,
  * without a node. A draft carries no authority; it is not signed. */
 #ifndef P2POS_P2POS_DRAFT_H
@@ -24,9 +24,13 @@ struct draft {
 	struct snapshot snapshot;
 	struct peer_id issuer;      /* who is meant to sign; none = whoever holds a proof */
 	struct member_list members; /* as it shall be */
+	json_t *description;        /* owned; likewise. NULL keeps that of the base */
 };
 
 void draft_deinit(struct draft *d);
+
+/* The description to sign, or NULL. */
+json_t *draft_get_description(const struct draft *d);
 
 #define DRAFT_REASONS(X)                                                                           \
 	X(OK, "ok", "valid")                                                                       \

@@ -24,6 +24,7 @@ enum {
 	FIELD_GAPS,
 	FIELD_CANNOT_VOTE,
 	FIELD_START_OBSTACLE,
+	FIELD_DRAINED_BY,
 };
 enum { TAG_KEY = 1, TAG_VALUE };
 
@@ -131,6 +132,8 @@ static int put_payload(struct buf *out, const struct metadata *c)
 		err = pb_put_uint(out, FIELD_CANNOT_VOTE, 1);
 	if (!err && c->start_obstacle)
 		err = pb_put_uint(out, FIELD_START_OBSTACLE, c->start_obstacle);
+	if (!err && c->drained_by.len)
+		err = pb_put_bytes(out, FIELD_DRAINED_BY, c->drained_by);
 	return err;
 }
 
@@ -202,6 +205,8 @@ static void read_fields(const struct signed_record *from, struct metadata *ret)
 			c.cannot_vote = f.value != 0;
 		} else if (pb_is(&f, FIELD_START_OBSTACLE, PB_VARINT)) {
 			c.start_obstacle = f.value;
+		} else if (pb_is(&f, FIELD_DRAINED_BY, PB_BYTES)) {
+			c.drained_by = f.data;
 		}
 	}
 	*ret = c;

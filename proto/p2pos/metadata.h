@@ -7,7 +7,7 @@
  * reach newer nodes.
  *
  *   1 peer, 2 seq, 3 name, 4 tag {1 key, 2 value} (up to 16), 5 version, 6 drained, 7 leaves, 8 slow_sync_ms,
- *   9 system_keys, 10 protocol, 11 gaps (gap_report.h), 12 cannot_vote, 13 start_obstacle
+ *   9 system_keys, 10 protocol, 11 gaps (gap_report.h), 12 cannot_vote, 13 start_obstacle, 14 drained_by
  *
  * Metadata is the node's own claim and grants no rights. Its strings are safe to print, because the parser omits any
  * that are not. */
@@ -35,6 +35,7 @@ struct metadata {
 	struct bytes version; /* of the node's p2posd; may be BYTES_NONE */
 	/* When the node was drained (Unix time), or 0. A drained node takes no leases, and its absence is expected. */
 	int64_t drained_sec;
+	struct bytes drained_by; /* for author_list_next(), which validates it; after a drain, who has ended it */
 	bool leaves;          /* the node asks an admin to remove it */
 	bool cannot_vote;     /* for leases: its disk is unusable, or it has not recovered its state as a voter */
 	int64_t slow_sync_ms; /* the duration of its last fsync if its disk is slow, or 0 */

@@ -16,6 +16,8 @@
 static void free_parts(struct snapshot *s)
 {
 	free(s->members);
+	json_decref(s->description.body);
+	json_decref(s->granted);
 	buf_deinit(&s->raw);
 	buf_deinit(&s->texts);
 }
@@ -172,6 +174,7 @@ static enum snapshot_reason read_fields(const json_t *o, struct snapshot *s)
 		return SNAPSHOT_FIELD_INVALID;
 	if (chain)
 		(void)chain_from_json(chain, &s->chain); /* what is no chain is no reason to refuse the list */
+	snapshot_read_description(o, s);
 	return read_members(json_object_get(o, "members"), s);
 }
 
@@ -196,6 +199,7 @@ static enum snapshot_reason read_basis(const json_t *o, struct snapshot *s)
 static int from_json(const json_t *o, struct snapshot *ret, enum snapshot_reason *reason)
 {
 	struct snapshot s = {.issued_at = WALL_ZERO, .proof = ADMIN_PROOF_EMPTY};
+	json_t *kept = json_object_get(o, "kept");
 
 	*reason = read_fields(o, &s);
 	if (*reason == SNAPSHOT_OK)
@@ -207,6 +211,7 @@ static int from_json(const json_t *o, struct snapshot *ret, enum snapshot_reason
 			: P2P_ERR_INVALID;
 	}
 	snapshot_hash(&s);
+	snapshot_resolve_description(&s, description_is_valid(kept) ? kept : NULL);
 	*ret = s;
 	return 0;
 }
@@ -288,7 +293,8 @@ static bool print_statement(struct buf *out, const struct snapshot *s)
 static bool print_basis(struct buf *out, const struct snapshot *basis)
 {
 	return !buf_put_str(out, ",\"basis\":{\"sig\":") && !message_put_signature(out, &basis->sig) &&
-	       !buf_put_u8(out, ',') && print_statement(out, basis) && !buf_put_u8(out, '}');
+	       !buf_put_u8(out, ',') && print_statement(out, basis) && snapshot_print_description(out, basis) &&
+	       !buf_put_u8(out, '}');
 }
 
 int snapshot_print(struct buf *out, const struct snapshot *s)
@@ -302,17 +308,19 @@ int snapshot_print(struct buf *out, const struct snapshot *s)
 			(!buf_put_str(out, ",\"reset\":") && !reset_print(out, &s->reset))) &&
 		(!s->chain.is_given ||
 			(!buf_put_str(out, ",\"chain\":") && !chain_print(out, &s->chain))) &&
-		!buf_put_u8(out, '}'))
+		snapshot_print_description(out, s) && !buf_put_u8(out, '}'))
 		return 0;
 	buf_truncate(out, start);
 	return P2P_ERR_TOO_LARGE;
 }
 
-static int print_again(struct snapshot *s)
+int snapshot_print_again(struct snapshot *s)
 {
 	struct buf raw = BUF_WITH_MAX(SNAPSHOT_BYTES_MAX - 1); /* and a newline */
 	int err = snapshot_print(&raw, s);
 
+	if (!err && s->granted && !snapshot_text_fits(buf_bytes(&raw)))
+		err = P2P_ERR_TOO_LARGE;
 	if (!err)
 		buf_swap(&s->raw, &raw);
 	buf_deinit(&raw);
@@ -326,7 +334,7 @@ int snapshot_put_reset(struct snapshot *s, const struct reset *r)
 
 	assert(r->number > 0);
 	s->reset = *r;
-	err = print_again(s);
+	err = snapshot_print_again(s);
 	if (err)
 		s->reset = old;
 	return err;
@@ -338,7 +346,7 @@ int snapshot_put_chain(struct snapshot *s, const struct chain *ch)
 	int err;
 
 	s->chain = *ch;
-	err = print_again(s);
+	err = snapshot_print_again(s);
 	if (err)
 		s->chain = old;
 	return err;
@@ -431,6 +439,7 @@ static struct snapshot *copy_statement(const struct snapshot *s)
 
 	*copy = (struct snapshot){.issued_at = s->issued_at, .issuer = s->issuer, .proof = s->proof, .sig = s->sig};
 	memcpy(copy->cluster_id, s->cluster_id, sizeof(s->cluster_id));
+	copy->description = (struct signed_description){json_incref(s->description.body), s->description.sig};
 	for (size_t i = 0; i < s->member_count; i++) {
 		(void)buf_put_str(&texts, entry_of(&s->members[i])); /* no limit */
 		(void)buf_put_u8(&texts, '\0');

@@ -21,6 +21,7 @@
 
 #include "proto/p2pos/admin_proof.h"
 #include "proto/p2pos/chain.h"
+#include "proto/p2pos/description.h"
 #include "proto/p2pos/member_list.h"
 #include "proto/p2pos/reset.h"
 
@@ -46,6 +47,12 @@ struct snapshot_member {
 	bool is_non_voting;  /* `text` is then the entry without its prefix */
 };
 
+/* The issuer signs it for one snapshot. Like the chain, it is outside the snapshot's own signed text. */
+struct signed_description {
+	json_t *body; /* owned; NULL if there is none */
+	struct signature sig;
+};
+
 /* Made by snapshot_parse() or snapshot_build(); zero is "no snapshot". Copying the struct moves
  * it: forget the old one. */
 struct snapshot {
@@ -60,6 +67,9 @@ struct snapshot {
 	struct signature sig;
 	struct reset reset; /* the attached reset, which only its own signature covers */
 	struct chain chain; /* likewise; optional, and verified only by snapshot_check_chain() */
+	struct signed_description description; /* optional, and verified only by snapshot_check_description() */
+	json_t *granted; /* owned: the description that applies under this snapshot; NULL if there is none */
+	bool is_kept;    /* `granted` has parts that are not signed for this snapshot, but applied before */
 	struct snapshot *basis; /* owned; only under a limited proof. It has no reset, chain or `raw` */
 	uint8_t hash[SNAPSHOT_HASH_BYTES]; /* SHA-256 of the signed text */
 	struct buf raw;                    /* the JSON as received (or built), for the database */
@@ -137,6 +147,13 @@ void snapshot_link(struct snapshot *s, struct chain ch, const struct key_pair *a
  * valid without it. Returns false if it removed one. */
 bool snapshot_check_chain(struct snapshot *s);
 
+/* Removes a description that the issuer did not sign, as for a chain. Returns false if it removed one. */
+bool snapshot_check_description(struct snapshot *s);
+/* Replaces the description by that of another copy of the snapshot, or removes it if `from` is NULL. */
+void snapshot_copy_description(struct snapshot *to, const struct snapshot *from);
+/* Fills what the snapshot does not describe from `previous`, which may be NULL, instead of what its sender has kept. */
+void snapshot_inherit_description(struct snapshot *s, json_t *previous);
+
 /* Whether the chain of `s` shows that its issuer did not know `held`, or started from a snapshot that has been voided
  * since. False if `s` has no chain, or is an ancestor of `held`. */
 bool snapshot_is_unaware(const struct snapshot *s, const struct snapshot *held);
@@ -172,6 +189,12 @@ int snapshot_seal(struct snapshot *s, const uint8_t sig[KEY_SIGNATURE_BYTES]);
  * proof. Returns SNAPSHOT_OK, SNAPSHOT_PROOF_LIMITED, or SNAPSHOT_TOO_LARGE beyond the limit below. */
 enum snapshot_reason snapshot_put_basis(struct snapshot *s, const struct snapshot *base);
 #define SNAPSHOT_WITH_BASIS_MAX 16000 /* members of a snapshot and of its basis together */
+
+/* Call this after snapshot_put_basis(). A limited key gets only its part of `wanted`, which may be NULL. If the
+ * snapshot then has a description, its `sig` must be the issuer's signature of the text that the second function
+ * appends. */
+void snapshot_put_description(struct snapshot *s, json_t *wanted);
+void snapshot_description_text(struct buf *out, const struct snapshot *s);
 
 /* Returns the snapshot by which a full admin chose the voters of `s`: its basis, or `s` itself. */
 const struct snapshot *snapshot_basis(const struct snapshot *s);

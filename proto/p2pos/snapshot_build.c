@@ -71,9 +71,7 @@ int snapshot_seal(struct snapshot *s, const uint8_t sig[KEY_SIGNATURE_BYTES])
 	buf_deinit(&text);
 	if (err)
 		return err;
-	/* One byte less than a message may have, for its newline. */
-	s->raw = BUF_WITH_MAX(SNAPSHOT_BYTES_MAX - 1);
-	return snapshot_print(&s->raw, s);
+	return snapshot_print_again(s);
 }
 
 int snapshot_build(struct snapshot *ret, const char *cluster_id, wall_t issued_at,

@@ -174,6 +174,9 @@ static enum snapshot_reason judge(const struct snapshot *s, const struct snapsho
 	reason = rules->system ? check_proven(s, rules) : check_signature(s);
 	if (reason == SNAPSHOT_OK && rules->system)
 		reason = check_basis(s, rules);
+	/* A peer could have attached it, but an operator must learn that it would not count. */
+	if (reason == SNAPSHOT_OK && rules->source == SNAPSHOT_LOCAL && !snapshot_is_description_authentic(s))
+		return SNAPSHOT_SIGNATURE;
 	if (reason == SNAPSHOT_OK && !is_of_its_reset(s, rules))
 		return SNAPSHOT_RESET;
 	return reason == SNAPSHOT_OK && reset_refuses(&s->reset, &s->issuer, s->hash) ? SNAPSHOT_ISSUER_REVOKED : reason;

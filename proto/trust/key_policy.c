@@ -119,6 +119,15 @@ bool key_policy_has_live_proof(const struct snapshot *s, wall_t wall)
 	return snapshot_proof_now(s, wall) == ADMIN_PROOF_OK;
 }
 
+bool key_policy_can_still_sign(struct key_policy p, const struct snapshot *s, wall_t wall)
+{
+	if (key_policy_is_revoked(p, &s->issuer))
+		return false;
+	if (reset_is_revoked(&s->reset, &s->issuer))
+		return false;
+	return admin_proof_period(&s->proof, wall, ADMIN_PROOF_SLACK_SEC) == ADMIN_PROOF_OK;
+}
+
 int key_policy_check_snapshot(
 	struct key_policy p, const struct snapshot *s, struct snapshot_rules rules, enum snapshot_reason *ret_reason)
 {

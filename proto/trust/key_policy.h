@@ -49,6 +49,8 @@ bool key_policy_refuses_under(struct key_policy p, const struct snapshot *s, con
 bool key_policy_is_standing(const struct snapshot *s);
 /* Could its admin have signed it at this time? Otherwise it may be backdated. */
 bool key_policy_has_live_proof(const struct snapshot *s, wall_t wall);
+/* May its admin still sign? Unlike the above, that is false for a revoked one whose snapshot stands. */
+bool key_policy_can_still_sign(struct key_policy p, const struct snapshot *s, wall_t wall);
 /* Verifies the snapshot as snapshot_check() does, against the key that this policy selects instead of `rules.system`.
  */
 int key_policy_check_snapshot(

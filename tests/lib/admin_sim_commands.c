@@ -9,6 +9,7 @@
 #include "proto/membership/recovery.h"
 #include "proto/trust/revocation.h"
 #include "proto/trust/key_change.h"
+#include "tests/lib/described.h"
 
 #define DAY_SEC INT64_C(86400)
 #define SYNC_MS 300
@@ -66,16 +67,19 @@ static struct signed_change *seal_change(
 {
 	const struct snapshot *parent = &a->changes[base].snapshot;
 	struct signed_change *next = &a->changes[a->change_count];
-	uint8_t sig[KEY_SIGNATURE_BYTES];
-	struct buf text = BUF_INIT;
 
 	assert_true(a->change_count < ADMIN_SIM_CHANGES);
 	*next = (struct signed_change){
 		.snapshot = *take_prepared, .roles = order->roles, .parent = base, .admin = order->admin};
-	assert_ok(snapshot_signed_text(&text, &next->snapshot));
-	key_sign(&a->admins[order->admin], buf_bytes(&text), sig);
-	buf_deinit(&text);
-	assert_ok(snapshot_seal(&next->snapshot, sig));
+	if (next->snapshot.description.body) { /* a recovery has taken it over */
+		json_decref(next->snapshot.description.body);
+		next->snapshot.description.body = NULL;
+	}
+	/* A tool that signs no link is too old for descriptions. */
+	if (order->omits_link)
+		described_seal(&next->snapshot, NULL, &a->admins[order->admin]);
+	else
+		described_seal_step(&next->snapshot, parent, (unsigned)a->change_count, &a->admins[order->admin]);
 	if (!order->omits_link)
 		snapshot_link(&next->snapshot, chain_after(parent->hash, &parent->chain), &a->admins[order->admin]);
 	ADMIN_TRACE(a, "%s %u signs %d after %d: members %#x, voters %#x, %lld s ahead%s",

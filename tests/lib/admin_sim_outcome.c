@@ -133,6 +133,23 @@ static bool have_converged(struct admin_sim *a)
 	return find_common_change(a) >= 0;
 }
 
+static bool have_signed_description(struct admin_sim *a)
+{
+	for (unsigned node = 0; node < a->size; node++) {
+		const struct core *core = town_core(a->t, node);
+		const struct snapshot *held = core ? core_snapshot(core) : NULL;
+		const struct snapshot *signed_one = held ? &a->changes[a->servers[node].held].snapshot : NULL;
+
+		if (!held || town_state(a->t, node) != CORE_HEALTHY || !signed_one->description.body)
+			continue;
+		if (!json_equal(held->description.body, signed_one->description.body))
+			return false;
+		if (!held->is_kept && !json_equal(held->granted, signed_one->granted))
+			return false;
+	}
+	return true;
+}
+
 static bool is_voter_ready(const struct admin_sim *a, unsigned node)
 {
 	struct voters_message *record;
@@ -319,6 +336,7 @@ void admin_sim_settle(struct admin_sim *a)
 	probe_leases(a);
 	confirm_another_change(a);
 	await(a, have_confirmed_membership, "a member does not follow the confirmed membership");
+	await(a, have_signed_description, "a member lacks the description of its snapshot");
 	await(a, have_converged, "a removed server stays healthy, and does not say why");
 	await(a, have_all_revocations, "a revocation does not reach all members");
 	a->may_start_chain = false;

@@ -199,11 +199,11 @@ static void draw_order(struct random_cluster *c, unsigned name)
 	const mono_t now = sim_mono(c->s, n);
 
 	/* Both fail on a node that has not heard of the service. */
-	if (one_in(c, 8) && registry_pause(n->registry, sim_names[name], true, wall, now) == 0) {
+	if (one_in(c, 8) && registry_pause(n->registry, sim_names[name], true, NULL, wall, now) == 0) {
 		c->has_trait[TRAIT_PAUSED] = true;
 		c->paused |= 1u << name;
 	}
-	if (one_in(c, 12) && registry_order(n->registry, sim_names[name], true, 0, wall, now) == 0) {
+	if (one_in(c, 12) && registry_order(n->registry, sim_names[name], true, 0, NULL, wall, now) == 0) {
 		c->has_trait[TRAIT_STOPPED] = true;
 		c->stopped |= 1u << name;
 	}

@@ -73,6 +73,8 @@ static void check_list(struct town *t, struct node *n, const struct snapshot *s)
 	if (snapshot_check(s, &rules, &reason))
 		town_broken(t, n, "the list in force does not verify: %s",
 			snapshot_reason_name(reason));
+	if (!snapshot_check_description((struct snapshot *)s))
+		town_broken(t, n, "the description in force does not verify");
 	if (snapshot_stamp_cmp(&stamp, &n->disk.floor) > 0)
 		town_broken(t, n, "a list is in force that is not on the disk");
 }

@@ -2,6 +2,7 @@
 /* town_wire.c: the hands of a node: it carries the core's decisions out on the pretend network,
  * and tells the core what comes of them. */
 #include "tests/lib/p2ptest.h"
+#include "tests/lib/described.h"
 #include "tests/lib/town_parts.h"
 
 #include "proto/base/err.h"
@@ -316,6 +317,22 @@ static struct bytes without_chain(struct bytes m, struct buf *to)
 	return buf_bytes(to);
 }
 
+/* Older versions forward a snapshot without its description. The time decides, so that no other draw changes. */
+static void hear_snapshot(struct town *t, struct node *n, struct wire *w, enum word word, struct bytes m)
+{
+	struct buf stripped = BUF_INIT;
+
+	if (town_now(t).ns / 1000 % 8 == 0 && m.len > 0 && memmem(m.at, m.len, "\"description\"", 13)) {
+		described_strip(&stripped, m);
+		m = buf_bytes(&stripped);
+	}
+	if (word == PULL_ANSWER)
+		pull_over(t, n, w, m, 0);
+	else
+		core_snapshot_in(n->core, new_token(t, n->index, w->id, m), SNAPSHOT_PUSHED, w->id, m, NOW(t, n));
+	buf_deinit(&stripped);
+}
+
 void town_hear(struct town *t, struct node *n, struct wire *w, enum word word, struct bytes m)
 {
 	uint64_t id = w->id;
@@ -345,12 +362,9 @@ void town_hear(struct town *t, struct node *n, struct wire *w, enum word word, s
 	case RESTART: (void)core_restart_in(n->core, w->id, m, NOW(t, n)); break;
 	case ASK: (void)core_indirect_in(n->core, w->id, m, NOW(t, n)); break;
 	case PULL: answer_pull(n, w); break;
-	case PULL_ANSWER: pull_over(t, n, w, m, 0); break;
+	case PULL_ANSWER:
+	case PUSH: hear_snapshot(t, n, w, word, m); break;
 	case PULL_REFUSED: pull_over(t, n, w, BYTES_NONE, P2P_ERR_UNSUPPORTED); break;
-	case PUSH:
-		core_snapshot_in(n->core, new_token(t, n->index, w->id, m), SNAPSHOT_PUSHED, w->id,
-			m, NOW(t, n));
-		break;
 	case PUSH_ANSWER: push_over(t, n, w, m, 0); break;
 	case LOST: /* nobody waits for the answer */
 		core_snapshot_in(n->core, 0, SNAPSHOT_PUSHED, w->id, m, NOW(t, n));
@@ -578,6 +592,7 @@ static void carry_out(struct town *t, struct node *n, const struct core_decision
 	case CORE_MEMBER_METADATA:
 	case CORE_MEMBER_DRAINED: break;
 	case CORE_DUPLICATE: t->count.duplicates += d->u.is_duplicate; break;
+	case CORE_DESCRIPTION: break;
 	case CORE_NAME_CONFLICT: t->count.conflicts++; break;
 	case CORE_EQUIVOCATION: t->count.equivocations++; break;
 	case CORE_CHANGE_LOST: t->count.lost_changes++; break;

@@ -6,13 +6,15 @@
  * - no node accepts a key that it knows to be revoked or replaced, and all connected members learn of a revocation;
  * - no confirmed change is lost;
  * - a member that cannot catch up says so, and does after the documented remedy;
- * - connected members end with the same membership, and the audit of each reaches the first snapshot.
+ * - connected members end with the same membership and description, although some messages lose the latter;
+ * - the audit of each reaches the first snapshot.
  *
  * This follows the order of the guides. long_lived_any_order.h has a second scenario, which does not.
  * WATCH=63 prints the operators' steps. */
 #include "proto/cluster/inspect.h"
 #include "proto/trust/revocation.h"
 #include "proto/trust/key_change.h"
+#include "tests/lib/described.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/long_lived_any_order.h"
 #include "tests/sim/long_lived_fixture.h"
@@ -56,7 +58,9 @@ static struct change *sign_change(unsigned node, unsigned admin, unsigned add, u
 		if (next->members >> i & 1)
 			assert_ok(member_list_add(&members, &c->s->nodes[i].id));
 	at = wall_add_ns(wall_cmp(at, base->issued_at) > 0 ? at : base->issued_at, c->change_count);
-	assert_ok(snapshot_build(&next->snapshot, "town", at, &members, &c->proofs[admin], &c->admins[admin], NULL));
+	assert_ok(snapshot_prepare(
+		&next->snapshot, "town", at, &members, &c->proofs[admin], &c->proofs[admin].peer, NULL));
+	described_seal_step(&next->snapshot, base, (unsigned)c->change_count, &c->admins[admin]);
 	member_list_deinit(&members);
 	snapshot_link(&next->snapshot, chain_after(base->hash, &base->chain), &c->admins[admin]);
 	if (base->reset.number)
@@ -284,6 +288,11 @@ static bool is_settled(unsigned node)
 	return sim_phase(c->s, node) == LEASES_PHASE_AGREED;
 }
 
+static bool has_description(unsigned node)
+{
+	return json_equal(get_held(node)->granted, c->changes[c->confirmed].snapshot.granted);
+}
+
 static bool knows_all_revocations(unsigned node)
 {
 	return read_revoked(node) == c->revoked;
@@ -299,6 +308,7 @@ static void settle(void)
 	await_all(is_idle, "the change does not end");
 	apply_remedies();
 	await_all(is_settled, "it does not reach the confirmed membership");
+	await_all(has_description, "it lacks the confirmed description");
 	await_all(knows_all_revocations, "it lacks a revocation");
 	await_all(has_whole_history, "it lacks a part of the history");
 	await_all(remove_old_keys, "it cannot remove the old system key");

@@ -234,6 +234,12 @@ static void back_up(unsigned node)
 	const struct node *n = &c->t->nodes[node];
 	struct backup *b = &c->servers[node].backup;
 
+	for (int64_t ms = 0; !core_may_back_up(town_core(c->t, node)); ms += 100) {
+		if (ms >= SETTLE_MS)
+			town_fail(c->t, node, "it refuses a backup");
+		run(100);
+	}
+	run(c->s->nodes[node].disk_delay_ms + 100); /* the copy follows the pending writes */
 	copy_text(&b->snapshot, &n->disk.snapshot);
 	copy_text(&b->revocations, &n->disk.revocations);
 	b->floor = n->disk.floor;

@@ -73,6 +73,9 @@ class Reports(unittest.TestCase):
             self.assertIsNotNone(find_problem(c[0], "backup_outdated"))
             c[0].ctl("db", "backup", c.dir / "third")
             self.assertIsNone(find_problem(c[0], "backup_outdated"))
+            c[0].ctl("admin", "revoke", ctl("--field", "peer_id", "key", "generate").out.strip(), "--system-key",
+                     c.admin_key.replace("admin.key", "system.key"), "--yes")
+            self.assertIsNotNone(find_problem(c[0], "backup_outdated"))
 
     @runs("check the program that reads the pipe")
     def test_a_backup_to_a_pipe_counts_only_if_it_was_read(self) -> None:

@@ -245,6 +245,28 @@ class Stored(unittest.TestCase):
             node = self.restore(c, "backup.tar.gz", expected)
             self.assertEqual(len(node.json("once", "--list")["jobs"]), len(expected["jobs"]))
 
+    def test_format_4(self) -> None:
+        with Cluster() as c:
+            node, expected = self.open(c, "format4")
+            self.check_description(node, expected)
+            self.assert_contains([e["sentence"] for e in node.json("timeline", "--since", "3650d")["events"]
+                                  if e.get("what") == "operation"], expected["operations"])
+            self.assertIn("drained by alice: ticket 4711", node.ctl("status", check=False).out)
+
+    def test_a_backup_of_format_4_is_restored(self) -> None:
+        with Cluster() as c:
+            expected = unpack("format4", c.dir)
+            self.check_description(self.restore(c, "backup.tar.gz", expected), expected)
+
+    def check_description(self, node: Node, expected: dict[str, Any]) -> None:
+        self.assert_contains(json.loads(node.ctl("cluster", "export").out), expected["description"])
+        self.assertEqual(node.json("member", "history")["former_names"], expected["former_names"])
+        self.assert_contains(node.json("invite", "list")["invites"],
+                             [pick(invite, "id state tags") for invite in expected["invites"]])
+        self.assert_contains([entry.get("description_changes") for entry in node.json("member", "log")["lists"]],
+                             expected["changes"])
+        node.ctl("member", "log", "--verify")
+
     def check_roles(self, node: Node, expected: dict[str, Any]) -> None:
         self.assertEqual({m["peer_id"]: m["voting"] for m in node.json("member", "list")["members"]},
                          {m["peer_id"]: m["voting"] for m in expected["members"]})

@@ -150,14 +150,18 @@ static void history_page(struct rng *rng, struct texts *t)
 	v.limits_routine = coin(rng);
 	v.max_routine = v.limits_routine ? rng_below(rng, 1000) : 0;
 	memset(v.hook, 'a', rng_below(rng, sizeof(v.hook)));
-	assert_filled(v, FIELD(since), FIELD(until), FIELD(limit), FIELD(links), FIELD(problems), FIELD(limits_routine),
-		FIELD(max_routine), FIELD(hook));
+	memset(v.filter.peer, 'b', rng_below(rng, sizeof(v.filter.peer)));
+	memset(v.filter.service, 'c', rng_below(rng, sizeof(v.filter.service)));
+	assert_filled(v, FIELD(filter), FIELD(since), FIELD(until), FIELD(limit), FIELD(links), FIELD(problems),
+		FIELD(limits_routine), FIELD(max_routine), FIELD(hook));
 	assert_ok(history_request_encode(&t->meant, &v));
 	assert_ok(history_request_parse(buf_bytes(&t->meant), &w));
 	assert_true(is_same_time(v.since, w.since) && is_same_time(v.until, w.until) && v.limit == w.limit &&
 		    v.links == w.links && v.problems == w.problems);
 	assert_true(v.limits_routine == w.limits_routine && v.max_routine == w.max_routine);
 	assert_string_equal(v.hook, w.hook);
+	assert_string_equal(v.filter.peer, w.filter.peer);
+	assert_string_equal(v.filter.service, w.filter.service);
 	assert_ok(history_request_encode(&t->read, &w));
 }
 
@@ -326,7 +330,8 @@ static void metadata(struct rng *rng, struct texts *t)
 	v.version = coin(rng) ? BYTES_LIT("1.2.3") : BYTES_NONE;
 	v.tags[0] = (struct metadata_tag){bytes_str(name), bytes_str(value)};
 	v.system_keys = bytes_str(coin(rng) ? value : "");
-	assert_filled(v, FIELD(peer), FIELD(seq), FIELD(name), FIELD(version), FIELD(drained_sec),
+	v.drained_by = coin(rng) ? BYTES_LIT("by alice") : BYTES_NONE;
+	assert_filled(v, FIELD(peer), FIELD(seq), FIELD(name), FIELD(version), FIELD(drained_sec), FIELD(drained_by),
 		FIELD(leaves), FIELD(cannot_vote), FIELD(start_obstacle),
 		FIELD(slow_sync_ms), FIELD(system_keys), FIELD(protocol), FIELD(tag_count), FIELD(tags));
 	assert_ok(metadata_seal(&t->meant, &key, &v));
@@ -336,6 +341,7 @@ static void metadata(struct rng *rng, struct texts *t)
 		    v.leaves == w.leaves && v.slow_sync_ms == w.slow_sync_ms && v.tag_count == w.tag_count);
 	assert_bytes(v.name, w.name);
 	assert_bytes(v.version, w.version);
+	assert_bytes(v.drained_by, w.drained_by);
 	for (size_t i = 0; i < v.tag_count; i++) {
 		assert_bytes(v.tags[i].key, w.tags[i].key);
 		assert_bytes(v.tags[i].value, w.tags[i].value);
@@ -468,8 +474,10 @@ static void draft(struct rng *rng, struct texts *t)
 
 		assert_ok(member_list_add(&v.members, &member));
 	}
+	if (coin(rng))
+		v.description = json_pack("{s:{}}", "services");
 	assert_filled(v, FIELD(cluster_id), FIELD(has_base), FIELD(base.reset), FIELD(base.issued_at),
-		FIELD(base.hash), FIELD(has_snapshot), FIELD(snapshot), FIELD(issuer), FIELD(members));
+		FIELD(base.hash), FIELD(has_snapshot), FIELD(snapshot), FIELD(issuer), FIELD(members), FIELD(description));
 	assert_ok(draft_print(&t->meant, &v));
 	assert_ok(draft_parse(buf_bytes(&t->meant), &w, NULL, NULL));
 	assert_string_equal(v.cluster_id, w.cluster_id);
