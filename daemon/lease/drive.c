@@ -440,6 +440,11 @@ const struct lease_monitor *lease_drive_monitor(const struct lease_drive *d)
 	return &d->monitor;
 }
 
+void lease_drive_set_candidates(struct lease_drive *d, const char *name, const struct peer_id *peers, size_t count)
+{
+	leases_set_candidates(d->leases, name, peers, count);
+}
+
 void lease_drive_set_order(struct lease_drive *d, const char *name, struct leases_order order)
 {
 	leases_set_order(d->leases, name, order);

@@ -89,6 +89,8 @@ void lease_drive_dismiss(struct lease_drive *d, const char *name, uint64_t token
 void lease_drive_extend(struct lease_drive *d);
 void lease_drive_confirm(struct lease_drive *d, const char *name);
 
+/* See leases_set_candidates(). */
+void lease_drive_set_candidates(struct lease_drive *d, const char *name, const struct peer_id *peers, size_t count);
 /* See leases_set_order(). */
 void lease_drive_set_order(struct lease_drive *d, const char *name, struct leases_order order);
 

@@ -84,6 +84,7 @@ static void update_members(struct service_drive *d)
 				.can_probe = find_connection(d, &m.peer, PROTOCOL_PORT_PROBE) != 0,
 				.heard_at = wall_is_zero(m.last_seen) ? MONO_ZERO : mono_add_ms(now(d),
 				wall_diff_ms(m.last_seen, at))};
+	registry_set_description(d->registry, held->granted);
 	registry_set_members(d->registry, members, count, now(d));
 	free(members);
 }
@@ -215,7 +216,19 @@ static void add_to_timeline(struct service_drive *d, enum store_presence_kind ki
 		at = wall(d);
 	store_put_presence(d->o.store, &(struct store_presence){.at = at, .kind = kind, .rtt_ms = -1,
 		.peer = peer_id_is_none(peer) ? *swarm_self(d->o.swarm) : *peer,
-		.reason = history_change_text(&change, text)});
+		.addr = x->author, .reason = history_change_text(&change, text)});
+}
+
+static void tell_leases(struct service_drive *d, const char *name)
+{
+	struct peer_id peers[2 * REGISTRY_CANDIDATES_MAX]; /* servers that join at once can exceed the limit */
+	struct registry_candidate c;
+	size_t count = 0;
+
+	while (count < sizeof(peers) / sizeof(peers[0]) && registry_candidate_at(d->registry, name, count, now(d), &c))
+		peers[count++] = c.peer;
+	lease_drive_set_candidates(d->o.leases, name, service_drive_knows(d, name) ? peers : NULL, count);
+	lease_drive_set_order(d->o.leases, name, order_describe(d->registry, name));
 }
 
 static void execute(struct service_drive *d, const struct registry_decision *x)
@@ -227,7 +240,7 @@ static void execute(struct service_drive *d, const struct registry_decision *x)
 	case REGISTRY_STORE: store_record(d, x); return;
 	case REGISTRY_PROBE: prober_ask(&d->prober, x); return;
 	case REGISTRY_DISMISSED: lease_drive_dismiss(d->o.leases, x->name, f->token); return;
-	case REGISTRY_CHANGED: lease_drive_set_order(d->o.leases, x->name, order_describe(d->registry, x->name)); break;
+	case REGISTRY_CHANGED: tell_leases(d, x->name); break;
 	case REGISTRY_STARTED:
 		log_info("SERVICE", "service_started", kv_text("service", x->name), kv_peer("peer_id", &f->to),
 			kv_uint("token", f->token));
@@ -309,11 +322,38 @@ const struct registry *service_drive_read(struct service_drive *d)
 	return d->registry;
 }
 
+bool service_drive_may_run(struct service_drive *d, const char *name)
+{
+	if (d->are_members_stale)
+		update_members(d);
+	return registry_may_operate(d->registry, name, swarm_self(d->o.swarm));
+}
+
 bool service_drive_knows(const struct service_drive *d, const char *name)
 {
 	struct registry_view unused;
 
 	return d && registry_get(d->registry, name, now(d), &unused);
+}
+
+/* The record of a failover has only the kind of the cause, and the report soon changes again. */
+static void record_failure(struct service_drive *d, const char *name, const struct report *next)
+{
+	struct registry_candidate old;
+	char text[HISTORY_TEXT_MAX];
+
+	if (next->cause != REPORT_CAUSE_CHECK_FAILED && next->cause != REPORT_CAUSE_RESOURCE_FAILED)
+		return;
+	if (!registry_find_candidate(d->registry, name, swarm_self(d->o.swarm), now(d), &old))
+		return;
+	if (old.report->cause_token >= next->cause_token || !next->reason[0])
+		return;
+	(void)snprintf(text, sizeof(text), "%.64s %.190s", name, next->reason);
+	store_put_presence(d->o.store, &(struct store_presence){.at = wall(d),
+					       .kind = STORE_HOLDER_FAILED,
+					       .rtt_ms = -1,
+					       .peer = *swarm_self(d->o.swarm),
+					       .reason = text});
 }
 
 int service_drive_report(struct service_drive *d, const char *name, const struct report *report)
@@ -322,6 +362,7 @@ int service_drive_report(struct service_drive *d, const char *name, const struct
 
 	update_members(d); /* the cause of a failover depends on when the last holder was heard */
 	wake(d);
+	record_failure(d, name, report);
 	/* The registry follows the lease only of a service that it knows. */
 	if (!service_drive_knows(d, name))
 		err = registry_report(d->registry, name, report, wall(d), now(d));
@@ -353,16 +394,17 @@ void service_drive_detach(struct service_drive *d, const char *name)
 	wake(d);
 }
 
-int service_drive_pause(struct service_drive *d, const char *name, bool on)
+int service_drive_pause(struct service_drive *d, const char *name, bool on, const char *author)
 {
 	wake(d);
-	return registry_pause(d->registry, name, on, wall(d), now(d));
+	return registry_pause(d->registry, name, on, author, wall(d), now(d));
 }
 
-int service_drive_order(struct service_drive *d, const char *name, bool stop, uint64_t restart_token)
+int service_drive_order(
+	struct service_drive *d, const char *name, bool stop, uint64_t restart_token, const char *author)
 {
 	wake(d);
-	return registry_order(d->registry, name, stop, restart_token, wall(d), now(d));
+	return registry_order(d->registry, name, stop, restart_token, author, wall(d), now(d));
 }
 
 int service_drive_forget(struct service_drive *d, const char *name, const struct peer_id *peer)

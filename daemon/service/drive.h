@@ -38,6 +38,8 @@ void service_drive_notify_leases(struct service_drive *d);
 const struct registry *service_drive_read(struct service_drive *d);
 
 /* Is there a service with this name? Accepts NULL. */
+/* See registry_may_operate(). */
+bool service_drive_may_run(struct service_drive *d, const char *name);
 bool service_drive_knows(const struct service_drive *d, const char *name);
 
 /* These call the matching functions of registry.h with the current time. */
@@ -46,8 +48,9 @@ int service_drive_set_evidence(struct service_drive *d, const char *name, const 
 int service_drive_clear_failure(struct service_drive *d, const char *name);
 void service_drive_note_stall(struct service_drive *d, const char *name);
 void service_drive_detach(struct service_drive *d, const char *name);
-int service_drive_pause(struct service_drive *d, const char *name, bool on);
-int service_drive_order(struct service_drive *d, const char *name, bool stop, uint64_t restart_token);
+int service_drive_pause(struct service_drive *d, const char *name, bool on, const char *author);
+int service_drive_order(
+	struct service_drive *d, const char *name, bool stop, uint64_t restart_token, const char *author);
 int service_drive_forget(struct service_drive *d, const char *name, const struct peer_id *peer);
 int service_drive_dismiss(struct service_drive *d, const char *lease, uint64_t token);
 

@@ -74,7 +74,7 @@ static void on_decision(void *state, const struct core_decision *d)
 	struct service_feature *f = state;
 
 	if (d->kind == CORE_MEMBER_UP || d->kind == CORE_MEMBER_DOWN || d->kind == CORE_MEMBERSHIP ||
-		d->kind == CORE_MEMBER_DRAINED)
+		d->kind == CORE_MEMBER_DRAINED || d->kind == CORE_DESCRIPTION)
 		service_drive_notify_members(f->drive);
 }
 

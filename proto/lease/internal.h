@@ -71,6 +71,9 @@ struct leases {
 		struct leases_order order;
 	} orders[LEASES_NAMES_MAX];
 
+	size_t service_count;
+	struct lease_service *services; /* owned */
+
 	/* Owned. All exist before any of them is loaded, because they call each other. */
 	struct voter *voter;
 	struct wants *wants;
@@ -99,6 +102,13 @@ void decision_set_value_message(struct leases_decision *d, const struct value_me
 /* ---- grant/orders.c ---- */
 
 struct leases_order lease_find_order(const struct leases *l, const char *name);
+
+/* ---- grant/rights.c ---- */
+
+/* L-31: is the peer a non-voting member, and no candidate of the service with this name? */
+bool lease_is_barred(const struct leases *l, const char *name, const struct peer_id *peer);
+bool lease_runs_service(const struct leases *l);
+void lease_free_services(struct leases *l);
 
 /* ---- roles.c ---- */
 

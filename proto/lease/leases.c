@@ -216,6 +216,7 @@ void leases_free(struct leases *l)
 	free(l->pulled_text);
 	free(l->members);
 	free(l->non_voting);
+	lease_free_services(l);
 	mem_wipe(l->secret, sizeof(l->secret));
 	free(l);
 }
@@ -393,6 +394,8 @@ static enum lease_vote handle_move(struct leases *l, const struct peer_id *from,
 {
 	if (!lease_is_member(l, from))
 		return LEASE_NO_VOTE;
+	if (lease_is_barred(l, a->name, from))
+		return LEASE_NO_VOTE;
 	return leases_move(l, a->name, &a->next) == 0 ? LEASE_YES : LEASE_NO_VOTE;
 }
 
@@ -409,7 +412,7 @@ void leases_asked(
 	} else if (route == ROUTE_TO_FORWARD) {
 		forward_request(l, ref, from, a);
 	} else if (a->what == LEASE_MOVE) {
-		answer_briefly(l, ref, handle_move(l, from, a));
+		answer_briefly(l, ref, handle_move(l, sender, a));
 	} else if (voter_handle_request(l, ref, sender, a, now)) {
 		if (a->what == LEASE_GIVE)
 			candidate_handle_release(l, a, wall, now);
@@ -457,6 +460,8 @@ static bool read_value_request(
 	if (lease_is_duplicate(l, &l->self))
 		return false;
 	if (value_message_parse(text, ret) != 0)
+		return false;
+	if (ret->kind != VALUE_READ && lease_is_barred(l, ret->record.name, from))
 		return false;
 	return ret->kind <= VALUE_ACCEPT;
 }

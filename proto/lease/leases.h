@@ -88,6 +88,10 @@ struct leases_order {
 /* Replaces what was reported for the name. Beyond LEASES_NAMES_MAX names with an order, the report is ignored. */
 void leases_set_order(struct leases *l, const char *name, struct leases_order order);
 
+/* Reports that the name is that of a service. Of the non-voting members, only these may then take or move its lease,
+ * or change its value (L-31). NULL ends that. Beyond LEASES_NAMES_MAX services, the report is ignored. */
+void leases_set_candidates(struct leases *l, const char *name, const struct peer_id *peers, size_t count);
+
 /* Reports a new connection. The peer may have restarted, so it is asked again at once. */
 void leases_met(struct leases *l, const struct peer_id *peer, wall_t wall, mono_t now);
 /* Reports that a peer has gone offline, or that a connection to it has ended. */

@@ -59,6 +59,8 @@ bool leases_need_conn(const struct leases *l, const struct peer_id *peer, mono_t
 		return true;
 	if (wants_count(l) + value_ops_count(l) > 0)
 		return true;
+	if (lease_runs_service(l)) /* it takes no order from its neighbours */
+		return true;
 	return l->non_voting_count <= LEASES_MIRRORS_MAX;
 }
 

@@ -18,6 +18,9 @@
 /* The value that orders membership changes (proto/publish). It does not count against LEASES_VALUES_MAX. */
 #define LEASE_VALUE_MEMBERSHIP ".p2pos.membership"
 
+/* Exists once the voters have recovered from backups alone. Its writer is the time of that, in milliseconds. */
+#define LEASE_VALUE_RESTORED ".p2pos.restored"
+
 /* Orders the proposals for one name. A later holder outranks every proposal of an earlier one. */
 struct value_ballot {
 	uint64_t token, round;

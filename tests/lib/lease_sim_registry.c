@@ -7,7 +7,28 @@
 
 #include "proto/base/err.h"
 #include "proto/service/registry/order.h"
+#include "proto/service/registry/registry_private.h"
 #include "tests/lib/p2ptest.h"
+
+/* These simulations are about failover, so every node may run every service. */
+static void grant_all_services(const struct lease_sim *s, struct registry *r)
+{
+	json_t *ids, *services, *description;
+	char id[PEER_ID_TEXT_SIZE];
+
+	if (description_has_services(r->description))
+		return;
+	ids = json_array();
+	services = json_object();
+	for (unsigned i = 0; i < SIM_NODES; i++)
+		json_array_append_new(ids, json_string(peer_id_text(&s->nodes[i].id, id)));
+	for (unsigned i = 0; i < SIM_NAMES_MAX; i++)
+		json_object_set_new(services, sim_names[i], json_pack("{s:O}", "non_voting", ids));
+	description = json_pack("{s:o}", "services", services);
+	registry_set_description(r, description);
+	json_decref(description);
+	json_decref(ids);
+}
 
 static void update_members(struct lease_sim *s, unsigned node)
 {
@@ -27,8 +48,10 @@ static void update_members(struct lease_sim *s, unsigned node)
 					    ? MONO_ZERO
 					    : mono_add_ms(sim_mono(s, n), wall_diff_ms(m.last_seen, wall)),
 			.conn = town_find_conn(s->town, node, sim_find_node(s, &m.peer))};
-	if (core_snapshot(core))
-		registry_set_members(n->registry, members, count, sim_mono(s, n));
+	if (!core_snapshot(core))
+		return;
+	grant_all_services(s, n->registry);
+	registry_set_members(n->registry, members, count, sim_mono(s, n));
 }
 
 static void update_lease(struct lease_sim *s, unsigned node, const char *name)

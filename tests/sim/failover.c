@@ -383,7 +383,7 @@ static void give_order(unsigned node, unsigned name, enum order_kind kind)
 	struct order o;
 
 	assert_ok(registry_order(
-		r, sim_names[name], kind == ORDER_STOP, 0, sim_wall(c->s, &c->s->nodes[node]), read_clock(node)));
+		r, sim_names[name], kind == ORDER_STOP, 0, NULL, sim_wall(c->s, &c->s->nodes[node]), read_clock(node)));
 	assert_true(registry_get(sim_read_registry(c->s, node), sim_names[name], read_clock(node), &view));
 	o = order_begin(&view, kind);
 	o.number = view.order;

@@ -8,6 +8,7 @@
 #include "daemon/api/dispatch.h"
 #include "daemon/lease/api/lease_clients.h"
 #include "daemon/lease/api/lease_status.h"
+#include "daemon/lease/api/restart_turn.h"
 #include "daemon/control/client.h"
 #include "daemon/control/events.h"
 #include "daemon/control/facts.h"
@@ -342,6 +343,12 @@ static struct answer *read_client_params(struct call *c, struct lease_client_opt
 	return NULL;
 }
 
+/* A service is not: it is better run for a short time than not at all. */
+static bool is_new_work(struct call *c, const char *name, const struct leases_want *want)
+{
+	return !want->token && strcmp(name, LEASE_RESTART) != 0 && !node_knows_service(call_node(c), name);
+}
+
 struct answer *do_LEASE_TAKE(struct call *c)
 {
 	struct client *client = call_client(c);
@@ -359,13 +366,19 @@ struct answer *do_LEASE_TAKE(struct call *c)
 	}
 	refused = control_lease_name_param(c, &name);
 	if (!refused)
+		refused = call_require_service_right(c, name);
+	if (!refused)
 		refused = read_want_params(c, &want);
 	if (!refused)
 		refused = read_client_params(c, &o);
+	if (!refused && is_new_work(c, name, &want) && restart_turn_bars_work(client->control))
+		refused = call_fail(c, RPC_ERR_NOT_READY, "this server is about to restart");
 	if (refused) {
 		cgroup_files_close(&o.cgroup);
 		return refused;
 	}
+	if (strcmp(name, LEASE_RESTART) == 0)
+		restart_turn_end(client->control);
 	err = lease_clients_add(client, name, &want, &o);
 	if (err)
 		return refuse_take(c, name, err);
@@ -459,6 +472,8 @@ struct answer *do_LEASE_MOVE(struct call *c)
 	struct move *m;
 	struct answer *refused = control_lease_name_param(c, &name), *later;
 
+	if (!refused)
+		refused = call_require_service_right(c, name);
 	if (!refused)
 		refused = read_next_param(c, &next);
 	if (refused)

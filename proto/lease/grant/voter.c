@@ -102,6 +102,7 @@ mono_t voter_admits_at(const struct leases *l, const struct lease_name *n, int64
 	X(OUTBID, TOKEN, "L-05: a larger token has been promised")                                                     \
 	X(TOKEN_USED, TOKEN, "L-05: this token may have been promised to another client")                              \
 	X(MISSED_STOP, BUSY, "L-30: the sender has not heard that the service is stopped")                             \
+	X(NO_CANDIDATE, BUSY, "L-31: the sender does not vote, and is not known as a candidate of the service")        \
 	X(WRITING, BUSY, "L-01: the promise is not on disk yet")                                                       \
 	X(WRITE_FAILED, BUSY, "L-01: the promise could not be written")                                                \
 	X(TOO_MANY_WRITES, BUSY, "too many answers wait for the disk")
@@ -516,12 +517,12 @@ static void handle_give(struct leases *l, const struct request *r)
 
 /* ---- requests ---- */
 
-/* A holder that has been removed from the membership may still give its own promise back. */
+/* A holder that has been removed from the membership or from its service may still give its own promise back. */
 static bool may_ask(const struct leases *l, const struct request *r)
 {
 	const struct lease_name *n;
 
-	if (lease_is_member(l, r->from))
+	if (lease_is_member(l, r->from) && !lease_is_barred(l, r->ask->name, r->from))
 		return true;
 	if (r->ask->what != LEASE_GIVE)
 		return false;
@@ -604,7 +605,7 @@ bool voter_handle_request(
 	if (a->epoch == 0) /* otherwise the sender has no use for it */
 		r.answer.list = l->list;
 	if (!may_ask(l, &r)) {
-		send_answer(l, ref, r.answer, REFUSAL_NOT_MEMBER);
+		send_answer(l, ref, r.answer, lease_is_member(l, from) ? REFUSAL_NO_CANDIDATE : REFUSAL_NOT_MEMBER);
 		return false;
 	}
 	if (lease_is_duplicate(l, &l->self)) {

@@ -23,6 +23,7 @@ void value_copy_start(struct leases *l, mono_t now)
 	if (!l->values->has_amnesia)
 		return;
 	l->values->epoch = 0;
+	l->values->is_from_backup = voters_get_config(l)->epoch > 0;
 	l->values->copy_after = mono_add_ms(now, VALUES_ROUND_MS + VALUES_ROUND_MS / 10);
 }
 
@@ -217,7 +218,21 @@ static bool is_copy_complete(const struct leases *l, mono_t now)
 	return true;
 }
 
-void value_copy_check_round(struct leases *l, mono_t now)
+/* Without an intact source, every write since the backups is lost. A voter that finishes later copies this record. */
+static void record_restore(struct leases *l, wall_t wall)
+{
+	const uint64_t ms = max_u64(wall_to_unsigned_ms(wall), 1);
+	const struct value_record record = {
+		.name = LEASE_VALUE_RESTORED, .promised = {ms, 1}, .accepted = {ms, 1}, .value.writer = ms};
+
+	if (!l->values->is_from_backup || !l->values->has_amnesia)
+		return;
+	if (count_other_voters(l, is_intact).votes > 0)
+		return;
+	(void)values_merge(l, &record); /* LEASES_COPIES_MAX leaves room */
+}
+
+void value_copy_check_round(struct leases *l, wall_t wall, mono_t now)
 {
 	const struct round *r = voters_get_round(l);
 	struct values *v = l->values;
@@ -231,6 +246,7 @@ void value_copy_check_round(struct leases *l, mono_t now)
 		return;
 	if (is_copy_complete(l, now)) {
 		v->copy_state = VALUE_COPY_STORING;
+		record_restore(l, wall);
 		values_store(l);
 	} else if (has_asked_all(r, now)) {
 		v->copy_state = VALUE_COPY_BLOCKED;
@@ -247,7 +263,7 @@ bool value_copy_finish(struct leases *l)
 	if (!values_are_stored(l))
 		return false;
 	v->copy_state = VALUE_COPY_IDLE;
-	v->has_amnesia = false;
+	v->has_amnesia = v->is_from_backup = false;
 	v->epoch = voters_get_config(l)->epoch;
 	voters_mark_changed(l);
 	return true;

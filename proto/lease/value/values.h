@@ -53,7 +53,7 @@ void value_copy_export(const struct leases *l, struct voters_message *m);
 /* Returns false if some records did not fit. */
 bool value_copy_merge(struct leases *l, const struct voters_message *m);
 /* Looks at the replies of the FETCH round, and starts to store the copy if it is complete. */
-void value_copy_check_round(struct leases *l, mono_t now);
+void value_copy_check_round(struct leases *l, wall_t wall, mono_t now);
 /* Returns true at the moment when the copy has reached the disk. */
 bool value_copy_finish(struct leases *l);
 

@@ -42,6 +42,7 @@ struct values {
 	uint64_t epoch;   /* the last one for which this voter has a complete copy */
 	bool has_amnesia; /* it may have accepted values that it no longer has */
 
+	bool is_from_backup; /* it started with amnesia, but knew a voter set */
 	mono_t copy_after; /* every round that it answered before it lost its state has ended by then */
 	enum value_copy_state copy_state;
 };

@@ -38,6 +38,26 @@ static bool is_refused(struct move *m, const struct registry_candidate *from)
 	return false;
 }
 
+/* A ready copy can fall back to this at any moment, for example when a new primary has begun to commit alone. */
+static bool is_catching_up(const struct registry_view *v, const struct registry_candidate *c)
+{
+	struct pg_status copy;
+
+	return c->is_online && c->report->state == REPORT_NOT_READY && registry_read_copy(v, c, &copy) &&
+	       copy.is_joining;
+}
+
+static bool stays_for_now(const struct move *m, const struct registry *r, mono_t now)
+{
+	struct registry_candidate from;
+
+	if (!registry_find_candidate(r, m->name, &m->from, now, &from))
+		return false;
+	if (from.report->token != m->token || from.report->state != REPORT_RUNNING)
+		return false;
+	return !json_object_get(from.report->details, REPORT_LEAVING_KEY);
+}
+
 struct move_outcome move_check_holder(
 	struct working *w, const struct registry *r, const struct registry_view *v, mono_t now)
 {
@@ -65,8 +85,13 @@ struct move_outcome move_check(struct move *m, const struct registry *r, mono_t 
 		next = &v.holder;
 	if (v.token > m->token && v.state == REGISTRY_STATE_RUNNING && peer_id_eq(next, &v.holder))
 		return move_check_holder(&m->working, r, &v, now);
-	if (registry_find_candidate(r, m->name, next, now, &c) && has_given_up(&c))
-		return fail(next, "could not start it", c.reason);
+	if (registry_find_candidate(r, m->name, next, now, &c) && has_given_up(&c)) {
+		if (!is_catching_up(&v, &c))
+			return fail(next, "could not start it", c.reason);
+		if (stays_for_now(m, r, now))
+			return (struct move_outcome){
+				.peer = *next, .problem = "is not ready yet", .detail = c.reason, .is_early = true};
+	}
 	if (v.token > m->token && v.state == REGISTRY_STATE_RUNNING)
 		return fail(&v.holder, peer_id_eq(&v.holder, &m->from) ? "has taken it again" : "has taken it instead",
 			"");

@@ -20,6 +20,7 @@ struct move_outcome {
 	struct peer_id peer;
 	const char *problem; /* static; NULL unless the move has failed */
 	const char *detail;  /* borrowed from the registry; may be empty */
+	bool is_early;       /* nothing has stopped, and the same move can succeed once the target has caught up */
 };
 
 struct move move_begin(const struct registry_view *v, const struct peer_id *target);

@@ -114,6 +114,7 @@ int record_parse(json_t *object, struct record *ret)
 		return P2P_ERR_TOO_LARGE;
 	r.text = xstrndup(text, len);
 	r.json = json_incref(object);
+	r.author = json_string_value(json_object_get(object, "author"));
 	r.resources = resource_list_parse(r.report.summary, r.report.resources);
 	*ret = r;
 	return 0;
@@ -179,6 +180,8 @@ json_t *record_encode(const struct record *r)
 	json_object_update_new(object, json_pack("{s:s, s:s, s:s, s:I}", "kind", kind_names[r->kind], "service",
 		r->name,
 					       "peer", peer_id_text(&r->peer, peer), "seq", (json_int_t)r->seq));
+	if (r->author && !r->is_removed)
+		json_object_set_new(object, "author", json_string(r->author));
 	return object;
 }
 

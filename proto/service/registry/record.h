@@ -7,6 +7,7 @@
 #define P2POS_SERVICE_RECORD_H
 
 #include "proto/lease/wire.h"
+#include "proto/p2pos/author_list.h"
 #include "proto/service/report.h"
 #include "proto/service/definition/resource_list.h"
 
@@ -51,6 +52,7 @@ struct record {
 	struct report report; /* RECORD_CANDIDATE */
 	bool is_paused;       /* RECORD_PAUSE */
 	bool is_stopped;      /* RECORD_ORDER */
+	const char *author;   /* of these two, for author_list_next(); borrowed from `json`; may be NULL */
 	uint64_t token;       /* RECORD_START and RECORD_DISMISS; for RECORD_ORDER, the holder to restart, or 0 */
 	uint64_t time_ms;     /* RECORD_START, as are the failovers */
 	size_t failover_count;

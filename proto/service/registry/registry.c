@@ -485,26 +485,32 @@ void registry_note_stall(struct registry *r, const char *name, mono_t now)
 	(void)registry_publish(r, draft, now, now); /* it replaces a record of about the same size */
 }
 
-int registry_pause(struct registry *r, const char *name, bool on, wall_t wall, mono_t now)
+int registry_pause(struct registry *r, const char *name, bool on, const char *author, wall_t wall, mono_t now)
 {
 	const struct registry_service *s = registry_find_service(r, name);
 	const struct record *old = registry_find_record(s, RECORD_PAUSE, NULL);
+	const bool is_paused = old && old->is_paused;
 	struct record draft = draft_record(r, RECORD_PAUSE, name, wall);
 
 	if (!registry_is_listed(s))
 		return P2P_ERR_NOT_FOUND;
-	if (on == (old && old->is_paused))
+	if (!on && !is_paused)
+		return P2P_ERR_EXISTS;
+	if (on && is_paused && (!author || (old->author && strcmp(author, old->author) == 0)))
 		return P2P_ERR_EXISTS;
 	draft.is_paused = on;
+	draft.author = author;
 	return registry_publish(r, draft, now, now);
 }
 
-int registry_order(struct registry *r, const char *name, bool stop, uint64_t restart_token, wall_t wall, mono_t now)
+int registry_order(struct registry *r, const char *name, bool stop, uint64_t restart_token, const char *author,
+	wall_t wall, mono_t now)
 {
 	struct record draft = draft_record(r, RECORD_ORDER, name, wall);
 
 	draft.is_stopped = stop;
 	draft.token = restart_token;
+	draft.author = author;
 	if (!registry_is_listed(registry_find_service(r, name)))
 		return P2P_ERR_NOT_FOUND;
 	return registry_publish(r, draft, now, now);
@@ -647,6 +653,7 @@ void registry_free(struct registry *r)
 		free_pending(list_entry(node, struct registry_pending, node));
 	free((void *)r->services);
 	free(r->links);
+	json_decref(r->description);
 	free(r->budgets);
 	buf_deinit(&r->text);
 	free(r);

@@ -67,6 +67,9 @@ struct registry_member {
  * registry, before registry_receive(), and whenever membership, liveness or connections have changed. */
 void registry_set_members(struct registry *r, const struct registry_member *members, size_t count, mono_t now);
 
+/* Reports the cluster description, or NULL. Call registry_set_members() next. */
+void registry_set_description(struct registry *r, json_t *description);
+
 struct registry_lease {
 	struct peer_id holder; /* none if the lease module knows of no holder */
 	uint64_t token;        /* of the holder; without one, the newest that this node has seen */
@@ -115,10 +118,11 @@ int registry_clear_failure(struct registry *r, const char *name, mono_t now);
 void registry_detach(struct registry *r, const char *name, mono_t now);
 
 /* Each returns 0, P2P_ERR_NOT_FOUND, P2P_ERR_EXISTS if nothing changes, or P2P_ERR_FULL. */
-int registry_pause(struct registry *r, const char *name, bool on, wall_t wall, mono_t now);
+int registry_pause(struct registry *r, const char *name, bool on, const char *author, wall_t wall, mono_t now);
 /* Publishes a stop, or else a start, which with `restart_token` is a restart of that holder (order.h). It is written
  * even if nothing changes, so that it wins over an earlier order that has not arrived yet. */
-int registry_order(struct registry *r, const char *name, bool stop, uint64_t restart_token, wall_t wall, mono_t now);
+int registry_order(struct registry *r, const char *name, bool stop, uint64_t restart_token, const char *author,
+	wall_t wall, mono_t now);
 /* Also P2P_ERR_BUSY while the candidate's supervisor runs. The service disappears with its last candidate, unless it
  * has not run since its candidates were removed from the cluster. `peer` NULL means this node, and ends it even then.
  */
@@ -161,6 +165,7 @@ struct registry_decision {
 	char name[LEASE_NAME_SIZE];
 	struct failover failover; /* `time_ms` is 0 if the event happens now */
 	struct pg_loss loss;
+	char author[AUTHOR_TEXT_SIZE]; /* of a pause, resume, stop or restart; "" if unknown */
 	struct registry_request probe;
 	uint64_t conn;
 	char key[REGISTRY_KEY_SIZE];
@@ -221,6 +226,7 @@ struct registry_view {
 	bool is_unproven;    /* it is running, but see REPORT_UNPROVEN_KEY */
 	size_t hooks_behind; /* candidates whose --on-change command has not succeeded for their present state */
 	bool is_stopped;               /* by an operator; the state follows once the service has no holder */
+	const struct record *pause, *stop; /* the records of the present pause and stop; each may be NULL */
 	uint64_t order, restart_token; /* the number of the last order, and the holder that it restarts; 0: none */
 	/* A tiebreaker decides. There is no token, and no holder if this node cannot reach the one that serves. */
 	bool is_without_quorum;
@@ -246,6 +252,8 @@ struct registry_candidate {
 	bool is_last_choice;  /* because of these two, a failed start or a failed validation */
 };
 
+/* May the member become a candidate of the service, give orders for it, and use its lease? */
+bool registry_may_operate(const struct registry *r, const char *name, const struct peer_id *peer);
 /* May this node have missed an order? True after a restart or a partition, until enough members have sent their
  * records. */
 bool registry_is_catching_up(const struct registry *r);

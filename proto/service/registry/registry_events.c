@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* registry_events.c: the events that follow from a new record. Every member derives the same ones. */
+#include "proto/base/text.h"
 #include "proto/service/registry/registry_private.h"
 
 static void queue_starts(struct registry *r, const struct record *old, const struct record *next)
@@ -13,9 +14,8 @@ static void queue_starts(struct registry *r, const struct record *old, const str
 			registry_get_service(r, next->name)->failovers_seen++;
 		}
 	if (next->token > known && (next->failover_count == 0 || next->failovers[0].token != next->token))
-		registry_queue(r, REGISTRY_STARTED, next->name)->failover =
-			(struct failover){.token = next->token, .time_ms = next->time_ms, .to = next->peer,
-			.gap_ms = -1};
+		registry_queue(r, REGISTRY_STARTED, next->name)->failover = (struct failover){
+			.token = next->token, .time_ms = next->time_ms, .to = next->peer, .gap_ms = -1};
 }
 
 static struct pg_loss read_loss(const struct record *record)
@@ -43,6 +43,17 @@ static void queue_loss(struct registry *r, const struct record *next)
 	d->loss = loss;
 }
 
+static void queue_operation(struct registry *r, enum registry_decision_kind kind, const struct record *next)
+{
+	struct registry_decision *d = registry_queue(r, kind, next->name);
+	struct bytes authors = next->author ? bytes_str(next->author) : BYTES_NONE;
+	struct author first;
+
+	d->failover = (struct failover){.token = next->seq, .to = next->peer, .gap_ms = -1};
+	if (author_list_next(&authors, &first, &d->failover.to))
+		(void)author_write(first, d->author);
+}
+
 void registry_queue_events(struct registry *r, const struct record *next)
 {
 	const struct record *old = registry_find_record(registry_find_service(r, next->name), next->kind, &next->peer);
@@ -58,9 +69,7 @@ void registry_queue_events(struct registry *r, const struct record *next)
 	else if (next->kind == RECORD_DISMISS)
 		registry_queue(r, REGISTRY_DISMISSED, next->name)->failover.token = next->token;
 	else if (next->kind == RECORD_ORDER && (next->is_stopped ? !(old && old->is_stopped) : next->token != 0))
-		registry_queue(r, next->is_stopped ? REGISTRY_STOPPED : REGISTRY_RESTARTED, next->name)->failover =
-			(struct failover){.token = next->seq, .to = next->peer, .gap_ms = -1};
+		queue_operation(r, next->is_stopped ? REGISTRY_STOPPED : REGISTRY_RESTARTED, next);
 	else if (next->kind == RECORD_PAUSE && next->is_paused != (old && old->is_paused))
-		registry_queue(r, next->is_paused ? REGISTRY_PAUSED : REGISTRY_RESUMED, next->name)->failover =
-			(struct failover){.token = next->seq, .to = next->peer, .gap_ms = -1};
+		queue_operation(r, next->is_paused ? REGISTRY_PAUSED : REGISTRY_RESUMED, next);
 }

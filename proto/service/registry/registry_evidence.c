@@ -312,6 +312,8 @@ uint64_t registry_find_last_run(const struct registry *r, const struct registry_
 
 	if (c->report->state != REPORT_RUNNING || c->report->evidence.failure[0])
 		return c->report->evidence.ran_ms;
+	if (c->is_online && c->state == REPORT_NOT_READY) /* the report has outlived its lease */
+		return c->reported_ms;
 	if (c->is_online)
 		return wall_to_unsigned_ms(wall);
 	if (link && link->member.heard_at.ns)

@@ -128,6 +128,8 @@ struct registry_pending {
 struct registry {
 	struct peer_id self;
 	uint64_t crashed_ms; /* this node's last sign of life before an unclean shutdown; 0 after a clean one */
+	json_t *description; /* owned; may be NULL */
+	bool has_new_rights; /* since registry_set_members() */
 	size_t service_count;
 	struct registry_service **services; /* in byte order */
 	struct list changes;                /* struct registry_entry, oldest change first */
@@ -179,6 +181,12 @@ void registry_drop_former_members(struct registry *r, struct registry_service *s
 void registry_drop_obsolete_orphan(struct registry *r, struct registry_service *s, mono_t now);
 /* Call it when a restored node has caught up. */
 void registry_stop_ended_services(struct registry *r, wall_t wall, mono_t now);
+
+/* ---- registry_rights.c ---- */
+
+/* Does the description leave out this non-voting member? Not even a voter can then make it a candidate. */
+bool registry_is_barred(const struct registry *r, const char *name, const struct peer_id *peer);
+bool registry_accepts_from(const struct registry *r, const struct peer_id *from, const struct record *record);
 
 /* ---- registry_sync.c ---- */
 

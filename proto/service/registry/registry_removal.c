@@ -63,7 +63,11 @@ static bool is_of_former_member(const struct registry *r, const struct record *r
 {
 	if (record->kind != RECORD_CANDIDATE)
 		return false;
-	return !peer_id_eq(&record->peer, &r->self) && !registry_find_link(r, &record->peer);
+	if (peer_id_eq(&record->peer, &r->self))
+		return false;
+	if (!record->is_removed && registry_is_barred(r, record->name, &record->peer))
+		return true;
+	return !registry_find_link(r, &record->peer);
 }
 
 static void publish_orphan(struct registry *r, const struct registry_service *s, const struct record *last, mono_t now)
@@ -172,6 +176,7 @@ void registry_stop_ended_services(struct registry *r, wall_t wall, mono_t now)
 		/* An operator has added it again. */
 		if (registry_count_candidates(s) > 1 || registry_find_record(s, RECORD_START, NULL))
 			continue;
-		(void)registry_order(r, s->name, true, 0, wall, now); /* the tombstones of the service make room */
+		(void)registry_order(
+			r, s->name, true, 0, NULL, wall, now); /* the tombstones of the service make room */
 	}
 }

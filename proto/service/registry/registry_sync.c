@@ -65,8 +65,9 @@ bool registry_is_catching_up(const struct registry *r)
 void registry_set_members(struct registry *r, const struct registry_member *members, size_t count, mono_t now)
 {
 	struct registry_link *links = xcalloc(count + 1, sizeof(*links));
-	bool has_grown = false, was_catching_up = registry_is_catching_up(r);
+	bool may_accept_more = r->has_new_rights, was_catching_up = registry_is_catching_up(r);
 
+	r->has_new_rights = false;
 	r->voter_count = r->voters_online = 0;
 	r->ports_at = MONO_ZERO;
 	for (size_t i = 0; i < count; i++) {
@@ -89,7 +90,8 @@ void registry_set_members(struct registry *r, const struct registry_member *memb
 		else if (old)
 			links[i].probe = old->probe;
 		links[i].member = *m;
-		has_grown |= !old;
+		may_accept_more |= !old || old->member.is_non_voting != m->is_non_voting;
+		may_accept_more |= old && !m->is_non_voting && old->member.conn && !m->conn; /* see registry_rights.c */
 		r->voter_count += !m->is_non_voting;
 		r->voters_online += m->is_online && !m->is_non_voting;
 	}
@@ -97,7 +99,7 @@ void registry_set_members(struct registry *r, const struct registry_member *memb
 	free(r->links);
 	r->links = links;
 	r->link_count = count;
-	for (size_t i = 0; has_grown && i < count; i++) {
+	for (size_t i = 0; may_accept_more && i < count; i++) {
 		links[i].wants_resend |= links[i].has_skipped;
 		links[i].has_skipped = false;
 	}
@@ -151,6 +153,14 @@ static bool must_skip(const struct registry *r, const struct record *record)
 	return !record->is_removed || registry_count_candidates(registry_find_service(r, record->name)) > 0;
 }
 
+static bool is_news(const struct registry *r, const struct record *record)
+{
+	const struct registry_entry *e =
+		registry_find_entry(registry_find_service(r, record->name), record->kind, &record->peer);
+
+	return !e || record_compare(record, &e->record) > 0;
+}
+
 struct bytes registry_answer(const struct registry *r)
 {
 	if (r->is_sender_behind)
@@ -177,8 +187,8 @@ int registry_receive(
 
 		if (record_parse(object, &record))
 			continue;
-		if (must_skip(r, &record)) {
-			link->has_skipped = true;
+		if (must_skip(r, &record) || !registry_accepts_from(r, from, &record)) {
+			link->has_skipped |= is_news(r, &record);
 			record_deinit(&record);
 			continue;
 		}

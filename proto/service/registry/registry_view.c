@@ -67,6 +67,8 @@ static struct registry_candidate describe_candidate(const struct registry *r, co
 
 	if (!c.is_online)
 		correct_state(&c, REPORT_STOPPED, "the node is offline");
+	else if (!holds && registry_is_barred(r, e->record.name, &c.peer))
+		correct_state(&c, REPORT_NOT_READY, "it does not vote, and no admin grants it the service");
 	else if (c.is_self && !e->is_attached && c.state != REPORT_STOPPED)
 		correct_state(&c, REPORT_NOT_READY, "its supervisor has not reconnected yet");
 	else if (c.state == REPORT_STANDBY && c.is_drained)
@@ -249,7 +251,8 @@ static void describe_vacancy(const struct registry *r, const struct registry_ser
 	struct registry_view *v)
 {
 	if (v->candidate_count == 0) {
-		set_state(v, REGISTRY_STATE_NO_HOLDER, "all its candidates were removed from the cluster", NULL);
+		set_state(v, REGISTRY_STATE_NO_HOLDER,
+			"all its candidates were removed from the cluster, or have lost their grant", NULL);
 	} else if (has_distant_holder(r, s)) {
 		set_state(v, REGISTRY_STATE_NO_HOLDER,
 			"a candidate reports that it has the lease, but this node has no connection to it and cannot confirm that", NULL);
@@ -406,6 +409,7 @@ static void describe_order(const struct record *order, struct registry_view *v)
 	v->is_stopped = order->is_stopped;
 	if (!v->is_stopped)
 		return;
+	v->stop = order;
 	if (v->state == REGISTRY_STATE_NO_HOLDER)
 		set_state(v, REGISTRY_STATE_STOPPED, "stopped by an operator", NULL);
 	else if (v->state == REGISTRY_STATE_RUNNING)
@@ -514,6 +518,7 @@ static void describe_service(const struct registry *r, const struct registry_ser
 	*v = (struct registry_view){.holder = s->lease.holder,
 		.last_holder = start ? start->peer : PEER_ID_NONE,
 		.is_paused = pause && pause->is_paused,
+		.pause = pause && pause->is_paused ? pause : NULL,
 		.failovers_seen = s->failovers_seen,
 		.outages_seen = s->outages_seen};
 	memcpy(v->name, s->name, sizeof(v->name));

@@ -5,7 +5,7 @@ import unittest
 
 from lib.advice import mark_followed, runs
 from lib.leases import holding, read_voter_record
-from lib.members import change_members, demote, wait_same_snapshot
+from lib.members import change_members, demote, grant_service, wait_same_snapshot
 from p2pos import P2POSCTL, Cluster, Node, strangers, timed, wait_until
 
 
@@ -15,6 +15,7 @@ class ThousandMembers(unittest.TestCase):
         c = self.enterContext(Cluster(4)).form()
         voter, first, second, idle = c.nodes
         demote(c, first, second, idle)
+        grant_service(c, "app", first, second)
         epoch = read_voter_record(voter)["epoch"]
         self.assertTrue(change_members(c, idle, "add", "--non-voting", *strangers(996), "--json").json["confirmed"])
         wait_same_snapshot(*c.nodes)
@@ -35,7 +36,7 @@ class ThousandMembers(unittest.TestCase):
             argv = [P2POSCTL, "--socket", node.socket, "service", "run", "app", "--term", "1s", "--", "sleep", "1000"]
             self.addCleanup(self.enterContext(subprocess.Popen(argv, stderr=subprocess.DEVNULL)).terminate)
             wait_service(first, standbys)
-        idle.ctl("service", "move", "app", second.peer_id)
+        second.ctl("service", "move", "app", second.peer_id)
         wait_service(second, 1)
         second.kill()
         wait_service(first, 0)

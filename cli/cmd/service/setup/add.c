@@ -315,6 +315,18 @@ static int confirm_change(struct cli *c, const struct plan *p, enum plan_source 
 	return code ? code : preflight_confirm_units(c, p, has_unit && !is_holder && change->kind != UPDATE_NOTHING);
 }
 
+/* The change does not depend on p2posd, so a missing record is only worth a warning if the user gave a reason. */
+static void record_change(struct cli *c, const char *service, const char *action)
+{
+	json_t *params = json_pack("{s:s, s:s}", "service", service, "action", action), *result = NULL;
+	char error[32];
+
+	if (rpc_try(c, "service.note_change", params, DAEMON_MS, &result, error) != 0 && c->reason)
+		out_note(c, "warning: p2posd has not recorded the reason (%s)",
+			error[0] ? error : "it does not respond");
+	json_decref(result);
+}
+
 static int install(struct cli *c, struct plan *p, enum plan_source source)
 {
 	struct change change = {.old = BUF_WITH_MAX(DEFINITION_BYTES_MAX)};
@@ -337,6 +349,8 @@ static int install(struct cli *c, struct plan *p, enum plan_source source)
 	if (!code && unit && source == PLAN_SET && !change.is_up && change.is_changed && !c->yes && !is_dry)
 		code = out_fail(c, CLI_TEMPFAIL, NULL,
 			"p2posd does not answer, so this change would restart the supervisor; try again, or add --yes");
+	if (!code && change.is_up && source == PLAN_ADD)
+		code = preflight_check_grant(c, p);
 	if (!code)
 		code = preflight_check_addresses(c, p);
 	if (!code)
@@ -345,6 +359,8 @@ static int install(struct cli *c, struct plan *p, enum plan_source source)
 		code = confirm_change(c, p, source, &view, &change, unit != NULL, &is_untested);
 	if (!code && !is_dry)
 		code = apply_change(c, p, unit, &change);
+	if (!code && !is_dry && change.is_changed && (change.is_up || c->reason))
+		record_change(c, p->name, source == PLAN_ADD ? "add" : "set");
 	if (!code && !is_dry && unit && change.kind == UPDATE_RESTART)
 		code = first_checks_follow_handover(c, p, &view);
 	if (!code)
@@ -552,6 +568,8 @@ static int remove_service(struct cli *c, const char *service, const char *path)
 		code = sandbox_update(c, NULL, &(bool){false});
 	if (!code && manages_unit(c))
 		code = removal_finish(c, unit, &is_guarded);
+	if (!code && is_changed)
+		record_change(c, service, "remove");
 	if (!code)
 		code = out_result(c,
 			json_pack("{s:s, s:s, s:b, s:b}", "service", service, "file", path, "changed", is_changed,

@@ -16,6 +16,7 @@
 #include "cli/cmd/service/setup/update.h"
 #include "cli/ui/out.h"
 #include "proto/diagnose/verdict.h"
+#include "proto/rpc/jsonrpc.h"
 #include "proto/service/network/exclusion.h"
 #include "proto/service/definition/resource_list.h"
 
@@ -88,6 +89,20 @@ static void warn_of_relative_files(struct cli *c, const struct definition *d, co
 				"--workdir",
 				workdir, word);
 	}
+}
+
+int preflight_check_grant(struct cli *c, const struct plan *p)
+{
+	struct rpc_reply reply;
+	int code = rpc_call_for_reply(c, "service.get", json_pack("{s:s, s:b}", "service", p->name, "as_candidate", 1),
+		RPC_TIMEOUT_MS_DEFAULT, &reply);
+
+	if (code)
+		return code;
+	if (reply.kind == RPC_REPLY_ERROR && reply.code == RPC_ERR_PERMISSION_DENIED)
+		code = rpc_fail(c, &reply);
+	rpc_reply_deinit(&reply);
+	return code;
 }
 
 int preflight_check_resources(struct cli *c, const struct plan *p)

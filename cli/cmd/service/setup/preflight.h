@@ -10,6 +10,8 @@
 int preflight_check_overlaps(struct cli *c, const struct plan *p);
 /* Does another machine use one of them? */
 int preflight_check_addresses(struct cli *c, struct plan *p);
+/* May this server run the service? Call it only if p2posd responds. */
+int preflight_check_grant(struct cli *c, const struct plan *p);
 int preflight_check_resources(struct cli *c, const struct plan *p);
 /* May the enabled units be disabled? Asks if a person has typed the command. `stops_units`: the change starts a
  * supervisor, which stops those that run. */

@@ -322,6 +322,20 @@ static void a_voter_serves_4096_mirrors_and_a_further_member_asks_the_next_voter
 	assert_true(watch(&member->self));
 }
 
+/* Node 4 is not told of the service, and so asks as a changed daemon would. */
+static void only_a_candidate_uses_the_lease_of_a_service(void **state)
+{
+	(void)state;
+	hold(4, brief, MOMENT);
+	for (unsigned node = 0; node < 4; node++)
+		leases_set_candidates(s->nodes[node].leases, sim_names[DB], &s->nodes[3].id, 1);
+	assert_ok(sim_use_value(s, 4, DB, true));
+	sim_run(s, 10000);
+	assert_int_equal(s->histories[DB].writes, 0);
+	assert_int_equal(sim_holder(s, DB), -1);
+	hold(3, brief, 2000);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -331,6 +345,7 @@ int main(void)
 		TEST(renewals_cause_no_traffic_to_non_voting_members),
 		TEST(the_view_outlasts_its_source_but_not_a_partition),
 		TEST(a_preference_and_a_move_work_between_non_voting_members),
+		TEST(only_a_candidate_uses_the_lease_of_a_service),
 		TEST(no_change_of_roles_interrupts_the_holder),
 		TEST(the_first_voter_set_and_a_recovery_need_only_the_voters),
 		TEST(a_promoted_member_that_knows_no_voter_set_does_not_found_one),

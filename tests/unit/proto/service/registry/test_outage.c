@@ -139,14 +139,14 @@ static void an_operators_stop_ends_an_outage_and_begins_none(void **state)
 {
 	(void)state;
 	begin_outage();
-	assert_ok(registry_order(nodes[2].r, "web", true, 0, wall_of(2), now));
+	assert_ok(registry_order(nodes[2].r, "web", true, 0, NULL, wall_of(2), now));
 	REPORT(1, .state = REPORT_NOT_READY);
 	set_lease(NODES, 11, 0);
 	run_for(100000);
 	expect_down(false);
 	expect_events(REGISTRY_UP, 1);
 	assert_int_equal(nodes[4].last[REGISTRY_UP].cause, REPORT_CAUSE_STOPPED);
-	assert_ok(registry_order(nodes[2].r, "web", false, 0, wall_of(2), now));
+	assert_ok(registry_order(nodes[2].r, "web", false, 0, NULL, wall_of(2), now));
 	attempt_on(1, 12);
 	run_for(100000);
 	expect_events(REGISTRY_DOWN, 1);

@@ -211,7 +211,7 @@ static void a_stop_needs_every_running_candidate_and_survives_a_restart(void **s
 	start_service();
 	v = view_at(3);
 	o = order_begin(&v, ORDER_STOP);
-	assert_ok(registry_order(nodes[3].r, "web", true, 0, wall_of(3), now));
+	assert_ok(registry_order(nodes[3].r, "web", true, 0, NULL, wall_of(3), now));
 	o.number = view_at(3).order;
 	REPORT(0, .state = REPORT_NOT_READY, .has_order = true, .order = o.number);
 	REPORT(1, .state = REPORT_NOT_READY, .has_order = true);
@@ -243,7 +243,7 @@ static void a_stop_beside_an_absent_candidate_waits_for_a_quorum_of_the_voters(v
 	link_nodes(0, 1);
 	REPORT(0, .state = REPORT_STOPPED);
 	set_lease(NODES, 10, 0);
-	assert_ok(registry_order(nodes[0].r, "web", true, 0, wall_of(0), now));
+	assert_ok(registry_order(nodes[0].r, "web", true, 0, NULL, wall_of(0), now));
 	o.number = view_at(0).order;
 	run_for(10000);
 	assert_true(order_check(&o, nodes[0].r, true, now).is_pending);
@@ -271,7 +271,7 @@ static void a_start_fails_at_once_while_a_pause_keeps_a_failing_holder(void **st
 	v = view_at(3);
 	o = order_begin(&v, ORDER_START);
 	assert_true(order_check(&o, nodes[3].r, true, now).is_pending); /* a standby will take over */
-	assert_ok(registry_pause(nodes[3].r, "web", true, wall_of(3), now));
+	assert_ok(registry_pause(nodes[3].r, "web", true, NULL, wall_of(3), now));
 	assert_false(order_check(&o, nodes[3].r, true, now).is_pending);
 	assert_non_null(strstr(order_check(&o, nodes[3].r, true, now).problem, "service resume"));
 	o.holder = PEER_ID_NONE;
@@ -305,11 +305,11 @@ static void a_start_elsewhere_after_a_stop_is_no_failover(void **state)
 {
 	(void)state;
 	start_service();
-	assert_ok(registry_order(nodes[3].r, "web", true, 0, wall_of(3), now));
+	assert_ok(registry_order(nodes[3].r, "web", true, 0, NULL, wall_of(3), now));
 	REPORT(0, .state = REPORT_NOT_READY);
 	set_lease(NODES, 10, 0);
 	run_for(100000);
-	assert_ok(registry_order(nodes[3].r, "web", false, 0, wall_of(3), now));
+	assert_ok(registry_order(nodes[3].r, "web", false, 0, NULL, wall_of(3), now));
 	run_for(1000);
 	set_lease(1, 11, 0);
 	REPORT(1, .state = REPORT_RUNNING, .token = 11);
@@ -327,7 +327,7 @@ static void a_service_ends_with_its_last_candidate(void **state)
 {
 	(void)state;
 	start_service();
-	assert_ok(registry_pause(nodes[3].r, "web", true, wall_of(3), now));
+	assert_ok(registry_pause(nodes[3].r, "web", true, NULL, wall_of(3), now));
 	assert_err(registry_forget(nodes[3].r, "web", &nodes[1].id, wall_of(3), now), P2P_ERR_BUSY);
 	nodes[0].is_member = false;
 	announce_members();
@@ -429,6 +429,31 @@ static void a_move_ends_when_the_target_runs_or_another_node_does(void **state)
 	assert_false(move_check(&to_any, nodes[4].r, now).is_pending);
 	assert_null(move_check(&to_any, nodes[4].r, now).problem);
 	assert_string_equal(move_check(&to_standby, nodes[4].r, now).problem, "has taken it instead");
+}
+
+static void a_copy_that_falls_behind_during_a_move_has_not_failed(void **state)
+{
+	json_t *joining = json_pack("{s:s}", PG_STATUS_KEY, "standby t=2 sync=0 p=0 join=1"),
+	       *broken = json_pack("{s:s}", PG_STATUS_KEY, "standby t=2 sync=0 p=0");
+	struct registry_view v;
+	struct move m;
+
+	(void)state;
+	start_service();
+	v = view_at(4);
+	m = move_begin(&v, &nodes[1].id);
+	REPORT(1, .state = REPORT_NOT_READY, .details = joining);
+	run_for(1000);
+	assert_true(move_check(&m, nodes[4].r, now).is_early);
+	REPORT(0, .state = REPORT_STOPPING, .token = 10);
+	run_for(1000);
+	assert_true(move_check(&m, nodes[4].r, now).is_pending);
+	REPORT(1, .state = REPORT_NOT_READY, .details = broken);
+	run_for(1000);
+	assert_string_equal(move_check(&m, nodes[4].r, now).problem, "could not start it");
+	assert_false(move_check(&m, nodes[4].r, now).is_early);
+	json_decref(joining);
+	json_decref(broken);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -643,9 +668,9 @@ static void an_unconfirmed_stop_of_an_offline_node_fails_a_stop_until_it_is_forg
 		conns[0][i] = conns[i][0] = 0;
 	announce_members();
 	expect_level(REGISTRY_LEVEL_CRITICAL);
-	assert_ok(registry_order(nodes[3].r, "web", true, 0, wall_of(3), now));
+	assert_ok(registry_order(nodes[3].r, "web", true, 0, NULL, wall_of(3), now));
 	assert_string_equal(order_check(&o, nodes[3].r, true, now).problem, "cannot stop it");
-	assert_ok(registry_order(nodes[3].r, "web", false, 0, wall_of(3), now));
+	assert_ok(registry_order(nodes[3].r, "web", false, 0, NULL, wall_of(3), now));
 	assert_ok(registry_forget(nodes[3].r, "web", &nodes[0].id, wall_of(3), now));
 	run_for(1000);
 	assert_int_equal(view_at(4).level, REGISTRY_LEVEL_OK);
@@ -685,6 +710,7 @@ int main(void)
 		TEST(the_limit_of_candidates_is_enforced),
 		TEST(an_invalid_report_names_its_field),
 		TEST(a_move_ends_when_the_target_runs_or_another_node_does),
+		TEST(a_copy_that_falls_behind_during_a_move_has_not_failed),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

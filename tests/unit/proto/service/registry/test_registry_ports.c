@@ -418,11 +418,11 @@ static void the_holder_of_a_paused_service_may_close_its_port(void **state)
 	(void)state;
 	prepare(2, (struct probe_target)HTTP);
 	pass(2);
-	assert_ok(registry_pause(nodes[4].r, "web", true, wall_of(4), now));
+	assert_ok(registry_pause(nodes[4].r, "web", true, NULL, wall_of(4), now));
 	w.at_own[0] = w.at_vip[0] = PROBE_REFUSED;
 	pass(60);
 	assert_null(candidate_at(4, 0).closed);
-	assert_ok(registry_pause(nodes[4].r, "web", false, wall_of(4), now));
+	assert_ok(registry_pause(nodes[4].r, "web", false, NULL, wall_of(4), now));
 	pass(30);
 	assert_int_equal(view_at(4).reach, REGISTRY_REACH_UNREACHABLE);
 }

@@ -193,7 +193,7 @@ static void a_restored_candidate_stops_a_service_that_has_ended(void **state)
 	run_for(1000);
 	for (size_t i = 0; i < NODES; i++)
 		assert_true(view_at(i).is_stopped);
-	assert_ok(registry_order(nodes[2].r, "web", false, 0, wall_of(2), now));
+	assert_ok(registry_order(nodes[2].r, "web", false, 0, NULL, wall_of(2), now));
 	run_for(1000);
 	restart(0, true);
 	run_for(10000);
