@@ -17,6 +17,7 @@
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 #include "proto/base/timestamp.h"
+#include "proto/p2pos/author.h"
 
 #define WORD_SHOWN_MAX 80
 
@@ -28,6 +29,7 @@ const struct cli_option cli_global_options[] = {
 	{"sudo", NULL, "with --host, become root on the server through sudo", 0, false},
 	{"timeout", "TIME", "limit a request (default 10s), or the wait that a command's help names", 0, false},
 	{"wait-daemon", "=60s", "wait up to this long for the daemon to become ready", 0, false},
+	{"reason", "TEXT", "record in the timeline why you make this change", 0, false},
 	{"no-input", NULL, "never prompt; implied by --json or when there is no terminal", 0, false},
 	{"yes", NULL, "answer yes to confirmation prompts", 'y', false},
 	{"color", "WHEN", "use color: auto, always or never", 0, false},
@@ -150,6 +152,15 @@ static int set_host(struct cli *c, const char *text)
 	return 0;
 }
 
+static int set_reason(struct cli *c, const char *value)
+{
+	if (!author_reason_is_valid(bytes_str(value)))
+		return out_fail(c, CLI_USAGE, NULL,
+			"--reason must be one line of at most %d bytes, without control characters", AUTHOR_REASON_MAX);
+	c->reason = value[0] ? value : NULL;
+	return 0;
+}
+
 static int set_global(struct cli *c, const struct cli_option *o, const char *value)
 {
 	const char *n = o->name;
@@ -171,6 +182,8 @@ static int set_global(struct cli *c, const struct cli_option *o, const char *val
 		c->field = value;
 	else if (strcmp(n, "socket") == 0)
 		c->socket = value;
+	else if (strcmp(n, "reason") == 0)
+		return set_reason(c, value);
 	else if (strcmp(n, "host") == 0)
 		return set_host(c, value);
 	else if (strcmp(n, "timeout") == 0)

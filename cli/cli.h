@@ -50,6 +50,7 @@ struct cli {
 	bool yes;
 	bool no_input;
 	const char *field;   /* NULL, or the path of the one value to print */
+	const char *reason;  /* NULL, or why the operator runs the command */
 	const char *socket;  /* where the daemon listens */
 	const char *host;    /* NULL, or the SSH destination on which the daemon runs */
 	int64_t timeout_ms;  /* of one call; 0: each command's own */

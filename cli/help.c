@@ -37,7 +37,7 @@ static const struct section {
 } sections[] = {
 	{"Cluster", {{"init, join, migrate", "Set up a node"},
 			    {"status, health, web", "Show the state in a terminal, script or browser"},
-			    {"member, invite", "List, add and remove members"},
+			    {"member, invite, cluster", "Manage members, and their names and tags"},
 			    {"node, can", "Drain, stop or reboot; check if that is safe"},
 			    {"peer, bootstrap", "Manage connections and DNS discovery"},
 			    {"config, db, update", "Configure, back up and update a node"},

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "cli/commands.h"
+#include "cli/reason.h"
 #include "cli/remote.h"
 #include "cli/rpc.h"
 #include "cli/ui/field.h"
@@ -63,6 +64,8 @@ int cli_main(int argc, char **argv, int (*parse)(struct cli *c, int argc, char *
 		code = remote_begin(&c);
 	if (code == 0)
 		code = remote_runs_on_server(&c) ? remote_run(&c) : c.command->run(&c);
+	if (code == 0 && !remote_runs_on_server(&c))
+		reason_warn_if_ignored(&c);
 	rpc_close(&c);
 	for (int i = 0; i < argc; i++)
 		free(copies[i]);

@@ -95,6 +95,8 @@ static void put_global_options(struct buf *out, const struct cli *c)
 		put_option(out, "yes", NULL);
 	if (c->field)
 		put_option(out, "field", c->field);
+	if (c->reason)
+		put_option(out, "reason", c->reason);
 	if (c->socket)
 		put_option(out, "socket", c->socket);
 	if (c->has_timeout)

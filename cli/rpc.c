@@ -15,6 +15,7 @@
 #include "cli/absent.h"
 #include "cli/commands.h"
 #include "cli/param_error.h"
+#include "cli/reason.h"
 #include "cli/ssh.h"
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
@@ -24,9 +25,11 @@
 #include "proto/rpc/errors.h"
 #include "proto/rpc/jsonrpc.h"
 #include "proto/rpc/methods.h"
+#include "proto/view/operation.h"
 
 #define RETRY_MS 50 /* between two tries while --wait waits */
 #define REFUSED_RETRY_MS 500 /* between two tries while the daemon has too many clients */
+#define CATCH_UP_MS      5000
 #define HELD_EVENTS_MAX 256 /* events that arrive while an answer is waited for; older ones go */
 
 struct rpc_client {
@@ -141,6 +144,34 @@ static int connect_local(struct cli *c, int64_t until, bool print, int *ret_fd)
 	return 0;
 }
 
+static int send_all(int fd, struct bytes b)
+{
+	while (b.len) {
+		ssize_t n = send(fd, b.at, b.len, MSG_NOSIGNAL);
+
+		if (n < 0 && errno == EINTR)
+			continue;
+		if (n < 0)
+			return P2P_ERR_IO;
+		b = bytes_from(b, (size_t)n);
+	}
+	return 0;
+}
+
+/* A notification, so that nothing is waited for. A daemon that does not know the parameter ignores it. */
+static void send_sudo_user(int fd)
+{
+	const char *user = getenv("SUDO_USER");
+	json_t *params = user && *user && geteuid() == 0 ? json_pack("{s:s}", "user", user) : NULL;
+	json_t *hello = params ? rpc_notification("rpc.hello", params) : NULL;
+	struct buf out = BUF_INIT;
+
+	if (hello && rpc_put(&out, hello) == 0)
+		(void)send_all(fd, buf_bytes(&out)); /* the next request meets the same error */
+	json_decref(hello);
+	buf_deinit(&out);
+}
+
 /* With `until` 0 it does not wait, not even for room in the backlog of a daemon that is frozen. */
 static int ensure_connected(struct cli *c, int64_t until, bool print)
 {
@@ -152,6 +183,8 @@ static int ensure_connected(struct cli *c, int64_t until, bool print)
 	code = c->host ? ssh_open(c, until, print, &ssh) : connect_local(c, until, print, &fd);
 	if (code)
 		return code;
+	if (!ssh) /* on the server, `rpc bridge` does this */
+		send_sudo_user(fd);
 	c->client = xcalloc(1, sizeof(*c->client));
 	c->client->ssh = ssh;
 	c->client->fd = ssh ? ssh_fd(ssh) : fd;
@@ -169,20 +202,6 @@ int rpc_connect(struct cli *c)
 int64_t rpc_clock_offset_s(const struct cli *c)
 {
 	return c->client && c->client->ssh ? ssh_clock_offset_s(c->client->ssh) : 0;
-}
-
-static int send_all(int fd, struct bytes b)
-{
-	while (b.len) {
-		ssize_t n = send(fd, b.at, b.len, MSG_NOSIGNAL);
-
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n < 0)
-			return P2P_ERR_IO;
-		b = bytes_from(b, (size_t)n);
-	}
-	return 0;
 }
 
 /* As read(), and an open file that comes along is kept. */
@@ -259,9 +278,32 @@ static void take_notification(struct cli *c, struct rpc_reply *r)
 	}
 }
 
-static int send_request(struct rpc_client *cl, const char *method, json_t *params)
+static bool has_sent_reason; /* not in struct cli, because a command copies that for each further connection */
+
+void reason_warn_if_ignored(const struct cli *c)
 {
-	json_t *request = rpc_request_new(++cl->last_id, method, params ? json_incref(params) : NULL);
+	if (c->reason && !has_sent_reason && !cli_given(c, "dry-run"))
+		out_note(c, "warning: --reason was ignored: this command has recorded no author in the timeline");
+}
+
+/* Returns a new reference, or NULL for no parameters. */
+static json_t *add_reason(const struct cli *c, const char *method, json_t *params)
+{
+	const struct rpc_method *m = c->reason ? rpc_method_find(method) : NULL;
+	json_t *extended;
+
+	if (!m || !rpc_method_is_operation(m))
+		return json_incref(params);
+	has_sent_reason = true;
+	extended = json_pack("{s:s}", "reason", c->reason);
+	(void)json_object_update(extended, params);
+	return extended;
+}
+
+static int send_request(struct cli *c, const char *method, json_t *params)
+{
+	struct rpc_client *cl = c->client;
+	json_t *request = rpc_request_new(++cl->last_id, method, add_reason(c, method, params));
 	struct buf out = BUF_INIT;
 	int err = rpc_put(&out, request);
 
@@ -282,7 +324,7 @@ static int exchange(struct cli *c, const char *method, json_t *params, int64_t u
 	struct rpc_reply *ret)
 {
 	struct rpc_client *cl = c->client;
-	int err = send_request(cl, method, params);
+	int err = send_request(c, method, params);
 
 	/* A daemon that refuses a client may have closed the connection already, after writing the reason. */
 	if (err == P2P_ERR_IO && next_reply(cl, cli_clock_ms() + RETRY_MS, ret) == 0) {
@@ -388,6 +430,12 @@ static bool is_daemon_leaving(int err, const struct rpc_reply *r)
 	return r->kind == RPC_REPLY_ERROR && r->code == RPC_ERR_SHUTTING_DOWN;
 }
 
+/* A node that has just started needs a moment to meet the others. */
+static int64_t find_grace_ms(const struct rpc_reply *r)
+{
+	return view_is_same(view_read_publish_error(r->data).detail, RPC_DETAIL_CATCHING_UP) ? CATCH_UP_MS : 0;
+}
+
 /* Asks once or, while --wait lasts, until the daemon is there and ready. */
 static int call(struct cli *c, const char *method, json_t *params, int64_t own_ms, bool print,
 	int64_t refused_until, json_t **ret_result, char *ret_reason)
@@ -436,7 +484,7 @@ static int call(struct cli *c, const char *method, json_t *params, int64_t own_m
 			(void)poll(NULL, 0, REFUSED_RETRY_MS);
 			continue;
 		}
-		if (r.code == RPC_ERR_NOT_READY && cli_clock_ms() < wait_until) {
+		if (r.code == RPC_ERR_NOT_READY && cli_clock_ms() < wait_until + (print ? find_grace_ms(&r) : 0)) {
 			rpc_reply_deinit(&r);
 			(void)poll(NULL, 0, RETRY_MS);
 			continue;
@@ -561,7 +609,7 @@ int rpc_ask(struct cli *c, const char *method, json_t *take_params, long long *r
 {
 	int code = ensure_connected(c, 0, false);
 
-	if (!code && send_request(c->client, method, take_params))
+	if (!code && send_request(c, method, take_params))
 		code = CLI_UNAVAILABLE;
 	if (!code)
 		*ret_id = c->client->last_id;

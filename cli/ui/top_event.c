@@ -56,9 +56,11 @@ const char *top_format_event_time(const struct top *t, const json_t *e, char to[
 	return to;
 }
 
+/* A merged timeline, which can have many nodes, has the object "members_by_id" instead of the array. */
 static const char *find_name(const void *status, const char *id)
 {
-	const json_t *node = json_object_get(status, "node"), *m;
+	const json_t *by_id = json_object_get(status, "members_by_id"), *m;
+	const json_t *node = by_id ? json_object_get(by_id, id) : json_object_get(status, "node");
 	const char *name;
 	size_t i;
 

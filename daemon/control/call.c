@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "daemon/control/client.h"
+#include "daemon/control/operation.h"
 #include "daemon/control/peer_names.h"
 #include "daemon/control/server.h"
 #include "daemon/control/web_rpc.h"
@@ -28,6 +29,8 @@ struct ticket {
 	const struct control_node *of;
 	json_t *id;            /* owned; NULL for a notification */
 	const struct rpc_method *method; /* NULL until it is known */
+	struct operation_record *operation; /* owned; NULL unless the method is an operation */
+	bool is_recorded;                   /* the operation is in the timeline */
 	mono_t began;
 	struct timer limit;
 };
@@ -61,7 +64,15 @@ static void ticket_free(struct ticket *t)
 	assert(!t->client && !list_is_linked(&t->node));
 	loop_timer_stop(t->of->loop, &t->limit);
 	json_decref(t->id);
+	free(t->operation);
 	free(t);
+}
+
+static void record_operation(struct ticket *t)
+{
+	if (t->operation && !t->is_recorded)
+		operation_record_store(t->of, t->operation, false);
+	t->is_recorded = true;
 }
 
 /* From here on nobody waits any more, whoever else holds the ticket. */
@@ -159,23 +170,22 @@ void ticket_ok(struct ticket *t, json_t *take_result)
 	succeed(t, take_result);
 }
 
-static bool is_answered_alone(const struct ticket *t)
-{
-	return t->client && t->client->flow && t->id && !t->batch;
-}
-
 void ticket_ok_text(struct ticket *t, struct bytes result)
 {
 	struct client *client = t->client;
+	struct batch *batch = t->batch;
 	const bool is_page = client && client->page;
 	struct buf line = BUF_WITH_MAX(is_page ? WEB_RPC_RESPONSE_BYTES_MAX : RPC_ANSWER_BYTES_MAX);
 
-	if (!(is_page || is_answered_alone(t)) || rpc_put_result(&line, t->id, result)) {
-		succeed(t, jsontext_parse(result)); /* all that is not one answer in one line */
+	if (!client || !t->id) {
+		succeed(t, json_object()); /* it goes nowhere */
+	} else if (rpc_put_result(&line, t->id, result)) {
+		succeed(t, jsontext_parse(result)); /* it is too long, and becomes an error */
 	} else {
 		count_result(t, "ok");
 		let_go(t);
-		client_send_line(client, buf_bytes(&line));
+		client_answer_line(client, batch, buf_bytes(&line));
+		client_touch(client);
 		ticket_free(t);
 	}
 	buf_deinit(&line);
@@ -188,6 +198,8 @@ static void fail(struct ticket *t, int code, json_t *take_data, const char *hint
 
 	if (fmt)
 		(void)vsnprintf(sentence, sizeof(sentence), fmt, ap);
+	if (t->client && t->operation && t->is_recorded)
+		operation_record_store(t->of, t->operation, true);
 	if (t->client) {
 		peer_names_add(t->of, take_data);
 		count_result(t, code == RPC_ERR_TIMEOUT ? "timeout" : "failed");
@@ -244,9 +256,36 @@ struct client *call_client(const struct call *c)
 	return c->client;
 }
 
-bool call_is_answered_alone(const struct call *c)
+const char *call_author(const struct call *c)
 {
-	return is_answered_alone(c->ticket);
+	assert(c->ticket && c->ticket->operation);
+	return c->ticket->operation->author;
+}
+
+bool call_add_object(struct call *c, const char *prefix, const char *name)
+{
+	static const char more[] = " ...";
+	char *text = c->ticket->operation->text;
+	const size_t len = strlen(text);
+
+	if (len >= strlen(more) && strcmp(text + len - strlen(more), more) == 0)
+		return false;
+	if (len + 1 + strlen(prefix) + strlen(name) + sizeof(more) > HISTORY_TEXT_MAX) {
+		(void)snprintf(text + len, HISTORY_TEXT_MAX - len, "%s", more);
+		return false;
+	}
+	(void)snprintf(text + len, HISTORY_TEXT_MAX - len, " %s%s", prefix, name);
+	return true;
+}
+
+void call_record_operation(struct call *c)
+{
+	operation_record_store(c->ticket->of, c->ticket->operation, false);
+}
+
+bool call_is_from_system(const struct call *c)
+{
+	return !c->client->page && c->client->who.uid == 0 && !c->client->sudo_user[0];
 }
 
 static struct ticket *take_ticket(struct call *c)
@@ -261,6 +300,7 @@ static struct ticket *take_ticket(struct call *c)
 
 struct answer *call_ok(struct call *c, json_t *take_result)
 {
+	record_operation(c->ticket);
 	ticket_ok(take_ticket(c), take_result);
 	return &c->answer;
 }
@@ -302,6 +342,7 @@ struct answer *call_later(struct call *c, struct ticket **ret_ticket)
 {
 	struct ticket *t = take_ticket(c);
 
+	record_operation(t);
 	list_append(&c->client->tickets, &t->node);
 	c->client->calls++;
 	loop_timer_in_ms(t->of->loop, &t->limit, CALL_MS_MAX);
@@ -405,6 +446,9 @@ static bool is_routine(enum rpc_method_id id)
 /* A call from the web UI over libp2p has no local process, so the log names the admin instead. */
 static void log_admin_call(const struct call *c)
 {
+	const struct operation_record *op = c->ticket->operation;
+	const struct author by = author_parse(op ? bytes_str(op->author) : BYTES_NONE);
+	const char *object = op && strchr(op->text, ' ') ? strchr(op->text, ' ') + 1 : "";
 	struct swarm_conn conn;
 
 	if (is_routine(c->method->id))
@@ -412,9 +456,22 @@ static void log_admin_call(const struct call *c)
 			kv_uint("uid", c->client->who.uid), kv_int("pid", c->client->who.pid));
 	else if (!c->client->page)
 		log_info("CONTROL", "admin_call", kv_text("method", c->method->name),
-			kv_uint("uid", c->client->who.uid), kv_int("pid", c->client->who.pid));
+			kv_uint("uid", c->client->who.uid), kv_int("pid", c->client->who.pid),
+			kv_bytes("author", by.name), kv_text("subject", object), kv_bytes("text", by.reason));
 	else if (swarm_get(call_node(c)->swarm, ask_call_conn(c->client->page), &conn))
-		log_info("CONTROL", "admin_call", kv_text("method", c->method->name), kv_peer("peer_id", &conn.peer));
+		log_info("CONTROL", "admin_call", kv_text("method", c->method->name), kv_peer("peer_id", &conn.peer),
+			kv_bytes("author", by.name), kv_text("subject", object), kv_bytes("text", by.reason));
+}
+
+static struct answer *begin_operation(struct call *c)
+{
+	const json_t *reason = call_param(c, "reason");
+
+	if (!author_reason_is_valid(bytes_of(json_string_value(reason), json_string_length(reason))))
+		return call_refuse_param(c, "reason",
+			"must be one line of at most %d bytes, without control characters", AUTHOR_REASON_MAX);
+	c->ticket->operation = operation_record_new(c, c->method);
+	return NULL;
 }
 
 static struct answer *run(struct call *c, const struct rpc_request *req)
@@ -437,6 +494,11 @@ static struct answer *run(struct call *c, const struct rpc_request *req)
 			c->method->name, rpc_role_name(c->client->role));
 	if (rpc_params_check(c->method, req->params, &fault) != 0)
 		return call_refuse_param(c, fault.param, "%s", fault.message);
+	if (c->client->has_hung_up && c->method->role == RPC_ROLE_READER)
+		return call_fail(c, RPC_ERR_TIMEOUT, NULL); /* the result would go nowhere */
+	/* Only an admin gets this far with these methods. */
+	if (is_routine(c->method->id))
+		c->client->task.queue = BUDGET_SUPERVISORS;
 	refused = refuse_unready(c);
 	if (refused)
 		return refused;
@@ -445,6 +507,10 @@ static struct answer *run(struct call *c, const struct rpc_request *req)
 	handler = c->client->control->api->find_handler(call_node(c), c->method->id);
 	if (!handler)
 		return call_fail(c, RPC_ERR_METHOD, NULL);
+	/* member.leave with `check` only asks. */
+	refused = rpc_method_is_operation(c->method) && !call_flag(c, "check") ? begin_operation(c) : NULL;
+	if (refused)
+		return refused;
 	if (c->method->role == RPC_ROLE_ADMIN && is_told(c->method->name))
 		log_admin_call(c);
 	return handler(c);

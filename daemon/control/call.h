@@ -29,8 +29,16 @@ struct control_node;
 
 const struct control_node *call_node(const struct call *c);
 struct client *call_client(const struct call *c);
-/* Will the answer be a line of its own on the socket? Only then does ticket_ok_text() avoid parsing the result. */
-bool call_is_answered_alone(const struct call *c);
+
+/* The author of an operation (rpc_method_is_operation()), as author_format() writes it. Valid until the answer. */
+const char *call_author(const struct call *c);
+/* Adds an object that no parameter names to the record of an operation. Returns false if the record is full; it
+ * then ends with "...". */
+bool call_add_object(struct call *c, const char *prefix, const char *name);
+/* Puts the operation into the timeline, although the call is about to fail. */
+void call_record_operation(struct call *c);
+/* Returns whether the caller is root without sudo, such as a systemd unit. */
+bool call_is_from_system(const struct call *c);
 
 /* A parameter; NULL when it was left out or null. Types have been checked against methods.h. */
 const json_t *call_param(const struct call *c, const char *name);

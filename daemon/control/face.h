@@ -29,6 +29,7 @@
 #include "proto/cluster/core.h"
 #include "proto/diagnose/self_check.h"
 #include "proto/lease/leases.h"
+#include "proto/p2pos/author_list.h"
 #include "proto/p2pos/status.h"
 
 #define CONTROL_SEED_ADDRS_MAX 32 /* addresses shown of one bootstrap entry; the rest is left out */
@@ -191,6 +192,8 @@ struct control_node {
 	int (*drain)(void *arg, bool on, void (*on_done)(void *arg, size_t members, size_t told),
 		void *done_arg);
 	wall_t (*drained_at)(void *arg); /* WALL_ZERO: it is not drained */
+	struct author_list drain_users;  /* of the present drain, or of the one that is about to begin */
+	char undrained_by[AUTHOR_TEXT_SIZE]; /* who has ended the last drain, or "" */
 
 	/* core_snapshot_in() with SNAPSHOT_LOCAL. The verdict is told once, now or later, also when
 	 * the node is stopping (then as not applied, SNAPSHOT_OK with an error text). */

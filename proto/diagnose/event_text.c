@@ -28,7 +28,11 @@ static const struct {
 	{"first_start", "{peer} started for the first time"},
 	{"stopped", "{peer} stopped ({reason})"},
 	{"clock_jump", "the clock of {peer} was stepped by {reason}"},
+	{"operation", "{author} on {peer} requested {operation}{why}"},
+	{"operation_failed", "the request for {operation} by {author} on {peer} has failed"},
+	{"drained", "{peer} was drained by {author}{why}"},
 	{"drained", "{peer} was drained by an operator"},
+	{"undrained", "{peer} was undrained by {author}{why}"},
 	{"undrained", "{peer} was undrained by an operator"},
 	{"pending", "{peer} requests to join"},
 	{"alert", "{text}"},
@@ -42,6 +46,7 @@ static const struct {
 	{"state_no_quorum", "{self} has no quorum: {online}"},
 	{"state_unconfigured", "{self} is not a member: {code}"},
 	{"state_unconfigured", "{self} is not a member"},
+	{"snapshot_applied", "a new membership snapshot has {members}, signed by {author}"},
 	{"snapshot_applied", "a new membership snapshot has {members}"},
 	{"snapshot_evidence", "a conflicting membership snapshot was kept as evidence"},
 	{"snapshot_other", "a membership snapshot was {action}: {code}"},
@@ -67,6 +72,7 @@ static const struct {
 	{"service_started", "{subject} started on {peer}"},
 	{"service_moved", "{subject} moved from {previous} to {peer}{move}"},
 	{"service_moved", "{subject} moved to {peer}"},
+	{"holder_failed", "{subject} failed on {peer}: {text}"},
 	{"service_no_holder", "{subject} has no holder"},
 	{"service_down", "{subject} is down: {peer} {cause}"},
 	{"service_down", "{subject} is down"},
@@ -78,9 +84,13 @@ static const struct {
 	{"service_discarded", "{subject} discarded at least {commits} on {peer}"},
 	{"service_discarded", "{subject} discarded at least {wal_bytes} bytes of WAL on {peer}"},
 	{"service_discarded", "{subject} discarded commits"}, /* a live event has neither the amount nor the server */
+	{"service_paused", "{subject} was paused by {author} on {peer}{why}"},
 	{"service_paused", "{subject} was paused"},
+	{"service_resumed", "{subject} was resumed by {author} on {peer}{why}"},
 	{"service_resumed", "{subject} was resumed"},
+	{"service_stopped", "{subject} was stopped by {author} on {peer}{why}"},
 	{"service_stopped", "{subject} was stopped"},
+	{"service_restarted", "{subject} was restarted by {author} on {peer}{why}"},
 	{"service_restarted", "{subject} was restarted"},
 
 	{"job_run", "job {subject} failed on {peer} with exit code {exit_code} after {duration_ms}"},
@@ -281,6 +291,20 @@ static bool put_online(const struct writer *w)
 		       get_number(e, has_roles ? "voters" : "members"), has_roles ? "voters" : "servers") == 0;
 }
 
+/* "service stop shop", from "service.stop shop". */
+static bool put_operation(const struct writer *w)
+{
+	const char *method = get_text(w->event, "method"), *object = get_text(w->event, "subject");
+
+	for (const char *at = method; at && *at; at++)
+		(void)buf_put_u8(w->out, (uint8_t)(*at == '.' || *at == '_' ? ' ' : *at));
+	if (object && put_plain(w, " "))
+		event_put_text(w->names, object, '_', w->out);
+	if (json_is_true(json_object_get(w->event, "forced")))
+		(void)put_plain(w, " --force");
+	return method != NULL;
+}
+
 static bool put_value(const struct writer *w, const char *key)
 {
 	const json_t *e = w->event, *value = json_object_get(e, key);
@@ -305,6 +329,10 @@ static bool put_value(const struct writer *w, const char *key)
 		return reason && put_plain(w, cause_describe_loss_code(reason));
 	if (is_same(key, "cause"))
 		return get_cause(e) != REPORT_CAUSE_NONE && put_plain(w, report_cause_text(get_cause(e)));
+	if (is_same(key, "operation"))
+		return put_operation(w);
+	if (is_same(key, "why")) /* optional */
+		return !get_text(e, "author_reason") || buf_printf(w->out, ": %s", get_text(e, "author_reason")) == 0;
 	if (is_same(key, "move"))
 		return put_move(w);
 	if (is_same(key, "online"))

@@ -13,6 +13,25 @@ enum view_change view_read_change(const json_t *reply)
 	return json_is_true(changed) ? VIEW_CHANGED : VIEW_UNCHANGED;
 }
 
+const char *view_read_revision(const json_t *reply)
+{
+	const json_t *exported = json_object_get(reply, "description");
+
+	return json_string_value(json_object_get(exported ? exported : reply, "revision"));
+}
+
+bool view_lists_tag(const json_t *reply, struct metadata_tag tag)
+{
+	const json_t *member;
+	size_t i;
+
+	json_array_foreach (json_object_get(reply, "members"), i, member)
+		if (description_has_tag(json_object_get(member, "tags"), tag) ||
+			description_has_tag(json_object_get(member, "claimed_tags"), tag))
+			return true;
+	return false;
+}
+
 int64_t view_read_drained_sec(const json_t *reply)
 {
 	const char *text = json_string_value(json_object_get(json_object_get(reply, "node"), "drained_at"));
@@ -44,6 +63,7 @@ int view_decode_safety(const json_t *reply, struct view_safety *ret, struct view
 			s.outage = view_read_text(&item, "text", VIEW_REQUIRED);
 	}
 	s.is_safe = view_read_flag(&r, "safe", VIEW_REQUIRED);
+	s.takes_turn = view_read_flag(&r, "takes_turn", VIEW_OPTIONAL);
 	s.reason = view_read_text(&r, "reason", VIEW_REQUIRED);
 	if (!s.is_safe && !is_job_blocking)
 		s.blocker = s.reason;

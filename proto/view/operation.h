@@ -4,6 +4,7 @@
 #ifndef P2POS_VIEW_OPERATION_H
 #define P2POS_VIEW_OPERATION_H
 
+#include "proto/p2pos/description.h"
 #include "proto/view/reader.h"
 
 /* The field `changed` of any reply. Which value is the cautious one depends on the caller. */
@@ -12,6 +13,11 @@ enum view_change { VIEW_CHANGE_UNKNOWN, VIEW_UNCHANGED, VIEW_CHANGED };
 /* `reply` may be NULL. */
 enum view_change view_read_change(const json_t *reply);
 
+/* Of a plan, a description file or the reply to cluster.export; NULL if it has none. */
+const char *view_read_revision(const json_t *reply);
+/* From the reply to member.list: whether a member has or claims the tag. */
+bool view_lists_tag(const json_t *reply, struct metadata_tag tag);
+
 /* From the reply to node.status: when the node was drained (Unix time), or 0. */
 int64_t view_read_drained_sec(const json_t *reply);
 
@@ -19,6 +25,7 @@ int64_t view_read_drained_sec(const json_t *reply);
 struct view_safety {
 	bool is_safe;
 	bool has_job; /* it runs on the node */
+	bool takes_turn; /* a stop must hold the restart lease */
 	const char *reason;
 	const char *blocker; /* NULL, or the first blocking consequence other than a job, for which a drain waits */
 	const char *outage; /* NULL, or the text of a blocking consequence that only `force` overrides */

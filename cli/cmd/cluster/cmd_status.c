@@ -10,6 +10,7 @@
 #include "cli/local/tar.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
+#include "cli/ui/authorship.h"
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
@@ -309,6 +310,7 @@ static void print_status(struct cli *c, json_t *r)
 	if (out_number(json_object_get(r, "verdict"), "services") > 0)
 		(void)rpc_try(c, "service.list", NULL, 0, &t.services, reason);
 	print_problems(&t);
+	authorship_print_cluster(c, r, t.services);
 	json_decref(t.services);
 	status_print_pending(r, "\n");
 }

@@ -5,6 +5,7 @@
 
 #include "cli/cmd.h"
 #include "cli/reply.h"
+#include "cli/ui/authorship.h"
 #include "cli/ui/hint.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
@@ -183,6 +184,7 @@ void status_print_terminal(struct cli *c, json_t *status)
 	t.now = cli_now();
 	print_verdict(c, &t);
 	print_problems(&t);
+	authorship_print_cluster(c, status, t.services);
 	status_print_pending(status, "");
 	services = overview_list_services(&t);
 	leases = overview_list_leases(&t);

@@ -9,9 +9,11 @@
 #include "daemon/control/events.h"
 #include "daemon/control/facts.h"
 #include "daemon/control/known.h"
+#include "daemon/control/operation.h"
 #include "daemon/control/peer_names.h"
 #include "daemon/service/feature.h"
 #include "proto/base/err.h"
+#include "proto/base/text.h"
 #include "proto/service/registry/move.h"
 
 #define LIST_HINT "list the services: p2posctl service list"
@@ -47,12 +49,24 @@ struct answer *do_SERVICE_LIST(struct call *c)
 	return call_ok(c, json_pack("{s:o}", "services", service_status_list(call_node(c))));
 }
 
+static struct answer *require_grant(struct call *c, const char *name)
+{
+	if (service_drive_may_run(services_of(call_node(c))->drive, name))
+		return NULL;
+	return call_fail_with(c, RPC_ERR_PERMISSION_DENIED, NULL,
+		"an admin lists this server in services.NAME.non_voting of an export, and applies that; to begin: "
+		"p2posctl cluster export",
+		"this server does not vote, and no admin has made it a candidate of service '%s'", name);
+}
+
 struct answer *do_SERVICE_GET(struct call *c)
 {
 	const char *name;
 	struct answer *refused = read_name(c, &name);
 	json_t *service;
 
+	if (!refused && call_flag(c, "as_candidate"))
+		refused = require_grant(c, name);
 	if (refused)
 		return refused;
 	service = service_status_get(call_node(c), name);
@@ -89,6 +103,8 @@ struct answer *do_SERVICE_REPORT(struct call *c)
 	if (!call_client(c)->flow) /* dropped earlier in the same batch: nothing would ever end its report */
 		return call_fail(c, RPC_ERR_UNSUPPORTED, NULL);
 	answer = read_name(c, &name);
+	if (!answer)
+		answer = require_grant(c, name);
 	if (answer)
 		return answer;
 	params = json_object();
@@ -142,23 +158,74 @@ static struct answer *read_order_name(struct call *c, const char **ret)
 	if (!refused && core_snapshot(n->core) && !core_is_member(n->core, &self))
 		return call_fail(
 			c, RPC_ERR_UNCONFIGURED, "this server is not a member, so it cannot operate a service");
-	return refused;
+	return refused ? refused : call_require_service_right(c, *ret);
+}
+
+/* What a call makes of the users of a pause or a stop. */
+struct users {
+	struct author_list list; /* for the next record */
+	enum author_leave result;
+	bool is_full;
+};
+
+/* `current` is the pause or stop that applies, or NULL. A restart is not meant to end one, not even as root. */
+static struct users change_users(struct call *c, const struct record *current, bool on, bool is_restart)
+{
+	struct users u = {.result = AUTHOR_LEAVE_ENDS};
+
+	if (current && current->author)
+		(void)text_copy(u.list.text, sizeof(u.list.text), bytes_str(current->author));
+	else if (current && on)
+		u.list = (struct author_list){AUTHOR_UNKNOWN};
+	if (!on && !call_flag(c, "force"))
+		u.result = author_list_leave(&u.list, call_author(c), call_is_from_system(c) && !is_restart);
+	if (u.result != AUTHOR_LEAVE_ENDS)
+		return u;
+	if (!on)
+		u.list.text[0] = '\0';
+	u.is_full = !author_list_join(&u.list, call_author(c), swarm_self(call_node(c)->swarm));
+	return u;
+}
+
+/* A restart would interrupt the work for which other users have paused the service. */
+static bool is_foreign_pause(struct call *c, const struct record *pause, struct author_list *ret)
+{
+	if (!pause || !pause->author || call_flag(c, "force"))
+		return false;
+	(void)text_copy(ret->text, sizeof(ret->text), bytes_str(pause->author));
+	return !author_list_has(ret, call_author(c));
+}
+
+static struct answer *refuse_user(struct call *c)
+{
+	return call_fail(c, RPC_ERR_BUSY, "too many users rely on that already");
 }
 
 static struct answer *set_paused(struct call *c, bool on)
 {
 	const char *name;
 	struct answer *refused = read_order_name(c, &name);
+	const struct control_node *n = call_node(c);
+	struct registry_view v;
+	struct users users;
 	int err;
 
 	if (refused)
 		return refused;
-	err = service_drive_pause(services_of(call_node(c))->drive, name, on);
+	if (!registry_get(node_read_services(n), name, loop_now(n->loop), &v))
+		return refuse_unknown(c, name);
+	users = change_users(c, v.pause, on, false);
+	if (users.is_full)
+		return refuse_user(c);
+	err = service_drive_pause(
+		services_of(n)->drive, name, on || users.result != AUTHOR_LEAVE_ENDS, users.list.text);
 	if (err == P2P_ERR_NOT_FOUND)
 		return refuse_unknown(c, name);
 	if (err && err != P2P_ERR_EXISTS)
 		return refuse_limit(c, REGISTRY_RECORDS_MAX, "service records");
-	return answer_change(c, name, err == 0);
+	if (users.result != AUTHOR_LEAVE_ENDS)
+		return operation_refuse_end(c, users.result, &users.list, name, "paused");
+	return answer_change(c, name, on != v.is_paused);
 }
 
 struct answer *do_SERVICE_PAUSE(struct call *c)
@@ -169,6 +236,19 @@ struct answer *do_SERVICE_PAUSE(struct call *c)
 struct answer *do_SERVICE_RESUME(struct call *c)
 {
 	return set_paused(c, false);
+}
+
+/* call.c writes the record. */
+struct answer *do_SERVICE_NOTE_CHANGE(struct call *c)
+{
+	const char *name, *action = call_text(c, "action");
+	struct answer *refused = read_name(c, &name);
+
+	if (refused)
+		return refused;
+	if (strcmp(action, "add") != 0 && strcmp(action, "set") != 0 && strcmp(action, "remove") != 0)
+		return call_refuse_param(c, "action", "must be add, set or remove");
+	return call_ok(c, json_pack("{s:b}", "recorded", 1));
 }
 
 struct answer *do_SERVICE_FORGET(struct call *c)
@@ -182,6 +262,8 @@ struct answer *do_SERVICE_FORGET(struct call *c)
 
 	if (!refused && call_text(c, "peer"))
 		refused = call_peer(c, "peer", &peer);
+	if (!refused && !peer_id_eq(&peer, swarm_self(n->swarm)))
+		refused = call_require_service_right(c, name);
 	if (refused)
 		return refused;
 	err = service_drive_forget(services_of(n)->drive, name, call_text(c, "peer") ? &peer : NULL);
@@ -213,6 +295,8 @@ struct answer *do_SERVICE_MOVE(struct call *c)
 	const char *name;
 	struct answer *answer = read_name(c, &name);
 
+	if (!answer)
+		answer = call_require_service_right(c, name);
 	if (!answer && call_text(c, "peer"))
 		answer = call_peer(c, "peer", &target);
 	if (answer)
@@ -241,6 +325,7 @@ static struct answer *give_order(struct call *c, enum order_kind kind, json_t *w
 	struct registry_view v;
 	struct move_outcome o;
 	struct order order;
+	struct users users;
 	const char *name;
 	struct answer *refused = read_order_name(c, &name);
 
@@ -248,11 +333,21 @@ static struct answer *give_order(struct call *c, enum order_kind kind, json_t *w
 		return refused;
 	if (!registry_get(r, name, loop_now(n->loop), &v))
 		return refuse_unknown(c, name);
+	if (kind == ORDER_RESTART && is_foreign_pause(c, v.pause, &users.list))
+		return operation_refuse_end(c, AUTHOR_LEAVE_FOREIGN, &users.list, name, "paused");
+	users = change_users(c, v.stop, kind == ORDER_STOP, kind == ORDER_RESTART);
+	if (users.is_full)
+		return refuse_user(c);
+	if (users.result == AUTHOR_LEAVE_SHARED &&
+		service_drive_order(services_of(n)->drive, name, true, 0, users.list.text))
+		return refuse_limit(c, REGISTRY_RECORDS_MAX, "service records");
+	if (users.result != AUTHOR_LEAVE_ENDS)
+		return operation_refuse_end(c, users.result, &users.list, name, "stopped");
 	order = order_begin(&v, kind);
 	o = order_validate(&order, r, loop_now(n->loop));
 	if (o.problem)
 		return refuse_outcome(c, order_kind_name(kind), name, &o);
-	if (service_drive_order(services_of(n)->drive, name, kind == ORDER_STOP, order.restart_token))
+	if (service_drive_order(services_of(n)->drive, name, kind == ORDER_STOP, order.restart_token, users.list.text))
 		return refuse_limit(c, REGISTRY_RECORDS_MAX, "service records");
 	(void)registry_get(r, name, loop_now(n->loop), &v);
 	order.number = v.order;
@@ -264,7 +359,7 @@ struct answer *do_SERVICE_STOP(struct call *c)
 	const struct consequence *blocker;
 	struct consequences list;
 	const char *name;
-	struct answer *answer = read_name(c, &name);
+	struct answer *answer = read_order_name(c, &name);
 	json_t *warnings;
 
 	if (answer)

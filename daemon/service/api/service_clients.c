@@ -229,7 +229,7 @@ static void check_move(struct waiting_move *m, const struct control_node *n)
 	if (o.is_pending)
 		ticket_fail(m->ticket, RPC_ERR_TIMEOUT, NULL);
 	else if (o.problem)
-		ticket_fail_with(m->ticket, RPC_ERR_NOT_FOUND, NULL, SHOW_HINT,
+		ticket_fail_with(m->ticket, o.is_early ? RPC_ERR_BUSY : RPC_ERR_NOT_FOUND, NULL, SHOW_HINT,
 			"the %s of service '%s' failed: %s%s%s%s%s", is_order ? order_kind_name(m->order.kind) : "move",
 			m->move.name, peer_id_is_none(&o.peer) ? "" : peer_names_label(n, &o.peer, name),
 			peer_id_is_none(&o.peer) ? "" : " ", o.problem, o.detail[0] ? ": " : "", o.detail);

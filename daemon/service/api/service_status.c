@@ -3,6 +3,7 @@
 
 #include <arpa/inet.h>
 
+#include "daemon/api/cluster/member_ip.h"
 #include "daemon/control/events.h"
 #include "daemon/control/peer_names.h"
 #include "daemon/control/server.h"
@@ -49,6 +50,15 @@ static json_t *shape_ip(const struct control_node *n, const struct peer_id *peer
 	return shape_text(inet_ntop(ip.family == 4 ? AF_INET : AF_INET6, ip.ip, text, sizeof(text)));
 }
 
+static json_t *shape_holder_ip(const struct control_node *n, const struct peer_id *holder)
+{
+	struct core_member m;
+
+	if (peer_id_is_none(holder) || !core_member_get(n->core, holder, loop_wall(n->loop), loop_now(n->loop), &m))
+		return json_null();
+	return member_ip_shape(n, &m);
+}
+
 /* The corrected state, as that of an offline node, must not hide an unconfirmed stop. */
 static json_t *shape_details(const struct registry_candidate *c)
 {
@@ -85,8 +95,8 @@ static json_t *shape_failover(const struct control_node *n, const struct failove
 
 	return json_pack("{s:o, s:o, s:o, s:s?, s:o, s:s?, s:s, s:s++, s:o}", "time", shape_unix_ms(f->time_ms),
 		"token",
-		shape_token(f->token), "from", shape_peer(&f->from), "from_name", core_name(n->core, &f->from), "to",
-		shape_peer(&f->to), "to_name", core_name(n->core, &f->to), "cause", report_cause_name(f->cause),
+		shape_token(f->token), "from", shape_peer(&f->from), "from_name", core_last_name(n->core, &f->from), "to",
+		shape_peer(&f->to), "to_name", core_last_name(n->core, &f->to), "cause", report_cause_name(f->cause),
 		"reason",
 		peer_names_label(n, &f->from, id), " ", report_cause_text(f->cause), "gap_ms",
 		f->gap_ms < 0 ? json_null() : json_integer(f->gap_ms));
@@ -151,7 +161,7 @@ static json_t *shape_service(
 	const struct control_node *n, const struct registry *r, const char *name, bool is_catching_up)
 {
 	json_int_t answered = 0, direct = 0;
-	json_t *candidates, *failovers;
+	json_t *candidates, *failovers, *service;
 	struct registry_candidate c;
 	struct registry_view v;
 	mono_t now = loop_now(n->loop);
@@ -184,7 +194,7 @@ static json_t *shape_service(
 	failovers = json_array();
 	for (size_t i = 0; i < v.failover_count; i++)
 		json_array_append_new(failovers, shape_failover(n, &v.failovers[i]));
-	return json_pack(
+	service = json_pack(
 		"{s:s, s:s, s:s, s:o, s:o, s:s?, s:o, s:o, s:b, s:b, s:b, s:I, s:o, s:o, s:o, s:b, s:I, s:o, s:b, s:o, s:I, s:s, s:I, s:I}",
 		"service", v.name, "state",
 		registry_state_name(v.state), "level", registry_level_name(v.level), "reason", shape_reason(n, &v),
@@ -198,6 +208,12 @@ static json_t *shape_service(
 		"restart_token", shape_token(v.restart_token), "catching_up", is_catching_up, "outage",
 		shape_outage(n, &v.outage), "announced", (json_int_t)registry_find_announced(r, name, now), "probe",
 		registry_reach_name(v.reach), "probe_answered", answered, "probe_direct", direct);
+	json_object_set_new(service, "holder_ip", shape_holder_ip(n, &v.holder));
+	if (v.pause && v.pause->author)
+		(void)shape_add_authors(service, "paused_by", bytes_str(v.pause->author), &v.pause->peer);
+	if (v.stop && v.stop->author)
+		(void)shape_add_authors(service, "stopped_by", bytes_str(v.stop->author), &v.stop->peer);
+	return service;
 }
 
 struct overlap_list {

@@ -285,7 +285,11 @@ static bool call_service(struct adoption *a, const char *method, const char *wha
 	if (!keep_waiting(a, what))
 		return false;
 	pg_act_as_owner(s, false);
-	code = rpc_ask(c, method, json_pack("{s:s}", "service", a->service), &id);
+	/* The user who has paused the service for the restore need not be the one who adopts it. */
+	code = rpc_ask(c, method,
+		json_pack("{s:s, s:o*}", "service", a->service, "force",
+			strcmp(method, "service.stop") != 0 ? json_true() : NULL),
+		&id);
 	pg_act_as_owner(s, true);
 	if (code)
 		return pg_fail(s, "p2posd did not answer");
