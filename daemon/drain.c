@@ -4,6 +4,7 @@
  * members and across restarts. */
 #include "daemon/node_private.h"
 #include "proto/base/err.h"
+#include "proto/base/text.h"
 
 #define POLL_MS 20
 
@@ -15,6 +16,7 @@ void node_restore_drain(struct node *n)
 	if (!core_metadata(n->core, &n->key.id, &own) || !own.drained_sec)
 		return;
 	n->drain.since = (wall_t){own.drained_sec, 0};
+	(void)text_copy(n->face.drain_users.text, sizeof(n->face.drain_users.text), own.drained_by);
 	features_notify(&n->face, ON_DRAIN_CHANGED, .is_on = true);
 }
 

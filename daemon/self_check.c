@@ -257,6 +257,12 @@ static void check_new_ports(struct self_checker *c)
 	}
 }
 
+static bool stays_open(const struct config_endpoint *running, const struct config_endpoint *file)
+{
+	return running->is_set && (!file->is_set || running->at.port != file->at.port ||
+					  memcmp(running->at.ip, file->at.ip, sizeof(file->at.ip)) != 0);
+}
+
 static void compare_sockets(struct self_checker *c)
 {
 	const struct node *n = c->node;
@@ -264,8 +270,13 @@ static void compare_sockets(struct self_checker *c)
 	struct maddr_ip addr;
 
 	c->result.unapplied_listen[0] = '\0';
+	c->result.former_port = NULL;
 	if (c->is_stopped || c->has_reloaded || c->start.obstacle == START_CONFIG)
 		return;
+	if (stays_open(&n->config->http.listen, &c->start.http))
+		c->result.former_port = "http.listen";
+	if (stays_open(&n->config->metrics.listen, &c->start.metrics))
+		c->result.former_port = "metrics.listen";
 	if (!n->face.listener) /* a shutdown has closed it */
 		return;
 	if (n->config->proxy.settings.hides_addresses) /* it ignores the setting */
@@ -275,12 +286,14 @@ static void compare_sockets(struct self_checker *c)
 			config_endpoint_text(&addr, text));
 }
 
-void self_checker_note_reload(struct self_checker *c)
+void self_checker_note_reload(struct self_checker *c, bool is_applied)
 {
-	if (!c)
+	if (!c || c->is_stopped)
 		return;
 	c->has_reloaded = true;
-	c->result.unapplied_listen[0] = '\0';
+	if (is_applied)
+		c->result.unapplied_listen[0] = '\0';
+	check_start(c);
 }
 
 static void finish_start_check(struct self_checker *c)
@@ -294,7 +307,7 @@ static void finish_start_check(struct self_checker *c)
 		check_new_ports(c);
 	set_start_result(c, loss ? START_CONFIG : c->start.obstacle, loss ? loss : c->start.why);
 	answer_waiters(c, c->served_count);
-	if (c->waiter_count > 0)
+	if (c->waiter_count > 0 || (c->has_reloaded && !c->is_stopped))
 		check_start(c);
 }
 

@@ -18,8 +18,8 @@ const struct self_check *self_checker_result(const struct self_checker *c);
 bool self_checker_refresh(struct self_checker *c, void (*on_done)(void *arg), void *arg);
 /* Is a member connected from another host? */
 bool self_check_has_remote_member(const struct node *n);
-/* The configuration file has been applied. Accepts NULL. */
-void self_checker_note_reload(struct self_checker *c);
+/* A reload has applied or refused the configuration file. Repeats the check. Accepts NULL. */
+void self_checker_note_reload(struct self_checker *c, bool is_applied);
 /* Answers the callers that wait. Both accept NULL. */
 void self_checker_stop(struct self_checker *c);
 /* Waits for the checks that are running. Call it before the store is closed. */
@@ -42,6 +42,7 @@ struct start_check {
 	bool is_set_up_anew; /* SETUP_MARKER exists */
 	struct maddr_ip listen[CONFIG_LISTEN_MAX];
 	size_t listen_count;
+	struct config_endpoint http, metrics;
 };
 
 /* Blocks. May run on any thread. */

@@ -173,6 +173,8 @@ static enum start_obstacle find_obstacle(struct start_check *c, struct config *c
 	c->system_keys = cfg->system_keys;
 	memcpy(c->listen, cfg->listen, sizeof(c->listen));
 	c->listen_count = cfg->listen_count;
+	c->http = cfg->http.listen;
+	c->metrics = cfg->metrics.listen;
 	if (!check_references(c, cfg))
 		return START_CONFIG;
 	if (!check_listen(c, cfg))

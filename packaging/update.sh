@@ -279,7 +279,7 @@ install_permanently() {
   rm -f "$STATE/trying"
   remove_trial_unit
   if [ "$(running)" != "$VERSION" ] && ! is_stopped; then # the machine rebooted in the meantime
-    may_restart
+    may_restart --hold 0
     systemctl restart p2posd.service
   fi
   rm -rf "$NEXT" "$STATE/new" "$STATE/installing"
@@ -327,7 +327,7 @@ apply() {
     return 0
   fi
   check_unit
-  may_restart
+  may_restart --hold 0
   download
   change
 }

@@ -9,13 +9,21 @@
 #include "daemon/api/cluster/stall_status.h"
 #include "daemon/api/dispatch.h"
 #include "daemon/lease/api/lease_clients.h"
+#include "daemon/lease/api/restart_turn.h"
 #include "daemon/control/client.h"
 #include "daemon/control/server.h"
+
+void api_load(struct control *c, const struct store_start *start)
+{
+	stall_status_load(c, start);
+	restart_turn_resume(c, start);
+}
 
 static void close_api(struct control *c)
 {
 	drain_run_close(c);
 	plain_drain_close(c);
+	restart_turn_close(c);
 	forecast_cache_close(c);
 	features_notify(c->node, ON_CONTROL_CLOSING);
 	publish_queue_close(c);

@@ -4,7 +4,11 @@
 #define P2POS_API_API_H
 
 #include "daemon/control/control.h"
+#include "daemon/store/store.h"
 
 extern const struct control_api api_methods;
+
+/* Continues what the previous daemon has stored. Call it once the features have started. */
+void api_load(struct control *c, const struct store_start *start);
 
 #endif

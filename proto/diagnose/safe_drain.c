@@ -50,6 +50,9 @@ void safe_drain_deinit(struct safe_drain *d)
 	free(d->services);
 	d->services = NULL;
 	d->service_count = 0;
+	free(d->commands);
+	d->commands = NULL;
+	d->command_count = 0;
 }
 
 void safe_drain_note_announced(struct safe_drain *d)
@@ -179,6 +182,59 @@ static bool pass_release(struct safe_drain *d, const struct node_facts *f)
 	return true;
 }
 
+/* ---- the commands of `lease run` ---- */
+
+bool safe_drain_moves_command(const struct node_facts *f, const struct lease_facts *l)
+{
+	if (!consequences_is_plain_lease(f, l) || job_name_of(l->name))
+		return false;
+	return lease_facts_is_held_here(l) && l->waiter_count > 0;
+}
+
+static void watch_commands(struct safe_drain *d, const struct node_facts *f)
+{
+	free(d->commands);
+	d->commands = xcalloc(f->lease_count + 1, sizeof(*d->commands));
+	d->command_count = 0;
+	for (size_t i = 0; i < f->lease_count; i++)
+		if (safe_drain_moves_command(f, &f->leases[i]))
+			memcpy(d->commands[d->command_count++].lease, f->leases[i].name, LEASE_NAME_SIZE);
+}
+
+static void observe_commands(struct safe_drain *d, const struct node_facts *f, int64_t now_ms)
+{
+	for (struct safe_drain_command *c = d->commands; c < d->commands + d->command_count; c++) {
+		const struct lease_facts *l = node_facts_find_lease(f, c->lease);
+		const bool is_here = l && lease_facts_is_held_here(l);
+		const uint64_t token = l && !is_here ? l->holder_token : 0;
+		const bool is_vacant = !is_here && !token && (!l || l->waiter_count == 0);
+
+		if (token != c->token || is_vacant != c->is_vacant)
+			c->since_ms = now_ms;
+		c->token = token;
+		c->is_vacant = is_vacant;
+	}
+}
+
+static bool pass_commands(struct safe_drain *d, int64_t now_ms)
+{
+	for (size_t i = 0; i < d->command_count && !d->is_forced; i++) {
+		const struct safe_drain_command *c = &d->commands[i];
+
+		if (c->is_vacant && now_ms - c->since_ms >= SAFE_DRAIN_FAILURE_MS)
+			enter_step(d, SAFE_DRAIN_FAILED,
+				"the command under lease '%s' was stopped here, and no other node keeps it running",
+				c->lease);
+		else if (!c->token || now_ms - c->since_ms < SAFE_DRAIN_PROOF_MS)
+			enter_step(d, SAFE_DRAIN_LEASES,
+				"checking that the command under lease '%s' runs on another node", c->lease);
+		else
+			continue;
+		return false;
+	}
+	return true;
+}
+
 /* ---- services ---- */
 
 /* If an earlier command has drained the node, the facts no longer show which services ran here. */
@@ -285,8 +341,10 @@ static void prepare(struct safe_drain *d, const struct node_facts *f, int64_t no
 		return;
 	/* A fast handover leaves no sign of what ran here. */
 	watch_services(d, f);
-	if (d->kind == OPERATION_DRAIN)
+	if (d->kind == OPERATION_DRAIN) {
+		watch_commands(d, f);
 		observe_leases(d, f, now_ms);
+	}
 	enter_step(d, SAFE_DRAIN_ANNOUNCE, "announcing the drain to the members");
 }
 
@@ -313,6 +371,7 @@ static void hand_over(struct safe_drain *d, const struct node_facts *f, int64_t 
 {
 	if (d->kind == OPERATION_DRAIN)
 		observe_leases(d, f, now_ms);
+	observe_commands(d, f, now_ms);
 	observe_proofs(d, f, now_ms);
 	if (!pass_stranded(d, f, now_ms))
 		return;
@@ -324,14 +383,40 @@ static void hand_over(struct safe_drain *d, const struct node_facts *f, int64_t 
 		return;
 	if (!pass_services(d, f))
 		return;
+	if (!pass_commands(d, now_ms))
+		return;
 	finish(d, f);
+}
+
+/* ---- an immediate drain ---- */
+
+static void prepare_immediate(struct safe_drain *d, const struct node_facts *f)
+{
+	consequences_deinit(&d->accepted);
+	d->accepted = consequences_predict(&(struct operation){.kind = d->kind}, f);
+	d->wants_restart_lease = true;
+	watch_services(d, f);
+	watch_commands(d, f);
+	enter_step(d, SAFE_DRAIN_ANNOUNCE, "announcing the drain to the members");
+}
+
+static void follow_services(struct safe_drain *d, const struct node_facts *f, int64_t now_ms)
+{
+	observe_commands(d, f, now_ms);
+	observe_proofs(d, f, now_ms);
+	if (pass_stranded(d, f, now_ms) && pass_services(d, f) && pass_commands(d, now_ms))
+		enter_step(d, SAFE_DRAIN_DONE, "its services run on other nodes");
 }
 
 void safe_drain_advance(struct safe_drain *d, const struct node_facts *f, int64_t now_ms)
 {
 	assert(d->step != SAFE_DRAIN_DONE && d->step != SAFE_DRAIN_FAILED);
-	if (!d->is_announced)
+	if (!d->is_announced && d->is_immediate)
+		prepare_immediate(d, f);
+	else if (!d->is_announced)
 		prepare(d, f, now_ms);
+	else if (f->is_drained && d->is_immediate)
+		follow_services(d, f, now_ms);
 	else if (f->is_drained)
 		hand_over(d, f, now_ms);
 	else if (d->kind == OPERATION_LEAVE && node_facts_find_self(f) == NO_SERVER)

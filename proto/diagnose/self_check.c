@@ -17,6 +17,9 @@ void self_check_add_alerts(const struct self_check *c, struct view_alerts *alert
 	if (c->unapplied_listen[0])
 		view_add_alert(alerts, "listen_differs", NULL,
 			json_sprintf("the open sockets differ from the setting listen, for %s", c->unapplied_listen));
+	else if (c->former_port)
+		view_add_alert(alerts, "listen_differs", NULL,
+			json_sprintf("the former address of %s stays open until p2posd is restarted", c->former_port));
 	if (c->is_cluster_different)
 		view_add_alert(alerts, "cluster_differs", NULL,
 			json_string("the configuration names another cluster than the one with which p2posd runs"));

@@ -25,6 +25,7 @@ struct self_check {
 	char start_error[SELF_CHECK_TEXT_SIZE]; /* its cause and remedy */
 	const char *disk_error;                 /* static: why a commit would fail; may be NULL */
 	char unapplied_listen[64];              /* an address that is in the file or open, but not both; may be empty */
+	const char *former_port;                /* static: a setting whose former address is still open; may be NULL */
 	bool is_disk_full, is_database_replaced;
 	bool is_cluster_different; /* the configuration file names another one, which a restart would apply */
 };

@@ -143,7 +143,8 @@ int cmd_node_drain(struct cli *c)
 		c->timeout_ms = 0; /* --timeout limits the whole drain, not each request */
 		code = drain_safely(c, false, timeout_ms, &r);
 	} else {
-		code = rpc_call(c, "node.drain", json_pack("{s:o*}", "force", drain_encode_force(c)), 0, &r);
+		code = rpc_call(c, "node.drain", json_pack("{s:o*}", "force", drain_encode_force(c)),
+			cli_given(c, "force") ? 0 : SAFE_DRAIN_BACKGROUND_MS + UNDO_MS, &r);
 	}
 	return code ? code : out_result(c, r, CLI_OK, print_drained);
 }
@@ -158,7 +159,7 @@ static void print_undrained(struct cli *c, json_t *r)
 int cmd_node_undrain(struct cli *c)
 {
 	json_t *r;
-	int code = rpc_call(c, "node.undrain", NULL, 0, &r);
+	int code = rpc_call(c, "node.undrain", cli_given(c, "force") ? json_pack("{s:b}", "force", 1) : NULL, 0, &r);
 
 	return code ? code : out_result(c, r, CLI_OK, print_undrained);
 }

@@ -13,6 +13,8 @@
 
 #include "cli/cmd/node/reboot_steps.h"
 #include "cli/cmd/messages/msg.h"
+#include "cli/local/json_input.h"
+#include "cli/local/secret.h"
 #include "cli/local/service_file.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
@@ -469,6 +471,8 @@ static enum step_result drain_node(struct handler *h)
 		return set_reason(h, STEP_FAILED, "it was %s during this run", h->is_drained ? "drained" : "undrained");
 	h->may_have_drained = true;
 	params = json_pack("{s:b, s:I, s:o*}", "safe", 1, "timeout_ms", (json_int_t)left_ms, "force", encode_force(h));
+	if (h->request.was_drained)
+		json_object_set_new(params, "borrow", json_true());
 	return call_with_limit(h, "node.drain", params, left_ms + UNDO_MS) ? STEP_DONE : STEP_FAILED;
 }
 
@@ -643,12 +647,15 @@ int reboot_handler_run(struct cli *c, const char *command)
 {
 	const char *signer = getenv("P2POS_MSG_SIGNED_BY"), *attempt = getenv("P2POS_MSG_ATTEMPT");
 	struct handler h = {.c = c, .command = command};
-	json_t *request, *reply;
+	struct buf text = BUF_WITH_MAX(JSON_INPUT_BYTES_MAX);
+	json_t *request = NULL, *reply;
 
 	if (!signer || !signer[0] || !attempt)
 		return out_fail(c, CLI_NOPERM, NULL, "--handler runs only for a message that an admin has signed");
 	h.is_first_attempt = strcmp(attempt, "1") == 0;
-	request = json_loadf(stdin, 0, NULL);
+	if (secret_read_fd(c, STDIN_FILENO, "standard input", &text) == 0)
+		request = json_input_parse(buf_bytes(&text), 0, NULL);
+	buf_deinit(&text);
 	reply = answer_request(&h, request);
 	if (json_object_get(reply, "reason"))
 		out_note(c, "%s", out_text(reply, "reason"));

@@ -13,6 +13,7 @@
 #include "cli/cmd.h"
 #include "cli/cmd/node/reboot_handler.h"
 #include "cli/cmd/node/reboot_steps.h"
+#include "cli/local/json_input.h"
 #include "cli/rpc.h"
 #include "cli/process/child.h"
 #include "cli/ui/out.h"
@@ -53,7 +54,7 @@ static bool write_record(struct handler *h)
 /* A missing or invalid record reads as zero. */
 static struct reboot_record read_record(const struct handler *h)
 {
-	json_t *json = json_load_file(RECORD_PATH, 0, NULL);
+	json_t *json = json_input_load(RECORD_PATH, 0);
 	json_int_t drained_sec, timeout_ms;
 	struct reboot_record r = {0};
 	const char *boot_id;

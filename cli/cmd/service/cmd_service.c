@@ -13,6 +13,7 @@
 #include "cli/local/service_file.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
+#include "cli/ui/authorship.h"
 #include "cli/ui/out.h"
 #include "cli/ui/overview.h"
 #include "cli/ui/wrap.h"
@@ -215,6 +216,7 @@ static void print_service(struct cli *c, json_t *s)
 		wrap_print("! ", get_string(s, "reason"));
 	if (json_is_true(json_object_get(s, "paused")) && strcmp(out_text(s, "state"), "running") != 0)
 		wrap_print("! ", "paused");
+	authorship_print_service(c, s);
 	print_candidates(c, s);
 	service_print_evidence(c, s);
 	postgres_print_copies(c, s);
@@ -228,8 +230,9 @@ static void print_service(struct cli *c, json_t *s)
 static int call_service(struct cli *c, const char *method, int64_t timeout_ms, out_printer *print)
 {
 	json_t *r;
-	int code = rpc_call(c, method, json_pack("{s:s, s:s*}", "service", c->argv[0], "peer",
-		c->argc > 1 ? c->argv[1] : NULL),
+	int code = rpc_call(c, method,
+		json_pack("{s:s, s:s*, s:o*}", "service", c->argv[0], "peer", c->argc > 1 ? c->argv[1] : NULL, "force",
+			cli_given(c, "force") ? json_true() : NULL),
 		timeout_ms, &r);
 
 	return code ? code : out_result(c, r, CLI_OK, print);
@@ -337,6 +340,8 @@ static void print_pause(struct cli *c, json_t *r)
 			has_changed ? "" : "already ");
 	else
 		printf("%s: %s\n", c->argv[0], has_changed ? "resumed" : "not paused");
+	if (!has_changed)
+		authorship_print_service(c, json_object_get(r, "service"));
 }
 
 int cmd_service_pause(struct cli *c)
@@ -373,6 +378,8 @@ static void print_order(struct cli *c, json_t *r)
 
 	if (json_is_true(json_object_get(s, "stopped"))) {
 		printf("%s: %sstopped on all servers until you start it\n", c->argv[0], has_changed ? "" : "already ");
+		if (!has_changed)
+			authorship_print_service(c, s);
 		(void)fflush(stdout);
 		out_warnings(c, r);
 	} else {

@@ -13,6 +13,7 @@
 #define TARGET_POLL_MS   100
 #define TARGET_SETTLE_MS 2000  /* between a copy that has caught up and the report of a ready standby */
 #define TARGET_HOOK_MS   20000 /* a hook may fail for ever; the move is then refused with its error */
+#define TARGET_REPEATS   3
 
 /* In the order of preference among several possible targets. */
 enum target_state {
@@ -129,12 +130,20 @@ static int attempt_move(struct cli *c, const struct request *r, struct rpc_reply
 		c, "service.move", json_pack("{s:s, s:s*}", "service", r->name, "peer", r->target), MOVE_MS, ret);
 }
 
-/* A target may notice the restart of its application only when it is asked to confirm the move. */
-static bool should_repeat(struct cli *c, const struct request *r, const struct rpc_reply *reply)
+/* A copy can fall behind between the wait and the move. A target may notice the restart of its application only when
+ * it is asked to confirm the move. */
+static bool should_repeat(struct cli *c, const struct request *r, const struct rpc_reply *reply, unsigned repeats)
 {
-	if (reply->kind == RPC_REPLY_RESULT || !r->may_wait)
+	enum target_state state;
+
+	if (reply->kind == RPC_REPLY_RESULT || !r->may_wait || repeats == TARGET_REPEATS)
 		return false;
-	return cli_clock_ms() < r->hook_until_ms && read_target(c, r->name, r->peer_id) == TARGET_HOOK_PENDING;
+	if (reply->code == RPC_ERR_BUSY)
+		return true;
+	state = read_target(c, r->name, r->peer_id);
+	if (state == TARGET_JOINING)
+		return reply->code != RPC_ERR_TIMEOUT;
+	return state == TARGET_HOOK_PENDING && repeats == 0 && cli_clock_ms() < r->hook_until_ms;
 }
 
 int move_when_ready(struct cli *c, const char *name, const char *target, int64_t until_ms, json_t **ret)
@@ -147,7 +156,7 @@ int move_when_ready(struct cli *c, const char *name, const char *target, int64_t
 	r.may_wait = !target || read_member(c, target, &details);
 	r.peer_id = details.member.peer_id;
 	code = attempt_move(c, &r, &reply);
-	if (!code && should_repeat(c, &r, &reply)) {
+	for (unsigned repeats = 0; !code && should_repeat(c, &r, &reply, repeats); repeats++) {
 		rpc_reply_deinit(&reply);
 		code = attempt_move(c, &r, &reply);
 	}

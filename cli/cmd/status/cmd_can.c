@@ -18,14 +18,16 @@
 #include "proto/diagnose/consequences.h"
 #include "proto/lease/wire.h"
 #include "proto/service/postgres/status.h"
+#include "proto/view/lease.h"
 #include "proto/view/operation.h"
 #include "proto/view/service.h"
 
 #define CONFIRM_MS 500 /* between the two checks; the members batch their metadata for 200 ms */
 
 /* The range of --hold, which becomes the term of the lease. */
-#define HOLD_MIN_MS 5000
-#define HOLD_MAX_MS 300000
+#define HOLD_MIN_MS  5000
+#define HOLD_MAX_MS  300000
+#define TURN_WAIT_MS 20000 /* p2posd waits 15 s for the lease */
 
 static void print_answer(struct cli *c, json_t *r)
 {
@@ -35,8 +37,8 @@ static void print_answer(struct cli *c, json_t *r)
 
 static int show_refusal(struct cli *c, const char *reason)
 {
-	return out_result(c, json_pack("{s:b, s:s, s:[]}", "can", 0, "reason", reason, "warnings"), CLI_FAILED,
-		print_answer);
+	return out_result(
+		c, json_pack("{s:b, s:s, s:[]}", "can", 0, "reason", reason, "warnings"), CLI_FAILED, print_answer);
 }
 
 /* An upgrade restarts only the daemon, which does not interrupt a service. */
@@ -44,8 +46,8 @@ static int ask_daemon(struct cli *c, json_t **ret_check)
 {
 	const char *operation = strcmp(c->argv[0], "upgrade") == 0 ? "upgrade" : "stop";
 
-	return rpc_call(c, "node.check", json_pack("{s:s, s:o*}", "operation", operation, "force", drain_encode_force(c)),
-		0, ret_check);
+	return rpc_call(c, "node.check",
+		json_pack("{s:s, s:o*}", "operation", operation, "force", drain_encode_force(c)), 0, ret_check);
 }
 
 static bool is_safe(const json_t *check)
@@ -66,13 +68,13 @@ static int show_check(struct cli *c, json_t *take_check)
 	size_t i;
 	int code;
 
-	json_array_foreach(json_object_get(take_check, "consequences"), i, x) {
+	json_array_foreach (json_object_get(take_check, "consequences"), i, x) {
 		if (strcmp(out_text(x, "severity"), "info") == 0)
 			continue;
 		if (strcmp(out_text(x, "text"), out_text(take_check, "reason")) == 0)
 			continue;
-		json_array_append_new(warnings,
-			json_pack("{s:s, s:s}", "type", out_text(x, "type"), "text", out_text(x, "text")));
+		json_array_append_new(
+			warnings, json_pack("{s:s, s:s}", "type", out_text(x, "type"), "text", out_text(x, "text")));
 	}
 	r = json_pack("{s:b, s:s, s:o}", "can", is_safe(take_check), "reason", out_text(take_check, "reason"),
 		"warnings", warnings);
@@ -83,20 +85,22 @@ static int show_check(struct cli *c, json_t *take_check)
 	return code;
 }
 
-/* Returns whether the restart lease is in the way, and then names its holder in `reason`. It is this node's turn if it
- * holds the lease, but it cannot take it twice. */
-static bool describe_restart_holder(struct cli *c, char *reason, size_t size)
+/* Returns whether the restart lease keeps this server waiting, and then says so in `reason`. */
+static bool is_turn_taken(struct cli *c, bool may_be_own, char *reason, size_t size)
 {
-	json_t *r = reply_try(c, "lease.get", json_pack("{s:s}", "lease", LEASE_RESTART));
-	const bool is_own_turn = strcmp(out_text(r, "here"), "held") == 0 && !cli_given(c, "hold");
-	const bool is_held = strcmp(out_text(r, "holder"), "-") != 0 && !is_own_turn;
+	json_t *reply = reply_try(c, "lease.get", json_pack("{s:s}", "lease", LEASE_RESTART));
+	struct view_lease lease = {0};
+	struct view_error error;
 	char peer[OUT_WHO_SIZE];
+	bool is_taken;
 
-	if (is_held)
-		(void)snprintf(reason, size, "%s holds the restart lease for another %lld s",
-			out_who(c, r, "holder", peer), (out_number(r, "left_ms") + 999) / 1000);
-	json_decref(r);
-	return is_held;
+	if (reply) /* without one, no node is known to hold the lease */
+		(void)view_decode_lease(reply, &lease, &error);
+	is_taken = lease.holder_id && !(may_be_own && lease.here == LEASES_HELD);
+	if (is_taken)
+		(void)snprintf(reason, size, "%s holds the restart lease", out_who(c, lease.json, "holder", peer));
+	json_decref(reply);
+	return is_taken;
 }
 
 /* p2posd sees only its copy of a credential, and not the store from which systemd would take the next one. */
@@ -119,16 +123,17 @@ static bool has_lost_credential(struct cli *c)
 }
 
 /* Starts a background process that holds the restart lease for the duration `hold`. The command under the lease writes
- * a line when it starts, which shows that the lease was acquired. */
-static int hold_restart_lease(struct cli *c, const char *hold, bool *ret_is_held)
+ * a line when it starts, which shows that the lease was acquired. `ret_code` is then 0, and otherwise the exit code of
+ * that process. */
+static int hold_restart_lease(struct cli *c, const char *hold, int *ret_code)
 {
-	int pipes[2], status;
+	int pipes[2], status = 0;
 	char line[8];
 	pid_t pid;
 
 	if (pipe2(pipes, O_CLOEXEC))
-		return out_fail(c, CLI_SOFTWARE, "raise the limit on open files: ulimit -n 1024",
-			"cannot start a process");
+		return out_fail(
+			c, CLI_SOFTWARE, "raise the limit on open files: ulimit -n 1024", "cannot start a process");
 	(void)fflush(NULL);
 	pid = fork();
 	if (pid == 0) {
@@ -144,10 +149,10 @@ static int hold_restart_lease(struct cli *c, const char *hold, bool *ret_is_held
 		_exit(CLI_SOFTWARE);
 	}
 	close(pipes[1]);
-	*ret_is_held = pid > 0 && read(pipes[0], line, sizeof(line)) > 0;
+	*ret_code = pid > 0 && read(pipes[0], line, sizeof(line)) > 0 ? 0 : CLI_FAILED;
 	close(pipes[0]);
-	if (!*ret_is_held && pid > 0)
-		(void)waitpid(pid, &status, 0);
+	if (*ret_code && pid > 0 && waitpid(pid, &status, 0) == pid && WEXITSTATUS(status))
+		*ret_code = WEXITSTATUS(status);
 	return 0;
 }
 
@@ -190,18 +195,83 @@ static void await_reports(struct cli *c)
 	cli_pause_ms(stops_databases && relies_on_fallback(c) ? PG_STATUS_FALLBACK_MS : CONFIRM_MS);
 }
 
+/* Another member may have stopped during the wait for the lease. */
+static int check_again(struct cli *c)
+{
+	json_t *check;
+	const int code = ask_daemon(c, &check);
+
+	return code ? code : show_check(c, check);
+}
+
+static int hold_turn(struct cli *c, const char *hold)
+{
+	int hold_code = 0;
+	const int code = hold_restart_lease(c, hold, &hold_code);
+
+	if (code)
+		return code;
+	return hold_code ? show_refusal(c, "timed out after 15 s waiting for lease '" LEASE_RESTART "'")
+			 : check_again(c);
+}
+
+static void print_turn(struct cli *c, const json_t *turn)
+{
+	out_note(c, "the others wait up to %lld s for this restart; to cancel: p2posctl node undrain",
+		out_number(turn, "left_ms") / 1000);
+}
+
+static int reserve_turn(struct cli *c, bool is_local)
+{
+	char reason[320] = "this server cannot get or renew the restart lease", error[32];
+	json_t *turn = NULL;
+	int code = rpc_try(c, "node.reserve_restart",
+		json_pack("{s:b, s:b}", "upgrade", strcmp(c->argv[0], "upgrade") == 0, "local", is_local), TURN_WAIT_MS,
+		&turn, error);
+	/* A user with read access only asks, and a client on this server may hold the lease for this restart.
+	 * A p2posd that is still to be upgraded asks for no turn, and has no method for one. */
+	const bool only_asks = is_local || code == CLI_NOPERM || (code && strcmp(error, "busy") == 0);
+
+	if (code && (is_turn_taken(c, true, reason, sizeof(reason)) || !only_asks))
+		return show_refusal(c, reason);
+	code = check_again(c);
+	if (turn && code)
+		json_decref(reply_try(c, "node.reserve_restart", json_pack("{s:b}", "cancel", 1)));
+	else if (turn && !is_local)
+		print_turn(c, turn);
+	json_decref(turn);
+	return code;
+}
+
+/* The check is safe. Without --hold, only a server that others depend on waits for its turn. */
+static int take_turn(struct cli *c, json_t *take_check, const char *hold)
+{
+	const bool is_default = !cli_given(c, "hold");
+	struct view_safety safety = {0};
+	struct view_error error;
+	bool is_taken;
+	char reason[320];
+
+	(void)view_decode_safety(take_check, &safety, &error); /* is_safe() has decoded it */
+	is_taken = !(is_default && safety.takes_turn) && is_turn_taken(c, !hold, reason, sizeof(reason));
+	if (!is_taken && !is_default && !hold)
+		return show_check(c, take_check);
+	json_decref(take_check);
+	if (is_taken)
+		return show_refusal(c, reason);
+	return hold ? hold_turn(c, hold) : reserve_turn(c, !safety.takes_turn);
+}
+
 static int check_restart(struct cli *c)
 {
-	const char *hold = cli_value(c, "hold");
-	char reason[320];
+	const char *given = cli_value(c, "hold"), *hold = given && strcmp(given, "0") != 0 ? given : NULL;
 	int64_t ms = HOLD_MIN_MS;
 	json_t *check = NULL;
-	bool held = false;
 	int code;
 
 	if (hold && (cli_duration_ms(hold, &ms) || ms < HOLD_MIN_MS || ms > HOLD_MAX_MS))
 		return out_fail(c, CLI_USAGE, "write it like 2m, from 5s to 5m",
-			"--hold must be a duration between 5s and 5m, not '%s'", hold);
+			"--hold must be 0, or a duration between 5s and 5m, not '%s'", hold);
 	if (has_lost_credential(c))
 		return show_refusal(c, "p2posd would not start again as this member: the credential p2pos.node-key is "
 				       "gone; copy it back from /run/credentials/p2posd.service");
@@ -213,21 +283,7 @@ static int check_restart(struct cli *c)
 	}
 	if (code)
 		return code;
-	if (is_safe(check) && describe_restart_holder(c, reason, sizeof(reason))) {
-		json_decref(check);
-		return show_refusal(c, reason);
-	}
-	if (!hold || !is_safe(check))
-		return show_check(c, check);
-	json_decref(check);
-	code = hold_restart_lease(c, hold, &held);
-	if (code)
-		return code;
-	if (!held)
-		return show_refusal(c, "timed out after 15 s waiting for lease '" LEASE_RESTART "'");
-	/* Another member may have stopped during the wait for the lease. */
-	code = ask_daemon(c, &check);
-	return code ? code : show_check(c, check);
+	return is_safe(check) ? take_turn(c, check, hold) : show_check(c, check);
 }
 
 static void describe_quorum(const json_t *r, char *to, size_t size)
@@ -254,8 +310,8 @@ static int check_removal(struct cli *c)
 	describe_quorum(r, reason, sizeof(reason));
 	outage = plan.stays_healthy ? consequences_read_blocker(r, true) : NULL;
 	can = plan.stays_healthy && !outage;
-	answer = json_pack("{s:b, s:s, s:O*}", "can", can, "reason", outage ? outage : reason, "warnings",
-		plan.warnings);
+	answer = json_pack(
+		"{s:b, s:s, s:O*}", "can", can, "reason", outage ? outage : reason, "warnings", plan.warnings);
 	json_decref(r);
 	return out_result(c, answer, can ? CLI_OK : CLI_FAILED, print_answer);
 }
@@ -268,6 +324,6 @@ int cmd_can(struct cli *c)
 		return check_restart(c);
 	if (c->argc == 2 && strcmp(what, "remove") == 0)
 		return check_removal(c);
-	return out_fail(c, CLI_USAGE, "restart, upgrade or remove ID",
-		"cannot check '%s': wrong operation or arguments", what);
+	return out_fail(
+		c, CLI_USAGE, "restart, upgrade or remove ID", "cannot check '%s': wrong operation or arguments", what);
 }

@@ -41,10 +41,13 @@ static json_t *predict_node(const struct control *control, const char *operation
 	struct node_facts facts = facts_collect(control->node);
 	struct consequences list = consequences_predict(op, &facts);
 	char quorum[CONSEQUENCES_QUORUM_SIZE];
+	json_t *result = encode_check(control, operation, list, consequences_describe_quorum(&facts, quorum));
 
-	(void)consequences_describe_quorum(&facts, quorum);
+	if (op->kind == OPERATION_STOP || op->kind == OPERATION_UPGRADE)
+		json_object_set_new(result, "takes_turn",
+			json_boolean(leases_of(control->node) && consequences_depend_on_other_drains(&facts)));
 	node_facts_deinit(&facts);
-	return encode_check(control, operation, list, quorum);
+	return result;
 }
 
 static struct answer *check_node(struct call *c, enum operation_kind kind)

@@ -12,9 +12,11 @@
 #include "daemon/control/client.h"
 #include "daemon/control/facts.h"
 #include "daemon/control/known.h"
+#include "daemon/control/operation.h"
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
 #include "daemon/io/interfaces.h"
+#include "daemon/lease/api/restart_turn.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
@@ -170,6 +172,7 @@ struct answer *do_NODE_RESTARTING(struct call *c)
 	struct ticket *t;
 	struct answer *later = call_later(c, &t);
 
+	restart_turn_save(n->control);
 	if (n->restarting(n->arg, on_restart_told, t))
 		ticket_fail(t, RPC_ERR_BUSY, "a restart announcement is already in progress");
 	return later;
@@ -185,11 +188,36 @@ struct answer *do_NODE_CONFIRM(struct call *c)
 
 /* ---- drain ---- */
 
+static bool is_drained(const struct control_node *n)
+{
+	return !wall_is_zero(n->drained_at(n->arg));
+}
+
+/* Returns false if the drain has no room for another user. */
+static bool note_drain_user(struct call *c, bool *ret_is_new)
+{
+	struct control *control = call_client(c)->control;
+	struct control_node *n = control->node;
+
+	*ret_is_new = false;
+	if (!is_drained(n) && !control->plain_drain && !drain_run_is_running(control)) {
+		n->drain_users.text[0] = n->undrained_by[0] = '\0';
+	} else if (call_flag(c, "borrow") || call_flag(c, "permanent")) { /* these callers will not undrain */
+		return true;
+	}
+	if (is_drained(n) && !n->drain_users.text[0])
+		n->drain_users = (struct author_list){AUTHOR_UNKNOWN};
+	n->describe(n->arg);
+	*ret_is_new = !author_list_has(&n->drain_users, call_author(c));
+	return author_list_join(&n->drain_users, call_author(c), NULL);
+}
+
 struct answer *do_NODE_DRAIN(struct call *c)
 {
 	static const char *const needs_safe[] = {"timeout_ms", "background", "permanent"};
 	const bool waits = call_flag(c, "safe");
 	struct answer *refused;
+	bool is_new_user;
 
 	/* A caller that sets one of these expects the checks. */
 	for (size_t i = 0; !waits && i < sizeof(needs_safe) / sizeof(needs_safe[0]); i++)
@@ -198,11 +226,28 @@ struct answer *do_NODE_DRAIN(struct call *c)
 	refused = plain_drain_refuse_outage(c, waits);
 	if (refused)
 		return refused;
-	return waits ? drain_run_join(c) : plain_drain_set(c, true);
+	if (!note_drain_user(c, &is_new_user))
+		return call_fail(c, RPC_ERR_BUSY, "the drain of this node has no room for another user");
+	restart_turn_end(call_client(c)->control); /* a drain takes its own turn */
+	if (waits || (!call_flag(c, "force") && drain_run_is_immediate(call_client(c)->control)))
+		return drain_run_join(c, is_new_user);
+	return plain_drain_set(c, true);
 }
 
 struct answer *do_NODE_UNDRAIN(struct call *c)
 {
+	struct control_node *n = call_client(c)->control->node;
+	enum author_leave result = AUTHOR_LEAVE_ENDS;
+
+	if (is_drained(n) && !call_flag(c, "force"))
+		result = author_list_leave(&n->drain_users, call_author(c), call_is_from_system(c));
+	if (result != AUTHOR_LEAVE_ENDS) {
+		n->describe(n->arg);
+		return operation_refuse_end(c, result, &n->drain_users, "this node", "drained");
+	}
+	if (is_drained(n))
+		(void)text_copy(n->undrained_by, sizeof(n->undrained_by), bytes_str(call_author(c)));
+	restart_turn_end(n->control);
 	return plain_drain_set(c, false);
 }
 

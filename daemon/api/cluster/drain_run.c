@@ -12,6 +12,7 @@
 #include "daemon/control/shape.h"
 #include "daemon/lease/feature.h"
 #include "proto/base/mem.h"
+#include "proto/base/text.h"
 #include "proto/diagnose/safe_drain.h"
 
 #define TIME_HINT "allow more time: --timeout 1m"
@@ -31,6 +32,7 @@ struct caller {
 	mono_t deadline;
 	bool takes_progress; /* a request over libp2p would take the first notification for its response */
 	bool knows_reason;
+	char new_user[AUTHOR_TEXT_SIZE]; /* whom this call has added to the drain, or "" */
 };
 
 struct drain_run {
@@ -75,11 +77,14 @@ static bool accept_callback(struct drain_run *r)
 static json_t *encode_result(const struct drain_run *r, bool is_change)
 {
 	const struct control_node *n = r->control->node;
-
-	return json_pack("{s:b, s:o, s:I, s:I, s:o, s:b, s:s}", "changed", is_change, "drained_at",
+	json_t *result = json_pack("{s:b, s:o, s:I, s:I, s:o}", "changed", is_change, "drained_at",
 		shape_time(n->drained_at(n->arg)), "members", (json_int_t)r->members, "told", (json_int_t)r->told,
-		"warnings", consequences_encode_warnings(&r->rules.accepted), "safe_to_stop", r->outcome == RUN_SAFE,
-		"reason", r->rules.reason);
+		"warnings", consequences_encode_warnings(&r->rules.accepted));
+
+	if (!r->rules.is_immediate)
+		json_object_update_new(result,
+			json_pack("{s:b, s:s}", "safe_to_stop", r->outcome == RUN_SAFE, "reason", r->rules.reason));
+	return result;
 }
 
 static json_t *encode_failure(const struct drain_run *r)
@@ -103,11 +108,22 @@ static json_t *encode_failure(const struct drain_run *r)
 	return json_string("the node began to shut down before it was safe to stop");
 }
 
-static void fail_caller(const struct drain_run *r, struct ticket *t)
+/* The last user stays in the list, because only an undrain ends the drain. */
+static void withdraw_user(struct control_node *n, const char *user)
+{
+	if (!user[0])
+		return;
+	(void)author_list_leave(&n->drain_users, user, false);
+	n->describe(n->arg);
+}
+
+static void fail_caller(const struct drain_run *r, const struct caller *caller)
 {
 	json_t *message = encode_failure(r);
 	const char *text = json_string_value(message);
+	struct ticket *t = caller->ticket;
 
+	withdraw_user(r->control->node, caller->new_user);
 	switch (r->outcome) {
 	case RUN_NO_SUCCESSOR:
 		ticket_fail_with(t, RPC_ERR_TIMEOUT, json_pack("{s:s}", "detail", "no_successor"), LIST_HINT, "%s",
@@ -120,7 +136,9 @@ static void fail_caller(const struct drain_run *r, struct ticket *t)
 	case RUN_OPEN:
 	case RUN_SAFE:
 	case RUN_TIMED_OUT:
-	case RUN_ABANDONED: ticket_fail_with(t, RPC_ERR_TIMEOUT, NULL, TIME_HINT, "%s", text); break;
+	case RUN_ABANDONED:
+		ticket_fail_with(t, RPC_ERR_TIMEOUT, NULL, r->rules.is_immediate ? LIST_HINT : TIME_HINT, "%s", text);
+		break;
 	}
 	json_decref(message);
 }
@@ -136,7 +154,7 @@ static void answer_callers(struct drain_run *r)
 		if (r->outcome == RUN_SAFE)
 			ticket_ok(callers[i].ticket, encode_result(r, r->has_drained && i == 0));
 		else
-			fail_caller(r, callers[i].ticket);
+			fail_caller(r, &callers[i]);
 	}
 }
 
@@ -242,7 +260,7 @@ static void review_callers(struct drain_run *r, mono_t now)
 		if (ticket_is_wanted(r->callers[i].ticket) && mono_before(now, r->callers[i].deadline))
 			r->callers[kept++] = r->callers[i];
 		else
-			fail_caller(r, r->callers[i].ticket);
+			fail_caller(r, &r->callers[i]);
 	}
 	r->caller_count = kept;
 }
@@ -370,6 +388,11 @@ static void on_timer(void *arg, mono_t now)
 
 /* ---- requests ---- */
 
+static bool is_running(const struct drain_run *r)
+{
+	return r && r->state != RUN_ENDED;
+}
+
 static void forget_run(struct control *c)
 {
 	struct drain_run *r = c->drain_run;
@@ -401,7 +424,7 @@ static struct answer *refuse_join(struct call *c, const struct drain_run *r, enu
 {
 	if (r->outcome != RUN_OPEN)
 		return call_fail(c, RPC_ERR_BUSY, "an earlier drain has failed, and is being undone");
-	if (r->rules.kind != kind)
+	if (r->rules.kind != kind || r->rules.is_immediate == call_flag(c, "safe"))
 		return call_fail(c, RPC_ERR_BUSY, "this node is already being drained %s",
 			r->rules.kind == OPERATION_LEAVE ? "to leave the cluster" : "for maintenance");
 	if (r->caller_count == DRAIN_CALLERS_MAX)
@@ -415,28 +438,33 @@ static mono_t choose_deadline(struct call *c, int64_t timeout_ms)
 	mono_t now = loop_now(call_node(c)->loop);
 
 	if (call_flag(c, "background"))
-		return mono_add_ms(now, timeout_ms ? timeout_ms : DRAIN_BACKGROUND_MS);
+		return mono_add_ms(now, timeout_ms ? timeout_ms : SAFE_DRAIN_BACKGROUND_MS);
 	if (call_client(c)->page && (timeout_ms == 0 || timeout_ms > DRAIN_PAGE_MS))
 		return mono_add_ms(now, DRAIN_PAGE_MS);
 	return timeout_ms ? mono_add_ms(now, timeout_ms) : MONO_NEVER;
 }
 
-struct answer *drain_run_join(struct call *c)
+struct answer *drain_run_join(struct call *c, bool is_new_user)
 {
 	enum operation_kind kind = call_flag(c, "permanent") ? OPERATION_LEAVE : OPERATION_DRAIN;
 	struct control *control = call_client(c)->control;
 	struct drain_run *r = control->drain_run;
 	struct caller *caller;
+	char new_user[AUTHOR_TEXT_SIZE];
 	uint64_t timeout_ms;
-	struct answer *refused = call_uint(c, "timeout_ms", 0, SAFE_DRAIN_TIMEOUT_MS_MAX, 0, &timeout_ms);
+	struct answer *refused;
 
-	if (refused)
-		return refused;
-	if (!r || r->state == RUN_ENDED)
+	(void)text_copy(
+		new_user, sizeof(new_user), bytes_str(is_new_user ? call_author(c) : "")); /* a refusal frees it */
+	refused = call_uint(c, "timeout_ms", 0, SAFE_DRAIN_TIMEOUT_MS_MAX, 0, &timeout_ms);
+	if (!refused && !is_running(r))
 		r = start_run(control, kind);
-	refused = refuse_join(c, r, kind);
-	if (refused)
+	if (!refused)
+		refused = refuse_join(c, r, kind);
+	if (refused) {
+		withdraw_user(control->node, new_user);
 		return refused;
+	}
 	r->rules.is_forced |= call_flag(c, "force");
 	if (call_flag(c, "background")) {
 		r->background_until = mono_max(r->background_until, choose_deadline(c, (int64_t)timeout_ms));
@@ -444,8 +472,38 @@ struct answer *drain_run_join(struct call *c)
 	}
 	caller = &r->callers[r->caller_count++];
 	*caller = (struct caller){
-		.deadline = choose_deadline(c, (int64_t)timeout_ms), .takes_progress = !call_client(c)->page};
+		.deadline = choose_deadline(c, (int64_t)timeout_ms),
+		.takes_progress = !call_client(c)->page && !r->rules.is_immediate};
+	memcpy(caller->new_user, new_user, sizeof(new_user));
+	if (r->rules.is_immediate)
+		caller->deadline = mono_min(caller->deadline, r->background_until);
 	return call_later(c, &caller->ticket);
+}
+
+bool drain_run_start_immediate(struct control *c, struct ticket *ticket, bool is_page, bool owns_restart_lease)
+{
+	const mono_t now = loop_now(c->loop);
+	struct drain_run *r;
+
+	if (is_running(c->drain_run))
+		return false;
+	r = start_run(c, OPERATION_DRAIN);
+	r->rules.is_immediate = true;
+	r->owns_restart_lease = owns_restart_lease;
+	r->background_until = mono_add_ms(now, SAFE_DRAIN_BACKGROUND_MS);
+	r->callers[r->caller_count++] = (struct caller){
+		.ticket = ticket, .deadline = is_page ? mono_add_ms(now, DRAIN_PAGE_MS) : r->background_until};
+	return true;
+}
+
+bool drain_run_is_running(const struct control *c)
+{
+	return is_running(c->drain_run);
+}
+
+bool drain_run_is_immediate(const struct control *c)
+{
+	return is_running(c->drain_run) && c->drain_run->rules.is_immediate;
 }
 
 void drain_run_note_operator(struct control *c, bool is_drained)
@@ -469,6 +527,8 @@ json_t *drain_run_describe(const struct control *c)
 	const struct drain_run *r = c->drain_run;
 
 	if (!r || (r->outcome == RUN_SAFE && wall_is_zero(c->node->drained_at(c->node->arg)))) /* after a removal */
+		return json_null();
+	if (r->outcome == RUN_SAFE && r->rules.is_immediate) /* "done" would say that the node is safe to stop */
 		return json_null();
 	if (r->state != RUN_ENDED)
 		return json_pack("{s:s, s:s, s:s}", "state", "running", "step", safe_drain_step_name(r->rules.step),

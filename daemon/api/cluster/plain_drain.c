@@ -11,6 +11,7 @@
 #include "daemon/control/shape.h"
 #include "daemon/lease/feature.h"
 #include "proto/base/mem.h"
+#include "proto/diagnose/safe_drain.h"
 
 #define POLL_MS   5
 #define BUSY_TEXT "a drain announcement is already in progress"
@@ -20,7 +21,7 @@ struct plain_drain {
 	struct ticket *ticket;
 	struct timer timer;
 	mono_t deadline;
-	bool is_announcing, is_change;
+	bool is_announcing, is_change, is_page;
 	bool owns_restart_lease; /* as opposed to a client of this node, or a safe drain */
 	json_t *warnings;        /* NULL for an undrain */
 };
@@ -123,6 +124,31 @@ static bool may_be_granted_soon(const struct leases_view *v)
 	return v->why == LEASES_WHY_NONE || v->why == LEASES_WHY_HELD || v->why == LEASES_WHY_BUSY;
 }
 
+static bool moves_work(const struct control_node *n)
+{
+	struct node_facts facts = facts_collect(n);
+	bool is_holder = false;
+
+	for (size_t i = 0; i < facts.service_count; i++)
+		is_holder |= facts.services[i].is_holder;
+	for (size_t i = 0; i < facts.lease_count; i++)
+		is_holder |= safe_drain_moves_command(&facts, &facts.leases[i]);
+	node_facts_deinit(&facts);
+	return is_holder;
+}
+
+/* A standby that was never tried may fail to start, which no check can predict. */
+static void begin_drain(struct plain_drain *d)
+{
+	if (moves_work(d->control->node) &&
+		drain_run_start_immediate(d->control, d->ticket, d->is_page, d->owns_restart_lease)) {
+		d->owns_restart_lease = false;
+		end_drain(d);
+	} else {
+		announce(d, true);
+	}
+}
+
 static void end_turn(struct plain_drain *d, const struct leases_view *v)
 {
 	const struct control_node *n = d->control->node;
@@ -132,7 +158,7 @@ static void end_turn(struct plain_drain *d, const struct leases_view *v)
 	if (!r.text && v->state != LEASES_HELD && !peer_id_is_none(&v->holder))
 		r.text = json_sprintf("not drained: %s holds the restart lease", peer_names_label(n, &v->holder, id));
 	if (!r.text) {
-		announce(d, true);
+		begin_drain(d);
 		return;
 	}
 	ticket_fail_with(d->ticket, RPC_ERR_OUTAGE, NULL, r.hint, "%s", json_string_value(r.text));
@@ -181,6 +207,7 @@ struct answer *plain_drain_set(struct call *c, bool is_drained)
 		return call_fail(c, RPC_ERR_BUSY, BUSY_TEXT);
 	d = control->plain_drain = xcalloc(1, sizeof(*d));
 	d->control = control;
+	d->is_page = call_client(c)->page;
 	d->timer = TIMER(on_timer, d);
 	later = call_later(c, &d->ticket);
 	if (takes_turn)

@@ -2,7 +2,8 @@
 /* plain_drain.h: node.drain without the parameter `safe`, and node.undrain.
  *
  * Two servers that are drained at the same moment would each count on the other. So a server on which others depend
- * holds the restart lease from its check until the members know of the drain. */
+ * holds the restart lease from its check until the members know of the drain. The holder of a service then goes on in
+ * drain_run.h. */
 #ifndef P2POS_API_PLAIN_DRAIN_H
 #define P2POS_API_PLAIN_DRAIN_H
 

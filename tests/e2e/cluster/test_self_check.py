@@ -12,12 +12,12 @@ from lib.advice import Console, mark_followed, runs
 from lib.candidate import Candidate, wait_service
 from lib.containers import Container
 from lib.leases import wait_voter_set
-from p2pos import PROGRAMS, ROOT, Cluster, Net, Node, run, wait_until
+from p2pos import PROGRAMS, ROOT, Cluster, Net, Node, free_port, run, wait_until
 from test_durability import EIO, SYNC, WRITE, Faults
 
 LAG, HANG = 7, 8  # in fault.c
-CHECK_AGAIN = "correct that before the next restart or boot, and check the result: p2posctl can restart"
-FIND_CAUSE = "find the cause on that server: p2posctl can restart"
+CHECK_AGAIN = "correct that before the next restart or boot, and check the result: p2posctl can restart --hold 0"
+FIND_CAUSE = "find the cause on that server: p2posctl can restart --hold 0"
 RELOAD = "apply the configuration file, or find out why that fails: p2posctl node reload"
 ENABLE = "enable it: systemctl enable p2posd"
 NOT_ENABLED = " is not enabled; run: systemctl enable p2posd"
@@ -81,19 +81,44 @@ class Sockets(unittest.TestCase):
             node.configure(listen=[f"0.0.0.0:{node.port}", wanted])
             self.assertIn("in use by another program", node.ctl("node", "reload", check=False).err)
             self.assertEqual(node.status()["node"]["listen"], before)
-            self.assertIn("of the setting listen: Address already in use", node.ctl("--json", "can", "restart", check=False).out)
+            self.assertIn("of the setting listen: Address already in use", node.ctl("--json", "can", "restart", "--hold=0", check=False).out)
             self.assertEqual(node.status()["verdict"]["level"], "warning")
             self.assertIn("listen_differs", problems(node))
         Console(node).follow(RELOAD)
         self.assertNotIn("listen_differs", problems(node))
         self.assertEqual(node.state, "healthy")
 
+    def test_a_reload_repeats_the_check(self) -> None:
+        [node] = self.enterContext(Cluster(1)).form()
+        config = node.dir / "config.json"
+        good = config.read_text()
+        texts = [good + "{", good] * 20  # the periodic check alone would need 10 minutes for these
+
+        def apply_next() -> bool:
+            if ("restart_would_fail" in problems(node)) == (config.read_text() != good):
+                config.write_text(texts.pop(0))
+                node.ctl("node", "reload", check=False)
+            return not texts
+        wait_until("each reload is noticed", apply_next)
+
+    def test_a_port_that_only_a_restart_closes_is_reported(self) -> None:
+        [node] = self.enterContext(Cluster(1)).form()
+        node.ctl("config", "set", "metrics.listen", f"127.0.0.1:{free_port()}")
+        node.stop()
+        node.start()
+        node.ctl("config", "unset", "metrics.listen")
+        self.assertIn("metrics.listen stays open", wait_until("it is reported", lambda: problems(node).get("listen_differs")))
+        node.stop()
+        node.start()
+        node.ctl("can", "upgrade", "--hold=0", check=False)  # repeats the check
+        self.assertNotIn("listen_differs", problems(node))
+
 
 class NextStart(unittest.TestCase):
     def setUp(self) -> None:
         self.cluster = self.enterContext(Cluster(3))
         self.node, self.other, _ = self.cluster.form()
-        wait_until("it may restart", lambda: self.node.ctl("can", "restart", check=False).code == 0)
+        wait_until("it may restart", lambda: self.node.ctl("can", "restart", "--hold=0", check=False).code == 0)
 
     def assert_refused(self, cause: str) -> None:
         for operation in "restart", "upgrade":
@@ -126,11 +151,11 @@ class NextStart(unittest.TestCase):
                     self.assert_refused(cause)
                 finally:
                     os.replace(self.node.dir / "saved", file)
-                self.node.ctl("can", "restart")
+                self.node.ctl("can", "restart", "--hold=0")
                 self.assertEqual(problems(self.node), {})
         self.assertEqual(self.node.ctl("config", "unset", "system_pubkey", check=False).code, 78)
         edit(log={"level": "debug"})
-        self.node.ctl("can", "restart")
+        self.node.ctl("can", "restart", "--hold=0")
 
     @runs(CHECK_AGAIN, FIND_CAUSE)
     def test_the_members_learn_of_it_without_a_command(self) -> None:
@@ -143,7 +168,7 @@ class NextStart(unittest.TestCase):
                 for text in texts:
                     self.assertIn(text, printed)
         self.assert_refused("node.key does not exist")
-        self.other.ctl("can", "upgrade")
+        self.other.ctl("can", "upgrade", "--hold=0")
         self.assertIn("node.key does not exist", Console(self.node).follow(FIND_CAUSE, codes=(1,))[0].out)
         (self.node.dir / "saved").rename(key)
         Console(self.node).follow(CHECK_AGAIN)
@@ -166,7 +191,7 @@ class Supervisor(unittest.TestCase):
         candidates = [self.enterContext(Candidate(a, details=describe_copy("primary t=1")))]
         wait_service(cluster, state="running")
         candidates += [self.enterContext(Candidate(node, details=describe_copy("standby t=1 lag=0"))) for node in (b, c)]
-        wait_until("any server may fail", lambda: c.ctl("can", "restart", check=False).code == 0 and not find_risks())
+        wait_until("any server may fail", lambda: c.ctl("can", "restart", "--hold=0", check=False).code == 0 and not find_risks())
         candidates[2].ask("service.evidence", service="web", evidence={"restart_error": "its file is missing"})
         for operation in "restart", "upgrade":
             self.assertIn("no: service 'web' would not run on this node after a restart: its file is missing",

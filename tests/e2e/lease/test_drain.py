@@ -44,6 +44,16 @@ class Drain(unittest.TestCase):
         self.addCleanup(lambda: run.proc.poll() is None and run.end())
         return run
 
+    def test_a_drain_is_undone_if_the_command_of_the_successor_fails(self) -> None:
+        node, other = self.cluster[0], self.cluster[1]
+        self.addCleanup(node.ctl, "node", "undrain")
+        self.run_lease(node, "poll", *LONG_TERM).wait_held()
+        self.addCleanup(LeaseRunner(other, "poll", *LONG_TERM, command="exit 1").end)
+        wait_shown(node, "poll", node, other)
+        answer = node.ctl("node", "drain", check=False)
+        self.assertEqual((answer.code, "no other node keeps it running" in answer.err), (75, True), answer.err)
+        self.assertIn("was not drained", node.ctl("node", "undrain").out)
+
     def test_a_command_without_a_successor_is_stopped_only_with_force_and_then_fails(self) -> None:
         node, begun = self.cluster[0], self.cluster.dir / "begun"
         run = subprocess.Popen([P2POSCTL, "--socket", node.socket, "lease", "run", "migrate", *LONG_TERM, "--", "sh", "-c",
@@ -51,7 +61,7 @@ class Drain(unittest.TestCase):
         self.addCleanup(run.kill)
         self.addCleanup(node.ctl, "node", "undrain")
         wait_until("the command runs", begun.exists)
-        for args, code in (("can", "restart"), 1), (("node", "drain"), 1), (("node", "drain", "--wait", "--timeout", "1s"), 75):
+        for args, code in (("can", "restart", "--hold=0"), 1), (("node", "drain"), 1), (("node", "drain", "--wait", "--timeout", "1s"), 75):
             answer = node.ctl(*args, check=False)
             self.assertEqual((answer.code, "lease 'migrate'" in answer.out + answer.err), (code, True), answer.err)
         with subprocess.Popen([P2POSCTL, "--socket", node.socket, "node", "drain", "--wait"], stderr=subprocess.PIPE,
@@ -159,7 +169,7 @@ class Drain(unittest.TestCase):
         second.wait_held()
         self.assertEqual(first.end(0), 143)
         wait_until("all know it", lambda: all(rows(n)[a.peer_id] == "drained" for n in self.cluster[1:]))
-        wait_until("b may restart", lambda: b.ctl("can", "restart", "--force", check=False).code == 0)  # two may stop
+        wait_until("b may restart", lambda: b.ctl("can", "restart", "--hold=0", "--force", check=False).code == 0)  # two may stop
         a.stop()
         wait_until("c sees it go", lambda: rows(c)[a.peer_id] == "away")
         since = answer["drained_at"].rstrip("Z").split(".")[0]
@@ -309,13 +319,13 @@ class Relays(unittest.TestCase):
         cluster.form()
         wait_until("a reaches b through the relay",
                    lambda: [m for m in a.status()["members"] if m["relay_peer_id"] == relay.peer_id])
-        refused = relay.ctl("can", "restart", check=False)
+        refused = relay.ctl("can", "restart", "--hold=0", check=False)
         self.assertEqual(refused.code, 1)
         self.assertIn("no relay would remain, so only 1 of 3 members would stay connected", refused.out)
         late = relay.ctl("--timeout", "300ms", "node", "drain", "--wait", check=False)
         self.assertEqual(late.code, 75)
         self.assertIn("no relay would remain", late.err)
-        self.assertEqual(a.ctl("can", "restart").code, 0)
+        self.assertEqual(a.ctl("can", "restart", "--hold=0").code, 0)
 
         self.assertEqual(a.ctl("can", "remove", relay.peer_id, check=False).code, 1)
         self.assertEqual(a.ctl("can", "remove", b.peer_id).code, 0)

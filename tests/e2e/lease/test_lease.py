@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A lease has at most one holder, also when processes are killed or frozen."""
+import concurrent.futures
 import contextlib
 import json
 import os
@@ -12,10 +13,11 @@ import threading
 import time
 import unittest
 
-from lib.advice import Console, Row, runs
+from lib.advice import Console, Row, find_hint, runs
 from lib.leases import LONG_TERM, LeaseRunner, read_leases, wait_settled, wait_shown
-from p2pos import Cluster, Line, Node, timed, wait_until
+from p2pos import PATIENCE, Cluster, Line, Node, long_test, timed, wait_until
 
+CANCEL_TURN = "the others wait up to %lld s for this restart; to cancel: p2posctl node undrain"
 TERM_S = 10.0
 SHORT_TERM = ("--term", "5s", "--stop-margin", "1s")  # for timed tests that wait for it to expire
 
@@ -204,26 +206,101 @@ class Leases(unittest.TestCase):
     def test_the_restart_check_refuses_an_unsafe_restart(self) -> None:
         # Other tests restart the voters of the shared cluster, which then refuse a new holder for its term (L-03).
         a, b, c = cluster = self.enterContext(Cluster(3)).form()
-        self.assertEqual(a.ctl("can", "restart").code, 0)
+        self.assertEqual(a.ctl("can", "restart", "--hold=0").code, 0)
         self.assertEqual(a.ctl("can", "remove", c.peer_id).code, 0)
         # Only one of two concurrent requests is granted.
         self.assertTrue(a.json("can", "restart", "--hold", "1m")["can"])
         wait_shown(b, "restart", a)
         refused = b.ctl("--json", "can", "upgrade", "--hold", "5s", check=False)
         self.assertEqual((refused.code, refused.json["can"]), (1, False))
-        self.assertEqual([node.ctl("can", "restart", check=False).code for node in (a, b)], [0, 1])
+        self.assertEqual([node.ctl("can", "restart", "--hold=0", check=False).code for node in (a, b)], [0, 1])
         a.ctl("lease", "release", "restart")
         c.kill()
         wait_until("one less", lambda: a.json("member", "list")["online"] == 2)
-        refused = a.ctl("--json", "can", "restart", check=False)
+        refused = a.ctl("--json", "can", "restart", "--hold=0", check=False)
         self.assertEqual((refused.code, refused.json["can"]), (1, False))
         c.start()
         cluster.wait_full()
         wait_settled(cluster)
         console = Console(a, ID=c.peer_id)
         for row in (Row("restart, upgrade or remove ID", "p2posctl can fly", "p2posctl can remove ID"),
-                    Row("write it like 2m, from 5s to 5m", "p2posctl can restart --hold 1s", "p2posctl can restart")):
+                    Row("write it like 2m, from 5s to 5m", "p2posctl can restart --hold 1s", "p2posctl can restart --hold 0")):
             console.follow_row(row)
+
+    def test_of_servers_that_ask_at_once_only_one_restarts(self) -> None:
+        cluster = self.enterContext(Cluster(3)).form()
+        wait_settled(cluster)
+
+        def restart(node: Node) -> int:
+            code = node.ctl("can", "restart", check=False).code
+            if code == 0:
+                node.stop()
+            return code
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            self.assertEqual(sorted(pool.map(restart, cluster)), [0, 1, 1])
+
+    @runs(CANCEL_TURN)
+    def test_a_yes_keeps_the_others_waiting_until_the_server_cancels_or_another_client_takes_the_turn(self) -> None:
+        a, b, c = cluster = self.enterContext(Cluster(3)).form()
+        wait_settled(cluster)
+
+        def wait_free() -> None:
+            wait_until("no server has the turn", lambda: c.ctl("can", "restart", "--hold=0", check=False).code == 0)
+        yes = a.ctl("can", "restart")
+        self.assertIn("up to 120 s", yes.err)
+        self.assertRegex(b.ctl("can", "restart", check=False).out, "^no: .* holds the restart lease")  # after its wait
+        self.assertRegex(a.ctl("can", "restart").err, "up to 120 s")
+        Console(a).follow(find_hint(CANCEL_TURN, yes))
+        wait_free()
+        a.ctl("can", "restart")
+        a.ctl("lease", "run", "restart", "--", "true")
+        wait_free()
+
+    def test_no_new_work_starts_on_a_voter_or_a_worker_after_a_yes(self) -> None:
+        a, _, _, worker = cluster = self.enterContext(Cluster(4)).form()
+        a.ctl("member", "role", "non-voting", worker.peer_id, "--admin-key", cluster.admin_key, "--yes")
+        wait_until("the worker takes no turn", lambda: worker.rpc("node.check", operation="stop").get("takes_turn") is False)
+        for node in worker, a:
+            wait_until("it may restart", lambda node=node: node.ctl("can", "restart", check=False).code == 0)
+            for command in ("once", "report", "--within", "1h"), ("lease", "run", "sync"):
+                refused = node.ctl("--timeout", "1s", *command, "--", "true", check=False)
+                self.assertEqual((refused.code, "about to restart" in refused.err), (75, True), refused.err)
+        worker.ctl("node", "undrain")
+        worker.ctl("lease", "run", "sync", "--", "true")
+
+    @timed  # the restart must take less than a term
+    def test_a_restart_of_the_daemon_ends_the_turn_of_an_upgrade_but_not_that_of_a_reboot(self) -> None:
+        a, b, _ = cluster = self.enterContext(Cluster(3)).form()
+        wait_settled(cluster)
+
+        def restart_after(operation: str) -> int:
+            a.ctl("can", operation)
+            token = a.rpc("lease.get", lease="restart")["token"]
+            self.assertIn("holds the restart lease", b.ctl("can", operation, "--hold=0", check=False).out)
+            a.rpc("node.restarting")
+            a.stop()
+            a.start()
+            return token
+        restart_after("upgrade")
+        wait_until("the turn has ended", lambda: b.ctl("can", "upgrade", "--hold=0", check=False).code == 0)
+        token = restart_after("restart")
+        wait_until("the turn goes on", lambda: read_leases(a).get("restart", {}).get("here") == "held")
+        self.assertEqual(a.rpc("lease.get", lease="restart")["token"], token)
+        self.assertIn("holds the restart lease", b.ctl("can", "restart", "--hold=0", check=False).out)
+
+    @long_test
+    def test_a_turn_ends_although_its_server_keeps_asking(self) -> None:
+        a, *_ = cluster = self.enterContext(Cluster(3)).form()
+        wait_settled(cluster)
+        began = time.monotonic()
+        a.ctl("can", "restart")
+        token = a.rpc("lease.get", lease="restart")["token"]
+        wait_until("it is not renewed", lambda: a.ctl("can", "restart", check=False).code == 1, pause=5, patience=180 + PATIENCE)
+        self.assertGreater(time.monotonic() - began, 180)
+        self.assertEqual(a.rpc("lease.get", lease="restart")["token"], token)
+        wait_until("the turn has ended", lambda: cluster[1].ctl("can", "restart", "--hold=0", check=False).code == 0,
+                   pause=1, patience=120 + PATIENCE)
+        self.assertGreater(time.monotonic() - began, 280)
 
 
 @timed

@@ -215,7 +215,7 @@ class Problems(unittest.TestCase):
             ctl("node", "restore", c.dir / "backup", "--data-dir", restored.dir)
 
             def is_refused_for_its_vote() -> bool:
-                answer = asker.ctl("can", "restart", check=False)
+                answer = asker.ctl("can", "restart", "--hold=0", check=False)
                 self.assertEqual(answer.code, 1, answer.out)
                 return "lease voters" in answer.out
             with wanting(holder):

@@ -312,7 +312,7 @@ class Updates(WithMachine):
             m.do(f"setsid p2posd --data-dir /root/n{n} >/root/n{n}.log 2>&1 </dev/null & echo $! >/root/n{n}.pid")
         ids = " ".join(m.do(f"p2posctl --wait-daemon=60s --socket /root/n{n}/p2posd.sock --field peer_id node id").strip() for n in (2, 3))
         m.do(f"p2posctl member add {ids} --admin-key @/root/p2pos-demo/admin.key --force --yes")
-        wait_until("three are there", lambda: m.do("p2posctl can restart || true").startswith("yes"))
+        wait_until("three are there", lambda: m.do("p2posctl can restart --hold=0 || true").startswith("yes"))
         self.publish(self.publisher.manifest(self.new, NEW))
 
         def refused(why: str) -> None:
@@ -325,10 +325,10 @@ class Updates(WithMachine):
         wait_until("this node knows the holder", lambda: m.do("p2posctl lease show restart --field holder || true").startswith("12D3"))
         refused("holds the restart lease")
         m.do("p2posctl lease release restart; kill -STOP $(cat /root/n3.pid)")
-        wait_until("two are there", lambda: m.do("p2posctl can restart || true").startswith("no"))
+        wait_until("two are there", lambda: m.do("p2posctl can restart --hold=0 || true").startswith("no"))
         refused("1 of 3 members would stay online")
         m.do("kill -CONT $(cat /root/n3.pid)")
-        wait_until("three are there again", lambda: m.do("p2posctl can restart || true").startswith("yes"))
+        wait_until("three are there again", lambda: m.do("p2posctl can restart --hold=0 || true").startswith("yes"))
 
         # A standby that is not ready forbids a stop of the server, but no update.
         m.do("install /mnt/p2pos-supervisor /usr/local/libexec/p2pos")
@@ -336,7 +336,7 @@ class Updates(WithMachine):
         wait_until("it runs", lambda: m.do("test -s job && p2posctl service show job --field state") == "running\n")
         work = m.do("cat job")
         m.do("setsid p2posctl --socket /root/n2/p2posd.sock service run job --term 1m --require false -- true >job2.log 2>&1 &")
-        wait_until("a stop is refused", lambda: "no ready standby" in m.type("p2posctl can restart").out)
+        wait_until("a stop is refused", lambda: "no ready standby" in m.type("p2posctl can restart --hold=0").out)
         answer = m.update("apply")
         self.assertEqual(answer.code, 0, answer.err)
         self.assert_version(NEW)

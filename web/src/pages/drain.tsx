@@ -6,6 +6,7 @@ import type { Id, Status, Warning } from '../rpc/answers';
 import { named, sentence } from '../model/daemon-text';
 import { displayName, nameOf } from '../model/names';
 import { BackendContext, usePolling } from '../rpc/polling';
+import { AuthorNote } from '../components/authorship';
 import { useWords } from '../i18n/words';
 import { Confirm, Consequences, type Operation, Outcome, Warnings } from './confirm';
 
@@ -73,7 +74,8 @@ export function UndrainPage({ status, id }: { status: Status; id: Id }): JSX.Ele
 		<>
 			<h1>{text.question(displayName(member))}</h1>
 			<p class="lead">{text.effect}</p>
-			<Confirm operations={[{ label: text.label, method: 'node.undrain' }]} server={id} status={status} command="p2posctl node undrain" />
+			<AuthorNote action="drained" by={member.drained_by} />
+			<Confirm operations={[{ label: text.label, method: 'node.undrain', params: member.drained_by ? { force: true } : {} }]} server={id} status={status} command="p2posctl node undrain" />
 		</>
 	);
 }

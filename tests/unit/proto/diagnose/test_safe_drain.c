@@ -285,11 +285,50 @@ static void a_database_is_handed_over_only_once_new_failover_slots_are_reported(
 	safe_drain_deinit(&d);
 }
 
+/* Drains node 0, which knows the lease `l` unless that is NULL. */
+static enum safe_drain_step advance_with_lease(struct safe_drain *d, const struct lease_facts *l, int64_t now_ms)
+{
+	const struct world w = {.count = 3, .holder = 1, .is_running = true, .nodes[1].is_candidate = true};
+	struct node_facts f = collect_facts(&w, 0);
+
+	f.is_drained = d->is_announced;
+	if (l)
+		*node_facts_add_lease(&f, l->name) = *l;
+	if (d->handovers.count > 0)
+		d->handovers.entries[0].is_taken = true;
+	safe_drain_advance(d, &f, now_ms);
+	node_facts_deinit(&f);
+	return d->step;
+}
+
+static void the_successor_of_a_command_must_keep_its_lease(void **state)
+{
+	const struct lease_facts here = {.name = "poll", .here = LEASES_HELD, .waiter_count = 1, .holder_token = 1};
+	const struct lease_facts moved = {.name = "poll", .holder_token = 2};
+
+	(void)state;
+	for (int variant = 0; variant < 4; variant++) {
+		const struct lease_facts *later = variant & 1 ? &moved : NULL;
+		struct safe_drain d;
+
+		safe_drain_init(&d, OPERATION_DRAIN);
+		d.is_immediate = variant & 2;
+		assert_int_equal(advance_with_lease(&d, &here, 0), SAFE_DRAIN_ANNOUNCE);
+		safe_drain_note_announced(&d);
+		assert_int_equal(advance_with_lease(&d, &moved, 1), SAFE_DRAIN_LEASES);
+		assert_int_equal(advance_with_lease(&d, later, SAFE_DRAIN_PROOF_MS), SAFE_DRAIN_LEASES);
+		assert_int_equal(advance_with_lease(&d, later, SAFE_DRAIN_PROOF_MS + SAFE_DRAIN_FAILURE_MS),
+			later ? SAFE_DRAIN_DONE : SAFE_DRAIN_FAILED);
+		safe_drain_deinit(&d);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(concurrent_drains_keep_quorum_and_end_only_when_the_service_runs),
 		cmocka_unit_test(a_database_is_handed_over_only_once_new_failover_slots_are_reported),
+		cmocka_unit_test(the_successor_of_a_command_must_keep_its_lease),
 		cmocka_unit_test(a_standby_may_be_unready_for_a_moment),
 		cmocka_unit_test(a_program_without_a_check_must_have_proven_itself),
 		cmocka_unit_test(the_end_needs_quorum_the_restart_lease_and_the_flag_once_more),
