@@ -76,6 +76,21 @@ static int call_store(struct once *o, const char *method, json_t *take_params, j
 	return code;
 }
 
+/* Sets `ret_ms` to 0 unless all voters were once restored from backups. */
+static int read_restore_time(struct once *o, int64_t *ret_ms)
+{
+	json_t *r = NULL;
+	int code = call_store(o, "lease.value", json_pack("{s:s}", "lease", LEASE_VALUE_RESTORED), &r);
+	struct view_lease_value stored = {0};
+	struct view_error error;
+
+	if (!code && view_decode_lease_value(r, &stored, &error))
+		code = reply_fail(o->c, "lease.value", &error);
+	*ret_ms = (int64_t)stored.token;
+	json_decref(r);
+	return code;
+}
+
 static int read_runs(struct once *o)
 {
 	json_t *r;
@@ -141,13 +156,17 @@ static int report_outcome(struct once *o, enum job_verdict verdict, const struct
 	(void)once_describe_node(&o->store, &run->node, node);
 	(void)snprintf(hint, sizeof(hint), "to run it again: --rerun; to accept the outcome: p2posctl once %s --dismiss",
 		o->name);
+	if (verdict == JOB_OUTCOME_UNKNOWN && run->is_assumed)
+		return out_fail(o->c, CLI_FAILED, run->is_dismissed ? "to run the command anyway: --rerun" : hint,
+			"job '%s': outcome unknown; the voters were restored, and it may have run after their backups",
+			o->name);
 	if (verdict == JOB_OUTCOME_UNKNOWN)
 		return out_fail(o->c, CLI_FAILED, run->is_dismissed ? "to run the command anyway: --rerun" : hint,
 			"job '%s': outcome unknown; it started on %s, which recorded no result", o->name, node);
 	if (verdict == JOB_FAILED)
 		return out_fail(o->c, run->exit_code, "to run it again: --rerun", "job '%s' failed on %s with exit code %d", o->name, node,
 			run->exit_code);
-	if (job_is_other_job(&o->runs, run, &o->invocation))
+	if (job_has_other_command(&o->runs, run, &o->invocation))
 		return out_fail(o->c, CLI_FAILED, "give each job its own name",
 			"the command was not run: job '%s' has already run on %s with another command line", o->name,
 			node);
@@ -160,9 +179,7 @@ static int report_outcome(struct once *o, enum job_verdict verdict, const struct
 			"job '%s' was skipped, because it started on %s just under %s earlier; "
 			"set --within to half of the job's interval",
 			o->name, node, cli_value(o->c, "within"));
-	if (job_has_other_command(&o->runs, run, &o->invocation)) /* they may name the server, or the time */
-		out_note(o->c, "warning: job '%s' has already run on %s, but with other arguments", o->name, node);
-	else if (job_is_in_other_zone(run, &o->invocation))
+	if (job_is_in_other_zone(run, &o->invocation))
 		out_note(o->c,
 			"warning: job '%s' was skipped, because it started on %s at the same local time; "
 			"give all servers the same time zone",
@@ -258,6 +275,7 @@ static int on_granted(void *arg, uint64_t token)
 {
 	struct once *o = arg;
 	enum job_verdict verdict;
+	int64_t restored_ms;
 	int code;
 
 	o->token = token;
@@ -282,6 +300,14 @@ static int on_granted(void *arg, uint64_t token)
 		job_refuse(&o->runs, o->run, &o->invocation, o->refusal, wall_ms());
 		(void)store_runs(o); /* it prints its error, or asks for another try */
 		return o->refusal;
+	}
+	code = read_restore_time(o, &restored_ms);
+	if (code)
+		return code;
+	if (job_may_be_forgotten(&o->runs, &o->invocation, restored_ms)) {
+		o->run = job_assume_run(&o->runs, o->run, &o->invocation, wall_ms());
+		code = store_runs(o);
+		return code ? code : report_outcome(o, JOB_OUTCOME_UNKNOWN, o->run);
 	}
 	o->run = job_start(&o->runs, o->run, &o->invocation, wall_ms());
 	o->invocation.unused_start = *o->run;

@@ -10,15 +10,14 @@
 #include "proto/base/text.h"
 #include "proto/service/job/job_schedule.h"
 
-#define TIME_MS_MAX    INT64_C(99999999999999)
-#define FIELDS         7
-#define JITTER_MS      90000 /* between scheduled starts; a systemd timer may be a minute late */
-#define MINUTE_MS      INT64_C(60000)
-#define ZONE_MIN_MAX   1500
-#define ZONE_SLACK_MS  (30 * MINUTE_MS) /* starts that differ by more were not scheduled for the same local time */
-#define FILTER_BITS    (JOB_FILTER_BYTES * 8)
-#define FILTER_PROBES  6
-#define PROGRAM_DIGITS (JOB_COMMAND_SIZE / 2)
+#define TIME_MS_MAX   INT64_C(99999999999999)
+#define FIELDS        7
+#define JITTER_MS     90000 /* between scheduled starts; a systemd timer may be a minute late */
+#define MINUTE_MS     INT64_C(60000)
+#define ZONE_MIN_MAX  1500
+#define ZONE_SLACK_MS (30 * MINUTE_MS) /* starts that differ by more were not scheduled for the same local time */
+#define FILTER_BITS   (JOB_FILTER_BYTES * 8)
+#define FILTER_PROBES 6
 
 static const char *const state_names[] = {[JOB_STARTED] = "started", [JOB_ENDED] = "ended", [JOB_UNKNOWN] = "unknown"};
 
@@ -37,45 +36,13 @@ void job_set_key(struct job_invocation *i, const char *text)
 		i->rank[k] = (char)(text[k] > ' ' && text[k] <= '~' ? text[k] : '?');
 }
 
-/* Returns whether the word is a wrapper or an interpreter that many jobs share, or looks like an argument of theirs. */
-static bool is_wrapping(const char *word)
-{
-	static const char *const wrappers[] = {"timeout", "nice", "ionice", "env", "chronic", "sh", "bash", "python3",
-		"python", "perl", "php", "ruby", "node", NULL};
-	const char *name = strrchr(word, '/') ? strrchr(word, '/') + 1 : word;
-
-	for (size_t k = 0; wrappers[k]; k++)
-		if (strcmp(name, wrappers[k]) == 0)
-			return true;
-	return word[0] == '-' || (word[0] >= '0' && word[0] <= '9') || strchr(word, '=');
-}
-
-/* Returns the program's file name. That of `sh -c` is the first word of the script. */
-static struct bytes find_program(char *const *argv, size_t count)
-{
-	const char *word = argv[0], *slash;
-	size_t len = strlen(word);
-
-	if (count > 2 && len >= 2 && strcmp(word + len - 2, "sh") == 0 && argv[1][0] == '-' && strchr(argv[1], 'c')) {
-		word = argv[2] + strspn(argv[2], " \t\n");
-		len = strcspn(word, " \t\n=;|&<>");
-	} else if (count > 1 && is_wrapping(word)) {
-		return find_program(argv + 1, count - 1);
-	}
-	slash = memrchr(word, '/', len);
-	return bytes_from(bytes_of(word, len), slash ? (size_t)(slash + 1 - word) : 0);
-}
-
 void job_set_command(struct job_invocation *i, char *const *argv, size_t count)
 {
-	const struct bytes program = find_program(argv, count);
-	uint8_t hash[crypto_generichash_BYTES];
+	uint8_t hash[crypto_generichash_BYTES] = {0};
 
-	crypto_generichash(hash, sizeof(hash), program.at, program.len, NULL, 0);
-	sodium_bin2hex(i->command, JOB_COMMAND_SIZE, hash, PROGRAM_DIGITS / 2);
 	for (size_t k = 0; k < count; k++)
 		crypto_generichash(hash, sizeof(hash), (const uint8_t *)argv[k], strlen(argv[k]), hash, sizeof(hash));
-	sodium_bin2hex(i->command + PROGRAM_DIGITS, JOB_COMMAND_SIZE - PROGRAM_DIGITS, hash, PROGRAM_DIGITS / 2);
+	sodium_bin2hex(i->command, JOB_COMMAND_SIZE, hash, JOB_COMMAND_SIZE / 2);
 }
 
 static bool has_key(const char key[JOB_KEY_SIZE])
@@ -219,6 +186,7 @@ static bool parse_optional_field(struct bytes field, struct job_run *run, struct
 {
 	run->will_retry |= bytes_eq(field, BYTES_LIT("r"));
 	run->is_dismissed |= bytes_eq(field, BYTES_LIT("d"));
+	run->is_assumed |= bytes_eq(field, BYTES_LIT("b"));
 	runs->schedule.is_dismissed |= bytes_eq(field, BYTES_LIT("o"));
 	if (bytes_starts(field, BYTES_LIT("s")))
 		return parse_number(bytes_from(field, 1), TIME_MS_MAX, &runs->schedule.started_ms);
@@ -303,6 +271,8 @@ static void print_runs(struct buf *out, const struct job_runs *runs)
 		(void)buf_printf(out, "%s%s %lld %s %lld %d %d %s%s%s", i ? "\n" : "", r->key, (long long)r->started_ms,
 			state_names[r->state], (long long)r->duration_ms, r->exit_code, r->failures,
 			peer_id_text(&r->node, node), r->will_retry ? " r" : "", r->is_dismissed ? " d" : "");
+		if (r->is_assumed)
+			(void)buf_printf(out, " b");
 		if (r->has_zone)
 			(void)buf_printf(out, " z%d", r->zone_min);
 		if (r->late_ms > 0)
@@ -473,11 +443,18 @@ bool job_has_other_command(const struct job_runs *runs, const struct job_run *ru
 	return strcmp(runs->command, i->command) != 0;
 }
 
-bool job_is_other_job(const struct job_runs *runs, const struct job_run *run, const struct job_invocation *i)
+bool job_may_be_forgotten(const struct job_runs *runs, const struct job_invocation *i, int64_t restored_ms)
 {
-	if (!job_has_other_command(runs, run, i))
+	if (restored_ms == 0 || i->is_rerun || i->is_at_least_once)
 		return false;
-	return peer_id_eq(&run->node, &i->node) || strncmp(runs->command, i->command, PROGRAM_DIGITS) != 0;
+	if (!has_key(i->key) && i->invoked_ms >= restored_ms + i->within_ms)
+		return false;
+	if (runs->count == 0 && i->invoked_ms >= restored_ms + JOB_UNSEEN_MS)
+		return false;
+	for (const struct job_run *r = runs->at; r < runs->at + runs->count; r++)
+		if (r->started_ms >= restored_ms && (has_succeeded(r) || r->failures > 0 || r->is_dismissed))
+			return false;
+	return true;
 }
 
 enum job_verdict job_decide(const struct job_run *run, const struct job_invocation *i)
@@ -539,8 +516,17 @@ struct job_run *job_start(struct job_runs *runs, struct job_run *run, const stru
 		memcpy(runs->highest, i->rank, sizeof(runs->highest));
 	next.state = JOB_STARTED;
 	next.node = i->node;
-	next.will_retry = next.is_dismissed = false;
+	next.will_retry = next.is_dismissed = next.is_assumed = false;
 	*run = next;
+	return run;
+}
+
+struct job_run *job_assume_run(
+	struct job_runs *runs, struct job_run *run, const struct job_invocation *i, int64_t now_ms)
+{
+	run = job_start(runs, run, i, now_ms);
+	run->state = JOB_UNKNOWN;
+	run->is_assumed = true;
 	return run;
 }
 

@@ -3,12 +3,12 @@
  *
  * The last runs of the job NAME are the stored value of the lease job.NAME, one line each, newest first:
  *
- *   KEY STARTED_MS STATE DURATION_MS EXIT_CODE FAILURES NODE [r] [d] [zMINUTES] [lMS] [cHASH] [hTEXT] [fBASE64]
+ *   KEY STARTED_MS STATE DURATION_MS EXIT_CODE FAILURES NODE [r] [d] [b] [zMINUTES] [lMS] [cHASH] [hTEXT] [fBASE64]
  *       [sMS] [gMS] [pMS] [wMS] [o]
  *
- * Each optional field begins with a letter: `will_retry`, `is_dismissed`, `zone_min`, `late_ms`, and on the first
- * line `command`, the two parts of the history and the members of `schedule`. Earlier releases know only some of
- * them, and drop the others when they write.
+ * Each optional field begins with a letter: `will_retry`, `is_dismissed`, `is_assumed`, `zone_min`, `late_ms`, and on
+ * the first line `command`, the two parts of the history and the members of `schedule`. Earlier releases know only some
+ * of them, and drop the others when they write.
  *
  * The history remembers every key in constant space. A key that is not listed has certainly not run if it is higher
  * than every key so far, or is missing from a Bloom filter of the evicted keys. Any other key is refused. So keys that
@@ -24,6 +24,8 @@
 #define JOB_RANK_SIZE    33 /* the start of --key, by which keys are ordered: first by length, then by bytes */
 #define JOB_COMMAND_SIZE 9  /* a hash of the command line, in hex */
 #define JOB_FILTER_BYTES 120
+/* So long after a restore, a job without recorded runs counts as new. A monthly job has been invoked by then. */
+#define JOB_UNSEEN_MS (INT64_C(35) * 24 * 3600 * 1000)
 
 enum job_state {
 	JOB_STARTED, /* if the lease is free, its runner has died */
@@ -41,6 +43,7 @@ struct job_run {
 	struct peer_id node;
 	bool will_retry;
 	bool is_dismissed; /* an operator has accepted its failure */
+	bool is_assumed;   /* see job_assume_run() */
 	bool has_zone;
 	int zone_min; /* how far the local time of its first attempt was ahead of UTC */
 };
@@ -120,14 +123,18 @@ void job_join_rerun(struct job_watch *w, const struct job_run *run, struct job_i
 bool job_is_superseded(const struct job_runs *runs, const struct job_run *run, const struct job_invocation *i);
 /* Whether `run` is known to have had another command line. Two jobs may then have the same name. */
 bool job_has_other_command(const struct job_runs *runs, const struct job_run *run, const struct job_invocation *i);
-/* Whether they certainly do. The arguments of one job may differ between servers, but not its program. */
-bool job_is_other_job(const struct job_runs *runs, const struct job_run *run, const struct job_invocation *i);
+/* Whether the invocation's run may be one that the voters forgot when they were restored at `restored_ms` (0: never).
+ * That ends when a run since then has a result or has been dismissed, and with --within after one window. */
+bool job_may_be_forgotten(const struct job_runs *runs, const struct job_invocation *i, int64_t restored_ms);
 /* `run` may be NULL. Only the holder of the lease can tell that a started run has died. */
 enum job_verdict job_decide(const struct job_run *run, const struct job_invocation *i);
 /* The functions that change the runs are for the holder of the lease.
  *
  * Records an attempt of `run`, or of a new run if that is NULL. Returns the run, which may have moved. */
 struct job_run *job_start(struct job_runs *runs, struct job_run *run, const struct job_invocation *i, int64_t now_ms);
+/* Like job_start(), for a run that may be forgotten. Its outcome is unknown. */
+struct job_run *job_assume_run(
+	struct job_runs *runs, struct job_run *run, const struct job_invocation *i, int64_t now_ms);
 void job_end(struct job_run *run, int exit_code, int64_t duration_ms);
 /* For an attempt whose program could not start. That is a failure for monitoring, but a corrected invocation still
  * runs. */

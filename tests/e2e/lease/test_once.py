@@ -250,13 +250,9 @@ class Once(unittest.TestCase):
     def test_two_jobs_with_one_name_are_noticed(self):
         first, second, _ = self.cluster
         for node, command, code, text in ((first, ["echo", "a"], 0, ""), (first, ["echo", "a"], 0, ""),
-                                          (second, ["/bin/echo", "b"], 0, "other arguments"),
-                                          (second, ["sh", "-ec", " echo b"], 0, "other arguments"),
-                                          (second, ["timeout", "-k5", "1h", "env", "A=b", "echo", "b"], 0, "other arguments"),
+                                          (second, ["echo", "a"], 0, ""),
+                                          (second, ["echo", "b"], 1, "was not run"),
                                           (second, ["printf", "a"], 1, "was not run"),
-                                          (second, ["timeout", "1h", "printf", "a"], 1, "was not run"),
-                                          (second, ["bash", "-e", "echo"], 0, "other arguments"),
-                                          (second, ["sh", "-c", "printf a"], 1, "was not run"),
                                           (first, ["echo", "b"], 1, "was not run")):
             answer = node.ctl("once", self.job, "--within", "1h", "--", *command, check=False)
             self.assertEqual((answer.code, bool(answer.err)), (code, bool(text)), answer.err)
@@ -373,7 +369,7 @@ class Once(unittest.TestCase):
         runner = self.start_gated(first, "--key", "a")
         waiting = self.start(second, "--key", "a")
         self.addCleanup(first.ctl, "node", "undrain")
-        self.assertIn(f"job '{self.job}'", first.ctl("can", "restart", check=False).out)
+        self.assertIn(f"job '{self.job}'", first.ctl("can", "restart", "--hold=0", check=False).out)
         wait_until("the job keeps its server a member",
                    lambda: f"job '{self.job}'" in second.ctl("can", "remove", first.peer_id, check=False).out)
         removal = second.ctl("member", "remove", first.peer_id, "--admin-key", self.cluster.admin_key, "--yes", check=False)

@@ -52,6 +52,38 @@ static enum job_verdict invoke(struct job_invocation i, int64_t now_ms, int exit
 	return verdict;
 }
 
+static void after_a_restore_no_key_runs_until_an_operator_decides(void **state)
+{
+	const int64_t restored_ms = NIGHT + HOUR;
+	struct job_invocation second = with_key(2), third = with_key(3);
+
+	(void)state;
+	assert_true(job_may_be_forgotten(&runs, &second, NIGHT - JOB_UNSEEN_MS + 1));
+	assert_false(job_may_be_forgotten(&runs, &second, NIGHT - JOB_UNSEEN_MS));
+	assert_int_equal(invoke(with_key(1), NIGHT, 0), JOB_RUN);
+	assert_false(job_may_be_forgotten(&runs, &second, 0));
+	assert_true(job_may_be_forgotten(&runs, &second, restored_ms));
+	second.node = person_id(1);
+	(void)job_assume_run(&runs, NULL, &second, restored_ms);
+	assert_int_equal(invoke(second, restored_ms, 0), JOB_OUTCOME_UNKNOWN);
+	assert_true(runs.at[0].is_assumed);
+	assert_true(job_may_be_forgotten(&runs, &third, restored_ms));
+	second.is_rerun = true;
+	assert_false(job_may_be_forgotten(&runs, &second, restored_ms));
+	assert_int_equal(invoke(second, restored_ms + 1, 0), JOB_RUN);
+	assert_false(runs.at[0].is_assumed);
+	assert_false(job_may_be_forgotten(&runs, &third, restored_ms));
+}
+
+static void a_window_that_began_after_a_restore_is_not_in_doubt(void **state)
+{
+	const struct job_invocation early = within_an_hour(NIGHT + HOUR - 1), late = within_an_hour(NIGHT + HOUR);
+
+	(void)state;
+	assert_true(job_may_be_forgotten(&runs, &early, NIGHT));
+	assert_false(job_may_be_forgotten(&runs, &late, NIGHT));
+}
+
 static void the_window_counts_from_the_start_and_is_compared_with_the_invocation(void **state)
 {
 	(void)state;
@@ -430,6 +462,8 @@ int main(void)
 		TEST(an_outdated_copy_shows_no_failure_after_the_success),
 		TEST(reruns_that_overlap_are_one_run),
 		TEST(a_late_run_or_a_rerun_does_not_swallow_the_next_one),
+		TEST(after_a_restore_no_key_runs_until_an_operator_decides),
+		TEST(a_window_that_began_after_a_restore_is_not_in_doubt),
 		TEST(other_text_is_refused),
 		TEST(only_the_end_of_the_window_suggests_a_skipped_run),
 	};
