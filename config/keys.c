@@ -46,8 +46,8 @@ const struct config_key config_keys[] = {
 		"Node name, 1 to 63 characters from A-Z a-z 0-9 . _ -; if empty, the host name, followed by the name "
 		"of the --data-dir directory if given"},
 	{"node.tags", &kind_tags, FIELD(node.tags), 0, 0, NULL, "{}", KEY_LIVE,
-		"Tags for display and selectors, such as {\"role\":\"db\",\"zone\":\"fra1\"}; at most 16 tags and 1 "
-		"KiB in total; tags grant no permissions"},
+		"Tags that this node claims, such as {\"role\":\"db\",\"zone\":\"fra1\"}; at most 16 tags and 1 "
+		"KiB in total; they count once an admin has granted them"},
 	{"auto_tls.mode", &kind_word, FIELD(auto_tls.mode), 0, 0, "auto|on|off", "\"off\"",
 		KEY_FALLS_BACK | KEY_LIVE,
 		"When to obtain a TLS certificate for browsers: immediately (on), once this node has been reached "

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* readers.h: where those knock who may only ask (control.read_only_group), where the daemon cannot see
- * who calls: under the unit's PrivateUsers= all users but root and its own look alike.
+ * who calls: under PrivateUsers= all users but root and its own look alike.
  *
  * There the group has a door of its own: a directory that only it may enter, made by the unit, with a
  * socket in it. Whoever comes that way is a reader. For /run/p2pos/p2posd.sock it is

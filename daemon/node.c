@@ -10,7 +10,7 @@
 
 #include "config/file.h"
 #include "config/key_record.h"
-#include "daemon/api/cluster/stall_status.h"
+#include "daemon/api/api.h"
 #include "daemon/cluster/admins.h"
 #include "daemon/net/quic_ports.h"
 #include "daemon/io/proxy.h"
@@ -308,6 +308,7 @@ static void tear_down(struct node *n)
 	self_checker_free(n->checker);
 	store_close(n->store);
 	n->store = NULL;
+	list_remove(&n->store_results.node);
 	wake_close(n->store_wake);
 	tls_identity_deinit(&n->tls);
 	noise_static_deinit(&n->noise);
@@ -325,7 +326,7 @@ static void run(struct node *n)
 	drive_start(n->drive);
 	key_record_add(n->paths.data_dir, &n->config->system_keys);
 	take_first_snapshot(n);
-	stall_status_load(n->face.control, &n->start);
+	api_load(n->face.control, &n->start);
 	problems_start(n);
 	store_start_deinit(&n->start);
 	memset(&n->start, 0, sizeof(n->start));

@@ -7,6 +7,7 @@
 #include "daemon/cluster/invite.h"
 #include "daemon/cluster/paths.h"
 #include "daemon/control/control.h"
+#include "daemon/io/budget.h"
 #include "daemon/net/path_probe.h"
 #include "daemon/node.h"
 #include "daemon/self_check.h"
@@ -57,6 +58,7 @@ struct node {
 	struct noise_static noise;
 	struct tls_identity tls;
 	struct wake *store_wake;
+	struct budget_task store_results;
 	struct store *store;
 	struct store_start start; /* what the database remembered; emptied once the core has it */
 	struct self_checker *checker;

@@ -58,12 +58,19 @@ int node_load_key(struct node *n)
 	return 0;
 }
 
+static bool dispatch_store_result(void *arg)
+{
+	struct node *n = arg;
+
+	return n->store && store_dispatch_one(n->store);
+}
+
+/* The results of many queries can arrive at once, and each becomes a long reply. */
 static void on_store_wake(void *arg)
 {
 	struct node *n = arg;
 
-	if (n->store)
-		store_dispatch(n->store);
+	(void)budget_run(n->loop, &n->store_results);
 }
 
 static void wake_store(void *arg)
@@ -79,6 +86,7 @@ int node_open_store(struct node *n)
 		.on_news = wiring_store_news, .arg = n, .mono = clock_mono};
 	char why[STORE_WHY_SIZE];
 
+	n->store_results = (struct budget_task){.queue = BUDGET_STORE, .step = dispatch_store_result, .arg = n};
 	if (wake_open(n->loop, on_store_wake, n, &n->store_wake))
 		return node_fail(NODE_EXIT_IOERR, "event loop", "out of file descriptors");
 	if (store_open(&opts, &n->store, &n->start, why))
@@ -390,7 +398,8 @@ int node_open_control(struct node *n)
 {
 	struct control_opts opts = {.api = &api_methods, .node = &n->face, .path = n->paths.socket,
 		.group = socket_group(n), .read_only_group = n->config->control.read_only_group,
-		.sees_users = privs_sees_all_users(), .inherited_fd = inherited_local(INHERITED_CONTROL)};
+		.sees_users = privs_sees_all_users() && !getenv("P2POS_READERS_SOCKET"),
+		.inherited_fd = inherited_local(INHERITED_CONTROL)};
 	int err;
 
 	err = control_open(&opts, &n->face.control);

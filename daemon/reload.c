@@ -84,7 +84,6 @@ static int apply(struct node *n, struct config *fresh, const struct proxy_creden
 		return P2P_ERR_CONFIG;
 	}
 	*n->config = *fresh;
-	self_checker_note_reload(n->checker);
 	key_record_add(n->paths.data_dir, &fresh->system_keys);
 	is_new_proxy = proxy_configure(n->proxy, &fresh->proxy.settings, credentials);
 	node_core_opts(n, &opts);
@@ -141,6 +140,18 @@ static int check_system_keys(const struct node *n, const struct config *fresh, s
 	return P2P_ERR_CONFIG;
 }
 
+/* A new name would have no effect. The former one may stay in the file. */
+static int check_name(const struct node *n, const struct config *fresh, struct config_report *report)
+{
+	const char *granted = description_get_name(core_description(n->core), &n->key.id), *name = fresh->node.name;
+
+	if (!granted || !*name || strcmp(name, granted) == 0 || strcmp(name, n->config->node.name) == 0)
+		return 0;
+	config_error(report, "/node/name", "an admin has named this server %s; rename it in the cluster description",
+		granted);
+	return P2P_ERR_CONFIG;
+}
+
 int node_reload(struct node *n, struct config_report *report, struct config_change *ret_changes,
 	size_t *ret_count)
 {
@@ -157,6 +168,8 @@ int node_reload(struct node *n, struct config_report *report, struct config_chan
 	}
 	if (!err)
 		err = check_system_keys(n, fresh, report);
+	if (!err)
+		err = check_name(n, fresh, report);
 	if (!err) {
 		*ret_count = config_diff(n->config, fresh, ret_changes);
 		err = n->face.is_stopping ? P2P_ERR_BUSY : apply_with_credentials(n, fresh, report);
@@ -168,6 +181,7 @@ int node_reload(struct node *n, struct config_report *report, struct config_chan
 		log_info("CONFIG", "config_reloaded", kv_uint("changed", *ret_count));
 	config_deinit(fresh);
 	free(fresh);
+	self_checker_note_reload(n->checker, err == 0);
 	chores_status_changed(n);
 	return err;
 }

@@ -45,6 +45,8 @@ static void on_decision(void *arg, const struct core_decision *x)
 	for (size_t i = 0; x->kind == CORE_MEMBERSHIP && i < x->u.membership.removed_count; i++)
 		if (peer_id_eq(&x->u.membership.removed[i], &n->key.id))
 			node_forget_drain(n);
+	if (x->kind == CORE_MEMBER_METADATA && peer_id_eq(&x->peer, &n->key.id))
+		node_publish_metadata_soon(n); /* an admin may have renamed it */
 	if (n->face.control)
 		control_hear_decision(n->face.control, x);
 	if (x->kind == CORE_STATE || x->kind == CORE_MEMBER_UP || x->kind == CORE_MEMBER_DOWN ||

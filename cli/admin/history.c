@@ -193,6 +193,10 @@ json_t *history_names(struct cli *c)
 	char reason[32];
 	size_t i;
 
+	if (rpc_try(c, "member.history", json_pack("{s:i}", "limit", 1), 0, &r, reason) == 0)
+		(void)json_object_update(names, json_object_get(r, "former_names"));
+	json_decref(r);
+	r = NULL;
 	if (rpc_try(c, "member.list", NULL, 0, &r, reason) == 0)
 		json_array_foreach(json_object_get(r, "members"), i, m)
 			if (json_is_string(json_object_get(m, "name")))

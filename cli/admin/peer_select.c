@@ -222,6 +222,9 @@ static int resolve_request(struct cli *c, const char *arg, const json_t *request
 		code = refuse_typo(c, arg, members);
 	if (code)
 		return code;
+	if (arg[0] == '@')
+		return out_fail(
+			c, CLI_USAGE, LIST_REQUESTS, "%s selects members, and not servers that ask to join", arg);
 	found = json_array();
 	/* A peer must not get itself approved by taking a shortened form of another peer's ID as its name. */
 	if (strncmp(arg, ID_START, strlen(ID_START)) == 0 || strstr(arg, "..")) {

@@ -164,6 +164,17 @@ static int sign_link(struct cli *c, const struct admin *a, const struct snapshot
 	return code;
 }
 
+static int sign_description(struct cli *c, const struct admin *a, struct snapshot *s)
+{
+	struct buf text = BUF_INIT;
+	int code;
+
+	snapshot_description_text(&text, s);
+	code = signer_sign(c, a, buf_bytes(&text), &s->description.sig);
+	buf_deinit(&text);
+	return code;
+}
+
 int signer_refuse_snapshot(struct cli *c, enum snapshot_reason why)
 {
 	return out_fail_error(c, RPC_ERR_SNAPSHOT_REJECTED, NULL,
@@ -178,6 +189,8 @@ int signer_sign_snapshot(struct cli *c, const struct admin *a, const struct chai
 	/* The link comes first, so that a program that saves its last input still saves the snapshot's text. */
 	int code = link ? sign_link(c, a, s, &signed_link) : 0;
 
+	if (!code && s->description.body)
+		code = sign_description(c, a, s);
 	if (code)
 		return code;
 	(void)snapshot_signed_text(&text, s); /* the buffer has no limit */

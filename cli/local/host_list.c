@@ -9,12 +9,14 @@
 
 #include "cli/local/secret.h"
 #include "cli/ui/out.h"
+#include "proto/base/jsontext.h"
 #include "proto/base/mem.h"
 #include "proto/base/normalize.h"
 #include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/multi/endpoint.h"
 #include "proto/multi/ip.h"
+#include "proto/p2pos/description.h"
 
 #define BYTES_MAX  ((size_t)1 << 20) /* a larger file is refused */
 #define FIELD_SIZE 200               /* a longer address leaves no room for a peer ID in a multiaddr */
@@ -28,12 +30,13 @@
 #define UNREAD_HEADINGS " port vote votes voter voting non-voting " /* ignoring these would give a wrong cluster */
 #define OTHER_COLUMNS   "to have a column ignored, give it its own heading, as in Name,IP,Notes"
 
-enum column { COLUMN_NAME, COLUMN_ADDRESS, COLUMN_ROLE, COLUMNS };
+enum column { COLUMN_NAME, COLUMN_ADDRESS, COLUMN_ROLE, COLUMN_TAGS, COLUMNS };
 
 static const char *const headings[COLUMNS] = {
 	[COLUMN_NAME] = " name host hostname server node ",
 	[COLUMN_ADDRESS] = " address addr ip ipaddress ipv4 ipv6 ",
 	[COLUMN_ROLE] = " role ",
+	[COLUMN_TAGS] = " tags ",
 };
 
 struct fields {
@@ -54,6 +57,7 @@ struct reader {
 	size_t line;
 	struct header header;
 	bool may_be_title; /* the line is the first with text, and has no IP address */
+	json_t *tags;      /* of the present line, until its server is added */
 	struct host_list list;
 };
 
@@ -171,11 +175,13 @@ static int add_host(struct reader *r, const struct listed_host *h)
 			return refuse_line(r, "the name %s is already used in line %zu", h->name, other->line);
 		if (maddr_eq(&h->tcp, &other->tcp))
 			return refuse_line(r, "the address of %s is already used in line %zu", h->name, other->line);
-		if (is_loopback(h) != is_loopback(other))
+		if (i == 0 && is_loopback(h) != is_loopback(other)) /* the others agree with the first */
 			return refuse_line(r, "%s has a loopback address, which other machines cannot reach",
 				is_loopback(h) ? h->name : other->name);
 	}
-	r->list.hosts[r->list.count++] = *h;
+	r->list.hosts[r->list.count] = *h;
+	r->list.hosts[r->list.count++].tags = r->tags;
+	r->tags = NULL;
 	r->list.voter_count += !h->is_non_voting;
 	return 0;
 }
@@ -294,7 +300,7 @@ static bool is_header(const struct fields *f)
 
 static int read_header(struct reader *r, const struct fields *f, char delimiter)
 {
-	struct header h = {.count = f->count, .delimiter = delimiter, .position = {ABSENT, ABSENT, ABSENT}};
+	struct header h = {.count = f->count, .delimiter = delimiter, .position = {ABSENT, ABSENT, ABSENT, ABSENT}};
 
 	for (size_t i = 0; i < f->count; i++) {
 		const enum column column = find_column(f->at[i]);
@@ -326,6 +332,50 @@ static int try_header(struct reader *r, const char *line)
 	if (!code && !delimiter)
 		join_headings(&f);
 	return code || !is_header(&f) ? code : read_header(r, &f, delimiter);
+}
+
+/* ---- tags ---- */
+
+static int add_tag(struct reader *r, const char *word)
+{
+	const size_t count = json_object_size(r->tags);
+	struct metadata_tag tag;
+
+	if (!description_parse_tag(word, &tag))
+		return refuse_line(r, "'%s' is not a tag such as role=web%s", word,
+			r->header.count > 0 ? "; to have a column Tags ignored, rename it" : "");
+	if (!r->tags)
+		r->tags = json_object();
+	jsontext_set(r->tags, tag.key, json_string(word + tag.key.len + 1));
+	if (json_object_size(r->tags) == count)
+		return refuse_line(r, "the tag %.*s is given twice", (int)tag.key.len, word);
+	if (!description_tags_are_valid(r->tags))
+		return refuse_line(r, "a server can have at most %d tags, and %d bytes of them", METADATA_TAGS_MAX,
+			METADATA_TAGS_BYTES_MAX);
+	return 0;
+}
+
+/* A cell of CSV may have several. */
+static int add_tags(struct reader *r, const char *field)
+{
+	struct fields words;
+	int code = split_words(r, field, &words);
+
+	for (size_t i = 0; !code && i < words.count; i++)
+		code = add_tag(r, words.at[i]);
+	return code;
+}
+
+/* Removes the tags at the end of a line from its fields. */
+static int take_last_tags(struct reader *r, struct fields *f)
+{
+	int code = 0;
+
+	while (!code && f->count > 0 && strchr(f->at[f->count - 1], '=') && !r->header.is_ignored[f->count - 1]) {
+		code = add_tags(r, f->at[--f->count]);
+		f->at[f->count][0] = '\0';
+	}
+	return code;
 }
 
 /* ---- servers ---- */
@@ -360,18 +410,23 @@ static int read_host(struct reader *r, const struct fields *f, const size_t posi
 	if (*role && !h.is_non_voting && strcasecmp(role, "voting") != 0)
 		return refuse_line(r, "unexpected field '%s': the role must be voting or non-voting; " OTHER_COLUMNS, role);
 	code = read_address(r, address, &h);
+	if (!code)
+		code = add_tags(r, f->at[position[COLUMN_TAGS]]);
 	return code ? code : add_host(r, &h);
 }
 
 static int read_plain_row(struct reader *r, struct fields *words)
 {
 	const bool is_address_first = is_ip_address(words->at[0]);
+	const int code = take_last_tags(r, words);
 
+	if (code)
+		return code;
 	if (is_address_first)
 		remove_full_name(words);
-	if (words->count > COLUMNS)
+	if (words->count > COLUMN_TAGS)
 		return refuse_line(r, "unexpected fourth field '%s'; " OTHER_COLUMNS, words->at[3]);
-	return read_host(r, words, (const size_t[COLUMNS]){is_address_first, !is_address_first, 2});
+	return read_host(r, words, (const size_t[COLUMNS]){is_address_first, !is_address_first, 2, ABSENT});
 }
 
 /* A list that was typed may align its columns with any separators. That is unambiguous only without ignored columns. */
@@ -389,10 +444,13 @@ static int read_row(struct reader *r, const char *line)
 		return code;
 	while (f.count > h->count && !*f.at[f.count - 1])
 		f.count--;
-	if (f.count > h->count)
-		return refuse_line(r, "the field '%s' has no heading", f.at[f.count - 1]);
 	if (!has_cells && h->has_ignored && f.count < h->count)
 		return refuse_line(r, "the line has fewer fields than the header: separate the columns with commas");
+	code = take_last_tags(r, &f);
+	if (code)
+		return code;
+	if (f.count > h->count)
+		return refuse_line(r, "the field '%s' has no heading", f.at[f.count - 1]);
 	for (size_t i = 0; i < f.count; i++)
 		if (h->is_ignored[i] && strncasecmp(f.at[i], "non", 3) == 0 && strcasestr(f.at[i], "vot"))
 			return refuse_line(r, "'%s' is in a column that is not read: give it the heading Role", f.at[i]);
@@ -451,6 +509,7 @@ int host_list_read(struct cli *c, const char *where, struct host_list *ret)
 	if (!code && r.list.voter_count == 0)
 		code = out_fail(c, CLI_DATAERR, NULL, "%s lists no voting server", r.file);
 	buf_deinit(&text);
+	json_decref(r.tags);
 	if (code)
 		host_list_deinit(&r.list);
 	else
@@ -460,6 +519,8 @@ int host_list_read(struct cli *c, const char *where, struct host_list *ret)
 
 void host_list_deinit(struct host_list *l)
 {
+	for (size_t i = 0; i < l->count; i++)
+		json_decref(l->hosts[i].tags);
 	free(l->hosts);
 	*l = (struct host_list){0};
 }

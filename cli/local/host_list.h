@@ -1,20 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* host_list.h: reads the list of servers for `init --hosts`.
  *
- * Each line has a name, an address and an optional role, separated by white space, a comma or a semicolon.
- * # starts a comment.
+ * Each line has a name, an address, an optional role and optional tags, separated by white space, a comma or a
+ * semicolon. # starts a comment.
  *
  *   web1  10.0.0.1
- *   web2  [2001:db8::2]:4200
+ *   web2  [2001:db8::2]:4200  role=web zone=a
  *   web3  web3.example.org  non-voting
  *
- * An IP address may have a prefix length, and may come first, as in /etc/hosts. A header such as "Hostname,IP,Role"
+ * An IP address may have a prefix length, and may come first, as in /etc/hosts. A header such as "Hostname,IP,Role,Tags"
  * sets the order of the columns, and those with other headings are ignored.
  *
  * A DNS name must contain a dot, or equal the name of the server. Otherwise an unknown heading would become a member
  * that never starts. */
 #ifndef P2POS_CLI_LOCAL_HOST_LIST_H
 #define P2POS_CLI_LOCAL_HOST_LIST_H
+
+#include <jansson.h>
 
 #include "cli/cli.h"
 #include "proto/multi/maddr.h"
@@ -27,6 +29,7 @@ struct listed_host {
 	struct maddr quic, tcp; /* both have room for a peer ID */
 	unsigned port;
 	bool is_non_voting;
+	json_t *tags; /* owned; NULL if it has none */
 	size_t line;
 };
 

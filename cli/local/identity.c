@@ -175,7 +175,8 @@ int identity_refuse_cluster(struct cli *c, const struct place *p)
 {
 	return out_fail(c, CLI_CANTCREAT,
 		"nothing was changed; to start over, stop p2posd, move that file away and repeat this command",
-		"%s already belongs to a node of another cluster", p->config);
+		"%s already belongs to a node of another cluster, which counts on that node until an admin removes it",
+		p->config);
 }
 
 int identity_check_cluster(

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "cli/local/edit.h"
+#include "cli/local/json_input.h"
 #include "cli/local/secret.h"
 #include "cli/ui/out.h"
 #include "config/config.h"
@@ -138,7 +139,7 @@ char *place_find_admin_key(const struct cli *c)
 	char *dir, *found;
 
 	place_locate(c, &p);
-	config = json_load_file(p.config, 0, NULL);
+	config = json_input_load(p.config, 0);
 	dir = place_keys_dir(&p, out_text(config, "cluster_id"));
 	(void)buf_printf(&where, "@%s/admin.key", dir);
 	found = config && access(buf_cstr(&where) + 1, F_OK) == 0 ? xstrdup(buf_cstr(&where)) : NULL;

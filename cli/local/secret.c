@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "cli/local/edit.h"
+#include "cli/local/json_input.h"
 #include "cli/local/key_file.h"
 #include "cli/local/passphrase.h"
 #include "cli/local/node_paths.h"
@@ -48,10 +49,20 @@ int secret_read_fd(struct cli *c, int fd, const char *name, struct buf *out)
 	}
 }
 
+int secret_open(struct cli *c, const char *what, const char *where, int *ret_fd)
+{
+	const char *path = where[0] == '@' ? where + 1 : where;
+
+	*ret_fd = strcmp(where, "-") == 0 ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0) : open(path, O_RDONLY | O_CLOEXEC);
+	if (*ret_fd < 0)
+		return out_fail(c, errno == EACCES ? CLI_NOPERM : CLI_NOINPUT, NULL, "cannot open %s (%s): %s", path,
+			what, strerror(errno));
+	return 0;
+}
+
 int secret_read_bytes(struct cli *c, const char *what, const char *where, enum secret_form form,
 	struct buf *out)
 {
-	const char *path = where[0] == '@' ? where + 1 : where;
 	int fd, code;
 
 	if (strcmp(where, "-") == 0)
@@ -59,11 +70,10 @@ int secret_read_bytes(struct cli *c, const char *what, const char *where, enum s
 	if (where[0] != '@' && form == SECRET_MARKED)
 		return out_fail(c, CLI_USAGE, "use @FILE, or - for standard input",
 			"%s cannot be given directly on the command line", what);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return out_fail(c, errno == EACCES ? CLI_NOPERM : CLI_NOINPUT, NULL, "cannot open %s (%s): %s",
-			path, what, strerror(errno));
-	code = secret_read_fd(c, fd, path, out);
+	code = secret_open(c, what, where, &fd);
+	if (code)
+		return code;
+	code = secret_read_fd(c, fd, where[0] == '@' ? where + 1 : where, out);
 	close(fd);
 	return code;
 }
@@ -93,7 +103,7 @@ int secret_read(struct cli *c, const char *what, const char *where, enum secret_
 const char *secret_json_flaw(struct bytes text, char *to)
 {
 	json_error_t why;
-	json_t *doc = json_loadb((const char *)text.at, text.len, JSON_REJECT_DUPLICATES | JSON_DECODE_ANY, &why);
+	json_t *doc = json_input_parse(text, JSON_REJECT_DUPLICATES | JSON_DECODE_ANY, &why);
 
 	to[0] = '\0';
 	if (!doc) {
@@ -289,6 +299,14 @@ int secret_rewrite_line(struct cli *c, const char *path, const char *line)
 int secret_create_line(struct cli *c, const char *path, const char *line)
 {
 	return put_line(c, path, line, secret_create);
+}
+
+void secret_protect_stdout(void)
+{
+	struct stat st;
+
+	if (fstat(STDOUT_FILENO, &st) == 0 && S_ISREG(st.st_mode) && st.st_size == 0)
+		(void)fchmod(STDOUT_FILENO, st.st_mode & S_IRWXU); /* the file of another user keeps its mode */
 }
 
 int secret_mkdir(struct cli *c, const char *path)

@@ -22,7 +22,9 @@ int secret_read(struct cli *c, const char *what, const char *where, enum secret_
 /* The same of what need not be text. */
 int secret_read_bytes(struct cli *c, const char *what, const char *where, enum secret_form form,
 	struct buf *out);
-/* The same from an open descriptor. `name` is for the error message. */
+/* Opens "FILE", "@FILE" or "-" to be read as a stream. The caller closes the descriptor. */
+int secret_open(struct cli *c, const char *what, const char *where, int *ret_fd);
+/* As secret_read_bytes(), from an open descriptor. `name` is for the error message. */
 int secret_read_fd(struct cli *c, int fd, const char *name, struct buf *out);
 
 /* Where a text stops being JSON, to follow "FILE is no ...": ": line 3, column 2: ...", or "" when it is. `to`
@@ -54,6 +56,9 @@ int secret_rewrite_line(struct cli *c, const char *path, const char *line);
  * and that is CLI_CANTCREAT. */
 int secret_create(struct cli *c, const char *path, struct bytes content);
 int secret_create_line(struct cli *c, const char *path, const char *line);
+
+/* If the standard output is an empty file, as after `> node.key`, only its owner can read it from now on. */
+void secret_protect_stdout(void);
 
 /* Makes a directory of mode 0700 unless it is there. */
 int secret_mkdir(struct cli *c, const char *path);

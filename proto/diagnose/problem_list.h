@@ -214,13 +214,13 @@
 		.summary = "the database was deleted or replaced while p2posd was running", \
 		.remedy = "move the former files back, or restart p2posd", .is_local = true) \
 	X(RESTART_WOULD_FAIL, "restart_would_fail", WARNING, .summary = "p2posd would not start again on this server", \
-		.remedy = "correct that before the next restart or boot, and check the result: p2posctl can restart", \
+		.remedy = "correct that before the next restart or boot, and check the result: p2posctl can restart --hold 0", \
 		.is_local = true) \
 	X(NOT_ENABLED, "not_enabled", WARNING, .summary = "p2posd is not enabled, so it would not start at boot", \
 		.remedy = "enable it: systemctl enable p2posd", .is_local = true) \
 	X(MEMBER_CANNOT_RESTART, "member_cannot_restart", WARNING, .noun = "member", \
 		.one = "would not return after a reboot", .many = "would not return after a reboot", \
-		.remedy = "find the cause on that server: p2posctl can restart", .wait_min = 15) \
+		.remedy = "find the cause on that server: p2posctl can restart --hold 0", .wait_min = 15) \
 	X(RESTORED_ALONE, "restored_alone", WARNING, \
 		.summary = "this server was restored as the only voter, and no member has confirmed that", \
 		.remedy = "if voters were added after the backup, name one: p2posctl bootstrap add ADDR; " \
@@ -258,6 +258,13 @@
 	X(MEMBER_TOO_OLD, "member_too_old", WARNING, .noun = "member", .one = "runs an unsupported release", \
 		.many = "run an unsupported release", \
 		.remedy = "upgrade that member to 20270104-2200 first, or remove it") \
+	X(TAG_NOT_GRANTED, "tag_not_granted", WARNING, .summary = "a member claims a tag that no admin has granted", \
+		.remedy = "grant it, or deny it with --remove: p2posctl member tag ID KEY=VALUE --admin-key @admin.key", \
+		.wait_min = 5) \
+	X(DESCRIPTION_UNSIGNED, "description_unsigned", WARNING, \
+		.summary = "an older tool has changed the membership without the description", \
+		.remedy = "sign both again on this node: p2posctl member re-sign --admin-key @admin.key", .wait_min = 5, \
+		.is_local = true) \
 	X(MEMBER_OFFLINE, "member_offline", NOTE, .noun = "voter", .one = "is offline", .many = "are offline", \
 		.remedy = REMEDY_EXPLAIN, .rules = "P2posMemberDown", .event = "member_lost", \
 		.causes = "no_standby no_tolerance network_down voters_stalled") \
@@ -267,8 +274,12 @@
 		.many = "have discarded commits in the last day") \
 	X(STILL_DRAINED, "still_drained", NOTE, .summary = "this server has been drained for a day or more", \
 		.remedy = "if its maintenance is over: p2posctl node undrain") \
-	X(BACKUP_OUTDATED, "backup_outdated", NOTE, .summary = "the voters have changed since the last backup", \
+	X(BACKUP_OUTDATED, "backup_outdated", NOTE, \
+		.summary = "the voters or the revoked admins have changed since the last backup", \
 		.remedy = "make a new backup, and delete the older ones: p2posctl node backup FILE") \
+	X(DESCRIPTION_IGNORED, "description_ignored", NOTE, \
+		.summary = "a member runs an older release, which ignores the cluster description", \
+		.remedy = "upgrade that member") \
 	X(QUORUM_NEEDS_RELAY, "quorum_needs_relay", NOTE, .summary = "the quorum depends on one relay", \
 		.remedy = "make another member directly reachable") \
 	X(SYSTEM_KEY_NEW, "system_key_new", NOTE, .summary = "a new system key is not in use yet", \

@@ -17,6 +17,8 @@
 	"sign with another admin key; to create one: p2posctl admin new --cluster NAME --system-key @system.key " \
 	"--out DIR"
 
+#define RPC_DETAIL_CATCHING_UP "catching_up" /* of NOT_READY: it usually ends within seconds */
+
 /* X(id, code, "reason", exit, "sentence", "hint") */
 #define RPC_ERROR_LIST(X)                                                                          \
 	X(PARSE, -32700, "parse_error", 65, "the request is not valid JSON",                       \

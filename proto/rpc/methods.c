@@ -60,7 +60,7 @@ static const enum rpc_method_id for_pages[] = {
 	METHOD_STATUS_LOCAL, METHOD_STATUS_CLUSTER, METHOD_STATUS_NODES, METHOD_MEMBER_LIST, METHOD_MEMBER_GET,
 	METHOD_MEMBER_HISTORY, METHOD_MEMBER_PENDING, METHOD_MEMBER_EXPORT, METHOD_MEMBER_EVIDENCE, METHOD_MEMBER_PLAN,
 	METHOD_MEMBER_VERIFY, METHOD_PEER_LIST, METHOD_PEER_GET, METHOD_LEASE_LIST, METHOD_LEASE_GET, METHOD_INVITE_LIST,
-	METHOD_TIMELINE_GET, METHOD_SERVICE_LIST, METHOD_SERVICE_GET, METHOD_NODE_CHECK,
+	METHOD_TIMELINE_GET, METHOD_SERVICE_LIST, METHOD_SERVICE_GET, METHOD_NODE_CHECK, METHOD_CLUSTER_EXPORT,
 };
 
 static const enum rpc_method_id for_operators[] = {
@@ -100,6 +100,47 @@ bool rpc_method_is_for_operators(const struct rpc_method *m)
 bool rpc_method_is_for_local_page(const struct rpc_method *m)
 {
 	return is_among(for_local_page, sizeof(for_local_page) / sizeof(for_local_page[0]), m);
+}
+
+/* Programs call these in their normal work, or they change nothing. */
+static const enum rpc_method_id unrecorded[] = {
+	METHOD_SERVICE_REPORT,
+	METHOD_SERVICE_EVIDENCE,
+	METHOD_LEASE_TAKE,
+	METHOD_LEASE_LEAVE,
+	METHOD_LEASE_STORE,
+	METHOD_NOTIFY_CLAIM,
+	METHOD_INVITE_WATCH,
+	METHOD_NODE_RESTARTING,
+	METHOD_MEMBER_CONFIRM,
+	METHOD_MEMBER_SYNC,
+	METHOD_PEER_CONNECT,
+	METHOD_PEER_PING,
+	METHOD_PEER_PERF,
+	METHOD_PEER_IDENTIFY,
+	METHOD_PEER_TRACE,
+	METHOD_BOOTSTRAP_RUN,
+	METHOD_AUTOTLS_TEST,
+	METHOD_ASSIST_GET,
+	METHOD_HTTP_TOKEN_LIST,
+	METHOD_DB_CHECK,
+	METHOD_DB_BACKUP,
+	METHOD_DEBUG_MEMORY,
+	METHOD_DEBUG_STREAMS,
+	METHOD_DEBUG_TIMERS,
+};
+
+/* Messages, files, contacts and groups are private, whereas every member and reader sees the timeline. */
+bool rpc_method_is_operation(const struct rpc_method *m)
+{
+	switch (m->id) {
+#define X(id, name, role, about, params, errors) case METHOD_##id:
+		RPC_MESSAGE_METHODS(X) return false;
+#undef X
+	default:
+		return m->role == RPC_ROLE_ADMIN &&
+		       !is_among(unrecorded, sizeof(unrecorded) / sizeof(unrecorded[0]), m);
+	}
 }
 
 const char *rpc_method_nearest(const char *name)

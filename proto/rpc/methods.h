@@ -44,7 +44,8 @@
 
 #define RPC_NODE_METHODS(X)                                                                        \
 	X(RPC_HELLO, "rpc.hello", READER, "Show the server's version and this client's role",      \
-		(P(version, TEXT, MAY, "the client's version, to find outdated supervisors")), ())         \
+		(P(version, TEXT, MAY, "the client's version, to find outdated supervisors")          \
+		 P(user, TEXT, MAY, "from root only: the user behind sudo, who is then the author of operations")), ()) \
 	X(RPC_LIST, "rpc.list", READER, "List all methods", (), ())                                \
 	X(RPC_DESCRIBE, "rpc.describe", READER, "Describe a method: its role, parameters, result and errors", \
 		(P(method, TEXT, MUST, "the method name")),                                        \
@@ -73,6 +74,7 @@
 		 P(background, BOOL, MAY,                                                          \
 			"with safe: return at once, and report through node.check; the default timeout is 5 minutes") \
 		 P(permanent, BOOL, MAY, "with safe: the node will be removed, so do not check quorum") \
+		 P(borrow, BOOL, MAY, "do not become a user of an existing drain, as the caller will not undrain") \
 		 P(force, BOOL, MAY,                                                               \
 			"drain even if a service goes down; with safe, only one that has no other candidate")), \
 		(E(BUSY) E(TIMEOUT) E(OUTAGE)))                                                    \
@@ -85,7 +87,11 @@
 		 P(members, TEXTS, MAY, "all members after the change to publish, as a draft lists them")), \
 		(E(NOT_FOUND)))                                                                    \
 	X(NODE_UNDRAIN, "node.undrain", ADMIN, "Return a drained node to service",                 \
-		(), (E(BUSY)))                                                                     \
+		(P(force, BOOL, MAY, "also end the drain of another user")), (E(BUSY)))            \
+	X(NODE_RESERVE_RESTART, "node.reserve_restart", ADMIN, "Keep the other nodes from restarting until this one has stopped", \
+		(P(upgrade, BOOL, MAY, "also end it when p2posd has restarted") \
+		 P(local, BOOL, MAY, "take no lease, and only keep new jobs and commands off this node") \
+		 P(cancel, BOOL, MAY, "end the reservation")), (E(BUSY) E(TIMEOUT)))  \
 	X(NODE_CONFIRM, "node.confirm", ADMIN, "Confirm that a restored node is still the only voter", \
 		(), (E(UNSUPPORTED)))                                                               \
 	X(NODE_EXPLAIN, "node.explain", READER, "Explain the current state and what would change it", \
@@ -98,7 +104,9 @@
 		 P(until, TIME, MAY, "only events at or before this time")                         \
 		 P(limit, UINT, MAY, "number of most recent events per member, up to 1000; default: none") \
 		 P(links, BOOL, MAY, "include each member's direct connections")                   \
-		 P(max_routine, UINT, MAY, "as for timeline.get")), ())                            \
+		 P(peer, PEER, MAY, "as for timeline.get, plus clock jumps and, without service, starts; older members ignore it") \
+		 P(service, TEXT, MAY, "as for timeline.get, plus clock jumps; older members ignore it") \
+		 P(max_routine, UINT, MAY, "as for timeline.get")), (E(NOT_FOUND)))                \
 	X(MEMBER_LIST, "member.list", READER, "List the members and their status",                 \
 		(P(max_age_ms, UINT, MAY, "on a non-voting member: ask the voters if its list is older")), ()) \
 	X(MEMBER_GET, "member.get", READER, "Show the details of a member",                        \
@@ -117,6 +125,7 @@
 	X(MEMBER_EXPORT, "member.export", READER, "Export a signed snapshot exactly as it was received", \
 		(P(hash, TEXT, MAY,                                                                \
 			"hash or unique hash prefix of an earlier snapshot; default: the current snapshot")), (E(UNCONFIGURED) E(NOT_FOUND) E(STORAGE))) \
+	X(CLUSTER_EXPORT, "cluster.export", READER, "Export the cluster description as a file to edit", (), (E(UNCONFIGURED))) \
 	X(MEMBER_EVIDENCE, "member.evidence", READER,                                              \
 		"Export two conflicting snapshots with the same issue time as verifiable evidence", \
 		(P(hash, TEXT, MAY, "hash or unique hash prefix of either snapshot; default: the newest pair")), (E(NOT_FOUND) E(STORAGE))) \
@@ -132,6 +141,13 @@
 		 P(demote, TEXTS, MAY, "members that become non-voting")                           \
 		 P(only_non_voting, BOOL, MAY, "with remove: keep the voters")                     \
 		 P(offline_for_ms, UINT, MAY, "with remove: keep members that have not been offline this long") \
+		 P(description, OBJECT, MAY, "the complete new description, as from cluster.export") \
+		 P(overwrite, BOOL, MAY, "ignore that its `revision` is outdated")                 \
+		 P(tag, TEXT, MAY, "a member or a selector whose tags to change")                  \
+		 P(set_tags, TEXTS, MAY, "with tag: KEY=VALUE to grant")                           \
+		 P(remove_tags, TEXTS, MAY, "with tag: KEY or KEY=VALUE to withdraw, or to deny")  \
+		 P(added_tags, OBJECT, MAY, "the tags of added members by peer ID; default: those of their invitations") \
+		 P(hand_over, BOOL, MAY, "the one added member gets the name, tags and services of the one removed") \
 		 P(snapshot, OBJECT, MAY, "a signed snapshot whose effect to show; other parameters are ignored")), \
 		(E(UNCONFIGURED) E(ADMIN_PROOF_INVALID) E(SNAPSHOT_STALE) E(SNAPSHOT_REJECTED) E(NOT_FOUND) E(STORAGE))) \
 	X(MEMBER_PUBLISH, "member.publish", ADMIN, "Apply a signed snapshot and distribute it to the members", \
@@ -237,7 +253,8 @@
 #define RPC_SERVICE_METHODS(X)                                                                     \
 	X(SERVICE_LIST, "service.list", READER, "List the services of the cluster", (), ())        \
 	X(SERVICE_GET, "service.get", READER, "Show a service with its candidates and recent failovers", \
-		(P(service, TEXT, MUST, "the service name")), (E(NOT_FOUND)))                      \
+		(P(service, TEXT, MUST, "the service name")                                        \
+		 P(as_candidate, BOOL, MAY, "fail with `permission_denied` if this node may not run it")), (E(NOT_FOUND))) \
 	X(SERVICE_REPORT, "service.report", ADMIN,                                                 \
 		"Report the state of a service on this node; the report lasts until the end of this connection", \
 		(P(service, TEXT, MUST, "the service name")                                        \
@@ -268,19 +285,25 @@
 		(P(service, TEXT, MUST, "the service name")), (E(NOT_FOUND)))                      \
 	X(SERVICE_MOVE, "service.move", ADMIN, "Move a service to another node and wait until it works there", \
 		(P(service, TEXT, MUST, "the service name")                                        \
-		 P(peer, PEER, MAY, "a ready standby; default: the next one")), (E(NOT_FOUND) E(NOT_CONNECTED) E(TIMEOUT))) \
+		 P(peer, PEER, MAY, "a ready standby; default: the next one")), (E(NOT_FOUND) E(NOT_CONNECTED) E(BUSY) E(TIMEOUT))) \
 	X(SERVICE_PAUSE, "service.pause", ADMIN, "Suspend the holder's checks and the voluntary moves of a service", \
 		(P(service, TEXT, MUST, "the service name")), (E(UNCONFIGURED) E(NOT_FOUND)))       \
 	X(SERVICE_RESUME, "service.resume", ADMIN, "Resume a paused service",                      \
-		(P(service, TEXT, MUST, "the service name")), (E(UNCONFIGURED) E(NOT_FOUND)))       \
+		(P(service, TEXT, MUST, "the service name") P(force, BOOL, MAY, "also end the pause of another user")), \
+		(E(BUSY) E(UNCONFIGURED) E(NOT_FOUND)))       \
 	X(SERVICE_STOP, "service.stop", ADMIN, "Stop a service on all nodes, and keep it stopped", \
 		(P(service, TEXT, MUST, "the service name")), (E(UNCONFIGURED) E(NOT_FOUND) E(TIMEOUT))) \
 	X(SERVICE_START, "service.start", ADMIN, "Start a stopped service and wait until it works", \
-		(P(service, TEXT, MUST, "the service name")), (E(UNCONFIGURED) E(NOT_FOUND) E(TIMEOUT))) \
+		(P(service, TEXT, MUST, "the service name") P(force, BOOL, MAY, "also end the stop of another user")), \
+		(E(BUSY) E(UNCONFIGURED) E(NOT_FOUND) E(TIMEOUT))) \
 	X(SERVICE_RESTART, "service.restart", ADMIN, "Restart a service on its holder and wait until it works", \
-		(P(service, TEXT, MUST, "the service name")), (E(UNCONFIGURED) E(NOT_FOUND) E(TIMEOUT))) \
+		(P(service, TEXT, MUST, "the service name") P(force, BOOL, MAY, "also if another user has paused or stopped it")), \
+		(E(BUSY) E(UNCONFIGURED) E(NOT_FOUND) E(TIMEOUT))) \
 	X(SERVICE_RELOAD, "service.reload", ADMIN, "Ask this node's supervisor to read its service file again", \
 		(P(service, TEXT, MUST, "the service name")), (E(NOT_FOUND)))                      \
+	X(SERVICE_NOTE_CHANGE, "service.note_change", ADMIN,                                       \
+		"Record in the timeline that the client has changed this node's definition of a service", \
+		(P(service, TEXT, MUST, "the service name") P(action, TEXT, MUST, "add, set or remove")), ()) \
 	X(SERVICE_FORGET, "service.forget", ADMIN, "Remove a stopped or offline candidate from a service", \
 		(P(service, TEXT, MUST, "the service name")                                        \
 		 P(peer, PEER, MAY, "the candidate; default: this node")), (E(NOT_FOUND) E(BUSY)))
@@ -297,7 +320,7 @@
 		(E(UNCONFIGURED) E(NOT_FOUND) E(SNAPSHOT_REJECTED)))                               \
 	X(INVITE_LIST, "invite.list", READER, "List the invitations that this node knows", (), ()) \
 	X(INVITE_REVOKE, "invite.revoke", ADMIN, "Revoke an invitation",                           \
-		(P(id, TEXT, MUST, "the invitation ID, or a unique prefix of it")), (E(NOT_FOUND))) \
+		(P(id, TEXT, MUST, "the invitation ID, or a unique prefix of it")), (E(NOT_FOUND) E(UNCONFIRMED))) \
 	X(INVITE_WATCH, "invite.watch", ADMIN, "Tell this node to expect an approver for an invitation", \
 		(P(id, TEXT, MUST, "the invitation ID, or a unique prefix of it")                  \
 		 P(proof, OBJECT, MAY, "the admin proof with which the approver signs")            \
@@ -539,8 +562,10 @@
 		(P(since, TIME, MAY, "only events at or after this time")                          \
 		 P(until, TIME, MAY, "only events at or before this time")                         \
 		 P(limit, UINT, MAY, "number of most recent events, 1 to 1000; default: 200")     \
+		 P(peer, PEER, MAY, "only events about this node; the limit counts the matches")   \
+		 P(service, TEXT, MAY, "only events about this service, lease or job; likewise")   \
 		 P(max_routine, UINT, MAY, "omit routine events before the newest N records, 0 to 1000")), \
-		(E(STORAGE)))                                                                      \
+		(E(STORAGE) E(NOT_FOUND)))                                                         \
 	X(NOTIFY_CLAIM, "notify.claim", ADMIN, "Publish which incidents a notification hook is sending or has sent", \
 		(P(hook, TEXT, MUST, "identifies the hook on all members; 1 to 64 letters and digits") \
 		 P(claims, OBJECT, MUST, "up to 512 states, by the key and the time of the incident") \
@@ -608,6 +633,10 @@ bool rpc_method_is_for_pages(const struct rpc_method *m);
 bool rpc_method_is_for_operators(const struct rpc_method *m);
 /* Only the page of `p2posctl web` may call these: messages, files, contacts and bootstrap entries. */
 bool rpc_method_is_for_local_page(const struct rpc_method *m);
+
+/* Does it change the node or the cluster on behalf of an operator? The daemon records such a call with its author, and
+ * accepts the further parameter `reason`. */
+bool rpc_method_is_operation(const struct rpc_method *m);
 
 /* "reader" or "admin"; "none" for nobody. */
 const char *rpc_role_name(enum rpc_role role);

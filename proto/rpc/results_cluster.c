@@ -46,8 +46,10 @@ TYPE(Member, "")
 	FIELD(relay_peer_id, Id|null, "the relay; null for a direct connection")
 	FIELD(error, text|null, "of the last dial")
 	FIELD(version, text|null, "")
-	FIELD(tags, {text}, "")
+	FIELD(tags, {text}, "those that an admin has granted")
+	OPTIONAL(claimed_tags, {text}, "from its `node.tags`, and neither granted nor denied")
 	FIELD(drained_at, Time|null, "")
+	OPTIONAL(drained_by, [Authorship], "the users who rely on the drain")
 	FIELD(restarting, bool, "it has announced a restart")
 	FIELD(paths, [NetworkPath], "empty unless the connection has several")
 	OPTIONAL(ip, text|null, "one IP address of the member itself; only in `member.list` and `member.get`")
@@ -156,6 +158,7 @@ RESULT(member.history, "")
 	FIELD(snapshots, [StoredSnapshot], "")
 	FIELD(lost, [StoredSnapshot],
 		"those whose change was [overwritten by a concurrent one](../guides/membership.md#two-admins)")
+	ADDED(former_names, {text}, "the last names of removed members, by peer ID")
 	FIELD(revoked_admins, [Id], "every revoked admin key, ending with the most recent")
 	FIELD(admins, [KnownAdmin]|null, "null unless requested")
 	FIELD(dated_ahead, ReservedSnapshot|null,
@@ -221,6 +224,18 @@ TYPE(Warning, "")
 	OPTIONAL(subject, text|null, "in a plan: the name of a service or lease")
 	FIELD(text, text, "")
 
+TYPE(DescriptionChange, "")
+	FIELD(action, text, "`add` or `remove`")
+	FIELD(kind, text, "`name`, `tag`, `denial` (of a claimed tag), `admin`, `candidate`, or `services` for the first file")
+	OPTIONAL(peer_id, Id, "the member or admin")
+	OPTIONAL(service, text, "of a `candidate`")
+	FIELD(value, text, "")
+	OPTIONAL(in_effect, bool, "it only signs what the nodes already use")
+
+RESULT(cluster.export, "")
+	FIELD(description, object, "see description.schema.json")
+	FIELD(claimed, [DescriptionChange], "its tags that are not granted yet; only before the first `cluster apply`")
+
 TYPE(Plan, "")
 	FIELD(draft, object, "the document of proto/p2pos/draft.h, ready for `member diff` and `member sign`")
 	FIELD(changed, bool, "")
@@ -237,6 +252,9 @@ TYPE(Plan, "")
 	FIELD(voters_online, OnlineChange, "")
 	FIELD(state_after, State, "")
 	FIELD(warnings, [Warning], "")
+	OPTIONAL(description_changes, [DescriptionChange], "if the cluster has or gets a description")
+	OPTIONAL(revision, text, "likewise; that of `cluster.export` after the change")
+	OPTIONAL(added_tags, object, "likewise; the tags of `added`, by peer ID")
 
 RESULT_IS(member.plan, Plan,
 	"Without parameters, the draft has the current members. Without a snapshot, it has no base, and `add` or "
@@ -317,7 +335,7 @@ RESULT(invite.list, "")
 	FIELD(syncing, bool,
 		"the node is [catching up](../internals/p2pos.md#38-invitations), and every `pending` is empty")
 
-RESULT(invite.revoke, "")
+RESULT(invite.revoke, "Responds when a quorum has the revocation, also after `invite.make` with `instead`.")
 	FIELD(changed, bool, "")
 	FIELD(invite, Invite, "")
 

@@ -27,6 +27,11 @@ TYPE(Failure, "A peer that did not respond, or refused.")
 TYPE(PeerRef, "")
 	FIELD(peer_id, Id, "")
 
+TYPE(Authorship, "The origin of an operation, as reported by the node on which it was requested.")
+	FIELD(author, text, "a Unix user, `uid N`, or `admin NAME`")
+	OPTIONAL(author_reason, text, "the parameter `reason` of the request")
+	FIELD(peer_id, Id, "that node")
+
 TYPE(NodeSummary, "")
 	FIELD(peer_id, Id, "")
 	FIELD(name, text|null, "")
@@ -282,12 +287,17 @@ TYPE(Drained, "")
 	FIELD(told, uint, "those that acknowledged the change")
 
 RESULT(node.drain,
-	"Without `safe`, drains at once and takes up to 3 s. With it, runs the "
+	"Without `safe`, drains at once, and waits for the services that move, unless `force`. With it, runs the "
 	"[safe drain](rpc-methods.md#the-safe-drain). The drained state persists across restarts.")
 	INCLUDE(Drained)
 	FIELD(warnings, [Warning], "")
 	OPTIONAL(safe_to_stop, bool, "only with `safe`; false only with `background`")
 	OPTIONAL(reason, text, "only with `safe`: why the node is safe to stop, or what the drain waits for")
+
+RESULT(node.reserve_restart,
+	"Waits up to 15 s for the lease `restart`, and holds it for 2 minutes. A repetition in the first 3 minutes renews that. A stop of "
+	"p2posd without `node.restarting`, `node.drain` and `node.undrain` end it.")
+	FIELD(left_ms, uint, "")
 
 RESULT(node.confirm,
 	"Lets a restored sole voter grant leases. If voters were added after the backup, a lease can have two holders. Fails "
@@ -317,6 +327,7 @@ TYPE(Check, "")
 	FIELD(reason, text, "the first blocking consequence, or why the operation is safe")
 	FIELD(consequences, [Consequence], "the blocking ones first")
 	FIELD(drain, DrainProgress|null, "the current or last safe drain of this node")
+	OPTIONAL(takes_turn, bool, "for a stop or an upgrade: hold the lease `restart`, or another may stop too")
 
 RESULT_IS(node.check, Check, "")
 

@@ -98,6 +98,14 @@ int view_decode_invite(json_t *reply, const char *prefix, struct view_invite *re
 	return VIEW_FINISH(&r, ret, v);
 }
 
+const char *view_read_invite_id(const json_t *reply)
+{
+	const struct view_reader r = view_open(reply, &(struct view_error){0});
+	const struct view_reader invite = view_open_field(&r, "invite", VIEW_REQUIRED);
+
+	return view_read_text(&invite, "id", VIEW_REQUIRED);
+}
+
 json_t *view_list_invited(const json_t *reply)
 {
 	const struct view_reader r = view_open(reply, &(struct view_error){0});

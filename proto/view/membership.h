@@ -66,6 +66,8 @@ int view_decode_invite(json_t *reply, const char *prefix, struct view_invite *re
 /* From the same reply, or NULL: a new array of the peers that wait with an open invitation. One with more requests
  * than uses may have been stolen, so its peers are left out. */
 json_t *view_list_invited(const json_t *reply);
+/* From the reply to invite.make. May be NULL. */
+const char *view_read_invite_id(const json_t *reply);
 
 /* The reply to member.pending. */
 struct view_requests {
@@ -89,7 +91,7 @@ struct view_request view_get_request(const json_t *list, size_t i);
 struct view_plan {
 	VIEW_OF(Plan);
 	json_t *added, *removed, *added_non_voting, *promoted, *demoted; /* peer IDs */
-	json_t *warnings;
+	json_t *warnings, *description_changes, *added_tags;
 	bool stays_healthy FROM(state_after == "healthy");
 	VIEW_DERIVED;
 	json_t *base_hash; /* a string; NULL if the plan creates the first snapshot */

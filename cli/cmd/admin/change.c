@@ -8,6 +8,7 @@
 #include "cli/cmd/admin/sign.h"
 #include "cli/query.h"
 #include "cli/rpc.h"
+#include "cli/ui/description.h"
 #include "cli/ui/out.h"
 #include "proto/rpc/jsonrpc.h"
 #include "proto/view/operation.h"
@@ -106,13 +107,22 @@ static void pin_roles(json_t *params, json_t *non_voting)
 		json_object_set(params, "add_non_voting", non_voting);
 }
 
+static void pin_tags(json_t *params, json_t *added_tags)
+{
+	if (json_object_size(added_tags) > 0)
+		json_object_set(params, "added_tags", added_tags);
+}
+
 /* Returns whether the operator has seen every part of the plan. */
 static bool is_covered(const json_t *plan, const json_t *approved)
 {
 	const struct view_plan p = view_read_plan(plan), a = view_read_plan(approved);
 
 	return is_subset(p.added, a.added) && is_subset(p.added_non_voting, a.added_non_voting) &&
-	       is_subset(p.removed, a.removed) && is_subset(p.promoted, a.promoted) && is_subset(p.demoted, a.demoted);
+	       is_subset(p.removed, a.removed) && is_subset(p.promoted, a.promoted) &&
+	       is_subset(p.demoted, a.demoted) &&
+	       (json_array_size(p.description_changes) == 0 ||
+		       json_equal(p.description_changes, a.description_changes));
 }
 
 /* ---- retries ---- */
@@ -192,6 +202,7 @@ static int make_plan(struct run *r, json_t **ret_plan)
 	plan = view_read_plan(*ret_plan);
 	pin_peers(params, "add", plan.added);
 	pin_roles(params, plan.added_non_voting);
+	pin_tags(params, plan.added_tags);
 	pin_peers(params, "promote", plan.promoted);
 	pin_peers(params, "demote", plan.demoted);
 	pin_peers(params, "remove", plan.removed);
@@ -263,6 +274,7 @@ static json_t *repeat_params(const struct change *change)
 	json_t *params = json_pack("{s:O, s:O}", "add", plan.added, "remove", plan.removed);
 
 	pin_roles(params, plan.added_non_voting);
+	pin_tags(params, plan.added_tags);
 	return params;
 }
 
@@ -271,6 +283,9 @@ static void note_applied(struct run *r, json_t *plan)
 	r->has_applied = true;
 	if (!is_changed(plan))
 		return;
+	/* No prompt has shown them. The standard output of the older commands stays as their scripts know it. */
+	if (r->c->yes && !r->c->json && !r->c->field && !r->c->quiet)
+		description_show_changes(r->change->needs_full_admin ? stdout : stderr, plan, "description_changes");
 	json_decref(r->change->published);
 	r->change->published = json_incref(plan);
 	/* These servers have no open request any more, so a new choice would omit them if this snapshot loses. */
@@ -331,14 +346,20 @@ static int publish(struct run *r, json_t *plan, const struct snapshot *s)
 
 static int review(struct run *r, json_t *plan)
 {
+	const bool lacks_quorum = change_find_warning(plan, "no_quorum") && !cli_given(r->c, "force");
 	bool is_approved = r->approved && is_covered(plan, r->approved);
 	int code;
 
 	if (!has_key(r->c))
 		return out_fail_error(r->c, RPC_ERR_ADMIN_KEY_MISSING, "specify the key file: --admin-key @FILE", NULL,
 			"signing requires the admin key");
-	if (change_is_lockout(r->c, plan) && is_settling(r))
+	if ((lacks_quorum || change_is_lockout(r->c, plan)) && is_settling(r))
 		return RETRY;
+	if (lacks_quorum)
+		return out_fail_error(r->c, RPC_ERR_NO_QUORUM,
+			"try again when enough voters are online; see which are not: p2posctl explain", NULL,
+			r->has_applied ? "the change is not confirmed: this node has no quorum"
+				       : "nothing was changed: this node has no quorum");
 	code = r->change->typed && !is_approved ? unverified_refuse(r->c, r->change->typed, plan) : 0;
 	if (!code)
 		code = change_review(r->c, plan, is_approved);
@@ -378,6 +399,10 @@ static int carry_out(struct run *r, json_t *plan, const struct draft *d)
 	if (!needs_snapshot)
 		return confirm_current(r, plan);
 	code = review(r, plan);
+	if (!code && r->change->needs_full_admin)
+		code = draft_read_admin(r->c, d, &r->change->admin);
+	if (!code && r->change->needs_full_admin)
+		code = admin_require_full(r->c, &r->change->admin);
 	if (!code)
 		code = draft_sign_as(r->c, d, &r->change->admin, &s);
 	if (code)
@@ -417,6 +442,10 @@ static int attempt(struct run *r)
 
 	r->attempts++;
 	code = make_plan(r, &plan);
+	if (!code && r->change->ret_plan) {
+		json_decref(*r->change->ret_plan);
+		*r->change->ret_plan = json_incref(plan);
+	}
 	if (!code && r->attempts == 1)
 		note_kept(r->c, plan);
 	if (!code && cli_given(r->c, "dry-run"))

@@ -16,7 +16,10 @@
 #include "cli/cmd/admin/change.h"
 #include "cli/cmd/admin/invite.h"
 #include "cli/cmd/admin/sign.h"
+#include "cli/local/json_input.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
+#include "cli/ui/description.h"
 #include "cli/ui/out.h"
 #include "cli/ui/roles.h"
 #include "proto/base/mem.h"
@@ -60,6 +63,7 @@ void change_show_difference(FILE *to, const json_t *plan)
 	print_ids(to, "-", plan, "removed", "removed_names");
 	print_ids(to, "promote", plan, "promoted", "promoted_names");
 	print_ids(to, "demote", plan, "demoted", "demoted_names");
+	description_show_changes(to, plan, "description_changes");
 	fprintf(to, "Members %lld -> %lld, ", at(plan, "members", "before"), at(plan, "members", "after"));
 	if (roles_are_planned(plan))
 		fprintf(to, "voters %lld -> %lld, ", at(plan, "voters", "before"), at(plan, "voters", "after"));
@@ -131,10 +135,9 @@ static int refuse_lock_out(struct cli *c, const json_t *warning)
 		"the change would cause a lockout: %s", out_text(warning, "text"));
 }
 
-/* Returns NULL if the plan has none of that type. */
-static const json_t *find_warning(const json_t *plan, const char *type)
+json_t *change_find_warning(const json_t *plan, const char *type)
 {
-	const json_t *w;
+	json_t *w;
 	size_t i;
 
 	json_array_foreach(json_object_get(plan, "warnings"), i, w)
@@ -145,7 +148,7 @@ static const json_t *find_warning(const json_t *plan, const char *type)
 
 static struct signing_facts collect_signing_facts(struct cli *c, const json_t *plan)
 {
-	return (struct signing_facts){.has_clock_skew = find_warning(plan, "clock_skew") != NULL,
+	return (struct signing_facts){.has_clock_skew = change_find_warning(plan, "clock_skew") != NULL,
 		.locks_out = locks_out(plan) != NULL,
 		.is_forced = cli_given(c, "force"),
 		.is_confirmed = c->yes};
@@ -159,7 +162,7 @@ static int check_clock(struct cli *c, const json_t *plan)
 		return CLI_OK;
 	return out_fail_reason(c, CLI_FAILED, 0, "clock_skew",
 		"correct the clock, or sign on another machine; to sign anyway: --force",
-		NULL, "nothing was signed: %s", out_text(find_warning(plan, "clock_skew"), "text"));
+		NULL, "nothing was signed: %s", out_text(change_find_warning(plan, "clock_skew"), "text"));
 }
 
 /* Confirmed in proportion: y for a change, the cluster's name for one that could lock people out. */
@@ -316,7 +319,7 @@ int cmd_member_publish(struct cli *c)
 		return code;
 	}
 	if (!code) {
-		doc = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
+		doc = json_input_parse(buf_bytes(&text), JSON_REJECT_DUPLICATES, NULL);
 		if (!json_is_object(doc)) {
 			json_decref(doc);
 			doc = NULL;
@@ -341,14 +344,29 @@ int cmd_member_publish(struct cli *c)
 
 /* ---- plan, sign, publish in one ---- */
 
-static int run_change(struct cli *c, struct change *take_change)
+/* Like an unconfirmed change, a description is a temporary failure while some members act against it. */
+static int print_with_older_members(struct cli *c, const json_t *plan, json_t *take_result)
 {
-	json_t *result;
+	json_t *pending = change_find_warning(plan, "description_pending"), *warnings = json_array();
+
+	(void)json_array_extend(warnings, json_object_get(take_result, "warnings")); /* it may have none */
+	json_array_append(warnings, pending ? pending : change_find_warning(plan, "description_ignored"));
+	json_object_set_new(take_result, "warnings", warnings);
+	if (pending)
+		out_note(
+			c, "The description is published, but takes effect on older members only after their upgrade.");
+	return out_result(c, take_result, pending ? CLI_TEMPFAIL : CLI_OK, print_published_warned);
+}
+
+int change_run(struct cli *c, struct change *take_change)
+{
+	json_t *result, **plan = take_change->ret_plan;
 	int code = change_apply(c, take_change, &result);
 
 	change_deinit(take_change);
 	if (code)
 		return code;
+	take_change->is_published = !cli_given(c, "dry-run");
 	if (cli_given(c, "dry-run")) {
 		const bool may_refuse = !cli_given(c, "force") && view_read_change(result) != VIEW_UNCHANGED;
 		const char *blocker = may_refuse ? consequences_read_blocker(result, false) : NULL;
@@ -359,12 +377,15 @@ static int run_change(struct cli *c, struct change *take_change)
 	}
 	if (json_is_true(json_object_get(result, "changed")))
 		bundle_update_file(c);
+	if (plan && (change_find_warning(*plan, "description_pending") ||
+			    change_find_warning(*plan, "description_ignored")))
+		return print_with_older_members(c, *plan, result);
 	return out_result(c, result, CLI_OK, c->yes || !cli_given(c, "admin-key") ? print_published_warned : print_published);
 }
 
 int change_members(struct cli *c, json_t *take_params)
 {
-	return run_change(c, &(struct change){.params = take_params});
+	return change_run(c, &(struct change){.params = take_params});
 }
 
 static json_t *words(int n, char **v)
@@ -429,7 +450,7 @@ static json_t *find_addresses(struct cli *c, const json_t *ids)
 static int approve(struct cli *c, const json_t *ids, struct change *take_change)
 {
 	json_t *addrs = find_addresses(c, ids);
-	int code = run_change(c, take_change);
+	int code = change_run(c, take_change);
 
 	if (!code && !cli_given(c, "dry-run"))
 		config_add_bootstrap(c, addrs);
@@ -466,7 +487,7 @@ int cmd_member_add(struct cli *c)
 	json_t *typed = words(c->argc, c->argv);
 	json_t *params = json_pack("{s:O}", change_name_add_param(cli_given(c, "non-voting")), typed);
 
-	return run_change(c, &(struct change){.params = params, .typed = typed});
+	return change_run(c, &(struct change){.params = params, .typed = typed});
 }
 
 int cmd_member_approve(struct cli *c)
@@ -494,7 +515,7 @@ int cmd_member_approve(struct cli *c)
 /* One snapshot makes both changes, so the quorum does not grow while the old member is offline. */
 int cmd_member_replace(struct cli *c)
 {
-	json_t *done = replacement_find_done(c), *removed, *added, *promoted = NULL;
+	json_t *done = replacement_find_done(c), *removed, *added, *promoted = NULL, *description, *params;
 	bool is_non_voting;
 	int code;
 
@@ -509,7 +530,12 @@ int cmd_member_replace(struct cli *c)
 		json_decref(added);
 		return code;
 	}
-	return approve_peers(c, added, is_non_voting, json_pack("{s:o, s:O*}", "remove", removed, "promote", promoted));
+	params = json_pack("{s:o, s:O*}", "remove", removed, "promote", promoted);
+	description = reply_try(c, "cluster.export", NULL); /* a daemon without this method refuses the parameter */
+	if (description)
+		json_object_set_new(params, "hand_over", json_true());
+	json_decref(description);
+	return approve_peers(c, added, is_non_voting, params);
 }
 
 int cmd_member_remove(struct cli *c)
@@ -547,7 +573,7 @@ int cmd_member_set(struct cli *c)
 	json_t *ids;
 	int code = member_file_read(c, c->argv[0], &ids);
 
-	return code ? code : run_change(c, &(struct change){.params = json_pack("{s:O}", "set", ids), .typed = ids});
+	return code ? code : change_run(c, &(struct change){.params = json_pack("{s:O}", "set", ids), .typed = ids});
 }
 
 static int rollback_to(struct cli *c, const char *which, json_t **ret_params)
@@ -594,7 +620,7 @@ int cmd_member_rollback(struct cli *c)
 
 int cmd_member_re_sign(struct cli *c)
 {
-	return run_change(c, &(struct change){.params = json_object(), .is_renewal = true});
+	return change_run(c, &(struct change){.params = json_object(), .is_renewal = true});
 }
 
 /* A script may sign the draft unread. Returns 0 with the plan, or the exit code. */

@@ -61,27 +61,37 @@ static int read_options(struct cli *c, json_t *params)
 	return 0;
 }
 
-static int create_invite(struct cli *c, json_t *take_params)
+static int create_invite(struct cli *c, const char *replaced)
 {
-	json_t *r;
-	int code = read_options(c, take_params);
+	json_t *params = json_pack("{s:s*}", "instead", replaced), *r, *revoked = NULL;
+	int code = read_options(c, params);
 
 	if (code) {
-		json_decref(take_params);
+		json_decref(params);
 		return code;
 	}
-	code = rpc_call(c, "invite.make", take_params, 0, &r);
-	return code ? code : out_result(c, r, CLI_OK, print_created);
+	code = rpc_call(c, "invite.make", params, 0, &r);
+	if (code)
+		return code;
+	if (replaced) /* it is revoked already, and this waits for a quorum */
+		code = rpc_call(c, "invite.revoke", json_pack("{s:s}", "id", replaced), 0, &revoked);
+	json_decref(revoked);
+	if (!code)
+		return out_result(c, r, CLI_OK, print_created);
+	/* Its secret is never printed, so this revocation needs no quorum. */
+	json_decref(reply_try(c, "invite.revoke", json_pack("{s:s*}", "id", view_read_invite_id(r))));
+	json_decref(r);
+	return code;
 }
 
 int cmd_invite(struct cli *c)
 {
-	return create_invite(c, json_object());
+	return create_invite(c, NULL);
 }
 
 int cmd_invite_reissue(struct cli *c)
 {
-	return create_invite(c, json_pack("{s:s}", "instead", c->argv[0]));
+	return create_invite(c, c->argv[0]);
 }
 
 static void print_revoked(struct cli *c, json_t *r)

@@ -48,6 +48,8 @@ int cmd_key_generate(struct cli *c)
 	key_public_of(&k, &pub);
 	key_private_text(&k, text);
 	r = identity(&pub);
+	if (!out)
+		secret_protect_stdout();
 	if (out) {
 		code = secret_create_line(c, out, text);
 		json_object_set_new(r, "file", json_string(out));
@@ -206,6 +208,8 @@ int cmd_keygen(struct cli *c)
 	struct key_pair node;
 	int code = l.dir ? secret_mkdir(c, l.dir) : 0;
 
+	if (!l.dir)
+		secret_protect_stdout();
 	if (!code)
 		code = node_key(c, &node);
 	if (!code) {

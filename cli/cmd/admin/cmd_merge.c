@@ -8,9 +8,12 @@
 #include "cli/local/secret.h"
 #include "cli/query.h"
 #include "cli/rpc.h"
+#include "cli/ui/description.h"
 #include "cli/ui/out.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
+#include "proto/description/diff.h"
+#include "proto/description/edit.h"
 #include "proto/rpc/errors.h"
 
 /* Finds the newest common ancestor of both snapshots. `ret` stays empty if this node does not have it. */
@@ -151,6 +154,70 @@ int change_check_base(struct cli *c, const json_t *list, const char *hint)
 	return code;
 }
 
+/* Returns the current description with the tags that add_tags() grants, without the members that `change` lacks. */
+static json_t *predict_description(
+	const struct snapshot *change, const struct snapshot *current, const struct member_diff *d)
+{
+	json_t *merged = description_edit(current->granted), *value;
+	struct member_list members;
+	const char *key;
+
+	for (size_t i = 0; i < d->added.count; i++)
+		json_object_foreach (description_get_tags(change->granted, &d->added.peers[i]), key, value)
+			(void)description_set_tag(merged, &d->added.peers[i],
+				(struct metadata_tag){
+					bytes_str(key), bytes_str(json_string_value(value))}); /* they are valid */
+	member_list_from_snapshot(&members, change, NULL);
+	description_finish(merged, &members);
+	member_list_deinit(&members);
+	return merged;
+}
+
+/* The current description stays. Refuses a merge that would thereby drop a grant or a withdrawal of `change`. */
+static int check_description(struct cli *c, const struct snapshot *base, const struct snapshot *change,
+	const struct snapshot *current, const struct member_diff *d)
+{
+	json_t *merged = predict_description(change, current, d), *lost = json_array(), *x, *y;
+	json_t *made = description_diff(base->granted, change->granted);
+	json_t *lacking = description_diff(merged, change->granted);
+	json_t *data = json_pack("{s:o}", "description_changes", lost);
+	size_t i, k;
+
+	json_array_foreach (made, i, x)
+		json_array_foreach (lacking, k, y)
+			if (json_equal(x, y))
+				json_array_append(lost, x);
+	json_decref(merged);
+	json_decref(made);
+	json_decref(lacking);
+	if (json_array_size(lost) == 0) {
+		json_decref(data);
+		return 0;
+	}
+	if (!c->json) {
+		fputs("The current description stays. It lacks these changes of that snapshot:\n", stderr);
+		description_show_changes(stderr, data, "description_changes");
+	}
+	return out_fail_reason(c, CLI_FAILED, 0, "description_conflict", NULL, data,
+		"nothing was changed: a change of the description cannot be merged; repeat its command instead");
+}
+
+/* The join requests, from which the daemon takes the tags, are used up. */
+static json_t *add_tags(json_t *params, const struct member_diff *d, const struct snapshot *change)
+{
+	json_t *tags = json_object();
+	char id[PEER_ID_TEXT_SIZE];
+
+	for (size_t i = 0; i < d->added.count; i++)
+		if (description_get_tags(change->granted, &d->added.peers[i]))
+			json_object_set(tags, peer_id_text(&d->added.peers[i], id),
+				description_get_tags(change->granted, &d->added.peers[i]));
+	if (json_object_size(tags) > 0)
+		json_object_set(params, "added_tags", tags);
+	json_decref(tags);
+	return params;
+}
+
 int cmd_member_merge(struct cli *c)
 {
 	const char *which = c->argc ? c->argv[0] : NULL;
@@ -161,6 +228,8 @@ int cmd_member_merge(struct cli *c)
 							      : history_fetch(c, which, &change);
 
 	if (!code)
+		(void)snapshot_check_description(&change); /* a forged one is gone */
+	if (!code)
 		code = history_fetch_current(c, &current);
 	if (!code)
 		code = find_base(c, &change, &current, &base);
@@ -169,7 +238,9 @@ int cmd_member_merge(struct cli *c)
 			"this node does not have the snapshot that the change was based on");
 	if (!code) {
 		member_diff_missing(&base, &change, &current, &d);
-		code = change_members(c, encode_params(&d));
+		code = change.description.body ? check_description(c, &base, &change, &current, &d) : 0;
+		if (!code)
+			code = change_members(c, add_tags(encode_params(&d), &d, &change));
 		member_diff_deinit(&d);
 	}
 	snapshot_deinit(&change);

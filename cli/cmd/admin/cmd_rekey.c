@@ -16,6 +16,7 @@
 #include "cli/cmd/admin/confirm.h"
 #include "cli/cmd/admin/sign.h"
 #include "cli/commands.h"
+#include "cli/local/json_input.h"
 #include "cli/query.h"
 #include "cli/reply.h"
 #include "cli/rpc.h"
@@ -292,7 +293,7 @@ static int read_document(struct cli *c, json_t **ret)
 	int code = secret_read(c, "the document", c->argv[1], SECRET_PLAIN, &text);
 
 	if (!code)
-		*ret = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
+		*ret = json_input_parse(buf_bytes(&text), JSON_REJECT_DUPLICATES, NULL);
 	if (!code && !*ret)
 		code = out_fail(c, CLI_DATAERR, NULL, "%s is not valid JSON%s", c->argv[1],
 			secret_json_flaw(buf_bytes(&text), flaw));

@@ -78,6 +78,7 @@ static json_t *collect_admins(const struct revoke_command *v)
 	json_t *admins = json_array(), *a;
 	char id[PEER_ID_TEXT_SIZE];
 	struct peer_id peer;
+	const char *name;
 	const json_t *l;
 	size_t i;
 
@@ -94,6 +95,8 @@ static json_t *collect_admins(const struct revoke_command *v)
 		mark_revoked(find_or_add_admin(admins, peer_id_text(&peer, id)));
 	json_array_foreach (v->history.revoked, i, l)
 		mark_revoked(find_or_add_admin(admins, json_string_value(l)));
+	json_object_foreach (json_object_get(current->granted, "admins"), name, a)
+		json_object_set_new(find_or_add_admin(admins, json_string_value(a)), "name", json_string(name));
 	return admins;
 }
 
@@ -140,12 +143,14 @@ static void print_admins(struct cli *c, json_t *r)
 	json_array_foreach(json_object_get(r, "admins"), i, a) {
 		const char *last = json_string_value(json_object_get(a, "last_issued_at"));
 		const char *expiry = json_string_value(json_object_get(a, "valid_to"));
+		const char *name = json_string_value(json_object_get(a, "name"));
 
-		printf("%-52s  %5lld  %-30s  %-10.10s  %s%s%s\n", out_text(a, "peer_id"),
+		printf("%-52s  %5lld  %-30s  %-10.10s  %s%s%s%s%s\n", out_text(a, "peer_id"),
 			(long long)json_integer_value(json_object_get(a, "lists")), last ? last : "-",
 			expiry ? expiry : "-", describe_state(out_text(a, "state")),
 			strcmp(out_text(a, "role"), ADMIN_ROLE_APPROVER) == 0 ? ", approver only" : "",
-			json_is_true(json_object_get(a, "in_force")) ? ", signed the current snapshot" : "");
+			json_is_true(json_object_get(a, "in_force")) ? ", signed the current snapshot" : "",
+			name ? "; " : "", name ? name : "");
 	}
 }
 

@@ -13,6 +13,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
+#include "proto/description/diff.h"
 #include "proto/diagnose/problem.h"
 #include "proto/rpc/errors.h"
 
@@ -80,6 +81,8 @@ static int sign_draft(struct cli *c, const struct draft *d, const struct admin *
 	if (snapshot_prepare(ret, d->cluster_id, at, &d->members, &a->proof, &a->id, &why))
 		return signer_refuse_snapshot(c, why);
 	why = snapshot_put_basis(ret, d->has_snapshot ? &d->snapshot : NULL);
+	if (why == SNAPSHOT_OK)
+		snapshot_put_description(ret, draft_get_description(d));
 	if (why == SNAPSHOT_OK)
 		code = signer_sign_snapshot(c, a, &link, ret);
 	else
@@ -174,11 +177,14 @@ static json_t *encode_change(size_t before, size_t after)
 	return json_pack("{s:I,s:I}", "before", (json_int_t)before, "after", (json_int_t)after);
 }
 
-static int show_diff(struct cli *c, struct member_diff *diff)
+static int show_diff(struct cli *c, struct member_diff *diff, json_t *take_changes)
 {
-	json_t *r = json_pack("{s:b}", "changed",
-		diff->added.count + diff->removed.count + diff->promoted.count + diff->demoted.count > 0);
+	const size_t count = diff->added.count + diff->removed.count + diff->promoted.count + diff->demoted.count;
+	json_t *r = json_pack("{s:b}", "changed", count + json_array_size(take_changes) > 0);
 
+	if (json_array_size(take_changes) > 0)
+		json_object_set(r, "description_changes", take_changes);
+	json_decref(take_changes);
 	history_put_diff(r, diff, NULL);
 	json_object_set_new(r, "members", encode_change(diff->before, diff->after));
 	json_object_set_new(r, "voters", encode_change(diff->voters_before, diff->voters_after));
@@ -200,8 +206,9 @@ static int diff_draft(struct cli *c, const char *where)
 		return out_fail(c, CLI_DATAERR, "create a draft that includes it: p2posctl member plan",
 			"the draft does not include the snapshot that it is based on");
 	}
+	code = show_diff(c, &diff, description_diff(d.snapshot.granted, draft_get_description(&d)));
 	draft_deinit(&d);
-	return show_diff(c, &diff);
+	return code;
 }
 
 static int diff_history(struct cli *c, const char *from, const char *to)
@@ -218,8 +225,8 @@ static int diff_history(struct cli *c, const char *from, const char *to)
 		member_list_from_snapshot(&after, &b, NULL);
 		member_diff_make(&a, &after, &diff);
 		member_list_deinit(&after);
+		code = show_diff(c, &diff, description_diff(a.granted, b.granted));
 		snapshot_deinit(&b);
-		code = show_diff(c, &diff);
 	}
 	snapshot_deinit(&a);
 	return code;

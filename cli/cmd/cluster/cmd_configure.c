@@ -131,10 +131,14 @@ static void show_changes(FILE *to, const json_t *changes)
 
 static void print_edited(struct cli *c, json_t *r)
 {
-	const json_t *changes = json_object_get(r, "changes");
+	const json_t *changes = json_object_get(r, "changes"), *x;
+	size_t i;
 
-	(void)c;
 	show_changes(stdout, changes);
+	json_array_foreach (changes, i, x)
+		if (strcmp(out_text(x, "key"), "node.tags") == 0)
+			out_note(c, "node.tags is only a claim. An admin grants a tag with: p2posctl member tag ID "
+				    "KEY=VALUE --admin-key @admin.key");
 	config_print_faults(stdout, "WARNING", json_object_get(r, "warnings"));
 	if (!json_array_size(changes))
 		printf("nothing to change in %s\n", out_text(r, "file"));

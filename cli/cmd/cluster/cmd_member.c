@@ -9,9 +9,11 @@
 #include "cli/admin/publish.h"
 #include "cli/admin/trust.h"
 #include "cli/cmd.h"
+#include "cli/local/json_input.h"
 #include "cli/local/secret.h"
 #include "cli/rpc.h"
 #include "cli/ui/hint.h"
+#include "cli/ui/description.h"
 #include "cli/ui/out.h"
 #include "cli/ui/roles.h"
 #include "proto/base/jsontext.h"
@@ -34,6 +36,8 @@ static void print_member(struct cli *c, json_t *r)
 	printf("State     %s\n", out_state(c, out_text(m, "state")));
 	if (!roles_is_voting(m))
 		printf("Role      %s\n", roles_name(m));
+	description_show_tags("Tags      ", json_object_get(m, "tags"));
+	description_show_tags("Ungranted ", json_object_get(m, "claimed_tags"));
 	printf("Seen      %s (%s)\n", out_text(m, "last_seen_at"), out_age(out_text(m, "last_seen_at"), age));
 	if (json_is_object(evidence))
 		printf("Evidence  %s at %s\n", out_text(evidence, "kind"), out_text(evidence, "at"));
@@ -157,8 +161,9 @@ static void print_pending(struct cli *c, json_t *r)
 	if (invitation)
 		hint_printf("Approve by invitation: p2posctl member approve --invite %s --admin-key @admin.key\n",
 			invitation);
-	hint_printf("Approve: p2posctl member approve %.20s --admin-key @admin.key\n",
-		out_text(json_array_get(list, 0), "peer_id"));
+	/* Any server can ask to join under any name, so no ID from this list is offered for pasting. */
+	hint_printf(
+		"Approve the ID that the server itself shows:\n  p2posctl member approve ID --admin-key @admin.key\n");
 }
 
 int cmd_member_pending(struct cli *c)
@@ -212,12 +217,13 @@ static void print_history(struct cli *c, json_t *r)
 	size_t i;
 
 	json_array_foreach(json_object_get(r, "snapshots"), i, s) {
-		char n[24], members[24], peer[64];
+		char n[24], members[24], peer[OUT_WHO_SIZE];
 
 		snprintf(n, sizeof(n), "%zu%s", i, json_is_true(json_object_get(s, "current")) ? " *" : "");
 		snprintf(members, sizeof(members), "%lld", number(s, "members"));
 		out_table_row(t, (const char *const[]){n, out_text(s, "issued_at"), members,
-			out_peer(c, out_text(s, "issuer_peer_id"), peer), out_text(s, "source"), out_text(s, "hash")});
+					 c->tty ? out_who(c, s, "issuer_peer_id", peer) : out_text(s, "issuer_peer_id"),
+					 out_text(s, "source"), out_text(s, "hash")});
 	}
 	out_table_print(t);
 	print_lost(c, json_object_get(r, "lost"));
@@ -377,7 +383,7 @@ int cmd_member_verify(struct cli *c)
 		if (!r)
 			r = verify_here(buf_bytes(&text), &system, cli_value(c, "cluster"));
 	} else if (!code) {
-		doc = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
+		doc = json_input_parse(buf_bytes(&text), JSON_REJECT_DUPLICATES, NULL);
 		code = doc ? rpc_call(c, "member.verify", json_pack("{s:o}", "snapshot", doc), 0, &r)
 			   : out_fail(c, CLI_DATAERR, NULL, "%s is not valid JSON%s", c->argv[0],
 				     secret_json_flaw(buf_bytes(&text), flaw));

@@ -10,21 +10,17 @@
 #include "cli/ui/member_state.h"
 #include "cli/ui/out.h"
 #include "cli/ui/roles.h"
-#include "proto/base/jsontext.h"
+#include "proto/p2pos/description.h"
 #include "proto/p2pos/invite.h"
-#include "proto/p2pos/metadata.h"
+#include "proto/rpc/errors.h"
 
 #define OPTIONS_HINT "see the options: p2posctl member list --help"
 #define POLL_MS      25
+#define NAMES_BYTES  300 /* an error names no further members */
 
-static bool parse_tag(const char *pair, struct metadata_tag *ret)
+static const char *skip_granted(const char *word)
 {
-	const char *equals = strchr(pair, '=');
-
-	if (!equals)
-		return false;
-	*ret = (struct metadata_tag){bytes_of(pair, (size_t)(equals - pair)), bytes_str(equals + 1)};
-	return true;
+	return word + (bytes_starts(bytes_str(word), BYTES_LIT(DESCRIPTION_GRANTED)) ? strlen(DESCRIPTION_GRANTED) : 0);
 }
 
 static bool is_state(const char *word)
@@ -43,7 +39,7 @@ static int check_filters(struct cli *c)
 	const char *word;
 
 	for (int i = 0; (word = cli_value_at(c, "tag", i)); i++)
-		if (!parse_tag(word, &tag) || !metadata_tag_is_valid(&tag))
+		if (!description_parse_tag(skip_granted(word), &tag))
 			return out_fail(c, CLI_USAGE, OPTIONS_HINT, "--tag: '%s' is not a valid KEY=VALUE pair", word);
 	for (int i = 0; (word = cli_value_at(c, "state", i)); i++)
 		if (!is_state(word))
@@ -52,33 +48,32 @@ static int check_filters(struct cli *c)
 	return 0;
 }
 
-static bool has_tag(const json_t *tags, const struct metadata_tag *tag)
+static bool has_tag(const json_t *member, bool with_claims, struct metadata_tag tag)
 {
-	const char *value = json_string_value(jsontext_get(tags, tag->key));
-
-	return value && tag->value.at && bytes_eq(bytes_str(value), tag->value);
+	return description_has_tag(json_object_get(member, "tags"), tag) ||
+	       (with_claims && description_has_tag(json_object_get(member, "claimed_tags"), tag));
 }
 
-/* `word` is a list as for `invite`, or one tag whose value contains commas, which only node.tags can assign. */
-static bool matches_word(const json_t *tags, const char *word)
+/* `word` is a list as for `invite`, or one tag whose value contains commas. */
+static bool matches_word(const json_t *member, bool with_claims, const char *word)
 {
 	struct bytes rest = bytes_str(word);
 	struct metadata_tag tag;
 
-	if (parse_tag(word, &tag) && has_tag(tags, &tag))
+	if (description_parse_tag(word, &tag) && has_tag(member, with_claims, tag))
 		return true;
 	while (invite_tag_next(&rest, &tag))
-		if (!has_tag(tags, &tag))
+		if (!has_tag(member, with_claims, tag))
 			return false;
 	return true;
 }
 
-static bool matches_tags(const struct cli *c, const json_t *member)
+static bool matches_tags(const struct cli *c, const json_t *member, bool with_claims)
 {
 	const char *word;
 
 	for (int i = 0; (word = cli_value_at(c, "tag", i)); i++)
-		if (!matches_word(json_object_get(member, "tags"), word))
+		if (!matches_word(member, with_claims && skip_granted(word) == word, skip_granted(word)))
 			return false;
 	return true;
 }
@@ -102,7 +97,10 @@ static int filter_members(struct cli *c, json_t *r)
 {
 	struct view_members members;
 	struct view_error error;
+	struct buf claimants = BUF_INIT;
+	char who[OUT_WHO_SIZE];
 	json_t *matching;
+	int code = 0;
 
 	if (view_decode_members(r, &members, &error))
 		return reply_fail(c, "member.list", &error);
@@ -110,12 +108,22 @@ static int filter_members(struct cli *c, json_t *r)
 	for (size_t i = 0; i < members.count; i++) {
 		json_t *entry = json_array_get(members.json, i);
 
-		if (matches_tags(c, entry) && matches_state(c, &members.at[i]))
+		if (!matches_state(c, &members.at[i]))
+			continue;
+		if (matches_tags(c, entry, false))
 			json_array_append(matching, entry);
+		else if (matches_tags(c, entry, true) && claimants.len < NAMES_BYTES)
+			(void)buf_printf(
+				&claimants, "%s%s", claimants.len ? ", " : "", out_who(c, entry, "peer_id", who));
 	}
+	if (claimants.len > 0)
+		code = out_fail_error(c, RPC_ERR_NOT_FOUND, DESCRIPTION_CLAIM_HINT,
+			json_pack("{s:s}", "detail", "tag_not_granted"), "no admin has granted that tag to %s%s",
+			buf_cstr(&claimants), claimants.len < NAMES_BYTES ? "" : ", and perhaps others");
+	buf_deinit(&claimants);
 	json_object_set_new(r, "members", matching);
 	view_members_deinit(&members);
-	return 0;
+	return code;
 }
 
 static void print_ips(struct cli *c, json_t *r)
@@ -132,10 +140,33 @@ static void print_ips(struct cli *c, json_t *r)
 	}
 }
 
+static const char *show_tags(const json_t *member, struct buf *out)
+{
+	const char *key;
+	json_t *value;
+
+	buf_reset(out);
+	json_object_foreach (json_object_get(member, "tags"), key, value)
+		(void)buf_printf(out, "%s%s=%s", out->len ? " " : "", key, json_string_value(value));
+	return out->len ? buf_cstr(out) : NULL;
+}
+
+/* Piped tables keep their released columns. */
+static const char *show_tags_heading(const struct cli *c, const json_t *members)
+{
+	for (size_t i = 0; c->tty && i < json_array_size(members); i++)
+		if (json_object_size(json_object_get(json_array_get(members, i), "tags")) > 0)
+			return "TAGS";
+	return NULL;
+}
+
 static void print_list(struct cli *c, json_t *r)
 {
+	const char *role = roles_heading(json_object_get(r, "members"));
+	const char *tags = show_tags_heading(c, json_object_get(r, "members"));
 	const char *const headings[] = {"MEMBER|NODE", "STATE", "SEEN", "?RTT", "?VIA", "ADDRESS",
-		"LAST DIAL|ERROR", OUT_LAST, roles_heading(json_object_get(r, "members")), NULL};
+		"LAST DIAL|ERROR", OUT_LAST, role ? role : tags, role ? tags : NULL, NULL};
+	struct buf text = BUF_INIT;
 	char online[ROLES_TEXT_SIZE];
 	struct out_table *t = out_table_new(c, headings);
 	const json_t *m;
@@ -147,8 +178,10 @@ static void print_list(struct cli *c, json_t *r)
 			out_member_state(m),
 			out_age(json_string_value(json_object_get(m, "last_seen_at")), age),
 			out_ms(json_object_get(m, "rtt_ms"), rtt), out_text(m, "transport"),
-			out_place(c, m, place), out_text(m, "error"), out_last(c, m, "peer_id", last), roles_name(m)});
+			out_place(c, m, place), out_text(m, "error"), out_last(c, m, "peer_id", last),
+			role ? roles_name(m) : show_tags(m, &text), role ? show_tags(m, &text) : NULL});
 	}
+	buf_deinit(&text);
 	out_table_print(t);
 	out_contested(json_object_get(r, "members"));
 	if (has_filter(c)) /* the totals describe the whole cluster */

@@ -5,6 +5,7 @@
 
 #include "cli/cmd.h"
 #include "cli/help.h"
+#include "cli/local/json_input.h"
 #include "cli/local/secret.h"
 #include "cli/man.h"
 #include "cli/rpc.h"
@@ -54,7 +55,7 @@ int cmd_rpc_call(struct cli *c)
 		else
 			code = buf_put_str(&text, c->argv[1]);
 		if (!code)
-			params = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, &why);
+			params = json_input_parse(buf_bytes(&text), JSON_REJECT_DUPLICATES, &why);
 		if (!code && !params) {
 			jsontext_explain_error(buf_bytes(&text), &why);
 			code = out_fail(c, CLI_USAGE, "pass a JSON object, such as '{\"peer\":\"12D3KooW...\"}'",

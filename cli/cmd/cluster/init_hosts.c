@@ -2,13 +2,18 @@
 #include "cli/cmd/cluster/init_hosts.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <ftw.h>
 #include <libgen.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "cli/admin/signer.h"
 #include "cli/local/backup.h"
 #include "cli/local/host_list.h"
+#include "cli/local/json_input.h"
 #include "cli/local/node_paths.h"
 #include "cli/local/secret.h"
 #include "cli/local/system_key.h"
@@ -39,6 +44,7 @@ struct generator {
 	char *staging;
 	char system_pubkey[KEY_TEXT_SIZE];
 	struct key_pair *keys; /* in the order of the list */
+	char snapshot_sha256[BACKUP_HASH_SIZE]; /* computed for the first archive */
 	struct snapshot snapshot;
 };
 
@@ -95,16 +101,38 @@ static struct buf *add_state_file(struct backup *b, const char *path)
 	return &backup_add(b, path, 0600, PLACE_SERVICE_USER, PLACE_SERVICE_USER)->content;
 }
 
-static int write_archive(const struct generator *g, size_t index)
+/* Most of a large archive is the snapshot, whose random peer IDs are slow to compress and hardly shrink. The write to
+ * the disk only starts here, so that the later fsyncs need few journal commits. */
+static bool create_archive(const struct backup *b, const char *path)
+{
+	const int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	const bool ok = fd >= 0 && backup_write(b, cli_now().sec, false, fd);
+
+	if (ok)
+		(void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE); /* the fsync reports any error */
+	return fd >= 0 && close(fd) == 0 && ok;
+}
+
+static int sync_archive(const char *path, const struct stat *st, int type)
+{
+	const int fd = open(path, O_RDONLY | O_CLOEXEC);
+	const bool ok = fd >= 0 && fsync(fd) == 0;
+
+	(void)st;
+	(void)type;
+	return fd >= 0 && close(fd) == 0 && ok ? 0 : -1;
+}
+
+static int write_archive(struct generator *g, size_t index)
 {
 	const char *name = g->list.hosts[index].name;
 	char key[KEY_TEXT_SIZE], id[PEER_ID_TEXT_SIZE], created[RFC3339_SIZE];
-	struct buf archive = BUF_SECRET(BACKUP_BYTES_MAX), path = BUF_INIT;
+	struct buf path = BUF_INIT;
 	wall_t time = {.sec = g->snapshot.issued_at.sec};
 	json_t *config = build_config(g, index);
 	char *config_text = json_dumps(config, JSON_INDENT(2));
 	struct backup b = {0};
-	int code;
+	int code = 0;
 
 	b.node = json_pack("{s:s, s:s, s:s, s:i, s:[]}", "peer_id", format_peer_id(&g->keys[index], id), "name", name,
 		"created_at", rfc3339_text(time, created), "data_format", 0, "units");
@@ -114,12 +142,13 @@ static int write_archive(const struct generator *g, size_t index)
 	(void)buf_printf(
 		&backup_add(&b, BACKUP_CONFIG, 0640, "root", PLACE_SERVICE_USER)->content, "%s\n", config_text);
 	(void)buf_printf(&path, ARCHIVE_FORMAT, g->staging, name);
-	if (backup_encode(&b, time.sec, &archive))
-		code = secret_create(g->c, buf_cstr(&path), buf_bytes(&archive));
-	else
+	memcpy(b.entries[1].sha256, g->snapshot_sha256, BACKUP_HASH_SIZE);
+	if (!backup_prepare(&b))
 		code = out_fail(g->c, CLI_SOFTWARE, NULL, "cannot generate the files of %s: %s", name, b.error);
+	else if (!create_archive(&b, buf_cstr(&path)))
+		code = out_fail(g->c, CLI_CANTCREAT, NULL, "cannot write %s: %s", buf_cstr(&path), strerror(errno));
+	memcpy(g->snapshot_sha256, b.entries[1].sha256, BACKUP_HASH_SIZE);
 	backup_deinit(&b);
-	buf_deinit(&archive);
 	buf_deinit(&path);
 	free(config_text);
 	json_decref(config);
@@ -137,6 +166,7 @@ static int create_admin(struct generator *g, struct admin *admin)
 	int code = secret_mkdir(g->c, dir);
 
 	key_generate(g->c->rng, &admin->key);
+	key_pair_peer_id(&admin->key, &admin->id);
 	if (!code)
 		code = system_key_keep(g->c, system_path, buf_bytes(&g->passphrase), &system);
 	if (!code)
@@ -153,8 +183,27 @@ static int create_admin(struct generator *g, struct admin *admin)
 	return code;
 }
 
+/* A list without tags needs no description. */
+static void describe_hosts(struct generator *g)
+{
+	json_t *members = json_object(), *description = json_pack("{s:o}", "members", members);
+	char id[PEER_ID_TEXT_SIZE];
+	bool has_tags = false;
+
+	for (size_t i = 0; i < g->list.count; i++) {
+		const struct listed_host *h = &g->list.hosts[i];
+
+		json_object_set_new(members, format_peer_id(&g->keys[i], id),
+			json_pack("{s:s, s:O*}", "name", h->name, "tags", h->tags));
+		has_tags |= h->tags != NULL;
+	}
+	snapshot_put_description(&g->snapshot, has_tags ? description : NULL);
+	json_decref(description);
+}
+
 static int sign_snapshot(struct generator *g, const struct admin *admin)
 {
+	const struct chain link = chain_after(NULL, NULL);
 	struct member_list members = {0};
 	enum snapshot_reason why;
 	int err;
@@ -166,13 +215,13 @@ static int sign_snapshot(struct generator *g, const struct admin *admin)
 		(void)member_list_add(&members, &id); /* the keys are new, and fewer than MEMBERS_MAX */
 		(void)member_list_set_voting(&members, &id, !g->list.hosts[i].is_non_voting);
 	}
-	err = snapshot_build(&g->snapshot, g->cluster_id, cli_now(), &members, &admin->proof, &admin->key, &why);
+	err = snapshot_prepare(&g->snapshot, g->cluster_id, cli_now(), &members, &admin->proof, &admin->id, &why);
 	member_list_deinit(&members);
 	if (err)
 		return out_fail(
 			g->c, CLI_SOFTWARE, NULL, "cannot sign the first snapshot: %s", snapshot_reason_text(why));
-	snapshot_link(&g->snapshot, chain_after(NULL, NULL), &admin->key);
-	return 0;
+	describe_hosts(g);
+	return signer_sign_snapshot(g->c, admin, &link, &g->snapshot);
 }
 
 static json_t *list_records(const struct generator *g, const char *domain)
@@ -203,9 +252,9 @@ static int write_manifest(const struct generator *g)
 
 	for (size_t i = 0; i < g->list.count; i++) {
 		const struct listed_host *h = &g->list.hosts[i];
-		json_t *server = json_pack("{s:s, s:s, s:s, s:b}", "name", h->name, "address",
+		json_t *server = json_pack("{s:s, s:s, s:s, s:b, s:O*}", "name", h->name, "address",
 			maddr_text(&h->tcp, address), "peer_id", format_peer_id(&g->keys[i], id), "voting",
-			!h->is_non_voting);
+			!h->is_non_voting, "tags", h->tags);
 
 		json_array_append_new(servers, server);
 	}
@@ -223,6 +272,28 @@ static int write_manifest(const struct generator *g)
 	return code;
 }
 
+/* While the temporary directory has private keys, these signals are blocked, and only end the work early. */
+static const int stop_signals[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, 0};
+
+static void block_stop_signals(sigset_t *ret_before)
+{
+	struct sigaction action;
+	sigset_t set;
+
+	(void)sigemptyset(&set);
+	for (const int *s = stop_signals; *s; s++)
+		if (sigaction(*s, NULL, &action) == 0 && action.sa_handler != SIG_IGN) /* nohup */
+			(void)sigaddset(&set, *s);
+	(void)sigprocmask(SIG_BLOCK, &set, ret_before);
+}
+
+static bool is_interrupted(void)
+{
+	sigset_t pending;
+
+	return sigpending(&pending) == 0 && !sigisemptyset(&pending);
+}
+
 static int fill_staging(struct generator *g)
 {
 	char *servers = secret_path(g->staging, "servers");
@@ -237,7 +308,9 @@ static int fill_staging(struct generator *g)
 	if (!code)
 		code = secret_mkdir(g->c, servers);
 	for (size_t i = 0; !code && i < g->list.count; i++)
-		code = write_archive(g, i);
+		code = is_interrupted() ? CLI_FAILED : write_archive(g, i);
+	if (!code && ftw(servers, sync_archive, 1)) /* the directory too */
+		code = out_fail(g->c, CLI_CANTCREAT, NULL, "cannot sync %s to disk: %s", g->out, strerror(errno));
 	if (!code)
 		code = write_manifest(g);
 	for (size_t i = 0; i < g->list.count; i++)
@@ -329,6 +402,8 @@ static int compare_manifest(const struct generator *g, const json_t *manifest)
 			return refuse_other_list(g, h->name, "had another address");
 		if (roles_is_voting(server) == h->is_non_voting)
 			return refuse_other_list(g, h->name, "had another role");
+		if (json_object_get(server, "tags") != h->tags && !json_equal(json_object_get(server, "tags"), h->tags))
+			return refuse_other_list(g, h->name, "had other tags");
 	}
 	json_array_foreach (servers, i, server)
 		if (!is_listed(&g->list, out_text(server, "name")))
@@ -395,10 +470,15 @@ static int generate(struct generator *g)
 	bool is_changed = false, is_new = access(path, F_OK) != 0;
 	int code = system_key_read_passphrase(g->c, is_new && system_key_can_offer(g->c), &g->passphrase);
 
-	if (!code && is_new)
+	if (!code && is_new) {
+		sigset_t mask;
+
+		block_stop_signals(&mask);
 		code = create_cluster(g, &is_changed);
+		(void)sigprocmask(SIG_SETMASK, &mask, NULL);
+	}
 	if (!code) {
-		manifest = json_load_file(path, JSON_REJECT_DUPLICATES, NULL);
+		manifest = json_input_load(path, JSON_REJECT_DUPLICATES);
 		code = compare_manifest(g, manifest);
 	}
 	if (!code && !is_changed)

@@ -5,10 +5,13 @@
 
 #include "cli/cmd/messages/msg.h"
 #include "cli/local/secret.h"
+#include "cli/reply.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/base/text.h"
+#include "proto/p2pos/description.h"
 #include "proto/p2pos/metadata.h"
+#include "proto/view/operation.h"
 #include "proto/view/peer.h"
 
 /* a longer text is sent in base64, because JSON escapes could exceed the line limit of the socket */
@@ -53,6 +56,22 @@ static bool names_recipient(struct cli *c, const char *text)
 	return is_named;
 }
 
+/* A text such as load=3 is no selector unless a member has that tag. msg.receivers would wait for a quorum. */
+static bool selects_member(struct cli *c, const char *text)
+{
+	const bool has_prefix = bytes_starts(bytes_str(text), BYTES_LIT(DESCRIPTION_GRANTED));
+	struct metadata_tag tag;
+	bool is_found;
+	json_t *r;
+
+	if (!description_parse_tag(has_prefix ? text + strlen(DESCRIPTION_GRANTED) : text, &tag))
+		return false;
+	r = reply_try(c, "member.list", NULL);
+	is_found = view_lists_tag(r, tag);
+	json_decref(r);
+	return is_found;
+}
+
 int msg_read_body(struct cli *c, struct buf *out, int *ret_receivers)
 {
 	const char *last = c->argv[c->argc - 1];
@@ -64,6 +83,10 @@ int msg_read_body(struct cli *c, struct buf *out, int *ret_receivers)
 		return secret_read_bytes(c, "the message", "-", SECRET_MARKED, out);
 	if (last[0] == '@')
 		return secret_read_bytes(c, "the message", last, SECRET_MARKED, out);
+	if (selects_member(c, last))
+		return out_fail(c, CLI_USAGE,
+			"add the text, or '' for none; a tag as the text can go on standard input",
+			"'%s' selects recipients, but the last argument is the text", last);
 	if (cli_given(c, "topic") && names_recipient(c, last))
 		return out_fail(c, CLI_USAGE,
 			"add the text, or '' for none; a name as the text can go on standard input",

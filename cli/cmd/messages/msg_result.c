@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "cli/cmd/messages/msg.h"
+#include "cli/local/json_input.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "config/file.h"
@@ -97,7 +98,7 @@ int msg_recover_result(struct cli *c)
 
 	if (!path || (access(path, F_OK) != 0 && errno == ENOENT))
 		return 0;
-	result = json_load_file(path, 0, NULL);
+	result = json_input_load(path, 0);
 	if (!json_is_object(json_object_get(result, "params"))) {
 		json_decref(result);
 		return out_fail(c, CLI_DATAERR, NULL, "--result-file %s is unreadable or has no result", path);

@@ -3,11 +3,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/api/cluster/history_filter.h"
 #include "daemon/api/dispatch.h"
+#include "daemon/control/known.h"
 #include "daemon/control/peer_names.h"
 #include "daemon/control/shape.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/text.h"
 #include "proto/p2pos/protocols.h"
 
 #define HEARTBEAT_PRECISION_NS NS_PER_SEC /* error of a clock offset that is estimated from heartbeats */
@@ -144,6 +147,23 @@ static void on_reports(void *arg, int err, const struct history_report *told, si
 	free(a);
 }
 
+struct answer *call_history_filter(struct call *c, struct history_filter *filter)
+{
+	const char *service = call_text(c, "service");
+	struct peer_id id = PEER_ID_NONE;
+	struct answer *refused = call_param(c, "peer") ? call_peer(c, "peer", &id) : NULL;
+
+	if (refused)
+		return refused;
+	if (service && !lease_name_is_valid(bytes_str(service)))
+		return call_refuse_param(c, "service", "must be the name of a service, lease or job");
+	if (service)
+		(void)text_copy(filter->service, sizeof(filter->service), bytes_str(service)); /* a valid name fits */
+	if (!peer_id_is_none(&id))
+		(void)peer_id_text(&id, filter->peer);
+	return NULL;
+}
+
 struct answer *do_STATUS_NODES(struct call *c)
 {
 	const struct control_node *n = call_node(c);
@@ -158,6 +178,8 @@ struct answer *do_STATUS_NODES(struct call *c)
 		answer = call_uint(c, "limit", 0, STORE_QUERY_ROWS_MAX, 0, &limit);
 	if (!answer)
 		answer = call_uint(c, "max_routine", 0, STORE_QUERY_ROWS_MAX, 0, &q.max_routine);
+	if (!answer)
+		answer = call_history_filter(c, &q.filter);
 	if (answer)
 		return answer;
 	q.limits_routine = json_is_integer(call_param(c, "max_routine"));

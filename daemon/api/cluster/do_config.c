@@ -174,6 +174,8 @@ struct answer *do_CONFIG_RELOAD(struct call *c)
 	size_t count = 0;
 	int err = n->reload(n->arg, report, changes, &count);
 
+	for (size_t i = 0; !err && i < count; i++)
+		call_add_object(c, "", changes[i].path);
 	if (err)
 		answer = refuse_config(c, report, err, NULL);
 	else
@@ -311,6 +313,8 @@ static bool has_expected_value(struct call *c)
 
 struct answer *do_CONFIG_SET(struct call *c)
 {
+	if (strlen(call_text(c, "value")) > CONFIG_BYTES_MAX)
+		return call_refuse_param(c, "value", "can have at most %d KiB", CONFIG_BYTES_MAX / 1024);
 	if (call_text(c, "expect") && !has_expected_value(c))
 		return call_fail(c, RPC_ERR_BUSY, "nothing was changed: another command has just changed %.64s",
 			call_text(c, "key"));

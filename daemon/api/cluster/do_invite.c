@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* do_invite.c: the invite.* methods. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "daemon/api/cluster/join_string.h"
@@ -10,6 +11,7 @@
 #include "daemon/control/known.h"
 #include "daemon/control/shape.h"
 #include "proto/base/err.h"
+#include "proto/base/mem.h"
 #include "proto/base/text.h"
 
 #define TTL_S       86400
@@ -75,17 +77,43 @@ struct answer *do_INVITE_LIST(struct call *c)
 		json_pack("{s:o, s:b}", "invites", list, "syncing", invites_is_syncing(invite_drive_table(n->invites))));
 }
 
+struct pending_revocation {
+	struct ticket *ticket;
+	json_t *result;
+};
+
+static void on_confirmed(void *arg, bool is_confirmed)
+{
+	struct pending_revocation *p = arg;
+
+	if (is_confirmed)
+		ticket_ok(p->ticket, json_incref(p->result));
+	else
+		ticket_fail(p->ticket, RPC_ERR_UNCONFIRMED,
+			"the invitation is revoked on this node, but no quorum has confirmed that, so it may still "
+			"admit "
+			"a server");
+	json_decref(p->result);
+	free(p);
+}
+
 struct answer *do_INVITE_REVOKE(struct call *c)
 {
 	const struct control_node *n = call_node(c);
 	const struct invite *i;
 	struct answer *refused = find_invite(c, "id", &i);
+	struct pending_revocation *p;
+	struct answer *later;
 	bool changed;
 
 	if (refused)
 		return refused;
 	changed = invite_drive_revoke(n->invites, i);
-	return call_ok(c, json_pack("{s:b, s:o}", "changed", changed ? 1 : 0, "invite", shape_invite(n, i)));
+	p = xmalloc(sizeof(*p));
+	p->result = json_pack("{s:b, s:o}", "changed", changed ? 1 : 0, "invite", shape_invite(n, i));
+	later = call_later(c, &p->ticket);
+	invite_drive_confirm(n->invites, i, on_confirmed, p);
+	return later;
 }
 
 struct answer *do_INVITE_WATCH(struct call *c)
@@ -121,6 +149,7 @@ struct answer *do_INVITE_WATCH(struct call *c)
 /* Reads the lifetime, the number of uses and the tags. The defaults come from `old`, which may be NULL. */
 static struct answer *read_invite_params(struct call *c, const struct invite *old, struct invite *ret)
 {
+	const struct snapshot *held = core_snapshot(call_node(c)->core);
 	const char *tags = call_text(c, "tags");
 	uint64_t ttl, uses;
 	struct answer *refused = call_uint(c, "ttl_s", 1, INVITE_SEC_MAX,
@@ -137,6 +166,9 @@ static struct answer *read_invite_params(struct call *c, const struct invite *ol
 			"must be comma-separated NAME=VALUE pairs, at most %d characters from a-z A-Z 0-9 . _ - "
 			"(values may also contain : / @ +)",
 			INVITE_TAGS_SIZE - 1);
+	if (*tags && held && !snapshot_is_voter(held, swarm_self(call_node(c)->swarm)))
+		return call_fail_with(c, RPC_ERR_PERMISSION_DENIED, NULL, "run this on a voter",
+			"an invitation grants tags only if a voter has created it");
 	/* Whole seconds, like the expiry in the join string. */
 	ret->from = (wall_t){loop_wall(call_node(c)->loop).sec, 0};
 	ret->until = wall_add_sec(ret->from, (int64_t)ttl);
@@ -159,6 +191,25 @@ static struct answer *require_roles(struct call *c)
 	refused = refuse_unsupported_roles(c, &members);
 	member_list_deinit(&members);
 	return refused;
+}
+
+/* An invitation does not record which one it replaces, so any later one with the same role and tags may do that. */
+static struct answer *refuse_second_replacement(struct call *c, const struct invite *old, const struct invite *next)
+{
+	const struct control_node *n = call_node(c);
+	char old_id[INVITE_ID_SIZE], id[INVITE_ID_SIZE];
+	const struct invite *i;
+
+	for (size_t at = 0; old->revoked && (i = invites_at(invite_drive_table(n->invites), at)); at++) {
+		if (invites_state(i, loop_wall(n->loop)) != INVITES_OPEN || i->from.sec < old->from.sec)
+			continue;
+		if (i->is_non_voting == next->is_non_voting && strcmp(i->tags, next->tags) == 0)
+			return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the invitations: p2posctl invite list",
+				"invitation %s is already revoked, and %s may be its replacement; reissue that one, or "
+				"create a further invitation",
+				invite_id(&old->key, old_id), invite_id(&i->key, id));
+	}
+	return NULL;
 }
 
 static struct answer *issue_invite(
@@ -197,6 +248,8 @@ struct answer *do_INVITE_MAKE(struct call *c)
 		answer = join_string_fill(c, &t, &left_out);
 	if (!answer)
 		answer = read_invite_params(c, found ? &old : NULL, &t.invite);
+	if (!answer && found)
+		answer = refuse_second_replacement(c, &old, &t.invite);
 	if (!answer && t.invite.is_non_voting)
 		answer = require_roles(c);
 	if (answer) {

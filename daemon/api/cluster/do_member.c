@@ -190,6 +190,10 @@ struct answer *do_MEMBER_ACCEPT_NAME(struct call *c)
 		return refused;
 	if (!metadata_name_is_valid(bytes_str(name)))
 		return call_refuse_param(c, "name", "'%.64s' is not a valid name", name);
+	if (description_find_named(core_description(n->core), bytes_str(name), &owner) && !peer_id_eq(&owner, &peer))
+		return call_fail_with(c, RPC_ERR_PERMISSION_DENIED, NULL,
+			"rename it in the description: p2posctl cluster export",
+			"an admin has given the name %.64s to another member", name);
 	had = core_name_owner(n->core, bytes_str(name), loop_wall(n->loop), &owner) && peer_id_eq(&owner, &peer);
 	was = core_name(n->core, &peer);
 	if (drive_accept_name(n->drive, name, &peer))
@@ -223,6 +227,18 @@ static json_t *list_admins(const struct control_node *n)
 			a.is_limited ? ADMIN_ROLE_APPROVER : ADMIN_ROLE));
 	}
 	return list;
+}
+
+static json_t *list_former_names(const struct core *core)
+{
+	json_t *names = json_object();
+	char id[PEER_ID_TEXT_SIZE];
+	const struct peer_id *peer;
+
+	for (size_t i = 0; (peer = core_former_member_at(core, i)); i++)
+		if (core_last_name(core, peer))
+			json_object_set_new(names, peer_id_text(peer, id), json_string(core_last_name(core, peer)));
+	return names;
 }
 
 static json_t *list_revoked(const struct revoked_keys *set)
@@ -294,7 +310,8 @@ static void on_history(void *arg, int err, const struct store_row *rows, size_t 
 		else if (is_lost(rows, count, &rows[i]) && json_array_size(lost) < limit)
 			json_array_append_new(lost, history_row(core, &rows[i]));
 	ticket_ok(t,
-		json_pack("{s:o, s:o, s:o, s:o, s:o?}", "snapshots", list, "lost", lost, "revoked_admins",
+		json_pack("{s:o, s:o, s:o, s:o, s:o, s:o?}", "snapshots", list, "lost", lost, "former_names",
+			list_former_names(core), "revoked_admins",
 			list_revoked(core_revoked_keys(core)), "dated_ahead", describe_dated_ahead(control), "admins",
 			with_admins ? list_admins(ticket_node(t)) : NULL));
 }

@@ -2,6 +2,7 @@
 /* member.plan: an unsigned draft and the effect that it would have. Nothing is changed. */
 #include <stdlib.h>
 
+#include "daemon/api/cluster/description_plan.h"
 #include "daemon/api/cluster/publication.h"
 #include "daemon/api/dispatch.h"
 #include "daemon/control/effect.h"
@@ -11,6 +12,7 @@
 #include "daemon/control/shape.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/description/edit.h"
 #include "proto/p2pos/draft.h"
 
 #define OFFLINE_MS_MIN 1000
@@ -19,11 +21,11 @@
 /* ---- the result ---- */
 
 /* The document of draft.h as part of the answer. The base is lent, not copied: it is large. */
-static json_t *draft_of(const struct control_node *n, const struct member_list *after)
+static json_t *draft_of(const struct control_node *n, const struct member_list *after, json_t *description)
 {
 	const struct snapshot *held = core_snapshot(n->core);
 	struct buf text = BUF_WITH_MAX(DRAFT_BYTES_MAX);
-	struct draft d = {.members = *after};
+	struct draft d = {.members = *after, .description = description};
 	json_t *doc = NULL;
 
 	(void)snprintf(d.cluster_id, sizeof(d.cluster_id), "%s", n->config->cluster_id);
@@ -66,20 +68,29 @@ static size_t count_present_non_voters(const struct control_node *n, const struc
 	return count;
 }
 
-static json_t *plan_json(const struct control_node *n, const struct member_list *after, json_t *kept)
+static json_t *plan_json(
+	const struct control_node *n, const struct member_list *after, json_t *take_edited, json_t *kept)
 {
+	json_t *description = description_plan_finish(n, after, take_edited);
 	struct effect e = effect_of(n, after, 0);
 	struct consequences list;
 	struct member_diff diff;
 	const struct core_view view = node_read_view(n);
+	bool changes_members;
 	json_t *result;
 
-	e.change.is_plan = true;
-	list = effect_predict(n, &e);
 	member_diff_make(view.snapshot, after, &diff);
+	changes_members =
+		diff.added.count + diff.removed.count + diff.odd_removed + diff.promoted.count + diff.demoted.count > 0;
+	e.change.is_plan = true;
+	/* A change of the description alone causes no lockout: the quorum is lost already. */
+	if (!changes_members && description && !json_equal(description, core_description(n->core))) {
+		e.change.lacks_quorum = e.change.effect.loses_quorum || view.state == CORE_DEGRADED;
+		e.change.effect.loses_quorum = false;
+	}
+	list = effect_predict(n, &e);
 	result = json_pack("{s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:s, s:o}", "draft",
-		draft_of(n, after), "changed",
-		diff.added.count + diff.removed.count + diff.odd_removed + diff.promoted.count + diff.demoted.count > 0,
+		draft_of(n, after, description), "changed", changes_members,
 		"added", shape_peers(diff.added.peers, diff.added.count), "removed",
 		shape_peers(diff.removed.peers, diff.removed.count), "members",
 		two("before", diff.before, "after", diff.after), "quorum",
@@ -87,6 +98,8 @@ static json_t *plan_json(const struct control_node *n, const struct member_list 
 		two("now", view.online, "after", e.change.effect.quorum.online + count_present_non_voters(n, after)),
 		"state_after", core_state_name(e.state), "warnings", consequences_encode(&list));
 	add_roles(result, &diff);
+	description_plan_explain(n, after, description, result);
+	json_decref(description);
 	if (json_array_size(kept) > 0)
 		json_object_set(result, "kept", kept);
 	json_object_set_new(
@@ -158,7 +171,9 @@ static struct answer *read_word(struct call *c, const struct known *known, const
 	if (strcmp(param, "set") == 0 && skip_role(text))
 		text = skip_role(text);
 	known_choose(known, text, &ch);
-	if (ch.count == 0 && strcmp(param, "remove") == 0 && is_already_removed(c, text))
+	if (ch.claim_count > 0)
+		refused = known_refuse(c, known, param, text, &ch);
+	else if (ch.count == 0 && strcmp(param, "remove") == 0 && is_already_removed(c, text))
 		refused = NULL;
 	else if (ch.count == 0 && (!*text || !selects_members(param) || !may_name(bytes_str(text))))
 		refused = refuse_member(c, index, text, "is not a valid peer ID");
@@ -191,15 +206,14 @@ static struct answer *read_word(struct call *c, const struct known *known, const
 static struct answer *read_members(struct call *c, const struct known *known, const char *param, struct named *ret)
 {
 	const json_t *texts = call_param(c, param), *text;
-	struct answer *refused = NULL;
+	struct answer *refused = call_limit_selectors(c, param);
 	size_t i;
 
 	*ret = (struct named){.cap = json_array_size(texts) + 1};
 	ret->peers = xcalloc(ret->cap, sizeof(*ret->peers));
 	json_array_foreach(texts, i, text) {
-		refused = read_word(c, known, param, i, json_string_value(text), ret);
-		if (refused)
-			break;
+		if (!refused)
+			refused = read_word(c, known, param, i, json_string_value(text), ret);
 	}
 	return refused;
 }
@@ -333,8 +347,10 @@ static struct answer *remove_members(struct call *c, const struct known *known,
 	return refused;
 }
 
-static struct answer *answer_plan(struct call *c, struct member_list *after, json_t *take_kept)
+/* `described` is the description, or NULL if the parameters say how it changes. */
+static struct answer *answer_plan(struct call *c, struct member_list *after, const json_t *described, json_t *take_kept)
 {
+	json_t *edited = NULL;
 	struct answer *answer;
 
 	if (after->count == 0)
@@ -343,8 +359,11 @@ static struct answer *answer_plan(struct call *c, struct member_list *after, jso
 			"a cluster must have at least one member");
 	else
 		answer = refuse_roles(c, after);
+	if (!answer && !described)
+		answer = description_plan_edit(c, after, &edited);
 	if (!answer)
-		answer = call_ok(c, plan_json(call_node(c), after, take_kept));
+		answer = call_ok(
+			c, plan_json(call_node(c), after, edited ? edited : description_edit(described), take_kept));
 	json_decref(take_kept);
 	member_list_deinit(after);
 	return answer;
@@ -352,6 +371,7 @@ static struct answer *answer_plan(struct call *c, struct member_list *after, jso
 
 static void on_rollback(struct ticket *t, const struct store_row *row)
 {
+	const json_t *description = core_description(ticket_node(t)->core);
 	struct member_list after = {0};
 	struct snapshot s;
 
@@ -360,7 +380,9 @@ static void on_rollback(struct ticket *t, const struct store_row *row)
 		return;
 	}
 	member_list_from_snapshot(&after, &s, NULL);
-	ticket_ok(t, plan_json(ticket_node(t), &after, NULL));
+	if (snapshot_check_description(&s) && !s.is_kept) /* no admin has signed a kept one for this snapshot */
+		description = s.granted;
+	ticket_ok(t, plan_json(ticket_node(t), &after, description_edit(description), NULL));
 	member_list_deinit(&after);
 	snapshot_deinit(&s);
 }
@@ -381,9 +403,13 @@ static struct answer *rollback(struct call *c)
 static struct answer *plan_signed(struct call *c)
 {
 	struct member_list after;
-	struct answer *refused = read_signed_members(c, &after);
+	json_t *description = NULL;
+	struct answer *answer = read_signed_members(c, &after, &description);
 
-	return refused ? refused : answer_plan(c, &after, NULL);
+	if (!answer)
+		answer = answer_plan(c, &after, description, NULL);
+	json_decref(description);
+	return answer;
 }
 
 struct answer *do_MEMBER_PLAN(struct call *c)
@@ -399,7 +425,7 @@ struct answer *do_MEMBER_PLAN(struct call *c)
 	if (call_param(c, "snapshot"))
 		return plan_signed(c);
 	if (call_param(c, "rollback"))
-		return edits || call_param(c, "set")
+		return edits || call_param(c, "set") || call_param(c, "description") || call_param(c, "tag")
 			       ? call_refuse_param(c, "rollback", "cannot be combined with other parameters")
 			       : rollback(c);
 	if (call_param(c, "set") && edits)
@@ -429,5 +455,5 @@ struct answer *do_MEMBER_PLAN(struct call *c)
 		json_decref(kept);
 		return refused;
 	}
-	return answer_plan(c, &after, kept);
+	return answer_plan(c, &after, NULL, kept);
 }

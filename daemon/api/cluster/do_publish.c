@@ -13,6 +13,7 @@
 #include "daemon/api/dispatch.h"
 #include "daemon/control/client.h"
 #include "daemon/control/effect.h"
+#include "daemon/control/peer_names.h"
 #include "daemon/control/rules.h"
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
@@ -22,7 +23,10 @@
 #include "proto/base/rfc3339.h"
 #include "proto/cluster/restore.h"
 #include "proto/cluster/trust.h"
+#include "proto/description/diff.h"
+#include "proto/description/edit.h"
 #include "proto/membership/publish_check.h"
+#include "proto/p2pos/draft.h"
 
 #define SYNC_MS        8000  /* a pull has 5 s */
 #define SYNC_SETTLE_MS 300   /* after the last answer: a newer snapshot is being stored */
@@ -276,7 +280,7 @@ static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
 	return NULL;
 }
 
-struct answer *read_signed_members(struct call *c, struct member_list *ret)
+struct answer *read_signed_members(struct call *c, struct member_list *ret, json_t **ret_description)
 {
 	const struct snapshot *held = core_snapshot(call_node(c)->core);
 	struct publish_facts facts = {.current = held, .is_forced = true};
@@ -291,8 +295,11 @@ struct answer *read_signed_members(struct call *c, struct member_list *ret)
 	refused = reason == SNAPSHOT_OK ? check_roles(c, &s, held) : refuse_rule(c, reason, &s);
 	if (!refused && publish_check(&facts) == PUBLISH_STALE)
 		refused = refuse_stale(c, held, "the node already has a newer snapshot");
-	if (!refused)
+	if (!refused) {
 		member_list_from_snapshot(ret, &s, NULL);
+		snapshot_inherit_description(&s, held ? held->granted : NULL);
+		*ret_description = description_edit(s.granted);
+	}
 	snapshot_deinit(&s);
 	return refused;
 }
@@ -345,6 +352,58 @@ static struct answer *start_publishing(struct call *c, const struct snapshot *s,
 	return publication_start(c, &opts);
 }
 
+/* Only a few IDs fit into the record; `member log` has them all. */
+static void add_changed_members(struct call *c, const struct snapshot *held, const struct snapshot *next)
+{
+	static const char *const prefixes[] = {"+", "-", "promote:", "demote:"};
+	struct member_diff d;
+	const struct member_list *const lists[] = {&d.added, &d.removed, &d.promoted, &d.demoted};
+	char id[PEER_ID_TEXT_SIZE];
+	struct member_list after;
+
+	member_list_from_snapshot(&after, next, NULL);
+	member_diff_make(held, &after, &d);
+	for (size_t k = 0; k < sizeof(lists) / sizeof(lists[0]); k++)
+		for (size_t i = 0; i < lists[k]->count; i++)
+			if (!call_add_object(c, prefixes[k], peer_id_text(&lists[k]->peers[i], id)))
+				break;
+	member_diff_deinit(&d);
+	member_list_deinit(&after);
+}
+
+static bool is_present_name(const struct control_node *n, const char *id, const char *name)
+{
+	const char *present = peer_names_find(n, bytes_str(id));
+
+	return present && strcmp(present, name) == 0;
+}
+
+/* Each is a word such as +tag:role=web@ID. */
+static void add_changed_statements(struct call *c, const struct snapshot *held, struct snapshot *next)
+{
+	json_t *changes, *change;
+	size_t i;
+
+	if (!snapshot_check_description(next) || !next->granted || next->is_kept)
+		return;
+	changes = description_diff(held ? held->granted : NULL, next->granted);
+	json_array_foreach (changes, i, change) {
+		const char *action, *kind, *value, *peer = NULL, *service = NULL;
+		json_t *word;
+
+		(void)json_unpack(change, "{s:s, s:s, s:s, s?s, s?s}", "action", &action, "kind", &kind, "value",
+			&value, "peer_id", &peer, "service", &service);
+		if (!peer && !service)
+			continue;
+		if (strcmp(kind, "name") == 0 && is_present_name(call_node(c), peer, value))
+			continue;
+		word = json_sprintf("%s:%s@%s", kind, value, peer ? peer : service);
+		call_add_object(c, strcmp(action, "add") == 0 ? "+" : "-", json_string_value(word));
+		json_decref(word);
+	}
+	json_decref(changes);
+}
+
 struct answer *do_MEMBER_PUBLISH(struct call *c)
 {
 	const struct control_node *n = call_node(c);
@@ -360,6 +419,8 @@ struct answer *do_MEMBER_PUBLISH(struct call *c)
 	if (snapshot_from_json(call_param(c, "snapshot"), &s, &reason) != 0)
 		return refuse_rule(c, reason, NULL);
 	(void)snapshot_check_chain(&s); /* without one that holds it says nothing of its base */
+	add_changed_members(c, held, &s);
+	add_changed_statements(c, held, &s);
 	warnings = json_array();
 	outlook = predict_outlook(n, &s);
 	answer = check_snapshot(c, &s, held, &outlook, warnings);

@@ -48,15 +48,23 @@ static bool find_ip(const struct control_node *n, const struct core_member *m, s
 	       (path_drive_choose_ip(n->networks, m, ret) || core_find_ip(n->core, m, ret));
 }
 
-json_t *member_ip_serialize(const struct control_node *n, const struct core_member *m)
+json_t *member_ip_shape(const struct control_node *n, const struct core_member *m)
 {
-	json_t *member = shape_member(n, m);
 	struct buf text = BUF_INIT;
 	struct maddr_ip ip;
+	json_t *value;
 
 	if (find_ip(n, m, &ip))
 		(void)(ip.family == 4 ? ip4_put(&text, ip.ip) : ip6_put(&text, ip.ip)); /* no maximum */
-	json_object_set_new(member, "ip", shape_text(buf_cstr(&text)));
+	value = shape_text(buf_cstr(&text));
 	buf_deinit(&text);
+	return value;
+}
+
+json_t *member_ip_serialize(const struct control_node *n, const struct core_member *m)
+{
+	json_t *member = shape_member(n, m);
+
+	json_object_set_new(member, "ip", member_ip_shape(n, m));
 	return member;
 }

@@ -5,6 +5,8 @@
 
 #include "daemon/control/face.h"
 
+/* Returns the address as a string, or null. */
+json_t *member_ip_shape(const struct control_node *n, const struct core_member *m);
 /* Returns shape_member() with the field `ip`. */
 json_t *member_ip_serialize(const struct control_node *n, const struct core_member *m);
 

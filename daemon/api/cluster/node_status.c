@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "daemon/api/cluster/entry_facts.h"
+#include "daemon/api/cluster/description_status.h"
 #include "daemon/api/cluster/forecast_cache.h"
 #include "daemon/api/cluster/network_status.h"
 #include "daemon/api/cluster/stall_status.h"
@@ -201,6 +202,7 @@ static void collect_status(struct control *c, struct node_status *s)
 	stall_status_observe(c, s);
 	features_call(n, status, s);
 	stalls_end_round(s->stalls, loop_now(n->loop), &s->view.alerts);
+	description_status_add(n, s);
 	trust_status_add(n, s);
 	s->view.forecast = forecast_cache_get(c, &s->facts);
 

@@ -29,6 +29,6 @@ struct answer *refuse_roles(struct call *c, const struct member_list *after);
 /* The second of these checks, whatever the roles in `after`. */
 struct answer *refuse_unsupported_roles(struct call *c, const struct member_list *after);
 /* Reads the members of the parameter `snapshot`, or refuses a snapshot that is invalid or stale. */
-struct answer *read_signed_members(struct call *c, struct member_list *ret);
+struct answer *read_signed_members(struct call *c, struct member_list *ret, json_t **ret_description);
 
 #endif

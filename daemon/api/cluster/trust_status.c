@@ -81,6 +81,18 @@ json_t *trust_status_name_without_roles(const struct control_node *n, const stru
 	return lacking.count > 0 ? format_names(n, &lacking) : NULL;
 }
 
+json_t *trust_status_name_older(const struct control_node *n, uint64_t protocol)
+{
+	const struct snapshot *s = core_snapshot(n->core);
+	struct member_names older = {0};
+	struct metadata metadata;
+
+	for (size_t i = 0; i < s->member_count; i++)
+		if (core_metadata(n->core, &s->members[i].peer, &metadata) && metadata.protocol < protocol)
+			add_name(&older, &s->members[i].peer);
+	return older.count > 0 ? format_names(n, &older) : NULL;
+}
+
 /* ---- the survey ---- */
 
 static void note_key(struct survey *s, const struct key_public *key, enum key_state state, const struct peer_id *member)
@@ -220,7 +232,8 @@ static void add_alerts(
 				"operator confirms that"));
 	if (core_is_backup_outdated(n->core))
 		add_alert(alerts, "backup_outdated",
-			json_string("the voters have changed since the last backup of this node"));
+			json_string(
+				"the voters or the revoked admins have changed since the last backup of this node"));
 	warn_of_members_behind(n, view, alerts);
 	if (s->lacking.count > 0)
 		warn_of_missing_key(alerts, format_names(n, &s->lacking), "current", core_system_key(n->core));

@@ -15,5 +15,7 @@ json_t *trust_status_name_lacking(const struct control_node *n, const struct key
 
 /* Names the members that stay in `after` and have not announced support for roles. NULL if there is none. */
 json_t *trust_status_name_without_roles(const struct control_node *n, const struct member_list *after);
+/* Likewise for the members that have last announced a lower protocol version. The node must have a snapshot. */
+json_t *trust_status_name_older(const struct control_node *n, uint64_t protocol);
 
 #endif

@@ -13,6 +13,7 @@
 #include "daemon/store/store.h"
 #include "daemon/sys/log.h"
 #include "proto/base/jsontext.h"
+#include "proto/base/text.h"
 #include "proto/diagnose/libraries.h"
 #include "proto/p2pos/versions.h"
 #include "proto/release/version.h"
@@ -34,6 +35,8 @@ struct answer *do_RPC_HELLO(struct call *c)
 {
 	struct client *client = call_client(c);
 
+	if (call_text(c, "user") && !client->page && client->who.uid == 0)
+		(void)text_copy(client->sudo_user, sizeof(client->sudo_user), bytes_str(call_text(c, "user")));
 	if (call_text(c, "version")) {
 		log_debug("CONTROL", "hello", kv_bytes("version", bytes_str(call_text(c, "version"))));
 		client->version_rank = version_rank(bytes_str(call_text(c, "version")));
@@ -105,8 +108,6 @@ struct answer *do_RPC_DISCOVER(struct call *c)
 	struct answer *answer;
 	struct ticket *t;
 
-	if (!call_is_answered_alone(c))
-		return call_fail(c, RPC_ERR_UNSUPPORTED, "the result is too large for a batch; send the request alone");
 	if (text.len == 0) {
 		json_t *document = openrpc_build();
 

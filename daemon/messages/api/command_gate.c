@@ -56,7 +56,8 @@ struct catch_up {
 	struct wait wait;
 	struct control *control;
 	struct core_round round;
-	struct timer timer;
+	struct turn_end on_input; /* a response ends the wait at once */
+	struct timer timer;       /* for the time limits */
 	void (*fn)(void *arg, enum command_round round);
 	void *arg;
 };
@@ -65,6 +66,7 @@ static void finish_wait(struct catch_up *u, enum command_round round)
 {
 	list_remove(&u->wait.node);
 	loop_timer_stop(u->control->loop, &u->timer);
+	loop_turn_end_cancel(&u->on_input);
 	u->fn(u->arg, round);
 	free(u);
 }
@@ -78,12 +80,18 @@ static void on_poll(void *arg, mono_t now)
 {
 	struct catch_up *u = arg;
 
+	drive_notify_once(u->control->node->drive, &u->on_input);
 	if (!core_is_caught_up(u->control->node->core, u->round, now))
 		loop_timer_in_ms(u->control->loop, &u->timer, 1 + mono_since_ms(now, u->round.began) / POLL_DIVISOR);
 	else if (core_is_round_confirmed(u->control->node->core, u->round))
 		finish_wait(u, COMMAND_ROUND_CONFIRMED);
 	else
 		finish_wait(u, COMMAND_ROUND_NO_QUORUM);
+}
+
+static void on_input(void *arg)
+{
+	on_poll(arg, loop_now(((struct catch_up *)arg)->control->loop));
 }
 
 void command_gate_catch_up(struct control *c, void (*fn)(void *arg, enum command_round round), void *arg)
@@ -93,9 +101,10 @@ void command_gate_catch_up(struct control *c, void (*fn)(void *arg, enum command
 	*u = (struct catch_up){.wait = {.on_close = on_close},
 		.control = c,
 		.round = drive_catch_up(c->node->drive),
+		.on_input = {.run = on_input, .arg = u},
 		.timer = TIMER(on_poll, u),
 		.fn = fn,
 		.arg = arg};
 	list_append(&c->waits, &u->wait.node);
-	loop_timer_in_ms(c->loop, &u->timer, 1);
+	drive_notify_once(c->node->drive, &u->on_input);
 }

@@ -8,6 +8,9 @@
 #include "daemon/control/shape.h"
 #include "proto/base/mem.h"
 
+/* A name is searched among all members. This limits the product, and lets a list name each of 1,024 members. */
+#define SEARCHED_MAX ((size_t)1024 * 1024)
+
 static bool has_peer(const struct peer_id *peers, size_t count, const struct peer_id *peer)
 {
 	for (size_t i = 0; i < count; i++)
@@ -22,6 +25,33 @@ static void add_peer(struct peer_id **peers, size_t *count, const struct peer_id
 		return;
 	*peers = xrealloc(*peers, (*count + 1) * sizeof(**peers));
 	(*peers)[(*count)++] = *peer;
+}
+
+static int compare_peers(const void *a, const void *b)
+{
+	const struct peer_id *x = *(struct peer_id *const *)a, *y = *(struct peer_id *const *)b;
+	const int order = peer_id_cmp(x, y);
+
+	return order ? order : (x > y) - (x < y);
+}
+
+/* Keeps the first of each, in their order. Returns how many are left. */
+static size_t drop_duplicates(struct peer_id *peers, size_t count)
+{
+	struct peer_id **sorted = xcalloc(count + 1, sizeof(struct peer_id *));
+	size_t kept = 0;
+
+	for (size_t i = 0; i < count; i++)
+		sorted[i] = &peers[i];
+	qsort(sorted, count, sizeof(struct peer_id *), compare_peers);
+	for (size_t i = count; i-- > 1;)
+		if (peer_id_eq(sorted[i], sorted[i - 1]))
+			*sorted[i] = PEER_ID_NONE;
+	for (size_t i = 0; i < count; i++)
+		if (!peer_id_is_none(&peers[i]))
+			peers[kept++] = peers[i];
+	free(sorted);
+	return kept;
 }
 
 static bool is_recipient(const struct control_node *n, const struct peer_id *peer)
@@ -50,21 +80,22 @@ static struct answer *add_selector(struct call *c, struct known *known, const ch
 	enum peer_selection which, struct peer_id **ret, size_t *ret_count)
 {
 	const struct control_node *n = call_node(c);
-	const size_t before = *ret_count;
 	struct answer *refused;
 	struct known_choice ch;
 
 	known_choose(known, word, &ch);
+	if (which == SELECT_SENDERS) /* a claim must not stop a handler; the claimant's commands are rejected */
+		ch.claim_count = 0;
 	refused = which == SELECT_SENDERS && ch.count == 0 ? NULL : known_refuse(c, known, param, word, &ch);
-	*ret = xrealloc(*ret, (before + ch.count + 1) * sizeof(**ret));
+	if (!refused && which == SELECT_RECIPIENTS && ch.may_be_many && strchr(word, '=') && !core_is_in_step(n->core))
+		refused = call_fail_with(c, RPC_ERR_NOT_READY, json_pack("{s:s}", "detail", RPC_DETAIL_CATCHING_UP),
+			"name the recipients, or try again when this node has quorum",
+			"without a quorum, this node cannot know who has the tag %.64s now", word);
+	*ret = xrealloc(*ret, (*ret_count + ch.count + 1) * sizeof(**ret));
 	for (size_t k = 0; k < ch.count && !refused; k++) {
-		const bool is_taken = which == SELECT_ANY || is_recipient(n, &ch.peers[k]);
-
-		/* The matches of one selector differ from each other, unless the snapshot spells a member twice. */
-		if (is_taken &&
-			!has_peer(*ret, known->held && known->held->odd_count ? *ret_count : before, &ch.peers[k]))
+		if (which == SELECT_ANY || is_recipient(n, &ch.peers[k]))
 			(*ret)[(*ret_count)++] = ch.peers[k];
-		else if (!is_taken && which == SELECT_RECIPIENTS)
+		else if (which == SELECT_RECIPIENTS)
 			refused = refuse_recipient(c, word, &ch.peers[k]);
 	}
 	known_choice_deinit(&ch);
@@ -75,28 +106,34 @@ struct answer *call_select_peers(
 	struct call *c, const char *param, enum peer_selection which, struct peer_id **ret, size_t *ret_count)
 {
 	const json_t *words = call_param(c, param), *word;
-	struct answer *refused = NULL;
+	struct answer *refused = call_limit_selectors(c, param);
 	struct known known = {0};
 	struct peer_id peer;
-	size_t i;
+	size_t i, searches = 0;
 
 	*ret = NULL;
 	*ret_count = 0;
 	json_array_foreach (words, i, word) {
+		if (refused)
+			break;
 		if (which == SELECT_SENDERS && strcmp(json_string_value(word), MESSAGE_FROM_ADMINS) == 0)
 			continue; /* it is not the name of a node */
 		/* Programs usually pass full IDs, which need no search. */
 		if (known_parse(json_string_value(word), &peer) == 0 && is_recipient(call_node(c), &peer)) {
-			add_peer(ret, ret_count, &peer);
+			*ret = xrealloc(*ret, (*ret_count + 1) * sizeof(**ret));
+			(*ret)[(*ret_count)++] = peer;
 			continue;
 		}
 		if (!known.node)
 			known_init(&known, call_node(c));
-		refused = add_selector(c, &known, param, json_string_value(word), which, ret, ret_count);
-		if (refused)
-			break;
+		if (known.held && ++searches * known.held->member_count > SEARCHED_MAX)
+			refused = call_refuse_param(
+				c, param, "can have at most %zu names in this cluster; use peer IDs", searches - 1);
+		else
+			refused = add_selector(c, &known, param, json_string_value(word), which, ret, ret_count);
 	}
 	known_deinit(&known);
+	*ret_count = drop_duplicates(*ret, *ret_count);
 	if (!refused && *ret_count == 0 && which != SELECT_SENDERS)
 		refused = call_refuse_param(c, param, "matches no node");
 	if (refused || *ret_count == 0) {

@@ -5,6 +5,8 @@ import os
 import pathlib
 import random
 import shutil
+import signal
+import subprocess
 import tarfile
 import tempfile
 import unittest
@@ -15,7 +17,7 @@ from lib.abilities import needs
 from lib.advice import mark_followed, runs
 from lib.archives import describe_tree, generate, read_config, restore
 from lib.servers import ManualSite
-from p2pos import Answer, Cluster, Net, ctl, long_test, wait_until
+from p2pos import P2POSCTL, Answer, Cluster, Net, ctl, long_test, wait_until
 
 HOSTS = "web1 10.0.0.1\nweb2 [fd00::2]:4200\nweb3 web3.example.org\n"
 INSTALL = ("\nEach archive contains a private key. Copy it to its server only, and run there as root:\n"
@@ -41,6 +43,7 @@ class Files(unittest.TestCase):
         with tarfile.open(web1["archive"]) as tar:
             self.assertEqual(tar.getnames(),
                              ["backup.json", "state/node.key", "state/first-snapshot.json", "etc/config.json"])
+            self.assertNotIn(b'"description"', tar.extractfile("state/first-snapshot.json").read())
         self.assertEqual([entry["address"] for entry in read_config(web1)["init_connections"]], [
             f"/ip6/fd00::2/udp/4200/quic-v1/p2p/{web2['peer_id']}",
             f"/ip6/fd00::2/tcp/4200/p2p/{web2['peer_id']}",
@@ -48,6 +51,15 @@ class Files(unittest.TestCase):
             f"/dns/web3.example.org/tcp/4100/p2p/{web3['peer_id']}"])
         self.assertEqual([read_config(server).get("listen") for server in (web1, web2)], [None, [":4200"]])
         self.assertEqual([path for path in self.dir.rglob("*") if path.stat().st_mode & 0o077], [])
+
+    def test_an_interrupt_leaves_no_private_key(self):
+        hosts = self.dir / "hosts"
+        hosts.write_text("".join(f"web{i} 10.0.{i // 250}.{i % 250 + 1}\n" for i in range(500)))
+        with subprocess.Popen([P2POSCTL, "init", "--cluster", "demo", "--hosts", hosts, "--out", self.out],
+                              stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as init:
+            wait_until("it has written a key", lambda: any(self.dir.glob("demo*/admin/*.key")))
+            init.send_signal(signal.SIGTERM)
+        self.assertEqual(list(self.dir.glob("demo.tmp-*")), [])
 
     @runs("write one server per line, as NAME ADDRESS or NAME ADDRESS:PORT; # starts a comment")
     def test_a_bad_list_is_refused_with_its_line_and_cause(self):
@@ -58,6 +70,11 @@ class Files(unittest.TestCase):
                             ("10.0.0.4 db nonvoting", "unexpected field 'nonvoting'"),
                             ("db 10.0.0.4 voting Debian", "unexpected fourth field 'Debian'; to have a column ignored"),
                             ("db 10.0.0.4 voting a b c d", "unexpected fourth field 'a'"),
+                            ("db 10.0.0.4 =web", "'=web' is not a tag"),
+                            ("db 10.0.0.4 role=a role=b", "the tag role is given twice"),
+                            ("db 10.0.0.4 role=db non-voting", "unexpected fourth field 'non-voting'"),
+                            ("db 10.0.0.4 " + " ".join(f"k{i}=" for i in range(17)), "a server can have at most 16 tags"),
+                            ("db role=db", "db has no address"),
                             ("../db 10.0.0.4", "'../db' is not a valid name"),
                             ("db 10.0.0.256", "'10.0.0.256' is neither"),
                             ("db 10.0.0.4/33", "'10.0.0.4/33' is neither"),
@@ -84,6 +101,7 @@ class Files(unittest.TestCase):
                             ("Name,IP,Port\nweb1,10.0.0.1,4200", "the column 'Port' is not read"),
                             ("Name,IP,Type\nweb1,10.0.0.1,non-voting", "give it the heading Role"),
                             ("Name,Public IP,Role\nweb1,10.0.0.1,web", "'web': the role must be voting or non-voting"),
+                            ("Name,IP,Tags\nweb1,10.0.0.1,prod", "line 2: 'prod' is not a tag"),
                             ("Name,IP,OS\nweb1,,Debian", "web1 has no address"),
                             ("Name,IP,OS\nweb1,10.0.0.1,Debian,12", "'12' has no heading"),
                             ('Name,IP,OS\nweb1,10.0.0.1,"Debian\n12"', "a quoted field does not end"),
@@ -114,6 +132,23 @@ class Files(unittest.TestCase):
                 self.assertFalse(generate(self.out, text).json["changed"])
         etc_hosts = "10.0.0.1 web1.example.org web1\nfd00::2 web2\n10.0.0.3 server.example.org server non-voting\n"
         self.assertFalse(generate(self.out, etc_hosts).json["changed"])
+
+    def test_tags_are_read_in_every_form_and_compared_by_a_second_run(self):
+        plain = "a 10.0.0.1 role=web zone=x\nb 10.0.0.2\nc 10.0.0.3 non-voting role=db\n"
+        self.assertEqual([server.get("tags") for server in generate(self.out, plain).json["servers"]],
+                         [{"role": "web", "zone": "x"}, None, {"role": "db"}])
+        for text in ("10.0.0.1 a.example.org a zone=x,role=web\n10.0.0.2 b\n10.0.0.3 c non-voting role=db",
+                     'Tags,Name,IP,Role\n"role=web, zone=x",a,10.0.0.1\n,b,10.0.0.2\nrole=db,c,10.0.0.3,non-voting',
+                     "Name IP Role Tags\n" + plain, "Name,IP\n" + plain,
+                     "Name;IP;Role;Notes\na;10.0.0.1;;;role=web;zone=x\nb;10.0.0.2;;x=y\nc;10.0.0.3;non-voting;;role=db"):
+            with self.subTest(text):
+                self.assertFalse(generate(self.out, text).json["changed"])
+        for old, new in ("zone=x", "zone=y"), (" role=db", ""), ("10.0.0.2", "10.0.0.2 role=db"):
+            self.assert_refused(73, "had other tags", generate, self.out, plain.replace(old, new))
+
+    def test_more_tags_than_a_snapshot_holds_are_refused(self):
+        tags = " ".join(f"k{i:x}={'v' * 62}" for i in range(16))
+        self.assert_refused(65, "cannot sign", generate, self.out, "".join(f"n{i} n{i} {tags}\n" for i in range(900)))
 
     @long_test
     def test_the_longest_list_is_generated(self):
@@ -167,6 +202,17 @@ class Files(unittest.TestCase):
         self.assert_refused(73, "exists and differs", restore, web1, node)
         (self.dir / "p2pos.db").touch()
         self.assert_refused(73, "already has a node's database", restore, web1, self.dir)
+
+
+class Tags(unittest.TestCase):
+    def test_the_first_snapshot_grants_the_listed_tags_and_names(self):
+        with Cluster(1) as c:
+            server = generate(c.dir / "out", f"a {c[0].listen} role=web\nb 127.0.0.1:1 non-voting role=db\n").json["servers"][0]
+            c[0].peer_id = restore(server["archive"], c[0].dir).json["peer_id"]
+            exported = c[0].start().json("cluster", "export")
+            self.assertEqual({name: member["tags"] for name, member in exported["description"]["members"].items()},
+                             {"a": {"role": "web"}, "b": {"role": "db"}})
+            self.assertEqual(exported["claimed"], [])
 
 
 class FirstStart(unittest.TestCase):

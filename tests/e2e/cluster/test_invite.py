@@ -202,8 +202,8 @@ class Invitations(Formed):
         second.stop()
         second.start()
         self.assertEqual(wait_until("it is listed again", lambda: find_request(second, n))["invitation"], invitation)
-        first.ctl("invite", "revoke", invitation)
         self.cluster.wait_full([first, second, third])
+        first.ctl("invite", "revoke", invitation)
 
     @runs(LEAVES, LEFT)
     def test_a_member_asks_to_leave_and_an_admin_confirms(self) -> None:
@@ -265,3 +265,25 @@ class Invitations(Formed):
             a = self.join_and_wait(n, join, "1s")
             self.assertEqual(a.code, 69, a.out)
             self.assertIn("invitation", Console(n).follow(find_hint(UNREACHABLE, a))[0].out)
+
+
+class Revocation(Formed):
+    SIZE = 3
+
+    def test_it_fails_until_a_quorum_has_it(self):
+        first, second, third = self.cluster.nodes
+        invitation = first.json("invite")["invite"]["id"]
+        second.stop()
+        third.stop()
+        for command in "revoke", "reissue":
+            self.assertEqual(first.ctl("invite", command, invitation, check=False).code, 75)
+        self.assertEqual({i["state"] for i in first.json("invite", "list")["invites"]}, {"revoked"})
+        second.start()
+        wait_until("it succeeds", lambda: first.ctl("invite", "revoke", invitation, check=False).code == 0)
+        self.assertEqual({i["id"]: i["state"] for i in second.json("invite", "list")["invites"]}[invitation], "revoked")
+        replacement = first.json("invite", "reissue", invitation)["invite"]["id"]
+        for node in first, second:
+            wait_until("it knows the replacement", lambda node=node: replacement in node.ctl("invite", "list").out)
+            repeated = node.ctl("invite", "reissue", invitation, check=False)
+            self.assertEqual((repeated.code, replacement in repeated.err), (1, True), repeated.err)
+            self.assertEqual([i["id"] for i in node.json("invite", "list")["invites"] if i["state"] == "open"], [replacement])

@@ -8,7 +8,7 @@ import tempfile
 import unittest
 
 from lib.advice import Console
-from p2pos import Formed, ctl
+from p2pos import P2POSCTL, Formed, ctl, run
 
 SYSTEM = "--system-key @system.key"
 # Every option or argument that names a file to write, and a command line in which that file is $OUT.
@@ -38,7 +38,7 @@ DIRECTORY_WRITERS = {
 }
 # These only read the path, or choose a free name in it, or have fixed names that their own tests cover.
 OTHERS = re.compile(r"--(socket|field|data-dir|dir|workdir|proxy-credentials|trust)$|^(config (get|diff)|msg \w+) --file$|"
-                    r"^(member log|config (check|apply)|node restore|migrate|file (get|accept)) [^-]")
+                    r"^(member log|config (check|apply)|cluster (diff|apply)|node restore|migrate|file (get|accept)) [^-]")
 PEM = "-----BEGIN {0}PRIVATE KEY-----\nAAAA\n-----END {0}PRIVATE KEY-----\n"
 WORDS = "four words of it"
 # Written by an earlier release. The passphrase file began with a byte order mark and had a second line.
@@ -80,6 +80,12 @@ class Outputs(Formed):
             for file in files.split():
                 self.console.type(f"mkdir -m 700 {i}{file} && ln -s ../victim {i}{file}/{file}")
                 self.assert_kept(f"{name.rpartition(' ')[0]} {rest}", f"{i}{file}", key)
+
+    def test_a_key_that_is_redirected_into_a_file_is_private(self) -> None:
+        for i, command in enumerate(("key generate", "keygen --new-system")):
+            path = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / f"{i}.key"
+            run(["sh", "-c", f'umask 022; "$0" {command} > "$1"', P2POSCTL, path])
+            self.assertEqual(path.stat().st_mode & 0o777, 0o600)
 
     def test_a_key_is_recognized_in_every_form(self) -> None:
         console, convert = self.console, "p2posctl key convert @system.key --to"

@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from lib.advice import Console, find_hint, mark_followed, runs
 from lib.keys import create_admin
+from lib.members import change_members, start_joining
 from lib.older import OLDER_RUNNER, restart_as_older
 from p2pos import Answer, Cluster, Formed, Node, ctl, needs_older, strangers, wait_until
 from signing import Admin, hash_of
@@ -301,6 +302,18 @@ class Limits(Formed):
 
 
 class Servers(unittest.TestCase):
+    def test_a_new_server_makes_no_backup_before_it_has_every_revoked_key(self) -> None:
+        c = self.enterContext(Cluster(1)).form()
+        for who in strangers(8):  # with a ninth, its first comparison would show the set to be complete
+            c[0].ctl("admin", "revoke", who, "--system-key", f"@{c[0].dir}/admin/system.key", "--yes")
+        new, = start_joining(c, c.join_string)
+        absent = strangers(2)
+        change_members(c, c[0], "add", new.peer_id, *absent, "--force", check=False)
+        new.wait_state("degraded")
+        self.assertEqual(new.json("rpc", "call", "db.backup", "{}", check=False)["error"]["reason"], "not_ready")
+        change_members(c, c[0], "remove", *absent, "--force", check=False)
+        wait_until("it makes a backup", lambda: new.ctl("node", "backup", c.dir / "backup.tar.gz"))
+
     @runs(REMOVE_SERVER)
     def test_the_id_of_a_server_is_refused_unless_it_is_an_admin_or_forced(self) -> None:
         with Cluster(2) as c:
