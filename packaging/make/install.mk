@@ -59,6 +59,7 @@ install-reading: $(CTL)
 	$(CTL) completion zsh >$(SHAREDIR)/zsh/vendor-completions/_p2posctl
 	$(CTL) completion fish >$(SHAREDIR)/fish/vendor_completions.d/p2posctl.fish
 	$(CTL) config schema >$(SHAREDIR)/p2pos/config.schema.json
+	install -m 0644 docs/reference/description.schema.json $(SHAREDIR)/p2pos
 	$(if $(NOTICES),cat $(NOTICES) >$(SHAREDIR)/p2pos/bundled-libraries)
 	install -m 0644 packaging/grafana/grafana-dashboard.json packaging/grafana/alerts.yml \
 		$(SHAREDIR)/doc/p2pos/grafana

@@ -7,6 +7,7 @@ The result has:
     outside   the servers that are known not to be members
     joiners   the other servers that are not known to be members
     roles     p2pos_member_role of the servers that set it
+    grants    whether a server has tags or services, which may need a grant
     upgrades  the servers to upgrade, in order
     steps     for each server, the above in words
 
@@ -171,6 +172,7 @@ def make_plan(task_vars: dict[str, Any]) -> dict[str, Any]:
         "outside": new,
         "joiners": [host for host, s in servers.items() if host != seed and (host in new or s["node_state"] == "stopped")],
         "roles": roles,
+        "grants": any(any(values["grants"].values()) for values in settings.values()),
         "upgrades": order_upgrades(servers),
         "steps": {host: describe_steps(server, host == seed, removed) for host, server in servers.items()},
         "reference": reference,

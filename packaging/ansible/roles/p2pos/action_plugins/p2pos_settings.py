@@ -43,6 +43,7 @@ def check_values(args: dict[str, Any]) -> None:
                              ("notify_hooks", dict, "a mapping"), ("state_hooks", dict, "a mapping"),
                              ("notify_overrides", dict, "a mapping"), ("removed_system_keys", list, "a list"),
                              ("hook_states", list, "a list"), ("removed_hooks", list, "a list"),
+                             ("tags", dict, "a mapping"), ("removed_tags", list, "a list"),
                              ("cluster", str, "a string"), ("package", str, "a string"), ("repository", str, "a string")):
         if not isinstance(args[name], kind):
             raise AnsibleActionFail(f"p2pos_{name} must be {text}")
@@ -59,6 +60,19 @@ def check_values(args: dict[str, Any]) -> None:
             raise AnsibleActionFail(f"{name} is in both p2pos_services and p2pos_removed_services")
 
 
+def read_tags(args: dict[str, Any]) -> dict[str, str]:
+    for key, value in args["tags"].items():
+        if value is None or isinstance(value, (bool, float, list, dict)):  # YAML reads `no` as False, and 1.10 as 1.1
+            raise AnsibleActionFail(f"p2pos_tags.{key} must be a string: put it in quotes")
+    tags = {str(key): str(value) for key, value in args["tags"].items()}
+    for key in map(str, args["removed_tags"]):
+        if not SERVICE_NAME.fullmatch(key):
+            raise AnsibleActionFail(f"p2pos_removed_tags: '{key}' is not the key of a tag, such as role")
+        if key in tags:
+            raise AnsibleActionFail(f"{key} is in both p2pos_tags and p2pos_removed_tags")
+    return tags
+
+
 def try_values(ctl: str, args: dict[str, Any]) -> None:
     with tempfile.TemporaryDirectory() as scratch:
         run("p2pos_cluster", ctl, "init", f"--cluster={args['cluster']}", "--data-dir=cluster", directory=scratch)
@@ -69,6 +83,9 @@ def try_values(ctl: str, args: dict[str, Any]) -> None:
             pathlib.Path(scratch, "metrics").write_text(json.dumps({"metrics": args["metrics"]}, default=str))
             run("p2pos_metrics", ctl, "config", "apply", "metrics", "--file=cluster/config.json", "--dry-run",
                 directory=scratch)
+        if tags := read_tags(args):
+            pathlib.Path(scratch, "tags").write_text(json.dumps({"node": {"tags": tags}}))
+            run("p2pos_tags", ctl, "config", "apply", "tags", "--file=cluster/config.json", "--dry-run", directory=scratch)
         for name, definition in args["services"].items():
             file = pathlib.Path(scratch, f"{name}.json")
             file.touch(0o600)
@@ -141,6 +158,8 @@ def check_settings(args: dict[str, Any], specification: dict[str, Any]) -> dict[
         "cluster": args["cluster"],
         "keys_dir": str(resolve(args["keys_dir"])),
         "member_role": args["member_role"],
+        "grants": {"tags": read_tags(args), "removed_tags": [str(key) for key in args["removed_tags"]],
+                   "services": list(args["services"])},
         "may_replace": args["replace"],
         "removed_system_keys": sorted(str(key) for key in args["removed_system_keys"]),
         "hook_files": find_hook_files(args),

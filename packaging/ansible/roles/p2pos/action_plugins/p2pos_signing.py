@@ -102,7 +102,10 @@ class ActionModule(ActionBase):
             raise AnsibleActionFail(f"{proof} is for another key than {key}")
 
     def try_publishing(self, *plan_options: str) -> dict[str, Any]:
-        draft = self.run_on_server("member", "plan", *plan_options)
+        return self.try_signing(self.run_on_server("member", "plan", *plan_options))
+
+    def try_signing(self, draft: str) -> dict[str, Any]:
+        """Signs the draft, and returns the result of publishing it."""
         signed = self.run_locally(f"cannot sign with {self.keys}/admin.key", "member", "sign", "-", stdin=draft,
                                   **self.read_admin(self.keys))
         return self.try_on_server("member", "publish", "-", stdin=signed)

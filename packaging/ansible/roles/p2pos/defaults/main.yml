@@ -9,6 +9,8 @@ p2pos_channel: stable
 p2pos_upgrade: false
 p2pos_listen: []
 p2pos_member_role: ""
+p2pos_tags: {}
+p2pos_removed_tags: []
 p2pos_services: {}
 p2pos_removed_services: []
 p2pos_disable_units: false

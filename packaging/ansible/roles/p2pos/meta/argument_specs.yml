@@ -14,6 +14,8 @@ argument_specs:
       p2pos_upgrade: {type: bool, description: Upgrade servers that have an older version.}
       p2pos_listen: {type: list, elements: str, description: The addresses on which a new node listens.}
       p2pos_member_role: {type: str, choices: ["", voting, non-voting], description: Whether the server counts for the quorum.}
+      p2pos_tags: {type: dict, description: The tags to grant to the server.}
+      p2pos_removed_tags: {type: list, elements: str, description: The keys of the tags to withdraw.}
       p2pos_services: {type: dict, description: The service definitions by name.}
       p2pos_removed_services: {type: list, elements: str, description: The services to remove.}
       p2pos_disable_units: {type: bool, description: Disable the units of services that would start at boot.}

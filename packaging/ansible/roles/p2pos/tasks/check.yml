@@ -11,6 +11,8 @@
     repository_key: "{{ p2pos_repository_key }}"
     listen: "{{ p2pos_listen }}"
     member_role: "{{ p2pos_member_role }}"
+    tags: "{{ p2pos_tags }}"
+    removed_tags: "{{ p2pos_removed_tags }}"
     services: "{{ p2pos_services }}"
     removed_services: "{{ p2pos_removed_services }}"
     metrics: "{{ p2pos_metrics }}"

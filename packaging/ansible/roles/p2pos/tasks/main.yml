@@ -32,9 +32,9 @@
       ansible.builtin.command: "{{ p2pos__ctl }} health --wait-for healthy"
       changed_when: false
 
-    - name: Apply the roles of the members
+    - name: Apply the grants and roles of the members
       ansible.builtin.include_tasks: roles.yml
-      when: p2pos__plan.roles | length > 0
+      when: p2pos__plan.grants or p2pos__plan.roles | length > 0
 
     # In check mode, a server cannot try these changes before the steps above have been done.
     - name: Configure the running node

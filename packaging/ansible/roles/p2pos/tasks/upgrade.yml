@@ -17,12 +17,14 @@
     - name: Drain the node
       ansible.builtin.command: p2posctl node drain --wait --timeout {{ p2pos_timeout }}s
       register: p2pos__drain
-      changed_when: not p2pos__server.is_drained
+      changed_when: true
       when:
         - p2pos__members | p2pos_can_spare_self
         - not p2pos__server.is_only_candidate
+        - not p2pos__server.is_drained
 
     # A drain would stop a service that has no other candidate. The upgrade alone does not.
+    # Another user's drain would last until the role undrains too.
     - name: Wait until p2posd may restart
       ansible.builtin.command: p2posctl can upgrade
       register: p2pos__permit
@@ -32,14 +34,14 @@
       delay: 1
       when:
         - p2pos__members | p2pos_can_spare_self
-        - p2pos__server.is_only_candidate
+        - p2pos__server.is_only_candidate or p2pos__server.is_drained
 
     - name: Record the drain for a run that resumes this one
       ansible.builtin.file:
         path: "{{ p2pos__drain_file }}"
         state: touch
         mode: "0644"
-      when: p2pos__drain is not skipped and not p2pos__server.is_drained
+      when: p2pos__drain is not skipped
 
     - name: Install the new version
       ansible.builtin.import_tasks: package.yml
